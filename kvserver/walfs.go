@@ -105,16 +105,14 @@ func (w walFS) endAtCommit(f *os.File) (size int64, err error) {
 		return 0, err
 	}
 	size = info.Size()
+	written := dataEnd(f, size)
 	end, err := readCommits(f, 0, size, func([]byte) error { return nil })
 	if err != nil {
 		return size, err
 	}
 	dirty := false
-	for b := make([]byte, len(zeros)); end < size; end += int64(len(b)) {
-		if end = nextData(f, end); end >= size {
-			break
-		}
-		b = b[:min(int64(len(b)), size-end)]
+	for b := make([]byte, len(zeros)); end < written; end += int64(len(b)) {
+		b = b[:min(int64(len(b)), written-end)]
 		if _, err := io.ReadFull(io.NewSectionReader(f, end, int64(len(b))), b); err != nil {
 			return size, err
 		}

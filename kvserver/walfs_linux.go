@@ -1,7 +1,6 @@
 package kvserver
 
 import (
-	"math"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -18,14 +17,21 @@ func datasync(f *os.File) error {
 	}
 }
 
-// nextData returns where the next bytes are that were ever written, from an offset on.
-func nextData(f *os.File, from int64) int64 {
-	at, err := unix.Seek(int(f.Fd()), from, unix.SEEK_DATA)
-	switch {
-	case err == unix.ENXIO:
-		return math.MaxInt64 // none
-	case err != nil:
-		return from // the file system does not tell
+// dataEnd returns from where on nothing was ever written to a file of a size. Pages in the kernel's
+// cache count as written, so it is to be asked before the file is read: a reader that asked as it
+// went on would follow the kernel's read-ahead to the end of the file.
+func dataEnd(f *os.File, size int64) (end int64) {
+	for end < size {
+		at, err := unix.Seek(int(f.Fd()), end, unix.SEEK_DATA)
+		if err == unix.ENXIO {
+			return end // there are no more
+		}
+		if err == nil {
+			end, err = unix.Seek(int(f.Fd()), at, unix.SEEK_HOLE)
+		}
+		if err != nil || end <= at {
+			break // the file system does not tell
+		}
 	}
-	return at
+	return size
 }
