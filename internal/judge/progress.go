@@ -180,7 +180,9 @@ func (rec *record) quiet(faults []run.Fault) []span {
 	for _, e := range sortedEvents(rec.events) {
 		switch e.Type {
 		case run.NodeExited:
-			down[e.Node] = e.T
+			if _, already := down[e.Node]; !already { // else it ended again before it was ready
+				down[e.Node] = e.T
+			}
 		case run.NodeReady:
 			if t, ok := down[e.Node]; ok {
 				busy = append(busy, span{t, e.T})

@@ -71,6 +71,15 @@ func TestProgressAndReplicas(t *testing.T) {
 			st.add(run.Event{Type: run.ReplicaState, Node: "n2", Text: "no answer"})
 		}, progressOK, unknown, run.Pass, ""},
 		{"a hang after the fault", func(st *story) { st.plan.Phases[3].End *= 2; st.longer(); st.silence(8500*ms, 15*s) }, hang, unknown, run.Fail, "hang: no write was acknowledged for"},
+		{"a standstill while a node is killed twice before it is ready", func(st *story) {
+			st.plan.Phases[3].End *= 2
+			st.longer()
+			st.silence(8500*ms, 15*s)
+			for _, at := range []int64{8500 * ms, 14500 * ms} {
+				st.add(run.Event{T: at, Type: run.NodeExited, Node: "n1", Data: run.Pack(run.ExitData{Expected: true, Signal: "SIGKILL"})})
+			}
+			st.add(run.Event{T: 15 * s, Type: run.NodeReady, Node: "n1"})
+		}, stalled, unknown, "", ""},
 		{"a standstill as long as the fault", func(st *story) { st.longFault(); st.silence(5*s, 11*s) }, stalled, unknown, "", ""},
 		{"a hang of a testbed that stood still", func(st *story) {
 			st.plan.Phases[3].End *= 2
