@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"math"
 	"os"
 	"sync"
 
@@ -82,6 +84,7 @@ func (l *eventLog) start(c clock.Clock) {
 }
 
 func (l *eventLog) write(e run.Event) {
+	e.Measured = finite(e.Measured)
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false) // a link is "n1>n2"
@@ -92,6 +95,17 @@ func (l *eventLog) write(e run.Event) {
 	if err != nil && l.err == nil {
 		l.err = fmt.Errorf("write %s: %w", run.EventsFile, err)
 	}
+}
+
+// finite leaves out measured values that JSON has no number for, such as a share of no samples.
+// The event would be lost for them.
+func finite(values map[string]any) map[string]any {
+	values = maps.Clone(values)
+	maps.DeleteFunc(values, func(_ string, v any) bool {
+		x, _ := v.(float64)
+		return math.IsNaN(x) || math.IsInf(x, 0)
+	})
+	return values
 }
 
 // close flushes to disk and returns the first error of the log's life.
