@@ -165,7 +165,8 @@ func (rec *record) quiet(faults []run.Fault) []span {
 	for _, f := range faults {
 		if f.End > 0 {
 			until := f.End
-			if f.Healed != run.HealedYes {
+			_, restarts := f.Requested["restart_ns"] // it is over when its nodes are ready: see below
+			if f.Healed != run.HealedYes && !restarts {
 				until = end // who knows
 			}
 			busy = append(busy, span{f.Start, until})

@@ -80,6 +80,13 @@ func TestProgressAndReplicas(t *testing.T) {
 			}
 			st.add(run.Event{T: 15 * s, Type: run.NodeReady, Node: "n1"})
 		}, stalled, unknown, "", ""},
+		{"a hang after a restart that no probe saw", func(st *story) {
+			st.plan.Phases[3].End *= 2
+			st.longer()
+			st.silence(8500*ms, 15*s)
+			st.event(run.FaultFired).Requested = map[string]any{"restart_ns": 3e9}
+			st.event(run.FaultVerified).Healed = run.HealedNo
+		}, hang, unknown, run.Fail, "hang: no write was acknowledged for"},
 		{"a standstill as long as the fault", func(st *story) { st.longFault(); st.silence(5*s, 11*s) }, stalled, unknown, "", ""},
 		{"a hang of a testbed that stood still", func(st *story) {
 			st.plan.Phases[3].End *= 2
