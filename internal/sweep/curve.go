@@ -2,7 +2,6 @@ package sweep
 
 import (
 	"cmp"
-	"math"
 	"slices"
 
 	"brownout/internal/stats"
@@ -15,6 +14,8 @@ type Point struct {
 	N         int
 	Mid       float64 // geometric mean; of counts the mean
 	Low, High float64 // its 95 % interval; of counts the least and the greatest
+
+	sd float64 // of the logarithms
 }
 
 // A Curve is what becomes of figures as the dose changes, all else being equal.
@@ -51,7 +52,7 @@ func pointOf(f Figure, s Setting, visits []Visit) Point {
 		values[i] = max(values[i], nothing)
 	}
 	g := stats.NewGeometric(values)
-	p.Mid = g.Mean
+	p.Mid, p.sd = g.Mean, g.SD
 	p.Low, p.High = g.Interval(confidence)
 	return p
 }
@@ -114,85 +115,4 @@ func (d *Design) without(s Setting) []string {
 		out[d.Dose] = ""
 	}
 	return out
-}
-
-// A Crossing is the dose from which on a limit's sentence holds.
-type Crossing struct {
-	Limit  string    `json:"limit"`
-	Found  bool      `json:"found"`
-	Always bool      `json:"always,omitempty"` // it holds at the least dose already
-	Dose   float64   `json:"dose,omitempty"`
-	Low    float64   `json:"dose_low,omitempty"`
-	High   float64   `json:"dose_high,omitempty"`
-	Sure   bool      `json:"sure,omitempty"`       // the intervals on both sides are clear of the limit
-	Back   []float64 `json:"turns_back,omitempty"` // greater doses at which it does not hold
-	Runs   int       `json:"runs"`                 // of this curve
-}
-
-// Cross finds where a limit begins to hold on a curve whose points are in order.
-//
-// Between two points the figure is taken to be a straight line where both it and the dose are
-// logarithms, and the ends of the dose's interval are where the ends of the figure's cross the
-// limit. Where the figure leaps from one point to the next, all that is known is that the dose
-// lies between them.
-func Cross(l Limit, points []Point) Crossing {
-	c := Crossing{Limit: l.Text}
-	held := false
-	for i, p := range points {
-		c.Runs += p.N
-		now := l.holds(p.Mid)
-		switch {
-		case now && i == 0:
-			c.Always = true
-		case now && !held && !c.Found && !c.Always:
-			before := points[i-1]
-			c.Found, c.Sure = true, l.sure(before) && l.sure(p)
-			if l.leaps(before, p) {
-				c.Dose, c.Low, c.High = math.Sqrt(before.Dose*p.Dose), before.Dose, p.Dose
-				break
-			}
-			c.Dose = l.between(before, p, func(p Point) float64 { return p.Mid })
-			c.Low, c.High = l.first(points, true), l.first(points, false)
-		case !now && (c.Found || c.Always) && l.sure(p):
-			c.Back = append(c.Back, p.Dose)
-		}
-		held = now
-	}
-	return c
-}
-
-// sure reports whether the limit lies outside a point's interval.
-func (l Limit) sure(p Point) bool { return p.N > 1 && l.holds(p.Low) == l.holds(p.High) }
-
-// leap is by how much a figure may change between two points that a line is drawn through.
-const leap = 2
-
-func (l Limit) leaps(a, b Point) bool {
-	return l.Figure.counts() || math.Abs(math.Log(b.Mid/a.Mid)) > math.Log(leap)
-}
-
-// first returns the first dose at which the worse ends of the intervals are beyond the limit,
-// or the better ones.
-func (l Limit) first(points []Point, worse bool) float64 {
-	end := func(p Point) float64 { return p.Low }
-	if (l.Cmp[0] == '<') != worse {
-		end = func(p Point) float64 { return p.High }
-	}
-	for i, p := range points {
-		if i > 0 && l.holds(end(p)) {
-			return l.between(points[i-1], p, end)
-		}
-	}
-	return points[len(points)-1].Dose
-}
-
-// between is the dose at which a figure reaches the limit between two points, of which the
-// second is beyond it.
-func (l Limit) between(a, b Point, of func(Point) float64) float64 {
-	x, y := of(a), of(b)
-	share := math.Log(l.Value/x) / math.Log(y/x)
-	if !(share >= 0 && share <= 1) { // the first is beyond it as well, or has no interval
-		share = 0
-	}
-	return a.Dose * math.Pow(b.Dose/a.Dose, share)
 }

@@ -16,7 +16,7 @@ type scale struct {
 
 // scales are the kinds of numbers that a scenario has.
 var scales = []scale{
-	{"", func(s string) (float64, error) { return strconv.ParseFloat(s, 64) }, func(v float64) string { return strconv.FormatInt(int64(v), 10) }},
+	{"", func(s string) (float64, error) { return strconv.ParseFloat(s, 64) }, func(v float64) string { return strconv.FormatInt(int64(math.Round(v)), 10) }},
 	number("ns", quantity.ParseDuration, quantity.Duration),
 	number("bytes", quantity.ParseSize, quantity.Size),
 	number("bits_per_s", quantity.ParseBitRate, quantity.BitRate),
@@ -45,14 +45,10 @@ func scaleOf(levels []string) (scale, bool) {
 	return scale{}, false
 }
 
-// between writes the geometric mean of two values with few digits; false if nothing that can
-// be written lies between them.
-func (s scale) between(a, b float64) (string, bool) {
-	mid := math.Sqrt(a * b)
-	unit := math.Pow(10, math.Floor(math.Log10(mid))-2)
-	text := s.print(math.Round(mid/unit) * unit)
-	v, err := s.parse(text)
-	return text, err == nil && v > a && v < b
+// round writes a value with three digits.
+func (s scale) round(v float64) string {
+	short, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64)
+	return s.print(short)
 }
 
 // value reads a level that [scaleOf] has accepted.

@@ -1,16 +1,18 @@
 package sweep
 
-import "slices"
-
-// Ratios of two doses between which no further one is tried: what is left is read from the line
-// between them, or where the figure leaps, is the middle.
-const (
-	closeEnough = 1.6
-	closeLeap   = 1.18
+import (
+	"math"
+	"slices"
 )
 
-// searched returns the settings that a search has to run next: those that are not known to be
-// on one side of every limit, and where all are, the middle between the two sides of each.
+// Ratios of doses by which a search goes.
+const (
+	wide      = 2.5  // of the two beside a limit: another is tried between them
+	closeLeap = 1.12 // the same, where the figure leaps
+	exact     = 1.05 // to either end of the interval of a dose that is known well enough
+)
+
+// searched returns the settings that a search has to run next.
 func (d *Design) searched(before []Visit) (open []Setting) {
 	for i, c := range d.Curves(before) {
 		if d.Shard.Of > 1 && i%d.Shard.Of != d.Shard.I-1 {
@@ -22,48 +24,87 @@ func (d *Design) searched(before []Visit) (open []Setting) {
 }
 
 func (d *Design) searchCurve(c Curve, before []Visit) (open []Setting) {
-	for _, s := range c.Doses {
-		if t := tallyOf(s, before); t.unfit <= d.Sweep.Retries && t.fit < d.Sweep.Repeats.Least {
-			open = append(open, s)
-		}
-	}
-	if open != nil {
-		return open
-	}
-	add := func(s Setting) {
-		if !slices.ContainsFunc(open, s.equal) && tallyOf(s, before).unfit <= d.Sweep.Retries {
-			open = append(open, s)
-		}
-	}
-	for _, l := range d.Limits {
-		points := d.Points(c, l.Figure, before)
-		i := slices.IndexFunc(points, func(p Point) bool { return l.holds(p.Mid) })
-		beside := points[max(i-1, 0) : i+1]
-		if i < 0 && len(points) > 0 {
-			beside = points[len(points)-1:]
-		}
-		undecided := false
-		for _, p := range beside {
-			if p.N < d.Sweep.Repeats.Most && !l.sure(p) && tallyOf(p.Setting, before).unfit <= d.Sweep.Retries {
-				undecided = true
-				add(p.Setting)
+	add := func(settings []Setting, repeats int) {
+		for _, s := range settings {
+			if t := tallyOf(s, before); t.fit < repeats && t.unfit <= d.Sweep.Retries && !slices.ContainsFunc(open, s.equal) {
+				open = append(open, s)
 			}
 		}
-		if i < 1 {
-			continue // nowhere, or everywhere
-		}
-		enough := closeEnough
-		if l.leaps(points[i-1], points[i]) {
-			enough = closeLeap
-		}
-		if undecided || points[i].Dose/points[i-1].Dose <= enough {
-			continue
-		}
-		if level, ok := d.scale.between(points[i-1].Dose, points[i].Dose); ok {
-			s := Setting{Levels: slices.Clone(points[i].Levels)}
-			s.Levels[d.Dose] = level
-			add(s)
-		}
+	}
+	add(c.Doses, d.Sweep.Repeats.Least)
+	for _, l := range d.Limits {
+		add(d.telling(l, d.Points(c, l.Figure, before)), d.Sweep.Repeats.Most)
 	}
 	return open
+}
+
+// telling returns the settings whose next runs tell most about a limit's dose; none if it is known.
+// The range is cut down until a line can be drawn through it. Then the runs go to both flanks of where
+// that line meets the limit, and all of them make it more exact.
+func (d *Design) telling(l Limit, points []Point) (out []Setting) {
+	c := Cross(l, points)
+	if c.Found {
+		a, b := c.beside[0], c.beside[1]
+		if ratio := b.Dose / a.Dose; ratio > wide || c.leap && ratio > closeLeap {
+			if s, dose := d.at(a.Setting, l.aim(c)); a.Dose < dose && dose < b.Dose {
+				return []Setting{s}
+			}
+		}
+		if !c.leap {
+			return d.flanks(c, points)
+		}
+	}
+	for _, p := range c.beside { // nothing lies between them: make sure of their sides
+		if !l.sure(p) {
+			out = append(out, p.Setting)
+		}
+	}
+	return out
+}
+
+// aim returns a dose between the two beside a crossing: where a line would meet the limit, but so
+// near their middle that each step cuts off a third of the range, whatever the curve is like.
+func (l Limit) aim(c Crossing) float64 {
+	a, b := c.beside[0].Dose, c.beside[1].Dose
+	if l.Figure.counts() || c.UpTo || b/a <= wide {
+		return math.Sqrt(a * b)
+	}
+	third := math.Cbrt(b / a)
+	return min(max(l.fit(c.beside).root(), a*third), b/third)
+}
+
+// flanks returns the settings to either side of a crossing that is not known well enough yet.
+func (d *Design) flanks(c Crossing, points []Point) (out []Setting) {
+	flank := math.Sqrt(c.reach)
+	alike := math.Sqrt(flank) // a dose that was run serves for one so near
+	spent := 0
+	for _, p := range points {
+		if apart(p.Dose, c.Dose) <= square(c.reach) {
+			spent += p.N
+		}
+	}
+	straight := c.beside[1].Dose/c.beside[0].Dose <= c.reach*alike
+	if straight && (c.Sure && c.High/c.Low <= exact*exact || spent >= 3*d.Sweep.Repeats.Most) {
+		return nil
+	}
+	for _, want := range []float64{max(c.Dose/flank, points[0].Dose), min(c.Dose*flank, points[len(points)-1].Dose)} {
+		s, dose := d.at(points[0].Setting, want)
+		if i := slices.IndexFunc(points, func(p Point) bool { return apart(p.Dose, dose) <= alike }); i >= 0 {
+			s = points[i].Setting
+		}
+		if dose > 0 {
+			out = append(out, s)
+		}
+	}
+	return out
+}
+
+// apart is the ratio of the greater of two numbers to the lesser.
+func apart(a, b float64) float64 { return max(a/b, b/a) }
+
+// at returns a setting like another, with a dose near the one that is wanted.
+func (d *Design) at(like Setting, want float64) (s Setting, dose float64) {
+	s.Levels = slices.Clone(like.Levels)
+	s.Levels[d.Dose] = d.scale.round(want)
+	return s, d.scale.value(s.Levels[d.Dose])
 }

@@ -10,6 +10,7 @@ var slowdowns = map[string]func(ms float64) float64{
 	"from the first on": func(ms float64) float64 { return 1 + ms/8 },
 	"a threshold":       func(ms float64) float64 { return 1 + math.Max(0, ms-6)/10 },
 	"a cliff":           func(ms float64) float64 { return 1 + 30/(1+math.Exp(-(ms-25)*1.5)) },
+	"less is worse":     func(ms float64) float64 { return math.Max(1, 20/ms) },
 	"slowly":            func(ms float64) float64 { return math.Pow(1+ms/3, 0.7) },
 }
 
@@ -32,38 +33,41 @@ func find(t *testing.T, w world, more string, slowdown func(float64) float64) (f
 	return found, len(done)
 }
 
-// TestSearchFindsWhatAFullGridFinds compares the doses of 10 % and 50 % loss, by 60 doses of
-// which each ran 10 times, with what a search finds.
-func TestSearchFindsWhatAFullGridFinds(t *testing.T) {
-	grid := "vary:\n  timeline.faults[0].disk.delay.add: [100us"
-	for i := 1; i < 60; i++ {
-		grid += ", " + scales[1].print(math.Round(1e5*math.Pow(1000, float64(i)/59)/1e3)*1e3)
-	}
+// TestSearchFindsTheDoses of 10 % and 50 % loss, with many seeds. A grid that is as exact has 60
+// doses, each run 10 times.
+func TestSearchFindsTheDoses(t *testing.T) {
+	const seeds, grid = 25, 610
+	d := design(t, "vary:\n  timeline.faults[0].disk.delay.add: [100us, 3ms, 100ms]\nsearch: true\nrepeats: 2 to 10\n"+zone)
 	for name, slowdown := range slowdowns {
-		t.Run(name, func(t *testing.T) {
-			w := world{noise: 0.03, seed: 3}
-			want, all := find(t, w, grid+"]\nrepeats: 10\n"+zone, slowdown)
-			got, runs := find(t, w, "vary:\n  timeline.faults[0].disk.delay.add: [100us, 3ms, 100ms]\nsearch: true\n"+zone, slowdown)
-			if runs > all/8 {
-				t.Errorf("%d runs, more than an eighth of %d", runs, all)
-			}
-			for i, c := range got {
-				off := c.Dose/want[i].Dose - 1
-				t.Logf("%s: %.2f ms (%.2f to %.2f), by the grid %.2f ms: %+.1f %%; %d of %d runs", c.Limit, c.Dose/1e6, c.Low/1e6, c.High/1e6, want[i].Dose/1e6, 100*off, runs, all)
-				if !c.Found || !want[i].Found || math.Abs(off) > 0.1 || c.Low > c.Dose || c.High < c.Dose {
-					t.Errorf("%+v\nwant %+v", c, want[i])
+		var near, held, runs int
+		for seed := range uint64(seeds) {
+			done := world{noise: 0.03, seed: seed}.of(slowdown, d).play(t, d)
+			runs += len(done)
+			for i, z := range d.Results(done, "").Zones {
+				crosses := func(a, b float64) bool {
+					return d.Limits[i].holds(1/slowdown(a/1e6)) != d.Limits[i].holds(1/slowdown(b/1e6))
+				}
+				if z.Found && crosses(z.Dose/1.1, z.Dose/0.9) {
+					near++
+				}
+				if z.Found && crosses(z.Low, z.High) {
+					held++
 				}
 			}
-		})
+		}
+		t.Logf("%s: of %d doses, %d are within 10 %% and %d in their interval; %d runs a search", name, 2*seeds, near, held, runs/seeds)
+		if near < 2*seeds*9/10 || held < 2*seeds*8/10 || runs/seeds > grid/8 {
+			t.Errorf("%s: want 90 %% within 10 %%, 80 %% in their interval, by %d runs", name, grid/8)
+		}
 	}
 }
 
 func TestASearchGoesOnWithoutADoseThatNeverCounts(t *testing.T) {
 	d := design(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 100ms]\nsearch: true\nretries: 1\n"+zone)
-	w := world{unfit: func(v Visit) bool { return !v.Control && v.Levels[0] == "10ms" }}
+	w := world{unfit: func(v Visit) bool { return !v.Control && v.Levels[0] != "1ms" && v.Levels[0] != "100ms" }}
 	done := w.of(slowdowns["a threshold"], d).play(t, d)
-	if got := tallyOf(Setting{Levels: []string{"10ms"}}, done); got.unfit != 2 || got.fit != 0 {
-		t.Errorf("%d visits at 10ms, want 2", got.unfit)
+	if r := d.Results(done, ""); r.Visits-r.Counted != 2*len(d.Limits) || !r.Zones[0].Found {
+		t.Errorf("%+v; want two visits of the dose that each limit asks for, and a zone by the others", r)
 	}
 }
 

@@ -28,10 +28,11 @@ type Line struct {
 	Points []sweep.Point
 }
 
-// A Zone is shaded from its dose on.
+// A Zone is shaded from its dose on, or up to it.
 type Zone struct {
 	Dose, Low, High float64
 	Text            string
+	UpTo            bool
 }
 
 // Size of a chart, in px: that of a column and a half of a paper at 96 px an inch.
@@ -244,6 +245,10 @@ func (z Zone) shade(on canvas, x axis) {
 	}
 	low, high := x.at(z.Low), x.at(z.High)
 	shade(low, high, 0.06)
+	if z.UpTo {
+		shade(x.at(x.min), low, 0.12)
+		return
+	}
 	shade(high, x.at(x.max), 0.12)
 }
 

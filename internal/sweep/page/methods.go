@@ -73,7 +73,10 @@ func Methods(d *sweep.Design, visits []sweep.Visit, r sweep.Results) (string, er
 		fmt.Fprintf(&b, "A setting was repeated until the interval of %s was within ±%s, or %d times; since the intervals decided when to stop, they hold the true value somewhat less often than 95 %%. ", d.Figure, quantity.Percent(d.Within*100), s.Repeats.Most)
 	}
 	if s.Search {
-		b.WriteString("The doses of limits were found by bisection, and read from the line between the two nearest on logarithmic scales. ")
+		b.WriteString("Doses were chosen by a search: it narrowed the range around each limit, then repeated doses on both sides of it. ")
+	}
+	if len(r.Zones) > 0 {
+		b.WriteString("The dose of a limit is where a weighted least-squares line through the visits near it meets the limit, with Fieller's 95 % interval; where the figure leaps or is a count, it is the geometric mean of the two doses beside it. ")
 	}
 	return strings.TrimSpace(b.String()), nil
 }

@@ -100,7 +100,7 @@ func chartOf(d *sweep.Design, f sweep.Figure, visits []sweep.Visit, zones []swee
 		}
 		for _, z := range zones {
 			if z.Limit == limit.Text && z.Found {
-				c.Zones = append(c.Zones, Zone{z.Dose, z.Low, z.High, strings.TrimSpace(z.Curve + " " + d.ShowDose(round(z.Dose)))})
+				c.Zones = append(c.Zones, Zone{z.Dose, z.Low, z.High, strings.TrimSpace(z.Curve + " " + d.ShowDose(round(z.Dose))), z.UpTo})
 			}
 		}
 	}
@@ -116,7 +116,11 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 		}
 		switch {
 		case z.Found:
-			text += fmt.Sprintf(" from %s on (%s to %s)", d.ShowDose(round(z.Dose)), d.ShowDose(round(z.Low)), d.ShowDose(round(z.High)))
+			side := "from " + d.ShowDose(round(z.Dose)) + " on"
+			if z.UpTo {
+				side = "up to " + d.ShowDose(round(z.Dose))
+			}
+			text += fmt.Sprintf(" %s (%s to %s)", side, d.ShowDose(round(z.Low)), d.ShowDose(round(z.High)))
 			if !z.Sure {
 				text += ", not surely: the figure is not known well enough beside it"
 			}

@@ -1,0 +1,118 @@
+package sweep
+
+import (
+	"math"
+	"slices"
+)
+
+// A Crossing is the dose at which a limit's sentence begins or ends to hold.
+type Crossing struct {
+	Limit  string    `json:"limit"`
+	Found  bool      `json:"found"`
+	Always bool      `json:"always,omitempty"` // it holds at the least dose already
+	UpTo   bool      `json:"up_to,omitempty"`  // it holds below the dose, as for a quota; else above
+	Dose   float64   `json:"dose,omitempty"`
+	Low    float64   `json:"dose_low,omitempty"`
+	High   float64   `json:"dose_high,omitempty"`
+	Sure   bool      `json:"sure,omitempty"`       // the dose's interval ends within the doses that were run
+	Back   []float64 `json:"turns_back,omitempty"` // doses further in the zone at which it does not hold
+	Runs   int       `json:"runs"`                 // of this curve
+
+	beside []Point // the two on either side of the dose, or the one at the curve's end that is nearest to it
+	leap   bool    // no line can be drawn between the two
+	reach  float64 // else see [line.reach]
+}
+
+// Cross finds where a curve crosses a limit. Its points are in the order of their doses.
+func Cross(l Limit, points []Point) Crossing {
+	c := l.rising(points)
+	if !c.Always || l.holds(points[len(points)-1].Mid) {
+		return c
+	}
+	// Less is worse: the same holds of the doses' reciprocals.
+	m := l.rising(mirrored(points))
+	if !m.Found {
+		return c
+	}
+	m.Always, m.UpTo, m.beside = true, true, mirrored(m.beside)
+	m.Dose, m.Low, m.High = 1/m.Dose, 1/m.High, 1/m.Low
+	for i, dose := range m.Back {
+		m.Back[i] = 1 / dose
+	}
+	return m
+}
+
+func mirrored(points []Point) (out []Point) {
+	for _, p := range slices.Backward(points) {
+		p.Dose = 1 / p.Dose
+		out = append(out, p)
+	}
+	return out
+}
+
+// rising finds from which dose on a limit holds.
+func (l Limit) rising(points []Point) Crossing {
+	c := Crossing{Limit: l.Text}
+	at := l.split(points)
+	for i, p := range points {
+		c.Runs += p.N
+		if i > at && !l.holds(p.Mid) && l.sure(p) && slices.ContainsFunc(points[at:i], l.beyond) {
+			c.Back = append(c.Back, p.Dose)
+		}
+	}
+	c.beside = points[max(at-1, 0):min(at+1, len(points))]
+	c.Always, c.Found = at == 0 && len(points) > 0, len(c.beside) == 2
+	if !c.Found {
+		return c
+	}
+	a, b := c.beside[0], c.beside[1]
+	if c.leap = l.leaps(a.Mid, b.Mid); c.leap {
+		c.Dose, c.Low, c.High, c.Sure = math.Sqrt(a.Dose*b.Dose), a.Dose, b.Dose, l.sure(a) && l.sure(b)
+		return c
+	}
+	least, most := points[0].Dose, points[len(points)-1].Dose
+	line := l.lineNear(points, at)
+	low, high := line.interval()
+	c.Dose, c.Low, c.High = line.root(), max(low, least), min(high, most)
+	c.Sure, c.reach = low >= least && high <= most, line.reach()
+	return c
+}
+
+// split returns the first point of the zone, or len(points) if there is none. Near the limit, noise
+// puts points on the wrong side: it is the place that leaves the least on the wrong side, up to the first
+// point that is surely beyond the limit.
+func (l Limit) split(points []Point) (at int) {
+	first := slices.IndexFunc(points, func(p Point) bool { return l.holds(p.Mid) })
+	if first < 0 {
+		return len(points)
+	}
+	end := slices.IndexFunc(points, l.beyond)
+	if end < 0 {
+		return first
+	}
+	at = first
+	wrong, least := 0.0, 0.0 // compared with a split at first
+	for i := first; i < end; i++ {
+		p := points[i]
+		off := float64(p.N) * math.Abs(l.excess(p.Mid))
+		if !l.holds(p.Mid) {
+			off = -off
+		}
+		if wrong += off; wrong < least {
+			at, least = i+1, wrong
+		}
+	}
+	return at
+}
+
+// sure reports whether the limit lies outside a point's interval.
+func (l Limit) sure(p Point) bool { return p.N > 1 && l.holds(p.Low) == l.holds(p.High) }
+
+// beyond reports whether the limit holds at a point, and noise is not the reason. What is counted,
+// such as an election, did happen.
+func (l Limit) beyond(p Point) bool { return l.holds(p.Mid) && (l.sure(p) || l.leaps(p.Mid, l.Value)) }
+
+// leap is by how much a figure may change between two points that a line is drawn through.
+const leap = 2
+
+func (l Limit) leaps(a, b float64) bool { return l.Figure.counts() || apart(a, b) > leap }
