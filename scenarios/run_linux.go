@@ -44,6 +44,10 @@ type Options struct {
 	// HoldPhase has the phase that is on last until the next value, which the record tells;
 	// may be nil.
 	HoldPhase <-chan struct{}
+
+	// CompareAt are times of the plan, in order, at which the replicas are compared while the load
+	// goes on. That takes up to a second, and CPU time of the nodes.
+	CompareAt []time.Duration
 }
 
 // Bounds of the steps that wait.
@@ -324,9 +328,11 @@ func (s *session) drive(ctx context.Context) error {
 	g.Go(func() error { return s.watchNodes(live) })
 	g.Go(func() error { return wrap("phases", s.announce(live)) })
 	g.Go(func() error { return s.awaitViolation(live) })
+	g.Go(func() error { return s.compareUnderLoad(live) })
 	g.Go(func() error { s.healWhenAsked(live); return nil })
 	g.Go(func() error { return wrap("hold a phase", s.holdWhenAsked(live)) })
 	err := g.Wait()
+	s.violated = errors.Is(err, errViolated)
 	if cause := context.Cause(ctx); cause != nil {
 		err = errors.Join(cause, err)
 	}
@@ -379,7 +385,6 @@ func (s *session) awaitViolation(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	case v := <-s.load.Violated():
-		s.violated = true
 		s.events.emit(run.Event{Type: run.Violated, Text: v.Text, Data: run.Pack(run.ViolatedData{
 			Op: v.Op, Returned: int64(v.Returned), Found: int64(v.Found),
 		})})

@@ -15,12 +15,12 @@ import (
 // once more, and close the history.
 func (s *session) settle(ctx context.Context) error {
 	within := readWithin
-	err := s.quiesce(ctx)
+	kind, err := run.Unsettled, s.quiesce(ctx)
 	if err == nil {
-		err = s.checkBoxes(ctx)
+		kind, err = "", s.checkBoxes(ctx)
 	}
 	if err != nil && ctx.Err() == nil {
-		s.events.emit(run.Event{Type: run.TestbedFailed, Text: "the nodes did not settle after the run: " + err.Error()})
+		s.events.emit(run.Event{Type: run.TestbedFailed, Kind: kind, Text: "the nodes did not settle after the run: " + err.Error()})
 		within = readHasty
 	}
 	s.compareReplicas(ctx, err == nil)
@@ -100,58 +100,6 @@ func led(leaders []string) string {
 		return "leader " + leaders[0]
 	}
 	return "leaders of its shards " + strings.Join(leaders, ", ")
-}
-
-// compareReplicas records the digest of every node's state, at the same log
-// index if the nodes get there in time. Nodes that did not settle are asked once.
-func (s *session) compareReplicas(ctx context.Context, settled bool) {
-	t, ok := s.target.(cluster.Replicated)
-	if !ok {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, boxWithin)
-	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		states, same := replicaStates(ctx, t, s.cluster.Nodes())
-		if !same && settled && ctx.Err() == nil {
-			select {
-			case <-ctx.Done():
-			case <-tick.C:
-			}
-			continue
-		}
-		for _, e := range states {
-			s.events.emit(e)
-		}
-		return
-	}
-}
-
-// replicaStates asks the nodes for the digests of their shards. same says that
-// they all are at one index of their log.
-func replicaStates(ctx context.Context, t cluster.Replicated, nodes []*cluster.Node) (states []run.Event, same bool) {
-	same = true
-	var first []cluster.Digest
-	for _, n := range nodes {
-		shards, err := t.Digests(ctx, n)
-		if err != nil {
-			states, same = append(states, run.Event{Type: run.ReplicaState, Node: n.Name(), Text: err.Error()}), false
-			continue
-		}
-		if first == nil {
-			first = shards
-		}
-		for i, one := range shards {
-			d := run.ReplicaData{Applied: one.Applied, SHA256: one.SHA256}
-			if len(shards) > 1 {
-				d.Shard = &i
-			}
-			states, same = append(states, run.Event{Type: run.ReplicaState, Node: n.Name(), Data: run.Pack(d)}), same && len(shards) == len(first) && one.Applied == first[i].Applied
-		}
-	}
-	return states, same
 }
 
 // checkBoxes asks the init of every node for a sign of life. One that hangs

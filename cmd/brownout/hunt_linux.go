@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 
+	"golang.org/x/sys/unix"
+
 	"brownout/faults"
 )
 
@@ -13,4 +15,11 @@ func hostFaults(ctx context.Context) (func(kind string) bool, error) {
 		can[row.Kind] = row.Verdict == faults.RowOK
 	}
 	return func(kind string) bool { return can[kind] }, context.Cause(ctx)
+}
+
+// diskFull reports whether a store below dir may have found no room: kvserver and etcd ask for
+// 64 MiB of log at once.
+func diskFull(dir string) bool {
+	var st unix.Statfs_t
+	return unix.Statfs(dir, &st) == nil && st.Bavail*uint64(st.Bsize) < 64<<20
 }

@@ -18,7 +18,7 @@ func TestHuntFindsAPlantedBug(t *testing.T) {
 	before, dir := hostFootprint(t), t.TempDir()
 	stdout, stderr, code := brownoutIn(t, dir, "hunt", "--for", "1m", "--seed", "1", "--out", "h", "--tries", "1", "--shrink", "20s", "-o", "json",
 		"--set", "target.config.bug=cas-ignores-expected", "--set", "target.config.allow_bugs=true")
-	var got struct{ Found []finding }
+	var got hunt.Report
 	if err := json.Unmarshal([]byte(stdout), &got); err != nil || code != 3 || len(got.Found) != 1 {
 		t.Fatalf("exit %d, %v:\n%s\n%s", code, err, stdout, stderr)
 	}
@@ -30,7 +30,7 @@ func TestHuntFindsAPlantedBug(t *testing.T) {
 		t.Errorf("the scenario that it wrote: exit %d\n%s%s", code, stdout, stderr)
 	}
 	left, err := os.ReadDir(filepath.Join(dir, "h"))
-	if err != nil || len(left) != 2 { // the scenario and the run
+	if err != nil || len(left) != 3 { // the scenario, the run and the report
 		t.Errorf("%v, %v", left, err)
 	}
 	if left := awaitClean(t, before, 2*time.Second); len(left) > 0 {

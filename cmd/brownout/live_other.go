@@ -32,3 +32,5 @@ func standing(context.Context) []runRow                             { return []r
 func traceLive(context.Context, string, string, traceOptions) error { return errNeedsLinux }
 func hostFaults(context.Context) (func(string) bool, error)         { return nil, errNeedsLinux }
 func diagnoseLive(context.Context, string, liveOptions) error       { return errNeedsLinux }
+
+func diskFull(string) bool { return false }

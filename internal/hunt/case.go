@@ -2,6 +2,7 @@ package hunt
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,17 +25,23 @@ type Case struct {
 	After    time.Duration // load after the last one
 }
 
-// Quiet is the time without faults after each plan, in which the store must come back. A store
-// that is whole and stores nothing for 5 s of it hangs.
-const Quiet = 6500 * time.Millisecond
-
-const before = time.Second
+const (
+	// Quiet is the time without faults after each plan.
+	Quiet = 6500 * time.Millisecond
+	// comeBack is the part of it that the store has: one that is whole and stores nothing for so long hangs.
+	comeBack = 5 * time.Second
+	// breath is a time without faults that is just enough for an election.
+	breath = 1500 * time.Millisecond
+	// before is the load before the first plan.
+	before = 2 * time.Second
+)
 
 // A Session is one run that plays plans in turn on a standing cluster.
 type Session struct {
 	Case
-	Plans  []Plan
-	starts []time.Duration // of the plans, as events count
+	Plans   []Plan
+	starts  []time.Duration // of the plans, as events count
+	leaders []string        // at these times, once it was played
 }
 
 // NewSession lays plans out, each after a quiet time, in a case with the settings, nodes and rate of
@@ -62,16 +69,21 @@ func (s Session) Until(at int64) []Plan {
 	return s.Plans[:n]
 }
 
-// Suspects returns what may be the cause of a failure that was seen at a time, from the smallest
-// on: the load alone, the last plan before it, the last two, all of them.
-func (s Session) Suspects(at int64) (out []Case) {
-	plans, seen := s.Until(at), -1
-	for _, n := range []int{0, 1, 2, len(plans)} {
-		if n = min(n, len(plans)); n > seen {
-			out, seen = append(out, NewSession(s.Case, plans[len(plans)-n:]).Case), n
-		}
+// idOf returns what a run calls the main fault of a plan.
+func (s Session) idOf(plan int) string {
+	n := s.Plans[plan].Main
+	for _, p := range s.Plans[:plan] {
+		n += len(p.Faults)
 	}
-	return out
+	return fmt.Sprint("f", n+1)
+}
+
+// checks returns when the store has had its time to come back, after each plan.
+func (s Session) checks() (at []time.Duration) {
+	for i, p := range s.Plans {
+		at = append(at, s.starts[i]+p.length()+comeBack)
+	}
+	return at
 }
 
 // Length is how long the load lasts.
@@ -135,19 +147,37 @@ func (c Case) File(source []byte, comment string) []byte {
 	return out.Bytes()
 }
 
-// without returns the case without n of its faults. The others move together, so that the load
-// before the first of them stays as long.
+// without returns the case without n of its faults. The others move together, so that no time
+// without faults is longer than the longest was.
 func (c Case) without(i, n int) Case {
+	gap := c.longestGap()
 	c.Faults = slices.Delete(slices.Clone(c.Faults), i, min(i+n, len(c.Faults)))
-	if len(c.Faults) == 0 {
-		return c
+	return c.closer(max(gap, breath))
+}
+
+// inOrder returns the faults by their start.
+func (c Case) inOrder() []Fault {
+	return slices.SortedStableFunc(slices.Values(c.Faults), func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
+}
+
+// longestGap is the longest time between two faults in which none is in force.
+func (c Case) longestGap() (gap time.Duration) {
+	end := time.Duration(0)
+	for _, f := range c.inOrder() {
+		gap, end = max(gap, f.At-end), max(end, f.end())
 	}
-	first := c.Faults[0].At
-	for _, f := range c.Faults {
-		first = min(first, f.At)
-	}
+	return gap
+}
+
+// closer returns the case with its first fault at 0, and no longer times between faults than gap.
+func (c Case) closer(gap time.Duration) Case {
+	c.Faults = c.inOrder()
+	var sooner, latest time.Duration
 	for i := range c.Faults {
-		c.Faults[i].At -= first
+		f := &c.Faults[i]
+		sooner = max(sooner, f.At-latest)
+		f.At -= sooner
+		latest = max(latest, f.end()+gap)
 	}
 	return c
 }

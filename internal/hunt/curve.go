@@ -1,12 +1,5 @@
 package hunt
 
-import (
-	"cmp"
-	"slices"
-
-	"brownout/internal/blindtest"
-)
-
 // A Step is a plan that is cut after one of its faults, and how often it then fails.
 type Step struct {
 	Last   string `json:"last"` // the kind of the last fault that is left; "" for the load alone
@@ -15,13 +8,13 @@ type Step struct {
 }
 
 // Ratio returns how often the step fails.
-func (s Step) Ratio() blindtest.Ratio { return blindtest.Ratio{Hits: s.Failed, N: s.Tries} }
+func (s Step) Ratio() Rate { return Rate{Hits: s.Failed, N: s.Tries} }
 
 // Curve cuts a case after each of its faults, in the order of their time, and measures how often
 // it then fails. What is measured of the whole case is its last step. After an error it returns the
 // steps so far, with the error.
-func Curve(c Case, whole blindtest.Ratio, tries int, fails Fails) (steps []Step, err error) {
-	faults := slices.SortedStableFunc(slices.Values(c.Faults), func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
+func Curve(c Case, whole Rate, tries int, fails Fails) (steps []Step, err error) {
+	faults := c.inOrder()
 	last := ""
 	for n, f := range faults {
 		c.Faults = faults[:n]

@@ -1,8 +1,11 @@
 // Package hunt makes plans of faults that nobody thought of, and the smallest one of a plan that
 // breaks a store's promise.
 //
-// All here is a pure function of a seed, of what was played before, and of whether a plan fails.
-// The command that plays plans passes that as a function.
+//	Drawer ─plans─► Session ─Bed.Play─► Outcome ─► Tally, Report
+//	                                       └─broken─► Reproduce ─► Shrink ─► Confirm ─► Curve ─► scenario file
+//
+// What is played follows from a seed, from what was played before, and from whether a plan fails.
+// Nothing here needs root: the command passes the [Bed] that makes runs.
 package hunt
 
 import (
@@ -29,6 +32,7 @@ type Coverage map[Cell]int
 type Plan struct {
 	Cell   Cell
 	Faults []Fault // their times count from the plan's start
+	Main   int     // the one of them that Cell names
 
 	// Survivable says that no more than a minority of the nodes is hurt at once. The store must
 	// answer again soon after it. After others it must only have lost and mixed up nothing.
@@ -165,6 +169,7 @@ func (d *Drawer) plan(r dice, c Cell) Plan {
 			at = r.time(100*time.Millisecond, opener.For)
 		}
 	}
+	p.Main = len(p.Faults)
 	p.Faults = append(p.Faults, d.fault(r, c.Family, who, at))
 	if !p.Survivable && r.IntN(2) == 0 {
 		other := d.ways[r.IntN(len(d.ways))]

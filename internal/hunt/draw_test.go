@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -116,11 +115,11 @@ func TestSuspects(t *testing.T) {
 		want []int // faults of each suspect
 	}{
 		{"before any plan", 0, []int{0}},
-		{"during the first", int64(time.Second), []int{0, count(plans[:1])}},
-		{"at the end", 1 << 62, []int{0, count(plans[3:]), count(plans[2:]), count(plans)}},
+		{"during the first", int64(before), []int{0, count(plans[:1])}},
+		{"at the end", 1 << 62, []int{0, count(plans[3:]), count(plans[2:]), count(plans), count(plans)}},
 	} {
 		var got []int
-		for _, c := range s.Suspects(tt.at) {
+		for _, c := range NewSession(s.Case, s.Until(tt.at)).Suspects() {
 			got = append(got, len(c.Faults))
 		}
 		if !slices.Equal(got, tt.want) {

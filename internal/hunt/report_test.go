@@ -1,14 +1,12 @@
-package main
+package hunt
 
 import (
 	"strings"
 	"testing"
-
-	"brownout/internal/hunt"
 )
 
 func TestCurveOfFaultsIsDrawn(t *testing.T) {
-	f := &finding{Kind: "stale read", Curve: []hunt.Step{{Tries: 10}, {Last: "net.partition", Failed: 3, Tries: 10}, {Last: "process.kill", Failed: 10, Tries: 10}}}
+	f := &Finding{Kind: "stale read", Curve: []Step{{Tries: 10}, {Last: "net.partition", Failed: 3, Tries: 10}, {Last: "process.kill", Failed: 10, Tries: 10}}}
 	svg := curveOf(f).SVG()
 	for _, want := range []string{"stale read", ">none<", ">net.partition<", ">process.kill<", ">100 %<"} {
 		if !strings.Contains(svg, want) {

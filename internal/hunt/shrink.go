@@ -14,19 +14,29 @@ import (
 // ends all trying.
 type Fails func(Case) (bool, error)
 
-// Reproduce returns the first of the cases that fails again, and how often it did in so many tries.
-// Cases come from the smallest to the one that was seen to fail. If none does, the ratio has no hits.
-func Reproduce(cases []Case, tries int, fails Fails) (c Case, r blindtest.Ratio, err error) {
-	for _, c = range cases {
-		if r, err = Measure(c, tries, fails); r.Hits > 0 || err != nil {
-			break
+// A Rate is how often a case failed, of how many tries.
+type Rate = blindtest.Ratio
+
+// rounds is how often all suspects get their tries before a failure counts as too rare.
+const rounds = 4
+
+// Reproduce returns the first of the cases that fails again, and how often it did. Cases come from
+// the smallest to the one that was seen to fail, and each gets so many tries in turn, for several
+// rounds. If none fails, the rate has no hits.
+func Reproduce(cases []Case, tries int, fails Fails) (c Case, r Rate, err error) {
+	for round := range rounds {
+		for _, c = range cases {
+			r, err = Measure(c, tries, fails)
+			if r.N += round * tries; r.Hits > 0 || err != nil {
+				return c, r, err
+			}
 		}
 	}
-	return c, r, err
+	return c, r, nil
 }
 
 // Measure returns how often a case fails, of so many tries or of those before an error.
-func Measure(c Case, tries int, fails Fails) (r blindtest.Ratio, err error) {
+func Measure(c Case, tries int, fails Fails) (r Rate, err error) {
 	for range tries {
 		hit, err := fails(c)
 		if err != nil {
@@ -49,8 +59,8 @@ const (
 // Still returns a test whether a smaller case fails about as often as one that fails at this
 // rate. It tries as often as the answer takes: Wald's sequential test of the rate against a
 // quarter of it.
-func Still(rate blindtest.Ratio, fails Fails) Fails {
-	high := min(max(float64(rate.Hits)/float64(rate.N), 0.1), 0.95) // a few tries prove neither 0 nor 1
+func Still(rate Rate, fails Fails) Fails {
+	high := max(float64(rate.Hits)/(float64(rate.N)+0.5), 0.1) // a few tries prove neither 0 nor 1
 	low := high / drop
 	enough := math.Log((1 - wrong) / wrong)
 	return func(c Case) (bool, error) {
@@ -104,7 +114,13 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 			}
 		}
 	}
-	shorten(time.Second, func(c *Case) *time.Duration { return &c.After }) // first, for it makes all other tries quicker
+	if less := c; c.After > 2*breath { // first what makes all other tries quicker
+		less.After = 2 * breath
+		try(less)
+	}
+	if c.longestGap() > breath {
+		try(c.closer(breath))
+	}
 	remove := func(n int) {
 		for i := 0; i < len(c.Faults) && failed == nil; {
 			if !try(c.without(i, n)) {
@@ -130,6 +146,7 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 		shorten(shortest, func(c *Case) *time.Duration { return &c.Faults[i].For })
 		shorten(0, func(c *Case) *time.Duration { return &c.Faults[i].At })
 	}
+	shorten(time.Second, func(c *Case) *time.Duration { return &c.After })
 	for less := c; c.Rate > 50; {
 		if less.Rate = c.Rate / 2; !try(less) {
 			break
@@ -140,7 +157,7 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 
 // Confirm measures how often the last of some cases fails. If it never does, steps to it were decided wrongly, and
 // it goes back by half of them, up to the first.
-func Confirm(cases []Case, tries int, fails Fails) (c Case, r blindtest.Ratio, err error) {
+func Confirm(cases []Case, tries int, fails Fails) (c Case, r Rate, err error) {
 	for i := len(cases) - 1; ; i /= 2 {
 		c = cases[i]
 		if r, err = Measure(c, tries, fails); r.Hits > 0 || err != nil || i == 0 {
@@ -150,8 +167,11 @@ func Confirm(cases []Case, tries int, fails Fails) (c Case, r blindtest.Ratio, e
 }
 
 // Comment says in a scenario file what it shows and how often, also when it is cut after a fault.
-func Comment(what string, r blindtest.Ratio, cut []Step) string {
+func Comment(what string, r Rate, cut []Step) string {
 	text := fmt.Sprintf("Found by brownout hunt: %s\n\nIt was seen in %s of its runs.", what, r)
+	if r.N == 0 {
+		text = fmt.Sprintf("Found by brownout hunt: %s\n\nThe hunt ended before its rate was measured.", what)
+	}
 	for _, s := range cut[:max(0, len(cut)-1)] {
 		text += fmt.Sprintf("\nCut after %s: in %d of %d.", cmp.Or(s.Last, "no fault at all"), s.Failed, s.Tries)
 	}

@@ -104,7 +104,7 @@ func TestReproduce(t *testing.T) {
 		rate blindtest.Ratio
 	}{
 		{"the first that fails", 2, 2, blindtest.Ratio{Hits: 2, N: 4}},
-		{"none fails", 9, 3, blindtest.Ratio{N: 4}},
+		{"none fails", 9, 3, blindtest.Ratio{N: 4 * rounds}},
 	} {
 		n := 0
 		c, r, err := Reproduce(cases, 4, func(c Case) (bool, error) { n++; return c.Nodes >= tt.from && n%2 == 0, nil })
@@ -140,5 +140,23 @@ func TestFileIsTheScenario(t *testing.T) {
 	}
 	if lines := strings.Count(string(file), "\n"); lines > 30 || !strings.HasPrefix(string(file), "# Found by brownout hunt: stale read\n#\n# It was seen in 90.0 % (9 of 10") {
 		t.Errorf("%d lines:\n%s", lines, file)
+	}
+}
+
+func TestFaultsMoveTogether(t *testing.T) {
+	const s = time.Second
+	c := Case{Faults: []Fault{{At: 0, For: 3 * s}, {At: s, For: s}, {At: 9 * s, For: s}, {At: 16 * s, For: s}}}
+	for _, tt := range []struct {
+		name string
+		got  Case
+		want []time.Duration
+	}{
+		{"closer", c.closer(s), []time.Duration{0, s, 4 * s, 6 * s}},
+		{"without the first two", c.without(0, 2), []time.Duration{0, 7 * s}},
+		{"without one in the middle", c.without(2, 1), []time.Duration{0, s, 9 * s}},
+	} {
+		if !slices.EqualFunc(tt.got.Faults, tt.want, func(f Fault, at time.Duration) bool { return f.At == at }) {
+			t.Errorf("%s: %v, want them at %v", tt.name, tt.got.Faults, tt.want)
+		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"errors"
 	"io/fs"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -12,51 +11,12 @@ import (
 	"brownout/internal/run"
 )
 
-// A Promise is what a store can break.
-type Promise string
-
-// Promises.
-const (
-	Safety   Promise = "safety"   // what clients saw is linearizable, no acknowledged write is lost, replicas are equal
-	Liveness Promise = "liveness" // it answers when nothing hurts it any more
-	Uptime   Promise = "uptime"   // its program does not end by itself
-)
-
-// Broken says which promise a run broke, and at which time of the run that was seen; "" for none.
-func Broken(res run.Result) (p Promise, at int64) {
-	switch {
-	case res.Verdict == run.Violation:
-		if v := res.Consistency.Violations; len(v) > 0 && v[0].At > 0 {
-			return Safety, v[0].At
-		}
-		return Safety, math.MaxInt64 // at its end
-	case res.Verdict == run.Fail && res.Reason == run.Hang:
-		return Liveness, res.Progress.Start
-	case res.Verdict == run.Fail && res.Reason == run.NodeEnded:
-		return Uptime, math.MaxInt64
-	}
-	return "", 0
-}
-
-// Kind names what a run broke, in a few words.
-func Kind(res run.Result) string {
-	if v := res.Consistency.Violations; len(v) > 0 {
-		return v[0].Label
-	}
-	return strings.ReplaceAll(string(res.Reason), "_", " ")
-}
-
-// Kept reports whether a run shows that the store kept its promises. Whether a fault was as
-// strong as asked does not matter here.
-func Kept(res run.Result) bool {
-	return res.Consistency.Verdict == "ok" && res.Durability.Verdict == "ok"
-}
-
 // A Tally is what a hunt has played so far.
 type Tally struct {
-	Plans   int
-	Played  Coverage
-	Moments []Met
+	Plans    int
+	Compared int // plans after which all replicas were found equal
+	Played   Coverage
+	Moments  []Met
 }
 
 // Met says how many plans were to hit a moment, and how many did.
@@ -101,6 +61,12 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 			continue // the run ended before it
 		}
 		t.Plans++
+		if slices.ContainsFunc(events, func(e run.Event) bool { return e.Type == run.ReplicasEqual && end <= e.T && e.T < end+int64(Quiet) }) {
+			t.Compared++
+		}
+		if id := s.idOf(i); !seen(events, func(e run.Event) bool { return e.Type == run.FaultFired && e.Fault == id }) {
+			continue // the fault of its combination came too late, or found no node in its role
+		}
 		t.Played[p.Cell]++
 		at := slices.IndexFunc(moments, func(m moment) bool { return m.name == p.Cell.Moment })
 		m, met := moments[at], &t.Moments[at]

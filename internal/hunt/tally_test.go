@@ -2,7 +2,6 @@ package hunt
 
 import (
 	"encoding/json"
-	"math"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -11,41 +10,24 @@ import (
 	"brownout/internal/run"
 )
 
-func TestBroken(t *testing.T) {
-	for _, tt := range []struct {
-		name string
-		res  run.Result
-		want Promise
-		at   int64
-	}{
-		{"a pass", run.Result{Verdict: run.Pass}, "", 0},
-		{"a fault that was not seen", run.Result{Verdict: run.Inconclusive, Reason: run.FaultNotSeen}, "", 0},
-		{"a stale read", run.Result{Verdict: run.Violation, Consistency: run.Consistency{Violations: []run.Conflict{{At: 7}}}}, Safety, 7},
-		{"replicas that differ", run.Result{Verdict: run.Violation, Reason: run.ReplicasDiffer}, Safety, math.MaxInt64},
-		{"a hang", run.Result{Verdict: run.Fail, Reason: run.Hang, Progress: run.Progress{Start: 9}}, Liveness, 9},
-		{"a crash", run.Result{Verdict: run.Fail, Reason: run.NodeEnded}, Uptime, math.MaxInt64},
-	} {
-		if got, at := Broken(tt.res); got != tt.want || at != tt.at {
-			t.Errorf("%s: %q at %d, want %q at %d", tt.name, got, at, tt.want, tt.at)
-		}
-	}
-}
-
 // TestTally counts a run that ended during its third plan.
 func TestTally(t *testing.T) {
 	zero := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	plans := []Plan{
 		{Cell: Cell{"disk", leader, "election"}, Faults: []Fault{{For: time.Second}}},
 		{Cell: Cell{"net", follower, "snapshot install"}, Faults: []Fault{{For: time.Second}}},
+		{Cell: Cell{"net", leader, "start"}, Faults: []Fault{{For: time.Second}, {At: time.Second}}, Main: 1},
 		{Cell: Cell{"net", leader, "calm"}, Faults: []Fault{{For: time.Second}}},
 	}
 	s := NewSession(Case{Nodes: 3}, plans)
 	var events strings.Builder
 	for _, e := range []run.Event{
 		{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{ZeroTime: zero.Format(time.RFC3339Nano)})},
-		{Type: run.FaultFired, T: s.starts[0].Nanoseconds() + 1},
-		{Type: run.FaultFired, T: s.starts[1].Nanoseconds() + 1},
+		{Type: run.FaultFired, Fault: "f1", T: s.starts[0].Nanoseconds() + 1},
+		{Type: run.ReplicasEqual, T: s.checks()[0].Nanoseconds()},
+		{Type: run.FaultFired, Fault: "f2", T: s.starts[1].Nanoseconds() + 1},
 		{Type: run.LeaderChanged, T: s.starts[1].Nanoseconds() + 2, Data: run.Pack(run.LeaderData{Term: 2})}, // not in the first plan
+		{Type: run.FaultFired, Fault: "f3", T: s.starts[2].Nanoseconds() + 1},
 	} {
 		b, err := json.Marshal(e)
 		if err != nil {
@@ -56,7 +38,7 @@ func TestTally(t *testing.T) {
 	log := zero.Add(s.starts[1]+time.Second).Format("2006-01-02T15:04:05.000Z") + " [INFO]  n2.raft: Installed remote snapshot\nnot a line of a log\n"
 	tally := NewTally()
 	err := tally.Add(s, fstest.MapFS{run.EventsFile: {Data: []byte(events.String())}, run.NodesDir + "/n2/stderr.log": {Data: []byte(log)}})
-	if err != nil || tally.Plans != 2 || tally.Played[plans[2].Cell] != 0 {
+	if err != nil || tally.Plans != 3 || tally.Compared != 1 || tally.Played[plans[2].Cell] != 0 {
 		t.Errorf("%d plans, %v, %v", tally.Plans, tally.Played, err)
 	}
 	for _, m := range tally.Moments {

@@ -44,7 +44,7 @@ var ways = []way{
 	{"cpu", "cpu.steal", "on: {who}, percent: {50..95}%, burst: {10ms..300ms}", shortest},
 	{"memory", "memory.oom", "on: {who}, restart: {for}", shortest},
 	{"memory", "memory.pressure", "on: {who}, limit: {4..32}MiB", shortest},
-	{"clock", "clock.offset", "on: {who}, add: {1s..1000h}", shortest},
+	{"clock", "clock.offset", "on: {who}, add: {1s..1000h}", 3 * time.Second}, // it begins with a restart
 }
 
 // Roles of the nodes that a fault hurts.

@@ -26,8 +26,9 @@ const (
 	NodeStarted   EventType = "node.started"   // Node
 	NodeReady     EventType = "node.ready"     // Node
 	NodeExited    EventType = "node.exited"    // Node, Text = cause, Data: [ExitData]
-	TestbedFailed EventType = "testbed.failed" // Text: a part of brownout itself failed (wire died, slowfs died, ...)
-	ReplicaState  EventType = "replica.state"  // Node, Data: [ReplicaData], after the nodes have settled; Text = why it is not known
+	TestbedFailed EventType = "testbed.failed" // Text: a part of brownout itself failed (wire died, slowfs died, ...), or Kind is [Unsettled]
+	ReplicaState  EventType = "replica.state"  // Node, Data: [ReplicaData], after the nodes have settled, or of two that differ before; Text = why it is not known
+	ReplicasEqual EventType = "replicas.equal" // all were compared while the load went on
 	NodeStood     EventType = "node.stood"     // Node ("" for all), Data: [StoodData]; whether a fault did it is judged later
 	FinalReads    EventType = "final.reads"    // Data: [FinalReadsData]
 	HostNoise     EventType = "host.noise"     // Data: [HostData]; Phase when it was measured
@@ -37,6 +38,9 @@ const (
 	RunEnded      EventType = "run.ended"      // Text: "" or why early
 	Note          EventType = "note"           // Text
 )
+
+// Unsettled is the Kind of a [TestbedFailed] event that says that the nodes did not agree after the last heal.
+const Unsettled = "unsettled"
 
 // An Event is one line of events.jsonl.
 type Event struct {

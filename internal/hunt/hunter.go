@@ -1,0 +1,231 @@
+package hunt
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"brownout/internal/run"
+)
+
+// A Bed plays cases.
+type Bed interface {
+	// Source returns the scenario of a case with more overrides, or why there can be none.
+	Source(c Case, more ...string) ([]byte, error)
+	// Play makes a run. One that left nothing to judge has only Why; an error ends the hunt.
+	// Several may go on at once.
+	Play(ctx context.Context, r Round) (run.Result, error)
+}
+
+// A Round is one run that a hunt asks for.
+type Round struct {
+	Case
+	Seed      uint64
+	Dir       string
+	Label     string          // of its progress; "" to show none
+	Again     bool            // it repeats what was found
+	CompareAt []time.Duration // when the replicas are compared, beside the run's end
+}
+
+// Options say how long a hunt goes on.
+type Options struct {
+	Dir     string        // of what is found
+	For     time.Duration // without repeating and shrinking
+	Collect bool          // go on after a broken promise
+	Shrink  time.Duration // for each finding; 0: it is neither repeated nor made smaller
+	Tries   int           // runs that a rate is measured with
+	Jobs    int           // runs at a time while a plan is repeated and made smaller
+}
+
+// A Hunter looks for plans that break a promise.
+type Hunter struct {
+	Options
+	Bed    Bed
+	Drawer *Drawer
+	Like   Case   // has the nodes and the rate of all runs
+	Vary   string // the kind of target, if its settings take turns; see [Turns]
+	Say    func(after time.Duration, line string)
+
+	began  time.Time
+	tally  *Tally
+	report Report
+}
+
+const (
+	// plansPerRun is how many plans a cluster lives for. What it has recorded is judged as a whole.
+	plansPerRun = 10
+	// mostUnjudged runs in a row end a hunt: the next would end alike.
+	mostUnjudged = 3
+)
+
+func errUnjudged(why string) error {
+	return fmt.Errorf("%d runs in a row could not be judged; the last: %s", mostUnjudged, why)
+}
+
+// First returns what the first run plays.
+func (h *Hunter) First() Case { return h.session(0, h.For, Coverage{}).Case }
+
+// session draws the plans of a run that has so much time.
+func (h *Hunter) session(number int, left time.Duration, played Coverage) Session {
+	like := h.Like
+	like.Settings = Turns(h.Vary, number)
+	plans := h.Drawer.Draw(number, plansPerRun, played)
+	s := NewSession(like, plans)
+	for len(plans) > 1 && s.Length() > left {
+		plans = plans[:len(plans)-1]
+		s = NewSession(like, plans)
+	}
+	return s
+}
+
+// Run plays plans until the time is over or a promise is broken. The report holds after an error,
+// too, which says why the hunt could not go on.
+func (h *Hunter) Run(ctx context.Context) (Report, error) {
+	h.began, h.tally = time.Now(), NewTally()
+	h.report = Report{Seed: h.Drawer.Seed, Found: []Finding{}, Stuck: []Stuck{}, Unjudged: []Unjudged{}}
+	err := h.search(ctx)
+	if err != nil {
+		h.report.Stopped = err.Error()
+	}
+	h.save()
+	return h.report, err
+}
+
+func (h *Hunter) search(ctx context.Context) error {
+	unjudged := 0 // in a row
+	for n := 0; ctx.Err() == nil && (h.Collect || len(h.report.Found) == 0); n++ {
+		left := h.For - time.Since(h.began)
+		s := h.session(n, left, h.tally.Played)
+		if n > 0 && s.Length() > left {
+			return nil
+		}
+		r := Round{
+			Case: s.Case, Seed: h.Drawer.Seed + uint64(n), CompareAt: s.checks(),
+			Dir: filepath.Join(h.Dir, fmt.Sprintf("run-%d", n+1)), Label: fmt.Sprintf("run %d", n+1),
+		}
+		o, err := h.play(ctx, r)
+		if err != nil {
+			return err
+		}
+		if ctx.Err() != nil && o.Broken == "" {
+			return os.RemoveAll(r.Dir)
+		}
+		if err := h.take(ctx, s, r, o); err != nil {
+			return err
+		}
+		h.save()
+		if o.known() {
+			unjudged = 0
+		} else if unjudged++; unjudged == mostUnjudged {
+			return errUnjudged(o.Why)
+		}
+	}
+	return nil
+}
+
+// played is a round that is over.
+type played struct {
+	Outcome
+	events []run.Event
+}
+
+func (h *Hunter) play(ctx context.Context, r Round) (played, error) {
+	res, err := h.Bed.Play(ctx, r)
+	if err != nil || res.Verdict == "" {
+		return played{Outcome: Outcome{Why: res.Why}}, err
+	}
+	events, err := run.ReadEvents(os.DirFS(r.Dir))
+	return played{OutcomeOf(res, events), events}, err
+}
+
+// take adds a run to the report. Only the record of one that kept all promises is removed.
+func (h *Hunter) take(ctx context.Context, s Session, r Round, o played) error {
+	h.report.Runs++
+	if !o.known() {
+		h.report.Unjudged = append(h.report.Unjudged, Unjudged{Run: r.Dir, Why: o.Why})
+		h.say("%s: not known whether it kept its promises: %s; kept in %s", r.Label, o.Why, r.Dir)
+		return nil
+	}
+	s.Plans = s.Until(o.At) // the store was broken for those that followed
+	if err := h.tally.Add(s, os.DirFS(r.Dir)); err != nil {
+		return err
+	}
+	s = s.AsPlayed(o.events, o.At)
+	survivable := len(s.Plans) == 0 || s.Plans[len(s.Plans)-1].Survivable
+	switch {
+	case o.Kept:
+		h.sum()
+		h.say("%s: %d plans, %d in all, kept all promises; %s", r.Label, len(s.Plans), h.tally.Plans, h.report.progress())
+		return os.RemoveAll(r.Dir)
+	case o.Stuck, o.Broken == Liveness && !survivable:
+		return h.stuck(s, Stuck{Run: r.Dir, Why: o.Why, Survivable: survivable}, r.Seed)
+	}
+	return h.caught(ctx, s, Finding{Promise: o.Broken, Kind: o.Kind, Why: o.Why, Run: r.Dir})
+}
+
+// stuck writes the last plan of a store that did not come back as a scenario.
+func (h *Hunter) stuck(s Session, st Stuck, seed uint64) (err error) {
+	name := fmt.Sprintf("stuck-%d", len(h.report.Stuck)+1)
+	st.File, err = h.write(s.last(1), name, seed, "The last plan of a hunt before the store did not come back. It was not repeated.")
+	h.report.Stuck = append(h.report.Stuck, st)
+	h.say("the store did not come back: %s; its logs are in %s, the plan in %s; going on with a new cluster",
+		st.Why, filepath.Join(st.Run, run.NodesDir), cmp.Or(st.File, st.Run))
+	return err
+}
+
+// caught takes down a broken promise. If no finding is like it, it is repeated and made smaller.
+func (h *Hunter) caught(ctx context.Context, s Session, f Finding) error {
+	f.After, f.Plans = int64(time.Since(h.began)), h.tally.Plans
+	h.say("found after %d plans: %s; kept in %s", f.Plans, f.Why, f.Run)
+	if slices.ContainsFunc(h.report.Found, func(o Finding) bool { return o.Kind == f.Kind }) {
+		return nil
+	}
+	h.report.Found = append(h.report.Found, f)
+	if h.Shrink <= 0 {
+		return nil
+	}
+	h.save()
+	paused := time.Now()
+	defer func() { h.began = h.began.Add(time.Since(paused)) }()
+	if err := h.reduce(ctx, s, &h.report.Found[len(h.report.Found)-1]); !errors.Is(err, context.Cause(ctx)) {
+		return err
+	}
+	return nil
+}
+
+// write saves a case as a scenario, and returns its path.
+func (h *Hunter) write(c Case, name string, seed uint64, comment string) (string, error) {
+	source, err := h.Bed.Source(c, "name="+name, fmt.Sprintf("seed=%d", seed))
+	if err != nil {
+		return "", err
+	}
+	path := filepath.Join(h.Dir, name+".yaml")
+	if err := os.WriteFile(path, c.File(source, comment), 0o644); err != nil {
+		return "", err
+	}
+	return path, nil
+}
+
+// sum brings the report's counts up to date.
+func (h *Hunter) sum() {
+	r, cells := &h.report, h.Drawer.Cells()
+	r.Took, r.Plans, r.Compared = int64(time.Since(h.began)), h.tally.Plans, h.tally.Compared
+	r.Moments, r.Cells, r.Never = h.tally.Moments, len(cells), h.tally.Never(cells)
+}
+
+// save writes the report, so that a hunt that is killed leaves what it knew.
+func (h *Hunter) save() {
+	if h.sum(); h.report.Runs == 0 {
+		return
+	}
+	if err := run.WriteDocument(filepath.Join(h.Dir, ReportFile), h.report); err != nil {
+		h.say("%v", err) // it is printed all the same
+	}
+}
+
+func (h *Hunter) say(format string, a ...any) { h.Say(time.Since(h.began), fmt.Sprintf(format, a...)) }

@@ -1,0 +1,44 @@
+package hunt
+
+import (
+	"testing"
+	"time"
+
+	"brownout/internal/run"
+)
+
+const second = int64(time.Second)
+
+// sound is the result of a run whose history is in order.
+var sound = run.Result{Verdict: run.Inconclusive, Reason: run.FaultNotSeen, Consistency: run.Consistency{Verdict: "ok"}, Durability: run.Durability{Verdict: "ok"}}
+
+func exit(at int64, expected bool) run.Event {
+	return run.Event{T: at, Type: run.NodeExited, Node: "n2", Data: run.Pack(run.ExitData{Expected: expected})}
+}
+
+func TestOutcome(t *testing.T) {
+	ready, end := run.Event{T: 3 * second, Type: run.NodeReady, Node: "n2"}, run.Event{T: 60 * second, Type: run.RunEnded}
+	for _, tt := range []struct {
+		name   string
+		res    run.Result
+		events []run.Event
+		want   Outcome
+	}{
+		{"a fault that was not seen", sound, nil, Outcome{Kept: true, At: atEnd}},
+		{"a history that was not decided", run.Result{Verdict: run.Inconclusive}, nil, Outcome{At: atEnd}},
+		{"a stale read", run.Result{Verdict: run.Violation, Consistency: run.Consistency{Violations: []run.Conflict{{At: 7}}}}, nil, Outcome{Broken: Safety, At: 7}},
+		{"replicas that differ", run.Result{Verdict: run.Violation}, []run.Event{{T: 8, Type: run.ReplicaState}}, Outcome{Broken: Safety, At: 8}},
+		{"a hang", run.Result{Verdict: run.Fail, Reason: run.Hang, Progress: run.Progress{Start: 9}}, nil, Outcome{Broken: Liveness, At: 9}},
+		{"a long stall", run.Result{Progress: run.Progress{Verdict: "stalled", Start: 9, End: 30 * second}}, nil, Outcome{Stuck: true, At: 9}},
+		{"a crash", run.Result{Verdict: run.Fail, Reason: run.NodeEnded}, []run.Event{exit(1, true), exit(5, false)}, Outcome{Broken: Uptime, At: 5}},
+		{"a node that came back", sound, []run.Event{exit(second, true), ready, end}, Outcome{Kept: true, At: atEnd}},
+		{"a node that did not", sound, []run.Event{exit(second, true), exit(58*second, true), end}, Outcome{Stuck: true, At: second}},
+		{"a node that had no time to", run.Result{Verdict: run.Inconclusive}, []run.Event{exit(58*second, true), end}, Outcome{At: atEnd}},
+		{"a node that never caught up", sound, []run.Event{{Type: run.TestbedFailed, Kind: run.Unsettled}, end}, Outcome{Stuck: true, At: atEnd}},
+	} {
+		got := OutcomeOf(tt.res, tt.events)
+		if got.Kind, got.Why = "", ""; got != tt.want {
+			t.Errorf("%s: %+v, want %+v", tt.name, got, tt.want)
+		}
+	}
+}

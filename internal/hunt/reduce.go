@@ -1,0 +1,128 @@
+package hunt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	// triesEach is how often a suspect is tried before the next one is.
+	triesEach = 3
+	// fileSeed is that of all scenarios that are found: it decides only about operations.
+	fileSeed = 1
+)
+
+// errShrunkEnough ends the time that [Options.Shrink] gives.
+var errShrunkEnough = errors.New("the time for shrinking is over")
+
+// reduce repeats what was found, and writes the smallest scenario that still shows it. After an
+// error that is the smallest so far.
+func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
+	within, cancel := context.WithTimeoutCause(ctx, h.Shrink, errShrunkEnough)
+	defer cancel()
+	tries := 0
+	timed := h.fails(within, f.Promise, max(h.Jobs, 1), &tries)
+	untimed := h.fails(ctx, f.Promise, 1, &tries) // a rate is that of a run that has the host for itself
+
+	c, rate, err := Reproduce(s.Suspects(), triesEach, timed)
+	if rate.Hits == 0 {
+		if err != nil && !errors.Is(err, errShrunkEnough) {
+			return err
+		}
+		f.Shrunk = fmt.Sprintf("it did not fail again in %d tries: too seldom to make the plan smaller; the run's record has all that is known", tries)
+		h.say("%s", f.Shrunk)
+		return nil
+	}
+	h.say("it fails again, in %s; making it smaller", rate)
+	all, err := Shrink(c, Still(rate, timed))
+	cutShort := errors.Is(err, errShrunkEnough)
+	c, rate = all[len(all)-1], Rate{}
+	if err == nil || cutShort {
+		c, rate, err = Confirm(all, h.Tries, untimed)
+	}
+	f.Failed, f.Tries = rate.Hits, rate.N
+	f.Shrunk = fmt.Sprintf("%d faults are left after %d tries", len(c.Faults), tries)
+	if len(c.Faults) == 1 {
+		f.Shrunk = fmt.Sprintf("1 fault is left after %d tries", tries)
+	}
+	if cutShort {
+		f.Shrunk += "; a longer --shrink may make the plan smaller"
+	}
+	if err == nil && len(c.Faults) > 0 {
+		f.Curve, err = Curve(c, rate, h.Tries, untimed)
+	}
+	if werr := h.writeFinding(c, f); werr != nil {
+		return werr
+	}
+	return err
+}
+
+// fails returns what tries whether a case breaks a promise, until ctx ends, and counts its runs. A case
+// is nearly always tried several times in a row, so it makes so many runs at once and tells of one at a time.
+func (h *Hunter) fails(ctx context.Context, p Promise, jobs int, tries *int) Fails {
+	var of []string // the case, as overrides
+	var untold []bool
+	return func(c Case) (broke bool, err error) {
+		if len(untold) == 0 || !slices.Equal(of, c.Set(nil)) {
+			if _, err := h.Bed.Source(c); err != nil {
+				return false, nil // some settings need others
+			}
+			if untold, err = h.try(ctx, c, p, jobs, fmt.Sprint("try ", *tries+1)); err != nil {
+				return false, err
+			}
+			of, *tries = c.Set(nil), *tries+jobs
+		}
+		broke, untold = untold[0], untold[1:]
+		return broke, nil
+	}
+}
+
+// try makes so many runs of a case at once, and says of each whether it broke a promise.
+func (h *Hunter) try(ctx context.Context, c Case, p Promise, jobs int, label string) ([]bool, error) {
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	broke := make([]bool, jobs)
+	var all errgroup.Group
+	for i := range jobs {
+		r := Round{Case: c, Seed: fileSeed, Dir: filepath.Join(h.Dir, fmt.Sprint("try-", i+1)), Again: true}
+		if i == 0 {
+			r.Label = label
+		}
+		all.Go(func() error {
+			for n := 1; ; n++ { // a run that could not be judged says nothing of the case
+				o, err := h.play(ctx, r)
+				broke[i] = o.Broken == p
+				if err := errors.Join(err, os.RemoveAll(r.Dir)); err != nil || o.known() || ctx.Err() != nil {
+					return err
+				}
+				if n == mostUnjudged {
+					return errUnjudged(o.Why)
+				}
+			}
+		})
+	}
+	if err := errors.Join(all.Wait(), context.Cause(ctx)); err != nil {
+		return nil, err
+	}
+	return broke, nil
+}
+
+func (h *Hunter) writeFinding(c Case, f *Finding) (err error) {
+	name := fmt.Sprintf("found-%d", len(h.report.Found))
+	if f.File, err = h.write(c, name, fileSeed, Comment(f.Kind, f.rate(), f.Curve)); err != nil {
+		return err
+	}
+	h.say("%s: %s", f.File, f.howOften())
+	if len(f.Curve) == 0 {
+		return nil
+	}
+	return os.WriteFile(strings.TrimSuffix(f.File, ".yaml")+".svg", []byte(curveOf(f).SVG()), 0o644)
+}

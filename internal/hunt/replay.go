@@ -1,0 +1,56 @@
+package hunt
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+
+	"brownout/internal/run"
+)
+
+// AsPlayed returns the session as far as it had come at a time of its run, with the node that led when
+// each plan began.
+func (s Session) AsPlayed(events []run.Event, until int64) Session {
+	s.Plans = slices.Clone(s.Until(until))
+	s.leaders = make([]string, len(s.Plans))
+	for i := range s.Plans {
+		for _, e := range events {
+			if e.Type == run.LeaderChanged && e.T <= int64(s.starts[i]) {
+				s.leaders[i] = cmp.Or(e.Node, s.leaders[i])
+			}
+		}
+		late := func(f Fault) bool { return int64(s.starts[i]+f.At) > until }
+		s.Plans[i].Faults = slices.DeleteFunc(slices.Clone(s.Plans[i].Faults), late)
+	}
+	return s
+}
+
+var nodeName = regexp.MustCompile(`\bn\d+\b`)
+
+// last returns the case of the last n plans. A new cluster is likely to have the same first leader as
+// this one had. So that node swaps names with the one that led when these plans began, and a fault that
+// names a node finds it in the same role.
+func (s Session) last(n int) Case {
+	from := max(0, len(s.Plans)-n)
+	c := NewSession(s.Case, s.Plans[from:]).Case
+	if from >= len(s.leaders) {
+		return c
+	}
+	swap := map[string]string{s.leaders[0]: s.leaders[from], s.leaders[from]: s.leaders[0]}
+	for i, f := range c.Faults {
+		c.Faults[i].Words = nodeName.ReplaceAllStringFunc(f.Words, func(name string) string { return cmp.Or(swap[name], name) })
+	}
+	return c
+}
+
+// Suspects returns what may be the cause of a failure that was seen after the last plan, from the
+// quickest on: the load alone, the last plan, the last two, all with little time between them, all as they were.
+func (s Session) Suspects() (out []Case) {
+	for n := range min(len(s.Plans), 2) + 1 {
+		out = append(out, s.last(n))
+	}
+	if all := s.last(len(s.Plans)); len(s.Plans) > 2 {
+		out = append(out, all.closer(breath), all)
+	}
+	return out
+}

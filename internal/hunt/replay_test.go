@@ -1,0 +1,31 @@
+package hunt
+
+import (
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"brownout/internal/run"
+)
+
+// TestAPlanIsRepeatedAsItWasPlayed: n3 led when the second plan began, and the failure was seen before
+// its last fault.
+func TestAPlanIsRepeatedAsItWasPlayed(t *testing.T) {
+	on := func(nodes ...string) (p Plan) {
+		for i, n := range nodes {
+			p.Faults = append(p.Faults, Fault{At: time.Duration(i) * time.Second, Words: "on: " + n})
+		}
+		return p
+	}
+	s := NewSession(Case{}, []Plan{on("n1"), on("n3", "n1", "n2", "leader", "all"), on("n2")})
+	events := []run.Event{
+		{T: -1, Type: run.LeaderChanged, Node: "n1"},
+		{T: int64(s.starts[0]) + second, Type: run.LeaderChanged, Node: "n3"},
+		{T: int64(s.starts[1]) + second, Type: run.LeaderChanged, Node: "n2"},
+	}
+	got := s.AsPlayed(events, int64(s.starts[1])+3*second).last(1)
+	if diff := cmp.Diff(on("n1", "n3", "n2", "leader").Faults, got.Faults); diff != "" {
+		t.Error(diff)
+	}
+}
