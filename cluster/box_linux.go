@@ -355,6 +355,9 @@ func (n *Node) Lives() int {
 	return b.starts
 }
 
+// startGrace is how long a start is waited for after its context has ended.
+const startGrace = 5 * time.Second
+
 // Start runs the target and returns when its program was executed; see
 // [Node.WaitReady]. It is an error if it runs already.
 func (n *Node) Start(ctx context.Context) error {
@@ -372,7 +375,11 @@ func (n *Node) Start(ctx context.Context) error {
 	b.starts++
 	offset := b.offset
 	b.mu.Unlock()
-	r, err := b.call(ctx, order{Verb: verbStart, Run: &cmd, Offset: offset})
+	// The order cannot be taken back. Without its answer, the program would run and count as not running.
+	answer, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer cancel(nil)
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(startGrace, func() { cancel(context.Cause(ctx)) }) })()
+	r, err := b.call(answer, order{Verb: verbStart, Run: &cmd, Offset: offset})
 	if err != nil {
 		b.mu.Lock()
 		if b.target == t {

@@ -299,6 +299,21 @@ func leftovers(t *testing.T, id string) []undo.Record {
 	})
 }
 
+func TestAStartThatIsGivenUpLosesNoProgram(t *testing.T) {
+	needs.Host(t, needs.Root)
+	ctx := deadline(t)
+	cfg, _ := testConfig(t, 1, testTarget{})
+	n := up(t, cfg).Nodes()[0]
+	if err := n.Kill(ctx, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	over, cancel := context.WithCancel(ctx)
+	cancel()
+	if err := errors.Join(n.Start(over), n.WaitReady(ctx), n.Kill(ctx, syscall.SIGKILL)); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestNodeKilledForMemoryIsReportedAsSuch(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := deadline(t)
