@@ -132,6 +132,7 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			}
 			look, err := spin(ctx, m.b.Exe, n, SpinThreads(own.percent), length, nil, 0)
 			if err != nil && ctx.Err() == nil {
+				m.spins, m.since, m.last = nil, nil, nil // of the nodes before it
 				return fault.Reading{}, fault.Answer{}, err
 			}
 			if err == nil {

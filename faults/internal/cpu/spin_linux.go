@@ -214,7 +214,10 @@ func spin(ctx context.Context, exe string, n *cluster.Node, threads int, length 
 		first, last = begin, before
 	}
 	look.wall, look.usage, look.beside = last.when.Sub(first.when), last.usage-first.usage, last.beside-first.beside
-	look.percent = 100 * float64(look.usage) / float64(look.wall)
+	if look.wall <= 0 {
+		return look, errors.New("too short to measure: no time was left for the probe")
+	}
+	look.percent = percentOf(look.usage, look.wall)
 	look.stolen = min(100, percentOf(last.stolen-first.stolen, look.wall)/float64(max(len(cpus), 1)))
 	return look, nil
 }
