@@ -48,6 +48,9 @@ func refusedTarget(err error, p *plan.Plan, source []byte) error {
 		return &TargetError{err}
 	}
 	path := "target." + field.Field
+	if field.Field == "image" && doc.root.find(path) == nil {
+		path = "target.rootfs"
+	}
 	n := doc.root.find(path)
 	if n == nil {
 		return &TargetError{err}

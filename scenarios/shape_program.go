@@ -16,6 +16,7 @@ func programFields(t *Target) []field {
 		}
 		return t.Program
 	}
+	image := &leaf{example: "./rootfs", set: func(v string) error { p().Image = v; return nil }}
 	return []field{
 		{"command", false, commandSpec("exec: the program of each node and its arguments, with placeholders like {name}, {ip}, {data} and {peers <ip>:7000}", "./mystore --listen {ip}:7000", func() *[]string { return &p().Command })},
 		{"port", false, integer("exec: where nodes listen for clients", "7000", 1, 65535, func(v int64) error {
@@ -31,7 +32,8 @@ func programFields(t *Target) []field {
 		{"ready", false, questionSpec("exec: what answers once a node is ready; without it, a connection to its port", func() *plan.Question { return &p().Ready })},
 		{"leader", false, questionSpec("exec: what says which node leads: leader, true or primary if the node itself does, else the other's name or address", func() *plan.Question { return &p().Leader })},
 		{"show", false, listOfTexts("exec: further files and folders of this host that nodes see, read-only", "./certificates", func() *[]string { return &p().Show })},
-		{"image", false, &spec{doc: "exec: folder with a container image's content, instead of this host's programs", leaf: &leaf{example: "./rootfs", set: func(v string) error { p().Image = v; return nil }}}},
+		{"image", false, &spec{doc: "exec: folder with a container image's content, instead of this host's programs", leaf: image}},
+		{"rootfs", false, &spec{doc: "exec: another name for image", leaf: image}},
 	}
 }
 
