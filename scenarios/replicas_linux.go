@@ -10,42 +10,29 @@ import (
 	"brownout/internal/run"
 )
 
-const (
-	compareWithin = time.Second           // for nodes under load to be met at the same index
-	compareEvery  = 20 * time.Millisecond // between two questions to them
-)
-
-// compareUnderLoad compares the replicas at each of [Options.CompareAt]. States that differ are
-// recorded like those at the end of a run, and end a run that is watched.
-func (s *session) compareUnderLoad(ctx context.Context) error {
+// compareUnderLoad reports whether two replicas differ. Their states are then recorded like those at
+// the end of a run.
+func (s *session) compareUnderLoad(ctx context.Context) (differ bool) {
 	t, ok := s.target.(cluster.Replicated)
 	if !ok {
-		return nil
+		return false
 	}
-	for _, at := range s.CompareAt {
-		if !s.line.Wait(ctx, func() time.Duration { return s.line.At(at) }) {
-			return nil
-		}
-		nodes := s.cluster.Nodes()
-		m := meetReplicas(ctx, t, nodes)
-		if m.equal() {
-			s.events.emit(run.Event{Type: run.ReplicasEqual})
-		}
-		for _, d := range m.differ {
-			s.events.emit(stateEvent(nodes[d.node].Name(), d.Digest, d.shard, len(m.groups)))
-		}
-		if m.differ != nil && s.Watch {
-			return errViolated
-		}
+	nodes := s.cluster.Nodes()
+	m := meetReplicas(ctx, t, nodes)
+	if m.equal() {
+		s.events.emit(run.Event{Type: run.ReplicasEqual})
 	}
-	return nil
+	for _, d := range m.differ {
+		s.events.emit(stateEvent(nodes[d.node].Name(), d.Digest, d.shard, len(m.groups)))
+	}
+	return m.differ != nil
 }
 
 // meetReplicas asks all nodes at once for their digests, until it is known whether they are equal.
 func meetReplicas(ctx context.Context, t cluster.Replicated, nodes []*cluster.Node) *matcher {
-	ctx, cancel := context.WithTimeout(ctx, compareWithin)
+	ctx, cancel := context.WithTimeout(ctx, checkWithin)
 	defer cancel()
-	tick := time.NewTicker(compareEvery)
+	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
 	m := &matcher{nodes: len(nodes)}
 	for {

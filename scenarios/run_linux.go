@@ -45,9 +45,9 @@ type Options struct {
 	// may be nil.
 	HoldPhase <-chan struct{}
 
-	// CompareAt are times of the plan, in order, at which the replicas are compared while the load
-	// goes on. That takes up to a second, and CPU time of the nodes.
-	CompareAt []time.Duration
+	// Checkpoints are times of the plan, in order, at which all nodes have to be ready, apply new
+	// writes and hold equal states. Each takes up to a second. The run ends after the first that fails.
+	Checkpoints []time.Duration
 }
 
 // Bounds of the steps that wait.
@@ -99,7 +99,9 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	// After a violation, too, it is worth knowing whether what was written is still there.
-	if err := s.drive(ctx); err != nil && !errors.Is(err, errViolated) {
+	if err := s.drive(ctx); errors.Is(err, errViolated) || errors.Is(err, errNotBack) {
+		s.cutShort = err
+	} else if err != nil {
 		return err
 	}
 	if err := s.settle(ctx); err != nil || s.Keep == nil {
@@ -124,7 +126,7 @@ type session struct {
 	probe    *telemetry.Probe // beside the nodes, while they have their load
 	rate     float64          // operations per second offered; 0 for a closed loop
 	max      float64          // calibrated; 0 if it was not
-	violated bool             // a violation ended it before its time
+	cutShort error            // what the target did that ended it before its time
 	ended    atomic.Bool      // the record is closed
 }
 
@@ -319,7 +321,14 @@ func (s *session) drive(ctx context.Context) error {
 	}
 	s.probe = telemetry.StartProbe(watching, s.Dir)
 	act("load", func() error { return s.runLoad(live) })
-	act("faults", func() error { return s.nemesis.Play(live, s.Plan.Faults) })
+	hurting, callOff := context.WithCancelCause(live)
+	defer callOff(nil)
+	act("faults", func() error {
+		if err := s.nemesis.Play(hurting, s.Plan.Faults); !errors.Is(context.Cause(hurting), errNotBack) {
+			return err
+		}
+		return nil // the load goes on; a heal that failed is among the events
+	})
 	act("fixes", func() error { s.nemesis.PlayFixes(live, s.Plan.Fixes); return nil })
 	g.Go(func() error { acts.Wait(); stop(); return nil })
 	g.Go(func() error { return wrap("telemetry", s.sample(live)) })
@@ -328,11 +337,10 @@ func (s *session) drive(ctx context.Context) error {
 	g.Go(func() error { return s.watchNodes(live) })
 	g.Go(func() error { return wrap("phases", s.announce(live)) })
 	g.Go(func() error { return s.awaitViolation(live) })
-	g.Go(func() error { return s.compareUnderLoad(live) })
+	g.Go(func() error { return s.passCheckpoints(live, func() { callOff(errNotBack) }) })
 	g.Go(func() error { s.healWhenAsked(live); return nil })
 	g.Go(func() error { return wrap("hold a phase", s.holdWhenAsked(live)) })
 	err := g.Wait()
-	s.violated = errors.Is(err, errViolated)
 	if cause := context.Cause(ctx); cause != nil {
 		err = errors.Join(cause, err)
 	}
@@ -435,9 +443,7 @@ func (s *session) end(ctx context.Context, cause error) {
 		s.reportCache(ctx)
 		s.reportWire(ctx)
 	}
-	if s.violated {
-		cause = errors.Join(errViolated, cause)
-	}
+	cause = errors.Join(s.cutShort, cause)
 	e := run.Event{Type: run.RunEnded}
 	if cause != nil {
 		e.Text = cause.Error()

@@ -174,7 +174,10 @@ func TestDocsScenariosCanBeRead(t *testing.T) {
 }
 
 func TestDocsSweepsCanBeRead(t *testing.T) {
-	all := append(examples(t, "docs/sweep.md", "yaml"), page(t, "docs/sweep/leader-disk.yaml"), page(t, "docs/sweep/leader-disk-grid.yaml"))
+	all := examples(t, "docs/sweep.md", "yaml")
+	for _, name := range []string{"leader-disk", "leader-disk-grid", "zones", "saturation"} {
+		all = append(all, page(t, "docs/sweep/"+name+".yaml"))
+	}
 	for i, text := range all {
 		file := filepath.Join(t.TempDir(), "sweep.yaml")
 		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {

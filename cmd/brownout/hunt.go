@@ -174,7 +174,7 @@ func (b huntBed) Play(ctx context.Context, r hunt.Round) (run.Result, error) {
 	if err != nil {
 		return run.Result{}, err
 	}
-	opt := runner.Options{Plan: p, Source: source, Dir: r.Dir, ID: runner.NewID(p.Scenario), Watch: true, CompareAt: r.CompareAt}
+	opt := runner.Options{Plan: p, Source: source, Dir: r.Dir, ID: runner.NewID(p.Scenario), Watch: true, Checkpoints: r.Checkpoints}
 	live := newProgress(b.o, r.Label)
 	if r.Label != "" {
 		opt.Status, opt.Ended = live.load, live.done

@@ -78,8 +78,8 @@ func (s Session) idOf(plan int) string {
 	return fmt.Sprint("f", n+1)
 }
 
-// checks returns when the store has had its time to come back, after each plan.
-func (s Session) checks() (at []time.Duration) {
+// checkpoints returns when the store has had its time to come back, after each plan.
+func (s Session) checkpoints() (at []time.Duration) {
 	for i, p := range s.Plans {
 		at = append(at, s.starts[i]+p.length()+comeBack)
 	}

@@ -99,7 +99,12 @@ func (d *Drawer) Draw(run, plans int, played Coverage) []Plan {
 	for range plans {
 		i := r.weighted(weights)
 		out = append(out, d.plan(r, cells[i]))
-		weights[i] = weight(played[cells[i]] + 1)
+		weights[i] *= weight(played[cells[i]]+1) / weight(played[cells[i]])
+		for k, c := range cells { // a cluster has settings of its own, and is to meet every moment with them
+			if c.Moment == cells[i].Moment {
+				weights[k] *= weight(1)
+			}
+		}
 	}
 	if slices.ContainsFunc(d.ways, func(w way) bool { return w.kind == "power.loss" }) && plans > 1 {
 		f := Fault{For: r.time(shortest, time.Second), Kind: "power.loss", Words: "on: all, names: synced, restart: " + itsLength}

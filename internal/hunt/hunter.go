@@ -25,11 +25,11 @@ type Bed interface {
 // A Round is one run that a hunt asks for.
 type Round struct {
 	Case
-	Seed      uint64
-	Dir       string
-	Label     string          // of its progress; "" to show none
-	Again     bool            // it repeats what was found
-	CompareAt []time.Duration // when the replicas are compared, beside the run's end
+	Seed        uint64
+	Dir         string
+	Label       string          // of its progress; "" to show none
+	Again       bool            // it repeats what was found
+	Checkpoints []time.Duration // when the store has to be back, with equal replicas
 }
 
 // Options say how long a hunt goes on.
@@ -105,7 +105,7 @@ func (h *Hunter) search(ctx context.Context) error {
 			return nil
 		}
 		r := Round{
-			Case: s.Case, Seed: h.Drawer.Seed + uint64(n), CompareAt: s.checks(),
+			Case: s.Case, Seed: h.Drawer.Seed + uint64(n), Checkpoints: s.checkpoints(),
 			Dir: filepath.Join(h.Dir, fmt.Sprintf("run-%d", n+1)), Label: fmt.Sprintf("run %d", n+1),
 		}
 		o, err := h.play(ctx, r)

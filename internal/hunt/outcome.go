@@ -17,7 +17,7 @@ type Promise string
 // Promises.
 const (
 	Safety   Promise = "safety"   // what clients saw is linearizable, no acknowledged write is lost, replicas are equal
-	Liveness Promise = "liveness" // it answers when nothing hurts it any more
+	Liveness Promise = "liveness" // it answers, and all nodes catch up, when nothing hurts it any more
 	Uptime   Promise = "uptime"   // its program does not end by itself
 )
 
@@ -36,9 +36,9 @@ func (o Outcome) known() bool { return o.Kept || o.Stuck || o.Broken != "" }
 // atEnd is the time of what shows only when a run is over.
 const atEnd = math.MaxInt64
 
-// longestStall is longer than any plan with its quiet time. No write for so long is no hang to the judge
-// if a node was not ready meanwhile, or a fault was not seen to be gone.
-const longestStall = 3*longest + Quiet
+// longestStall is more than a plan and the time to come back from it. No write for so long is no hang
+// to the judge if a node was not ready meanwhile, or a fault was not seen to be gone.
+const longestStall = 2*longest + Quiet
 
 // OutcomeOf reads a run's result and events. Whether a fault was as strong as asked does not
 // matter here.
@@ -50,6 +50,8 @@ func OutcomeOf(res run.Result, events []run.Event) Outcome {
 		}
 		return atEnd
 	}
+	wentDown := downForGood(events)
+	unsettled := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.TestbedFailed && e.Kind == run.Unsettled })
 	switch v := res.Consistency.Violations; {
 	case res.Verdict == run.Violation && len(v) > 0:
 		if o.Broken, o.Kind = Safety, v[0].Label; v[0].At > 0 {
@@ -61,14 +63,18 @@ func OutcomeOf(res run.Result, events []run.Event) Outcome {
 		o.Broken, o.At = Liveness, res.Progress.Start
 	case res.Verdict == run.Fail && res.Reason == run.NodeEnded:
 		o.Broken, o.At = Uptime, when(endedUnasked)
+	case wentDown >= 0:
+		gone := events[wentDown]
+		o.Stuck, o.At, o.Why = true, gone.T, fmt.Sprintf("%s went down at %s and was never ready again", gone.Node, quantity.At(gone.T))
+	case unsettled >= 0:
+		why, _, _ := strings.Cut(events[unsettled].Text, "; the end of its log:")
+		o.Broken, o.Kind, o.Why = Liveness, "node stays behind", why
 	case res.Progress.Verdict == "stalled" && time.Duration(res.Progress.End-res.Progress.Start) > longestStall:
-		o.Stuck, o.Why, o.At = true, res.Progress.Why, res.Progress.Start
+		o.Stuck, o.At, o.Why = true, res.Progress.Start, res.Progress.Why
 	default:
-		if stuck, ok := stuckIn(events); ok {
-			return stuck
-		}
 		o.Kept = res.Consistency.Verdict == "ok" && res.Durability.Verdict == "ok"
 	}
+	o.At = min(o.At, when(func(e run.Event) bool { return e.Type == run.NodesNotBack })) // no plan followed
 	return o
 }
 
@@ -80,25 +86,15 @@ func endedUnasked(e run.Event) bool {
 	return err == nil && !d.Expected
 }
 
-// stuckIn looks for a node that was not ready again from some time of the load to the end of the
-// run, and for nodes that did not agree at its end.
-func stuckIn(events []run.Event) (o Outcome, ok bool) {
-	var away []run.Event // the first exit of each node since it was last ready
-	for _, e := range events {
-		same := func(o run.Event) bool { return o.Node == e.Node }
-		switch {
-		case e.Type == run.NodeExited && e.T > 0 && !slices.ContainsFunc(away, same):
-			away = append(away, e)
-		case e.Type == run.NodeReady:
-			away = slices.DeleteFunc(away, same)
-		case e.Type == run.TestbedFailed && e.Kind == run.Unsettled:
-			why, _, _ := strings.Cut(e.Text, "\n")
-			o = Outcome{Stuck: true, Why: strings.TrimSuffix(why, "; the end of its log:"), At: atEnd}
-		case e.Type == run.RunEnded && len(away) > 0 && time.Duration(e.T-away[0].T) > longest+Quiet:
-			gone := away[0]
-			why := fmt.Sprintf("%s went down at %s and was not ready again in %s", gone.Node, quantity.At(gone.T), quantity.Time(e.T-gone.T))
-			o = Outcome{Stuck: true, Why: why, At: gone.T}
+// downForGood returns the first exit of a node under load after which it was not ready again, though
+// the run left it the time; -1 if there is none.
+func downForGood(events []run.Event) int {
+	for i, e := range events {
+		ready := func(o run.Event) bool { return o.Type == run.NodeReady && o.Node == e.Node }
+		hadTime := func(o run.Event) bool { return o.Type == run.RunEnded && time.Duration(o.T-e.T) > longest+Quiet }
+		if e.Type == run.NodeExited && e.T > 0 && !slices.ContainsFunc(events[i:], ready) && slices.ContainsFunc(events[i:], hadTime) {
+			return i
 		}
 	}
-	return o, o.Stuck
+	return -1
 }

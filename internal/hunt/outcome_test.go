@@ -34,7 +34,7 @@ func TestOutcome(t *testing.T) {
 		{"a node that came back", sound, []run.Event{exit(second, true), ready, end}, Outcome{Kept: true, At: atEnd}},
 		{"a node that did not", sound, []run.Event{exit(second, true), exit(58*second, true), end}, Outcome{Stuck: true, At: second}},
 		{"a node that had no time to", run.Result{Verdict: run.Inconclusive}, []run.Event{exit(58*second, true), end}, Outcome{At: atEnd}},
-		{"a node that never caught up", sound, []run.Event{{Type: run.TestbedFailed, Kind: run.Unsettled}, end}, Outcome{Stuck: true, At: atEnd}},
+		{"a node that never caught up", sound, []run.Event{{T: 4, Type: run.NodesNotBack}, {Type: run.TestbedFailed, Kind: run.Unsettled}, end}, Outcome{Broken: Liveness, At: 4}},
 	} {
 		got := OutcomeOf(tt.res, tt.events)
 		if got.Kind, got.Why = "", ""; got != tt.want {

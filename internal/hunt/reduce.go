@@ -28,8 +28,9 @@ func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
 	within, cancel := context.WithTimeoutCause(ctx, h.Shrink, errShrunkEnough)
 	defer cancel()
 	tries := 0
-	timed := h.fails(within, f.Promise, max(h.Jobs, 1), &tries)
-	untimed := h.fails(ctx, f.Promise, 1, &tries) // a rate is that of a run that has the host for itself
+	jobs := max(h.Jobs, 1)
+	timed := h.fails(within, f.Promise, jobs, &tries)
+	alone := h.fails(ctx, f.Promise, 1, &tries) // the rate in the file is that of a run that has the host for itself
 
 	c, rate, err := Reproduce(s.Suspects(), triesEach, timed)
 	if rate.Hits == 0 {
@@ -45,7 +46,7 @@ func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
 	cutShort := errors.Is(err, errShrunkEnough)
 	c, rate = all[len(all)-1], Rate{}
 	if err == nil || cutShort {
-		c, rate, err = Confirm(all, h.Tries, untimed)
+		c, rate, err = Confirm(all, h.Tries, alone)
 	}
 	f.Failed, f.Tries = rate.Hits, rate.N
 	f.Shrunk = fmt.Sprintf("%d faults are left after %d tries", len(c.Faults), tries)
@@ -56,7 +57,7 @@ func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
 		f.Shrunk += "; a longer --shrink may make the plan smaller"
 	}
 	if err == nil && len(c.Faults) > 0 {
-		f.Curve, err = Curve(c, rate, h.Tries, untimed)
+		f.Curve, err = Curve(c, rate, h.Tries, h.fails(ctx, f.Promise, min(jobs, h.Tries), &tries))
 	}
 	if werr := h.writeFinding(c, f); werr != nil {
 		return werr

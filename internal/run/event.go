@@ -28,7 +28,8 @@ const (
 	NodeExited    EventType = "node.exited"    // Node, Text = cause, Data: [ExitData]
 	TestbedFailed EventType = "testbed.failed" // Text: a part of brownout itself failed (wire died, slowfs died, ...), or Kind is [Unsettled]
 	ReplicaState  EventType = "replica.state"  // Node, Data: [ReplicaData], after the nodes have settled, or of two that differ before; Text = why it is not known
-	ReplicasEqual EventType = "replicas.equal" // all were compared while the load went on
+	ReplicasEqual EventType = "replicas.equal" // all were compared at a checkpoint
+	NodesNotBack  EventType = "nodes.not_back" // Text: not all were ready and went on at a checkpoint; no further fault begins
 	NodeStood     EventType = "node.stood"     // Node ("" for all), Data: [StoodData]; whether a fault did it is judged later
 	FinalReads    EventType = "final.reads"    // Data: [FinalReadsData]
 	HostNoise     EventType = "host.noise"     // Data: [HostData]; Phase when it was measured

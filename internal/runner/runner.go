@@ -43,8 +43,8 @@ type Options struct {
 	Watch    bool   // end the run with the first violation that is seen while it goes on
 	KeepData bool   // the nodes' data stay, also if the run passes
 
-	Pair      *scenarios.Pair // with the run that shares the host; may be nil
-	CompareAt []time.Duration // when the replicas are compared under load; may be nil
+	Pair        *scenarios.Pair // with the run that shares the host; may be nil
+	Checkpoints []time.Duration // when the nodes have to be well, or the run ends; may be nil
 
 	// Each of the following may be nil.
 
