@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -179,8 +180,10 @@ func (b huntBed) Play(ctx context.Context, r hunt.Round) (run.Result, error) {
 	if r.Label != "" {
 		opt.Status, opt.Ended = live.load, live.done
 	}
-	if !r.Again { // else it was told the first time
-		opt.Warn = func(err error) {
+	full := false
+	opt.Warn = func(err error) {
+		full = full || strings.Contains(err.Error(), syscall.ENOSPC.Error()) // helper processes send their errors as text
+		if !r.Again {                                                        // else it was told the first time
 			first, _, _ := strings.Cut(err.Error(), "; the end of its log:") // which the run keeps
 			fmt.Fprintln(b.o.talk, "brownout:", first)
 		}
@@ -189,7 +192,7 @@ func (b huntBed) Play(ctx context.Context, r hunt.Round) (run.Result, error) {
 	_, unjudged := errors.AsType[*runner.UnjudgedError](done.Err)
 	switch res := done.Result; {
 	case res.Verdict == run.Pass, res.Verdict == run.Violation:
-	case diskFull(r.Dir): // a store that ends or hangs then has broken no promise
+	case full, diskFull(r.Dir): // a store that ends or hangs then has broken no promise
 		return res, fmt.Errorf("the disk of %s is full; make room, or choose another with --out", r.Dir)
 	case unjudged:
 		return run.Result{Why: done.Err.Error()}, nil

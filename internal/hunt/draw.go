@@ -48,20 +48,32 @@ func (p Plan) length() (end time.Duration) {
 
 // A Drawer draws plans for a target.
 type Drawer struct {
-	Seed  uint64
-	Nodes int
-	ways  []way
+	Seed    uint64
+	Nodes   int
+	ways    []way
+	roles   []string // the last one is all
+	moments []moment
 }
 
-// NewDrawer returns one that leaves out the kinds of faults that host or target cannot have, by an
-// example of each.
+// NewDrawer returns one that leaves out the faults, roles and moments that host or target cannot have,
+// by an example of each.
 func NewDrawer(seed uint64, nodes int, can func(Fault) bool) *Drawer {
-	d := &Drawer{Seed: seed, Nodes: nodes}
-	for i, w := range ways {
-		r := dice{rand.New(rand.NewPCG(seed, uint64(i)))}
-		f := Fault{For: longest, Kind: w.kind, Words: r.fill(w.words, "n1")}
-		if can(f) {
+	d := &Drawer{Seed: seed, Nodes: nodes, roles: []string{named, all}}
+	r := dice{rand.New(rand.NewPCG(seed, 0))}
+	able := func(kind, words, who string) bool {
+		return can(Fault{For: longest, Kind: kind, Words: r.fill(words, who)})
+	}
+	for _, w := range ways {
+		if (nodes > 1 || w.family != "net") && able(w.kind, w.words, "n1") {
 			d.ways = append(d.ways, w)
+		}
+	}
+	if len(d.ways) > 0 && able(d.ways[0].kind, d.ways[0].words, "one follower") {
+		d.roles = []string{leader, follower, all}
+	}
+	for _, m := range moments {
+		if m.kind == "" || able(m.kind, m.words, "n1") {
+			d.moments = append(d.moments, m)
 		}
 	}
 	return d
@@ -76,8 +88,8 @@ func (d *Drawer) Cells() (out []Cell) {
 		}
 	}
 	for _, f := range families {
-		for _, role := range roles {
-			for _, m := range moments {
+		for _, role := range d.roles {
+			for _, m := range d.moments {
 				out = append(out, Cell{f, role, m.name})
 			}
 		}
@@ -155,14 +167,14 @@ const (
 )
 
 func (d *Drawer) plan(r dice, c Cell) Plan {
-	p := Plan{Cell: c, Survivable: c.Role != all && r.IntN(3) > 0}
+	p := Plan{Cell: c, Survivable: c.Role != all && r.IntN(3) > 0 && d.Nodes > 2}
 	m := momentNamed(c.Moment)
 	who, at := c.Role, time.Duration(0)
 	if m.kind != "" {
-		victim := fmt.Sprintf("n%d", 1+r.IntN(d.Nodes))
+		victim := r.node(d.Nodes)
 		opener := Fault{For: r.time(m.least, m.most), Kind: m.kind, Words: r.fill(m.words, victim)}
 		p.Faults = append(p.Faults, opener)
-		if m.same && c.Role == follower {
+		if m.same && (c.Role == follower || c.Role == named) {
 			who = victim
 		}
 		switch {
@@ -178,7 +190,7 @@ func (d *Drawer) plan(r dice, c Cell) Plan {
 	p.Faults = append(p.Faults, d.fault(r, c.Family, who, at))
 	if !p.Survivable && r.IntN(2) == 0 {
 		other := d.ways[r.IntN(len(d.ways))]
-		p.Faults = append(p.Faults, d.fault(r, other.family, roles[r.IntN(2)], r.time(100*time.Millisecond, 2*time.Second)))
+		p.Faults = append(p.Faults, d.fault(r, other.family, d.roles[r.IntN(len(d.roles)-1)], r.time(100*time.Millisecond, 2*time.Second)))
 	}
 	return p
 }
@@ -194,6 +206,8 @@ func (d *Drawer) fault(r dice, family, who string, at time.Duration) Fault {
 	switch {
 	case who == follower:
 		who = "one follower"
+	case who == named:
+		who = r.node(d.Nodes)
 	case who == all && family == "net":
 		who = "every pair"
 	}

@@ -72,6 +72,25 @@ func TestEveryPlanIsAScenario(t *testing.T) {
 	}
 }
 
+func TestPlansFitTheTarget(t *testing.T) {
+	for name, tt := range map[string]struct {
+		nodes int
+		set   []string
+	}{
+		"one node":  {1, nil},
+		"no leader": {3, []string{"target={kind: exec, command: ./store, port: 7000, client: ./client}"}},
+	} {
+		load := func(c Case) error { _, _, err := scenarios.Load(scenarios.Hunted, c.Set(tt.set)); return err }
+		d := NewDrawer(1, tt.nodes, func(f Fault) bool { return load(Case{Nodes: tt.nodes, Before: before, Faults: []Fault{f}}) == nil })
+		if len(d.Cells()) < 30 {
+			t.Fatalf("%s: only %d combinations", name, len(d.Cells()))
+		}
+		if err := load(NewSession(Case{Nodes: tt.nodes}, d.Draw(0, 30, Coverage{})).Case); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 // hurt is how many nodes a plan hurts at once at most, roles being different nodes.
 func hurt(p Plan, nodes int) (most int) {
 	for _, at := range p.Faults {
@@ -103,6 +122,7 @@ func TestFaultsAreLeftOutThatCannotBe(t *testing.T) {
 func TestSuspects(t *testing.T) {
 	plans := NewDrawer(1, 3, anything).Draw(0, 4, Coverage{})
 	s := NewSession(Case{Nodes: 3}, plans)
+	restarts := len(slices.DeleteFunc(slices.Clone(s.Faults), func(f Fault) bool { return !f.restarts() })) // the last plan is one
 	count := func(plans []Plan) (n int) {
 		for _, p := range plans {
 			n += len(p.Faults)
@@ -116,7 +136,7 @@ func TestSuspects(t *testing.T) {
 	}{
 		{"before any plan", 0, []int{0}},
 		{"during the first", int64(before), []int{0, count(plans[:1])}},
-		{"at the end", 1 << 62, []int{0, count(plans[3:]), count(plans[2:]), count(plans), count(plans)}},
+		{"at the end", 1 << 62, []int{0, count(plans[3:]), count(plans[2:]), 2 * count(plans[3:]), restarts, count(plans), count(plans)}},
 	} {
 		var got []int
 		for _, c := range NewSession(s.Case, s.Until(tt.at)).Suspects() {

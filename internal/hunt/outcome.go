@@ -71,6 +71,7 @@ func OutcomeOf(res run.Result, events []run.Event) Outcome {
 		o.Broken, o.Kind, o.Why = Liveness, "node stays behind", why
 	case res.Progress.Verdict == "stalled" && time.Duration(res.Progress.End-res.Progress.Start) > longestStall:
 		o.Stuck, o.At, o.Why = true, res.Progress.Start, res.Progress.Why
+	case res.Reason == run.TestbedBroken, res.Reason == run.NothingSeen: // a history that was lost has no conflicts either
 	default:
 		o.Kept = res.Consistency.Verdict == "ok" && res.Durability.Verdict == "ok"
 	}

@@ -26,6 +26,7 @@ func TestOutcome(t *testing.T) {
 	}{
 		{"a fault that was not seen", sound, nil, Outcome{Kept: true, At: atEnd}},
 		{"a history that was not decided", run.Result{Verdict: run.Inconclusive}, nil, Outcome{At: atEnd}},
+		{"a history that was lost", run.Result{Reason: run.TestbedBroken, Consistency: sound.Consistency, Durability: sound.Durability}, nil, Outcome{At: atEnd}},
 		{"a stale read", run.Result{Verdict: run.Violation, Consistency: run.Consistency{Violations: []run.Conflict{{At: 7}}}}, nil, Outcome{Broken: Safety, At: 7}},
 		{"replicas that differ", run.Result{Verdict: run.Violation}, []run.Event{{T: 8, Type: run.ReplicaState}}, Outcome{Broken: Safety, At: 8}},
 		{"a hang", run.Result{Verdict: run.Fail, Reason: run.Hang, Progress: run.Progress{Start: 9}}, nil, Outcome{Broken: Liveness, At: 9}},

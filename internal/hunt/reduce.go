@@ -49,10 +49,8 @@ func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
 		c, rate, err = Confirm(all, h.Tries, alone)
 	}
 	f.Failed, f.Tries = rate.Hits, rate.N
-	f.Shrunk = fmt.Sprintf("%d faults are left after %d tries", len(c.Faults), tries)
-	if len(c.Faults) == 1 {
-		f.Shrunk = fmt.Sprintf("1 fault is left after %d tries", tries)
-	}
+	left := []string{"no fault is", "1 fault is", fmt.Sprint(len(c.Faults), " faults are")}[min(len(c.Faults), 2)]
+	f.Shrunk = fmt.Sprintf("%s left after %d tries", left, tries)
 	if cutShort {
 		f.Shrunk += "; a longer --shrink may make the plan smaller"
 	}

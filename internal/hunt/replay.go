@@ -44,13 +44,24 @@ func (s Session) last(n int) Case {
 }
 
 // Suspects returns what may be the cause of a failure that was seen after the last plan, from the
-// quickest on: the load alone, the last plan, the last two, all with little time between them, all as they were.
+// quickest on: the load alone, the last plan, the last two, the last one twice (it may do the damage that it
+// then shows), the last one after all earlier restarts, all with little time between them, all as they were.
 func (s Session) Suspects() (out []Case) {
-	for n := range min(len(s.Plans), 2) + 1 {
-		out = append(out, s.last(n))
+	n := len(s.Plans)
+	for i := range min(n, 2) + 1 {
+		out = append(out, s.last(i))
 	}
-	if all := s.last(len(s.Plans)); len(s.Plans) > 2 {
-		out = append(out, all.closer(breath), all)
+	if n <= 2 {
+		return out
 	}
-	return out
+	all, trigger := s.last(n), s.Plans[n-1]
+	out = append(out, NewSession(s.Case, []Plan{trigger, trigger}).Case)
+	restarts := all
+	restarts.Faults = nil
+	for i, f := range all.Faults {
+		if f.restarts() || i >= len(all.Faults)-len(trigger.Faults) {
+			restarts.Faults = append(restarts.Faults, f)
+		}
+	}
+	return append(out, restarts.closer(2*breath), all.closer(breath), all)
 }

@@ -114,11 +114,14 @@ func (r Report) WriteText(w io.Writer) {
 	}
 	line("Covered", "%d of %d combinations of fault, node and moment", r.Cells-len(r.Never), r.Cells)
 	for _, m := range r.Moments {
-		if !m.Known && m.Plans > 0 {
+		switch {
+		case m.Plans == 0:
+			line("", "%-17s not played", m.Moment)
+		case !m.Known:
 			line("", "%-17s %d plans; not known whether they met it", m.Moment, m.Plans)
-			continue
+		default:
+			line("", "%-17s met by %d of %d plans", m.Moment, m.Met, m.Plans)
 		}
-		line("", "%-17s met by %d of %d plans", m.Moment, m.Met, m.Plans)
 	}
 	if len(r.Never) <= mostNever {
 		for i, c := range r.Never {

@@ -121,6 +121,13 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 	if c.longestGap() > breath {
 		try(c.closer(breath))
 	}
+	// What lasts from one plan to a later one is mostly on a disk. One restart before the last fault is quickly tried.
+	for i := len(c.Faults) - 2; i >= 0 && len(c.Faults) > 3; i-- {
+		if pair := c; c.Faults[i].restarts() {
+			pair.Faults = []Fault{c.Faults[i], c.Faults[len(c.Faults)-1]}
+			try(pair.closer(2 * breath))
+		}
+	}
 	remove := func(n int) {
 		for i := 0; i < len(c.Faults) && failed == nil; {
 			if !try(c.without(i, n)) {

@@ -51,10 +51,9 @@ var ways = []way{
 const (
 	leader   = "leader"
 	follower = "follower"
+	named    = "one node" // in place of both, where there are no followers or they are not known
 	all      = "all"
 )
-
-var roles = []string{leader, follower, all}
 
 // A moment is what a store is busy with when the fault of interest hits it. Another fault,
 // the opener, brings it about.
@@ -109,6 +108,11 @@ func (f Fault) String() string {
 
 func (f Fault) end() time.Duration { return f.At + f.For }
 
+// restarts reports whether the fault has a node start again from what is on its disk.
+func (f Fault) restarts() bool {
+	return strings.Contains(f.Words, "restart:") || f.Kind == "process.crashloop" || f.Kind == "clock.offset"
+}
+
 // dice draw what a fault leaves open.
 type dice struct{ *rand.Rand }
 
@@ -131,6 +135,9 @@ func (d dice) fill(words, who string) string {
 		return of[d.IntN(len(of))]
 	})
 }
+
+// node draws the name of one of so many.
+func (d dice) node(of int) string { return fmt.Sprint("n", 1+d.IntN(of)) }
 
 // between draws a whole number, or a time, from the words for the lowest and the highest.
 func (d dice) between(low, high string) string {
