@@ -1,6 +1,7 @@
 package kvserver
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -176,6 +177,36 @@ func TestReadIsNotServedByAnOldHeartbeat(t *testing.T) {
 	}
 	if got := <-late; !isError(got, "UNAVAIL", "MOVED") {
 		t.Errorf("read that began after the write = %s, want a refusal", got)
+	}
+}
+
+// TestALeaderStopsWhileClientsRead: a read arrives while the leader waits for its last write. If the read
+// waited, too, nothing would answer it, and the server would never end.
+func TestALeaderStopsWhileClientsRead(t *testing.T) {
+	g := gates{}
+	k := startCluster(t, 3, steady, g.under)
+	leader := k.leader()
+	c := k.dial(leader)
+	c.must("OK", "SET", "k", "v")
+	k.nodes[leader].s.groups[0].reads.shut()
+	if got := c.do("GET", "k"); !isError(got, "UNAVAIL") {
+		t.Errorf("a read after the server began to stop = %s, want a refusal", got)
+	}
+}
+
+// TestAProposerThatEndsLeavesItsQueue: there the writes get their refusal.
+func TestAProposerThatEndsLeavesItsQueue(t *testing.T) {
+	s := startCluster(t, 1, steady, nil).nodes[0].s
+	over, cancel := context.WithCancel(t.Context())
+	cancel()
+	p, c := newProposer(nil, s.c, s.codec, nil), &call{ops: make([]op, 1)}
+	p.queue = []slot{{c: c, gen: c.begin(1)}}
+	for range 20 { // it sees its end or its wake-up first, by chance
+		nudge(p.wake)
+		p.run(over)
+	}
+	if p.waiting() != 1 {
+		t.Error("the write was taken and never proposed")
 	}
 }
 

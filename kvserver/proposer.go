@@ -125,7 +125,7 @@ func (p *proposer) submit(c *call) (refused string) {
 	switch {
 	case p.closed:
 		p.mu.Unlock()
-		return "UNAVAIL server is shutting down"
+		return shuttingDown
 	case len(p.queue)+len(c.ops) > p.limits.MaxQueue, p.bytes+size > p.limits.MaxQueueBytes && len(p.queue) > 0:
 		p.mu.Unlock()
 		return "UNAVAIL too many writes are waiting (max_queue, max_queue_bytes)"
@@ -154,10 +154,10 @@ func (p *proposer) run(ctx context.Context) {
 			return
 		case <-p.wake:
 		}
-		for {
+		for ctx.Err() == nil { // what is taken must be proposed: the next take forgets it
 			coding := p.codec.now.Load()
 			batch := p.take(&entry, coding)
-			if len(batch) == 0 || ctx.Err() != nil {
+			if len(batch) == 0 {
 				break
 			}
 			p.propose(batch, entry, coding)
@@ -318,7 +318,7 @@ func (p *proposer) shut() {
 	defer p.mu.Unlock()
 	p.closed = true
 	for _, s := range p.queue {
-		s.answer(failure("UNAVAIL server is shutting down"))
+		s.answer(failure(shuttingDown))
 	}
 }
 

@@ -95,6 +95,7 @@ type confirmer struct {
 	arrived uint64 // numbers the reads
 	waiting []slot // ascending in seq
 	seq     []uint64
+	closed  bool // nothing answers a read that waits any more
 
 	confirmed, rounds atomic.Uint64
 	wait              histogram
@@ -144,6 +145,9 @@ func (f *confirmer) confirm(s slot) (now bool, refused string) {
 	at := time.Now()
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.closed {
+		return false, shuttingDown
+	}
 	f.enter(term)
 	if f.term != term {
 		return false, "UNAVAIL leadership is changing"
@@ -342,11 +346,14 @@ func (f *confirmer) expire(now time.Time) {
 	f.drop(n)
 }
 
-// shut refuses all waiting reads.
+const shuttingDown = "UNAVAIL server is shutting down"
+
+// shut refuses all waiting reads, and those that come while the node still leads.
 func (f *confirmer) shut() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.refuse("UNAVAIL server is shutting down")
+	f.closed = true
+	f.refuse(shuttingDown)
 }
 
 func (f *confirmer) currentTerm() uint64 {

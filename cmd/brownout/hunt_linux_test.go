@@ -9,6 +9,8 @@ import (
 
 	"brownout/internal/hunt"
 	"brownout/internal/needs"
+	"brownout/internal/run"
+	"brownout/scenarios"
 )
 
 // TestHuntFindsAPlantedBug that shows at once, repeats it and leaves its scenario, which still
@@ -35,5 +37,17 @@ func TestHuntFindsAPlantedBug(t *testing.T) {
 	}
 	if left := awaitClean(t, before, 2*time.Second); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
+	}
+}
+
+// TestALeaderEndsOnSIGTERMUnderLoad plays a plan that a hunt found, with a slow disk that gives reads the
+// time to arrive while the leader stops.
+func TestALeaderEndsOnSIGTERMUnderLoad(t *testing.T) {
+	needs.Host(t, needs.Root)
+	stdout, stderr, _ := brownoutIn(t, t.TempDir(), "run", scenarios.Hunted, "-o", "json", "--set", "workload.load.clients=128", "--set", "timeline={baseline: 1s, recovery: 2s, faults: ["+
+		"{at: 0s, for: 2s, disk.delay: {on: followers, op: fsync, add: 50ms}}, {at: 1s, process.term: {on: leader, restart: 420ms}}]}")
+	var res run.Result
+	if err := json.Unmarshal([]byte(stdout), &res); err != nil || res.Replicas.Verdict != "ok" || res.Faults[1].End == 0 {
+		t.Errorf("%v: %s\n%s", err, res.Why, stderr)
 	}
 }
