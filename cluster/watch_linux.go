@@ -18,11 +18,15 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 	tick := time.NewTicker(readyPoll)
 	defer tick.Stop()
 	ready := make([]bool, len(c.nodes))
+	var last []Status // before ctx ended, after which no node seems to answer
 	for {
 		if err := c.brokenBy(); err != nil {
 			return err
 		}
 		st := c.Statuses(ctx)
+		if last == nil || ctx.Err() == nil {
+			last = st
+		}
 		for i, n := range c.nodes {
 			if st[i].Ready && !ready[i] {
 				ready[i] = true
@@ -45,7 +49,7 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return c.disagree(ctx, st)
+			return c.disagree(ctx, last)
 		case <-tick.C:
 		}
 	}
