@@ -121,7 +121,7 @@ func newHunter(ctx context.Context, o *output, file string, opt huntOptions) (*h
 		return nil, &usageError{err}
 	}
 	h := &hunt.Hunter{
-		Options: opt.Options, Bed: huntBed{o, file, opt.set},
+		Options: opt.Options, Bed: huntBed{o, file, opt.set}, From: filepath.Dir(file),
 		Like: hunt.Case{Nodes: base.Target.Nodes, Rate: int(base.Workload.Load.Rate)},
 		Say: func(after time.Duration, line string) {
 			fmt.Fprintf(o.talk, "%8v  %s\n", after.Round(time.Second), line)

@@ -1,11 +1,9 @@
 package hunt
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/internal/quantity"
@@ -120,31 +118,6 @@ func (c Case) timeline() string {
 		faults = "faults: [" + faults + "], "
 	}
 	return fmt.Sprintf("{baseline: %s, %srecovery: %s}", quantity.Duration(c.Before), faults, quantity.Duration(c.After))
-}
-
-// File returns a scenario file that people can read of source, which is a scenario with the
-// overrides of the case. The comment has one line or more.
-func (c Case) File(source []byte, comment string) []byte {
-	var out bytes.Buffer
-	for line := range strings.Lines(comment) {
-		fmt.Fprintln(&out, strings.TrimSpace("# "+line))
-	}
-	flow := "timeline: " + c.timeline()
-	head, tail, _ := strings.Cut(string(source), flow)
-	for line := range strings.Lines(head) { // what it said of itself holds no more
-		if !strings.HasPrefix(line, "#") && strings.TrimSpace(line) != "" {
-			out.WriteString(line)
-		}
-	}
-	fmt.Fprintf(&out, "timeline:\n  baseline: %s\n", quantity.Duration(c.Before))
-	if len(c.Faults) > 0 {
-		out.WriteString("  faults:\n")
-	}
-	for _, f := range c.Faults {
-		fmt.Fprintf(&out, "    - %s\n", f)
-	}
-	fmt.Fprintf(&out, "  recovery: %s\n%s", quantity.Duration(c.After), strings.TrimLeft(tail, "\n"))
-	return out.Bytes()
 }
 
 // without returns the case without n of its faults. The others move together, so that no time

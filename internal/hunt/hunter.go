@@ -48,6 +48,7 @@ type Hunter struct {
 	Bed    Bed
 	Drawer *Drawer
 	Like   Case   // has the nodes and the rate of all runs
+	From   string // the folder of the scenario, which its paths count from
 	Vary   string // the kind of target, if its settings take turns; see [Turns]
 	Say    func(after time.Duration, line string)
 
@@ -205,7 +206,7 @@ func (h *Hunter) write(c Case, name string, seed uint64, comment string) (string
 		return "", err
 	}
 	path := filepath.Join(h.Dir, name+".yaml")
-	if err := os.WriteFile(path, c.File(source, comment), 0o644); err != nil {
+	if err := os.WriteFile(path, c.File(moved(source, h.From, h.Dir), comment), 0o644); err != nil {
 		return "", err
 	}
 	return path, nil

@@ -9,6 +9,7 @@ import (
 
 	"brownout/internal/quantity"
 	"brownout/internal/run"
+	"brownout/internal/turns"
 )
 
 // A Promise is what a store can break.
@@ -76,7 +77,23 @@ func OutcomeOf(res run.Result, events []run.Event) Outcome {
 		o.Kept = res.Consistency.Verdict == "ok" && res.Durability.Verdict == "ok"
 	}
 	o.At = min(o.At, when(func(e run.Event) bool { return e.Type == run.NodesNotBack })) // no plan followed
+	if taken := takenByOthers(events, o.At); (o.Broken == Liveness || o.Stuck) && taken > mostTaken {
+		return Outcome{At: o.At, Why: fmt.Sprintf("other programs used %.0f %% of the host's CPU time, which may be why: %s", 100*taken, o.Why)}
+	}
 	return o
+}
+
+// mostTaken is the share of the host's CPU time that others may have while a store has to come back.
+const mostTaken = 0.75
+
+// takenByOthers returns that share for the quiet time from at on, or for the last one of the load.
+func takenByOthers(events []run.Event, at int64) float64 {
+	others, _ := turns.ReadOthers(events) // their data were checked when they were read
+	if len(others) == 0 {
+		return 0
+	}
+	at = min(at, others[len(others)-1].End-int64(Quiet))
+	return others.Share(at, at+int64(Quiet))
 }
 
 func endedUnasked(e run.Event) bool {

@@ -18,6 +18,7 @@ func exit(at int64, expected bool) run.Event {
 
 func TestOutcome(t *testing.T) {
 	ready, end := run.Event{T: 3 * second, Type: run.NodeReady, Node: "n2"}, run.Event{T: 60 * second, Type: run.RunEnded}
+	starved := run.Event{Type: run.HostNoise, Data: run.Pack(run.HostData{Parts: []run.HostPart{{Still: run.Still{End: 9 * second}, ForeignCPU: 0.9}}})}
 	for _, tt := range []struct {
 		name   string
 		res    run.Result
@@ -30,6 +31,8 @@ func TestOutcome(t *testing.T) {
 		{"a stale read", run.Result{Verdict: run.Violation, Consistency: run.Consistency{Violations: []run.Conflict{{At: 7}}}}, nil, Outcome{Broken: Safety, At: 7}},
 		{"replicas that differ", run.Result{Verdict: run.Violation}, []run.Event{{T: 8, Type: run.ReplicaState}}, Outcome{Broken: Safety, At: 8}},
 		{"a hang", run.Result{Verdict: run.Fail, Reason: run.Hang, Progress: run.Progress{Start: 9}}, nil, Outcome{Broken: Liveness, At: 9}},
+		{"a hang without CPU time", run.Result{Verdict: run.Fail, Reason: run.Hang}, []run.Event{starved}, Outcome{}},
+		{"a lost write without CPU time", run.Result{Verdict: run.Violation}, []run.Event{starved}, Outcome{Broken: Safety, At: atEnd}},
 		{"a long stall", run.Result{Progress: run.Progress{Verdict: "stalled", Start: 9, End: 30 * second}}, nil, Outcome{Stuck: true, At: 9}},
 		{"a crash", run.Result{Verdict: run.Fail, Reason: run.NodeEnded}, []run.Event{exit(1, true), exit(5, false)}, Outcome{Broken: Uptime, At: 5}},
 		{"a node that came back", sound, []run.Event{exit(second, true), ready, end}, Outcome{Kept: true, At: atEnd}},

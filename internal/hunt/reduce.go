@@ -29,8 +29,8 @@ func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
 	defer cancel()
 	tries := 0
 	jobs := max(h.Jobs, 1)
-	timed := h.fails(within, f.Promise, jobs, &tries)
-	alone := h.fails(ctx, f.Promise, 1, &tries) // the rate in the file is that of a run that has the host for itself
+	timed := h.fails(within, f, jobs, &tries)
+	alone := h.fails(ctx, f, 1, &tries) // the rate in the file is that of a run that has the host for itself
 
 	c, rate, err := Reproduce(s.Suspects(), triesEach, timed)
 	if rate.Hits == 0 {
@@ -55,7 +55,7 @@ func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
 		f.Shrunk += "; a longer --shrink may make the plan smaller"
 	}
 	if err == nil && len(c.Faults) > 0 {
-		f.Curve, err = Curve(c, rate, h.Tries, h.fails(ctx, f.Promise, min(jobs, h.Tries), &tries))
+		f.Curve, err = Curve(c, rate, h.Tries, h.fails(ctx, f, min(jobs, h.Tries), &tries))
 	}
 	if werr := h.writeFinding(c, f); werr != nil {
 		return werr
@@ -63,9 +63,9 @@ func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
 	return err
 }
 
-// fails returns what tries whether a case breaks a promise, until ctx ends, and counts its runs. A case
+// fails returns what tries whether a case fails like a finding, until ctx ends, and counts its runs. A case
 // is nearly always tried several times in a row, so it makes so many runs at once and tells of one at a time.
-func (h *Hunter) fails(ctx context.Context, p Promise, jobs int, tries *int) Fails {
+func (h *Hunter) fails(ctx context.Context, f *Finding, jobs int, tries *int) Fails {
 	var of []string // the case, as overrides
 	var untold []bool
 	return func(c Case) (broke bool, err error) {
@@ -73,7 +73,7 @@ func (h *Hunter) fails(ctx context.Context, p Promise, jobs int, tries *int) Fai
 			if _, err := h.Bed.Source(c); err != nil {
 				return false, nil // some settings need others
 			}
-			if untold, err = h.try(ctx, c, p, jobs, fmt.Sprint("try ", *tries+1)); err != nil {
+			if untold, err = h.try(ctx, c, f, jobs, fmt.Sprint("try ", *tries+1)); err != nil {
 				return false, err
 			}
 			of, *tries = c.Set(nil), *tries+jobs
@@ -83,8 +83,8 @@ func (h *Hunter) fails(ctx context.Context, p Promise, jobs int, tries *int) Fai
 	}
 }
 
-// try makes so many runs of a case at once, and says of each whether it broke a promise.
-func (h *Hunter) try(ctx context.Context, c Case, p Promise, jobs int, label string) ([]bool, error) {
+// try makes so many runs of a case at once, and says of each whether it failed like a finding.
+func (h *Hunter) try(ctx context.Context, c Case, f *Finding, jobs int, label string) ([]bool, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -98,7 +98,7 @@ func (h *Hunter) try(ctx context.Context, c Case, p Promise, jobs int, label str
 		all.Go(func() error {
 			for n := 1; ; n++ { // a run that could not be judged says nothing of the case
 				o, err := h.play(ctx, r)
-				broke[i] = o.Broken == p
+				broke[i] = o.Broken == f.Promise && (o.Kind == f.Kind || f.Promise == Safety) // one bug shows as many kinds of wrong answers
 				if err := errors.Join(err, os.RemoveAll(r.Dir)); err != nil || o.known() || ctx.Err() != nil {
 					return err
 				}

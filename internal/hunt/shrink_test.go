@@ -160,3 +160,10 @@ func TestFaultsMoveTogether(t *testing.T) {
 		}
 	}
 }
+
+func TestAFoundScenarioFindsItsProgram(t *testing.T) {
+	got := moved([]byte(`{command: ./file.go --data ./absent, client: [go, "../hunt/case.go"]}`), ".", "hunts/1")
+	if want := `{command: ../../file.go --data ./absent, client: [go, "../../case.go"]}`; string(got) != want {
+		t.Errorf("%s\nwant %s", got, want)
+	}
+}
