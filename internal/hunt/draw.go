@@ -154,6 +154,8 @@ func Turns(target string, run int) []Setting {
 		out = append(out, Setting{"target.config.snapshot_threshold=32", "target.config.snapshot_interval=50ms", "target.config.trailing_logs=1"})
 	case 1:
 		out = append(out, Setting{"target.config.snapshot_threshold=16", "target.config.snapshot_interval=20ms", "target.config.trailing_logs=64"})
+		// A wal still serves deleted entries from its newest file, so that its followers seldom need a snapshot.
+		out = append(out, Setting{"target.config.log=bolt"})
 	}
 	if run%4 != 3 { // elections that take less than most faults
 		out = append(out, Setting{"target.config.heartbeat=300ms", "target.config.election=300ms", "target.config.lease=150ms"})
