@@ -1,0 +1,17 @@
+# Does the store come back by itself when the load does, with clients that give up and with those that try again?
+version: 1
+name: saturation
+network: {limit: 20Mbit/s}
+workload:
+  load: {rate: 100/s, clients: 256}
+  mix: {put: 100%}
+  value: 4KiB
+  timeout: 200ms
+timeline: {warmup: 1s}
+seed: 1
+
+vary:
+  workload.load.rate: [100/s, 200/s, 400/s, 800/s]
+  workload.retries: [0, 3]
+stairs: 3s
+repeats: 3
