@@ -107,8 +107,11 @@ func runHunt(ctx context.Context, file string, opt huntOptions) error {
 
 // newHunter checks what was asked for, and finds out which faults host and target can have.
 func newHunter(ctx context.Context, o *output, file string, opt huntOptions) (*hunt.Hunter, error) {
-	if opt.For <= 0 || opt.Tries < 1 || opt.Jobs < 1 {
-		return nil, &usageError{fmt.Errorf("--for %v, --tries %d and --jobs %d: want more than 0", opt.For, opt.Tries, opt.Jobs)}
+	if opt.For <= 0 || opt.Tries < 1 {
+		return nil, &usageError{fmt.Errorf("--for %v and --tries %d: want more than 0", opt.For, opt.Tries)}
+	}
+	if opt.Jobs < 1 {
+		return nil, &usageError{fmt.Errorf("--jobs %d: want more than 0", opt.Jobs)}
 	}
 	if opt.target != "" {
 		opt.set = append(opt.set, "target.kind="+opt.target)
