@@ -207,8 +207,8 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 		if err != nil {
 			return 0, fs.ToErrno(err)
 		}
-		f := child.Operations().(*node).file(os.NewFile(uintptr(own), name))
-		f.direct, f.own, fh = flags&unix.O_DIRECT != 0, ofNode(n.below(name)), f // its node has no path yet
+		f := child.Operations().(*node).file(os.NewFile(uintptr(own), n.below(name)))
+		f.direct, fh = flags&unix.O_DIRECT != 0, f
 		return 0, 0
 	})
 	return child, fh, fuseFlags, errno
@@ -454,8 +454,9 @@ var (
 	_ fs.FilePassthroughFder = (*file)(nil)
 )
 
+// file makes a handle of f, which is named by its path below the root: a node that is being created has none yet.
 func (n *node) file(f *os.File) *file {
-	h := &file{LoopbackFile: fs.NewLoopbackFileFromOS(f), n: n, fd: int(f.Fd()), own: ofNode(n.Path(n.Root()))}
+	h := &file{LoopbackFile: fs.NewLoopbackFileFromOS(f), n: n, fd: int(f.Fd()), own: ofNode(f.Name())}
 	n.mu.Lock()
 	n.open = append(n.open, h)
 	n.mu.Unlock()

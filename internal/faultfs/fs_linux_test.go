@@ -765,7 +765,8 @@ func TestDeadServerIsNotConnected(t *testing.T) {
 	case <-time.After(10 * time.Second):
 		t.Fatal("a caller hangs on a dead server")
 	}
-	if _, err := os.Stat(m.path("f")); !errors.Is(err, syscall.ENOTCONN) {
+	// Of "f" the kernel may have cached the attributes; for a new name it has to ask.
+	if _, err := os.Stat(m.path("g")); !errors.Is(err, syscall.ENOTCONN) {
 		t.Errorf("stat = %v, want ENOTCONN", err)
 	}
 	if err := unix.Unmount(m.point, unix.MNT_DETACH); err != nil {
