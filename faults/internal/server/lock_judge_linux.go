@@ -79,7 +79,7 @@ func (j holdJudge) compare(outside, inside time.Duration, n int, saturated bool)
 	case n == 0:
 		return fmt.Sprintf("%s asked, and no request came to an end", fault.Short(add))
 	case outside < add-wait || outside > most && !saturated:
-		return fmt.Sprintf("%s asked, a client waits for %s, tolerance -%s to %s", fault.Short(add), fault.Short(outside), fault.Short(wait), fault.Short(most))
+		return fmt.Sprintf("%s asked, a client waits for %s, want %s to %s", fault.Short(add), fault.Short(outside), fault.Short(add-wait), fault.Short(most))
 	case inside < want-early || inside > want+late:
 		return fmt.Sprintf("%s asked (mean), the target's account says %s, tolerance -%s +%s", fault.Short(want), fault.Short(inside), fault.Short(early), fault.Short(late))
 	}
