@@ -57,8 +57,11 @@ func (d *Design) Estimate(done []Visit) string {
 	if most > least {
 		times, long = fmt.Sprintf("%d to %d", least, most), long+" to "+Long(float64(most)*each)
 	}
-	if d.Sweep.Standing {
+	switch {
+	case d.Sweep.Standing:
 		what = "visits on standing clusters"
+	case d.Sweep.Stairs > 0:
+		what = "steps of load"
 	}
 	text := fmt.Sprintf("%s: %s %s to come, about %s", d.Sweep.Name, times, what, long)
 	if d.Sweep.Search {
@@ -124,7 +127,7 @@ func (d *Design) Describe(w io.Writer, done []Visit) error {
 	return err
 }
 
-// Line says what a visit came to.
+// Line says what a visit came to: the figure, and those that limits are about.
 func (d *Design) Line(v Visit) string {
 	text := fmt.Sprintf("block %-3d %-40s", v.Block+1, d.Words(v.Setting))
 	if v.Unfit != "" {
@@ -135,6 +138,13 @@ func (d *Design) Line(v Visit) string {
 		return text + "  without " + d.Figure.String()
 	}
 	text = fmt.Sprintf("%s  %s %s", text, d.Figure, Show(value, d.Figure.Unit()))
+	shown := map[string]bool{d.Figure.String(): true}
+	for _, l := range d.Limits {
+		if value, ok := l.Figure.Of(v); ok && !shown[l.Figure.String()] {
+			shown[l.Figure.String()] = true
+			text += fmt.Sprintf("  %s %s", l.Figure, Show(value, l.Figure.Unit()))
+		}
+	}
 	if v.Verdict == run.Violation {
 		text += "  VIOLATION"
 	}

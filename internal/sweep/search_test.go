@@ -2,6 +2,7 @@ package sweep
 
 import (
 	"math"
+	"strings"
 	"testing"
 )
 
@@ -108,5 +109,14 @@ func TestCrossings(t *testing.T) {
 				t.Errorf("%+v", found[0])
 			}
 		})
+	}
+}
+
+func TestAVisitsLineHasTheFigureOfTheLimits(t *testing.T) {
+	d := design(t, "vary:\n  timeline.faults[0].disk.delay.add: [8ms]\n"+zone)
+	for _, v := range (world{}).of(slowdowns["from the first on"], d).play(t, d) {
+		if line := d.Line(v); !v.Control && strings.Count(line, "throughput(put) / baseline 0.5x") != 1 {
+			t.Errorf("%q; want the throughput once", line)
+		}
 	}
 }
