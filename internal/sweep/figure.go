@@ -60,6 +60,10 @@ func (f Figure) Of(v Visit) (float64, bool) {
 	}
 	base, based := v.phase("baseline")
 	was, knew := f.in(base)
+	if kind := cmp.Or(f.Op, "all"); f.Name == "throughput" {
+		value *= evenArrivals(p, kind, v.Offered[kind])
+		was *= evenArrivals(base, kind, v.Offered[kind])
+	}
 	return value / was, ok && known && based && knew && was > 0
 }
 

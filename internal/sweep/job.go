@@ -207,6 +207,7 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 	for i := range out {
 		v := &out[i]
 		v.Run, v.Verdict, v.Took = j.Name, res.Verdict, int64(took)/int64(len(out))
+		v.Offered = offered(j.Plan.Load)
 		if unjudged != nil {
 			v.Verdict, v.Unfit = run.Inconclusive, unjudged.Error()
 		}

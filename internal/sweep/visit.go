@@ -23,6 +23,8 @@ type Visit struct {
 	LeaderChanges int         `json:"leader_changes"`
 	Took          int64       `json:"took_ns"` // with all that is around it
 
+	Offered map[string]float64 `json:"offered_per_s,omitempty"` // see [offered]
+
 	dir string // of its run
 }
 
