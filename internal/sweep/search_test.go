@@ -113,7 +113,7 @@ func TestCrossings(t *testing.T) {
 }
 
 func TestAVisitsLineHasTheFigureOfTheLimits(t *testing.T) {
-	d := design(t, "vary:\n  timeline.faults[0].disk.delay.add: [8ms]\n"+zone)
+	d := design(t, "vary:\n  timeline.faults[0].disk.delay.add: [8ms]\nuntil: p50(put) ±5%\n"+zone)
 	for _, v := range (world{}).of(slowdowns["from the first on"], d).play(t, d) {
 		if line := d.Line(v); !v.Control && strings.Count(line, "throughput(put) / baseline 0.5x") != 1 {
 			t.Errorf("%q; want the throughput once", line)
