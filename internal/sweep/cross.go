@@ -18,13 +18,23 @@ type Crossing struct {
 	Back   []float64 `json:"turns_back,omitempty"` // doses further in the zone at which it does not hold
 	Runs   int       `json:"runs"`                 // of this curve
 
-	beside []Point // the two on either side of the dose, or the one at the curve's end that is nearest to it
-	leap   bool    // no line can be drawn between the two
-	reach  float64 // else see [line.reach]
+	Outliers int `json:"outliers,omitempty"` // of these runs, which the dose is not read from
+
+	doubted []Point // those with outliers
+	beside  []Point // the two on either side of the dose, or the one at the curve's end that is nearest to it
+	leap    bool    // no line can be drawn between the two
+	reach   float64 // else see [line.reach]
 }
 
 // Cross finds where a curve crosses a limit. Its points are in the order of their doses.
 func Cross(l Limit, points []Point) Crossing {
+	kept, doubted := withoutOutliers(l.Figure, points)
+	c := l.cross(kept)
+	c.Runs, c.Outliers, c.doubted = visitsOf(points), visitsOf(points)-visitsOf(kept), doubted
+	return c
+}
+
+func (l Limit) cross(points []Point) Crossing {
 	c := l.rising(points)
 	if !c.Always || l.holds(points[len(points)-1].Mid) {
 		return c
@@ -55,7 +65,6 @@ func (l Limit) rising(points []Point) Crossing {
 	c := Crossing{Limit: l.Text}
 	at := l.split(points)
 	for i, p := range points {
-		c.Runs += p.N
 		if i > at && !l.holds(p.Mid) && l.sure(p) && slices.ContainsFunc(points[at:i], l.beyond) {
 			c.Back = append(c.Back, p.Dose)
 		}
@@ -73,10 +82,14 @@ func (l Limit) rising(points []Point) Crossing {
 	least, most := points[0].Dose, points[len(points)-1].Dose
 	line := l.lineNear(points, at)
 	low, high := line.interval()
-	c.Dose, c.Low, c.High = line.root(), max(low, least), min(high, most)
+	c.Dose, c.Low, c.High = line.root(), max(min(low, line.root()/bend), least), min(max(high, line.root()*bend), most)
 	c.Sure, c.reach = low >= least && high <= most, line.reach()
 	return c
 }
+
+// bend is the least ratio of a dose to the ends of its interval. No curve is quite straight, which a line through
+// two doses cannot show.
+const bend = 1.025
 
 // split returns the first point of the zone, or len(points) if there is none. Near the limit, noise
 // puts points on the wrong side: it is the place that leaves the least on the wrong side, up to the first

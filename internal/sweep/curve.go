@@ -15,7 +15,8 @@ type Point struct {
 	Mid       float64 // geometric mean; of counts the mean
 	Low, High float64 // its 95 % interval; of counts the least and the greatest
 
-	sd float64 // of the logarithms
+	values []float64 // of its visits
+	sd     float64   // of their logarithms
 }
 
 // A Curve is what becomes of figures as the dose changes, all else being equal.
@@ -31,13 +32,18 @@ const (
 
 // pointOf returns the figure's point at a setting.
 func pointOf(f Figure, s Setting, visits []Visit) Point {
-	p := Point{Setting: s}
 	var values []float64
 	for _, v := range visits {
 		if x, ok := f.Of(v); ok && v.Unfit == "" && v.equal(s) {
 			values = append(values, x)
 		}
 	}
+	return Point{Setting: s}.with(f, values)
+}
+
+// with returns the point as these values of a figure make it.
+func (p Point) with(f Figure, values []float64) Point {
+	p = Point{Setting: p.Setting, Dose: p.Dose, values: values}
 	if p.N = len(values); p.N == 0 {
 		return p
 	}

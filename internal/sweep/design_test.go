@@ -53,6 +53,7 @@ func design(t testing.TB, more string) *Design {
 type world struct {
 	slower func(levels []string, block int) float64
 	noise  float64 // standard deviation of its logarithm
+	stalls float64 // share of visits in which the host stalls, mostly during the fault
 	seed   uint64
 	unfit  func(v Visit) bool
 }
@@ -66,6 +67,9 @@ func (w world) visit(d *Design, v Visit) Visit {
 	times := 1.0
 	if !v.Control {
 		times = w.slower(v.Levels, v.Block)
+	}
+	if w.stalls > 0 && r.Float64() < w.stalls {
+		times *= []float64{0.75, 1.3, 1.6, 3}[r.IntN(4)]
 	}
 	b, f := put(math.Exp(w.noise*r.NormFloat64()/2)), put(times*math.Exp(w.noise*r.NormFloat64()/2))
 	b.Name, f.Name = "baseline", "fault"

@@ -80,6 +80,12 @@ func (f line) interval() (low, high float64) {
 	return f.x + (off-half)/(1-g), f.x + (off+half)/(1-g)
 }
 
+// width is that of the interval.
+func (f line) width() float64 {
+	low, high := f.interval()
+	return high - low
+}
+
 const (
 	// far is the ratio of a figure to the limit beyond which it says nothing of the limit's dose.
 	far = 1.4
@@ -88,7 +94,8 @@ const (
 )
 
 // lineNear fits a line to the points before and at an index, and to their neighbours: those that
-// are within its reach, and more as long as noise hides the slope.
+// are within its reach, and more as long as noise hides the slope. Those count only if they make
+// the dose more exact: points from beyond a bend of the curve do not.
 func (l Limit) lineNear(points []Point, at int) line {
 	from, to := at-1, at // the first and the last
 	best := l.fit(points[from : to+1])
@@ -101,7 +108,8 @@ func (l Limit) lineNear(points []Point, at int) line {
 	}
 	for {
 		below, above := away(from-1), away(to+1)
-		if next := min(below, above); math.IsInf(next, 1) || next > best.reach() && best.doubt() <= mostDoubt {
+		next := min(below, above)
+		if math.IsInf(next, 1) || next > best.reach() && best.doubt() <= mostDoubt {
 			return best
 		}
 		if below < above {
@@ -109,7 +117,9 @@ func (l Limit) lineNear(points []Point, at int) line {
 		} else {
 			to++
 		}
-		if f := l.fit(points[from : to+1]); f.slope > 0 && points[from].Dose <= f.root() && f.root() <= points[to].Dose {
+		f := l.fit(points[from : to+1])
+		meets := f.slope > 0 && points[from].Dose <= f.root() && f.root() <= points[to].Dose
+		if meets && (next <= best.reach() || f.width() < best.width()) {
 			best = f
 		}
 	}

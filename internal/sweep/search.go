@@ -33,7 +33,12 @@ func (d *Design) searchCurve(c Curve, before []Visit) (open []Setting) {
 	}
 	add(c.Doses, d.Sweep.Repeats.Least)
 	for _, l := range d.Limits {
-		add(d.telling(l, d.Points(c, l.Figure, before)), d.Sweep.Repeats.Most)
+		points := d.Points(c, l.Figure, before)
+		crossing := Cross(l, points)
+		add(d.telling(l, crossing, points), d.Sweep.Repeats.Most)
+		for _, p := range crossing.doubted { // an outlier, or a curve that turns back?
+			add([]Setting{p.Setting}, min(3, d.Sweep.Repeats.Most))
+		}
 	}
 	return open
 }
@@ -41,8 +46,7 @@ func (d *Design) searchCurve(c Curve, before []Visit) (open []Setting) {
 // telling returns the settings whose next runs tell most about a limit's dose; none if it is known.
 // The range is cut down until a line can be drawn through it. Then the runs go to both flanks of where
 // that line meets the limit, and all of them make it more exact.
-func (d *Design) telling(l Limit, points []Point) (out []Setting) {
-	c := Cross(l, points)
+func (d *Design) telling(l Limit, c Crossing, points []Point) (out []Setting) {
 	if c.Found {
 		a, b := c.beside[0], c.beside[1]
 		if ratio := b.Dose / a.Dose; ratio > wide || c.leap && ratio > closeLeap {

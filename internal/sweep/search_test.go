@@ -11,6 +11,7 @@ var slowdowns = map[string]func(ms float64) float64{
 	"from the first on": func(ms float64) float64 { return 1 + ms/8 },
 	"a threshold":       func(ms float64) float64 { return 1 + math.Max(0, ms-6)/10 },
 	"a cliff":           func(ms float64) float64 { return 1 + 30/(1+math.Exp(-(ms-25)*1.5)) },
+	"an open load":      func(ms float64) float64 { return math.Pow(1+math.Pow(ms/12, 12), 1.0/12) },
 	"less is worse":     func(ms float64) float64 { return math.Max(1, 20/ms) },
 	"slowly":            func(ms float64) float64 { return math.Pow(1+ms/3, 0.7) },
 }
@@ -34,31 +35,40 @@ func find(t *testing.T, w world, more string, slowdown func(float64) float64) (f
 	return found, len(done)
 }
 
-// TestSearchFindsTheDoses of 10 % and 50 % loss, with many seeds. A grid that is as exact has 60
-// doses, each run 10 times.
+// TestSearchFindsTheDoses of 10 % and 50 % loss, with many seeds and an eighth of the runs of a grid that is as exact.
 func TestSearchFindsTheDoses(t *testing.T) {
-	const seeds, grid = 25, 610
-	d := design(t, "vary:\n  timeline.faults[0].disk.delay.add: [100us, 3ms, 100ms]\nsearch: true\nrepeats: 2 to 10\n"+zone)
-	for name, slowdown := range slowdowns {
-		var near, held, runs int
-		for seed := range uint64(seeds) {
-			done := world{noise: 0.03, seed: seed}.of(slowdown, d).play(t, d)
-			runs += len(done)
-			for i, z := range d.Results(done, "").Zones {
-				crosses := func(a, b float64) bool {
-					return d.Limits[i].holds(1/slowdown(a/1e6)) != d.Limits[i].holds(1/slowdown(b/1e6))
-				}
-				if z.Found && crosses(z.Dose/1.1, z.Dose/0.9) {
-					near++
-				}
-				if z.Found && crosses(z.Low, z.High) {
-					held++
+	const seeds = 25
+	for _, tt := range []struct {
+		name, doses, repeats string
+		world
+		grid int
+	}{
+		{"noise", "100us, 3ms, 100ms", "2 to 10", world{noise: 0.03}, 610},
+		{"few visits", "200us, 10ms, 100ms", "1 to 3", world{noise: 0.01}, 280},
+		{"stalls", "200us, 10ms, 100ms", "1 to 5", world{noise: 0.01, stalls: 0.05}, 400},
+	} {
+		d := design(t, "vary:\n  timeline.faults[0].disk.delay.add: ["+tt.doses+"]\nsearch: true\nrepeats: "+tt.repeats+"\n"+zone)
+		for name, slowdown := range slowdowns {
+			var near, held, runs int
+			for tt.seed = range uint64(seeds) {
+				done := tt.of(slowdown, d).play(t, d)
+				runs += len(done)
+				for i, z := range d.Results(done, "").Zones {
+					crosses := func(a, b float64) bool {
+						return d.Limits[i].holds(1/slowdown(a/1e6)) != d.Limits[i].holds(1/slowdown(b/1e6))
+					}
+					if z.Found && crosses(z.Dose/1.1, z.Dose/0.9) {
+						near++
+					}
+					if z.Found && crosses(z.Low, z.High) {
+						held++
+					}
 				}
 			}
-		}
-		t.Logf("%s: of %d doses, %d are within 10 %% and %d in their interval; %d runs a search", name, 2*seeds, near, held, runs/seeds)
-		if near < 2*seeds*9/10 || held < 2*seeds*8/10 || runs/seeds > grid/8 {
-			t.Errorf("%s: want 90 %% within 10 %%, 80 %% in their interval, by %d runs", name, grid/8)
+			t.Logf("%s, %s: of %d doses, %d are within 10 %% and %d in their interval; %d runs a search", tt.name, name, 2*seeds, near, held, runs/seeds)
+			if near < 2*seeds*9/10 || held < 2*seeds*8/10 || runs/seeds > tt.grid/8 {
+				t.Errorf("%s, %s: want 90 %% within 10 %%, 80 %% in their interval, by %d runs", tt.name, name, tt.grid/8)
+			}
 		}
 	}
 }
@@ -118,5 +128,17 @@ func TestAVisitsLineHasTheFigureOfTheLimits(t *testing.T) {
 		if line := d.Line(v); !v.Control && strings.Count(line, "throughput(put) / baseline 0.5x") != 1 {
 			t.Errorf("%q; want the throughput once", line)
 		}
+	}
+}
+
+// A store keeps up with an open load up to some dose. The flat part before it must not pull the zone's start down.
+func TestTheFlatPartOfACurveIsLeftOutOfItsLine(t *testing.T) {
+	l := design(t, doses+zone).Limits[0]
+	var points []Point
+	for _, p := range [][2]float64{{1, 1}, {10, 0.971}, {21.5, 0.564}, {100, 0.117}} {
+		points = append(points, Point{Dose: p[0]}.with(l.Figure, p[1:]))
+	}
+	if c := Cross(l, points); c.Dose < 10 || c.Dose > 21.5 {
+		t.Errorf("a loss of 10 %% from %.3g on, want between 10 and 21.5", c.Dose)
 	}
 }

@@ -76,7 +76,12 @@ func Methods(d *sweep.Design, visits []sweep.Visit, r sweep.Results) (string, er
 		b.WriteString("Doses were chosen by a search: it narrowed the range around each limit, then repeated doses on both sides of it. ")
 	}
 	if len(r.Zones) > 0 {
-		b.WriteString("The dose of a limit is where a weighted least-squares line through the visits near it meets the limit, with Fieller's 95 % interval; where the figure leaps or is a count, it is the geometric mean of the two doses beside it. ")
+		b.WriteString("The dose of a limit is where a weighted least-squares line through the visits near it meets the limit, with Fieller's 95 % interval, widened to at least ±2.5 %; where the figure leaps or is a count, it is the geometric mean of the two doses beside it. ")
+	}
+	for _, z := range r.Zones {
+		if z.Outliers > 0 {
+			fmt.Fprintf(&b, "For “%s”, a Hampel filter left out %d of %d visits. ", strings.TrimPrefix(z.Curve+": "+z.Limit, ": "), z.Outliers, z.Runs)
+		}
 	}
 	return strings.TrimSpace(b.String()), nil
 }

@@ -132,7 +132,11 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 		if len(z.Back) > 0 {
 			text += fmt.Sprintf("; the curve turns back: no more at %s", d.ShowDose(z.Back[0]))
 		}
-		out = append(out, fmt.Sprintf("%s; %d runs", text, z.Runs))
+		text += fmt.Sprintf("; %d runs", z.Runs)
+		if z.Outliers > 0 {
+			text += fmt.Sprintf(", %d of them left out as far from the others", z.Outliers)
+		}
+		out = append(out, text)
 	}
 	return out
 }

@@ -1,0 +1,27 @@
+package sweep
+
+import "testing"
+
+func TestOutliers(t *testing.T) {
+	l := design(t, doses+zone).Limits[0]
+	for _, tt := range []struct {
+		name             string
+		curve            [][]float64
+		outliers, doubts int
+	}{
+		{"a cliff", [][]float64{{1}, {1}, {0.99}, {0.1}, {0.01}}, 0, 0},
+		{"one of three", [][]float64{{1}, {1, 0.5, 0.98}, {0.4}}, 1, 1},
+		{"alone at its dose", [][]float64{{1}, {1}, {0.5}, {0.98}, {0.95}, {0.4}}, 1, 1},
+		{"a dip that is confirmed", [][]float64{{1}, {1}, {0.5, 0.51}, {0.98}, {0.95}}, 0, 0},
+		{"two that differ", [][]float64{{1, 0.5}, {0.3}}, 0, 1},
+		{"a noisy curve", [][]float64{{1, 1.2, 0.85}, {0.9, 0.75, 1.05}, {0.5, 0.6, 0.42}}, 0, 0},
+	} {
+		var points []Point
+		for i, values := range tt.curve {
+			points = append(points, Point{Dose: float64(i + 1)}.with(l.Figure, values))
+		}
+		if c := Cross(l, points); c.Outliers != tt.outliers || len(c.doubted) != tt.doubts || c.Runs != visitsOf(points) {
+			t.Errorf("%s: %d outliers of %d runs, %d doses to repeat; want %d and %d", tt.name, c.Outliers, c.Runs, len(c.doubted), tt.outliers, tt.doubts)
+		}
+	}
+}
