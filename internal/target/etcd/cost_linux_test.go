@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -36,6 +37,12 @@ type bed struct {
 	cpu  func() time.Duration // that they have used, with what serves their disks
 }
 
+// A load has equal shares of some kinds of operations.
+type load struct {
+	name  string
+	kinds []history.Kind
+}
+
 // BenchmarkCost compares three etcds on a cluster of brownout's, with its file system below their
 // data and without, to the same three started by hand in network namespaces on a plain bridge. All
 // are up all the time and take turns of half a second; what counts are ratios within a round.
@@ -48,32 +55,32 @@ func BenchmarkCost(b *testing.B) {
 		boxed(b, ctx, "traps", cluster.Config{Disk: cluster.DiskPlain, Trap: []faultfs.Op{faultfs.Fsync}}),
 		boxed(b, ctx, "native", cluster.Config{Disk: cluster.DiskPlain}),
 	}
-	kinds := []history.Kind{history.Put, history.Get}
-	rates, costs := map[string][]float64{}, map[string][]float64{} // by bed and kind, a value for each round
+	loads := []load{{"put", []history.Kind{history.Put}}, {"mixed", []history.Kind{history.Put, history.Get}}}
+	rates, costs := map[string][]float64{}, map[string][]float64{} // by bed and load, a value for each round
 	for round := 0; b.Loop(); round++ {
-		for _, kind := range kinds {
+		for _, l := range loads {
 			for i := range beds {
 				bed := beds[(i+round)%len(beds)]
-				name := fmt.Sprint(bed.name, "-", kind)
-				rate, cost := bed.drive(b, ctx, kind)
+				name := fmt.Sprint(bed.name, "-", l.name)
+				rate, cost := bed.drive(b, ctx, l.kinds)
 				rates[name], costs[name] = append(rates[name], rate), append(costs[name], cost)
 			}
 		}
 	}
-	for _, kind := range kinds {
+	for _, l := range loads {
 		for _, m := range []struct {
 			of   map[string][]float64
 			unit string
 		}{{rates, "/s"}, {costs, "-µs-CPU"}} {
-			hand := m.of[fmt.Sprint("by-hand-", kind)]
-			b.ReportMetric(middle(hand), fmt.Sprint("by-hand-", kind, m.unit))
+			hand := m.of[fmt.Sprint("by-hand-", l.name)]
+			b.ReportMetric(middle(hand), fmt.Sprint("by-hand-", l.name, m.unit))
 			for _, bed := range beds[1:] {
 				var ratio []float64
-				for i, r := range m.of[fmt.Sprint(bed.name, "-", kind)] {
+				for i, r := range m.of[fmt.Sprint(bed.name, "-", l.name)] {
 					ratio = append(ratio, 100*r/hand[i])
 				}
-				b.Logf("%s %s%s, %% of by hand in each round: %.0f", bed.name, kind, m.unit, ratio)
-				b.ReportMetric(middle(ratio), fmt.Sprint(bed.name, "-", kind, m.unit, "-%"))
+				b.Logf("%s %s%s, %% of by hand in each round: %.0f", bed.name, l.name, m.unit, ratio)
+				b.ReportMetric(middle(ratio), fmt.Sprint(bed.name, "-", l.name, m.unit, "-%"))
 			}
 		}
 	}
@@ -87,7 +94,7 @@ func middle(x []float64) float64 {
 
 // drive returns how many operations a second 32 clients get done that each wait for their answers,
 // and what CPU time one costs the nodes, in µs.
-func (d bed) drive(b *testing.B, ctx context.Context, kind history.Kind) (rate, cost float64) {
+func (d bed) drive(b *testing.B, ctx context.Context, kinds []history.Kind) (rate, cost float64) {
 	b.Helper()
 	const clients, warm, measured = 32, 150 * time.Millisecond, 600 * time.Millisecond
 	var all atomic.Int64
@@ -105,8 +112,10 @@ func (d bed) drive(b *testing.B, ctx context.Context, kind history.Kind) (rate, 
 		}
 		wg.Go(func() {
 			defer c.Close()
+			draw := rand.New(rand.NewPCG(1, uint64(i)))
 			for n := 0; time.Now().Before(end); n++ {
 				ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+				kind := kinds[draw.IntN(len(kinds))]
 				r := c.Do(ctx, history.Request{Kind: kind, Key: fmt.Sprint("k", (i*31+n)%100), Value: value})
 				cancel()
 				if r.Outcome != history.OK {
