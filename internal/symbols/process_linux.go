@@ -17,11 +17,12 @@ const Unknown = "[unknown]"
 type Finder struct {
 	kernel   table
 	binaries map[string]*binary // by device and inode; nil for those that cannot be read
+	plain    map[string]string  // demangled names, of the few functions that were asked for
 }
 
 // NewFinder reads the kernel's symbols.
 func NewFinder() *Finder {
-	f := &Finder{binaries: map[string]*binary{}}
+	f := &Finder{binaries: map[string]*binary{}, plain: map[string]string{}}
 	if k, err := os.Open("/proc/kallsyms"); err == nil {
 		f.kernel = readKernel(k)
 		k.Close()
@@ -92,7 +93,10 @@ func (p *Process) Function(addr uint64) string {
 	if b := p.binary(m); b != nil {
 		if a, ok := b.address(addr - m.start + m.offset); ok {
 			if name := b.functions.find(a); name != "" {
-				return name
+				if p.f.plain[name] == "" {
+					p.f.plain[name] = demangled(name)
+				}
+				return p.f.plain[name]
 			}
 		}
 	}

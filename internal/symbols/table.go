@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/ianlancetaylor/demangle"
 )
 
 // A function is where its code lies: [start, end), or up to the next one if end is 0.
@@ -153,6 +155,13 @@ func readKernel(r io.Reader) (t table) {
 // clean makes a name fit between semicolons, and one of Go the same in every table.
 func clean(name string) string {
 	return strings.ReplaceAll(strings.TrimSuffix(name, ".abi0"), ";", ":")
+}
+
+// demangled is a function of C++ or Rust as its source names it, without the types of its parameters.
+// Other names stay as they are.
+func demangled(name string) string {
+	const longest = 10 // 2^10 bytes: a few bytes of a symbol can stand for gigabytes
+	return clean(demangle.Filter(name, demangle.NoParams, demangle.NoTemplateParams, demangle.NoClones, demangle.MaxLength(longest)))
 }
 
 // cleanJava leaves class and method of "void java.util.ArrayList.add(java.lang.Object)"

@@ -56,3 +56,18 @@ func TestTables(t *testing.T) {
 		t.Errorf("parseMaps = %+v", ms)
 	}
 }
+
+func TestDemangled(t *testing.T) {
+	for name, want := range map[string]string{
+		"_ZN13ObjectMonitor5enterEP10JavaThread":                       "ObjectMonitor::enter",
+		"_ZNK6google8protobuf11MessageLite16SerializeToArrayEPvi.cold": "google::protobuf::MessageLite::SerializeToArray",
+		"_ZN10serde_json3ser6to_vec17h0123456789abcdefE":               "serde_json::ser::to_vec",
+		"_RNvNtCs1234_10serde_json3ser6to_vec":                         "serde_json::ser::to_vec",
+		"main.(*server).handle":                                        "main.(*server).handle",
+		"_Zbroken":                                                     "_Zbroken",
+	} {
+		if got := demangled(name); got != want {
+			t.Errorf("demangled(%s) = %q, want %q", name, got, want)
+		}
+	}
+}
