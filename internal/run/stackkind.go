@@ -89,7 +89,7 @@ var (
 		";G1", ";GC Thread", ";GC_", ";PSPromotion", ";PSParallelCompact", ";PSScavenge", ";ParallelScavenge", ";ParCompaction", ";ParallelGC", ";DefNew", ";SerialHeap", ";SerialFullGC", ";MarkSweep",
 		";Shenandoah", ";ZMark", ";ZRelocate", ";ZDriver", ";ZWorker", ";ZGeneration", ";ZHeap", ";ZBarrier", ";ZCollect", ";VM_G1", ";VM_GC", ";VM_Gen", ";VM_Parallel", ";VM_CollectForMetadata",
 		";MarkFromRoots", ";ReferenceProcessor", ";CollectedHeap::collect", ";MemAllocator::mem_allocate_slow", ";ConcurrentMark",
-		";v8::internal::Heap::", ";v8::internal::MarkCompact", ";v8::internal::Scaveng", "::gc_heap::", ";gc_collect_main", ";rb_gc", ";gc_sweep", ";gc_marks", ";erts_garbage_collect",
+		";v8::internal::Heap::", ";v8::internal::MarkCompact", ";v8::internal::Scaveng", "::gc_heap::", ";gc_collect_main", ";deduce_unreachable", ";PyGC_Collect", ";rb_gc", ";gc_sweep", ";gc_marks", ";erts_garbage_collect",
 	}
 	stopped = []string{ // waits for a collector
 		";runtime.stopTheWorld", ";runtime.gcParkAssist", ";runtime.gcStart", ";runtime.GC", ";runtime.forEachP",
@@ -101,6 +101,11 @@ var codecs = []string{
 	";encoding/", "json.", "json::", "serde", "rapidjson", "simdjson", "jsoniter", "easyjson", "sonic/", "protobuf", "protowire", "proto.Marshal", "proto.Unmarshal", ";prost::", "flatbuffers", "capnp", "msgpack",
 	"/codec.(*Encoder)", "/codec.(*Decoder)", "avro", "cbor", "bincode", "thrift", "jackson", ".gson.", "kryo", "ObjectOutputStream", "ObjectInputStream", "snakeyaml", "yaml.", "tinyxml", "pugi::xml", "xmlParse",
 	"quick_xml", "boost::archive", "Marshal", "Unmarshal", "Serialize", "Deserialize", ".serialize", ".deserialize", "::serialize", "::deserialize", "SerializeTo", "ParseFrom", ";PyMarshal",
+}
+
+// codecWords are how programs without a known library call such functions.
+var codecWords = []string{
+	"json", "Json", "JSON", "xml", "Xml", "XML", "serializ", "marshal", "pickle", "_encode", ";encode", "::encode", "_decode", ";decode", "::decode",
 }
 
 var spinning = []string{
@@ -121,6 +126,7 @@ var stacksOn = [][]stackHint{
 		{StackLock, spinning},
 	},
 	{
+		{StackSerialization, codecWords},
 		{StackNetwork, []string{";net.(*", ";internal/poll.(*FD).Write", ";internal/poll.(*FD).Read", ";crypto/tls.", "SocketChannelImpl", "SocketDispatcher"}},
 		{StackIdle, []string{";runtime.findRunnable", ";runtime.schedule;", ";runtime.mcall;runtime.park_m", ";runtime.sysmon", ";do_epoll_wait", ";ep_poll", ";schedule;", ";do_futex"}},
 	},

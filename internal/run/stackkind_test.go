@@ -31,6 +31,8 @@ func TestStackKind(t *testing.T) {
 		{false, "main;recv;__sys_recvfrom;tcp_recvmsg;sk_wait_data;schedule_timeout", StackNetwork},
 		{false, "std::thread::park;std::sys::sync::condvar" + futex, StackIdle},
 		{true, "main;google::protobuf::MessageLite::SerializeToArray;memcpy", StackSerialization},
+		{true, "main;serve;json_dump_value;memcpy", StackSerialization},
+		{true, "main;serve;decode_request;read;ksys_read;vfs_read;sock_read_iter", StackNetwork},
 		{true, "main;serde_json::ser::to_vec", StackSerialization},
 		{false, "main;asm_exc_page_fault;handle_mm_fault;do_swap_page;folio_wait_bit", StackMemory},
 		{true, "main;memset;asm_exc_page_fault;handle_mm_fault;clear_page_erms", StackMemory},

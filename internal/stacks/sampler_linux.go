@@ -7,6 +7,7 @@ import (
 	"hash/maphash"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"brownout/internal/clock"
@@ -61,7 +62,8 @@ type Sampler struct {
 type process struct {
 	node    int
 	gone    bool
-	listed  int // times
+	inGo    bool // its stacks tell what each futex is for
+	listed  int  // times
 	symbols *symbols.Process
 	stacks  map[uint64]*stack
 	threads map[int]*watched
@@ -70,7 +72,7 @@ type process struct {
 // A watched thread has the names of the kernel's files that tell what it waits in; proc(5).
 type watched struct {
 	thread
-	wchan, stack string
+	wchan, stack, call string
 }
 
 // Open begins to record. An error that matches [errors.ErrUnsupported] says what
@@ -184,7 +186,7 @@ func (p *process) watch(pid, tid int) *watched {
 		if _, err := os.Stat(dir); err != nil {
 			return nil
 		}
-		t = &watched{thread{waits: map[string]int64{}}, dir + "/wchan", dir + "/stack"}
+		t = &watched{thread{waits: map[wait]int64{}}, dir + "/wchan", dir + "/stack", dir + "/syscall"}
 		p.threads[tid] = t
 	}
 	return t
@@ -208,12 +210,18 @@ func (s *Sampler) look(since int64) {
 				enough = plain(in)
 				s.plain[in] = enough
 			}
-			if !enough {
+			w := wait{in: in}
+			switch {
+			case !enough:
 				if b, err := s.files.Read(t.stack); err == nil && len(b) > 0 {
-					in = kernelStack(string(b))
+					w.in = kernelStack(string(b))
+				}
+			case onFutex(in) && !p.inGo:
+				if b, err := s.files.Read(t.call); err == nil {
+					w.purpose = futexPurpose(string(b))
 				}
 			}
-			t.waits[in] += since
+			t.waits[w] += since
 		}
 	}
 }
@@ -247,6 +255,7 @@ func (s *Sampler) add(p *process, on, off map[string]int64) {
 	frames := func(st *stack) string {
 		if st.frames == "" {
 			st.frames = s.names(p, st.addrs)
+			p.inGo = p.inGo || strings.Contains(st.frames, ";runtime.futexsleep;")
 		}
 		return st.frames
 	}
@@ -264,10 +273,11 @@ func (s *Sampler) add(p *process, on, off map[string]int64) {
 		}
 	}
 	for _, t := range p.threads {
-		for in, ns := range t.waits {
+		for w, ns := range t.waits {
+			in := w.in
 			t.spread(in, ns, frames, func() string {
 				best, most := "", 0
-				if s.plain[in] { // has waited since before it was looked at
+				if s.plain[in] && w.purpose != forMutex { // has waited since before it was looked at
 					best = "[" + run.StackIdle + "];" + in
 				}
 				for _, st := range p.stacks {
@@ -276,7 +286,7 @@ func (s *Sampler) add(p *process, on, off map[string]int64) {
 					}
 				}
 				return best
-			}, func(f string, ns int64) { off[f] += ns })
+			}, func(f string, ns int64) { off[f+w.purpose] += ns })
 		}
 		clear(t.waits)
 	}

@@ -36,9 +36,15 @@ const recent = 8
 
 // A thread of a node.
 type thread struct {
-	left  [recent]*stack   // where it last left a CPU, of the times that were looked at
-	next  int              // of left
-	waits map[string]int64 // ns since the last sample, by the kernel's functions that it was in
+	left  [recent]*stack // where it last left a CPU, of the times that were looked at
+	next  int            // of left
+	waits map[wait]int64 // ns since the last sample
+}
+
+// A wait is what a thread was seen to sleep in.
+type wait struct {
+	in      string // the kernel's functions
+	purpose string // of a futex, as the last frame of a stack; "" if it is not known
 }
 
 func (t *thread) leave(s *stack) {
@@ -131,7 +137,7 @@ func fold(sums map[string]int64, on bool, most int) []run.Stack {
 // plain says whether the innermost function alone tells what a thread waits for:
 // most have no work, and to ask for more of each would cost more than all the rest.
 func plain(in string) bool {
-	return strings.HasPrefix(in, "futex_") || run.StackKind(in, false) == run.StackIdle
+	return onFutex(in) || run.StackKind(in, false) == run.StackIdle
 }
 
 // kernelStack reads /proc/PID/task/TID/stack: lines as "[<0>] do_fsync+0x38/0x70",

@@ -1,0 +1,45 @@
+package stacks
+
+import (
+	"strconv"
+	"strings"
+)
+
+// What a thread that sleeps on a futex waits for, as the last frame of its stack.
+const (
+	forMutex     = ";[mutex]"
+	forCondition = ";[condition]"
+)
+
+// onFutex says whether a function of the kernel is one in which threads wait on a futex. Its name differs
+// between versions and builds.
+func onFutex(in string) bool { return strings.HasPrefix(strings.TrimLeft(in, "_"), "futex_") }
+
+// futexPurpose tells a wait for a lock from a wait for work, by the arguments of futex(2) as
+// /proc/PID/task/TID/syscall has them: number, address, operation, expected value, timeout, …
+// Stacks do not tell it where the C library has no symbols and no frame pointers, which is usual.
+//
+// A mutex of glibc or musl waits while its word is not 0. Those of Rust and glibc's read-write locks
+// use the operation of condition variables, but without a timeout and for a word that says "contended".
+func futexPurpose(call string) string {
+	const (
+		opWait, opLockPI, opWaitBitset, opLockPI2 = 0, 6, 9, 13
+		flags                                     = 128 | 256 // private, real-time clock
+	)
+	words := strings.Fields(call)
+	if len(words) < 5 { // "running" by now
+		return ""
+	}
+	var args [3]uint64
+	for i := range args {
+		var err error
+		if args[i], err = strconv.ParseUint(words[2+i], 0, 64); err != nil {
+			return ""
+		}
+	}
+	op, value, timeout := uint32(args[0])&^flags, uint32(args[1]), args[2]
+	if op == opLockPI || op == opLockPI2 || op == opWait && value != 0 || op == opWaitBitset && timeout == 0 && (value == 2 || value == 3) {
+		return forMutex
+	}
+	return forCondition
+}

@@ -1,0 +1,30 @@
+package stacks
+
+import (
+	"testing"
+
+	"brownout/internal/run"
+)
+
+func TestAFutexIsForALockOrForWork(t *testing.T) {
+	const rest = " 0x0 0xffffffff 0x7ffd3c1e8a10 0x7f52a1ea4f16\n"
+	for _, tt := range []struct{ name, call, want string }{
+		{"glibc's mutex", "202 0x55d0c8a3e0c0 0x80 0x2 0x0" + rest, run.StackLock},
+		{"musl's mutex", "202 0x55d0c8a3e0c0 0x80 0x80000010 0x0" + rest, run.StackLock},
+		{"a mutex that lends its priority", "202 0x55d0c8a3e0c0 0x86 0x0 0x0" + rest, run.StackLock},
+		{"Rust's mutex", "202 0x55d0c8a3e0c0 0x89 0x2 0x0" + rest, run.StackLock},
+		{"a condition variable", "202 0x55d0c8a3e0c0 0x189 0x0 0x0" + rest, run.StackIdle},
+		{"one with a timeout", "202 0x55d0c8a3e0c0 0x89 0x2 0x7f52a05fe8e0" + rest, run.StackIdle},
+		{"a parked thread of Rust", "202 0x55d0c8a3e0c0 0x89 0xffffffff 0x0" + rest, run.StackIdle},
+		{"an idle thread of Go", "202 0xc000080148 0x80 0x0 0x0" + rest, run.StackIdle},
+	} {
+		if got := run.StackKind("[libc.so.6];do_futex;futex_wait"+futexPurpose(tt.call), false); got != tt.want {
+			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
+		}
+	}
+	for _, call := range []string{"running\n", "-1 0x7ffd3c1e8a10 0x7f52a1ea4f16\n", "202 a b c d e"} {
+		if got := futexPurpose(call); got != "" {
+			t.Errorf("futexPurpose(%q) = %q, want none", call, got)
+		}
+	}
+}
