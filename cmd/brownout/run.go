@@ -71,7 +71,7 @@ func runFlags(cmd *cobra.Command, opt *runOptions) {
 	f.StringVar(&opt.out, "out", "", "directory of the run (several runs: their parent); default runs/ID")
 	f.StringVar(&opt.target, "target", "", "kind of target, overrides target.kind")
 	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes, overrides target.nodes")
-	f.BoolVar(&opt.dryRun, "dry-run", false, "print the plan and stop")
+	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the plan and stop")
 	f.IntVar(&opt.repeat, "repeat", 1, "how often to run each scenario")
 	f.BoolVar(&opt.varySeed, "vary-seed", false, "with --repeat: another plan each time, by the next seed")
 	f.StringVar(&opt.onViolation, "on-violation", "stop", "stop or continue: whether a violation that is seen while the run goes on ends it")
