@@ -48,8 +48,8 @@ bench-kv: build ## the key-value server beside etcd (built from the module proxy
 bugs: ## what the gate only samples: every planted bug (BUGRUNS runs without it), every fault undone, 50 kills (root, 20 min)
 	@BROWNOUT_BUGS=$(or $(BUGRUNS),1) $(GO) test ./cmd/brownout -run 'TestPlantedBugs|TestNoFaultThatIsUndonePasses|TestKilledAtAnyInstant' -count=1 -v -timeout 5h
 
-blindtest: build ## how often a diagnosis is right: CASES (250) faults that are drawn anew, or by SEED; PAIRS=1 for two at once; AGAIN="DIR…" scores recorded runs (root, 1 h)
-	@$(BIN) _blindtest $(if $(CASES),--cases $(CASES)) $(if $(PAIRS),--pairs $(PAIRS)) $(if $(SEED),--seed $(SEED)) $(if $(AGAIN),--again $(AGAIN))
+blindtest: build ## how often a diagnosis is right: CASES (250) faults that are drawn anew, or by SEED; PAIRS=1 for two at once; TARGET=etcd,redis for other stores; AGAIN="DIR…" scores recorded runs (root, 1 h)
+	@$(BIN) _blindtest $(if $(CASES),--cases $(CASES)) $(if $(PAIRS),--pairs $(PAIRS)) $(if $(SEED),--seed $(SEED)) $(if $(TARGET),--target $(TARGET)) $(if $(AGAIN),--again $(AGAIN))
 
 comparetest: build ## how often compare is right: TIMES (1200) pairs of a target with itself (root, 1.5 h)
 	@$(BIN) _comparetest --times $(or $(TIMES),1200) --set timeline.baseline=2s

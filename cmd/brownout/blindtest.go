@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,9 @@ import (
 	"brownout/internal/diagnose"
 	"brownout/internal/run"
 	"brownout/internal/runner"
+	"brownout/internal/target"
+	"brownout/internal/target/kind"
+	"brownout/internal/target/program"
 	"brownout/scenarios"
 )
 
@@ -26,6 +30,7 @@ type blindOptions struct {
 	run           int
 	record        bool
 	again         []string
+	targets       []string
 }
 
 // blindtestCommand is what make blindtest calls: it is for work on the diagnosis.
@@ -53,6 +58,7 @@ func blindtestCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.IntVar(&opt.cases, "cases", 250, "how many cases to draw")
+	f.StringSliceVar(&opt.targets, "target", nil, "stores that take turns, as in etcd,redis (default kvserver)")
 	f.IntVar(&opt.perRun, "per-run", 21, "cases in turn on one cluster")
 	f.Float64Var(&opt.pairs, "pairs", blindtest.Pairs, "share of cases with two culprits at once")
 	f.Uint64Var(&opt.seed, "seed", 0, "of what is drawn (default: another one each time)")
@@ -70,6 +76,14 @@ func diagnoseRun(fsys fs.FS, blackbox bool) (run.Diagnosis, error) {
 
 // blindRecord runs what is drawn and returns the directories.
 func blindRecord(ctx context.Context, opt blindOptions) (dirs []string, err error) {
+	var targets []kind.Kind
+	for _, name := range opt.targets {
+		k, ok := target.Named(name)
+		if !ok || name == program.Kind.Name {
+			return nil, &usageError{fmt.Errorf("--target %s: want a store that brownout knows by name, such as etcd", name)}
+		}
+		targets = append(targets, k)
+	}
 	if err := runner.NeedRoot("blindtest"); err != nil {
 		return nil, err
 	}
@@ -79,12 +93,13 @@ func blindRecord(ctx context.Context, opt blindOptions) (dirs []string, err erro
 	}
 	fmt.Fprintf(o.out, "seed %d\n", opt.seed)
 	var errs []error
-	for i, s := range blindtest.Draw(opt.seed, opt.cases, opt.perRun, opt.pairs) {
+	for i, s := range blindtest.Draw(opt.seed, opt.cases, opt.perRun, opt.pairs, targets...) {
 		if opt.run != 0 && opt.run != i+1 {
 			continue
 		}
 		dir := filepath.Join(opt.out, fmt.Sprintf("%d-%d", opt.seed, i+1))
-		fmt.Fprintf(o.out, "run %d: %d nodes, %.0f operations/s, %v, in %s\n", i+1, s.Scenario.Target.Nodes, s.Scenario.Workload.Load.Rate, s.Scenario.Target.Config, dir)
+		fmt.Fprintf(o.out, "run %d: %d nodes of %s, %.0f operations/s, %v, in %s\n", i+1, s.Scenario.Target.Nodes, cmp.Or(s.Scenario.Target.Kind, target.Default),
+			s.Scenario.Workload.Load.Rate, s.Scenario.Target.Config, dir)
 		if err := blindRun(ctx, o, s, dir); err != nil {
 			errs = append(errs, err)
 		} else {

@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/seed"
+	"brownout/internal/target"
+	"brownout/internal/target/kind"
 	"brownout/internal/turns"
 	"brownout/scenarios"
 )
@@ -30,14 +33,18 @@ const (
 const Pairs = 0.2
 
 // Draw returns sessions with so many cases in all, at most perRun in each, and this share of pairs.
-// The same seed gives the same ones.
-func Draw(from uint64, cases, perRun int, pairs float64) []Session {
+// The targets take turns; without any it is the default one. The same seed gives the same sessions.
+func Draw(from uint64, cases, perRun int, pairs float64, targets ...kind.Kind) []Session {
+	if len(targets) == 0 {
+		k, _ := target.Named(target.Default)
+		targets = []kind.Kind{k}
+	}
 	r := seed.Stream(from, "blindtest")
 	bag := &bag{Rand: r, pairs: pairs}
-	n := max(1, (cases+perRun-1)/perRun)
+	n := max(len(targets), (cases+perRun-1)/perRun)
 	out := make([]Session, n)
 	for i := range out {
-		out[i] = drawSession(r, bag, i, cases/n+btoi(i < cases%n))
+		out[i] = drawSession(r, bag, targets[i%len(targets)], i, cases/n+btoi(i < cases%n))
 	}
 	return out
 }
@@ -49,7 +56,12 @@ func btoi(b bool) int {
 	return 0
 }
 
-func drawSession(r *rand.Rand, b *bag, i, cases int) Session {
+// durable are the settings with which stores of others wait for their disks, so that a slow one can be felt.
+var durable = map[string]map[string]string{
+	"redis": {"appendfsync": "always"}, "valkey": {"appendfsync": "always"}, "nats": {"sync_interval": "always"},
+}
+
+func drawSession(r *rand.Rand, b *bag, k kind.Kind, i, cases int) Session {
 	pick := func(words ...string) string { return words[r.IntN(len(words))] }
 	reads := math.Round(20+60*r.Float64()) / 100
 	s := scenarios.Scenario{
@@ -65,7 +77,15 @@ func drawSession(r *rand.Rand, b *bag, i, cases int) Session {
 		},
 		Timeline: scenarios.Timeline{Warmup: warmup, Baseline: baseline, Recovery: 2 * turns.Calm},
 	}
-	cache := i%3 == 1
+	if k.Name != target.Default { // they need more CPU time a node
+		s.Target = scenarios.Target{Kind: k.Name, Nodes: 3, Config: durable[k.Name]}
+		s.Workload.Load.Rate = math.Round(s.Workload.Load.Rate * 2 / 3)
+	}
+	cache := i%3 == 1 && k.Cache != nil
+	possible := slices.DeleteFunc(slices.Clone(ways), func(w way) bool {
+		f, _ := plan.KindNamed(w.kind)
+		return w.only == "cache" && !cache || f.Asks != "" && !k.Serves(f.Asks)
+	})
 	if cache {
 		s.Target.Downstream = map[string]string{"timeout": "500ms", "retries": "1"}
 	}
@@ -81,7 +101,7 @@ func drawSession(r *rand.Rand, b *bag, i, cases int) Session {
 	for range cases {
 		var length time.Duration
 		var kinds []string
-		faults := drawCase(r, b, &s, cache)
+		faults := drawCase(r, b, &s, possible)
 		for j := range faults {
 			f := &faults[j]
 			f.At = at + time.Duration(r.IntN(1500))*time.Millisecond
@@ -99,27 +119,27 @@ func drawSession(r *rand.Rand, b *bag, i, cases int) Session {
 }
 
 // drawCase returns one fault, or two of different culprits.
-func drawCase(r *rand.Rand, b *bag, s *scenarios.Scenario, cache bool) []scenarios.Fault {
-	one := b.next(cache)
-	out := []scenarios.Fault{drawFault(r, s, one)}
+func drawCase(r *rand.Rand, b *bag, s *scenarios.Scenario, possible []way) []scenarios.Fault {
+	one := b.next(possible)
+	out := []scenarios.Fault{drawFault(r, s, one, possible)}
 	if r.Float64() < b.pairs {
-		two := b.next(cache)
+		two := b.next(possible)
 		for range 20 { // a fault cannot be told from another at the same place
 			if two.culprit != one.culprit {
 				break
 			}
-			two = b.next(cache)
+			two = b.next(possible)
 		}
 		if two.culprit != one.culprit {
-			out = append(out, drawFault(r, s, two))
+			out = append(out, drawFault(r, s, two, possible))
 		}
 	}
 	return out
 }
 
-func drawFault(r *rand.Rand, s *scenarios.Scenario, c cell) scenarios.Fault {
+func drawFault(r *rand.Rand, s *scenarios.Scenario, c cell, possible []way) scenarios.Fault {
 	var of []way
-	for _, w := range ways {
+	for _, w := range possible {
 		if w.culprit == c.culprit {
 			of = append(of, w)
 		}
@@ -153,7 +173,7 @@ type bag struct {
 	left  []cell
 }
 
-func (b *bag) next(cache bool) cell {
+func (b *bag) next(possible []way) cell {
 	for {
 		if len(b.left) == 0 {
 			for _, c := range run.Culprits {
@@ -166,7 +186,7 @@ func (b *bag) next(cache bool) cell {
 		}
 		c := b.left[0]
 		b.left = b.left[1:]
-		if c.culprit != run.CulpritDownstream || cache {
+		if slices.ContainsFunc(possible, func(w way) bool { return w.culprit == c.culprit }) {
 			return c
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"brownout/internal/plan"
+	"brownout/internal/target"
+	"brownout/internal/target/kind"
 	"brownout/scenarios"
 )
 
@@ -27,6 +29,24 @@ func TestWhatIsDrawnCanBeRun(t *testing.T) {
 		}
 		if cases != 50 {
 			t.Errorf("seed %d: %d cases, want 50", from, cases)
+		}
+	}
+}
+
+// TestOtherTargetsGetWhatTheyCanHave: a plan with a fault that its target lacks is refused.
+func TestOtherTargetsGetWhatTheyCanHave(t *testing.T) {
+	var others []kind.Kind
+	for _, name := range []string{"etcd", "redis", "nats", "zookeeper"} {
+		k, _ := target.Named(name)
+		others = append(others, k)
+	}
+	for i, s := range Draw(1, 80, 20, Pairs, others...) {
+		if s.Scenario.Target.Kind != others[i].Name {
+			t.Errorf("run %d is of %q, want %s", i+1, s.Scenario.Target.Kind, others[i].Name)
+		}
+		s.Scenario.Workload.Load.Rate = 10
+		if _, err := scenarios.Resolve(&s.Scenario, s.Scenario.Seed, "test"); err != nil {
+			t.Errorf("%s: %v", others[i].Name, err)
 		}
 	}
 }
