@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"brownout/internal/nearest"
+	"brownout/internal/plan"
 )
 
 // An override is one --set that was applied.
@@ -102,6 +103,9 @@ func (doc *document) locate(path string) (spot, error) {
 			return t, doc.unknownPath(sp, rest, done)
 		}
 		switch e := t.node.entry(f.name); {
+		case len(t.rest) == 0 && e == nil && otherFault(t.node, f.name) != "":
+			is := otherFault(t.node, f.name)
+			return t, &hinted{fmt.Sprintf("%s is %s, not %s", done, is, f.name), fmt.Sprintf("name a field of %s, or set %s as a whole", is, done)}
 		case len(t.rest) > 0 || t.node.kind == mapping && e == nil:
 			t.rest = append(t.rest, f.name)
 		case t.node.kind != mapping:
@@ -112,6 +116,19 @@ func (doc *document) locate(path string) (spot, error) {
 		sp, done, rest = f.spec, path[:len(path)-len(after)], strings.TrimPrefix(after, ".")
 	}
 	return t, nil
+}
+
+// otherFault returns the kind of fault that an entry of the timeline has, if another kind is asked of it.
+func otherFault(n *node, asked string) string {
+	if _, ok := plan.KindNamed(asked); !ok {
+		return ""
+	}
+	for _, e := range n.keys {
+		if _, ok := plan.KindNamed(e.key); ok {
+			return e.key
+		}
+	}
+	return ""
 }
 
 // match returns the field that a path begins with and what follows it. Names

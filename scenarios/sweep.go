@@ -45,6 +45,9 @@ type Factor struct {
 	nodes []*node // of the levels
 }
 
+// AsWritten is the level of a factor that a listed setting does not name: the scenario stays as it is there.
+const AsWritten = "-"
+
 // Words are a sentence of the file and where it stands.
 type Words struct {
 	Text string
@@ -231,12 +234,14 @@ func (s *Sweep) readVary() (errs Errors) {
 	for _, row := range s.vary.items {
 		setting := make([]string, len(s.Factors))
 		for i, f := range s.Factors {
-			e := row.entry(f.Path)
-			if e == nil {
-				errs = append(errs, s.mistake(row, "no value for "+f.Path+", which another setting has", ""))
+			if e := row.entry(f.Path); e != nil {
+				setting[i] = s.textOf(e.value)
 				continue
 			}
-			setting[i] = s.textOf(e.value)
+			setting[i] = AsWritten
+			if !slices.Contains(f.Levels, AsWritten) {
+				s.Factors[i].Levels, s.Factors[i].nodes = append(f.Levels, AsWritten), append(f.nodes, row)
+			}
 		}
 		if slices.ContainsFunc(s.Listed, func(other []string) bool { return slices.Equal(other, setting) }) {
 			errs = append(errs, s.mistake(row, "this setting is listed twice", ""))
@@ -341,10 +346,13 @@ func (s *Sweep) checkLevels() error {
 // [Errors], which name the places of values in the sweep's file.
 func (s *Sweep) Scenario(setting []string) (*Scenario, []byte, error) {
 	set := make([]string, len(setting))
+	var given []string
 	for i, f := range s.Factors {
-		set[i] = f.Path + "=" + setting[i]
+		if set[i] = f.Path + "=" + setting[i]; setting[i] != AsWritten {
+			given = append(given, set[i])
+		}
 	}
-	sc, src, err := parse([]byte(s.text), s.File, set)
+	sc, src, err := parse([]byte(s.text), s.File, given)
 	if err == nil {
 		return sc, src, nil
 	}

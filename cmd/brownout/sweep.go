@@ -78,6 +78,9 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 			dir = fmt.Sprintf("%s-%dof%d", dir, shard.I, shard.Of)
 		}
 	}
+	if opt.dryRun && o.json {
+		return o.print(d.Outline(nil))
+	}
 	if opt.dryRun {
 		return d.Describe(o.out, nil)
 	}

@@ -3,19 +3,21 @@ package sweep
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"brownout/internal/quantity"
 	"brownout/internal/run"
+	"brownout/scenarios"
 )
 
 // Words names a setting: the factors' values, each with the end of its path.
 func (d *Design) Words(s Setting) string {
 	var out []string
 	for i, l := range s.Levels {
-		if l != "" {
-			out = append(out, shortName(d.Sweep.Factors[i].Path)+" "+l)
+		if l != "" && l != scenarios.AsWritten {
+			out = append(out, d.nameOf(i, shortName)+" "+l)
 		}
 	}
 	if s.Control {
@@ -25,6 +27,15 @@ func (d *Design) Words(s Setting) string {
 		out = append(out, "on the way "+s.Way)
 	}
 	return strings.Join(out, ", ")
+}
+
+// nameOf shortens the path of a factor, unless another one would then have the same name.
+func (d *Design) nameOf(factor int, short func(path string) string) string {
+	path := d.Sweep.Factors[factor].Path
+	if slices.ContainsFunc(d.Sweep.Factors, func(f scenarios.Factor) bool { return f.Path != path && short(f.Path) == short(path) }) {
+		return strings.TrimPrefix(path, "timeline.")
+	}
+	return short(path)
 }
 
 // shortName is what a path ends with; of a field of a fault, all after the fault.
@@ -108,7 +119,7 @@ func (d *Design) Describe(w io.Writer, done []Visit) error {
 		fmt.Fprintf(&b, "%s: %s\n", f.Path, strings.Join(f.Levels, ", "))
 	}
 	s := d.Sweep
-	fmt.Fprintf(&b, "%d settings and %d without fault in each block; each runs %s times", len(d.settings), len(d.controls), s.Repeats)
+	fmt.Fprintf(&b, "%d settings and %d without fault in each block; each runs %s times", len(d.settings), len(d.controls), d.Repeats())
 	if d.Within > 0 {
 		fmt.Fprintf(&b, ", until %s is known to ±%s", d.Figure, quantity.Percent(d.Within*100))
 	}
@@ -125,6 +136,28 @@ func (d *Design) Describe(w io.Writer, done []Visit) error {
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+// An Outline is what [Design.Describe] prints, for programs.
+type Outline struct {
+	Name      string   `json:"name"`
+	Settings  int      `json:"settings"`
+	Controls  int      `json:"controls"`
+	Least     int      `json:"runs_least"`
+	Most      int      `json:"runs_most"`
+	Each      int64    `json:"run_ns"` // estimated
+	Shard     Shard    `json:"shard,omitzero"`
+	NextBlock []string `json:"next_block"`
+}
+
+// Outline says what is to come after some visits.
+func (d *Design) Outline(done []Visit) Outline {
+	o := Outline{Name: d.Sweep.Name, Settings: len(d.settings), Controls: len(d.controls), Each: int64(d.each(done)), Shard: d.Shard, NextBlock: []string{}}
+	o.Least, o.Most = d.Runs(done)
+	for _, v := range d.Next(done) {
+		o.NextBlock = append(o.NextBlock, d.Words(v.Setting))
+	}
+	return o
 }
 
 // Line says what a visit came to: the figure, and those that limits are about.

@@ -57,6 +57,9 @@ func New(s *scenarios.Sweep, shard Shard, allowed int) (*Design, error) {
 	if err := d.expand(allowed); err != nil {
 		return nil, err
 	}
+	if err := d.checkOperations(); err != nil {
+		return nil, err
+	}
 	if s.Until.Text == "" && len(d.controls) > 0 {
 		d.Figure.Relative = true
 	}
@@ -72,6 +75,15 @@ func New(s *scenarios.Sweep, shard Shard, allowed int) (*Design, error) {
 	return d, d.checkStanding()
 }
 
+// Repeats says how often a setting runs. Only a figure that is to be known, or a search, asks for more than the least.
+func (d *Design) Repeats() scenarios.Repeats {
+	r := d.Sweep.Repeats
+	if d.Within == 0 && !d.Sweep.Search {
+		r.Most = r.Least
+	}
+	return r
+}
+
 // expand lists the settings and their controls.
 func (d *Design) expand(allowed int) error {
 	s := d.Sweep
@@ -83,12 +95,12 @@ func (d *Design) expand(allowed int) error {
 	if rows != nil {
 		count = float64(len(rows))
 	}
-	if runs := count * float64(s.Repeats.Most); runs > float64(allowed) {
+	if runs := count * float64(d.Repeats().Most); runs > float64(allowed) {
 		sc, _, err := s.Scenario(d.first())
 		if err != nil {
 			return err
 		}
-		return s.TooMuch(fmt.Sprintf("%.0f settings, each up to %d times, are %.0f runs and %s; %d runs are allowed", count, s.Repeats.Most, runs,
+		return s.TooMuch(fmt.Sprintf("%.0f settings, each up to %d times, are %.0f runs and %s; %d runs are allowed", count, d.Repeats().Most, runs,
 			Long(runs*float64(sc.Timeline.Length()+overhead)), allowed), "list fewer values, say repeats: 3, or allow more with --max-runs")
 	}
 	if rows == nil {
@@ -269,9 +281,6 @@ func (d *Design) Runs(done []Visit) (least, most int) {
 	if len(d.Next(done)) == 0 {
 		return 0, 0
 	}
-	least, most = count(d.Sweep.Repeats.Least), count(d.Sweep.Repeats.Most)
-	if d.Within == 0 && !d.Sweep.Search {
-		most = least
-	}
+	least, most = count(d.Repeats().Least), count(d.Repeats().Most)
 	return max(least, 1), max(most, 1)
 }

@@ -210,7 +210,9 @@ func TestWhatIsWrongHasItsPlace(t *testing.T) {
 		{"a rest that is too short", doses + "standing: true\nrest: 500ms\n", "rest: 500ms is for standing: true, and at least 1s"},
 		{"a rest of clusters that end", doses + "rest: 2s\n", "rest: 2s is for standing: true"},
 		{"repeats", doses + "repeats: 5 to 3\n", ":13:10  5 to 3 runs; at least 1"},
-		{"listed, one incomplete", "vary:\n  - {target.nodes: 3, workload.load.rate: 5/s}\n  - {target.nodes: 5}\n", ":13:5  no value for workload.load.rate"},
+		{"another kind of fault", "vary:\n  timeline.faults[0].net.delay.add: [1ms]\n", ":12:3  timeline.faults[0] is disk.delay, not net.delay"},
+		{"a figure of no operation", doses + "until: p50(cas) ±5%\n", ":13:8  the workload has no cas"},
+		{"a limit of no operation", doses + "limits: [p50(cas) > 2x baseline]\n", ":13:10  the workload has no cas"},
 		{"wrong together", "vary:\n  target.nodes: [5, 3]\n  timeline.faults[0].disk.delay.on: [n5]\n", "13:38  there is no n5: the cluster has 3 nodes"},
 		{"a misspelt field", doses + "repeat: 3\n", `unknown field "repeat"`},
 	} {

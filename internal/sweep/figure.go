@@ -135,6 +135,27 @@ func (d *Design) readWords() (err error) {
 	return nil
 }
 
+// checkOperations refuses a figure of operations that the clients of no setting send.
+func (d *Design) checkOperations() error {
+	sent := map[string]bool{"": true, "all": true}
+	for _, s := range d.settings {
+		sc, _, err := d.Sweep.Scenario(s.Levels)
+		if err != nil {
+			return err
+		}
+		for _, m := range sc.Workload.Mix {
+			sent[m.Kind] = sent[m.Kind] || m.P > 0
+		}
+	}
+	words := append([]scenarios.Words{d.Sweep.Until}, d.Sweep.Limits...)
+	for i, f := range append([]Figure{d.Figure}, figures(d.Limits)...) {
+		if !sent[f.Op] {
+			return d.Sweep.Mistake(words[i], "the workload has no "+f.Op, "name a kind of operation that workload.mix has")
+		}
+	}
+	return nil
+}
+
 // readUntil reads "p50(put) ±5%" or "p50(put) / baseline ±5%".
 func readUntil(s *scenarios.Sweep) (f Figure, within float64, err error) {
 	text := s.Until.Text
@@ -159,7 +180,8 @@ func readUntil(s *scenarios.Sweep) (f Figure, within float64, err error) {
 		f, err = figureOf(sentence)
 	}
 	if err != nil {
-		return f, 0, s.Mistake(s.Until, err.Error(), example)
+		why, _, _ := strings.Cut(err.Error(), "\n") // what follows shows the sentence that was made up above
+		return f, 0, s.Mistake(s.Until, why, example)
 	}
 	f.Relative = relative
 	return f, within / 100, nil

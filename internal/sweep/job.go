@@ -58,7 +58,7 @@ func (d *Design) Job(next []Visit, version string) (Job, error) {
 		return Job{}, err
 	}
 	j := Job{Name: v.name(), Source: source, Visits: next[:1]}
-	from := d.Sweep.Seed + uint64(v.Block) // alike for all of a block
+	from := sc.Seed + uint64(v.Block) // alike for all of a block, unless the seed varies
 	j.Plan, err = scenarios.Resolve(sc, from, version)
 	if err != nil || !v.Control {
 		return j, err

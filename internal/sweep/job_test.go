@@ -1,9 +1,14 @@
 package sweep
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"brownout/internal/plan"
+	"brownout/scenarios"
 )
 
 // A run without faults must differ from those with one in nothing else.
@@ -22,5 +27,44 @@ func TestAControlHasTheDiskOfTheOthers(t *testing.T) {
 				t.Errorf("%s: the control has the disk %q, want %q", tt.name, j.Plan.Target.Disk, tt.want)
 			}
 		}
+	}
+}
+
+// TestListedSettingsNameWhatTheyNeed: stores have settings that others lack.
+func TestListedSettingsNameWhatTheyNeed(t *testing.T) {
+	d := design(t, "vary:\n  - {target.kind: etcd, target.config.version: \"3.6\"}\n  - {target.config.reads: lease, seed: 100}\n")
+	for _, v := range d.Next(nil) {
+		j, err := d.Job([]Visit{v}, "test")
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := fmt.Sprint(strings.TrimPrefix(d.Words(v.Setting), "no fault, "), ": ", j.Plan.Target.Kind, j.Plan.Target.Config, j.Plan.Seed)
+		if got != "kind etcd, version 3.6: etcdmap[version:3.6] 7" && got != "reads lease, seed 100: kvservermap[reads:lease] 100" {
+			t.Error(got)
+		}
+	}
+}
+
+func TestTheSameFieldOfTwoFaultsHasTwoColumns(t *testing.T) {
+	two := "[{at: 0s, for: 1s, disk.delay: {on: n1, add: 1ms}}, {at: 0s, for: 1s, disk.delay: {on: n2, add: 1ms}}]"
+	file := filepath.Join(t.TempDir(), "sweep.yaml")
+	text := "version: 1\nname: two\ntimeline: {faults: " + two + "}\nvary:\n  timeline.faults[0].disk.delay.add: [1ms]\n  timeline.faults[1].disk.delay.add: [2ms]\n"
+	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	s, err := scenarios.LoadSweep(file, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d, err := New(s, Shard{}, 10)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := d.WriteTables(filepath.Dir(file), nil); err != nil {
+		t.Fatal(err)
+	}
+	table, err := os.ReadFile(filepath.Join(filepath.Dir(file), "runs.csv"))
+	if err != nil || !strings.Contains(string(table), "faults_0_disk_delay_add_ns,faults_1_disk_delay_add_ns") {
+		t.Errorf("%v: %s", err, table)
 	}
 }

@@ -20,29 +20,29 @@ func Merge(dirs []string) (d *Design, visits []Visit, notes []string, err error)
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	var first State
-	read := map[Shard]string{}
-	for _, dir := range found {
-		own, state, err := Load(dir)
-		if err != nil {
+	states := make([]State, len(found))
+	for i, dir := range found {
+		if states[i], err = readState(dir); err != nil {
 			return nil, nil, nil, err
 		}
-		shard := state.Shard
-		state.Shard = Shard{}
-		if d == nil {
-			d, first = own, state
-		}
-		why := first.differs(state)
+	}
+	wanted := commonest(states)
+	read := map[Shard]string{}
+	for i, dir := range found {
+		shard := states[i].Shard
+		why := states[i].apart(wanted)
 		if other, twice := read[shard]; why == "" && twice {
 			why = fmt.Sprintf("part %s was read from %s already", shard, other)
-		} else if whole, ok := read[Shard{}]; why == "" && ok {
-			why = fmt.Sprintf("all of the sweep was read from %s already", whole)
 		}
 		if why != "" {
 			notes = append(notes, fmt.Sprintf("left out %s: %s", dir, why))
 			continue
 		}
-		read[shard] = dir
+		own, _, err := Load(dir)
+		if err != nil {
+			return nil, nil, nil, err
+		}
+		d, read[shard] = own, dir
 		some, err := Visits(dir)
 		if err != nil {
 			return nil, nil, nil, err
@@ -59,6 +59,33 @@ func Merge(dirs []string) (d *Design, visits []Visit, notes []string, err error)
 	}
 	d.Shard = Shard{}
 	return d, visits, notes, nil
+}
+
+// apart says why a part does not belong to the sweep of another one; empty if it does.
+func (s State) apart(o State) string {
+	of := max(1, o.Shard.Of)
+	o.Shard = s.Shard
+	if why := s.differs(o); why != "" || max(1, s.Shard.Of) == of {
+		return why
+	}
+	return fmt.Sprintf("it is part %s, and the others are of %d", s.Shard, of)
+}
+
+// commonest returns the first of the parts that most others belong to.
+func commonest(states []State) (best State) {
+	most := 0
+	for _, s := range states {
+		with := map[Shard]bool{}
+		for _, other := range states {
+			if other.apart(s) == "" {
+				with[other.Shard] = true
+			}
+		}
+		if len(with) > most {
+			best, most = s, len(with)
+		}
+	}
+	return best
 }
 
 // parts returns the directories of sweeps among dirs and in them.

@@ -82,3 +82,17 @@ func TestMergeSaysWhatIsMissing(t *testing.T) {
 		t.Errorf("an empty folder: %v", err)
 	}
 }
+
+// TestMergeGoesByMostParts: whichever comes first in a folder.
+func TestMergeGoesByMostParts(t *testing.T) {
+	dir := t.TempDir()
+	part(t, dir, "1", doses+"repeats: 1\n", Shard{}, "a", 1)
+	part(t, dir, "2", doses, Shard{1, 3}, "a", 1)
+	part(t, dir, "3", doses, Shard{1, 2}, "a", 1)
+	part(t, dir, "4", doses, Shard{2, 2}, "a", 1)
+	_, _, notes, err := Merge([]string{dir})
+	want := "left out 1: its file or what --set changed was another\nleft out 2: it is part 1/3, and the others are of 2"
+	if got := strings.ReplaceAll(strings.Join(notes, "\n"), dir+"/", ""); err != nil || got != want {
+		t.Errorf("%v\n%s\nwant\n%s", err, got, want)
+	}
+}

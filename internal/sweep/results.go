@@ -157,7 +157,7 @@ func (d *Design) WriteTables(dir string, visits []Visit) error {
 	var more []export.Column
 	var scales []*scale
 	for i, f := range d.Sweep.Factors {
-		name := strings.NewReplacer(".", "_", "[", "_", "]", "").Replace(inFault(f.Path))
+		name := strings.NewReplacer(".", "_", "[", "_", "]", "").Replace(d.nameOf(i, inFault))
 		levels := f.Levels
 		if i == d.Dose {
 			levels = levels[:1] // a search adds others of the same kind

@@ -75,7 +75,7 @@ func (d *Design) stairs(next []Visit, version string) (Job, error) {
 	}
 	j := Job{Name: next[0].name(), Source: source}
 	sc.Timeline.Baseline, sc.Expect = time.Duration(len(steps))*d.Sweep.Stairs, nil
-	seed := d.Sweep.Seed + uint64(next[0].Block)
+	seed := sc.Seed + uint64(next[0].Block)
 	if j.Plan, err = scenarios.Resolve(sc, seed, version); err != nil {
 		return j, err
 	}
