@@ -209,7 +209,7 @@ var clues = []clue{
 	{
 		culprit: run.CulpritLocks, name: "threads that wait for a lock", unit: "count", why: "its threads waited for each other", wide: true,
 		read:  ofStacks("off.lock"),
-		costs: func(_ look, calm, now float64) float64 { return stalls(now-calm, 50e6) },
+		costs: func(l look, calm, now float64) float64 { return stalls(now-calm-2*chanceOfWaits(now, l), 50e6) },
 	},
 	{
 		culprit: run.CulpritCPU, name: "wait for a CPU, each time that a thread could run", unit: "ns", why: "its threads were ready to run, and other processes had the CPUs", alone: true,

@@ -220,3 +220,63 @@ func TestEachCulpritIsNamed(t *testing.T) {
 		}
 	}
 }
+
+// TestWhatAllNodesHave: it is the host's doing only if the host has it, too.
+func TestWhatAllNodesHave(t *testing.T) {
+	disks, links := map[string]float64{}, map[string]float64{}
+	for _, n := range []string{"n1", "n2", "n3"} {
+		disks[n+" device.fsync_ns"], disks[n+" device.fsync_count"] = 8e8, 60
+		for _, to := range []string{"n1", "n2", "n3"} {
+			links[n+" link.to_"+to+"_ns"] = 8e6
+		}
+	}
+	links["n1 link.to_n2_ns"], links["n2 link.to_n1_ns"] = 7.9e6, 7.9e6
+	for _, tt := range []struct {
+		name       string
+		world      world
+		host       float64 // time of an fsync beside the nodes meanwhile
+		want, text string
+	}{
+		{"all links", world{gauge: links, slow: 16e6}, 3e5, "named network@n1 leader", ""},
+		{"all disks", world{grow: disks, slow: 20e6}, 3e5, "named disk@n1 leader", ""},
+		{"the host's disk", world{grow: disks, slow: 20e6}, 14e6, "unclear", "but the host's disk: an fsync beside the nodes took 300µs → 14ms"},
+	} {
+		o, probe := tt.world.observed(), &series{}
+		for at := int64(0); at <= over; at += 5e8 {
+			probe.add(at, map[bool]float64{false: 3e5, true: tt.host}[at >= happens && at < ends])
+		}
+		o.nodes["host"] = numbers{"host.fsync_ns": probe}
+		if d := o.Diagnose(Options{}); said(d) != tt.want || !strings.Contains(d.Text, tt.text) {
+			t.Errorf("%s: %s, want %s: %s", tt.name, said(d), tt.want, d.Text)
+		}
+	}
+}
+
+func TestRareLossesShowInWhatIsSentAgain(t *testing.T) {
+	for again, want := range map[float64]string{0.5: "unclear", 5: "named network@n1 leader"} {
+		o, resent := world{slow: 20e6}.observed(), &series{counter: true}
+		for at := int64(0); at <= over; at += 2e8 {
+			resent.add(at, again*float64(min(max(at, happens), ends)-happens)/1e9)
+		}
+		o.nodes["n1"]["tcp.peer_retrans"] = resent
+		if got := said(o.Diagnose(Options{})); got != want {
+			t.Errorf("%v segments a second: %s, want %s", again, got, want)
+		}
+	}
+}
+
+// TestRolesOfAnyProgram: its answers to which node leads count before its traffic, and a single node has no role.
+func TestRolesOfAnyProgram(t *testing.T) {
+	o := world{grow: map[string]float64{"n2 device.fsync_ns": 8e8, "n2 device.fsync_count": 60}, slow: 20e6}.observed()
+	for _, n := range o.nodes {
+		delete(n, "runtime.raft_role")
+	}
+	o.leaders = []run.Event{{Node: "n1"}, {T: happens / 2, Node: "n2"}}
+	if got := said(o.Diagnose(Options{})); got != "named disk@n2 leader" {
+		t.Error(got)
+	}
+	o.leaders, o.nodes = nil, map[string]numbers{"n2": o.nodes["n2"]}
+	if got := said(o.Diagnose(Options{})); got != "named disk@n2 " {
+		t.Errorf("alone: %s", got)
+	}
+}

@@ -104,16 +104,37 @@ var effects = map[string][]effect{
 
 // raises reports whether what speaks for s is explained by main.
 func (o *Observed) raises(main, s *suspect) bool {
+	if s.culprit == run.CulpritLocks && s.sampled() && main.culprit != run.CulpritLocks && main.node == s.node && s.cost < heldUp*main.cost {
+		return true
+	}
+	switch same := s.culprit == main.culprit; {
+	case same && s.culprit == run.CulpritCPU && o.squeezed(s.node, s.span) != o.squeezed(main.node, main.span):
+		return o.squeezed(main.node, main.span) // the one that lost CPUs is the cause, whichever waits longer
+	case same && s.culprit == run.CulpritNetwork && s.weight > main.weight && s.cost > alike*main.cost:
+		return false // all links are slow, and clients feel the leader's
+	case same && s.culprit == run.CulpritNetwork && main.weight > s.weight && main.cost > alike*s.cost:
+		return true
+	}
 	return slices.ContainsFunc(effects[main.culprit], func(e effect) bool {
 		return e.culprit == s.culprit && (e.far || main.node == s.node) && (s.cost < e.upTo*main.cost || o.diskIsQuick(s))
 	})
 }
 
+// alike is the part of a cost from which on another one counts as the same.
+const alike = 0.9
+
+// heldUp is how many times more it can cost that threads wait for a lock than what keeps its holder: they queue.
+const heldUp = 10
+
+// sampled reports whether all that speaks for a suspect is what its threads were seen to do.
+func (s *suspect) sampled() bool {
+	return !slices.ContainsFunc(s.tracks, func(t *track) bool { return !t.wide })
+}
+
 // diskIsQuick reports whether a disk is suspected only since threads were in calls on files, though it
 // answered as usual: then they waited for something else there.
 func (o *Observed) diskIsQuick(s *suspect) bool {
-	return s.culprit == run.CulpritDisk && o.nodes[s.node]["device.fsync_ns"] != nil &&
-		!slices.ContainsFunc(s.tracks, func(t *track) bool { return !t.wide })
+	return s.culprit == run.CulpritDisk && o.nodes[s.node]["device.fsync_ns"] != nil && s.sampled()
 }
 
 // aloneFor is how long a suspect has to be at work without another one to stand for itself.

@@ -55,7 +55,7 @@ func (o *Observed) explain(g *group, by *growth, calm []span, tracks []*track) r
 		g.left, weak, sum = []*suspect{s}, false, s.cost
 	}
 	if weak || len(g.left) == 0 {
-		if s := o.inside(g, calm, tracks); s != nil {
+		if s := cmp.Or(o.resent(g, calm), o.inside(g, calm, tracks)); s != nil {
 			g.left, weak, sum = []*suspect{s}, false, s.cost
 		}
 	}
@@ -103,6 +103,9 @@ func (o *Observed) explain(g *group, by *growth, calm []span, tracks []*track) r
 			case len(g.left) == 1: // whatever else there is, it was not measured
 				told.Share = nil
 			}
+			if sig, ok := o.where(s, calm); ok {
+				told.Signals, told.Evidence = append(told.Signals, sig), append(told.Evidence, evidence(sig))
+			}
 			if sig, text := by.evidence(s); text != "" {
 				told.Signals, told.Evidence = append(told.Signals, sig), append(told.Evidence, text)
 			}
@@ -113,6 +116,10 @@ func (o *Observed) explain(g *group, by *growth, calm []span, tracks []*track) r
 		}
 	}
 	t.RuledOut = o.ruledOut(g, tracks)
+	if t.Answer == run.Unclear {
+		t.Text = "clients were slowed down (" + strongestFelt(t.Felt) + "), and " + o.whyUnclear(g, calm)
+		return t
+	}
 	t.Text = sentence(&t)
 	return t
 }
@@ -121,10 +128,10 @@ func (o *Observed) explain(g *group, by *growth, calm []span, tracks []*track) r
 // little of a follower's as long as the others are a quorum without it, and no more than twice what a write
 // usually takes: then all writes wait for the next of the others.
 func (o *Observed) weight(s *suspect) float64 {
-	switch o.hurt(s) {
-	case leader:
+	switch role := o.hurt(s); {
+	case role == leader || len(o.names()) == 1:
 		return 1
-	case follower:
+	case role == follower:
 		return min(0.25, 2*o.typical()/max(s.cost, 1))
 	}
 	return 0.25

@@ -13,6 +13,11 @@ var (
 		why:  "it stood still, and nothing outside of it explains that",
 		read: waitUnread,
 	}
+	working = clue{
+		culprit: run.CulpritCPU, name: "CPU time of its own program for each request", unit: "ns",
+		why:  "no other process took its CPUs: it had more to compute",
+		read: workEach,
+	}
 	unanswered = clue{
 		culprit: run.CulpritLocks, name: "time of a request", unit: "ns",
 		why:  "its program had read the requests, and neither CPUs, disks, links nor its collector explain the wait",
@@ -28,6 +33,30 @@ func waitUnread(l look) (float64, bool) {
 	return waiting / come * 1e9, ok && ok2 && come > 0
 }
 
+// workEach is the CPU time that a node used for each request of the clients.
+func workEach(l look) (float64, bool) {
+	used, ok := l.n["cgroup.cpu_ns"].grown(l.from, l.to)
+	requests := len(l.o.due(span{l.from, l.to}))
+	return used / float64(requests), ok && requests >= fewest
+}
+
+// ownWork is the suspect if a node's program computed so much more for each request that it explains their longer wait,
+// and its stacks say in which function; else nil.
+func (o *Observed) ownWork(node string, s span, calm []span, longer float64) *suspect {
+	before := nearestCalm(calm, s)
+	now, ok := workEach(look{o, node, o.nodes[node], s.from, s.to})
+	usual, ok2 := workEach(look{o, node, o.nodes[node], before.from, before.to})
+	r, ok3 := o.risen(node, s, calm, place.onCPU)
+	if !ok || !ok2 || !ok3 || r.locked || r.kind != "on.other" || now < (1+leastFelt)*usual {
+		return nil
+	}
+	const nearlyFull = 0.7 // of a CPU: from then on requests queue for far longer than they are worked on
+	if used := now * float64(len(o.due(s))) / float64(s.length()); now-usual < longer/3 && used < nearlyFull {
+		return nil
+	}
+	return &suspect{culprit: run.CulpritCPU, node: node, span: s, tracks: []*track{{clue: &working, node: node, calm: []float64{usual}}}, cost: longer, weight: 1, inferred: true}
+}
+
 // fullHost is the share of the host's CPU time in use from which on everything takes longer at
 // times, whatever the nodes do.
 const fullHost = 0.9
@@ -39,12 +68,12 @@ func (o *Observed) hostFull(s span) bool {
 }
 
 // inside says what made clients wait if nothing that was observed around the nodes did: then it
-// is inside the leader's program. A lock of Go's makes no thread wait, so the kernel does not know
+// is inside the leader's program, which may have more to compute. A lock of Go's makes no thread wait, so the kernel does not know
 // of it; but the program goes on reading requests, which one does not that its collector has
 // stopped. nil: there is too little to tell, or the program itself tells of its locks.
 func (o *Observed) inside(g *group, calm []span, tracks []*track) *suspect {
 	longer := o.longer(g.span, calm)
-	if !g.sure || g.length() <= hiccup || longer < 2*leastCost || o.hostFull(g.span) {
+	if !g.sure || g.length() <= hiccup || longer < max(2*leastCost, o.typical()) || o.hostFull(g.span) {
 		return nil
 	}
 	node := ""
@@ -52,7 +81,7 @@ func (o *Observed) inside(g *group, calm []span, tracks []*track) *suspect {
 		if o.nodes[n]["runtime.lock_apply_wait_ns"] != nil && !o.blackbox {
 			return nil
 		}
-		if o.role(n, g.span) == leader {
+		if o.serves(n, g.span) {
 			node = n
 		}
 	}
@@ -68,6 +97,9 @@ func (o *Observed) inside(g *group, calm []span, tracks []*track) *suspect {
 		if t.within(o, span{g.from - mergeGap, g.from}) > enough { // its backlog
 			return nil
 		}
+	}
+	if s := o.ownWork(node, g.span, calm, longer); s != nil {
+		return s
 	}
 	l := look{o, node, o.nodes[node], g.from, g.to}
 	now, ok := waitUnread(l)

@@ -16,6 +16,8 @@ import (
 type Observed struct {
 	ops       []history.Op // by the time they were due
 	nodes     map[string]numbers
+	places    map[place]*series          // how much threads were in functions
+	leaders   []run.Event                // that say which node leads from then on
 	stood     map[string][]run.StoodData // times in which a node was stopped, frozen or cut off
 	missing   []string
 	unsampled bool  // there are no stacks, or not all
@@ -81,21 +83,24 @@ func Read(fsys fs.FS, ops []history.Op) (*Observed, error) {
 	if err := run.EachValue(fsys, func(v run.Value) { o.add(v, cache) }); err != nil {
 		o.miss("telemetry", err)
 	}
-	o.addStacks(fsys)
-	if err := o.addStood(fsys); err != nil {
+	o.readStacks(fsys)
+	if err := o.readEvents(fsys); err != nil {
 		o.miss("events", err)
 	}
 	return o, nil
 }
 
-// addStood reads when nodes stood still.
-func (o *Observed) addStood(fsys fs.FS) error {
+// readEvents reads when nodes stood still, and which one led.
+func (o *Observed) readEvents(fsys fs.FS) error {
 	events, err := run.ReadEvents(fsys)
 	if err != nil {
 		return err
 	}
 	o.stood = map[string][]run.StoodData{}
 	for _, e := range events {
+		if e.Type == run.LeaderChanged && e.Node != "" { // one that does not answer for a moment still leads
+			o.leaders = append(o.leaders, e)
+		}
 		if e.Type != run.NodeStood {
 			continue
 		}

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"brownout/internal/history"
@@ -32,7 +33,7 @@ type cut struct{ at, length int64 }
 
 // NewRecent returns an empty memory.
 func NewRecent() *Recent {
-	return &Recent{o: &Observed{nodes: map[string]numbers{}, start: -1}, cache: map[run.Value]*series{}}
+	return &Recent{o: &Observed{nodes: map[string]numbers{}, places: map[place]*series{}, start: -1}, cache: map[run.Value]*series{}}
 }
 
 // Add takes in what was observed since the last call, in any order. All times count from the
@@ -54,6 +55,23 @@ func (r *Recent) Add(samples []run.Sample, ops []history.Op) {
 	}
 }
 
+// AddStacks takes in stacks of nodes whose first samples were added.
+func (r *Recent) AddStacks(stacks []run.StackSample) {
+	known := map[sampled]place{}
+	for _, s := range stacks {
+		r.o.addStacks(s, known)
+	}
+}
+
+// lines returns all series.
+func (r *Recent) lines() []*series {
+	all := slices.Collect(maps.Values(r.o.places))
+	for _, node := range r.o.nodes {
+		all = slices.AppendSeq(all, maps.Values(node))
+	}
+	return all
+}
+
 // Now diagnoses the slow times that are not over, and forgets what is too old. ok is false
 // as long as there is too little to compare with.
 func (r *Recent) Now(opt Options) (d run.Diagnosis, ok bool) {
@@ -61,7 +79,7 @@ func (r *Recent) Now(opt Options) (d run.Diagnosis, ok bool) {
 		return run.Diagnosis{Suspects: []run.Suspect{}}, false
 	}
 	// A diagnosis keeps what it found out in what it reads; the next one is of other data.
-	o := &Observed{ops: r.o.ops, nodes: r.o.nodes, start: r.o.start, end: r.o.end}
+	o := &Observed{ops: r.o.ops, nodes: r.o.nodes, places: r.o.places, start: r.o.start, end: r.o.end}
 	all := o.Diagnose(opt)
 	d = run.Diagnosis{BlackBox: all.BlackBox, Missing: all.Missing, Suspects: []run.Suspect{}}
 	for _, t := range all.Slow {
@@ -115,12 +133,11 @@ func (r *Recent) forget(slow []run.SlowTime) {
 
 // drop forgets what was before a time.
 func (r *Recent) drop(before int64) {
-	for _, node := range r.o.nodes {
-		for _, s := range node {
-			i, _ := slices.BinarySearch(s.t, before)
-			s.t, s.v = slices.Delete(s.t, 0, i), slices.Delete(s.v, 0, i)
-		}
+	for _, s := range r.lines() {
+		i, _ := slices.BinarySearch(s.t, before)
+		s.t, s.v = slices.Delete(s.t, 0, i), slices.Delete(s.v, 0, i)
 	}
+	maps.DeleteFunc(r.o.places, func(_ place, s *series) bool { return len(s.t) == 0 })
 	r.o.ops = slices.DeleteFunc(r.o.ops, func(op history.Op) bool { return op.Due < before })
 	r.cuts = slices.DeleteFunc(r.cuts, func(c cut) bool { return c.at <= before })
 	r.o.start = before
@@ -129,10 +146,8 @@ func (r *Recent) drop(before int64) {
 // cut takes out a piece and moves what is before it up to what is behind it.
 func (r *Recent) cut(from, to int64) {
 	length := to - from
-	for _, node := range r.o.nodes {
-		for _, s := range node {
-			s.cut(from, to)
-		}
+	for _, s := range r.lines() {
+		s.cut(from, to)
 	}
 	r.o.ops = slices.DeleteFunc(r.o.ops, func(op history.Op) bool { return op.Due >= from && op.Due < to })
 	for i := range r.o.ops {

@@ -11,8 +11,8 @@ const (
 	follower = "follower"
 )
 
-// role is a node's in a span, by what it says of itself, else by its traffic: a leader
-// sends more to the other nodes than it receives.
+// role is a node's in a span, by what it says of itself or answered when asked which one leads, else by its
+// traffic: a leader sends more to the other nodes than it receives.
 func (o *Observed) role(node string, s span) string {
 	if r := o.nodes[node]["runtime.raft_role"].within(s.from, s.to); len(r) > 0 && !o.blackbox {
 		if median(r) == 2 {
@@ -20,21 +20,41 @@ func (o *Observed) role(node string, s span) string {
 		}
 		return follower
 	}
-	most, by := 0.0, ""
-	for _, name := range o.names() {
-		sent, ok := o.nodes[name]["tcp.peer_sent_bytes"].grown(s.from, s.to)
-		received, ok2 := o.nodes[name]["tcp.peer_received_bytes"].grown(s.from, s.to)
-		if ok && ok2 && sent-received > most {
-			most, by = sent-received, name
-		}
-	}
-	switch {
+	switch by := o.leading(s); {
 	case by == node:
 		return leader
 	case by == "" || !strings.HasPrefix(node, "n"):
 		return ""
 	}
 	return follower
+}
+
+// leading returns the node that leads in a span; "" if none is known to.
+func (o *Observed) leading(s span) (node string) {
+	if !o.blackbox && o.nodes["n1"]["runtime.raft_role"] == nil {
+		for _, e := range o.leaders {
+			if e.T <= (s.from+s.to)/2 {
+				node = e.Node
+			}
+		}
+	}
+	if node != "" {
+		return node
+	}
+	most := 0.0
+	for _, name := range o.names() {
+		sent, ok := o.nodes[name]["tcp.peer_sent_bytes"].grown(s.from, s.to)
+		received, ok2 := o.nodes[name]["tcp.peer_received_bytes"].grown(s.from, s.to)
+		if ok && ok2 && sent-received > most && len(o.names()) > 1 {
+			most, node = sent-received, name
+		}
+	}
+	return node
+}
+
+// serves reports whether all requests need a node in a span: it leads, or there is no other.
+func (o *Observed) serves(node string, s span) bool {
+	return len(o.names()) == 1 || o.role(node, s) == leader
 }
 
 // hurt is the role in which a suspect hurt its node: a leader's also if it lost the lead by that.

@@ -59,22 +59,38 @@ func amount(v float64, unit string) string {
 	case "share":
 		return fmt.Sprintf("%.3g %%", 100*v)
 	case "per_s":
-		return fmt.Sprintf("%.3g/s", v)
+		return quantity.Digits(v) + "/s"
 	case "bytes":
 		return fmt.Sprintf("%.0f bytes", v)
 	}
 	return fmt.Sprintf("%.3g", v)
 }
 
-// sentence says a slow time in one sentence with its two strongest numbers.
+// whyUnclear says why no culprit can be named for a time in which clients were slowed down.
+func (o *Observed) whyUnclear(g *group, calm []span) string {
+	const nothing = "nothing that was observed explains it"
+	before := nearestCalm(calm, g.span)
+	rate := func(s span) float64 { return float64(len(o.due(s))) / float64(max(s.length(), 1)) * 1e9 }
+	was, is := o.hostDiskLate(before), o.hostDiskLate(g.span)
+	switch {
+	case len(o.names()) == 0:
+		return nothing + ": there is no telemetry of the nodes"
+	case before.length() > 0 && rate(g.span) > 1.5*rate(before):
+		return fmt.Sprintf("%s but the load: they sent %s → %s", nothing, amount(rate(before), "per_s"), amount(rate(g.span), "per_s"))
+	case is > 2*was+leastCost && !math.IsInf(is, 0):
+		return fmt.Sprintf("%s but the host's disk: an fsync beside the nodes took %s → %s", nothing, amount(was, "ns"), amount(is, "ns"))
+	case o.hostFull(g.span):
+		return nothing + ": all CPUs of the host were in use, which slows every node"
+	}
+	return nothing
+}
+
+// sentence says a slow time that has suspects in one sentence with its two strongest numbers.
 func sentence(t *run.SlowTime) string {
 	felt := strongestFelt(t.Felt)
-	if len(t.Suspects) == 0 {
-		return "clients were slowed down (" + felt + "), and nothing that was observed explains it"
-	}
 	var names []string
 	for _, s := range t.Suspects {
-		names = append(names, place(s))
+		names = append(names, named(s))
 	}
 	first := t.Suspects[0]
 	why := ""
@@ -91,8 +107,8 @@ func sentence(t *run.SlowTime) string {
 	return fmt.Sprintf("%s: %s; %s", names[0], why, felt)
 }
 
-// place is a suspect in words.
-func place(s run.Suspect) string {
+// named is a suspect in words.
+func named(s run.Suspect) string {
 	if s.Role == "" {
 		return s.Culprit + " on " + s.Node
 	}

@@ -263,7 +263,7 @@ func (o *Observed) blameHost(tracks []*track, i int, disk, cpu float64, last *tr
 		return memory
 	case cpus == nil && cpu > leastCost:
 		for _, t := range tracks {
-			if t.culprit == run.CulpritCPU && o.role(t.node, at) == leader {
+			if t.culprit == run.CulpritCPU && o.serves(t.node, at) {
 				cpus = t
 			}
 		}
@@ -273,8 +273,24 @@ func (o *Observed) blameHost(tracks []*track, i int, disk, cpu float64, last *tr
 	}
 	if cpus != nil {
 		cpus.cost[i] += cpu + disk
+	} else if disk > 2*muchCost && o.hostDiskLate(at) < disk/3 {
+		for _, t := range tracks { // the disks of all nodes are slow, and that of the host is not
+			if t.culprit == run.CulpritDisk && !t.wide && o.serves(t.node, at) {
+				t.cost[i] += disk
+			}
+		}
 	}
 	return cpus
+}
+
+// hostDiskLate is how long the fsyncs of a probe beside the nodes took around a time; infinite if
+// that is not known.
+func (o *Observed) hostDiskLate(at span) float64 {
+	v := o.nodes["host"]["host.fsync_ns"].within(at.from-lookFor, at.to+2*lookFor)
+	if len(v) == 0 {
+		return math.Inf(1)
+	}
+	return median(v)
 }
 
 // leastStall is the share of the time that processes have to wait for memory to count as short of it.

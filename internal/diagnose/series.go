@@ -100,11 +100,14 @@ func (s *series) mean(from, to int64) (float64, bool) {
 	if len(v) == 0 {
 		return 0, false
 	}
-	sum := 0.0
+	return total(v) / float64(len(v)), true
+}
+
+func total(v []float64) (sum float64) {
 	for _, x := range v {
 		sum += x
 	}
-	return sum / float64(len(v)), true
+	return sum
 }
 
 // quantile of numbers, which it sorts; NaN of none.

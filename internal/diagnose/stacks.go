@@ -8,10 +8,9 @@ import (
 	"brownout/internal/run"
 )
 
-// addStacks makes series of what the nodes' threads did, by kind of stack: thread-seconds
-// per second, as "on.gc" and "off.fsync". A sample counts for the middle of its time.
-func (o *Observed) addStacks(fsys fs.FS) {
-	kinds := map[bool]map[string]string{true: {}, false: {}}
+// readStacks takes in the stacks of a run.
+func (o *Observed) readStacks(fsys fs.FS) {
+	known := map[sampled]place{}
 	any := false
 	for s, err := range run.Stacks(fsys) {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -23,35 +22,64 @@ func (o *Observed) addStacks(fsys fs.FS) {
 			return
 		}
 		any = true
-		sums := map[string]float64{"on.gc": 0, "on.serialization": 0, "on.lock": 0, "off.lock": 0, "off.gc": 0, "off.fsync": 0, "off.file": 0, "off.memory": 0}
-		for _, part := range []struct {
-			on     bool
-			name   string
-			stacks []run.Stack
-		}{{true, "on.", s.On}, {false, "off.", s.Off}} {
-			for _, st := range part.stacks {
-				kind, known := kinds[part.on][st.Frames]
-				if !known {
-					kind = run.StackKind(st.Frames, part.on)
-					kinds[part.on][st.Frames] = kind
-				}
-				sums[part.name+kind] += float64(st.NS)
-			}
-		}
-		n := o.nodes[s.Node]
-		if n == nil || s.For <= 0 {
-			continue
-		}
-		for name, ns := range sums {
-			if n[name] == nil {
-				n[name] = &series{}
-			}
-			n[name].add(s.T-s.For/2, ns/float64(s.For))
-		}
+		o.addStacks(s, known)
 	}
 	if !any {
 		o.unsampled = true
 		o.miss("stacks", errors.New("this run has none; brownout doctor says why if this host forbids them"))
+	}
+}
+
+// sampled is a stack on a CPU or off it.
+type sampled struct {
+	on     bool
+	frames string
+}
+
+// addStacks adds to the series of what a node's threads did, in thread-seconds per second: by kind of stack, as
+// "on.gc" and "off.fsync", and by function. A sample counts for the middle of its time. known remembers
+// what stacks mean.
+func (o *Observed) addStacks(s run.StackSample, known map[sampled]place) {
+	n := o.nodes[s.Node]
+	if n == nil || s.For <= 0 {
+		return
+	}
+	kinds := map[string]float64{"on.gc": 0, "on.serialization": 0, "on.lock": 0, "off.lock": 0, "off.gc": 0}
+	places := map[place]float64{}
+	for _, on := range []bool{true, false} {
+		stacks := s.Off
+		if on {
+			stacks = s.On
+		}
+		for _, st := range stacks {
+			p, ok := known[sampled{on, st.Frames}]
+			if !ok {
+				p = placeOf(st.Frames, on)
+				known[sampled{on, st.Frames}] = p
+			}
+			if _, wanted := kinds[p.kind]; wanted {
+				kinds[p.kind] += float64(st.NS)
+			}
+			if p.function != "" {
+				p.node = s.Node
+				places[p] += float64(st.NS)
+			}
+		}
+	}
+	for name, ns := range kinds {
+		if n[name] == nil {
+			n[name] = &series{}
+		}
+		n[name].add(s.T-s.For/2, ns/float64(s.For))
+	}
+	if o.places == nil {
+		o.places = map[place]*series{}
+	}
+	for p, ns := range places {
+		if o.places[p] == nil {
+			o.places[p] = &series{}
+		}
+		o.places[p].add(s.T-s.For/2, ns/float64(s.For))
 	}
 }
 
@@ -65,8 +93,16 @@ func ofStacks(name string) func(look) (float64, bool) {
 
 // chance is what a share of the CPU may differ by without any cause, since stacks are a sample.
 func chance(share float64, l look) float64 {
-	return math.Sqrt(max(share, 0) / stacksPerSecond / (l.seconds() + 2*float64(rareLook)/1e9))
+	return math.Sqrt(max(share, 0) / stacksPerSecond / wider(l).seconds())
 }
 
-// stacksPerSecond are looked at on each CPU.
-const stacksPerSecond = 49
+// chanceOfWaits is the same for a number of threads that wait, which are counted more seldom.
+func chanceOfWaits(threads float64, l look) float64 {
+	return math.Sqrt(max(threads, 0) / countsPerSecond / wider(l).seconds())
+}
+
+// How often stacks are looked at on each CPU, and threads that wait are counted.
+const (
+	stacksPerSecond = 49
+	countsPerSecond = 5
+)

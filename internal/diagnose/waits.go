@@ -41,10 +41,26 @@ func (o *Observed) waits() (much, some []span) {
 	some = o.when(looks, mergeGap/2, func(i int) bool {
 		return mild[i] || late[i] > 0 && around[i] >= often+4*math.Sqrt(often+1)+2
 	})
+	much = o.throughout(much, mild)
 	some = slices.DeleteFunc(some, func(w span) bool { // the other tells better when it began
 		return slices.ContainsFunc(much, func(s span) bool { return s.common(w) > 0 })
 	})
 	return much, some
+}
+
+// throughout lets times go on for as long as looks are still mildly slow, and joins those that then meet.
+func (o *Observed) throughout(times []span, mild []bool) (out []span) {
+	for _, s := range times {
+		for i := int((s.to - o.start) / lookEvery); i < len(mild) && mild[i]; i++ {
+			s.to += lookEvery
+		}
+		if n := len(out); n > 0 && s.from <= out[n-1].to {
+			out[n-1].to = max(out[n-1].to, s.to)
+			continue
+		}
+		out = append(out, s)
+	}
+	return out
 }
 
 // notServed reports whether most reads or most writes failed or got no answer: that is never usual, however long

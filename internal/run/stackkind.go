@@ -134,7 +134,11 @@ var stacksOn = [][]stackHint{
 }
 
 var stacksOff = [][]stackHint{
-	{kernelFsync, kernelMemory, {StackGC, []string{";runtime.stopTheWorldWithSema;"}}}, // which sleeps as those do that are idle
+	{
+		kernelFsync, kernelMemory,
+		{StackGC, []string{";runtime.stopTheWorldWithSema;"}}, // which sleeps as those do that are idle
+		{StackIdle, []string{";[condition];"}},                // the kernel told this of the wait itself; the frames before it are a guess
+	},
 	{
 		kernelFile,
 		{StackNetwork, []string{";tcp_", ";sk_wait_data", ";sk_stream_wait", ";sock_alloc_send", ";unix_stream_", ";unix_dgram_", ";udp_", ";__skb_wait_for_more_packets", ";inet_stream_connect", ";inet_csk_accept"}},
@@ -150,7 +154,7 @@ var stacksOff = [][]stackHint{
 	},
 	{{StackLock, []string{"AbstractQueuedSynchronizer.acquire", "AbstractQueuedSynchronizer.parkAndCheck"}}},
 	{{StackIdle, []string{
-		"pthread_cond_", "pthread_join", "sem_wait", "sem_timedwait", "condition_variable", "std::sys::sync::condvar", "[condition]", "Unsafe_Park", "Unsafe.park", "LockSupport.park", "PlatformEvent::park", "Parker::park",
+		"pthread_cond_", "pthread_join", "sem_wait", "sem_timedwait", "condition_variable", "std::sys::sync::condvar", "Unsafe_Park", "Unsafe.park", "LockSupport.park", "PlatformEvent::park", "Parker::park",
 	}}},
 	{{StackLock, []string{";futex_", ";do_futex", ";__futex_", "_sys_futex"}}, faults},
 }

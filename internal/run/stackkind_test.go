@@ -28,6 +28,7 @@ func TestStackKind(t *testing.T) {
 		{false, "main;work;pthread_mutex_lock;__lll_lock_wait" + futex, StackLock},
 		{false, "main;pool::next;pthread_cond_wait" + futex, StackIdle},
 		{false, "[server];[libc.so.6]" + futex, StackLock},
+		{false, "Mutex::lock;[libc.so.6]" + futex + ";[condition]", StackIdle},
 		{false, "main;recv;__sys_recvfrom;tcp_recvmsg;sk_wait_data;schedule_timeout", StackNetwork},
 		{false, "std::thread::park;std::sys::sync::condvar" + futex, StackIdle},
 		{true, "main;google::protobuf::MessageLite::SerializeToArray;memcpy", StackSerialization},

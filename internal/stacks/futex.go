@@ -19,8 +19,8 @@ func onFutex(in string) bool { return strings.HasPrefix(strings.TrimLeft(in, "_"
 // /proc/PID/task/TID/syscall has them: number, address, operation, expected value, timeout, …
 // Stacks do not tell it where the C library has no symbols and no frame pointers, which is usual.
 //
-// A mutex of glibc or musl waits while its word is not 0. Those of Rust and glibc's read-write locks
-// use the operation of condition variables, but without a timeout and for a word that says "contended".
+// A mutex waits while its word says "contended": 2, or in musl the highest bit. Those of Rust and glibc's
+// read-write locks use the operation of condition variables, but without a timeout.
 func futexPurpose(call string) string {
 	const (
 		opWait, opLockPI, opWaitBitset, opLockPI2 = 0, 6, 9, 13
@@ -38,7 +38,7 @@ func futexPurpose(call string) string {
 		}
 	}
 	op, value, timeout := uint32(args[0])&^flags, uint32(args[1]), args[2]
-	if op == opLockPI || op == opLockPI2 || op == opWait && value != 0 || op == opWaitBitset && timeout == 0 && (value == 2 || value == 3) {
+	if op == opLockPI || op == opLockPI2 || op == opWait && (value == 2 || value>>31 == 1) || op == opWaitBitset && timeout == 0 && (value == 2 || value == 3) {
 		return forMutex
 	}
 	return forCondition

@@ -16,6 +16,7 @@ func TestAFutexIsForALockOrForWork(t *testing.T) {
 		{"a condition variable", "202 0x55d0c8a3e0c0 0x189 0x0 0x0" + rest, run.StackIdle},
 		{"one with a timeout", "202 0x55d0c8a3e0c0 0x89 0x2 0x7f52a05fe8e0" + rest, run.StackIdle},
 		{"a parked thread of Rust", "202 0x55d0c8a3e0c0 0x89 0xffffffff 0x0" + rest, run.StackIdle},
+		{"a JVM's safepoint", "202 0x55d0c8a3e0c0 0x80 0x2f 0x0" + rest, run.StackIdle},
 		{"an idle thread of Go", "202 0xc000080148 0x80 0x0 0x0" + rest, run.StackIdle},
 	} {
 		if got := run.StackKind("[libc.so.6];do_futex;futex_wait"+futexPurpose(tt.call), false); got != tt.want {

@@ -1,0 +1,128 @@
+package diagnose
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"brownout/internal/run"
+)
+
+// A place is where in its program a node's threads were.
+type place struct {
+	node     string
+	kind     string // as "on.gc" and "off.fsync"
+	function string // the one that an engineer would look up; "" if the stack has none
+	locked   bool   // a function on the way there has a lock in its name
+}
+
+func (p place) onCPU() bool { return strings.HasPrefix(p.kind, "on.") }
+
+// placeOf reads a stack. Of a collector or a codec it names the function by which it was entered, of all else the
+// program's innermost own one: what asked for the lock or the fsync, or did the work.
+func placeOf(frames string, on bool) place {
+	kind := run.StackKind(frames, on)
+	p := place{kind: "off." + kind}
+	if on {
+		p.kind = "on." + kind
+	} else if kind == run.StackIdle || kind == run.StackNetwork {
+		return p
+	}
+	names := strings.Split(frames, ";")
+	if i := slices.IndexFunc(names, entersKernel); i >= 0 {
+		names = names[:i]
+	}
+	for _, name := range names {
+		if (kind == run.StackGC || kind == run.StackSerialization) && !strings.HasPrefix(name, "[") && run.StackKind(name, on) == kind {
+			p.function = name
+			break
+		}
+		if own(name) {
+			p.function, p.locked = name, p.locked || namesLock(name)
+		}
+	}
+	path, _, _ := strings.Cut(p.function, "(") // Go's packages are known by the end of their paths
+	p.function = p.function[strings.LastIndexByte(path, '/')+1:]
+	return p
+}
+
+// entersKernel reports whether a function is one by which system calls and interrupts begin.
+func entersKernel(name string) bool {
+	return strings.Contains(name, "_sys_") || strings.HasPrefix(name, "ksys_") || strings.HasPrefix(name, "asm_") || strings.HasPrefix(name, "el0")
+}
+
+// own reports whether a function is likely one of the program, not of its language's runtime or the C library.
+func own(name string) bool {
+	name += ";"
+	return !slices.ContainsFunc([]string{
+		"[", "_", "runtime.", "syscall.", "os.", "time.", "sync.", "internal/", "golang.org/x/sys/", "std::", "core::", "pthread_", "clock_", "futex",
+		"fsync;", "fdatasync;", "read;", "write;", "pread", "pwrite", "syscall;",
+	}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+}
+
+func namesLock(name string) bool {
+	name = strings.ToLower(name)
+	return strings.Contains(name, "mutex") || strings.Count(name, "lock") > strings.Count(name, "block")+strings.Count(name, "clock")
+}
+
+// shownBy are the kinds of stacks that show where in a program a culprit is at work.
+var shownBy = map[string][]string{
+	run.CulpritGC:            {"on.gc", "off.gc"},
+	run.CulpritSerialization: {"on.serialization"},
+	run.CulpritLocks:         {"on.lock", "off.lock", "on.other"},
+	run.CulpritDisk:          {"off.fsync", "off.file"},
+}
+
+// A rise is how much more a node's threads were in one place, in thread-seconds per second.
+type rise struct {
+	place
+	before, now float64
+}
+
+// risen returns the place of a node, among those that are wanted, in which its threads were most of all more than in
+// calm times; false if none rose by more than chance.
+func (o *Observed) risen(node string, s span, calm []span, wanted func(place) bool) (best rise, ok bool) {
+	samples := func(spans ...span) (n float64) { // a place has no sample while no thread is there
+		for _, s := range spans {
+			n += float64(len(o.nodes[node]["on.gc"].within(s.from, s.to)))
+		}
+		return n
+	}
+	now, before := samples(s), samples(calm...)
+	if now == 0 || before == 0 {
+		return best, false
+	}
+	for p, line := range o.places {
+		if p.node != node || !wanted(p) {
+			continue
+		}
+		r := rise{place: p, now: total(line.within(s.from, s.to)) / now}
+		for _, c := range calm {
+			r.before += total(line.within(c.from, c.to)) / before
+		}
+		looks := now * countsPerSecond
+		if p.onCPU() {
+			looks = now * stacksPerSecond
+		}
+		if r.now-r.before <= 2*math.Sqrt(r.now/looks) || r.now < 2*r.before {
+			continue
+		}
+		if !ok || cmp.Or(cmp.Compare(r.now-r.before, best.now-best.before), cmp.Compare(best.function, r.function)) > 0 {
+			best, ok = r, true
+		}
+	}
+	return best, ok
+}
+
+// where names the function in which a suspect shows most; false if the stacks have none.
+func (o *Observed) where(s *suspect, calm []span) (run.Signal, bool) {
+	r, ok := o.risen(s.node, s.span, calm, func(p place) bool {
+		return slices.Contains(shownBy[s.culprit], p.kind) || s.culprit == run.CulpritCPU && s.inferred && p.onCPU()
+	})
+	sig := run.Signal{Name: "threads that wait in " + r.function, Node: s.node, Before: r.before, Now: r.now, Unit: "count", Why: "of such stacks, it grew most"}
+	if r.onCPU() {
+		sig.Name, sig.Unit = "CPU time in "+r.function, "share"
+	}
+	return sig, ok
+}

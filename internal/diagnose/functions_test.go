@@ -1,0 +1,89 @@
+package diagnose
+
+import (
+	"strings"
+	"testing"
+
+	"brownout/internal/run"
+)
+
+func TestPlaceOf(t *testing.T) {
+	const futex = ";__x64_sys_futex;do_futex;futex_wait"
+	for _, tt := range []struct {
+		on     bool
+		frames string
+		want   place
+	}{
+		{true, "main.run;encoding/xml.(*Encoder).Encode;encoding/xml.(*printer).marshalValue;runtime.memmove", place{kind: "on.serialization", function: "xml.(*Encoder).Encode"}},
+		{true, "runtime.gcBgMarkWorker;runtime.systemstack;runtime.scanobject", place{kind: "on.gc", function: "runtime.gcBgMarkWorker"}},
+		{true, "[libc.so.6];serve;rebuild_index;clock_gettime;[vdso]", place{kind: "on.other", function: "rebuild_index"}},
+		{true, "main.(*locks).end;main.compact", place{kind: "on.other", function: "main.compact", locked: true}},
+		{true, "main.readBlock;main.clockwork", place{kind: "on.other", function: "main.clockwork"}},
+		{false, "example.org/db/wal.(*Log).sync;os.(*File).Sync;syscall.Syscall;__x64_sys_fsync;do_fsync;fuse_fsync", place{kind: "off.fsync", function: "wal.(*Log).sync"}},
+		{false, "main;put;pthread_mutex_lock" + futex + ";[mutex]", place{kind: "off.lock", function: "put"}},
+		{false, "[libc.so.6]" + futex + ";[mutex]", place{kind: "off.lock"}},
+		{false, "main;next" + futex + ";[condition]", place{kind: "off.idle"}},
+		{true, "[other];[gc]", place{kind: "on.gc"}},
+	} {
+		if got := placeOf(tt.frames, tt.on); got != tt.want {
+			t.Errorf("%s: %+v, want %+v", tt.frames, got, tt.want)
+		}
+	}
+}
+
+// sample gives each node stacks, and n1 one more while it happens: for so many thread-seconds a second.
+func sample(o *Observed, on bool, frames string, threads float64) {
+	known := map[sampled]place{}
+	for at := int64(1e9); at <= over; at += 1e9 {
+		for _, node := range o.names() {
+			s := run.StackSample{T: at, For: 1e9, Node: node, On: []run.Stack{{Frames: "main;serve", NS: 1e8}}}
+			if more := (run.Stack{Frames: frames, NS: int64(threads * 1e9)}); node == "n1" && at > happens && at <= ends {
+				if on {
+					s.On = append(s.On, more)
+				} else {
+					s.Off = append(s.Off, more)
+				}
+			}
+			o.addStacks(s, known)
+		}
+	}
+}
+
+// TestStacksNameTheFunction: of a program that says nothing of itself.
+func TestStacksNameTheFunction(t *testing.T) {
+	const lock = "main;put;pthread_mutex_lock;__x64_sys_futex;futex_wait;[mutex]"
+	works := map[string]float64{"n1 cgroup.cpu_ns": 9e8}
+	disk := map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 60}
+	for _, tt := range []struct {
+		name           string
+		world          world
+		on             bool
+		frames         string
+		threads        float64
+		want, evidence string
+	}{
+		{"a codec", world{grow: works, slow: 6e6}, true, "main;serve;json_dump;memcpy", 0.7, "named serialization@n1 leader", "CPU time in json_dump 0 % → 70 %"},
+		{"other work", world{grow: works, slow: 6e6}, true, "main;serve;rebuild", 0.7, "named cpu@n1 leader", "CPU time in rebuild 0 % → 70 %"},
+		{"work under a lock", world{grow: works, slow: 6e6}, true, "main;with_lock;rebuild", 0.7, "named locks@n1 leader", "CPU time in rebuild"},
+		{"a mutex", world{slow: 9e6, reads: 9e6}, false, lock, 3, "named locks@n1 leader", "threads that wait in put 0 → "},
+		{"a mutex above a slow disk", world{grow: disk, slow: 20e6, reads: 9e6}, false, lock, 6, "named disk@n1 leader", "time of an fsync"},
+	} {
+		o := tt.world.observed()
+		sample(o, tt.on, tt.frames, tt.threads)
+		d := o.Diagnose(Options{BlackBox: true})
+		if got := said(d); got != tt.want {
+			t.Errorf("%s: %s, want %s: %s", tt.name, got, tt.want, d.Text)
+		} else if all := strings.Join(d.Suspects[0].Evidence, "\n"); !strings.Contains(all, tt.evidence) {
+			t.Errorf("%s: no %q in\n%s", tt.name, tt.evidence, all)
+		}
+	}
+}
+
+// TestALockSeenOnceIsNoCulprit: threads are counted five times a second, and now and then one waits.
+func TestALockSeenOnceIsNoCulprit(t *testing.T) {
+	o := world{slow: 2e6}.observed()
+	sample(o, false, "main;put;__x64_sys_futex;futex_wait;[mutex]", 0.1)
+	if d := o.Diagnose(Options{}); len(d.Suspects) > 0 {
+		t.Error(d.Text)
+	}
+}
