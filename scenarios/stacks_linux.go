@@ -6,27 +6,43 @@ import (
 	"errors"
 	"os"
 
+	"brownout/cluster"
+	"brownout/internal/clock"
 	"brownout/internal/run"
 	"brownout/internal/stacks"
 )
 
+// openStacks begins to sample the stacks of a cluster's boxes, until end is called.
+func openStacks(zero clock.Clock, c *cluster.Cluster) (sampler *stacks.Sampler, end func() error, err error) {
+	var nodes []stacks.Node
+	var lists []func()
+	for _, n := range c.Boxes() {
+		pids, end := listing(n)
+		nodes, lists = append(nodes, stacks.Node{Name: n.Name(), Pids: pids}), append(lists, end)
+	}
+	endLists := func() {
+		for _, end := range lists {
+			end()
+		}
+	}
+	if sampler, err = stacks.Open(zero, nodes); err != nil {
+		endLists()
+		return nil, nil, err
+	}
+	return sampler, func() error { endLists(); return sampler.Close() }, nil
+}
+
 // sampleStacks writes where the nodes' threads are until ctx ends. A host that
 // forbids it costs the run nothing but that file.
 func (s *session) sampleStacks(ctx context.Context) (err error) {
-	var nodes []stacks.Node
-	for _, n := range s.cluster.Boxes() {
-		pids, end := listing(n)
-		defer end()
-		nodes = append(nodes, stacks.Node{Name: n.Name(), Pids: pids})
-	}
-	sampler, err := stacks.Open(s.clock, nodes)
+	sampler, end, err := openStacks(s.clock, s.cluster)
 	if errors.Is(err, errors.ErrUnsupported) {
 		s.note("stacks     not recorded: %v", err)
 		return nil
 	} else if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, sampler.Close()) }()
+	defer func() { err = errors.Join(err, end()) }()
 	file, err := os.Create(s.path(run.StacksFile))
 	if err != nil {
 		return err

@@ -36,6 +36,7 @@ type watcher struct {
 
 	mu      sync.Mutex // of what came; held for an instant, since samples are not to wait
 	samples []run.Sample
+	stacks  []run.StackSample
 	ops     []history.Op
 	err     error // why it does not measure any more
 
@@ -62,6 +63,7 @@ func (w *watcher) run(ctx context.Context) {
 			return nil
 		}))
 	})
+	g.Go(func() error { return wrap("stacks", w.sampleStacks(ctx)) })
 	g.Go(func() error { return wrap("send requests", w.ask(ctx)) })
 	g.Go(func() error {
 		tick := time.NewTicker(takeEvery)
@@ -80,6 +82,22 @@ func (w *watcher) run(ctx context.Context) {
 		defer w.mu.Unlock()
 		w.err = err
 	}
+}
+
+// sampleStacks collects where the nodes' threads are until ctx ends, if this host allows it.
+func (w *watcher) sampleStacks(ctx context.Context) error {
+	sampler, end, err := openStacks(w.clock, w.cluster)
+	if errors.Is(err, errors.ErrUnsupported) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return errors.Join(sampler.Run(ctx, func(s run.StackSample) error {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.stacks = append(w.stacks, s)
+		return nil
+	}), end())
 }
 
 // now says what is slow.
@@ -102,9 +120,10 @@ func (w *watcher) think(blackbox bool) (d run.Diagnosis, known bool) {
 	w.thinking.Lock()
 	defer w.thinking.Unlock()
 	w.mu.Lock()
-	samples, ops := w.samples, w.ops
-	w.samples, w.ops = nil, nil
+	samples, stacks, ops := w.samples, w.stacks, w.ops
+	w.samples, w.stacks, w.ops = nil, nil, nil
 	w.mu.Unlock()
 	w.recent.Add(samples, ops)
+	w.recent.AddStacks(stacks)
 	return w.recent.Now(diagnose.Options{BlackBox: blackbox})
 }
