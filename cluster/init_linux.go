@@ -349,21 +349,22 @@ func program(name string) (string, error) {
 	if strings.Contains(name, "/") {
 		return name, nil
 	}
-	for _, dir := range strings.Split(searchPath, ":") {
+	for _, dir := range strings.Split(SearchPath, ":") {
 		p := filepath.Join(dir, name)
 		if st, err := os.Stat(p); err == nil && st.Mode().IsRegular() && st.Mode()&0o111 != 0 {
 			return p, nil
 		}
 	}
-	return "", fmt.Errorf("find %s in %s: %w", name, searchPath, os.ErrNotExist)
+	return "", fmt.Errorf("find %s in %s: %w", name, SearchPath, os.ErrNotExist)
 }
 
-const searchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+// SearchPath is the PATH of a node's programs.
+const SearchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 // environ adds what every program expects.
 func environ(env []string) []string {
 	env = slices.Clone(env)
-	for _, kv := range []string{"PATH=" + searchPath, "HOME=/data", "LANG=C.UTF-8", "TMPDIR=/tmp"} {
+	for _, kv := range []string{"PATH=" + SearchPath, "HOME=/data", "LANG=C.UTF-8", "TMPDIR=/tmp"} {
 		name, _, _ := strings.Cut(kv, "=")
 		if !slices.ContainsFunc(env, func(e string) bool { return strings.HasPrefix(e, name+"=") }) {
 			env = append(env, kv)

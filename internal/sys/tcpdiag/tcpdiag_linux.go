@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"os"
 	"sync"
 
@@ -62,6 +63,18 @@ func (s *Socket) Conns() ([]Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.list(1 << established)
+}
+
+// Listening returns the addresses at which programs wait for connections.
+func (s *Socket) Listening() (addrs []netip.AddrPort, err error) {
+	const listen = 10 // TCP_LISTEN
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	conns, err := s.list(1 << listen)
+	for _, c := range conns {
+		addrs = append(addrs, c.Local)
+	}
+	return addrs, err
 }
 
 // list returns the connections in some states.

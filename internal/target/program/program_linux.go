@@ -2,6 +2,7 @@ package program
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -27,10 +28,12 @@ import (
 // A Target is any program, as its scenario describes it.
 type Target struct {
 	p      plan.Program // with the host's absolute paths
+	file   string       // of the program, on this host
 	show   []string
 	client string       // protocol
 	etcd   *etcd.Server // answers where clients speak etcd's
 	http   inside.HTTP
+	ports  ports
 
 	mu    sync.Mutex
 	roles map[string]told // by node
@@ -93,10 +96,12 @@ func (t *Target) bring(dir string, command []string) ([]string, error) {
 	for i, a := range argv {
 		relative := strings.HasPrefix(a, "./") || strings.HasPrefix(a, "../")
 		switch {
-		case i == 0 && strings.Contains(a, "/"), relative:
-			if filepath.IsAbs(a) && t.p.Image != "" {
-				continue // of the image
+		case i == 0 && t.p.Image != "" && (filepath.IsAbs(a) || !strings.Contains(a, "/")):
+			var err error
+			if argv[0], t.file, err = inImage(t.p.Image, a, t.p.Env["PATH"]); err != nil {
+				return nil, err
 			}
+		case i == 0 && strings.Contains(a, "/"), relative:
 			argv[i] = within(dir, a)
 			if _, err := os.Stat(argv[i]); err != nil {
 				if i > 0 {
@@ -106,7 +111,7 @@ func (t *Target) bring(dir string, command []string) ([]string, error) {
 				return nil, fmt.Errorf("%s: no such file; paths count from the scenario's folder, %s", a, dir)
 			}
 			t.show = append(t.show, argv[i])
-		case i == 0 && t.p.Image == "":
+		case i == 0:
 			path, err := exec.LookPath(a)
 			if err != nil {
 				return nil, fmt.Errorf("%w; write ./%s for a file beside the scenario", err, a)
@@ -117,6 +122,7 @@ func (t *Target) bring(dir string, command []string) ([]string, error) {
 			t.show = append(t.show, argv[0])
 		}
 	}
+	t.file = cmp.Or(t.file, argv[0])
 	if t.p.Image != "" {
 		return argv, nil
 	}
@@ -173,12 +179,7 @@ func (t *Target) Furniture() cluster.Furniture {
 }
 
 // Program implements [cluster.Installed].
-func (t *Target) Program() (path, version string) {
-	if t.p.Image != "" {
-		return filepath.Join(t.p.Image, t.p.Command[0]), ""
-	}
-	return t.p.Command[0], ""
-}
+func (t *Target) Program() (path, version string) { return t.file, "" }
 
 // ClientPort implements [cluster.Server].
 func (t *Target) ClientPort() int { return t.p.Port }
@@ -262,7 +263,7 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 func (t *Target) ready(ctx context.Context, n *cluster.Node) error {
 	conn, err := inside.Dial(ctx, n, net.JoinHostPort(n.IP4().String(), strconv.Itoa(t.p.Port)))
 	if err != nil {
-		return fmt.Errorf("port %d, where clients connect: %w", t.p.Port, err)
+		return fmt.Errorf("port %d, where clients connect: %w%s", t.p.Port, err, t.ports.instead(n, t.p.Port))
 	}
 	conn.Close()
 	switch {

@@ -1,0 +1,48 @@
+package program
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/cluster"
+)
+
+// inImage finds a program in an image's folder as a node would: a bare name by the PATH, and links as if the folder were
+// the root. It returns the program's path for the node, and the file's on this host.
+func inImage(image, name, path string) (inside, file string, err error) {
+	root, err := os.Open(image)
+	if err != nil {
+		return "", "", err
+	}
+	defer root.Close()
+	places, where := []string{name}, ""
+	if !strings.Contains(name, "/") {
+		path = cmp.Or(path, cluster.SearchPath)
+		places, where = nil, " in "+path
+		for _, dir := range filepath.SplitList(path) {
+			places = append(places, filepath.Join(dir, name))
+		}
+	}
+	for _, inside := range places {
+		fd, err := unix.Openat2(int(root.Fd()), inside, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT})
+		if err != nil {
+			continue
+		}
+		real, err := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", fd))
+		unix.Close(fd)
+		if err != nil {
+			return "", "", err
+		}
+		file = filepath.Join(image, inside) // which has the name that the user knows it by
+		if same, err := filepath.EvalSymlinks(file); err != nil || same != real {
+			file = real
+		}
+		return inside, file, nil
+	}
+	return "", "", fmt.Errorf("the image %s has no %s%s; write ./%s for a file beside the scenario", image, name, where, filepath.Base(name))
+}
