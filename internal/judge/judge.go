@@ -386,13 +386,23 @@ func durabilityOf(d checker.DurabilityResult) run.Durability {
 	return out
 }
 
+// lastRefusal is the error of the last write that has one, as the end of a sentence.
+func lastRefusal(ops []history.Op) string {
+	for _, op := range slices.Backward(ops) {
+		if op.Kind != history.Get && op.Error != "" {
+			return fmt.Sprintf("; the last write got: %.200s", headline(op.Error))
+		}
+	}
+	return ""
+}
+
 // nothingObserved says why an ok of this history would say nothing; empty if it says something.
 func nothingObserved(c checker.Result, ops []history.Op) string {
 	switch {
 	case c.Ops == 0:
 		return "nothing observed: the history is empty"
 	case c.Counts.Writes == 0 && !written(ops):
-		return fmt.Sprintf("nothing observed: none of %d operations was an acknowledged write, and no read found the value of another write", c.Ops)
+		return fmt.Sprintf("nothing observed: none of %d operations was an acknowledged write, and no read found the value of another write%s", c.Ops, lastRefusal(ops))
 	case c.Counts.Reads == 0:
 		return fmt.Sprintf("nothing observed: none of %d operations was a completed read", c.Ops)
 	}

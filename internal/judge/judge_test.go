@@ -352,6 +352,13 @@ func TestVerdict(t *testing.T) {
 			}
 			st.plan.Expect = st.plan.Expect[:2]
 		}, run.Inconclusive, "nothing observed: none of the workload's 600 operations was a completed read"},
+		{"a store that refuses everything", func(st *story) {
+			for i := range st.ops {
+				o := &st.ops[i]
+				o.Outcome, o.Result, o.Swapped, o.Error = history.Fail, nil, false, "DENIED protected mode"
+			}
+			st.plan.Expect = nil
+		}, run.Inconclusive, "the last write got: DENIED protected mode"},
 		{"an empty history", func(st *story) { st.ops, st.plan.Expect = nil, nil }, run.Inconclusive, "nothing observed: the history is empty"},
 		{"no completed read", func(st *story) {
 			st.ops = slices.DeleteFunc(st.ops, func(o history.Op) bool { return o.Kind == history.Get })
