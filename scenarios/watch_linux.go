@@ -125,5 +125,6 @@ func (w *watcher) think(blackbox bool) (d run.Diagnosis, known bool) {
 	w.mu.Unlock()
 	w.recent.Add(samples, ops)
 	w.recent.AddStacks(stacks)
+	w.recent.Leads(w.cluster.Leaders()[0], int64(w.clock.Now()))
 	return w.recent.Now(diagnose.Options{BlackBox: blackbox})
 }

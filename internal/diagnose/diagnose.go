@@ -96,6 +96,9 @@ func (o *Observed) Diagnose(opt Options) run.Diagnosis {
 // conclude sums a run up by the slow time that hurt its clients most.
 func (o *Observed) conclude(d *run.Diagnosis) {
 	d.Answer, d.Text = run.None, "nothing slowed the clients down"
+	if len(o.ops) == 0 {
+		d.Text = "clients sent nothing, so there is nothing to explain"
+	}
 	if len(d.Slow) > 0 {
 		worst := slices.MaxFunc(d.Slow, func(a, b run.SlowTime) int { return cmp.Compare(harm(a), harm(b)) })
 		d.Answer, d.Text = worst.Answer, worst.Text

@@ -63,6 +63,13 @@ func (r *Recent) AddStacks(stacks []run.StackSample) {
 	}
 }
 
+// Leads takes in which node was seen to lead at a time; "" for none.
+func (r *Recent) Leads(node string, at int64) {
+	if n := len(r.o.leaders); node != "" && (n == 0 || r.o.leaders[n-1].Node != node) {
+		r.o.leaders = append(r.o.leaders, run.Event{T: at, Node: node})
+	}
+}
+
 // lines returns all series.
 func (r *Recent) lines() []*series {
 	all := slices.Collect(maps.Values(r.o.places))
@@ -79,7 +86,7 @@ func (r *Recent) Now(opt Options) (d run.Diagnosis, ok bool) {
 		return run.Diagnosis{Suspects: []run.Suspect{}}, false
 	}
 	// A diagnosis keeps what it found out in what it reads; the next one is of other data.
-	o := &Observed{ops: r.o.ops, nodes: r.o.nodes, places: r.o.places, start: r.o.start, end: r.o.end}
+	o := &Observed{ops: r.o.ops, nodes: r.o.nodes, places: r.o.places, leaders: r.o.leaders, start: r.o.start, end: r.o.end}
 	all := o.Diagnose(opt)
 	d = run.Diagnosis{BlackBox: all.BlackBox, Missing: all.Missing, Suspects: []run.Suspect{}}
 	for _, t := range all.Slow {
@@ -139,6 +146,9 @@ func (r *Recent) drop(before int64) {
 	}
 	maps.DeleteFunc(r.o.places, func(_ place, s *series) bool { return len(s.t) == 0 })
 	r.o.ops = slices.DeleteFunc(r.o.ops, func(op history.Op) bool { return op.Due < before })
+	for len(r.o.leaders) > 1 && r.o.leaders[1].T <= before {
+		r.o.leaders = r.o.leaders[1:]
+	}
 	r.cuts = slices.DeleteFunc(r.cuts, func(c cut) bool { return c.at <= before })
 	r.o.start = before
 }
@@ -156,6 +166,11 @@ func (r *Recent) cut(from, to int64) {
 			break
 		}
 		op.Due, op.Call, op.Return = op.Due+length, op.Call+length, op.Return+length
+	}
+	for i := range r.o.leaders {
+		if e := &r.o.leaders[i]; e.T < to {
+			e.T = min(e.T+length, to)
+		}
 	}
 	for i := range r.cuts {
 		if c := &r.cuts[i]; c.at < to {

@@ -73,8 +73,6 @@ func (o *Observed) whyUnclear(g *group, calm []span) string {
 	rate := func(s span) float64 { return float64(len(o.due(s))) / float64(max(s.length(), 1)) * 1e9 }
 	was, is := o.hostDiskLate(before), o.hostDiskLate(g.span)
 	switch {
-	case len(o.names()) == 0:
-		return nothing + ": there is no telemetry of the nodes"
 	case before.length() > 0 && rate(g.span) > 1.5*rate(before):
 		return fmt.Sprintf("%s but the load: they sent %s → %s", nothing, amount(rate(before), "per_s"), amount(rate(g.span), "per_s"))
 	case is > 2*was+leastCost && !math.IsInf(is, 0):
