@@ -252,19 +252,6 @@ func TestWhatAllNodesHave(t *testing.T) {
 	}
 }
 
-func TestRareLossesShowInWhatIsSentAgain(t *testing.T) {
-	for again, want := range map[float64]string{0.5: "unclear", 5: "named network@n1 leader"} {
-		o, resent := world{slow: 20e6}.observed(), &series{counter: true}
-		for at := int64(0); at <= over; at += 2e8 {
-			resent.add(at, again*float64(min(max(at, happens), ends)-happens)/1e9)
-		}
-		o.nodes["n1"]["tcp.peer_retrans"] = resent
-		if got := said(o.Diagnose(Options{})); got != want {
-			t.Errorf("%v segments a second: %s, want %s", again, got, want)
-		}
-	}
-}
-
 // TestRolesOfAnyProgram: its answers to which node leads count before its traffic, and a single node has no role.
 func TestRolesOfAnyProgram(t *testing.T) {
 	o := world{grow: map[string]float64{"n2 device.fsync_ns": 8e8, "n2 device.fsync_count": 60}, slow: 20e6}.observed()

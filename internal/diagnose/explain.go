@@ -55,7 +55,7 @@ func (o *Observed) explain(g *group, by *growth, calm []span, tracks []*track) r
 		g.left, weak, sum = []*suspect{s}, false, s.cost
 	}
 	if weak || len(g.left) == 0 {
-		if s := cmp.Or(o.resent(g, calm), o.inside(g, calm, tracks)); s != nil {
+		if s := o.inside(g, calm, tracks); s != nil {
 			g.left, weak, sum = []*suspect{s}, false, s.cost
 		}
 	}

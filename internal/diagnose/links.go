@@ -149,39 +149,3 @@ func lostPackets(l look) (float64, bool) {
 	}
 	return max(lost[0]/max(sent[0], 1), lost[1]/max(sent[1], 1)), sent[0]+sent[1] > 0
 }
-
-// resending is the clue to losses that are too rare for the probing packets to meet.
-var resending = clue{
-	culprit: run.CulpritNetwork, name: "TCP segments that nodes sent again", unit: "per_s", why: "packets got lost, too few for the probing ones to show it",
-	read: func(l look) (float64, bool) { return total(l.o.resentBy(span{l.from, l.to})) / l.seconds(), true },
-}
-
-// resentBy returns how many segments each node sent again in a span, in the order of their names.
-func (o *Observed) resentBy(s span) (out []float64) {
-	for _, n := range o.names() {
-		peers, _ := o.nodes[n]["tcp.peer_retrans"].grown(s.from, s.to)
-		clients, _ := o.nodes[n]["tcp.client_retrans"].grown(s.from, s.to)
-		out = append(out, peers+clients)
-	}
-	return out
-}
-
-// resent is the suspect if nodes sent far more segments again than usual while clients waited; else nil. It is the node that
-// sent most of them, or the leader, which the links of several have in common.
-func (o *Observed) resent(g *group, calm []span) *suspect {
-	const least, times = 8, 10 // a late acknowledgement makes TCP send one again, too
-	before := nearestCalm(calm, g.span)
-	by := o.resentBy(g.span)
-	if !g.sure || before.length() == 0 || total(by) < least {
-		return nil
-	}
-	now, _ := resending.read(look{o: o, from: g.from, to: g.to})
-	usual, _ := resending.read(look{o: o, from: before.from, to: before.to})
-	for i, n := range o.names() {
-		if most := slices.Max(by); now > times*usual && (by[i] == most && most > 0.8*total(by) || most <= 0.8*total(by) && o.serves(n, g.span)) {
-			t := &track{clue: &resending, node: n, calm: []float64{usual}}
-			return &suspect{culprit: run.CulpritNetwork, node: n, span: g.span, tracks: []*track{t}, cost: o.longer(g.span, calm), weight: 1, inferred: true}
-		}
-	}
-	return nil
-}
