@@ -48,6 +48,15 @@ type Factor struct {
 // AsWritten is the level of a factor that a listed setting does not name: the scenario stays as it is there.
 const AsWritten = "-"
 
+// Shown returns the levels as people read them.
+func (f Factor) Shown() []string {
+	out := slices.Clone(f.Levels)
+	if i := slices.Index(out, AsWritten); i >= 0 {
+		out[i] = "as in the scenario"
+	}
+	return out
+}
+
 // Words are a sentence of the file and where it stands.
 type Words struct {
 	Text string

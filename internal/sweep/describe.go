@@ -116,7 +116,7 @@ func (d *Design) Describe(w io.Writer, done []Visit) error {
 	fmt.Fprintln(&b, d.Estimate(done))
 	fmt.Fprintln(&b)
 	for _, f := range d.Sweep.Factors {
-		fmt.Fprintf(&b, "%s: %s\n", f.Path, strings.Join(f.Levels, ", "))
+		fmt.Fprintf(&b, "%s: %s\n", f.Path, strings.Join(f.Shown(), ", "))
 	}
 	s := d.Sweep
 	fmt.Fprintf(&b, "%d settings and %d without fault in each block; each runs %s times", len(d.settings), len(d.controls), d.Repeats())

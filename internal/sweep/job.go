@@ -235,14 +235,35 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 // expectation or breaks a promise has numbers as good as any.
 func unfit(r run.Result) string {
 	switch {
-	case r.Verdict == run.Inconclusive:
+	case r.Verdict == run.Inconclusive && !onlyRead(r):
 		return r.Why
 	case r.Load.Verdict == "starved":
 		return r.Load.Why
 	case r.Interrupted:
 		return "interrupted"
 	}
+	for _, f := range r.Faults {
+		if why := notAsAsked(f); why != "" && onlyRead(r) { // the verdict has the first of its reasons alone
+			return why
+		}
+	}
 	return ""
+}
+
+// onlyRead reports whether a run is inconclusive since its clients read and never wrote. That shows nothing of
+// consistency, but their times are as good as any.
+func onlyRead(r run.Result) bool {
+	return r.Reason == run.NothingSeen && slices.ContainsFunc(r.Phases, func(p run.Phase) bool {
+		return p.Ops["get"].OK > 0 && p.Ops["get"].Response.N == p.Ops["all"].Response.N
+	})
+}
+
+// notAsAsked says why a fault's time is no measurement; empty if it bit.
+func notAsAsked(f run.Fault) string {
+	if f.Bit == run.BitYes {
+		return ""
+	}
+	return fmt.Sprintf("%s was not seen to be as asked: %s (bit: %s)", f.Kind, f.Why, f.Bit)
 }
 
 // mostForeign is the share of the host's CPU time that others may take while a figure is measured.
@@ -291,7 +312,7 @@ func (j Job) measureTurns(fsys fs.FS, res run.Result, events []run.Event, others
 			p.Ops, _ = judge.Numbers(ops, 1, p.Start, p.End)
 			v.Phases = append(v.Phases, p)
 		}
-		if res.Verdict == run.Inconclusive && !slices.Contains(single, res.Reason) {
+		if res.Verdict == run.Inconclusive && !slices.Contains(single, res.Reason) && !onlyRead(res) {
 			why = res.Why
 		}
 		v.Unfit = cmp.Or(why, j.crowded(v, others))
@@ -339,9 +360,7 @@ func (t turn) inForce(res run.Result) (start, end int64, why string) {
 			return start, end, "a fault was never in force: " + id
 		}
 		f := res.Faults[k]
-		if f.Bit != run.BitYes {
-			why = fmt.Sprintf("%s was not seen to be as asked: %s (bit: %s)", f.Kind, f.Why, f.Bit)
-		}
+		why = cmp.Or(notAsAsked(f), why)
 		if i == 0 {
 			start, end = f.Start, f.End
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"brownout/internal/plan"
+	"brownout/internal/run"
 	"brownout/scenarios"
 )
 
@@ -66,5 +67,27 @@ func TestTheSameFieldOfTwoFaultsHasTwoColumns(t *testing.T) {
 	table, err := os.ReadFile(filepath.Join(filepath.Dir(file), "runs.csv"))
 	if err != nil || !strings.Contains(string(table), "faults_0_disk_delay_add_ns,faults_1_disk_delay_add_ns") {
 		t.Errorf("%v: %s", err, table)
+	}
+}
+
+func TestRunsThatOnlyReadCount(t *testing.T) {
+	ops := func(ok, all int64) []run.Phase {
+		return []run.Phase{{Ops: map[string]run.Ops{"get": {OK: ok, Response: run.Quantiles{N: 10}}, "all": {OK: ok, Response: run.Quantiles{N: all}}}}}
+	}
+	for _, tt := range []struct {
+		name   string
+		phases []run.Phase
+		bit    run.Bit
+		want   string
+	}{
+		{"reads alone", ops(10, 10), run.BitYes, ""},
+		{"its fault did not bite", ops(10, 10), run.BitNo, "net.delay was not seen"},
+		{"no read was answered", ops(0, 10), run.BitYes, "nothing observed"},
+		{"all writes were refused", ops(10, 20), run.BitYes, "nothing observed"},
+	} {
+		r := run.Result{Verdict: run.Inconclusive, Reason: run.NothingSeen, Why: "nothing observed", Phases: tt.phases, Faults: []run.Fault{{Kind: "net.delay", Bit: tt.bit}}}
+		if got := unfit(r); !strings.HasPrefix(got, tt.want) || (got == "") != (tt.want == "") {
+			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
+		}
 	}
 }

@@ -24,18 +24,21 @@ func round(v float64) float64 {
 // Methods writes the paragraph of a paper that says how the figures were measured, from the
 // manifests of the runs.
 func Methods(d *sweep.Design, visits []sweep.Visit, r sweep.Results) (string, error) {
-	var hosts []string
+	var hosts, targets []string
 	var first run.Manifest
 	seen := map[string]bool{}
 	for _, v := range visits {
-		if seen[v.Host] {
+		if seen[v.Dir()] {
 			continue
 		}
 		m, err := run.ReadManifest(os.DirFS(v.Dir()))
 		if err != nil {
-			continue // a run that was not begun has none; another of the host has
+			continue // a run that was not begun has none
 		}
-		seen[v.Host] = true
+		seen[v.Dir()] = true
+		if t := strings.TrimSpace(m.Target.Kind + " " + m.Target.Version); !slices.Contains(targets, t) {
+			targets = append(targets, t)
+		}
 		if first.Run == "" {
 			first = m
 		}
@@ -44,17 +47,17 @@ func Methods(d *sweep.Design, visits []sweep.Visit, r sweep.Results) (string, er
 			hosts = append(hosts, h)
 		}
 	}
-	target := strings.TrimSpace(first.Target.Kind + " " + first.Target.Version)
+	slices.Sort(targets)
 	what := "each in a cluster of its own"
 	if d.Sweep.Standing {
 		what = "in turn on standing clusters, each compared with the time without faults before it"
 	}
 	s := d.Sweep
 	var b strings.Builder
-	fmt.Fprintf(&b, "We ran %s with brownout %s (sweep %s, seed %d) on %s. ", target, first.Version, s.Name, s.Seed, strings.Join(hosts, " and on "))
+	fmt.Fprintf(&b, "We ran %s with brownout %s (sweep %s, seed %d) on %s. ", strings.Join(targets, " and "), first.Version, s.Name, s.Seed, strings.Join(hosts, " and on "))
 	var factors []string
 	for _, f := range s.Factors {
-		factors = append(factors, fmt.Sprintf("%s (%s)", f.Path, strings.Join(f.Levels, ", ")))
+		factors = append(factors, fmt.Sprintf("%s (%s)", f.Path, strings.Join(f.Shown(), ", ")))
 	}
 	fmt.Fprintf(&b, "We varied %s. The settings were visited in blocks, %s, in an order drawn anew for each block, together with controls without faults. ", strings.Join(factors, " and "), what)
 	fmt.Fprintf(&b, "%d of %d visits count. ", r.Counted, r.Visits)
