@@ -29,6 +29,9 @@ type Crossing struct {
 // Cross finds where a curve crosses a limit. Its points are in the order of their doses.
 func Cross(l Limit, points []Point) Crossing {
 	kept, doubted := withoutOutliers(l.Figure, points)
+	if !l.Figure.counts() {
+		l.noise = noise(points)
+	}
 	c := l.cross(kept)
 	c.Runs, c.Outliers, c.doubted = visitsOf(points), visitsOf(points)-visitsOf(kept), doubted
 	return c
@@ -82,9 +85,30 @@ func (l Limit) rising(points []Point) Crossing {
 	least, most := points[0].Dose, points[len(points)-1].Dose
 	line := l.lineNear(points, at)
 	low, high := line.interval()
+	if low < least || high > most { // the line is too flat for its noise, but points far from the limit still bound the dose
+		below, above := l.bounds(points, at)
+		low, high = max(low, below), min(high, above)
+	}
 	c.Dose, c.Low, c.High = line.root(), max(min(low, line.root()/bend), least), min(max(high, line.root()*bend), most)
 	c.Sure, c.reach = low >= least && high <= most, line.reach()
 	return c
+}
+
+// bounds returns the doses nearest to a crossing at which the figure is on its side of the limit by more
+// than three times its noise; 0 and infinity if there is none.
+func (l Limit) bounds(points []Point, at int) (below, above float64) {
+	above = math.Inf(1)
+	for i, p := range points {
+		if l.noise == 0 || math.Log(apart(p.Mid, l.Value)) < 3*l.noise/math.Sqrt(float64(p.N)) || l.holds(p.Mid) != (i >= at) {
+			continue
+		}
+		if i < at {
+			below = p.Dose
+		} else {
+			above = min(above, p.Dose)
+		}
+	}
+	return below, above
 }
 
 // bend is the least ratio of a dose to the ends of its interval. No curve is quite straight, which a line through

@@ -103,6 +103,8 @@ type Limit struct {
 	Figure Figure
 	Value  float64
 	Cmp    string
+
+	noise float64 // of the curve that it is laid against, see [noise]
 }
 
 // holds reports whether a value of the figure is beyond the limit.

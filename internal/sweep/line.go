@@ -45,7 +45,8 @@ func (l Limit) fit(points []Point) (f line) {
 	for _, p := range points {
 		f.variance += weight(p)*square(l.excess(p.Mid)-f.y-f.slope*(p.Dose-f.x)) + float64(p.N-1)*square(p.sd)
 	}
-	f.variance, f.t = f.variance/float64(visits-2), stats.StudentT(visits-2, (1+confidence)/2)
+	// A few visits may lie on a line by chance, and would then promise more than the curve's repetitions hold.
+	f.variance, f.t = max(f.variance/float64(visits-2), square(l.noise)), stats.StudentT(visits-2, (1+confidence)/2)
 	return f
 }
 

@@ -142,3 +142,23 @@ func TestTheFlatPartOfACurveIsLeftOutOfItsLine(t *testing.T) {
 		t.Errorf("a loss of 10 %% from %.3g on, want between 10 and 21.5", c.Dose)
 	}
 }
+
+// TestAnIntervalIsNoNarrowerThanRepetitionsAllow: four single visits that lie on a line by chance.
+func TestAnIntervalIsNoNarrowerThanRepetitionsAllow(t *testing.T) {
+	l, err := readLimit("throughput < 90% of baseline")
+	if err != nil {
+		t.Fatal(err)
+	}
+	curve := func(repeated ...float64) (out []Point) {
+		for i, values := range [][]float64{{1.6}, {1.02}, {0.922}, {0.865}, {0.74}, repeated, {0.1}} {
+			out = append(out, Point{Dose: []float64{0.1, 1.92, 2.72, 3.23, 4.64, 10, 100}[i]}.with(l.Figure, values))
+		}
+		return out
+	}
+	if c := Cross(l, curve(0.6, 0.601, 0.599, 0.6, 0.601, 0.599)); !c.Sure || c.High/c.Low > 1.2 {
+		t.Errorf("without noise: %v to %v, sure: %v", c.Low, c.High, c.Sure)
+	}
+	if c := Cross(l, curve(0.6, 0.66, 0.6, 0.55, 0.6, 0.66)); c.High/c.Low < 1.5 || c.High > 10 {
+		t.Errorf("with 9 %% of noise: %v to %v; want a wide interval that ends by 10", c.Low, c.High)
+	}
+}
