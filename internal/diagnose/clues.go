@@ -47,6 +47,7 @@ type clue struct {
 	glass   bool   // the target itself says it
 	wide    bool   // it looks at more time than asked for, by rareLook on either side
 	alone   bool   // what all nodes have in common is the host's doing, not the node's
+	outside bool   // it is of a link or of another system, and nothing that slows the node down moves it
 	read    func(l look) (float64, bool)
 	// costs is by how much it slows down one request that needs the node, in ns, going by
 	// the number in calm times and now. It is an estimate that makes clues comparable.
@@ -166,7 +167,7 @@ var clues = []clue{
 		costs: grownBy(2),
 	},
 	{
-		culprit: run.CulpritNetwork, name: "packets lost on its links", unit: "share", wide: true, why: "what is lost has to be sent again",
+		culprit: run.CulpritNetwork, name: "packets lost on its links", unit: "share", wide: true, outside: true, why: "what is lost has to be sent again",
 		read: lostPackets,
 		// A loss is noticed after some round trips, or only after a time-out of 200 ms.
 		costs: func(_ look, calm, now float64) float64 { return 100e6 * (now - calm) },
@@ -221,7 +222,7 @@ var clues = []clue{
 		read: toCache, costs: grownBy(2),
 	},
 	{
-		culprit: run.CulpritDownstream, name: "cache stopped or frozen", unit: "share", why: "the system that it writes through to stood still",
+		culprit: run.CulpritDownstream, name: "cache stopped or frozen", unit: "share", outside: true, why: "the system that it writes through to stood still",
 		read:  cacheStood,
 		costs: func(_ look, calm, now float64) float64 { return stalls(now-calm, 200e6) },
 	},

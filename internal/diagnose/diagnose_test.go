@@ -267,3 +267,19 @@ func TestRolesOfAnyProgram(t *testing.T) {
 		t.Errorf("alone: %s", got)
 	}
 }
+
+// TestLostPacketsAreNoEffect: however much more something else costs at the same time.
+func TestLostPacketsAreNoEffect(t *testing.T) {
+	o := world{gauge: map[string]float64{"n1 sched.stopped": 1}, slow: 90e6, reads: 90e6}.observed()
+	for _, to := range []string{"n2", "n3"} {
+		sent, arrived := &series{counter: true}, &series{counter: true}
+		for at := int64(0); at <= over; at += 1e8 {
+			sent.add(at, float64(at)/1e8)
+			arrived.add(at, float64(at)/1e8-0.06*float64(min(max(at, happens), ends)-happens)/1e8)
+		}
+		o.nodes["n1"]["link.to_"+to+"_sent"], o.nodes["n1"]["link.to_"+to+"_arrived"] = sent, arrived
+	}
+	if got := said(o.Diagnose(Options{})); got != "several pause@n1 leader network@n1 leader" {
+		t.Error(got)
+	}
+}

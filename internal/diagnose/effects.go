@@ -108,6 +108,8 @@ func (o *Observed) raises(main, s *suspect) bool {
 		return true
 	}
 	switch same := s.culprit == main.culprit; {
+	case !same && main.culprit != run.CulpritDown && s.outside():
+		return false
 	case same && s.culprit == run.CulpritCPU && o.squeezed(s.node, s.span) != o.squeezed(main.node, main.span):
 		return o.squeezed(main.node, main.span) // the one that lost CPUs is the cause, whichever waits longer
 	case same && s.culprit == run.CulpritNetwork && s.weight > main.weight && s.cost > alike*main.cost:
@@ -129,6 +131,11 @@ const heldUp = 10
 // sampled reports whether all that speaks for a suspect is what its threads were seen to do.
 func (s *suspect) sampled() bool {
 	return !slices.ContainsFunc(s.tracks, func(t *track) bool { return !t.wide })
+}
+
+// outside reports whether something speaks for a suspect that no slow node brings about.
+func (s *suspect) outside() bool {
+	return slices.ContainsFunc(s.tracks, func(t *track) bool { return t.outside })
 }
 
 // diskIsQuick reports whether a disk is suspected only since threads were in calls on files, though it
@@ -199,5 +206,5 @@ func (s *suspect) main(o *Observed) span {
 // plain reports whether a suspect is worth naming beside a far stronger one: clients felt it
 // if they had only that, and nothing else raises its clues.
 func (s *suspect) plain() bool {
-	return s.weight >= 0.5 && s.cost > 1.5*leastCost && s.culprit != run.CulpritCPU && !s.tracks[0].wide
+	return s.weight >= 0.5 && s.cost > 1.5*leastCost && s.culprit != run.CulpritCPU && (!s.tracks[0].wide || s.outside())
 }
