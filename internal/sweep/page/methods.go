@@ -5,6 +5,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"brownout/internal/quantity"
@@ -17,8 +18,8 @@ func round(v float64) float64 {
 	if v <= 0 || math.IsInf(v, 0) {
 		return v
 	}
-	unit := math.Pow(10, math.Floor(math.Log10(v))-2)
-	return math.Round(v/unit) * unit
+	short, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64) // arithmetic would leave 13.600000000000001
+	return short
 }
 
 // Methods writes the paragraph of a paper that says how the figures were measured, from the
