@@ -38,12 +38,13 @@ func Run(fsys fs.FS, opt Options) (run.Diagnosis, error) {
 
 // Bounds of what counts as a suspect.
 const (
-	leastCost = 250e3       // ns that a request loses
-	muchCost  = 1e6         // ns that are not lost by chance
-	mergeGap  = int64(2e9)  // a culprit that comes again within it is one
-	shortTime = int64(5e8)  // what is over sooner is not told
-	weakTime  = int64(15e8) // nor what costs less than much and is over sooner
-	margin    = int64(5e8)  // around what is not calm
+	leastCost  = 250e3       // ns that a request loses
+	muchCost   = 1e6         // ns that are not lost by chance
+	alwaysCost = 5e6         // ns that count even if the store was slow for most of the run
+	mergeGap   = int64(2e9)  // a culprit that comes again within it is one
+	shortTime  = int64(5e8)  // what is over sooner is not told
+	weakTime   = int64(15e8) // nor what costs less than much and is over sooner
+	margin     = int64(5e8)  // around what is not calm
 )
 
 // A suspect is a culprit on a node for some time.

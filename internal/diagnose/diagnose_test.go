@@ -283,3 +283,12 @@ func TestLostPacketsAreNoEffect(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// TestAStoreThatStaysSlowHidesNothingBeforeIt: what is typical of its run says little of its beginning.
+func TestAStoreThatStaysSlowHidesNothingBeforeIt(t *testing.T) {
+	o := world{grow: map[string]float64{"n1 cgroup.throttled_ns": 9e8, "n1 cgroup.throttled": 50}, slow: 900e6, reads: 900e6}.observed()
+	o.usual = 120e6
+	if got := said(o.Diagnose(Options{})); got != "named throttling@n1 leader" {
+		t.Error(got)
+	}
+}

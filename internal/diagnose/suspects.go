@@ -25,7 +25,7 @@ func (o *Observed) suspects(tracks []*track) []*suspect {
 	by := map[[2]string][]*suspect{}
 	o.settleAll(tracks, busy)
 	for _, t := range tracks {
-		least := max(leastCost, leastShare*o.typical(), 2*t.spread(busy))
+		least := max(leastCost, min(leastShare*o.typical(), alwaysCost), 2*t.spread(busy))
 		for _, s := range t.active(o, least) {
 			key := [2]string{t.culprit, t.node}
 			by[key] = append(by[key], s)

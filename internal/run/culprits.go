@@ -9,7 +9,7 @@ var Culprits = []string{
 // Words of [Culprits].
 const (
 	CulpritNetwork       = "network"       // a link delays, loses or limits packets
-	CulpritCPU           = "cpu"           // other processes compete for the CPUs
+	CulpritCPU           = "cpu"           // other processes compete for the CPUs, or the program computes more
 	CulpritDisk          = "disk"          // the disk answers late
 	CulpritGC            = "gc"            // the garbage collector stops the program, or takes its CPU time
 	CulpritSerialization = "serialization" // encoding and decoding take too long
