@@ -84,7 +84,8 @@ func drawSession(r *rand.Rand, b *bag, k kind.Kind, i, cases int) Session {
 	cache := i%3 == 1 && k.Cache != nil
 	possible := slices.DeleteFunc(slices.Clone(ways), func(w way) bool {
 		f, _ := plan.KindNamed(w.kind)
-		return w.only == "cache" && !cache || f.Asks != "" && !k.Serves(f.Asks)
+		fatal := w.kind == "memory.stall" && k.Name != target.Default // it fails writes to files, which ends etcd
+		return fatal || w.only == "cache" && !cache || f.Asks != "" && !k.Serves(f.Asks)
 	})
 	if cache {
 		s.Target.Downstream = map[string]string{"timeout": "500ms", "retries": "1"}
