@@ -175,7 +175,7 @@ func TestDocsScenariosCanBeRead(t *testing.T) {
 
 func TestDocsSweepsCanBeRead(t *testing.T) {
 	all := examples(t, "docs/sweep.md", "yaml")
-	for _, name := range []string{"leader-disk", "leader-disk-grid", "zones", "saturation"} {
+	for _, name := range []string{"leader-disk", "leader-disk-grid", "zones", "saturation", "xinda-zones-delay", "xinda-zones-loss"} {
 		all = append(all, page(t, "docs/sweep/"+name+".yaml"))
 	}
 	for i, text := range all {

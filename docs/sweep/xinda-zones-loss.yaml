@@ -1,0 +1,32 @@
+# From which loss of one node's packets on does etcd serve 10 % fewer reads, and half as many?
+# Xinda (NSDI'25, Table 2) has danger zones for this. docs/reproduced.md has what came out.
+version: 1
+name: xinda-zones-loss
+target: {kind: etcd, nodes: 3}
+network: {delay: 50us}     # so that packets take the same way before a fault as during it
+workload:
+  keys: {count: 1000}
+  value: 1KiB
+  mix: {get: 100%}
+  load: {closed: true, clients: 32}
+  endpoints: any
+  timeout: 5s
+timeline:
+  warmup: 2s
+  baseline: 2s
+  faults:
+    - {at: 0s, for: 3s, net.loss: {from: leader, percent: 1%, plane: both}}
+  recovery: 1s
+seed: 1
+
+vary:
+  timeline.faults[0].net.loss.percent: [0.2%, 2%, 20%]
+  timeline.faults[0].net.loss.from: [leader, one follower]
+until: throughput / baseline ±10%
+limits:
+  - throughput < 90% of baseline
+  - throughput < 50% of baseline
+search: true
+standing: true
+rest: 3s
+repeats: 1 to 3
