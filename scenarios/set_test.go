@@ -117,7 +117,7 @@ func TestOverridesThatAreWrong(t *testing.T) {
 		{"timeline.faults[7].at=5s", "timeline.faults[7] does not exist: timeline.faults has 2 entries"},
 		{"timeline.faults[x].at=5s", "is a list"},
 		{"timeline.faults[0].disk.dealy.add=5ms", "has no field"},
-		{"timeline.faults[0].net.delay.add=5ms", "one entry is one fault"},
+		{"timeline.faults[0].net.delay.add=5ms", "timeline.faults[0] is disk.delay, not net.delay"},
 		{"timeline.faults[0].follow=role", `did you mean "timeline.faults[0].disk.delay.follow"?`},
 		{"seed.x=1", "seed is a value and has nothing below it"},
 		{"workload.load.clients=5", "workload.load is a value in this file and has no clients"},
