@@ -16,6 +16,7 @@ import (
 	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/symbols"
 	"brownout/internal/sys/sysmon"
 	"brownout/internal/telemetry"
 	"brownout/internal/undo"
@@ -40,6 +41,9 @@ type Options struct {
 	Sample func(run.Sample)         // each sample of telemetry, one at a time; misses some if it is slow, which holds nothing up; may be nil
 	Status func(workload.Progress)  // about twice a second; may be nil
 	Heal   <-chan struct{}          // each value heals the faults in force before their time, which the record tells; may be nil
+
+	// NoStacks leaves out the sampling of stacks of the nodes' threads.
+	NoStacks bool
 
 	// HoldPhase has the phase that is on last until the next value, which the record tells;
 	// may be nil.
@@ -124,6 +128,7 @@ type session struct {
 	line     *clock.Line      // of the plan
 	lasted   *plan.Plan       // with the phases as long as they lasted, see holdWhenAsked
 	probe    *telemetry.Probe // beside the nodes, while they have their load
+	symbols  *symbols.Finder  // for their stacks
 	rate     float64          // operations per second offered; 0 for a closed loop
 	max      float64          // calibrated; 0 if it was not
 	cutShort error            // what the target did that ended it before its time
@@ -202,6 +207,9 @@ func (s *session) setup(ctx context.Context) error {
 	s.load, err = workload.Start(ctx, s.Exe, s.cluster.ClientNetNS(), s.path("load.log"), s.Short)
 	if err != nil {
 		return fmt.Errorf("start load generator: %w", err)
+	}
+	if !s.NoStacks {
+		s.symbols = readSymbols(s.cluster)
 	}
 	if err := s.measureNoise(ctx); err != nil {
 		return err

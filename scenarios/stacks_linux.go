@@ -10,22 +10,34 @@ import (
 	"brownout/internal/clock"
 	"brownout/internal/run"
 	"brownout/internal/stacks"
+	"brownout/internal/symbols"
 )
 
-// openStacks begins to sample the stacks of a cluster's boxes, until end is called.
-func openStacks(zero clock.Clock, c *cluster.Cluster) (sampler *stacks.Sampler, end func() error, err error) {
-	var nodes []stacks.Node
+// stackNodes are a cluster's boxes for the sampling of stacks, until end is called.
+func stackNodes(c *cluster.Cluster) (nodes []stacks.Node, end func()) {
 	var lists []func()
 	for _, n := range c.Boxes() {
 		pids, end := listing(n)
 		nodes, lists = append(nodes, stacks.Node{Name: n.Name(), Pids: pids}), append(lists, end)
 	}
-	endLists := func() {
+	return nodes, func() {
 		for _, end := range lists {
 			end()
 		}
 	}
-	if sampler, err = stacks.Open(zero, nodes); err != nil {
+}
+
+// readSymbols reads the names of the functions that a cluster's boxes run.
+func readSymbols(c *cluster.Cluster) *symbols.Finder {
+	nodes, end := stackNodes(c)
+	defer end()
+	return stacks.Symbols(nodes)
+}
+
+// openStacks begins to sample the stacks of a cluster's boxes, until end is called.
+func openStacks(zero clock.Clock, c *cluster.Cluster, names *symbols.Finder) (sampler *stacks.Sampler, end func() error, err error) {
+	nodes, endLists := stackNodes(c)
+	if sampler, err = stacks.Open(zero, nodes, names); err != nil {
 		endLists()
 		return nil, nil, err
 	}
@@ -35,7 +47,11 @@ func openStacks(zero clock.Clock, c *cluster.Cluster) (sampler *stacks.Sampler, 
 // sampleStacks writes where the nodes' threads are until ctx ends. A host that
 // forbids it costs the run nothing but that file.
 func (s *session) sampleStacks(ctx context.Context) (err error) {
-	sampler, end, err := openStacks(s.clock, s.cluster)
+	if s.NoStacks {
+		s.note("stacks     not recorded, as was asked")
+		return nil
+	}
+	sampler, end, err := openStacks(s.clock, s.cluster, s.symbols)
 	if errors.Is(err, errors.ErrUnsupported) {
 		s.note("stacks     not recorded: %v", err)
 		return nil

@@ -86,7 +86,7 @@ func (w *watcher) run(ctx context.Context) {
 
 // sampleStacks collects where the nodes' threads are until ctx ends, if this host allows it.
 func (w *watcher) sampleStacks(ctx context.Context) error {
-	sampler, end, err := openStacks(w.clock, w.cluster)
+	sampler, end, err := openStacks(w.clock, w.cluster, readSymbols(w.cluster))
 	if errors.Is(err, errors.ErrUnsupported) {
 		return nil
 	} else if err != nil {

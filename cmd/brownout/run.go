@@ -34,6 +34,7 @@ type runOptions struct {
 	repeat   int
 	varySeed bool
 	keep     bool
+	noStacks bool
 	plain    bool // lines only
 	screen   bool // the whole terminal may show the run
 
@@ -59,6 +60,7 @@ func runCommand() *cobra.Command {
 		},
 	}
 	runFlags(cmd, &opt)
+	cmd.Flags().BoolVar(&opt.noStacks, "no-stacks", false, "do not sample the stacks of the nodes' threads: less work for a small or slow host, less evidence for the diagnosis")
 	cmd.Flags().BoolVar(&opt.plain, "plain", false, "print a line for each event, also at a terminal, where a live view would show the run")
 	return cmd
 }
@@ -83,6 +85,8 @@ type loaded struct {
 	plan   *plan.Plan
 	source []byte
 	watch  bool // end the run with the first violation
+
+	noStacks bool
 }
 
 // load reads, overrides and resolves one scenario. later is added to its seed.
@@ -107,7 +111,7 @@ func load(arg string, opt runOptions, later int) (loaded, error) {
 	if err != nil {
 		return loaded{}, &usageError{err}
 	}
-	return loaded{p, source, opt.onViolation == "stop"}, nil
+	return loaded{p, source, opt.onViolation == "stop", opt.noStacks}, nil
 }
 
 func runScenarios(ctx context.Context, args []string, opt runOptions) error {
@@ -292,7 +296,7 @@ func runDir(p *plan.Plan, opt runOptions, several bool, n int) (dir, id string) 
 func runnerOptions(o *output, l loaded, dir, id, label string, keep bool) runner.Options {
 	lines, printed := newProgress(o, label), false
 	opt := runner.Options{
-		Plan: l.plan, Source: l.source, Dir: dir, ID: id, Store: run.StoreDir, Watch: l.watch, KeepData: keep,
+		Plan: l.plan, Source: l.source, Dir: dir, ID: id, Store: run.StoreDir, Watch: l.watch, KeepData: keep, NoStacks: l.noStacks,
 		Event: lines.event, Status: lines.load,
 		Ended: func() {
 			keeping.Store(false)

@@ -28,6 +28,7 @@ func (a *attempt) live(ctx context.Context) error {
 	o := scenarios.Options{
 		Plan: a.Plan, Source: a.Source, Dir: a.Dir, ID: a.ID, Short: ShortID(a.ID), Exe: Self, Argv: os.Args, Pair: a.Pair,
 		Watch: a.Watch, Event: a.Event, Sample: a.Sample, Status: a.Status, Heal: a.Heal, HoldPhase: a.HoldPhase, Checkpoints: a.Checkpoints,
+		NoStacks: a.NoStacks,
 	}
 	if a.Hold != nil {
 		o.Keep = func(standing scenarios.Info) bool { return a.hold(ctx, standing) }

@@ -42,6 +42,7 @@ type Options struct {
 	Store    string // in which "latest" and ls find the run, also if Dir is elsewhere; "" for none
 	Watch    bool   // end the run with the first violation that is seen while it goes on
 	KeepData bool   // the nodes' data stay, also if the run passes
+	NoStacks bool   // the stacks of the nodes' threads are not sampled
 
 	Pair        *scenarios.Pair // with the run that shares the host; may be nil
 	Checkpoints []time.Duration // when the nodes have to be well, or the run ends; may be nil

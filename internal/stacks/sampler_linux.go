@@ -75,16 +75,29 @@ type watched struct {
 	wchan, stack, call string
 }
 
-// Open begins to record. An error that matches [errors.ErrUnsupported] says what
+// Symbols reads the names of the kernel's functions and of those that the nodes run now. That takes
+// a tenth of a second of CPU time or more, so it is done before anything is measured.
+func Symbols(nodes []Node) *symbols.Finder {
+	f := symbols.NewFinder()
+	for _, n := range nodes {
+		pids, _ := n.Pids() // a node that is down has none
+		for _, pid := range pids {
+			f.Preload(pid)
+		}
+	}
+	return f
+}
+
+// Open begins to record, with names from [Symbols]. An error that matches [errors.ErrUnsupported] says what
 // the host lacks.
-func Open(c clock.Clock, nodes []Node) (*Sampler, error) {
+func Open(c clock.Clock, nodes []Node, names *symbols.Finder) (*Sampler, error) {
 	p, err := perf.Open(perf.Options{Hz: hz, Leaves: leaves, Depth: depth, Ring: ring})
 	if err != nil {
 		return nil, err
 	}
 	now := clock.Raw()
 	return &Sampler{
-		perf: p, clock: c, nodes: nodes, finder: symbols.NewFinder(), seed: maphash.MakeSeed(),
+		perf: p, clock: c, nodes: nodes, finder: names, seed: maphash.MakeSeed(),
 		procs: map[int]*process{}, plain: map[string]bool{}, files: proc.NewReader(), last: now, looked: now,
 	}, nil
 }

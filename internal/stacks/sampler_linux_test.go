@@ -39,7 +39,7 @@ func burn(d time.Duration) (n uint32) {
 func TestWhereThisProcessSpendsItsTime(t *testing.T) {
 	needs.Host(t, needs.Root)
 	self := Node{Name: "me", Pids: func() ([]int, error) { return []int{os.Getpid()}, nil }}
-	s, err := Open(clock.At(clock.Raw()), []Node{self})
+	s, err := Open(clock.At(clock.Raw()), []Node{self}, Symbols([]Node{self}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,6 +30,16 @@ func NewFinder() *Finder {
 	return f
 }
 
+// Preload reads the symbols of the files that a process runs, so that naming its functions costs little later.
+func (f *Finder) Preload(pid int) {
+	p := f.Process(pid)
+	for i := range p.maps {
+		if m := &p.maps[i]; strings.HasPrefix(m.file, "/") && !strings.HasPrefix(m.file, "//anon") {
+			p.binary(m)
+		}
+	}
+}
+
 // Kernel names the kernel's function at an address.
 func (f *Finder) Kernel(addr uint64) string {
 	if name := f.kernel.find(addr); name != "" {
