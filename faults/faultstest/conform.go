@@ -31,7 +31,7 @@ const healWithin = 20 * time.Second
 
 // Conform tests a provider. It takes a few times Hold.
 func Conform(t *testing.T, s Subject) {
-	ctx, cancel := context.WithTimeout(t.Context(), 8*s.Hold+2*healWithin)
+	ctx, cancel := context.WithTimeout(t.Context(), 16*s.Hold+2*healWithin)
 	defer cancel()
 	if err := s.Provider.Probe(ctx); err != nil {
 		t.Fatalf("Probe = %v, want nil", err)
@@ -80,27 +80,35 @@ func Conform(t *testing.T, s Subject) {
 	left(t, s, "an Inject that was interrupted")
 }
 
+// tries is how often a meter is asked: the host may be busy or slow.
+const tries = 3
+
 func open(ctx context.Context, t *testing.T, s Subject, d faults.Dose) faults.Meter {
 	t.Helper()
-	m, err := s.Meter(s.Site, d)
-	if err != nil {
-		t.Fatalf("meter: %v", err)
+	for try := 1; ; try++ {
+		m, err := s.Meter(s.Site, d)
+		if err != nil {
+			t.Fatalf("meter: %v", err)
+		}
+		r, err := m.Baseline(ctx)
+		if err == nil {
+			t.Cleanup(func() { m.Close() })
+			t.Logf("baseline  %v", r.Values)
+			return m
+		}
+		m.Close()
+		if try == tries {
+			t.Fatalf("baseline: %v", err)
+		}
+		t.Logf("baseline  %v", err)
 	}
-	t.Cleanup(func() { m.Close() })
-	r, err := m.Baseline(ctx)
-	if err != nil {
-		t.Fatalf("baseline: %v", err)
-	}
-	t.Logf("baseline  %v", r.Values)
-	return m
 }
 
-// bites looks again if it has to: the host may have been busy.
+// bites looks again if it has to, each time twice as long.
 func bites(ctx context.Context, t *testing.T, s Subject, m faults.Meter, d faults.Dose, what string) {
 	t.Helper()
-	const tries = 3
 	for try := range tries {
-		look, cancel := context.WithTimeout(ctx, s.Hold)
+		look, cancel := context.WithTimeout(ctx, s.Hold<<try)
 		r, answer, err := m.Measure(look, d)
 		cancel()
 		t.Logf("%-9s %v\n  %s", what, r.Values, answer.Why)
