@@ -51,7 +51,8 @@ var suites = []suite{
 	tests("brownout/faults", "^TestNetem|^TestBlockProviders|^TestCPUFaultsConform|^TestMemoryFaultsConform", "TestCPUFaultsConform/cpu/cpu.(steal|contend)"),
 	command("brownout/cmd/doctor", "/bin/brownout", "doctor", "--measure=false"),
 	container("brownout/cmd/doctor-container", "/bin/brownout", "doctor", "--measure=false"),
-	container("brownout/cmd/run", "/bin/brownout", "run", "/testdata/stock.yaml"),
+	// To sample stacks takes much of an emulated machine, and run-device does it.
+	container("brownout/cmd/run", "/bin/brownout", "run", "--no-stacks", "/testdata/stock.yaml"),
 	command("brownout/cmd/run-device", "/bin/brownout", "run", "/testdata/device.yaml"),
 }
 
@@ -136,7 +137,7 @@ func main() {
 		return
 	}
 	kernel := flag.String("kernel", "", "tree of an unpacked kernel package")
-	within := flag.Duration("within", 8*time.Minute, "for the machine to boot, run everything and power off")
+	within := flag.Duration("within", 12*time.Minute, "for the machine to boot, run everything and power off")
 	only := flag.String("only", "", "run only suites whose name contains this")
 	run := flag.String("run", "", "in place of a suite's own pattern of tests")
 	keep := flag.String("keep", "", "directory for the image and the kernel's log; default a temporary one")
@@ -218,15 +219,22 @@ const driveBytes = 1 << 30
 // fewFailures are tried again.
 const fewFailures = 2
 
+// What is cheap in hardware and costly in an emulator is switched off: it copies one byte at a time where a CPU
+// offers fast string instructions, walks a fifth level of page tables in software, and clears pages word by word.
+const (
+	cpu         = "max,-erms,-la57"
+	lessZeroing = "init_on_alloc=0 transparent_hugepage=madvise"
+)
+
 // boot runs the machine and turns what it says on its second serial port into
 // the events of `go test -json`. The first is the kernel's console.
 func boot(ctx context.Context, kernel, image, drive, console string, out io.Writer) (err error) {
 	cmd := exec.CommandContext(ctx, "qemu-system-x86_64",
 		// Not microvm: its clock is wrong or does not start without KVM.
-		"-M", "pc", "-accel", "tcg,thread=multi", "-cpu", "max", "-smp", "2", "-m", "1024",
+		"-M", "pc", "-accel", "tcg,thread=multi", "-cpu", cpu, "-smp", "2", "-m", "1024",
 		"-nodefaults", "-no-user-config", "-display", "none", "-monitor", "none", "-no-reboot",
 		"-kernel", kernel, "-initrd", image, "-drive", "if=virtio,format=raw,cache=unsafe,file="+drive,
-		"-append", "console=ttyS0 loglevel=6 panic=-1 reboot=t mitigations=off tsc=nowatchdog no_timer_check psi=1",
+		"-append", "console=ttyS0 loglevel=6 panic=-1 reboot=t mitigations=off tsc=nowatchdog no_timer_check psi=1 "+lessZeroing,
 		"-serial", "file:"+console, "-serial", "stdio")
 	cmd.Stderr = os.Stderr
 	said, err := cmd.StdoutPipe()

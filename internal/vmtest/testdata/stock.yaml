@@ -1,21 +1,22 @@
 # A run in a container of an emulated machine: its nodes need groups of their own, and one fault
-# needs a controller of cgroup v2. Small loads, large doses, nothing said about speed.
+# needs a controller of cgroup v2. Small loads, large doses, nothing said about speed. A probe's
+# process can take five seconds to start there, so the faults are long.
 version: 1
 name: stock
-target: {kind: kvserver, nodes: 3}
+target: {kind: kvserver, nodes: 3, config: {heartbeat: 3s, election: 3s}}
 workload:
   keys: {count: 20}
   value: 100B
   mix: {get: 50%, put: 50%}
-  load: {rate: 20/s, clients: 4}
-  timeout: 3s
+  load: {rate: 8/s, clients: 8}
+  timeout: 5s
 timeline:
-  warmup: 1s
-  baseline: 3s
+  warmup: 2s
+  baseline: 5s
   faults:
-    - {at: 0s, for: 4s, disk.delay: {on: n2, op: fsync, add: 100ms}}
-    - {at: 7s, for: 5s, cpu.quota: {on: n3, percent: 20%, period: 200ms, provider: cgroup2}}
-  recovery: 2s
+    - {at: 0s, for: 10s, disk.delay: {on: n2, op: fsync, add: 300ms}}
+    - {at: 12s, for: 30s, cpu.quota: {on: n3, percent: 20%, period: 200ms, provider: cgroup2}}
+  recovery: 3s
 expect:
   - linearizable
   - no acknowledged write is lost
