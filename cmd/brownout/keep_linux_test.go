@@ -25,7 +25,8 @@ const stopWithin = 100 * time.Millisecond
 // TestAViolationStopsTheRun and, without a terminal, its nodes with it.
 func TestAViolationStopsTheRun(t *testing.T) {
 	needs.Host(t, needs.Root)
-	stdout, stderr, code := brownoutIn(t, t.TempDir(), "run", "bug-stale-follower-read", "--out", "r", "-o", "json", "--keep")
+	dir := t.TempDir()
+	stdout, stderr, code := brownoutIn(t, dir, "run", "bug-stale-follower-read", "--out", "r", "-o", "json", "--keep", "--no-stacks")
 	var res run.Result
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
 		t.Fatalf("stdout is not a result: %v\n%s\n%s", err, stdout, stderr)
@@ -42,6 +43,9 @@ func TestAViolationStopsTheRun(t *testing.T) {
 	}
 	if !strings.Contains(stderr, "no terminal") {
 		t.Errorf("nothing is said of --keep without a terminal:\n%s", stderr)
+	}
+	if _, err := os.Stat(filepath.Join(dir, "r", run.StacksFile)); !os.IsNotExist(err) || !strings.Contains(stderr, "not recorded, as was asked") {
+		t.Errorf("with --no-stacks: %s: %v\n%s", run.StacksFile, err, stderr)
 	}
 }
 
