@@ -284,7 +284,7 @@ func (n *Node) targetEnded(e exit, cause string) {
 	}
 	if e.Signal == syscall.SIGKILL {
 		if ooms, err := b.group.OOMKills(); err == nil && ooms > t.ooms {
-			cause += " (out of memory)"
+			cause += " " + run.OutOfMemory
 		}
 	}
 	// What it left running goes with it: a restart must not meet its own past.

@@ -30,6 +30,8 @@ type Outcome struct {
 	Kind   string // of what was broken, in a few words
 	Why    string
 	At     int64 // the time of the run at which it was seen
+
+	Short string // why a run that kept its promises did not play all its plans
 }
 
 func (o Outcome) known() bool { return o.Kept || o.Stuck || o.Broken != "" }
@@ -51,7 +53,8 @@ func OutcomeOf(res run.Result, events []run.Event) Outcome {
 		}
 		return atEnd
 	}
-	wentDown := downForGood(events)
+	wentDown, starved := downForGood(events), killedByPressure(events)
+	safe := res.Consistency.Verdict == "ok" && res.Durability.Verdict == "ok"
 	unsettled := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.TestbedFailed && e.Kind == run.Unsettled })
 	switch v := res.Consistency.Violations; {
 	case res.Verdict == run.Violation && len(v) > 0:
@@ -60,6 +63,11 @@ func OutcomeOf(res run.Result, events []run.Event) Outcome {
 		}
 	case res.Verdict == run.Violation:
 		o.Broken, o.At = Safety, when(func(e run.Event) bool { return e.Type == run.ReplicaState })
+	case starved >= 0: // nothing starts that node again, so only what clients saw can be judged
+		killed := events[starved]
+		o.Kept, o.At = safe, killed.T
+		o.Why = fmt.Sprintf("the kernel killed %s at %s, since it grew faster than memory.pressure left it room", killed.Node, quantity.At(killed.T))
+		o.Short = o.Why
 	case res.Verdict == run.Fail && res.Reason == run.Hang:
 		o.Broken, o.At = Liveness, res.Progress.Start
 	case res.Verdict == run.Fail && res.Reason == run.NodeEnded:
@@ -74,9 +82,13 @@ func OutcomeOf(res run.Result, events []run.Event) Outcome {
 		o.Stuck, o.At, o.Why = true, res.Progress.Start, res.Progress.Why
 	case res.Reason == run.TestbedBroken, res.Reason == run.NothingSeen: // a history that was lost has no conflicts either
 	default:
-		o.Kept = res.Consistency.Verdict == "ok" && res.Durability.Verdict == "ok"
+		o.Kept = safe
 	}
-	o.At = min(o.At, when(func(e run.Event) bool { return e.Type == run.NodesNotBack })) // no plan followed
+	if late := when(func(e run.Event) bool { return e.Type == run.NodesNotBack }); late < o.At { // no plan followed
+		if o.At = late; o.Kept && o.Short == "" {
+			o.Short = "the nodes were slow to come back"
+		}
+	}
 	if taken := takenByOthers(events, o.At); (o.Broken == Liveness || o.Stuck) && taken > mostTaken {
 		return Outcome{At: o.At, Why: fmt.Sprintf("other programs used %.0f %% of the host's CPU time, which may be why: %s", 100*taken, o.Why)}
 	}
@@ -102,6 +114,22 @@ func endedUnasked(e run.Event) bool {
 	}
 	d, err := run.Unpack[run.ExitData](e)
 	return err == nil && !d.Expected
+}
+
+// killedByPressure returns the first exit that nobody asked for, if the kernel killed that node for want of memory
+// after memory.pressure had set it a limit; else -1. That is the fault's doing and not the store's.
+func killedByPressure(events []run.Event) int {
+	i := slices.IndexFunc(events, endedUnasked)
+	if i < 0 || !strings.Contains(events[i].Text, run.OutOfMemory) {
+		return -1
+	}
+	limited := func(e run.Event) bool { // its event may come after the kill
+		return e.Type == run.FaultFired && e.Kind == "memory.pressure" && time.Duration(events[i].T-e.T).Abs() < longest+Quiet
+	}
+	if !slices.ContainsFunc(events, limited) {
+		return -1
+	}
+	return i
 }
 
 // downForGood returns the first exit of a node under load after which it was not ready again, though

@@ -14,7 +14,7 @@ var memoryKinds = []Kind{
 	{
 		Name: "memory.pressure", Doc: "make a node reclaim memory all the time: another process in its cgroup takes every page that becomes free",
 		Providers: []string{"cgroup2", "cgroup1"},
-		Mechanism: "the cgroup's memory limit is set to what the node holds besides page cache, plus some room; a helper process in the same cgroup keeps dirtying the pages of a file that is larger than the room",
+		Mechanism: "the cgroup's memory limit is set to what the node holds besides page cache, plus some room; a helper process in the same cgroup keeps dirtying the pages of a file that is larger than the room. The limit follows the node every 50 ms; the kernel kills a node that grows by more than the room in that time, and the run is inconclusive",
 		Probe:     "how often the cgroup reached its limit, and its memory stalls as the kernel counts them (PSI), both compared with the time before",
 		Where:     OnNodes, Params: []Param{
 			{Name: "limit", Type: ByteSize, Default: "16MiB", Min: "1MiB", Max: "1TiB", Worse: Lower, Doc: "room above the memory that the node holds at the start"},

@@ -54,6 +54,9 @@ type ExitData struct {
 	Signal   string `json:"signal,omitempty"`
 }
 
+// OutOfMemory is in the text of a [NodeExited] event if the kernel killed the node for want of memory.
+const OutOfMemory = "(out of memory)"
+
 // ChangeData is the data of a [FaultChanged] event.
 type ChangeData struct {
 	Severity *float64 `json:"severity,omitempty"` // 0..1 of the dose requested; nil: it is elsewhere, and as severe as before
