@@ -152,7 +152,6 @@ func (h *Hunter) take(ctx context.Context, s Session, r Round, o played) error {
 		h.say("%s: not known whether it kept its promises: %s; kept in %s", r.Label, o.Why, r.Dir)
 		return nil
 	}
-	drawn := len(s.Plans)
 	s.Plans = s.Until(o.At) // the store was broken for those that followed
 	if err := h.tally.Add(s, os.DirFS(r.Dir)); err != nil {
 		return err
@@ -163,8 +162,8 @@ func (h *Hunter) take(ctx context.Context, s Session, r Round, o played) error {
 	case o.Kept:
 		h.sum()
 		h.say("%s: %d plans, %d in all, kept all promises; %s", r.Label, len(s.Plans), h.tally.Plans, h.report.progress())
-		if o.Short != "" && len(s.Plans) < drawn {
-			h.say("%s: its other plans were called off: %s", r.Label, o.Short)
+		if o.CalledOff != "" {
+			h.say("%s: no more plans on this cluster: %s", r.Label, o.CalledOff)
 		}
 		return os.RemoveAll(r.Dir)
 	case o.Stuck, o.Broken == Liveness && !survivable:

@@ -31,7 +31,7 @@ type Outcome struct {
 	Why    string
 	At     int64 // the time of the run at which it was seen
 
-	Short string // why a run that kept its promises did not play all its plans
+	CalledOff string // why no more plans were played in a run that kept its promises
 }
 
 func (o Outcome) known() bool { return o.Kept || o.Stuck || o.Broken != "" }
@@ -53,7 +53,7 @@ func OutcomeOf(res run.Result, events []run.Event) Outcome {
 		}
 		return atEnd
 	}
-	wentDown, starved := downForGood(events), killedByPressure(events)
+	wentDown, oomKill := downForGood(events), killedByPressure(events)
 	safe := res.Consistency.Verdict == "ok" && res.Durability.Verdict == "ok"
 	unsettled := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.TestbedFailed && e.Kind == run.Unsettled })
 	switch v := res.Consistency.Violations; {
@@ -63,11 +63,13 @@ func OutcomeOf(res run.Result, events []run.Event) Outcome {
 		}
 	case res.Verdict == run.Violation:
 		o.Broken, o.At = Safety, when(func(e run.Event) bool { return e.Type == run.ReplicaState })
-	case starved >= 0: // nothing starts that node again, so only what clients saw can be judged
-		killed := events[starved]
+	case oomKill >= 0: // nothing starts that node again, so only what clients saw can be judged
+		killed := events[oomKill]
 		o.Kept, o.At = safe, killed.T
-		o.Why = fmt.Sprintf("the kernel killed %s at %s, since it grew faster than memory.pressure left it room", killed.Node, quantity.At(killed.T))
-		o.Short = o.Why
+		o.Why = fmt.Sprintf("%s ran out of memory under memory.pressure and was killed at %s", killed.Node, quantity.At(killed.T))
+		if safe {
+			o.CalledOff = o.Why
+		}
 	case res.Verdict == run.Fail && res.Reason == run.Hang:
 		o.Broken, o.At = Liveness, res.Progress.Start
 	case res.Verdict == run.Fail && res.Reason == run.NodeEnded:
@@ -85,8 +87,8 @@ func OutcomeOf(res run.Result, events []run.Event) Outcome {
 		o.Kept = safe
 	}
 	if late := when(func(e run.Event) bool { return e.Type == run.NodesNotBack }); late < o.At { // no plan followed
-		if o.At = late; o.Kept && o.Short == "" {
-			o.Short = "the nodes were slow to come back"
+		if o.At = late; o.Kept && o.CalledOff == "" {
+			o.CalledOff = "the nodes were slow to come back"
 		}
 	}
 	if taken := takenByOthers(events, o.At); (o.Broken == Liveness || o.Stuck) && taken > mostTaken {
@@ -116,17 +118,19 @@ func endedUnasked(e run.Event) bool {
 	return err == nil && !d.Expected
 }
 
-// killedByPressure returns the first exit that nobody asked for, if the kernel killed that node for want of memory
-// after memory.pressure had set it a limit; else -1. That is the fault's doing and not the store's.
+// killedByPressure returns the index of the first unexpected exit if it is an out-of-memory kill
+// of a node under memory.pressure, and -1 otherwise. The fault causes such a kill, not the store.
 func killedByPressure(events []run.Event) int {
 	i := slices.IndexFunc(events, endedUnasked)
 	if i < 0 || !strings.Contains(events[i].Text, run.OutOfMemory) {
 		return -1
 	}
-	limited := func(e run.Event) bool { // its event may come after the kill
-		return e.Type == run.FaultFired && e.Kind == "memory.pressure" && time.Duration(events[i].T-e.T).Abs() < longest+Quiet
+	// Times are compared, not the order: the kill can be recorded before the fault fired or after it was healed.
+	pressure := func(e run.Event) bool {
+		return e.Type == run.FaultFired && e.Kind == "memory.pressure" && slices.Contains(e.Nodes, events[i].Node) &&
+			time.Duration(events[i].T-e.T).Abs() < longest+Quiet
 	}
-	if !slices.ContainsFunc(events, limited) {
+	if !slices.ContainsFunc(events, pressure) {
 		return -1
 	}
 	return i

@@ -19,7 +19,9 @@ func exit(at int64, expected bool) run.Event {
 func TestOutcome(t *testing.T) {
 	ready, end := run.Event{T: 3 * second, Type: run.NodeReady, Node: "n2"}, run.Event{T: 60 * second, Type: run.RunEnded}
 	starved := run.Event{Type: run.HostNoise, Data: run.Pack(run.HostData{Parts: []run.HostPart{{Still: run.Still{End: 9 * second}, ForeignCPU: 0.9}}})}
-	pressure := run.Event{T: 2 * second, Type: run.FaultFired, Kind: "memory.pressure"}
+	pressure := run.Event{T: 2 * second, Type: run.FaultFired, Kind: "memory.pressure", Nodes: []string{"n2"}}
+	elsewhere, longAgo := pressure, pressure
+	elsewhere.Nodes, longAgo.T = []string{"n1"}, -20*second
 	killed, unsettled := exit(3*second, false), run.Event{Type: run.TestbedFailed, Kind: run.Unsettled}
 	killed.Text = "killed by SIGKILL " + run.OutOfMemory
 	for _, tt := range []struct {
@@ -41,14 +43,17 @@ func TestOutcome(t *testing.T) {
 		{"a node that came back", sound, []run.Event{exit(second, true), ready, end}, Outcome{Kept: true, At: atEnd}},
 		{"a node that did not", sound, []run.Event{exit(second, true), exit(58*second, true), end}, Outcome{Stuck: true, At: second}},
 		{"a node that had no time to", run.Result{Verdict: run.Inconclusive}, []run.Event{exit(58*second, true), end}, Outcome{At: atEnd}},
-		{"a node that memory.pressure killed", sound, []run.Event{exit(second, true), pressure, killed, unsettled, end}, Outcome{Kept: true, At: 3 * second}},
+		{"a node that memory.pressure killed", sound, []run.Event{exit(second, true), pressure, killed, unsettled, end}, Outcome{Kept: true, At: 3 * second, CalledOff: "n2 ran out of memory under memory.pressure and was killed at 3s"}},
 		{"the same, and its writes not read", run.Result{}, []run.Event{pressure, killed, end}, Outcome{At: 3 * second}},
 		{"the same, and a write lost", run.Result{Verdict: run.Violation}, []run.Event{pressure, killed, end}, Outcome{Broken: Safety, At: atEnd}},
 		{"a node that ran out of memory by itself", sound, []run.Event{killed, end}, Outcome{Stuck: true, At: 3 * second}},
+		{"the same, with pressure on another node", sound, []run.Event{elsewhere, killed, end}, Outcome{Stuck: true, At: 3 * second}},
+		{"the same, with pressure in an earlier plan", sound, []run.Event{longAgo, killed, end}, Outcome{Stuck: true, At: 3 * second}},
+		{"nodes that came back late", sound, []run.Event{{T: 4, Type: run.NodesNotBack}, end}, Outcome{Kept: true, At: 4, CalledOff: "the nodes were slow to come back"}},
 		{"a node that never caught up", sound, []run.Event{{T: 4, Type: run.NodesNotBack}, {Type: run.TestbedFailed, Kind: run.Unsettled}, end}, Outcome{Broken: Liveness, At: 4}},
 	} {
 		got := OutcomeOf(tt.res, tt.events)
-		if got.Kind, got.Why, got.Short = "", "", ""; got != tt.want {
+		if got.Kind, got.Why = "", ""; got != tt.want {
 			t.Errorf("%s: %+v, want %+v", tt.name, got, tt.want)
 		}
 	}

@@ -54,7 +54,7 @@ type ExitData struct {
 	Signal   string `json:"signal,omitempty"`
 }
 
-// OutOfMemory is in the text of a [NodeExited] event if the kernel killed the node for want of memory.
+// OutOfMemory is in the text of a [NodeExited] event after an out-of-memory kill.
 const OutOfMemory = "(out of memory)"
 
 // ChangeData is the data of a [FaultChanged] event.
