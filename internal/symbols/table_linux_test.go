@@ -32,6 +32,15 @@ func TestNamesOfThisProgram(t *testing.T) {
 	}
 }
 
+func TestPreloadReadsTheProgramsSymbols(t *testing.T) {
+	f := NewFinder()
+	f.Preload(os.Getpid())
+	m := f.Process(os.Getpid()).mapping(uint64(reflect.ValueOf(somewhere).Pointer()))
+	if m == nil || f.binaries[m.id] == nil {
+		t.Errorf("the symbols of this program (%+v) were not read", m)
+	}
+}
+
 func TestTables(t *testing.T) {
 	kernel := readKernel(strings.NewReader("ffffffff81000000 T _text\nffffffff81000010 t do_fsync.isra.0\nffffffff81000020 D data\nffffffffc0000000 t fuse_fsync\t[fuse]\n"))
 	jit := readPerfMap(strings.NewReader("7f00 10 void java.util.ArrayList.add(java.lang.Object)\n7f10 10 Ljava/util/List;::size\n7f20 1"))
