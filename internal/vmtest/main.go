@@ -51,7 +51,7 @@ var suites = []suite{
 	tests("brownout/faults", "^TestNetem|^TestBlockProviders|^TestCPUFaultsConform|^TestMemoryFaultsConform", "TestCPUFaultsConform/cpu/cpu.(steal|contend)"),
 	command("brownout/cmd/doctor", "/bin/brownout", "doctor", "--measure=false"),
 	container("brownout/cmd/doctor-container", "/bin/brownout", "doctor", "--measure=false"),
-	// To sample stacks takes much of an emulated machine, and run-device does it.
+	// Sampling stacks is slow under emulation; run-device covers it.
 	container("brownout/cmd/run", "/bin/brownout", "run", "--no-stacks", "/testdata/stock.yaml"),
 	command("brownout/cmd/run-device", "/bin/brownout", "run", "/testdata/device.yaml"),
 }
@@ -219,8 +219,8 @@ const driveBytes = 1 << 30
 // fewFailures are tried again.
 const fewFailures = 2
 
-// What is cheap in hardware and costly in an emulator is switched off: it copies one byte at a time where a CPU
-// offers fast string instructions, walks a fifth level of page tables in software, and clears pages word by word.
+// These switch off features that an emulator has to do in software: fast string instructions,
+// five-level page tables, and zeroing memory on allocation, huge pages included.
 const (
 	cpu         = "max,-erms,-la57"
 	lessZeroing = "init_on_alloc=0 transparent_hugepage=madvise"

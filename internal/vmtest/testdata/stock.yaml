@@ -1,6 +1,6 @@
 # A run in a container of an emulated machine: its nodes need groups of their own, and one fault
-# needs a controller of cgroup v2. Small loads, large doses, nothing said about speed. A probe's
-# process can take five seconds to start there, so the faults are long.
+# needs a controller of cgroup v2. Small loads, large doses, nothing said about speed. A probe
+# can take several seconds there, so the faults are long.
 version: 1
 name: stock
 target: {kind: kvserver, nodes: 3, config: {heartbeat: 3s, election: 3s}}
