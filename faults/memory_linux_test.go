@@ -36,8 +36,12 @@ func TestMemoryFaultsConform(t *testing.T) {
 		{"memory.oom", "cgroup2 cgroup1", faults.Dose{"restart_ns": 300 * ms}, nil, 700 * time.Millisecond},
 	} {
 		t.Run(s.kind, func(t *testing.T) {
+			_, version, _ := n.Group().Dir("memory")
+			if s.kind == "memory.pressure" && version == 2 {
+				s.hold = 5 * time.Second // v2 is tested in an emulated machine, where the helper needs seconds to reach the limit
+			}
 			if s.kind == "memory.stall" {
-				if _, version, err := n.Group().Dir("memory"); err == nil && version == 2 {
+				if version == 2 {
 					s.dose = faults.Dose{"length_ns": 2000 * ms, "every_ns": 5000 * ms}
 					s.hold = 9 * time.Second
 				}
