@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,12 +21,13 @@ import (
 
 type huntOptions struct {
 	hunt.Options
-	output string
-	seed   uint64
-	set    []string
-	target string
-	nodes  int
-	dryRun bool
+	output  string
+	seed    uint64
+	set     []string
+	target  string
+	nodes   int
+	dryRun  bool
+	recover time.Duration
 }
 
 func huntCommand() *cobra.Command {
@@ -60,6 +62,7 @@ could not go on or a node did not come back.`,
 	f.StringVar(&opt.Dir, "out", "", "directory of what is found; default hunts/TIME")
 	f.BoolVar(&opt.Collect, "collect", false, "go on after a broken promise, and collect all that differ")
 	f.DurationVar(&opt.Shrink, "shrink", 10*time.Minute, "most time to make a plan smaller; 0: neither repeat nor shrink")
+	f.DurationVar(&opt.recover, "recover", 0, "time that the store has to come back after each plan (default 5s; zookeeper 10s, nats 15s)")
 	f.IntVar(&opt.Tries, "tries", 10, "runs of the smallest plan that its rate is measured with")
 	f.IntVar(&opt.Jobs, "jobs", 3, "runs at a time while a plan is repeated and made smaller")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the scenario of the first run and stop")
@@ -113,6 +116,9 @@ func newHunter(ctx context.Context, o *output, file string, opt huntOptions) (*h
 	if opt.Jobs < 1 {
 		return nil, &usageError{fmt.Errorf("--jobs %d: want more than 0", opt.Jobs)}
 	}
+	if opt.recover != 0 && opt.recover < hunt.LeastRecover {
+		return nil, &usageError{fmt.Errorf("--recover %v: want at least %v", opt.recover, hunt.LeastRecover)}
+	}
 	if opt.target != "" {
 		opt.set = append(opt.set, "target.kind="+opt.target)
 	}
@@ -125,7 +131,7 @@ func newHunter(ctx context.Context, o *output, file string, opt huntOptions) (*h
 	}
 	h := &hunt.Hunter{
 		Options: opt.Options, Bed: huntBed{o, file, opt.set}, From: filepath.Dir(file),
-		Like: hunt.Case{Nodes: base.Target.Nodes, Rate: int(base.Workload.Load.Rate)},
+		Like: hunt.Case{Nodes: base.Target.Nodes, Rate: int(base.Workload.Load.Rate), Recover: cmp.Or(opt.recover, hunt.UsualRecover(base.Target.Kind))},
 		Say: func(after time.Duration, line string) {
 			fmt.Fprintf(o.talk, "%8v  %s\n", after.Round(time.Second), line)
 		},

@@ -21,18 +21,36 @@ type Case struct {
 	Faults   []Fault
 	Before   time.Duration // load before the first fault
 	After    time.Duration // load after the last one
+	Recover  time.Duration // that the store has to come back after a plan; at least [LeastRecover]
 }
 
 const (
-	// Quiet is the time without faults after each plan.
-	Quiet = 6500 * time.Millisecond
-	// comeBack is the part of it that the store has: one that is whole and stores nothing for so long hangs.
-	comeBack = 5 * time.Second
+	// LeastRecover is the shortest silence that the judge of a run calls a hang.
+	LeastRecover = 5 * time.Second
+	// looking is the time for a look at the nodes, between their recovery and the next plan.
+	looking = 1500 * time.Millisecond
 	// breath is a time without faults that is just enough for an election.
 	breath = 1500 * time.Millisecond
 	// before is the load before the first plan.
 	before = 2 * time.Second
 )
+
+// UsualRecover returns the time that a kind of target has to come back, unless the user gives one.
+func UsualRecover(target string) time.Duration {
+	switch target {
+	case "nats": // its followers wait 4 to 9 s before an election
+		return 15 * time.Second
+	case "zookeeper": // a Java program takes seconds to start
+		return 10 * time.Second
+	}
+	return LeastRecover
+}
+
+// comeBack is the time that the store has after a plan.
+func (c Case) comeBack() time.Duration { return max(c.Recover, LeastRecover) }
+
+// quiet is the time without faults after each plan.
+func (c Case) quiet() time.Duration { return c.comeBack() + looking }
 
 // A Session is one run that plays plans in turn on a standing cluster.
 type Session struct {
@@ -42,10 +60,10 @@ type Session struct {
 	leaders []string        // at these times, once it was played
 }
 
-// NewSession lays plans out, each after a quiet time, in a case with the settings, nodes and rate of
-// like.
+// NewSession lays plans out, each after a quiet time, in a case with the settings, nodes, rate and
+// time to recover of like.
 func NewSession(like Case, plans []Plan) Session {
-	s := Session{Case: Case{Settings: like.Settings, Nodes: like.Nodes, Rate: like.Rate, Before: before, After: Quiet}, Plans: plans}
+	s := Session{Case: Case{Settings: like.Settings, Nodes: like.Nodes, Rate: like.Rate, Before: before, After: like.quiet(), Recover: like.Recover}, Plans: plans}
 	at := time.Duration(0)
 	for _, p := range plans {
 		s.starts = append(s.starts, before+at)
@@ -53,7 +71,7 @@ func NewSession(like Case, plans []Plan) Session {
 			f.At += at
 			s.Faults = append(s.Faults, f)
 		}
-		at += p.length() + Quiet
+		at += p.length() + s.quiet()
 	}
 	return s
 }
@@ -79,7 +97,7 @@ func (s Session) idOf(plan int) string {
 // checkpoints returns when the store has had its time to come back, after each plan.
 func (s Session) checkpoints() (at []time.Duration) {
 	for i, p := range s.Plans {
-		at = append(at, s.starts[i]+p.length()+comeBack)
+		at = append(at, s.starts[i]+p.length()+s.comeBack())
 	}
 	return at
 }

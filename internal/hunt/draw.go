@@ -99,10 +99,10 @@ func (d *Drawer) Cells() (out []Cell) {
 
 // Draw returns the plans of a run. The same seed, number of the run and coverage give the same
 // ones. What was played seldom is drawn most. The last plan cuts the power of all nodes, since whatever was
-// acknowledged on a cluster has to be there afterwards.
-func (d *Drawer) Draw(run, plans int, played Coverage) []Plan {
+// acknowledged on a cluster has to be there afterwards. No plan aims at a moment that is out of reach.
+func (d *Drawer) Draw(run, plans int, played Coverage, outOfReach ...string) []Plan {
 	r := dice{seed.Stream(d.Seed, fmt.Sprintf("hunt %d", run))}
-	cells := d.Cells()
+	cells := slices.DeleteFunc(d.Cells(), func(c Cell) bool { return slices.Contains(outOfReach, c.Moment) })
 	weights := make([]float64, len(cells))
 	for i, c := range cells {
 		weights[i] = weight(played[c])
@@ -143,24 +143,26 @@ func (d dice) weighted(weights []float64) int {
 }
 
 // Turns returns settings of a target for a run, so that its rarer paths are used: those of
-// kvserver take turns, others have none.
-func Turns(target string, run int) []Setting {
+// kvserver take turns, others have none. It also returns the moments that these settings rule out.
+func Turns(target string, run int) (out []Setting, outOfReach []string) {
 	if target != "kvserver" {
-		return nil
+		return nil, nil
 	}
-	out := []Setting{{"target.config.reads=" + []string{"readindex", "lease"}[run%2]}}
+	out = []Setting{{"target.config.reads=" + []string{"readindex", "lease"}[run%2]}}
 	switch run % 3 { // snapshots that hold nearly all of the log, or that come all the time, or seldom
 	case 0:
 		out = append(out, Setting{"target.config.snapshot_threshold=32", "target.config.snapshot_interval=50ms", "target.config.trailing_logs=1"})
+		outOfReach = []string{snapshotInstall} // a wal still serves deleted entries from its newest file
 	case 1:
 		out = append(out, Setting{"target.config.snapshot_threshold=16", "target.config.snapshot_interval=20ms", "target.config.trailing_logs=64"})
-		// A wal still serves deleted entries from its newest file, so that its followers seldom need a snapshot.
 		out = append(out, Setting{"target.config.log=bolt"})
+	default:
+		outOfReach = []string{snapshotInstall, logTruncation}
 	}
 	if run%4 != 3 { // elections that take less than most faults
 		out = append(out, Setting{"target.config.heartbeat=300ms", "target.config.election=300ms", "target.config.lease=150ms"})
 	}
-	return out
+	return out, outOfReach
 }
 
 const (

@@ -40,10 +40,14 @@ func TestEveryPlanIsAScenario(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
 		d := NewDrawer(uint64(nodes), nodes, anything)
 		played, survivable := Coverage{}, 0
-		for n := range 20 {
-			plans := d.Draw(n, 10, played)
+		for n := range 30 {
+			settings, outOfReach := Turns("kvserver", n)
+			plans := d.Draw(n, 10, played, outOfReach...)
 			for _, p := range plans {
 				played[p.Cell]++
+				if slices.Contains(outOfReach, p.Cell.Moment) {
+					t.Errorf("run %d: drew %v, which %v rule out", n, p.Cell, settings)
+				}
 				if p.Survivable {
 					survivable++
 					if most := hurt(p, nodes); most > (nodes-1)/2 {
@@ -54,7 +58,7 @@ func TestEveryPlanIsAScenario(t *testing.T) {
 			if n%5 > 0 { // reading takes longer than drawing
 				continue
 			}
-			s := NewSession(Case{Settings: Turns("kvserver", n), Nodes: nodes, Rate: 300}, plans)
+			s := NewSession(Case{Settings: settings, Nodes: nodes, Rate: 300}, plans)
 			sc, _, err := scenarios.Load(scenarios.Hunted, s.Set(nil))
 			if err != nil {
 				t.Fatalf("run %d: %v", n, err)
@@ -64,10 +68,10 @@ func TestEveryPlanIsAScenario(t *testing.T) {
 			}
 		}
 		if never := (&Tally{Played: played}).Never(d.Cells()); len(never) > len(d.Cells())/20 {
-			t.Errorf("%d of %d combinations were never drawn in 200 plans", len(never), len(d.Cells()))
+			t.Errorf("%d of %d combinations were never drawn in 300 plans", len(never), len(d.Cells()))
 		}
-		if survivable < 60 {
-			t.Errorf("only %d of 200 plans hurt no more than a minority", survivable)
+		if survivable < 90 {
+			t.Errorf("only %d of 300 plans hurt no more than a minority", survivable)
 		}
 	}
 }

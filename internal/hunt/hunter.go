@@ -47,7 +47,7 @@ type Hunter struct {
 	Options
 	Bed    Bed
 	Drawer *Drawer
-	Like   Case   // has the nodes and the rate of all runs
+	Like   Case   // has the nodes, the rate and the time to recover of all runs
 	From   string // the folder of the scenario, which its paths count from
 	Vary   string // the kind of target, if its settings take turns; see [Turns]
 	Say    func(after time.Duration, line string)
@@ -73,9 +73,10 @@ func (h *Hunter) First() Case { return h.session(0, h.For, Coverage{}).Case }
 
 // session draws the plans of a run that has so much time.
 func (h *Hunter) session(number int, left time.Duration, played Coverage) Session {
+	settings, outOfReach := Turns(h.Vary, number)
 	like := h.Like
-	like.Settings = Turns(h.Vary, number)
-	plans := h.Drawer.Draw(number, plansPerRun, played)
+	like.Settings = settings
+	plans := h.Drawer.Draw(number, plansPerRun, played, outOfReach...)
 	s := NewSession(like, plans)
 	for len(plans) > 1 && s.Length() > left {
 		plans = plans[:len(plans)-1]
@@ -141,7 +142,7 @@ func (h *Hunter) play(ctx context.Context, r Round) (played, error) {
 		return played{Outcome: Outcome{Why: res.Why}}, err
 	}
 	events, err := run.ReadEvents(os.DirFS(r.Dir))
-	return played{OutcomeOf(res, events), events}, err
+	return played{r.OutcomeOf(res, events), events}, err
 }
 
 // take adds a run to the report. Only the record of one that kept all promises is removed.

@@ -69,7 +69,7 @@ func TestHunter(t *testing.T) {
 		},
 		{
 			"tries that cannot be judged", func(r Round) (run.Result, []run.Event, error) {
-				if r.Again && r.After < Quiet {
+				if r.Again && r.After < r.quiet() {
 					return run.Result{Why: "no record"}, nil, nil
 				}
 				return forgetful(r)
@@ -88,7 +88,7 @@ func TestHunter(t *testing.T) {
 		},
 		{
 			"a disk that fills while a plan is made smaller", func(r Round) (run.Result, []run.Event, error) {
-				if r.Again && r.After < Quiet {
+				if r.Again && r.After < r.quiet() {
 					return run.Result{}, nil, errors.New("full")
 				}
 				return forgetful(r)

@@ -39,13 +39,13 @@ func (o Outcome) known() bool { return o.Kept || o.Stuck || o.Broken != "" }
 // atEnd is the time of what shows only when a run is over.
 const atEnd = math.MaxInt64
 
-// longestStall is more than a plan and the time to come back from it. No write for so long is no hang
-// to the judge if a node was not ready meanwhile, or a fault was not seen to be gone.
-const longestStall = 2*longest + Quiet
-
-// OutcomeOf reads a run's result and events. Whether a fault was as strong as asked does not
-// matter here.
-func OutcomeOf(res run.Result, events []run.Event) Outcome {
+// OutcomeOf reads the result and the events of a run of the case. Whether a fault was as strong as
+// asked does not matter here.
+func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
+	silence := time.Duration(res.Progress.End - res.Progress.Start)
+	if res.Reason == run.Hang && silence < c.Recover {
+		res = withoutHang(res, events)
+	}
 	o := Outcome{Kind: strings.ReplaceAll(string(res.Reason), "_", " "), Why: res.Why, At: atEnd}
 	when := func(is func(run.Event) bool) int64 {
 		if i := slices.IndexFunc(events, is); i >= 0 {
@@ -53,7 +53,10 @@ func OutcomeOf(res run.Result, events []run.Event) Outcome {
 		}
 		return atEnd
 	}
-	wentDown, oomKill := downForGood(events), killedByPressure(events)
+	wentDown, oomKill := downForGood(events, c.quiet()), killedByPressure(events)
+	// This is more than a plan and the time to come back from it. No write for so long is no hang to
+	// the judge if a node was not ready meanwhile, or a fault was not seen to be gone.
+	longestStall := 2*longest + c.quiet()
 	safe := res.Consistency.Verdict == "ok" && res.Durability.Verdict == "ok"
 	unsettled := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.TestbedFailed && e.Kind == run.Unsettled })
 	switch v := res.Consistency.Violations; {
@@ -78,9 +81,8 @@ func OutcomeOf(res run.Result, events []run.Event) Outcome {
 		gone := events[wentDown]
 		o.Stuck, o.At, o.Why = true, gone.T, fmt.Sprintf("%s went down at %s and was never ready again", gone.Node, quantity.At(gone.T))
 	case unsettled >= 0:
-		why, _, _ := strings.Cut(events[unsettled].Text, "; the end of its log:")
-		o.Broken, o.Kind, o.Why = Liveness, "node stays behind", why
-	case res.Progress.Verdict == "stalled" && time.Duration(res.Progress.End-res.Progress.Start) > longestStall:
+		o.Broken, o.Kind, o.Why = Liveness, "node stays behind", firstLine(events[unsettled])
+	case res.Progress.Verdict == "stalled" && silence > longestStall:
 		o.Stuck, o.At, o.Why = true, res.Progress.Start, res.Progress.Why
 	case res.Reason == run.TestbedBroken, res.Reason == run.NothingSeen: // a history that was lost has no conflicts either
 	default:
@@ -88,26 +90,52 @@ func OutcomeOf(res run.Result, events []run.Event) Outcome {
 	}
 	if late := when(func(e run.Event) bool { return e.Type == run.NodesNotBack }); late < o.At { // no plan followed
 		if o.At = late; o.Kept && o.CalledOff == "" {
-			o.CalledOff = "the nodes were slow to come back"
+			o.CalledOff = fmt.Sprintf("the nodes were not back after %s; if that is usual for this store, give it more with --recover", quantity.Duration(c.comeBack()))
 		}
 	}
-	if taken := takenByOthers(events, o.At); (o.Broken == Liveness || o.Stuck) && taken > mostTaken {
+	if taken := takenByOthers(events, o.At, c.quiet()); (o.Broken == Liveness || o.Stuck) && taken > mostTaken {
 		return Outcome{At: o.At, Why: fmt.Sprintf("other programs used %.0f %% of the host's CPU time, which may be why: %s", 100*taken, o.Why)}
 	}
 	return o
+}
+
+// withoutHang returns the result of a run whose hang was short enough. A result names one reason
+// only, so the events tell what the hang was hiding.
+func withoutHang(res run.Result, events []run.Event) run.Result {
+	res.Verdict, res.Reason = run.Inconclusive, ""
+	for _, e := range events {
+		switch {
+		case e.Type == run.TestbedFailed:
+			res.Reason, res.Why = run.TestbedBroken, "the testbed failed: "+firstLine(e)
+			return res
+		case endedUnasked(e):
+			if d, err := run.Unpack[run.ExitData](e); err == nil && d.Crashed() {
+				res.Verdict = run.Fail
+			}
+			res.Reason, res.Why = run.NodeEnded, fmt.Sprintf("%s ended by itself at %s: %s", e.Node, quantity.At(e.T), firstLine(e))
+			return res
+		}
+	}
+	return res
+}
+
+// firstLine returns the text of an event without the log that it quotes.
+func firstLine(e run.Event) string {
+	text, _, _ := strings.Cut(e.Text, "; the end of its log:")
+	return text
 }
 
 // mostTaken is the share of the host's CPU time that others may have while a store has to come back.
 const mostTaken = 0.75
 
 // takenByOthers returns that share for the quiet time from at on, or for the last one of the load.
-func takenByOthers(events []run.Event, at int64) float64 {
+func takenByOthers(events []run.Event, at int64, quiet time.Duration) float64 {
 	others, _ := turns.ReadOthers(events) // their data were checked when they were read
 	if len(others) == 0 {
 		return 0
 	}
-	at = min(at, others[len(others)-1].End-int64(Quiet))
-	return others.Share(at, at+int64(Quiet))
+	at = min(at, others[len(others)-1].End-int64(quiet))
+	return others.Share(at, at+int64(quiet))
 }
 
 func endedUnasked(e run.Event) bool {
@@ -128,7 +156,7 @@ func killedByPressure(events []run.Event) int {
 	// Times are compared, not the order: the kill can be recorded before the fault fired or after it was healed.
 	pressure := func(e run.Event) bool {
 		return e.Type == run.FaultFired && e.Kind == "memory.pressure" && slices.Contains(e.Nodes, events[i].Node) &&
-			time.Duration(events[i].T-e.T).Abs() < longest+Quiet
+			time.Duration(events[i].T-e.T).Abs() < longest+LeastRecover+looking
 	}
 	if !slices.ContainsFunc(events, pressure) {
 		return -1
@@ -138,10 +166,10 @@ func killedByPressure(events []run.Event) int {
 
 // downForGood returns the first exit of a node under load after which it was not ready again, though
 // the run left it the time; -1 if there is none.
-func downForGood(events []run.Event) int {
+func downForGood(events []run.Event, quiet time.Duration) int {
 	for i, e := range events {
 		ready := func(o run.Event) bool { return o.Type == run.NodeReady && o.Node == e.Node }
-		hadTime := func(o run.Event) bool { return o.Type == run.RunEnded && time.Duration(o.T-e.T) > longest+Quiet }
+		hadTime := func(o run.Event) bool { return o.Type == run.RunEnded && time.Duration(o.T-e.T) > longest+quiet }
 		if e.Type == run.NodeExited && e.T > 0 && !slices.ContainsFunc(events[i:], ready) && slices.ContainsFunc(events[i:], hadTime) {
 			return i
 		}

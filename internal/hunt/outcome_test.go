@@ -35,7 +35,7 @@ func TestOutcome(t *testing.T) {
 		{"a history that was lost", run.Result{Reason: run.TestbedBroken, Consistency: sound.Consistency, Durability: sound.Durability}, nil, Outcome{At: atEnd}},
 		{"a stale read", run.Result{Verdict: run.Violation, Consistency: run.Consistency{Violations: []run.Conflict{{At: 7}}}}, nil, Outcome{Broken: Safety, At: 7}},
 		{"replicas that differ", run.Result{Verdict: run.Violation}, []run.Event{{T: 8, Type: run.ReplicaState}}, Outcome{Broken: Safety, At: 8}},
-		{"a hang", run.Result{Verdict: run.Fail, Reason: run.Hang, Progress: run.Progress{Start: 9}}, nil, Outcome{Broken: Liveness, At: 9}},
+		{"a hang", run.Result{Verdict: run.Fail, Reason: run.Hang, Progress: run.Progress{Start: 9, End: 6 * second}}, nil, Outcome{Broken: Liveness, At: 9}},
 		{"a hang without CPU time", run.Result{Verdict: run.Fail, Reason: run.Hang}, []run.Event{starved}, Outcome{}},
 		{"a lost write without CPU time", run.Result{Verdict: run.Violation}, []run.Event{starved}, Outcome{Broken: Safety, At: atEnd}},
 		{"a long stall", run.Result{Progress: run.Progress{Verdict: "stalled", Start: 9, End: 30 * second}}, nil, Outcome{Stuck: true, At: 9}},
@@ -49,12 +49,41 @@ func TestOutcome(t *testing.T) {
 		{"a node that ran out of memory by itself", sound, []run.Event{killed, end}, Outcome{Stuck: true, At: 3 * second}},
 		{"the same, with pressure on another node", sound, []run.Event{elsewhere, killed, end}, Outcome{Stuck: true, At: 3 * second}},
 		{"the same, with pressure in an earlier plan", sound, []run.Event{longAgo, killed, end}, Outcome{Stuck: true, At: 3 * second}},
-		{"nodes that came back late", sound, []run.Event{{T: 4, Type: run.NodesNotBack}, end}, Outcome{Kept: true, At: 4, CalledOff: "the nodes were slow to come back"}},
+		{"nodes that came back late", sound, []run.Event{{T: 4, Type: run.NodesNotBack}, end}, Outcome{Kept: true, At: 4, CalledOff: "the nodes were not back after 5s; if that is usual for this store, give it more with --recover"}},
 		{"a node that never caught up", sound, []run.Event{{T: 4, Type: run.NodesNotBack}, {Type: run.TestbedFailed, Kind: run.Unsettled}, end}, Outcome{Broken: Liveness, At: 4}},
 	} {
-		got := OutcomeOf(tt.res, tt.events)
+		got := Case{}.OutcomeOf(tt.res, tt.events)
 		if got.Kind, got.Why = "", ""; got != tt.want {
 			t.Errorf("%s: %+v, want %+v", tt.name, got, tt.want)
 		}
+	}
+}
+
+// TestTimeToRecover: a hang counts only if it is longer than the store's time to recover, and a shorter one hides nothing.
+func TestTimeToRecover(t *testing.T) {
+	c := Case{Recover: 15 * time.Second}
+	for _, tt := range []struct {
+		name    string
+		silence int64
+		events  []run.Event
+		want    Outcome
+	}{
+		{"a short hang", 8 * second, nil, Outcome{Kept: true, At: atEnd}},
+		{"a long hang", 15 * second, nil, Outcome{Broken: Liveness}},
+		{"a short hang and a crash", 8 * second, []run.Event{exit(9*second, false)}, Outcome{Broken: Uptime, At: 9 * second}},
+		{"a short hang and a broken testbed", 8 * second, []run.Event{{Type: run.TestbedFailed}}, Outcome{At: atEnd}},
+		{"a short hang and a node that stays behind", 8 * second, []run.Event{{Type: run.TestbedFailed, Kind: run.Unsettled}}, Outcome{Broken: Liveness, At: atEnd}},
+	} {
+		res := sound
+		res.Verdict, res.Reason, res.Progress = run.Fail, run.Hang, run.Progress{Verdict: "hang", End: tt.silence}
+		got := c.OutcomeOf(res, tt.events)
+		if got.Kind, got.Why = "", ""; got != tt.want {
+			t.Errorf("%s: %+v, want %+v", tt.name, got, tt.want)
+		}
+	}
+	plan := Plan{Faults: []Fault{{For: time.Second}}}
+	s := NewSession(c, []Plan{plan, plan})
+	if got, want := s.checkpoints()[0], before+time.Second+c.Recover; got != want || s.starts[1] <= got || s.last(1).Recover != c.Recover {
+		t.Errorf("the nodes are looked at after %v, want %v and before the next plan at %v: %+v", got, want, s.starts[1], s.last(1))
 	}
 }

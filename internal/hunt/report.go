@@ -30,7 +30,7 @@ type Report struct {
 	Unjudged []Unjudged `json:"unjudged"`
 	Moments  []Met      `json:"moments"`
 	Cells    int        `json:"combinations"`
-	Never    []Cell     `json:"never"` // combinations that were not played
+	Never    []Cell     `json:"never"` // combinations that were not played, or missed their moment
 	Stopped  string     `json:"stopped,omitempty"`
 }
 
@@ -99,7 +99,7 @@ func (r Report) progress() string {
 	return text
 }
 
-// mostNever is how many combinations that were never played the text names.
+// mostNever is how many combinations that were never reached the text names.
 const mostNever = 5
 
 // WriteText prints the report for people.

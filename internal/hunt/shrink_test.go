@@ -116,7 +116,8 @@ func TestReproduce(t *testing.T) {
 
 // TestFileIsTheScenario: what is written for people is what was played.
 func TestFileIsTheScenario(t *testing.T) {
-	s := NewSession(Case{Nodes: 3, Rate: 300, Settings: Turns("kvserver", 0)}, NewDrawer(3, 3, anything).Draw(0, 2, Coverage{}))
+	settings, _ := Turns("kvserver", 0)
+	s := NewSession(Case{Nodes: 3, Rate: 300, Settings: settings}, NewDrawer(3, 3, anything).Draw(0, 2, Coverage{}))
 	want, source, err := scenarios.Load(scenarios.Hunted, append(s.Set(nil), "name=found-1"))
 	if err != nil {
 		t.Fatal(err)

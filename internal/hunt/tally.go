@@ -14,8 +14,9 @@ import (
 // A Tally is what a hunt has played so far.
 type Tally struct {
 	Plans    int
-	Compared int // plans after which all replicas were found equal
-	Played   Coverage
+	Compared int      // plans after which all replicas were found equal
+	Played   Coverage // plans whose fault was in force
+	Reached  Coverage // those of them that met their moment
 	Moments  []Met
 }
 
@@ -29,16 +30,20 @@ type Met struct {
 
 // NewTally returns an empty one.
 func NewTally() *Tally {
-	t := &Tally{Played: Coverage{}}
+	t := &Tally{Played: Coverage{}, Reached: Coverage{}}
 	for _, m := range moments {
 		t.Moments = append(t.Moments, Met{Moment: m.name})
 	}
 	return t
 }
 
-// Never returns the cells that were not played.
+// Never returns the cells in which no plan met its moment. If nothing tells whether a moment was
+// met, it is enough that a plan was played.
 func (t *Tally) Never(of []Cell) []Cell {
-	return slices.DeleteFunc(slices.Clone(of), func(c Cell) bool { return t.Played[c] > 0 })
+	return slices.DeleteFunc(slices.Clone(of), func(c Cell) bool {
+		known := slices.ContainsFunc(t.Moments, func(m Met) bool { return m.Moment == c.Moment && m.Known })
+		return t.Reached[c] > 0 || t.Played[c] > 0 && !known
+	})
 }
 
 // Add counts what a run has played, by its events and the logs of its nodes.
@@ -53,7 +58,7 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 	}
 	for i, p := range s.Plans {
 		start := int64(s.starts[i])
-		end := start + int64(p.length()+Quiet/2)
+		end := start + int64(p.length()+s.quiet()/2)
 		seen := func(events []run.Event, tells func(run.Event) bool) bool {
 			return slices.ContainsFunc(events, func(e run.Event) bool { return start <= e.T && e.T < end && tells(e) })
 		}
@@ -61,7 +66,7 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 			continue // the run ended before it
 		}
 		t.Plans++
-		if slices.ContainsFunc(events, func(e run.Event) bool { return e.Type == run.ReplicasEqual && end <= e.T && e.T < end+int64(Quiet) }) {
+		if slices.ContainsFunc(events, func(e run.Event) bool { return e.Type == run.ReplicasEqual && end <= e.T && e.T < end+int64(s.quiet()) }) {
 			t.Compared++
 		}
 		if id := s.idOf(i); !seen(events, func(e run.Event) bool { return e.Type == run.FaultFired && e.Fault == id }) {
@@ -74,6 +79,7 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 		met.Known = met.Known || m.log == "" || len(logs) > 0
 		if seen(events, func(e run.Event) bool { return e.Type == m.event }) || seen(logs, func(e run.Event) bool { return m.log != "" && strings.Contains(e.Text, m.log) }) {
 			met.Met++
+			t.Reached[p.Cell]++
 		}
 	}
 	return nil

@@ -2,6 +2,7 @@ package hunt
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -40,6 +41,10 @@ func TestTally(t *testing.T) {
 	err := tally.Add(s, fstest.MapFS{run.EventsFile: {Data: []byte(events.String())}, run.NodesDir + "/n2/stderr.log": {Data: []byte(log)}})
 	if err != nil || tally.Plans != 3 || tally.Compared != 1 || tally.Played[plans[2].Cell] != 0 {
 		t.Errorf("%d plans, %v, %v", tally.Plans, tally.Played, err)
+	}
+	// The first plan was played, but no election followed.
+	if got, want := tally.Never([]Cell{plans[0].Cell, plans[1].Cell}), []Cell{plans[0].Cell}; !slices.Equal(got, want) {
+		t.Errorf("never reached: %v, want %v", got, want)
 	}
 	for _, m := range tally.Moments {
 		want := Met{Moment: m.Moment}

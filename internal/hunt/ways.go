@@ -67,14 +67,20 @@ type moment struct {
 	log         string        // or what kvserver logs then
 }
 
+// The moments that kvserver reaches only with some of its settings; see [Turns].
+const (
+	snapshotInstall = "snapshot install"
+	logTruncation   = "log truncation"
+)
+
 var moments = []moment{
 	{name: "calm", event: run.FaultFired},
 	{name: "election", kind: "net.partition", words: "from: leader, plane: peer", least: 800 * time.Millisecond, most: 3 * time.Second, event: run.LeaderChanged},
 	{name: "late messages", kind: "net.delay", words: "from: leader, add: {600ms..1500ms}", least: 2 * time.Second, most: 3500 * time.Millisecond, event: run.LeaderChanged},
 	{name: "start", kind: "process.kill", words: "on: {who}, restart: {for}", least: 100 * time.Millisecond, most: time.Second, after: true, same: true, event: run.NodeReady},
 	{name: "lagging follower", kind: "net.partition", words: "from: {who}, plane: peer", least: 1500 * time.Millisecond, most: 4 * time.Second, event: run.FaultFired},
-	{name: "snapshot install", kind: "process.kill", words: "on: {who}, restart: {for}", least: 2 * time.Second, most: 4 * time.Second, after: true, same: true, log: "nstalled remote snapshot"},
-	{name: "log truncation", kind: "disk.delay", words: "on: leader, op: fsync, add: {20ms..250ms}", least: time.Second, most: 3 * time.Second, log: "compacting logs"},
+	{name: snapshotInstall, kind: "process.kill", words: "on: {who}, restart: {for}", least: 2 * time.Second, most: 4 * time.Second, after: true, same: true, log: "nstalled remote snapshot"},
+	{name: logTruncation, kind: "disk.delay", words: "on: leader, op: fsync, add: {20ms..250ms}", least: time.Second, most: 3 * time.Second, log: "compacting logs"},
 }
 
 func momentNamed(name string) moment {

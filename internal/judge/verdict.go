@@ -124,15 +124,15 @@ func (j *judgement) broken() finding {
 	return finding{}
 }
 
-// crashed says which node's program ended by its own doing: with an exit code, or by a signal
-// that a program brings on itself. One that something else has killed says nothing of the target.
+// crashed says which node's program ended by its own doing. One that something else has
+// killed says nothing of the target.
 func (j *judgement) crashed() finding {
 	e := j.rec.bed.ended
 	if e == nil || e.Type != run.NodeExited {
 		return finding{}
 	}
 	d, err := run.Unpack[run.ExitData](*e)
-	if own := []string{"", "SIGABRT", "SIGSEGV", "SIGBUS", "SIGILL", "SIGFPE", "SIGTRAP", "SIGSYS"}; err != nil || !slices.Contains(own, d.Signal) {
+	if err != nil || !d.Crashed() {
 		return finding{}
 	}
 	return finding{run.NodeEnded, ended(*e)}

@@ -54,6 +54,16 @@ type ExitData struct {
 	Signal   string `json:"signal,omitempty"`
 }
 
+// Crashed reports whether the program ended by its own doing: with an exit code, or by a signal
+// that a program brings on itself.
+func (d ExitData) Crashed() bool {
+	switch d.Signal {
+	case "", "SIGABRT", "SIGSEGV", "SIGBUS", "SIGILL", "SIGFPE", "SIGTRAP", "SIGSYS":
+		return !d.Expected
+	}
+	return false
+}
+
 // OutOfMemory is in the text of a [NodeExited] event after an out-of-memory kill.
 const OutOfMemory = "(out of memory)"
 
