@@ -98,8 +98,10 @@ func (d *Drawer) Cells() (out []Cell) {
 }
 
 // Draw returns the plans of a run. The same seed, number of the run and coverage give the same
-// ones. What was played seldom is drawn most. The last plan cuts the power of all nodes, since whatever was
-// acknowledged on a cluster has to be there afterwards. No plan aims at a moment that is out of reach.
+// ones. What was played seldom is drawn most. No plan aims at a moment that is out of reach.
+//
+// The last two plans cut the power of all nodes. Whatever was acknowledged on a cluster has to be there
+// after the first, and what a recovery gets wrong often shows only in the next one.
 func (d *Drawer) Draw(run, plans int, played Coverage, outOfReach ...string) []Plan {
 	r := dice{seed.Stream(d.Seed, fmt.Sprintf("hunt %d", run))}
 	cells := slices.DeleteFunc(d.Cells(), func(c Cell) bool { return slices.Contains(outOfReach, c.Moment) })
@@ -118,9 +120,11 @@ func (d *Drawer) Draw(run, plans int, played Coverage, outOfReach ...string) []P
 			}
 		}
 	}
-	if slices.ContainsFunc(d.ways, func(w way) bool { return w.kind == "power.loss" }) && plans > 1 {
-		f := Fault{For: r.time(shortest, time.Second), Kind: "power.loss", Words: "on: all, names: synced, restart: " + itsLength}
-		out[plans-1] = Plan{Cell: Cell{"power", all, moments[0].name}, Faults: []Fault{f}}
+	if slices.ContainsFunc(d.ways, func(w way) bool { return w.kind == "power.loss" }) {
+		for i := max(plans-2, 1); i < plans; i++ {
+			f := Fault{For: r.time(shortest, time.Second), Kind: "power.loss", Words: "on: all, names: synced, restart: " + itsLength}
+			out[i] = Plan{Cell: Cell{"power", all, moments[0].name}, Faults: []Fault{f}}
+		}
 	}
 	return out
 }

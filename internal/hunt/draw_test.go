@@ -42,7 +42,7 @@ func TestEveryPlanIsAScenario(t *testing.T) {
 		played, survivable := Coverage{}, 0
 		for n := range 30 {
 			settings, outOfReach := Turns("kvserver", n)
-			plans := d.Draw(n, 10, played, outOfReach...)
+			plans := d.Draw(n, plansPerRun, played, outOfReach...)
 			for _, p := range plans {
 				played[p.Cell]++
 				if slices.Contains(outOfReach, p.Cell.Moment) {
@@ -68,10 +68,18 @@ func TestEveryPlanIsAScenario(t *testing.T) {
 			}
 		}
 		if never := (&Tally{Played: played}).Never(d.Cells()); len(never) > len(d.Cells())/20 {
-			t.Errorf("%d of %d combinations were never drawn in 300 plans", len(never), len(d.Cells()))
+			t.Errorf("%d of %d combinations were never drawn in 30 runs", len(never), len(d.Cells()))
 		}
 		if survivable < 90 {
-			t.Errorf("only %d of 300 plans hurt no more than a minority", survivable)
+			t.Errorf("only %d plans of 30 runs hurt no more than a minority", survivable)
+		}
+	}
+}
+
+func TestAClusterEndsWithTwoPowerLosses(t *testing.T) {
+	for _, p := range NewDrawer(1, 3, anything).Draw(0, plansPerRun, Coverage{})[plansPerRun-2:] {
+		if len(p.Faults) != 1 || !strings.Contains(p.Faults[0].String(), "power.loss: {on: all,") {
+			t.Errorf("one of the last two plans is %v", p.Faults)
 		}
 	}
 }

@@ -59,7 +59,7 @@ type Hunter struct {
 
 const (
 	// plansPerRun is how many plans a cluster lives for. What it has recorded is judged as a whole.
-	plansPerRun = 10
+	plansPerRun = 11
 	// mostUnjudged runs in a row end a hunt: the next would end alike.
 	mostUnjudged = 3
 )
