@@ -53,12 +53,13 @@ type Drawer struct {
 	ways    []way
 	roles   []string // the last one is all
 	moments []moment
+	can     func(Fault) bool
 }
 
 // NewDrawer returns one that leaves out the faults, roles and moments that host or target cannot have,
 // by an example of each.
 func NewDrawer(seed uint64, nodes int, can func(Fault) bool) *Drawer {
-	d := &Drawer{Seed: seed, Nodes: nodes, roles: []string{named, all}}
+	d := &Drawer{Seed: seed, Nodes: nodes, roles: []string{named, all}, can: can}
 	r := dice{rand.New(rand.NewPCG(seed, 0))}
 	able := func(kind, words, who string) bool {
 		return can(Fault{For: longest, Kind: kind, Words: r.fill(words, who)})
@@ -172,6 +173,9 @@ func Turns(target string, run int) (out []Setting, outOfReach []string) {
 const (
 	shortest = 300 * time.Millisecond // of a fault
 	longest  = 3500 * time.Millisecond
+
+	// mostDraws is how often the values of a fault are drawn. If none fit, the run says what is wrong with the last.
+	mostDraws = 20
 )
 
 func (d *Drawer) plan(r dice, c Cell) Plan {
@@ -219,5 +223,12 @@ func (d *Drawer) fault(r dice, family, who string, at time.Duration) Fault {
 	case who == all && family == "net":
 		who = "every pair"
 	}
-	return Fault{At: at, For: r.time(w.least, longest), Kind: w.kind, Words: r.fill(w.words, who)}
+	// Not all values go together: a long delay cannot be measured in a short fault.
+	var f Fault
+	for range mostDraws {
+		if f = (Fault{At: at, For: r.time(w.least, longest), Kind: w.kind, Words: r.fill(w.words, who)}); d.can(f) {
+			break
+		}
+	}
+	return f
 }

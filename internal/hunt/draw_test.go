@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -72,6 +73,16 @@ func TestEveryPlanIsAScenario(t *testing.T) {
 		}
 		if survivable < 90 {
 			t.Errorf("only %d plans of 30 runs hurt no more than a minority", survivable)
+		}
+	}
+}
+
+// TestValuesThatDoNotGoTogetherAreDrawnAgain: a fault that a scenario refuses would end the hunt.
+func TestValuesThatDoNotGoTogetherAreDrawnAgain(t *testing.T) {
+	long := func(f Fault) bool { return f.For >= time.Second }
+	for _, p := range NewDrawer(1, 3, long).Draw(0, 200, Coverage{})[:198] {
+		if f := p.Faults[p.Main]; !long(f) {
+			t.Errorf("drew %v", f)
 		}
 	}
 }
