@@ -99,8 +99,8 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	return o
 }
 
-// withoutHang returns the result of a run whose hang was short enough. A result names one reason
-// only, so the events tell what the hang was hiding.
+// withoutHang removes a hang shorter than the time to recover from a result. A result has only one
+// reason, so it checks the events for a crash or a testbed failure and reports that instead.
 func withoutHang(res run.Result, events []run.Event) run.Result {
 	res.Verdict, res.Reason = run.Inconclusive, ""
 	for _, e := range events {

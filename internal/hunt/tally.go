@@ -15,8 +15,8 @@ import (
 type Tally struct {
 	Plans    int
 	Compared int      // plans after which all replicas were found equal
-	Played   Coverage // plans whose fault was in force
-	Reached  Coverage // those of them that met their moment
+	Played   Coverage // number of plans whose main fault was injected
+	Reached  Coverage // number of those plans in which the targeted moment occurred
 	Moments  []Met
 }
 
