@@ -12,8 +12,9 @@ const (
 	WriteLost       Reason = "lost_write"
 	ReplicasDiffer  Reason = "replicas_differ"
 
-	Hang   Reason = "hang"
-	Missed Reason = "expectation_missed"
+	Hang         Reason = "hang"
+	Missed       Reason = "expectation_missed"
+	NotRecovered Reason = "not_recovered" // the store, after all faults were healed
 
 	WasInterrupted  Reason = "interrupted"
 	ChangedByHand   Reason = "changed_by_hand" // a fault was healed before its time
@@ -41,7 +42,9 @@ const (
 // Reasons returns all of them.
 func Reasons() []Reason {
 	return []Reason{
-		Held, NotLinearizable, WriteLost, ReplicasDiffer, Hang, Missed, WasInterrupted, ChangedByHand, TestbedBroken, NodeEnded, EndedEarly, TestbedLate, HostBusy, HostUnknown, NodesStood,
-		LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultNotMet, FaultNotHealed, FixNotSeen, Unsteady, Undecided, NothingSeen, TooLittle, NotUnderstood,
+		Held, NotLinearizable, WriteLost, ReplicasDiffer, Hang, Missed, NotRecovered,
+		WasInterrupted, ChangedByHand, TestbedBroken, NodeEnded, EndedEarly, TestbedLate, HostBusy, HostUnknown,
+		NodesStood, LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultNotMet, FaultNotHealed,
+		FixNotSeen, Unsteady, Undecided, NothingSeen, TooLittle, NotUnderstood,
 	}
 }

@@ -16,6 +16,9 @@ type Result struct {
 	ExitCode      int           `json:"exit_code"`
 	Reason        Reason        `json:"reason,omitempty"` // the kind of Why; "" in results of before it was told
 	Why           string        `json:"why"`
+	Warnings      []string      `json:"warnings,omitempty"`     // sentences to be shown directly under the verdict
+	Guarantee     *Breach       `json:"guarantee,omitempty"`    // of a violation
+	FailedNodes   []FailedNode  `json:"failed_nodes,omitempty"` // the one that Why names first
 	Target        Target        `json:"target"`
 	Phases        []Phase       `json:"phases"`
 	Faults        []Fault       `json:"faults"`
@@ -69,6 +72,8 @@ type Target struct {
 	// are not brownout's own.
 	Program string `json:"program,omitempty"`
 	Version string `json:"version,omitempty"`
+
+	Guarantees *Guarantees `json:"guarantees,omitempty"` // nil in runs that did not record them
 }
 
 // Phase holds the numbers of one interval of the run.
@@ -114,7 +119,8 @@ type Fault struct {
 	Start     int64          `json:"start_ns"`
 	End       int64          `json:"end_ns"`
 	Healed    Healed         `json:"healed"`
-	Recovery  int64          `json:"recovery_ns"` // from heal until back in the baseline's band; -1 if never in this run
+	Recovery  int64          `json:"recovery_ns"`        // from heal until back in the baseline's band; -1 if never in this run
+	NotBack   bool           `json:"not_back,omitempty"` // the store did not recover after it; Recovery is -1 then
 	RoleMoved string         `json:"role_moved,omitempty"`
 	Overlap   int            `json:"operations"` // that were open while the fault was in force
 	Answered  int            `json:"answered"`   // of these, that completed before it was healed
@@ -139,7 +145,7 @@ type Consistency struct {
 	Format     string     `json:"format,omitempty"`  // of that file
 	Untimed    bool       `json:"untimed,omitempty"` // that file has no times: lines stand for them
 	Model      string     `json:"model"`
-	Verdict    string     `json:"verdict"` // ok, illegal, unknown
+	Verdict    string     `json:"verdict"` // ok, illegal, unknown, not_checked
 	Engine     string     `json:"engine"`  // porcupine, blocks
 	Ops        int        `json:"ops"`
 	Keys       int        `json:"keys"`
@@ -202,7 +208,7 @@ type Conflict struct {
 
 // Durability compares acknowledged writes with the final reads.
 type Durability struct {
-	Verdict      string      `json:"verdict"` // ok, lost, unknown
+	Verdict      string      `json:"verdict"` // ok, lost, unknown, not_checked
 	Acknowledged int         `json:"acknowledged"`
 	Lost         []LostWrite `json:"lost"`
 	Why          string      `json:"why,omitempty"`
@@ -217,7 +223,7 @@ type LostWrite struct {
 
 // Replicas compares the nodes' states after the run.
 type Replicas struct {
-	Verdict string    `json:"verdict"` // ok, diverged, unknown
+	Verdict string    `json:"verdict"` // ok, diverged, unknown, not_checked
 	Why     string    `json:"why,omitempty"`
 	States  []Replica `json:"states"`
 }
@@ -232,7 +238,7 @@ type Replica struct {
 
 // Progress says whether the target went on answering.
 type Progress struct {
-	Verdict string `json:"verdict"` // ok, stalled (a fault was in force), hang (none was), unknown
+	Verdict string `json:"verdict"` // ok, stalled (a fault was in force), hang (none was), unknown, not_checked
 	Why     string `json:"why,omitempty"`
 	Start   int64  `json:"start_ns"` // of the longest time without an acknowledged write while some were tried
 	End     int64  `json:"end_ns"`
@@ -317,7 +323,7 @@ type Load struct {
 	MaxPerS     float64   `json:"max_per_s,omitempty"` // calibrated
 	Lateness    Quantiles `json:"lateness"`            // the generator's own delay, without waiting for a free client
 	Dropped     int64     `json:"dropped"`             // due operations that were never sent
-	Verdict     string    `json:"verdict"`             // ok, waited: it was no open loop in some phases, starved
+	Verdict     string    `json:"verdict"`             // ok, waited: no open loop in some phases, starved, not_checked
 	Why         string    `json:"why,omitempty"`
 	Waited      []Waited  `json:"waited,omitempty"`
 }

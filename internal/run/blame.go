@@ -1,0 +1,51 @@
+package run
+
+// NotChecked is the verdict of a part of a result that had nothing to check: [Consistency], [Durability],
+// [Replicas], [Progress] and [Load] have it, and so has the [Answer] of a diagnosis. It is never a pass.
+const NotChecked = "not_checked"
+
+// A FailedNode is a node that did not start, exited by itself, or did not recover after all faults were healed.
+type FailedNode struct {
+	Node       string   `json:"node"`
+	State      string   `json:"state"`                 // as "is not ready: it does not answer"
+	FirstError string   `json:"first_error,omitempty"` // the line of its log that is most likely the cause
+	Log        string   `json:"log,omitempty"`         // the file with that line, relative to the run's directory
+	LogTail    []string `json:"log_tail,omitempty"`    // the last lines of its log
+}
+
+// Guarantees are what a store documents for the settings of a run.
+type Guarantees struct {
+	Consistency Claim `json:"consistency"` // reads and writes are linearizable
+	Durability  Claim `json:"durability"`  // no acknowledged write is lost
+}
+
+// A Claim says whether a store promises a property.
+type Claim struct {
+	Promised Promised `json:"promised"`
+	Text     string   `json:"text"` // one sentence that names the store and the settings that decide it
+	// Except are the kinds of fault, or their families, under which a promised property is not promised.
+	Except []string `json:"except,omitempty"`
+}
+
+// Promised is the answer of a [Claim].
+type Promised string
+
+// Answers of a claim.
+const (
+	PromisedYes Promised = "yes"
+	PromisedNo  Promised = "no"
+	Undeclared  Promised = "undeclared"
+)
+
+// A Breach compares a violation with what the store documents.
+type Breach struct {
+	Verdict string `json:"verdict"` // broken, not_promised, undeclared
+	Text    string `json:"text"`    // a whole sentence, to be shown under the verdict
+}
+
+// Verdicts of a [Breach].
+const (
+	GuaranteeBroken      = "broken"
+	GuaranteeNotPromised = "not_promised"
+	GuaranteeUndeclared  = string(Undeclared)
+)
