@@ -1,0 +1,146 @@
+// Package escape keeps text from a user or a store from being read as a command or as markup.
+// It has one function for each output format.
+//
+// Control characters are not dropped. Each becomes its JSON escape, as in \u001b, so the reader
+// still sees what the store wrote.
+package escape
+
+import (
+	"fmt"
+	"html"
+	"regexp"
+	"strings"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// Visible escapes invalid UTF-8 and every character that is not graphic, except line feeds and tabs.
+// That includes the characters that reverse the direction of writing. Use it for text that goes
+// to an encoder that escapes markup itself, such as encoding/xml and html/template.
+func Visible(s string) string {
+	var b []byte
+	done := 0
+	for i := 0; i < len(s); {
+		r, size := utf8.DecodeRuneInString(s[i:])
+		switch {
+		case r == utf8.RuneError && size == 1:
+			b, done = fmt.Appendf(append(b, s[done:i]...), `\x%02x`, s[i]), i+size
+		case r != '\n' && r != '\t' && !unicode.IsGraphic(r):
+			b, done = appendRune(append(b, s[done:i]...), r), i+size
+		}
+		i += size
+	}
+	if done == 0 {
+		return s
+	}
+	return string(append(b, s[done:]...))
+}
+
+// appendRune appends the JSON escape of r.
+func appendRune(b []byte, r rune) []byte {
+	switch r {
+	case '\n':
+		return append(b, `\n`...)
+	case '\r':
+		return append(b, `\r`...)
+	case '\t':
+		return append(b, `\t`...)
+	}
+	for _, unit := range utf16.AppendRune(nil, r) {
+		b = fmt.Appendf(b, `\u%04x`, unit)
+	}
+	return b
+}
+
+var oneLine = strings.NewReplacer("\n", `\n`, "\t", " ")
+
+// Line escapes a field that is part of one line on a terminal: it cannot start another line.
+func Line(s string) string { return oneLine.Replace(Visible(s)) }
+
+var (
+	message  = strings.NewReplacer("%", "%25", "\n", "%0A")
+	property = strings.NewReplacer("%", "%25", "\n", "%0A", ":", "%3A", ",", "%2C")
+)
+
+// GitHub escapes the message of a GitHub Actions workflow command.
+func GitHub(s string) string { return message.Replace(Terminal(s)) }
+
+// GitHubProperty escapes a property of a workflow command, such as its file or title.
+func GitHubProperty(s string) string { return property.Replace(Terminal(s)) }
+
+var (
+	inline = strings.NewReplacer(
+		`\`, `\\`, "`", "\\`", "*", `\*`, "_", `\_`, "~", `\~`, "[", `\[`, "]", `\]`, "|", `\|`, "#", `\#`, "$", `\$`,
+		"<", "&lt;", "&", "&amp;",
+		"://", `\://`, "www.", `www\.`, // GitHub links these without brackets
+	)
+	// blockStart matches up to the character that would start a quote, a list, a rule or a workflow command.
+	blockStart = regexp.MustCompile(`^(?:[>:]|[-+=]+(?: |$)|\d+[.)](?: |$))`)
+)
+
+// Markdown escapes text for a paragraph, a heading, a list item or a table cell. The result is one line.
+func Markdown(s string) string {
+	s = inline.Replace(Visible(strings.Join(strings.Fields(s), " ")))
+	if !blockStart.MatchString(s) {
+		return s
+	}
+	rest := strings.TrimLeft(s, "0123456789")
+	return s[:len(s)-len(rest)] + `\` + rest
+}
+
+// MarkdownBlock returns a fenced code block that s cannot close.
+func MarkdownBlock(s string) string {
+	s = Terminal(strings.TrimRight(s, "\n"))
+	longest, run := 2, 0
+	for _, r := range s {
+		if run++; r != '`' {
+			run = 0
+		}
+		longest = max(longest, run)
+	}
+	fence := strings.Repeat("`", longest+1)
+	return fence + "\n" + s + "\n" + fence + "\n"
+}
+
+// HTML escapes the text of an element or a quoted attribute in HTML, SVG or other XML.
+func HTML(s string) string { return html.EscapeString(Visible(s)) }
+
+var (
+	oneRow = strings.NewReplacer("\n", `\n`, "\t", `\t`)
+	number = regexp.MustCompile(`^[-+]?(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?$`)
+)
+
+// CSV escapes a text cell before encoding/csv quotes it. A cell that a spreadsheet would evaluate
+// gets a leading apostrophe. A decimal number stays as it is.
+func CSV(s string) string {
+	s = oneRow.Replace(Visible(s))
+	first, _ := utf8.DecodeRuneInString(strings.TrimSpace(s))
+	if strings.ContainsRune("=+-@＝＋－＠", first) && !number.MatchString(s) {
+		return "'" + s
+	}
+	return s
+}
+
+var label = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
+
+// OpenMetrics escapes a label value or a help text.
+func OpenMetrics(s string) string { return label.Replace(Visible(s)) }
+
+// EDN returns s as a quoted EDN string on one line. A reader gets the exact text back.
+func EDN(s string) string {
+	b := append(make([]byte, 0, len(s)+2), '"')
+	for i := 0; i < len(s); {
+		r, size := utf8.DecodeRuneInString(s[i:])
+		switch {
+		case r == '"' || r == '\\':
+			b = append(b, '\\', s[i])
+		case unicode.IsControl(r):
+			b = appendRune(b, r)
+		default:
+			b = append(b, s[i:i+size]...)
+		}
+		i += size
+	}
+	return string(append(b, '"'))
+}

@@ -1,0 +1,97 @@
+package escape
+
+import (
+	"io"
+	"sync"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Terminal escapes lines for a terminal or a CI log. The result has no control characters except
+// line feeds and tabs, and no command of a CI runner. Valid JSON stays valid and keeps its value.
+func Terminal(s string) string {
+	var g guard
+	return string(g.append(nil, Visible(s)))
+}
+
+// A guard breaks up the commands of CI runners. GitHub reads "::" at the start of a line, also
+// after blanks, and "##[" anywhere in a line. Azure Pipelines reads "##vso[".
+type guard struct {
+	inLine bool // the line can no longer start with "::"
+	colon  bool // the line is blanks and one colon so far
+	hashes int  // 2 after "##" and any letters
+}
+
+// append appends s to b. It escapes the character that would complete a command's prefix, so it
+// never has to hold text back.
+func (g *guard) append(b []byte, s string) []byte {
+	for _, r := range s {
+		if r == ':' && g.colon || r == '[' && g.hashes == 2 {
+			b = appendRune(b, r)
+		} else {
+			b = utf8.AppendRune(b, r)
+		}
+		switch {
+		case r == '\n':
+			*g = guard{}
+			continue
+		case unicode.IsMark(r): // the runner's string comparison can ignore these
+			continue
+		case r == '#':
+			g.hashes = min(g.hashes+1, 2)
+		case g.hashes < 2 || !unicode.IsLetter(r):
+			g.hashes = 0
+		}
+		g.colon = r == ':' && !g.inLine
+		g.inLine = g.inLine || !unicode.IsSpace(r)
+	}
+	return b
+}
+
+// A Writer applies [Terminal] to a stream, however the stream is split into writes. It is safe for
+// concurrent use.
+type Writer struct {
+	mu      sync.Mutex
+	to      io.Writer
+	guard   guard
+	partial []byte // the first bytes of a character that the next write completes
+}
+
+// NewWriter returns a Writer that writes to w.
+func NewWriter(w io.Writer) *Writer { return &Writer{to: w} }
+
+func (w *Writer) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s := string(w.partial) + string(p)
+	end := len(s)
+	for i := max(len(s)-utf8.UTFMax+1, 0); i < len(s); i++ {
+		if !utf8.FullRuneInString(s[i:]) {
+			end = i
+			break
+		}
+	}
+	w.partial = append(w.partial[:0], s[end:]...)
+	if _, err := w.to.Write(w.guard.append(nil, Visible(s[:end]))); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+// Raw returns a writer that bypasses the escaping of w if w is a [Writer], and w otherwise. It is
+// for brownout's own colours, workflow commands and binary data. The caller escapes the rest.
+func Raw(w io.Writer) io.Writer {
+	if e, ok := w.(*Writer); ok {
+		return raw{e}
+	}
+	return w
+}
+
+type raw struct{ w *Writer }
+
+func (r raw) Write(p []byte) (int, error) {
+	r.w.mu.Lock()
+	defer r.w.mu.Unlock()
+	r.w.guard = guard{} // raw text may have ended the line
+	return r.w.to.Write(p)
+}
