@@ -1,0 +1,103 @@
+package fault
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/run"
+)
+
+// Findings collect what keeps a meter from verifying a fault. They separate evidence against the fault from a lack of
+// evidence: only the first is a no.
+type Findings struct {
+	against, lacking finding
+	needs            time.Duration
+}
+
+// A finding is some sentences and the first cause that one of them named.
+type finding struct {
+	words []string
+	cause run.Cause
+}
+
+func (f *finding) add(c run.Cause, format string, args []any) {
+	f.words = append(f.words, fmt.Sprintf(format, args...))
+	if f.cause == "" {
+		f.cause = c
+	}
+}
+
+// Wrong records a measurement that differs from the requested one.
+func (f *Findings) Wrong(format string, args ...any) { f.against.add("", format, args) }
+
+// NoEffect records that the fault had no effect, for a known cause.
+func (f *Findings) NoEffect(c run.Cause, format string, args ...any) { f.against.add(c, format, args) }
+
+// Unknown records that the probe cannot tell, for a cause that a longer fault does not remove.
+func (f *Findings) Unknown(c run.Cause, format string, args ...any) { f.lacking.add(c, format, args) }
+
+// TooFew records that the probe has too few samples, and how long the fault has to last for enough of them.
+func (f *Findings) TooFew(needs time.Duration, format string, args ...any) {
+	f.lacking.add(run.TooShort, format, args)
+	f.needs = max(f.needs, needs)
+}
+
+// AnyWrong reports whether there is evidence against the fault.
+func (f *Findings) AnyWrong() bool { return f.against.words != nil }
+
+// Answer returns the results of [Meter.Measure] for the values and their summary: yes without findings, no with
+// evidence against the fault, and otherwise an [*UnsureError].
+func (f *Findings) Answer(values map[string]any, summary string) (Reading, Answer, error) {
+	const most = 4 // a fault on many links has a finding for each
+	words := slices.Concat(f.against.words, f.lacking.words)
+	if len(words) == 0 {
+		return Reading{Values: values}, Answer{Yes: true, Why: summary}, nil
+	}
+	if len(words) > most {
+		words = append(words[:most], fmt.Sprintf("and %d more", len(words)-most))
+	}
+	why := strings.TrimPrefix(summary+": "+strings.Join(words, "; "), ": ")
+	switch {
+	case f.against.cause != "":
+		return Reading{Values: f.against.cause.Mark(values)}, Answer{Why: why}, nil
+	case f.AnyWrong():
+		return Reading{Values: values}, Answer{Why: why}, nil
+	case f.lacking.cause == run.TooShort:
+		values = run.MarkTooShort(values, f.needs)
+	default:
+		values = f.lacking.cause.Mark(values)
+	}
+	return Reading{Values: values}, Answer{}, &UnsureError{Why: why}
+}
+
+// CannotTell returns the results of a meter that has evidence neither for a fault nor against it.
+func CannotTell(c run.Cause, values map[string]any, format string, args ...any) (Reading, Answer, error) {
+	var f Findings
+	f.Unknown(c, format, args...)
+	return f.Answer(values, "the probe cannot tell")
+}
+
+// TooShort returns the results of a meter whose fault has to last for needs before it can tell.
+func TooShort(needs time.Duration, format string, args ...any) (Reading, Answer, error) {
+	var f Findings
+	f.TooFew(needs, format, args...)
+	return f.Answer(nil, "too short to measure")
+}
+
+// LongEnough extrapolates how long a probe has to run for want samples if it got have of them in looked. It adds a
+// half, since rates vary.
+func LongEnough(looked time.Duration, have, want float64) time.Duration {
+	return time.Duration(1.5 * float64(max(looked, time.Second/2)) * max(want/max(have, 1), 1))
+}
+
+// Extend adds from..to to the spans. If the last span ended at most gap before, it grows instead, so that an operation
+// that outlasts one call of [Meter.Measure] still counts.
+func (s *Spans) Extend(from, to time.Time, gap time.Duration) {
+	if last := len(*s) - 1; last >= 0 && from.Sub((*s)[last].To) <= gap {
+		(*s)[last].To = to
+		return
+	}
+	s.Add(from, to)
+}

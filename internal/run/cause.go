@@ -1,0 +1,57 @@
+package run
+
+import "time"
+
+// A Cause says why a probe did not verify a fault or its removal, where the measured values alone do not. It is one of
+// the fault's measured values, and selects the advice. Older runs have none.
+type Cause string
+
+// Causes.
+const (
+	TooShort     Cause = "too_short"         // too few samples; see [Fault.NeedsFor]
+	NotCalled    Cause = "not_called"        // the store made no call that the fault affects
+	NotReached   Cause = "limit_not_reached" // the store, or this host, stays below the limit
+	Overlapped   Cause = "other_fault"       // another fault hides this one
+	ProbeStarved Cause = "host_busy"         // the probe or the injector got too little CPU time
+	Undone       Cause = "undone"            // something outside the run removed the fault
+)
+
+const (
+	causeKey    = "cause"
+	needsForKey = "needs_for_ns"
+)
+
+// Mark adds the cause to measured values, which may be nil, and returns them.
+func (c Cause) Mark(values map[string]any) map[string]any {
+	if values == nil {
+		values = map[string]any{}
+	}
+	values[causeKey] = string(c)
+	return values
+}
+
+// MarkTooShort adds [TooShort] to measured values, with the fault duration that gives the probe enough samples. It
+// keeps a longer duration that the values already have.
+func MarkTooShort(values map[string]any, needs time.Duration) map[string]any {
+	needs = max((needs + time.Second - 1).Truncate(time.Second), Fault{Measured: values}.NeedsFor())
+	values = TooShort.Mark(values)
+	values[needsForKey] = int64(needs)
+	return values
+}
+
+// CauseOf returns the cause among measured values, or "".
+func CauseOf(values map[string]any) Cause {
+	c, _ := values[causeKey].(string)
+	return Cause(c)
+}
+
+// NeedsFor returns how long a fault that was [TooShort] has to last, or 0.
+func (f Fault) NeedsFor() time.Duration {
+	switch v := f.Measured[needsForKey].(type) {
+	case int64:
+		return time.Duration(v)
+	case float64: // read from JSON
+		return time.Duration(v)
+	}
+	return 0
+}
