@@ -36,6 +36,9 @@ type Config struct {
 	// system, so that the device can be hurt; slowfs may be on top. See [Node.SetBlock].
 	Block string
 	Loop  bool // nodes' data is on an ext4 of their own on a loop device, to be shut down; Disk is plain
+	// Keep has slowfs journal unsynced changes from before the target's first start, so that a
+	// power loss can take what a node wrote while it started. Without it, see [Node.KeepForLoss].
+	Keep *faultfs.Keep
 
 	Journal    *undo.Journal   // every change to the host is journaled before it is made
 	Emit       func(run.Event) // told what happens, from several goroutines but never two at once; default: nobody
@@ -55,6 +58,7 @@ type Disk struct {
 	Trap        []faultfs.Op
 	Block       string
 	Loop        bool
+	Keep        *faultfs.Keep
 }
 
 // Disks of a node.

@@ -131,6 +131,9 @@ func (in *initProcess) obey(o order) (report, error) {
 			if err := in.disk.mount(backing, "/data", in.setup.Pass); err != nil {
 				return report{}, fmt.Errorf("mount disk: %w", err)
 			}
+			if k := in.setup.Keep; k != nil {
+				return report{}, in.disk.arm(*k)
+			}
 		}
 		return report{}, nil
 	case verbStart:

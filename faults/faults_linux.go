@@ -55,12 +55,18 @@ func BlockFor(fs []plan.Fault) string { return fault.DisksFor(table, fs, true).B
 // Needs says what disks the nodes must have before they start, for faults that are to be
 // played on them: see [cluster.Config].
 func Needs(fs []plan.Fault) cluster.Disk {
-	return fault.DisksFor(table, fs, !errors.Is(faultfs.Probe(), errors.ErrUnsupported))
+	return disksFor(fs, !errors.Is(faultfs.Probe(), errors.ErrUnsupported))
+}
+
+func disksFor(fs []plan.Fault, slowfs bool) cluster.Disk {
+	d := fault.DisksFor(table, fs, slowfs)
+	d.Keep = disk.KeepFor(fs)
+	return d
 }
 
 // NeedsOnPlain is [Needs] for nodes whose data shall lie on the host's file system as it is.
 func NeedsOnPlain(fs []plan.Fault) cluster.Disk {
-	d := fault.DisksFor(table, fs, false)
+	d := disksFor(fs, false)
 	if d.Disk == cluster.DiskAny {
 		d.Disk = cluster.DiskPlain
 	}

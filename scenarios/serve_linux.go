@@ -21,6 +21,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults"
 	"brownout/internal/clock"
+	"brownout/internal/faultfs"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/undo"
@@ -170,6 +171,7 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, 
 		ID: id, Dir: dir, Nodes: p.Target.Nodes, Target: target, Cache: p.Target.Downstream != nil, Exe: "/proc/self/exe",
 		Journal: journal, Emit: events.emit, Ready: wait, Seed: p.Seed, Disk: disk,
 		MTU: p.Network.MTU, Congestion: p.Network.Congestion,
+		Keep: &faultfs.Keep{Torn: true, Names: true}, // any power fault may be requested later
 	})
 	if err != nil {
 		return fmt.Errorf("start cluster: %w", err)

@@ -2,6 +2,7 @@ package disk
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -19,6 +20,7 @@ import (
 	"brownout/faults/internal/process"
 	"brownout/faults/internal/tenant"
 	"brownout/internal/faultfs"
+	"brownout/internal/plan"
 )
 
 // A powerLoss kills a node and takes from its disk what is not durable; torn
@@ -77,6 +79,19 @@ func (f *powerLoss) Bound(d fault.Dose) error {
 
 // strict says whether names are to be lost whose directory was not synced.
 func strict(d fault.Dose) bool { return d.String("names") == "synced" }
+
+// KeepFor returns what slowfs must journal from the nodes' first start on for these faults;
+// nil if none of them cuts the power.
+func KeepFor(fs []plan.Fault) (k *faultfs.Keep) {
+	for _, f := range fs {
+		if f.Kind == "disk.torn" || f.Kind == "power.loss" && f.Provider != "ext4" {
+			k = cmp.Or(k, new(faultfs.Keep))
+			k.Torn = k.Torn || f.Kind == "disk.torn"
+			k.Names = k.Names || strict(f.Params)
+		}
+	}
+	return k
+}
 
 // Prepare has the disks keep what a dose needs beyond what they do for any.
 func (f *powerLoss) Prepare(ctx context.Context, d fault.Dose) error {
