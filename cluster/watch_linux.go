@@ -44,7 +44,7 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 		}
 		for i, n := range c.nodes {
 			if errors.Is(st[i].Err, ErrNotRunning) {
-				return n.died()
+				return &NotReadyError{n.name, n.died()}
 			}
 		}
 		select {
@@ -60,7 +60,7 @@ func (c *Cluster) disagree(ctx context.Context, st []Status) error {
 	var views []string
 	for i, s := range st {
 		if s.Err != nil || !s.Ready {
-			return c.nodes[i].unready(ctx, s)
+			return &NotReadyError{s.Node, c.nodes[i].unready(ctx, s)}
 		}
 	}
 	shards := Shards(st)
@@ -77,7 +77,8 @@ func (c *Cluster) disagree(ctx context.Context, st []Status) error {
 			views = append(views, view)
 		}
 	}
-	return fmt.Errorf("the nodes agree on no leader: %w: %s", context.Cause(ctx), strings.Join(views, ", "))
+	err := fmt.Errorf("the nodes agree on no leader: %w: %s", context.Cause(ctx), strings.Join(views, ", "))
+	return &NotReadyError{Err: err}
 }
 
 // watchPoll is the time between two questions to a node about its role, and watchAfter
