@@ -1,0 +1,56 @@
+package judge
+
+import (
+	"fmt"
+
+	"brownout/internal/run"
+)
+
+// withPowerModel adds to the reason of a violation or a failure whether it needs `names: synced`.
+// Such a loss is a gap against POSIX; one under the default model happens on common file systems.
+func withPowerModel(v run.Verdict, f finding, faults []run.Fault) finding {
+	if v == run.Violation || v == run.Fail && f.kind != run.Missed {
+		f.why = join(f.why, powerModel(faults))
+	}
+	return f
+}
+
+// powerModel says which model the power losses of a run needed; "" if the run had none, or does
+// not record it.
+func powerModel(faults []run.Fault) string {
+	var measured, strict, unmeasured, common bool
+	var names string
+	for _, f := range faults {
+		if f.Kind != "power.loss" || f.Provider == "" { // no provider: it never fired
+			continue
+		}
+		synced := f.Requested["names"] == "synced"
+		only, ok := f.Measured["strict_only_n"].(float64)
+		lost, _ := f.Measured["default_lost_n"].(float64)
+		measured, strict = measured || ok, strict || synced
+		unmeasured = unmeasured || synced && !ok
+		common = common || lost > 0 || !ok || f.Provider == "ext4" // ext4 does not report what it lost
+		if only > 0 && names == "" {
+			names = fmt.Sprint(f.Measured["strict_only"])
+		}
+	}
+	const (
+		gap    = "a gap against POSIX, not a loss on common file systems"
+		repeat = "repeat with names: ordered, and if that passes, this is " + gap
+	)
+	switch {
+	case names != "" && !common:
+		return fmt.Sprintf("this needs names: synced, which took back %s; the default model loses nothing here: %s",
+			names, gap)
+	case names != "":
+		return fmt.Sprintf("this may need names: synced, which took back %s; the default model keeps that, "+
+			"but loses other unsynced changes: %s", names, repeat)
+	case unmeasured:
+		return "this may need names: synced: " + repeat
+	case strict:
+		return "this does not need names: synced: the default model loses the same, as common file systems can"
+	case measured && common:
+		return "the power loss followed the default model: common file systems can lose the same"
+	}
+	return ""
+}

@@ -1,0 +1,70 @@
+package judge
+
+import (
+	"strings"
+	"testing"
+
+	"brownout/internal/run"
+)
+
+func TestVerdictNamesThePowerModel(t *testing.T) {
+	unmeasured := func(names string) run.Fault {
+		return run.Fault{Kind: "power.loss", Provider: "fuse", Requested: map[string]any{"names": names}}
+	}
+	loss := func(names string, only, common float64) run.Fault {
+		f := unmeasured(names)
+		f.Measured = map[string]any{"strict_only_n": only, "strict_only": "n1:wal/log", "default_lost_n": common}
+		return f
+	}
+	unfired := unmeasured("synced")
+	unfired.Provider = ""
+	for _, tt := range []struct {
+		name    string
+		verdict run.Verdict
+		reason  run.Reason
+		faults  []run.Fault
+		want    string // the start of what is added
+	}{
+		{
+			"only the strict model lost something", run.Violation, run.WriteLost,
+			[]run.Fault{loss("synced", 1, 0)},
+			"; this needs names: synced, which took back n1:wal/log",
+		},
+		{
+			"both models lost something", run.Fail, run.NodeEnded,
+			[]run.Fault{loss("synced", 1, 2)},
+			"; this may need names: synced, which took back n1:wal/log",
+		},
+		{
+			"another power loss took unsynced data", run.Violation, run.WriteLost,
+			[]run.Fault{loss("ordered", 0, 1), loss("synced", 1, 0)},
+			"; this may need names: synced",
+		},
+		{
+			"the strict model took no more", run.Violation, run.WriteLost,
+			[]run.Fault{loss("synced", 0, 1)},
+			"; this does not need names: synced",
+		},
+		{
+			"the default model", run.Violation, run.WriteLost,
+			[]run.Fault{loss("ordered", 0, 1)},
+			"; the power loss followed the default model",
+		},
+		{
+			"strict, not measured", run.Violation, run.WriteLost,
+			[]run.Fault{unmeasured("synced")},
+			"; this may need names: synced: repeat",
+		},
+		{"default, not measured", run.Violation, run.WriteLost, []run.Fault{unmeasured("ordered")}, ""},
+		{"nothing was lost", run.Violation, run.NotLinearizable, []run.Fault{loss("ordered", 0, 0)}, ""},
+		{"never fired", run.Violation, run.WriteLost, []run.Fault{unfired}, ""},
+		{"a missed latency", run.Fail, run.Missed, []run.Fault{loss("synced", 1, 0)}, ""},
+		{"a pass", run.Pass, run.Held, []run.Fault{loss("synced", 1, 0)}, ""},
+	} {
+		got := withPowerModel(tt.verdict, finding{tt.reason, "why"}, tt.faults)
+		added := strings.TrimPrefix(got.why, "why")
+		if got.kind != tt.reason || !strings.HasPrefix(added, tt.want) || tt.want == "" && added != "" {
+			t.Errorf("%s: got %+v, want why%s", tt.name, got, tt.want)
+		}
+	}
+}
