@@ -113,8 +113,9 @@ const logConfig = `<configuration>
 func logName(life int) string { return fmt.Sprintf("gc-%d.log", life) }
 
 // start is what a node's shell does. ZooKeeper wants the node's number in a file beside its
-// data, where a command's files cannot be.
-const start = `[ -s /data/myid ] || echo "$0" >/data/myid; rm -f ` + adminFile + `; exec "$@"`
+// data, where a command's files cannot be. The file is synced, so that it survives a power loss.
+const start = `[ -s /data/myid ] || { echo "$0" >/data/myid; sync /data/myid /data; }; rm -f ` +
+	adminFile + `; exec "$@"`
 
 // Command implements [cluster.Target].
 func (t *Target) Command(n *cluster.Node) cluster.Command {
