@@ -1,0 +1,20 @@
+package run
+
+// CPUUse says where the time of the CPUs that the run may use went. Each field is a share, 0..1.
+type CPUUse struct {
+	Testbed float64 `json:"testbed"` // brownout itself: supervisor, load generator, client programs, wire, slowfs
+	Stolen  float64 `json:"stolen"`  // by the hypervisor
+	Idle    float64 `json:"idle"`
+}
+
+// A NoiseCause is the measurement that made a host noisy, and the threshold that it exceeded.
+type NoiseCause struct {
+	Metric string  `json:"metric"` // foreign_cpu, stolen_cpu, testbed_cpu or disk_stalled
+	Period string  `json:"period"` // a phase, or "from … to …"
+	Start  int64   `json:"start_ns"`
+	End    int64   `json:"end_ns"`
+	Share  float64 `json:"share"` // measured in the period, 0..1
+	Limit  float64 `json:"limit"`
+	// Expectation is the one that the noise made inconclusive; "" if the limit holds for a whole phase.
+	Expectation string `json:"expectation,omitempty"`
+}
