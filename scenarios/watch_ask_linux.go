@@ -31,6 +31,7 @@ func (w *watcher) ask(ctx context.Context) error {
 	to := workload.Cluster{Shards: shardsOf(w.target), Prefer: "leader", Options: options, Connect: func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return netns.Dial(ctx, w.cluster.ClientNetNS(), network, addr)
 	}}
+	to.LeaderOf = leaderOf(w.target, w.cluster)
 	for _, n := range w.cluster.Nodes() {
 		to.Endpoints = append(to.Endpoints, workload.Endpoint{Node: n.Name(), Addr: cluster.ClientAddr(w.target, n)})
 	}

@@ -1,39 +1,67 @@
 package history
 
 import (
+	"math"
 	"strings"
 )
 
-// filler pads values to their size on the wire. No token holds it.
+// filler ends a token on the wire and is the compressible part of its padding. No token holds it.
 const filler = '~'
+
+// symbols make up random padding. URLs, JSON, SQL and shells need no escape for them. A symbol
+// holds 6 bits: an entropy coder shrinks random padding to 3/4, and LZ4 or Snappy not at all.
+const symbols = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 
 // maxElement bounds the size of one appended element: appends grow a value, so
 // padding each to the full size would test the network, not the store.
 const maxElement = 16
 
-// Pad returns token padded to size bytes, or token itself if it is longer. The
-// history holds tokens, the wire holds padded ones.
-func Pad(token string, size int) string {
-	if len(token) >= size {
-		return token
-	}
-	return token + strings.Repeat(string(filler), size-len(token))
+// A Padding turns the tokens of a history into the values on the wire, and back.
+//
+// Stored runs are traced by a hash of the padded value, so the bytes of a padding never change.
+type Padding struct {
+	Size int // of a value on the wire, in bytes
+	// Compression is the ratio by which padding compresses: 1/Compression of it is random, the
+	// rest is filler. 0 means filler alone, as in plans that do not have the setting.
+	Compression float64
 }
 
-// PadElement returns an appended element as put on the wire.
-func PadElement(token string, size int) string { return Pad(token, min(size, maxElement)) }
+// Pad returns token padded to the size, or token itself if it is longer. The random
+// part is a function of the token.
+func (p Padding) Pad(token string) string {
+	if len(token) >= p.Size {
+		return token
+	}
+	var b strings.Builder
+	b.Grow(p.Size)
+	b.WriteString(token)
+	b.WriteByte(filler)
+	if p.Compression >= 1 {
+		writeRandom(&b, token, int(math.Ceil(float64(p.Size-b.Len())/p.Compression)))
+	}
+	b.WriteString(strings.Repeat(string(filler), p.Size-b.Len()))
+	return b.String()
+}
 
-// Short is the inverse of [Pad] and [PadElement], and of a padded base followed
+// OnWire returns a planned value as it is sent.
+func (p Padding) OnWire(kind Kind, token string) string {
+	if kind == Append {
+		p.Size = min(p.Size, maxElement)
+	}
+	return p.Pad(token)
+}
+
+// Short is the inverse of [Padding.OnWire], and of a padded base followed
 // by any number of padded elements. A value that is not exactly what padding
 // its short form again would give is damaged, and must not look right: it is
 // returned whole, marked where it could be taken for a token.
-func Short(raw string, size int) string {
+func (p Padding) Short(raw string) string {
 	base, rest := raw, ""
 	if i := strings.IndexByte(raw, '+'); i >= 0 {
 		base, rest = raw[:i], raw[i:]
 	}
-	short := strings.TrimRight(base, string(filler))
-	if raw == "" || base != "" && (!isToken(short, "vx") || Pad(short, size) != base) {
+	short, _, _ := strings.Cut(base, string(filler))
+	if raw == "" || base != "" && (!isToken(short, "vx") || p.Pad(short) != base) {
 		return damaged(raw)
 	}
 	if rest == "" {
@@ -47,13 +75,37 @@ func Short(raw string, size int) string {
 			element = rest[:i+1]
 		}
 		rest = rest[len(element):]
-		token := strings.TrimRight(element, string(filler))
-		if !isToken(token[1:], "a") || PadElement(token, size) != element {
+		token, _, _ := strings.Cut(element, string(filler))
+		if !isToken(token[1:], "a") || p.OnWire(Append, token) != element {
 			return damaged(raw)
 		}
 		b.WriteString(token)
 	}
 	return b.String()
+}
+
+// writeRandom writes n symbols from a SplitMix64 stream, seeded with the token's FNV-1a hash.
+func writeRandom(b *strings.Builder, token string, n int) {
+	state := uint64(14695981039346656037)
+	for _, c := range []byte(token) {
+		state = (state ^ uint64(c)) * 1099511628211
+	}
+	const perDraw = 10 // symbols of 6 bits in 64
+	var chunk [16 * perDraw]byte
+	for ; n > 0; n -= len(chunk) {
+		part := min(n, len(chunk))
+		for at := 0; at < part; at += perDraw {
+			state += 0x9e3779b97f4a7c15
+			x := (state ^ state>>30) * 0xbf58476d1ce4e5b9
+			x = (x ^ x>>27) * 0x94d049bb133111eb
+			x ^= x >> 31
+			for i := range perDraw {
+				chunk[at+i] = symbols[x&63]
+				x >>= 6
+			}
+		}
+		b.Write(chunk[:part])
+	}
 }
 
 func damaged(raw string) string {
@@ -74,12 +126,4 @@ func isToken(s, letters string) bool {
 		}
 	}
 	return true
-}
-
-// OnWire returns a planned value as it is sent.
-func OnWire(kind Kind, token string, size int) string {
-	if kind == Append {
-		return PadElement(token, size)
-	}
-	return Pad(token, size)
 }

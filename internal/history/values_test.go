@@ -31,7 +31,7 @@ func TestShortGivesBackOnlyWhatPaddingMade(t *testing.T) {
 		{"a foreign value", "hello", 32, "damaged:hello"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := Short(tt.raw, tt.size); got != tt.want {
+			if got := (Padding{Size: tt.size}).Short(tt.raw); got != tt.want {
 				t.Errorf("Short(%q, %d) = %q, want %q", tt.raw, tt.size, got, tt.want)
 			}
 		})
@@ -41,14 +41,16 @@ func TestShortGivesBackOnlyWhatPaddingMade(t *testing.T) {
 // FuzzShort: whatever comes from the wire either is exactly the padded form of
 // what Short returns, or Short's answer is no token.
 func FuzzShort(f *testing.F) {
-	f.Add("v1~~~~~~", 8)
-	f.Add("v1~~~~~~+a22~~~~+a23~~~~", 8)
-	f.Add("+a1", 0)
-	f.Fuzz(func(t *testing.T, raw string, size int) {
+	f.Add("v1~~~~~~", 8, uint8(0))
+	f.Add("v1~~~~~~+a22~~~~+a23~~~~", 8, uint8(0))
+	f.Add("+a1", 0, uint8(0))
+	f.Add(Padding{8, 1}.Pad("v1")+Padding{8, 1}.Pad("+a2"), 8, uint8(1))
+	f.Fuzz(func(t *testing.T, raw string, size int, ratio uint8) {
 		if size < 0 || size > 1<<12 {
 			return
 		}
-		got := Short(raw, size)
+		padding := Padding{Size: size, Compression: float64(ratio)}
+		got := padding.Short(raw)
 		if got == "" {
 			t.Fatalf("Short(%q) is empty", raw)
 		}
@@ -58,13 +60,13 @@ func FuzzShort(f *testing.F) {
 			if !isToken(parts[0], "vx") {
 				return
 			}
-			again.WriteString(Pad(parts[0], size))
+			again.WriteString(padding.Pad(parts[0]))
 		}
 		for _, p := range parts[1:] {
 			if !isToken(p, "a") {
 				return
 			}
-			again.WriteString(PadElement("+"+p, size))
+			again.WriteString(padding.OnWire(Append, "+"+p))
 		}
 		if again.String() != raw {
 			t.Fatalf("Short(%q, %d) = %q looks right, but pads to %q", raw, size, got, again.String())

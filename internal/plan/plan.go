@@ -109,6 +109,10 @@ type Load struct {
 	Backoff   time.Duration `json:"backoff_ns,omitempty"`  // before the first of them; doubles with each further one
 	Thin      []Thin        `json:"thin,omitempty"`        // by fixes, in order
 	Turns     *Turns        `json:"turns,omitempty"`       // with another load on this host; nil: it is offered all the time
+
+	// Compression is the ratio by which a value's padding compresses, 1 for none. Plans without it pad
+	// with one repeated character.
+	Compression float64 `json:"value_compression,omitempty"`
 }
 
 // Share is one kind of operation and its probability.

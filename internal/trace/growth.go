@@ -99,7 +99,7 @@ func Compare(fsys fs.FS, pairs ...Pair) ([]Growth, error) {
 		return nil, err
 	}
 	n := &Notes{}
-	if n.valueSize, err = valueSize(fsys, load); err != nil {
+	if n.padding.Size, err = valueSize(fsys, load); err != nil {
 		return nil, err
 	}
 	var spans []Span

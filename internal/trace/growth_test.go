@@ -37,7 +37,7 @@ func observed(total int, change func(due int64, n1, n2, n3 []stages.Record, op *
 			return r
 		}
 		put := about(stages.Request, stages.NoPeer, 50, 60, 65, 70, 0, 0, 420, 430, 440)
-		put.A, put.T[4], put.T[5] = stages.Hash("k", history.OnWire(op.Kind, value, 8)), 0, 0
+		put.A, put.T[4], put.T[5] = stages.Hash("k", history.Padding{Size: 8}.OnWire(op.Kind, value)), 0, 0
 		n1 := []stages.Record{
 			put, about(stages.Encode, stages.NoPeer, 70, 75), about(stages.Store, stages.NoPeer, 80, 85, 90, 190, 200),
 			about(stages.Send, 1, 205, 210, 380), about(stages.Send, 2, 205, 210, 400), about(stages.Apply, stages.NoPeer, 405, 410, 415, 407),

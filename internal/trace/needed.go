@@ -23,7 +23,7 @@ func (s *spans) has(received, answered int64) bool {
 func (n *Notes) hash(op *history.Op) uint64 {
 	value := ""
 	if op.Value != nil {
-		value = history.OnWire(op.Kind, *op.Value, n.valueSize)
+		value = n.padding.OnWire(op.Kind, *op.Value)
 	}
 	return stages.Hash(op.Key, value)
 }

@@ -29,21 +29,21 @@ var ErrNoNotes = errors.New("the nodes of this run noted no stages")
 
 // Notes are what the nodes of a run noted of some operations, in run time.
 type Notes struct {
-	Ops       []history.Op // that are looked at, in the history's order
-	Events    []run.Event
-	periods   []Period
-	chosen    chosen
-	nodes     map[string]*node
-	valueSize int // of the workload: values are padded to it on the wire
-	byHash    map[uint64][]request
-	entries   map[entry]int // how many requests were noted of it
-	lost      uint64
-	host      []busy // by time
-	zero      time.Time
-	rough     bool                        // zero is a guess
-	live      bool                        // of one operation just now, see [Live]
-	sharded   bool                        // there are several Raft groups
-	each      func(*node, *stages.Record) // also gets every note, once; nil: nothing does
+	Ops     []history.Op // that are looked at, in the history's order
+	Events  []run.Event
+	periods []Period
+	chosen  chosen
+	nodes   map[string]*node
+	padding history.Padding // of the workload's values on the wire
+	byHash  map[uint64][]request
+	entries map[entry]int // how many requests were noted of it
+	lost    uint64
+	host    []busy // by time
+	zero    time.Time
+	rough   bool                        // zero is a guess
+	live    bool                        // of one operation just now, see [Live]
+	sharded bool                        // there are several Raft groups
+	each    func(*node, *stages.Record) // also gets every note, once; nil: nothing does
 }
 
 // A position is where an entry is: in the log of one Raft group.
@@ -113,7 +113,7 @@ func Read(fsys fs.FS, pick Pick, overview bool) (*Notes, error) {
 	if _, err := notesOf(fsys); err != nil {
 		return nil, err
 	}
-	if n.valueSize, err = valueSize(fsys, load); err != nil {
+	if n.padding.Size, err = valueSize(fsys, load); err != nil {
 		return nil, err
 	}
 	for picks := firstPicks(pick); ; picks *= 8 {

@@ -51,20 +51,20 @@ func (l *load) work(ctx context.Context, slot int) {
 
 // prepare makes an operation of a planned one.
 func (c *caller) prepare(row plan.Row) history.Request {
-	size := c.spec.Load.ValueSize
+	padding := c.spec.padding()
 	c.op = history.Op{ID: row.Op, Client: int(c.names[c.slot]), Key: row.Key, Kind: history.Kind(row.Kind)}
 	req := history.Request{Kind: c.op.Kind, Key: c.op.Key}
 	if row.Value != "" {
 		c.value = row.Value
-		c.op.Value, req.Value = &c.value, history.OnWire(c.op.Kind, c.value, size)
+		c.op.Value, req.Value = &c.value, padding.OnWire(c.op.Kind, c.value)
 	}
 	if c.op.Kind == history.CAS {
 		var there bool
 		if req.Expect, there = c.seen.get(c.op.Key); !there {
-			req.Expect = history.Pad(neverWritten, size)
+			req.Expect = padding.Pad(neverWritten)
 			c.expect = neverWritten
 		} else {
-			c.expect = history.Short(req.Expect, size)
+			c.expect = padding.Short(req.Expect)
 		}
 		c.op.Expect = &c.expect
 	}

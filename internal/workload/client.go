@@ -43,7 +43,14 @@ type Cluster struct {
 	Options   map[string]string // what this target tells its clients, see cluster.Speaker
 	// Connect opens connections, for clients outside of the clients' namespace; nil for those in it.
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)
+	// LeaderOf asks a node for the leader where the clients' protocol cannot; nil where it can.
+	LeaderOf LeaderOf
+	// Final marks the clients of the final reads, which ignore settings that send reads to replicas.
+	Final bool
 }
+
+// A LeaderOf returns the name of the node that a node takes for the leader, "" for none.
+type LeaderOf func(ctx context.Context, node string) (leader string, err error)
 
 // A Dialer makes clients.
 type Dialer interface {
@@ -56,15 +63,19 @@ type Costly interface {
 	MostClients() int
 }
 
-// A Warmer is a client that takes its time before it can do anything.
+// A Warmer is a client that connects before its first operation, so that no latency includes its start.
 type Warmer interface {
 	// Warm returns when the client is ready.
 	Warm(ctx context.Context) error
 }
 
+// warmAtOnce bounds the clients that connect at the same time: a server's accept queue is short.
+const warmAtOnce = 64
+
 // warm waits until all of some clients are ready.
 func warm(ctx context.Context, clients []Client) error {
 	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(warmAtOnce)
 	for _, c := range clients {
 		if w, ok := c.(Warmer); ok {
 			g.Go(func() error { return w.Warm(ctx) })

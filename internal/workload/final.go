@@ -56,10 +56,12 @@ func (p *pool) finalReads(ctx context.Context, d Dialer, keys []string, within t
 	if c, ok := d.(Costly); ok && c.MostClients() > 0 {
 		most = min(most, c.MostClients())
 	}
+	// Reads go to the leader, whatever the load preferred: they must be linearizable.
+	to := p.spec.cluster("leader")
+	to.Final = true
 	unread := make([][]string, min(len(keys), most))
 	for i := range unread {
-		// Reads go to the leader, whatever the load preferred: they must be linearizable.
-		c, err := d.Dial(ctx, p.spec.cluster("leader"))
+		c, err := d.Dial(ctx, to)
 		if err != nil {
 			cancel()
 			readers.Wait()

@@ -385,7 +385,7 @@ func (p *pool) fill(op *history.Op, rep history.Reply, result *string) {
 	switch op.Outcome {
 	case history.OK:
 		if rep.Found != nil && (op.Kind == history.Get || op.Kind == history.CAS) {
-			*result = history.Short(*rep.Found, p.spec.Load.ValueSize)
+			*result = p.spec.padding().Short(*rep.Found)
 			op.Result = result
 		}
 		op.Swapped = rep.Swapped
@@ -483,10 +483,11 @@ func (p *pool) calibrate(ctx context.Context, d time.Duration) (float64, error) 
 				kind := history.Kind(row.Kind)
 				req := history.Request{Kind: kind, Key: "cal" + row.Key[1:]}
 				if row.Value != "" {
-					req.Value = history.OnWire(kind, row.Value, p.spec.Load.ValueSize)
+					// A token of its own: a store that deduplicates must not know the load's values already.
+					req.Value = p.spec.padding().OnWire(kind, "c"+row.Value)
 				}
 				if kind == history.CAS {
-					req.Expect = history.Pad(neverWritten, p.spec.Load.ValueSize)
+					req.Expect = p.spec.padding().Pad(neverWritten)
 				}
 				rep := p.ask(c, call, req)
 				if part := int64(parts * (p.clock.Now() - start) / d); rep.Outcome == history.OK && part < parts {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"brownout/internal/history"
 	"brownout/internal/plan"
 )
 
@@ -24,11 +25,18 @@ type Spec struct {
 	Spool     string            `json:"spool"`   // path of history.bin
 	History   string            `json:"history"` // path of history.jsonl
 	Watch     bool              `json:"watch"`   // look for contradictions while the load goes on, and end it with the first
+
+	leaderOf LeaderOf // see [Cluster.LeaderOf]; set in the load generator's process
 }
 
 // cluster is what clients are told that prefer some nodes.
 func (s Spec) cluster(prefer string) Cluster {
-	return Cluster{Endpoints: s.Endpoints, Shards: s.Shards, Prefer: prefer, Options: s.Options}
+	return Cluster{Endpoints: s.Endpoints, Shards: s.Shards, Prefer: prefer, Options: s.Options, LeaderOf: s.leaderOf}
+}
+
+// padding is how the load's values are sent.
+func (s Spec) padding() history.Padding {
+	return history.Padding{Size: s.Load.ValueSize, Compression: s.Load.Compression}
 }
 
 // maxClients bounds the connections of a load: each is a goroutine and a file.

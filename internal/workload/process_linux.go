@@ -38,11 +38,15 @@ const (
 // a reply of the same number, in any order.
 type call struct {
 	ID     int64         `json:"id"`
-	Verb   string        `json:"verb"` // dial, calibrate, run, end, stop, final, finish
+	Verb   string        `json:"verb"` // dial, calibrate, run, end, stop, final, finish, role
 	Spec   *Spec         `json:"spec,omitempty"`
 	Keys   []string      `json:"keys,omitempty"`
 	Within time.Duration `json:"within_ns,omitempty"`
 	End    time.Duration `json:"end_ns,omitempty"`
+
+	Roles    bool        `json:"roles,omitempty"`    // the supervisor answers questions for the leader
+	Question int64       `json:"question,omitempty"` // of role: the question that Role answers
+	Role     *roleAnswer `json:"role,omitempty"`
 }
 
 // An answer is one line from the load generator; number 0 is news.
@@ -53,6 +57,9 @@ type answer struct {
 	Report  *Report `json:"report,omitempty"`
 	Back    *Back   `json:"back,omitempty"`
 	News
+
+	RoleOf   string `json:"role_of,omitempty"` // the node that the supervisor shall ask for the leader
+	Question int64  `json:"question,omitempty"`
 }
 
 // A Generator is the load generator's process, seen from its supervisor.
@@ -73,6 +80,7 @@ type Generator struct {
 	finished bool
 	running  int64       // the call of the run, 0 if none
 	bound    *time.Timer // ends a run that hangs
+	leaderOf LeaderOf
 }
 
 // Start starts the load generator in a network namespace (nil: in our own). It
@@ -163,6 +171,9 @@ func (g *Generator) read() {
 		if a.Progress != nil {
 			g.progress = *a.Progress
 		}
+		if a.RoleOf != "" {
+			go g.answerRole(g.leaderOf, a.RoleOf, a.Question)
+		}
 		if a.Violation != nil {
 			select {
 			case g.found <- *a.Violation:
@@ -190,7 +201,7 @@ func (g *Generator) send(c call) (int64, chan answer, error) {
 		return 0, nil, g.gone()
 	}
 	g.next++
-	c.ID = g.next
+	c.ID, c.Roles = g.next, g.leaderOf != nil
 	b, err := json.Marshal(c)
 	if err != nil {
 		return 0, nil, fmt.Errorf("ask load generator: %w", err)
@@ -488,6 +499,7 @@ type service struct {
 	conn  *os.File
 	outMu sync.Mutex
 	jobs  sync.WaitGroup
+	roles roleQuestions
 
 	mu    sync.Mutex // of what follows; the supervisor asks for one job at a time
 	busy  bool
@@ -520,6 +532,14 @@ func (s *service) serve() error {
 		}
 		if err != nil {
 			return fmt.Errorf("read call: %w", err)
+		}
+		if c.Roles && c.Spec != nil {
+			c.Spec.leaderOf = s.leaderOf
+		}
+		if c.Role != nil {
+			s.roles.answer(c.Question, *c.Role)
+			s.send(answer{ID: c.ID})
+			continue
 		}
 		if c.Verb == "stop" {
 			s.mu.Lock()

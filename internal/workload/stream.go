@@ -25,6 +25,9 @@ const (
 // MaxKeys bounds the table of the zipf distribution (8 bytes a key).
 const MaxKeys = 10_000_000
 
+// MaxCompression bounds the compression ratio of values.
+const MaxCompression = 100
+
 // Check says what is wrong with the part of a load that a [Stream] reads.
 func Check(l plan.Load) error {
 	var errs []error
@@ -39,6 +42,9 @@ func Check(l plan.Load) error {
 	}
 	if l.ValueSize < 0 {
 		errs = append(errs, fmt.Errorf("value: %d bytes is negative", l.ValueSize))
+	}
+	if l.Compression != 0 && !(l.Compression >= 1 && l.Compression <= MaxCompression) {
+		errs = append(errs, fmt.Errorf("compression: ratio %v is not in 1..%d", l.Compression, MaxCompression))
 	}
 	if l.Rate < 0 || math.IsInf(l.Rate, 0) || math.IsNaN(l.Rate) {
 		errs = append(errs, fmt.Errorf("rate: %v is not a rate", l.Rate))

@@ -1,0 +1,78 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// roleWithin bounds the supervisor's question to a node.
+const roleWithin = time.Second
+
+// A roleAnswer is the supervisor's answer to the load generator's question which node leads.
+type roleAnswer struct {
+	Leader string `json:"leader,omitempty"`
+	Error  string `json:"error,omitempty"`
+}
+
+// AnswerRoles has the supervisor ask nodes for the leader on behalf of the clients; see
+// [Cluster.LeaderOf]. It is called before the clients are made. nil leaves it to the clients.
+func (g *Generator) AnswerRoles(leaderOf LeaderOf) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.leaderOf = leaderOf
+}
+
+// answerRole answers one question of the load generator.
+func (g *Generator) answerRole(leaderOf LeaderOf, node string, question int64) {
+	ctx, cancel := context.WithTimeout(context.Background(), roleWithin)
+	defer cancel()
+	var a roleAnswer
+	var err error
+	if a.Leader, err = leaderOf(ctx, node); err != nil {
+		a.Error = err.Error()
+	}
+	_, _, _ = g.send(call{Verb: "role", Question: question, Role: &a}) // a generator that has ended needs no answer
+}
+
+// roleQuestions are the load generator's questions that the supervisor has not answered yet.
+type roleQuestions struct {
+	mu   sync.Mutex
+	last int64
+	open map[int64]chan roleAnswer
+}
+
+// leaderOf implements [LeaderOf] in the load generator's process.
+func (s *service) leaderOf(ctx context.Context, node string) (string, error) {
+	q, reply := &s.roles, make(chan roleAnswer, 1)
+	q.mu.Lock()
+	if q.open == nil {
+		q.open = map[int64]chan roleAnswer{}
+	}
+	q.last++
+	id := q.last
+	q.open[id] = reply
+	q.mu.Unlock()
+	s.send(answer{RoleOf: node, Question: id})
+	select {
+	case a := <-reply:
+		if a.Error != "" {
+			return "", errors.New(a.Error)
+		}
+		return a.Leader, nil
+	case <-ctx.Done():
+		q.answer(id, roleAnswer{})
+		return "", context.Cause(ctx)
+	}
+}
+
+// answer closes a question.
+func (q *roleQuestions) answer(id int64, a roleAnswer) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if reply := q.open[id]; reply != nil {
+		reply <- a
+		delete(q.open, id)
+	}
+}
