@@ -196,6 +196,7 @@ func (s *session) setup(ctx context.Context) error {
 		ID: s.Short, Dir: s.Dir, Nodes: s.Plan.Target.Nodes, Target: s.target, Cache: s.Plan.Target.Downstream != nil, Exe: s.Exe,
 		Journal: s.journal, Emit: s.events.emit, Seed: s.Plan.Seed, MTU: s.Plan.Network.MTU, Congestion: s.Plan.Network.Congestion,
 		Disk: disk.Disk, Passthrough: disk.Passthrough, Trap: disk.Trap, Block: disk.Block, Loop: disk.Loop,
+		Keep: disk.Keep,
 	})
 	if err != nil {
 		return fmt.Errorf("start cluster: %w", err)
