@@ -41,6 +41,11 @@ type box struct {
 
 	remounts atomic.Int64 // see [Node.Remounts]
 
+	power  sync.Mutex      // guards the next three
+	off    bool            // see [Node.PowerOff]
+	boot   context.Context // see untilReboot
+	reboot context.CancelFunc
+
 	mu      sync.Mutex
 	seq     int
 	built   chan report // gets setup's
@@ -57,6 +62,7 @@ type life struct {
 	exit   exit          // valid then
 	cause  string        // valid then
 	expect bool          // its end was asked for; guarded by box.mu
+	exited bool          // its first process has exited; guarded by box.mu
 	ooms   uint64        // kills for memory in the node's cgroup when it was started
 	logs   [2]int64      // sizes of its logs then
 }
@@ -241,7 +247,8 @@ func (n *Node) listen() {
 		}
 		switch {
 		case r.Exit != nil:
-			n.targetEnded(*r.Exit, r.Exit.String())
+			// It waits for processes, which may wait for an order to init.
+			b.c.background.Go(func() { n.targetEnded(*r.Exit, r.Exit.String()) })
 		case r.Disk != "":
 			text := fmt.Sprintf("%s: its disk's server ended: %s", n.name, r.Disk)
 			n.emit(run.Event{Type: run.TestbedFailed, Text: text})
@@ -273,25 +280,28 @@ func (n *Node) boxEnded() {
 	n.targetEnded(exit{Signal: syscall.SIGKILL}, "its box ended")
 }
 
-// targetEnded records an end and wakes who waits for it.
+// targetEnded handles the exit of the target's first process. The node counts as running
+// until its last process is gone.
 func (n *Node) targetEnded(e exit, cause string) {
 	b := &n.box
 	b.mu.Lock()
 	t := b.target
-	b.mu.Unlock()
-	if t == nil {
+	if t == nil || t.exited {
+		b.mu.Unlock()
 		return
 	}
+	t.exited = true
+	expect := t.expect
+	b.mu.Unlock()
 	if e.Signal == syscall.SIGKILL {
 		if ooms, err := b.group.OOMKills(); err == nil && ooms > t.ooms {
 			cause += " " + run.OutOfMemory
 		}
 	}
 	// What it left running goes with it: a restart must not meet its own past.
-	_ = b.group.Kill()
+	n.killLeftovers()
 	b.mu.Lock()
 	t.exit, t.cause = e, cause
-	expect := t.expect
 	b.target, b.last = nil, t
 	b.mu.Unlock()
 	if !b.c.goingDown() {
@@ -359,7 +369,7 @@ func (n *Node) Lives() int {
 const startGrace = 5 * time.Second
 
 // Start runs the target and returns when its program was executed; see
-// [Node.WaitReady]. It is an error if it runs already.
+// [Node.WaitReady]. It is an error if it runs already. A node without power is powered on.
 func (n *Node) Start(ctx context.Context) error {
 	b := &n.box
 	cmd := b.c.cfg.Target.Command(n)
@@ -379,7 +389,11 @@ func (n *Node) Start(ctx context.Context) error {
 	answer, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(startGrace, func() { cancel(context.Cause(ctx)) }) })()
-	r, err := b.call(answer, order{Verb: verbStart, Run: &cmd, Offset: offset})
+	var r report
+	err := n.PowerOn() // after the start was counted: a probe takes an earlier reply for a failed fault
+	if err == nil {
+		r, err = b.call(answer, order{Verb: verbStart, Run: &cmd, Offset: offset})
+	}
 	if err != nil {
 		b.mu.Lock()
 		if b.target == t {
@@ -403,8 +417,8 @@ func (n *Node) ShiftClocks(offset time.Duration) {
 	n.box.offset = offset
 }
 
-// Kill sends the target a signal that ends it, waits for its end, and reports
-// that end as expected. SIGKILL goes to all processes of the target at once.
+// Kill sends the target a signal that ends it, waits until its last process is gone, and
+// reports that end as expected. SIGKILL goes to all processes of the target at once.
 func (n *Node) Kill(ctx context.Context, sig syscall.Signal) error {
 	t, err := n.end(ctx, sig)
 	if err != nil {
@@ -447,16 +461,22 @@ func (n *Node) end(ctx context.Context, sig syscall.Signal) (*life, error) {
 		return t, b.group.Kill()
 	}
 	_, err := b.call(ctx, order{Verb: verbSignal, Signal: sig})
+	if err != nil && err.Error() == syscall.ESRCH.Error() { // its first process has just exited
+		err = nil
+	}
 	return t, err
 }
 
 // stopGrace is what a target has to end by itself.
 const stopGrace = 5 * time.Second
 
-// Stop ends the target with SIGTERM, and with SIGKILL if it takes more than 5 s
-// or ctx ends. Stopping what does not run is no error.
-func (n *Node) Stop(ctx context.Context) error {
-	term, cancel := context.WithTimeout(ctx, stopGrace)
+// Stop is [Node.Terminate] with a grace period of 5 s.
+func (n *Node) Stop(ctx context.Context) error { return n.Terminate(ctx, stopGrace) }
+
+// Terminate ends the target with SIGTERM, and with SIGKILL if it takes longer than grace
+// or ctx ends. It is no error if the target does not run.
+func (n *Node) Terminate(ctx context.Context, grace time.Duration) error {
+	term, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
 	err := n.Kill(term, syscall.SIGTERM)
 	if err == nil || errors.Is(err, ErrNotRunning) {
@@ -483,7 +503,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	t := b.target
 	b.mu.Unlock()
 	if t == nil {
-		return fmt.Errorf("%s: %w", n.name, ErrNotRunning)
+		return &NotReadyError{n.name, fmt.Errorf("%s: %w", n.name, ErrNotRunning)}
 	}
 	for {
 		st := n.status(ctx)
@@ -493,9 +513,9 @@ func (n *Node) WaitReady(ctx context.Context) error {
 		}
 		select {
 		case <-t.done:
-			return n.died()
+			return &NotReadyError{n.name, n.died()}
 		case <-ctx.Done():
-			return n.unready(ctx, st)
+			return &NotReadyError{n.name, n.unready(ctx, st)}
 		case <-tick.C:
 		}
 	}

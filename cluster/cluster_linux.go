@@ -171,7 +171,10 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 		if ctx.Err() != nil {
 			return nil // whoever failed says why
 		}
-		s := setup{Name: n.name, Dir: n.dir, Disk: c.cfg.Disk, Pass: c.cfg.Passthrough, Trap: c.cfg.Trap, Loop: c.cfg.Loop, Hosts: names, Show: furniture.Show, Image: furniture.Image}
+		s := setup{
+			Name: n.name, Dir: n.dir, Disk: c.cfg.Disk, Pass: c.cfg.Passthrough, Trap: c.cfg.Trap, Loop: c.cfg.Loop,
+			Keep: c.cfg.Keep, Hosts: names, Show: furniture.Show, Image: furniture.Image,
+		}
 		if uid != 0 {
 			s.UID = uid + i
 		}

@@ -256,6 +256,12 @@ func (s *Switch) wireUp(ctx context.Context, p *port, tenant *os.File) error {
 	if p.eth0, err = p.conn.Index(tenantDevice); err != nil {
 		return err
 	}
+	if s.steer != nil {
+		// The hook for mute. Adding it to a device that is up would drop frames for a while.
+		if err := p.conn.Ingress(p.eth0); err != nil {
+			return err
+		}
+	}
 	const loopback = 1
 	steps := []func() error{
 		func() error { return p.conn.Up(loopback) },

@@ -86,6 +86,11 @@ func (s *Socket) open(ip netip.Addr, buffer int) error {
 	return nil
 }
 
+// MarkProbe gives the socket the [netns.ProbeMark].
+func (s *Socket) MarkProbe() error {
+	return unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_MARK, netns.ProbeMark)
+}
+
 // Addr is where datagrams for this socket go.
 func (s *Socket) Addr() netip.AddrPort { return s.addr }
 

@@ -77,9 +77,30 @@ func (s *Socket) Listening() (addrs []netip.AddrPort, err error) {
 	return addrs, err
 }
 
+// Closing returns the connections that this end has closed and the kernel still keeps.
+func (s *Socket) Closing() (conns []Conn, err error) {
+	const states = 1<<4 | 1<<5 | 1<<6 | 1<<9 | 1<<11 // FIN_WAIT1, FIN_WAIT2, TIME_WAIT, LAST_ACK, CLOSING
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	err = s.dump(states, func(c Conn, _ bool) { conns = append(conns, c) })
+	return conns, err
+}
+
 // list returns the connections in some states.
-func (s *Socket) list(states uint32) ([]Conn, error) {
-	var conns []Conn
+func (s *Socket) list(states uint32) (conns []Conn, err error) {
+	err = s.dump(states, func(c Conn, hasInfo bool) {
+		if hasInfo {
+			conns = append(conns, c)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return conns, nil
+}
+
+// dump calls f for each socket in some states.
+func (s *Socket) dump(states uint32, f func(c Conn, hasInfo bool)) error {
 	// The older question is answered for IPv4 and IPv6 at once. The kernel walks the host's whole
 	// table of connections for each, whatever the namespace holds.
 	req := make([]byte, oldReqSize)
@@ -87,15 +108,15 @@ func (s *Socket) list(states uint32) ([]Conn, error) {
 	binary.NativeEndian.PutUint32(req[52:], states)
 	err := s.ask(getTCP, unix.NLM_F_DUMP, req, func(body []byte) error {
 		c, ok, err := parseConn(body)
-		if ok {
-			conns = append(conns, c)
+		if err == nil {
+			f(c, ok)
 		}
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("ask sock_diag: %w", err)
+		return fmt.Errorf("ask sock_diag: %w", err)
 	}
-	return conns, nil
+	return nil
 }
 
 const (

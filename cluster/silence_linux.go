@@ -1,0 +1,154 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"slices"
+
+	"brownout/internal/sys/bpf"
+	"brownout/internal/sys/netns"
+	"brownout/internal/sys/tcpdiag"
+)
+
+// PowerOff makes the node as silent as a machine without power, until its next
+// [Node.Start]. No frame leaves it: no data, no FIN or RST for the sockets of processes
+// that are killed afterwards, and no reply of its kernel. Frames that it sent before still
+// arrive. PowerOff does not kill the node's processes.
+//
+// Sockets with [netns.ProbeMark] are exempt. They belong to the probes of network faults,
+// which measure a link whether or not the machine at its end has power.
+func (n *Node) PowerOff() error {
+	b := &n.box
+	b.power.Lock()
+	defer b.power.Unlock()
+	if b.off {
+		return nil
+	}
+	if err := b.c.sw.mute(n.index, true); err != nil {
+		return fmt.Errorf("power off %s: %w", n.name, err)
+	}
+	b.off = true
+	return nil
+}
+
+// PowerOn ends a [Node.PowerOff]. The node has forgotten the connections of its old
+// processes, so it answers their next segment with RST, as a rebooted machine does.
+func (n *Node) PowerOn() error {
+	b := &n.box
+	b.power.Lock()
+	defer b.power.Unlock()
+	if !b.off {
+		return nil
+	}
+	err := n.dropOrphans() // first: the kernel sends RST for each
+	if errors.Is(err, errors.ErrUnsupported) {
+		b.c.note("power", "closed sockets of a node outlive its power loss: "+err.Error())
+		err = nil
+	}
+	if err == nil {
+		err = b.c.sw.mute(n.index, false)
+	}
+	if err != nil {
+		return fmt.Errorf("power on %s: %w", n.name, err)
+	}
+	b.off = false
+	if b.boot != nil {
+		b.reboot()
+		b.boot = nil
+	}
+	return nil
+}
+
+// dropOrphans destroys the TCP sockets that the kernel is still closing for processes that
+// are gone. They would retransmit their queued data and their FIN.
+func (n *Node) dropOrphans() error {
+	diag, err := tcpdiag.Open(n.NetNS())
+	if err != nil {
+		return err
+	}
+	defer diag.Close()
+	conns, err := diag.Closing()
+	if err != nil {
+		return err
+	}
+	var unsupported error // older kernels destroy sockets in all states but TIME_WAIT
+	for _, c := range conns {
+		switch err := diag.Destroy(c); {
+		case errors.Is(err, errors.ErrUnsupported):
+			unsupported = err
+		case err != nil && !errors.Is(err, fs.ErrNotExist):
+			return err
+		}
+	}
+	return unsupported
+}
+
+// mute starts or stops dropping the frames that a port's tenant sends. They are dropped at
+// the tenant's own device, so the rules of pairs and the frames in transit are not affected.
+// Without eBPF, the port leaves the bridge.
+func (s *Switch) mute(index int, on bool) error {
+	s.mu.Lock()
+	p := s.ports[index]
+	s.mu.Unlock()
+	switch {
+	case p == nil:
+		return fmt.Errorf("nothing is connected to port %d", index)
+	case s.steer == nil && on:
+		return s.conn.SetBridge(firstPortIndex+index, 0)
+	case s.steer == nil:
+		return s.conn.SetBridge(firstPortIndex+index, bridgeIndex)
+	case on:
+		return bpf.Mute(p.conn, p.eth0, netns.ProbeMark)
+	}
+	return p.conn.RemoveEgress(p.eth0)
+}
+
+// DialNode opens a probe's TCP connection from the clients' namespace. A reboot of the node
+// at addr closes the connection, and repeats an attempt that is in progress. A probe that
+// only waits for a reply would never learn that the node has forgotten it.
+func (c *Cluster) DialNode(ctx context.Context, addr string) (net.Conn, error) {
+	to, _ := netip.ParseAddrPort(addr) // Dial reports a bad one
+	i := slices.IndexFunc(c.boxes, func(n *Node) bool { return to.Addr() == n.IP4() || to.Addr() == n.IP6() })
+	if i < 0 {
+		return netns.Dial(ctx, c.client, "tcp", addr)
+	}
+	for {
+		boot := c.boxes[i].box.untilReboot()
+		attempt, cancel := context.WithCancel(ctx)
+		stop := context.AfterFunc(boot, cancel)
+		conn, err := netns.Dial(attempt, c.client, "tcp", addr)
+		stop()
+		cancel()
+		if err == nil {
+			return nodeConn{conn, context.AfterFunc(boot, func() { conn.Close() })}, nil
+		}
+		if boot.Err() == nil || ctx.Err() != nil {
+			return nil, err
+		}
+	}
+}
+
+// A nodeConn is a connection that its node's reboot closes.
+type nodeConn struct {
+	net.Conn
+	stop func() bool
+}
+
+func (c nodeConn) Close() error {
+	c.stop()
+	return c.Conn.Close()
+}
+
+// untilReboot returns a context that ends when the node is next powered on.
+func (b *box) untilReboot() context.Context {
+	b.power.Lock()
+	defer b.power.Unlock()
+	if b.boot == nil {
+		b.boot, b.reboot = context.WithCancel(context.Background())
+	}
+	return b.boot
+}

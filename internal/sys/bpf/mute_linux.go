@@ -1,0 +1,26 @@
+package bpf
+
+import (
+	"github.com/cilium/ebpf/asm"
+
+	"brownout/internal/sys/link"
+)
+
+const skbMark = 8 // offset in struct __sk_buff
+
+// Mute drops every frame that leaves a device with an Ingress hook, except the frames of
+// sockets that have the mark, until [link.Conn.RemoveEgress].
+func Mute(c *link.Conn, index int, mark int32) error {
+	p, err := program("bo_mute", asm.Instructions{
+		asm.LoadMem(asm.R2, asm.R1, skbMark, asm.Word),
+		asm.Mov.Imm(asm.R0, actUnspec),
+		asm.JEq.Imm(asm.R2, mark, "return"),
+		asm.Mov.Imm(asm.R0, actShot),
+		asm.Return().WithSymbol("return"),
+	})
+	if err != nil {
+		return explain(err)
+	}
+	defer p.Close() // the device holds it
+	return c.EgressProgram(index, p.FD(), "bo_mute")
+}

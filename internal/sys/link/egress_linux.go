@@ -1,0 +1,39 @@
+package link
+
+import (
+	"fmt"
+
+	"github.com/vishvananda/netlink"
+)
+
+// EgressProgram runs a loaded eBPF program of type sched_cls on every frame that
+// leaves a device with an Ingress hook, until RemoveEgress.
+func (c *Conn) EgressProgram(index, fd int, name string) error {
+	err := c.h.FilterAdd(&netlink.BpfFilter{FilterAttrs: egress(index), Fd: fd, Name: name, DirectAction: true})
+	if err != nil {
+		return fmt.Errorf("attach %s to egress of link %d: %w", name, index, err)
+	}
+	return nil
+}
+
+// RemoveEgress detaches the EgressProgram.
+func (c *Conn) RemoveEgress(index int) error {
+	if err := c.h.FilterDel(&netlink.BpfFilter{FilterAttrs: egress(index)}); err != nil {
+		return fmt.Errorf("detach the program from egress of link %d: %w", index, err)
+	}
+	return nil
+}
+
+func egress(index int) netlink.FilterAttrs {
+	a := ingress(index, firstPriority)
+	a.Parent = netlink.HANDLE_MIN_EGRESS
+	return a
+}
+
+// SetBridge makes a device a port of a bridge, or of none if bridge is 0.
+func (c *Conn) SetBridge(index, bridge int) error {
+	if err := c.h.LinkSetMasterByIndex(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, bridge); err != nil {
+		return fmt.Errorf("set the bridge of link %d to %d: %w", index, bridge, err)
+	}
+	return nil
+}
