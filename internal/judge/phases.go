@@ -214,6 +214,9 @@ func (rec *record) follow(f *run.Fault) (fired, healed bool) {
 			f.Healed = cmp.Or(e.Healed, run.HealedNo)
 			if f.Healed != run.HealedYes {
 				f.Why = join(f.Why, "not seen healed: "+e.Text)
+				if c := run.CauseOf(e.Measured); c != "" && f.Bit == run.BitYes {
+					f.Measured = c.Mark(f.Measured)
+				}
 			}
 		case run.FaultFailed:
 			f.Why = join(f.Why, e.Text)

@@ -50,10 +50,13 @@ var processKinds = []Kind{
 	{
 		Name: "process.term", Doc: "ask a node's program to end, with SIGTERM",
 		Providers: []string{"signal"},
-		Mechanism: "SIGTERM to the node's first process; the node is then restarted with the same data",
+		Mechanism: "SIGTERM to the node's first process, and SIGKILL to all processes that are left when that one " +
+			"exits or the grace period ends; the node is then restarted with the same data. The fault is active from " +
+			"the signal until the node is ready again",
 		Probe:     "the processes' pidfds, the time until the node has a new process, and the time until the node answers again",
 		Where:     OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: "time from the end of the node's last process until the node is started again with the same data; if absent, it is started when the fault ends"},
+			{Name: "grace", Type: Duration, Min: "10ms", Max: "10m", Doc: "time from SIGTERM until SIGKILL; if absent, 10s"},
 		},
 	},
 	{
@@ -71,7 +74,7 @@ var processKinds = []Kind{
 		Name: "process.crashloop", Doc: "kill -9 a node's program again and again, restarting it each time",
 		Providers: []string{"signal"},
 		Mechanism: "SIGKILL at regular intervals, whether the node is ready or not; the node is restarted at once",
-		Probe:     "pidfds of all the node's processes that were seen, and how many of them ended",
+		Probe:     "the pidfd of the node's first process after each start, and how many of these processes exited",
 		Where:     OnNodes, Params: []Param{
 			{Name: "every", Type: Duration, Default: "1s", Min: "50ms", Max: "10m", Doc: "time from one kill to the next"},
 		},

@@ -6,6 +6,7 @@ package fault
 import (
 	"context"
 	"slices"
+	"time"
 
 	"brownout/internal/plan"
 	"brownout/internal/sys/unsupported"
@@ -67,6 +68,14 @@ type Injection interface {
 
 // A Finite injection ends by itself.
 type Finite interface{ Done() <-chan struct{} }
+
+// An Ended injection may be over long before it is healed: a single pause or a restart in a
+// fault with a longer "for".
+type Ended interface {
+	// EndedAt returns when the effect was gone, or zero if it lasted until the heal. It is
+	// called after a Heal that succeeded.
+	EndedAt() time.Time
+}
 
 // A Meter measures a dose without trusting the provider that gave it. One
 // meter lives as long as its fault: it reads before the injection (its own

@@ -94,7 +94,7 @@ type life struct {
 	by      fault.Candidate
 	dose    fault.Dose    // of each injection: Params, but for rounds
 	endless bool          // it ends when told to, or by itself
-	late    time.Duration // that it began after its start
+	late    time.Duration // from its planned start until its first injection returned
 	turned  time.Duration // when it began at its present place; its turns count from then
 	cancel  context.CancelCauseFunc
 	seen    *look         // of the longest stint; of the goroutine that plays it
@@ -102,8 +102,9 @@ type life struct {
 	fired   chan struct{} // closed when it is in force, or never will be
 	done    chan struct{} // closed when it is gone
 
-	from     time.Duration // when it is aimed at
-	changing sync.Mutex    // held by a fix that changes it in force; see fixes.go
+	injecting time.Duration // the part of late that the injection took
+	from      time.Duration // when it is aimed at
+	changing  sync.Mutex    // held by a fix that changes it in force; see fixes.go
 
 	heir   *life   // takes over its meter; see heirs
 	legacy *legacy // of the fault whose heir it is
@@ -555,7 +556,11 @@ func (n *Nemesis) hold(ctx context.Context, l *life, a *aim) {
 			m.Fires()
 		}
 		l.turned = n.clock.Now()
-		inj, err := n.inject(ctx, l, a.site)
+		inject := n.inject
+		if first {
+			inject = n.fire
+		}
+		inj, err := inject(ctx, l, a.site)
 		if err != nil {
 			n.inForce(l, a.site, false)
 			a.close()
@@ -564,15 +569,11 @@ func (n *Nemesis) hold(ctx context.Context, l *life, a *aim) {
 			}
 			return
 		}
-		if first {
-			l.late = max(n.clock.Now()-n.line.At(l.Start), 0)
+		if !first {
 			n.emit(run.Event{
-				T: n.now(), Type: run.FaultFired, Fault: l.ID, Kind: l.Kind, Nodes: a.site.Names(), Provider: l.by.Name,
-				Requested: l.requested(), Text: aimedAt(l.Fault),
+				T: int64(l.turned), Type: run.FaultChanged, Fault: l.ID, Kind: l.Kind, Nodes: a.site.Names(),
+				Text: "followed its role",
 			})
-			close(l.fired)
-		} else {
-			n.emit(run.Event{T: n.now(), Type: run.FaultChanged, Fault: l.ID, Kind: l.Kind, Nodes: a.site.Names(), Text: "followed its role"})
 		}
 		a = n.stint(ctx, l, a, inj)
 	}
@@ -605,20 +606,27 @@ func (n *Nemesis) stint(ctx context.Context, l *life, a *aim, inj fault.Injectio
 		late := l.late
 		if _, ok := inj.(fault.Finite); ok { // it ends as much later
 			late = 0
+		} else if comesBack(l.Fault) { // the shutdown is part of the fault
+			late -= l.injecting
 		}
 		told, wrong = mistimed(l.End-l.Start, late, time.Since(end))
 	}
 	n.release(l)
 	err := n.heal(ctx, inj)
 	healed := n.now()
+	if err == nil {
+		healed = n.ended(inj)
+	}
 	n.inForce(l, a.site, false)
 	if seen == nil {
 		seen = <-looks
 	}
 	if why := undone(); why != "" {
 		seen.bit, seen.why, seen.undone = run.BitNo, why+"; before that: "+seen.why, true
+		seen.values = run.Undone.Mark(maps.Clone(seen.values))
 	} else if wrong {
 		seen.bit, seen.why = run.BitNo, told+"; meanwhile: "+seen.why
+		seen.values = run.ProbeStarved.Mark(maps.Clone(seen.values))
 	} else {
 		if why := n.tooShort(l, a, seen); why != "" {
 			seen.bit, seen.why = run.BitUnmeasured, why+"; "+seen.why
@@ -654,14 +662,6 @@ func (n *Nemesis) stint(ctx context.Context, l *life, a *aim, inj fault.Injectio
 	return nil
 }
 
-// over tells that a fault was healed, at a time, for good.
-func (n *Nemesis) over(l *life, at int64, nodes []string) {
-	n.mu.Lock()
-	l.healed = true
-	n.mu.Unlock()
-	n.emit(run.Event{T: at, Type: run.FaultHealed, Fault: l.ID, Kind: l.Kind, Nodes: nodes, Provider: l.by.Name})
-}
-
 // until returns a context that ends when the fault shall: at its planned end,
 // when it has ended by itself, or with ctx.
 func (n *Nemesis) until(ctx context.Context, l *life, inj fault.Injection) (context.Context, context.CancelFunc) {
@@ -669,6 +669,8 @@ func (n *Nemesis) until(ctx context.Context, l *life, inj fault.Injection) (cont
 	switch {
 	case l.End > l.Start && ok: // it lasts as long as it was asked to, however late it began
 		return n.line.Until(ctx, func() time.Duration { return n.line.At(l.End) + l.late })
+	case l.End > l.Start && comesBack(l.Fault): // a shutdown may outlast it, and the meter must see the node down
+		return n.line.Until(ctx, func() time.Duration { return max(n.line.At(l.End), n.line.At(l.Start)+l.late+2*settle) })
 	case l.End > l.Start:
 		return n.line.Until(ctx, n.planned(l.End))
 	case ok:
@@ -691,8 +693,13 @@ func (n *Nemesis) until(ctx context.Context, l *life, inj fault.Injection) (cont
 // endsItself reports whether a fault lasts as long as it was asked to, however late it begins.
 func endsItself(f plan.Fault) bool {
 	kind, _ := plan.KindNamed(f.Kind)
-	comesBack := slices.ContainsFunc(kind.Params, func(p plan.Param) bool { return p.Name == "restart" })
-	return kind.Instant && f.Params.Duration("every") == 0 && (!comesBack || f.Params.Duration("restart") > 0)
+	return kind.Instant && f.Params.Duration("every") == 0 && (!comesBack(f) || f.Params.Duration("restart") > 0)
+}
+
+// comesBack reports whether a fault takes nodes down once and starts them again.
+func comesBack(f plan.Fault) bool {
+	kind, _ := plan.KindNamed(f.Kind)
+	return slices.ContainsFunc(kind.Params, func(p plan.Param) bool { return p.Name == "restart" })
 }
 
 // tooLate says that a fault was ready to begin only when it was to be over: to find the
@@ -812,8 +819,9 @@ func (n *Nemesis) measure(ctx context.Context, l *life, a *aim, c *course) *look
 		stop()
 		cancel()
 		switch {
-		case isUnsure && seen.bit == run.BitUnmeasured:
-			seen.values, seen.why = r.Values, unsure.Why+note
+		case isUnsure && (seen.bit == run.BitUnmeasured || seen.bit == run.BitNo && run.CauseOf(seen.values) != ""):
+			// A "no" without a cause is evidence, and stays.
+			seen.values, seen.bit, seen.why = r.Values, run.BitUnmeasured, unsure.Why+note
 		case err != nil && !isUnsure && seen.bit == run.BitYes && time.Since(good) >= firstLook: // it may have been undone meanwhile
 			seen.bit, seen.why = run.BitUnmeasured, fmt.Sprintf("not seen for its last %s: %v; before that: %s", fault.Short(time.Since(good)), err, seen.why)
 		case err != nil && seen.values != nil: // what was seen before still counts
@@ -999,6 +1007,7 @@ func (n *Nemesis) verify(ctx context.Context, l *life, a *aim) {
 	others := n.await(patience, l, a.site, known)
 	if ctx.Err() == nil && !known(others) {
 		e.T, e.Text = n.now(), "not looked at: other faults are in force here ("+strings.Join(others, ", ")+")"
+		e.Measured = run.Overlapped.Mark(nil)
 		return
 	}
 	note := ""
@@ -1028,6 +1037,9 @@ func (n *Nemesis) verify(ctx context.Context, l *life, a *aim) {
 		switch {
 		case err != nil:
 			e.Text = cmp.Or(e.Text, err.Error())
+			if _, unsure := errors.AsType[*fault.UnsureError](err); unsure && e.Measured == nil {
+				e.Measured = r.Values
+			}
 		default:
 			e.Measured, e.Text = r.Values, answer.Why+note
 			if answer.Yes {

@@ -134,7 +134,7 @@ func (n *Nemesis) rounds(ctx context.Context, l *life) {
 	}
 	n.see(l, seen)
 	n.emit(run.Event{T: int64(over), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind, Measured: seen.values, Bit: seen.bit, Text: seen.why})
-	n.over(l, int64(over), hit(all))
+	n.over(l, int64(max(over, all[len(all)-1].ended)), hit(all)) // a GC pause cannot be cut short
 	n.verify(ctx, l, last)
 }
 
@@ -144,21 +144,21 @@ func (n *Nemesis) round(ctx context.Context, l *life, a *aim, before []round) (r
 	r.shown = r.begun
 	n.inForce(l, a.site, true)
 	defer n.inForce(l, a.site, false)
-	inj, err := n.inject(ctx, l, a.site)
+	inject := n.inject
+	if before == nil {
+		inject = n.fire
+	}
+	inj, err := inject(ctx, l, a.site)
 	switch {
 	case err != nil && (before == nil || ctx.Err() != nil):
 		return r, fmt.Errorf("%w: %w", errNotApplied, err)
 	case err != nil:
 		r.seen = &look{bit: run.BitNo, why: err.Error()}
 		return r, nil
-	case before == nil:
+	case before != nil && !slices.Equal(before[len(before)-1].nodes, r.nodes):
 		n.emit(run.Event{
-			T: n.now(), Type: run.FaultFired, Fault: l.ID, Kind: l.Kind, Nodes: r.nodes, Provider: l.by.Name,
-			Requested: l.requested(), Text: aimedAt(l.Fault),
+			T: int64(r.begun), Type: run.FaultChanged, Fault: l.ID, Kind: l.Kind, Nodes: r.nodes, Text: "followed its role",
 		})
-		close(l.fired)
-	case !slices.Equal(before[len(before)-1].nodes, r.nodes):
-		n.emit(run.Event{T: n.now(), Type: run.FaultChanged, Fault: l.ID, Kind: l.Kind, Nodes: r.nodes, Text: "followed its role"})
 	}
 	over, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 
@@ -23,10 +24,14 @@ func (n *Nemesis) tooShort(l *life, a *aim, seen *look) string {
 	if !ok || a.meter == nil || l.endless || l.Profile != nil || endsItself(l.Fault) || seen.bit == run.BitYes || len(n.disturbing(l, a.site)) > 0 {
 		return ""
 	}
+	if c := run.CauseOf(seen.values); c != "" && c != run.TooShort && !gradual(l.Kind) {
+		return ""
+	}
 	need := at.LooksFor(l.Kind, l.dose)
 	if seen.took >= need/2 || seen.bit == run.BitNo && fault.Dose(seen.values).Float("n") >= 2 && !gradual(l.Kind) {
 		return ""
 	}
+	seen.values = run.MarkTooShort(maps.Clone(seen.values), need)
 	line := ""
 	if l.Line > 0 {
 		line = fmt.Sprintf("line %d: ", l.Line)

@@ -13,12 +13,13 @@ import (
 
 // A downWatch times how long a node is without its program: from the end of
 // the last of its processes, told by their pidfds, to the birth of another
-// child of the box's init in the node's cgroup. It asks only the kernel, not
-// whoever kills and starts. How long the new program then takes to serve is the
+// child of the box's init in the node's cgroup. Both times are the kernel's,
+// not the provider's. How long the new program then takes to serve is the
 // program's own matter, which pings tell.
 type downWatch struct {
-	n   *cluster.Node
-	old []*proc.Pidfd
+	n     *cluster.Node
+	old   []*proc.Pidfd
+	lives int // of the node when old was opened
 
 	mu         sync.Mutex
 	died, born time.Time // zero until it is so
@@ -37,7 +38,8 @@ func (w *downWatch) run(ctx context.Context) {
 	w.mu.Lock()
 	w.died = time.Now()
 	w.mu.Unlock()
-	for !w.another() {
+	// Before the start, a new child of init is an orphan that the old program forked late.
+	for !w.restarted() || !w.another() {
 		if !fault.Sleep(ctx, bornPoll) {
 			return
 		}
@@ -46,6 +48,9 @@ func (w *downWatch) run(ctx context.Context) {
 	w.born = time.Now()
 	w.mu.Unlock()
 }
+
+// restarted reports whether a start of the node has begun.
+func (w *downWatch) restarted() bool { return w.n.Lives() > w.lives }
 
 // another says whether the node has a process that the box's init started
 // since. Others may be in its cgroup: a tenant that takes its memory, a probe.

@@ -15,7 +15,7 @@ import (
 type Bench struct {
 	*fault.Bench
 	Frozen map[string]*fault.Ledger[string, bool] // by provider; what is asked for is always true
-	Downs  fault.Ledger[string, syscall.Signal]
+	Downs  Downs
 	stuck  sync.Map // by node: the threads that its latest freeze did not reach, in words
 }
 
@@ -23,7 +23,7 @@ func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
 	b := &Bench{Bench: at, Frozen: map[string]*fault.Ledger[string, bool]{}}
-	b.Downs.Apply = b.setDown
+	b.Downs.b = at
 	for _, how := range pauseNames {
 		b.Frozen[how] = &fault.Ledger[string, bool]{Apply: func(ctx context.Context, node string, asked []bool) error {
 			return b.setFrozen(ctx, how, node, len(asked) > 0)
@@ -49,7 +49,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750, 1000), Print: (*fault.Row).Down},
 	},
 	{
-		Kind: "process.term", Lacks: fault.LacksPing, Meter: MeterKill,
+		Kind: "process.term", Lacks: fault.LacksPing, Meter: meterTerm,
 		Sources: []fault.Source[Bench]{fault.By("signal", newKill(syscall.SIGTERM))},
 		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750, 1000), Print: (*fault.Row).Down},
 	},

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -279,11 +280,14 @@ type KillMeter struct {
 	B       *Bench
 	names   []string
 	restart time.Duration
+	grace   time.Duration // after SIGTERM; 0 for other signals
+	silent  bool          // the nodes must not reply while they are down
 
 	ping.Pingers
 	old    []*proc.Pidfd // of the processes before the kill
 	whose  []string      // node of each
 	downs  []*downWatch  // of each node
+	syns   []*synProbe   // of each node, if silent
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	begun  time.Time
@@ -294,6 +298,14 @@ func MeterKill(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		return nil, errors.New("no nodes")
 	}
 	return &KillMeter{B: b, names: site.Nodes, restart: d.Duration("restart")}, nil
+}
+
+func meterTerm(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	m, err := MeterKill(b, site, d)
+	if err == nil {
+		m.(*KillMeter).grace = graceOf(d)
+	}
+	return m, err
 }
 
 const (
@@ -338,21 +350,29 @@ func (m *KillMeter) watch() error {
 	own, cancel := context.WithCancel(context.Background())
 	m.cancel = cancel
 	for _, n := range m.Pingers.Nodes {
+		w := &downWatch{n: n, lives: n.Lives()}
 		pids, err := n.Pids()
-		w := &downWatch{n: n}
+		if err != nil {
+			return fmt.Errorf("list processes of %s: %w", n.Name(), err)
+		}
 		for _, pid := range pids {
-			var fd *proc.Pidfd
-			if fd, err = proc.Open(pid); err != nil {
-				break
+			fd, err := proc.Open(pid)
+			if errors.Is(err, os.ErrNotExist) { // a short-lived worker
+				continue
+			}
+			if err != nil {
+				return fmt.Errorf("open processes of %s: %w", n.Name(), err)
 			}
 			m.old, m.whose = append(m.old, fd), append(m.whose, n.Name())
 			w.old = append(w.old, fd)
 		}
-		if err != nil {
-			return fmt.Errorf("open processes of %s: %w", n.Name(), err)
-		}
 		m.downs = append(m.downs, w)
 		m.wg.Go(func() { w.run(own) })
+		if m.silent {
+			p := &synProbe{w: w}
+			m.syns = append(m.syns, p)
+			m.wg.Go(func() { p.run(own, m.B.Cluster.ClientNetNS()) })
+		}
 	}
 	m.begun = time.Now()
 	return nil
@@ -365,7 +385,7 @@ func (m *KillMeter) unwatch() error {
 	for _, fd := range m.old {
 		errs = append(errs, fd.Close())
 	}
-	m.old, m.whose, m.downs = nil, nil, nil
+	m.old, m.whose, m.downs, m.syns = nil, nil, nil, nil
 	return errors.Join(errs...)
 }
 
@@ -425,11 +445,43 @@ func (m *KillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		}
 	}
 	values := fault.Reading{Values: map[string]any{"n": len(killed), "down_ns": int64(fault.Quantile(down, 1)), "silent_ns": int64(fault.Quantile(silent, 1)), "processes": len(m.old)}}
+	why := fmt.Sprintf("%d processes of %d nodes ended (seen by pidfd), ", len(m.old), len(killed)) +
+		fmt.Sprintf("no new process for %s, no answer to pings for %s so far",
+			fault.Short(fault.Quantile(down, 1)), fault.Short(fault.Quantile(silent, 1)))
+	if m.grace > 0 {
+		why += m.shutdown(values.Values)
+	}
+	if m.silent {
+		quiet, replied, err := judgeSilence(m.syns, values.Values)
+		if err != nil {
+			return values, fault.Answer{}, err
+		}
+		why, alive = why+quiet, append(alive, replied...)
+	}
 	if alive != nil {
 		return values, fault.Answer{Why: strings.Join(alive, "; ")}, nil
 	}
-	return values, fault.Answer{Yes: true, Why: fmt.Sprintf("%d processes of %d nodes ended (seen by pidfd), no new process for %s, no answer to pings for %s so far",
-		len(m.old), len(killed), fault.Short(fault.Quantile(down, 1)), fault.Short(fault.Quantile(silent, 1)))}, nil
+	return values, fault.Answer{Yes: true, Why: why}, nil
+}
+
+// shutdown adds the longest time from SIGTERM to a node's exit to values, and returns it as a phrase.
+func (m *KillMeter) shutdown(values map[string]any) string {
+	var longest time.Duration
+	var killed []string
+	for _, w := range m.downs {
+		w.mu.Lock()
+		took := w.died.Sub(m.begun)
+		w.mu.Unlock()
+		if longest = max(longest, took); took >= m.grace {
+			killed = append(killed, w.n.Name())
+		}
+	}
+	values["shutdown_ns"] = int64(longest)
+	if killed != nil {
+		return fmt.Sprintf("; %s did not exit within %s of SIGTERM and got SIGKILL (grace sets that time)",
+			strings.Join(killed, ", "), fault.Short(m.grace))
+	}
+	return "; the shutdown took " + fault.Short(longest)
 }
 
 func (m *KillMeter) lastOf(i int) time.Time {

@@ -15,8 +15,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"brownout/cluster"
-	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/tenant"
 	"brownout/internal/seed"
@@ -177,6 +175,7 @@ type Pulses struct {
 	cancel context.CancelFunc
 	end    func(context.Context) error // of a pause that would not end; nil if there is nothing to do
 	done   chan struct{}               // closed when no pause is on, nor will be
+	ended  time.Time                   // of the last pause; valid then
 	May    func(fault.Dose) error      // whether a dose can be given; nil: any
 
 	mu   sync.Mutex
@@ -212,6 +211,7 @@ func StartPulses(ctx context.Context, d fault.Dose, may func(fault.Dose) error, 
 			p.mu.Unlock()
 			d["length_ns"] = int64(lengths(d))
 			tell(pulse(own, d, func() { tell(nil) }))
+			p.ended = time.Now()
 			if every := d.Duration("every"); every <= 0 || !fault.Sleep(own, time.Until(start.Add(every))) {
 				return
 			}
@@ -269,6 +269,9 @@ type onePulse struct{ *Pulses }
 
 func (p onePulse) Done() <-chan struct{} { return p.done }
 
+// EndedAt is when the pause ended.
+func (p onePulse) EndedAt() time.Time { return p.ended }
+
 // PauseLengths draws the lengths of the pauses of some nodes: always the same
 // ones in a run of the same seed, so that a meter knows them, too.
 func (b *Bench) PauseLengths(nodes []string) func(fault.Dose) time.Duration {
@@ -280,134 +283,4 @@ func (b *Bench) PauseLengths(nodes []string) func(fault.Dose) time.Duration {
 		}
 		return fault.HeavyTailed(rng, length)
 	}
-}
-
-// A killFault kills a node's processes, or asks them to end, and starts its
-// program again.
-type killFault struct {
-	b   *Bench
-	sig syscall.Signal
-}
-
-func newKill(sig syscall.Signal) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &killFault{b, sig} }
-}
-
-// Probe finds nothing to ask: whoever can start a node can kill it.
-func (f *killFault) Probe(context.Context) error { return nil }
-
-func (f *killFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	dead, err := f.b.Downs.Inject(ctx, site.Nodes, fault.Dose{}, func(fault.Dose) (syscall.Signal, error) { return f.sig, nil })
-	if err != nil {
-		return nil, err
-	}
-	return f.b.ComeBack(ctx, site.Nodes, dead, time.Now(), d.Duration("restart")), nil
-}
-
-// ComeBack is what ends a node's death: the end of the fault, or a restart some
-// time after the death, which does not wait for it.
-func (b *Bench) ComeBack(ctx context.Context, nodes []string, dead fault.Injection, died time.Time, after time.Duration) fault.Injection {
-	k := &killing{b: b, nodes: nodes, dead: dead}
-	if after > 0 {
-		k.ctx, k.cancel = context.WithCancel(context.WithoutCancel(ctx))
-		k.up = make(chan struct{})
-		go func() {
-			defer close(k.up)
-			if fault.Sleep(k.ctx, time.Until(died.Add(after))) {
-				k.err = k.dead.Heal(context.WithoutCancel(k.ctx))
-			}
-		}()
-		return restarting{k}
-	}
-	return k
-}
-
-// A killing is a node that is down until it is healed.
-type killing struct {
-	b     *Bench
-	nodes []string
-	dead  fault.Injection
-
-	// Of one that is restarted before its end.
-	ctx    context.Context
-	cancel context.CancelFunc
-	up     chan struct{} // closed when it was started again, or never will be by itself
-	err    error         // valid then
-}
-
-// Set is not possible: dead is dead.
-func (k *killing) Set(context.Context, fault.Dose) error { return nil }
-
-// Heal starts the nodes again if they are down, and returns when all are ready.
-func (k *killing) Heal(ctx context.Context) error {
-	if k.up != nil {
-		k.cancel()
-		<-k.up
-	}
-	errs := []error{k.dead.Heal(ctx)}
-	nodes, err := k.b.Nodes(k.nodes)
-	errs = append(errs, err)
-	for _, n := range nodes {
-		errs = append(errs, k.b.WaitBack(ctx, n))
-	}
-	return errors.Join(errs...)
-}
-
-// A restarting node needs no end of its fault.
-type restarting struct{ *killing }
-
-func (k restarting) Done() <-chan struct{} { return k.up }
-
-// WaitBack waits until a node that a fault has let go is ready. Another fault may have
-// it down by then, or kill it while it is waited for: then it is up to that one.
-func (b *Bench) WaitBack(ctx context.Context, n *cluster.Node) error {
-	for {
-		lives := n.Lives()
-		err := b.WaitReady(ctx, n)
-		if err == nil || ctx.Err() != nil {
-			return err
-		}
-		if b.Downs.Asked(n.Name()) { // which waits for whoever is killing or starting it
-			return nil
-		}
-		if n.Lives() == lives && !n.Running() {
-			return err // it ended by itself
-		}
-	}
-}
-
-// startAgain starts a node that does not run, unless a fault wants it down.
-func (b *Bench) startAgain(ctx context.Context, node string) error {
-	ask, err := b.Downs.Inject(ctx, []string{node}, nil, func(fault.Dose) (syscall.Signal, error) { return DyingAnyway, nil })
-	if err != nil {
-		return err
-	}
-	return ask.Heal(ctx)
-}
-
-// DyingAnyway in place of a signal says that a node is down, or will be soon, by
-// something else: it must not be started meanwhile.
-const DyingAnyway = syscall.Signal(0)
-
-// setDown ends a node's program by the latest signal asked for, or starts it again.
-func (b *Bench) setDown(ctx context.Context, node string, asked []syscall.Signal) error {
-	n, err := b.Node(node)
-	if err != nil {
-		return err
-	}
-	if len(asked) > 0 {
-		sig := asked[len(asked)-1]
-		if sig == DyingAnyway {
-			return nil
-		}
-		err := n.Kill(ctx, sig)
-		if errors.Is(err, cluster.ErrNotRunning) {
-			return nil // as asked
-		}
-		return err
-	}
-	if n.Running() {
-		return nil
-	}
-	return admin.Launch(ctx, b.Bench, n)
 }

@@ -68,6 +68,7 @@ func (f *restartFault) Inject(ctx context.Context, site fault.Site, d fault.Dose
 				return
 			}
 		}
+		r.ended = time.Now()
 	}()
 	return r, nil
 }
@@ -82,13 +83,14 @@ type restarts struct {
 
 	cancel context.CancelFunc
 	done   chan struct{}
-	err    error // valid when done is closed
+	err    error     // valid when done is closed
+	ended  time.Time // when the last node was ready, zero if it was not; valid then
 }
 
 // restart ends with a node that is ready, also when ctx ends meanwhile.
 func (r *restarts) restart(ctx context.Context, n *cluster.Node) (err error) {
 	whole := context.WithoutCancel(ctx)
-	dead, err := r.b.Downs.Inject(whole, []string{n.Name()}, fault.Dose{}, func(fault.Dose) (syscall.Signal, error) { return syscall.SIGKILL, nil })
+	dead, err := r.b.Downs.signal(whole, n.Name(), syscall.SIGKILL)
 	if err != nil {
 		return err
 	}
@@ -116,21 +118,22 @@ func (r *restarts) restart(ctx context.Context, n *cluster.Node) (err error) {
 
 func (r *restarts) Done() <-chan struct{} { return r.done }
 
+// EndedAt is when the last node was ready again.
+func (r *restarts) EndedAt() time.Time { return r.ended }
+
 // Set is not possible: what is done is done.
 func (r *restarts) Set(context.Context, fault.Dose) error { return nil }
 
 // Heal lets the restart that is under way come to its end, and begins no other.
 func (r *restarts) Heal(ctx context.Context) error {
 	r.cancel()
-	select {
-	case <-r.done:
-	case <-ctx.Done():
-		return fmt.Errorf("wait for a restart: %w", ctx.Err())
-	}
+	<-r.done // restart has bounds of its own, and its error names the node that is not ready
 	errs := []error{r.err, r.dropCopies()}
 	r.err = nil // told once
 	for _, n := range r.nodes {
-		errs = append(errs, r.b.WaitBack(ctx, n))
+		if ctx.Err() == nil || errs[0] == nil { // without time left, a healthy node would seem not ready
+			errs = append(errs, r.b.WaitBack(ctx, n))
+		}
 	}
 	return errors.Join(errs...)
 }
@@ -352,12 +355,10 @@ func (f *crashloopFault) Inject(ctx context.Context, site fault.Site, d fault.Do
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	l := &crashloop{b: f.b, nodes: nodes, every: d.Duration("every"), cancel: cancel}
 	// The first crash is part of the injection.
-	for _, n := range nodes {
-		if err := l.crash(ctx, n); err != nil {
-			heal, stop := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
-			defer stop()
-			return nil, errors.Join(err, l.Heal(heal))
-		}
+	if err := atOnce(len(nodes), func(i int) error { return l.crash(ctx, nodes[i]) }); err != nil {
+		heal, stop := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
+		defer stop()
+		return nil, errors.Join(err, l.Heal(heal))
 	}
 	for _, n := range nodes {
 		l.wg.Go(func() { l.run(own, n) })
@@ -379,7 +380,7 @@ type crashloop struct {
 
 // crash kills a node and starts it again.
 func (l *crashloop) crash(ctx context.Context, n *cluster.Node) error {
-	dead, err := l.b.Downs.Inject(ctx, []string{n.Name()}, fault.Dose{}, func(fault.Dose) (syscall.Signal, error) { return syscall.SIGKILL, nil })
+	dead, err := l.b.Downs.signal(ctx, n.Name(), syscall.SIGKILL)
 	if err != nil {
 		return err
 	}

@@ -13,14 +13,15 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/ping"
+	"brownout/internal/faultfs"
 	"brownout/internal/sys/proc"
 )
 
 // Marks in a node's data: one made before the fault, one right after its
 // begin. What becomes of them tells which data a node was given.
 const (
-	markBefore = ".brownout-before"
-	markAfter  = ".brownout-after"
+	markBefore = faultfs.Probing + "-before"
+	markAfter  = faultfs.Probing + "-after"
 )
 
 // A restartMeter is a killMeter that also looks at the data.
@@ -110,7 +111,8 @@ func (m *restartMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 	return m.KillMeter.Healed(ctx)
 }
 
-// A crashMeter counts how many processes of a node came and went.
+// A crashMeter counts how often the first process of a node exited. Its children come and
+// go without a crash, and many die in one.
 type crashMeter struct {
 	b     *Bench
 	names []string
@@ -125,10 +127,11 @@ type crashMeter struct {
 	crashes []*crashes // of each node
 }
 
-// Crashes are a node's processes that came and went.
+// Crashes are the exits of a node's first processes.
 type crashes struct {
 	node  *cluster.Node
-	seen  map[int]*proc.Pidfd // alive when they were last looked at
+	main  *proc.Pidfd // its first process at the last look; nil if it had none
+	life  int         // of the node when the latest one was opened
 	ended int
 
 	first, last time.Time // ends that were seen
@@ -152,11 +155,11 @@ func (m *crashMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Pingers.Nodes {
-		m.crashes = append(m.crashes, &crashes{node: n, seen: map[int]*proc.Pidfd{}})
+		m.crashes = append(m.crashes, &crashes{node: n})
 	}
 	m.look()
 	for _, c := range m.crashes {
-		if len(c.seen) == 0 {
+		if c.main == nil {
 			m.Close()
 			return fault.Reading{}, fmt.Errorf("%s has no process", c.node.Name())
 		}
@@ -177,32 +180,43 @@ func (m *crashMeter) look() (ended int) {
 	defer m.mu.Unlock()
 	for _, c := range m.crashes {
 		now := time.Now()
-		if len(c.seen) == 0 && !c.first.IsZero() {
+		if c.main == nil && !c.first.IsZero() {
 			c.none += now.Sub(c.looked)
 		}
 		c.looked = now
-		for pid, fd := range c.seen {
-			if fd.Ended() {
-				c.ended++
-				if c.last = time.Now(); c.first.IsZero() {
-					c.first = c.last
-				}
-				fd.Close()
-				delete(c.seen, pid)
+		if c.main != nil && c.main.Ended() {
+			c.ended++
+			if c.last = time.Now(); c.first.IsZero() {
+				c.first = c.last
 			}
+			c.main.Close()
+			c.main = nil
 		}
 		ended += c.ended
-		pids, _ := c.node.Pids() // it may be being killed
-		for _, pid := range pids {
-			if c.seen[pid] != nil {
-				continue
-			}
-			if fd, err := proc.Open(pid); err == nil {
-				c.seen[pid] = fd
+		if life := c.node.Lives(); c.main == nil && life != c.life {
+			if c.main = firstProcess(c.node); c.main != nil {
+				c.life = life
 			}
 		}
 	}
 	return ended
+}
+
+// firstProcess opens the oldest child of the box's init in the node's cgroup; nil if there is none.
+func firstProcess(n *cluster.Node) *proc.Pidfd {
+	var first proc.Stat
+	pids, _ := n.Pids() // it may be being killed
+	for _, pid := range pids {
+		st, err := proc.ReadStat(pid)
+		if err == nil && st.PPID == n.InitPid() && (first.PID == 0 || st.Start < first.Start) {
+			first = st
+		}
+	}
+	if first.PID == 0 {
+		return nil
+	}
+	fd, _ := proc.Open(first.PID) // it may have exited
+	return fd
 }
 
 func (m *crashMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -278,9 +292,9 @@ func (m *crashMeter) Close() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range m.crashes {
-		for pid, fd := range c.seen {
-			fd.Close()
-			delete(c.seen, pid)
+		if c.main != nil {
+			c.main.Close()
+			c.main = nil
 		}
 	}
 	return nil

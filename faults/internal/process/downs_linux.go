@@ -1,0 +1,127 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"syscall"
+
+	"brownout/cluster"
+	"brownout/faults/internal/admin"
+	"brownout/faults/internal/fault"
+)
+
+// Values that take the place of a signal in [Downs].
+const (
+	// DyingAnyway means that something else takes the node down: it must not be started meanwhile.
+	DyingAnyway = syscall.Signal(0)
+	// PowerCut is SIGKILL for a node that sends nothing from before the signal until its restart.
+	PowerCut = syscall.Signal(-1)
+)
+
+// Downs records which faults keep a node down. The node is started when the last of them
+// is healed. Each node has a ledger of its own, so the nodes of one fault go down at the
+// same time, and a node that is slow to exit or to start delays no other.
+type Downs struct {
+	b       *fault.Bench
+	ledgers sync.Map // by node
+}
+
+// Inject takes nodes down with the signal that value returns. It returns when the last of
+// their processes is gone. Healing the injection starts them.
+func (s *Downs) Inject(
+	ctx context.Context, nodes []string, d fault.Dose, value func(fault.Dose) (syscall.Signal, error),
+) (fault.Injection, error) {
+	if _, err := s.b.Nodes(nodes); err != nil {
+		return nil, err
+	}
+	return injectEach(ctx, nodes, func(node string) (fault.Injection, error) {
+		return s.ledger(node).Inject(ctx, []string{node}, d, value)
+	})
+}
+
+// Asked reports whether a fault keeps a node down. It waits for a kill or a start in progress.
+func (s *Downs) Asked(node string) bool { return s.ledger(node).Asked(node) }
+
+// signal is Inject for one node.
+func (s *Downs) signal(ctx context.Context, node string, sig syscall.Signal) (fault.Injection, error) {
+	return s.Inject(ctx, []string{node}, nil, func(fault.Dose) (syscall.Signal, error) { return sig, nil })
+}
+
+func (s *Downs) ledger(node string) *fault.Ledger[string, syscall.Signal] {
+	l, _ := s.ledgers.LoadOrStore(node, &fault.Ledger[string, syscall.Signal]{Apply: s.apply})
+	return l.(*fault.Ledger[string, syscall.Signal])
+}
+
+// apply ends a node's program with the latest signal that was requested, or starts it again.
+func (s *Downs) apply(ctx context.Context, node string, asked []syscall.Signal) error {
+	n, err := s.b.Node(node)
+	if err != nil {
+		return err
+	}
+	if len(asked) == 0 {
+		if n.Running() {
+			return n.PowerOn() // after a kill that failed
+		}
+		return admin.Launch(ctx, s.b, n)
+	}
+	sig := asked[len(asked)-1]
+	switch sig {
+	case DyingAnyway:
+		return nil
+	case PowerCut:
+		if err := n.PowerOff(); err != nil {
+			return err
+		}
+		sig = syscall.SIGKILL
+	}
+	if err := n.Kill(ctx, sig); !errors.Is(err, cluster.ErrNotRunning) {
+		return err
+	}
+	return nil
+}
+
+// perNode is a fault that has one injection for each node.
+type perNode []fault.Injection
+
+// injectEach injects on all nodes at the same time. If one fails, it heals the others.
+func injectEach(ctx context.Context, nodes []string, inject func(string) (fault.Injection, error)) (perNode, error) {
+	all := make(perNode, len(nodes))
+	err := atOnce(len(nodes), func(i int) error {
+		inj, err := inject(nodes[i])
+		if err == nil {
+			all[i] = inj
+		}
+		return err
+	})
+	if err != nil {
+		heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
+		defer cancel()
+		return nil, errors.Join(err, all.Heal(heal))
+	}
+	return all, nil
+}
+
+// Set changes nothing: a node is down or it is not.
+func (perNode) Set(context.Context, fault.Dose) error { return nil }
+
+// Heal heals all nodes at the same time.
+func (all perNode) Heal(ctx context.Context) error {
+	return atOnce(len(all), func(i int) error {
+		if all[i] == nil {
+			return nil
+		}
+		return all[i].Heal(ctx)
+	})
+}
+
+// atOnce calls f concurrently for 0..n-1 and joins the errors.
+func atOnce(n int, f func(i int) error) error {
+	errs := make([]error, n)
+	var wg sync.WaitGroup
+	for i := range n {
+		wg.Go(func() { errs[i] = f(i) })
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}

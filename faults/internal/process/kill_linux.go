@@ -1,0 +1,190 @@
+package process
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"syscall"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+)
+
+// A killFault kills a node's processes, or asks them to exit, and starts its program again.
+type killFault struct {
+	b   *Bench
+	sig syscall.Signal
+}
+
+func newKill(sig syscall.Signal) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &killFault{b, sig} }
+}
+
+// Probe has nothing to check: a host that can start a node can kill it.
+func (f *killFault) Probe(context.Context) error { return nil }
+
+// Inject signals all nodes at the same time and returns when the last one is down. The
+// downtime of each node counts from the exit of its own last process.
+func (f *killFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	if _, err := f.b.Nodes(site.Nodes); err != nil {
+		return nil, err
+	}
+	restart := d.Duration("restart")
+	all, err := injectEach(ctx, site.Nodes, func(node string) (fault.Injection, error) {
+		dead, err := f.takeDown(ctx, node, d)
+		if err != nil {
+			return nil, err
+		}
+		return f.b.comeBack(ctx, []string{node}, dead, time.Now(), restart), nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return withRestart(all, restart), nil
+}
+
+// graceOf is the time that a program has to exit after SIGTERM. The default is Docker's.
+func graceOf(d fault.Dose) time.Duration { return cmp.Or(d.Duration("grace"), 10*time.Second) }
+
+// takeDown returns when the node has no process. A graceful shutdown runs outside of the
+// node's ledger: it may take long, and another fault may kill the node meanwhile.
+func (f *killFault) takeDown(ctx context.Context, node string, d fault.Dose) (fault.Injection, error) {
+	if f.sig != syscall.SIGTERM {
+		return f.b.Downs.signal(ctx, node, f.sig)
+	}
+	n, err := f.b.Node(node)
+	if err != nil {
+		return nil, err
+	}
+	hold, err := f.b.Downs.signal(ctx, node, DyingAnyway)
+	if err != nil {
+		return nil, err
+	}
+	if err := n.Terminate(ctx, graceOf(d)); err != nil {
+		heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
+		defer cancel()
+		return nil, errors.Join(err, hold.Heal(heal))
+	}
+	return hold, nil
+}
+
+// ComeBack returns the injection of nodes that dead keeps down. They are started when it is
+// healed or, if after is positive, that long after they died.
+func (b *Bench) ComeBack(
+	ctx context.Context, nodes []string, dead fault.Injection, died time.Time, after time.Duration,
+) fault.Injection {
+	return withRestart(perNode{b.comeBack(ctx, nodes, dead, died, after)}, after)
+}
+
+// A killing is nodes that are down until they are healed or their restart is due.
+type killing struct {
+	b     *Bench
+	nodes []string
+	dead  fault.Injection
+
+	cancel  context.CancelFunc
+	started chan struct{} // closed when the timer has started the nodes, or never will
+	idle    chan struct{} // closed when the timer's goroutine has returned
+	ready   time.Time     // when that saw the nodes ready, zero if it did not; valid then
+}
+
+func (b *Bench) comeBack(
+	ctx context.Context, nodes []string, dead fault.Injection, died time.Time, after time.Duration,
+) *killing {
+	k := &killing{b: b, nodes: nodes, dead: dead, started: make(chan struct{}), idle: make(chan struct{})}
+	ctx, k.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	go func() {
+		defer close(k.idle)
+		// Heal repeats a start or a wait that fails, and reports the error.
+		up := after > 0 && fault.Sleep(ctx, time.Until(died.Add(after))) && dead.Heal(context.WithoutCancel(ctx)) == nil
+		close(k.started)
+		if up && k.waitBack(ctx) == nil {
+			k.ready = time.Now()
+		}
+	}()
+	return k
+}
+
+// Set changes nothing: a node is down or it is not.
+func (k *killing) Set(context.Context, fault.Dose) error { return nil }
+
+// Heal starts the nodes again if they are down, and returns when all are ready.
+func (k *killing) Heal(ctx context.Context) error {
+	k.cancel()
+	<-k.idle
+	if !k.ready.IsZero() {
+		return nil
+	}
+	return errors.Join(k.dead.Heal(ctx), k.waitBack(ctx))
+}
+
+func (k *killing) waitBack(ctx context.Context) error {
+	nodes, err := k.b.Nodes(k.nodes)
+	if err != nil {
+		return err
+	}
+	return atOnce(len(nodes), func(i int) error { return k.b.WaitBack(ctx, nodes[i]) })
+}
+
+// A restarting is killings with a restart time: a fault that ends by itself.
+type restarting struct {
+	perNode
+	done chan struct{}
+}
+
+// withRestart makes killings a [fault.Finite] injection if they have a restart time.
+func withRestart(killings perNode, after time.Duration) fault.Injection {
+	if after <= 0 {
+		return killings
+	}
+	r := restarting{killings, make(chan struct{})}
+	go func() {
+		defer close(r.done)
+		for _, k := range killings {
+			<-k.(*killing).started
+		}
+	}()
+	return r
+}
+
+func (r restarting) Done() <-chan struct{} { return r.done }
+
+// EndedAt is when the last node was ready again.
+func (r restarting) EndedAt() (last time.Time) {
+	for _, k := range r.perNode {
+		ready := k.(*killing).ready
+		if ready.IsZero() {
+			return ready
+		}
+		last = fault.Latest(last, ready)
+	}
+	return last
+}
+
+// WaitBack waits until a node that a fault has let go is ready. Another fault may have
+// it down by then, or kill it while it is waited for: then it is up to that one.
+func (b *Bench) WaitBack(ctx context.Context, n *cluster.Node) error {
+	for {
+		lives := n.Lives()
+		err := b.WaitReady(ctx, n)
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		if b.Downs.Asked(n.Name()) { // which waits for whoever is killing or starting it
+			return nil
+		}
+		if n.Lives() == lives && !n.Running() {
+			return err // it ended by itself
+		}
+	}
+}
+
+// startAgain starts a node that does not run, unless a fault wants it down.
+func (b *Bench) startAgain(ctx context.Context, node string) error {
+	ask, err := b.Downs.signal(ctx, node, DyingAnyway)
+	if err != nil {
+		return err
+	}
+	return ask.Heal(ctx)
+}

@@ -1,0 +1,122 @@
+package process
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/faults/internal/fault"
+	"brownout/internal/sys/netns"
+)
+
+// MeterPowerCut is [MeterKill] for nodes that must also be silent while they are down.
+func MeterPowerCut(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	m, err := MeterKill(b, site, d)
+	if err == nil {
+		m.(*KillMeter).silent = true
+	}
+	return m, err
+}
+
+const (
+	synPort   = 1 // usually closed; an accepted connection counts as a reply too
+	synEvery  = 10 * time.Millisecond
+	synWithin = 900 * time.Millisecond // the kernel would repeat the SYN after a second
+)
+
+// A synProbe tries to connect to a node from the clients' namespace while the node is down.
+// The kernel of a machine that has power replies with RST. One without power does not reply.
+type synProbe struct {
+	w *downWatch
+
+	mu             sync.Mutex
+	sent, answered int
+	err            error
+}
+
+// run probes from the exit of the node's last process until the node is started or ctx ends.
+func (p *synProbe) run(ctx context.Context, client *os.File) {
+	err := netns.Do(client, func() error {
+		var open []unix.PollFd // oldest first
+		defer func() {
+			for _, s := range open {
+				unix.Close(int(s.Fd))
+			}
+		}()
+		for {
+			if down, _ := p.w.down(); down > 0 {
+				fd, err := p.connect()
+				if err != nil {
+					return err
+				}
+				open = append(open, unix.PollFd{Fd: int32(fd), Events: unix.POLLOUT})
+			}
+			if !fault.Sleep(ctx, synEvery) {
+				return nil
+			}
+			if len(open) == 0 {
+				continue
+			}
+			replies, _ := unix.Poll(open, 0) // after EINTR, the next poll sees them
+			if p.w.restarted() {             // checked after the poll, so that a reply is older than the start
+				return nil
+			}
+			p.mu.Lock()
+			p.sent, p.answered = p.sent+1, p.answered+max(replies, 0)
+			p.mu.Unlock()
+			expired := len(open) - int(synWithin/synEvery)
+			open = slices.DeleteFunc(open, func(s unix.PollFd) bool {
+				if expired--; expired < 0 && s.Revents == 0 {
+					return false
+				}
+				unix.Close(int(s.Fd))
+				return true
+			})
+		}
+	})
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.err = err
+}
+
+// connect sends one SYN. Its socket is writable once there is a reply.
+func (p *synProbe) connect() (int, error) {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return 0, err
+	}
+	err = unix.Connect(fd, &unix.SockaddrInet4{Addr: p.w.n.IP4().As4(), Port: synPort})
+	if err != nil && err != unix.EINPROGRESS && err != unix.ECONNREFUSED {
+		unix.Close(fd)
+		return 0, err
+	}
+	return fd, nil
+}
+
+// judgeSilence adds the counts of the probes to values. It returns a phrase for nodes that
+// were silent, and one for each node that replied.
+func judgeSilence(probes []*synProbe, values map[string]any) (why string, bad []string, err error) {
+	sent, answered := 0, 0
+	for _, p := range probes {
+		p.mu.Lock()
+		if p.err != nil {
+			err = fmt.Errorf("connect to %s while it is down: %w", p.w.n.Name(), p.err)
+		}
+		if p.answered > 0 {
+			bad = append(bad, fmt.Sprintf("%s: replied to %d of %d connection attempts while it had no power",
+				p.w.n.Name(), p.answered, p.sent))
+		}
+		sent, answered = sent+p.sent, answered+p.answered
+		p.mu.Unlock()
+	}
+	values["syn_n"], values["syn_answered_n"] = sent, answered
+	if sent == 0 {
+		return "; the downtime was too short for a connection attempt", bad, err
+	}
+	return fmt.Sprintf("; no reply to %d connection attempts", sent), bad, err
+}
