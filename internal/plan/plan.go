@@ -71,6 +71,9 @@ type Program struct {
 	Leader  Question          `json:"leader,omitzero"` // how a node is asked who leads; by default, as its protocol has it
 	Show    []string          `json:"show,omitempty"`  // further files and folders of the host that it needs
 	Image   string            `json:"image,omitempty"` // folder of a container image's root that stands in for the host's programs
+
+	// Guarantees are those that the scenario declares: consistency, durability.
+	Guarantees map[string]string `json:"guarantees,omitempty"`
 }
 
 // A Question is asked of a node: by HTTP, or by a command in its box.

@@ -457,6 +457,9 @@ func (l *load) report() Report {
 	return r
 }
 
+// ErrNoneSucceeded reports a calibration in which the target served next to nothing.
+var ErrNoneSucceeded = errors.New("most of the time no operation succeeded")
+
 // calibrate runs the load's mix as a closed loop on keys of its own for d and
 // returns the operations a second that it sustains: the median over parts of
 // that time, the first tenth left out, when connections are made.
@@ -512,7 +515,7 @@ func (p *pool) calibrate(ctx context.Context, d time.Duration) (float64, error) 
 	if m := rates[len(rates)/2]; m > 0 {
 		return m, nil
 	}
-	err := errors.New("most of the time no operation succeeded")
+	err := ErrNoneSucceeded
 	if why := lastErr.Load(); why != nil {
 		err = fmt.Errorf("%w: %w", err, *why)
 	}

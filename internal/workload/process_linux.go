@@ -12,6 +12,7 @@ import (
 	"os/signal"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -299,6 +300,9 @@ func (g *Generator) Calibrate(ctx context.Context, s Spec, d time.Duration) (max
 	ctx, cancel := context.WithTimeoutCause(ctx, late, fmt.Errorf("the load generator did not answer within %v", late))
 	defer cancel()
 	a, err := g.ask(ctx, call{Verb: "calibrate", Spec: &s, Within: d})
+	if before, after, ok := strings.Cut(a.Error, ErrNoneSucceeded.Error()); ok { // errors arrive as text
+		err = fmt.Errorf("%s%w%s", before, ErrNoneSucceeded, after)
+	}
 	return a.MaxPerS, err
 }
 

@@ -50,7 +50,7 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	return g.status(n.Name()), nil
 }
 
-var errNoBucket = errors.New("there is no bucket yet")
+var errNoBucket = errors.New("the server runs no Raft group for the bucket")
 
 // bucketGroup finds the group of the bucket, the only stream that there is.
 func bucketGroup(body []byte) (group, error) {
