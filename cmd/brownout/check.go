@@ -42,7 +42,8 @@ RUN is "latest", "latest~1", a run's id, the beginning of an id, or the path of 
 run's directory. If the run was killed, its record is judged up to that point.
 Nothing is written into the run's directory.
 
-HISTORY is a file, or "-" for the standard input. It is only checked for
+HISTORY is a file, "-" for the standard input, or a directory that Jepsen or etcd's
+robustness tests left; every test below it is checked. A history is only checked for
 consistency. Check a run's history.jsonl by naming the run: if the file alone is
 given and its last lines are missing, that cannot be noticed, and reads may seem
 to return values that were never written.
@@ -50,8 +51,9 @@ to return values that were never written.
 ` + foreign.About + `
 
 Exit codes for histories: 0 linearizable; 3 not linearizable; 4 undecided, or the
-history shows nothing; 2 not a history, or a damaged one. Of several files the
-first of 2, 3, 4, 0 that occurs is the exit code.`,
+history shows nothing; 2 not a history, a damaged one, or one of a workload that
+is not modelled. Of several files the first of 2, 3, 4, 0 that occurs is the
+exit code.`,
 		Args: usageArgs(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
@@ -69,7 +71,7 @@ first of 2, 3, 4, 0 that occurs is the exit code.`,
 	}
 	cmd.Flags().StringVarP(&opt.output, "output", "o", "text", "text or json (the consistency object)")
 	cmd.Flags().DurationVar(&opt.budget.Budget, "budget", 0, "time limit for checking each run or history (default 2m)")
-	cmd.Flags().StringVar(&opt.format, "format", "", "format of the files: brownout, edn, jepsen-log, kv-log or etcd (default: recognised by how a file begins)")
+	cmd.Flags().StringVar(&opt.format, "format", "", "format of the files: brownout, edn, jepsen-json, jepsen-log, kv-log or etcd (default: recognised by how a file begins)")
 	cmd.Flags().StringVar(&opt.model, "model", "", "model of the files: kv, cas-register, append-list or mutex (default: chosen by the format and the first operations)")
 	cmd.Flags().StringVar(&opt.explain, "explain", "", "write the operations of each conflict, a timeline and porcupine's picture to this `directory`; with several files, to a subdirectory for each")
 	cmd.Flags().StringVar(&opt.init, "init", "", "value of a cas-register at the start; nil for none")
@@ -84,13 +86,17 @@ func check(ctx context.Context, args []string, opt checkOptions) error {
 	}
 	checking.Store(true)
 	checker.LimitMemory()
-	codes := make([]int, 0, len(args))
+	var sources []foreign.Source
+	for _, arg := range args {
+		sources = append(sources, sourcesOf(arg, opt.history.Format)...)
+	}
+	codes := make([]int, 0, len(sources))
 	pictures := opt.explain
-	for i, arg := range args {
-		if pictures != "" && len(args) > 1 { // each has its own
-			opt.explain = filepath.Join(pictures, fmt.Sprintf("%d-%s", i+1, filepath.Base(arg)))
+	for i, src := range sources {
+		if pictures != "" && len(sources) > 1 { // each has its own
+			opt.explain = filepath.Join(pictures, fmt.Sprintf("%d-%s", i+1, filepath.Base(src.Path)))
 		}
-		code, err := promptly(ctx, patience, func() (int, error) { return checkOne(ctx, o, arg, opt) })
+		code, err := promptly(ctx, patience, func() (int, error) { return checkOne(ctx, o, src, opt) })
 		if cause := context.Cause(ctx); cause != nil {
 			return cause
 		}
@@ -131,12 +137,29 @@ func promptly(ctx context.Context, patience time.Duration, do func() (int, error
 	}
 }
 
-func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (int, error) {
-	if arg == "-" {
-		return checkHistory(ctx, o, os.Stdin, "stdin", opt)
+// sourcesOf returns the histories in a directory of another tool, or else arg itself.
+func sourcesOf(arg string, format foreign.Format) []foreign.Source {
+	found, err := foreign.Find(arg, func(dir string) bool { return run.Is(os.DirFS(dir)) })
+	if err != nil || len(found) == 0 || arg == "-" {
+		return []foreign.Source{{Path: arg, Err: err}}
 	}
-	if dir, files := etcdReport(arg); len(files) > 0 && (opt.history.Format == "" || opt.history.Format == foreign.Etcd) {
-		return checkEtcd(ctx, o, dir, files, opt)
+	for i, src := range found {
+		if src.Clients != nil && format != "" && format != foreign.Etcd {
+			found[i].Err = fmt.Errorf("%s is a report of etcd's robustness tests: leave out --format %s", src.Path, format)
+		}
+	}
+	return found
+}
+
+func checkOne(ctx context.Context, o *output, src foreign.Source, opt checkOptions) (int, error) {
+	arg := src.Path
+	switch {
+	case src.Err != nil:
+		return 0, src.Err
+	case arg == "-":
+		return checkHistory(ctx, o, os.Stdin, "stdin", opt)
+	case src.Clients != nil:
+		return checkEtcd(ctx, o, arg, src.Clients, opt)
 	}
 	if st, err := os.Stat(arg); err == nil && !st.IsDir() {
 		f, err := os.Open(arg)
@@ -147,6 +170,10 @@ func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (int
 		return checkHistory(ctx, o, f, arg, opt)
 	}
 	dir, err := run.Find(run.StoreDir, arg)
+	if st, missing := os.Stat(arg); err != nil && missing == nil && st.IsDir() {
+		err = fmt.Errorf("%w; nor does it have a Jepsen test (history.edn, jepsen.log) or an etcd report "+
+			"(client-N/operations.json)", err)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -174,13 +201,22 @@ func checkHistory(ctx context.Context, o *output, f *os.File, path string, opt c
 	if err != nil {
 		return 0, located(path, err)
 	}
+	return concludeHistory(o, path, c, opt)
+}
+
+// concludeHistory prints the verdict of a history and returns its exit code.
+func concludeHistory(o *output, path string, c run.Consistency, opt checkOptions) (int, error) {
 	code := judge.ConsistencyVerdict(c).ExitCode()
 	c.File = path
 	explain(o, opt, c, nil)
 	if o.json {
 		return code, o.print(c)
 	}
-	return code, report.Consistency(o.out, path, c, o.colour)
+	err := report.Consistency(o.out, path, c, o.colour)
+	if err == nil && code == 0 && c.Format == string(foreign.Etcd) {
+		_, err = fmt.Fprintln(o.out, "       checked key by key; not checked: revisions, watches, atomicity across keys")
+	}
+	return code, err
 }
 
 // explain writes pictures of what is wrong, if they are wanted. The verdict stands without them.

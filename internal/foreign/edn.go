@@ -38,6 +38,7 @@ type ednReader struct {
 	line  int
 	began int // the line on which the present event began
 	depth int
+	json  bool // the text is JSON
 }
 
 var errClose = errors.New("closing bracket")
@@ -79,7 +80,7 @@ func (r *ednReader) next() (byte, error) {
 					return 0, err
 				}
 			}
-		case c == ' ' || c == ',' || c == '\t' || c == '\r' || c == '\n' || c == '\f':
+		case c == ' ' || c == ',' || c == '\t' || c == '\r' || c == '\n' || c == '\f' || c == ':' && r.json:
 		default:
 			return c, nil
 		}
@@ -121,6 +122,9 @@ func (r *ednReader) value() (any, error) {
 	word, err := r.word(c)
 	if err != nil {
 		return nil, err
+	}
+	if r.json {
+		return r.jsonAtom(word)
 	}
 	return r.atom(word)
 }
@@ -216,6 +220,9 @@ func (r *ednReader) escape(b []byte) ([]byte, error) {
 	if e, ok := escapes[c]; ok {
 		return append(b, e), nil
 	}
+	if c == '/' && r.json {
+		return append(b, c), nil
+	}
 	if c != 'u' {
 		return nil, r.errorf(`\%c is no escape`, c)
 	}
@@ -277,7 +284,11 @@ func (r *ednReader) dispatch() (v any, skipped bool, err error) {
 		var w string
 		w, err = r.word(c)
 		v = symbol("##" + w)
-	case unicode.IsLetter(rune(c)):
+	case c == '"': // a regular expression, as Clojure prints one
+		v, err = r.pattern()
+	case c == '\'': // a var
+		v, err = r.tagged()
+	case unicode.IsLetter(rune(c)) || c == ':': // #:ns{…} is a map whose keys share a namespace
 		if _, err = r.word(c); err == nil {
 			v, err = r.tagged()
 		}
@@ -285,6 +296,22 @@ func (r *ednReader) dispatch() (v any, skipped bool, err error) {
 		err = r.errorf("#%c means nothing", c)
 	}
 	return v, false, err
+}
+
+// pattern reads a regular expression, in which a backslash is no escape.
+func (r *ednReader) pattern() (any, error) {
+	b := []byte(`#"`)
+	for escaped := false; len(b) <= maxToken; {
+		c, err := r.byte()
+		if err != nil {
+			return nil, r.torn()
+		}
+		if b = append(b, c); c == '"' && !escaped {
+			return symbol(strings.ToValidUTF8(string(b), "?")), nil
+		}
+		escaped = c == '\\' && !escaped
+	}
+	return nil, r.errorf("a string longer than %d MiB", maxToken>>20)
 }
 
 // tagged reads the value that a # stands before.

@@ -3,12 +3,34 @@ package foreign
 import (
 	"bufio"
 	"io"
+	"iter"
 	"math"
 )
 
-// readEDN reads maps of events, one after the other or in one list.
-func readEDN(br *bufio.Reader, b *builder) error {
-	r := &ednReader{br: br, line: 1}
+// A record is what a file has for one event, before a model gives it a meaning.
+type record struct {
+	line  int
+	value any // a dict, unless the file is damaged
+}
+
+// records yields the records of a file; an error is the last thing that it yields.
+type records = iter.Seq2[record, error]
+
+// recordsOf makes records of a function that passes each to yield until that returns false.
+func recordsOf(read func(yield func(record) bool) error) records {
+	return func(yield func(record, error) bool) {
+		if err := read(func(r record) bool { return yield(r, nil) }); err != nil {
+			yield(record{}, err)
+		}
+	}
+}
+
+// ednRecords yields maps of events, one after the other or in one list, written as EDN or as JSON.
+func ednRecords(br *bufio.Reader, json bool) records {
+	return recordsOf((&ednReader{br: br, line: 1, json: json}).events)
+}
+
+func (r *ednReader) events(yield func(record) bool) error {
 	c, err := r.next()
 	if err == io.EOF {
 		return nil
@@ -57,15 +79,11 @@ func readEDN(br *bufio.Reader, b *builder) error {
 		case err != nil:
 			return err
 		}
-		e, err := ednEvent(b.h, line, v)
-		if err != nil {
-			return err
+		if r.json {
+			v = asEDN(v)
 		}
-		if e == nil {
-			continue
-		}
-		if err := b.take(e); err != nil {
-			return err
+		if !yield(record{line, v}) {
+			return nil
 		}
 	}
 	return rest(r)
@@ -82,7 +100,7 @@ func rest(r *ednReader) error {
 	return nil
 }
 
-// nemesis is the process that hurts the others, and no client.
+// nemesis is the process that injects faults, and no client.
 const nemesis keyword = ":nemesis"
 
 // ednEvent makes an event of a map; nil for one that is no client's.
@@ -123,8 +141,9 @@ func ednEvent(h *History, line int, v any) (*event, error) {
 		return nil, e.errorf(":f %s: want a keyword", show(d[":f"]))
 	}
 	e.f = string(f)
-	if isTransaction(f, d[":value"]) {
-		return nil, e.errorf("transactions (:f %s) are not judged here; Elle does", f)
+	if v := d[":value"]; h.guessed && h.Model == Mutex && v != nil && !isList(v) && (typ == ":invoke" || typ == ":ok") {
+		return nil, e.errorf(":value %s: a reentrant lock, a semaphore or one of many locks? brownout models none of "+
+			"these; --model mutex ignores the value", short([]byte(show(v))))
 	}
 	if h.refused(d) {
 		e.typ = "mismatch"

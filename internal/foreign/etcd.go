@@ -1,96 +1,19 @@
 package foreign
 
 import (
-	"encoding/json"
-	"errors"
+	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
-	"sort"
 
 	"brownout/internal/history"
 )
 
-// etcd's robustness tests write for each client what it asked and was answered, as one JSON object
-// after the other. A request is a range or a transaction; a put or a delete is a transaction
-// without conditions. Only what is linearizable by key is judged: the steps of a transaction count
-// as operations of their own, at the same time.
-
-type etcdOp struct {
-	ClientID *int `json:"ClientId"`
-	Input    *etcdRequest
-	Output   *etcdResponse
-	Call     *int64
-	Return   *int64
-	line     int
-}
-
-type etcdRequest struct {
-	Type  string
-	Range *etcdRange
-	Txn   *struct {
-		Conditions []struct {
-			Key              string
-			ExpectedRevision int64
-			ExpectedVersion  int64
-		}
-		OperationsOnSuccess []etcdStep
-		OperationsOnFailure []etcdStep
-	}
-}
-
-type etcdRange struct {
-	Start, End      string
-	Limit, Revision int64
-}
-
-type etcdStep struct {
-	Type  string
-	Range etcdRange
-	Put   struct {
-		Key     string
-		Value   etcdValue
-		LeaseID int64
-	}
-	Delete struct{ Key string }
-}
-
-type etcdResponse struct {
-	Txn *struct {
-		Failure bool
-		Results []etcdResult
-	}
-	Range           *etcdResult
-	Revision        int64
-	Error           string
-	PartialResponse bool // the write took effect, but its client was not told
-	Persisted       bool // the same in newer reports
-}
-
-type etcdResult struct {
-	KVs []struct {
-		Key         string
-		Value       etcdValue
-		ModRevision int64
-	}
-	Count   int64
-	Deleted int64
-}
-
-// An etcdValue is a text or, of a long one, its hash.
-type etcdValue struct {
-	Value string
-	Hash  uint32
-}
-
-func (v etcdValue) text() *string {
-	s := v.Value
-	if v.Hash != 0 {
-		s = fmt.Sprintf("hash %d", v.Hash)
-	}
-	return &s
-}
+// A report of etcd's robustness tests is judged key by key: the conditions and steps of a transaction
+// count as operations of their own, at the same time. Each follows from what etcd answered, so a
+// correct etcd is never accused. Revisions only serve to find out which value is meant.
 
 // An etcdVersion is a key at a revision that changed it.
 type etcdVersion struct {
@@ -102,238 +25,179 @@ type etcdReader struct {
 	b      *builder
 	ops    []etcdOp
 	keys   []string                // all that are named, sorted
-	values map[etcdVersion]*string // as far as an answer tells them
+	values map[etcdVersion]*string // as far as an answer has them
+	seenAt map[[2]string]int64     // the revision of a key's value, as far as a read has it
 	puts   map[[2]string]int       // how often a value is written to a key
+	writes map[string][]etcdWrite  // by key: puts, and deletes that found it
+	leased map[int64][]etcdWrite   // puts, by their lease
+	grants map[int64]int           // how often a lease was granted
 	client map[int]int             // the present numbers of clients that went on after an unknown outcome
 	next   int                     // the next free number
 }
 
 func readEtcd(r io.Reader, b *builder) error {
-	e := &etcdReader{b: b, values: map[etcdVersion]*string{}, puts: map[[2]string]int{}, client: map[int]int{}}
-	if err := e.read(r); err != nil {
+	ops, err := decodeEtcd(r)
+	if err != nil {
 		return err
 	}
+	e := &etcdReader{
+		b: b, ops: ops, values: map[etcdVersion]*string{}, seenAt: map[[2]string]int64{}, puts: map[[2]string]int{},
+		writes: map[string][]etcdWrite{}, leased: map[int64][]etcdWrite{}, grants: map[int64]int{}, client: map[int]int{},
+	}
+	b.h.names = map[int64]string{}
 	e.learn()
-	if i, key := e.othersWrote(); i >= 0 {
-		return &history.LineError{Line: e.ops[i].line, Err: fmt.Errorf("key %q has a value that no operation here wrote, and all of them are of one client: want the report's directory, with the files of all clients", key)}
+	if err := e.complete(); err != nil {
+		return err
 	}
 	for i := range e.ops {
-		if err := e.take(&e.ops[i]); err != nil {
-			return &history.LineError{Line: e.ops[i].line, Err: err}
-		}
+		e.take(&e.ops[i])
 	}
 	return nil
 }
 
-// newlines notes where the lines of what is read begin.
-type newlines struct {
-	r    io.Reader
-	read int64
-	ends []int64
-}
-
-func (n *newlines) Read(b []byte) (int, error) {
-	got, err := n.r.Read(b)
-	for i, c := range b[:got] {
-		if c == '\n' {
-			n.ends = append(n.ends, n.read+int64(i))
-		}
-	}
-	n.read += int64(got)
-	return got, err
-}
-
-func (n *newlines) line(offset int64) int {
-	return 1 + sort.Search(len(n.ends), func(i int) bool { return n.ends[i] >= offset })
-}
-
-func (e *etcdReader) read(r io.Reader) error {
-	lines := &newlines{r: r}
-	d := json.NewDecoder(lines)
-	for d.More() {
-		at := lines.line(d.InputOffset())
-		op := etcdOp{line: at}
-		if err := d.Decode(&op); err != nil {
-			if errors.Is(err, io.ErrUnexpectedEOF) {
-				err = errors.New("the file ends in the middle of this operation")
-			}
-			if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-				err = fmt.Errorf("%s: a %s, want %s", wrong.Field, wrong.Value, wrong.Type)
-			}
-			if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-				at = lines.line(syntax.Offset)
-			}
-			return &history.LineError{Line: at, Err: err}
-		}
-		if err := op.check(); err != nil {
-			return &history.LineError{Line: at, Err: err}
-		}
-		e.ops = append(e.ops, op)
-	}
-	return nil
-}
-
-func (o *etcdOp) check() error {
-	for _, field := range []struct {
-		name  string
-		there bool
-	}{{"ClientId", o.ClientID != nil}, {"Input", o.Input != nil}, {"Call", o.Call != nil}, {"Output", o.Output != nil}, {"Return", o.Return != nil}} {
-		if !field.there {
-			return fmt.Errorf("%s is missing", field.name)
-		}
-	}
-	if *o.ClientID < 0 || *o.ClientID > math.MaxInt32 {
-		return fmt.Errorf("client (ClientId %d): want a number from 0", *o.ClientID)
-	}
-	if *o.Call < 0 || *o.Return < *o.Call {
-		return fmt.Errorf("times (Call %d, Return %d): want ns from the start, in this order", *o.Call, *o.Return)
-	}
-	in, out := o.Input, o.Output
-	switch in.Type {
-	case "range":
-		if in.Range == nil || o.answered() && out.Range == nil {
-			return errors.New("a range without its Range: want one in Input and, without an Error, in Output")
-		}
-	case "txn":
-		if in.Txn == nil || o.answered() && (out.Txn == nil || len(out.Txn.Results) != len(o.steps())) {
-			return errors.New("a txn without its Txn, or without a result for each operation")
-		}
-	case "defragment", "compact", "leaseGrant": // these change no key
-	case "leaseRevoke":
-		return errors.New("leaseRevoke: it deletes the keys of its lease, which is not judged")
-	default:
-		return fmt.Errorf("the Type is %q: want range, txn, leaseGrant, defragment or compact", in.Type)
-	}
-	return nil
-}
-
-func (o *etcdOp) answered() bool {
-	return o.Output.Error == "" && !o.Output.PartialResponse && !o.Output.Persisted
-}
-
-// steps are the operations of a transaction that were carried out, or may have been.
-func (o *etcdOp) steps() []etcdStep {
-	t := o.Input.Txn
-	switch {
-	case !o.answered():
-		return slices.Concat(t.OperationsOnSuccess, t.OperationsOnFailure)
-	case o.Output.Txn.Failure:
-		return t.OperationsOnFailure
-	}
-	return t.OperationsOnSuccess
-}
-
-// learn collects what is asked for by its revision or by its place among other keys.
+// learn collects what is asked for by its revision, by its lease or by its place among other keys.
 func (e *etcdReader) learn() {
 	keys := map[string]bool{}
-	found := func(r *etcdResult) {
-		for _, kv := range r.KVs {
-			keys[kv.Key] = true
-			e.values[etcdVersion{kv.Key, kv.ModRevision}] = kv.Value.text()
-		}
-	}
 	for i := range e.ops {
 		o := &e.ops[i]
 		e.next = max(e.next, *o.ClientID+1)
-		switch {
-		case o.Input.Type == "range":
-			if o.Input.Range.End == "" {
-				keys[o.Input.Range.Start] = true
-			}
-			if o.answered() {
-				found(o.Output.Range)
-			}
-		case o.Input.Type == "txn":
-			for n, s := range o.steps() {
-				if o.answered() {
-					found(&o.Output.Txn.Results[n])
+		if o.Input.Type == "leaseGrant" && o.Input.LeaseGrant != nil {
+			e.grants[o.Input.LeaseGrant.LeaseID]++
+		}
+		for n, s := range o.steps() {
+			switch found := o.result(n); {
+			case s.Type == deleteStep:
+				if found != nil && found.Deleted > 0 {
+					e.writes[s.Delete.Key] = append(e.writes[s.Delete.Key], etcdWrite{o, s.Delete.Key, nil})
 				}
-				if s.Type != "put-operation" {
-					continue
-				}
+			case s.Type == putKeyStep:
 				keys[s.Put.Key] = true
-				value := s.Put.Value.text()
-				e.puts[[2]string{s.Put.Key, *value}]++
-				if o.answered() {
-					e.values[etcdVersion{s.Put.Key, o.Output.Revision}] = value
+				e.learnPut(etcdWrite{o, s.Put.Key, s.Put.Value.text()}, s.Put.LeaseID)
+			case found != nil:
+				for _, kv := range found.KVs {
+					keys[kv.Key] = true
+					if at := (etcdVersion{kv.Key, kv.ModRevision}); !s.Range.KeysOnly && at.rev > 0 {
+						e.values[at] = cmp.Or(e.values[at], kv.Value.text()) // a put knows better
+						e.seenAt[[2]string{kv.Key, *kv.Value.text()}] = at.rev
+					}
+				}
+				if s.Range.End == "" {
+					keys[s.Range.Start] = true
 				}
 			}
 		}
 	}
-	for k := range keys {
-		e.keys = append(e.keys, k)
-	}
-	slices.Sort(e.keys)
+	e.keys = slices.Sorted(maps.Keys(keys))
 }
 
-// othersWrote finds what other clients wrote in the file of one client alone: judged without them,
-// it would seem to be made up. The tests give a client another number only after an error.
-func (e *etcdReader) othersWrote() (op int, key string) {
-	for i := 1; i < len(e.ops); i++ {
-		if *e.ops[i].ClientID != *e.ops[i-1].ClientID && e.ops[i-1].answered() {
-			return -1, ""
+func (e *etcdReader) learnPut(w etcdWrite, lease int64) {
+	e.puts[[2]string{w.key, *w.value}]++
+	e.writes[w.key] = append(e.writes[w.key], w)
+	if lease != 0 {
+		e.leased[lease] = append(e.leased[lease], w)
+	}
+	if rev := w.op.Output.Revision; w.op.answered() && rev > 0 {
+		e.values[etcdVersion{w.key, rev}] = w.value
+	}
+}
+
+// complete refuses a report that lacks the writes which its reads found, as they would seem to be made
+// up: the file of one client alone, or a report of a database that was not empty at the start.
+func (e *etcdReader) complete() error {
+	alone, start := true, int64(math.MaxInt64) // the revision before the first operation, at most
+	for i := range e.ops {
+		o := &e.ops[i]
+		// The tests give a client another number only after an error.
+		alone = alone && (i == 0 || *o.ClientID == *e.ops[i-1].ClientID || !e.ops[i-1].answered())
+		if rev := o.Output.Revision; o.answered() && rev > 0 {
+			if slices.ContainsFunc(o.steps(), func(s etcdStep) bool { return s.Type != rangeStep }) {
+				rev--
+			}
+			start = min(start, rev)
 		}
 	}
 	for i := range e.ops {
 		o := &e.ops[i]
-		if !o.answered() || o.Input.Type != "range" {
-			continue
-		}
-		for _, kv := range o.Output.Range.KVs {
-			if e.puts[[2]string{kv.Key, *kv.Value.text()}] == 0 {
-				return i, kv.Key
-			}
-		}
-	}
-	return -1, ""
-}
-
-// take makes operations by key of one of etcd's.
-func (e *etcdReader) take(o *etcdOp) error {
-	var ops []history.Op
-	switch {
-	case o.Input.Type == "range" && o.answered():
-		if o.Input.Range.Revision > 0 {
-			e.b.h.Dropped++
-			e.b.h.OldReads++
-			return nil
-		}
-		ops = e.reads(o.Input.Range, o.Output.Range)
-	case o.Input.Type == "txn":
-		ops = e.condition(o)
 		for n, s := range o.steps() {
-			switch s.Type {
-			case "range-operation":
-				if o.answered() {
-					ops = append(ops, e.reads(&s.Range, &o.Output.Txn.Results[n])...)
+			if s.Type != rangeStep || !o.answered() {
+				continue
+			}
+			for _, kv := range o.result(n).KVs {
+				written := e.puts[[2]string{kv.Key, *kv.Value.text()}] > 0
+				if s.Range.KeysOnly {
+					written = slices.ContainsFunc(e.writes[kv.Key], func(w etcdWrite) bool { return w.value != nil })
 				}
-			case "put-operation":
-				if s.Put.LeaseID != 0 {
-					return fmt.Errorf("a put of key %q with a lease: its end deletes the key, which is not judged", s.Put.Key)
+				var why string
+				switch {
+				case written:
+					continue
+				case alone:
+					why = "all of them are of one client: want the report's directory, with the files of all clients"
+				case kv.ModRevision > 1 && kv.ModRevision <= start && start < math.MaxInt64:
+					why = "it is older than all of them: want the report of a database that was empty at the start"
+				default:
+					continue
 				}
-				if len(ops) != 1 || ops[0].Kind != history.CAS || !ops[0].Swapped { // else it is this put
-					ops = append(ops, history.Op{Kind: history.Put, Key: s.Put.Key, Value: s.Put.Value.text()})
-				}
-			case "delete-operation":
-				op := history.Op{Kind: history.Delete, Key: s.Delete.Key}
-				if o.answered() && o.Output.Txn.Results[n].Deleted == 0 {
-					op.Kind = history.Get // which found it absent
-				}
-				ops = append(ops, op)
-			default:
-				return fmt.Errorf("the Type is %q: want range-operation, put-operation or delete-operation", s.Type)
+				err := fmt.Errorf("key %q has a value that no operation here wrote, and %s", kv.Key, why)
+				return &history.LineError{Line: o.line, Err: err}
 			}
 		}
-	}
-	for i := range ops {
-		e.add(o, &ops[i], i == 0)
 	}
 	return nil
 }
 
+// A keyOp is what a request says about one key.
+type keyOp struct {
+	history.Op
+	name string // in explanations, if the kind is not what the client asked
+}
+
+// isNot is the observation that a key did not have a value; with nil, that the key existed. The checker
+// knows this as a cas that was refused.
+func isNot(key string, value *string, name string) keyOp {
+	return keyOp{history.Op{Kind: history.CAS, Key: key, Expect: value, Value: new(string), Blind: true}, name}
+}
+
+func get(key string, found *string, name string) keyOp {
+	return keyOp{history.Op{Kind: history.Get, Key: key, Result: found}, name}
+}
+
+// take makes operations by key of one of etcd's.
+func (e *etcdReader) take(o *etcdOp) {
+	ops, swapped := e.conditions(o)
+	if o.Input.Type == "leaseRevoke" && !o.refused() {
+		ops = e.revoke(o)
+	}
+	for n, s := range o.steps() {
+		switch found := o.result(n); {
+		case s.Type == putKeyStep && !swapped:
+			ops = append(ops, keyOp{Op: history.Op{Kind: history.Put, Key: s.Put.Key, Value: s.Put.Value.text()}})
+		case s.Type == deleteStep && found != nil && found.Deleted == 0:
+			ops = append(ops, get(s.Delete.Key, nil, "delete"))
+		case s.Type == deleteStep:
+			ops = append(ops, keyOp{Op: history.Op{Kind: history.Delete, Key: s.Delete.Key}})
+			if found != nil {
+				ops = append(ops, isNot(s.Delete.Key, nil, "delete of an existing key"))
+			}
+		case s.Type != rangeStep || found == nil:
+		case s.Range.Revision > 0:
+			e.b.h.Dropped++
+			e.b.h.OldReads++
+		default:
+			ops = append(ops, e.reads(&s.Range, found)...)
+		}
+	}
+	for i := range ops {
+		e.add(o, ops[i], i == 0)
+	}
+}
+
 // add notes an operation; of several at once, each but the first is a client's of its own.
-func (e *etcdReader) add(o *etcdOp, op *history.Op, first bool) {
-	op.Outcome, op.Call, op.Return = history.OK, *o.Call, *o.Return
+func (e *etcdReader) add(o *etcdOp, op keyOp, first bool) {
+	op.Outcome, op.Call, op.Return = cmp.Or(op.Outcome, history.OK), *o.Call, *o.Return
+	if !o.answered() {
+		op.Outcome, op.Error = history.Unknown, o.Output.Error
+	}
 	n, renamed := e.client[*o.ClientID]
 	if !renamed {
 		n = *o.ClientID
@@ -341,24 +205,39 @@ func (e *etcdReader) add(o *etcdOp, op *history.Op, first bool) {
 	if !first {
 		n = e.next
 		e.next++
+	} else if op.Outcome == history.Unknown {
+		e.client[*o.ClientID] = e.next
+		e.next++
 	}
 	op.Client = n
-	if !o.answered() {
-		op.Outcome, op.Error = history.Unknown, o.Output.Error
-		if first {
-			e.client[*o.ClientID] = e.next
-			e.next++
-		}
+	e.b.add(op.Op, o.line)
+	if h := e.b.h; op.name != "" || n != *o.ClientID {
+		h.names[h.Ops[len(h.Ops)-1].ID] = fmt.Sprintf("client %d's %s", *o.ClientID, cmp.Or(op.name, string(op.Kind)))
 	}
-	e.b.add(*op, o.line)
+}
+
+// at is the observation that a key had a revision: its value then, or else that it existed.
+func (e *etcdReader) at(key string, rev int64, name string) keyOp {
+	if value, known := e.values[etcdVersion{key, rev}]; known {
+		return get(key, value, name)
+	}
+	return isNot(key, nil, name)
 }
 
 // reads are what a range found: each key that it names, and the absence of those between them.
-func (e *etcdReader) reads(r *etcdRange, found *etcdResult) []history.Op {
-	there := map[string]*string{}
+func (e *etcdReader) reads(r *etcdRange, found *etcdResult) (ops []keyOp) {
+	if r.CountOnly && found.Count > 0 {
+		if r.End != "" {
+			return nil // a count does not say which keys exist
+		}
+		return []keyOp{isNot(r.Start, nil, "count")}
+	}
+	there := map[string]keyOp{}
 	last := "" // of the keys that the answer had room for
 	for _, kv := range found.KVs {
-		there[kv.Key] = kv.Value.text()
+		if there[kv.Key] = get(kv.Key, kv.Value.text(), ""); r.KeysOnly {
+			there[kv.Key] = e.at(kv.Key, kv.ModRevision, "keys-only range")
+		}
 		last = max(last, kv.Key)
 	}
 	keys := []string{r.Start}
@@ -368,43 +247,60 @@ func (e *etcdReader) reads(r *etcdRange, found *etcdResult) []history.Op {
 		if r.End == "\x00" { // all from the start on
 			to = len(e.keys)
 		}
-		if r.Limit > 0 && found.Count > int64(len(found.KVs)) {
+		if n := int64(len(found.KVs)); r.Limit > 0 && n >= r.Limit && found.Count != n {
 			to, _ = slices.BinarySearch(e.keys, last+"\x00")
 		}
 		keys = e.keys[from:max(from, to)]
 	}
-	var ops []history.Op
 	for _, k := range keys {
-		ops = append(ops, history.Op{Kind: history.Get, Key: k, Result: there[k]})
+		op, ok := there[k]
+		if !ok {
+			op = get(k, nil, "")
+		}
+		ops = append(ops, op)
 	}
 	return ops
 }
 
-// condition makes a cas of a transaction that puts a key if it has a certain revision, as far as
-// it is known which value that was.
-func (e *etcdReader) condition(o *etcdOp) []history.Op {
+// conditions are what follows from the branch that a transaction took. If it put the one key that it
+// compared, swapped is true: the result is a cas, which includes the put.
+func (e *etcdReader) conditions(o *etcdOp) (ops []keyOp, swapped bool) {
 	t := o.Input.Txn
-	if !o.answered() || len(t.Conditions) != 1 || t.Conditions[0].ExpectedVersion != 0 || len(t.OperationsOnSuccess) != 1 {
-		return nil
+	if o.Input.Type != "txn" || !o.answered() {
+		return nil, false
 	}
-	c, put := t.Conditions[0], t.OperationsOnSuccess[0]
-	if put.Type != "put-operation" || put.Put.Key != c.Key || put.Put.LeaseID != 0 {
-		return nil
+	for _, c := range t.Conditions {
+		switch {
+		case c.ExpectedVersion > 0:
+			ops = append(ops, isNot(c.Key, nil, "condition"))
+		case c.ExpectedRevision == 0:
+			ops = append(ops, get(c.Key, nil, "condition"))
+		default:
+			ops = append(ops, e.at(c.Key, c.ExpectedRevision, "condition"))
+		}
 	}
-	expect, known := e.values[etcdVersion{c.Key, c.ExpectedRevision}]
-	if c.ExpectedRevision == 0 {
-		expect, known = nil, true
+	failed := o.Output.Txn.Failure
+	if len(ops) != 1 || ops[0].Kind != history.Get {
+		if failed { // which condition failed, or which value it meant, is unknown
+			return nil, false
+		}
+		return ops, false
 	}
-	op := history.Op{Kind: history.CAS, Key: c.Key, Expect: expect, Value: put.Put.Value.text()}
+	key, expect := ops[0].Key, ops[0].Result
+	cas := isNot(key, expect, "failed condition")
+	then := t.OperationsOnSuccess
+	puts := len(then) == 1 && then[0].Type == putKeyStep && then[0].Put.Key == key
+	if puts {
+		cas.Value, cas.name = then[0].Put.Value.text(), ""
+	}
 	switch {
-	case !known:
-		return nil
-	case !o.Output.Txn.Failure:
-		op.Swapped, op.Result = true, expect
-	case expect != nil && e.puts[[2]string{c.Key, *expect}] != 1:
-		return nil // the same value may have been there, written again
-	default:
-		op.Blind = true
+	case failed && expect != nil && e.puts[[2]string{key, *expect}] != 1:
+		return nil, false // the same value may have been there, written again
+	case failed:
+		return []keyOp{cas}, false
+	case puts:
+		cas.Blind, cas.Swapped, cas.Result = false, true, expect
+		return []keyOp{cas}, true
 	}
-	return []history.Op{op}
+	return ops, false
 }

@@ -99,8 +99,7 @@ func TestEtcdReports(t *testing.T) {
 		line int
 		want string
 	}{
-		{"a lease's end", start().put("a", "1", 2).op(1, `"Type":"leaseRevoke"`, ``).String(), 8, "deletes the keys of its lease"},
-		{"a put with a lease", start().op(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[{"Type":"put-operation","Put":{"Key":"a","LeaseID":7}}]}`, `"Txn":{"Results":[{}]}`).String(), 1, "with a lease"},
+		{"the end of no lease", start().put("a", "1", 2).op(1, `"Type":"leaseRevoke"`, ``).String(), 8, "deletes the keys of its lease"},
 		{"what other clients wrote, without them", start().read(a).read(a, "a", "1", 2).String(), 8, "the files of all clients"},
 		{"another request", start().op(1, `"Type":"watch"`, ``).String(), 1, `Type is "watch": want range, txn`},
 		{"no answer", start().op(1, `"Type":"range","Range":{"Start":"a"}`, ``).String(), 1, "without its Range"},

@@ -31,10 +31,12 @@ const (
 	KVLog     Format = "kv-log"
 	EDN       Format = "edn"
 	Etcd      Format = "etcd"
+
+	JepsenJSON Format = "jepsen-json"
 )
 
 // Formats lists them.
-var Formats = []Format{Brownout, JepsenLog, KVLog, EDN, Etcd}
+var Formats = []Format{Brownout, JepsenLog, KVLog, EDN, JepsenJSON, Etcd}
 
 // A Model is what the operations were done to.
 type Model string
@@ -65,19 +67,21 @@ const About = `Formats (--format; recognised by how a file begins; gzip and UTF-
   edn         history.edn of Jepsen and Knossos: maps of :process, :type, :f and :value, with
               or without [ ] around them. :ok completed; :fail certainly did not happen;
               :info, or no end, is unknown.
+  jepsen-json The same events as JSON objects, in a list or one on each line.
   jepsen-log  jepsen.log, a test's console, or history.txt. Lines without an operation are
               skipped. Text after the value is the error. A failed cas without an error
               means that the value was not the expected one.
   kv-log      porcupine's key-value logs: EDN maps with :key and :f :get, :put or :append of
               strings. An absent key reads as "".
   etcd        operations.json of etcd's robustness tests, or the directory of a report, whose
-              clients are judged together. Reads of old revisions are left out.
+              clients are judged together, key by key. Reads of old revisions, the revisions
+              themselves and watches are not judged.
 
-In edn and the logs, events happened in the order in which they are written, whatever :time says.
+In Jepsen's formats, events happened in the order in which they are written, whatever :time says.
 
 Models (--model; by default chosen by the first operations of the file):
 
-  cas-register  :read :write :cas on one register. In edn it starts as 0, and a read of nil
+  cas-register  :read :write :cas on one register. In edn and jepsen-json it starts as 0, and a read of nil
                 is ignored; the result says how many there were. With --init nil the register
                 starts as nil, and such reads count; in logs this is always so. --init X starts as X.
   kv            The same by key, from :key or [key value]; starts absent, which reads as nil.
@@ -86,7 +90,8 @@ Models (--model; by default chosen by the first operations of the file):
   mutex         :acquire :release; starts free.
 
 Format brownout may be of model kv, cas-register or append-list, kv-log and etcd are kv.
-Transactions (:f :txn) are not judged here; Elle does. Sets, queues and counters are not, either.
+Other workloads (list-append, rw-register, long-fork, bank, set, counter, queue, kafka, ...) are
+named and get no verdict.
 
 Damaged files are not judged; the error names the line: an unknown word, a missing field, an end
 without a beginning, two open operations of one client, an answer that does not fit its request.
@@ -111,12 +116,13 @@ type History struct {
 	NilReads int // of Dropped: reads of nil, which --init nil makes count
 	OldReads int // of Dropped: reads of old revisions
 
-	guessed         bool           // Model
-	pairs           bool           // a list's operations are [key value]
-	versions        bool           // values are [version value]
-	writes          map[int64]bool // operations that were writes, with versions; else what was a cas
-	nilTellsNothing bool           // of what a read found
-	places          history.Places // without Lines
+	guessed         bool             // Model
+	pairs           bool             // a list's operations are [key value]
+	versions        bool             // values are [version value]
+	writes          map[int64]bool   // operations that were writes, with versions; else what was a cas
+	names           map[int64]string // of operations that stand for a part of a request, or are of a renumbered client
+	nilTellsNothing bool             // of what a read found
+	places          history.Places   // without Lines
 }
 
 // Line returns the line of operation index i.
@@ -129,6 +135,9 @@ func (h *History) Line(i int) int {
 
 // Name calls an operation as its file does.
 func (h *History) Name(o *history.Op) string {
+	if name, ok := h.names[o.ID]; ok {
+		return name
+	}
 	w := h.words()
 	if write, ok := h.writes[o.ID]; ok { // not what it was made, see useVersions
 		kind := history.CAS
@@ -187,9 +196,7 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 	case KVLog, Etcd:
 		h.Model = cmp.Or(h.Model, KV)
 		err = only(h, KV)
-	case EDN, JepsenLog:
-		err = h.guess(br)
-		h.nilTellsNothing = h.startsAsZero() && (opt.Init == nil || *opt.Init != "nil")
+	case EDN, JepsenJSON, JepsenLog:
 	default:
 		err = fmt.Errorf("format %q: want %s", opt.Format, list(Formats))
 	}
@@ -197,16 +204,16 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 		return History{}, err
 	}
 	b := newBuilder(&h)
-	if err := b.begin(opt.Init); err != nil {
-		return History{}, err
-	}
 	switch opt.Format {
-	case JepsenLog:
-		err = readJepsenLog(br, b)
 	case Etcd:
-		err = readEtcd(br, b)
+		if err = b.begin(opt.Init); err == nil {
+			err = readEtcd(br, b)
+		}
+	case JepsenLog:
+		err = readJepsen(logRecords(br), b, opt.Init)
 	default:
-		err = readEDN(br, b)
+		head, _ := peek(br) // an error comes again when the file is read
+		err = readJepsen(ednRecords(br, isJSON(head)), b, opt.Init)
 	}
 	if err != nil {
 		return History{}, err
@@ -268,16 +275,26 @@ func detect(br *bufio.Reader) (Format, error) {
 	line, _, _ := bytes.Cut(rest, []byte("\n"))
 	var form logForm
 	bareOp, _ := form.operation(string(line))
-	begin := string(bytes.Join(bytes.Fields(rest[:min(len(rest), 64)]), nil))
-	json := strings.HasPrefix(strings.TrimPrefix(begin, "["), `{"`)
+	_, byLogger := afterLogger(string(head))
+	json := isJSON(rest)
 	number := 1 + bytes.Count(head[:len(head)-len(rest)], []byte("\n"))
 	switch {
 	case history.IsSpool(head):
 		return Brownout, nil
 	case len(rest) == 0:
 		return Brownout, nil // of nothing, all formats say the same
+	case json && bytes.Contains(line, []byte(`"logger_name"`)):
+		return JepsenLog, nil
+	case json && jepsenField().Match(head):
+		if isKVLog(head) {
+			return KVLog, nil
+		}
+		return JepsenJSON, nil
 	case json && etcdField().Match(head):
 		return Etcd, nil
+	case json && etcdWatchField().Match(head):
+		return "", errors.New("these are the watches of an etcd robustness report, which are not judged: " +
+			"name the report's directory")
 	case json:
 		return Brownout, nil
 	case bytes.IndexByte([]byte("{[("), line[0]) >= 0, line[0] == '#' && !bytes.HasPrefix(line, []byte("# ")):
@@ -285,7 +302,7 @@ func detect(br *bufio.Reader) (Format, error) {
 			return KVLog, nil
 		}
 		return EDN, nil
-	case bareOp != nil || bytes.Contains(head, []byte(logger)) || bytes.Contains(line, []byte("jepsen.")) || logLevel().Match(line):
+	case bareOp != nil || byLogger || bytes.Contains(line, []byte("jepsen.")) || logLevel().Match(line):
 		return JepsenLog, nil
 	}
 	return "", &history.LineError{
@@ -294,10 +311,21 @@ func detect(br *bufio.Reader) (Format, error) {
 	}
 }
 
+// isJSON reports whether a file begins with an object of JSON, or with a list of such.
+func isJSON(head []byte) bool {
+	head, _ = bytes.CutPrefix(bytes.TrimSpace(head), []byte("["))
+	head, object := bytes.CutPrefix(bytes.TrimSpace(head), []byte("{"))
+	return object && bytes.HasPrefix(bytes.TrimSpace(head), []byte(`"`))
+}
+
 // isKVLog reports whether a history of EDN has keys and values as porcupine's logs have them: strings.
 func isKVLog(head []byte) bool {
 	some := false
-	for d := range ednEvents(head) {
+	for r, err := range ednRecords(bufio.NewReader(bytes.NewReader(head)), isJSON(head)) {
+		d, ok := r.value.(dict)
+		if err != nil || !ok { // reported when the file is read
+			break
+		}
 		_, key := d[":key"].(str)
 		_, value := d[":value"].(str)
 		if !key || !slices.Contains([]any{keyword(":get"), keyword(":put"), keyword(":append")}, d[":f"]) || !value && d[":value"] != nil {
@@ -313,7 +341,10 @@ func isKVLog(head []byte) bool {
 var logLevel = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:.*\s)?(?:TRACE|DEBUG|INFO|WARN|ERROR|FATAL)\s`) })
 
 // etcdField is in each object of etcd's reports, and in no line of ours, where quotes in a text are escaped.
-var etcdField = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"ClientId"\s*:`) })
+var etcdField = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"ClientI[dD]"\s*:`) })
+
+// etcdWatchField is in each object of a report's watch.json.
+var etcdWatchField = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"WithProgressNotify"\s*:`) })
 
 func short(b []byte) string {
 	if len(b) > 40 {

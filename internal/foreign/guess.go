@@ -1,26 +1,14 @@
 package foreign
 
-import (
-	"bufio"
-	"bytes"
-	"iter"
-	"slices"
-)
+import "slices"
 
 // guess finds out from the events at a file's beginning what is not said: the model, and whether
 // values have versions. The first client's event that tells decides. A cas-register's words are
 // the most usual, and a list's and a mutex' are their own.
-func (h *History) guess(br *bufio.Reader) error {
-	head, err := peek(br)
-	if err != nil {
-		return err
-	}
-	events := ednEvents(head)
-	if h.Format == JepsenLog {
-		events = logEvents(head)
-	}
+func (h *History) guess(first []record) {
 	h.guessed = h.Model == ""
-	for d := range events {
+	for _, r := range first {
+		d, _ := r.value.(dict)
 		if _, client := d[":process"].(int64); !client || d[":type"] != keyword(":invoke") {
 			continue
 		}
@@ -40,26 +28,6 @@ func (h *History) guess(br *bufio.Reader) error {
 		h.Model = CASRegister
 	}
 	h.versions = h.versions && (h.Model == KV || h.Model == CASRegister)
-	return nil
-}
-
-// ednEvents yields the maps of a file's beginning; what is wrong will be said when it is read.
-func ednEvents(head []byte) iter.Seq[dict] {
-	return func(yield func(dict) bool) {
-		r := &ednReader{br: bufio.NewReader(bytes.NewReader(head)), line: 1}
-		if c, _ := r.next(); c != '[' && c != '(' {
-			r.unread(c)
-		}
-		for {
-			v, err := r.value()
-			if err != nil {
-				return
-			}
-			if d, ok := v.(dict); ok && !yield(d) {
-				return
-			}
-		}
-	}
 }
 
 func isRead(d dict) bool {
@@ -125,23 +93,7 @@ func hasVersion(d dict) bool {
 
 func isList(v any) bool { _, is := v.([]any); return is }
 
-// isTransaction reports one of Elle's or of Knossos' multi-register: steps as [:append 5 1].
-func isTransaction(f keyword, v any) bool {
-	if f == ":txn" {
-		return true
-	}
-	steps, _ := v.([]any)
-	return len(steps) > 0 && !slices.ContainsFunc(steps, func(v any) bool {
-		step, _ := v.([]any)
-		if len(step) != 3 {
-			return true
-		}
-		word, _ := step[0].(keyword)
-		return !slices.Contains([]keyword{":r", ":w", ":read", ":write", ":append"}, word)
-	})
-}
-
 // startsAsZero reports the register of Knossos.
 func (h *History) startsAsZero() bool {
-	return h.Format == EDN && h.Model == CASRegister && !h.versions
+	return (h.Format == EDN || h.Format == JepsenJSON) && h.Model == CASRegister && !h.versions
 }

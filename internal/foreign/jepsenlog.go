@@ -3,10 +3,11 @@ package foreign
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"iter"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,25 +19,31 @@ import (
 //
 //	INFO  jepsen.util - 3	:invoke	:cas	[1 2]
 //	2025-03-02 10:00:05,104{GMT}	INFO	[jepsen worker 0] jepsen.util: 0	:info	:write	3	:timeout
-//	INFO [2025-03-02 10:00:00,101] jepsen worker 0 - jepsen.util 0	:ok	:read	nil
+//	INFO [2026-03-02 10:00:00,101] jepsen worker 0 - jepsen.print 0	:ok	:read	nil
 //
-// history.txt has them alone, without anything before the process.
+// history.txt has them alone, without anything before the process. With --logging-json, each line
+// is an object whose "message" has them.
 
-// logger is the name of the logger that writes operations.
-const logger = "jepsen.util"
+// loggers write operations: jepsen.print since Jepsen 0.3.12, jepsen.util before.
+var loggers = []string{"jepsen.print", "jepsen.util"}
 
 // complete is what Jepsen logs after the last operation of a test.
 const complete = "Run complete"
 
-func readJepsenLog(r io.Reader, b *builder) error {
+// logRecords yields the operations of a log.
+func logRecords(r io.Reader) records {
+	return recordsOf(func(yield func(record) bool) error { return readLog(r, yield) })
+}
+
+func readLog(r io.Reader, yield func(record) bool) error {
 	var form logForm
-	some, ended := false, 0
+	some, operations, ended := false, false, 0
 	for line, err := range history.Lines(r) {
 		if err != nil {
 			return err
 		}
 		some = some || len(bytes.TrimSpace(line.Text)) > 0
-		d, err := form.operation(string(line.Text))
+		d, err := form.operation(logText(line.Text))
 		if err != nil {
 			return &history.LineError{Line: line.Number, Err: err}
 		}
@@ -47,39 +54,30 @@ func readJepsenLog(r io.Reader, b *builder) error {
 			continue
 		}
 		if ended > 0 {
-			return &history.LineError{Line: line.Number, Err: fmt.Errorf("a second test begins, the first one was complete on line %d: want one test a file", ended)}
+			err := fmt.Errorf("a second test begins, the first one was complete on line %d: want one test a file", ended)
+			return &history.LineError{Line: line.Number, Err: err}
 		}
-		e, err := ednEvent(b.h, line.Number, d)
-		if err != nil {
-			return err
-		}
-		if e == nil {
-			continue
-		}
-		if err := b.take(e); err != nil {
-			return err
+		if operations = true; !yield(record{line.Number, d}) {
+			return nil
 		}
 	}
-	if some && form == unknownForm {
-		return &history.LineError{Line: 1, Err: errors.New("no line of a Jepsen log has an operation (… jepsen.util: PROCESS :TYPE :FUNCTION VALUE): " +
-			"history.edn, which lies beside the log, has them all")}
+	if some && !operations {
+		return &history.LineError{Line: 1, Err: errors.New("no line of a Jepsen log has an operation " +
+			"(… jepsen.print: PROCESS :TYPE :FUNCTION VALUE): history.edn, which lies beside the log, has them all")}
 	}
 	return nil
 }
 
-// logEvents yields the operations at a log's beginning.
-func logEvents(head []byte) iter.Seq[dict] {
-	return func(yield func(dict) bool) {
-		var form logForm
-		for line, err := range history.Lines(bytes.NewReader(head)) {
-			if err != nil {
-				return
-			}
-			if d, err := form.operation(string(line.Text)); err == nil && d != nil && !yield(d) {
-				return
-			}
-		}
+// logText returns a line as the plain log has it, also if the log is in JSON.
+func logText(line []byte) string {
+	var entry struct {
+		Logger  string `json:"logger_name"`
+		Message string `json:"message"`
 	}
+	if bytes.HasPrefix(line, []byte(`{"`)) && json.Unmarshal(line, &entry) == nil && entry.Logger != "" {
+		return entry.Logger + ": " + entry.Message
+	}
+	return string(line)
 }
 
 // A logForm says how a file's first operation was written: one that is printed again in
@@ -88,19 +86,29 @@ type logForm int
 
 const (
 	unknownForm logForm = iota
-	logged              // by jepsen.util's logger
+	logged              // by one of the loggers
 	bare                // as in history.txt
 )
 
-// operation takes a line apart; nil if it tells of no operation.
+// afterLogger returns the message of a line that one of the loggers wrote.
+func afterLogger(line string) (message string, ok bool) {
+	at := len(line)
+	for _, logger := range loggers {
+		if i := strings.Index(line, logger); i >= 0 && i < at {
+			at, message, ok = i, strings.TrimLeft(line[i+len(logger):], " \t"), true
+		}
+	}
+	if len(message) > 1 && (message[0] == '-' || message[0] == ':') && (message[1] == ' ' || message[1] == '\t') {
+		message = message[1:]
+	}
+	return message, ok
+}
+
+// operation takes a line apart; nil if it has no operation.
 func (form *logForm) operation(line string) (dict, error) {
 	this := bare
-	if _, after, ok := strings.Cut(line, logger); ok {
-		this = logged
-		line = strings.TrimLeft(after, " \t")
-		if len(line) > 1 && (line[0] == '-' || line[0] == ':') && (line[1] == ' ' || line[1] == '\t') {
-			line = line[1:]
-		}
+	if message, ok := afterLogger(line); ok && *form != bare {
+		this, line = logged, message
 	}
 	if *form != unknownForm && *form != this {
 		return nil, nil
@@ -112,17 +120,24 @@ func (form *logForm) operation(line string) (dict, error) {
 	if (err != nil && !strings.HasPrefix(process, ":")) || !strings.HasPrefix(typ, ":") {
 		return nil, nil
 	}
-	d := dict{":process": keyword(process), ":type": keyword(typ), ":f": keyword(f)}
+	// A log begins with the test's options, one on a line, as in " :workload :register".
+	if this == bare && *form == unknownForm &&
+		(f == "" || !slices.Contains([]string{":invoke", ":ok", ":fail", ":info"}, typ)) {
+		return nil, nil
+	}
+	d := dict{":process": keyword(process), ":type": keyword(typ)}
 	if err == nil {
 		d[":process"] = number
 	}
 	*form = this
 	if d[":process"] == nemesis {
+		d[":f"] = nil
 		return d, nil
 	}
 	if !strings.HasPrefix(f, ":") {
 		return nil, fmt.Errorf("%q is no line of a Jepsen log: want PROCESS :TYPE :FUNCTION VALUE", short([]byte(line)))
 	}
+	d[":f"] = keyword(f)
 	return d, logValue(d, rest)
 }
 
@@ -137,7 +152,7 @@ func logValue(d dict, text string) error {
 		d[":error"] = str(text)
 		return nil
 	}
-	if w, odd := v.(symbol); odd {
+	if w, odd := v.(symbol); odd && !isNumber(string(w)) {
 		return fmt.Errorf("%s of %q: want a number, a string or nil", d[":f"], string(w))
 	}
 	d[":value"] = v
@@ -145,6 +160,12 @@ func logValue(d dict, text string) error {
 		d[":error"] = str(bytes.TrimSpace(more))
 	}
 	return nil
+}
+
+// isNumber reports whether a symbol is a number that is no int64, as 1.5 or 1/3.
+func isNumber(word string) bool {
+	word = strings.TrimLeft(word, "+-")
+	return word != "" && word[0] >= '0' && word[0] <= '9'
 }
 
 func cutWord(s string) (word, rest string) {

@@ -71,18 +71,14 @@ func (e *event) register(h *History, f string, v any) error {
 		}
 		e.op.Kind, e.op.Value = history.Append, printed(v)
 	default:
-		return e.errorf(":f %s: %s", f, others(f, ":read, :write or :cas"))
+		return e.unknownFunction(f, ":read, :write or :cas")
 	}
 	return nil
 }
 
-// others says of a word that a model lacks what it has, or that none has it.
-func others(f, want string) string {
-	switch f {
-	case ":add", ":enqueue", ":dequeue", ":drain", ":inc", ":dec", ":increment", ":decrement":
-		return "want " + want + "; sets, queues and counters are not judged here"
-	}
-	return "want " + want
+// unknownFunction is the error of a function that the model lacks.
+func (e *event) unknownFunction(f, want string) error {
+	return e.errorf(":f %s: want %s; brownout does not model the workload of this history", f, want)
 }
 
 // holdsList reports whether a register's value is a list: what of it is the value is then
@@ -130,7 +126,7 @@ func (e *event) appendList(f string, v any) error {
 			e.op.Result = &s
 		}
 	default:
-		return e.errorf(":f %s: %s", f, others(f, ":append or :read"))
+		return e.unknownFunction(f, ":append or :read")
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ type Words struct {
 var functions = map[history.Kind]string{history.Get: "read", history.Put: "write", history.Delete: "write", history.CAS: "cas", history.Append: "append"}
 
 // ours reports whether operations have brownout's names, and values are texts.
-func (w Words) ours() bool { return w.Format != EDN && w.Format != JepsenLog }
+func (w Words) ours() bool { return w.Format != EDN && w.Format != JepsenJSON && w.Format != JepsenLog }
 
 // Client names one; a number below 0 stands for the state at the start.
 func (w Words) Client(n int) string {

@@ -1,0 +1,140 @@
+package foreign
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// A Source is one history on disk.
+type Source struct {
+	Path    string   // a file, or the directory of an etcd report
+	Clients []string // of an etcd report: the files of its clients, which are judged together
+	Err     error    // why the test has no history that can be read
+}
+
+// jepsenFiles have the history of a Jepsen test; the first has the most.
+var jepsenFiles = []string{"history.edn", "history.json", "history.txt", "jepsen.log"}
+
+// jepsenBinaries have it, too, in formats that only Jepsen reads.
+var jepsenBinaries = []string{"test.jepsen", "test.fressian"}
+
+const (
+	etcdFile = "operations.json"
+	deepest  = 3 // levels below a directory: store/NAME/DATE, and one above
+)
+
+// Find returns the histories that path stands for, if path is what Jepsen or etcd's robustness tests
+// leave: a test's directory, a directory of such, or a client of an etcd report, which cannot be judged
+// without the others. For any other path it returns none. skip says which directories to leave out.
+func Find(path string, skip func(dir string) bool) ([]Source, error) {
+	if client := clientDir(path); client != "" {
+		path = filepath.Join(client, "..")
+	}
+	f := finder{skip: skip, seen: map[string]bool{}}
+	err := f.walk(path, deepest)
+	return f.found, err
+}
+
+// clientDir returns the directory of an etcd report's client, if path is one or its operations.
+func clientDir(path string) string {
+	if strings.TrimSuffix(filepath.Base(path), ".gz") == etcdFile {
+		path = filepath.Dir(path)
+	}
+	if !strings.HasPrefix(filepath.Base(absolute(path)), "client-") || file(path, etcdFile) == "" {
+		return ""
+	}
+	return path
+}
+
+func absolute(path string) string {
+	if abs, err := filepath.Abs(path); err == nil {
+		return abs
+	}
+	return path
+}
+
+// file returns the first of some names that is a file in dir, maybe compressed by gzip; "" if none is.
+func file(dir string, names ...string) string {
+	for _, name := range names {
+		for _, path := range []string{filepath.Join(dir, name), filepath.Join(dir, name+".gz")} {
+			if st, err := os.Stat(path); err == nil && st.Mode().IsRegular() {
+				return path
+			}
+		}
+	}
+	return ""
+}
+
+type finder struct {
+	skip  func(dir string) bool
+	seen  map[string]bool // latest and current are links to tests that are found anyway
+	found []Source
+}
+
+func (f *finder) walk(dir string, depth int) error {
+	real, err := filepath.EvalSymlinks(absolute(dir))
+	if st, missing := os.Stat(dir); err != nil || missing != nil || !st.IsDir() || f.seen[real] || f.skip(dir) {
+		return nil
+	}
+	f.seen[real] = true
+	if path := file(dir, jepsenFiles...); path != "" { // includes the keys below independent/
+		f.found = append(f.found, Source{Path: path})
+		return nil
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	report := Source{Path: dir}
+	for _, e := range entries {
+		if path := file(filepath.Join(dir, e.Name()), etcdFile); path != "" && strings.HasPrefix(e.Name(), "client-") {
+			report.Clients = append(report.Clients, path)
+		}
+	}
+	if report.Clients != nil {
+		f.found = append(f.found, report)
+		return nil
+	}
+	// Links come last, so that a test has the name of its directory.
+	slices.SortStableFunc(entries, func(a, b os.DirEntry) int {
+		return int(a.Type()&os.ModeSymlink) - int(b.Type()&os.ModeSymlink)
+	})
+	had := len(f.found)
+	for _, e := range entries {
+		if depth == 0 {
+			break
+		}
+		if err := f.walk(filepath.Join(dir, e.Name()), depth-1); err != nil {
+			return err
+		}
+	}
+	if path := file(dir, jepsenBinaries...); path != "" && len(f.found) == had {
+		err := fmt.Errorf("%s: only Jepsen reads this format: want %s beside it", path, list(jepsenFiles))
+		f.found = append(f.found, Source{Path: path, Err: err})
+	}
+	return nil
+}
+
+// ReadClient returns the text of an etcd report's client, unpacked and ending in one newline, so that the
+// clients' texts can follow each other.
+func ReadClient(client string) ([]byte, error) {
+	f, err := os.Open(client)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	br, _, err := input(f)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", client, err)
+	}
+	text, err := io.ReadAll(br)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", client, err)
+	}
+	return append(bytes.TrimRight(text, "\r\n"), '\n'), nil
+}

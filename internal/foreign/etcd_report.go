@@ -1,0 +1,312 @@
+package foreign
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"sort"
+	"strings"
+
+	"brownout/internal/history"
+)
+
+// etcd's robustness tests write for each client what it asked and was answered, as one JSON object
+// after the other. The types here have every field of those objects, also fields that are not
+// judged: a field that they lack is one whose meaning is unknown.
+
+type etcdOp struct {
+	ClientID *int `json:"ClientId"`
+	Input    *etcdRequest
+	Output   *etcdResponse
+	Call     *int64
+	Return   *int64
+	line     int
+}
+
+type etcdRequest struct {
+	Type  string
+	Range *etcdRange
+	Txn   *struct {
+		Conditions          []etcdCondition
+		OperationsOnSuccess []etcdStep
+		OperationsOnFailure []etcdStep
+	}
+	LeaseGrant, LeaseRevoke *struct{ LeaseID int64 }
+	Compact                 *struct{ Revision int64 }
+}
+
+// An etcdCondition compares a key's version, or else the revision of its last change. Both are 0
+// for an absent key.
+type etcdCondition struct {
+	Key              string
+	ExpectedRevision int64
+	ExpectedVersion  int64
+}
+
+type etcdRange struct {
+	Start, End          string
+	Limit, Revision     int64
+	KeysOnly, CountOnly bool
+}
+
+type etcdStep struct {
+	Type  string
+	Range etcdRange
+	Put   struct {
+		Key     string
+		Value   etcdValue
+		LeaseID int64
+	}
+	Delete struct{ Key string }
+}
+
+// Types of steps.
+const (
+	rangeStep  = "range-operation"
+	putKeyStep = "put-operation"
+	deleteStep = "delete-operation"
+)
+
+type etcdResponse struct {
+	Txn *struct {
+		Failure bool
+		Results []etcdResult
+	}
+	Range       *etcdResult
+	LeaseGrant  *struct{ LeaseID int64 }
+	Revision    int64
+	Error       string // the outcome is unknown
+	ClientError string // etcd refused the request
+
+	PartialResponse   bool // the write took effect, but its client was not told
+	Persisted         bool // the same in newer reports
+	PersistedRevision int64
+
+	Member    json.RawMessage `json:"member-id"`
+	OldMember json.RawMessage `json:"MemberID"`
+}
+
+type etcdResult struct {
+	KVs []struct {
+		Key                  string
+		Value                etcdValue
+		ModRevision, Version int64
+	}
+	Count   int64
+	Deleted int64
+}
+
+// An etcdValue is a text or, of a long one, its hash.
+type etcdValue struct {
+	Value string
+	Hash  uint32
+}
+
+// hashedFrom is the length from which a report has a value's FNV-1a hash. The puts of a transaction
+// are the exception: they have the whole value, which is hashed here to match the reads.
+const hashedFrom = 20
+
+func (v etcdValue) text() *string {
+	if v.Hash == 0 && len(v.Value) >= hashedFrom {
+		h := fnv.New32a()
+		_, _ = h.Write([]byte(v.Value)) // cannot fail
+		v.Hash = h.Sum32()
+	}
+	if v.Hash != 0 {
+		v.Value = fmt.Sprintf("hash %d", v.Hash)
+	}
+	return &v.Value
+}
+
+// newlines notes where the lines of what is read begin.
+type newlines struct {
+	r    io.Reader
+	read int64
+	ends []int64
+}
+
+func (n *newlines) Read(b []byte) (int, error) {
+	got, err := n.r.Read(b)
+	for i, c := range b[:got] {
+		if c == '\n' {
+			n.ends = append(n.ends, n.read+int64(i))
+		}
+	}
+	n.read += int64(got)
+	return got, err
+}
+
+func (n *newlines) line(offset int64) int {
+	return 1 + sort.Search(len(n.ends), func(i int) bool { return n.ends[i] >= offset })
+}
+
+// decodeEtcd reads the operations of a report.
+func decodeEtcd(r io.Reader) (ops []etcdOp, err error) {
+	lines := &newlines{r: r}
+	for d := json.NewDecoder(lines); ; {
+		d.More() // skips the space before the next object
+		op := etcdOp{line: lines.line(d.InputOffset())}
+		var text json.RawMessage
+		err := d.Decode(&text)
+		if err == io.EOF {
+			return ops, nil
+		}
+		if errors.Is(err, io.ErrUnexpectedEOF) {
+			err = errors.New("the file ends in the middle of this operation")
+		}
+		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+			op.line = max(op.line, lines.line(syntax.Offset))
+		}
+		if err == nil {
+			err = op.decode(text)
+		}
+		if err != nil {
+			return nil, &history.LineError{Line: op.line, Err: err}
+		}
+		ops = append(ops, op)
+	}
+}
+
+func (o *etcdOp) decode(text []byte) error {
+	err := json.Unmarshal(text, o)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return fmt.Errorf("%s: a %s, want %s", wrong.Field, wrong.Value, wrong.Type.Kind())
+	}
+	if err != nil {
+		return err
+	}
+	if err := o.check(); err != nil {
+		return err
+	}
+	return unknownField(text)
+}
+
+// unknownField refuses a request or a response with a field that is set and that the types lack. Such a
+// field can change what the others mean, as KeysOnly does for a value. Fields beside Input and Output
+// are porcupine's, which judges by these two alone.
+func unknownField(text []byte) error {
+	var fields struct{ Input, Output any }
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	if err := d.Decode(&fields); err != nil {
+		return err
+	}
+	dropZeros(fields.Input)
+	dropZeros(fields.Output)
+	text, err := json.Marshal(fields)
+	if err != nil {
+		return err
+	}
+	d = json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	if err := d.Decode(new(etcdOp)); err != nil {
+		return fmt.Errorf("%s: the field may change what the operation means, so the report is not judged "+
+			"(brownout reads the reports of etcd 3.6 and 3.7)", strings.TrimPrefix(err.Error(), "json: "))
+	}
+	return nil
+}
+
+// dropZeros removes the fields that have their zero value from decoded JSON, and reports whether v is zero.
+func dropZeros(v any) (zero bool) {
+	switch v := v.(type) {
+	case map[string]any:
+		maps.DeleteFunc(v, func(_ string, field any) bool { return dropZeros(field) })
+		return len(v) == 0
+	case []any:
+		for _, item := range v {
+			dropZeros(item)
+		}
+		return len(v) == 0
+	}
+	return v == nil || v == false || v == "" || v == json.Number("0")
+}
+
+func (o *etcdOp) check() error {
+	for _, field := range []struct {
+		name  string
+		there bool
+	}{
+		{"ClientId", o.ClientID != nil},
+		{"Input", o.Input != nil},
+		{"Call", o.Call != nil},
+		{"Output", o.Output != nil},
+		{"Return", o.Return != nil},
+	} {
+		if !field.there {
+			return fmt.Errorf("%s is missing", field.name)
+		}
+	}
+	if *o.ClientID < 0 || *o.ClientID > math.MaxInt32 {
+		return fmt.Errorf("client (ClientId %d): want a number from 0", *o.ClientID)
+	}
+	if *o.Call < 0 || *o.Return < *o.Call {
+		return fmt.Errorf("times (Call %d, Return %d): want ns from the start, in this order", *o.Call, *o.Return)
+	}
+	in, out := o.Input, o.Output
+	switch in.Type {
+	case "range":
+		if in.Range == nil || o.answered() && out.Range == nil {
+			return errors.New("a range without its Range: want one in Input and, without an Error, in Output")
+		}
+	case "txn":
+		if in.Txn == nil || o.answered() && (out.Txn == nil || len(out.Txn.Results) != len(o.steps())) {
+			return errors.New("a txn without its Txn, or without a result for each operation")
+		}
+		for _, s := range o.steps() {
+			if s.Type != rangeStep && s.Type != putKeyStep && s.Type != deleteStep {
+				return fmt.Errorf("the Type is %q: want %s, %s or %s", s.Type, rangeStep, putKeyStep, deleteStep)
+			}
+		}
+	case "leaseRevoke":
+		if in.LeaseRevoke == nil {
+			return errors.New("a leaseRevoke without its LeaseRevoke: it deletes the keys of its lease, want the LeaseID")
+		}
+	case "defragment", "compact", "leaseGrant": // these change no key
+	default:
+		return fmt.Errorf("the Type is %q: want range, txn, leaseGrant, leaseRevoke, defragment or compact", in.Type)
+	}
+	return nil
+}
+
+// refused reports whether the request certainly had no effect.
+func (o *etcdOp) refused() bool { return o.Output.ClientError != "" }
+
+// answered reports whether the client has the result of its request.
+func (o *etcdOp) answered() bool {
+	return o.Output.Error == "" && !o.Output.PartialResponse && !o.Output.Persisted && !o.refused()
+}
+
+// steps are the operations of a request that were carried out, or may have been. A range is one step.
+func (o *etcdOp) steps() []etcdStep {
+	switch t := o.Input.Txn; {
+	case o.refused():
+		return nil
+	case o.Input.Type == "range":
+		return []etcdStep{{Type: rangeStep, Range: *o.Input.Range}}
+	case o.Input.Type != "txn":
+		return nil
+	case !o.answered():
+		return slices.Concat(t.OperationsOnSuccess, t.OperationsOnFailure)
+	case o.Output.Txn.Failure:
+		return t.OperationsOnFailure
+	default:
+		return t.OperationsOnSuccess
+	}
+}
+
+// result returns that of a step; nil without an answer.
+func (o *etcdOp) result(step int) *etcdResult {
+	switch {
+	case !o.answered():
+		return nil
+	case o.Input.Type == "range":
+		return o.Output.Range
+	}
+	return &o.Output.Txn.Results[step]
+}
