@@ -321,9 +321,7 @@ func TestNodeKilledForMemoryIsReportedAsSuch(t *testing.T) {
 	c := up(t, cfg)
 	n := c.Nodes()[0]
 	dir, version, err := n.Group().Dir("memory")
-	if err != nil {
-		t.Skip(err)
-	}
+	needs.Supported(t, err)
 	file := map[int]string{1: "memory.limit_in_bytes", 2: "memory.max"}[version]
 	if err := os.WriteFile(filepath.Join(dir, file), []byte("67108864"), 0); err != nil {
 		t.Fatal(err)
@@ -419,9 +417,7 @@ func TestFrozenNodesGoDown(t *testing.T) {
 			cfg, _ := testConfig(t, 2, testTarget{})
 			c := up(t, cfg)
 			f, err := c.Nodes()[1].Group().Freezer(version)
-			if err != nil {
-				t.Skip(err)
-			}
+			needs.Supported(t, err)
 			if err := f.Freeze(ctx); err != nil {
 				t.Fatal(err)
 			}

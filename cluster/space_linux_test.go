@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"brownout/internal/needs"
 )
 
 // TestSaveSpace: a file that was allocated in full length takes the space of what is in it.
@@ -23,9 +25,7 @@ func TestSaveSpace(t *testing.T) {
 	}
 	defer f.Close()
 	want := make([]byte, 4<<20+7)
-	if err := unix.Fallocate(int(f.Fd()), 0, 0, int64(len(want))); err != nil {
-		t.Skipf("this file system allocates nothing beforehand: %v", err)
-	}
+	needs.Supported(t, unix.Fallocate(int(f.Fd()), 0, 0, int64(len(want))))
 	for _, at := range []int{0, 1 << 20, len(want) - 8} {
 		copy(want[at:], "an entry")
 		if _, err := f.WriteAt([]byte("an entry"), int64(at)); err != nil {

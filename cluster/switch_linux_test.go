@@ -45,7 +45,7 @@ func newRig(tb testing.TB, ports int) *rig {
 	tb.Helper()
 	needs.Host(tb, needs.Root)
 	if err := ProbeWire(tb.Context()); err != nil {
-		needs.Host(tb, needs.Need{Name: "net", Check: func() string { return err.Error() }})
+		needs.Host(tb, needs.Need{Name: "net", Probe: func() error { return err }})
 	}
 	s, err := NewSwitch(tb.Context(), SwitchConfig{Seed: 7})
 	if err != nil {
@@ -484,6 +484,7 @@ func TestKilledOwnerLeavesNothing(t *testing.T) {
 		return
 	}
 	needs.Host(t, needs.Root)
+	needs.Supported(t, ProbeWire(t.Context()))
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", "-test.run=^"+t.Name()+"$")
@@ -505,7 +506,7 @@ func TestKilledOwnerLeavesNothing(t *testing.T) {
 	}
 	var pid int
 	if _, err := fmt.Fscanf(out, "wire %d\n", &pid); err != nil {
-		t.Skip("the child made no wire: ", err)
+		t.Fatal("the child made no wire: ", err)
 	}
 	links := hostLinks(t)
 	cmd.Process.Kill()
@@ -610,8 +611,11 @@ func TestTrainsArriveAsTheirDatagrams(t *testing.T) {
 		raw.Control(func(fd uintptr) {
 			err = unix.SetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_SEGMENT, segment)
 		})
+		if errors.Is(err, unix.ENOPROTOOPT) {
+			t.Skip("needs UDP segmentation (Linux 4.18)")
+		}
 		if err != nil {
-			t.Skip("needs UDP segmentation: ", err)
+			t.Fatal(err)
 		}
 		buf := make([]byte, segment*segments)
 		for i := range sends {
@@ -698,7 +702,7 @@ func TestBroadcastGoesNowhere(t *testing.T) {
 	r := newRig(t, 2)
 	a, b := r.udp(t, 0, IP4(0), 0), r.udp(t, 1, netip.IPv4Unspecified(), echoPort)
 	if _, err := a.WriteToUDPAddrPort([]byte("x"), netip.MustParseAddrPort("10.77.0.255:7007")); err != nil {
-		t.Skip("cannot broadcast: ", err)
+		t.Fatal("broadcast: ", err)
 	}
 	b.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
 	if _, _, err := b.ReadFromUDPAddrPort(make([]byte, 8)); err == nil {
@@ -919,8 +923,9 @@ func TestTenantOfAHostWithoutIPv6HasItAnyway(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.ns = append(r.ns, ns)
+	needs.Host(t, needs.File("/proc/sys/net/ipv6"))
 	if err := link.Sysctl(ns, link.Setting{Path: "ipv6/conf/default/disable_ipv6", Value: "1"}); err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	if _, err := r.Plug(t.Context(), 1, "n2", ns); err != nil {
 		t.Fatal(err)

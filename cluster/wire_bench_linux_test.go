@@ -207,8 +207,11 @@ func (r *rig) burst(tb testing.TB, segment, sends int) func() {
 	raw.Control(func(fd uintptr) {
 		err = unix.SetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_SEGMENT, segment)
 	})
+	if errors.Is(err, unix.ENOPROTOOPT) {
+		tb.Skip("needs UDP segmentation (Linux 4.18)")
+	}
 	if err != nil {
-		tb.Skip("no UDP segmentation: ", err)
+		tb.Fatal(err)
 	}
 	buf := make([]byte, 60*segment)
 	dst := &unix.SockaddrInet4{Port: echoPort, Addr: IP4(1).As4()}

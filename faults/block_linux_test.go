@@ -11,12 +11,7 @@ import (
 	"brownout/internal/needs"
 )
 
-var hasBlock = needs.Need{Name: "dm", Check: func() string {
-	if err := cluster.ProbeBlock("delay", "flakey"); err != nil {
-		return err.Error()
-	}
-	return ""
-}}
+var hasBlock = needs.Need{Name: "dm", Probe: func() error { return cluster.ProbeBlock("delay", "flakey") }}
 
 // slowReady is for emulated machines on busy hosts.
 const slowReady = 90 * time.Second

@@ -93,12 +93,7 @@ func upWith(t *testing.T, nodes int, settings map[string]string, change ...func(
 		f(&cfg)
 	}
 	c, err := cluster.Up(t.Context(), cfg)
-	if errors.Is(err, errors.ErrUnsupported) {
-		t.Skipf("needs a cluster: %v", err)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	needs.Supported(t, err)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 		defer cancel()

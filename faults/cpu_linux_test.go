@@ -2,6 +2,7 @@ package faults_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -67,8 +68,11 @@ func supported(t *testing.T, bench faults.Bench, kind, names string) faults.Prov
 		if why = p.Probe(t.Context()); why == nil {
 			return p
 		}
+		if !errors.Is(why, errors.ErrUnsupported) {
+			break
+		}
 	}
-	t.Skip(why)
+	needs.Supported(t, why)
 	return nil
 }
 
@@ -160,9 +164,7 @@ func cpuVersion(t *testing.T) string {
 		t.Fatal(err)
 	}
 	c, err := h.Controller("cpu")
-	if err != nil {
-		t.Skip(err)
-	}
+	needs.Supported(t, err)
 	return fmt.Sprintf("cgroup%d", c.Version)
 }
 

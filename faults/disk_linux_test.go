@@ -17,6 +17,7 @@ import (
 	"brownout/faults"
 	"brownout/faults/faultstest"
 	"brownout/internal/faultfs"
+	"brownout/internal/needs"
 	"brownout/internal/sys/netns"
 )
 
@@ -86,9 +87,7 @@ func TestTrapsConform(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(d.kind, " ", d.dose), func(t *testing.T) {
 			p := bench.Source(d.kind, "seccomp")
-			if err := p.Probe(t.Context()); errors.Is(err, errors.ErrUnsupported) {
-				t.Skip(err)
-			}
+			needs.Supported(t, p.Probe(t.Context()))
 			faultstest.Conform(t, faultstest.Subject{
 				Provider: p, Site: faults.Site{Nodes: []string{"n3"}}, Nowhere: faults.Site{Nodes: []string{"n9"}},
 				Dose: d.dose, Changed: d.changed, Hold: time.Second, Residue: func() string { return "" },
@@ -118,9 +117,7 @@ func TestDiskMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 
 // TestOwnDiskConforms: a power loss by the shutdown of a node's own file system.
 func TestOwnDiskConforms(t *testing.T) {
-	if err := cluster.ProbeLoop(); err != nil {
-		t.Skip(err)
-	}
+	needs.Supported(t, cluster.ProbeLoop())
 	c := upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Disk, cfg.Loop = cluster.DiskPlain, true })
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	faultstest.Conform(t, faultstest.Subject{
@@ -226,8 +223,8 @@ func TestPowerLossOfAStore(t *testing.T) {
 		{"memory", "ext4", false, true, ""},
 	} {
 		t.Run(fmt.Sprintf("%s by %s, fsync lies %v %s", tt.log, tt.provider, tt.lie, tt.names), func(t *testing.T) {
-			if err := cluster.ProbeLoop(); tt.provider == "ext4" && err != nil {
-				t.Skip(err)
+			if tt.provider == "ext4" {
+				needs.Host(t, hasLoop)
 			}
 			config := map[string]string{"log": tt.log}
 			if tt.names != "" { // what a snapshot replaces is removed from the log

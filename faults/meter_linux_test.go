@@ -70,9 +70,7 @@ func TestAWrongMechanismIsSeen(t *testing.T) {
 			}
 			site := faults.Site{Nodes: []string{"n3"}}
 			p := bench.Source(tt.kind, tt.provider)
-			if err := p.Probe(t.Context()); err != nil {
-				t.Skip(err)
-			}
+			needs.Supported(t, p.Probe(t.Context()))
 			m, err := bench.Meter(tt.meter, site, tt.dose)
 			if err != nil {
 				t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"brownout/faults"
+	"brownout/internal/needs"
 	"brownout/internal/wire"
 )
 
@@ -15,9 +16,7 @@ func TestShareMetersSeeWhatTheWireDoes(t *testing.T) {
 	c := up(t, 2)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Links: []faults.Link{{From: "n1", To: "n2"}}}
-	if err := c.Switch().Prepare(t.Context()); err != nil {
-		t.Skip(err)
-	}
+	needs.Supported(t, c.Switch().Prepare(t.Context()))
 	for _, tt := range []struct {
 		name, kind string
 		percent    float64

@@ -16,11 +16,9 @@ import (
 	"brownout/internal/wire"
 )
 
-var hasNetem = needs.Need{Name: "netem", Check: func() string {
-	if _, err := cluster.ProbeNetem(context.Background()); err != nil {
-		return err.Error()
-	}
-	return ""
+var hasNetem = needs.Need{Name: "netem", Probe: func() error {
+	_, err := cluster.ProbeNetem(context.Background())
+	return err
 }}
 
 func TestNetemProvidersConform(t *testing.T) {

@@ -5,14 +5,13 @@ import (
 	"time"
 
 	"brownout/faults"
+	"brownout/internal/needs"
 	"brownout/internal/wire"
 )
 
 func TestProbePathSeesOneDirection(t *testing.T) {
 	c := up(t, 2)
-	if err := c.Switch().Prepare(t.Context()); err != nil {
-		t.Skip(err)
-	}
+	needs.Supported(t, c.Switch().Prepare(t.Context()))
 	n1, _ := c.Node("n1")
 	n2, _ := c.Node("n2")
 	at := faults.Places{"n1": {Index: 0, NetNS: n1.NetNS()}, "n2": {Index: 1, NetNS: n2.NetNS()}}

@@ -2,12 +2,12 @@ package faults_test
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"brownout/faults"
+	"brownout/internal/needs"
 )
 
 // TestAPauseBesideAHungDisk: a thread that waits for a disk which hangs cannot
@@ -20,9 +20,7 @@ func TestAPauseBesideAHungDisk(t *testing.T) {
 			c := up(t, 1)
 			bench := faults.NewBench(faults.Bed{Cluster: c})
 			by := bench.Source("process.pause", how)
-			if err := by.Probe(t.Context()); errors.Is(err, errors.ErrUnsupported) {
-				t.Skip(err)
-			}
+			needs.Supported(t, by.Probe(t.Context()))
 			site := faults.Site{Nodes: []string{"n1"}}
 			n, _ := c.Node("n1")
 			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)

@@ -14,12 +14,7 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-var hasLoop = needs.Need{Name: "loop", Check: func() string {
-	if err := cluster.ProbeLoop(); err != nil {
-		return err.Error()
-	}
-	return ""
-}}
+var hasLoop = needs.Need{Name: "loop", Probe: func() error { return cluster.ProbeLoop() }}
 
 // throttles are the providers that limit devices; a host has one of them.
 var throttles = map[int]string{1: "blkio.throttle", 2: "io.max"}
@@ -31,9 +26,7 @@ func TestBlockThrottleConforms(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctl, err := h.Controller("io")
-	if err != nil {
-		t.Skip(err)
-	}
+	needs.Supported(t, err)
 	provider, other := throttles[ctl.Version], throttles[3-ctl.Version]
 	const node = "n1"
 	c := upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Disk, cfg.Loop, cfg.Ready = cluster.DiskPlain, true, slowReady })

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"brownout/faults"
+	"brownout/internal/needs"
 )
 
 // TestFaultsThatBeginTogetherAreMeasuredEach, on one link; one of them that does
@@ -14,9 +15,7 @@ import (
 func TestFaultsThatBeginTogetherAreMeasuredEach(t *testing.T) {
 	t.Parallel()
 	c := up(t, 2)
-	if err := c.Switch().Prepare(t.Context()); err != nil {
-		t.Skip(err)
-	}
+	needs.Supported(t, c.Switch().Prepare(t.Context()))
 	type fault struct {
 		kind    string
 		dose    faults.Dose
@@ -101,9 +100,7 @@ func TestFaultsThatBeginTogetherAreMeasuredEach(t *testing.T) {
 func TestConnectionsOfASlowLinkAreCut(t *testing.T) {
 	t.Parallel()
 	c := up(t, 2)
-	if err := c.Switch().Prepare(t.Context()); err != nil {
-		t.Skip(err)
-	}
+	needs.Supported(t, c.Switch().Prepare(t.Context()))
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Links: []faults.Link{{From: "n1", To: "n2"}}}
 	slow, err := bench.Source("net.delay", "wire").Inject(t.Context(), site, faults.Dose{"add_ns": 400 * ms})

@@ -1,6 +1,7 @@
 package kvserver
 
 import (
+	"errors"
 	"os"
 	"testing"
 )
@@ -8,8 +9,11 @@ import (
 func TestThreadsAreStartedAhead(t *testing.T) {
 	startThreads()
 	tasks, err := os.ReadDir("/proc/self/task")
+	if errors.Is(err, os.ErrNotExist) {
+		t.Skip("needs /proc to count threads")
+	}
 	if err != nil {
-		t.Skip("threads cannot be counted:", err)
+		t.Fatal(err)
 	}
 	if len(tasks) < spareThreads {
 		t.Errorf("%d threads, want %d or more", len(tasks), spareThreads)

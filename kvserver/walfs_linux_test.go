@@ -31,9 +31,12 @@ func TestOpeningASegmentSkipsWhatWasNeverWritten(t *testing.T) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	read := func() (bytes int64) {
-		text, _ := os.ReadFile("/proc/thread-self/io")
-		if _, err := fmt.Sscanf(string(text), "rchar: %d", &bytes); err != nil {
+		text, err := os.ReadFile("/proc/thread-self/io")
+		if os.IsNotExist(err) {
 			t.Skip("needs a kernel with CONFIG_TASK_IO_ACCOUNTING")
+		}
+		if _, err := fmt.Sscanf(string(text), "rchar: %d", &bytes); err != nil {
+			t.Fatal(err)
 		}
 		return bytes
 	}

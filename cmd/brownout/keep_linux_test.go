@@ -98,9 +98,10 @@ func TestKeepHoldsTheNodes(t *testing.T) {
 // whoever sits at it.
 func terminal(t *testing.T) (slave, master *os.File) {
 	t.Helper()
+	needs.Host(t, needs.File("/dev/ptmx"))
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
-		t.Skip("no pseudo-terminals here:", err)
+		t.Fatal(err)
 	}
 	t.Cleanup(func() { master.Close() })
 	n, err := unix.IoctlGetInt(int(master.Fd()), unix.TIOCGPTN)

@@ -19,12 +19,7 @@ var saved = regexp.MustCompile("(?ms)`([a-z.]+)`:\n\n```\\w+\n(.*?)^```$")
 // TestYourOwnSystemLiterally does what docs/your-own-system.md tells in its first part, from an
 // empty folder: the first run finds that writes are lost, and after the repair there is none.
 func TestYourOwnSystemLiterally(t *testing.T) {
-	needs.Host(t, needs.Root)
-	for _, tool := range []string{"go", "python3"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("needs %s: %v", tool, err)
-		}
-	}
+	needs.Host(t, needs.Root, needs.Program("go"), needs.Program("python3"))
 	const doc = "docs/your-own-system.md"
 	dir := t.TempDir()
 	files := 0

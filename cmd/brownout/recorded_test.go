@@ -52,7 +52,7 @@ func moduleDir(t *testing.T, path string) string {
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}", path).Output()
 	dir := strings.TrimSpace(string(out))
 	if err != nil || dir == "" {
-		t.Skipf("needs the source of %s: %v", path, err)
+		t.Fatalf("find the source of %s (go mod download): %v", path, err)
 	}
 	return dir
 }

@@ -142,7 +142,7 @@ func TestSourceRules(t *testing.T) {
 			}
 			return nil
 		}
-		if !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+		if !strings.HasSuffix(path, ".go") {
 			return nil
 		}
 		src, err := os.ReadFile(path)
@@ -151,7 +151,11 @@ func TestSourceRules(t *testing.T) {
 		}
 		files++
 		rel, _ := filepath.Rel(root, path)
-		for _, w := range check(rel, src) {
+		rules := check
+		if strings.HasSuffix(path, "_test.go") {
+			rules = skipsOnAnyError
+		}
+		for _, w := range rules(rel, src) {
 			t.Error(w)
 		}
 		return nil

@@ -85,7 +85,7 @@ func TestResponseLog(t *testing.T) {
 		}
 	}
 	t.Run("by HdrHistogram's own tool", func(t *testing.T) {
-		if _, err := os.Stat(javaTools); err != nil {
+		if _, err := os.Stat(javaTools); os.IsNotExist(err) {
 			t.Skip("not installed: apt install libhdrhistogram-java")
 		}
 		out, err := exec.CommandContext(t.Context(), "java", "-cp", javaTools, "org.HdrHistogram.HistogramLogProcessor", "-i", written[0].File, "-tag", "baseline-put").CombinedOutput()

@@ -135,12 +135,7 @@ type mounted struct {
 
 func mountFor(t testing.TB, how string) *mounted {
 	t.Helper()
-	needs.Host(t, needs.Root, needs.Need{Name: "fuse", Check: func() string {
-		if err := Probe(); err != nil {
-			return err.Error()
-		}
-		return ""
-	}})
+	needs.Host(t, needs.Root, needs.Need{Name: "fuse", Probe: func() error { return Probe() }})
 	m := &mounted{t: t, backing: t.TempDir(), point: t.TempDir()}
 	m.cmd = exec.Command("/proc/self/exe", m.backing, m.point, how)
 	m.cmd.Env = append(os.Environ(), childEnv+"=serve")

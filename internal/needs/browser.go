@@ -9,7 +9,7 @@ import (
 // Browser is what tests of pages need: a Chromium, Node.js, and the library that drives it, which
 // is installed in the folder web.
 func Browser(web string) Need {
-	return Need{"browser", func() string {
+	return Need{Name: "browser", Check: func() string {
 		if _, err := exec.LookPath("chromium"); err != nil {
 			return "no chromium here: apt install chromium"
 		}

@@ -28,10 +28,10 @@ func TestAKilledSweepEndsWithTheSameTable(t *testing.T) {
 		}
 	}
 	begin := func(dir string) *exec.Cmd {
-		cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^"+t.Name()+"$")
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
 		cmd.Env = append(os.Environ(), "BROWNOUT_TEST_SWEEP="+dir)
 		if err := cmd.Start(); err != nil {
-			t.Skip("needs /proc/self/exe: ", err)
+			t.Fatal(err)
 		}
 		return cmd
 	}

@@ -29,12 +29,7 @@ func TestANodeThatSomethingStops(t *testing.T) {
 		t.Fatal(err)
 	}
 	g, err := h.Create(fmt.Sprintf("bo-testst-%d-%d", os.Getpid(), born))
-	if errors.Is(err, errors.ErrUnsupported) {
-		t.Skip(err)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	needs.Supported(t, err)
 	cmd := exec.Command("sleep", "60")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

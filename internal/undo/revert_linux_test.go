@@ -111,12 +111,7 @@ func TestRevertRemovesCgroupsWithAllInThem(t *testing.T) {
 		t.Fatal("in use before it was made")
 	}
 	g, err := host.Create(o.String())
-	if errors.Is(err, errors.ErrUnsupported) {
-		t.Skip(err)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	needs.Supported(t, err)
 	t.Cleanup(func() { _ = g.Delete(context.Background()) })
 	child, err := g.Child("n1")
 	if err != nil {

@@ -11,12 +11,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"brownout/internal/needs"
 )
 
 func TestReport(t *testing.T) {
-	if _, err := exec.LookPath("go"); err != nil {
-		t.Skip(err)
-	}
+	needs.Host(t, needs.Program("go"))
 	pass := "\x16=== RUN   TestA\r\n\x16--- PASS: TestA (0.00s)\r\n\x16PASS\r\n"
 	for _, tt := range []struct {
 		name, said string
@@ -73,9 +73,7 @@ func TestHangIsAFailure(t *testing.T) {
 
 // What cpio(1) lists is what the kernel will unpack.
 func TestArchive(t *testing.T) {
-	if _, err := exec.LookPath("cpio"); err != nil {
-		t.Skip(err)
-	}
+	needs.Host(t, needs.Program("cpio"))
 	var image bytes.Buffer
 	a := &archive{w: &image, dirs: map[string]bool{}}
 	for _, content := range []string{"", "a", "four", "12345"} {

@@ -183,8 +183,11 @@ func TestARecorderSaysWhatItLost(t *testing.T) {
 
 func TestARecorderGoesOnAfterAFailedWrite(t *testing.T) {
 	full, err := os.OpenFile("/dev/full", os.O_RDWR, 0)
+	if errors.Is(err, os.ErrNotExist) {
+		t.Skip("needs /dev/full")
+	}
 	if err != nil {
-		t.Skip("no /dev/full:", err)
+		t.Fatal(err)
 	}
 	defer full.Close()
 	file, err := os.Create(filepath.Join(t.TempDir(), "stages.bin"))

@@ -39,12 +39,7 @@ func segment(src, dst netip.AddrPort, words int, flags byte) []byte {
 func TestFlowsAreDroppedOneByOne(t *testing.T) {
 	needs.Host(t, needs.Root)
 	f, err := LoadFlows()
-	if errors.Is(err, errors.ErrUnsupported) {
-		t.Skip(err)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	needs.Supported(t, err)
 	defer f.Close()
 	at := netip.MustParseAddrPort
 	a, b, other := at("10.77.0.1:4000"), at("10.77.0.2:6379"), at("10.77.0.1:4001")
@@ -82,7 +77,7 @@ func TestFlowsAreDroppedOneByOne(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := f.prog.Run(&ebpf.RunOptions{Data: tt.frame})
 			if errors.Is(err, ebpf.ErrNotSupported) {
-				t.Skip(err)
+				t.Skip("needs BPF_PROG_TEST_RUN")
 			}
 			if tt.want == 0 && got != shot && err == nil {
 				return // what cannot be read is not dropped by us, nor is the frame let through twice

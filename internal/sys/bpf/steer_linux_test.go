@@ -46,7 +46,7 @@ func TestProgramsDecide(t *testing.T) {
 	needs.Host(t, needs.Root)
 	s, err := Load()
 	if errors.Is(err, errors.ErrUnsupported) {
-		needs.Host(t, needs.Need{Name: "bpf", Check: func() string { return err.Error() }})
+		needs.Host(t, needs.Need{Name: "bpf", Probe: func() error { return err }})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -85,7 +85,7 @@ func TestProgramsDecide(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := tt.program.Run(&ebpf.RunOptions{Data: tt.frame})
 			if errors.Is(err, ebpf.ErrNotSupported) {
-				t.Skip(err)
+				t.Skip("needs BPF_PROG_TEST_RUN")
 			}
 			if err != nil || got != tt.want {
 				t.Errorf("program returned %d, %v; want %d", int32(got), err, int32(tt.want))

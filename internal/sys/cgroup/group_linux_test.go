@@ -85,7 +85,7 @@ func testHost(t *testing.T) *Host {
 		t.Fatal(err)
 	}
 	if _, err := h.Controller("cpu"); err != nil {
-		needs.Host(t, needs.Need{Name: "cgroup", Check: func() string { return err.Error() }})
+		needs.Host(t, needs.Need{Name: "cgroup", Probe: func() error { return err }})
 	}
 	return h
 }
@@ -348,12 +348,7 @@ func TestFreezeIsAGap(t *testing.T) {
 		t.Run(fmt.Sprintf("v%d", version), func(t *testing.T) {
 			g := testGroup(t, h)
 			f, err := g.Freezer(version)
-			if errors.Is(err, errors.ErrUnsupported) {
-				t.Skip(err)
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			needs.Supported(t, err)
 			_, out := start(t, g, "tick")
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
@@ -418,9 +413,7 @@ func TestDeleteWithEverybodyAlive(t *testing.T) {
 			awaitPids(t, g, 2) // the child of what was started comes a moment later
 			if frozen != 0 {
 				f, err := n.Freezer(frozen)
-				if errors.Is(err, errors.ErrUnsupported) {
-					t.Skip(err)
-				}
+				needs.Supported(t, err)
 				if err := f.Freeze(t.Context()); err != nil {
 					t.Fatal(err)
 				}

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"brownout/internal/needs"
 	"brownout/internal/sys/dm"
 )
 
@@ -20,9 +21,7 @@ func testDevice(t *testing.T) (path string, dev uint64) {
 		t.Fatal(err)
 	}
 	loop, err := dm.Attach(file)
-	if err != nil {
-		t.Skip(err)
-	}
+	needs.Supported(t, err)
 	t.Cleanup(func() { loop.Close() })
 	var st unix.Stat_t
 	if err := unix.Stat(loop.Path(), &st); err != nil {
@@ -36,11 +35,7 @@ func testDevice(t *testing.T) (path string, dev uint64) {
 func TestWhoWaitsForASlowDeviceIsDeletedAtOnce(t *testing.T) {
 	g := testGroup(t, testHost(t))
 	path, dev := testDevice(t)
-	if err := g.SetIOLimit(dev, IOLimit{WriteBytes: 4096}); errors.Is(err, errors.ErrUnsupported) {
-		t.Skip(err)
-	} else if err != nil {
-		t.Fatal(err)
-	}
+	needs.Supported(t, g.SetIOLimit(dev, IOLimit{WriteBytes: 4096}))
 	t.Setenv("BROWNOUT_TEST_DEVICE", path)
 	start(t, g, "write")
 	time.Sleep(200 * time.Millisecond)
@@ -54,11 +49,7 @@ func TestLimitsOfDevicesAreReadBack(t *testing.T) {
 	g := testGroup(t, testHost(t))
 	_, dev := testDevice(t)
 	for _, l := range []IOLimit{{WriteBytes: 1 << 20}, {ReadBytes: 4096, ReadOps: 2, WriteOps: 20}, {}} {
-		if err := g.SetIOLimit(dev, l); errors.Is(err, errors.ErrUnsupported) {
-			t.Skip(err)
-		} else if err != nil {
-			t.Fatal(err)
-		}
+		needs.Supported(t, g.SetIOLimit(dev, l))
 		if got, err := g.IOLimit(dev); got != l || err != nil {
 			t.Errorf("limits = %+v, %v; want %+v", got, err, l)
 		}

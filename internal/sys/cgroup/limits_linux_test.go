@@ -4,13 +4,13 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"brownout/internal/needs"
 )
 
 func TestWeightsBurstsAndCPUsAreReadBack(t *testing.T) {
 	g := testGroup(t, testHost(t))
-	if err := g.SetCPUShares(MaxShares); err != nil {
-		t.Skip(err)
-	}
+	needs.Supported(t, g.SetCPUShares(MaxShares))
 	if err := g.SetCPUShares(MaxShares + 1); err == nil {
 		t.Error("too many shares were taken")
 	}
@@ -27,9 +27,7 @@ func TestWeightsBurstsAndCPUsAreReadBack(t *testing.T) {
 		t.Error(err)
 	}
 	all, err := g.CPUs()
-	if err != nil {
-		t.Skip(err)
-	}
+	needs.Supported(t, err)
 	start(t, g, "spin") // kernels are stricter with groups that have processes
 	if err := g.SetCPUs("0"); err != nil {
 		t.Fatal(err)
@@ -50,10 +48,10 @@ func TestWeightsBurstsAndCPUsAreReadBack(t *testing.T) {
 
 func TestMemoryLimitsAreReadBack(t *testing.T) {
 	g := testGroup(t, testHost(t))
-	if got, err := g.MemoryLimit(); errors.Is(err, errors.ErrUnsupported) {
-		t.Skip(err)
-	} else if got != NoLimit || err != nil {
-		t.Fatalf("limit of a new group = %d, %v", got, err)
+	unset, err := g.MemoryLimit()
+	needs.Supported(t, err)
+	if unset != NoLimit {
+		t.Fatalf("limit of a new group = %d", unset)
 	}
 	for _, limit := range []int64{64 << 20, 32 << 20, 128 << 20, NoLimit, 16 << 20, NoLimit} {
 		if err := g.SetMemoryLimit(limit); err != nil {

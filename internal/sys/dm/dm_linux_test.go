@@ -16,12 +16,7 @@ import (
 	"brownout/internal/needs"
 )
 
-var hasDM = needs.Need{Name: "dm", Check: func() string {
-	if err := Probe("linear", "delay", "flakey"); err != nil {
-		return err.Error()
-	}
-	return ""
-}}
+var hasDM = needs.Need{Name: "dm", Probe: func() error { return Probe("linear", "delay", "flakey") }}
 
 var tests atomic.Int64
 

@@ -3,7 +3,6 @@ package freezer
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -48,12 +47,7 @@ func group(t *testing.T) (*cgroup.Group, <-chan time.Duration) {
 		t.Fatal(err)
 	}
 	g, err := h.Create(fmt.Sprintf("bo-testf%d-%d-%d", tests.Add(1), os.Getpid(), born))
-	if errors.Is(err, errors.ErrUnsupported) {
-		t.Skip(err)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	needs.Supported(t, err)
 	cmd := exec.Command("/proc/self/exe")
 	cmd.Env = append(os.Environ(), "BROWNOUT_TEST_CHILD=1")
 	out, err := cmd.StdoutPipe()
@@ -94,9 +88,7 @@ func TestEveryWayMakesAGapAndEnds(t *testing.T) {
 	for _, w := range Ways() {
 		t.Run(w.Name(), func(t *testing.T) {
 			g, gaps := group(t)
-			if err := w.Probe(g); errors.Is(err, errors.ErrUnsupported) {
-				t.Skip(err)
-			}
+			needs.Supported(t, w.Probe(g))
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
 			state := func(want State) {

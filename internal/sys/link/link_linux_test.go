@@ -72,7 +72,7 @@ func TestTwoTenantsOfABridgeTalkAtOnce(t *testing.T) {
 func TestTapLivesInItsNamespaceOnly(t *testing.T) {
 	needs.Host(t, needs.Root)
 	if err := ProbeTap(); err != nil {
-		needs.Host(t, needs.Need{Name: "tun", Check: func() string { return err.Error() }})
+		needs.Host(t, needs.Need{Name: "tun", Probe: func() error { return err }})
 	}
 	ns, err := netns.New()
 	if err != nil {

@@ -14,16 +14,14 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-var hasNetem = needs.Need{Name: "netem", Check: func() string {
+var hasNetem = needs.Need{Name: "netem", Probe: func() error {
 	ns, err := netns.New()
 	if err != nil {
-		return err.Error()
+		return err
 	}
 	defer ns.Close()
-	if _, err := Probe(ns); err != nil {
-		return err.Error()
-	}
-	return ""
+	_, err = Probe(ns)
+	return err
 }}
 
 // couple is a namespace with a veth pair, of which the first device has an

@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"brownout/internal/needs"
 )
 
 // trapped runs f on a thread that has a filter, and hands its calls to decide.
 func trapped(t testing.TB, calls []int, decide func(*Listener, Call), f func()) {
 	t.Helper()
-	if err := Probe(); err != nil {
-		t.Skip(err)
-	}
+	needs.Supported(t, Probe())
 	listener, done := make(chan *Listener, 1), make(chan struct{})
 	go onThreadOfItsOwn(func() {
 		defer close(done)
@@ -103,9 +103,7 @@ func keys(m map[int]Path) (nrs []int) {
 // BenchmarkTrap is what a trapped call costs that nothing is done to.
 func BenchmarkTrap(b *testing.B) {
 	cost, err := Cost(b.N)
-	if err != nil {
-		b.Skip(err)
-	}
+	needs.Supported(b, err)
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(float64(cost.Nanoseconds()), "trap-p50-ns")
 }

@@ -152,9 +152,7 @@ func TestAWatchSeesWhatAListSees(t *testing.T) {
 	}
 	for _, c := range all {
 		if c.Local.String() == more.LocalAddr().String() {
-			if err := s.Destroy(c); err != nil {
-				t.Skip(err)
-			}
+			needs.Supported(t, s.Destroy(c))
 		}
 	}
 	more.Close()

@@ -21,11 +21,9 @@ import (
 )
 
 // program is a need: an etcd that was built or is installed.
-var program = needs.Need{Name: "etcd", Check: func() string {
-	if _, _, err := install.Find("etcd", ""); err != nil {
-		return err.Error()
-	}
-	return ""
+var program = needs.Need{Name: "etcd", Probe: func() error {
+	_, _, err := install.Find("etcd", "")
+	return err
 }}
 
 // A member is an etcd of the test's own, on this host's loopback.
@@ -193,9 +191,7 @@ func TestAnEtcdThatStands(t *testing.T) {
 	if r := do(t, c, 5*time.Second, history.Request{Kind: history.Put, Key: "k", Value: "v"}); r.Outcome != history.OK {
 		t.Fatal(r.Err)
 	}
-	if err := pause(members[0].cmd.Process); err != nil {
-		t.Skip(err)
-	}
+	needs.Supported(t, pause(members[0].cmd.Process))
 	r := do(t, c, 300*time.Millisecond, history.Request{Kind: history.Put, Key: "k", Value: "w"})
 	if r.Outcome != history.Unknown {
 		t.Errorf("a put to a process that stands: %s, %v; want unknown", r.Outcome, r.Err)

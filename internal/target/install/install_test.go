@@ -12,6 +12,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"brownout/internal/needs"
 )
 
 func TestVersions(t *testing.T) {
@@ -152,9 +154,7 @@ func TestBuild(t *testing.T) {
 		t.Skip("runs the go command")
 	}
 	tool, err := findGo()
-	if err != nil {
-		t.Skip(err)
-	}
+	needs.Supported(t, err)
 	const module = "example.com/store"
 	before := Recipes
 	Recipes = []Recipe{{Name: "store", Program: "stored", Package: module, Ask: "--version", Known: []string{"1.2.3"}}}
@@ -219,7 +219,7 @@ func TestReason(t *testing.T) {
 func TestDirsWithSudo(t *testing.T) {
 	me, err := user.Current()
 	if err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	t.Setenv(DirEnv, "")
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())

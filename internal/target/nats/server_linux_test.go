@@ -30,11 +30,9 @@ var _ interface {
 	cluster.Configured
 } = (*Server)(nil)
 
-var built = needs.Need{Name: "nats", Check: func() string {
-	if _, _, err := install.Find("nats", ""); err != nil {
-		return err.Error()
-	}
-	return ""
+var built = needs.Need{Name: "nats", Probe: func() error {
+	_, _, err := install.Find("nats", "")
+	return err
 }}
 
 func TestWrongSettingsAreRefused(t *testing.T) {

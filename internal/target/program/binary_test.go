@@ -51,7 +51,7 @@ func TestInspectSaysWhatIsWrong(t *testing.T) {
 }
 
 func TestInspectFindsLibraries(t *testing.T) {
-	if _, err := os.Stat("/bin/sh"); err != nil || runtime.GOOS != "linux" {
+	if _, err := os.Stat("/bin/sh"); os.IsNotExist(err) || runtime.GOOS != "linux" {
 		t.Skip("needs /bin/sh")
 	}
 	needs, err := Inspect("/bin/sh")

@@ -3,21 +3,19 @@ package program
 import (
 	"context"
 	"encoding/json"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/needs"
 	"brownout/internal/workload"
 )
 
 // dialShell makes a client that is a shell script.
 func dialShell(t *testing.T, script string) workload.Client {
 	t.Helper()
-	if _, err := exec.LookPath("sh"); err != nil {
-		t.Skip("needs sh")
-	}
+	needs.Host(t, needs.Program("sh"))
 	argv, err := json.Marshal([]string{"sh", "-c", script})
 	if err != nil {
 		t.Fatal(err)

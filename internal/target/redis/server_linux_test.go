@@ -30,11 +30,9 @@ var _ interface {
 
 // installed is the program of a kind of target.
 func installed(f flavour) needs.Need {
-	return needs.Need{Name: f.kind, Check: func() string {
-		if _, _, err := f.find(); err != nil {
-			return err.Error()
-		}
-		return ""
+	return needs.Need{Name: f.kind, Probe: func() error {
+		_, _, err := f.find()
+		return err
 	}}
 }
 

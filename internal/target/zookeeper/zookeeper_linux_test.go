@@ -25,11 +25,9 @@ var _ interface {
 } = (*Target)(nil)
 
 // installed is the host's ZooKeeper with a Java that can run it.
-var installed = needs.Need{Name: "zookeeper", Check: func() string {
-	if _, err := find(""); err != nil {
-		return err.Error()
-	}
-	return ""
+var installed = needs.Need{Name: "zookeeper", Probe: func() error {
+	_, err := find("")
+	return err
 }}
 
 func TestCommand(t *testing.T) {
