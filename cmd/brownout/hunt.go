@@ -28,6 +28,8 @@ type huntOptions struct {
 	nodes   int
 	dryRun  bool
 	recover time.Duration
+
+	noStrictNames bool
 }
 
 func huntCommand() *cobra.Command {
@@ -41,8 +43,11 @@ fails, and make it smaller as long as it still does. What is left is a scenario 
 
 The target and the load are those of the scenario; its timeline and expectations are not used.
 
-The exit code is 3 if a promise was broken, 0 if all that was played kept them, and 4 if the hunt
-could not go on or a node did not come back.`,
+A finding with a power loss under names: synced is repeated with the default model. The result
+says whether it is only a gap against POSIX.
+
+The exit code is 3 if a guarantee was violated, 1 if a node did not come back after faults on a
+minority, 4 if the hunt could not go on, and 0 otherwise.`,
 		Example: "  sudo brownout hunt --for 30m\n  sudo brownout hunt --for 5m --set target.config.bug=dirty-read --set target.config.allow_bugs=true\n  sudo brownout hunt my-store.yaml --for 8h --collect",
 		Args:    usageArgs(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -61,7 +66,9 @@ could not go on or a node did not come back.`,
 	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes, overrides target.nodes")
 	f.StringVar(&opt.Dir, "out", "", "directory of what is found; default hunts/TIME")
 	f.BoolVar(&opt.Collect, "collect", false, "go on after a broken promise, and collect all that differ")
-	f.DurationVar(&opt.Shrink, "shrink", 10*time.Minute, "most time to make a plan smaller; 0: neither repeat nor shrink")
+	f.DurationVar(&opt.Shrink, "shrink", 10*time.Minute, "time limit for shrinking a plan; 0: do not shrink")
+	f.BoolVar(&opt.noStrictNames, "no-strict-names", false,
+		"inject power losses with the default model only, never with names: synced")
 	f.DurationVar(&opt.recover, "recover", 0, "time that the store has to come back after each plan (default 5s; zookeeper 10s, nats 15s)")
 	f.IntVar(&opt.Tries, "tries", 10, "runs of the smallest plan that its rate is measured with")
 	f.IntVar(&opt.Jobs, "jobs", 3, "runs at a time while a plan is repeated and made smaller")
@@ -157,6 +164,7 @@ func newHunter(ctx context.Context, o *output, file string, opt huntOptions) (*h
 		_, err := h.Bed.Source(c)
 		return able(f.Kind) && err == nil
 	})
+	h.Drawer.NoStrictNames = opt.noStrictNames
 	if len(h.Drawer.Cells()) == 0 {
 		return nil, fmt.Errorf("this host can give this target no fault; brownout doctor says what is missing: %w", errors.ErrUnsupported)
 	}

@@ -48,8 +48,12 @@ func (p Plan) length() (end time.Duration) {
 
 // A Drawer draws plans for a target.
 type Drawer struct {
-	Seed    uint64
-	Nodes   int
+	Seed  uint64
+	Nodes int
+
+	// NoStrictNames gives every power loss the default model. All other draws stay the same.
+	NoStrictNames bool
+
 	ways    []way
 	roles   []string // the last one is all
 	moments []moment
@@ -123,8 +127,13 @@ func (d *Drawer) Draw(run, plans int, played Coverage, outOfReach ...string) []P
 	}
 	if slices.ContainsFunc(d.ways, func(w way) bool { return w.kind == "power.loss" }) {
 		for i := max(plans-2, 1); i < plans; i++ {
-			f := Fault{For: r.time(shortest, time.Second), Kind: "power.loss", Words: "on: all, names: synced, restart: " + itsLength}
+			f := Fault{For: r.time(shortest, time.Second), Kind: "power.loss", Words: "on: all, " + strictNames + ", restart: " + itsLength}
 			out[i] = Plan{Cell: Cell{"power", all, moments[0].name}, Faults: []Fault{f}}
+		}
+	}
+	if d.NoStrictNames {
+		for i := range out {
+			out[i].Faults = withDefaultNames(out[i].Faults)
 		}
 	}
 	return out

@@ -37,7 +37,7 @@ type Options struct {
 	Dir     string        // of what is found
 	For     time.Duration // without repeating and shrinking
 	Collect bool          // go on after a broken promise
-	Shrink  time.Duration // for each finding; 0: it is neither repeated nor made smaller
+	Shrink  time.Duration // for each finding; 0: it is not shrunk
 	Tries   int           // runs that a rate is measured with
 	Jobs    int           // runs at a time while a plan is repeated and made smaller
 }
@@ -187,17 +187,20 @@ func (h *Hunter) stuck(s Session, st Stuck, seed uint64) (err error) {
 func (h *Hunter) caught(ctx context.Context, s Session, f Finding) error {
 	f.After, f.Plans = int64(time.Since(h.began)), h.tally.Plans
 	h.say("found after %d plans: %s; kept in %s", f.Plans, f.Why, f.Run)
-	if slices.ContainsFunc(h.report.Found, func(o Finding) bool { return o.Kind == f.Kind }) {
+	// A finding that needs the strict model does not stand for one of its kind without that model.
+	strict := slices.ContainsFunc(s.last(len(s.Plans)).Faults, Fault.strict)
+	if slices.ContainsFunc(h.report.Found, func(o Finding) bool { return o.Kind == f.Kind && (strict || !o.needsStrict()) }) {
 		return nil
 	}
 	h.report.Found = append(h.report.Found, f)
+	examine := h.reduce
 	if h.Shrink <= 0 {
-		return nil
+		examine = h.checkModelOfRun
 	}
 	h.save()
 	paused := time.Now()
 	defer func() { h.began = h.began.Add(time.Since(paused)) }()
-	if err := h.reduce(ctx, s, &h.report.Found[len(h.report.Found)-1]); !errors.Is(err, context.Cause(ctx)) {
+	if err := examine(ctx, s, &h.report.Found[len(h.report.Found)-1]); !errors.Is(err, context.Cause(ctx)) {
 		return err
 	}
 	return nil

@@ -80,7 +80,7 @@ func TestHunter(t *testing.T) {
 			"a store that never comes back", func(Round) (run.Result, []run.Event, error) {
 				return sound, []run.Event{exit(2*second, true), {T: 90 * second, Type: run.RunEnded}}, nil
 			},
-			run.Inconclusive, 6, "hunt.json run-1 run-2 run-3 run-4", "stuck-5.yaml",
+			run.Fail, 6, "hunt.json run-1 run-2 run-3 run-4", "stuck-5.yaml",
 		},
 		{
 			"runs that cannot be judged", func(Round) (run.Result, []run.Event, error) { return run.Result{Why: "no record"}, nil, nil },

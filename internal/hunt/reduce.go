@@ -39,6 +39,9 @@ func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
 		}
 		f.Shrunk = fmt.Sprintf("it did not fail again in %d tries: too seldom to make the plan smaller; the run's record has all that is known", tries)
 		h.say("%s", f.Shrunk)
+		if slices.ContainsFunc(c.Faults, Fault.strict) {
+			f.Model = &ModelCheck{Needs: "unknown", Synced: Count{Tries: rate.N}}
+		}
 		return nil
 	}
 	h.say("it fails again, in %s; making it smaller", rate)
@@ -53,6 +56,9 @@ func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
 	f.Shrunk = fmt.Sprintf("%s left after %d tries", left, tries)
 	if cutShort {
 		f.Shrunk += "; a longer --shrink may make the plan smaller"
+	}
+	if err == nil {
+		f.Model, err = checkModel(c, rate, h.fails(ctx, f, jobs, &tries))
 	}
 	if err == nil && len(c.Faults) > 0 {
 		f.Curve, err = Curve(c, rate, h.Tries, h.fails(ctx, f, min(jobs, h.Tries), &tries))
@@ -116,7 +122,11 @@ func (h *Hunter) try(ctx context.Context, c Case, f *Finding, jobs int, label st
 
 func (h *Hunter) writeFinding(c Case, f *Finding) (err error) {
 	name := fmt.Sprintf("found-%d", len(h.report.Found))
-	if f.File, err = h.write(c, name, fileSeed, Comment(f.Kind, f.rate(), f.Curve)); err != nil {
+	comment := Comment(f.Kind, f.rate(), f.Curve)
+	if f.Model != nil {
+		comment += "\nModel: " + f.Model.String() + "."
+	}
+	if f.File, err = h.write(c, name, fileSeed, comment); err != nil {
 		return err
 	}
 	h.say("%s: %s", f.File, f.howOften())

@@ -47,7 +47,11 @@ type Finding struct {
 	Tries   int     `json:"tries"`
 	Shrunk  string  `json:"shrunk"` // how that went
 	Curve   []Step  `json:"curve,omitempty"`
+
+	Model *ModelCheck `json:"names,omitempty"` // if the plan has a power loss with the strict model
 }
+
+func (f *Finding) needsStrict() bool { return f.Model != nil && f.Model.Needs == "synced" }
 
 func (f *Finding) rate() Rate { return Rate{Hits: f.Failed, N: f.Tries} }
 
@@ -78,7 +82,9 @@ func (r Report) Verdict() run.Verdict {
 	switch {
 	case len(r.Found) > 0:
 		return run.Violation
-	case r.Stopped != "", r.Plans == 0, r.Runs == len(r.Stuck)+len(r.Unjudged), slices.ContainsFunc(r.Stuck, func(s Stuck) bool { return s.Survivable }):
+	case slices.ContainsFunc(r.Stuck, func(s Stuck) bool { return s.Survivable }):
+		return run.Fail
+	case r.Stopped != "", r.Plans == 0, r.Runs == len(r.Stuck)+len(r.Unjudged):
 		return run.Inconclusive
 	}
 	return run.Pass
@@ -145,6 +151,9 @@ func (r Report) WriteText(w io.Writer) {
 		line("", "after %s and %d plans, in %s", seconds(f.After), f.Plans, f.Run)
 		if f.Shrunk != "" {
 			line("", "%s", f.Shrunk)
+		}
+		if f.Model != nil {
+			line("Model", "%s", f.Model)
 		}
 		for i, s := range f.Curve {
 			line(first(i, "Cut after"), "%-20s fails in %s", cmp.Or(s.Last, "no fault"), s.Ratio())

@@ -1,0 +1,100 @@
+package hunt
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+)
+
+// The two models of a power loss. The strict one keeps a file name only if its directory was
+// synced, which is all that POSIX guarantees. The default keeps what common file systems keep.
+const (
+	strictNames  = "names: synced"
+	defaultNames = "names: ordered"
+)
+
+// A ModelCheck is the result of repeating a finding with the default power-loss model, after it
+// was found with the strict one.
+type ModelCheck struct {
+	// Needs is "synced" if only the strict model shows the finding, "ordered" if the default
+	// model shows it too, and "unknown" if the runs cannot tell.
+	Needs   string `json:"needs"`
+	Synced  Count  `json:"synced"`
+	Ordered Count  `json:"ordered"`
+}
+
+// A Count is how many runs failed.
+type Count struct {
+	Failed int `json:"failed"`
+	Tries  int `json:"tries"`
+}
+
+func (m *ModelCheck) String() string {
+	counts := fmt.Sprintf("failed in %d of %d runs with %s, in %d of %d with %s",
+		m.Synced.Failed, m.Synced.Tries, strictNames, m.Ordered.Failed, m.Ordered.Tries, defaultNames)
+	switch m.Needs {
+	case "synced":
+		return "a gap against POSIX, not a loss on ext4, xfs or btrfs: " + counts + "; --no-strict-names leaves that model out"
+	case "ordered":
+		return "the default power-loss model shows it too: " + counts
+	}
+	return "not known whether it needs the strict power-loss model: " + counts
+}
+
+func (f Fault) strict() bool { return strings.Contains(f.Words, strictNames) }
+
+// withDefaultNames returns the faults with the default power-loss model in place of the strict one.
+func withDefaultNames(faults []Fault) []Fault {
+	faults = slices.Clone(faults)
+	for i := range faults {
+		faults[i].Words = strings.ReplaceAll(faults[i].Words, strictNames, defaultNames)
+	}
+	return faults
+}
+
+// checkModel repeats a case that failed at the rate strict with the default model. It stops at
+// the first failure, or when so many runs have passed that this rate would have shown with 95 %.
+// It returns nil for a case without the strict model, and after an error the runs so far.
+func checkModel(c Case, strict Rate, fails Fails) (*ModelCheck, error) {
+	if !slices.ContainsFunc(c.Faults, Fault.strict) {
+		return nil, nil
+	}
+	m := &ModelCheck{Needs: "unknown", Synced: Count{strict.Hits, strict.N}}
+	need := triesEach // without a rate, only a failure tells something
+	if strict.Hits > 0 {
+		p := float64(strict.Hits) / (float64(strict.N) + 0.5) // a few tries do not prove 100 %
+		need = max(need, int(math.Ceil(math.Log(0.05)/math.Log(1-p))))
+	}
+	c.Faults = withDefaultNames(c.Faults)
+	for m.Ordered.Tries < min(need, most) {
+		hit, err := fails(c)
+		if err != nil {
+			return m, err
+		}
+		if m.Ordered.Tries++; hit {
+			m.Ordered.Failed, m.Needs = 1, "ordered"
+			return m, nil
+		}
+	}
+	if strict.Hits > 0 && need <= most {
+		m.Needs = "synced"
+	}
+	return m, nil
+}
+
+// checkModelOfRun is [checkModel] for a finding that is not shrunk: it repeats the plans as they were run.
+func (h *Hunter) checkModelOfRun(ctx context.Context, s Session, f *Finding) error {
+	c, tries := s.last(len(s.Plans)), 0
+	if !slices.ContainsFunc(c.Faults, Fault.strict) {
+		return nil
+	}
+	h.say("repeating it with both power-loss models")
+	fails := h.fails(ctx, f, max(h.Jobs, 1), &tries)
+	strict, err := Measure(c, triesEach, fails)
+	if err == nil {
+		f.Model, err = checkModel(c, strict, fails)
+	}
+	return err
+}

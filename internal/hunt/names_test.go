@@ -1,0 +1,74 @@
+package hunt
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"brownout/internal/run"
+)
+
+func TestAFindingIsRepeatedWithTheDefaultModel(t *testing.T) {
+	afterAll := func(f Fault) bool { return f.Kind == "power.loss" && strings.Contains(f.Words, "on: all") }
+	for _, tt := range []struct {
+		name     string
+		loses    func(Fault) bool
+		noStrict bool
+		needs    string // "" for no finding
+		text     string
+	}{
+		{"a directory that is never synced", Fault.strict, false, "synced", "a gap against POSIX"},
+		{"a log that is never synced", afterAll, false, "ordered", "shows it too"},
+		{"the strict model left out", Fault.strict, true, "", "no broken promise"},
+	} {
+		for _, shrink := range []time.Duration{0, 10 * time.Minute} {
+			t.Run(fmt.Sprint(tt.name, ", shrink ", shrink), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					bed := model(func(r Round) (run.Result, []run.Event, error) {
+						if slices.ContainsFunc(r.Faults, func(f Fault) bool { return tt.loses(f) && (r.Again || f.strict()) }) {
+							return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
+						}
+						return sound, nil, nil
+					})
+					h := Hunter{
+						Options: Options{Dir: t.TempDir(), For: 10 * time.Minute, Shrink: shrink, Tries: 3, Jobs: 2},
+						Bed:     bed, Drawer: NewDrawer(1, 3, anything), Like: Case{Nodes: 3}, Say: func(time.Duration, string) {},
+					}
+					h.Drawer.NoStrictNames = tt.noStrict
+					r, err := h.Run(t.Context())
+					var text strings.Builder
+					r.WriteText(&text)
+					needs := ""
+					if len(r.Found) > 0 && r.Found[0].Model != nil {
+						needs = r.Found[0].Model.Needs
+					}
+					if err != nil || needs != tt.needs || !strings.Contains(text.String(), tt.text) {
+						t.Errorf("needs %q, %v; want %q and %q in:\n%s", needs, err, tt.needs, tt.text, &text)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestARareFindingNeedsMoreRunsOfTheDefaultModel(t *testing.T) {
+	c := Case{Faults: []Fault{{Kind: "power.loss", Words: "on: all, " + strictNames}}}
+	for _, tt := range []struct {
+		strict Rate
+		needs  string
+		tries  int
+	}{
+		{Rate{Hits: 10, N: 10}, "synced", triesEach},
+		{Rate{Hits: 2, N: 10}, "synced", 15},
+		{Rate{Hits: 1, N: 20}, "unknown", most},
+		{Rate{N: 3}, "unknown", triesEach},
+	} {
+		m, err := checkModel(c, tt.strict, func(Case) (bool, error) { return false, nil })
+		if err != nil || m.Needs != tt.needs || m.Ordered.Tries != tt.tries {
+			t.Errorf("after %v: %+v, %v; want %s after %d runs", tt.strict, m, err, tt.needs, tt.tries)
+		}
+	}
+}
