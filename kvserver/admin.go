@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/pprof"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -172,7 +173,7 @@ func (s *server) stepDown(ctx context.Context, in json.RawMessage) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	return done, await(ctx, g.raft.LeadershipTransfer())
+	return done, g.transferTo(ctx, slices.DeleteFunc(slices.Clone(s.c.Peers), func(p Peer) bool { return p.ID == s.c.ID }))
 }
 
 func (s *server) transfer(ctx context.Context, in json.RawMessage) (any, error) {
@@ -182,10 +183,12 @@ func (s *server) transfer(ctx context.Context, in json.RawMessage) (any, error) 
 		return nil, err
 	case req.To == "":
 		return s.stepDown(ctx, in)
+	case req.To == s.c.ID:
+		return nil, errors.New("cannot transfer leadership to itself")
 	}
 	for _, p := range s.c.Peers {
 		if p.ID == req.To {
-			return done, await(ctx, g.raft.LeadershipTransferToServer(raft.ServerID(p.ID), raft.ServerAddress(p.Raft)))
+			return done, g.transferTo(ctx, []Peer{p})
 		}
 	}
 	return nil, fmt.Errorf("%w: no peer is called %q", errBadRequest, req.To)

@@ -230,16 +230,33 @@ func (g *group) watchLeadership(ctx context.Context) error {
 			continue
 		}
 		barriers.Go(func() error {
-			// The term is the same before and after, and a term is led only once: the barrier belongs to it.
-			if err := await(ctx, g.raft.Barrier(0)); err != nil {
-				g.log.Warn("barrier", "term", term, "error", err)
-				return nil
-			}
-			if now, ok := g.reads.leads(); ok && now == term {
-				g.reads.barred(term)
-			}
+			g.applyBarrier(ctx, term)
 			return nil
 		})
+	}
+}
+
+// barrierRetry is the interval between two attempts to apply a term's barrier.
+const barrierRetry = 50 * time.Millisecond
+
+// applyBarrier enables reads in term. It retries for as long as this node leads that term,
+// since a leader without a barrier serves no reads.
+func (g *group) applyBarrier(ctx context.Context, term uint64) {
+	for g.leadsTerm(term) {
+		err := await(ctx, g.raft.Barrier(0))
+		// The term is the same before and after, and a term is led only once: the barrier belongs to it.
+		if err == nil && g.leadsTerm(term) {
+			g.reads.barred(term)
+			return
+		}
+		if err != nil {
+			g.log.Warn("barrier", "term", term, "error", err)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(barrierRetry):
+		}
 	}
 }
 

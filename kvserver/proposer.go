@@ -3,6 +3,7 @@ package kvserver
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -93,6 +94,7 @@ type proposer struct {
 	group    uint8 // for notes
 	codec    *codecState
 	wake     chan struct{}
+	busy     chan struct{} // holds a token while an entry is in flight, or while writes are suspended
 	dirty    dirtyState
 	through  *through // downstream; nil: nowhere
 
@@ -107,7 +109,20 @@ type proposer struct {
 }
 
 func newProposer(r *raft.Raft, limits Config, codec *codecState, redirect func() string) *proposer {
-	return &proposer{raft: r, limits: limits, codec: codec, redirect: redirect, wake: make(chan struct{}, 1)}
+	return &proposer{
+		raft: r, limits: limits, codec: codec, redirect: redirect,
+		wake: make(chan struct{}, 1), busy: make(chan struct{}, 1),
+	}
+}
+
+// suspend waits for the entry in flight, then refuses writes until resume is called.
+func (p *proposer) suspend(ctx context.Context) (resume func(), err error) {
+	select {
+	case p.busy <- struct{}{}:
+		return func() { <-p.busy }, nil
+	case <-ctx.Done():
+		return nil, fmt.Errorf("wait for the write in flight: %w", context.Cause(ctx))
+	}
 }
 
 // submit queues c.ops, all or none. If it returns "", the call will be answered;
@@ -203,6 +218,13 @@ func (p *proposer) take(entry *[]op, coding *coding) []slot {
 
 // propose makes one entry of ops and waits for its fate.
 func (p *proposer) propose(batch []slot, ops []op, coding *coding) {
+	select {
+	case p.busy <- struct{}{}:
+		defer func() { <-p.busy }()
+	default:
+		p.refuse(batch, "UNAVAIL leadership is being transferred")
+		return
+	}
 	start := time.Now()
 	size := 8
 	for i := range ops {
@@ -252,7 +274,7 @@ func (p *proposer) refuse(batch []slot, text string) {
 }
 
 // fate says what an error of [raft.Raft.Apply] means for the commands in the
-// entry. Everything is unknown but these three, which Raft v1.8.0 returns
+// entry. Everything is unknown but these two, which Raft v1.8.0 returns
 // before it has touched the log:
 //
 //   - ErrEnqueueTimeout: api.go ApplyLog. One select either hands the future to
@@ -265,8 +287,6 @@ func (p *proposer) refuse(batch []slot, text string) {
 //     configuration, transfer). A future that has reached dispatchLogs, the one
 //     place that appends, is in leaderState.inflight and is answered by
 //     ErrLeadershipLost when runLeader ends, never by ErrNotLeader.
-//   - ErrLeadershipTransferInProgress: leaderLoop, case applyCh, before the
-//     future joins the group that is dispatched.
 //
 // ErrLeadershipLost (runLeader's cleanup): the entry is in our log and perhaps
 // in others; the next leader may commit it. ErrAbortedByRestore
@@ -280,8 +300,6 @@ func (p *proposer) fate(err error) string {
 		return "UNAVAIL raft took no entry for " + p.limits.Timeout.String()
 	case errors.Is(err, raft.ErrNotLeader):
 		return p.redirect()
-	case errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return "UNAVAIL leadership is being transferred"
 	}
 	return "UNKNOWN " + err.Error()
 }

@@ -1,0 +1,120 @@
+package kvserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// Leadership transfer (Ongaro, "Consensus: Bridging Theory and Practice", 3.10).
+//
+// kvserver does not call [raft.Raft.LeadershipTransfer]. In raft v1.8.0 a repeated transfer
+// to a peer that does not answer can block for ever (hashicorp/raft#696). The node then
+// refuses every entry in every later term that it leads, including the barrier that reads
+// wait for. The transfer here keeps no state in the library, and every step has a deadline.
+
+// catchUpPoll is the interval between two checks of a peer's log.
+const catchUpPoll = 2 * time.Millisecond
+
+var errTransferTimeout = errors.New("leadership transfer timed out")
+
+// transferTo makes the first of the candidates that has the whole log stand for election.
+// It returns nil once this node no longer leads. Writes are refused only after a candidate
+// has answered, so a transfer to a peer that is down does not interrupt them.
+func (g *group) transferTo(ctx context.Context, candidates []Peer) error {
+	term, ok := g.reads.leads()
+	switch {
+	case !ok:
+		return raft.ErrNotLeader
+	case len(candidates) == 0:
+		return errors.New("leadership transfer needs another node")
+	}
+	catchUp, cancel := context.WithTimeoutCause(ctx, time.Duration(g.c.Election), errTransferTimeout)
+	defer cancel()
+	peer, err := g.firstCaughtUp(catchUp, term, candidates)
+	if err != nil {
+		return err
+	}
+	resume, err := g.writes.suspend(catchUp)
+	if err != nil {
+		return err
+	}
+	defer resume()
+	if _, err := g.firstCaughtUp(catchUp, term, []Peer{peer}); err != nil {
+		return err
+	}
+	election, cancel := context.WithTimeoutCause(ctx, time.Duration(g.c.Election), errTransferTimeout)
+	defer cancel()
+	return g.handOver(election, term, peer)
+}
+
+// firstCaughtUp returns the first of the peers whose log has all entries that this node has now.
+func (g *group) firstCaughtUp(ctx context.Context, term uint64, peers []Peer) (Peer, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	last := g.raft.LastIndex()
+	ready := make(chan Peer, len(peers))
+	for _, p := range peers {
+		go func() { // ends with ctx, or with the transport's timeout after it
+			poll := time.NewTicker(catchUpPoll)
+			defer poll.Stop()
+			for g.leadsTerm(term) && !g.hasEntry(p, term, last) {
+				select {
+				case <-ctx.Done():
+					return
+				case <-poll.C:
+				}
+			}
+			ready <- p
+		}()
+	}
+	select {
+	case p := <-ready:
+		if !g.leadsTerm(term) {
+			return Peer{}, raft.ErrLeadershipLost
+		}
+		return p, nil
+	case <-ctx.Done():
+		return Peer{}, fmt.Errorf("wait for a peer to reach index %d: %w", last, context.Cause(ctx))
+	}
+}
+
+// hasEntry sends Raft's consistency check without entries. The peer accepts it only if its
+// log matches this node's up to index, which must be an entry of term.
+func (g *group) hasEntry(p Peer, term, index uint64) bool {
+	req := &raft.AppendEntriesRequest{RPCHeader: g.reads.header, Term: term, PrevLogEntry: index, PrevLogTerm: term}
+	var resp raft.AppendEntriesResponse
+	err := g.trans.link.AppendEntries(raft.ServerID(p.ID), raft.ServerAddress(p.Raft), req, &resp)
+	return err == nil && resp.Success
+}
+
+// handOver makes p stand for election, and waits until this node no longer leads term.
+func (g *group) handOver(ctx context.Context, term uint64, p Peer) error {
+	sent := make(chan error, 1)
+	go func() { // ends with the transport's timeout
+		req := &raft.TimeoutNowRequest{RPCHeader: g.reads.header}
+		sent <- g.trans.TimeoutNow(raft.ServerID(p.ID), raft.ServerAddress(p.Raft), req, &raft.TimeoutNowResponse{})
+	}()
+	poll := time.NewTicker(catchUpPoll)
+	defer poll.Stop()
+	for g.leadsTerm(term) {
+		select {
+		case err := <-sent:
+			if err != nil {
+				return fmt.Errorf("ask %s to stand for election: %w", p.ID, err)
+			}
+		case <-ctx.Done():
+			return fmt.Errorf("wait for the election of %s: %w", p.ID, context.Cause(ctx))
+		case <-poll.C:
+		}
+	}
+	return nil
+}
+
+func (g *group) leadsTerm(term uint64) bool {
+	now, ok := g.reads.leads()
+	return ok && now == term
+}

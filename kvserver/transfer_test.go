@@ -1,0 +1,92 @@
+package kvserver
+
+import (
+	"context"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// servesAfterFailedTransfers repeats a transfer to a peer that is down, deposes the leader
+// meanwhile, and has it elected again. It reports whether that node then takes writes.
+func servesAfterFailedTransfers(t *testing.T, transfer func(context.Context, *group, Peer)) bool {
+	g := gates{}
+	k := startCluster(t, 3, func(c *Config) {
+		c.Log = "memory"
+		c.Heartbeat, c.Election, c.Lease = Duration(200*time.Millisecond), Duration(200*time.Millisecond), Duration(200*time.Millisecond)
+	}, g.under)
+	lead := k.leader()
+	leader, down := k.nodes[lead].s.groups[0], k.conf[lead].Peers[(lead+1)%3]
+	g.isolate(down.ID)
+	k.dial(lead).must("OK", "SET", "k", "old")
+	time.Sleep(1400 * time.Millisecond) // replication to the peer now backs off for over a second
+	for range 2 {
+		transfer(t.Context(), leader, down)
+		time.Sleep(10 * time.Millisecond) // the library ends a transfer after it has answered
+	}
+	g.isolate(k.conf[lead].ID)
+	eventually(t, "step down", func() bool { return leader.raft.State() != raft.Leader })
+	g.heal()
+	eventually(t, "second election", func() bool {
+		if leader.raft.State() == raft.Follower {
+			_ = leader.kick() // tried again if it fails
+			time.Sleep(100 * time.Millisecond)
+		}
+		return leader.raft.State() == raft.Leader
+	})
+	c := k.dial(lead)
+	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		if leader.raft.State() == raft.Follower { // a busy host
+			_ = leader.kick()
+		}
+		if c.do("SET", "k", "new") == "OK" && c.do("GET", "k") == `"new"` {
+			return true
+		}
+	}
+	return false
+}
+
+func TestAFailedTransferLeavesTheLeaderInService(t *testing.T) {
+	t.Parallel()
+	if !servesAfterFailedTransfers(t, func(ctx context.Context, g *group, p Peer) {
+		if err := g.transferTo(ctx, []Peer{p}); err == nil {
+			t.Error("a transfer to a peer that is down succeeded")
+		}
+	}) {
+		t.Error("the node leads again, but serves nothing")
+	}
+}
+
+// TestAFailedTransferOfTheLibrary reports whether hashicorp/raft#696 shows. It is a race in the
+// library, so the test counts it for docs/track-record.md and does not fail on it.
+func TestAFailedTransferOfTheLibrary(t *testing.T) {
+	if os.Getenv("BROWNOUT_BUGS") == "" {
+		t.Skip("measures a bug of hashicorp/raft: set BROWNOUT_BUGS=1")
+	}
+	t.Parallel()
+	t.Log("the node serves again:", servesAfterFailedTransfers(t, func(ctx context.Context, g *group, p Peer) {
+		_ = await(ctx, g.raft.LeadershipTransferToServer(raft.ServerID(p.ID), raft.ServerAddress(p.Raft)))
+	}))
+}
+
+func TestATransferToAPeerThatIsDownDoesNotInterruptWrites(t *testing.T) {
+	t.Parallel()
+	g := gates{}
+	k := startCluster(t, 3, steady, g.under)
+	lead := k.leader()
+	down := k.conf[lead].Peers[(lead+1)%3]
+	g.isolate(down.ID)
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- k.nodes[lead].s.groups[0].transferTo(ctx, []Peer{down}) }()
+	c := k.dial(lead)
+	for range 50 {
+		c.must("OK", "SET", "k", "v")
+	}
+	cancel()
+	if err := <-ended; err == nil {
+		t.Error("a transfer to a peer that is down succeeded")
+	}
+}
