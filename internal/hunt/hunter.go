@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"brownout/internal/escape"
 	"brownout/internal/run"
 )
 
@@ -236,4 +237,6 @@ func (h *Hunter) save() {
 	}
 }
 
-func (h *Hunter) say(format string, a ...any) { h.Say(time.Since(h.began), fmt.Sprintf(format, a...)) }
+func (h *Hunter) say(format string, a ...any) {
+	h.Say(time.Since(h.began), escape.Line(fmt.Sprintf(format, a...)))
+}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/escape"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/sweep"
@@ -110,7 +111,9 @@ const mostNever = 5
 
 // WriteText prints the report for people.
 func (r Report) WriteText(w io.Writer) {
-	line := func(head, format string, a ...any) { fmt.Fprintf(w, "%-10s %s\n", head, fmt.Sprintf(format, a...)) }
+	line := func(head, format string, a ...any) {
+		fmt.Fprintf(w, "%-10s %s\n", head, escape.Line(fmt.Sprintf(format, a...)))
+	}
 	first := func(i int, head string) string { return []string{head, ""}[min(i, 1)] }
 	seconds := func(ns int64) string { return quantity.Duration(time.Duration(ns).Round(time.Second)) }
 
