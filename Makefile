@@ -7,7 +7,7 @@ export CGO_ENABLED = 0
 # sudo often hides the usual place of Go.
 export PATH := $(PATH):/usr/local/go/bin
 
-.PHONY: help build install package demo test unit vmtest bench bench-kv bugs blindtest comparetest slurmtest lessons mutants fuzz container lint fmt ci clean
+.PHONY: help build install package demo test unit race vmtest bench bench-kv bugs blindtest comparetest slurmtest lessons mutants fuzz container lint fmt ci clean
 
 help: ## this text
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):[^#]*## /\1\t/' | expand -t 10
@@ -35,8 +35,11 @@ test: ## all tests; as root also those that need the kernel, without root it say
 unit: ## the quick part, without root and kernel
 	@$(GO) test -short ./...
 
+race: ## the quick part under the race detector (needs a C compiler)
+	@GO="$(GO)" CGO_ENABLED=1 BROWNOUT_REQUIRE= .ci/test -race
+
 vmtest: ## tests on a stock kernel in QEMU: netem, device mapper, cgroup v2 alone (apt; root the first time)
-	@GO="$(GO)" .ci/vmtest
+	@GO="$(GO)" .ci/vmtest $(VMTEST)
 
 bench: build ## benchmarks: ratios within one run, then goals beside what was measured (root)
 	@GO="$(GO)" .ci/bench
@@ -75,11 +78,12 @@ lint: ## gofumpt, go vet, staticcheck, tidy modules, other systems still compile
 fmt: ## format all files as lint wants them
 	@$(GO) tool gofumpt -w $$(git ls-files '*.go')
 
-ci: ## what .ci/run calls: lint, the README's test command, then containers and a virtual machine
+ci: ## what .ci/run calls: lint, the README's test command, the race detector, containers and a virtual machine
 	@$(MAKE) --no-print-directory lint
 	@$(MAKE) --no-print-directory test
+	@$(MAKE) --no-print-directory race
 	@$(MAKE) --no-print-directory container
-	@$(MAKE) --no-print-directory vmtest
+	@$(MAKE) --no-print-directory vmtest VMTEST=-runs=false
 
 clean: ## remove what was built; `brownout clean` is for what a dead run left on the host
 	@rm -rf bin dist

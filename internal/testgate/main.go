@@ -3,8 +3,12 @@
 // again, alone, and what was never judged on a host that others kept busy is told
 // apart from what passed and from what failed.
 //
-//	testgate PACKAGES   run the tests of packages
-//	testgate -summary   print a summary of the stream of `go test -json` on standard input
+//	testgate PACKAGES        run the tests of packages
+//	testgate -race PACKAGES  run their short tests under the race detector
+//	testgate -summary        print a summary of the stream of `go test -json` on standard input
+//
+// The exit code is 1 if a test failed. It is 4 if a test never passed because the host was
+// busy; without BROWNOUT_REQUIRE a few such tests are only listed.
 package main
 
 import (
@@ -14,6 +18,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 )
@@ -25,13 +30,22 @@ const (
 	// busy is the stolen share of the CPU time that a test wanted, in percent, from
 	// which on its failure may be the host's. One that fails twice below it has failed.
 	busy = 10
-	// tries is how often a test may fail on a busy host before it is given up.
+	// tries is how often a test may fail on a busy host before it is given up. If every
+	// test is required to pass, only patience limits the tries.
 	tries = 4
 	// patience is how long tests are tried again, together.
 	patience = 20 * time.Minute
 )
 
+// Exit codes, as brownout's own.
+const (
+	exitPassed    = 0
+	exitFailed    = 1
+	exitNotJudged = 4
+)
+
 func main() {
+	race := flag.Bool("race", false, "run go test -race -short")
 	only := flag.Bool("summary", false, "summarize standard input")
 	flag.Parse()
 	if *only {
@@ -41,15 +55,17 @@ func main() {
 		}
 		return
 	}
-	if !pass(os.Stdout, goTest, flag.Args()...) {
-		os.Exit(1)
+	flags := []string{"-p", "1"} // packages share two noisy resources, cores and disk
+	if *race {
+		flags = []string{"-race", "-short"}
 	}
+	run := func(out io.Writer, args ...string) (summary, error) { return goTest(out, slices.Concat(flags, args)) }
+	os.Exit(judge(os.Stdout, run, os.Getenv("BROWNOUT_REQUIRE") != "", flag.Args()...))
 }
 
-// goTest runs one package's tests at a time: they share two noisy resources, cores
-// and disk.
-func goTest(out io.Writer, args ...string) (summary, error) {
-	cmd := exec.Command(cmp.Or(os.Getenv("GO"), "go"), append([]string{"test", "-count=1", "-p", "1", "-timeout", "20m", "-json"}, args...)...)
+// goTest runs go test and summarizes its output.
+func goTest(out io.Writer, args []string) (summary, error) {
+	cmd := exec.Command(cmp.Or(os.Getenv("GO"), "go"), append([]string{"test", "-count=1", "-timeout", "20m", "-json"}, args...)...)
 	cmd.Stderr = os.Stderr
 	stream, err := cmd.StdoutPipe()
 	if err != nil {
@@ -65,12 +81,13 @@ func goTest(out io.Writer, args ...string) (summary, error) {
 	return sum, err
 }
 
-// pass reports whether all tests pass that this host can judge.
-func pass(out io.Writer, run func(out io.Writer, args ...string) (summary, error), packages ...string) bool {
+// judge runs the tests, retries those that failed, and returns the exit code. With required,
+// every test has to pass once.
+func judge(out io.Writer, run func(io.Writer, ...string) (summary, error), required bool, packages ...string) int {
 	sum, err := run(out, packages...)
 	if err != nil {
 		fmt.Fprintln(out, "testgate:", err)
-		return false
+		return exitFailed
 	}
 	calm := 0 // failures that the host cannot be blamed for
 	for _, f := range sum.failures {
@@ -78,8 +95,8 @@ func pass(out io.Writer, run func(out io.Writer, args ...string) (summary, error
 			calm++
 		}
 	}
-	if sum.crashed || calm > few {
-		return false
+	if sum.crashed || calm > few || sum.passed+sum.failed == 0 {
+		return exitFailed
 	}
 	var flaky, unjudged []string
 	until := time.Now().Add(patience)
@@ -91,20 +108,20 @@ func pass(out io.Writer, run func(out io.Writer, args ...string) (summary, error
 			}
 			late := time.Now().After(until)
 			if unexcused == 2 || late && f.stolen < busy {
-				return false
+				return exitFailed
 			}
-			if late || try == tries {
+			if late || try == tries && !required {
 				unjudged = append(unjudged, fmt.Sprintf("%s %s: %.0f %% of its CPU time was stolen", f.pkg, f.test, f.stolen))
 				break
 			}
 			fmt.Fprintf(out, "\n=== tried again, alone: %s %s ===\n", f.pkg, f.test)
 			again, err := run(out, "-run", pattern(f.test), f.pkg)
 			if err != nil || again.crashed {
-				return false
+				return exitFailed
 			}
 			if len(again.failures) == 0 {
 				if again.passed == 0 || again.skipped > 0 { // neither is a pass
-					return false
+					return exitFailed
 				}
 				flaky = append(flaky, f.pkg+" "+f.test)
 				break
@@ -114,7 +131,10 @@ func pass(out io.Writer, run func(out io.Writer, args ...string) (summary, error
 	}
 	tell(out, "FLAKY: failed first, passed when tried again alone; see above why", flaky)
 	tell(out, "NOT JUDGED: this host's CPUs were busy with others each time", unjudged)
-	return len(unjudged) <= few
+	if len(unjudged) > few || required && len(unjudged) > 0 {
+		return exitNotJudged
+	}
+	return exitPassed
 }
 
 func tell(out io.Writer, what string, tests []string) {

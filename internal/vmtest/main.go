@@ -73,9 +73,10 @@ func container(name string, argv ...string) suite {
 
 // timed reports whether a suite measures doses, which an emulated machine on a
 // busy host cannot give.
-func timed(name string) bool {
-	return name == "brownout/faults" || strings.HasPrefix(name, "brownout/cmd/run")
-}
+func timed(name string) bool { return name == "brownout/faults" || wholeRun(name) }
+
+// wholeRun reports whether a suite runs a scenario from end to end.
+func wholeRun(name string) bool { return strings.HasPrefix(name, "brownout/cmd/run") }
 
 // errBusy says that suites failed of which a busy host says nothing.
 var errBusy = errors.New("suites that measure times failed on a busy host")
@@ -141,15 +142,20 @@ func main() {
 	only := flag.String("only", "", "run only suites whose name contains this")
 	run := flag.String("run", "", "in place of a suite's own pattern of tests")
 	keep := flag.String("keep", "", "directory for the image and the kernel's log; default a temporary one")
+	runs := flag.Bool("runs", true, "include whole runs of brownout, which an emulated machine may be too slow for")
 	flag.Parse()
 	var chosen []suite
 	for _, s := range suites {
-		if strings.Contains(s.Name, *only) {
+		if strings.Contains(s.Name, *only) && (*runs || !wholeRun(s.Name)) {
 			if *run != "" && s.Test {
 				s = tests(s.Name, *run)
 			}
 			chosen = append(chosen, s)
 		}
+	}
+	if len(chosen) == 0 {
+		fmt.Fprintf(os.Stderr, "vmtest: no suite's name contains %q\n", *only)
+		os.Exit(2)
 	}
 	if err := host(*kernel, *keep, *within, chosen); err != nil {
 		fmt.Fprintln(os.Stderr, "vmtest:", err)
@@ -190,7 +196,7 @@ func host(kernel, dir string, within time.Duration, chosen []suite) error {
 	}
 	err = once()
 	// As internal/testgate does with tests that need this host's kernel.
-	var first, second *errFailed
+	var first *errFailed
 	var broken *errMachine
 	all := "everything"
 	switch {
@@ -203,14 +209,32 @@ func host(kernel, dir string, within time.Duration, chosen []suite) error {
 	default:
 		return err
 	}
-	switch err = once(); {
+	for try := 0; ; try++ {
+		if err = once(); !doubted(err) || try == busyRetries {
+			break
+		}
+		fmt.Fprintf(os.Stderr, "=== tried again, since this host was busy: %v ===\n", err)
+	}
+	switch {
 	case err == nil:
 		fmt.Fprintf(os.Stderr, "=== FLAKY: failed once, passed when tried again alone; see below why: %s ===\n", all)
-	case errors.As(err, &second) && second.doubted, errors.As(err, &broken) && broken.doubted:
+	case doubted(err):
 		fmt.Fprintln(os.Stderr, "vmtest:", err)
 		return errBusy
 	}
 	return err
+}
+
+// busyRetries is how many more machines are started while each one fails on a busy host.
+const busyRetries = 3
+
+// doubted reports whether a busy host can explain err. A machine that never started is not doubted.
+func doubted(err error) bool {
+	if failed, ok := errors.AsType[*errFailed](err); ok {
+		return failed.doubted
+	}
+	broken, ok := errors.AsType[*errMachine](err)
+	return ok && broken.doubted
 }
 
 // driveBytes is the size of the machine's drive, a sparse file.
@@ -245,7 +269,8 @@ func boot(ctx context.Context, kernel, image, drive, console string, out io.Writ
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	ended, failed, parseErr := report(ctx, said, out)
+	var heard counter
+	ended, failed, parseErr := report(ctx, io.TeeReader(said, &heard), out)
 	err = cmd.Wait()
 	rest := others(cpuTime().Sub(used), cmd.ProcessState)
 	fmt.Fprintf(os.Stderr, "vmtest: the machine ran for %.0fs; others had %.0f %% of the CPUs\n", time.Since(begin).Seconds(), 100*rest)
@@ -253,6 +278,8 @@ func boot(ctx context.Context, kernel, image, drive, console string, out io.Writ
 	switch {
 	case parseErr != nil:
 		return parseErr
+	case heard == 0:
+		return &errMachine{fmt.Sprintf("never started (%v); its console:\n%s", err, tail(console)), false}
 	case context.Cause(ctx) != nil && !ended:
 		return &errMachine{"did not end in time; its console:\n" + tail(console), speed && rest > othersSlow}
 	case !ended:
@@ -261,6 +288,14 @@ func boot(ctx context.Context, kernel, image, drive, console string, out io.Writ
 		return &errFailed{failed, speed && rest > othersMost}
 	}
 	return nil
+}
+
+// A counter counts the bytes written to it.
+type counter int
+
+func (c *counter) Write(b []byte) (int, error) {
+	*c += counter(len(b))
+	return len(b), nil
 }
 
 // Marks of the guest's report, each a line of its own before and after what a
