@@ -209,6 +209,7 @@ func (s *session) setup(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("start load generator: %w", err)
 	}
+	s.load.AnswerRoles(leaderOf(s.target, s.cluster))
 	if !s.NoStacks {
 		s.symbols = readSymbols(s.cluster)
 	}
@@ -316,7 +317,8 @@ func (s *session) drive(ctx context.Context) error {
 	s.events.start(s.clock)
 	s.events.emit(run.Event{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{
 		RatePerS: s.rate, MaxPerS: s.max, Clients: s.Plan.Load.Clients, ValueSize: s.Plan.Load.ValueSize,
-		Zero: s.clock.Zero(), ZeroTime: s.clock.Time(0).UTC().Format(time.RFC3339Nano),
+		Compression: s.Plan.Load.Compression,
+		Zero:        s.clock.Zero(), ZeroTime: s.clock.Time(0).UTC().Format(time.RFC3339Nano),
 	})})
 
 	// The load and the faults end by themselves; with the later of them ends the rest.

@@ -367,3 +367,45 @@ func (j *judgement) as(p expectation, change func(*record)) run.Verdict {
 	e, _ := (&judgement{rec: &rec, res: &res, checked: j.checked}).evaluate(p)
 	return e.Verdict
 }
+
+// kindOf says what kind of reason a disturbance is.
+func kindOf(of source) run.Reason {
+	switch of {
+	case ofNodes:
+		return run.NodesStood
+	case ofCPU, ofDisk:
+		return run.HostBusy
+	}
+	return run.TestbedLate
+}
+
+// disturbed makes an expectation inconclusive whose verdict the host or the testbed
+// may have turned in the times that it is about, and reports whether it did.
+func (j *judgement) disturbed(p expectation, e *run.Expectation) bool {
+	if why := cmp.Or(j.fewClients(p, e.Verdict), j.notSent(p, e.Verdict)); why != "" {
+		doubtful(e, finding{run.LoadNotSent, why})
+		return true
+	}
+	why, of := j.shaken(p, e.Verdict)
+	if p.err == nil && why == "" && e.Verdict == run.Fail {
+		slow, base := expect.Periods(p.Sentence, j.numbersOf())
+		if !wantsQuick(p.Sentence) {
+			slow = base
+		}
+		why, of = j.rec.crowded(united(slow)), ofCPU
+	}
+	if why == "" {
+		return false
+	}
+	switch of {
+	case ofLoad:
+		j.res.Load.Verdict, j.res.Load.Why = loadStarved, cmp.Or(j.res.Load.Why, why)
+	case ofCPU, ofDisk:
+		j.res.Host.Noise, j.res.Host.Why = noisy, cmp.Or(j.res.Host.Why, why)
+	}
+	doubtful(e, finding{kindOf(of), why})
+	return true
+}
+
+// starvedWrites returns for how long of s the testbed starved the nodes, so that writes timed out.
+func (rec *record) starvedWrites(s span) int64 { return 0 }

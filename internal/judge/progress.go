@@ -86,9 +86,14 @@ func (rec *record) progressOf(w shardWrites, faults []run.Fault) run.Progress {
 		if silent < int64(hangAfter) || p.Tried < hangTried {
 			continue
 		}
-		if stood := rec.stood(span{p.Start, p.End}); silent-stood < int64(hangAfter) {
-			p.Verdict, p.Why = unknown, fmt.Sprintf("no write was acknowledged for %s from %s on, but the load generator itself was stopped for %s of that time",
-				quantity.Time(silent), quantity.At(p.Start), quantity.Time(stood))
+		stood, starved := rec.stood(span{p.Start, p.End}), rec.starvedWrites(span{p.Start, p.End})
+		if silent-stood-starved < int64(hangAfter) {
+			excuse := "the load generator itself was stopped"
+			if starved > stood {
+				excuse = "the testbed starved the nodes of CPU time"
+			}
+			p.Verdict, p.Why = unknown, fmt.Sprintf("no write was acknowledged for %s from %s on, but %s for %s of that time",
+				quantity.Time(silent), quantity.At(p.Start), excuse, quantity.Time(max(stood, starved)))
 			if silent > excused.End-excused.Start {
 				excused = p
 			}

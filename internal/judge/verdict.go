@@ -75,6 +75,7 @@ func (j *judgement) decide() {
 	if found.why == "" {
 		found = finding{run.Held, j.passed()}
 	}
+	found = withPowerModel(verdict, found, res.Faults)
 	res.Verdict, res.ExitCode, res.Reason, res.Why = verdict, verdict.ExitCode(), found.kind, oneLine(found.why)
 }
 
@@ -273,45 +274,6 @@ func (j *judgement) expectations(doubt finding) {
 // doubtful makes an expectation inconclusive whose numbers may have another reason.
 func doubtful(e *run.Expectation, f finding) {
 	e.Verdict, e.Reason, e.Why = run.Inconclusive, f.kind, fmt.Sprintf("%s; but %s", e.Why, f.why)
-}
-
-// kindOf says what kind of reason a disturbance is.
-func kindOf(of source) run.Reason {
-	switch of {
-	case ofNodes:
-		return run.NodesStood
-	case ofCPU, ofDisk:
-		return run.HostBusy
-	}
-	return run.TestbedLate
-}
-
-// disturbed makes an expectation inconclusive whose verdict the host or the testbed
-// may have turned in the times that it is about, and reports whether it did.
-func (j *judgement) disturbed(p expectation, e *run.Expectation) bool {
-	if why := cmp.Or(j.fewClients(p, e.Verdict), j.notSent(p, e.Verdict)); why != "" {
-		doubtful(e, finding{run.LoadNotSent, why})
-		return true
-	}
-	why, of := j.shaken(p, e.Verdict)
-	if p.err == nil && why == "" && e.Verdict == run.Fail {
-		slow, base := expect.Periods(p.Sentence, j.numbersOf())
-		if !wantsQuick(p.Sentence) {
-			slow = base
-		}
-		why, of = j.rec.crowded(united(slow)), ofCPU
-	}
-	if why == "" {
-		return false
-	}
-	switch of {
-	case ofLoad:
-		j.res.Load.Verdict, j.res.Load.Why = loadStarved, cmp.Or(j.res.Load.Why, why)
-	case ofCPU, ofDisk:
-		j.res.Host.Noise, j.res.Host.Why = noisy, cmp.Or(j.res.Host.Why, why)
-	}
-	doubtful(e, finding{kindOf(of), why})
-	return true
 }
 
 // holdsByParts reports whether an expectation has the same verdict with each

@@ -348,6 +348,9 @@ type Noise struct {
 	FsyncMax    int64   `json:"fsync_max_ns"` // where no fault can be why
 	DiskStalled float64 `json:"disk_stalled"` // share of the time there in which an fsync took far longer than usual, 0..1
 	Why         string  `json:"why,omitempty"`
+
+	TestbedCPU float64     `json:"testbed_cpu,omitempty"` // brownout's own share of the CPU time in the worst phase
+	Cause      *NoiseCause `json:"cause,omitempty"`       // of noisy
 }
 
 // Downstream says how writing through to the cache went, on all nodes together,

@@ -20,6 +20,8 @@ type LoadStartData struct {
 	ZeroTime string  `json:"zero_time,omitempty"`         // and the time of day, in RFC 3339
 	// ValueSize is what written values are padded to on their way, in bytes; 0 in older runs.
 	ValueSize int `json:"value_bytes,omitempty"`
+	// Compression is that of the values' padding, as in the plan; 0 in older runs.
+	Compression float64 `json:"value_compression,omitempty"`
 }
 
 // ViolatedData is the data of a [Violated] event.
@@ -150,6 +152,7 @@ type HostPart struct {
 	Still
 	ForeignCPU float64 `json:"foreign_cpu"`
 	StolenCPU  float64 `json:"stolen_cpu"`
+	Use        *CPUUse `json:"cpu_use,omitempty"` // nil in older runs
 }
 
 // WireData is the data of a [WireReport] event, but for the links' counters.
