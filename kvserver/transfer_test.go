@@ -3,25 +3,44 @@ package kvserver
 import (
 	"context"
 	"os"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
 
+// A stalledLink holds back entries for one peer, as a connection to a host that is down does.
+type stalledLink struct {
+	link
+	peer   *atomic.Value // raft.ServerID
+	resume <-chan struct{}
+}
+
+func (l stalledLink) AppendEntries(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
+	if l.peer.Load() == id {
+		<-l.resume
+	}
+	return l.link.AppendEntries(id, addr, req, resp)
+}
+
 // servesAfterFailedTransfers repeats a transfer to a peer that is down, deposes the leader
 // meanwhile, and has it elected again. It reports whether that node then takes writes.
 func servesAfterFailedTransfers(t *testing.T, transfer func(context.Context, *group, Peer)) bool {
+	const timeout = Duration(200 * time.Millisecond)
 	g := gates{}
-	k := startCluster(t, 3, func(c *Config) {
-		c.Log = "memory"
-		c.Heartbeat, c.Election, c.Lease = Duration(200*time.Millisecond), Duration(200*time.Millisecond), Duration(200*time.Millisecond)
-	}, g.under)
+	var stalled atomic.Value
+	stall, resume := context.WithCancel(t.Context())
+	defer resume()
+	k := startCluster(t, 3,
+		func(c *Config) { c.Log, c.Heartbeat, c.Election, c.Lease = "memory", timeout, timeout, timeout },
+		func(id string, l link) link { return stalledLink{g.under(id, l), &stalled, stall.Done()} })
 	lead := k.leader()
 	leader, down := k.nodes[lead].s.groups[0], k.conf[lead].Peers[(lead+1)%3]
-	g.isolate(down.ID)
+	stalled.Store(raft.ServerID(down.ID))
 	k.dial(lead).must("OK", "SET", "k", "old")
-	time.Sleep(1400 * time.Millisecond) // replication to the peer now backs off for over a second
 	for range 2 {
 		transfer(t.Context(), leader, down)
 		time.Sleep(10 * time.Millisecond) // the library ends a transfer after it has answered
@@ -29,6 +48,7 @@ func servesAfterFailedTransfers(t *testing.T, transfer func(context.Context, *gr
 	g.isolate(k.conf[lead].ID)
 	eventually(t, "step down", func() bool { return leader.raft.State() != raft.Leader })
 	g.heal()
+	resume()
 	eventually(t, "second election", func() bool {
 		if leader.raft.State() == raft.Follower {
 			_ = leader.kick() // tried again if it fails
@@ -59,8 +79,8 @@ func TestAFailedTransferLeavesTheLeaderInService(t *testing.T) {
 	}
 }
 
-// TestAFailedTransferOfTheLibrary reports whether hashicorp/raft#696 shows. It is a race in the
-// library, so the test counts it for docs/track-record.md and does not fail on it.
+// TestAFailedTransferOfTheLibrary reports whether hashicorp/raft#696 shows. The test counts it for
+// docs/track-record.md and does not fail on it.
 func TestAFailedTransferOfTheLibrary(t *testing.T) {
 	if os.Getenv("BROWNOUT_BUGS") == "" {
 		t.Skip("measures a bug of hashicorp/raft: set BROWNOUT_BUGS=1")
