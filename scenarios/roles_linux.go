@@ -10,6 +10,8 @@ import (
 
 // A roleSource is a target whose clients cannot ask a node for the leader in their own protocol.
 type roleSource interface {
+	// HasRoles reports whether the store has a leader at all.
+	HasRoles() bool
 	// LeaderOf returns the node that n names as the leader, "" for none.
 	LeaderOf(ctx context.Context, n *cluster.Node) (string, error)
 }
@@ -18,7 +20,7 @@ type roleSource interface {
 // the clients ask by themselves, or if the target has no leader.
 func leaderOf(t cluster.Target, c *cluster.Cluster) workload.LeaderOf {
 	source, ok := t.(roleSource)
-	if !ok || c.Leaders()[0] == "" {
+	if !ok || !source.HasRoles() {
 		return nil
 	}
 	return func(ctx context.Context, node string) (string, error) {

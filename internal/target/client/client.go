@@ -19,14 +19,43 @@ type Caller interface {
 	Close() error
 }
 
+// An Opener is a [Caller] that connects apart from sending.
+type Opener interface {
+	// IsOpen reports whether there is a usable connection to a node.
+	IsOpen(addr string) bool
+	// Open connects to a node, and sends no operation.
+	Open(ctx context.Context, addr string, deadline time.Time) error
+}
+
+// An Asker is a [Caller] that can ask a node for the leader.
+type Asker interface {
+	Caller
+	// Leaders returns the address of each shard's leader as the node at addr reports it, "" for
+	// none. A node that does not lead may leave the leader unnamed.
+	Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error)
+}
+
+// A Starter is a [Caller] that must start up before its first operation.
+type Starter interface {
+	// Start returns when the caller has talked to the node at addr. An error ends the run.
+	Start(ctx context.Context, addr string) error
+}
+
+// A Spreader is a [Caller] whose settings send some operations to replicas.
+type Spreader interface {
+	// Spreads reports whether Call chooses a replica itself, so that no leader is needed.
+	Spreads(req history.Request) bool
+}
+
 // An Attempt is what came of sending an operation once.
 type Attempt struct {
-	Result Result
-	Reply  history.Reply // if it was answered; its node is filled in by the client
-	Err    error         // otherwise: why
-	To     string        // of Moved: the address of the node to ask instead, "" if it is not known
-	From   string        // the address that answered, if it is another than was asked for, as a replica's for a read
-	Broken bool          // the node did not answer at all: better ask another one next
+	Result  Result
+	Reply   history.Reply // if it was answered; its node is filled in by the client
+	Err     error         // otherwise: why
+	To      string        // of Moved: the address of the node to ask instead, "" if it is not known
+	From    string        // the address that answered, if it is another than was asked for, as a replica's for a read
+	Broken  bool          // the node did not answer at all: better ask another one next
+	Elected bool          // the answer shows that there was an election
 }
 
 // A Result says what an attempt means for its operation.
@@ -51,24 +80,62 @@ const (
 	maxBackoff = 100 * time.Millisecond
 )
 
+// connectWithin bounds each step by which a client connects before the load.
+const connectWithin = 2 * time.Second
+
 // A Client implements [workload.Client] for any target.
 type Client struct {
 	call      Caller
+	opener    Opener // call, if it is one
+	shared    *shared
+	release   func()     // of shared
+	discovery *discovery // nil: the leader is guessed
 	endpoints []workload.Endpoint
-	home      int      // endpoint to ask first
-	sticky    bool     // remember where redirects lead to
-	fixed     bool     // never leave home but by redirect
-	leaders   []string // address remembered of each shard's, "" for none
 	shardOf   func(key string) int
+
+	home      int  // endpoint to ask first
+	sticky    bool // endpoints: leader
+	fixed     bool // never leave home but by redirect
+	redirects bool // followers serve nothing, and name the leader
+	recheck   bool // see recheckEvery
+
+	leaders  []string // by shard: the address in use, "" for none
+	suspects []string // by shard: the leader that failed last
+	wrote    string   // address of the last acknowledged write
 }
 
 // Close implements [workload.Client].
-func (c *Client) Close() error { return c.call.Close() }
+func (c *Client) Close() error {
+	c.release()
+	return c.call.Close()
+}
 
-// Warm implements [workload.Warmer].
+// Warm implements [workload.Warmer]: it finds the leaders and connects to the nodes that the
+// client will use. A node that cannot be reached is left for the operations to report.
 func (c *Client) Warm(ctx context.Context) error {
-	if w, ok := c.call.(workload.Warmer); ok {
-		return w.Warm(ctx)
+	var addrs []string
+	if !c.sticky {
+		addrs = append(addrs, c.endpoints[c.home].Addr)
+	}
+	for shard := range c.leaders {
+		switch {
+		case c.discovery != nil && (c.sticky || c.redirects):
+			addr, err := c.discovery.find(ctx, time.Now().Add(connectWithin), shard, "")
+			if errors.Is(err, ErrNoRoles) {
+				addr = c.endpoints[c.home].Addr
+			}
+			if addr != "" {
+				c.leaders[shard], addrs = addr, append(addrs, addr)
+			}
+		case c.sticky:
+			addrs = append(addrs, c.guess(shard, history.Request{Kind: history.Get}))
+		}
+	}
+	if s, ok := c.call.(Starter); ok && len(addrs) > 0 {
+		return s.Start(ctx, addrs[0])
+	}
+	for _, addr := range addrs {
+		_ = c.open(ctx, addr, time.Now().Add(connectWithin))
 	}
 	return nil
 }
@@ -81,42 +148,62 @@ func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
 		deadline = time.Now().Add(10 * time.Second)
 	}
 	shard := c.shardOf(req.Key)
-	addr := c.start(shard)
-	redirects, pause := 0, minBackoff
-	for {
-		a := c.call.Call(ctx, addr, deadline, req)
-		node := c.node(cmp.Or(a.From, addr))
+	var last Attempt
+	for pause := minBackoff; ; {
+		a, err := c.try(ctx, deadline, shard, req)
+		if err != nil { // the error of a node that was asked says more than that there is no leader
+			return failed(Never, c.node(last.From), cmp.Or(last.Err, err))
+		}
 		if a.Result == Answered {
-			if c.sticky {
-				c.leaders[shard] = addr
-			}
-			a.Reply.Node = node
+			a.Reply.Node = c.node(a.From)
 			return a.Reply
 		}
-		next := ""
-		if a.Broken {
-			next = c.next(shard, addr, true)
+		if last = a; a.Result != Never || !wait(ctx, deadline, &pause) {
+			return failed(a.Result, c.node(a.From), a.Err)
 		}
-		if a.Result == Moved {
-			// Only known nodes are followed: anything else would be a damaged answer.
-			if c.node(a.To) != "" && redirects < maxRedirects {
-				redirects++
-				addr = a.To
-				if c.sticky {
-					c.leaders[shard] = addr
-				}
-				continue
-			}
+	}
+}
+
+// try routes an operation, sends it and follows redirects. It sets the attempt's From. An error
+// means that there was no node to send it to.
+func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req history.Request) (Attempt, error) {
+	if s, ok := c.call.(Spreader); ok && s.Spreads(req) {
+		addr := cmp.Or(c.leaders[shard], c.suspects[shard], c.endpoints[c.home].Addr)
+		a := c.call.Call(ctx, addr, deadline, req)
+		if a.From = cmp.Or(a.From, addr); a.Result == Moved {
 			a.Result = Never
 		}
-		if a.Result != Never || !wait(ctx, deadline, &pause) {
-			return failed(a.Result, node, a.Err)
-		}
-		if !a.Broken { // no node leads yet, or each says that another does: ask another one, later
-			next = c.next(shard, addr, false)
-		}
-		addr, redirects = next, 0
+		return a, nil
 	}
+	addr, err := c.route(ctx, deadline, shard, req)
+	if err != nil {
+		return Attempt{}, err
+	}
+	for redirects := 0; ; redirects++ {
+		var a Attempt
+		if err := c.open(ctx, addr, deadline); err != nil {
+			a = Attempt{Result: Never, Err: err, Broken: true}
+		} else {
+			a = c.call.Call(ctx, addr, deadline, req)
+		}
+		// Only known nodes are followed: anything else would be a damaged answer.
+		if a.Result == Moved && (c.node(a.To) == "" || redirects == maxRedirects) {
+			a.Result = Never
+		}
+		c.learn(shard, addr, req, a)
+		if a.From = cmp.Or(a.From, addr); a.Result != Moved {
+			return a, nil
+		}
+		addr = a.To
+	}
+}
+
+// open connects to a node unless the client is connected.
+func (c *Client) open(ctx context.Context, addr string, deadline time.Time) error {
+	if c.opener == nil || c.opener.IsOpen(addr) {
+		return nil
+	}
+	return c.shared.open(ctx, c.opener, addr, deadline)
 }
 
 func failed(r Result, node string, err error) history.Reply {
@@ -129,35 +216,6 @@ func failed(r Result, node string, err error) history.Reply {
 		err = fmt.Errorf("no answer from %s: %w", node, silent.Err)
 	}
 	return history.Reply{Outcome: outcome, Node: node, Err: err}
-}
-
-// start returns which node to ask first about a shard.
-func (c *Client) start(shard int) string {
-	if c.sticky && c.leaders[shard] != "" {
-		return c.leaders[shard]
-	}
-	return c.endpoints[c.home].Addr
-}
-
-// next returns which node to ask after addr. broken says that addr did not answer at all.
-func (c *Client) next(shard int, addr string, broken bool) string {
-	if broken && c.leaders[shard] == addr {
-		c.leaders[shard] = ""
-	}
-	switch {
-	case c.fixed:
-	case c.sticky:
-		for i, e := range c.endpoints {
-			if e.Addr == addr {
-				c.home = i
-			}
-		}
-		c.home = (c.home + 1) % len(c.endpoints)
-		c.leaders[shard] = ""
-	case broken && addr == c.endpoints[c.home].Addr:
-		c.home = (c.home + 1) % len(c.endpoints)
-	}
-	return c.endpoints[c.home].Addr
 }
 
 // node is the name of the node at an address, "" if there is none.

@@ -20,6 +20,9 @@ type Conns struct {
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Greet is called on each new connection; nil if there is nothing to say first.
 	Greet func(c *Conn) error
+	// Unasked reads what a server sent on an idle connection, and reports whether the connection
+	// is still usable; nil if servers send nothing unasked.
+	Unasked func(c *Conn) bool
 
 	open map[string]*Conn
 }
@@ -83,30 +86,46 @@ type NoAnswerError struct{ Err error }
 func (e *NoAnswerError) Error() string { return "no answer: " + e.Err.Error() }
 func (e *NoAnswerError) Unwrap() error { return e.Err }
 
+// IsOpen implements [Opener].
+func (cs *Conns) IsOpen(addr string) bool {
+	conn := cs.open[addr]
+	if conn == nil || time.Since(conn.used) <= idleCheck {
+		return conn != nil
+	}
+	// Closed by the other side while nothing was asked: better found now than after sending.
+	if stale(conn.Conn) && (cs.Unasked == nil || !cs.Unasked(conn) || stale(conn.Conn)) {
+		cs.Drop(addr)
+		return false
+	}
+	conn.used = time.Now()
+	return true
+}
+
+// Open implements [Opener].
+func (cs *Conns) Open(ctx context.Context, addr string, deadline time.Time) error {
+	_, err := cs.to(ctx, addr, deadline)
+	return err
+}
+
 // to returns the connection to an address.
 func (cs *Conns) to(ctx context.Context, addr string, deadline time.Time) (*Conn, error) {
-	conn := cs.open[addr]
-	if conn != nil && time.Since(conn.used) > idleCheck && stale(conn.Conn) {
-		// Closed by the other side while nothing was asked: better found now than after sending.
-		cs.Drop(addr)
-		conn = nil
-	}
-	if conn != nil {
-		return conn, nil
+	if cs.IsOpen(addr) {
+		return cs.open[addr], nil
 	}
 	// Half of the time left: a node that does not answer must leave some for the others.
-	ctx, cancel := context.WithTimeout(ctx, max(time.Until(deadline)/2, minDial))
+	dial, cancel := context.WithTimeout(ctx, max(time.Until(deadline)/2, minDial))
 	defer cancel()
 	connect := cs.Connect
 	if connect == nil {
 		connect = new(net.Dialer).DialContext
 	}
-	raw, err := connect(ctx, "tcp", addr)
+	raw, err := connect(dial, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
-	conn = &Conn{Conn: raw, In: bufio.NewReader(raw)}
+	conn := &Conn{Conn: raw, In: bufio.NewReader(raw)}
 	if cs.Greet != nil {
+		defer context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })()
 		if err := errors.Join(conn.SetDeadline(deadline), cs.Greet(conn)); err != nil {
 			return nil, errors.Join(err, raw.Close())
 		}
@@ -114,6 +133,6 @@ func (cs *Conns) to(ctx context.Context, addr string, deadline time.Time) (*Conn
 	if cs.open == nil {
 		cs.open = map[string]*Conn{}
 	}
-	cs.open[addr] = conn
+	cs.open[addr], conn.used = conn, time.Now()
 	return conn, nil
 }

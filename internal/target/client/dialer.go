@@ -3,8 +3,9 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
-	"strings"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,13 +13,16 @@ import (
 	"brownout/internal/workload"
 )
 
+// OptionForeign marks a server that speaks the protocol of another program. Clients send it
+// operations only, and learn of its leader by [workload.Cluster.LeaderOf].
+const OptionForeign = "foreign"
+
 // A Dialer makes clients of one kind of target. Its zero value with New is ready for use.
 type Dialer struct {
 	New func(to workload.Cluster) (Caller, error)
-	// Leaders finds the address of the node that leads each shard, for targets whose nodes do not
-	// redirect clients to it; nil for those that do. It is asked once for each client that prefers
-	// the leader, and where it knows none, any node will do.
-	Leaders func(ctx context.Context, to workload.Cluster) ([]string, error)
+	// Redirects reports whether followers serve no operation and name the leader instead; nil
+	// for a target whose followers do serve.
+	Redirects func(to workload.Cluster) bool
 	// Shard says to which of several groups of replicas a key belongs; nil where there is one.
 	Shard func(key string, shards int) int
 
@@ -27,72 +31,98 @@ type Dialer struct {
 
 	clients atomic.Int64
 	mu      sync.Mutex
-	nearest map[string]int // by the endpoints' addresses
+	shared  map[string]*shared // by the endpoints' addresses, while there are clients
 }
 
-// Dial implements [workload.Dialer]. It connects to no node, except to find the
-// nearest one or the leader. A client of "leader" begins anywhere, follows redirects and
-// remembers each shard's leader; one of "any" stays with a node of its own as long as
-// that answers, one of a node's name for good, and both ask it first every
-// time, for it may have become the leader.
+// Dial implements [workload.Dialer]. It connects to no node, except to find the nearest one.
+//
+// A client of "leader" sends operations only to a node that claims to lead, or that a redirect
+// names. It stays there while the connection lasts and the node serves. One of "any" stays with a
+// node of its own as long as that answers, one of a node's name for good, and both ask it first
+// every time, for it may have become the leader.
 func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client, error) {
 	if len(to.Endpoints) == 0 {
 		return nil, errors.New("no endpoints")
 	}
 	shards := max(1, to.Shards)
-	c := &Client{endpoints: to.Endpoints, leaders: make([]string, shards), shardOf: func(string) int { return 0 }}
+	c := &Client{
+		endpoints: to.Endpoints, leaders: make([]string, shards), suspects: make([]string, shards),
+		shardOf: func(string) int { return 0 }, redirects: d.Redirects != nil && d.Redirects(to),
+		recheck: to.LeaderOf != nil,
+	}
 	if d.Shard != nil && shards > 1 {
 		c.shardOf = func(key string) int { return d.Shard(key, shards) }
 	}
-	switch prefer := to.Prefer; prefer {
+	switch to.Prefer {
 	case "leader", "":
 		c.sticky = true
-		if d.Leaders != nil {
-			all, err := d.Leaders(ctx, to)
-			if err != nil {
-				return nil, err
-			}
-			for i, addr := range all[:min(len(all), shards)] {
-				if c.node(addr) != "" {
-					c.leaders[i] = addr
-				}
-			}
-		}
 	case "any":
 		c.home = int(d.clients.Add(1)-1) % len(to.Endpoints)
 	case "nearest":
-		c.home = d.findNearest(ctx, to.Endpoints)
 	default:
-		c.home = -1
-		for i, e := range to.Endpoints {
-			if e.Node == prefer {
-				c.home, c.fixed = i, true
-			}
-		}
-		if c.home < 0 {
-			return nil, unknownNode(prefer)
+		c.home = slices.IndexFunc(to.Endpoints, func(e workload.Endpoint) bool { return e.Node == to.Prefer })
+		if c.fixed = true; c.home < 0 {
+			return nil, unknownNode(to.Prefer)
 		}
 	}
 	var err error
-	c.call, err = d.New(to)
-	return c, err
+	if c.call, err = d.New(to); err != nil {
+		return nil, err
+	}
+	c.opener, _ = c.call.(Opener)
+	_, asks := c.call.(Asker)
+	c.shared, c.release = d.share(to, asks)
+	c.discovery = c.shared.discovery
+	if to.Prefer == "nearest" {
+		c.shared.measure.Do(func() { c.shared.nearest = findNearest(ctx, to.Endpoints) })
+		c.home = c.shared.nearest
+	}
+	return c, nil
+}
+
+// share returns the state that a cluster's clients have in common. The last release ends it.
+func (d *Dialer) share(to workload.Cluster, asks bool) (s *shared, release func()) {
+	id := fmt.Sprint(to.Endpoints)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if s = d.shared[id]; s == nil {
+		s = &shared{down: map[string]outage{}, opened: map[string]time.Time{}, askers: map[string][]Asker{}}
+		switch {
+		case len(to.Endpoints) == 1:
+		case to.LeaderOf != nil:
+			s.discovery = newDiscovery(to, askSupervisor(to))
+		case asks && to.Options[OptionForeign] == "":
+			s.discovery = newDiscovery(to, s.askBy(func() (Asker, error) {
+				c, err := d.New(to)
+				a, _ := c.(Asker)
+				return a, err
+			}))
+		}
+		if d.shared == nil {
+			d.shared = map[string]*shared{}
+		}
+		d.shared[id] = s
+	}
+	s.users++
+	return s, sync.OnceFunc(func() {
+		d.mu.Lock()
+		s.users--
+		last := s.users == 0
+		if last {
+			delete(d.shared, id)
+		}
+		d.mu.Unlock()
+		if last {
+			s.close()
+		}
+	})
 }
 
 // MostClients implements [workload.Costly].
 func (d *Dialer) MostClients() int { return d.Most }
 
-// findNearest connects to all nodes and returns the one whose handshake was fastest, once for
-// all clients.
-func (d *Dialer) findNearest(ctx context.Context, endpoints []workload.Endpoint) int {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	var id strings.Builder
-	for _, e := range endpoints {
-		id.WriteString(e.Addr + " ")
-	}
-	if i, ok := d.nearest[id.String()]; ok {
-		return i
-	}
+// findNearest connects to all nodes and returns the one whose handshake was fastest.
+func findNearest(ctx context.Context, endpoints []workload.Endpoint) int {
 	best, least := 0, time.Hour
 	for range 3 {
 		for i, e := range endpoints {
@@ -107,9 +137,5 @@ func (d *Dialer) findNearest(ctx context.Context, endpoints []workload.Endpoint)
 			conn.Close()
 		}
 	}
-	if d.nearest == nil {
-		d.nearest = map[string]int{}
-	}
-	d.nearest[id.String()] = best
 	return best
 }

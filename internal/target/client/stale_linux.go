@@ -3,6 +3,8 @@ package client
 import (
 	"net"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // stale says whether an idle connection was closed by the other side, or has
@@ -17,11 +19,29 @@ func stale(conn net.Conn) bool {
 		return true
 	}
 	gone := false
-	err = raw.Read(func(fd uintptr) bool {
+	err = raw.Control(func(fd uintptr) { // not Read, which fails once the last deadline has passed
 		var b [1]byte
 		n, _, err := syscall.Recvfrom(int(fd), b[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
 		gone = n >= 0 && err == nil || err != nil && err != syscall.EAGAIN && err != syscall.EINTR
-		return true
 	})
 	return gone || err != nil
+}
+
+// Retransmitting reports whether the peer has not acknowledged data that was sent to it. The kernel
+// of a slow or paused process does; a host without power or behind a partition does not.
+func Retransmitting(conn net.Conn) bool {
+	sc, ok := conn.(syscall.Conn)
+	if !ok {
+		return true
+	}
+	raw, err := sc.SyscallConn()
+	if err != nil {
+		return true
+	}
+	unanswered := true
+	_ = raw.Control(func(fd uintptr) { // it fails on a closed connection
+		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+		unanswered = err != nil || info.Retransmits > 0
+	})
+	return unanswered
 }

@@ -6,3 +6,6 @@ import "net"
 
 // stale cannot be told here; the next operation finds out.
 func stale(net.Conn) bool { return false }
+
+// Retransmitting cannot tell here, and assumes the worst.
+func Retransmitting(net.Conn) bool { return true }

@@ -8,8 +8,10 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"brownout/internal/history"
 	"brownout/internal/target/client"
@@ -19,15 +21,11 @@ import (
 // optionReads tells clients how to read: the setting reads.
 const optionReads = "reads"
 
-// NewDialer makes clients of etcd. Its nodes send nobody to the leader but pass requests on to
-// it, so that clients that prefer the leader look for it themselves: see leads.
+// NewDialer makes clients of etcd. Its nodes redirect no client, but pass requests on to the leader.
 func NewDialer() *client.Dialer {
 	return &client.Dialer{New: func(to workload.Cluster) (client.Caller, error) {
-		c := &caller{connect: to.Connect, stale: to.Options[optionReads] == serializable, conns: map[string]*conn{}}
-		if to.Prefer == "leader" || to.Prefer == "" {
-			c.leads = &leads{nodes: to.Endpoints}
-		}
-		return c, nil
+		stale := to.Options[optionReads] == serializable
+		return &caller{connect: to.Connect, stale: stale, conns: map[string]*conn{}}, nil
 	}}
 }
 
@@ -36,7 +34,7 @@ type caller struct {
 	connect connect
 	stale   bool // reads are answered by any node from what it has
 	conns   map[string]*conn
-	leads   *leads // nil: whoever is asked will do
+	term    uint64 // the highest in an answer
 }
 
 // Close implements [client.Caller].
@@ -52,26 +50,58 @@ func (c *caller) Close() error {
 // minDial is the least time that a connection gets.
 const minDial = 20 * time.Millisecond
 
-// to returns the connection to an address, connected.
-func (c *caller) to(ctx context.Context, addr string, deadline time.Time) (*conn, error) {
-	if conn := c.conns[addr]; conn != nil {
-		if conn.GetState() == connectivity.Ready {
-			return conn, nil
-		}
+// IsOpen implements [client.Opener]. A connection outlives a timeout unless the node's kernel is
+// silent too: gRPC handshakes are expensive, and a slow node would get one from every client.
+func (c *caller) IsOpen(addr string) bool {
+	conn := c.conns[addr]
+	if conn == nil || conn.GetState() != connectivity.Ready {
+		return false
+	}
+	if conn.timedOut && client.Retransmitting(*conn.socket.Load()) {
 		c.drop(addr)
+		return false
+	}
+	return true
+}
+
+// Open implements [client.Opener]. A handshake that is under way is not started again.
+func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) error {
+	if c.IsOpen(addr) {
+		return nil
+	}
+	conn := c.conns[addr]
+	if conn == nil || !conn.handshaking() {
+		c.drop(addr)
+		var err error
+		if conn, err = newConn(addr, c.connect, time.Second); err != nil {
+			return err
+		}
+		c.conns[addr] = conn
 	}
 	// Half of the time left: a node that does not answer must leave some for the others.
 	ctx, cancel := context.WithTimeout(ctx, max(time.Until(deadline)/2, minDial))
 	defer cancel()
-	conn, err := newConn(addr, c.connect, time.Second)
-	if err != nil {
+	err := conn.ready(ctx)
+	if err != nil && !conn.handshaking() {
+		c.drop(addr)
+	}
+	return err
+}
+
+// Leaders implements [client.Asker]. A follower's leader is left unnamed.
+func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
+	if err := c.Open(ctx, addr, deadline); err != nil {
 		return nil, err
 	}
-	if err := conn.ready(ctx); err != nil {
-		return nil, errors.Join(err, conn.Close())
+	st, err := pb.NewMaintenanceClient(c.conns[addr].ClientConn).Status(ctx, &pb.StatusRequest{})
+	if err != nil {
+		c.drop(addr)
+		return nil, err
 	}
-	c.conns[addr] = conn
-	return conn, nil
+	if st.GetLeader() != st.GetHeader().GetMemberId() {
+		return nil, nil
+	}
+	return []string{addr}, nil
 }
 
 func (c *caller) drop(addr string) {
@@ -88,25 +118,24 @@ var wantLeader = metadata.Pairs(rpctypes.MetadataRequireLeaderKey, rpctypes.Meta
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	ctx, cancel := context.WithDeadline(metadata.NewOutgoingContext(ctx, wantLeader), deadline)
 	defer cancel()
-	conn, err := c.to(ctx, addr, deadline)
-	if err != nil {
-		c.leads.lost()
+	if err := c.Open(ctx, addr, deadline); err != nil {
 		return client.Attempt{Result: client.Never, Err: err, Broken: true}
 	}
-	if leader := c.leads.elsewhere(ctx, conn, addr); leader != "" {
-		return client.Attempt{Result: client.Moved, To: leader}
-	}
+	conn := c.conns[addr]
 	reply, h, err := c.do(ctx, conn, req)
+	conn.timedOut = status.Code(err) == codes.DeadlineExceeded
 	if err == nil {
-		c.leads.saw(h)
-		return client.Attempt{Reply: reply}
+		elected := c.term != 0 && h.GetRaftTerm() > c.term
+		c.term = max(c.term, h.GetRaftTerm())
+		return client.Attempt{Reply: reply, Elected: elected}
 	}
 	a := client.Attempt{Err: err}
 	a.Result, a.Broken = meaning(err, req.Kind == history.Get)
 	if a.Broken {
 		a.Err = &client.NoAnswerError{Err: err}
-		c.drop(addr)
-		c.leads.lost()
+		if !conn.timedOut {
+			c.drop(addr)
+		}
 	}
 	return a
 }

@@ -19,7 +19,9 @@ import (
 type conn struct {
 	*grpc.ClientConn
 	pb.KVClient
-	refused atomic.Pointer[error] // why it could not be connected
+	refused  atomic.Pointer[error]    // why it could not be connected
+	socket   atomic.Pointer[net.Conn] // the latest
+	timedOut bool                     // the latest request did
 }
 
 type connect func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -36,6 +38,8 @@ func newConn(addr string, by connect, within time.Duration, more ...grpc.DialOpt
 		conn, err := by(ctx, "tcp", addr)
 		if err != nil {
 			c.refused.Store(&err)
+		} else {
+			c.socket.Store(&conn)
 		}
 		return conn, err
 	}
@@ -53,6 +57,11 @@ func newConn(addr string, by connect, within time.Duration, more ...grpc.DialOpt
 	}
 	c.ClientConn, c.KVClient = cc, pb.NewKVClient(cc)
 	return c, nil
+}
+
+// handshaking reports whether the node has accepted the TCP connection and not yet greeted.
+func (c *conn) handshaking() bool {
+	return c.socket.Load() != nil && c.GetState() == connectivity.Connecting
 }
 
 // ready waits until the node has taken the connection: until then nothing was sent.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -21,10 +22,10 @@ import (
 func NewDialer() *client.Dialer {
 	return &client.Dialer{
 		New: func(to workload.Cluster) (client.Caller, error) {
-			return &caller{conns: client.Conns{Connect: to.Connect}}, nil
+			return &caller{Conns: client.Conns{Connect: to.Connect}, local: to.Options[optionReads] == readsLocal}, nil
 		},
-		Leaders: findLeaders,
-		Shard:   func(key string, shards int) int { return slots.ShardOf(key, shards) },
+		Redirects: func(to workload.Cluster) bool { return to.Options[optionReads] != readsLocal },
+		Shard:     func(key string, shards int) int { return slots.ShardOf(key, shards) },
 	}
 }
 
@@ -34,29 +35,34 @@ const (
 	readsLocal  = "local"
 )
 
-// findWithin bounds the search for the leaders.
-const findWithin = 2 * time.Second
-
-// findLeaders asks the nodes in turn which of them leads each shard. They send clients there by themselves,
-// unless each answers reads from its own state.
-func findLeaders(ctx context.Context, to workload.Cluster) ([]string, error) {
-	if to.Options[optionReads] != readsLocal {
-		return nil, nil
+// Leaders implements [client.Asker]. In CLUSTER SLOTS a node stands in for a leader that it
+// does not know. Where nodes answer reads by themselves, CLUSTER INFO must rule that out.
+func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
+	var before, list, after resp.Reply
+	info := resp.AppendCommand(nil, "CLUSTER", "INFO")
+	ask, answers := resp.AppendCommand(nil, "CLUSTER", "SLOTS"), []*resp.Reply{&list}
+	if c.local {
+		ask, answers = slices.Concat(info, ask, info), []*resp.Reply{&before, &list, &after}
 	}
-	c := &caller{conns: client.Conns{Connect: to.Connect}}
-	defer c.Close()
-	ask, deadline := resp.AppendCommand(nil, "CLUSTER", "SLOTS"), time.Now().Add(findWithin)
-	for _, e := range to.Endpoints {
-		var r resp.Reply
-		_, err := c.conns.Ask(ctx, e.Addr, deadline, ask, func(in *bufio.Reader) (err error) {
-			r, err = resp.Read(in)
-			return err
-		})
-		if out := leadersOf(r); err == nil && len(out) > 0 {
-			return out, nil
+	_, err := c.Ask(ctx, addr, deadline, ask, func(in *bufio.Reader) (err error) {
+		for _, a := range answers {
+			if *a, err = resp.Read(in); err != nil {
+				return err
+			}
 		}
+		return nil
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case strings.HasPrefix(list.Text, "ERR unknown"):
+		return nil, client.ErrNoRoles
+	case list.Kind == '-':
+		return nil, errors.New(list.Text)
+	case strings.Contains(before.Text+after.Text, "cluster_state:fail"):
+		return nil, errors.New("a shard has no leader")
 	}
-	return nil, nil
+	return leadersOf(list), nil
 }
 
 // leadersOf reads an answer to CLUSTER SLOTS: a range for each shard, with its first slot, its last,
@@ -74,18 +80,16 @@ func leadersOf(r resp.Reply) (out []string) {
 
 // A caller sends operations to kvserver's nodes.
 type caller struct {
-	conns client.Conns
+	client.Conns
+	local bool // nodes answer reads by themselves
 	out   []byte
 }
-
-// Close implements [client.Caller].
-func (c *caller) Close() error { return c.conns.Close() }
 
 // Call implements [client.Caller].
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	c.out = appendRequest(c.out[:0], req)
 	var r resp.Reply
-	sent, err := c.conns.Ask(ctx, addr, deadline, c.out, func(in *bufio.Reader) (err error) {
+	sent, err := c.Ask(ctx, addr, deadline, c.out, func(in *bufio.Reader) (err error) {
 		r, err = resp.Read(in)
 		return err
 	})
@@ -101,7 +105,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	}
 	a := client.Attempt{Result: errorOf(r), Err: err}
 	if a.Result == client.Maybe && r.Kind != '-' { // an answer to another question: those that follow would be, too
-		c.conns.Drop(addr)
+		c.Drop(addr)
 	}
 	if f := strings.Fields(r.Text); a.Result == client.Moved && len(f) == 3 { // MOVED slot host:port
 		a.To = f[2]

@@ -41,48 +41,49 @@ const (
 var clients atomic.Int64
 
 // NewDialer makes clients of the bucket. A client can be connected to any node: that one passes
-// its requests on to the bucket's leader. One that prefers the leader connects to it at the
-// start.
+// its requests on to the bucket's leader.
 func NewDialer() *client.Dialer {
-	return &client.Dialer{
-		New:     func(to workload.Cluster) (client.Caller, error) { return newCaller(to), nil },
-		Leaders: findLeader,
-	}
+	return &client.Dialer{New: func(to workload.Cluster) (client.Caller, error) { return newCaller(to), nil }}
 }
 
 // A caller reads and writes the bucket.
 type caller struct {
 	*conn
 	direct bool // any replica may answer reads
+	nodes  []workload.Endpoint
 }
 
 func newCaller(to workload.Cluster) *caller {
-	c := &caller{conn: newConn("c" + strconv.FormatInt(clients.Add(1), 10)), direct: to.Options[setReads] == fromAny}
-	c.Connect = to.Connect
+	c := &caller{conn: newConn("c" + strconv.FormatInt(clients.Add(1), 10)), nodes: to.Endpoints}
+	c.Connect, c.direct = to.Connect, to.Options[setReads] == fromAny && !to.Final
 	return c
 }
 
-// findWithin bounds the search for the leader.
-const findWithin = 2 * time.Second
-
-// findLeader asks the nodes in turn who leads the bucket. Clients can do without.
-func findLeader(ctx context.Context, to workload.Cluster) ([]string, error) {
-	c := newCaller(to)
-	defer c.Close()
-	deadline := time.Now().Add(findWithin)
-	for _, e := range to.Endpoints {
-		m, _, err := c.request(ctx, e.Addr, deadline, apiInfo, "", nil)
-		var info struct {
-			Cluster struct {
-				Leader string `json:"leader"`
-			} `json:"cluster"`
-		}
-		if err != nil || json.Unmarshal(m.data, &info) != nil {
-			continue
-		}
-		if i := slices.IndexFunc(to.Endpoints, func(e workload.Endpoint) bool { return e.Node == info.Cluster.Leader }); i >= 0 {
-			return []string{to.Endpoints[i].Addr}, nil
-		}
+// Leaders implements [client.Asker]: the bucket's leader answers the question, through any node.
+func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
+	m, _, err := c.request(ctx, addr, deadline, apiInfo, "", nil)
+	if err != nil {
+		return nil, err
+	}
+	if m.status == noResponders {
+		return nil, errNobody
+	}
+	var info struct {
+		Error   *apiError `json:"error"`
+		Cluster *struct {
+			Leader string `json:"leader"`
+		} `json:"cluster"`
+	}
+	switch err := json.Unmarshal(m.data, &info); {
+	case err != nil:
+		return nil, fmt.Errorf("stream info: %w", err)
+	case info.Error != nil:
+		return nil, info.Error
+	case info.Cluster == nil:
+		return nil, client.ErrNoRoles
+	}
+	if i := slices.IndexFunc(c.nodes, func(e workload.Endpoint) bool { return e.Node == info.Cluster.Leader }); i >= 0 {
+		return []string{c.nodes[i].Addr}, nil
 	}
 	return nil, nil
 }

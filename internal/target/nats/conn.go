@@ -43,7 +43,7 @@ var errProtocol = errors.New("not the protocol of NATS")
 
 func newConn(inbox string) *conn {
 	c := &conn{inbox: "_INBOX." + inbox + "."}
-	c.Greet = c.greet
+	c.Greet, c.Unasked = c.greet, answerPings
 	return c
 }
 
@@ -69,6 +69,25 @@ func (c *conn) greet(to *client.Conn) error {
 			return errors.New(strings.TrimSpace(line))
 		}
 	}
+}
+
+// answerPings reads what a server sends unasked, so that an idle client keeps its connection.
+func answerPings(to *client.Conn) bool {
+	if to.SetDeadline(time.Now().Add(100*time.Millisecond)) != nil { // the bytes have arrived
+		return false
+	}
+	for more := true; more; more = to.In.Buffered() > 0 {
+		line, err := to.In.ReadString('\n')
+		if err == nil && strings.HasPrefix(line, "PING") {
+			_, err = io.WriteString(to, "PONG\r\n")
+		} else if !strings.HasPrefix(line, "INFO ") {
+			return false
+		}
+		if err != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // request sends a message and returns its answer. If there is none, sent says whether any of it

@@ -74,6 +74,7 @@ type lines struct {
 	in        io.WriteCloser
 	out       chan []byte // lines; closed at its end
 	last      *lastLine   // of its standard error
+	greeted   bool        // it was sent its first question
 	owed      int         // answers to what it was asked
 	heard     time.Time   // when it last answered, or was started
 }
@@ -107,10 +108,28 @@ func (l *lines) start() error {
 			answers <- append([]byte(nil), scan.Bytes()...)
 		}
 	}()
-	l.cmd, l.in, l.out, l.owed, l.heard = cmd, in, answers, 1, time.Now()
-	// A program that has ended already is told by what is read of it.
-	_ = l.send(question{Op: history.Get, Key: helloKey, Node: l.endpoints[0].Node, Addr: l.endpoints[0].Addr, TimeoutMS: warmWithin.Milliseconds()})
+	l.cmd, l.in, l.out, l.owed, l.greeted = cmd, in, answers, 0, false
 	return nil
+}
+
+// hello sends a program its first question, unless it has had it.
+func (l *lines) hello(addr string) {
+	if l.greeted {
+		return
+	}
+	l.greeted, l.owed, l.heard = true, 1, time.Now()
+	// A program that has ended already is told by what is read of it.
+	_ = l.send(question{Op: history.Get, Key: helloKey, Node: l.node(addr), Addr: addr, TimeoutMS: warmWithin.Milliseconds()})
+}
+
+// node is the name of the node at an address.
+func (l *lines) node(addr string) string {
+	for _, e := range l.endpoints {
+		if e.Addr == addr {
+			return e.Node
+		}
+	}
+	return ""
 }
 
 // helloKey is read once by each client program when it starts: an interpreter takes its time,
@@ -120,8 +139,9 @@ const helloKey = "brownout-hello"
 // warmWithin is how long a client program has for its first answer.
 const warmWithin = 20 * time.Second
 
-// Warm waits until the program has answered for the first time.
-func (l *lines) Warm(ctx context.Context) error {
+// Start implements [client.Starter]: it waits until the program has answered for the first time.
+func (l *lines) Start(ctx context.Context, addr string) error {
+	l.hello(addr)
 	ctx, cancel := context.WithTimeout(ctx, warmWithin)
 	defer cancel()
 	select {
@@ -187,11 +207,10 @@ func (l *lines) Call(ctx context.Context, addr string, deadline time.Time, req h
 			return client.Attempt{Result: client.Refused, Err: err}
 		}
 	}
-	q := question{Op: req.Kind, Key: req.Key, Value: req.Value, Expect: req.Expect, Addr: addr, TimeoutMS: max(1, time.Until(deadline).Milliseconds())}
-	for _, e := range l.endpoints {
-		if e.Addr == addr {
-			q.Node = e.Node
-		}
+	l.hello(addr)
+	q := question{
+		Op: req.Kind, Key: req.Key, Value: req.Value, Expect: req.Expect, Node: l.node(addr), Addr: addr,
+		TimeoutMS: max(1, time.Until(deadline).Milliseconds()),
 	}
 	if l.owed > 0 && time.Since(l.heard) > hungAfter {
 		l.end(0)

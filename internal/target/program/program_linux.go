@@ -15,10 +15,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"brownout/cluster"
 	"brownout/internal/plan"
+	"brownout/internal/target/client"
 	"brownout/internal/target/etcd"
 	"brownout/internal/target/inside"
 	"brownout/internal/target/kind"
@@ -35,15 +36,11 @@ type Target struct {
 	http   inside.HTTP
 	ports  ports
 
+	hasRoles atomic.Bool
+	asking   sync.Map // by node: a channel that holds a value while its leader command runs
+
 	mu    sync.Mutex
 	roles map[string]told // by node
-}
-
-// told is what a command said of a node's role, and when.
-type told struct {
-	role, leader string
-	at           time.Time
-	err          error
 }
 
 // New returns the target that a scenario describes. Its paths count from dir. Programs that
@@ -164,7 +161,7 @@ func (t *Target) clients(dir string) error {
 // Protocol implements [cluster.Speaker].
 func (t *Target) Protocol() (string, map[string]string) {
 	if t.client != Lines {
-		return t.client, nil
+		return t.client, map[string]string{client.OptionForeign: "true"}
 	}
 	argv, err := json.Marshal(t.p.Client)
 	if err != nil {
@@ -232,8 +229,17 @@ func (t *Target) Command(n *cluster.Node) cluster.Command {
 
 // Status implements [cluster.Target].
 func (t *Target) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
+	st, err := t.status(ctx, n)
+	if st.Role != "" {
+		t.hasRoles.Store(true)
+	}
+	return st, err
+}
+
+func (t *Target) status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
 	st := cluster.Status{Node: n.Name()}
 	if err := t.ready(ctx, n); err != nil {
+		t.remember(n.Name(), told{}) // it may come back in another role
 		st.Err = err
 		return st, err
 	}
@@ -290,30 +296,6 @@ func (t *Target) askHTTP(ctx context.Context, n *cluster.Node, q plan.Question) 
 		return "", err
 	}
 	return fieldOf(body, q.Field)
-}
-
-// commandEvery is how often a command is run to ask a node who leads: each is a new process.
-const commandEvery = 500 * time.Millisecond
-
-func (t *Target) askCommand(ctx context.Context, n *cluster.Node) told {
-	t.mu.Lock()
-	last := t.roles[n.Name()]
-	t.mu.Unlock()
-	if time.Since(last.at) < commandEvery {
-		return last
-	}
-	out, err := n.Run(ctx, expandAll(t.p.Leader.Command, n)...)
-	now := told{at: time.Now(), err: err}
-	if err == nil {
-		var text string
-		if text, now.err = fieldOf(out, t.p.Leader.Field); now.err == nil {
-			now.role, now.leader = roleOf(text, n.Index(), places(n))
-		}
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.roles[n.Name()] = now
-	return now
 }
 
 // redisRole asks a server of the Redis protocol for its role; "" if it has none.

@@ -32,10 +32,6 @@ const (
 const groupName = "brownout"
 
 // NewDialer makes clients of servers that speak the Redis protocol.
-//
-// One that prefers the leader finds it as other programs do: before it uses a new connection,
-// it asks the sentinel of that node who leads. Then it stays there for as long as the
-// connection lasts.
 func NewDialer() *client.Dialer { return &client.Dialer{New: newCaller} }
 
 // A caller sends operations to servers.
@@ -50,24 +46,19 @@ type caller struct {
 	nodes    []string // addresses of all; with spread, the one to read from next first
 	spread   bool     // reads go to replicas
 
-	// Of a new connection, while it is greeted.
-	addr     string
-	deadline time.Time
-
-	primary string // as a node said last, until it is used or found wrong
+	anywhere bool   // the client does not look for the primary: endpoints is not leader
+	primary  string // as a node said last, until it is used or found wrong
 }
 
 func newCaller(to workload.Cluster) (client.Caller, error) {
 	c := &caller{port: to.Options[optSentinel]}
 	c.conns.Connect, c.sentinels.Connect = to.Connect, to.Connect
 	leader := to.Prefer == "" || to.Prefer == "leader"
-	if leader && c.port != "" {
-		c.conns.Greet = c.greet
-	}
+	c.anywhere = !leader
 	for _, e := range to.Endpoints {
 		c.nodes = append(c.nodes, e.Addr)
 	}
-	c.spread = leader && to.Options[optReads] == fromReplica
+	c.spread = leader && to.Options[optReads] == fromReplica && !to.Final
 	if n := to.Options[optWait]; n != "" && n != "0" {
 		var err error
 		if c.waitTime, err = time.ParseDuration(to.Options[optWaitTime]); err != nil {
@@ -81,12 +72,23 @@ func newCaller(to workload.Cluster) (client.Caller, error) {
 // Close implements [client.Caller].
 func (c *caller) Close() error { return errors.Join(c.conns.Close(), c.sentinels.Close()) }
 
+// IsOpen implements [client.Opener].
+func (c *caller) IsOpen(addr string) bool { return c.conns.IsOpen(addr) }
+
+// Open implements [client.Opener].
+func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) error {
+	return c.conns.Open(ctx, addr, deadline)
+}
+
+// Spreads implements [client.Spreader].
+func (c *caller) Spreads(req history.Request) bool { return c.spread && req.Kind == history.Get }
+
 // Call implements [client.Caller].
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	switch {
-	case req.Kind == history.Get && c.spread:
+	case c.Spreads(req):
 		return c.read(ctx, addr, deadline, req)
-	case req.Kind != history.Get && c.conns.Greet == nil && c.primary != "" && c.primary != addr:
+	case req.Kind != history.Get && c.anywhere && c.primary != "" && c.primary != addr:
 		return client.Attempt{Result: client.Moved, To: c.primary, Err: errors.New("a replica")}
 	}
 	a := c.send(ctx, addr, deadline, req)
@@ -100,9 +102,6 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 
 // read has a replica answer, or the primary if none can.
 func (c *caller) read(ctx context.Context, primary string, deadline time.Time, req history.Request) client.Attempt {
-	greet := c.conns.Greet
-	c.conns.Greet = nil // it need not lead
-	defer func() { c.conns.Greet = greet }()
 	for range c.nodes {
 		addr := c.nodes[0]
 		if addr != primary {
@@ -119,7 +118,6 @@ func (c *caller) read(ctx context.Context, primary string, deadline time.Time, r
 
 // send sends one operation to one server.
 func (c *caller) send(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
-	c.addr, c.deadline = addr, deadline
 	c.out = appendRequest(c.out[:0], req)
 	waits := c.wait != "" && req.Kind != history.Get
 	if waits {
@@ -132,9 +130,6 @@ func (c *caller) send(ctx context.Context, addr string, deadline time.Time, req 
 		}
 		return err
 	})
-	if moved, ok := errors.AsType[*elsewhereError](err); ok {
-		return client.Attempt{Result: client.Moved, To: moved.addr, Err: err}
-	}
 	switch {
 	case err != nil && sent:
 		return client.Attempt{Result: client.Maybe, Err: err, Broken: true}
@@ -186,40 +181,42 @@ func (c *caller) failed(ctx context.Context, addr string, deadline time.Time, re
 // whoLeads asks a replica, or the sentinel beside it, for the address of the primary; "" if
 // it does not know.
 func (c *caller) whoLeads(ctx context.Context, addr string, deadline time.Time) string {
+	ask := c.askRole
 	if c.port != "" {
-		to, _ := c.askSentinel(ctx, addr, deadline)
-		return to
+		ask = c.askSentinel
 	}
+	to, _ := ask(ctx, addr, deadline)
+	return to
+}
+
+// Leaders implements [client.Asker]. A server leads if both it and the sentinel beside it say
+// so: a former primary takes writes until it is told that it was replaced.
+func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
+	primary, err := c.askRole(ctx, addr, deadline)
+	if c.port != "" && (primary == addr || errors.Is(err, client.ErrNoRoles)) {
+		primary, err = c.askSentinel(ctx, addr, deadline)
+	}
+	return []string{primary}, err
+}
+
+// askRole asks a server for its primary's address, which may be its own.
+func (c *caller) askRole(ctx context.Context, addr string, deadline time.Time) (string, error) {
 	var r resp.Reply
 	_, err := c.conns.Ask(ctx, addr, deadline, resp.AppendCommand(nil, "ROLE"), func(in *bufio.Reader) (err error) {
 		r, err = resp.Read(in)
 		return err
 	})
-	if err != nil || len(r.List) < 3 || r.List[0].Text != "slave" {
-		return ""
+	switch {
+	case err != nil:
+		return "", err
+	case len(r.List) > 0 && r.List[0].Text == "master":
+		return addr, nil
+	case len(r.List) >= 3 && r.List[0].Text == "slave":
+		return net.JoinHostPort(r.List[1].Text, strconv.FormatInt(r.List[2].N, 10)), nil
+	case r.Kind == '-' && !unknownCommand(r.Text):
+		return "", errors.New(r.Text)
 	}
-	return net.JoinHostPort(r.List[1].Text, strconv.FormatInt(r.List[2].N, 10))
-}
-
-// An elsewhereError is a new connection to a node that does not lead.
-type elsewhereError struct{ addr string }
-
-func (e *elsewhereError) Error() string { return "its sentinel says that " + e.addr + " leads" }
-
-// greet refuses a new connection if the sentinel beside the server names another one, unless
-// a sentinel has just sent us there.
-func (c *caller) greet(*client.Conn) error {
-	if c.primary == c.addr {
-		c.primary = ""
-		return nil
-	}
-	ctx, cancel := context.WithDeadline(context.Background(), c.deadline)
-	defer cancel()
-	to, err := c.askSentinel(ctx, c.addr, c.deadline)
-	if err != nil || to == c.addr {
-		return err
-	}
-	return &elsewhereError{to}
+	return "", client.ErrNoRoles
 }
 
 // askSentinel asks the sentinel beside a server for the primary's address.

@@ -203,8 +203,8 @@ func TestReplicaSendsWritersToItsPrimary(t *testing.T) {
 			}
 		}
 	}
-	if n := replica.count("SET"); n != 2 {
-		t.Errorf("the replica was asked %d times by two clients, want once by each", n)
+	if n := replica.count("SET"); n != 1 {
+		t.Errorf("the replica got %d writes, want one of the client that names it", n)
 	}
 }
 
@@ -220,8 +220,8 @@ func TestNewConnectionsAreMadeToWhomTheSentinelNames(t *testing.T) {
 			t.Errorf("put: %+v", rep)
 		}
 	}
-	if n, asked := old.count("SET"), sentinel.count("SENTINEL"); n != 0 || asked != 1 {
-		t.Errorf("the old primary got %d writes, the sentinel %d questions; want 0 and 1", n, asked)
+	if n, asked := old.count("SET"), sentinel.count("SENTINEL"); n != 0 || asked > 2 {
+		t.Errorf("the old primary got %d writes, the sentinel %d questions; want 0, and one for each node", n, asked)
 	}
 	options["reads"] = "replica"
 	c = dial(t, workload.Cluster{Options: options}, old.addr(), leads.addr())

@@ -25,7 +25,7 @@ const optionReads = "reads"
 func NewDialer() *client.Dialer {
 	return &client.Dialer{
 		New: func(to workload.Cluster) (client.Caller, error) {
-			c := &caller{to: to, local: to.Options[optionReads] == readsLocal, seeks: to.Prefer == "leader" || to.Prefer == ""}
+			c := &caller{to: to, local: to.Options[optionReads] == readsLocal}
 			c.conns = client.Conns{Connect: to.Connect, Greet: c.greet}
 			return c, nil
 		},
@@ -40,9 +40,6 @@ type caller struct {
 	conns   client.Conns
 	local   bool   // reads may be stale
 	at      string // address of the node that the session is attached to
-	seeks   bool   // it wants to be with the leader
-	looked  bool   // for who leads, just now
-	again   bool   // look for it before the next operation
 	session session
 	xid     int32
 	out     []byte
@@ -91,56 +88,52 @@ func (c *caller) greet(conn *client.Conn) error {
 		return errExpired
 	}
 	c.session.id, c.session.password = id, *password
-	c.again = c.again || !c.looked // the connection before was closed by the node, as all are when another one is elected
 	return nil
 }
 
-// lookWithin bounds a question to a node that may hang.
-const lookWithin = 100 * time.Millisecond
-
-// findLeader asks nodes whether they lead, first the one at addr. "" means that none says so.
-func (c *caller) findLeader(ctx context.Context, addr string, deadline time.Time) string {
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	addrs := []string{addr}
-	for _, e := range c.to.Endpoints {
-		if e.Addr != addr {
-			addrs = append(addrs, e.Addr)
-		}
+// Leaders implements [client.Asker]. A follower does not name its leader.
+func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
+	text, err := askWord(ctx, c.to.Connect, addr, "srvr", time.Until(deadline))
+	if err != nil {
+		return nil, err
 	}
-	for _, a := range addrs {
-		text, err := askWord(ctx, c.to.Connect, a, "srvr", lookWithin)
-		if err != nil {
-			continue
-		}
-		if st, err := parseServer(text); err == nil && st.leads() {
-			return a
-		}
+	st, err := parseServer(text)
+	if err != nil || !st.leads() {
+		return nil, err
 	}
-	return ""
+	return []string{addr}, nil
 }
 
-// Call implements [client.Caller].
-func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
-	c.looked = c.seeks && (c.at != addr || c.again)
-	if c.looked {
-		to := c.findLeader(ctx, addr, deadline)
-		if to != "" && to != addr {
-			return client.Attempt{Result: client.Moved, To: to, Err: errors.New("another node leads")}
-		}
-		c.again = to == ""
+// IsOpen implements [client.Opener].
+func (c *caller) IsOpen(addr string) bool { return c.conns.IsOpen(addr) }
+
+// Open implements [client.Opener].
+func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) error {
+	c.moveTo(addr)
+	err := c.conns.Open(ctx, addr, deadline)
+	if errors.Is(err, errExpired) { // the node is up, and gives a new session
+		return c.conns.Open(ctx, addr, deadline)
 	}
+	return err
+}
+
+// moveTo detaches the session from another node than the one at addr.
+func (c *caller) moveTo(addr string) {
 	if c.at != addr {
 		c.conns.Drop(c.at)
 		c.at = addr
 	}
+}
+
+// Call implements [client.Caller].
+func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
+	c.moveTo(addr)
 	o := op{c: c, ctx: ctx, addr: addr, deadline: deadline, path: pathOf(req.Key)}
 	rep, err := o.do(req)
 	if err == nil {
 		rep.Outcome = history.OK
 		return client.Attempt{Reply: rep}
 	}
-	c.again = c.again || o.broken
 	return client.Attempt{Result: o.result, Err: err, Broken: o.broken}
 }
 

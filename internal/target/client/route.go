@@ -1,0 +1,94 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/workload"
+)
+
+// recheckEvery is how often the supervisor is asked for roles while all goes well: an unknown
+// store may demote its leader without an error that a client would see.
+const recheckEvery = 250 * time.Millisecond
+
+// route returns the node to send an operation to. For endpoints: leader it waits until there is
+// a leader, and fails at the deadline.
+func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req history.Request) (string, error) {
+	addr, d := c.leaders[shard], c.discovery
+	switch {
+	case !c.sticky:
+		return c.endpoints[c.home].Addr, nil
+	case d == nil:
+		return c.guess(shard, req), nil
+	case c.redirects && addr == "" && c.suspects[shard] == "":
+		return c.endpoints[c.home].Addr, nil
+	}
+	// A new connection may reach a node that has restarted as a follower.
+	stay := addr != "" && (c.opener == nil || c.opener.IsOpen(addr)) && !d.deposed(shard, addr)
+	if c.recheck {
+		stay = stay && d.sinceAsked(addr) < 2*recheckEvery // else all clients were idle
+		d.refresh(recheckEvery)
+	}
+	if stay {
+		return addr, nil
+	}
+	addr, err := d.find(ctx, deadline, shard, c.suspects[shard])
+	if errors.Is(err, ErrNoRoles) {
+		c.discovery = nil
+		return c.guess(shard, req), nil
+	}
+	if err == nil {
+		c.leaders[shard], c.suspects[shard] = addr, ""
+	}
+	return addr, err
+}
+
+// guess routes to a store that cannot be asked for its leader. Once the store has redirected a
+// client it is known to have followers: writes then search for the leader, and reads follow them.
+func (c *Client) guess(shard int, req history.Request) string {
+	addr := c.leaders[shard]
+	if req.Kind == history.Get && len(c.leaders) == 1 && (addr == "" || addr != c.wrote) {
+		if named := c.shared.lastLeader(); named != "" {
+			return named
+		}
+	}
+	if addr != "" {
+		return addr
+	}
+	return c.endpoints[c.home].Addr
+}
+
+// learn updates the routing with the result of an attempt at addr.
+func (c *Client) learn(shard int, addr string, req history.Request, a Attempt) {
+	if !c.sticky {
+		if a.Broken && !c.fixed && addr == c.endpoints[c.home].Addr {
+			c.home = (c.home + 1) % len(c.endpoints)
+		}
+		return
+	}
+	d := c.discovery
+	switch {
+	case a.Result == Answered:
+		c.leaders[shard] = addr
+		if d == nil && req.Kind != history.Get {
+			c.wrote = addr
+			c.shared.sawLeader(addr, false)
+		}
+	case a.Result == Moved:
+		c.leaders[shard] = a.To
+		c.shared.sawLeader(a.To, true)
+	case a.Result == Never || a.Broken:
+		c.leaders[shard], c.suspects[shard] = "", addr
+		at := slices.IndexFunc(c.endpoints, func(e workload.Endpoint) bool { return e.Addr == addr })
+		c.home = (at + 1) % len(c.endpoints)
+	}
+	if d != nil && a.Broken {
+		d.unreachable(addr, a.Err)
+	}
+	if d != nil && (a.Elected || a.Result == Maybe || a.Result == Moved && !c.redirects) {
+		d.refresh(askEvery)
+	}
+}

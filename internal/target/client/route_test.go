@@ -1,0 +1,288 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/workload"
+)
+
+// A store is three nodes in memory. Followers serve stale reads and redirect writes. The tests
+// run in virtual time.
+type store struct {
+	mu         sync.Mutex
+	leader     string          // that claims it
+	named      string          // by followers
+	down       map[string]bool // refuses connections
+	silent     map[string]bool // answers nothing, and never will to what it is asked meanwhile
+	life       map[string]int  // connections to an earlier one are closed
+	atFollower int             // operations
+	dials      int
+	questions  int
+}
+
+var nodes = []workload.Endpoint{{Node: "n1", Addr: "n1"}, {Node: "n2", Addr: "n2"}, {Node: "n3", Addr: "n3"}}
+
+func newStore(leader string) *store {
+	return &store{leader: leader, named: leader, down: map[string]bool{}, silent: map[string]bool{}, life: map[string]int{}}
+}
+
+func (s *store) with(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f()
+}
+
+// reach counts an attempt and returns the error of a node that cannot be reached.
+func (s *store) reach(ctx context.Context, addr string, count *int) error {
+	var down, silent bool
+	s.with(func() { *count++; down, silent = s.down[addr], s.silent[addr] })
+	switch {
+	case silent:
+		<-ctx.Done()
+		return ctx.Err()
+	case down:
+		return errors.New("connection refused")
+	}
+	return nil
+}
+
+func (s *store) leaderOf(ctx context.Context, node string) (leader string, err error) {
+	if err := s.reach(ctx, node, &s.questions); err != nil {
+		return "", err
+	}
+	s.with(func() {
+		if node == s.leader {
+			leader = node
+		} else if node != s.named {
+			leader = s.named
+		}
+	})
+	return leader, nil
+}
+
+// A program is a caller that manages its connections itself, as an exec client does.
+type program struct{ *store }
+
+func (program) Close() error { return nil }
+
+func (p program) Call(ctx context.Context, addr string, _ time.Time, req history.Request) (a Attempt) {
+	if err := p.reach(ctx, addr, new(int)); err != nil && ctx.Err() != nil {
+		return Attempt{Result: Maybe, Err: err, Broken: true}
+	} else if err != nil {
+		return Attempt{Result: Never, Err: err}
+	}
+	a.Reply.Outcome = history.OK
+	p.with(func() {
+		if addr == p.leader {
+			return
+		}
+		if p.atFollower++; req.Kind != history.Get {
+			a = Attempt{Result: Moved, To: p.named, Err: errors.New("read-only")}
+		}
+	})
+	return a
+}
+
+// A native is a caller that connects and asks for the leader.
+type native struct {
+	program
+	open map[string]int
+}
+
+func (n native) IsOpen(addr string) (open bool) {
+	n.with(func() { open = n.open[addr] == n.life[addr]+1 })
+	return open
+}
+
+func (n native) Open(ctx context.Context, addr string, _ time.Time) error {
+	err := n.reach(ctx, addr, &n.dials)
+	if err == nil {
+		n.with(func() { n.open[addr] = n.life[addr] + 1 })
+	}
+	return err
+}
+
+func (n native) Leaders(ctx context.Context, addr string, _ time.Time) ([]string, error) {
+	leader, err := n.leaderOf(ctx, addr)
+	return []string{leader}, err
+}
+
+// dial makes n warm clients. how says who asks for the leader: "client", "supervisor" or "none".
+func (s *store) dial(t *testing.T, how, prefer string, n int) (clients []workload.Client) {
+	d := &Dialer{New: func(workload.Cluster) (Caller, error) {
+		if how == "client" {
+			return native{program{s}, map[string]int{}}, nil
+		}
+		return program{s}, nil
+	}}
+	to := workload.Cluster{Endpoints: nodes, Prefer: prefer}
+	if how == "supervisor" {
+		to.LeaderOf = s.leaderOf
+	}
+	for range n {
+		c, err := d.Dial(t.Context(), to)
+		if err == nil {
+			err = c.(workload.Warmer).Warm(t.Context())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { c.Close() })
+		clients = append(clients, c)
+	}
+	synctest.Wait()
+	return clients
+}
+
+// all has each client do one operation with a timeout of 1 s, and counts outcomes as "ok n1".
+func all(clients []workload.Client, kind history.Kind) map[string]int {
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	got := map[string]int{}
+	for _, c := range clients {
+		wg.Go(func() {
+			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+			defer cancel()
+			rep := c.Do(ctx, history.Request{Kind: kind, Key: "k"})
+			mu.Lock()
+			defer mu.Unlock()
+			if got[string(rep.Outcome)]++; rep.Outcome == history.OK {
+				got[fmt.Sprint("ok ", rep.Node)]++
+			}
+		})
+	}
+	wg.Wait()
+	return got
+}
+
+func eachWayToAsk(t *testing.T, test func(t *testing.T, how string)) {
+	for _, how := range []string{"client", "supervisor"} {
+		t.Run(how, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, how) }) })
+	}
+}
+
+func TestNoOperationGoesToAFollowerWhileTheLeaderIsDown(t *testing.T) {
+	eachWayToAsk(t, func(t *testing.T, how string) {
+		s := newStore("n2")
+		clients := s.dial(t, how, "leader", 200)
+		s.with(func() { s.down["n2"], s.questions = true, 0; s.life["n2"]++ })
+		for _, kind := range []history.Kind{history.Get, history.Put} {
+			if got := all(clients, kind); got["fail"] != len(clients) {
+				t.Errorf("%s without a leader: %v, want that all fail", kind, got)
+			}
+		}
+		s.with(func() {
+			if most := 2 * len(nodes) * int(2*time.Second/askEvery); s.questions > most {
+				t.Errorf("%d questions for the leader in 2 s, want at most %d", s.questions, most)
+			}
+			s.down["n2"], s.leader = false, "" // it is back as a follower, and the others still name it
+		})
+		time.AfterFunc(500*time.Millisecond, func() { s.with(func() { s.leader = "n3" }) })
+		began := time.Now()
+		got := all(clients, history.Get)
+		if took := time.Since(began); got["ok n3"] != len(clients) || took > 500*time.Millisecond+askEvery {
+			t.Errorf("%v after %v, want all at n3 within %v of its election", got, took, askEvery)
+		}
+		if s.atFollower > 0 {
+			t.Errorf("%d operations went to a follower", s.atFollower)
+		}
+	})
+}
+
+func TestASilentLeaderCostsOneTimeout(t *testing.T) {
+	for _, next := range []string{"n1", "n3"} { // it restarts, or is replaced
+		eachWayToAsk(t, func(t *testing.T, how string) {
+			s := newStore("n1")
+			clients := s.dial(t, how, "leader", 10)
+			s.with(func() { s.silent["n1"] = true })
+			if got := all(clients[:1], history.Put); got["unknown"] != 1 {
+				t.Fatalf("a put to a silent leader: %v", got)
+			}
+			const outage = 400 * time.Millisecond
+			time.AfterFunc(outage, func() { s.with(func() { s.leader, s.silent[next] = next, false }) })
+			began := time.Now()
+			all(clients[:1], history.Put)
+			got := all(clients, history.Put) // the idle clients do not try the dead connection
+			if took := time.Since(began); got["ok "+next] != len(clients) || took > outage+askOverlap+askEvery {
+				t.Errorf("%v after %v, want all at %s soon after %v", got, took, next, outage)
+			}
+		})
+	}
+}
+
+func TestAnIdleClientNoticesADemotion(t *testing.T) {
+	eachWayToAsk(t, func(t *testing.T, how string) {
+		s := newStore("n1")
+		clients := s.dial(t, how, "leader", 1)
+		s.with(func() { s.leader, s.named = "n2", "n2"; s.life["n1"]++ })
+		time.Sleep(time.Second)
+		if got := all(clients, history.Get); got["ok n2"] != 1 {
+			t.Errorf("%v, want the new leader n2", got)
+		}
+	})
+}
+
+func TestReadsFollowWritesOnceAStoreHasRedirected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore("n2")
+		clients := s.dial(t, "none", "leader", 5)
+		all(clients[:1], history.Put)
+		if got := all(clients, history.Get); got["ok n2"] != len(clients) {
+			t.Errorf("after a redirect: %v, want all at n2", got)
+		}
+		s.with(func() { s.down["n2"] = true })
+		if got := all(clients, history.Get); got["fail"] != len(clients) {
+			t.Errorf("without a leader: %v, want that all fail", got)
+		}
+		s.with(func() { s.leader, s.named = "n3", "n3" })
+		all(clients[:1], history.Put)
+		if got := all(clients, history.Get); got["ok n3"] != len(clients) {
+			t.Errorf("after a failover: %v, want all at n3", got)
+		}
+	})
+}
+
+func TestClientsConnectBeforeTheLoad(t *testing.T) {
+	for _, prefer := range []string{"leader", "any", "n3"} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStore("n2")
+			clients := s.dial(t, "client", prefer, 100)
+			questions := s.questions
+			time.Sleep(time.Second)
+			got := all(clients, history.Get)
+			if got["ok"] != 100 || s.dials != 100 || s.questions != questions || questions > len(nodes) {
+				t.Errorf("%s: %v with %d connections and %d, then %d questions", prefer, got, s.dials, questions, s.questions)
+			}
+		})
+	}
+}
+
+func TestReconnectsBackOffTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore("n1")
+		clients := s.dial(t, "client", "n1", 300)
+		s.with(func() { s.down["n1"] = true; s.life["n1"]++ })
+		all(clients[:1], history.Get)
+		const outage = 600 * time.Millisecond
+		s.dials = 0
+		time.AfterFunc(outage, func() {
+			s.with(func() {
+				if s.down["n1"] = false; s.dials > int(outage/redialEvery)+1 {
+					t.Errorf("%d attempts to connect in %v", s.dials, outage)
+				}
+			})
+		})
+		began := time.Now()
+		got := all(clients, history.Get)
+		if took := time.Since(began); got["ok n1"] != len(clients) || took > outage+2*maxBackoff {
+			t.Errorf("%v after %v, want all served soon after %v", got, took, outage)
+		}
+	})
+}

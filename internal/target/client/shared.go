@@ -1,0 +1,120 @@
+package client
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"brownout/internal/workload"
+)
+
+// redialEvery is how often all clients together try to connect to a node that is down. Attempts
+// may overlap, so a node that is back is noticed within this time even if earlier ones hang.
+const redialEvery = 20 * time.Millisecond
+
+// A shared is what all clients of one cluster know together.
+type shared struct {
+	users     int        // guarded by the dialer's mutex
+	discovery *discovery // nil if there is one node, or no way to ask for the leader
+	measure   sync.Once
+	nearest   int // index of the endpoint, measured once
+
+	mu     sync.Mutex
+	down   map[string]outage    // by address
+	opened map[string]time.Time // the latest connection, by address
+	askers map[string][]Asker   // idle ones, by address
+	named  string               // the leader by redirects and acknowledged writes; "" before the first redirect
+}
+
+// An outage is a node that the latest attempt could not connect to.
+type outage struct {
+	err   error
+	tried time.Time
+}
+
+func (s *shared) close() {
+	if s.discovery != nil {
+		s.discovery.close()
+	}
+	for _, idle := range s.askers {
+		for _, a := range idle {
+			_ = a.Close() // nothing was written through it
+		}
+	}
+}
+
+// open connects a client to a node. While the node is down, most attempts end at once with the
+// error of the latest real one.
+func (s *shared) open(ctx context.Context, c Opener, addr string, deadline time.Time) error {
+	s.mu.Lock()
+	if o, down := s.down[addr]; down {
+		if time.Since(o.tried) < redialEvery {
+			s.mu.Unlock()
+			return o.err
+		}
+		s.down[addr] = outage{o.err, time.Now()}
+	}
+	s.mu.Unlock()
+	began := time.Now()
+	err := c.Open(ctx, addr, deadline)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err == nil {
+		delete(s.down, addr)
+		s.opened[addr] = time.Now()
+	} else if _, down := s.down[addr]; !down && s.opened[addr].Before(began) {
+		s.down[addr] = outage{err, time.Now()}
+	}
+	return err
+}
+
+// askBy asks nodes for the leader through callers of their own, whose connections are kept.
+func (s *shared) askBy(newAsker func() (Asker, error)) askFunc {
+	return func(ctx context.Context, node workload.Endpoint) (leaders []string, err error) {
+		var a Asker
+		s.mu.Lock()
+		if idle := s.askers[node.Addr]; len(idle) > 0 {
+			a, s.askers[node.Addr] = idle[len(idle)-1], idle[:len(idle)-1]
+		}
+		s.mu.Unlock()
+		if a == nil {
+			if a, err = newAsker(); err != nil {
+				return nil, err
+			}
+		}
+		deadline, _ := ctx.Deadline()
+		leaders, err = a.Leaders(ctx, node.Addr, deadline)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.askers[node.Addr] = append(s.askers[node.Addr], a)
+		return leaders, err
+	}
+}
+
+// askSupervisor asks nodes for the leader through [workload.Cluster.LeaderOf].
+func askSupervisor(to workload.Cluster) askFunc {
+	return func(ctx context.Context, node workload.Endpoint) ([]string, error) {
+		name, err := to.LeaderOf(ctx, node.Node)
+		for _, e := range to.Endpoints {
+			if err == nil && e.Node == name {
+				return []string{e.Addr}, nil
+			}
+		}
+		return nil, err
+	}
+}
+
+// sawLeader notes a node that a redirect named, or that acknowledged a write.
+func (s *shared) sawLeader(addr string, redirect bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if redirect || s.named != "" {
+		s.named = addr
+	}
+}
+
+func (s *shared) lastLeader() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.named
+}
