@@ -75,13 +75,16 @@ var (
 		"<", "&lt;", "&", "&amp;",
 		"://", `\://`, "www.", `www\.`, // GitHub links these without brackets
 	)
-	// blockStart matches up to the character that would start a quote, a list, a rule or a workflow command.
+	// An underscore inside a word is not emphasis. It stays bare, so that a search finds a run's id.
+	inWord = regexp.MustCompile(`([\pL\pN])\\_([\pL\pN])`)
+	// blockStart matches the start of a quote, a list, a rule or a workflow command.
 	blockStart = regexp.MustCompile(`^(?:[>:]|[-+=]+(?: |$)|\d+[.)](?: |$))`)
 )
 
 // Markdown escapes text for a paragraph, a heading, a list item or a table cell. The result is one line.
 func Markdown(s string) string {
 	s = inline.Replace(Visible(strings.Join(strings.Fields(s), " ")))
+	s = inWord.ReplaceAllString(s, "${1}_${2}")
 	if !blockStart.MatchString(s) {
 		return s
 	}
@@ -126,6 +129,16 @@ var label = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
 // OpenMetrics escapes a label value or a help text.
 func OpenMetrics(s string) string { return label.Replace(Visible(s)) }
+
+// MetricName replaces each character that an OpenMetrics name cannot have with an underscore.
+func MetricName(s string) string {
+	return strings.Map(func(r rune) rune {
+		if r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r)) {
+			return r
+		}
+		return '_'
+	}, s)
+}
 
 // EDN returns s as a quoted EDN string on one line. A reader gets the exact text back.
 func EDN(s string) string {

@@ -27,6 +27,7 @@ func TestEachFormat(t *testing.T) {
 		{"a property", GitHubProperty, "a::b,c", "a%3A%3Ab%2Cc"},
 		{"a link", Markdown, "![l](http://127.0.0.1/) www.a", `!\[l\](http\://127.0.0.1/) www\.a`},
 		{"inline markup", Markdown, "*a* `b` <i>&lt; \\|\n# c", "\\*a\\* \\`b\\` &lt;i>&amp;lt; \\\\\\| \\# c"},
+		{"underscores", Markdown, "_a_b_ c__d", `\_a_b\_ c\_\_d`},
 		{"a list", Markdown, " - a", `\- a`},
 		{"a numbered list", Markdown, "12. a", `12\. a`},
 		{"a quote", Markdown, ">a", `\>a`},
@@ -40,6 +41,7 @@ func TestEachFormat(t *testing.T) {
 		{"a number", CSV, "-1.5e+06", "-1.5e+06"},
 		{"an empty cell", CSV, "", ""},
 		{"a label", OpenMetrics, "a\"\\\n\x1b", `a\"\\\n\\u001b`},
+		{"a metric", MetricName, "a_1{b} é\n", "a_1_b____"},
 		{"a string", EDN, "a\"\\\n\x1bé", `"a\"\\\n\u001bé"`},
 	} {
 		if got := tt.escape(tt.in); got != tt.want {

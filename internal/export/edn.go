@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"brownout/internal/escape"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -86,12 +87,9 @@ func (e end) text(index int) string {
 	return b.String()
 }
 
-// quote escapes what may not stand in a text of EDN.
-var quote = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
-
 func text(s *string) string {
 	if s == nil {
 		return "nil"
 	}
-	return `"` + quote.Replace(*s) + `"`
+	return escape.EDN(*s)
 }

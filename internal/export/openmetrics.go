@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/escape"
 	"brownout/internal/run"
 )
 
@@ -39,10 +40,11 @@ func telemetryText(w io.Writer, r Run) (n int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	out := bufio.NewWriter(w)
+	out, id := bufio.NewWriter(w), label("run", r.Result.Run)
 	line := func(name, labels string, p point) {
 		at := zero.Add(time.Duration(p.at)).UnixMilli()
-		fmt.Fprintf(out, "%s{run=%q,%s} %s %d.%03d\n", name, r.Result.Run, labels, strconv.FormatFloat(p.value, 'g', -1, 64), at/1000, at%1000)
+		value := strconv.FormatFloat(p.value, 'g', -1, 64)
+		fmt.Fprintf(out, "%s{%s,%s} %s %d.%03d\n", name, id, labels, value, at/1000, at%1000)
 		n++
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -55,14 +57,14 @@ func telemetryText(w io.Writer, r Run) (n int, err error) {
 			fmt.Fprintf(out, "# UNIT %s %s\n", name, f.Unit)
 		}
 		if f.Doc != "" {
-			fmt.Fprintf(out, "# HELP %s %s\n", name, help.Replace(f.Doc))
+			fmt.Fprintf(out, "# HELP %s %s\n", name, escape.OpenMetrics(f.Doc))
 		}
 		for _, node := range slices.Sorted(maps.Keys(f.nodes)) {
 			points := f.nodes[node]
 			slices.SortStableFunc(points, func(a, b point) int { return cmp.Compare(a.at, b.at) })
 			points = slices.CompactFunc(points, func(a, b point) bool { return b.at/1e6 == a.at/1e6 }) // Prometheus takes one a ms
 			for _, p := range points {
-				line(sample, fmt.Sprintf("node=%q", node), p)
+				line(sample, label("node", node), p)
 			}
 		}
 	}
@@ -71,7 +73,7 @@ func telemetryText(w io.Writer, r Run) (n int, err error) {
 		if f.Provider == "" {
 			continue // it never fired
 		}
-		labels := fmt.Sprintf("fault=%q,kind=%q", f.ID, f.Kind)
+		labels := label("fault", f.ID) + "," + label("kind", f.Kind)
 		line("brownout_fault", labels, point{f.Start, 1})
 		if f.End > f.Start {
 			line("brownout_fault", labels, point{f.End, 0})
@@ -81,8 +83,7 @@ func telemetryText(w io.Writer, r Run) (n int, err error) {
 	return n, out.Flush()
 }
 
-// help escapes what may not stand in a metric's description.
-var help = strings.NewReplacer(`\`, `\\`, "\n", `\n`, `"`, `\"`)
+func label(name, value string) string { return name + `="` + escape.OpenMetrics(value) + `"` }
 
 func families(fsys fs.FS) (map[string]*family, error) {
 	all := map[string]*family{}
@@ -94,7 +95,7 @@ func families(fsys fs.FS) (map[string]*family, error) {
 			return nil, err
 		}
 		for metric, value := range s.Values {
-			name := "brownout_" + s.Source + "_" + metric
+			name := escape.MetricName("brownout_" + s.Source + "_" + metric)
 			f := all[name]
 			if f == nil {
 				m, _ := run.MetricNamed(s.Source, metric)

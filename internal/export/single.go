@@ -42,7 +42,11 @@ func writeEach(folder string, format Format, runs iter.Seq2[Run, error]) (writte
 }
 
 func writeOne(folder string, format Format, r Run) (Table, error) {
-	name := filepath.Join(folder, r.Result.Run+"."+string(format))
+	base := r.Result.Run + "." + string(format)
+	if base != filepath.Base(base) {
+		return Table{}, fmt.Errorf("%s: the run's id is not a file name: use parquet or csv", run.ResultFile)
+	}
+	name := filepath.Join(folder, base)
 	f, err := os.Create(name + ".tmp")
 	if err != nil {
 		return Table{}, err

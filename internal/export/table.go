@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/parquet-go/parquet-go"
+
+	"brownout/internal/escape"
 )
 
 // groupRows is how many rows a Parquet file keeps together, and we in memory.
@@ -104,6 +106,9 @@ type csvWriter[Row any] struct {
 func newCSV[Row any](w io.Writer, row reflect.Type) (*csvWriter[Row], error) {
 	names := columns(row)
 	c := &csvWriter[Row]{out: csv.NewWriter(w), cells: make([]string, len(names))}
+	for i := range names { // a sweep names columns after the fields of its file
+		names[i] = escape.CSV(names[i])
+	}
 	return c, c.out.Write(names)
 }
 
@@ -132,6 +137,9 @@ func cell(v reflect.Value) string {
 			return ""
 		}
 		v = v.Elem()
+	}
+	if v.Kind() == reflect.String {
+		return escape.CSV(v.String())
 	}
 	return fmt.Sprint(v)
 }
