@@ -16,6 +16,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"brownout/internal/escape"
 	"brownout/internal/history"
 )
 
@@ -345,7 +346,7 @@ func Visualize(ops []history.Op, marks []Mark, to io.Writer) error {
 	}, to)
 }
 
-// Labels are the words in a picture.
+// Labels are the words in a picture. They return plain text, never HTML.
 type Labels struct {
 	Client    func(client int) string
 	Operation func(*Operation) string
@@ -370,11 +371,12 @@ func Draw(ops []history.Op, marks []Mark, label Labels, to io.Writer) error {
 		},
 		Equal:             func(a, b any) bool { return a.(int32) == b.(int32) },
 		DescribeOperation: func(input, _ any) string { return label.Operation(input.(seenStep).op.Op) },
+		// The page inserts a state as HTML, and every other label as text.
 		DescribeState: func(state any) string {
 			if n := state.(int32); n > 0 {
-				return label.State(&t.all[n])
+				return escape.HTML(label.State(&t.all[n]))
 			}
-			return label.State(nil)
+			return escape.HTML(label.State(nil))
 		},
 	}
 	var events []porcupine.Operation
