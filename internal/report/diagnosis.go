@@ -1,7 +1,7 @@
 package report
 
 import (
-	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -16,6 +16,9 @@ func Why(d run.Diagnosis) string {
 		return ""
 	}
 	text := d.Text
+	if d.Answer == run.NotChecked && !strings.HasPrefix(text, notChecked) {
+		return strings.TrimSuffix(notChecked+": "+text, ": ")
+	}
 	told := 0
 	for _, t := range d.Slow {
 		if t.Answer != run.Hidden {
@@ -30,39 +33,38 @@ func Why(d run.Diagnosis) string {
 
 // Diagnosis prints a diagnosis with its evidence for a terminal.
 func Diagnosis(w io.Writer, d run.Diagnosis) error {
-	var b bytes.Buffer
+	b := terminal(false)
 	if len(d.Slow) == 0 {
-		fmt.Fprintf(&b, "%s\n", d.Text)
+		b.printf("%s\n", cmp.Or(Why(d), d.Text))
 	}
 	for i, t := range d.Slow {
 		if i > 0 {
 			b.WriteByte('\n')
 		}
-		fmt.Fprintf(&b, "%s to %s  %s\n", quantity.At(t.Start), quantity.At(t.End), t.Text)
+		b.printf("%s to %s  %s\n", quantity.At(t.Start), quantity.At(t.End), t.Text)
 		for _, s := range t.Suspects {
-			suspect(&b, t, s)
+			suspect(b, t, s)
 		}
 		if len(t.Felt) > 0 {
 			b.WriteString("  clients felt\n")
 			for _, f := range t.Felt {
-				fmt.Fprintf(&b, "    %-12s %s → %s\n", f.What, Quantity(f.Before, f.Unit), Quantity(f.Now, f.Unit))
+				b.printf("    %-12s %s → %s\n", f.What, Quantity(f.Before, f.Unit), Quantity(f.Now, f.Unit))
 			}
 		}
 		if len(t.RuledOut) > 0 {
 			b.WriteString("  ruled out\n")
 			for _, r := range t.RuledOut {
-				fmt.Fprintf(&b, "    %-14s %s\n", r.Culprit, r.Because)
+				b.printf("    %-14s %s\n", r.Culprit, r.Because)
 			}
 		}
 	}
 	for _, m := range d.Missing {
-		fmt.Fprintf(&b, "\nDone without %s\n", m)
+		b.printf("\nDone without %s\n", m)
 	}
-	_, err := w.Write(b.Bytes())
-	return err
+	return b.show(w)
 }
 
-func suspect(b *bytes.Buffer, t run.SlowTime, s run.Suspect) {
+func suspect(b *printer, t run.SlowTime, s run.Suspect) {
 	role := ""
 	if s.Role != "" {
 		role = " (" + s.Role + ")"
@@ -75,8 +77,8 @@ func suspect(b *bytes.Buffer, t run.SlowTime, s run.Suspect) {
 	case t.Answer == run.Named:
 		explains = fmt.Sprintf("; it explains %s %% of the longer wait", quantity.Digits(100**s.Share))
 	}
-	fmt.Fprintf(b, "  %s on %s%s since %s%s, confidence %.2f%s\n", s.Culprit, s.Node, role, quantity.At(s.Onset), share, s.Confidence, explains)
+	b.printf("  %s on %s%s since %s%s, confidence %.2f%s\n", s.Culprit, s.Node, role, quantity.At(s.Onset), share, s.Confidence, explains)
 	for _, e := range s.Evidence {
-		fmt.Fprintf(b, "    %s\n", strings.TrimPrefix(e, s.Node+": "))
+		b.printf("    %s\n", strings.TrimPrefix(e, s.Node+": "))
 	}
 }

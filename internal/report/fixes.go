@@ -1,7 +1,6 @@
 package report
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 
@@ -10,15 +9,15 @@ import (
 )
 
 // fixes says what each fix changed, in a line of its own.
-func fixes(b *bytes.Buffer, s style, r run.Result) {
+func fixes(b *printer, r run.Result) {
 	if len(r.Fixes) == 0 {
 		return
 	}
 	b.WriteString("\nFixes\n")
 	for _, f := range r.Fixes {
-		fmt.Fprintf(b, "  %s  %s\n", s.verdict(string(f.TookHold), marks[string(f.TookHold)]+" "+f.ID), Fixed(r, f))
+		b.printf("  %s  %s\n", b.verdict(string(f.TookHold), Mark(string(f.TookHold))+" "+f.ID), Fixed(r, f))
 		if f.TookHold != run.BitYes && f.Why != "" {
-			fmt.Fprintf(b, "       %s\n", f.Why)
+			b.printf("       %s\n", f.Why)
 		}
 	}
 }
@@ -84,7 +83,7 @@ func back(f run.Fix) string {
 }
 
 // fixesPage is the part of summary.md about fixes.
-func fixesPage(b *bytes.Buffer, r run.Result) {
+func fixesPage(b *printer, r run.Result) {
 	if len(r.Fixes) == 0 {
 		return
 	}
@@ -103,8 +102,8 @@ func fixesPage(b *bytes.Buffer, r run.Result) {
 		if f.TookHold == run.BitYes && f.Fixed != nil {
 			about = back(f)
 		}
-		fmt.Fprintf(b, "| %s %s | %s %s | %s | %s | %s | %s |\n", f.ID, cell(strings.SplitN(Fixed(r, f), ": ", 2)[0]), marks[string(f.TookHold)], f.TookHold,
+		b.printf("| %s %s | %s %s | %s | %s | %s | %s |\n", f.ID, strings.SplitN(Fixed(r, f), ": ", 2)[0], Mark(string(f.TookHold)), f.TookHold,
 			column(func(p *run.Pace) string { return Duration(p.P50) }), column(func(p *run.Pace) string { return Duration(p.P99) }),
-			column(func(p *run.Pace) string { return quantity.Digits(p.Throughput) + "/s" }), cell(about))
+			column(func(p *run.Pace) string { return quantity.Digits(p.Throughput) + "/s" }), about)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"brownout/internal/escape"
 	"brownout/internal/run"
 )
 
@@ -28,8 +29,19 @@ func (r Remark) Place() string {
 }
 
 // Remarks returns one remark for each expectation that was not met. What the verdict is about
-// comes first if no expectation asks for it. A run that passed has none.
-func Remarks(o Outcome) (all []Remark) {
+// comes first if no expectation asks for it. The [Notes] and the checks that were not made
+// follow; a run that passed has only these.
+func Remarks(o Outcome) []Remark {
+	all := unmet(o)
+	for _, note := range append(Notes(o.Result), Unchecked(o.Result)) {
+		if note != "" {
+			all = append(all, Remark{File: o.File, Text: strings.TrimPrefix(note, "warning: ")})
+		}
+	}
+	return all
+}
+
+func unmet(o Outcome) (all []Remark) {
 	if !o.judged() {
 		return []Remark{{Broken: o.word() == "not run", File: o.File, Text: o.Reason()}}
 	}
@@ -63,14 +75,14 @@ func GitHub(w io.Writer, o Outcome, root string) error {
 		}
 		b.WriteString("::" + command + " ")
 		if r.File != "" && !strings.HasPrefix(r.File, "builtin:") {
-			fmt.Fprintf(&b, "file=%s,", property.Replace(within(root, r.File)))
+			fmt.Fprintf(&b, "file=%s,", escape.GitHubProperty(within(root, r.File)))
 			if r.Line > 0 {
 				fmt.Fprintf(&b, "line=%d,", r.Line)
 			}
 		}
-		fmt.Fprintf(&b, "title=%s::%s\n", property.Replace("brownout: "+o.Scenario), message.Replace(r.Text))
+		fmt.Fprintf(&b, "title=%s::%s\n", escape.GitHubProperty("brownout: "+o.Scenario), escape.GitHub(r.Text))
 	}
-	_, err := w.Write(b.Bytes())
+	_, err := escape.Raw(w).Write(b.Bytes())
 	return err
 }
 
@@ -83,12 +95,6 @@ func StepSummary(w io.Writer, all []Outcome, before int64) error {
 	}
 	return nil
 }
-
-// What GitHub wants to be escaped in the text of a command, and in its properties.
-var (
-	message  = strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A")
-	property = strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A", ":", "%3A", ",", "%2C")
-)
 
 // within returns a file's path in the folder root, in which GitHub looks for it; as it is if
 // it lies elsewhere.

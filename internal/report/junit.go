@@ -6,8 +6,8 @@ import (
 	"io"
 	"io/fs"
 	"strings"
-	"unicode"
 
+	"brownout/internal/escape"
 	"brownout/internal/run"
 )
 
@@ -34,6 +34,11 @@ type testCase struct {
 	Name    string   `xml:"name,attr"`
 	Failure *problem `xml:"failure"`
 	Error   *problem `xml:"error"`
+	Skipped *skip    `xml:"skipped"`
+}
+
+type skip struct {
+	Message string `xml:"message,attr"`
 }
 
 type problem struct {
@@ -47,6 +52,7 @@ type problem struct {
 //
 // What was missed is a failure. What is inconclusive is an error and not a
 // skip: CI systems count skips as green, and a run that shows nothing is not.
+// A check of the history that had no data is skipped; the case "verdict" has the outcome.
 //
 // No two test cases of the runs in one folder have the same class and name: CI systems
 // that collect them would keep one of the two, and perhaps not the one that failed.
@@ -54,28 +60,38 @@ func JUnit(w io.Writer, _ fs.FS, r run.Result) error { return writeXML(w, suiteO
 
 // className tells the runs of one scenario in a folder apart.
 func className(scenario string, number int) string {
+	scenario = escape.Line(scenario)
 	if number > 1 {
 		return fmt.Sprintf("brownout.%s.%d", scenario, number)
 	}
 	return "brownout." + scenario
 }
 
+// skipped is the verdict of a test case that had nothing to check.
+const skipped run.Verdict = run.NotChecked
+
 func suiteOf(r run.Result) suite {
+	r = Checked(r)
 	class := className(r.Scenario, r.Number)
 	s := suite{Name: class}
+	out := Notes(r)
 	if why := Why(r.Diagnosis); why != "" {
-		s.Out = clean("diagnosis: " + why)
+		out = append(out, "diagnosis: "+why)
 	}
+	s.Out = escape.Visible(strings.Join(out, "\n"))
 	times := map[string]int{}
 	add := func(name string, v run.Verdict, kind, message, text string) {
-		name = clean(name)
+		name = escape.Line(name)
 		if times[name]++; times[name] > 1 { // a scenario may say a sentence twice
 			name = fmt.Sprintf("%s (%d)", name, times[name])
 		}
 		c := testCase{Class: class, Name: name}
-		p := &problem{Message: clean(message), Type: kind, Text: clean(text)}
+		p := &problem{Message: escape.Visible(message), Type: kind, Text: escape.Visible(text)}
 		switch v {
 		case run.Pass:
+		case skipped:
+			c.Skipped = &skip{strings.TrimSuffix(notChecked+": "+p.Message, ": ")}
+			s.Skipped++
 		case run.Inconclusive:
 			c.Error = p
 			s.Errors++
@@ -99,14 +115,17 @@ func suiteOf(r run.Result) suite {
 	}
 	add("history: no acknowledged write is lost", verdictOf(r.Durability.Verdict), r.Durability.Verdict, r.Durability.Why, strings.Join(lost, "\n"))
 	for _, f := range r.Faults {
-		v := run.Pass
-		if f.Bit != run.BitYes || f.Healed != run.HealedYes {
-			v = run.Inconclusive
+		v, message := run.Inconclusive, fmt.Sprintf("bit: %s, healed: %s. %s", f.Bit, f.Healed, f.Why)
+		switch {
+		case f.Bit == run.BitYes && f.Healed == run.HealedYes:
+			v = run.Pass
+		case !Injected(f):
+			message = "not injected. " + f.Why
 		}
-		add(fmt.Sprintf("dose: %s %s", f.ID, f.Kind), v, "dose", fmt.Sprintf("bit: %s, healed: %s. %s", f.Bit, f.Healed, f.Why),
+		add(fmt.Sprintf("dose: %s %s", f.ID, f.Kind), v, "dose", message,
 			fmt.Sprintf("asked for %s\nmeasured %s", params(f.Requested), params(f.Measured)))
 	}
-	add("verdict", r.Verdict, string(r.Verdict), r.Why, "")
+	add("verdict", r.Verdict, string(r.Verdict), r.Why, evidence(r))
 	s.Tests = len(s.Cases)
 	var end int64
 	for _, p := range r.Phases {
@@ -114,6 +133,24 @@ func suiteOf(r run.Result) suite {
 	}
 	s.Time = fmt.Sprintf("%.3f", float64(end)/1e9)
 	return s
+}
+
+// evidence is the body of the test case "verdict": the notes, and the log of each node that failed.
+func evidence(r run.Result) string {
+	lines := Notes(r)
+	for _, n := range r.FailedNodes {
+		lines = append(lines, n.Node+" "+n.State)
+		if n.FirstError != "" {
+			lines = append(lines, "first error: "+n.FirstError)
+		}
+		if n.Log != "" {
+			lines = append(lines, "log: "+n.Log)
+		}
+		for _, line := range n.LogTail {
+			lines = append(lines, "| "+line)
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
 func writeXML(w io.Writer, v any) error {
@@ -142,16 +179,8 @@ func verdictOf(word string) run.Verdict {
 		return run.Pass
 	case "illegal", "lost":
 		return run.Fail
+	case run.NotChecked:
+		return skipped
 	}
 	return run.Inconclusive
-}
-
-// clean drops what XML 1.0 cannot hold; encoding/xml would write U+FFFD for it.
-func clean(s string) string {
-	return strings.Map(func(r rune) rune {
-		if r == '\n' || r == '\t' || unicode.IsPrint(r) {
-			return r
-		}
-		return '·'
-	}, s)
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/escape"
 	"brownout/internal/run"
 )
 
@@ -88,17 +89,19 @@ func Count(all []Outcome) string {
 
 // Tally prints a line for each of several runs, and how many came to what.
 func Tally(w io.Writer, all []Outcome) error {
-	var b bytes.Buffer
-	fmt.Fprintln(&b, Count(all))
+	b := terminal(false)
+	b.printf("%s\n", Count(all))
 	for _, o := range all {
 		why := o.Reason()
 		if o.Again {
 			why = "(done again) " + why
 		}
-		fmt.Fprintf(&b, "  %-12s  %-24s  seed %-6d  %s\n", o.word(), o.Dir, o.Seed, why)
+		b.printf("  %-12s  %-24s  seed %-6d  %s\n", o.word(), o.Dir, o.Seed, why)
+		for _, note := range Notes(o.Result) {
+			b.printf("  %-12s  %s\n", "", note)
+		}
 	}
-	_, err := w.Write(b.Bytes())
-	return err
+	return b.show(w)
 }
 
 // JUnitOfAll writes one JUnit file for several runs, as [JUnit] does for one. Those that were
@@ -112,7 +115,7 @@ func JUnitOfAll(w io.Writer, all []Outcome) error {
 			xml.Suites = append(xml.Suites, suiteOf(o.Result))
 		default:
 			class := className(o.Scenario, o.Number)
-			p := &problem{Message: clean(o.why()), Type: o.word()}
+			p := &problem{Message: escape.Visible(o.why()), Type: o.word()}
 			xml.Suites = append(xml.Suites, suite{Name: class, Tests: 1, Errors: 1, Time: "0", Cases: []testCase{{Class: class, Name: "verdict", Error: p}}})
 		}
 	}
@@ -121,22 +124,22 @@ func JUnitOfAll(w io.Writer, all []Outcome) error {
 
 // summaryOfAll writes one page of Markdown for several runs, of at most so many bytes.
 func summaryOfAll(w io.Writer, all []Outcome, most int) error {
-	var page bytes.Buffer
-	page.WriteString("```\n")
-	if err := Tally(&page, all); err != nil {
+	var tally strings.Builder
+	if err := Tally(&tally, all); err != nil {
 		return err
 	}
-	page.WriteString("```\n\n")
+	page := markdown()
+	page.WriteString(escape.MarkdownBlock(tally.String()) + "\n")
 	for _, o := range all {
 		switch {
 		case o.Again:
 		case o.judged():
-			if err := Summary(&page, nil, o.Result); err != nil {
+			if err := Summary(page, nil, o.Result); err != nil {
 				return err
 			}
 			page.WriteByte('\n')
 		default:
-			fmt.Fprintf(&page, "# %s %s: %s\n\n%s\n\n", marks[string(run.Inconclusive)], strings.ToUpper(o.word()), cell(o.Scenario), cell(o.why()))
+			page.printf("# %s %s: %s\n\n%s\n\n", Mark(string(run.Inconclusive)), strings.ToUpper(o.word()), o.Scenario, o.why())
 		}
 	}
 	_, err := w.Write(cut(page.Bytes(), most))

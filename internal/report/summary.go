@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"brownout/internal/escape"
 	"brownout/internal/run"
 )
 
@@ -17,58 +18,116 @@ const maxSummary = 900 << 10
 
 // Summary writes a page of Markdown.
 func Summary(w io.Writer, _ fs.FS, r run.Result) error {
-	var b bytes.Buffer
-	fmt.Fprintf(&b, "# %s %s: %s\n\n%s\n\n", marks[string(r.Verdict)], strings.ToUpper(string(r.Verdict)), cell(r.Scenario), cell(r.Why))
-	if why := Why(r.Diagnosis); why != "" {
-		fmt.Fprintf(&b, "Diagnosis: %s.\n\n", cell(why))
+	r = Checked(r)
+	b := markdown()
+	b.printf("# %s %s: %s\n\n%s\n\n", Mark(string(r.Verdict)), strings.ToUpper(string(r.Verdict)), r.Scenario, r.Why)
+	for _, note := range Notes(r) {
+		b.printf("> **%s**\n\n", note)
 	}
-	fmt.Fprintf(&b, "%s, run `%s`, exit code %d.\n", target(r), r.Run, r.ExitCode)
+	if why := Why(r.Diagnosis); why != "" {
+		b.printf("Diagnosis: %s.\n\n", why)
+	}
+	b.printf("%s, run %s, exit code %d.\n", target(r), r.Run, r.ExitCode)
 	if st := r.Stopped; st != nil {
-		fmt.Fprintf(&b, "\nIt was %s.\n", stopped(st))
+		b.printf("\nIt was %s.\n", stopped(st))
 	}
 	if next := Next(r); next != "" {
-		fmt.Fprintf(&b, "\nNext: %s.\n", cell(strings.TrimSuffix(next, ".")))
+		b.printf("\nNext: %s.\n", strings.TrimSuffix(next, "."))
 	}
+	failedNodesPage(b, r.FailedNodes)
 	if len(r.Expectations) > 0 {
 		b.WriteString("\n## Expectations\n\n| | expectation | observed | where | why |\n|---|---|---|---|---|\n")
 		for _, e := range r.Expectations {
-			fmt.Fprintf(&b, "| %s %s | %s | %s | %s | %s |\n", marks[string(e.Verdict)], e.Verdict, cell(e.Text), cell(Observed(e)), cell(Where(e)), cell(e.Why))
+			b.printf("| %s %s | %s | %s | %s | %s |\n", Mark(string(e.Verdict)), e.Verdict, e.Text, Observed(e), Where(e), e.Why)
 		}
 	}
 	c, d := r.Consistency, r.Durability
-	fmt.Fprintf(&b, "\n## History\n\n- %s linearizable: **%s** (%d operations, %d keys, engine %s) %s\n", marks[c.Verdict], c.Verdict, c.Ops, c.Keys, c.Engine, cell(c.Why))
+	item := func(what, verdict, words string) {
+		b.printf("- %s %s: **%s**", Mark(verdict), what, Word(verdict))
+		if words != "" {
+			b.printf(" (%s)", words)
+		}
+		b.WriteByte('\n')
+	}
+	b.WriteString("\n## History\n\n")
+	numbers := fmt.Sprintf("%d operations, %d keys, engine %s", c.Ops, c.Keys, c.Engine)
+	item("linearizable", c.Verdict, details(c.Verdict, numbers, c.Why))
 	for _, v := range c.Violations {
-		fmt.Fprintf(&b, "  - %s: %s\n", cell(v.Label), cell(v.Text))
+		b.printf("  - %s: %s\n", v.Label, v.Text)
 	}
-	fmt.Fprintf(&b, "- %s acknowledged writes: **%s** (%d) %s\n", marks[d.Verdict], d.Verdict, d.Acknowledged, cell(d.Why))
+	item("durable", d.Verdict, durabilityWords(d))
 	for _, l := range d.Lost {
-		fmt.Fprintf(&b, "  - lost: %s\n", cell(l.Text))
+		b.printf("  - lost: %s\n", l.Text)
 	}
-	if len(r.Faults) > 0 {
-		b.WriteString("\n## Faults\n\n| fault | on | by | asked for | measured | bit | healed | recovery |\n|---|---|---|---|---|---|---|---|\n")
-		for _, f := range r.Faults {
-			fmt.Fprintf(&b, "| %s %s | %s | %s | %s | %s | %s %s | %s %s | %s |\n", f.ID, f.Kind, cell(strings.Join(f.Nodes, ", ")), f.Provider,
-				cell(params(f.Requested)), cell(params(f.Measured)), marks[string(f.Bit)], f.Bit, marks[string(f.Healed)], f.Healed, recovery(f))
-		}
+	for _, c := range otherChecks(r) {
+		item(c.what, c.verdict, c.why)
 	}
-	fixesPage(&b, r)
-	b.WriteString("\n## Phases\n\n| phase | op | rate/s | p50 | p90 | p99 | p99.9 | max | n | fail | unknown |\n|---|---|---|---|---|---|---|---|---|---|---|\n")
-	for _, p := range r.Phases {
-		for _, row := range rowsOf(p, kindsOf(r.Phases)) {
-			o, q := row.Ops, row.Response
-			fmt.Fprintf(&b, "| %s | %s | %.0f | %s | %s | %s | %s | %s | %d | %d | %d |\n", p.Name, row.name, o.Rate,
-				Duration(q.P50), Duration(q.P90), Duration(q.P99), Duration(q.P999), Duration(q.Max), q.N, o.Fail, o.Unknown)
-		}
+	faultsPage(b, r.Faults)
+	fixesPage(b, r)
+	phasesPage(b, r)
+	b.WriteString("\n## Testbed\n\n")
+	item("load", r.Load.Verdict, details(r.Load.Verdict, loadWords(r.Load), r.Load.Why))
+	item("host", r.Host.Noise, details(r.Host.Noise, hostWords(r.Host), r.Host.Why))
+	if r.Wire.Frames > 0 {
+		b.printf("- wire: %s\n", wireWords(r.Wire))
 	}
-	b.WriteString("\nResponse times count from when an operation was due.\n\n## Testbed\n\n")
-	fmt.Fprintf(&b, "- %s load: %s, p99 lateness %s, %d never sent %s\n", marks[r.Load.Verdict], r.Load.Verdict, Duration(r.Load.Lateness.P99), r.Load.Dropped, cell(r.Load.Why))
-	fmt.Fprintf(&b, "- %s host: %s, %s %s\n", marks[r.Host.Noise], r.Host.Noise, hostWords(r.Host), cell(r.Host.Why))
-	fmt.Fprintf(&b, "- wire: %s\n- leader changes: %d\n", wireWords(r.Wire), r.LeaderChanges)
+	if Measured(r) {
+		b.printf("- leader changes: %d\n", r.LeaderChanges)
+	}
 	if r.Downstream != nil {
-		fmt.Fprintf(&b, "- cache: %s\n", downstreamWords(*r.Downstream))
+		b.printf("- cache: %s\n", downstreamWords(*r.Downstream))
 	}
 	_, err := w.Write(cut(b.Bytes(), maxSummary))
 	return err
+}
+
+func failedNodesPage(b *printer, nodes []run.FailedNode) {
+	for _, n := range nodes {
+		b.printf("\n## Node %s %s\n", n.Node, n.State)
+		if n.FirstError != "" {
+			b.printf("\nFirst error: %s\n", n.FirstError)
+		}
+		if n.Log != "" {
+			b.printf("\nLog: %s\n", n.Log)
+		}
+		if len(n.LogTail) > 0 {
+			b.WriteString("\n" + escape.MarkdownBlock(strings.Join(n.LogTail, "\n")))
+		}
+	}
+}
+
+func faultsPage(b *printer, faults []run.Fault) {
+	if len(faults) == 0 {
+		return
+	}
+	b.WriteString("\n## Faults\n\n| fault | on | by | asked for | measured | bit | healed | recovery |\n")
+	b.WriteString("|---|---|---|---|---|---|---|---|\n")
+	for _, f := range faults {
+		b.printf("| %s %s | %s | %s | %s | ", f.ID, f.Kind, strings.Join(f.Nodes, ", "), f.Provider, params(f.Requested))
+		if !Injected(f) {
+			b.printf("%s | %s not injected | | |\n", f.Why, Mark(run.NotChecked))
+			continue
+		}
+		b.printf("%s | %s %s | %s %s | %s |\n",
+			params(f.Measured), Mark(string(f.Bit)), f.Bit, Mark(string(f.Healed)), f.Healed, recovery(f))
+	}
+}
+
+func phasesPage(b *printer, r run.Result) {
+	if !Measured(r) {
+		return
+	}
+	b.WriteString("\n## Phases\n\n| phase | op | rate/s | p50 | p90 | p99 | p99.9 | max | n | fail | unknown |\n")
+	b.WriteString("|---|---|---|---|---|---|---|---|---|---|---|\n")
+	for _, p := range r.Phases {
+		for _, row := range rowsOf(p, kindsOf(r.Phases)) {
+			o, q := row.Ops, row.Response
+			b.printf("| %s | %s | %.0f | %s | %s | %s | %s | %s | %d | %d | %d |\n", p.Name, row.name, o.Rate,
+				Duration(q.P50), Duration(q.P90), Duration(q.P99), Duration(q.P999), Duration(q.Max),
+				q.N, o.Fail, o.Unknown)
+		}
+	}
+	b.WriteString("\nResponse times count from when an operation was due.\n")
 }
 
 // cut shortens a page to n bytes, at a line's end, and says so.
@@ -79,12 +138,6 @@ func cut(b []byte, n int) []byte {
 	}
 	b = b[:n-len(note)]
 	return append(b[:bytes.LastIndexByte(b, '\n')+1], note...)
-}
-
-// cell makes text fit a table's cell: one line, nothing that Markdown or HTML would take for markup.
-func cell(s string) string {
-	s = strings.Join(strings.Fields(s), " ")
-	return strings.NewReplacer("|", `\|`, "<", "&lt;", "*", `\*`, "_", `\_`, "`", "'").Replace(s)
 }
 
 // Write writes every form of a result into a run's directory: result.json,

@@ -6,7 +6,6 @@
 package report
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"io"
@@ -16,64 +15,40 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/escape"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
-
-// marks go before a line; the words beside them say the same.
-var marks = map[string]string{
-	"pass": "✓", "ok": "✓", "yes": "✓", "quiet": "✓",
-	"fail": "✗", "violation": "✗", "illegal": "✗", "lost": "✗", "no": "✗", "diverged": "✗", "hang": "✗", "stalled": "?",
-	"inconclusive": "?", "unknown": "?", "unmeasured": "?", "starved": "?", "waited": "?", "noisy": "?",
-}
-
-// A style colours words, or does not.
-type style bool
-
-func (s style) paint(code, text string) string {
-	if !s {
-		return text
-	}
-	return "\x1b[" + code + "m" + text + "\x1b[0m"
-}
-
-func (s style) verdict(word, text string) string {
-	switch marks[word] {
-	case "✓":
-		return s.paint("32", text)
-	case "✗":
-		return s.paint("31", text)
-	}
-	return s.paint("33", text)
-}
 
 // Text prints what a person at a terminal wants to know, the most important
 // first: the verdict and its reason, what was missed, what was measured, and
 // what to do next.
 func Text(w io.Writer, r run.Result, colour bool) error {
-	s := style(colour)
-	var b bytes.Buffer
-	verdict := strings.ToUpper(string(r.Verdict))
-	fmt.Fprintf(&b, "%s  %s  (exit %d)  %s\n", s.verdict(string(r.Verdict), s.paint("1", verdict)), r.Scenario, r.ExitCode, target(r))
-	fmt.Fprintf(&b, "  %s\n", r.Why)
+	r = Checked(r)
+	b := terminal(colour)
+	verdict := b.paint("1", b.verdict(string(r.Verdict), strings.ToUpper(string(r.Verdict))))
+	b.printf("%s  %s  (exit %d)  %s\n  %s\n", verdict, r.Scenario, r.ExitCode, target(r), r.Why)
+	for _, note := range Notes(r) {
+		b.printf("  %s\n", b.paint("33", escaped(escape.Line(note))))
+	}
 	if why := Why(r.Diagnosis); why != "" {
-		fmt.Fprintf(&b, "  diagnosis: %s\n", why)
+		b.printf("  diagnosis: %s\n", why)
 	}
 	if st := r.Stopped; st != nil {
-		fmt.Fprintf(&b, "  %s (--on-violation continue goes on)\n", stopped(st))
+		b.printf("  %s (--on-violation continue goes on)\n", stopped(st))
 	}
-	expectations(&b, s, r)
-	history(&b, s, r)
-	faults(&b, s, r)
-	fixes(&b, s, r)
-	phases(&b, r)
-	clientErrors(&b, r.ClientErrors)
-	trust(&b, s, r)
+	failedNodes(b, r.FailedNodes)
+	expectations(b, r)
+	history(b, r)
+	faults(b, r)
+	fixes(b, r)
+	phases(b, r)
+	clientErrors(b, r.ClientErrors)
+	trust(b, r)
 	if next := Next(r); next != "" {
-		fmt.Fprintf(&b, "\nNext  %s\n", next)
+		b.printf("\nNext  %s\n", next)
 	}
-	_, err := w.Write(b.Bytes())
-	return err
+	return b.show(w)
 }
 
 func stopped(st *run.Stopped) string {
@@ -94,7 +69,7 @@ func target(r run.Result) string {
 	return fmt.Sprintf("%d %s of %s, seed %d", r.Target.Nodes, nodes, name, r.Seed)
 }
 
-func expectations(b *bytes.Buffer, s style, r run.Result) {
+func expectations(b *printer, r run.Result) {
 	if len(r.Expectations) == 0 {
 		return
 	}
@@ -106,12 +81,12 @@ func expectations(b *bytes.Buffer, s style, r run.Result) {
 			met++
 		}
 	}
-	fmt.Fprintf(b, "\nExpectations  %d of %d met\n", met, len(r.Expectations))
+	b.printf("\nExpectations  %d of %d met\n", met, len(r.Expectations))
 	for _, e := range r.Expectations {
-		mark := s.verdict(string(e.Verdict), marks[string(e.Verdict)]+" "+fmt.Sprintf("%-12s", e.Verdict))
-		fmt.Fprintf(b, "  %s  %-*s  %s\n", mark, wide, e.Text, strings.TrimSpace(fmt.Sprintf("%-24s %s", Observed(e), Where(e))))
+		mark := b.verdict(string(e.Verdict), Mark(string(e.Verdict))+" "+fmt.Sprintf("%-12s", e.Verdict))
+		b.printf("  %s  %-*s  %s\n", mark, wide, e.Text, strings.TrimSpace(fmt.Sprintf("%-24s %s", Observed(e), Where(e))))
 		if e.Verdict != run.Pass && e.Why != "" {
-			fmt.Fprintf(b, "       %s\n", e.Why)
+			b.printf("       %s\n", e.Why)
 		}
 	}
 }
@@ -155,88 +130,92 @@ func Quantity(v float64, unit string) string {
 // Duration prints ns with three digits that matter.
 func Duration(ns int64) string { return quantity.Time(ns) }
 
-func history(b *bytes.Buffer, s style, r run.Result) {
+func history(b *printer, r run.Result) {
 	b.WriteString("\nHistory\n")
-	consistency(b, s, r.Consistency)
+	consistency(b, r.Consistency)
 	d := r.Durability
-	line := fmt.Sprintf("%s durable: %s", mark(d.Verdict, d.Acknowledged), d.Verdict)
-	fmt.Fprintf(b, "  %s  %d acknowledged writes", s.verdict(d.Verdict, line), d.Acknowledged)
-	if d.Why != "" {
-		fmt.Fprintf(b, "; %s", d.Why)
-	}
-	b.WriteByte('\n')
+	b.printf("  %s  %s\n", b.check("durable", d.Verdict), durabilityWords(d))
 	for i, l := range d.Lost {
 		if i == shown {
-			fmt.Fprintf(b, "       and %d more\n", len(d.Lost)-shown)
+			b.printf("       and %d more\n", len(d.Lost)-shown)
 			break
 		}
-		fmt.Fprintf(b, "       lost: %s\n", l.Text)
+		b.printf("       lost: %s\n", l.Text)
 	}
-	for _, x := range []struct{ what, verdict, why string }{{"replicas", r.Replicas.Verdict, r.Replicas.Why}, {"progress", r.Progress.Verdict, r.Progress.Why}} {
-		if x.why != "" {
-			fmt.Fprintf(b, "  %s  %s\n", s.verdict(x.verdict, fmt.Sprintf("%s %s: %s", marks[x.verdict], x.what, x.verdict)), x.why)
-		}
+	for _, c := range otherChecks(r) {
+		b.printf("  %s  %s\n", b.check(c.what, c.verdict), c.why)
 	}
 }
 
-// mark of a verdict over n things: of none, nothing is shown.
-func mark(verdict string, n int) string {
-	if n == 0 {
-		return marks["unknown"]
+type check struct{ what, verdict, why string }
+
+// otherChecks returns the checks of replicas and progress that have something to report.
+func otherChecks(r run.Result) []check {
+	all := []check{{"replicas", r.Replicas.Verdict, r.Replicas.Why}, {"progress", r.Progress.Verdict, r.Progress.Why}}
+	return slices.DeleteFunc(all, func(c check) bool { return c.why == "" })
+}
+
+// details joins the numbers of a check and its reason. A check that was not made has no numbers.
+func details(verdict, numbers, why string) string {
+	switch {
+	case verdict == run.NotChecked:
+		return why
+	case why == "":
+		return numbers
 	}
-	return marks[verdict]
+	return numbers + "; " + why
+}
+
+func durabilityWords(d run.Durability) string {
+	return details(d.Verdict, fmt.Sprintf("%d acknowledged writes", d.Acknowledged), d.Why)
 }
 
 // shown is how many conflicts, or lost writes, a terminal is told of.
 const shown = 5
 
-func consistency(b *bytes.Buffer, s style, c run.Consistency) {
-	sign := c.Verdict
-	if c.Verdict == "ok" && c.Why != "" { // it shows nothing
-		sign = "unknown"
-	}
-	line := fmt.Sprintf("%s linearizable: %s", mark(sign, c.Ops), c.Verdict)
-	fmt.Fprintf(b, "  %s  %d operations, %d keys, model %s, engine %s, %s of CPU", s.verdict(sign, line), c.Ops, c.Keys, c.Model, c.Engine, Duration(c.CPU))
-	if c.Why != "" {
-		fmt.Fprintf(b, "; %s", c.Why)
-	}
-	b.WriteByte('\n')
+func consistency(b *printer, c run.Consistency) {
+	numbers := fmt.Sprintf("%d operations, %d keys, model %s, engine %s, %s of CPU",
+		c.Ops, c.Keys, c.Model, c.Engine, Duration(c.CPU))
+	b.printf("  %s  %s\n", b.check("linearizable", c.Verdict), details(c.Verdict, numbers, c.Why))
 	if n := c.Counts; n.Reads+n.Writes+n.Unknown > 0 {
-		fmt.Fprintf(b, "       %d reads, %d acknowledged writes; unknown whether they were done: %d (%.2g %%)\n",
+		b.printf("       %d reads, %d acknowledged writes; unknown whether they were done: %d (%.2g %%)\n",
 			n.Reads, n.Writes, n.Unknown, n.UnknownShare*100)
 	}
 	if c.NilReads > 0 {
-		fmt.Fprintf(b, "       left out: %d reads of nil, which constrain nothing in Knossos' histories; --init nil makes them count\n", c.NilReads)
+		b.printf("       left out: %d reads of nil, which constrain nothing in Knossos' histories; --init nil makes them count\n", c.NilReads)
 	}
 	if c.OldReads > 0 {
-		fmt.Fprintf(b, "       left out: %d reads of old revisions\n", c.OldReads)
+		b.printf("       left out: %d reads of old revisions\n", c.OldReads)
 	}
 	for i, v := range c.Violations {
 		if i == shown {
-			fmt.Fprintf(b, "       and %d more\n", len(c.Violations)-shown)
+			b.printf("       and %d more\n", len(c.Violations)-shown)
 			break
 		}
-		fmt.Fprintf(b, "       %s: %s\n", v.Label, v.Text)
+		b.printf("       %s: %s\n", v.Label, v.Text)
 		for _, line := range v.Context {
-			fmt.Fprintf(b, "         %s\n", line)
+			b.printf("         %s\n", line)
 		}
 	}
 	levels(b, c.Levels)
 }
 
-func levels(b *bytes.Buffer, all []run.Level) {
+func levels(b *printer, all []run.Level) {
 	for _, l := range all {
-		fmt.Fprintf(b, "       of %d reads %s: %d stale", l.Reads, l.Mode, l.Stale)
+		b.printf("       of %d reads %s: %d stale", l.Reads, l.Mode, l.Stale)
 		if l.Stale > 0 {
-			fmt.Fprintf(b, ", by up to %s and %d versions", Duration(l.StaleMax), l.VersionsMax)
+			b.printf(", by up to %s and %d versions", Duration(l.StaleMax), l.VersionsMax)
 		}
 		for _, g := range []struct {
 			name string
 			run.Guarantee
 		}{{"read your writes", l.ReadYourWrites}, {"monotonic reads", l.MonotonicReads}, {"monotonic writes", l.MonotonicWrites}, {"writes follow reads", l.WritesFollowReads}} {
-			fmt.Fprintf(b, "; %s %s %s", g.name, marks[g.Verdict], g.Verdict)
+			if g.Verdict == "unknown" && g.Checked == 0 {
+				g.Verdict = run.NotChecked
+			}
+			b.printf("; %s %s %s", g.name, Mark(g.Verdict), Word(g.Verdict))
 			if g.Broken > 0 {
-				fmt.Fprintf(b, " (%d of %d)", g.Broken, g.Checked)
+				b.printf(" (%d of %d)", g.Broken, g.Checked)
 			}
 		}
 		b.WriteByte('\n')
@@ -245,46 +224,68 @@ func levels(b *bytes.Buffer, all []run.Level) {
 
 // Consistency prints the check of a history that belongs to no run.
 func Consistency(w io.Writer, name string, c run.Consistency, colour bool) error {
-	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s\n", path.Clean(name))
-	consistency(&b, style(colour), c)
-	_, err := w.Write(b.Bytes())
-	return err
+	b := terminal(colour)
+	b.printf("%s\n", path.Clean(name))
+	consistency(b, checkedHistory(c))
+	return b.show(w)
 }
 
-func faults(b *bytes.Buffer, s style, r run.Result) {
+// failedNodes prints each node that failed, and the end of the first one's log.
+func failedNodes(b *printer, nodes []run.FailedNode) {
+	for i, n := range nodes {
+		b.printf("\nNode %s  %s\n", n.Node, n.State)
+		if n.FirstError != "" {
+			b.printf("  first error: %s\n", n.FirstError)
+		}
+		if n.Log != "" {
+			b.printf("  log: %s\n", n.Log)
+		}
+		if i == 0 {
+			for _, line := range n.LogTail[max(len(n.LogTail)-shownLog, 0):] {
+				b.printf("  | %s\n", line)
+			}
+		}
+	}
+}
+
+// shownLog is how many lines of a node's log a terminal gets.
+const shownLog = 10
+
+func faults(b *printer, r run.Result) {
 	if len(r.Faults) == 0 {
 		return
 	}
 	b.WriteString("\nFaults\n")
 	for _, f := range r.Faults {
-		if f.Start == 0 && f.End == 0 {
-			fmt.Fprintf(b, "  %s %s\n       asked for %s; %s\n", f.ID, f.Kind, params(f.Requested), f.Why)
+		if !Injected(f) {
+			b.printf("  %s %s  not injected\n       asked for %s; %s\n", f.ID, f.Kind, params(f.Requested), f.Why)
 			continue
 		}
-		fmt.Fprintf(b, "  %s %s  %s", f.ID, f.Kind, strings.Join(f.Nodes, ","))
+		b.printf("  %s %s  %s", f.ID, f.Kind, strings.Join(f.Nodes, ","))
 		if f.Provider != "" {
-			fmt.Fprintf(b, "  by %s, %s for %s", f.Provider, clock(f.Start), Duration(f.End-f.Start))
+			b.printf("  by %s, %s for %s", f.Provider, clock(f.Start), Duration(f.End-f.Start))
 		}
-		fmt.Fprintf(b, "\n       asked for %s; measured %s\n", params(f.Requested), params(f.Measured))
-		fmt.Fprintf(b, "       %s  %s  recovery %s\n",
-			s.verdict(string(f.Bit), fmt.Sprintf("%s bit: %s", marks[string(f.Bit)], f.Bit)),
-			s.verdict(string(f.Healed), fmt.Sprintf("%s healed: %s", marks[string(f.Healed)], f.Healed)), recovery(f))
+		b.printf("\n       asked for %s; measured %s\n", params(f.Requested), params(f.Measured))
+		b.printf("       %s  %s  recovery %s\n",
+			b.check("bit", string(f.Bit)), b.check("healed", string(f.Healed)), recovery(f))
 		if f.Overlap > 0 && f.Answered == 0 {
-			fmt.Fprintf(b, "       none of the %d operations that were open then was answered while it lasted\n", f.Overlap)
+			b.printf("       none of the %d operations that were open then was answered while it lasted\n", f.Overlap)
 		}
 		if f.Why != "" && (f.Bit != run.BitYes || f.Healed != run.HealedYes) {
-			fmt.Fprintf(b, "       %s\n", f.Why)
+			b.printf("       %s\n", f.Why)
 		}
 		if f.RoleMoved != "" {
-			fmt.Fprintf(b, "       role moved: %s\n", f.RoleMoved)
+			b.printf("       role moved: %s\n", f.RoleMoved)
 		}
 	}
 }
 
 // recovery says how long a fault's traces stayed, in words where there is no number.
 func recovery(f run.Fault) string {
-	if f.Recovery < 0 {
+	switch {
+	case f.NotBack:
+		return "none: the store did not recover"
+	case f.Recovery < 0:
 		return "not within this run"
 	}
 	return Duration(f.Recovery)
@@ -350,18 +351,18 @@ func boolInt(b bool) int {
 	return 0
 }
 
-func phases(b *bytes.Buffer, r run.Result) {
-	if len(r.Phases) == 0 {
+func phases(b *printer, r run.Result) {
+	if !Measured(r) {
 		return
 	}
-	fmt.Fprintf(b, "\n%-10s %-7s %9s %9s %9s %9s %9s %8s %8s\n", "Phase", "op", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
+	b.printf("\n%-10s %-7s %9s %9s %9s %9s %9s %8s %8s\n", "Phase", "op", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
 	for _, p := range r.Phases {
 		for _, row := range rowsOf(p, kindsOf(r.Phases)) {
 			o := row.Ops
 			if o.Response.N == 0 && row.name != "all" {
 				continue
 			}
-			fmt.Fprintf(b, "%-10s %-7s %9.0f %9s %9s %9s %9d %8d %8d\n", p.Name, row.name, o.Rate,
+			b.printf("%-10s %-7s %9.0f %9s %9s %9s %9d %8d %8d\n", p.Name, row.name, o.Rate,
 				Duration(o.Response.P50), Duration(o.Response.P99), Duration(o.Response.Max), o.Response.N, o.Fail, o.Unknown)
 		}
 	}
@@ -369,13 +370,13 @@ func phases(b *bytes.Buffer, r run.Result) {
 }
 
 // clientErrors are what clients were told most often.
-func clientErrors(b *bytes.Buffer, all []run.ClientError) {
+func clientErrors(b *printer, all []run.ClientError) {
 	for i, e := range all {
 		lead := "                  "
 		if i == 0 {
 			lead = "Clients were told "
 		}
-		fmt.Fprintf(b, "%s%d times: %s (%s)\n", lead, e.Count, shorten(e.Text, 200), e.Outcome)
+		b.printf("%s%d times: %s (%s)\n", lead, e.Count, shorten(e.Text, 200), e.Outcome)
 	}
 }
 
@@ -388,8 +389,21 @@ func shorten(s string, most int) string {
 	return s
 }
 
+func loadWords(l run.Load) string {
+	words := fmt.Sprintf("late by %s at p50, %s at p99; %d never sent",
+		Duration(l.Lateness.P50), Duration(l.Lateness.P99), l.Dropped)
+	if l.OfferedPerS > 0 {
+		words += fmt.Sprintf("; offered %.0f/s", l.OfferedPerS)
+	}
+	if l.MaxPerS > 0 {
+		words += fmt.Sprintf(" of at most %.0f/s", l.MaxPerS)
+	}
+	return words
+}
+
 func hostWords(h run.Noise) string {
-	words := fmt.Sprintf("others use %.0f %% of the CPU, fsync p50 %s", h.ForeignCPU*100, Duration(h.FsyncP50))
+	words := fmt.Sprintf("other programs used up to %.0f %% of the CPU in a phase, fsync p50 %s",
+		h.ForeignCPU*100, Duration(h.FsyncP50))
 	if h.StolenCPU >= 0.01 {
 		words += fmt.Sprintf(", %.0f %% of the CPU time wanted was stolen", h.StolenCPU*100)
 	}
@@ -399,35 +413,33 @@ func hostWords(h run.Noise) string {
 	return words
 }
 
-func trust(b *bytes.Buffer, s style, r run.Result) {
+func trust(b *printer, r run.Result) {
 	b.WriteString("\nTestbed\n")
-	l := r.Load
-	fmt.Fprintf(b, "  %s  late by %s at p50, %s at p99; %d never sent", s.verdict(l.Verdict, mark(l.Verdict, int(l.Lateness.N))+" load: "+l.Verdict), Duration(l.Lateness.P50), Duration(l.Lateness.P99), l.Dropped)
-	if l.OfferedPerS > 0 {
-		fmt.Fprintf(b, "; offered %.0f/s", l.OfferedPerS)
+	l, h := r.Load, r.Host
+	line := func(what, verdict, numbers, why string) {
+		if verdict != run.NotChecked && why != "" {
+			b.printf("  %s  %s\n       %s\n", b.check(what, verdict), numbers, why)
+			return
+		}
+		b.printf("  %s  %s\n", b.check(what, verdict), details(verdict, numbers, why))
 	}
-	if l.MaxPerS > 0 {
-		fmt.Fprintf(b, " of at most %.0f/s", l.MaxPerS)
-	}
-	b.WriteByte('\n')
-	if l.Verdict == "waited" {
-		fmt.Fprintf(b, "       %s\n", l.Why)
-	}
-	h := r.Host
-	fmt.Fprintf(b, "  %s  %s\n", s.verdict(h.Noise, marks[h.Noise]+" host: "+h.Noise), hostWords(h))
+	line("load", l.Verdict, loadWords(l), l.Why)
+	line("host", h.Noise, hostWords(h), h.Why)
 	if r.Wire.Frames > 0 {
 		mark := " "
 		if r.Wire.LatenessMax > lateFlag.Nanoseconds() {
 			mark = "!"
 		}
-		fmt.Fprintf(b, "  %s wire: %s\n", mark, wireWords(r.Wire))
+		b.printf("  %s wire: %s\n", mark, wireWords(r.Wire))
 	}
 	if r.Downstream != nil {
-		fmt.Fprintf(b, "    cache: %s\n", downstreamWords(*r.Downstream))
+		b.printf("    cache: %s\n", downstreamWords(*r.Downstream))
 	}
-	fmt.Fprintf(b, "    leader changes: %d\n", r.LeaderChanges)
+	if Measured(r) {
+		b.printf("    leader changes: %d\n", r.LeaderChanges)
+	}
 	for _, left := range r.Cleanup.Residue {
-		fmt.Fprintf(b, "    not known to be undone: %s\n", left)
+		b.printf("    not known to be undone: %s\n", left)
 	}
 }
 

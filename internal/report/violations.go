@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"html"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"brownout/checker"
+	"brownout/internal/escape"
 	"brownout/internal/foreign"
 	hist "brownout/internal/history"
 	"brownout/internal/run"
@@ -191,12 +191,12 @@ func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.W
 	for id, colour := range []string{orderStroke, foundStroke} { // of arrows' heads
 		fmt.Fprintf(&b, `<defs><marker id="head%d" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="8" markerHeight="8" orient="auto"><path d="M0,0 L8,4 L0,8 z" fill="%s"/></marker></defs>`+"\n", id, colour)
 	}
-	fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="#fff"/><text x="20" y="16" font-weight="bold">%s</text>`+"\n", html.EscapeString(strings.TrimSuffix(v.Label+" on "+v.Key, " on ")))
+	fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="#fff"/><text x="20" y="16" font-weight="bold">%s</text>`+"\n", escape.HTML(strings.TrimSuffix(v.Label+" on "+v.Key, " on ")))
 	y := rowHeight
 	for _, f := range shown {
 		fmt.Fprintf(&b, `<rect x="%.1f" y="%d" width="%.1f" height="%d" fill="#fbe3e0"><title>%s</title></rect>`+"\n",
-			x(f.Start), y, max(x(f.End)-x(f.Start), 1), below-16-y, html.EscapeString(f.ID+" "+f.Kind))
-		fmt.Fprintf(&b, `<text x="%.1f" y="%d" fill="#a33">%s</text>`+"\n", x(f.Start)+3, y+14, html.EscapeString(f.ID+" "+f.Kind+" on "+fmt.Sprint(f.Nodes)))
+			x(f.Start), y, max(x(f.End)-x(f.Start), 1), below-16-y, escape.HTML(f.ID+" "+f.Kind))
+		fmt.Fprintf(&b, `<text x="%.1f" y="%d" fill="#a33">%s</text>`+"\n", x(f.Start)+3, y+14, escape.HTML(f.ID+" "+f.Kind+" on "+fmt.Sprint(f.Nodes)))
 		y += 14
 	}
 	drawArrows(&b, core, bars) // behind the bars and their texts
@@ -210,14 +210,14 @@ func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.W
 		if slices.Contains(v.Ops, o.ID) {
 			fill = conflictFill
 		}
-		fmt.Fprintf(&b, `<text x="%d" y="%.0f" text-anchor="end" fill="#333">%s</text>`+"\n", leftMargin-8, y+13, html.EscapeString(say.Client(o.Client)))
+		fmt.Fprintf(&b, `<text x="%d" y="%.0f" text-anchor="end" fill="#333">%s</text>`+"\n", leftMargin-8, y+13, escape.HTML(say.Client(o.Client)))
 		fmt.Fprintf(&b, `<rect x="%.1f" y="%.0f" width="%.1f" height="%d" rx="2" fill="%s" stroke="#333"%s><title>%s</title></rect>`+"\n",
-			r.left, y, r.right-r.left, rowHeight-8, fill, style, html.EscapeString(span(v, o, say)))
+			r.left, y, r.right-r.left, rowHeight-8, fill, style, escape.HTML(span(v, o, say)))
 		halo := ""
 		if r.at > r.right {
 			halo = ` stroke="#fff" stroke-width="4" paint-order="stroke"`
 		}
-		fmt.Fprintf(&b, `<text x="%.1f" y="%.0f"%s>%s</text>`+"\n", r.at, y+13, halo, html.EscapeString(r.text))
+		fmt.Fprintf(&b, `<text x="%.1f" y="%.0f"%s>%s</text>`+"\n", r.at, y+13, halo, escape.HTML(r.text))
 	}
 	fmt.Fprintf(&b, `<text x="%.1f" y="%d">%s</text><text x="%.1f" y="%d" text-anchor="end">%s</text>`+"\n", x(first), below, when(v, first), x(last), below, when(v, last))
 	for i, l := range legend {
@@ -225,7 +225,7 @@ func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.W
 		fmt.Fprintf(&b, l.sign+`<text x="66" y="%d" fill="#333">%s</text>`+"\n", at-4, at, l.text)
 	}
 	for i, line := range story {
-		fmt.Fprintf(&b, `<text x="20" y="%d" fill="#333" xml:space="preserve">%s</text>`+"\n", below+lineHeight*(i+1+len(legend))+6, html.EscapeString(line))
+		fmt.Fprintf(&b, `<text x="20" y="%d" fill="#333" xml:space="preserve">%s</text>`+"\n", below+lineHeight*(i+1+len(legend))+6, escape.HTML(line))
 	}
 	b.WriteString("</svg>\n")
 	return b.Bytes()
