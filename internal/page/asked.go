@@ -11,6 +11,7 @@ import (
 
 	"brownout/internal/expect"
 	"brownout/internal/quantity"
+	"brownout/internal/report"
 	"brownout/internal/run"
 )
 
@@ -70,8 +71,8 @@ type broken struct {
 func brokenOf(f run.Fault) broken {
 	b := broken{Fault: f}
 	switch i := strings.IndexAny(f.Why, "(;"); {
-	case f.End <= f.Start:
-		b.Dose = "asked for " + cmp.Or(dose(f.Requested), "it") + "; it never began"
+	case !report.Injected(f):
+		b.Dose = allOf("asked for "+cmp.Or(dose(f.Requested), "it"), "not injected", f.Why)
 		return b
 	case f.Why == "":
 		b.Dose = fmt.Sprintf("asked for %s; measured %s", cmp.Or(dose(f.Requested), "it"), cmp.Or(dose(f.Measured), "nothing"))
@@ -81,6 +82,8 @@ func brokenOf(f run.Fault) broken {
 		b.Dose = f.Why
 	}
 	switch {
+	case f.NotBack:
+		b.After = "the store did not recover"
 	case f.Recovery < 0:
 		b.After = "clients were not served as before again while the run lasted"
 	case f.Recovery == 0:

@@ -64,6 +64,9 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 			m.At, m.Text = m.At-seconds(a.zero), name+": "+m.Text
 			data.Marks = append(data.Marks, m)
 		}
+		if len(a.line.slices) == 0 && len(a.gaps) == 0 {
+			lacks = append(lacks, name+" sent no operation, so it has no line.")
+		}
 		for _, g := range a.gaps {
 			lacks = append(lacks, fmt.Sprintf("%s lacks %s. %s.", name, g.Lacks, g.Why))
 		}

@@ -20,6 +20,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"brownout/internal/escape"
 )
 
 // File is the page's name in a run's directory.
@@ -91,7 +93,7 @@ func render(v *view, charts Charts) ([]byte, error) {
 	if err := page.Execute(&b, v); err != nil {
 		return nil, fmt.Errorf("make %s: %w", File, err)
 	}
-	return b.Bytes(), nil
+	return []byte(escape.Visible(b.String())), nil // the template escapes markup, but not control characters
 }
 
 var page = template.Must(template.New("page.html").Funcs(words).ParseFS(web, "web/page.html"))

@@ -138,6 +138,24 @@ func (r *record) unjudged() run.Result {
 	return res
 }
 
+// failedNodes returns the nodes that the result names. A stored result can lack them, and so does a
+// run without a result: the events have the end of the log of each node that exited by itself.
+func (r *record) failedNodes() (nodes []run.FailedNode) {
+	if len(r.result.FailedNodes) > 0 || r.result.Verdict != "" && r.result.Reason != run.NodeEnded {
+		return r.result.FailedNodes
+	}
+	for _, e := range r.events {
+		if e.Type != run.NodeExited || slices.ContainsFunc(nodes, func(n run.FailedNode) bool { return n.Node == e.Node }) {
+			continue
+		}
+		if d, err := run.Unpack[run.ExitData](e); err == nil && !d.Expected {
+			lines := strings.Split(e.Text, "\n")
+			nodes = append(nodes, run.FailedNode{Node: e.Node, State: "exited: " + lines[0], LogTail: lines[1:]})
+		}
+	}
+	return nodes
+}
+
 // eachOp passes on every operation of the workload. Of a history that is damaged, those
 // before the damage are passed on, and the error names the place.
 func eachOp(fsys fs.FS, take func(*history.Op)) error {

@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"brownout/internal/report"
 	"brownout/internal/run"
 )
 
@@ -18,6 +19,7 @@ type Summary struct {
 	Target   string   `json:"target"`
 	Verdict  string   `json:"verdict"` // of [run.Verdict], [Running], [Elsewhere], or "" if it has none
 	Headline string   `json:"headline"`
+	Notes    []string `json:"notes,omitempty"` // warnings, the store's guarantee, and checks that were not made
 	Cause    string   `json:"cause"`
 	Factor   float64  `json:"factor"` // p99 while something was broken, as a multiple of the baseline's; 0 if not known
 	Lacks    []string `json:"lacks"`  // what cannot be told, and why
@@ -54,7 +56,10 @@ func Summarize(fsys fs.FS, now time.Time) Summary {
 	}
 	s := Summary{Scenario: res.Scenario, Started: started(m), Target: targetWords(res.Target), Verdict: string(res.Verdict), Headline: headline(res), Factor: slower(res), Lacks: []string{}}
 	if judged {
-		s.Cause = cause(res.Verdict, res.Diagnosis)
+		s.Cause, s.Notes = cause(res.Verdict, report.Checked(res).Diagnosis), report.Notes(res)
+		if unchecked := report.Unchecked(res); unchecked != "" {
+			s.Notes = append(s.Notes, unchecked)
+		}
 	}
 	if running {
 		s.Verdict, s.Headline = Running, "This run goes on, or is being judged."

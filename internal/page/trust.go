@@ -15,8 +15,10 @@ type Fact struct {
 
 // trust says how far the run's numbers can be relied on.
 func trust(r run.Result) (out []Fact) {
-	if h := r.Host; h.Noise != "" {
-		text := fmt.Sprintf("other programs used %s %% of the CPU time", quantity.Digits(100*h.ForeignCPU))
+	if h := r.Host; h.Noise == run.NotChecked {
+		out = append(out, Fact{mark(h.Noise), "host: not checked", h.Why})
+	} else if h.Noise != "" {
+		text := fmt.Sprintf("other programs used up to %s %% of the CPU time in a phase", quantity.Digits(100*h.ForeignCPU))
 		if h.StolenCPU >= 0.01 {
 			text += fmt.Sprintf("; the hypervisor withheld %s %% of what was wanted", quantity.Digits(100*h.StolenCPU))
 		}
@@ -25,16 +27,23 @@ func trust(r run.Result) (out []Fact) {
 		}
 		out = append(out, Fact{mark(h.Noise), "the host was " + h.Noise, allOf(text, h.Why)})
 	}
-	if l := r.Load; l.Verdict != "" {
+	if l := r.Load; l.Verdict == run.NotChecked {
+		out = append(out, Fact{mark(l.Verdict), "load: not checked", l.Why})
+	} else if l.Verdict != "" {
 		text := fmt.Sprintf("operations were sent %s after they were due, and 1 of 100 later than %s", quantity.Time(l.Lateness.P50), quantity.Time(l.Lateness.P99))
 		if l.Dropped > 0 {
 			text += fmt.Sprintf("; %d were never sent", l.Dropped)
 		}
-		what := map[string]string{"ok": "the load was sent on time", "waited": "the load was not sent as asked", "starved": "the load generator did not keep time"}[l.Verdict]
+		what := map[string]string{"ok": "the load was sent on time", "waited": "the load was not sent as asked", "starved": "the testbed was overloaded"}[l.Verdict]
 		out = append(out, Fact{mark(l.Verdict), what, allOf(text, l.Why)})
 	}
 	if w := r.Wire; w.Frames > 0 {
-		out = append(out, Fact{mark("ok"), "the network's faults", fmt.Sprintf("%d packets were held back, and 1 of 100 was more than %s late", w.Frames, quantity.Time(w.LatenessP99))})
+		sign, text := mark("ok"), fmt.Sprintf("%d packets were held back, and 1 of 100 was more than %s late",
+			w.Frames, quantity.Time(w.LatenessP99))
+		if w.Lost > 0 {
+			sign, text = mark("unknown"), fmt.Sprintf("%s; the link emulator fell behind and lost %d", text, w.Lost)
+		}
+		out = append(out, Fact{sign, "the network's faults", text})
 	}
 	for _, left := range r.Cleanup.Residue {
 		out = append(out, Fact{"?", "perhaps left on the host", left})

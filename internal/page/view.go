@@ -25,12 +25,15 @@ type view struct {
 	Manifest run.Manifest
 	Started  string
 	Headline string
+	Notes    []string
 	Cause    string
 	Next     string
 	Expected []expected
 	Met      int
 	Broken   []broken
 
+	Charted   bool // the history has operations to draw
+	Measured  bool // the result has their numbers
 	Worst     *run.SlowTime
 	Others    []run.SlowTime
 	Conflicts []Conflict
@@ -52,6 +55,8 @@ type view struct {
 // words are the template's functions.
 var words = template.FuncMap{
 	"mark":     mark,
+	"word":     report.Word,
+	"injected": report.Injected,
 	"where":    report.Where,
 	"time":     quantity.Time,
 	"at":       quantity.At,
@@ -72,15 +77,7 @@ func signalWords(v float64, unit string) string {
 }
 
 // mark is the sign beside a word, so that nothing is said by colour alone.
-func mark(word any) string {
-	switch fmt.Sprint(word) {
-	case "pass", "ok", "yes", "quiet":
-		return "✓"
-	case "fail", "violation", "illegal", "lost", "no", "diverged", "hang":
-		return "✗"
-	}
-	return "?"
-}
+func mark(word any) string { return report.Mark(fmt.Sprint(word)) }
 
 // A part of the page is made beside others. What it reads may be damaged in ways that nobody
 // thought of: then the page lacks this part, and not more.
@@ -129,10 +126,12 @@ func (c *clients) add(op *history.Op) {
 
 // view reads the rest of the run and says all there is to say.
 func (r *record) view() (*view, Charts) {
-	res := r.result
+	res := report.Checked(r.result)
+	res.FailedNodes = r.failedNodes()
 	v := &view{
 		Result: res, Manifest: r.manifest, Started: started(r.manifest), Headline: headline(res), Cause: cause(res.Verdict, res.Diagnosis), Next: report.Next(res),
 		Repaired: repaired(res), Trust: trust(res), Limits: limits(r.manifest, res), Leaders: r.terms(),
+		Notes: report.Notes(res), Measured: report.Measured(res),
 	}
 	v.Worst, v.Others = worstOf(res.Diagnosis.Slow, res.Diagnosis.Text)
 	for _, e := range res.Expectations {
@@ -163,6 +162,7 @@ func (r *record) view() (*view, Charts) {
 		&part{lacks: "a picture of the conflict", make: func() (err error) { v.Conflicts, err = conflicts(res); return err }},
 	)
 	c.line.finish()
+	v.Charted = len(c.line.slices) > 0
 	v.Outages = slices.Concat(c.writes.outages(), c.reads.outages())
 	data := Charts{End: seconds(end), Phases: []Band{}, Faults: []Band{}, Marks: append([]Mark{}, r.marks()...), Charts: clientCharts(res, c.line)} // no list is null
 	data.Marks = slices.DeleteFunc(data.Marks, func(m Mark) bool { return m.At > data.End })
@@ -178,7 +178,7 @@ func (r *record) view() (*view, Charts) {
 		v.Spreads = append(v.Spreads, chart.ID)
 		data.Charts = append(data.Charts, chart)
 	}
-	if nodes != nil {
+	if nodes != nil && end > 0 {
 		var charts []Chart
 		v.Rows, charts, v.Quiet, v.Unknown = nodes.rows()
 		data.Charts = append(data.Charts, charts...)

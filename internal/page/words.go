@@ -74,13 +74,22 @@ func headline(r run.Result) string {
 	missed := slices.DeleteFunc(slices.Clone(r.Expectations), func(e run.Expectation) bool { return e.Verdict != run.Fail })
 	switch r.Verdict {
 	case run.Pass:
+		if len(r.Warnings) > 0 {
+			return "The run passed, with a warning."
+		}
 		return "All that was asked of the store held."
 	case run.Violation:
 		if v := r.Consistency.Violations; len(v) > 0 {
 			if words, ok := wrong[v[0].Label]; ok {
+				if g := r.Guarantee; g != nil && g.Verdict == run.GuaranteeNotPromised {
+					return "The history is not linearizable: " + words + "."
+				}
 				return "The store gave a wrong answer: " + words + "."
 			}
 			return "The store gave answers that contradict each other: " + v[0].Label + "."
+		}
+		if g := r.Guarantee; g != nil && g.Verdict != run.GuaranteeBroken {
+			return "The run found a violation: " + sentence(r.Why)
 		}
 		return "The store broke a promise: " + sentence(r.Why)
 	case run.Fail:
@@ -126,6 +135,8 @@ func cause(verdict run.Verdict, d run.Diagnosis) string {
 		worst = *w
 	}
 	switch d.Answer {
+	case run.NotChecked:
+		return sentence(report.Why(d))
 	case run.None:
 		if verdict == run.Violation { // then nobody asks for it
 			return ""

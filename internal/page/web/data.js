@@ -49,6 +49,7 @@
  * @property {string} target
  * @property {string} verdict or "running", or "" if it has none
  * @property {string} headline
+ * @property {string[]} [notes] warnings, the store's guarantee, and checks that were not made
  * @property {string} cause
  * @property {number} factor 0 if it is not known
  * @property {string[]} lacks

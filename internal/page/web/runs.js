@@ -63,6 +63,7 @@ function row(run) {
 		scenario.append(link, element("small", run.target));
 	}
 	const what = element("td", run.headline, "what");
+	for (const text of run.notes ?? []) what.append(element("small", text, "lacks"));
 	if (run.cause) what.append(element("small", `Diagnosis: ${run.cause}`));
 	for (const text of run.lacks) what.append(element("small", `Missing: ${text}`, "lacks"));
 	const time = element("td", run.started.replace(" UTC", ""), "time");
