@@ -53,7 +53,7 @@ func blindtestCommand() *cobra.Command {
 				}
 				opt.again = dirs
 			}
-			return blindtest.Again(os.Stdout, opt.again, diagnoseRun)
+			return blindtest.Again(stdout, opt.again, diagnoseRun)
 		},
 	}
 	f := cmd.Flags()

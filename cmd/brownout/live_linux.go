@@ -82,7 +82,7 @@ func notUp(err error, dir string) error {
 	if refused || stopped {
 		return err
 	}
-	fmt.Fprintln(os.Stderr, "brownout:", err)
+	fmt.Fprintln(stderr, "brownout:", quoteLog(err.Error()))
 	return &silent{run.Inconclusive.ExitCode()}
 }
 
@@ -171,7 +171,7 @@ func enter(ctx context.Context, name, node string, argv []string) error {
 	}
 	code, err := scenarios.Enter(context.WithoutCancel(ctx), info, node, argv)
 	if err != nil && code != 0 { // as shells do for a command that is not there
-		fmt.Fprintln(os.Stderr, "brownout:", err)
+		fmt.Fprintln(stderr, "brownout:", err)
 	}
 	if code != 0 {
 		return &silent{code}
@@ -196,7 +196,7 @@ func faultAdd(ctx context.Context, name, kind string, words []string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Println(id)
+	fmt.Fprintln(stdout, id)
 	return nil
 }
 

@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/escape"
+	"brownout/internal/report"
 	"brownout/internal/run"
 )
 
@@ -36,6 +39,8 @@ type runRow struct {
 	Verdict  string `json:"verdict"` // of run.Verdict, "not judged", or "up" for a cluster that is running
 	Why      string `json:"why"`
 	Dir      string `json:"dir"`
+
+	Notes []string `json:"notes,omitempty"` // warnings, and what the store guarantees
 }
 
 func listRuns(ctx context.Context, o *output) error {
@@ -51,6 +56,7 @@ func listRuns(ctx context.Context, o *output) error {
 		}
 		if res, err := run.ReadResult(os.DirFS(row.Dir)); err == nil {
 			row.Scenario, row.Verdict, row.Why = res.Scenario, string(res.Verdict), res.Why
+			row.Notes = report.Notes(res)
 		}
 		rows = append(rows, row)
 	}
@@ -65,7 +71,8 @@ func listRuns(ctx context.Context, o *output) error {
 		if r.Dir != filepath.Join(run.StoreDir, r.Run) && r.Verdict != upWord {
 			elsewhere = "  (in " + r.Dir + ")"
 		}
-		fmt.Fprintf(o.out, "%-12s  %s  %s%s\n", r.Verdict, r.Run, r.Why, elsewhere)
+		why := strings.Join(append([]string{r.Why}, r.Notes...), "; ")
+		fmt.Fprintln(o.out, escape.Line(fmt.Sprintf("%-12s  %s  %s%s", r.Verdict, r.Run, why, elsewhere)))
 	}
 	return nil
 }

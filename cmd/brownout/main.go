@@ -40,8 +40,8 @@ func start(args []string) int {
 	root := rootCommand()
 	root.SetArgs(goFlags(root, args))
 	err := root.ExecuteContext(ctx)
-	if err == nil && !errors.Is(stdout.err, syscall.EPIPE) {
-		err = stdout.err
+	if err == nil && !errors.Is(stdoutFile.err, syscall.EPIPE) {
+		err = stdoutFile.err
 	}
 	return exitCode(err)
 }
@@ -73,13 +73,13 @@ func interruptible() (context.Context, func()) {
 		if v := showing.Load(); v != nil {
 			v.close() // the terminal is to be as it was, also if the next signal aborts
 		}
-		fmt.Fprintf(os.Stderr, "\nbrownout: %v: %s; once more to abort\n", sig, doing)
+		fmt.Fprintf(stderr, "\nbrownout: %v: %s; once more to abort\n", sig, doing)
 		cancel(&interrupted{sig})
 		for sig := range ch {
 			if sig == syscall.SIGHUP {
 				continue // shell and kernel may each send one, and nobody sits there to mean it
 			}
-			fmt.Fprintln(os.Stderr, "brownout: aborted")
+			fmt.Fprintln(stderr, "brownout: aborted")
 			os.Exit(exitInterrupted)
 		}
 	}()
@@ -152,14 +152,14 @@ func exitCode(err error) int {
 		return j.verdict.ExitCode()
 	}
 	if u, ok := errors.AsType[*runner.UnjudgedError](err); ok {
-		fmt.Fprintln(os.Stderr, "brownout:", u)
+		fmt.Fprintln(stderr, "brownout:", quoteLog(u.Error()))
 		return run.Inconclusive.ExitCode()
 	}
 	if i, ok := errors.AsType[*interrupted](err); ok {
-		fmt.Fprintf(os.Stderr, "brownout: interrupted: %v (exit %d, whatever the verdict)\n", i, exitInterrupted)
+		fmt.Fprintf(stderr, "brownout: interrupted: %v (exit %d, whatever the verdict)\n", i, exitInterrupted)
 		return exitInterrupted
 	}
-	fmt.Fprintln(os.Stderr, "brownout:", err)
+	fmt.Fprintln(stderr, "brownout:", err)
 	if errors.Is(err, errors.ErrUnsupported) {
 		return exitUnsupported
 	}

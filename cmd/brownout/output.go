@@ -9,7 +9,7 @@ import (
 
 	"github.com/mattn/go-isatty"
 
-	"brownout/internal/live"
+	"brownout/internal/escape"
 )
 
 // output is how a command prints: facts to out, talk to talk.
@@ -18,14 +18,13 @@ type output struct {
 	json      bool
 	colour    bool
 	tty       bool // talk can be redrawn
-	shown     bool // talk goes to a terminal, whatever it can do
 	screen    bool // a run may have the whole terminal while it goes on
 }
 
 // newOutput reads the format word and the environment. Nobody else asks for a
 // terminal or a colour.
 func newOutput(format string) (*output, error) {
-	o := &output{out: stdout, talk: os.Stderr}
+	o := &output{out: stdout, talk: stderr}
 	switch format {
 	case "text", "":
 	case "json":
@@ -35,8 +34,7 @@ func newOutput(format string) (*output, error) {
 	}
 	dumb := os.Getenv("TERM") == "dumb" || os.Getenv("CI") != ""
 	o.colour = isTerminal(os.Stdout) && os.Getenv("NO_COLOR") == "" && !dumb
-	o.shown = isTerminal(os.Stderr)
-	o.tty = o.shown && !dumb
+	o.tty = isTerminal(os.Stderr) && !dumb
 	return o, nil
 }
 
@@ -45,21 +43,25 @@ func (o *output) allowScreen() {
 	o.screen = o.tty && os.Getenv("TERM") != "" && isTerminal(os.Stdout) && isTerminal(os.Stdin) && foreground(os.Stdin)
 }
 
-// harmless takes out of text what a terminal would obey.
-func (o *output) harmless(text string) string {
-	if !o.shown {
-		return text
-	}
-	lines := strings.Split(text, "\n")
-	for i := range lines {
-		lines[i] = live.Harmless(lines[i])
-	}
-	return strings.Join(lines, "\n")
+// quoteLog marks the lines after the first, which in the errors and events of a run quote a log.
+func quoteLog(text string) string {
+	return strings.ReplaceAll(strings.TrimRight(text, "\n"), "\n", "\n    | ")
 }
 
-// stdout remembers that facts could not be written: a full disk behind it must
-// not look like success.
-var stdout = &checked{w: os.Stdout}
+// redraw replaces the last line of the terminal with text.
+func (o *output) redraw(text string) {
+	fmt.Fprint(escape.Raw(o.talk), "\r\x1b[K"+escape.Line(text))
+}
+
+// Commands print only through stdout and stderr. Both escape what a terminal or a CI runner would
+// obey, so no call site has to know which part of its text came from a store or a user.
+var (
+	stdout = escape.NewWriter(stdoutFile)
+	stderr = escape.NewWriter(os.Stderr)
+)
+
+// stdoutFile remembers a failed write: a full disk must not look like success.
+var stdoutFile = &checked{w: os.Stdout}
 
 type checked struct {
 	w   io.Writer

@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"time"
 
 	"brownout/faults"
+	"brownout/internal/escape"
 	"brownout/scenarios"
 )
 
@@ -76,7 +76,7 @@ func pcap(ctx context.Context, a, b string, opt pcapOptions) (err error) {
 	if err != nil {
 		return err
 	}
-	var out io.Writer = stdout
+	out := escape.Raw(stdout)
 	if opt.file != "-" {
 		f, err := os.Create(opt.file)
 		if err != nil {
@@ -95,6 +95,6 @@ func pcap(ctx context.Context, a, b string, opt pcapOptions) (err error) {
 	if err := errors.Join(err, buffered.Flush()); err != nil {
 		return whereError(err)
 	}
-	fmt.Fprintf(os.Stderr, "%d frames, %d bytes; %d were missed\n", got.Frames, got.Bytes, got.Missed)
+	fmt.Fprintf(stderr, "%d frames, %d bytes; %d were missed\n", got.Frames, got.Bytes, got.Missed)
 	return nil
 }

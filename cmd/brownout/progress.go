@@ -45,7 +45,7 @@ func (p *progress) event(e run.Event) {
 	if p.holding {
 		w = &p.held
 	}
-	fmt.Fprintf(w, "%7.1fs  %s%s\n", time.Since(p.began).Seconds(), p.label, p.o.harmless(text))
+	fmt.Fprintf(w, "%7.1fs  %s%s\n", time.Since(p.began).Seconds(), p.label, quoteLog(text))
 }
 
 // hold keeps lines back while something else has the terminal, until release.
@@ -92,7 +92,7 @@ func (p *progress) done() {
 
 func (p *progress) erase() {
 	if p.drawn {
-		fmt.Fprint(p.o.talk, "\r\x1b[K")
+		p.o.redraw("")
 		p.drawn = false
 	}
 }

@@ -315,7 +315,7 @@ func runnerOptions(o *output, l loaded, dir, id, label string, keep bool) runner
 			}
 			return nil
 		},
-		Warn: func(err error) { fmt.Fprintln(o.talk, "brownout:", err) },
+		Warn: func(err error) { fmt.Fprintln(o.talk, "brownout:", quoteLog(err.Error())) },
 	}
 	if o.screen {
 		newView(l.plan, label, lines, os.Stdin, os.Stderr).follow(&opt)
@@ -382,7 +382,7 @@ func schemaCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Println(strings.TrimRight(string(b), "\n"))
+			_, err = fmt.Fprintln(stdout, strings.TrimRight(string(b), "\n"))
 			return err
 		},
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/escape"
 	"brownout/internal/report"
 	"brownout/internal/run"
 	"brownout/internal/runner"
@@ -268,7 +269,10 @@ func line(o report.Outcome, width int) string {
 	if o.Again {
 		why = "(to be done again) " + why
 	}
-	text := fmt.Sprintf("%-9s  %-*s  %6.1fs  %s\n", word(o.Code), width, o.Scenario, o.Took.Seconds(), why)
+	text := fmt.Sprintf("%-9s  %-*s  %6.1fs  %s\n", word(o.Code), width, o.Scenario, o.Took.Seconds(), escape.Line(why))
+	for _, note := range report.Notes(o.Result) {
+		text += "    " + escape.Line(note) + "\n"
+	}
 	if o.Code == 0 || o.Result.Schema == "" {
 		return text
 	}
@@ -278,7 +282,7 @@ func line(o report.Outcome, width int) string {
 			places = append(places, r.Place())
 		}
 	}
-	return text + "    " + strings.Join(append(places, "brownout show "+o.Dir), ", ") + "\n"
+	return text + "    " + escape.Line(strings.Join(append(places, "brownout show "+o.Dir), ", ")) + "\n"
 }
 
 // conclude prints how many runs came to what, writes the reports of all, and returns an error

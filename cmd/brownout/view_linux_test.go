@@ -111,7 +111,7 @@ func watched(t *testing.T, slave *os.File) (*view, runner.Options) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines := newProgress(&output{talk: slave, shown: true, tty: true}, "")
+	lines := newProgress(&output{talk: slave, tty: true}, "")
 	v := newView(p, "", lines, slave, slave)
 	o := runner.Options{Event: lines.event, Status: lines.load, Ended: lines.done}
 	v.follow(&o)

@@ -176,7 +176,7 @@ func TestNothingThatATerminalObeysIsShown(t *testing.T) {
 		if i := strings.IndexFunc(text, func(r rune) bool { return r != '\n' && !unicode.IsPrint(r) }); i >= 0 {
 			t.Errorf("%dx%d shows %q", size[0], size[1], text[i:min(i+20, len(text))])
 		}
-		if !strings.Contains(text, "�[2Jb") {
+		if !strings.Contains(text, `\u001b[2Jb`) {
 			t.Errorf("%dx%d does not show that something was left out of the name:\n%s", size[0], size[1], text)
 		}
 	}

@@ -81,15 +81,15 @@ const mostTold = 200
 // New returns what is known of a run before it begins. label says which of several it is;
 // "" if it is alone.
 func New(p *plan.Plan, label string) *Model {
-	m := &Model{plan: p, title: Harmless(p.Scenario), leads: map[int]string{}, doing: "starting the nodes"}
+	m := &Model{plan: p, title: p.Scenario, leads: map[int]string{}, doing: "starting the nodes"}
 	if label != "" {
-		m.title = Harmless(label)
+		m.title = label
 	}
 	if n := len(p.Phases); n > 0 {
 		m.total = p.Phases[n-1].End
 	}
 	for _, f := range p.Faults {
-		m.faults = append(m.faults, &fault{Fault: f, nodes: Harmless(aimedAt(f)), asked: Harmless(Dose(f.Params))})
+		m.faults = append(m.faults, &fault{Fault: f, nodes: aimedAt(f), asked: Dose(f.Params)})
 	}
 	for i := range p.Target.Nodes {
 		m.nodes = append(m.nodes, newNode(fmt.Sprintf("n%d", i+1)))
@@ -113,7 +113,7 @@ func (m *Model) Event(e run.Event, now time.Time) {
 		m.zero = now.Add(-time.Duration(e.T))
 	}
 	if text := Line(e); text != "" {
-		m.told = append(m.told, told{time.Duration(e.T), !m.zero.IsZero(), Harmless(text)})
+		m.told = append(m.told, told{time.Duration(e.T), !m.zero.IsZero(), text})
 		m.told = m.told[max(0, len(m.told)-mostTold):]
 	}
 	switch e.Type {
@@ -133,7 +133,7 @@ func (m *Model) Event(e run.Event, now time.Time) {
 	case run.RunEnded:
 		m.doing = "taking the nodes down"
 	case run.Violated:
-		m.violated = Harmless(e.Text)
+		m.violated = e.Text
 	case run.LeaderChanged:
 		shard := 0
 		if d := dataOf[run.LeaderData](e); d.Shard != nil {
@@ -155,14 +155,14 @@ func (m *Model) Event(e run.Event, now time.Time) {
 func (f *fault) event(e run.Event) {
 	at := time.Duration(e.T)
 	if len(e.Nodes) > 0 && e.Type != run.FixApplied {
-		f.nodes = Harmless(strings.Join(e.Nodes, " "))
+		f.nodes = strings.Join(e.Nodes, " ")
 	}
 	switch e.Type {
 	case run.FaultFired:
 		f.state, f.from = inForce, at
-		f.asked = Harmless(Dose(e.Requested))
+		f.asked = Dose(e.Requested)
 	case run.FaultMeasured:
-		f.bit, f.seen = e.Bit, Harmless(e.Text)
+		f.bit, f.seen = e.Bit, e.Text
 	case run.FaultRemoved:
 		f.byHand = true
 	case run.FaultHealed:
@@ -171,7 +171,7 @@ func (f *fault) event(e run.Event) {
 		if f.state == planned {
 			f.state, f.from, f.to = failed, at, at
 		}
-		f.bit, f.seen = run.BitNo, Harmless(e.Text)
+		f.bit, f.seen = run.BitNo, e.Text
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"charm.land/lipgloss/v2"
 
+	"brownout/internal/escape"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -39,9 +40,9 @@ type row struct {
 	left int
 }
 
-// add writes as much of text as there is room for.
+// add escapes text and writes as much of it as there is room for.
 func (r *row) add(s lipgloss.Style, text string) *row {
-	text, width := cut(text, r.left)
+	text, width := cut(escape.Line(text), r.left)
 	r.left -= width
 	if text != "" {
 		r.b.WriteString(s.Render(text))
@@ -150,7 +151,7 @@ func (m *Model) large(s *sheet) {
 	if l.expect > 0 {
 		s.put(s.row().add(faint, " judged at the end"))
 		for _, e := range m.plan.Expect {
-			s.put(s.row().add(plain, "   "+Harmless(e.Text)))
+			s.put(s.row().add(plain, "   "+e.Text))
 		}
 		s.gap(true)
 	}
@@ -228,8 +229,8 @@ func (m *Model) head(s *sheet) {
 	t := m.plan.Target
 	r := s.row()
 	left := max(s.width-lipgloss.Width(right)-1, 0)
-	r.cell(bold, " "+m.title, min(lipgloss.Width(m.title)+1, left))
-	r.cell(plain, Harmless(fmt.Sprintf("  %d nodes of %s, seed %d", t.Nodes, t.Kind, m.plan.Seed)), left+r.left-s.width)
+	r.cell(bold, " "+m.title, min(lipgloss.Width(escape.Line(m.title))+1, left))
+	r.cell(plain, fmt.Sprintf("  %d nodes of %s, seed %d", t.Nodes, t.Kind, m.plan.Seed), left+r.left-s.width)
 	s.put(r.add(bold, right))
 }
 

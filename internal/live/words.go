@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"unicode"
 
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -92,18 +91,4 @@ func Dose(m map[string]any) string {
 		out = append(out, quantity.Field(k, m[k]))
 	}
 	return strings.Join(out, ", ")
-}
-
-// Harmless returns text on one line, and with every character replaced that a terminal
-// takes for a command, or that makes text look like another.
-func Harmless(s string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case r == '\n' || r == '\t':
-			return ' '
-		case !unicode.IsPrint(r): // controls, and formats such as those that turn the direction of writing
-			return '�'
-		}
-		return r
-	}, s)
 }

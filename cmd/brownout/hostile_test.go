@@ -1,0 +1,224 @@
+package main
+
+import (
+	"bytes"
+	"encoding/csv"
+	"encoding/json"
+	"encoding/xml"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+	"unicode"
+
+	"github.com/charmbracelet/x/ansi"
+
+	"brownout/internal/escape"
+	"brownout/internal/foreign"
+	"brownout/internal/judge"
+	"brownout/internal/live"
+	htmlpage "brownout/internal/page"
+	"brownout/internal/plan"
+	"brownout/internal/report"
+	"brownout/internal/run"
+)
+
+// hostile is markup or a command in each format that brownout writes. All of it is harmless.
+const hostile = "=MARK() <b id=inj> \"q\" ]]> [l](http://127.0.0.1/) | `t`\n::error::a\n \t::warning::b\r::notice::c " +
+	"##[error]d\n```\n# heading \x1b[35m\a\x7f\u009b\u202e\\"
+
+// hostileRun copies a recorded run into runs/ID of a new working directory. It has [hostile] in each
+// text from a user or a store.
+func hostileRun(t *testing.T) (dir string, res run.Result) {
+	t.Helper()
+	recorded, err := filepath.Abs("../../internal/judge/testdata/violation")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(t.TempDir())
+	dir = filepath.Join(run.StoreDir, "2026-01-02T03-04-05_slow-leader-disk_k7f2")
+	if err := os.CopyFS(dir, os.DirFS(recorded)); err != nil {
+		t.Fatal(err)
+	}
+	quoted, _ := json.Marshal(hostile)
+	start := string(quoted[:len(quoted)-1])
+	write := func(name, text string) {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	texts := regexp.MustCompile(`("(?:key|value|result|node|scenario|file|provider)": ?)"`)
+	for _, name := range []string{run.HistoryFile, run.EventsFile, run.PlanFile, run.ManifestFile} {
+		write(name, strings.NewReplacer(
+			`"clients":8,`, `"clients":8,"zero_time":"2026-01-02T03:04:05Z",`,
+			`"text":"61`, `"text":`+start,
+		).Replace(texts.ReplaceAllString(textOf(t, dir, name), "${1}"+start)))
+	}
+	write(run.ScenarioFile, hostile)
+	write(run.TelemetryFile, `{"t_ns":1,"node":`+start+`","source":"target","values":{`+start+`":1}}`+"\n")
+	if res, err = judge.Judge(t.Context(), os.DirFS(dir), judge.Options{}); err != nil || res.Verdict != run.Violation {
+		t.Fatalf("the recorded run is judged %q, %v; want a violation", res.Verdict, err)
+	}
+	res.Target.Version, res.Warnings, res.Guarantee = hostile, []string{hostile}, &run.Breach{Text: hostile}
+	res.FailedNodes = []run.FailedNode{
+		{Node: hostile, State: hostile, FirstError: hostile, Log: hostile, LogTail: strings.Split(hostile, "\n")},
+	}
+	res.ClientErrors = []run.ClientError{{Outcome: "fail", Text: hostile, Count: 1}}
+	if err := report.Write(dir, os.DirFS(dir), res); err != nil {
+		t.Fatal(err)
+	}
+	return dir, res
+}
+
+func textOf(t *testing.T, path ...string) string {
+	t.Helper()
+	b, err := os.ReadFile(filepath.Join(path...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(b)
+}
+
+var (
+	runnerCommand = regexp.MustCompile(`(?m)^\s*::.*|##\[.*`)
+	codeBlock     = regexp.MustCompile("(?ms)^````\n.*?^````\n|^```\n\\d+ runs?:.*?^```\n")
+	markdownSign  = regexp.MustCompile("(?m)<b|[^\\\\](\\[l|\\| .?`t|`)|^# heading|http://")
+)
+
+func TestHostileTextStaysTextInEveryFormat(t *testing.T) {
+	dir, res := hostileRun(t)
+	// inert fails if text has lost the marker, or has a control character or a match of markup.
+	inert := func(what, text string, markup *regexp.Regexp) {
+		t.Helper()
+		if !strings.Contains(text, "MARK") {
+			t.Errorf("%s does not show the text:\n%s", what, text)
+		}
+		if i := strings.IndexFunc(text, func(r rune) bool {
+			return r != '\n' && r != '\t' && !unicode.IsGraphic(r)
+		}); i >= 0 {
+			t.Errorf("%s has a control character: %.40q", what, text[i:])
+		}
+		if at := markup.FindStringIndex(text); at != nil {
+			t.Errorf("%s has markup: %.60q", what, text[at[0]:])
+		}
+	}
+	command := func(args ...string) string {
+		out, _ := exec.CommandContext(t.Context(), "brownout", args...).CombinedOutput() // most exit with 3
+		return string(out)
+	}
+	history := filepath.Join(dir, run.HistoryFile)
+
+	for _, args := range [][]string{
+		{"show", dir},
+		{"ls"},
+		{"check", history, "--explain", "explained"},
+		{"check", hostile},
+		{"run", "--dry-run", hostile + ".yaml"},
+	} {
+		inert("brownout "+args[0], command(args...), runnerCommand)
+	}
+	var back run.Result
+	text := command("show", dir, "-o", "json")
+	inert("JSON", text, runnerCommand)
+	if err := json.Unmarshal([]byte(text), &back); err != nil || back.Target.Version != hostile {
+		t.Errorf("JSON has the version %q, %v; want the exact text", back.Target.Version, err)
+	}
+
+	var b bytes.Buffer
+	o := &output{out: escape.NewWriter(&b), talk: escape.NewWriter(&b), colour: true}
+	if err := o.result(res, dir); err != nil || !strings.Contains(b.String(), "\x1b[31m") {
+		t.Errorf("the result has lost its own colours, %v:\n%s", err, &b)
+	}
+	event := run.Event{Type: run.TestbedFailed, Text: hostile}
+	newProgress(o, "").event(event)
+	inert("the terminal", regexp.MustCompile("\x1b\\[(0|1|3[123])m").ReplaceAllString(b.String(), ""), runnerCommand)
+	if strings.Contains(b.String(), "\n# heading") {
+		t.Errorf("a line of quoted text looks like one of brownout's:\n%s", &b)
+	}
+
+	view := live.New(&plan.Plan{Scenario: hostile}, "")
+	view.Event(event, time.Now())
+	if text = view.Screen(300, 40, time.Now()); strings.Contains(text, "\x1b[35m\a") {
+		t.Errorf("the live view passes an escape sequence on: %q", text)
+	}
+	inert("the live view", ansi.Strip(text), regexp.MustCompile(`(?m)^\s*::`))
+
+	b.Reset()
+	one := report.Outcome{Scenario: hostile, File: hostile, Dir: hostile, Code: res.ExitCode, Result: res}
+	(&tester{ctx: t.Context(), o: o, out: o.out, opt: testOptions{github: true}}).ended(&one)
+	ours := regexp.MustCompile(`(?m)^::(error|warning) file=[^:,]*,(line=\d+,)?title=brownout%3A [^:,]*::`)
+	if got, want := len(ours.FindAllString(b.String(), -1)), len(report.Remarks(one)); got != want || got == 0 {
+		t.Errorf("--github has %d annotations, want %d:\n%s", got, want, &b)
+	}
+	inert("--github", ours.ReplaceAllString(b.String(), "annotation "), runnerCommand)
+
+	if err := report.Folder(".", []report.Outcome{one}); err != nil {
+		t.Fatal(err)
+	}
+	for _, in := range []string{dir, "."} {
+		text = textOf(t, in, run.SummaryFile)
+		inert(run.SummaryFile, text, runnerCommand)
+		inert(run.SummaryFile, codeBlock.ReplaceAllString(text, ""), markdownSign)
+	}
+
+	command("report", dir)
+	element := regexp.MustCompile(`<b id`)
+	inert(htmlpage.File, textOf(t, dir, htmlpage.File), element)
+	for _, name := range []string{filepath.Join(dir, run.JUnitFile), run.JUnitFile, "explained/1.svg"} {
+		text = textOf(t, name)
+		inert(name, text, element)
+		for in := xml.NewDecoder(strings.NewReader(text)); ; {
+			if _, err := in.Token(); err == io.EOF {
+				break
+			} else if err != nil {
+				t.Fatalf("%s is not well-formed: %v", name, err)
+			}
+		}
+	}
+
+	for _, format := range []string{"csv", "openmetrics", "edn"} {
+		t.Log(command("export", dir, "--format", format, "--out", "out"))
+	}
+	for _, name := range []string{"runs", "operations", "telemetry", "events", "faults"} {
+		text = textOf(t, "out", name+".csv")
+		rows, err := csv.NewReader(strings.NewReader(text)).ReadAll()
+		if err != nil {
+			t.Fatal(err)
+		}
+		var cells strings.Builder
+		for _, row := range rows {
+			cells.WriteString(strings.Join(row, "\n") + "\n")
+		}
+		inert(name+".csv", cells.String(), regexp.MustCompile(`(?m)^(=|'-\d+$|\s*::)`))
+	}
+	text = textOf(t, "out", res.Run+".openmetrics")
+	inert("OpenMetrics", text, regexp.MustCompile(`(?m)^(\s*::|# heading)`))
+	sample := regexp.MustCompile(`^(# (TYPE|UNIT|HELP) \w+ .*|# EOF|\w+\{(\w+="([^"\\]|\\["\\n])*",?)+\} \S+ \S+)\n$`)
+	for line := range strings.Lines(text) {
+		if !sample.MatchString(line) {
+			t.Errorf("not a line of OpenMetrics: %q", line)
+		}
+	}
+	edn, err := foreign.Read(strings.NewReader(textOf(t, "out", res.Run+".edn")), foreign.Options{})
+	if err != nil || !strings.Contains(edn.Ops[0].Key, "MARK") {
+		t.Fatalf("the EDN history cannot be read back: %v", err)
+	}
+}
+
+// A command that writes to the process's streams directly bypasses the escaping.
+func TestCommandsPrintThroughTheEscapingWriters(t *testing.T) {
+	direct := regexp.MustCompile(`fmt\.Print|\bFprint\w*\(os\.Std|os\.Std(out|err)\.Write|NewEncoder\(os\.Std`)
+	files, _ := filepath.Glob("*.go")
+	if len(files) == 0 {
+		t.Fatal("no source file found")
+	}
+	for _, name := range files {
+		if found := direct.FindString(textOf(t, name)); found != "" && !strings.HasSuffix(name, "_test.go") {
+			t.Errorf("%s has %s: print to stdout, stderr or an output", name, found)
+		}
+	}
+}
