@@ -15,6 +15,9 @@
 // change, as a slow disk's would, unless the new rules say [Rules.Release]. It
 // ends at once when its caller is killed.
 //
+// An armed server also journals what is not durable, so that it can lose power
+// (journal_linux.go).
+//
 // The server must not live in a process that uses files below the mount point.
 // When it dies, callers get ENOTCONN ("transport endpoint is not connected"): a
 // failure of the testbed, never a finding.

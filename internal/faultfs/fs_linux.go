@@ -32,6 +32,7 @@ var (
 	_ fs.NodeLookuper       = (*node)(nil)
 	_ fs.NodeWrapChilder    = (*node)(nil)
 	_ fs.NodeCreater        = (*node)(nil)
+	_ fs.NodeTmpfiler       = (*node)(nil)
 	_ fs.NodeOpendirHandler = (*node)(nil)
 	_ fs.NodeRenamer        = (*node)(nil)
 	_ fs.NodeUnlinker       = (*node)(nil)
@@ -130,7 +131,21 @@ func ofNode(path string) bool { return !strings.HasPrefix(path, Probing) }
 // below is the path of a name in this directory from the root on.
 func (n *node) below(name string) string { return filepath.Join(n.Path(n.Root()), name) }
 
-func (n *node) ino() uint64 { return n.StableAttr().Ino }
+// ino is the inode of the backing file.
+func (n *node) ino() uint64 {
+	if n.IsRoot() {
+		return n.s.rootIno
+	}
+	return n.StableAttr().Ino
+}
+
+// journalOf returns the journal that records a change of a name in this directory; nil for none.
+func (n *node) journalOf(name string) *journal {
+	if n.s.journal == nil || !ofNode(n.below(name)) {
+		return nil
+	}
+	return n.s.journal
+}
 
 // path returns the backing path.
 func (n *node) path() string { return filepath.Join(n.RootData.Path, n.Path(n.Root())) }
@@ -184,7 +199,7 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 			}
 			return child.StableAttr().Ino, 0
 		}
-		if j := n.s.journal; j != nil && !n.has(name) {
+		if j := n.journalOf(name); j != nil && !n.has(name) {
 			errno = j.made(n.ino(), n.below(name), false, create)
 		} else {
 			_, errno = create()
@@ -192,26 +207,53 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 		if errno != 0 {
 			return 0, errno
 		}
-		lf := h.(*fs.LoopbackFile)
-		fd, ok := lf.PassthroughFd()
-		if !ok {
-			return 0, syscall.EBADF
-		}
-		// The caller's umask is in mode already; ours was applied, too.
-		if err := unix.Fchmod(fd, mode&0o7777); err == nil {
-			out.Mode = out.Mode&^0o7777 | mode&0o7777
-		}
-		// A file of our own: go-fuse's may not outlive its finalizer.
-		own, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
-		lf.Release(ctx)
-		if err != nil {
-			return 0, fs.ToErrno(err)
-		}
-		f := child.Operations().(*node).file(os.NewFile(uintptr(own), n.below(name)))
-		f.direct, fh = flags&unix.O_DIRECT != 0, f
-		return 0, 0
+		fh, errno = child.Operations().(*node).adopt(ctx, h, n.below(name), flags, mode, out)
+		return 0, errno
 	})
 	return child, fh, fuseFlags, errno
+}
+
+// Tmpfile is open(2) with O_TMPFILE. The journal hears of the file by its writes and by its link.
+func (n *node) Tmpfile(
+	ctx context.Context, flags, mode uint32, out *fuse.EntryOut,
+) (child *fs.Inode, fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
+	errno = n.s.do(ctx, Open, ofNode(n.below("")), func() (int, syscall.Errno) {
+		var errno syscall.Errno
+		if child, fh, fuseFlags, errno = n.LoopbackNode.Tmpfile(ctx, flags&^unix.O_DIRECT, mode, out); errno != 0 {
+			return 0, errno
+		}
+		fd, _ := fh.(*fs.LoopbackFile).PassthroughFd()
+		if caller, ok := fuse.FromContext(ctx); ok && unix.Fchown(fd, int(caller.Uid), int(caller.Gid)) == nil {
+			out.Owner = caller.Owner
+		}
+		fh, errno = child.Operations().(*node).adopt(ctx, fh, n.below(""), flags, mode, out)
+		return 0, errno
+	})
+	return child, fh, fuseFlags, errno
+}
+
+// adopt replaces go-fuse's handle of a new file by one of ours.
+func (n *node) adopt(
+	ctx context.Context, h fs.FileHandle, path string, flags, mode uint32, out *fuse.EntryOut,
+) (fs.FileHandle, syscall.Errno) {
+	lf := h.(*fs.LoopbackFile)
+	fd, ok := lf.PassthroughFd()
+	if !ok {
+		return nil, syscall.EBADF
+	}
+	// The caller's umask is in mode already; ours was applied, too.
+	if err := unix.Fchmod(fd, mode&0o7777); err == nil {
+		out.Mode = out.Mode&^0o7777 | mode&0o7777
+	}
+	// A file of our own: go-fuse's may not outlive its finalizer.
+	own, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
+	lf.Release(ctx)
+	if err != nil {
+		return nil, fs.ToErrno(err)
+	}
+	f := n.file(os.NewFile(uintptr(own), path))
+	f.direct = flags&unix.O_DIRECT != 0
+	return f, 0
 }
 
 // has reports whether the directory has a name already.
@@ -241,8 +283,8 @@ func (n *node) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHandle, 
 
 func (n *node) Rename(ctx context.Context, name string, to fs.InodeEmbedder, newName string, flags uint32) syscall.Errno {
 	return n.s.do(ctx, Rename, ofNode(n.below(name)), func() (int, syscall.Errno) {
-		if j, into := n.s.journal, to.(*node); j != nil {
-			return 0, j.rename([2]uint64{n.ino(), into.ino()}, n.below(name), into.below(newName), flags)
+		if j, into := n.journalOf(name), to.(*node); j != nil {
+			return 0, fsErrno(j.rename([2]uint64{n.ino(), into.ino()}, n.below(name), into.below(newName), uint(flags)))
 		}
 		return 0, n.LoopbackNode.Rename(ctx, name, to, newName, flags)
 	})
@@ -250,8 +292,8 @@ func (n *node) Rename(ctx context.Context, name string, to fs.InodeEmbedder, new
 
 func (n *node) Unlink(ctx context.Context, name string) syscall.Errno {
 	return n.s.do(ctx, Meta, ofNode(n.below(name)), func() (int, syscall.Errno) {
-		if j := n.s.journal; j != nil {
-			return 0, j.unlink(n.ino(), n.below(name))
+		if j := n.journalOf(name); j != nil {
+			return 0, fsErrno(j.remove(n.ino(), n.below(name)))
 		}
 		return 0, n.LoopbackNode.Unlink(ctx, name)
 	})
@@ -259,8 +301,8 @@ func (n *node) Unlink(ctx context.Context, name string) syscall.Errno {
 
 func (n *node) Rmdir(ctx context.Context, name string) syscall.Errno {
 	return n.s.do(ctx, Meta, ofNode(n.below(name)), func() (int, syscall.Errno) {
-		if j := n.s.journal; j != nil {
-			return 0, j.rmdir(n.ino(), n.below(name))
+		if j := n.journalOf(name); j != nil {
+			return 0, fsErrno(j.remove(n.ino(), n.below(name)))
 		}
 		return 0, n.LoopbackNode.Rmdir(ctx, name)
 	})
@@ -274,10 +316,11 @@ func (n *node) make(name string, isDir bool, f func() (*fs.Inode, syscall.Errno)
 		}
 		return child.StableAttr().Ino, 0
 	}
-	if j := n.s.journal; j != nil {
-		return child, j.made(n.ino(), n.below(name), isDir, made)
+	if j := n.journalOf(name); j != nil {
+		errno = j.made(n.ino(), n.below(name), isDir, made)
+	} else {
+		_, errno = made()
 	}
-	_, errno = made()
 	return child, errno
 }
 
@@ -308,7 +351,17 @@ func (n *node) Mknod(ctx context.Context, name string, mode, dev uint32, out *fu
 func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
 	errno = n.s.do(ctx, Meta, ofNode(n.below(name)), func() (int, syscall.Errno) {
 		var errno syscall.Errno
-		child, errno = n.make(name, false, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Link(ctx, target, name, out) })
+		child, errno = n.make(name, false, func() (*fs.Inode, syscall.Errno) {
+			h, nameless := target.(*node).handle(nil).(*file) // by O_TMPFILE
+			if !nameless {
+				return n.LoopbackNode.Link(ctx, target, name, out)
+			}
+			err := unix.Linkat(unix.AT_FDCWD, procFD(h.fd), int(n.s.root.Fd()), n.below(name), unix.AT_SYMLINK_FOLLOW)
+			if err != nil {
+				return nil, fs.ToErrno(err)
+			}
+			return n.LoopbackNode.Lookup(ctx, name, out)
+		})
 		return 0, errno
 	})
 	return child, errno
@@ -345,8 +398,9 @@ func (n *node) Getattr(ctx context.Context, fh fs.FileHandle, out *fuse.AttrOut)
 }
 
 func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
-	return n.s.do(ctx, Meta, ofNode(n.Path(n.Root())), func() (int, syscall.Errno) {
-		h, open := n.handle(fh).(*file)
+	h, open := n.handle(fh).(*file)
+	own := open && h.own || !open && ofNode(n.Path(n.Root()))
+	return n.s.do(ctx, Meta, own, func() (int, syscall.Errno) {
 		set := func() (int, error) {
 			errno := syscall.Errno(0)
 			if open {
@@ -372,8 +426,10 @@ func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn
 				defer unix.Close(fd)
 				from = procFD(fd)
 			}
-			_, err := j.change(n.ino(), from, int64(size), -1, false, set)
+			_, err := j.change(change{ino: n.ino(), path: from, own: own, off: int64(size), end: -1}, set)
 			return 0, fsErrno(err)
+		} else if j != nil && own {
+			j.touch(n.ino())
 		}
 		_, err := set()
 		return 0, fsErrno(err)
@@ -515,7 +571,7 @@ func (h *file) write(ctx context.Context, off int64, bytes int, f func() (int, e
 		var w int
 		var err error
 		if j := h.n.s.journal; j != nil {
-			w, err = j.change(h.n.ino(), procFD(h.fd), off, off+int64(bytes), true, f)
+			w, err = j.change(h.change(off, off+int64(bytes), true), f)
 		} else {
 			w, err = f()
 		}
@@ -523,6 +579,10 @@ func (h *file) write(ctx context.Context, off int64, bytes int, f func() (int, e
 		return w, fsErrno(err)
 	})
 	return n, errno
+}
+
+func (h *file) change(off, end int64, write bool) change {
+	return change{ino: h.n.ino(), path: procFD(h.fd), own: h.own, off: off, end: end, write: write}
 }
 
 // grow takes what a file needs to have a size from what is free.
@@ -542,22 +602,23 @@ func (s *Server) grow(fd int, size int64) syscall.Errno {
 }
 
 func (h *file) Fsync(ctx context.Context, flags uint32) syscall.Errno {
-	sync := func() syscall.Errno {
-		const dataOnly = 1 // FUSE_FSYNC_FDATASYNC; go-fuse's own loopback ignores it
-		if flags&dataOnly != 0 {
+	dataOnly := flags&1 != 0 // FUSE_FSYNC_FDATASYNC; go-fuse's own loopback ignores it
+	return h.n.sync(ctx, h.own, dataOnly, func() syscall.Errno {
+		if dataOnly {
 			return fs.ToErrno(unix.Fdatasync(h.fd))
 		}
 		return fs.ToErrno(unix.Fsync(h.fd))
-	}
-	return h.n.s.do(ctx, Fsync, h.own, func() (int, syscall.Errno) { return 0, h.n.sync(sync) })
+	})
 }
 
 // sync lets f make the node durable.
-func (n *node) sync(f func() syscall.Errno) syscall.Errno {
-	if j := n.s.journal; j != nil {
-		return j.sync(n.ino(), f)
-	}
-	return f()
+func (n *node) sync(ctx context.Context, own, dataOnly bool, f func() syscall.Errno) syscall.Errno {
+	return n.s.do(ctx, Fsync, own, func() (int, syscall.Errno) {
+		if j := n.s.journal; j != nil {
+			return 0, j.sync(n.ino(), own, dataOnly, f)
+		}
+		return 0, f()
+	})
 }
 
 // Flush is not needed, and after the first ENOSYS not asked for: it comes with
@@ -573,11 +634,14 @@ func (h *file) Allocate(ctx context.Context, off, size uint64, mode uint32) sysc
 		}
 		allocate := func() (int, error) { return 0, unix.Fallocate(h.fd, mode, int64(off), int64(size)) }
 		if j := h.n.s.journal; j != nil {
-			end := int64(off + size)
-			if mode&(unix.FALLOC_FL_COLLAPSE_RANGE|unix.FALLOC_FL_INSERT_RANGE) != 0 {
-				end = -1
+			c := h.change(int64(off), int64(off+size), false)
+			switch {
+			case mode&^unix.FALLOC_FL_KEEP_SIZE == 0: // no byte changes
+				c.off, c.end = 0, 0
+			case mode&(unix.FALLOC_FL_COLLAPSE_RANGE|unix.FALLOC_FL_INSERT_RANGE) != 0:
+				c.end = -1
 			}
-			_, err := j.change(h.n.ino(), procFD(h.fd), int64(off), end, false, allocate)
+			_, err := j.change(c, allocate)
 			return 0, fsErrno(err)
 		}
 		_, err := allocate()
@@ -615,9 +679,7 @@ type dir struct {
 }
 
 func (d *dir) Fsyncdir(ctx context.Context, flags uint32) syscall.Errno {
-	return d.n.s.do(ctx, Fsync, ofNode(d.n.Path(d.n.Root())), func() (int, syscall.Errno) {
-		return 0, d.n.sync(func() syscall.Errno { return d.dirStream.Fsyncdir(ctx, flags) })
-	})
+	return d.n.sync(ctx, ofNode(d.n.below("")), false, func() syscall.Errno { return d.dirStream.Fsyncdir(ctx, flags) })
 }
 
 // Readdirent leaves out what only the journal needs.

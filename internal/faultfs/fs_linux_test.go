@@ -76,6 +76,8 @@ type order struct {
 	Torn    float64
 	Names   bool // of Arm and Lose
 	Collect bool // garbage
+	Syncfs  bool
+	Wait    time.Duration // passes for the journal
 }
 
 type answer struct {
@@ -112,6 +114,14 @@ func serve(backing, point string, passthrough bool) {
 			if err == nil {
 				err = s.Arm(keep)
 			}
+		case o.Syncfs:
+			if errno := s.Syncfs(os.Getppid()); errno != 0 {
+				err = errno
+			}
+		case o.Wait > 0:
+			s.power.Lock()
+			s.journal.epoch = s.journal.epoch.Add(-o.Wait)
+			s.power.Unlock()
 		case o.Rules != nil:
 			err = s.SetRules(*o.Rules)
 		case o.Unmount:

@@ -30,8 +30,8 @@ func TestNamesLast(t *testing.T) {
 		{"and its directory synced", func(d trial) { d.write("a/tmp"); d.rename("a/tmp", "a/old"); d.sync("a") }, []string{"a/old=a/tmp"}, []string{"a/old=a/tmp"}},
 		{"a removal", func(d trial) { d.remove("a/old"); d.write("b/x") }, []string{"b/x"}, []string{"a/old"}},
 		{"and its directory synced", func(d trial) { d.remove("a/old"); d.sync("a") }, nil, nil},
-		{"to another directory, the new one synced", func(d trial) { d.rename("a/old", "b/old"); d.sync("b") }, []string{"b/old=a/old"}, []string{"a/old", "b/old=a/old"}},
-		{"to another directory, the old one synced", func(d trial) { d.rename("a/old", "b/old"); d.sync("a") }, []string{"b/old=a/old"}, nil},
+		{"to another directory, the new one synced", func(d trial) { d.rename("a/old", "b/old"); d.sync("b") }, []string{"b/old=a/old"}, []string{"b/old=a/old"}},
+		{"to another directory, the old one synced", func(d trial) { d.rename("a/old", "b/old"); d.sync("a") }, []string{"b/old=a/old"}, []string{"b/old=a/old"}},
 		{"in a new directory that is synced, but not the one above", func(d trial) { d.mkdir("c"); d.write("c/x"); d.sync("c") }, []string{"a/old", "c/x"}, []string{"a/old"}},
 		{"in a directory renamed since", func(d trial) { d.write("a/new"); d.rename("a", "c"); d.sync("") }, []string{"c/new=a/new", "c/old=a/old"}, []string{"c/old=a/old"}},
 	} {

@@ -2,6 +2,7 @@ package faultfs
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -49,6 +50,7 @@ type Server struct {
 	mu             sync.Mutex                    // SetRules, Unmount
 	done           chan struct{}                 // closed by Unmount
 	root           *os.File                      // backing directory
+	rootIno        uint64                        // its inode
 	tree           fs.InodeEmbedder              // its node
 
 	power   sync.RWMutex // held for reading while the backing files are used
@@ -134,6 +136,11 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 			s.root.Close()
 		}
 	}()
+	var st unix.Stat_t
+	if err := unix.Fstat(int(s.root.Fd()), &st); err != nil {
+		return nil, fmt.Errorf("mount slowfs: %w", err)
+	}
+	s.rootIno = st.Ino
 	root, err := s.newRoot()
 	if err != nil {
 		return nil, fmt.Errorf("mount slowfs: %w", err)
@@ -292,6 +299,31 @@ func (s *Server) Arm(k Keep) error {
 	}
 	s.armed.Store(true)
 	return nil
+}
+
+// Syncfs serves a syncfs(2) or sync(2) of the thread tid, as an operation of the class [Fsync]. The
+// kernel does not pass these calls on to a FUSE server, so the caller has to intercept them.
+// Dirty pages of shared mappings are still in the kernel, and are not covered.
+func (s *Server) Syncfs(tid int) syscall.Errno {
+	// No interrupt comes from the kernel. A wait that counts as interrupted polls for its caller's death.
+	ctx, interrupt := context.WithCancel(fuse.NewContext(context.Background(), &fuse.Caller{Pid: uint32(tid)}))
+	interrupt()
+	return s.do(ctx, Fsync, true, s.syncAll)
+}
+
+// MakeDurable makes everything on the disk durable, whatever rules are active.
+func (s *Server) MakeDurable() error {
+	if _, errno := s.on(s.syncAll); errno != 0 {
+		return fmt.Errorf("sync slowfs: %w", errno)
+	}
+	return nil
+}
+
+func (s *Server) syncAll() (int, syscall.Errno) {
+	if s.journal == nil {
+		return 0, 0
+	}
+	return 0, fsErrno(s.journal.syncAll())
 }
 
 var errPowerless = errors.New("slowfs has lost power")

@@ -1,0 +1,325 @@
+package faultfs
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// An unsynced is a file with bytes that are not durable.
+type unsynced struct {
+	own bool // of the node's own programs
+
+	mu     sync.Mutex
+	fd     int // to read and write
+	closed bool
+	gens   []*generation
+	last   *lastWrite // for a torn write; nil if it is durable
+}
+
+// A generation is a series of changes that become durable together. It ends when an fsync begins,
+// or after [writeBackEvery].
+type generation struct {
+	began     time.Duration
+	size      int64 // of the file before
+	images    []image
+	sealed    bool // an fsync covers it
+	allocated bool // it changed the file's size or blocks, so even an fdatasync commits
+}
+
+// An image is what a part of a file was before; images do not overlap and are
+// in order.
+type image struct {
+	off  int64
+	data []byte
+}
+
+type lastWrite struct {
+	gen      *generation
+	off, end int64
+	before   []byte // from off on, as far as the file went
+	size     int64  // of the file without this write
+}
+
+// A change alters the bytes of a file from off to end, and perhaps its size.
+type change struct {
+	ino      uint64
+	path     string // by which the file can be opened
+	own      bool
+	off, end int64 // a negative end is the file's
+	write    bool  // a write can be torn; a truncate or fallocate cannot
+}
+
+const (
+	sector = 512
+	block  = 4096
+)
+
+// change lets f make a change. For a write, f returns how many bytes it wrote.
+func (j *journal) change(c change, f func() (int, error)) (int, error) {
+	j.tick()
+	u, err := j.file(c)
+	if err != nil {
+		return 0, fmt.Errorf("remember what was there: %w", err)
+	}
+	defer u.mu.Unlock()
+	var st unix.Stat_t
+	if err := unix.Fstat(u.fd, &st); err != nil {
+		return 0, err
+	}
+	if c.end < 0 {
+		c.end = st.Size
+	}
+	if u.own && j.held.Load() > mostHeld {
+		n, err := j.writeBack(u)
+		if err != nil {
+			return 0, err
+		}
+		j.written.Add(uint64(n))
+	}
+	g := u.current(time.Since(j.epoch), st.Size)
+	g.allocated = g.allocated || !c.write || c.end > st.Size
+	held, err := g.save(u.fd, c.off, min(c.end, st.Size, g.size))
+	j.held.Add(held)
+	switch {
+	case err != nil:
+		return 0, err
+	case !j.torn:
+		return f()
+	case !c.write:
+		return u.resize(c, f)
+	}
+	before := make([]byte, max(min(c.end, st.Size)-c.off, 0))
+	if _, err := readFull(u.fd, before, c.off); err != nil {
+		return 0, err
+	}
+	n, err := f()
+	if n > 0 {
+		u.last = &lastWrite{gen: g, off: c.off, end: c.off + int64(n), before: before, size: st.Size}
+	}
+	return n, err
+}
+
+// file returns the record of a file, locked.
+func (j *journal) file(c change) (*unsynced, error) {
+	for {
+		j.mu.Lock()
+		u := j.files[c.ino]
+		if u == nil {
+			fd, err := unix.Open(c.path, unix.O_RDWR|unix.O_CLOEXEC, 0)
+			if err != nil {
+				j.mu.Unlock()
+				return nil, err
+			}
+			u = &unsynced{fd: fd, own: c.own}
+			j.files[c.ino] = u
+		}
+		j.mu.Unlock()
+		u.mu.Lock()
+		if !u.closed {
+			return u, nil
+		}
+		u.mu.Unlock()
+	}
+}
+
+// release forgets a file. The caller holds j and the file.
+func (j *journal) release(ino uint64, u *unsynced) {
+	j.drop(u, len(u.gens))
+	u.closed = true
+	unix.Close(u.fd)
+	delete(j.files, ino)
+}
+
+// writeBack makes a file durable and returns the bytes that this frees. The caller holds the file.
+func (j *journal) writeBack(u *unsynced) (freed int64, err error) {
+	if len(u.gens) == 0 {
+		return 0, nil
+	}
+	if err := unix.Fdatasync(u.fd); err != nil {
+		return 0, err
+	}
+	return j.drop(u, len(u.gens)), nil
+}
+
+// drop forgets the oldest n generations and returns their bytes. The caller holds the file.
+func (j *journal) drop(u *unsynced, n int) (freed int64) {
+	for _, g := range u.gens[:n] {
+		for _, m := range g.images {
+			freed += int64(len(m.data))
+		}
+		if u.last != nil && u.last.gen == g {
+			u.last = nil
+		}
+	}
+	j.held.Add(-freed)
+	u.gens = slices.Delete(u.gens, 0, n)
+	return freed
+}
+
+// waits is how many files of the node's own have a last write that is not durable.
+func (j *journal) waits() (n int) {
+	j.tick()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, u := range j.files {
+		u.mu.Lock()
+		if u.own && u.last != nil {
+			n++
+		}
+		u.mu.Unlock()
+	}
+	return n
+}
+
+// current returns the generation that a change belongs to now.
+func (u *unsynced) current(now time.Duration, size int64) *generation {
+	n := len(u.gens)
+	// A probe's generations never expire, so they end only with an fsync.
+	if n == 0 || u.gens[n-1].sealed || u.own && now-u.gens[n-1].began >= writeBackEvery {
+		u.gens = append(u.gens, &generation{began: now, size: size})
+	}
+	return u.gens[len(u.gens)-1]
+}
+
+// seal ends the newest generation for an fsync and returns it; nil if the file is durable.
+func (u *unsynced) seal() (newest *generation, allocated bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, g := range u.gens {
+		g.sealed, newest, allocated = true, g, allocated || g.allocated
+	}
+	return newest, allocated
+}
+
+// nameless reports whether the file is in no directory, not even the Trash.
+func (u *unsynced) nameless() bool {
+	var st unix.Stat_t
+	return unix.Fstat(u.fd, &st) == nil && st.Nlink == 0
+}
+
+// resize lets f truncate or allocate. That survives a torn write, so the last write can still be
+// torn only if f leaves its bytes alone, and then not by cutting the file below its new size.
+func (u *unsynced) resize(c change, f func() (int, error)) (int, error) {
+	n, err := f()
+	var st unix.Stat_t
+	switch w := u.last; {
+	case w == nil || err != nil:
+	case c.off < w.end && c.end > w.off, unix.Fstat(u.fd, &st) != nil, st.Size < w.end:
+		u.last = nil
+	default:
+		w.size = st.Size
+	}
+	return n, err
+}
+
+// lose takes all generations back.
+func (u *unsynced) lose() (lost int64, err error) {
+	var st unix.Stat_t
+	if err := unix.Fstat(u.fd, &st); err != nil {
+		return 0, err
+	}
+	for _, g := range slices.Backward(u.gens) {
+		if err := unix.Ftruncate(u.fd, g.size); err != nil {
+			return lost, err
+		}
+		for _, m := range g.images {
+			if err := writeFull(u.fd, m.data, m.off); err != nil {
+				return lost, err
+			}
+			lost += int64(len(m.data))
+		}
+	}
+	return lost + max(st.Size-u.gens[0].size, 0), unix.Fsync(u.fd)
+}
+
+// tear takes back the end of the last write: a share of it survives, up to a sector's boundary.
+func (u *unsynced) tear(share float64) (lost int64, err error) {
+	w := u.last
+	cut, size := max((w.off+int64(share*float64(w.end-w.off)))/sector*sector, w.off), w.size
+	if cut > w.off {
+		size = max(size, cut)
+	}
+	old := make([]byte, w.end-w.off) // zeros beyond the file's former end
+	copy(old, w.before)
+	return w.end - cut, errors.Join(writeFull(u.fd, old[cut-w.off:], cut), unix.Ftruncate(u.fd, size), unix.Fsync(u.fd))
+}
+
+// save keeps what is from off to end, as far as it is not kept yet.
+func (g *generation) save(fd int, off, end int64) (held int64, err error) {
+	for off < end {
+		i, _ := slices.BinarySearchFunc(g.images, off, func(m image, off int64) int {
+			if m.off+int64(len(m.data)) <= off {
+				return -1
+			}
+			return 1
+		})
+		// images[i] is the first that ends after off.
+		to := end
+		if i < len(g.images) {
+			if g.images[i].off <= off {
+				off = g.images[i].off + int64(len(g.images[i].data))
+				continue
+			}
+			to = min(end, g.images[i].off)
+		}
+		data := make([]byte, to-off)
+		if _, err := readFull(fd, data, off); err != nil {
+			return held, err
+		}
+		g.allocated = g.allocated || hasHole(data, off)
+		g.images = slices.Insert(g.images, i, image{off, data})
+		held += int64(len(data))
+		off = to
+	}
+	return held, nil
+}
+
+// hasHole reports whether data from an offset has only zeros in one of its blocks. Such a block
+// may be a hole or preallocated, and writing to it then changes the file's extents.
+func hasHole(data []byte, off int64) bool {
+	for len(data) > 0 {
+		n := min(block-int(off%block), len(data))
+		if len(bytes.TrimLeft(data[:n], "\x00")) == 0 {
+			return true
+		}
+		data, off = data[n:], 0
+	}
+	return false
+}
+
+func readFull(fd int, b []byte, off int64) (n int, err error) {
+	for n < len(b) {
+		m, err := unix.Pread(fd, b[n:], off+int64(n))
+		if errors.Is(err, unix.EINTR) {
+			continue
+		}
+		if err != nil {
+			return n, err
+		}
+		if m == 0 { // a hole's end
+			return n, nil
+		}
+		n += m
+	}
+	return n, nil
+}
+
+func writeFull(fd int, b []byte, off int64) error {
+	for len(b) > 0 {
+		n, err := unix.Pwrite(fd, b, off)
+		if errors.Is(err, unix.EINTR) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		b, off = b[n:], off+int64(n)
+	}
+	return nil
+}

@@ -1,0 +1,212 @@
+package faultfs
+
+import (
+	"bytes"
+	"errors"
+	"flag"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/internal/needs"
+	"brownout/internal/sys/dm"
+)
+
+var (
+	powerSeeds = flag.Uint64("power.seeds", 40, "number of random sequences in TestPowerLossAgainstAKernel")
+	powerFS    = flag.String("power.fs", "ext4", "file system to compare slowfs with: ext4 or xfs")
+)
+
+// TestPowerLossAgainstAKernel makes the same random calls on slowfs, with both models, and on a
+// kernel's file system, and cuts the power of each. On all three, everything survives that POSIX calls
+// durable. The default model leaves exactly what the fault reference says, and takes back no name
+// that the kernel keeps, except after an fsync of an unchanged directory: xfs does not commit then.
+func TestPowerLossAgainstAKernel(t *testing.T) {
+	kernel := mountKernelFS(t, *powerFS)
+	ordered, strict := mountFor(t, ""), mountFor(t, "")
+	ordered.order(order{Arm: true})
+	strict.order(order{Arm: true, Names: true})
+	var same, more, less, lostNames, strictOnly int
+	for seed := range *powerSeeds {
+		dir := fmt.Sprint("s", seed)
+		fail := func(m *model, format string, a ...any) {
+			t.Helper()
+			t.Fatalf("seed %d: %s\nafter %s", seed, fmt.Sprintf(format, a...), m)
+		}
+		check := func(on string, m *model) map[string]object {
+			t.Helper()
+			left := objects(t, m.dir)
+			if err := m.survives(left, "", m.history[0][""]); err != nil {
+				fail(m, "%s broke POSIX: %v", on, err)
+			}
+			m.must(os.RemoveAll(m.dir))
+			return left
+		}
+
+		m := newModel(t, seed, ordered.path(dir), func() { ordered.order(order{Syncfs: true}) })
+		lostNames += ordered.lose(-1).Names
+		left := check("the default model", m)
+		want := m.history[m.commit]
+		if !want.matches(left) {
+			fail(m, "the default model left %v, want %v", slices.Sorted(maps.Keys(left)), slices.Sorted(maps.Keys(want)))
+		}
+		for p, in := range want {
+			if !bytes.Equal(left[p].data, in.durable) {
+				fail(m, "%s differs from its last fsync at byte %d", p, differ(left[p].data, in.durable))
+			}
+		}
+
+		m = newModel(t, seed, strict.path(dir), func() { strict.order(order{Syncfs: true}) })
+		loss := strict.ask(order{Lose: true, Torn: -1, Names: true}).Loss
+		strictOnly += len(loss.StrictOnly)
+		if left = check("the strict model", m); len(loss.StrictOnly) == 0 && !want.matches(left) {
+			fail(m, "the strict model left other names than the default model, and did not report them")
+		}
+
+		m = newModel(t, seed, filepath.Join(kernel.at, dir), kernel.syncfs)
+		kernel.lose()
+		left = check(*powerFS, m)
+		isLeft := func(n names) bool { return n.matches(left) }
+		switch {
+		case isLeft(want):
+			same++
+		case slices.ContainsFunc(m.history[:m.commit], isLeft):
+			less++
+		case *powerFS == "ext4" && m.forced > m.commit && isLeft(m.history[m.forced]):
+			more++
+		default:
+			fail(m, "%s kept names that the default model takes back: %v", *powerFS, slices.Sorted(maps.Keys(left)))
+		}
+	}
+	t.Logf("%s left the same names as the default model %d times, later ones %d times, earlier ones %d times",
+		*powerFS, same, more, less)
+	if lostNames == 0 || strictOnly == 0 {
+		t.Errorf("the default model lost %d names, the strict one %d more: too few to test", lostNames, strictOnly)
+	}
+}
+
+// An object is what a path leads to after a power loss.
+type object struct {
+	dir  bool
+	link string
+	data []byte
+}
+
+func objects(t *testing.T, root string) map[string]object {
+	t.Helper()
+	all := map[string]object{}
+	if err := filepath.WalkDir(root, func(p string, e fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		o := object{dir: e.IsDir()}
+		if e.Type() == fs.ModeSymlink {
+			o.link, err = os.Readlink(p)
+		} else if !o.dir {
+			o.data, err = os.ReadFile(p)
+		}
+		all[p[min(len(root)+1, len(p)):]] = o
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+func (n names) matches(left map[string]object) bool {
+	return maps.EqualFunc(n, left, func(in *inode, o object) bool { return in.dir == o.dir && in.link == o.link })
+}
+
+// survives checks what POSIX guarantees at a path and below: synced entries and bytes that were
+// not changed afterwards.
+func (m *model) survives(left map[string]object, p string, in *inode) error {
+	o, ok := left[p]
+	if !ok || o.dir != in.dir || o.link != in.link {
+		return fmt.Errorf("%s is gone or replaced", p)
+	}
+	for at, b := range in.posix {
+		if b != 0 && (at >= len(o.data) || o.data[at] != b) {
+			return fmt.Errorf("%s lost its synced byte %d", p, at)
+		}
+	}
+	for name, child := range in.synced {
+		if err := m.survives(left, path.Join(p, name), child); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// A kernelFS is a kernel's file system on a loop device.
+type kernelFS struct {
+	t        *testing.T
+	dev      *dm.Loop
+	kind, at string
+}
+
+func mountKernelFS(t *testing.T, kind string) *kernelFS {
+	t.Helper()
+	mkfs := ""
+	needs.Host(t, needs.Root, needs.Need{Name: "loop", Check: func() string {
+		_, err := os.Stat("/dev/loop-control")
+		for _, name := range []string{"mkfs." + kind, "/usr/sbin/mkfs." + kind} {
+			if _, missing := exec.LookPath(name); missing == nil && err == nil {
+				mkfs = name
+				return ""
+			}
+		}
+		return "no loop devices, or no mkfs." + kind
+	}})
+	image := filepath.Join(t.TempDir(), "image")
+	if err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, 512<<20)); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.Command(mkfs, "-q", image).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v: %s", mkfs, err, out)
+	}
+	dev, err := dm.Attach(image)
+	needs.Supported(t, err)
+	k := &kernelFS{t, dev, kind, t.TempDir()}
+	t.Cleanup(func() {
+		_ = unix.Unmount(k.at, unix.MNT_DETACH)
+		dev.Close()
+	})
+	k.mount()
+	return k
+}
+
+func (k *kernelFS) must(err error) {
+	k.t.Helper()
+	if err != nil {
+		k.t.Fatal(err)
+	}
+}
+
+func (k *kernelFS) mount() {
+	options := map[string]string{"ext4": "commit=600"} // no timer decides the result
+	k.must(unix.Mount(k.dev.Source(), k.at, k.kind, unix.MS_NOATIME, options[k.kind]))
+}
+
+func (k *kernelFS) on(f func(fd int) error) {
+	dir, err := os.Open(k.at)
+	k.must(err)
+	k.must(errors.Join(f(int(dir.Fd())), dir.Close()))
+}
+
+func (k *kernelFS) syncfs() { k.on(unix.Syncfs) }
+
+// lose shuts the file system down without flushing its journal, and mounts it again.
+func (k *kernelFS) lose() {
+	const shutdown, noLogFlush = 0x8004587d, 2
+	k.on(func(fd int) error { return unix.IoctlSetPointerInt(fd, shutdown, noLogFlush) })
+	k.must(unix.Unmount(k.at, 0))
+	k.mount()
+}

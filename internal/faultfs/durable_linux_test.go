@@ -1,0 +1,229 @@
+package faultfs
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"golang.org/x/sys/unix"
+)
+
+// with opens a file of the trial for f.
+func (d trial) with(name string, flags int, f func(fd int) error) {
+	d.t.Helper()
+	fd, err := unix.Open(d.at(name), flags|unix.O_CLOEXEC, 0o644)
+	d.must(err)
+	d.must(errors.Join(f(fd), unix.Close(fd)))
+}
+
+// newTrial makes a durable directory with the files a/old and b/log.
+func newTrial(t *testing.T, m *mounted, name string) trial {
+	t.Helper()
+	d := trial{t, m.path(name)}
+	for _, dir := range []string{"", "a", "b"} {
+		d.mkdir(dir)
+	}
+	d.write("a/old")
+	d.write("b/log")
+	m.order(order{Syncfs: true})
+	return d
+}
+
+// TestWaysToDurability: which calls make a write or a rename survive in the default model.
+func TestWaysToDurability(t *testing.T) {
+	m := mountFor(t, "")
+	m.order(order{Arm: true})
+	const rw = unix.O_RDWR
+	write := func(fd int) error { return writeFull(fd, []byte("fresh"), 0) }
+	then := func(f func(int) error) func(int) error {
+		return func(fd int) error { return errors.Join(write(fd), f(fd)) }
+	}
+	mapped := func(flags int) func(int) error {
+		return func(fd int) error {
+			b, err := unix.Mmap(fd, 0, 5, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+			if err != nil {
+				return err
+			}
+			copy(b, "fresh")
+			return errors.Join(unix.Msync(b, flags), unix.Munmap(b))
+		}
+	}
+	copied := func(d trial, f func(int) error) {
+		d.with("b/log", unix.O_RDONLY, func(from int) error {
+			d.with("a/old", rw, func(to int) error {
+				return errors.Join(second(unix.CopyFileRange(from, nil, to, nil, 5, 0)), f(to))
+			})
+			return nil
+		})
+	}
+	none := func(int) error { return nil }
+	probe := func(d trial) {
+		f := create(d.t, m.path(Probing+"-1"))
+		d.must(errors.Join(second(f.WriteString("probe")), f.Sync(), os.Remove(f.Name())))
+	}
+	wait := func(s time.Duration) { m.order(order{Wait: s * time.Second}) }
+	const lost, kept, renamed = "a/old", "a/old=fresh", "a/new=a/old"
+	for i, tt := range []struct {
+		name, want string
+		do         func(d trial)
+	}{
+		{"write", lost, func(d trial) { d.with("a/old", rw, write) }},
+		{"fdatasync", kept, func(d trial) { d.with("a/old", rw, then(unix.Fdatasync)) }},
+		{"O_SYNC", kept, func(d trial) { d.with("a/old", rw|unix.O_SYNC, write) }},
+		{"O_DSYNC", kept, func(d trial) { d.with("a/old", rw|unix.O_DSYNC, write) }},
+		{"O_DIRECT", lost, func(d trial) { d.with("a/old", rw|unix.O_DIRECT, write) }},
+		{"O_DIRECT and O_DSYNC", kept, func(d trial) { d.with("a/old", rw|unix.O_DIRECT|unix.O_DSYNC, write) }},
+		{"RWF_DSYNC", kept, func(d trial) {
+			d.with("a/old", rw, func(fd int) error {
+				return second(unix.Pwritev2(fd, [][]byte{[]byte("fresh")}, 0, unix.RWF_DSYNC))
+			})
+		}},
+		{"MS_SYNC", kept, func(d trial) { d.with("a/old", rw, mapped(unix.MS_SYNC)) }},
+		{"MS_ASYNC", lost, func(d trial) { d.with("a/old", rw, mapped(unix.MS_ASYNC)) }},
+		{"sync_file_range", lost, func(d trial) {
+			d.with("a/old", rw, then(func(fd int) error {
+				return unix.SyncFileRange(fd, 0, 0, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT)
+			}))
+		}},
+		{"fsync of another descriptor", kept, func(d trial) { d.with("a/old", rw, write); d.sync("a/old") }},
+		{"fsync of a hard link", kept, func(d trial) {
+			d.with("a/old", rw, write)
+			d.must(os.Link(d.at("a/old"), d.at("b/link")))
+			d.sync("b/link")
+			d.remove("b/link")
+			d.sync("b")
+		}},
+		{"fsync of the directory", lost, func(d trial) { d.with("a/old", rw, write); d.sync("a") }},
+		{"copy_file_range", lost, func(d trial) { copied(d, none) }},
+		{"copy_file_range, fsync", "a/old=b/log", func(d trial) { copied(d, unix.Fsync) }},
+		{"O_TRUNC", lost, func(d trial) { d.with("a/old", rw|unix.O_TRUNC, none) }},
+		{"syncfs", kept, func(d trial) { d.with("a/old", rw, write); m.order(order{Syncfs: true}) }},
+		{"write, 15 s", lost, func(d trial) { d.with("a/old", rw, write); wait(15) }},
+		{"write, 35 s", kept, func(d trial) { d.with("a/old", rw, write); wait(35) }},
+		{"write, 20 s, write, 15 s", kept, func(d trial) {
+			d.with("a/old", rw, write)
+			wait(20)
+			d.with("a/old", rw, func(fd int) error { return writeFull(fd, []byte("later"), 2) })
+			wait(15)
+		}},
+		{"rename, 15 s", lost, func(d trial) { d.rename("a/old", "a/new"); wait(15) }},
+		{"rename, 30 s", renamed, func(d trial) { d.rename("a/old", "a/new"); wait(30) }},
+		{"rename, fsync of an unchanged file", lost, func(d trial) { d.rename("a/old", "a/new"); d.sync("b/log") }},
+		{"rename, fsync of another file", renamed, func(d trial) { d.rename("a/old", "a/new"); d.write("b/log") }},
+		{"rename, chmod and fsync of another file", renamed, func(d trial) {
+			d.rename("a/old", "a/new")
+			d.must(os.Chmod(d.at("b/log"), 0o600))
+			d.sync("b/log")
+		}},
+		{"rename, fdatasync of an overwrite", lost, func(d trial) {
+			d.rename("a/old", "a/new")
+			d.with("b/log", rw|unix.O_DSYNC, func(fd int) error { return writeFull(fd, []byte("b/log"), 0) })
+		}},
+		{"rename, a probe", lost, func(d trial) { d.rename("a/old", "a/new"); probe(d) }},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			d := newTrial(t, m, fmt.Sprint("t", i))
+			tt.do(d)
+			m.lose(-1)
+			if diff := cmp.Diff([]string{tt.want, "b/log"}, d.files()); diff != "" {
+				t.Error(diff)
+			}
+		})
+	}
+}
+
+// TestStrictModelReportsWhatOnlyItTakes also has the cases in which a name could end up nowhere.
+func TestStrictModelReportsWhatOnlyItTakes(t *testing.T) {
+	m := mountFor(t, "")
+	m.order(order{Arm: true, Names: true})
+	for i, tt := range []struct {
+		name       string
+		do         func(d trial)
+		left, only string
+		common     int
+	}{
+		{"a synced file", func(d trial) { d.write("a/new") }, "a/old", "a/new", 0},
+		{"an old rename", func(d trial) {
+			d.rename("a/old", "a/new")
+			m.order(order{Wait: time.Hour})
+		}, "a/old", "a/new a/old", 0},
+		{"a recent rename", func(d trial) { d.rename("a/old", "a/new") }, "a/old", "", 2},
+		{"a file that came and went", func(d trial) {
+			d.write("a/tmp")
+			d.remove("a/tmp")
+			d.write("b/log")
+		}, "a/old", "", 0},
+		{"syncfs", func(d trial) { d.write("a/new"); m.order(order{Syncfs: true}) }, "a/new a/old", "", 0},
+		{"into a new directory, the old one synced", func(d trial) {
+			d.mkdir("c")
+			d.rename("a/old", "c/old")
+			d.sync("a")
+		}, "c/old=a/old", "", 0},
+		{"into a new directory, that one synced", func(d trial) {
+			d.mkdir("c")
+			d.rename("a/old", "c/old")
+			d.sync("c")
+		}, "a/old", "a/old c c/old", 0},
+		{"linked elsewhere, then removed", func(d trial) {
+			d.must(os.Link(d.at("a/old"), d.at("old")))
+			d.remove("a/old")
+			d.sync("a")
+		}, "old=a/old", "", 0},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			dir := fmt.Sprint("t", i)
+			d := newTrial(t, m, dir)
+			tt.do(d)
+			loss := m.ask(order{Lose: true, Torn: -1, Names: true}).Loss
+			left := strings.Join(slices.DeleteFunc(d.files(), func(f string) bool { return f == "b/log" }), " ")
+			only := strings.ReplaceAll(strings.Join(loss.StrictOnly, " "), dir+"/", "")
+			if left != tt.left || only != tt.only || loss.Default != tt.common {
+				t.Errorf("left %q, strict only %q, default %d; want %q, %q, %d",
+					left, only, loss.Default, tt.left, tt.only, tt.common)
+			}
+		})
+	}
+}
+
+// TestTornWriteSparesOtherBytes: 4096 synced bytes, an append of 4096, then another change.
+func TestTornWriteSparesOtherBytes(t *testing.T) {
+	m := mountFor(t, "")
+	m.order(order{Arm: true})
+	old, fresh := strings.Repeat("o", 4096), strings.Repeat("n", 4096)
+	zeros := func(n int) string { return string(make([]byte, n)) }
+	for i, tt := range []struct {
+		name string
+		do   func(f *os.File) error
+		want string
+	}{
+		{"nothing", func(*os.File) error { return nil }, old + fresh[:2048]},
+		{"truncate to 0", func(f *os.File) error { return f.Truncate(0) }, ""},
+		{"truncate into the synced bytes", func(f *os.File) error { return f.Truncate(1000) }, old[:1000]},
+		{"truncate into the write", func(f *os.File) error { return f.Truncate(5000) }, old + fresh[:904]},
+		{"extend", func(f *os.File) error { return f.Truncate(9000) }, old + fresh[:2048] + zeros(9000-6144)},
+		{"fallocate", func(f *os.File) error {
+			return unix.Fallocate(int(f.Fd()), 0, 0, 9000)
+		}, old + fresh[:2048] + zeros(9000-6144)},
+		{"fsync, extend", func(f *os.File) error {
+			return errors.Join(f.Sync(), f.Truncate(9000))
+		}, old + fresh + zeros(9000-8192)},
+		{"syncfs", func(*os.File) error { m.order(order{Syncfs: true}); return nil }, old + fresh},
+		{"35 s", func(*os.File) error { m.order(order{Wait: 35 * time.Second}); return nil }, old + fresh},
+	} {
+		f := create(t, m.path(fmt.Sprint("f", i)))
+		if err := errors.Join(second(f.WriteString(old)), f.Sync(), second(f.WriteString(fresh)), tt.do(f)); err != nil {
+			t.Fatalf("%s: %v", tt.name, err)
+		}
+		m.lose(0.5)
+		if got, err := os.ReadFile(f.Name()); err != nil || !bytes.Equal(got, []byte(tt.want)) {
+			t.Errorf("%s: %v: %d bytes, want %d; first difference at %d",
+				tt.name, err, len(got), len(tt.want), differ(got, []byte(tt.want)))
+		}
+	}
+}

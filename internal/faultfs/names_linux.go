@@ -1,0 +1,349 @@
+package faultfs
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"sort"
+	"strconv"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Trash is the directory, in the one below slowfs, that holds what was removed
+// or replaced and may have to come back.
+const Trash = ".slowfs-undo"
+
+// A naming is a system call that changed names and is not durable. It survives whole or not at all.
+type naming struct {
+	seq      uint64
+	at       time.Duration
+	edits    []edit // of a rename: the old name, then the new one
+	exchange bool   // RENAME_EXCHANGE
+	mkdir    bool
+	movesDir bool   // a directory got another parent
+	trash    string // where the inode is that the last edit removed or replaced; "" for none
+	bytes    int64  // that it takes there
+	lasts    bool   // durable in the strict model
+}
+
+// An edit is the change of one directory entry from one inode to another; 0 is none.
+type edit struct {
+	entry
+	path          string // below the root, at that time
+	before, after uint64
+	synced        bool // its directory was, since
+}
+
+// An entry is a name in a directory. It has the directory's inode, not its path, which may change.
+type entry struct {
+	dir  uint64
+	name string
+}
+
+func newEdit(dir uint64, name string, before, after uint64) edit {
+	return edit{entry: entry{dir, path.Base(name)}, path: name, before: before, after: after}
+}
+
+// Each of made, remove and rename makes a change and notes how to take it back. Paths are below the root.
+
+// made notes that f gave a new name to an inode.
+func (j *journal) made(dir uint64, name string, mkdir bool, f func() (ino uint64, errno syscall.Errno)) syscall.Errno {
+	j.tick()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	ino, errno := f()
+	if errno == 0 {
+		j.note(&naming{edits: []edit{newEdit(dir, name, 0, ino)}, mkdir: mkdir})
+	}
+	return errno
+}
+
+// remove is unlink or rmdir; the kernel has checked that the call fits the type.
+func (j *journal) remove(dir uint64, name string) error {
+	j.tick()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	var st unix.Stat_t
+	if err := unix.Fstatat(j.root, name, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+		return err
+	}
+	o := &naming{edits: []edit{newEdit(dir, name, st.Ino, 0)}}
+	if err := j.moveAside(o, name, &st); err != nil {
+		return err
+	}
+	j.note(o)
+	return nil
+}
+
+// rename is renameat2(2); dirs are the inodes of the old and the new directory.
+func (j *journal) rename(dirs [2]uint64, from, to string, flags uint) error {
+	j.tick()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	var what, there unix.Stat_t
+	if err := unix.Fstatat(j.root, from, &what, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+		return err
+	}
+	if err := unix.Fstatat(j.root, to, &there, unix.AT_SYMLINK_NOFOLLOW); err != nil && !errors.Is(err, unix.ENOENT) {
+		return err
+	}
+	o := &naming{
+		edits:    []edit{newEdit(dirs[0], from, what.Ino, 0), newEdit(dirs[1], to, there.Ino, what.Ino)},
+		exchange: flags&unix.RENAME_EXCHANGE != 0,
+		movesDir: dirs[0] != dirs[1] && (isDir(&what) || isDir(&there)),
+	}
+	var err error
+	switch {
+	case flags&unix.RENAME_WHITEOUT != 0:
+		return unix.EINVAL
+	case there.Ino == what.Ino: // two names of one file: nothing happens
+		return unix.Renameat2(j.root, from, j.root, to, flags)
+	case o.exchange:
+		o.edits[0].after = there.Ino
+	case there.Ino == 0, flags&unix.RENAME_NOREPLACE != 0:
+	case isDir(&there):
+		err = j.moveAside(o, to, &there)
+	default: // by a link, so that the name is never missing
+		j.aside(o, &there)
+		err = unix.Linkat(j.root, to, j.root, o.trash, 0)
+	}
+	if err != nil {
+		return err
+	}
+	if err := unix.Renameat2(j.root, from, j.root, to, flags); err != nil {
+		if o.trash != "" && isDir(&there) {
+			_ = unix.Renameat(j.root, o.trash, j.root, to)
+		} else if o.trash != "" {
+			_ = unix.Unlinkat(j.root, o.trash, 0)
+		}
+		return err
+	}
+	j.note(o)
+	return nil
+}
+
+func isDir(st *unix.Stat_t) bool { return st.Mode&unix.S_IFMT == unix.S_IFDIR }
+
+// aside chooses the place in the Trash for what a change removes.
+func (j *journal) aside(o *naming, st *unix.Stat_t) {
+	j.asides++
+	o.trash, o.bytes = path.Join(Trash, strconv.FormatUint(j.asides, 10)), st.Blocks*sector
+}
+
+// moveAside moves a file or an empty directory to the Trash. Its inode thus stays in use, and
+// identifies the same thing for as long as the journal refers to it.
+func (j *journal) moveAside(o *naming, name string, st *unix.Stat_t) error {
+	if isDir(st) {
+		d, err := os.Open(j.path(name))
+		if err != nil {
+			return err
+		}
+		defer d.Close()
+		if _, err := d.Readdirnames(1); err == nil {
+			return unix.ENOTEMPTY
+		} else if !errors.Is(err, io.EOF) {
+			return err
+		}
+	}
+	j.aside(o, st)
+	return unix.Renameat(j.root, name, j.root, o.trash)
+}
+
+// note appends a change. The caller holds j, as for all that follows.
+func (j *journal) note(o *naming) {
+	j.seq++
+	o.seq, o.at = j.seq, time.Since(j.epoch)
+	for _, e := range o.edits {
+		j.touched[e.dir], j.touched[e.before], j.touched[e.after] = o.seq, o.seq, o.seq
+	}
+	j.trashed += o.bytes
+	j.names = append(j.names, o)
+}
+
+// upTo is the number of changes up to seq.
+func (j *journal) upTo(seq uint64) int {
+	return sort.Search(len(j.names), func(i int) bool { return j.names[i].seq > seq })
+}
+
+// settle makes the changes up to seq durable in both models.
+func (j *journal) settle(seq uint64) {
+	n := j.upTo(seq)
+	for _, o := range j.names[:n] {
+		j.forget(o)
+	}
+	clear(j.names[:n])
+	j.names = j.names[n:]
+}
+
+// forget frees what undoing a change would have needed.
+func (j *journal) forget(o *naming) {
+	if o.trash == "" {
+		return
+	}
+	j.trashed -= o.bytes
+	_ = os.Remove(j.path(o.trash)) // else it goes with the Trash
+	ino := o.edits[len(o.edits)-1].before
+	if u := j.files[ino]; u != nil {
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		if u.nameless() {
+			j.release(ino, u)
+		}
+	}
+}
+
+// syncedDir is the strict model: a change is durable when a directory that it changed was synced
+// afterwards, and that directory's own creation is durable. The earlier changes that it builds on
+// are durable with it. What survives is thus always the result of some of the calls, in their order.
+func (j *journal) syncedDir(dir, seq uint64) {
+	again := false
+	for _, o := range j.names[:j.upTo(seq)] {
+		for i := range o.edits {
+			if e := &o.edits[i]; e.dir == dir && !e.synced {
+				e.synced, again = true, true
+			}
+		}
+	}
+	for again { // a mkdir that lasts lets the synced changes in that directory last
+		again = false
+		unborn, needed := map[uint64]bool{}, prerequisites{}
+		for _, o := range j.names {
+			if o.mkdir {
+				unborn[o.edits[0].after] = true
+			}
+		}
+		for _, o := range slices.Backward(j.names) {
+			o.lasts = needed.has(o) || slices.ContainsFunc(o.edits, func(e edit) bool { return e.synced && !unborn[e.dir] })
+			if o.lasts {
+				needed.add(o)
+				j.forget(o)
+				again = again || o.mkdir
+			}
+		}
+		j.names = slices.DeleteFunc(j.names, func(o *naming) bool { return o.lasts })
+	}
+}
+
+// prerequisites are the earlier changes that durable ones build on: those of an entry, and those of the
+// kinds below, which no file can have as its name.
+type prerequisites map[entry]bool
+
+const (
+	namesOf   = "."  // all that gave the inode a name or took one
+	mkdirOf   = ".." // the creation of the directory
+	changesIn = "/"  // all in the directory, which is removed
+	dirMoves  = ""   // all moves of directories: undoing one alone could make a cycle
+)
+
+func (n prerequisites) add(o *naming) {
+	for _, e := range o.edits {
+		n[e.entry], n[entry{e.dir, mkdirOf}] = true, true
+		n[entry{e.before, namesOf}], n[entry{e.after, namesOf}] = true, true
+	}
+	delete(n, entry{0, namesOf})
+	if o.trash != "" {
+		n[entry{o.edits[len(o.edits)-1].before, changesIn}] = true
+	}
+	if o.movesDir {
+		n[entry{0, dirMoves}] = true
+	}
+}
+
+func (n prerequisites) has(o *naming) bool {
+	return o.movesDir && n[entry{0, dirMoves}] || slices.ContainsFunc(o.edits, func(e edit) bool {
+		return n[e.entry] || n[entry{e.dir, changesIn}] || o.mkdir && n[entry{e.after, mkdirOf}] ||
+			n[entry{e.before, namesOf}] || n[entry{e.after, namesOf}]
+	})
+}
+
+// changed returns the paths of the entries that differ before and after a series of changes.
+func changed(series []*naming) (paths []string) {
+	net := map[entry]edit{}
+	for _, o := range series {
+		for _, e := range o.edits {
+			if first, ok := net[e.entry]; ok {
+				e.before = first.before
+			}
+			net[e.entry] = e
+		}
+	}
+	for _, e := range net {
+		if e.before != e.after {
+			paths = append(paths, e.path)
+		}
+	}
+	slices.Sort(paths)
+	return paths
+}
+
+// undo takes changes back, the latest first.
+func (j *journal) undo(series []*naming) error {
+	dirs, err := j.openDirs(series)
+	defer func() {
+		for _, fd := range dirs {
+			unix.Close(fd)
+		}
+	}()
+	if err != nil {
+		return fmt.Errorf("find the directories of unsynced names: %w", err)
+	}
+	for _, o := range slices.Backward(series) {
+		first, last := o.edits[0], o.edits[len(o.edits)-1]
+		switch {
+		case o.exchange:
+			err = unix.Renameat2(dirs[last.dir], last.name, dirs[first.dir], first.name, unix.RENAME_EXCHANGE)
+		case len(o.edits) == 2:
+			err = unix.Renameat(dirs[last.dir], last.name, dirs[first.dir], first.name)
+		case o.mkdir:
+			err = unix.Unlinkat(dirs[last.dir], last.name, unix.AT_REMOVEDIR)
+		case last.after != 0:
+			err = unix.Unlinkat(dirs[last.dir], last.name, 0)
+		}
+		if err == nil && o.trash != "" {
+			err = unix.Renameat(j.root, o.trash, dirs[last.dir], last.name)
+		}
+		if err != nil {
+			return fmt.Errorf("take back the change of %s: %w", last.path, err)
+		}
+	}
+	return nil
+}
+
+// openDirs opens the directories in which changes were made, wherever they are now.
+func (j *journal) openDirs(series []*naming) (map[uint64]int, error) {
+	missing, dirs := map[uint64]bool{}, map[uint64]int{}
+	for _, o := range series {
+		for _, e := range o.edits {
+			missing[e.dir] = true
+		}
+	}
+	err := fs.WalkDir(os.DirFS(procFD(j.root)), ".", func(name string, e fs.DirEntry, err error) error {
+		if len(missing) == 0 {
+			return fs.SkipAll
+		}
+		if err != nil || !e.IsDir() {
+			return err
+		}
+		var st unix.Stat_t
+		if err := unix.Fstatat(j.root, name, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil || !missing[st.Ino] {
+			return err
+		}
+		fd, err := unix.Openat(j.root, name, unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+		if err == nil {
+			dirs[st.Ino] = fd
+			delete(missing, st.Ino)
+		}
+		return err
+	})
+	if err == nil && len(missing) > 0 {
+		err = fmt.Errorf("%d were removed below slowfs", len(missing))
+	}
+	return dirs, err
+}
