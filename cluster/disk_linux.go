@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"brownout/internal/faultfs"
 )
@@ -13,7 +14,7 @@ var errPlain = fmt.Errorf("the disk is %s, without a file system of ours: %w", D
 
 // A disk is what serves /data of a box, in init: slowfs, or nothing.
 type disk struct {
-	server      *faultfs.Server // nil for nothing
+	server      atomic.Pointer[faultfs.Server] // nil for nothing; the trap reads it, too
 	backing, at string
 	passthrough bool
 	rules       faultfs.Rules // in force
@@ -32,7 +33,7 @@ func (d *disk) again() error {
 	if err != nil {
 		return err
 	}
-	d.server = s
+	d.server.Store(s)
 	go func() { // ends with the process
 		if err := s.Wait(); !s.Lost() {
 			d.ended <- err
@@ -42,44 +43,44 @@ func (d *disk) again() error {
 }
 
 func (d *disk) arm(k faultfs.Keep) error {
-	if d.server == nil {
+	if d.server.Load() == nil {
 		return errPlain
 	}
 	d.keep.Torn, d.keep.Names = d.keep.Torn || k.Torn, d.keep.Names || k.Names
-	return d.server.Arm(d.keep)
+	return d.server.Load().Arm(d.keep)
 }
 
 // lose is a power loss: what is left is mounted again, with the rules that were
 // in force, and armed again.
 func (d *disk) lose(torn *float64, names bool) (faultfs.Loss, error) {
-	if d.server == nil {
+	if d.server.Load() == nil {
 		return faultfs.Loss{}, errPlain
 	}
 	share := -1.0
 	if torn != nil {
 		share = *torn
 	}
-	loss, err := d.server.Lose(share, names)
+	loss, err := d.server.Load().Lose(share, names)
 	if err != nil {
 		return loss, err
 	}
 	if err := d.again(); err != nil {
 		return loss, err
 	}
-	return loss, errors.Join(d.server.SetRules(d.rules), d.server.Arm(d.keep))
+	return loss, errors.Join(d.server.Load().SetRules(d.rules), d.server.Load().Arm(d.keep))
 }
 
 // lost gets an error if the server ends.
 func (d *disk) lost() <-chan error { return d.ended }
 
 func (d *disk) setRules(r *faultfs.Rules) error {
-	if d.server == nil {
+	if d.server.Load() == nil {
 		return errPlain
 	}
 	if r == nil {
 		r = new(faultfs.Rules)
 	}
-	err := d.server.SetRules(*r)
+	err := d.server.Load().SetRules(*r)
 	if err == nil {
 		d.rules = *r
 		d.rules.Release = false
@@ -88,10 +89,10 @@ func (d *disk) setRules(r *faultfs.Rules) error {
 }
 
 func (d *disk) stats() (*faultfs.Stats, error) {
-	if d.server == nil {
+	if d.server.Load() == nil {
 		return nil, errPlain
 	}
-	st := d.server.Stats()
+	st := d.server.Load().Stats()
 	return &st, nil
 }
 

@@ -22,7 +22,10 @@ import (
 // InitMain is process 1 of a box ("brownout _init"): it builds the box around
 // itself, serves its disk, starts the target when told to, and reaps. It ends
 // with its supervisor, and everything in the box ends with it.
-func InitMain([]string) int {
+func InitMain(args []string) int {
+	if len(args) > 0 && args[0] == fsyncFlag {
+		return fsyncMain(args[1:])
+	}
 	unix.Umask(0o022)
 	// Ends come from the supervisor, or from its end. Not signal.Ignore: the
 	// target would inherit that.
@@ -121,8 +124,10 @@ func (in *initProcess) obey(o order) (report, error) {
 	switch o.Verb {
 	case verbSetup:
 		in.setup, in.beside = o.Setup, map[int]bool{}
-		if len(o.Setup.Trap) > 0 {
-			in.trap = newTrap(o.Setup.Trap)
+		if s := o.Setup; s.Disk == DiskSlowFS || s.Loop {
+			in.trap = newTrap(s.Trap, in.disk.syncfs)
+		} else if len(s.Trap) > 0 {
+			in.trap = newTrap(s.Trap, nil)
 		}
 		if err := buildRoot(in.setup); err != nil {
 			return report{}, fmt.Errorf("build box: %w", err)
@@ -151,12 +156,12 @@ func (in *initProcess) obey(o order) (report, error) {
 	case verbRules:
 		return report{}, in.disk.setRules(o.Rules)
 	case verbTrap:
-		if in.trap == nil {
+		if len(in.setup.Trap) == 0 {
 			return report{}, errNoTrap
 		}
 		return report{}, in.trap.set(*o.Rules)
 	case verbTrapped:
-		if in.trap == nil {
+		if len(in.setup.Trap) == 0 {
 			return report{}, errNoTrap
 		}
 		own := map[faultfs.Op]faultfs.Own{}
@@ -182,8 +187,19 @@ func (in *initProcess) obey(o order) (report, error) {
 		case in.target != 0:
 			return report{}, errors.New("its target runs")
 		}
-		return report{}, shutdown(in.setup.loop, "/data", in.setup.UID)
+		return report{}, shutdown(in.setup.loop, in.setup.UID)
+	case verbSync:
+		if s := in.disk.server.Load(); s != nil {
+			return report{}, s.MakeDurable()
+		} else if in.setup.Loop {
+			return report{}, syncOwn("/")
+		}
+		return report{}, nil
 	case verbArm:
+		if in.trap != nil && in.trap.missing != nil {
+			return report{}, fmt.Errorf("slowfs cannot see sync(2) and syncfs(2), so it would lose synced data "+
+				"(use power.loss with provider: ext4): %w", in.trap.missing)
+		}
 		return report{}, in.disk.arm(faultfs.Keep{Torn: o.Torn != nil, Names: o.Names})
 	case verbLose:
 		if in.target != 0 {

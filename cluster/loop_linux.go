@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"brownout/internal/sys/dm"
+	"brownout/internal/sys/mount"
 	"brownout/internal/sys/unsupported"
 )
 
@@ -63,13 +64,48 @@ func (n *Node) makeImage(ctx context.Context) error {
 	return nil
 }
 
-// mountLoop shows the file system of a loop device, which its user owns.
-func mountLoop(dev *dm.Loop, at string, uid int) error {
+// Creating a file durably commits ext4's journal, and with it all of the node's unsynced names. The
+// files that probes sync are therefore made before the node starts, beside its data.
+const (
+	loopProbes = 32
+	// ProbeFileBytes is the size of a [Node.ProbeFile].
+	ProbeFileBytes = 64 << 10
+)
+
+func probeFile(root string, i int) string {
+	return filepath.Join(root, backing, fmt.Sprint("probe-", i%loopProbes))
+}
+
+// ProbeFile returns one of a few durable files on the node's own file system, which the node
+// cannot see. An overwrite with fdatasync makes nothing else durable. Files repeat as i grows.
+func (n *Node) ProbeFile(i int) string { return probeFile(n.Root(), i) }
+
+// mountLoop mounts the file system of a loop device below a node's root, and shows its directory
+// data, which the node's user owns, at /data.
+func mountLoop(dev *dm.Loop, root string, uid int) error {
+	at := filepath.Join(root, backing)
 	if err := unix.Mount(dev.Source(), at, "ext4", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOATIME, ""); err != nil {
 		return fmt.Errorf("mount an ext4 at %s: %w", at, err)
 	}
-	_ = os.Remove(filepath.Join(at, "lost+found")) // a node's directory is empty at first
-	return errors.Join(os.Chmod(at, 0o700), os.Lchown(at, uid, uid))
+	data := filepath.Join(at, "data")
+	errs := []error{os.MkdirAll(data, 0o700), os.Lchown(data, uid, uid)}
+	for i := range loopProbes {
+		// The stat also loads the inode: the first fdatasync of one that is loaded later commits.
+		if _, err := os.Stat(probeFile(root, i)); err != nil {
+			errs = append(errs, os.WriteFile(probeFile(root, i), make([]byte, ProbeFileBytes), 0o600))
+		}
+	}
+	return errors.Join(append(errs, syncOwn(root), mount.Bind(data, filepath.Join(root, "data")))...)
+}
+
+// syncOwn syncs the node's own file system.
+func syncOwn(root string) error {
+	dir, err := os.Open(filepath.Join(root, backing))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	return os.NewSyscallError("syncfs", unix.Syncfs(int(dir.Fd())))
 }
 
 // Of the ext4 and xfs shutdown ioctl.
@@ -80,8 +116,8 @@ const (
 
 // shutdown is a power loss of a file system: nothing that is not on its device
 // gets there any more. It is mounted again.
-func shutdown(dev *dm.Loop, at string, uid int) error {
-	dir, err := os.Open(at)
+func shutdown(dev *dm.Loop, uid int) error {
+	dir, err := os.Open(backing)
 	if err != nil {
 		return err
 	}
@@ -92,16 +128,18 @@ func shutdown(dev *dm.Loop, at string, uid int) error {
 		return fmt.Errorf("shut the file system down: %w", errno)
 	}
 	// Who has files open on it gets errors now, and shall close them.
-	for began := time.Now(); ; <-time.After(5 * time.Millisecond) {
-		err := unix.Unmount(at, 0)
-		if err == nil {
-			break
-		}
-		if !errors.Is(err, unix.EBUSY) || time.Since(began) > 3*time.Second {
-			return fmt.Errorf("unmount the file system that was shut down: %w", err)
+	for _, at := range []string{"/data", backing} {
+		for began := time.Now(); ; <-time.After(5 * time.Millisecond) {
+			err := unix.Unmount(at, 0)
+			if err == nil {
+				break
+			}
+			if !errors.Is(err, unix.EBUSY) || time.Since(began) > 3*time.Second {
+				return fmt.Errorf("unmount the file system that was shut down: %w", err)
+			}
 		}
 	}
-	return mountLoop(dev, at, uid)
+	return mountLoop(dev, "/", uid)
 }
 
 // ShutdownDisk takes from the node's own file system what is not on its device,

@@ -43,6 +43,7 @@ const (
 	verbKill    verb = "kill"    // end it
 	verbShut    verb = "shut"    // lose what is not on the disk's own device
 	verbArm     verb = "arm"     // keep what the disk would lose with power
+	verbSync    verb = "sync"    // make everything on the disk durable
 	verbLose    verb = "lose"    // lose it, and mount the disk again
 )
 

@@ -69,7 +69,7 @@ func buildRoot(s *setup) error {
 		func() error { return attachSelf(at(brownout)) },
 		func() error {
 			if s.loop != nil {
-				return mountLoop(s.loop, at(disk), s.UID)
+				return mountLoop(s.loop, r, s.UID)
 			}
 			return mount.Bind(fmt.Sprintf("/proc/self/fd/%d", data.Fd()), at(disk))
 		},

@@ -16,7 +16,7 @@ import (
 // A trap stops the target's own file operations, in init, by the rules that a
 // slowfs has: for targets that are to use their disk itself. It cannot be taken
 // away while the target runs; without rules each trapped call costs some
-// microseconds.
+// microseconds. A trap also serves syncfs(2) and sync(2), on disks that can lose power.
 type trap struct {
 	classes []faultfs.Op
 	calls   map[int]faultfs.Op
@@ -24,12 +24,22 @@ type trap struct {
 	engine  atomic.Pointer[faultfs.Engine]
 	change  atomic.Pointer[chan struct{}] // closed when the rules change
 	own     map[faultfs.Op]*faultfs.OwnCounts
+	syncfs  func(tid int) syscall.Errno // nil if the kernel serves these calls
+	missing error                       // why a trap without classes could not be installed
 }
 
 // newTrap returns the trap for classes of operations; All is all that can be
 // trapped.
-func newTrap(classes []faultfs.Op) *trap {
-	t := &trap{classes: classes, calls: map[int]faultfs.Op{}, epoch: time.Now(), own: map[faultfs.Op]*faultfs.OwnCounts{}}
+func newTrap(classes []faultfs.Op, syncfs func(tid int) syscall.Errno) *trap {
+	t := &trap{
+		classes: classes, syncfs: syncfs, epoch: time.Now(),
+		calls: map[int]faultfs.Op{}, own: map[faultfs.Op]*faultfs.OwnCounts{},
+	}
+	if syncfs != nil {
+		for _, nr := range seccomp.Syncfs {
+			t.calls[nr] = faultfs.Fsync
+		}
+	}
 	for _, op := range faultfs.Ops {
 		t.own[op] = new(faultfs.OwnCounts)
 	}
@@ -40,7 +50,7 @@ func newTrap(classes []faultfs.Op) *trap {
 			}
 		}
 	}
-	add(faultfs.Fsync, seccomp.Syncs)
+	add(faultfs.Fsync, slices.Concat(seccomp.Syncs, seccomp.Syncfs))
 	add(faultfs.Write, seccomp.Writes)
 	add(faultfs.Read, seccomp.Reads)
 	add(faultfs.Open, keys(seccomp.Opens))
@@ -78,6 +88,10 @@ func (t *trap) set(r faultfs.Rules) error {
 func (t *trap) install() error {
 	nrs := keys(t.calls)
 	l, err := seccomp.Install(nrs)
+	if err != nil && len(t.classes) == 0 { // only a power loss needs it, and is refused then
+		t.missing = err
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -91,13 +105,17 @@ func (t *trap) install() error {
 func (t *trap) decide(l *seccomp.Listener, c seccomp.Call) {
 	op := t.calls[c.NR]
 	e := t.engine.Load()
-	if !e.Touches(op) {
+	serves := t.syncfs != nil && slices.Contains(seccomp.Syncfs, c.NR)
+	if !e.Touches(op) && !serves {
 		l.Continue(c.ID)
 		return
 	}
 	go func() {
 		// What is not on the disk is nobody's business: sockets, pipes, logs.
 		where, err := c.Where()
+		if c.NR == syscall.SYS_SYNC {
+			where, err = "/data", nil
+		}
 		if err != nil || where != "/data" && !strings.HasPrefix(where, "/data/") {
 			l.Continue(c.ID)
 			return
@@ -114,11 +132,18 @@ func (t *trap) decide(l *seccomp.Listener, c seccomp.Call) {
 		case d.Delay > 0:
 			t.wait(l, c.ID, begin.Add(d.Delay), func(e *faultfs.Engine) bool { return e.Touches(op) })
 		}
-		if d.Errno != 0 {
-			l.Fail(c.ID, d.Errno)
+		errno := d.Errno
+		switch {
+		case errno == 0 && !serves:
+			l.Continue(c.ID)
 			return
+		case errno == 0 && l.Waits(c.ID):
+			errno = t.syncfs(c.TID)
 		}
-		l.Continue(c.ID)
+		if c.NR == syscall.SYS_SYNC { // it reports no errors
+			errno = 0
+		}
+		l.Fail(c.ID, errno)
 	}()
 }
 

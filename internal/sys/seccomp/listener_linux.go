@@ -150,7 +150,7 @@ func (l *Listener) Serve(f func(Call)) error {
 // Continue lets a call be done.
 func (l *Listener) Continue(id uint64) { l.send(response{id: id, flags: flagContinue}) }
 
-// Fail has it return an error in place of being done.
+// Fail has it return an error in place of being done; with errno 0 it returns success.
 func (l *Listener) Fail(id uint64, errno unix.Errno) {
 	l.send(response{id: id, errno: -int32(errno)})
 }

@@ -19,6 +19,9 @@ var (
 	Reads  = []int{unix.SYS_PREAD64, unix.SYS_READ, unix.SYS_READV, unix.SYS_PREADV, unix.SYS_PREADV2}
 )
 
+// Syncfs are the calls that sync whole file systems. sync(2) has no arguments, so no [Call.Where].
+var Syncfs = []int{unix.SYS_SYNCFS, unix.SYS_SYNC}
+
 // Where returns the path of the file that a call is about, as the caller sees
 // it; what is no file has another form, as "pipe:[7]". The caller may change its
 // memory at any time: for who is not to be fooled this is no protection.

@@ -1,0 +1,119 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"brownout/internal/faultfs"
+)
+
+// The kernel does not tell a FUSE server of syncfs(2) and sync(2), and sync(2) would flush the disks
+// of all other nodes, too. Init therefore intercepts both calls (see trap) and syncs the node's disk.
+
+// syncfs serves such a call of the target's thread tid.
+func (d *disk) syncfs(tid int) syscall.Errno {
+	s := d.server.Load()
+	if s == nil {
+		return errnoOf(syncOwn("/"))
+	}
+	flushed := flushMappings()
+	if errno := s.Syncfs(tid); errno != 0 {
+		return errno
+	}
+	return flushed
+}
+
+func errnoOf(err error) syscall.Errno {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok || err == nil {
+		return errno
+	}
+	return syscall.EIO
+}
+
+// fsyncFlag makes "brownout _init" the helper of flushMappings.
+const fsyncFlag = "--fsync"
+
+// flushMappings fsyncs the files of slowfs that are mapped shared: their dirty pages are still in
+// the kernel. A helper process does it. If init were killed while it waited for its own file
+// system, it could never exit.
+func flushMappings() syscall.Errno {
+	files := mappedFiles()
+	if len(files) == 0 {
+		return 0
+	}
+	r, w, err := os.Pipe()
+	if err != nil {
+		return errnoOf(err)
+	}
+	defer r.Close()
+	argv := append([]string{"brownout", "_init", fsyncFlag}, files...)
+	_, err = syscall.ForkExec(brownout, argv, &syscall.ProcAttr{Dir: "/", Files: []uintptr{0, w.Fd(), 2}})
+	w.Close()
+	var errno [1]byte
+	if err == nil { // init's main loop reaps the helper
+		_, err = io.ReadFull(r, errno[:])
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "init: flush mapped files for a syncfs:", err)
+		return syscall.EIO
+	}
+	return syscall.Errno(errno[0])
+}
+
+// fsyncMain fsyncs files and prints the last errno as one byte.
+func fsyncMain(files []string) int {
+	var errno syscall.Errno
+	for _, name := range files {
+		f, err := os.Open(name)
+		if err != nil { // it was removed
+			continue
+		}
+		if err := f.Sync(); err != nil {
+			errno = errnoOf(err)
+		}
+		f.Close()
+	}
+	_, _ = os.Stdout.Write([]byte{byte(errno)}) // init reports a missing answer
+	return 0
+}
+
+// mappedFiles returns a path for each file below /data that a process of the node has mapped shared.
+func mappedFiles() []string {
+	byInode := map[string]string{}
+	lists, _ := filepath.Glob("/proc/[0-9]*/maps")
+	for _, list := range lists {
+		text, _ := os.ReadFile(list) // the process may have exited
+		for line := range strings.Lines(string(text)) {
+			// Addresses, permissions, offset, device, inode, path; see proc_pid_maps(5).
+			f := strings.SplitN(line, " ", 6)
+			if len(f) < 6 || !strings.HasSuffix(f[1], "s") {
+				continue
+			}
+			switch path := strings.TrimSpace(f[5]); {
+			case !strings.HasPrefix(path, "/data/"), strings.HasPrefix(path, "/data/"+faultfs.Probing):
+			case strings.HasSuffix(path, " (deleted)"): // it may have another link
+				byInode[f[4]] = filepath.Join(filepath.Dir(list), "map_files", f[0])
+			default:
+				byInode[f[4]] = path
+			}
+		}
+	}
+	return slices.Collect(maps.Values(byInode))
+}
+
+// SyncDisk makes everything on the node's disk durable, whatever faults are active. It is for
+// data that brownout itself put there.
+func (n *Node) SyncDisk(ctx context.Context) error {
+	if _, err := n.box.call(ctx, order{Verb: verbSync}); err != nil {
+		return fmt.Errorf("sync the disk of %s: %w", n.name, err)
+	}
+	return nil
+}
