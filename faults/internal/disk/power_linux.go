@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -37,8 +38,8 @@ func newPowerLoss(torn bool) func(*Bench) fault.Provider {
 
 func newShutdown(b *Bench) fault.Provider { return &powerLoss{b: b, own: true} }
 
-// Probe has the disks keep from now on what they would lose: what was not
-// durable by then will not be lost.
+// Probe starts the journals of disks that did not begin with one (see [KeepFor]): what is on
+// such a disk by then counts as durable.
 func (f *powerLoss) Probe(ctx context.Context) error {
 	if f.own {
 		return f.probeOwn()
@@ -163,7 +164,8 @@ func (f *powerLoss) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 			return nil, err
 		}
 	}
-	dead, err := process.At(f.b.Bench).Downs.Inject(ctx, site.Nodes, fault.Dose{}, func(fault.Dose) (syscall.Signal, error) { return syscall.SIGKILL, nil })
+	cut := func(fault.Dose) (syscall.Signal, error) { return process.PowerCut, nil }
+	dead, err := process.At(f.b.Bench).Downs.Inject(ctx, site.Nodes, fault.Dose{}, cut)
 	if err != nil {
 		return nil, err
 	}
@@ -194,11 +196,12 @@ type powerMeter struct {
 	witnesses []*witness
 }
 
-// A witness is on one node's disk.
+// A witness is on one node's disk. It must make nothing of the node's durable: it syncs no
+// directory, and only overwrites, which commits no file system's journal.
 type witness struct {
-	n    *cluster.Node
-	dir  string // below the node's data
-	base []byte // what the block holds durably
+	n          *cluster.Node
+	log, block string // paths; the log is a ring
+	base       []byte // what the block holds durably
 
 	mu     sync.Mutex
 	synced int64 // records whose fsync has returned
@@ -212,13 +215,14 @@ type witness struct {
 
 const (
 	witnessRecord = 256
+	witnessRing   = cluster.ProbeFileBytes/witnessRecord - 1 // records; one more shows that the disk is healed
 	witnessBlock  = 32 << 10
 	witnessPace   = 20 * time.Millisecond
 	sector        = 512
 )
 
 func meterPower(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	kill, err := process.MeterKill(process.At(b.Bench), site, d)
+	kill, err := process.MeterPowerCut(process.At(b.Bench), site, d)
 	if err != nil {
 		return nil, err
 	}
@@ -228,12 +232,20 @@ func meterPower(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	}
 	m := &powerMeter{KillMeter: kill.(*process.KillMeter), torn: d.Has("prefix"), share: d.Float("prefix") / 100}
 	for _, n := range nodes {
-		m.witnesses = append(m.witnesses, &witness{n: n, dir: fmt.Sprintf(".bo-probe-%d-%d", os.Getpid(), tenant.Probes.Add(1))})
+		m.witnesses = append(m.witnesses, b.newWitness(n))
 	}
 	return m, nil
 }
 
-func (w *witness) at(name string) string { return filepath.Join(w.n.Data(), w.dir, name) }
+func (b *Bench) newWitness(n *cluster.Node) *witness {
+	if n.OwnDisk() {
+		count, _ := b.witnesses.LoadOrStore(n.Name(), new(atomic.Int64))
+		i := 2 * int(count.(*atomic.Int64).Add(1))
+		return &witness{n: n, log: n.ProbeFile(i), block: n.ProbeFile(i + 1)}
+	}
+	name := filepath.Join(n.Data(), fmt.Sprintf("%s-%d-%d", faultfs.Probing, os.Getpid(), tenant.Probes.Add(1)))
+	return &witness{n: n, log: name + "-log", block: name + "-block"}
+}
 
 func (w *witness) record(i int64) []byte {
 	b := bytes.Repeat([]byte{byte(i%255 + 1)}, witnessRecord)
@@ -241,8 +253,8 @@ func (w *witness) record(i int64) []byte {
 	return b
 }
 
-// block is the i-th one: every sector of it says so.
-func (w *witness) block(i int64) []byte {
+// version is the i-th content of the block: every sector of it says so.
+func (w *witness) version(i int64) []byte {
 	b := make([]byte, witnessBlock)
 	for at := range b {
 		b[at] = byte(i) ^ byte(at/sector)
@@ -255,23 +267,14 @@ func (w *witness) block(i int64) []byte {
 
 // start makes the witness durable and goes on writing to it.
 func (w *witness) start() error {
-	if err := os.Mkdir(w.at(""), 0o700); err != nil {
+	w.base = w.version(0)
+	log, err := overwrite(w.log, make([]byte, cluster.ProbeFileBytes), 0)
+	if err != nil {
 		return fmt.Errorf("make a witness on %s's disk: %w", w.n.Name(), err)
 	}
-	var files [2]*os.File
-	for i, name := range []string{"log", "block"} {
-		f, err := os.Create(w.at(name))
-		if err != nil {
-			return err
-		}
-		files[i] = f
-	}
-	log, block := files[0], files[1]
-	w.base = w.block(0)
-	_, err := block.WriteAt(w.base, 0)
-	err = errors.Join(err, block.Sync(), log.Sync(), syncDirectory(w.at("")), syncDirectory(w.n.Data()))
+	block, err := overwrite(w.block, w.base, 0)
 	if err != nil {
-		return errors.Join(fmt.Errorf("make a witness on %s's disk durable: %w", w.n.Name(), err), log.Close(), block.Close())
+		return errors.Join(fmt.Errorf("make a witness on %s's disk: %w", w.n.Name(), err), log.Close())
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	w.stop, w.done = cancel, make(chan struct{})
@@ -297,17 +300,14 @@ func (w *witness) write(log, block *os.File) error {
 	i := w.begun
 	w.begun++
 	w.mu.Unlock()
-	if _, err := log.WriteAt(w.record(i), i*witnessRecord); err != nil {
-		return err
-	}
-	if err := log.Sync(); err != nil {
+	if err := writeSynced(log, w.record(i), i%witnessRing*witnessRecord); err != nil {
 		return err
 	}
 	w.mu.Lock()
 	w.blocks++
 	k := w.blocks
 	w.mu.Unlock()
-	if _, err := block.WriteAt(w.block(k), 0); err != nil {
+	if _, err := block.WriteAt(w.version(k), 0); err != nil {
 		return err
 	}
 	// Only now: an fsync that is on while ext4 is shut down may return well and
@@ -318,12 +318,27 @@ func (w *witness) write(log, block *os.File) error {
 	return nil
 }
 
-func syncDirectory(dir string) error {
-	f, err := os.Open(dir)
+// overwrite opens a file and writes to it durably.
+func overwrite(path string, b []byte, off int64) (*os.File, error) {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
+		return nil, err
+	}
+	if err := writeSynced(f, b, off); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+func writeSynced(f *os.File, b []byte, off int64) error {
+	if _, err := f.WriteAt(b, off); err != nil {
 		return err
 	}
-	return errors.Join(f.Sync(), f.Close())
+	for {
+		if err := syscall.Fdatasync(int(f.Fd())); !errors.Is(err, syscall.EINTR) {
+			return os.NewSyscallError("fdatasync", err)
+		}
+	}
 }
 
 // A remnant is what is left of a witness.
@@ -339,24 +354,22 @@ type remnant struct {
 func (w *witness) look(share float64) (r remnant, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	log, err := os.ReadFile(w.at("log"))
+	log, err := os.ReadFile(w.log)
 	if err != nil {
 		return r, err
 	}
-	block, err := os.ReadFile(w.at("block"))
+	block, err := os.ReadFile(w.block)
 	if err != nil {
 		return r, err
 	}
-	r.synced = w.synced
-	for i := range w.synced {
-		if have := log[min(i*witnessRecord, int64(len(log))):]; !bytes.HasPrefix(have, w.record(i)) {
+	for i := max(w.begun-witnessRing, 0); i < w.synced; i++ {
+		r.synced++
+		if have := log[min(i%witnessRing*witnessRecord, int64(len(log))):]; !bytes.HasPrefix(have, w.record(i)) {
 			r.lost += witnessRecord
 		}
 	}
-	// A record whose fsync was on may be there.
-	r.kept += max(int64(len(log))-w.begun*witnessRecord, 0)
-	if len(block) != witnessBlock {
-		r.lost += max(int64(witnessBlock-len(block)), 0)
+	if len(block) < witnessBlock {
+		r.lost += int64(witnessBlock - len(block))
 		return r, nil
 	}
 	for at := 0; at < witnessBlock; at += sector {
@@ -370,12 +383,12 @@ func (w *witness) look(share float64) (r remnant, err error) {
 		if k < 1 {
 			break
 		}
-		last, before := w.block(k), w.block(k-1)
+		last, before := w.version(k), w.version(k-1)
 		n := 0
 		for n < witnessBlock && bytes.Equal(block[n:n+sector], last[n:n+sector]) {
 			n += sector
 		}
-		if bytes.Equal(block[n:], before[n:]) && n < witnessBlock {
+		if bytes.Equal(block[n:witnessBlock], before[n:]) && n < witnessBlock {
 			r.prefix, r.torn = int64(n), true
 			if r.prefix == r.cut {
 				break
@@ -417,19 +430,37 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	if err != nil {
 		return reading, fault.Answer{}, err
 	}
-	reading.Values["down_ns"] = killed.Values["down_ns"]
+	for _, k := range []string{"down_ns", "syn_n", "syn_answered_n"} {
+		reading.Values[k] = killed.Values[k]
+	}
 	if !dead.Yes {
 		bad = append(bad, dead.Why)
 	}
 	v := fault.Dose(reading.Values)
-	own, spared := m.lost()
-	reading.Values["node_lost_n"] = own
+	all, spared := m.lost()
+	reading.Values["node_lost_n"] = all.Own
+	if !m.torn {
+		reading.Values["default_lost_n"], reading.Values["strict_only_n"] = all.Default, len(all.StrictOnly)
+	}
+	if len(all.StrictOnly) > 0 {
+		reading.Values["strict_only"] = firstFew(all.StrictOnly)
+	}
 	if m.torn && m.B.Played {
 		bad = append(bad, spared...)
 	}
-	why := fmt.Sprintf("all %.0f synced bytes of the witnesses are there, and %.0f of the others; the nodes themselves lost something of %d files or names", v.Float("synced_bytes"), v.Float("unsynced_kept_bytes"), own)
-	if m.torn {
-		why = fmt.Sprintf("all %.0f synced bytes of the witnesses are there, and of the last write %.4g %%", v.Float("synced_bytes"), v.Float("percent"))
+	why := fmt.Sprintf("all %.0f synced bytes of the witnesses are there, and ", v.Float("synced_bytes"))
+	switch {
+	case m.torn:
+		why += fmt.Sprintf("of the last write %.4g %%", v.Float("percent"))
+	case m.witnesses[0].n.OwnDisk(): // ext4 does not report what the nodes lost
+		why += fmt.Sprintf("%.0f of the others", v.Float("unsynced_kept_bytes"))
+	default:
+		why += fmt.Sprintf("%.0f of the others; the nodes themselves lost something of %d files or names",
+			v.Float("unsynced_kept_bytes"), all.Own)
+	}
+	if all.WrittenBack > 0 {
+		reading.Values["written_back_bytes"] = all.WrittenBack
+		why += fmt.Sprintf("; %d unsynced bytes survived because slowfs's journal was full", all.WrittenBack)
 	}
 	if bad != nil {
 		return reading, fault.Answer{Why: strings.Join(bad, "; ")}, nil
@@ -437,17 +468,30 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return reading, fault.Answer{Yes: true, Why: why + "; " + dead.Why}, nil
 }
 
-// lost is how many files and names of the nodes' own lost something, and which nodes
-// lost nothing.
-func (m *powerMeter) lost() (own int, spared []string) {
+// firstFew lists the first names, and counts the others.
+func firstFew(names []string) string {
+	const few = 3
+	if len(names) <= few {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
+}
+
+// lost sums up what the nodes themselves lost, and says which nodes lost nothing.
+func (m *powerMeter) lost() (all faultfs.Loss, spared []string) {
 	for _, w := range m.witnesses {
 		v, _ := At(m.B.Bench).losses.Load(w.n.Name())
 		loss, _ := v.(faultfs.Loss)
-		if own += loss.Own; loss.Own == 0 {
+		all.Default += loss.Default
+		all.WrittenBack += loss.WrittenBack
+		for _, name := range loss.StrictOnly {
+			all.StrictOnly = append(all.StrictOnly, w.n.Name()+":"+name)
+		}
+		if all.Own += loss.Own; loss.Own == 0 {
 			spared = append(spared, w.n.Name()+" was not affected: it was not writing when its power failed")
 		}
 	}
-	return own, spared
+	return all, spared
 }
 
 // look reads what is left of all witnesses and says what should not be so.
@@ -509,12 +553,11 @@ func (m *powerMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		if !ready[w.n.Name()] {
 			bad = append(bad, w.n.Name()+" is not ready")
 		}
-		name := w.at("again")
-		err := os.WriteFile(name, w.base, 0o600)
+		f, err := overwrite(w.log, w.record(0), witnessRing*witnessRecord)
 		if err == nil {
-			err = syncDirectory(name)
+			err = f.Close()
 		}
-		if err := errors.Join(err, os.Remove(name)); err != nil {
+		if err != nil {
 			bad = append(bad, fmt.Sprintf("%s: write again: %v", w.n.Name(), err))
 		}
 	}
@@ -532,7 +575,9 @@ func (m *powerMeter) Close() error {
 		w.stop()
 		select {
 		case <-w.done:
-			_ = os.RemoveAll(w.at("")) // the node's data goes with the run
+			if !w.n.OwnDisk() {
+				_, _ = os.Remove(w.log), os.Remove(w.block) // the node's data goes with the run
+			}
 		case <-time.After(closeWithin): // in an operation that hangs
 		}
 	}
