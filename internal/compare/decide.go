@@ -67,6 +67,7 @@ type Answer struct {
 	Pairs    int      `json:"pairs"`                // that could be used
 	Needed   int      `json:"more_pairs,omitempty"` // that would probably tell, if it is unclear
 	Why      string   `json:"why,omitempty"`        // of pairs that could not be used
+	Withheld string   `json:"withheld,omitempty"`   // why failures leave it unclear, whatever the interval is
 }
 
 // mostNeeded bounds what is told of further pairs.
@@ -75,6 +76,18 @@ const mostNeeded = 1000
 // decide answers a question by the figures of a and b in each pair. within is the change, in
 // percent, below which a difference does not matter; it is for questions without a limit.
 func decide(q expect.Question, a, b []expect.Figure, risk, within float64) Answer {
+	a, b = slices.Clone(a), slices.Clone(b)
+	var s stalls
+	for i := range a {
+		a[i], b[i] = s.count(q, a[i], b[i])
+	}
+	out := estimate(q, a, b, risk, within)
+	s.limit(q, &out)
+	return out
+}
+
+// estimate answers a question by the pairs that have both figures.
+func estimate(q expect.Question, a, b []expect.Figure, risk, within float64) Answer {
 	out := Answer{Question: q.String(), Finding: Unclear, Risk: risk}
 	scale := ratios
 	if q.Counts() {

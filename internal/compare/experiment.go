@@ -38,6 +38,7 @@ type Experiment struct {
 	Why      string      `json:"why"`
 
 	questions, details []expect.Question
+	faults             bool // the plan has some
 }
 
 // A Pair is two runs that took turns.
@@ -63,10 +64,14 @@ func New(p *plan.Plan, gates []expect.Question, risk, within float64) *Experimen
 	} else {
 		gates = usual
 	}
-	return &Experiment{
-		Schema: Schema, Scenario: p.Scenario, Risk: risk, Within: within, Pairs: []Pair{},
-		questions: gates, details: slices.DeleteFunc(details, func(q expect.Question) bool { return slices.Contains(gates, q) }),
+	e := &Experiment{Schema: Schema, Scenario: p.Scenario, Risk: risk, Within: within, Pairs: []Pair{}}
+	e.questions, e.faults = gates, len(p.Faults) > 0
+	for _, q := range append(details, guards(p, gates)...) {
+		if !slices.Contains(gates, q) && !slices.Contains(e.details, q) {
+			e.details = append(e.details, q)
+		}
 	}
+	return e
 }
 
 // frequent is the share of a load from which on a kind of operation is asked about.
@@ -150,6 +155,7 @@ func (e *Experiment) End() {
 	if last := e.Looks[len(e.Looks)-1]; len(e.Pairs) < last.Pairs && slices.ContainsFunc(e.Answers, unclear) || e.Answers == nil {
 		e.answer(last.Risk)
 	}
+	e.withhold()
 	e.detail()
 	e.conclude()
 }
@@ -166,6 +172,7 @@ func (e *Experiment) answer(risk float64) {
 			e.Answers[i] = decide(q, a, b, risk, e.Within)
 		}
 	}
+	e.withhold()
 }
 
 func (e *Experiment) detail() {
@@ -178,6 +185,9 @@ func (e *Experiment) detail() {
 
 func (e *Experiment) figures(i int) (a, b []expect.Figure) {
 	for _, p := range e.Pairs {
+		if i >= min(len(p.A.Figures), len(p.B.Figures)) { // logged when fewer details were measured
+			continue
+		}
 		a, b = append(a, p.A.Figures[i]), append(b, p.B.Figures[i])
 	}
 	return a, b
@@ -186,7 +196,8 @@ func (e *Experiment) figures(i int) (a, b []expect.Figure) {
 // conclude says what the answers come to. A pair in which a target broke its promises
 // counts more than how fast it was.
 func (e *Experiment) conclude() {
-	verdict, why := run.Pass, "no difference that matters"
+	const alike = "no difference that matters"
+	verdict, why := run.Pass, alike
 	note := func(v run.Verdict, text string) {
 		if run.Worst(verdict, v) != verdict {
 			verdict, why = v, text
@@ -207,6 +218,14 @@ func (e *Experiment) conclude() {
 				why = "every gate held"
 			}
 		}
+	}
+	if text := e.failsMore("b"); text != "" {
+		note(run.Inconclusive, text)
+		if !strings.Contains(why, text) {
+			why += "; " + text
+		}
+	} else if text := e.failsMore("a"); text != "" && why == alike {
+		why = text
 	}
 	for i, p := range e.Pairs {
 		for _, arm := range []Arm{p.A, p.B} {
@@ -250,9 +269,20 @@ func (e *Experiment) Latest() string {
 	var parts []string
 	for i, q := range e.questions {
 		a, b := p.A.Figures[i], p.B.Figures[i]
-		if a.Problem == "" && b.Problem == "" {
-			parts = append(parts, fmt.Sprintf("%s %s, %s", q, q.Show(a.Value), q.Show(b.Value)))
+		if sa, sb := show(q, a, b), show(q, b, a); sa != "" && sb != "" {
+			parts = append(parts, fmt.Sprintf("%s %s, %s", q, sa, sb))
 		}
 	}
 	return strings.Join(parts, "; ")
+}
+
+// show prints the figure of one run of a pair; empty if the run says nothing about the question.
+func show(q expect.Question, f, other expect.Figure) string {
+	switch {
+	case stalled(f, other):
+		return "stalled"
+	case f.Problem != "":
+		return ""
+	}
+	return q.Show(f.Value)
 }

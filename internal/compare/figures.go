@@ -39,7 +39,7 @@ func Figures(fsys fs.FS, questions []expect.Question) ([]expect.Figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := record{p.Load.Turns, slices.DeleteFunc(ops, func(o history.Op) bool { return o.Phase != "" })}
+	r := record{p.Load.Turns, p.Load.Timeout, slices.DeleteFunc(ops, func(o history.Op) bool { return o.Phase != "" })}
 	n := expect.Numbers{
 		Quantile: r.quantile, Trimmed: r.trimmed, Count: r.count, Completed: r.completed, Length: r.length,
 		Phases: res.Phases, Fixes: res.Fixes,
@@ -56,8 +56,18 @@ func Figures(fsys fs.FS, questions []expect.Question) ([]expect.Figure, error) {
 
 // A record is the load of a run.
 type record struct {
-	turns *plan.Turns // nil: it was offered all the time
-	ops   []history.Op
+	turns   *plan.Turns   // nil: it was offered all the time
+	timeout time.Duration // of the clients
+	ops     []history.Op
+}
+
+// end returns when an operation ended, for its latency. One that did not succeed took at least the
+// timeout: a target that refuses at once is no faster than one that never answers.
+func (r record) end(o *history.Op) int64 {
+	if o.Outcome == history.OK {
+		return o.Return
+	}
+	return max(o.Return, o.Call+int64(r.timeout))
 }
 
 // counts reports whether something that happened at a time is compared.
@@ -84,9 +94,9 @@ func (r record) quantile(ops expect.Ops, service bool, q float64, spans []expect
 	var h stats.Hist
 	r.each(ops, spans, due, func(o *history.Op) {
 		if service {
-			h.Record(o.Return - o.Call)
+			h.Record(r.end(o) - o.Call)
 		} else {
-			h.Record(o.Return - o.Due)
+			h.Record(r.end(o) - o.Due)
 		}
 	})
 	return h.Quantile(q), h.N()
@@ -94,7 +104,7 @@ func (r record) quantile(ops expect.Ops, service bool, q float64, spans []expect
 
 func (r record) trimmed(ops expect.Ops, spans []expect.Span) (ns, n int64) {
 	var all []int64
-	r.each(ops, spans, due, func(o *history.Op) { all = append(all, o.Return-o.Due) })
+	r.each(ops, spans, due, func(o *history.Op) { all = append(all, r.end(o)-o.Due) })
 	if len(all) == 0 {
 		return 0, 0
 	}

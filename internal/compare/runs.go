@@ -12,6 +12,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"brownout/internal/escape"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -64,7 +65,7 @@ type Difference struct {
 type Row struct {
 	Phase string   `json:"phase"`
 	Op    string   `json:"op"`
-	Name  string   `json:"name"` // p50, p90, p99, throughput
+	Name  string   `json:"name"` // p50, p90, p99, throughput; errors, in percent, if there were any
 	A     *float64 `json:"a"`    // nil: the run has none
 	B     *float64 `json:"b"`
 	Ratio *float64 `json:"ratio,omitempty"` // of b to a
@@ -79,10 +80,27 @@ var numbers = []struct {
 	name string
 	of   func(run.Ops) float64
 }{
-	{"p50", func(o run.Ops) float64 { return float64(o.Response.P50) }},
-	{"p90", func(o run.Ops) float64 { return float64(o.Response.P90) }},
-	{"p99", func(o run.Ops) float64 { return float64(o.Response.P99) }},
+	{"p50", func(o run.Ops) float64 { return float64(served(o).P50) }},
+	{"p90", func(o run.Ops) float64 { return float64(served(o).P90) }},
+	{"p99", func(o run.Ops) float64 { return float64(served(o).P99) }},
 	{"throughput", func(o run.Ops) float64 { return o.Rate }},
+}
+
+// served returns the latency of operations; none if most of them were refused, which is quick.
+func served(o run.Ops) run.Quantiles {
+	if o.Fail > o.OK+o.Unknown {
+		return run.Quantiles{}
+	}
+	return o.Response
+}
+
+// errorRow compares the shares of operations that did not succeed; false if all did.
+func errorRow(a, b run.Result, phase, kind string) (Row, bool) {
+	share := func(o run.Ops) float64 {
+		return 100 * float64(o.Fail+o.Unknown) / float64(max(1, o.OK+o.Fail+o.Unknown))
+	}
+	row := Row{Phase: phase, Op: kind, Name: "errors", A: number(a, phase, kind, share), B: number(b, phase, kind, share)}
+	return row, row.A != nil || row.B != nil
 }
 
 // Beside compares two finished runs. repeats are further runs of either.
@@ -117,6 +135,9 @@ func Beside(a, b Finished, repeats [][]run.Result) Two {
 					row.Ratio = &ratio
 				}
 				row.Usual = math.Exp(math.Sqrt2 * spread(repeats, value, spreads[n.name]))
+				out.Rows = append(out.Rows, row)
+			}
+			if row, some := errorRow(a.Result, b.Result, phase, kind); some {
 				out.Rows = append(out.Rows, row)
 			}
 		}
@@ -238,9 +259,9 @@ const mostDiffering = 15
 func (t Two) Text(w io.Writer) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for i, f := range []Finished{t.A, t.B} {
-		fmt.Fprintf(table, "%c  %s  %s: %s\n", 'a'+i, f.Dir, f.Verdict, f.Why)
+		fmt.Fprintf(table, "%c  %s  %s: %s\n", 'a'+i, escape.Line(f.Dir), f.Verdict, escape.Line(f.Why))
 		for _, m := range f.Missing {
-			fmt.Fprintf(table, "   cannot be shown: %s\n", m)
+			fmt.Fprintf(table, "   cannot be shown: %s\n", escape.Line(m))
 		}
 	}
 	if t.A.Result.Scenario != t.B.Result.Scenario {
@@ -254,7 +275,7 @@ func (t Two) Text(w io.Writer) error {
 			fmt.Fprintf(table, "and %d more; -o json has all\n", len(t.Differs)-i)
 			break
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\n", d.Path, orNone(d.A), orNone(d.B))
+		fmt.Fprintf(table, "%s\t%s\t%s\n", escape.Line(d.Path), orNone(d.A), orNone(d.B))
 	}
 	fmt.Fprint(table, "\n\ta\tb\tb / a\tusual\n")
 	for _, r := range t.Rows {
@@ -265,7 +286,11 @@ func (t Two) Text(w io.Writer) error {
 		if r.Ratio != nil {
 			ratio = fmt.Sprintf("%.2f", *r.Ratio)
 		}
-		fmt.Fprintf(table, "%s %s %s\t%s\t%s\t%s\t%.2f to %.2f\n", r.Phase, r.Op, r.Name, r.show(r.A), r.show(r.B), ratio, 1/r.Usual, r.Usual)
+		usual := "-"
+		if r.Usual > 0 {
+			usual = fmt.Sprintf("%.2f to %.2f", 1/r.Usual, r.Usual)
+		}
+		fmt.Fprintf(table, "%s %s %s\t%s\t%s\t%s\t%s\n", r.Phase, r.Op, r.Name, r.show(r.A), r.show(r.B), ratio, usual)
 	}
 	from := "brownout's own tests on quiet hosts"
 	if t.Repeats > 0 {
@@ -279,13 +304,15 @@ func orNone(s string) string {
 	if s == "" {
 		return "-"
 	}
-	return s
+	return escape.Line(s)
 }
 
 func (r Row) show(v *float64) string {
 	switch {
 	case v == nil:
 		return "-"
+	case r.Name == "errors":
+		return quantity.Digits(*v) + " %"
 	case r.Name == "throughput":
 		return quantity.Digits(*v) + "/s"
 	}

@@ -1,12 +1,14 @@
 package compare
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"text/tabwriter"
 
+	"brownout/internal/escape"
 	"brownout/internal/run"
 )
 
@@ -23,6 +25,8 @@ func (a Answer) Text() string {
 		return fmt.Sprintf("missed: %s (%s)", signed(a.Change), a.interval())
 	}
 	switch {
+	case a.Withheld != "":
+		return "cannot tell: " + a.Withheld
 	case a.Pairs == 0:
 		return "cannot tell: " + a.Why
 	case a.Low == nil || a.High == nil:
@@ -52,17 +56,17 @@ func signed(v *float64) string {
 // Text prints an experiment for people.
 func Text(w io.Writer, e *Experiment) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(table, "%s\t%s\n\n", strings.ToUpper(string(e.Verdict)), e.Why)
+	fmt.Fprintf(table, "%s\t%s\n\n", strings.ToUpper(string(e.Verdict)), escape.Line(e.Why))
 	fmt.Fprintf(table, "a  %s\nb  %s\n\n", of(e.A), of(e.B))
 	for _, a := range e.Answers {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", a.Question, a.A, a.B, a.Text())
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", a.Question, a.A, a.B, escape.Line(a.Text()))
 	}
 	fmt.Fprintf(table, "\n%d pairs of runs; all of these intervals hold together in %g of 100 comparisons\n", len(e.Pairs), 100-100*e.Risk)
 	fmt.Fprintln(table, "\nBeside it, each in 95 of 100 comparisons:")
 	for _, a := range e.Details {
 		switch {
-		case a.Pairs == 0:
-			fmt.Fprintf(table, "%s\t-\t-\t%s\n", a.Question, a.Why)
+		case a.Withheld != "" || a.Pairs == 0:
+			fmt.Fprintf(table, "%s\t-\t-\t%s\n", a.Question, escape.Line(cmp.Or(a.Withheld, a.Why)))
 		case a.Low != nil:
 			fmt.Fprintf(table, "%s\t%s\t%s\t%s (%s)\n", a.Question, a.A, a.B, signed(a.Change), a.interval())
 		default:
@@ -85,7 +89,7 @@ func Text(w io.Writer, e *Experiment) error {
 			fmt.Fprintf(w, "  and %d more\n", len(odd)-i)
 			break
 		}
-		fmt.Fprintf(w, "  %s  %s: %s\n", a.Dir, a.Verdict, a.Why)
+		fmt.Fprintf(w, "  %s  %s: %s\n", escape.Line(a.Dir), a.Verdict, escape.Line(a.Why))
 	}
 	return nil
 }
@@ -94,5 +98,5 @@ func of(set []string) string {
 	if len(set) == 0 {
 		return "the scenario as it is"
 	}
-	return strings.Join(set, ", ")
+	return escape.Line(strings.Join(set, ", "))
 }
