@@ -81,6 +81,21 @@ const (
 	maxLevels      = 1000
 )
 
+// MaxSettings is the most settings that a sweep can have.
+const MaxSettings = 100_000
+
+// Settings returns how many settings the sweep has. The product of its lists may exceed every integer.
+func (s *Sweep) Settings() float64 {
+	if s.Listed != nil {
+		return float64(len(s.Listed))
+	}
+	count := 1.0
+	for _, f := range s.Factors {
+		count *= float64(len(f.Levels))
+	}
+	return count
+}
+
 // LoadSweep reads the file of a sweep, after overrides as of [Load]. All its mistakes come as
 // one [Errors], but for those of settings that are wrong only together; see [Sweep.Scenario].
 func LoadSweep(file string, set []string) (*Sweep, error) {
@@ -338,6 +353,9 @@ func (s *Sweep) checkLevels() error {
 		}
 		check(first)
 		for i, f := range s.Factors {
+			if s.Settings() > MaxSettings { // such a sweep is refused, and reading each value takes seconds
+				break
+			}
 			for _, level := range f.Levels[1:] {
 				setting := slices.Clone(first)
 				setting[i] = level

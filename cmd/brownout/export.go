@@ -14,6 +14,8 @@ import (
 	"brownout/internal/judge"
 	"brownout/internal/run"
 	"brownout/internal/runner"
+	"brownout/internal/sweep"
+	sweeppage "brownout/internal/sweep/page"
 )
 
 func exportCommand() *cobra.Command {
@@ -25,7 +27,8 @@ func exportCommand() *cobra.Command {
 
 The tables are runs (a row for each phase of a run), operations, stages, telemetry,
 events and faults. Units are in the columns' names. The formats openmetrics, hlog and edn
-are for one kind of data each, and each run gets a file. RUN may also be a folder of runs.`,
+are for one kind of data each, and each run gets a file. RUN may also be a folder of runs,
+or the directory of a sweep.`,
 		Example: "  brownout export latest --out tables\n  brownout export runs --format csv --out tables\n  brownout export latest --format edn --out histories",
 		Args:    usageArgs(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -38,6 +41,10 @@ are for one kind of data each, and each run gets a file. RUN may also be a folde
 			}
 			if err := export.Format(format).Check(); err != nil {
 				return &usageError{err}
+			}
+			if isSweepResult(folder) {
+				return &usageError{fmt.Errorf("--out %s: the export would replace the table of the sweep there; "+
+					"use %s", folder, filepath.Join(folder, "tables"))}
 			}
 			return exportRuns(cmd.Context(), o, args, export.Format(format), folder)
 		},
@@ -83,18 +90,32 @@ func exportRuns(ctx context.Context, o *output, words []string, format export.Fo
 	return nil
 }
 
-// runsNamed returns the directories of runs, and of all runs in a folder that is none itself.
+// isSweepResult reports whether a directory has the page of a sweep, and so its table.
+func isSweepResult(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, sweeppage.File))
+	return err == nil
+}
+
+// runsNamed returns the directories of runs, and of all runs in a sweep or in a folder that is no run itself.
 func runsNamed(words []string) (dirs []string, err error) {
 	for _, word := range words {
+		swept, err := sweep.RunDirs(word)
+		if err != nil {
+			return nil, err
+		}
 		dir, err := run.Find(run.StoreDir, word)
 		if err == nil {
 			dirs = append(dirs, dir)
 			continue
 		}
 		ids, _ := run.List(word) // what it is not, Find has said
-		if len(ids) == 0 {
+		if len(ids)+len(swept) == 0 {
+			if isSweepResult(word) {
+				err = fmt.Errorf("%s has a merged sweep, but not its runs: name the directories that were merged", word)
+			}
 			return nil, err
 		}
+		dirs = append(dirs, swept...)
 		for _, id := range ids {
 			dirs = append(dirs, filepath.Join(word, id))
 		}

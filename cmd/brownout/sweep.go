@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/escape"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/internal/sweep"
@@ -130,7 +132,7 @@ func sweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Job, dir 
 		return nil, err
 	}
 	for _, v := range visits {
-		fmt.Fprintln(o.talk, d.Line(v))
+		fmt.Fprintln(o.talk, escape.Line(d.Line(v)))
 	}
 	return visits, nil
 }
@@ -148,22 +150,24 @@ func concludeSweep(o *output, d *sweep.Design, visits []sweep.Visit, dir string)
 	} else {
 		fmt.Fprintf(o.out, "%s: %s, %d of %d visits count\n", r.Name, r.Figure, r.Counted, r.Visits)
 		for _, m := range r.Settings {
-			fmt.Fprintf(o.out, "  %-44s %9s  %s\n", m.Setting, sweep.Show(m.Mean, r.Unit), m.Interval(r.Unit))
+			fmt.Fprintf(o.out, "  %-44s %9s  %s\n", escape.Line(m.Setting), sweep.Show(m.Mean, r.Unit),
+				strings.TrimSpace(m.Interval(r.Unit)+"  "+m.Failures()))
 		}
 		for _, z := range sweeppage.Zones(d, r) {
-			fmt.Fprintf(o.out, "%s\n", z)
+			fmt.Fprintf(o.out, "%s\n", escape.Line(z))
 		}
 		for _, l := range r.LeftOut {
-			fmt.Fprintf(o.out, "left out %d: %s\n", l.N, l.Why)
+			fmt.Fprintf(o.out, "left out %d: %s\n", l.N, escape.Line(l.Why))
 		}
 		fmt.Fprintf(o.out, "\nPage       %s\nTable      %s\n", filepath.Join(dir, sweeppage.File), filepath.Join(dir, "runs.parquet"))
 	}
 	switch {
 	case len(r.Violations) > 0:
-		fmt.Fprintf(o.talk, "brownout: the store broke a promise: brownout show %s\n", filepath.Join(dir, sweep.RunsDir, r.Violations[0]))
+		first := visits[slices.IndexFunc(visits, func(v sweep.Visit) bool { return v.Verdict == run.Violation })]
+		fmt.Fprintf(o.talk, "brownout: the store violated a guarantee: brownout show %s\n", escape.Line(first.Dir()))
 		return &silent{run.Violation.ExitCode()}
 	case len(r.Missing) > 0:
-		fmt.Fprintf(o.talk, "brownout: no run counts of: %s\n", strings.Join(r.Missing, "; "))
+		fmt.Fprintf(o.talk, "brownout: no run counts of: %s\n", escape.Line(strings.Join(r.Missing, "; ")))
 		return &silent{run.Inconclusive.ExitCode()}
 	}
 	return nil
@@ -208,7 +212,7 @@ func mergeSweeps(dirs []string, opt mergeOptions) error {
 		return &usageError{err}
 	}
 	for _, n := range notes {
-		fmt.Fprintln(o.talk, "brownout:", n)
+		fmt.Fprintln(o.talk, "brownout:", escape.Line(n))
 	}
 	d.Figure.Relative = d.Figure.Relative || opt.relative
 	how, err := d.Mixed(visits)

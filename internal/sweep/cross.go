@@ -20,6 +20,10 @@ type Crossing struct {
 
 	Outliers int `json:"outliers,omitempty"` // of these runs, which the dose is not read from
 
+	// Between says that the tested values give only a range: Low and High are the two beside the limit,
+	// and Dose is a guess between them.
+	Between bool `json:"between,omitempty"`
+
 	doubted []Point // those with outliers
 	beside  []Point // the two on either side of the dose, or the one at the curve's end that is nearest to it
 	leap    bool    // no line can be drawn between the two

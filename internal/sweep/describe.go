@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/escape"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/scenarios"
@@ -116,7 +117,7 @@ func (d *Design) Describe(w io.Writer, done []Visit) error {
 	fmt.Fprintln(&b, d.Estimate(done))
 	fmt.Fprintln(&b)
 	for _, f := range d.Sweep.Factors {
-		fmt.Fprintf(&b, "%s: %s\n", f.Path, strings.Join(f.Shown(), ", "))
+		fmt.Fprintf(&b, "%s: %s\n", f.Path, escape.Line(strings.Join(f.Shown(), ", ")))
 	}
 	s := d.Sweep
 	fmt.Fprintf(&b, "%d settings and %d without fault in each block; each runs %s times", len(d.settings), len(d.controls), d.Repeats())
@@ -132,7 +133,7 @@ func (d *Design) Describe(w io.Writer, done []Visit) error {
 		fmt.Fprintf(&b, "\nblock %d, in this order (seed %d):\n", next[0].Block+1, s.Seed)
 	}
 	for _, v := range next {
-		fmt.Fprintf(&b, "  %s\n", d.Words(v.Setting))
+		fmt.Fprintf(&b, "  %s\n", escape.Line(d.Words(v.Setting)))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

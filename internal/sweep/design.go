@@ -87,21 +87,18 @@ func (d *Design) Repeats() scenarios.Repeats {
 // expand lists the settings and their controls.
 func (d *Design) expand(allowed int) error {
 	s := d.Sweep
-	count := 1.0
-	for _, f := range s.Factors {
-		count *= float64(len(f.Levels))
-	}
-	rows := s.Listed
-	if rows != nil {
-		count = float64(len(rows))
-	}
-	if runs := count * float64(d.Repeats().Most); runs > float64(allowed) {
+	count, rows := s.Settings(), s.Listed
+	if runs := count * float64(d.Repeats().Most); runs > float64(allowed) || count > scenarios.MaxSettings {
 		sc, _, err := s.Scenario(d.first())
 		if err != nil {
 			return err
 		}
-		return s.TooMuch(fmt.Sprintf("%.0f settings, each up to %d times, are %.0f runs and %s; %d runs are allowed", count, d.Repeats().Most, runs,
-			Long(runs*float64(sc.Timeline.Length()+overhead)), allowed), "list fewer values, say repeats: 3, or allow more with --max-runs")
+		limit, hint := fmt.Sprintf("%d runs", allowed), "list fewer values, say repeats: 3, or allow more with --max-runs"
+		if count > scenarios.MaxSettings {
+			limit, hint = fmt.Sprintf("at most %d settings", scenarios.MaxSettings), "list fewer values"
+		}
+		return s.TooMuch(fmt.Sprintf("%s settings, each up to %d times, are %s runs and %s; %s are allowed", many(count),
+			d.Repeats().Most, many(runs), Long(runs*float64(sc.Timeline.Length()+overhead)), limit), hint)
 	}
 	if rows == nil {
 		rows = [][]string{{}}

@@ -50,40 +50,45 @@ func (f Figure) Of(v Visit) (float64, bool) {
 	if f.Name == "leader_changes" {
 		return float64(v.LeaderChanges), true
 	}
-	p, ok := v.phase(cmp.Or(f.Period.Name, "fault"))
-	if !ok && f.Period.Name == "" {
-		p, ok = v.phase("baseline")
-	}
-	value, known := f.in(p)
+	p, ok := f.phase(v)
+	value, known := f.in(v, p)
 	if !f.Relative {
 		return value, ok && known
 	}
 	base, based := v.phase("baseline")
-	was, knew := f.in(base)
-	if kind := cmp.Or(f.Op, "all"); f.Name == "throughput" {
+	was, knew := f.in(v, base)
+	if kind := f.kind(); f.Name == "throughput" {
 		value *= evenArrivals(p, kind, v.Offered[kind])
 		was *= evenArrivals(base, kind, v.Offered[kind])
 	}
 	return value / was, ok && known && based && knew && was > 0
 }
 
-func (f Figure) in(p run.Phase) (float64, bool) {
-	o, ok := p.Ops[cmp.Or(f.Op, "all")]
-	q := o.Response
-	if f.Service {
-		q = o.Service
+func (f Figure) kind() string { return cmp.Or(f.Op, "all") }
+
+// phase returns the phase of a visit that the figure is of.
+func (f Figure) phase(v Visit) (run.Phase, bool) {
+	p, ok := v.phase(cmp.Or(f.Period.Name, "fault"))
+	if !ok && f.Period.Name == "" {
+		return v.phase("baseline")
 	}
+	return p, ok
+}
+
+func (f Figure) in(v Visit, p run.Phase) (float64, bool) {
+	o, ok := p.Ops[f.kind()], len(p.Ops) > 0 // a kind is missing if the store completed none of it
+	q, timed := v.latency(p, f.kind(), f.Service)
 	switch f.Name {
 	case "p50":
-		return float64(q.P50), q.N > 0
+		return float64(q.P50), timed
 	case "p90":
-		return float64(q.P90), q.N > 0
+		return float64(q.P90), timed
 	case "p99":
-		return float64(q.P99), q.N > 0
+		return float64(q.P99), timed
 	case "p999":
-		return float64(q.P999), q.N > 0
+		return float64(q.P999), timed
 	case "max":
-		return float64(q.Max), q.N > 0
+		return float64(q.Max), timed
 	case "throughput":
 		return o.Rate, ok
 	case "unknown":

@@ -171,7 +171,7 @@ func (d *Design) standing(next []Visit, version string) (Job, error) {
 			all = *sc
 			all.Timeline.Faults, all.Expect = nil, nil
 			all.Timeline.Baseline = max(all.Timeline.Baseline, turns.Calm)
-			j.Name, j.Source = v.name(), source
+			j.Name, j.Source = strings.Replace(v.name(), "-", "-standing-from-", 1), source // it has others, too
 		} else if len(all.Timeline.Faults)+len(faults) > mostFaults || at+length > longestTurn {
 			break
 		}
@@ -226,9 +226,10 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 	if j.turns == nil {
 		out[0].Phases, out[0].LeaderChanges = res.Phases, res.LeaderChanges
 		out[0].Unfit = cmp.Or(unfit(res), j.crowded(&out[0], others))
-		return out, nil
+	} else if err := j.measureTurns(fsys, res, events, others, out); err != nil {
+		return nil, err
 	}
-	return out, j.measureTurns(fsys, res, events, others, out)
+	return out, chargeFailures(fsys, out)
 }
 
 // unfit says why the numbers of a run cannot be used; empty if they can. A store that fails an

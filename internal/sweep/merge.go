@@ -50,6 +50,16 @@ func Merge(dirs []string) (d *Design, visits []Visit, notes []string, err error)
 		if left := len(own.Next(some)); left > 0 {
 			notes = append(notes, fmt.Sprintf("%s is not complete: brownout sweep goes on with it", dir))
 		}
+		for rest := some; len(rest) > 0; { // older versions did not charge failures
+			n := 1
+			for n < len(rest) && rest[n].dir == rest[0].dir {
+				n++
+			}
+			if err := chargeFailures(os.DirFS(rest[0].dir), rest[:n]); err != nil {
+				notes = append(notes, fmt.Sprintf("%s: latencies include failures as they were measured: %v", rest[0].dir, err))
+			}
+			rest = rest[n:]
+		}
 		visits = append(visits, some...)
 	}
 	for i := range d.Shard.Of {
@@ -110,6 +120,27 @@ func parts(dirs []string) (found []string, err error) {
 		}
 	}
 	return found, nil
+}
+
+// RunDirs returns the directories of the runs in the table of a sweep, or of the sweeps in a folder.
+// It returns none for any other directory.
+func RunDirs(dir string) (runs []string, err error) {
+	found, _ := parts([]string{dir}) // the error says that there is no sweep
+	for _, part := range found {
+		visits, err := Visits(part)
+		if err != nil {
+			return nil, err
+		}
+		for _, v := range visits {
+			if len(v.Phases) > 0 && !slices.Contains(runs, v.dir) { // a run that could not be judged has no rows
+				runs = append(runs, v.dir)
+			}
+		}
+	}
+	if found != nil && runs == nil {
+		return nil, fmt.Errorf("%s: the sweep has no finished run yet", dir)
+	}
+	return runs, nil
 }
 
 // Mixed says why figures of several hosts cannot be put together; nil if they can. how says by

@@ -3,6 +3,7 @@ package sweep
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"brownout/internal/expect"
 	"brownout/internal/export"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -44,6 +46,7 @@ type Measured struct {
 	Mean    float64 `json:"mean"`
 	Low     float64 `json:"low,omitempty"` // 95 % interval, of two runs and more
 	High    float64 `json:"high,omitempty"`
+	Failed  float64 `json:"failed_pct,omitempty"` // operations that failed or have an unknown outcome
 }
 
 // Interval prints it with the number of visits.
@@ -52,6 +55,14 @@ func (m Measured) Interval(unit string) string {
 		return "(n=1)"
 	}
 	return fmt.Sprintf("(%s to %s, n=%d)", Show(m.Low, unit), Show(m.High, unit), m.N)
+}
+
+// Failures prints the share of operations that did not succeed; empty if all did.
+func (m Measured) Failures() string {
+	if m.Failed == 0 {
+		return ""
+	}
+	return quantity.Digits(m.Failed) + " % errors"
 }
 
 // A Zone is the dose from which on a limit holds, on one curve.
@@ -91,7 +102,7 @@ func (d *Design) Results(visits []Visit, dir string) Results {
 			r.Missing = append(r.Missing, d.Words(s))
 			return
 		}
-		m := Measured{Setting: d.Words(s), N: p.N, Mean: p.Mid}
+		m := Measured{Setting: d.Words(s), N: p.N, Mean: p.Mid, Failed: failedShare(d.Figure, s, visits)}
 		if p.N > 1 {
 			m.Low, m.High = p.Low, p.High
 		}
@@ -103,7 +114,7 @@ func (d *Design) Results(visits []Visit, dir string) Results {
 		}
 		for _, l := range d.Limits {
 			if points := d.Points(c, l.Figure, visits); d.Dose >= 0 && len(points) > 0 {
-				r.Zones = append(r.Zones, Zone{d.Words(c.Setting), Cross(l, points)})
+				r.Zones = append(r.Zones, Zone{d.Words(c.Setting), d.crossing(l, points)})
 			}
 		}
 	}
@@ -111,6 +122,46 @@ func (d *Design) Results(visits []Visit, dir string) Results {
 		measure(s)
 	}
 	return r
+}
+
+// Greatest ratios of the two tested values beside a limit at which a line through them is trusted. A search
+// has tested that its curve is straight there, and ends with a ratio of 1.66 at most.
+const (
+	nearInGrid   = 1.25
+	nearInSearch = 1.7
+)
+
+// crossing returns what can be reported of a limit: the range between two tested values, unless they are near
+// enough for a line.
+func (d *Design) crossing(l Limit, points []Point) Crossing {
+	c := Cross(l, points)
+	if !c.Found {
+		return c
+	}
+	near := nearInGrid
+	if d.Sweep.Search {
+		near = nearInSearch
+	}
+	a, b := c.beside[0], c.beside[1]
+	low, high := d.scale.value(a.Levels[d.Dose]), d.scale.value(b.Levels[d.Dose])
+	if c.leap || high/low > near {
+		c.Between, c.Low, c.High, c.Dose, c.Sure = true, low, high, min(max(c.Dose, low), high), l.sure(a) && l.sure(b)
+	}
+	return c
+}
+
+// Narrow says how to narrow a zone's range; empty if that is not possible or not needed.
+func (d *Design) Narrow(z Zone) string {
+	if !z.Between || d.Sweep.Search {
+		return ""
+	}
+	switch mid := d.scale.value(d.scale.round(math.Sqrt(z.Low * z.High))); {
+	case mid <= z.Low || mid >= z.High:
+		return ""
+	case d.Sweep.Stairs > 0: // they cannot search
+		return "list loads between the two to narrow the range"
+	}
+	return "add search: true to narrow the range"
 }
 
 // Figures are those that are drawn: the one that is to be known, those of the limits, and what
@@ -171,13 +222,17 @@ func (d *Design) WriteTables(dir string, visits []Visit) error {
 	}
 	more = append(more, export.Column{Name: "control", Zero: false}, export.Column{Name: "way", Zero: ""}, export.Column{Name: "block", Zero: int64(0)}, export.Column{Name: "try", Zero: int64(0)},
 		export.Column{Name: "foreign_cpu", Zero: 0.0}, export.Column{Name: "left_out", Zero: ""}, export.Column{Name: "machine", Zero: ""})
+	more = append(more, export.Column{Name: "run_dir", Zero: ""}, export.Column{Name: "trial", Zero: ""})
 	var rows []export.Marked
 	for _, v := range visits {
 		m := export.Marked{Result: run.Result{Scenario: d.Sweep.Name}}
 		if res, err := run.ReadResult(os.DirFS(v.dir)); err == nil { // one that could not be judged has none
 			m.Result = res
 		}
-		m.Result.Run, m.Result.Phases = v.Run, v.Phases
+		m.Result.Run, m.Result.Phases = cmp.Or(m.Result.Run, v.Run), v.Phases
+		if d.Sweep.Standing || d.Sweep.Stairs > 0 {
+			m.Result.Diagnosis.Suspects = v.suspects(m.Result.Diagnosis.Suspects)
+		}
 		for i, level := range v.Levels {
 			switch {
 			case scales[i] == nil:
@@ -189,7 +244,7 @@ func (d *Design) WriteTables(dir string, visits []Visit) error {
 				m.Values = append(m.Values, &value)
 			}
 		}
-		m.Values = append(m.Values, v.Control, v.Way, int64(v.Block+1), int64(v.Try), v.Foreign, v.Unfit, v.Host)
+		m.Values = append(m.Values, v.Control, v.Way, int64(v.Block+1), int64(v.Try), v.Foreign, v.Unfit, v.Host, v.Run, v.name())
 		rows = append(rows, m)
 	}
 	for _, format := range []export.Format{export.Parquet, export.CSV} {

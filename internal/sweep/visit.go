@@ -25,6 +25,9 @@ type Visit struct {
 
 	Offered map[string]float64 `json:"offered_per_s,omitempty"` // see [offered]
 
+	// Charged has, by phase and kind, the numbers of phases with failures; see [chargeFailures].
+	Charged map[string]map[string]run.Ops `json:"failures_as_timeouts,omitempty"`
+
 	dir string // of its run
 }
 
@@ -39,20 +42,43 @@ func (v Visit) phase(name string) (run.Phase, bool) {
 	return v.Phases[i], true
 }
 
+// suspects returns those of a run of several visits that belong to this one: most of their time lies in
+// its fault phase.
+func (v Visit) suspects(all []run.Suspect) (own []run.Suspect) {
+	p, _ := v.phase("fault")
+	for _, s := range all {
+		if s.End > s.Onset && 2*(min(s.End, p.End)-max(s.Onset, p.Start)) > s.End-s.Onset {
+			own = append(own, s)
+		}
+	}
+	return own
+}
+
 // overhead is what a run takes beside its phases, until one has told: nodes that start, final
 // reads, the judgement.
 const overhead = 10 * time.Second
 
 // Long prints a time that need not be exact.
 func Long(ns float64) string {
-	d := time.Duration(ns)
+	const day, year = 24 * time.Hour, 365 * 24 * time.Hour
+	in := func(unit time.Duration) float64 { return ns / float64(unit) } // a Duration ends at 292 years
 	switch {
-	case d < 2*time.Minute:
-		return fmt.Sprintf("%.0f s", d.Seconds())
-	case d < 2*time.Hour:
-		return fmt.Sprintf("%.0f min", d.Minutes())
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%.1f h", d.Hours())
+	case in(time.Minute) < 2:
+		return fmt.Sprintf("%.0f s", in(time.Second))
+	case in(time.Hour) < 2:
+		return fmt.Sprintf("%.0f min", in(time.Minute))
+	case in(day) < 2:
+		return fmt.Sprintf("%.1f h", in(time.Hour))
+	case in(year) < 2:
+		return fmt.Sprintf("%.0f days", in(day))
 	}
-	return fmt.Sprintf("%.0f days", d.Hours()/24)
+	return many(in(year)) + " years"
+}
+
+// many prints a count that may exceed every integer.
+func many(n float64) string {
+	if n >= 1e15 {
+		return "more than 10^15"
+	}
+	return fmt.Sprintf("%.0f", n)
 }

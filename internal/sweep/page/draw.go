@@ -33,6 +33,7 @@ type Zone struct {
 	Dose, Low, High float64
 	Text            string
 	UpTo            bool
+	Between         bool // only the range from Low to High is known
 }
 
 // Size of a chart, in px: that of a column and a half of a paper at 96 px an inch.
@@ -254,9 +255,14 @@ func (z Zone) shade(on canvas, x axis) {
 
 // mark says where a limit is crossed.
 func (z Zone) mark(on canvas, x axis, i int) {
-	at := x.at(z.Dose)
-	on.line([][2]float64{{at, top}, {at, height - bottom}}, stroke{colour: warn, width: 1})
-	on.text(at+4, top+12+13*float64(i), z.Text, style{colour: warn, size: 11, anchor: start})
+	doses := []float64{z.Dose}
+	if z.Between {
+		doses = []float64{z.Low, z.High}
+	}
+	for _, dose := range doses {
+		on.line([][2]float64{{x.at(dose), top}, {x.at(dose), height - bottom}}, stroke{colour: warn, width: 1})
+	}
+	on.text(x.at(doses[0])+4, top+12+13*float64(i), z.Text, style{colour: warn, size: 11, anchor: start})
 }
 
 func (l Line) draw(on canvas, x, y axis, colour string, joined bool) {

@@ -73,6 +73,9 @@ func Methods(d *sweep.Design, visits []sweep.Visit, r sweep.Results) (string, er
 	}
 	fmt.Fprintf(&b, "While those that count were measured, other programs took up to %.0f %% of the host's CPU time. ", 100*most)
 	fmt.Fprintf(&b, "Figures are geometric means over visits with 95 %% intervals by Student's t on logarithms (n = %s). ", counts(r))
+	if slices.ContainsFunc(r.Settings, func(m sweep.Measured) bool { return m.Failed > 0 }) {
+		b.WriteString("An operation that did not succeed counts with a latency of at least the clients' timeout. ")
+	}
 	if d.Within > 0 {
 		fmt.Fprintf(&b, "A setting was repeated until the interval of %s was within ±%s, or %d times; since the intervals decided when to stop, they hold the true value somewhat less often than 95 %%. ", d.Figure, quantity.Percent(d.Within*100), s.Repeats.Most)
 	}
@@ -80,7 +83,9 @@ func Methods(d *sweep.Design, visits []sweep.Visit, r sweep.Results) (string, er
 		b.WriteString("Doses were chosen by a search: it narrowed the range around each limit, then repeated doses on both sides of it. ")
 	}
 	if len(r.Zones) > 0 {
-		b.WriteString("The dose of a limit is where a weighted least-squares line through the visits near it meets the limit, with Fieller's 95 % interval, widened to at least ±2.5 %; where the figure leaps or is a count, it is the geometric mean of the two doses beside it. ")
+		b.WriteString("The dose of a limit is where a weighted least-squares line through the visits near it meets the limit, with Fieller's 95 % interval, widened to at least ±2.5 %; " +
+			"where the figure leaps, is a count, or no value near the limit was tested, " +
+			"we report the range between the two tested values beside it. ")
 	}
 	for _, z := range r.Zones {
 		if z.Outliers > 0 {

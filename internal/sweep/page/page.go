@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/escape"
 	"brownout/internal/sweep"
 )
 
@@ -56,7 +57,7 @@ func Write(dir string, d *sweep.Design, visits []sweep.Visit) error {
 			}
 		}
 	}
-	if err := os.WriteFile(filepath.Join(dir, MethodsFile), []byte(methods+"\n"), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, MethodsFile), []byte(escape.Markdown(methods)+"\n"), 0o644); err != nil {
 		return err
 	}
 	var b strings.Builder
@@ -100,11 +101,19 @@ func chartOf(d *sweep.Design, f sweep.Figure, visits []sweep.Visit, zones []swee
 		}
 		for _, z := range zones {
 			if z.Limit == limit.Text && z.Found {
-				c.Zones = append(c.Zones, Zone{z.Dose, z.Low, z.High, strings.TrimSpace(z.Curve + " " + d.ShowDose(round(z.Dose))), z.UpTo})
+				where := d.ShowDose(round(z.Dose))
+				if z.Between {
+					where = between(d, z)
+				}
+				c.Zones = append(c.Zones, Zone{z.Dose, z.Low, z.High, strings.TrimSpace(z.Curve + " " + where), z.UpTo, z.Between})
 			}
 		}
 	}
 	return c, n > 0
+}
+
+func between(d *sweep.Design, z sweep.Zone) string {
+	return fmt.Sprintf("between %s and %s", d.ShowDose(z.Low), d.ShowDose(z.High))
 }
 
 // Zones says in words from which dose on each limit holds.
@@ -115,19 +124,23 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 			text = z.Curve + ": " + text
 		}
 		switch {
+		case z.Between && z.UpTo:
+			text += " ends " + between(d, z)
+		case z.Between:
+			text += " begins " + between(d, z)
 		case z.Found:
 			side := "from " + d.ShowDose(round(z.Dose)) + " on"
 			if z.UpTo {
 				side = "up to " + d.ShowDose(round(z.Dose))
 			}
 			text += fmt.Sprintf(" %s (%s to %s)", side, d.ShowDose(round(z.Low)), d.ShowDose(round(z.High)))
-			if !z.Sure {
-				text += ", not surely: the figure is not known well enough beside it"
-			}
 		case z.Always:
 			text += " at the least dose already"
 		default:
 			text += " at no dose"
+		}
+		if z.Found && !z.Sure {
+			text += ", not surely: the figure is not known well enough beside it"
 		}
 		if len(z.Back) > 0 {
 			text += fmt.Sprintf("; the curve turns back: no more at %s", d.ShowDose(z.Back[0]))
@@ -135,6 +148,9 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 		text += fmt.Sprintf("; %d runs", z.Runs)
 		if z.Outliers > 0 {
 			text += fmt.Sprintf(", %d of them left out as far from the others", z.Outliers)
+		}
+		if hint := d.Narrow(z); hint != "" {
+			text += "; " + hint
 		}
 		out = append(out, text)
 	}

@@ -2,15 +2,16 @@ package page
 
 import (
 	"fmt"
-	"html"
 	"strings"
+
+	"brownout/internal/escape"
 )
 
 // SVG draws the chart. It needs no style from outside.
 func (c Chart) SVG() string {
 	var b svg
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%d" height="%d" font-family="Helvetica, Arial, sans-serif" role="img"><title>%s</title>`+"\n",
-		width, height, width, height, html.EscapeString(c.Title))
+		width, height, width, height, escape.HTML(c.Title))
 	c.draw(&b)
 	b.WriteString("</svg>\n")
 	return b.String()
@@ -49,5 +50,5 @@ func (b *svg) text(x, y float64, text string, s style) {
 	if s.bold {
 		place += ` font-weight="bold"`
 	}
-	fmt.Fprintf(b, `<text %s font-size="%.0f" fill="%s" text-anchor="%s">%s</text>`+"\n", place, s.size, s.colour, s.anchor, html.EscapeString(text))
+	fmt.Fprintf(b, `<text %s font-size="%.0f" fill="%s" text-anchor="%s">%s</text>`+"\n", place, s.size, s.colour, s.anchor, escape.HTML(text))
 }
