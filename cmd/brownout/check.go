@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"brownout/checker"
+	"brownout/internal/escape"
 	"brownout/internal/foreign"
 	"brownout/internal/history"
 	"brownout/internal/judge"
@@ -96,7 +97,7 @@ func check(ctx context.Context, args []string, opt checkOptions) error {
 		if pictures != "" && len(sources) > 1 { // each has its own
 			opt.explain = filepath.Join(pictures, fmt.Sprintf("%d-%s", i+1, filepath.Base(src.Path)))
 		}
-		code, err := promptly(ctx, patience, func() (int, error) { return checkOne(ctx, o, src, opt) })
+		code, err := promptly(ctx, patience, func() (int, error) { return checkSource(ctx, o, src, opt) })
 		if cause := context.Cause(ctx); cause != nil {
 			return cause
 		}
@@ -151,15 +152,20 @@ func sourcesOf(arg string, format foreign.Format) []foreign.Source {
 	return found
 }
 
-func checkOne(ctx context.Context, o *output, src foreign.Source, opt checkOptions) (int, error) {
-	arg := src.Path
+func checkSource(ctx context.Context, o *output, src foreign.Source, opt checkOptions) (int, error) {
 	switch {
 	case src.Err != nil:
 		return 0, src.Err
-	case arg == "-":
-		return checkHistory(ctx, o, os.Stdin, "stdin", opt)
 	case src.Clients != nil:
-		return checkEtcd(ctx, o, arg, src.Clients, opt)
+		return checkEtcd(ctx, o, src.Path, src.Clients, opt)
+	}
+	return checkOne(ctx, o, src.Path, opt)
+}
+
+// checkOne judges the standard input, a file or a run.
+func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (int, error) {
+	if arg == "-" {
+		return checkHistory(ctx, o, os.Stdin, "stdin", opt)
 	}
 	if st, err := os.Stat(arg); err == nil && !st.IsDir() {
 		f, err := os.Open(arg)
@@ -232,9 +238,9 @@ func explain(o *output, opt checkOptions, c run.Consistency, faults []run.Fault)
 // located says where in a file an error is, as compilers do.
 func located(path string, err error) error {
 	if l, ok := errors.AsType[*history.LineError](err); ok {
-		return fmt.Errorf("%s:%d: %w", path, l.Line, l.Err)
+		return fmt.Errorf("%s:%d: %w", escape.Line(path), l.Line, l.Err)
 	}
-	return fmt.Errorf("%s: %w", path, err)
+	return fmt.Errorf("%s: %w", escape.Line(path), err)
 }
 
 // A reading shows on a terminal how far a file has been read, and that it is
@@ -278,7 +284,7 @@ func (r *reading) show() {
 	for {
 		select {
 		case <-r.stop:
-			fmt.Fprint(r.o.talk, "\r\x1b[K")
+			r.o.redraw("")
 			return
 		case <-tick.C:
 		}
@@ -288,7 +294,7 @@ func (r *reading) show() {
 			what = fmt.Sprintf("reading %d%%", 100*r.read/r.size)
 		}
 		r.mu.Unlock()
-		fmt.Fprintf(r.o.talk, "\r\x1b[K%s: %s, %s", r.name, what, time.Since(r.began).Round(time.Second))
+		r.o.redraw(fmt.Sprintf("%s: %s, %s", r.name, what, time.Since(r.began).Round(time.Second)))
 	}
 }
 
