@@ -19,6 +19,9 @@ func trust(r run.Result) (out []Fact) {
 		out = append(out, Fact{mark(h.Noise), "host: not checked", h.Why})
 	} else if h.Noise != "" {
 		text := fmt.Sprintf("other programs used up to %s %% of the CPU time in a phase", quantity.Digits(100*h.ForeignCPU))
+		if h.TestbedCPU > 0 {
+			text += fmt.Sprintf("; brownout itself used %s %%", quantity.Digits(100*h.TestbedCPU))
+		}
 		if h.StolenCPU >= 0.01 {
 			text += fmt.Sprintf("; the hypervisor withheld %s %% of what was wanted", quantity.Digits(100*h.StolenCPU))
 		}

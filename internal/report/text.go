@@ -402,8 +402,11 @@ func loadWords(l run.Load) string {
 }
 
 func hostWords(h run.Noise) string {
-	words := fmt.Sprintf("other programs used up to %.0f %% of the CPU in a phase, fsync p50 %s",
-		h.ForeignCPU*100, Duration(h.FsyncP50))
+	words := fmt.Sprintf("other programs used up to %.0f %% of the CPU in a phase", h.ForeignCPU*100)
+	if h.TestbedCPU > 0 {
+		words += fmt.Sprintf(", brownout itself %.0f %%", h.TestbedCPU*100)
+	}
+	words += ", fsync p50 " + Duration(h.FsyncP50)
 	if h.StolenCPU >= 0.01 {
 		words += fmt.Sprintf(", %.0f %% of the CPU time wanted was stolen", h.StolenCPU*100)
 	}
