@@ -124,7 +124,7 @@ var clues = []clue{
 	},
 	{
 		culprit: run.CulpritDisk, name: "time of an fsync", unit: "ns", alone: true, why: "its disk took longer to make data durable",
-		read:  func(l look) (float64, bool) { return l.each("device.fsync_ns", "device.fsync_count") },
+		read:  fsyncLatency,
 		costs: grownBy(1),
 	},
 	{
@@ -176,7 +176,7 @@ var clues = []clue{
 		culprit: run.CulpritDisk, name: "threads that wait for an fsync", unit: "count", why: "its threads were in calls that make files durable", alone: true, wide: true,
 		read: func(l look) (float64, bool) { return wider(l).mean("threads.in_fsync") },
 		costs: func(l look, calm, now float64) float64 {
-			if done, ok := l.n["device.fsync_count"].grown(l.from, l.to); ok && done >= 1 {
+			if _, known := fsyncLatency(l); known {
 				return 0 // then the time of an fsync is known, and tells more
 			}
 			return inCalls("threads.in_fsync", true)(l, calm, now)
@@ -233,6 +233,19 @@ var clues = []clue{
 		},
 		costs: grownBy(1),
 	},
+}
+
+// fsyncLatency is the mean time of an fsync. One that takes seconds spans looks in which no other begins: while the time
+// in fsyncs grows and their count does not, the look reaches back to the start of that fsync.
+func fsyncLatency(l look) (float64, bool) {
+	if v, ok := l.each("device.fsync_ns", "device.fsync_count"); ok {
+		return v, true
+	}
+	if busy, ok := l.inNS("device.fsync_ns"); !ok || busy < 0.5 {
+		return 0, false
+	}
+	l.from = l.n["device.fsync_count"].lastStep(l.from)
+	return l.each("device.fsync_ns", "device.fsync_count")
 }
 
 // inCalls is what more threads in calls on files cost: by Little's law, the time in such calls for

@@ -75,6 +75,18 @@ func (s *series) grown(from, to int64) (float64, bool) {
 	return b - a, ok && ok2 && to > from
 }
 
+// lastStep returns the time of the last sample at which a counter was lower than at t; t if there is none.
+func (s *series) lastStep(t int64) int64 {
+	if s == nil {
+		return t
+	}
+	v, ok := s.at(t)
+	if i := sort.SearchFloat64s(s.v, v); ok && i > 0 {
+		return s.t[i-1]
+	}
+	return t
+}
+
 // rate is how fast a counter grew, per ns.
 func (s *series) rate(from, to int64) (float64, bool) {
 	if s == nil || len(s.t) == 0 {
