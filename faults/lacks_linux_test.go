@@ -14,12 +14,12 @@ func TestWhatPingsNeedsATargetThatAnswers(t *testing.T) {
 			lacking = append(lacking, m.Kind)
 		}
 	}
-	for _, kind := range []string{"process.pause", "power.loss", "memory.oom", "clock.offset"} {
+	for _, kind := range []string{"process.pause", "power.loss", "memory.oom"} {
 		if !slices.Contains(lacking, kind) {
 			t.Errorf("%s is given to a target that cannot be asked for anything", kind)
 		}
 	}
-	for _, kind := range []string{"net.delay", "cpu.quota", "disk.delay"} {
+	for _, kind := range []string{"net.delay", "cpu.quota", "disk.delay", "clock.offset"} {
 		if slices.Contains(lacking, kind) {
 			t.Errorf("%s is refused for a target that cannot be asked for anything", kind)
 		}

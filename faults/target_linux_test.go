@@ -64,9 +64,8 @@ func TestAnyTargetCanBeHurt(t *testing.T) {
 		t.Fatal(err)
 	}
 	for kind, missing := range map[string]string{
-		"gc.pause":     "the target has no admin socket",
-		"lock.hold":    "the target has no admin socket",
-		"clock.offset": "the target lacks an admin socket that serves /clock",
+		"gc.pause":  "the target has no admin socket",
+		"lock.hold": "the target has no admin socket",
 	} {
 		_, err := n.Prepare(t.Context(), []plan.Fault{{ID: kind, Kind: kind, On: "n1", Params: plan.Params{"add_ns": ms, "length_ns": ms}}})
 		if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), missing) {
@@ -84,4 +83,12 @@ func TestAnyTargetCanBeHurt(t *testing.T) {
 	}) {
 		t.Error(doubt)
 	}
+	t.Run("clock.offset", func(t *testing.T) {
+		supported(t, faults.NewBench(faults.Bed{Cluster: c}), "clock.offset", "timens")
+		for _, doubt := range play(t, c, []plan.Fault{
+			{ID: "f1", Kind: "clock.offset", On: "n1", Start: at, End: end, Params: plan.Params{"add_ns": 5000 * ms}},
+		}) {
+			t.Error(doubt)
+		}
+	})
 }

@@ -24,7 +24,7 @@ func newBench(at *fault.Bench) *Bench {
 // Faults are the faults of clocks.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
-		Kind: "clock.offset", Lacks: fault.LacksPath("/clock"), Meter: meterOffset,
+		Kind: "clock.offset", Meter: meterOffset,
 		Sources: []fault.Source[Bench]{fault.By("timens", newOffset)},
 		Trial:   fault.Trial[Bench]{Hold: 500 * time.Millisecond, Doses: fault.Times("add", 10, 1000, 60_000, 3_600_000, 86_400_000), Print: printOffset},
 	},

@@ -44,7 +44,7 @@ func Read(ctx context.Context, ours func() int64, theirs func(context.Context) (
 	return best, nil
 }
 
-// An offsetMeter asks nodes what their monotonic clocks show.
+// An offsetMeter asks nodes what their monotonic clocks show. For a target that cannot be asked, it asks the kernel.
 type offsetMeter struct {
 	b      *Bench
 	nodes  []*cluster.Node
@@ -60,6 +60,10 @@ func meterOffset(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 }
 
 func (m *offsetMeter) look(ctx context.Context, n *cluster.Node) (mono, boot Look, err error) {
+	if !m.reports() {
+		off, err := kernelOffset(n)
+		return Look{When: time.Now(), Off: off}, Look{When: time.Now(), Off: off}, err
+	}
 	a := admin.Of(n)
 	defer a.Close()
 	read := func(which func(kvserver.Clocks) int64) func(context.Context) (int64, error) {
@@ -74,6 +78,33 @@ func (m *offsetMeter) look(ctx context.Context, n *cluster.Node) (mono, boot Loo
 	}
 	boot, err = Read(ctx, fault.Boottime, read(func(c kvserver.Clocks) int64 { return c.BoottimeNS }))
 	return
+}
+
+// reports is true if the target reports its clocks.
+func (m *offsetMeter) reports() bool { return cluster.Serves(m.b.Cluster.Target(), "/clock") }
+
+// kernelOffset returns by how much the kernel shifts the clocks of a node's processes, which must all agree.
+func kernelOffset(n *cluster.Node) (time.Duration, error) {
+	pids, err := n.Pids()
+	if err != nil {
+		return 0, err
+	}
+	var offsets []time.Duration
+	for _, pid := range pids {
+		if !tenant.InBox(n, pid) { // a probe of another fault
+			continue
+		}
+		if off, err := proc.ClockOffset(pid); err == nil { // else the process has exited
+			offsets = append(offsets, off)
+		}
+	}
+	slices.Sort(offsets)
+	if offsets = slices.Compact(offsets); len(offsets) == 0 {
+		return 0, fmt.Errorf("%s has no process", n.Name())
+	} else if len(offsets) > 1 {
+		return 0, fmt.Errorf("the processes of %s have different clock offsets: %v", n.Name(), offsets)
+	}
+	return offsets[0], nil
 }
 
 func (m *offsetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
@@ -109,8 +140,12 @@ func (m *offsetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 		}
 	}
 	got := quantile64(all)
-	values := map[string]any{"off_ns": int64(got), "n": len(all) * Looks}
-	why := fmt.Sprintf("requested: clocks off by %s; measured: %s, read by the nodes' programs (n=%d)", want, fault.Short(got), len(all)*Looks)
+	n, by := len(all)*Looks, "read by the nodes' programs"
+	if !m.reports() {
+		n, by = len(all), "reported by the kernel for the nodes' processes"
+	}
+	values := map[string]any{"off_ns": int64(got), "n": n}
+	why := fmt.Sprintf("requested: clocks off by %s; measured: %s, %s (n=%d)", want, fault.Short(got), by, n)
 	if bad != nil {
 		slices.Sort(bad)
 		return fault.Reading{Values: values}, fault.Answer{Why: why + ": " + strings.Join(bad, "; ")}, nil
