@@ -14,6 +14,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/membership"
 	"brownout/faults/internal/tenant"
+	"brownout/internal/run"
 	"brownout/internal/sys/proc"
 )
 
@@ -48,6 +49,8 @@ type quotaMeter struct {
 	spins []spinLook // one a node, when they were made
 	since []counted  // after them
 	last  []counted
+
+	kernelQuota bool // Measure found the quota in the bandwidth controller
 
 	// Of Undone.
 	byController bool // a quota was read back
@@ -125,7 +128,9 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			}
 			m.asked = append(m.asked, own.percent)
 			// What overruns a freezer's quota is repaid over several periods.
-			if k, err := n.Group().CPUQuota(); err != nil || k.Quota < 0 {
+			if k, err := n.Group().CPUQuota(); err == nil && k.Quota >= 0 {
+				m.kernelQuota = true
+			} else {
 				if at, ok := ctx.Deadline(); ok {
 					length = max(length, min(time.Until(at)*2/3/time.Duration(len(m.nodes)), 3*spinLength))
 				}
@@ -146,7 +151,7 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		}
 		if len(m.spins) < len(m.nodes) {
 			m.spins = nil
-			return fault.Reading{}, fault.Answer{}, errors.New("too short to measure: the probe did not end")
+			return fault.TooShort(m.timeToSpin(), "the probe did not end")
 		}
 	}
 	frozen := m.lookFrozen(ctx)
@@ -159,6 +164,11 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		m.last[i] = c
 	}
 	return m.judge()
+}
+
+// timeToSpin is how long the fault has to last for a probe on each node, which has to start within the quota.
+func (m *quotaMeter) timeToSpin() time.Duration {
+	return 2*time.Second + 2*time.Duration(len(m.nodes))*max(3*spinLength, 3*m.period)
 }
 
 // frozenLooks are how often a group was looked at, and found frozen.
@@ -195,7 +205,7 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 	var looked time.Duration // at the first node
 	var throttled, periods uint64
 	var stalled time.Duration
-	var bad []string
+	var found fault.Findings
 	for i, n := range m.nodes {
 		asked := m.asked[i]
 		tol := quotaTolerance(asked)
@@ -219,13 +229,15 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 		switch {
 		case busy && math.Abs(best-asked) <= tol:
 		case s.percent > asked+tol:
-			bad = append(bad, fmt.Sprintf("%s: a spinning process got %.1f %% of a CPU, more than %.4g %%, tolerance %.1f", n.Name(), s.percent, asked, tol))
+			found.Wrong("%s: a spinning process got %.1f %% of a CPU, more than %.4g %%, tolerance %.1f", n.Name(), s.percent, asked, tol)
 		case s.percent < asked-tol && s.throttled == 0 && nodeThrottled == 0:
-			bad = append(bad, fmt.Sprintf("%s: this host gave a spinning process only %.1f %% of a CPU, so a quota of %.4g %% had no effect", n.Name(), s.percent, asked))
+			found.NoEffect(run.NotReached, "%s: this host gave a spinning process only %.1f %% of a CPU, "+
+				"so a quota of %.4g %% had no effect", n.Name(), s.percent, asked)
 		case s.percent < asked-tol:
-			bad = append(bad, fmt.Sprintf("%s: a spinning process got %.1f %% of a CPU, less than %.4g %%, tolerance %.1f", n.Name(), s.percent, asked, tol))
+			found.Wrong("%s: a spinning process got %.1f %% of a CPU, less than %.4g %%, tolerance %.1f", n.Name(), s.percent, asked, tol)
 		case nodeThrottled == 0:
-			bad = append(bad, fmt.Sprintf("%s: a quota of %.4g %% had no effect: the node used only %.1f %%", n.Name(), asked, share))
+			found.NoEffect(run.NotReached, "%s: a quota of %.4g %% had no effect: the node used only %.1f %%",
+				n.Name(), asked, share)
 		}
 	}
 	values := fault.Reading{Values: map[string]any{
@@ -237,32 +249,53 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 	if m.dose.Has("of_demand") {
 		why = fmt.Sprintf("%.4g %% of the demand in the baseline: ", m.dose.Float("of_demand")) + why
 	}
-	if bad != nil {
+	if !found.None() {
 		m.spins, m.since, m.last = nil, nil, nil // to be looked at again
-		return values, fault.Answer{Why: why + ": " + strings.Join(bad, "; ")}, nil
 	}
-	return values, fault.Answer{Yes: true, Why: why}, nil
+	return found.Answer(values.Values, why)
 }
 
-// Healed lets a process spin once more: nothing may throttle it.
+// Healed lets a process spin once more: nothing may throttle it. A process that gets less than the quota from a busy
+// host is not throttled either, so the quota must also be gone from the controller, or be exceeded.
 func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	var got float64
+	q, err := quotaOf(m.dose, m.b.lastDemand())
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+	values := map[string]any{}
+	no := func(format string, args ...any) (fault.Reading, fault.Answer, error) {
+		return fault.Reading{Values: values}, fault.Answer{Why: fmt.Sprintf(format, args...)}, nil
+	}
 	for _, n := range m.nodes {
-		look, err := spin(ctx, m.b.Exe, n, 1, max(2*m.period, 100*time.Millisecond), nil, 0)
+		own, err := q.of(n.Name())
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		got = look.percent
-		values := fault.Reading{Values: map[string]any{"percent": fault.Round1(got), "throttled_periods": int64(look.throttled)}}
-		if why := Stopped(n); why != "" {
-			return values, fault.Answer{Why: n.Name() + ": " + why}, nil
+		threads := 1
+		if !m.kernelQuota {
+			threads = SpinThreads(own.percent)
 		}
-		if look.throttled > 0 {
-			return values, fault.Answer{Why: fmt.Sprintf("%s: a spinning process is throttled in %d of %d periods", n.Name(), look.throttled, look.periods)}, nil
+		look, err := spin(ctx, m.b.Exe, n, threads, max(2*m.period, 100*time.Millisecond), nil, 0)
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		values["percent"], values["throttled_periods"] = fault.Round1(look.percent), int64(look.throttled)
+		most := own.percent + quotaTolerance(own.percent)
+		now, err := n.Group().CPUQuota()
+		switch why := Stopped(n); {
+		case why != "":
+			return no("%s: %s", n.Name(), why)
+		case look.throttled > 0:
+			return no("%s: a spinning process is throttled in %d of %d periods", n.Name(), look.throttled, look.periods)
+		case err == nil && now.Quota >= 0 && now.Percent() <= most:
+			return no("the kernel still grants %s's cgroup only %s", n.Name(), now)
+		case (err != nil || !m.kernelQuota) && look.percent <= most:
+			return fault.CannotTell(run.ProbeStarved, values, "%s: a spinning process got %.1f %% of a CPU, "+
+				"which the quota allows as well", n.Name(), look.percent)
 		}
 	}
-	return fault.Reading{Values: map[string]any{"percent": fault.Round1(got), "throttled_periods": int64(0)}},
-		fault.Answer{Yes: true, Why: fmt.Sprintf("a spinning process got %.1f %% and was not throttled", got)}, nil
+	why := fmt.Sprintf("a spinning process got %.1f %% and was not throttled", values["percent"])
+	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
 }
 
 func (m *quotaMeter) Close() error { return nil }
@@ -495,7 +528,7 @@ func (m *takeMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 			if err != nil {
 				m.spins, m.taken, m.ours = nil, nil, nil
 				if ctx.Err() != nil {
-					err = errors.New("too short to measure: the probe did not end")
+					return fault.TooShort(2*time.Duration(len(m.nodes))*max(takeLength, length), "the probe did not end")
 				}
 				return fault.Reading{}, fault.Answer{}, err
 			}

@@ -274,8 +274,10 @@ func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 		return values, fault.Answer{Why: why + ": the neighbour has no process that writes"}, nil
 	case math.Abs(rate-m.rate) > contendTolerance*m.rate+2/m.looked.Seconds(): // and what the ends of the look cut off
 		return values, fault.Answer{Why: why + fmt.Sprintf(": tolerance %.0f %%", 100*contendTolerance)}, nil
-	case len(all) < 3:
-		return values, fault.Answer{Why: why + ": too few"}, nil
+	case len(all) < diskSamples:
+		var found fault.Findings
+		found.TooFew(fault.LongEnough(m.looked, float64(len(all)), diskSamples), "too few fsyncs")
+		return found.Answer(values.Values, why)
 	}
 	return values, fault.Answer{Yes: true, Why: why}, nil
 }
@@ -284,7 +286,7 @@ func (m *diskContendMeter) Healed(ctx context.Context) (fault.Reading, fault.Ans
 	if _, pids, err := m.account(); err != nil || pids > 0 {
 		return fault.Reading{}, fault.Answer{Why: fmt.Sprintf("%d processes write on (%v)", pids, err)}, nil
 	}
-	r, answer, err := m.probers.healthy(ctx)
+	r, answer, err := m.probers.healthy(ctx, 1)
 	base := fault.Quantile(m.base, 1)
 	if p50 := time.Duration(process.AsInt(r.Values["p50_ns"])); err == nil && answer.Yes && p50 > max(3*base, base+2*time.Millisecond) {
 		answer = fault.Answer{Why: fmt.Sprintf("an fsync on that device takes %s, before the fault %s", fault.Short(p50), fault.Short(base))}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/faults/internal/fault"
@@ -24,6 +23,10 @@ const (
 	diskPace      = 50 * time.Millisecond // and later
 	maxDisk       = 1 << 17               // probes kept
 	diskFloor     = 0.1                   // quantile that is judged
+
+	diskSamples = 3                      // the fewest that show a delay
+	diskLong    = 250 * time.Millisecond // from which on one sample does: noise does not hit such a delay within 5 %
+	diskLookGap = 100 * time.Millisecond // between two calls of Measure that count as one look, at most
 )
 
 // A diskMeter uses files on the node's own disk, through its own file system,
@@ -62,7 +65,9 @@ func newDiskMeter(b *Bench, site fault.Site, op faultfs.Op, delay faultfs.Delay)
 	}
 	m := &diskMeter{op: op, delay: delay, add: delay.Quantile(diskFloor)}
 	for _, n := range nodes {
-		m.probers = append(m.probers, newDiskProber(n, op))
+		p := newDiskProber(n, op)
+		p.bare = op == faultfs.All && m.long() // the write before each fsync would halve the samples
+		m.probers = append(m.probers, p)
 	}
 	return m, nil
 }
@@ -91,41 +96,79 @@ func (m *diskMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	s := fault.SleepWell(false)
 	<-ctx.Done()
 	m.late = append(m.late, s.Wake()...)
-	m.looks.Add(from, time.Now())
+	m.looks.Extend(from, time.Now(), min(diskLookGap, m.delay.Quantile(0.5)/4))
 	var all, floors []time.Duration
-	var bad []string
-	var errs []error
+	var found fault.Findings
 	for i, p := range m.probers {
-		took, on, err := p.look(m.looks)
-		errs = append(errs, err)
+		seen, on, err := p.probes(fault.Spans{{To: time.Now()}})
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		took := m.samples(i, seen)
 		for _, t := range took {
 			all = append(all, t-m.base[i])
 		}
-		got, tol := fault.Quantile(took, diskFloor)-m.floor[i], m.tolerance(i)
-		floors = append(floors, got)
-		switch {
-		case len(took) == 0 && on > 0:
-			bad = append(bad, fmt.Sprintf("%s: a probe's %s is on for %s, none has ended", p.node, named(p.op), fault.Short(on)))
-		case len(took) < 3:
-			bad = append(bad, fmt.Sprintf("%s: only %d probes in %s", p.node, len(took), fault.Short(m.looks.Length())))
-		case (got - m.add).Abs() > tol+m.spread(diskFloor, len(took)):
-			bad = append(bad, fmt.Sprintf("%s: the fastest tenth is slower by %s, tolerance %s (n=%d)", p.node, fault.Short(got), fault.Short(tol+m.spread(diskFloor, len(took))), len(took)))
-		case m.varies():
-			bad = append(bad, m.judgeSpread(i, took)...)
+		if len(took) > 0 {
+			floors = append(floors, fault.Quantile(took, diskFloor)-m.floor[i])
+		}
+		m.judge(&found, i, took, on)
+	}
+	if len(all) == 0 {
+		return found.Answer(map[string]any{"n": 0}, fmt.Sprintf("%s added to %s requested", m.asked(), m.op))
+	}
+	p50, p99, p10 := fault.Quantile(all, 0.5), fault.Quantile(all, 0.99), slices.Min(floors)
+	values := map[string]any{"p50_ns": int64(p50), "p99_ns": int64(p99), "p10_ns": int64(p10), "n": len(all)}
+	return found.Answer(values, fmt.Sprintf("%s added to %s asked, %s measured by a probe on the node's disk "+
+		"(p50, fastest tenth %s, p99 %s, n=%d, beyond a baseline of %s)",
+		m.asked(), m.op, fault.Short(p50), fault.Short(p10), fault.Short(p99), len(all), fault.Short(slices.Max(m.base))))
+}
+
+// samples returns the latencies of prober i's operations during the fault. A long delay catches an operation just
+// before the look begins, and there may be no time for another. That operation counts if it shows the delay; if it
+// does not, it may have begun before the injection.
+func (m *diskMeter) samples(i int, seen []diskProbe) (took []time.Duration) {
+	for _, x := range seen {
+		t := x.to.Sub(x.from)
+		if m.looks.Hold(x.from, x.to) || m.looks.Hold(x.to, x.to) && m.showsAlone(i, t) {
+			took = append(took, t)
 		}
 	}
-	if err := errors.Join(errs...); err != nil {
-		return fault.Reading{}, fault.Answer{}, err
+	return took
+}
+
+// long reports whether even the shortest requested delay is long.
+func (m *diskMeter) long() bool { return m.delay.Quantile(0) >= diskLong }
+
+// showsAlone reports whether one operation with this latency shows a long delay.
+func (m *diskMeter) showsAlone(i int, took time.Duration) bool {
+	least, most := m.delay.Quantile(0), m.delay.Quantile(1)
+	added := float64(took - m.base[i])
+	return least >= diskLong && added >= (1-diskShare)*float64(least) && added <= (1+diskShare)*float64(most)
+}
+
+// judge compares the latencies of prober i with the requested delay. Its current operation began on ago.
+func (m *diskMeter) judge(found *fault.Findings, i int, took []time.Duration, on time.Duration) {
+	p, n := m.probers[i], len(took)
+	got, tol := fault.Quantile(took, diskFloor)-m.floor[i], m.tolerance(i)+m.spread(diskFloor, n)
+	switch {
+	case n == 0 && on > 2*m.delay.Quantile(1)+time.Second:
+		found.Wrong("%s: a probe's %s is on for %s, none has ended", p.node, named(p.op), fault.Short(on))
+	case n > 0 && n < diskSamples && !slices.ContainsFunc(took, func(t time.Duration) bool { return !m.showsAlone(i, t) }):
+	case n < diskSamples:
+		each := max(m.delay.Quantile(0.9), fault.Quantile(took, 1), on) + diskPace
+		if m.op == faultfs.All && !p.bare {
+			each *= 2
+		}
+		found.TooFew(max((diskSamples+1)*each, 2*m.looks.Length()),
+			"%s: only %d probes in %s", p.node, n, fault.Short(m.looks.Length()))
+	case (got - m.add).Abs() > tol:
+		found.Wrong("%s: the fastest tenth is slower by %s, tolerance %s (n=%d)",
+			p.node, fault.Short(got), fault.Short(tol), n)
+	case m.varies():
+		for _, why := range m.judgeSpread(i, took) {
+			found.Wrong("%s", why)
+		}
 	}
-	values := fault.Reading{Values: map[string]any{
-		"p50_ns": int64(fault.Quantile(all, 0.5)), "p99_ns": int64(fault.Quantile(all, 0.99)), "p10_ns": int64(slices.Min(floors)), "n": len(all),
-	}}
-	why := fmt.Sprintf("%s added to %s asked, %s measured by a probe on the node's disk (p50, fastest tenth %s, p99 %s, n=%d, beyond a baseline of %s)",
-		m.asked(), m.op, fault.Short(fault.Quantile(all, 0.5)), fault.Short(slices.Min(floors)), fault.Short(fault.Quantile(all, 0.99)), len(all), fault.Short(slices.Max(m.base)))
-	if bad != nil {
-		return values, fault.Answer{Why: why + ": " + strings.Join(bad, "; ")}, nil
-	}
-	return values, fault.Answer{Yes: true, Why: why}, nil
 }
 
 // tolerance is a share of the delay; or what the disk below varies by on its
@@ -197,8 +240,7 @@ func (m *diskMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		got := fault.Quantile(took, diskFloor)
-		// What the node has to catch up makes its disk slower than before.
-		most := max(m.floor[i]*2, m.floor[i]+max(m.add/4, diskLeast))
+		most := healedBelow(m.floor[i], m.add)
 		values := fault.Reading{Values: map[string]any{"p10_ns": int64(got - m.floor[i]), "n": len(took)}}
 		if len(took) == 0 {
 			return values, fault.Answer{Why: fmt.Sprintf("%s: no %s of a probe ended (one is on for %s)", p.node, named(p.op), fault.Short(on))}, nil
@@ -211,6 +253,12 @@ func (m *diskMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		}
 	}
 	return fault.Reading{}, fault.Answer{}, errors.New("no probes")
+}
+
+// healedBelow is the latency below which a disk whose baseline is floor no longer has a delay of add. What the node has
+// to catch up makes the disk slower than before, but a slow baseline must not make room for the delay itself.
+func healedBelow(floor, add time.Duration) time.Duration {
+	return floor + max(diskLeast, add/4, min(floor, add*3/4))
 }
 
 func (m *diskMeter) Close() error { m.probers.close(); return nil }

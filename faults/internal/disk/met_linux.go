@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/faultfs"
+	"brownout/internal/plan"
+	"brownout/internal/run"
 )
 
 // A metMeter is the meter of a fault that a node has to run into: a probe may feel it
@@ -80,9 +83,13 @@ func (m *metMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	}
 	var spared, words []string
 	var did, hit uint64
+	cause := run.NotCalled
 	for _, n := range m.nodes {
 		ops, hits := now[n.Name()].since(m.before[n.Name()], m.kind, m.op, n.Block() != "")
 		did, hit = did+ops, hit+hits
+		if hits == 0 && ops > 0 && (m.kind == "disk.rate" || m.kind == "disk.iops") {
+			cause = run.NotReached
+		}
 		if hits == 0 {
 			spared = append(spared, n.Name()+" did not meet it: "+unmet(m.kind, m.op, ops, now[n.Name()].did(m.before[n.Name()])))
 		}
@@ -98,6 +105,7 @@ func (m *metMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	case m.met:
 		answer.Why += "; " + strings.Join(words, ", ")
 	default:
+		r.Values = cause.Mark(r.Values)
 		answer = fault.Answer{Why: fmt.Sprintf("the fault is in force (%s), but %s", answer.Why, strings.Join(spared, "; "))}
 	}
 	return r, answer, nil
@@ -152,10 +160,18 @@ func (now met) did(before met) []string {
 // unmet says why a node that did so many such operations, and others of the classes did,
 // did not meet a fault, and how it would.
 func unmet(kind string, op faultfs.Op, ops uint64, did []string) string {
+	// A remedy names only the operations that this kind of fault accepts.
+	words, _ := plan.KindNamed(kind)
+	did = slices.DeleteFunc(slices.Clone(did), func(class string) bool {
+		return !slices.ContainsFunc(words.Params, func(p plan.Param) bool {
+			return p.Name == "op" && slices.Contains(p.Words, class)
+		})
+	})
 	itself := fmt.Sprintf("it did %s itself", howMany(int(ops), op))
 	switch {
 	case kind == "disk.full":
-		return "the node wrote nothing, or only into space that it had allocated before; send it more writes, or make the files of its log smaller (target.config.segment_bytes: 1MiB)"
+		return "the node wrote nothing, or only into space that it had allocated before; send it more writes, " +
+			"or make the files of its log smaller (for kvserver, target.config.segment_bytes: 1MiB)"
 	case kind == "disk.corrupt" && ops == 0:
 		return "the node read nothing from its disk, perhaps because it keeps all data in memory; add a process.restart during the fault, which makes it read"
 	case ops == 0 && len(did) > 0 && op != faultfs.All:

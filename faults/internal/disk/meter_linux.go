@@ -17,6 +17,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/faultfs"
+	"brownout/internal/run"
 )
 
 // A hangMeter has an operation that shall not return, and beside it one that
@@ -102,33 +103,45 @@ func (m *hangMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 }
 
 func (m *hangMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	return m.stuck.healthy(ctx)
+	return m.stuck.healthy(ctx, 1)
 }
 
 func (m *hangMeter) Close() error { slices.Concat(m.stuck, m.free).close(); return nil }
 
-// healthy looks whether operations return, and are good.
-func (ps diskProbers) healthy(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	from := time.Now()
-	fault.Sleep(ctx, diskBase)
-	w := fault.Spans{{From: from, To: time.Now()}}
-	var all []time.Duration
-	for _, p := range ps {
-		seen, on, err := p.probes(w)
-		if err != nil {
-			return fault.Reading{}, fault.Answer{}, err
-		}
-		if len(seen) == 0 {
-			return fault.Reading{Values: map[string]any{"n": 0}}, fault.Answer{Why: fmt.Sprintf("%s: no %s of a probe returned (one is on for %s)", p.node, named(p.op), fault.Short(on))}, nil
-		}
-		for _, x := range seen {
-			if x.note != nil {
-				return fault.Reading{Values: map[string]any{"n": len(seen)}}, fault.Answer{Why: fmt.Sprintf("%s: %s: %v", p.node, named(p.op), x.note)}, nil
+// healthy looks whether operations return, and are good, until each prober has seen least of them.
+func (ps diskProbers) healthy(ctx context.Context, least int) (fault.Reading, fault.Answer, error) {
+	for from := time.Now(); ; {
+		more := fault.Sleep(ctx, diskBase)
+		var all []time.Duration
+		fewest := math.MaxInt
+		for _, p := range ps {
+			seen, on, err := p.probes(fault.Spans{{From: from, To: time.Now()}})
+			if err != nil {
+				return fault.Reading{}, fault.Answer{}, err
 			}
-			all = append(all, x.to.Sub(x.from))
+			r := fault.Reading{Values: map[string]any{"n": len(seen)}}
+			if len(seen) == 0 {
+				why := fmt.Sprintf("%s: no %s of a probe returned (one is on for %s)", p.node, named(p.op), fault.Short(on))
+				return r, fault.Answer{Why: why}, nil
+			}
+			for _, x := range seen {
+				if x.note != nil {
+					return r, fault.Answer{Why: fmt.Sprintf("%s: %s: %v", p.node, named(p.op), x.note)}, nil
+				}
+				all = append(all, x.to.Sub(x.from))
+			}
+			fewest = min(fewest, len(seen))
+		}
+		p50 := fault.Quantile(all, 0.5)
+		values := map[string]any{"p50_ns": int64(p50), "n": len(all)}
+		if fewest >= least {
+			why := fmt.Sprintf("all %s of a probe were well, half within %s", howMany(len(all), ps[0].op), fault.Short(p50))
+			return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
+		}
+		if !more {
+			return fault.CannotTell(run.ProbeStarved, values, "it needs %s and saw %d", howMany(least, ps[0].op), fewest)
 		}
 	}
-	return fault.Reading{Values: map[string]any{"p50_ns": int64(fault.Quantile(all, 0.5)), "n": len(all)}}, fault.Answer{Yes: true, Why: fmt.Sprintf("all %s of a probe were well, half within %s", howMany(len(all), ps[0].op), fault.Short(fault.Quantile(all, 0.5)))}, nil
 }
 
 // named is an operation of a class, as sentences have it.
@@ -177,7 +190,8 @@ type limitMeter struct {
 const (
 	limitTolerance = 0.08
 	limitTrain     = 120 * time.Millisecond
-	limitEnough    = 12 // trains
+	limitEnough    = 12              // trains
+	limitRest      = 2 * time.Second // between two trains, at most
 )
 
 func meterDiskRate(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -267,8 +281,7 @@ func (m *limitMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	for _, p := range m.probers {
 		rs, _, _, _ := m.rates(p, w)
 		m.base = min(m.base, rs[len(rs)/2])
-		train := time.Duration(m.each * float64(p.train) / m.limit * float64(time.Second))
-		p.setPace(min(max(4*train, diskFast), 2*time.Second))
+		p.setPace(min(max(4*m.trainTime(p), diskFast), limitRest))
 	}
 	return fault.Reading{Values: map[string]any{m.unit + "_per_s": m.base}}, nil
 }
@@ -276,8 +289,9 @@ func (m *limitMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	<-ctx.Done()
-	m.looks.Add(from, time.Now())
-	var bad, words []string
+	m.looks.Extend(from, time.Now(), min(diskLookGap, m.trainTime(m.probers[0])/8))
+	var found fault.Findings
+	var words []string
 	n, typical := 0, math.Inf(1)
 	for _, p := range m.probers {
 		rs, all, on, err := m.rates(p, m.looks)
@@ -286,7 +300,9 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		}
 		n += len(rs)
 		if len(rs) == 0 {
-			bad = append(bad, fmt.Sprintf("%s: no train of %d operations has ended (one is on for %s)", p.node, p.train, fault.Short(on)))
+			// A train takes longer beside the node's own operations, and the first may have begun too early to count.
+			found.TooFew(max(3*m.trainTime(p)+limitRest, 2*m.looks.Length()),
+				"%s: no train of %d operations has ended (one is on for %s)", p.node, p.train, fault.Short(on))
 			continue
 		}
 		if len(rs) >= limitEnough {
@@ -305,26 +321,34 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		words = append(words, fmt.Sprintf("%s: %s by the best tenth of %d trains, at most %s, half %s", p.node, m.print(best), len(rs), m.print(most), m.print(rs[len(rs)/2])))
 		switch {
 		case most > m.limit*(1+limitTolerance) && best > m.limit*(1+limitTolerance):
-			bad = append(bad, fmt.Sprintf("%s got %s, more than the limit of %s, tolerance %.0f %%", p.node, m.print(best), m.print(m.limit), 100*limitTolerance))
+			found.Wrong("%s got %s, more than the limit of %s, tolerance %.0f %%", p.node, m.print(best), m.print(m.limit), 100*limitTolerance)
 		case best >= m.limit*(1-limitTolerance):
 		case math.Abs(together/m.limit-1) <= limitTolerance:
 			words = append(words, fmt.Sprintf("with the node's, %s by the file system's own count", m.print(together)))
 		default:
-			bad = append(bad, fmt.Sprintf("%s got %s, less than the limit of %s, and with the node's the file system counts %s", p.node, m.print(best), m.print(m.limit), m.print(together)))
+			found.Wrong("%s got %s, less than the limit of %s, and with the node's the file system counts %s", p.node, m.print(best), m.print(m.limit), m.print(together))
 		}
 	}
-	values := fault.Reading{Values: map[string]any{"n": n}}
+	values := map[string]any{"n": n}
 	if n > 0 {
-		values.Values[m.unit+"_per_s"] = typical
+		values[m.unit+"_per_s"] = typical
 	}
+	m.judgeBase(&found)
+	words = slices.Concat([]string{"limit " + m.print(m.limit)}, words, []string{"before it " + m.print(m.base)})
+	return found.Answer(values, strings.Join(words, "; "))
+}
+
+// judgeBase records a limit that the disk does not reach even without the fault.
+func (m *limitMeter) judgeBase(found *fault.Findings) {
 	if m.base < m.limit*(1+limitTolerance) {
-		bad = append(bad, fmt.Sprintf("without the fault it was %s, hardly more than the limit of %s: the limit has no effect", m.print(m.base), m.print(m.limit)))
+		found.NoEffect(run.NotReached, "without the fault it was %s, hardly more than the limit of %s: "+
+			"the limit has no effect", m.print(m.base), m.print(m.limit))
 	}
-	why := fmt.Sprintf("limit %s; %s; before it %s", m.print(m.limit), strings.Join(words, "; "), m.print(m.base))
-	if bad != nil {
-		return values, fault.Answer{Why: strings.Join(bad, "; ")}, nil
-	}
-	return values, fault.Answer{Yes: true, Why: why}, nil
+}
+
+// trainTime is how long a train takes at the limit.
+func (m *limitMeter) trainTime(p *diskProber) time.Duration {
+	return time.Duration(m.each * float64(p.train) / m.limit * float64(time.Second))
 }
 
 func (m *limitMeter) print(v float64) string {
@@ -486,7 +510,7 @@ func (m *diskShareMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 	from := time.Now()
 	<-ctx.Done()
 	m.looks.Add(from, time.Now())
-	var bad []string
+	var found fault.Findings
 	hits, n, wrongs := 0, 0, 0
 	for _, p := range m.probers {
 		seen, on, err := p.probes(m.looks)
@@ -504,14 +528,17 @@ func (m *diskShareMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 			case nil:
 			case wrong:
 				wrongs++
-				bad = append(bad, fmt.Sprintf("%s: %s of a probe: %s", p.node, named(p.op), w.why))
+				found.Wrong("%s: %s of a probe: %s", p.node, named(p.op), w.why)
 			default:
 				hit++
 			}
 		}
 		hits, n = hits+hit, n+len(seen)
-		if why := m.judge(hit, len(seen)); why != "" {
-			bad = append(bad, fmt.Sprintf("%s: %s (one is on for %s)", p.node, why, fault.Short(on)))
+		if want := m.enough(); len(seen) < shareSamples || hit == 0 && len(seen) < want {
+			found.TooFew(fault.LongEnough(m.looks.Length(), float64(len(seen)), float64(want)),
+				"%s: only %d operations seen (one is on for %s)", p.node, len(seen), fault.Short(on))
+		} else if why := m.judge(hit, len(seen)); why != "" {
+			found.Wrong("%s: %s (one is on for %s)", p.node, why, fault.Short(on))
 		}
 	}
 	values := fault.Reading{Values: map[string]any{"n": n, "hits": hits, "others": wrongs}}
@@ -520,11 +547,18 @@ func (m *diskShareMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 		share = float64(hits) / float64(n)
 		values.Values["percent"], values.Values["sigma_percent"] = 100*share, 100*fault.Sigma(m.want, n)
 	}
-	why := m.found(share, n, m.probers[0].op)
-	if bad != nil {
-		return values, fault.Answer{Why: why + ": " + strings.Join(bad[:min(len(bad), 3)], "; ")}, nil
+	return found.Answer(values.Values, m.found(share, n, m.probers[0].op))
+}
+
+// shareSamples are the fewest operations from which a share is taken.
+const shareSamples = 5
+
+// enough is the number of operations of which the fault hits at least one, in 999 of 1000 cases.
+func (m *diskShareMeter) enough() int {
+	if m.want >= 1 || m.want <= 0 {
+		return shareSamples
 	}
-	return values, fault.Answer{Yes: true, Why: why}, nil
+	return max(shareSamples, int(math.Ceil(math.Log(0.001)/math.Log(1-m.want))))
 }
 
 // found says which share of a probe's operations was not well.
@@ -535,10 +569,6 @@ func (m *diskShareMeter) found(share float64, n int, op faultfs.Op) string {
 // judge says why hits of n are not the share asked for, "" if they are: within
 // a twentieth of it, or what chance explains.
 func (m *diskShareMeter) judge(hits, n int) string {
-	const least = 5
-	if n < least {
-		return fmt.Sprintf("only %d operations seen", n)
-	}
 	got := float64(hits) / float64(n)
 	tol := max(0.05*m.want, 3.5*math.Sqrt(m.want*(1-m.want)/float64(n)))
 	switch {
@@ -550,11 +580,12 @@ func (m *diskShareMeter) judge(hits, n int) string {
 	return ""
 }
 
+// Healed waits for so many good operations that the fault would have hit one of them.
 func (m *diskShareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	for _, p := range m.probers {
-		p.setPace(diskFast)
+		p.setPace(m.pace)
 	}
-	return m.probers.healthy(ctx)
+	return m.probers.healthy(ctx, m.enough())
 }
 
 func (m *diskShareMeter) Close() error { m.probers.close(); return nil }

@@ -134,7 +134,8 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 	from := time.Now()
 	<-ctx.Done()
 	m.looks.Add(from, time.Now())
-	var bad, words []string
+	var found fault.Findings
+	var words []string
 	n, typical := 0, math.Inf(1)
 	for _, p := range m.probers {
 		seen, on, err := p.probes(m.looks)
@@ -144,7 +145,8 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 		rs := m.rates(seen)
 		n += len(seen)
 		if len(rs) == 0 {
-			bad = append(bad, fmt.Sprintf("%s: only %d operations of the probe ended (one is on for %s)", p.node, len(seen), fault.Short(on)))
+			found.TooFew(max(2*(throttleRest+1)*m.busy, 2*m.looks.Length()),
+				"%s: only %d operations of the probe ended (one is on for %s)", p.node, len(seen), fault.Short(on))
 			continue
 		}
 		slices.Sort(rs)
@@ -156,13 +158,13 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 		words = append(words, fmt.Sprintf("%s: %s by %d operations of a process in its cgroup", p.node, m.print(got), len(seen)))
 		switch {
 		case got > m.limit*(1+throttleTolerance):
-			bad = append(bad, fmt.Sprintf("%s got %s, more than the limit of %s, tolerance %.0f %%", p.node, m.print(got), m.print(m.limit), 100*throttleTolerance))
+			found.Wrong("%s got %s, more than the limit of %s, tolerance %.0f %%", p.node, m.print(got), m.print(m.limit), 100*throttleTolerance)
 		case got >= m.limit*(1-throttleTolerance):
 		case math.Abs(all/m.limit-1) <= throttleTolerance+throttleDepth*m.size/(m.limit*m.busy.Seconds()): // each may be counted in the next lump
 			shown = all
 			words = append(words, fmt.Sprintf("with the node's, %s by the cgroup's account", m.print(all)))
 		default:
-			bad = append(bad, fmt.Sprintf("%s got %s, less than the limit of %s, and with the node's the cgroup's account is %s", p.node, m.print(got), m.print(m.limit), m.print(all)))
+			found.Wrong("%s got %s, less than the limit of %s, and with the node's the cgroup's account is %s", p.node, m.print(got), m.print(m.limit), m.print(all))
 		}
 		typical = min(typical, shown)
 	}
@@ -170,13 +172,9 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 	if !math.IsInf(typical, 1) {
 		values.Values[m.unit+"_per_s"] = typical
 	}
-	if m.base < m.limit*(1+throttleTolerance) {
-		bad = append(bad, fmt.Sprintf("without the fault it was %s, hardly more than the limit of %s: the limit has no effect", m.print(m.base), m.print(m.limit)))
-	}
-	if bad != nil {
-		return values, fault.Answer{Why: strings.Join(bad, "; ")}, nil
-	}
-	return values, fault.Answer{Yes: true, Why: fmt.Sprintf("limit %s; %s; before it %s", m.print(m.limit), strings.Join(words, "; "), m.print(m.base))}, nil
+	(&limitMeter{limit: m.limit, base: m.base, unit: m.unit}).judgeBase(&found)
+	words = slices.Concat([]string{"limit " + m.print(m.limit)}, words, []string{"before it " + m.print(m.base)})
+	return found.Answer(values.Values, strings.Join(words, "; "))
 }
 
 func (m *throttleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {

@@ -44,15 +44,15 @@ func (f *Findings) TooFew(needs time.Duration, format string, args ...any) {
 	f.needs = max(f.needs, needs)
 }
 
-// AnyWrong reports whether there is evidence against the fault.
-func (f *Findings) AnyWrong() bool { return f.against.words != nil }
+// None reports whether nothing was recorded.
+func (f *Findings) None() bool { return f.against.words == nil && f.lacking.words == nil }
 
 // Answer returns the results of [Meter.Measure] for the values and their summary: yes without findings, no with
 // evidence against the fault, and otherwise an [*UnsureError].
 func (f *Findings) Answer(values map[string]any, summary string) (Reading, Answer, error) {
 	const most = 4 // a fault on many links has a finding for each
 	words := slices.Concat(f.against.words, f.lacking.words)
-	if len(words) == 0 {
+	if f.None() {
 		return Reading{Values: values}, Answer{Yes: true, Why: summary}, nil
 	}
 	if len(words) > most {
@@ -62,7 +62,7 @@ func (f *Findings) Answer(values map[string]any, summary string) (Reading, Answe
 	switch {
 	case f.against.cause != "":
 		return Reading{Values: f.against.cause.Mark(values)}, Answer{Why: why}, nil
-	case f.AnyWrong():
+	case f.against.words != nil:
 		return Reading{Values: values}, Answer{Why: why}, nil
 	case f.lacking.cause == run.TooShort:
 		values = run.MarkTooShort(values, f.needs)

@@ -16,6 +16,7 @@ import (
 	"brownout/faults/internal/ping"
 	"brownout/faults/internal/process"
 	"brownout/faults/internal/tenant"
+	"brownout/internal/run"
 	"brownout/internal/sys/cgroup"
 )
 
@@ -146,7 +147,7 @@ func (m *capMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 			if err != nil {
 				m.peaks = nil
 				if ctx.Err() != nil {
-					err = errors.New("too short to measure: the group was not full yet")
+					return fault.TooShort(2*time.Duration(len(m.nodes))*fillMost, "the group was not full yet")
 				}
 				return fault.Reading{}, fault.Answer{}, err
 			}
@@ -159,7 +160,8 @@ func (m *capMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	}
 	<-ctx.Done()
 	values := map[string]any{"n": len(m.nodes)}
-	var bad, whys []string
+	var found fault.Findings
+	var whys []string
 	for i, n := range m.nodes {
 		now, err := lookAtMemory(n)
 		if err != nil {
@@ -171,19 +173,15 @@ func (m *capMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 			n.Name(), float64(m.limit)/(1<<20), float64(peak)/(1<<20), float64(m.before[i].Usage)/(1<<20), hits))
 		switch tol := capTolerance(m.limit); {
 		case peak > m.limit+tol || peak < m.limit-tol:
-			bad = append(bad, fmt.Sprintf("%s: tolerance %.1f MiB", n.Name(), float64(tol)/(1<<20)))
+			found.Wrong("%s: tolerance %.1f MiB", n.Name(), float64(tol)/(1<<20))
 		case hits == 0 && m.before[i].Usage <= m.limit:
-			bad = append(bad, n.Name()+": the node itself never reached the limit")
+			found.NoEffect(run.NotReached, "%s: the node itself never reached the limit", n.Name())
 		}
 		if now.OOMKills > m.before[i].OOMKills {
 			whys = append(whys, fmt.Sprintf("%s: the kernel killed %d processes for memory", n.Name(), now.OOMKills-m.before[i].OOMKills))
 		}
 	}
-	why := strings.Join(whys, "; ")
-	if bad != nil {
-		return fault.Reading{Values: values}, fault.Answer{Why: why + ": " + strings.Join(bad, "; ")}, nil
-	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
+	return found.Answer(values, strings.Join(whys, "; "))
 }
 
 // Healed fills the group again: it must get beyond the limit.
@@ -526,7 +524,9 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	}
 	values["p50_ns"], values["max_ns"], values["n"] = int64(fault.Quantile(all, 0.5)), int64(fault.Quantile(all, 1)), len(all)
 	why := strings.Join(whys, "; ")
-	m.idle = idle > 0 && idle == len(bad)
+	if m.idle = idle > 0 && idle == len(bad); m.idle {
+		values = run.NotCalled.Mark(values)
+	}
 	if bad != nil {
 		return fault.Reading{Values: values}, fault.Answer{Why: why + ": " + strings.Join(bad, "; ")}, nil
 	}

@@ -127,7 +127,7 @@ func (x *flooding) sockets(ctx context.Context, l fault.Link, flows int, each fl
 		return nil, err
 	}
 	defer in.Close()
-	out, err := netns.Dial(ctx, near, "udp4", in.LocalAddr().String())
+	out, err := netns.DialProbe(ctx, near, "udp4", in.LocalAddr().String())
 	if err != nil {
 		return nil, err
 	}

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/run"
 	"brownout/internal/wire"
 )
 
@@ -238,29 +238,17 @@ func (m *linkMeter) noise(i int) time.Duration {
 	return min(max(spread, 0), 2*time.Millisecond) + time.Duration(unsure)
 }
 
-// some joins complaints; of a fault on many links the first tell enough.
-func some(bad []string) string {
-	const most = 4
-	if len(bad) > most {
-		bad = append(slices.Clone(bad[:most]), fmt.Sprintf("and %d more", len(bad)-most))
-	}
-	return strings.Join(bad, "; ")
-}
-
 // verdict ends a measurement: yes if nothing is bad.
 func verdict(values map[string]any, why string, bad []string) (fault.Reading, fault.Answer, error) {
-	return settled(values, why, bad, nil)
+	return settled(values, why, bad, &fault.Findings{})
 }
 
-// settled does, where something may have been too little to tell.
-func settled(values map[string]any, why string, bad, few []string) (fault.Reading, fault.Answer, error) {
-	switch {
-	case bad != nil:
-		return fault.Reading{Values: values}, fault.Answer{Why: why + ": " + some(append(bad, few...))}, nil
-	case few != nil:
-		return fault.Reading{Values: values}, fault.Answer{}, &fault.UnsureError{Why: why + ": " + some(few)}
+// settled does, where the probe may have seen too little to tell.
+func settled(values map[string]any, why string, bad []string, few *fault.Findings) (fault.Reading, fault.Answer, error) {
+	for _, b := range bad {
+		few.Wrong("%s", b)
 	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
+	return few.Answer(values, why)
 }
 
 // Tolerances of one-way delays. The wire is late by tens of microseconds, the
@@ -345,7 +333,8 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	}
 	m.watch(ctx, d)
 	var sum []time.Duration
-	var bad, few []string
+	var bad []string
+	few := &fault.Findings{}
 	var gone share
 	hidden, host := 0, fault.TwiceLate(m.late)
 	for i, l := range m.links {
@@ -363,7 +352,9 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		case len(m.base[i]) == 0:
 			bad = append(bad, fmt.Sprintf("%s: no probe arrived before the fault", l))
 		case len(seen) < delayProbes:
-			few = append(few, fmt.Sprintf("%s: only %d probes in %s, of which each needs %s to arrive: a longer fault would show it", l, len(seen), fault.Short(max(m.looks.Length(), 0)), fault.Short(m.law(with.all)(0.999)+arriveBy)))
+			each := m.law(with.all)(0.999) + arriveBy
+			few.TooFew(each+time.Second, "%s: only %d probes in %s, of which each needs %s to arrive",
+				l, len(seen), fault.Short(max(m.looks.Length(), 0)), fault.Short(each))
 		case len(extra) < delayProbes:
 			bad = append(bad, fmt.Sprintf("%s: %d of %d probes arrived in %s", l, len(extra), len(seen), fault.Short(m.looks.Length())))
 		case m.vanish(i, lost):
@@ -400,9 +391,9 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 }
 
 // alsoHidden adds to what was too little to tell that other faults cut all links.
-func (m *linkMeter) alsoHidden(few []string, hidden int) []string {
+func (m *linkMeter) alsoHidden(few *fault.Findings, hidden int) *fault.Findings {
 	if hidden == len(m.links) {
-		return append(few, "another fault cuts all of its links, where nothing else can be seen")
+		few.Unknown(run.Overlapped, "another fault cuts all of its links, where nothing else can be seen")
 	}
 	return few
 }
@@ -479,7 +470,8 @@ func (m *linkMeter) healed(ctx context.Context, most time.Duration) (fault.Readi
 			blur = max(blur, float64(usual(0.84)-usual(0.16))/2)
 		}
 		if pass < 2 && ctx.Err() == nil {
-			return fault.Reading{Values: map[string]any{"n": len(extra)}}, fault.Answer{}, &fault.UnsureError{Why: fmt.Sprintf("%s: other faults cut it or change it too often: of %.0f probes %.0f could tell", l, sent, pass)}
+			return fault.CannotTell(run.Overlapped, map[string]any{"n": len(extra)},
+				"%s: other faults cut it or change it too often: of %.0f probes %.0f could tell", l, sent, pass)
 		}
 		sum = append(sum, extra...)
 		values := fault.Reading{Values: map[string]any{"p50_ns": int64(fault.Quantile(extra, 0.5)), "n": len(extra)}}
@@ -525,7 +517,8 @@ func (m *partitionMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	m.watch(ctx, d)
 	n, through, pass, passN, hidden := 0, 0, 0, 0, 0
-	var bad, few []string
+	var bad []string
+	few := &fault.Findings{}
 	for i, l := range m.probes.links {
 		patience := max(arriveBy/2, 2*fault.Quantile(m.base[i], 1))
 		if i < len(m.links) { // what is dropped never comes, and what slips through does so at once
@@ -554,7 +547,8 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 		case len(m.base[i]) == 0:
 			bad = append(bad, fmt.Sprintf("%s: nothing arrived before the fault either", l))
 		case len(seen) < 3:
-			few = append(few, fmt.Sprintf("%s: only %d probes in %s", l, len(seen), fault.Short(max(m.looks.Length(), 0))))
+			few.TooFew(fault.LongEnough(m.looks.Length(), float64(len(seen)), delayProbes)+patience,
+				"%s: only %d probes in %s", l, len(seen), fault.Short(max(m.looks.Length(), 0)))
 		}
 	}
 	values := map[string]any{

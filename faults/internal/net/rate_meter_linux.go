@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/run"
 	"brownout/internal/wire"
 )
 
@@ -298,11 +299,13 @@ func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	m.probes.mu.Lock()
 	bytes := m.probes.bytes
 	m.probes.mu.Unlock()
-	var bad, few []string
+	var bad []string
+	few := &fault.Findings{}
 	var all, sds []float64
 	hidden, n := 0, 0
 	if m.before < m.limit*(1+2*rateShare) {
-		few = append(few, fmt.Sprintf("without the fault, trains come in at %s, hardly more than its limit", fault.Rate(m.before)))
+		few.Unknown(run.NotReached, "without the fault, trains come in at %s, hardly more than its limit",
+			fault.Rate(m.before))
 	}
 	for i, l := range m.links {
 		if m.with[i].hidden() {
@@ -314,11 +317,15 @@ func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		all, sds = append(all, got.bits), append(sds, got.sd)
 		switch other := m.with[i].now.RateBitsPerSec; {
 		case other > 0 && float64(other) <= m.limit:
-			few = append(few, fmt.Sprintf("%s: it is limited to %s otherwise, so that no other limit shows", l, fault.Rate(float64(other))))
+			few.Unknown(run.Overlapped, "%s: it is limited to %s otherwise, so that no other limit shows",
+				l, fault.Rate(float64(other)))
 		case got.n < rateTrains:
-			few = append(few, fmt.Sprintf("%s: %d trains arrived in %s, too few to tell", l, got.n, fault.Short(max(m.looks.Length(), 0))))
+			few.TooFew(max(m.timeForTrains(queueOf(d)), 2*m.looks.Length()),
+				"%s: %d trains arrived in %s, too few to tell", l, got.n, fault.Short(max(m.looks.Length(), 0)))
 		case got.off > rateVague:
-			few = append(few, fmt.Sprintf("%s: packets overtake each other, and %d trains are too few to tell the rate to %.0f %%", l, got.n, 100*rateVague))
+			few.TooFew(fault.LongEnough(m.looks.Length(), 1, math.Pow(got.off/rateVague, 2)),
+				"%s: packets overtake each other, and %d trains are too few to tell the rate to %.0f %%",
+				l, got.n, 100*rateVague)
 		case got.bits > m.limit*(1+got.off) || got.bits < m.limit*(1-got.off):
 			bad = append(bad, fmt.Sprintf("%s: %s (p50, n=%d), tolerance %.2g %%", l, fault.Rate(got.bits), got.n, 100*got.off))
 		}
@@ -327,6 +334,11 @@ func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	why := fmt.Sprintf("%s asked, %s measured by the dispersion of %d trains of %d packets (sd %s, %d bytes sent in all)%s",
 		fault.Rate(m.limit), fault.Rate(median(all)), n, m.count, fault.Rate(median(sds)), bytes, m.tcp.measured(values))
 	return settled(values, why, bad, m.alsoHidden(few, hidden))
+}
+
+// timeForTrains is how long it takes until enough trains have passed a full queue of so many bytes.
+func (m *rateMeter) timeForTrains(queue int) time.Duration {
+	return time.Duration(((rateTrains+1)/m.perSecond + float64(8*queue)/m.limit) * float64(time.Second))
 }
 
 func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -354,7 +366,8 @@ func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		n, all = n+got.n, append(all, got.bits)
 		need := min(2*m.limit, (m.before+m.limit)/2)
 		if other := m.with[i].all; got.n == 0 && !end.Equal(to) || other.Partition || other.RateBitsPerSec > 0 && float64(other.RateBitsPerSec) < need {
-			return fault.Reading{Values: map[string]any{"n": got.n}}, fault.Answer{}, &fault.UnsureError{Why: fmt.Sprintf("%s: other faults are on it, so that its own rate does not show", l)}
+			return fault.CannotTell(run.Overlapped, map[string]any{"n": got.n},
+				"%s: other faults are on it, so that its own rate does not show", l)
 		}
 		if got.bits < need || got.n == 0 {
 			return fault.Reading{Values: map[string]any{"bits_per_s": got.bits, "n": got.n}},

@@ -212,6 +212,24 @@ func (m *resetMeter) fewest() int {
 	return fewest
 }
 
+// Relapse waits for the next reset where resets are so rare that Healed may have looked between two of them.
+func (m *resetMeter) Relapse(ctx context.Context) string {
+	if m.every <= time.Second/2 {
+		return ""
+	}
+	from := time.Now()
+	fault.Sleep(ctx, min(m.every, fault.RelapseWithin))
+	for _, c := range m.flock.birds {
+		c.mu.Lock()
+		again := len(c.ends) > 0 && c.ends[len(c.ends)-1].at.After(from)
+		c.mu.Unlock()
+		if again {
+			return fmt.Sprintf("%s: its connection was reset after the heal", c.link)
+		}
+	}
+	return ""
+}
+
 func (m *resetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	fault.Sleep(ctx, max(netHeal, min(2*m.every, time.Second)))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/run"
 	"brownout/internal/sys/netns"
 	"brownout/internal/wire"
 )
@@ -212,7 +213,8 @@ func (m *shareMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	var all share
 	var sum expectation
 	var damaged float64
-	var bad, few []string
+	var bad []string
+	few := &fault.Findings{}
 	var way []time.Duration
 	hidden := 0
 	for i, l := range m.links {
@@ -236,9 +238,10 @@ func (m *shareMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		case len(m.base[i]) == 0:
 			bad = append(bad, fmt.Sprintf("%s: no probe arrived before the fault", l))
 		case m.kind.word == kindAhead.word && scrambled(m.with[i].now):
-			few = append(few, fmt.Sprintf("%s: the jitter of another fault lets packets overtake anyway", l))
+			few.Unknown(run.Overlapped, "%s: the jitter of another fault lets packets overtake anyway", l)
 		case float64(s.n)*e.with < shareCount/float64(len(m.links)):
-			few = append(few, fmt.Sprintf("%s: %d probes in %s are too few to see %.3g %% of them", l, s.n, fault.Short(max(m.looks.Length(), 0)), 100*e.with))
+			few.TooFew(m.timeFor(i, e, s.n*len(m.links)), "%s: %d probes in %s are too few to see %.3g %% of them",
+				l, s.n, fault.Short(max(m.looks.Length(), 0)), 100*e.with)
 		case math.Abs(s.of()-e.with) > tol:
 			bad = append(bad, fmt.Sprintf("%s: %d of %d %s (%.3g %%), wanted %.3g %%, tolerance %.2g", l, s.k, s.n, m.kind.word, 100*s.of(), 100*e.with, 100*tol))
 		case against != "" && m.damage == nil:
@@ -246,13 +249,13 @@ func (m *shareMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		}
 	}
 	want, sd := sum.with, sum.err
-	if bad == nil && few == nil && hidden < len(m.links) && m.damage == nil { // of damage, checksums tell
+	if bad == nil && few.None() && hidden < len(m.links) && m.damage == nil { // of damage, checksums tell
 		against, little := sum.doubt(all, m.kind.word)
 		if against != "" {
 			bad = append(bad, against)
 		}
 		if little != "" {
-			few = append(few, little)
+			few.TooFew(m.timeFor(0, sum, all.n), "%s", little)
 		}
 	}
 	m.elsewhere(asked, &bad)
@@ -266,6 +269,20 @@ func (m *shareMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		m.damage.judge(damaged, values, &bad)
 	}
 	return settled(values, why, bad, m.alsoHidden(few, hidden))
+}
+
+// timeFor is how long the fault has to last until the probes of all links, n so far, tell it from its absence on link i.
+func (m *shareMeter) timeFor(i int, e expectation, n int) time.Duration {
+	diff := max(e.with-e.without, 1e-6)
+	want := shareCount / diff
+	if e.without > 0 { // the errors fall with the root of n
+		want = max(want, float64(n)*math.Pow(2*(e.err+e.errWithout)/diff, 2))
+	}
+	perSecond := m.rate * float64(len(m.links))
+	if counted := m.looks.Length() - m.patience(i); n > 0 && counted > 0 {
+		perSecond = min(perSecond, float64(n)/counted.Seconds())
+	}
+	return m.patience(i) + fault.LongEnough(time.Second, perSecond, want)
 }
 
 // look waits for no probe longer than the links were slow before.
@@ -319,7 +336,12 @@ func (m *shareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	}
 	values := fault.Reading{Values: map[string]any{"percent": 100 * all.of(), "n": all.n}}
 	if all.n == 0 && ctx.Err() == nil {
-		return values, fault.Answer{}, &fault.UnsureError{Why: "other faults cut its links or change them too often: no probe could tell"}
+		return fault.CannotTell(run.Overlapped, values.Values, "other faults cut its links or change them too often")
+	}
+	// Without a hit, a look that got far fewer probes than planned proves nothing.
+	planned := min(shareCount, (with-without)*m.rate*links*to.Sub(from).Seconds()/4)
+	if due := float64(all.n) * (sum.with - sum.without); all.k == 0 && all.n > 0 && due < planned {
+		return fault.CannotTell(run.ProbeStarved, values.Values, "the fault would hit only %.1f of %d probes", due, all.n)
 	}
 	why := fmt.Sprintf("%d of %d probes %s", all.k, all.n, m.kind.word)
 	return values, fault.Answer{Yes: all.n > 0 && all.of() <= (sum.with+sum.without)/2, Why: why}, nil
@@ -383,10 +405,11 @@ func (m *firstMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	var w fault.Spans
 	w.Add(m.from, time.Now().Add(-probeSkip))
 	var all share
-	var bad, few []string
+	var bad []string
+	few := &fault.Findings{}
 	for i, l := range m.links {
 		if lostBy(m.with[i].now) > 0 || m.with[i].hidden() {
-			few = append(few, fmt.Sprintf("%s: another fault loses packets as well", l))
+			few.Unknown(run.Overlapped, "%s: another fault loses packets as well", l)
 			continue
 		}
 		seen := m.probes.look(i, w, arriveBy+2*fault.Quantile(m.base[i], 1))

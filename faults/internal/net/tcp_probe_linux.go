@@ -62,7 +62,7 @@ func newCanary(ctx context.Context, at endpoints, l fault.Link) (*canary, error)
 		return nil, err
 	}
 	ip, _ := addrOf(at, l.To)
-	ln, err := netns.Listen(ctx, far, "tcp4", netip.AddrPortFrom(ip, 0).String())
+	ln, err := netns.ListenProbe(ctx, far, "tcp4", netip.AddrPortFrom(ip, 0).String())
 	if err != nil {
 		return nil, fmt.Errorf("listen at %s: %w", l.To, err)
 	}
@@ -81,7 +81,7 @@ func (c *canary) close() { c.listen.Close() }
 func (c *canary) connect(ctx context.Context) (near, far *net.TCPConn, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.patience)
 	defer cancel()
-	conn, err := netns.Dial(ctx, c.ns, "tcp4", c.listen.Addr().String())
+	conn, err := netns.DialProbe(ctx, c.ns, "tcp4", c.listen.Addr().String())
 	if err != nil {
 		return nil, nil, err
 	}

@@ -97,6 +97,9 @@ func openProbes(at endpoints, links []fault.Link) (_ *prober, err error) {
 			if err == nil {
 				sockets[i], err = stamp.Open(ns, cluster.IP4(index), probeBuffer)
 			}
+			if err == nil {
+				err = sockets[i].MarkProbe() // a link is measured even if the node at its end has no power
+			}
 			if err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}

@@ -10,7 +10,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -19,7 +18,6 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/stats"
-	"brownout/internal/sys/netns"
 )
 
 // A pinger asks a node's program for a sign of life, from the clients' place
@@ -27,7 +25,7 @@ import (
 // soon as the last was answered and a pause has passed. What it keeps are the
 // gaps between answers: a program that stands still answers nobody.
 type pinger struct {
-	ns    *os.File
+	c     *cluster.Cluster
 	addr  string
 	ask   cluster.Ping
 	every time.Duration
@@ -52,10 +50,10 @@ type gap struct {
 const maxGaps = 1 << 14
 
 // startPing begins to ping. Gaps of at least least are kept one by one.
-func startPing(ns *os.File, addr string, ask cluster.Ping, every, least time.Duration) *pinger {
+func startPing(c *cluster.Cluster, addr string, ask cluster.Ping, every, least time.Duration) *pinger {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &pinger{
-		ns: ns, addr: addr, ask: ask, every: every, least: least,
+		c: c, addr: addr, ask: ask, every: every, least: least,
 		cancel: cancel, done: make(chan struct{}),
 	}
 	go func() {
@@ -92,7 +90,7 @@ const DialWithin = 200 * time.Millisecond
 func (p *pinger) dial(ctx context.Context) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, DialWithin)
 	defer cancel()
-	return netns.Dial(ctx, p.ns, "tcp", p.addr)
+	return p.c.DialNode(ctx, p.addr)
 }
 
 // talk pings on one connection until it breaks.
@@ -203,7 +201,7 @@ func (g *Pingers) Start(ctx context.Context, b *fault.Bench, names []string, eve
 		if ask.Port != 0 {
 			addr = net.JoinHostPort(n.IP4().String(), strconv.Itoa(ask.Port))
 		}
-		g.Ps = append(g.Ps, startPing(b.Cluster.ClientNetNS(), addr, ask, every, least))
+		g.Ps = append(g.Ps, startPing(b.Cluster, addr, ask, every, least))
 	}
 	if !fault.Sleep(ctx, pingBase) {
 		return ctx.Err()
@@ -248,8 +246,8 @@ func (g *Pingers) Again(ctx context.Context, length, every time.Duration) string
 		return ""
 	}
 	for i, p := range g.Ps {
-		gaps, usual, _ := p.State(since)
-		for _, x := range gaps {
+		gaps, usual, last := p.State(since)
+		for _, x := range append(gaps, gap{last, time.Now()}) { // on a busy host a pause is late, and may not be over
 			if d := x.To.Sub(x.From) - usual; d >= least {
 				return fmt.Sprintf("%s did not answer pings for %s, %s after the heal", g.Nodes[i].Name(), fault.Short(d), fault.Short(x.From.Sub(since)))
 			}
@@ -268,6 +266,10 @@ func (g *Pingers) Alive(ctx context.Context, limit time.Duration) (fault.Reading
 	for i, p := range g.Ps {
 		gaps, _, last := p.State(since)
 		longest := now.Sub(last)
+		if !last.After(since) { // limit may be longer than this look
+			why := fmt.Sprintf("%s did not answer pings for %s", g.Nodes[i].Name(), fault.Short(longest))
+			return fault.Reading{Values: map[string]any{"max_ns": int64(longest)}}, fault.Answer{Why: why}, nil
+		}
 		for _, x := range gaps {
 			if x.From.After(since) {
 				longest = max(longest, x.To.Sub(x.From))

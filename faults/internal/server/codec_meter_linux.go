@@ -14,6 +14,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
+	"brownout/internal/run"
 	"brownout/kvserver"
 )
 
@@ -233,6 +234,9 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		}
 		why, bad := c.judge(now, values)
 		whys = append(whys, c.Name()+": "+why)
+		if c.saw.entries < codecLeast {
+			values = run.NotCalled.Mark(values)
+		}
 		if bad != "" {
 			bads = append(bads, c.Name()+": "+bad)
 		}

@@ -86,6 +86,9 @@ func (j holdJudge) compare(outside, inside time.Duration, n int, saturated bool)
 	return ""
 }
 
+// round allows for a request that waits for the hold before its own.
+func (j holdJudge) round() time.Duration { return 2 * time.Duration(j.ask.AddNS) }
+
 func (j holdJudge) healed(was, is lockLook) string {
 	add := time.Duration(j.ask.AddNS)
 	limit := max(add/2, 5*time.Millisecond)
@@ -197,6 +200,8 @@ func (j convoyJudge) held(writes []time.Duration, usual, want time.Duration, rou
 	slices.SortFunc(out, func(a, b time.Duration) int { return int(b - a) })
 	return out[:min(len(out), rounds)]
 }
+
+func (j convoyJudge) round() time.Duration { return time.Duration(j.ask.PeriodNS) }
 
 func (j convoyJudge) healed(was, is lockLook) string {
 	want, usual := j.length(is.locks), fault.Quantile(was.writes, 0.5)

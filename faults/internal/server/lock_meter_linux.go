@@ -12,6 +12,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
+	"brownout/internal/run"
 	"brownout/kvserver"
 )
 
@@ -49,6 +50,8 @@ type lockLook struct {
 type lockJudge interface {
 	judge(was, is lockLook, values map[string]any) (why, bad string)
 	healed(was, is lockLook) (bad string)
+	// round is the time in which the fault slows down at least one request.
+	round() time.Duration
 }
 
 // Times that nodes are looked at before a fault and after it.
@@ -56,6 +59,7 @@ const (
 	lockBase   = 400 * time.Millisecond
 	lockHealed = 300 * time.Millisecond
 	lockLeast  = 5 // requests
+	lockRounds = 4 // of a fault, before its absence counts
 )
 
 func newLockMeter(b *Bench, site fault.Site, pause pauses, j lockJudge) (fault.Meter, error) {
@@ -170,6 +174,8 @@ func (m *lockMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	}
 	values := map[string]any{}
 	var whys, bad []string
+	// So few rounds can verify the fault, but they are no evidence against it.
+	needs := lockRounds * m.judge.round()
 	for i, n := range m.nodes {
 		why, wrong := m.judge.judge(m.before[i], all[i], values)
 		whys = append(whys, n.Name()+": "+why)
@@ -178,6 +184,11 @@ func (m *lockMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		}
 	}
 	why := strings.Join(whys, "; ")
+	if bad != nil && all[0].looked < needs {
+		var found fault.Findings
+		found.TooFew(needs+time.Second, "%s in only %s", strings.Join(bad, "; "), fault.Short(all[0].looked))
+		return found.Answer(values, why)
+	}
 	if bad != nil {
 		return fault.Reading{Values: values}, fault.Answer{Why: strings.Join(bad, "; ") + " (" + why + ")"}, nil
 	}
@@ -190,12 +201,15 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	var all []lockLook
+	// A convoy with a long period may not come within a short look.
+	fault.Sleep(ctx, min(m.judge.round(), fault.RelapseWithin)-lockHealed)
+	few := false
 	for try := 0; ; try++ { // it may take a while until somebody leads and serves again
 		fault.Sleep(ctx, lockHealed)
 		if all, err = m.look(ctx, from, locks); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		few := slices.ContainsFunc(all, func(l lockLook) bool { return min(len(l.writes), len(l.reads)) < lockLeast })
+		few = slices.ContainsFunc(all, func(l lockLook) bool { return min(len(l.writes), len(l.reads)) < lockLeast })
 		if !few || try == 4 {
 			break
 		}
@@ -211,6 +225,9 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		if bad != "" {
 			return fault.Reading{Values: values}, fault.Answer{Why: n.Name() + ": " + bad}, nil
 		}
+	}
+	if few {
+		return fault.CannotTell(run.ProbeStarved, values, "fewer than %d writes or reads came through", lockLeast)
 	}
 	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: fmt.Sprintf("requests are as quick as before, locks held for %s (mean)", fault.Short(time.Duration(values["hold_ns"].(int64))))}, nil
 }

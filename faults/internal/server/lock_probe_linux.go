@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,7 +16,6 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/ping"
-	"brownout/internal/sys/netns"
 	"brownout/kvserver/kvload"
 )
 
@@ -26,7 +24,7 @@ import (
 // takes until the leader has answered or, if that is another node, until it can be
 // read at this one: what keeps this node from applying, or from reading, is felt.
 type lockProbe struct {
-	ns     *os.File
+	c      *cluster.Cluster
 	node   string   // its clients' address
 	all    []string // all nodes'
 	key    string
@@ -70,7 +68,7 @@ type pauses struct{ writes, reads time.Duration }
 // startLockProbe begins to ask a node. The nodes are where writes may go.
 func startLockProbe(b *Bench, n *cluster.Node, nodes []*cluster.Node, pause pauses) *lockProbe {
 	ctx, cancel := context.WithCancel(context.Background())
-	p := &lockProbe{ns: b.Cluster.ClientNetNS(), node: b.ClientAddr(n), key: fmt.Sprintf("brownout:probe:%d", lockProbes.Add(1)), cancel: cancel}
+	p := &lockProbe{c: b.Cluster, node: b.ClientAddr(n), key: fmt.Sprintf("brownout:probe:%d", lockProbes.Add(1)), cancel: cancel}
 	for _, n := range nodes {
 		p.all = append(p.all, b.ClientAddr(n))
 	}
@@ -239,7 +237,7 @@ type line struct {
 func (p *lockProbe) dial(ctx context.Context, addr string) (*line, error) {
 	within, cancel := context.WithTimeout(ctx, ping.DialWithin)
 	defer cancel()
-	c, err := netns.Dial(within, p.ns, "tcp", addr)
+	c, err := p.c.DialNode(within, addr)
 	if err != nil {
 		return nil, err
 	}

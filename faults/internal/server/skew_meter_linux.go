@@ -14,7 +14,6 @@ import (
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/clock"
 	"brownout/faults/internal/fault"
-	"brownout/internal/sys/netns"
 )
 
 // A skewMeter asks nodes for the time as a client does.
@@ -42,9 +41,9 @@ func meterSkew(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 // look asks the TIME command.
 func (m *skewMeter) look(ctx context.Context, i int) (clock.Look, error) {
 	addr := m.b.ClientAddr(m.nodes[i])
-	c, err := netns.Dial(ctx, m.b.Cluster.ClientNetNS(), "tcp", addr)
+	c, err := m.b.Cluster.DialNode(ctx, addr)
 	for errors.Is(err, syscall.ECONNREFUSED) && fault.Sleep(ctx, admin.TellPoll) { // another fault may have killed it, and it comes back
-		c, err = netns.Dial(ctx, m.b.Cluster.ClientNetNS(), "tcp", addr)
+		c, err = m.b.Cluster.DialNode(ctx, addr)
 	}
 	if err != nil {
 		return clock.Look{}, err
@@ -130,7 +129,7 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	}
 	<-ctx.Done() // who returns before has seen enough, and is asked no more
 	if ask.Rate != 0 && !now[0].When.After(m.first[0].When) {
-		return fault.Reading{}, fault.Answer{}, errors.New("too short to measure: a rate needs two looks")
+		return fault.TooShort(2*time.Second, "a rate needs two looks")
 	}
 	m.last = time.Now()
 	values := map[string]any{"n": clock.Looks * len(m.nodes)}

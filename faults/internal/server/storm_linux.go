@@ -16,6 +16,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/ping"
 	"brownout/faults/internal/process"
+	"brownout/internal/run"
 	"brownout/internal/sys/proc"
 	"brownout/kvserver"
 )
@@ -70,6 +71,7 @@ func (b *Bench) setStorm(ctx context.Context, node string, asked []kvserver.Stor
 type stormMeter struct {
 	b     *Bench
 	names []string
+	ask   kvserver.StormRequest
 
 	ping.Pingers
 	before []stormLook
@@ -92,8 +94,8 @@ func meterStorm(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	if len(site.Nodes) == 0 {
 		return nil, errors.New("no nodes")
 	}
-	_, err := StormOf(d)
-	return &stormMeter{b: b, names: site.Nodes}, err
+	ask, err := StormOf(d)
+	return &stormMeter{b: b, names: site.Nodes, ask: ask}, err
 }
 
 func lookAtStorm(ctx context.Context, b *fault.Bench, n *cluster.Node) (stormLook, error) {
@@ -186,6 +188,7 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	heap := d.Float("heap_bytes")
+	m.ask.HeapBytes, m.ask.GOGC = int64(heap), int64(d.Float("gogc"))
 	values := map[string]any{}
 	var bad, whys []string
 	for i, n := range m.Nodes {
@@ -208,6 +211,9 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		own := d.Float("gogc") / 100 * heap
 		if off := follow - heap; off < -max(ballastShare*heap, ballastLeast) || off > max(ballastShare*heap, ballastLeast)+own || grown < (1-ballastShare)*heap {
 			bad = append(bad, n.Name()+": that is not the ballast")
+			if grown < (1-ballastShare)*heap && float64(now.rss-m.last[i].rss) > ballastShare*grown { // it still grows
+				values = run.MarkTooShort(values, fault.LongEnough(now.when.Sub(m.begun), max(grown, heap/10), 2*heap))
+			}
 		}
 		if now.gogc != uint64(d.Float("gogc")) {
 			bad = append(bad, fmt.Sprintf("%s: GOGC is %d, not %v", n.Name(), now.gogc, d.Float("gogc")))
@@ -244,14 +250,37 @@ func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 			return r, fault.Answer{}, err
 		}
 		r.Values["heap_bytes"], r.Values["cycles"] = now.rss-m.before[i].rss, now.cycles-from[i].cycles
-		if now.cycles-from[i].cycles > 3 {
-			return r, fault.Answer{Why: fmt.Sprintf("%s: %d collections in %s", n.Name(), now.cycles-from[i].cycles, fault.Short(now.when.Sub(from[i].when)))}, nil
+		still, known := stormLeft(m.ask, m.before[i], m.last[i], from[i], now)
+		if still != "" {
+			return r, fault.Answer{Why: n.Name() + ": " + still}, nil
 		}
-		if now.rss-m.before[i].rss > rssSlack {
-			return r, fault.Answer{Why: fmt.Sprintf("%s: resident memory is %d MiB more than before", n.Name(), (now.rss-m.before[i].rss)>>20)}, nil
+		if !known {
+			return fault.CannotTell(run.ProbeStarved, r.Values,
+				"%s: the storm's GOGC is the node's own, and the collector had not reached its ballast", n.Name())
 		}
 	}
 	return r, a, nil
+}
+
+// stormLeft says what is left of a storm between the looks from and now, "" for nothing. On a starved host a storm has
+// few collections and builds its ballast slowly, so their absence proves nothing. The storm is known to be over only if
+// something that it changed has changed back: GOGC, or the heap that the collector scanned during it.
+func stormLeft(ask kvserver.StormRequest, before, during, from, now stormLook) (still string, known bool) {
+	switch {
+	case now.cycles-from.cycles > 3:
+		return fmt.Sprintf("%d collections in %s", now.cycles-from.cycles, fault.Short(now.when.Sub(from.when))), true
+	case now.rss-before.rss > rssSlack:
+		return fmt.Sprintf("resident memory is %d MiB more than before", (now.rss-before.rss)>>20), true
+	case now.gogc != uint64(ask.GOGC):
+		return "", true
+	case before.gogc != now.gogc:
+		return fmt.Sprintf("GOGC is still %d, not %d", now.gogc, before.gogc), true
+	case during.follow-before.follow < ask.HeapBytes/2:
+		return "", false
+	case during.follow-now.follow < ask.HeapBytes/2:
+		return fmt.Sprintf("the collector still scans %d MiB more than before", (now.follow-before.follow)>>20), true
+	}
+	return "", true
 }
 
 func (m *stormMeter) Close() error { m.Stop(); return nil }
