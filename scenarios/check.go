@@ -23,6 +23,7 @@ import (
 type problem struct {
 	path      string
 	msg, hint string
+	remedies  []remedy // of a fault; those that work replace the hint
 	start     int      // characters into the value, for a mistake inside a sentence
 	width     int      // 0: all of the value
 	needs     []string // paths that must be sound for the problem to be one
@@ -40,8 +41,8 @@ func problemAt(path string, err error, needs ...string) problem {
 
 var validName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`) })
 
-// problems returns everything that is wrong with a scenario that has its defaults.
-func (s *Scenario) problems() (out []problem) {
+// check returns everything that is wrong with a scenario that has its defaults; see [Scenario.problems].
+func (s *Scenario) check() (out []problem) {
 	if !validName().MatchString(s.Name) {
 		out = append(out, problem{path: "name", msg: fmt.Sprintf("name %q; want a-z, 0-9, ., _ and -, at most 64", s.Name), hint: "it names directories and files"})
 	}
@@ -189,7 +190,7 @@ func (f *Fault) problems(in selector.Cluster, mustEnd bool) (out []problem) {
 		if p, _ := param(k, r.Param); !f.Params.Has(p.Key()) { // its default is meant
 			path, needs = join(k.Name, "provider"), []string{k.Name}
 		}
-		out = append(out, problem{path: path, msg: fmt.Sprintf("%s cannot give this %s: %s", f.Provider, k.Name, r.Why), hint: "write " + r.Cure, needs: needs})
+		out = append(out, problem{path: path, msg: fmt.Sprintf("%s cannot give this %s: %s", f.Provider, k.Name, r.Why), remedies: anyOf(strings.Split(r.Cure, ", or ")...), needs: needs})
 	}
 	return append(out, f.checkWhere(k, in)...)
 }
@@ -276,21 +277,18 @@ func (f *Fault) checkNet() (out []problem) {
 	bad := func(name, format string, args ...any) {
 		out = append(out, problem{path: join(f.Kind, name), msg: fmt.Sprintf(format, args...)})
 	}
+	offer := func(r ...remedy) { out[len(out)-1].remedies = r }
 	p := f.Params
 	if add := p.Duration("add"); (f.Kind == "net.delay" || f.Kind == "net.reorder") && f.For > 0 && add >= f.For {
 		bad("add", "packets delayed by %s arrive after the fault has ended (for: %s), so its effect could not be measured", quantity.Duration(add), quantity.Duration(f.For))
+		offer(lasting(add + time.Second))
 	}
 	switch f.Kind {
-	case "net.delay":
-		add, jitter := p.Duration("add"), p.Duration("jitter")
-		// Half of a normal or Pareto jitter lies below add, though most of it not far.
-		if p.Has("add_ns") && jitter > add {
-			bad("jitter", "jitter %s is more than add %s, which would mean negative delays; lower jitter or raise add", quantity.Duration(jitter), quantity.Duration(add))
-		}
 	case "net.loss":
 		percent, burst := p.Float("percent"), p.Float("burst")
 		if burst > 0 && percent < 100 && percent/(100-percent) > burst {
-			bad("burst", "with bursts of %g on average, no loss of %g %% is possible; use a burst of %.4g or more", burst, percent, percent/(100-percent))
+			bad("burst", "with bursts of %g on average, no loss of %g %% is possible", burst, percent)
+			offer(anyOf(fmt.Sprintf("burst: %.0f", math.Ceil(percent/(100-percent))), "no burst")...)
 		}
 		if p.Has("to_bad") && p.Float("to_bad") > 0 && p.Has("bad") && p.Float("bad") == 0 && p.Float("good") == 0 {
 			bad("bad", "nothing is lost in either state")
@@ -301,7 +299,8 @@ func (f *Fault) checkNet() (out []problem) {
 		}
 		if limit := p.Float("limit_bits_per_s"); p.Has("queue_time_ns") && limit > 0 {
 			if room := p.Duration("queue_time").Seconds() * limit / 8; room < 1514 {
-				bad("queue_time", "in %s the link sends %.0f bytes, less than one packet of 1514; use a longer time", quantity.Duration(p.Duration("queue_time")), room)
+				bad("queue_time", "in %s the link sends %.0f bytes, less than one packet of 1514", quantity.Duration(p.Duration("queue_time")), room)
+				offer(remedy{setTo("queue_time", time.Duration(math.Ceil(1514*8*1000/limit))*time.Millisecond)})
 			}
 		}
 	}
@@ -325,19 +324,19 @@ func (f *Fault) checkDuration(k plan.Kind, mustEnd bool) (out []problem) {
 	_, hasRestart := param(k, "restart")
 	switch {
 	case f.For == 0 && (!k.Instant || every != 0) && mustEnd:
-		out = append(out, problem{path: "for", msg: fmt.Sprintf("%s does not end by itself: for is missing", k.Name), hint: "write for: 10s", needs: []string{"for", join(k.Name, "every")}})
+		out = append(out, problem{path: "for", msg: fmt.Sprintf("%s does not end by itself: for is missing", k.Name), remedies: []remedy{lasting(10 * time.Second)}, needs: []string{"for", join(k.Name, "every")}})
 	case f.length() == 0 && mustEnd && hasRestart:
-		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s does not end: nothing says when the node comes back", k.Name), hint: "write restart: 3s, or for: 10s", needs: []string{k.Name, "for"}})
+		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s does not end: nothing says when the node comes back", k.Name), remedies: anyOf("restart: 3s", "for: 10s"), needs: []string{k.Name, "for"}})
 	case hasLength && f.For != 0 && f.For < length:
-		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s ends before a pause of %s does", quantity.Duration(f.For), quantity.Duration(length))})
+		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s ends before a pause of %s does", quantity.Duration(f.For), quantity.Duration(length)), remedies: []remedy{lasting(length)}})
 	case hasLength && every != 0 && every <= length:
-		out = append(out, problem{path: join(k.Name, "every"), msg: fmt.Sprintf("a pause of %s every %s would never end", quantity.Duration(length), quantity.Duration(every))})
+		out = append(out, problem{path: join(k.Name, "every"), msg: fmt.Sprintf("a pause of %s every %s would never end", quantity.Duration(length), quantity.Duration(every)), remedies: anyOf(setTo("every", 2*length), "no every")})
 	case f.Params.String("dist") == "pareto" && every != 0 && every < 2*length: // they last 1.9 times their median on average
-		out = append(out, problem{path: join(k.Name, "every"), msg: fmt.Sprintf("heavy-tailed pauses with a median of %s last nearly twice as long on average, which is too long for one every %s", quantity.Duration(length), quantity.Duration(every)), hint: "write " + quantity.Duration(2*length) + " or more"})
+		out = append(out, problem{path: join(k.Name, "every"), msg: fmt.Sprintf("heavy-tailed pauses with a median of %s last nearly twice as long on average, which is too long for one every %s", quantity.Duration(length), quantity.Duration(every)), remedies: anyOf(setTo("every", 2*length))})
 	case f.For != 0 && every >= f.For:
-		out = append(out, problem{path: join(k.Name, "every"), msg: fmt.Sprintf("the fault ends after %s, before a second round could begin (every: %s)", quantity.Duration(f.For), quantity.Duration(every)), hint: "a longer for, or no every"})
+		out = append(out, problem{path: join(k.Name, "every"), msg: fmt.Sprintf("the fault ends after %s, before a second round could begin (every: %s)", quantity.Duration(f.For), quantity.Duration(every)), remedies: []remedy{lasting(2 * every), {"no every"}}})
 	case restart != 0 && f.For != 0 && f.For < restart:
-		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s ends before the restart after %s", quantity.Duration(f.For), quantity.Duration(restart))})
+		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s ends before the restart after %s", quantity.Duration(f.For), quantity.Duration(restart)), remedies: []remedy{lasting(restart)}})
 	}
 	return out
 }
@@ -350,7 +349,7 @@ func (f *Fault) checkWhere(k plan.Kind, in selector.Cluster) (out []problem) {
 	}
 	if k.Where == plan.OnNodes {
 		if f.On == "" {
-			out = append(out, problem{path: join(k.Name, "on"), msg: k.Name + " has no on", hint: "write on: leader"})
+			out = append(out, problem{path: join(k.Name, "on"), msg: k.Name + " has no on", remedies: []remedy{{"on: leader", "on: n1"}}})
 		} else {
 			at("on", selector.Parse(f.On).Check(in))
 		}
@@ -406,11 +405,13 @@ func (f *Fault) checkLinks(k plan.Kind, in selector.Cluster) (out []problem) {
 		return out
 	}
 	if f.From+f.To == "" {
-		hint := "write from: leader, to: followers, or from: every pair"
-		if k.Where == plan.Cut {
-			hint = `write split: "minority | majority", or from: leader, to: followers`
+		remedies := []remedy{
+			{"from: leader, to: followers", "from: n1, to: n2", "from: client, to: n1"}, {"from: every pair"},
 		}
-		return append(out, problem{path: "", msg: k.Name + " does not say which links are meant", hint: hint, needs: []string{k.Name}})
+		if k.Where == plan.Cut {
+			remedies = []remedy{{`split: "minority | majority"`}, remedies[0]}
+		}
+		return append(out, problem{msg: k.Name + " does not say which links are meant", remedies: remedies, needs: []string{k.Name}})
 	}
 	senders, receivers := selector.Parse(f.From), selector.Parse(f.To)
 	for _, side := range []struct {
@@ -510,7 +511,7 @@ func (s *Scenario) checkSentence(path, text string) []problem {
 	if f := sentence.Fault(); f != "" && !s.hasFault(f) {
 		within(f, fmt.Sprintf("there is no %s in this timeline", f), s.faultHint(), "timeline.faults")
 	} else if sentence.NeedsFault() && f == "" && len(s.Timeline.Faults) == 0 && sentence.Period.Name == "" {
-		within("", "this expectation is about the time during faults, and the timeline has no fault", "write in baseline, in recovery or in run", "timeline.faults")
+		within("", "this expectation is about the time during faults, and the timeline has no fault", s.Timeline.periodsHint(), "timeline.faults")
 	}
 	if why := settled(sentence); why != "" && err == nil {
 		within("", why, "")
@@ -546,6 +547,18 @@ func (s *Scenario) checkSentence(path, text string) []problem {
 		within(sentence.At, err.Error(), "", "target.nodes")
 	}
 	return out
+}
+
+// periodsHint names the periods of a timeline without faults that an expectation can be about.
+func (t Timeline) periodsHint() string {
+	var periods []string
+	if t.Baseline > 0 {
+		periods = append(periods, "in baseline")
+	}
+	if t.Recovery > 0 {
+		periods = append(periods, "in recovery")
+	}
+	return "write " + strings.TrimPrefix(strings.Join(periods, ", ")+" or in run", " or ")
 }
 
 // settled says why a comparison has one outcome, whatever is measured; "" if it has not.

@@ -52,7 +52,7 @@ func (t *Timeline) checkDisks() (out []problem) {
 			out = append(out, problem{
 				path: fmt.Sprintf("timeline.faults[%d].%s.provider", i, f.Kind),
 				msg:  fmt.Sprintf("%s works on a disk that %s %s cannot be on, and nodes have one", f.Provider, faultID(other), t.Faults[other].Kind),
-				hint: "another provider, or two scenarios", needs: []string{"timeline.faults"},
+				hint: "use two scenarios", remedies: anyOf("provider: fuse"), needs: []string{"timeline.faults"},
 			})
 		}
 	}

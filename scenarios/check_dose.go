@@ -3,6 +3,7 @@ package scenarios
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"time"
 
 	"brownout/internal/plan"
@@ -16,14 +17,16 @@ func (f *Fault) checkSettings(config map[string]string) []problem {
 	configured := cmp.Or(config["codec"], "binary")
 	switch log := cmp.Or(config["log"], "wal"); {
 	case f.Kind == "lock.hold" && config["lock"] == "lockfree-read" && p.String("which") != "" && p.String("which") != "apply":
-		return []problem{{path: join(f.Kind, "which"), msg: "readers hold no lock where target.config.lock is lockfree-read", hint: "write which: apply", needs: []string{"target.config"}}}
+		return []problem{{path: join(f.Kind, "which"), msg: "readers hold no lock where target.config.lock is lockfree-read", remedies: anyOf("which: apply"), needs: []string{"target.config"}}}
 	case f.Kind == "codec.switch" && log != "wal":
-		return []problem{{path: f.Kind, msg: fmt.Sprintf("codec.switch is measured in the files of log: wal, and target.config.log is %s", log), hint: "write log: wal", needs: []string{"target.config"}}}
+		return []problem{{path: f.Kind, msg: fmt.Sprintf("codec.switch is measured in the files of log: wal, and target.config.log is %s", log), hint: "write log: wal in target.config", needs: []string{"target.config"}}}
 	case f.Kind == "codec.switch" && p.String("codec") == configured && p.Float("bloat_bytes") == 0 && p.Float("fields") == 0:
-		return []problem{{path: join(f.Kind, "codec"), msg: fmt.Sprintf("codec.switch would change nothing: the target's codec is %s already", configured), hint: "write another codec", needs: []string{"target.config"}}}
+		return []problem{{path: join(f.Kind, "codec"), msg: fmt.Sprintf("codec.switch would change nothing: the target's codec is %s already", configured), remedies: []remedy{otherCodec}, needs: []string{"target.config"}}}
 	}
 	return nil
 }
+
+var otherCodec = remedy{"codec: json", "codec: xml"}
 
 // delayShows is how much longer than a delay it has to be in force to be measured.
 const delayShows = 200 * time.Millisecond
@@ -36,48 +39,49 @@ const defaultDuty = 0.5
 // middle of a run.
 func (f *Fault) checkDose() (out []problem) {
 	p, d := f.Params, quantity.Duration
-	bad := func(name, hint, format string, args ...any) {
-		out = append(out, problem{path: join(f.Kind, name), msg: fmt.Sprintf(format, args...), hint: hint})
+	bad := func(name string, remedies []remedy, format string, args ...any) {
+		out = append(out, problem{path: join(f.Kind, name), msg: fmt.Sprintf(format, args...), remedies: remedies})
 	}
 	lasts := func(name string, what string) {
 		if v := p.Duration(name); f.For > 0 && v >= f.For {
-			bad(name, "", "%s %s, and the fault is over after %s", what, d(v), d(f.For))
+			bad(name, []remedy{lasting(2 * v)}, "%s %s, and the fault is over after %s", what, d(v), d(f.For))
 		}
 	}
 	switch f.Kind {
 	case "cpu.steal":
 		percent, burst := p.Float("percent"), p.Duration("burst")
 		if most := time.Duration(percent / 100 * float64(cgroup.MaxPeriod)); most >= cgroup.MinQuota && burst > most {
-			bad("burst", fmt.Sprintf("write %s to %s", d(cgroup.MinQuota), d(most.Truncate(time.Millisecond))), "%s at once are %s of more than %s, the longest period of the kernel", d(burst), quantity.Percent(percent), d(cgroup.MaxPeriod))
+			bad("burst", anyOf(setTo("burst", most.Truncate(time.Millisecond))), "%s at once are %s of more than %s, the longest period of the kernel", d(burst), quantity.Percent(percent), d(cgroup.MaxPeriod))
 		}
 	case "disk.delay":
-		if add, jitter := p.Duration("add"), p.Duration("jitter"); p.Has("add_ns") && jitter > add {
-			bad("jitter", "", "jitter %s is more than add %s, which would mean negative delays; lower jitter or raise add", d(jitter), d(add))
-		}
+		out = append(out, f.checkJitter()...)
 		lasts("add", "an operation takes")
 	case "net.delay":
+		out = append(out, f.checkJitter()...)
 		on := f.For
 		if f.Profile != nil && f.Profile.Flap > 0 {
 			on = min(on, time.Duration(float64(f.Profile.Flap)*cmp.Or(f.Profile.Duty, defaultDuty)))
 		}
 		// What is on its way when a delay ends is let go, and shows less of it.
 		if add := p.Duration("add"); on > 0 && add >= on/2 && add+delayShows > on {
-			bad("add", fmt.Sprintf("write less than %s, or have it in force for %s or more", d(max(on-delayShows, on/2)), d((add+delayShows).Round(10*time.Millisecond))),
+			bad("add", []remedy{
+				{lasting(add + time.Second)[0], fmt.Sprintf("profile: {flap: %s}", d(4*add))}, {setTo("add", on/4)},
+			},
 				"the fault is too short to be measured: packets take %s, and the fault ends after %s, so that too few packets arrive", d(add), d(on))
 		}
 	case "disk.hang":
 		if each := p.Duration("each"); f.For > 0 && each >= f.For {
-			bad("each", "leave it out", "each operation hangs for %s, which is until the fault ends after %s", d(each), d(f.For))
+			bad("each", []remedy{{"no each"}, lasting(2 * each)}, "each operation hangs for %s, which is until the fault ends after %s", d(each), d(f.For))
 		}
 	case "process.restart":
 		switch older := p.String("data") == "older"; {
 		case p.Has("age_ns") && !older:
-			bad("age", "", "age says nothing without data: older")
+			bad("age", anyOf("data: older", "no age"), "age says nothing without data: older")
 		case older && !p.Has("age_ns"):
 			kind, _ := plan.KindNamed(f.Kind)
 			age, _ := param(kind, "age")
 			if v, err := quantity.ParseDuration(age.Default); err == nil && f.For > 0 && v >= f.For {
-				bad("data", "write for: 10s", "the data are %s old when the first node is restarted, and the fault is over after %s", age.Default, d(f.For))
+				bad("data", []remedy{lasting(10 * time.Second)}, "the data are %s old when the first node is restarted, and the fault is over after %s", age.Default, d(f.For))
 			}
 		case older:
 			lasts("age", "the first node is restarted after")
@@ -85,7 +89,7 @@ func (f *Fault) checkDose() (out []problem) {
 		lasts("down", "a node is down for")
 	case "clock.skew":
 		if rate := p.Float("rate"); p.String("direction") == "back" && rate >= 100 {
-			bad("rate", "write less than 100%", "a clock that loses %s stands still, or goes back", quantity.Percent(rate))
+			bad("rate", anyOf("rate: 99%"), "a clock that loses %s stands still, or goes back", quantity.Percent(rate))
 		}
 	case "lock.convoy":
 		period := 100 * time.Millisecond
@@ -94,14 +98,36 @@ func (f *Fault) checkDose() (out []problem) {
 		}
 		tasks := 1 + time.Duration(p.Float("contenders"))
 		if most := period * 9 / 10 / tasks; p.Duration("hold") > most { // as the target has it
-			bad("hold", fmt.Sprintf("write %s or less, or a longer period", d(most.Truncate(time.Microsecond))), "the lock held %d times for %s takes more than 90%% of a period of %s",
+			bad("hold", []remedy{
+				{setTo("hold", most.Truncate(time.Microsecond))},
+				{setTo("period", 2*tasks*p.Duration("hold")), "no contenders"},
+			},
+				"the lock held %d times for %s takes more than 90%% of a period of %s",
 				int(tasks), d(p.Duration("hold")), d(period))
 		}
 		lasts("period", "the tasks come every")
 	case "codec.switch":
 		if word := p.String("codec"); (word == "" || word == "same") && p.Float("bloat_bytes") == 0 && p.Float("fields") == 0 {
-			out = append(out, problem{path: f.Kind, msg: "codec.switch changes nothing", hint: "write codec: json, bloat: 1KiB or fields: 10", needs: []string{f.Kind}})
+			out = append(out, problem{path: f.Kind, msg: "codec.switch changes nothing", remedies: []remedy{otherCodec, {"bloat: 1KiB"}, {"fields: 10"}}, needs: []string{f.Kind}})
 		}
 	}
 	return out
+}
+
+// checkJitter refuses a jitter that reaches below a delay of zero.
+func (f *Fault) checkJitter() []problem {
+	add, jitter := f.Params.Duration("add"), f.Params.Duration("jitter")
+	reach, than := 1.0, "more than" // how many jitters a delay lies below add
+	if f.Params.String("dist") == "pareto" {
+		if f.Kind == "disk.delay" { // its tail only adds
+			return nil
+		}
+		reach, than = 1/math.Sqrt(3), "more than 1.73 times"
+	}
+	if !f.Params.Has("add_ns") || reach*float64(jitter) <= float64(add) {
+		return nil
+	}
+	remedies := anyOf(setTo("jitter", add), setTo("add", jitter), "dist: pareto")
+	return []problem{{path: join(f.Kind, "jitter"), remedies: remedies, msg: fmt.Sprintf(
+		"jitter %s is %s add %s, which would mean negative delays", quantity.Duration(jitter), than, quantity.Duration(add))}}
 }

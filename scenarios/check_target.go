@@ -45,7 +45,11 @@ func (t *Target) checkProgram() []problem {
 	if t.Program == nil {
 		return nil
 	}
-	return []problem{{path: "target", msg: fmt.Sprintf("the target %s is started by brownout; command, port and client are for kind: exec", t.Kind), hint: "write kind: exec"}}
+	hint := "write kind: exec"
+	if len(t.Config) > 0 || t.Downstream != nil {
+		hint += " and remove config and downstream, or remove command, port and client"
+	}
+	return []problem{{path: "target", msg: fmt.Sprintf("the target %s is started by brownout; command, port and client are for kind: exec", t.Kind), hint: hint}}
 }
 
 // abilities says which faults and fixes need something of the target that it does not have.
@@ -56,6 +60,9 @@ func (s *Scenario) abilities() (out []problem) {
 	}
 	lacks := func(path, name, asks, instead string) {
 		if asks != "" && !k.Serves(asks) {
+			if strings.Contains(instead, "process.pause") && !s.Target.answersPings() {
+				instead += "; process.pause needs target.ready.http for its probe"
+			}
 			out = append(out, problem{path: join(path, name), msg: fmt.Sprintf("%s is done by the program on the nodes itself, and %s cannot", name, k.Name), hint: instead, needs: []string{"target"}})
 		}
 	}
@@ -83,6 +90,12 @@ func (s *Scenario) abilities() (out []problem) {
 func (t *Target) leaderless() bool {
 	p := t.Program
 	return p != nil && !p.Leader.Asked() && !(len(p.Client) == 1 && slices.Contains(program.Protocols, p.Client[0]))
+}
+
+// answersPings reports whether a probe has a request that the target's nodes answer at once.
+func (t *Target) answersPings() bool {
+	p := t.Program
+	return p == nil || p.Ready.HTTP+p.Leader.HTTP != "" || len(p.Client) == 1 && slices.Contains(program.Protocols, p.Client[0])
 }
 
 // roleIn is the first word of a selector that needs a leader, "" if none does.

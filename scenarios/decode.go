@@ -22,9 +22,12 @@ type spec struct {
 	most   int                    // items of a list
 	leaf   *leaf                  // of a value; beside fields, a short form for them
 	begin  func(n *node)          // told the node before it is decoded
+	end    func() (string, error) // of a mapping: reads what needs several fields, and names the bad one
 	absent map[string]string      // of a mapping: known words that are no fields here, and why
 	free   func(key string) *spec // of a mapping whose keys are the user's
 	or     []*spec                // other forms, where it is not known yet which one is meant: for the schema
+
+	checked bool // of a required field: the check of the whole reports its absence, with a remedy that fits the target
 }
 
 // A field is a named member of a mapping.
@@ -141,7 +144,10 @@ func (d *decoder) decode(n *node, s *spec, path string) {
 	case n.kind == null:
 		d.fail(path, n.at, 1, last(path)+" is empty", "write "+s.expected())
 	case n.kind == mapping && len(s.fields) > 0:
-		d.mapping(n, s, path)
+		before := len(d.errs)
+		if d.mapping(n, s, path); s.end != nil {
+			d.finish(s, path, len(d.errs) == before)
+		}
 	case n.kind == mapping && s.free != nil:
 		for _, e := range n.keys {
 			d.decode(e.value, s.free(e.key), join(path, e.key))
@@ -166,6 +172,20 @@ func (d *decoder) decode(n *node, s *spec, path string) {
 			hint = "write " + strconv.Quote(strings.Join(texts, ","))
 		}
 		d.fail(path, n.at, n.width(), fmt.Sprintf("%s is %s; expected %s", last(path), n.kind, s.expected()), hint)
+	}
+}
+
+// finish calls the spec's end. Its error is reported only for a mapping that is sound, since it may follow from another.
+func (d *decoder) finish(s *spec, path string, sound bool) {
+	name, err := s.end()
+	if err == nil {
+		return
+	}
+	p := problemAt(join(path, name), err)
+	if m := d.mark(p.path); sound {
+		d.fail(p.path, m.at, m.width, p.msg, p.hint)
+	} else {
+		d.failed = append(d.failed, p.path)
 	}
 }
 
@@ -240,7 +260,7 @@ func (d *decoder) mapping(n *node, s *spec, path string) {
 		d.decode(e.value, f.spec, join(path, e.key))
 	}
 	for _, f := range s.fields {
-		if _, ok := seen[f.name]; f.required && !ok && !slices.Contains(d.failed, join(path, f.name)) {
+		if _, ok := seen[f.name]; f.required && !f.spec.checked && !ok && !slices.Contains(d.failed, join(path, f.name)) {
 			d.fail(join(path, f.name), n.at, n.width(), fmt.Sprintf("%s has no %s", last(path), f.name), f.spec.wanted(f.name))
 		}
 	}

@@ -136,7 +136,11 @@ func (s *Scenario) checkFix(f *Fix) (out []problem) {
 		}
 		if to := f.Params.String("to"); to != "" {
 			if _, ok := selector.Number(to); !ok {
-				bad("to", "write to: n2", "%q is no node", to)
+				other := "n2"
+				if f.On == other {
+					other = "n1"
+				}
+				bad("to", "write to: "+other, "%q is no node", to)
 			} else if err := s.Target.extent().CheckNode(to); err != nil {
 				bad("to", "", "%v", err)
 			} else if to == f.On {
@@ -197,7 +201,11 @@ func (s *Scenario) checkFixed(f *Fix, k plan.FixKind) (out []problem) {
 		err = outside(limit, to)
 	}
 	if err != nil {
-		return bad("to", "write to: "+paramExample(limit), "limit of %s: %v", fault.Kind, err)
+		hint := "write to: " + paramExample(limit)
+		if old, ok := fault.Params[limit.Key()]; ok { // the example may be no higher
+			hint = "write a limit above " + printParam(limit, old)
+		}
+		return bad("to", hint, "limit of %s: %v", fault.Kind, err)
 	}
 	if old, ok := fault.Params[limit.Key()]; ok && (plan.Params{"v": to}).Float("v") <= (plan.Params{"v": old}).Float("v") {
 		return bad("to", "", "%s is not more than the %s that %s has", printParam(limit, to), printParam(limit, old), f.Fault)

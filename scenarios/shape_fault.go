@@ -3,7 +3,6 @@ package scenarios
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
@@ -43,6 +42,7 @@ func kindShape(k plan.Kind, f *Fault) *spec {
 	switch k.Where {
 	case plan.OnNodes:
 		add("on", true, text("which nodes: n1 (or n1,n2), leader, one follower, followers, all but leader, minority, majority, all; roles also of shard 1, or of key k7", "leader", &f.On))
+		sp.field("on").spec.checked = true
 	default:
 		add("from", false, text("senders: nodes as in on, client, every pair", "leader", &f.From))
 		add("to", false, text("receivers: nodes as in on, client", "followers", &f.To))
@@ -53,6 +53,9 @@ func kindShape(k plan.Kind, f *Fault) *spec {
 	}
 	for _, p := range k.Params {
 		add(p.Name, p.Required, paramShape(k, p, &f.Params))
+		if p.Type == plan.Durations {
+			sp.end = func() (string, error) { return p.Name, f.readTrace(p) }
+		}
 	}
 	add("follow", false, text("role: move with the role while the fault lasts; without it, stay with the node", "role", &f.Follow, "role"))
 	names := plan.Providers[k.Name]
@@ -79,26 +82,10 @@ func parseParam(p plan.Param, t string) (any, error) {
 	case plan.CPUs:
 		_, err := plan.ParseCPUs(t)
 		return t, err
-	case plan.Durations:
-		return durations(t)
 	case plan.Flag:
 		return t == "true", nil
 	}
 	return t, nil
-}
-
-// durations reads a list of times, or a file of them after an @: the plan holds
-// what was in it then.
-func durations(t string) (any, error) {
-	if name, ok := strings.CutPrefix(t, "@"); ok {
-		b, err := readFile(name)
-		if err != nil {
-			return nil, err
-		}
-		t = strings.Join(strings.Fields(strings.ReplaceAll(string(b), ",", " ")), ", ")
-	}
-	_, err := plan.ParseDurations(t)
-	return t, err
 }
 
 func wrapAny[T any](v T, err error) (any, error) { return v, err }
@@ -201,7 +188,7 @@ func paramExample(p plan.Param) string {
 var paramPatterns = map[plan.Type]string{
 	plan.Duration: durationPattern, plan.Percent: percentPattern, plan.BitRate: bitRatePattern, plan.ByteSize: sizePattern,
 	plan.Count: countPattern, plan.ByteRate: byteRatePattern, plan.CPUs: cpusPattern,
-	plan.Limit: limitPattern,
+	plan.Limit: limitPattern, plan.Text: ".",
 }
 
 // paramShape is one parameter. The delay of a kind that has jitter may be
@@ -217,7 +204,7 @@ func paramShape(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 		sp.leaf.pattern = spreadPattern
 	}
 	// A number without a unit is a number in YAML; its bounds are the schema's, too.
-	sp.leaf.integer = p.Type == plan.Count || p.Type == plan.CPUs || p.Type == plan.Limit
+	sp.leaf.integer = p.Type == plan.Text || p.Type == plan.Count || p.Type == plan.CPUs || p.Type == plan.Limit
 	sp.leaf.least, sp.leaf.most = 0, 1<<53
 	sp.leaf.set = func(t string) error {
 		if spread {
@@ -244,6 +231,9 @@ func paramShape(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 			return err
 		}
 		(*params)[p.Key()] = v
+		if p.Type == plan.Durations {
+			return nil // see readTrace, which needs the fields beside it
+		}
 		return outside(p, v)
 	}
 	return sp

@@ -68,6 +68,10 @@ func networkProblems(n plan.Network) (out []problem) {
 	out = append(out, checkTimes("network.jitter", n.Jitter, time.Minute)...)
 	if n.Jitter > n.Delay && n.Delay >= 0 {
 		add("jitter", "%s is more than the delay of %s, which would mean negative delays", quantity.Duration(n.Jitter), quantity.Duration(n.Delay))
+		out[len(out)-1].hint = "write " + setTo("jitter", n.Delay)
+		if n.Jitter <= time.Minute {
+			out[len(out)-1].hint += ", or " + setTo("delay", n.Jitter)
+		}
 	}
 	if n.Rate != 0 && (n.Rate < leastRate || n.Rate > mostRate) {
 		add("limit", "%s is not in %s … %s", quantity.BitRate(n.Rate), quantity.BitRate(leastRate), quantity.BitRate(mostRate))

@@ -91,27 +91,27 @@ func (f *Fault) checkProfile(k plan.Kind) (out []problem) {
 	if p == nil {
 		return nil
 	}
-	bad := func(field, msg, hint string) {
-		out = append(out, problem{path: join("profile", field), msg: msg, hint: hint, needs: []string{"profile"}})
+	bad := func(field, msg string, remedies ...remedy) {
+		out = append(out, problem{path: join("profile", field), msg: msg, remedies: remedies, needs: []string{"profile"}})
 	}
 	switch {
 	case k.Instant:
-		bad("", fmt.Sprintf("%s is over by itself and has no profile", k.Name), "")
+		bad("", fmt.Sprintf("%s is over by itself and has no profile", k.Name), remedy{"no profile"})
 	case !p.OnOff() && !k.Scales():
-		bad("", fmt.Sprintf("%s has no degrees", k.Name), "write profile: {flap: 2s}")
+		bad("", fmt.Sprintf("%s has no degrees", k.Name), remedy{"profile: {flap: 2s}"})
 	}
 	if (p.Step > 0) != (p.Every > 0) {
-		bad("", "step and every belong together", "write profile: {step: 5, every: 2s}")
+		bad("", "step and every belong together", remedy{"profile: {step: 5, every: 2s}"})
 	}
 	if p.Duty != 0 && p.Flap == 0 {
-		bad("duty", "duty is of a flap", "write profile: {flap: 2s, duty: 50%}")
+		bad("duty", "duty is of a flap", remedy{"profile: {flap: 2s, duty: 50%}"})
 	}
 	if f.For > 0 {
 		if longest := max(p.Ramp, p.Sine, p.Flap, time.Duration(p.Step)*p.Every); longest > f.For {
-			bad("", fmt.Sprintf("for %s ends before the profile's %s: its full dose would hardly be seen", quantity.Duration(f.For), quantity.Duration(longest)), "")
+			bad("", fmt.Sprintf("for %s ends before the profile's %s: its full dose would hardly be seen", quantity.Duration(f.For), quantity.Duration(longest)), lasting(longest))
 		}
 		if n := len(p.Trace); n > 0 && p.Trace[n-1].At >= f.For {
-			bad("trace", fmt.Sprintf("for %s ends before the trace's last point at %s", quantity.Duration(f.For), quantity.Duration(p.Trace[n-1].At)), "")
+			bad("trace", fmt.Sprintf("for %s ends before the trace's last point at %s", quantity.Duration(f.For), quantity.Duration(p.Trace[n-1].At)), lasting(p.Trace[n-1].At+time.Second))
 		}
 	}
 	return out

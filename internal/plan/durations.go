@@ -3,12 +3,13 @@ package plan
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
 
-// mostDurations bounds a list: who delays takes it in one message.
-const mostDurations = 10_000
+// MostDurations bounds a list: the injector takes it in one message.
+const MostDurations = 10_000
 
 // ParseDurations reads a list of times, as in "5ms, 20ms, 1ms".
 func ParseDurations(list string) ([]time.Duration, error) {
@@ -23,10 +24,41 @@ func ParseDurations(list string) ([]time.Duration, error) {
 			return nil, fmt.Errorf("time %d: %q is not a duration, as in 5ms", len(out)+1, strings.TrimSpace(word))
 		case d < 0:
 			return nil, fmt.Errorf("time %d: %s is negative", len(out)+1, d)
-		case len(out) == mostDurations:
-			return nil, fmt.Errorf("more than %d times", mostDurations)
+		case len(out) == MostDurations:
+			return nil, fmt.Errorf("more than %d times", MostDurations)
 		}
 		out = append(out, d)
 	}
 	return out, nil
+}
+
+// traceOptions are the parameters that go with a list of [Durations]. All but the name are used up when the scenario is
+// read, and are not in the plan.
+var traceOptions = []Param{
+	{
+		Name: "unit", Type: Word, With: []string{"trace"}, Words: []string{"ns", "us", "ms", "s"},
+		Doc: "unit of the bare numbers in a trace",
+	},
+	{
+		Name: "column", Type: Text, With: []string{"trace"},
+		Doc: "column of the trace file that has the delays: its name, its number from 1, or all",
+	},
+	{
+		Name: "decimal", Type: Word, With: []string{"trace"}, Words: []string{"point", "comma"},
+		Doc: "decimal mark of the trace file, if its numbers do not show it",
+	},
+	{
+		Name: "trace_name", Type: Text, With: []string{"trace"},
+		Doc: "name of the trace in output; if absent, the name of its file and what was read from it",
+	},
+}
+
+// withTraceOptions adds traceOptions to the kinds that replay recorded delays.
+func withTraceOptions(kinds []Kind) []Kind {
+	for i, k := range kinds {
+		if slices.ContainsFunc(k.Params, func(p Param) bool { return p.Type == Durations }) {
+			kinds[i].Params = slices.Concat(k.Params, traceOptions)
+		}
+	}
+	return kinds
 }

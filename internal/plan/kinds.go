@@ -14,6 +14,7 @@ const (
 	ByteRate Type = "byterate" // "1MiB/s"      → name_bytes_per_s, int64
 	CPUs     Type = "cpus"     // "0", "0-1,3"  → name, string
 	Word     Type = "word"     // one of Words  → name, string
+	Text     Type = "text"     // anything      → name, string
 	Flag     Type = "flag"     // true or false → name, bool
 	Count    Type = "count"    // "8", "2k"     → name, int64
 	Selector Type = "selector" // "leader"      → name, string; resolved when the fault fires
@@ -79,7 +80,9 @@ type Kind struct {
 
 // Kinds is the vocabulary of faults. Parser, schema, docs and doctor are loops over it.
 // Each family has a file of its own.
-var Kinds = slices.Concat(netKinds, netTCPKinds, cpuKinds, diskKinds, memoryKinds, processKinds, clockKinds, serverKinds, neighbourKinds)
+var Kinds = withTraceOptions(slices.Concat(
+	netKinds, netTCPKinds, cpuKinds, diskKinds, memoryKinds, processKinds, clockKinds, serverKinds, neighbourKinds,
+))
 
 // KindNamed returns the kind called name.
 func KindNamed(name string) (Kind, bool) {

@@ -13,7 +13,7 @@ var netKinds = []Kind{
 		Where:     Links, OneOf: []string{"add", "trace"}, Params: []Param{
 			{Name: "add", Type: Duration, Min: "10us", Max: "60s", Worse: Higher, Doc: "one-way delay added"},
 			{Name: "jitter", With: []string{"add"}, Type: Duration, Max: "60s", Worse: Higher, Doc: "how much delays vary around add, see dist"},
-			{Name: "dist", With: []string{"jitter"}, Type: Word, Default: "uniform", Words: []string{"uniform", "normal", "pareto"}, Doc: "distribution of the jitter. uniform: add ± jitter; normal: jitter is the standard deviation; pareto: the same, with a heavy tail above add"},
+			{Name: "dist", With: []string{"jitter"}, Type: Word, Default: "uniform", Words: []string{"uniform", "normal", "pareto"}, Doc: "distribution of the jitter. uniform: add ± jitter; normal: jitter is the standard deviation; pareto: the same, with a heavy tail above add and nothing below add - 0.58 times jitter"},
 			{Name: "corr", With: []string{"jitter"}, Type: Percent, Max: "99%", Doc: "correlation of a packet's jitter with the next one's"},
 			{Name: "order", Type: Word, Default: "free", Words: []string{"free", "keep"}, Doc: "free: with jitter, packets may overtake each other; keep: a packet waits for those sent before it"},
 			{Name: "trace", Type: Durations, Min: "10us", Max: "60s", Doc: "recorded delays in place of add, one for each packet, repeated from the start when they run out; @FILE reads them from a file"},

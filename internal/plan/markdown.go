@@ -57,7 +57,7 @@ severity changes over time. The dose is measured while the severity is highest, 
 |---|---|
 | ` + "`{ramp: 5s}`" + ` | rises from nothing to the full dose in this time, and stays there |
 | ` + "`{step: 4, every: 2s}`" + ` | rises to the full dose in equal steps |
-| ` + "`{sine: 4s}`" + ` | goes go from nothing to the full dose and back, once in this time |
+| ` + "`{sine: 4s}`" + ` | goes from nothing to the full dose and back, once in this time |
 | ` + "`{flap: 2s, duty: 50%}`" + ` | the full dose for this share of each period, nothing for the rest; the probe checks both |
 | ` + "`{trace: \"0s 10%, 2s 100%, 4s 0%\"}`" + ` | a recorded course |
 
@@ -65,6 +65,7 @@ Half the severity halves a parameter marked ↑ below, as a delay, and doubles o
 Faults without such a parameter accept only ` + "`flap`" + ` and traces of 0% and 100%. By hand:
 ` + "`profile.flap=2s`" + `.
 `)
+	b.WriteString(strings.ReplaceAll(traceDoc, "'", "`"))
 	for _, k := range Kinds {
 		fmt.Fprintf(&b, "\n## %s\n\n%s.\n\n", k.Name, upper(k.Doc))
 		fmt.Fprintf(&b, "- **Mechanism**: %s.\n- **Providers**: `%s`.\n- **Probe**: %s.\n", k.Mechanism, strings.Join(Providers[k.Name], "`, `"), k.Probe)
@@ -110,6 +111,8 @@ func (p Param) bounds() string {
 	switch {
 	case p.Words != nil:
 		return strings.Join(p.Words, ", ")
+	case p.Type == Durations:
+		return "longest delay " + p.Min + " … " + p.Max
 	case p.Min != "" && p.Max != "":
 		return p.Min + " … " + p.Max
 	case p.Max != "":
@@ -119,3 +122,25 @@ func (p Param) bounds() string {
 }
 
 func upper(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
+
+// traceDoc has ' in place of backquotes.
+const traceDoc = `
+### Recorded delays
+
+'disk.delay' and 'net.delay' replay up to 10000 delays from a file, whose path counts from the directory of the scenario:
+
+    - {at: 0s, for: 8s, disk.delay: {on: leader, trace: "@volume_clat.1.log"}}
+    - {at: 0s, for: 8s, net.delay: {from: leader, to: followers, trace: "@link.csv", column: 2, unit: ms}}
+
+| file | what is read |
+|---|---|
+| a list | one delay on each line ('5ms', '2 ms'), or all on one line; bare numbers need 'unit' |
+| a table with commas, semicolons, tabs or spaces | the column that 'column' names, or the only one whose header has a word such as latency, delay, rtt or duration. The unit may end the header: 'latency (ms)', 'lat_us' |
+| a latency log of fio ('--write_lat_log') | column 2 in nanoseconds, reads and writes alike; for fio 2 write 'unit: us'. The name of the file must have lat, clat or slat in it, since the other logs of fio look the same |
+| the output of ping | the time of each reply; lost and duplicate replies are left out. These are round trips: delay one direction only, or a round trip takes twice as long |
+
+Empty lines, comments after '#' and titles above a table are skipped. The file may be UTF-8, UTF-16 or Latin-1.
+A file that can be read in two ways is refused with its line and the parameter to add: two columns without a header need
+'column', and numbers such as 1,234 need 'decimal'. The bounds of 'trace' apply to its longest delay; the others may be as
+short as 0s. The plan holds the delays, so it does not depend on the file. Output shows the name, count and range of a trace.
+`

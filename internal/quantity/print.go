@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // What reports print is measured, and rounded to three digits that matter. What a
@@ -56,6 +58,9 @@ var named = []struct {
 
 // Field prints a field of a dose, whose name tells its unit: add_ns 20e6 is "add 20ms".
 func Field(name string, v any) string {
+	if list, ok := v.(string); ok && name == "trace" {
+		return name + " " + traceOf(list)
+	}
 	f, ok := number64(v)
 	if !ok {
 		return fmt.Sprintf("%s %v", name, v)
@@ -69,6 +74,19 @@ func Field(name string, v any) string {
 		return name + " " + Digits(f) + " %"
 	}
 	return name + " " + Digits(f)
+}
+
+// traceOf describes a list of recorded delays, which may have thousands.
+func traceOf(list string) string {
+	var all []time.Duration
+	for word := range strings.SplitSeq(list, ",") {
+		d, _ := time.ParseDuration(strings.TrimSpace(word)) // the scenario's check has read them
+		all = append(all, d)
+	}
+	if len(all) == 1 {
+		return "of 1 delay of " + Time(int64(all[0]))
+	}
+	return fmt.Sprintf("of %d delays from %s to %s", len(all), Time(int64(slices.Min(all))), Time(int64(slices.Max(all))))
 }
 
 // number64 is a number of any type, as files and programs have them.

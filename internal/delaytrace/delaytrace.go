@@ -1,0 +1,142 @@
+// Package delaytrace reads recorded delays: lists, tables that a spreadsheet or a script wrote, fio's latency logs and
+// the output of ping. Where a file can be read in two ways, it returns an error that names the line and the option.
+package delaytrace
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// Options say what a file does not. They have the names of a fault's parameters; "" leaves one to the file.
+type Options struct {
+	Unit    string // of bare numbers: ns, us, ms or s
+	Column  string // a name from the header, a number from 1, or "all" for every cell
+	Decimal string // "point" or "comma"
+}
+
+// A Trace is the delays of a file, in its order.
+type Trace struct {
+	Delays []time.Duration
+	Lines  []int  // of each delay, from 1
+	Source string // which values of the file they are, as in "column 2"; "" if it has no others
+}
+
+// An Error is a line that cannot be read.
+type Error struct {
+	File string
+	Line int
+	Msg  string
+	Hint string // what to change
+}
+
+func (e *Error) Error() string { return fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Msg) }
+
+// A line is one that is neither empty nor a comment.
+type line struct {
+	n    int
+	text string
+}
+
+// Read reads the contents of the file called name. Its error is an [*Error].
+func Read(name string, data []byte, o Options) (Trace, error) {
+	lines := linesOf(data)
+	var t Trace
+	var err *Error
+	switch {
+	case len(lines) == 0:
+		err = &Error{Line: 1, Msg: "the file has no delays", Hint: wantFormat}
+	case slices.ContainsFunc(lines, func(l line) bool { return pingReply.MatchString(l.text) }):
+		t, err = readPing(lines)
+	default:
+		t, err = readTable(name, lines, o)
+	}
+	if err != nil {
+		err.File = name
+		return Trace{}, err
+	}
+	return t, nil
+}
+
+const wantFormat = "write one duration with its unit on each line, as in 5ms"
+
+func (t *Trace) add(d time.Duration, line int) {
+	t.Delays, t.Lines = append(t.Delays, d), append(t.Lines, line)
+}
+
+// linesOf decodes UTF-8, UTF-16 with a byte order mark, or else Latin-1, with any kind of line end.
+func linesOf(data []byte) (out []line) {
+	var text string
+	switch {
+	case bytes.HasPrefix(data, []byte("\xff\xfe")):
+		text = fromUTF16(data, binary.LittleEndian)
+	case bytes.HasPrefix(data, []byte("\xfe\xff")):
+		text = fromUTF16(data, binary.BigEndian)
+	case utf8.Valid(data):
+		text = string(data)
+	default:
+		runes := make([]rune, len(data))
+		for i, b := range data {
+			runes[i] = rune(b)
+		}
+		text = string(runes)
+	}
+	text = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "", "\x1a", "").Replace(text)
+	for i, s := range strings.Split(text, "\n") {
+		if at := comment.FindStringIndex(s); at != nil && !missingValue.MatchString(s[at[0]:]) {
+			s = s[:at[0]]
+		}
+		if strings.Trim(s, " \t\u00a0,;\"") != "" && !strings.HasPrefix(s, "sep=") {
+			out = append(out, line{i + 1, s})
+		}
+	}
+	return out
+}
+
+var (
+	comment      = regexp.MustCompile(`^\s*"?//|^"#|(^|\s)#`)
+	missingValue = regexp.MustCompile(`^[\s"]*#(N/A|[A-Z/0]+[!?])`) // of a spreadsheet, as in #DIV/0!
+)
+
+func fromUTF16(data []byte, order binary.ByteOrder) string {
+	units := make([]uint16, len(data)/2)
+	for i := range units {
+		units[i] = order.Uint16(data[2*i:])
+	}
+	return string(utf16.Decode(units))
+}
+
+// pingReply matches a reply in the output of ping on Linux, BSD, macOS and Windows, whose word for "time" is translated.
+var pingReply = regexp.MustCompile(`(?i)(?:seq=|ttl=|:\s).*?\pL([=<])\s*([0-9]+(?:[.,][0-9]+)?) ?ms\b`)
+
+// readPing takes the round trips of the replies. Lost and duplicate replies have no part in it.
+func readPing(lines []line) (Trace, *Error) {
+	t := Trace{Source: "round trips of ping"}
+	for _, l := range lines {
+		m := pingReply.FindStringSubmatch(l.text)
+		if m == nil || strings.Contains(l.text, "DUP!") {
+			continue
+		}
+		if m[1] == "<" {
+			return t, &Error{
+				Line: l.n, Msg: fmt.Sprintf("ping reports only that this round trip is below %sms", m[2]),
+				Hint: "record with a ping that prints fractions of a millisecond, or remove such lines",
+			}
+		}
+		d, err := inUnit(strings.Replace(m[2], ",", ".", 1), time.Millisecond)
+		if err != nil {
+			return t, &Error{Line: l.n, Msg: err.Error()}
+		}
+		t.add(d, l.n)
+	}
+	if t.Delays == nil {
+		return t, &Error{Line: lines[0].n, Msg: "ping got only duplicate replies"}
+	}
+	return t, nil
+}

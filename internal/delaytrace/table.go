@@ -1,0 +1,299 @@
+package delaytrace
+
+import (
+	"cmp"
+	"encoding/csv"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A cell is one value of a table.
+type cell struct {
+	line int
+	text string
+}
+
+// A row is the cells of a line, without empty ones at its end.
+type row struct {
+	line  int
+	cells []string
+}
+
+func (r row) at(column int) string {
+	if column < len(r.cells) {
+		return r.cells[column]
+	}
+	return ""
+}
+
+// A table is a file's rows of values, and the last row of names above them.
+type table struct {
+	delimiter string // "" for white space
+	header    row
+	rows      []row
+}
+
+// readTable reads one column of a table, or a list on one line.
+func readTable(name string, lines []line, o Options) (Trace, *Error) {
+	t := tableOf(lines, delimiterOf(lines, o))
+	if len(t.rows) == 0 {
+		return Trace{}, &Error{Line: lines[0].n, Msg: fmt.Sprintf("%.40q is not a duration", lines[0].text), Hint: wantFormat}
+	}
+	if t.splitsNumbers() && o.Column == "" && o.Decimal == "" {
+		if len(t.header.cells) != 1 || !isDelay(t.header.cells[0]) && unitOfColumn(t.header.cells[0]) == 0 {
+			r := t.rows[slices.IndexFunc(t.rows, func(r row) bool { return len(r.cells) > 1 })]
+			return Trace{}, &Error{
+				Line: r.line, Msg: fmt.Sprintf("%.40q may be one number or two columns", strings.Join(r.cells, ",")),
+				Hint: "write decimal: comma for one number, or column: 2 for the second column, beside trace",
+			}
+		}
+		t = tableOf(lines, "") // the header names one column
+	}
+	var out Trace
+	unit := unitNamed(o.Unit)
+	if t.isFio() && o.Column == "" {
+		if err := checkFioName(name, t.rows[0].line); err != nil {
+			return out, err
+		}
+		o.Column, unit, out.Source = "2", cmp.Or(unit, time.Nanosecond), "latencies of fio"
+	}
+	cells, title, source, err := t.cells(o.Column)
+	if err != nil {
+		return out, err
+	}
+	out.Source = cmp.Or(out.Source, source)
+	own := unitOfColumn(title)
+	if own != 0 && unit != 0 && own != unit {
+		return out, &Error{
+			Line: t.header.line, Msg: fmt.Sprintf("the header %.40q contradicts unit: %s", title, o.Unit),
+			Hint: "remove unit, or correct the header",
+		}
+	}
+	mark, err := decimalMark(cells, t.delimiter, o.Decimal)
+	if err != nil {
+		return out, err
+	}
+	for _, c := range cells {
+		d, err := parseCell(c, mark, cmp.Or(own, unit))
+		if err != nil {
+			return out, err
+		}
+		out.add(d, c.line)
+	}
+	return out, nil
+}
+
+var quotedText = regexp.MustCompile(`"[^"]*"`)
+
+// delimiterOf returns the first delimiter that at least half of the lines with digits have outside of quotes.
+func delimiterOf(lines []line, o Options) string {
+	for _, d := range []string{"\t", ";", "|", ","} {
+		with, all := 0, 0
+		for _, l := range lines {
+			if !strings.ContainsAny(l.text, "0123456789") {
+				continue
+			}
+			all++
+			if strings.Contains(quotedText.ReplaceAllString(strings.Trim(l.text, " \t"), "x"), d) {
+				with++
+			}
+		}
+		if with > 0 && 2*with >= all && (d != "," || o.Decimal != "comma" || quotedText.MatchString(lines[len(lines)-1].text)) {
+			return d
+		}
+	}
+	return ""
+}
+
+// tableOf splits the lines. Rows above the first one with a value are titles, and the last of them is the header.
+func tableOf(lines []line, delimiter string) table {
+	t := table{delimiter: delimiter}
+	for _, l := range lines {
+		r := row{l.n, split(l.text, delimiter)}
+		if len(t.rows) > 0 || t.hasValues(r, l.text) {
+			t.rows = append(t.rows, r)
+		} else {
+			t.header = r
+		}
+	}
+	if delimiter == "" && len(t.rows) > 0 && len(t.rows[0].cells) == 1 && t.header.cells != nil {
+		t.header.cells = []string{strings.Join(t.header.cells, " ")}
+	}
+	return t
+}
+
+// hasValues tells a row of values from a title. Among words, a number does not make a line a row.
+func (t table) hasValues(r row, text string) bool {
+	if t.delimiter == "" || !strings.Contains(text, t.delimiter) {
+		return startsAsValue.MatchString(r.at(0)) || len(r.cells) == 2 && number.MatchString(r.at(1)) &&
+			unitOfColumn(strings.TrimLeft(r.at(1), "0123456789.,")) != 0
+	}
+	return slices.ContainsFunc(r.cells, startsAsValue.MatchString)
+}
+
+// split returns the cells of a line. A unit that stands alone after a number, or a word in brackets after a name,
+// belongs to the cell before it.
+func split(text, delimiter string) (cells []string) {
+	if delimiter == "" {
+		text = strings.Trim(strings.ReplaceAll(text, "\t", " "), " ")
+	}
+	r := csv.NewReader(strings.NewReader(text))
+	r.Comma, r.LazyQuotes, r.TrimLeadingSpace = rune(cmp.Or(delimiter, " ")[0]), true, delimiter != "\t"
+	fields, err := r.Read()
+	if err != nil {
+		return []string{text}
+	}
+	for _, f := range fields {
+		f = strings.TrimSpace(f)
+		last := len(cells) - 1
+		afterNumber := last >= 0 && unitNamed(f) != 0 && number.MatchString(cells[last]+f)
+		if afterNumber || last >= 0 && delimiter == "" && strings.IndexAny(f, "([") == 0 {
+			cells[last] += " " + f
+		} else {
+			cells = append(cells, f)
+		}
+	}
+	for len(cells) > 0 && cells[len(cells)-1] == "" {
+		cells = cells[:len(cells)-1]
+	}
+	return cells
+}
+
+var (
+	integer  = regexp.MustCompile(`^[0-9]+$`)
+	fraction = regexp.MustCompile(`^[0-9]+ ?\pL*$`)
+)
+
+// splitsNumbers reports whether each comma between two cells may as well be a decimal comma.
+func (t table) splitsNumbers() bool {
+	if t.delimiter != "," || len(t.header.cells) > 1 {
+		return false
+	}
+	pairs := 0
+	for _, r := range t.rows {
+		switch {
+		case len(r.cells) == 2 && integer.MatchString(r.cells[0]) && fraction.MatchString(r.cells[1]):
+			pairs++
+		case len(r.cells) > 1:
+			return false
+		}
+	}
+	return pairs > 0
+}
+
+// isFio reports whether the table starts as fio's logs do: time, value, direction, block size and perhaps more.
+func (t table) isFio() bool {
+	if t.delimiter != "," || len(t.header.cells) > 1 {
+		return false
+	}
+	c := t.rows[0].cells
+	return len(c) >= 4 && len(c) <= 7 && !slices.ContainsFunc(c[:4], func(s string) bool { return !integer.MatchString(s) }) &&
+		slices.Contains([]string{"0", "1", "2", "3"}, c[2])
+}
+
+// checkFioName tells fio's latency logs from its others, which differ only in their names.
+func checkFioName(name string, line int) *Error {
+	has := func(words ...string) bool {
+		return slices.ContainsFunc(wordsOf(filepath.Base(name)), func(w string) bool { return slices.Contains(words, w) })
+	}
+	switch {
+	case has("lat", "clat", "slat", "latency"):
+		return nil
+	case has("bw", "iops"):
+		return &Error{
+			Line: line, Msg: "this is fio's log of bandwidth or IOPS, which has no delays",
+			Hint: "record latencies with fio --write_lat_log=NAME, and use NAME_clat.1.log",
+		}
+	}
+	return &Error{
+		Line: line, Msg: "this looks like a log of fio, but its name does not say that it has latencies",
+		Hint: "for a latency log write column: 2 and unit: ns beside trace",
+	}
+}
+
+var delayWord = regexp.MustCompile(`^([cs]?lat|laten.*|delays?|rtt|duration|elapsed|took|await|response)$`)
+
+// isDelay reports whether a column's name says that it has delays.
+func isDelay(name string) bool { return slices.ContainsFunc(wordsOf(name), delayWord.MatchString) }
+
+// cells returns the cells that hold the delays, the name of their column, and their [Trace.Source].
+func (t table) cells(want string) (cells []cell, title, source string, err *Error) {
+	if want == "all" || want == "" && len(t.rows) == 1 && len(t.header.cells) <= 1 {
+		for _, r := range t.rows {
+			for _, text := range r.cells {
+				if text != "" {
+					cells = append(cells, cell{r.line, text})
+				}
+			}
+		}
+		if len(t.header.cells) == 1 {
+			title = t.header.cells[0]
+		}
+		return cells, title, "", nil
+	}
+	width := len(t.rows[0].cells)
+	if len(t.header.cells) > 1 {
+		width = len(t.header.cells)
+	}
+	var used []int // columns that are not empty throughout
+	for _, r := range t.rows {
+		if len(r.cells) > width {
+			return nil, "", "", &Error{
+				Line: r.line, Msg: fmt.Sprintf("the line has %d columns, and those before it have %d", len(r.cells), width),
+				Hint: "give all lines the same columns; for a list over several lines write column: all beside trace",
+			}
+		}
+	}
+	for i := range width {
+		if t.header.at(i) != "" || slices.ContainsFunc(t.rows, func(r row) bool { return r.at(i) != "" }) {
+			used = append(used, i)
+		}
+	}
+	if len(used) > 1 && len(t.header.cells) == 1 { // a title
+		t.header.cells = nil
+	}
+	i, err := t.column(want, used)
+	if err != nil {
+		return nil, "", "", err
+	}
+	for _, r := range t.rows {
+		cells = append(cells, cell{r.line, r.at(i)})
+	}
+	if len(used) > 1 {
+		source = fmt.Sprintf("column %.40s", cmp.Or(t.header.at(i), strconv.Itoa(i+1)))
+	}
+	return cells, t.header.at(i), source, nil
+}
+
+// column returns the index of the wanted column; if none is wanted, of the only one, or of the only one that is named
+// as a delay.
+func (t table) column(want string, used []int) (int, *Error) {
+	var found []int
+	var names []string
+	for _, i := range used {
+		name := t.header.at(i)
+		if want == "" && (len(used) == 1 || isDelay(name)) || want == strconv.Itoa(i+1) ||
+			want != "" && strings.EqualFold(want, name) {
+			found = append(found, i)
+		}
+		names = append(names, fmt.Sprintf("%d (%.30s)", i+1, cmp.Or(name, t.rows[0].at(i))))
+	}
+	if len(found) == 1 {
+		return found[0], nil
+	}
+	err := &Error{
+		Line: cmp.Or(t.header.line, t.rows[0].line), Msg: "the file has several columns, and does not say which has the delays",
+		Hint: "write column: with one of " + strings.Join(names[:min(len(names), 10)], ", ") + " beside trace",
+	}
+	if want != "" {
+		err.Msg = fmt.Sprintf("%d columns match column: %.40s", len(found), want)
+	} else if t.header.cells == nil {
+		err.Hint += ", or column: all for a list over several lines"
+	}
+	return 0, err
+}

@@ -1,0 +1,148 @@
+package delaytrace
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+)
+
+// units are the names of units of time, in lower case and singular.
+var units = map[string]time.Duration{
+	"ns": time.Nanosecond, "nsec": time.Nanosecond, "nanosecond": time.Nanosecond, "nano": time.Nanosecond,
+	"us": time.Microsecond, "µs": time.Microsecond, "μs": time.Microsecond, "usec": time.Microsecond,
+	"microsecond": time.Microsecond, "micro": time.Microsecond,
+	"ms": time.Millisecond, "msec": time.Millisecond, "millisecond": time.Millisecond, "milli": time.Millisecond,
+	"s": time.Second, "sec": time.Second, "second": time.Second,
+}
+
+// unitNamed returns the unit of that name, or 0.
+func unitNamed(name string) time.Duration {
+	name = strings.ToLower(name)
+	if u, ok := units[name]; ok || len(name) <= 3 {
+		return u
+	}
+	return units[strings.TrimSuffix(name, "s")]
+}
+
+var camel = regexp.MustCompile(`(\p{Ll})(\p{Lu})`)
+
+// wordsOf splits a column's name: "p99Latency_ms" has p99, latency and ms.
+func wordsOf(name string) []string {
+	return strings.FieldsFunc(strings.ToLower(camel.ReplaceAllString(name, "$1 $2")), func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '/' && r != '\''
+	})
+}
+
+// unitOfColumn returns the unit at the end of a column's name, as in "latency (ms)" or "lat_us", or 0.
+func unitOfColumn(name string) time.Duration {
+	if words := wordsOf(name); len(words) > 0 {
+		return unitNamed(words[len(words)-1])
+	}
+	return 0
+}
+
+var (
+	// number splits a cell into its number and its unit. Narrow spaces and apostrophes group thousands.
+	number = regexp.MustCompile(`^([+-]?[.,]?[0-9](?:[0-9.,]|['’ \x{a0}\x{202f}][0-9]{3})*(?:[eE][+-]?[0-9]+)?)` +
+		`[ \x{a0}\x{202f}]*(\pL*)$`)
+	grouping = strings.NewReplacer("'", "", "’", "", " ", "", "\u00a0", "", "\u202f", "")
+	// Numbers whose commas, or points, can all be separators of thousands.
+	groupedBy = map[string]*regexp.Regexp{
+		",": regexp.MustCompile(`^[+-]?[1-9][0-9]{0,2}(,[0-9]{3})+(\.[0-9]*)?$`),
+		".": regexp.MustCompile(`^[+-]?[1-9][0-9]{0,2}(\.[0-9]{3})+(,[0-9]*)?$`),
+	}
+	otherMark = map[string]string{",": ".", ".": ","}
+	// startsAsValue matches a cell that is meant as a value, whether or not it is a valid one.
+	startsAsValue = regexp.MustCompile(`^[-+−<>~]?[.,]?[0-9]|^#[A-Z]|^(?i:nan|n/a|null|inf)$`)
+)
+
+// decimalMark returns the decimal mark of a column, "." or ",". A number such as 1,234 does not show it; the first such
+// cell is an error if no other cell does. A point is taken as the mark unless the file has semicolons between its
+// columns, as it has where 1.234 is a thousand and more.
+func decimalMark(cells []cell, delimiter, option string) (string, *Error) {
+	switch option {
+	case "comma":
+		return ",", nil
+	case "point":
+		return ".", nil
+	}
+	var open *cell
+	for _, c := range cells {
+		m := number.FindStringSubmatch(c.text)
+		if m == nil {
+			continue
+		}
+		digits := grouping.Replace(m[1])
+		at := strings.LastIndexAny(digits, ".,")
+		if at < 0 {
+			continue
+		}
+		switch mark := digits[at : at+1]; {
+		case strings.Count(digits, mark) > 1:
+			return otherMark[mark], nil
+		case !groupedBy[mark].MatchString(digits):
+			return mark, nil
+		case open == nil && (mark == "," || delimiter == ";"):
+			open = &c
+		}
+	}
+	if open != nil {
+		return "", &Error{
+			Line: open.line, Msg: fmt.Sprintf("%.40q may have a decimal mark or a separator of thousands", open.text),
+			Hint: "write decimal: point or decimal: comma beside trace",
+		}
+	}
+	return ".", nil
+}
+
+// parseCell reads a delay. A bare number has the given unit, which may be 0 for none.
+func parseCell(c cell, mark string, unit time.Duration) (time.Duration, *Error) {
+	fail := func(hint, format string, args ...any) (time.Duration, *Error) {
+		return 0, &Error{Line: c.line, Msg: fmt.Sprintf(format, args...), Hint: hint}
+	}
+	if c.text == "" {
+		return fail("fill it in, or remove the line", "the delay is missing")
+	}
+	m := number.FindStringSubmatch(c.text)
+	if m == nil || m[2] != "" && unitNamed(m[2]) == 0 {
+		if d, err := time.ParseDuration(c.text); err == nil && d >= 0 && mark == "." { // as in 1m0.5s
+			return d, nil
+		}
+		return fail(wantFormat+"; a comment starts with #", "%.40q is not a duration", c.text)
+	}
+	digits := grouping.Replace(m[1])
+	if other := otherMark[mark]; groupedBy[other].MatchString(digits) {
+		digits = strings.ReplaceAll(digits, other, "")
+	} else if strings.Contains(digits, other) {
+		return fail("use one decimal mark in the whole file", "%.40q does not have the decimal mark %q", c.text, mark)
+	}
+	if m[2] != "" {
+		unit = unitNamed(m[2])
+	}
+	if unit == 0 && digits != "0" {
+		return fail("write unit: ms (or ns, us, s) beside trace, or "+wantFormat, "%.40q has no unit", c.text)
+	}
+	d, err := inUnit(strings.Replace(digits, ",", ".", 1), unit)
+	if err != nil {
+		return fail("", "%v", err)
+	}
+	return d, nil
+}
+
+// inUnit converts a number with a decimal point.
+func inUnit(digits string, unit time.Duration) (time.Duration, error) {
+	v, err := strconv.ParseFloat(digits, 64)
+	switch v *= float64(unit); {
+	case err != nil:
+		return 0, fmt.Errorf("%.40q is not a number", digits)
+	case v < 0:
+		return 0, fmt.Errorf("%.40s is negative", digits)
+	case v >= math.MaxInt64:
+		return 0, fmt.Errorf("%.40s is too large for a delay", digits)
+	}
+	return time.Duration(math.Round(v)), nil
+}

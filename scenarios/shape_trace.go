@@ -1,0 +1,82 @@
+package scenarios
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"brownout/internal/delaytrace"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+)
+
+// maxTraceBytes bounds a file of recorded delays; it has room for [plan.MostDurations] wide rows.
+const maxTraceBytes = 16 << 20
+
+// readTrace replaces the fault's parameter p, if it is @FILE or has options for reading, by the list of its delays. The
+// plan then needs neither the file nor the options.
+func (f *Fault) readTrace(p plan.Param) error {
+	text, o := f.Params.String(p.Name), delaytrace.Options{
+		Unit: f.Params.String("unit"), Column: f.Params.String("column"), Decimal: f.Params.String("decimal"),
+	}
+	name, isFile := strings.CutPrefix(text, "@")
+	data := []byte(text)
+	switch {
+	case !f.Params.Has(p.Name):
+		return nil
+	case isFile:
+		var err error
+		if data, err = readTraceFile(name); err != nil {
+			return err
+		}
+	case o == delaytrace.Options{}:
+		return outside(p, text)
+	default:
+		name = p.Name
+	}
+	t, err := delaytrace.Read(name, data, o)
+	if e, ok := errors.AsType[*delaytrace.Error](err); ok {
+		return &hinted{e.Error(), e.Hint}
+	}
+	if len(t.Delays) > plan.MostDurations {
+		msg := fmt.Sprintf("%s:%d: the trace has %d delays; at most %d",
+			name, t.Lines[plan.MostDurations], len(t.Delays), plan.MostDurations)
+		return &hinted{msg, fmt.Sprintf("keep a part of it, as with head -n %d", t.Lines[plan.MostDurations]-1)}
+	}
+	words := make([]string, len(t.Delays))
+	for i, d := range t.Delays {
+		words[i] = strings.Replace(d.String(), "µ", "u", 1)
+	}
+	list := strings.Join(words, ", ")
+	if err := outside(p, list); err != nil {
+		longest := slices.Max(t.Delays)
+		msg := fmt.Sprintf("%s:%d: the longest delay of the trace: %v", name, t.Lines[slices.Index(t.Delays, longest)], err)
+		return &hinted{msg, "check the unit and the column, which give " + quantity.Duration(longest)}
+	}
+	f.Params[p.Name] = list
+	for _, option := range []string{"unit", "column", "decimal"} {
+		delete(f.Params, option)
+	}
+	if isFile && !f.Params.Has("trace_name") {
+		f.Params["trace_name"] = strings.TrimSuffix(filepath.Base(name)+": "+t.Source, ": ")
+	}
+	return nil
+}
+
+func readTraceFile(name string) ([]byte, error) {
+	file, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	data, err := io.ReadAll(io.LimitReader(file, maxTraceBytes+1))
+	if err == nil && len(data) > maxTraceBytes {
+		msg := fmt.Sprintf("%s has more than %s", name, quantity.Size(maxTraceBytes))
+		return nil, &hinted{msg, fmt.Sprintf("keep a part of it, as with head -n %d", plan.MostDurations)}
+	}
+	return data, err
+}
