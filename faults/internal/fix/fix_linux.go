@@ -55,43 +55,59 @@ func led(st []cluster.Status, node string) (shards []int) {
 	return shards
 }
 
-// moveLeader hands over what nodes lead. What a slow node does not get done at once is tried
-// again.
+// moveLeader transfers every shard that the nodes lead.
 func moveLeader(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, moveAll, fmt.Errorf("not within %v", moveAll))
 	defer cancel()
 	for _, n := range nodes {
-		if err := handOver(ctx, b, n, f.Params.String("to"), false); err != nil {
+		shards := led(b.Statuses(ctx), n.Name())
+		if len(shards) == 0 {
+			return fmt.Errorf("%s leads nothing that could be handed over", n.Name())
+		}
+		if err := handOver(ctx, b, n, shards, f.Params.String("to")); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// handOver returns when a node leads nothing any more. It is an error if it never did,
-// unless that may be.
-func handOver(ctx context.Context, b *fault.Bench, n *cluster.Node, to string, may bool) error {
-	a := admin.Of(n)
-	defer a.Close()
+// handOver returns when the node named to leads all the shards; if to is empty, any node
+// but from. A leader that merely stepped down may be elected again, so it is not enough
+// that from no longer leads. A transfer that fails is retried.
+func handOver(ctx context.Context, b *fault.Bench, from *cluster.Node, shards []int, to string) error {
 	var last error
 	for {
-		shards := led(b.Statuses(ctx), n.Name())
-		switch {
-		case len(shards) == 0 && !may:
-			return fmt.Errorf("%s leads nothing that could be handed over", n.Name())
-		case len(shards) == 0:
+		st, moved := b.Statuses(ctx), 0
+		for _, shard := range shards {
+			leader, err := cluster.Select("leader", cluster.Shard(st, shard), nil)
+			switch {
+			case err != nil: // an election is under way
+			case leader[0] == to, to == "" && leader[0] != from.Name():
+				moved++
+			default:
+				last = transfer(ctx, b, leader[0], shard, to)
+			}
+		}
+		if moved == len(shards) {
 			return nil
 		}
-		may = true
-		for _, shard := range shards {
-			one, cancel := context.WithTimeout(ctx, moveEach)
-			last = a.Call(one, http.MethodPost, "/transfer", map[string]any{"shard": shard, "to": to}, nil)
-			cancel()
-		}
 		if !fault.Sleep(ctx, poll) {
-			return fmt.Errorf("hand over from %s: %w", n.Name(), errors.Join(context.Cause(ctx), last))
+			return fmt.Errorf("hand over from %s: %w", from.Name(), errors.Join(context.Cause(ctx), last))
 		}
 	}
+}
+
+// transfer asks a shard's leader once to transfer its leadership.
+func transfer(ctx context.Context, b *fault.Bench, leader string, shard int, to string) error {
+	n, ok := b.Cluster.Node(leader)
+	if !ok {
+		return fmt.Errorf("the leader %s is no node of the cluster", leader)
+	}
+	a := admin.Of(n)
+	defer a.Close()
+	ctx, cancel := context.WithTimeout(ctx, moveEach)
+	defer cancel()
+	return a.Call(ctx, http.MethodPost, "/transfer", map[string]any{"shard": shard, "to": to}, nil)
 }
 
 // leadsNot asks all nodes which node leads each shard.
@@ -151,7 +167,7 @@ func restartOne(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix
 	if len(n.Peers()) > 1 && cluster.Serves(b.Cluster.Target(), "/transfer") {
 		// One that cannot hand over is restarted all the same: the others elect another.
 		over, cancel := context.WithTimeout(ctx, moveEach)
-		_ = handOver(over, b, n, "", true)
+		_ = handOver(over, b, n, led(b.Statuses(over), n.Name()), "")
 		cancel()
 	}
 	if err := ctx.Err(); err != nil {
