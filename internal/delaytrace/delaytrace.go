@@ -113,7 +113,9 @@ func fromUTF16(data []byte, order binary.ByteOrder) string {
 }
 
 // pingReply matches a reply in the output of ping on Linux, BSD, macOS and Windows, whose word for "time" is translated.
-var pingReply = regexp.MustCompile(`(?i)(?:seq=|ttl=|:\s).*?\pL([=<])\s*([0-9]+(?:[.,][0-9]+)?) ?ms\b`)
+var pingReply = regexp.MustCompile(
+	`(?:[ _]seq=[0-9]+(?: (?:ttl|hlim)=[0-9]+)?|(?i:bytes?|octets)=[0-9]+|^Reply from \S+)` +
+		` \pL+([=<])([0-9]+(?:[.,][0-9]+)?) ?ms\b`)
 
 // readPing takes the round trips of the replies. Lost and duplicate replies have no part in it.
 func readPing(lines []line) (Trace, *Error) {

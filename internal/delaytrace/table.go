@@ -31,6 +31,13 @@ func (r row) at(column int) string {
 	return ""
 }
 
+// hasOnlyUnits reports whether the row is one of units, as some tables have below their header.
+func (r row) hasOnlyUnits() bool {
+	return !slices.ContainsFunc(r.cells, func(c string) bool { return c != "" && unitNamed(strings.Trim(c, "()[]")) == 0 })
+}
+
+var summaryLabel = regexp.MustCompile(`(?i)^((grand |sub)?totals?|sum|summe|average|avg|mean|median|min|max):?$`)
+
 // A table is a file's rows of values, and the last row of names above them.
 type table struct {
 	delimiter string // "" for white space
@@ -55,6 +62,14 @@ func readTable(name string, lines []line, o Options) (Trace, *Error) {
 		t = tableOf(lines, "") // the header names one column
 	}
 	var out Trace
+	for _, r := range t.rows {
+		if i := slices.IndexFunc(r.cells, summaryLabel.MatchString); i >= 0 {
+			return out, &Error{
+				Line: r.line, Msg: fmt.Sprintf("the row %q is a summary, and no recorded delay", r.cells[i]),
+				Hint: "remove the line, or start it with #",
+			}
+		}
+	}
 	unit := unitNamed(o.Unit)
 	if t.isFio() && o.Column == "" {
 		if err := checkFioName(name, t.rows[0].line); err != nil {
@@ -115,9 +130,14 @@ func tableOf(lines []line, delimiter string) table {
 	t := table{delimiter: delimiter}
 	for _, l := range lines {
 		r := row{l.n, split(l.text, delimiter)}
-		if len(t.rows) > 0 || t.hasValues(r, l.text) {
+		switch {
+		case len(t.rows) > 0 || t.hasValues(r, l.text):
 			t.rows = append(t.rows, r)
-		} else {
+		case len(r.cells) <= len(t.header.cells) && r.hasOnlyUnits():
+			for i, unit := range r.cells {
+				t.header.cells[i] = strings.TrimSpace(t.header.cells[i] + " " + unit)
+			}
+		default:
 			t.header = r
 		}
 	}
