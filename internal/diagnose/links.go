@@ -141,6 +141,10 @@ func lostPackets(l look) (float64, bool) {
 			}
 			s, ok := line.grown(from, to)
 			a, ok2 := n["link.to_"+box+"_arrived"].grown(from, to)
+			sender := look{o: l.o, node: name, from: from - lookFor, to: to + lookEvery}
+			if ok2 && s-a >= 1 && sender.stoodFor(run.NodeDown) > 0 {
+				a = s // a node without power sends nothing: it is down, and its links are not at fault
+			}
 			if way := slices.Index([]bool{true, false}, name == l.node); ok && ok2 {
 				sent[way] += s
 				lost[way] += max(0, s-a-0.5) // one may be on its way
