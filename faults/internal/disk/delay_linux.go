@@ -153,7 +153,7 @@ func (m *diskMeter) judge(found *fault.Findings, i int, took []time.Duration, on
 	switch {
 	case n == 0 && on > 2*m.delay.Quantile(1)+time.Second:
 		found.Wrong("%s: a probe's %s is on for %s, none has ended", p.node, named(p.op), fault.Short(on))
-	case n > 0 && n < diskSamples && !slices.ContainsFunc(took, func(t time.Duration) bool { return !m.showsAlone(i, t) }):
+	case n > 0 && n < diskSamples && m.showsAlone(i, slices.Min(took)): // a busy host only adds to the others
 	case n < diskSamples:
 		each := max(m.delay.Quantile(0.9), fault.Quantile(took, 1), on) + diskPace
 		if m.op == faultfs.All && !p.bare {

@@ -201,8 +201,9 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	var all []lockLook
-	// A convoy with a long period may not come within a short look.
-	fault.Sleep(ctx, min(m.judge.round(), fault.RelapseWithin)-lockHealed)
+	if j, ok := m.judge.(convoyJudge); ok { // with a long period, none may come within a short look
+		fault.Sleep(ctx, min(j.round(), fault.RelapseWithin)-lockHealed)
+	}
 	few := false
 	for try := 0; ; try++ { // it may take a while until somebody leads and serves again
 		fault.Sleep(ctx, lockHealed)
