@@ -204,8 +204,8 @@ func TestHostileTextStaysTextInEveryFormat(t *testing.T) {
 		}
 	}
 	edn, err := foreign.Read(strings.NewReader(textOf(t, "out", res.Run+".edn")), foreign.Options{})
-	if err != nil || !strings.Contains(edn.Ops[0].Key, "MARK") {
-		t.Fatalf("the EDN history cannot be read back: %v", err)
+	if err != nil || !strings.Contains(edn.Ops[0].Key, hostile) {
+		t.Fatalf("the EDN history does not have the exact key, %v", err)
 	}
 }
 

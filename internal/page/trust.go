@@ -73,6 +73,11 @@ func limits(m run.Manifest, r run.Result) []string {
 	if r.Consistency.Verdict == "ok" {
 		out = append(out, "That no wrong answer was seen does not prove that there can be none: another run may have other luck.")
 	}
+	if r.Diagnosis.Answer != run.NotChecked {
+		for _, missing := range r.Diagnosis.Missing {
+			out = append(out, "The diagnosis was made without "+sentence(missing))
+		}
+	}
 	return out
 }
 

@@ -48,7 +48,7 @@ func TestAStoreThatNeverStartedHasItsLogAndNoChart(t *testing.T) {
 				t.Errorf("%s: the page lacks %q:\n%s", name, want, body)
 			}
 		}
-		for _, wrong := range []string{"✓", `class="chart"`, "nothing slowed", "There was none"} {
+		for _, wrong := range []string{"✓", `class="chart"`, "nothing slowed", "There was none", run.TelemetryFile} {
 			if strings.Contains(body, wrong) {
 				t.Errorf("%s: the page has %q:\n%s", name, wrong, body)
 			}

@@ -157,7 +157,12 @@ func (r *record) view() (*view, Charts) {
 	var nodes *tracks
 	var ways *journeys
 	r.together(met,
-		&part{lacks: "some or all charts of the nodes", make: func() (err error) { nodes, err = readTracks(r.fsys, end); return err }},
+		&part{lacks: "some or all charts of the nodes", make: func() (err error) {
+			if end > 0 { // otherwise the run has no time to chart
+				nodes, err = readTracks(r.fsys, end)
+			}
+			return err
+		}},
 		&part{lacks: "where requests spent their time", make: func() (err error) { ways, err = readJourneys(r.fsys, end, res.Phases); return err }},
 		&part{lacks: "a picture of the conflict", make: func() (err error) { v.Conflicts, err = conflicts(res); return err }},
 	)
@@ -178,7 +183,7 @@ func (r *record) view() (*view, Charts) {
 		v.Spreads = append(v.Spreads, chart.ID)
 		data.Charts = append(data.Charts, chart)
 	}
-	if nodes != nil && end > 0 {
+	if nodes != nil {
 		var charts []Chart
 		v.Rows, charts, v.Quiet, v.Unknown = nodes.rows()
 		data.Charts = append(data.Charts, charts...)

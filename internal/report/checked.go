@@ -50,14 +50,20 @@ func Checked(r run.Result) run.Result {
 	}
 	idle := !Measured(r)
 	r.Consistency = checkedHistory(r.Consistency)
+	if n := r.Consistency.Counts; n != (run.Counts{}) { // the oldest results have no counts
+		c := &r.Consistency
+		none(&c.Verdict, &c.Why, "ok", n.Reads == 0, "no read completed")
+		none(&c.Verdict, &c.Why, "ok", n.Writes+n.Unknown == 0, "no write took effect")
+	}
 	none(&r.Durability.Verdict, &r.Durability.Why, "ok", r.Durability.Acknowledged == 0, "no write was acknowledged")
 	none(&r.Replicas.Verdict, &r.Replicas.Why, "ok", len(r.Replicas.States) < 2, "")
 	none(&r.Replicas.Verdict, &r.Replicas.Why, "unknown", r.Replicas.Why == "", "")
 	none(&r.Progress.Verdict, &r.Progress.Why, "unknown", idle, noOps)
 	none(&r.Load.Verdict, &r.Load.Why, "ok", idle, noOps)
 	none(&r.Host.Noise, &r.Host.Why, "quiet", len(r.Phases) == 0, "no phase started")
-	if r.Diagnosis.Answer == run.None && idle {
-		r.Diagnosis.Answer, r.Diagnosis.Text = run.NotChecked, noOps
+	served := slices.ContainsFunc(r.Phases, func(p run.Phase) bool { return p.Ops["all"].OK > 0 })
+	if d := &r.Diagnosis; d.Answer == run.None && !served {
+		d.Answer, d.Text = run.NotChecked, "no operation succeeded"
 	}
 	return r
 }
