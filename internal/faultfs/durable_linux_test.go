@@ -169,7 +169,7 @@ func TestStrictModelReportsWhatOnlyItTakes(t *testing.T) {
 			d.mkdir("c")
 			d.rename("a/old", "c/old")
 			d.sync("c")
-		}, "a/old", "a/old c c/old", 0},
+		}, "a/old", "a/old c", 0},
 		{"linked elsewhere, then removed", func(d trial) {
 			d.must(os.Link(d.at("a/old"), d.at("old")))
 			d.remove("a/old")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"slices"
@@ -264,7 +265,8 @@ func (n prerequisites) has(o *naming) bool {
 }
 
 // changed returns the paths of the entries that differ before and after a series of changes.
-func changed(series []*naming) (paths []string) {
+// A directory stands for everything below it.
+func changed(series []*naming) []string {
 	net := map[entry]edit{}
 	for _, o := range series {
 		for _, e := range o.edits {
@@ -274,13 +276,13 @@ func changed(series []*naming) (paths []string) {
 			net[e.entry] = e
 		}
 	}
+	paths := map[string]bool{}
 	for _, e := range net {
 		if e.before != e.after {
-			paths = append(paths, e.path)
+			paths[e.path] = true
 		}
 	}
-	slices.Sort(paths)
-	return paths
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(paths)), func(p string) bool { return paths[path.Dir(p)] })
 }
 
 // undo takes changes back, the latest first.

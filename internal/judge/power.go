@@ -34,23 +34,20 @@ func powerModel(faults []run.Fault) string {
 			names = fmt.Sprint(f.Measured["strict_only"])
 		}
 	}
-	const (
-		gap    = "a gap against POSIX, not a loss on common file systems"
-		repeat = "repeat with names: ordered, and if that passes, this is " + gap
-	)
+	const gap = "a gap against POSIX, not a loss on common file systems"
 	switch {
 	case names != "" && !common:
 		return fmt.Sprintf("this needs names: synced, which took back %s; the default model loses nothing here: %s",
 			names, gap)
 	case names != "":
-		return fmt.Sprintf("this may need names: synced, which took back %s; the default model keeps that, "+
-			"but loses other unsynced changes: %s", names, repeat)
+		return fmt.Sprintf("only names: synced takes back %s: %s; the default model loses other unsynced changes, "+
+			"so repeat with names: ordered to see what is left of this finding", names, gap)
 	case unmeasured:
-		return "this may need names: synced: " + repeat
+		return "this may need names: synced: repeat with names: ordered, and if that passes, this is " + gap
 	case strict:
 		return "this does not need names: synced: the default model loses the same, as common file systems can"
 	case measured && common:
-		return "the power loss followed the default model: common file systems can lose the same"
+		return "the power loss took only what common file systems can lose (names: ordered)"
 	}
 	return ""
 }

@@ -33,12 +33,12 @@ func TestVerdictNamesThePowerModel(t *testing.T) {
 		{
 			"both models lost something", run.Fail, run.NodeEnded,
 			[]run.Fault{loss("synced", 1, 2)},
-			"; this may need names: synced, which took back n1:wal/log",
+			"; only names: synced takes back n1:wal/log: a gap against POSIX",
 		},
 		{
 			"another power loss took unsynced data", run.Violation, run.WriteLost,
 			[]run.Fault{loss("ordered", 0, 1), loss("synced", 1, 0)},
-			"; this may need names: synced",
+			"; only names: synced takes back",
 		},
 		{
 			"the strict model took no more", run.Violation, run.WriteLost,
@@ -48,7 +48,7 @@ func TestVerdictNamesThePowerModel(t *testing.T) {
 		{
 			"the default model", run.Violation, run.WriteLost,
 			[]run.Fault{loss("ordered", 0, 1)},
-			"; the power loss followed the default model",
+			"; the power loss took only what common file systems can lose",
 		},
 		{
 			"strict, not measured", run.Violation, run.WriteLost,
