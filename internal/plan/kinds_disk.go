@@ -1,12 +1,18 @@
 package plan
 
 const (
-	slowfs    = "slowfs, a FUSE file system over the node's data, mounted in the node's mount namespace"
-	orTrap    = "; or `provider: seccomp`, which intercepts the target's system calls, for targets that run without slowfs"
-	orDelay   = "; or `provider: dm-delay`, the device mapper below a file system that only this node uses: for fsync or read, in whole milliseconds. Its delays are too long by up to one tick of the kernel, or by up to an eighth if they are longer than 63 ticks"
-	orFlakey  = "; or `provider: dm-flakey`, the device mapper: all writes to the node's device fail with EIO, which fsync returns"
-	orBlock   = "; or `provider: io.max` (cgroup v2) or `blkio.throttle` (v1), for op: read or op: write, if the node has an ext4 of its own on a loop device. These limit the I/O that the node's processes themselves request of the device, in steps of a tenth of a second. On v1 that is direct I/O and what an fsync writes back, not what the kernel writes back later"
-	perCall   = ". With slowfs and seccomp, each read or write call of a program counts as one operation, however many requests the kernel splits it into. For mmap and io_uring, and with all other providers, each request counts"
+	slowfs   = "slowfs, a FUSE file system over the node's data, mounted in the node's mount namespace"
+	orTrap   = "; or `provider: seccomp`, which intercepts the target's system calls, for targets that run without slowfs"
+	orDelay  = "; or `provider: dm-delay`, the device mapper below a file system that only this node uses: for fsync or read, in whole milliseconds. Its delays are too long by up to one tick of the kernel, or by up to an eighth if they are longer than 63 ticks"
+	orFlakey = "; or `provider: dm-flakey`, the device mapper: all writes to the node's device fail with EIO, which fsync returns"
+	orBlock  = "; or `provider: io.max` (cgroup v2) or `blkio.throttle` (v1), for op: read or op: write, if the node has an ext4 of its own on a loop device. These limit the I/O that the node's processes themselves request of the device, in steps of a tenth of a second. On v1 that is direct I/O and what an fsync writes back, not what the kernel writes back later"
+	perCall  = ". With slowfs and seccomp, each read or write call of a program counts as one operation, however many requests the kernel splits it into. For mmap and io_uring, and with all other providers, each request counts"
+	silent   = ". The node sends nothing from before the kill until it is restarted: no FIN, no RST, no reply to a new connection. " +
+		"Afterwards it resets its old connections, as a rebooted machine does"
+	silenceProbe = "; connection attempts from the clients' namespace, which must get no reply while the node is down" +
+		"; and the time until the node has a new process"
+	restartDoc = "time from the end of the node's last process until the node is started again; " +
+		"if absent, it is started when the fault ends"
 	diskProbe = "on a small file beside the node's data, from outside the node's program"
 )
 
@@ -88,12 +94,13 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.torn", Doc: "fail the power in the middle of a write: only a prefix of each file's last write survives, if that write was not fsynced; earlier writes survive whole",
 		Providers: []string{"fuse"},
-		Mechanism: slowfs + ", which keeps a log for undoing writes; the node is killed and its disk is mounted again",
-		Probe:     "a file of known content beside the node's data, read back afterwards; and the time until the node has a new process",
-		Met:       "the node's program has written data that it has not fsynced",
-		Where:     OnNodes, Instant: true, Params: []Param{
+		Mechanism: slowfs + ", which journals unsynced writes as for power.loss; the node is killed and its disk is " +
+			"mounted again. All file names survive. A write that a later truncation cut into is not torn" + silent,
+		Probe: "a file of known content beside the node's data, read back afterwards" + silenceProbe,
+		Met:   "the node's program has written data that it has not fsynced",
+		Where: OnNodes, Instant: true, Params: []Param{
 			{Name: "prefix", Type: Percent, Default: "50%", Min: "0%", Max: "99%", Doc: "share of the last write that survives, in whole sectors of 512 bytes"},
-			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: "time until the node is started again; if absent, it is started when the fault ends"},
+			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},
 		},
 	},
 	{
@@ -108,13 +115,35 @@ var diskKinds = []Kind{
 		},
 	},
 	{
-		Name: "power.loss", Doc: "cut a node's power: the node is killed, and everything that it had not fsynced is lost",
+		Name: "power.loss", Doc: "cut a node's power: the node is killed, and its disk loses what is not durable yet",
 		Providers: []string{"fuse", "ext4"},
-		Mechanism: slowfs + ", which keeps a log for undoing writes (fuse); or a forced shutdown of the node's own ext4 on a loop device (ext4). The disk is then mounted again",
-		Probe:     "files beside the node's data: fsynced bytes must be there afterwards, and others must not (with ext4 they may be, if the kernel wrote them back by itself); and the time until the node has a new process",
-		Where:     OnNodes, Instant: true, Params: []Param{
-			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: "time until the node is started again; if absent, it is started when the fault ends"},
-			{Name: "names", Type: Word, Default: "ordered", Words: []string{"ordered", "synced"}, Doc: "which new, renamed and removed file names survive. ordered: as with ext4, xfs and btrfs, an fsync of a file or of its directory saves the latest change of its name and all changes made before that one. synced: as POSIX allows, a change survives only if its directory was fsynced afterwards (provider: fuse only)"},
+		Mechanism: slowfs + ", which journals unsynced changes from the node's first start on (fuse); or a forced " +
+			"shutdown of the node's own ext4 on a loop device (ext4). The disk is then mounted again" + silent + ".\n" +
+			"- **Data** (fuse): a file's bytes and size return to what they were at its last fsync, fdatasync, " +
+			"msync(MS_SYNC), write with O_SYNC, O_DSYNC or RWF_DSYNC, or at the node's last syncfs or sync. " +
+			"Each of these covers the whole file, even where Linux syncs only a range. close, O_DIRECT, " +
+			"sync_file_range and an fsync of the directory save no data. Linux's writeback is modelled, too: " +
+			"changes of the last 30 s are lost, and those older than 35 s are kept. " +
+			"Modes, owners and times are never lost.\n" +
+			"- **Names** (fuse, `names: ordered`): create, link, rename and remove follow the journals of ext4 and " +
+			"xfs. All changes since the last commit are lost, in every directory. An fsync or fdatasync of a changed " +
+			"file or directory commits, and so do syncfs and sync; an fdatasync that covers only overwrites does " +
+			"not. Changes older than 30 s are kept. ext4 often keeps more (it commits every 5 s and at any " +
+			"fsync of a directory); btrfs can lose a change that only the fsync of another file has committed.\n" +
+			"- **Names** (fuse, `names: synced`): a change survives only after an fsync of a directory that it " +
+			"changed, a syncfs or a sync, however old it is. Changes in a new directory also need its parent " +
+			"synced. A rename survives whole or not at all, with the earlier changes that it builds on. " +
+			"This is all that POSIX guarantees: a loss that needs it is a gap against POSIX, not a loss on common " +
+			"file systems. The verdict says which it is, from the measured values `strict_only_n` (names that only " +
+			"this model took) and `default_lost_n` (files and names that `ordered` takes, too)",
+		Probe: "files beside the node's data, whose fsyncs save nothing of the node's: fsynced bytes must be there " +
+			"afterwards, and others must not (with ext4 they may be, if the kernel wrote them back by itself)" +
+			silenceProbe,
+		Where: OnNodes, Instant: true, Params: []Param{
+			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},
+			{Name: "names", Type: Word, Default: "ordered", Words: []string{"ordered", "synced"}, Doc: "which new, renamed and " +
+				"removed file names survive. ordered: those that ext4 and xfs keep. " +
+				"synced: only those that POSIX guarantees (provider: fuse only)"},
 		},
 	},
 	{
