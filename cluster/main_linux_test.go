@@ -34,6 +34,8 @@ func TestMain(m *testing.M) {
 			os.Exit(ReaperMain(args))
 		case "_target":
 			os.Exit(targetMain(args))
+		case "_writer":
+			os.Exit(writerMain(args[0]))
 		case "_supervisor":
 			os.Exit(supervisorMain(args))
 		}

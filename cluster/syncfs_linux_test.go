@@ -1,0 +1,126 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/internal/faultfs"
+	"brownout/internal/needs"
+)
+
+// writers is a target whose nodes each write a file when they start, in a way of their own.
+type writers []string
+
+func (w writers) Command(n *Node) Command {
+	return Command{Argv: []string{"/bin/brownout", "_writer", w[n.Index()]}}
+}
+
+func (writers) Status(_ context.Context, n *Node) (Status, error) {
+	_, err := os.Stat(n.Root() + "/run/written")
+	return Status{Ready: err == nil}, nil
+}
+
+func writerMain(way string) int {
+	if err := errors.Join(writeAtStart(way), os.WriteFile("/run/written", nil, 0o600)); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	<-time.After(time.Hour)
+	return 0
+}
+
+func writeAtStart(way string) error {
+	f, err := os.Create("/data/f")
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if _, err := f.WriteString("written"); err != nil {
+		return err
+	}
+	switch way {
+	case "syncfs":
+		return unix.Syncfs(int(f.Fd()))
+	case "sync":
+		unix.Sync()
+	case "sync in a child":
+		return exec.Command("sync").Run()
+	case "syncfs elsewhere":
+		tmp, err := os.Open("/tmp")
+		if err != nil {
+			return err
+		}
+		return errors.Join(unix.Syncfs(int(tmp.Fd())), tmp.Close())
+	case "mmap, syncfs":
+		b, err := unix.Mmap(int(f.Fd()), 0, len("written"), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+		if err != nil {
+			return err
+		}
+		copy(b, "mmapped")
+		return unix.Syncfs(int(f.Fd()))
+	}
+	return nil
+}
+
+// TestWritesAtStartNeedASync: a power loss takes what a node wrote while it started, unless the node
+// or brownout synced its file system.
+func TestWritesAtStartNeedASync(t *testing.T) {
+	needs.Host(t, needs.Root)
+	want := map[string]string{
+		"syncfs": "written", "sync": "written", "sync in a child": "written", "mmap, syncfs": "mmapped",
+		"SyncDisk": "written",
+	}
+	for disk, ways := range map[string]writers{
+		"slowfs": {"nothing", "syncfs elsewhere", "syncfs", "sync", "sync in a child", "mmap, syncfs", "SyncDisk"},
+		"ext4":   {"sync", "SyncDisk"}, // any sync on the host would save what the other ways leave
+	} {
+		t.Run(disk, func(t *testing.T) {
+			ctx := deadline(t)
+			cfg, _ := testConfig(t, len(ways), ways)
+			cfg.Keep = &faultfs.Keep{Names: true}
+			lose := func(n *Node) error { _, err := n.LoseNames(ctx); return err }
+			if disk == "ext4" {
+				needs.Supported(t, ProbeLoop())
+				cfg.Disk, cfg.Loop, lose = DiskPlain, true, func(n *Node) error { return n.ShutdownDisk(ctx) }
+			}
+			for i, n := range up(t, cfg).Nodes() {
+				var err error
+				if ways[i] == "SyncDisk" {
+					err = n.SyncDisk(ctx)
+				}
+				if err := errors.Join(err, n.Kill(ctx, syscall.SIGKILL), lose(n)); err != nil {
+					t.Fatal(err)
+				}
+				if got, err := os.ReadFile(n.Data() + "/f"); string(got) != want[ways[i]] {
+					t.Errorf("%s: the file has %q (%v), want %q", ways[i], got, err, want[ways[i]])
+				}
+			}
+		})
+	}
+}
+
+// TestSyncfsObeysRules: for the faults of slowfs, a syncfs is an fsync.
+func TestSyncfsObeysRules(t *testing.T) {
+	needs.Host(t, needs.Root)
+	ctx := deadline(t)
+	cfg, _ := testConfig(t, 1, writers{"syncfs"})
+	n := up(t, cfg).Nodes()[0]
+	fail := faultfs.Rules{Error: []faultfs.Error{{ID: 1, Op: faultfs.Fsync, Errno: syscall.ENOSPC, Share: 1}}}
+	if err := errors.Join(n.Kill(ctx, syscall.SIGKILL), n.SetDisk(ctx, fail), n.Start(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	for n.Running() && ctx.Err() == nil {
+		<-time.After(5 * time.Millisecond)
+	}
+	if got := n.LogTail(1); got != syscall.ENOSPC.Error() {
+		t.Errorf("syncfs under disk.error logged %q, want %q", got, syscall.ENOSPC.Error())
+	}
+}
