@@ -99,6 +99,12 @@ func (s *Sweep) Settings() float64 {
 // LoadSweep reads the file of a sweep, after overrides as of [Load]. All its mistakes come as
 // one [Errors], but for those of settings that are wrong only together; see [Sweep.Scenario].
 func LoadSweep(file string, set []string) (*Sweep, error) {
+	return LoadSweepUpTo(file, set, MaxSettings)
+}
+
+// LoadSweepUpTo is [LoadSweep] for a caller that will refuse a sweep of more than so many settings. Of
+// such a sweep it checks only the first values, since checking all of them takes seconds.
+func LoadSweepUpTo(file string, set []string, settings int) (*Sweep, error) {
 	src, err := readFile(file)
 	if e, ok := errors.AsType[*Error](err); ok {
 		return nil, Errors{e}
@@ -106,10 +112,10 @@ func LoadSweep(file string, set []string) (*Sweep, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read sweep: %w", err)
 	}
-	return parseSweep(src, file, set)
+	return parseSweep(src, file, set, min(settings, MaxSettings))
 }
 
-func parseSweep(src []byte, name string, set []string) (*Sweep, error) {
+func parseSweep(src []byte, name string, set []string, settings int) (*Sweep, error) {
 	whole := &document{name: name, text: normalize(src)}
 	if err := whole.read(); err != nil {
 		return nil, Errors{whole.yamlMistake(err)}
@@ -124,7 +130,7 @@ func parseSweep(src []byte, name string, set []string) (*Sweep, error) {
 	s.Source = src
 	sum := sha256.Sum256(append([]byte(strings.Join(set, "\n")), src...))
 	s.Hash = hex.EncodeToString(sum[:])
-	return s, s.checkLevels()
+	return s, s.checkLevels(s.Settings() <= float64(settings))
 }
 
 // decode reads the sweep's own fields and leaves the rest to be read as a scenario.
@@ -325,8 +331,9 @@ func (s *Sweep) override(set []string) (errs Errors) {
 	return errs
 }
 
-// checkLevels reads the scenario with each value once, so that each wrong one is told.
-func (s *Sweep) checkLevels() error {
+// checkLevels reads the scenario with each value once, so that each wrong one is reported; unless all is
+// set, only with the first.
+func (s *Sweep) checkLevels(all bool) error {
 	var errs Errors
 	said := map[string]bool{}
 	check := func(setting []string) {
@@ -344,7 +351,9 @@ func (s *Sweep) checkLevels() error {
 	}
 	if s.Listed != nil {
 		for _, setting := range s.Listed {
-			check(setting)
+			if check(setting); !all {
+				break
+			}
 		}
 	} else {
 		first := make([]string, len(s.Factors))
@@ -353,7 +362,7 @@ func (s *Sweep) checkLevels() error {
 		}
 		check(first)
 		for i, f := range s.Factors {
-			if s.Settings() > MaxSettings { // such a sweep is refused, and reading each value takes seconds
+			if !all {
 				break
 			}
 			for _, level := range f.Levels[1:] {

@@ -65,7 +65,7 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	if err != nil {
 		return &usageError{err}
 	}
-	sw, err := scenarios.LoadSweep(file, opt.set)
+	sw, err := scenarios.LoadSweepUpTo(file, opt.set, opt.maxRuns)
 	if err != nil {
 		return &usageError{err}
 	}
