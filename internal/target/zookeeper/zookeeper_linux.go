@@ -37,9 +37,10 @@ type Target struct {
 
 // terms are what a node is known to have been.
 type terms struct {
-	life     int    // of its program
-	last     uint64 // in this life
-	followed uint64 // the last term in which it did not lead, or lived before
+	life     int       // of its program
+	last     uint64    // in this life
+	followed uint64    // the last term in which it did not lead, or lived before
+	leads    time.Time // since when it says that it leads; zero if it does not
 }
 
 // garbageClass is jvm/Garbage.java.
@@ -233,12 +234,16 @@ func (t *Target) begun(n *cluster.Node, s server) bool {
 	seen, term := t.terms[n.Name()], s.zxid>>32
 	if life := n.Lives(); life != seen.life {
 		seen.life, seen.followed = life, max(seen.followed, seen.last)
+		seen.leads = time.Time{}
 	}
 	if seen.last = term; s.mode != "leader" {
-		seen.followed = term
+		seen.followed, seen.leads = term, time.Time{}
+	} else if seen.leads.IsZero() {
+		seen.leads = time.Now()
 	}
 	t.terms[n.Name()] = seen
-	return s.mode != "leader" || term > seen.followed
+	// An ensemble that has lost all its data counts its terms from 1 again.
+	return s.mode != "leader" || term > seen.followed || time.Since(seen.leads) > time.Second
 }
 
 // followed is whom a follower follows: ZooKeeper does not say, but the follower has a
