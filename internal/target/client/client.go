@@ -99,9 +99,9 @@ type Client struct {
 	redirects bool // followers serve nothing, and name the leader
 	recheck   bool // see recheckEvery
 
-	leaders  []string // by shard: the address in use, "" for none
-	suspects []string // by shard: the leader that failed last
-	wrote    string   // address of the last acknowledged write
+	leaders  []string  // by shard: the address in use, "" for none
+	suspects []suspect // by shard: the leader that failed last
+	wrote    string    // address of the last acknowledged write
 }
 
 // Close implements [workload.Client].
@@ -120,7 +120,7 @@ func (c *Client) Warm(ctx context.Context) error {
 	for shard := range c.leaders {
 		switch {
 		case c.discovery != nil && (c.sticky || c.redirects):
-			addr, err := c.discovery.find(ctx, time.Now().Add(connectWithin), shard, "")
+			addr, err := c.discovery.find(ctx, time.Now().Add(connectWithin), shard, suspect{})
 			if errors.Is(err, ErrNoRoles) {
 				addr = c.endpoints[c.home].Addr
 			}
@@ -168,7 +168,7 @@ func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
 // means that there was no node to send it to.
 func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req history.Request) (Attempt, error) {
 	if s, ok := c.call.(Spreader); ok && s.Spreads(req) {
-		addr := cmp.Or(c.leaders[shard], c.suspects[shard], c.endpoints[c.home].Addr)
+		addr := cmp.Or(c.leaders[shard], c.suspects[shard].addr, c.endpoints[c.home].Addr)
 		a := c.call.Call(ctx, addr, deadline, req)
 		if a.From = cmp.Or(a.From, addr); a.Result == Moved {
 			a.Result = Never
@@ -181,6 +181,7 @@ func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req his
 	}
 	for redirects := 0; ; redirects++ {
 		var a Attempt
+		sent := time.Now()
 		if err := c.open(ctx, addr, deadline); err != nil {
 			a = Attempt{Result: Never, Err: err, Broken: true}
 		} else {
@@ -190,7 +191,7 @@ func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req his
 		if a.Result == Moved && (c.node(a.To) == "" || redirects == maxRedirects) {
 			a.Result = Never
 		}
-		c.learn(shard, addr, req, a)
+		c.learn(shard, addr, sent, req, a)
 		if a.From = cmp.Or(a.From, addr); a.Result != Moved {
 			return a, nil
 		}

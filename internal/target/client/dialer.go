@@ -46,7 +46,7 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 	}
 	shards := max(1, to.Shards)
 	c := &Client{
-		endpoints: to.Endpoints, leaders: make([]string, shards), suspects: make([]string, shards),
+		endpoints: to.Endpoints, leaders: make([]string, shards), suspects: make([]suspect, shards),
 		shardOf: func(string) int { return 0 }, redirects: d.Redirects != nil && d.Redirects(to),
 		recheck: to.LeaderOf != nil,
 	}

@@ -16,7 +16,7 @@ const (
 	askEvery   = 25 * time.Millisecond  // each node, while a client waits for a leader
 	askOverlap = 150 * time.Millisecond // a node that has not answered is asked on another connection
 	askWithin  = 3 * time.Second        // bounds one question
-	freshFor   = 100 * time.Millisecond // a client may connect on the strength of an answer
+	freshFor   = 200 * time.Millisecond // a client may connect on the strength of an answer
 	votesFor   = time.Second            // an answer counts in the choice among several leaders
 )
 
@@ -41,6 +41,18 @@ type discovery struct {
 	polling bool            // a goroutine asks for them
 	found   []chan struct{} // by shard; closed and replaced when waiting clients should look again
 	noRoles bool            // no node reports roles
+}
+
+// A suspect is a leader that has failed an attempt. It must claim its shard again, after since.
+type suspect struct {
+	addr  string
+	since time.Time
+}
+
+// newSuspect counts from the middle of the attempt. A leader that is only slow has answered the
+// discovery since then, and the client's next operation need not wait for it to answer again.
+func newSuspect(addr string, sent time.Time) suspect {
+	return suspect{addr, sent.Add(time.Since(sent) / 2)}
 }
 
 // A nodeView is the latest answer of a node.
@@ -83,9 +95,9 @@ func (d *discovery) close() {
 	d.run.Wait()
 }
 
-// find waits until a node claims a shard, and returns its address. suspect is a node that has
-// just failed the client and must claim it again. The error is [ErrNoRoles] if any node will do.
-func (d *discovery) find(ctx context.Context, deadline time.Time, shard int, suspect string) (string, error) {
+// find waits until a node claims a shard, and returns its address. The error is [ErrNoRoles] if
+// any node will do.
+func (d *discovery) find(ctx context.Context, deadline time.Time, shard int, failed suspect) (string, error) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	began := time.Now()
@@ -95,10 +107,9 @@ func (d *discovery) find(ctx context.Context, deadline time.Time, shard int, sus
 		if d.noRoles {
 			return "", ErrNoRoles
 		}
-		if v := d.best(shard, suspect); v != nil {
-			if v.at.After(began) || v.Addr != suspect && began.Sub(v.at) < freshFor {
-				return v.Addr, nil
-			}
+		v := d.best(shard, failed.addr)
+		if v != nil && began.Sub(v.at) < freshFor && (v.Addr != failed.addr || v.at.After(failed.since)) {
+			return v.Addr, nil
 		}
 		if ctx.Err() != nil {
 			return "", d.noLeader()
@@ -188,11 +199,13 @@ func (d *discovery) deposed(shard int, addr string) bool {
 	return false
 }
 
-// unreachable voids what a node has said: a client got no answer from it.
-func (d *discovery) unreachable(addr string, err error) {
+// unreachable voids what a node has said: a client got no answer from it. A node that has just
+// answered is only slow.
+func (d *discovery) unreachable(failed suspect, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if v := d.view(addr); v.err == nil && !v.at.IsZero() {
+	if v := d.view(failed.addr); v.err == nil && !v.at.IsZero() && v.at.Before(failed.since) &&
+		time.Since(v.at) > 2*askEvery {
 		v.leaders, v.err = nil, err
 	}
 }

@@ -23,7 +23,7 @@ func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req h
 		return c.endpoints[c.home].Addr, nil
 	case d == nil:
 		return c.guess(shard, req), nil
-	case c.redirects && addr == "" && c.suspects[shard] == "":
+	case c.redirects && addr == "" && c.suspects[shard].addr == "":
 		return c.endpoints[c.home].Addr, nil
 	}
 	// A new connection may reach a node that has restarted as a follower.
@@ -41,7 +41,7 @@ func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req h
 		return c.guess(shard, req), nil
 	}
 	if err == nil {
-		c.leaders[shard], c.suspects[shard] = addr, ""
+		c.leaders[shard], c.suspects[shard] = addr, suspect{}
 	}
 	return addr, err
 }
@@ -62,7 +62,7 @@ func (c *Client) guess(shard int, req history.Request) string {
 }
 
 // learn updates the routing with the result of an attempt at addr.
-func (c *Client) learn(shard int, addr string, req history.Request, a Attempt) {
+func (c *Client) learn(shard int, addr string, sent time.Time, req history.Request, a Attempt) {
 	if !c.sticky {
 		if a.Broken && !c.fixed && addr == c.endpoints[c.home].Addr {
 			c.home = (c.home + 1) % len(c.endpoints)
@@ -81,12 +81,12 @@ func (c *Client) learn(shard int, addr string, req history.Request, a Attempt) {
 		c.leaders[shard] = a.To
 		c.shared.sawLeader(a.To, true)
 	case a.Result == Never || a.Broken:
-		c.leaders[shard], c.suspects[shard] = "", addr
+		c.leaders[shard], c.suspects[shard] = "", newSuspect(addr, sent)
 		at := slices.IndexFunc(c.endpoints, func(e workload.Endpoint) bool { return e.Addr == addr })
 		c.home = (at + 1) % len(c.endpoints)
 	}
 	if d != nil && a.Broken {
-		d.unreachable(addr, a.Err)
+		d.unreachable(c.suspects[shard], a.Err)
 	}
 	if d != nil && (a.Elected || a.Result == Maybe || a.Result == Moved && !c.redirects) {
 		d.refresh(askEvery)

@@ -21,6 +21,8 @@ type store struct {
 	named      string          // by followers
 	down       map[string]bool // refuses connections
 	silent     map[string]bool // answers nothing, and never will to what it is asked meanwhile
+	slow       bool            // the leader answers questions after 100 ms, and operations never
+	sent       int             // operations that a slow leader got
 	life       map[string]int  // connections to an earlier one are closed
 	atFollower int             // operations
 	dials      int
@@ -57,6 +59,9 @@ func (s *store) leaderOf(ctx context.Context, node string) (leader string, err e
 	if err := s.reach(ctx, node, &s.questions); err != nil {
 		return "", err
 	}
+	if s.slow {
+		time.Sleep(100 * time.Millisecond)
+	}
 	s.with(func() {
 		if node == s.leader {
 			leader = node
@@ -77,6 +82,11 @@ func (p program) Call(ctx context.Context, addr string, _ time.Time, req history
 		return Attempt{Result: Maybe, Err: err, Broken: true}
 	} else if err != nil {
 		return Attempt{Result: Never, Err: err}
+	}
+	if p.slow {
+		p.with(func() { p.sent++ })
+		<-ctx.Done()
+		return Attempt{Result: Maybe, Err: ctx.Err(), Broken: true}
 	}
 	a.Reply.Outcome = history.OK
 	p.with(func() {
@@ -215,6 +225,28 @@ func TestASilentLeaderCostsOneTimeout(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestASlowLeaderStillGetsTheLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore("n1")
+		clients := s.dial(t, "client", "leader", 200)
+		s.slow = true
+		const each = 5
+		var wg sync.WaitGroup
+		for i := range clients {
+			wg.Go(func() {
+				time.Sleep(time.Duration(i) * 5 * time.Millisecond)
+				for range each {
+					all(clients[i:i+1], history.Put)
+				}
+			})
+		}
+		wg.Wait()
+		if s.sent != each*len(clients) {
+			t.Errorf("the leader got %d of %d operations", s.sent, each*len(clients))
+		}
+	})
 }
 
 func TestAnIdleClientNoticesADemotion(t *testing.T) {
