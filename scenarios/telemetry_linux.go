@@ -15,6 +15,7 @@ import (
 	"brownout/internal/run"
 	"brownout/internal/sys/beat"
 	"brownout/internal/sys/proc"
+	"brownout/internal/target/program"
 	"brownout/internal/telemetry"
 )
 
@@ -33,22 +34,39 @@ func (s *session) ownCPU() time.Duration {
 }
 
 // usedCPU is what of it was used outside of this process.
-func (s *session) usedCPU() time.Duration {
-	if s.load != nil {
-		return usedCPU(s.cluster, s.load.PID())
-	}
-	return usedCPU(s.cluster)
+func (s *session) usedCPU() time.Duration { return usedCPU(s.cluster) + s.loadCPU() }
+
+// testbedCPU is what of it brownout itself has used, without the nodes and their neighbours.
+func (s *session) testbedCPU() time.Duration {
+	return telemetry.CPUTime(0) + helpersCPU(s.cluster) + s.loadCPU()
 }
 
-func usedCPU(c *cluster.Cluster, helpers ...int) time.Duration {
-	pids := helpers
+// loadCPU is the CPU time of the load generator and its client programs.
+func (s *session) loadCPU() time.Duration {
+	if s.load == nil {
+		return 0
+	}
+	sum := telemetry.CPUTime(s.load.PID())
+	if protocol, _ := clientsOf(s.Plan.Target.Kind, s.target); protocol == program.Lines {
+		sum += s.load.ProgramsCPU()
+	}
+	return sum
+}
+
+// helpersCPU is the CPU time of the nodes' inits, which serve slowfs, and of the wire.
+func helpersCPU(c *cluster.Cluster) time.Duration {
+	var pids []int
 	for _, n := range c.Boxes() {
 		pids = append(pids, n.InitPid())
 	}
 	if pid := c.Switch().WirePID(); pid > 0 {
 		pids = append(pids, pid)
 	}
-	sum := telemetry.CPUTime(pids...)
+	return telemetry.CPUTime(pids...)
+}
+
+func usedCPU(c *cluster.Cluster) time.Duration {
+	sum := helpersCPU(c)
 	if used, err := c.Group().CPUUsage(); err == nil { // else the targets count as foreign, which errs on the safe side
 		sum += used
 	}
@@ -144,6 +162,7 @@ func (s *session) announce(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		host.Testbed = s.testbedCPU
 		if err := s.watchHost(ctx, host, p); err != nil {
 			return err
 		}

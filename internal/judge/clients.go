@@ -97,16 +97,21 @@ func (rec *record) waited(phases []run.Phase) (out []run.Waited) {
 }
 
 // waitedWhy says what that means, and what to change.
-func (rec *record) waitedWhy(all []run.Waited) string {
+func (rec *record) waitedWhy(all []run.Waited, phases []run.Phase) string {
 	var where []string
+	var spans []span
 	for _, w := range all {
+		p, _ := phase(phases, w.Phase)
+		spans = append(spans, span{p.Start, p.End})
 		text := fmt.Sprintf("in %s %.0f/s were due and %.0f/s were sent, as all %d clients waited for answers for %.0f %% of it", w.Phase, w.DuePerS, w.SentPerS, rec.plan.Load.Clients, w.Share*100)
 		if w.NeverSent > 0 {
 			text += fmt.Sprintf(" (%d operations were never sent)", w.NeverSent)
 		}
 		where = append(where, text)
 	}
-	return strings.Join(where, "; ") + ". Response times count from when an operation was due and stay right; throughput and service times are those of a closed loop. Use more clients or a lower rate"
+	advice := rec.moreLoadAdvice(spans)
+	return strings.Join(where, "; ") + ". Response times count from when an operation was due and stay right; " +
+		"throughput and service times are those of a closed loop. " + strings.ToUpper(advice[:1]) + advice[1:]
 }
 
 // A crowd shows a run as it may have been with more clients: in its spans, service
@@ -170,8 +175,9 @@ func (j *judgement) fewClients(p expectation, v run.Verdict) string {
 			if p.Metric.Service {
 				what = "service times are of fewer operations at a time than were due"
 			}
-			return fmt.Sprintf("all %d clients waited for answers for %.0f %% of the time from %s to %s: %s; use more clients or a lower rate",
-				j.rec.plan.Load.Clients, share*100, quantity.At(periods[0].start), quantity.At(periods[len(periods)-1].end), what)
+			return fmt.Sprintf("all %d clients waited for answers for %.0f %% of the time from %s to %s: %s; %s",
+				j.rec.plan.Load.Clients, share*100, quantity.At(periods[0].start), quantity.At(periods[len(periods)-1].end), what,
+				j.rec.moreLoadAdvice(periods))
 		}
 	}
 	return ""

@@ -32,8 +32,13 @@ const (
 type disturbance struct {
 	span
 	of    source
-	why   string  // what stood still, for how long and since when
-	share float64 // of the CPU time that was lost; 0 where all stood still
+	why   string         // what stood still, for how long and since when
+	share float64        // of the CPU time that was lost; 0 where all stood still
+	cause run.NoiseCause // of those of the host
+}
+
+func standstillOf(of source, s run.Still, why string) disturbance {
+	return disturbance{span: span{s.Start, s.End}, of: of, why: why}
 }
 
 // slack is by how much a fault may begin before, or end after, the times of its events.
@@ -54,18 +59,20 @@ func (rec *record) disturbances() []disturbance {
 	}
 	out := rec.stoodNodes()
 	for _, s := range rec.bed.load.Still {
-		out = append(out, disturbance{span{s.Start, s.End}, ofLoad, "the load generator stood still " + forAt(s), 0})
+		out = append(out, standstillOf(ofLoad, s, "the load generator stood still "+forAt(s)))
 	}
 	if w := rec.bed.wire; w != nil {
 		for _, s := range w.Still {
-			out = append(out, disturbance{span{s.Start, s.End}, ofWire, "the wire delivered nothing " + forAt(s), 0})
+			out = append(out, standstillOf(ofWire, s, "the wire delivered nothing "+forAt(s)))
 		}
 	}
 	out = append(out, rec.lostCPU()...)
 	for _, h := range rec.bed.hosts {
 		for _, s := range h.DiskStill {
 			if !rec.faulty("", s, writers) {
-				out = append(out, disturbance{span{s.Start, s.End}, ofDisk, "the host's disk stood still " + forAt(s), 0})
+				d := standstillOf(ofDisk, s, "the host's disk stood still "+forAt(s))
+				d.cause = newNoise(diskStalled, fromTo(d.span), d.span, 1, 0).NoiseCause
+				out = append(out, d)
 			}
 		}
 	}
@@ -84,12 +91,17 @@ func (rec *record) lostCPU() (out []disturbance) {
 	var parts []disturbance
 	for _, h := range rec.bed.hosts {
 		for _, p := range h.Parts {
+			s := span{p.Start, p.End}
+			var n noise
 			switch {
 			case p.ForeignCPU > maxForeignCPU:
-				parts = append(parts, disturbance{span{p.Start, p.End}, ofCPU, fmt.Sprintf("other programs used %.0f %% of the host's CPU time %s", p.ForeignCPU*100, forAt(p.Still)), p.ForeignCPU})
+				n = newNoise(foreignCPU, fromTo(s), s, p.ForeignCPU, maxForeignCPU)
 			case p.StolenCPU > maxStolenCPU && !rec.faulty("", p.Still, burners):
-				parts = append(parts, disturbance{span{p.Start, p.End}, ofCPU, fmt.Sprintf("the hypervisor withheld %.0f %% of the CPU time that was wanted %s", p.StolenCPU*100, forAt(p.Still)), p.StolenCPU})
+				n = newNoise(stolenCPU, fromTo(s), s, p.StolenCPU, maxStolenCPU)
+			default:
+				continue
 			}
+			parts = append(parts, disturbance{s, ofCPU, n.exceeding(forAt(p.Still), "limit").why, n.Share, n.NoiseCause})
 		}
 	}
 	for len(parts) > 0 {
@@ -126,7 +138,8 @@ func (rec *record) stoodNodes() (out []disturbance) {
 			continue
 		}
 		if n.How == run.NodesUnwatched {
-			out = append(out, disturbance{span{n.Start, n.End}, ofWatch, "brownout itself stood still " + forAt(n.Still) + " and did not see what happened to the nodes", 0})
+			why := "brownout itself stood still " + forAt(n.Still) + " and did not see what happened to the nodes"
+			out = append(out, standstillOf(ofWatch, n.Still, why))
 			continue
 		}
 		i := slices.IndexFunc(groups, func(g group) bool {
@@ -141,7 +154,8 @@ func (rec *record) stoodNodes() (out []disturbance) {
 	}
 	for _, g := range groups {
 		slices.Sort(g.nodes)
-		out = append(out, disturbance{span{g.Start, g.End}, ofNodes, fmt.Sprintf("%s %s %s, which no fault of the plan did", list(g.nodes), standstill(g.How, len(g.nodes) > 1), forAt(g.Still)), 0})
+		out = append(out, standstillOf(ofNodes, g.Still, fmt.Sprintf("%s %s %s, which no fault of the plan did",
+			list(g.nodes), standstill(g.How, len(g.nodes) > 1), forAt(g.Still))))
 	}
 	return out
 }
@@ -202,6 +216,8 @@ type lens struct {
 	moves  []span        // in which leaders may have changed because a node stood still,
 	shaken []span        // or because of anything else
 	closed bool          // the load was a closed loop: what was not sent meanwhile is missing
+
+	excused func(*history.Op) bool // the failures that are taken off; nil: all that met a disturbance
 }
 
 // tail is when what had waited for the end of a standstill was worked off: it may
@@ -280,7 +296,9 @@ func (l *lens) called(o *history.Op) int64 {
 
 // outcome is how an operation ended.
 func (l *lens) outcome(o *history.Op) history.Outcome {
-	if l != nil && o.Outcome != history.OK && l.lost(o.Due, max(o.Return, o.Due+10)) > 0 {
+	switch {
+	case l == nil || o.Outcome == history.OK:
+	case l.excused != nil && l.excused(o), l.excused == nil && l.lost(o.Due, max(o.Return, o.Due+10)) > 0:
 		return history.OK
 	}
 	return o.Outcome
@@ -307,10 +325,10 @@ func (l *lens) length(spans []expect.Span) (ns int64) {
 // passed or failed, and where it came from; empty if none could. What happened
 // outside of the times that the expectation is about cannot, nor can what was too
 // short to move its number past the limit.
-func (j *judgement) shaken(p expectation, v run.Verdict) (why string, of source) {
+func (j *judgement) shaken(p expectation, v run.Verdict) disturbance {
 	all := j.rec.disturbances()
 	if p.err != nil || len(all) == 0 {
-		return "", 0
+		return disturbance{}
 	}
 	own, base := expect.Periods(p.Sentence, j.numbersOf())
 	touching := func(spans []expect.Span) []disturbance {
@@ -327,29 +345,30 @@ func (j *judgement) shaken(p expectation, v run.Verdict) (why string, of source)
 		}
 		for of := range sources {
 			if only := slices.DeleteFunc(slices.Clone(side), func(d disturbance) bool { return d.of != of }); turned(only) {
-				return worst(only), of
+				return worst(only)
 			}
 		}
-		return worst(side), longest(side).of
+		return worst(side)
 	}
-	return "", 0
+	return disturbance{}
 }
 
 func longest(ds []disturbance) disturbance {
 	return slices.MaxFunc(ds, func(a, b disturbance) int { return cmp.Compare(a.end-a.start, b.end-b.start) })
 }
 
-// worst says the longest of some disturbances, and how many there were.
-func worst(ds []disturbance) string {
+// worst returns the longest of some disturbances, with a word on how many there were.
+func worst(ds []disturbance) disturbance {
 	d := longest(ds)
 	if len(ds) == 1 {
-		return d.why
+		return d
 	}
 	sum := int64(0)
 	for _, d := range ds {
 		sum += d.end - d.start
 	}
-	return fmt.Sprintf("%s (and %d shorter disturbances, %s in all)", d.why, len(ds)-1, quantity.Time(sum))
+	d.why += fmt.Sprintf(" (and %d shorter disturbances, %s in all)", len(ds)-1, quantity.Time(sum))
+	return d
 }
 
 // through gives the verdict of an expectation as a lens shows the run.
@@ -382,30 +401,40 @@ func kindOf(of source) run.Reason {
 // disturbed makes an expectation inconclusive whose verdict the host or the testbed
 // may have turned in the times that it is about, and reports whether it did.
 func (j *judgement) disturbed(p expectation, e *run.Expectation) bool {
+	markHost := func(n noise) {
+		n.Expectation = e.Text
+		n.mark(&j.res.Host)
+	}
+	markLoad := func(why string) { j.res.Load.Verdict, j.res.Load.Why = loadStarved, cmp.Or(j.res.Load.Why, why) }
+	if n, ok := j.starvedMiss(p, e.Verdict); ok {
+		markHost(n)
+		markLoad(n.why)
+		doubtful(e, finding{run.TestbedLate, "testbed starved: " + n.why})
+		return true
+	}
 	if why := cmp.Or(j.fewClients(p, e.Verdict), j.notSent(p, e.Verdict)); why != "" {
 		doubtful(e, finding{run.LoadNotSent, why})
 		return true
 	}
-	why, of := j.shaken(p, e.Verdict)
-	if p.err == nil && why == "" && e.Verdict == run.Fail {
+	d := j.shaken(p, e.Verdict)
+	if p.err == nil && d.why == "" && e.Verdict == run.Fail {
 		slow, base := expect.Periods(p.Sentence, j.numbersOf())
 		if !wantsQuick(p.Sentence) {
 			slow = base
 		}
-		why, of = j.rec.crowded(united(slow)), ofCPU
+		if n, ok := j.rec.crowded(united(slow)); ok {
+			d = disturbance{of: ofCPU, why: n.why, cause: n.NoiseCause}
+		}
 	}
-	if why == "" {
+	if d.why == "" {
 		return false
 	}
-	switch of {
+	switch d.of {
 	case ofLoad:
-		j.res.Load.Verdict, j.res.Load.Why = loadStarved, cmp.Or(j.res.Load.Why, why)
+		markLoad(d.why)
 	case ofCPU, ofDisk:
-		j.res.Host.Noise, j.res.Host.Why = noisy, cmp.Or(j.res.Host.Why, why)
+		markHost(noise{d.cause, d.why})
 	}
-	doubtful(e, finding{kindOf(of), why})
+	doubtful(e, finding{kindOf(d.of), d.why})
 	return true
 }
-
-// starvedWrites returns for how long of s the testbed starved the nodes, so that writes timed out.
-func (rec *record) starvedWrites(s span) int64 { return 0 }

@@ -68,7 +68,10 @@ func (rec *record) load(phases []run.Phase) run.Load {
 	late := time.Duration(out.Lateness.P99)
 	total := int64(len(rec.ops)) + out.Dropped
 	out.Waited = rec.waited(phases)
+	starvation, starved := rec.starvedBaseline(phases)
 	switch {
+	case starved:
+		out.Verdict, out.Why = loadStarved, starvation.why
 	case late > limit && !rec.bed.byPeriod():
 		out.Verdict = loadStarved
 		out.Why = fmt.Sprintf("the load generator was late by %s at p99 (limit %s)", quantity.Time(int64(late)), quantity.Time(int64(limit)))
@@ -76,100 +79,9 @@ func (rec *record) load(phases []run.Phase) run.Load {
 		out.Verdict = loadStarved
 		out.Why = fmt.Sprintf("%d of %d due operations were never sent (limit %.1f %%)", out.Dropped, total, maxDropped*100)
 	case len(out.Waited) > 0:
-		out.Verdict, out.Why = loadWaited, rec.waitedWhy(out.Waited)
+		out.Verdict, out.Why = loadWaited, rec.waitedWhy(out.Waited, phases)
 	}
 	return out
-}
-
-// noise takes the worst that was measured of the host.
-func (rec *record) noise(phases []run.Phase) run.Noise {
-	out, used, stolen := run.Noise{Noise: quiet}, "", ""
-	for _, p := range phases {
-		known := slices.ContainsFunc(rec.bed.hosts, func(h hostNoise) bool { return h.phase == p.Name && h.ForeignCPU != nil && h.StolenCPU != nil })
-		if !known && counts(p.Name) && p.End > p.Start && rec.bed.byPeriod() {
-			out.Noise, out.Why = unknown, fmt.Sprintf("the CPU use of other programs on the host was not measured in %s", p.Name)
-			break
-		}
-	}
-	for _, h := range rec.bed.hosts {
-		out.CPUPressure = max(out.CPUPressure, or0(h.CPUPressure))
-		if f := or0(h.ForeignCPU); counts(h.phase) && f > out.ForeignCPU {
-			out.ForeignCPU, used = f, during(h.phase)
-		}
-		if f := or0(h.StolenCPU); rec.blameless(h.phase, burners) && f > out.StolenCPU {
-			out.StolenCPU, stolen = f, during(h.phase)
-		}
-		if f := or0(h.FsyncP50); f > 0 && out.FsyncP50 == 0 {
-			out.FsyncP50 = f
-		}
-		if rec.blameless(h.phase, writers) {
-			out.DiskStalled = max(out.DiskStalled, or0(h.DiskStalled))
-			out.FsyncMax = max(out.FsyncMax, or0(h.FsyncMax))
-		}
-	}
-	switch {
-	case out.ForeignCPU > maxForeignCPU:
-		out.Noise = noisy
-		out.Why = usedByOthers(out.ForeignCPU, used, "limit", maxForeignCPU)
-	case out.StolenCPU > maxStolenCPU:
-		out.Noise = noisy
-		out.Why = withheld(out.StolenCPU, stolen, "limit", maxStolenCPU)
-	}
-	return out
-}
-
-// busy says that others used enough of the host to explain a missed expectation
-// about times, though not so much that met ones mean nothing; empty if they did not.
-func (rec *record) busy() finding {
-	for _, h := range rec.bed.hosts {
-		if f := or0(h.ForeignCPU); f > busyForeignCPU && counts(h.phase) {
-			return finding{run.HostBusy, usedByOthers(f, during(h.phase), "more than", busyForeignCPU)}
-		}
-		if f := or0(h.StolenCPU); f > busyStolenCPU && rec.blameless(h.phase, burners) {
-			return finding{run.HostBusy, withheld(f, during(h.phase), "more than", busyStolenCPU)}
-		}
-	}
-	return finding{}
-}
-
-func usedByOthers(share float64, when, word string, limit float64) string {
-	return fmt.Sprintf("other programs used %.0f %% of the host's CPU time %s (%s %.0f %%)", share*100, when, word, limit*100)
-}
-
-func withheld(share float64, when, word string, limit float64) string {
-	return fmt.Sprintf("the hypervisor withheld %.0f %% of the CPU time that was wanted %s (%s %.0f %%)", share*100, when, word, limit*100)
-}
-
-// crowded says that others had enough of the host's CPU time in spans to be why an
-// expectation was missed. It is empty if they had not, and for runs that do not say
-// when it was. What passed in spite of them needs no excuse, and what passed because
-// of them is found by [judgement.shaken].
-func (rec *record) crowded(spans []span) string {
-	var all, foreign, stolen float64
-	for _, h := range rec.bed.hosts {
-		for _, p := range h.Parts {
-			d := float64(within(spans, p.Start, p.End))
-			if d == 0 {
-				continue
-			}
-			all += d
-			foreign += d * p.ForeignCPU
-			if !rec.faulty("", p.Still, burners) {
-				stolen += d * p.StolenCPU
-			}
-		}
-	}
-	if all == 0 {
-		return ""
-	}
-	when := fmt.Sprintf("from %s to %s", quantity.At(spans[0].start), quantity.At(spans[len(spans)-1].end))
-	switch {
-	case foreign/all > busyForeignCPU:
-		return usedByOthers(foreign/all, when, "more than", busyForeignCPU)
-	case stolen/all > busyStolenCPU:
-		return withheld(stolen/all, when, "more than", busyStolenCPU)
-	}
-	return ""
 }
 
 // stalled says that the host's disk stood still where that may be why a sentence

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"brownout/internal/clock"
 	"brownout/internal/run"
 	"brownout/internal/sys/proc"
@@ -16,15 +18,20 @@ import (
 // A Host tells what the machine does, and how much of it is not ours.
 type Host struct {
 	Probe *Probe // beside the nodes; optional
-	own   func() time.Duration
-	mu    sync.Mutex
-	first reading
-	last  reading
+	// Testbed returns the part of the own CPU time that is not the nodes'; optional. Parts have a
+	// [run.CPUUse] with it.
+	Testbed func() time.Duration
+	own     func() time.Duration
+	mu      sync.Mutex
+	first   reading
+	last    reading
 }
 
 type reading struct {
 	cpu      proc.CPU
+	usable   proc.CPU // of the CPUs that this process may run on
 	own      time.Duration
+	testbed  time.Duration
 	pressure time.Duration // some task waited for a CPU
 	at       time.Time
 }
@@ -46,7 +53,10 @@ func (h *Host) read() (reading, proc.Host, error) {
 	if err != nil {
 		return reading{}, st, err
 	}
-	r := reading{cpu: st.CPU, at: time.Now()}
+	r := reading{cpu: st.CPU, usable: usable(st), at: time.Now()}
+	if h.Testbed != nil {
+		r.testbed = h.Testbed()
+	}
 	if h.own != nil {
 		r.own = h.own()
 	}
@@ -112,6 +122,31 @@ func (r reading) since(first reading) run.Noise {
 	return n
 }
 
+// usable adds up the CPUs in this process's affinity mask: under taskset or a cpuset, idle CPUs
+// outside of it are of no use to the nodes.
+func usable(st proc.Host) (sum proc.CPU) {
+	var mask unix.CPUSet
+	if unix.SchedGetaffinity(os.Getpid(), &mask) != nil {
+		return st.CPU
+	}
+	for i, c := range st.PerCPU {
+		if mask.IsSet(i) {
+			sum.User, sum.Steal, sum.Idle = sum.User+c.Busy(), sum.Steal+c.Steal, sum.Idle+c.Idle+c.IOWait
+		}
+	}
+	return sum
+}
+
+// useSince says where the usable CPU time between two readings went; nil if none was counted.
+func (r reading) useSince(first reading) *run.CPUUse {
+	d := r.usable.Sub(first.usable)
+	if d.Total() <= 0 {
+		return nil
+	}
+	share := func(t time.Duration) float64 { return min(1, max(0, float64(t)/float64(d.Total()))) }
+	return &run.CPUUse{Testbed: share(r.testbed - first.testbed), Stolen: share(d.Steal), Idle: share(d.Idle + d.IOWait)}
+}
+
 // partEvery is how long the parts of a phase are: the kernel counts CPU time in
 // ticks of 10 ms, so that shorter ones would be rough.
 const partEvery = 500 * time.Millisecond
@@ -139,6 +174,9 @@ func (h *Host) Parts(ctx context.Context, c clock.Clock, all time.Duration) (par
 				Still:      run.Still{Start: int64(c.Now() - time.Since(last.at)), End: int64(c.Now() - time.Since(now.at))},
 				ForeignCPU: n.ForeignCPU, StolenCPU: n.StolenCPU,
 			})
+			if h.Testbed != nil {
+				parts[len(parts)-1].Use = now.useSince(last)
+			}
 			last = now
 		}
 		if ended {

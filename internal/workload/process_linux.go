@@ -65,12 +65,13 @@ type answer struct {
 
 // A Generator is the load generator's process, seen from its supervisor.
 type Generator struct {
-	conn    *os.File
-	logPath string
-	pid     int
-	done    chan struct{} // closed when the process has ended and waitErr is set
-	waitErr error
-	found   chan Violation // the first
+	conn     *os.File
+	logPath  string
+	pid      int
+	done     chan struct{} // closed when the process has ended and waitErr is set
+	waitErr  error
+	found    chan Violation // the first
+	programs proc.Family    // of clients
 
 	mu       sync.Mutex
 	next     int64
@@ -279,6 +280,9 @@ func logTail(path string) string {
 
 // PID returns the process's pid.
 func (g *Generator) PID() int { return g.pid }
+
+// ProgramsCPU returns the CPU time that the clients' own processes have used so far.
+func (g *Generator) ProgramsCPU() time.Duration { return g.programs.CPUTime(g.pid) }
 
 // Dial makes the load's clients and returns when they are ready: what they need to start is no
 // response time of the target's.

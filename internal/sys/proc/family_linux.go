@@ -1,0 +1,67 @@
+package proc
+
+import (
+	"os"
+	"strconv"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// rescanEvery is how often a [Family] looks for new members: that reads all of /proc.
+const rescanEvery = 2 * time.Second
+
+// A Family adds up the CPU time of a process's descendants. The zero value is ready for use.
+type Family struct {
+	mu      sync.Mutex
+	scanned time.Time
+	members map[int]time.Duration // CPU time as last read, by pid
+	ended   time.Duration         // of those that are gone
+}
+
+// CPUTime returns the CPU time that the descendants of root have used so far. A process that
+// lives between two scans only is missed.
+func (f *Family) CPUTime(root int) time.Duration {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if time.Since(f.scanned) >= rescanEvery {
+		f.scan(root)
+	}
+	sum := f.ended
+	for pid, last := range f.members {
+		var ts unix.Timespec
+		const schedClock = 2 // CPUCLOCK_SCHED, as in clock_getcpuclockid(3)
+		if err := unix.ClockGettime(int32(^pid<<3|schedClock), &ts); err == nil && time.Duration(ts.Nano()) >= last {
+			f.members[pid] = time.Duration(ts.Nano())
+			sum += f.members[pid]
+			continue
+		}
+		f.ended, sum = f.ended+last, sum+last
+		delete(f.members, pid)
+	}
+	return sum
+}
+
+func (f *Family) scan(root int) {
+	f.scanned = time.Now()
+	entries, _ := os.ReadDir("/proc") // without it the members count as other programs
+	children := map[int][]int{}
+	for _, e := range entries {
+		if pid, err := strconv.Atoi(e.Name()); err == nil {
+			if st, err := ReadStat(pid); err == nil {
+				children[st.PPID] = append(children[st.PPID], pid)
+			}
+		}
+	}
+	if f.members == nil {
+		f.members = map[int]time.Duration{}
+	}
+	for next := children[root]; len(next) > 0; next = next[1:] {
+		if _, known := f.members[next[0]]; !known {
+			f.members[next[0]] = 0
+		}
+		next = append(next, children[next[0]]...)
+		delete(children, next[0])
+	}
+}
