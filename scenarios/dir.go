@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -66,7 +67,9 @@ func probeSpace(dir string, t plan.Target) error {
 	}
 	defer os.Remove(f.Name())
 	defer f.Close()
-	if _, err := f.Write(make([]byte, 1<<20)); err != nil {
+	data := make([]byte, 1<<20)
+	_, _ = rand.Read(data) // zeros take no space on a file system that compresses; Read never fails
+	if _, err := f.Write(data); err != nil {
 		return err
 	}
 	return f.Sync()

@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -135,7 +136,7 @@ func hasDefault(k plan.Kind, p plan.Param, given plan.Params) bool {
 func (s *Scenario) load() plan.Load {
 	w := s.Workload
 	l := plan.Load{
-		Keys: int(w.Keys.Count), Dist: w.Keys.Dist, ValueSize: int(w.Value),
+		Keys: int(w.Keys.Count), Dist: w.Keys.Dist, ValueSize: int(w.Value), Compression: cmp.Or(w.Compression, 1),
 		Closed: w.Load.Closed, Rate: w.Load.Rate, OfMax: w.Load.OfMax / 100, Clients: w.Load.Clients,
 		Endpoints: w.Endpoints, Timeout: w.Timeout, Retries: w.Retries, Backoff: w.Backoff,
 	}

@@ -53,6 +53,8 @@ type Workload struct {
 	Timeout   time.Duration // of one operation; default 1s
 	Retries   int           // of an operation that did not succeed; default 0
 	Backoff   time.Duration // before the first retry; default 20ms, if there are any
+
+	Compression float64 `json:",omitempty"` // ratio by which values compress; default 1: random
 }
 
 // Keys are what operations are spread over.

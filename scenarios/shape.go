@@ -9,6 +9,7 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
+	"brownout/internal/workload"
 )
 
 // Version is the version of the scenario format.
@@ -39,6 +40,7 @@ const (
 	sizePattern     = `^` + numberPattern + ` ?(B|[KMGT]iB|[kMGT]B)$`
 	bitRatePattern  = `^` + numberPattern + ` ?[kMGT]?bit/s$`
 	percentPattern  = `^` + numberPattern + ` ?%$`
+	ratioPattern    = `^` + numberPattern + ` ?x$`
 	byteRatePattern = `^` + numberPattern + ` ?([KMG]i)?B/s$`
 	cpusPattern     = `^[0-9]+(-[0-9]+)?(,[0-9]+(-[0-9]+)?)*$`
 	ratePattern     = `^(` + numberPattern + ` ?k?/s|` + numberPattern + ` ?% of max)$`
@@ -160,6 +162,8 @@ func workloadShape(w *Workload) *spec {
 			}
 			return v, err
 		})},
+		{"compression", false, parsed("ratio by which values compress; default 1x: random characters", "3x",
+			ratioPattern, &w.Compression, parseCompression)},
 		{"mix", false, mix},
 		{"load", false, load},
 		{"endpoints", false, text("which node a client talks to: leader, any, nearest, or a node", "leader", &w.Endpoints)},
@@ -179,6 +183,15 @@ func workloadShape(w *Workload) *spec {
 		})},
 		{"backoff", false, parsed("pause before the first retry; it doubles with each further one", "20ms", durationPattern, &w.Backoff, quantity.ParseDuration)},
 	}}
+}
+
+func parseCompression(t string) (float64, error) {
+	number, ok := strings.CutSuffix(t, "x")
+	v, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
+	if !ok || err != nil || !(v >= 1 && v <= workload.MaxCompression) {
+		return 0, fmt.Errorf("%q is not a ratio from 1x (incompressible) to %dx, as in 3x", t, workload.MaxCompression)
+	}
+	return v, nil
 }
 
 func countSpec(doc, example string, v *int64) *spec {

@@ -2,6 +2,7 @@ package telemetry
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"os"
 	"slices"
@@ -111,7 +112,9 @@ func startSyncs(ctx context.Context, dir string, every time.Duration) (*syncs, e
 		defer f.Close()
 		tick := beat.New(every, 0)
 		defer tick.Stop()
-		for block := make([]byte, 512); p.once(f, block); {
+		block := make([]byte, 512)
+		_, _ = rand.Read(block) // a file system that compresses would store zeros as a hole; Read never fails
+		for p.once(f, block) {
 			select {
 			case <-ctx.Done():
 				return

@@ -99,6 +99,7 @@ func Compare(fsys fs.FS, pairs ...Pair) ([]Growth, error) {
 		return nil, err
 	}
 	n := &Notes{}
+	n.padding.Compression = load.Compression
 	if n.padding.Size, err = valueSize(fsys, load); err != nil {
 		return nil, err
 	}

@@ -109,6 +109,7 @@ func Read(fsys fs.FS, pick Pick, overview bool) (*Notes, error) {
 		return nil, err
 	}
 	zero := load.Zero
+	n.padding.Compression = load.Compression
 	n.readZero(fsys)
 	if _, err := notesOf(fsys); err != nil {
 		return nil, err
