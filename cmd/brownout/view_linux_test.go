@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
+	"brownout/internal/escape"
 	"brownout/internal/needs"
 	"brownout/internal/run"
 	"brownout/internal/runner"
@@ -111,7 +112,7 @@ func watched(t *testing.T, slave *os.File) (*view, runner.Options) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines := newProgress(&output{talk: slave, tty: true}, "")
+	lines := newProgress(&output{talk: escape.NewWriter(slave), tty: true}, "")
 	v := newView(p, "", lines, slave, slave)
 	o := runner.Options{Event: lines.event, Status: lines.load, Ended: lines.done}
 	v.follow(&o)
