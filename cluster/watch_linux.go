@@ -17,6 +17,7 @@ import (
 func (c *Cluster) WaitReady(ctx context.Context) error {
 	tick := time.NewTicker(readyPoll)
 	defer tick.Stop()
+	began := time.Now()
 	ready := make([]bool, len(c.nodes))
 	var last []Status // before ctx ended, after which no node seems to answer
 	for {
@@ -47,6 +48,8 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 				return &NotReadyError{n.name, n.died()}
 			}
 		}
+		// Questions cost the nodes CPU time, so a long wait asks less often.
+		tick.Reset(min(max(time.Since(began)/50, readyPoll), watchPoll))
 		select {
 		case <-ctx.Done():
 			return c.disagree(ctx, last)

@@ -1,0 +1,159 @@
+// Package nodelog finds the line of a node's log that explains why the node failed.
+package nodelog
+
+import (
+	"io"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"brownout/internal/run"
+)
+
+// files are a node's logs, below its directory.
+var files = [2]string{"stderr.log", "stdout.log"}
+
+// Bounds on what is read and reported.
+const (
+	maxRead   = 4 << 20 // bytes of each file between two marks
+	maxLine   = 300     // bytes
+	tailLines = 20
+	tailBytes = 16 << 10
+)
+
+// A Mark is a position in a node's logs: the size of each file at some time.
+type Mark = [len(files)]int64
+
+// A Log is the output of one node.
+type Log struct {
+	FS  fs.FS
+	Dir string // of the node, in FS
+}
+
+// Of returns the log of a node in a run's directory.
+func Of(runDir fs.FS, node string) Log { return Log{runDir, path.Join(run.NodesDir, node)} }
+
+// End returns the current end of the log.
+func (l Log) End() (m Mark) {
+	for i, name := range files {
+		if st, err := fs.Stat(l.FS, path.Join(l.Dir, name)); err == nil {
+			m[i] = st.Size()
+		}
+	}
+	return m
+}
+
+// Failed describes a node that runs but does not work. The marks are where its log stood when each fault
+// began, in order; without any, all of the log counts. The gravest kind of error wins, and of those the first
+// one after the latest fault that has any.
+func (l Log) Failed(node, state string, marks []Mark) run.FailedNode {
+	if len(marks) == 0 {
+		marks = []Mark{{}}
+	}
+	var best line
+	end := l.End()
+	for _, from := range slices.Backward(marks) {
+		if found := gravest(l.lines(from, end), cause); found.rank > best.rank {
+			best = found
+		}
+		end = from
+	}
+	if best.rank <= chatter {
+		best = line{}
+	}
+	return l.describe(node, state, best)
+}
+
+// Exited describes a node whose process ended for the given reason, which [Log.ExitReason] had found.
+func (l Log) Exited(node, state, reason string) run.FailedNode {
+	found := line{text: reason}
+	end := l.End()
+	lines := l.lines(Mark{max(end[0]-maxRead, 0), max(end[1]-maxRead, 0)}, end)
+	if i := slices.IndexFunc(lines, func(l line) bool { return reason != "" && l.shown() == reason }); i >= 0 {
+		found = lines[i]
+	}
+	return l.describe(node, state, found)
+}
+
+// ExitReason returns the line in which a process that started at a mark said why it ended, or "". gaveUp means
+// that it exited with an error code, and was not killed.
+func (l Log) ExitReason(started Mark, gaveUp bool) string {
+	const few = 100 // an earlier error is likely one that it survived
+	end := l.End()
+	lines := l.lines(Mark{max(end[0]-maxRead, started[0]), max(end[1]-maxRead, started[1])}, end)
+	if found := gravest(lines, fatal); found.rank == fatal {
+		return found.shown()
+	}
+	if !gaveUp {
+		return ""
+	}
+	var last []line
+	for _, name := range files {
+		own := slices.DeleteFunc(slices.Clone(lines), func(l line) bool { return l.file != name || isFrame(l.text) })
+		last = append(last, own[max(len(own)-few, 0):]...)
+	}
+	if found := gravest(last, fatal); found.rank > harmless {
+		return found.shown()
+	}
+	stderr := slices.DeleteFunc(last, func(l line) bool { return l.file != files[0] })
+	if len(stderr) == 0 || len(lines) > few {
+		return ""
+	}
+	return stderr[len(stderr)-1].shown()
+}
+
+func (l Log) describe(node, state string, found line) run.FailedNode {
+	out := run.FailedNode{Node: node, State: state, FirstError: found.shown()}
+	end := l.End()
+	tail := l.lines(Mark{max(end[0]-tailBytes, 0), max(end[1]-tailBytes, 0)}, end)
+	if len(tail) == 0 {
+		return out
+	}
+	file := found.file
+	if file == "" {
+		file = tail[0].file
+	}
+	out.Log = path.Join(l.Dir, file)
+	tail = slices.DeleteFunc(tail, func(l line) bool { return l.file != file })
+	for _, l := range tail[max(len(tail)-tailLines, 0):] {
+		out.LogTail = append(out.LogTail, cut(l.text))
+	}
+	return out
+}
+
+// lines returns the lines between two marks that are not blank, file by file.
+func (l Log) lines(from, to Mark) (out []line) {
+	for i, name := range files {
+		f, err := l.FS.Open(path.Join(l.Dir, name))
+		if err != nil {
+			continue // the node never wrote, or the run was copied without its logs
+		}
+		var b []byte
+		if at, ok := f.(io.ReaderAt); ok {
+			b, _ = io.ReadAll(io.NewSectionReader(at, from[i], min(max(to[i]-from[i], 0), maxRead)))
+		}
+		f.Close()
+		for text := range strings.Lines(string(b)) {
+			if text = strings.TrimRight(text, " \t\r\n"); text != "" {
+				out = append(out, line{file: name, text: text})
+			}
+		}
+	}
+	return out
+}
+
+// gravest returns the first of the lines with the highest rank. Ranks above top count as top.
+func gravest(lines []line, top rank) (best line) {
+	for _, l := range lines {
+		if l.rank = min(rankOf(l.text), top); l.rank > best.rank {
+			best = l
+		}
+		if best.rank == top {
+			break
+		}
+	}
+	return best
+}
+
+func cut(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxLine)], "") }

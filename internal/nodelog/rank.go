@@ -1,0 +1,117 @@
+package nodelog
+
+import (
+	"cmp"
+	"encoding/json"
+	"regexp"
+	"strings"
+	"sync"
+)
+
+// A line is one line of a log.
+type line struct {
+	file, text string
+	rank       rank
+}
+
+// A rank says how well a line explains a failure.
+type rank int
+
+const (
+	harmless rank = iota
+	chatter       // what every node logs while it starts or a peer is away
+	warning
+	failure
+	cause // names a broken disk, damaged data or an exhausted resource
+	fatal
+)
+
+// maxRanked is how much of a line is matched: the rest is usually a stack.
+const maxRanked = 1 << 10
+
+func pattern(expr string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
+}
+
+const levelWords = `trace|debug|info|notice|warn|warning|error|crit|critical|alert|emerg|fatal|panic|dpanic`
+
+var (
+	// levelOf has one group for each way to write a level: as a field, in brackets, in capitals, as a prefix,
+	// as glog's letter and as Redis' sign.
+	levelOf = pattern(`(?i:\b(?:level|severity)"?[=:] ?"?(` + levelWords + `)\b)` +
+		`|(?i:\[(` + levelWords + `|trc|dbg|inf|wrn|err|ftl) *\])` +
+		`|\b(` + strings.ToUpper(levelWords) + `|SEVERE)\b` +
+		`|^(?i:(` + levelWords + `)):` +
+		`|^([IWEF])\d{4} ` +
+		`|^\d+:[MSCX] \d+ \w+ \d+ [\d:.]+ ([-.*#]) `)
+	crashes = pattern(`^(fatal error: |Exception in thread|Traceback|Segmentation fault)|OutOfMemoryError` +
+		`|BUG REPORT START|\bpanicked at\b`)
+	// sessionEnds is PostgreSQL's FATAL, which ends one session and not the server.
+	sessionEnds = pattern(`\bFATAL:  `)
+	causes      = pattern(`(?i)no space left|disk (is )?full|space exceeded|quota exceeded|input/output error` +
+		`|read-only file system|permission denied|too many open files|out of (memory|resources)|cannot allocate` +
+		`|already in use|corrupt|checksum|\bcrc\b|bad file format`)
+	errorWords = pattern(`(?i)\b(errors?|cannot|can't|could not|unable|failed|failure|denied|invalid|unknown|fatal` +
+		`|not found|no such|not a tty|in use|read-only|stalled)\b|\w(Exception|Error)\b`)
+	errorField = pattern(`\b(error|err)"?[=:]`)
+	routine    = pattern(`(?i)connection (refused|reset|closed|timed out|broken|lost)|closed (network )?connection` +
+		`|closed the connection|socket (is )?closed|broken pipe|i/o timeout|deadline exceeded|context canceled` +
+		`|\bEOF|EndOfStream|no route to host|unreachable|\bdial tcp|\broute\b|\b(Socket|Connect)\w*Exception` +
+		`|interrupted|(cannot|could not|failed to|unable to) (connect|contact|reach|heartbeat|open channel)` +
+		`|newer term|leadership lost|no leader|not (the )?leader|prober detected|when following the leader` +
+		`|database system is (starting up|shutting down|not yet accepting)|terminating \w+ (\w+ )?due to` +
+		`|invalid record length|overcommit|transparent huge|tcp backlog`)
+)
+
+func rankOf(text string) rank {
+	text = text[:min(len(text), maxRanked)]
+	var level string
+	if m := levelOf().FindStringSubmatch(text); m != nil {
+		level = strings.ToLower(cmp.Or(m[1:]...))
+	}
+	var r rank
+	switch level {
+	case "trace", "trc", "debug", "dbg", "info", "inf", "notice", "i", ".", "-", "*":
+		return harmless
+	case "fatal", "ftl", "panic", "dpanic", "emerg", "f":
+		if !sessionEnds().MatchString(text) {
+			return fatal
+		}
+		r = failure
+	case "error", "err", "e", "crit", "critical", "alert", "severe":
+		r = failure
+	case "":
+		if !isFrame(text) && errorWords().MatchString(text) {
+			r = warning
+		}
+	default: // a warning, which is also the highest level of Redis
+		if errorField().MatchString(text) {
+			r = failure
+		} else if errorWords().MatchString(text) {
+			r = warning
+		}
+	}
+	switch {
+	case crashes().MatchString(text):
+		return fatal
+	case (r > harmless || level != "") && causes().MatchString(text):
+		return cause
+	case r > harmless && routine().MatchString(text):
+		return chatter
+	}
+	return r
+}
+
+// isFrame reports whether a line continues the one before, as the frames of a stack do.
+func isFrame(text string) bool { return strings.HasPrefix(text, "\t") }
+
+// shown returns the line for a verdict: of a JSON line, its message and its error.
+func (l line) shown() string {
+	text := strings.TrimSpace(l.text)
+	var j struct{ Msg, Message, Error, Err string }
+	if json.Unmarshal([]byte(text), &j) == nil && cmp.Or(j.Msg, j.Message) != "" {
+		text = strings.TrimSuffix(cmp.Or(j.Msg, j.Message)+": "+cmp.Or(j.Error, j.Err), ": ")
+		text = strings.Join(strings.Fields(text), " ")
+	}
+	return cut(text)
+}
