@@ -14,6 +14,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults"
 	"brownout/internal/clock"
+	"brownout/internal/nodelog"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/symbols"
@@ -56,12 +57,11 @@ type Options struct {
 
 // Bounds of the steps that wait.
 const (
-	calibrateFor  = 3 * time.Second  // closed loop before a load relative to the maximum
-	quiesceWithin = 15 * time.Second // for the nodes to agree after the last heal
-	readWithin    = 20 * time.Second // for the final reads
-	readHasty     = 5 * time.Second  // the same, of nodes that had not settled before
-	boxWithin     = 5 * time.Second  // for our own processes to answer when nothing hurts any more
-	closeWithin   = 10 * time.Second // for each step of taking things down after the run ended or was interrupted
+	calibrateFor = 3 * time.Second  // closed loop before a load relative to the maximum
+	readWithin   = 20 * time.Second // for the final reads
+	readHasty    = 5 * time.Second  // the same, of nodes that had not settled before
+	boxWithin    = 5 * time.Second  // for our own processes to answer when nothing hurts any more
+	closeWithin  = 10 * time.Second // for each step of taking things down after the run ended or was interrupted
 )
 
 // Run makes one run of a plan: cluster up, load, faults, heal, final reads,
@@ -99,7 +99,10 @@ func Run(ctx context.Context, o Options) (err error) {
 			return err
 		}
 	}
-	if err := s.setup(ctx); err != nil {
+	if err := s.setup(ctx); errors.Is(err, workload.ErrNoneSucceeded) {
+		s.cutShort = err
+		return nil
+	} else if err != nil {
 		return err
 	}
 	// After a violation, too, it is worth knowing whether what was written is still there.
@@ -133,6 +136,9 @@ type session struct {
 	max      float64          // calibrated; 0 if it was not
 	cutShort error            // what the target did that ended it before its time
 	ended    atomic.Bool      // the record is closed
+
+	marks      map[string][]nodelog.Mark // by node: where its log stood when each fault was due
+	unanswered bool                      // some operations of the load did not succeed
 }
 
 func (s *session) path(name string) string { return filepath.Join(s.Dir, name) }
@@ -192,7 +198,7 @@ func (s *session) setup(ctx context.Context) error {
 	}
 	began := time.Now()
 	disk := s.disks()
-	s.cluster, err = cluster.Up(ctx, cluster.Config{
+	err = s.start(ctx, cluster.Config{
 		ID: s.Short, Dir: s.Dir, Nodes: s.Plan.Target.Nodes, Target: s.target, Cache: s.Plan.Target.Downstream != nil, Exe: s.Exe,
 		Journal: s.journal, Emit: s.events.emit, Seed: s.Plan.Seed, MTU: s.Plan.Network.MTU, Congestion: s.Plan.Network.Congestion,
 		Disk: disk.Disk, Passthrough: disk.Passthrough, Trap: disk.Trap, Block: disk.Block, Loop: disk.Loop,
@@ -335,10 +341,11 @@ func (s *session) drive(ctx context.Context) error {
 	hurting, callOff := context.WithCancelCause(live)
 	defer callOff(nil)
 	act("faults", func() error {
-		if err := s.nemesis.Play(hurting, s.Plan.Faults); !errors.Is(context.Cause(hurting), errNotBack) {
-			return err
+		err := s.nemesis.Play(hurting, s.Plan.Faults)
+		if errors.Is(context.Cause(hurting), errNotBack) || byStore(err) {
+			return nil // the load goes on; a heal that failed is among the events
 		}
-		return nil // the load goes on; a heal that failed is among the events
+		return err
 	})
 	act("fixes", func() error { s.nemesis.PlayFixes(live, s.Plan.Fixes); return nil })
 	g.Go(func() error { acts.Wait(); stop(); return nil })
@@ -349,6 +356,7 @@ func (s *session) drive(ctx context.Context) error {
 	g.Go(func() error { return wrap("phases", s.announce(live)) })
 	g.Go(func() error { return s.awaitViolation(live) })
 	g.Go(func() error { return s.passCheckpoints(live, func() { callOff(errNotBack) }) })
+	g.Go(func() error { s.markLogs(live); return nil })
 	g.Go(func() error { s.healWhenAsked(live); return nil })
 	g.Go(func() error { return wrap("hold a phase", s.holdWhenAsked(live)) })
 	err := g.Wait()
@@ -393,6 +401,7 @@ func (s *session) runLoad(ctx context.Context) error {
 	}
 	rep, err := s.load.Run(ctx, s.spec())
 	s.events.emit(run.Event{Type: run.LoadEnded, Data: run.Pack(rep)})
+	s.unanswered = rep.Fail+rep.Unknown > 0
 	return err
 }
 
@@ -417,7 +426,7 @@ func (s *session) awaitViolation(ctx context.Context) error {
 func (s *session) close(ctx context.Context, cause error, interrupted bool) error {
 	ctx = context.WithoutCancel(ctx)
 	failed := func(err error) {
-		if err != nil && !interrupted && !errors.Is(err, errors.ErrUnsupported) {
+		if err != nil && !interrupted && !errors.Is(err, errors.ErrUnsupported) && !byStore(err) {
 			s.events.emit(run.Event{Type: run.TestbedFailed, Text: err.Error()})
 		}
 	}
@@ -431,7 +440,12 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 		return err
 	}
 	if s.nemesis != nil {
-		failed(step("heal", s.nemesis.Close))
+		failed(step("heal", func(ctx context.Context) error {
+			if err := s.nemesis.Close(ctx); !byStore(err) { // the verdict reports a node that did not come back
+				return err
+			}
+			return nil
+		}))
 	}
 	if s.load != nil {
 		failed(step("write history", s.load.Finish))

@@ -31,9 +31,23 @@ func programFields(t *Target) []field {
 		{"files", false, namedTexts("exec: files that it finds, by path in a node's box, with placeholders", func() *map[string]string { return &p().Files })},
 		{"ready", false, questionSpec("exec: what answers once a node is ready; without it, a connection to its port", func() *plan.Question { return &p().Ready })},
 		{"leader", false, questionSpec("exec: what says which node leads: leader, true or primary if the node itself does, else the other's name or address", func() *plan.Question { return &p().Leader })},
+		{"guarantees", false, guaranteesSpec(p)},
 		{"show", false, listOfTexts("exec: further files and folders of this host that nodes see, read-only", "./certificates", func() *[]string { return &p().Show })},
 		{"image", false, &spec{doc: "exec: folder with a container image's content, instead of this host's programs", leaf: image}},
 		{"rootfs", false, &spec{doc: "exec: another name for image", leaf: image}},
+	}
+}
+
+// guaranteesSpec is what the scenario declares that its program promises.
+func guaranteesSpec(p func() *plan.Program) *spec {
+	return &spec{
+		doc: "exec: what the program promises; a violation says whether it broke that",
+		fields: settingFields(program.Declarable, func(name, value string) {
+			if p().Guarantees == nil {
+				p().Guarantees = map[string]string{}
+			}
+			p().Guarantees[name] = value
+		}),
 	}
 }
 

@@ -70,6 +70,7 @@ func lacks(t plan.Target, target cluster.Target) error {
 // targetOf describes a target for the record, with the settings in force.
 func targetOf(t plan.Target, running cluster.Target) (run.Target, error) {
 	out := run.Target{Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream}
+	out.Guarantees = systems.Guarantees(t)
 	if i, ok := running.(cluster.Installed); ok {
 		var path string
 		path, out.Version = i.Program()

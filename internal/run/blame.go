@@ -23,9 +23,12 @@ type Guarantees struct {
 type Claim struct {
 	Promised Promised `json:"promised"`
 	Text     string   `json:"text"` // one sentence that names the store and the settings that decide it
-	// Except are the kinds of fault, or their families, under which a promised property is not promised.
+	// Except lists what voids the promise: kinds of fault or fix, their families, or [AnyExit].
 	Except []string `json:"except,omitempty"`
 }
+
+// AnyExit in [Claim.Except] stands for the end of a node's process, whatever ended it.
+const AnyExit = "exit"
 
 // Promised is the answer of a [Claim].
 type Promised string
@@ -39,7 +42,7 @@ const (
 
 // A Breach compares a violation with what the store documents.
 type Breach struct {
-	Verdict string `json:"verdict"` // broken, not_promised, undeclared
+	Verdict string `json:"verdict"` // broken, not_promised, undeclared, unknown
 	Text    string `json:"text"`    // a whole sentence, to be shown under the verdict
 }
 
@@ -48,4 +51,5 @@ const (
 	GuaranteeBroken      = "broken"
 	GuaranteeNotPromised = "not_promised"
 	GuaranteeUndeclared  = string(Undeclared)
+	GuaranteeUnknown     = "unknown" // the history does not tell a promised property from one that is not
 )

@@ -12,10 +12,11 @@ import (
 var dataOf = map[EventType]reflect.Type{
 	LoadStarted: reflect.TypeFor[LoadStartData](), LoadEnded: reflect.TypeFor[LoadData](),
 	Violated: reflect.TypeFor[ViolatedData](), FaultMeasured: reflect.TypeFor[MeasureData](), FaultChanged: reflect.TypeFor[ChangeData](),
-	FixApplied:    reflect.TypeFor[FixData](),
+	FixApplied: reflect.TypeFor[FixData](), StoreFailed: reflect.TypeFor[FailureData](),
 	LeaderChanged: reflect.TypeFor[LeaderData](), NodeExited: reflect.TypeFor[ExitData](), NodeStood: reflect.TypeFor[StoodData](),
 	ReplicaState: reflect.TypeFor[ReplicaData](), FinalReads: reflect.TypeFor[FinalReadsData](),
-	HostNoise: reflect.TypeFor[HostData](), CacheReport: reflect.TypeFor[CacheData](), WireReport: reflect.TypeFor[WireData](),
+	FaultHealed: reflect.TypeFor[HealData](),
+	HostNoise:   reflect.TypeFor[HostData](), CacheReport: reflect.TypeFor[CacheData](), WireReport: reflect.TypeFor[WireData](),
 }
 
 // Pack returns a struct as an event's data.

@@ -12,9 +12,9 @@ const (
 	LoadStarted   EventType = "load.started"   // Data: [LoadStartData]
 	LoadEnded     EventType = "load.ended"     // Data: [LoadData]
 	Violated      EventType = "violation"      // Text: found while the load went on, Data: [ViolatedData]; T = when the run began to stop
-	FaultFired    EventType = "fault.fired"    // Fault, Kind, Nodes, Provider, Requested: the selectors were resolved and the fault is in force
+	FaultFired    EventType = "fault.fired"    // Fault, Kind, Nodes, Provider, Requested: the selectors were resolved; T = when the injection began
 	FaultMeasured EventType = "fault.measured" // Fault, Measured, Bit, Text = why, Data: [MeasureData]
-	FaultHealed   EventType = "fault.healed"   // Fault: the mechanism was taken away
+	FaultHealed   EventType = "fault.healed"   // Fault, Data: [HealData]; T = when its effect was gone
 	FaultVerified EventType = "fault.verified" // Fault, Healed yes/no, Measured, Text: the meter saw it gone
 	FaultFailed   EventType = "fault.failed"   // Fault, Text: could not be applied or healed
 	FaultChanged  EventType = "fault.changed"  // Fault, Data: [ChangeData], by the fault's profile; or Nodes: where it is since it followed its role
@@ -30,6 +30,7 @@ const (
 	ReplicaState  EventType = "replica.state"  // Node, Data: [ReplicaData], after the nodes have settled, or of two that differ before; Text = why it is not known
 	ReplicasEqual EventType = "replicas.equal" // all were compared at a checkpoint
 	NodesNotBack  EventType = "nodes.not_back" // Text: not all were ready and went on at a checkpoint; no further fault begins
+	StoreFailed   EventType = "store.failed"   // Text, Data: [FailureData]: it did not start, or did not recover
 	NodeStood     EventType = "node.stood"     // Node ("" for all), Data: [StoodData]; whether a fault did it is judged later
 	FinalReads    EventType = "final.reads"    // Data: [FinalReadsData]
 	HostNoise     EventType = "host.noise"     // Data: [HostData]; Phase when it was measured
@@ -40,7 +41,7 @@ const (
 	Note          EventType = "note"           // Text
 )
 
-// Unsettled is the Kind of a [TestbedFailed] event that says that the nodes did not agree after the last heal.
+// Unsettled is the Kind of the [TestbedFailed] event that older runs have in place of [StoreFailed].
 const Unsettled = "unsettled"
 
 // An Event is one line of events.jsonl.

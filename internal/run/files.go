@@ -117,7 +117,8 @@ func WriteDocument(path string, v any) error {
 
 var eventTypes = []EventType{
 	PhaseStarted, PhaseHeld, PhaseReleased, LoadStarted, LoadEnded, FaultFired, FaultMeasured, FaultHealed, FaultVerified, FaultFailed, FaultChanged, FaultRemoved, RoleMoved, FixApplied, FixMeasured,
-	LeaderChanged, NodeStarted, NodeReady, NodeExited, NodeStood, TestbedFailed, ReplicaState, ReplicasEqual, NodesNotBack, Violated, FinalReads, HostNoise, CacheReport, WireReport, Interrupted, RunEnded, Note,
+	LeaderChanged, NodeStarted, NodeReady, NodeExited, NodeStood, TestbedFailed, ReplicaState, ReplicasEqual, NodesNotBack, StoreFailed,
+	Violated, FinalReads, HostNoise, CacheReport, WireReport, Interrupted, RunEnded, Note,
 }
 
 // ReadEvents reads events.jsonl, in the file's order. [Unpack] finds no fault with the

@@ -15,6 +15,7 @@ const (
 	Hang         Reason = "hang"
 	Missed       Reason = "expectation_missed"
 	NotRecovered Reason = "not_recovered" // the store, after all faults were healed
+	NeverReady   Reason = "never_ready"   // the store, at its first start
 
 	WasInterrupted  Reason = "interrupted"
 	ChangedByHand   Reason = "changed_by_hand" // a fault was healed before its time
@@ -42,7 +43,7 @@ const (
 // Reasons returns all of them.
 func Reasons() []Reason {
 	return []Reason{
-		Held, NotLinearizable, WriteLost, ReplicasDiffer, Hang, Missed, NotRecovered,
+		Held, NotLinearizable, WriteLost, ReplicasDiffer, Hang, Missed, NotRecovered, NeverReady,
 		WasInterrupted, ChangedByHand, TestbedBroken, NodeEnded, EndedEarly, TestbedLate, HostBusy, HostUnknown,
 		NodesStood, LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultNotMet, FaultNotHealed,
 		FixNotSeen, Unsteady, Undecided, NothingSeen, TooLittle, NotUnderstood,

@@ -74,6 +74,11 @@ type ChangeData struct {
 	Severity *float64 `json:"severity,omitempty"` // 0..1 of the dose requested; nil: it is elsewhere, and as severe as before
 }
 
+// HealData is the data of a [FaultHealed] event.
+type HealData struct {
+	Overran bool `json:"overran,omitempty"` // it was active well past its planned end, as after a slow shutdown or start
+}
+
 // FixData is the data of a [FixApplied] event.
 type FixData struct {
 	Began int64 `json:"began_ns"` // when it was begun

@@ -12,7 +12,7 @@ import (
 // Kind is etcd.
 var Kind = kind.Kind{
 	Name: "etcd", Client: "etcdctl --endpoints NODE:2379 endpoint status", Doc: "etcd 3.5 to 3.7, built by brownout target build etcd or installed on the host",
-	Settings: settings, Check: check,
+	Settings: settings, Check: check, Guarantees: guarantees, Failover: failover,
 }
 
 const linearizable, serializable = "linearizable", "serializable"
@@ -80,19 +80,5 @@ func duration(config map[string]string, name string) time.Duration {
 
 // withDefaults returns all settings that are in force.
 func withDefaults(config map[string]string) map[string]string {
-	all := map[string]string{}
-	for _, s := range settings {
-		v := config[s.Name]
-		if v == "" {
-			v = s.Default
-		}
-		if v == "" {
-			continue
-		}
-		if c, err := s.Canonical(v); err == nil {
-			v = c
-		}
-		all[s.Name] = v
-	}
-	return all
+	return kind.Kind{Settings: settings}.WithDefaults(config)
 }

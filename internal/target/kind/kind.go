@@ -3,7 +3,13 @@
 // system; package target has how each one is run.
 package kind
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"brownout/internal/run"
+)
 
 // A Kind is a system that can run on a cluster's nodes.
 type Kind struct {
@@ -22,6 +28,28 @@ type Kind struct {
 	// Fixed are settings that a restart cannot change, where a fix may restart nodes with
 	// others; nil if it may not.
 	Fixed []string
+
+	// Guarantees returns what the store documents for its settings, defaults included, on so many nodes; nil if
+	// a scenario has to declare that.
+	Guarantees func(config map[string]string, nodes int) run.Guarantees
+	// Failover returns how long the store's own timeouts may delay its recovery; nil if no setting changes that.
+	Failover func(config map[string]string) time.Duration
+}
+
+// WithDefaults returns all settings that have a value, in their canonical form.
+func (k Kind) WithDefaults(config map[string]string) map[string]string {
+	all := map[string]string{}
+	for _, s := range k.Settings {
+		v := cmp.Or(config[s.Name], s.Default)
+		if v == "" {
+			continue
+		}
+		if c, err := s.Canonical(v); err == nil {
+			v = c
+		}
+		all[s.Name] = v
+	}
+	return all
 }
 
 // A FieldError is a field below target: that this host cannot follow, such as a program that is

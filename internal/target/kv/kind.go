@@ -13,6 +13,7 @@ import (
 var Kind = kind.Kind{
 	Name: "kvserver", Client: "redis-cli -h NODE INFO", Doc: "brownout's own replicated store, with Raft and the Redis protocol",
 	Settings: settings, Cache: cacheSettings, Check: check, Admin: adminPaths,
+	Guarantees: guarantees, Failover: failover,
 	Fixed: []string{"log", "shards"}, // the log that is there decides them
 }
 

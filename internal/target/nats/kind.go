@@ -12,7 +12,7 @@ import (
 // Kind is NATS JetStream.
 var Kind = kind.Kind{
 	Name: "nats", Doc: "NATS 2 with JetStream: a key-value bucket with a replica on each node",
-	Settings: settings, Check: check,
+	Settings: settings, Check: check, Guarantees: guarantees,
 }
 
 // Names of settings that are used in several places.
@@ -34,7 +34,7 @@ const (
 var settings = []kind.Setting{
 	{Name: setVersion, Form: kind.Text, Default: "latest", Doc: "version, or a part of one, as 2.15; latest: the newest that was built, else the one that is installed"},
 	{Name: setSync, Form: kind.Text, Default: "2m", Doc: "how often a server syncs what it has written to its disk: a time, or always, which is before a write is acknowledged"},
-	{Name: setReads, Form: kind.Word, Words: []string{fromLeader, fromAny}, Default: fromLeader, Doc: "what answers reads: the bucket's leader, or any replica (direct get), whose answer may be stale"},
+	{Name: setReads, Form: kind.Word, Words: []string{fromLeader, fromAny}, Default: fromLeader, Doc: "what answers reads: the bucket's leader, or any replica (direct get). Both may be stale; the leader's only while it is cut off"},
 	{Name: setProcs, Least: 0, Most: 1 << 10, Default: "0", Doc: "GOMAXPROCS of each node: threads that run Go code at once; 0 divides the host's CPUs among the nodes"},
 	{Name: setConf, Form: kind.Text, Doc: "further lines for the servers' configuration file"},
 }

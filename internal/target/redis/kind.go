@@ -12,13 +12,13 @@ import (
 // Kind is Redis, a store with one primary, whose replicas follow it asynchronously.
 var Kind = kind.Kind{
 	Name: "redis", Client: "redis-cli -h NODE INFO replication", Doc: "Redis 7 or later: a primary with replicas, and Sentinel to fail over",
-	Settings: settings, Check: check,
+	Settings: settings, Check: check, Guarantees: guarantees("Redis"), Failover: failover,
 }
 
 // ValkeyKind is Valkey, the fork of Redis, which is run and asked in the same way.
 var ValkeyKind = kind.Kind{
 	Name: "valkey", Client: "redis-cli -h NODE INFO replication", Doc: "Valkey 8 or later: a primary with replicas, and Sentinel to fail over",
-	Settings: settings, Check: check,
+	Settings: settings, Check: check, Guarantees: guarantees("Valkey"), Failover: failover,
 }
 
 // Names of settings that are used in several places.

@@ -16,7 +16,7 @@ import (
 // Kind is Apache ZooKeeper.
 var Kind = kind.Kind{
 	Name: "zookeeper", Doc: "Apache ZooKeeper, with its Java virtual machine and a collector of your choice",
-	Settings: settings, Check: check, Admin: adminPaths,
+	Settings: settings, Check: check, Admin: adminPaths, Guarantees: guarantees, Failover: failover,
 }
 
 // adminPaths are what jvm/Garbage.java serves on each node's admin socket.

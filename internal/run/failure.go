@@ -1,0 +1,31 @@
+package run
+
+// FailureData is the data of a [StoreFailed] event.
+type FailureData struct {
+	Still              // when brownout waited for the store; zero for [AtStart], which has no clock yet
+	Stage Stage        `json:"stage"`
+	Nodes []FailedNode `json:"nodes,omitempty"`
+	// Advancing means that every replica that was behind still applied entries when the wait ended.
+	Advancing bool `json:"advancing,omitempty"`
+
+	// What else could explain it, each as a share of the wait.
+
+	ForeignCPU  float64  `json:"foreign_cpu"` // at the start, the nodes' own CPU time is in it
+	StolenCPU   float64  `json:"stolen_cpu"`
+	DiskStalled float64  `json:"disk_stalled"`
+	CPUWait     *float64 `json:"cpu_wait,omitempty"` // of the node whose threads waited longest for a CPU
+	Stopped     float64  `json:"stopped"`            // a node was stopped, frozen, throttled or cut off
+	Unwatched   float64  `json:"unwatched"`          // brownout itself did not run
+}
+
+// A Stage is the step that a store did not complete.
+type Stage string
+
+// Stages, in their order.
+const (
+	AtStart   Stage = "start"    // all nodes are ready for the first time
+	AtReady   Stage = "ready"    // after the run, all nodes are ready and agree on a leader
+	AtCatchUp Stage = "catch_up" // all have applied as much as the leader
+	AtReads   Stage = "reads"    // the store answers a read
+	AtWrites  Stage = "writes"   // the store acknowledges a write
+)

@@ -1,0 +1,31 @@
+package etcd
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/run"
+	"brownout/internal/target/kind"
+)
+
+// guarantees follows etcd's "API guarantees". They hold at every endpoint.
+func guarantees(config map[string]string, _ int) run.Guarantees {
+	g := run.Guarantees{
+		Consistency: kind.Promised("etcd promises linearizable reads and writes"),
+		Durability:  kind.Promised("etcd promises that every completed write is durable and in one order"),
+	}
+	if config["reads"] == serializable {
+		g.Consistency = kind.NotPromised("etcd documents that serializable reads may be stale; " +
+			"reads: linearizable are not")
+	}
+	if slices.ContainsFunc(strings.Fields(config["flags"]), func(flag string) bool {
+		return flag == "--unsafe-no-fsync" || flag == "--unsafe-no-fsync=true"
+	}) {
+		g.Durability = kind.Promised("etcd with --unsafe-no-fsync may lose writes when a node stops", run.AnyExit)
+	}
+	return g
+}
+
+// failover allows for a split vote: an election timeout is drawn up to twice the setting.
+func failover(config map[string]string) time.Duration { return 4 * kind.Duration(config, "election") }

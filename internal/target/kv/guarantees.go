@@ -1,0 +1,34 @@
+package kv
+
+import (
+	"time"
+
+	"brownout/internal/run"
+	"brownout/internal/target/kind"
+)
+
+// guarantees hold at every endpoint, and also with a planted bug: that is what makes it a bug.
+func guarantees(config map[string]string, _ int) run.Guarantees {
+	g := run.Guarantees{
+		Consistency: kind.Promised("kvserver with reads: readindex promises linearizable reads and writes"),
+		Durability:  kind.Promised("kvserver promises that every acknowledged write is durable and in one order"),
+	}
+	switch config["reads"] {
+	case "lease":
+		g.Consistency = kind.Promised("kvserver with reads: lease is linearizable while clocks run at the same rate, "+
+			"the leader is not paused and no node is made leader by force",
+			"clock", "process.pause", "gc.pause", "memory.stall", "leader.move")
+	case "local":
+		g.Consistency = kind.NotPromised("kvserver with reads: local may return stale reads; reads: readindex does not")
+	}
+	if config["log"] == "memory" {
+		g.Durability = kind.Promised("kvserver with log: memory keeps writes only while its nodes run", run.AnyExit)
+	}
+	return g
+}
+
+// failover allows for a message that times out and a split vote: each timeout is drawn up to twice its setting.
+func failover(config map[string]string) time.Duration {
+	return kind.Duration(config, "rpc_timeout") + 2*kind.Duration(config, "heartbeat") +
+		2*kind.Duration(config, "election")
+}

@@ -1,0 +1,46 @@
+package program
+
+import (
+	"brownout/internal/run"
+	"brownout/internal/target/kind"
+)
+
+// Declarable are the fields of target.guarantees.
+var Declarable = []kind.Setting{
+	{
+		Name: "consistency", Form: kind.Word, Words: []string{"linearizable", "stale_reads"},
+		Doc: "what the program promises of reads. linearizable: each returns the latest write; stale_reads: it may not",
+	},
+	{
+		Name: "durability", Form: kind.Word, Words: []string{"always", "unless_power_loss", "none"},
+		Doc: "when the program promises to keep acknowledged writes",
+	},
+}
+
+// Guarantees returns the claims that a scenario declares.
+func Guarantees(declared map[string]string) run.Guarantees {
+	const (
+		says = "the scenario declares that the program "
+		add  = "the scenario does not say what the program promises; add target.guarantees: "
+	)
+	g := run.Guarantees{
+		Consistency: kind.Undeclared(add + "{consistency: linearizable} or {consistency: stale_reads}"),
+		Durability:  kind.Undeclared(add + "{durability: always}, unless_power_loss or none"),
+	}
+	switch declared["consistency"] {
+	case "linearizable":
+		g.Consistency = kind.Promised(says + "is linearizable")
+		g.Durability = kind.Promised(says + "is linearizable, so that it loses no acknowledged write")
+	case "stale_reads":
+		g.Consistency = kind.NotPromised(says + "may return stale reads")
+	}
+	switch declared["durability"] {
+	case "always":
+		g.Durability = kind.Promised(says + "keeps every acknowledged write")
+	case "unless_power_loss":
+		g.Durability = kind.Promised(says+"keeps acknowledged writes unless a node loses power", kind.PowerCuts...)
+	case "none":
+		g.Durability = kind.NotPromised(says + "may lose acknowledged writes")
+	}
+	return g
+}

@@ -1,0 +1,48 @@
+package redis
+
+import (
+	"regexp"
+	"sync"
+	"time"
+
+	"brownout/internal/run"
+	"brownout/internal/target/kind"
+)
+
+// changesDurability matches the lines of conf that override what the settings say of persistence, or evict keys.
+var changesDurability = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?im)^\s*(appendonly|appendfsync|no-appendfsync-on-rewrite)\b` +
+		`|^\s*maxmemory-policy\s+allkeys`)
+})
+
+// guarantees follows the documentation of Sentinel, WAIT and persistence, which is the same for both stores.
+func guarantees(store string) func(map[string]string, int) run.Guarantees {
+	return func(config map[string]string, nodes int) run.Guarantees {
+		if nodes > 1 {
+			return run.Guarantees{
+				Consistency: kind.NotPromised(store + " with replicas does not promise linearizable reads, " +
+					"at the primary or with WAIT either"),
+				Durability: kind.NotPromised(store + " replicates asynchronously and does not promise to keep " +
+					"acknowledged writes in a failover, with WAIT either"),
+			}
+		}
+		g := run.Guarantees{Consistency: kind.Promised("one " + store + " server runs commands one at a time")}
+		with := "one " + store + " server with appendfsync: " + config[setFsync]
+		switch {
+		case changesDurability().MatchString(config[setConf]):
+			g.Durability = kind.Undeclared("conf changes how " + store + " persists or evicts keys")
+		case config[setFsync] == "always":
+			g.Durability = kind.Promised(with + " syncs each write before it acknowledges it")
+		case config[setFsync] == "everysec": // it also delays the write to the file while an fsync is slow
+			g.Durability = kind.Promised(with+" may lose the last seconds of writes when it stops", run.AnyExit)
+		default:
+			g.Durability = kind.Promised(with+" may lose writes when it loses power", kind.PowerCuts...)
+		}
+		return g
+	}
+}
+
+// failover allows for one attempt that fails: the next begins after twice failover_timeout.
+func failover(config map[string]string) time.Duration {
+	return kind.Duration(config, setDownAfter) + 2*kind.Duration(config, setFailover)
+}

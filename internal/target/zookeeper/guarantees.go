@@ -1,0 +1,37 @@
+package zookeeper
+
+import (
+	"regexp"
+	"sync"
+	"time"
+
+	"brownout/internal/run"
+	"brownout/internal/target/kind"
+)
+
+var noSync = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`forceSync\s*=\s*no\b`) })
+
+// guarantees follows "Consistency Guarantees" in ZooKeeper Internals.
+func guarantees(config map[string]string, nodes int) run.Guarantees {
+	g := run.Guarantees{Durability: kind.Promised("ZooKeeper promises linearizable, durable writes")}
+	switch {
+	case nodes == 1:
+		g.Consistency = kind.Promised("one ZooKeeper server answers reads from the state that it writes")
+	case config["reads"] == readsLocal:
+		g.Consistency = kind.NotPromised("ZooKeeper promises linearizable writes, " +
+			"but each server answers reads from its own state, which may be stale")
+	default:
+		g.Consistency = kind.NotPromised("ZooKeeper promises linearizable writes but not linearizable reads, " +
+			"also not after sync, which asks no quorum")
+	}
+	if noSync().MatchString(config["zoo_cfg"] + "\n" + config["jvm"]) {
+		g.Durability = kind.Promised("ZooKeeper with forceSync=no may lose writes when a node loses power",
+			kind.PowerCuts...)
+	}
+	return g
+}
+
+// failover is the time for a follower and its leader to give each other up, twice.
+func failover(config map[string]string) time.Duration {
+	return 2 * time.Duration(number(config, "sync_limit")) * kind.Duration(config, "tick_time")
+}
