@@ -14,7 +14,7 @@ func (e *evaluation) diagnosis() {
 		e.unclear(r, "%s", why)
 		return
 	}
-	if e.n.Diagnosis.Answer == "" {
+	if e.n.Diagnosis.Answer == "" || e.n.Diagnosis.Answer == run.NotChecked {
 		e.unclear(run.TooLittle, "no diagnosis was made%s", because(strings.Join(e.n.Diagnosis.Missing, "; ")))
 		return
 	}

@@ -57,6 +57,8 @@ func (e *evaluation) linearizable() {
 			texts = append(texts, fmt.Sprintf("%s of %s", v.Label, v.Key))
 		}
 		e.say(run.Fail, "not linearizable: %s", first(texts, "see consistency"))
+	case c.Verdict == run.NotChecked:
+		e.unclear(run.NothingSeen, "%s", c.Why)
 	case c.Verdict != "ok":
 		e.unclear(run.Undecided, "the checker does not know: %s", or(c.Why, "it gave no answer"))
 	case c.Ops == 0:
@@ -74,6 +76,8 @@ func (e *evaluation) durable() {
 			texts = append(texts, l.Text)
 		}
 		e.say(run.Fail, "%d of %d acknowledged writes are lost: %s", len(d.Lost), d.Acknowledged, first(texts, "see durability"))
+	case d.Verdict == run.NotChecked:
+		e.unclear(run.NothingSeen, "%s", d.Why)
 	case d.Verdict != "ok":
 		e.unclear(run.Undecided, "it is not known: %s", or(d.Why, "the final reads gave no answer"))
 	case d.Acknowledged == 0:

@@ -18,10 +18,12 @@ var digits = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[
 
 // clientErrors says what clients were told most often of operations that were not done, or of
 // which it is not known. Texts that differ only in numbers count as one, which the first stands for.
-func (rec *record) clientErrors() []run.ClientError {
+func (rec *record) clientErrors() []run.ClientError { return commonErrors(rec.ops) }
+
+func commonErrors(ops []history.Op) []run.ClientError {
 	all := map[string]*run.ClientError{}
-	for i := range rec.ops {
-		o := &rec.ops[i]
+	for i := range ops {
+		o := &ops[i]
 		if o.Error == "" || o.Outcome == history.OK {
 			continue
 		}

@@ -51,6 +51,7 @@ type record struct {
 	events   []run.Event
 	bed      testbed
 	residue  []string
+	failed   []run.FailedNode
 	lens     *lens  // through which times are looked at; nil: as they were measured
 	crowd    *crowd // the same for what more clients would have changed
 
@@ -123,7 +124,9 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 		if res.Counts.Writes == 0 {
 			ops = all()
 		}
-		c.Why = nothingObserved(res, ops)
+		if c.Why = nothingObserved(res, ops); c.Why != "" {
+			c.Verdict = run.NotChecked
+		}
 	}
 	return c, ctx.Err()
 }
@@ -176,6 +179,7 @@ func read(fsys fs.FS) (*record, error) {
 	}
 	rec.ops = workload(rec.all)
 	rec.residue = run.Residue(fsys)
+	rec.readFailure(fsys)
 	if err := rec.whole(len(rec.ops)); err != nil {
 		return nil, fmt.Errorf("%s: %w", run.HistoryFile, err)
 	}
@@ -246,6 +250,9 @@ func (rec *record) result(ctx context.Context, c checker.Result, d checker.Durab
 	rec.dropped = rec.lostOps()
 	res.Load, res.Host = rec.load(res.Phases), rec.noise(res.Phases)
 	res.Faults = rec.faults(res.Phases)
+	rec.confirmFailure(res.Faults)
+	rec.markNotBack(res.Faults)
+	res.FailedNodes = rec.failed
 	res.Fixes = rec.fixes(res.Phases)
 	rec.overlap(res.Faults)
 	if c.Verdict == checker.Illegal {
@@ -262,6 +269,7 @@ func (rec *record) result(ctx context.Context, c checker.Result, d checker.Durab
 	res.Stopped = rec.stopped()
 	res.LeaderChanges = len(rec.leaderChanges())
 	res.ClientErrors = rec.clientErrors()
+	rec.markUnchecked(&res, c)
 	j := judgement{rec: rec, res: &res, checked: c}
 	j.decide()
 	return res
@@ -276,6 +284,7 @@ func (rec *record) target() run.Target {
 		out.Config, out.Downstream = m.Config, m.Downstream
 	}
 	out.Program, out.Version = rec.manifest.Target.Program, rec.manifest.Target.Version
+	out.Guarantees = rec.manifest.Target.Guarantees
 	return out
 }
 

@@ -19,7 +19,9 @@ func (j *judgement) numbersOf() expect.Numbers {
 		Quantile: j.rec.quantile, Count: j.rec.count, Completed: j.rec.completed, Length: j.rec.length, LeaderChanges: j.rec.changesIn,
 		Phases: j.res.Phases, Fixes: j.res.Fixes, Consistency: j.res.Consistency, Durability: j.res.Durability, Diagnosis: j.res.Diagnosis,
 	}
-	for _, f := range j.res.Faults {
+	faults := slices.Clone(j.res.Faults)
+	j.rec.markNotBack(faults) // they may have been computed again, as through a lens
+	for _, f := range faults {
 		n.Faults = append(n.Faults, expect.Fault{Fault: f, Fired: j.rec.fired(f.ID)})
 	}
 	return n

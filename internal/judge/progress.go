@@ -34,7 +34,7 @@ const (
 // and should have answered: that is a hang. Shards are looked at one by one, for
 // one may hang while the others go on.
 func (rec *record) progress(faults []run.Fault) run.Progress {
-	worst := run.Progress{Verdict: unknown, Why: "no write was tried"}
+	worst := run.Progress{Verdict: run.NotChecked, Why: "no write was tried"}
 	severity := []string{progressOK, stalled, unknown, hang}
 	any := false
 	for shard, w := range rec.writes() {
@@ -64,7 +64,7 @@ func (rec *record) writes() []shardWrites {
 			continue
 		}
 		w := &out[slots.ShardOf(o.Key, len(out))]
-		if o.Outcome == history.OK && (o.Kind != history.CAS || o.Swapped) {
+		if acknowledged(o) {
 			w.acks = append(w.acks, o.Return)
 		}
 		if o.Error == "" || o.Return > o.Call { // else never sent
@@ -83,7 +83,7 @@ func (rec *record) progressOf(w shardWrites, faults []run.Fault) run.Progress {
 	for _, quiet := range rec.quiet(faults) {
 		p := rec.standstill(w, quiet)
 		silent := p.End - p.Start
-		if silent < int64(hangAfter) || p.Tried < hangTried {
+		if silent < int64(hangAfter) || p.Tried < hangTried || rec.ranFull(w, quiet, p) {
 			continue
 		}
 		stood, starved := rec.stood(span{p.Start, p.End}), rec.starvedWrites(span{p.Start, p.End})
@@ -114,7 +114,7 @@ func (rec *record) progressOf(w shardWrites, faults []run.Fault) run.Progress {
 	}
 	longest = rec.standstill(w, span{w.calls[0], max(rec.end(), w.calls[0])})
 	longest.Verdict = progressOK
-	if longest.End-longest.Start >= int64(hangAfter) && longest.Tried >= hangTried {
+	if longest.End-longest.Start >= int64(hangAfter) && longest.Tried >= hangTried || len(w.acks) == 0 {
 		longest.Verdict = stalled
 		longest.Why = fmt.Sprintf("no write was acknowledged for %s from %s on", quantity.Time(longest.End-longest.Start), quantity.At(longest.Start))
 	}

@@ -20,6 +20,8 @@ type testbed struct {
 	final    *run.FinalReadsData
 	leaders  []leader   // in the order of time
 	ended    *run.Event // the first part of the testbed, or node, that ended unasked
+
+	failure *run.FailureData // the store did not start or recover
 }
 
 // A leader is who led a shard from some time on, "" for nobody.
@@ -77,7 +79,11 @@ func testbedOf(events []run.Event) (t testbed, err error) {
 				t.leaders = append(t.leaders, leader{e.T, e.Node, or0(d.Shard), d.Term})
 			}
 		case run.TestbedFailed:
-			t.ended = cmp.Or(t.ended, &e)
+			if e.Kind != run.Unsettled {
+				t.ended = cmp.Or(t.ended, &e)
+			}
+		case run.StoreFailed:
+			t.failure, err = unpack[run.FailureData](e)
 		case run.NodeExited:
 			var d *run.ExitData
 			if d, err = unpack[run.ExitData](e); err == nil && !d.Expected {

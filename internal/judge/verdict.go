@@ -20,7 +20,8 @@ import (
 //
 //  1. violation: the history is not linearizable, an acknowledged write is lost,
 //     or replicas differ.
-//  2. fail: the target hung with no fault in force, or an expectation was missed. If the testbed itself was starved, the
+//  2. fail: the store hung with no fault active, crashed, did not start or did not
+//     recover, or an expectation was missed. If the testbed itself was starved, the
 //     host too noisy, a part of it failed, or the run was cut short, a missed
 //     expectation about times or counts proves nothing: it is inconclusive.
 //  3. inconclusive: something that the run should have shown is not known. A
@@ -43,6 +44,8 @@ type finding struct {
 func (j *judgement) decide() {
 	res := j.res
 	broken, late := j.broken(), j.rec.unfit(res)
+	failed, excused := j.storeFailed(broken)
+	broken = cmp.Or(excused, broken)
 	j.expectations(cmp.Or(broken, late))
 	if !j.timed {
 		late = finding{}
@@ -59,6 +62,7 @@ func (j *judgement) decide() {
 		note(run.Fail, finding{run.Hang, res.Progress.Why})
 	}
 	note(run.Fail, j.crashed())
+	note(run.Fail, failed)
 	note(run.Fail, j.missed(run.Fail))
 	note(run.Inconclusive, doubt)
 	note(run.Inconclusive, j.stoodStill())
@@ -74,6 +78,16 @@ func (j *judgement) decide() {
 	note(run.Inconclusive, j.missed(run.Inconclusive))
 	if found.why == "" {
 		found = finding{run.Held, j.passed()}
+	}
+	// What a graver reason hides still belongs in the first lines.
+	if also := cmp.Or(j.crashed(), failed); also.why != "" && also != found {
+		res.Warnings = append(res.Warnings, oneLine(also.why))
+	}
+	if refused := j.rec.refusedWrites(); refused != "" {
+		res.Warnings = append(res.Warnings, oneLine(refused))
+	}
+	if verdict == run.Violation {
+		res.Guarantee = j.breach()
 	}
 	found = withPowerModel(verdict, found, res.Faults)
 	res.Verdict, res.ExitCode, res.Reason, res.Why = verdict, verdict.ExitCode(), found.kind, oneLine(found.why)

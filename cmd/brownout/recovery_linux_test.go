@@ -1,0 +1,66 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"brownout/internal/needs"
+	"brownout/internal/run"
+)
+
+// givesUp is a node that stops being ready for good at its first failed write, and goes on running.
+const givesUp = `echo "ERROR survived at the start" >&2
+(
+	while echo line >> "$BROWNOUT_DATA/log"; do sleep 0.05; done 2>/dev/null
+	echo "ERROR peer n2: connection refused" >&2
+	echo "ERROR storage disabled" >&2
+	touch /tmp/disabled
+) &
+exec redis-server --save "" --protected-mode no
+`
+
+const givesUpScenario = `version: 1
+name: gives-up
+target:
+  kind: exec
+  nodes: 1
+  command: /bin/sh ./node.sh
+  port: 6379
+  client: redis
+  ready: {command: /bin/sh ./ready.sh}
+workload: {mix: {get: 50%, put: 50%}, load: {rate: 50/s, clients: 2}}
+timeline:
+  warmup: 200ms
+  baseline: 500ms
+  faults:
+    - {at: 0s, for: 1s, disk.full: {on: n1}}
+  recovery: 500ms
+`
+
+func TestAStoreThatGivesUpHasFailed(t *testing.T) {
+	needs.Host(t, needs.Root, needs.File("/dev/fuse"), needs.Program("redis-server"))
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"node.sh": givesUp, "ready.sh": "test ! -e /tmp/disabled\n", "scenario.yaml": givesUpScenario,
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stdout, stderr, code := brownoutIn(t, dir, "run", "scenario.yaml", "-o", "json")
+	var res run.Result
+	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
+		t.Fatalf("%v\n%s", err, stderr)
+	}
+	starved := res.Reason == run.HostBusy || res.Reason == run.TestbedLate
+	if !starved && (code != 1 || res.Reason != run.NotRecovered) ||
+		!strings.Contains(res.Why, "n1 is not ready") || !strings.Contains(res.Why, "ERROR storage disabled") {
+		t.Fatalf("exit %d, %s: %s\n%s", code, res.Reason, res.Why, stderr)
+	}
+	if f := res.Faults[0]; !f.NotBack || f.Recovery != -1 {
+		t.Errorf("fault %+v", f)
+	}
+}

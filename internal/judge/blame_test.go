@@ -1,0 +1,303 @@
+package judge
+
+import (
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// gaveUp adds a follower that is not ready 15 s after the load.
+func gaveUp(st *story, change func(*run.FailureData)) {
+	d := run.FailureData{
+		Still: run.Still{Start: 12 * s, End: 27 * s}, Stage: run.AtReady, CPUWait: new(0.01),
+		Nodes: []run.FailedNode{{
+			Node: "n1", State: "is not ready", FirstError: "ERROR disk",
+			Log: "nodes/n1/stderr.log",
+		}},
+	}
+	if change != nil {
+		change(&d)
+	}
+	st.add(run.Event{T: d.End, Type: run.StoreFailed, Node: "n1", Data: run.Pack(d)})
+}
+
+// refuseWrites has the store refuse the writes that are due in [from, to), and keeps the history linearizable.
+func refuseWrites(st *story, from, to int64) {
+	state := map[string]*string{}
+	for i := range st.ops {
+		switch o := &st.ops[i]; {
+		case o.Kind == history.Get:
+			o.Result = state[o.Key]
+		case o.Due >= from && o.Due < to:
+			o.Outcome, o.Error = history.Fail, "space exceeded"
+		default:
+			state[o.Key] = o.Value
+		}
+	}
+	st.plan.Expect = st.plan.Expect[:2]
+}
+
+func TestWhoseFailure(t *testing.T) {
+	type data = run.FailureData
+	killed := func(st *story) { // the heal waited for the node in vain
+		st.plan.Faults[0].Kind, st.plan.Expect = "process.kill", nil
+		st.without(run.FaultHealed)
+		st.without(run.FaultVerified)
+	}
+	restarted := func(st *story) { killed(st); st.add(run.Event{T: 8 * s, Type: run.NodeStarted, Node: "n2"}) }
+	event := func(e run.Event) func(*story) { return func(st *story) { st.add(e) } }
+	exit := func(d run.ExitData) func(*story) {
+		return event(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n1", Text: "ended: boom", Data: run.Pack(d)})
+	}
+	for _, tt := range []struct {
+		name   string
+		spoil  func(*story)
+		change func(*data)
+		exit   int
+		reason run.Reason
+		why    string
+	}{
+		{
+			"a node gave up", nil, nil, 1, run.NotRecovered,
+			"within 19s after f1 disk.delay was healed: n1 is not ready; " +
+				"first error in nodes/n1/stderr.log: ERROR disk",
+		},
+		{"a restarted node is never ready", restarted, nil, 1, run.NotRecovered, "f1 process.kill"},
+		{"the node was never started again", killed, nil, 4, run.FaultNotHealed, "but fault f1"},
+		{
+			"the fault is still there", func(st *story) { st.event(run.FaultVerified).Healed = run.HealedNo }, nil, 4,
+			run.FaultNotHealed, "",
+		},
+		{"a later fault found no leader", func(st *story) {
+			st.plan.Faults = append(st.plan.Faults, plan.Fault{ID: "f2", Kind: "net.delay"})
+		}, nil, 1, run.NotRecovered, "after f1"},
+		{
+			"a violation outranks it", func(st *story) { st.ops[420].Result = st.ops[400].Value }, nil, 3,
+			run.NotLinearizable, "",
+		},
+		{"a node crashed", exit(run.ExitData{Code: 2}), nil, 1, run.NodeEnded, "boom"},
+		{"something else killed a node", exit(run.ExitData{Signal: "SIGKILL"}), nil, 4, run.NodeEnded, ""},
+		{
+			"the testbed failed, too", event(run.Event{T: 28 * s, Type: run.TestbedFailed, Text: "a box hangs"}), nil,
+			4, run.TestbedBroken, "",
+		},
+		{"interrupted", event(run.Event{T: 28 * s, Type: run.Interrupted}), nil, 4, run.WasInterrupted, ""},
+		{
+			"others starved the nodes", nil, func(d *data) { d.CPUWait, d.ForeignCPU = new(0.9), 0.9 }, 4,
+			run.HostBusy, "n1 is not ready",
+		},
+		{"the nodes starved each other", nil, func(d *data) { d.CPUWait = new(0.9) }, 4, run.TestbedLate, ""},
+		{
+			"others were busy, and the nodes did not wait", nil, func(d *data) { d.ForeignCPU = 0.95 }, 1,
+			run.NotRecovered, "",
+		},
+		{"steal", nil, func(d *data) { d.StolenCPU = 0.6 }, 4, run.HostBusy, "hypervisor"},
+		{"a stalled disk", nil, func(d *data) { d.DiskStalled = 0.8 }, 4, run.HostBusy, "disk stalled"},
+		{"a debugger", nil, func(d *data) { d.Stopped = 1 }, 4, run.NodesStood, ""},
+		{"a replica stays behind", nil, func(d *data) { d.Stage = run.AtCatchUp }, 1, run.NotRecovered, ""},
+		{
+			"a replica is slow", nil, func(d *data) { d.Stage, d.Advancing = run.AtCatchUp, true }, 4, run.TooLittle,
+			"catching up",
+		},
+		{"no read is answered", nil, func(d *data) { d.Stage = run.AtReads }, 1, run.NotRecovered, ""},
+		{
+			"no write since the fault", func(st *story) { refuseWrites(st, 7500*ms, 12*s) },
+			func(d *data) { d.Stage = run.AtWrites }, 1, run.NotRecovered, "",
+		},
+		{
+			"it recovered, then ran out of space", func(st *story) { refuseWrites(st, 10*s, 12*s) },
+			func(d *data) { d.Stage = run.AtWrites }, 0, run.Held, "",
+		},
+		{"never ready", nil, func(d *data) { d.Stage = run.AtStart }, 1, run.NeverReady, "did not start: n1"},
+		{
+			"never ready on a busy host", nil,
+			func(d *data) { d.Stage, d.CPUWait, d.ForeignCPU = run.AtStart, nil, 0.9 }, 4, run.HostBusy, "",
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			st := healthy()
+			if tt.spoil != nil {
+				tt.spoil(st)
+			}
+			gaveUp(st, tt.change)
+			res := judged(t, st.files(t))
+			if res.ExitCode != tt.exit || res.Reason != tt.reason || !strings.Contains(res.Why, tt.why) {
+				t.Errorf("exit %d, %s: %s\nwant %d, %s: %s", res.ExitCode, res.Reason, res.Why, tt.exit, tt.reason,
+					tt.why)
+			}
+			if f := res.Faults[0]; tt.exit != 0 && (!f.NotBack || f.Recovery != -1 || res.FailedNodes[0].Node != "n1") {
+				t.Errorf("fault %+v, failed nodes %+v", f, res.FailedNodes)
+			}
+			if tt.exit == 0 && (res.Faults[0].NotBack || res.FailedNodes != nil) {
+				t.Errorf("a pass with fault %+v, failed nodes %+v", res.Faults[0], res.FailedNodes)
+			}
+			if tt.exit == 3 && !strings.Contains(strings.Join(res.Warnings, ""), "did not recover") {
+				t.Errorf("warnings %q", res.Warnings)
+			}
+		})
+	}
+}
+
+func TestAnOlderRunThatDidNotSettle(t *testing.T) {
+	for text, node := range map[string]string{
+		"n3 is not ready: it says that it is not: not within 15s; the end of its log:\nn1 5": "n3",
+		"applied indexes still differ after 15s: n1 580, n2 580, n3 12":                      "n3",
+		"applied indexes still differ after 15s: n1 580, n2 580, n3 does not answer":         "n3",
+	} {
+		st := healthy()
+		text = "the nodes did not settle after the run: " + text
+		st.add(run.Event{T: 27 * s, Type: run.TestbedFailed, Kind: run.Unsettled, Text: text})
+		files := st.files(t)
+		files["nodes/n3/stderr.log"] = &fstest.MapFile{Data: []byte("[ERR] dial tcp: i/o timeout\n[ERR] disabled\n")}
+		res := judged(t, files)
+		if res.Reason != run.NotRecovered || res.FailedNodes[0].Node != node ||
+			!strings.HasSuffix(res.Why, "[ERR] disabled") {
+			t.Errorf("%s: %s: %s", text, res.Reason, res.Why)
+		}
+	}
+}
+
+func TestNothingCheckedIsNotOK(t *testing.T) {
+	st := healthy()
+	st.ops = nil
+	st.events = []run.Event{
+		{
+			T: -s, Type: run.NodeExited, Node: "n1", Text: "exit code 1: ERROR one\nmore",
+			Data: run.Pack(run.ExitData{Code: 1}),
+		},
+		{Type: run.RunEnded, Text: "start cluster: n1 ended before it was ready"},
+	}
+	files := st.files(t)
+	files["nodes/n1/stdout.log"] = &fstest.MapFile{Data: []byte("ERROR one\ntwo\n")}
+	res := judged(t, files)
+	for part, got := range map[string]string{
+		"consistency": res.Consistency.Verdict, "durability": res.Durability.Verdict, "replicas": res.Replicas.Verdict,
+		"progress": res.Progress.Verdict, "load": res.Load.Verdict, "diagnosis": string(res.Diagnosis.Answer),
+	} {
+		if got != run.NotChecked {
+			t.Errorf("%s is %q", part, got)
+		}
+	}
+	for _, e := range res.Expectations {
+		if e.Verdict != run.Inconclusive {
+			t.Errorf("%s: %s", e.Text, e.Verdict)
+		}
+	}
+	n := res.FailedNodes[0]
+	if res.ExitCode != 1 || res.Host.Noise != unknown || n.FirstError != "ERROR one" || len(n.LogTail) != 2 {
+		t.Errorf("exit %d, host %s, node %+v", res.ExitCode, res.Host.Noise, n)
+	}
+
+	st = healthy()
+	refuseWrites(st, 0, 12*s)
+	res = judged(t, st.files(t))
+	if res.Consistency.Verdict != run.NotChecked || res.Durability.Verdict != run.NotChecked ||
+		res.Progress.Verdict == "ok" {
+		t.Errorf("without a write: %s, %s, %s", res.Consistency.Verdict, res.Durability.Verdict, res.Progress.Verdict)
+	}
+}
+
+func TestAPassWarnsOfRefusedWrites(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		from, to int64
+		want     string
+	}{
+		{"none", 0, 0, ""},
+		{"a short outage", 5 * s, 8 * s, ""},
+		{"an outage shortly before the end", 8 * s, 11 * s, ""},
+		{"the last few", 11900 * ms, 12 * s, ""},
+		{
+			"from some time on", 9 * s, 12 * s,
+			"the store refused 100 of the 100 writes (100 %) from 9.02s to the end of the load: space exceeded",
+		},
+		{
+			"most of the run", 1500 * ms, 9 * s,
+			"the store refused 250 of the 400 writes (62 %) of the run: space exceeded",
+		},
+	} {
+		st := healthy()
+		refuseWrites(st, tt.from, tt.to)
+		if res := judged(t, st.files(t)); res.Verdict != run.Pass || strings.Join(res.Warnings, "\n") != tt.want {
+			t.Errorf("%s: %s, warnings %q, want %q", tt.name, res.Verdict, res.Warnings, tt.want)
+		}
+	}
+}
+
+func TestAViolationSaysWhetherItWasPromised(t *testing.T) {
+	yes, no := run.Claim{Promised: run.PromisedYes}, run.Claim{Promised: run.PromisedNo}
+	open := run.Claim{Promised: run.Undeclared}
+	except := func(what string) run.Claim { return run.Claim{Promised: run.PromisedYes, Except: []string{what}} }
+	stale := func(st *story) { st.ops[420].Result = st.ops[400].Value }
+	lost := func(st *story) { st.ops[604].Result = st.ops[4].Value }
+	phantom := func(st *story) { st.ops[420].Result = new("never written") }
+	after := func(spoil func(*story), e run.Event) func(*story) { return func(st *story) { spoil(st); st.add(e) } }
+	fault := func(at int64, kind, data string) run.Event {
+		return run.Event{T: at, Type: run.FaultFired, Fault: "f2", Kind: kind, Requested: map[string]any{"data": data}}
+	}
+	exit := run.Event{T: 6 * s, Type: run.NodeExited, Node: "n1", Data: run.Pack(run.ExitData{Expected: true})}
+	const broken, notPromised = run.GuaranteeBroken, run.GuaranteeNotPromised
+	for _, tt := range []struct {
+		name          string
+		spoil         func(*story)
+		reads, writes run.Claim
+		want          string
+	}{
+		{"a stale read", stale, yes, yes, broken},
+		{"a stale read that is documented", stale, no, yes, notPromised},
+		{"a loss where only reads may be stale", lost, no, yes, broken},
+		{"a stale read beside a loss", func(st *story) { stale(st); lost(st) }, no, yes, broken},
+		{
+			"a loss that may be a stale final read", func(st *story) { lost(st); gaveUp(st, nil) }, no, yes,
+			run.GuaranteeUnknown,
+		},
+		{"a loss that is documented", lost, no, no, notPromised},
+		{"a loss after a power cut", after(lost, fault(6*s, "power.loss", "")), no, except("power.loss"), notPromised},
+		{"a loss without one", lost, no, except("power.loss"), broken},
+		{"a stale read that a loss explains", after(stale, exit), yes, except(run.AnyExit), notPromised},
+		{
+			"a stale read after a clock fault", after(stale, fault(6*s, "clock.skew", "")), except("clock"), yes,
+			notPromised,
+		},
+		{"a stale read before it", after(stale, fault(11*s, "clock.skew", "")), except("clock"), yes, broken},
+		{"a loss after data were removed", after(lost, fault(6*s, "process.restart", "lost")), yes, yes, notPromised},
+		{"a value that no client wrote", phantom, no, no, broken},
+		{"a program that declares nothing", stale, open, open, run.GuaranteeUndeclared},
+	} {
+		st := healthy()
+		st.manifest.Target.Guarantees = &run.Guarantees{Consistency: tt.reads, Durability: tt.writes}
+		tt.spoil(st)
+		if res := judged(t,
+			st.files(t)); res.ExitCode != 3 || res.Guarantee == nil || res.Guarantee.Verdict != tt.want {
+			t.Errorf("%s: exit %d, %+v, want %s (%s)", tt.name, res.ExitCode, res.Guarantee, tt.want, res.Why)
+		}
+	}
+}
+
+func TestAFullStoreDoesNotHang(t *testing.T) {
+	for _, tt := range []struct {
+		name, says string
+		from       int64
+		want       run.Reason
+	}{
+		{"the load filled it", "OOM command not allowed", 4 * s, run.Held},
+		{"it stays full after the fault", "OOM command not allowed", 2500 * ms, run.Hang},
+		{"it refuses for another reason", "no leader", 4 * s, run.Hang},
+	} {
+		st := healthy()
+		st.event(run.FaultFired).T, st.event(run.FaultHealed).T = 2*s, 3*s
+		refuseWrites(st, tt.from, 12*s)
+		for i := range st.ops {
+			if st.ops[i].Error != "" {
+				st.ops[i].Error = tt.says
+			}
+		}
+		if res := judged(t, st.files(t)); res.Reason != tt.want || !strings.Contains(res.Warnings[0], tt.says) {
+			t.Errorf("%s: %s: %s, warnings %q", tt.name, res.Reason, res.Why, res.Warnings)
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"brownout/checker"
+	"brownout/internal/run"
+)
+
+// breach compares a violation with what the store documents; nil if the run did not record that. Of several
+// anomalies, one that breaks a guarantee decides.
+func (j *judgement) breach() *run.Breach {
+	g := j.rec.manifest.Target.Guarantees
+	if g == nil {
+		return nil
+	}
+	var all []run.Breach
+	for _, v := range j.res.Consistency.Violations {
+		switch v.Label {
+		case "stale read", "non-monotonic read", "cas refused a match", "not linearizable":
+			all = append(all, j.ofReads(g, v.At))
+		case "phantom value", "read from the future":
+			all = append(all, j.ofInvented(g, v.At))
+		case "lost acknowledged write", "lost append", "resurrected value":
+			all = append(all, j.ofMissing(g, v))
+		default:
+			all = append(all, j.against(g.Durability, v.At))
+		}
+	}
+	if len(all) == 0 && j.res.Consistency.Verdict == string(checker.Illegal) {
+		all = append(all, j.ofReads(g, math.MaxInt64))
+	}
+	if len(j.res.Durability.Lost) > 0 {
+		all = append(all, j.ofMissing(g, run.Conflict{At: math.MaxInt64, Key: j.res.Durability.Lost[0].Key}))
+	}
+	if j.res.Replicas.Verdict == diverged {
+		all = append(all, j.against(g.Durability, math.MaxInt64))
+	}
+	order := []string{run.GuaranteeBroken, run.GuaranteeUndeclared, run.GuaranteeUnknown, run.GuaranteeNotPromised}
+	return new(slices.MinFunc(all, func(a, b run.Breach) int {
+		return slices.Index(order, a.Verdict) - slices.Index(order, b.Verdict)
+	}))
+}
+
+// ofReads judges an anomaly that a stale read explains. A lost write explains it too, so it breaks a guarantee only
+// if the store promises both.
+func (j *judgement) ofReads(g *run.Guarantees, at int64) run.Breach {
+	reads, writes := j.against(g.Consistency, at), j.against(g.Durability, at)
+	if reads.Verdict != run.GuaranteeNotPromised && writes.Verdict == run.GuaranteeNotPromised {
+		return writes
+	}
+	if reads.Verdict == run.GuaranteeBroken && writes.Verdict != run.GuaranteeBroken {
+		return writes
+	}
+	return reads
+}
+
+// ofMissing judges a write that later reads did not find. Where reads may be stale, only the final reads of nodes
+// that had caught up prove that it is lost.
+func (j *judgement) ofMissing(g *run.Guarantees, v run.Conflict) run.Breach {
+	writes := j.against(g.Durability, v.At)
+	if writes.Verdict != run.GuaranteeBroken || j.against(g.Consistency, v.At).Verdict == run.GuaranteeBroken {
+		return writes
+	}
+	final := slices.ContainsFunc(j.res.Durability.Lost, func(l run.LostWrite) bool { return l.Key == v.Key })
+	switch {
+	case !final:
+		return j.against(g.Consistency, v.At)
+	case j.rec.bed.failure != nil && j.rec.bed.failure.Stage != run.AtWrites:
+		return run.Breach{Verdict: run.GuaranteeUnknown, Text: "this may break a guarantee: " + g.Durability.Text +
+			", but the nodes had not caught up, so the final reads may be stale"}
+	}
+	return writes
+}
+
+// ofInvented judges a value that no client had written, which no weaker guarantee allows.
+func (j *judgement) ofInvented(g *run.Guarantees, at int64) run.Breach {
+	if g.Consistency.Promised == run.Undeclared && g.Durability.Promised == run.Undeclared {
+		return j.against(g.Consistency, at)
+	}
+	return j.against(run.Claim{Promised: run.PromisedYes, Text: "a read returns only values that were written"}, at)
+}
+
+// against says whether an anomaly at some time breaks a claim.
+func (j *judgement) against(c run.Claim, at int64) run.Breach {
+	switch c.Promised {
+	case run.PromisedNo:
+		return run.Breach{Verdict: run.GuaranteeNotPromised, Text: "not promised by the store: " + c.Text}
+	case run.PromisedYes:
+		if by := j.rec.voided(c, at); by != "" {
+			return run.Breach{Verdict: run.GuaranteeNotPromised, Text: "not promised by the store after " + by}
+		}
+		return run.Breach{Verdict: run.GuaranteeBroken, Text: "the store broke its guarantee: " + c.Text}
+	}
+	return run.Breach{Verdict: run.GuaranteeUndeclared, Text: "no guarantee declared: " + c.Text}
+}
+
+// voided names the first event up to some time that a claim does not cover, and why; "" if there is none.
+func (rec *record) voided(c run.Claim, at int64) string {
+	for _, e := range sortedEvents(rec.events) {
+		name := cmp.Or(e.Fix, e.Fault) + " " + e.Kind
+		switch data := e.Requested["data"]; {
+		case e.T-slack > at:
+			return ""
+		case e.Type == run.NodeExited && slices.Contains(c.Except, run.AnyExit):
+			return fmt.Sprintf("the exit of %s: %s", e.Node, c.Text)
+		case e.Type != run.FaultFired && e.Type != run.FixApplied:
+		case matches(e.Kind, c.Except...):
+			return name + ": " + c.Text
+		case e.Kind == "disk.corrupt", e.Kind == "process.restart" && (data == "lost" || data == "older"):
+			return name + ": its guarantees assume that a disk returns what was synced to it"
+		case e.Type == run.FixApplied && e.Kind == "node.restart" && e.Requested["reads"] != nil:
+			return name + ": the guarantees are those of the settings before it"
+		}
+	}
+	return ""
+}
