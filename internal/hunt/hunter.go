@@ -171,7 +171,7 @@ func (h *Hunter) take(ctx context.Context, s Session, r Round, o played) error {
 	case o.Stuck, o.Broken == Liveness && !survivable:
 		return h.stuck(s, Stuck{Run: r.Dir, Why: o.Why, Survivable: survivable}, r.Seed)
 	}
-	return h.caught(ctx, s, Finding{Promise: o.Broken, Kind: o.Kind, Why: o.Why, Run: r.Dir})
+	return h.caught(ctx, s, Finding{Promise: o.Broken, Kind: o.Kind, Why: o.Why, Run: r.Dir, Guarantee: o.Guarantee})
 }
 
 // stuck writes the last plan of a store that did not come back as a scenario.

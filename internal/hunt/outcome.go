@@ -31,6 +31,8 @@ type Outcome struct {
 	Why    string
 	At     int64 // the time of the run at which it was seen
 
+	Guarantee run.Breach // what the store documents about a broken Safety
+
 	CalledOff string // why no more plans were played in a run that kept its promises
 }
 
@@ -47,6 +49,9 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 		res = withoutHang(res, events)
 	}
 	o := Outcome{Kind: strings.ReplaceAll(string(res.Reason), "_", " "), Why: res.Why, At: atEnd}
+	if res.Guarantee != nil {
+		o.Guarantee = *res.Guarantee
+	}
 	when := func(is func(run.Event) bool) int64 {
 		if i := slices.IndexFunc(events, is); i >= 0 {
 			return events[i].T
@@ -58,7 +63,8 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	// the judge if a node was not ready meanwhile, or a fault was not seen to be gone.
 	longestStall := 2*longest + c.quiet()
 	safe := res.Consistency.Verdict == "ok" && res.Durability.Verdict == "ok"
-	unsettled := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.TestbedFailed && e.Kind == run.Unsettled })
+	// The judge saw a store that did not recover, but the host or a fault that is still active may be why.
+	excused := res.Verdict == run.Inconclusive && slices.ContainsFunc(events, storeFailed)
 	switch v := res.Consistency.Violations; {
 	case res.Verdict == run.Violation && len(v) > 0:
 		if o.Broken, o.Kind = Safety, v[0].Label; v[0].At > 0 {
@@ -77,11 +83,12 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 		o.Broken, o.At = Liveness, res.Progress.Start
 	case res.Verdict == run.Fail && res.Reason == run.NodeEnded:
 		o.Broken, o.At = Uptime, when(endedUnasked)
+	case excused, res.Reason == run.NeverReady:
 	case wentDown >= 0:
 		gone := events[wentDown]
 		o.Stuck, o.At, o.Why = true, gone.T, fmt.Sprintf("%s went down at %s and was never ready again", gone.Node, quantity.At(gone.T))
-	case unsettled >= 0:
-		o.Broken, o.Kind, o.Why = Liveness, "node stays behind", firstLine(events[unsettled])
+	case res.Reason == run.NotRecovered:
+		o.Broken, o.Kind = Liveness, "node stays behind"
 	case res.Progress.Verdict == "stalled" && silence > longestStall:
 		o.Stuck, o.At, o.Why = true, res.Progress.Start, res.Progress.Why
 	case res.Reason == run.TestbedBroken, res.Reason == run.NothingSeen: // a history that was lost has no conflicts either
@@ -116,8 +123,14 @@ func withoutHang(res run.Result, events []run.Event) run.Result {
 			return res
 		}
 	}
+	// The judge moves a failure to recover that another reason hides to the front of the warnings.
+	if len(res.Warnings) > 0 && strings.HasPrefix(res.Warnings[0], "the store did not recover") {
+		res.Verdict, res.Reason, res.Why = run.Fail, run.NotRecovered, res.Warnings[0]
+	}
 	return res
 }
+
+func storeFailed(e run.Event) bool { return e.Type == run.StoreFailed }
 
 // firstLine returns the text of an event without the log that it quotes.
 func firstLine(e run.Event) string {

@@ -1,6 +1,7 @@
 package hunt
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -22,7 +23,9 @@ func TestOutcome(t *testing.T) {
 	pressure := run.Event{T: 2 * second, Type: run.FaultFired, Kind: "memory.pressure", Nodes: []string{"n2"}}
 	elsewhere, longAgo := pressure, pressure
 	elsewhere.Nodes, longAgo.T = []string{"n1"}, -20*second
-	killed, unsettled := exit(3*second, false), run.Event{Type: run.TestbedFailed, Kind: run.Unsettled}
+	killed, unsettled := exit(3*second, false), run.Event{Type: run.StoreFailed}
+	behind := sound
+	behind.Verdict, behind.Reason = run.Fail, run.NotRecovered
 	killed.Text = "killed by SIGKILL " + run.OutOfMemory
 	for _, tt := range []struct {
 		name   string
@@ -50,7 +53,9 @@ func TestOutcome(t *testing.T) {
 		{"the same, with pressure on another node", sound, []run.Event{elsewhere, killed, end}, Outcome{Stuck: true, At: 3 * second}},
 		{"the same, with pressure in an earlier plan", sound, []run.Event{longAgo, killed, end}, Outcome{Stuck: true, At: 3 * second}},
 		{"nodes that came back late", sound, []run.Event{{T: 4, Type: run.NodesNotBack}, end}, Outcome{Kept: true, At: 4, CalledOff: "the nodes were not back after 5s; if that is usual for this store, give it more with --recover"}},
-		{"a node that never caught up", sound, []run.Event{{T: 4, Type: run.NodesNotBack}, {Type: run.TestbedFailed, Kind: run.Unsettled}, end}, Outcome{Broken: Liveness, At: 4}},
+		{"a node that never caught up", behind, []run.Event{{T: 4, Type: run.NodesNotBack}, unsettled, end}, Outcome{Broken: Liveness, At: 4}},
+		{"the same, excused by the judge", sound, []run.Event{unsettled, end}, Outcome{At: atEnd}},
+		{"a store that never started", run.Result{Verdict: run.Fail, Reason: run.NeverReady}, nil, Outcome{At: atEnd}},
 	} {
 		got := Case{}.OutcomeOf(tt.res, tt.events)
 		if got.Kind, got.Why = "", ""; got != tt.want {
@@ -72,10 +77,13 @@ func TestTimeToRecover(t *testing.T) {
 		{"a long hang", 15 * second, nil, Outcome{Broken: Liveness}},
 		{"a short hang and a crash", 8 * second, []run.Event{exit(9*second, false)}, Outcome{Broken: Uptime, At: 9 * second}},
 		{"a short hang and a broken testbed", 8 * second, []run.Event{{Type: run.TestbedFailed}}, Outcome{At: atEnd}},
-		{"a short hang and a node that stays behind", 8 * second, []run.Event{{Type: run.TestbedFailed, Kind: run.Unsettled}}, Outcome{Broken: Liveness, At: atEnd}},
+		{"a short hang and a node that stays behind", 8 * second, []run.Event{{Type: run.StoreFailed}}, Outcome{Broken: Liveness, At: atEnd}},
 	} {
 		res := sound
 		res.Verdict, res.Reason, res.Progress = run.Fail, run.Hang, run.Progress{Verdict: "hang", End: tt.silence}
+		if slices.ContainsFunc(tt.events, storeFailed) {
+			res.Warnings = []string{"the store did not recover within 15s after f1 process.kill was healed"}
+		}
 		got := c.OutcomeOf(res, tt.events)
 		if got.Kind, got.Why = "", ""; got != tt.want {
 			t.Errorf("%s: %+v, want %+v", tt.name, got, tt.want)

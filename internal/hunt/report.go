@@ -49,7 +49,8 @@ type Finding struct {
 	Shrunk  string  `json:"shrunk"` // how that went
 	Curve   []Step  `json:"curve,omitempty"`
 
-	Model *ModelCheck `json:"names,omitempty"` // if the plan has a power loss with the strict model
+	Guarantee run.Breach  `json:"guarantee,omitzero"` // whether the store documents what was violated
+	Model     *ModelCheck `json:"names,omitempty"`    // if the plan has a power loss with the strict model
 }
 
 func (f *Finding) needsStrict() bool { return f.Model != nil && f.Model.Needs == "synced" }
@@ -151,6 +152,9 @@ func (r Report) WriteText(w io.Writer) {
 	}
 	for i, f := range r.Found {
 		line(fmt.Sprint("Found ", i+1), "%s", f.Why)
+		if f.Guarantee.Text != "" {
+			line("Guarantee", "%s", f.Guarantee.Text)
+		}
 		line("", "after %s and %d plans, in %s", seconds(f.After), f.Plans, f.Run)
 		if f.Shrunk != "" {
 			line("", "%s", f.Shrunk)
