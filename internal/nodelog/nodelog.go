@@ -134,10 +134,18 @@ func (l Log) lines(from, to Mark) (out []line) {
 			b, _ = io.ReadAll(io.NewSectionReader(at, from[i], min(max(to[i]-from[i], 0), maxRead)))
 		}
 		f.Close()
+		head := -1 // the last line that is no frame
 		for text := range strings.Lines(string(b)) {
-			if text = strings.TrimRight(text, " \t\r\n"); text != "" {
-				out = append(out, line{file: name, text: text})
+			if text = strings.TrimRight(text, " \t\r\n"); text == "" {
+				continue
 			}
+			if head >= 0 && exception().MatchString(text) {
+				out[head].thrown = text
+			}
+			if !isFrame(text) {
+				head = len(out)
+			}
+			out = append(out, line{file: name, text: text})
 		}
 	}
 	return out
@@ -146,7 +154,7 @@ func (l Log) lines(from, to Mark) (out []line) {
 // gravest returns the first of the lines with the highest rank. Ranks above top count as top.
 func gravest(lines []line, top rank) (best line) {
 	for _, l := range lines {
-		if l.rank = min(rankOf(l.text), top); l.rank > best.rank {
+		if l.rank = min(rankOf(l.whole()), top); l.rank > best.rank {
 			best = l
 		}
 		if best.rank == top {

@@ -42,6 +42,14 @@ func TestExitReason(t *testing.T) {
 			"", false, "PANIC:  no checkpoint",
 		},
 		{"a peer that is away is all it says", "error: connection refused\n", "", true, "error: connection refused"},
+		{
+			"Python", "Traceback (most recent call last):\n  File \"a.py\"\n    f()\nKeyError: 7\n", "", true,
+			"Traceback (most recent call last): KeyError: 7",
+		},
+		{
+			"Java", "", "ERROR Unable to load\njava.io.IOException: No snapshot\n\tat a.B\n", true,
+			"ERROR Unable to load: java.io.IOException: No snapshot",
+		},
 		{"not a word", "", "", true, ""},
 	} {
 		if got := logOf(tt.stderr, tt.stdout).ExitReason(Mark{}, tt.gaveUp); got != tt.want {
@@ -85,6 +93,7 @@ java.net.ConnectException: Connection refused
 		{
 			"PostgreSQL",
 			`2026-01-02 03:04:05.000 UTC [9] FATAL:  the database system is starting up
+2026-01-02 03:04:05.000 UTC [7] LOG:  database system is ready to accept read-only connections
 2026-01-02 03:04:05.001 UTC [8] LOG:  invalid record length at 0/3000060: wanted 24, got 0
 2026-01-02 03:04:05.002 UTC [9] FATAL:  could not connect to the primary server: Connection refused`,
 			`2026-01-02 03:04:06.000 UTC [9] FATAL:  highest timeline 1 of the primary is behind recovery timeline 2`,

@@ -11,6 +11,7 @@ import (
 // A line is one line of a log.
 type line struct {
 	file, text string
+	thrown     string // the exception that the following lines report for it
 	rank       rank
 }
 
@@ -52,7 +53,7 @@ var (
 		`|read-only file system|permission denied|too many open files|out of (memory|resources)|cannot allocate` +
 		`|already in use|corrupt|checksum|\bcrc\b|bad file format`)
 	errorWords = pattern(`(?i)\b(errors?|cannot|can't|could not|unable|failed|failure|denied|invalid|unknown|fatal` +
-		`|not found|no such|not a tty|in use|read-only|stalled)\b|\w(Exception|Error)\b`)
+		`|not found|no such|not a tty|in use|read-only file|no space left|stalled)\b|\w(Exception|Error)\b`)
 	errorField = pattern(`\b(error|err)"?[=:]`)
 	routine    = pattern(`(?i)connection (refused|reset|closed|timed out|broken|lost)|closed (network )?connection` +
 		`|closed the connection|socket (is )?closed|broken pipe|i/o timeout|deadline exceeded|context canceled` +
@@ -60,7 +61,10 @@ var (
 		`|interrupted|(cannot|could not|failed to|unable to) (connect|contact|reach|heartbeat|open channel)` +
 		`|newer term|leadership lost|no leader|not (the )?leader|prober detected|when following the leader` +
 		`|database system is (starting up|shutting down|not yet accepting)|terminating \w+ (\w+ )?due to` +
-		`|invalid record length|overcommit|transparent huge|tcp backlog`)
+		`|invalid record length|overcommit|transparent huge|tcp backlog|took too long|server (closed|not running)` +
+		`|failed to (get previous log|read response|detect schema|register)|error sending data|in LearnerHandler` +
+		`|could not register`)
+	exception = pattern(`^[\w.$]+(Exception|Error)(:|$)`)
 )
 
 func rankOf(text string) rank {
@@ -103,11 +107,19 @@ func rankOf(text string) rank {
 }
 
 // isFrame reports whether a line continues the one before, as the frames of a stack do.
-func isFrame(text string) bool { return strings.HasPrefix(text, "\t") }
+func isFrame(text string) bool { return strings.HasPrefix(text, "\t") || strings.HasPrefix(text, "  ") }
+
+// whole returns the line with its exception.
+func (l line) whole() string {
+	if l.thrown == "" {
+		return l.text
+	}
+	return strings.TrimSuffix(l.text, ":") + ": " + l.thrown
+}
 
 // shown returns the line for a verdict: of a JSON line, its message and its error.
 func (l line) shown() string {
-	text := strings.TrimSpace(l.text)
+	text := strings.TrimSpace(l.whole())
 	var j struct{ Msg, Message, Error, Err string }
 	if json.Unmarshal([]byte(text), &j) == nil && cmp.Or(j.Msg, j.Message) != "" {
 		text = strings.TrimSuffix(cmp.Or(j.Msg, j.Message)+": "+cmp.Or(j.Error, j.Err), ": ")
