@@ -49,6 +49,8 @@ func Next(r run.Result) string {
 		switch r.Reason {
 		case run.NodeEnded:
 			return fmt.Sprintf("read why it ended in %s. The same plan again: --seed %d", failedLog(r), r.Seed)
+		case run.NeverReady:
+			return fmt.Sprintf("read %s; for a program of your own, check target.port and target.ready", failedLog(r))
 		case run.NotRecovered:
 			return fmt.Sprintf("read %s from the time of the last fault on. If this store needs longer to recover, "+
 				"lengthen timeline.recovery. The same plan again: --seed %d", failedLog(r), r.Seed)
@@ -57,6 +59,9 @@ func Next(r run.Result) string {
 	case run.Inconclusive:
 		if r.Reason == run.LoadNotSent && strings.Contains(strings.ToLower(r.Why+r.Load.Why), "more clients") {
 			return "use more clients (workload.load.clients) or a lower rate (workload.load.rate)"
+		}
+		if r.Reason == run.TooLittle && len(r.FailedNodes) > 0 {
+			return "a replica was still catching up; lengthen timeline.recovery"
 		}
 		return cmp.Or(faultAdvice(r), advice[cmp.Or(r.Reason, toldBefore(r))], "the run proves neither success nor failure; the reason above says what to change")
 	}

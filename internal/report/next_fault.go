@@ -84,9 +84,9 @@ func longer(f run.Fault) string {
 	case f.Requested["profile"] != nil:
 		return head + fmt.Sprintf("give it a profile and a for that hold its full intensity for %s at a time",
 			quantity.Duration(needs))
-	case f.Kind == "net.rate" && plan.Params(f.Requested).Float("queue_bytes") > 3000:
-		return head + fmt.Sprintf("write for: %s; the probe waits in the queue, so a shorter one (queue: 3000B) needs less",
-			quantity.Duration(needs))
+	case f.Kind == "net.rate":
+		return head + fmt.Sprintf("write for: %s. The probe waits in the link's queue: if the store keeps that full, "+
+			"offer less load or raise the limit", quantity.Duration(needs))
 	}
 	return head + "write for: " + quantity.Duration(needs)
 }
