@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"brownout/faults"
+	"brownout/internal/run"
 )
 
 // TestHalfADoseIsNotTheWhole: each mechanism gives half of what was asked for, and
@@ -107,8 +108,8 @@ func halfADose(t *testing.T, ofCPU bool) {
 				defer cancel()
 				r, a, err := m.Measure(look, tt.whole)
 				t.Log(r.Values, a.Why, err)
-				if err != nil || a.Yes {
-					t.Errorf("Measure = %v, %v; want no", a.Yes, err)
+				if unsure := run.CauseOf(r.Values) == run.TooShort; err != nil && !unsure || a.Yes {
+					t.Errorf("Measure = %v, %v; want no, or too few samples", a.Yes, err)
 				}
 			})
 		}

@@ -111,7 +111,7 @@ func (m *diskMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		if len(took) > 0 {
 			floors = append(floors, fault.Quantile(took, diskFloor)-m.floor[i])
 		}
-		m.judge(&found, i, took, on)
+		m.replayed(i, took).judge(&found, i, took, on)
 	}
 	if len(all) == 0 {
 		return found.Answer(map[string]any{"n": 0}, fmt.Sprintf("%s added to %s requested", m.asked(), m.op))
@@ -134,6 +134,21 @@ func (m *diskMeter) samples(i int, seen []diskProbe) (took []time.Duration) {
 		}
 	}
 	return took
+}
+
+// replayed returns the meter to judge prober i by. A fault may end before its trace does, and the start of a trace need
+// not be like the whole: if the latencies match a start that has room for them, the meter has only that part.
+func (m *diskMeter) replayed(i int, took []time.Duration) *diskMeter {
+	for n := len(m.delay.Trace); n >= max(len(took), diskSamples); n = n * 4 / 5 {
+		part := *m
+		part.delay.Trace = slices.Sorted(slices.Values(m.delay.Trace[:n]))
+		part.add = part.delay.Quantile(diskFloor)
+		var found fault.Findings
+		if part.judge(&found, i, took, 0); found.None() {
+			return &part
+		}
+	}
+	return m
 }
 
 // long reports whether even the shortest requested delay is long.
@@ -191,7 +206,11 @@ func (m *diskMeter) judgeSpread(i int, took []time.Duration) (bad []string) {
 	own := max(diskLeast, m.base[i]/2, m.scatter[i])
 	for _, q := range []float64{0.5, 0.9} {
 		got, want := fault.Quantile(took, q)-m.base[i], m.delay.Quantile(q)
-		if tol := max(fault.Tolerance(want, diskShare, 0), own) + m.spread(q, len(took)); (got - want).Abs() > tol {
+		tol := max(fault.Tolerance(want, diskShare, 0), own) + m.spread(q, len(took))
+		if got > want { // a busy host wakes the file system and the probe late, and never early
+			tol += 2 * fault.TwiceLate(m.late)(q)
+		}
+		if (got - want).Abs() > tol {
 			bad = append(bad, fmt.Sprintf("%s: the %.0fth percentile is slower by %s, not %s, tolerance %s (n=%d)", m.probers[i].node, 100*q, fault.Short(got), fault.Short(want), fault.Short(tol), len(took)))
 		}
 	}

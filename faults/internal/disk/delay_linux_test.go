@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -61,6 +62,34 @@ func TestASlowBaselineDoesNotHideADelay(t *testing.T) {
 	for _, floor := range []time.Duration{add / 100, add, 5 * add} {
 		if most := healedBelow(floor, add); most <= floor || most >= floor+add {
 			t.Errorf("with a baseline of %s, %s counts as healed", floor, most)
+		}
+	}
+}
+
+func TestFewOperationsDoNotShowAShare(t *testing.T) {
+	m := &diskShareMeter{want: 0.4, pace: diskErrorPace}
+	from := time.Now()
+	m.looks.Add(from, from.Add(800*time.Millisecond))
+	if !m.mayBeHalf(19, 70) || m.mayBeHalf(27, 70) {
+		t.Error("of 70 operations, 19 hits are nearer to 20 % and 27 to 40 %")
+	}
+	if m.want = 0.01; m.enough() < 500 {
+		t.Errorf("%d good operations do not show that a share of 1 %% is healed", m.enough())
+	}
+}
+
+// A fault that ends early in a long trace is compared with the part that it replayed.
+func TestATraceThatIsReplayedInPart(t *testing.T) {
+	const ms = time.Millisecond
+	times := func(d time.Duration, n int) []time.Duration { return slices.Repeat([]time.Duration{d}, n) }
+	m := &diskMeter{
+		delay: faultfs.Delay{Trace: slices.Concat(times(4*ms, 500), times(80*ms, 9500))}, add: 80 * ms,
+		probers: diskProbers{{node: "n1"}}, base: times(0, 1), floor: times(0, 1), scatter: times(0, 1),
+	}
+	for took, want := range map[time.Duration]bool{4 * ms: true, 80 * ms: true, 2 * ms: false, 0: false} {
+		var found fault.Findings
+		if m.replayed(0, times(took, 100)).judge(&found, 0, times(took, 100), 0); found.None() != want {
+			t.Errorf("100 operations of %s: %+v", took, found)
 		}
 	}
 }

@@ -537,6 +537,9 @@ func (m *diskShareMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 		if want := m.enough(); len(seen) < shareSamples || hit == 0 && len(seen) < want {
 			found.TooFew(fault.LongEnough(m.looks.Length(), float64(len(seen)), float64(want)),
 				"%s: only %d operations seen (one is on for %s)", p.node, len(seen), fault.Short(on))
+		} else if m.judge(hit, len(seen)) == "" && m.mayBeHalf(hit, len(seen)) {
+			found.TooFew(3*m.looks.Length(), "%s: %d of only %d operations, which half of the share gives as well",
+				p.node, hit, len(seen))
 		} else if why := m.judge(hit, len(seen)); why != "" {
 			found.Wrong("%s: %s (one is on for %s)", p.node, why, fault.Short(on))
 		}
@@ -548,6 +551,13 @@ func (m *diskShareMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 		values.Values["percent"], values.Values["sigma_percent"] = 100*share, 100*fault.Sigma(m.want, n)
 	}
 	return found.Answer(values.Values, m.found(share, n, m.probers[0].op))
+}
+
+// mayBeHalf reports whether a slow host left the probe so few operations that the tolerance has room for half of the
+// requested share, and the hits are nearer to that.
+func (m *diskShareMeter) mayBeHalf(hits, n int) bool {
+	got := float64(hits) / float64(n)
+	return 4*time.Duration(n)*m.pace < m.looks.Length() && got < min(0.75*m.want, m.want-2*fault.Sigma(m.want, n))
 }
 
 // shareSamples are the fewest operations from which a share is taken.

@@ -295,7 +295,17 @@ func (m *rateMeter) tolerance(got []float64) float64 {
 
 func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	m.limit = d.Float("limit_bits_per_s")
+	var early sync.WaitGroup
+	if len(m.looks) == 0 && m.perSecond < trainRarest {
+		// On so slow a link the store soon fills the queue, and later trains are dropped or outlast the fault.
+		early.Go(func() {
+			for i := 0; i <= rateTrains && fault.Sleep(ctx, trainLasts); i++ {
+				m.trains()
+			}
+		})
+	}
 	m.watch(ctx, d)
+	early.Wait()
 	m.probes.mu.Lock()
 	bytes := m.probes.bytes
 	m.probes.mu.Unlock()
