@@ -13,6 +13,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	systems "brownout/internal/target"
+	"brownout/internal/target/program"
 	"brownout/internal/workload"
 )
 
@@ -123,6 +124,9 @@ func (s *session) quiesce(ctx context.Context) *failure {
 func (s *session) confirm(ctx context.Context, stage run.Stage, req history.Request) (*failure, error) {
 	wait := patience(s.Plan)
 	protocol, to := inProcess(s.Plan.Target.Kind, s.target, s.cluster)
+	if protocol == program.Lines { // a client program runs only beside the load generator
+		return nil, nil
+	}
 	to.Final = true
 	c, err := workload.Dial(ctx, protocol, to)
 	if err != nil {
