@@ -21,11 +21,17 @@ const leftoverWithin = 3 * time.Second
 // processes of a target whose first one is gone all descend from children of init.
 func (n *Node) killLeftovers() {
 	_ = n.box.group.Kill()
-	for end := time.Now().Add(leftoverWithin); time.Now().Before(end); time.Sleep(time.Millisecond) {
-		if n.box.c.goingDown() {
+	tick := time.NewTicker(time.Millisecond)
+	defer tick.Stop()
+	for late := time.After(leftoverWithin); ; {
+		if pids, err := proc.Children(n.InitPid()); err != nil || !slices.ContainsFunc(pids, n.leftover) {
 			return
 		}
-		if pids, err := proc.Children(n.InitPid()); err != nil || !slices.ContainsFunc(pids, n.leftover) {
+		select {
+		case <-tick.C:
+		case <-late:
+			return
+		case <-n.box.c.going:
 			return
 		}
 	}

@@ -53,10 +53,13 @@ var processKinds = []Kind{
 		Mechanism: "SIGTERM to the node's first process, and SIGKILL to all processes that are left when that one " +
 			"exits or the grace period ends; the node is then restarted with the same data. The fault is active from " +
 			"the signal until the node is ready again",
-		Probe:     "the processes' pidfds, the time until the node has a new process, and the time until the node answers again",
-		Where:     OnNodes, Instant: true, Params: []Param{
+		Probe: "the processes' pidfds, the time until the node has a new process, and the time until the node answers again",
+		Where: OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: "time from the end of the node's last process until the node is started again with the same data; if absent, it is started when the fault ends"},
-			{Name: "grace", Type: Duration, Min: "10ms", Max: "10m", Doc: "time from SIGTERM until SIGKILL; if absent, 10s"},
+			{
+				Name: "grace", Type: Duration, Min: "10ms", Max: "10m",
+				Doc: "time from SIGTERM until SIGKILL; if absent, 10s",
+			},
 		},
 	},
 	{

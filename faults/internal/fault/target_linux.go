@@ -27,7 +27,11 @@ func (b *Bench) Missing(kind string) error {
 			continue
 		}
 		if what := m.Lacks(b.Cluster.Target()); what != "" {
-			return &Unsupported{What: kind, Why: "the target lacks " + what, Cure: "target: kvserver, which has it"}
+			cure := "target: kvserver, which has it"
+			if what == LacksPing(nil) {
+				cure = "set target.ready.http (as in :8080/health), which the probe then requests"
+			}
+			return &Unsupported{What: kind, Why: "the target lacks " + what, Cure: cure}
 		}
 	}
 	return nil

@@ -22,21 +22,32 @@ type downWatch struct {
 	lives int // of the node when old was opened
 
 	mu         sync.Mutex
-	died, born time.Time // zero until it is so
+	died, born time.Time     // zero until it is so
+	late       time.Duration // by which died may be late: on a busy host, the watch waits for a CPU
 }
 
 // bornPoll is how often one looks for a new process. It is the error of a downtime.
 const bornPoll = time.Millisecond
 
+// alivePoll is how often the watch notes that a process is still alive.
+const alivePoll = 5 * time.Millisecond
+
 // run returns when a new process was seen, or with the end of ctx.
 func (w *downWatch) run(ctx context.Context) {
+	alive := time.Now() // the last time that a process was known to be
 	for _, fd := range w.old {
-		if fd.Wait(ctx) != nil {
-			return
+		for now := time.Now(); !fd.Ended(); now = time.Now() {
+			alive = now
+			wait, cancel := context.WithTimeout(ctx, alivePoll)
+			_ = fd.Wait(wait) // Ended tells
+			if cancel(); ctx.Err() != nil {
+				return
+			}
 		}
 	}
 	w.mu.Lock()
 	w.died = time.Now()
+	w.late = w.died.Sub(alive)
 	w.mu.Unlock()
 	// Before the start, a new child of init is an orphan that the old program forked late.
 	for !w.restarted() || !w.another() {
@@ -80,4 +91,11 @@ func (w *downWatch) down() (d time.Duration, over bool) {
 		return time.Since(w.died), false
 	}
 	return w.born.Sub(w.died), true
+}
+
+// uncertainty is by how much the downtime may have been longer than measured.
+func (w *downWatch) uncertainty() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.late
 }

@@ -439,6 +439,7 @@ func (m *KillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		}
 		// A downtime that lasts says nothing yet of how long it will be.
 		early, late := fault.Tolerance(m.restart, downEarlyShare, downEarlyLeast), fault.Tolerance(m.restart, downLateShare, downLateLeast)
+		early += m.downs[i].uncertainty()
 		if m.restart > 0 && (over && without < m.restart-early || without > m.restart+late) {
 			alive = append(alive, fmt.Sprintf("%s: without a process for %s, %s asked, tolerance -%s +%s",
 				m.Pingers.Nodes[i].Name(), fault.Short(without), fault.Short(m.restart), fault.Short(early), fault.Short(late)))

@@ -112,6 +112,11 @@ func (r *restarts) restart(ctx context.Context, n *cluster.Node) (err error) {
 			return fmt.Errorf("put older data in its place: %w", err)
 		}
 	}
+	if r.data == dataLost || r.data == dataOlder { // a later power loss must not undo the change
+		if err := n.SyncDisk(whole); err != nil {
+			return err
+		}
+	}
 	fault.Sleep(ctx, r.down-time.Since(died)) // its data took some time
 	return nil
 }

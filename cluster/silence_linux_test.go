@@ -1,0 +1,191 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"brownout/internal/needs"
+	"brownout/internal/sys/capture"
+	"brownout/internal/sys/netns"
+	"brownout/internal/sys/proc"
+	"brownout/internal/sys/tcpdiag"
+	"brownout/internal/wire"
+)
+
+func upPlain(t *testing.T) (*Cluster, *Node) {
+	t.Helper()
+	needs.Host(t, needs.Root)
+	needs.Supported(t, Probe(t.Context()))
+	cfg, _ := testConfig(t, 1, testTarget{})
+	cfg.Disk = DiskPlain
+	c := up(t, cfg)
+	return c, c.Nodes()[0]
+}
+
+func succeed(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// connection returns both ends of a connection from the clients to a listener in a node.
+func connection(t *testing.T, c *Cluster, n *Node, ip netip.Addr) (client, node net.Conn) {
+	t.Helper()
+	l, err := netns.Listen(t.Context(), n.NetNS(), "tcp", netip.AddrPortFrom(ip, 0).String())
+	succeed(t, err)
+	defer l.Close()
+	client, err = netns.Dial(t.Context(), c.ClientNetNS(), "tcp", l.Addr().String())
+	succeed(t, err)
+	node, err = l.Accept()
+	succeed(t, err)
+	t.Cleanup(func() { client.Close(); node.Close() })
+	return client, node
+}
+
+func TestNodeWithoutPowerSendsNothing(t *testing.T) {
+	delay := wire.Impairment{Delay: 5 * time.Millisecond}
+	for name, prepare := range map[string]func(*testing.T, *Switch){
+		"healthy link": func(*testing.T, *Switch) {},
+		"wire": func(t *testing.T, s *Switch) {
+			needs.Supported(t, ProbeWire(t.Context()))
+			succeed(t, s.Impair(t.Context(), 0, 1, delay))
+		},
+		"netem": func(t *testing.T, s *Switch) {
+			_, err := ProbeNetem(t.Context())
+			needs.Supported(t, err)
+			succeed(t, s.Emulate(t.Context(), 0, 1, delay))
+		},
+		"no eBPF": func(t *testing.T, s *Switch) {
+			steer := s.steer
+			s.steer = nil
+			t.Cleanup(func() { s.steer = steer })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, n := upPlain(t)
+			needs.Supported(t, tcpdiag.ProbeDestroy())
+			prepare(t, c.sw)
+			impaired := [2]wire.Impairment{c.sw.Impairment(0, 1), c.sw.Emulated(0, 1)}
+			ips := []netip.Addr{n.IP4()}
+			if HasIP6() {
+				ips = append(ips, n.IP6())
+			}
+			var clients, servers []net.Conn
+			for _, ip := range ips {
+				client, server := connection(t, c, n, ip)
+				clients, servers = append(clients, client), append(servers, server)
+			}
+			// Without eBPF, the node's port leaves the bridge, so listen at the clients' end.
+			heard, err := capture.Open(c.ClientNetNS(), tenantDevice)
+			succeed(t, err)
+			defer heard.Close()
+			fromNode := func() (frames int) {
+				succeed(t, heard.Read(func(f capture.Frame) {
+					if !f.Out && slices.Equal(f.Data[6:12], c.sw.Ports()[0].MAC) {
+						frames++
+					}
+				}))
+				return frames
+			}
+			time.Sleep(10 * delay.Delay) // the handshakes are over
+			fromNode()
+
+			succeed(t, n.PowerOff(), n.PowerOff())
+			for _, s := range servers { // orphans with data and a FIN to deliver
+				_, err := s.Write([]byte("never sent"))
+				succeed(t, err, s.Close())
+			}
+			succeed(t, n.Kill(t.Context(), syscall.SIGKILL))
+			for _, ip := range ips {
+				succeed(t, netns.Do(c.ClientNetNS(), func() error {
+					addr := netip.AddrPortFrom(ip, 7000).String()
+					if udp, err := net.Dial("udp", addr); err == nil { // provokes ICMP
+						fmt.Fprint(udp, "anyone?")
+						udp.Close()
+					}
+					if _, err := net.DialTimeout("tcp", addr, 50*time.Millisecond); !os.IsTimeout(err) {
+						return fmt.Errorf("connect to %s without power: %v, want a timeout", addr, err)
+					}
+					return nil
+				}))
+			}
+			succeed(t, n.Start(t.Context()), n.WaitReady(t.Context()))
+			diag, err := tcpdiag.Open(n.NetNS())
+			succeed(t, err)
+			defer diag.Close()
+			if left, err := diag.Closing(); err != nil || len(left) > 0 {
+				t.Errorf("after the reboot, the node has the sockets %v (%v)", left, err)
+			}
+			if frames := fromNode(); frames > 0 {
+				t.Errorf("%d frames came from the node before it was spoken to again", frames)
+			}
+
+			for _, client := range clients {
+				succeed(t, client.SetDeadline(time.Now().Add(10*time.Second)))
+				_, err := client.Write([]byte("still there?"))
+				succeed(t, err)
+				if got, err := io.ReadAll(client); len(got) > 0 || !errors.Is(err, syscall.ECONNRESET) {
+					t.Errorf("old connection to %s: read %q, %v; want only a reset", client.RemoteAddr(), got, err)
+				}
+			}
+			if fromNode() == 0 {
+				t.Error("the capture missed the resets")
+			}
+			if now := [2]wire.Impairment{c.sw.Impairment(0, 1), c.sw.Emulated(0, 1)}; now != impaired {
+				t.Errorf("the link has %v, had %v", now, impaired)
+			}
+			succeed(t, c.sw.Intact(t.Context(), 0, 1))
+		})
+	}
+}
+
+func TestProbesOutliveAPowerLoss(t *testing.T) {
+	c, n := upPlain(t)
+	needs.Supported(t, ProbeSwitch(t.Context()))
+	l, err := netns.ListenProbe(t.Context(), n.NetNS(), "tcp", netip.AddrPortFrom(n.IP4(), 0).String())
+	succeed(t, err)
+	defer l.Close()
+	succeed(t, n.PowerOff())
+	waiting, err := c.DialNode(t.Context(), l.Addr().String())
+	if err != nil {
+		t.Fatalf("connect to the probe of a link: %v", err)
+	}
+	defer waiting.Close()
+	succeed(t, waiting.SetDeadline(time.Now().Add(10*time.Second)), n.PowerOn())
+	if _, err := waiting.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("read across a reboot: %v, want %v", err, net.ErrClosed)
+	}
+}
+
+func TestNodeIsDownWhenItsLastProcessIsGone(t *testing.T) {
+	_, n := upPlain(t)
+	for _, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
+		for range 12 {
+			_, err := ask(t.Context(), n, "child")
+			succeed(t, err)
+		}
+		pids, err := n.Pids()
+		succeed(t, err)
+		var all []*proc.Pidfd
+		for _, pid := range pids {
+			fd, err := proc.Open(pid)
+			succeed(t, err)
+			defer fd.Close()
+			all = append(all, fd)
+		}
+		succeed(t, n.Kill(t.Context(), sig))
+		if alive := slices.DeleteFunc(all, (*proc.Pidfd).Ended); len(pids) != 13 || len(alive) > 0 {
+			t.Errorf("%v: %d of %d processes outlive Kill", sig, len(alive), len(pids))
+		}
+		succeed(t, n.Start(t.Context()), n.WaitReady(t.Context()))
+	}
+}

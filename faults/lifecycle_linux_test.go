@@ -1,0 +1,189 @@
+package faults_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults"
+	"brownout/internal/clock"
+	"brownout/internal/needs"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/sys/netns"
+	"brownout/internal/target/kv"
+)
+
+// A forking target is kvserver below a shell that has idle workers. onTerm is what the
+// shell of each node does on SIGTERM.
+type forking struct {
+	*kv.Server
+	onTerm []string
+}
+
+func (f forking) Command(n *cluster.Node) cluster.Command {
+	c := f.Server.Command(n)
+	script := fmt.Sprintf(`trap '%s' TERM; for i in 1 2 3 4 5 6; do sleep 999 & done; /brownout "$@" & wait`,
+		f.onTerm[n.Index()])
+	c.Argv = append([]string{"sh", "-c", script}, c.Argv...)
+	return c
+}
+
+func upForking(t *testing.T, onTerm ...string) *cluster.Cluster {
+	t.Helper()
+	return upWith(t, len(onTerm), nil, func(cfg *cluster.Config) {
+		cfg.Target = forking{cfg.Target.(*kv.Server), onTerm}
+	})
+}
+
+// TestTermIsActiveFromTheSignal: three nodes exit at once, late and never.
+func TestTermIsActiveFromTheSignal(t *testing.T) {
+	const grace, restart = 900 * time.Millisecond, 300 * time.Millisecond
+	c := upForking(t, "exit", "sleep 0.5; exit", "")
+	var mu sync.Mutex
+	events := map[run.EventType]run.Event{}
+	emit := func(e run.Event) {
+		mu.Lock()
+		defer mu.Unlock()
+		events[e.Type] = e
+	}
+	n, err := faults.NewNemesis(t.Context(), faults.Bed{Cluster: c, Clock: clock.At(clock.Raw()), Emit: emit})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = n.Play(t.Context(), []plan.Fault{{
+		ID: "f1", Kind: "process.term", On: "all", End: restart,
+		Params: plan.Params{"restart_ns": int64(restart), "grace_ns": int64(grace)},
+	}})
+	if err := errors.Join(err, n.Close(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	if span := time.Duration(events[run.FaultHealed].T - events[run.FaultFired].T); span < grace+restart {
+		t.Errorf("the fault was active for %v, less than the shutdown and the downtime", span)
+	}
+	// Each node's downtime is verified, so none waited for another's shutdown.
+	if e := events[run.FaultMeasured]; e.Bit != run.BitYes || !strings.Contains(e.Text, "; n3 did not exit within") {
+		t.Errorf("verified: %s: %s", e.Bit, e.Text)
+	}
+}
+
+func TestCrashLoopCountsCrashesNotProcesses(t *testing.T) {
+	c := upForking(t, "exit")
+	loop := plan.Fault{ID: "f1", Kind: "process.crashloop", On: "n1", Start: time.Second, End: 2 * time.Second}
+	loop.Params = plan.Params{"every_ns": 400 * ms}
+	if doubts := play(t, c, []plan.Fault{loop}); doubts != nil {
+		t.Error(doubts)
+	}
+}
+
+func TestOnlyAPowerLossIsSilent(t *testing.T) {
+	for _, tt := range []struct {
+		kind, provider string
+		silent         bool
+	}{
+		{"process.kill", "signal", false},
+		{"power.loss", "fuse", true},
+		{"power.loss", "ext4", true},
+		{"disk.torn", "fuse", true},
+	} {
+		t.Run(tt.kind+" by "+tt.provider, func(t *testing.T) {
+			t.Parallel()
+			needs.Host(t, needs.Root)
+			if tt.provider == "ext4" {
+				needs.Supported(t, cluster.ProbeLoop())
+			}
+			c := upWith(t, 1, nil, func(cfg *cluster.Config) {
+				if cfg.Loop = tt.provider == "ext4"; cfg.Loop {
+					cfg.Disk = cluster.DiskPlain
+				}
+			})
+			p := faults.NewBench(faults.Bed{Cluster: c}).Source(tt.kind, tt.provider)
+			needs.Supported(t, p.Probe(t.Context()))
+			conn, err := netns.Dial(t.Context(), c.ClientNetNS(), "tcp", cluster.ClientAddr(c.Target(), c.Nodes()[0]))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			ping := func(within time.Duration) error {
+				_ = conn.SetDeadline(time.Now().Add(within))
+				if _, err := io.WriteString(conn, "PING\r\n"); err != nil {
+					return err
+				}
+				_, err := io.ReadFull(conn, make([]byte, len("+PONG\r\n")))
+				return err
+			}
+			if err := ping(10 * time.Second); err != nil {
+				t.Fatal(err)
+			}
+			inj, err := p.Inject(t.Context(), faults.Site{Nodes: []string{"n1"}}, faults.Dose{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := ping(100 * time.Millisecond); err == nil || os.IsTimeout(err) != tt.silent {
+				t.Errorf("request while the node is down: %v; want a timeout: %t", err, tt.silent)
+			}
+			if err := inj.Heal(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if err := ping(10 * time.Second); tt.silent && !errors.Is(err, syscall.ECONNRESET) {
+				t.Errorf("request on the old connection after the restart: %v, want a reset", err)
+			}
+		})
+	}
+}
+
+func TestProbeHearsANodeThatShouldBeSilent(t *testing.T) {
+	c := up(t, 1)
+	bench, site := faults.NewBench(faults.Bed{Cluster: c}), faults.Site{Nodes: []string{"n1"}}
+	p := bench.Source("power.loss", "fuse")
+	needs.Supported(t, p.Probe(t.Context()))
+	m := readyMeter(t.Context(), t, bench, "power.loss", site, faults.Dose{})
+	inj, err := p.Inject(t.Context(), site, faults.Dose{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	measure := func() faults.Answer {
+		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		defer cancel()
+		_, answer, err := m.Measure(ctx, faults.Dose{})
+		if err != nil {
+			t.Error(err)
+		}
+		return answer
+	}
+	if a := measure(); !a.Yes || !strings.Contains(a.Why, "no reply to") {
+		t.Errorf("silent: %+v", a)
+	}
+	if err := c.Nodes()[0].PowerOn(); err != nil {
+		t.Error(err)
+	}
+	if a := measure(); a.Yes || !strings.Contains(a.Why, "while it had no power") {
+		t.Errorf("replying: %+v", a)
+	}
+	if err := inj.Heal(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestLinkFaultIsMeasuredAcrossAPowerLoss(t *testing.T) {
+	const s = time.Second
+	c := up(t, 2)
+	doubts := play(t, c, []plan.Fault{
+		{ID: "f1", Kind: "power.loss", On: "n1", Start: s, End: 3 * s, Params: plan.Params{}},
+		{
+			ID: "f2", Kind: "net.delay", From: "n1", To: "n2", Start: 2 * s, End: 3500 * time.Millisecond,
+			Params: plan.Params{"add_ns": 50 * ms},
+		},
+	})
+	if doubts != nil {
+		t.Error(doubts)
+	}
+}
