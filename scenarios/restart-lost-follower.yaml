@@ -20,7 +20,7 @@ timeline:
 expect:
   - linearizable
   - no acknowledged write is lost
-  - throughput during process.restart > 80% of baseline
-  - errors during process.restart < 1%
+  - throughput in fault > 80% of baseline
+  - errors in fault < 1%
   - time_to_recover(process.restart) < 6s
 seed: 42

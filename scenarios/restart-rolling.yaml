@@ -21,6 +21,6 @@ expect:
   - linearizable
   - no acknowledged write is lost
   - leader_changes in run >= 1
-  - throughput during process.restart > 20% of baseline
+  - throughput in fault > 20% of baseline
   - time_to_recover(process.restart) < 6s
 seed: 42

@@ -14,7 +14,7 @@ import (
 
 // phases returns the run's phases as they began, each until the next, and the
 // numbers of each. The last ends with the plan, or with the load if that was
-// sooner: an interrupted run.
+// sooner: an interrupted run. Recovery does not begin while a fault overruns.
 func (rec *record) phases() []run.Phase {
 	out := []run.Phase{}
 	for _, e := range sortedEvents(rec.events) {
@@ -28,10 +28,27 @@ func (rec *record) phases() []run.Phase {
 	if n := len(out); n > 0 {
 		out[n-1].End = max(rec.end(), out[n-1].Start)
 	}
+	if i := len(out) - 1; i > 0 && out[i].Name == "recovery" && out[i-1].Name != "baseline" {
+		out[i].Start = min(max(out[i].Start, rec.overrun()), out[i].End)
+		out[i-1].End = out[i].Start
+	}
 	for i := range out {
 		out[i].Ops, out[i].Shards = rec.numbers(out[i].Start, out[i].End)
 	}
 	return out
+}
+
+// overrun returns the end of the last fault that was active well past its planned end, or 0.
+func (rec *record) overrun() (end int64) {
+	for _, e := range rec.events {
+		if e.Type != run.FaultHealed {
+			continue
+		}
+		if d, err := run.Unpack[run.HealData](e); err == nil && d.Overran {
+			end = max(end, e.T)
+		}
+	}
+	return end
 }
 
 // end is when the load ended: by plan, or before.

@@ -606,8 +606,8 @@ func (n *Nemesis) stint(ctx context.Context, l *life, a *aim, inj fault.Injectio
 		late := l.late
 		if _, ok := inj.(fault.Finite); ok { // it ends as much later
 			late = 0
-		} else if comesBack(l.Fault) { // the shutdown is part of the fault
-			late -= l.injecting
+		} else if comesBack(l.Fault) || l.Kind == "clock.offset" && late < l.End-l.Start {
+			late -= l.injecting // the shutdown or the restart is part of the fault
 		}
 		told, wrong = mistimed(l.End-l.Start, late, time.Since(end))
 	}
@@ -626,7 +626,11 @@ func (n *Nemesis) stint(ctx context.Context, l *life, a *aim, inj fault.Injectio
 		seen.values = run.Undone.Mark(maps.Clone(seen.values))
 	} else if wrong {
 		seen.bit, seen.why = run.BitNo, told+"; meanwhile: "+seen.why
-		seen.values = run.ProbeStarved.Mark(maps.Clone(seen.values))
+		if l.late > (l.End-l.Start)/2 { // the injection itself takes that long, as a restart does
+			seen.values = run.MarkTooShort(maps.Clone(seen.values), 3*l.late)
+		} else {
+			seen.values = run.ProbeStarved.Mark(maps.Clone(seen.values))
+		}
 	} else {
 		if why := n.tooShort(l, a, seen); why != "" {
 			seen.bit, seen.why = run.BitUnmeasured, why+"; "+seen.why
@@ -670,7 +674,9 @@ func (n *Nemesis) until(ctx context.Context, l *life, inj fault.Injection) (cont
 	case l.End > l.Start && ok: // it lasts as long as it was asked to, however late it began
 		return n.line.Until(ctx, func() time.Duration { return n.line.At(l.End) + l.late })
 	case l.End > l.Start && comesBack(l.Fault): // a shutdown may outlast it, and the meter must see the node down
-		return n.line.Until(ctx, func() time.Duration { return max(n.line.At(l.End), n.line.At(l.Start)+l.late+2*settle) })
+		return n.line.Until(ctx, func() time.Duration {
+			return max(n.line.At(l.End), n.line.At(l.Start)+l.late+2*settle)
+		})
 	case l.End > l.Start:
 		return n.line.Until(ctx, n.planned(l.End))
 	case ok:

@@ -69,6 +69,7 @@ func (c *course) follow(ctx context.Context, until time.Duration) {
 func (c *course) be(ctx context.Context, severity float64) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	at := c.n.now()
 	switch {
 	case severity == c.severity:
 		return nil
@@ -88,15 +89,18 @@ func (c *course) be(ctx context.Context, severity float64) (err error) {
 	if err != nil {
 		return fmt.Errorf("severity %.0f%%: %w", severity*100, err)
 	}
+	if severity < c.severity { // a rise counts from its start, a fall from its end
+		at = c.n.now()
+	}
 	c.severity = severity
 	close(c.change)
 	c.change = make(chan struct{})
-	c.n.changed(c.l, severity)
+	c.n.changed(c.l, severity, at)
 	return nil
 }
 
 // changed tells of a new severity, and all that wait for the faults in force.
-func (n *Nemesis) changed(l *life, severity float64) {
+func (n *Nemesis) changed(l *life, severity float64, at int64) {
 	n.mu.Lock()
 	l.severity = severity
 	close(n.change)
@@ -107,7 +111,8 @@ func (n *Nemesis) changed(l *life, severity float64) {
 	default: // it is about to be told
 		return
 	}
-	n.emit(run.Event{T: n.now(), Type: run.FaultChanged, Fault: l.ID, Kind: l.Kind, Data: run.Pack(run.ChangeData{Severity: &severity})})
+	data := run.Pack(run.ChangeData{Severity: &severity})
+	n.emit(run.Event{T: at, Type: run.FaultChanged, Fault: l.ID, Kind: l.Kind, Data: data})
 }
 
 // Set is not for a course: its profile alone decides.

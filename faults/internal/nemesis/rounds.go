@@ -157,7 +157,8 @@ func (n *Nemesis) round(ctx context.Context, l *life, a *aim, before []round) (r
 		return r, nil
 	case before != nil && !slices.Equal(before[len(before)-1].nodes, r.nodes):
 		n.emit(run.Event{
-			T: int64(r.begun), Type: run.FaultChanged, Fault: l.ID, Kind: l.Kind, Nodes: r.nodes, Text: "followed its role",
+			T: int64(r.begun), Type: run.FaultChanged, Fault: l.ID, Kind: l.Kind, Nodes: r.nodes,
+			Text: "followed its role",
 		})
 	}
 	over, cancel := context.WithCancel(ctx)

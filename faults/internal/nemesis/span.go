@@ -60,5 +60,9 @@ func (n *Nemesis) over(l *life, at int64, nodes []string) {
 	n.mu.Lock()
 	l.healed = true
 	n.mu.Unlock()
-	n.emit(run.Event{T: at, Type: run.FaultHealed, Fault: l.ID, Kind: l.Kind, Nodes: nodes, Provider: l.by.Name})
+	e := run.Event{T: at, Type: run.FaultHealed, Fault: l.ID, Kind: l.Kind, Nodes: nodes, Provider: l.by.Name}
+	if time.Duration(at) > n.line.At(l.End)+slip {
+		e.Data = run.Pack(run.HealData{Overran: true})
+	}
+	n.emit(e)
 }

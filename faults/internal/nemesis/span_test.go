@@ -1,0 +1,135 @@
+package nemesis
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// A lateStage has a provider whose Inject acts at once and returns late.
+type lateStage struct {
+	*stage
+	takes time.Duration
+	fails error
+	lasts time.Duration // after Inject, if the injection ends by itself
+}
+
+func (s lateStage) Candidates(string) []fault.Candidate {
+	return []fault.Candidate{{Name: "fake", Provider: s}}
+}
+
+func (s lateStage) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	time.Sleep(s.takes)
+	if s.fails != nil {
+		return nil, s.fails
+	}
+	inj, err := s.stage.Inject(ctx, site, d)
+	if s.lasts > 0 {
+		inj = endedInjection{stageFinite{inj.(*stageInjection), s.lasts}, time.Now().Add(s.lasts)}
+	}
+	return inj, err
+}
+
+type endedInjection struct {
+	stageFinite
+	at time.Time
+}
+
+func (e endedInjection) EndedAt() time.Time { return e.at }
+
+func TestSpanOfAFaultCoversItsEffect(t *testing.T) {
+	const ms = time.Millisecond
+	restart := plan.Params{"restart_ns": int64(500 * ms)}
+	for _, tt := range []struct {
+		name    string
+		fault   plan.Fault
+		stage   lateStage
+		want    []string
+		overran bool
+	}{
+		{
+			"a slow shutdown",
+			plan.Fault{Kind: "process.term", End: 2500 * ms, Params: restart},
+			lateStage{takes: 1200 * ms, lasts: 500 * ms},
+			[]string{"2s fired n2", "3.69s measured yes", "3.7s healed"},
+			true,
+		},
+		{
+			"a shutdown within for",
+			plan.Fault{Kind: "process.term", End: 4 * s1},
+			lateStage{takes: 1500 * ms},
+			[]string{"2s fired n2", "3.99s measured yes", "4s healed"},
+			false,
+		},
+		{
+			"a shutdown that outlasts for",
+			plan.Fault{Kind: "process.term", End: 2500 * ms},
+			lateStage{takes: 1200 * ms},
+			[]string{"2s fired n2", "3.25s measured yes", "3.26s healed"},
+			true,
+		},
+		{
+			"a restart long before the end of for",
+			plan.Fault{Kind: "process.kill", End: 3 * s1, Params: restart},
+			lateStage{lasts: 500 * ms},
+			[]string{"2s fired n2", "2.99s measured yes", "2.5s healed"},
+			false,
+		},
+		{
+			"an injection that restarts the node",
+			plan.Fault{Kind: "clock.offset", End: 3 * s1},
+			lateStage{takes: 700 * ms},
+			[]string{"2s fired n2", "2.99s measured yes", "3s healed"},
+			false,
+		},
+		{
+			"an injection that fails late",
+			plan.Fault{Kind: "memory.oom", End: 2500 * ms, Params: restart},
+			lateStage{takes: s1, fails: errors.New("still alive")},
+			[]string{"2s fired n2", "3s healed", "3s failed"},
+			true,
+		},
+		{
+			"an injection that fails at once",
+			plan.Fault{Kind: "memory.oom", End: 2500 * ms, Params: restart},
+			lateStage{fails: errors.New("refused")},
+			[]string{"2s failed"},
+			false,
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				tt.stage.stage = newStage()
+				tt.fault.ID, tt.fault.On, tt.fault.Start = "f1", "n2", 2*s1
+				c, tape := clock.At(clock.Raw()), &tape{}
+				n := New(t.Context(), tt.stage, c, 1, func(e run.Event) {
+					if e.T == 0 {
+						e.T = int64(c.Now())
+					}
+					if late := c.Now() - time.Duration(e.T); e.Type == run.FaultFired && late > announceAfter {
+						t.Errorf("the start was announced %v late", late)
+					}
+					if e.Type != run.FaultVerified {
+						tape.emit(e)
+					}
+				})
+				if err := n.Play(t.Context(), []plan.Fault{tt.fault}); err != nil {
+					t.Error(err)
+				}
+				same(t, "events", tape.words(""), tt.want)
+				overran := slices.ContainsFunc(tape.events, func(e run.Event) bool { return e.Data["overran"] == true })
+				if overran != tt.overran {
+					t.Errorf("overran = %t, want %t", overran, tt.overran)
+				}
+			})
+		})
+	}
+}

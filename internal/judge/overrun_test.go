@@ -1,0 +1,37 @@
+package judge
+
+import (
+	"testing"
+
+	"brownout/internal/run"
+)
+
+func TestRecoveryBeginsAfterAFaultThatOverran(t *testing.T) {
+	for _, tt := range []struct {
+		name         string
+		healed, want int64
+		overran      bool
+	}{
+		{"on time", 8*s + 3*ms, 8 * s, false},
+		{"late, in a run that did not record it", 9 * s, 8 * s, false},
+		{"late", 9 * s, 9 * s, true},
+		{"late, but before the last fault's end", 7 * s, 8 * s, true},
+		{"after the load", 12*s + 500*ms, 12 * s, true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			st := healthy()
+			e := st.event(run.FaultHealed)
+			e.T, e.Data = tt.healed, run.Pack(run.HealData{Overran: tt.overran})
+			phases := judged(t, st.files(t)).Phases
+			faults, _ := phase(phases, "fault")
+			recovery, _ := phase(phases, "recovery")
+			if faults.End != tt.want || recovery.Start != tt.want || recovery.End != 12*s {
+				t.Errorf("fault ends at %d, recovery is %d to %d; want %d as the boundary",
+					faults.End, recovery.Start, recovery.End, tt.want)
+			}
+			if got, want := recovery.Ops[allKinds].OK, (12*s-tt.want)/(20*ms); got != want {
+				t.Errorf("recovery has %d operations, want %d", got, want)
+			}
+		})
+	}
+}
