@@ -125,12 +125,20 @@ func TestWaysToDurability(t *testing.T) {
 			d.rename("a/old", "a/new")
 			d.with("b/log", rw|unix.O_DSYNC, func(fd int) error { return writeFull(fd, []byte("b/log"), 0) })
 		}},
+		{"fdatasync of an overwrite, rename, fsync", renamed, func(d trial) {
+			d.with("b/log", rw|unix.O_DSYNC, func(fd int) error { return writeFull(fd, []byte("b/log"), 0) })
+			d.rename("a/old", "a/new")
+			d.sync("b/log")
+		}},
 		{"rename, a probe", lost, func(d trial) { d.rename("a/old", "a/new"); probe(d) }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			d := newTrial(t, m, fmt.Sprint("t", i))
 			tt.do(d)
-			m.lose(-1)
+			loss := m.lose(-1)
+			if tt.name == "write" && !slices.Equal(loss.Unsynced, []string{"t0/a/old"}) {
+				t.Errorf("the loss names the files %q", loss.Unsynced)
+			}
 			if diff := cmp.Diff([]string{tt.want, "b/log"}, d.files()); diff != "" {
 				t.Error(diff)
 			}

@@ -429,7 +429,7 @@ func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn
 			_, err := j.change(change{ino: n.ino(), path: from, own: own, off: int64(size), end: -1}, set)
 			return 0, fsErrno(err)
 		} else if j != nil && own {
-			j.touch(n.ino())
+			j.stamp(n.ino())
 		}
 		_, err := set()
 		return 0, fsErrno(err)

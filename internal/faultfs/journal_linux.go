@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -44,7 +45,8 @@ type journal struct {
 	committed uint64     // changes up to this one are durable in the default model
 	asides    uint64
 	trashed   int64                // bytes in the Trash
-	touched   map[uint64]uint64    // by inode: its latest change of metadata, if that is not committed
+	touched   map[uint64]uint64    // by inode: the latest change of its names, if that is not committed
+	stamped   map[uint64]uint64    // the same for its mode, owner and times, which an fdatasync ignores
 	files     map[uint64]*unsynced // by inode
 }
 
@@ -80,6 +82,8 @@ type Loss struct {
 
 	// Default is how many of the node's files and names the default model takes back.
 	Default int `json:"default,omitempty"`
+	// Unsynced are the paths of the node's files that lost bytes.
+	Unsynced []string `json:"unsynced,omitempty"`
 	// StrictOnly are the paths that the strict model took back and the default model keeps.
 	StrictOnly []string `json:"strict_only,omitempty"`
 }
@@ -87,7 +91,7 @@ type Loss struct {
 func newJournal(root int, k Keep) (*journal, error) {
 	j := &journal{
 		root: root, torn: k.Torn, strict: k.Names, epoch: time.Now(),
-		touched: map[uint64]uint64{}, files: map[uint64]*unsynced{},
+		touched: map[uint64]uint64{}, stamped: map[uint64]uint64{}, files: map[uint64]*unsynced{},
 	}
 	if err := os.RemoveAll(j.path(Trash)); err != nil {
 		return nil, err
@@ -108,7 +112,8 @@ func (j *journal) keep(k Keep) {
 // sync lets f make a file or directory durable. A probe's sync (not own) commits no names.
 func (j *journal) sync(ino uint64, own, dataOnly bool, f func() syscall.Errno) syscall.Errno {
 	j.mu.Lock()
-	u, seq, commits := j.files[ino], j.seq, j.touched[ino] > j.committed
+	u, seq := j.files[ino], j.seq
+	commits := j.touched[ino] > j.committed || !dataOnly && j.stamped[ino] > j.committed
 	j.mu.Unlock()
 	var upTo *generation // the newest that f covers
 	if u != nil {
@@ -131,6 +136,9 @@ func (j *journal) sync(ino uint64, own, dataOnly bool, f func() syscall.Errno) s
 	defer j.mu.Unlock()
 	if commits {
 		j.commit(seq)
+	} else if upTo != nil { // the mtime is still to be committed
+		j.seq++
+		j.stamped[ino] = j.seq
 	}
 	if j.strict && u == nil {
 		j.syncedDir(ino, seq)
@@ -161,12 +169,12 @@ func (j *journal) syncAll() error {
 	return nil
 }
 
-// touch notes a change of an inode's mode, owner or times: its next fsync commits.
-func (j *journal) touch(ino uint64) {
+// stamp notes a change of an inode's mode, owner or times: its next fsync commits.
+func (j *journal) stamp(ino uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.seq++
-	j.touched[ino] = j.seq
+	j.stamped[ino] = j.seq
 }
 
 // commit makes the changes up to seq durable in the default model. The caller holds j.
@@ -175,7 +183,9 @@ func (j *journal) commit(seq uint64) {
 		return
 	}
 	j.committed = seq
-	maps.DeleteFunc(j.touched, func(_, at uint64) bool { return at <= seq })
+	done := func(_, at uint64) bool { return at <= seq }
+	maps.DeleteFunc(j.touched, done)
+	maps.DeleteFunc(j.stamped, done)
 	if !j.strict {
 		j.settle(seq)
 	}
@@ -232,8 +242,12 @@ func (j *journal) lose(strict bool) (loss Loss, err error) {
 		loss.Bytes += uint64(lost)
 		if lost > 0 && u.own {
 			loss.Own++
+			if name, ok := j.nameOf(u); ok {
+				loss.Unsynced = append(loss.Unsynced, name)
+			}
 		}
 	}
+	slices.Sort(loss.Unsynced)
 	n := j.upTo(j.committed)
 	undone := j.names[n:]
 	loss.Default = loss.Own + len(changed(undone))
@@ -272,6 +286,14 @@ func (j *journal) end(loss Loss, errs []error) (Loss, error) {
 	}
 	j.files = nil
 	return loss, errors.Join(append(errs, os.RemoveAll(j.path(Trash)))...)
+}
+
+// nameOf returns the path of a file below the root; false if it was removed.
+func (j *journal) nameOf(u *unsynced) (string, bool) {
+	root, _ := os.Readlink(procFD(j.root))
+	name, _ := os.Readlink(procFD(u.fd))
+	name, ok := strings.CutPrefix(name, root+"/")
+	return name, ok && !strings.HasPrefix(name, Trash) && !strings.HasSuffix(name, " (deleted)")
 }
 
 // path is a name below the root as this process sees it.

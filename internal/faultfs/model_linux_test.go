@@ -27,6 +27,8 @@ type model struct {
 	history []names // after each change of names
 	commit  int     // index of the latest state that the default model keeps
 	forced  int     // of the latest state at an fsync of a directory: ext4 commits for an unchanged one, too
+
+	mtimes map[*inode]bool // files whose data was synced, but whose mtime is not committed
 }
 
 // names are all paths of a tree; "" is its root.
@@ -50,6 +52,7 @@ func newModel(t *testing.T, seed uint64, dir string, syncfs func()) *model {
 	m.history = []names{{"": {dir: true}}}
 	m.must(os.Mkdir(dir, 0o755))
 	syncfs()
+	m.commitAll()
 	for range 5 + m.rng.IntN(50) {
 		m.step()
 	}
@@ -130,13 +133,19 @@ func (in *inode) resize(size int) {
 
 // sync records an fsync, or an fdatasync.
 func (m *model) sync(in *inode, dataOnly bool) {
-	if in.named > m.commit || in.allocated || in.written && !dataOnly {
-		m.commit = len(m.history) - 1
+	if in.named > m.commit || in.allocated || !dataOnly && (in.written || m.mtimes[in]) {
+		m.commitAll()
+	} else if in.written {
+		m.mtimes[in] = true
 	}
 	if in.dir {
 		m.forced = len(m.history) - 1
 	}
 	m.flush(in)
+}
+
+func (m *model) commitAll() {
+	m.commit, m.mtimes = len(m.history)-1, map[*inode]bool{}
 }
 
 func (m *model) flush(in *inode) {
@@ -192,7 +201,7 @@ func (m *model) step() {
 		for _, in := range m.now() {
 			m.flush(in)
 		}
-		m.commit = len(m.history) - 1
+		m.commitAll()
 	}
 }
 

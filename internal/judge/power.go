@@ -19,7 +19,7 @@ func withPowerModel(v run.Verdict, f finding, faults []run.Fault) finding {
 // not record it.
 func powerModel(faults []run.Fault) string {
 	var measured, strict, unmeasured, common bool
-	var names string
+	var names, files string
 	for _, f := range faults {
 		if f.Kind != "power.loss" || f.Provider == "" { // no provider: it never fired
 			continue
@@ -30,6 +30,9 @@ func powerModel(faults []run.Fault) string {
 		measured, strict = measured || ok, strict || synced
 		unmeasured = unmeasured || synced && !ok
 		common = common || lost > 0 || !ok || f.Provider == "ext4" // ext4 does not report what it lost
+		if list, ok := f.Measured["unsynced_files"].(string); ok && files == "" {
+			files = "; unsynced data was lost in " + list
+		}
 		if only > 0 && names == "" {
 			names = fmt.Sprint(f.Measured["strict_only"])
 		}
@@ -45,9 +48,9 @@ func powerModel(faults []run.Fault) string {
 	case unmeasured:
 		return "this may need names: synced: repeat with names: ordered, and if that passes, this is " + gap
 	case strict:
-		return "this does not need names: synced: the default model loses the same, as common file systems can"
+		return "this does not need names: synced: the default model loses the same, as common file systems can" + files
 	case measured && common:
-		return "the power loss took only what common file systems can lose (names: ordered)"
+		return "the power loss took only what common file systems can lose (names: ordered)" + files
 	}
 	return ""
 }

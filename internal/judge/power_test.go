@@ -14,6 +14,9 @@ func TestVerdictNamesThePowerModel(t *testing.T) {
 	loss := func(names string, only, common float64) run.Fault {
 		f := unmeasured(names)
 		f.Measured = map[string]any{"strict_only_n": only, "strict_only": "n1:wal/log", "default_lost_n": common}
+		if common > 0 {
+			f.Measured["unsynced_files"] = "n1:meta"
+		}
 		return f
 	}
 	unfired := unmeasured("synced")
@@ -48,7 +51,7 @@ func TestVerdictNamesThePowerModel(t *testing.T) {
 		{
 			"the default model", run.Violation, run.WriteLost,
 			[]run.Fault{loss("ordered", 0, 1)},
-			"; the power loss took only what common file systems can lose",
+			"; the power loss took only what common file systems can lose (names: ordered); unsynced data was lost in n1:meta",
 		},
 		{
 			"strict, not measured", run.Violation, run.WriteLost,

@@ -458,6 +458,10 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		why += fmt.Sprintf("%.0f of the others; the nodes themselves lost something of %d files or names",
 			v.Float("unsynced_kept_bytes"), all.Own)
 	}
+	if len(all.Unsynced) > 0 {
+		reading.Values["unsynced_files"] = firstFew(all.Unsynced)
+		why += " (unsynced data of " + firstFew(all.Unsynced) + ")"
+	}
 	if all.WrittenBack > 0 {
 		reading.Values["written_back_bytes"] = all.WrittenBack
 		why += fmt.Sprintf("; %d unsynced bytes survived because slowfs's journal was full", all.WrittenBack)
@@ -484,6 +488,9 @@ func (m *powerMeter) lost() (all faultfs.Loss, spared []string) {
 		loss, _ := v.(faultfs.Loss)
 		all.Default += loss.Default
 		all.WrittenBack += loss.WrittenBack
+		for _, name := range loss.Unsynced {
+			all.Unsynced = append(all.Unsynced, w.n.Name()+":"+name)
+		}
 		for _, name := range loss.StrictOnly {
 			all.StrictOnly = append(all.StrictOnly, w.n.Name()+":"+name)
 		}
