@@ -16,10 +16,10 @@ import (
 // much of their time goes to brownout itself or to the hypervisor. A store that is slow with CPU
 // time to spare, or that uses it up itself, is not starved.
 const (
-	minIdleCPU    = 0.10 // share of the CPU time, below which the CPUs are saturated
+	minIdleCPU    = 0.20 // share of the CPU time: saturated CPUs still idle while threads wait for each other
 	maxTestbedCPU = 0.30 // share of the testbed and steal together
 	maxStarvedOps = 0.10 // share of the baseline's operations that may time out from starvation
-	spareCPU      = 0.25 // idle share that leaves room for more clients
+	spareCPU      = 0.35 // idle share that leaves room for more clients
 )
 
 // A usage is where the CPU time of a period went.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"time"
 )
 
@@ -32,6 +33,7 @@ type Conn struct {
 	net.Conn
 	In   *bufio.Reader
 	used time.Time
+	late bool // the answer to the latest question may still come
 }
 
 // Close closes all connections.
@@ -53,7 +55,7 @@ func (cs *Conns) Drop(addr string) {
 }
 
 // Ask sends a question to an address and has read take in the answer. If it fails, the
-// connection is dropped, and sent says whether any part of the question may have arrived.
+// connection is dropped unless [Await] timed out, and sent says whether any part of the question may have arrived.
 func (cs *Conns) Ask(ctx context.Context, addr string, deadline time.Time, question []byte, read func(in *bufio.Reader) error) (sent bool, err error) {
 	conn, err := cs.to(ctx, addr, deadline)
 	if err != nil {
@@ -69,8 +71,12 @@ func (cs *Conns) Ask(ctx context.Context, addr string, deadline time.Time, quest
 		cs.Drop(addr)
 		return n > 0, err
 	}
-	if err := read(conn.In); err != nil {
-		cs.Drop(addr)
+	err = read(conn.In)
+	_, conn.late = errors.AsType[lateError](err)
+	if err != nil {
+		if !conn.late {
+			cs.Drop(addr)
+		}
 		return true, &NoAnswerError{err}
 	}
 	if conn.In.Buffered() > 0 { // more answers than questions
@@ -79,6 +85,22 @@ func (cs *Conns) Ask(ctx context.Context, addr string, deadline time.Time, quest
 	conn.used = time.Now()
 	return true, nil
 }
+
+// Await waits for the first byte of a message. Readers call it if their protocol can skip the
+// answers to earlier questions. The connection then outlives a timeout, so that a slow node does
+// not get a handshake from every client on top of its load.
+func Await(in *bufio.Reader) error {
+	_, err := in.Peek(1)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return lateError{err}
+	}
+	return err
+}
+
+// A lateError is a timeout between two messages.
+type lateError struct{ error }
+
+func (e lateError) Unwrap() error { return e.error }
 
 // A NoAnswerError is a question that was sent and not answered.
 type NoAnswerError struct{ Err error }
@@ -89,6 +111,13 @@ func (e *NoAnswerError) Unwrap() error { return e.Err }
 // IsOpen implements [Opener].
 func (cs *Conns) IsOpen(addr string) bool {
 	conn := cs.open[addr]
+	if conn != nil && conn.late {
+		if Retransmitting(conn.Conn) || stale(conn.Conn) && !conn.readable() {
+			cs.Drop(addr)
+			return false
+		}
+		return true
+	}
 	if conn == nil || time.Since(conn.used) <= idleCheck {
 		return conn != nil
 	}
@@ -99,6 +128,11 @@ func (cs *Conns) IsOpen(addr string) bool {
 	}
 	conn.used = time.Now()
 	return true
+}
+
+// readable tells the late answer from the end of the connection, when one of them has arrived.
+func (c *Conn) readable() bool {
+	return c.SetDeadline(time.Now().Add(idleCheck)) == nil && Await(c.In) == nil
 }
 
 // Open implements [Opener].

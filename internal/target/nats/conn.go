@@ -119,6 +119,9 @@ func appendMessage(b []byte, subject, reply, header string, data []byte) []byte 
 // readAnswer reads until the message to an inbox.
 func readAnswer(in *bufio.Reader, inbox string) (message, error) {
 	for {
+		if err := client.Await(in); err != nil {
+			return message{}, err
+		}
 		line, err := in.ReadSlice('\n')
 		if err != nil {
 			return message{}, err

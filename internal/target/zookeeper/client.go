@@ -402,19 +402,25 @@ func (c *caller) begin(kind int32) frame {
 	return f
 }
 
-// answer reads the answer to the request with a number.
+// answer reads the answer to the request with a number, past those that came too late.
 func (c *caller) answer(in *bufio.Reader, xid int32) (message, code, error) {
-	m, err := readMessage(in)
-	if err != nil {
-		return m, 0, err
+	for {
+		if err := client.Await(in); err != nil {
+			return message{}, 0, err
+		}
+		m, err := readMessage(in)
+		if err != nil {
+			return m, 0, err
+		}
+		got, seen, code := m.int(), m.long(), code(m.int())
+		switch {
+		case m.err != nil:
+			return m, 0, m.err
+		case got < 1 || got > xid:
+			return m, 0, fmt.Errorf("an answer to request %d, not %d", got, xid)
+		}
+		if c.session.seen = max(c.session.seen, seen); got == xid {
+			return m, code, nil
+		}
 	}
-	got, seen, code := m.int(), m.long(), code(m.int())
-	switch {
-	case m.err != nil:
-		return m, 0, m.err
-	case got != xid:
-		return m, 0, fmt.Errorf("an answer to request %d, not %d", got, xid)
-	}
-	c.session.seen = max(c.session.seen, seen)
-	return m, code, nil
 }

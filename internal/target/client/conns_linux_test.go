@@ -1,0 +1,62 @@
+package client
+
+import (
+	"bufio"
+	"io"
+	"net"
+	"testing"
+	"time"
+)
+
+func TestAConnectionOutlivesATimeoutBetweenMessages(t *testing.T) {
+	for _, tt := range []struct {
+		name, before string // what the server sends before the timeout
+		after        func(net.Conn)
+		open         bool
+	}{
+		{"no answer", "", func(net.Conn) {}, true},
+		{"a late answer", "", func(c net.Conn) { _, _ = io.WriteString(c, "late\n") }, true},
+		{"half an answer", "la", func(net.Conn) {}, false},
+		{"the server closes it", "", func(c net.Conn) { _ = c.(*net.TCPConn).CloseWrite() }, false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			ln, err := net.Listen("tcp", "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer ln.Close()
+			var cs Conns
+			defer cs.Close()
+			addr := ln.Addr().String()
+			if err := cs.Open(t.Context(), addr, time.Now().Add(time.Minute)); err != nil {
+				t.Fatal(err)
+			}
+			server, err := ln.Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer server.Close()
+			raw := cs.open[addr].Conn
+			sent, err := cs.Ask(t.Context(), addr, time.Now().Add(time.Minute), []byte("q\n"), func(in *bufio.Reader) error {
+				if _, _ = io.WriteString(server, tt.before); tt.before != "" {
+					_, _ = in.Peek(1)
+				}
+				_ = raw.SetDeadline(time.Now())
+				if err := Await(in); err != nil {
+					return err
+				}
+				_, err := in.ReadString('\n')
+				return err
+			})
+			if !sent || err == nil {
+				t.Fatalf("sent %v, %v; want a timeout", sent, err)
+			}
+			tt.after(server)
+			for end := time.Now().Add(10 * time.Second); cs.IsOpen(addr) != tt.open; time.Sleep(time.Millisecond) {
+				if time.Now().After(end) {
+					t.Fatalf("the connection is open: %v", !tt.open)
+				}
+			}
+		})
+	}
+}
