@@ -39,11 +39,12 @@ const (
 // a reply of the same number, in any order.
 type call struct {
 	ID     int64         `json:"id"`
-	Verb   string        `json:"verb"` // dial, calibrate, run, end, stop, final, finish, role
+	Verb   string        `json:"verb"` // dial, calibrate, run, end, stop, final, probe, finish, role
 	Spec   *Spec         `json:"spec,omitempty"`
 	Keys   []string      `json:"keys,omitempty"`
 	Within time.Duration `json:"within_ns,omitempty"`
 	End    time.Duration `json:"end_ns,omitempty"`
+	Probe  *Probe        `json:"probe,omitempty"`
 
 	Roles    bool        `json:"roles,omitempty"`    // the supervisor answers questions for the leader
 	Question int64       `json:"question,omitempty"` // of role: the question that Role answers
@@ -58,6 +59,8 @@ type answer struct {
 	Report  *Report `json:"report,omitempty"`
 	Back    *Back   `json:"back,omitempty"`
 	News
+
+	Refusal *Refusal `json:"refusal,omitempty"` // of probe
 
 	RoleOf   string `json:"role_of,omitempty"` // the node that the supervisor shall ask for the leader
 	Question int64  `json:"question,omitempty"`
@@ -636,6 +639,11 @@ func (s *service) do(ctx context.Context, c call, a *answer) (err error) {
 		rep, err := s.pool.run(ctx, timer.Sleep, func(n News) { s.send(answer{News: n}) })
 		a.Report = &rep
 		return err
+	case "probe":
+		if c.Probe == nil {
+			return errors.New("no probe")
+		}
+		a.Refusal, err = c.Probe.send(ctx, *c.Spec)
 	case "final":
 		d, err := dialer(c.Spec.Target)
 		if err != nil {

@@ -1,0 +1,51 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"brownout/internal/history"
+)
+
+// A Probe is one request that a single client sends to the leader until it succeeds. It is in no history.
+type Probe struct {
+	Request history.Request `json:"request"`
+	Within  time.Duration   `json:"within_ns"`
+}
+
+// A Refusal is the last answer to a [Probe] that never succeeded.
+type Refusal struct {
+	Node  string `json:"node,omitempty"`
+	Error string `json:"error"`
+}
+
+// send returns nil if the request succeeded in time. Each attempt gets a third of that time, or the load's timeout.
+func (p Probe) send(ctx context.Context, s Spec) (*Refusal, error) {
+	d, err := dialer(s.Target)
+	if err != nil {
+		return nil, err
+	}
+	to := s.cluster("leader")
+	to.Final = true
+	c, err := d.Dial(ctx, to)
+	if err != nil {
+		return nil, fmt.Errorf("make a client: %w", err)
+	}
+	defer c.Close()
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	for end := time.Now().Add(p.Within); ; <-tick.C {
+		once, cancel := context.WithTimeout(ctx, max(p.Within/3, s.Load.Timeout))
+		rep := c.Do(once, p.Request)
+		cancel()
+		switch {
+		case rep.Outcome == history.OK:
+			return nil, nil
+		case ctx.Err() != nil:
+			return nil, context.Cause(ctx)
+		case time.Now().After(end):
+			return &Refusal{rep.Node, fmt.Sprint(rep.Err)}, nil
+		}
+	}
+}
