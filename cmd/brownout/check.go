@@ -72,7 +72,9 @@ exit code.`,
 	}
 	cmd.Flags().StringVarP(&opt.output, "output", "o", "text", "text or json (the consistency object)")
 	cmd.Flags().DurationVar(&opt.budget.Budget, "budget", 0, "time limit for checking each run or history (default 2m)")
-	cmd.Flags().StringVar(&opt.format, "format", "", "format of the files: brownout, edn, jepsen-json, jepsen-log, kv-log or etcd (default: recognised by how a file begins)")
+	cmd.Flags().StringVar(&opt.format, "format", "",
+		"format of the files: brownout, edn, jepsen-json, jepsen-log, kv-log or etcd "+
+			"(default: recognised by how a file begins)")
 	cmd.Flags().StringVar(&opt.model, "model", "", "model of the files: kv, cas-register, append-list or mutex (default: chosen by the format and the first operations)")
 	cmd.Flags().StringVar(&opt.explain, "explain", "", "write the operations of each conflict, a timeline and porcupine's picture to this `directory`; with several files, to a subdirectory for each")
 	cmd.Flags().StringVar(&opt.init, "init", "", "value of a cas-register at the start; nil for none")
@@ -146,7 +148,7 @@ func sourcesOf(arg string, format foreign.Format) []foreign.Source {
 	}
 	for i, src := range found {
 		if src.Clients != nil && format != "" && format != foreign.Etcd {
-			found[i].Err = fmt.Errorf("%s is a report of etcd's robustness tests: leave out --format %s", src.Path, format)
+			found[i].Err = fmt.Errorf("%s is an etcd robustness report: leave out --format %s", src.Path, format)
 		}
 	}
 	return found

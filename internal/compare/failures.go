@@ -118,7 +118,8 @@ func (e *Experiment) mostlyFailed(q expect.Question) string {
 	as, bs := e.errorShares(i)
 	for i, shares := range [][]float64{as, bs} {
 		if share := stats.NewMean(shares).Mean; share > most {
-			return fmt.Sprintf("%s are %s %% in %c, so the latency is that of failures", errors, quantity.Digits(share), 'a'+i)
+			return fmt.Sprintf("%s are %s %% in %c, so the latency is that of failures",
+				errors, quantity.Digits(share), 'a'+i)
 		}
 	}
 	return ""

@@ -99,7 +99,8 @@ func errorRow(a, b run.Result, phase, kind string) (Row, bool) {
 	share := func(o run.Ops) float64 {
 		return 100 * float64(o.Fail+o.Unknown) / float64(max(1, o.OK+o.Fail+o.Unknown))
 	}
-	row := Row{Phase: phase, Op: kind, Name: "errors", A: number(a, phase, kind, share), B: number(b, phase, kind, share)}
+	row := Row{Phase: phase, Op: kind, Name: "errors"}
+	row.A, row.B = number(a, phase, kind, share), number(b, phase, kind, share)
 	return row, row.A != nil || row.B != nil
 }
 

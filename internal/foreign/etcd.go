@@ -42,7 +42,8 @@ func readEtcd(r io.Reader, b *builder) error {
 	}
 	e := &etcdReader{
 		b: b, ops: ops, values: map[etcdVersion]*string{}, seenAt: map[[2]string]int64{}, puts: map[[2]string]int{},
-		writes: map[string][]etcdWrite{}, leased: map[int64][]etcdWrite{}, grants: map[int64]int{}, client: map[int]int{},
+		writes: map[string][]etcdWrite{}, leased: map[int64][]etcdWrite{}, grants: map[int64]int{},
+		client: map[int]int{},
 	}
 	b.h.names = map[int64]string{}
 	e.learn()

@@ -265,7 +265,7 @@ func (o *etcdOp) check() error {
 		}
 	case "leaseRevoke":
 		if in.LeaseRevoke == nil {
-			return errors.New("a leaseRevoke without its LeaseRevoke: it deletes the keys of its lease, want the LeaseID")
+			return errors.New("a leaseRevoke deletes the keys of its lease: want LeaseRevoke with the LeaseID")
 		}
 	case "defragment", "compact", "leaseGrant": // these change no key
 	default:

@@ -93,7 +93,8 @@ func (d *Design) expand(allowed int) error {
 		if err != nil {
 			return err
 		}
-		limit, hint := fmt.Sprintf("%d runs", allowed), "list fewer values, say repeats: 3, or allow more with --max-runs"
+		limit := fmt.Sprintf("%d runs", allowed)
+		hint := "list fewer values, say repeats: 3, or allow more with --max-runs"
 		if count > scenarios.MaxSettings {
 			limit, hint = fmt.Sprintf("at most %d settings", scenarios.MaxSettings), "list fewer values"
 		}

@@ -16,7 +16,8 @@ import (
 // chargeFailures sets Charged of the trials of one run that have failures and lack it.
 func chargeFailures(fsys fs.FS, visits []Visit) error {
 	open := func(v Visit) bool {
-		return v.Charged == nil && slices.ContainsFunc(v.Phases, func(p run.Phase) bool { return failed(p.Ops["all"]) > 0 })
+		return v.Charged == nil &&
+			slices.ContainsFunc(v.Phases, func(p run.Phase) bool { return failed(p.Ops["all"]) > 0 })
 	}
 	if !slices.ContainsFunc(visits, open) {
 		return nil

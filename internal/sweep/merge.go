@@ -56,7 +56,7 @@ func Merge(dirs []string) (d *Design, visits []Visit, notes []string, err error)
 				n++
 			}
 			if err := chargeFailures(os.DirFS(rest[0].dir), rest[:n]); err != nil {
-				notes = append(notes, fmt.Sprintf("%s: latencies include failures as they were measured: %v", rest[0].dir, err))
+				notes = append(notes, fmt.Sprintf("%s: failures keep their measured latency: %v", rest[0].dir, err))
 			}
 			rest = rest[n:]
 		}

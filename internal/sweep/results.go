@@ -244,7 +244,8 @@ func (d *Design) WriteTables(dir string, visits []Visit) error {
 				m.Values = append(m.Values, &value)
 			}
 		}
-		m.Values = append(m.Values, v.Control, v.Way, int64(v.Block+1), int64(v.Try), v.Foreign, v.Unfit, v.Host, v.Run, v.name())
+		m.Values = append(m.Values, v.Control, v.Way, int64(v.Block+1), int64(v.Try), v.Foreign, v.Unfit, v.Host)
+		m.Values = append(m.Values, v.Run, v.name())
 		rows = append(rows, m)
 	}
 	for _, format := range []export.Format{export.Parquet, export.CSV} {

@@ -146,3 +146,29 @@ func TestAHugeSweepIsRefusedWithItsSize(t *testing.T) {
 		t.Errorf("Long(1e300) = %q", got)
 	}
 }
+
+func TestRunDirsAreThoseOfTheTable(t *testing.T) {
+	folder := t.TempDir()
+	dir := filepath.Join(folder, "s")
+	measured := []Visit{{Phases: []run.Phase{{Name: "fault"}}}, {Phases: []run.Phase{{Name: "fault"}}}}
+	for name, visits := range map[string][]Visit{"measured": measured, "unjudged": {{Unfit: "no result"}}, "killed": nil} {
+		err := os.MkdirAll(filepath.Join(dir, RunsDir, name), 0o755)
+		if err == nil && visits != nil {
+			err = writeJSON(filepath.Join(dir, RunsDir, name, VisitsFile), visits)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := RunDirs(dir); got != nil || err != nil {
+		t.Errorf("without %s: %q, %v", StateFile, got, err)
+	}
+	if err := writeJSON(filepath.Join(dir, StateFile), State{Schema: Schema}); err != nil {
+		t.Fatal(err)
+	}
+	for _, named := range []string{dir, folder} {
+		if got, err := RunDirs(named); err != nil || !slices.Equal(got, []string{filepath.Join(dir, RunsDir, "measured")}) {
+			t.Errorf("RunDirs(%s) = %q, %v", named, got, err)
+		}
+	}
+}

@@ -83,7 +83,8 @@ func Methods(d *sweep.Design, visits []sweep.Visit, r sweep.Results) (string, er
 		b.WriteString("Doses were chosen by a search: it narrowed the range around each limit, then repeated doses on both sides of it. ")
 	}
 	if len(r.Zones) > 0 {
-		b.WriteString("The dose of a limit is where a weighted least-squares line through the visits near it meets the limit, with Fieller's 95 % interval, widened to at least ±2.5 %; " +
+		b.WriteString("The dose of a limit is where a weighted least-squares line through the visits near it " +
+			"meets the limit, with Fieller's 95 % interval, widened to at least ±2.5 %; " +
 			"where the figure leaps, is a count, or no value near the limit was tested, " +
 			"we report the range between the two tested values beside it. ")
 	}

@@ -105,7 +105,8 @@ func chartOf(d *sweep.Design, f sweep.Figure, visits []sweep.Visit, zones []swee
 				if z.Between {
 					where = between(d, z)
 				}
-				c.Zones = append(c.Zones, Zone{z.Dose, z.Low, z.High, strings.TrimSpace(z.Curve + " " + where), z.UpTo, z.Between})
+				label := strings.TrimSpace(z.Curve + " " + where)
+				c.Zones = append(c.Zones, Zone{z.Dose, z.Low, z.High, label, z.UpTo, z.Between})
 			}
 		}
 	}

@@ -50,5 +50,6 @@ func (b *svg) text(x, y float64, text string, s style) {
 	if s.bold {
 		place += ` font-weight="bold"`
 	}
-	fmt.Fprintf(b, `<text %s font-size="%.0f" fill="%s" text-anchor="%s">%s</text>`+"\n", place, s.size, s.colour, s.anchor, escape.HTML(text))
+	fmt.Fprintf(b, `<text %s font-size="%.0f" fill="%s" text-anchor="%s">%s</text>`+"\n",
+		place, s.size, s.colour, s.anchor, escape.HTML(text))
 }
