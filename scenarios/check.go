@@ -190,7 +190,10 @@ func (f *Fault) problems(in selector.Cluster, mustEnd bool) (out []problem) {
 		if p, _ := param(k, r.Param); !f.Params.Has(p.Key()) { // its default is meant
 			path, needs = join(k.Name, "provider"), []string{k.Name}
 		}
-		out = append(out, problem{path: path, msg: fmt.Sprintf("%s cannot give this %s: %s", f.Provider, k.Name, r.Why), remedies: anyOf(strings.Split(r.Cure, ", or ")...), needs: needs})
+		out = append(out, problem{
+			path: path, msg: fmt.Sprintf("%s cannot give this %s: %s", f.Provider, k.Name, r.Why),
+			remedies: anyOf(strings.Split(r.Cure, ", or ")...), needs: needs,
+		})
 	}
 	return append(out, f.checkWhere(k, in)...)
 }
@@ -299,7 +302,8 @@ func (f *Fault) checkNet() (out []problem) {
 		}
 		if limit := p.Float("limit_bits_per_s"); p.Has("queue_time_ns") && limit > 0 {
 			if room := p.Duration("queue_time").Seconds() * limit / 8; room < 1514 {
-				bad("queue_time", "in %s the link sends %.0f bytes, less than one packet of 1514", quantity.Duration(p.Duration("queue_time")), room)
+				bad("queue_time", "in %s the link sends %.0f bytes, less than one packet of 1514",
+					quantity.Duration(p.Duration("queue_time")), room)
 				offer(remedy{setTo("queue_time", time.Duration(math.Ceil(1514*8*1000/limit))*time.Millisecond)})
 			}
 		}
@@ -324,19 +328,39 @@ func (f *Fault) checkDuration(k plan.Kind, mustEnd bool) (out []problem) {
 	_, hasRestart := param(k, "restart")
 	switch {
 	case f.For == 0 && (!k.Instant || every != 0) && mustEnd:
-		out = append(out, problem{path: "for", msg: fmt.Sprintf("%s does not end by itself: for is missing", k.Name), remedies: []remedy{lasting(10 * time.Second)}, needs: []string{"for", join(k.Name, "every")}})
+		out = append(out, problem{
+			path: "for", msg: fmt.Sprintf("%s does not end by itself: for is missing", k.Name),
+			remedies: []remedy{lasting(10 * time.Second)}, needs: []string{"for", join(k.Name, "every")},
+		})
 	case f.length() == 0 && mustEnd && hasRestart:
-		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s does not end: nothing says when the node comes back", k.Name), remedies: anyOf("restart: 3s", "for: 10s"), needs: []string{k.Name, "for"}})
+		out = append(out, problem{
+			path:     k.Name,
+			msg:      fmt.Sprintf("%s does not end: nothing says when the node comes back", k.Name),
+			remedies: anyOf("restart: 3s", "for: 10s"), needs: []string{k.Name, "for"},
+		})
 	case hasLength && f.For != 0 && f.For < length:
-		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s ends before a pause of %s does", quantity.Duration(f.For), quantity.Duration(length)), remedies: []remedy{lasting(length)}})
+		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s ends before a pause of %s does",
+			quantity.Duration(f.For), quantity.Duration(length)), remedies: []remedy{lasting(length)}})
 	case hasLength && every != 0 && every <= length:
-		out = append(out, problem{path: join(k.Name, "every"), msg: fmt.Sprintf("a pause of %s every %s would never end", quantity.Duration(length), quantity.Duration(every)), remedies: anyOf(setTo("every", 2*length), "no every")})
+		out = append(out, problem{
+			path: join(k.Name, "every"),
+			msg: fmt.Sprintf("a pause of %s every %s would never end", quantity.Duration(length),
+				quantity.Duration(every)), remedies: anyOf(setTo("every", 2*length), "no every"),
+		})
 	case f.Params.String("dist") == "pareto" && every != 0 && every < 2*length: // they last 1.9 times their median on average
-		out = append(out, problem{path: join(k.Name, "every"), msg: fmt.Sprintf("heavy-tailed pauses with a median of %s last nearly twice as long on average, which is too long for one every %s", quantity.Duration(length), quantity.Duration(every)), remedies: anyOf(setTo("every", 2*length))})
+		out = append(out, problem{
+			path: join(k.Name, "every"),
+			msg:  fmt.Sprintf("heavy-tailed pauses with a median of %s last nearly twice as long on average, which is too long for one every %s", quantity.Duration(length), quantity.Duration(every)), remedies: anyOf(setTo("every", 2*length)),
+		})
 	case f.For != 0 && every >= f.For:
-		out = append(out, problem{path: join(k.Name, "every"), msg: fmt.Sprintf("the fault ends after %s, before a second round could begin (every: %s)", quantity.Duration(f.For), quantity.Duration(every)), remedies: []remedy{lasting(2 * every), {"no every"}}})
+		out = append(out, problem{
+			path: join(k.Name, "every"),
+			msg: fmt.Sprintf("the fault ends after %s, before a second round could begin (every: %s)",
+				quantity.Duration(f.For), quantity.Duration(every)), remedies: []remedy{lasting(2 * every), {"no every"}},
+		})
 	case restart != 0 && f.For != 0 && f.For < restart:
-		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s ends before the restart after %s", quantity.Duration(f.For), quantity.Duration(restart)), remedies: []remedy{lasting(restart)}})
+		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s ends before the restart after %s",
+			quantity.Duration(f.For), quantity.Duration(restart)), remedies: []remedy{lasting(restart)}})
 	}
 	return out
 }
@@ -349,7 +373,10 @@ func (f *Fault) checkWhere(k plan.Kind, in selector.Cluster) (out []problem) {
 	}
 	if k.Where == plan.OnNodes {
 		if f.On == "" {
-			out = append(out, problem{path: join(k.Name, "on"), msg: k.Name + " has no on", remedies: []remedy{{"on: leader", "on: n1"}}})
+			out = append(out, problem{
+				path: join(k.Name, "on"), msg: k.Name + " has no on",
+				remedies: []remedy{{"on: leader", "on: n1"}},
+			})
 		} else {
 			at("on", selector.Parse(f.On).Check(in))
 		}
@@ -411,7 +438,10 @@ func (f *Fault) checkLinks(k plan.Kind, in selector.Cluster) (out []problem) {
 		if k.Where == plan.Cut {
 			remedies = []remedy{{`split: "minority | majority"`}, remedies[0]}
 		}
-		return append(out, problem{msg: k.Name + " does not say which links are meant", remedies: remedies, needs: []string{k.Name}})
+		return append(out, problem{
+			msg: k.Name + " does not say which links are meant", remedies: remedies,
+			needs: []string{k.Name},
+		})
 	}
 	senders, receivers := selector.Parse(f.From), selector.Parse(f.To)
 	for _, side := range []struct {
@@ -511,7 +541,8 @@ func (s *Scenario) checkSentence(path, text string) []problem {
 	if f := sentence.Fault(); f != "" && !s.hasFault(f) {
 		within(f, fmt.Sprintf("there is no %s in this timeline", f), s.faultHint(), "timeline.faults")
 	} else if sentence.NeedsFault() && f == "" && len(s.Timeline.Faults) == 0 && sentence.Period.Name == "" {
-		within("", "this expectation is about the time during faults, and the timeline has no fault", s.Timeline.periodsHint(), "timeline.faults")
+		within("", "this expectation is about the time during faults, and the timeline has no fault",
+			s.Timeline.periodsHint(), "timeline.faults")
 	}
 	if why := settled(sentence); why != "" && err == nil {
 		within("", why, "")

@@ -17,11 +17,19 @@ func (f *Fault) checkSettings(config map[string]string) []problem {
 	configured := cmp.Or(config["codec"], "binary")
 	switch log := cmp.Or(config["log"], "wal"); {
 	case f.Kind == "lock.hold" && config["lock"] == "lockfree-read" && p.String("which") != "" && p.String("which") != "apply":
-		return []problem{{path: join(f.Kind, "which"), msg: "readers hold no lock where target.config.lock is lockfree-read", remedies: anyOf("which: apply"), needs: []string{"target.config"}}}
+		return []problem{{
+			path: join(f.Kind, "which"),
+			msg:  "readers hold no lock where target.config.lock is lockfree-read", remedies: anyOf("which: apply"),
+			needs: []string{"target.config"},
+		}}
 	case f.Kind == "codec.switch" && log != "wal":
 		return []problem{{path: f.Kind, msg: fmt.Sprintf("codec.switch is measured in the files of log: wal, and target.config.log is %s", log), hint: "write log: wal in target.config", needs: []string{"target.config"}}}
 	case f.Kind == "codec.switch" && p.String("codec") == configured && p.Float("bloat_bytes") == 0 && p.Float("fields") == 0:
-		return []problem{{path: join(f.Kind, "codec"), msg: fmt.Sprintf("codec.switch would change nothing: the target's codec is %s already", configured), remedies: []remedy{otherCodec}, needs: []string{"target.config"}}}
+		return []problem{{
+			path:     join(f.Kind, "codec"),
+			msg:      fmt.Sprintf("codec.switch would change nothing: the target's codec is %s already", configured),
+			remedies: []remedy{otherCodec}, needs: []string{"target.config"},
+		}}
 	}
 	return nil
 }
@@ -51,7 +59,9 @@ func (f *Fault) checkDose() (out []problem) {
 	case "cpu.steal":
 		percent, burst := p.Float("percent"), p.Duration("burst")
 		if most := time.Duration(percent / 100 * float64(cgroup.MaxPeriod)); most >= cgroup.MinQuota && burst > most {
-			bad("burst", anyOf(setTo("burst", most.Truncate(time.Millisecond))), "%s at once are %s of more than %s, the longest period of the kernel", d(burst), quantity.Percent(percent), d(cgroup.MaxPeriod))
+			bad("burst", anyOf(setTo("burst", most.Truncate(time.Millisecond))),
+				"%s at once are %s of more than %s, the longest period of the kernel", d(burst),
+				quantity.Percent(percent), d(cgroup.MaxPeriod))
 		}
 	case "disk.delay":
 		out = append(out, f.checkJitter()...)
@@ -71,7 +81,8 @@ func (f *Fault) checkDose() (out []problem) {
 		}
 	case "disk.hang":
 		if each := p.Duration("each"); f.For > 0 && each >= f.For {
-			bad("each", []remedy{{"no each"}, lasting(2 * each)}, "each operation hangs for %s, which is until the fault ends after %s", d(each), d(f.For))
+			bad("each", []remedy{{"no each"}, lasting(2 * each)},
+				"each operation hangs for %s, which is until the fault ends after %s", d(each), d(f.For))
 		}
 	case "process.restart":
 		switch older := p.String("data") == "older"; {
@@ -81,7 +92,9 @@ func (f *Fault) checkDose() (out []problem) {
 			kind, _ := plan.KindNamed(f.Kind)
 			age, _ := param(kind, "age")
 			if v, err := quantity.ParseDuration(age.Default); err == nil && f.For > 0 && v >= f.For {
-				bad("data", []remedy{lasting(10 * time.Second)}, "the data are %s old when the first node is restarted, and the fault is over after %s", age.Default, d(f.For))
+				bad("data", []remedy{lasting(10 * time.Second)},
+					"the data are %s old when the first node is restarted, and the fault is over after %s", age.Default,
+					d(f.For))
 			}
 		case older:
 			lasts("age", "the first node is restarted after")
@@ -108,7 +121,10 @@ func (f *Fault) checkDose() (out []problem) {
 		lasts("period", "the tasks come every")
 	case "codec.switch":
 		if word := p.String("codec"); (word == "" || word == "same") && p.Float("bloat_bytes") == 0 && p.Float("fields") == 0 {
-			out = append(out, problem{path: f.Kind, msg: "codec.switch changes nothing", remedies: []remedy{otherCodec, {"bloat: 1KiB"}, {"fields: 10"}}, needs: []string{f.Kind}})
+			out = append(out, problem{
+				path: f.Kind, msg: "codec.switch changes nothing",
+				remedies: []remedy{otherCodec, {"bloat: 1KiB"}, {"fields: 10"}}, needs: []string{f.Kind},
+			})
 		}
 	}
 	return out
@@ -129,5 +145,6 @@ func (f *Fault) checkJitter() []problem {
 	}
 	remedies := anyOf(setTo("jitter", add), setTo("add", jitter), "dist: pareto")
 	return []problem{{path: join(f.Kind, "jitter"), remedies: remedies, msg: fmt.Sprintf(
-		"jitter %s is %s add %s, which would mean negative delays", quantity.Duration(jitter), than, quantity.Duration(add))}}
+		"jitter %s is %s add %s, which would mean negative delays", quantity.Duration(jitter), than,
+		quantity.Duration(add))}}
 }

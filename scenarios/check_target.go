@@ -95,7 +95,8 @@ func (t *Target) leaderless() bool {
 // answersPings reports whether a probe has a request that the target's nodes answer at once.
 func (t *Target) answersPings() bool {
 	p := t.Program
-	return p == nil || p.Ready.HTTP+p.Leader.HTTP != "" || len(p.Client) == 1 && slices.Contains(program.Protocols, p.Client[0])
+	return p == nil || p.Ready.HTTP+p.Leader.HTTP != "" || len(p.Client) == 1 &&
+		slices.Contains(program.Protocols, p.Client[0])
 }
 
 // roleIn is the first word of a selector that needs a leader, "" if none does.

@@ -175,7 +175,8 @@ func (d *decoder) decode(n *node, s *spec, path string) {
 	}
 }
 
-// finish calls the spec's end. Its error is reported only for a mapping that is sound, since it may follow from another.
+// finish calls the spec's end. Its error is reported only for a mapping that is sound, since it may follow from
+// another.
 func (d *decoder) finish(s *spec, path string, sound bool) {
 	name, err := s.end()
 	if err == nil {
@@ -260,7 +261,8 @@ func (d *decoder) mapping(n *node, s *spec, path string) {
 		d.decode(e.value, f.spec, join(path, e.key))
 	}
 	for _, f := range s.fields {
-		if _, ok := seen[f.name]; f.required && !f.spec.checked && !ok && !slices.Contains(d.failed, join(path, f.name)) {
+		if _, ok := seen[f.name]; f.required && !f.spec.checked && !ok &&
+			!slices.Contains(d.failed, join(path, f.name)) {
 			d.fail(join(path, f.name), n.at, n.width(), fmt.Sprintf("%s has no %s", last(path), f.name), f.spec.wanted(f.name))
 		}
 	}

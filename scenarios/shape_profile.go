@@ -92,7 +92,10 @@ func (f *Fault) checkProfile(k plan.Kind) (out []problem) {
 		return nil
 	}
 	bad := func(field, msg string, remedies ...remedy) {
-		out = append(out, problem{path: join("profile", field), msg: msg, remedies: remedies, needs: []string{"profile"}})
+		out = append(out, problem{
+			path: join("profile", field), msg: msg, remedies: remedies,
+			needs: []string{"profile"},
+		})
 	}
 	switch {
 	case k.Instant:
@@ -108,10 +111,12 @@ func (f *Fault) checkProfile(k plan.Kind) (out []problem) {
 	}
 	if f.For > 0 {
 		if longest := max(p.Ramp, p.Sine, p.Flap, time.Duration(p.Step)*p.Every); longest > f.For {
-			bad("", fmt.Sprintf("for %s ends before the profile's %s: its full dose would hardly be seen", quantity.Duration(f.For), quantity.Duration(longest)), lasting(longest))
+			bad("", fmt.Sprintf("for %s ends before the profile's %s: its full dose would hardly be seen",
+				quantity.Duration(f.For), quantity.Duration(longest)), lasting(longest))
 		}
 		if n := len(p.Trace); n > 0 && p.Trace[n-1].At >= f.For {
-			bad("trace", fmt.Sprintf("for %s ends before the trace's last point at %s", quantity.Duration(f.For), quantity.Duration(p.Trace[n-1].At)), lasting(p.Trace[n-1].At+time.Second))
+			bad("trace", fmt.Sprintf("for %s ends before the trace's last point at %s", quantity.Duration(f.For),
+				quantity.Duration(p.Trace[n-1].At)), lasting(p.Trace[n-1].At+time.Second))
 		}
 	}
 	return out

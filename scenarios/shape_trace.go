@@ -54,7 +54,8 @@ func (f *Fault) readTrace(p plan.Param) error {
 	list := strings.Join(words, ", ")
 	if err := outside(p, list); err != nil {
 		longest := slices.Max(t.Delays)
-		msg := fmt.Sprintf("%s:%d: the longest delay of the trace: %v", name, t.Lines[slices.Index(t.Delays, longest)], err)
+		msg := fmt.Sprintf("%s:%d: the longest delay of the trace: %v", name, t.Lines[slices.Index(t.Delays, longest)],
+			err)
 		return &hinted{msg, "check the unit and the column, which give " + quantity.Duration(longest)}
 	}
 	f.Params[p.Name] = list

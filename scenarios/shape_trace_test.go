@@ -23,7 +23,10 @@ func TestTraceFiles(t *testing.T) {
 		{"1,5\n2\n", "trace: '@d.csv', unit: ms, decimal: comma, trace_name: prod", read("1.5ms, 2ms", "prod"), ""},
 		{"", "trace: '1.5, 2', unit: ms", plan.Params{"trace": "1.5ms, 2ms"}, ""},
 		{"1s,2ms\n2s,3ms\n", "trace: '@d.csv'", nil, "d.csv:1: the file has several columns"},
-		{"# us\n5\n90000\n", "trace: '@d.csv', unit: ms", nil, "d.csv:3: the longest delay of the trace: 1m30s is more"},
+		{
+			"# us\n5\n90000\n", "trace: '@d.csv', unit: ms", nil,
+			"d.csv:3: the longest delay of the trace: 1m30s is more",
+		},
 		{"0.05ms\n", "trace: '@d.csv'", nil, "d.csv:1: the longest delay of the trace: 50us is less than 100us"},
 		{"rtt\n" + strings.Repeat("5ms\n", plan.MostDurations+1), "trace: '@d.csv'", nil, "head -n 10001"},
 		{"", "add: 5ms, unit: ms", nil, "unit says nothing without trace"},
@@ -32,7 +35,8 @@ func TestTraceFiles(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "d.csv"), []byte(tt.file), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s, err := Parse([]byte(strings.Replace(small, "op: fsync, add: 20ms", tt.words, 1)), filepath.Join(dir, "x.yaml"))
+		s, err := Parse([]byte(strings.Replace(small, "op: fsync, add: 20ms", tt.words, 1)),
+			filepath.Join(dir, "x.yaml"))
 		switch {
 		case tt.err != "":
 			if err == nil || !strings.Contains(err.Error(), tt.err) {

@@ -112,7 +112,8 @@ func fromUTF16(data []byte, order binary.ByteOrder) string {
 	return string(utf16.Decode(units))
 }
 
-// pingReply matches a reply in the output of ping on Linux, BSD, macOS and Windows, whose word for "time" is translated.
+// pingReply matches a reply in the output of ping on Linux, BSD, macOS and Windows, whose word for "time" is
+// translated.
 var pingReply = regexp.MustCompile(
 	`(?:[ _]seq=[0-9]+(?: (?:ttl|hlim)=[0-9]+)?|(?i:bytes?|octets)=[0-9]+|^Reply from \S+)` +
 		` \pL+([=<])([0-9]+(?:[.,][0-9]+)?) ?ms\b`)

@@ -142,7 +142,8 @@ func FuzzRead(f *testing.F) {
 			return
 		}
 		plain := strings.ReplaceAll(strings.Trim(fmt.Sprint(got.Delays), "[]"), " ", "\n")
-		if again, err := Read("plain", []byte(plain), Options{}); err != nil || !slices.Equal(again.Delays, got.Delays) {
+		if again, err := Read("plain", []byte(plain), Options{}); err != nil ||
+			!slices.Equal(again.Delays, got.Delays) {
 			t.Errorf("%q is %v, and as a list %v, %v", text, got.Delays, again.Delays, err)
 		}
 	})

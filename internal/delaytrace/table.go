@@ -33,7 +33,10 @@ func (r row) at(column int) string {
 
 // hasOnlyUnits reports whether the row is one of units, as some tables have below their header.
 func (r row) hasOnlyUnits() bool {
-	return !slices.ContainsFunc(r.cells, func(c string) bool { return c != "" && unitNamed(strings.Trim(c, "()[]")) == 0 })
+	return !slices.ContainsFunc(r.cells, func(c string) bool {
+		return c != "" &&
+			unitNamed(strings.Trim(c, "()[]")) == 0
+	})
 }
 
 var summaryLabel = regexp.MustCompile(`(?i)^((grand |sub)?totals?|sum|summe|average|avg|mean|median|min|max):?$`)
@@ -49,7 +52,10 @@ type table struct {
 func readTable(name string, lines []line, o Options) (Trace, *Error) {
 	t := tableOf(lines, delimiterOf(lines, o))
 	if len(t.rows) == 0 {
-		return Trace{}, &Error{Line: lines[0].n, Msg: fmt.Sprintf("%.40q is not a duration", lines[0].text), Hint: wantFormat}
+		return Trace{}, &Error{
+			Line: lines[0].n, Msg: fmt.Sprintf("%.40q is not a duration", lines[0].text),
+			Hint: wantFormat,
+		}
 	}
 	if t.splitsNumbers() && o.Column == "" && o.Decimal == "" {
 		if len(t.header.cells) != 1 || !isDelay(t.header.cells[0]) && unitOfColumn(t.header.cells[0]) == 0 {
@@ -118,7 +124,8 @@ func delimiterOf(lines []line, o Options) string {
 				with++
 			}
 		}
-		if with > 0 && 2*with >= all && (d != "," || o.Decimal != "comma" || quotedText.MatchString(lines[len(lines)-1].text)) {
+		if with > 0 && 2*with >= all && (d != "," || o.Decimal != "comma" ||
+			quotedText.MatchString(lines[len(lines)-1].text)) {
 			return d
 		}
 	}
@@ -212,14 +219,16 @@ func (t table) isFio() bool {
 		return false
 	}
 	c := t.rows[0].cells
-	return len(c) >= 4 && len(c) <= 7 && !slices.ContainsFunc(c[:4], func(s string) bool { return !integer.MatchString(s) }) &&
+	return len(c) >= 4 && len(c) <= 7 && !slices.ContainsFunc(c[:4],
+		func(s string) bool { return !integer.MatchString(s) }) &&
 		slices.Contains([]string{"0", "1", "2", "3"}, c[2])
 }
 
 // checkFioName tells fio's latency logs from its others, which differ only in their names.
 func checkFioName(name string, line int) *Error {
 	has := func(words ...string) bool {
-		return slices.ContainsFunc(wordsOf(filepath.Base(name)), func(w string) bool { return slices.Contains(words, w) })
+		return slices.ContainsFunc(wordsOf(filepath.Base(name)),
+			func(w string) bool { return slices.Contains(words, w) })
 	}
 	switch {
 	case has("lat", "clat", "slat", "latency"):
@@ -264,7 +273,8 @@ func (t table) cells(want string) (cells []cell, title, source string, err *Erro
 	for _, r := range t.rows {
 		if len(r.cells) > width {
 			return nil, "", "", &Error{
-				Line: r.line, Msg: fmt.Sprintf("the line has %d columns, and those before it have %d", len(r.cells), width),
+				Line: r.line, Msg: fmt.Sprintf("the line has %d columns, and those before it have %d", len(r.cells),
+					width),
 				Hint: "give all lines the same columns; for a list over several lines write column: all beside trace",
 			}
 		}
@@ -307,7 +317,8 @@ func (t table) column(want string, used []int) (int, *Error) {
 		return found[0], nil
 	}
 	err := &Error{
-		Line: cmp.Or(t.header.line, t.rows[0].line), Msg: "the file has several columns, and does not say which has the delays",
+		Line: cmp.Or(t.header.line, t.rows[0].line),
+		Msg:  "the file has several columns, and does not say which has the delays",
 		Hint: "write column: with one of " + strings.Join(names[:min(len(names), 10)], ", ") + " beside trace",
 	}
 	if want != "" {

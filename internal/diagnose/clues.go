@@ -235,8 +235,8 @@ var clues = []clue{
 	},
 }
 
-// fsyncLatency is the mean time of an fsync. One that takes seconds spans looks in which no other begins: while the time
-// in fsyncs grows and their count does not, the look reaches back to the start of that fsync.
+// fsyncLatency is the mean time of an fsync. One that takes seconds spans looks in which no other begins: while the
+// time in fsyncs grows and their count does not, the look reaches back to the start of that fsync.
 func fsyncLatency(l look) (float64, bool) {
 	if v, ok := l.each("device.fsync_ns", "device.fsync_count"); ok {
 		return v, true

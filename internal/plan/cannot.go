@@ -28,8 +28,14 @@ var limitations = map[string]map[string][]limitation{
 	"disk.delay": {"dm-delay": {
 		{Refusal{"trace", "dm-delay has one constant delay", otherDisk}, func(p Params) bool { return p.Has("trace") }},
 		{Refusal{"jitter", "dm-delay has one constant delay", otherDisk}, func(p Params) bool { return p.Duration("jitter") > 0 }},
-		{Refusal{"add", "dm-delay delays by whole milliseconds", "add: 1ms, or provider: fuse"}, func(p Params) bool { return p.Duration("add")%time.Millisecond != 0 }},
-		{Refusal{"op", "other operations may be served by the kernel's cache and never reach the device", "op: fsync, or op: read, or provider: fuse"}, notIn("op", "", "fsync", "read")},
+		{
+			Refusal{"add", "dm-delay delays by whole milliseconds", "add: 1ms, or provider: fuse"},
+			func(p Params) bool { return p.Duration("add")%time.Millisecond != 0 },
+		},
+		{Refusal{
+			"op", "other operations may be served by the kernel's cache and never reach the device",
+			"op: fsync, or op: read, or provider: fuse",
+		}, notIn("op", "", "fsync", "read")},
 	}},
 	"disk.error": {"dm-flakey": {
 		{Refusal{"op", "other operations may be served by the kernel's cache and never reach the device", "op: fsync, or provider: fuse"}, notIn("op", "", "fsync")},
@@ -37,11 +43,20 @@ var limitations = map[string]map[string][]limitation{
 		{Refusal{"percent", "dm-flakey fails all writes or none", "percent: 100%, or provider: fuse"}, func(p Params) bool { return p.Float("percent") != 100 }},
 	}},
 	"cpu.quota": {"freezer2": {
-		{Refusal{"burst", "a freezer cannot save up unused CPU time", "no burst, or no provider"}, func(p Params) bool { return p.Duration("burst") > 0 }},
-		{Refusal{"period", "a freezer is too slow for periods below 4ms", "period: 4ms, or no provider"}, func(p Params) bool { return p.Has("period_ns") && p.Duration("period") < FreezerPeriod }},
+		{
+			Refusal{"burst", "a freezer cannot save up unused CPU time", "no burst, or no provider"},
+			func(p Params) bool { return p.Duration("burst") > 0 },
+		},
+		{
+			Refusal{"period", "a freezer is too slow for periods below 4ms", "period: 4ms, or no provider"},
+			func(p Params) bool { return p.Has("period_ns") && p.Duration("period") < FreezerPeriod },
+		},
 	}},
 	"memory.stall": {"cgroup2": {
-		{Refusal{"length", "cgroup v2 can only stall in steps of 2s (memory.high)", "length: 2s, or provider: cgroup1"}, func(p Params) bool { return !HighStall(p.Duration("length")) }},
+		{
+			Refusal{"length", "cgroup v2 can only stall in steps of 2s (memory.high)", "length: 2s, or provider: cgroup1"},
+			func(p Params) bool { return !HighStall(p.Duration("length")) },
+		},
 	}},
 	"net.delay": {"netem": {
 		{Refusal{"trace", "netem draws random delays and cannot replay recorded ones", otherNet}, func(p Params) bool { return p.Has("trace") }},
@@ -81,7 +96,10 @@ var (
 		func(p Params) bool { return p.String("op") != "read" && p.String("op") != "write" },
 	}}
 	// io.max refuses 1.
-	deviceOps = []limitation{{Refusal{"limit", "the lowest limit of a device is 2 operations per second", "limit: 2, or provider: fuse"}, func(p Params) bool { return p.Float("limit") < 2 }}}
+	deviceOps = []limitation{{Refusal{
+		"limit", "the lowest limit of a device is 2 operations per second",
+		"limit: 2, or provider: fuse",
+	}, func(p Params) bool { return p.Float("limit") < 2 }}}
 )
 
 // Cannot says why a provider cannot give what a fault of a kind asks for; nil if it can.

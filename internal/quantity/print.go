@@ -86,7 +86,8 @@ func traceOf(list string) string {
 	if len(all) == 1 {
 		return "of 1 delay of " + Time(int64(all[0]))
 	}
-	return fmt.Sprintf("of %d delays from %s to %s", len(all), Time(int64(slices.Min(all))), Time(int64(slices.Max(all))))
+	return fmt.Sprintf("of %d delays from %s to %s", len(all), Time(int64(slices.Min(all))),
+		Time(int64(slices.Max(all))))
 }
 
 // number64 is a number of any type, as files and programs have them.

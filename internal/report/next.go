@@ -14,8 +14,9 @@ var advice = map[run.Reason]string{
 	run.ChangedByHand:  "let the faults last as long as the scenario says",
 	run.TestbedBroken: "look at the end of " + run.EventsFile + ", load.log and " + run.NodesDir + "/*/box.log; " +
 		"brownout doctor shows what this host lacks",
-	run.NodeEnded:  "look at the end of its log in " + run.NodesDir + "/",
-	run.EndedEarly: "look at the end of " + run.EventsFile + " and the nodes' logs in " + run.NodesDir + "/, and run it again",
+	run.NodeEnded: "look at the end of its log in " + run.NodesDir + "/",
+	run.EndedEarly: "look at the end of " + run.EventsFile + " and the nodes' logs in " + run.NodesDir +
+		"/, and run it again",
 	run.TestbedLate: "offer less load, use fewer clients or nodes, or run on more CPUs; " +
 		"brownout doctor shows what the host can do",
 	run.HostBusy:        "wait until the host is quieter; brownout doctor shows its noise now",
@@ -26,7 +27,8 @@ var advice = map[run.Reason]string{
 	run.FaultNotSeen:    "the reason above says what the probe measured; brownout calibrate shows which faults this host can inject accurately",
 	run.FaultUnmeasured: "the reason above says why the probe could not measure; run it again, with no other fault at the same time",
 	run.FaultNotMet:     "let the fault last longer, or offer more load",
-	run.FaultNotHealed: "the probe still saw the fault's effect after the heal; look at the nodes' logs in " + run.NodesDir +
+	run.FaultNotHealed: "the probe still saw the fault's effect after the heal; look at the nodes' logs in " +
+		run.NodesDir +
 		"/, and offer less load if the store was catching up",
 	run.FixNotSeen:    "let the fix begin earlier, or the fault last longer after it; the reason above says what was seen",
 	run.Unsteady:      "use a longer warmup and baseline",
@@ -63,7 +65,8 @@ func Next(r run.Result) string {
 		if r.Reason == run.TooLittle && len(r.FailedNodes) > 0 {
 			return "a replica was still catching up; lengthen timeline.recovery"
 		}
-		return cmp.Or(faultAdvice(r), advice[cmp.Or(r.Reason, toldBefore(r))], "the run proves neither success nor failure; the reason above says what to change")
+		return cmp.Or(faultAdvice(r), advice[cmp.Or(r.Reason, toldBefore(r))],
+			"the run proves neither success nor failure; the reason above says what to change")
 	}
 	return ""
 }

@@ -55,7 +55,8 @@ func faultAdvice(r run.Result) string {
 	calibrate := fmt.Sprintf("brownout calibrate %s shows which values this host injects accurately", family)
 	switch off := intensityOff(f); {
 	case off > 0:
-		return fmt.Sprintf("%s was stronger than requested, so something else adds to it: offer less load; %s", f.ID, calibrate)
+		return fmt.Sprintf("%s was stronger than requested, so something else adds to it: offer less load; %s", f.ID,
+			calibrate)
 	case off < 0:
 		return fmt.Sprintf("%s was weaker than requested, so this host did not inject all of it; %s", f.ID, calibrate)
 	}
@@ -105,7 +106,8 @@ func tighten(f run.Fault) string {
 	for _, p := range k.Params {
 		if v, ok := f.Requested[p.Key()]; ok && p.Worse == plan.Lower {
 			if now := plan.Params(f.Requested).Float(p.Key()); now > leastOf(p) {
-				return fmt.Sprintf("lower it (%s now, %s at least), or offer more load", quantity.Field(p.Key(), v), p.Min)
+				return fmt.Sprintf("lower it (%s now, %s at least), or offer more load", quantity.Field(p.Key(), v),
+					p.Min)
 			}
 		}
 	}

@@ -229,12 +229,14 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 		switch {
 		case busy && math.Abs(best-asked) <= tol:
 		case s.percent > asked+tol:
-			found.Wrong("%s: a spinning process got %.1f %% of a CPU, more than %.4g %%, tolerance %.1f", n.Name(), s.percent, asked, tol)
+			found.Wrong("%s: a spinning process got %.1f %% of a CPU, more than %.4g %%, tolerance %.1f", n.Name(),
+				s.percent, asked, tol)
 		case s.percent < asked-tol && s.throttled == 0 && nodeThrottled == 0:
 			found.NoEffect(run.NotReached, "%s: this host gave a spinning process only %.1f %% of a CPU, "+
 				"so a quota of %.4g %% had no effect", n.Name(), s.percent, asked)
 		case s.percent < asked-tol:
-			found.Wrong("%s: a spinning process got %.1f %% of a CPU, less than %.4g %%, tolerance %.1f", n.Name(), s.percent, asked, tol)
+			found.Wrong("%s: a spinning process got %.1f %% of a CPU, less than %.4g %%, tolerance %.1f", n.Name(),
+				s.percent, asked, tol)
 		case nodeThrottled == 0:
 			found.NoEffect(run.NotReached, "%s: a quota of %.4g %% had no effect: the node used only %.1f %%",
 				n.Name(), asked, share)
@@ -528,7 +530,8 @@ func (m *takeMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 			if err != nil {
 				m.spins, m.taken, m.ours = nil, nil, nil
 				if ctx.Err() != nil {
-					return fault.TooShort(2*time.Duration(len(m.nodes))*max(takeLength, length), "the probe did not end")
+					return fault.TooShort(2*time.Duration(len(m.nodes))*max(takeLength, length),
+						"the probe did not end")
 				}
 				return fault.Reading{}, fault.Answer{}, err
 			}

@@ -120,7 +120,8 @@ func (m *diskMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	values := map[string]any{"p50_ns": int64(p50), "p99_ns": int64(p99), "p10_ns": int64(p10), "n": len(all)}
 	return found.Answer(values, fmt.Sprintf("%s added to %s asked, %s measured by a probe on the node's disk "+
 		"(p50, fastest tenth %s, p99 %s, n=%d, beyond a baseline of %s)",
-		m.asked(), m.op, fault.Short(p50), fault.Short(p10), fault.Short(p99), len(all), fault.Short(slices.Max(m.base))))
+		m.asked(), m.op, fault.Short(p50), fault.Short(p10), fault.Short(p99), len(all),
+		fault.Short(slices.Max(m.base))))
 }
 
 // samples returns the latencies of prober i's operations during the fault. A long delay catches an operation just

@@ -121,7 +121,8 @@ func (ps diskProbers) healthy(ctx context.Context, least int) (fault.Reading, fa
 			}
 			r := fault.Reading{Values: map[string]any{"n": len(seen)}}
 			if len(seen) == 0 {
-				why := fmt.Sprintf("%s: no %s of a probe returned (one is on for %s)", p.node, named(p.op), fault.Short(on))
+				why := fmt.Sprintf("%s: no %s of a probe returned (one is on for %s)", p.node, named(p.op),
+					fault.Short(on))
 				return r, fault.Answer{Why: why}, nil
 			}
 			for _, x := range seen {
@@ -135,11 +136,13 @@ func (ps diskProbers) healthy(ctx context.Context, least int) (fault.Reading, fa
 		p50 := fault.Quantile(all, 0.5)
 		values := map[string]any{"p50_ns": int64(p50), "n": len(all)}
 		if fewest >= least {
-			why := fmt.Sprintf("all %s of a probe were well, half within %s", howMany(len(all), ps[0].op), fault.Short(p50))
+			why := fmt.Sprintf("all %s of a probe were well, half within %s", howMany(len(all), ps[0].op),
+				fault.Short(p50))
 			return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
 		}
 		if !more {
-			return fault.CannotTell(run.ProbeStarved, values, "it needs %s and saw %d", howMany(least, ps[0].op), fewest)
+			return fault.CannotTell(run.ProbeStarved, values, "it needs %s and saw %d", howMany(least, ps[0].op),
+				fewest)
 		}
 	}
 }
@@ -321,12 +324,14 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		words = append(words, fmt.Sprintf("%s: %s by the best tenth of %d trains, at most %s, half %s", p.node, m.print(best), len(rs), m.print(most), m.print(rs[len(rs)/2])))
 		switch {
 		case most > m.limit*(1+limitTolerance) && best > m.limit*(1+limitTolerance):
-			found.Wrong("%s got %s, more than the limit of %s, tolerance %.0f %%", p.node, m.print(best), m.print(m.limit), 100*limitTolerance)
+			found.Wrong("%s got %s, more than the limit of %s, tolerance %.0f %%", p.node, m.print(best),
+				m.print(m.limit), 100*limitTolerance)
 		case best >= m.limit*(1-limitTolerance):
 		case math.Abs(together/m.limit-1) <= limitTolerance:
 			words = append(words, fmt.Sprintf("with the node's, %s by the file system's own count", m.print(together)))
 		default:
-			found.Wrong("%s got %s, less than the limit of %s, and with the node's the file system counts %s", p.node, m.print(best), m.print(m.limit), m.print(together))
+			found.Wrong("%s got %s, less than the limit of %s, and with the node's the file system counts %s", p.node,
+				m.print(best), m.print(m.limit), m.print(together))
 		}
 	}
 	values := map[string]any{"n": n}

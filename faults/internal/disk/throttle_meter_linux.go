@@ -158,13 +158,15 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 		words = append(words, fmt.Sprintf("%s: %s by %d operations of a process in its cgroup", p.node, m.print(got), len(seen)))
 		switch {
 		case got > m.limit*(1+throttleTolerance):
-			found.Wrong("%s got %s, more than the limit of %s, tolerance %.0f %%", p.node, m.print(got), m.print(m.limit), 100*throttleTolerance)
+			found.Wrong("%s got %s, more than the limit of %s, tolerance %.0f %%", p.node, m.print(got),
+				m.print(m.limit), 100*throttleTolerance)
 		case got >= m.limit*(1-throttleTolerance):
 		case math.Abs(all/m.limit-1) <= throttleTolerance+throttleDepth*m.size/(m.limit*m.busy.Seconds()): // each may be counted in the next lump
 			shown = all
 			words = append(words, fmt.Sprintf("with the node's, %s by the cgroup's account", m.print(all)))
 		default:
-			found.Wrong("%s got %s, less than the limit of %s, and with the node's the cgroup's account is %s", p.node, m.print(got), m.print(m.limit), m.print(all))
+			found.Wrong("%s got %s, less than the limit of %s, and with the node's the cgroup's account is %s", p.node,
+				m.print(got), m.print(m.limit), m.print(all))
 		}
 		typical = min(typical, shown)
 	}

@@ -244,7 +244,9 @@ func verdict(values map[string]any, why string, bad []string) (fault.Reading, fa
 }
 
 // settled does, where the probe may have seen too little to tell.
-func settled(values map[string]any, why string, bad []string, few *fault.Findings) (fault.Reading, fault.Answer, error) {
+func settled(values map[string]any, why string, bad []string, few *fault.Findings) (fault.Reading, fault.Answer,
+	error,
+) {
 	for _, b := range bad {
 		few.Wrong("%s", b)
 	}

@@ -271,7 +271,8 @@ func (m *shareMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return settled(values, why, bad, m.alsoHidden(few, hidden))
 }
 
-// timeFor is how long the fault has to last until the probes of all links, n so far, tell it from its absence on link i.
+// timeFor is how long the fault has to last until the probes of all links, n so far, tell it from its absence on
+// link i.
 func (m *shareMeter) timeFor(i int, e expectation, n int) time.Duration {
 	diff := max(e.with-e.without, 1e-6)
 	want := shareCount / diff
@@ -341,7 +342,8 @@ func (m *shareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	// Without a hit, a look that got far fewer probes than planned proves nothing.
 	planned := min(shareCount, (with-without)*m.rate*links*to.Sub(from).Seconds()/4)
 	if due := float64(all.n) * (sum.with - sum.without); all.k == 0 && all.n > 0 && due < planned {
-		return fault.CannotTell(run.ProbeStarved, values.Values, "the fault would hit only %.1f of %d probes", due, all.n)
+		return fault.CannotTell(run.ProbeStarved, values.Values, "the fault would hit only %.1f of %d probes", due,
+			all.n)
 	}
 	why := fmt.Sprintf("%d of %d probes %s", all.k, all.n, m.kind.word)
 	return values, fault.Answer{Yes: all.n > 0 && all.of() <= (sum.with+sum.without)/2, Why: why}, nil

@@ -68,7 +68,10 @@ type pauses struct{ writes, reads time.Duration }
 // startLockProbe begins to ask a node. The nodes are where writes may go.
 func startLockProbe(b *Bench, n *cluster.Node, nodes []*cluster.Node, pause pauses) *lockProbe {
 	ctx, cancel := context.WithCancel(context.Background())
-	p := &lockProbe{c: b.Cluster, node: b.ClientAddr(n), key: fmt.Sprintf("brownout:probe:%d", lockProbes.Add(1)), cancel: cancel}
+	p := &lockProbe{
+		c: b.Cluster, node: b.ClientAddr(n), key: fmt.Sprintf("brownout:probe:%d", lockProbes.Add(1)),
+		cancel: cancel,
+	}
 	for _, n := range nodes {
 		p.all = append(p.all, b.ClientAddr(n))
 	}
