@@ -49,6 +49,8 @@ type clue struct {
 	alone   bool   // what all nodes have in common is the host's doing, not the node's
 	outside bool   // it is of a link or of another system, and nothing that slows the node down moves it
 	read    func(l look) (float64, bool)
+	// usualFrom, if set, says which looks count for what is usual.
+	usualFrom func(l look) bool
 	// costs is by how much it slows down one request that needs the node, in ns, going by
 	// the number in calm times and now. It is an estimate that makes clues comparable.
 	costs func(l look, calm, now float64) float64
@@ -124,8 +126,10 @@ var clues = []clue{
 	},
 	{
 		culprit: run.CulpritDisk, name: "time of an fsync", unit: "ns", alone: true, why: "its disk took longer to make data durable",
-		read:  fsyncLatency,
-		costs: grownBy(1),
+		read: fsyncLatency,
+		// A store that syncs once a second has few looks with a fast fsync, and a slow one fills them all.
+		usualFrom: func(l look) bool { _, ok := l.each("device.fsync_ns", "device.fsync_count"); return ok },
+		costs:     grownBy(1),
 	},
 	{
 		culprit: run.CulpritLocks, name: "lock of the state, waited for and held, for each batch of entries", unit: "ns", why: "requests waited for a lock inside the program", glass: true,

@@ -12,3 +12,30 @@ func TestAnFsyncOfSecondsIsTheDisk(t *testing.T) {
 		t.Errorf("%s in %+v, want the disk of n1 until the end", got, d.Slow)
 	}
 }
+
+// A store that syncs once a second: its slow fsyncs fill most of the looks that have any, and are not what is usual.
+func TestSlowFsyncsAreNotTheBaseline(t *testing.T) {
+	const second, from, to = int64(1e9), int64(4e9), int64(22e9)
+	count, took := &series{counter: true}, &series{counter: true}
+	var n, ns float64
+	for at := int64(0); at <= over; at += second / 10 {
+		switch slow := at >= from && at < to; {
+		case slow:
+			if ns += 1e8; (at-from)%(3*second) == 0 {
+				n++
+			}
+		case at%second == 0:
+			n, ns = n+1, ns+1e6
+		}
+		count.add(at, n)
+		took.add(at, ns)
+	}
+	o := &Observed{end: over, nodes: map[string]numbers{"n1": {"device.fsync_count": count, "device.fsync_ns": took}}}
+	tracks := o.tracks(true)
+	if len(tracks) != 1 {
+		t.Fatalf("%d signals, want that of fsyncs", len(tracks))
+	}
+	if usual := tracks[0].usual(nil)[0]; usual > 2e6 {
+		t.Errorf("an fsync usually takes %.0f ns, want 1e6", usual)
+	}
+}

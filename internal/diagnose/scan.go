@@ -17,9 +17,10 @@ const (
 type track struct {
 	*clue
 	node string
-	read []float64 // by look; NaN if it was not known
-	calm []float64 // the usual number, by look
-	cost []float64 // by look
+	read []float64    // by look; NaN if it was not known
+	skip map[int]bool // looks that do not count for what is usual
+	calm []float64    // the usual number, by look
+	cost []float64    // by look
 }
 
 // nearCalm is how many calm looks tell what is usual: those nearest in time, since a host
@@ -35,10 +36,14 @@ func (o *Observed) tracks(blackbox bool) []*track {
 			if c.glass && blackbox {
 				continue
 			}
-			t := &track{clue: c, node: node}
+			t := &track{clue: c, node: node, skip: map[int]bool{}}
 			known := false
 			for at := o.start; at+lookFor <= o.end; at += lookEvery {
-				v, ok := c.read(look{o, node, o.nodes[node], at, at + lookFor})
+				l := look{o, node, o.nodes[node], at, at + lookFor}
+				v, ok := c.read(l)
+				if ok && c.usualFrom != nil && !c.usualFrom(l) {
+					t.skip[len(t.read)] = true
+				}
 				if !ok || math.IsInf(v, 0) {
 					v = math.NaN()
 				}
@@ -73,7 +78,7 @@ func (t *track) usual(busy []bool) []float64 {
 	var at []int // of calm looks
 	var v []float64
 	for i, x := range t.read {
-		if !math.IsNaN(x) && (busy == nil || !busy[i]) {
+		if !math.IsNaN(x) && !t.skip[i] && (busy == nil || !busy[i]) {
 			at, v = append(at, i), append(v, x)
 		}
 	}
