@@ -69,7 +69,7 @@ func (s *Story) Event(e run.Event) {
 		if e.Bit != run.BitYes {
 			fmt.Fprint(s.w, wrap("It is not sure that the fix took hold: "+e.Text, columns, "  "))
 		}
-	case run.Violated, run.TestbedFailed, run.Interrupted:
+	case run.Violated, run.TestbedFailed, run.StoreFailed, run.Interrupted:
 		fmt.Fprint(s.w, wrap("! "+e.Text, columns, "  "))
 	}
 }

@@ -65,6 +65,8 @@ func Line(e run.Event) string {
 		return fmt.Sprintf("! node %s ended by itself: %s", e.Node, firstLine(e.Text))
 	case run.TestbedFailed:
 		return "! testbed  " + e.Text
+	case run.StoreFailed:
+		return "! store    " + e.Text
 	case run.Violated:
 		return "! violation " + e.Text
 	case run.Interrupted:
