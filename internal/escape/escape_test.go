@@ -64,7 +64,8 @@ func TestRawBypassesTheWriter(t *testing.T) {
 var command = regexp.MustCompile(`(?m)^[\s\pZ]*::|##\[`)
 
 func FuzzEscape(f *testing.F) {
-	for i, s := range []string{"::error::a", "é\n  ::a\r::b", "##[a]\x1b[0m", "\xe2\x82", "\U000e0001\u2028<&\x7f", ":::"} {
+	seeds := []string{"::error::a", "é\n  ::a\r::b", "##[a]\x1b[0m", "\xe2\x82", "\U000e0001\u2028<&\x7f", ":::"}
+	for i, s := range seeds {
 		f.Add(s, uint8(i))
 	}
 	f.Fuzz(func(t *testing.T, s string, split uint8) {

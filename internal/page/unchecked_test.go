@@ -55,7 +55,8 @@ func TestAStoreThatNeverStartedHasItsLogAndNoChart(t *testing.T) {
 		}
 	}
 	s := Summarize(withResult(t, fstest.MapFS{}, stored), time.Now())
-	if !strings.HasPrefix(s.Cause, "not checked") || !slices.Contains(s.Notes, "not checked: linearizability, durability") {
+	if !strings.HasPrefix(s.Cause, "not checked") ||
+		!slices.Contains(s.Notes, "not checked: linearizability, durability") {
 		t.Errorf("the list of runs has the diagnosis %q and the notes %q", s.Cause, s.Notes)
 	}
 }

@@ -61,6 +61,7 @@ func Checked(r run.Result) run.Result {
 	none(&r.Progress.Verdict, &r.Progress.Why, "unknown", idle, noOps)
 	none(&r.Load.Verdict, &r.Load.Why, "ok", idle, noOps)
 	none(&r.Host.Noise, &r.Host.Why, "quiet", len(r.Phases) == 0, "no phase started")
+	none(&r.Host.Noise, &r.Host.Why, "unknown", r.Host.ForeignCPU == 0, "the host was not measured")
 	served := slices.ContainsFunc(r.Phases, func(p run.Phase) bool { return p.Ops["all"].OK > 0 })
 	if d := &r.Diagnosis; d.Answer == run.None && !served {
 		d.Answer, d.Text = run.NotChecked, "no operation succeeded"

@@ -22,13 +22,13 @@ func rendered(t *testing.T, r run.Result) map[string]string {
 }
 
 func TestARunThatCheckedNothingHasNoTick(t *testing.T) {
-	for _, word := range []string{"ok", run.NotChecked} { // stored results have "ok"
+	for word, host := range map[string]string{"ok": "quiet", run.NotChecked: "unknown"} { // stored results have "ok"
 		all := rendered(t, run.Result{
 			Schema: run.ResultSchema, Verdict: run.Fail, Why: "n1 exited",
 			FailedNodes: []run.FailedNode{{Node: "n1", State: "exited", LogTail: []string{"starting", "no such file"}}},
 			Faults:      []run.Fault{{ID: "f1", Kind: "disk.delay", Bit: run.BitUnmeasured, Healed: run.HealedYes}},
 			Consistency: run.Consistency{Verdict: word}, Durability: run.Durability{Verdict: word},
-			Load: run.Load{Verdict: word}, Host: run.Noise{Noise: "quiet"},
+			Load: run.Load{Verdict: word}, Host: run.Noise{Noise: host},
 			Diagnosis: run.Diagnosis{Answer: run.None, Text: "nothing was slow"},
 		})
 		for format, text := range all {
@@ -41,7 +41,7 @@ func TestARunThatCheckedNothingHasNoTick(t *testing.T) {
 					t.Errorf("%s as %s lacks %q:\n%s", word, format, s, text)
 				}
 			}
-			for _, s := range []string{"✓", "nothing was slow", "p99", run.NotChecked} {
+			for _, s := range []string{"✓", "nothing was slow", "p99", "0 %", run.NotChecked} {
 				if strings.Contains(text, s) {
 					t.Errorf("%s as %s has %q:\n%s", word, format, s, text)
 				}

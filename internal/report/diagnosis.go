@@ -77,7 +77,8 @@ func suspect(b *printer, t run.SlowTime, s run.Suspect) {
 	case t.Answer == run.Named:
 		explains = fmt.Sprintf("; it explains %s %% of the longer wait", quantity.Digits(100**s.Share))
 	}
-	b.printf("  %s on %s%s since %s%s, confidence %.2f%s\n", s.Culprit, s.Node, role, quantity.At(s.Onset), share, s.Confidence, explains)
+	b.printf("  %s on %s%s since %s%s, confidence %.2f%s\n",
+		s.Culprit, s.Node, role, quantity.At(s.Onset), share, s.Confidence, explains)
 	for _, e := range s.Evidence {
 		b.printf("    %s\n", strings.TrimPrefix(e, s.Node+": "))
 	}

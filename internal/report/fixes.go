@@ -102,7 +102,8 @@ func fixesPage(b *printer, r run.Result) {
 		if f.TookHold == run.BitYes && f.Fixed != nil {
 			about = back(f)
 		}
-		b.printf("| %s %s | %s %s | %s | %s | %s | %s |\n", f.ID, strings.SplitN(Fixed(r, f), ": ", 2)[0], Mark(string(f.TookHold)), f.TookHold,
+		b.printf("| %s %s | %s %s | %s | %s | %s | %s |\n", f.ID, strings.SplitN(Fixed(r, f), ": ", 2)[0],
+			Mark(string(f.TookHold)), f.TookHold,
 			column(func(p *run.Pace) string { return Duration(p.P50) }), column(func(p *run.Pace) string { return Duration(p.P99) }),
 			column(func(p *run.Pace) string { return quantity.Digits(p.Throughput) + "/s" }), about)
 	}

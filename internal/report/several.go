@@ -139,7 +139,8 @@ func summaryOfAll(w io.Writer, all []Outcome, most int) error {
 			}
 			page.WriteByte('\n')
 		default:
-			page.printf("# %s %s: %s\n\n%s\n\n", Mark(string(run.Inconclusive)), strings.ToUpper(o.word()), o.Scenario, o.why())
+			page.printf("# %s %s: %s\n\n%s\n\n",
+				Mark(string(run.Inconclusive)), strings.ToUpper(o.word()), o.Scenario, o.why())
 		}
 	}
 	_, err := w.Write(cut(page.Bytes(), most))

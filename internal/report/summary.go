@@ -38,7 +38,8 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 	if len(r.Expectations) > 0 {
 		b.WriteString("\n## Expectations\n\n| | expectation | observed | where | why |\n|---|---|---|---|---|\n")
 		for _, e := range r.Expectations {
-			b.printf("| %s %s | %s | %s | %s | %s |\n", Mark(string(e.Verdict)), e.Verdict, e.Text, Observed(e), Where(e), e.Why)
+			b.printf("| %s %s | %s | %s | %s | %s |\n",
+				Mark(string(e.Verdict)), e.Verdict, e.Text, Observed(e), Where(e), e.Why)
 		}
 	}
 	c, d := r.Consistency, r.Durability

@@ -84,7 +84,8 @@ func expectations(b *printer, r run.Result) {
 	b.printf("\nExpectations  %d of %d met\n", met, len(r.Expectations))
 	for _, e := range r.Expectations {
 		mark := b.verdict(string(e.Verdict), Mark(string(e.Verdict))+" "+fmt.Sprintf("%-12s", e.Verdict))
-		b.printf("  %s  %-*s  %s\n", mark, wide, e.Text, strings.TrimSpace(fmt.Sprintf("%-24s %s", Observed(e), Where(e))))
+		b.printf("  %s  %-*s  %s\n",
+			mark, wide, e.Text, strings.TrimSpace(fmt.Sprintf("%-24s %s", Observed(e), Where(e))))
 		if e.Verdict != run.Pass && e.Why != "" {
 			b.printf("       %s\n", e.Why)
 		}
@@ -182,7 +183,8 @@ func consistency(b *printer, c run.Consistency) {
 			n.Reads, n.Writes, n.Unknown, n.UnknownShare*100)
 	}
 	if c.NilReads > 0 {
-		b.printf("       left out: %d reads of nil, which constrain nothing in Knossos' histories; --init nil makes them count\n", c.NilReads)
+		b.printf("       left out: %d reads of nil, which constrain nothing in Knossos' histories; "+
+			"--init nil makes them count\n", c.NilReads)
 	}
 	if c.OldReads > 0 {
 		b.printf("       left out: %d reads of old revisions\n", c.OldReads)
@@ -355,7 +357,8 @@ func phases(b *printer, r run.Result) {
 	if !Measured(r) {
 		return
 	}
-	b.printf("\n%-10s %-7s %9s %9s %9s %9s %9s %8s %8s\n", "Phase", "op", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
+	b.printf("\n%-10s %-7s %9s %9s %9s %9s %9s %8s %8s\n",
+		"Phase", "op", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
 	for _, p := range r.Phases {
 		for _, row := range rowsOf(p, kindsOf(r.Phases)) {
 			o := row.Ops

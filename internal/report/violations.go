@@ -191,12 +191,14 @@ func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.W
 	for id, colour := range []string{orderStroke, foundStroke} { // of arrows' heads
 		fmt.Fprintf(&b, `<defs><marker id="head%d" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="8" markerHeight="8" orient="auto"><path d="M0,0 L8,4 L0,8 z" fill="%s"/></marker></defs>`+"\n", id, colour)
 	}
-	fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="#fff"/><text x="20" y="16" font-weight="bold">%s</text>`+"\n", escape.HTML(strings.TrimSuffix(v.Label+" on "+v.Key, " on ")))
+	fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="#fff"/><text x="20" y="16" font-weight="bold">%s</text>`+"\n",
+		escape.HTML(strings.TrimSuffix(v.Label+" on "+v.Key, " on ")))
 	y := rowHeight
 	for _, f := range shown {
 		fmt.Fprintf(&b, `<rect x="%.1f" y="%d" width="%.1f" height="%d" fill="#fbe3e0"><title>%s</title></rect>`+"\n",
 			x(f.Start), y, max(x(f.End)-x(f.Start), 1), below-16-y, escape.HTML(f.ID+" "+f.Kind))
-		fmt.Fprintf(&b, `<text x="%.1f" y="%d" fill="#a33">%s</text>`+"\n", x(f.Start)+3, y+14, escape.HTML(f.ID+" "+f.Kind+" on "+fmt.Sprint(f.Nodes)))
+		fmt.Fprintf(&b, `<text x="%.1f" y="%d" fill="#a33">%s</text>`+"\n",
+			x(f.Start)+3, y+14, escape.HTML(f.ID+" "+f.Kind+" on "+fmt.Sprint(f.Nodes)))
 		y += 14
 	}
 	drawArrows(&b, core, bars) // behind the bars and their texts
@@ -210,7 +212,8 @@ func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.W
 		if slices.Contains(v.Ops, o.ID) {
 			fill = conflictFill
 		}
-		fmt.Fprintf(&b, `<text x="%d" y="%.0f" text-anchor="end" fill="#333">%s</text>`+"\n", leftMargin-8, y+13, escape.HTML(say.Client(o.Client)))
+		fmt.Fprintf(&b, `<text x="%d" y="%.0f" text-anchor="end" fill="#333">%s</text>`+"\n",
+			leftMargin-8, y+13, escape.HTML(say.Client(o.Client)))
 		fmt.Fprintf(&b, `<rect x="%.1f" y="%.0f" width="%.1f" height="%d" rx="2" fill="%s" stroke="#333"%s><title>%s</title></rect>`+"\n",
 			r.left, y, r.right-r.left, rowHeight-8, fill, style, escape.HTML(span(v, o, say)))
 		halo := ""
@@ -225,7 +228,8 @@ func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.W
 		fmt.Fprintf(&b, l.sign+`<text x="66" y="%d" fill="#333">%s</text>`+"\n", at-4, at, l.text)
 	}
 	for i, line := range story {
-		fmt.Fprintf(&b, `<text x="20" y="%d" fill="#333" xml:space="preserve">%s</text>`+"\n", below+lineHeight*(i+1+len(legend))+6, escape.HTML(line))
+		fmt.Fprintf(&b, `<text x="20" y="%d" fill="#333" xml:space="preserve">%s</text>`+"\n",
+			below+lineHeight*(i+1+len(legend))+6, escape.HTML(line))
 	}
 	b.WriteString("</svg>\n")
 	return b.Bytes()
