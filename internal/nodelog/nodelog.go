@@ -93,7 +93,7 @@ func (l Log) ExitReason(started Mark, gaveUp bool) string {
 		own := slices.DeleteFunc(slices.Clone(lines), func(l line) bool { return l.file != name || isFrame(l.text) })
 		last = append(last, own[max(len(own)-few, 0):]...)
 	}
-	if found := gravest(last, fatal); found.rank > harmless {
+	if found := gravest(last, fatal); found.rank > harmless && found.rank != remark {
 		return found.shown()
 	}
 	stderr := slices.DeleteFunc(last, func(l line) bool { return l.file != files[0] })

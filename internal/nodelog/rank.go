@@ -21,6 +21,7 @@ type rank int
 const (
 	harmless rank = iota
 	chatter       // what every node logs while it starts or a peer is away
+	remark        // a warning that names no error
 	warning
 	failure
 	cause // names a broken disk, damaged data or an exhausted resource
@@ -63,7 +64,7 @@ var (
 		`|database system is (starting up|shutting down|not yet accepting)|terminating \w+ (\w+ )?due to` +
 		`|invalid record length|overcommit|transparent huge|tcp backlog|took too long|server (closed|not running)` +
 		`|failed to (get previous log|read response|detect schema|register)|error sending data|in LearnerHandler` +
-		`|could not register`)
+		`|could not register|\brout(er|ing)\b|established contact`)
 	exception = pattern(`^[\w.$]+(Exception|Error)(:|$)`)
 )
 
@@ -93,6 +94,8 @@ func rankOf(text string) rank {
 			r = failure
 		} else if errorWords().MatchString(text) {
 			r = warning
+		} else if level != "#" { // Redis greets at that level
+			r = remark
 		}
 	}
 	switch {
