@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"slices"
 	"strings"
@@ -15,8 +14,6 @@ import (
 	"brownout/internal/nodelog"
 	"brownout/internal/plan"
 	"brownout/internal/run"
-	"brownout/internal/sys/netns"
-	"brownout/internal/workload"
 )
 
 // A failure is a store that did not start or did not recover. The judge decides whether it is to blame.
@@ -169,17 +166,4 @@ func (c catchUp) behind(st []cluster.Status, now time.Time) (f *failure, stuckFo
 		}
 	}
 	return f, stuckFor
-}
-
-// inProcess says how a client in this process reaches the leader, from the clients' namespace.
-func inProcess(kind string, t cluster.Target, c *cluster.Cluster) (protocol string, to workload.Cluster) {
-	to = workload.Cluster{Shards: shardsOf(t), Prefer: "leader", LeaderOf: leaderOf(t, c)}
-	protocol, to.Options = clientsOf(kind, t)
-	to.Connect = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		return netns.Dial(ctx, c.ClientNetNS(), network, addr)
-	}
-	for _, n := range c.Nodes() {
-		to.Endpoints = append(to.Endpoints, workload.Endpoint{Node: n.Name(), Addr: cluster.ClientAddr(t, n)})
-	}
-	return protocol, to
 }

@@ -13,7 +13,6 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	systems "brownout/internal/target"
-	"brownout/internal/target/program"
 	"brownout/internal/workload"
 )
 
@@ -122,30 +121,12 @@ func (s *session) quiesce(ctx context.Context) *failure {
 
 // confirm sends one request with one client, again and again, and returns a failure if it never succeeds.
 func (s *session) confirm(ctx context.Context, stage run.Stage, req history.Request) (*failure, error) {
-	wait := patience(s.Plan)
-	protocol, to := inProcess(s.Plan.Target.Kind, s.target, s.cluster)
-	if protocol == program.Lines { // a client program runs only beside the load generator
-		return nil, nil
+	refusal, err := s.load.Probe(ctx, s.spec(), workload.Probe{Request: req, Within: patience(s.Plan)})
+	if refusal == nil {
+		return nil, wrap("probe the store", err)
 	}
-	to.Final = true
-	c, err := workload.Dial(ctx, protocol, to)
-	if err != nil {
-		return nil, fmt.Errorf("make a client to probe the store: %w", err)
-	}
-	defer c.Close()
-	var last history.Reply
-	tick := time.NewTicker(checkEvery)
-	defer tick.Stop()
-	for end := time.Now().Add(wait); time.Now().Before(end) && ctx.Err() == nil; <-tick.C {
-		once, cancel := context.WithTimeout(ctx, max(wait/3, s.Plan.Load.Timeout))
-		last = c.Do(once, req)
-		cancel()
-		if last.Outcome == history.OK {
-			return nil, nil
-		}
-	}
-	f := &failure{FailureData: run.FailureData{Stage: stage}}
-	f.add(cmp.Or(last.Node, cluster.NodeName(0)), fmt.Sprintf("serves no %s: %v", req.Kind, last.Err))
+	f := &failure{run.FailureData{Stage: stage}}
+	f.add(cmp.Or(refusal.Node, cluster.NodeName(0)), fmt.Sprintf("serves no %s: %s", req.Kind, refusal.Error))
 	return f, nil
 }
 
