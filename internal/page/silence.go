@@ -2,6 +2,7 @@ package page
 
 import (
 	"fmt"
+	"slices"
 
 	"brownout/internal/history"
 	"brownout/internal/quantity"
@@ -47,7 +48,7 @@ type Outage struct {
 	Text       string
 }
 
-// outages returns the silent times, without the first and the last. Where operations come
+// outages returns the silent times, also one that lasts to the end of the load. Where operations come
 // seldom, a pause must be ten times as long as is usual between them.
 func (s *silence) outages() (out []Outage) {
 	if s.count == 0 {
@@ -63,6 +64,12 @@ func (s *silence) outages() (out []Outage) {
 			last, asked = i, false
 		}
 		asked = asked || i < len(s.due) && s.due[i]
+	}
+	if first := slices.Index(s.due[min(last+1, len(s.due)):], true); first >= 0 {
+		if start, end := int64(last+1+first)*moment, int64(len(s.due))*moment; end-start >= least {
+			text := fmt.Sprintf("No %s was done from %s to the end of the load", s.what, quantity.At(start))
+			out = append(out, Outage{start, end, text})
+		}
 	}
 	return out
 }

@@ -8,6 +8,7 @@ import (
 	"testing/fstest"
 	"time"
 
+	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
@@ -75,5 +76,21 @@ func TestAWarningIsInTheHeader(t *testing.T) {
 	}
 	if got := Summarize(files, time.Now()).Notes; len(got) != 1 || !strings.Contains(got[0], r.Warnings[0]) {
 		t.Errorf("the list of runs has the notes %q", got)
+	}
+}
+
+func TestAnOutageThatNeverEndsIsShown(t *testing.T) {
+	for served, want := range map[int64]int{0: 1, 1e9: 1, 2990e6: 0, 3e9: 0} {
+		s := silence{what: "write"}
+		for due := int64(0); due < 3e9; due += 10e6 {
+			op := history.Op{Due: due, Return: due + 1e6, Outcome: history.Fail}
+			if due < served {
+				op.Outcome = history.OK
+			}
+			s.add(&op)
+		}
+		if got := s.outages(); len(got) != want || want > 0 && got[0].Start != served {
+			t.Errorf("writes succeed for %v of 3s: outages %v, want %d", time.Duration(served), got, want)
+		}
 	}
 }
