@@ -176,8 +176,8 @@ func (j *judgement) fewClients(p expectation, v run.Verdict) string {
 				what = "service times are of fewer operations at a time than were due"
 			}
 			return fmt.Sprintf("all %d clients waited for answers for %.0f %% of the time from %s to %s: %s; %s",
-				j.rec.plan.Load.Clients, share*100, quantity.At(periods[0].start), quantity.At(periods[len(periods)-1].end), what,
-				j.rec.moreLoadAdvice(periods))
+				j.rec.plan.Load.Clients, share*100, quantity.At(periods[0].start),
+				quantity.At(periods[len(periods)-1].end), what, j.rec.moreLoadAdvice(periods))
 		}
 	}
 	return ""

@@ -123,7 +123,8 @@ func quietDespite(foreign, stolen, testbed noise) string {
 	var all []string
 	note := func(n noise, busy float64) {
 		if n.Share > busy {
-			all = append(all, fmt.Sprintf("%s (limit %.0f %% for a phase, %.0f %% for the period of a missed expectation)",
+			all = append(all, fmt.Sprintf(
+				"%s (limit %.0f %% for a phase, %.0f %% for the period of a missed expectation)",
 				n.used(during(n.Period)), n.Limit*100, busy*100))
 		}
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // roleWithin bounds the supervisor's question to a node.
-const roleWithin = time.Second
+const roleWithin = 3 * time.Second
 
 // A roleAnswer is the supervisor's answer to the load generator's question which node leads.
 type roleAnswer struct {

@@ -37,7 +37,8 @@ func TestAConnectionOutlivesATimeoutBetweenMessages(t *testing.T) {
 			}
 			defer server.Close()
 			raw := cs.open[addr].Conn
-			sent, err := cs.Ask(t.Context(), addr, time.Now().Add(time.Minute), []byte("q\n"), func(in *bufio.Reader) error {
+			deadline := time.Now().Add(time.Minute)
+			sent, err := cs.Ask(t.Context(), addr, deadline, []byte("q\n"), func(in *bufio.Reader) error {
 				if _, _ = io.WriteString(server, tt.before); tt.before != "" {
 					_, _ = in.Peek(1)
 				}

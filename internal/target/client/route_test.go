@@ -32,7 +32,9 @@ type store struct {
 var nodes = []workload.Endpoint{{Node: "n1", Addr: "n1"}, {Node: "n2", Addr: "n2"}, {Node: "n3", Addr: "n3"}}
 
 func newStore(leader string) *store {
-	return &store{leader: leader, named: leader, down: map[string]bool{}, silent: map[string]bool{}, life: map[string]int{}}
+	return &store{
+		leader: leader, named: leader, down: map[string]bool{}, silent: map[string]bool{}, life: map[string]int{},
+	}
 }
 
 func (s *store) with(f func()) {
@@ -290,7 +292,7 @@ func TestClientsConnectBeforeTheLoad(t *testing.T) {
 			time.Sleep(time.Second)
 			got := all(clients, history.Get)
 			if got["ok"] != 100 || s.dials != 100 || s.questions != questions || questions > len(nodes) {
-				t.Errorf("%s: %v with %d connections and %d, then %d questions", prefer, got, s.dials, questions, s.questions)
+				t.Errorf("%s: %v; %d connections; %d, then %d questions", prefer, got, s.dials, questions, s.questions)
 			}
 		})
 	}

@@ -119,7 +119,9 @@ func (l *lines) hello(addr string) {
 	}
 	l.greeted, l.owed, l.heard = true, 1, time.Now()
 	// A program that has ended already is told by what is read of it.
-	_ = l.send(question{Op: history.Get, Key: helloKey, Node: l.node(addr), Addr: addr, TimeoutMS: warmWithin.Milliseconds()})
+	_ = l.send(question{
+		Op: history.Get, Key: helloKey, Node: l.node(addr), Addr: addr, TimeoutMS: warmWithin.Milliseconds(),
+	})
 }
 
 // node is the name of the node at an address.

@@ -10,13 +10,15 @@ import (
 // How long the answer of a leader command is reused: each run is a new process.
 const (
 	commandEvery      = 500 * time.Millisecond
-	commandLeaderless = 100 * time.Millisecond // while no node claims to lead, and clients wait
+	commandLeaderless = 100 * time.Millisecond // while no node claims to lead, and clients wait,
+	commandRest       = 10                     // but at least so many times as long as it ran
 )
 
 // told is what a command said of a node's role, and when.
 type told struct {
 	role, leader string
 	at           time.Time
+	took         time.Duration
 	err          error
 }
 
@@ -45,8 +47,9 @@ func (t *Target) askCommand(ctx context.Context, n *cluster.Node) told {
 	if last, ok := t.recent(n.Name()); ok {
 		return last
 	}
+	began := time.Now()
 	out, err := n.Run(ctx, expandAll(t.p.Leader.Command, n)...)
-	now := told{at: time.Now(), err: err}
+	now := told{at: time.Now(), took: time.Since(began), err: err}
 	if err == nil {
 		var text string
 		if text, now.err = fieldOf(out, t.p.Leader.Field); now.err == nil {
@@ -61,7 +64,7 @@ func (t *Target) askCommand(ctx context.Context, n *cluster.Node) told {
 func (t *Target) recent(node string) (told, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	within := commandLeaderless
+	within := min(max(commandLeaderless, commandRest*t.roles[node].took), commandEvery)
 	for _, r := range t.roles {
 		if r.role == cluster.RoleLeader && time.Since(r.at) < 2*commandEvery {
 			within = commandEvery
