@@ -42,10 +42,11 @@ func (d *disk) again() error {
 	return nil
 }
 
-func (d *disk) arm(k faultfs.Keep) error {
+func (d *disk) arm(k faultfs.Keep, provisioning bool) error {
 	if d.server.Load() == nil {
 		return errPlain
 	}
+	d.server.Load().Provision(provisioning)
 	d.keep.Torn, d.keep.Names = d.keep.Torn || k.Torn, d.keep.Names || k.Names
 	return d.server.Load().Arm(d.keep)
 }
@@ -137,7 +138,8 @@ func (n *Node) diskStats(ctx context.Context, o order) (faultfs.Stats, error) {
 
 // ArmDisk has the node's disk keep from now on what a power loss would take;
 // torn says that it may take a part of a write. Files must not be open by
-// passthrough.
+// passthrough. It also ends the provisioning that [Config.Keep] begins, so it is to be called
+// when the cluster is ready; see [faultfs.Server.Provision].
 func (n *Node) ArmDisk(ctx context.Context, torn bool) error {
 	return n.KeepForLoss(ctx, faultfs.Keep{Torn: torn})
 }

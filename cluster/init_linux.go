@@ -137,7 +137,7 @@ func (in *initProcess) obey(o order) (report, error) {
 				return report{}, fmt.Errorf("mount disk: %w", err)
 			}
 			if k := in.setup.Keep; k != nil {
-				return report{}, in.disk.arm(*k)
+				return report{}, in.disk.arm(*k, true)
 			}
 		}
 		return report{}, nil
@@ -200,7 +200,7 @@ func (in *initProcess) obey(o order) (report, error) {
 			return report{}, fmt.Errorf("slowfs cannot see sync(2) and syncfs(2), so it would lose synced data "+
 				"(use power.loss with provider: ext4): %w", in.trap.missing)
 		}
-		return report{}, in.disk.arm(faultfs.Keep{Torn: o.Torn != nil, Names: o.Names})
+		return report{}, in.disk.arm(faultfs.Keep{Torn: o.Torn != nil, Names: o.Names}, false)
 	case verbLose:
 		if in.target != 0 {
 			return report{}, errors.New("its target runs")

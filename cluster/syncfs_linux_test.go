@@ -124,3 +124,49 @@ func TestSyncfsObeysRules(t *testing.T) {
 		t.Errorf("syncfs under disk.error logged %q, want %q", got, syscall.ENOSPC.Error())
 	}
 }
+
+// script is a target that writes files by a shell, before and after it is ready.
+type script struct{ writers }
+
+func (script) Command(*Node) Command {
+	return Command{Argv: []string{"/bin/sh", "-c", `cd /data
+		echo conf >>conf; echo conf | cat >>piped; echo data | tee program; exec 3>>held
+		touch /run/written
+		until [ -e /run/go ]; do sleep 0.01; done
+		echo data >&3; echo data >>later
+		touch /run/done; exec sleep 3600`}}
+}
+
+// TestRedirectionsAreDurableOnlyWhileProvisioning: a start script's configuration survives a power
+// loss. What programs write does not, nor what a shell writes once the node was ready.
+func TestRedirectionsAreDurableOnlyWhileProvisioning(t *testing.T) {
+	needs.Host(t, needs.Root)
+	ctx := deadline(t)
+	cfg, _ := testConfig(t, 1, script{})
+	cfg.Keep = &faultfs.Keep{}
+	n := up(t, cfg).Nodes()[0]
+	must := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(n.ArmDisk(ctx, false), os.WriteFile(n.Root()+"/run/go", nil, 0o644))
+	for life := 1; life <= 2; life++ {
+		for os.Remove(n.Root()+"/run/done") != nil {
+			must(ctx.Err())
+			<-time.After(5 * time.Millisecond)
+		}
+		dir, err := os.Open(n.Data())
+		must(err)
+		must(dir.Sync(), dir.Close(), n.Kill(ctx, syscall.SIGKILL))
+		_, err = n.LoseDisk(ctx, -1)
+		must(err)
+		for name, want := range map[string]string{"conf": "conf\n", "piped": "conf\n", "program": "", "held": "", "later": ""} {
+			if got, err := os.ReadFile(n.Data() + "/" + name); err != nil || string(got) != want {
+				t.Errorf("life %d: %s has %q (%v), want %q", life, name, got, err, want)
+			}
+		}
+		must(n.Start(ctx))
+	}
+}

@@ -181,6 +181,9 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, 
 		defer cancel()
 		err = errors.Join(err, cl.Down(ctx))
 	}()
+	for _, n := range cl.Nodes() {
+		_ = n.ArmDisk(ctx, true) // ends provisioning; a disk that cannot lose power says so when a fault asks
+	}
 	nemesis, err := faults.NewNemesis(ctx, faults.Bed{
 		Cluster: cl, Clock: c, Seed: p.Seed, Emit: events.emit, Network: p.Network, Exe: "/proc/self/exe",
 	})

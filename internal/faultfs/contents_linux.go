@@ -53,6 +53,7 @@ type change struct {
 	own      bool
 	off, end int64 // a negative end is the file's
 	write    bool  // a write can be torn; a truncate or fallocate cannot
+	durable  bool  // at once, with the file's earlier changes
 }
 
 const (
@@ -68,6 +69,10 @@ func (j *journal) change(c change, f func() (int, error)) (int, error) {
 		return 0, fmt.Errorf("remember what was there: %w", err)
 	}
 	defer u.mu.Unlock()
+	if c.durable {
+		j.drop(u, len(u.gens))
+		return f()
+	}
 	var st unix.Stat_t
 	if err := unix.Fstat(u.fd, &st); err != nil {
 		return 0, err

@@ -161,7 +161,7 @@ func (n *node) Open(ctx context.Context, flags uint32) (fh fs.FileHandle, fuseFl
 			return 0, fs.ToErrno(err)
 		}
 		h := n.file(os.NewFile(uintptr(fd), n.Path(n.Root())))
-		h.direct, fh = direct, h
+		h.direct, h.script, fh = direct, n.s.byScript(ctx, flags), h
 		return 0, 0
 	})
 	return fh, 0, errno
@@ -252,7 +252,7 @@ func (n *node) adopt(
 		return nil, fs.ToErrno(err)
 	}
 	f := n.file(os.NewFile(uintptr(own), path))
-	f.direct = flags&unix.O_DIRECT != 0
+	f.direct, f.script = flags&unix.O_DIRECT != 0, n.s.byScript(ctx, flags)
 	return f, 0
 }
 
@@ -464,6 +464,7 @@ type file struct {
 	passes           bool
 	direct           bool // past the kernel's cache
 	own              bool // it is of the node's own programs, not of a probe
+	script           bool // a shell opened it; see byScript
 
 	mu    sync.Mutex
 	ahead failedRead
@@ -582,7 +583,8 @@ func (h *file) write(ctx context.Context, off int64, bytes int, f func() (int, e
 }
 
 func (h *file) change(off, end int64, write bool) change {
-	return change{ino: h.n.ino(), path: procFD(h.fd), own: h.own, off: off, end: end, write: write}
+	durable := h.script && h.n.s.provisioning.Load()
+	return change{ino: h.n.ino(), path: procFD(h.fd), own: h.own, durable: durable, off: off, end: end, write: write}
 }
 
 // grow takes what a file needs to have a size from what is free.

@@ -59,6 +59,8 @@ type Server struct {
 	armed   atomic.Bool  // there is a journal
 	journal *journal     // of what power loss would take; nil if nothing is kept. Changed with power held.
 
+	provisioning atomic.Bool // see Provision
+
 	ops              [6]counters // by index
 	waiting          atomic.Int64
 	killed, released atomic.Uint64

@@ -125,6 +125,10 @@ var diskKinds = []Kind{
 			"sync_file_range and an fsync of the directory save no data. Linux's writeback is modelled, too: " +
 			"changes of the last 30 s are lost, and those older than 35 s are kept. " +
 			"Modes, owners and times are never lost.\n" +
+			"- **Start scripts** (fuse): until the cluster is ready for the first time, bytes written through a " +
+			"shell's redirection (`echo x >> conf`) are durable at once, like configuration that was installed " +
+			"long ago. A missing sync there is not found. Later redirections, all names, and whatever other " +
+			"programs write (an init command, cp, sed -i) can be lost: end such a setup with `sync`.\n" +
 			"- **Names** (fuse, `names: ordered`): create, link, rename and remove follow the journals of ext4 and " +
 			"xfs. All changes since the last commit are lost, in every directory. An fsync or fdatasync of a changed " +
 			"file or directory commits, and so do syncfs and sync; an fdatasync that covers only overwrites does " +

@@ -39,7 +39,7 @@ func newPowerLoss(torn bool) func(*Bench) fault.Provider {
 func newShutdown(b *Bench) fault.Provider { return &powerLoss{b: b, own: true} }
 
 // Probe starts the journals of disks that did not begin with one (see [KeepFor]): what is on
-// such a disk by then counts as durable.
+// such a disk by then counts as durable. For the other disks it ends provisioning.
 func (f *powerLoss) Probe(ctx context.Context) error {
 	if f.own {
 		return f.probeOwn()

@@ -1,0 +1,29 @@
+package faultfs
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+)
+
+// Provision begins or ends the time in which bytes written through a shell's redirection are durable
+// at once. A start script writes a store's configuration that way, seconds before the fault. On a real
+// machine that file would be old, and losing it would accuse the store of the script's missing fsync.
+func (s *Server) Provision(on bool) { s.provisioning.Store(on) }
+
+var shells = []string{"sh", "dash", "bash", "ash", "ksh", "zsh", "busybox"}
+
+// byScript reports whether a shell opens a file for writing during provisioning.
+func (s *Server) byScript(ctx context.Context, flags uint32) bool {
+	caller, ok := fuse.FromContext(ctx)
+	if !ok || !s.provisioning.Load() || flags&unix.O_ACCMODE == unix.O_RDONLY {
+		return false
+	}
+	exe, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", caller.Pid)) // empty for a caller outside the node
+	return slices.Contains(shells, path.Base(exe))
+}
