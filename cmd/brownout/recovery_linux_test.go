@@ -30,7 +30,7 @@ target:
   command: /bin/sh ./node.sh
   port: 6379
   client: redis
-  ready: {command: /bin/sh ./ready.sh}
+  ready: {command: [/bin/sh, -c, "test ! -e /tmp/disabled"]}
 workload: {mix: {get: 50%, put: 50%}, load: {rate: 50/s, clients: 2}}
 timeline:
   warmup: 200ms
@@ -43,9 +43,7 @@ timeline:
 func TestAStoreThatGivesUpHasFailed(t *testing.T) {
 	needs.Host(t, needs.Root, needs.File("/dev/fuse"), needs.Program("redis-server"))
 	dir := t.TempDir()
-	for name, text := range map[string]string{
-		"node.sh": givesUp, "ready.sh": "test ! -e /tmp/disabled\n", "scenario.yaml": givesUpScenario,
-	} {
+	for name, text := range map[string]string{"node.sh": givesUp, "scenario.yaml": givesUpScenario} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
