@@ -18,7 +18,7 @@ import (
 const (
 	minIdleCPU    = 0.20 // share of the CPU time: saturated CPUs still idle while threads wait for each other
 	maxTestbedCPU = 0.30 // share of the testbed and steal together
-	maxStarvedOps = 0.10 // share of the baseline's operations that may time out from starvation
+	maxStarvedOps = 0.10 // share of a period's operations that may time out from starvation
 	spareCPU      = 0.35 // idle share that leaves room for more clients
 )
 
@@ -146,14 +146,32 @@ func (rec *record) starvedBaseline(phases []run.Phase) (noise, bool) {
 	if !ok {
 		return noise{}, false
 	}
-	s := span{b.Start, b.End}
+	return rec.starvedIn(span{b.Start, b.End}, "the baseline's operations")
+}
+
+// starvedProbe finds a fault that could not be verified while the load starved the nodes.
+func (rec *record) starvedProbe(faults []run.Fault) (noise, bool) {
+	for _, f := range faults {
+		if f.Bit == run.BitYes || f.End <= f.Start {
+			continue
+		}
+		// A probe compares with the time before the fault, and waits for its end to show.
+		if n, ok := rec.starvedIn(span{f.Start - burst, f.End + burst}, "the operations around "+f.ID); ok {
+			return n, true
+		}
+	}
+	return noise{}, false
+}
+
+// starvedIn finds starvation by which many of the operations in s timed out; which names them.
+func (rec *record) starvedIn(s span, which string) (noise, bool) {
 	parts := rec.starvation([]span{s})
 	if parts == nil {
 		return noise{}, false
 	}
 	share := rec.starvedShare(s, spansOf(parts), func(*history.Op) bool { return true })
 	n := starvedNoise(parts)
-	n.why += fmt.Sprintf(", and %.0f %% of the baseline's operations timed out", share*100)
+	n.why += fmt.Sprintf(", and %.0f %% of %s timed out", share*100, which)
 	return n, share > maxStarvedOps
 }
 

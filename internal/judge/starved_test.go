@@ -68,6 +68,11 @@ func TestTheTestbedsOverloadNeverFailsAStore(t *testing.T) {
 		{"a slow fault after a starved baseline", latency, func(*story) {}, 1 * s, 5 * s, starved, run.Missed},
 		{"a closed loop is slowed by its share only", latency, closed, 1 * s, 12 * s, starved, run.Missed},
 		{"and passes", "p99(put) during disk.delay > 5x baseline", closed, 1 * s, 12 * s, starved, run.Held},
+		{
+			"a fault that is not verified on starved CPUs", errors,
+			func(st *story) { st.event(run.FaultMeasured).Bit = run.BitNo; timeouts(5*s, 8*s)(st) },
+			5 * s, 8 * s, starved, run.TestbedLate,
+		},
 		{"throughput", "throughput in recovery > 40/s", timeouts(8*s, 12*s), 8 * s, 12 * s, starved, run.TestbedLate},
 		{
 			"no hang on starved CPUs", "linearizable",

@@ -177,6 +177,10 @@ func (rec *record) wire() run.Wire {
 // unfit says why none of the run's times can be trusted; empty if they can. Where
 // it is known when the testbed was late, that is asked for each expectation alone.
 func (rec *record) unfit(res *run.Result) finding {
+	if n, ok := rec.starvedProbe(res.Faults); ok && res.Load.Verdict != loadStarved {
+		n.mark(&res.Host)
+		res.Load.Verdict, res.Load.Why = loadStarved, n.why
+	}
 	switch {
 	case res.Load.Verdict == loadStarved:
 		return finding{run.TestbedLate, "testbed starved: " + res.Load.Why}
