@@ -98,6 +98,8 @@ type Client struct {
 	fixed     bool // never leave home but by redirect
 	redirects bool // followers serve nothing, and name the leader
 	recheck   bool // see recheckEvery
+	lingers   bool // stays for one more timeout with a replaced leader that still claims to lead
+	lingering bool // and does so now
 
 	leaders  []string  // by shard: the address in use, "" for none
 	suspects []suspect // by shard: the leader that failed last

@@ -29,9 +29,9 @@ type Dialer struct {
 	// Most clients that reads at a run's end may use; 0 for any number.
 	Most int
 
-	clients atomic.Int64
-	mu      sync.Mutex
-	shared  map[string]*shared // by the endpoints' addresses, while there are clients
+	clients, leaderClients atomic.Int64
+	mu                     sync.Mutex
+	shared                 map[string]*shared // by the endpoints' addresses, while there are clients
 }
 
 // Dial implements [workload.Dialer]. It connects to no node, except to find the nearest one.
@@ -55,7 +55,7 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 	}
 	switch to.Prefer {
 	case "leader", "":
-		c.sticky = true
+		c.sticky, c.lingers = true, d.leaderClients.Add(1)%2 == 0
 	case "any":
 		c.home = int(d.clients.Add(1)-1) % len(to.Endpoints)
 	case "nearest":

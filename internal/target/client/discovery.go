@@ -45,14 +45,15 @@ type discovery struct {
 
 // A suspect is a leader that has failed an attempt. It must claim its shard again, after since.
 type suspect struct {
-	addr  string
-	since time.Time
+	addr     string
+	since    time.Time
+	timedOut bool
 }
 
 // newSuspect counts from the middle of the attempt. A leader that is only slow has answered the
 // discovery since then, and the client's next operation need not wait for it to answer again.
-func newSuspect(addr string, sent time.Time) suspect {
-	return suspect{addr, sent.Add(time.Since(sent) / 2)}
+func newSuspect(addr string, sent time.Time, timedOut bool) suspect {
+	return suspect{addr, sent.Add(time.Since(sent) / 2), timedOut}
 }
 
 // A nodeView is the latest answer of a node.
@@ -127,6 +128,20 @@ func (d *discovery) find(ctx context.Context, deadline time.Time, shard int, fai
 		}
 		d.mu.Lock()
 		d.waiting--
+	}
+}
+
+// stillLeads reports whether a suspect claims a shard again. It waits only briefly for the answer.
+func (d *discovery) stillLeads(ctx context.Context, shard int, failed suspect) bool {
+	end := time.Now().Add(2 * askEvery)
+	for pause := time.Millisecond; ; {
+		d.mu.Lock()
+		v := d.view(failed.addr)
+		answered, leads := v.at.After(failed.since), v.leads(shard)
+		d.mu.Unlock()
+		if answered || !wait(ctx, end, &pause) {
+			return answered && leads
+		}
 	}
 }
 

@@ -40,6 +40,13 @@ func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req h
 		c.discovery = nil
 		return c.guess(shard, req), nil
 	}
+	if failed := c.suspects[shard]; err == nil && failed.timedOut && addr != failed.addr {
+		// Two nodes may claim to lead. If all clients left the old one in the same instant, none
+		// would see it serve stale reads. So every other client stays until its next timeout.
+		if c.lingering = c.lingers && !c.lingering && d.stillLeads(ctx, shard, failed); c.lingering {
+			addr = failed.addr
+		}
+	}
 	if err == nil {
 		c.leaders[shard], c.suspects[shard] = addr, suspect{}
 	}
@@ -81,7 +88,7 @@ func (c *Client) learn(shard int, addr string, sent time.Time, req history.Reque
 		c.leaders[shard] = a.To
 		c.shared.sawLeader(a.To, true)
 	case a.Result == Never || a.Broken:
-		c.leaders[shard], c.suspects[shard] = "", newSuspect(addr, sent)
+		c.leaders[shard], c.suspects[shard] = "", newSuspect(addr, sent, a.Result == Maybe)
 		at := slices.IndexFunc(c.endpoints, func(e workload.Endpoint) bool { return e.Addr == addr })
 		c.home = (at + 1) % len(c.endpoints)
 	}

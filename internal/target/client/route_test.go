@@ -18,6 +18,7 @@ import (
 type store struct {
 	mu         sync.Mutex
 	leader     string          // that claims it
+	cutOff     string          // claims it too, serves reads and commits nothing
 	named      string          // by followers
 	down       map[string]bool // refuses connections
 	silent     map[string]bool // answers nothing, and never will to what it is asked meanwhile
@@ -65,7 +66,7 @@ func (s *store) leaderOf(ctx context.Context, node string) (leader string, err e
 		time.Sleep(100 * time.Millisecond)
 	}
 	s.with(func() {
-		if node == s.leader {
+		if node == s.leader || node == s.cutOff {
 			leader = node
 		} else if node != s.named {
 			leader = s.named
@@ -85,7 +86,7 @@ func (p program) Call(ctx context.Context, addr string, _ time.Time, req history
 	} else if err != nil {
 		return Attempt{Result: Never, Err: err}
 	}
-	if p.slow {
+	if p.slow || addr == p.cutOff && req.Kind != history.Get {
 		p.with(func() { p.sent++ })
 		<-ctx.Done()
 		return Attempt{Result: Maybe, Err: ctx.Err(), Broken: true}
@@ -247,6 +248,24 @@ func TestASlowLeaderStillGetsTheLoad(t *testing.T) {
 		wg.Wait()
 		if s.sent != each*len(clients) {
 			t.Errorf("the leader got %d of %d operations", s.sent, each*len(clients))
+		}
+	})
+}
+
+func TestSomeClientsSeeASplitBrainAndAllLeaveIt(t *testing.T) {
+	eachWayToAsk(t, func(t *testing.T, how string) {
+		s := newStore("n1")
+		clients := s.dial(t, how, "leader", 10)
+		s.with(func() { s.cutOff, s.leader, s.named = "n1", "n2", "n2" })
+		all(clients, history.Put)
+		synctest.Wait()
+		if got := all(clients, history.Get); got["ok n1"] == 0 || got["ok n2"] == 0 {
+			t.Errorf("after one timeout: %v, want reads at both leaders", got)
+		}
+		all(clients, history.Put)
+		synctest.Wait()
+		if got := all(clients, history.Put); got["ok n2"] != len(clients) {
+			t.Errorf("after two: %v, want all at n2", got)
 		}
 	})
 }
