@@ -162,7 +162,9 @@ func TestRedirectionsAreDurableOnlyWhileProvisioning(t *testing.T) {
 		must(dir.Sync(), dir.Close(), n.Kill(ctx, syscall.SIGKILL))
 		_, err = n.LoseDisk(ctx, -1)
 		must(err)
-		for name, want := range map[string]string{"conf": "conf\n", "piped": "conf\n", "program": "", "held": "", "later": ""} {
+		for name, want := range map[string]string{
+			"conf": "conf\n", "piped": "conf\n", "program": "", "held": "", "later": "",
+		} {
 			if got, err := os.ReadFile(n.Data() + "/" + name); err != nil || string(got) != want {
 				t.Errorf("life %d: %s has %q (%v), want %q", life, name, got, err, want)
 			}

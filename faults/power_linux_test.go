@@ -53,7 +53,8 @@ func TestPowerProbeSavesNoNameOfTheNode(t *testing.T) {
 	must(err)
 	must(errors.Join(f.Sync(), f.Close()))
 
-	b, site, dose := faults.NewBench(faults.Bed{Cluster: c}), faults.Site{Nodes: []string{"n1"}}, faults.Dose{"names": "synced"}
+	b := faults.NewBench(faults.Bed{Cluster: c})
+	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"names": "synced"}
 	m, err := b.Meter("power.loss", site, dose)
 	must(err)
 	defer m.Close()

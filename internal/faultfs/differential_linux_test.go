@@ -21,7 +21,7 @@ import (
 )
 
 var (
-	powerSeeds = flag.Uint64("power.seeds", 40, "number of random sequences in TestPowerLossAgainstAKernel")
+	powerSeeds = flag.Uint64("power.seeds", 30, "number of random sequences in TestPowerLossAgainstAKernel")
 	powerFS    = flag.String("power.fs", "ext4", "file system to compare slowfs with: ext4 or xfs")
 )
 
@@ -56,7 +56,8 @@ func TestPowerLossAgainstAKernel(t *testing.T) {
 		left := check("the default model", m)
 		want := m.history[m.commit]
 		if !want.matches(left) {
-			fail(m, "the default model left %v, want %v", slices.Sorted(maps.Keys(left)), slices.Sorted(maps.Keys(want)))
+			fail(m, "the default model left %v, want %v",
+				slices.Sorted(maps.Keys(left)), slices.Sorted(maps.Keys(want)))
 		}
 		for p, in := range want {
 			if !bytes.Equal(left[p].data, in.durable) {

@@ -225,7 +225,8 @@ func TestTornWriteSparesOtherBytes(t *testing.T) {
 		{"35 s", func(*os.File) error { m.order(order{Wait: 35 * time.Second}); return nil }, old + fresh},
 	} {
 		f := create(t, m.path(fmt.Sprint("f", i)))
-		if err := errors.Join(second(f.WriteString(old)), f.Sync(), second(f.WriteString(fresh)), tt.do(f)); err != nil {
+		err := errors.Join(second(f.WriteString(old)), f.Sync(), second(f.WriteString(fresh)), tt.do(f))
+		if err != nil {
 			t.Fatalf("%s: %v", tt.name, err)
 		}
 		m.lose(0.5)

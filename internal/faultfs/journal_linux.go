@@ -136,7 +136,8 @@ func (j *journal) sync(ino uint64, own, dataOnly bool, f func() syscall.Errno) s
 	defer j.mu.Unlock()
 	if commits {
 		j.commit(seq)
-	} else if upTo != nil { // the mtime is still to be committed
+	}
+	if dataOnly && (commits || upTo != nil) { // the file's times may still wait for a commit
 		j.seq++
 		j.stamped[ino] = j.seq
 	}

@@ -133,9 +133,11 @@ func (in *inode) resize(size int) {
 
 // sync records an fsync, or an fdatasync.
 func (m *model) sync(in *inode, dataOnly bool) {
-	if in.named > m.commit || in.allocated || !dataOnly && (in.written || m.mtimes[in]) {
+	commits := in.named > m.commit || in.allocated || !dataOnly && (in.written || m.mtimes[in])
+	if commits {
 		m.commitAll()
-	} else if in.written {
+	}
+	if dataOnly && (commits || in.written) {
 		m.mtimes[in] = true
 	}
 	if in.dir {

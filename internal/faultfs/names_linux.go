@@ -220,8 +220,9 @@ func (j *journal) syncedDir(dir, seq uint64) {
 				unborn[o.edits[0].after] = true
 			}
 		}
+		saved := func(e edit) bool { return e.synced && !unborn[e.dir] }
 		for _, o := range slices.Backward(j.names) {
-			o.lasts = needed.has(o) || slices.ContainsFunc(o.edits, func(e edit) bool { return e.synced && !unborn[e.dir] })
+			o.lasts = needed.has(o) || slices.ContainsFunc(o.edits, saved)
 			if o.lasts {
 				needed.add(o)
 				j.forget(o)

@@ -51,7 +51,8 @@ func TestVerdictNamesThePowerModel(t *testing.T) {
 		{
 			"the default model", run.Violation, run.WriteLost,
 			[]run.Fault{loss("ordered", 0, 1)},
-			"; the power loss took only what common file systems can lose (names: ordered); unsynced data was lost in n1:meta",
+			"; the power loss took only what common file systems can lose (names: ordered); " +
+				"unsynced data was lost in n1:meta",
 		},
 		{
 			"strict, not measured", run.Violation, run.WriteLost,

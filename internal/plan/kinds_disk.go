@@ -7,8 +7,8 @@ const (
 	orFlakey = "; or `provider: dm-flakey`, the device mapper: all writes to the node's device fail with EIO, which fsync returns"
 	orBlock  = "; or `provider: io.max` (cgroup v2) or `blkio.throttle` (v1), for op: read or op: write, if the node has an ext4 of its own on a loop device. These limit the I/O that the node's processes themselves request of the device, in steps of a tenth of a second. On v1 that is direct I/O and what an fsync writes back, not what the kernel writes back later"
 	perCall  = ". With slowfs and seccomp, each read or write call of a program counts as one operation, however many requests the kernel splits it into. For mmap and io_uring, and with all other providers, each request counts"
-	silent   = ". The node sends nothing from before the kill until it is restarted: no FIN, no RST, no reply to a new connection. " +
-		"Afterwards it resets its old connections, as a rebooted machine does"
+	silent   = ". The node sends nothing from before the kill until it is restarted: no FIN, no RST, " +
+		"no reply to a new connection. Afterwards it resets its old connections, as a rebooted machine does"
 	silenceProbe = "; connection attempts from the clients' namespace, which must get no reply while the node is down" +
 		"; and the time until the node has a new process"
 	restartDoc = "time from the end of the node's last process until the node is started again; " +
@@ -145,8 +145,8 @@ var diskKinds = []Kind{
 			silenceProbe,
 		Where: OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},
-			{Name: "names", Type: Word, Default: "ordered", Words: []string{"ordered", "synced"}, Doc: "which new, renamed and " +
-				"removed file names survive. ordered: those that ext4 and xfs keep. " +
+			{Name: "names", Type: Word, Default: "ordered", Words: []string{"ordered", "synced"}, Doc: "which new, " +
+				"renamed and removed file names survive. ordered: those that ext4 and xfs keep. " +
 				"synced: only those that POSIX guarantees (provider: fuse only)"},
 		},
 	},
