@@ -277,6 +277,8 @@ func writeUntilCut(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.P
 	var wg sync.WaitGroup
 	acked := map[string]string{}
 	enough := make(chan struct{})
+	writing, hangUp := context.WithCancel(ctx)
+	defer hangUp()
 	for w := range 4 {
 		conn, err := netns.Dial(ctx, c.ClientNetNS(), "tcp", net.JoinHostPort(n.IP4().String(), "6379"))
 		if err != nil {
@@ -284,6 +286,7 @@ func writeUntilCut(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.P
 		}
 		wg.Go(func() {
 			defer conn.Close()
+			defer context.AfterFunc(writing, func() { conn.Close() })()
 			r := bufio.NewReader(conn)
 			for i := 0; ; i++ {
 				key, value := fmt.Sprintf("k%d.%d.%d", round, w, i), fmt.Sprint(i)
@@ -309,6 +312,7 @@ func writeUntilCut(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.P
 	if err != nil {
 		t.Fatal(err)
 	}
+	hangUp() // a node without power closes no connection
 	wg.Wait()
 	if err := inj.Heal(ctx); err != nil {
 		t.Fatal(err)
