@@ -65,12 +65,6 @@ const (
 	mostNames   = 1 << 14   // changes that only the strict model would take back
 )
 
-// Keep says for which power losses a journal keeps what they need, beside the usual one.
-type Keep struct {
-	Torn  bool // a part of the last write to each file may survive
-	Names bool // names may be lost whose directory was not synced
-}
-
 // A Loss is what a power loss took.
 type Loss struct {
 	Files       int    `json:"files"` // that had bytes or a size that were not durable
