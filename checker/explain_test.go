@@ -3,6 +3,7 @@ package checker
 import (
 	"encoding/json"
 	"fmt"
+	"html"
 	"slices"
 	"strings"
 	"testing"
@@ -611,7 +612,7 @@ func TestPictureShowsWhatEachOperationDid(t *testing.T) {
 	for _, order := range got.Partitions[0].PartialLinearizations {
 		texts = append(texts, "order")
 		for _, s := range order {
-			texts = append(texts, s.StateDescription)
+			texts = append(texts, html.UnescapeString(s.StateDescription))
 		}
 	}
 	want := []string{
@@ -648,7 +649,7 @@ func TestThePictureHasTheOrderThatWorks(t *testing.T) {
 	if err := Visualize(h.ops, nil, &page); err != nil {
 		t.Fatal(err)
 	}
-	last := `"StateDescription":"\"a\""`
+	last := `"StateDescription":"\u0026#34;a\u0026#34;"` // "a" as HTML, in JSON
 	if !strings.Contains(page.String(), `"StateDescription":"absent"`) || strings.Count(page.String(), last) < 2 {
 		_, data, _ := strings.Cut(page.String(), "const data")
 		t.Errorf("the picture lacks a state: %.600s", data)
