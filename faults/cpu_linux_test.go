@@ -123,7 +123,7 @@ func TestDosesThatCannotBeGivenAreRefusedWithTheirRange(t *testing.T) {
 		{"cpu.quota", "cgroup2 cgroup1", faults.Dose{"percent": 5.0, "period_ns": 10 * ms}, "1ms or more"},
 		{"cpu.quota", "cgroup2 cgroup1", faults.Dose{"percent": 20.0, "period_ns": 100 * ms, "burst_ns": 30 * ms}, "at most 20ms"},
 		{"cpu.quota", "cgroup2 cgroup1", faults.Dose{}, "either percent or of_demand"},
-		{"cpu.quota", "freezer2", faults.Dose{"percent": 60.0, "period_ns": 2 * ms}, "4ms or more"},
+		{"cpu.quota", "freezer2", faults.Dose{"percent": 60.0, "period_ns": 2 * ms}, "period: 4ms"},
 		{"cpu.steal", "cgroup2 cgroup1", faults.Dose{"percent": 5.0, "burst_ns": 100 * ms}, "1ms to 50ms"},
 		{"cpu.steal", "cgroup2 cgroup1", faults.Dose{"percent": 50.0, "cpus": "4000"}, "this host has"},
 		{"cpu.pin", "cgroup2 cgroup1 affinity", faults.Dose{"cpus": "4000"}, "this host has"},
