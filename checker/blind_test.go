@@ -10,6 +10,9 @@ import (
 // A cas that only says that it found something else is judged exactly: the
 // search without any of the reductions is the judge.
 func TestBlindCASAgreesWithTheSearch(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	rng := rand.New(rand.NewPCG(5, 7))
 	verdicts := map[Verdict]int{}
 	for range 20_000 {

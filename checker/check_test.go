@@ -179,6 +179,9 @@ func TestAgreesWithPlainPorcupine(t *testing.T) {
 }
 
 func TestEveryPlantedBugIsFoundAtSize(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	seed := newSeed(t)
 	c := genConfig{ops: 2000, clients: 8, keys: 4, span: 900, gap: 2000, unknown: 0.03, fail: 0.02, appends: true, deletes: true, final: true}
 	for i, b := range bugs {

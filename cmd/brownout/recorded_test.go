@@ -14,6 +14,9 @@ import (
 
 // The histories that ship with porcupine have the verdicts its tests state.
 func TestRecordedHistoriesOfOthers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	dir := moduleDir(t, "github.com/anishathalye/porcupine")
 	code, err := os.ReadFile(filepath.Join(dir, "porcupine_test.go"))
 	if err != nil {

@@ -113,6 +113,9 @@ func trial(rng *rand.Rand, pairs int, risk, change, sd float64) *Experiment {
 }
 
 func TestFalseAlarmsAreAsRareAsStated(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	rng := rand.New(rand.NewPCG(1, 2))
 	const tries = 600
 	for _, pairs := range []int{10, 20} {

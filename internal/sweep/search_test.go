@@ -37,6 +37,9 @@ func find(t *testing.T, w world, more string, slowdown func(float64) float64) (f
 
 // TestSearchFindsTheDoses of 10 % and 50 % loss, with many seeds and an eighth of the runs of a grid that is as exact.
 func TestSearchFindsTheDoses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	const seeds = 25
 	for _, tt := range []struct {
 		name, doses, repeats string

@@ -17,6 +17,9 @@ import (
 
 // TestAKilledSweepEndsWithTheSameTable kills a sweep at ten random moments and starts it again.
 func TestAKilledSweepEndsWithTheSameTable(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	if dir := os.Getenv("BROWNOUT_TEST_SWEEP"); dir != "" {
 		sweepSlowly(t, dir)
 		return

@@ -238,6 +238,9 @@ func TestASlowLeadersDiskIsOnTheWay(t *testing.T) {
 // Whatever is missing or contradicts itself, the stages follow each other
 // without gaps from due to return: what is not known has that name.
 func TestStagesAlwaysAddUp(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	rng := rand.New(rand.NewPCG(1, 2))
 	unseen := 0
 	for range 2000 {

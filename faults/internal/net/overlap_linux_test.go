@@ -57,6 +57,9 @@ func TestBesideIsTheOthers(t *testing.T) {
 // TestExpectationTellsAFaultFromItsAbsence in packets that are lost by chance,
 // and says when so few cannot.
 func TestExpectationTellsAFaultFromItsAbsence(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	rng := rand.New(rand.NewPCG(3, 4))
 	for _, tt := range []struct {
 		name       string
