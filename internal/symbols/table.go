@@ -91,8 +91,14 @@ func readBinary(r io.ReaderAt) (*binary, error) {
 			break
 		}
 	}
-	if len(b.functions) == 0 {
-		b.functions = goTable(f)
+	if f.Section(".symtab") == nil {
+		// A stripped Go program that links C has a few dynamic symbols, too. Go's table has the
+		// right addresses if Go's own linker made the program, which then starts in the runtime.
+		t := goTable(f)
+		atEntry := func(fn function) bool { return fn.start == f.Entry && strings.HasPrefix(fn.name, "_rt0_") }
+		if len(b.functions) == 0 || slices.ContainsFunc(t, atEntry) {
+			b.functions = t
+		}
 	}
 	b.functions.sort()
 	return b, nil
