@@ -60,6 +60,9 @@ func sampleOps() []op {
 }
 
 func TestCodecsRoundTrip(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	for _, name := range codecNames() {
 		for _, tt := range []struct {
 			what          string
@@ -169,6 +172,9 @@ func TestEntriesThatCannotBeReadSayWhy(t *testing.T) {
 // everywhere: no panic, and no more memory than a bound that does not depend on
 // lengths that an entry claims.
 func TestDamagedEntriesAreReadInBounds(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	const most = 192 << 20 // in all; gob takes steps of 10 MiB
 	for _, name := range codecNames() {
 		t.Run(name, func(t *testing.T) {

@@ -10,6 +10,9 @@ import (
 )
 
 func TestBuiltInScenariosAreSound(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	all := List()
 	if len(all) < 18 || all[0].Name != "quickstart" {
 		t.Fatalf("%d scenarios, first %+v", len(all), all[0])

@@ -430,6 +430,9 @@ func TestErrorsAreBounded(t *testing.T) {
 // TestMessagesAreBounded: what a file has in place of a word may be a megabyte, and
 // what somebody takes for a file of recorded delays may be anything.
 func TestMessagesAreBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	noise := filepath.Join(t.TempDir(), "noise")
 	if err := os.WriteFile(noise, make([]byte, 1<<20), 0o600); err != nil {
 		t.Fatal(err)

@@ -139,6 +139,9 @@ func TestPhasesFollowEachOther(t *testing.T) {
 }
 
 func TestDefaultsOfFaultsAreInThePlan(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	for _, k := range plan.Kinds {
 		f := Fault{At: 0, For: time.Second, Kind: k.Name, Params: plan.Params{}}
 		switch k.Where {

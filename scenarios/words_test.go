@@ -63,6 +63,9 @@ func TestParseFault(t *testing.T) {
 
 // TestMessagesAreAsTyped: no mistake of any fault by hand is answered in the form of a file.
 func TestMessagesAreAsTyped(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	for _, k := range plan.Kinds {
 		for _, words := range [][]string{
 			nil,
