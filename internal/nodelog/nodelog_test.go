@@ -127,6 +127,7 @@ func TestFirstErrorIsSinceTheFault(t *testing.T) {
 	}{
 		{"before any fault", []string{"ERROR early\n", "INFO well\n"}, ""},
 		{"the first of two", []string{"ERROR early\n", "ERROR one\nERROR two\n"}, "ERROR one"},
+		{"a warning about a setting is no error", []string{"", "WARN limit is not configured, using default 0\n"}, ""},
 		{"a warning, for want of an error", []string{"", "ERROR i/o timeout\nWARN will retry\n"}, "WARN will retry"},
 		{"of the latest fault", []string{"", "ERROR survived\n", "ERROR one\n"}, "ERROR one"},
 		{

@@ -65,6 +65,8 @@ var (
 		`|invalid record length|overcommit|transparent huge|tcp backlog|took too long|server (closed|not running)` +
 		`|failed to (get previous log|read response|detect schema|register)|error sending data|in LearnerHandler` +
 		`|could not register|\brout(er|ing)\b|established contact`)
+	// settings are in the warnings that a node prints about its configuration at every start.
+	settings  = pattern(`(?i)not configured|using (the )?default|deprecated|not recommended`)
 	exception = pattern(`^[\w.$]+(Exception|Error)(:|$)`)
 )
 
@@ -94,7 +96,7 @@ func rankOf(text string) rank {
 			r = failure
 		} else if errorWords().MatchString(text) {
 			r = warning
-		} else if level != "#" { // Redis greets at that level
+		} else if level != "#" && !settings().MatchString(text) { // Redis greets at that level
 			r = remark
 		}
 	}
