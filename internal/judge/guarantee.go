@@ -40,9 +40,10 @@ func (j *judgement) breach() *run.Breach {
 		all = append(all, j.against(g.Durability, math.MaxInt64))
 	}
 	order := []string{run.GuaranteeBroken, run.GuaranteeUndeclared, run.GuaranteeUnknown, run.GuaranteeNotPromised}
-	return new(slices.MinFunc(all, func(a, b run.Breach) int {
+	worst := slices.MinFunc(all, func(a, b run.Breach) int {
 		return slices.Index(order, a.Verdict) - slices.Index(order, b.Verdict)
-	}))
+	})
+	return new(underStrictNames(worst, j.res.Faults))
 }
 
 // ofReads judges an anomaly that a stale read explains. A lost write explains it too, so it breaks a guarantee only

@@ -2,6 +2,7 @@ package judge
 
 import (
 	"fmt"
+	"slices"
 
 	"brownout/internal/run"
 )
@@ -13,6 +14,16 @@ func withPowerModel(v run.Verdict, f finding, faults []run.Fault) finding {
 		f.why = join(f.why, powerModel(faults))
 	}
 	return f
+}
+
+// underStrictNames limits a broken guarantee to the strict model, if that model took names
+// which common file systems keep.
+func underStrictNames(b run.Breach, faults []run.Fault) run.Breach {
+	strictOnly := func(f run.Fault) bool { n, _ := f.Measured["strict_only_n"].(float64); return n > 0 }
+	if b.Verdict == run.GuaranteeBroken && slices.ContainsFunc(faults, strictOnly) {
+		b.Text = "on a file system that keeps no more than POSIX requires (names: synced), " + b.Text
+	}
+	return b
 }
 
 // powerModel says which model the power losses of a run needed; "" if the run had none, or does

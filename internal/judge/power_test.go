@@ -72,3 +72,13 @@ func TestVerdictNamesThePowerModel(t *testing.T) {
 		}
 	}
 }
+
+func TestAGuaranteeBrokenUnderStrictNamesSaysSo(t *testing.T) {
+	broken := run.Breach{Verdict: run.GuaranteeBroken, Text: "the store broke its guarantee"}
+	for names, want := range map[float64]bool{0: false, 2: true} {
+		got := underStrictNames(broken, []run.Fault{{Kind: "power.loss", Measured: map[string]any{"strict_only_n": names}}})
+		if strings.Contains(got.Text, "POSIX") != want {
+			t.Errorf("with %v names that only the strict model took: %q", names, got.Text)
+		}
+	}
+}
