@@ -803,6 +803,11 @@ func (n *Nemesis) measure(ctx context.Context, l *life, a *aim, c *course) *look
 		window, cancel := n.undisturbed(ctx, l, a.site, others)
 		if c != nil {
 			turn, healthy, over := c.window(window)
+			if ctx.Err() != nil && seen.bit != run.BitUnmeasured { // the fault ended before another peak came
+				over()
+				cancel()
+				return seen
+			}
 			if healthy {
 				between.look(turn, a.meter)
 				over()
