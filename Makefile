@@ -45,7 +45,7 @@ bench: build ## benchmarks: ratios within one run, then goals beside what was me
 	@GO="$(GO)" .ci/bench
 
 bench-kv: build ## the key-value server beside etcd (built from the module proxy) and Redis, if it is installed (root)
-	@cd internal/bench && $(GO) build -mod=mod -trimpath -o ../../bin/kvbench .
+	@cd internal/dev/bench && $(GO) build -mod=mod -trimpath -o ../../../bin/kvbench .
 	@bin/kvbench -brownout $(BIN) $(KVBENCH)
 
 bugs: ## what the gate only samples: every planted bug (BUGRUNS runs without it), every fault undone, 50 kills (root, 20 min)

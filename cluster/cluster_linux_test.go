@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/dev/needs"
 	"brownout/internal/faultfs"
-	"brownout/internal/needs"
 	"brownout/internal/run"
 	"brownout/internal/sys/netns"
 	"brownout/internal/undo"

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/dev/needs"
 	"brownout/internal/faultfs"
-	"brownout/internal/needs"
 	"brownout/internal/run"
 	"brownout/internal/seed"
 	"brownout/internal/undo"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 // A furnished target runs a program of a user's folder.

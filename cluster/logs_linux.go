@@ -3,7 +3,7 @@ package cluster
 import (
 	"os"
 
-	"brownout/internal/nodelog"
+	"brownout/internal/run/nodelog"
 )
 
 func (n *Node) log() nodelog.Log { return nodelog.Log{FS: os.DirFS(n.dir), Dir: "."} }

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/sys/capture"
 	"brownout/internal/sys/netns"
 	"brownout/internal/sys/proc"

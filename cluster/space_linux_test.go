@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 // TestSaveSpace: a file that was allocated in full length takes the space of what is in it.

@@ -21,7 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/sys/link"
 	"brownout/internal/sys/netns"
 	"brownout/internal/sys/unsupported"

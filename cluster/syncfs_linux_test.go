@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"brownout/internal/dev/needs"
 	"brownout/internal/faultfs"
-	"brownout/internal/needs"
 )
 
 // writers is a target whose nodes each write a file when they start, in a way of their own.

@@ -8,7 +8,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults"
 	"brownout/faults/faultstest"
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 var hasBlock = needs.Need{Name: "dm", Probe: func() error { return cluster.ProbeBlock("delay", "flakey") }}

@@ -19,7 +19,7 @@ import (
 	"brownout/faults"
 	"brownout/faults/faultstest"
 	"brownout/internal/clock"
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/sys/netns"

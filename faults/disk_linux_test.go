@@ -16,8 +16,8 @@ import (
 	"brownout/cluster"
 	"brownout/faults"
 	"brownout/faults/faultstest"
+	"brownout/internal/dev/needs"
 	"brownout/internal/faultfs"
-	"brownout/internal/needs"
 	"brownout/internal/sys/netns"
 )
 

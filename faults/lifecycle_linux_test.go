@@ -15,7 +15,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults"
 	"brownout/internal/clock"
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/sys/netns"

@@ -9,7 +9,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults"
 	"brownout/faults/faultstest"
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 // TestMetersSeeThroughFaultsThatDoNothing is what makes a run inconclusive

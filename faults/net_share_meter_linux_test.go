@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"brownout/faults"
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/wire"
 )
 

@@ -11,7 +11,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults"
 	"brownout/faults/faultstest"
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/sys/netns"
 	"brownout/internal/wire"
 )

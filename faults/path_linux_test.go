@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"brownout/faults"
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"brownout/faults"
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 // TestAPauseBesideAHungDisk: a thread that waits for a disk which hangs cannot

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"brownout/faults"
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 // TestFaultsThatBeginTogetherAreMeasuredEach, on one link; one of them that does

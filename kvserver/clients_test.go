@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 // The programs in clients/ use libraries for Redis with their defaults:

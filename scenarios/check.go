@@ -11,7 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"brownout/internal/expect"
+	"brownout/internal/analysis/expect"
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"brownout/cluster"
-	"brownout/internal/nodelog"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/run/nodelog"
 )
 
 // A failure is a store that did not start or did not recover. The judge decides whether it is to blame.

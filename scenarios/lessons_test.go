@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/lessons"
+	"brownout/internal/report/lessons"
 )
 
 // TestLessonsShowACulpritAndItsFix: each says what calm, slow, diagnosed and fixed mean.

@@ -12,9 +12,9 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults"
-	"brownout/internal/pcapng"
 	"brownout/internal/sys/bpf"
 	"brownout/internal/sys/capture"
+	"brownout/internal/sys/pcapng"
 )
 
 // openPlace opens the network namespace of a running cluster's node, client or cache.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"brownout/internal/delaytrace"
 	"brownout/internal/plan"
+	"brownout/internal/plan/delaytrace"
 	"brownout/internal/quantity"
 )
 

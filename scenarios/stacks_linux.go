@@ -9,8 +9,8 @@ import (
 	"brownout/cluster"
 	"brownout/internal/clock"
 	"brownout/internal/run"
-	"brownout/internal/stacks"
-	"brownout/internal/symbols"
+	"brownout/internal/sys/symbols"
+	"brownout/internal/telemetry/stacks"
 )
 
 // stackNodes are a cluster's boxes for the sampling of stacks, until end is called.

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"brownout/cluster"
+	"brownout/internal/analysis/diagnose"
 	"brownout/internal/clock"
-	"brownout/internal/diagnose"
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/telemetry"

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"brownout/internal/blindtest"
-	"brownout/internal/diagnose"
+	"brownout/internal/analysis/diagnose"
+	"brownout/internal/dev/blindtest"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/internal/target"

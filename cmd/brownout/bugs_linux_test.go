@@ -11,7 +11,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/kvserver"
 	"brownout/scenarios"

@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"brownout/checker"
+	"brownout/internal/analysis/foreign"
+	"brownout/internal/analysis/judge"
 	"brownout/internal/escape"
-	"brownout/internal/foreign"
 	"brownout/internal/history"
-	"brownout/internal/judge"
-	"brownout/internal/report"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 )
@@ -196,7 +196,7 @@ func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (int
 	if o.json {
 		return res.ExitCode, o.print(res.Consistency)
 	}
-	return res.ExitCode, report.Text(o.out, res, o.colour)
+	return res.ExitCode, text.Text(o.out, res, o.colour)
 }
 
 func checkHistory(ctx context.Context, o *output, f *os.File, path string, opt checkOptions) (int, error) {
@@ -220,7 +220,7 @@ func concludeHistory(o *output, path string, c run.Consistency, opt checkOptions
 	if o.json {
 		return code, o.print(c)
 	}
-	err := report.Consistency(o.out, path, c, o.colour)
+	err := text.Consistency(o.out, path, c, o.colour)
 	if err == nil && code == 0 && c.Format == string(foreign.Etcd) {
 		_, err = fmt.Fprintln(o.out, "       checked key by key; not checked: revisions, watches, atomicity across keys")
 	}
@@ -232,7 +232,7 @@ func explain(o *output, opt checkOptions, c run.Consistency, faults []run.Fault)
 	if opt.explain == "" {
 		return
 	}
-	if err := report.Violations(opt.explain, c, faults); err != nil {
+	if err := text.Violations(opt.explain, c, faults); err != nil {
 		fmt.Fprintln(o.talk, "brownout: --explain:", err)
 	}
 }
@@ -330,7 +330,7 @@ func showCommand() *cobra.Command {
 			if o.json {
 				return o.print(res)
 			}
-			return report.Text(o.out, res, o.colour)
+			return text.Text(o.out, res, o.colour)
 		},
 	}
 	cmd.Flags().StringVarP(&format, "output", "o", "text", "text or json (the whole result)")

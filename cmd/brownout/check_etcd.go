@@ -6,9 +6,9 @@ import (
 	"errors"
 	"io"
 
-	"brownout/internal/foreign"
+	"brownout/internal/analysis/foreign"
+	"brownout/internal/analysis/judge"
 	"brownout/internal/history"
-	"brownout/internal/judge"
 )
 
 // checkEtcd judges the clients of a report together.

@@ -15,11 +15,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"brownout/internal/compare"
-	"brownout/internal/expect"
+	"brownout/internal/analysis/expect"
+	"brownout/internal/campaign/compare"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
-	"brownout/internal/report"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/scenarios"
@@ -248,7 +248,7 @@ func (opt compareOptions) pair(ctx context.Context, talk io.Writer, e *compare.E
 	first := len(e.Pairs) % 2
 	out := compare.Pair{First: [...]string{"a", "b"}[first]}
 	together := scenarios.NewPair(arms[first].plan, arms[1-first].plan, opt.slice)
-	var ran [2]report.Outcome
+	var ran [2]text.Outcome
 	var runs sync.WaitGroup
 	for i, l := range arms {
 		dir := filepath.Join(folder, fmt.Sprintf("%d-%c", len(e.Pairs)+1, 'a'+i))

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/compare"
-	"brownout/internal/needs"
+	"brownout/internal/campaign/compare"
+	"brownout/internal/dev/needs"
 )
 
 // TestComparedTargetsTakeTurns makes two pairs of runs, the least that has an interval. What

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"os"
 
-	"brownout/internal/compare"
-	"brownout/internal/judge"
+	"brownout/internal/analysis/judge"
+	"brownout/internal/campaign/compare"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 )

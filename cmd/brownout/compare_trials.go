@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"brownout/internal/blindtest"
-	"brownout/internal/compare"
+	"brownout/internal/campaign/compare"
+	"brownout/internal/dev/blindtest"
 	"brownout/internal/runner"
 	"brownout/scenarios"
 )

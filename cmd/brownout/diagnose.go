@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"brownout/internal/diagnose"
-	"brownout/internal/report"
+	"brownout/internal/analysis/diagnose"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 )
@@ -88,7 +88,7 @@ the calm times since the cluster was up.`,
 			if o.json {
 				return o.print(d)
 			}
-			return report.Diagnosis(o.out, d)
+			return text.Diagnosis(o.out, d)
 		},
 	}
 	f := cmd.Flags()

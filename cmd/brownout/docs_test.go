@@ -12,9 +12,9 @@ import (
 
 	"github.com/goccy/go-yaml"
 
-	"brownout/internal/expect"
+	"brownout/internal/analysis/expect"
+	"brownout/internal/campaign/sweep"
 	"brownout/internal/history"
-	"brownout/internal/sweep"
 	"brownout/scenarios"
 )
 

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/needs"
+	"brownout/internal/analysis/trace"
+	"brownout/internal/dev/needs"
 	"brownout/internal/run"
-	"brownout/internal/trace"
 )
 
 const shortScenario = `version: 1

@@ -10,12 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"brownout/internal/export"
-	"brownout/internal/judge"
+	"brownout/internal/analysis/judge"
+	"brownout/internal/campaign/sweep"
+	sweeppage "brownout/internal/campaign/sweep/page"
+	"brownout/internal/report/export"
 	"brownout/internal/run"
 	"brownout/internal/runner"
-	"brownout/internal/sweep"
-	sweeppage "brownout/internal/sweep/page"
 )
 
 func exportCommand() *cobra.Command {

@@ -17,13 +17,13 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
+	"brownout/internal/analysis/foreign"
+	"brownout/internal/analysis/judge"
 	"brownout/internal/escape"
-	"brownout/internal/foreign"
-	"brownout/internal/judge"
-	"brownout/internal/live"
-	htmlpage "brownout/internal/page"
 	"brownout/internal/plan"
-	"brownout/internal/report"
+	htmlpage "brownout/internal/report/html"
+	"brownout/internal/report/text"
+	"brownout/internal/report/tui"
 	"brownout/internal/run"
 )
 
@@ -35,7 +35,7 @@ const hostile = "=MARK() <b id=inj> \"q\" ]]> [l](http://127.0.0.1/) | `t`\n::er
 // text from a user or a store.
 func hostileRun(t *testing.T) (dir string, res run.Result) {
 	t.Helper()
-	recorded, err := filepath.Abs("../../internal/judge/testdata/violation")
+	recorded, err := filepath.Abs("../../internal/analysis/judge/testdata/violation")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func hostileRun(t *testing.T) (dir string, res run.Result) {
 		{Node: hostile, State: hostile, FirstError: hostile, Log: hostile, LogTail: strings.Split(hostile, "\n")},
 	}
 	res.ClientErrors = []run.ClientError{{Outcome: "fail", Text: hostile, Count: 1}}
-	if err := report.Write(dir, os.DirFS(dir), res); err != nil {
+	if err := text.Write(dir, os.DirFS(dir), res); err != nil {
 		t.Fatal(err)
 	}
 	return dir, res
@@ -122,9 +122,9 @@ func TestHostileTextStaysTextInEveryFormat(t *testing.T) {
 		inert("brownout "+args[0], command(args...), runnerCommand)
 	}
 	var back run.Result
-	text := command("show", dir, "-o", "json")
-	inert("JSON", text, runnerCommand)
-	if err := json.Unmarshal([]byte(text), &back); err != nil || back.Target.Version != hostile {
+	shown := command("show", dir, "-o", "json")
+	inert("JSON", shown, runnerCommand)
+	if err := json.Unmarshal([]byte(shown), &back); err != nil || back.Target.Version != hostile {
 		t.Errorf("JSON has the version %q, %v; want the exact text", back.Target.Version, err)
 	}
 
@@ -140,38 +140,38 @@ func TestHostileTextStaysTextInEveryFormat(t *testing.T) {
 		t.Errorf("a line of quoted text looks like one of brownout's:\n%s", &b)
 	}
 
-	view := live.New(&plan.Plan{Scenario: hostile}, "")
+	view := tui.New(&plan.Plan{Scenario: hostile}, "")
 	view.Event(event, time.Now())
-	if text = view.Screen(300, 40, time.Now()); strings.Contains(text, "\x1b[35m\a") {
-		t.Errorf("the live view passes an escape sequence on: %q", text)
+	if shown = view.Screen(300, 40, time.Now()); strings.Contains(shown, "\x1b[35m\a") {
+		t.Errorf("the live view passes an escape sequence on: %q", shown)
 	}
-	inert("the live view", ansi.Strip(text), regexp.MustCompile(`(?m)^\s*::`))
+	inert("the live view", ansi.Strip(shown), regexp.MustCompile(`(?m)^\s*::`))
 
 	b.Reset()
-	one := report.Outcome{Scenario: hostile, File: hostile, Dir: hostile, Code: res.ExitCode, Result: res}
+	one := text.Outcome{Scenario: hostile, File: hostile, Dir: hostile, Code: res.ExitCode, Result: res}
 	(&tester{ctx: t.Context(), o: o, out: o.out, opt: testOptions{github: true}}).ended(&one)
 	ours := regexp.MustCompile(`(?m)^::(error|warning) file=[^:,]*,(line=\d+,)?title=brownout%3A [^:,]*::`)
-	if got, want := len(ours.FindAllString(b.String(), -1)), len(report.Remarks(one)); got != want || got == 0 {
+	if got, want := len(ours.FindAllString(b.String(), -1)), len(text.Remarks(one)); got != want || got == 0 {
 		t.Errorf("--github has %d annotations, want %d:\n%s", got, want, &b)
 	}
 	inert("--github", ours.ReplaceAllString(b.String(), "annotation "), runnerCommand)
 
-	if err := report.Folder(".", []report.Outcome{one}); err != nil {
+	if err := text.Folder(".", []text.Outcome{one}); err != nil {
 		t.Fatal(err)
 	}
 	for _, in := range []string{dir, "."} {
-		text = textOf(t, in, run.SummaryFile)
-		inert(run.SummaryFile, text, runnerCommand)
-		inert(run.SummaryFile, codeBlock.ReplaceAllString(text, ""), markdownSign)
+		shown = textOf(t, in, run.SummaryFile)
+		inert(run.SummaryFile, shown, runnerCommand)
+		inert(run.SummaryFile, codeBlock.ReplaceAllString(shown, ""), markdownSign)
 	}
 
 	command("report", dir)
 	element := regexp.MustCompile(`<b id`)
 	inert(htmlpage.File, textOf(t, dir, htmlpage.File), element)
 	for _, name := range []string{filepath.Join(dir, run.JUnitFile), run.JUnitFile, "explained/1.svg"} {
-		text = textOf(t, name)
-		inert(name, text, element)
-		for in := xml.NewDecoder(strings.NewReader(text)); ; {
+		shown = textOf(t, name)
+		inert(name, shown, element)
+		for in := xml.NewDecoder(strings.NewReader(shown)); ; {
 			if _, err := in.Token(); err == io.EOF {
 				break
 			} else if err != nil {
@@ -184,8 +184,8 @@ func TestHostileTextStaysTextInEveryFormat(t *testing.T) {
 		t.Log(command("export", dir, "--format", format, "--out", "out"))
 	}
 	for _, name := range []string{"runs", "operations", "telemetry", "events", "faults"} {
-		text = textOf(t, "out", name+".csv")
-		rows, err := csv.NewReader(strings.NewReader(text)).ReadAll()
+		shown = textOf(t, "out", name+".csv")
+		rows, err := csv.NewReader(strings.NewReader(shown)).ReadAll()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -195,10 +195,10 @@ func TestHostileTextStaysTextInEveryFormat(t *testing.T) {
 		}
 		inert(name+".csv", cells.String(), regexp.MustCompile(`(?m)^(=|'-\d+$|\s*::)`))
 	}
-	text = textOf(t, "out", res.Run+".openmetrics")
-	inert("OpenMetrics", text, regexp.MustCompile(`(?m)^(\s*::|# heading)`))
+	shown = textOf(t, "out", res.Run+".openmetrics")
+	inert("OpenMetrics", shown, regexp.MustCompile(`(?m)^(\s*::|# heading)`))
 	sample := regexp.MustCompile(`^(# (TYPE|UNIT|HELP) \w+ .*|# EOF|\w+\{(\w+="([^"\\]|\\["\\n])*",?)+\} \S+ \S+)\n$`)
-	for line := range strings.Lines(text) {
+	for line := range strings.Lines(shown) {
 		if !sample.MatchString(line) {
 			t.Errorf("not a line of OpenMetrics: %q", line)
 		}

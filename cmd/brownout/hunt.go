@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"brownout/internal/hunt"
+	"brownout/internal/campaign/hunt"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/scenarios"

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/hunt"
-	"brownout/internal/needs"
+	"brownout/internal/campaign/hunt"
+	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/scenarios"
 )

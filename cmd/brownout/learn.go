@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"brownout/internal/lessons"
 	"brownout/internal/nearest"
+	"brownout/internal/report/lessons"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/internal/workload"

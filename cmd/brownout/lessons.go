@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"brownout/internal/judge"
-	"brownout/internal/lessons"
+	"brownout/internal/analysis/judge"
+	"brownout/internal/report/lessons"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 )

@@ -13,11 +13,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"brownout/faults"
-	"brownout/internal/live"
+	"brownout/internal/report/tui"
 	"brownout/internal/run"
 	"brownout/internal/runner"
-	"brownout/internal/stacks"
 	"brownout/internal/telemetry"
+	"brownout/internal/telemetry/stacks"
 	"brownout/internal/undo"
 	"brownout/scenarios"
 )
@@ -218,7 +218,7 @@ func faultList(ctx context.Context, name, format string) error {
 	}
 	for _, f := range list {
 		fmt.Fprintf(o.out, "%-4s %-14s %-24s by %-9s %s  bit: %s %s\n", f.ID, f.Kind, strings.Join(f.Nodes, " "), f.Provider,
-			live.Dose(f.Requested), f.Bit, f.Why)
+			tui.Dose(f.Requested), f.Bit, f.Why)
 	}
 	return nil
 }

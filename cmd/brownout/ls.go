@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"brownout/internal/escape"
-	"brownout/internal/report"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
 
@@ -56,7 +56,7 @@ func listRuns(ctx context.Context, o *output) error {
 		}
 		if res, err := run.ReadResult(os.DirFS(row.Dir)); err == nil {
 			row.Scenario, row.Verdict, row.Why = res.Scenario, string(res.Verdict), res.Why
-			row.Notes = report.Notes(res)
+			row.Notes = text.Notes(res)
 		}
 		rows = append(rows, row)
 	}

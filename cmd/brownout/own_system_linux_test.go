@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"brownout/internal/live"
+	"brownout/internal/report/tui"
 	"brownout/internal/run"
 	"brownout/internal/workload"
 )
@@ -34,7 +34,7 @@ func newProgress(o *output, label string) *progress {
 
 // event prints what is worth a line.
 func (p *progress) event(e run.Event) {
-	text := live.Line(e)
+	text := tui.Line(e)
 	if text == "" {
 		return
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"brownout/internal/judge"
+	"brownout/internal/analysis/judge"
 )
 
 // The histories that ship with porcupine have the verdicts its tests state.

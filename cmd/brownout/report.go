@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	htmlpage "brownout/internal/page"
+	htmlpage "brownout/internal/report/html"
 	"brownout/internal/run"
 )
 

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/seed"
 )
 

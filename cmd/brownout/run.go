@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	htmlpage "brownout/internal/page"
 	"brownout/internal/plan"
-	"brownout/internal/report"
+	htmlpage "brownout/internal/report/html"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/scenarios"
@@ -160,7 +160,7 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 		}
 		return runnerOptions(o, t.loaded, t.dir, t.id, label, opt.keep)
 	}
-	done, missing := runAll(ctx, all, opt, len(all) > 1, begin, func(one *report.Outcome) next {
+	done, missing := runAll(ctx, all, opt, len(all) > 1, begin, func(one *text.Outcome) next {
 		if one.Err != nil {
 			exitCode(one.Err) // says why
 		}
@@ -192,7 +192,7 @@ const (
 // runAll makes runs, one after the other. It returns what they came to, and how many were
 // not begun. begin is told of each and returns its options; ended is told what it came to and
 // says what follows. With several, each has a directory of its own in --out.
-func runAll(ctx context.Context, all []loaded, opt runOptions, several bool, begin func(turn) runner.Options, ended func(*report.Outcome) next) (done []report.Outcome, missing int) {
+func runAll(ctx context.Context, all []loaded, opt runOptions, several bool, begin func(turn) runner.Options, ended func(*text.Outcome) next) (done []text.Outcome, missing int) {
 	// A pipe that closes behind us (| head) does not kill a run. Caught, not
 	// ignored: what is ignored stays so in the programs that we start.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
@@ -219,7 +219,7 @@ func runAll(ctx context.Context, all []loaded, opt runOptions, several bool, beg
 
 // conclusion carries the exit code of several runs; it is nil if all of them passed. What was
 // not begun shows nothing.
-func conclusion(done []report.Outcome, missing int) error {
+func conclusion(done []text.Outcome, missing int) error {
 	var codes []int
 	if missing > 0 {
 		codes = append(codes, run.Inconclusive.ExitCode())
@@ -258,13 +258,13 @@ func loadAll(args []string, opt runOptions) ([]loaded, error) {
 
 // tally says what several runs came to, and writes their reports together where they
 // lie in a folder of their own. missing were not begun.
-func tally(o *output, done []report.Outcome, missing int, folder string) {
+func tally(o *output, done []text.Outcome, missing int, folder string) {
 	w := o.out
 	if o.json {
 		w = o.talk // what is printed for machines is each run's result
 	}
 	fmt.Fprintln(w)
-	if err := report.Tally(w, done); err != nil && !errors.Is(err, syscall.EPIPE) {
+	if err := text.Tally(w, done); err != nil && !errors.Is(err, syscall.EPIPE) {
 		fmt.Fprintln(o.talk, "brownout:", err)
 	}
 	if missing > 0 {
@@ -273,7 +273,7 @@ func tally(o *output, done []report.Outcome, missing int, folder string) {
 	if folder == "" {
 		return
 	}
-	if err := report.Folder(folder, done); err != nil {
+	if err := text.Folder(folder, done); err != nil {
 		fmt.Fprintln(o.talk, "brownout: write the reports of all runs:", err)
 	}
 }
@@ -335,7 +335,7 @@ func (o *output) result(res run.Result, dir string) error {
 	if o.json {
 		return o.print(res)
 	}
-	if err := report.Text(o.out, res, o.colour); err != nil {
+	if err := text.Text(o.out, res, o.colour); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(o.out, "\nRun        %s\nReport     %s\nAgain      brownout check %s   (no root)\n", dir, filepath.Join(dir, htmlpage.File), dir)

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"brownout/cluster"
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/report/serve"
 	"brownout/internal/run"
-	"brownout/internal/site"
 )
 
 func serveCommand() *cobra.Command {
@@ -31,14 +31,14 @@ Nothing is written, and nothing outside of the folder is read.`,
 			if len(args) > 0 {
 				folder = args[0]
 			}
-			return serve(cmd.Context(), folder, address)
+			return serveRuns(cmd.Context(), folder, address)
 		},
 	}
 	cmd.Flags().StringVar(&address, "addr", "127.0.0.1:7777", "address to listen at; port 0 takes a free one")
 	return cmd
 }
 
-func serve(ctx context.Context, folder, address string) error {
+func serveRuns(ctx context.Context, folder, address string) error {
 	o, err := newOutput("text")
 	if err != nil {
 		return err
@@ -46,7 +46,7 @@ func serve(ctx context.Context, folder, address string) error {
 	if run.Is(os.DirFS(folder)) {
 		return &usageError{fmt.Errorf("%s is one run: want a folder of runs (brownout report %[1]s writes the page of this one)", folder)}
 	}
-	s, err := site.New(folder, address)
+	s, err := serve.New(folder, address)
 	if errors.Is(err, fs.ErrNotExist) && folder == run.StoreDir {
 		err = fmt.Errorf("there is no folder %s here yet: sudo brownout demo makes a run, and brownout serve DIR shows another folder", folder)
 	}
@@ -61,7 +61,7 @@ func serve(ctx context.Context, folder, address string) error {
 	if !s.Loopback() {
 		fmt.Fprintf(o.talk, "brownout: NOT ONLY THIS HOST: whoever reaches %s can read all runs in %s, without a password\n", l.Addr(), folder)
 	}
-	fmt.Fprintln(o.out, site.Address(l))
+	fmt.Fprintln(o.out, serve.Address(l))
 	following.Store(true)
 	return s.Serve(ctx, l)
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/kvserver/slots"
 )

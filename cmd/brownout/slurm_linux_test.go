@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 // slurmConf is a cluster of two workers on this host. Its argument is the folder of all its files.

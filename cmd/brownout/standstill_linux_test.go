@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/internal/sys/proc"
 )

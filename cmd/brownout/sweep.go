@@ -12,11 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/campaign/sweep"
+	sweeppage "brownout/internal/campaign/sweep/page"
 	"brownout/internal/escape"
 	"brownout/internal/run"
 	"brownout/internal/runner"
-	"brownout/internal/sweep"
-	sweeppage "brownout/internal/sweep/page"
 	"brownout/scenarios"
 )
 

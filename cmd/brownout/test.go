@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"brownout/internal/escape"
-	"brownout/internal/report"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/internal/seed"
@@ -226,7 +226,7 @@ func (t *tester) begin(now turn) runner.Options {
 }
 
 // ended prints what a run came to, and decides what follows.
-func (t *tester) ended(one *report.Outcome) next {
+func (t *tester) ended(one *text.Outcome) next {
 	if one.Code == exitInterrupted && errors.Is(t.ctx.Err(), context.DeadlineExceeded) {
 		one.Code = run.Inconclusive.ExitCode()
 		if one.Result.Schema != "" { // its record may be whole, if the time was over while it was judged
@@ -244,7 +244,7 @@ func (t *tester) ended(one *report.Outcome) next {
 	}
 	fmt.Fprint(t.out, line(*one, t.width))
 	if t.opt.github && !one.Again {
-		_ = report.GitHub(t.out, *one, os.Getenv("GITHUB_WORKSPACE")) // stdout remembers its errors
+		_ = text.GitHub(t.out, *one, os.Getenv("GITHUB_WORKSPACE")) // stdout remembers its errors
 	}
 	return follows
 }
@@ -264,36 +264,36 @@ func word(code int) string {
 
 // line says what a run came to. width is that of the longest name. For a run that did not
 // pass, a second line names the places of what was not met, and the run's directory.
-func line(o report.Outcome, width int) string {
+func line(o text.Outcome, width int) string {
 	why := o.Reason()
 	if o.Again {
 		why = "(to be done again) " + why
 	}
-	text := fmt.Sprintf("%-9s  %-*s  %6.1fs  %s\n", word(o.Code), width, o.Scenario, o.Took.Seconds(), escape.Line(why))
-	for _, note := range report.Notes(o.Result) {
-		text += "    " + escape.Line(note) + "\n"
+	lines := fmt.Sprintf("%-9s  %-*s  %6.1fs  %s\n", word(o.Code), width, o.Scenario, o.Took.Seconds(), escape.Line(why))
+	for _, note := range text.Notes(o.Result) {
+		lines += "    " + escape.Line(note) + "\n"
 	}
 	if o.Code == 0 || o.Result.Schema == "" {
-		return text
+		return lines
 	}
 	var places []string
-	for _, r := range report.Remarks(o) {
+	for _, r := range text.Remarks(o) {
 		if r.Line > 0 {
 			places = append(places, r.Place())
 		}
 	}
-	return text + "    " + escape.Line(strings.Join(append(places, "brownout show "+o.Dir), ", ")) + "\n"
+	return lines + "    " + escape.Line(strings.Join(append(places, "brownout show "+o.Dir), ", ")) + "\n"
 }
 
 // conclude prints how many runs came to what, writes the reports of all, and returns an error
 // with the exit code.
-func (t *tester) conclude(done []report.Outcome, missing int, took time.Duration) error {
+func (t *tester) conclude(done []text.Outcome, missing int, took time.Duration) error {
 	err := conclusion(done, missing)
 	code := 0
 	if s, ok := errors.AsType[*silent](err); ok {
 		code = s.code
 	}
-	text := report.Count(done)
+	text := text.Count(done)
 	if missing > 0 {
 		text += fmt.Sprintf("; not begun: %d", missing)
 	}
@@ -306,16 +306,16 @@ func (t *tester) conclude(done []report.Outcome, missing int, took time.Duration
 }
 
 // reports writes what is asked for about all runs together.
-func (t *tester) reports(done []report.Outcome) error {
+func (t *tester) reports(done []text.Outcome) error {
 	var errs []error
 	if t.opt.out != "" {
-		errs = append(errs, report.Folder(t.opt.out, done))
+		errs = append(errs, text.Folder(t.opt.out, done))
 	}
 	if t.opt.junit != "" {
-		errs = append(errs, writeFile(t.opt.junit, os.O_TRUNC, func(w io.Writer, _ int64) error { return report.JUnitOfAll(w, done) }))
+		errs = append(errs, writeFile(t.opt.junit, os.O_TRUNC, func(w io.Writer, _ int64) error { return text.JUnitOfAll(w, done) }))
 	}
 	if page := os.Getenv("GITHUB_STEP_SUMMARY"); t.opt.github && page != "" {
-		errs = append(errs, writeFile(page, os.O_APPEND, func(w io.Writer, before int64) error { return report.StepSummary(w, done, before) }))
+		errs = append(errs, writeFile(page, os.O_APPEND, func(w io.Writer, before int64) error { return text.StepSummary(w, done, before) }))
 	}
 	return errors.Join(errs...)
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"brownout/internal/plan"
-	"brownout/internal/report"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
 
@@ -96,13 +96,13 @@ func TestLine(t *testing.T) {
 	}}
 	passed := run.Result{Schema: run.ResultSchema, Verdict: run.Pass, Why: "all well"}
 	for _, tt := range []struct {
-		one  report.Outcome
+		one  text.Outcome
 		want string
 	}{
-		{report.Outcome{Result: passed}, "ok         s       1.5s  all well\n"},
-		{report.Outcome{Result: missed, Code: 1, Dir: "runs/x"}, "FAIL       s       1.5s  p99 < 1ms: 3ms\n    a.yaml:11, brownout show runs/x\n"},
-		{report.Outcome{Code: 5, Err: errors.New("no root\nat all")}, "???        s       1.5s  no root\n"},
-		{report.Outcome{Code: 4, Again: true, Err: errors.New("busy")}, "???        s       1.5s  (to be done again) busy\n"},
+		{text.Outcome{Result: passed}, "ok         s       1.5s  all well\n"},
+		{text.Outcome{Result: missed, Code: 1, Dir: "runs/x"}, "FAIL       s       1.5s  p99 < 1ms: 3ms\n    a.yaml:11, brownout show runs/x\n"},
+		{text.Outcome{Code: 5, Err: errors.New("no root\nat all")}, "???        s       1.5s  no root\n"},
+		{text.Outcome{Code: 4, Again: true, Err: errors.New("busy")}, "???        s       1.5s  (to be done again) busy\n"},
 	} {
 		tt.one.Scenario, tt.one.Took = "s", 1500*time.Millisecond
 		if got := line(tt.one, 3); got != tt.want {
@@ -114,15 +114,15 @@ func TestLine(t *testing.T) {
 func TestConclusion(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
-		done    []report.Outcome
+		done    []text.Outcome
 		missing int
 		want    int
 	}{
-		{"all pass", []report.Outcome{{}, {}}, 0, 0},
-		{"one that was done again and passed", []report.Outcome{{Code: 4, Again: true}, {}}, 0, 0},
-		{"one that stayed inconclusive", []report.Outcome{{Code: 4, Again: true}, {Code: 4}}, 0, 4},
-		{"what was not begun is no pass", []report.Outcome{{}}, 1, 4},
-		{"what was seen outweighs what was not begun", []report.Outcome{{Code: 1}}, 1, 1},
+		{"all pass", []text.Outcome{{}, {}}, 0, 0},
+		{"one that was done again and passed", []text.Outcome{{Code: 4, Again: true}, {}}, 0, 0},
+		{"one that stayed inconclusive", []text.Outcome{{Code: 4, Again: true}, {Code: 4}}, 0, 4},
+		{"what was not begun is no pass", []text.Outcome{{}}, 1, 4},
+		{"what was seen outweighs what was not begun", []text.Outcome{{Code: 1}}, 1, 1},
 	} {
 		if got := exitCode(conclusion(tt.done, tt.missing)); got != tt.want {
 			t.Errorf("%s: exit %d, want %d", tt.name, got, tt.want)

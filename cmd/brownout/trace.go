@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/analysis/trace"
 	"brownout/internal/run"
 	"brownout/internal/runner"
-	"brownout/internal/trace"
 )
 
 type traceOptions struct {

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/trace"
+	"brownout/internal/analysis/trace/tracetest"
 	"brownout/internal/run"
-	"brownout/internal/trace"
-	"brownout/internal/trace/tracetest"
 )
 
 // tracesFitOtherTools looks at what is exported of a run that began and ended at these

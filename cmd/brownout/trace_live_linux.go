@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/analysis/trace"
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/internal/trace"
 	"brownout/scenarios"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"brownout/internal/trace"
+	"brownout/internal/analysis/trace"
 )
 
 // spanBatch is how many stories are exported at a time, which is some 3 MB: the

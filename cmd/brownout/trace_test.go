@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/trace"
 	"brownout/internal/history"
-	"brownout/internal/trace"
 )
 
 // TestCollectorsRefusalsAreErrors sends two parts of two spans each to collectors that do not take them all.

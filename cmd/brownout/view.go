@@ -9,8 +9,8 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 
-	"brownout/internal/live"
 	"brownout/internal/plan"
+	"brownout/internal/report/tui"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/internal/workload"
@@ -30,7 +30,7 @@ var showing atomic.Pointer[view]
 //
 // The run only tells the model, and never waits for the terminal.
 type view struct {
-	model   *live.Model
+	model   *tui.Model
 	lines   *progress
 	program *tea.Program
 	heal    chan struct{}
@@ -41,7 +41,7 @@ type view struct {
 
 // newView shows a run at a terminal, which in reads and out writes.
 func newView(p *plan.Plan, label string, lines *progress, in, out *os.File) *view {
-	v := &view{model: live.New(p, label), lines: lines, heal: make(chan struct{}, 1), hold: make(chan struct{}, 1), ended: make(chan struct{})}
+	v := &view{model: tui.New(p, label), lines: lines, heal: make(chan struct{}, 1), hold: make(chan struct{}, 1), ended: make(chan struct{})}
 	v.program = tea.NewProgram(&window{view: v},
 		tea.WithInput(in), tea.WithOutput(out), tea.WithoutSignalHandler(), tea.WithFPS(int(time.Second/keyWithin)))
 	return v
@@ -147,7 +147,7 @@ func ask(to chan<- struct{}) {
 func (w *window) View() tea.View {
 	text := ""
 	if w.help {
-		text = live.Help(w.width, w.height)
+		text = tui.Help(w.width, w.height)
 	} else {
 		text = w.model.Screen(w.width, w.height, time.Now())
 	}

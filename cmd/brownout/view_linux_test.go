@@ -17,8 +17,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
+	"brownout/internal/dev/needs"
 	"brownout/internal/escape"
-	"brownout/internal/needs"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/internal/workload"

@@ -11,8 +11,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"brownout/internal/live"
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
+	"brownout/internal/report/tui"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/internal/workload"
@@ -36,7 +36,7 @@ func TestRecordTheView(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := live.New(l.plan, "")
+	m := tui.New(l.plan, "")
 	ended, frames := make(chan struct{}), make(chan []string)
 	go func() {
 		var all []string

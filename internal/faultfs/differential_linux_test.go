@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/sys/dm"
 )
 

@@ -24,7 +24,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/metadb"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 const childEnv = "BROWNOUT_TEST_CHILD"

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"brownout/internal/analysis/judge"
 	"brownout/internal/clock"
-	"brownout/internal/judge"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/workload"

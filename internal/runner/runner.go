@@ -16,10 +16,10 @@ import (
 	"strings"
 	"time"
 
-	"brownout/internal/judge"
-	"brownout/internal/page"
+	"brownout/internal/analysis/judge"
 	"brownout/internal/plan"
-	"brownout/internal/report"
+	"brownout/internal/report/html"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/seed"
 	"brownout/internal/workload"
@@ -79,7 +79,7 @@ func (u *UnjudgedError) Unwrap() error { return u.Err }
 // The nodes' data of a run that passed are removed. The outcome's Err says why there is no
 // verdict: a run that was interrupted has the cause of ctx there, and its result as well.
 // The outcome's Number is left to the caller.
-func Run(ctx context.Context, o Options) report.Outcome {
+func Run(ctx context.Context, o Options) text.Outcome {
 	a := &attempt{Options: o}
 	return a.outcome(ctx, a.live(ctx))
 }
@@ -104,13 +104,13 @@ func (a *attempt) ended() {
 }
 
 // outcome says what a run came to whose live half ended with runErr.
-func (a *attempt) outcome(ctx context.Context, runErr error) report.Outcome {
+func (a *attempt) outcome(ctx context.Context, runErr error) text.Outcome {
 	a.ended()
 	code, err := a.conclude(ctx, runErr)
 	if err != nil {
 		code = exitCode(ctx, err)
 	}
-	return report.Outcome{Scenario: a.Plan.Scenario, Seed: a.Plan.Seed, Dir: a.Dir, Code: code, Result: a.result, Err: err}
+	return text.Outcome{Scenario: a.Plan.Scenario, Seed: a.Plan.Seed, Dir: a.Dir, Code: code, Result: a.result, Err: err}
 }
 
 // exitCode is that of a run without a verdict.
@@ -183,10 +183,10 @@ func (a *attempt) judge(ctx context.Context, standing bool) (int, error) {
 	}
 	code := res.ExitCode
 	a.result = res
-	if err := report.Write(a.Dir, os.DirFS(a.Dir), res); err != nil { // a full disk: what is known is still said
+	if err := text.Write(a.Dir, os.DirFS(a.Dir), res); err != nil { // a full disk: what is known is still said
 		a.warn(fmt.Errorf("write the results: %w", err))
 		code = cmp.Or(code, run.Inconclusive.ExitCode())
-	} else if err := page.Write(a.Dir, filepath.Join(a.Dir, page.File)); err != nil { // all that it shows is in other files
+	} else if err := html.Write(a.Dir, filepath.Join(a.Dir, html.File)); err != nil { // all that it shows is in other files
 		a.warn(err)
 	}
 	if a.Judged != nil {

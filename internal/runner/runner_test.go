@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"brownout/internal/judge"
+	"brownout/internal/analysis/judge"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/scenarios"
@@ -22,7 +22,7 @@ const recordedID = "2026-01-02T03-04-05_slow-leader-disk_k7f2"
 func record(t *testing.T, name string) (dir string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "r")
-	err := os.CopyFS(dir, os.DirFS(filepath.Join("..", "judge", "testdata", name)))
+	err := os.CopyFS(dir, os.DirFS(filepath.Join("..", "analysis", "judge", "testdata", name)))
 	err = errors.Join(err, os.Remove(filepath.Join(dir, run.ResultFile)), os.MkdirAll(filepath.Join(dir, run.NodesDir, "n1", "data"), 0o755))
 	err = errors.Join(err, os.WriteFile(filepath.Join(dir, run.NodesDir, "n1", "log"), nil, 0o644))
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/internal/run/runtest"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"brownout/internal/clock"
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/internal/run/runtest"
 	"brownout/internal/sys/cgroup"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"brownout/internal/clock"
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/proc"

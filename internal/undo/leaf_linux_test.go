@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/cgroup/cgrouptest"
 )

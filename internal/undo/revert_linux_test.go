@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/cgroup/cgrouptest"
 	"brownout/internal/sys/link"

@@ -19,8 +19,8 @@ import (
 	"strings"
 	"testing"
 
-	"brownout/internal/needs"
-	"brownout/internal/report"
+	"brownout/internal/dev/needs"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/scenarios"
@@ -80,10 +80,10 @@ func Run(t testing.TB, scenario string, set ...string) Result {
 	case out.Err != nil:
 		t.Fatal(out.Err)
 	}
-	var text strings.Builder
-	if err := report.Text(&text, out.Result, false); err != nil {
+	var printed strings.Builder
+	if err := text.Text(&printed, out.Result, false); err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("%s\nRun        %s", text.String(), dir)
+	t.Logf("%s\nRun        %s", printed.String(), dir)
 	return out.Result
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/cilium/ebpf"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 // segment is a TCP packet in an Ethernet frame, IPv4 with options if words > 5.

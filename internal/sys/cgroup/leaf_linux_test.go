@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/sys/cgroup/cgrouptest"
 	"brownout/internal/sys/proc"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 func TestWeightsBurstsAndCPUsAreReadBack(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 var hasDM = needs.Need{Name: "dm", Probe: func() error { return Probe("linear", "delay", "flakey") }}

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 func TestMain(m *testing.M) {

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 func inode(t *testing.T, path string) uint64 {

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 func TestMain(m *testing.M) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/sys/link"
 	"brownout/internal/sys/netns"
 )

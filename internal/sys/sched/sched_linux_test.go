@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 const childEnv = "BROWNOUT_TEST_CHILD"

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 // trapped runs f on a thread that has a filter, and hands its calls to decide.

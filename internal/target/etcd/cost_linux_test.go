@@ -20,9 +20,9 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"brownout/cluster"
+	"brownout/internal/dev/needs"
 	"brownout/internal/faultfs"
 	"brownout/internal/history"
-	"brownout/internal/needs"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/netns"
 	"brownout/internal/target/install"

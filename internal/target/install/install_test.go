@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 )
 
 func TestVersions(t *testing.T) {

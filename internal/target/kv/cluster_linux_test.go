@@ -16,8 +16,8 @@ import (
 
 	"brownout/cluster"
 	"brownout/internal/clock"
+	"brownout/internal/dev/needs"
 	"brownout/internal/history"
-	"brownout/internal/needs"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/sys/netns"

@@ -15,8 +15,8 @@ import (
 
 	"brownout/cluster"
 	"brownout/internal/clock"
+	"brownout/internal/dev/needs"
 	"brownout/internal/history"
-	"brownout/internal/needs"
 	"brownout/internal/plan"
 	"brownout/internal/sys/netns"
 	"brownout/internal/wire"

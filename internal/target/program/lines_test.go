@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/dev/needs"
 	"brownout/internal/history"
-	"brownout/internal/needs"
 	"brownout/internal/workload"
 )
 

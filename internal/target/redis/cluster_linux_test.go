@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/dev/needs"
 	"brownout/internal/history"
-	"brownout/internal/needs"
 	"brownout/internal/run"
 	"brownout/internal/sys/netns"
 	"brownout/internal/target/kind"

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/dev/needs"
 	"brownout/internal/history"
-	"brownout/internal/needs"
 	"brownout/internal/target/kind"
 	"brownout/internal/target/resp"
 	"brownout/internal/workload"

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"brownout/cluster"
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 )
 

@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"brownout/internal/needs"
+	"brownout/internal/dev/needs"
 	"brownout/internal/sys/link"
 	"brownout/internal/sys/netns"
 )

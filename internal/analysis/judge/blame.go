@@ -1,0 +1,271 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"brownout/internal/history"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+	"brownout/internal/run/nodelog"
+)
+
+// Shares of the wait for a store beyond which the host may be why it did not start or recover. They are far above
+// those for latencies: the wait is many times what a correct store needs.
+const (
+	maxWaitLost    = 0.50 // a node waited for a CPU or the disk, or was stopped; or brownout was
+	maxWaitForeign = 0.75 // others had the CPUs; counts where the nodes' own wait is not known
+)
+
+// readFailure finds a store that did not start or recover, and the nodes that ended by themselves.
+func (rec *record) readFailure(fsys fs.FS) {
+	for _, e := range rec.events {
+		switch {
+		case e.Type == run.NodeExited && unexpected(e) && !rec.names(e.Node):
+			how, reason, _ := strings.Cut(headline(e.Text), ": ")
+			rec.failed = append(rec.failed, nodelog.Of(fsys, e.Node).Exited(e.Node, "ended by itself: "+how, reason))
+		case e.Type == run.TestbedFailed && e.Kind == run.Unsettled:
+			rec.bed.failure = rec.unsettled(fsys, e)
+		}
+	}
+}
+
+// confirmFailure forgets a failure to serve that is none to recover, and adds the nodes of any other.
+func (rec *record) confirmFailure(faults []run.Fault) {
+	f := rec.bed.failure
+	if f == nil || !rec.workedBefore(f.Stage, faults) {
+		rec.bed.failure = nil
+		return
+	}
+	for _, n := range f.Nodes {
+		if !rec.names(n.Node) {
+			rec.failed = append(rec.failed, n)
+		}
+	}
+}
+
+func (rec *record) names(node string) bool {
+	return slices.ContainsFunc(rec.failed, func(n run.FailedNode) bool { return n.Node == node })
+}
+
+func unexpected(e run.Event) bool {
+	d, err := run.Unpack[run.ExitData](e)
+	return err == nil && !d.Expected
+}
+
+var nodeAndIndex = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\b(n\d+) (\d*)`) })
+
+// unsettled reads the event that older runs have for a store that did not recover. They did not measure the host
+// while they waited, so the end of the load stands in.
+func (rec *record) unsettled(fsys fs.FS, e run.Event) *run.FailureData {
+	d := &run.FailureData{Still: run.Still{Start: rec.end(), End: e.T}, Stage: run.AtReady}
+	d.CPUWait = cpuWait(fsys, rec.end()-int64(hangAfter))
+	if hosts := rec.bed.hosts; len(hosts) > 0 {
+		h := hosts[len(hosts)-1]
+		d.ForeignCPU, d.StolenCPU, d.DiskStalled = or0(h.ForeignCPU), or0(h.StolenCPU), or0(h.DiskStalled)
+	}
+	text := strings.TrimPrefix(headline(e.Text), "the nodes did not settle after the run: ")
+	named := nodeAndIndex().FindAllStringSubmatch(text, -1)
+	if len(named) == 0 {
+		return d
+	}
+	node := slices.MinFunc(named, func(a, b []string) int { // the first that has no index, or the lowest
+		x, _ := strconv.Atoi(a[2])
+		y, _ := strconv.Atoi(b[2])
+		return cmp.Compare(x, y)
+	})[1]
+	state, ok := strings.CutPrefix(strings.TrimSuffix(text, ": not within 15s"), node+" ")
+	if !ok {
+		state = "did not rejoin: " + text
+	}
+	d.Nodes = []run.FailedNode{nodelog.Of(fsys, node).Failed(node, state, nil)}
+	return d
+}
+
+// cpuWait returns the largest share of the time from some point on in which a node's threads waited for a CPU; nil
+// if the telemetry does not have it.
+func cpuWait(fsys fs.FS, from int64) (most *float64) {
+	first, shares := map[string]run.Sample{}, map[string]float64{}
+	for sample, err := range run.Samples(fsys) {
+		if err != nil {
+			return nil
+		}
+		wait, ok := sample.Values[run.SchedWait]
+		if !ok || sample.Source != run.SchedSource || sample.T < from {
+			continue
+		}
+		if was, ok := first[sample.Node]; !ok {
+			first[sample.Node] = sample
+		} else if sample.T > was.T {
+			shares[sample.Node] = (wait - was.Values[run.SchedWait]) / float64(sample.T-was.T)
+		}
+	}
+	for _, share := range shares {
+		most = new(max(or0(most), share))
+	}
+	return most
+}
+
+// storeFailed returns the failure of a store that did not start or recover, or else the doubt that keeps it from
+// being one. broken is what went wrong with the run itself.
+func (j *judgement) storeFailed(broken finding) (failed, doubt finding) {
+	f := j.rec.bed.failure
+	if f == nil {
+		return finding{}, finding{}
+	}
+	switch broken.kind {
+	case run.WasInterrupted, run.ChangedByHand, run.TestbedBroken, run.NodeEnded:
+		return finding{}, broken
+	}
+	failed = j.describeFailure(f)
+	excuse := cmp.Or(starvedWait(f), j.stillActive())
+	if f.Advancing {
+		excuse = cmp.Or(excuse, finding{run.TooLittle, "it was still catching up"})
+	}
+	if excuse.why != "" {
+		return finding{}, finding{excuse.kind, failed.why + "; but " + excuse.why}
+	}
+	return failed, finding{}
+}
+
+// workedBefore reports whether a failure to serve is one to recover: the store served such operations before, and
+// none since the last fault. Otherwise it never worked, or it recovered and then failed for another reason.
+func (rec *record) workedBefore(stage run.Stage, faults []run.Fault) bool {
+	switch stage {
+	case run.AtReads:
+		return slices.ContainsFunc(rec.all, func(o history.Op) bool {
+			return o.Kind == history.Get && o.Outcome == history.OK
+		})
+	case run.AtWrites:
+		last := lastFault(faults, nil)
+		return last != nil && slices.ContainsFunc(rec.ops, func(o history.Op) bool { return acknowledged(&o) }) &&
+			!slices.ContainsFunc(rec.ops, func(o history.Op) bool { return acknowledged(&o) && o.Call > last.End })
+	}
+	return true
+}
+
+func acknowledged(o *history.Op) bool {
+	return o.Kind != history.Get && o.Outcome == history.OK && (o.Kind != history.CAS || o.Swapped)
+}
+
+func (j *judgement) describeFailure(f *run.FailureData) finding {
+	out := finding{run.NeverReady, "the store did not start"}
+	if last := lastFault(j.res.Faults, nil); f.Stage != run.AtStart && last != nil {
+		out = finding{run.NotRecovered, fmt.Sprintf("the store did not recover within %s after %s %s was healed",
+			quantity.Time(max(f.End-last.End, f.End-f.Start)), last.ID, last.Kind)}
+	} else if f.Stage != run.AtStart {
+		out = finding{run.NotRecovered, fmt.Sprintf("the store did not recover within %s after the load ended, "+
+			"although no fault was injected", quantity.Time(f.End-f.Start))}
+	}
+	if len(f.Nodes) == 0 {
+		return out
+	}
+	first := f.Nodes[0]
+	out.why += ": " + first.Node + " " + first.State
+	if len(f.Nodes) > 1 {
+		var others []string
+		for _, n := range f.Nodes[1:] {
+			others = append(others, n.Node)
+		}
+		out.why += " (also failed: " + list(others) + ")"
+	}
+	if first.FirstError != "" {
+		out.why += "; first error in " + first.Log + ": " + first.FirstError
+	} else if first.Log != "" {
+		out.why += "; no error found in " + first.Log
+	}
+	return out
+}
+
+// starvedWait says how the host kept the store from running while brownout waited for it.
+func starvedWait(f *run.FailureData) finding {
+	during := func(kind run.Reason, what string, share, limit float64) finding {
+		if share <= limit {
+			return finding{}
+		}
+		why := fmt.Sprintf("%s for %.0f %% of that time (limit %.0f %%)", what, 100*min(share, 1), 100*limit)
+		return finding{kind, why}
+	}
+	cpu := during(run.HostBusy, "the host's CPUs were busy with other work", f.ForeignCPU, maxWaitForeign)
+	if f.CPUWait != nil {
+		cpu = during(run.TestbedLate, "a node waited for a CPU", *f.CPUWait, maxWaitLost)
+		if cpu.why != "" && f.ForeignCPU > maxForeignCPU {
+			cpu.kind = run.HostBusy
+		}
+	}
+	return cmp.Or(
+		during(run.NodesStood, "something other than a fault stopped or cut off a node", f.Stopped, maxWaitLost),
+		cpu,
+		during(run.HostBusy, "the hypervisor withheld the CPUs", f.StolenCPU, maxWaitLost),
+		during(run.HostBusy, "the host's disk stalled", f.DiskStalled, maxWaitLost),
+		during(run.TestbedLate, "brownout itself stalled", f.Unwatched, maxWaitLost),
+	)
+}
+
+// stillActive names a fault that may not be gone. The probe of a fault that ends a process waits for the node to
+// answer, so it cannot verify the heal of a node that stays broken: there, the node's new process is the proof.
+func (j *judgement) stillActive() finding {
+	for _, f := range j.res.Faults {
+		if !j.rec.fired(f.ID) || f.Healed == run.HealedYes {
+			continue
+		}
+		restarted := slices.ContainsFunc(j.rec.events, func(e run.Event) bool {
+			return e.Type == run.NodeStarted && e.T >= f.Start-slack && slices.Contains(f.Nodes, e.Node)
+		})
+		probed := slices.ContainsFunc(j.rec.events, func(e run.Event) bool {
+			return e.Type == run.FaultVerified && e.Fault == f.ID
+		})
+		if !restarted || probed && !matches(f.Kind, "process", "power", "disk.torn", "memory.oom") {
+			return finding{run.FaultNotHealed, fmt.Sprintf("fault %s %s was not verified as healed", f.ID, f.Kind)}
+		}
+	}
+	return finding{}
+}
+
+// matches reports whether a kind of fault is one of some kinds or families.
+func matches(kind string, names ...string) bool {
+	family, _, _ := strings.Cut(kind, ".")
+	return slices.Contains(names, kind) || slices.Contains(names, family)
+}
+
+// lastFault returns the fault that ended last, of those on one of some nodes if any are given; nil if none fired.
+func lastFault(faults []run.Fault, nodes []run.FailedNode) (last *run.Fault) {
+	for i, f := range faults {
+		on := len(nodes) == 0 || slices.ContainsFunc(nodes, func(n run.FailedNode) bool {
+			return slices.ContainsFunc(f.Nodes, func(at string) bool { // a node, or a link as "n1>n2"
+				return slices.Contains(strings.Split(at, ">"), n.Node)
+			})
+		})
+		if on && f.End > 0 && (last == nil || f.End >= last.End) {
+			last = &faults[i]
+		}
+	}
+	return last
+}
+
+// markNotBack takes the recovery time from the faults that a failed node did not come back from: clients may be
+// well served by the other nodes. Those are the last fault on such a node and all that were active from then on.
+func (rec *record) markNotBack(faults []run.Fault) {
+	if rec.bed.failure == nil && rec.failed == nil {
+		return
+	}
+	last := cmp.Or(lastFault(faults, rec.failed), lastFault(faults, nil))
+	if last == nil {
+		return
+	}
+	from := last.Start
+	if e := rec.bed.ended; e != nil && e.Type == run.NodeExited {
+		from = min(from, e.T)
+	}
+	for i := range faults {
+		if f := &faults[i]; f.End > 0 && f.End >= from {
+			f.NotBack, f.Recovery = true, -1
+		}
+	}
+}

@@ -1,0 +1,184 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/history"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// An open loop whose clients all wait for answers has become a closed one: what is
+// due is sent when a client is free again. Response times count from when operations
+// were due, so they hold that wait and stay right. Throughput is what so few clients
+// get, and service times are those of a target that is spared the rest.
+
+const (
+	mostBusy = 0.5        // share of a period in which all clients waited, beyond which it was no open loop
+	between  = int64(2e6) // that a client may take from an answer to its next operation
+)
+
+// waiting returns the times in which every client of an open loop waited for an
+// answer, in order and apart.
+func (rec *record) waiting() []span {
+	clients := rec.plan.Load.Clients
+	if rec.plan.Load.Closed || clients < 1 || !rec.bed.byPeriod() {
+		return nil
+	}
+	calls, returns := make([]int64, 0, len(rec.ops)), make([]int64, 0, len(rec.ops))
+	for i := range rec.ops {
+		if o := &rec.ops[i]; o.Return > o.Call { // else never sent
+			calls, returns = append(calls, o.Call), append(returns, o.Return)
+		}
+	}
+	slices.Sort(calls)
+	slices.Sort(returns)
+	var out []span
+	// The last call that made all clients busy, until one of them had its answer.
+	for i := clients - 1; i < len(calls); i++ {
+		free := returns[i-clients+1] // by then, one answer more has come than clients can be without
+		if free <= calls[i] {
+			continue
+		}
+		if n := len(out); n > 0 && calls[i] <= out[n-1].end+between {
+			out[n-1].end = max(out[n-1].end, free)
+			continue
+		}
+		out = append(out, span{calls[i], free})
+	}
+	return out
+}
+
+// mostlyWaiting returns in which of some periods all clients waited for most of the
+// time, and for what share of it in the worst.
+func mostlyWaiting(waiting []span, periods []span) (out []span, share float64) {
+	for _, p := range periods {
+		if s := float64(within(waiting, p.start, p.end)) / float64(max(p.end-p.start, 1)); s > mostBusy {
+			out, share = append(out, p), max(share, s)
+		}
+	}
+	return out, share
+}
+
+// waited returns the phases in which the open loop was none: all clients waited for
+// most of the time, or too many operations were never sent.
+func (rec *record) waited(phases []run.Phase) (out []run.Waited) {
+	if rec.plan.Load.Closed || !rec.bed.byPeriod() {
+		return nil
+	}
+	waiting := rec.waiting()
+	for _, p := range phases {
+		if !counts(p.Name) || p.End <= p.Start {
+			continue
+		}
+		w := run.Waited{Phase: p.Name, Share: float64(within(waiting, p.Start, p.End)) / float64(p.End-p.Start)}
+		due, sent := 0, 0
+		for o := range rec.with(asSlowest).due() {
+			if o.Due >= p.Start && o.Due < p.End {
+				due++
+				if unsent(o) {
+					w.NeverSent++
+				}
+			}
+			if !unsent(o) && o.Call >= p.Start && o.Call < p.End {
+				sent++
+			}
+		}
+		length := float64(p.End-p.Start) / 1e9
+		w.DuePerS, w.SentPerS = float64(due)/length, float64(sent)/length
+		if w.Share > mostBusy || float64(w.NeverSent) > maxDropped*float64(due) {
+			out = append(out, w)
+		}
+	}
+	return out
+}
+
+// waitedWhy says what that means, and what to change.
+func (rec *record) waitedWhy(all []run.Waited, phases []run.Phase) string {
+	var where []string
+	var spans []span
+	for _, w := range all {
+		p, _ := phase(phases, w.Phase)
+		spans = append(spans, span{p.Start, p.End})
+		text := fmt.Sprintf("in %s %.0f/s were due and %.0f/s were sent, as all %d clients waited for answers for %.0f %% of it", w.Phase, w.DuePerS, w.SentPerS, rec.plan.Load.Clients, w.Share*100)
+		if w.NeverSent > 0 {
+			text += fmt.Sprintf(" (%d operations were never sent)", w.NeverSent)
+		}
+		where = append(where, text)
+	}
+	advice := rec.moreLoadAdvice(spans)
+	return strings.Join(where, "; ") + ". Response times count from when an operation was due and stay right; " +
+		"throughput and service times are those of a closed loop. " + strings.ToUpper(advice[:1]) + advice[1:]
+}
+
+// A crowd shows a run as it may have been with more clients: in its spans, service
+// times were at most the response times, and answers came in the proportion in which
+// operations that were due could be sent.
+type crowd struct {
+	spans []span
+	more  float64 // answers there would have been for each that came
+}
+
+func (c *crowd) in(t int64) bool { return c != nil && within(c.spans, t, t+1) > 0 }
+
+// newCrowd looks at the times within periods in which all clients waited.
+func (rec *record) newCrowd(waiting, periods []span) *crowd {
+	c := &crowd{spans: periods}
+	due, sent := 0, 0
+	for i := range rec.ops {
+		o := &rec.ops[i]
+		if c.in(o.Due) && within(waiting, o.Due, o.Due+1) > 0 {
+			due++
+		}
+		if o.Return > o.Call && c.in(o.Call) && within(waiting, o.Call-between, o.Call+between) > 0 {
+			sent++
+		}
+	}
+	c.more = max(1, float64(due)/float64(max(sent, 1)))
+	c.spans = nil
+	for _, w := range waiting {
+		for _, p := range periods {
+			if from, to := max(w.start, p.start), min(w.end+1, p.end); from < to { // an answer ends its wait
+				c.spans = append(c.spans, span{from, to})
+			}
+		}
+	}
+	return c
+}
+
+// sentFrom is from when a service time counts.
+func (c *crowd) sentFrom(o *history.Op, call int64) int64 {
+	if c.in(o.Due) || c.in(o.Call) {
+		return o.Due
+	}
+	return call
+}
+
+// fewClients says that an expectation might have another verdict with more clients;
+// empty if not.
+func (j *judgement) fewClients(p expectation, v run.Verdict) string {
+	if p.err != nil || !p.Metric.Service && p.Metric.Name != "throughput" {
+		return ""
+	}
+	waiting := j.rec.waiting()
+	own, base := expect.Periods(p.Sentence, j.numbersOf())
+	for _, side := range [][]expect.Span{own, base, slices.Concat(own, base)} {
+		periods, share := mostlyWaiting(waiting, united(side))
+		if share == 0 {
+			continue
+		}
+		if j.as(p, func(rec *record) { rec.crowd = j.rec.newCrowd(waiting, periods) }) != v {
+			what := "throughput is what so few clients get"
+			if p.Metric.Service {
+				what = "service times are of fewer operations at a time than were due"
+			}
+			return fmt.Sprintf("all %d clients waited for answers for %.0f %% of the time from %s to %s: %s; %s",
+				j.rec.plan.Load.Clients, share*100, quantity.At(periods[0].start),
+				quantity.At(periods[len(periods)-1].end), what, j.rec.moreLoadAdvice(periods))
+		}
+	}
+	return ""
+}

@@ -1,0 +1,49 @@
+package judge
+
+import (
+	"brownout/internal/analysis/expect"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// What an expectation is about decides what can put it in doubt.
+type subject int
+
+const (
+	aboutHistory  subject = iota // linearizability, durability: no matter how late anything was
+	aboutRun                     // times and counts
+	aboutBaseline                // times and counts in relation to the baseline
+)
+
+// An expectation is a sentence of the plan and what it means.
+type expectation struct {
+	plan.Expectation
+	expect.Sentence
+	err error // if this program does not understand the sentence, as in a plan of another version
+}
+
+func understood(sentences []plan.Expectation) []expectation {
+	out := make([]expectation, len(sentences))
+	for i, p := range sentences {
+		s, err := expect.Parse(p.Text)
+		out[i] = expectation{p, s, err}
+	}
+	return out
+}
+
+// evaluate judges one sentence by the run's numbers. One that is not
+// understood is inconclusive.
+func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
+	if p.err != nil {
+		return run.Expectation{Text: p.Text, File: j.rec.plan.File, Line: p.Line, Verdict: run.Inconclusive, Reason: run.NotUnderstood, Why: oneLine(p.err.Error())}, aboutRun
+	}
+	e := expect.Eval(p.Sentence, j.numbersOf())
+	e.Text, e.File, e.Line = p.Text, j.rec.plan.File, p.Line
+	switch {
+	case p.Check == expect.Linearizable || p.Check == expect.Durable:
+		return e, aboutHistory
+	case p.NeedsBaseline():
+		return e, aboutBaseline
+	}
+	return e, aboutRun
+}

@@ -1,0 +1,145 @@
+package judge
+
+import (
+	"math"
+	"slices"
+	"strconv"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/history"
+	"brownout/internal/run"
+	"brownout/internal/stats"
+	"brownout/kvserver/slots"
+)
+
+// numbersOf gives the sentences of expect what they ask for, always computed
+// from the operations themselves.
+func (j *judgement) numbersOf() expect.Numbers {
+	n := expect.Numbers{
+		Quantile: j.rec.quantile, Count: j.rec.count, Completed: j.rec.completed, Length: j.rec.length, LeaderChanges: j.rec.changesIn,
+		Phases: j.res.Phases, Fixes: j.res.Fixes, Consistency: j.res.Consistency, Durability: j.res.Durability, Diagnosis: j.res.Diagnosis,
+	}
+	faults := slices.Clone(j.res.Faults)
+	j.rec.markNotBack(faults) // they may have been computed again, as through a lens
+	for _, f := range faults {
+		n.Faults = append(n.Faults, expect.Fault{Fault: f, Fired: j.rec.fired(f.ID)})
+	}
+	return n
+}
+
+func (rec *record) fired(id string) bool {
+	return slices.ContainsFunc(rec.events, func(e run.Event) bool { return e.Type == run.FaultFired && e.Fault == id })
+}
+
+func in(spans []expect.Span, t int64) bool {
+	return slices.ContainsFunc(spans, func(s expect.Span) bool { return t >= s.Start && t < s.End })
+}
+
+// of returns whether an operation is one of ops.
+func (rec *record) of(ops expect.Ops) func(o *history.Op) bool {
+	shards := rec.plan.Target.Shards()
+	shard, err := strconv.Atoi(ops.Shard)
+	return func(o *history.Op) bool {
+		if o.Kind == "" { // one that was dropped may have been any
+			return true
+		}
+		return (ops.Kind == allKinds || ops.Kind == string(o.Kind)) && (err != nil || slots.ShardOf(o.Key, shards) == shard)
+	}
+}
+
+func (rec *record) quantile(ops expect.Ops, service bool, q float64, spans []expect.Span) (ns, n int64) {
+	var h stats.Hist
+	of := rec.of(ops)
+	for o := range rec.due() {
+		if !of(o) || !in(spans, o.Due) {
+			continue
+		}
+		from := o.Due
+		if service {
+			from = rec.crowd.sentFrom(o, rec.lens.called(o))
+		}
+		if rec.never == asSlowest && unsent(o) {
+			h.Record(math.MaxInt64)
+			continue
+		}
+		h.Record(rec.lens.returned(o) - from)
+	}
+	return h.Quantile(q), h.N()
+}
+
+func (rec *record) count(ops expect.Ops, spans []expect.Span) expect.Counts {
+	var c expect.Counts
+	of := rec.of(ops)
+	for o := range rec.due() {
+		if !of(o) || !in(spans, o.Due) {
+			continue
+		}
+		outcome := rec.lens.outcome(o)
+		if rec.never == asDone && unsent(o) {
+			outcome = history.OK
+		}
+		switch outcome {
+		case history.OK:
+			c.OK++
+		case history.Fail:
+			c.Fail++
+		default:
+			c.Unknown++
+		}
+	}
+	return c
+}
+
+func (rec *record) completed(ops expect.Ops, spans []expect.Span) int64 {
+	n, crowded := int64(0), int64(0)
+	of := rec.of(ops)
+	for i := range rec.ops {
+		o := &rec.ops[i]
+		switch at := rec.lens.returned(o); {
+		case rec.lens.outcome(o) != history.OK || !of(o) || !in(spans, at):
+		case rec.crowd.in(at):
+			crowded++
+		default:
+			n++
+		}
+	}
+	if crowded > 0 {
+		n += int64(rec.crowd.more * float64(crowded))
+	}
+	return n
+}
+
+// leaderChanges returns when a leader of another term, or another node, took
+// over, by shard, from the start of the workload on. The first election is no change.
+func (rec *record) leaderChanges() (out []change) {
+	last := map[int]leader{} // by shard
+	for _, now := range rec.bed.leaders {
+		if now.node == "" {
+			continue
+		}
+		if was, led := last[now.shard]; led && (now.node != was.node || now.term != was.term) && now.at >= 0 {
+			out = append(out, change{now.at, strconv.Itoa(now.shard)})
+		}
+		last[now.shard] = now
+	}
+	return out
+}
+
+// A change of a shard's leader.
+type change struct {
+	at    int64
+	shard string
+}
+
+func (rec *record) changesIn(shard string, spans []expect.Span) int {
+	n := 0
+	for _, c := range rec.leaderChanges() {
+		byFault := func() bool {
+			return rec.faulty("", run.Still{Start: c.at - int64(hangAfter), End: c.at}, slices.Concat(stoppers, cutters))
+		}
+		if in(spans, c.at) && !rec.lens.moved(c.at, byFault) && (shard == "" || shard == c.shard) {
+			n++
+		}
+	}
+	return n
+}

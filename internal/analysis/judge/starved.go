@@ -1,0 +1,264 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/history"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// The testbed shares the CPUs with the nodes. It starves them while the CPUs are saturated and
+// much of their time goes to brownout itself or to the hypervisor. A store that is slow with CPU
+// time to spare, or that uses it up itself, is not starved.
+const (
+	minIdleCPU    = 0.20 // share of the CPU time: saturated CPUs still idle while threads wait for each other
+	maxTestbedCPU = 0.30 // share of the testbed and steal together
+	maxStarvedOps = 0.10 // share of a period's operations that may time out from starvation
+	spareCPU      = 0.35 // idle share that leaves room for more clients
+)
+
+// A usage is where the CPU time of a period went.
+type usage struct {
+	span
+	run.CPUUse
+	foreign float64
+}
+
+func (u usage) taken() float64 { return u.Testbed + u.Stolen }
+
+// starved leaves saturation that is mostly other programs' to the rules for a busy host.
+func (u usage) starved() bool {
+	return u.Idle < minIdleCPU && u.taken() > maxTestbedCPU && u.taken() >= u.foreign
+}
+
+// usages returns the parts of a phase; none for runs that did not measure them.
+func (rec *record) usages(h hostNoise) (out []usage) {
+	for _, p := range h.Parts {
+		if p.Use == nil {
+			continue
+		}
+		u := usage{span{p.Start, p.End}, *p.Use, p.ForeignCPU}
+		if u.Stolen > 0 && rec.faulty("", p.Still, burners) {
+			u.Stolen = 0 // the fault may be why
+		}
+		out = append(out, u)
+	}
+	return out
+}
+
+// mean averages usages over their time; the zero value if there are none.
+func mean(all []usage) (m usage) {
+	var sum float64
+	for _, u := range all {
+		d := float64(u.end - u.start)
+		sum += d
+		m.Testbed, m.Stolen, m.Idle = m.Testbed+d*u.Testbed, m.Stolen+d*u.Stolen, m.Idle+d*u.Idle
+		m.foreign += d * u.foreign
+	}
+	if sum == 0 {
+		return usage{}
+	}
+	m.span = span{all[0].start, all[len(all)-1].end}
+	m.Testbed, m.Stolen, m.Idle, m.foreign = m.Testbed/sum, m.Stolen/sum, m.Idle/sum, m.foreign/sum
+	return m
+}
+
+// starvation returns the parts that overlap spans and in which the nodes were starved, in order.
+// In a phase that was starved on average, all parts count.
+func (rec *record) starvation(spans []span) (out []usage) {
+	for _, h := range rec.bed.hosts {
+		parts := rec.usages(h)
+		phase := mean(parts)
+		for _, u := range parts {
+			if !u.starved() && phase.starved() {
+				u.CPUUse = phase.CPUUse
+			} else if !u.starved() {
+				continue
+			}
+			if 2*within(spans, u.start, u.end) >= min(u.end-u.start, spans[len(spans)-1].end-spans[0].start) {
+				out = append(out, u)
+			}
+		}
+	}
+	slices.SortFunc(out, func(a, b usage) int { return cmp.Compare(a.start, b.start) })
+	return out
+}
+
+func spansOf(parts []usage) []span {
+	var all []expect.Span
+	for _, u := range parts {
+		all = append(all, expect.Span{Start: u.start, End: u.end})
+	}
+	return united(all)
+}
+
+// overloadWords are in the errors that a lack of CPU time can cause: timeouts and elections.
+var overloadWords = []string{"timeout", "timed out", "deadline", "no answer", "leader", "too many requests"}
+
+// starvedOp reports whether an operation may have failed because of starvation in spans. A store
+// that refuses an operation for a reason of its own is not excused.
+func (rec *record) starvedOp(o *history.Op, spans []span) bool {
+	if o.Outcome == history.OK {
+		return false
+	}
+	if unsent(o) {
+		return within(spans, o.Due, o.Return+1) > 0
+	}
+	took, text := o.Return-o.Call, strings.ToLower(o.Error)
+	timedOut := o.Outcome == history.Unknown && 2*took >= int64(rec.plan.Load.Timeout)
+	return 2*within(spans, o.Call, o.Return+1) > took &&
+		(timedOut || slices.ContainsFunc(overloadWords, func(w string) bool { return strings.Contains(text, w) }))
+}
+
+// starvedShare returns the share of the chosen operations in s that starvation may have failed.
+func (rec *record) starvedShare(s span, starved []span, of func(*history.Op) bool) float64 {
+	all, failed := 0, 0
+	for i := range rec.ops {
+		if o := &rec.ops[i]; of(o) && o.Call >= s.start && o.Call < s.end {
+			if all++; rec.starvedOp(o, starved) {
+				failed++
+			}
+		}
+	}
+	return float64(failed) / float64(max(all, 1))
+}
+
+// starvedWrites returns for how long of s the testbed starved the nodes, so that writes timed out.
+func (rec *record) starvedWrites(s span) (sum int64) {
+	starved := spansOf(rec.starvation([]span{s}))
+	for _, part := range starved {
+		part = span{max(part.start, s.start), min(part.end, s.end)}
+		if rec.starvedShare(part, starved, func(o *history.Op) bool { return o.Kind != history.Get }) > 0.5 {
+			sum += part.end - part.start
+		}
+	}
+	return sum
+}
+
+// starvedBaseline finds a run whose load was too much for the host before any fault.
+func (rec *record) starvedBaseline(phases []run.Phase) (noise, bool) {
+	b, ok := phase(phases, "baseline")
+	if !ok {
+		return noise{}, false
+	}
+	return rec.starvedIn(span{b.Start, b.End}, "the baseline's operations")
+}
+
+// starvedProbe finds a fault that could not be verified while the load starved the nodes.
+func (rec *record) starvedProbe(faults []run.Fault) (noise, bool) {
+	for _, f := range faults {
+		if f.Bit == run.BitYes || f.End <= f.Start {
+			continue
+		}
+		// A probe compares with the time before the fault, and waits for its end to show.
+		if n, ok := rec.starvedIn(span{f.Start - burst, f.End + burst}, "the operations around "+f.ID); ok {
+			return n, true
+		}
+	}
+	return noise{}, false
+}
+
+// starvedIn finds starvation by which many of the operations in s timed out; which names them.
+func (rec *record) starvedIn(s span, which string) (noise, bool) {
+	parts := rec.starvation([]span{s})
+	if parts == nil {
+		return noise{}, false
+	}
+	share := rec.starvedShare(s, spansOf(parts), func(*history.Op) bool { return true })
+	n := starvedNoise(parts)
+	n.why += fmt.Sprintf(", and %.0f %% of %s timed out", share*100, which)
+	return n, share > maxStarvedOps
+}
+
+// starvedMiss finds starvation that may be why an expectation was missed. An open loop queues
+// without bound on saturated CPUs, so all of that time is in doubt. A closed loop only slows down
+// by the share that was taken from it.
+func (j *judgement) starvedMiss(p expectation, v run.Verdict) (noise, bool) {
+	if p.err != nil || v != run.Fail {
+		return noise{}, false
+	}
+	own, base := expect.Periods(p.Sentence, j.numbersOf())
+	closed, periods := j.rec.plan.Load.Closed, own
+	if closed { // it saturates the CPUs in every period
+		periods = slices.Concat(own, base)
+	} else if !wantsQuick(p.Sentence) {
+		periods = base
+	}
+	spans := united(periods)
+	if spans == nil {
+		return noise{}, false
+	}
+	parts := j.rec.starvation(spans)
+	if parts == nil {
+		return noise{}, false
+	}
+	starved := spansOf(parts)
+	if !closed {
+		starved = withBacklog(starved)
+	}
+	l := &lens{closed: closed, off: starved, shaken: starved}
+	l.excused = func(o *history.Op) bool { return j.rec.starvedOp(o, starved) }
+	if closed {
+		l.off = nil
+		for _, u := range parts {
+			l.part = append(l.part, disturbance{span: u.span, share: u.taken()})
+		}
+	}
+	if j.through(p, l) != v {
+		return starvedNoise(parts), true
+	}
+	// An open loop's throughput is what was due, had it been served.
+	return starvedNoise(parts), !closed && p.Metric.Name == "throughput" &&
+		j.as(p, func(rec *record) { rec.ops = served(rec, starved) }) != v
+}
+
+// withBacklog adds to each span the time to work off what queued in it; see [disturbance.tail].
+func withBacklog(spans []span) []span {
+	var all []expect.Span
+	for _, s := range spans {
+		all = append(all, expect.Span{Start: s.start, End: (&disturbance{span: s}).tail()})
+	}
+	return united(all)
+}
+
+// served returns the operations as if those due in spans had been answered at once.
+func served(rec *record, spans []span) []history.Op {
+	ops := slices.Concat(rec.ops, rec.dropped)
+	for i := range ops {
+		if o := &ops[i]; within(spans, o.Due, o.Due+1) > 0 && (o.Outcome == history.OK || rec.starvedOp(o, spans)) {
+			o.Outcome, o.Call, o.Return = history.OK, o.Due, o.Due
+		}
+	}
+	return ops
+}
+
+func starvedNoise(parts []usage) noise {
+	m := mean(parts)
+	n := newNoise(testbedCPU, fromTo(m.span), m.span, m.taken(), maxTestbedCPU)
+	n.why = fmt.Sprintf("the CPUs were saturated for %s %s: brownout itself used %.0f %% of their time "+
+		"and the hypervisor withheld %.0f %% (limit %.0f %% together)",
+		quantity.Time(within(spansOf(parts), m.start, m.end)), n.Period, m.Testbed*100, m.Stolen*100, maxTestbedCPU*100)
+	return n
+}
+
+// moreLoadAdvice is the remedy for operations that waited for a client in spans. More clients
+// help only if there is CPU time for them.
+func (rec *record) moreLoadAdvice(spans []span) string {
+	var parts []usage
+	for _, h := range rec.bed.hosts {
+		for _, u := range rec.usages(h) {
+			if within(spans, u.start, u.end) > 0 {
+				parts = append(parts, u)
+			}
+		}
+	}
+	if idle := mean(parts).Idle; parts != nil && idle < spareCPU {
+		return fmt.Sprintf("use a lower rate, as the CPUs were %.0f %% busy", (1-idle)*100)
+	}
+	return "use more clients or a lower rate"
+}

@@ -1,0 +1,197 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+	"brownout/internal/stats"
+)
+
+// Limits beyond which the testbed's own part in the numbers is too large.
+const (
+	maxLateness     = 10 * time.Millisecond // p99 of the generator's own delay; or, if larger:
+	maxLatenessPart = 0.5                   // of the baseline's p99 response time of puts
+	maxDropped      = 0.001                 // share of operations that were due and never sent
+	maxForeignCPU   = 0.30                  // share of all CPU time that others used in some phase: nothing timed can be trusted
+	busyForeignCPU  = 0.15                  // the same, beyond which a missed expectation may be theirs
+	maxStolenCPU    = 0.50                  // share of the CPU time wanted that the hypervisor withheld: all took twice as long
+	busyStolenCPU   = 0.15                  // the same, beyond which a missed expectation may be its doing
+	maxDiskStalled  = 0.01                  // share of a phase in which the host's disk stood still: what moves a p99
+	maxWireLateness = 5 * time.Millisecond  // p99 of how late the wire delivered
+)
+
+// Words of run.Load and run.Noise.
+const (
+	loadOK      = "ok"
+	loadStarved = "starved"
+	loadWaited  = "waited" // for free clients: it was no open loop
+	quiet       = "quiet"
+	noisy       = "noisy" // or unknown
+)
+
+// load judges the generator by its own account of how late it was: from due to
+// sent if a client was free, else from due to queued. Waiting for a free client
+// is the target's slowness. Without that account (a run that was cut short),
+// the history has to do: from due to call in the baseline, where clients are
+// mostly free. Where it also said when it was late, each expectation is held
+// against that instead; see [judgement.shaken].
+func (rec *record) load(phases []run.Phase) run.Load {
+	out := run.Load{Verdict: loadOK}
+	if b := rec.bed.began; b != nil {
+		out.OfferedPerS, out.MaxPerS = b.RatePerS, b.MaxPerS
+	}
+	b, based := phase(phases, "baseline")
+	if l := rec.bed.load; l != nil {
+		out.Dropped, out.Lateness = l.Dropped, run.Quantiles(l.Lateness)
+	}
+	if out.Lateness.N == 0 {
+		var base stats.Hist
+		for i := range rec.ops {
+			if o := &rec.ops[i]; based && o.Due >= b.Start && o.Due < b.End {
+				base.Record(o.Call - o.Due)
+			}
+		}
+		out.Lateness = quantiles(&base)
+	}
+	puts, ok := b.Ops[string(history.Put)]
+	if !ok {
+		puts = b.Ops[allKinds]
+	}
+	limit := max(maxLateness, time.Duration(maxLatenessPart*float64(puts.Response.P99)))
+	late := time.Duration(out.Lateness.P99)
+	total := int64(len(rec.ops)) + out.Dropped
+	out.Waited = rec.waited(phases)
+	starvation, starved := rec.starvedBaseline(phases)
+	switch {
+	case starved:
+		out.Verdict, out.Why = loadStarved, starvation.why
+	case late > limit && !rec.bed.byPeriod():
+		out.Verdict = loadStarved
+		out.Why = fmt.Sprintf("the load generator was late by %s at p99 (limit %s)", quantity.Time(int64(late)), quantity.Time(int64(limit)))
+	case !rec.bed.byPeriod() && total > 0 && float64(out.Dropped) > maxDropped*float64(total):
+		out.Verdict = loadStarved
+		out.Why = fmt.Sprintf("%d of %d due operations were never sent (limit %.1f %%)", out.Dropped, total, maxDropped*100)
+	case len(out.Waited) > 0:
+		out.Verdict, out.Why = loadWaited, rec.waitedWhy(out.Waited, phases)
+	}
+	return out
+}
+
+// stalled says that the host's disk stood still where that may be why a sentence
+// about times was missed; empty if it did not, or made it only easier to meet. It is
+// for runs that know only in which phase that was.
+func (rec *record) stalled(p expectation) finding {
+	if p.err != nil || p.Check != expect.Compare || rec.bed.byPeriod() {
+		return finding{}
+	}
+	for _, h := range rec.bed.hosts {
+		if f := or0(h.DiskStalled); f > maxDiskStalled && rec.blameless(h.phase, writers) && slowed(p.Sentence, h.phase) {
+			return finding{run.HostBusy, fmt.Sprintf("the host's disk stood still for %.1f %% of the time %s (more than %.0f %%): an fsync beside the nodes took %s",
+				f*100, during(h.phase), maxDiskStalled*100, quantity.Time(or0(h.FsyncMax)))}
+		}
+	}
+	return finding{}
+}
+
+// slowed reports whether a comparison is harder to meet if all was slower in a phase.
+func slowed(s expect.Sentence, phase string) bool {
+	quick := wantsQuick(s)
+	switch {
+	case phase == "baseline" && s.NeedsBaseline(), phase == s.Reference():
+		return !quick
+	case !quick:
+		return false
+	case s.Metric.Name == "time_to_recover":
+		return phase != "baseline"
+	case s.Period.Place == expect.InPhase:
+		return s.Period.Name == phase || s.Period.Name == "run"
+	}
+	return phase == "fault"
+}
+
+// wantsQuick reports whether a comparison is harder to meet the slower its own period is.
+func wantsQuick(s expect.Sentence) bool {
+	return strings.HasPrefix(s.Cmp, ">") == (s.Metric.Name == "throughput")
+}
+
+// Families of faults that may themselves be why a hypervisor withholds CPU time,
+// or why the host's disk stands still.
+var (
+	burners = []string{"cpu", "memory", "gc", "codec", "neighbour"}
+	writers = []string{"cpu", "memory", "disk", "power", "process", "clock", "codec", "neighbour"}
+)
+
+// blameless reports whether something is judged of a phase, and no fault of one
+// of these families can be why the host was slow in it.
+func (rec *record) blameless(phase string, families []string) bool {
+	return phase == "baseline" || counts(phase) && !slices.ContainsFunc(rec.plan.Faults, func(f plan.Fault) bool {
+		family, _, _ := strings.Cut(f.Kind, ".")
+		return slices.Contains(families, family)
+	})
+}
+
+// counts reports whether anything is judged of what happened in a phase.
+func counts(phase string) bool { return phase != "before" && phase != "warmup" }
+
+func during(phase string) string {
+	switch phase {
+	case "":
+		return "during the run"
+	}
+	return "in " + phase
+}
+
+func (rec *record) downstream() *run.Downstream {
+	c := rec.bed.cache
+	if c == nil {
+		return nil
+	}
+	return &run.Downstream{
+		Writes: int64(c.Writes), Failed: int64(c.Failed), Dropped: int64(c.Dropped), Retried: int64(c.Retried), Late: int64(c.Late),
+		WaitMean: int64(c.WaitMean), WaitMax: int64(c.WaitMax),
+	}
+}
+
+func (rec *record) wire() run.Wire {
+	d := rec.bed.wire
+	if d == nil {
+		return run.Wire{}
+	}
+	w := run.Wire{
+		LatenessP50: d.LatenessP50, LatenessP99: d.LatenessP99, LatenessMax: d.LatenessMax,
+		Frames: d.Frames, Lost: int64(d.Lost), Scheduling: d.Scheduling,
+	}
+	if d.FIFO && w.Scheduling == "" {
+		w.Scheduling = "fifo"
+	}
+	return w
+}
+
+// unfit says why none of the run's times can be trusted; empty if they can. Where
+// it is known when the testbed was late, that is asked for each expectation alone.
+func (rec *record) unfit(res *run.Result) finding {
+	if n, ok := rec.starvedProbe(res.Faults); ok && res.Load.Verdict != loadStarved {
+		n.mark(&res.Host)
+		res.Load.Verdict, res.Load.Why = loadStarved, n.why
+	}
+	switch {
+	case res.Load.Verdict == loadStarved:
+		return finding{run.TestbedLate, "testbed starved: " + res.Load.Why}
+	case res.Host.Noise == unknown:
+		return finding{run.HostUnknown, res.Host.Why}
+	case rec.bed.byPeriod():
+		return finding{}
+	case res.Host.Noise == noisy:
+		return finding{run.HostBusy, "host too noisy: " + res.Host.Why}
+	case res.Wire.LatenessP99 > int64(maxWireLateness):
+		return finding{run.TestbedLate, fmt.Sprintf("testbed starved: the wire delivered packets %s late at p99 (limit %s)", quantity.Time(res.Wire.LatenessP99), quantity.Time(int64(maxWireLateness)))}
+	}
+	return finding{}
+}

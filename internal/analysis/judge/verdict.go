@@ -1,0 +1,328 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/checker"
+	"brownout/internal/analysis/expect"
+	"brownout/internal/history"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+	"brownout/internal/stats"
+)
+
+// A judgement fills in what a result says in words.
+//
+// The order of reasons, the first that applies decides:
+//
+//  1. violation: the history is not linearizable, an acknowledged write is lost,
+//     or replicas differ.
+//  2. fail: the store hung with no fault active, crashed, did not start or did not
+//     recover, or an expectation was missed. If the testbed itself was starved, the
+//     host too noisy, a part of it failed, or the run was cut short, a missed
+//     expectation about times or counts proves nothing: it is inconclusive.
+//  3. inconclusive: something that the run should have shown is not known. A
+//     testbed that kept no time hides nothing from a plan that asks only for what
+//     the history proves.
+//  4. pass.
+type judgement struct {
+	rec     *record
+	res     *run.Result
+	checked checker.Result
+	timed   bool // some expectation is about times or counts
+}
+
+// A finding is a reason for a verdict, its kind and its words; the zero value is none.
+type finding struct {
+	kind run.Reason
+	why  string
+}
+
+func (j *judgement) decide() {
+	res := j.res
+	broken, late := j.broken(), j.rec.unfit(res)
+	failed, excused := j.storeFailed(broken)
+	broken = cmp.Or(excused, broken)
+	j.expectations(cmp.Or(broken, late))
+	if !j.timed {
+		late = finding{}
+	}
+	doubt := j.withFault(cmp.Or(broken, late))
+	verdict, found := run.Pass, finding{}
+	note := func(v run.Verdict, f finding) {
+		if f.why != "" && run.Worst(verdict, v) != verdict {
+			verdict, found = v, f
+		}
+	}
+	note(run.Violation, j.violated())
+	if res.Progress.Verdict == hang {
+		note(run.Fail, finding{run.Hang, res.Progress.Why})
+	}
+	note(run.Fail, j.crashed())
+	note(run.Fail, failed)
+	note(run.Fail, j.missed(run.Fail))
+	note(run.Inconclusive, doubt)
+	note(run.Inconclusive, j.stoodStill())
+	note(run.Inconclusive, j.undecided())
+	note(run.Inconclusive, finding{run.NothingSeen, nothingObserved(j.checked, j.rec.all)})
+	note(run.Inconclusive, finding{run.NothingSeen, j.unread()})
+	for i := range res.Faults {
+		note(run.Inconclusive, doseDoubt(&res.Faults[i]))
+	}
+	for i := range res.Fixes {
+		note(run.Inconclusive, fixDoubt(&res.Fixes[i]))
+	}
+	note(run.Inconclusive, j.missed(run.Inconclusive))
+	if found.why == "" {
+		found = finding{run.Held, j.passed()}
+	}
+	// What a graver reason hides still belongs in the first lines.
+	if also := cmp.Or(j.crashed(), failed); also.why != "" && also != found {
+		res.Warnings = append(res.Warnings, oneLine(also.why))
+	}
+	if refused := j.rec.refusedWrites(); refused != "" {
+		res.Warnings = append(res.Warnings, oneLine(refused))
+	}
+	if verdict == run.Violation {
+		res.Guarantee = j.breach()
+	}
+	found = withPowerModel(verdict, found, res.Faults)
+	res.Verdict, res.ExitCode, res.Reason, res.Why = verdict, verdict.ExitCode(), found.kind, oneLine(found.why)
+}
+
+// stoodStill says that writes were silent for so long that it would be a hang,
+// had not the load generator stood still; empty if there was no such time.
+func (j *judgement) stoodStill() finding {
+	if p := j.res.Progress; p.Verdict == unknown && p.End > p.Start { // else nothing was tried
+		return finding{run.TestbedLate, p.Why}
+	}
+	return finding{}
+}
+
+// headline is the first line of a text that may quote a log, which the event keeps.
+func headline(s string) string {
+	s, _, _ = strings.Cut(s, "\n")
+	return strings.TrimSuffix(s, "; the end of its log:")
+}
+
+// oneLine keeps a reason on one line, whatever a part of it said.
+func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
+
+// broken says why the run itself did not go as it should; empty if it did. What
+// it would have shown is not known.
+func (j *judgement) broken() finding {
+	if e, ok := j.rec.last(run.Interrupted); ok {
+		return finding{run.WasInterrupted, strings.TrimSuffix("interrupted: "+e.Text, ": ")}
+	}
+	if e, ok := j.rec.last(run.FaultRemoved); ok {
+		return finding{run.ChangedByHand, fmt.Sprintf("changed by hand: a person healed %s %s at %s, before its time", e.Fault, e.Kind, quantity.At(e.T))}
+	}
+	if e, ok := j.rec.last(run.PhaseHeld); ok {
+		return finding{run.ChangedByHand, fmt.Sprintf("changed by hand: a person held the phase %s at %s", e.Phase, quantity.At(e.T))}
+	}
+	if e := j.rec.bed.ended; e != nil && e.Type == run.TestbedFailed {
+		return finding{run.TestbedBroken, "the testbed failed: " + headline(e.Text)}
+	} else if e != nil {
+		return finding{run.NodeEnded, ended(*e)}
+	}
+	if e, ok := j.rec.last(run.RunEnded); !ok {
+		return finding{run.EndedEarly, "the run did not finish: its record stops in the middle"}
+	} else if e.Text != "" {
+		return finding{run.EndedEarly, "the run ended early: " + headline(e.Text)}
+	}
+	if lost := j.res.Wire.Lost; lost > 0 { // a fault that nobody asked for
+		return finding{run.TestbedLate, fmt.Sprintf("testbed starved: the wire could not keep up and lost %d packets", lost)}
+	}
+	return finding{}
+}
+
+// crashed says which node's program ended by its own doing. One that something else has
+// killed says nothing of the target.
+func (j *judgement) crashed() finding {
+	e := j.rec.bed.ended
+	if e == nil || e.Type != run.NodeExited {
+		return finding{}
+	}
+	d, err := run.Unpack[run.ExitData](*e)
+	if err != nil || !d.Crashed() {
+		return finding{}
+	}
+	return finding{run.NodeEnded, ended(*e)}
+}
+
+// ended says how a node's program ended that was not asked to.
+func ended(e run.Event) string {
+	return fmt.Sprintf("%s ended by itself at %s: %s; its log is in %s/%s/", e.Node, quantity.At(e.T), headline(e.Text), run.NodesDir, e.Node)
+}
+
+func (j *judgement) violated() finding {
+	c, d := j.res.Consistency, j.res.Durability
+	much := "" // what is lost, beside the first conflict, which is about one key
+	if len(d.Lost) > 1 {
+		much = fmt.Sprintf(", %d of %d acknowledged writes lost", len(d.Lost), d.Acknowledged)
+	}
+	switch {
+	case c.Verdict == string(checker.Illegal) && len(c.Violations) > 0:
+		v := c.Violations[0]
+		return finding{run.NotLinearizable, fmt.Sprintf("not linearizable%s: %s: %s", much, v.Label, v.Text)}
+	case c.Verdict == string(checker.Illegal):
+		return finding{run.NotLinearizable, "not linearizable: " + c.Why}
+	case d.Verdict == string(checker.Lost):
+		return finding{run.WriteLost, fmt.Sprintf("%d acknowledged writes lost: %s", len(d.Lost), d.Lost[0].Text)}
+	case j.res.Replicas.Verdict == diverged:
+		return finding{run.ReplicasDiffer, j.res.Replicas.Why}
+	}
+	return finding{}
+}
+
+// missed returns the first expectation with the verdict v.
+func (j *judgement) missed(v run.Verdict) finding {
+	for _, e := range j.res.Expectations {
+		if e.Verdict == v {
+			return finding{cmp.Or(e.Reason, run.Missed), fmt.Sprintf("%s: %s", e.Text, e.Why)}
+		}
+	}
+	return finding{}
+}
+
+func (j *judgement) undecided() finding {
+	switch c, d := j.res.Consistency, j.res.Durability; {
+	case c.Verdict == string(checker.Unknown):
+		return finding{run.Undecided, "linearizability undecided: " + c.Why}
+	case d.Verdict == string(checker.Unknown):
+		why := "durability undecided: " + d.Why
+		if f := j.rec.bed.final; f != nil && f.Unread > 0 {
+			why += fmt.Sprintf("; %d of %d written keys did not answer within %s after the run", f.Unread, f.Keys, quantity.Time(f.Took))
+		}
+		return finding{run.Undecided, why}
+	}
+	return finding{}
+}
+
+// unread says that nobody looked while the run went on, although it was to show
+// that what one sees is linearizable; empty if somebody did, or it was not.
+func (j *judgement) unread() string {
+	looked := slices.ContainsFunc(j.rec.ops, func(o history.Op) bool {
+		return o.Outcome == history.OK && (o.Kind == history.Get || o.Kind == history.CAS)
+	})
+	asked := slices.ContainsFunc(j.rec.expected, func(p expectation) bool { return p.err == nil && p.Check == expect.Linearizable })
+	if looked || !asked {
+		return ""
+	}
+	return fmt.Sprintf("nothing observed: none of the workload's %d operations was a completed read, and the final reads cannot say what was seen before", len(j.rec.ops))
+}
+
+// withFault adds to a doubt about the run which fault it made doubtful, or came from.
+func (j *judgement) withFault(doubt finding) finding {
+	if _, ended := j.rec.last(run.Interrupted); doubt.why == "" || ended {
+		return doubt // who interrupts a run knows why its faults are not done
+	}
+	for i := range j.res.Faults {
+		if f := doseDoubt(&j.res.Faults[i]); f.why != "" {
+			return finding{doubt.kind, doubt.why + "; " + f.why}
+		}
+	}
+	return doubt
+}
+
+// neverFired is the reason of a fault of which nothing else is known.
+const neverFired = "it never fired"
+
+// doseDoubt says why a fault may not have been what was asked for.
+func doseDoubt(f *run.Fault) finding {
+	name := f.ID + " " + f.Kind
+	because := ""
+	if f.Why != "" && f.Why != neverFired {
+		because = ": " + f.Why
+	}
+	switch {
+	case f.Provider == "" && f.End == 0 && f.Start == 0:
+		return finding{run.FaultNotFired, fmt.Sprintf("fault %s never fired%s", name, because)}
+	case f.Bit == run.BitNo:
+		return finding{run.FaultNotSeen, fmt.Sprintf("fault %s did not bite%s", name, because)}
+	case f.Bit != run.BitYes:
+		return finding{run.FaultUnmeasured, fmt.Sprintf("the dose of fault %s was not measured%s", name, because)}
+	case f.Overlap == 0:
+		return finding{run.FaultNotMet, fmt.Sprintf("no operation was open during fault %s, so its effect was not observed", name)}
+	case f.Healed != run.HealedYes:
+		return finding{run.FaultNotHealed, fmt.Sprintf("fault %s was not seen healed%s", name, because)}
+	}
+	return finding{}
+}
+
+func (j *judgement) passed() string {
+	res := j.res
+	return fmt.Sprintf("%d of %d expectations met, linearizable (%d operations, %d keys), %d acknowledged writes kept",
+		len(res.Expectations), len(res.Expectations), res.Consistency.Ops, res.Consistency.Keys, res.Durability.Acknowledged)
+}
+
+// expectations evaluates every sentence, and weakens what cannot be known.
+func (j *judgement) expectations(doubt finding) {
+	unsteady := j.unsteady()
+	excuse := cmp.Or(doubt, j.stoodStill())
+	if !j.rec.bed.byPeriod() {
+		excuse = cmp.Or(excuse, j.rec.busy())
+	}
+	j.res.Expectations = []run.Expectation{}
+	for _, p := range j.rec.expected {
+		e, about := j.evaluate(p)
+		j.timed = j.timed || about != aboutHistory
+		why := cmp.Or(excuse, j.rec.stalled(p))
+		switch {
+		case about == aboutHistory || e.Verdict == run.Inconclusive:
+		case e.Verdict == run.Fail && why.why != "":
+			doubtful(&e, why)
+		case j.disturbed(p, &e):
+		case about == aboutBaseline && unsteady != "" && j.holdsByParts(p, e.Verdict):
+			e.Why = join(e.Why, fmt.Sprintf("the baseline was not steady (%s), but each third of it gives the same result", unsteady))
+		case about == aboutBaseline && unsteady != "":
+			e.Verdict, e.Reason, e.Why = run.Inconclusive, run.Unsteady, join(e.Why, "the baseline was not steady: "+unsteady)
+		}
+		j.res.Expectations = append(j.res.Expectations, e)
+	}
+}
+
+// doubtful makes an expectation inconclusive whose numbers may have another reason.
+func doubtful(e *run.Expectation, f finding) {
+	e.Verdict, e.Reason, e.Why = run.Inconclusive, f.kind, fmt.Sprintf("%s; but %s", e.Why, f.why)
+}
+
+// holdsByParts reports whether an expectation has the same verdict with each
+// third of the baseline in its place. What a wandering baseline could turn is
+// unknown; what it cannot turn, by far, is known all the same.
+func (j *judgement) holdsByParts(p expectation, v run.Verdict) bool {
+	b, ok := phase(j.res.Phases, "baseline")
+	if !ok {
+		return false
+	}
+	const parts = 3
+	width := (b.End - b.Start) / parts
+	for i := range int64(parts) {
+		phases := slices.Clone(j.res.Phases)
+		for k := range phases {
+			if phases[k].Name == "baseline" {
+				phases[k].Start = b.Start + i*width
+				phases[k].End = phases[k].Start + width
+			}
+		}
+		part := *j.res
+		part.Phases, part.Faults = phases, j.rec.faults(phases)
+		if e, _ := (&judgement{rec: j.rec, res: &part, checked: j.checked}).evaluate(p); e.Verdict != v {
+			return false
+		}
+	}
+	return true
+}
+
+// unsteady says why the baseline is no base; empty if it is one.
+func (j *judgement) unsteady() string {
+	b, ok := phase(j.res.Phases, "baseline")
+	if !ok {
+		return "there was none"
+	}
+	_, why := stats.Steady(j.rec.samples(), j.rec.offered(b.Start), j.rec.offered(b.End))
+	return why
+}

@@ -1,0 +1,179 @@
+package compare
+
+import (
+	"math"
+	"slices"
+	"sort"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/stats"
+)
+
+// A Look is a number of pairs at which an experiment may end, and the chance of a
+// false alarm that is spent on it.
+type Look struct {
+	Pairs int     `json:"pairs"`
+	Risk  float64 `json:"risk"`
+}
+
+// fewestPairs is the least that an experiment can end with: Student's factors are
+// enormous for fewer.
+const fewestPairs = 4
+
+// Looks plans an experiment of so many pairs at most. Who looks after each pair and ends
+// when the answer pleases finds a difference in the end, where there is none. So it is
+// fixed before when to look: at the end, at half of the pairs, at a quarter and so on.
+// Half of the risk is for the last look, the rest is shared by the others; together
+// they are false no more often than risk, whatever the looks have in common.
+func Looks(pairs int, risk float64) []Look {
+	looks := []Look{{pairs, risk}}
+	for n := (pairs + 1) / 2; n >= fewestPairs && n < looks[0].Pairs; n = (n + 1) / 2 {
+		looks = append([]Look{{Pairs: n}}, looks...)
+	}
+	if early := len(looks) - 1; early > 0 {
+		looks[early].Risk = risk / 2
+		for i := range early {
+			looks[i].Risk = risk / 2 / float64(early)
+		}
+	}
+	return looks
+}
+
+// A Finding is what pairs say about a question.
+type Finding string
+
+// Findings. A question with a limit has Kept and Passed, others More, Less and Same;
+// Unclear is for both.
+const (
+	More    Finding = "more"
+	Less    Finding = "less"
+	Same    Finding = "same"    // no difference that matters
+	Kept    Finding = "kept"    // the limit
+	Broken  Finding = "broken"  // the limit
+	Unclear Finding = "unclear" // more pairs would tell
+)
+
+// An Answer is what pairs say about a question so far. Changes are from a to b, in percent
+// of a; for questions about shares of operations, in percentage points.
+type Answer struct {
+	Question string   `json:"question"`
+	Finding  Finding  `json:"finding"`
+	A        string   `json:"a,omitempty"` // the middle one of a's values, and of b's
+	B        string   `json:"b,omitempty"`
+	Change   *float64 `json:"change_pct,omitempty"`
+	Low      *float64 `json:"low_pct,omitempty"` // of the interval in which the true change lies
+	High     *float64 `json:"high_pct,omitempty"`
+	Risk     float64  `json:"risk"`                 // that it does not
+	Pairs    int      `json:"pairs"`                // that could be used
+	Needed   int      `json:"more_pairs,omitempty"` // that would probably tell, if it is unclear
+	Why      string   `json:"why,omitempty"`        // of pairs that could not be used
+	Withheld string   `json:"withheld,omitempty"`   // why failures leave it unclear, whatever the interval is
+}
+
+// mostNeeded bounds what is told of further pairs.
+const mostNeeded = 1000
+
+// decide answers a question by the figures of a and b in each pair. within is the change, in
+// percent, below which a difference does not matter; it is for questions without a limit.
+func decide(q expect.Question, a, b []expect.Figure, risk, within float64) Answer {
+	a, b = slices.Clone(a), slices.Clone(b)
+	var s stalls
+	for i := range a {
+		a[i], b[i] = s.count(q, a[i], b[i])
+	}
+	out := estimate(q, a, b, risk, within)
+	s.limit(q, &out)
+	return out
+}
+
+// estimate answers a question by the pairs that have both figures.
+func estimate(q expect.Question, a, b []expect.Figure, risk, within float64) Answer {
+	out := Answer{Question: q.String(), Finding: Unclear, Risk: risk}
+	scale := ratios
+	if q.Counts() {
+		scale = shares
+	}
+	var changes, as, bs []float64
+	for i := range a {
+		if a[i].Problem == "" && b[i].Problem == "" {
+			changes = append(changes, scale.change(a[i].Value, b[i].Value))
+			as, bs = append(as, a[i].Value), append(bs, b[i].Value)
+		} else if out.Why = "a: " + a[i].Problem; a[i].Problem == "" {
+			out.Why = "b: " + b[i].Problem
+		}
+	}
+	m := stats.NewMean(changes)
+	out.Pairs = m.N
+	if m.N == 0 {
+		return out
+	}
+	out.A, out.B = q.Show(median(as)), q.Show(median(bs))
+	percent := func(v float64) *float64 {
+		if v = scale.percent(v); math.IsInf(v, 0) {
+			return nil
+		}
+		return &v
+	}
+	out.Change = percent(m.Mean)
+	if m.N < 2 {
+		return out
+	}
+	half := m.HalfWidth(m.N, 1-risk)
+	out.Low, out.High = percent(m.Mean-half), percent(m.Mean+half)
+	find := func(half float64) Finding {
+		low, high := m.Mean-half, m.Mean+half
+		limit, most := scale.from(q.Limit), scale.from(within)
+		switch {
+		case q.Cmp == "<" && high < limit, q.Cmp == ">" && low > limit:
+			return Kept
+		case q.Cmp == "<" && low >= limit, q.Cmp == ">" && high <= limit:
+			return Broken
+		case q.Cmp != "":
+			return Unclear
+		case low > 0:
+			return More
+		case high < 0:
+			return Less
+		case low >= -most && high <= most:
+			return Same
+		}
+		return Unclear
+	}
+	if out.Finding = find(half); out.Finding != Unclear {
+		return out
+	}
+	// The mean may turn out a standard error to the wrong side.
+	more := sort.Search(mostNeeded, func(i int) bool {
+		n := m.N + 1 + i
+		return find(m.HalfWidth(n, 1-risk)+m.SD/math.Sqrt(float64(n))) != Unclear
+	})
+	if more < mostNeeded {
+		out.Needed = 1 + more
+	}
+	return out
+}
+
+func median(values []float64) float64 {
+	sorted := slices.Sorted(slices.Values(values))
+	return sorted[len(sorted)/2]
+}
+
+// A scale is how a change is measured where intervals are made.
+type scale struct {
+	change  func(a, b float64) float64
+	percent func(change float64) float64
+	from    func(percent float64) float64
+}
+
+var (
+	ratios = scale{
+		func(a, b float64) float64 { return math.Log(b / a) },
+		func(c float64) float64 { return 100 * math.Expm1(c) },
+		func(p float64) float64 { return math.Log1p(p / 100) },
+	}
+	shares = scale{
+		func(a, b float64) float64 { return b - a },
+		func(c float64) float64 { return c },
+		func(p float64) float64 { return p },
+	}
+)

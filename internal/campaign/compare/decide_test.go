@@ -1,0 +1,154 @@
+package compare
+
+import (
+	"math"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/plan"
+)
+
+var put = expect.Question{Metric: expect.Metric{Name: "p50", Op: "put"}, Period: expect.Period{Place: expect.InPhase, Name: "baseline"}}
+
+// values makes the figures of pairs whose ratios are given.
+func values(ratios ...float64) (a, b []expect.Figure) {
+	for _, r := range ratios {
+		a, b = append(a, expect.Figure{Value: 1e6, N: 500}), append(b, expect.Figure{Value: 1e6 * r, N: 500})
+	}
+	return a, b
+}
+
+func TestLooksSpendTheRiskOnce(t *testing.T) {
+	for _, tt := range []struct {
+		pairs int
+		at    []int
+	}{{1, []int{1}}, {4, []int{4}}, {7, []int{4, 7}}, {10, []int{5, 10}}, {18, []int{5, 9, 18}}} {
+		sum := 0.0
+		looks := Looks(tt.pairs, 0.01)
+		for i, l := range looks {
+			sum += l.Risk
+			if len(looks) != len(tt.at) || l.Pairs != tt.at[i] {
+				t.Errorf("looks of %d pairs: %+v, want at %v", tt.pairs, looks, tt.at)
+				break
+			}
+		}
+		if math.Abs(sum-0.01) > 1e-12 {
+			t.Errorf("looks of %d pairs spend %v", tt.pairs, sum)
+		}
+	}
+}
+
+func TestAnswers(t *testing.T) {
+	gate := func(text string) expect.Question {
+		q, err := expect.ParseGate(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return q
+	}
+	for _, tt := range []struct {
+		name   string
+		q      expect.Question
+		ratios []float64
+		want   Finding
+		text   string
+	}{
+		{"slower", put, []float64{1.2, 1.22, 1.18, 1.21, 1.19}, More, "+20 % from a to b (+17 % to +23 %)"},
+		{"faster", put, []float64{0.8, 0.81, 0.79, 0.8, 0.8}, Less, "-20 % from a to b (-21 % to -19 %)"},
+		{"alike", put, []float64{1.01, 0.99, 1, 1.02, 0.98}, Same, "no difference larger than 3.3 %"},
+		{"scattered", put, []float64{1.5, 0.8, 1.3, 0.9, 1.1}, Unclear, "more pairs would"},
+		{"one pair", put, []float64{3}, Unclear, "cannot tell from one pair"},
+		{"no pair", put, nil, Unclear, "cannot tell"},
+		{"gate held", gate("p50(put) < +10%"), []float64{1.01, 0.99, 1, 1.02, 0.98}, Kept, "held: -0.0 %"},
+		{"gate missed", gate("p50(put) < +10%"), []float64{1.2, 1.22, 1.18, 1.21, 1.19}, Broken, "missed: +20 %"},
+		{"gate of a rate", gate("throughput > -10%"), []float64{0.8, 0.81, 0.79, 0.8, 0.8}, Broken, "missed: -20 %"},
+		{"at the limit", gate("p50(put) < +10%"), []float64{1.1, 1.12, 1.08, 1.1, 1.1}, Unclear, "it is at the limit"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			a, b := values(tt.ratios...)
+			got := decide(tt.q, a, b, 0.01, 10)
+			if text := got.Text(); got.Finding != tt.want || !strings.Contains(text, tt.text) {
+				t.Errorf("%s, %q; want %s, %q", got.Finding, text, tt.want, tt.text)
+			}
+		})
+	}
+}
+
+func TestSharesAreComparedByTheirDifference(t *testing.T) {
+	q, err := expect.ParseGate("errors < +1%")
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := []expect.Figure{{Value: 0}, {Value: 0}, {Value: 0.1}, {Value: 0}}
+	b := []expect.Figure{{Value: 5}, {Value: 5.2}, {Value: 4.9}, {Value: 5}}
+	if got := decide(q, a, b, 0.01, 10); got.Finding != Broken || *got.Change != 5 {
+		t.Errorf("%+v, want 5 points more", got)
+	}
+}
+
+func TestAPairWithoutAFigureIsLeftOutAndNamed(t *testing.T) {
+	a, b := values(1.2, 1.22, 1.18, 1.21, 9)
+	b[4] = expect.Figure{Problem: "f1 disk.delay did not bite"}
+	if got := decide(put, a, b, 0.01, 10); got.Finding != More || got.Pairs != 4 || got.Why != "b: f1 disk.delay did not bite" {
+		t.Errorf("%+v", got)
+	}
+}
+
+// trial makes an experiment of pairs whose ratios have a spread, a tenth of them disturbed
+// threefold, as a host does that others use.
+func trial(rng *rand.Rand, pairs int, risk, change, sd float64) *Experiment {
+	e := &Experiment{Risk: risk, Within: 10, questions: []expect.Question{put}}
+	e.Plan(pairs)
+	for done := false; !done; done = e.Look() {
+		noise := sd * rng.NormFloat64()
+		if rng.IntN(10) == 0 {
+			noise *= 3
+		}
+		a, b := values((1 + change) * math.Exp(noise))
+		e.Pairs = append(e.Pairs, Pair{A: Arm{Figures: a}, B: Arm{Figures: b}})
+	}
+	return e
+}
+
+func TestFalseAlarmsAreAsRareAsStated(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
+	rng := rand.New(rand.NewPCG(1, 2))
+	const tries = 600
+	for _, pairs := range []int{10, 20} {
+		alarms, found := 0, 0
+		for range tries {
+			if f := trial(rng, pairs, 0.05, 0, 0.1).Answers[0].Finding; f == More || f == Less {
+				alarms++
+			}
+			if trial(rng, pairs, 0.01, 0.2, 0.05).Answers[0].Finding == More {
+				found++
+			}
+		}
+		if share := float64(alarms) / tries; share > 0.077 { // 5 % and three standard errors of so many tries
+			t.Errorf("%d pairs: %.1f %% false alarms, want at most 5 %%", pairs, 100*share)
+		}
+		if share := float64(found) / tries; share < 0.95 {
+			t.Errorf("%d pairs: +20 %% was found in %.1f %% of tries", pairs, 100*share)
+		}
+	}
+}
+
+func TestUsualQuestions(t *testing.T) {
+	p := &plan.Plan{
+		Phases: []plan.Phase{{Name: "warmup"}, {Name: "baseline"}, {Name: "fault"}, {Name: "recovery"}},
+		Load:   plan.Load{Closed: true, Mix: []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.45}, {Kind: "cas", P: 0.05}}},
+	}
+	asked, details := Questions(p)
+	var got []string
+	for _, q := range asked {
+		got = append(got, q.String())
+	}
+	want := "p50(get) in baseline, p50(put) in baseline, throughput in baseline, p50(get), p50(put), throughput"
+	if strings.Join(got, ", ") != want || len(details) == 0 {
+		t.Errorf("asked %q, want %q", got, want)
+	}
+}

@@ -1,0 +1,288 @@
+package compare
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// File is where a comparison is kept, in the folder of its runs.
+const File = "compare.json"
+
+// Schema is the version of that file.
+const Schema = "brownout.comparison/1"
+
+// An Experiment compares two targets by pairs of runs.
+type Experiment struct {
+	Schema   string   `json:"schema"`
+	Scenario string   `json:"scenario"`
+	A        []string `json:"a"` // what was set for each
+	B        []string `json:"b"`
+	Risk     float64  `json:"risk"`       // of any false answer
+	Within   float64  `json:"within_pct"` // differences below it do not matter
+	Looks    []Look   `json:"looks"`      // the last is the end
+	Pairs    []Pair   `json:"pairs"`
+	Answers  []Answer `json:"answers"`
+	Details  []Answer `json:"details"` // each at 95 %, without a claim for all of them together
+
+	Verdict  run.Verdict `json:"verdict"`
+	ExitCode int         `json:"exit_code"`
+	Why      string      `json:"why"`
+
+	questions, details []expect.Question
+	faults             bool // the plan has some
+}
+
+// A Pair is two runs that took turns.
+type Pair struct {
+	First string `json:"first"` // a or b: whose load began
+	A     Arm    `json:"a"`
+	B     Arm    `json:"b"`
+}
+
+// An Arm is one of these runs.
+type Arm struct {
+	Dir     string          `json:"dir"` // in the experiment's
+	Verdict run.Verdict     `json:"verdict"`
+	Why     string          `json:"why"`
+	Figures []expect.Figure `json:"figures"` // for the answers, then for the details
+}
+
+// New begins an experiment about gates, or without any about what is usual for a plan.
+func New(p *plan.Plan, gates []expect.Question, risk, within float64) *Experiment {
+	usual, details := Questions(p)
+	if len(gates) > 0 {
+		details = append(usual, details...)
+	} else {
+		gates = usual
+	}
+	e := &Experiment{Schema: Schema, Scenario: p.Scenario, Risk: risk, Within: within, Pairs: []Pair{}}
+	e.questions, e.faults = gates, len(p.Faults) > 0
+	for _, q := range append(details, guards(p, gates)...) {
+		if !slices.Contains(gates, q) && !slices.Contains(e.details, q) {
+			e.details = append(e.details, q)
+		}
+	}
+	return e
+}
+
+// frequent is the share of a load from which on a kind of operation is asked about.
+const frequent = 0.2
+
+// Questions returns what is worth asking about a plan, and what is shown beside it.
+func Questions(p *plan.Plan) (asked, details []expect.Question) {
+	for _, phase := range p.Phases {
+		during := expect.Period{Place: expect.InPhase, Name: phase.Name}
+		switch phase.Name {
+		case "warmup":
+			continue
+		case "fault":
+			during = expect.Period{}
+		}
+		about := func(name, op string) expect.Question {
+			return expect.Question{Metric: expect.Metric{Name: name, Op: op}, Period: during}
+		}
+		to := &details
+		if phase.Name == "baseline" || phase.Name == "fault" {
+			to = &asked
+		}
+		for _, kind := range p.Load.Mix {
+			if kind.P >= frequent {
+				*to = append(*to, about("p50", kind.Kind))
+				details = append(details, about(expect.TrimmedMean, kind.Kind), about("p99", kind.Kind))
+			}
+		}
+		if p.Load.Closed {
+			*to = append(*to, about("throughput", "all"))
+		}
+		details = append(details, about("errors", "all"))
+	}
+	return asked, details
+}
+
+// Askable says what a plan lacks for a question.
+func Askable(p *plan.Plan, q expect.Question) error {
+	var has []string
+	for _, phase := range p.Phases {
+		has = append(has, phase.Name)
+	}
+	if len(has) > 0 && (q.Period.Name == "" || q.Period.Name == "run") {
+		return nil
+	}
+	for _, f := range p.Faults {
+		has = append(has, f.ID, f.Kind)
+	}
+	if !slices.Contains(has, q.Period.Name) {
+		return fmt.Errorf("the scenario has no %s; it has %s", q.Period.Name, strings.Join(has, ", "))
+	}
+	return nil
+}
+
+// Measure reads what a run that was judged says about the experiment's questions.
+func (e *Experiment) Measure(dir string, arm *Arm) error {
+	figures, err := Figures(os.DirFS(dir), slices.Concat(e.questions, e.details))
+	arm.Figures = figures
+	return err
+}
+
+// Plan fixes how many pairs there will be at most, and with it when to look.
+func (e *Experiment) Plan(pairs int) { e.Looks = Looks(pairs, e.Risk/float64(len(e.questions))) }
+
+// Look answers what can be answered by now, and reports whether that is all. An answer
+// that was found at an earlier look stays.
+func (e *Experiment) Look() (done bool) {
+	n := slices.IndexFunc(e.Looks, func(l Look) bool { return l.Pairs == len(e.Pairs) })
+	if n < 0 {
+		return false
+	}
+	e.answer(e.Looks[n].Risk)
+	return n == len(e.Looks)-1 || !slices.ContainsFunc(e.Answers, func(a Answer) bool { return a.Finding == Unclear })
+}
+
+// End answers with what there is, if the experiment could not go on to its last look.
+func (e *Experiment) End() {
+	if len(e.Looks) == 0 {
+		e.Plan(max(1, len(e.Pairs)))
+	}
+	if last := e.Looks[len(e.Looks)-1]; len(e.Pairs) < last.Pairs && slices.ContainsFunc(e.Answers, unclear) || e.Answers == nil {
+		e.answer(last.Risk)
+	}
+	e.withhold()
+	e.detail()
+	e.conclude()
+}
+
+func unclear(a Answer) bool { return a.Finding == Unclear }
+
+func (e *Experiment) answer(risk float64) {
+	if e.Answers == nil {
+		e.Answers = make([]Answer, len(e.questions))
+	}
+	for i, q := range e.questions {
+		if e.Answers[i].Finding == "" || e.Answers[i].Finding == Unclear {
+			a, b := e.figures(i)
+			e.Answers[i] = decide(q, a, b, risk, e.Within)
+		}
+	}
+	e.withhold()
+}
+
+func (e *Experiment) detail() {
+	e.Details = make([]Answer, len(e.details))
+	for i, q := range e.details {
+		a, b := e.figures(len(e.questions) + i)
+		e.Details[i] = decide(q, a, b, 0.05, e.Within)
+	}
+}
+
+func (e *Experiment) figures(i int) (a, b []expect.Figure) {
+	for _, p := range e.Pairs {
+		if i >= min(len(p.A.Figures), len(p.B.Figures)) { // logged when fewer details were measured
+			continue
+		}
+		a, b = append(a, p.A.Figures[i]), append(b, p.B.Figures[i])
+	}
+	return a, b
+}
+
+// conclude says what the answers come to. A pair in which a target broke its promises
+// counts more than how fast it was.
+func (e *Experiment) conclude() {
+	const alike = "no difference that matters"
+	verdict, why := run.Pass, alike
+	note := func(v run.Verdict, text string) {
+		if run.Worst(verdict, v) != verdict {
+			verdict, why = v, text
+		}
+	}
+	for _, a := range e.Answers {
+		switch text := a.Question + ": " + a.Text(); a.Finding {
+		case Broken:
+			note(run.Fail, text)
+		case Unclear:
+			note(run.Inconclusive, text)
+		case More, Less:
+			if verdict == run.Pass {
+				why = text
+			}
+		case Kept:
+			if verdict == run.Pass {
+				why = "every gate held"
+			}
+		}
+	}
+	if text := e.failsMore("b"); text != "" {
+		note(run.Inconclusive, text)
+		if !strings.Contains(why, text) {
+			why += "; " + text
+		}
+	} else if text := e.failsMore("a"); text != "" && why == alike {
+		why = text
+	}
+	for i, p := range e.Pairs {
+		for _, arm := range []Arm{p.A, p.B} {
+			if arm.Verdict == run.Violation {
+				note(run.Violation, fmt.Sprintf("pair %d, %s: %s", i+1, arm.Dir, arm.Why))
+			}
+		}
+	}
+	e.Verdict, e.ExitCode, e.Why = verdict, verdict.ExitCode(), why
+}
+
+// Write keeps the experiment in a folder.
+func (e *Experiment) Write(folder string) error {
+	return run.WriteDocument(filepath.Join(folder, File), e)
+}
+
+// Read reads an experiment that was kept. It cannot go on.
+func Read(fsys fs.FS) (*Experiment, error) {
+	e := new(Experiment)
+	err := run.ReadJSON(fsys, File, e)
+	if err == nil && e.Schema != Schema {
+		err = fmt.Errorf("%s: schema %q, this program reads %q", File, e.Schema, Schema)
+	}
+	return e, err
+}
+
+// Alike says whether runs of two plans can take turns.
+func Alike(a, b *plan.Plan) error {
+	switch {
+	case !slices.Equal(a.Phases, b.Phases):
+		return errors.New("a and b have phases of different lengths: change the timeline for both, by --set")
+	case a.Load.Closed != b.Load.Closed:
+		return errors.New("one of a and b has a closed loop and the other has none: change workload.load for both, by --set")
+	}
+	return nil
+}
+
+// Latest shows the newest pair in a line.
+func (e *Experiment) Latest() string {
+	p := e.Pairs[len(e.Pairs)-1]
+	var parts []string
+	for i, q := range e.questions {
+		a, b := p.A.Figures[i], p.B.Figures[i]
+		if sa, sb := show(q, a, b), show(q, b, a); sa != "" && sb != "" {
+			parts = append(parts, fmt.Sprintf("%s %s, %s", q, sa, sb))
+		}
+	}
+	return strings.Join(parts, "; ")
+}
+
+// show prints the figure of one run of a pair; empty if the run says nothing about the question.
+func show(q expect.Question, f, other expect.Figure) string {
+	switch {
+	case stalled(f, other):
+		return "stalled"
+	case f.Problem != "":
+		return ""
+	}
+	return q.Show(f.Value)
+}

@@ -1,0 +1,194 @@
+package compare
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/stats"
+)
+
+// A target that refuses work, or stops, must not look as good as one that does the work. The rules here
+// only take answers back, to "cannot tell". That is never a false answer, so they spend none of the risk.
+
+// Shares of operations that failed or have an unknown outcome, in percentage points.
+const (
+	tolerated = 1  // more than the other side has, unless a gate on errors allows more
+	obvious   = 10 // on top of that in the mean, however much the pairs scatter
+	most      = 50 // on top of that in a single pair; also the share beyond which a latency is that of failures
+)
+
+// errorsOf is the question about the errors of some operations.
+func errorsOf(op string, during expect.Period) expect.Question {
+	return expect.Question{Metric: expect.Metric{Name: "errors", Op: op}, Period: during}
+}
+
+var wholeRun = expect.Period{Place: expect.InPhase, Name: "run"}
+
+// guards returns the errors to measure beside those of each phase: of the operations and the period of
+// each question, and of each kind of operation.
+func guards(p *plan.Plan, questions []expect.Question) (out []expect.Question) {
+	for _, q := range questions {
+		out = append(out, errorsOf(q.Metric.Op, q.Period), errorsOf("all", q.Period))
+	}
+	for _, kind := range p.Load.Mix {
+		if kind.P > 0 {
+			out = append(out, errorsOf(kind.Kind, wholeRun))
+		}
+	}
+	return out
+}
+
+// errorShares returns the values of detail i in the pairs that have them.
+func (e *Experiment) errorShares(i int) (as, bs []float64) {
+	a, b := e.figures(len(e.questions) + i)
+	for i := range a {
+		if a[i].Problem == "" && b[i].Problem == "" {
+			as, bs = append(as, a[i].Value), append(bs, b[i].Value)
+		}
+	}
+	return as, bs
+}
+
+// failsMore says where one side, a or b, has clearly more errors than the other; empty if nowhere.
+func (e *Experiment) failsMore(side string) (why string) {
+	worst := 0.0
+	for i, q := range e.details {
+		if q.Metric.Name != "errors" {
+			continue
+		}
+		as, bs := e.errorShares(i)
+		more := make([]float64, len(as))
+		for i := range as {
+			if more[i] = bs[i] - as[i]; side == "a" {
+				more[i] = -more[i]
+			}
+		}
+		if m := stats.NewMean(more); m.Mean > worst && clearly(more, e.tolerance(q)) {
+			worst = m.Mean
+			why = fmt.Sprintf("%s fails more operations: %s are %s in a and %s in b", side, q,
+				q.Show(stats.NewMean(as).Mean), q.Show(stats.NewMean(bs).Mean))
+		}
+	}
+	return why
+}
+
+// clearly reports whether differences of error shares exceed a tolerance by more than chance explains.
+func clearly(more []float64, tolerance float64) bool {
+	m := stats.NewMean(more)
+	return m.Mean > tolerance+obvious || slices.Max(more) > tolerance+most ||
+		m.Mean > tolerance && m.N > 1 && m.Mean > m.HalfWidth(m.N, 0.95)
+}
+
+// tolerance returns by how much some errors may differ: as much as a gate that covers them allows.
+func (e *Experiment) tolerance(errors expect.Question) float64 {
+	points := float64(tolerated)
+	for _, g := range e.questions {
+		ops := g.Metric.Op == errors.Metric.Op || g.Metric.Op == "all" || errors.Metric.Op == "all"
+		allowed, asked := e.phaseOf(g.Period), e.phaseOf(errors.Period)
+		period := allowed == asked || allowed == wholeRun.Name || asked == wholeRun.Name
+		if g.Metric.Name == "errors" && g.Cmp == "<" && ops && period {
+			points = max(points, g.Limit)
+		}
+	}
+	return points
+}
+
+// phaseOf returns the phase that a period is, or lies in.
+func (e *Experiment) phaseOf(p expect.Period) string {
+	switch {
+	case p.Place == expect.DuringFault || p.Name == "" && e.faults:
+		return "fault"
+	case p.Name == "":
+		return wholeRun.Name
+	}
+	return p.Name
+}
+
+// mostlyFailed says which side failed most of the operations whose latency q compares; empty if neither did.
+func (e *Experiment) mostlyFailed(q expect.Question) string {
+	errors := errorsOf(q.Metric.Op, q.Period)
+	i := slices.Index(e.details, errors)
+	if i < 0 || q.Counts() || q.Metric.Name == "throughput" {
+		return ""
+	}
+	as, bs := e.errorShares(i)
+	for i, shares := range [][]float64{as, bs} {
+		if share := stats.NewMean(shares).Mean; share > most {
+			return fmt.Sprintf("%s are %s %% in %c, so the latency is that of failures",
+				errors, quantity.Digits(share), 'a'+i)
+		}
+	}
+	return ""
+}
+
+// withhold takes back each answer that calls b as good as a, if failures say otherwise.
+func (e *Experiment) withhold() {
+	bFails := e.failsMore("b")
+	for i, q := range e.questions {
+		a := &e.Answers[i]
+		if a.Finding != Kept && a.Finding != Same && a.Finding != Unclear {
+			continue
+		}
+		if bFails != "" {
+			a.withhold(bFails)
+		} else if why := e.mostlyFailed(q); why != "" {
+			a.withhold(why)
+		}
+	}
+}
+
+func (a *Answer) withhold(why string) { a.Finding, a.Withheld, a.Needed = Unclear, why, 0 }
+
+// stalled reports whether a run lacks a figure because its target completed nothing, or far less than
+// the target of the other run. Such a pair says much about the target, so it must not be left out.
+func stalled(f, other expect.Figure) bool {
+	return strings.HasPrefix(f.Problem, "no operation completed") ||
+		strings.HasPrefix(f.Problem, "only ") && other.Problem == "" && 2*f.N < other.N
+}
+
+// idle returns the throughput of a run that completed nothing beside one that did: that of half an
+// operation, as a ratio of 0 has no logarithm.
+func idle(other expect.Figure) expect.Figure {
+	return expect.Figure{Value: other.Value / float64(2*max(1, other.N))}
+}
+
+// stalls counts the pairs in which each side stalled.
+type stalls struct{ a, b, pairs int }
+
+// count notes a pair, and returns its figures with a throughput for a side that stalled.
+func (s *stalls) count(q expect.Question, a, b expect.Figure) (expect.Figure, expect.Figure) {
+	s.pairs++
+	rate := q.Metric.Name == "throughput"
+	aStalled, bStalled := stalled(a, b), stalled(b, a)
+	if aStalled {
+		if s.a++; rate && b.Problem == "" {
+			a = idle(b)
+		}
+	}
+	if bStalled {
+		if s.b++; rate && a.Problem == "" {
+			b = idle(a)
+		}
+	}
+	return a, b
+}
+
+// limit withholds an answer unless it says that the side which stalled is the worse one.
+func (s stalls) limit(q expect.Question, out *Answer) {
+	if s.a+s.b == 0 {
+		return
+	}
+	up := out.Finding == More || out.Finding == Broken && q.Cmp == "<" || out.Finding == Kept && q.Cmp == ">"
+	bWorse := up != (q.Metric.Name == "throughput")
+	decided := out.Finding != Same && out.Finding != Unclear
+	switch {
+	case s.b > 0 && (!decided || !bWorse || out.Finding == Kept):
+		out.withhold(fmt.Sprintf("b completed nothing or next to nothing in %d of %d pairs", s.b, s.pairs))
+	case s.a > 0 && (!decided || bWorse):
+		out.withhold(fmt.Sprintf("a completed nothing or next to nothing in %d of %d pairs", s.a, s.pairs))
+	}
+}

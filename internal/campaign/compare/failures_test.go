@@ -1,0 +1,125 @@
+package compare
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// A store says what happens to an operation in a pair: its outcome and latency. Without a latency, the
+// operation is never sent, as in a closed loop that hangs.
+type store func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration)
+
+func healthy(_ int, _ history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
+	return history.OK, time.Millisecond + time.Duration(rng.IntN(100_000))
+}
+
+// refusing refuses a share of puts at once.
+func refusing(share float64) store {
+	return func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
+		if kind == history.Put && rng.Float64() < share {
+			return history.Fail, 100 * time.Microsecond
+		}
+		return healthy(pair, kind, rng)
+	}
+}
+
+// hanging completes nothing in every n-th pair.
+func hanging(n int) store {
+	return func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
+		if pair%n == 0 {
+			return history.Unknown, 0
+		}
+		return healthy(pair, kind, rng)
+	}
+}
+
+func compared(t *testing.T, a, b store, texts ...string) *Experiment {
+	t.Helper()
+	var gates []expect.Question
+	for _, text := range texts {
+		q, err := expect.ParseGate(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		gates = append(gates, q)
+	}
+	e := New(&plan.Plan{
+		Phases: []plan.Phase{{Name: "baseline"}},
+		Load:   plan.Load{Mix: []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}}},
+	}, gates, 0.05, 10)
+	e.Plan(8)
+	rng := rand.New(rand.NewPCG(3, 4))
+	arm := func(s store) (out Arm) {
+		r := record{timeout: time.Second}
+		for i := range 1000 {
+			kind, at := []history.Kind{history.Get, history.Put}[i%2], int64(i)*1e6
+			if outcome, took := s(len(e.Pairs), kind, rng); took > 0 {
+				r.ops = append(r.ops, history.Op{Kind: kind, Outcome: outcome, Due: at, Call: at, Return: at + int64(took)})
+			}
+		}
+		n := expect.Numbers{
+			Quantile: r.quantile, Trimmed: r.trimmed, Count: r.count, Completed: r.completed, Length: r.length,
+			Phases: []run.Phase{{Name: "baseline", End: 2e9}},
+		}
+		for _, q := range append(e.questions[:len(e.questions):len(e.questions)], e.details...) {
+			out.Figures = append(out.Figures, q.Measure(n))
+		}
+		return out
+	}
+	for done := false; !done; done = e.Look() {
+		e.Pairs = append(e.Pairs, Pair{A: arm(a), B: arm(b)})
+	}
+	e.End()
+	return e
+}
+
+func TestATargetDoesNotWinByFailing(t *testing.T) {
+	const puts, gets, rate = "p50(put) in baseline < +10%", "p50(get) in baseline < +10%", "throughput > -5%"
+	for _, tt := range []struct {
+		name  string
+		a, b  store
+		gates []string
+		want  run.Verdict
+		why   string
+	}{
+		{"both are healthy", healthy, healthy, []string{puts, rate}, run.Pass, "every gate held"},
+		{"b refuses every put", healthy, refusing(1), []string{puts}, run.Fail, "b fails more operations"},
+		{"b refuses some puts", healthy, refusing(0.05), []string{puts}, run.Inconclusive, "b fails more operations"},
+		{"the gate is about gets", healthy, refusing(1), []string{gets}, run.Inconclusive, "0 % in a and 100 % in b"},
+		{"the gate is about timeouts", healthy, refusing(1), []string{"unknown < +1%"}, run.Inconclusive, "b fails more"},
+		{"there is no gate", healthy, refusing(1), nil, run.Inconclusive, "b fails more operations"},
+		{"a gate allows the errors", healthy, refusing(0.05), []string{puts, "errors(put) < +10%"}, run.Pass, "every gate held"},
+		{"both refuse a few", refusing(0.05), refusing(0.05), []string{puts}, run.Pass, "every gate held"},
+		{"both refuse all", refusing(1), refusing(1), []string{puts}, run.Inconclusive, "the latency is that of failures"},
+		{"b refuses fewer", refusing(0.2), healthy, []string{puts}, run.Pass, "every gate held"},
+		{"b always hangs", healthy, hanging(1), []string{rate}, run.Fail, "missed: -100 %"},
+		{"b hangs in every second pair", healthy, hanging(2), []string{rate}, run.Inconclusive, "in 4 of 8 pairs"},
+		{"and the gate is about latency", healthy, hanging(2), []string{puts}, run.Inconclusive, "in 4 of 8 pairs"},
+		{"both hang in the same pairs", hanging(2), hanging(2), []string{rate}, run.Inconclusive, "in 4 of 8 pairs"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			if e := compared(t, tt.a, tt.b, tt.gates...); e.Verdict != tt.want || !strings.Contains(e.Why, tt.why) {
+				t.Errorf("%s: %s; want %s with %q", e.Verdict, e.Why, tt.want, tt.why)
+			}
+		})
+	}
+}
+
+func TestTwoRunsShowRefusalsAndNotTheirLatency(t *testing.T) {
+	finished := func(o run.Ops) Finished {
+		return Finished{Result: run.Result{Phases: []run.Phase{{Name: "baseline", Ops: map[string]run.Ops{"put": o}}}}}
+	}
+	two := Beside(finished(run.Ops{OK: 9, Response: run.Quantiles{P50: 5e6}}),
+		finished(run.Ops{Fail: 9, Response: run.Quantiles{P50: 1e6}}), nil)
+	first, last := two.Rows[0], two.Rows[len(two.Rows)-1]
+	if first.A == nil || first.B != nil || last.Name != "errors" || *last.B != 100 {
+		t.Errorf("%+v", two.Rows)
+	}
+}

@@ -1,0 +1,157 @@
+// Package compare says whether two targets differ, from pairs of runs.
+//
+// The two runs of a pair share a host and take turns with their loads, so that what
+// else the host does meets both alike. Still, two clusters of the same program differ
+// by some percent for as long as they live. So a pair gives one ratio, whatever the
+// number of its operations, and only the spread of several pairs says what a ratio
+// is worth.
+//
+// It judges from files and numbers alone, and knows nothing of how runs are made.
+package compare
+
+import (
+	"io/fs"
+	"slices"
+	"time"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/stats"
+)
+
+// settle is how much of each slice does not count: the other cluster's last operations
+// may still be under way.
+const settle = 50 * time.Millisecond
+
+// Figures returns what the run in fsys, which has been judged, answers to questions.
+func Figures(fsys fs.FS, questions []expect.Question) ([]expect.Figure, error) {
+	res, err := run.ReadResult(fsys)
+	if err != nil {
+		return nil, err
+	}
+	var p plan.Plan
+	if err := run.ReadJSON(fsys, run.PlanFile, &p); err != nil {
+		return nil, err
+	}
+	ops, _, err := history.ReadFiles(fsys, run.HistoryFile, run.SpoolFile)
+	if err != nil {
+		return nil, err
+	}
+	r := record{p.Load.Turns, p.Load.Timeout, slices.DeleteFunc(ops, func(o history.Op) bool { return o.Phase != "" })}
+	n := expect.Numbers{
+		Quantile: r.quantile, Trimmed: r.trimmed, Count: r.count, Completed: r.completed, Length: r.length,
+		Phases: res.Phases, Fixes: res.Fixes,
+	}
+	for _, f := range res.Faults {
+		n.Faults = append(n.Faults, expect.Fault{Fault: f, Fired: f.Provider != "" || f.End > 0})
+	}
+	figures := make([]expect.Figure, len(questions))
+	for i, q := range questions {
+		figures[i] = q.Measure(n)
+	}
+	return figures, nil
+}
+
+// A record is the load of a run.
+type record struct {
+	turns   *plan.Turns   // nil: it was offered all the time
+	timeout time.Duration // of the clients
+	ops     []history.Op
+}
+
+// end returns when an operation ended, for its latency. One that did not succeed took at least the
+// timeout: a target that refuses at once is no faster than one that never answers.
+func (r record) end(o *history.Op) int64 {
+	if o.Outcome == history.OK {
+		return o.Return
+	}
+	return max(o.Return, o.Call+int64(r.timeout))
+}
+
+// counts reports whether something that happened at a time is compared.
+func (r record) counts(at int64) bool {
+	t := time.Duration(at)
+	return r.turns == nil || r.turns.Has(t) && t%r.turns.Slice >= settle
+}
+
+func (r record) each(ops expect.Ops, spans []expect.Span, at func(*history.Op) int64, take func(*history.Op)) {
+	for i := range r.ops {
+		o := &r.ops[i]
+		t := at(o)
+		in := slices.ContainsFunc(spans, func(s expect.Span) bool { return t >= s.Start && t < s.End })
+		if in && r.counts(t) && (ops.Kind == "all" || ops.Kind == string(o.Kind)) {
+			take(o)
+		}
+	}
+}
+
+func due(o *history.Op) int64      { return o.Due }
+func returned(o *history.Op) int64 { return o.Return }
+
+func (r record) quantile(ops expect.Ops, service bool, q float64, spans []expect.Span) (ns, n int64) {
+	var h stats.Hist
+	r.each(ops, spans, due, func(o *history.Op) {
+		if service {
+			h.Record(r.end(o) - o.Call)
+		} else {
+			h.Record(r.end(o) - o.Due)
+		}
+	})
+	return h.Quantile(q), h.N()
+}
+
+func (r record) trimmed(ops expect.Ops, spans []expect.Span) (ns, n int64) {
+	var all []int64
+	r.each(ops, spans, due, func(o *history.Op) { all = append(all, r.end(o)-o.Due) })
+	if len(all) == 0 {
+		return 0, 0
+	}
+	slices.Sort(all)
+	kept := all[:max(1, len(all)*95/100)]
+	sum := int64(0)
+	for _, v := range kept {
+		sum += v
+	}
+	return sum / int64(len(kept)), int64(len(all))
+}
+
+func (r record) count(ops expect.Ops, spans []expect.Span) (c expect.Counts) {
+	r.each(ops, spans, due, func(o *history.Op) {
+		switch o.Outcome {
+		case history.OK:
+			c.OK++
+		case history.Fail:
+			c.Fail++
+		default:
+			c.Unknown++
+		}
+	})
+	return c
+}
+
+func (r record) completed(ops expect.Ops, spans []expect.Span) (n int64) {
+	r.each(ops, spans, returned, func(o *history.Op) {
+		if o.Outcome == history.OK {
+			n++
+		}
+	})
+	return n
+}
+
+func (r record) length(spans []expect.Span) (ns int64) {
+	for _, s := range spans {
+		if r.turns == nil {
+			ns += s.End - s.Start
+			continue
+		}
+		slice := int64(r.turns.Slice)
+		for at := s.Start / slice * slice; at < s.End; at += slice {
+			if r.turns.Has(time.Duration(at)) {
+				ns += max(0, min(at+slice, s.End)-max(at+int64(settle), s.Start))
+			}
+		}
+	}
+	return ns
+}

@@ -1,0 +1,35 @@
+package hunt
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"brownout/internal/dev/blindtest"
+)
+
+// TestCurve of a plan that fails with its second fault, and always with its third.
+func TestCurve(t *testing.T) {
+	c := Case{Faults: []Fault{{At: 2 * time.Second, Kind: "two"}, {At: 3 * time.Second, Kind: "three"}, {At: time.Second, Kind: "one"}}}
+	tries, over := 0, errors.New("time is over")
+	fails := func(c Case) (bool, error) {
+		tries++
+		return len(c.Faults) > 1 && tries%2 == 0, nil
+	}
+	want := []Step{{"", 0, 4}, {"one", 0, 4}, {"two", 2, 4}, {"three", 5, 5}}
+	got, err := Curve(c, blindtest.Ratio{Hits: 5, N: 5}, 4, fails)
+	if diff := cmp.Diff(want, got); diff != "" || err != nil {
+		t.Errorf("%v\n%s", err, diff)
+	}
+	got, err = Curve(c, blindtest.Ratio{}, 4, func(c Case) (bool, error) {
+		if len(c.Faults) > 0 {
+			return false, over
+		}
+		return false, nil
+	})
+	if !errors.Is(err, over) || len(got) != 1 {
+		t.Errorf("after an error: %v, %v", got, err)
+	}
+}

@@ -1,0 +1,191 @@
+package hunt
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/campaign/turns"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// A Promise is what a store can break.
+type Promise string
+
+// Promises.
+const (
+	Safety   Promise = "safety"   // what clients saw is linearizable, no acknowledged write is lost, replicas are equal
+	Liveness Promise = "liveness" // it answers, and all nodes catch up, when nothing hurts it any more
+	Uptime   Promise = "uptime"   // its program does not end by itself
+)
+
+// An Outcome is what a run means for a hunt. With none of Kept, Broken and Stuck it is not known.
+type Outcome struct {
+	Kept   bool
+	Broken Promise
+	Stuck  bool   // the store, or a node of it, did not come back
+	Kind   string // of what was broken, in a few words
+	Why    string
+	At     int64 // the time of the run at which it was seen
+
+	Guarantee run.Breach // what the store documents about a broken Safety
+
+	CalledOff string // why no more plans were played in a run that kept its promises
+}
+
+func (o Outcome) known() bool { return o.Kept || o.Stuck || o.Broken != "" }
+
+// atEnd is the time of what shows only when a run is over.
+const atEnd = math.MaxInt64
+
+// OutcomeOf reads the result and the events of a run of the case. Whether a fault was as strong as
+// asked does not matter here.
+func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
+	silence := time.Duration(res.Progress.End - res.Progress.Start)
+	if res.Reason == run.Hang && silence < c.Recover {
+		res = withoutHang(res, events)
+	}
+	o := Outcome{Kind: strings.ReplaceAll(string(res.Reason), "_", " "), Why: res.Why, At: atEnd}
+	if res.Guarantee != nil {
+		o.Guarantee = *res.Guarantee
+	}
+	when := func(is func(run.Event) bool) int64 {
+		if i := slices.IndexFunc(events, is); i >= 0 {
+			return events[i].T
+		}
+		return atEnd
+	}
+	wentDown, oomKill := downForGood(events, c.quiet()), killedByPressure(events)
+	// This is more than a plan and the time to come back from it. No write for so long is no hang to
+	// the judge if a node was not ready meanwhile, or a fault was not seen to be gone.
+	longestStall := 2*longest + c.quiet()
+	safe := res.Consistency.Verdict == "ok" && res.Durability.Verdict == "ok"
+	// The judge saw a store that did not recover, but the host or a fault that is still active may be why.
+	excused := res.Verdict == run.Inconclusive && slices.ContainsFunc(events, storeFailed)
+	switch v := res.Consistency.Violations; {
+	case res.Verdict == run.Violation && len(v) > 0:
+		if o.Broken, o.Kind = Safety, v[0].Label; v[0].At > 0 {
+			o.At = v[0].At
+		}
+	case res.Verdict == run.Violation:
+		o.Broken, o.At = Safety, when(func(e run.Event) bool { return e.Type == run.ReplicaState })
+	case oomKill >= 0: // nothing starts that node again, so only what clients saw can be judged
+		killed := events[oomKill]
+		o.Kept, o.At = safe, killed.T
+		o.Why = fmt.Sprintf("%s ran out of memory under memory.pressure and was killed at %s", killed.Node, quantity.At(killed.T))
+		if safe {
+			o.CalledOff = o.Why
+		}
+	case res.Verdict == run.Fail && res.Reason == run.Hang:
+		o.Broken, o.At = Liveness, res.Progress.Start
+	case res.Verdict == run.Fail && res.Reason == run.NodeEnded:
+		o.Broken, o.At = Uptime, when(endedUnasked)
+	case excused, res.Reason == run.NeverReady:
+	case wentDown >= 0:
+		gone := events[wentDown]
+		o.Stuck, o.At, o.Why = true, gone.T, fmt.Sprintf("%s went down at %s and was never ready again", gone.Node, quantity.At(gone.T))
+	case res.Reason == run.NotRecovered:
+		o.Broken, o.Kind = Liveness, "node stays behind"
+	case res.Progress.Verdict == "stalled" && silence > longestStall:
+		o.Stuck, o.At, o.Why = true, res.Progress.Start, res.Progress.Why
+	case res.Reason == run.TestbedBroken, res.Reason == run.NothingSeen: // a history that was lost has no conflicts either
+	default:
+		o.Kept = safe
+	}
+	if late := when(func(e run.Event) bool { return e.Type == run.NodesNotBack }); late < o.At { // no plan followed
+		if o.At = late; o.Kept && o.CalledOff == "" {
+			o.CalledOff = fmt.Sprintf("the nodes were not back after %s; if that is usual for this store, give it more with --recover", quantity.Duration(c.comeBack()))
+		}
+	}
+	if taken := takenByOthers(events, o.At, c.quiet()); (o.Broken == Liveness || o.Stuck) && taken > mostTaken {
+		return Outcome{At: o.At, Why: fmt.Sprintf("other programs used %.0f %% of the host's CPU time, which may be why: %s", 100*taken, o.Why)}
+	}
+	return o
+}
+
+// withoutHang removes a hang shorter than the time to recover from a result. A result has only one
+// reason, so it checks the events for a crash or a testbed failure and reports that instead.
+func withoutHang(res run.Result, events []run.Event) run.Result {
+	res.Verdict, res.Reason = run.Inconclusive, ""
+	for _, e := range events {
+		switch {
+		case e.Type == run.TestbedFailed:
+			res.Reason, res.Why = run.TestbedBroken, "the testbed failed: "+firstLine(e)
+			return res
+		case endedUnasked(e):
+			if d, err := run.Unpack[run.ExitData](e); err == nil && d.Crashed() {
+				res.Verdict = run.Fail
+			}
+			res.Reason, res.Why = run.NodeEnded, fmt.Sprintf("%s ended by itself at %s: %s", e.Node, quantity.At(e.T), firstLine(e))
+			return res
+		}
+	}
+	// The judge moves a failure to recover that another reason hides to the front of the warnings.
+	if len(res.Warnings) > 0 && strings.HasPrefix(res.Warnings[0], "the store did not recover") {
+		res.Verdict, res.Reason, res.Why = run.Fail, run.NotRecovered, res.Warnings[0]
+	}
+	return res
+}
+
+func storeFailed(e run.Event) bool { return e.Type == run.StoreFailed }
+
+// firstLine returns the text of an event without the log that it quotes.
+func firstLine(e run.Event) string {
+	text, _, _ := strings.Cut(e.Text, "; the end of its log:")
+	return text
+}
+
+// mostTaken is the share of the host's CPU time that others may have while a store has to come back.
+const mostTaken = 0.75
+
+// takenByOthers returns that share for the quiet time from at on, or for the last one of the load.
+func takenByOthers(events []run.Event, at int64, quiet time.Duration) float64 {
+	others, _ := turns.ReadOthers(events) // their data were checked when they were read
+	if len(others) == 0 {
+		return 0
+	}
+	at = min(at, others[len(others)-1].End-int64(quiet))
+	return others.Share(at, at+int64(quiet))
+}
+
+func endedUnasked(e run.Event) bool {
+	if e.Type != run.NodeExited {
+		return false
+	}
+	d, err := run.Unpack[run.ExitData](e)
+	return err == nil && !d.Expected
+}
+
+// killedByPressure returns the index of the first unexpected exit if it is an out-of-memory kill
+// of a node under memory.pressure, and -1 otherwise. The fault causes such a kill, not the store.
+func killedByPressure(events []run.Event) int {
+	i := slices.IndexFunc(events, endedUnasked)
+	if i < 0 || !strings.Contains(events[i].Text, run.OutOfMemory) {
+		return -1
+	}
+	// Times are compared, not the order: the kill can be recorded before the fault fired or after it was healed.
+	pressure := func(e run.Event) bool {
+		return e.Type == run.FaultFired && e.Kind == "memory.pressure" && slices.Contains(e.Nodes, events[i].Node) &&
+			time.Duration(events[i].T-e.T).Abs() < longest+LeastRecover+looking
+	}
+	if !slices.ContainsFunc(events, pressure) {
+		return -1
+	}
+	return i
+}
+
+// downForGood returns the first exit of a node under load after which it was not ready again, though
+// the run left it the time; -1 if there is none.
+func downForGood(events []run.Event, quiet time.Duration) int {
+	for i, e := range events {
+		ready := func(o run.Event) bool { return o.Type == run.NodeReady && o.Node == e.Node }
+		hadTime := func(o run.Event) bool { return o.Type == run.RunEnded && time.Duration(o.T-e.T) > longest+quiet }
+		if e.Type == run.NodeExited && e.T > 0 && !slices.ContainsFunc(events[i:], ready) && slices.ContainsFunc(events[i:], hadTime) {
+			return i
+		}
+	}
+	return -1
+}

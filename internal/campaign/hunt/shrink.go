@@ -1,0 +1,186 @@
+package hunt
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"brownout/internal/dev/blindtest"
+)
+
+// Fails tries a case once and says whether it broke the promise that is looked for. An error
+// ends all trying.
+type Fails func(Case) (bool, error)
+
+// A Rate is how often a case failed, of how many tries.
+type Rate = blindtest.Ratio
+
+// rounds is how often all suspects get their tries before a failure counts as too rare.
+const rounds = 4
+
+// Reproduce returns the first of the cases that fails again, and how often it did. Cases come from
+// the smallest to the one that was seen to fail, and each gets so many tries in turn, for several
+// rounds. If none fails, the rate has no hits.
+func Reproduce(cases []Case, tries int, fails Fails) (c Case, r Rate, err error) {
+	for round := range rounds {
+		for _, c = range cases {
+			r, err = Measure(c, tries, fails)
+			if r.N += round * tries; r.Hits > 0 || err != nil {
+				return c, r, err
+			}
+		}
+	}
+	return c, r, nil
+}
+
+// Measure returns how often a case fails, of so many tries or of those before an error.
+func Measure(c Case, tries int, fails Fails) (r Rate, err error) {
+	for range tries {
+		hit, err := fails(c)
+		if err != nil {
+			return r, err
+		}
+		r.Add(hit)
+	}
+	return r, nil
+}
+
+const (
+	// drop is by how much a smaller case may fail less often than the one it came from.
+	drop = 4
+	// wrong is how likely a step decides wrongly, either way.
+	wrong = 0.1
+	// most tries that a step is worth: what a rate of one in ten needs.
+	most = 30
+)
+
+// Still returns a test whether a smaller case fails about as often as one that fails at this
+// rate. It tries as often as the answer takes: Wald's sequential test of the rate against a
+// quarter of it.
+func Still(rate Rate, fails Fails) Fails {
+	high := max(float64(rate.Hits)/(float64(rate.N)+0.5), 0.1) // a few tries prove neither 0 nor 1
+	low := high / drop
+	enough := math.Log((1 - wrong) / wrong)
+	return func(c Case) (bool, error) {
+		sum := 0.0
+		for range most {
+			hit, err := fails(c)
+			if err != nil {
+				return false, err
+			}
+			if hit {
+				sum += math.Log(high / low)
+			} else {
+				sum += math.Log((1 - high) / (1 - low))
+			}
+			if math.Abs(sum) >= enough {
+				break
+			}
+		}
+		return sum > 0, nil
+	}
+}
+
+// Shrink makes a case smaller as long as still holds, and returns it with all that it became: the last is the
+// smallest. After an error it returns those so far, with the error.
+func Shrink(c Case, still Fails) ([]Case, error) {
+	all := []Case{c}
+	var failed error
+	try := func(less Case) bool {
+		if failed != nil {
+			return false
+		}
+		ok, err := still(less)
+		if failed = err; ok && err == nil {
+			c = less
+			all = append(all, c)
+			return true
+		}
+		return false
+	}
+	// shorten halves a time as long as the case still fails.
+	shorten := func(least time.Duration, of func(*Case) *time.Duration) {
+		for {
+			less := c
+			less.Faults = slices.Clone(c.Faults)
+			t := of(&less)
+			if *t <= least {
+				return
+			}
+			if *t = max((*t / 2).Truncate(100*time.Millisecond), least); !try(less) {
+				return
+			}
+		}
+	}
+	if less := c; c.After > 2*breath { // first what makes all other tries quicker
+		less.After = 2 * breath
+		try(less)
+	}
+	if c.longestGap() > breath {
+		try(c.closer(breath))
+	}
+	// What lasts from one plan to a later one is mostly on a disk. One restart before the last fault is quickly tried.
+	for i := len(c.Faults) - 2; i >= 0 && len(c.Faults) > 3; i-- {
+		if pair := c; c.Faults[i].restarts() {
+			pair.Faults = []Fault{c.Faults[i], c.Faults[len(c.Faults)-1]}
+			try(pair.closer(2 * breath))
+		}
+	}
+	remove := func(n int) {
+		for i := 0; i < len(c.Faults) && failed == nil; {
+			if !try(c.without(i, n)) {
+				i += n
+			}
+		}
+	}
+	for n := max(len(c.Faults)/2, 1); n > 0; n /= 2 {
+		remove(n)
+	}
+	remove(1) // once more, for a step may have been decided wrongly
+	for i := len(c.Settings) - 1; i >= 0; i-- {
+		less := c
+		less.Settings = slices.Delete(slices.Clone(c.Settings), i, i+1)
+		try(less)
+	}
+	for less := c; c.Nodes > 3; {
+		if less.Nodes = c.Nodes - 2; !try(less) {
+			break
+		}
+	}
+	for i := range c.Faults {
+		shorten(shortest, func(c *Case) *time.Duration { return &c.Faults[i].For })
+		shorten(0, func(c *Case) *time.Duration { return &c.Faults[i].At })
+	}
+	shorten(time.Second, func(c *Case) *time.Duration { return &c.After })
+	for less := c; c.Rate > 50; {
+		if less.Rate = c.Rate / 2; !try(less) {
+			break
+		}
+	}
+	return all, failed
+}
+
+// Confirm measures how often the last of some cases fails. If it never does, steps to it were decided wrongly, and
+// it goes back by half of them, up to the first.
+func Confirm(cases []Case, tries int, fails Fails) (c Case, r Rate, err error) {
+	for i := len(cases) - 1; ; i /= 2 {
+		c = cases[i]
+		if r, err = Measure(c, tries, fails); r.Hits > 0 || err != nil || i == 0 {
+			return c, r, err
+		}
+	}
+}
+
+// Comment says in a scenario file what it shows and how often, also when it is cut after a fault.
+func Comment(what string, r Rate, cut []Step) string {
+	text := fmt.Sprintf("Found by brownout hunt: %s\n\nIt was seen in %s of its runs.", what, r)
+	if r.N == 0 {
+		text = fmt.Sprintf("Found by brownout hunt: %s\n\nThe hunt ended before its rate was measured.", what)
+	}
+	for _, s := range cut[:max(0, len(cut)-1)] {
+		text += fmt.Sprintf("\nCut after %s: in %d of %d.", cmp.Or(s.Last, "no fault at all"), s.Failed, s.Tries)
+	}
+	return text
+}

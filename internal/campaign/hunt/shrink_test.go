@@ -1,0 +1,170 @@
+package hunt
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"brownout/internal/dev/blindtest"
+	"brownout/internal/seed"
+	"brownout/scenarios"
+)
+
+// TestShrinkFindsWhatMatters shrinks a run of ten plans that fails at some rate if two of its
+// faults are there, long enough, on three nodes or more, with one of its settings.
+func TestShrinkFindsWhatMatters(t *testing.T) {
+	for _, tt := range []struct {
+		rate  float64
+		right int // of 100 times, at least: no fault is left that does not matter; at rate 1, nothing else either
+		tries int // on average, at most
+	}{
+		{1, 100, 70},
+		{0.5, 85, 200},
+		{0.2, 80, 600},
+	} {
+		right, tries := 0, 0
+		for n := range 100 {
+			r := seed.Stream(uint64(n), "flaky")
+			s := NewSession(Case{Nodes: 5, Rate: 400, Settings: []Setting{{"a=1"}, {"b=2"}, {"c=3"}}}, NewDrawer(uint64(n), 5, anything).Draw(0, 6, Coverage{}))
+			one, two := 2, len(s.Faults)-2
+			s.Faults[one] = Fault{At: s.Faults[one].At, For: 2 * time.Second, Kind: "one"}
+			s.Faults[two] = Fault{At: s.Faults[two].At, For: 2 * time.Second, Kind: "two"}
+			fails := func(c Case) (bool, error) {
+				tries++
+				has := func(kind string) bool {
+					return slices.ContainsFunc(c.Faults, func(f Fault) bool { return f.Kind == kind && f.For >= 600*time.Millisecond })
+				}
+				setting := slices.ContainsFunc(c.Settings, func(s Setting) bool { return s[0] == "b=2" })
+				return has("one") && has("two") && setting && c.After >= time.Second && r.Float64() < tt.rate, nil
+			}
+			measured := blindtest.Ratio{Hits: int(10 * tt.rate), N: 10}
+			all, err := Shrink(s.Case, Still(measured, fails))
+			if err != nil {
+				t.Fatal(err)
+			}
+			c := all[len(all)-1]
+			if len(c.Faults) == 2 && (tt.rate < 1 || len(c.Settings) == 1 && c.Nodes == 3 && c.Faults[0].For <= time.Second && c.Rate <= 50) {
+				right++
+			}
+		}
+		t.Logf("rate %v: %d of 100 without a needless fault, %d tries on average", tt.rate, right, tries/100)
+		if right < tt.right || tries/100 > tt.tries {
+			t.Errorf("rate %v: %d of 100 without a needless fault, want %d; %d tries, want at most %d", tt.rate, right, tt.right, tries/100, tt.tries)
+		}
+	}
+}
+
+// TestShrinkKeepsWhatItHas when trying ends before it is done.
+func TestShrinkKeepsWhatItHas(t *testing.T) {
+	s := NewSession(Case{Nodes: 3}, NewDrawer(1, 3, anything).Draw(0, 6, Coverage{}))
+	left, over := 4, errors.New("time is over")
+	all, err := Shrink(s.Case, func(Case) (bool, error) {
+		if left--; left < 0 {
+			return true, over
+		}
+		return true, nil
+	})
+	c := all[len(all)-1]
+	if !errors.Is(err, over) || len(c.Faults) == 0 || len(c.Faults) >= len(s.Faults) {
+		t.Errorf("%d of %d faults are left, %v", len(c.Faults), len(s.Faults), err)
+	}
+}
+
+// TestConfirmGoesBack: what was made too small is not what is told.
+func TestConfirmGoesBack(t *testing.T) {
+	cases := []Case{{Rate: 400}, {Rate: 200}, {Rate: 100}, {Rate: 50}, {Rate: 25}}
+	for _, tt := range []struct {
+		name  string
+		least int // operations a second with which it fails
+		want  int
+		hits  int
+	}{
+		{"the smallest fails", 25, 25, 3},
+		{"two steps were wrong", 100, 100, 3},
+		{"only the first fails", 300, 400, 3},
+		{"it does not fail again", 500, 400, 0},
+	} {
+		c, r, err := Confirm(cases, 3, func(c Case) (bool, error) { return c.Rate >= tt.least, nil })
+		if err != nil || c.Rate != tt.want || r != (blindtest.Ratio{Hits: tt.hits, N: 3}) {
+			t.Errorf("%s: %d a second, %v, %v; want %d", tt.name, c.Rate, r, err, tt.want)
+		}
+	}
+}
+
+func TestReproduce(t *testing.T) {
+	cases := []Case{{Nodes: 1}, {Nodes: 2}, {Nodes: 3}}
+	for _, tt := range []struct {
+		name string
+		from int // nodes with which it fails every second time
+		want int
+		rate blindtest.Ratio
+	}{
+		{"the first that fails", 2, 2, blindtest.Ratio{Hits: 2, N: 4}},
+		{"none fails", 9, 3, blindtest.Ratio{N: 4 * rounds}},
+	} {
+		n := 0
+		c, r, err := Reproduce(cases, 4, func(c Case) (bool, error) { n++; return c.Nodes >= tt.from && n%2 == 0, nil })
+		if err != nil || c.Nodes != tt.want || r != tt.rate {
+			t.Errorf("%s: %d nodes, %v, %v; want %d, %v", tt.name, c.Nodes, r, err, tt.want, tt.rate)
+		}
+	}
+}
+
+// TestFileIsTheScenario: what is written for people is what was played.
+func TestFileIsTheScenario(t *testing.T) {
+	settings, _ := Turns("kvserver", 0)
+	s := NewSession(Case{Nodes: 3, Rate: 300, Settings: settings}, NewDrawer(3, 3, anything).Draw(0, 2, Coverage{}))
+	want, source, err := scenarios.Load(scenarios.Hunted, append(s.Set(nil), "name=found-1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := s.File(source, Comment("stale read", blindtest.Ratio{Hits: 9, N: 10}, nil))
+	got, err := scenarios.Parse(file, want.File)
+	if err != nil {
+		t.Fatalf("%v\n%s", err, file)
+	}
+	got.Hash = want.Hash
+	for _, sc := range []*scenarios.Scenario{got, want} {
+		for i := range sc.Timeline.Faults {
+			sc.Timeline.Faults[i].Line = 0
+		}
+		for i := range sc.Expect {
+			sc.Expect[i].Line, sc.Expect[i].Col = 0, 0
+		}
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("the file is another scenario:\n%s\n%s", diff, file)
+	}
+	if lines := strings.Count(string(file), "\n"); lines > 30 || !strings.HasPrefix(string(file), "# Found by brownout hunt: stale read\n#\n# It was seen in 90.0 % (9 of 10") {
+		t.Errorf("%d lines:\n%s", lines, file)
+	}
+}
+
+func TestFaultsMoveTogether(t *testing.T) {
+	const s = time.Second
+	c := Case{Faults: []Fault{{At: 0, For: 3 * s}, {At: s, For: s}, {At: 9 * s, For: s}, {At: 16 * s, For: s}}}
+	for _, tt := range []struct {
+		name string
+		got  Case
+		want []time.Duration
+	}{
+		{"closer", c.closer(s), []time.Duration{0, s, 4 * s, 6 * s}},
+		{"without the first two", c.without(0, 2), []time.Duration{0, 7 * s}},
+		{"without one in the middle", c.without(2, 1), []time.Duration{0, s, 9 * s}},
+	} {
+		if !slices.EqualFunc(tt.got.Faults, tt.want, func(f Fault, at time.Duration) bool { return f.At == at }) {
+			t.Errorf("%s: %v, want them at %v", tt.name, tt.got.Faults, tt.want)
+		}
+	}
+}
+
+func TestAFoundScenarioFindsItsProgram(t *testing.T) {
+	got := moved([]byte(`{command: ./file.go --data ./absent, client: [go, "../hunt/case.go"]}`), ".", "hunts/1")
+	if want := `{command: ../../file.go --data ./absent, client: [go, "../../case.go"]}`; string(got) != want {
+		t.Errorf("%s\nwant %s", got, want)
+	}
+}

@@ -1,0 +1,38 @@
+package sweep
+
+import (
+	"math"
+	"testing"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+func TestChanceOfArrivalsIsNoLossOfThroughput(t *testing.T) {
+	second := func(name string, due int64, done float64) run.Phase {
+		return run.Phase{Name: name, End: 1e9, Ops: map[string]run.Ops{"put": {OK: due, Rate: done}}}
+	}
+	mix := []plan.Share{{Kind: "put", P: 0.5}, {Kind: "get", P: 0.5}}
+	open := plan.Load{Rate: 200, Mix: mix}
+	figure := Figure{Metric: expect.Metric{Name: "throughput", Op: "put"}, Relative: true}
+	for _, tt := range []struct {
+		name       string
+		load       plan.Load
+		due        int64
+		done, want float64
+	}{
+		{"all are served", open, 88, 88, 1},
+		{"saturated", open, 88, 40, 0.4},
+		{"saturated, and more arrive", open, 115, 40, 0.4},
+		{"too few for chance", open, 30, 30, 0.3},
+		{"none", open, 0, 0, 0},
+		{"a closed loop", plan.Load{Closed: true, Mix: mix}, 88, 88, 0.8},
+		{"retries", plan.Load{Rate: 200, Mix: mix, Retries: 1}, 88, 88, 0.8},
+	} {
+		v := Visit{Offered: offered(tt.load), Phases: []run.Phase{second("baseline", 110, 110), second("fault", tt.due, tt.done)}}
+		if got, ok := figure.Of(v); !ok || !(math.Abs(got-tt.want) < 1e-9) {
+			t.Errorf("%s: %v, %v; want %v", tt.name, got, ok, tt.want)
+		}
+	}
+}

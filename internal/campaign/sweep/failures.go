@@ -1,0 +1,82 @@
+package sweep
+
+import (
+	"io/fs"
+	"slices"
+
+	"brownout/internal/analysis/judge"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// A store that refuses operations at once would seem faster than one that serves them. So the latency
+// of a trial counts an operation that did not succeed as at least as slow as the clients' timeout.
+
+// chargeFailures sets Charged of the trials of one run that have failures and lack it.
+func chargeFailures(fsys fs.FS, visits []Visit) error {
+	open := func(v Visit) bool {
+		return v.Charged == nil &&
+			slices.ContainsFunc(v.Phases, func(p run.Phase) bool { return failed(p.Ops["all"]) > 0 })
+	}
+	if !slices.ContainsFunc(visits, open) {
+		return nil
+	}
+	var p plan.Plan
+	if err := run.ReadJSON(fsys, run.PlanFile, &p); err != nil {
+		return err
+	}
+	ops, _, err := history.ReadFiles(fsys, run.HistoryFile, run.SpoolFile)
+	if err != nil {
+		return err
+	}
+	ops = slices.DeleteFunc(ops, func(o history.Op) bool { return o.Phase != "" })
+	for i := range ops {
+		if o := &ops[i]; o.Outcome != history.OK {
+			o.Return = max(o.Return, o.Call+int64(p.Load.Timeout))
+		}
+	}
+	for i, v := range visits {
+		if !open(v) {
+			continue
+		}
+		visits[i].Charged = map[string]map[string]run.Ops{}
+		for _, phase := range v.Phases {
+			if failed(phase.Ops["all"]) > 0 {
+				visits[i].Charged[phase.Name], _ = judge.Numbers(ops, 1, phase.Start, phase.End)
+			}
+		}
+	}
+	return nil
+}
+
+func failed(o run.Ops) int64 { return o.Fail + o.Unknown }
+
+// latency returns the quantiles of a kind of operation in a phase; false if they are not known.
+func (v Visit) latency(p run.Phase, kind string, service bool) (run.Quantiles, bool) {
+	o, charged := v.Charged[p.Name][kind]
+	if !charged {
+		o = p.Ops[kind]
+	}
+	if all, ok := p.Ops["all"]; ok && all == (run.Ops{}) && v.Offered == nil && p.End > p.Start {
+		d := p.End - p.Start // every client of a closed loop waited through the whole phase
+		return run.Quantiles{P50: d, P90: d, P99: d, P999: d, Max: d}, true
+	}
+	q := o.Response
+	if service {
+		q = o.Service
+	}
+	return q, q.N > 0 && (charged || o.Fail <= o.OK+o.Unknown) // without its history, refusals cannot be charged
+}
+
+// failedShare returns the percentage of a figure's operations that did not succeed at a setting.
+func failedShare(f Figure, s Setting, visits []Visit) float64 {
+	var bad, all int64
+	for _, v := range visits {
+		if p, ok := f.phase(v); ok && v.Unfit == "" && v.equal(s) {
+			o := p.Ops[f.kind()]
+			bad, all = bad+failed(o), all+failed(o)+o.OK
+		}
+	}
+	return 100 * float64(bad) / float64(max(1, all))
+}

@@ -1,0 +1,233 @@
+package sweep
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+	"brownout/scenarios"
+)
+
+// A Figure is a number of a visit: of the time of its faults, or of its baseline if it has none.
+type Figure struct {
+	expect.Metric
+	Period   expect.Period
+	Relative bool // to the visit's own baseline, which is another time of the same nodes on the same host
+}
+
+func (f Figure) String() string {
+	text := strings.TrimSpace(strings.Replace(f.Metric.String(), "(all)", "", 1) + " " + f.Period.String())
+	if f.Relative {
+		text += " / baseline"
+	}
+	return text
+}
+
+// Unit is that of the figure's values: ns, per_s, count, or x for a ratio.
+func (f Figure) Unit() string {
+	switch {
+	case f.Relative:
+		return "x"
+	case f.Name == "throughput":
+		return "per_s"
+	case f.counts():
+		return "count"
+	}
+	return "ns"
+}
+
+// counts reports whether the figure is a number of events, often none.
+func (f Figure) counts() bool {
+	return slices.Contains([]string{"errors", "unknown", "fails", "leader_changes"}, f.Name)
+}
+
+// Of returns the figure of a visit; false if the visit does not have it.
+func (f Figure) Of(v Visit) (float64, bool) {
+	if f.Name == "leader_changes" {
+		return float64(v.LeaderChanges), true
+	}
+	p, ok := f.phase(v)
+	value, known := f.in(v, p)
+	if !f.Relative {
+		return value, ok && known
+	}
+	base, based := v.phase("baseline")
+	was, knew := f.in(v, base)
+	if kind := f.kind(); f.Name == "throughput" {
+		value *= evenArrivals(p, kind, v.Offered[kind])
+		was *= evenArrivals(base, kind, v.Offered[kind])
+	}
+	return value / was, ok && known && based && knew && was > 0
+}
+
+func (f Figure) kind() string { return cmp.Or(f.Op, "all") }
+
+// phase returns the phase of a visit that the figure is of.
+func (f Figure) phase(v Visit) (run.Phase, bool) {
+	p, ok := v.phase(cmp.Or(f.Period.Name, "fault"))
+	if !ok && f.Period.Name == "" {
+		return v.phase("baseline")
+	}
+	return p, ok
+}
+
+func (f Figure) in(v Visit, p run.Phase) (float64, bool) {
+	o, ok := p.Ops[f.kind()], len(p.Ops) > 0 // a kind is missing if the store completed none of it
+	q, timed := v.latency(p, f.kind(), f.Service)
+	switch f.Name {
+	case "p50":
+		return float64(q.P50), timed
+	case "p90":
+		return float64(q.P90), timed
+	case "p99":
+		return float64(q.P99), timed
+	case "p999":
+		return float64(q.P999), timed
+	case "max":
+		return float64(q.Max), timed
+	case "throughput":
+		return o.Rate, ok
+	case "unknown":
+		return float64(o.Unknown), ok
+	case "fails":
+		return float64(o.Fail), ok
+	case "errors":
+		return float64(o.Unknown + o.Fail), ok
+	}
+	return 0, false
+}
+
+// A Limit is a sentence whose figure is compared with a value: the dose from which on it holds
+// is the begin of a danger zone.
+type Limit struct {
+	Text   string
+	Figure Figure
+	Value  float64
+	Cmp    string
+
+	noise float64 // of the curve that it is laid against, see [noise]
+}
+
+// holds reports whether a value of the figure is beyond the limit.
+func (l Limit) holds(v float64) bool {
+	switch l.Cmp {
+	case "<":
+		return v < l.Value
+	case "<=":
+		return v <= l.Value
+	case ">":
+		return v > l.Value
+	case ">=":
+		return v >= l.Value
+	}
+	return v == l.Value
+}
+
+// readWords reads the sentences of the sweep's file.
+func (d *Design) readWords() (err error) {
+	if d.Figure, d.Within, err = readUntil(d.Sweep); err != nil {
+		return err
+	}
+	for _, w := range d.Sweep.Limits {
+		l, err := readLimit(w.Text)
+		if err != nil {
+			return d.Sweep.Mistake(w, err.Error(), "as in throughput < 90% of baseline, leader_changes > 0 or unknown > 0")
+		}
+		d.Limits = append(d.Limits, l)
+	}
+	return nil
+}
+
+// checkOperations refuses a figure of operations that the clients of no setting send.
+func (d *Design) checkOperations() error {
+	sent := map[string]bool{"": true, "all": true}
+	for _, s := range d.settings {
+		sc, _, err := d.Sweep.Scenario(s.Levels)
+		if err != nil {
+			return err
+		}
+		for _, m := range sc.Workload.Mix {
+			sent[m.Kind] = sent[m.Kind] || m.P > 0
+		}
+	}
+	words := append([]scenarios.Words{d.Sweep.Until}, d.Sweep.Limits...)
+	for i, f := range append([]Figure{d.Figure}, figures(d.Limits)...) {
+		if !sent[f.Op] {
+			return d.Sweep.Mistake(words[i], "the workload has no "+f.Op, "name a kind of operation that workload.mix has")
+		}
+	}
+	return nil
+}
+
+// readUntil reads "p50(put) ±5%" or "p50(put) / baseline ±5%".
+func readUntil(s *scenarios.Sweep) (f Figure, within float64, err error) {
+	text := s.Until.Text
+	if text == "" {
+		return Figure{Metric: expect.Metric{Name: "p50", Op: "all"}}, 0, nil
+	}
+	const example = "as in p50(put) ±5%, or p50(put) / baseline ±5%"
+	what, share, ok := strings.Cut(strings.Replace(text, "+-", "±", 1), "±")
+	if !ok {
+		return f, 0, s.Mistake(s.Until, "until does not say how exactly the figure is to be known", example)
+	}
+	if within, err = quantity.ParsePercent(strings.TrimSpace(share)); err == nil && within == 0 {
+		err = fmt.Errorf("no number of runs makes an interval of %s", share)
+	}
+	if err != nil {
+		return f, 0, s.Mistake(s.Until, err.Error(), example)
+	}
+	what, relative := strings.CutSuffix(strings.TrimSpace(what), "/ baseline")
+	// A sentence about a figure begins with it, whatever follows.
+	sentence, err := expect.Parse(strings.TrimSpace(what) + " < 1x baseline")
+	if err == nil {
+		f, err = figureOf(sentence)
+	}
+	if err != nil {
+		why, _, _ := strings.Cut(err.Error(), "\n") // what follows shows the sentence that was made up above
+		return f, 0, s.Mistake(s.Until, why, example)
+	}
+	f.Relative = relative
+	return f, within / 100, nil
+}
+
+func readLimit(text string) (l Limit, err error) {
+	s, err := expect.Parse(text)
+	if err != nil {
+		return l, err
+	}
+	if l.Figure, err = figureOf(s); err != nil {
+		return l, err
+	}
+	l.Text, l.Cmp = text, s.Cmp
+	switch s.Limit.Form {
+	case expect.Time:
+		l.Value = float64(s.Limit.Time)
+	case expect.Ratio:
+		if s.Reference() != "baseline" {
+			return l, fmt.Errorf("a limit of a sweep is compared with the baseline, not with %s", s.Reference())
+		}
+		l.Figure.Relative, l.Value = true, s.Limit.Ratio.Factor()
+	case expect.Percent:
+		return l, fmt.Errorf("a limit of a sweep counts operations, as in %s > 0", s.Metric.Name)
+	default:
+		l.Value = s.Limit.Value
+	}
+	return l, nil
+}
+
+// figureOf returns the figure that a sentence is about, if a visit has it.
+func figureOf(s expect.Sentence) (Figure, error) {
+	switch {
+	case s.Check != expect.Compare:
+		return Figure{}, fmt.Errorf("%s is no figure", s)
+	case s.Metric.Name == "time_to_recover" || s.Metric.Shard != "":
+		return Figure{}, fmt.Errorf("%s is not known of every run of a sweep", s.Metric)
+	case s.Period.Place == expect.DuringFault, s.Period.Name == "run":
+		return Figure{}, fmt.Errorf("a sweep has figures by phase: leave out during %s", s.Period.Name)
+	}
+	return Figure{Metric: s.Metric, Period: s.Period}, nil
+}

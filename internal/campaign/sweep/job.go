@@ -1,0 +1,371 @@
+package sweep
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/analysis/judge"
+	"brownout/internal/campaign/turns"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+	"brownout/scenarios"
+)
+
+// A Job is one run: what it does, and which visits it is for.
+type Job struct {
+	Name   string // of its directory
+	Plan   *plan.Plan
+	Source []byte
+	Visits []Visit
+
+	Busy bool // what other programs take of the host's CPUs does not matter
+
+	turns []turn // of a standing cluster: one for each visit
+}
+
+// A turn is the time of one visit on a standing cluster.
+type turn struct {
+	start, end int64
+	faults     []string // ids
+	calm       [2]int64 // that it is compared with; if this is not given, so long before it:
+	before     int64
+}
+
+// Bounds of a run on a standing cluster: how many faults a plan has, and how much is lost if it
+// is killed.
+const (
+	mostFaults  = 100
+	longestTurn = 10 * time.Minute
+)
+
+// Job makes a run of the first of these visits, or on a standing cluster of as many as fit.
+func (d *Design) Job(next []Visit, version string) (Job, error) {
+	if d.Sweep.Stairs > 0 {
+		return d.stairs(next, version)
+	}
+	if d.Sweep.Standing {
+		return d.standing(next, version)
+	}
+	v := next[0]
+	sc, source, err := d.Sweep.Scenario(d.whole(v.Setting))
+	if err != nil {
+		return Job{}, err
+	}
+	j := Job{Name: v.name(), Source: source, Visits: next[:1]}
+	from := sc.Seed + uint64(v.Block) // alike for all of a block, unless the seed varies
+	j.Plan, err = scenarios.Resolve(sc, from, version)
+	if err != nil || !v.Control {
+		return j, err
+	}
+	hurts := j.Plan.HurtsDisks()
+	if j.Plan, err = withoutFaults(sc, from, version); err == nil && hurts {
+		j.Plan.Target.Disk = cmp.Or(j.Plan.Target.Disk, plan.DiskSlowFS) // as those that it is compared with
+	}
+	return j, err
+}
+
+// name tells the runs of a sweep apart, in the order in which they were made or nearly so.
+func (v Visit) name() string {
+	word := strings.Map(func(r rune) rune {
+		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' {
+			return r
+		}
+		return '-'
+	}, strings.Join(v.Levels, "-"))
+	if v.Control {
+		word = strings.Trim("control-"+strings.Trim(word, "-"), "-")
+	}
+	if len(word) > 80 {
+		word = word[:80]
+	}
+	if v.Way != "" {
+		word += "-" + v.Way
+	}
+	name := fmt.Sprintf("block%03d-%s", v.Block+1, word)
+	if v.Try > 1 {
+		name += fmt.Sprintf("-try%d", v.Try)
+	}
+	return name
+}
+
+// withoutFaults plans a run that has the same phases and operations, and no fault.
+func withoutFaults(sc *scenarios.Scenario, seed uint64, version string) (*plan.Plan, error) {
+	calm := *sc
+	faulty := sc.Timeline.Faulty()
+	calm.Timeline.Faults, calm.Timeline.Fixes, calm.Expect = nil, nil, nil
+	calm.Timeline.Recovery += faulty
+	p, err := scenarios.Resolve(&calm, seed, version)
+	if err != nil {
+		return nil, err
+	}
+	last := p.Phases[len(p.Phases)-1]
+	cut := last.Start + faulty
+	p.Phases = append(p.Phases[:len(p.Phases)-1], plan.Phase{Name: "fault", Start: last.Start, End: cut})
+	if cut < last.End {
+		p.Phases = append(p.Phases, plan.Phase{Name: "recovery", Start: cut, End: last.End})
+	}
+	return p, nil
+}
+
+// checkStanding says what cannot vary on a cluster that stands.
+func (d *Design) checkStanding() error {
+	if r := d.Sweep.Rest; r != 0 && (!d.Sweep.Standing || r < leastRest) {
+		return d.Sweep.TooMuch(fmt.Sprintf("rest: %s is for standing: true, and at least %s", quantity.Duration(r), quantity.Duration(leastRest)), "as in rest: 2s")
+	}
+	if !d.Sweep.Standing {
+		return nil
+	}
+	for i, in := range d.inFault {
+		if !in {
+			return d.Sweep.TooMuch("standing: "+d.Sweep.Factors[i].Path+" cannot change while a cluster stands", "only fields of faults can; leave out standing: true")
+		}
+	}
+	for _, s := range d.settings {
+		sc, _, err := d.Sweep.Scenario(s.Levels)
+		if err != nil {
+			return err
+		}
+		for _, f := range sc.Timeline.Faults {
+			if f.For == 0 {
+				return d.Sweep.TooMuch("standing: "+f.Kind+" has no end that is given, and changes the cluster for those that follow", "say for: 5s, or leave out standing: true")
+			}
+		}
+		if len(sc.Timeline.Fixes) > 0 {
+			return d.Sweep.TooMuch("standing: a fix changes the cluster for all that follow", "leave out the fixes, or standing: true")
+		}
+	}
+	return nil
+}
+
+// leastRest is the shortest time between two visits: half of it is what a visit is compared with.
+const leastRest = time.Second
+
+// rest returns how long a cluster stands without faults after a visit with such kinds, and the part of it, up to
+// the next visit, that this one is compared with.
+func (d *Design) rest(kinds []string) (whole, calm time.Duration) {
+	if r := d.Sweep.Rest; r > 0 {
+		return r, min(r/2, turns.Stretch)
+	}
+	return turns.Next(0, kinds...), turns.Stretch
+}
+
+// standing lays visits out in turn: before each a calm time, which it is compared with.
+func (d *Design) standing(next []Visit, version string) (Job, error) {
+	var j Job
+	var all scenarios.Scenario
+	at := time.Duration(0)
+	_, calm := d.rest(nil)
+	for _, v := range next {
+		sc, source, err := d.Sweep.Scenario(d.whole(v.Setting))
+		if err != nil {
+			return j, err
+		}
+		faults, length := sc.Timeline.Faults, sc.Timeline.Faulty()
+		if j.Visits == nil {
+			all = *sc
+			all.Timeline.Faults, all.Expect = nil, nil
+			all.Timeline.Baseline = max(all.Timeline.Baseline, turns.Calm)
+			j.Name, j.Source = strings.Replace(v.name(), "-", "-standing-from-", 1), source // it has others, too
+		} else if len(all.Timeline.Faults)+len(faults) > mostFaults || at+length > longestTurn {
+			break
+		}
+		t := turn{start: int64(at), end: int64(at + length), before: int64(calm)}
+		var kinds []string
+		if !v.Control {
+			for _, f := range faults {
+				f.At += at
+				all.Timeline.Faults = append(all.Timeline.Faults, f)
+				kinds = append(kinds, f.Kind)
+				t.faults = append(t.faults, fmt.Sprintf("f%d", len(all.Timeline.Faults)))
+			}
+		}
+		j.Visits, j.turns = append(j.Visits, v), append(j.turns, t)
+		rest, _ := d.rest(kinds)
+		at += length + rest
+	}
+	zero := int64(all.Timeline.Warmup + all.Timeline.Baseline)
+	for i := range j.turns {
+		j.turns[i].start += zero
+		j.turns[i].end += zero
+	}
+	all.Timeline.Recovery = max(all.Timeline.Recovery, time.Duration(j.turns[len(j.turns)-1].end-zero)-all.Timeline.Faulty()) // a control may be the last
+	var err error
+	j.Plan, err = scenarios.Resolve(&all, d.Sweep.Seed+uint64(next[0].Block), version)
+	return j, err
+}
+
+// Measure returns the visits of a run that was made, with their numbers. fsys is its directory;
+// unjudged says why it has no result.
+func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Duration) ([]Visit, error) {
+	out := slices.Clone(j.Visits)
+	for i := range out {
+		v := &out[i]
+		v.Run, v.Verdict, v.Took = j.Name, res.Verdict, int64(took)/int64(len(out))
+		v.Offered = offered(j.Plan.Load)
+		if unjudged != nil {
+			v.Verdict, v.Unfit = run.Inconclusive, unjudged.Error()
+		}
+	}
+	if unjudged != nil {
+		return out, nil
+	}
+	events, err := run.ReadEvents(fsys)
+	if err != nil {
+		return nil, err
+	}
+	others, err := turns.ReadOthers(events)
+	if err != nil {
+		return nil, err
+	}
+	if j.turns == nil {
+		out[0].Phases, out[0].LeaderChanges = res.Phases, res.LeaderChanges
+		out[0].Unfit = cmp.Or(unfit(res), j.crowded(&out[0], others))
+	} else if err := j.measureTurns(fsys, res, events, others, out); err != nil {
+		return nil, err
+	}
+	return out, chargeFailures(fsys, out)
+}
+
+// unfit says why the numbers of a run cannot be used; empty if they can. A store that fails an
+// expectation or breaks a promise has numbers as good as any.
+func unfit(r run.Result) string {
+	switch {
+	case r.Verdict == run.Inconclusive && !onlyRead(r):
+		return r.Why
+	case r.Load.Verdict == "starved":
+		return r.Load.Why
+	case r.Interrupted:
+		return "interrupted"
+	}
+	for _, f := range r.Faults {
+		if why := notAsAsked(f); why != "" && onlyRead(r) { // the verdict has the first of its reasons alone
+			return why
+		}
+	}
+	return ""
+}
+
+// onlyRead reports whether a run is inconclusive since its clients read and never wrote. That shows nothing of
+// consistency, but their times are as good as any.
+func onlyRead(r run.Result) bool {
+	return r.Reason == run.NothingSeen && slices.ContainsFunc(r.Phases, func(p run.Phase) bool {
+		return p.Ops["get"].OK > 0 && p.Ops["get"].Response.N == p.Ops["all"].Response.N
+	})
+}
+
+// notAsAsked says why a fault's time is no measurement; empty if it bit.
+func notAsAsked(f run.Fault) string {
+	if f.Bit == run.BitYes {
+		return ""
+	}
+	return fmt.Sprintf("%s was not seen to be as asked: %s (bit: %s)", f.Kind, f.Why, f.Bit)
+}
+
+// mostForeign is the share of the host's CPU time that others may take while a figure is measured.
+const mostForeign = 0.3
+
+// crowded notes how much of the host others had in the times that figures are of, and says
+// so if it was too much.
+func (j Job) crowded(v *Visit, others turns.Others) string {
+	when := ""
+	for _, p := range v.Phases {
+		if share := others.Share(p.Start, p.End); share > v.Foreign && (p.Name == "baseline" || p.Name == "fault") {
+			v.Foreign, when = share, p.Name
+		}
+	}
+	if v.Foreign <= mostForeign || j.Busy {
+		return ""
+	}
+	return fmt.Sprintf("other programs used %.0f %% of the host's CPU time in %s (limit %.0f %%)", 100*v.Foreign, when, 100*mostForeign)
+}
+
+// Reasons for which a run on a standing cluster is inconclusive though most of its visits are not.
+var single = []run.Reason{run.HostBusy, run.FaultNotSeen, run.FaultUnmeasured, run.FaultNotMet, run.FaultNotHealed, run.FaultNotFired, run.Unsteady, run.LoadNotSent}
+
+// restless is how many times slower than usual the calm before a visit may be.
+const restless = 1.5
+
+func (j Job) measureTurns(fsys fs.FS, res run.Result, events []run.Event, others turns.Others, visits []Visit) error {
+	ops, _, err := history.ReadFiles(fsys, run.HistoryFile, run.SpoolFile)
+	if err != nil {
+		return err
+	}
+	ops = slices.DeleteFunc(ops, func(o history.Op) bool { return o.Phase != "" })
+	changes, err := leaderChanges(events)
+	if err != nil {
+		return err
+	}
+	var calm []float64
+	for i := range visits {
+		v := &visits[i]
+		start, end, why := j.turns[i].inForce(res)
+		before := j.turns[i].calm
+		if before[1] == 0 {
+			before = [2]int64{start - j.turns[i].before, start}
+		}
+		for _, p := range []run.Phase{{Name: "baseline", Start: before[0], End: before[1]}, {Name: "fault", Start: start, End: end}} {
+			p.Ops, _ = judge.Numbers(ops, 1, p.Start, p.End)
+			v.Phases = append(v.Phases, p)
+		}
+		if res.Verdict == run.Inconclusive && !slices.Contains(single, res.Reason) && !onlyRead(res) {
+			why = res.Why
+		}
+		v.Unfit = cmp.Or(why, j.crowded(v, others))
+		calm = append(calm, float64(v.Phases[0].Ops["all"].Response.P50))
+		for _, t := range changes {
+			if t >= start && t < end {
+				v.LeaderChanges++
+			}
+		}
+	}
+	usual := turns.Median(calm)
+	for i := range visits {
+		if visits[i].Unfit == "" && calm[i] > restless*usual {
+			visits[i].Unfit = fmt.Sprintf("the cluster was not as usual before: the calm was %.1f times slower than between other visits", calm[i]/usual)
+		}
+	}
+	return nil
+}
+
+// leaderChanges returns when another node began to lead, or the same in another term.
+func leaderChanges(events []run.Event) (at []int64, err error) {
+	node, term := "", int64(0)
+	for _, e := range events {
+		if e.Type != run.LeaderChanged || e.Node == "" {
+			continue
+		}
+		d, err := run.Unpack[run.LeaderData](e)
+		if err != nil {
+			return nil, err
+		}
+		if node != "" && (node != e.Node || term != int64(d.Term)) {
+			at = append(at, e.T)
+		}
+		node, term = e.Node, int64(d.Term)
+	}
+	return at, nil
+}
+
+// inForce returns when a turn's faults were in force, and why it is no measurement if it is none.
+func (t turn) inForce(res run.Result) (start, end int64, why string) {
+	start, end = t.start, t.end
+	for i, id := range t.faults {
+		k := slices.IndexFunc(res.Faults, func(f run.Fault) bool { return f.ID == id })
+		if k < 0 || res.Faults[k].End <= res.Faults[k].Start {
+			return start, end, "a fault was never in force: " + id
+		}
+		f := res.Faults[k]
+		why = cmp.Or(notAsAsked(f), why)
+		if i == 0 {
+			start, end = f.Start, f.End
+		}
+		start, end = min(start, f.Start), max(end, f.End)
+	}
+	return start, end, why
+}

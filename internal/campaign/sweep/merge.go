@@ -1,0 +1,193 @@
+package sweep
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/stats"
+)
+
+// Merge reads the parts of one sweep that were made in several directories, or lie in folders of
+// these. notes say what was left out, and why, and what is missing.
+func Merge(dirs []string) (d *Design, visits []Visit, notes []string, err error) {
+	found, err := parts(dirs)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	states := make([]State, len(found))
+	for i, dir := range found {
+		if states[i], err = readState(dir); err != nil {
+			return nil, nil, nil, err
+		}
+	}
+	wanted := commonest(states)
+	read := map[Shard]string{}
+	for i, dir := range found {
+		shard := states[i].Shard
+		why := states[i].apart(wanted)
+		if other, twice := read[shard]; why == "" && twice {
+			why = fmt.Sprintf("part %s was read from %s already", shard, other)
+		}
+		if why != "" {
+			notes = append(notes, fmt.Sprintf("left out %s: %s", dir, why))
+			continue
+		}
+		own, _, err := Load(dir)
+		if err != nil {
+			return nil, nil, nil, err
+		}
+		d, read[shard] = own, dir
+		some, err := Visits(dir)
+		if err != nil {
+			return nil, nil, nil, err
+		}
+		if left := len(own.Next(some)); left > 0 {
+			notes = append(notes, fmt.Sprintf("%s is not complete: brownout sweep goes on with it", dir))
+		}
+		for rest := some; len(rest) > 0; { // older versions did not charge failures
+			n := 1
+			for n < len(rest) && rest[n].dir == rest[0].dir {
+				n++
+			}
+			if err := chargeFailures(os.DirFS(rest[0].dir), rest[:n]); err != nil {
+				notes = append(notes, fmt.Sprintf("%s: failures keep their measured latency: %v", rest[0].dir, err))
+			}
+			rest = rest[n:]
+		}
+		visits = append(visits, some...)
+	}
+	for i := range d.Shard.Of {
+		if _, ok := read[Shard{i + 1, d.Shard.Of}]; !ok {
+			notes = append(notes, fmt.Sprintf("part %d of %d is missing", i+1, d.Shard.Of))
+		}
+	}
+	d.Shard = Shard{}
+	return d, visits, notes, nil
+}
+
+// apart says why a part does not belong to the sweep of another one; empty if it does.
+func (s State) apart(o State) string {
+	of := max(1, o.Shard.Of)
+	o.Shard = s.Shard
+	if why := s.differs(o); why != "" || max(1, s.Shard.Of) == of {
+		return why
+	}
+	return fmt.Sprintf("it is part %s, and the others are of %d", s.Shard, of)
+}
+
+// commonest returns the first of the parts that most others belong to.
+func commonest(states []State) (best State) {
+	most := 0
+	for _, s := range states {
+		with := map[Shard]bool{}
+		for _, other := range states {
+			if other.apart(s) == "" {
+				with[other.Shard] = true
+			}
+		}
+		if len(with) > most {
+			best, most = s, len(with)
+		}
+	}
+	return best
+}
+
+// parts returns the directories of sweeps among dirs and in them.
+func parts(dirs []string) (found []string, err error) {
+	for _, dir := range dirs {
+		if _, err := os.Stat(filepath.Join(dir, StateFile)); err == nil {
+			found = append(found, dir)
+			continue
+		}
+		below, err := filepath.Glob(filepath.Join(dir, "*", StateFile))
+		if err != nil {
+			return nil, err
+		}
+		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		if len(below) == 0 {
+			return nil, fmt.Errorf("%s: no sweep: it has no %s, nor has a folder in it", dir, StateFile)
+		}
+		for _, file := range below {
+			found = append(found, filepath.Dir(file))
+		}
+	}
+	return found, nil
+}
+
+// RunDirs returns the directories of the runs in the table of a sweep, or of the sweeps in a folder.
+// It returns none for any other directory.
+func RunDirs(dir string) (runs []string, err error) {
+	found, _ := parts([]string{dir}) // the error says that there is no sweep
+	for _, part := range found {
+		visits, err := Visits(part)
+		if err != nil {
+			return nil, err
+		}
+		for _, v := range visits {
+			if len(v.Phases) > 0 && !slices.Contains(runs, v.dir) { // a run that could not be judged has no rows
+				runs = append(runs, v.dir)
+			}
+		}
+	}
+	if found != nil && runs == nil {
+		return nil, fmt.Errorf("%s: the sweep has no finished run yet", dir)
+	}
+	return runs, nil
+}
+
+// Mixed says why figures of several hosts cannot be put together; nil if they can. how says by
+// how much the hosts differ, in the figure without faults; it is empty if there is one.
+func (d *Design) Mixed(visits []Visit) (how string, err error) {
+	var hosts []string
+	for _, v := range visits {
+		if v.Unfit == "" && !slices.Contains(hosts, v.Host) {
+			hosts = append(hosts, v.Host)
+		}
+	}
+	if len(hosts) < 2 {
+		return "", nil
+	}
+	calm := d.Figure
+	calm.Relative, calm.Period = false, expect.Period{Place: expect.InPhase, Name: "baseline"}
+	var each []string
+	var first stats.Geometric
+	for i, host := range hosts {
+		var values []float64
+		for _, v := range visits {
+			if x, ok := calm.Of(v); ok && v.Unfit == "" && v.Host == host && x > 0 {
+				values = append(values, x)
+			}
+		}
+		g := stats.NewGeometric(values)
+		text := fmt.Sprintf("%s on %s", Show(g.Mean, calm.Unit()), host)
+		if i == 0 {
+			first = g
+		} else {
+			text += fmt.Sprintf(" (%.2f times the first)", g.Mean/first.Mean)
+		}
+		each = append(each, text)
+	}
+	how = fmt.Sprintf("%d hosts; %s is %s", len(hosts), calm, strings.Join(each, ", "))
+	for _, f := range append([]Figure{d.Figure}, figures(d.Limits)...) {
+		if !f.Relative && !f.counts() {
+			return how, fmt.Errorf("%s cannot be put together from several hosts, only its ratio to the baseline of the same host: %s; "+
+				"merge the directories of one host, or say --relative", f, how)
+		}
+	}
+	return how, nil
+}
+
+func figures(limits []Limit) (out []Figure) {
+	for _, l := range limits {
+		out = append(out, l.Figure)
+	}
+	return out
+}

@@ -1,0 +1,114 @@
+package page
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"brownout/internal/campaign/sweep"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// round keeps three digits of a dose that was not given but found.
+func round(v float64) float64 {
+	if v <= 0 || math.IsInf(v, 0) {
+		return v
+	}
+	short, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64) // arithmetic would leave 13.600000000000001
+	return short
+}
+
+// Methods writes the paragraph of a paper that says how the figures were measured, from the
+// manifests of the runs.
+func Methods(d *sweep.Design, visits []sweep.Visit, r sweep.Results) (string, error) {
+	var hosts, targets []string
+	var first run.Manifest
+	seen := map[string]bool{}
+	for _, v := range visits {
+		if seen[v.Dir()] {
+			continue
+		}
+		m, err := run.ReadManifest(os.DirFS(v.Dir()))
+		if err != nil {
+			continue // a run that was not begun has none
+		}
+		seen[v.Dir()] = true
+		if t := strings.TrimSpace(m.Target.Kind + " " + m.Target.Version); !slices.Contains(targets, t) {
+			targets = append(targets, t)
+		}
+		if first.Run == "" {
+			first = m
+		}
+		h := fmt.Sprintf("%s, %d CPUs, %s of memory, Linux %s", m.Host.CPUModel, m.Host.CPUs, quantity.Size(m.Host.MemoryBytes>>20<<20), firstWord(m.Host.Kernel))
+		if !slices.Contains(hosts, h) {
+			hosts = append(hosts, h)
+		}
+	}
+	slices.Sort(targets)
+	what := "each in a cluster of its own"
+	if d.Sweep.Standing {
+		what = "in turn on standing clusters, each compared with the time without faults before it"
+	}
+	s := d.Sweep
+	var b strings.Builder
+	fmt.Fprintf(&b, "We ran %s with brownout %s (sweep %s, seed %d) on %s. ", strings.Join(targets, " and "), first.Version, s.Name, s.Seed, strings.Join(hosts, " and on "))
+	var factors []string
+	for _, f := range s.Factors {
+		factors = append(factors, fmt.Sprintf("%s (%s)", f.Path, strings.Join(f.Shown(), ", ")))
+	}
+	fmt.Fprintf(&b, "We varied %s. The settings were visited in blocks, %s, in an order drawn anew for each block, together with controls without faults. ", strings.Join(factors, " and "), what)
+	fmt.Fprintf(&b, "%d of %d visits count. ", r.Counted, r.Visits)
+	for _, l := range r.LeftOut {
+		fmt.Fprintf(&b, "Left out: %d, as “%s”. ", l.N, l.Why)
+	}
+	most := 0.0
+	for _, v := range visits {
+		if v.Unfit == "" {
+			most = max(most, v.Foreign)
+		}
+	}
+	fmt.Fprintf(&b, "While those that count were measured, other programs took up to %.0f %% of the host's CPU time. ", 100*most)
+	fmt.Fprintf(&b, "Figures are geometric means over visits with 95 %% intervals by Student's t on logarithms (n = %s). ", counts(r))
+	if slices.ContainsFunc(r.Settings, func(m sweep.Measured) bool { return m.Failed > 0 }) {
+		b.WriteString("An operation that did not succeed counts with a latency of at least the clients' timeout. ")
+	}
+	if d.Within > 0 {
+		fmt.Fprintf(&b, "A setting was repeated until the interval of %s was within ±%s, or %d times; since the intervals decided when to stop, they hold the true value somewhat less often than 95 %%. ", d.Figure, quantity.Percent(d.Within*100), s.Repeats.Most)
+	}
+	if s.Search {
+		b.WriteString("Doses were chosen by a search: it narrowed the range around each limit, then repeated doses on both sides of it. ")
+	}
+	if len(r.Zones) > 0 {
+		b.WriteString("The dose of a limit is where a weighted least-squares line through the visits near it " +
+			"meets the limit, with Fieller's 95 % interval, widened to at least ±2.5 %; " +
+			"where the figure leaps, is a count, or no value near the limit was tested, " +
+			"we report the range between the two tested values beside it. ")
+	}
+	for _, z := range r.Zones {
+		if z.Outliers > 0 {
+			fmt.Fprintf(&b, "For “%s”, a Hampel filter left out %d of %d visits. ", strings.TrimPrefix(z.Curve+": "+z.Limit, ": "), z.Outliers, z.Runs)
+		}
+	}
+	return strings.TrimSpace(b.String()), nil
+}
+
+func firstWord(s string) string { w, _, _ := strings.Cut(s, " "); return w }
+
+// counts says how many visits each setting has.
+func counts(r sweep.Results) string {
+	if len(r.Settings) == 0 {
+		return "0"
+	}
+	least, most := math.MaxInt, 0
+	for _, m := range r.Settings {
+		least, most = min(least, m.N), max(most, m.N)
+	}
+	if least == most {
+		return fmt.Sprint(least)
+	}
+	return fmt.Sprintf("%d to %d", least, most)
+}

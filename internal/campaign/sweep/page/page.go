@@ -1,0 +1,180 @@
+// Package page shows what a sweep found: one page, a figure of each number as SVG, and a
+// paragraph on how it was measured.
+package page
+
+import (
+	"bytes"
+	"cmp"
+	"embed"
+	"fmt"
+	"html/template"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"brownout/internal/campaign/sweep"
+	"brownout/internal/escape"
+)
+
+// Names in a sweep's directory.
+const (
+	File        = "sweep.html"
+	FiguresDir  = "figures"
+	MethodsFile = "methods.md"
+)
+
+//go:embed page.html
+var files embed.FS
+
+var page = template.Must(template.New("page.html").Funcs(template.FuncMap{"show": sweep.Show}).ParseFS(files, "page.html"))
+
+// Write writes the page, the figures and the methods of visits into a directory.
+func Write(dir string, d *sweep.Design, visits []sweep.Visit) error {
+	results := d.Results(visits, dir)
+	methods, err := Methods(d, visits, results)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Join(dir, FiguresDir), 0o755); err != nil {
+		return err
+	}
+	var drawn []template.HTML
+	for _, f := range d.Figures() {
+		chart, ok := chartOf(d, f, visits, results.Zones)
+		if !ok {
+			continue
+		}
+		svg := chart.SVG()
+		drawn = append(drawn, template.HTML(svg))
+		var pdf bytes.Buffer
+		if err := chart.PDF(&pdf); err != nil {
+			return fmt.Errorf("draw %s: %w", f, err)
+		}
+		for kind, b := range map[string][]byte{".svg": []byte(svg), ".pdf": pdf.Bytes()} {
+			if err := os.WriteFile(filepath.Join(dir, FiguresDir, fileName(f.String())+kind), b, 0o644); err != nil {
+				return err
+			}
+		}
+	}
+	if err := os.WriteFile(filepath.Join(dir, MethodsFile), []byte(escape.Markdown(methods)+"\n"), 0o644); err != nil {
+		return err
+	}
+	var b strings.Builder
+	if err := page.Execute(&b, map[string]any{"Results": results, "Charts": drawn, "Methods": methods, "Zones": Zones(d, results), "Runs": runs(dir, d, visits)}); err != nil {
+		return fmt.Errorf("make %s: %w", File, err)
+	}
+	return os.WriteFile(filepath.Join(dir, File), []byte(b.String()), 0o644)
+}
+
+// fileName keeps of a figure's name what every system takes in a file's.
+func fileName(name string) string {
+	return strings.Join(strings.FieldsFunc(name, func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') }), "-")
+}
+
+func chartOf(d *sweep.Design, f sweep.Figure, visits []sweep.Visit, zones []sweep.Zone) (Chart, bool) {
+	c := Chart{Title: f.String(), Y: f.String(), ShowX: d.ShowDose, ShowY: func(v float64) string { return sweep.Show(v, f.Unit()) }}
+	n := 0
+	for _, curve := range d.Curves(visits) {
+		l := Line{Name: d.Words(curve.Setting), Points: d.Points(curve, f, visits)}
+		if d.Dose < 0 {
+			for i := range l.Points {
+				c.Names = append(c.Names, l.Name)
+				l.Points[i].Dose = float64(len(c.Names))
+			}
+			l.Name = ""
+		}
+		n += len(l.Points)
+		c.Lines = append(c.Lines, l)
+	}
+	if d.Dose >= 0 {
+		c.X = d.Sweep.Factors[d.Dose].Path
+	} else {
+		c.ShowX = func(v float64) string { return c.Names[int(v)-1] }
+	}
+	for _, limit := range d.Limits {
+		if limit.Figure != f {
+			continue
+		}
+		if !slices.Contains(c.Limits, limit.Value) {
+			c.Limits = append(c.Limits, limit.Value)
+		}
+		for _, z := range zones {
+			if z.Limit == limit.Text && z.Found {
+				where := d.ShowDose(round(z.Dose))
+				if z.Between {
+					where = between(d, z)
+				}
+				label := strings.TrimSpace(z.Curve + " " + where)
+				c.Zones = append(c.Zones, Zone{z.Dose, z.Low, z.High, label, z.UpTo, z.Between})
+			}
+		}
+	}
+	return c, n > 0
+}
+
+func between(d *sweep.Design, z sweep.Zone) string {
+	return fmt.Sprintf("between %s and %s", d.ShowDose(z.Low), d.ShowDose(z.High))
+}
+
+// Zones says in words from which dose on each limit holds.
+func Zones(d *sweep.Design, r sweep.Results) (out []string) {
+	for _, z := range r.Zones {
+		text := z.Limit
+		if z.Curve != "" {
+			text = z.Curve + ": " + text
+		}
+		switch {
+		case z.Between && z.UpTo:
+			text += " ends " + between(d, z)
+		case z.Between:
+			text += " begins " + between(d, z)
+		case z.Found:
+			side := "from " + d.ShowDose(round(z.Dose)) + " on"
+			if z.UpTo {
+				side = "up to " + d.ShowDose(round(z.Dose))
+			}
+			text += fmt.Sprintf(" %s (%s to %s)", side, d.ShowDose(round(z.Low)), d.ShowDose(round(z.High)))
+		case z.Always:
+			text += " at the least dose already"
+		default:
+			text += " at no dose"
+		}
+		if z.Found && !z.Sure {
+			text += ", not surely: the figure is not known well enough beside it"
+		}
+		if len(z.Back) > 0 {
+			text += fmt.Sprintf("; the curve turns back: no more at %s", d.ShowDose(z.Back[0]))
+		}
+		text += fmt.Sprintf("; %d runs", z.Runs)
+		if z.Outliers > 0 {
+			text += fmt.Sprintf(", %d of them left out as far from the others", z.Outliers)
+		}
+		if hint := d.Narrow(z); hint != "" {
+			text += "; " + hint
+		}
+		out = append(out, text)
+	}
+	return out
+}
+
+// A row of the page is one visit.
+type row struct {
+	sweep.Visit
+	Words, Link, Value string
+}
+
+func runs(dir string, d *sweep.Design, visits []sweep.Visit) (out []row) {
+	for _, v := range visits {
+		r := row{Visit: v, Words: d.Words(v.Setting)}
+		if value, ok := d.Figure.Of(v); ok {
+			r.Value = sweep.Show(value, d.Figure.Unit())
+		}
+		if to, err := filepath.Rel(dir, v.Dir()); err == nil {
+			r.Link = filepath.ToSlash(to) + "/report.html"
+		}
+		out = append(out, r)
+	}
+	slices.SortStableFunc(out, func(a, b row) int { return cmp.Compare(a.Block, b.Block) })
+	return out
+}

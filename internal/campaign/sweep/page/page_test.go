@@ -1,0 +1,92 @@
+package page
+
+import (
+	"bytes"
+	"encoding/xml"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"brownout/internal/campaign/sweep"
+	"brownout/internal/run"
+	"brownout/scenarios"
+)
+
+const file = `version: 1
+name: zone
+timeline:
+  baseline: 4s
+  faults:
+    - {at: 0s, for: 4s, disk.delay: {on: leader, op: fsync, add: 1ms}}
+vary:
+  timeline.faults[0].disk.delay.add: [1ms, 10ms, 100ms]
+  timeline.faults[0].disk.delay.on: [leader, one follower]
+limits: [p50 > 3x baseline, leader_changes > 0]
+repeats: 3
+`
+
+// TestPage draws what three blocks came to in which the delay of a leader is felt.
+func TestPage(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "sweep.yaml"), []byte(file), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	s, err := scenarios.LoadSweep(filepath.Join(dir, "sweep.yaml"), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d, err := sweep.New(s, sweep.Shard{}, 100)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var visits []sweep.Visit
+	for next := d.Next(nil); len(next) > 0; next = d.Next(visits) {
+		for _, v := range next {
+			times := map[string]float64{"1ms": 1.5, "10ms": 6, "100ms": 40}[v.Levels[0]]
+			if v.Control || v.Levels[1] != "leader" {
+				times = 1
+			}
+			for name, p50 := range map[string]float64{"baseline": 1e6, "fault": 1e6 * times * (1 + 0.05*float64(v.Block))} {
+				v.Phases = append(v.Phases, run.Phase{Name: name, Ops: map[string]run.Ops{"all": {Rate: 300, Response: run.Quantiles{P50: int64(p50), P99: int64(2 * p50), N: 99}}}})
+			}
+			visits = append(visits, v)
+		}
+	}
+	visits[0].Unfit = "a <busy> host"
+	if err := Write(dir, d, visits); err != nil {
+		t.Fatal(err)
+	}
+	b, err := os.ReadFile(filepath.Join(dir, File))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"on leader: p50 &gt; 3x baseline begins between 1ms and 10ms; 9 runs; add search: true", "on one follower: p50 &gt; 3x baseline at no dose", "a &lt;busy&gt; host", "20 of 21 visits count"} {
+		if !strings.Contains(string(b), want) {
+			t.Errorf("the page has no %q", want)
+		}
+	}
+	drawn, err := filepath.Glob(filepath.Join(dir, FiguresDir, "*.svg"))
+	if err != nil || len(drawn) != 4 {
+		t.Errorf("figures %q, %v; want 4", drawn, err)
+	}
+	for _, name := range drawn {
+		pdf := strings.TrimSuffix(name, ".svg") + ".pdf"
+		if b, err := os.ReadFile(pdf); err != nil || !bytes.HasPrefix(b, []byte("%PDF-")) || !bytes.Contains(b, []byte("/FontFile2")) {
+			t.Errorf("%s is no PDF with its fonts: %v", pdf, err)
+		}
+		f, err := os.Open(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		for dec := xml.NewDecoder(f); err == nil; {
+			_, err = dec.Token()
+		}
+		if !errors.Is(err, io.EOF) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

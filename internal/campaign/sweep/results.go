@@ -1,0 +1,257 @@
+package sweep
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/quantity"
+	"brownout/internal/report/export"
+	"brownout/internal/run"
+)
+
+// Results are what a sweep found.
+type Results struct {
+	Schema     string     `json:"schema"`
+	Name       string     `json:"name"`
+	Dir        string     `json:"dir"`
+	Visits     int        `json:"visits"`
+	Counted    int        `json:"counted"`
+	LeftOut    []LeftOut  `json:"left_out"`
+	Violations []string   `json:"violations"` // runs in which the store broke a promise
+	Missing    []string   `json:"missing"`    // settings without a run that counts
+	Figure     string     `json:"figure"`
+	Unit       string     `json:"unit"`
+	Doses      string     `json:"dose,omitempty"` // the field that curves are drawn over
+	DoseUnit   string     `json:"dose_unit,omitempty"`
+	Settings   []Measured `json:"settings"`
+	Zones      []Zone     `json:"zones"`
+}
+
+// LeftOut says how many visits do not count for one kind of reason.
+type LeftOut struct {
+	Why string `json:"why"` // of the first
+	N   int    `json:"n"`
+}
+
+// Measured is the figure at one setting.
+type Measured struct {
+	Setting string  `json:"setting"`
+	N       int     `json:"n"`
+	Mean    float64 `json:"mean"`
+	Low     float64 `json:"low,omitempty"` // 95 % interval, of two runs and more
+	High    float64 `json:"high,omitempty"`
+	Failed  float64 `json:"failed_pct,omitempty"` // operations that failed or have an unknown outcome
+}
+
+// Interval prints it with the number of visits.
+func (m Measured) Interval(unit string) string {
+	if m.N < 2 {
+		return "(n=1)"
+	}
+	return fmt.Sprintf("(%s to %s, n=%d)", Show(m.Low, unit), Show(m.High, unit), m.N)
+}
+
+// Failures prints the share of operations that did not succeed; empty if all did.
+func (m Measured) Failures() string {
+	if m.Failed == 0 {
+		return ""
+	}
+	return quantity.Digits(m.Failed) + " % errors"
+}
+
+// A Zone is the dose from which on a limit holds, on one curve.
+type Zone struct {
+	Curve string `json:"curve,omitempty"`
+	Crossing
+}
+
+// Results sums up visits.
+func (d *Design) Results(visits []Visit, dir string) Results {
+	r := Results{
+		Schema: Schema, Name: d.Sweep.Name, Dir: dir, Visits: len(visits), Figure: d.Figure.String(), Unit: d.Figure.Unit(),
+		LeftOut: []LeftOut{}, Violations: []string{}, Missing: []string{}, Settings: []Measured{}, Zones: []Zone{},
+	}
+	if d.Dose >= 0 {
+		r.Doses, r.DoseUnit = d.Sweep.Factors[d.Dose].Path, d.scale.Unit
+	}
+	for _, v := range visits {
+		if v.Verdict == run.Violation && !slices.Contains(r.Violations, v.Run) {
+			r.Violations = append(r.Violations, v.Run)
+		}
+		if v.Unfit == "" {
+			r.Counted++
+			continue
+		}
+		// Reasons that differ only in their numbers and details are one.
+		why, _, _ := strings.Cut(v.Unfit, ": ")
+		i := slices.IndexFunc(r.LeftOut, func(l LeftOut) bool { return withoutDigits(l.Why) == withoutDigits(why) })
+		if i < 0 {
+			r.LeftOut, i = append(r.LeftOut, LeftOut{Why: why}), len(r.LeftOut)
+		}
+		r.LeftOut[i].N++
+	}
+	measure := func(s Setting) {
+		p := pointOf(d.Figure, s, visits)
+		if p.N == 0 {
+			r.Missing = append(r.Missing, d.Words(s))
+			return
+		}
+		m := Measured{Setting: d.Words(s), N: p.N, Mean: p.Mid, Failed: failedShare(d.Figure, s, visits)}
+		if p.N > 1 {
+			m.Low, m.High = p.Low, p.High
+		}
+		r.Settings = append(r.Settings, m)
+	}
+	for _, c := range d.Curves(visits) {
+		for _, s := range d.inOrder(c) {
+			measure(s)
+		}
+		for _, l := range d.Limits {
+			if points := d.Points(c, l.Figure, visits); d.Dose >= 0 && len(points) > 0 {
+				r.Zones = append(r.Zones, Zone{d.Words(c.Setting), d.crossing(l, points)})
+			}
+		}
+	}
+	for _, s := range d.controls {
+		measure(s)
+	}
+	return r
+}
+
+// Greatest ratios of the two tested values beside a limit at which a line through them is trusted. A search
+// has tested that its curve is straight there, and ends with a ratio of 1.66 at most.
+const (
+	nearInGrid   = 1.25
+	nearInSearch = 1.7
+)
+
+// crossing returns what can be reported of a limit: the range between two tested values, unless they are near
+// enough for a line.
+func (d *Design) crossing(l Limit, points []Point) Crossing {
+	c := Cross(l, points)
+	if !c.Found {
+		return c
+	}
+	near := nearInGrid
+	if d.Sweep.Search {
+		near = nearInSearch
+	}
+	a, b := c.beside[0], c.beside[1]
+	low, high := d.scale.value(a.Levels[d.Dose]), d.scale.value(b.Levels[d.Dose])
+	if c.leap || high/low > near {
+		c.Between, c.Low, c.High, c.Dose, c.Sure = true, low, high, min(max(c.Dose, low), high), l.sure(a) && l.sure(b)
+	}
+	return c
+}
+
+// Narrow says how to narrow a zone's range; empty if that is not possible or not needed.
+func (d *Design) Narrow(z Zone) string {
+	if !z.Between || d.Sweep.Search {
+		return ""
+	}
+	switch mid := d.scale.value(d.scale.round(math.Sqrt(z.Low * z.High))); {
+	case mid <= z.Low || mid >= z.High:
+		return ""
+	case d.Sweep.Stairs > 0: // they cannot search
+		return "list loads between the two to narrow the range"
+	}
+	return "add search: true to narrow the range"
+}
+
+// Figures are those that are drawn: the one that is to be known, those of the limits, and what
+// clients notice first.
+func (d *Design) Figures() (out []Figure) {
+	all := append([]Figure{d.Figure}, figures(d.Limits)...)
+	for _, name := range []string{"throughput", "p50", "p99"} {
+		all = append(all, Figure{Metric: expect.Metric{Name: name, Op: cmp.Or(d.Figure.Op, "all")}, Relative: d.Figure.Relative})
+	}
+	for _, f := range all {
+		if !slices.Contains(out, f) {
+			out = append(out, f)
+		}
+	}
+	return out
+}
+
+// ShowDose prints a value of the factor that curves are drawn over.
+func (d *Design) ShowDose(v float64) string { return d.scale.print(v) }
+
+// inOrder returns a curve's settings by their dose.
+func (d *Design) inOrder(c Curve) []Setting {
+	out := slices.Clone(c.Doses)
+	if d.Dose >= 0 {
+		slices.SortStableFunc(out, func(a, b Setting) int {
+			return cmp.Compare(d.scale.value(a.Levels[d.Dose]), d.scale.value(b.Levels[d.Dose]))
+		})
+	}
+	return out
+}
+
+func withoutDigits(s string) string {
+	return strings.Map(func(r rune) rune {
+		if r >= '0' && r <= '9' || r == '.' {
+			return -1
+		}
+		return r
+	}, s)
+}
+
+// WriteTables writes runs.parquet and runs.csv: a row for each phase of each visit, with the
+// setting in columns of its own.
+func (d *Design) WriteTables(dir string, visits []Visit) error {
+	var more []export.Column
+	var scales []*scale
+	for i, f := range d.Sweep.Factors {
+		name := strings.NewReplacer(".", "_", "[", "_", "]", "").Replace(d.nameOf(i, inFault))
+		levels := f.Levels
+		if i == d.Dose {
+			levels = levels[:1] // a search adds others of the same kind
+		}
+		sc, isNumber := scaleOf(levels)
+		if !isNumber {
+			more, scales = append(more, export.Column{Name: name, Zero: ""}), append(scales, nil)
+			continue
+		}
+		more, scales = append(more, export.Column{Name: strings.Trim(name+"_"+sc.Unit, "_"), Zero: (*float64)(nil)}), append(scales, &sc)
+	}
+	more = append(more, export.Column{Name: "control", Zero: false}, export.Column{Name: "way", Zero: ""}, export.Column{Name: "block", Zero: int64(0)}, export.Column{Name: "try", Zero: int64(0)},
+		export.Column{Name: "foreign_cpu", Zero: 0.0}, export.Column{Name: "left_out", Zero: ""}, export.Column{Name: "machine", Zero: ""})
+	more = append(more, export.Column{Name: "run_dir", Zero: ""}, export.Column{Name: "trial", Zero: ""})
+	var rows []export.Marked
+	for _, v := range visits {
+		m := export.Marked{Result: run.Result{Scenario: d.Sweep.Name}}
+		if res, err := run.ReadResult(os.DirFS(v.dir)); err == nil { // one that could not be judged has none
+			m.Result = res
+		}
+		m.Result.Run, m.Result.Phases = cmp.Or(m.Result.Run, v.Run), v.Phases
+		if d.Sweep.Standing || d.Sweep.Stairs > 0 {
+			m.Result.Diagnosis.Suspects = v.suspects(m.Result.Diagnosis.Suspects)
+		}
+		for i, level := range v.Levels {
+			switch {
+			case scales[i] == nil:
+				m.Values = append(m.Values, level)
+			case level == "":
+				m.Values = append(m.Values, (*float64)(nil))
+			default:
+				value := scales[i].value(level)
+				m.Values = append(m.Values, &value)
+			}
+		}
+		m.Values = append(m.Values, v.Control, v.Way, int64(v.Block+1), int64(v.Try), v.Foreign, v.Unfit, v.Host)
+		m.Values = append(m.Values, v.Run, v.name())
+		rows = append(rows, m)
+	}
+	for _, format := range []export.Format{export.Parquet, export.CSV} {
+		if _, err := export.MarkedRuns(filepath.Clean(dir), format, more, rows); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,174 @@
+package sweep
+
+import (
+	"encoding/csv"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/scenarios"
+)
+
+// varying makes the design of a sweep of a disk's delay, or returns why it is refused.
+func varying(t *testing.T, rest string, allowed int) (*Design, error) {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "sweep.yaml")
+	const scenario = "version: 1\nname: s\ntimeline:\n  baseline: 2s\n" +
+		"  faults: [{at: 0s, for: 2s, disk.delay: {on: leader, op: fsync, add: 1ms}}]\nrepeats: 2\n"
+	if err := os.WriteFile(path, []byte(scenario+rest), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	s, err := scenarios.LoadSweep(path, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return New(s, Shard{}, allowed)
+}
+
+const delays = "vary:\n  timeline.faults[0].disk.delay.add: "
+
+func TestAThresholdBetweenTestedValuesIsTheirRange(t *testing.T) {
+	for _, tt := range []struct {
+		name, values string
+		rate         func(ms float64) float64
+		low, high    float64 // 0: a line is fitted
+	}{
+		{"a leap", "[3ms, 10ms, 30ms]", func(ms float64) float64 { return min(100, 1000/ms) }, 10e6, 30e6},
+		{"a gentle slope", "[3ms, 10ms, 30ms]", func(ms float64) float64 { return 100 - ms/2 }, 10e6, 30e6},
+		{"less is worse", "[3ms, 10ms, 30ms]", func(ms float64) float64 { return 70 + ms }, 10e6, 30e6},
+		{"values near the limit", "[18ms, 19ms, 21ms, 22ms]", func(ms float64) float64 { return 100 - ms/2 }, 0, 0},
+	} {
+		d, err := varying(t, delays+tt.values+"\nlimits: [throughput < 90/s]\n", 100)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var visits []Visit
+		for _, s := range slices.Concat(d.settings, d.settings) {
+			rate := tt.rate(d.scale.value(s.Levels[0]) / 1e6)
+			visits = append(visits, Visit{Setting: s, Phases: []run.Phase{{Name: "fault", Ops: map[string]run.Ops{"all": {Rate: rate}}}}})
+		}
+		z := d.Results(visits, "").Zones[0]
+		hint := strings.Contains(d.Narrow(z), "search: true")
+		if want := tt.low > 0; !z.Found || z.Between != want || hint != want || want && (z.Low != tt.low || z.High != tt.high) {
+			t.Errorf("%s: %+v, hint %v; want %v to %v", tt.name, z.Crossing, hint, tt.low, tt.high)
+		}
+	}
+}
+
+func TestTheTableHasTheRunsIDAndEachTrialsCulprit(t *testing.T) {
+	d, err := varying(t, delays+"[3ms, 30ms]\nstanding: true\n", 100)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	res := run.Result{Schema: run.ResultSchema, Run: "the-id"}
+	res.Diagnosis.Suspects = []run.Suspect{{Culprit: "disk", Role: "leader", Onset: 19, End: 32}}
+	if err := writeJSON(filepath.Join(dir, run.ResultFile), res); err != nil {
+		t.Fatal(err)
+	}
+	var visits []Visit
+	for i, s := range slices.Concat(d.settings, d.controls) {
+		at := 10 + 10*int64(i)
+		visits = append(visits, Visit{Setting: s, Run: "folder", dir: dir, Phases: []run.Phase{{Name: "fault", Start: at, End: at + 10}}})
+	}
+	if err := d.WriteTables(dir, visits); err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(filepath.Join(dir, "runs.csv"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows, err := csv.NewReader(strings.NewReader(string(text))).ReadAll()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, row := range rows[1:] {
+		for _, column := range []string{"run", "run_dir", "trial", "culprit"} {
+			got = append(got, row[slices.Index(rows[0], column)])
+		}
+	}
+	want := "the-id,folder,block001-3ms,,the-id,folder,block001-30ms,disk@leader,the-id,folder,block001-control,"
+	if strings.Join(got, ",") != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+func TestRefusalsAreNotLowLatency(t *testing.T) {
+	p, err := json.Marshal(plan.Plan{Load: plan.Load{Timeout: time.Second}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const refused = `{"op":1,"client":1,"key":"k","kind":"put","value":"v","outcome":"fail","due_ns":1,"call_ns":1,"return_ns":2,"node":"n1"}`
+	fsys := fstest.MapFS{run.PlanFile: {Data: p}, run.HistoryFile: {Data: []byte(refused + "\n")}}
+	quick := run.Ops{Fail: 1, Response: run.Quantiles{P50: 1, N: 1}}
+	visits := []Visit{{Phases: []run.Phase{{Name: "fault", End: 5e9, Ops: map[string]run.Ops{"all": quick, "put": quick}}}}}
+	p50, rate := Figure{Metric: expect.Metric{Name: "p50", Op: "put"}}, Figure{Metric: expect.Metric{Name: "throughput", Op: "put"}}
+	if v, ok := p50.Of(visits[0]); ok {
+		t.Errorf("without the history, refusals have a latency of %v ns", v)
+	}
+	if err := chargeFailures(fsys, visits); err != nil {
+		t.Fatal(err)
+	}
+	if v, ok := p50.Of(visits[0]); !ok || v < 0.99e9 {
+		t.Errorf("p50 of refusals: %v ns, %v; want the timeout", v, ok)
+	}
+	hung := Visit{Phases: []run.Phase{{Name: "fault", End: 5e9, Ops: map[string]run.Ops{"all": {}}}}}
+	if v, ok := rate.Of(hung); !ok || v != 0 {
+		t.Errorf("throughput of a store that hangs: %v, %v; want 0", v, ok)
+	}
+	if v, ok := p50.Of(hung); !ok || v != 5e9 {
+		t.Errorf("p50 of a store that hangs: %v, %v; want the whole phase", v, ok)
+	}
+}
+
+func TestAHugeSweepIsRefusedWithItsSize(t *testing.T) {
+	var values []string
+	for i := range 1000 {
+		values = append(values, fmt.Sprint(i+1))
+	}
+	list := "[" + strings.Join(values, ", ") + "]\n"
+	// Values after the first are not read: most of these node counts would be errors.
+	_, err := varying(t, "vary:\n  seed: "+list+"  target.nodes: "+list+"  workload.keys.count: "+list, 1<<62)
+	if err == nil || !strings.Contains(err.Error(), "2000000000 runs and ") || !strings.Contains(err.Error(), " years; at most") {
+		t.Errorf("%v", err)
+	}
+	if got := Long(1e300); got != "more than 10^15 years" {
+		t.Errorf("Long(1e300) = %q", got)
+	}
+}
+
+func TestRunDirsAreThoseOfTheTable(t *testing.T) {
+	folder := t.TempDir()
+	dir := filepath.Join(folder, "s")
+	measured := []Visit{{Phases: []run.Phase{{Name: "fault"}}}, {Phases: []run.Phase{{Name: "fault"}}}}
+	for name, visits := range map[string][]Visit{"measured": measured, "unjudged": {{Unfit: "no result"}}, "killed": nil} {
+		err := os.MkdirAll(filepath.Join(dir, RunsDir, name), 0o755)
+		if err == nil && visits != nil {
+			err = writeJSON(filepath.Join(dir, RunsDir, name, VisitsFile), visits)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := RunDirs(dir); got != nil || err != nil {
+		t.Errorf("without %s: %q, %v", StateFile, got, err)
+	}
+	if err := writeJSON(filepath.Join(dir, StateFile), State{Schema: Schema}); err != nil {
+		t.Fatal(err)
+	}
+	for _, named := range []string{dir, folder} {
+		if got, err := RunDirs(named); err != nil || !slices.Equal(got, []string{filepath.Join(dir, RunsDir, "measured")}) {
+			t.Errorf("RunDirs(%s) = %q, %v", named, got, err)
+		}
+	}
+}

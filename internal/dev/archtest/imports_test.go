@@ -1,0 +1,233 @@
+package archtest
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const module = "brownout"
+
+// judging is the half that reads a run's files and nothing else.
+var judging = []string{
+	"checker", "internal/campaign/compare", "internal/analysis/diagnose", "internal/escape", "internal/analysis/expect", "internal/report/export", "internal/analysis/foreign", "internal/history", "internal/analysis/judge", "internal/run/nodelog", "internal/report/html", "internal/plan", "internal/quantity",
+	"internal/report/text", "internal/run", "internal/selector", "internal/report/serve", "internal/stats",
+}
+
+// live is the half that needs Linux and root.
+var live = []string{
+	"cluster", "faults", "kvserver", "scenarios", "internal/faultfs", "internal/sys", "internal/target", "internal/telemetry", "internal/undo", "internal/wire",
+}
+
+// A rule forbids packages to depend on others, directly or through others. A
+// name stands for itself and everything below it.
+type rule struct {
+	from, to []string
+	why      string
+}
+
+func names(s string) []string { return strings.Fields(s) }
+
+var forbidden = []rule{
+	{judging, live, "judging must work on a laptop, from a run's files alone"},
+	{judging, names("golang.org/x/sys/unix"), "judging must work on any system"},
+	{names("internal/analysis/diagnose"), names("internal/plan"), "a diagnosis that can read the plan is no diagnosis"},
+	{names("internal/run internal/history internal/plan internal/stats internal/seed internal/escape"), names("checker cluster faults internal scenarios"), "leaves that both halves share hold plain types and import nothing of ours"},
+	{names("internal/selector"), names("internal/run internal/plan internal/analysis/judge internal/analysis/expect"), "selectors are words that both halves read: what they mean in a run is decided elsewhere"},
+	{names("checker"), names("internal/run internal/plan internal/analysis/judge"), "the checker can be used without brownout: it needs histories only"},
+	{names("kvserver"), names("checker cluster faults scenarios internal"), "the target must not know that it is being tested"},
+	{names("internal/wire internal/faultfs"), names("cluster faults scenarios"), "the engines must stay testable without a cluster"},
+	{names("cluster"), names("faults scenarios internal/target kvserver"), "a cluster knows nodes; what runs on them and what is done to them comes from outside"},
+	{names("faults"), names("scenarios internal/analysis/judge internal/report/text checker"), "a fault neither knows the scenario nor judges"},
+	{live, names("internal/analysis/judge internal/report/text"), "the live half records; internal/runner, which sits on both halves, has the record judged and reported"},
+	{names("internal/report/tui"), names("cluster faults scenarios charm.land/bubbletea"), "what people see of a run comes as events and samples, and is tested as text"},
+	{names("internal/sys"), names("cluster faults internal/run internal/wire internal/faultfs"), "kernel mechanisms know none of our nouns"},
+	{names("internal checker cluster faults kvserver scenarios"), names("cmd"), "commands sit on top"},
+}
+
+// allowed are exceptions to forbidden, each with its reason.
+var allowed = map[[2]string]string{
+	// The cluster's configuration holds the wire's and the slow disk's own
+	// types: a node's links and mounts are made with them, and a second set of
+	// the same types would have to be kept equal by hand.
+	{"cluster", "internal/wire"}:    "types of links",
+	{"cluster", "internal/faultfs"}: "types of mounts",
+	// What other modules' tests call is on top of both halves, as commands are.
+	{"scenarios/scenariotest", "internal/analysis/judge"}: "it returns verdicts",
+	{"scenarios/scenariotest", "internal/report/text"}:    "it prints them",
+	// Which of the target's shards a key belongs to is arithmetic that the target,
+	// its clients and its judges must do alike.
+	{"internal/analysis/judge", "kvserver/slots"}: "arithmetic",
+	// The nodes' notes of stages: a diagnosis and an export read them through internal/analysis/trace. Package
+	// stages has the recorder, too, whose clock is in files for Linux alone.
+	{"internal/analysis/diagnose", "kvserver/stages"}:       "format of the nodes' notes",
+	{"internal/report/export", "kvserver/stages"}:           "format of the nodes' notes",
+	{"internal/analysis/judge", "kvserver/stages"}:          "format of the nodes' notes",
+	{"internal/report/html", "kvserver/stages"}:             "format of the nodes' notes",
+	{"internal/report/serve", "kvserver/stages"}:            "format of the nodes' notes",
+	{"internal/analysis/diagnose", "golang.org/x/sys/unix"}: "clock of the recorder in kvserver/stages",
+	{"internal/report/export", "golang.org/x/sys/unix"}:     "clock of the recorder in kvserver/stages",
+	{"internal/analysis/judge", "golang.org/x/sys/unix"}:    "clock of the recorder in kvserver/stages",
+	{"internal/report/html", "golang.org/x/sys/unix"}:       "clock of the recorder in kvserver/stages",
+	{"internal/report/serve", "golang.org/x/sys/unix"}:      "clock of the recorder in kvserver/stages",
+}
+
+// owners are the packages that may import a dependency: one each, so that it
+// can be changed in one place.
+var owners = []struct {
+	dependency string
+	by         []string
+	why        string
+}{
+	{"github.com/anishathalye/porcupine", names("checker"), "one engine among others, behind one file"},
+	{"github.com/vishvananda/netlink", names("internal/sys"), "kernel mechanisms are in internal/sys"},
+	{"github.com/vishvananda/netns", names("internal/sys"), "kernel mechanisms are in internal/sys"},
+	{"github.com/cilium/ebpf", names("internal/sys"), "kernel mechanisms are in internal/sys"},
+	{"github.com/containerd/cgroups", names("internal/sys"), "kernel mechanisms are in internal/sys"},
+	{"github.com/hanwen/go-fuse", names("internal/faultfs"), "the slow disk is the only filesystem"},
+	{"github.com/spf13/cobra", names("cmd"), "only commands parse flags"},
+	{"github.com/mattn/go-isatty", names("cmd"), "only commands ask for a terminal"},
+	{"charm.land/bubbletea", names("cmd"), "only commands have a terminal"},
+	{"charm.land/lipgloss", names("internal/report/tui"), "the live view's text is made in one place"},
+	{"github.com/goccy/go-yaml", names("scenarios"), "YAML is the scenario's form and nobody else's"},
+	{"github.com/invopop/jsonschema", names("scenarios cmd"), "the schema is the scenario's"},
+	{"github.com/hashicorp/raft", names("kvserver"), "the target is the only one that knows Raft"},
+	{"github.com/hashicorp/raft-wal", names("kvserver"), "the target is the only one that knows Raft"},
+	{"go.etcd.io/bbolt", names("kvserver"), "the target's log store"},
+	{"github.com/hamba/avro/v2", names("kvserver"), "one of the target's codecs"},
+	{"github.com/hashicorp/go-msgpack/v2", names("kvserver"), "one of the target's codecs"},
+	{"google.golang.org/protobuf", names("kvserver"), "one of the target's codecs"},
+	{"google.golang.org/grpc", names("internal/target/etcd"), "how etcd is spoken to"},
+	{"go.etcd.io/etcd", names("internal/target/etcd"), "how etcd is spoken to"},
+	{"github.com/parquet-go/parquet-go", names("internal/report/export"), "tables for other programs are made in one place"},
+	{"github.com/HdrHistogram/hdrhistogram-go", names("internal/stats internal/wire"), "distributions are in internal/stats; the wire keeps its own so that it stays one file's worth of process"},
+	{"github.com/ianlancetaylor/demangle", names("internal/sys/symbols"), "functions get their names in internal/sys/symbols"},
+	{"github.com/aclements/go-moremath", names("internal/stats"), "distributions are in internal/stats"},
+	{"github.com/google/go-cmp", nil, "for tests only"},
+	{"github.com/charmbracelet/x/ansi", nil, "for tests only"},
+	{"github.com/rogpeppe/go-internal", nil, "for tests only"},
+}
+
+type pkg struct {
+	ImportPath string
+	Imports    []string
+	Deps       []string
+	Error      *struct{ Err string }
+}
+
+// packages lists our packages as built for an operating system.
+func packages(t *testing.T, goos string) []pkg {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-json=ImportPath,Imports,Deps,Error", module+"/...")
+	cmd.Env = append(os.Environ(), "GOOS="+goos, "CGO_ENABLED=0")
+	out, err := cmd.Output()
+	if err != nil {
+		var exit *exec.ExitError
+		if errors.As(err, &exit) {
+			t.Fatalf("go list: %v\n%s", err, exit.Stderr)
+		}
+		t.Fatal(err)
+	}
+	var all []pkg
+	for dec := json.NewDecoder(strings.NewReader(string(out))); ; {
+		var p pkg
+		if err := dec.Decode(&p); err == io.EOF {
+			return all
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		if p.ImportPath != module+"/internal/deps" {
+			all = append(all, p)
+		}
+	}
+}
+
+// within reports whether path is one of names, or below one. A name without a
+// dot in its first part is ours: the standard library has an internal, too.
+func within(path string, names []string) bool {
+	return slices.ContainsFunc(names, func(n string) bool {
+		if first, _, _ := strings.Cut(n, "/"); !strings.Contains(first, ".") {
+			n = module + "/" + n
+		}
+		return path == n || strings.HasPrefix(path, n+"/")
+	})
+}
+
+func excused(from, to string) bool {
+	for pair := range allowed {
+		if within(from, pair[:1]) && within(to, pair[1:]) {
+			return true
+		}
+	}
+	return false
+}
+
+func TestImportRules(t *testing.T) {
+	if testing.Short() {
+		t.Skip("asks the go command")
+	}
+	for _, p := range packages(t, "linux") {
+		for _, r := range forbidden {
+			if !within(p.ImportPath, r.from) {
+				continue
+			}
+			for _, d := range p.Deps {
+				self := within(d, []string{strings.TrimPrefix(p.ImportPath, module+"/")})
+				if within(d, r.to) && !self && !excused(p.ImportPath, d) && !same(p.ImportPath, d, r) {
+					t.Errorf("%s depends on %s: %s", p.ImportPath, d, r.why)
+				}
+			}
+		}
+	}
+}
+
+// same reports a dependency within one of the rule's own names, as of one part
+// of internal/sys on another: a rule speaks of others.
+func same(from, to string, r rule) bool {
+	return slices.ContainsFunc(r.from, func(n string) bool {
+		return n != "internal" && within(from, []string{n}) && within(to, []string{n})
+	})
+}
+
+func TestEveryDependencyHasOneOwner(t *testing.T) {
+	if testing.Short() {
+		t.Skip("asks the go command")
+	}
+	for _, p := range packages(t, "linux") {
+		for _, o := range owners {
+			for _, d := range p.Imports {
+				if (d == o.dependency || strings.HasPrefix(d, o.dependency+"/")) && !within(p.ImportPath, o.by) {
+					t.Errorf("%s imports %s, which belongs to %v: %s", p.ImportPath, d, o.by, o.why)
+				}
+			}
+		}
+	}
+}
+
+// TestTheRulesBite keeps the matching honest.
+func TestTheRulesBite(t *testing.T) {
+	for _, tt := range []struct {
+		path  string
+		names []string
+		want  bool
+	}{
+		{"brownout/internal/wire", names("internal/wire"), true},
+		{"brownout/internal/wire/bpf", names("internal/wire"), true},
+		{"brownout/internal/wireless", names("internal/wire"), false},
+		{"brownout/cluster", names("internal cluster"), true},
+		{"internal/abi", names("internal"), false},
+		{"golang.org/x/sys/unix", names("golang.org/x/sys/unix"), true},
+	} {
+		if got := within(tt.path, tt.names); got != tt.want {
+			t.Errorf("within(%q, %v) = %v, want %v", tt.path, tt.names, got, tt.want)
+		}
+	}
+	if !excused("brownout/cluster", "brownout/internal/wire") || excused("brownout/checker", "brownout/internal/wire") {
+		t.Error("exceptions do not match as meant")
+	}
+}

@@ -1,0 +1,122 @@
+package blindtest
+
+import (
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	"brownout/internal/campaign/turns"
+	"brownout/internal/run"
+)
+
+// A series is one number of one node over time; of a counter, how fast it grew.
+type series struct {
+	t []int64
+	v []float64
+}
+
+type seriesKey struct{ node, source, name string }
+
+// A Rival names a culprit as BARO does (Pham et al., FSE 2024), the best of the simple rules
+// that were published: of all numbers the one that rose most, counted in interquartile
+// ranges of its baseline. Unlike a diagnosis it is told when the fault began.
+type Rival map[seriesKey]*series
+
+// NewRival reads a run's telemetry, without the testbed's own account.
+func NewRival(fsys fs.FS) (Rival, error) {
+	r, last := Rival{}, map[seriesKey][2]float64{}
+	for s, err := range run.Samples(fsys) {
+		if err != nil {
+			return nil, err
+		}
+		for name, v := range s.Observed().Values {
+			k := seriesKey{s.Node, s.Source, name}
+			if m, _ := run.MetricNamed(s.Source, name); m.Kind == run.Counter {
+				was, seen := last[k]
+				last[k] = [2]float64{float64(s.T), v}
+				if !seen || v < was[1] || float64(s.T) <= was[0] {
+					continue
+				}
+				v = (v - was[1]) / (float64(s.T) - was[0]) * 1e9
+			}
+			if r[k] == nil {
+				r[k] = &series{}
+			}
+			r[k].t, r[k].v = append(r[k].t, s.T), append(r[k].v, v)
+		}
+	}
+	return r, nil
+}
+
+func (s *series) in(start, end int64) []float64 {
+	from, _ := slices.BinarySearch(s.t, start)
+	to, _ := slices.BinarySearch(s.t, end)
+	return s.v[from:max(from, to)]
+}
+
+// Names returns the culprit and the node of the number that rose most from the calm before
+// a time to its highest value within it.
+func (r Rival) Names(start, end int64) (culprit, node string) {
+	highest := 0.0
+	for _, k := range slices.SortedFunc(maps.Keys(r), func(a, b seriesKey) int {
+		return strings.Compare(a.node+" "+a.source+" "+a.name, b.node+" "+b.source+" "+b.name)
+	}) {
+		before, now := r[k].in(start-stretch, start), r[k].in(start, end)
+		if len(before) < 4 || len(now) == 0 || k.node == "host" {
+			continue
+		}
+		sorted := slices.Sorted(slices.Values(before))
+		spread := sorted[len(sorted)*3/4] - sorted[len(sorted)/4]
+		if spread == 0 { // as the published program does, whose numbers have no such small units
+			spread = unit(k)
+		}
+		if score := (slices.Max(now) - turns.Median(before)) / spread; score > highest {
+			highest, culprit, node = score, culpritOfMetric(k), k.node
+		}
+	}
+	return culprit, node
+}
+
+// unit has times in seconds and sizes in MiB.
+func unit(k seriesKey) float64 {
+	switch {
+	case strings.HasSuffix(k.name, "_ns"):
+		return 1e9
+	case strings.HasSuffix(k.name, "_bytes"):
+		return 1 << 20
+	}
+	return 1
+}
+
+// culpritOfMetric is what a reader would take a number for who knows nothing but its name.
+func culpritOfMetric(k seriesKey) string {
+	if k.node == "cache" {
+		return run.CulpritDownstream
+	}
+	for _, m := range []struct{ source, begins, culprit string }{
+		{run.CgroupSource, "throttled", run.CulpritThrottling},
+		{run.CgroupSource, "periods", run.CulpritThrottling},
+		{run.CgroupSource, "cpu_", run.CulpritCPU},
+		{run.CgroupSource, "memory_", run.CulpritMemory},
+		{run.CgroupSource, "oom_", run.CulpritMemory},
+		{run.CgroupSource, "", run.CulpritDisk},
+		{run.IOSource, "", run.CulpritDisk},
+		{run.SchedSource, "stopped", run.CulpritPause},
+		{run.SchedSource, "", run.CulpritCPU},
+		{run.TCPSource, "", run.CulpritNetwork},
+		{run.RuntimeSource, "gc_", run.CulpritGC},
+		{run.RuntimeSource, "heap_", run.CulpritGC},
+		{run.RuntimeSource, "alloc_", run.CulpritGC},
+		{run.RuntimeSource, "mutex_", run.CulpritLocks},
+		{run.RuntimeSource, "lock_", run.CulpritLocks},
+		{run.RuntimeSource, "codec_", run.CulpritSerialization},
+		{run.RuntimeSource, "downstream_", run.CulpritDownstream},
+		{run.RuntimeSource, "sched_", run.CulpritCPU},
+	} {
+		if k.source == m.source && strings.HasPrefix(k.name, m.begins) {
+			return m.culprit
+		}
+	}
+	return ""
+}

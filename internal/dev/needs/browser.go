@@ -1,0 +1,24 @@
+package needs
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+// Browser is what tests of pages need: a Chromium, Node.js, and the library that drives it, which
+// is installed in the folder web.
+func Browser(web string) Need {
+	return Need{Name: "browser", Check: func() string {
+		if _, err := exec.LookPath("chromium"); err != nil {
+			return "no chromium here: apt install chromium"
+		}
+		if _, err := exec.LookPath("node"); err != nil {
+			return "no Node.js here: install version 20 or newer"
+		}
+		if _, err := os.Stat(filepath.Join(web, "node_modules", "playwright-core")); err != nil {
+			return "npm ci --prefix internal/report/html/web"
+		}
+		return ""
+	}}
+}

@@ -1,0 +1,137 @@
+package export
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var update = flag.Bool("update", false, "write the tables of docs/data.md anew")
+
+const dataPage = "../../../docs/data.md"
+
+// described are all tables with what docs/data.md says of them.
+var described = []struct {
+	name, doc string
+	row       reflect.Type
+}{
+	{"runs", "A row for each phase of a run.", reflect.TypeFor[runRow]()},
+	{"operations", "A row for each operation of a client, and for each of the last reads.", reflect.TypeFor[operationRow]()},
+	{"stages", "A row for each stage of each operation that the nodes noted; [trace.md](trace.md) explains them. Only kvserver's nodes do.", reflect.TypeFor[stageRow]()},
+	{"telemetry", "A row for each number of each sample.", reflect.TypeFor[sampleRow]()},
+	{"events", "A row for each line of events.jsonl.", reflect.TypeFor[eventRow]()},
+	{"faults", "A row for each fault.", reflect.TypeFor[faultRow]()},
+}
+
+// schema is the part of docs/data.md that follows from the types of rows.
+func schema() string {
+	var b strings.Builder
+	for _, t := range described {
+		fmt.Fprintf(&b, "\n### %s\n\n%s\n\n| column | type | |\n|---|---|---|\n", t.name, t.doc)
+		for i, name := range columns(t.row) {
+			f, null := t.row.Field(i), ""
+			if f.Type.Kind() == reflect.Pointer {
+				f.Type, null = f.Type.Elem(), " or null"
+			}
+			word := map[reflect.Kind]string{reflect.String: "text", reflect.Int64: "integer", reflect.Float64: "number", reflect.Bool: "boolean"}[f.Type.Kind()]
+			fmt.Fprintf(&b, "| `%s` | %s%s | %s |\n", name, word, null, f.Tag.Get("doc"))
+		}
+	}
+	return b.String()
+}
+
+func TestDocsHaveEveryColumn(t *testing.T) {
+	page, err := os.ReadFile(dataPage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	before, old, found := strings.Cut(string(page), "\n## Tables\n")
+	if !found {
+		t.Fatalf("%s has no section Tables", dataPage)
+	}
+	if old == schema() {
+		return
+	}
+	if !*update {
+		t.Fatalf("%s does not fit the types of rows: go test ./internal/report/export -update", dataPage)
+	}
+	if err := os.WriteFile(dataPage, []byte(before+"\n## Tables\n"+schema()), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+var example = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")
+
+// A reader is a program that runs an example. Those without a library for Parquet read CSV, with
+// the changes that the page tells.
+type reader struct {
+	run   []string
+	needs string   // what it must be able to run
+	csv   []string // old and new words
+}
+
+var (
+	pandasCSV = []string{"read_parquet", "read_csv", ".parquet", ".csv"}
+	readers   = map[string][]reader{
+		"sql": {{[]string{"duckdb", "-c"}, "select 1", nil}},
+		"python": {
+			{[]string{"python3", "-c"}, "import pandas, pyarrow", nil},
+			{[]string{"python3", "-c"}, "import pandas", pandasCSV},
+			{[]string{"/usr/bin/python3", "-c"}, "import pandas", pandasCSV}, // Debian's, beside another one
+		},
+		"r": {
+			{[]string{"Rscript", "-e"}, "library(arrow); library(dplyr)", nil},
+			{[]string{"Rscript", "-e"}, "library(dplyr)", []string{"library(arrow); ", "", "read_parquet", "read.csv", ".parquet", ".csv"}},
+		},
+	}
+)
+
+// TestDocsExamplesWork runs what docs/data.md shows for each program that is installed.
+func TestDocsExamplesWork(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts other programs")
+	}
+	page, err := os.ReadFile(dataPage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	for _, format := range []Format{Parquet, CSV} {
+		if _, err := Write(filepath.Join(dir, "tables"), format, runsOf(recorded(t))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	found := example.FindAllStringSubmatch(string(page), -1)
+	if len(found) != 3 {
+		t.Fatalf("%d examples, want 3", len(found))
+	}
+	for _, m := range found {
+		language, text := m[1], m[2]
+		t.Run(language, func(t *testing.T) {
+			tools := readers[language]
+			if len(tools) == 0 {
+				t.Fatalf("nothing runs an example in %s", language)
+			}
+			for _, tool := range tools {
+				if exec.CommandContext(t.Context(), tool.run[0], tool.run[1], tool.needs).Run() != nil {
+					continue
+				}
+				cmd := exec.CommandContext(t.Context(), tool.run[0], tool.run[1], strings.NewReplacer(tool.csv...).Replace(text))
+				cmd.Dir = dir
+				out, err := cmd.CombinedOutput()
+				if err != nil || !strings.Contains(string(out), "put") {
+					t.Errorf("%s: %v\n%s", tool.run[0], err, out)
+				}
+				t.Logf("%s, after %s:\n%s", tool.run[0], tool.needs, out)
+				return
+			}
+			t.Skipf("not installed: %s with %s", tools[0].run[0], tools[0].needs)
+		})
+	}
+}

@@ -1,0 +1,96 @@
+package export
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	hdr "github.com/HdrHistogram/hdrhistogram-go"
+
+	"brownout/checker"
+	"brownout/internal/analysis/foreign"
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// TestEDNReadsBack compares what the reader of Knossos' histories finds with what was written.
+func TestEDNReadsBack(t *testing.T) {
+	for _, name := range []string{"pass", "violation"} {
+		files := os.DirFS(filepath.Join("..", "..", "analysis", "judge", "testdata", name))
+		want, _, err := history.ReadFiles(files, run.HistoryFile)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text := func(s string) *string { return &s }
+		after := want[len(want)-1].Return + 1e9
+		for i, op := range []history.Op{
+			{Key: `"odd\ key"`, Kind: history.Append, Value: text("a b\n"), Outcome: history.OK},
+			{Key: `"odd\ key"`, Kind: history.Get, Result: text("a b\n"), Outcome: history.OK},
+			{Key: "other", Kind: history.CAS, Value: text("new"), Outcome: history.OK, Swapped: true},
+			{Key: "other", Kind: history.Put, Value: text("late"), Outcome: history.Unknown, Error: "timed out"},
+			{Key: "other", Kind: history.Delete, Outcome: history.Fail},
+		} {
+			op.ID, op.Client, op.Call, op.Return = 1e6+int64(i), 1e6+i, after+int64(i)*1e6, after+int64(i)*1e6+1e5
+			want = append(want, op)
+		}
+		var b bytes.Buffer
+		if _, err := writeEDN(&b, want); err != nil {
+			t.Fatal(err)
+		}
+		got, err := foreign.Read(&b, foreign.Options{})
+		if err != nil || got.Format != foreign.EDN || got.Model != foreign.KV {
+			t.Fatalf("%s: %s of model %s, %v", name, got.Format, got.Model, err)
+		}
+		if len(got.Ops) != len(want) {
+			t.Fatalf("%s: %d operations, want %d", name, len(got.Ops), len(want))
+		}
+		verdicts := [2]string{}
+		for i, ops := range [][]history.Op{want, got.Ops} {
+			res, err := checker.Check(t.Context(), ops, checker.Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			verdicts[i] = string(res.Verdict)
+		}
+		if verdicts[0] != verdicts[1] || (verdicts[0] == "ok") != (name == "pass") {
+			t.Errorf("%s: judged as %q", name, verdicts)
+		}
+	}
+}
+
+// javaTools are those of HdrHistogram's first library, as Debian has them.
+const javaTools = "/usr/share/java/hdrhistogram.jar"
+
+func TestResponseLog(t *testing.T) {
+	dir := t.TempDir()
+	written, err := Write(dir, HDR, runsOf(recorded(t)))
+	if err != nil || len(written) != 1 || written[0].Rows != 2 {
+		t.Fatalf("%+v, %v", written, err)
+	}
+	b, err := os.ReadFile(written[0].File)
+	if err != nil {
+		t.Fatal(err)
+	}
+	in := hdr.NewHistogramLogReader(bytes.NewReader(b))
+	for _, want := range []struct {
+		tag string
+		max int64
+	}{{"baseline-put", 1e6}, {"fault-get", 2e5}} {
+		h, err := in.NextIntervalHistogram()
+		if err != nil || h == nil || h.Tag() != want.tag || h.TotalCount() != 1 || !h.ValuesAreEquivalent(h.Max(), want.max) {
+			t.Errorf("%+v, %v; want %+v", h, err, want)
+		}
+	}
+	t.Run("by HdrHistogram's own tool", func(t *testing.T) {
+		if _, err := os.Stat(javaTools); os.IsNotExist(err) {
+			t.Skip("not installed: apt install libhdrhistogram-java")
+		}
+		out, err := exec.CommandContext(t.Context(), "java", "-cp", javaTools, "org.HdrHistogram.HistogramLogProcessor", "-i", written[0].File, "-tag", "baseline-put").CombinedOutput()
+		if err != nil || !strings.Contains(string(out), "#[Max     =        1.000") {
+			t.Errorf("%v\n%s", err, out)
+		}
+	})
+}

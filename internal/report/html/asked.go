@@ -1,0 +1,133 @@
+package html
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"slices"
+	"strings"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/quantity"
+	"brownout/internal/report/text"
+	"brownout/internal/run"
+)
+
+// promises say what the checks of a history are about.
+var promises = map[string]string{
+	string(expect.Linearizable): "every answer fits one order of all operations, as if there were a single copy of the data",
+	string(expect.Durable):      "what the store had confirmed was still there at the end",
+}
+
+// An expected is an expectation with a picture of its value beside its limit.
+type expected struct {
+	run.Expectation
+	Gauge *gauge
+	Means string // in plain words; "" if it says so itself
+}
+
+// A gauge is a bar for a value, a line where the limit is, and the range that is allowed, in
+// percent of its width.
+type gauge struct {
+	Value, Limit float64
+	AllowedFrom  float64
+	AllowedWide  float64
+}
+
+// gaugeOf draws an expectation's value beside its limit; nil if it has none.
+func gaugeOf(e run.Expectation) *gauge {
+	s, err := expect.Parse(e.Text)
+	if err != nil || s.Cmp == "" || e.Observed == nil || e.Limit == nil {
+		return nil
+	}
+	value, limit := *e.Observed, *e.Limit
+	whole := 1.25 * max(value, limit)
+	if whole <= 0 || math.IsInf(whole, 0) {
+		return nil
+	}
+	at := func(v float64) float64 { return math.Round(1000*max(v, 0)/whole) / 10 }
+	g := &gauge{Value: at(value), Limit: at(limit)}
+	switch s.Cmp[0] {
+	case '<':
+		g.AllowedWide = g.Limit
+	case '>':
+		g.AllowedFrom, g.AllowedWide = g.Limit, 100-g.Limit
+	default:
+		g.AllowedFrom, g.AllowedWide = g.Limit, 1
+	}
+	return g
+}
+
+// A broken is a fault with its dose in words.
+type broken struct {
+	run.Fault
+	Dose  string // asked and measured
+	Rest  string // how it was measured
+	After string // how long its traces stayed
+}
+
+func brokenOf(f run.Fault) broken {
+	b := broken{Fault: f}
+	switch i := strings.IndexAny(f.Why, "(;"); {
+	case !text.Injected(f):
+		b.Dose = allOf("asked for "+cmp.Or(dose(f.Requested), "it"), "not injected", f.Why)
+		return b
+	case f.Why == "":
+		b.Dose = fmt.Sprintf("asked for %s; measured %s", cmp.Or(dose(f.Requested), "it"), cmp.Or(dose(f.Measured), "nothing"))
+	case i > 0:
+		b.Dose, b.Rest = strings.TrimSpace(f.Why[:i]), f.Why
+	default:
+		b.Dose = f.Why
+	}
+	switch {
+	case f.NotBack:
+		b.After = "the store did not recover"
+	case f.Recovery < 0:
+		b.After = "clients were not served as before again while the run lasted"
+	case f.Recovery == 0:
+		b.After = "clients were served as before at once"
+	default:
+		b.After = "clients were served as before " + quantity.Time(f.Recovery) + " later"
+	}
+	return b
+}
+
+// dose prints the fields of a dose, whose names tell their units.
+func dose(fields map[string]any) string {
+	var out []string
+	for name, v := range fields {
+		out = append(out, quantity.Field(name, v))
+	}
+	slices.Sort(out)
+	return strings.Join(out, ", ")
+}
+
+// repaired says what each fix did for the clients.
+func repaired(r run.Result) (out []Fact) {
+	for _, f := range r.Fixes {
+		text := "it was never applied"
+		if f.Done > 0 {
+			text = "at " + quantity.At(f.Done)
+		}
+		if f.Regained != nil {
+			text += fmt.Sprintf("; %s %% of what clients had lost (%s) came back", quantity.Digits(100**f.Regained), f.Lost)
+		}
+		out = append(out, Fact{mark(f.TookHold), strings.TrimSpace(f.Kind + " " + strings.Join(f.Nodes, ", ")), allOf(text, f.Why)})
+	}
+	return out
+}
+
+// maxScenario is how much of a scenario the page shows, in bytes.
+const maxScenario = 16 << 10
+
+func readScenario(fsys fs.FS) (string, error) {
+	f, err := fsys.Open(run.ScenarioFile)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, maxScenario))
+	return strings.ToValidUTF8(string(b), "?"), err
+}

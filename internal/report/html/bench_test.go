@@ -1,0 +1,150 @@
+package html
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+	"brownout/kvserver/stages"
+)
+
+// BenchmarkMake makes the page of a run with a million operations in 100 s: in either form of its
+// history, and with what its nodes noted of them. The goal is 3 s, and a page of at most 500 KB.
+func BenchmarkMake(b *testing.B) {
+	for _, tt := range []struct {
+		history string
+		notes   bool
+	}{{run.SpoolFile, true}, {run.SpoolFile, false}, {run.HistoryFile, false}} {
+		b.Run(fmt.Sprintf("%s,notes=%t", tt.history, tt.notes), func(b *testing.B) {
+			dir := b.TempDir()
+			err := os.CopyFS(dir, os.DirFS(filepath.Join("..", "..", "analysis", "judge", "testdata", "pass")))
+			if err == nil {
+				err = os.Remove(filepath.Join(dir, run.HistoryFile))
+			}
+			if err == nil {
+				err = million(filepath.Join(dir, tt.history), tt.history == run.SpoolFile)
+			}
+			if err == nil && tt.notes {
+				err = noted(dir)
+			}
+			if err != nil {
+				b.Fatal(err)
+			}
+			b.ResetTimer()
+			for range b.N {
+				page, err := Make(os.DirFS(dir))
+				if err != nil {
+					b.Fatal(err)
+				}
+				if tt.notes && !strings.Contains(string(page), "The slowest request of all") {
+					b.Fatal("the notes are of other operations")
+				}
+				b.ReportMetric(float64(len(page))/1e3, "KB")
+			}
+		})
+	}
+}
+
+// operation is one of the million.
+func operation(i int64) history.Op {
+	value := "v1"
+	op := history.Op{ID: i, Client: int(i % 64), Key: fmt.Sprint("k", i%1000), Kind: history.Put, Value: &value, Outcome: history.OK, Due: i * 1e5, Node: "n1"}
+	if i%2 == 0 {
+		op.Kind, op.Value, op.Result = history.Get, nil, &value
+	}
+	op.Call = op.Due + 1e4
+	op.Return = op.Call + 1e6 + i*i%7_000_000
+	return op
+}
+
+const operations = int64(1_000_000)
+
+func million(path string, spool bool) error {
+	f, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	lines, recorder := history.NewWriter(f), history.NewRecorder(f)
+	log := recorder.Log()
+	for i := range operations {
+		op := operation(i)
+		if spool {
+			log.Add(&op)
+		} else if err := lines.Write(&op); err != nil {
+			return err
+		}
+	}
+	if spool {
+		return recorder.End()
+	}
+	return lines.Flush()
+}
+
+// noted writes what three nodes note of the operations. Eight writes are one entry of the log.
+func noted(dir string) (err error) {
+	const zero = int64(5e12) // the host's clock at the run's zero
+	path := filepath.Join(dir, run.EventsFile)
+	events, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	events = []byte(strings.Replace(string(events), `"rate_per_s":50`, fmt.Sprintf(`"rate_per_s":50,"zero_monotonic_ns":%d`, zero), 1))
+	if err := os.WriteFile(path, events, 0o644); err != nil {
+		return err
+	}
+	var nodes [3]*bufio.Writer
+	members := []string{"n1", "n2", "n3"}
+	for i, name := range members {
+		at := filepath.Join(dir, "nodes", name, "notes")
+		if err := os.MkdirAll(at, 0o755); err != nil {
+			return err
+		}
+		f, createErr := os.Create(filepath.Join(at, "stages.bin"))
+		if createErr != nil {
+			return createErr
+		}
+		nodes[i] = bufio.NewWriter(f)
+		defer func() { err = errors.Join(err, nodes[i].Flush(), f.Close()) }()
+		head, marshalErr := json.Marshal(stages.Header{Format: stages.Format, Node: name, Members: members})
+		if marshalErr != nil {
+			return marshalErr
+		}
+		nodes[i].Write(append(head, '\n'))
+	}
+	note := func(node int, kind stages.Kind, peer uint8, a, b uint64, begun, took int64, steps int) {
+		r := stages.Record{Kind: kind, Peer: peer, A: a, B: b}
+		for i := range steps {
+			r.T[i] = begun + took*int64(i)/int64(steps)
+		}
+		nodes[node].Write(r.Append(nil))
+	}
+	for i := range operations {
+		op := operation(i)
+		begun, took, index, value := zero+op.Call+1e4, op.Return-op.Call-2e4, uint64(0), ""
+		if op.Kind == history.Put {
+			index, value = uint64(1+i/16), *op.Value
+		}
+		note(0, stages.Request, 0, stages.Hash(op.Key, value), index, begun, took, 9)
+		if i%16 != 1 {
+			continue
+		}
+		note(0, stages.Encode, 0, index, index, begun+took*3/9, took/20, 2)
+		for k := range nodes {
+			note(k, stages.Store, 0, index, index, begun+took*4/9, took/9, 5)
+			note(k, stages.Apply, 0, index, index, begun+took*6/9, took/20, 4)
+			if k > 0 {
+				note(0, stages.Send, uint8(k), index, index, begun+took*4/9, took/5, 3)
+				note(k, stages.Receive, 0, index, index, begun+took*4/9, took/6, 3)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,159 @@
+package html
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"math"
+	"slices"
+	"strings"
+
+	"brownout/internal/history"
+)
+
+// MostBeside is how many runs can be told apart in one chart.
+const MostBeside = 6
+
+// Beside draws runs on one time axis, whose zero is when the first fault of each began. They are
+// called A, B and so on, in their order. What of them cannot be read is named.
+func Beside(runs []fs.FS) (Charts, []string, error) {
+	if len(runs) == 0 || len(runs) > MostBeside {
+		return Charts{}, nil, fmt.Errorf("%d runs: want 1 to %d", len(runs), MostBeside)
+	}
+	all := make([]*aligned, len(runs))
+	width, before, after := firstWidth, int64(0), int64(0)
+	for i, fsys := range runs {
+		r, err := read(fsys)
+		if err != nil {
+			return Charts{}, nil, fmt.Errorf("run %s: %w", letter(i), err)
+		}
+		a := align(r)
+		width, before, after = max(width, a.width()), max(before, a.zero), max(after, a.end-a.zero)
+		all[i] = a
+	}
+	// Slices of all runs are equally wide, and one of them begins at zero.
+	width = max(width, (before+after)/mostDrawn)
+	before = (before + width - 1) / width * width
+	parts := make([]*part, len(all))
+	for i, a := range all {
+		a.line.width = width
+		shift := before - a.zero
+		parts[i] = &part{lacks: "some or all operations", make: func() error {
+			return eachOp(a.fsys, func(op *history.Op) {
+				moved := *op
+				moved.Due += shift
+				moved.Return += shift
+				if moved.Due >= 0 && moved.Return/width < mostSlices { // else slices would become wider
+					a.line.add(&moved)
+				}
+			})
+		}}
+	}
+	all[0].together(parts...)
+	data := Charts{Start: -seconds(before), End: seconds(after), Phases: []Band{}, Faults: []Band{}, Marks: []Mark{}}
+	var lacks []string
+	for i, a := range all {
+		a.line.sum()
+		name := letter(i)
+		for _, f := range a.result.Faults {
+			if f.End > f.Start {
+				data.addFault(Band{seconds(f.Start - a.zero), seconds(f.End - a.zero), strings.TrimSpace(f.Kind + " " + strings.Join(f.Nodes, ", "))}, name)
+			}
+		}
+		for _, m := range a.marks() {
+			m.At, m.Text = m.At-seconds(a.zero), name+": "+m.Text
+			data.Marks = append(data.Marks, m)
+		}
+		if len(a.line.slices) == 0 && len(a.gaps) == 0 {
+			lacks = append(lacks, name+" sent no operation, so it has no line.")
+		}
+		for _, g := range a.gaps {
+			lacks = append(lacks, fmt.Sprintf("%s lacks %s. %s.", name, g.Lacks, g.Why))
+		}
+	}
+	slices.SortStableFunc(data.Marks, func(a, b Mark) int { return cmp.Compare(a.At, b.At) })
+	data.Charts = besideCharts(all, before)
+	return data, lacks, nil
+}
+
+// addFault shades a time once for all runs in which the same was broken then.
+func (c *Charts) addFault(b Band, of string) {
+	const same = 0.25 // s
+	for i := range c.Faults {
+		names, text, _ := strings.Cut(c.Faults[i].Text, ": ")
+		if text == b.Text && math.Abs(c.Faults[i].Start-b.Start) < same && math.Abs(c.Faults[i].End-b.End) < same {
+			if !strings.HasSuffix(names, of) {
+				c.Faults[i].Text = names + ", " + of + ": " + text
+			}
+			return
+		}
+	}
+	b.Text = of + ": " + b.Text
+	c.Faults = append(c.Faults, b)
+}
+
+// letter is a run's name among those that it stands beside.
+func letter(i int) string { return string(rune('A' + i)) }
+
+// An aligned is a run whose times are counted from its first fault.
+type aligned struct {
+	*record
+	zero, end int64
+	ops       int64
+	line      *timeline
+}
+
+func align(r *record) *aligned {
+	a := &aligned{record: r, line: newTimeline()}
+	for _, p := range r.result.Phases {
+		a.end = max(a.end, p.End)
+		a.ops += p.Ops["all"].Response.N
+		if p.Name == "baseline" { // where a run has no fault, it would have begun at its end
+			a.zero = p.End
+		}
+	}
+	first := int64(math.MaxInt64)
+	for _, f := range r.result.Faults {
+		if f.End > f.Start {
+			first = min(first, f.Start)
+		}
+	}
+	if first < math.MaxInt64 {
+		a.zero = first
+	}
+	return a
+}
+
+// width is that of the narrowest slices which can be drawn and say something.
+func (a *aligned) width() int64 {
+	return max(a.end/mostDrawn, fewOps*a.end/max(a.ops, fewOps*fewSlices))
+}
+
+func besideCharts(all []*aligned, before int64) []Chart {
+	longest := slices.MaxFunc(all, func(a, b *aligned) int { return cmp.Compare(len(a.line.slices), len(b.line.slices)) })
+	x := longest.line.middles()
+	for i := range x {
+		x[i] = math.Round(1e3*(x[i]-seconds(before))) / 1e3
+	}
+	charts := []Chart{
+		{ID: "beside-p50", Unit: "ns", Over: "time", Log: true, Names: true, X: x},
+		{ID: "beside-p99", Unit: "ns", Over: "time", Log: true, X: x},
+		{ID: "beside-throughput", Unit: "per_s", Over: "time", X: x},
+	}
+	for i, a := range all {
+		t := a.line
+		done := t.each("all", func(c *tally) float64 { return float64(c.done) / t.seconds() })
+		for k := range done { // a slice that the run fills in part would look like a collapse
+			if at := int64(k)*t.width - before + a.zero; at < 0 || at+t.width > a.end {
+				done[k] = math.NaN()
+			}
+		}
+		for k, values := range []Numbers{t.quantiles(curve{"p50", "all"}), t.quantiles(curve{"p99", "all"}), done} {
+			for len(values) < len(x) {
+				values = append(values, math.NaN())
+			}
+			charts[k].Lines = append(charts[k].Lines, Line{Text: letter(i), Colour: i, Values: values})
+		}
+	}
+	return charts
+}

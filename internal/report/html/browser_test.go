@@ -1,0 +1,124 @@
+package html
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"testing/fstest"
+
+	"brownout/internal/dev/needs"
+	"brownout/internal/run"
+)
+
+// markup is text of users that must stay text, wherever it stands.
+const markup = `</script></div><img src="x" onerror="alert(1)"><b>&amp;`
+
+// TestPagesInABrowser looks at pages as their readers do; web/test/browser.js says how.
+func TestPagesInABrowser(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a browser")
+	}
+	needs.Host(t, needs.Browser("web"))
+	chromium, err := exec.LookPath("chromium")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	args := []string{"web/test/browser.js", chromium}
+	for _, name := range []string{"fail", "violation"} {
+		files := recorded(t, name)
+		measure(t, files)
+		spoil(t, files)
+		r, err := read(files)
+		if err != nil {
+			t.Fatal(err)
+		}
+		v, charts := r.view()
+		tell(v, &charts)
+		b, err := render(v, charts)
+		if err != nil {
+			t.Fatal(err)
+		}
+		path := filepath.Join(dir, name+".html")
+		if err := os.WriteFile(path, b, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		args = append(args, path)
+	}
+	out, err := exec.CommandContext(t.Context(), "node", args...).CombinedOutput()
+	if err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+	t.Logf("%s", out)
+}
+
+// spoil puts markup wherever a run has text of its users or of its store.
+func spoil(t *testing.T, files fstest.MapFS) {
+	t.Helper()
+	var r run.Result
+	if err := json.Unmarshal(files[run.ResultFile].Data, &r); err != nil {
+		t.Fatal(err)
+	}
+	r.Scenario, r.Why, r.Target.Kind = markup, markup, markup
+	for i := range r.Faults {
+		r.Faults[i].Kind += markup
+		r.Faults[i].Nodes = []string{markup}
+	}
+	for i := range r.Expectations {
+		r.Expectations[i].File = markup
+		r.Expectations[i].Why = markup
+	}
+	for i := range r.Consistency.Violations {
+		v := &r.Consistency.Violations[i]
+		v.Key, v.Text, v.Label = markup, markup, markup
+		v.Core = append(v.Core, json.RawMessage(fmt.Sprintf(`{"op":1,"client":1,"key":"k","kind":"put","value":%q,"outcome":"ok","due_ns":1,"call_ns":1,"return_ns":9}`, "<img>")))
+	}
+	r.ClientErrors = []run.ClientError{{Outcome: "fail", Text: markup, Count: 3}}
+	r.Diagnosis.Answer, r.Diagnosis.Text = run.Named, markup
+	r.Diagnosis.Slow = []run.SlowTime{{Start: 1, End: 2e9, Answer: run.Named, Text: markup, Suspects: []run.Suspect{{Culprit: markup, Node: markup, Signals: []run.Signal{{Name: markup, Why: markup}}}}}}
+	b, err := json.Marshal(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files[run.ResultFile].Data = b
+	files[run.ScenarioFile] = &fstest.MapFile{Data: []byte("name: " + markup)}
+}
+
+// measure writes telemetry of three nodes, one of which has a slow disk for a while.
+func measure(t *testing.T, files fstest.MapFS) {
+	t.Helper()
+	var out []byte
+	sample := func(at int64, node, source string, values map[string]float64) {
+		b, err := json.Marshal(run.Sample{T: at, Node: node, Source: source, Values: values})
+		if err != nil {
+			t.Fatal(err)
+		}
+		out = append(append(out, b...), '\n')
+	}
+	for i := range int64(100) {
+		at := i * 1e8
+		for k, node := range []string{"n1", "n2", "n3"} {
+			slow := 1e6
+			if k == 0 && i > 50 {
+				slow = 2e7
+			}
+			sample(at, node, run.CgroupSource, map[string]float64{run.CgroupCPU: float64(at) / 4})
+			sample(at, node, run.DeviceSource, map[string]float64{run.DeviceSyncs: float64(10 * i), run.DeviceSync: float64(10*i) * slow})
+			sample(at, node, run.LinkSource, map[string]float64{"to_n9_ns": 2e5 + float64(i)})
+		}
+	}
+	files[run.TelemetryFile] = &fstest.MapFile{Data: out}
+}
+
+// tell adds the ways of some requests, as the nodes of a run note them.
+func tell(v *view, charts *Charts) {
+	stories := someStories()
+	for _, c := range stageCharts(stories, 5e9) {
+		v.Stages = append(v.Stages, c.ID)
+		charts.Charts = append(charts.Charts, c)
+	}
+	v.Journeys = append(v.Journeys, journey(markup, stories[0]))
+}

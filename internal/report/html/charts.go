@@ -1,0 +1,289 @@
+package html
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// Charts is what the page's program draws; web/data.js has the same types. Times of the run
+// are in s since its zero, as reports print them; all other times are in ns.
+type Charts struct {
+	Start  float64 `json:"start"`
+	End    float64 `json:"end"`
+	Phases []Band  `json:"phases"`
+	Faults []Band  `json:"faults"`
+	Marks  []Mark  `json:"marks"`
+	Charts []Chart `json:"charts"`
+}
+
+// A Band is a time in which something was so.
+type Band struct {
+	Start float64 `json:"start"`
+	End   float64 `json:"end"`
+	Text  string  `json:"text"`
+}
+
+// A Mark is an instant at which something happened.
+type Mark struct {
+	At   float64 `json:"at"`
+	Text string  `json:"text"`
+	Kind string  `json:"kind"` // leader, fix, exit
+}
+
+// A Chart has lines over the time of the run, or over shares of all operations.
+type Chart struct {
+	ID     string  `json:"id"`   // of the element that it is drawn into
+	Unit   string  `json:"unit"` // ns, per_s, count, share
+	Over   string  `json:"over"` // time, or share: of operations, by log nines
+	Log    bool    `json:"log,omitempty"`
+	Stack  bool    `json:"stack,omitempty"` // lines lie on each other
+	Small  bool    `json:"small,omitempty"` // without a legend
+	Names  bool    `json:"names,omitempty"` // of faults and marks are written into it
+	Top    float64 `json:"top,omitempty"`   // the least that the scale reaches
+	X      Numbers `json:"x"`
+	Lines  []Line  `json:"lines"`
+	Limits []Limit `json:"limits,omitempty"`
+	Heat   *Heat   `json:"heat,omitempty"` // behind the lines
+}
+
+// A Line is one of a chart's.
+type Line struct {
+	Text   string  `json:"text"`
+	Values Numbers `json:"values"` // NaN where there is none
+	Colour int     `json:"colour"` // its place in the page's colours
+	Thin   bool    `json:"thin,omitempty"`
+}
+
+// A Limit is what an expectation allows, over the time that it is about.
+type Limit struct {
+	Start   float64 `json:"start"`
+	End     float64 `json:"end"`
+	Value   float64 `json:"value"` // 0 for a time by which something had to be so: End
+	Text    string  `json:"text"`
+	Verdict string  `json:"verdict"`
+	Colour  int     `json:"colour"` // of the line that it is about
+}
+
+// Numbers are written with so many digits as can be seen, and NaN as null.
+type Numbers []float64
+
+// MarshalJSON implements [json.Marshaler].
+func (n Numbers) MarshalJSON() ([]byte, error) {
+	out := make([]*json.Number, len(n))
+	for i, v := range n {
+		if !math.IsNaN(v) && !math.IsInf(v, 0) {
+			s := json.Number(short(v))
+			out[i] = &s
+		}
+	}
+	return json.Marshal(out)
+}
+
+// short prints four digits that matter.
+func short(v float64) string {
+	if v == 0 {
+		return "0"
+	}
+	unit := math.Pow(10, math.Floor(math.Log10(math.Abs(v)))-3)
+	if unit >= 1 {
+		return fmt.Sprintf("%.0f", math.Round(v/unit)*unit)
+	}
+	return strings.TrimRight(strings.TrimRight(fmt.Sprintf("%.*f", int(-math.Round(math.Log10(unit))), v), "0"), ".")
+}
+
+func seconds(ns int64) float64 { return math.Round(float64(ns)/1e6) / 1e3 }
+
+// A curve is a line of response times that an expectation can be about.
+type curve struct {
+	quantile string // p50, p90, p99, p999, max
+	kind     string // of operation, or all
+}
+
+var shares = map[string]float64{"p50": 0.5, "p90": 0.9, "p99": 0.99, "p999": 0.999, "max": 1}
+
+func (c curve) String() string {
+	name := map[string]string{"p50": "median", "p90": "slowest 10 %", "p99": "slowest 1 %", "p999": "slowest 0.1 %", "max": "slowest"}[c.quantile]
+	return fmt.Sprintf("%s, %s (%s)", kindWords(c.kind), name, c.quantile)
+}
+
+// kindWords names a kind of operation for people who do not know the word for it.
+func kindWords(kind string) string {
+	if kind == "all" {
+		return "all operations"
+	}
+	return kind
+}
+
+// mostCurves is how many lines of response times can be told apart in one chart.
+const mostCurves = 5
+
+// clientCharts are those of what clients met: response times, throughput and errors.
+func clientCharts(r run.Result, t *timeline) []Chart {
+	limits := limitsOf(r)
+	var curves []curve
+	for _, l := range limits {
+		if l.curve != (curve{}) && !slices.Contains(curves, l.curve) && len(curves) < mostCurves {
+			curves = append(curves, l.curve)
+		}
+	}
+	if len(curves) == 0 {
+		curves = []curve{{"p50", "all"}, {"p99", "all"}}
+	}
+	x := t.middles()
+	response := Chart{ID: "response", Unit: "ns", Over: "time", Log: true, Names: true, X: x}
+	for i, c := range curves {
+		response.Lines = append(response.Lines, Line{Text: c.String(), Colour: i, Values: t.quantiles(c)})
+	}
+	rate := Chart{ID: "throughput", Unit: "per_s", Over: "time", X: x, Lines: []Line{
+		{Text: "done", Colour: 0, Values: t.each("all", func(c *tally) float64 { return float64(c.done) / t.seconds() })},
+		{Text: "asked for", Colour: 1, Thin: true, Values: t.each("all", func(c *tally) float64 { return float64(c.due) / t.seconds() })},
+	}}
+	errors := Chart{ID: "errors", Unit: "per_s", Over: "time", X: x, Top: 1, Lines: []Line{
+		{Text: "certainly not done", Colour: 0, Values: t.each("all", func(c *tally) float64 { return float64(c.fail) / t.seconds() })},
+		{Text: "unknown: no answer in time", Colour: 1, Values: t.each("all", func(c *tally) float64 { return float64(c.unknown) / t.seconds() })},
+	}}
+	for _, l := range limits {
+		if k := slices.Index(curves, l.curve); k >= 0 {
+			l.Colour = k
+			response.Limits = append(response.Limits, l.Limit)
+		} else if l.rate != "" {
+			l.Colour = rate.lineOf(l.rate, t)
+			rate.Limits = append(rate.Limits, l.Limit)
+		} else if l.Value == 0 {
+			response.Limits = append(response.Limits, l.Limit)
+		}
+	}
+	heat := Chart{ID: "heat", Unit: "ns", Over: "time", Log: true, X: x, Heat: t.heat()}
+	for i, kind := range []string{"put", "get"} {
+		heat.Lines = append(heat.Lines, Line{Text: curve{"p50", kind}.String(), Colour: 1 + i, Values: t.quantiles(curve{"p50", kind})})
+	}
+	return []Chart{response, rate, errors, heat}
+}
+
+// lineOf returns the colour of a kind's throughput, which is drawn if a limit is about it.
+func (c *Chart) lineOf(kind string, t *timeline) int {
+	if kind == "all" {
+		return 0
+	}
+	text := "done, " + kindWords(kind)
+	if i := slices.IndexFunc(c.Lines, func(l Line) bool { return l.Text == text }); i >= 0 {
+		return c.Lines[i].Colour
+	}
+	c.Lines = append(c.Lines, Line{Text: text, Colour: len(c.Lines), Values: t.each(kind, func(c *tally) float64 { return float64(c.done) / t.seconds() })})
+	return len(c.Lines) - 1
+}
+
+func (t *timeline) seconds() float64 { return float64(t.width) / 1e9 }
+
+func (t *timeline) quantiles(c curve) Numbers {
+	return t.each(c.kind, func(s *tally) float64 { return s.quantile(shares[c.quantile]) })
+}
+
+// each takes a number of every slice, for one kind of operation.
+func (t *timeline) each(kind string, number func(*tally) float64) Numbers {
+	out := make(Numbers, len(t.slices))
+	for i := range t.slices {
+		for k, known := range kinds {
+			if string(known) == kind {
+				out[i] = number(&t.slices[i][k])
+			}
+		}
+	}
+	return out
+}
+
+// A bound is the limit of an expectation and what it is about.
+type bound struct {
+	Limit
+	curve curve  // of response times
+	rate  string // the kind of operation whose throughput it is about
+}
+
+// limitsOf returns the limits that can be drawn over the run's time. Those in relation to
+// another phase are in the units of that phase's number.
+func limitsOf(r run.Result) (out []bound) {
+	n := expect.Numbers{Phases: r.Phases}
+	for _, f := range r.Faults {
+		n.Faults = append(n.Faults, expect.Fault{Fault: f, Fired: f.End > f.Start})
+	}
+	for _, e := range r.Expectations {
+		s, err := expect.Parse(e.Text)
+		if err != nil || s.Check != expect.Compare || s.Metric.Shard != "" || s.Metric.Service {
+			continue
+		}
+		kind := cmp.Or(s.Metric.Op, "all")
+		b := bound{Limit: Limit{Verdict: string(e.Verdict)}}
+		_, timed := shares[s.Metric.Name]
+		switch {
+		case s.Metric.Name == "time_to_recover":
+			for _, f := range n.Faults {
+				if f.Fired && (f.ID == s.Metric.Fault || f.Kind == s.Metric.Fault || s.Metric.Fault == "") {
+					b.Start, b.End = seconds(f.End), seconds(f.End+int64(s.Limit.Time))
+					b.Text = "recovered by here" + lineNumber(e)
+					out = append(out, b)
+				}
+			}
+			continue
+		case timed:
+			b.curve = curve{s.Metric.Name, kind}
+		case s.Metric.Name == "throughput":
+			b.rate = kind
+		default:
+			continue
+		}
+		value, ok := limitValue(s, r.Phases)
+		if !ok {
+			continue
+		}
+		b.Value = value
+		shown := quantity.Time(int64(value))
+		if b.rate != "" {
+			shown = quantity.Digits(value) + "/s"
+		}
+		b.Text = fmt.Sprintf("%s %s %s%s", s.Metric, s.Cmp, shown, lineNumber(e))
+		own, _ := expect.Periods(s, n)
+		for _, sp := range own {
+			b.Start, b.End = seconds(sp.Start), seconds(sp.End)
+			out = append(out, b)
+		}
+	}
+	return out
+}
+
+// lineNumber is where the expectation stands in its file.
+func lineNumber(e run.Expectation) string {
+	if e.Line == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (line %d)", e.Line)
+}
+
+// limitValue is a limit in ns or operations a second.
+func limitValue(s expect.Sentence, phases []run.Phase) (float64, bool) {
+	switch s.Limit.Form {
+	case expect.Time:
+		return float64(s.Limit.Time), true
+	case expect.Rate:
+		return s.Limit.Value, true
+	case expect.Ratio:
+	default:
+		return 0, false
+	}
+	i := slices.IndexFunc(phases, func(p run.Phase) bool { return p.Name == s.Reference() })
+	if i < 0 {
+		return 0, false
+	}
+	ops, ok := phases[i].Ops[cmp.Or(s.Metric.Op, "all")]
+	q := ops.Response
+	of := map[string]float64{"p50": float64(q.P50), "p90": float64(q.P90), "p99": float64(q.P99), "p999": float64(q.P999), "max": float64(q.Max), "throughput": ops.Rate}
+	value := of[s.Metric.Name] * s.Limit.Ratio.Factor()
+	return value, ok && value > 0
+}

@@ -1,0 +1,149 @@
+// Package html makes a run's report.html: one file that shows what happened, why, and what
+// proves it, to people who have never seen the store or brownout.
+//
+// It belongs to the judging half: a run's files are all it reads, and nothing is judged
+// here. What cannot be read is named on the page, which shows the rest. The words are
+// written here as HTML, so that they are there at once and without a program; the charts are
+// data, which the program in web draws when they are scrolled to.
+package html
+
+import (
+	"bytes"
+	"compress/flate"
+	"crypto/sha256"
+	"embed"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"html/template"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"brownout/internal/escape"
+)
+
+// File is the page's name in a run's directory.
+const File = "report.html"
+
+//go:embed web/page.html web/page.css web/uplot
+//go:embed web/units.js web/colours.js web/marks.js web/chart.js web/main.js
+//go:embed web/runs.html web/runs.css web/runs.js
+var web embed.FS
+
+// Web returns the files that pages are made of: styles, programs, and the list of runs.
+func Web() fs.FS {
+	files, err := fs.Sub(web, "web")
+	if err != nil {
+		panic(err) // its name is valid
+	}
+	return files
+}
+
+// modules are the page's program, in an order in which each uses only those before it.
+var modules = []string{"units.js", "colours.js", "marks.js", "chart.js", "main.js"}
+
+// Write makes the page of the run in dir and writes it to path, whole or not at all.
+func Write(dir, path string) error {
+	b, err := Make(os.DirFS(dir))
+	if err != nil {
+		return fmt.Errorf("%s: %w", dir, err)
+	}
+	f, err := os.CreateTemp(filepath.Dir(path), "."+File+"-*")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name()) // fails once it has its name
+	_, err = f.Write(b)
+	if chmod := f.Chmod(0o644); err == nil {
+		err = chmod
+	}
+	if closed := f.Close(); err == nil {
+		err = closed
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	return os.Rename(f.Name(), path)
+}
+
+// Make makes the page of the run whose directory is fsys. Its error says that there is no run.
+func Make(fsys fs.FS) ([]byte, error) {
+	r, err := read(fsys)
+	if err != nil {
+		return nil, err
+	}
+	return render(r.view())
+}
+
+// render writes the page.
+func render(v *view, charts Charts) ([]byte, error) {
+	data, err := pack(charts)
+	if err != nil {
+		return nil, err
+	}
+	style := embedded("uplot/uPlot.min.css") + embedded("page.css")
+	library, program := embedded("uplot/uPlot.iife.min.js"), join()
+	v.Data = data
+	v.Style = element("style", style)
+	v.Program = element("script", library) + element("script", program)
+	v.Policy = fmt.Sprintf("default-src 'none'; base-uri 'none'; form-action 'none'; style-src %s; script-src %s %s", hash(style), hash(library), hash(program))
+	var b bytes.Buffer
+	if err := page.Execute(&b, v); err != nil {
+		return nil, fmt.Errorf("make %s: %w", File, err)
+	}
+	return []byte(escape.Visible(b.String())), nil // the template escapes markup, but not control characters
+}
+
+var page = template.Must(template.New("page.html").Funcs(words).ParseFS(web, "web/page.html"))
+
+// embedded returns an embedded file, which is always there.
+func embedded(name string) string {
+	b, err := web.ReadFile("web/" + name)
+	if err != nil {
+		panic(err)
+	}
+	return string(b)
+}
+
+// join makes one program of the modules: each declares other names, so that without the
+// words import and export they can stand one after the other.
+func join() string {
+	var b strings.Builder
+	b.WriteString("\"use strict\";\n")
+	for _, name := range modules {
+		for line := range strings.Lines(embedded(name)) {
+			if !strings.HasPrefix(line, "import ") {
+				b.WriteString(strings.TrimPrefix(line, "export "))
+			}
+		}
+	}
+	return b.String()
+}
+
+// element is one with text of ours in it, which the policy knows by its hash.
+func element(name, text string) template.HTML {
+	return template.HTML("<" + name + ">" + text + "</" + name + ">\n")
+}
+
+func hash(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
+}
+
+// pack writes the charts as the page's program reads them.
+func pack(c Charts) (string, error) {
+	var b bytes.Buffer
+	w, err := flate.NewWriter(&b, flate.BestCompression)
+	if err != nil {
+		return "", err
+	}
+	if err := json.NewEncoder(w).Encode(c); err != nil {
+		return "", fmt.Errorf("encode the charts: %w", err)
+	}
+	if err := w.Close(); err != nil {
+		return "", err
+	}
+	return base64.StdEncoding.EncodeToString(b.Bytes()), nil
+}

@@ -1,0 +1,84 @@
+package html
+
+import (
+	"bytes"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"brownout/internal/run"
+)
+
+// recorded copies a recorded run, so that a test can spoil it.
+func recorded(t *testing.T, name string) fstest.MapFS {
+	t.Helper()
+	files := fstest.MapFS{}
+	dir := os.DirFS(filepath.Join("..", "..", "analysis", "judge", "testdata", name))
+	err := fs.WalkDir(dir, ".", func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		b, err := fs.ReadFile(dir, path)
+		files[path] = &fstest.MapFile{Data: b}
+		return err
+	})
+	if err != nil || len(files) == 0 {
+		t.Fatalf("%s: %d files, %v", name, len(files), err)
+	}
+	return files
+}
+
+func TestAPageSaysWhatHappened(t *testing.T) {
+	for name, want := range map[string][]string{
+		"pass":         {"✓ PASS", "All that was asked of the store held."},
+		"fail":         {"✗ FAIL", "Expected was: "},
+		"violation":    {"✗ VIOLATION", "The store gave a wrong answer: "},
+		"inconclusive": {"? INCONCLUSIVE", "This run cannot answer the question"},
+	} {
+		b, err := Make(recorded(t, name))
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+		for _, text := range want {
+			if !bytes.Contains(b, []byte(text)) {
+				t.Errorf("%s: the page does not say %q", name, text)
+			}
+		}
+	}
+}
+
+// TestADamagedRunIsShownAsFarAsItGoes takes away or spoils one file after the other.
+func TestADamagedRunIsShownAsFarAsItGoes(t *testing.T) {
+	names := []string{run.ResultFile, run.ManifestFile, run.EventsFile, run.HistoryFile}
+	for _, name := range names {
+		for what, spoil := range map[string]func(fstest.MapFS){
+			"gone":    func(files fstest.MapFS) { delete(files, name) },
+			"cut off": func(files fstest.MapFS) { files[name].Data = files[name].Data[:len(files[name].Data)*2/3] },
+			"empty":   func(files fstest.MapFS) { files[name].Data = nil },
+			"garbage": func(files fstest.MapFS) { files[name].Data = []byte("\x00<b>{]") },
+		} {
+			t.Run(fmt.Sprint(name, " ", what), func(t *testing.T) {
+				files := recorded(t, "fail")
+				spoil(files)
+				b, err := Make(files)
+				if err != nil {
+					t.Fatal(err)
+				}
+				quiet := what == "empty" && name != run.ResultFile && name != run.ManifestFile // a run may have ended before anything happened
+				if !quiet && !bytes.Contains(b, []byte(name)) {
+					t.Errorf("the page does not name %s", name)
+				}
+				if !bytes.Contains(b, []byte("slow-leader-disk")) {
+					t.Error("the page does not name the scenario")
+				}
+			})
+		}
+	}
+	if _, err := Make(fstest.MapFS{"notes.txt": {}}); err == nil || !strings.Contains(err.Error(), "no run") {
+		t.Errorf("a directory without a run: %v", err)
+	}
+}

@@ -1,0 +1,251 @@
+package html
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// A record is what a run's files say, as far as they can be read: a page is also made of a
+// run that was cut short, or of which a file is damaged.
+type record struct {
+	fsys     fs.FS
+	result   run.Result // Schema is "" if it cannot be read
+	manifest run.Manifest
+	events   []run.Event
+	gaps     gaps
+}
+
+// A Gap is something that the page lacks.
+type Gap struct {
+	Lacks string // of the page
+	Why   string // what is wrong with which file
+}
+
+// noVerdict is what a run without a result lacks.
+const noVerdict = "the verdict and its reason; brownout check judges the run from its other files"
+
+type gaps []Gap
+
+func (g *gaps) add(lacks string, err error) {
+	if err == nil {
+		return
+	}
+	why := err.Error()
+	if path, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(err, fs.ErrNotExist) {
+		why = path.Path + " is not there"
+	}
+	*g = append(*g, Gap{lacks, why})
+}
+
+// read reads the small files of a run. It fails only if fsys holds no run at all.
+func read(fsys fs.FS) (*record, error) {
+	r := &record{fsys: fsys}
+	var err error
+	if r.result, err = run.ReadResult(fsys); err != nil {
+		r.result = run.Result{}
+		r.gaps.add(noVerdict, err)
+	}
+	none := errors.Is(err, fs.ErrNotExist)
+	if r.manifest, err = run.ReadManifest(fsys); err != nil {
+		r.manifest = run.Manifest{}
+		r.gaps.add("the conditions of the run", err)
+	}
+	none = none && errors.Is(err, fs.ErrNotExist)
+	if r.events, err = readEvents(fsys); err != nil {
+		r.gaps.add("some of the marks in the charts", err)
+	}
+	if none && errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("no run: neither %s nor %s nor %s is there", run.ResultFile, run.ManifestFile, run.EventsFile)
+	}
+	if r.result.Schema == "" {
+		r.result = r.unjudged()
+	}
+	return r, nil
+}
+
+// readEvents reads the events, and where some are damaged the others.
+func readEvents(fsys fs.FS) ([]run.Event, error) {
+	events, damage := run.ReadEvents(fsys)
+	if damage == nil || errors.Is(damage, fs.ErrNotExist) {
+		return events, damage
+	}
+	f, err := fsys.Open(run.EventsFile)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	for in := bufio.NewReader(f); ; {
+		line, err := in.ReadBytes('\n')
+		var e run.Event
+		if json.Unmarshal(line, &e) == nil {
+			events = append(events, e)
+		}
+		if err == io.EOF {
+			return events, damage
+		}
+		if err != nil {
+			return events, err
+		}
+	}
+}
+
+// unjudged is what the other files say of a run without a result.
+func (r *record) unjudged() run.Result {
+	m := r.manifest
+	res := run.Result{Run: m.Run, Scenario: m.Scenario, Seed: m.Seed, Target: m.Target}
+	for _, e := range r.events {
+		switch e.Type {
+		case run.PhaseStarted:
+			if k := len(res.Phases); k > 0 {
+				res.Phases[k-1].End = e.T
+			}
+			res.Phases = append(res.Phases, run.Phase{Name: e.Phase, Start: e.T, End: e.T})
+		case run.FaultFired:
+			res.Faults = append(res.Faults, run.Fault{ID: e.Fault, Kind: e.Kind, Nodes: e.Nodes, Provider: e.Provider, Requested: e.Requested, Bit: run.BitUnmeasured, Start: e.T, Healed: run.HealedNo, Recovery: -1})
+		case run.FaultMeasured, run.FaultHealed, run.FaultVerified:
+			i := slices.IndexFunc(res.Faults, func(f run.Fault) bool { return f.ID == e.Fault })
+			if i < 0 {
+				continue
+			}
+			f := &res.Faults[i]
+			switch e.Type {
+			case run.FaultHealed:
+				f.End = e.T
+			case run.FaultMeasured:
+				f.Bit, f.Measured, f.Why = e.Bit, e.Measured, e.Text
+			default:
+				f.Healed = e.Healed
+			}
+		}
+		if k := len(res.Phases); k > 0 && e.Type != run.PhaseStarted {
+			res.Phases[k-1].End = max(res.Phases[k-1].End, e.T)
+		}
+	}
+	for i := range res.Faults {
+		if f := &res.Faults[i]; f.End == 0 && len(res.Phases) > 0 {
+			f.End = res.Phases[len(res.Phases)-1].End
+		}
+	}
+	return res
+}
+
+// failedNodes returns the nodes that the result names. A stored result can lack them, and so does a
+// run without a result: the events have the end of the log of each node that exited by itself.
+func (r *record) failedNodes() (nodes []run.FailedNode) {
+	if len(r.result.FailedNodes) > 0 || r.result.Verdict != "" && r.result.Reason != run.NodeEnded {
+		return r.result.FailedNodes
+	}
+	for _, e := range r.events {
+		if e.Type != run.NodeExited || slices.ContainsFunc(nodes, func(n run.FailedNode) bool { return n.Node == e.Node }) {
+			continue
+		}
+		if d, err := run.Unpack[run.ExitData](e); err == nil && !d.Expected {
+			lines := strings.Split(e.Text, "\n")
+			nodes = append(nodes, run.FailedNode{Node: e.Node, State: "exited: " + lines[0], LogTail: lines[1:]})
+		}
+	}
+	return nodes
+}
+
+// eachOp passes on every operation of the workload. Of a history that is damaged, those
+// before the damage are passed on, and the error names the place.
+func eachOp(fsys fs.FS, take func(*history.Op)) error {
+	given := 0
+	workload := func(op *history.Op) {
+		given++
+		if op.Phase == "" {
+			take(op)
+		}
+	}
+	var first error
+	for _, name := range []string{run.SpoolFile, run.HistoryFile} { // the spool is read in a fifth of the time
+		err := readHistory(fsys, name, workload)
+		if err == nil {
+			return nil
+		}
+		if first == nil || errors.Is(first, fs.ErrNotExist) {
+			first = err
+		}
+		if given > 0 {
+			break // the other file has the same operations
+		}
+	}
+	return first
+}
+
+func readHistory(fsys fs.FS, name string, take func(*history.Op)) error {
+	f, err := fsys.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	size := int64(0)
+	if st, err := f.Stat(); err == nil {
+		size = st.Size()
+	}
+	_, err = history.Each(bufio.NewReaderSize(f, 1<<18), size, take)
+	if at, ok := f.(io.ReaderAt); ok && errors.Is(err, history.ErrTorn) {
+		for op, bad := range history.ReadSpool(at, size) {
+			if bad != nil {
+				break
+			}
+			take(&op)
+		}
+	}
+	if line, ok := errors.AsType[*history.LineError](err); ok {
+		return fmt.Errorf("%s:%d: %w", name, line.Line, line.Err)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	return err
+}
+
+// leaders are the changes of leader that the run recorded: of one node to another, and of a
+// shard where there are several.
+func (r *record) leaders() (marks []Mark) {
+	now := map[int]string{}
+	for _, e := range r.events {
+		if e.Type != run.LeaderChanged || e.Node == "" {
+			continue
+		}
+		d, err := run.Unpack[run.LeaderData](e)
+		if err != nil {
+			continue // named when the events were read
+		}
+		shard, of := 0, ""
+		if d.Shard != nil {
+			shard, of = *d.Shard, fmt.Sprintf(" shard %d", *d.Shard)
+		}
+		if before, known := now[shard]; known && before != e.Node {
+			marks = append(marks, Mark{At: seconds(e.T), Text: e.Node + " leads" + of, Kind: "leader"})
+		}
+		now[shard] = e.Node
+	}
+	return marks
+}
+
+// marks are the instants that the charts show.
+func (r *record) marks() []Mark {
+	marks := r.leaders()
+	for _, e := range r.events {
+		switch e.Type {
+		case run.FixApplied:
+			marks = append(marks, Mark{seconds(e.T), "fix: " + e.Kind, "fix"})
+		case run.NodeExited:
+			if len(r.result.Phases) > 0 && e.T < r.result.Phases[len(r.result.Phases)-1].End {
+				marks = append(marks, Mark{seconds(e.T), strings.TrimSpace(e.Node + " ended"), "exit"})
+			}
+		}
+	}
+	return marks
+}

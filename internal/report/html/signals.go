@@ -1,0 +1,251 @@
+package html
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"math"
+	"slices"
+	"strings"
+
+	"brownout/internal/run"
+)
+
+// A signal is a number that an engineer would look at on each node.
+type signal struct {
+	id, title, help string
+	unit            string
+	source          string
+	form            form
+	of, per         string  // names of metrics; an asterisk stands for any word
+	quiet           float64 // highest value that is nothing to speak of
+}
+
+// A form is how a signal follows from metrics.
+type form int
+
+const (
+	rate    form = iota // how fast a counter grows, per second; of a time, the share of it
+	ratio               // by how much a counter grows for each step of another one
+	highest             // the highest of some gauges
+	behind              // how far a number is behind the highest of any node
+)
+
+var signals = []signal{
+	{"cpu", "CPU", "time on a CPU; 100 % is one whole CPU", "share", run.CgroupSource, rate, run.CgroupCPU, "", 0.02},
+	{"queue", "Waiting for a CPU", "threads that were ready to run and had to wait, on average", "count", run.SchedSource, rate, run.SchedWait, "", 0.15},
+	{"throttled", "CPU quota used up", "time in which it was stopped because it had used up its share of the CPUs", "share", run.CgroupSource, rate, run.CgroupThrottledTime, "", 0.01},
+	{"fsync", "Disk", "how long the disk took to make written data safe (fsync)", "ns", run.DeviceSource, ratio, run.DeviceSync, run.DeviceSyncs, 1e5},
+	{"way", "Network", "how long a small packet took to the farthest of the other nodes", "ns", run.LinkSource, highest, "to_*_ns", "", 1e5},
+	{"trip", "Network, there and back", "round trip of its slowest connection, which waits for the other program, too", "ns", run.TCPSource, highest, "peer_rtt_max_ns", "", 1e5},
+	{"collector", "Garbage collector", "CPU time that the program spent on tidying up its memory", "share", run.RuntimeSource, rate, run.KVGCCPU, "", 0.02},
+	{"pauses", "Stopped by the collector", "time in which the collector stopped the whole program", "share", run.RuntimeSource, rate, run.KVGCPause, "", 0.01},
+	{"lock", "Waiting for locks", "parts of the program that waited for another part of it, on average", "count", run.RuntimeSource, rate, run.KVMutexWait, "", 0.2},
+	{"lag", "Behind the log", "writes that another node had done, and this one had not yet", "count", run.RuntimeSource, behind, "raft_applied_index", "raft_applied_index", 60},
+	{"memory", "Waiting for memory", "time in which some of its threads waited for memory", "share", run.CgroupSource, rate, run.MemorySome, "", 0.01},
+}
+
+// A Row is a signal on the page: a small chart for each node.
+type Row struct {
+	Title, Help string
+	Cells       []Cell
+}
+
+// A Cell is where a node's chart of a signal is drawn.
+type Cell struct{ ID, Node string }
+
+// A track is what a metric of a node was at the end of each slice of time.
+type track []reading
+
+type reading struct {
+	t int64 // 0: there is none in the slice
+	v float64
+}
+
+type trackKey struct{ node, source, name string }
+
+// tracks hold the metrics that signals are made of.
+type tracks struct {
+	width int64
+	of    map[trackKey]track
+	nodes []string
+}
+
+// smallCharts is how many slices a small chart has at most.
+const smallCharts = 120
+
+func readTracks(fsys fs.FS, end int64) (*tracks, error) {
+	t := &tracks{width: max(end/smallCharts, 2e8), of: map[trackKey]track{}}
+	type metric struct{ source, name string }
+	wanted := map[metric]int{} // 1: take its last value, 2: its highest, -1: not
+	err := run.EachValue(fsys, func(v run.Value) {
+		if v.T < 0 || v.T > end+t.width || v.Node == run.HostSource || v.Node == "client" {
+			return
+		}
+		how, known := wanted[metric{v.Source, v.Name}]
+		if !known {
+			how = howTaken(v.Source, v.Name)
+			wanted[metric{v.Source, v.Name}] = how
+		}
+		if how < 0 {
+			return
+		}
+		k := trackKey{v.Node, v.Source, v.Name}
+		line := t.of[k]
+		if line == nil {
+			line = make(track, end/t.width+2)
+			t.of[k] = line
+		}
+		if at := &line[v.T/t.width]; how == 1 || at.t == 0 || v.V > at.v {
+			*at = reading{max(v.T, 1), v.V}
+		}
+	})
+	for k := range t.of {
+		if !slices.Contains(t.nodes, k.node) {
+			t.nodes = append(t.nodes, k.node)
+		}
+	}
+	slices.SortFunc(t.nodes, func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), strings.Compare(a, b)) })
+	return t, err
+}
+
+func howTaken(source, name string) int {
+	for _, s := range signals {
+		if s.source == source && (matches(s.of, name) || s.per != "" && s.per == name) {
+			if s.form == highest {
+				return 2
+			}
+			return 1
+		}
+	}
+	return -1
+}
+
+// matches reports whether a name is that of a signal's metric.
+func matches(pattern, name string) bool {
+	before, after, any := strings.Cut(pattern, "*")
+	return pattern == name || any && len(name) > len(before)+len(after) && strings.HasPrefix(name, before) && strings.HasSuffix(name, after)
+}
+
+// rows makes the charts of the nodes, a row for each signal, in which all have one scale.
+// Signals in which nothing moved, and those that this target does not have, are only named.
+func (t *tracks) rows() (rows []Row, charts []Chart, quiet, unknown []string) {
+	x := make(Numbers, 0, smallCharts)
+	n := 0
+	for _, line := range t.of {
+		n = len(line) - 1
+	}
+	for i := range n {
+		x = append(x, seconds(int64(i)*t.width+t.width/2))
+	}
+	for _, s := range signals {
+		row := Row{Title: s.title, Help: s.help}
+		var of []Chart
+		top, known := 0.0, false
+		for _, node := range t.nodes {
+			values := t.values(s, node, n)
+			for _, v := range values {
+				if !math.IsNaN(v) {
+					top, known = max(top, v), true
+				}
+			}
+			id := fmt.Sprintf("node-%s-%s", s.id, node)
+			row.Cells = append(row.Cells, Cell{id, node})
+			of = append(of, Chart{ID: id, Unit: s.unit, Over: "time", Small: true, X: x, Lines: []Line{{Text: s.title, Values: values}}})
+		}
+		switch {
+		case !known:
+			unknown = append(unknown, s.title)
+			continue
+		case top <= s.quiet:
+			quiet = append(quiet, s.title)
+			continue
+		}
+		for i := range of {
+			of[i].Top = top
+		}
+		rows, charts = append(rows, row), append(charts, of...)
+	}
+	return rows, charts, quiet, unknown
+}
+
+// values are those of a signal on one node, slice by slice.
+func (t *tracks) values(s signal, node string, n int) Numbers {
+	out := make(Numbers, n)
+	for i := range out {
+		out[i] = math.NaN()
+	}
+	switch s.form {
+	case highest:
+		for k, line := range t.of {
+			if k.node != node || k.source != s.source || !matches(s.of, k.name) {
+				continue
+			}
+			for i := range out {
+				if line[i].t > 0 && !(out[i] > line[i].v) {
+					out[i] = line[i].v
+				}
+			}
+		}
+	case behind:
+		own := t.of[trackKey{node, s.source, s.of}]
+		if own == nil {
+			return out
+		}
+		for i := range out {
+			for k, line := range t.of {
+				if k.source == s.source && k.name == s.per && line[i].t > 0 && own[i].t > 0 && !(out[i] > line[i].v-own[i].v) {
+					out[i] = max(line[i].v-own[i].v, 0)
+				}
+			}
+		}
+	default:
+		grown := grow(t.of[trackKey{node, s.source, s.of}], n)
+		var per []step
+		if s.form == ratio {
+			per = grow(t.of[trackKey{node, s.source, s.per}], n)
+		}
+		for i, g := range grown {
+			switch {
+			case g.over == 0:
+			case s.form == rate:
+				out[i] = g.by / float64(g.over)
+			case i < len(per) && per[i].by > 0:
+				out[i] = g.by / per[i].by
+			case g.by > 0:
+				out[i] = g.by // it goes on, and has not been counted yet
+			}
+		}
+	}
+	return out
+}
+
+// A step is by how much a counter grew, and in what time; over is 0 where that is not known.
+type step struct {
+	by   float64
+	over int64
+}
+
+// grow returns the steps of a counter. One that is lower than before began anew.
+func grow(line track, n int) []step {
+	if line == nil {
+		return nil
+	}
+	out := make([]step, n)
+	var last reading
+	for i := range out {
+		now := line[i]
+		if now.t == 0 {
+			continue
+		}
+		if last.t > 0 {
+			by := now.v - last.v
+			if by < 0 {
+				by = now.v
+			}
+			out[i] = step{by, now.t - last.t}
+		}
+		last = now
+	}
+	return out
+}

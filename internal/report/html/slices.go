@@ -1,0 +1,201 @@
+package html
+
+import (
+	"math"
+	"math/bits"
+
+	"brownout/internal/history"
+)
+
+// Kinds of operation as the page counts them; all comes last.
+var kinds = []history.Kind{history.Get, history.Put, history.CAS, history.Append, history.Delete, all}
+
+const all history.Kind = "all"
+
+func kindIndex(k history.Kind) int {
+	for i, known := range kinds {
+		if k == known {
+			return i
+		}
+	}
+	return -1
+}
+
+// Bounds of the slices that a run is cut into, and of what is drawn.
+const (
+	firstWidth = int64(1e6) // ns
+	mostSlices = 512        // while counting; then two become one
+	mostDrawn  = 260
+	fewOps     = 40 // on average in a slice that is drawn, unless few slices were left
+	fewSlices  = 30
+)
+
+// A timeline counts operations and response times in slices of the run, all of one width.
+// It learns how long the run is as it goes: when there are too many slices, two become one.
+// Times are counted in rows, so that slices are merged without loss.
+type timeline struct {
+	width  int64
+	slices []slice
+}
+
+// A slice is what was due, and what was done, in a part of the run.
+type slice [6]tally
+
+// A tally is of one kind of operation.
+type tally struct {
+	due           int64
+	done          int64 // that came back ok within the slice, whenever they were due
+	fail, unknown int64
+	max           int64
+	rows          []uint32 // response times, see [rowOf]
+}
+
+func newTimeline() *timeline { return &timeline{width: firstWidth} }
+
+// at returns the slice of a time. Times before the run's zero count as it.
+func (t *timeline) at(ns int64) *slice {
+	for max(ns, 0)/t.width >= mostSlices {
+		t.merge()
+	}
+	i := int(max(ns, 0) / t.width)
+	for len(t.slices) <= i {
+		t.slices = append(t.slices, slice{})
+	}
+	return &t.slices[i]
+}
+
+func (t *timeline) add(op *history.Op) {
+	k := kindIndex(op.Kind)
+	if k < 0 {
+		return
+	}
+	due := &t.at(op.Due)[k]
+	due.time(max(op.Return-op.Due, 0))
+	switch op.Outcome {
+	case history.Fail:
+		due.fail++
+	case history.Unknown:
+		due.unknown++
+	case history.OK:
+		t.at(op.Return)[k].done++
+	}
+}
+
+// time counts an operation that took so long.
+func (c *tally) time(ns int64) {
+	c.due++
+	c.max = max(c.max, ns)
+	if c.rows == nil {
+		c.rows = make([]uint32, rowCount)
+	}
+	c.rows[rowOf(ns)]++
+}
+
+// merge makes one slice of two.
+func (t *timeline) merge() {
+	half := t.slices[:(len(t.slices)+1)/2]
+	for i := range half {
+		s := t.slices[2*i]
+		if 2*i+1 < len(t.slices) {
+			for k := range s {
+				s[k].merge(&t.slices[2*i+1][k])
+			}
+		}
+		half[i] = s
+	}
+	clear(t.slices[len(half):])
+	t.slices = half
+	t.width *= 2
+}
+
+func (c *tally) merge(o *tally) {
+	c.due += o.due
+	c.done += o.done
+	c.fail += o.fail
+	c.unknown += o.unknown
+	c.max = max(c.max, o.max)
+	switch {
+	case c.rows == nil:
+		c.rows = o.rows
+	case o.rows != nil:
+		for i, n := range o.rows {
+			c.rows[i] += n
+		}
+	}
+}
+
+// finish merges slices until they can be drawn and say something, and adds up the kinds.
+func (t *timeline) finish() {
+	n := int64(0)
+	for i := range t.slices {
+		for k := range t.slices[i] {
+			n += t.slices[i][k].due
+		}
+	}
+	for len(t.slices) > mostDrawn || len(t.slices) >= 2*fewSlices && n < fewOps*int64(len(t.slices)) {
+		t.merge()
+	}
+	t.sum()
+}
+
+// sum adds up the kinds of operations.
+func (t *timeline) sum() {
+	for i := range t.slices {
+		sum := &t.slices[i][len(kinds)-1]
+		sum.rows = make([]uint32, rowCount)
+		for k := range kinds[:len(kinds)-1] {
+			sum.merge(&t.slices[i][k])
+		}
+	}
+}
+
+// middles are the times in the middle of each slice, in s.
+func (t *timeline) middles() []float64 {
+	out := make([]float64, len(t.slices))
+	for i := range out {
+		out[i] = seconds(int64(i)*t.width + t.width/2)
+	}
+	return out
+}
+
+// Rows of response times: 64 for each doubling, so that a row is at most 1.6 % wide.
+const (
+	rowBits  = 6
+	rowCount = 33 << rowBits // longer than 2 minutes counts as that
+)
+
+// rowOf is the row of a time in ns.
+func rowOf(ns int64) int {
+	if ns < 1<<rowBits {
+		return int(ns)
+	}
+	up := bits.Len64(uint64(ns)) - rowBits - 1
+	return min(up<<rowBits+int(ns>>up), rowCount-1)
+}
+
+// rowStart is the shortest time of a row, in ns.
+func rowStart(row int) int64 {
+	if row < 1<<rowBits {
+		return int64(row)
+	}
+	up := row>>rowBits - 1
+	return int64(row-up<<rowBits) << up
+}
+
+// quantile returns the response time that the share q does not exceed, by nearest rank; NaN
+// if there is none.
+func (c *tally) quantile(q float64) float64 {
+	if c.due == 0 {
+		return math.NaN()
+	}
+	if q >= 1 {
+		return float64(c.max)
+	}
+	rank := max(int64(math.Ceil(q*float64(c.due)-1e-9)), 1)
+	for row, n := range c.rows {
+		if rank -= int64(n); rank <= 0 {
+			return float64(min((rowStart(row)+rowStart(row+1))/2, c.max))
+		}
+	}
+	return float64(c.max)
+}

@@ -1,0 +1,66 @@
+package html
+
+import (
+	"math"
+	"slices"
+	"testing"
+
+	"brownout/internal/history"
+)
+
+func TestRowsAreNarrowAndWithoutGaps(t *testing.T) {
+	for row := 1; row < rowCount; row++ {
+		start, end := rowStart(row), rowStart(row+1)
+		if rowOf(start) != row || rowOf(end-1) != row && row < rowCount-1 {
+			t.Fatalf("row %d begins at %d ns, which is in row %d; %d is in row %d", row, start, rowOf(start), end-1, rowOf(end-1))
+		}
+		if row > 1<<rowBits && float64(end-start) > 0.016*float64(start) {
+			t.Fatalf("row %d is %d ns wide at %d", row, end-start, start)
+		}
+	}
+	if got := rowOf(math.MaxInt64); got != rowCount-1 {
+		t.Errorf("the longest time is in row %d of %d", got, rowCount)
+	}
+}
+
+// TestTimelineKeepsEveryOperation compares slices with the operations themselves, for runs
+// that are shorter and longer than what the first slices hold.
+func TestTimelineKeepsEveryOperation(t *testing.T) {
+	for _, length := range []int64{50e6, 20e9, 3600e9} {
+		line := newTimeline()
+		const n = 20_000
+		var times []int64
+		for i := range int64(n) {
+			took := 1000 + i*i%9_000_000
+			times = append(times, took)
+			op := history.Op{Kind: kinds[i%5], Due: i * length / n, Outcome: history.OK}
+			op.Return = op.Due + took
+			if i%100 == 0 {
+				op.Outcome = history.Unknown
+			}
+			line.add(&op)
+		}
+		line.finish()
+		if len(line.slices) > mostDrawn {
+			t.Errorf("%d ns: %d slices", length, len(line.slices))
+		}
+		var sum tally
+		for i := range line.slices {
+			sum.merge(&line.slices[i][len(kinds)-1])
+		}
+		if sum.due != n || sum.unknown != n/100 || sum.done != n-n/100 {
+			t.Errorf("%d ns: %d due, %d unknown, %d done", length, sum.due, sum.unknown, sum.done)
+		}
+		slices.Sort(times)
+		for _, q := range []float64{0.5, 0.99, 1} {
+			want := float64(times[int(math.Ceil(q*n))-1])
+			if got := sum.quantile(q); math.Abs(got-want) > 0.01*want {
+				t.Errorf("%d ns: quantile %v is %v, want %v", length, q, got, want)
+			}
+		}
+	}
+	var none tally
+	if got := none.quantile(0.5); !math.IsNaN(got) {
+		t.Errorf("the median of nothing is %v", got)
+	}
+}

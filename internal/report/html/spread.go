@@ -1,0 +1,109 @@
+package html
+
+import (
+	"math"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// A spread holds the response times of each phase, for reads and for writes.
+type spread struct {
+	phases []run.Phase
+	of     []tally // two for each phase: reads, writes
+}
+
+func newSpread(phases []run.Phase) *spread { return &spread{phases, make([]tally, 2*len(phases))} }
+
+func (s *spread) add(op *history.Op) {
+	for i, p := range s.phases {
+		if op.Due < p.Start || op.Due >= p.End {
+			continue
+		}
+		t := &s.of[2*i]
+		if op.Kind != history.Get {
+			t = &s.of[2*i+1]
+		}
+		t.time(max(op.Return-op.Due, 0))
+	}
+}
+
+// finest is how many points the curve of a phase has for each nine.
+const finest = 20
+
+// charts draws for each phase how long so many of a hundred, of a thousand and so on took at
+// most. A curve ends with the slowest operation: there is nothing to be known beyond it.
+func (s *spread) charts() (out []Chart) {
+	for k, class := range []string{"reads", "writes"} {
+		c := Chart{ID: "spread-" + class, Unit: "ns", Over: "share", Log: true}
+		longest := int64(0)
+		for i := range s.phases {
+			longest = max(longest, s.of[2*i+k].due)
+		}
+		if longest < 2 {
+			continue
+		}
+		last := int(math.Ceil(math.Log10(float64(longest)) * finest))
+		for x := range last + 1 {
+			c.X = append(c.X, float64(x)/finest)
+		}
+		for i, p := range s.phases {
+			t := &s.of[2*i+k]
+			if t.due == 0 || p.Name == "warmup" {
+				continue
+			}
+			values := make(Numbers, len(c.X))
+			for at, x := range c.X {
+				values[at] = math.NaN()
+				if above := float64(t.due) * math.Pow(10, -x); above >= math.Pow(10, -1.0/finest) {
+					values[at] = t.quantile(1 - math.Pow(10, -x))
+				}
+			}
+			c.Lines = append(c.Lines, Line{Text: p.Name, Values: values, Colour: len(c.Lines)})
+		}
+		if len(c.Lines) > 0 {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// Heat is how many operations took how long, when.
+type Heat struct {
+	Width  float64 `json:"width"`  // of a column, in s
+	Rows   Numbers `json:"rows"`   // where each begins, and where the last one ends
+	Counts [][]int `json:"counts"` // by column, and then by row
+}
+
+// heatRows is how many rows a doubling of the response time has.
+const heatRows = 4
+
+// heat counts all operations in coarse rows.
+func (t *timeline) heat() *Heat {
+	const each = 1 << rowBits / heatRows
+	low, high := rowCount, 0
+	for i := range t.slices {
+		for row, n := range t.slices[i][len(kinds)-1].rows {
+			if n > 0 {
+				low, high = min(low, row/each), max(high, row/each)
+			}
+		}
+	}
+	if low > high {
+		return nil
+	}
+	h := &Heat{Width: t.seconds()}
+	for row := low; row <= high+1; row++ {
+		h.Rows = append(h.Rows, float64(rowStart(row*each)))
+	}
+	for i := range t.slices {
+		column := make([]int, high-low+1)
+		for row, n := range t.slices[i][len(kinds)-1].rows {
+			if n > 0 {
+				column[row/each-low] += int(n)
+			}
+		}
+		h.Counts = append(h.Counts, column)
+	}
+	return h
+}

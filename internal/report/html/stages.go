@@ -1,0 +1,208 @@
+package html
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"slices"
+	"strings"
+
+	"brownout/internal/analysis/trace"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// A station is where a request spends time, in words for people who do not know Raft. Several
+// stages of internal/analysis/trace belong to each.
+type station struct {
+	Name, Help string
+	stages     []string // names, or how they begin
+}
+
+// Those in which a node could not run come first: they are parts of others.
+var stations = []station{
+	{"could not run", "the program was stopped, or waited for a CPU", []string{trace.WaitsForCPU, trace.Throttled, trace.Stopped, trace.Collecting, trace.WaitsForGo}},
+	{"not sent yet", "it waited until a client was free to send it", []string{"waits in the client"}},
+	{"network", "it was on its way between the client and a node, or between nodes", []string{"network ", "follower: network ", "follower: send", "follower: answer"}},
+	{"queue", "it waited its turn behind other requests", []string{"hand over", "proposal queue", "raft takes it", "to the senders", "apply queue", "answer queue", "wake", "commit"}},
+	{"leader check", "the leader asked the others whether it still leads, so that a read is not out of date", []string{"confirm leadership"}},
+	{"leader's disk", "the leader wrote it to its disk, and waited until it was safe there", []string{"leader's log: "}},
+	{"another disk", "a second node wrote it to its disk: a majority must have it before it counts", []string{"follower: write", "follower: fsync", "follower: encode", "follower: index"}},
+	{"lock", "it waited until another part of the program let go of the data", []string{"lock wait"}},
+	{"store behind", "it was written through to another store before the answer", []string{"downstream"}},
+	{"work", "the program worked on it: reading, writing and translating data", []string{"decode", "encode", "read", "apply"}},
+	{"not recorded", "no node noted where it was", []string{trace.Unseen}},
+}
+
+// stationColours are those of page.css for the stations.
+var stationColours = []int{7, 6, 5, 4, 3, 0, 2, 1, 8, 9, 10}
+
+// stationOf returns the place of a stage's station.
+func stationOf(stage string) int {
+	for i, s := range stations {
+		for _, name := range s.stages {
+			if strings.HasPrefix(stage, name) || strings.Contains(stage, ": "+name) {
+				return i
+			}
+		}
+	}
+	return len(stations) - 1
+}
+
+// A Journey is one request, step by step.
+type Journey struct {
+	Title string
+	What  string
+	Steps []Bar
+}
+
+// A Bar is a row of a picture of what happened when: its words, and from where to where it
+// goes, in percent of the width.
+type Bar struct {
+	Text, Note string
+	From, Wide float64
+	Class      string
+}
+
+// A journeys holds what the nodes noted of requests.
+type journeys struct {
+	charts []Chart
+	told   []Journey
+	legend []station // of the charts
+}
+
+// stageSlices is how many columns the charts of stages have at most.
+const stageSlices = 80
+
+// readJourneys reads where requests spent their time, of a fair sample. A target that notes
+// nothing has none.
+func readJourneys(fsys fs.FS, end int64, phases []run.Phase) (*journeys, error) {
+	out := &journeys{}
+	notes, err := trace.Read(fsys, trace.Pick{Op: -1}, false)
+	if errors.Is(err, trace.ErrNoNotes) {
+		return out, nil
+	}
+	if err != nil {
+		return out, err
+	}
+	stories := notes.Fair()
+	if len(stories) == 0 {
+		return out, nil
+	}
+	out.charts = stageCharts(stories, end)
+	for _, s := range stations {
+		if slices.ContainsFunc(out.charts, func(c Chart) bool { return slices.ContainsFunc(c.Lines, func(l Line) bool { return l.Text == s.Name }) }) {
+			out.legend = append(out.legend, s)
+		}
+	}
+	titles := map[string]string{"baseline": "A typical write before anything was broken", "fault": "A typical write while something was broken"}
+	for _, p := range phases {
+		var writes []*trace.Story // the slowest first
+		for _, s := range stories {
+			if trace.ClassOf(s.Op.Kind) == trace.Writes && !s.Slow && p.Start <= s.Op.Due && s.Op.Due < p.End {
+				writes = append(writes, s)
+			}
+		}
+		if title := titles[p.Name]; title != "" && len(writes) > 0 {
+			out.told = append(out.told, journey(title, writes[len(writes)/2]))
+		}
+	}
+	for _, slowest := range notes.Select(trace.Pick{Op: -1, Slowest: 1}) {
+		out.told = append(out.told, journey("The slowest request of all", slowest))
+	}
+	return out, nil
+}
+
+// stageCharts says for each slice of time where typical requests spent theirs: the mean of the
+// middle half by response time, so that the parts add up to a typical request.
+func stageCharts(stories []*trace.Story, end int64) (charts []Chart) {
+	width := max(end/stageSlices, 1e8)
+	for _, class := range []trace.Class{trace.Writes, trace.Reads} {
+		columns := make([][]*trace.Story, end/width+1)
+		for _, s := range stories {
+			if i := s.Op.Due / width; trace.ClassOf(s.Op.Kind) == class && !s.Slow && i >= 0 && i < int64(len(columns)) {
+				columns[i] = append(columns[i], s)
+			}
+		}
+		c := Chart{ID: "stages-" + string(class), Unit: "ns", Over: "time", Stack: true}
+		sums := make([]Numbers, len(stations))
+		for i := range sums {
+			sums[i] = make(Numbers, len(columns))
+		}
+		whole := make([]float64, len(stations))
+		for i, column := range columns {
+			c.X = append(c.X, seconds(int64(i)*width+width/2))
+			slices.SortFunc(column, func(a, b *trace.Story) int { return cmp.Compare(a.Op.Return-a.Op.Due, b.Op.Return-b.Op.Due) })
+			middle := column[len(column)/4 : len(column)-len(column)/4]
+			for _, s := range middle {
+				for _, st := range s.Stages {
+					k := stationOf(st.Name)
+					part := float64(st.Length()) / float64(len(middle))
+					sums[k][i] += part
+					whole[k] += part
+				}
+			}
+			if len(middle) == 0 {
+				for k := range sums {
+					sums[k][i] = math.NaN()
+				}
+			}
+		}
+		all := 0.0
+		for _, w := range whole {
+			all += w
+		}
+		for k, s := range stations {
+			if whole[k] > all/200 { // less cannot be seen
+				c.Lines = append(c.Lines, Line{Text: s.Name, Values: sums[k], Colour: stationColours[k]})
+			}
+		}
+		if len(c.Lines) > 0 {
+			charts = append(charts, c)
+		}
+	}
+	return charts
+}
+
+// journey tells the steps of one request. Short ones that follow each other are one.
+func journey(title string, s *trace.Story) Journey {
+	took := max(s.Op.Return-s.Op.Due, 1)
+	j := Journey{Title: title, What: fmt.Sprintf("%s of key %s, due at %s: %s in all, answered by %s", s.Op.Kind, s.Op.Key, quantity.At(s.Op.Due), quantity.Time(took), s.Node)}
+	type part struct {
+		trace.Stage
+		few int
+	}
+	var parts []part
+	for _, st := range s.Stages {
+		short := st.Length() < took/40
+		if k := len(parts) - 1; short && k >= 0 && parts[k].few > 0 {
+			parts[k].End = st.End
+			parts[k].few++
+			continue
+		}
+		few := 0
+		if short {
+			few = 1
+		}
+		parts = append(parts, part{st, few})
+	}
+	for _, p := range parts {
+		at := stationOf(p.Name)
+		b := Bar{Text: p.Name, Note: quantity.Time(p.Length()), Class: fmt.Sprint("station", at)}
+		if p.Node != "" && !strings.Contains(p.Name, p.Node) {
+			b.Text += ", " + p.Node
+		}
+		if p.few > 1 {
+			b.Text, b.Class = fmt.Sprintf("%d short steps", p.few), "soft"
+		}
+		b.From, b.Wide = percent(p.Start-s.Op.Due, took), max(percent(p.Length(), took), 0.4)
+		j.Steps = append(j.Steps, b)
+	}
+	return j
+}
+
+func percent(part, whole int64) float64 {
+	return math.Round(1000*float64(part)/float64(max(whole, 1))) / 10
+}

@@ -1,0 +1,61 @@
+package html
+
+import (
+	"math"
+	"testing"
+
+	"brownout/internal/analysis/trace"
+	"brownout/internal/history"
+)
+
+// someStories are writes of 10 ms, half of it on the leader's disk, and reads of 1 ms, for 5 s.
+func someStories() (out []*trace.Story) {
+	for at := int64(1); at < 5e9; at += 1e7 {
+		write := &trace.Story{Op: history.Op{Kind: history.Put, Key: "k1", Due: at, Return: at + 10e6}, Node: "n1"}
+		write.Stages = []trace.Stage{
+			{Name: "network to n1", Node: "client", Start: at, End: at + 1e6},
+			{Name: "hand over", Node: "n1", Start: at + 1e6, End: at + 1.01e6},
+			{Name: "decode", Node: "n1", Start: at + 1.01e6, End: at + 1.02e6},
+			{Name: "leader's log: fsync", Node: "n1", Start: at + 1.02e6, End: at + 6.02e6},
+			{Name: "follower: " + trace.WaitsForCPU, Node: "n2", Start: at + 6.02e6, End: at + 10e6},
+		}
+		read := &trace.Story{Op: history.Op{Kind: history.Get, Key: "k1", Due: at, Return: at + 1e6}, Node: "n1"}
+		read.Stages = []trace.Stage{{Name: "confirm leadership", Node: "n1", Start: at, End: at + 1e6}}
+		out = append(out, write, read)
+	}
+	return out
+}
+
+func TestStagesAddUpToTheResponseTime(t *testing.T) {
+	charts := stageCharts(someStories(), 5e9)
+	if len(charts) != 2 || charts[0].ID != "stages-writes" || charts[1].ID != "stages-reads" {
+		t.Fatalf("%d charts", len(charts))
+	}
+	for i, want := range []float64{10e6, 1e6} {
+		for at := range 40 {
+			sum := 0.0
+			for _, l := range charts[i].Lines {
+				sum += l.Values[at]
+			}
+			if math.Abs(sum-want) > 0.01*want { // a stage that nobody could see is left out
+				t.Errorf("%s: at %v s the stages add up to %v ns, want %v", charts[i].ID, charts[i].X[at], sum, want)
+			}
+		}
+	}
+	if got := charts[0].Lines[0].Text; got != "could not run" {
+		t.Errorf("the first station of writes is %q", got)
+	}
+}
+
+func TestAJourneyPutsShortStepsTogether(t *testing.T) {
+	j := journey("", someStories()[0])
+	want := []string{"network to n1, client", "2 short steps", "leader's log: fsync, n1", "follower: waits for a CPU, n2"}
+	if len(j.Steps) != len(want) {
+		t.Fatalf("%+v", j.Steps)
+	}
+	for i, s := range j.Steps {
+		if s.Text != want[i] || s.From < 0 || s.From+s.Wide > 100.5 {
+			t.Errorf("step %d: %+v, want %s", i, s, want[i])
+		}
+	}
+}

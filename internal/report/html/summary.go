@@ -1,0 +1,108 @@
+package html
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"time"
+
+	"brownout/internal/report/text"
+	"brownout/internal/run"
+)
+
+// A Summary is a run in a line, from its small files alone.
+type Summary struct {
+	Run      string   `json:"run"` // its name in the folder
+	Scenario string   `json:"scenario"`
+	Started  string   `json:"started"`
+	Target   string   `json:"target"`
+	Verdict  string   `json:"verdict"` // of [run.Verdict], [Running], [Elsewhere], or "" if it has none
+	Headline string   `json:"headline"`
+	Notes    []string `json:"notes,omitempty"` // warnings, the store's guarantee, and checks that were not made
+	Cause    string   `json:"cause"`
+	Factor   float64  `json:"factor"` // p99 while something was broken, as a multiple of the baseline's; 0 if not known
+	Lacks    []string `json:"lacks"`  // what cannot be told, and why
+}
+
+// Words that stand where runs have a verdict.
+const (
+	Running   = "running"
+	Elsewhere = "elsewhere" // a link to a run that may not be read from here
+)
+
+// alive is how recently a run must have written to be taken for one that goes on.
+const alive = 15 * time.Second
+
+// Summarize tells a run in a line. What cannot be read is named.
+func Summarize(fsys fs.FS, now time.Time) Summary {
+	var missing gaps
+	res, err := run.ReadResult(fsys)
+	judged := err == nil
+	running := errors.Is(err, fs.ErrNotExist) && now.Sub(lastWritten(fsys)) < alive
+	if !judged {
+		res = run.Result{}
+		if !running {
+			missing.add(noVerdict, err)
+		}
+	}
+	m, err := run.ReadManifest(fsys)
+	if err != nil {
+		m = run.Manifest{}
+		missing.add("when it was made", err)
+	}
+	if !judged {
+		res.Scenario, res.Target = m.Scenario, m.Target
+	}
+	s := Summary{Scenario: res.Scenario, Started: started(m), Target: targetWords(res.Target), Verdict: string(res.Verdict), Headline: headline(res), Factor: slower(res), Lacks: []string{}}
+	if judged {
+		s.Cause, s.Notes = cause(res.Verdict, text.Checked(res).Diagnosis), text.Notes(res)
+		if unchecked := text.Unchecked(res); unchecked != "" {
+			s.Notes = append(s.Notes, unchecked)
+		}
+	}
+	if running {
+		s.Verdict, s.Headline = Running, "This run goes on, or is being judged."
+	}
+	for _, g := range missing {
+		s.Lacks = append(s.Lacks, fmt.Sprintf("%s. %s.", g.Lacks, g.Why))
+	}
+	return s
+}
+
+// lastWritten is when a run last recorded something.
+func lastWritten(fsys fs.FS) (last time.Time) {
+	for _, name := range []string{run.ManifestFile, run.EventsFile, run.TelemetryFile, run.SpoolFile, run.HistoryFile} {
+		if st, err := fs.Stat(fsys, name); err == nil && st.ModTime().After(last) {
+			last = st.ModTime()
+		}
+	}
+	return last
+}
+
+func targetWords(t run.Target) string {
+	name := t.Kind
+	if t.Program != "" {
+		name = t.Program
+	}
+	if name == "" {
+		return ""
+	}
+	if t.Version != "" {
+		name += " " + t.Version
+	}
+	return fmt.Sprintf("%d × %s", t.Nodes, name)
+}
+
+// slower compares the slowest hundredth of the operations while something was broken with that of
+// the calm time before.
+func slower(r run.Result) float64 {
+	p99 := map[string]float64{}
+	for _, p := range r.Phases {
+		p99[p.Name] = float64(p.Ops["all"].Response.P99)
+	}
+	if p99["baseline"] <= 0 {
+		return 0
+	}
+	return math.Round(100*p99["fault"]/p99["baseline"]) / 100
+}

@@ -1,0 +1,107 @@
+package html
+
+import (
+	"fmt"
+	"strings"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// A Fact is a verdict about one thing, with its words.
+type Fact struct {
+	Mark, What, Text string
+}
+
+// trust says how far the run's numbers can be relied on.
+func trust(r run.Result) (out []Fact) {
+	if h := r.Host; h.Noise == run.NotChecked {
+		out = append(out, Fact{mark(h.Noise), "host: not checked", h.Why})
+	} else if h.Noise != "" {
+		text := fmt.Sprintf("other programs used up to %s %% of the CPU time in a phase", quantity.Digits(100*h.ForeignCPU))
+		if h.TestbedCPU > 0 {
+			text += fmt.Sprintf("; brownout itself used %s %%", quantity.Digits(100*h.TestbedCPU))
+		}
+		if h.StolenCPU >= 0.01 {
+			text += fmt.Sprintf("; the hypervisor withheld %s %% of what was wanted", quantity.Digits(100*h.StolenCPU))
+		}
+		if h.DiskStalled > 0 {
+			text += fmt.Sprintf("; the host's disk stood still %s %% of the time, for %s at most", quantity.Digits(100*h.DiskStalled), quantity.Time(h.FsyncMax))
+		}
+		out = append(out, Fact{mark(h.Noise), "the host was " + h.Noise, allOf(text, h.Why)})
+	}
+	if l := r.Load; l.Verdict == run.NotChecked {
+		out = append(out, Fact{mark(l.Verdict), "load: not checked", l.Why})
+	} else if l.Verdict != "" {
+		text := fmt.Sprintf("operations were sent %s after they were due, and 1 of 100 later than %s", quantity.Time(l.Lateness.P50), quantity.Time(l.Lateness.P99))
+		if l.Dropped > 0 {
+			text += fmt.Sprintf("; %d were never sent", l.Dropped)
+		}
+		what := map[string]string{"ok": "the load was sent on time", "waited": "the load was not sent as asked", "starved": "the testbed was overloaded"}[l.Verdict]
+		out = append(out, Fact{mark(l.Verdict), what, allOf(text, l.Why)})
+	}
+	if w := r.Wire; w.Frames > 0 {
+		sign, text := mark("ok"), fmt.Sprintf("%d packets were held back, and 1 of 100 was more than %s late",
+			w.Frames, quantity.Time(w.LatenessP99))
+		if w.Lost > 0 {
+			sign, text = mark("unknown"), fmt.Sprintf("%s; the link emulator fell behind and lost %d", text, w.Lost)
+		}
+		out = append(out, Fact{sign, "the network's faults", text})
+	}
+	for _, left := range r.Cleanup.Residue {
+		out = append(out, Fact{"?", "perhaps left on the host", left})
+	}
+	return out
+}
+
+func allOf(parts ...string) string {
+	var out []string
+	for _, p := range parts {
+		if p != "" {
+			out = append(out, p)
+		}
+	}
+	return strings.Join(out, "; ")
+}
+
+// limits says what the run cannot show, whatever it found.
+func limits(m run.Manifest, r run.Result) []string {
+	out := []string{"All nodes ran on one host. They shared its disk, its memory and its clock, which nodes in a data centre do not."}
+	if cpus := m.Host.CPUs; cpus > 0 && cpus < r.Target.Nodes {
+		out = append(out, fmt.Sprintf("%d nodes shared %d CPUs: every time contains some waiting for a CPU. Compare parts of this run with each other, and not with another machine.", r.Target.Nodes, cpus))
+	}
+	if r.Consistency.Verdict == "ok" {
+		out = append(out, "That no wrong answer was seen does not prove that there can be none: another run may have other luck.")
+	}
+	if r.Diagnosis.Answer != run.NotChecked {
+		for _, missing := range r.Diagnosis.Missing {
+			out = append(out, "The diagnosis was made without "+sentence(missing))
+		}
+	}
+	return out
+}
+
+// terms says who led when, in words.
+func (r *record) terms() (out []string) {
+	last := map[int]string{} // by shard; another term of the same node is no news
+	for _, e := range r.events {
+		if e.Type != run.LeaderChanged || e.Node == "" {
+			continue
+		}
+		text := e.Node + " from the start"
+		if e.T > 0 {
+			text = e.Node + " from " + quantity.At(e.T)
+		}
+		shard := 0
+		if d, err := run.Unpack[run.LeaderData](e); err == nil && d.Shard != nil {
+			shard = *d.Shard
+			text += fmt.Sprintf(" (shard %d)", shard)
+		}
+		if last[shard] == e.Node {
+			continue
+		}
+		last[shard] = e.Node
+		out = append(out, text)
+	}
+	return out[:min(len(out), 12)]
+}

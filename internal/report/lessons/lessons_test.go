@@ -1,0 +1,116 @@
+package lessons
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"brownout/internal/run"
+)
+
+func TestEveryCulpritHasALesson(t *testing.T) {
+	for _, c := range []string{
+		run.CulpritNetwork, run.CulpritCPU, run.CulpritDisk, run.CulpritGC, run.CulpritSerialization, run.CulpritThrottling, run.CulpritLocks, run.CulpritDownstream,
+	} {
+		l, p, ok := Get(c)
+		if !ok || l.Culprit != c || p.Name != l.Plays[0].Name {
+			t.Errorf("%s: %q, %q, %v", c, l.Title, p.Name, ok)
+			continue
+		}
+		if l.Inside == "" || l.Looks == "" || l.Cure == "" || len(l.Tools) < 2 {
+			t.Errorf("%s is not explained", c)
+		}
+		if _, p, ok := Get(c + "-follower"); c != run.CulpritDownstream && (!ok || p.Name != c+"-follower") {
+			t.Errorf("%s has no lesson on a follower", c)
+		}
+	}
+	if _, _, ok := Get("disc"); ok {
+		t.Error("there is a lesson about discs")
+	}
+}
+
+// TestThePageIsUpToDate writes docs/culprits.md anew with the figures that it has.
+func TestThePageIsUpToDate(t *testing.T) {
+	old, err := os.ReadFile("../../../docs/culprits.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if Page(string(old), nil) != string(old) {
+		t.Error("the texts have changed: go run ./cmd/brownout _lessons, or make lessons for new figures")
+	}
+	for _, l := range All {
+		if !strings.Contains(string(old), blockBegin+l.Plays[0].Name+" -->") {
+			t.Errorf("%s was not measured", l.Culprit)
+		}
+	}
+}
+
+// result is a run whose writes were slow until a fix.
+func result() run.Result {
+	phase := func(name string, start, end, put int64, lost int64) run.Phase {
+		of := func(p50 int64) run.Ops {
+			return run.Ops{OK: 100 - lost, Unknown: lost, Rate: 400, Response: run.Quantiles{P50: p50, P99: 3 * p50}}
+		}
+		return run.Phase{Name: name, Start: start * 1e9, End: end * 1e9, Ops: map[string]run.Ops{"all": of(put), "put": of(put), "get": of(1e6)}}
+	}
+	return run.Result{
+		Verdict: run.Fail, Why: "an expectation was missed",
+		Phases:       []run.Phase{phase("warmup", 0, 1, 9e6, 0), phase("baseline", 1, 5, 2e6, 0), phase("fault", 5, 10, 32e6, 5), phase("fixed", 10, 16, 3e6, 0)},
+		Expectations: []run.Expectation{{Text: "p99 < 1ms", Verdict: run.Fail, Why: "it was 9ms"}, {Text: "linearizable", Verdict: run.Pass}},
+		Diagnosis: run.Diagnosis{Answer: run.Named, Slow: []run.SlowTime{
+			{Start: 5e9, End: 10.2e9, Text: "disk on n1, leader"},
+			{Start: 15.9e9, End: 20e9, Text: "what came later"},
+		}},
+	}
+}
+
+func TestAStoryTellsWhatHappens(t *testing.T) {
+	l, p, _ := Get("disk")
+	var b strings.Builder
+	s := Tell(&b, l, p)
+	s.Event(run.Event{Type: run.LeaderChanged, Node: "n1"})
+	for _, step := range []struct {
+		phase string
+		pace  time.Duration
+	}{{"warmup", 9 * time.Millisecond}, {"baseline", 2 * time.Millisecond}, {"fault", 33 * time.Millisecond}, {"fixed", 2100 * time.Microsecond}, {"recovery", 0}} {
+		if step.phase == "fault" {
+			s.Event(run.Event{Type: run.FaultFired, Nodes: []string{"n1"}})
+		}
+		s.Event(run.Event{Type: run.PhaseStarted, Phase: step.phase})
+		s.Pace(step.pace)
+	}
+	s.End(result())
+	at := 0
+	for _, want := range []string{
+		"A SLOW DISK", "CALM", "n1 leads", "takes 2ms.", "BROKEN: n1", "30 ms longer", "takes 33ms, 16.5 times", "THE FIX", "takes 2.1ms, as in calm times.",
+		"before the fix: disk on n1, leader", "after the fix: nothing slowed", "calm", "2ms", "slow", "32ms", "5 %", "Verdict    fail", "p99 < 1ms (it was 9ms)",
+	} {
+		i := strings.Index(b.String()[at:], want)
+		if i < 0 {
+			t.Fatalf("%q is not there, or not in its place:\n%s", want, b.String())
+		}
+		at += i
+	}
+	for line := range strings.Lines(b.String()) {
+		if len([]rune(line)) > columns+1 {
+			t.Errorf("%d columns: %s", len([]rune(line))-1, line)
+		}
+	}
+}
+
+func TestThePageKeepsFiguresThatNoRunRenews(t *testing.T) {
+	first := Page("", map[string]Measured{"disk-leader": {Result: result()}, "downstream": {Result: result()}})
+	if n := strings.Count(first, "| slow | 32ms | 1ms |"); n != 2 {
+		t.Fatalf("%d tables of figures, want 2:\n%s", n, first)
+	}
+	faster := result()
+	faster.Phases[2].Ops["put"] = run.Ops{Response: run.Quantiles{P50: 7e6}}
+	second := Page(first, map[string]Measured{"downstream": {Result: faster}})
+	if strings.Count(second, "| slow | 32ms |") != 1 || strings.Count(second, "| slow | 7ms |") != 1 {
+		t.Errorf("want the old figures of disk-leader and the new ones of downstream:\n%s", second)
+	}
+	if third := Page(second, nil); third != second {
+		t.Error("without runs the page changes")
+	}
+}

@@ -1,0 +1,132 @@
+package serve
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"brownout/internal/report/html"
+	"brownout/internal/run"
+)
+
+// runs are those of a folder. Nothing outside of it is read: links that lead out are named, and
+// not followed.
+type runs struct {
+	root  *os.Root
+	one   sync.Mutex // held while the folder is looked through
+	mu    sync.Mutex
+	known map[string]known // summaries of runs that have ended, by name
+}
+
+// known is a summary and the files that it was made from.
+type known struct {
+	files [2]state
+	html.Summary
+}
+
+type state struct {
+	size    int64
+	changed time.Time
+}
+
+// open returns a run's directory.
+func (r *runs) open(name string) (fs.FS, error) {
+	if strings.ContainsRune(name, '/') || !fs.ValidPath(name) || name == "." {
+		return nil, fmt.Errorf("run %q: no name of a run", name)
+	}
+	fsys, err := fs.Sub(regular{r.root.FS()}, name)
+	if err == nil && !run.Is(fsys) {
+		err = errors.New("there is none of this name here")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("run %q: %w", name, err)
+	}
+	return fsys, nil
+}
+
+// summaries returns the folder's runs, the newest first.
+func (r *runs) summaries(now time.Time) ([]html.Summary, error) {
+	r.one.Lock() // whoever comes second finds all summaries made
+	defer r.one.Unlock()
+	entries, err := fs.ReadDir(r.root.FS(), ".")
+	if err != nil {
+		return nil, err
+	}
+	found := make([]*html.Summary, len(entries))
+	var all sync.WaitGroup
+	turns := make(chan struct{}, 8)
+	for i, e := range entries {
+		if strings.HasPrefix(e.Name(), ".") || e.Name() == "latest" || e.Type()&(fs.ModeDir|fs.ModeSymlink) == 0 {
+			continue
+		}
+		turns <- struct{}{}
+		all.Go(func() {
+			found[i] = r.summary(e, now)
+			<-turns
+		})
+	}
+	all.Wait()
+	out := []html.Summary{}
+	for _, s := range slices.Backward(found) { // names begin with the time
+		if s != nil {
+			out = append(out, *s)
+		}
+	}
+	return out, nil
+}
+
+// summary tells one run; nil if there is none.
+func (r *runs) summary(e fs.DirEntry, now time.Time) *html.Summary {
+	name := e.Name()
+	if e.Type()&fs.ModeSymlink != 0 {
+		if _, err := r.root.Stat(name); errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err != nil {
+			to, _ := r.root.Readlink(name) // without it the rest is still true
+			return &html.Summary{Run: name, Verdict: html.Elsewhere, Headline: fmt.Sprintf("This is a link to %s, which is not in this folder: brownout serve shows the folder that it is in.", to), Lacks: []string{}}
+		}
+	}
+	var files [2]state
+	for i, file := range []string{run.ResultFile, run.ManifestFile} {
+		if st, err := r.root.Stat(name + "/" + file); err == nil {
+			files[i] = state{st.Size(), st.ModTime()}
+		}
+	}
+	r.mu.Lock()
+	k, ok := r.known[name]
+	r.mu.Unlock()
+	if ok && k.files == files {
+		return &k.Summary
+	}
+	fsys, err := r.open(name)
+	if err != nil {
+		return nil
+	}
+	s := html.Summarize(fsys, now)
+	s.Run = name
+	if s.Verdict != html.Running {
+		r.mu.Lock()
+		r.known[name] = known{files, s}
+		r.mu.Unlock()
+	}
+	return &s
+}
+
+// regular opens files and folders alone: reading a pipe might never end.
+type regular struct{ fs.FS }
+
+func (r regular) Open(name string) (fs.File, error) {
+	st, err := fs.Stat(r.FS, name)
+	if err == nil && !st.Mode().IsRegular() && !st.IsDir() {
+		err = &fs.PathError{Op: "open", Path: name, Err: errors.New("neither a file nor a folder")}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return r.FS.Open(name)
+}

@@ -1,0 +1,211 @@
+// Package serve shows the runs of a folder to a browser on this host: a list that can be searched,
+// the page of each run, and several runs on one time axis.
+//
+// It only reads, and nothing outside of the folder. It trusts neither what runs hold, which is
+// shown as text, nor who asks: pages of other sites get no answer.
+package serve
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"brownout/internal/report/html"
+)
+
+// A Site is the runs of one folder.
+type Site struct {
+	runs     runs
+	name     string        // of this host, as its user calls it; may be empty
+	loopback bool          // asked by programs of this host alone
+	busy     chan struct{} // holds one token for each page or picture that is being made from whole histories
+}
+
+// New opens the folder. It is going to be asked at address, which decides by which names.
+func New(folder, address string) (*Site, error) {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, fmt.Errorf("address %q: want HOST:PORT, as in 127.0.0.1:7777", address)
+	}
+	root, err := os.OpenRoot(folder)
+	if err != nil {
+		return nil, err
+	}
+	return &Site{runs: runs{root: root, known: map[string]known{}}, name: host, loopback: isLoopback(host), busy: make(chan struct{}, 1)}, nil
+}
+
+// Close ends what New began.
+func (s *Site) Close() error { return s.runs.root.Close() }
+
+// Loopback reports whether only programs of this host can ask.
+func (s *Site) Loopback() bool { return s.loopback }
+
+func isLoopback(host string) bool {
+	ip, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && ip.IsLoopback()
+}
+
+// Serve answers at l until ctx ends.
+func (s *Site) Serve(ctx context.Context, l net.Listener) error {
+	server := &http.Server{
+		Handler: s.Handler(), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute,
+		BaseContext: func(net.Listener) context.Context { return ctx },
+		ErrorLog:    log.New(os.Stderr, "brownout: ", 0),
+	}
+	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
+	go func() { _, _ = s.runs.summaries(time.Now()) }() // before a browser asks, which is told of errors
+	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
+
+// Handler answers requests.
+func (s *Site) Handler() http.Handler {
+	mux := http.NewServeMux()
+	web := html.Web()
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, web, "runs.html") })
+	mux.Handle("GET /web/", http.StripPrefix("/web", http.FileServerFS(web)))
+	mux.HandleFunc("GET /runs.json", s.list)
+	mux.HandleFunc("GET /beside.json", s.beside)
+	mux.HandleFunc("GET /runs/{run}", s.report)
+	return s.guard(mux)
+}
+
+// policy lets a page load what is served here, and nothing else.
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+
+// guard refuses what no user of this site asks.
+func (s *Site) guard(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := w.Header()
+		h.Set("Content-Security-Policy", policy)
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Referrer-Policy", "no-referrer")
+		h.Set("Cross-Origin-Resource-Policy", "same-origin")
+		h.Set("Cache-Control", "no-cache")
+		switch {
+		case !s.called(r.Host):
+			http.Error(w, fmt.Sprintf("This site is not called %q. If it should be, start it with that name: brownout serve --addr NAME:PORT", r.Host), http.StatusMisdirectedRequest)
+		case r.Method != http.MethodGet && r.Method != http.MethodHead:
+			h.Set("Allow", "GET, HEAD")
+			http.Error(w, "Runs can only be read here.", http.StatusMethodNotAllowed)
+		default:
+			next.ServeHTTP(w, r)
+		}
+	})
+}
+
+// called reports whether a request for host can be meant for this site. A name of somebody
+// else's may point here so that a page of theirs can read what is served; an address cannot.
+func (s *Site) called(host string) bool {
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		host = name
+	}
+	host = strings.Trim(host, "[]")
+	if _, err := netip.ParseAddr(host); err == nil && !s.loopback {
+		return true
+	}
+	return isLoopback(host) || s.name != "" && strings.EqualFold(host, s.name)
+}
+
+func (s *Site) list(w http.ResponseWriter, r *http.Request) {
+	all, err := s.runs.summaries(time.Now())
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	answer(w, r, map[string]any{"folder": s.runs.root.Name(), "runs": all})
+}
+
+func (s *Site) beside(w http.ResponseWriter, r *http.Request) {
+	names := r.URL.Query()["run"]
+	var chosen []fs.FS
+	for _, name := range names {
+		fsys, err := s.runs.open(name)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusNotFound)
+			return
+		}
+		chosen = append(chosen, fsys)
+	}
+	if !s.wait(r.Context()) {
+		return
+	}
+	defer func() { <-s.busy }()
+	charts, lacks, err := html.Beside(chosen)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	answer(w, r, map[string]any{"charts": charts, "lacks": append([]string{}, lacks...)})
+}
+
+// wait waits for its turn, as long as somebody waits for the answer.
+func (s *Site) wait(ctx context.Context) bool {
+	select {
+	case s.busy <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// reportPolicy lets a run's page draw itself. It may come from anywhere, so it is kept from
+// reading other runs: it has no origin, and can ask for nothing.
+const reportPolicy = "sandbox allow-scripts; default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+
+func (s *Site) report(w http.ResponseWriter, r *http.Request) {
+	fsys, err := s.runs.open(r.PathValue("run"))
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusNotFound)
+		return
+	}
+	b, err := fs.ReadFile(fsys, html.File)
+	if err != nil || len(b) == 0 {
+		if !s.wait(r.Context()) {
+			return
+		}
+		defer func() { <-s.busy }()
+		if b, err = html.Make(fsys); err != nil {
+			http.Error(w, err.Error(), http.StatusNotFound)
+			return
+		}
+	}
+	w.Header().Set("Content-Security-Policy", reportPolicy)
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(b))
+}
+
+// answer sends v, unless the browser has it already.
+func answer(w http.ResponseWriter, r *http.Request, v any) {
+	b, err := json.Marshal(v)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("ETag", fmt.Sprintf(`"%x"`, sha256.Sum256(b)))
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(b))
+}
+
+// Address is where a browser finds the site that listens at l.
+func Address(l net.Listener) string {
+	host := l.Addr().String()
+	if at, err := netip.ParseAddrPort(host); err == nil && at.Addr().IsUnspecified() { // all of this host's
+		host = fmt.Sprint("localhost:", at.Port())
+	}
+	return (&url.URL{Scheme: "http", Host: host, Path: "/"}).String()
+}

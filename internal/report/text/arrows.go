@@ -1,0 +1,88 @@
+package text
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	hist "brownout/internal/history"
+)
+
+// Colours of a timeline.
+const (
+	conflictFill = "#f6c65b"
+	otherFill    = "#cfe0f3"
+	orderStroke  = "#333"
+	foundStroke  = "#2a7a3b"
+)
+
+// legend says what a timeline's signs mean; each takes its place from above.
+var legend = []struct{ sign, text string }{
+	{`<rect x="20" y="%[1]d" width="36" height="8" transform="translate(0 -4)" fill="` + conflictFill + `" stroke="#333"/>`, "these contradict each other"},
+	{`<rect x="20" y="%[1]d" width="36" height="8" transform="translate(0 -4)" fill="` + otherFill + `" stroke="#333"/>`, "these wrote what was found"},
+	{`<rect x="20" y="%[1]d" width="36" height="8" transform="translate(0 -4)" fill="#fff" stroke="#333" stroke-dasharray="4 3"/>`, "unknown whether, or when, this was done"},
+	{`<path d="M20,%[1]d h36" stroke="` + orderStroke + `" marker-end="url(#head0)"/>`, "returned before the other was called"},
+	{`<path d="M20,%[1]d h36" stroke="` + foundStroke + `" stroke-dasharray="5 3" marker-end="url(#head1)"/>`, "wrote what the other found"},
+}
+
+// drawArrows draws which operation came before which, and who found whose value.
+func drawArrows(w io.Writer, core []hist.Op, bars []bar) {
+	arrow := func(x1, y1, x2, y2 float64, style string) {
+		bend := max((x2-x1)/2, 12)
+		fmt.Fprintf(w, `<path d="M%.1f,%.1f C%.1f,%.1f %.1f,%.1f %.1f,%.1f" fill="none" %s/>`+"\n",
+			x1, y1, x1+bend, y1, x2-bend, y2, x2, y2, style)
+	}
+	for _, p := range before(core) {
+		a, b := bars[p[0]], bars[p[1]]
+		arrow(a.right, a.y, b.left, b.y, `stroke="`+orderStroke+`" marker-end="url(#head0)"`)
+	}
+	for _, p := range sources(core) {
+		a, b := bars[p[0]], bars[p[1]]
+		arrow(a.left, a.y+5, b.left, b.y+5, `stroke="`+foundStroke+`" stroke-dasharray="5 3" marker-end="url(#head1)"`)
+	}
+}
+
+// before returns the pairs of operations of which the first had returned when the second was
+// called, without those that follow from others.
+func before(core []hist.Op) (out [][2]int) {
+	precedes := func(a, b int) bool { return core[a].Outcome == hist.OK && core[a].Return < core[b].Call }
+	for a := range core {
+	next:
+		for b := range core {
+			if !precedes(a, b) {
+				continue
+			}
+			for c := range core {
+				if precedes(a, c) && precedes(c, b) {
+					continue next
+				}
+			}
+			out = append(out, [2]int{a, b})
+		}
+	}
+	return out
+}
+
+// sources returns, for each operation that found a value, the last one that can have written it,
+// or its last element.
+func sources(core []hist.Op) (out [][2]int) {
+	for b := range core {
+		found := core[b].Result
+		if core[b].Outcome != hist.OK || found == nil {
+			continue
+		}
+		from := -1
+		for a := range core {
+			w := &core[a]
+			wrote := w.Value != nil && (w.Kind != hist.CAS || w.Swapped || w.Outcome != hist.OK) &&
+				(*w.Value == *found || w.Kind == hist.Append && *w.Value != "" && strings.HasSuffix(*found, *w.Value))
+			if a != b && wrote && (from < 0 || core[from].Call < w.Call && w.Call <= core[b].Return) {
+				from = a
+			}
+		}
+		if from >= 0 {
+			out = append(out, [2]int{from, b})
+		}
+	}
+	return out
+}

@@ -1,0 +1,109 @@
+package text
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"brownout/internal/run"
+)
+
+// Mark is the sign beside a verdict. Only a check that was made and passed gets a tick.
+func Mark(verdict string) string {
+	switch verdict {
+	case "pass", "ok", "yes", "quiet":
+		return "✓"
+	case "fail", "violation", "illegal", "lost", "no", "diverged", "hang":
+		return "✗"
+	case run.NotChecked:
+		return "–"
+	}
+	return "?"
+}
+
+// Word is a verdict as reports print it.
+func Word(verdict string) string {
+	if verdict == run.NotChecked {
+		return notChecked
+	}
+	return verdict
+}
+
+const notChecked = "not checked"
+
+// Measured reports whether the workload of a run sent any operation.
+func Measured(r run.Result) bool {
+	return slices.ContainsFunc(r.Phases, func(p run.Phase) bool {
+		all := p.Ops["all"]
+		return all.OK+all.Fail+all.Unknown > 0
+	})
+}
+
+// Checked returns r with [run.NotChecked] for each check that had no data.
+// Stored results can have "ok" or "unknown" there. Every format renders a result through this function.
+func Checked(r run.Result) run.Result {
+	const noOps = "no operation was sent"
+	none := func(verdict, why *string, stored string, empty bool, because string) {
+		if *verdict == stored && empty {
+			*verdict, *why = run.NotChecked, cmp.Or(*why, because)
+		}
+	}
+	idle := !Measured(r)
+	r.Consistency = checkedHistory(r.Consistency)
+	if n := r.Consistency.Counts; n != (run.Counts{}) { // the oldest results have no counts
+		c := &r.Consistency
+		none(&c.Verdict, &c.Why, "ok", n.Reads == 0, "no read completed")
+		none(&c.Verdict, &c.Why, "ok", n.Writes+n.Unknown == 0, "no write took effect")
+	}
+	none(&r.Durability.Verdict, &r.Durability.Why, "ok", r.Durability.Acknowledged == 0, "no write was acknowledged")
+	none(&r.Replicas.Verdict, &r.Replicas.Why, "ok", len(r.Replicas.States) < 2, "")
+	none(&r.Replicas.Verdict, &r.Replicas.Why, "unknown", r.Replicas.Why == "", "")
+	none(&r.Progress.Verdict, &r.Progress.Why, "unknown", idle, noOps)
+	none(&r.Load.Verdict, &r.Load.Why, "ok", idle, noOps)
+	none(&r.Host.Noise, &r.Host.Why, "quiet", len(r.Phases) == 0, "no phase started")
+	none(&r.Host.Noise, &r.Host.Why, "unknown", r.Host.ForeignCPU == 0, "the host was not measured")
+	served := slices.ContainsFunc(r.Phases, func(p run.Phase) bool { return p.Ops["all"].OK > 0 })
+	if d := &r.Diagnosis; d.Answer == run.None && !served {
+		d.Answer, d.Text = run.NotChecked, "no operation succeeded"
+	}
+	return r
+}
+
+// checkedHistory is [Checked] for a history. One that is "ok" has a reason only if it proves nothing.
+func checkedHistory(c run.Consistency) run.Consistency {
+	if c.Verdict == "ok" && (c.Ops == 0 || c.Why != "") {
+		c.Verdict, c.Why = run.NotChecked, cmp.Or(c.Why, "the history is empty")
+	}
+	return c
+}
+
+// Unchecked names the checks of the history that a run did not make, or returns "".
+func Unchecked(r run.Result) string {
+	r = Checked(r)
+	var names []string
+	if r.Consistency.Verdict == run.NotChecked {
+		names = append(names, "linearizability")
+	}
+	if r.Durability.Verdict == run.NotChecked {
+		names = append(names, "durability")
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return notChecked + ": " + strings.Join(names, ", ")
+}
+
+// Notes are the sentences that belong directly under a verdict: what the store guarantees, and
+// the warnings.
+func Notes(r run.Result) (notes []string) {
+	if g := r.Guarantee; g != nil && g.Text != "" {
+		notes = append(notes, "guarantee: "+g.Text)
+	}
+	for _, w := range r.Warnings {
+		notes = append(notes, "warning: "+w)
+	}
+	return notes
+}
+
+// Injected reports whether a fault was ever active.
+func Injected(f run.Fault) bool { return f.Start != 0 || f.End != 0 }

@@ -1,0 +1,90 @@
+package text
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"testing"
+
+	"brownout/internal/run"
+)
+
+// rendered returns a result in each format.
+func rendered(t *testing.T, r run.Result) map[string]string {
+	t.Helper()
+	var text, md, junit, github bytes.Buffer
+	err := errors.Join(Text(&text, r, false), Summary(&md, nil, r), JUnit(&junit, nil, r),
+		GitHub(&github, Outcome{Result: r}, ""))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return map[string]string{"text": text.String(), "md": md.String(), "junit": junit.String(), "github": github.String()}
+}
+
+func TestARunThatCheckedNothingHasNoTick(t *testing.T) {
+	for word, host := range map[string]string{"ok": "quiet", run.NotChecked: "unknown"} { // stored results have "ok"
+		all := rendered(t, run.Result{
+			Schema: run.ResultSchema, Verdict: run.Fail, Why: "n1 exited",
+			FailedNodes: []run.FailedNode{{Node: "n1", State: "exited", LogTail: []string{"starting", "no such file"}}},
+			Faults:      []run.Fault{{ID: "f1", Kind: "disk.delay", Bit: run.BitUnmeasured, Healed: run.HealedYes}},
+			Consistency: run.Consistency{Verdict: word}, Durability: run.Durability{Verdict: word},
+			Load: run.Load{Verdict: word}, Host: run.Noise{Noise: host},
+			Diagnosis: run.Diagnosis{Answer: run.None, Text: "nothing was slow"},
+		})
+		for format, text := range all {
+			want := []string{"not checked", "not injected", "no such file"}
+			if format == "github" {
+				want = []string{"not checked: linearizability, durability"}
+			}
+			for _, s := range want {
+				if !strings.Contains(text, s) {
+					t.Errorf("%s as %s lacks %q:\n%s", word, format, s, text)
+				}
+			}
+			for _, s := range []string{"✓", "nothing was slow", "p99", "0 %", run.NotChecked} {
+				if strings.Contains(text, s) {
+					t.Errorf("%s as %s has %q:\n%s", word, format, s, text)
+				}
+			}
+		}
+		if text := all["junit"]; strings.Count(text, "<skipped ") != 2 || strings.Contains(text, `"></testcase>`) {
+			t.Errorf("%s: want two skipped cases and none that passed:\n%s", word, text)
+		}
+	}
+}
+
+func TestCheckedKeepsWhatWasChecked(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		change func(*run.Result)
+		want   string
+	}{
+		{"a whole run", func(*run.Result) {}, ""},
+		{"no read", func(r *run.Result) { r.Consistency.Why = "nothing observed" }, "not checked: linearizability"},
+		{"only writes", func(r *run.Result) { r.Consistency.Counts.Writes = 9 }, "not checked: linearizability"},
+		{"every write refused", func(r *run.Result) {
+			r.Consistency.Counts, r.Durability.Acknowledged = run.Counts{Reads: 9, Failed: 9}, 0
+		}, "not checked: linearizability, durability"},
+		{"no write", func(r *run.Result) { r.Durability.Acknowledged = 0 }, "not checked: durability"},
+		{"undecided", func(r *run.Result) { r.Consistency.Verdict, r.Consistency.Why = "unknown", "no time" }, ""},
+	} {
+		r := passed()
+		tt.change(&r)
+		if got := Unchecked(r); got != tt.want {
+			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestNotesAreInTheFirstLines(t *testing.T) {
+	r := passed()
+	r.Warnings, r.Guarantee = []string{"the store refused most writes"}, &run.Breach{Text: "reads can be stale"}
+	for format, text := range rendered(t, r) {
+		if format == "text" || format == "md" {
+			text, _, _ = strings.Cut(text, "Expectations")
+		}
+		if !strings.Contains(text, r.Warnings[0]) || !strings.Contains(text, r.Guarantee.Text) {
+			t.Errorf("%s does not start with the warning and the guarantee:\n%s", format, text)
+		}
+	}
+}

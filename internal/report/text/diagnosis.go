@@ -1,0 +1,85 @@
+package text
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// Why says in one sentence what slowed a run's clients down; empty if that is not known.
+func Why(d run.Diagnosis) string {
+	if d.Answer == "" {
+		return ""
+	}
+	text := d.Text
+	if d.Answer == run.NotChecked && !strings.HasPrefix(text, notChecked) {
+		return strings.TrimSuffix(notChecked+": "+text, ": ")
+	}
+	told := 0
+	for _, t := range d.Slow {
+		if t.Answer != run.Hidden {
+			told++
+		}
+	}
+	if told > 1 {
+		text += fmt.Sprintf(" (the worst of %d slow times)", told)
+	}
+	return text
+}
+
+// Diagnosis prints a diagnosis with its evidence for a terminal.
+func Diagnosis(w io.Writer, d run.Diagnosis) error {
+	b := terminal(false)
+	if len(d.Slow) == 0 {
+		b.printf("%s\n", cmp.Or(Why(d), d.Text))
+	}
+	for i, t := range d.Slow {
+		if i > 0 {
+			b.WriteByte('\n')
+		}
+		b.printf("%s to %s  %s\n", quantity.At(t.Start), quantity.At(t.End), t.Text)
+		for _, s := range t.Suspects {
+			suspect(b, t, s)
+		}
+		if len(t.Felt) > 0 {
+			b.WriteString("  clients felt\n")
+			for _, f := range t.Felt {
+				b.printf("    %-12s %s → %s\n", f.What, Quantity(f.Before, f.Unit), Quantity(f.Now, f.Unit))
+			}
+		}
+		if len(t.RuledOut) > 0 {
+			b.WriteString("  ruled out\n")
+			for _, r := range t.RuledOut {
+				b.printf("    %-14s %s\n", r.Culprit, r.Because)
+			}
+		}
+	}
+	for _, m := range d.Missing {
+		b.printf("\nDone without %s\n", m)
+	}
+	return b.show(w)
+}
+
+func suspect(b *printer, t run.SlowTime, s run.Suspect) {
+	role := ""
+	if s.Role != "" {
+		role = " (" + s.Role + ")"
+	}
+	share, explains := "", ""
+	switch {
+	case s.Share == nil:
+	case t.Answer == run.Several:
+		share = fmt.Sprintf(", %s %% of it", quantity.Digits(100**s.Share))
+	case t.Answer == run.Named:
+		explains = fmt.Sprintf("; it explains %s %% of the longer wait", quantity.Digits(100**s.Share))
+	}
+	b.printf("  %s on %s%s since %s%s, confidence %.2f%s\n",
+		s.Culprit, s.Node, role, quantity.At(s.Onset), share, s.Confidence, explains)
+	for _, e := range s.Evidence {
+		b.printf("    %s\n", strings.TrimPrefix(e, s.Node+": "))
+	}
+}

@@ -1,0 +1,110 @@
+package text
+
+import (
+	"fmt"
+	"strings"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// fixes says what each fix changed, in a line of its own.
+func fixes(b *printer, r run.Result) {
+	if len(r.Fixes) == 0 {
+		return
+	}
+	b.WriteString("\nFixes\n")
+	for _, f := range r.Fixes {
+		b.printf("  %s  %s\n", b.verdict(string(f.TookHold), Mark(string(f.TookHold))+" "+f.ID), Fixed(r, f))
+		if f.TookHold != run.BitYes && f.Why != "" {
+			b.printf("       %s\n", f.Why)
+		}
+	}
+}
+
+// Fixed says in a line what a fix was, and what clients regained by it.
+func Fixed(r run.Result, f run.Fix) string {
+	what := f.Kind
+	for _, fault := range r.Faults {
+		switch {
+		case fault.ID != f.Fault:
+		case f.Kind == "limit.raise":
+			_, value, _ := strings.Cut(params(f.Requested), " ") // behind the parameter's name
+			what = fault.Kind + " raised to " + value
+		case f.Kind == "fault.heal":
+			what = fault.Kind + " ended"
+		}
+	}
+	switch {
+	case f.Kind == "load.thin":
+		what = fmt.Sprintf("load thinned out to %v %%", f.Requested["to"])
+	case f.Fault == "" && len(f.Requested) > 0:
+		what += " " + params(f.Requested)
+	}
+	if len(f.Nodes) > 0 {
+		what += " on " + strings.Join(f.Nodes, ", ")
+	}
+	switch f.TookHold {
+	case run.BitNo:
+		return what + ": did not take hold"
+	case run.BitYes:
+	default:
+		what += " (not seen whether it took hold)"
+	}
+	if f.Before == nil || f.Slow == nil || f.Fixed == nil {
+		return what
+	}
+	return what + ": " + change(f) + ", " + back(f)
+}
+
+// change is the number in which clients had lost, before the fault, before the fix and after it.
+func change(f run.Fix) string {
+	name, show := f.Lost, func(p *run.Pace) string { return Duration(p.P50) }
+	switch f.Lost {
+	case "p99":
+		show = func(p *run.Pace) string { return Duration(p.P99) }
+	case "throughput":
+		show = func(p *run.Pace) string { return quantity.Digits(p.Throughput) + "/s" }
+	default:
+		name = "p50"
+	}
+	return fmt.Sprintf("%s %s → %s → %s", name, show(f.Before), show(f.Slow), show(f.Fixed))
+}
+
+// back says which share of the loss came back.
+func back(f run.Fix) string {
+	switch {
+	case f.Regained == nil:
+		return "clients had lost too little to tell what came back"
+	case *f.Regained < 0:
+		return "it became worse"
+	}
+	return fmt.Sprintf("%.0f %% of the loss came back", min(*f.Regained, 1)*100)
+}
+
+// fixesPage is the part of summary.md about fixes.
+func fixesPage(b *printer, r run.Result) {
+	if len(r.Fixes) == 0 {
+		return
+	}
+	b.WriteString("\n## Fixes\n\n| fix | took hold | baseline → slow → fixed: p50 | p99 | throughput | |\n|---|---|---|---|---|---|\n")
+	for _, f := range r.Fixes {
+		column := func(show func(*run.Pace) string) string {
+			var words []string
+			for _, p := range []*run.Pace{f.Before, f.Slow, f.Fixed} {
+				if p != nil {
+					words = append(words, show(p))
+				}
+			}
+			return strings.Join(words, " → ")
+		}
+		about := f.Why
+		if f.TookHold == run.BitYes && f.Fixed != nil {
+			about = back(f)
+		}
+		b.printf("| %s %s | %s %s | %s | %s | %s | %s |\n", f.ID, strings.SplitN(Fixed(r, f), ": ", 2)[0],
+			Mark(string(f.TookHold)), f.TookHold,
+			column(func(p *run.Pace) string { return Duration(p.P50) }), column(func(p *run.Pace) string { return Duration(p.P99) }),
+			column(func(p *run.Pace) string { return quantity.Digits(p.Throughput) + "/s" }), about)
+	}
+}

@@ -1,0 +1,186 @@
+package text
+
+import (
+	"encoding/xml"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+
+	"brownout/internal/escape"
+	"brownout/internal/run"
+)
+
+type suites struct {
+	XMLName xml.Name `xml:"testsuites"`
+	Suites  []suite
+}
+
+type suite struct {
+	XMLName  xml.Name `xml:"testsuite"`
+	Name     string   `xml:"name,attr"`
+	Tests    int      `xml:"tests,attr"`
+	Failures int      `xml:"failures,attr"`
+	Errors   int      `xml:"errors,attr"`
+	Skipped  int      `xml:"skipped,attr"`
+	Time     string   `xml:"time,attr"`
+	Cases    []testCase
+	Out      string `xml:"system-out,omitempty"`
+}
+
+type testCase struct {
+	XMLName xml.Name `xml:"testcase"`
+	Class   string   `xml:"classname,attr"`
+	Name    string   `xml:"name,attr"`
+	Failure *problem `xml:"failure"`
+	Error   *problem `xml:"error"`
+	Skipped *skip    `xml:"skipped"`
+}
+
+type skip struct {
+	Message string `xml:"message,attr"`
+}
+
+type problem struct {
+	Message string `xml:"message,attr"`
+	Type    string `xml:"type,attr"`
+	Text    string `xml:",chardata"`
+}
+
+// JUnit writes one test case for each expectation, for linearizability, for
+// durability, for each fault's dose, and for the run as a whole.
+//
+// What was missed is a failure. What is inconclusive is an error and not a
+// skip: CI systems count skips as green, and a run that shows nothing is not.
+// A check of the history that had no data is skipped; the case "verdict" has the outcome.
+//
+// No two test cases of the runs in one folder have the same class and name: CI systems
+// that collect them would keep one of the two, and perhaps not the one that failed.
+func JUnit(w io.Writer, _ fs.FS, r run.Result) error { return writeXML(w, suiteOf(r)) }
+
+// className tells the runs of one scenario in a folder apart.
+func className(scenario string, number int) string {
+	scenario = escape.Line(scenario)
+	if number > 1 {
+		return fmt.Sprintf("brownout.%s.%d", scenario, number)
+	}
+	return "brownout." + scenario
+}
+
+// skipped is the verdict of a test case that had nothing to check.
+const skipped run.Verdict = run.NotChecked
+
+func suiteOf(r run.Result) suite {
+	r = Checked(r)
+	class := className(r.Scenario, r.Number)
+	s := suite{Name: class}
+	out := Notes(r)
+	if why := Why(r.Diagnosis); why != "" {
+		out = append(out, "diagnosis: "+why)
+	}
+	s.Out = escape.Visible(strings.Join(out, "\n"))
+	times := map[string]int{}
+	add := func(name string, v run.Verdict, kind, message, text string) {
+		name = escape.Line(name)
+		if times[name]++; times[name] > 1 { // a scenario may say a sentence twice
+			name = fmt.Sprintf("%s (%d)", name, times[name])
+		}
+		c := testCase{Class: class, Name: name}
+		p := &problem{Message: escape.Visible(message), Type: kind, Text: escape.Visible(text)}
+		switch v {
+		case run.Pass:
+		case skipped:
+			c.Skipped = &skip{strings.TrimSuffix(notChecked+": "+p.Message, ": ")}
+			s.Skipped++
+		case run.Inconclusive:
+			c.Error = p
+			s.Errors++
+		default:
+			c.Failure = p
+			s.Failures++
+		}
+		s.Cases = append(s.Cases, c)
+	}
+	for _, e := range r.Expectations {
+		add("expect: "+e.Text, e.Verdict, string(e.Verdict), cmpWhy(e), strings.TrimSpace(Observed(e)+"\n"+Where(e)))
+	}
+	var conflicts []string
+	for _, v := range r.Consistency.Violations {
+		conflicts = append(conflicts, v.Label+": "+v.Text)
+	}
+	add("history: linearizable", verdictOf(r.Consistency.Verdict), r.Consistency.Verdict, r.Consistency.Why, strings.Join(conflicts, "\n"))
+	var lost []string
+	for _, l := range r.Durability.Lost {
+		lost = append(lost, l.Text)
+	}
+	add("history: no acknowledged write is lost", verdictOf(r.Durability.Verdict), r.Durability.Verdict, r.Durability.Why, strings.Join(lost, "\n"))
+	for _, f := range r.Faults {
+		v, message := run.Inconclusive, fmt.Sprintf("bit: %s, healed: %s. %s", f.Bit, f.Healed, f.Why)
+		switch {
+		case f.Bit == run.BitYes && f.Healed == run.HealedYes:
+			v = run.Pass
+		case !Injected(f):
+			message = "not injected. " + f.Why
+		}
+		add(fmt.Sprintf("dose: %s %s", f.ID, f.Kind), v, "dose", message,
+			fmt.Sprintf("asked for %s\nmeasured %s", params(f.Requested), params(f.Measured)))
+	}
+	add("verdict", r.Verdict, string(r.Verdict), r.Why, evidence(r))
+	s.Tests = len(s.Cases)
+	var end int64
+	for _, p := range r.Phases {
+		end = max(end, p.End)
+	}
+	s.Time = fmt.Sprintf("%.3f", float64(end)/1e9)
+	return s
+}
+
+// evidence is the body of the test case "verdict": the notes, and the log of each node that failed.
+func evidence(r run.Result) string {
+	lines := Notes(r)
+	for _, n := range r.FailedNodes {
+		lines = append(lines, n.Node+" "+n.State)
+		if n.FirstError != "" {
+			lines = append(lines, "first error: "+n.FirstError)
+		}
+		if n.Log != "" {
+			lines = append(lines, "log: "+n.Log)
+		}
+		for _, line := range n.LogTail {
+			lines = append(lines, "| "+line)
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+func writeXML(w io.Writer, v any) error {
+	if _, err := io.WriteString(w, xml.Header); err != nil {
+		return err
+	}
+	enc := xml.NewEncoder(w)
+	enc.Indent("", "  ")
+	if err := enc.Encode(v); err != nil {
+		return err
+	}
+	_, err := io.WriteString(w, "\n")
+	return err
+}
+
+func cmpWhy(e run.Expectation) string {
+	if e.Why != "" {
+		return e.Why
+	}
+	return Observed(e)
+}
+
+func verdictOf(word string) run.Verdict {
+	switch word {
+	case "ok":
+		return run.Pass
+	case "illegal", "lost":
+		return run.Fail
+	case run.NotChecked:
+		return skipped
+	}
+	return run.Inconclusive
+}

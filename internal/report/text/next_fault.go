@@ -1,0 +1,191 @@
+package text
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// faultAdvice says what to do about the fault that made a run inconclusive, by the cause that its probe recorded or by
+// what it measured. It is empty if the result shows neither.
+func faultAdvice(r run.Result) string {
+	i := slices.IndexFunc(r.Faults, func(f run.Fault) bool {
+		switch r.Reason {
+		case run.FaultNotSeen:
+			return f.Bit == run.BitNo
+		case run.FaultUnmeasured:
+			return f.Bit != run.BitYes && f.Bit != run.BitNo
+		case run.FaultNotHealed:
+			return f.Bit == run.BitYes && f.Healed != run.HealedYes
+		}
+		return false
+	})
+	if i < 0 {
+		return ""
+	}
+	f, cause := r.Faults[i], run.CauseOf(r.Faults[i].Measured)
+	switch cause {
+	case run.TooShort:
+		return longer(f)
+	case run.NotCalled:
+		return fmt.Sprintf("the store did nothing that %s affects, whatever its intensity; %s", f.ID, provoke(f))
+	case run.NotReached:
+		return fmt.Sprintf("the store stays below the limit of %s; %s", f.ID, tighten(f))
+	case run.Undone:
+		return fmt.Sprintf("something outside the run removed %s; find out what, and repeat the run without it", f.ID)
+	}
+	other := overlapping(r.Faults, f)
+	switch {
+	case cause == run.Overlapped || cause == "" && other != "" && r.Reason == run.FaultUnmeasured:
+		return apart(f, other)
+	case cause == run.ProbeStarved || busy(r.Host):
+		return fmt.Sprintf("the host was too busy for the probe of %s; run it again on a quieter host "+
+			"(brownout doctor shows the noise now)", f.ID)
+	case r.Reason != run.FaultNotSeen:
+		return ""
+	case other != "":
+		return apart(f, other)
+	}
+	family, _, _ := strings.Cut(f.Kind, ".")
+	calibrate := fmt.Sprintf("brownout calibrate %s shows which values this host injects accurately", family)
+	switch off := intensityOff(f); {
+	case off > 0:
+		return fmt.Sprintf("%s was stronger than requested, so something else adds to it: offer less load; %s", f.ID,
+			calibrate)
+	case off < 0:
+		return fmt.Sprintf("%s was weaker than requested, so this host did not inject all of it; %s", f.ID, calibrate)
+	}
+	return ""
+}
+
+// busy reports whether other programs or the hypervisor took enough CPU time to distort a probe.
+func busy(host run.Noise) bool {
+	const most = 0.3
+	return host.Noise == "noisy" || host.StolenCPU > most
+}
+
+// longestFor is the longest fault that a scenario accepts.
+const longestFor = 24 * time.Hour
+
+// longer says how long a fault has to last for its probe.
+func longer(f run.Fault) string {
+	needs, lasted := f.NeedsFor(), time.Duration(f.End-f.Start)
+	if needs <= lasted { // the estimate was too low
+		needs = (2*lasted + time.Second).Truncate(time.Second)
+	}
+	head := fmt.Sprintf("the probe of %s had too few samples: ", f.ID)
+	switch {
+	case needs > longestFor:
+		return head + "the fault is too rare to be verified in any run; raise its percentage"
+	case f.Requested["profile"] != nil:
+		return head + fmt.Sprintf("give it a profile and a for that hold its full intensity for %s at a time",
+			quantity.Duration(needs))
+	case f.Kind == "net.rate":
+		return head + fmt.Sprintf("write for: %s. The probe waits in the link's queue: if the store keeps that full, "+
+			"offer less load or raise the limit", quantity.Duration(needs))
+	}
+	return head + "write for: " + quantity.Duration(needs)
+}
+
+// provoke says how to make the store do what a fault affects.
+func provoke(f run.Fault) string {
+	if strings.HasPrefix(f.Kind, "disk.") {
+		return "the reason above says how to make it do so"
+	}
+	return "offer more writes, or let the fault last longer"
+}
+
+// tighten says how to make the store reach a limit.
+func tighten(f run.Fault) string {
+	k, _ := plan.KindNamed(f.Kind)
+	for _, p := range k.Params {
+		if v, ok := f.Requested[p.Key()]; ok && p.Worse == plan.Lower {
+			if now := plan.Params(f.Requested).Float(p.Key()); now > leastOf(p) {
+				return fmt.Sprintf("lower it (%s now, %s at least), or offer more load", quantity.Field(p.Key(), v),
+					p.Min)
+			}
+		}
+	}
+	return "offer more load"
+}
+
+// leastOf returns the lower bound of a limit as a plan stores it.
+func leastOf(p plan.Param) float64 {
+	parse := map[plan.Type]func(string) (int64, error){
+		plan.BitRate: quantity.ParseBitRate, plan.ByteRate: quantity.ParseByteRate,
+		plan.ByteSize: quantity.ParseSize, plan.Count: quantity.ParseCount,
+	}[p.Type]
+	if parse == nil {
+		v, _ := quantity.ParsePercent(p.Min) // a test of the scenarios reads all bounds
+		return v
+	}
+	v, _ := parse(p.Min)
+	return float64(v)
+}
+
+// overlapping returns the id of another fault that was active at the same time at one of f's nodes or links, or "".
+func overlapping(all []run.Fault, f run.Fault) string {
+	ends := func(f run.Fault) []string { return strings.Split(strings.Join(f.Nodes, ">"), ">") }
+	for _, o := range all {
+		shared := slices.ContainsFunc(ends(o), func(n string) bool { return n != "" && slices.Contains(ends(f), n) })
+		if o.ID != f.ID && shared && o.Start < f.End && f.Start < o.End {
+			return o.ID
+		}
+	}
+	return ""
+}
+
+func apart(f run.Fault, other string) string {
+	if other == "" {
+		other = "another fault"
+	}
+	return fmt.Sprintf("the probe cannot tell %s from %s; move one of them (at), so that some seconds lie between them",
+		f.ID, other)
+}
+
+// intensityOff is 1 if the probe measured a stronger fault than was requested, -1 for a weaker one, and 0 if it
+// measured about the same, or nothing that compares.
+func intensityOff(f run.Fault) int {
+	const same = 0.05
+	requested, measured := plan.Params(f.Requested), plan.Params(f.Measured)
+	if measured.Has("n") && measured.Float("n") == 0 {
+		return 0
+	}
+	for _, pair := range []struct {
+		requested, measured string
+		limit               bool // lower is stronger
+	}{
+		{"asked_percent", "percent", f.Kind == "cpu.quota"},
+		{"percent", "percent", false},
+		{"add_ns", "p50_ns", false},
+		{"each_ns", "p50_ns", false},
+		{"length_ns", "p50_ns", false},
+		{"asked_ns", "p50_ns", false},
+		{"heap_bytes", "heap_bytes", false},
+		{"rate", "per_s", false},
+		{"limit_bits_per_s", "bits_per_s", true},
+		{"limit_bytes_per_s", "bytes_per_s", true},
+		{"limit_bytes", "bytes", true},
+		{"limit", "ops_per_s", true},
+	} {
+		want, got := requested.Float(pair.requested), measured.Float(pair.measured)
+		if strings.HasPrefix(pair.requested, "asked_") { // the probe has worked it out
+			want = measured.Float(pair.requested)
+		}
+		switch {
+		case want <= 0 || !measured.Has(pair.measured):
+			continue
+		case got >= (1-same)*want && got <= (1+same)*want:
+			return 0
+		case got > want != pair.limit:
+			return 1
+		}
+		return -1
+	}
+	return 0
+}

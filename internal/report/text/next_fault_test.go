@@ -1,0 +1,69 @@
+package text
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"brownout/internal/run"
+)
+
+func TestAdviceFollowsFromWhatTheProbeSaw(t *testing.T) {
+	type values = map[string]any
+	delay := values{"add_ns": 3e9}
+	for _, tt := range []struct {
+		name, kind          string
+		reason              run.Reason
+		requested, measured values
+		stolen              float64
+		beside              bool
+		want                string
+	}{
+		{name: "few samples", measured: run.MarkTooShort(nil, 12500*time.Millisecond), want: "write for: 13s"},
+		{name: "a low estimate", measured: run.MarkTooShort(nil, time.Second), want: "write for: 17s"},
+		{name: "no run is long enough", measured: run.MarkTooShort(nil, 99*time.Hour), want: "too rare"},
+		{name: "more", requested: delay, measured: values{"p50_ns": 4e9}, want: "stronger than requested"},
+		{name: "less", requested: delay, measured: values{"p50_ns": 1e9}, want: "weaker than requested"},
+		{name: "the same", requested: delay, measured: values{"p50_ns": 3e9}, want: "what the probe measured"},
+		{
+			name: "above a limit", kind: "net.rate", want: "weaker than requested",
+			requested: values{"limit_bits_per_s": 1e6}, measured: values{"bits_per_s": 2e6},
+		},
+		{
+			name: "above a quota", kind: "cpu.quota", want: "weaker than requested",
+			requested: values{"of_demand": 90.0}, measured: values{"asked_percent": 10.0, "percent": 20.0},
+		},
+		{name: "no call", measured: run.NotCalled.Mark(nil), want: "did nothing that f1 affects"},
+		{
+			name: "limit not reached", kind: "disk.iops", want: "lower it (limit 500 now",
+			requested: values{"limit": 500.0}, measured: run.NotReached.Mark(nil),
+		},
+		{
+			name: "the lowest limit", kind: "disk.iops", want: "f1; offer more load",
+			requested: values{"limit": 1.0}, measured: run.NotReached.Mark(nil),
+		},
+		{name: "steal", requested: delay, measured: values{"p50_ns": 4e9}, stolen: 0.47, want: "quieter host"},
+		{name: "another fault", requested: delay, measured: values{"p50_ns": 6e9}, beside: true, want: "f1 from f2"},
+		{name: "undone", measured: run.Undone.Mark(nil), want: "outside the run"},
+		{name: "not healed", reason: run.FaultNotHealed, want: "still saw the fault's effect"},
+		{name: "healed or not", reason: run.FaultNotHealed, measured: run.ProbeStarved.Mark(nil), want: "quieter host"},
+	} {
+		f := run.Fault{
+			ID: "f1", Kind: tt.kind, Nodes: []string{"n1"}, Requested: tt.requested, Measured: tt.measured,
+			Bit: run.BitNo, End: int64(8 * time.Second),
+		}
+		r := run.Result{Verdict: run.Inconclusive, Reason: run.FaultNotSeen, Host: run.Noise{StolenCPU: tt.stolen}}
+		if tt.reason == run.FaultNotHealed {
+			r.Reason, f.Bit = tt.reason, run.BitYes
+		} else if run.CauseOf(tt.measured) == run.TooShort {
+			r.Reason, f.Bit = run.FaultUnmeasured, run.BitUnmeasured
+		}
+		r.Faults = []run.Fault{f}
+		if tt.beside {
+			r.Faults = append(r.Faults, run.Fault{ID: "f2", Nodes: []string{"n2>n1"}, Bit: run.BitYes, End: f.End})
+		}
+		if got := Next(r); !strings.Contains(got, tt.want) {
+			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}

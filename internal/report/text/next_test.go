@@ -1,0 +1,45 @@
+package text
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"brownout/internal/run"
+)
+
+// Each reason is explained in the docs, and a run that it makes inconclusive has advice.
+func TestEveryReasonIsExplained(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/results.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range run.Reasons() {
+		if !strings.Contains(string(page), "`"+string(r)+"`") {
+			t.Errorf("docs/results.md does not explain %s", r)
+		}
+	}
+	for r := range advice {
+		if next := Next(run.Result{Verdict: run.Inconclusive, Reason: r}); next != advice[r] {
+			t.Errorf("%s: %s", r, next)
+		}
+	}
+}
+
+// Results that were written when only words told the reason keep their advice.
+func TestOldResultsKeepTheirAdvice(t *testing.T) {
+	for _, tt := range []struct {
+		old  run.Result
+		want run.Reason
+	}{
+		{run.Result{Why: "testbed starved: 300 of 2000 due operations were never sent"}, run.TestbedLate},
+		{run.Result{Why: "host too noisy: others used 41 % of the host's CPU time"}, run.HostBusy},
+		{run.Result{Why: "linearizability undecided: out of time"}, run.Undecided},
+		{run.Result{Why: "interrupted: Ctrl-C", Interrupted: true}, run.WasInterrupted},
+	} {
+		tt.old.Verdict = run.Inconclusive
+		if next := Next(tt.old); next != advice[tt.want] {
+			t.Errorf("%s: next %q", tt.old.Why, next)
+		}
+	}
+}

@@ -1,0 +1,71 @@
+package text
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"reflect"
+	"strings"
+
+	"brownout/internal/escape"
+)
+
+// A printer builds a report in one format. It escapes every string that it formats, so a new field
+// of a result cannot reach a report as markup.
+type printer struct {
+	bytes.Buffer
+	escape func(string) string
+	colour bool
+}
+
+func terminal(colour bool) *printer { return &printer{escape: escape.Line, colour: colour} }
+
+func markdown() *printer { return &printer{escape: escape.Markdown} }
+
+// escaped is text that is already in the printer's format.
+type escaped string
+
+func (p *printer) printf(format string, args ...any) {
+	safe := make([]any, len(args))
+	for i, a := range args {
+		safe[i] = a
+		if _, done := a.(escaped); !done && reflect.ValueOf(a).Kind() == reflect.String {
+			safe[i] = p.escape(fmt.Sprint(a))
+		}
+	}
+	fmt.Fprintf(&p.Buffer, format, safe...)
+}
+
+func (p *printer) paint(code string, text escaped) escaped {
+	if !p.colour {
+		return text
+	}
+	return "\x1b[" + escaped(code) + "m" + text + "\x1b[0m"
+}
+
+// verdict returns text in the colour of a verdict.
+func (p *printer) verdict(word, text string) escaped {
+	code := "33"
+	switch Mark(word) {
+	case "✓":
+		code = "32"
+	case "✗":
+		code = "31"
+	}
+	return p.paint(code, escaped(p.escape(text)))
+}
+
+// check returns the result of one check, as in "✓ durable: ok".
+func (p *printer) check(what, verdict string) escaped {
+	return p.verdict(verdict, fmt.Sprintf("%s %s: %s", Mark(verdict), what, Word(verdict)))
+}
+
+// show writes the report to a terminal. Every ESC in it starts one of the printer's own colours.
+func (p *printer) show(w io.Writer) error {
+	parts := strings.Split(p.String(), "\x1b")
+	for i := range parts {
+		parts[i] = escape.Terminal(parts[i])
+	}
+	_, err := io.WriteString(escape.Raw(w), strings.Join(parts, "\x1b"))
+	return err
+}

@@ -1,0 +1,180 @@
+package text
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"brownout/internal/escape"
+	"brownout/internal/run"
+)
+
+// An Outcome is one of several runs that a command made.
+type Outcome struct {
+	Scenario string
+	File     string // of the scenario, as plan.json has it
+	Number   int    // of the runs of this scenario
+	Seed     uint64
+	Dir      string
+	Code     int           // exit code of this run alone
+	Result   run.Result    // if there is one
+	Err      error         // why there is none
+	Took     time.Duration // with judging it
+	Again    bool          // it was inconclusive and done again, so that it does not count
+}
+
+func (o Outcome) judged() bool { return o.Result.Schema != "" }
+
+// word is the outcome in a word: the verdict, or what the exit code means.
+func (o Outcome) word() string {
+	switch {
+	case o.judged():
+		return string(o.Result.Verdict)
+	case errors.Is(o.Err, errors.ErrUnsupported):
+		return "unsupported"
+	case o.Code == run.Inconclusive.ExitCode():
+		return string(run.Inconclusive)
+	}
+	return "not run"
+}
+
+func (o Outcome) why() string {
+	if o.judged() {
+		return o.Result.Why
+	}
+	return fmt.Sprint(cmp.Or(o.Err, errors.New("it was interrupted")))
+}
+
+// Reason is why the run came to its outcome, in one line.
+func (o Outcome) Reason() string {
+	why, _, _ := strings.Cut(o.why(), "\n")
+	return why
+}
+
+// order of the words of a tally, the worst first.
+var order = []string{string(run.Violation), string(run.Fail), string(run.Inconclusive), "unsupported", "not run", string(run.Pass)}
+
+// Count says how many of several runs came to what.
+func Count(all []Outcome) string {
+	count, again := map[string]int{}, 0
+	for _, o := range all {
+		if o.Again {
+			again++
+			continue
+		}
+		count[o.word()]++
+	}
+	var parts []string
+	for _, word := range order {
+		if n := count[word]; n > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", n, word))
+		}
+	}
+	runs := "runs"
+	if len(all)-again == 1 {
+		runs = "run"
+	}
+	text := fmt.Sprintf("%d %s: %s", len(all)-again, runs, strings.Join(parts, ", "))
+	if again > 0 {
+		text += fmt.Sprintf("; inconclusive and done again: %d", again)
+	}
+	return text
+}
+
+// Tally prints a line for each of several runs, and how many came to what.
+func Tally(w io.Writer, all []Outcome) error {
+	b := terminal(false)
+	b.printf("%s\n", Count(all))
+	for _, o := range all {
+		why := o.Reason()
+		if o.Again {
+			why = "(done again) " + why
+		}
+		b.printf("  %-12s  %-24s  seed %-6d  %s\n", o.word(), o.Dir, o.Seed, why)
+		for _, note := range Notes(o.Result) {
+			b.printf("  %-12s  %s\n", "", note)
+		}
+	}
+	return b.show(w)
+}
+
+// JUnitOfAll writes one JUnit file for several runs, as [JUnit] does for one. Those that were
+// done again are not in it.
+func JUnitOfAll(w io.Writer, all []Outcome) error {
+	var xml suites
+	for _, o := range all {
+		switch {
+		case o.Again:
+		case o.judged():
+			xml.Suites = append(xml.Suites, suiteOf(o.Result))
+		default:
+			class := className(o.Scenario, o.Number)
+			p := &problem{Message: escape.Visible(o.why()), Type: o.word()}
+			xml.Suites = append(xml.Suites, suite{Name: class, Tests: 1, Errors: 1, Time: "0", Cases: []testCase{{Class: class, Name: "verdict", Error: p}}})
+		}
+	}
+	return writeXML(w, xml)
+}
+
+// summaryOfAll writes one page of Markdown for several runs, of at most so many bytes.
+func summaryOfAll(w io.Writer, all []Outcome, most int) error {
+	var tally strings.Builder
+	if err := Tally(&tally, all); err != nil {
+		return err
+	}
+	page := markdown()
+	page.WriteString(escape.MarkdownBlock(tally.String()) + "\n")
+	for _, o := range all {
+		switch {
+		case o.Again:
+		case o.judged():
+			if err := Summary(page, nil, o.Result); err != nil {
+				return err
+			}
+			page.WriteByte('\n')
+		default:
+			page.printf("# %s %s: %s\n\n%s\n\n",
+				Mark(string(run.Inconclusive)), strings.ToUpper(o.word()), o.Scenario, o.why())
+		}
+	}
+	_, err := w.Write(cut(page.Bytes(), most))
+	return err
+}
+
+// Folder writes one junit.xml and one summary.md for all runs of a folder, beside
+// their directories: those of a command, and those that were there before.
+func Folder(folder string, all []Outcome) error {
+	known := map[string]bool{}
+	for _, o := range all {
+		known[filepath.Clean(o.Dir)] = true
+	}
+	entries, err := os.ReadDir(folder)
+	if err != nil {
+		return err
+	}
+	var before []Outcome
+	for _, e := range entries {
+		dir := filepath.Join(folder, e.Name())
+		if !e.IsDir() || known[dir] {
+			continue
+		}
+		if r, err := run.ReadResult(os.DirFS(dir)); err == nil {
+			before = append(before, Outcome{Scenario: r.Scenario, Number: r.Number, Seed: r.Seed, Dir: dir, Code: r.ExitCode, Result: r})
+		}
+	}
+	all = append(before, all...)
+	var junit, page bytes.Buffer
+	if err := errors.Join(JUnitOfAll(&junit, all), summaryOfAll(&page, all, maxSummary)); err != nil {
+		return err
+	}
+	return errors.Join(
+		os.WriteFile(filepath.Join(folder, run.JUnitFile), junit.Bytes(), 0o644),
+		os.WriteFile(filepath.Join(folder, run.SummaryFile), page.Bytes(), 0o644),
+	)
+}

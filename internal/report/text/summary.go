@@ -1,0 +1,166 @@
+package text
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"brownout/internal/escape"
+	"brownout/internal/run"
+)
+
+// maxSummary bounds summary.md, in bytes: CI systems cut longer ones off.
+const maxSummary = 900 << 10
+
+// Summary writes a page of Markdown.
+func Summary(w io.Writer, _ fs.FS, r run.Result) error {
+	r = Checked(r)
+	b := markdown()
+	b.printf("# %s %s: %s\n\n%s\n\n", Mark(string(r.Verdict)), strings.ToUpper(string(r.Verdict)), r.Scenario, r.Why)
+	for _, note := range Notes(r) {
+		b.printf("> **%s**\n\n", note)
+	}
+	if why := Why(r.Diagnosis); why != "" {
+		b.printf("Diagnosis: %s.\n\n", why)
+	}
+	b.printf("%s, run %s, exit code %d.\n", target(r), r.Run, r.ExitCode)
+	if st := r.Stopped; st != nil {
+		b.printf("\nIt was %s.\n", stopped(st))
+	}
+	if next := Next(r); next != "" {
+		b.printf("\nNext: %s.\n", strings.TrimSuffix(next, "."))
+	}
+	failedNodesPage(b, r.FailedNodes)
+	if len(r.Expectations) > 0 {
+		b.WriteString("\n## Expectations\n\n| | expectation | observed | where | why |\n|---|---|---|---|---|\n")
+		for _, e := range r.Expectations {
+			b.printf("| %s %s | %s | %s | %s | %s |\n",
+				Mark(string(e.Verdict)), e.Verdict, e.Text, Observed(e), Where(e), e.Why)
+		}
+	}
+	c, d := r.Consistency, r.Durability
+	item := func(what, verdict, words string) {
+		b.printf("- %s %s: **%s**", Mark(verdict), what, Word(verdict))
+		if words != "" {
+			b.printf(" (%s)", words)
+		}
+		b.WriteByte('\n')
+	}
+	b.WriteString("\n## History\n\n")
+	numbers := fmt.Sprintf("%d operations, %d keys, engine %s", c.Ops, c.Keys, c.Engine)
+	item("linearizable", c.Verdict, details(c.Verdict, numbers, c.Why))
+	for _, v := range c.Violations {
+		b.printf("  - %s: %s\n", v.Label, v.Text)
+	}
+	item("durable", d.Verdict, durabilityWords(d))
+	for _, l := range d.Lost {
+		b.printf("  - lost: %s\n", l.Text)
+	}
+	for _, c := range otherChecks(r) {
+		item(c.what, c.verdict, c.why)
+	}
+	faultsPage(b, r.Faults)
+	fixesPage(b, r)
+	phasesPage(b, r)
+	b.WriteString("\n## Testbed\n\n")
+	item("load", r.Load.Verdict, details(r.Load.Verdict, loadWords(r.Load), r.Load.Why))
+	item("host", r.Host.Noise, details(r.Host.Noise, hostWords(r.Host), r.Host.Why))
+	if r.Wire.Frames > 0 {
+		b.printf("- wire: %s\n", wireWords(r.Wire))
+	}
+	if Measured(r) {
+		b.printf("- leader changes: %d\n", r.LeaderChanges)
+	}
+	if r.Downstream != nil {
+		b.printf("- cache: %s\n", downstreamWords(*r.Downstream))
+	}
+	_, err := w.Write(cut(b.Bytes(), maxSummary))
+	return err
+}
+
+func failedNodesPage(b *printer, nodes []run.FailedNode) {
+	for _, n := range nodes {
+		b.printf("\n## Node %s %s\n", n.Node, n.State)
+		if n.FirstError != "" {
+			b.printf("\nFirst error: %s\n", n.FirstError)
+		}
+		if n.Log != "" {
+			b.printf("\nLog: %s\n", n.Log)
+		}
+		if len(n.LogTail) > 0 {
+			b.WriteString("\n" + escape.MarkdownBlock(strings.Join(n.LogTail, "\n")))
+		}
+	}
+}
+
+func faultsPage(b *printer, faults []run.Fault) {
+	if len(faults) == 0 {
+		return
+	}
+	b.WriteString("\n## Faults\n\n| fault | on | by | asked for | measured | bit | healed | recovery |\n")
+	b.WriteString("|---|---|---|---|---|---|---|---|\n")
+	for _, f := range faults {
+		b.printf("| %s %s | %s | %s | %s | ", f.ID, f.Kind, strings.Join(f.Nodes, ", "), f.Provider, params(f.Requested))
+		if !Injected(f) {
+			b.printf("%s | %s not injected | | |\n", f.Why, Mark(run.NotChecked))
+			continue
+		}
+		b.printf("%s | %s %s | %s %s | %s |\n",
+			params(f.Measured), Mark(string(f.Bit)), f.Bit, Mark(string(f.Healed)), f.Healed, recovery(f))
+	}
+}
+
+func phasesPage(b *printer, r run.Result) {
+	if !Measured(r) {
+		return
+	}
+	b.WriteString("\n## Phases\n\n| phase | op | rate/s | p50 | p90 | p99 | p99.9 | max | n | fail | unknown |\n")
+	b.WriteString("|---|---|---|---|---|---|---|---|---|---|---|\n")
+	for _, p := range r.Phases {
+		for _, row := range rowsOf(p, kindsOf(r.Phases)) {
+			o, q := row.Ops, row.Response
+			b.printf("| %s | %s | %.0f | %s | %s | %s | %s | %s | %d | %d | %d |\n", p.Name, row.name, o.Rate,
+				Duration(q.P50), Duration(q.P90), Duration(q.P99), Duration(q.P999), Duration(q.Max),
+				q.N, o.Fail, o.Unknown)
+		}
+	}
+	b.WriteString("\nResponse times count from when an operation was due.\n")
+}
+
+// cut shortens a page to n bytes, at a line's end, and says so.
+func cut(b []byte, n int) []byte {
+	const note = "\n(cut off here: the whole is in result.json)\n"
+	if len(b) <= n {
+		return b
+	}
+	b = b[:n-len(note)]
+	return append(b[:bytes.LastIndexByte(b, '\n')+1], note...)
+}
+
+// Write writes every form of a result into a run's directory: result.json,
+// summary.md and junit.xml.
+func Write(dir string, fsys fs.FS, r run.Result) error {
+	if err := run.WriteResult(dir, r); err != nil {
+		return fmt.Errorf("write %s: %w", run.ResultFile, err)
+	}
+	for _, f := range []struct {
+		name  string
+		write func(io.Writer, fs.FS, run.Result) error
+	}{{run.SummaryFile, Summary}, {run.JUnitFile, JUnit}} {
+		var b bytes.Buffer
+		if err := f.write(&b, fsys, r); err != nil {
+			return fmt.Errorf("make %s: %w", f.name, err)
+		}
+		if err := os.WriteFile(filepath.Join(dir, f.name), b.Bytes(), 0o644); err != nil {
+			return fmt.Errorf("write %s: %w", f.name, err)
+		}
+	}
+	if err := Violations(filepath.Join(dir, run.ViolationsDir), r.Consistency, r.Faults); err != nil {
+		return fmt.Errorf("draw violations: %w", err)
+	}
+	return nil
+}

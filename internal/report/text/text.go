@@ -1,0 +1,474 @@
+// Package text prints a result: for a terminal, a page of Markdown, a JUnit
+// file. Each form is one function of the result (and, where it needs more, of
+// the run's files), so that every form can be made again from a run's directory.
+//
+// Nothing is judged here, and nothing is said by colour alone.
+package text
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/escape"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// Text prints what a person at a terminal wants to know, the most important
+// first: the verdict and its reason, what was missed, what was measured, and
+// what to do next.
+func Text(w io.Writer, r run.Result, colour bool) error {
+	r = Checked(r)
+	b := terminal(colour)
+	verdict := b.paint("1", b.verdict(string(r.Verdict), strings.ToUpper(string(r.Verdict))))
+	b.printf("%s  %s  (exit %d)  %s\n  %s\n", verdict, r.Scenario, r.ExitCode, target(r), r.Why)
+	for _, note := range Notes(r) {
+		b.printf("  %s\n", b.paint("33", escaped(escape.Line(note))))
+	}
+	if why := Why(r.Diagnosis); why != "" {
+		b.printf("  diagnosis: %s\n", why)
+	}
+	if st := r.Stopped; st != nil {
+		b.printf("  %s (--on-violation continue goes on)\n", stopped(st))
+	}
+	failedNodes(b, r.FailedNodes)
+	expectations(b, r)
+	history(b, r)
+	faults(b, r)
+	fixes(b, r)
+	phases(b, r)
+	clientErrors(b, r.ClientErrors)
+	trust(b, r)
+	if next := Next(r); next != "" {
+		b.printf("\nNext  %s\n", next)
+	}
+	return b.show(w)
+}
+
+func stopped(st *run.Stopped) string {
+	return fmt.Sprintf("stopped %s, %s after operation %d returned, with which it could be seen", clock(st.Returned+st.StoppedIn), Duration(st.StoppedIn), st.Op)
+}
+
+func target(r run.Result) string {
+	nodes, name := "nodes", r.Target.Kind
+	if r.Target.Nodes == 1 {
+		nodes = "node"
+	}
+	if name == "exec" && r.Target.Program != "" {
+		name = r.Target.Program
+	}
+	if r.Target.Version != "" {
+		name += " " + r.Target.Version
+	}
+	return fmt.Sprintf("%d %s of %s, seed %d", r.Target.Nodes, nodes, name, r.Seed)
+}
+
+func expectations(b *printer, r run.Result) {
+	if len(r.Expectations) == 0 {
+		return
+	}
+	met := 0
+	wide := 0
+	for _, e := range r.Expectations {
+		wide = max(wide, min(len(e.Text), 60))
+		if e.Verdict == run.Pass {
+			met++
+		}
+	}
+	b.printf("\nExpectations  %d of %d met\n", met, len(r.Expectations))
+	for _, e := range r.Expectations {
+		mark := b.verdict(string(e.Verdict), Mark(string(e.Verdict))+" "+fmt.Sprintf("%-12s", e.Verdict))
+		b.printf("  %s  %-*s  %s\n",
+			mark, wide, e.Text, strings.TrimSpace(fmt.Sprintf("%-24s %s", Observed(e), Where(e))))
+		if e.Verdict != run.Pass && e.Why != "" {
+			b.printf("       %s\n", e.Why)
+		}
+	}
+}
+
+// Observed says what an expectation measured, and its limit.
+func Observed(e run.Expectation) string {
+	if e.Observed == nil {
+		return ""
+	}
+	if e.Limit == nil {
+		return Quantity(*e.Observed, e.Unit)
+	}
+	return fmt.Sprintf("%s (limit %s)", Quantity(*e.Observed, e.Unit), Quantity(*e.Limit, e.Unit))
+}
+
+// Where is the place of an expectation in its file.
+func Where(e run.Expectation) string {
+	if e.File == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s:%d", strings.TrimPrefix(e.File, "./"), e.Line)
+}
+
+// Quantity prints a number with its unit, with three digits that matter.
+func Quantity(v float64, unit string) string {
+	switch unit {
+	case "ns":
+		return Duration(int64(v))
+	case "%":
+		return quantity.Digits(v) + " %"
+	case "x":
+		return quantity.Digits(v) + "x"
+	case "per_s":
+		return quantity.Digits(v) + "/s"
+	case "count":
+		return quantity.Digits(v)
+	}
+	return strings.TrimSpace(quantity.Digits(v) + " " + unit)
+}
+
+// Duration prints ns with three digits that matter.
+func Duration(ns int64) string { return quantity.Time(ns) }
+
+func history(b *printer, r run.Result) {
+	b.WriteString("\nHistory\n")
+	consistency(b, r.Consistency)
+	d := r.Durability
+	b.printf("  %s  %s\n", b.check("durable", d.Verdict), durabilityWords(d))
+	for i, l := range d.Lost {
+		if i == shown {
+			b.printf("       and %d more\n", len(d.Lost)-shown)
+			break
+		}
+		b.printf("       lost: %s\n", l.Text)
+	}
+	for _, c := range otherChecks(r) {
+		b.printf("  %s  %s\n", b.check(c.what, c.verdict), c.why)
+	}
+}
+
+type check struct{ what, verdict, why string }
+
+// otherChecks returns the checks of replicas and progress that have something to report.
+func otherChecks(r run.Result) []check {
+	all := []check{{"replicas", r.Replicas.Verdict, r.Replicas.Why}, {"progress", r.Progress.Verdict, r.Progress.Why}}
+	return slices.DeleteFunc(all, func(c check) bool { return c.why == "" })
+}
+
+// details joins the numbers of a check and its reason. A check that was not made has no numbers.
+func details(verdict, numbers, why string) string {
+	switch {
+	case verdict == run.NotChecked:
+		return why
+	case why == "":
+		return numbers
+	}
+	return numbers + "; " + why
+}
+
+func durabilityWords(d run.Durability) string {
+	return details(d.Verdict, fmt.Sprintf("%d acknowledged writes", d.Acknowledged), d.Why)
+}
+
+// shown is how many conflicts, or lost writes, a terminal is told of.
+const shown = 5
+
+func consistency(b *printer, c run.Consistency) {
+	numbers := fmt.Sprintf("%d operations, %d keys, model %s, engine %s, %s of CPU",
+		c.Ops, c.Keys, c.Model, c.Engine, Duration(c.CPU))
+	b.printf("  %s  %s\n", b.check("linearizable", c.Verdict), details(c.Verdict, numbers, c.Why))
+	if n := c.Counts; n.Reads+n.Writes+n.Unknown > 0 {
+		b.printf("       %d reads, %d acknowledged writes; unknown whether they were done: %d (%.2g %%)\n",
+			n.Reads, n.Writes, n.Unknown, n.UnknownShare*100)
+	}
+	if c.NilReads > 0 {
+		b.printf("       left out: %d reads of nil, which constrain nothing in Knossos' histories; "+
+			"--init nil makes them count\n", c.NilReads)
+	}
+	if c.OldReads > 0 {
+		b.printf("       left out: %d reads of old revisions\n", c.OldReads)
+	}
+	for i, v := range c.Violations {
+		if i == shown {
+			b.printf("       and %d more\n", len(c.Violations)-shown)
+			break
+		}
+		b.printf("       %s: %s\n", v.Label, v.Text)
+		for _, line := range v.Context {
+			b.printf("         %s\n", line)
+		}
+	}
+	levels(b, c.Levels)
+}
+
+func levels(b *printer, all []run.Level) {
+	for _, l := range all {
+		b.printf("       of %d reads %s: %d stale", l.Reads, l.Mode, l.Stale)
+		if l.Stale > 0 {
+			b.printf(", by up to %s and %d versions", Duration(l.StaleMax), l.VersionsMax)
+		}
+		for _, g := range []struct {
+			name string
+			run.Guarantee
+		}{{"read your writes", l.ReadYourWrites}, {"monotonic reads", l.MonotonicReads}, {"monotonic writes", l.MonotonicWrites}, {"writes follow reads", l.WritesFollowReads}} {
+			if g.Verdict == "unknown" && g.Checked == 0 {
+				g.Verdict = run.NotChecked
+			}
+			b.printf("; %s %s %s", g.name, Mark(g.Verdict), Word(g.Verdict))
+			if g.Broken > 0 {
+				b.printf(" (%d of %d)", g.Broken, g.Checked)
+			}
+		}
+		b.WriteByte('\n')
+	}
+}
+
+// Consistency prints the check of a history that belongs to no run.
+func Consistency(w io.Writer, name string, c run.Consistency, colour bool) error {
+	b := terminal(colour)
+	b.printf("%s\n", path.Clean(name))
+	consistency(b, checkedHistory(c))
+	return b.show(w)
+}
+
+// failedNodes prints each node that failed, and the end of the first one's log.
+func failedNodes(b *printer, nodes []run.FailedNode) {
+	for i, n := range nodes {
+		b.printf("\nNode %s  %s\n", n.Node, n.State)
+		if n.FirstError != "" {
+			b.printf("  first error: %s\n", n.FirstError)
+		}
+		if n.Log != "" {
+			b.printf("  log: %s\n", n.Log)
+		}
+		if i == 0 {
+			for _, line := range n.LogTail[max(len(n.LogTail)-shownLog, 0):] {
+				b.printf("  | %s\n", line)
+			}
+		}
+	}
+}
+
+// shownLog is how many lines of a node's log a terminal gets.
+const shownLog = 10
+
+func faults(b *printer, r run.Result) {
+	if len(r.Faults) == 0 {
+		return
+	}
+	b.WriteString("\nFaults\n")
+	for _, f := range r.Faults {
+		if !Injected(f) {
+			b.printf("  %s %s  not injected\n       asked for %s; %s\n", f.ID, f.Kind, params(f.Requested), f.Why)
+			continue
+		}
+		b.printf("  %s %s  %s", f.ID, f.Kind, strings.Join(f.Nodes, ","))
+		if f.Provider != "" {
+			b.printf("  by %s, %s for %s", f.Provider, clock(f.Start), Duration(f.End-f.Start))
+		}
+		b.printf("\n       asked for %s; measured %s\n", params(f.Requested), params(f.Measured))
+		b.printf("       %s  %s  recovery %s\n",
+			b.check("bit", string(f.Bit)), b.check("healed", string(f.Healed)), recovery(f))
+		if f.Overlap > 0 && f.Answered == 0 {
+			b.printf("       none of the %d operations that were open then was answered while it lasted\n", f.Overlap)
+		}
+		if f.Why != "" && (f.Bit != run.BitYes || f.Healed != run.HealedYes) {
+			b.printf("       %s\n", f.Why)
+		}
+		if f.RoleMoved != "" {
+			b.printf("       role moved: %s\n", f.RoleMoved)
+		}
+	}
+}
+
+// recovery says how long a fault's traces stayed, in words where there is no number.
+func recovery(f run.Fault) string {
+	switch {
+	case f.NotBack:
+		return "none: the store did not recover"
+	case f.Recovery < 0:
+		return "not within this run"
+	}
+	return Duration(f.Recovery)
+}
+
+// clock is a time of the run.
+func clock(ns int64) string { return "at " + quantity.At(ns) }
+
+// params prints a dose with the units of its names.
+func params(p map[string]any) string {
+	if len(p) == 0 {
+		return "nothing"
+	}
+	var words []string
+	for _, k := range slices.Sorted(maps.Keys(p)) {
+		words = append(words, quantity.Field(k, p[k]))
+	}
+	return strings.Join(words, ", ")
+}
+
+// kindsOf returns the kinds of operation of all phases, "all" last.
+func kindsOf(phases []run.Phase) []string {
+	seen := map[string]bool{}
+	for _, p := range phases {
+		for k := range p.Ops {
+			seen[k] = true
+		}
+	}
+	return slices.SortedFunc(maps.Keys(seen), func(a, b string) int {
+		if (a == "all") != (b == "all") {
+			return cmp.Compare(boolInt(a == "all"), boolInt(b == "all"))
+		}
+		return strings.Compare(a, b)
+	})
+}
+
+// A row is one line of a phase's numbers.
+type row struct {
+	name string
+	run.Ops
+}
+
+// shownShards is how many shards get lines of their own; result.json has all.
+const shownShards = 8
+
+// rowsOf returns a phase's lines: by kind, and if there are several but not many, by shard.
+func rowsOf(p run.Phase, kinds []string) (rows []row) {
+	for _, k := range kinds {
+		if o, ok := p.Ops[k]; ok {
+			rows = append(rows, row{k, o})
+		}
+	}
+	for i, o := range p.Shards[:min(len(p.Shards), shownShards)] {
+		rows = append(rows, row{fmt.Sprint("shard ", i), o})
+	}
+	return rows
+}
+
+func boolInt(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+func phases(b *printer, r run.Result) {
+	if !Measured(r) {
+		return
+	}
+	b.printf("\n%-10s %-7s %9s %9s %9s %9s %9s %8s %8s\n",
+		"Phase", "op", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
+	for _, p := range r.Phases {
+		for _, row := range rowsOf(p, kindsOf(r.Phases)) {
+			o := row.Ops
+			if o.Response.N == 0 && row.name != "all" {
+				continue
+			}
+			b.printf("%-10s %-7s %9.0f %9s %9s %9s %9d %8d %8d\n", p.Name, row.name, o.Rate,
+				Duration(o.Response.P50), Duration(o.Response.P99), Duration(o.Response.Max), o.Response.N, o.Fail, o.Unknown)
+		}
+	}
+	b.WriteString("(response times count from when an operation was due; failed and unknown operations count with the time they took)\n")
+}
+
+// clientErrors are what clients were told most often.
+func clientErrors(b *printer, all []run.ClientError) {
+	for i, e := range all {
+		lead := "                  "
+		if i == 0 {
+			lead = "Clients were told "
+		}
+		b.printf("%s%d times: %s (%s)\n", lead, e.Count, shorten(e.Text, 200), e.Outcome)
+	}
+}
+
+// shorten cuts a text that is longer than a line or two.
+func shorten(s string, most int) string {
+	s = strings.Join(strings.Fields(s), " ")
+	if r := []rune(s); len(r) > most {
+		return string(r[:most]) + "..."
+	}
+	return s
+}
+
+func loadWords(l run.Load) string {
+	words := fmt.Sprintf("late by %s at p50, %s at p99; %d never sent",
+		Duration(l.Lateness.P50), Duration(l.Lateness.P99), l.Dropped)
+	if l.OfferedPerS > 0 {
+		words += fmt.Sprintf("; offered %.0f/s", l.OfferedPerS)
+	}
+	if l.MaxPerS > 0 {
+		words += fmt.Sprintf(" of at most %.0f/s", l.MaxPerS)
+	}
+	return words
+}
+
+func hostWords(h run.Noise) string {
+	words := fmt.Sprintf("other programs used up to %.0f %% of the CPU in a phase", h.ForeignCPU*100)
+	if h.TestbedCPU > 0 {
+		words += fmt.Sprintf(", brownout itself %.0f %%", h.TestbedCPU*100)
+	}
+	words += ", fsync p50 " + Duration(h.FsyncP50)
+	if h.StolenCPU >= 0.01 {
+		words += fmt.Sprintf(", %.0f %% of the CPU time wanted was stolen", h.StolenCPU*100)
+	}
+	if h.DiskStalled > 0 {
+		words += fmt.Sprintf(", disk stalled %.1f %% of the time (up to %s)", h.DiskStalled*100, Duration(h.FsyncMax))
+	}
+	return words
+}
+
+func trust(b *printer, r run.Result) {
+	b.WriteString("\nTestbed\n")
+	l, h := r.Load, r.Host
+	line := func(what, verdict, numbers, why string) {
+		if verdict != run.NotChecked && why != "" {
+			b.printf("  %s  %s\n       %s\n", b.check(what, verdict), numbers, why)
+			return
+		}
+		b.printf("  %s  %s\n", b.check(what, verdict), details(verdict, numbers, why))
+	}
+	line("load", l.Verdict, loadWords(l), l.Why)
+	line("host", h.Noise, hostWords(h), h.Why)
+	if r.Wire.Frames > 0 {
+		mark := " "
+		if r.Wire.LatenessMax > lateFlag.Nanoseconds() {
+			mark = "!"
+		}
+		b.printf("  %s wire: %s\n", mark, wireWords(r.Wire))
+	}
+	if r.Downstream != nil {
+		b.printf("    cache: %s\n", downstreamWords(*r.Downstream))
+	}
+	if Measured(r) {
+		b.printf("    leader changes: %d\n", r.LeaderChanges)
+	}
+	for _, left := range r.Cleanup.Residue {
+		b.printf("    not known to be undone: %s\n", left)
+	}
+}
+
+// lateFlag is how late a single packet may be delivered before a report says so.
+const lateFlag = 5 * time.Millisecond
+
+// downstreamWords says how writing through to the cache went.
+func downstreamWords(d run.Downstream) string {
+	return fmt.Sprintf("%d writes through to it, each waited %s on average and %s at most; %d failed, %d of them because the queue was full; %d attempts timed out, %d were repeated",
+		d.Writes, Duration(d.WaitMean), Duration(d.WaitMax), d.Failed, d.Dropped, d.Late, d.Retried)
+}
+
+// wireWords says how exactly the wire worked.
+func wireWords(w run.Wire) string {
+	s := fmt.Sprintf("%d packets held, late by %s at p99", w.Frames, Duration(w.LatenessP99))
+	if w.LatenessMax > 0 {
+		s += fmt.Sprintf(", %s at most", Duration(w.LatenessMax))
+	}
+	if w.LatenessMax > lateFlag.Nanoseconds() {
+		s += fmt.Sprintf(", which is more than %s", Duration(lateFlag.Nanoseconds()))
+	}
+	if w.Lost > 0 {
+		s += fmt.Sprintf("; it could not keep up and lost %d", w.Lost)
+	}
+	return s
+}

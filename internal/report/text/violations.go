@@ -1,0 +1,313 @@
+package text
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"brownout/checker"
+	"brownout/internal/analysis/foreign"
+	"brownout/internal/escape"
+	hist "brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// maxPictures is how many conflicts are drawn.
+const maxPictures = 10
+
+// Violations writes, for each of the first conflicts of a history, into dir:
+// N.json (the operations that contradict each other), N.svg (when they were, on
+// which nodes, and under which faults) and N.html (porcupine's picture of the
+// same). Those of an earlier call are taken away, other files are left alone. Without
+// conflicts it writes nothing.
+func Violations(dir string, c run.Consistency, faults []run.Fault) error {
+	if err := clear(dir); err != nil {
+		return err
+	}
+	if len(c.Violations) == 0 {
+		return nil
+	}
+	say := foreign.Words{Format: foreign.Format(c.Format), Model: foreign.Model(c.Model)}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	for i, v := range c.Violations[:min(len(c.Violations), maxPictures)] {
+		core, err := coreOf(&v)
+		if err != nil {
+			return err
+		}
+		var doc bytes.Buffer
+		enc := json.NewEncoder(&doc)
+		enc.SetIndent("", "  ")
+		enc.SetEscapeHTML(false) // a link is "n1>n2"
+		if err := enc.Encode(v); err != nil {
+			return err
+		}
+		var page bytes.Buffer
+		if err := checker.Draw(core, marksOf(core, v.At, faults), checker.Labels{
+			Client:    say.Client,
+			Operation: func(o *hist.Op) string { return what(say, o) },
+			State:     func(s *string) string { return value(say, s, true) },
+		}, &page); err != nil {
+			return err
+		}
+		for _, f := range []struct { // the first one says that they are ours, see clear
+			ext  string
+			text []byte
+		}{{".json", doc.Bytes()}, {".svg", timeline(&v, core, faults, say)}, {".html", page.Bytes()}} {
+			if err := os.WriteFile(filepath.Join(dir, fmt.Sprint(i+1)+f.ext), f.text, 0o644); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// clear takes away what an earlier call wrote into dir. It fails where a file that we would write is not ours.
+func clear(dir string) error {
+	for n := range maxPictures {
+		base := filepath.Join(dir, fmt.Sprint(n+1))
+		doc, err := os.ReadFile(base + ".json")
+		var old run.Conflict
+		ours := err == nil && json.Unmarshal(doc, &old) == nil && old.Label != "" && len(old.Core) > 0
+		for _, ext := range []string{".svg", ".html", ".json"} { // the last one says whose they are
+			if _, err := os.Lstat(base + ext); errors.Is(err, fs.ErrNotExist) {
+				continue
+			} else if err != nil {
+				return err
+			}
+			if !ours {
+				return fmt.Errorf("%s%s exists and was not written by brownout: name another directory, or move the file", base, ext)
+			}
+			if err := os.Remove(base + ext); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func coreOf(v *run.Conflict) ([]hist.Op, error) {
+	core := make([]hist.Op, 0, len(v.Core))
+	for _, raw := range v.Core {
+		o, err := hist.DecodeCore(raw)
+		if err != nil {
+			return nil, fmt.Errorf("core of a conflict on %s: %w", v.Key, err)
+		}
+		core = append(core, o)
+	}
+	return core, nil
+}
+
+// marksOf are the faults that were in force while the operations were open.
+func marksOf(core []hist.Op, at int64, faults []run.Fault) (marks []checker.Mark) {
+	if len(core) == 0 {
+		return nil
+	}
+	for _, f := range faults {
+		if f.End > 0 && f.Start <= at && f.End >= core[0].Call {
+			marks = append(marks, checker.Mark{Row: f.ID, Start: max(f.Start, core[0].Call), End: f.End, Text: f.Kind + " on " + fmt.Sprint(f.Nodes)})
+		}
+	}
+	return marks
+}
+
+// Sizes of a timeline, in pixels.
+const (
+	leftMargin = 110 // for the clients' names
+	barsWidth  = 900
+	rowHeight  = 26
+	lineHeight = 15
+	lineWidth  = 122 // characters
+
+	letterWidth = 7.3
+)
+
+// Timeline draws the operations of a conflict as bars over time, faults behind
+// them, and says below what it is about. Operations whose end is unknown are open
+// to the right.
+func Timeline(v *run.Conflict, core []hist.Op, faults []run.Fault) []byte {
+	return timeline(v, core, faults, foreign.Words{})
+}
+
+// A bar is where an operation is drawn, and its text: in it, or behind it if it is longer.
+type bar struct {
+	left, right, y, at float64
+	text               string
+}
+
+func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.Words) []byte {
+	from, to := v.At, v.At
+	first := v.At // the state at the start has no time of its own
+	for i := range core {
+		from = min(from, core[i].Call)
+		if core[i].Client >= 0 {
+			first = min(first, core[i].Call)
+		}
+		if core[i].Outcome == hist.OK {
+			to = max(to, core[i].Return)
+		}
+	}
+	last := to
+	pad := max((to-from)/20, 1)
+	from, to = from-pad, to+pad
+	x := func(t int64) float64 {
+		return leftMargin + barsWidth*float64(min(max(t, from), to)-from)/float64(to-from)
+	}
+	story := told(v)
+	var shown []run.Fault
+	for _, f := range faults {
+		if f.End != 0 && f.Start <= to && f.End >= from {
+			shown = append(shown, f)
+		}
+	}
+	below := rowHeight*(len(core)+1) + 14*len(shown) + 24 // where the times stand
+	height := below + lineHeight*(len(story)+len(legend)) + 16
+	top := rowHeight + 14*len(shown) + 6
+	bars, wide := make([]bar, len(core)), leftMargin+barsWidth+20.0
+	for i := range core {
+		o := &core[i]
+		end := x(o.Return)
+		if o.Outcome != hist.OK {
+			end = x(to)
+		}
+		r := bar{left: x(o.Call), right: max(end, x(o.Call)+2), y: float64(top + rowHeight*i + (rowHeight-8)/2), text: what(say, o)}
+		r.at = r.left + 4
+		if size := letterWidth * float64(utf8.RuneCountInString(r.text)); r.at+size > r.right {
+			r.at = r.right + 6
+			wide = max(wide, r.at+size+8)
+		}
+		bars[i] = r
+	}
+	var b bytes.Buffer
+	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%.0f" height="%d" font-family="monospace" font-size="12">`+"\n", wide, height)
+	for id, colour := range []string{orderStroke, foundStroke} { // of arrows' heads
+		fmt.Fprintf(&b, `<defs><marker id="head%d" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="8" markerHeight="8" orient="auto"><path d="M0,0 L8,4 L0,8 z" fill="%s"/></marker></defs>`+"\n", id, colour)
+	}
+	fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="#fff"/><text x="20" y="16" font-weight="bold">%s</text>`+"\n",
+		escape.HTML(strings.TrimSuffix(v.Label+" on "+v.Key, " on ")))
+	y := rowHeight
+	for _, f := range shown {
+		fmt.Fprintf(&b, `<rect x="%.1f" y="%d" width="%.1f" height="%d" fill="#fbe3e0"><title>%s</title></rect>`+"\n",
+			x(f.Start), y, max(x(f.End)-x(f.Start), 1), below-16-y, escape.HTML(f.ID+" "+f.Kind))
+		fmt.Fprintf(&b, `<text x="%.1f" y="%d" fill="#a33">%s</text>`+"\n",
+			x(f.Start)+3, y+14, escape.HTML(f.ID+" "+f.Kind+" on "+fmt.Sprint(f.Nodes)))
+		y += 14
+	}
+	drawArrows(&b, core, bars) // behind the bars and their texts
+	for i := range core {
+		o, r := &core[i], bars[i]
+		y, style := r.y-(rowHeight-8)/2, ""
+		if o.Outcome != hist.OK {
+			style = ` stroke-dasharray="4 3"`
+		}
+		fill := otherFill
+		if slices.Contains(v.Ops, o.ID) {
+			fill = conflictFill
+		}
+		fmt.Fprintf(&b, `<text x="%d" y="%.0f" text-anchor="end" fill="#333">%s</text>`+"\n",
+			leftMargin-8, y+13, escape.HTML(say.Client(o.Client)))
+		fmt.Fprintf(&b, `<rect x="%.1f" y="%.0f" width="%.1f" height="%d" rx="2" fill="%s" stroke="#333"%s><title>%s</title></rect>`+"\n",
+			r.left, y, r.right-r.left, rowHeight-8, fill, style, escape.HTML(span(v, o, say)))
+		halo := ""
+		if r.at > r.right {
+			halo = ` stroke="#fff" stroke-width="4" paint-order="stroke"`
+		}
+		fmt.Fprintf(&b, `<text x="%.1f" y="%.0f"%s>%s</text>`+"\n", r.at, y+13, halo, escape.HTML(r.text))
+	}
+	fmt.Fprintf(&b, `<text x="%.1f" y="%d">%s</text><text x="%.1f" y="%d" text-anchor="end">%s</text>`+"\n", x(first), below, when(v, first), x(last), below, when(v, last))
+	for i, l := range legend {
+		at := below + lineHeight*(i+1)
+		fmt.Fprintf(&b, l.sign+`<text x="66" y="%d" fill="#333">%s</text>`+"\n", at-4, at, l.text)
+	}
+	for i, line := range story {
+		fmt.Fprintf(&b, `<text x="20" y="%d" fill="#333" xml:space="preserve">%s</text>`+"\n",
+			below+lineHeight*(i+1+len(legend))+6, escape.HTML(line))
+	}
+	b.WriteString("</svg>\n")
+	return b.Bytes()
+}
+
+// told is what a conflict is about, in lines that fit below its timeline.
+func told(v *run.Conflict) (lines []string) {
+	for _, text := range slices.Concat([]string{v.Text}, v.Arrows, v.Context, []string{v.Again}) {
+		line, sep := "", ""
+		for word := range strings.FieldsSeq(text) {
+			if line != "" && len(line)+1+len(word) > lineWidth {
+				lines = append(lines, line)
+				line, sep = "    ", ""
+			}
+			line, sep = line+sep+word, " "
+		}
+		if line != "" {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+func span(v *run.Conflict, o *hist.Op, say foreign.Words) string {
+	if o.Client < 0 {
+		return "the value at the start"
+	}
+	return fmt.Sprintf("operation %d of %s, %s to %s, %s", o.ID, say.Client(o.Client), when(v, o.Call), when(v, o.Return), o.Outcome)
+}
+
+// when prints a time of a conflict's history.
+func when(v *run.Conflict, t int64) string {
+	if v.Untimed {
+		return fmt.Sprintf("line %d", t)
+	}
+	return fmt.Sprintf("%.9g s", float64(t)/1e9)
+}
+
+// value prints what was written, or a key's value as a whole, shortened.
+func value(say foreign.Words, s *string, whole bool) string {
+	text := say.Value(s, whole)
+	switch {
+	case text == "" && s == nil:
+		return "absent"
+	case text == "" && len(*s) > 24:
+		return fmt.Sprintf("%.10q…%.10q", *s, (*s)[len(*s)-10:])
+	case text == "":
+		return fmt.Sprintf("%q", *s)
+	case len(text) > 24:
+		return strings.ToValidUTF8(text[:10], "") + "…" + strings.ToValidUTF8(text[len(text)-10:], "")
+	}
+	return text
+}
+
+// what says what an operation did, in a picture.
+func what(say foreign.Words, o *hist.Op) string {
+	if o.Client < 0 {
+		return value(say, o.Value, true) // its row says when
+	}
+	out := fmt.Sprintf("%d %s", o.ID, say.Kind(o))
+	if o.Node != "" {
+		out += "@" + o.Node
+	}
+	lock := say.Model == foreign.Mutex // its operations say it all
+	switch {
+	case lock:
+	case o.Kind == hist.CAS:
+		out += " " + value(say, o.Expect, true) + "→" + value(say, o.Value, true)
+	case o.Value != nil:
+		out += " " + value(say, o.Value, o.Kind != hist.Append)
+	}
+	switch {
+	case o.Outcome != hist.OK:
+		out += " " + string(o.Outcome)
+	case !lock && o.Blind:
+		out += " refused"
+	case !lock && (o.Kind == hist.Get || o.Kind == hist.CAS):
+		out += " found " + value(say, o.Result, true)
+	}
+	return out
+}

@@ -1,0 +1,231 @@
+package tui
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+	"unicode"
+
+	"charm.land/lipgloss/v2"
+	"github.com/charmbracelet/x/ansi"
+	"github.com/google/go-cmp/cmp"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/workload"
+)
+
+var update = flag.Bool("update", false, "write the screens in testdata anew")
+
+const sec = time.Second
+
+// zero is when the runs of these tests begin.
+var zero = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+
+func quickstart() *plan.Plan {
+	slow := plan.Params{"add_ns": int64(20e6), "op": "fsync"}
+	return &plan.Plan{
+		Scenario: "quickstart", Seed: 42, Target: plan.Target{Kind: "kvserver", Nodes: 3},
+		Phases: []plan.Phase{
+			{Name: "warmup", End: 2 * sec},
+			{Name: "baseline", Start: 2 * sec, End: 8 * sec},
+			{Name: "fault", Start: 8 * sec, End: 22 * sec},
+			{Name: "recovery", Start: 22 * sec, End: 27 * sec},
+		},
+		Expect: []plan.Expectation{{Text: "linearizable"}, {Text: "p50(put) during f1 < 5x baseline"}, {Text: "p50(put) during f2 > 20ms"}},
+		Faults: []plan.Fault{
+			{ID: "f1", Kind: "disk.delay", On: "one follower", Start: 8 * sec, End: 14 * sec, Params: slow},
+			{ID: "f2", Kind: "disk.delay", On: "leader", Start: 16 * sec, End: 22 * sec, Params: slow},
+		},
+	}
+}
+
+// play tells a model what the run of a plan like quickstart's would, until a time: the first
+// fault is felt by nobody, the second makes every write wait.
+func play(p *plan.Plan, until time.Duration) *Model {
+	m := New(p, "")
+	event := func(e run.Event) {
+		if at := time.Duration(e.T); at <= until {
+			m.Event(e, zero.Add(at))
+		}
+	}
+	m.Event(run.Event{Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 2})}, zero.Add(-sec))
+	m.Event(run.Event{Type: run.Note, Text: "cluster    3 nodes up in 393ms, leader n1"}, zero.Add(-sec))
+	event(run.Event{T: -1e8, Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{RatePerS: 400})})
+	fsyncs := make([]float64, p.Target.Nodes)
+	for at := time.Duration(0); at <= until; at += sec / 2 {
+		for _, ph := range p.Phases {
+			if ph.Start == at {
+				event(run.Event{T: int64(at), Type: run.PhaseStarted, Phase: ph.Name})
+			}
+		}
+		slow := false
+		for i, f := range p.Faults {
+			node := []string{"n3", "n1"}[i%2]
+			e := run.Event{T: int64(at), Fault: f.ID, Kind: f.Kind, Nodes: []string{node}, Provider: "fuse", Requested: f.Params}
+			switch at {
+			case f.Start:
+				e.Type = run.FaultFired
+				event(e)
+			case f.Start + sec:
+				e.Type, e.Nodes, e.Bit, e.Text = run.FaultMeasured, nil, run.BitYes, "20ms added to fsync asked, 19.97ms measured by a probe on the node's disk (p50, n=79)"
+				event(e)
+			case f.End:
+				e.Type = run.FaultHealed
+				event(e)
+			}
+			slow = slow || node == "n1" && at > f.Start && at <= f.End
+		}
+		p99 := 4 * time.Millisecond
+		if slow {
+			p99 = 44 * time.Millisecond
+		}
+		n := int64(at/sec) * 400
+		m.Load(workload.Progress{OKPerS: 400, P99: p99 + time.Duration(at%(3*sec))/1000, OK: n, Unknown: n / 4000, Checked: n}, zero.Add(at))
+		for i := range p.Target.Nodes {
+			if fsyncs[i] += 200 * 4e5; slow && i == 0 {
+				fsyncs[i] += 200 * 2e7
+			}
+			sample(m, i, at, fsyncs[i])
+		}
+	}
+	return m
+}
+
+// sample measures a node whose fsyncs took so many nanoseconds so far.
+func sample(m *Model, i int, at time.Duration, fsyncs float64) {
+	name, s := fmt.Sprintf("n%d", i+1), at.Seconds()+1
+	tell := func(source string, values map[string]float64) {
+		m.Sample(run.Sample{T: int64(at) + 1, Node: name, Source: source, Values: values})
+	}
+	tell(run.CgroupSource, map[string]float64{run.CgroupCPU: s * 3e8, run.CgroupMemory: 40 << 20, run.CgroupThrottledTime: 0, run.CgroupFrozen: 0})
+	tell(run.SchedSource, map[string]float64{run.SchedWait: s * 1e7})
+	tell(run.DeviceSource, map[string]float64{run.DeviceSyncs: s * 400, run.DeviceSync: fsyncs})
+	tell(run.RuntimeSource, map[string]float64{"raft_applied_index": float64(int(s*200) - i), run.KVGCPause: s * 1e5})
+	to := map[string]float64{}
+	for j := range m.nodes {
+		if j != i {
+			to[fmt.Sprintf("to_n%d_ns", j+1)] = 9e4
+		}
+	}
+	tell(run.LinkSource, to)
+}
+
+func TestScreens(t *testing.T) {
+	many := quickstart()
+	many.Target = plan.Target{Kind: "etcd", Nodes: 9}
+	for i := range 12 {
+		many.Faults = append(many.Faults, plan.Fault{ID: fmt.Sprintf("f%d", i+3), Kind: "net.partition", Split: "n1 | n2,n3", Start: 17 * sec, End: 18 * sec})
+	}
+	for _, tt := range []struct {
+		name          string
+		plan          *plan.Plan
+		width, height int
+		at            time.Duration
+	}{
+		{"starting", quickstart(), 80, 24, -sec},
+		{"baseline", quickstart(), 80, 24, 5 * sec},
+		{"fault", quickstart(), 80, 24, 19 * sec},
+		{"recovery", quickstart(), 80, 24, 25 * sec},
+		{"large", quickstart(), 200, 60, 19 * sec},
+		{"least", quickstart(), 60, 15, 19 * sec},
+		{"small", quickstart(), 40, 8, 19 * sec},
+		{"many", many, 80, 24, 17 * sec},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			got := play(tt.plan, tt.at).Screen(tt.width, tt.height, zero.Add(tt.at))
+			fits(t, got, tt.width, tt.height)
+			golden(t, tt.name, got)
+		})
+	}
+}
+
+// TestEverySizeFits shows every moment of a run, with text that is wide, on terminals of many sizes.
+func TestEverySizeFits(t *testing.T) {
+	p := quickstart()
+	p.Faults[1].On = "n1 名前名前名前名前名前名前名前名前"
+	for _, at := range []time.Duration{-sec, 5 * sec, 13 * sec, 19 * sec, 27 * sec} {
+		m := play(p, at)
+		if at == 27*sec {
+			m.Event(run.Event{T: int64(at), Type: run.FaultRemoved, Fault: "f2"}, zero.Add(at))
+			m.Event(run.Event{T: int64(at), Type: run.LoadEnded}, zero.Add(at))
+		}
+		for _, width := range []int{1, 2, 13, 59, 60, 61, 80, 333} {
+			for _, height := range []int{1, 2, 7, 14, 15, 16, 19, 24, 31, 70} {
+				fits(t, m.Screen(width, height, zero.Add(at)), width, height)
+				fits(t, Help(width, height), width, height)
+			}
+		}
+	}
+}
+
+func TestNothingThatATerminalObeysIsShown(t *testing.T) {
+	p := quickstart()
+	p.Scenario, p.Target.Kind = "a\x1b[2Jb", "c\u009b31md"
+	p.Expect[0].Text = "e\x07\u202ef"
+	m := New(p, "")
+	m.Event(run.Event{Type: run.Note, Text: "g\r\x1b]0;title\x07\nh"}, zero)
+	m.Event(run.Event{Type: run.FaultFired, Fault: "f1", Nodes: []string{"n1\x1b[1m"}, Requested: map[string]any{"op": "\x1b[5m"}}, zero)
+	m.Event(run.Event{Type: run.FaultMeasured, Fault: "f1", Bit: run.BitYes, Text: "\x1bc"}, zero)
+	for _, size := range [][2]int{{50, 10}, {80, 24}, {200, 60}} {
+		text := ansi.Strip(m.Screen(size[0], size[1], zero))
+		if i := strings.IndexFunc(text, func(r rune) bool { return r != '\n' && !unicode.IsPrint(r) }); i >= 0 {
+			t.Errorf("%dx%d shows %q", size[0], size[1], text[i:min(i+20, len(text))])
+		}
+		if !strings.Contains(text, `\u001b[2Jb`) {
+			t.Errorf("%dx%d does not show that something was left out of the name:\n%s", size[0], size[1], text)
+		}
+	}
+}
+
+// fits fails if a screen has more lines or longer ones than there is room for.
+func fits(t *testing.T, screen string, width, height int) {
+	t.Helper()
+	lines := strings.Split(screen, "\n")
+	if len(lines) > height {
+		t.Errorf("%d lines on a screen of %d", len(lines), height)
+	}
+	for i, l := range lines {
+		if w := lipgloss.Width(l); w > width {
+			t.Errorf("line %d has %d columns on a screen of %d: %s", i+1, w, width, l)
+		}
+	}
+}
+
+// golden compares the text of a screen, without its styles, with the file of that name.
+func golden(t *testing.T, name, screen string) {
+	t.Helper()
+	lines := strings.Split(ansi.Strip(screen), "\n")
+	for i := range lines {
+		lines[i] = strings.TrimRight(lines[i], " ")
+	}
+	got, file := strings.Join(lines, "\n")+"\n", filepath.Join("testdata", name+".txt")
+	if *update {
+		if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(string(want), got); diff != "" {
+		t.Errorf("screen (-want +got), -update writes it anew:\n%s", diff)
+	}
+}
+
+// BenchmarkScreen makes a screen, of which there are four a second.
+func BenchmarkScreen(b *testing.B) {
+	m := play(quickstart(), 19*sec)
+	for _, size := range [][2]int{{80, 24}, {200, 60}} {
+		b.Run(fmt.Sprintf("%dx%d", size[0], size[1]), func(b *testing.B) {
+			for b.Loop() {
+				m.Screen(size[0], size[1], zero.Add(19*sec))
+			}
+		})
+	}
+}

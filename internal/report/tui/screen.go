@@ -1,0 +1,537 @@
+package tui
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"charm.land/lipgloss/v2"
+
+	"brownout/internal/escape"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// The smallest screen with a timeline.
+const (
+	leastWidth  = 60
+	leastHeight = 15
+)
+
+// Styles: none of them says anything that the text does not.
+var (
+	plain = lipgloss.NewStyle()
+	bold  = plain.Bold(true)
+	faint = plain.Faint(true)
+	good  = plain.Foreground(lipgloss.Green)
+	bad   = plain.Foreground(lipgloss.Red)
+	odd   = plain.Foreground(lipgloss.Yellow)
+	line  = plain.Foreground(lipgloss.Cyan)
+)
+
+// A row is a line of the screen on its way, of a certain width.
+type row struct {
+	b    strings.Builder
+	left int
+}
+
+// add escapes text and writes as much of it as there is room for.
+func (r *row) add(s lipgloss.Style, text string) *row {
+	text, width := cut(escape.Line(text), r.left)
+	r.left -= width
+	if text != "" {
+		r.b.WriteString(s.Render(text))
+	}
+	return r
+}
+
+// draw writes characters of which each takes one column; there must be room for them.
+func (r *row) draw(s lipgloss.Style, text string) *row {
+	r.left -= utf8.RuneCountInString(text)
+	if text != "" {
+		r.b.WriteString(s.Render(text))
+	}
+	return r
+}
+
+// cell writes text into a column of a width.
+func (r *row) cell(s lipgloss.Style, text string, width int) *row {
+	left := max(r.left-width, 0)
+	r.left -= left
+	r.add(s, text)
+	r.b.WriteString(strings.Repeat(" ", r.left))
+	r.left = left
+	return r
+}
+
+// cut shortens text to a width, with a sign that there was more. It returns its width, too.
+func cut(text string, width int) (string, int) {
+	if has := lipgloss.Width(text); has <= width {
+		return text, has
+	}
+	if width < 1 {
+		return "", 0
+	}
+	used := 0
+	for i, c := range text {
+		w := lipgloss.Width(string(c))
+		if used+w >= width {
+			return text[:i] + "…", used + 1
+		}
+		used += w
+	}
+	return text, used
+}
+
+// A sheet is a screen on its way.
+type sheet struct {
+	width, height int
+	now           time.Duration // of the run's time line
+	gutter        int           // for words before what is drawn over time
+	rows          []string
+}
+
+func (s *sheet) row() *row { return &row{left: s.width} }
+
+func (s *sheet) put(r *row) { s.rows = append(s.rows, r.b.String()) }
+
+// Screen returns the run as it stands on a screen of some size: at most so many lines of at
+// most such a width.
+func (m *Model) Screen(width, height int, now time.Time) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := &sheet{width: width, height: height, gutter: min(max(width*3/10, 22), 34)}
+	if !m.zero.IsZero() {
+		m.lengthen(now.Sub(m.zero))
+		s.now = min(max(now.Sub(m.zero), 0), m.total)
+	}
+	if width < leastWidth || height < leastHeight {
+		m.small(s)
+	} else {
+		m.large(s)
+	}
+	return strings.Join(s.rows[:min(len(s.rows), height)], "\n")
+}
+
+// small says in words what a screen is too small to draw.
+func (m *Model) small(s *sheet) {
+	s.put(s.row().add(bold, m.title+"  ").add(plain, m.where()+"  "+s.clock(m.total)))
+	for _, f := range m.faults {
+		if f.state == inForce {
+			s.put(s.row().add(bad, "▼ "+f.ID+" "+f.Kind+" "+f.nodes))
+		}
+	}
+	p99, times, perS, share := m.figures()
+	s.put(s.row().add(plain, "p99 "+p99+" "+times))
+	s.put(s.row().add(plain, perS+" "+share))
+	s.put(m.keys(s))
+	s.put(s.row().add(faint, fmt.Sprintf("more from %d×%d on", leastWidth, leastHeight)))
+}
+
+// large draws the run over time, its nodes and its latest events.
+func (m *Model) large(s *sheet) {
+	l := m.layout(s.height)
+	m.head(s)
+	first := m.timeline(s, l.bands)
+	for _, f := range m.faults[first : first+l.bands] {
+		m.band(s, f)
+	}
+	m.charts(s, l.chart)
+	m.operations(s)
+	s.gap(l.airy)
+	m.doses(s, l.doses)
+	s.gap(l.airy)
+	m.table(s, l.nodes)
+	s.gap(l.airy)
+	if l.expect > 0 {
+		s.put(s.row().add(faint, " judged at the end"))
+		for _, e := range m.plan.Expect {
+			s.put(s.row().add(plain, "   "+e.Text))
+		}
+		s.gap(true)
+	}
+	for _, t := range m.told[max(0, len(m.told)-l.told):] {
+		at := ""
+		if t.live {
+			at = fmt.Sprintf("%.1fs", max(t.at, 0).Seconds())
+		}
+		s.put(s.row().add(faint, fmt.Sprintf("%8s  ", at)).add(plain, t.text))
+	}
+	for len(s.rows) < s.height-1 {
+		s.put(s.row())
+	}
+	s.put(m.keys(s))
+}
+
+func (s *sheet) gap(wanted bool) {
+	if wanted {
+		s.put(s.row())
+	}
+}
+
+// A layout says how many lines each part of a screen has.
+type layout struct {
+	bands, chart, doses, nodes, expect, told int
+	airy                                     bool // there are empty lines between parts
+}
+
+// layout shares out the lines of a screen, to what matters most first.
+func (m *Model) layout(height int) layout {
+	l := layout{chart: 1, doses: 2}
+	left := height - 7 - l.doses // title, phases, time, two charts, operations, keys
+	l.nodes = min(len(m.nodes), left-1)
+	left -= l.nodes + 1
+	l.bands = min(len(m.faults), left)
+	if left -= l.bands; left >= 6 {
+		l.airy = true
+		left -= 3
+	}
+	if more := min(2*atOnce(m.plan.Faults)-l.doses, left/4); more > 0 {
+		l.doses += more
+		left -= more
+	}
+	if more := min((left-8)/4, 5); more > 0 {
+		l.chart += more
+		left -= 2 * more
+	}
+	if n := len(m.plan.Expect); n > 0 && left > n+16 {
+		l.expect = n
+		left -= n + 2
+	}
+	l.told = left
+	return l
+}
+
+// atOnce is how many faults are in force at once, at most.
+func atOnce(fs []plan.Fault) (most int) {
+	for _, f := range fs {
+		n := 0
+		for _, g := range fs {
+			if g.Start <= f.Start && (g.End > f.Start || g.Start == f.Start) {
+				n++
+			}
+		}
+		most = max(most, n)
+	}
+	return most
+}
+
+func (m *Model) head(s *sheet) {
+	right := m.where()
+	if m.byHand {
+		right = "changed by hand  " + right
+	}
+	t := m.plan.Target
+	r := s.row()
+	left := max(s.width-lipgloss.Width(right)-1, 0)
+	r.cell(bold, " "+m.title, min(lipgloss.Width(escape.Line(m.title))+1, left))
+	r.cell(plain, fmt.Sprintf("  %d nodes of %s, seed %d", t.Nodes, t.Kind, m.plan.Seed), left+r.left-s.width)
+	s.put(r.add(bold, right))
+}
+
+// where says what the run is at.
+func (m *Model) where() string {
+	if m.held != "" {
+		return m.held + ", held"
+	}
+	return cmp.Or(m.phase, m.doing)
+}
+
+// clock prints how much of the plan is over.
+func (s *sheet) clock(total time.Duration) string {
+	print := func(d time.Duration) string {
+		return fmt.Sprintf("%d:%02d", int(d.Minutes()), int(d.Seconds())%60)
+	}
+	return print(s.now) + " of " + print(total)
+}
+
+// plot returns the columns that lie after the gutter.
+func (s *sheet) plot() int { return s.width - s.gutter - 1 }
+
+// column returns the one in which a time lies.
+func (m *Model) column(s *sheet, t time.Duration) int {
+	if m.total <= 0 {
+		return 0
+	}
+	return min(max(int(float64(t)/float64(m.total)*float64(s.plot())), 0), s.plot()-1)
+}
+
+// timeline draws the phases and how far the run is. It returns the first fault that is shown.
+func (m *Model) timeline(s *sheet, bands int) (first int) {
+	title := ""
+	if bands < len(m.faults) {
+		// From the last that is over on.
+		next := slices.IndexFunc(m.faults, func(f *fault) bool { return f.state == planned || f.state == inForce })
+		first = min(max(next-1, 0), len(m.faults)-bands)
+		title = fmt.Sprintf(" faults %d to %d of %d", first+1, first+bands, len(m.faults))
+	}
+	phases := s.row().cell(faint, title, s.gutter)
+	for i, p := range m.plan.Phases {
+		end := s.plot()
+		if i+1 < len(m.plan.Phases) {
+			end = m.column(s, p.End)
+		}
+		style := faint
+		if p.Name == m.phase {
+			style = bold
+		}
+		phases.cell(style, "│"+p.Name, end-m.column(s, p.Start))
+	}
+	s.put(phases)
+	at := m.column(s, s.now)
+	s.put(s.row().cell(plain, " "+s.clock(m.total), s.gutter).draw(line, strings.Repeat("━", at)+"●").draw(faint, strings.Repeat("─", s.plot()-at-1)))
+	return first
+}
+
+// band draws when a fault is in force.
+func (m *Model) band(s *sheet, f *fault) {
+	from, to, fill, style, mark := f.Start, f.End, "░", faint, " "
+	switch f.state {
+	case inForce:
+		from, fill, style, mark = f.from, "█", bad, "▼"
+		to = max(f.End, s.now)
+	case healed:
+		from, to, fill, style = f.from, f.to, "▓", plain
+	case failed:
+		fill, mark = "×", "!"
+	}
+	a, b := m.column(s, from), m.column(s, to)
+	s.put(s.row().cell(style, mark+f.ID+" "+f.Kind+" "+f.nodes, s.gutter-1).add(plain, " ").
+		draw(plain, strings.Repeat(" ", a)).draw(style, strings.Repeat(fill, max(b-a, 1))))
+}
+
+// figures are those of the load now, and beside the baseline's.
+func (m *Model) figures() (p99, times, perS, share string) {
+	if len(m.points) == 0 {
+		return "-", "", "-", ""
+	}
+	now := m.points[len(m.points)-1]
+	p99, perS = quantity.Time(int64(now.p99)), fmt.Sprintf("%.0f op/s", now.okPerS)
+	if m.usual != nil {
+		times = quantity.Digits(ratio(now.p99, m.usual.p99)) + "x"
+		share = fmt.Sprintf("%.0f%%", 100*ratio(now.okPerS, m.usual.okPerS))
+	}
+	return p99, times, perS, share
+}
+
+// charts draws response times and throughput, each in some lines.
+func (m *Model) charts(s *sheet, lines int) {
+	p99, rate := make([]float64, s.plot()), make([]float64, s.plot())
+	for i := range p99 {
+		p99[i], rate[i] = none, none
+	}
+	least, most, mostRate, from := math.Inf(1), 0.0, 0.0, 0
+	for _, p := range m.points {
+		to := m.column(s, p.at)
+		for i := min(from, to); i <= to; i++ { // the worst of each column
+			p99[i] = max(p.p99, zeroIfNone(p99[i]))
+			if rate[i] = min(p.okPerS, rate[i]); math.IsNaN(rate[i]) {
+				rate[i] = p.okPerS
+			}
+		}
+		from = to + 1
+		most, mostRate = max(most, p.p99), max(mostRate, p.okPerS)
+		if p.p99 > 0 {
+			least = min(least, p.p99)
+		}
+	}
+	p99Scale, rateScale := logarithmic(least, most), linear(mostRate)
+	usualP99, usualRate := none, none
+	if m.usual != nil {
+		usualP99, usualRate = p99Scale(m.usual.p99), rateScale(m.usual.okPerS)
+	}
+	time, times, perS, share := m.figures()
+	m.chart(s, chart(scaled(p99, p99Scale), lines, usualP99), "p99", time, times)
+	m.chart(s, chart(scaled(rate, rateScale), lines, usualRate), "done", perS, share)
+}
+
+func zeroIfNone(v float64) float64 {
+	if math.IsNaN(v) {
+		return 0
+	}
+	return v
+}
+
+func scaled(values []float64, by scale) []float64 {
+	for i, v := range values {
+		if !math.IsNaN(v) {
+			values[i] = by(v)
+		}
+	}
+	return values
+}
+
+// chart puts a chart beside its name, its latest value, and what that is of the baseline's.
+func (m *Model) chart(s *sheet, lines []string, name, value, beside string) {
+	for i, l := range lines {
+		r := s.row()
+		switch {
+		case i == 0:
+			r.cell(faint, " "+name, 6).cell(bold, value, 10).cell(plain, beside, s.gutter-17).add(plain, " ")
+		case i == 1 && beside != "":
+			r.cell(faint, "      of the baseline", s.gutter)
+		default:
+			r.cell(plain, "", s.gutter)
+		}
+		s.put(r.draw(line, strings.TrimRight(l, " ")))
+	}
+}
+
+// operations says how many there were, and what became of them.
+func (m *Model) operations(s *sheet) {
+	p := m.load
+	r := s.row().add(faint, " ops  ").add(plain, fmt.Sprintf("%d answered  %d refused  ", p.OK, p.Failed))
+	style := plain
+	if p.Unknown > 0 {
+		style = odd
+	}
+	r.add(style, fmt.Sprintf("%d unknown", p.Unknown))
+	switch {
+	case m.violated != "":
+		r.add(bad, "  ✗ "+m.violated)
+	case p.Checked > 0:
+		r.add(good, "  ✓").add(plain, fmt.Sprintf(" %d checked, no contradiction", p.Checked))
+	}
+	s.put(r)
+}
+
+// doses says what is in force, as asked and as measured, in some lines.
+func (m *Model) doses(s *sheet, lines int) {
+	end := len(s.rows) + lines
+	var now []*fault
+	for _, f := range m.faults {
+		if f.state == inForce {
+			now = append(now, f)
+		}
+	}
+	for _, f := range now {
+		if len(s.rows) == end {
+			break
+		}
+		r := s.row().add(bad, " ▼ "+f.ID+" "+f.Kind).add(plain, " on "+f.nodes+": "+f.asked)
+		if 2*len(now) <= lines {
+			s.put(r)
+			r = s.row().add(plain, "  ")
+		}
+		mark, style, seen := "…", faint, "not measured yet"
+		switch f.bit {
+		case run.BitYes:
+			mark, style, seen = "✓", good, f.seen
+		case run.BitNo:
+			mark, style, seen = "✗", bad, f.seen
+		case run.BitUnmeasured:
+			mark, style, seen = "?", odd, f.seen
+		}
+		s.put(r.add(style, " "+mark).add(plain, " "+seen))
+	}
+	if now == nil {
+		s.put(s.row().add(faint, " no fault in force"+m.next(s)))
+	}
+	for len(s.rows) < end {
+		s.put(s.row())
+	}
+}
+
+// next says which fault comes next.
+func (m *Model) next(s *sheet) string {
+	var next *fault
+	for _, f := range m.faults {
+		if f.state == planned && (next == nil || f.Start < next.Start) {
+			next = f
+		}
+	}
+	if next == nil {
+		return ""
+	}
+	return fmt.Sprintf("; next in %.0fs: %s %s on %s: %s", (next.Start - s.now).Seconds(), next.ID, next.Kind, next.nodes, next.asked)
+}
+
+// table has a line for each node, as many as there is room for.
+func (m *Model) table(s *sheet, lines int) {
+	const name, role, wide, marks = 6, 10, 11, 16
+	var shown []*column
+	for i := range columns {
+		has := slices.ContainsFunc(m.nodes, func(n *node) bool { _, known := columns[i].value(m, n); return known })
+		if has && name+role+wide*(len(shown)+1)+marks <= s.width {
+			shown = append(shown, &columns[i])
+		}
+	}
+	head := s.row().cell(faint, " node", name).cell(faint, "role", role)
+	for _, c := range shown {
+		head.cell(faint, c.title, wide)
+	}
+	s.put(head)
+	for _, n := range m.nodes[:lines] {
+		style := plain
+		is := m.role(n)
+		switch is {
+		case "leader":
+			style = bold
+		case "down", "frozen":
+			style = bad
+		}
+		r := s.row().cell(plain, " "+n.name, name).cell(style, is, role)
+		for _, c := range shown {
+			text, strange := m.cell(c, n)
+			if strange {
+				r.cell(odd, text+" ▲", wide)
+			} else {
+				r.cell(plain, text, wide)
+			}
+		}
+		for _, f := range m.faults {
+			if f.state == inForce && f.hits(n.name) {
+				r.add(bad, "◄ "+f.ID+" ")
+			}
+		}
+		s.put(r)
+	}
+}
+
+// hits reports whether a fault is at a node, or at one of its links.
+func (f *fault) hits(node string) bool {
+	return slices.Contains(strings.FieldsFunc(f.nodes, func(r rune) bool { return r == ' ' || r == '>' }), node)
+}
+
+// keys says what a person can do.
+func (m *Model) keys(s *sheet) *row {
+	heal := faint
+	if slices.ContainsFunc(m.faults, func(f *fault) bool { return f.state == inForce }) {
+		heal = plain
+	}
+	hold, words := faint, " hold  "
+	if m.phase != "" {
+		hold = plain
+	}
+	if m.held != "" {
+		words = " go on  "
+	}
+	return s.row().add(bold, " q").add(plain, " quit  ").add(bold, "h").add(heal, " heal now  ").add(bold, "space").add(hold, words).add(bold, "?").add(plain, " help")
+}
+
+// Help explains the screen, on one of some size.
+func Help(width, height int) string {
+	s := &sheet{width: width, height: height}
+	say := func(word, text string) { s.put(s.row().cell(bold, " "+word, 12).add(plain, text)) }
+	say("q, Ctrl-C", "end the run: heal, write what was recorded, judge it; exit code 130")
+	say("h", "heal the faults in force now; later ones still come. The run is")
+	say("", "no longer its scenario's then, and ends inconclusive")
+	say("space", "have this phase and its faults last until you press it again. Such a")
+	say("", "run is inconclusive, too; its figures are those of the longer phase")
+	say("?", "back to the run")
+	s.put(s.row())
+	say("░ █ ▓", "a fault that is planned, in force, over")
+	say("p99", "of the last second, from due to answered; logarithmic chart")
+	say("done", "operations that succeeded in the last second")
+	say("✓ ✗ ?", "a fault's probe saw the dose that was asked for, did not, cannot tell")
+	say("▲", "more than three times what it was in the baseline")
+	for _, c := range columns {
+		say(c.title, c.doc)
+	}
+	return strings.Join(s.rows[:min(len(s.rows), height)], "\n")
+}

@@ -1,0 +1,340 @@
+package stacks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/clock"
+	"brownout/internal/run"
+	"brownout/internal/sys/beat"
+	"brownout/internal/sys/perf"
+	"brownout/internal/sys/proc"
+	"brownout/internal/sys/symbols"
+)
+
+// A Node is a group of processes.
+type Node struct {
+	Name string
+	Pids func() ([]int, error)
+}
+
+const (
+	hz     = 49 // of looks at each CPU; not a round number, so as not to beat with timers
+	look   = int64(time.Second) / hz
+	leaves = 400
+	depth  = 48
+	ring   = 256 << 10
+	census = 200 * time.Millisecond // between looks at what threads wait for
+	after  = census / 4             // other questions, which the nodes' threads answer
+	list   = 2                      // looks between lists of processes
+	tasks  = 3                      // of these lists between those of threads: who does something is found without
+	every  = time.Second
+	keep   = 20 // samples that a stack's names are kept for
+)
+
+// A Sampler records the stacks of nodes.
+//
+// To have the kernel record each wait with its stack and its end costs a tenth of a
+// core for a node of thousands of changes a second. So it tells the stacks of some,
+// and we look at regular times what each thread waits for.
+type Sampler struct {
+	perf   *perf.Sampler
+	clock  clock.Clock
+	nodes  []Node
+	finder *symbols.Finder
+	seed   maphash.Seed
+	procs  map[int]*process
+	plain  map[string]bool // what [plain] says of the kernel's functions
+	files  *proc.Reader
+	looks  int
+	looked int64 // the last time
+	last   int64 // end of the last sample
+	lost   uint64
+}
+
+// A process of a node.
+type process struct {
+	node    int
+	gone    bool
+	inGo    bool // its stacks tell what each futex is for
+	listed  int  // times
+	symbols *symbols.Process
+	stacks  map[uint64]*stack
+	threads map[int]*watched
+}
+
+// A watched thread has the names of the kernel's files that tell what it waits in; proc(5).
+type watched struct {
+	thread
+	wchan, stack, call string
+}
+
+// Symbols reads the names of the kernel's functions and of those that the nodes run now. That takes
+// a tenth of a second of CPU time or more, so it is done before anything is measured.
+func Symbols(nodes []Node) *symbols.Finder {
+	f := symbols.NewFinder()
+	for _, n := range nodes {
+		pids, _ := n.Pids() // a node that is down has none
+		for _, pid := range pids {
+			f.Preload(pid)
+		}
+	}
+	return f
+}
+
+// Open begins to record, with names from [Symbols]. An error that matches [errors.ErrUnsupported] says what
+// the host lacks.
+func Open(c clock.Clock, nodes []Node, names *symbols.Finder) (*Sampler, error) {
+	p, err := perf.Open(perf.Options{Hz: hz, Leaves: leaves, Depth: depth, Ring: ring})
+	if err != nil {
+		return nil, err
+	}
+	now := clock.Raw()
+	return &Sampler{
+		perf: p, clock: c, nodes: nodes, finder: names, seed: maphash.MakeSeed(),
+		procs: map[int]*process{}, plain: map[string]bool{}, files: proc.NewReader(), last: now, looked: now,
+	}, nil
+}
+
+// Run tells of each node once a second until ctx ends.
+func (s *Sampler) Run(ctx context.Context, emit func(run.StackSample) error) error {
+	tick := beat.New(census, after)
+	defer tick.Stop()
+	for {
+		if s.looks%list == 0 {
+			s.list()
+		}
+		s.looks++
+		done := false
+		select {
+		case <-ctx.Done():
+			done = true
+		case <-tick.C:
+		}
+		s.read()
+		now := clock.Raw()
+		s.look(now - s.looked)
+		s.looked = now
+		if done || now-s.last >= int64(every) {
+			if err := s.tell(now, emit); err != nil || done {
+				return err
+			}
+		}
+	}
+}
+
+// Lost is the number of records that did not fit into the kernel's buffers.
+func (s *Sampler) Lost() uint64 { return s.lost }
+
+// Close ends the recording.
+func (s *Sampler) Close() error {
+	s.files.Close()
+	return s.perf.Close()
+}
+
+// read takes in what the kernel recorded.
+func (s *Sampler) read() {
+	s.perf.Read(func(r perf.Record) {
+		if r.Kind == perf.Lost {
+			s.lost += r.N
+			return
+		}
+		p := s.procs[r.PID]
+		if p == nil {
+			return // of no node, or not listed yet
+		}
+		h := maphash.Bytes(s.seed, r.Stack)
+		st := p.stacks[h]
+		if st == nil {
+			st = &stack{addrs: slices.Clone(r.Stack)}
+			p.stacks[h] = st
+		}
+		st.unused = 0
+		if r.Kind == perf.Running {
+			st.on += look
+		} else if t := p.watch(r.PID, r.TID); t != nil {
+			t.leave(st)
+			st.leaves++
+			st.stands += int64(r.N)
+		}
+	})
+}
+
+// list finds the nodes' processes and threads.
+func (s *Sampler) list() {
+	for _, p := range s.procs {
+		p.gone = true
+	}
+	for i, n := range s.nodes {
+		pids, _ := n.Pids() // a node that is down has none
+		for _, pid := range pids {
+			p := s.procs[pid]
+			if p == nil {
+				p = &process{node: i, symbols: s.finder.Process(pid), stacks: map[uint64]*stack{}, threads: map[int]*watched{}}
+				s.procs[pid] = p
+			}
+			p.gone = false
+			if p.listed++; p.listed%tasks != 1 {
+				continue
+			}
+			tids, _ := proc.Threads(pid)
+			for _, tid := range tids {
+				p.watch(pid, tid)
+			}
+		}
+	}
+}
+
+// watch returns a thread of the process; nil if it has ended.
+func (p *process) watch(pid, tid int) *watched {
+	t := p.threads[tid]
+	if t == nil {
+		dir := fmt.Sprintf("/proc/%d/task/%d", pid, tid)
+		if _, err := os.Stat(dir); err != nil {
+			return nil
+		}
+		t = &watched{thread{waits: map[wait]int64{}}, dir + "/wchan", dir + "/stack", dir + "/syscall"}
+		p.threads[tid] = t
+	}
+	return t
+}
+
+// look adds up what threads wait in. One that runs or waits for a CPU waits in nothing.
+func (s *Sampler) look(since int64) {
+	for _, p := range s.procs {
+		for tid, t := range p.threads {
+			b, err := s.files.Read(t.wchan)
+			if err != nil { // it ended
+				delete(p.threads, tid)
+				continue
+			}
+			in := string(b)
+			if in == "" || in == "0" {
+				continue
+			}
+			enough, known := s.plain[in]
+			if !known {
+				enough = plain(in)
+				s.plain[in] = enough
+			}
+			w := wait{in: in}
+			switch {
+			case !enough:
+				if b, err := s.files.Read(t.stack); err == nil && len(b) > 0 {
+					w.in = kernelStack(string(b))
+				}
+			case onFutex(in) && !p.inGo:
+				if b, err := s.files.Read(t.call); err == nil {
+					w.purpose = futexPurpose(string(b))
+				}
+			}
+			t.waits[w] += since
+		}
+	}
+}
+
+// tell writes a sample of each node.
+func (s *Sampler) tell(now int64, emit func(run.StackSample) error) error {
+	on, off := make([]map[string]int64, len(s.nodes)), make([]map[string]int64, len(s.nodes))
+	for i := range s.nodes {
+		on[i], off[i] = map[string]int64{}, map[string]int64{}
+	}
+	for pid, p := range s.procs {
+		s.add(p, on[p.node], off[p.node])
+		if p.gone || p.symbols.Replaced() {
+			delete(s.procs, pid)
+		}
+	}
+	for i, n := range s.nodes {
+		if err := emit(run.StackSample{
+			T: now - s.clock.Zero(), For: now - s.last, Node: n.Name,
+			On: fold(on[i], true, mostOn), Off: fold(off[i], false, mostOff),
+		}); err != nil {
+			return fmt.Errorf("write stacks: %w", err)
+		}
+	}
+	s.last = now
+	return nil
+}
+
+// add sums up a process since the last sample.
+func (s *Sampler) add(p *process, on, off map[string]int64) {
+	frames := func(st *stack) string {
+		if st.frames == "" {
+			st.frames = s.names(p, st.addrs)
+			p.inGo = p.inGo || strings.Contains(st.frames, ";runtime.futexsleep;")
+		}
+		return st.frames
+	}
+	for h, st := range p.stacks {
+		if st.on > 0 {
+			on[frames(st)] += st.on
+			st.on = 0
+		}
+		if st.stands > 0 && brief(frames(st)) {
+			off[frames(st)] += st.stands * int64(asksAgain)
+		}
+		st.stands = 0
+		if st.unused++; st.unused > keep {
+			delete(p.stacks, h)
+		}
+	}
+	for _, t := range p.threads {
+		for w, ns := range t.waits {
+			in := w.in
+			t.spread(in, ns, frames, func() string {
+				best, most := "", 0
+				if s.plain[in] && w.purpose != forMutex { // has waited since before it was looked at
+					best = "[" + run.StackIdle + "];" + in
+				}
+				for _, st := range p.stacks {
+					if st.leaves > most && fits(frames(st), in) {
+						best, most = st.frames, st.leaves
+					}
+				}
+				return best
+			}, func(f string, ns int64) { off[f+w.purpose] += ns })
+		}
+		clear(t.waits)
+	}
+	for _, st := range p.stacks {
+		st.leaves /= 2
+	}
+}
+
+// names turns addresses into names. All but the innermost address are those that
+// calls return to, which may be the beginning of the next function.
+func (s *Sampler) names(p *process, addrs perf.Stack) string {
+	var names []string
+	innermost := true
+	addrs.Each(func(a uint64, kernel bool) {
+		if !innermost {
+			a--
+		}
+		innermost = false
+		if kernel {
+			names = append(names, s.finder.Kernel(a))
+		} else {
+			names = append(names, p.symbols.Function(a))
+		}
+	})
+	if len(names) == 0 {
+		return symbols.Unknown
+	}
+	return join(names)
+}
+
+// Check says whether this host lets stacks be sampled.
+func Check() error {
+	s, err := perf.Open(perf.Options{Hz: hz, Leaves: leaves, Depth: depth, Ring: os.Getpagesize()})
+	if err != nil {
+		return err
+	}
+	return errors.Join(s.Close())
+}

@@ -1,0 +1,86 @@
+package stacks
+
+import (
+	"context"
+	"os"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/internal/clock"
+	"brownout/internal/dev/needs"
+	"brownout/internal/run"
+)
+
+// threadTime is the CPU time of this thread: on a busy host, another time would say little.
+func threadTime() time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t)
+	return time.Duration(t.Nano())
+}
+
+//go:noinline
+func burn(d time.Duration) (n uint32) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	for until := threadTime() + d; threadTime() < until; {
+		for range 1 << 20 { // to read the clock is a stack of its own
+			n = n*1664525 + 1013904223
+		}
+	}
+	return n
+}
+
+// TestWhereThisProcessSpendsItsTime: on the CPU in burn, off it in fsync or a pipe.
+func TestWhereThisProcessSpendsItsTime(t *testing.T) {
+	needs.Host(t, needs.Root)
+	self := Node{Name: "me", Pids: func() ([]int, error) { return []int{os.Getpid()}, nil }}
+	s, err := Open(clock.At(clock.Raw()), []Node{self}, Symbols([]Node{self}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	ctx, stop := context.WithCancel(t.Context())
+	f, err := os.CreateTemp(t.TempDir(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	var seen atomic.Bool
+	go func() {
+		defer stop()
+		burn(200 * time.Millisecond)
+		for until := time.Now().Add(5 * time.Second); !seen.Load() && time.Now().Before(until); {
+			_, _ = f.WriteString("x")
+			_ = f.Sync()
+		}
+	}()
+	var on, off int64
+	if err := s.Run(ctx, func(sm run.StackSample) error {
+		for _, st := range sm.On {
+			if strings.Contains(st.Frames, "stacks.burn") {
+				on += st.NS
+			}
+		}
+		for _, st := range sm.Off {
+			if run.StackKind(st.Frames, false) == run.StackFsync {
+				off += st.NS
+				seen.Store(true)
+			}
+			t.Log(st.NS/1e3, st.Frames)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if on < 50e6 || on > 400e6 {
+		t.Errorf("burnt 200 ms, seen on a CPU for %v", time.Duration(on))
+	}
+	if off <= 0 {
+		t.Error("no wait for an fsync was seen")
+	}
+}
