@@ -60,7 +60,7 @@ comparetest: build ## how often compare is right: TIMES (1200) pairs of a target
 slurmtest: ## a sweep as an array of Slurm's, on two workers on this host (root, Debian's munge, slurmctld, slurmd, slurm-client; 2 min)
 	@BROWNOUT_SLURM=1 $(GO) test ./cmd/brownout -run TestSlurm -v -count=1
 
-lessons: build ## play each lesson, or LESSONS="lesson-disk-leader …", and write docs/culprits.md with its figures (root, 6 min)
+lessons: build ## play each lesson, or LESSONS="lesson-disk-leader …", and write docs/concepts/culprits.md with its figures (root, 6 min)
 	@dir=runs/lessons-$$(date +%s); $(BIN) run $(or $(LESSONS),$$($(BIN) list | grep -o '^lesson-[a-z-]*')) --out $$dir; $(BIN) _lessons $$dir
 
 mutants: ## change the checker in one place after the other: a test must notice each (half an hour)

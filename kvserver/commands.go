@@ -21,7 +21,7 @@ const (
 	ofCluster    = "cluster"
 )
 
-// commands are the words of the protocol. COMMAND DOCS and docs/kvserver.md tell of each what stands here.
+// commands are the words of the protocol. COMMAND DOCS and docs/targets/kvserver.md tell of each what stands here.
 var commands = []spec{
 	{name: "get", arity: 2, kind: opGet, group: ofKeys, usage: "key", summary: "The value of a key, null if there is none."},
 	{name: "set", arity: -3, parse: parseSet, group: ofKeys, usage: "key value [NX | XX] [KEEPTTL]", summary: "Sets a key; with NX only if it is absent, with XX only if it exists."},

@@ -12,7 +12,7 @@
 //
 // # Commands
 //
-// The table in commands.go has them all, docs/kvserver.md prints it. Most have their
+// The table in commands.go has them all, docs/targets/kvserver.md prints it. Most have their
 // Redis meaning, in versions 2 and 3 of the protocol, with as much of COMMAND, CONFIG
 // GET, CLIENT and HELLO as client libraries and Redis' tools ask for. What else clients
 // often ask for is refused with a hint (refused.go); in a transaction each command is

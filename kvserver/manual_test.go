@@ -13,9 +13,9 @@ import (
 	"testing"
 )
 
-const manual = "../docs/kvserver.md"
+const manual = "../docs/targets/kvserver.md"
 
-// TestManual holds the lists in docs/kvserver.md against the code; -update writes them.
+// TestManual holds the lists in docs/targets/kvserver.md against the code; -update writes them.
 func TestManual(t *testing.T) {
 	old, err := os.ReadFile(manual)
 	if err != nil {

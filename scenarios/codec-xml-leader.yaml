@@ -4,7 +4,7 @@
 # fields and 4 KiB of padding: what a service with generous schemas does to its own log.
 # Every node parses all of it again before it applies a thing. One client's latency hardly
 # tells; under load the CPU is the bottleneck, and batches, which get dearer, no longer help.
-# Compare --set target.config.codec=json, and docs/CODECS.md for all of them.
+# Compare --set target.config.codec=json, and docs/measurements/codecs.md for all of them.
 version: 1
 name: codec-xml-leader
 target: {kind: kvserver, nodes: 3, config: {log: wal, codec: binary}}

@@ -2,7 +2,7 @@
 #
 # Clients send as soon as they have an answer, so that throughput shows what the link costs. It
 # depends on which node is slow, which nodes clients talk to (workload.endpoints), and whether
-# their own links to it are slow, too (plane: both). docs/reproduced.md compares them.
+# their own links to it are slow, too (plane: both). docs/measurements/reproduced.md compares them.
 version: 1
 name: published-net-delay
 target: {kind: etcd, nodes: 3}

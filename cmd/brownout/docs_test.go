@@ -54,7 +54,7 @@ var (
 // TestDocsShowCommandsThatExist looks for every command and flag that a page shows, and for
 // the built-in scenarios that it runs.
 func TestDocsShowCommandsThatExist(t *testing.T) {
-	docs, err := filepath.Glob("../../docs/*.md")
+	docs, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +120,7 @@ func exists(words []string) error {
 }
 
 // TestDocsScenariosCanBeRead parses the README's scenario, also with the expectations of
-// docs/scenario.md, and each word of that page's table of sentences in a sentence.
+// docs/reference/scenario.md, and each word of that page's table of sentences in a sentence.
 func TestDocsScenariosCanBeRead(t *testing.T) {
 	whole := examples(t, "README.md", "yaml")[0]
 	before, rest, _ := strings.Cut(whole, "expect:\n")
@@ -130,7 +130,7 @@ func TestDocsScenariosCanBeRead(t *testing.T) {
 	}
 	all := []string{whole}
 	head, _, _ := strings.Cut(whole, "timeline:\n")
-	for _, e := range examples(t, "docs/scenario.md", "yaml") {
+	for _, e := range examples(t, "docs/reference/scenario.md", "yaml") {
 		switch {
 		case strings.HasPrefix(e, "expect:\n"):
 			e = before + e + "seed:" + after
@@ -152,7 +152,7 @@ func TestDocsScenariosCanBeRead(t *testing.T) {
 		"kinds of operations": {"p99(%s) < 3x baseline"}, "one shard only": {"%s > 1ms"},
 		"FAULT": {"errors during %s = 0"}, "PHASE": {"errors in %s = 0"}, "COMPARISON": {"errors %s 0"},
 	}
-	for _, row := range strings.Split(page(t, "docs/scenario.md"), "\n") {
+	for _, row := range strings.Split(page(t, "docs/reference/scenario.md"), "\n") {
 		cells := strings.Split(row, " | ")
 		part := strings.TrimPrefix(cells[0], "| ")
 		for _, m := range quoted.FindAllStringSubmatch(row, -1) {
@@ -174,7 +174,7 @@ func TestDocsScenariosCanBeRead(t *testing.T) {
 }
 
 func TestDocsSweepsCanBeRead(t *testing.T) {
-	all := examples(t, "docs/sweep.md", "yaml")
+	all := examples(t, "docs/guides/sweep.md", "yaml")
 	for _, name := range []string{"leader-disk", "leader-disk-grid", "zones", "saturation", "xinda-zones-delay", "xinda-zones-loss"} {
 		all = append(all, page(t, "docs/sweep/"+name+".yaml"))
 	}
@@ -193,9 +193,9 @@ func TestDocsSweepsCanBeRead(t *testing.T) {
 	}
 }
 
-// TestDocsOperationIsOne reads the operation that docs/results.md shows, and wants it written alike.
+// TestDocsOperationIsOne reads the operation that docs/reference/results.md shows, and wants it written alike.
 func TestDocsOperationIsOne(t *testing.T) {
-	for _, text := range examples(t, "docs/results.md", "json") {
+	for _, text := range examples(t, "docs/reference/results.md", "json") {
 		if !strings.Contains(text, `"op":`) {
 			continue // of another file
 		}
@@ -209,7 +209,7 @@ func TestDocsOperationIsOne(t *testing.T) {
 	}
 }
 
-// standIn is brownout as far as a job of docs/ci.md sees it: it leaves reports and ends with
+// standIn is brownout as far as a job of docs/guides/ci.md sees it: it leaves reports and ends with
 // a code.
 const standIn = `#!/bin/sh
 [ "$1" = test ] || exit 0
@@ -224,7 +224,7 @@ const sudo = `#!/bin/sh
 exec "$@"
 `
 
-// TestDocsJobsDoAsTheySay runs the steps of docs/ci.md's jobs with a stand-in for brownout.
+// TestDocsJobsDoAsTheySay runs the steps of docs/guides/ci.md's jobs with a stand-in for brownout.
 func TestDocsJobsDoAsTheySay(t *testing.T) {
 	var github struct {
 		Jobs map[string]struct {
@@ -244,7 +244,7 @@ func TestDocsJobsDoAsTheySay(t *testing.T) {
 		}
 	}
 	var gitlab map[string]job
-	jobs := examples(t, "docs/ci.md", "yaml")
+	jobs := examples(t, "docs/guides/ci.md", "yaml")
 	if len(jobs) != 2 {
 		t.Fatalf("%d jobs", len(jobs))
 	}

@@ -17,7 +17,7 @@ import (
 	"brownout/internal/runner"
 )
 
-// lessonsCommand writes docs/culprits.md; see the Makefile.
+// lessonsCommand writes docs/concepts/culprits.md; see the Makefile.
 func lessonsCommand() *cobra.Command {
 	var page string
 	cmd := &cobra.Command{
@@ -44,7 +44,7 @@ func lessonsCommand() *cobra.Command {
 			return os.WriteFile(page, []byte(lessons.Page(string(old), runs)), 0o644)
 		},
 	}
-	cmd.Flags().StringVar(&page, "page", filepath.Join("docs", "culprits.md"), "file to write; figures in it that no run renews are kept")
+	cmd.Flags().StringVar(&page, "page", filepath.Join("docs", "concepts", "culprits.md"), "file to write; figures in it that no run renews are kept")
 	return cmd
 }
 

@@ -164,7 +164,7 @@ func calibrateCommand() *cobra.Command {
 		Long: `Inject each fault at several doses on a cluster of its own, and print the requested
 and the measured dose of each. One family of faults takes up to four minutes, all of
 them some ten. "brownout doctor" does a quick test in ten seconds. -o md writes the
-table of docs/CALIBRATION.md.`,
+table of docs/measurements/calibration.md.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return calibrate(cmd.Context(), args, format) },
 	}
 	cmd.Flags().StringVarP(&format, "output", "o", "text", "text, json or md")

@@ -25,7 +25,7 @@ const (
 )
 
 // TestRecordTheView runs quickstart and writes what the live view shows of it as an SVG that
-// moves: BROWNOUT_RECORD=$PWD/docs/live.svg go test ./cmd/brownout -run TestRecordTheView
+// moves: BROWNOUT_RECORD=$PWD/docs/images/live.svg go test ./cmd/brownout -run TestRecordTheView
 func TestRecordTheView(t *testing.T) {
 	file := os.Getenv("BROWNOUT_RECORD")
 	if file == "" {

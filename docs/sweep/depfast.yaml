@@ -1,5 +1,5 @@
 # What etcd loses by one slow follower, with the doses of DepFast's artifact (ATC'22).
-# docs/reproduced.md has what came out.
+# docs/measurements/reproduced.md has what came out.
 version: 1
 name: depfast
 target: {kind: etcd, nodes: 3}

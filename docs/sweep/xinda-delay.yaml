@@ -1,5 +1,5 @@
 # What etcd loses when the packets of one node take longer:
-# the doses and places of Xinda (NSDI'25, Fig. 2 and App. B.1). docs/reproduced.md has what came out.
+# the doses and places of Xinda (NSDI'25, Fig. 2 and App. B.1). docs/measurements/reproduced.md has what came out.
 version: 1
 name: xinda-delay
 target: {kind: etcd, nodes: 3}

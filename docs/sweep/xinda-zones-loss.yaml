@@ -1,5 +1,5 @@
 # From which loss of one node's packets on does etcd serve 10 % fewer reads, and half as many?
-# Xinda (NSDI'25, Table 2) has danger zones for this. docs/reproduced.md has what came out.
+# Xinda (NSDI'25, Table 2) has danger zones for this. docs/measurements/reproduced.md has what came out.
 version: 1
 name: xinda-zones-loss
 target: {kind: etcd, nodes: 3}

@@ -144,7 +144,7 @@ type Thin struct {
 	To float64       `json:"to"` // 0..1 of the whole load
 }
 
-// FixesMarkdown is the table of all fixes, for docs/scenario.md.
+// FixesMarkdown is the table of all fixes, for docs/reference/scenario.md.
 func FixesMarkdown() string {
 	var b strings.Builder
 	b.WriteString("| fix | does | seen by |\n|---|---|---|\n")

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Markdown writes the reference of all faults, docs/FAULTS.md.
+// Markdown writes the reference of all faults, docs/reference/faults.md.
 func Markdown(w io.Writer) error {
 	var b strings.Builder
 	b.WriteString(`# Faults

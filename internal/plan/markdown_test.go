@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write docs/FAULTS.md")
+var update = flag.Bool("update", false, "write docs/reference/faults.md")
 
-const faultsDoc = "../../docs/FAULTS.md"
+const faultsDoc = "../../docs/reference/faults.md"
 
 func TestFaultsDocIsWhatTheVocabularySays(t *testing.T) {
 	var b bytes.Buffer
@@ -28,7 +28,7 @@ func TestFaultsDocIsWhatTheVocabularySays(t *testing.T) {
 	}
 }
 
-const scenarioDoc = "../../docs/scenario.md"
+const scenarioDoc = "../../docs/reference/scenario.md"
 
 func TestScenarioDocHasTheFixes(t *testing.T) {
 	have, err := os.ReadFile(scenarioDoc)

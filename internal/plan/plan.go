@@ -60,7 +60,7 @@ const (
 )
 
 // A Program is any program as a scenario describes it. Its command, environment and files hold
-// placeholders, see docs/your-own-system.md; its paths count from the scenario's folder.
+// placeholders, see docs/guides/your-own-system.md; its paths count from the scenario's folder.
 type Program struct {
 	Command []string          `json:"command"`
 	Env     map[string]string `json:"env,omitempty"`

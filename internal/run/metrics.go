@@ -301,7 +301,7 @@ var MetricParts = []MetricPart{
 
 const failedDoc = "readings that failed so far; a sample of a failed reading holds nothing else"
 
-// Metrics are all numbers that samples hold, source by source. docs/telemetry.md is written from it.
+// Metrics are all numbers that samples hold, source by source. docs/reference/telemetry.md is written from it.
 var Metrics = []Metric{
 	{HostSource, HostBusyTime, Nanoseconds, Counter, FromHost, "CPU time in use, of all CPUs"},
 	{HostSource, HostTotalTime, Nanoseconds, Counter, FromHost, "CPU time in all, idle time included"},

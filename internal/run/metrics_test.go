@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write docs/telemetry.md")
+var update = flag.Bool("update", false, "write docs/reference/telemetry.md")
 
-const telemetryDoc = "../../docs/telemetry.md"
+const telemetryDoc = "../../docs/reference/telemetry.md"
 
 // sourceDocs say what the sources are, in the order of [Metrics].
 var sourceDocs = []struct{ source, doc string }{
@@ -29,7 +29,7 @@ var sourceDocs = []struct{ source, doc string }{
 	{DiskSource, "The file system that brownout puts below a node for faults of its disk. Reads and writes are seen only\nin runs with a fault that needs them, so that even these totals tell what the plan holds."},
 }
 
-// telemetryPage writes docs/telemetry.md.
+// telemetryPage writes docs/reference/telemetry.md.
 func telemetryPage() []byte {
 	var b bytes.Buffer
 	b.WriteString(`# Telemetry
@@ -108,7 +108,7 @@ func TestMetricsAreWhole(t *testing.T) {
 			t.Errorf("%s %s: a part of the row is missing", m.Source, m.Name)
 		}
 		if !slices.ContainsFunc(sourceDocs, func(s struct{ source, doc string }) bool { return s.source == m.Source }) {
-			t.Errorf("%s %s: docs/telemetry.md has no such source", m.Source, m.Name)
+			t.Errorf("%s %s: docs/reference/telemetry.md has no such source", m.Source, m.Name)
 		}
 		for _, name := range m.Names() {
 			if strings.ContainsAny(name, "{}") || seen[metricKey{m.Source, name}] {

@@ -1,7 +1,7 @@
 package run
 
 // A Reason is the kind of reason that decided a verdict, in a word for programs; the
-// words stay as they are, and docs/results.md explains each. Why has the sentence.
+// words stay as they are, and docs/reference/results.md explains each. Why has the sentence.
 type Reason string
 
 // Reasons, as the order of verdicts has them.

@@ -53,7 +53,7 @@ const (
 // Models lists them.
 var Models = []Model{KV, CASRegister, AppendList, Mutex}
 
-// About says what each format's words mean; docs/histories.md has an example of each.
+// About says what each format's words mean; docs/guides/histories.md has an example of each.
 const About = `Formats (--format; recognised by how a file begins; gzip and UTF-16 are unpacked):
 
   brownout    JSON objects, as those of history.jsonl, or a run's history.bin. ok:

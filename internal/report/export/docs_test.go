@@ -12,24 +12,24 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the tables of docs/data.md anew")
+var update = flag.Bool("update", false, "write the tables of docs/reference/data.md anew")
 
-const dataPage = "../../../docs/data.md"
+const dataPage = "../../../docs/reference/data.md"
 
-// described are all tables with what docs/data.md says of them.
+// described are all tables with what docs/reference/data.md says of them.
 var described = []struct {
 	name, doc string
 	row       reflect.Type
 }{
 	{"runs", "A row for each phase of a run.", reflect.TypeFor[runRow]()},
 	{"operations", "A row for each operation of a client, and for each of the last reads.", reflect.TypeFor[operationRow]()},
-	{"stages", "A row for each stage of each operation that the nodes noted; [trace.md](trace.md) explains them. Only kvserver's nodes do.", reflect.TypeFor[stageRow]()},
+	{"stages", "A row for each stage of each operation that the nodes noted; [trace.md](../guides/trace.md) explains them. Only kvserver's nodes do.", reflect.TypeFor[stageRow]()},
 	{"telemetry", "A row for each number of each sample.", reflect.TypeFor[sampleRow]()},
 	{"events", "A row for each line of events.jsonl.", reflect.TypeFor[eventRow]()},
 	{"faults", "A row for each fault.", reflect.TypeFor[faultRow]()},
 }
 
-// schema is the part of docs/data.md that follows from the types of rows.
+// schema is the part of docs/reference/data.md that follows from the types of rows.
 func schema() string {
 	var b strings.Builder
 	for _, t := range described {
@@ -92,7 +92,7 @@ var (
 	}
 )
 
-// TestDocsExamplesWork runs what docs/data.md shows for each program that is installed.
+// TestDocsExamplesWork runs what docs/reference/data.md shows for each program that is installed.
 func TestDocsExamplesWork(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts other programs")

@@ -1,7 +1,7 @@
 package export
 
 // The rows of all tables. Tags have a column's name and how Parquet packs it, and what it says:
-// docs/data.md is made of them. A pointer is a column that may be null.
+// docs/reference/data.md is made of them. A pointer is a column that may be null.
 
 // A runRow has the numbers of one phase of a run.
 type runRow struct {

@@ -1,5 +1,5 @@
 // Package lessons holds what brownout teaches about each culprit: the words of
-// `brownout learn` and of docs/culprits.md. The figures beside them come from runs.
+// `brownout learn` and of docs/concepts/culprits.md. The figures beside them come from runs.
 package lessons
 
 import (

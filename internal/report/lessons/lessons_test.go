@@ -30,9 +30,9 @@ func TestEveryCulpritHasALesson(t *testing.T) {
 	}
 }
 
-// TestThePageIsUpToDate writes docs/culprits.md anew with the figures that it has.
+// TestThePageIsUpToDate writes docs/concepts/culprits.md anew with the figures that it has.
 func TestThePageIsUpToDate(t *testing.T) {
-	old, err := os.ReadFile("../../../docs/culprits.md")
+	old, err := os.ReadFile("../../../docs/concepts/culprits.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,10 +37,10 @@ told, and applies a fix while clients go on.
 Times are response times: from when a request was due until its answer had arrived. *Typical* is the median. Each
 table shows a single run (n = 1), so compare its lines with each other rather than with another machine. A run is
 *inconclusive* if other programs kept the host busy meanwhile, or if a fault was not measured as asked
-([results.md](results.md)).
+([results.md](../reference/results.md)).
 `
 
-// Page writes docs/culprits.md anew. Plays that are not among the runs, by name, keep the
+// Page writes docs/concepts/culprits.md anew. Plays that are not among the runs, by name, keep the
 // figures that the old page has.
 func Page(old string, runs map[string]Measured) string {
 	kept := map[string]string{}

@@ -10,13 +10,13 @@ import (
 
 // Each reason is explained in the docs, and a run that it makes inconclusive has advice.
 func TestEveryReasonIsExplained(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/results.md")
+	page, err := os.ReadFile("../../../docs/reference/results.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range run.Reasons() {
 		if !strings.Contains(string(page), "`"+string(r)+"`") {
-			t.Errorf("docs/results.md does not explain %s", r)
+			t.Errorf("docs/reference/results.md does not explain %s", r)
 		}
 	}
 	for r := range advice {

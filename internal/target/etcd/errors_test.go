@@ -92,13 +92,13 @@ func TestSettingsThatCannotBe(t *testing.T) {
 }
 
 func TestDocsHaveAllSettings(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/etcd.md")
+	page, err := os.ReadFile("../../../docs/targets/etcd.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, s := range settings {
 		if !strings.Contains(string(page), "`"+s.Name+"`") || !strings.Contains(string(page), "`"+s.Default+"`") && s.Default != "" {
-			t.Errorf("docs/etcd.md lacks the setting %s, or its default %s", s.Name, s.Default)
+			t.Errorf("docs/targets/etcd.md lacks the setting %s, or its default %s", s.Name, s.Default)
 		}
 	}
 }

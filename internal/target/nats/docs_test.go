@@ -6,4 +6,4 @@ import (
 	"brownout/internal/target/kind/kindtest"
 )
 
-func TestSettingsAreDocumented(t *testing.T) { kindtest.Settings(t, "../../../docs/nats.md", Kind) }
+func TestSettingsAreDocumented(t *testing.T) { kindtest.Settings(t, "../../../docs/targets/nats.md", Kind) }

@@ -1,6 +1,6 @@
 // Package program runs any program as a target, as a scenario describes it: its command and
 // files with placeholders, how it is asked whether it is ready and who leads, and how clients
-// speak to it. docs/your-own-system.md is for its users.
+// speak to it. docs/guides/your-own-system.md is for its users.
 package program
 
 import (
