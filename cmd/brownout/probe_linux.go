@@ -1,15 +1,12 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"brownout/faults"
-	"brownout/internal/escape"
 	"brownout/scenarios"
 )
 
@@ -69,32 +66,4 @@ func whereError(err error) error {
 		return &usageError{where}
 	}
 	return err
-}
-
-func pcap(ctx context.Context, a, b string, opt pcapOptions) (err error) {
-	info, err := running(ctx, opt.cluster, "pcap")
-	if err != nil {
-		return err
-	}
-	out := escape.Raw(stdout)
-	if opt.file != "-" {
-		f, err := os.Create(opt.file)
-		if err != nil {
-			return &usageError{err}
-		}
-		defer func() { err = errors.Join(err, f.Close()) }()
-		out = f
-	}
-	buffered := bufio.NewWriterSize(out, 1<<20)
-	if opt.length > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, opt.length)
-		defer cancel()
-	}
-	got, err := scenarios.Capture(ctx, info, a, b, buffered)
-	if err := errors.Join(err, buffered.Flush()); err != nil {
-		return whereError(err)
-	}
-	fmt.Fprintf(stderr, "%d frames, %d bytes; %d were missed\n", got.Frames, got.Bytes, got.Missed)
-	return nil
 }

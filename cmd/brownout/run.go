@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
@@ -340,50 +339,4 @@ func (o *output) result(res run.Result, dir string) error {
 	}
 	_, err := fmt.Fprintf(o.out, "\nRun        %s\nReport     %s\nAgain      brownout check %s   (no root)\n", dir, filepath.Join(dir, htmlpage.File), dir)
 	return err
-}
-
-func listCommand() *cobra.Command {
-	var format string
-	var bugs bool
-	cmd := &cobra.Command{
-		Use:   "list",
-		Short: "List the built-in scenarios",
-		Args:  usageArgs(cobra.NoArgs),
-		RunE: func(*cobra.Command, []string) error {
-			o, err := newOutput(format)
-			if err != nil {
-				return err
-			}
-			all := append(scenarios.List(), scenarios.ListLessons()...)
-			if bugs {
-				all = scenarios.ListBugs()
-			}
-			if o.json {
-				return o.print(all)
-			}
-			for _, s := range all {
-				fmt.Fprintf(o.out, "%-29s  %s\n", s.Name, s.Summary)
-			}
-			return nil
-		},
-	}
-	cmd.Flags().StringVarP(&format, "output", "o", "text", "text or json")
-	cmd.Flags().BoolVar(&bugs, "bugs", false, "those that find a bug planted in kvserver, instead")
-	return cmd
-}
-
-func schemaCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:   "schema",
-		Short: "Print the JSON schema of scenario files, for editors",
-		Args:  usageArgs(cobra.NoArgs),
-		RunE: func(*cobra.Command, []string) error {
-			b, err := scenarios.Schema()
-			if err != nil {
-				return err
-			}
-			_, err = fmt.Fprintln(stdout, strings.TrimRight(string(b), "\n"))
-			return err
-		},
-	}
 }

@@ -1,0 +1,18 @@
+package main
+
+import "github.com/spf13/cobra"
+
+func cleanCommand() *cobra.Command {
+	var format string
+	var dry, all bool
+	cmd := &cobra.Command{
+		Use:   "clean",
+		Short: "Remove what a killed run left behind on this host (root)",
+		Args:  usageArgs(cobra.NoArgs),
+		RunE:  func(cmd *cobra.Command, _ []string) error { return clean(cmd.Context(), format, dry, all) },
+	}
+	cmd.Flags().StringVarP(&format, "output", "o", "text", "text or json")
+	cmd.Flags().BoolVarP(&dry, "dry-run", "n", false, "only list what would be removed")
+	cmd.Flags().BoolVar(&all, "all", false, "also remove what belongs to runs that are still going on")
+	return cmd
+}

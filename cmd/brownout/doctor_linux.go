@@ -1,0 +1,133 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"brownout/faults"
+	"brownout/internal/telemetry"
+	"brownout/internal/telemetry/stacks"
+)
+
+func doctor(ctx context.Context, format string, measure bool) error {
+	o, err := newOutput(format)
+	if err != nil {
+		return err
+	}
+	rows := faults.Survey(ctx)
+	available := 0
+	for _, r := range rows {
+		if r.Verdict == faults.RowOK {
+			available++
+		}
+	}
+	// Before we measure, which would be most of what there is to see.
+	now, err := telemetry.Look(ctx, os.TempDir(), 500*time.Millisecond)
+	if err != nil {
+		fmt.Fprintf(o.talk, "the host's noise is not known: %v\n", err)
+	}
+	known := err == nil
+	if measure && available > 0 {
+		if o.tty {
+			fmt.Fprintln(o.talk, "measuring some of them on this host, 10 s ...")
+		}
+		measured, err := faults.Quick(ctx, self)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		for _, m := range measured {
+			for i := range rows {
+				if rows[i].Kind == m.Kind {
+					m.Others, m.Why = rows[i].Others, join(m.Why, rows[i].Why)
+					rows[i] = m
+				}
+			}
+		}
+		if err != nil { // what a host can do is one thing, whether it does now another
+			fmt.Fprintf(o.talk, "not measured: %v\n", err)
+		}
+	}
+	if o.json {
+		full := make([]doctorRow, len(rows))
+		for i, r := range rows {
+			full[i].Row = r
+			if known {
+				full[i].Host = &now
+			}
+		}
+		err := o.print(full)
+		if err == nil && available == 0 {
+			err = &silent{exitUnsupported}
+		}
+		return err
+	}
+	fmt.Fprintf(o.out, "  %-17s  %-9s  %-34s  %s\n", "FAULT", "BY", "ASKED: MEASURED NOW", "OTHER PROVIDERS, WHAT IS MISSING  → ITS CURE")
+	said := rows
+	if all := sameReason(rows); all != nil { // once is enough
+		said = []faults.Row{*all}
+	}
+	for _, r := range said {
+		mark := map[string]string{faults.RowOK: "✓", faults.RowOff: "~"}[r.Verdict]
+		fmt.Fprintf(o.out, "%s %-17s  %-9s  %-34s  %s\n", cmp.Or(mark, "✗"), r.Kind, r.Provider, doctorDose(r), doctorNote(r))
+	}
+	if known {
+		fmt.Fprintf(o.out, "\nHost now: %s (in %s)\n", now, os.TempDir())
+	}
+	if err := stacks.Check(); err != nil {
+		fmt.Fprintf(o.out, "Stacks of threads are not recorded: %v\n", err)
+	} else {
+		fmt.Fprintln(o.out, "Stacks of threads can be recorded.")
+	}
+	fmt.Fprintf(o.out, "%d of %d faults available (✓ or ~).\n", available, len(rows))
+	if available == 0 {
+		return &silent{exitUnsupported}
+	}
+	return nil
+}
+
+// A doctorRow says of one kind of fault what this host can do, and what the host
+// did shortly before it was measured: nil if that is not known.
+type doctorRow struct {
+	faults.Row
+	Host *telemetry.Now `json:"host"`
+}
+
+// sameReason returns one row in place of all, if nothing is available for one reason.
+func sameReason(rows []faults.Row) *faults.Row {
+	for _, r := range rows {
+		if r.Verdict != faults.RowUnavailable || r.Why != rows[0].Why {
+			return nil
+		}
+	}
+	return &faults.Row{Kind: "every fault", Verdict: faults.RowUnavailable, Why: rows[0].Why, Cure: rows[0].Cure}
+}
+
+// doctorDose is how exactly a fault was given just now.
+func doctorDose(r faults.Row) string {
+	if r.Requested == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s: %s (%+.1f %%, n=%d)", r.Requested, r.MeasuredP50, r.ErrorPct, r.N)
+}
+
+func doctorNote(r faults.Row) string {
+	note := r.Why
+	if r.Others != nil {
+		note = join("or "+strings.Join(r.Others, ", "), note)
+	}
+	if r.Cure != "" {
+		note += "  → " + r.Cure
+	}
+	return note
+}
+
+func join(a, b string) string {
+	if a == "" || b == "" {
+		return a + b
+	}
+	return a + "; " + b
+}

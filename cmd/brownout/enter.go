@@ -1,0 +1,21 @@
+package main
+
+import "github.com/spf13/cobra"
+
+func enterCommand() *cobra.Command {
+	var name string
+	cmd := &cobra.Command{
+		Use:   "enter NODE|client [-- COMMAND...]",
+		Short: "Run a shell or a command inside a node's namespaces (root)",
+		Long: `Run a shell or a command inside a node's namespaces. NODE is n1, n2, ... or
+"client", the network namespace from which clients talk to the cluster.
+The command's exit code is passed on.`,
+		Example: "  brownout enter client -- redis-cli -h n1 set k v\n  brownout enter n2 -- ss -ti",
+		Args:    usageArgs(cobra.MinimumNArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return enter(cmd.Context(), name, args[0], args[1:])
+		},
+	}
+	clusterFlag(cmd, &name)
+	return cmd
+}

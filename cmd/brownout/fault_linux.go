@@ -1,0 +1,62 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"brownout/internal/report/tui"
+	"brownout/scenarios"
+)
+
+func faultAdd(ctx context.Context, name, kind string, words []string) error {
+	r, err := scenarios.Connect(name)
+	if err != nil {
+		return &usageError{err}
+	}
+	info, err := r.Info(ctx)
+	if err != nil {
+		return err
+	}
+	f, err := scenarios.ParseFault(kind, words, len(info.Nodes), max(1, info.Shards), info.Cache != nil)
+	if err != nil {
+		return &usageError{err}
+	}
+	id, err := r.Add(ctx, f)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(stdout, id)
+	return nil
+}
+
+func faultList(ctx context.Context, name, format string) error {
+	o, err := newOutput(format)
+	if err != nil {
+		return err
+	}
+	r, err := scenarios.Connect(name)
+	if err != nil {
+		return &usageError{err}
+	}
+	list, err := r.Faults(ctx)
+	if err != nil {
+		return err
+	}
+	if o.json {
+		return o.print(list)
+	}
+	for _, f := range list {
+		fmt.Fprintf(o.out, "%-4s %-14s %-24s by %-9s %s  bit: %s %s\n", f.ID, f.Kind, strings.Join(f.Nodes, " "), f.Provider,
+			tui.Dose(f.Requested), f.Bit, f.Why)
+	}
+	return nil
+}
+
+func faultRemove(ctx context.Context, name, id string) error {
+	r, err := scenarios.Connect(name)
+	if err != nil {
+		return &usageError{err}
+	}
+	return r.Remove(ctx, id)
+}

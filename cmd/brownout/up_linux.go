@@ -1,0 +1,129 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"brownout/internal/run"
+	"brownout/internal/runner"
+	"brownout/scenarios"
+)
+
+func up(ctx context.Context, file string, opt upOptions) error {
+	o, err := newOutput(opt.output)
+	if err != nil {
+		return err
+	}
+	if err := needRoot("up"); err != nil {
+		return err
+	}
+	if file == "" {
+		file = "quickstart"
+	}
+	l, err := load(file, runOptions{set: opt.set, nodes: opt.nodes, nodesSet: opt.nodesSet}, 0)
+	if err != nil {
+		return err
+	}
+	id := runner.NewID("up")
+	dir := opt.out
+	if dir == "" {
+		dir = filepath.Join(run.StoreDir, id)
+	}
+	if dir, err = filepath.Abs(dir); err != nil {
+		return err
+	}
+	so := scenarios.StartOptions{Plan: l.plan, Dir: dir, Short: runner.ShortID(id), Exe: self, Wait: opt.wait, Blind: !opt.measure}
+	if opt.foreground {
+		return notUp(scenarios.ServeForeground(ctx, so, func() { _ = describeUp(ctx, o, so.Short) }), dir)
+	}
+	if err := scenarios.StartServer(ctx, so); err != nil {
+		return notUp(err, dir)
+	}
+	return describeUp(ctx, o, so.Short)
+}
+
+// notUp says why a cluster is not up. Neither the command line nor the host is
+// to blame where a node did not start: nothing is known.
+func notUp(err error, dir string) error {
+	if err == nil {
+		return nil
+	}
+	if errors.Is(err, errors.ErrUnsupported) {
+		_ = os.RemoveAll(dir) // the error says all that it holds
+		return err
+	}
+	_, refused := errors.AsType[*scenarios.DirError](err)
+	_, stopped := errors.AsType[*interrupted](err)
+	if refused || stopped {
+		return err
+	}
+	fmt.Fprintln(stderr, "brownout:", quoteLog(err.Error()))
+	return &silent{run.Inconclusive.ExitCode()}
+}
+
+// standing are the clusters that are up on this host.
+func standing(ctx context.Context) []runRow {
+	rows := []runRow{}
+	ids, _ := scenarios.Running() // where that cannot be read, no cluster runs either
+	for _, id := range ids {
+		row := runRow{Run: id, Scenario: upWord, Verdict: upWord, Why: "another user's"}
+		if r, err := scenarios.Connect(id); err == nil {
+			if info, err := r.Info(ctx); err == nil {
+				row.Run, row.Dir = filepath.Base(info.Dir), info.Dir
+				row.Why = fmt.Sprintf("cluster %s, %d nodes; brownout down -c %[1]s ends it", id, len(info.Nodes))
+			}
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// describeUp prints the nodes of a standing cluster and what to do with them.
+func describeUp(ctx context.Context, o *output, id string) error {
+	r, err := scenarios.Connect(id)
+	if err != nil {
+		return err
+	}
+	info, err := r.Info(ctx)
+	if err != nil {
+		return err
+	}
+	if o.json {
+		return o.print(info)
+	}
+	leader := "n1"
+	for _, n := range info.Nodes {
+		if n.Leads != nil {
+			n.Role = "leader"
+		}
+		fmt.Fprintf(o.out, "%-4s %-9s %s%s\n", n.Name, n.Role, n.Client, leads(n))
+		if n.Role == "leader" {
+			leader = n.Name
+		}
+	}
+	which := ""
+	if ids, err := scenarios.Running(); err == nil && len(ids) > 1 {
+		which = " -c " + info.ID
+		fmt.Fprintf(o.talk, "\n%d clusters are up now (brownout ls): commands must name the one they mean.\n", len(ids))
+	}
+	fmt.Fprintf(o.talk, `
+Cluster %s is up; logs and data in %s
+  brownout enter%s client -- %s
+  brownout enter%[3]s n1
+  brownout fault add%[3]s net.delay from=leader to=followers add=5ms
+  brownout down%[3]s
+`, info.ID, info.Dir, which, tryOn(info.Target, leader))
+	return nil
+}
+
+// leads says which of several shards a leader leads.
+func leads(n scenarios.NodeInfo) string {
+	if n.Leads == nil {
+		return ""
+	}
+	return fmt.Sprintf("  of shard %s", strings.Trim(fmt.Sprint(n.Leads), "[]"))
+}
