@@ -29,3 +29,8 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Trial:   fault.Trial[Bench]{Hold: 500 * time.Millisecond, Doses: fault.Times("add", 10, 1000, 60_000, 3_600_000, 86_400_000), Print: printOffset},
 	},
 })
+
+func printOffset(r *fault.Row, d, v fault.Dose) {
+	r.Requested, r.MeasuredP50 = fault.Short(Signed(d)), fault.Short(v.Duration("off"))
+	r.ErrorPct = fault.Off(v.Float("off_ns"), float64(Signed(d)))
+}

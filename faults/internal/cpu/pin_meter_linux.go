@@ -36,8 +36,8 @@ func meterPin(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return &pinMeter{b: b, nodes: nodes}, err
 }
 
-// A pinLook is where threads of a node were seen.
-type pinLook struct {
+// A pinSample is where threads of a node were seen.
+type pinSample struct {
 	spinner, node map[int]int // CPU to how often
 	percent       float64     // got by all in the group
 }
@@ -48,8 +48,8 @@ const (
 )
 
 // look has as many threads spin as there are CPUs and looks where they are.
-func (m *pinMeter) look(ctx context.Context, n *cluster.Node, length time.Duration) (pinLook, error) {
-	l := pinLook{spinner: map[int]int{}, node: map[int]int{}}
+func (m *pinMeter) look(ctx context.Context, n *cluster.Node, length time.Duration) (pinSample, error) {
+	l := pinSample{spinner: map[int]int{}, node: map[int]int{}}
 	g := n.Group()
 	own, err := n.Pids()
 	if err != nil {

@@ -123,8 +123,8 @@ func (s *spinner) end() {
 	_ = s.cmd.Wait() // killed: what it says is known
 }
 
-// A spinLook is what a node's cgroup got while a spinner wanted everything.
-type spinLook struct {
+// A spinSample is what a node's cgroup got while a spinner wanted everything.
+type spinSample struct {
 	percent   float64 // of one CPU, of the whole group
 	wall      time.Duration
 	periods   uint64
@@ -142,7 +142,7 @@ const spinSlack = 50 * time.Millisecond
 // begin of each period. If what others used is to be compared with it, their
 // clock is beside, and the look begins when the spinner has spun for settle; it is
 // shorter, down to a half, if the spinner took long to begin.
-func spin(ctx context.Context, exe string, n *cluster.Node, threads int, length time.Duration, beside func() (time.Duration, error), settle time.Duration) (look spinLook, err error) {
+func spin(ctx context.Context, exe string, n *cluster.Node, threads int, length time.Duration, beside func() (time.Duration, error), settle time.Duration) (look spinSample, err error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	s, err := startSpin(exe, n, threads, settle+length+time.Second)

@@ -39,15 +39,15 @@ func (f *diskContendFault) Probe(context.Context) error {
 }
 
 func (f *diskContendFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	c := &hammering{b: f.b, nodes: site.Nodes}
+	c := &contendInjection{b: f.b, nodes: site.Nodes}
 	if err := c.Set(ctx, d); err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
-// A hammering is the tenants of one fault.
-type hammering struct {
+// A contendInjection is the tenants of one fault.
+type contendInjection struct {
 	b     *Bench
 	nodes []string
 
@@ -57,7 +57,7 @@ type hammering struct {
 }
 
 // Set starts others in place of those that are there.
-func (c *hammering) Set(ctx context.Context, d fault.Dose) (err error) {
+func (c *contendInjection) Set(ctx context.Context, d fault.Dose) (err error) {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (c *hammering) Set(ctx context.Context, d fault.Dose) (err error) {
 	return nil
 }
 
-func (c *hammering) end() {
+func (c *contendInjection) end() {
 	for i, t := range c.tenants {
 		c.b.hammers.remove(c.nodes[i], t.Pid())
 	}
@@ -115,7 +115,7 @@ func (c *hammering) end() {
 	c.tenants = nil
 }
 
-func (c *hammering) drop(ctx context.Context) error {
+func (c *contendInjection) drop(ctx context.Context) error {
 	if c.group == nil {
 		return nil
 	}
@@ -126,7 +126,7 @@ func (c *hammering) drop(ctx context.Context) error {
 	return err
 }
 
-func (c *hammering) Heal(ctx context.Context) error {
+func (c *contendInjection) Heal(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.end()
@@ -297,7 +297,7 @@ func (m *diskContendMeter) Healed(ctx context.Context) (fault.Reading, fault.Ans
 func (m *diskContendMeter) Close() error { m.probers.close(); return nil }
 
 // Undone looks whether all that hammer are there.
-func (c *hammering) Undone(context.Context, fault.Dose) string {
+func (c *contendInjection) Undone(context.Context, fault.Dose) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return tenant.Idle(c.tenants)

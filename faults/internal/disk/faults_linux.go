@@ -22,7 +22,7 @@ type Bench struct {
 	throttles fault.Ledger[string, cgroup.IOLimit]
 	hammers   hammers  // processes of disk.contend
 	losses    sync.Map // by node: the [faultfs.Loss] of its latest loss of power
-	witnesses sync.Map // by node: an *atomic.Int64 that counts the witnesses on its own file system
+	canaries  sync.Map // by node: an *atomic.Int64 that counts the witnesses on its own file system
 }
 
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }

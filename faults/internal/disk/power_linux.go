@@ -191,14 +191,14 @@ func (f *powerLoss) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 // up to where it was cut, and the one before it from there on.
 type powerMeter struct {
 	*process.KillMeter
-	torn      bool
-	share     float64
-	witnesses []*witness
+	torn     bool
+	share    float64
+	canaries []*canary
 }
 
-// A witness is on one node's disk. It must make nothing of the node's durable: it syncs no
+// A canary is on one node's disk. It must make nothing of the node's durable: it syncs no
 // directory, and only overwrites, which commits no file system's journal.
-type witness struct {
+type canary struct {
 	n          *cluster.Node
 	log, block string // paths; the log is a ring
 	base       []byte // what the block holds durably
@@ -232,29 +232,29 @@ func meterPower(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	}
 	m := &powerMeter{KillMeter: kill.(*process.KillMeter), torn: d.Has("prefix"), share: d.Float("prefix") / 100}
 	for _, n := range nodes {
-		m.witnesses = append(m.witnesses, b.newWitness(n))
+		m.canaries = append(m.canaries, b.newWitness(n))
 	}
 	return m, nil
 }
 
-func (b *Bench) newWitness(n *cluster.Node) *witness {
+func (b *Bench) newWitness(n *cluster.Node) *canary {
 	if n.OwnDisk() {
-		count, _ := b.witnesses.LoadOrStore(n.Name(), new(atomic.Int64))
+		count, _ := b.canaries.LoadOrStore(n.Name(), new(atomic.Int64))
 		i := 2 * int(count.(*atomic.Int64).Add(1))
-		return &witness{n: n, log: n.ProbeFile(i), block: n.ProbeFile(i + 1)}
+		return &canary{n: n, log: n.ProbeFile(i), block: n.ProbeFile(i + 1)}
 	}
 	name := filepath.Join(n.Data(), fmt.Sprintf("%s-%d-%d", faultfs.Probing, os.Getpid(), tenant.Probes.Add(1)))
-	return &witness{n: n, log: name + "-log", block: name + "-block"}
+	return &canary{n: n, log: name + "-log", block: name + "-block"}
 }
 
-func (w *witness) record(i int64) []byte {
+func (w *canary) record(i int64) []byte {
 	b := bytes.Repeat([]byte{byte(i%255 + 1)}, witnessRecord)
 	binary.BigEndian.PutUint64(b, uint64(i))
 	return b
 }
 
 // version is the i-th content of the block: every sector of it says so.
-func (w *witness) version(i int64) []byte {
+func (w *canary) version(i int64) []byte {
 	b := make([]byte, witnessBlock)
 	for at := range b {
 		b[at] = byte(i) ^ byte(at/sector)
@@ -266,7 +266,7 @@ func (w *witness) version(i int64) []byte {
 }
 
 // start makes the witness durable and goes on writing to it.
-func (w *witness) start() error {
+func (w *canary) start() error {
 	w.base = w.version(0)
 	log, err := overwrite(w.log, make([]byte, cluster.ProbeFileBytes), 0)
 	if err != nil {
@@ -295,7 +295,7 @@ func (w *witness) start() error {
 	return nil
 }
 
-func (w *witness) write(log, block *os.File) error {
+func (w *canary) write(log, block *os.File) error {
 	w.mu.Lock()
 	i := w.begun
 	w.begun++
@@ -351,7 +351,7 @@ type remnant struct {
 	synced int64
 }
 
-func (w *witness) look(share float64) (r remnant, err error) {
+func (w *canary) look(share float64) (r remnant, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	log, err := os.ReadFile(w.log)
@@ -402,14 +402,14 @@ func (m *powerMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if _, err := m.KillMeter.Baseline(ctx); err != nil {
 		return fault.Reading{}, err
 	}
-	for _, w := range m.witnesses {
+	for _, w := range m.canaries {
 		if err := w.start(); err != nil {
 			return fault.Reading{}, err
 		}
 	}
 	fault.Sleep(ctx, diskBase)
 	n := int64(0)
-	for _, w := range m.witnesses {
+	for _, w := range m.canaries {
 		w.mu.Lock()
 		n += w.synced
 		err := w.failed
@@ -452,7 +452,7 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	switch {
 	case m.torn:
 		why += fmt.Sprintf("of the last write %.4g %%", v.Float("percent"))
-	case m.witnesses[0].n.OwnDisk(): // ext4 does not report what the nodes lost
+	case m.canaries[0].n.OwnDisk(): // ext4 does not report what the nodes lost
 		why += fmt.Sprintf("%.0f of the others", v.Float("unsynced_kept_bytes"))
 	default:
 		why += fmt.Sprintf("%.0f of the others; the nodes themselves lost something of %d files or names",
@@ -483,7 +483,7 @@ func firstFew(names []string) string {
 
 // lost sums up what the nodes themselves lost, and says which nodes lost nothing.
 func (m *powerMeter) lost() (all faultfs.Loss, spared []string) {
-	for _, w := range m.witnesses {
+	for _, w := range m.canaries {
 		v, _ := At(m.B.Bench).losses.Load(w.n.Name())
 		loss, _ := v.(faultfs.Loss)
 		all.Default += loss.Default
@@ -505,7 +505,7 @@ func (m *powerMeter) lost() (all faultfs.Loss, spared []string) {
 func (m *powerMeter) look() (fault.Reading, []string, error) {
 	var bad []string
 	var all remnant
-	for _, w := range m.witnesses {
+	for _, w := range m.canaries {
 		w.stop()
 		<-w.done
 		r, err := w.look(m.share)
@@ -531,7 +531,7 @@ func (m *powerMeter) look() (fault.Reading, []string, error) {
 			bad = append(bad, fmt.Sprintf("%s: %d bytes that were not synced are there", name, r.kept))
 		}
 	}
-	values := map[string]any{"synced_bytes": all.synced*witnessRecord + witnessBlock*int64(len(m.witnesses)), "synced_lost_bytes": all.lost}
+	values := map[string]any{"synced_bytes": all.synced*witnessRecord + witnessBlock*int64(len(m.canaries)), "synced_lost_bytes": all.lost}
 	if m.torn {
 		values["percent"] = 100 * float64(all.prefix) / witnessBlock
 		values["asked_percent"] = 100 * math.Floor(m.share*witnessBlock/sector) * sector / witnessBlock
@@ -556,7 +556,7 @@ func (m *powerMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	for _, st := range m.B.Cluster.Statuses(ctx) {
 		ready[st.Node] = st.Ready
 	}
-	for _, w := range m.witnesses {
+	for _, w := range m.canaries {
 		if !ready[w.n.Name()] {
 			bad = append(bad, w.n.Name()+" is not ready")
 		}
@@ -575,7 +575,7 @@ func (m *powerMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 }
 
 func (m *powerMeter) Close() error {
-	for _, w := range m.witnesses {
+	for _, w := range m.canaries {
 		if w.stop == nil {
 			continue
 		}

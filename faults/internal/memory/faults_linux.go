@@ -10,7 +10,7 @@ import (
 // A Bench is the place of the faults of memory.
 type Bench struct {
 	*fault.Bench
-	memory fault.Ledger[string, memoryAsk]
+	memory fault.Ledger[string, memoryRequest]
 }
 
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }

@@ -24,8 +24,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A memoryAsk is what one fault wants of a node's memory.
-type memoryAsk struct {
+// A memoryRequest is what one fault wants of a node's memory.
+type memoryRequest struct {
 	limit int64 // bytes; 0 for none
 	room  int64 // bytes beyond what the node holds besides page cache; 0 for no such limit
 	stall bool  // nothing more for anybody until it is over
@@ -65,7 +65,7 @@ const limitSlack = 2 << 20
 
 // setMemory makes the lowest of the limits that are asked for a node's own. A
 // stall beats them all.
-func (b *Bench) setMemory(ctx context.Context, node string, asked []memoryAsk) error {
+func (b *Bench) setMemory(ctx context.Context, node string, asked []memoryRequest) error {
 	n, err := b.Node(node)
 	if err != nil {
 		return err
@@ -212,16 +212,16 @@ func (f *limitFault) Probe(context.Context) error {
 	return f.b.probeMemoryOf("memory.limit", f.version, func(g *cgroup.Group) error { return g.SetMemoryLimit(64 << 20) })
 }
 
-func limitOf(d fault.Dose) (memoryAsk, error) {
+func limitOf(d fault.Dose) (memoryRequest, error) {
 	limit := int64(d.Float("limit_bytes"))
 	m, err := proc.ReadMemInfo()
 	if err != nil {
-		return memoryAsk{}, err
+		return memoryRequest{}, err
 	}
 	if limit <= 0 || limit > int64(m.Total) {
-		return memoryAsk{}, fmt.Errorf("limit of %d MiB: this host has %d MiB of memory, so a higher limit would have no effect", limit>>20, m.Total>>20)
+		return memoryRequest{}, fmt.Errorf("limit of %d MiB: this host has %d MiB of memory, so a higher limit would have no effect", limit>>20, m.Total>>20)
 	}
-	return memoryAsk{limit: limit}, nil
+	return memoryRequest{limit: limit}, nil
 }
 
 func (f *limitFault) Bound(d fault.Dose) error { _, err := limitOf(d); return err }
@@ -244,19 +244,19 @@ func (f *pressureFault) Probe(context.Context) error {
 	return f.b.probeMemoryOf("memory.pressure", f.version, func(g *cgroup.Group) error { return g.SetMemoryLimit(64 << 20) })
 }
 
-func roomOf(d fault.Dose) (memoryAsk, error) {
+func roomOf(d fault.Dose) (memoryRequest, error) {
 	room := int64(d.Float("limit_bytes"))
 	if room < 1<<20 {
-		return memoryAsk{}, fmt.Errorf("limit of %d bytes: use 1MiB or more", room)
+		return memoryRequest{}, fmt.Errorf("limit of %d bytes: use 1MiB or more", room)
 	}
 	m, err := proc.ReadMemInfo()
 	if err != nil {
-		return memoryAsk{}, err
+		return memoryRequest{}, err
 	}
 	if room > int64(m.Total) {
-		return memoryAsk{}, fmt.Errorf("limit of %d MiB: this host has %d MiB of memory, so a higher limit would have no effect", room>>20, m.Total>>20)
+		return memoryRequest{}, fmt.Errorf("limit of %d MiB: this host has %d MiB of memory, so a higher limit would have no effect", room>>20, m.Total>>20)
 	}
-	return memoryAsk{room: max(room, limitSlack)}, nil
+	return memoryRequest{room: max(room, limitSlack)}, nil
 }
 
 func (f *pressureFault) Bound(d fault.Dose) error { _, err := roomOf(d); return err }
@@ -460,7 +460,7 @@ func (b *Bench) starve(ctx context.Context, n *cluster.Node) (died time.Time, er
 	if err != nil {
 		return died, err
 	}
-	hold, err := b.memory.Inject(ctx, []string{n.Name()}, nil, func(fault.Dose) (memoryAsk, error) { return memoryAsk{kill: true}, nil })
+	hold, err := b.memory.Inject(ctx, []string{n.Name()}, nil, func(fault.Dose) (memoryRequest, error) { return memoryRequest{kill: true}, nil })
 	if err != nil {
 		return died, err
 	}
@@ -514,7 +514,7 @@ func canStall(version int, length time.Duration) error {
 func (f *stallFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	may := func(d fault.Dose) error { return canStall(f.version, d.Duration("length")) }
 	l := &f.b.memory
-	hold := l.Post(site.Nodes, func(fault.Dose) (memoryAsk, error) { return memoryAsk{stall: true}, nil })
+	hold := l.Post(site.Nodes, func(fault.Dose) (memoryRequest, error) { return memoryRequest{stall: true}, nil })
 	lengths := process.At(f.b.Bench).PauseLengths(site.Nodes)
 	if f.version == 2 {
 		whole := lengths

@@ -2,12 +2,9 @@ package memory
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"brownout/cluster"
@@ -31,21 +28,21 @@ const (
 type memoryMeter struct {
 	b      *Bench
 	nodes  []*cluster.Node
-	before []memoryLook
+	before []memorySample
 	others map[string]int // by node: how many other faults limited its memory before
 
 	insiders membership.Insiders // of Undone
 }
 
-// A memoryLook is what is known of a group's memory at a time.
-type memoryLook struct {
+// A memorySample is what is known of a group's memory at a time.
+type memorySample struct {
 	when time.Time
 	cgroup.Memory
 	stalled time.Duration // PSI, some; 0 where it is not counted
 }
 
-func lookAtMemory(n *cluster.Node) (memoryLook, error) {
-	l := memoryLook{when: time.Now()}
+func lookAtMemory(n *cluster.Node) (memorySample, error) {
+	l := memorySample{when: time.Now()}
 	var err error
 	if l.Memory, err = n.Group().Memory(); err != nil {
 		return l, err
@@ -78,13 +75,13 @@ func (m *memoryMeter) Baseline(context.Context) (fault.Reading, error) {
 
 func (m *memoryMeter) Close() error { return nil }
 
-// A capMeter has a process fill the node's cgroup with page cache, and looks
+// A limitMeter has a process fill the node's cgroup with page cache, and looks
 // how much there comes to be.
-type capMeter struct {
+type limitMeter struct {
 	memoryMeter
 	limit int64
-	peaks []int64      // by node, when they were looked for
-	since []memoryLook // after that
+	peaks []int64        // by node, when they were looked for
+	since []memorySample // after that
 
 	settings membership.Settings // of Undone
 }
@@ -95,7 +92,7 @@ func meterLimit(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		return nil, err
 	}
 	m, err := newMemoryMeter(b, site)
-	return &capMeter{memoryMeter: m, limit: ask.limit}, err
+	return &limitMeter{memoryMeter: m, limit: ask.limit}, err
 }
 
 const (
@@ -109,7 +106,7 @@ func capTolerance(limit int64) int64 { return max(int64(limitShare*float64(limit
 
 // fill reads a file of some size in a node's group and returns what the group
 // held at most. A disk may take its time.
-func (m *capMeter) fill(ctx context.Context, n *cluster.Node, size int64) (peak int64, err error) {
+func (m *limitMeter) fill(ctx context.Context, n *cluster.Node, size int64) (peak int64, err error) {
 	least := m.limit - capTolerance(m.limit)
 	f, err := tenant.ScratchFile(m.b.Bench, n, size)
 	if err != nil {
@@ -139,7 +136,7 @@ func (m *capMeter) fill(ctx context.Context, n *cluster.Node, size int64) (peak 
 	return peak, nil
 }
 
-func (m *capMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	m.limit = int64(d.Float("limit_bytes"))
 	if m.peaks == nil {
 		for _, n := range m.nodes {
@@ -185,7 +182,7 @@ func (m *capMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 }
 
 // Healed fills the group again: it must get beyond the limit.
-func (m *capMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{}
 	for _, n := range m.nodes {
 		peak, err := m.fill(ctx, n, m.limit+m.limit/4+16<<20)
@@ -204,12 +201,12 @@ func (m *capMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, err
 // somebody waited for memory, and how much room there was.
 type pressureMeter struct {
 	memoryMeter
-	rooms []roomLook
-	since []memoryLook // the first in force
+	rooms []headroomSample
+	since []memorySample // the first in force
 }
 
-// A roomLook is what a group held beyond what it could not give back.
-type roomLook struct{ most, n int64 }
+// A headroomSample is what a group held beyond what it could not give back.
+type headroomSample struct{ most, n int64 }
 
 func meterPressure(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	if _, err := roomOf(d); err != nil {
@@ -232,7 +229,7 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
-			m.since, m.rooms = append(m.since, l), append(m.rooms, roomLook{})
+			m.since, m.rooms = append(m.since, l), append(m.rooms, headroomSample{})
 		}
 	}
 	settled := time.Now().Add(roomEvery) // the room has to be filled first
@@ -355,218 +352,8 @@ func (m *oomMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	return r, a, nil
 }
 
-// A stallMeter has a process in each node's cgroup that needs new memory all
-// the time, and pings the nodes from outside.
-type stallMeter struct {
-	b     *Bench
-	names []string
-
-	length, every time.Duration
-	ping.Pingers
-	probes []*stallProbe
-	before []memoryLook
-	begun  time.Time
-	idle   bool // in the latest look some node never needed memory, and nothing else was wrong
-
-	asked fault.Asking // of Undone
-}
-
-// A stallProbe is a process that takes memory, and what it had to wait.
-type stallProbe struct {
-	t     *tenant.Tenant
-	wg    sync.WaitGroup
-	takes chan struct{} // closed when it takes memory, or has ended
-
-	mu   sync.Mutex
-	gaps []tenant.MemoryGap
-}
-
-func meterStall(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	if len(site.Nodes) == 0 {
-		return nil, errors.New("no nodes")
-	}
-	return &stallMeter{b: b, names: site.Nodes, length: d.Duration("length"), every: d.Duration("every")}, nil
-}
-
-func (b *Bench) startStallProbe(n *cluster.Node) (*stallProbe, error) {
-	t, err := tenant.StartTenant(b.Bench, n.Group(), tenant.Appetite{Probe: true}, nil)
-	if err != nil {
-		return nil, err
-	}
-	p := &stallProbe{t: t, takes: make(chan struct{})}
-	p.wg.Go(func() {
-		takes := sync.OnceFunc(func() { close(p.takes) })
-		defer takes()
-		for {
-			var g tenant.MemoryGap
-			if binary.Read(t.Out, binary.NativeEndian, &g) != nil {
-				return
-			}
-			takes()
-			p.mu.Lock()
-			p.gaps = append(p.gaps, g)
-			p.mu.Unlock()
-		}
-	})
-	return p, t.Begin()
-}
-
-func (p *stallProbe) end() {
-	p.t.End()
-	p.wg.Wait()
-}
-
-// since are the gaps of at least least that ended after a time.
-func (p *stallProbe) since(from int64, least time.Duration) (out []time.Duration) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, g := range p.gaps {
-		if d := time.Duration(g.To - g.From); g.To > from && d >= least {
-			out = append(out, d)
-		}
-	}
-	return out
-}
-
-// last is when the latest gap of at least least ended, zero if there was none.
-func (p *stallProbe) last(least time.Duration) time.Time {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, g := range slices.Backward(p.gaps) {
-		if time.Duration(g.To-g.From) >= least {
-			return time.Now().Add(-time.Duration(fault.Monotonic() - g.To))
-		}
-	}
-	return time.Time{}
-}
-
-// waited are those since a time. A stall that has just ended owes one: who waited for
-// memory has to get a CPU first.
-func (p *stallProbe) waited(ctx context.Context, from int64, least time.Duration) []time.Duration {
-	for range 25 {
-		if gaps := p.since(from, least); gaps != nil || !p.t.Alive() || !fault.Sleep(ctx, time.Millisecond) {
-			return gaps
-		}
-	}
-	return nil
-}
-
-func (m *stallMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	every := min(max(m.length/50, time.Millisecond), 5*time.Millisecond)
-	if err := m.Start(ctx, m.b.Bench, m.names, every, max(m.length/4, 2*every)); err != nil {
-		m.Close()
-		return fault.Reading{}, err
-	}
-	for _, n := range m.Nodes {
-		l, err := lookAtMemory(n)
-		var p *stallProbe
-		if err == nil {
-			p, err = m.b.startStallProbe(n)
-		}
-		if p != nil {
-			m.probes = append(m.probes, p)
-		}
-		if err != nil {
-			m.Close()
-			return fault.Reading{}, err
-		}
-		m.before = append(m.before, l)
-	}
-	for _, p := range m.probes {
-		select {
-		case <-p.takes:
-		case <-time.After(time.Second): // another fault may stall it
-		case <-ctx.Done():
-		}
-	}
-	m.begun = time.Now()
-	return fault.Reading{Values: map[string]any{"used_bytes": m.before[0].Usage}}, nil
-}
-
-func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	begun := fault.Monotonic() - int64(time.Since(m.begun))
-	<-ctx.Done()
-	end := time.Now()
-	var all []time.Duration
-	var bad, whys []string
-	idle := 0
-	values := map[string]any{}
-	for i, n := range m.Nodes {
-		gaps := m.probes[i].waited(context.WithoutCancel(ctx), begun, m.length/2)
-		all = append(all, gaps...)
-		m.Ps[i].Settled(context.WithoutCancel(ctx), end)
-		pings, usual, last := m.Ps[i].State(m.begun)
-		var longest time.Duration
-		for _, g := range pings {
-			longest = max(longest, g.To.Sub(g.From)-usual)
-		}
-		longest = max(longest, end.Sub(last)-usual)
-		now, err := lookAtMemory(n)
-		if err != nil {
-			return fault.Reading{}, fault.Answer{}, err
-		}
-		values["ping_gap_max_ns"], values["hits"] = int64(longest), int64(now.Hits-m.before[i].Hits)
-		if !m.probes[i].t.Alive() {
-			whys = append(whys, fmt.Sprintf("%s: %s asked", n.Name(), fault.Short(m.length)))
-			bad = append(bad, n.Name()+": the process that measures the stalls has ended")
-			continue
-		}
-		got := fault.Quantile(gaps, 0.5)
-		whys = append(whys, fmt.Sprintf("%s: %s asked, a process that needs memory waited %s (p50, n=%d); the node itself did not answer pings for %s at most", n.Name(), fault.Short(m.length), fault.Short(got), len(gaps), fault.Short(longest)))
-		early, late := fault.Tolerance(m.length, ping.PauseEarlyShare, ping.PauseEarlyLeast), fault.Tolerance(m.length, ping.PauseLateShare, ping.PauseLateLeast)
-		switch {
-		case len(gaps) == 0 || got < m.length-early || got > m.length+late:
-			bad = append(bad, fmt.Sprintf("%s: tolerance -%s +%s", n.Name(), fault.Short(early), fault.Short(late)))
-		case longest < m.length/4:
-			idle++
-			bad = append(bad, n.Name()+": the node itself never waited: it needed no new memory")
-		}
-	}
-	values["p50_ns"], values["max_ns"], values["n"] = int64(fault.Quantile(all, 0.5)), int64(fault.Quantile(all, 1)), len(all)
-	why := strings.Join(whys, "; ")
-	if m.idle = idle > 0 && idle == len(bad); m.idle {
-		values = run.NotCalled.Mark(values)
-	}
-	if bad != nil {
-		return fault.Reading{Values: values}, fault.Answer{Why: why + ": " + strings.Join(bad, "; ")}, nil
-	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
-}
-
-// Spared reports whether the fault was there and the node did not run into it.
-func (m *stallMeter) Spared() bool { return m.idle }
-
-func (m *stallMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	from := fault.Monotonic()
-	r, a, err := m.Alive(ctx, max(m.length/4, 5*ping.PauseEarlyLeast))
-	if err != nil || !a.Yes {
-		return r, a, err
-	}
-	for i, n := range m.Nodes {
-		if gaps := m.probes[i].since(from, 5*ping.PauseEarlyLeast); len(gaps) > 0 {
-			return r, fault.Answer{Why: fmt.Sprintf("%s: a process waited %s for memory", n.Name(), fault.Short(gaps[0]))}, nil
-		}
-		if now, err := lookAtMemory(n); err != nil || now.UnderOOM {
-			return r, fault.Answer{Why: fmt.Sprintf("%s: a process in its cgroup still waits for memory (%v)", n.Name(), err)}, nil
-		}
-	}
-	return r, a, nil
-}
-
-// Relapse looks for stalls in the time in which the next one would come.
-func (m *stallMeter) Relapse(ctx context.Context) string { return m.Again(ctx, m.length, m.every) }
-
-func (m *stallMeter) Close() error {
-	for _, p := range m.probes {
-		p.end()
-	}
-	m.probes = nil
-	m.Stop()
-	return nil
-}
-
 // Undone reads the limit back from the kernel.
-func (m *capMeter) Undone(_ context.Context, d fault.Dose) string {
+func (m *limitMeter) Undone(_ context.Context, d fault.Dose) string {
 	if why := m.insiders.Escaped(m.nodes); why != "" {
 		return why
 	}
@@ -595,43 +382,26 @@ func (m *pressureMeter) Undone(context.Context, fault.Dose) string {
 	return ""
 }
 
-// Undone looks whether stalls that come again and again still do.
-func (m *stallMeter) Undone(context.Context, fault.Dose) string {
-	if m.every <= 0 {
-		return "" // its length tells
-	}
-	now := time.Now()
-	began := m.asked.Since(now)
-	for i, n := range m.Nodes {
-		from := began
-		if last := m.probes[i].last(m.length / 2); last.After(from) {
-			from = last
-		}
-		if since := now.Sub(from); since > m.every+m.length+fault.PauseSlack && m.probes[i].t.Alive() {
-			return fmt.Sprintf("no process in %s's cgroup has waited for memory for %s, a stall every %s was asked", n.Name(), fault.Short(since), fault.Short(m.every))
-		}
-	}
-	return ""
-}
-
-// Shown is when a process that always needs memory waited for it first.
-func (m *stallMeter) Shown() (at time.Time, ok bool) {
-	begun, now := fault.Monotonic()-int64(time.Since(m.begun)), time.Now()
-	for _, p := range m.probes {
-		p.mu.Lock()
-		for _, g := range p.gaps {
-			if from := now.Add(-time.Duration(fault.Monotonic() - g.From)); g.From > begun && time.Duration(g.To-g.From) >= m.length/2 && (!ok || from.Before(at)) {
-				at, ok = from, true
-			}
-		}
-		p.mu.Unlock()
-	}
-	return at, ok
-}
-
 func bytesOf(limit int64) string {
 	if limit == cgroup.NoLimit {
 		return "what it wants"
 	}
 	return fmt.Sprintf("%.1f MiB", float64(limit)/(1<<20))
+}
+
+// Raised reads the limit back from the kernel.
+func (m *limitMeter) Raised(_ context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	want := int64(d.Float("limit_bytes"))
+	values := map[string]any{}
+	for _, n := range m.nodes {
+		now, err := n.Group().MemoryLimit()
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		values["bytes"] = now
+		if now != cgroup.NoLimit && now < want-capTolerance(want) {
+			return fault.Reading{Values: values}, fault.Answer{Why: fmt.Sprintf("%s's cgroup may hold %s only", n.Name(), bytesOf(now))}, nil
+		}
+	}
+	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: fmt.Sprintf("each cgroup may hold %s", bytesOf(want))}, nil
 }

@@ -44,17 +44,17 @@ const (
 	discardPort     = 9
 )
 
-// A wish is what a dose asks of a neighbour.
-type wish struct {
+// A loadRequest is what a dose asks of a neighbour.
+type loadRequest struct {
 	cpu    float64 // percent of one CPU
 	disk   int64   // bytes a second
 	bits   int64   // a second, to each node
 	memory int64
 }
 
-func wishOf(d fault.Dose) (wish, error) {
-	w := wish{d.Float("cpu"), int64(d.Float("disk_bytes_per_s")), int64(d.Float("net_bits_per_s")), int64(d.Float("memory_bytes"))}
-	if w == (wish{}) {
+func wishOf(d fault.Dose) (loadRequest, error) {
+	w := loadRequest{d.Float("cpu"), int64(d.Float("disk_bytes_per_s")), int64(d.Float("net_bits_per_s")), int64(d.Float("memory_bytes"))}
+	if w == (loadRequest{}) {
 		return w, errors.New("neighbour.noisy: give at least one of cpu, disk, net and memory")
 	}
 	if most := 100 * float64(cpu.Usable()); w.cpu > most {
@@ -125,7 +125,7 @@ func (n *neighbour) Set(ctx context.Context, d fault.Dose) error {
 }
 
 // move has a tenant move in.
-func (n *neighbour) move(ctx context.Context, w wish) (err error) {
+func (n *neighbour) move(ctx context.Context, w loadRequest) (err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if w.cpu > 0 {
@@ -304,13 +304,13 @@ type neighbourMeter struct {
 	names []string
 
 	ping.Pingers
-	first *ate
+	first *consumption
 	waits []cpu.SchedWait // before
 	from  []cpu.SchedWait // in force
 }
 
 // Ate is what a tenant has had at a time.
-type ate struct {
+type consumption struct {
 	when    time.Time
 	cpu     time.Duration
 	disk    int64
@@ -363,14 +363,14 @@ func waited(from, to []cpu.SchedWait) (mean float64) {
 }
 
 // look reads the accounts of the tenant that is there.
-func (m *neighbourMeter) look() (*ate, error) {
+func (m *neighbourMeter) look() (*consumption, error) {
 	n := m.b.noisy.of(m.Nodes)
 	if n == nil {
 		return nil, nil
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	a := &ate{when: time.Now()}
+	a := &consumption{when: time.Now()}
 	var err error
 	if n.burner != nil {
 		if a.cpu, err = n.burner.CPUUsage(); err != nil {

@@ -133,7 +133,7 @@ func (n *Nemesis) apply(ctx context.Context, x *fixing) (lookAtFix, error) {
 	}
 	if x.Kind != "leader.move" {
 		// Programs are changed, and with them what their faults did there.
-		n.hush(ctx, func(l *life) bool { return slices.ContainsFunc(x.nodes, l.site.Touches) }, true)
+		n.hush(ctx, func(l *faultRun) bool { return slices.ContainsFunc(x.nodes, l.site.Touches) }, true)
 	}
 	if x.Kind == "codec.set" {
 		if err := n.removeKind(ctx, "codec.switch", x.nodes); err != nil {
@@ -172,7 +172,7 @@ type held struct {
 }
 
 // handle lets a fault in force be changed until ctx ends.
-func (n *Nemesis) handle(ctx context.Context, l *life, a *aim, inj fault.Injection) *held {
+func (n *Nemesis) handle(ctx context.Context, l *faultRun, a *aim, inj fault.Injection) *held {
 	h := &held{inj: inj, meter: a.meter, hushed: make(chan struct{})}
 	h.measure, h.hush = context.WithCancel(ctx)
 	h.stand, h.unguard = context.WithCancel(ctx)
@@ -183,7 +183,7 @@ func (n *Nemesis) handle(ctx context.Context, l *life, a *aim, inj fault.Injecti
 }
 
 // release waits until nobody changes a fault, which is to be healed, and has nobody begin.
-func (n *Nemesis) release(l *life) {
+func (n *Nemesis) release(l *faultRun) {
 	n.mu.Lock()
 	h := l.held
 	l.held = nil
@@ -198,7 +198,7 @@ func (n *Nemesis) release(l *life) {
 
 // hush ends the measuring of faults in force, all if which is nil, and waits for it. With
 // changed, it is not looked either whether they stand.
-func (n *Nemesis) hush(ctx context.Context, which func(*life) bool, changed bool) {
+func (n *Nemesis) hush(ctx context.Context, which func(*faultRun) bool, changed bool) {
 	n.mu.Lock()
 	var all []*held
 	for _, l := range n.lives {
@@ -223,10 +223,10 @@ func (n *Nemesis) hush(ctx context.Context, which func(*life) bool, changed bool
 }
 
 // lifeOf returns the fault of a fix, which must be in force, and notes where that is.
-func (n *Nemesis) lifeOf(x *fixing) (*life, *held, error) {
+func (n *Nemesis) lifeOf(x *fixing) (*faultRun, *held, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	i := slices.IndexFunc(n.lives, func(l *life) bool { return l.ID == x.Fault && l.inForce })
+	i := slices.IndexFunc(n.lives, func(l *faultRun) bool { return l.ID == x.Fault && l.active })
 	if i < 0 {
 		return nil, nil, fmt.Errorf("%s is not in force", x.Fault)
 	}
@@ -243,7 +243,7 @@ func (n *Nemesis) raise(ctx context.Context, x *fixing) (lookAtFix, error) {
 	if h == nil {
 		return nil, fmt.Errorf("%s cannot be changed while it is in force", x.Fault)
 	}
-	n.hush(ctx, func(o *life) bool { return o == l }, true)
+	n.hush(ctx, func(o *faultRun) bool { return o == l }, true)
 	dose := l.Params.Clone()
 	kind, _ := plan.KindNamed(l.Kind)
 	for _, p := range kind.Params {
@@ -292,7 +292,7 @@ func (n *Nemesis) raise(ctx context.Context, x *fixing) (lookAtFix, error) {
 	}, nil
 }
 
-func (n *Nemesis) holds(l *life, h *held) bool {
+func (n *Nemesis) holds(l *faultRun, h *held) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return l.held == h
@@ -307,7 +307,7 @@ func (n *Nemesis) endEarly(ctx context.Context, x *fixing) (lookAtFix, error) {
 	l.cancel(errRemoved)
 	for {
 		n.mu.Lock()
-		on, change := l.inForce, n.change
+		on, change := l.active, n.change
 		n.mu.Unlock()
 		if !on {
 			break
@@ -338,7 +338,7 @@ func (n *Nemesis) removeKind(ctx context.Context, kind string, nodes []string) e
 	n.mu.Lock()
 	var ids []string
 	for _, l := range n.lives {
-		if l.Kind == kind && l.inForce && slices.ContainsFunc(nodes, l.site.Touches) {
+		if l.Kind == kind && l.active && slices.ContainsFunc(nodes, l.site.Touches) {
 			ids = append(ids, l.ID)
 		}
 	}

@@ -23,17 +23,17 @@ import (
 // A stage is a place to play at without a kernel: a provider that only notes
 // what is done, and a meter that says yes while the provider is at work.
 type stage struct {
-	mu      sync.Mutex
-	st      []cluster.Status
-	forced  map[string]int // injections in force, by site
-	log     []string
-	refuse  error // of Inject
-	stuck   int   // Heals that fail
-	lasting time.Duration
-	meterOf func(kind string) fault.Meter
-	wrap    func(fault.Injection) fault.Injection
-	probe   error
-	beyond  error // of Bound
+	mu            sync.Mutex
+	st            []cluster.Status
+	forced        map[string]int // injections in force, by site
+	log           []string
+	refuse        error // of Inject
+	stuck         int   // Heals that fail
+	reusableMeter time.Duration
+	meterOf       func(kind string) fault.Meter
+	wrap          func(fault.Injection) fault.Injection
+	probe         error
+	beyond        error // of Bound
 }
 
 func newStage() *stage { return &stage{st: five(), forced: map[string]int{}} }
@@ -89,8 +89,8 @@ func (s *stage) Inject(_ context.Context, site fault.Site, d fault.Dose) (fault.
 	defer s.mu.Unlock()
 	s.forced[name]++
 	i := &stageInjection{s: s, name: name}
-	if s.lasting > 0 {
-		return stageFinite{i, s.lasting}, nil
+	if s.reusableMeter > 0 {
+		return stageFinite{i, s.reusableMeter}, nil
 	}
 	if s.wrap != nil {
 		return s.wrap(i), nil
@@ -125,12 +125,12 @@ func (i *stageInjection) Heal(ctx context.Context) error {
 
 type stageFinite struct {
 	*stageInjection
-	lasting time.Duration
+	reusableMeter time.Duration
 }
 
 func (i stageFinite) Done() <-chan struct{} {
 	c := make(chan struct{})
-	time.AfterFunc(i.lasting, func() { close(c) })
+	time.AfterFunc(i.reusableMeter, func() { close(c) })
 	return c
 }
 
@@ -139,7 +139,7 @@ type stageMeter struct {
 	site fault.Site
 }
 
-func (m *stageMeter) inForce() bool {
+func (m *stageMeter) active() bool {
 	m.s.mu.Lock()
 	defer m.s.mu.Unlock()
 	return m.s.forced[strings.Join(m.site.Names(), " ")] > 0
@@ -147,7 +147,7 @@ func (m *stageMeter) inForce() bool {
 
 func (m *stageMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	m.s.note("baseline %s", strings.Join(m.site.Names(), " "))
-	if m.inForce() {
+	if m.active() {
 		m.s.note("the baseline is not healthy")
 	}
 	fault.Sleep(ctx, 300*time.Millisecond)
@@ -155,13 +155,13 @@ func (m *stageMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 }
 
 func (m *stageMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	yes := m.inForce()
+	yes := m.active()
 	<-ctx.Done()
 	return fault.Reading{Values: map[string]any{"n": 1}}, fault.Answer{Yes: yes, Why: "as asked"}, nil
 }
 
 func (m *stageMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	return fault.Reading{}, fault.Answer{Yes: !m.inForce(), Why: "looked"}, nil
+	return fault.Reading{}, fault.Answer{Yes: !m.active(), Why: "looked"}, nil
 }
 func (m *stageMeter) Close() error { return nil }
 
@@ -498,7 +498,7 @@ func (m *spanMeter) Healed(context.Context) (fault.Reading, fault.Answer, error)
 func TestAFaultWithoutLengthEndsByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage()
-		s.lasting = 500 * time.Millisecond
+		s.reusableMeter = 500 * time.Millisecond
 		tape, _ := play(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "gc.pause", On: "n1", Start: s1, End: s1})
 		same(t, "events", tape.words(""), []string{"1s fired n1", "1.5s measured yes", "1.5s healed", "1.5s verified yes"})
 	})

@@ -11,12 +11,12 @@ import (
 	"brownout/internal/run"
 )
 
-// A course is an injection whose severity follows a profile from the fault's
+// A profiled is an injection whose severity follows a profile from the fault's
 // start. It is healthy at severity 0: the mechanism is taken away then, and
 // applied anew after.
-type course struct {
+type profiled struct {
 	n    *Nemesis
-	l    *life
+	l    *faultRun
 	site fault.Site
 	kind plan.Kind
 	stop context.CancelFunc
@@ -30,7 +30,7 @@ type course struct {
 }
 
 // inject applies a fault's dose, or starts its course.
-func (n *Nemesis) inject(ctx context.Context, l *life, site fault.Site) (fault.Injection, error) {
+func (n *Nemesis) inject(ctx context.Context, l *faultRun, site fault.Site) (fault.Injection, error) {
 	if l.Profile == nil {
 		return l.by.Inject(ctx, site, l.dose)
 	}
@@ -38,7 +38,7 @@ func (n *Nemesis) inject(ctx context.Context, l *life, site fault.Site) (fault.I
 	if !ok {
 		return nil, fmt.Errorf("no kind %s", l.Kind)
 	}
-	c := &course{n: n, l: l, site: site, kind: kind, done: make(chan struct{}), change: make(chan struct{})}
+	c := &profiled{n: n, l: l, site: site, kind: kind, done: make(chan struct{}), change: make(chan struct{})}
 	severity, until := l.Profile.At(max(n.line.Now()-l.Start, 0))
 	if err := c.be(ctx, severity); err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func (n *Nemesis) inject(ctx context.Context, l *life, site fault.Site) (fault.I
 }
 
 // follow changes the severity when the profile says so.
-func (c *course) follow(ctx context.Context, until time.Duration) {
+func (c *profiled) follow(ctx context.Context, until time.Duration) {
 	defer close(c.done)
 	// What would change at the fault's very end is left to the heal.
 	for until > 0 && (c.l.endless || c.l.Start+until < c.l.End) && c.n.sleepUntil(ctx, c.n.planned(c.l.Start+until)) {
@@ -66,7 +66,7 @@ func (c *course) follow(ctx context.Context, until time.Duration) {
 }
 
 // be puts a severity in force.
-func (c *course) be(ctx context.Context, severity float64) (err error) {
+func (c *profiled) be(ctx context.Context, severity float64) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	at := c.n.now()
@@ -100,7 +100,7 @@ func (c *course) be(ctx context.Context, severity float64) (err error) {
 }
 
 // changed tells of a new severity, and all that wait for the faults in force.
-func (n *Nemesis) changed(l *life, severity float64, at int64) {
+func (n *Nemesis) changed(l *faultRun, severity float64, at int64) {
 	n.mu.Lock()
 	l.severity = severity
 	close(n.change)
@@ -116,11 +116,11 @@ func (n *Nemesis) changed(l *life, severity float64, at int64) {
 }
 
 // Set is not for a course: its profile alone decides.
-func (c *course) Set(context.Context, fault.Dose) error {
+func (c *profiled) Set(context.Context, fault.Dose) error {
 	return fmt.Errorf("a fault with a profile cannot be set")
 }
 
-func (c *course) Heal(ctx context.Context) error {
+func (c *profiled) Heal(ctx context.Context) error {
 	c.stop()
 	<-c.done
 	c.mu.Lock()
@@ -137,7 +137,7 @@ const longestWindow = time.Minute
 // window waits until the severity is its peak, or 0 if turns are wanted, and
 // returns a context that ends just before it no longer is: a meter that looks when
 // its time is over shall not see the next severity.
-func (c *course) window(ctx context.Context) (_ context.Context, healthy bool, _ context.CancelFunc) {
+func (c *profiled) window(ctx context.Context) (_ context.Context, healthy bool, _ context.CancelFunc) {
 	for {
 		c.mu.Lock()
 		severity, change := c.severity, c.change

@@ -84,7 +84,7 @@ type late struct{ *stageMeter }
 func (m late) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
 	fault.Sleep(context.WithoutCancel(ctx), grace)
-	return fault.Reading{}, fault.Answer{Yes: m.inForce(), Why: "looked last"}, nil
+	return fault.Reading{}, fault.Answer{Yes: m.active(), Why: "looked last"}, nil
 }
 
 func TestAMeterThatLooksLastSeesThePeak(t *testing.T) {

@@ -38,7 +38,7 @@ func inRounds(f plan.Fault) bool {
 
 // turn returns when the pause that is on ends, if one is, and when the next turn of a fault
 // is due that comes every so often: where its role has moved to, it has to wait for it.
-func (l *life) turn(now time.Duration) (ends, next time.Duration) {
+func (l *faultRun) turn(now time.Duration) (ends, next time.Duration) {
 	every := l.Params.Duration("every")
 	if every <= 0 {
 		return now, now
@@ -79,7 +79,7 @@ type dated interface {
 }
 
 // rounds plays a fault in rounds until its end.
-func (n *Nemesis) rounds(ctx context.Context, l *life) {
+func (n *Nemesis) rounds(ctx context.Context, l *faultRun) {
 	every, rng := l.Params.Duration("every"), seed.Stream(n.seed, "rounds/"+l.ID)
 	end := n.planned(l.End)
 	if l.endless {
@@ -139,11 +139,11 @@ func (n *Nemesis) rounds(ctx context.Context, l *life) {
 }
 
 // round plays one, and heals it.
-func (n *Nemesis) round(ctx context.Context, l *life, a *aim, before []round) (r round, err error) {
+func (n *Nemesis) round(ctx context.Context, l *faultRun, a *aim, before []round) (r round, err error) {
 	r = round{begun: n.clock.Now(), nodes: a.site.Names()}
 	r.shown = r.begun
-	n.inForce(l, a.site, true)
-	defer n.inForce(l, a.site, false)
+	n.active(l, a.site, true)
+	defer n.active(l, a.site, false)
 	inject := n.inject
 	if before == nil {
 		inject = n.fire

@@ -23,7 +23,7 @@ const announceAfter = 250 * time.Millisecond
 // fire is the first injection of a fault, and emits its start. An injection that fails at
 // once has no span. One that takes long is announced while it runs, and has a span even if it
 // fails.
-func (n *Nemesis) fire(ctx context.Context, l *life, site fault.Site) (fault.Injection, error) {
+func (n *Nemesis) fire(ctx context.Context, l *faultRun, site fault.Site) (fault.Injection, error) {
 	e := run.Event{
 		T: n.now(), Type: run.FaultFired, Fault: l.ID, Kind: l.Kind, Nodes: site.Names(), Provider: l.by.Name,
 		Requested: l.requested(), Text: aimedAt(l.Fault),
@@ -56,7 +56,7 @@ func (n *Nemesis) ended(inj fault.Injection) int64 {
 }
 
 // over emits the end of a fault's span.
-func (n *Nemesis) over(l *life, at int64, nodes []string) {
+func (n *Nemesis) over(l *faultRun, at int64, nodes []string) {
 	n.mu.Lock()
 	l.healed = true
 	n.mu.Unlock()

@@ -94,7 +94,7 @@ func (b *Bench) setFlow(ctx context.Context, f portFlow, asked []bool) error {
 type halfOpenMeter struct {
 	linkMeter
 	dose  fault.Dose
-	old   *flock
+	old   *canarySet
 	fresh []*fresh
 	stop  context.CancelFunc
 	tries sync.WaitGroup

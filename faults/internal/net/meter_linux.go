@@ -29,7 +29,7 @@ type linkMeter struct {
 	tcp    *tcpWatch
 	looks  fault.Spans
 	late   []time.Duration // of a sleeper meanwhile
-	with   []company       // what the links have beside the fault, those of the fault first
+	with   []overlap       // what the links have beside the fault, those of the fault first
 	began  time.Time
 	ready  time.Time    // the baseline's end
 	sure   bool         // that all probes of the baseline have arrived which will
@@ -115,7 +115,7 @@ func (m *linkMeter) settle() {
 		seen := m.probes.look(i, w, 0)
 		m.base = append(m.base, delays(seen))
 		m.before = append(m.before, shareOf(seen, (*datagram).lost))
-		m.with = append(m.with, company{then: then})
+		m.with = append(m.with, overlap{then: then})
 	}
 }
 
@@ -175,7 +175,7 @@ func (m *linkMeter) watch(ctx context.Context, d fault.Dose) {
 		own, _ = m.ask(d) // it was injected, so that it is valid
 	}
 	if m.with == nil {
-		m.with = make([]company, len(m.links))
+		m.with = make([]overlap, len(m.links))
 	}
 	same := true
 	for i, l := range m.links {

@@ -13,15 +13,15 @@ import (
 // begin with it, or be there before and go. So it knows what they ask for, and
 // looks for the whole, as [wire.Compose] has it.
 
-// A company is what a link had beside the fault of a meter.
-type company struct {
+// An overlap is what a link had beside the fault of a meter.
+type overlap struct {
 	then wire.Impairment // at the baseline: other faults, and what a healthy link is
 	now  wire.Impairment // the same, while it was looked at
 	all  wire.Impairment // now, and the fault itself
 }
 
 // hidden reports whether another fault cuts the link.
-func (c company) hidden() bool { return c.now.Partition }
+func (c overlap) hidden() bool { return c.now.Partition }
 
 // onLink returns what faults asked for on a link in a time, stretch by stretch.
 func (b *Bench) onLink(l fault.Link, from, to time.Time) []fault.Stretch[wire.Impairment] {
@@ -37,8 +37,8 @@ func (b *Bench) steady(l fault.Link, from, to time.Time) (start, end time.Time, 
 	return from, from, slices.Concat(b.links.Timeline(l).At(from), b.netems.Timeline(l).At(from))
 }
 
-// A spell is a time in which all packets sent on a link met the same.
-type spell struct {
+// An overlapPeriod is a time in which all packets sent on a link met the same.
+type overlapPeriod struct {
 	fault.Spans
 	with wire.Impairment // other faults, and what a healthy link is
 	free bool            // there was no other fault
@@ -47,7 +47,7 @@ type spell struct {
 // spells are those of a time on link i of the probes. What is sent right before a
 // change is left out, since that meets it, and what is sent behind packets that a
 // fault still holds when it is gone.
-func (m *linkMeter) spells(i int, from, to time.Time) (out []spell) {
+func (m *linkMeter) spells(i int, from, to time.Time) (out []overlapPeriod) {
 	all := m.b.onLink(m.probes.links[i], fault.Earliest(m.began, from), to)
 	var held time.Duration
 	for k, s := range all {
@@ -61,7 +61,7 @@ func (m *linkMeter) spells(i int, from, to time.Time) (out []spell) {
 			held = slowest
 		}
 		if start, end = fault.Latest(start, from), fault.Earliest(end, to); end.After(start) {
-			out = append(out, spell{fault.Spans{{From: start, To: end}}, with, len(s.Asked) == 0})
+			out = append(out, overlapPeriod{fault.Spans{{From: start, To: end}}, with, len(s.Asked) == 0})
 		}
 	}
 	return out

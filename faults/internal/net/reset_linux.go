@@ -121,8 +121,8 @@ func (r onceReset) Done() <-chan struct{} { return r.done }
 // A resetMeter looks whether connections end, and how.
 type resetMeter struct {
 	linkMeter
-	every time.Duration
-	flock *flock
+	every     time.Duration
+	canarySet *canarySet
 }
 
 func meterReset(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -136,7 +136,7 @@ func (m *resetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	values := map[string]any{"n": len(m.links)}
 	m.tcp.baseline(values) // before there are any of ours
 	var err error
-	m.flock, err = release(ctx, m.b, m.links)
+	m.canarySet, err = release(ctx, m.b, m.links)
 	return fault.Reading{Values: values}, err
 }
 
@@ -157,7 +157,7 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	resets, polite, fewest := 0, 0, -1
 	turn := m.looks.Length() // from one reset to the next
 	var bad []string
-	for _, c := range m.flock.birds {
+	for _, c := range m.canarySet.birds {
 		n := 0
 		both := slices.Contains(m.links, fault.Link{From: c.link.To, To: c.link.From})
 		c.mu.Lock()
@@ -193,16 +193,16 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	if left > 0 {
 		bad = append(bad, fmt.Sprintf("%d of %d real connections that there were before are still there", left, len(m.tcp.base)))
 	}
-	values := map[string]any{"resets": resets, "looked_ns": int64(m.looks.Length()), "every_ns": int64(turn), "n": len(m.flock.birds), "tcp_conns": len(m.tcp.base), "tcp_gone": len(m.tcp.base) - left}
+	values := map[string]any{"resets": resets, "looked_ns": int64(m.looks.Length()), "every_ns": int64(turn), "n": len(m.canarySet.birds), "tcp_conns": len(m.tcp.base), "tcp_gone": len(m.tcp.base) - left}
 	why := fmt.Sprintf("%d resets seen by the far ends of %d connections of the meter's own; %d of %d real ones are gone",
-		resets, len(m.flock.birds), len(m.tcp.base)-left, len(m.tcp.base))
+		resets, len(m.canarySet.birds), len(m.tcp.base)-left, len(m.tcp.base))
 	return verdict(values, why, bad)
 }
 
 // fewest is how often the canary that was reset least was reset.
 func (m *resetMeter) fewest() int {
 	fewest := -1
-	for _, c := range m.flock.birds {
+	for _, c := range m.canarySet.birds {
 		c.mu.Lock()
 		if n := len(c.ends); fewest < 0 || n < fewest {
 			fewest = n
@@ -219,7 +219,7 @@ func (m *resetMeter) Relapse(ctx context.Context) string {
 	}
 	from := time.Now()
 	fault.Sleep(ctx, min(m.every, fault.RelapseWithin))
-	for _, c := range m.flock.birds {
+	for _, c := range m.canarySet.birds {
 		c.mu.Lock()
 		again := len(c.ends) > 0 && c.ends[len(c.ends)-1].at.After(from)
 		c.mu.Unlock()
@@ -236,7 +236,7 @@ func (m *resetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	var w fault.Spans
 	w.Add(from, time.Now())
 	n := 0
-	for _, c := range m.flock.birds {
+	for _, c := range m.canarySet.birds {
 		c.mu.Lock()
 		came := w.Count(c.back)
 		for _, e := range c.ends {
@@ -254,6 +254,6 @@ func (m *resetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 }
 
 func (m *resetMeter) Close() error {
-	m.flock.close()
+	m.canarySet.close()
 	return m.linkMeter.Close()
 }

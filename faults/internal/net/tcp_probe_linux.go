@@ -190,16 +190,16 @@ func (c *canary) note(times *[]time.Time) {
 	*times = append(*times, time.Now())
 }
 
-// A flock is a canary on each link.
-type flock struct {
+// A canarySet is a canary on each link.
+type canarySet struct {
 	birds  []*canary
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 }
 
 // release opens a connection on every link and returns when all are there.
-func release(ctx context.Context, at endpoints, links []fault.Link) (_ *flock, err error) {
-	f := &flock{}
+func release(ctx context.Context, at endpoints, links []fault.Link) (_ *canarySet, err error) {
+	f := &canarySet{}
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	f.cancel = cancel
 	defer func() {
@@ -234,7 +234,7 @@ func release(ctx context.Context, at endpoints, links []fault.Link) (_ *flock, e
 	return nil, ctx.Err()
 }
 
-func (f *flock) close() {
+func (f *canarySet) close() {
 	if f == nil {
 		return
 	}

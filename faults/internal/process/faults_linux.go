@@ -73,3 +73,13 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Trial:   fault.Trial[Bench]{Hold: 3 * time.Second, Doses: fault.Times("every", 200, 300, 500, 750, 1000), Print: printCrashloop},
 	},
 })
+
+func printCrashloop(r *fault.Row, d, v fault.Dose) {
+	r.Requested, r.MeasuredP50 = fault.Short(d.Duration("every")), fault.Short(v.Duration("every"))
+	r.ErrorPct = fault.Off(v.Float("every_ns"), d.Float("every_ns"))
+}
+
+func printRestart(r *fault.Row, d, v fault.Dose) {
+	r.Requested, r.MeasuredP50 = fault.Short(d.Duration("down"))+" "+d.String("data"), fault.Short(v.Duration("down"))
+	r.ErrorPct = fault.Off(v.Float("down_ns"), d.Float("down_ns"))
+}

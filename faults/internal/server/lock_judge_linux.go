@@ -36,7 +36,7 @@ func meterHold(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return newLockMeter(b, site, pauses{15 * time.Millisecond, 15 * time.Millisecond}, holdJudge{r.Holds[0]})
 }
 
-func (j holdJudge) judge(was, is lockLook, values map[string]any) (why, bad string) {
+func (j holdJudge) judge(was, is lockSample, values map[string]any) (why, bad string) {
 	var whys, bads []string
 	for _, side := range []struct {
 		which, requests string
@@ -89,7 +89,7 @@ func (j holdJudge) compare(outside, inside time.Duration, n int, saturated bool)
 // round allows for a request that waits for the hold before its own.
 func (j holdJudge) round() time.Duration { return 2 * time.Duration(j.ask.AddNS) }
 
-func (j holdJudge) healed(was, is lockLook) string {
+func (j holdJudge) healed(was, is lockSample) string {
 	add := time.Duration(j.ask.AddNS)
 	limit := max(add/2, 5*time.Millisecond)
 	inside := mean(is.locks.ApplyHold) - mean(was.locks.ApplyHold)
@@ -146,7 +146,7 @@ func (j convoyJudge) length(l kvserver.Locks) time.Duration {
 	return time.Duration(j.ask.HoldNS*(1+j.ask.Contenders)) / time.Duration(max(l.Shards, 1))
 }
 
-func (j convoyJudge) judge(was, is lockLook, values map[string]any) (why, bad string) {
+func (j convoyJudge) judge(was, is lockSample, values map[string]any) (why, bad string) {
 	want := j.length(is.locks)
 	rounds := int(is.looked/time.Duration(j.ask.PeriodNS)) + 1
 	usual := fault.Quantile(was.writes, 0.5)
@@ -203,7 +203,7 @@ func (j convoyJudge) held(writes []time.Duration, usual, want time.Duration, rou
 
 func (j convoyJudge) round() time.Duration { return time.Duration(j.ask.PeriodNS) }
 
-func (j convoyJudge) healed(was, is lockLook) string {
+func (j convoyJudge) healed(was, is lockSample) string {
 	want, usual := j.length(is.locks), fault.Quantile(was.writes, 0.5)
 	rounds := int(is.looked/time.Duration(j.ask.PeriodNS)) + 1
 	held := j.held(is.writes, usual, want, rounds)

@@ -26,35 +26,35 @@ func TestLocksAreJudgedFromBothSides(t *testing.T) {
 		return holdJudge{kvserver.LockHold{AddNS: int64(10 * ms), Which: "apply", Share: share}}
 	}
 	convoy := convoyJudge{kvserver.LockConvoy{HoldNS: int64(10 * ms), PeriodNS: int64(100 * ms), Contenders: 2}}
-	usual := lockLook{writes: all(50, 2*ms), locks: kvserver.Locks{ApplyHold: account(50, ms/10)}}
+	usual := lockSample{writes: all(50, 2*ms), locks: kvserver.Locks{ApplyHold: account(50, ms/10)}}
 	for _, tt := range []struct {
 		name  string
 		judge lockJudge
-		is    lockLook
+		is    lockSample
 		want  string // "" for yes
 	}{
-		{"as asked", hold(100), lockLook{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, ""},
-		{"behind another's turn", hold(100), lockLook{writes: all(50, 22*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, ""},
-		{"the account only", hold(100), lockLook{writes: all(50, 2*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, "a client waits for"},
-		{"clients only", hold(100), lockLook{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(80, ms/10)}}, "the target's account says"},
-		{"half of it", hold(100), lockLook{writes: all(50, 7*ms), locks: kvserver.Locks{ApplyHold: account(80, 5*ms)}}, "a client waits for"},
-		{"another slowness beside it", hold(100), lockLook{writes: all(50, 120*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, "a client waits for"},
-		{"a queue before it", hold(100), lockLook{looked: 850 * ms, writes: all(50, 120*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, ""},
-		{"a queue before one that is held for too long", hold(100), lockLook{looked: 2 * time.Second, writes: all(50, 220*ms), locks: kvserver.Locks{ApplyHold: account(80, 25*ms)}}, "the target's account says"},
-		{"another slowness beside it, the lock mostly free", hold(100), lockLook{looked: 4 * time.Second, writes: all(50, 120*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, "a client waits for"},
-		{"nothing came through", hold(100), lockLook{}, "no request"},
-		{"a fifth", hold(20), lockLook{writes: append(all(40, 2*ms), all(10, 12*ms)...), locks: kvserver.Locks{ApplyHold: account(50, 2*ms)}}, ""},
-		{"all instead of a fifth", hold(20), lockLook{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(50, 10*ms)}}, "the target's account says"},
+		{"as asked", hold(100), lockSample{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, ""},
+		{"behind another's turn", hold(100), lockSample{writes: all(50, 22*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, ""},
+		{"the account only", hold(100), lockSample{writes: all(50, 2*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, "a client waits for"},
+		{"clients only", hold(100), lockSample{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(80, ms/10)}}, "the target's account says"},
+		{"half of it", hold(100), lockSample{writes: all(50, 7*ms), locks: kvserver.Locks{ApplyHold: account(80, 5*ms)}}, "a client waits for"},
+		{"another slowness beside it", hold(100), lockSample{writes: all(50, 120*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, "a client waits for"},
+		{"a queue before it", hold(100), lockSample{looked: 850 * ms, writes: all(50, 120*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, ""},
+		{"a queue before one that is held for too long", hold(100), lockSample{looked: 2 * time.Second, writes: all(50, 220*ms), locks: kvserver.Locks{ApplyHold: account(80, 25*ms)}}, "the target's account says"},
+		{"another slowness beside it, the lock mostly free", hold(100), lockSample{looked: 4 * time.Second, writes: all(50, 120*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, "a client waits for"},
+		{"nothing came through", hold(100), lockSample{}, "no request"},
+		{"a fifth", hold(20), lockSample{writes: append(all(40, 2*ms), all(10, 12*ms)...), locks: kvserver.Locks{ApplyHold: account(50, 2*ms)}}, ""},
+		{"all instead of a fifth", hold(20), lockSample{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(50, 10*ms)}}, "the target's account says"},
 
-		{"a convoy", convoy, lockLook{looked: time.Second, writes: append(all(90, 2*ms), all(10, 28*ms)...), locks: kvserver.Locks{ApplyWait: account(100, 3*ms)}}, ""},
-		{"its account only", convoy, lockLook{looked: time.Second, writes: all(100, 2*ms), locks: kvserver.Locks{ApplyWait: account(100, 3*ms)}}, "0 writes waited"},
-		{"its clients only", convoy, lockLook{looked: time.Second, writes: append(all(90, 2*ms), all(10, 28*ms)...)}, "by the target's account"},
-		{"too seldom", convoy, lockLook{looked: time.Second, writes: append(all(90, 2*ms), all(3, 28*ms)...), locks: kvserver.Locks{ApplyWait: account(100, 3*ms)}}, "3 writes waited"},
-		{"too long", convoy, lockLook{looked: time.Second, writes: append(all(90, 2*ms), all(10, 90*ms)...), locks: kvserver.Locks{ApplyWait: account(100, 9*ms)}}, "tolerance"},
-		{"from one lock to the next", convoy, lockLook{looked: time.Second, writes: append(all(90, 2*ms), all(10, 35*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: account(15, ms)}}, ""},
-		{"longer than through all locks", convoy, lockLook{looked: time.Second, writes: append(all(90, 2*ms), all(10, 47*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: account(15, ms)}}, "tolerance"},
-		{"no lock waited for", convoy, lockLook{looked: time.Second, writes: append(all(90, 2*ms), all(10, 9*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: account(5, ms)}}, "by the target's account"},
-		{"shared among locks", convoy, lockLook{looked: time.Second, writes: append(all(90, 2*ms), all(10, 9*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: account(100, ms)}}, ""},
+		{"a convoy", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(10, 28*ms)...), locks: kvserver.Locks{ApplyWait: account(100, 3*ms)}}, ""},
+		{"its account only", convoy, lockSample{looked: time.Second, writes: all(100, 2*ms), locks: kvserver.Locks{ApplyWait: account(100, 3*ms)}}, "0 writes waited"},
+		{"its clients only", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(10, 28*ms)...)}, "by the target's account"},
+		{"too seldom", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(3, 28*ms)...), locks: kvserver.Locks{ApplyWait: account(100, 3*ms)}}, "3 writes waited"},
+		{"too long", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(10, 90*ms)...), locks: kvserver.Locks{ApplyWait: account(100, 9*ms)}}, "tolerance"},
+		{"from one lock to the next", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(10, 35*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: account(15, ms)}}, ""},
+		{"longer than through all locks", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(10, 47*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: account(15, ms)}}, "tolerance"},
+		{"no lock waited for", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(10, 9*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: account(5, ms)}}, "by the target's account"},
+		{"shared among locks", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(10, 9*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: account(100, ms)}}, ""},
 	} {
 		why, bad := tt.judge.judge(usual, tt.is, map[string]any{})
 		if (bad == "") != (tt.want == "") || !strings.Contains(bad, tt.want) {
@@ -64,14 +64,14 @@ func TestLocksAreJudgedFromBothSides(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		judge lockJudge
-		is    lockLook
+		is    lockSample
 		want  bool
 	}{
 		{"no more hold", hold(100), usual, true},
-		{"still held", hold(100), lockLook{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, false},
-		{"still slow", hold(100), lockLook{writes: all(50, 12*ms), locks: usual.locks}, false},
+		{"still held", hold(100), lockSample{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, false},
+		{"still slow", hold(100), lockSample{writes: all(50, 12*ms), locks: usual.locks}, false},
 		{"no more convoy", convoy, usual, true},
-		{"still a convoy", convoy, lockLook{looked: 300 * ms, writes: append(all(20, 2*ms), all(3, 28*ms)...), locks: kvserver.Locks{ApplyWait: account(30, 3*ms)}}, false},
+		{"still a convoy", convoy, lockSample{looked: 300 * ms, writes: append(all(20, 2*ms), all(3, 28*ms)...), locks: kvserver.Locks{ApplyWait: account(30, 3*ms)}}, false},
 	} {
 		if bad := tt.judge.healed(usual, tt.is); (bad == "") != tt.want {
 			t.Errorf("%s: %q", tt.name, bad)
@@ -111,7 +111,7 @@ func TestConvoyIsMeasuredWhole(t *testing.T) {
 			}
 		}
 		values := map[string]any{}
-		_, bad := j.judge(lockLook{writes: []time.Duration{usual}}, lockLook{writes: took, looked: (rounds - 1) * 150 * ms, locks: kvserver.Locks{ApplyWait: kvserver.Latency{Count: rounds, SumNS: rounds * int64(want)}}}, values)
+		_, bad := j.judge(lockSample{writes: []time.Duration{usual}}, lockSample{writes: took, looked: (rounds - 1) * 150 * ms, locks: kvserver.Locks{ApplyWait: kvserver.Latency{Count: rounds, SumNS: rounds * int64(want)}}}, values)
 		if got := time.Duration(values["p50_ns"].(int64)); (got-want).Abs() > 100*time.Microsecond+want/100 || bad != "" {
 			t.Errorf("convoy of %s: %s measured (%s)", want, got, bad)
 		}

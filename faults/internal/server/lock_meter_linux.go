@@ -30,7 +30,7 @@ type lockMeter struct {
 
 	nodes  []*cluster.Node
 	probes []*lockProbe
-	before []lockLook
+	before []lockSample
 	inside []kvserver.Locks // when Measure began
 	begun  time.Time
 	lives  []int // of the nodes' programs then
@@ -38,8 +38,8 @@ type lockMeter struct {
 	asked fault.Asking // of Undone
 }
 
-// A lockLook is what was seen of a node in some time.
-type lockLook struct {
+// A lockSample is what was seen of a node in some time.
+type lockSample struct {
 	reads, writes []time.Duration
 	locks         kvserver.Locks // at its end: all since the process began
 	looked        time.Duration
@@ -48,8 +48,8 @@ type lockLook struct {
 // A lockJudge compares what was seen with a healthy node. It says what is not
 // as it was asked for, "" for nothing.
 type lockJudge interface {
-	judge(was, is lockLook, values map[string]any) (why, bad string)
-	healed(was, is lockLook) (bad string)
+	judge(was, is lockSample, values map[string]any) (why, bad string)
+	healed(was, is lockSample) (bad string)
 	// round is the time in which the fault slows down at least one request.
 	round() time.Duration
 }
@@ -99,7 +99,7 @@ func (m *lockMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
 
 // enough reports whether what is usual is known of all nodes.
 func (m *lockMeter) enough() bool {
-	return !slices.ContainsFunc(m.before, func(l lockLook) bool { return min(len(l.reads), len(l.writes)) < lockLeast })
+	return !slices.ContainsFunc(m.before, func(l lockSample) bool { return min(len(l.reads), len(l.writes)) < lockLeast })
 }
 
 // locks asks all nodes for their accounts.
@@ -119,12 +119,12 @@ func (m *lockMeter) locks(ctx context.Context) (at time.Time, all []kvserver.Loc
 }
 
 // look returns what was seen since a time.
-func (m *lockMeter) look(ctx context.Context, from time.Time, was []kvserver.Locks) ([]lockLook, error) {
+func (m *lockMeter) look(ctx context.Context, from time.Time, was []kvserver.Locks) ([]lockSample, error) {
 	to, locks, err := m.locks(ctx)
 	if err != nil {
 		return nil, err
 	}
-	all := make([]lockLook, len(m.nodes))
+	all := make([]lockSample, len(m.nodes))
 	for i, p := range m.probes {
 		l := &all[i]
 		l.locks, l.looked = since(locks[i], was[i]), to.Sub(from)
@@ -200,7 +200,7 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	var all []lockLook
+	var all []lockSample
 	if j, ok := m.judge.(convoyJudge); ok { // with a long period, none may come within a short look
 		fault.Sleep(ctx, min(j.round(), fault.RelapseWithin)-lockHealed)
 	}
@@ -210,7 +210,7 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		if all, err = m.look(ctx, from, locks); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		few = slices.ContainsFunc(all, func(l lockLook) bool { return min(len(l.writes), len(l.reads)) < lockLeast })
+		few = slices.ContainsFunc(all, func(l lockSample) bool { return min(len(l.writes), len(l.reads)) < lockLeast })
 		if !few || try == 4 {
 			break
 		}

@@ -74,14 +74,14 @@ type stormMeter struct {
 	ask   kvserver.StormRequest
 
 	ping.Pingers
-	before []stormLook
-	last   []stormLook // of Measure
+	before []stormSample
+	last   []stormSample // of Measure
 	begun  time.Time
 	grown  map[string]int // of Undone, by node: in which life of the program the ballast was there
 }
 
-// A stormLook is what is known of a node's memory and collector at a time.
-type stormLook struct {
+// A stormSample is what is known of a node's memory and collector at a time.
+type stormSample struct {
 	when   time.Time
 	rss    int64
 	follow int64 // bytes that the collector follows for pointers
@@ -98,8 +98,8 @@ func meterStorm(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return &stormMeter{b: b, names: site.Nodes, ask: ask}, err
 }
 
-func lookAtStorm(ctx context.Context, b *fault.Bench, n *cluster.Node) (stormLook, error) {
-	l := stormLook{when: time.Now()}
+func lookAtStorm(ctx context.Context, b *fault.Bench, n *cluster.Node) (stormSample, error) {
+	l := stormSample{when: time.Now()}
 	acc, err := process.AccountOf(ctx, b, n)
 	if err != nil {
 		return l, fmt.Errorf("read %s's account of its collector: %w", n.Name(), err)
@@ -163,8 +163,8 @@ const (
 const stormAhead = 400 * time.Millisecond
 
 // look asks all nodes at once.
-func (m *stormMeter) look(ctx context.Context) ([]stormLook, error) {
-	all, errs := make([]stormLook, len(m.Nodes)), make([]error, len(m.Nodes))
+func (m *stormMeter) look(ctx context.Context) ([]stormSample, error) {
+	all, errs := make([]stormSample, len(m.Nodes)), make([]error, len(m.Nodes))
 	var wg sync.WaitGroup
 	for i, n := range m.Nodes {
 		wg.Go(func() { all[i], errs[i] = lookAtStorm(ctx, m.b.Bench, n) })
@@ -232,7 +232,7 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 }
 
 func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	var from []stormLook
+	var from []stormSample
 	for _, n := range m.Nodes {
 		l, err := lookAtStorm(ctx, m.b.Bench, n)
 		if err != nil {
@@ -265,7 +265,7 @@ func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 // stormLeft says what is left of a storm between the looks from and now, "" for nothing. On a starved host a storm has
 // few collections and builds its ballast slowly, so their absence proves nothing. The storm is known to be over only if
 // something that it changed has changed back: GOGC, or the heap that the collector scanned during it.
-func stormLeft(ask kvserver.StormRequest, before, during, from, now stormLook) (still string, known bool) {
+func stormLeft(ask kvserver.StormRequest, before, during, from, now stormSample) (still string, known bool) {
 	switch {
 	case now.cycles-from.cycles > 3:
 		return fmt.Sprintf("%d collections in %s", now.cycles-from.cycles, fault.Short(now.when.Sub(from.when))), true

@@ -9,20 +9,20 @@ import (
 // On a starved host a storm has few collections and little ballast. That does not make it a healed one.
 func TestAStarvedStormIsNotHealed(t *testing.T) {
 	const heap = 32 << 20
-	idle := stormLook{gogc: 100}
+	idle := stormSample{gogc: 100}
 	for _, tt := range []struct {
 		name         string
 		gogc         int64
-		during, now  stormLook
+		during, now  stormSample
 		still, known bool
 	}{
 		{"healed", 10, idle, idle, false, true},
-		{"starved", 10, idle, stormLook{gogc: 10, cycles: 1, rss: heap / 4}, true, true},
-		{"collecting", 10, idle, stormLook{gogc: 100, cycles: 9}, true, true},
-		{"GOGC changed by a fix", 10, idle, stormLook{gogc: 400}, false, true},
+		{"starved", 10, idle, stormSample{gogc: 10, cycles: 1, rss: heap / 4}, true, true},
+		{"collecting", 10, idle, stormSample{gogc: 100, cycles: 9}, true, true},
+		{"GOGC changed by a fix", 10, idle, stormSample{gogc: 400}, false, true},
 		{"usual GOGC, starved", 100, idle, idle, false, false},
-		{"usual GOGC, ballast stays", 100, stormLook{follow: heap}, stormLook{gogc: 100, follow: heap}, true, true},
-		{"usual GOGC, ballast gone", 100, stormLook{follow: heap}, idle, false, true},
+		{"usual GOGC, ballast stays", 100, stormSample{follow: heap}, stormSample{gogc: 100, follow: heap}, true, true},
+		{"usual GOGC, ballast gone", 100, stormSample{follow: heap}, idle, false, true},
 	} {
 		still, known := stormLeft(kvserver.StormRequest{HeapBytes: heap, GOGC: tt.gogc}, idle, tt.during, idle, tt.now)
 		if (still != "") != tt.still || known != tt.known {

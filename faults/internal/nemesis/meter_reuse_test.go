@@ -25,10 +25,10 @@ func TestHeirsAndWhenToAim(t *testing.T) {
 		return f
 	}
 	for _, tt := range []struct {
-		name  string
-		fs    []plan.Fault
-		heirs map[int]int
-		from  []int // ms
+		name       string
+		fs         []plan.Fault
+		successors map[int]int
+		from       []int // ms
 	}{
 		{"again and again", []plan.Fault{f("disk.delay", "n1", 0, 300, 1), f("disk.delay", "n1", 360, 660, 1), f("disk.delay", "n1", 720, 1020, 1)}, map[int]int{0: 1, 1: 2}, []int{-800, -800, -800}},
 		{"time enough between them", []plan.Fault{f("disk.delay", "n1", 0, 300, 1), f("disk.delay", "n1", 1300, 1600, 1)}, map[int]int{}, []int{-800, 500}},
@@ -37,7 +37,7 @@ func TestHeirsAndWhenToAim(t *testing.T) {
 		{"elsewhere", []plan.Fault{f("disk.delay", "n1", 0, 1000, 1), f("disk.delay", "n2", 1200, 1600, 1)}, map[int]int{}, []int{-800, 400}},
 		{"one that goes on meanwhile", []plan.Fault{f("disk.delay", "n1", 0, 9000, 1), f("disk.delay", "n1", 1200, 1600, 2)}, map[int]int{}, []int{-800, 400}},
 	} {
-		if diff := cmp.Diff(tt.heirs, heirs(tt.fs)); diff != "" {
+		if diff := cmp.Diff(tt.successors, successors(tt.fs)); diff != "" {
 			t.Errorf("%s: heirs (-want +got):\n%s", tt.name, diff)
 		}
 		for i, want := range tt.from {

@@ -14,10 +14,10 @@ import (
 	"brownout/internal/run"
 )
 
-// A metMeter is the meter of a fault that a node has to run into: a probe may feel it
+// A impactMeter is the meter of a fault that a node has to run into: a probe may feel it
 // while the node never does. It counts the operations of the node's own programs that
 // the fault reached, and without any the fault did not bite.
-type metMeter struct {
+type impactMeter struct {
 	*mountMeter
 	kind   string
 	op     faultfs.Op
@@ -51,7 +51,7 @@ func metOf(ctx context.Context, n *cluster.Node) (met, error) {
 }
 
 // metNow is metOf for all nodes of the meter.
-func (m *metMeter) metNow(ctx context.Context) (map[string]met, error) {
+func (m *impactMeter) metNow(ctx context.Context) (map[string]met, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeWithin)
 	defer cancel()
 	out := map[string]met{}
@@ -65,14 +65,14 @@ func (m *metMeter) metNow(ctx context.Context) (map[string]met, error) {
 	return out, nil
 }
 
-func (m *metMeter) Baseline(ctx context.Context) (r fault.Reading, err error) {
+func (m *impactMeter) Baseline(ctx context.Context) (r fault.Reading, err error) {
 	if r, err = m.mountMeter.Baseline(ctx); err == nil {
 		m.before, err = m.metNow(ctx)
 	}
 	return r, err
 }
 
-func (m *metMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	r, answer, err := m.mountMeter.Measure(ctx, d)
 	if err != nil {
 		return r, answer, err
@@ -112,7 +112,7 @@ func (m *metMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 }
 
 // UnmetYet reports whether some node has not met the fault so far.
-func (m *metMeter) UnmetYet() bool { return !m.met }
+func (m *impactMeter) UnmetYet() bool { return !m.met }
 
 // since counts what a node did since an earlier look of what a fault is about, and how
 // often it met the fault. On a device of its own a fault may be below what slowfs sees:
@@ -204,7 +204,7 @@ func (b *Bench) meeting(kind string, d fault.Dose, m *mountMeter) fault.Meter {
 	default:
 		return m
 	}
-	return &metMeter{mountMeter: m, kind: kind, op: op}
+	return &impactMeter{mountMeter: m, kind: kind, op: op}
 }
 
 // onDisk has a meter also ask whether its disk is still the node's, and whether the node
@@ -225,7 +225,7 @@ func onDisk(kind string, meter func(*Bench, fault.Site, fault.Dose) (fault.Meter
 }
 
 // Again counts what the nodes meet from now on.
-func (m *metMeter) Again() {
+func (m *impactMeter) Again() {
 	if now, err := m.metNow(context.Background()); err == nil {
 		m.before, m.met = now, false
 	}

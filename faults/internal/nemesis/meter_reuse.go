@@ -17,15 +17,15 @@ import (
 // a meter needs to see the place healthy: after one, and before the next. Then one meter
 // serves them all: its baseline is from before the first, and it looks after the last.
 
-// A lasting meter can serve one fault after another, if they are the same and at one place.
-type lasting interface {
+// A reusableMeter meter can serve one fault after another, if they are the same and at one place.
+type reusableMeter interface {
 	// Again forgets what was seen of the fault before, but not the baseline.
 	Again()
 }
 
 // heirs returns which fault takes over the meter of which, by their indexes: the next one
 // that is the same, at the same place, and begins too soon for a baseline of its own.
-func heirs(fs []plan.Fault) map[int]int {
+func successors(fs []plan.Fault) map[int]int {
 	out := map[int]int{}
 	taken := map[int]bool{}
 	same := func(f, g *plan.Fault) bool {
@@ -86,39 +86,39 @@ func mayDisturb(f, g plan.Fault) bool {
 	return disturbs(f.Kind, somewhere, g.Kind, somewhere)
 }
 
-// A legacy is the meter that a fault leaves to its heir.
-type legacy struct {
+// A handover is the meter that a fault leaves to its heir.
+type handover struct {
 	offer chan *aim // closed if there is none
 	taken chan bool // the heir's answer
 	none  func()    // closes offer, once
 }
 
-func newLegacy() *legacy {
-	g := &legacy{offer: make(chan *aim), taken: make(chan bool)}
+func newHandover() *handover {
+	g := &handover{offer: make(chan *aim), taken: make(chan bool)}
 	g.none = sync.OnceFunc(func() { close(g.offer) })
 	return g
 }
 
 // inherit waits for the meter of the fault before. It returns nil if there is none, or
 // if selectors mean another place by now.
-func (n *Nemesis) inherit(ctx context.Context, l *life) *aim {
-	if l.legacy == nil {
+func (n *Nemesis) inherit(ctx context.Context, l *faultRun) *aim {
+	if l.handover == nil {
 		return nil
 	}
 	select {
-	case a, ok := <-l.legacy.offer:
+	case a, ok := <-l.handover.offer:
 		if !ok {
 			return nil
 		}
 		n.sleepUntil(ctx, n.planned(l.Start))
 		now, err := n.resolve(ctx, l, n.patience(l))
 		if err != nil || !slices.Equal(now.site.Names(), a.site.Names()) {
-			l.legacy.taken <- false
+			l.handover.taken <- false
 			return nil
 		}
 		anew, _ := serves(a.meter)
 		anew()
-		l.legacy.taken <- true
+		l.handover.taken <- true
 		a.site, a.seats = now.site, now.seats
 		return a
 	case <-ctx.Done():
@@ -127,18 +127,18 @@ func (n *Nemesis) inherit(ctx context.Context, l *life) *aim {
 }
 
 // leave gives the meter of a healed fault to its heir, and reports whether that took it.
-func (l *life) leave(ctx context.Context, a *aim) bool {
-	if _, ok := serves(a.meter); !ok || l.heir == nil {
+func (l *faultRun) leave(ctx context.Context, a *aim) bool {
+	if _, ok := serves(a.meter); !ok || l.successor == nil {
 		return false
 	}
 	all := *a
 	select {
-	case l.heir.legacy.offer <- &all:
-		if <-l.heir.legacy.taken {
+	case l.successor.handover.offer <- &all:
+		if <-l.successor.handover.taken {
 			a.meter = nil // it is the heir's to close
 			return true
 		}
-	case <-l.heir.done:
+	case <-l.successor.done:
 	case <-ctx.Done():
 	}
 	return false
@@ -151,7 +151,7 @@ func serves(m fault.Meter) (anew func(), ok bool) {
 	if w, ok := m.(interface{ About() fault.Meter }); ok {
 		within = w.About()
 	}
-	s, ok := within.(lasting)
+	s, ok := within.(reusableMeter)
 	return func() {
 		s.Again()
 		if w, ok := m.(interface{ Again() }); ok {
@@ -162,15 +162,15 @@ func serves(m fault.Meter) (anew func(), ok bool) {
 
 // vouched tells that a fault is gone by what was seen after the last one that came after
 // it at the same place.
-func (n *Nemesis) vouched(l *life) {
-	<-l.heir.done
+func (n *Nemesis) vouched(l *faultRun) {
+	<-l.successor.done
 	n.mu.Lock()
-	l.proof, l.proofOf = l.heir.proof, l.heir.proofOf
+	l.proof, l.proofOf = l.successor.proof, l.successor.proofOf
 	n.mu.Unlock()
 	e := l.proof
 	e.Type, e.Fault, e.Kind, e.T = run.FaultVerified, l.ID, l.Kind, n.now()
 	if l.proofOf == "" {
-		e.Measured, e.Healed, e.Text = nil, run.HealedNo, "not looked at: "+l.heir.ID+" came at the same place before that was possible, and was not seen gone either"
+		e.Measured, e.Healed, e.Text = nil, run.HealedNo, "not looked at: "+l.successor.ID+" came at the same place before that was possible, and was not seen gone either"
 	} else {
 		e.Text = "looked at after " + l.proofOf + ", the last that came at this place: " + e.Text
 	}

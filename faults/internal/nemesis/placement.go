@@ -254,9 +254,9 @@ func selectorWords(f plan.Fault) (out []selector.Word) {
 	return out
 }
 
-// A seat is a node with the role that it had in a shard when a fault was aimed
+// A roleHolder is a node with the role that it had in a shard when a fault was aimed
 // at it, and the latest term of the shard that any node knew.
-type seat struct {
+type roleHolder struct {
 	node, role string
 	shard      int
 	term       uint64
@@ -273,13 +273,13 @@ func roleShards(f plan.Fault) (shards []int) {
 }
 
 // seats are the nodes that selectors chose for their role.
-func seats(f plan.Fault, site fault.Site, st []cluster.Status) (out []seat) {
+func seats(f plan.Fault, site fault.Site, st []cluster.Status) (out []roleHolder) {
 	for _, shard := range roleShards(f) {
 		all := cluster.Shard(st, shard)
 		term := topTerm(all)
 		for _, s := range all {
 			if s.Role != "" && site.Touches(s.Node) {
-				out = append(out, seat{s.Node, s.Role, shard, term})
+				out = append(out, roleHolder{s.Node, s.Role, shard, term})
 			}
 		}
 	}
@@ -289,7 +289,7 @@ func seats(f plan.Fault, site fault.Site, st []cluster.Status) (out []seat) {
 // moved says in words which of the seats have another role now, "" if none
 // has. A node that cannot be asked has lost the lead when another claims it in
 // a later term; otherwise nothing is known of it.
-func moved(was []seat, st []cluster.Status) string {
+func moved(was []roleHolder, st []cluster.Status) string {
 	several := cluster.Shards(st) > 1
 	var words []string
 	for _, w := range was {

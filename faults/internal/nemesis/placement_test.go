@@ -191,7 +191,7 @@ func TestShapesOfAPartitionAreBoundToRoles(t *testing.T) {
 }
 
 func TestMoved(t *testing.T) {
-	was := []seat{{"n2", "leader", 0, 7}, {"n3", "follower", 0, 7}}
+	was := []roleHolder{{"n2", "leader", 0, 7}, {"n3", "follower", 0, 7}}
 	for _, tt := range []struct {
 		name   string
 		change func([]cluster.Status)
@@ -234,7 +234,7 @@ func TestMovedInAShard(t *testing.T) {
 		t.Fatalf("site = %v, %v; want n4", site.Nodes, err)
 	}
 	was := seats(f, site, shards())
-	if len(was) != 1 || was[0] != (seat{"n4", "leader", 1, 3}) {
+	if len(was) != 1 || was[0] != (roleHolder{"n4", "leader", 1, 3}) {
 		t.Fatalf("seats = %v, want that of n4 in shard 1", was)
 	}
 	st := shards()

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/plan"
+	"brownout/internal/run"
 )
 
 // probeWithin bounds one probe. Probes make what they need and undo it; none
@@ -121,4 +123,77 @@ func Survey(ctx context.Context, kind string, cands []fault.Candidate) fault.Row
 		row.Cure = joinCures(cures)
 	}
 	return row
+}
+
+// A Refusal is a fault of a plan that has no provider, or a fix that the target cannot
+// have, and why.
+type Refusal struct {
+	Fault string // its id
+	Err   error
+}
+
+func (r *Refusal) Error() string { return r.Fault + ": " + r.Err.Error() }
+func (r *Refusal) Unwrap() error { return r.Err }
+
+// Prepare chooses a provider for each fault. Its error joins a [*Refusal] for each
+// that this host cannot give; it then matches [errors.ErrUnsupported].
+func (n *Nemesis) Prepare(ctx context.Context, fs []plan.Fault) (map[string]run.Provider, error) {
+	report := map[string]run.Provider{}
+	var errs []error
+	for _, f := range fs {
+		c, err := n.choose(ctx, f)
+		if err != nil {
+			errs = append(errs, &Refusal{f.ID, err})
+			continue
+		}
+		report[f.ID] = c.report
+	}
+	return report, errors.Join(errs...)
+}
+
+func (n *Nemesis) choose(ctx context.Context, f plan.Fault) (chosen, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if c, ok := n.chosen[f.ID]; ok {
+		return c, nil
+	}
+	if err := n.at.Missing(f.Kind); err != nil {
+		return chosen{}, err
+	}
+	cands := n.at.Candidates(f.Kind)
+	own := map[string]fault.Provider{}
+	for i, c := range cands {
+		own[c.Name] = c.Provider
+		cands[i].Provider = cachedProbe{c.Provider, n.probed, f.Kind + " " + c.Name}
+	}
+	c, refused, err := Choose(ctx, f.Kind, f.Provider, cands)
+	if err == nil {
+		err = bound(f.Kind, c.Name, own[c.Name], f.Params)
+	}
+	if p, ok := own[c.Name].(fault.Preparer); ok && err == nil {
+		err = p.Prepare(ctx, f.Params)
+	}
+	if err != nil {
+		return chosen{}, err
+	}
+	n.chosen[f.ID] = chosen{c, run.Provider{Name: c.Name, Refused: refused}}
+	return n.chosen[f.ID], nil
+}
+
+// cachedProbe probes a provider once.
+type cachedProbe struct {
+	fault.Provider
+	probed map[string]error // guarded by Nemesis.mu
+	key    string
+}
+
+func (r cachedProbe) Probe(ctx context.Context) error {
+	err, ok := r.probed[r.key]
+	if !ok {
+		err = r.Provider.Probe(ctx)
+		if ctx.Err() == nil {
+			r.probed[r.key] = err
+		}
+	}
+	return err
 }

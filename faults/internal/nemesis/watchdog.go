@@ -16,8 +16,8 @@ const (
 // stand watches a fault from its injection until ctx ends. The function that it
 // returns waits for the last look and says when and why the fault was undone,
 // "" if it was not.
-func (n *Nemesis) stand(ctx context.Context, l *life, a *aim, inj fault.Injection) func() string {
-	c, _ := inj.(*course)
+func (n *Nemesis) stand(ctx context.Context, l *faultRun, a *aim, inj fault.Injection) func() string {
+	c, _ := inj.(*profiled)
 	var who []fault.Stander
 	for _, x := range []any{a.meter, inj} {
 		if s, ok := x.(fault.Stander); ok {
@@ -70,7 +70,7 @@ func (n *Nemesis) stand(ctx context.Context, l *life, a *aim, inj fault.Injectio
 }
 
 // Undone asks the injection in force.
-func (c *course) Undone(ctx context.Context, d fault.Dose) string {
+func (c *profiled) Undone(ctx context.Context, d fault.Dose) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s, ok := c.inj.(fault.Stander); ok {
@@ -82,7 +82,7 @@ func (c *course) Undone(ctx context.Context, d fault.Dose) string {
 // relapse lets a meter look for a turn whether a healed fault comes again, as long as
 // no other that it would see as well begins or ends. A turn that is not seen whole
 // says what the one before did.
-func (n *Nemesis) relapse(ctx context.Context, l *life, a *aim, others []string, before string) string {
+func (n *Nemesis) relapse(ctx context.Context, l *faultRun, a *aim, others []string, before string) string {
 	m, ok := a.meter.(fault.Patient)
 	if !ok {
 		return ""
@@ -97,7 +97,7 @@ func (n *Nemesis) relapse(ctx context.Context, l *life, a *aim, others []string,
 }
 
 // atPeak returns the dose while the severity is at its peak.
-func (c *course) atPeak() (fault.Dose, bool) {
+func (c *profiled) atPeak() (fault.Dose, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	peak := c.l.Profile.Peak()

@@ -1,0 +1,385 @@
+package cpu
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"strings"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/faults/internal/membership"
+	"brownout/faults/internal/tenant"
+	"brownout/internal/sys/proc"
+)
+
+// Tolerances of what burners leave of a CPU: in percentage points of one CPU, or
+// as a share of what they take.
+const (
+	takePoints = 3.0
+	takeShare  = 0.1
+
+	// What the hypervisor steals is counted when it is over, and by tick: the kernel
+	// may have it too high or too low by so much of it.
+	stealShare = 0.2
+)
+
+// A contendMeter has a process spin in each node's cgroup, as the node would if it
+// wanted all, and says what it no longer gets. None of it may be throttling.
+//
+// Where weights decide, the other nodes have theirs, too. So there it is what
+// the run's cgroup used beside its nodes that is compared with what the node got.
+type contendMeter struct {
+	b      *Bench
+	nodes  []*cluster.Node
+	ratio  bool                                                  // compare the two
+	expect func(fault.Dose, *cluster.Node, int) (float64, error) // taken of each of so many CPUs, in percent
+
+	cpus  map[string][]int // on which a node is while it lasts
+	spins []spinSample
+	taken []float64 // of what the node and the burners had, in percent
+	ours  []float64 // what the burners used of each of the node's CPUs, in percent
+	base  float64   // what a process got before, and would have if the hypervisor had withheld nothing
+	since []counted
+	waits []SchedWait
+
+	earlier int          // tenants of other faults that there had been then
+	idle    []float64    // what the run used beside its nodes before, in percent of a CPU, as others has it
+	watched []otherUsage // of Undone, when it looked last
+	verdict string       // and what it found
+	called  time.Time    // when it was asked last
+	grip    membership.Grip
+	pinned  map[string]int // by node: how many other faults had pinned it before
+}
+
+// A SchedWait is how long a node's threads had waited to run, at a time.
+type SchedWait struct {
+	When time.Time
+	Wait time.Duration
+}
+
+func meterSteal(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	if _, err := stealOf(d); err != nil {
+		return nil, err
+	}
+	return newContendMeter(b, site, d, false, func(d fault.Dose, _ *cluster.Node, _ int) (float64, error) { return d.Float("percent"), nil })
+}
+
+// stealPeriod is the time in which a steal takes its share once; 0 of what is none.
+func stealPeriod(d fault.Dose) time.Duration {
+	w, err := stealOf(d)
+	if err != nil {
+		return 0
+	}
+	_, period := w.quota(1)
+	return period
+}
+
+// whole is about a time, in whole periods: a part of one would have the share of
+// that part. It is one at least; of no period, the time as it is.
+func whole(d, period time.Duration) time.Duration {
+	if period <= 0 {
+		return d
+	}
+	return max(d/period, 1) * period
+}
+
+func meterContend(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	return newContendMeter(b, site, d, true, func(d fault.Dose, n *cluster.Node, cpus int) (float64, error) {
+		w, err := contentionOf(d)
+		if err != nil {
+			return 0, err
+		}
+		own, err := n.Group().CPUShares()
+		// Fewer burners than CPUs leave some alone, of which the node takes the best.
+		reach := min(float64(w.threads)/float64(cpus), 1)
+		return reach * 100 * float64(w.shares) / float64(w.shares+own), err
+	})
+}
+
+func newContendMeter(b *Bench, site fault.Site, d fault.Dose, ratio bool, expect func(fault.Dose, *cluster.Node, int) (float64, error)) (fault.Meter, error) {
+	nodes, err := b.Nodes(site.Nodes)
+	if err == nil && len(nodes) == 0 {
+		err = errors.New("no nodes")
+	}
+	if err != nil {
+		return nil, err
+	}
+	at, err := places(site.Nodes, d.String("cpus"))
+	if err != nil {
+		return nil, err
+	}
+	m := &contendMeter{b: b, nodes: nodes, ratio: ratio, expect: expect, cpus: map[string][]int{}}
+	for name, list := range at {
+		if m.cpus[name], err = tenant.ParseCPUs(list); err != nil {
+			return nil, err
+		}
+	}
+	return m, nil
+}
+
+const (
+	baseSpin   = 150 * time.Millisecond // before and after
+	takeLength = 1500 * time.Millisecond
+
+	// What weights come to is known to the kernel once its averages of load have
+	// settled, which have a half-life of 32 ms: before, who is new gets another share.
+	weighSettle = 500 * time.Millisecond
+)
+
+func (m *contendMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+	m.pinned = map[string]int{}
+	for _, n := range m.nodes {
+		m.pinned[n.Name()] = m.b.pins.Asks(n.Name())
+	}
+	m.earlier = tenant.BystandersAt(m.b.Bench).Count()
+	was, err := m.shares()
+	if err != nil {
+		return fault.Reading{}, err
+	}
+	look, err := spin(ctx, m.b.Exe, m.nodes[0], 1, baseSpin, nil, 0)
+	if err != nil {
+		return fault.Reading{}, err
+	}
+	now, err := m.shares()
+	if err != nil {
+		return fault.Reading{}, err
+	}
+	m.base, m.idle = look.percent+look.stolen, make([]float64, len(m.nodes))
+	for i := range m.nodes {
+		m.idle[i] = now[i].since(was[i])
+	}
+	return fault.Reading{Values: map[string]any{"percent": fault.Round1(m.base)}}, nil
+}
+
+func percentOf(used, of time.Duration) float64 { return 100 * float64(used) / float64(max(of, 1)) }
+
+func WaitOf(n *cluster.Node) (SchedWait, error) {
+	pids, err := n.Pids()
+	w := SchedWait{When: time.Now()}
+	for _, pid := range pids {
+		s, err := proc.ReadSchedStats(pid)
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return w, err
+		}
+		w.Wait += s.Wait
+	}
+	return w, err
+}
+
+// A otherUsage is what the run had used beside its nodes, at a time.
+type otherUsage struct {
+	when time.Time
+	used time.Duration
+}
+
+// since is what it used since then, in percent of a CPU.
+func (s otherUsage) since(then otherUsage) float64 {
+	return percentOf(s.used-then.used, s.when.Sub(then.when))
+}
+
+// shares are those of each node's company.
+func (m *contendMeter) shares() ([]otherUsage, error) {
+	out := make([]otherUsage, len(m.nodes))
+	for i, n := range m.nodes {
+		used, err := m.others(n)
+		if err != nil {
+			return nil, err
+		}
+		out[i] = otherUsage{time.Now(), used}
+	}
+	return out, nil
+}
+
+// others are what the run used beside its nodes, but for tenants that other faults
+// had before, that take no CPU time, or only of CPUs on which this node is not.
+func (m *contendMeter) others(n *cluster.Node) (time.Duration, error) {
+	sum, err := m.b.Cluster.Group().CPUUsage()
+	sum -= tenant.BystandersAt(m.b.Bench).Used(m.cpus[n.Name()], m.earlier)
+	for _, o := range m.b.Cluster.Boxes() {
+		used, e := o.Group().CPUUsage()
+		sum, err = sum-used, cmp.Or(err, e)
+	}
+	return sum, err
+}
+
+func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	if m.spins == nil {
+		length := takeLength
+		if at, ok := ctx.Deadline(); ok {
+			length = min(length, time.Until(at)*3/4/time.Duration(len(m.nodes)))
+		}
+		settle := time.Duration(0)
+		if m.ratio {
+			settle = min(weighSettle, length/2)
+			length -= settle
+		} else {
+			length = whole(length, stealPeriod(d))
+		}
+		m.since, m.waits = nil, nil
+		for _, n := range m.nodes {
+			before, err := count(n)
+			if err != nil {
+				return fault.Reading{}, fault.Answer{}, err
+			}
+			cpus := len(m.cpus[n.Name()])
+			look, err := spin(ctx, m.b.Exe, n, cpus, length, func() (time.Duration, error) { return m.others(n) }, settle)
+			if err != nil {
+				m.spins, m.taken, m.ours = nil, nil, nil
+				if ctx.Err() != nil {
+					return fault.TooShort(2*time.Duration(len(m.nodes))*max(takeLength, length),
+						"the probe did not end")
+				}
+				return fault.Reading{}, fault.Answer{}, err
+			}
+			wait, err := WaitOf(n)
+			if err != nil {
+				return fault.Reading{}, fault.Answer{}, err
+			}
+			taken := 100 - look.stolen - look.percent/float64(cpus)
+			if m.ratio {
+				taken = percentOf(look.beside, look.beside+look.usage)
+			}
+			m.taken = append(m.taken, taken)
+			// Less what the run used beside its nodes before: that is not burnt.
+			burnt := percentOf(look.beside, look.wall) - m.idle[len(m.ours)]
+			m.ours = append(m.ours, burnt/float64(cpus))
+			m.spins, m.since, m.waits = append(m.spins, look), append(m.since, before), append(m.waits, wait)
+		}
+	}
+	<-ctx.Done()
+	var got, want, waited, missing, stolen float64
+	var throttled uint64
+	var bad []string
+	for i, n := range m.nodes {
+		stolen = max(stolen, m.spins[i].stolen)
+		cpus := len(m.cpus[n.Name()])
+		asked, err := m.expect(d, n, cpus)
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		taken := m.taken[i]
+		c, err := count(n)
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		wait, err := WaitOf(n)
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		waited += 100 * float64(wait.Wait-m.waits[i].Wait) / float64(max(wait.When.Sub(m.waits[i].When), 1)) / float64(len(m.nodes))
+		throttled += c.throttled - m.since[i].throttled
+		had := taken
+		if !m.ratio { // what they used is the dose; what is missing has the host's noise in it
+			had, missing = m.ours[i], missing+taken/float64(len(m.nodes))
+		}
+		got, want = got+had/float64(len(m.nodes)), want+asked/float64(len(m.nodes))
+		tol := max(takePoints, takeShare*asked) + stealShare*m.spins[i].stolen
+		off := taken - asked
+		if !m.ratio { // other nodes and clients on that CPU have theirs, too, and a noisy host is judged as such
+			off = min(off, 0)
+		}
+		if math.Abs(off) > tol {
+			bad = append(bad, fmt.Sprintf("%s: %.1f %% of a CPU were taken from a spinning process, not %.4g %%, tolerance %.1f", n.Name(), taken, asked, tol))
+		} else if !m.ratio && math.Abs(m.ours[i]-asked) > tol {
+			bad = append(bad, fmt.Sprintf("%s: others of this host took it: what the run has beside its nodes used %.1f %% of a CPU", n.Name(), m.ours[i]))
+		}
+	}
+	if throttled > 0 {
+		bad = append(bad, fmt.Sprintf("%d periods were throttled: that is a quota", throttled))
+	}
+	values := fault.Reading{Values: map[string]any{
+		"percent": fault.Round1(got), "asked_percent": fault.Round1(want), "node_wait_percent": fault.Round1(max(waited, 0)), "throttled_periods": int64(throttled), "n": len(m.spins),
+	}}
+	if !m.ratio {
+		values.Values["missing_percent"] = fault.Round1(missing)
+	}
+	why := fmt.Sprintf("%.4g %% of a CPU to be taken from a spinning process, %.1f %% were (it got %.1f %% before); the node's own threads waited %.1f %% of the time, none was throttled",
+		want, got, m.base, max(waited, 0))
+	if !m.ratio {
+		why += fmt.Sprintf("; %.1f %% were missing to it", missing)
+	}
+	if stolen >= 1 {
+		why += fmt.Sprintf("; the hypervisor withheld %.0f %% of each CPU besides", stolen)
+	}
+	if bad != nil {
+		m.spins, m.taken, m.ours = nil, nil, nil // to be looked at again
+		return values, fault.Answer{Why: why + ": " + strings.Join(bad, "; ")}, nil
+	}
+	return values, fault.Answer{Yes: true, Why: why}, nil
+}
+
+// Healed lets a process spin where the node is now: it must get about what it
+// got before, or nearly all of a CPU.
+func (m *contendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	values := fault.Reading{Values: map[string]any{}}
+	for _, n := range m.nodes {
+		look, err := spin(ctx, m.b.Exe, n, 1, baseSpin, nil, 0)
+		if err != nil {
+			return values, fault.Answer{}, err
+		}
+		got := look.percent + look.stolen
+		values.Values["percent"] = fault.Round1(got)
+		if least := min(m.base, 100) * 0.9; got < least {
+			return values, fault.Answer{Why: fmt.Sprintf("%s: a spinning process got %.1f %% of a CPU, less than the %.1f %% before", n.Name(), got, m.base)}, nil
+		}
+		if cpus, err := AllowedCPUs(n); err == nil && cpus != tenant.FormatCPUs(tenant.UsableCPUs()) && !m.b.pins.Still(n.Name(), m.pinned[n.Name()]) {
+			return values, fault.Answer{Why: fmt.Sprintf("%s may run on CPUs %s only", n.Name(), cpus)}, nil
+		}
+	}
+	return values, fault.Answer{Yes: true, Why: fmt.Sprintf("a spinning process got %v %% of a CPU, %.1f %% before", values.Values["percent"], m.base)}, nil
+}
+
+func (m *contendMeter) Close() error { return nil }
+
+// A draw is what a node has used of a quota since a time.
+type draw struct {
+	from, called time.Time
+	used         time.Duration
+	why          string // what the time before that showed
+}
+
+const (
+	takeLook = 250 * time.Millisecond // over which burners are looked at: some of their periods
+)
+
+// Undone looks whether the nodes are where the burners are, weigh what they did,
+// and whether the run still uses, beside its nodes, a quarter of what is to be taken.
+func (m *contendMeter) Undone(_ context.Context, d fault.Dose) string {
+	if why := m.grip.Lost(m.nodes, "cpu", "cpuset"); why != "" {
+		return why
+	}
+	now, err := m.shares()
+	if err != nil {
+		return ""
+	}
+	look := takeLook
+	if m.ratio { // who begins to want the CPU has more than its share for a while
+		look += weighSettle
+	}
+	was, called := m.watched, m.called
+	m.called = now[0].when
+	switch {
+	case was == nil || m.called.Sub(called) > fault.TakeGap: // not asked for a while: it was not in force
+		m.watched, m.verdict = now, ""
+		return ""
+	case m.called.Sub(was[0].when) < look:
+		return m.verdict
+	}
+	m.watched, m.verdict = now, ""
+	for i, n := range m.nodes {
+		cpus := len(m.cpus[n.Name()])
+		asked, err := m.expect(d, n, cpus)
+		if err != nil {
+			return ""
+		}
+		if used := (now[i].since(was[i]) - m.idle[i]) / float64(cpus); used < asked/4 {
+			m.verdict = fmt.Sprintf("%s: burners used %.1f %% of a CPU, not %.4g %%", n.Name(), max(used, 0), asked)
+		}
+	}
+	return m.verdict
+}

@@ -1,0 +1,412 @@
+package cpu
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/faults/internal/process"
+	"brownout/faults/internal/tenant"
+	"brownout/internal/plan"
+	"brownout/internal/sys/cgroup"
+)
+
+// A quota is a share of CPU time; the zero value is no limit.
+type quota struct {
+	percent float64 // of one CPU
+	period  time.Duration
+	burst   time.Duration
+	demand  float64            // instead of percent: percent of what the node used in the baseline
+	used    map[string]float64 // by node: that, in percent of one CPU
+}
+
+// of returns the quota of one node, or why the kernel would refuse it.
+func (q quota) of(node string) (quota, error) {
+	if q.demand > 0 {
+		used, ok := q.used[node]
+		if !ok {
+			return q, fmt.Errorf("of_demand: the CPU time that %s used in the baseline was not measured", node)
+		}
+		q.percent, q.demand, q.used = used*q.demand/100, 0, nil
+		if _, err := cgroup.QuotaFor(q.percent, q.period); err != nil {
+			return q, fmt.Errorf("of_demand: %s used %.2f %% of a CPU: %w", node, used, err)
+		}
+		return q, nil
+	}
+	_, err := cgroup.QuotaFor(q.percent, q.period)
+	return q, err
+}
+
+// lowestQuota is what several quotas on one node are together.
+func lowestQuota(qs []quota) quota {
+	var low quota
+	for _, q := range qs {
+		if low.percent == 0 || q.percent < low.percent {
+			low = q
+		}
+	}
+	return low
+}
+
+// quotaOf reads a dose. used is what the nodes used in the baseline, if that matters.
+func quotaOf(d fault.Dose, used map[string]float64) (quota, error) {
+	q := quota{percent: d.Float("percent"), period: d.Duration("period"), burst: d.Duration("burst"), demand: d.Float("of_demand"), used: used}
+	if q.period == 0 {
+		q.period = cgroup.DefaultPeriod
+	}
+	if (q.percent > 0) == (q.demand > 0) {
+		return q, errors.New("cpu.quota: give either percent or of_demand")
+	}
+	if q.demand > 0 {
+		return q, nil // known for each node only
+	}
+	c, err := cgroup.QuotaFor(q.percent, q.period)
+	if err == nil && q.burst > c.Quota {
+		err = fmt.Errorf("burst of %v: at most %v is possible, the quota of one period", q.burst, c.Quota)
+	}
+	return q, err
+}
+
+// A quotaFault throttles by the bandwidth controller of one version of cgroups.
+type quotaFault struct {
+	b       *Bench
+	version int
+}
+
+func newQuota(version int) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &quotaFault{b, version} }
+}
+
+func (f *quotaFault) Probe(context.Context) error {
+	return f.b.ProbeCPU("cpu.quota", f.version, func(g *cgroup.Group) error {
+		if err := g.SetCPUQuota(50, 100*time.Millisecond); err != nil {
+			return &fault.Unsupported{What: "cpu.quota", Why: err.Error(), Cure: "a kernel with CONFIG_CFS_BANDWIDTH"}
+		}
+		return g.ClearCPUQuota()
+	})
+}
+
+// ProbeCPU tries something in a group of the cpu controller of a version.
+func (b *Bench) ProbeCPU(kind string, version int, try func(*cgroup.Group) error) error {
+	h, err := cgroup.Discover()
+	if err != nil {
+		return err
+	}
+	c, err := h.Controller("cpu")
+	if err != nil {
+		return err
+	}
+	if c.Version != version {
+		return &fault.Unsupported{
+			What: fmt.Sprintf("%s by cgroup v%d", kind, version), Why: fmt.Sprintf("this host's cpu controller belongs to cgroup v%d", c.Version),
+			Cure: fmt.Sprintf("provider: cgroup%d", c.Version),
+		}
+	}
+	return tenant.WithProbeGroup(b.Bench, h, try)
+}
+
+func (f *quotaFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	used, err := f.b.demandOf(ctx, site.Nodes, d)
+	if err != nil {
+		return nil, err
+	}
+	return f.b.quotas.Inject(ctx, site.Nodes, d, func(d fault.Dose) (quota, error) { return quotaOf(d, used) })
+}
+
+// setQuota limits a node; the cgroup package reads back what it wrote.
+func (b *Bench) setQuota(_ context.Context, node string, asked []quota) error {
+	n, err := b.Node(node)
+	if err != nil {
+		return err
+	}
+	q, err := lowestOf(node, asked)
+	if err != nil {
+		return err
+	}
+	g := n.Group()
+	if err := g.SetCPUBurst(0); err != nil { // it may be no more than the quota at any time
+		return err
+	}
+	if q.percent == 0 {
+		return g.ClearCPUQuota()
+	}
+	if err := g.SetCPUQuota(q.percent, q.period); err != nil {
+		return err
+	}
+	return g.SetCPUBurst(q.burst)
+}
+
+// lowestOf is the lowest of several quotas for one node.
+func lowestOf(node string, asked []quota) (quota, error) {
+	own := make([]quota, len(asked))
+	for i, q := range asked {
+		var err error
+		if own[i], err = q.of(node); err != nil {
+			return quota{}, err
+		}
+	}
+	return lowestQuota(own), nil
+}
+
+// A demand is what nodes used of the CPU, looked at all the time: a quota may be
+// a share of it.
+type demand struct {
+	mu    sync.Mutex
+	marks []usageMark
+	last  map[string]float64 // by node: what the latest quota was a share of
+}
+
+// A usageMark is what each node had used at a time.
+type usageMark struct {
+	when time.Time
+	used map[string]time.Duration
+}
+
+const (
+	demandEvery = 200 * time.Millisecond
+	demandLook  = 5 * time.Second // that count, without a baseline
+	demandLeast = 400 * time.Millisecond
+	demandMarks = 4096 // some 13 minutes; a baseline longer ago than that is not known
+)
+
+// watch notes what the nodes use until ctx ends.
+func (b *Bench) WatchDemand(ctx context.Context) {
+	for ctx.Err() == nil {
+		m := usageMark{time.Now(), map[string]time.Duration{}}
+		for _, n := range b.Cluster.Boxes() {
+			if u, err := n.Group().CPUUsage(); err == nil {
+				m.used[n.Name()] = u
+			}
+		}
+		b.demand.mu.Lock()
+		if len(b.demand.marks) == demandMarks {
+			b.demand.marks = append(b.demand.marks[:0], b.demand.marks[1:]...)
+		}
+		b.demand.marks = append(b.demand.marks, m)
+		b.demand.mu.Unlock()
+		if !fault.Sleep(ctx, demandEvery) {
+			return
+		}
+	}
+}
+
+// demandOf returns what each of the nodes used of one CPU, in percent, in the
+// run's baseline, or lately if there is none. Nothing if the dose is no share of it.
+func (b *Bench) demandOf(_ context.Context, nodes []string, d fault.Dose) (map[string]float64, error) {
+	if !d.Has("of_demand") {
+		return nil, nil
+	}
+	from, to := time.Now().Add(-demandLook), time.Now()
+	if l := b.Started.Load(); l != nil && b.Baseline.End > b.Baseline.Start {
+		from, to = l.Time(b.Baseline.Start), l.Time(b.Baseline.End)
+	}
+	b.demand.mu.Lock()
+	defer b.demand.mu.Unlock()
+	var first, last *usageMark
+	for i := range b.demand.marks {
+		m := &b.demand.marks[i]
+		if m.when.Before(from) || m.when.After(to) {
+			continue
+		}
+		if first == nil {
+			first = m
+		}
+		last = m
+	}
+	if first == nil || last.when.Sub(first.when) < demandLeast {
+		return nil, errors.New("of_demand: the nodes' CPU time was measured for too short a time; use a baseline of 1s or more")
+	}
+	used := map[string]float64{}
+	if b.demand.last == nil {
+		b.demand.last = map[string]float64{}
+	}
+	for _, n := range nodes {
+		used[n] = 100 * float64(last.used[n]-first.used[n]) / float64(last.when.Sub(first.when))
+		b.demand.last[n] = used[n]
+	}
+	return used, nil
+}
+
+// lastDemand is what the latest of_demand found.
+func (b *Bench) lastDemand() map[string]float64 {
+	b.demand.mu.Lock()
+	defer b.demand.mu.Unlock()
+	out := map[string]float64{}
+	for n, u := range b.demand.last {
+		out[n] = u
+	}
+	return out
+}
+
+// A freezerQuota gives a quota where no controller does: it looks what the node
+// has used of its share in this period, and freezes it for the rest once it has
+// had it.
+type freezerQuota struct {
+	b   *Bench
+	how string
+}
+
+func newQuotaByFreezer(how string) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &freezerQuota{b, how} }
+}
+
+func (f *freezerQuota) Probe(ctx context.Context) error {
+	if err := process.NewPause(f.how)(process.At(f.b.Bench)).Probe(ctx); err != nil {
+		return err
+	}
+	h, err := cgroup.Discover()
+	if err != nil {
+		return err
+	}
+	return tenant.WithProbeGroup(f.b.Bench, h, func(g *cgroup.Group) error { _, err := g.CPUUsage(); return err })
+}
+
+// Inject regulates each node by itself.
+func (f *freezerQuota) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	nodes, err := f.b.Nodes(site.Nodes)
+	if err != nil {
+		return nil, err
+	}
+	used, err := f.b.demandOf(ctx, site.Nodes, d)
+	if err != nil {
+		return nil, err
+	}
+	r := &regulation{f: f, nodes: nodes, used: used}
+	if err := r.Set(ctx, d); err != nil {
+		return nil, err
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	r.cancel = cancel
+	for _, n := range nodes {
+		r.wg.Go(func() { r.regulate(own, n) })
+	}
+	return r, nil
+}
+
+// A regulation holds nodes to a quota by freezing them.
+type regulation struct {
+	f      *freezerQuota
+	nodes  []*cluster.Node
+	used   map[string]float64
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	mu  sync.Mutex
+	q   quota
+	err error
+}
+
+func (r *regulation) Set(_ context.Context, d fault.Dose) error {
+	q, err := quotaOf(d, r.used)
+	if err != nil {
+		return err
+	}
+	if err := fault.Cannot("cpu.quota", r.f.how, d); err != nil {
+		return err
+	}
+	for _, n := range r.nodes {
+		if _, err := q.of(n.Name()); err != nil {
+			return err
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.q = q
+	return nil
+}
+
+func (r *regulation) Heal(context.Context) error {
+	r.cancel()
+	r.wg.Wait()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.err
+}
+
+const regulatePoll = plan.FreezerPeriod / 4
+
+// regulate freezes a node whenever it has had its share of a period. What it
+// had too much is taken from the next.
+func (r *regulation) regulate(ctx context.Context, n *cluster.Node) {
+	l := process.At(r.f.b.Bench).Frozen[r.f.how]
+	hold := l.Post([]string{n.Name()}, func(fault.Dose) (bool, error) { return true, nil })
+	defer func() {
+		if err := hold.Heal(context.WithoutCancel(ctx)); err != nil {
+			r.fail(err)
+		}
+	}()
+	// It must be there in time on a host that is busy, so it has a thread of its
+	// own, before others; the thread ends with it.
+	runtime.LockOSThread()
+	_ = unix.Setpriority(unix.PRIO_PROCESS, 0, -15) // else it is late at times, which the debt makes good
+	var debt time.Duration
+	begin := time.Now()
+	from, err := n.Group().CPUUsage()
+	for err == nil && ctx.Err() == nil {
+		r.mu.Lock()
+		q, _ := r.q.of(n.Name()) // Set has seen to it
+		r.mu.Unlock()
+		end := begin.Add(q.period)
+		budget := time.Duration(q.percent/100*float64(q.period)) - debt
+		var used time.Duration
+		for {
+			now, e := n.Group().CPUUsage()
+			if used, err = now-from, e; err != nil || used >= budget || time.Until(end) <= 0 {
+				break
+			}
+			// It cannot have used up what is left any sooner.
+			wait := max((budget-used)/time.Duration(Usable()), regulatePoll)
+			if doze(min(wait, time.Until(end))); ctx.Err() != nil {
+				return
+			}
+		}
+		if err != nil {
+			break
+		}
+		if used >= budget && time.Until(end) > 0 {
+			if err = hold.Set(ctx, nil); err != nil {
+				break
+			}
+			doze(time.Until(end)) // a period at most
+			if err = hold.Heal(context.WithoutCancel(ctx)); err != nil {
+				break
+			}
+		}
+		var now time.Duration
+		if now, err = n.Group().CPUUsage(); err == nil {
+			debt = max(now-from-budget, 0)
+			// Periods follow each other by the clock, however late a thaw was.
+			if from, begin = now, end; time.Since(end) > q.period {
+				begin = time.Now()
+			}
+		}
+	}
+	if err != nil && ctx.Err() == nil {
+		r.fail(fmt.Errorf("hold %s to a quota: %w", n.Name(), err))
+	}
+}
+
+// doze sleeps in the kernel: Go's timers wake another thread first, which has to
+// wait for a CPU behind whom it is to stop.
+func doze(d time.Duration) {
+	if d > 0 {
+		ts := unix.NsecToTimespec(int64(d))
+		_ = unix.Nanosleep(&ts, nil) // a signal may end it sooner: who is asked next says how long is left
+	}
+}
+
+func (r *regulation) fail(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.err = errors.Join(r.err, err)
+}

@@ -1,0 +1,433 @@
+package cpu
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/faults/internal/membership"
+	"brownout/internal/run"
+)
+
+// Tolerances of a quota. The kernel lets a group overrun by up to a tick in
+// each period.
+const (
+	quotaPoints = 3.0 // percentage points, or
+	quotaShare  = 0.1
+	spinLength  = 500 * time.Millisecond
+
+	// A node that is held back in nearly all periods is a spinning process itself,
+	// and can be looked at for longer: half a second of a probe is a few periods,
+	// each of which may overrun and be repaid in the next.
+	busyShare   = 0.9
+	busyPeriods = 10
+)
+
+// A quotaMeter asks two questions: whether a process that wants everything gets
+// just the quota, and whether the node itself was held back by it. A quota that
+// the node never reached did nothing to it.
+//
+// The first is asked by a process of ours in the node's cgroup, right after the
+// injection and for at most half a second; the node shares its quota with it
+// for as long. The second is nr_throttled, outside of that time.
+type quotaMeter struct {
+	b      *Bench
+	nodes  []*cluster.Node
+	dose   fault.Dose
+	asked  []float64 // of each node, in percent of one CPU; known once it is in force
+	period time.Duration
+
+	spins []spinSample // one a node, when they were made
+	since []counted    // after them
+	last  []counted
+
+	kernelQuota bool // Measure found the quota in the bandwidth controller
+
+	// Of Undone.
+	byController bool // a quota was read back
+	grip         membership.Grip
+	draws        map[string]draw // by node
+}
+
+func quotaTolerance(percent float64) float64 {
+	return max(min(quotaPoints, percent), quotaShare*percent)
+}
+
+// counted are a group's counters at a time. Where the kernel does not count
+// throttling, its periods are looks at the group's freezers.
+type counted struct {
+	when      time.Time
+	usage     time.Duration
+	periods   uint64
+	throttled uint64
+	stalled   time.Duration
+}
+
+func meterQuota(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	q, err := quotaOf(d, nil)
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := b.Nodes(site.Nodes)
+	if err == nil && len(nodes) == 0 {
+		err = errors.New("no nodes")
+	}
+	return &quotaMeter{b: b, nodes: nodes, dose: d, period: q.period}, err
+}
+
+func count(n *cluster.Node) (counted, error) {
+	st, err := n.Group().Stat()
+	if err == nil && !st.Has.CPU {
+		err = fmt.Errorf("%s: its CPU time is not counted", n.Name())
+	}
+	return counted{time.Now(), st.Usage, st.Periods, st.Throttled, st.ThrottledTime}, err
+}
+
+// Baseline reads what the nodes use unthrottled, for the report only.
+func (m *quotaMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+	var sum float64
+	for _, n := range m.nodes {
+		a, err := count(n)
+		if err != nil {
+			return fault.Reading{}, err
+		}
+		fault.Sleep(ctx, 300*time.Millisecond/time.Duration(len(m.nodes)))
+		b, err := count(n)
+		if err != nil {
+			return fault.Reading{}, err
+		}
+		sum += 100 * float64(b.usage-a.usage) / float64(b.when.Sub(a.when))
+	}
+	return fault.Reading{Values: map[string]any{"percent": fault.Round1(sum / float64(len(m.nodes)))}}, ctx.Err()
+}
+
+func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	if m.spins == nil {
+		q, err := quotaOf(d, m.b.lastDemand())
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		m.dose, m.asked = d, nil
+		length := spinLength
+		if at, ok := ctx.Deadline(); ok {
+			length = min(length, time.Until(at)/3)
+		}
+		for _, n := range m.nodes {
+			own, err := q.of(n.Name())
+			if err != nil {
+				return fault.Reading{}, fault.Answer{}, err
+			}
+			m.asked = append(m.asked, own.percent)
+			// What overruns a freezer's quota is repaid over several periods.
+			if k, err := n.Group().CPUQuota(); err == nil && k.Quota >= 0 {
+				m.kernelQuota = true
+			} else {
+				if at, ok := ctx.Deadline(); ok {
+					length = max(length, min(time.Until(at)*2/3/time.Duration(len(m.nodes)), 3*spinLength))
+				}
+			}
+			look, err := spin(ctx, m.b.Exe, n, SpinThreads(own.percent), length, nil, 0)
+			if err != nil && ctx.Err() == nil {
+				m.spins, m.since, m.last = nil, nil, nil // of the nodes before it
+				return fault.Reading{}, fault.Answer{}, err
+			}
+			if err == nil {
+				m.spins = append(m.spins, look)
+			}
+			c, err := count(n)
+			if err != nil {
+				return fault.Reading{}, fault.Answer{}, err
+			}
+			m.since, m.last = append(m.since, c), append(m.last, c)
+		}
+		if len(m.spins) < len(m.nodes) {
+			m.spins = nil
+			return fault.TooShort(m.timeToSpin(), "the probe did not end")
+		}
+	}
+	frozen := m.lookFrozen(ctx)
+	for i, n := range m.nodes {
+		c, err := count(n)
+		c.periods, c.throttled = c.periods+frozen[i].looks, c.throttled+frozen[i].yes
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		m.last[i] = c
+	}
+	return m.judge()
+}
+
+// timeToSpin is how long the fault has to last for a probe on each node, which has to start within the quota.
+func (m *quotaMeter) timeToSpin() time.Duration {
+	return 2*time.Second + 2*time.Duration(len(m.nodes))*max(3*spinLength, 3*m.period)
+}
+
+// frozenSamples are how often a group was looked at, and found frozen.
+type frozenSamples struct{ looks, yes uint64 }
+
+// lookFrozen waits for ctx's end, and looks meanwhile whether nodes that no
+// bandwidth controller holds back are frozen from time to time.
+func (m *quotaMeter) lookFrozen(ctx context.Context) []frozenSamples {
+	out := make([]frozenSamples, len(m.nodes))
+	const every = 7 * time.Millisecond // out of step with any period
+	for fault.Sleep(ctx, every) {
+		for i, n := range m.nodes {
+			if q, err := n.Group().CPUQuota(); err == nil && q.Quota >= 0 {
+				continue
+			}
+			out[i].looks++
+			for _, v := range []int{2, 1} {
+				f, err := n.Group().Freezer(v)
+				if err != nil {
+					continue
+				}
+				if is, _ := f.Frozen(); is {
+					out[i].yes++
+					break
+				}
+			}
+		}
+	}
+	return out
+}
+
+func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
+	var want, got, used float64
+	var looked time.Duration // at the first node
+	var throttled, periods uint64
+	var stalled time.Duration
+	var found fault.Findings
+	for i, n := range m.nodes {
+		asked := m.asked[i]
+		tol := quotaTolerance(asked)
+		s := m.spins[i]
+		want += asked / float64(len(m.nodes))
+		a, b := m.since[i], m.last[i]
+		share := 100 * float64(b.usage-a.usage) / float64(max(b.when.Sub(a.when), 1))
+		used += share / float64(len(m.nodes))
+		nodeThrottled, nodePeriods := b.throttled-a.throttled, b.periods-a.periods
+		throttled, periods, stalled = throttled+nodeThrottled, periods+nodePeriods, stalled+b.stalled-a.stalled
+		busy := nodePeriods >= busyPeriods && float64(nodeThrottled) >= busyShare*float64(nodePeriods)
+		best, wall := s.percent, s.wall
+		if busy { // it wanted more all the time, and what was too much for the probe is repaid later
+			wall += b.when.Sub(a.when)
+			best = percentOf(s.usage+b.usage-a.usage, wall)
+		}
+		if i == 0 {
+			looked = wall
+		}
+		got += best / float64(len(m.nodes))
+		switch {
+		case busy && math.Abs(best-asked) <= tol:
+		case s.percent > asked+tol:
+			found.Wrong("%s: a spinning process got %.1f %% of a CPU, more than %.4g %%, tolerance %.1f", n.Name(),
+				s.percent, asked, tol)
+		case s.percent < asked-tol && s.throttled == 0 && nodeThrottled == 0:
+			found.NoEffect(run.NotReached, "%s: this host gave a spinning process only %.1f %% of a CPU, "+
+				"so a quota of %.4g %% had no effect", n.Name(), s.percent, asked)
+		case s.percent < asked-tol:
+			found.Wrong("%s: a spinning process got %.1f %% of a CPU, less than %.4g %%, tolerance %.1f", n.Name(),
+				s.percent, asked, tol)
+		case nodeThrottled == 0:
+			found.NoEffect(run.NotReached, "%s: a quota of %.4g %% had no effect: the node used only %.1f %%",
+				n.Name(), asked, share)
+		}
+	}
+	values := fault.Reading{Values: map[string]any{
+		"percent": fault.Round1(got), "asked_percent": fault.Round1(want), "node_percent": fault.Round1(used), "n": int(looked / m.period),
+		"throttled_periods": int64(throttled), "periods": int64(periods), "throttled_ns": int64(stalled),
+	}}
+	why := fmt.Sprintf("%.4g %% of a CPU asked, %.1f %% got by a process that wants all (n=%d periods of %s); the node itself was throttled in %d of %d periods and got %.1f %%",
+		want, got, int(looked/m.period), m.period, throttled, periods, used)
+	if m.dose.Has("of_demand") {
+		why = fmt.Sprintf("%.4g %% of the demand in the baseline: ", m.dose.Float("of_demand")) + why
+	}
+	if !found.None() {
+		m.spins, m.since, m.last = nil, nil, nil // to be looked at again
+	}
+	return found.Answer(values.Values, why)
+}
+
+// Healed lets a process spin once more: nothing may throttle it. A process that gets less than the quota from a busy
+// host is not throttled either, so the quota must also be gone from the controller, or be exceeded.
+func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	q, err := quotaOf(m.dose, m.b.lastDemand())
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+	values := map[string]any{}
+	no := func(format string, args ...any) (fault.Reading, fault.Answer, error) {
+		return fault.Reading{Values: values}, fault.Answer{Why: fmt.Sprintf(format, args...)}, nil
+	}
+	for _, n := range m.nodes {
+		own, err := q.of(n.Name())
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		threads := 1
+		if !m.kernelQuota {
+			threads = SpinThreads(own.percent)
+		}
+		look, err := spin(ctx, m.b.Exe, n, threads, max(2*m.period, 100*time.Millisecond), nil, 0)
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		values["percent"], values["throttled_periods"] = fault.Round1(look.percent), int64(look.throttled)
+		most := own.percent + quotaTolerance(own.percent)
+		now, err := n.Group().CPUQuota()
+		switch why := Stopped(n); {
+		case why != "":
+			return no("%s: %s", n.Name(), why)
+		case look.throttled > 0:
+			return no("%s: a spinning process is throttled in %d of %d periods", n.Name(), look.throttled, look.periods)
+		case err == nil && now.Quota >= 0 && now.Percent() <= most:
+			return no("the kernel still grants %s's cgroup only %s", n.Name(), now)
+		case (err != nil || !m.kernelQuota) && look.percent <= most:
+			return fault.CannotTell(run.ProbeStarved, values, "%s: a spinning process got %.1f %% of a CPU, "+
+				"which the quota allows as well", n.Name(), look.percent)
+		}
+	}
+	why := fmt.Sprintf("a spinning process got %.1f %% and was not throttled", values["percent"])
+	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
+}
+
+func (m *quotaMeter) Close() error { return nil }
+
+// Stopped says by which freezer a node is frozen, "" if by none.
+func Stopped(n *cluster.Node) string {
+	for _, v := range []int{2, 1} {
+		f, err := n.Group().Freezer(v)
+		if err != nil {
+			continue
+		}
+		if is, _ := f.Frozen(); is {
+			return fmt.Sprintf("it is frozen by cgroup v%d", v)
+		}
+	}
+	return ""
+}
+
+// Undone reads the quota back from the kernel, and who is under it. Where a
+// freezer gives the quota, what the node uses tells.
+func (m *quotaMeter) Undone(_ context.Context, d fault.Dose) string {
+	q, err := quotaOf(d, m.b.lastDemand())
+	if err != nil {
+		return ""
+	}
+	if why := m.grip.Insiders.Escaped(m.nodes, "cpu"); why != "" {
+		return why
+	}
+	for _, n := range m.nodes {
+		own, err := q.of(n.Name())
+		if err != nil {
+			continue
+		}
+		now, err := n.Group().CPUQuota()
+		switch {
+		case err != nil:
+			continue
+		case now.Quota >= 0:
+			m.byController = true
+		case !m.byController:
+			if why := m.overdrawn(n, own); why != "" {
+				return why
+			}
+			continue
+		}
+		if now.Percent() > own.percent*(1+quotaShare) {
+			return fmt.Sprintf("the kernel grants %s's cgroup %s, not %.4g %%", n.Name(), now, own.percent)
+		}
+	}
+	return m.grip.Lost(m.nodes, "cpu")
+}
+
+// overdrawLook is over how long what a node uses is compared with a freezer's
+// quota: what overruns a period is repaid in the next ones.
+const overdrawLook = time.Second
+
+// overdrawn says that a node that a freezer holds back uses more than its quota.
+func (m *quotaMeter) overdrawn(n *cluster.Node, own quota) string {
+	used, err := n.Group().CPUUsage()
+	if err != nil {
+		return ""
+	}
+	now := time.Now()
+	w, ok := m.draws[n.Name()]
+	switch took := now.Sub(w.from); {
+	case !ok || now.Sub(w.called) > fault.TakeGap: // not asked for a while: it was not in force
+		w = draw{from: now, used: used}
+	case took >= max(overdrawLook, 10*own.period):
+		share, why := 100*float64(used-w.used)/float64(took), ""
+		if share > own.percent+2*quotaTolerance(own.percent) {
+			why = fmt.Sprintf("%s used %.1f %% of a CPU in %s, not %.4g %%", n.Name(), share, fault.Short(took), own.percent)
+		}
+		w = draw{from: now, used: used, why: why}
+	}
+	w.called = now
+	if m.draws == nil {
+		m.draws = map[string]draw{}
+	}
+	m.draws[n.Name()] = w
+	return w.why
+}
+
+// raisedLook is for how long a raised quota is looked at.
+const raisedLook = 500 * time.Millisecond
+
+// Raised reads the quota back from the kernel, and counts how often it still holds nodes
+// back. Where a freezer gives it, a spinning process must get more than before.
+func (m *quotaMeter) Raised(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	q, err := quotaOf(d, m.b.lastDemand())
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+	old, err := quotaOf(m.dose, m.b.lastDemand())
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+	var least float64
+	var periods, throttled uint64
+	for i, n := range m.nodes {
+		own, err := q.of(n.Name())
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		before, err := old.of(n.Name())
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		now, err := n.Group().CPUQuota()
+		got, wanted := now.Percent(), own.percent*(1-quotaShare)
+		if err != nil || now.Quota < 0 {
+			wanted = before.percent + quotaTolerance(before.percent)
+			look, err := spin(ctx, m.b.Exe, n, SpinThreads(own.percent), raisedLook, nil, 0)
+			if err != nil {
+				return fault.Reading{}, fault.Answer{}, err
+			}
+			got = look.percent
+		}
+		a, err := count(n)
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		fault.Sleep(ctx, raisedLook/time.Duration(len(m.nodes)))
+		b, err := count(n)
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		periods, throttled = periods+b.periods-a.periods, throttled+b.throttled-a.throttled
+		if i == 0 || got < least {
+			least = got
+		}
+		if got < wanted {
+			return fault.Reading{Values: map[string]any{"percent": fault.Round1(got)}},
+				fault.Answer{Why: fmt.Sprintf("%s gets %.4g %% of a CPU, not %.4g %%", n.Name(), got, own.percent)}, nil
+		}
+	}
+	values := map[string]any{"percent": fault.Round1(least), "throttled_periods": int64(throttled), "periods": int64(periods)}
+	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: fmt.Sprintf("%.4g %% of a CPU granted; throttled in %d of %d periods since", least, throttled, periods)}, nil
+}

@@ -1,0 +1,297 @@
+package disk
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/internal/faultfs"
+	"brownout/internal/run"
+)
+
+// A limitMeter measures bytes or operations per second by trains of operations,
+// one right after the other: the limit shows in the time from the end of the
+// first to that of the last. It takes a fifth of what is allowed, and less when
+// it has seen enough.
+//
+// A node that takes much of it leaves less to the probe. Then what the file
+// system itself counts during the trains tells whether they had as much as
+// allowed together.
+type limitMeter struct {
+	nodes   []*cluster.Node
+	probers diskProbers
+	limit   float64 // per second, in unit
+	each    float64 // of one operation, in unit
+	unit    string
+	op      faultfs.Op
+	looks   fault.Spans
+	base    float64
+}
+
+const (
+	limitTolerance = 0.08
+	limitTrain     = 120 * time.Millisecond
+	limitEnough    = 12              // trains
+	limitRest      = 2 * time.Second // between two trains, at most
+)
+
+func meterDiskRate(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	limit := d.Float("limit_bytes_per_s")
+	size := int(min(max(limit*limitTrain.Seconds()/6, 4096), 1<<20))
+	op := faultfs.Op(d.String("op"))
+	if b.ownDisks(site) {
+		size = (min(int(limit*throttleShare), 1<<20) + throttlePage) &^ (throttlePage - 1)
+		return newThrottleMeter(b, site, &throttleMeter{limit: limit, size: float64(size), unit: "bytes", op: op}, size)
+	}
+	return newLimitMeter(b, site, &limitMeter{limit: limit, each: float64(size), unit: "bytes", op: op}, size, 6)
+}
+
+func meterIOPS(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	limit := d.Float("limit")
+	if b.ownDisks(site) {
+		return newThrottleMeter(b, site, &throttleMeter{limit: limit, size: 1, unit: "ops", op: faultfs.Op(d.String("op"))}, throttlePage)
+	}
+	return newLimitMeter(b, site, &limitMeter{limit: limit, each: 1, unit: "ops", op: faultfs.Op(d.String("op"))}, 64, int(min(max(limit*limitTrain.Seconds(), 3), 200)))
+}
+
+func newLimitMeter(b *Bench, site fault.Site, m *limitMeter, size, train int) (_ fault.Meter, err error) {
+	if m.limit <= 0 {
+		return nil, fmt.Errorf("a limit of %v %s/s", m.limit, m.unit)
+	}
+	if m.nodes, err = b.Nodes(site.Nodes); err != nil {
+		return nil, err
+	}
+	for _, n := range m.nodes {
+		op := m.op
+		if op == faultfs.All || op == "" {
+			op = faultfs.Write
+		}
+		p := newDiskProber(n, op)
+		p.bare, p.size, p.train = true, size, train
+		p.count = func() float64 { return m.counts(n) }
+		m.probers = append(m.probers, p)
+	}
+	return m, nil
+}
+
+// counts are the operations of a class that the file system counted, in unit.
+func (m *limitMeter) counts(n *cluster.Node) float64 {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	st, err := n.DiskStats(ctx)
+	if err != nil {
+		return math.NaN()
+	}
+	sum := 0.0
+	for op, s := range st.Ops {
+		if m.op != op && m.op != faultfs.All && m.op != "" {
+			continue
+		}
+		if m.unit == "bytes" {
+			sum += float64(s.Bytes)
+		} else {
+			sum += float64(s.N) - float64(st.Waiting)
+		}
+	}
+	return sum
+}
+
+// rates are what the trains got, per second, and what all had meanwhile, both
+// in order.
+func (m *limitMeter) rates(p *diskProber, w fault.Spans) (own, all []float64, on time.Duration, err error) {
+	seen, on, err := p.probes(w)
+	for _, x := range seen {
+		if t := x.to.Sub(x.from).Seconds(); t > 0 {
+			own = append(own, m.each*float64(p.train-1)/t)
+			if counted, _ := x.note.(float64); !math.IsNaN(counted) {
+				all = append(all, counted/t)
+			}
+		}
+	}
+	slices.Sort(own)
+	slices.Sort(all)
+	return own, all, on, err
+}
+
+func (m *limitMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+	w, err := m.probers.baseline(ctx)
+	if err != nil {
+		return fault.Reading{}, err
+	}
+	m.base = math.Inf(1)
+	for _, p := range m.probers {
+		rs, _, _, _ := m.rates(p, w)
+		m.base = min(m.base, rs[len(rs)/2])
+		p.setPace(min(max(4*m.trainTime(p), diskFast), limitRest))
+	}
+	return fault.Reading{Values: map[string]any{m.unit + "_per_s": m.base}}, nil
+}
+
+func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	from := time.Now()
+	<-ctx.Done()
+	m.looks.Extend(from, time.Now(), min(diskLookGap, m.trainTime(m.probers[0])/8))
+	var found fault.Findings
+	var words []string
+	n, typical := 0, math.Inf(1)
+	for _, p := range m.probers {
+		rs, all, on, err := m.rates(p, m.looks)
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		n += len(rs)
+		if len(rs) == 0 {
+			// A train takes longer beside the node's own operations, and the first may have begun too early to count.
+			found.TooFew(max(3*m.trainTime(p)+limitRest, 2*m.looks.Length()),
+				"%s: no train of %d operations has ended (one is on for %s)", p.node, p.train, fault.Short(on))
+			continue
+		}
+		if len(rs) >= limitEnough {
+			p.setPace(time.Second)
+		}
+		best, most := rs[len(rs)*9/10], rs[len(rs)-1]
+		together := math.NaN()
+		if len(all) > 0 {
+			together = all[len(all)/2]
+		}
+		shown := best
+		if best < m.limit*(1-limitTolerance) {
+			shown = together
+		}
+		typical = min(typical, shown)
+		words = append(words, fmt.Sprintf("%s: %s by the best tenth of %d trains, at most %s, half %s", p.node, m.print(best), len(rs), m.print(most), m.print(rs[len(rs)/2])))
+		switch {
+		case most > m.limit*(1+limitTolerance) && best > m.limit*(1+limitTolerance):
+			found.Wrong("%s got %s, more than the limit of %s, tolerance %.0f %%", p.node, m.print(best),
+				m.print(m.limit), 100*limitTolerance)
+		case best >= m.limit*(1-limitTolerance):
+		case math.Abs(together/m.limit-1) <= limitTolerance:
+			words = append(words, fmt.Sprintf("with the node's, %s by the file system's own count", m.print(together)))
+		default:
+			found.Wrong("%s got %s, less than the limit of %s, and with the node's the file system counts %s", p.node,
+				m.print(best), m.print(m.limit), m.print(together))
+		}
+	}
+	values := map[string]any{"n": n}
+	if n > 0 {
+		values[m.unit+"_per_s"] = typical
+	}
+	m.judgeBase(&found)
+	words = slices.Concat([]string{"limit " + m.print(m.limit)}, words, []string{"before it " + m.print(m.base)})
+	return found.Answer(values, strings.Join(words, "; "))
+}
+
+// judgeBase records a limit that the disk does not reach even without the fault.
+func (m *limitMeter) judgeBase(found *fault.Findings) {
+	if m.base < m.limit*(1+limitTolerance) {
+		found.NoEffect(run.NotReached, "without the fault it was %s, hardly more than the limit of %s: "+
+			"the limit has no effect", m.print(m.base), m.print(m.limit))
+	}
+}
+
+// trainTime is how long a train takes at the limit.
+func (m *limitMeter) trainTime(p *diskProber) time.Duration {
+	return time.Duration(m.each * float64(p.train) / m.limit * float64(time.Second))
+}
+
+func (m *limitMeter) print(v float64) string {
+	if m.unit == "ops" {
+		return fmt.Sprintf("%.4g ops/s", v)
+	}
+	return bytesPerSecond(v)
+}
+
+func bytesPerSecond(v float64) string {
+	if v >= 1<<20 {
+		return fmt.Sprintf("%.4g MiB/s", v/(1<<20))
+	}
+	return fmt.Sprintf("%.4g KiB/s", v/(1<<10))
+}
+
+func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	for _, p := range m.probers {
+		p.setPace(diskFast)
+	}
+	from := time.Now()
+	fault.Sleep(ctx, diskBase)
+	w := fault.Spans{{From: from, To: time.Now()}}
+	least := math.Inf(1)
+	for _, p := range m.probers {
+		rs, _, on, err := m.rates(p, w)
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		if len(rs) == 0 {
+			return fault.Reading{}, fault.Answer{Why: fmt.Sprintf("%s: no train has ended (one is on for %s)", p.node, fault.Short(on))}, nil
+		}
+		least = min(least, rs[len(rs)-1])
+	}
+	// What a host leaves to one train varies; above the limit is above the limit.
+	least1 := min(m.limit*2, m.limit+(m.base-m.limit)/4)
+	values := fault.Reading{Values: map[string]any{m.unit + "_per_s": least}}
+	if least < least1 {
+		return values, fault.Answer{Why: fmt.Sprintf("%s, not %s again", m.print(least), m.print(least1))}, nil
+	}
+	return values, fault.Answer{Yes: true, Why: fmt.Sprintf("%s again, before the fault %s", m.print(least), m.print(m.base))}, nil
+}
+
+func (m *limitMeter) Close() error { m.probers.close(); return nil }
+
+// Again has trains of operations timed anew.
+func (m *limitMeter) Again() { m.looks = nil }
+
+// raisedTurn is for how long one looks at a raised limit at a time.
+const raisedTurn = 100 * time.Millisecond
+
+// Raised waits until the probes' trains are faster than the old limit lets them.
+func (m *limitMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	for _, p := range m.probers {
+		p.setPace(diskFast)
+	}
+	return m.waitFor(ctx, m.limit*(1+limitTolerance), func(p *diskProber, w fault.Spans) (float64, error) {
+		rs, _, _, err := m.rates(p, w)
+		if len(rs) == 0 {
+			return 0, err
+		}
+		return slices.Max(rs), err
+	}, m.probers)
+}
+
+// Raised does the same for a limit of the nodes' own disks.
+func (m *throttleMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	return (&limitMeter{unit: m.unit, limit: m.limit}).waitFor(ctx, m.limit*(1+throttleTolerance), func(p *diskProber, w fault.Spans) (float64, error) {
+		seen, _, err := p.probes(w)
+		if rs := m.rates(seen); rs != nil {
+			return m.size * slices.Max(rs), err
+		}
+		return 0, err
+	}, m.probers)
+}
+
+// waitFor looks at the disks until each gives more than enough, or ctx ends.
+func (m *limitMeter) waitFor(ctx context.Context, enough float64, rate func(*diskProber, fault.Spans) (float64, error), ps diskProbers) (fault.Reading, fault.Answer, error) {
+	from := time.Now()
+	for {
+		more := fault.Sleep(ctx, raisedTurn)
+		least := 0.0
+		for i, p := range ps {
+			got, err := rate(p, fault.Spans{{From: from, To: time.Now()}})
+			if err != nil {
+				return fault.Reading{}, fault.Answer{}, err
+			}
+			if i == 0 || got < least {
+				least = got
+			}
+		}
+		r := fault.Reading{Values: map[string]any{m.unit + "_per_s": least}}
+		why := fmt.Sprintf("%s, and the old limit was %s", m.print(least), m.print(m.limit))
+		if least > enough || !more {
+			return r, fault.Answer{Yes: least > enough, Why: why}, nil
+		}
+	}
+}

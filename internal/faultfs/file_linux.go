@@ -1,0 +1,250 @@
+package faultfs
+
+import (
+	"context"
+	"os"
+	"slices"
+	"sync"
+	"syscall"
+
+	"github.com/hanwen/go-fuse/v2/fs"
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+)
+
+// A file is an open file.
+type file struct {
+	*fs.LoopbackFile // Lseek, Getattr, Setattr; locks are not asked for
+	n                *node
+	fd               int // valid until Release, which the kernel sends after the last operation
+	passes           bool
+	direct           bool // past the kernel's cache
+	own              bool // it is of the node's own programs, not of a probe
+	script           bool // a shell opened it; see byScript
+
+	mu    sync.Mutex
+	ahead failedRead
+	calls map[uint32]syscallID // the last one of each thread
+}
+
+// A failedRead is one that failed by the rules of an engine. A program's read that the
+// kernel's cache does not have comes here as reading ahead first. If that fails the
+// kernel keeps it to itself and asks once more, and only then the program is told: by
+// two draws a share of 30% would be one of 9%.
+type failedRead struct {
+	e        *Engine
+	from, to int64
+	errno    syscall.Errno
+}
+
+// again returns the error of the read that the kernel asks for once more, 0 if it is another.
+func (h *file) again(off int64) syscall.Errno {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	f := h.ahead
+	if f.errno == 0 || off < f.from || off >= f.to || f.e != h.n.s.engine.Load() {
+		return 0
+	}
+	h.ahead = failedRead{}
+	return f.errno
+}
+
+func (h *file) failed(f failedRead) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.ahead = f
+}
+
+var (
+	_ fs.FileReader          = (*file)(nil)
+	_ fs.FileWriter          = (*file)(nil)
+	_ fs.FileWritever        = (*file)(nil)
+	_ fs.FileFsyncer         = (*file)(nil)
+	_ fs.FileFlusher         = (*file)(nil)
+	_ fs.FileAllocater       = (*file)(nil)
+	_ fs.FileReleaser        = (*file)(nil)
+	_ fs.FileIoctler         = (*file)(nil)
+	_ fs.FilePassthroughFder = (*file)(nil)
+)
+
+// file makes a handle of f, which is named by its path below the root: a node that is being created has none yet.
+func (n *node) file(f *os.File) *file {
+	h := &file{LoopbackFile: fs.NewLoopbackFileFromOS(f), n: n, fd: int(f.Fd()), own: ofNode(f.Name())}
+	n.mu.Lock()
+	n.open = append(n.open, h)
+	n.mu.Unlock()
+	return h
+}
+
+func (h *file) PassthroughFd() (int, bool) {
+	if !h.n.s.opt.Passthrough || h.n.s.armed.Load() {
+		return -1, false
+	}
+	if !h.passes {
+		h.passes = true
+		h.n.s.passthrough.Add(1)
+	}
+	return h.fd, true
+}
+
+func (h *file) Read(ctx context.Context, buf []byte, off int64) (res fuse.ReadResult, errno syscall.Errno) {
+	if errno := h.again(off); errno != 0 {
+		return nil, errno
+	}
+	e, begun := h.n.s.engine.Load(), false
+	errno = h.n.s.transfer(ctx, h.call(ctx, Read, len(buf)), func(d Decision) (int, syscall.Errno) {
+		begun = true
+		// Into a buffer, not by splice, which would happen after we return and count.
+		n, err := unix.Pread(h.fd, buf, off)
+		if err != nil {
+			return 0, fs.ToErrno(err)
+		}
+		res = fuse.ReadResultData(flipped(buf[:n], d.Flip))
+		return n, 0
+	})
+	if errno != 0 && errno != syscall.EINTR && !begun && !h.direct { // EINTR: its caller was killed
+		h.failed(failedRead{e, off, off + int64(len(buf)), errno})
+	}
+	return res, errno
+}
+
+func (h *file) Write(ctx context.Context, data []byte, off int64) (uint32, syscall.Errno) {
+	return h.write(ctx, off, len(data), func() (int, error) { return unix.Pwrite(h.fd, data, off) })
+}
+
+func (h *file) Writev(ctx context.Context, data [][]byte, off int64) (uint32, syscall.Errno) {
+	bytes := 0
+	for _, d := range data {
+		bytes += len(d)
+	}
+	return h.write(ctx, off, bytes, func() (int, error) { return unix.Pwritev(h.fd, data, off) })
+}
+
+func (h *file) write(ctx context.Context, off int64, bytes int, f func() (int, error)) (n uint32, errno syscall.Errno) {
+	errno = h.n.s.transfer(ctx, h.call(ctx, Write, bytes), func(Decision) (int, syscall.Errno) {
+		if errno := h.n.s.grow(h.fd, off+int64(bytes)); errno != 0 {
+			return 0, errno
+		}
+		var w int
+		var err error
+		if j := h.n.s.journal; j != nil {
+			w, err = j.change(h.change(off, off+int64(bytes), true), f)
+		} else {
+			w, err = f()
+		}
+		n = uint32(max(w, 0))
+		return w, fsErrno(err)
+	})
+	return n, errno
+}
+
+func (h *file) change(off, end int64, write bool) change {
+	durable := h.script && h.n.s.provisioning.Load()
+	return change{ino: h.n.ino(), path: procFD(h.fd), own: h.own, durable: durable, off: off, end: end, write: write}
+}
+
+// grow takes what a file needs to have a size from what is free.
+func (s *Server) grow(fd int, size int64) syscall.Errno {
+	e := s.engine.Load()
+	if e.full == nil {
+		return 0
+	}
+	var st unix.Stat_t
+	if err := unix.Fstat(fd, &st); err != nil {
+		return fs.ToErrno(err)
+	}
+	if more := size - st.Size; more > 0 && !e.Take(more) {
+		return syscall.ENOSPC
+	}
+	return 0
+}
+
+func (h *file) Fsync(ctx context.Context, flags uint32) syscall.Errno {
+	dataOnly := flags&1 != 0 // FUSE_FSYNC_FDATASYNC; go-fuse's own loopback ignores it
+	return h.n.sync(ctx, h.own, dataOnly, func() syscall.Errno {
+		if dataOnly {
+			return fs.ToErrno(unix.Fdatasync(h.fd))
+		}
+		return fs.ToErrno(unix.Fsync(h.fd))
+	})
+}
+
+// sync lets f make the node durable.
+func (n *node) sync(ctx context.Context, own, dataOnly bool, f func() syscall.Errno) syscall.Errno {
+	return n.s.do(ctx, Fsync, own, func() (int, syscall.Errno) {
+		if j := n.s.journal; j != nil {
+			return 0, j.sync(n.ino(), own, dataOnly, f)
+		}
+		return 0, f()
+	})
+}
+
+// Flush is not needed, and after the first ENOSYS not asked for: it comes with
+// every close(2) and has nothing to say where data is written through.
+func (h *file) Flush(context.Context) syscall.Errno { return syscall.ENOSYS }
+
+func (h *file) Allocate(ctx context.Context, off, size uint64, mode uint32) syscall.Errno {
+	return h.n.s.do(ctx, Meta, h.own, func() (int, syscall.Errno) {
+		if mode == 0 || mode == unix.FALLOC_FL_KEEP_SIZE {
+			if errno := h.n.s.grow(h.fd, int64(off+size)); errno != 0 {
+				return 0, errno
+			}
+		}
+		allocate := func() (int, error) { return 0, unix.Fallocate(h.fd, mode, int64(off), int64(size)) }
+		if j := h.n.s.journal; j != nil {
+			c := h.change(int64(off), int64(off+size), false)
+			switch {
+			case mode&^unix.FALLOC_FL_KEEP_SIZE == 0: // no byte changes
+				c.off, c.end = 0, 0
+			case mode&(unix.FALLOC_FL_COLLAPSE_RANGE|unix.FALLOC_FL_INSERT_RANGE) != 0:
+				c.end = -1
+			}
+			_, err := j.change(c, allocate)
+			return 0, fsErrno(err)
+		}
+		_, err := allocate()
+		return 0, fsErrno(err)
+	})
+}
+
+// Ioctl is not offered: it would be done with our rights, not the caller's.
+func (h *file) Ioctl(context.Context, uint32, uint64, []byte, []byte) (int32, syscall.Errno) {
+	return 0, syscall.ENOTTY
+}
+
+func (h *file) Release(ctx context.Context) syscall.Errno {
+	h.n.mu.Lock()
+	h.n.open = slices.DeleteFunc(h.n.open, func(o *file) bool { return o == h })
+	h.n.mu.Unlock()
+	if h.passes {
+		h.n.s.passthrough.Add(-1)
+	}
+	return h.LoopbackFile.Release(ctx)
+}
+
+// dirStream is what go-fuse's loopback directory can do.
+type dirStream interface {
+	fs.FileReaddirenter
+	fs.FileSeekdirer
+	fs.FileReleasedirer
+	fs.FileFsyncdirer
+}
+
+// A dir is an open directory.
+type dir struct {
+	dirStream
+	n *node
+}
+
+func (d *dir) Fsyncdir(ctx context.Context, flags uint32) syscall.Errno {
+	return d.n.sync(ctx, ofNode(d.n.below("")), false, func() syscall.Errno { return d.dirStream.Fsyncdir(ctx, flags) })
+}
+
+// Readdirent leaves out what only the journal needs.
+func (d *dir) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.Errno) {
+	e, errno := d.dirStream.Readdirent(ctx)
+	if errno == 0 && e != nil && e.Name == Trash && d.n.IsRoot() {
+		return d.dirStream.Readdirent(ctx)
+	}
+	return e, errno
+}
