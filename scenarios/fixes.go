@@ -18,15 +18,15 @@ import (
 	"brownout/kvserver/slots"
 )
 
-// fixShape is one entry of timeline.fixes.
-func fixShape(fix *Fix) *spec {
+// fixSpec is one entry of timeline.fixes.
+func fixSpec(fix *Fix) *spec {
 	sp := &spec{doc: "one fix", noun: "fix", fields: []field{
 		{"at", true, duration("when, from the end of the baseline; a fault must be in force then", "8s", &fix.At)},
 	}}
 	sp.begin = func(n *node) { fix.Line = n.at.line }
 	for _, k := range plan.FixKinds {
 		sp.oneOf = append(sp.oneOf, k.Name)
-		sp.fields = append(sp.fields, field{k.Name, false, fixKindShape(k, fix)})
+		sp.fields = append(sp.fields, field{k.Name, false, fixKindSpec(k, fix)})
 	}
 	return sp
 }
@@ -39,7 +39,7 @@ func fixNames() []string {
 	return names
 }
 
-func fixKindShape(k plan.FixKind, f *Fix) *spec {
+func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 	sp := &spec{doc: k.Doc}
 	sp.begin = func(*node) { f.Kind, f.Params = k.Name, plan.Params{} }
 	add := func(name string, required bool, s *spec) { sp.fields = append(sp.fields, field{name, required, s}) }
@@ -50,7 +50,7 @@ func fixKindShape(k plan.FixKind, f *Fix) *spec {
 		add("on", false, text("which nodes, as for faults (default "+k.On+")", k.On, &f.On))
 	}
 	for _, p := range k.Params {
-		add(p.Name, p.Required, paramShape(plan.Kind{}, p, &f.Params))
+		add(p.Name, p.Required, paramSpec(plan.Kind{}, p, &f.Params))
 	}
 	if k.Config {
 		config := &spec{doc: "settings of the target from then on", absent: map[string]string{}, begin: func(*node) { f.Config = map[string]string{} }}
@@ -80,7 +80,7 @@ func (s *Scenario) fixProblems() (out []problem) {
 	}
 	for i := range s.Timeline.Fixes {
 		path := fmt.Sprintf("timeline.fixes[%d]", i)
-		for _, p := range s.checkFix(&s.Timeline.Fixes[i]) {
+		for _, p := range s.validateFix(&s.Timeline.Fixes[i]) {
 			p.path = strings.TrimSuffix(join(path, p.path), ".")
 			out = append(out, p)
 		}
@@ -88,8 +88,8 @@ func (s *Scenario) fixProblems() (out []problem) {
 	return out
 }
 
-// checkFix returns what is wrong with a fix, by paths below it.
-func (s *Scenario) checkFix(f *Fix) (out []problem) {
+// validateFix returns what is wrong with a fix, by paths below it.
+func (s *Scenario) validateFix(f *Fix) (out []problem) {
 	k, ok := plan.FixNamed(f.Kind)
 	if !ok {
 		return []problem{{msg: fmt.Sprintf("unknown fix %q", f.Kind), hint: nearest.Hint(f.Kind, fixNames())}}
@@ -97,12 +97,12 @@ func (s *Scenario) checkFix(f *Fix) (out []problem) {
 	bad := func(name, hint, format string, a ...any) {
 		out = append(out, problem{path: strings.TrimSuffix(join(k.Name, name), "."), msg: fmt.Sprintf(format, a...), hint: hint, needs: []string{"timeline.faults"}})
 	}
-	out = append(out, checkTimes("at", f.At, longestRun)...)
+	out = append(out, validateTimes("at", f.At, longestRun)...)
 	if !slices.ContainsFunc(s.Timeline.Faults, func(o Fault) bool { return o.lasts(f.At) }) {
 		out = append(out, problem{path: "at", msg: fmt.Sprintf("no fault is in force at %s", quantity.Duration(f.At)), hint: s.faultTimes(), needs: []string{"timeline.faults"}})
 	}
 	if k.Changes != plan.NoFault {
-		out = append(out, s.checkFixed(f, k)...)
+		out = append(out, s.validateFixed(f, k)...)
 	}
 	if on := cmp.Or(f.On, k.On); on != "" {
 		if err := selector.Parse(on).Check(s.Target.extent()); err != nil {
@@ -149,7 +149,7 @@ func (s *Scenario) checkFix(f *Fix) (out []problem) {
 		}
 	case "node.restart":
 		kind, _ := target.Named(s.Target.Kind)
-		for _, p := range checkConfig(kind, s.Target.with(f.Config)) {
+		for _, p := range validateConfig(kind, s.Target.with(f.Config)) {
 			p.path = join(join(k.Name, "config"), strings.TrimPrefix(p.path, "target.config."))
 			p.needs = []string{"target.config"}
 			out = append(out, p)
@@ -175,8 +175,8 @@ func (t Target) with(config map[string]string) map[string]string {
 	return all
 }
 
-// checkFixed checks the fault that a fix changes.
-func (s *Scenario) checkFixed(f *Fix, k plan.FixKind) (out []problem) {
+// validateFixed checks the fault that a fix changes.
+func (s *Scenario) validateFixed(f *Fix, k plan.FixKind) (out []problem) {
 	bad := func(name, hint, format string, a ...any) []problem {
 		return append(out, problem{path: join(k.Name, name), msg: fmt.Sprintf(format, a...), hint: hint, needs: []string{"timeline.faults"}})
 	}

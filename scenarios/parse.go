@@ -169,7 +169,7 @@ func (doc *document) scenario() (*Scenario, Errors) {
 	s := &Scenario{}
 	doc.besideIt()
 	d := &decoder{marks: map[string]mark{}}
-	d.decode(doc.root, shape(s), "")
+	d.decode(doc.root, scenarioSpec(s), "")
 	full := s.withDefaults()
 	for _, p := range full.problems() {
 		if d.bad(p.path) || slices.ContainsFunc(p.needs, d.bad) {

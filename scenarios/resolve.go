@@ -1,7 +1,6 @@
 package scenarios
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
@@ -161,36 +160,5 @@ func literalHash(s Scenario) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// Encode returns the bytes of plan.json: indented, one operation a line.
-func Encode(p *plan.Plan) []byte {
-	head := *p
-	head.Ops.Rows = []plan.Row{}
-	b := encodeJSON(head, "  ")
-	if len(p.Ops.Rows) == 0 {
-		return b
-	}
-	var rows bytes.Buffer
-	rows.WriteString(`"rows": [`)
-	for i, r := range p.Ops.Rows {
-		if i > 0 {
-			rows.WriteByte(',')
-		}
-		rows.WriteString("\n      ")
-		rows.Write(bytes.TrimSpace(encodeJSON(r, "")))
-	}
-	rows.WriteString("\n    ]")
-	const empty = `"rows": []`
-	at := bytes.LastIndex(b, []byte(empty)) // ops is the last field, rows its last
-	return slices.Concat(b[:at], rows.Bytes(), b[at+len(empty):])
-}
-
-func encodeJSON(v any, indent string) []byte {
-	var b bytes.Buffer
-	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false)
-	enc.SetIndent("", indent)
-	if err := enc.Encode(v); err != nil {
-		panic(fmt.Sprintf("scenarios: encode plan: %v", err)) // plain data without NaN; problems has seen to it
-	}
-	return b.Bytes()
-}
+// Encode returns the bytes of plan.json.
+func Encode(p *plan.Plan) []byte { return plan.Encode(p) }

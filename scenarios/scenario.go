@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"brownout/internal/plan"
-	"brownout/internal/target"
 )
 
 // A Scenario is what a scenario file says: what to break, when, and what must
@@ -113,48 +112,6 @@ type Expectation struct {
 	Text string
 	Line int
 	Col  int
-}
-
-// withDefaults returns s with defaults for zero values.
-func (s Scenario) withDefaults() Scenario {
-	orWord := func(v *string, d string) {
-		if *v == "" {
-			*v = d
-		}
-	}
-	s.Network = s.Network.WithProfile()
-	orWord(&s.Target.Kind, target.Default)
-	orWord(&s.Workload.Keys.Dist, "uniform")
-	orWord(&s.Workload.Endpoints, "leader")
-	if s.Target.Nodes == 0 {
-		s.Target.Nodes = 3
-	}
-	w := &s.Workload
-	if w.Keys.Count == 0 {
-		w.Keys.Count = 100
-	}
-	if w.Keys.Zipf == 0 && w.Keys.Dist == "zipf" {
-		w.Keys.Zipf = 0.99
-	}
-	if w.Value == 0 {
-		w.Value = 256
-	}
-	if len(w.Mix) == 0 {
-		w.Mix = []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}}
-	}
-	if w.Load.Rate == 0 && w.Load.OfMax == 0 && !w.Load.Closed {
-		w.Load.Rate = 500
-	}
-	if w.Load.Clients == 0 {
-		w.Load.Clients = 16
-	}
-	if w.Timeout == 0 {
-		w.Timeout = time.Second
-	}
-	if w.Retries > 0 && w.Backoff == 0 {
-		w.Backoff = 20 * time.Millisecond
-	}
-	return s
 }
 
 // Faulty returns how long the time of faults is, from the end of the baseline.

@@ -74,11 +74,8 @@ func (r Repeats) String() string {
 }
 
 const (
-	defaultLeast   = 3
-	defaultMost    = 10
-	defaultRetries = 2
-	maxRepeats     = 1000
-	maxLevels      = 1000
+	maxRepeats = 1000
+	maxLevels  = 1000
 )
 
 // MaxSettings is the most settings that a sweep can have.
@@ -130,7 +127,7 @@ func parseSweep(src []byte, name string, set []string, settings int) (*Sweep, er
 	s.Source = src
 	sum := sha256.Sum256(append([]byte(strings.Join(set, "\n")), src...))
 	s.Hash = hex.EncodeToString(sum[:])
-	return s, s.checkLevels(s.Settings() <= float64(settings))
+	return s, s.validateLevels(s.Settings() <= float64(settings))
 }
 
 // decode reads the sweep's own fields and leaves the rest to be read as a scenario.
@@ -139,7 +136,7 @@ func (s *Sweep) decode() Errors {
 	if root.kind != mapping || root.flow {
 		return Errors{s.mistake(root, "a sweep's fields stand on lines of their own", "")}
 	}
-	sp := sweepShape(s)
+	sp := sweepSpec(s)
 	own, d := &node{kind: mapping, at: root.at}, &decoder{marks: map[string]mark{}}
 	lines := s.whole.lines()
 	for i, e := range root.keys {
@@ -166,8 +163,8 @@ func (s *Sweep) decode() Errors {
 	return s.readVary()
 }
 
-// sweepShape is what a sweep has beside the fields of a scenario.
-func sweepShape(s *Sweep) *spec {
+// sweepSpec is what a sweep has beside the fields of a scenario.
+func sweepSpec(s *Sweep) *spec {
 	sentence := func(doc, example string, to *Words) *spec {
 		sp := text(doc, example, &to.Text)
 		sp.begin = func(n *node) { to.node = n }
@@ -331,9 +328,9 @@ func (s *Sweep) override(set []string) (errs Errors) {
 	return errs
 }
 
-// checkLevels reads the scenario with each value once, so that each wrong one is reported; unless all is
+// validateLevels reads the scenario with each value once, so that each wrong one is reported; unless all is
 // set, only with the first.
-func (s *Sweep) checkLevels(all bool) error {
+func (s *Sweep) validateLevels(all bool) error {
 	var errs Errors
 	said := map[string]bool{}
 	check := func(setting []string) {
@@ -428,7 +425,7 @@ func (s *Sweep) mistake(n *node, msg, hint string) *Error {
 // sweepFields are told apart from misspelt ones where a sweep is read as a scenario.
 func sweepFields() map[string]string {
 	out := map[string]string{}
-	for _, f := range sweepShape(new(Sweep)).fields {
+	for _, f := range sweepSpec(new(Sweep)).fields {
 		out[f.name] = f.name + " belongs to a sweep, which brownout sweep runs"
 	}
 	return out

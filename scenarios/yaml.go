@@ -92,11 +92,11 @@ func parseYAML(text string) (n *node, err error) {
 			n, err = nil, &yamlError{at: place{1, 1}, msg: fmt.Sprintf("not understood as YAML (%v)", r)}
 		}
 	}()
-	if err := checkText(text); err != nil {
+	if err := validateText(text); err != nil {
 		return nil, err
 	}
 	tokens := lexer.Tokenize(text)
-	if err := checkTokens(tokens); err != nil {
+	if err := validateTokens(tokens); err != nil {
 		return nil, err
 	}
 	file, err := parser.Parse(tokens, 0, parser.AllowDuplicateMapKey())
@@ -112,8 +112,8 @@ func parseYAML(text string) (n *node, err error) {
 	return convert(file.Docs[0].Body, 0)
 }
 
-// checkText refuses what is no text before anything else looks at it.
-func checkText(text string) error {
+// validateText refuses what is no text before anything else looks at it.
+func validateText(text string) error {
 	if len(text) > maxBytes {
 		return &yamlError{at: place{1, 1}, msg: fmt.Sprintf("%d bytes; a scenario has at most %d", len(text), maxBytes)}
 	}
@@ -138,8 +138,8 @@ func lineUpTo(text string, i int) string {
 	return text[strings.LastIndexByte(text[:i], '\n')+1 : i]
 }
 
-// checkTokens refuses what would take the parser too long or too deep.
-func checkTokens(tokens token.Tokens) error {
+// validateTokens refuses what would take the parser too long or too deep.
+func validateTokens(tokens token.Tokens) error {
 	if len(tokens) > maxTokens {
 		return &yamlError{at: placeOf(tokens[maxTokens]), msg: fmt.Sprintf("too much for a scenario: more than %d words and signs", maxTokens)}
 	}

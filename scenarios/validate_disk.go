@@ -26,8 +26,8 @@ func (f *Fault) needsSlowFS() bool {
 	return f.Provider != trapProvider && !slices.Contains(loopProviders, f.Provider)
 }
 
-// checkPlain says which faults cannot be given on the host's file system as it is.
-func (s *Scenario) checkPlain() (out []problem) {
+// validatePlain says which faults cannot be given on the host's file system as it is.
+func (s *Scenario) validatePlain() (out []problem) {
 	if s.Target.Disk != diskPlain {
 		return nil
 	}
@@ -43,9 +43,9 @@ func (s *Scenario) checkPlain() (out []problem) {
 	return out
 }
 
-// checkDisks says which faults want the nodes to have two kinds of disk: it is chosen
+// validateDisks says which faults want the nodes to have two kinds of disk: it is chosen
 // before they start.
-func (t *Timeline) checkDisks() (out []problem) {
+func (t *Timeline) validateDisks() (out []problem) {
 	other := slices.IndexFunc(t.Faults, func(f Fault) bool { return f.needsSlowFS() })
 	for i, f := range t.Faults {
 		if other >= 0 && slices.Contains(loopProviders, f.Provider) {

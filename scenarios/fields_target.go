@@ -8,9 +8,9 @@ import (
 	"brownout/internal/target"
 )
 
-// targetShape is what runs on the nodes. What its settings are depends on its kind, which may
+// targetSpec is what runs on the nodes. What its settings are depends on its kind, which may
 // stand below them: so that is looked up first.
-func targetShape(t *Target) *spec {
+func targetSpec(t *Target) *spec {
 	store := func(name, value string) {
 		if t.Config == nil {
 			t.Config = map[string]string{}
@@ -25,7 +25,7 @@ func targetShape(t *Target) *spec {
 		fields: anySettings(cacheOf, through),
 	}
 	sp := &spec{doc: "what runs on the nodes", fields: []field{
-		{"kind", false, kindSpec(&t.Kind)},
+		{"kind", false, targetKindSpec(&t.Kind)},
 		{"nodes", false, integer("how many nodes", "3", 1, maxNodes, func(v int64) error {
 			if v < 1 || v > maxNodes {
 				return fmt.Errorf("%d nodes; a cluster has 1 to %d", v, maxNodes)
@@ -53,14 +53,14 @@ func targetShape(t *Target) *spec {
 	return sp
 }
 
-func kindSpec(v *string) *spec {
+func targetKindSpec(v *string) *spec {
 	sp := text("what runs on the nodes: "+strings.Join(target.Names(), ", "), target.Default, v)
-	sp.leaf.set = func(t string) error { *v = t; return checkTarget(t) }
+	sp.leaf.set = func(t string) error { *v = t; return validateTarget(t) }
 	return sp
 }
 
-// checkTarget says what is wrong with a target's kind.
-func checkTarget(kind string) error {
+// validateTarget says what is wrong with a target's kind.
+func validateTarget(kind string) error {
 	if _, ok := target.Named(kind); ok {
 		return nil
 	}

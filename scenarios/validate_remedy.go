@@ -41,7 +41,7 @@ const mostChanges = 3
 // problems returns everything that is wrong with a scenario that has its defaults. It tries the remedies of each
 // fault, and offers only those that lead to no new problem.
 func (s *Scenario) problems() []problem {
-	all := s.check()
+	all := s.validate()
 	for n := range all[:min(len(all), maxErrors)] {
 		p := &all[n]
 		var i int
@@ -77,7 +77,7 @@ func (s *Scenario) try(i int, r remedy, known []problem, changes int) string {
 		if !changed.Timeline.Faults[i].change(words) {
 			continue
 		}
-		left := slices.DeleteFunc(changed.check(), func(p problem) bool {
+		left := slices.DeleteFunc(changed.validate(), func(p problem) bool {
 			return slices.ContainsFunc(known, func(k problem) bool { return k.path == p.path && k.msg == p.msg })
 		})
 		if len(left) == 0 {
@@ -127,9 +127,9 @@ func (f *Fault) change(words string) bool {
 	d := &decoder{marks: map[string]mark{}}
 	for _, e := range root.keys {
 		remove(e.key)
-		at := kindShape(k, f).field(e.key)
+		at := kindSpec(k, f).field(e.key)
 		if at == nil {
-			at = faultShape(f).field(e.key)
+			at = faultSpec(f).field(e.key)
 		}
 		if at == nil {
 			return false

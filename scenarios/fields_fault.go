@@ -8,17 +8,17 @@ import (
 	"brownout/internal/quantity"
 )
 
-// faultShape is one entry of timeline.faults.
-func faultShape(fault *Fault) *spec {
+// faultSpec is one entry of timeline.faults.
+func faultSpec(fault *Fault) *spec {
 	sp := &spec{doc: "one fault", noun: "fault", absent: map[string]string{}, fields: []field{
 		{"at", true, duration("when, from the end of the baseline", "5s", &fault.At)},
 		{"for", false, duration("how long", "10s", &fault.For)},
-		{"profile", false, profileShape(&fault.Profile)},
+		{"profile", false, profileSpec(&fault.Profile)},
 	}}
 	sp.begin = func(n *node) { fault.Line = n.at.line }
 	for _, k := range plan.Kinds {
 		sp.oneOf = append(sp.oneOf, k.Name)
-		sp.fields = append(sp.fields, field{k.Name, false, kindShape(k, fault)})
+		sp.fields = append(sp.fields, field{k.Name, false, kindSpec(k, fault)})
 	}
 	return sp
 }
@@ -31,8 +31,8 @@ func kindNames() []string {
 	return names
 }
 
-// kindShape is where and how much of one kind of fault.
-func kindShape(k plan.Kind, f *Fault) *spec {
+// kindSpec is where and how much of one kind of fault.
+func kindSpec(k plan.Kind, f *Fault) *spec {
 	sp := &spec{doc: k.Doc, choice: k.OneOf}
 	sp.begin = func(*node) {
 		f.Kind = k.Name
@@ -52,7 +52,7 @@ func kindShape(k plan.Kind, f *Fault) *spec {
 		add("plane", false, text("traffic between nodes (default), between nodes and clients, or both", "peer", &f.Plane, "peer", "client", "both"))
 	}
 	for _, p := range k.Params {
-		add(p.Name, p.Required, paramShape(k, p, &f.Params))
+		add(p.Name, p.Required, paramSpec(k, p, &f.Params))
 		if p.Type == plan.Durations {
 			sp.end = func() (string, error) { return p.Name, f.readTrace(p) }
 		}
@@ -191,9 +191,9 @@ var paramPatterns = map[plan.Type]string{
 	plan.Limit: limitPattern, plan.Text: ".",
 }
 
-// paramShape is one parameter. The delay of a kind that has jitter may be
+// paramSpec is one parameter. The delay of a kind that has jitter may be
 // written as 5ms ± 1ms.
-func paramShape(k plan.Kind, p plan.Param, params *plan.Params) *spec {
+func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 	if p.Type == plan.Flag {
 		return yesNo(p.Doc, func(v bool) { (*params)[p.Name] = v })
 	}

@@ -3,11 +3,12 @@ package scenarios
 import (
 	"embed"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
 )
 
-//go:embed *.yaml bugs/*.yaml culprits/*.yaml plain/*.yaml
+//go:embed builtin
 var library embed.FS
 
 // An Entry is one built-in scenario.
@@ -44,9 +45,9 @@ func ListLessons() []Entry { return folder(lessonDir, lessonPrefix) }
 
 // folder returns the scenarios in a folder.
 func folder(dir, prefix string) []Entry {
-	files, _ := fs.Glob(library, dir+"*.yaml") // the pattern is good
+	files, _ := fs.Glob(library, "builtin/"+dir+"*.yaml") // the pattern is good
 	for i := range files {
-		files[i] = prefix + strings.TrimSuffix(strings.TrimPrefix(files[i], dir), ".yaml")
+		files[i] = prefix + strings.TrimSuffix(filepath.Base(files[i]), ".yaml")
 	}
 	return entries(files)
 }
@@ -82,15 +83,15 @@ func builtin(name string) ([]byte, bool) {
 	} else if name == Steady || name == Hunted {
 		name = plainDir + name
 	}
-	b, err := library.ReadFile(name + ".yaml")
+	b, err := library.ReadFile("builtin/" + name + ".yaml")
 	return b, err == nil
 }
 
 func names() []string {
-	files, _ := fs.Glob(library, "*.yaml") // the pattern is good
+	files, _ := fs.Glob(library, "builtin/*.yaml") // the pattern is good
 	out := []string{"quickstart", "everything"}
 	for _, f := range files {
-		if n := strings.TrimSuffix(f, ".yaml"); !slices.Contains(out, n) {
+		if n := strings.TrimSuffix(filepath.Base(f), ".yaml"); !slices.Contains(out, n) {
 			out = append(out, n)
 		}
 	}

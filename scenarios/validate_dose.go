@@ -11,8 +11,8 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// checkSettings checks what a fault can do to a target with such settings.
-func (f *Fault) checkSettings(config map[string]string) []problem {
+// validateSettings checks what a fault can do to a target with such settings.
+func (f *Fault) validateSettings(config map[string]string) []problem {
 	p := f.Params
 	configured := cmp.Or(config["codec"], "binary")
 	switch log := cmp.Or(config["log"], "wal"); {
@@ -39,13 +39,10 @@ var otherCodec = remedy{"codec: json", "codec: xml"}
 // delayShows is how much longer than a delay it has to be in force to be measured.
 const delayShows = 200 * time.Millisecond
 
-// defaultDuty is the share of a flap with the full dose.
-const defaultDuty = 0.5
-
-// checkDose checks what parameters of a fault mean together, and with its length:
+// validateDose checks what parameters of a fault mean together, and with its length:
 // what no mechanism can give, or nobody could see, is refused here and not in the
 // middle of a run.
-func (f *Fault) checkDose() (out []problem) {
+func (f *Fault) validateDose() (out []problem) {
 	p, d := f.Params, quantity.Duration
 	bad := func(name string, remedies []remedy, format string, args ...any) {
 		out = append(out, problem{path: join(f.Kind, name), msg: fmt.Sprintf(format, args...), remedies: remedies})
@@ -64,10 +61,10 @@ func (f *Fault) checkDose() (out []problem) {
 				quantity.Percent(percent), d(cgroup.MaxPeriod))
 		}
 	case "disk.delay":
-		out = append(out, f.checkJitter()...)
+		out = append(out, f.validateJitter()...)
 		lasts("add", "an operation takes")
 	case "net.delay":
-		out = append(out, f.checkJitter()...)
+		out = append(out, f.validateJitter()...)
 		on := f.For
 		if f.Profile != nil && f.Profile.Flap > 0 {
 			on = min(on, time.Duration(float64(f.Profile.Flap)*cmp.Or(f.Profile.Duty, defaultDuty)))
@@ -130,8 +127,8 @@ func (f *Fault) checkDose() (out []problem) {
 	return out
 }
 
-// checkJitter refuses a jitter that reaches below a delay of zero.
-func (f *Fault) checkJitter() []problem {
+// validateJitter refuses a jitter that reaches below a delay of zero.
+func (f *Fault) validateJitter() []problem {
 	add, jitter := f.Params.Duration("add"), f.Params.Duration("jitter")
 	reach, than := 1.0, "more than" // how many jitters a delay lies below add
 	if f.Params.String("dist") == "pareto" {

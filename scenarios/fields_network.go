@@ -11,8 +11,8 @@ import (
 	"brownout/internal/quantity"
 )
 
-// networkShape is what healthy links are: a profile's name, or fields.
-func networkShape(n *plan.Network) *spec {
+// networkSpec is what healthy links are: a profile's name, or fields.
+func networkSpec(n *plan.Network) *spec {
 	var names, docs []string
 	for _, p := range plan.NetworkProfiles {
 		names = append(names, p.Name)
@@ -64,8 +64,8 @@ func networkProblems(n plan.Network) (out []problem) {
 	add := func(field, format string, a ...any) {
 		out = append(out, problem{path: "network." + field, msg: fmt.Sprintf(format, a...)})
 	}
-	out = append(out, checkTimes("network.delay", n.Delay, time.Minute)...)
-	out = append(out, checkTimes("network.jitter", n.Jitter, time.Minute)...)
+	out = append(out, validateTimes("network.delay", n.Delay, time.Minute)...)
+	out = append(out, validateTimes("network.jitter", n.Jitter, time.Minute)...)
 	if n.Jitter > n.Delay && n.Delay >= 0 {
 		add("jitter", "%s is more than the delay of %s, which would mean negative delays", quantity.Duration(n.Jitter), quantity.Duration(n.Delay))
 		out[len(out)-1].hint = "write " + setTo("jitter", n.Delay)

@@ -65,8 +65,8 @@ func anySettings(of func(kind.Kind) []kind.Setting, store func(name, value strin
 func configOf(k kind.Kind) []kind.Setting { return k.Settings }
 func cacheOf(k kind.Kind) []kind.Setting  { return k.Cache }
 
-// checkConfig says what is wrong with the settings of a target, each and together.
-func checkConfig(k kind.Kind, config map[string]string) (out []problem) {
+// validateConfig says what is wrong with the settings of a target, each and together.
+func validateConfig(k kind.Kind, config map[string]string) (out []problem) {
 	mistakes := kind.Check(k.Settings, config, k.Name)
 	if k.Check != nil {
 		mistakes = append(mistakes, k.Check(config)...)

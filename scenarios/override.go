@@ -72,7 +72,7 @@ type spot struct {
 
 // locate follows a path through format and file.
 func (doc *document) locate(path string) (spot, error) {
-	sp := shape(new(Scenario))
+	sp := scenarioSpec(new(Scenario))
 	t := spot{node: doc.root}
 	for rest, done := path, ""; rest != ""; {
 		if len(sp.fields) == 0 && sp.item == nil && sp.free == nil {
@@ -172,7 +172,7 @@ func (doc *document) unknownPath(sp *spec, rest, done string) error {
 			return &hinted{fmt.Sprintf("%s has no field %q", where, name), fmt.Sprintf("did you mean %q?", join(join(done, in), rest))}
 		}
 	}
-	for _, p := range paths(shape(new(Scenario)), "") {
+	for _, p := range paths(scenarioSpec(new(Scenario)), "") {
 		if strings.HasSuffix(p, "."+name) {
 			hint = fmt.Sprintf("did you mean %q?", p+rest[len(name):])
 			break

@@ -17,7 +17,7 @@ import (
 func (t *Target) problems() (out []problem) {
 	k, ok := target.Named(t.Kind)
 	if !ok {
-		return []problem{problemAt("target.kind", checkTarget(t.Kind))}
+		return []problem{problemAt("target.kind", validateTarget(t.Kind))}
 	}
 	if t.Nodes < 1 || t.Nodes > maxNodes {
 		out = append(out, problem{path: "target.nodes", msg: fmt.Sprintf("%d nodes; a cluster has 1 to %d", t.Nodes, maxNodes)})
@@ -25,16 +25,16 @@ func (t *Target) problems() (out []problem) {
 	if disks := []string{diskSlowFS, diskPlain}; t.Disk != "" && !slices.Contains(disks, t.Disk) {
 		out = append(out, problem{path: "target.disk", msg: fmt.Sprintf("%q is none of %s", t.Disk, strings.Join(disks, ", ")), hint: nearest.Hint(strings.ToLower(t.Disk), disks)})
 	}
-	out = append(out, checkConfig(k, t.Config)...)
-	out = append(out, t.checkProgram()...)
+	out = append(out, validateConfig(k, t.Config)...)
+	out = append(out, t.validateProgram()...)
 	if t.Downstream != nil && k.Cache == nil {
 		return append(out, problem{path: "target.downstream", msg: k.Name + " cannot write through to a cache", needs: []string{"target.kind"}})
 	}
 	return append(out, problemsOf("target.downstream.", kind.Check(k.Cache, t.Downstream, k.Name))...)
 }
 
-// checkProgram checks what describes a program of the user's, and that nothing else has such words.
-func (t *Target) checkProgram() []problem {
+// validateProgram checks what describes a program of the user's, and that nothing else has such words.
+func (t *Target) validateProgram() []problem {
 	if t.Kind == program.Kind.Name {
 		p := t.Program
 		if p == nil {

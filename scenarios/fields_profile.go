@@ -17,8 +17,8 @@ const (
 	mostPoints   = 10_000
 )
 
-// profileShape is how severe a fault is over its time.
-func profileShape(profile **plan.Profile) *spec {
+// profileSpec is how severe a fault is over its time.
+func profileSpec(profile **plan.Profile) *spec {
 	p := &plan.Profile{}
 	sp := &spec{doc: "how the severity of the fault changes over time; if absent, the full dose all the time", noun: "profile", oneOf: []string{"ramp", "step", "sine", "flap", "trace"}}
 	sp.begin = func(*node) { *profile = p }
@@ -85,8 +85,8 @@ func parseTrace(text string) ([]plan.Point, error) {
 	return out, nil
 }
 
-// checkProfile says what is wrong with a fault's profile, and fills in its defaults.
-func (f *Fault) checkProfile(k plan.Kind) (out []problem) {
+// validateProfile says what is wrong with a fault's profile, and fills in its defaults.
+func (f *Fault) validateProfile(k plan.Kind) (out []problem) {
 	p := f.Profile
 	if p == nil {
 		return nil

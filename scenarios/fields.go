@@ -86,8 +86,8 @@ func integer(doc, example string, least, most int64, set func(int64) error) *spe
 	}}}
 }
 
-// shape is the whole format. Decoding root with it fills s.
-func shape(s *Scenario) *spec {
+// scenarioSpec is the whole format. Decoding root with it fills s.
+func scenarioSpec(s *Scenario) *spec {
 	return &spec{doc: "A brownout scenario: what to break, when, and what must hold.", absent: sweepFields(), fields: []field{
 		{"version", true, integer("version of this format", strconv.Itoa(Version), Version, Version, func(v int64) error {
 			if v != Version {
@@ -96,10 +96,10 @@ func shape(s *Scenario) *spec {
 			return nil
 		})},
 		{"name", true, text("names runs and reports", "slow-leader-disk", &s.Name)},
-		{"target", false, targetShape(&s.Target)},
-		{"network", false, networkShape(&s.Network)},
-		{"workload", false, workloadShape(&s.Workload)},
-		{"timeline", true, timelineShape(&s.Timeline)},
+		{"target", false, targetSpec(&s.Target)},
+		{"network", false, networkSpec(&s.Network)},
+		{"workload", false, workloadSpec(&s.Workload)},
+		{"timeline", true, timelineSpec(&s.Timeline)},
 		{"expect", false, &spec{doc: "what the run must show, one sentence each; linearizability and durability are always checked", most: maxExpect, item: func(int) *spec {
 			s.Expect = append(s.Expect, Expectation{})
 			e := &s.Expect[len(s.Expect)-1]
@@ -118,7 +118,7 @@ func shape(s *Scenario) *spec {
 	}}
 }
 
-func workloadShape(w *Workload) *spec {
+func workloadSpec(w *Workload) *spec {
 	l := &w.Load
 	load := &spec{doc: "how requests are sent: open, at a given rate with Poisson arrivals, or closed, each client waiting for its answer", fields: []field{
 		{"rate", false, parsed("operations a second, or a share of the calibrated maximum", "2000/s", ratePattern, new(quantity.Rate), func(t string) (quantity.Rate, error) {
@@ -239,17 +239,17 @@ func yesNo(doc string, set func(bool)) *spec {
 	}}}
 }
 
-func timelineShape(t *Timeline) *spec {
+func timelineSpec(t *Timeline) *spec {
 	return &spec{doc: "phases, faults and fixes of the run; at counts from the end of the baseline", fields: []field{
 		{"warmup", false, duration("load without faults, compared with nothing", "2s", &t.Warmup)},
 		{"baseline", false, duration("time of load without faults, with which the faults are compared", "6s", &t.Baseline)},
 		{"faults", false, &spec{doc: "what gets broken", most: maxFaults, item: func(int) *spec {
 			t.Faults = append(t.Faults, Fault{})
-			return faultShape(&t.Faults[len(t.Faults)-1])
+			return faultSpec(&t.Faults[len(t.Faults)-1])
 		}}},
 		{"fixes", false, &spec{doc: "what an operator would do while faults are in force", most: maxFixes, item: func(int) *spec {
 			t.Fixes = append(t.Fixes, Fix{})
-			return fixShape(&t.Fixes[len(t.Fixes)-1])
+			return fixSpec(&t.Fixes[len(t.Fixes)-1])
 		}}},
 		{"recovery", false, duration("load after the last fault", "6s", &t.Recovery)},
 	}}

@@ -1,0 +1,44 @@
+package scenarios
+
+import (
+	"cmp"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/target"
+)
+
+// Defaults of a fault's profile and of a sweep.
+const (
+	defaultDuty    = 0.5 // share of each flap period at full intensity
+	defaultLeast   = 3   // runs per setting
+	defaultMost    = 10
+	defaultRetries = 2 // of an inconclusive run
+)
+
+// withDefaults returns s with every zero field set to its default.
+func (s Scenario) withDefaults() Scenario {
+	s.Network = s.Network.WithProfile()
+	s.Target.Kind = cmp.Or(s.Target.Kind, target.Default)
+	s.Target.Nodes = cmp.Or(s.Target.Nodes, 3)
+	w := &s.Workload
+	w.Keys.Count = cmp.Or(w.Keys.Count, 100)
+	w.Keys.Dist = cmp.Or(w.Keys.Dist, "uniform")
+	w.Value = cmp.Or(w.Value, 256)
+	w.Load.Clients = cmp.Or(w.Load.Clients, 16)
+	w.Endpoints = cmp.Or(w.Endpoints, "leader")
+	w.Timeout = cmp.Or(w.Timeout, time.Second)
+	if w.Keys.Dist == "zipf" {
+		w.Keys.Zipf = cmp.Or(w.Keys.Zipf, 0.99)
+	}
+	if len(w.Mix) == 0 {
+		w.Mix = []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}}
+	}
+	if w.Load.OfMax == 0 && !w.Load.Closed {
+		w.Load.Rate = cmp.Or(w.Load.Rate, 500)
+	}
+	if w.Retries > 0 {
+		w.Backoff = cmp.Or(w.Backoff, 20*time.Millisecond)
+	}
+	return s
+}

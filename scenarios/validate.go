@@ -1,0 +1,165 @@
+package scenarios
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/selector"
+)
+
+// A problem is a mistake in what a scenario means, at a path of it.
+type problem struct {
+	path      string
+	msg, hint string
+	remedies  []remedy // of a fault; those that work replace the hint
+	start     int      // characters into the value, for a mistake inside a sentence
+	width     int      // 0: all of the value
+	needs     []string // paths that must be sound for the problem to be one
+}
+
+func problemAt(path string, err error, needs ...string) problem {
+	switch e := err.(type) {
+	case *hinted:
+		return problem{path: path, msg: e.msg, hint: e.hint, needs: needs}
+	case *selector.Error:
+		return problem{path: path, msg: e.Msg, hint: e.Hint, needs: needs}
+	}
+	return problem{path: path, msg: err.Error(), needs: needs}
+}
+
+var validName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`) })
+
+// validate returns everything that is wrong with a scenario that has its defaults; see [Scenario.problems].
+func (s *Scenario) validate() (out []problem) {
+	if !validName().MatchString(s.Name) {
+		out = append(out, problem{path: "name", msg: fmt.Sprintf("name %q; want a-z, 0-9, ., _ and -, at most 64", s.Name), hint: "it names directories and files"})
+	}
+	out = append(out, s.Target.problems()...)
+	out = append(out, s.abilities()...)
+	out = append(out, s.validatePlain()...)
+	out = append(out, networkProblems(s.Network)...)
+	out = append(out, s.Workload.problems(s.Target.Nodes)...)
+	out = append(out, s.Timeline.problems(s.Target.extent())...)
+	for i, f := range s.Timeline.Faults {
+		for _, p := range f.validateSettings(s.Target.Config) {
+			p.path = fmt.Sprintf("timeline.faults[%d].%s", i, p.path)
+			out = append(out, p)
+		}
+	}
+	out = append(out, s.fixProblems()...)
+	for i, e := range s.Expect {
+		out = append(out, s.validateSentence(fmt.Sprintf("expect[%d]", i), e.Text)...)
+	}
+	return out
+}
+
+func validateTimes(path string, d, most time.Duration) []problem {
+	switch {
+	case d < 0:
+		return []problem{{path: path, msg: fmt.Sprintf("%v is negative", d)}}
+	case d > most:
+		return []problem{{path: path, msg: fmt.Sprintf("%s is more than %s", quantity.Duration(d), quantity.Duration(most))}}
+	}
+	return nil
+}
+
+func (w *Workload) problems(nodes int) (out []problem) {
+	add := func(path, format string, a ...any) {
+		out = append(out, problem{path: "workload." + path, msg: fmt.Sprintf(format, a...)})
+	}
+	if w.Keys.Count < 1 || w.Keys.Count > maxKeys {
+		add("keys.count", "%d keys; 1 to %s", w.Keys.Count, quantity.Count(maxKeys))
+	}
+	if !slices.Contains([]string{"uniform", "zipf", "sequential"}, w.Keys.Dist) || w.Keys.Dist == "zipf" && !(w.Keys.Zipf > 0 && w.Keys.Zipf <= 10) {
+		add("keys.dist", "dist %s with exponent %v; want uniform, sequential, or zipf above 0 and up to 10", w.Keys.Dist, w.Keys.Zipf)
+	}
+	if w.Value < 1 || w.Value > maxValue {
+		add("value", "a value of %d bytes; 1B to %s", w.Value, quantity.Size(maxValue))
+	}
+	var sum float64
+	for i, m := range w.Mix {
+		if !slices.Contains(opKinds, m.Kind) || !(m.P >= 0 && m.P <= 1) {
+			add("mix", "share %v of %q; want shares from 0 to 1 of %s", m.P, m.Kind, strings.Join(opKinds, ", "))
+		} else if slices.ContainsFunc(w.Mix[:i], func(o plan.Share) bool { return o.Kind == m.Kind }) {
+			add("mix", "%s twice", m.Kind)
+		}
+		sum += m.P
+	}
+	if !(math.Abs(sum-1) <= 1e-9) {
+		out = append(out, problem{path: "workload.mix", msg: fmt.Sprintf("the shares sum to %s, not 100%%", quantity.Percent(math.Round(sum*1e11)/1e9)), needs: []string{"workload.mix"}})
+	}
+	l := w.Load
+	set := 0
+	for _, given := range []bool{l.Rate != 0, l.OfMax != 0, l.Closed} {
+		if given {
+			set++
+		}
+	}
+	switch {
+	case set > 1:
+		add("load", "a closed load has no rate: each client sends its next request as soon as it has an answer")
+	case !(l.Rate >= 0 && l.Rate <= maxRate):
+		add("load.rate", "%s is not in 0/s..%s", quantity.PerSecond(l.Rate), quantity.PerSecond(maxRate))
+	case !(l.OfMax >= 0 && l.OfMax <= 100):
+		add("load.rate", "%s of max is more than there is", quantity.Percent(l.OfMax))
+	}
+	if l.Clients < 1 || l.Clients > maxClients {
+		add("load.clients", "%d clients; 1 to %d", l.Clients, maxClients)
+	}
+	if words := []string{"leader", "any", "nearest"}; !slices.Contains(words, w.Endpoints) {
+		if _, ok := selector.Number(w.Endpoints); !ok {
+			out = append(out, problem{path: "workload.endpoints", msg: fmt.Sprintf("%q is none of %s, n1", w.Endpoints, strings.Join(words, ", ")), hint: nearest.Hint(strings.ToLower(w.Endpoints), words)})
+		} else if err := (selector.Cluster{Nodes: nodes}).CheckNode(w.Endpoints); err != nil {
+			out = append(out, problem{path: "workload.endpoints", msg: err.Error(), needs: []string{"target.nodes"}})
+		}
+	}
+	if w.Timeout < time.Millisecond || w.Timeout > 10*time.Minute {
+		add("timeout", "%v is not in 1ms..10m", w.Timeout)
+	}
+	if w.Retries < 0 || w.Retries > maxRetries {
+		add("retries", "%d retries; 0 to %d", w.Retries, maxRetries)
+	}
+	if w.Backoff < 0 || w.Backoff > time.Minute {
+		add("backoff", "%v is not in 0s..1m", w.Backoff)
+	}
+	return out
+}
+
+func (t *Timeline) problems(in selector.Cluster) (out []problem) {
+	for _, p := range []struct {
+		name string
+		d    time.Duration
+	}{{"warmup", t.Warmup}, {"baseline", t.Baseline}, {"recovery", t.Recovery}} {
+		out = append(out, validateTimes("timeline."+p.name, p.d, longestRun)...)
+	}
+	if t.Warmup+t.Baseline+t.Recovery <= 0 && len(t.Faults) == 0 {
+		out = append(out, problem{path: "timeline", msg: "the timeline is empty, so nothing would be measured: set timeline.baseline or add faults", hint: "add baseline: 6s", needs: []string{"timeline"}})
+	}
+	if len(t.Faults) > maxFaults {
+		out = append(out, problem{path: "timeline.faults", msg: fmt.Sprintf("%d faults; at most %d", len(t.Faults), maxFaults)})
+	}
+	out = append(out, t.validateDisks()...)
+	for i := range t.Faults {
+		path := "timeline.faults[" + strconv.Itoa(i) + "]"
+		for _, p := range t.Faults[i].problems(in, true) {
+			p.path = join(path, p.path)
+			for j, n := range p.needs {
+				if !slices.Contains(inExtent, n) {
+					p.needs[j] = join(path, n)
+				}
+			}
+			p.path = strings.TrimSuffix(p.path, ".")
+			out = append(out, p)
+		}
+	}
+	return out
+}

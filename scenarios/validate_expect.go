@@ -1,0 +1,129 @@
+package scenarios
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/plan"
+)
+
+// validateSentence says what is wrong with one sentence of expect in this scenario.
+func (s *Scenario) validateSentence(path, text string) []problem {
+	sentence, err := expect.Parse(text)
+	if e, ok := err.(*expect.Error); ok {
+		return []problem{{path: path, msg: e.Msg, hint: e.Hint, start: e.Start, width: e.Width}}
+	}
+	var out []problem
+	within := func(word, msg, hint string, needs ...string) {
+		at, width := strings.Index(text, word), len(word)
+		if word == "" || at < 0 {
+			at, width = 0, 0
+		}
+		at = utf8.RuneCountInString(text[:at])
+		out = append(out, problem{path: path, msg: msg, hint: hint, start: at, width: width, needs: needs})
+	}
+	if f := sentence.Fault(); f != "" && !s.hasFault(f) {
+		within(f, fmt.Sprintf("there is no %s in this timeline", f), s.faultHint(), "timeline.faults")
+	} else if sentence.NeedsFault() && f == "" && len(s.Timeline.Faults) == 0 && sentence.Period.Name == "" {
+		within("", "this expectation is about the time during faults, and the timeline has no fault",
+			s.Timeline.periodsHint(), "timeline.faults")
+	}
+	if why := settled(sentence); why != "" && err == nil {
+		within("", why, "")
+	}
+	if sentence.NeedsBaseline() && s.Timeline.Baseline == 0 {
+		within("", "this expectation compares with the baseline, and timeline.baseline is 0s", "", "timeline.baseline")
+	}
+	if sentence.Period.Name == "fixed" && len(s.Timeline.Fixes) == 0 {
+		within("fixed", "the timeline has no fixes", "", "timeline.fixes")
+	}
+	if sentence.Reference() == "fault" && len(s.Timeline.Faults) == 0 {
+		within("", "this expectation compares with the time of faults, and the timeline has no fault", "", "timeline.faults")
+	}
+	if sentence.Period.Name == "recovery" && s.Timeline.Recovery == 0 {
+		within("recovery", "timeline.recovery is 0s", "", "timeline.recovery")
+	}
+	if sentence.Period.Name == "warmup" && s.Timeline.Warmup == 0 {
+		within("warmup", "timeline.warmup is 0s", "", "timeline.warmup")
+	}
+	if sentence.Metric.Name == "time_to_recover" && s.Timeline.Recovery == 0 {
+		within("", "timeline.recovery is 0s: there is no time to recover in", "", "timeline.recovery")
+	}
+	if op := sentence.Metric.Op; op != "" && op != "all" && !slices.ContainsFunc(s.Workload.Mix, func(m plan.Share) bool { return m.Kind == op && m.P > 0 }) {
+		within("("+op, fmt.Sprintf("the workload has no %s", op), "", "workload.mix")
+	}
+	if shard := sentence.Metric.Shard; shard != "" {
+		if err := s.Target.extent().CheckShard(shard); err != nil {
+			p := problemAt("", err)
+			within("shard "+shard, p.msg, p.hint, "target.config.shards")
+		}
+	}
+	if err := s.Target.extent().CheckNode(sentence.At); err != nil {
+		within(sentence.At, err.Error(), "", "target.nodes")
+	}
+	return out
+}
+
+// periodsHint names the periods of a timeline without faults that an expectation can be about.
+func (t Timeline) periodsHint() string {
+	var periods []string
+	if t.Baseline > 0 {
+		periods = append(periods, "in baseline")
+	}
+	if t.Recovery > 0 {
+		periods = append(periods, "in recovery")
+	}
+	return "write " + strings.TrimPrefix(strings.Join(periods, ", ")+" or in run", " or ")
+}
+
+// settled says why a comparison has one outcome, whatever is measured; "" if it has not.
+func settled(s expect.Sentence) string {
+	l := s.Limit
+	if s.Check != expect.Compare {
+		return ""
+	}
+	none := l.Value == 0 && l.Time == 0 && l.Ratio.Value == 0
+	switch {
+	case l.Form == expect.Ratio && l.Of == "" && s.Period == expect.Period{Place: expect.InPhase, Name: "baseline"}:
+		return "it compares the baseline with itself"
+	case l.Of == "fault" && s.Period == expect.Period{}:
+		return "it compares the phase fault with itself"
+	case none && s.Cmp == "<":
+		return "nothing is less than " + l.String()
+	case none && s.Cmp == ">=":
+		return "it says nothing: all is " + l.String() + " or more"
+	case l.Form == expect.Percent && (l.Value > 100 || l.Value == 100 && s.Cmp == ">"):
+		return "no share is more than 100%"
+	case l.Form == expect.Percent && l.Value == 100 && s.Cmp == "<=":
+		return "it says nothing: all shares are 100% or less"
+	}
+	return ""
+}
+
+// hasFault reports whether a sentence's kind or id is in the timeline.
+func (s *Scenario) hasFault(name string) bool {
+	for i, f := range s.Timeline.Faults {
+		if f.Kind == name || faultID(i) == name {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *Scenario) faultHint() string {
+	var words []string
+	for i, f := range s.Timeline.Faults {
+		words = append(words, faultID(i)+" "+f.Kind)
+	}
+	if words == nil {
+		return "the timeline has no faults"
+	}
+	return "it has " + strings.Join(words, ", ")
+}
+
+// faultID is the name of the fault at an index.
+func faultID(i int) string { return "f" + strconv.Itoa(i+1) }

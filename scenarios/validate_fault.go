@@ -1,0 +1,213 @@
+package scenarios
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/selector"
+	"brownout/internal/sys/cgroup"
+)
+
+// problems returns what is wrong with a fault, by paths below it. A fault of a
+// scenario must end; one put on a live cluster may last until it is removed.
+func (f *Fault) problems(in selector.Cluster, mustEnd bool) (out []problem) {
+	k, ok := plan.KindNamed(f.Kind)
+	if !ok {
+		return []problem{{path: "", msg: fmt.Sprintf("unknown fault %q", f.Kind), hint: nearest.Hint(f.Kind, kindNames())}}
+	}
+	out = append(out, validateTimes("at", f.At, longestRun)...)
+	out = append(out, validateTimes("for", f.For, longestRun)...)
+	out = append(out, f.validateParams(k)...)
+	out = append(out, f.validateDuration(k, mustEnd)...)
+	out = append(out, f.validateProfile(k)...)
+	out = append(out, f.validateNet()...)
+	out = append(out, f.validateQuota()...)
+	out = append(out, f.validateDose()...)
+	if names := plan.Providers[f.Kind]; f.Provider != "" && !slices.Contains(names, f.Provider) {
+		out = append(out, problem{path: join(k.Name, "provider"), msg: fmt.Sprintf("%[1]s has no provider %[2]q; its providers are %[3]s", k.Name, f.Provider, strings.Join(names, ", "))})
+	}
+	if r := plan.Cannot(f.Kind, f.Provider, f.Params); r != nil {
+		path, needs := join(k.Name, r.Param), []string(nil)
+		if p, _ := param(k, r.Param); !f.Params.Has(p.Key()) { // its default is meant
+			path, needs = join(k.Name, "provider"), []string{k.Name}
+		}
+		out = append(out, problem{
+			path: path, msg: fmt.Sprintf("%s cannot give this %s: %s", f.Provider, k.Name, r.Why),
+			remedies: anyOf(strings.Split(r.Cure, ", or ")...), needs: needs,
+		})
+	}
+	return append(out, f.validateWhere(k, in)...)
+}
+
+// validateParams checks what a file's decoder has checked already, for literals.
+func (f *Fault) validateParams(k plan.Kind) (out []problem) {
+	known := map[string]bool{}
+	for _, p := range k.Params {
+		known[p.Key()] = true
+		path := join(k.Name, p.Name)
+		v, ok := f.Params[p.Key()]
+		switch {
+		case !ok && p.Required:
+			out = append(out, problem{path: path, msg: fmt.Sprintf("%s has no %s", k.Name, p.Name)})
+		case ok && len(p.Words) > 0 && !slices.Contains(p.Words, f.Params.String(p.Name)):
+			out = append(out, problem{path: path, msg: fmt.Sprintf("%v is none of %s", v, strings.Join(p.Words, ", "))})
+		case ok && p.Type != plan.Flag && p.Type != plan.Word:
+			if err := outside(p, v); err != nil {
+				out = append(out, problem{path: path, msg: err.Error()})
+			}
+		}
+	}
+	has := func(name string) bool {
+		p, _ := param(k, name)
+		return f.Params.Has(p.Key())
+	}
+	for _, p := range k.Params {
+		path := join(k.Name, p.Name)
+		switch {
+		case !has(p.Name):
+		case p.With != nil && !slices.ContainsFunc(p.With, has):
+			out = append(out, problem{path: path, msg: fmt.Sprintf("%s says nothing without %s", p.Name, strings.Join(p.With, " or "))})
+		case p.Needs != "" && !has(p.Needs):
+			out = append(out, problem{path: path, msg: fmt.Sprintf("%s needs %s beside it", p.Name, p.Needs), needs: []string{k.Name}})
+		}
+	}
+	var given []string
+	for _, name := range k.OneOf {
+		if p, _ := param(k, name); f.Params.Has(p.Key()) {
+			given = append(given, name)
+		}
+	}
+	switch {
+	case len(k.OneOf) > 0 && len(given) == 0:
+		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s has none of %s", k.Name, strings.Join(k.OneOf, ", ")), hint: "write one of them", needs: []string{k.Name}})
+	case len(k.AnyOf) > 0 && !slices.ContainsFunc(k.AnyOf, func(name string) bool { p, _ := param(k, name); return f.Params.Has(p.Key()) }):
+		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s has none of %s", k.Name, strings.Join(k.AnyOf, ", ")), hint: "write one or more of them", needs: []string{k.Name}})
+	case len(given) > 1:
+		out = append(out, problem{path: join(k.Name, given[1]), msg: fmt.Sprintf("%s and %s exclude each other; remove one", given[1], given[0])})
+	}
+	for _, name := range f.Params.Names() {
+		if !known[name] {
+			out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s has no parameter %q", k.Name, name)})
+		}
+	}
+	return out
+}
+
+// validateQuota checks that the kernel takes the quota of a cpu.quota.
+func (f *Fault) validateQuota() []problem {
+	percent := f.Params.Float("percent")
+	if f.Kind != "cpu.quota" || percent <= 0 {
+		return nil
+	}
+	period := f.Params.Duration("period")
+	if period <= 0 {
+		period = cgroup.DefaultPeriod
+	}
+	if period < cgroup.MinPeriod || period > cgroup.MaxPeriod {
+		return nil // its bounds are told
+	}
+	q, err := cgroup.QuotaFor(percent, period)
+	if err != nil {
+		return []problem{{path: join(f.Kind, "percent"), msg: err.Error()}}
+	}
+	if burst := f.Params.Duration("burst"); burst > q.Quota {
+		return []problem{{path: join(f.Kind, "burst"), msg: fmt.Sprintf("a burst of %v is more than %v, the quota of one period; the kernel allows no more", burst, q.Quota)}}
+	}
+	return nil
+}
+
+// validateNet checks what parameters of network faults mean together.
+func (f *Fault) validateNet() (out []problem) {
+	bad := func(name, format string, args ...any) {
+		out = append(out, problem{path: join(f.Kind, name), msg: fmt.Sprintf(format, args...)})
+	}
+	offer := func(r ...remedy) { out[len(out)-1].remedies = r }
+	p := f.Params
+	if add := p.Duration("add"); (f.Kind == "net.delay" || f.Kind == "net.reorder") && f.For > 0 && add >= f.For {
+		bad("add", "packets delayed by %s arrive after the fault has ended (for: %s), so its effect could not be measured", quantity.Duration(add), quantity.Duration(f.For))
+		offer(lasting(add + time.Second))
+	}
+	switch f.Kind {
+	case "net.loss":
+		percent, burst := p.Float("percent"), p.Float("burst")
+		if burst > 0 && percent < 100 && percent/(100-percent) > burst {
+			bad("burst", "with bursts of %g on average, no loss of %g %% is possible", burst, percent)
+			offer(anyOf(fmt.Sprintf("burst: %.0f", math.Ceil(percent/(100-percent))), "no burst")...)
+		}
+		if p.Has("to_bad") && p.Float("to_bad") > 0 && p.Has("bad") && p.Float("bad") == 0 && p.Float("good") == 0 {
+			bad("bad", "nothing is lost in either state")
+		}
+	case "net.rate":
+		if p.Has("queue_bytes") && p.Has("queue_time_ns") {
+			bad("queue_time", "queue_time and queue exclude each other: both set the size of the queue; remove one")
+		}
+		if limit := p.Float("limit_bits_per_s"); p.Has("queue_time_ns") && limit > 0 {
+			if room := p.Duration("queue_time").Seconds() * limit / 8; room < 1514 {
+				bad("queue_time", "in %s the link sends %.0f bytes, less than one packet of 1514",
+					quantity.Duration(p.Duration("queue_time")), room)
+				offer(remedy{setTo("queue_time", time.Duration(math.Ceil(1514*8*1000/limit))*time.Millisecond)})
+			}
+		}
+	}
+	return out
+}
+
+// length is how long a fault lasts; 0 if nothing says so.
+func (f *Fault) length() time.Duration {
+	switch {
+	case f.For != 0:
+		return f.For
+	case f.Params.Has("length_ns"):
+		return f.Params.Duration("length")
+	}
+	return f.Params.Duration("restart")
+}
+
+func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
+	length, every, restart := f.Params.Duration("length"), f.Params.Duration("every"), f.Params.Duration("restart")
+	_, hasLength := param(k, "length")
+	_, hasRestart := param(k, "restart")
+	switch {
+	case f.For == 0 && (!k.Instant || every != 0) && mustEnd:
+		out = append(out, problem{
+			path: "for", msg: fmt.Sprintf("%s does not end by itself: for is missing", k.Name),
+			remedies: []remedy{lasting(10 * time.Second)}, needs: []string{"for", join(k.Name, "every")},
+		})
+	case f.length() == 0 && mustEnd && hasRestart:
+		out = append(out, problem{
+			path:     k.Name,
+			msg:      fmt.Sprintf("%s does not end: nothing says when the node comes back", k.Name),
+			remedies: anyOf("restart: 3s", "for: 10s"), needs: []string{k.Name, "for"},
+		})
+	case hasLength && f.For != 0 && f.For < length:
+		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s ends before a pause of %s does",
+			quantity.Duration(f.For), quantity.Duration(length)), remedies: []remedy{lasting(length)}})
+	case hasLength && every != 0 && every <= length:
+		out = append(out, problem{
+			path: join(k.Name, "every"),
+			msg: fmt.Sprintf("a pause of %s every %s would never end", quantity.Duration(length),
+				quantity.Duration(every)), remedies: anyOf(setTo("every", 2*length), "no every"),
+		})
+	case f.Params.String("dist") == "pareto" && every != 0 && every < 2*length: // they last 1.9 times their median on average
+		out = append(out, problem{
+			path: join(k.Name, "every"),
+			msg:  fmt.Sprintf("heavy-tailed pauses with a median of %s last nearly twice as long on average, which is too long for one every %s", quantity.Duration(length), quantity.Duration(every)), remedies: anyOf(setTo("every", 2*length)),
+		})
+	case f.For != 0 && every >= f.For:
+		out = append(out, problem{
+			path: join(k.Name, "every"),
+			msg: fmt.Sprintf("the fault ends after %s, before a second round could begin (every: %s)",
+				quantity.Duration(f.For), quantity.Duration(every)), remedies: []remedy{lasting(2 * every), {"no every"}},
+		})
+	case restart != 0 && f.For != 0 && f.For < restart:
+		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s ends before the restart after %s",
+			quantity.Duration(f.For), quantity.Duration(restart)), remedies: []remedy{lasting(restart)}})
+	}
+	return out
+}

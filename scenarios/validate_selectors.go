@@ -1,0 +1,168 @@
+package scenarios
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/plan"
+	"brownout/internal/selector"
+)
+
+func (f *Fault) validateWhere(k plan.Kind, in selector.Cluster) (out []problem) {
+	at := func(name string, err error) {
+		if err != nil {
+			out = append(out, problemAt(join(k.Name, name), err, inExtent...))
+		}
+	}
+	if k.Where == plan.OnNodes {
+		if f.On == "" {
+			out = append(out, problem{
+				path: join(k.Name, "on"), msg: k.Name + " has no on",
+				remedies: []remedy{{"on: leader", "on: n1"}},
+			})
+		} else {
+			at("on", selector.Parse(f.On).Check(in))
+		}
+		if f.From+f.To+f.Split+f.Plane != "" {
+			out = append(out, problem{path: k.Name, msg: k.Name + " has no from, to, split or plane"})
+		}
+	} else {
+		for _, p := range f.validateLinks(k, in) {
+			p.path = strings.TrimSuffix(join(k.Name, p.path), ".")
+			out = append(out, p)
+		}
+	}
+	if f.Follow != "" && f.Follow != "role" {
+		out = append(out, problem{path: join(k.Name, "follow"), msg: fmt.Sprintf("follow %q; the only word is role", f.Follow)})
+	} else if f.Follow != "" && !f.mayNameRole() {
+		out = append(out, problem{path: join(k.Name, "follow"), msg: "follow: role, but no selector names a role"})
+	}
+	return out
+}
+
+// mayNameRole reports whether a selector depends on who has which role. One with a
+// mistake might.
+func (f *Fault) mayNameRole() bool {
+	return slices.ContainsFunc([]string{f.On, f.From, f.To, f.Split, f.Params.String("isolate"), f.Params.String("bridge")}, func(words string) bool {
+		return slices.ContainsFunc(selector.ParseSplit(words).Words(), func(w selector.Word) bool {
+			return w.Kind == selector.Role || w.Kind == selector.Unknown && w.Text != ""
+		})
+	})
+}
+
+// validateLinks checks from, to, split and plane; paths are below the kind.
+func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) {
+	if f.On != "" {
+		out = append(out, problem{path: "", msg: k.Name + " has no on", hint: "write from: and to:"})
+	}
+	if !slices.Contains([]string{"", "peer", "client", "both"}, f.Plane) {
+		out = append(out, problem{path: "plane", msg: fmt.Sprintf("%q is none of peer, client, both", f.Plane)})
+	}
+	isolate, bridge := f.Params.String("isolate"), f.Params.String("bridge")
+	if k.Where == plan.Cut && isolate+bridge != "" {
+		return append(out, f.validatePartition(isolate, bridge, in)...)
+	}
+	if f.Split != "" {
+		if k.Where != plan.Cut {
+			return append(out, problem{path: "", msg: k.Name + " has no split"})
+		}
+		if f.From+f.To != "" {
+			out = append(out, problem{path: "split", msg: "split and from or to exclude each other: split names both sides; remove one"})
+		}
+		if err := selector.ParseSplit(f.Split).Check(in); err != nil {
+			out = append(out, problemAt("split", err, inExtent...))
+		}
+		return out
+	}
+	if f.From+f.To == "" {
+		remedies := []remedy{
+			{"from: leader, to: followers", "from: n1, to: n2", "from: client, to: n1"}, {"from: every pair"},
+		}
+		if k.Where == plan.Cut {
+			remedies = []remedy{{`split: "minority | majority"`}, remedies[0]}
+		}
+		return append(out, problem{
+			msg: k.Name + " does not say which links are meant", remedies: remedies,
+			needs: []string{k.Name},
+		})
+	}
+	senders, receivers := selector.Parse(f.From), selector.Parse(f.To)
+	for _, side := range []struct {
+		name string
+		selector.Selector
+	}{{"from", senders}, {"to", receivers}} {
+		if side.Text == "" {
+			continue
+		}
+		if err := side.Check(in, selector.Client, selector.EveryPair); err != nil {
+			out = append(out, problemAt(side.name, err, inExtent...))
+		} else if side.Has(selector.Client) && !side.Is(selector.Client) {
+			out = append(out, problem{path: side.name, msg: "client stands alone in from and to"})
+		}
+	}
+	from, to := senders.Sole(in.Nodes), receivers.Sole(in.Nodes)
+	switch {
+	case f.Plane == "client" && (f.From == "" || from.Name == selector.Client) && (f.To == "" || to.Name == selector.Client):
+		path := "to"
+		if f.To == "" {
+			path = "from"
+		}
+		out = append(out, problem{path: path, msg: "there is no link from client to client", hint: "name the nodes: client is the other end on this plane"})
+	case f.Plane == "client": // from says who sends to the clients, to whom they send to: both may be the same
+	case from.Text == "" || from != to:
+	case from.Kind == selector.Fixed: // client, cache
+		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is no link from %s to %[1]s", from.Name)})
+	case from.Kind == selector.Role:
+		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is one %s, and no link from it to itself", from.Name), needs: []string{"target.nodes"}})
+	default:
+		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is no link from %s to itself", from.Name)})
+	}
+	beside := func(w selector.Word) bool { return w.Name == selector.Client || w.Name == selector.Cache }
+	if in.Nodes == 1 && !beside(from) && !beside(to) && (f.Plane == "" || f.Plane == "peer") && out == nil {
+		out = append(out, problem{path: "", msg: "one node has no links to others", hint: "plane: client, or more nodes", needs: []string{"target.nodes"}})
+	}
+	return out
+}
+
+// validatePartition checks the words for shapes of a partition.
+func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (out []problem) {
+	shape, words := "isolate", isolate
+	if isolate == "" {
+		shape, words = "bridge", bridge
+	}
+	switch {
+	case isolate != "" && f.Split != "":
+		out = append(out, problem{path: "isolate", msg: "isolate and split exclude each other: each names both sides; remove one"})
+	case f.From+f.To != "":
+		out = append(out, problem{path: shape, msg: shape + " and from or to exclude each other: each names both sides; remove one"})
+	}
+	withClient := bridge == "" && (f.Plane == "client" || f.Plane == "both") // the other side, if nobody else is
+	for _, s := range []struct{ name, words string }{{"isolate", isolate}, {"bridge", bridge}} {
+		if s.words == "" {
+			continue
+		}
+		words := selector.Parse(s.words)
+		if err := words.Check(in); err != nil {
+			out = append(out, problemAt(s.name, err, inExtent...))
+		} else if words.Is(selector.All) && !withClient {
+			out = append(out, problem{path: s.name, msg: s.name + ": all leaves no node on the other side"})
+		}
+	}
+	groups := 1 // of those who are left
+	switch {
+	case bridge != "":
+		groups = 2
+	case withClient:
+		groups = 0
+	}
+	if out == nil && in.Nodes-selector.Parse(words).Least(in.Nodes) < groups {
+		out = append(out, problem{path: shape, msg: fmt.Sprintf("%s: %s of %d nodes leaves no two groups", shape, words, in.Nodes), hint: "more nodes", needs: []string{"target.nodes"}})
+	}
+	if f.Split != "" {
+		if err := selector.ParseSplit(f.Split).Check(in); err != nil {
+			out = append(out, problemAt("split", err, inExtent...))
+		}
+	}
+	return out
+}
