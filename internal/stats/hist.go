@@ -87,18 +87,18 @@ func (h *Hist) Quantile(q float64) int64 {
 			slices.Sort(h.raw)
 			h.sorted = true
 		}
-		return h.raw[rank(q, len(h.raw))]
+		return h.raw[Rank(q, len(h.raw))]
 	}
 	if q == 1 {
 		return h.max
 	}
 	// The library rounds ranks to the nearest; by asking for an exact rank ours are kept.
-	k := float64(rank(q, int(h.n)) + 1)
+	k := float64(Rank(q, int(h.n)) + 1)
 	return min(h.hdr.ValueAtPercentile(k/float64(h.n)*100), h.max)
 }
 
-// rank is the index of quantile q among n sorted values, by nearest rank. The
+// Rank returns the index of quantile q among n sorted values, by nearest rank. The
 // small subtraction keeps 0.99 × 100 from becoming 100.
-func rank(q float64, n int) int {
+func Rank(q float64, n int) int {
 	return min(max(int(math.Ceil(q*float64(n)-1e-9))-1, 0), n-1)
 }

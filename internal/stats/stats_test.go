@@ -63,7 +63,7 @@ func TestMergedIsTheSameAsRecordedTogether(t *testing.T) {
 			t.Fatalf("N, Max = %d, %d; want %d, %d", merged.N(), merged.Max(), len(values), values[len(values)-1])
 		}
 		for _, q := range []float64{0.01, 0.5, 0.9, 0.99, 0.999, 1} {
-			want := float64(values[rank(q, len(values))])
+			want := float64(values[Rank(q, len(values))])
 			for _, h := range []*Hist{&all, &merged} {
 				if got := float64(h.Quantile(q)); math.Abs(got-want) > 0.001*want+1 {
 					t.Errorf("Quantile(%v) of %d values = %v, want %v within 0.1 %%", q, len(values), got, want)
