@@ -158,10 +158,19 @@ func checkSource(ctx context.Context, o *output, src foreign.Source, opt checkOp
 	switch {
 	case src.Err != nil:
 		return 0, src.Err
-	case src.Clients != nil:
-		return checkEtcd(ctx, o, src.Path, src.Clients, opt)
+	case src.Clients == nil:
+		return checkOne(ctx, o, src.Path, opt)
 	}
-	return checkOne(ctx, o, src.Path, opt)
+	r, locate, err := src.JoinClients()
+	if err != nil {
+		return 0, err
+	}
+	opt.history.Format = foreign.Etcd
+	c, err := judge.History(ctx, r, opt.history, opt.budget)
+	if err != nil {
+		return 0, located(locate(err))
+	}
+	return concludeHistory(o, src.Path, c, opt)
 }
 
 // checkOne judges the standard input, a file or a run.

@@ -28,7 +28,7 @@ const (
 )
 
 func main() {
-	if code, ok := helper(os.Args); ok {
+	if code, ok := runner.Helper(os.Args); ok { // helper processes are this binary, started again
 		os.Exit(code)
 	}
 	os.Exit(start(os.Args[1:]))
@@ -111,7 +111,7 @@ func rootCommand() *cobra.Command {
 	root.AddCommand(
 		doctorCommand(), demoCommand(), learnCommand(), runCommand(), testCommand(), compareCommand(), compareTrialsCommand(), listCommand(),
 		upCommand(), downCommand(), enterCommand(), probeCommand(), pcapCommand(), faultCommand(), cleanCommand(), calibrateCommand(), targetCommand(),
-		checkCommand(), diagnoseCommand(), traceCommand(), reportCommand(), exportCommand(), mergeCommand(), sweepCommand(), huntCommand(), showCommand(), lsCommand(), serveCommand(), schemaCommand(), manCommand(), versionCommand(), blindtestCommand(), lessonsCommand(),
+		checkCommand(), diagnoseCommand(), traceCommand(), reportCommand(), exportCommand(), mergeCommand(), sweepCommand(), huntCommand(), showCommand(), lsCommand(), serveCommand(), schemaCommand(), manCommand(), versionCommand(),
 	)
 	root.InitDefaultCompletionCmd()
 	for _, group := range root.Commands() { // else an unknown subcommand is a success with help

@@ -12,12 +12,9 @@ import (
 // errNeedsLinux is what every command of the live half says elsewhere.
 var errNeedsLinux = runner.ErrNeedsLinux
 
-func helper([]string) (int, bool) { return 0, false }
-
 func foreground(*os.File) bool { return false } // no run to watch
 
 func up(context.Context, string, upOptions) error                   { return errNeedsLinux }
-func beBusy(float64) (func(), error)                                { return nil, errNeedsLinux }
 func down(context.Context, string) error                            { return errNeedsLinux }
 func enter(context.Context, string, string, []string) error         { return errNeedsLinux }
 func faultAdd(context.Context, string, string, []string) error      { return errNeedsLinux }

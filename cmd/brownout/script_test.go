@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"brownout/internal/runner"
 )
 
 // The test binary is brownout when it is called so, and each of its helpers
 // when brownout starts itself again.
 func TestMain(m *testing.M) {
-	if code, ok := helper(os.Args); ok {
+	if code, ok := runner.Helper(os.Args); ok {
 		os.Exit(code)
 	}
 	testscript.Main(m, map[string]func(){"brownout": main})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/campaign/suite"
 	"brownout/internal/escape"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
@@ -160,9 +161,9 @@ func (opt testOptions) choose(patterns []string) ([]loaded, error) {
 	if len(patterns) == 0 {
 		patterns = []string{"./..."}
 	}
-	found, err := matching(patterns)
+	found, err := suite.Match(patterns)
 	if err != nil {
-		return nil, err
+		return nil, &usageError{err}
 	}
 	var chosen []string
 	var errs []error

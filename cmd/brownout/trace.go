@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"brownout/internal/analysis/trace"
+	"brownout/internal/report/otlp"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 )
@@ -126,16 +127,16 @@ func (opt traceOptions) print(ctx context.Context, o *output, dir string, notes 
 			fmt.Fprintln(o.talk, "this run was made by an older version, which did not record the exact time of its start: spans may be some tenths of a second early")
 		}
 		parts := func(yield func(trace.OTLP) bool) {
-			for part := range slices.Chunk(stories, spanBatch) {
+			for part := range slices.Chunk(stories, otlp.Batch) {
 				if !yield(trace.NewOTLP(filepath.Base(dir), zero, part)) {
 					return
 				}
 			}
 		}
 		if opt.to == "" {
-			return writeOTLP(o.out, parts)
+			return otlp.Write(o.out, parts)
 		}
-		return send(ctx, o, opt.to, parts)
+		return otlp.Send(ctx, o.talk, opt.to, parts)
 	}
 	switch {
 	case opt.output == "perfetto":

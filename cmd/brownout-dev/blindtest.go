@@ -14,6 +14,7 @@ import (
 
 	"brownout/internal/analysis/diagnose"
 	"brownout/internal/dev/blindtest"
+	"brownout/internal/report/tui"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/internal/target"
@@ -33,14 +34,13 @@ type blindOptions struct {
 	targets       []string
 }
 
-// blindtestCommand is what make blindtest calls: it is for work on the diagnosis.
 func blindtestCommand() *cobra.Command {
 	var opt blindOptions
 	cmd := &cobra.Command{
-		Use: "_blindtest", Short: "Draw faults, run them, and score the diagnosis that knows nothing of them (root)", Hidden: true, Args: usageArgs(cobra.ArbitraryArgs),
+		Use: "blindtest", Short: "Inject random faults and score a diagnosis that cannot see them (root)",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && len(opt.again) == 0 {
-				return &usageError{fmt.Errorf("%s: only --again takes directories", args[0])}
+				return fmt.Errorf("%s: only --again takes directories", args[0])
 			}
 			opt.again = append(opt.again, args...)
 			if !cmd.Flags().Changed("seed") {
@@ -57,50 +57,46 @@ func blindtestCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.IntVar(&opt.cases, "cases", 250, "how many cases to draw")
-	f.StringSliceVar(&opt.targets, "target", nil, "stores that take turns, as in etcd,redis (default kvserver)")
-	f.IntVar(&opt.perRun, "per-run", 21, "cases in turn on one cluster")
+	f.IntVar(&opt.cases, "cases", 250, "number of cases")
+	f.StringSliceVar(&opt.targets, "target", nil, "targets to alternate between, such as etcd,redis (default kvserver)")
+	f.IntVar(&opt.perRun, "per-run", 21, "number of cases per cluster")
 	f.Float64Var(&opt.pairs, "pairs", blindtest.Pairs, "share of cases with two culprits at once")
-	f.Uint64Var(&opt.seed, "seed", 0, "of what is drawn (default: another one each time)")
+	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: random)")
 	f.StringVar(&opt.out, "out", "out/blindtest", "directory of the runs")
-	f.IntVar(&opt.run, "run", 0, "make only this run of those that are drawn")
-	f.BoolVar(&opt.record, "record", false, "make the runs and leave them for later")
-	f.StringArrayVar(&opt.again, "again", nil, "diagnose and score this recorded run again; more may follow")
+	f.IntVar(&opt.run, "run", 0, "number of the only run to execute")
+	f.BoolVar(&opt.record, "record", false, "record the runs without scoring them")
+	f.StringArrayVar(&opt.again, "again", nil, "recorded run to diagnose and score again; more may follow")
 	return cmd
 }
 
-// diagnoseRun is what is tested.
+// diagnoseRun is the diagnosis under test.
 func diagnoseRun(fsys fs.FS, blackbox bool) (run.Diagnosis, error) {
 	return diagnose.Run(fsys, diagnose.Options{BlackBox: blackbox})
 }
 
-// blindRecord runs what is drawn and returns the directories.
+// blindRecord runs the generated cases and returns the run directories.
 func blindRecord(ctx context.Context, opt blindOptions) (dirs []string, err error) {
 	var targets []kind.Kind
 	for _, name := range opt.targets {
 		k, ok := target.Named(name)
 		if !ok || name == program.Kind.Name {
-			return nil, &usageError{fmt.Errorf("--target %s: want a store that brownout knows by name, such as etcd", name)}
+			return nil, fmt.Errorf("--target %s: want a built-in target, such as etcd", name)
 		}
 		targets = append(targets, k)
 	}
 	if err := runner.NeedRoot("blindtest"); err != nil {
 		return nil, err
 	}
-	o, err := newOutput("text")
-	if err != nil {
-		return nil, err
-	}
-	fmt.Fprintf(o.out, "seed %d\n", opt.seed)
+	fmt.Fprintf(stdout, "seed %d\n", opt.seed)
 	var errs []error
 	for i, s := range blindtest.Draw(opt.seed, opt.cases, opt.perRun, opt.pairs, targets...) {
 		if opt.run != 0 && opt.run != i+1 {
 			continue
 		}
 		dir := filepath.Join(opt.out, fmt.Sprintf("%d-%d", opt.seed, i+1))
-		fmt.Fprintf(o.out, "run %d: %d nodes of %s, %.0f operations/s, %v, in %s\n", i+1, s.Scenario.Target.Nodes, cmp.Or(s.Scenario.Target.Kind, target.Default),
+		fmt.Fprintf(stdout, "run %d: %d nodes of %s, %.0f operations/s, %v, in %s\n", i+1, s.Scenario.Target.Nodes, cmp.Or(s.Scenario.Target.Kind, target.Default),
 			s.Scenario.Workload.Load.Rate, s.Scenario.Target.Config, dir)
-		if err := blindRun(ctx, o, s, dir); err != nil {
+		if err := blindRun(ctx, s, dir); err != nil {
 			errs = append(errs, err)
 		} else {
 			dirs = append(dirs, dir)
@@ -112,7 +108,7 @@ func blindRecord(ctx context.Context, opt blindOptions) (dirs []string, err erro
 	return dirs, errors.Join(errs...)
 }
 
-func blindRun(ctx context.Context, o *output, s blindtest.Session, dir string) error {
+func blindRun(ctx context.Context, s blindtest.Session, dir string) error {
 	p, err := scenarios.Resolve(&s.Scenario, s.Scenario.Seed, version)
 	if err != nil {
 		return err
@@ -120,16 +116,19 @@ func blindRun(ctx context.Context, o *output, s blindtest.Session, dir string) e
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return err
 	}
-	stop, err := beBusy(s.Busy)
+	stop, err := startBusy(s.Busy)
 	if err != nil {
 		return err
 	}
 	defer stop()
-	live := newProgress(o, "")
 	done := runner.Run(ctx, runner.Options{
-		Plan: p, Dir: dir, ID: runner.NewID(p.Scenario), Event: live.event, Status: live.load,
-		Ended: func() { stop(); live.done() },
-		Warn:  func(err error) { fmt.Fprintln(o.talk, "brownout:", err) },
+		Plan: p, Dir: dir, ID: runner.NewID(p.Scenario), Ended: stop,
+		Event: func(e run.Event) {
+			if line := tui.Line(e); line != "" {
+				fmt.Fprintln(stderr, line)
+			}
+		},
+		Warn: func(err error) { fmt.Fprintln(stderr, "brownout:", err) },
 	})
 	for _, name := range []string{"data", "*disk.img"} {
 		found, _ := filepath.Glob(filepath.Join(dir, "nodes", "*", name))

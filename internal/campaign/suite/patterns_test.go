@@ -1,4 +1,4 @@
-package main
+package suite
 
 import (
 	"os"
@@ -56,7 +56,7 @@ func TestMatching(t *testing.T) {
 		{"nowhere.yaml", []string{"nowhere.yaml"}, ""}, // reading it says what is wrong
 	} {
 		t.Run(tt.patterns, func(t *testing.T) {
-			got, err := matching(strings.Fields(tt.patterns))
+			got, err := Match(strings.Fields(tt.patterns))
 			if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) {
 				t.Errorf("error %v, want %q", err, tt.err)
 			}

@@ -21,19 +21,18 @@ import (
 func lessonsCommand() *cobra.Command {
 	var page string
 	cmd := &cobra.Command{
-		Use:    "_lessons [RUN|FOLDER...]",
-		Short:  "Write the page of the culprits anew, with the figures of these runs of lessons, or of all in a folder",
-		Hidden: true,
+		Use:   "lessons [RUN|DIR...]",
+		Short: "Regenerate the culprits page with the measurements of these lesson runs",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			runs := map[string]lessons.Measured{}
 			for _, dir := range runsIn(args) {
 				m, err := measured(cmd.Context(), dir)
 				if err != nil {
-					return &usageError{err}
+					return err
 				}
 				name, ok := strings.CutPrefix(m.Result.Scenario, lessons.ScenarioPrefix)
 				if _, _, known := lessons.Get(name); !ok || !known {
-					return &usageError{fmt.Errorf("%s is a run of %s, which is no lesson", dir, m.Result.Scenario)}
+					return fmt.Errorf("%s is a run of %s, which is not a lesson", dir, m.Result.Scenario)
 				}
 				runs[name] = m
 			}
@@ -44,11 +43,11 @@ func lessonsCommand() *cobra.Command {
 			return os.WriteFile(page, []byte(lessons.Page(string(old), runs)), 0o644)
 		},
 	}
-	cmd.Flags().StringVar(&page, "page", filepath.Join("docs", "concepts", "culprits.md"), "file to write; figures in it that no run renews are kept")
+	cmd.Flags().StringVar(&page, "page", filepath.Join("docs", "concepts", "culprits.md"), "file to write; measurements without a new run are kept")
 	return cmd
 }
 
-// runsIn replaces folders of runs by what is in them.
+// runsIn expands each directory of runs to the runs in it.
 func runsIn(dirs []string) (all []string) {
 	for _, dir := range dirs {
 		if inside, _ := filepath.Glob(filepath.Join(dir, "*", run.ResultFile)); len(inside) > 0 {

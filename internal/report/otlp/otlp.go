@@ -1,4 +1,5 @@
-package main
+// Package otlp writes traces in OpenTelemetry's JSON format and sends them to a collector over OTLP/HTTP.
+package otlp
 
 import (
 	"bytes"
@@ -15,12 +16,11 @@ import (
 	"brownout/internal/analysis/trace"
 )
 
-// spanBatch is how many stories are exported at a time, which is some 3 MB: the
-// OpenTelemetry collector refuses requests above 20 MiB, unless it is told otherwise.
-const spanBatch = 500
+// Batch is the number of request traces per part, about 3 MB. By default a collector rejects bodies above 20 MiB.
+const Batch = 500
 
-// writeOTLP writes parts of a trace as one document.
-func writeOTLP(w io.Writer, parts iter.Seq[trace.OTLP]) error {
+// Write writes parts of a trace as one document.
+func Write(w io.Writer, parts iter.Seq[trace.OTLP]) error {
 	between := `{"resourceSpans":[`
 	for part := range parts {
 		for _, r := range part.ResourceSpans {
@@ -38,8 +38,8 @@ func writeOTLP(w io.Writer, parts iter.Seq[trace.OTLP]) error {
 	return err
 }
 
-// send posts parts of a trace to a collector, one after the other.
-func send(ctx context.Context, o *output, to string, parts iter.Seq[trace.OTLP]) error {
+// Send posts the parts of a trace to the collector at a URL, in order. Rejected spans are an error.
+func Send(ctx context.Context, progress io.Writer, to string, parts iter.Seq[trace.OTLP]) error {
 	var sent, refused int64
 	size := 0
 	why := ""
@@ -60,11 +60,11 @@ func send(ctx context.Context, o *output, to string, parts iter.Seq[trace.OTLP])
 	}
 	switch {
 	case refused > 0:
-		return fmt.Errorf("%s refused %d of %d spans: %s", to, refused, sent, why)
+		return fmt.Errorf("%s rejected %d of %d spans: %s", to, refused, sent, why)
 	case why != "":
-		fmt.Fprintf(o.talk, "%s took all spans, but warns: %s\n", to, why)
+		fmt.Fprintf(progress, "%s accepted all spans with a warning: %s\n", to, why)
 	}
-	fmt.Fprintf(o.talk, "%d spans sent to %s, %d bytes\n", sent, to, size)
+	fmt.Fprintf(progress, "%d spans sent to %s, %d bytes\n", sent, to, size)
 	return nil
 }
 
@@ -74,7 +74,7 @@ func post(ctx context.Context, to string, body []byte) (refused int64, why strin
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(to, "/")+"/v1/traces", bytes.NewReader(body))
 	if err != nil {
-		return 0, "", &usageError{err}
+		return 0, "", err
 	}
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := http.DefaultClient.Do(req)
@@ -87,15 +87,15 @@ func post(ctx context.Context, to string, body []byte) (refused int64, why strin
 		return 0, "", fmt.Errorf("send traces to %s: %s: %.500s", to, resp.Status, said)
 	}
 	if err != nil {
-		return 0, "", fmt.Errorf("read the answer of %s: %w", to, err)
+		return 0, "", fmt.Errorf("read the response of %s: %w", to, err)
 	}
-	refused, why = partly(said)
+	refused, why = partialSuccess(said)
 	return refused, why, nil
 }
 
-// partly reads how many spans a collector refused although it answered with success, and
-// its words, which may be a mere warning (opentelemetry-proto, ExportTracePartialSuccess).
-func partly(answer []byte) (refused int64, why string) {
+// partialSuccess returns how many spans a successful response reports as rejected, and
+// its message, which may be a mere warning (opentelemetry-proto, ExportTracePartialSuccess).
+func partialSuccess(answer []byte) (refused int64, why string) {
 	var a struct {
 		Partial struct {
 			Rejected json.RawMessage `json:"rejectedSpans"` // a string in JSON, but some write a number
@@ -110,7 +110,7 @@ func partly(answer []byte) (refused int64, why string) {
 		n = 0
 	}
 	if n > 0 && a.Partial.Message == "" {
-		return n, "it did not say why"
+		return n, "no reason given"
 	}
 	return n, a.Partial.Message
 }

@@ -1,4 +1,5 @@
-package main
+// Package suite finds the scenarios that the patterns of "brownout test" select.
+package suite
 
 import (
 	"errors"
@@ -15,18 +16,17 @@ import (
 	"brownout/scenarios"
 )
 
-// matching returns the scenarios that patterns name, each once: paths of files, and names of
-// built-in ones. A pattern is one of these, or a glob of either, or a folder, with /... behind
-// it for all that is below.
-func matching(patterns []string) (found []string, err error) {
+// Match returns the file paths and built-in names that the patterns select, without duplicates. A pattern is a path,
+// a built-in name, a glob of either, a directory, or DIR/... for a directory tree.
+func Match(patterns []string) (found []string, err error) {
 	seen := map[string]bool{}
 	for _, p := range patterns {
 		some, err := matches(p)
 		if err == nil && len(some) == 0 {
-			err = fmt.Errorf("%s: no scenario matches (brownout list names the built-in ones)", p)
+			err = fmt.Errorf("%s: no scenario matches (brownout list shows the built-in scenarios)", p)
 		}
 		if err != nil {
-			return nil, &usageError{err}
+			return nil, err
 		}
 		for _, s := range some {
 			if key := filepath.Clean(s); !seen[key] {
@@ -43,8 +43,8 @@ func matches(pattern string) ([]string, error) {
 		return []string{pattern}, nil
 	}
 	pattern = strings.Replace(pattern, "…", "...", 1) // as some keyboards have it
-	if folder, ok := strings.CutSuffix(pattern, "..."); ok && (folder == "" || strings.HasSuffix(folder, "/")) {
-		return scenarioFiles(path.Clean(folder), true)
+	if dir, ok := strings.CutSuffix(pattern, "..."); ok && (dir == "" || strings.HasSuffix(dir, "/")) {
+		return scenarioFiles(path.Clean(dir), true)
 	}
 	if st, err := os.Stat(pattern); err == nil {
 		if st.IsDir() {
@@ -75,18 +75,18 @@ func matches(pattern string) ([]string, error) {
 	return names, nil
 }
 
-// scenarioFiles returns the scenario files in a folder, or also those below it. As the go
-// command does, it leaves out folders called testdata and those that begin with . or _; and
-// folders of runs, which have copies of their scenarios.
-func scenarioFiles(folder string, below bool) (files []string, err error) {
-	if _, err := os.Stat(folder); err != nil {
+// scenarioFiles returns the scenario files in a directory, or also those below it. As the go
+// command does, it leaves out directories called testdata and those that begin with . or _; and
+// directories of runs, which have copies of their scenarios.
+func scenarioFiles(dir string, below bool) (files []string, err error) {
+	if _, err := os.Stat(dir); err != nil {
 		return nil, fmt.Errorf("look for scenarios: %w", err)
 	}
-	err = fs.WalkDir(os.DirFS(folder), ".", func(at string, d fs.DirEntry, err error) error {
+	err = fs.WalkDir(os.DirFS(dir), ".", func(at string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return fmt.Errorf("look for scenarios: %w", err)
 		}
-		file := filepath.Join(folder, at)
+		file := filepath.Join(dir, at)
 		if d.IsDir() {
 			hidden := strings.HasPrefix(d.Name(), ".") || strings.HasPrefix(d.Name(), "_") || d.Name() == "testdata"
 			if at != "." && (!below || hidden || exist(filepath.Join(file, run.PlanFile))) {

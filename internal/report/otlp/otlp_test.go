@@ -1,4 +1,4 @@
-package main
+package otlp
 
 import (
 	"bytes"
@@ -23,7 +23,7 @@ func TestCollectorsRefusalsAreErrors(t *testing.T) {
 	parts := slices.Values([]trace.OTLP{doc, doc})
 	var file bytes.Buffer
 	var whole trace.OTLP
-	if err := errors.Join(writeOTLP(&file, parts), json.Unmarshal(file.Bytes(), &whole)); err != nil || whole.Spans() != 4 {
+	if err := errors.Join(Write(&file, parts), json.Unmarshal(file.Bytes(), &whole)); err != nil || whole.Spans() != 4 {
 		t.Errorf("%d spans in the file, %v", whole.Spans(), err)
 	}
 	for _, tt := range []struct {
@@ -36,9 +36,9 @@ func TestCollectorsRefusalsAreErrors(t *testing.T) {
 		{"takes all", 200, `{}`, "", "4 spans sent"},
 		{"says nothing", 200, ``, "", "4 spans sent"},
 		{"has an empty field", 200, `{"partialSuccess":{}}`, "", "4 spans sent"},
-		{"refuses some", 200, `{"partialSuccess":{"rejectedSpans":"1","errorMessage":"too old"}}`, "refused 2 of 4 spans: too old", ""},
-		{"writes a number", 200, `{"partialSuccess":{"rejectedSpans":2}}`, "refused 4 of 4 spans: it did not say why", ""},
-		{"warns", 200, `{"partialSuccess":{"rejectedSpans":"0","errorMessage":"use gzip"}}`, "", "warns: use gzip"},
+		{"refuses some", 200, `{"partialSuccess":{"rejectedSpans":"1","errorMessage":"too old"}}`, "rejected 2 of 4 spans: too old", ""},
+		{"writes a number", 200, `{"partialSuccess":{"rejectedSpans":2}}`, "rejected 4 of 4 spans: no reason given", ""},
+		{"warns", 200, `{"partialSuccess":{"rejectedSpans":"0","errorMessage":"use gzip"}}`, "", "warning: use gzip"},
 		{"fails", 503, `come back later`, "503 Service Unavailable: come back later", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -54,7 +54,7 @@ func TestCollectorsRefusalsAreErrors(t *testing.T) {
 			}))
 			defer collector.Close()
 			var talk bytes.Buffer
-			err := send(t.Context(), &output{out: io.Discard, talk: &talk}, collector.URL+"/", parts)
+			err := Send(t.Context(), &talk, collector.URL+"/", parts)
 			if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) || !strings.Contains(talk.String(), tt.talk) {
 				t.Errorf("send = %v, said %q; want %q and %q", err, talk.String(), tt.err, tt.talk)
 			}
