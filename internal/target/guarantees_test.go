@@ -54,7 +54,7 @@ func TestGuarantees(t *testing.T) {
 		}
 		tried[tt.kind] = true
 	}
-	if len(tried) != len(Kinds) {
-		t.Errorf("guarantees of %d kinds were tried, of %d", len(tried), len(Kinds))
+	if len(tried) != len(Defs) {
+		t.Errorf("guarantees of %d kinds were tried, of %d", len(tried), len(Defs))
 	}
 }

@@ -16,13 +16,12 @@ import (
 
 	"brownout/internal/dev/needs"
 	"brownout/internal/history"
-	"brownout/internal/target/install"
 	"brownout/internal/workload"
 )
 
 // program is a need: an etcd that was built or is installed.
 var program = needs.Need{Name: "etcd", Probe: func() error {
-	_, _, err := install.Find("etcd", "")
+	_, _, err := Recipe.Find("")
 	return err
 }}
 
@@ -49,7 +48,7 @@ func freeAddr(t *testing.T) string {
 func startMembers(t *testing.T, count int) []*member {
 	t.Helper()
 	needs.Host(t, program)
-	path, version, err := install.Find("etcd", "")
+	path, version, err := Recipe.Find("")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -46,7 +46,7 @@ func TestMain(m *testing.M) {
 func up(tb testing.TB, ctx context.Context, config map[string]string, as cluster.Config) (*cluster.Cluster, *Server, string) {
 	tb.Helper()
 	needs.Host(tb, needs.Root, program)
-	target, err := New(config)
+	target, err := Open(plan.Target{Config: config}, "")
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func up(tb testing.TB, ctx context.Context, config map[string]string, as cluster
 			tb.Error(err)
 		}
 	})
-	return c, target, dir
+	return c, target.(*Server), dir
 }
 
 // leaderOf returns the node that leads.

@@ -25,7 +25,6 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/netns"
-	"brownout/internal/target/install"
 	"brownout/internal/telemetry"
 	"brownout/internal/workload"
 )
@@ -163,7 +162,7 @@ func boxed(b *testing.B, ctx context.Context, name string, cfg cluster.Config) b
 // byHand starts three etcds in network namespaces and cgroups of their own, as services would be.
 func byHand(b *testing.B, ctx context.Context) bed {
 	b.Helper()
-	path, _, err := install.Find(Kind.Name, "")
+	path, _, err := Recipe.Find("")
 	if err != nil {
 		b.Fatal(err)
 	}

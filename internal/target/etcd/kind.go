@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"brownout/internal/quantity"
+	"brownout/internal/target/install"
 	"brownout/internal/target/kind"
 )
 
@@ -13,6 +14,11 @@ import (
 var Kind = kind.Kind{
 	Name: "etcd", Client: "etcdctl --endpoints NODE:2379 endpoint status", Doc: "etcd 3.5 to 3.7, built by brownout target build etcd or installed on the host",
 	Settings: settings, Check: check, Guarantees: guarantees, Failover: failover,
+}
+
+// Recipe builds etcd from its Go module.
+var Recipe = install.Recipe{
+	Name: "etcd", Program: "etcd", Package: "go.etcd.io/etcd/server/v3", Known: []string{"3.5.36", "3.6.17", "3.7.4"},
 }
 
 const linearizable, serializable = "linearizable", "serializable"

@@ -18,8 +18,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"brownout/cluster"
+	"brownout/internal/plan"
 	"brownout/internal/target/inside"
-	"brownout/internal/target/install"
 	"brownout/internal/target/kind"
 )
 
@@ -52,19 +52,15 @@ func Speaking(port int) *Server {
 	return &Server{port: port, config: withDefaults(nil), conns: map[string]*conn{}, started: map[string]bool{}}
 }
 
-// New returns the target with a scenario's settings.
-func New(config map[string]string) (*Server, error) {
-	var errs []error
-	for _, m := range append(kind.Check(settings, config, Kind.Name), check(config)...) {
-		errs = append(errs, fmt.Errorf("target.config.%s: %s", m.Setting, m.Msg))
-	}
-	if err := errors.Join(errs...); err != nil {
+// Open is the target's [kind.Constructor].
+func Open(p plan.Target, _ string) (cluster.Target, error) {
+	if err := Kind.Validate(p.Config); err != nil {
 		return nil, err
 	}
 	t := Speaking(clientPort)
-	t.config = withDefaults(config)
+	t.config = withDefaults(p.Config)
 	var err error
-	if t.path, t.version, err = install.Find(Kind.Name, t.config["version"]); err != nil {
+	if t.path, t.version, err = Recipe.Find(t.config["version"]); err != nil {
 		return nil, err
 	}
 	if tooOld(t.version) {

@@ -17,12 +17,10 @@ import (
 // Build makes the program called name in a version, or a part of one, with this host's Go and
 // from Go's module proxy, and puts it into [Dir]. What was built before is not built again. talk
 // is told what takes long.
-func Build(ctx context.Context, name, version string, talk io.Writer) (Program, error) {
-	r, err := named(name)
+func (r Recipe) Build(ctx context.Context, version string, talk io.Writer) (Program, error) {
+	name := r.Name
+	version, err := r.resolve(version)
 	if err != nil {
-		return Program{}, err
-	}
-	if version, err = r.resolve(version); err != nil {
 		return Program{}, err
 	}
 	dir, err := Dir()

@@ -71,16 +71,12 @@ func Built(name string) (all []Program) {
 // Find returns the program called name in a version: the newest that was built, else the one
 // that is installed on this host. version may be a part of one, as 3.6, or "" for any. Without
 // such a program the error matches [errors.ErrUnsupported] and says which command builds it.
-func Find(name, version string) (path, found string, err error) {
-	r, err := named(name)
-	if err != nil {
-		return "", "", err
-	}
+func (r Recipe) Find(version string) (path, found string, err error) {
 	if version == latest {
 		version = ""
 	}
 	var others []string
-	for _, p := range slices.Backward(Built(name)) {
+	for _, p := range slices.Backward(Built(r.Name)) {
 		if means(version, p.Version) {
 			return p.Path, p.Version, runs(p.Path)
 		}
@@ -95,7 +91,7 @@ func Find(name, version string) (path, found string, err error) {
 			others = append(others, found+" in "+path)
 		}
 	}
-	return "", "", &missingError{Name: name, Version: version, Others: others, Why: err}
+	return "", "", &missingError{Name: r.Name, Version: version, Others: others, Why: err}
 }
 
 // A missingError is a program that this host does not have in the version that is wanted.
@@ -134,14 +130,14 @@ func (r Recipe) version(path string) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), askWithin)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, path, r.Ask).CombinedOutput()
+	out, err := exec.CommandContext(ctx, path, "--version").CombinedOutput()
 	if v := told.FindString(string(out)); v != "" {
 		return v, nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("%s %s: %w", path, r.Ask, err)
+		return "", fmt.Errorf("%s --version: %w", path, err)
 	}
-	return "", fmt.Errorf("%s %s: names no version", path, r.Ask)
+	return "", fmt.Errorf("%s --version: no version in its output", path)
 }
 
 // machines are the names that programs have for Go's architectures.

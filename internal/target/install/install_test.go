@@ -36,11 +36,10 @@ func TestVersions(t *testing.T) {
 	}
 }
 
+var etcd = Recipe{Name: "etcd", Program: "etcd", Known: []string{"3.5.36", "3.6.17", "3.7.4"}}
+
 func TestResolveSaysWhatIsKnown(t *testing.T) {
-	r, err := named("etcd")
-	if err != nil {
-		t.Fatal(err)
-	}
+	r := etcd
 	if v, err := r.resolve("3.4.1"); v != "3.4.1" || err != nil {
 		t.Errorf("a full version is %q, %v", v, err)
 	}
@@ -68,17 +67,14 @@ func shelf(t *testing.T, files ...string) string {
 func TestFindTakesTheNewestThatWasBuilt(t *testing.T) {
 	dir := shelf(t, "etcd-3.5.36", "etcd-3.6.17", "etcd-3.6.9", "etcd-notes", "other-3.9.9")
 	for _, tt := range []struct{ wanted, want string }{{"", "3.6.17"}, {"latest", "3.6.17"}, {"3.5", "3.5.36"}, {"3.6.9", "3.6.9"}} {
-		path, found, err := Find("etcd", tt.wanted)
+		path, found, err := etcd.Find(tt.wanted)
 		if err != nil || found != tt.want || path != filepath.Join(dir, "etcd-"+tt.want) {
 			t.Errorf("etcd %q is %s in %s, %v; want %s", tt.wanted, found, path, err, tt.want)
 		}
 	}
-	_, _, err := Find("etcd", "3.7")
+	_, _, err := etcd.Find("3.7")
 	if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "brownout target build etcd@3.7") || !strings.Contains(err.Error(), "3.6.17, 3.6.9, 3.5.36") {
 		t.Errorf("without a version that is wanted: %v", err)
-	}
-	if _, _, err := Find("nosuch", ""); err == nil || errors.Is(err, errors.ErrUnsupported) {
-		t.Errorf("a program without a recipe: %v", err)
 	}
 }
 
@@ -89,13 +85,13 @@ func TestFindTakesAnInstalledProgram(t *testing.T) {
 	if err := os.WriteFile(installed, []byte("#!/bin/sh\necho etcd Version: 3.5.16\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if path, found, err := Find("etcd", "3.5"); path != installed || found != "3.5.16" || err != nil {
+	if path, found, err := etcd.Find("3.5"); path != installed || found != "3.5.16" || err != nil {
 		t.Errorf("the installed one is %s in %s, %v", found, path, err)
 	}
-	if path, _, err := Find("etcd", ""); path == installed || err != nil {
+	if path, _, err := etcd.Find(""); path == installed || err != nil {
 		t.Errorf("a built program comes first, not %s, %v", path, err)
 	}
-	if _, _, err := Find("etcd", "3.7"); err == nil || !strings.Contains(err.Error(), "3.5.16 in "+installed) {
+	if _, _, err := etcd.Find("3.7"); err == nil || !strings.Contains(err.Error(), "3.5.16 in "+installed) {
 		t.Errorf("of another version: %v", err)
 	}
 }
@@ -113,7 +109,7 @@ func TestFindRefusesAnotherMachinesProgram(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "etcd-3.6.17"), self, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := Find("etcd", ""); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), runtime.GOARCH) {
+	if _, _, err := etcd.Find(""); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), runtime.GOARCH) {
 		t.Errorf("another machine's program: %v", err)
 	}
 }
@@ -156,25 +152,23 @@ func TestBuild(t *testing.T) {
 	tool, err := findGo()
 	needs.Supported(t, err)
 	const module = "example.com/store"
-	before := Recipes
-	Recipes = []Recipe{{Name: "store", Program: "stored", Package: module, Ask: "--version", Known: []string{"1.2.3"}}}
-	t.Cleanup(func() { Recipes = before })
+	store := Recipe{Name: "store", Program: "stored", Package: module, Known: []string{"1.2.3"}}
 	dir := filepath.Join(t.TempDir(), "targets")
 	t.Setenv(DirEnv, dir)
 	t.Setenv("GOMODCACHE", filepath.Join(t.TempDir(), "mod"))
 	t.Cleanup(func() { _ = exec.Command(tool, "clean", "-modcache").Run() }) // its files are read-only
 	t.Setenv("GOSUMDB", "off")
 	t.Setenv("GOPROXY", "off")
-	if _, err := Build(t.Context(), "store", "", io.Discard); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "module proxy") {
+	if _, err := store.Build(t.Context(), "", io.Discard); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "module proxy") {
 		t.Errorf("without a module proxy: %v", err)
 	}
 	t.Setenv("GOPROXY", proxy(t, module, "v1.2.3", "package main\n\nfunc main() { println(\"store 1.2.3\") }\n"))
-	if _, err := Build(t.Context(), "store", "1.2.4", io.Discard); err == nil || errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "known to work: 1.2.3") {
+	if _, err := store.Build(t.Context(), "1.2.4", io.Discard); err == nil || errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "known to work: 1.2.3") {
 		t.Errorf("a version that does not exist: %v", err)
 	}
 	want := Program{"store", "1.2.3", filepath.Join(dir, "store-1.2.3")}
 	for _, version := range []string{"1.2", "1.2.3"} { // the second time without a proxy
-		if p, err := Build(t.Context(), "store", version, io.Discard); p != want || err != nil {
+		if p, err := store.Build(t.Context(), version, io.Discard); p != want || err != nil {
 			t.Fatalf("build: %+v, %v; want %+v", p, err, want)
 		}
 		t.Setenv("GOPROXY", "off")
@@ -182,7 +176,7 @@ func TestBuild(t *testing.T) {
 	if left, err := os.ReadDir(dir); len(left) != 1 || err != nil {
 		t.Errorf("beside the program is something else: %v, %v", left, err)
 	}
-	if path, version, err := Find("store", ""); path != want.Path || version != "1.2.3" || err != nil {
+	if path, version, err := store.Find(""); path != want.Path || version != "1.2.3" || err != nil {
 		t.Errorf("found %s in %s, %v", version, path, err)
 	}
 }
@@ -192,7 +186,7 @@ func TestBuildNeedsGo(t *testing.T) {
 	if _, err := exec.LookPath("/usr/local/go/bin/go"); err == nil {
 		t.Skip("Go is in its usual place")
 	}
-	if _, err := Build(t.Context(), "etcd", "", io.Discard); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "needs Go") {
+	if _, err := etcd.Build(t.Context(), "", io.Discard); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "needs Go") {
 		t.Errorf("without Go: %v", err)
 	}
 }

@@ -5,9 +5,13 @@ package kind
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
+	"brownout/cluster"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -34,6 +38,18 @@ type Kind struct {
 	Guarantees func(config map[string]string, nodes int) run.Guarantees
 	// Failover returns how long the store's own timeouts may delay its recovery; nil if no setting changes that.
 	Failover func(config map[string]string) time.Duration
+}
+
+// A Constructor returns the target for a plan. Relative paths in the plan are resolved against dir.
+type Constructor func(t plan.Target, dir string) (cluster.Target, error)
+
+// Validate returns all errors in config, of single settings and of their combination.
+func (k Kind) Validate(config map[string]string) error {
+	var errs []error
+	for _, m := range append(Check(k.Settings, config, k.Name), k.Check(config)...) {
+		errs = append(errs, fmt.Errorf("target.config.%s: %s", m.Setting, m.Msg))
+	}
+	return errors.Join(errs...)
 }
 
 // WithDefaults returns all settings that have a value, in their canonical form.

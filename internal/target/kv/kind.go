@@ -93,3 +93,23 @@ func check(config map[string]string) (out []kind.Mistake) {
 	}
 	return out
 }
+
+// Variants cycles through the read modes, log stores, snapshot rates and timeouts for the runs of a hunt.
+func Variants(run int) (out [][]string, unreachable []string) {
+	const set = "target.config."
+	out = [][]string{{set + "reads=" + []string{"readindex", "lease"}[run%2]}}
+	switch run % 3 { // snapshots that cover nearly the whole log, frequent ones, or rare ones
+	case 0:
+		out = append(out, []string{set + "snapshot_threshold=32", set + "snapshot_interval=50ms", set + "trailing_logs=1"})
+		unreachable = []string{"snapshot install"} // a wal still serves deleted entries from its newest file
+	case 1:
+		out = append(out, []string{set + "snapshot_threshold=16", set + "snapshot_interval=20ms", set + "trailing_logs=64"})
+		out = append(out, []string{set + "log=bolt"})
+	default:
+		unreachable = []string{"snapshot install", "log truncation"}
+	}
+	if run%4 != 3 { // elections shorter than most faults
+		out = append(out, []string{set + "heartbeat=300ms", set + "election=300ms", set + "lease=150ms"})
+	}
+	return out, unreachable
+}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/kvserver"
 )
@@ -47,6 +48,9 @@ type Server struct {
 	askers  map[asked]*kvserver.Asker // of what is asked for many times a second
 	own     map[string]map[string]any // settings of single nodes, by their names; see Reset
 }
+
+// Open is the target's [kind.Constructor].
+func Open(p plan.Target, _ string) (cluster.Target, error) { return New(p.Config) }
 
 // New returns the target with a scenario's settings, which are fields
 // of kvserver's configuration (log, reads, heartbeat, ...). All that is wrong

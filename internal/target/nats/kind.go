@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"brownout/internal/quantity"
+	"brownout/internal/target/install"
 	"brownout/internal/target/kind"
 )
 
@@ -14,6 +15,14 @@ var Kind = kind.Kind{
 	Name: "nats", Doc: "NATS 2 with JetStream: a key-value bucket with a replica on each node",
 	Settings: settings, Check: check, Guarantees: guarantees,
 }
+
+// Recipe builds NATS from its Go module.
+var Recipe = install.Recipe{
+	Name: "nats", Program: "nats-server", Package: "github.com/nats-io/nats-server/v2", Known: []string{"2.15.3"},
+}
+
+// Durable are the settings that make writes wait for fsync.
+var Durable = map[string]string{setSync: always}
 
 // Names of settings that are used in several places.
 const (

@@ -6,14 +6,12 @@ import (
 	"maps"
 	"net"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 
 	"brownout/cluster"
+	"brownout/internal/plan"
 	"brownout/internal/target/inside"
-	"brownout/internal/target/install"
-	"brownout/internal/target/kind"
 )
 
 // Ports on the nodes' addresses.
@@ -34,23 +32,17 @@ type Server struct {
 	maker         maker
 }
 
-// New returns the target with a scenario's settings, for a cluster of so many nodes.
-func New(config map[string]string, nodes int) (*Server, error) {
-	t := &Server{config: map[string]string{}}
-	for _, s := range settings {
-		if s.Default != "" {
-			t.config[s.Name] = s.Default
-		}
+// Open is the target's [kind.Constructor].
+func Open(p plan.Target, _ string) (cluster.Target, error) {
+	if err := Kind.Validate(p.Config); err != nil {
+		return nil, err
 	}
-	maps.Copy(t.config, config)
-	for _, m := range slices.Concat(kind.Check(settings, config, Kind.Name), check(config)) {
-		return nil, fmt.Errorf("target.config.%s: %s", m.Setting, m.Msg)
-	}
-	if nodes > mostReplicas {
-		return nil, fmt.Errorf("target.nodes: %d nodes; a bucket of NATS has at most %d replicas", nodes, mostReplicas)
+	t := &Server{config: Kind.WithDefaults(p.Config)}
+	if p.Nodes > mostReplicas {
+		return nil, fmt.Errorf("target.nodes: %d nodes; a bucket of NATS has at most %d replicas", p.Nodes, mostReplicas)
 	}
 	var err error
-	t.path, t.version, err = install.Find("nats", t.config[setVersion])
+	t.path, t.version, err = Recipe.Find(t.config[setVersion])
 	return t, err
 }
 

@@ -14,9 +14,9 @@ import (
 	"brownout/cluster"
 	"brownout/internal/dev/needs"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/sys/netns"
-	"brownout/internal/target/install"
 	"brownout/internal/undo"
 	"brownout/internal/workload"
 )
@@ -31,7 +31,7 @@ var _ interface {
 } = (*Server)(nil)
 
 var built = needs.Need{Name: "nats", Probe: func() error {
-	_, _, err := install.Find("nats", "")
+	_, _, err := Recipe.Find("")
 	return err
 }}
 
@@ -45,7 +45,7 @@ func TestWrongSettingsAreRefused(t *testing.T) {
 		{map[string]string{"reads": "nearest"}, 3, "reads"},
 		{nil, 7, "at most 5 replicas"},
 	} {
-		if _, err := New(tt.config, tt.nodes); err == nil || !strings.Contains(err.Error(), tt.want) {
+		if _, err := Open(plan.Target{Config: tt.config, Nodes: tt.nodes}, ""); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%v: %v, want %q", tt.config, err, tt.want)
 		}
 	}
@@ -92,7 +92,7 @@ func TestClientsOfARealCluster(t *testing.T) {
 	needs.Host(t, needs.Root, built)
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
-	target, err := New(nil, 3)
+	target, err := Open(plan.Target{Nodes: 3}, "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -43,9 +43,9 @@ type Target struct {
 	roles map[string]told // by node
 }
 
-// New returns the target that a scenario describes. Its paths count from dir. Programs that
-// cannot run here are told now, and not by each node's loader.
-func New(p *plan.Program, dir string) (cluster.Target, error) {
+// Open is the target's [kind.Constructor].
+func Open(spec plan.Target, dir string) (cluster.Target, error) {
+	p := spec.Program
 	if p == nil {
 		return nil, errors.New("target exec: no program")
 	}

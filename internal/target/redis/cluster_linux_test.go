@@ -13,6 +13,7 @@ import (
 	"brownout/cluster"
 	"brownout/internal/dev/needs"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/sys/netns"
 	"brownout/internal/target/kind"
@@ -23,12 +24,12 @@ import (
 // TestClientsFollowAFailover kills the primary, goes on writing, and has the old one come back
 // as a replica that has it all.
 func TestClientsFollowAFailover(t *testing.T) {
-	for i, k := range []kind.Kind{Kind, ValkeyKind} {
+	for _, k := range []kind.Kind{Kind, ValkeyKind} {
 		t.Run(k.Name, func(t *testing.T) {
-			needs.Host(t, needs.Root, installed(flavours[i]))
+			needs.Host(t, needs.Root, installed(flavours[k.Name]))
 			ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 			defer cancel()
-			target, err := New(k, map[string]string{"down_after": "500ms"})
+			target, err := Open(plan.Target{Kind: k.Name, Config: map[string]string{"down_after": "500ms"}}, "")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -36,7 +37,7 @@ func TestClientsFollowAFailover(t *testing.T) {
 			to := workload.Cluster{Prefer: "leader", Connect: func(ctx context.Context, network, addr string) (net.Conn, error) {
 				return netns.Dial(ctx, c.ClientNetNS(), network, addr)
 			}}
-			_, to.Options = target.Protocol()
+			_, to.Options = target.(*Server).Protocol()
 			for _, n := range c.Nodes() {
 				to.Endpoints = append(to.Endpoints, workload.Endpoint{Node: n.Name(), Addr: cluster.ClientAddr(target, n)})
 			}

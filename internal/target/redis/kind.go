@@ -21,6 +21,9 @@ var ValkeyKind = kind.Kind{
 	Settings: settings, Check: check, Guarantees: guarantees("Valkey"), Failover: failover,
 }
 
+// Durable are the settings that make writes wait for fsync.
+var Durable = map[string]string{setFsync: "always"}
+
 // Names of settings that are used in several places.
 const (
 	setFsync      = "appendfsync"

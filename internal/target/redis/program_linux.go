@@ -8,19 +8,21 @@ import (
 	"regexp"
 	"strconv"
 	"time"
+
+	"brownout/internal/target/kind"
 )
 
 // A flavour is a server that this package can run.
 type flavour struct {
-	kind    string
+	kind    kind.Kind
 	program string
 	least   int    // major version
 	install string // what an administrator types to have it
 }
 
-var flavours = []flavour{
-	{Kind.Name, "redis-server", 7, "apt-get install redis-server"},
-	{ValkeyKind.Name, "valkey-server", 8, "apt-get install valkey-server"},
+var flavours = map[string]flavour{
+	Kind.Name:       {Kind, "redis-server", 7, "apt-get install redis-server"},
+	ValkeyKind.Name: {ValkeyKind, "valkey-server", 8, "apt-get install valkey-server"},
 }
 
 // A missingError is a program that this host cannot run.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/plan"
 	"brownout/internal/target/kind"
 )
 
@@ -32,18 +33,13 @@ type Server struct {
 	asked   asker
 }
 
-// New returns a target of a kind with a scenario's settings.
-func New(of kind.Kind, config map[string]string) (*Server, error) {
-	t := &Server{flavour: flavours[slices.IndexFunc(flavours, func(f flavour) bool { return f.kind == of.Name })], config: map[string]string{}}
-	for _, s := range of.Settings {
-		if s.Default != "" {
-			t.config[s.Name] = s.Default
-		}
+// Open is the target's [kind.Constructor].
+func Open(p plan.Target, _ string) (cluster.Target, error) {
+	f := flavours[p.Kind]
+	if err := f.kind.Validate(p.Config); err != nil {
+		return nil, err
 	}
-	maps.Copy(t.config, config)
-	for _, m := range append(kind.Check(of.Settings, config, of.Name), check(config)...) {
-		return nil, fmt.Errorf("target.config.%s: %s", m.Setting, m.Msg)
-	}
+	t := &Server{flavour: f, config: f.kind.WithDefaults(p.Config)}
 	var err error
 	t.path, t.version, err = t.flavour.find()
 	return t, err

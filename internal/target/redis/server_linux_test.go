@@ -13,6 +13,7 @@ import (
 	"brownout/cluster"
 	"brownout/internal/dev/needs"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/target/kind"
 	"brownout/internal/target/resp"
 	"brownout/internal/workload"
@@ -30,7 +31,7 @@ var _ interface {
 
 // installed is the program of a kind of target.
 func installed(f flavour) needs.Need {
-	return needs.Need{Name: f.kind, Probe: func() error {
+	return needs.Need{Name: f.kind.Name, Probe: func() error {
 		_, _, err := f.find()
 		return err
 	}}
@@ -86,7 +87,7 @@ func TestWrongSettingsAreRefused(t *testing.T) {
 		{map[string]string{"min_replicas_max_lag": "1500ms", "min_replicas_to_write": "1"}, "whole seconds"},
 		{map[string]string{"speed": "high"}, "unknown setting"},
 	} {
-		if _, err := New(Kind, tt.config); err == nil || !strings.Contains(err.Error(), tt.want) {
+		if _, err := Open(plan.Target{Kind: Kind.Name, Config: tt.config}, ""); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%v: %v, want %q", tt.config, err, tt.want)
 		}
 	}
@@ -163,7 +164,7 @@ func startServer(t *testing.T, f flavour, args ...string) string {
 
 func TestRealServerAndClientUnderstandEachOther(t *testing.T) {
 	for _, f := range flavours {
-		t.Run(f.kind, func(t *testing.T) {
+		t.Run(f.kind.Name, func(t *testing.T) {
 			needs.Host(t, installed(f))
 			addr := startServer(t, f)
 			c := dial(t, workload.Cluster{}, addr)
@@ -220,11 +221,12 @@ func refused(t *testing.T, c workload.Client, req history.Request, word string) 
 }
 
 func TestSettingsInForceHaveDefaults(t *testing.T) {
-	needs.Host(t, installed(flavours[0]))
-	s, err := New(Kind, map[string]string{"wait": "1"})
+	needs.Host(t, installed(flavours[Kind.Name]))
+	target, err := Open(plan.Target{Kind: Kind.Name, Config: map[string]string{"wait": "1"}}, "")
 	if err != nil {
 		t.Fatal(err)
 	}
+	s := target.(*Server)
 	config, _, err := s.Settings()
 	if err != nil || config["wait"] != "1" || config["appendfsync"] != "everysec" || config["reads"] != "primary" {
 		t.Errorf("settings %v, %v", config, err)

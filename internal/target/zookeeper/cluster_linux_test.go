@@ -48,10 +48,11 @@ func TestEnsembleThatLosesItsLeader(t *testing.T) {
 	needs.Host(t, needs.Root, installed)
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
-	target, err := New(map[string]string{"heap": "67108864", "gc": "serial"})
+	opened, err := Open(plan.Target{Config: map[string]string{"heap": "67108864", "gc": "serial"}}, "")
 	if err != nil {
 		t.Fatal(err)
 	}
+	target := opened.(*Target)
 	dir, id := t.TempDir(), fmt.Sprintf("tz%d", os.Getpid())
 	journal, err := undo.Create(filepath.Join(dir, run.CleanupFile), undo.Revert)
 	if err != nil {

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/sys/tcpdiag"
 	"brownout/internal/target/inside"
-	"brownout/internal/target/kind"
 )
 
 // Ports of ZooKeeper on its node's addresses.
@@ -49,18 +49,13 @@ type terms struct {
 //go:embed jvm/Garbage.class
 var garbageClass []byte
 
-// New returns the target with a scenario's settings. It is an error that matches
-// [errors.ErrUnsupported] if this host has no ZooKeeper, or no Java for it.
-func New(config map[string]string) (*Target, error) {
-	var errs []error
-	for _, m := range append(kind.Check(settings, config, Kind.Name), check(config)...) {
-		errs = append(errs, fmt.Errorf("target.config.%s: %s", m.Setting, m.Msg))
-	}
-	if err := errors.Join(errs...); err != nil {
+// Open is the target's [kind.Constructor].
+func Open(p plan.Target, _ string) (cluster.Target, error) {
+	if err := Kind.Validate(p.Config); err != nil {
 		return nil, err
 	}
-	p, err := find(config["home"])
-	return &Target{config: config, program: p, nodes: map[string]*watched{}, terms: map[string]terms{}}, err
+	found, err := find(p.Config["home"])
+	return &Target{config: p.Config, program: found, nodes: map[string]*watched{}, terms: map[string]terms{}}, err
 }
 
 // ClientPort implements [cluster.Server].

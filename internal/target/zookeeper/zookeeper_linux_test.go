@@ -11,6 +11,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/internal/dev/needs"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -50,7 +51,7 @@ func TestCommand(t *testing.T) {
 			t.Errorf("no %q in %s", want, config)
 		}
 	}
-	if _, err := New(map[string]string{"gc": "fast", "garbage": "much"}); err == nil || !strings.Contains(err.Error(), "target.config.gc") || !strings.Contains(err.Error(), "target.config.garbage") {
+	if _, err := Open(plan.Target{Config: map[string]string{"gc": "fast", "garbage": "much"}}, ""); err == nil || !strings.Contains(err.Error(), "target.config.gc") || !strings.Contains(err.Error(), "target.config.garbage") {
 		t.Errorf("wrong settings: %v", err)
 	}
 }

@@ -1,0 +1,141 @@
+// Package target is the table of systems under test. Each has its own package with its scenario settings
+// (a kind.Kind), the code that starts and queries a node (a cluster.Target), and its client (a client.Caller).
+package target
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/target/etcd"
+	"brownout/internal/target/install"
+	"brownout/internal/target/kind"
+	"brownout/internal/target/kv"
+	"brownout/internal/target/nats"
+	"brownout/internal/target/program"
+	"brownout/internal/target/redis"
+	"brownout/internal/target/zookeeper"
+	"brownout/internal/workload"
+)
+
+// Default is the target of a scenario that names none.
+const Default = "kvserver"
+
+// A Def defines a target. Only Kind and New are required.
+type Def struct {
+	kind.Kind
+	New      kind.Constructor
+	Dialer   workload.Dialer // creates its clients; nil if it speaks another row's protocol (see [cluster.Speaker])
+	Protocol string          // name of Dialer's protocol; default: the target's name
+	Recipe   *install.Recipe // for "brownout target build"; nil if it cannot be built
+
+	RecoverWithin time.Duration     // recovery timeout of a hunt; 0 for the hunt's default
+	DurableConfig map[string]string // settings that make writes wait for fsync; nil if the defaults do
+	// Variants returns groups of --set overrides that make a hunt's nth run cover rare code paths,
+	// and the moments (see package hunt) that cannot occur with them. It may be nil.
+	Variants func(n int) (overrides [][]string, unreachable []string)
+}
+
+// Defs is the table of all targets.
+var Defs = []Def{
+	{Kind: kv.Kind, New: kv.Open, Dialer: kv.NewDialer(), Variants: kv.Variants},
+	{Kind: etcd.Kind, New: etcd.Open, Dialer: etcd.NewDialer(), Recipe: &etcd.Recipe},
+	{Kind: redis.Kind, New: redis.Open, Dialer: redis.NewDialer(), DurableConfig: redis.Durable},
+	{Kind: redis.ValkeyKind, New: redis.Open, DurableConfig: redis.Durable},
+	{
+		Kind: zookeeper.Kind, New: zookeeper.Open, Dialer: zookeeper.NewDialer(),
+		RecoverWithin: 10 * time.Second, // a JVM takes seconds to start
+	},
+	{
+		Kind: nats.Kind, New: nats.Open, Dialer: nats.NewDialer(), Recipe: &nats.Recipe, DurableConfig: nats.Durable,
+		RecoverWithin: 15 * time.Second, // followers wait 4 to 9 s before an election
+	},
+	{Kind: program.Kind, New: program.Open, Dialer: program.NewDialer(), Protocol: program.Lines},
+}
+
+// Lookup returns the row of the target called name.
+func Lookup(name string) (Def, bool) {
+	i := slices.IndexFunc(Defs, func(d Def) bool { return d.Name == name })
+	if i < 0 {
+		return Def{}, false
+	}
+	return Defs[i], true
+}
+
+// Named returns the Kind of the target called name.
+func Named(name string) (kind.Kind, bool) {
+	d, ok := Lookup(name)
+	return d.Kind, ok
+}
+
+// Names returns the names of all targets.
+func Names() (names []string) {
+	for _, d := range Defs {
+		names = append(names, d.Name)
+	}
+	return names
+}
+
+// New returns the target that a plan names. Relative paths in a program are resolved against dir.
+func New(t plan.Target, dir string) (cluster.Target, error) {
+	if d, _ := Lookup(t.Kind); d.New != nil {
+		return d.New(t, dir)
+	}
+	return nil, fmt.Errorf("target.kind %q: this version supports %s", t.Kind, strings.Join(Names(), ", "))
+}
+
+// Dialer returns the dialer for a client protocol.
+func Dialer(protocol string) (workload.Dialer, error) {
+	for _, d := range Defs {
+		if d.Dialer != nil && cmp.Or(d.Protocol, d.Name) == protocol {
+			return d.Dialer, nil
+		}
+	}
+	return nil, fmt.Errorf("target: no client for %q", protocol)
+}
+
+// Recipe returns the build recipe of the target called name.
+func Recipe(name string) (*install.Recipe, error) {
+	var names []string
+	for _, d := range Defs {
+		if d.Recipe != nil && d.Name == name {
+			return d.Recipe, nil
+		} else if d.Recipe != nil {
+			names = append(names, d.Name)
+		}
+	}
+	return nil, fmt.Errorf("%q cannot be built: want %s", name, strings.Join(names, " or "))
+}
+
+// Guarantees returns what a target documents for its settings, or what the scenario declares for its program.
+func Guarantees(t plan.Target) *run.Guarantees {
+	if k, ok := Named(t.Kind); ok && k.Guarantees != nil {
+		return new(k.Guarantees(k.WithDefaults(t.Config), t.Nodes))
+	}
+	var declared map[string]string
+	if t.Program != nil {
+		declared = t.Program.Guarantees
+	}
+	return new(program.Guarantees(declared))
+}
+
+// Kinds are the kinds of [Defs].
+var Kinds = func() (all []kind.Kind) {
+	for _, d := range Defs {
+		all = append(all, d.Kind)
+	}
+	return all
+}()
+
+func init() {
+	for _, d := range Defs {
+		if d.Dialer != nil {
+			workload.Register(cmp.Or(d.Protocol, d.Name), d.Dialer)
+		}
+	}
+}
