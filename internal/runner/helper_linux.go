@@ -11,10 +11,10 @@ import (
 	"brownout/checker"
 	"brownout/cluster"
 	"brownout/faults"
+	"brownout/internal/standing"
 	"brownout/internal/wire"
 	"brownout/internal/workload"
 	"brownout/kvserver"
-	"brownout/scenarios"
 )
 
 // Helper runs one of a run's helper processes, which are this same program started again. Every
@@ -44,7 +44,7 @@ func Helper(argv []string) (code int, ok bool) {
 	case "_flood":
 		return faults.FloodMain(args), true
 	case "_up":
-		return scenarios.ServeMain(args), true
+		return standing.ServeMain(args), true
 	case "kvserver":
 		return kvserverMain(args), true
 	}

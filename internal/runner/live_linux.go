@@ -5,7 +5,8 @@ import (
 	"os"
 
 	"brownout/faults"
-	"brownout/scenarios"
+	"brownout/internal/session"
+	"brownout/internal/standing"
 )
 
 // Self is this binary; the helpers are started from it even if the file on disk is
@@ -25,13 +26,13 @@ func (a *attempt) live(ctx context.Context) error {
 	if err := NeedRoot("run"); err != nil {
 		return err
 	}
-	o := scenarios.Options{
+	o := session.Options{
 		Plan: a.Plan, Source: a.Source, Dir: a.Dir, ID: a.ID, Short: ShortID(a.ID), Exe: Self, Argv: os.Args, Pair: a.Pair,
 		Watch: a.Watch, Event: a.Event, Sample: a.Sample, Status: a.Status, Heal: a.Heal, HoldPhase: a.HoldPhase, Checkpoints: a.Checkpoints,
-		NoStacks: a.NoStacks,
+		NoStacks: a.NoStacks, Locate: a.Locate,
 	}
 	if a.Hold != nil {
-		o.Keep = func(standing scenarios.Info) bool { return a.hold(ctx, standing) }
+		o.Keep = func(info standing.Info) bool { return a.hold(ctx, info) }
 	}
-	return scenarios.Run(ctx, o)
+	return session.Run(ctx, o)
 }

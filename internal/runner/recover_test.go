@@ -41,7 +41,7 @@ func TestTheRecordOfAKilledRunIsItsSpool(t *testing.T) {
 	if err := rec.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	write(run.PlanFile, scenarios.Encode(p))
+	write(run.PlanFile, plan.Encode(p))
 	write(run.EventsFile, []byte(`{"t_ns":-1,"type":"load.started","data":{"rate_per_s":100,"max_per_s":0,"clients":1}}`+"\n"))
 	write(run.HistoryFile, nil)
 	write(run.SpoolFile, spool.Bytes())

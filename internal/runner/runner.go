@@ -22,8 +22,10 @@ import (
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/seed"
+	"brownout/internal/session"
+	"brownout/internal/standing"
+	"brownout/internal/testbed"
 	"brownout/internal/workload"
-	"brownout/scenarios"
 )
 
 // Exit codes of runs without a verdict; those of verdicts are in run.Verdict.
@@ -44,24 +46,25 @@ type Options struct {
 	KeepData bool   // the nodes' data stay, also if the run passes
 	NoStacks bool   // the stacks of the nodes' threads are not sampled
 
-	Pair        *scenarios.Pair // with the run that shares the host; may be nil
+	Pair        *session.Pair   // with the run that shares the host; may be nil
 	Checkpoints []time.Duration // when the nodes have to be well, or the run ends; may be nil
 
 	// Each of the following may be nil.
 
-	Event     func(run.Event)         // each event as it happens
-	Sample    func(run.Sample)        // each sample of telemetry, one at a time; misses some if it is slow
-	Status    func(workload.Progress) // about twice a second
-	Heal      <-chan struct{}         // each value heals the faults in force before their time: the run is inconclusive then
-	HoldPhase <-chan struct{}         // each value has the phase that is on last until the next value: the run is inconclusive then
-	Ended     func()                  // the run is over, for good or for Hold; judging it comes next and may take minutes
-	Judged    func(run.Result) error  // after the reports were written; an error becomes that of the run
-	Warn      func(error)             // what went wrong beside the verdict
+	Locate    func(error, *plan.Plan, []byte) error // scenarios.Locate: adds the position in Source to a refusal
+	Event     func(run.Event)                       // each event as it happens
+	Sample    func(run.Sample)                      // each sample of telemetry, one at a time; misses some if it is slow
+	Status    func(workload.Progress)               // about twice a second
+	Heal      <-chan struct{}                       // each value heals the faults in force before their time: the run is inconclusive then
+	HoldPhase <-chan struct{}                       // each value has the phase that is on last until the next value: the run is inconclusive then
+	Ended     func()                                // the run is over, for good or for Hold; judging it comes next and may take minutes
+	Judged    func(run.Result) error                // after the reports were written; an error becomes that of the run
+	Warn      func(error)                           // what went wrong beside the verdict
 
 	// Hold is asked whether the nodes of a run that did not pass are to run on, so that
 	// people can look at them: until ctx ends or the cluster is taken down. The run was
 	// judged before, and is judged again after it, for what its nodes left behind.
-	Hold func(scenarios.Info) bool
+	Hold func(standing.Info) bool
 }
 
 // An UnjudgedError is a run that was begun and left nothing to judge.
@@ -164,21 +167,21 @@ func (a *attempt) conclude(ctx context.Context, runErr error) (int, error) {
 
 // refused reports whether a run was not begun: for its directory, its target or this host.
 func refused(err error) bool {
-	_, dir := errors.AsType[*scenarios.DirError](err)
-	_, target := errors.AsType[*scenarios.TargetError](err)
+	_, dir := errors.AsType[*testbed.DirError](err)
+	_, target := errors.AsType[*testbed.TargetError](err)
 	return dir || target || errors.Is(err, errors.ErrUnsupported)
 }
 
 // judge judges the run from its files and writes the reports beside them. The nodes may
 // still be standing. It returns the exit code.
-func (a *attempt) judge(ctx context.Context, standing bool) (int, error) {
+func (a *attempt) judge(ctx context.Context, held bool) (int, error) {
 	a.register()
 	// Judging goes on after an interrupt: what was recorded is still worth a result.
 	res, err := judge.Judge(context.WithoutCancel(ctx), os.DirFS(a.Dir), judge.Options{})
 	if err != nil {
 		return 0, &UnjudgedError{a.Dir, err}
 	}
-	if standing {
+	if held {
 		res.Cleanup.Residue = nil // it is what we are about to hold
 	}
 	code := res.ExitCode
@@ -199,10 +202,10 @@ func (a *attempt) judge(ctx context.Context, standing bool) (int, error) {
 
 // hold judges a run whose nodes still stand, and asks whether they are to run on if it
 // did not pass.
-func (a *attempt) hold(ctx context.Context, standing scenarios.Info) bool {
+func (a *attempt) hold(ctx context.Context, info standing.Info) bool {
 	a.ended()
 	code, err := a.judge(ctx, true)
-	a.held = err == nil && code != 0 && ctx.Err() == nil && a.Hold(standing)
+	a.held = err == nil && code != 0 && ctx.Err() == nil && a.Hold(info)
 	return a.held
 }
 

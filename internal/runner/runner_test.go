@@ -12,7 +12,8 @@ import (
 	"brownout/internal/analysis/judge"
 	"brownout/internal/plan"
 	"brownout/internal/run"
-	"brownout/scenarios"
+	"brownout/internal/standing"
+	"brownout/internal/testbed"
 )
 
 // recordedID is the id of each run in the judge's testdata.
@@ -80,7 +81,7 @@ func TestOutcome(t *testing.T) {
 		{name: "a host that could not begin", record: "pass", runErr: unsupported, spoil: func(dir string, _ *Options) {
 			_ = os.Truncate(filepath.Join(dir, run.HistoryFile), 0)
 		}, code: ExitUnsupported, err: "no such device"},
-		{name: "a directory that cannot be used", record: "pass", runErr: &scenarios.DirError{Dir: "r", Err: full}, spoil: func(_ string, o *Options) {
+		{name: "a directory that cannot be used", record: "pass", runErr: &testbed.DirError{Dir: "r", Err: full}, spoil: func(_ string, o *Options) {
 			o.ID = "another"
 		}, code: ExitUsage, err: "run directory r", data: true},
 		{name: "another run's manifest", record: "pass", spoil: func(_ string, o *Options) { o.ID = "another" }, code: 4, err: "its manifest is another run's", data: true},
@@ -130,10 +131,10 @@ func TestHold(t *testing.T) {
 		a := &attempt{Options: Options{
 			Plan: &plan.Plan{}, Dir: record(t, tt.record), ID: recordedID,
 			Judged: func(run.Result) error { judged++; return nil },
-			Hold:   func(scenarios.Info) bool { asked = true; return tt.held },
+			Hold:   func(standing.Info) bool { asked = true; return tt.held },
 		}}
 		ctx, cancel := context.WithCancelCause(t.Context())
-		if held := a.hold(ctx, scenarios.Info{}); held != tt.held || asked != tt.asked {
+		if held := a.hold(ctx, standing.Info{}); held != tt.held || asked != tt.asked {
 			t.Errorf("%s: held %v, asked %v; want %+v", tt.record, held, asked, tt)
 		}
 		want := a.result.ExitCode

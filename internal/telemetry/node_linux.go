@@ -17,7 +17,7 @@ type Node struct {
 	Name  string
 	Group interface {
 		StatBy(files *proc.Reader) (cgroup.Stat, error)
-		Freezer(version int) (*cgroup.Freezer, error)
+		FrozenBy(files *proc.Reader) (bool, error)
 	}
 	Pids  func() ([]int, error) // of the target's processes
 	NetNS *os.File              // its connections are looked at
@@ -41,16 +41,13 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 	}
 	frozen := false
 	if n.Group != nil {
-		var freezers []freezer
-		for _, version := range []int{2, 1} {
-			if f, err := n.Group.Freezer(version); err == nil { // else this host has none of this version
-				freezers = append(freezers, f)
-			}
-		}
 		add(run.CgroupSource, false, 0, func(context.Context) (map[string]float64, error) {
 			st, err := n.Group.StatBy(files)
-			v := groupNumbers(st, files, freezers)
-			frozen = v[run.CgroupFrozen] > 0
+			v := groupNumbers(st)
+			var unknown error
+			if frozen, unknown = n.Group.FrozenBy(files); unknown == nil {
+				v[run.CgroupFrozen] = map[bool]float64{true: 1}[frozen]
+			}
 			return v, err
 		})
 	}
@@ -99,19 +96,9 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 	return sources, closing, nil
 }
 
-// A freezer is a [cgroup.Freezer].
-type freezer interface {
-	FrozenBy(files *proc.Reader) (bool, error)
-}
-
 // groupNumbers leaves out what the host does not count, so that absence is not taken for zero.
-func groupNumbers(st cgroup.Stat, files *proc.Reader, freezers []freezer) map[string]float64 {
+func groupNumbers(st cgroup.Stat) map[string]float64 {
 	v := map[string]float64{}
-	for _, f := range freezers {
-		if frozen, err := f.FrozenBy(files); err == nil {
-			v[run.CgroupFrozen] = max(v[run.CgroupFrozen], map[bool]float64{true: 1}[frozen])
-		}
-	}
 	if st.Has.CPU {
 		v[run.CgroupCPU], v[run.CgroupCPUUser], v[run.CgroupCPUSystem] = float64(st.Usage), float64(st.User), float64(st.System)
 	}

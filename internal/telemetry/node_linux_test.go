@@ -2,7 +2,6 @@ package telemetry
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net"
 	"net/netip"
@@ -67,15 +66,17 @@ func TestCountersOfConnectionsOnlyGrow(t *testing.T) {
 }
 
 func TestWhatTheHostDoesNotCountIsLeftOut(t *testing.T) {
-	got := groupNumbers(cgroup.Stat{Usage: 5, Has: cgroup.Has{CPU: true}}, nil, nil)
+	got := groupNumbers(cgroup.Stat{Usage: 5, Has: cgroup.Has{CPU: true}})
 	if diff := cmp.Diff(map[string]float64{"cpu_ns": 5, "cpu_user_ns": 0, "cpu_system_ns": 0}, got); diff != "" {
 		t.Error(diff)
 	}
 }
 
 func TestSamplesHoldWhatTheTableNames(t *testing.T) {
-	st, _ := fakeGroup{}.StatBy(nil)
-	runtest.Names(t, run.CgroupSource, groupNumbers(st, nil, []freezer{frozen(true)}))
+	group, closeGroup, _ := NodeSources(Node{Group: fakeGroup{}})
+	defer closeGroup()
+	ofGroup, _ := group[0].Read(t.Context())
+	runtest.Names(t, run.CgroupSource, ofGroup)
 	n2 := netip.MustParseAddrPort("10.77.0.2:7000")
 	c := &tcp{peers: map[netip.Addr]string{n2.Addr(): "n2"}, last: map[uint64]tcpdiag.Conn{}}
 	runtest.Names(t, run.TCPSource, c.numbers([]tcpdiag.Conn{{Remote: n2}}))
@@ -105,17 +106,13 @@ func TestSamplesHoldWhatTheTableNames(t *testing.T) {
 	}
 }
 
-type frozen bool
-
-func (f frozen) FrozenBy(*proc.Reader) (bool, error) { return bool(f), nil }
-
 type fakeGroup struct{}
 
 func (fakeGroup) StatBy(*proc.Reader) (cgroup.Stat, error) {
 	return cgroup.Stat{Usage: time.Second, Has: cgroup.Has{CPU: true, Throttling: true, Memory: true, IO: true, Pressure: true}}, nil
 }
 
-func (fakeGroup) Freezer(int) (*cgroup.Freezer, error) { return nil, errors.ErrUnsupported }
+func (fakeGroup) FrozenBy(*proc.Reader) (bool, error) { return false, nil }
 
 func thisProcess() ([]int, error) { return []int{os.Getpid()}, nil }
 

@@ -3,7 +3,6 @@ package telemetry
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -38,7 +37,6 @@ type stander struct {
 	ended     bool // one of them has, or there was none
 	down      bool // there is none
 	files     *proc.Reader
-	freezers  []*cgroup.Freezer
 	throttled time.Duration // so far
 	routes    int           // that it had at first
 	slow      run.Standstill
@@ -57,13 +55,6 @@ func Standstills(ctx context.Context, c clock.Clock, nodes []Stander, tell func(
 		defer all[i].files.Close()
 		all[i].routes = all[i].countRoutes()
 		all[i].throttled, _ = n.Group.Throttling() // where quotas do not exist, none is used up
-		for _, version := range []int{2, 1} {
-			if f, err := n.Group.Freezer(version); err == nil {
-				all[i].freezers = append(all[i].freezers, f)
-			} else if !errors.Is(err, errors.ErrUnsupported) {
-				return fmt.Errorf("watch %s: %w", n.Name, err)
-			}
-		}
 	}
 	every := max(lookEvery, time.Duration(len(nodes))*lookCost)
 	tick := beat.New(every, 0)
@@ -116,10 +107,8 @@ func (n *stander) look() run.Standstill {
 	if n.down {
 		return run.NodeDown
 	}
-	for _, f := range n.freezers {
-		if frozen, err := f.FrozenBy(n.files); err == nil && frozen {
-			return run.NodeFrozen
-		}
+	if frozen, _ := n.Group.FrozenBy(n.files); frozen {
+		return run.NodeFrozen
 	}
 	for _, pid := range n.pids {
 		switch state, err := n.files.State(pid); {

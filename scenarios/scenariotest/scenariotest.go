@@ -73,7 +73,10 @@ func Run(t testing.TB, scenario string, set ...string) Result {
 	needs.Host(t, needs.Need{Name: needs.Root.Name, Check: needs.Root.Check}) // -short is for the caller to interpret
 	id := runner.NewID(p.Scenario)
 	dir := filepath.Join(t.ArtifactDir(), id)
-	out := runner.Run(t.Context(), runner.Options{Plan: p, Source: source, Dir: dir, ID: id, Watch: true, Warn: func(err error) { t.Log(err) }})
+	out := runner.Run(t.Context(), runner.Options{
+		Plan: p, Source: source, Locate: scenarios.Locate, Dir: dir, ID: id, Watch: true,
+		Warn: func(err error) { t.Log(err) },
+	})
 	switch {
 	case errors.Is(out.Err, errors.ErrUnsupported):
 		t.Skip(out.Err)

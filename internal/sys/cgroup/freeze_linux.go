@@ -143,3 +143,17 @@ func (f *Freezer) FrozenBy(files *proc.Reader) (bool, error) {
 	b, err := files.Read(f.file)
 	return string(bytes.TrimSpace(b)) == "FROZEN", err
 }
+
+// FrozenBy reports whether the freezer of either version holds the group. It fails if neither can be read.
+func (g *Group) FrozenBy(files *proc.Reader) (frozen bool, err error) {
+	err = errors.ErrUnsupported
+	for _, f := range []Freezer{{2, g.v2() + "/cgroup.freeze", g}, {1, g.v1("freezer") + "/freezer.state", g}} {
+		if filepath.Dir(f.file) == "/" {
+			continue // no hierarchy of this version
+		}
+		if is, e := f.FrozenBy(files); e == nil {
+			frozen, err = frozen || is, nil
+		}
+	}
+	return frozen, err
+}

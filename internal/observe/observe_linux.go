@@ -1,0 +1,110 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"os"
+
+	"brownout/internal/clock"
+	"brownout/internal/run"
+	"brownout/internal/sys/beat"
+	"brownout/internal/sys/cgroup"
+	"brownout/internal/sys/proc"
+	"brownout/internal/sys/symbols"
+	"brownout/internal/telemetry"
+	"brownout/internal/telemetry/stacks"
+)
+
+// A Subject is a set of processes to observe. Only Name is required; a nil field omits its metrics.
+type Subject struct {
+	Name   string
+	Group  string                // node group; "" if all subjects are in one
+	Pids   func() ([]int, error) // lists the processes, concurrently; default: the members of Cgroup
+	Cgroup *cgroup.Reader
+	NetNS  *os.File     // network namespace, for TCP statistics and link probes
+	Addr   netip.Addr   // IPv4 address in NetNS for link probes; without it, no packet is sent
+	Peer   []netip.Addr // addresses whose connections count as peer traffic, not client traffic
+
+	Metrics telemetry.Numbers     // the program's own metrics
+	Disk    telemetry.DiskNumbers // slowfs metrics
+	// Device derives fsync metrics from the result of Metrics.
+	Device func(metrics map[string]float64) map[string]float64
+}
+
+// pids returns a process lister for the goroutine that owns files, or nil if s has no processes.
+func (s Subject) pids(files *proc.Reader) func() ([]int, error) {
+	if s.Pids != nil || s.Cgroup == nil {
+		return s.Pids
+	}
+	return func() ([]int, error) { return s.Cgroup.PidsBy(files) }
+}
+
+// Sample emits telemetry of the subjects and the host until ctx ends.
+func Sample(
+	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, host *telemetry.Host, emit func(run.Sample) error,
+) (err error) {
+	sampler.Ticks = beat.Ticks
+	sources := []telemetry.Source{host.Source()}
+	sources[0].Skip = 4 // twice a second is enough for what the kernel counts in ticks
+	peers := map[netip.Addr]string{}
+	var ends []telemetry.Box
+	for _, s := range subjects {
+		for _, addr := range s.Peer {
+			peers[addr] = s.Name
+		}
+		if s.Addr.IsValid() {
+			ends = append(ends, telemetry.Box{Name: s.Name, NetNS: s.NetNS, Addr: s.Addr})
+		}
+		files := proc.NewReader()
+		defer files.Close()
+		n := telemetry.Node{
+			Name: s.Name, Pids: s.pids(files), NetNS: s.NetNS, Peers: peers, Admin: s.Metrics, Disk: s.Disk, Device: s.Device,
+		}
+		if n.Pids == nil {
+			continue // only an endpoint of link probes
+		}
+		if s.Cgroup != nil {
+			n.Group = s.Cgroup
+		}
+		more, closing, openErr := telemetry.NodeSources(n)
+		if openErr != nil {
+			return openErr
+		}
+		defer func() { err = errors.Join(err, closing()) }()
+		sources = append(sources, more...)
+	}
+	links, err := telemetry.OpenLinks(ends)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, links.Close()) }()
+	return sampler.Run(ctx, append(sources, links.Sources()...), emit)
+}
+
+// Symbols loads the symbol tables of the subjects' programs, which is too slow to do while measuring.
+func Symbols(subjects []Subject) *symbols.Finder { return stacks.Symbols(stackNodes(subjects, nil)) }
+
+// Stacks emits stack samples of the subjects until ctx ends, and returns the number of records that the kernel
+// dropped. The error matches [errors.ErrUnsupported] if the host does not allow stack sampling.
+func Stacks(
+	ctx context.Context, c clock.Clock, subjects []Subject, names *symbols.Finder, emit func(run.StackSample) error,
+) (lost uint64, err error) {
+	files := proc.NewReader()
+	defer files.Close()
+	sampler, err := stacks.Open(c, stackNodes(subjects, files), names)
+	if err != nil {
+		return 0, err
+	}
+	err = sampler.Run(ctx, emit)
+	return sampler.Lost(), errors.Join(err, sampler.Close())
+}
+
+func stackNodes(subjects []Subject, files *proc.Reader) (nodes []stacks.Node) {
+	for _, s := range subjects {
+		if pids := s.pids(files); pids != nil {
+			nodes = append(nodes, stacks.Node{Name: s.Name, Pids: pids})
+		}
+	}
+	return nodes
+}

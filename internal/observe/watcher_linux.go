@@ -1,0 +1,109 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"brownout/internal/analysis/diagnose"
+	"brownout/internal/clock"
+	"brownout/internal/history"
+	"brownout/internal/run"
+	"brownout/internal/telemetry"
+)
+
+const (
+	sampleEvery = 200 * time.Millisecond // half the rate of a run, since a watcher is always on
+	// A watcher also diagnoses unasked: it must notice a slowdown before that fills its memory and becomes the baseline.
+	diagnoseEvery = 2 * time.Second
+)
+
+// A Watcher observes subjects continuously and diagnoses current slowdowns. It diagnoses in the process that
+// holds the samples: copying megabytes of them to another would itself slow a small host down.
+type Watcher struct {
+	Subjects []Subject
+	Clock    clock.Clock
+	OwnCPU   func() time.Duration // CPU time used by the subjects and the observer; the rest is host noise
+	Leader   func() string        // returns the subject that leads, "" for none; may be nil
+	// Clients records client operations until ctx ends. If it is nil, client impact is unknown.
+	Clients func(ctx context.Context, record func(history.Op)) error
+
+	mu      sync.Mutex // guards the next four fields; never held for long, so that sampling does not wait
+	samples []run.Sample
+	stacks  []run.StackSample
+	ops     []history.Op
+	err     error // why observation stopped
+
+	diagnosing sync.Mutex
+	recent     *diagnose.Recent
+}
+
+// Run observes until ctx ends or sampling fails; [Watcher.Diagnose] then returns the error.
+func (w *Watcher) Run(ctx context.Context) {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		host, err := telemetry.NewHost(w.OwnCPU)
+		if err != nil {
+			return err
+		}
+		return Sample(ctx, telemetry.Sampler{Clock: w.Clock, Every: sampleEvery}, w.Subjects, host, collect(w, &w.samples))
+	})
+	g.Go(func() error {
+		_, err := Stacks(ctx, w.Clock, w.Subjects, Symbols(w.Subjects), collect(w, &w.stacks))
+		if errors.Is(err, errors.ErrUnsupported) {
+			return nil
+		}
+		return err
+	})
+	if w.Clients != nil {
+		g.Go(func() error { return w.Clients(ctx, func(op history.Op) { _ = collect(w, &w.ops)(op) }) })
+	}
+	for tick := time.Tick(diagnoseEvery); ctx.Err() == nil; {
+		select {
+		case <-ctx.Done():
+		case <-tick:
+			_, _, _ = w.Diagnose(diagnose.Options{})
+		}
+	}
+	err := g.Wait()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.err = err
+}
+
+// collect returns a function that appends to one of w's buffers.
+func collect[T any](w *Watcher, buffer *[]T) func(T) error {
+	return func(v T) error {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		*buffer = append(*buffer, v)
+		return nil
+	}
+}
+
+// Diagnose returns the current slowdowns. known is false until there is enough data for a baseline.
+func (w *Watcher) Diagnose(opt diagnose.Options) (d run.Diagnosis, known bool, err error) {
+	w.diagnosing.Lock()
+	defer w.diagnosing.Unlock()
+	w.mu.Lock()
+	samples, stacks, ops, err := w.samples, w.stacks, w.ops, w.err
+	w.samples, w.stacks, w.ops = nil, nil, nil
+	w.mu.Unlock()
+	if err != nil {
+		return d, false, fmt.Errorf("monitoring has stopped: %w", err)
+	}
+	if w.recent == nil {
+		w.recent = diagnose.NewRecent()
+	}
+	w.recent.Add(samples, ops)
+	w.recent.AddStacks(stacks)
+	if w.Leader != nil {
+		w.recent.Leads(w.Leader(), int64(w.Clock.Now()))
+	}
+	d, known = w.recent.Now(opt)
+	return d, known, nil
+}

@@ -1,0 +1,74 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/run"
+)
+
+const (
+	checkWithin = time.Second           // for nodes under load to show that they are well
+	checkEvery  = 20 * time.Millisecond // between two questions to them
+	backWithin  = 8 * time.Second       // of further load for those that are not
+)
+
+// errNotBack ends a run whose nodes were not well at a checkpoint.
+var errNotBack = errors.New("the nodes had not come back at a checkpoint")
+
+// passCheckpoints looks at the nodes at each of [Options.Checkpoints]. If they are not well, it calls
+// off the faults to come, which might cure or excuse that, and ends the run after some more load.
+func (s *session) passCheckpoints(ctx context.Context, callOff func()) error {
+	for _, at := range s.Checkpoints {
+		if !s.line.Wait(ctx, func() time.Duration { return s.line.At(at) }) {
+			return nil
+		}
+		var differ bool
+		var compared sync.WaitGroup
+		compared.Go(func() { differ = s.compareUnderLoad(ctx) })
+		last, back := s.awaitBack(ctx, checkWithin)
+		compared.Wait()
+		switch {
+		case differ:
+			return errViolated
+		case !back && ctx.Err() == nil:
+			s.events.Emit(run.Event{T: int64(s.line.At(at)), Type: run.NodesNotBack, Text: "applied: " + applied(last)})
+			callOff()
+			s.awaitBack(ctx, backWithin)
+			return errNotBack
+		}
+	}
+	return nil
+}
+
+// awaitBack reports whether the nodes go on within a time, with what they said last.
+func (s *session) awaitBack(ctx context.Context, within time.Duration) (last []cluster.Status, back bool) {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	tick := time.NewTicker(checkEvery)
+	defer tick.Stop()
+	first := s.cluster.Statuses(ctx)
+	for last = first; !wentOn(first, last); {
+		<-tick.C
+		now := s.cluster.Statuses(ctx)
+		if ctx.Err() != nil {
+			return last, false
+		}
+		last = now
+	}
+	return last, true
+}
+
+// wentOn reports whether all nodes are ready now, and have applied more than any had before. Of a
+// target that tells no index, being ready is enough.
+func wentOn(before, now []cluster.Status) bool {
+	var most uint64
+	for _, st := range before {
+		most = max(most, st.Applied)
+	}
+	return !slices.ContainsFunc(now, func(st cluster.Status) bool { return !st.Ready || most > 0 && st.Applied <= most })
+}

@@ -1,0 +1,31 @@
+package session
+
+import (
+	"testing"
+
+	"brownout/cluster"
+)
+
+func TestNodesWentOn(t *testing.T) {
+	at := func(indexes ...uint64) (out []cluster.Status) {
+		for _, i := range indexes {
+			out = append(out, cluster.Status{Ready: true, Applied: i})
+		}
+		return out
+	}
+	for _, tt := range []struct {
+		name        string
+		before, now []cluster.Status
+		want        bool
+	}{
+		{"all go on", at(9, 7), at(12, 10), true},
+		{"one stays behind", at(9, 3), at(12, 4), false},
+		{"all stand still", at(9, 9), at(9, 9), false},
+		{"no indexes", at(0, 0), at(0, 0), true},
+		{"one is not ready", at(0, 0), append(at(0), cluster.Status{}), false},
+	} {
+		if got := wentOn(tt.before, tt.now); got != tt.want {
+			t.Errorf("%s: %v", tt.name, got)
+		}
+	}
+}

@@ -1,0 +1,169 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/run/nodelog"
+)
+
+// A failure is a store that did not start or did not recover. The judge decides whether it is to blame.
+type failure struct{ run.FailureData }
+
+func (f *failure) add(node, state string) {
+	if !slices.ContainsFunc(f.Nodes, func(n run.FailedNode) bool { return n.Node == node }) {
+		state, _, _ = strings.Cut(state, "\n")
+		f.Nodes = append(f.Nodes, run.FailedNode{Node: node, State: strings.TrimSuffix(state, "; the end of its log:")})
+	}
+}
+
+// byStore reports whether an error means only that nodes of the store are not ready. The cache is the testbed's.
+func byStore(err error) bool {
+	e, ok := errors.AsType[*cluster.NotReadyError](err)
+	return ok && e.Node != cluster.CacheName && cluster.OnlyNotReady(err)
+}
+
+// start brings the cluster up, and records a store that never becomes ready.
+func (s *session) start(ctx context.Context, cfg cluster.Config) error {
+	measured, err := s.watchWait(ctx)
+	if err != nil {
+		return err
+	}
+	defer measured(nil)
+	if s.cluster, err = cluster.Up(ctx, cfg); byStore(err) && ctx.Err() == nil {
+		e, _ := errors.AsType[*cluster.NotReadyError](err)
+		f := &failure{run.FailureData{Stage: run.AtStart}}
+		if e.Node != "" {
+			f.add(e.Node, strings.TrimPrefix(e.Error(), e.Node+" "))
+		} else {
+			f.add(cluster.NodeName(0), "runs, but "+e.Error())
+		}
+		measured(&f.FailureData)
+		s.recordFailure(f)
+	}
+	return err
+}
+
+// markLogs notes where the nodes' logs stand just before each fault, until ctx ends.
+func (s *session) markLogs(ctx context.Context) {
+	const early = 50 * time.Millisecond
+	s.marks = map[string][]nodelog.Mark{}
+	byStart := func(a, b plan.Fault) int { return cmp.Compare(a.Start, b.Start) }
+	for _, f := range slices.SortedFunc(slices.Values(s.Plan.Faults), byStart) {
+		if !s.line.Wait(ctx, func() time.Duration { return s.line.At(f.Start) - early }) {
+			return
+		}
+		for _, n := range s.cluster.Nodes() {
+			s.marks[n.Name()] = append(s.marks[n.Name()], nodelog.Of(os.DirFS(s.Dir), n.Name()).End())
+		}
+	}
+}
+
+// recordFailure adds what the nodes logged and emits the event. Nodes that logged an error come first.
+func (s *session) recordFailure(f *failure) {
+	var loud, silent []run.FailedNode
+	for _, n := range f.Nodes {
+		if n = nodelog.Of(os.DirFS(s.Dir), n.Node).Failed(n.Node, n.State, s.marks[n.Node]); n.FirstError != "" {
+			loud = append(loud, n)
+		} else {
+			silent = append(silent, n)
+		}
+	}
+	f.Nodes = append(loud, silent...)
+	first := f.Nodes[0]
+	s.events.Emit(run.Event{
+		Type: run.StoreFailed, Node: first.Node, Text: first.Node + " " + first.State, Data: run.Pack(f.FailureData),
+	})
+}
+
+// notReady returns the nodes that are not ready or follow no common leader; nil if there are none.
+func notReady(st []cluster.Status) *failure {
+	f := &failure{run.FailureData{Stage: run.AtReady}}
+	for _, s := range st {
+		switch {
+		case errors.Is(s.Err, cluster.ErrNotRunning):
+			f.add(s.Node, "is not running")
+		case s.Err != nil:
+			f.add(s.Node, "is not ready: "+s.Err.Error())
+		case !s.Ready:
+			f.add(s.Node, "is not ready")
+		}
+	}
+	if f.Nodes != nil {
+		return f
+	}
+	for shard := range cluster.Shards(st) {
+		all := cluster.Shard(st, shard)
+		var views []string
+		for _, s := range all {
+			views = append(views, s.Node+" follows "+cmp.Or(s.Leader, "no node"))
+		}
+		apart := func(s cluster.Status) bool { return s.Leader != all[0].Leader || s.Role != "" && s.Leader == "" }
+		if slices.ContainsFunc(all, apart) {
+			for _, s := range all {
+				f.add(s.Node, "agrees on no leader with the others"+ofShard(shard, st)+": "+strings.Join(views, ", "))
+			}
+			return f
+		}
+	}
+	return nil
+}
+
+func ofShard(shard int, st []cluster.Status) string {
+	if cluster.Shards(st) == 1 {
+		return ""
+	}
+	return fmt.Sprintf(" in shard %d", shard)
+}
+
+// A catchUp remembers when the applied index of each replica last changed.
+type catchUp map[replicaID]lastChange
+
+type replicaID struct {
+	node  string
+	shard int
+}
+
+type lastChange struct {
+	applied uint64
+	at      time.Time
+}
+
+// behind returns the replicas that differ from their leader, or from the furthest one where no node leads, and
+// the longest time for which one of them has not advanced. Some replica must differ or not answer.
+func (c catchUp) behind(st []cluster.Status, now time.Time) (f *failure, stuckFor time.Duration) {
+	f = &failure{run.FailureData{Stage: run.AtCatchUp}}
+	for shard := range cluster.Shards(st) {
+		all := cluster.Shard(st, shard)
+		ahead := slices.MaxFunc(all, func(a, b cluster.Status) int { return cmp.Compare(a.Applied, b.Applied) })
+		if i := slices.IndexFunc(all, func(s cluster.Status) bool { return s.Role == cluster.RoleLeader }); i >= 0 {
+			ahead = all[i]
+		}
+		for _, s := range all {
+			id, same := replicaID{s.Node, shard}, s.Err == nil && s.Applied == ahead.Applied
+			if was, seen := c[id]; !seen || same || s.Err == nil && s.Applied != was.applied {
+				c[id] = lastChange{s.Applied, now}
+			}
+			switch {
+			case same:
+				continue
+			case s.Err != nil:
+				f.add(s.Node, "is not ready: "+s.Err.Error())
+			default:
+				f.add(s.Node, fmt.Sprintf("has not caught up%s: applied index %d, %s has %d",
+					ofShard(shard, st), s.Applied, ahead.Node, ahead.Applied))
+			}
+			stuckFor = max(stuckFor, now.Sub(c[id].at))
+		}
+	}
+	return f, stuckFor
+}

@@ -1,0 +1,80 @@
+package session
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+)
+
+func TestOnlyANodeThatIsNotReadyIsTheStoresFailure(t *testing.T) {
+	node := &cluster.NotReadyError{Node: "n1", Err: errors.New("n1 is not ready")}
+	cache := &cluster.NotReadyError{Node: cluster.CacheName, Err: errors.New("cache is not ready")}
+	ours := errors.New("mount failed")
+	for err, want := range map[error]bool{
+		nil: false, ours: false, node: true, cache: false,
+		fmt.Errorf("f1: heal: %w", errors.Join(node, node)): true,
+		fmt.Errorf("f1: heal: %w", errors.Join(node, ours)): false,
+	} {
+		if got := byStore(err); got != want {
+			t.Errorf("%v: by the store: %v", err, got)
+		}
+	}
+}
+
+func TestNodesThatAreNotReady(t *testing.T) {
+	follows := func(node, leader string) cluster.Status {
+		return cluster.Status{Node: node, Ready: true, Role: cluster.RoleFollower, Leader: leader}
+	}
+	for want, st := range map[string][]cluster.Status{
+		"":                  {follows("n1", "n1"), follows("n2", "n1")},
+		"n2 is not ready":   {follows("n1", "n1"), {Node: "n2"}},
+		"n2 is not running": {follows("n1", "n1"), {Node: "n2", Err: cluster.ErrNotRunning}},
+		"n1 agrees on no leader with the others: n1 follows n1, n2 follows n2": {
+			follows("n1", "n1"),
+			follows("n2", "n2"),
+		},
+	} {
+		got := ""
+		if f := notReady(st); f != nil {
+			got = f.Nodes[0].Node + " " + f.Nodes[0].State
+		}
+		if got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+func TestAReplicaThatAdvancesIsNotStuck(t *testing.T) {
+	c, zero := catchUp{}, time.Now()
+	for i, tt := range []struct {
+		leader, follower uint64
+		stuck            time.Duration
+	}{{90, 10, 0}, {91, 10, time.Second}, {92, 20, 0}, {93, 20, time.Second}, {94, 20, 2 * time.Second}, {94, 99, 0}} {
+		st := []cluster.Status{
+			{Node: "n1", Role: cluster.RoleLeader, Applied: tt.leader},
+			{Node: "n2", Applied: tt.follower},
+		}
+		f, stuck := c.behind(st, zero.Add(time.Duration(i)*time.Second))
+		if stuck != tt.stuck || len(f.Nodes) != 1 || f.Nodes[0].Node != "n2" {
+			t.Errorf("after %d s: stuck for %v, want %v; %+v", i, stuck, tt.stuck, f.Nodes)
+		}
+	}
+}
+
+func TestPatienceFollowsTimeoutsAndOutages(t *testing.T) {
+	etcd := plan.Target{Kind: "etcd"}
+	for want, p := range map[time.Duration]plan.Plan{
+		recoverWithin:    {Target: etcd, Faults: []plan.Fault{{Kind: "disk.delay", End: time.Hour}}},
+		40 * time.Second: {Target: plan.Target{Kind: "etcd", Config: map[string]string{"election": "10s"}}},
+		time.Minute:      {Target: etcd, Faults: []plan.Fault{{Kind: "net.partition", End: time.Minute}}},
+		longestOutage:    {Target: etcd, Faults: []plan.Fault{{Kind: "net.partition", End: time.Hour}}},
+	} {
+		if got := patience(&p); got != want {
+			t.Errorf("patience %v, want %v", got, want)
+		}
+	}
+}

@@ -1,0 +1,169 @@
+package session
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/run"
+)
+
+// compareUnderLoad reports whether two replicas differ. Their states are then recorded like those at
+// the end of a run.
+func (s *session) compareUnderLoad(ctx context.Context) (differ bool) {
+	t, ok := s.target.(cluster.Replicated)
+	if !ok {
+		return false
+	}
+	nodes := s.cluster.Nodes()
+	m := meetReplicas(ctx, t, nodes)
+	if m.equal() {
+		s.events.Emit(run.Event{Type: run.ReplicasEqual})
+	}
+	for _, d := range m.differ {
+		s.events.Emit(stateEvent(nodes[d.node].Name(), d.Digest, d.shard, len(m.groups)))
+	}
+	return m.differ != nil
+}
+
+// meetReplicas asks all nodes at once for their digests, until it is known whether they are equal.
+func meetReplicas(ctx context.Context, t cluster.Replicated, nodes []*cluster.Node) *matcher {
+	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	defer cancel()
+	tick := time.NewTicker(checkEvery)
+	defer tick.Stop()
+	m := &matcher{nodes: len(nodes)}
+	for {
+		answers := make([][]cluster.Digest, len(nodes))
+		var asked sync.WaitGroup
+		for i, n := range nodes {
+			asked.Go(func() { answers[i], _ = t.Digests(ctx, n) }) // a node without an answer is equal to none
+		}
+		asked.Wait()
+		for i, shards := range answers {
+			m.add(i, shards)
+		}
+		if m.differ != nil || m.equal() {
+			return m
+		}
+		select {
+		case <-ctx.Done():
+			return m
+		case <-tick.C:
+		}
+	}
+}
+
+// A matcher compares replicas that go on changing. All of them are seldom at one index at the
+// same time, so two are compared whenever they have told the same one.
+type matcher struct {
+	nodes  int
+	seen   []sighting
+	groups [][]int    // by shard and node: nodes with the same number were found equal
+	differ []sighting // the first two that did
+}
+
+// A sighting is what a node told of a shard.
+type sighting struct {
+	node, shard int
+	cluster.Digest
+}
+
+func (m *matcher) add(node int, shards []cluster.Digest) {
+	for shard, d := range shards {
+		if shard == len(m.groups) {
+			alone := make([]int, m.nodes)
+			for i := range alone {
+				alone[i] = i
+			}
+			m.groups = append(m.groups, alone)
+		}
+		now := sighting{node, shard, d}
+		for _, before := range m.seen {
+			switch {
+			case before.node == node || before.shard != shard || before.Applied != d.Applied:
+			case before.SHA256 == d.SHA256:
+				unite(m.groups[shard], before.node, node)
+			case m.differ == nil:
+				m.differ = []sighting{before, now}
+			}
+		}
+		m.seen = append(m.seen, now)
+	}
+}
+
+// unite makes one group of those that two nodes are in.
+func unite(groups []int, a, b int) {
+	to, from := groups[a], groups[b]
+	for i, g := range groups {
+		if g == from {
+			groups[i] = to
+		}
+	}
+}
+
+// equal reports whether all nodes were found equal in all shards.
+func (m *matcher) equal() bool {
+	apart := func(groups []int) bool { return slices.Min(groups) != slices.Max(groups) }
+	return m.differ == nil && len(m.groups) > 0 && !slices.ContainsFunc(m.groups, apart)
+}
+
+// stateEvent records the digest of one of so many shards.
+func stateEvent(node string, of cluster.Digest, shard, shards int) run.Event {
+	d := run.ReplicaData{Applied: of.Applied, SHA256: of.SHA256}
+	if shards > 1 {
+		d.Shard = &shard
+	}
+	return run.Event{Type: run.ReplicaState, Node: node, Data: run.Pack(d)}
+}
+
+// compareReplicas records the digest of every node's state, at the same log
+// index if the nodes get there in time. Nodes that did not settle are asked once.
+func (s *session) compareReplicas(ctx context.Context, settled bool) {
+	t, ok := s.target.(cluster.Replicated)
+	if !ok {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, boxWithin)
+	defer cancel()
+	tick := time.NewTicker(50 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		states, same := replicaStates(ctx, t, s.cluster.Nodes())
+		if !same && settled && ctx.Err() == nil {
+			select {
+			case <-ctx.Done():
+			case <-tick.C:
+			}
+			continue
+		}
+		for _, e := range states {
+			s.events.Emit(e)
+		}
+		return
+	}
+}
+
+// replicaStates asks the nodes for the digests of their shards. same says that
+// they all are at one index of their log.
+func replicaStates(ctx context.Context, t cluster.Replicated, nodes []*cluster.Node) (states []run.Event, same bool) {
+	same = true
+	var first []cluster.Digest
+	for _, n := range nodes {
+		shards, err := t.Digests(ctx, n)
+		if err != nil {
+			states, same = append(states, run.Event{Type: run.ReplicaState, Node: n.Name(), Text: err.Error()}), false
+			continue
+		}
+		if first == nil {
+			first = shards
+		}
+		for i, one := range shards {
+			states = append(states, stateEvent(n.Name(), one, i, len(shards)))
+			same = same && len(shards) == len(first) && one.Applied == first[i].Applied
+		}
+	}
+	return states, same
+}

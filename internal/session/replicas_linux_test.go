@@ -1,0 +1,40 @@
+package session
+
+import (
+	"testing"
+
+	"brownout/cluster"
+)
+
+func TestReplicasAreMatchedByIndex(t *testing.T) {
+	type answer struct {
+		node    int
+		applied uint64
+		sums    string // a letter for each shard
+	}
+	for _, tt := range []struct {
+		name          string
+		answers       []answer
+		equal, differ bool
+	}{
+		{"no answers", nil, false, false},
+		{"all at one index", []answer{{0, 5, "a"}, {1, 5, "a"}, {2, 5, "a"}}, true, false},
+		{"two and two, at different times", []answer{{0, 5, "a"}, {2, 4, "z"}, {1, 5, "a"}, {2, 9, "b"}, {1, 9, "b"}}, true, false},
+		{"one is always behind", []answer{{0, 5, "a"}, {1, 5, "a"}, {2, 3, "y"}, {2, 3, "y"}}, false, false},
+		{"one differs from an earlier answer", []answer{{0, 5, "a"}, {1, 5, "a"}, {0, 6, "b"}, {2, 5, "x"}}, false, true},
+		{"shards are not mixed up", []answer{{0, 5, "ab"}, {1, 5, "ab"}, {2, 5, "ab"}}, true, false},
+		{"one shard differs", []answer{{0, 5, "ab"}, {1, 5, "ab"}, {2, 5, "ax"}}, false, true},
+	} {
+		m := matcher{nodes: 3}
+		for _, a := range tt.answers {
+			var shards []cluster.Digest
+			for _, sum := range a.sums {
+				shards = append(shards, cluster.Digest{Applied: a.applied, SHA256: string(sum)})
+			}
+			m.add(a.node, shards)
+		}
+		if m.equal() != tt.equal || (m.differ != nil) != tt.differ {
+			t.Errorf("%s: equal %v, differ %v", tt.name, m.equal(), m.differ)
+		}
+	}
+}

@@ -1,0 +1,567 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"brownout/cluster"
+	"brownout/faults"
+	"brownout/internal/clock"
+	"brownout/internal/observe"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/run/nodelog"
+	"brownout/internal/standing"
+	"brownout/internal/sys/symbols"
+	"brownout/internal/sys/sysmon"
+	"brownout/internal/telemetry"
+	"brownout/internal/testbed"
+	"brownout/internal/undo"
+	"brownout/internal/wire"
+	"brownout/internal/workload"
+)
+
+// Options of one run.
+type Options struct {
+	Plan   *plan.Plan
+	Source []byte // of the scenario, after --set; kept with the run
+	Dir    string // of the run; made here, must not hold anything
+	ID     string // of the run
+	Short  string // names what is made on the host, [a-z0-9]+; unique among live runs
+	Exe    string // this binary
+	Argv   []string
+
+	Pair   *Pair                    // with the run that shares the host; may be nil
+	Watch  bool                     // end the run with the first violation that is seen while it goes on
+	Keep   func(standing.Info) bool // when all is recorded and the nodes still run: whether to hold them for people to look at; may be nil
+	Event  func(run.Event)          // each event as it happens; may be nil
+	Sample func(run.Sample)         // each sample of telemetry, one at a time; misses some if it is slow, which holds nothing up; may be nil
+	Status func(workload.Progress)  // about twice a second; may be nil
+	Heal   <-chan struct{}          // each value heals the faults in force before their time, which the record tells; may be nil
+
+	// Locate adds the position in Source to an error about the target, a fault or a fix; may be nil.
+	Locate func(err error, p *plan.Plan, source []byte) error
+
+	// NoStacks leaves out the sampling of stacks of the nodes' threads.
+	NoStacks bool
+
+	// HoldPhase has the phase that is on last until the next value, which the record tells;
+	// may be nil.
+	HoldPhase <-chan struct{}
+
+	// Checkpoints are times of the plan, in order, at which all nodes have to be ready, apply new
+	// writes and hold equal states. Each takes up to a second. The run ends after the first that fails.
+	Checkpoints []time.Duration
+}
+
+// Bounds of the steps that wait.
+const (
+	calibrateFor = 3 * time.Second  // closed loop before a load relative to the maximum
+	readWithin   = 20 * time.Second // for the final reads
+	readHasty    = 5 * time.Second  // the same, of nodes that had not settled before
+	boxWithin    = 5 * time.Second  // for our own processes to answer when nothing hurts any more
+)
+
+// Run makes one run of a plan: cluster up, load, faults, heal, final reads,
+// cluster down. When it returns, everything that it saw is in the run's
+// directory, also after an error and an interrupt; judging is somebody else's.
+//
+// Errors that are [errors.ErrUnsupported] mean that this host cannot do it.
+func Run(ctx context.Context, o Options) (err error) {
+	defer sysmon.Relax()()
+	s := &session{Options: o}
+	if s.target, err = testbed.NewTarget(o.Plan); err != nil {
+		return &testbed.TargetError{Err: s.located(err)}
+	}
+	if err := s.open(); err != nil {
+		return err
+	}
+	noted := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		defer close(noted)
+		if s.ended.Load() {
+			return // the record is closed, and only the nodes were kept
+		}
+		s.events.Emit(run.Event{Type: run.Interrupted, Text: context.Cause(ctx).Error()})
+	})
+	defer func() {
+		interrupted := !stop()
+		if interrupted {
+			<-noted
+		}
+		err = errors.Join(err, s.close(ctx, err, interrupted))
+	}()
+	if s.Pair != nil {
+		defer s.Pair.leave(s.Plan)
+		if err := s.Pair.await(ctx, s.Plan); err != nil {
+			return err
+		}
+	}
+	if err := s.setup(ctx); errors.Is(err, workload.ErrNoneSucceeded) {
+		s.cutShort = err
+		return nil
+	} else if err != nil {
+		return err
+	}
+	// After a violation, too, it is worth knowing whether what was written is still there.
+	if err := s.drive(ctx); errors.Is(err, errViolated) || errors.Is(err, errNotBack) {
+		s.cutShort = err
+	} else if err != nil {
+		return err
+	}
+	if err := s.settle(ctx); err != nil || s.Keep == nil {
+		return err
+	}
+	return s.keep(ctx)
+}
+
+// A session is one run in progress.
+type session struct {
+	Options
+	manifest run.Manifest
+	events   *testbed.EventLog
+	journal  *undo.Journal
+	target   cluster.Target
+	cluster  *cluster.Cluster
+	nemesis  *faults.Nemesis
+	load     *workload.Generator
+	clock    clock.Clock
+	line     *clock.Line      // of the plan
+	lasted   *plan.Plan       // with the phases as long as they lasted, see holdWhenAsked
+	probe    *telemetry.Probe // beside the nodes, while they have their load
+	symbols  *symbols.Finder  // for their stacks
+	rate     float64          // operations per second offered; 0 for a closed loop
+	max      float64          // calibrated; 0 if it was not
+	cutShort error            // what the target did that ended it before its time
+	ended    atomic.Bool      // the record is closed
+
+	marks      map[string][]nodelog.Mark // by node: where its log stood when each fault was due
+	unanswered bool                      // some operations of the load did not succeed
+}
+
+func (s *session) path(name string) string { return filepath.Join(s.Dir, name) }
+
+func (s *session) located(err error) error {
+	if s.Locate == nil {
+		return err
+	}
+	return s.Locate(err, s.Plan, s.Source)
+}
+
+// open makes the run's directory and all files that can be written before
+// anything is started.
+func (s *session) open() error {
+	abs, err := filepath.Abs(s.Dir)
+	if err != nil {
+		return err
+	}
+	s.Dir = abs
+	if err := testbed.MakeDir(s.Dir, s.Plan.Target); err != nil {
+		return err
+	}
+	s.manifest = manifest(s.Plan, s.ID, s.Dir, s.Exe, s.Argv)
+	for _, f := range []struct {
+		name string
+		b    []byte
+	}{
+		{run.ScenarioFile, s.Source},
+		{run.PlanFile, plan.Encode(s.Plan)},
+		{run.HistoryFile, nil}, // so that a run that never got to its load can be judged for what it is
+	} {
+		if err := testbed.WriteFile(s.path(f.name), f.b); err != nil {
+			return &testbed.DirError{Dir: s.Dir, Err: err}
+		}
+	}
+	if err := s.number(); err != nil {
+		return &testbed.DirError{Dir: s.Dir, Err: err}
+	}
+	if s.events, err = testbed.NewEventLog(s.path(run.EventsFile), s.Event); err != nil {
+		return &testbed.DirError{Dir: s.Dir, Err: err}
+	}
+	if s.journal, err = undo.Create(s.path(run.CleanupFile), undo.Revert); err != nil {
+		return &testbed.DirError{Dir: s.Dir, Err: err}
+	}
+	return nil
+}
+
+func (s *session) note(format string, a ...any) {
+	s.events.Emit(run.Event{Type: run.Note, Text: fmt.Sprintf(format, a...)})
+}
+
+// setup brings the cluster and the load generator up, chooses the faults'
+// providers and finds the rate.
+func (s *session) setup(ctx context.Context) error {
+	var err error
+	if s.manifest.Target, err = targetOf(s.Plan.Target, s.target); err != nil {
+		return err
+	}
+	if i, ok := s.target.(cluster.Installed); ok {
+		path, _ := i.Program()
+		if s.manifest.Binaries[s.manifest.Target.Program], err = fileHash(path); err != nil {
+			return fmt.Errorf("target: %w", err)
+		}
+	}
+	began := time.Now()
+	cfg, disk := testbed.Config(s.Plan, s.target), s.disks()
+	cfg.ID, cfg.Dir, cfg.Exe, cfg.Journal, cfg.Emit = s.Short, s.Dir, s.Exe, s.journal, s.events.Emit
+	cfg.Disk, cfg.Passthrough, cfg.Trap = disk.Disk, disk.Passthrough, disk.Trap
+	cfg.Block, cfg.Loop, cfg.Keep = disk.Block, disk.Loop, disk.Keep
+	if err := s.start(ctx, cfg); err != nil {
+		return fmt.Errorf("start cluster: %w", err)
+	}
+	if err := s.arm(ctx); err != nil {
+		return err
+	}
+	s.note("cluster    %d nodes up in %v, %s", s.Plan.Target.Nodes, time.Since(began).Round(time.Millisecond), led(s.cluster.Leaders()))
+	s.load, err = workload.Start(ctx, s.Exe, s.cluster.ClientNetNS(), s.path("load.log"), s.Short)
+	if err != nil {
+		return fmt.Errorf("start load generator: %w", err)
+	}
+	s.load.AnswerRoles(testbed.LeaderOf(s.cluster))
+	if !s.NoStacks {
+		s.symbols = observe.Symbols(testbed.Subjects(s.cluster))
+	}
+	if err := s.measureNoise(ctx); err != nil {
+		return err
+	}
+	return s.calibrate(ctx)
+}
+
+// disks returns those that the nodes have. Our file system costs a target time, so one that
+// says itself how long its fsyncs take does without, if the plan hurts no disk and nobody
+// can by hand, as on a cluster that is kept.
+func (s *session) disks() cluster.Disk {
+	_, says := s.target.(cluster.Syncing)
+	if d := s.Plan.Target.Disk; d == plan.DiskPlain || d == "" && says && s.Keep == nil && !s.Plan.HurtsDisks() {
+		return faults.NeedsOnPlain(s.Plan.Faults)
+	}
+	return faults.Needs(s.Plan.Faults)
+}
+
+// arm puts the links' healthy state in force, chooses a provider for every
+// fault and records both.
+func (s *session) arm(ctx context.Context) (err error) {
+	s.nemesis, err = faults.NewNemesis(ctx, faults.Bed{
+		Cluster: s.cluster, Seed: s.Plan.Seed, Emit: s.events.Emit, Network: s.Plan.Network, Exe: s.Exe, Baseline: s.baseline(),
+	})
+	if err != nil {
+		return err
+	}
+	if s.manifest.Providers, err = s.nemesis.Prepare(ctx, s.Plan.Faults); err != nil {
+		return s.located(err)
+	}
+	if err := s.nemesis.PrepareFixes(s.Plan.Fixes); err != nil {
+		return s.located(err)
+	}
+	s.manifest.Mechanisms = s.cluster.Mechanisms()
+	cost, err := faults.DiskCost(ctx, s.cluster)
+	if err != nil {
+		cost = "not measured: " + err.Error()
+	}
+	if cost != "" {
+		s.manifest.Mechanisms["disk idle cost"] = cost
+		s.note("disk       %s", cost)
+	}
+	s.manifest.Network = networkOf(s.cluster, s.Plan.Network)
+	return testbed.WriteJSON(s.path(run.ManifestFile), s.manifest)
+}
+
+// baseline is the phase that the faults are compared with; the zero value if
+// there is none.
+func (s *session) baseline() plan.Phase {
+	for _, p := range s.Plan.Phases {
+		if p.Name == "baseline" {
+			return p
+		}
+	}
+	return plan.Phase{}
+}
+
+// calibrate turns a load that is a share of the maximum into a rate.
+func (s *session) calibrate(ctx context.Context) error {
+	l := s.Plan.Load
+	s.rate = l.Rate
+	if l.OfMax == 0 {
+		return testbed.Wrap("make clients", s.load.Dial(ctx, s.spec()))
+	}
+	s.note("calibrate  closed loop for %v", calibrateFor)
+	max, err := s.load.Calibrate(ctx, s.spec(), calibrateFor)
+	if err != nil {
+		return fmt.Errorf("calibrate load: %w", err)
+	}
+	s.max, s.rate = max, max*l.OfMax
+	return nil
+}
+
+// spec tells the load generator what to do.
+func (s *session) spec() workload.Spec {
+	sp := workload.Spec{
+		Zero: s.clock.Zero(), Load: s.Plan.Load, Seed: s.Plan.Seed, Rate: s.rate,
+		Watch: s.Watch, Endpoints: testbed.Endpoints(s.cluster),
+		Shards: testbed.Shards(s.target), Spool: s.path(run.SpoolFile), History: s.path(run.HistoryFile),
+	}
+	sp.Target, sp.Options = testbed.Protocol(s.Plan.Target.Kind, s.target)
+	if n := len(s.Plan.Phases); n > 0 {
+		sp.Start, sp.End = s.Plan.Phases[0].Start, s.Plan.Phases[n-1].End
+	}
+	return sp
+}
+
+// drive runs the load, the telemetry and the faults of the plan. The first
+// error of any of them ends all.
+func (s *session) drive(ctx context.Context) error {
+	s.clock = clock.At(clock.Raw() + int64(startIn))
+	if s.Pair != nil {
+		var err error
+		if s.clock, s.rate, err = s.Pair.meet(ctx, s.Plan, s.rate, s.usedCPU); err != nil {
+			return err
+		}
+	}
+	s.nemesis.Start(s.clock)
+	s.line, s.lasted = s.nemesis.Line(), s.Plan
+	s.events.Start(s.clock)
+	s.events.Emit(run.Event{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{
+		RatePerS: s.rate, MaxPerS: s.max, Clients: s.Plan.Load.Clients, ValueSize: s.Plan.Load.ValueSize,
+		Compression: s.Plan.Load.Compression,
+		Zero:        s.clock.Zero(), ZeroTime: s.clock.Time(0).UTC().Format(time.RFC3339Nano),
+	})})
+
+	// The load and the faults end by themselves; with the later of them ends the rest.
+	watching, stop := context.WithCancel(ctx)
+	defer stop()
+	g, live := errgroup.WithContext(watching)
+	var acts sync.WaitGroup
+	act := func(what string, f func() error) {
+		acts.Add(1)
+		g.Go(func() error { defer acts.Done(); return testbed.Wrap(what, f()) })
+	}
+	s.probe = telemetry.StartProbe(watching, s.Dir)
+	act("load", func() error { return s.runLoad(live) })
+	hurting, callOff := context.WithCancelCause(live)
+	defer callOff(nil)
+	act("faults", func() error {
+		err := s.nemesis.Play(hurting, s.Plan.Faults)
+		if errors.Is(context.Cause(hurting), errNotBack) || byStore(err) {
+			return nil // the load goes on; a heal that failed is among the events
+		}
+		return err
+	})
+	act("fixes", func() error { s.nemesis.PlayFixes(live, s.Plan.Fixes); return nil })
+	g.Go(func() error { acts.Wait(); stop(); return nil })
+	g.Go(func() error { return testbed.Wrap("telemetry", s.sample(live)) })
+	g.Go(func() error { return testbed.Wrap("stacks", s.sampleStacks(live)) })
+	g.Go(func() error { return testbed.Wrap("watch roles", s.cluster.Watch(live)) })
+	g.Go(func() error { return s.watchNodes(live) })
+	g.Go(func() error { return testbed.Wrap("phases", s.announce(live)) })
+	g.Go(func() error { return s.awaitViolation(live) })
+	g.Go(func() error { return s.passCheckpoints(live, func() { callOff(errNotBack) }) })
+	g.Go(func() error { s.markLogs(live); return nil })
+	g.Go(func() error { s.healWhenAsked(live); return nil })
+	g.Go(func() error { return testbed.Wrap("hold a phase", s.holdWhenAsked(live)) })
+	err := g.Wait()
+	if cause := context.Cause(ctx); cause != nil {
+		err = errors.Join(cause, err)
+	}
+	return err
+}
+
+// healWhenAsked lets people heal what is in force, until ctx ends.
+func (s *session) healWhenAsked(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.Heal:
+			s.nemesis.HealNow()
+		}
+	}
+}
+
+// errViolated ends a run that has shown what it was for.
+var errViolated = errors.New("a violation was seen")
+
+// runLoad offers the load until the plan's end and records how it went.
+func (s *session) runLoad(ctx context.Context) error {
+	shown := make(chan struct{})
+	defer close(shown)
+	if s.Status != nil {
+		go func() {
+			tick := time.NewTicker(500 * time.Millisecond)
+			defer tick.Stop()
+			for {
+				select {
+				case <-shown:
+					return
+				case <-tick.C:
+					s.Status(s.load.Progress())
+				}
+			}
+		}()
+	}
+	rep, err := s.load.Run(ctx, s.spec())
+	s.events.Emit(run.Event{Type: run.LoadEnded, Data: run.Pack(rep)})
+	s.unanswered = rep.Fail+rep.Unknown > 0
+	return err
+}
+
+// awaitViolation returns errViolated with the first violation that the load
+// generator tells of. It does not wait for what is still in flight: by the end
+// of the load, the faults are long to be healed.
+func (s *session) awaitViolation(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return nil
+	case v := <-s.load.Violated():
+		s.events.Emit(run.Event{Type: run.Violated, Text: v.Text, Data: run.Pack(run.ViolatedData{
+			Op: v.Op, Returned: int64(v.Returned), Found: int64(v.Found),
+		})})
+		return errViolated
+	}
+}
+
+// close ends the run on every path, also after an interrupt: it heals, writes
+// what was recorded, takes the cluster down and reports what could not be undone.
+// Each step has a time of its own: one that hangs takes none from the next.
+func (s *session) close(ctx context.Context, cause error, interrupted bool) error {
+	ctx = context.WithoutCancel(ctx)
+	failed := func(err error) {
+		if err != nil && !interrupted && !errors.Is(err, errors.ErrUnsupported) && !byStore(err) {
+			s.events.Emit(run.Event{Type: run.TestbedFailed, Text: err.Error()})
+		}
+	}
+	failed(cause) // before what follows from it
+	var errs []error
+	step := func(what string, f func(context.Context) error) error {
+		ctx, cancel := context.WithTimeoutCause(ctx, testbed.StopTimeout, fmt.Errorf("not within %v", testbed.StopTimeout))
+		defer cancel()
+		err := testbed.Wrap(what, f(ctx))
+		errs = append(errs, err)
+		return err
+	}
+	if s.nemesis != nil {
+		failed(step("heal", func(ctx context.Context) error {
+			if err := s.nemesis.Close(ctx); !byStore(err) { // the verdict reports a node that did not come back
+				return err
+			}
+			return nil
+		}))
+	}
+	if s.load != nil {
+		failed(step("write history", s.load.Finish))
+	}
+	s.end(ctx, cause)
+	if s.cluster != nil {
+		_ = step("stop cluster", s.cluster.Down) // no fault of the run's; told by the caller, and in the journal
+	}
+	errs = append(errs, testbed.Wrap("clean up", s.journal.Unwind()), s.events.Close())
+	return errors.Join(errs...)
+}
+
+// end writes the last lines of the record, once. cause is why the run ended
+// early, or nil.
+func (s *session) end(ctx context.Context, cause error) {
+	if s.ended.Swap(true) {
+		return
+	}
+	if s.cluster != nil {
+		s.reportCache(ctx)
+		s.reportWire(ctx)
+	}
+	cause = errors.Join(s.cutShort, cause)
+	e := run.Event{Type: run.RunEnded}
+	if cause != nil {
+		e.Text = cause.Error()
+	}
+	s.events.Emit(e)
+	s.events.Seal()
+}
+
+// reportCache records how writing through to the cache went, if there is one.
+func (s *session) reportCache(ctx context.Context) {
+	t, ok := s.target.(cluster.Metered)
+	if !ok || s.Plan.Target.Downstream == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, boxWithin)
+	defer cancel()
+	var d run.CacheData
+	var waits, wait float64
+	for _, n := range s.cluster.Nodes() {
+		v, err := t.Metrics(ctx, n)
+		if err != nil { // it is down, and what it counted with it
+			continue
+		}
+		d.Writes += v[run.KVDownstreamWrites]
+		d.Failed += v[run.KVDownstreamFailed]
+		d.Dropped += v[run.KVDownstreamDropped]
+		d.Retried += v[run.KVDownstreamRetried]
+		d.Late += v[run.KVDownstreamLate]
+		d.WaitMax = max(d.WaitMax, v[run.MetricName(run.KVStepMax, run.KVStepDownstreamWait)])
+		waits += v[run.MetricName(run.KVStepCount, run.KVStepDownstreamWait)]
+		wait += v[run.MetricName(run.KVStepTime, run.KVStepDownstreamWait)]
+	}
+	d.WaitMean = wait / max(waits, 1)
+	s.events.Emit(run.Event{Type: run.CacheReport, Data: run.Pack(d)})
+}
+
+// reportWire records how late the wire was with the packets it held, what it
+// lost because it could not keep up, and what it did on each link.
+func (s *session) reportWire(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, boxWithin)
+	defer cancel()
+	sw := s.cluster.Switch()
+	st, ok, err := sw.WireStats(ctx, false)
+	if err != nil || !ok { // a wire that died was reported when it did
+		return
+	}
+	names := map[int]string{}
+	for _, p := range sw.Ports() {
+		names[p.Index] = p.Name
+	}
+	lost := st.Overruns + st.WriteErrors
+	links := map[string]wire.Counters{}
+	for _, p := range st.Pairs {
+		lost += p.Overflowed
+		if p.Seen > 0 {
+			links[names[p.Src]+">"+names[p.Dst]] = p.Counters
+		}
+	}
+	d := run.WireData{
+		LatenessP50: int64(st.Lateness.P50), LatenessP99: int64(st.Lateness.P99), LatenessMax: int64(st.Lateness.Max),
+		Frames: st.Lateness.N, Overruns: st.Overruns, Lost: lost, Scheduling: string(st.Sched), CPU: int64(st.CPU), Links: links,
+		StillLeast: int64(wire.StillLeast),
+	}
+	for _, w := range st.Still {
+		d.Still = append(d.Still, run.Still{Start: int64(w.Start) - s.clock.Zero(), End: int64(w.End) - s.clock.Zero()})
+	}
+	s.events.Emit(run.Event{Type: run.WireReport, Data: run.Pack(d)})
+}
+
+// keep closes the run's record while the nodes still run, so that it can be
+// judged, and then holds them as long as people want to look at them: what
+// happens meanwhile is theirs, and no part of the run. It returns when ctx ends
+// or somebody takes the cluster down.
+func (s *session) keep(ctx context.Context) error {
+	finish, cancel := context.WithTimeoutCause(ctx, testbed.StopTimeout, fmt.Errorf("not within %v", testbed.StopTimeout))
+	defer cancel()
+	if err := s.load.Finish(finish); err != nil {
+		return fmt.Errorf("write history: %w", err)
+	}
+	s.end(ctx, nil)
+	h := &standing.Server{ID: s.Short, Kind: s.Plan.Target.Kind, Dir: s.Dir, Cluster: s.cluster, Nemesis: s.nemesis}
+	l, err := h.Listen()
+	if err != nil {
+		return err
+	}
+	if !s.Keep(h.Info(ctx)) {
+		return l.Close()
+	}
+	return h.Hold(ctx, l)
+}

@@ -1,0 +1,48 @@
+package session
+
+import (
+	"errors"
+	"testing"
+
+	"brownout/cluster"
+	"brownout/internal/faultfs"
+	"brownout/internal/plan"
+	"brownout/internal/standing"
+)
+
+type mute struct{ cluster.Target }
+
+type syncing struct {
+	cluster.Target
+	cluster.Syncing
+}
+
+func TestATargetPaysForAFileSystemOnlyIfItIsNeeded(t *testing.T) {
+	ours := cluster.DiskSlowFS
+	if errors.Is(faultfs.Probe(), errors.ErrUnsupported) {
+		ours = cluster.DiskPlain
+	}
+	for _, tt := range []struct {
+		name   string
+		target cluster.Target
+		disk   string
+		fault  string
+		kept   bool
+		want   string
+	}{
+		{name: "says how long its fsyncs take", target: syncing{}, fault: "net.delay", want: cluster.DiskPlain},
+		{name: "does not", target: mute{}, fault: "net.delay", want: cluster.DiskAny},
+		{name: "its disk gets slow", target: syncing{}, fault: "disk.delay", want: ours},
+		{name: "somebody may slow it down later", target: syncing{}, fault: "net.delay", kept: true, want: cluster.DiskAny},
+		{name: "the scenario wants ours", target: syncing{}, fault: "net.delay", disk: plan.DiskSlowFS, want: cluster.DiskAny},
+		{name: "the scenario wants the host's", target: mute{}, fault: "net.delay", disk: plan.DiskPlain, want: cluster.DiskPlain},
+	} {
+		s := session{target: tt.target, Options: Options{Plan: &plan.Plan{Target: plan.Target{Disk: tt.disk}, Faults: []plan.Fault{{Kind: tt.fault}}}}}
+		if tt.kept {
+			s.Keep = func(standing.Info) bool { return true }
+		}
+		if got := s.disks().Disk; got != tt.want {
+			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}

@@ -1,0 +1,74 @@
+package session
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/run"
+	"brownout/internal/sys/proc"
+	"brownout/internal/telemetry"
+)
+
+// watchWait measures the host while brownout waits for the store, so that a starved store is not accused.
+// The function that it returns ends the measurement and fills in the result; it may be called again.
+func (s *session) watchWait(ctx context.Context) (end func(*run.FailureData), err error) {
+	var nodes []*cluster.Node
+	own := func() time.Duration { return telemetry.CPUTime(0) }
+	if s.cluster != nil {
+		nodes, own = s.cluster.Nodes(), s.ownCPU
+	}
+	host, err := telemetry.NewHost(own)
+	if err != nil {
+		return nil, err
+	}
+	began, waited := time.Now(), cpuWaits(nodes)
+	ctx, cancel := context.WithCancel(ctx)
+	var watchers sync.WaitGroup
+	var disk telemetry.Stalls
+	probe := telemetry.StartProbe(ctx, s.Dir)
+	watchers.Go(func() { disk, _ = probe.Stalls(ctx) }) // the phases have reported a probe that does not work
+	stood := map[string]time.Duration{}
+	if s.cluster != nil {
+		watchers.Go(func() {
+			_ = telemetry.Standstills(ctx, s.clock, s.standers(), func(node string, d run.StoodData) {
+				if d.How != run.NodeDown {
+					stood[node] += time.Duration(d.End - d.Start)
+				}
+			})
+		})
+	}
+	return func(d *run.FailureData) {
+		cancel()
+		watchers.Wait()
+		if d == nil {
+			return
+		}
+		share := func(part time.Duration) float64 { return float64(part) / float64(time.Since(began)) }
+		if noise, err := host.Noise(); err == nil {
+			d.ForeignCPU, d.StolenCPU = noise.ForeignCPU, noise.StolenCPU
+		}
+		d.DiskStalled, d.Unwatched = disk.Share, share(stood[""])
+		for node, now := range cpuWaits(nodes) {
+			d.Stopped = max(d.Stopped, share(stood[node]))
+			if wait := share(max(now-waited[node], 0)); d.CPUWait == nil || wait > *d.CPUWait {
+				d.CPUWait = &wait
+			}
+		}
+	}, nil
+}
+
+// cpuWaits returns how long the threads of each running node have waited for a CPU so far.
+func cpuWaits(nodes []*cluster.Node) map[string]time.Duration {
+	out := map[string]time.Duration{}
+	for _, n := range nodes {
+		pids, _ := n.Pids() // a node without processes waits for nothing
+		for _, pid := range pids {
+			if st, err := proc.ReadSchedStats(pid); err == nil {
+				out[n.Name()] += st.Wait
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,187 @@
+package session
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"brownout/internal/observe"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/target/program"
+	"brownout/internal/telemetry"
+	"brownout/internal/testbed"
+)
+
+// noiseFor is how long the host is watched before a run: long enough for the
+// ticks of 10 ms that the kernel counts CPU time in.
+const noiseFor = 500 * time.Millisecond
+
+// ownCPU is the CPU time that the testbed and its nodes have used so far. What
+// the host did beyond it, somebody else did.
+func (s *session) ownCPU() time.Duration {
+	sum := telemetry.CPUTime(0) + s.usedCPU()
+	if s.Pair != nil {
+		sum += s.Pair.used(s.Plan)
+	}
+	return sum
+}
+
+// usedCPU is what of it was used outside of this process.
+func (s *session) usedCPU() time.Duration { return testbed.UsedCPU(s.cluster) + s.loadCPU() }
+
+// testbedCPU is what of it brownout itself has used, without the nodes and their neighbours.
+func (s *session) testbedCPU() time.Duration {
+	return telemetry.CPUTime(0) + testbed.HelpersCPU(s.cluster) + s.loadCPU()
+}
+
+// loadCPU is the CPU time of the load generator and its client programs.
+func (s *session) loadCPU() time.Duration {
+	if s.load == nil {
+		return 0
+	}
+	sum := telemetry.CPUTime(s.load.PID())
+	if protocol, _ := testbed.Protocol(s.Plan.Target.Kind, s.target); protocol == program.Lines {
+		sum += s.load.ProgramsCPU()
+	}
+	return sum
+}
+
+// measureNoise records what the host does beside us, and how fast its disk is.
+func (s *session) measureNoise(ctx context.Context) error {
+	n, err := telemetry.Noise(ctx, s.Dir, noiseFor, s.ownCPU)
+	if err != nil {
+		return fmt.Errorf("measure host noise: %w", err)
+	}
+	d := hostData(n)
+	d.FsyncP50 = &n.FsyncP50
+	s.emitNoise("before", d)
+	return nil
+}
+
+// hostData is what is always measured of the host.
+func hostData(n run.Noise) run.HostData {
+	return run.HostData{CPUPressure: &n.CPUPressure, ForeignCPU: &n.ForeignCPU, StolenCPU: &n.StolenCPU}
+}
+
+func (s *session) emitNoise(when string, d run.HostData) {
+	s.events.Emit(run.Event{Type: run.HostNoise, Phase: when, Data: run.Pack(d)})
+}
+
+// sample writes telemetry until ctx ends.
+func (s *session) sample(ctx context.Context) (err error) {
+	log, err := telemetry.Create(s.path(run.TelemetryFile))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, log.Close()) }()
+	host, err := telemetry.NewHost(s.ownCPU)
+	if err != nil {
+		return err
+	}
+	host.Probe = s.probe
+	emit := log.Write
+	if s.Sample != nil {
+		follow, end := telemetry.Follow(s.Sample)
+		defer end()
+		emit = func(sm run.Sample) error { defer follow(sm); return log.Write(sm) }
+	}
+	return observe.Sample(ctx, telemetry.Sampler{Clock: s.clock}, testbed.Subjects(s.cluster), host, emit)
+}
+
+// announce emits each phase as it begins, and what the host did beside us in
+// each as it ends: noise in one phase alone would drown in the sum of all.
+func (s *session) announce(ctx context.Context) error {
+	for _, p := range s.Plan.Phases {
+		if !s.line.Wait(ctx, func() time.Duration { return s.line.At(p.Start) }) {
+			return nil
+		}
+		s.events.Emit(run.Event{T: max(int64(s.line.At(p.Start)), 1), Type: run.PhaseStarted, Phase: p.Name})
+		host, err := telemetry.NewHost(s.ownCPU)
+		if err != nil {
+			return err
+		}
+		host.Testbed = s.testbedCPU
+		if err := s.watchHost(ctx, host, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// watchHost records what the host does beside us until a phase ends.
+func (s *session) watchHost(ctx context.Context, host *telemetry.Host, p plan.Phase) error {
+	ctx, end := s.line.Until(ctx, func() time.Duration { return s.line.At(p.End) })
+	defer end()
+	var parts []run.HostPart
+	var watch errgroup.Group
+	watch.Go(func() (err error) {
+		parts, err = host.Parts(ctx, s.clock, p.End-p.Start)
+		return err
+	})
+	disk, diskErr := s.probe.Stalls(ctx)
+	if err := watch.Wait(); err != nil {
+		return err
+	}
+	n, err := host.Noise()
+	if err != nil {
+		return err
+	}
+	d := hostData(n)
+	d.Parts = parts
+	if diskErr != nil {
+		s.note("%v", diskErr)
+	} else {
+		longest := int64(disk.Longest)
+		d.FsyncMax, d.DiskStalled, d.DiskStill = &longest, &disk.Share, []run.Still{}
+		for _, w := range disk.Waits {
+			began := s.clock.Now() - time.Since(w.Began)
+			d.DiskStill = append(d.DiskStill, run.Still{Start: int64(began), End: int64(began + w.Took)})
+		}
+	}
+	s.emitNoise(p.Name, d)
+	return nil
+}
+
+// sampleStacks writes stack samples until ctx ends. On a host that forbids it, the run only lacks that file.
+func (s *session) sampleStacks(ctx context.Context) (err error) {
+	if s.NoStacks {
+		s.note("stacks     not recorded, as was asked")
+		return nil
+	}
+	file, err := os.Create(s.path(run.StacksFile))
+	if err != nil {
+		return err
+	}
+	lines := json.NewEncoder(file)
+	lines.SetEscapeHTML(false) // names have < and >
+	write := func(sm run.StackSample) error { return lines.Encode(sm) }
+	lost, err := observe.Stacks(ctx, s.clock, testbed.Subjects(s.cluster), s.symbols, write)
+	if errors.Is(err, errors.ErrUnsupported) {
+		s.note("stacks     not recorded: %v", err)
+		err = os.Remove(file.Name())
+	} else if lost > 0 {
+		s.note("stacks     %d records lost: the kernel wrote faster than they were read", lost)
+	}
+	return errors.Join(err, file.Close())
+}
+
+// watchNodes records when a node stood still, whatever the reason, until ctx ends.
+// Standstills that no fault of the plan explains are found when the run is judged.
+func (s *session) watchNodes(ctx context.Context) error {
+	return telemetry.Standstills(ctx, s.clock, s.standers(), func(node string, d run.StoodData) {
+		s.events.Emit(run.Event{T: max(d.End, 1), Type: run.NodeStood, Node: node, Data: run.Pack(d)})
+	})
+}
+
+func (s *session) standers() (nodes []telemetry.Stander) {
+	for _, n := range s.cluster.Boxes() {
+		nodes = append(nodes, telemetry.Stander{Name: n.Name(), Group: n.Group(), PID: n.InitPid()})
+	}
+	return nodes
+}

@@ -1,0 +1,98 @@
+package standing
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/internal/sys/enter"
+)
+
+// Enter runs argv (a shell if empty) inside the namespaces of a running
+// cluster's node, or in the clients' network namespace if node is "client".
+// It returns the command's exit code.
+func Enter(ctx context.Context, info Info, node string, argv []string) (int, error) {
+	join := []enter.Namespace{{Path: info.Client, Kind: unix.CLONE_NEWNET}}
+	if node != "client" {
+		init := 0
+		for _, n := range info.Nodes {
+			if n.Name == node {
+				init = n.Init
+			}
+		}
+		if info.Cache != nil && node == info.Cache.Name {
+			init = info.Cache.Init
+		}
+		if init == 0 {
+			return 0, fmt.Errorf("cluster %s has no node %q", info.ID, node)
+		}
+		join = enter.Of(init)
+	}
+	if len(argv) == 0 {
+		argv = []string{"/bin/sh"}
+		if sh := os.Getenv("SHELL"); sh != "" && node == "client" {
+			argv[0] = sh
+		}
+	}
+	code := 0
+	err := enter.Do(join, func() (err error) {
+		if node == "client" {
+			if err := nameNodes(info); err != nil {
+				return err
+			}
+		}
+		code, err = runInside(ctx, node, argv)
+		return err
+	})
+	if err != nil && code == 0 {
+		return 0, fmt.Errorf("enter %s: %w", node, err)
+	}
+	return code, err
+}
+
+// nameNodes lets this thread, and what it starts, know the nodes by name: it
+// lays the cluster's hosts file over /etc/hosts in a mount namespace of its own.
+func nameNodes(info Info) error {
+	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+		return fmt.Errorf("unshare mounts: %w", err)
+	}
+	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
+		return fmt.Errorf("make mounts private: %w", err)
+	}
+	if err := unix.Mount(info.Hosts, "/etc/hosts", "", unix.MS_BIND, ""); err != nil {
+		return fmt.Errorf("bind %s: %w", info.Hosts, err)
+	}
+	return nil
+}
+
+func runInside(ctx context.Context, node string, argv []string) (int, error) {
+	// The terminal sends its signals to the command as well, and it decides. They
+	// are caught here, not ignored: what is ignored stays so across execve(2).
+	signal.Reset(os.Interrupt, syscall.SIGQUIT)
+	caught := make(chan os.Signal, 1)
+	signal.Notify(caught, os.Interrupt, syscall.SIGQUIT)
+	defer signal.Stop(caught)
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	cmd.Env = append(os.Environ(), "BROWNOUT_NODE="+node)
+	if node != "client" {
+		cmd.Dir = "/"
+	}
+	err := cmd.Run()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		if ws, ok := exit.Sys().(syscall.WaitStatus); ok && ws.Signaled() {
+			return 128 + int(ws.Signal()), nil
+		}
+		return exit.ExitCode(), nil
+	}
+	if err != nil {
+		return 127, fmt.Errorf("enter %s: %w", node, err)
+	}
+	return 0, nil
+}

@@ -1,0 +1,381 @@
+package standing
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
+
+	"brownout/cluster"
+	"brownout/faults"
+	"brownout/internal/analysis/diagnose"
+	"brownout/internal/clock"
+	"brownout/internal/faultfs"
+	"brownout/internal/observe"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/telemetry"
+	"brownout/internal/testbed"
+	"brownout/internal/undo"
+)
+
+// A standing cluster is one without a workload: `brownout up` starts it, a
+// process of its own holds it, and other commands steer it through a socket.
+
+// StartOptions of a standing cluster.
+type StartOptions struct {
+	Plan  *plan.Plan // only its target, network and seed count
+	Dir   string
+	Short string
+	Exe   string
+	Wait  time.Duration
+	Blind bool // do not measure the cluster: [Remote.Diagnose] has nothing to say then
+}
+
+// StartServer starts a standing cluster in the background and returns when it
+// is ready, or has said why it cannot be.
+func StartServer(ctx context.Context, o StartOptions) error {
+	cmd, err := startServer(ctx, o)
+	if err != nil {
+		return err
+	}
+	return cmd.Process.Release()
+}
+
+// ServeForeground holds a standing cluster until ctx ends or somebody takes it
+// down. It calls ready once.
+func ServeForeground(ctx context.Context, o StartOptions, ready func()) error {
+	cmd, err := startServer(ctx, o)
+	if err != nil {
+		return err
+	}
+	ready()
+	stop := context.AfterFunc(ctx, func() { _ = cmd.Process.Signal(syscall.SIGTERM) })
+	defer stop()
+	return cmd.Wait()
+}
+
+func startServer(ctx context.Context, o StartOptions) (*exec.Cmd, error) {
+	cmd, report, err := serverCommand(o)
+	if err != nil {
+		return nil, err
+	}
+	defer report.Close()
+	// A session of its own: closing the terminal must not take the cluster down
+	// half-way, and Ctrl-C is for whoever started it.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := cmd.Start(); err != nil {
+		return nil, fmt.Errorf("start cluster: %w", err)
+	}
+	for _, f := range cmd.ExtraFiles {
+		f.Close()
+	}
+	stop := context.AfterFunc(ctx, func() { _ = cmd.Process.Signal(syscall.SIGTERM) })
+	defer stop()
+	var rep reply
+	if err := json.NewDecoder(bufio.NewReader(report)).Decode(&rep); err != nil {
+		_ = cmd.Wait()
+		return nil, errors.Join(fmt.Errorf("start cluster: its process ended before the cluster was ready; see %s", filepath.Join(o.Dir, "up.log")), context.Cause(ctx))
+	}
+	if rep.Error == "" {
+		return cmd, nil
+	}
+	_ = cmd.Wait() // so that it is gone when we say that it failed
+	if rep.Unsupported {
+		return nil, cannot(rep.Error)
+	}
+	return nil, errors.New(rep.Error)
+}
+
+// serverCommand prepares the process that holds a standing cluster. It reads
+// its plan from the run's directory and reports once on the returned pipe.
+func serverCommand(o StartOptions) (*exec.Cmd, *os.File, error) {
+	if err := testbed.MakeDir(o.Dir, o.Plan.Target); err != nil {
+		return nil, nil, err
+	}
+	if err := testbed.WriteFile(filepath.Join(o.Dir, run.PlanFile), plan.Encode(o.Plan)); err != nil {
+		return nil, nil, &testbed.DirError{Dir: o.Dir, Err: err}
+	}
+	log, err := os.OpenFile(filepath.Join(o.Dir, "up.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
+	if err != nil {
+		return nil, nil, &testbed.DirError{Dir: o.Dir, Err: err}
+	}
+	defer log.Close()
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, nil, err
+	}
+	cmd := exec.Command(o.Exe, "_up", "-dir", o.Dir, "-id", o.Short, "-wait", o.Wait.String(), fmt.Sprintf("-blind=%t", o.Blind))
+	cmd.Stdout, cmd.Stderr = log, log
+	cmd.ExtraFiles = []*os.File{w}
+	return cmd, r, nil
+}
+
+// ServeMain is the process that holds a standing cluster.
+func ServeMain(args []string) int {
+	fl := flag.NewFlagSet("_up", flag.ContinueOnError)
+	dir := fl.String("dir", "", "run directory")
+	id := fl.String("id", "", "short id")
+	wait := fl.Duration("wait", 30*time.Second, "bound of getting ready")
+	blind := fl.Bool("blind", false, "do not measure the cluster")
+	if err := fl.Parse(args); err != nil {
+		return 2
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	ready := os.NewFile(3, "ready")
+	unix.CloseOnExec(3)
+	if err := serve(ctx, *dir, *id, *wait, *blind, ready); err != nil {
+		// Too late for the pipe if it was ready before: then only the log has it.
+		_ = json.NewEncoder(ready).Encode(reply{Error: err.Error(), Unsupported: errors.Is(err, errors.ErrUnsupported)})
+		fmt.Fprintln(os.Stderr, "brownout:", err)
+		return 1
+	}
+	return 0
+}
+
+func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, ready *os.File) (err error) {
+	p := new(plan.Plan)
+	if err := run.ReadJSON(os.DirFS(dir), run.PlanFile, p); err != nil {
+		return err
+	}
+	events, err := testbed.NewEventLog(filepath.Join(dir, run.EventsFile), nil)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, events.Close()) }()
+	journal, err := undo.Create(filepath.Join(dir, run.CleanupFile), undo.Revert)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, journal.Unwind()) }()
+	target, err := testbed.NewTarget(p)
+	if err != nil {
+		return err
+	}
+	c := clock.At(clock.Raw())
+	events.Start(c)
+	cfg := testbed.Config(p, target)
+	cfg.ID, cfg.Dir, cfg.Exe, cfg.Journal, cfg.Emit, cfg.Ready = id, dir, "/proc/self/exe", journal, events.Emit, wait
+	cfg.Disk, cfg.Keep = cluster.DiskAny, &faultfs.Keep{Torn: true, Names: true} // any fault may be requested later
+	if p.Target.Disk == plan.DiskPlain {
+		cfg.Disk = cluster.DiskPlain
+	}
+	cl, err := cluster.Up(ctx, cfg)
+	if err != nil {
+		return fmt.Errorf("start cluster: %w", err)
+	}
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), testbed.StopTimeout)
+		defer cancel()
+		err = errors.Join(err, cl.Down(ctx))
+	}()
+	for _, n := range cl.Nodes() {
+		_ = n.ArmDisk(ctx, true) // ends provisioning; a disk that cannot lose power says so when a fault asks
+	}
+	nemesis, err := faults.NewNemesis(ctx, faults.Bed{
+		Cluster: cl, Clock: c, Seed: p.Seed, Emit: events.Emit, Network: p.Network, Exe: "/proc/self/exe",
+	})
+	if err != nil {
+		return err
+	}
+	h := &Server{ID: id, Kind: p.Target.Kind, Dir: dir, Cluster: cl, Nemesis: nemesis}
+	if !blind {
+		h.watcher = &observe.Watcher{
+			Subjects: testbed.Subjects(cl), Clock: c, Clients: prober{cl, p.Target.Kind, c}.run,
+			OwnCPU: func() time.Duration { return telemetry.CPUTime(0) + testbed.UsedCPU(cl) },
+			Leader: func() string { return cl.Leaders()[0] },
+		}
+	}
+	l, err := h.Listen()
+	if err != nil {
+		return err
+	}
+	if err := json.NewEncoder(ready).Encode(reply{ID: id}); err != nil {
+		l.Close()
+		return err
+	}
+	ready.Close()
+	return h.Hold(ctx, l)
+}
+
+// hostsFile names the nodes for people who enter the clients' namespace.
+const hostsFile = "hosts"
+
+// A Server answers requests to a standing cluster until it is told to end.
+type Server struct {
+	ID, Dir string
+	Kind    string // target kind
+	Cluster *cluster.Cluster
+	Nemesis *faults.Nemesis
+	watcher *observe.Watcher // nil if nothing measures the cluster
+	stop    context.CancelFunc
+}
+
+// Listen lets other commands find the cluster. They wait until hold answers.
+func (h *Server) Listen() (net.Listener, error) {
+	if err := testbed.WriteFile(filepath.Join(h.Dir, hostsFile), cluster.HostsFile(h.Cluster.Boxes())); err != nil {
+		return nil, err
+	}
+	l, err := net.Listen("unix", socketPrefix+h.ID)
+	if err != nil {
+		return nil, fmt.Errorf("listen: %w", err)
+	}
+	return l, nil
+}
+
+// Hold returns when ctx ends or somebody takes the cluster down.
+func (h *Server) Hold(ctx context.Context, l net.Listener) error {
+	ctx, h.stop = context.WithCancel(ctx)
+	defer h.stop()
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return testbed.Wrap("watch roles", h.Cluster.Watch(ctx)) })
+	if h.watcher != nil {
+		g.Go(func() error { h.watcher.Run(ctx); return nil })
+	}
+	g.Go(func() error {
+		<-ctx.Done()
+		h.Nemesis.Close(context.WithoutCancel(ctx))
+		return l.Close()
+	})
+	g.Go(func() error {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
+				if ctx.Err() != nil {
+					return nil
+				}
+				return fmt.Errorf("accept: %w", err)
+			}
+			g.Go(func() error { h.answer(ctx, conn); return nil })
+		}
+	})
+	return g.Wait()
+}
+
+// answer serves one connection. Abstract sockets have no permissions, so the
+// peer must be root or whoever runs the cluster.
+func (h *Server) answer(ctx context.Context, conn net.Conn) {
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(callWithin))
+	rep := reply{}
+	if uid, err := peerUID(conn); err != nil || uid != 0 && int(uid) != os.Geteuid() {
+		rep.Error = "not permitted: the cluster belongs to another user"
+		_ = json.NewEncoder(conn).Encode(rep)
+		return
+	}
+	var req request
+	if err := json.NewDecoder(conn).Decode(&req); err != nil {
+		return
+	}
+	rep, err := h.do(ctx, req)
+	if err != nil {
+		rep.Error, rep.Unsupported = err.Error(), errors.Is(err, errors.ErrUnsupported)
+	}
+	_ = json.NewEncoder(conn).Encode(rep) // a caller that went away needs no answer
+}
+
+func (h *Server) do(ctx context.Context, req request) (reply, error) {
+	switch req.Verb {
+	case "info":
+		info := h.Info(ctx)
+		return reply{Info: &info}, nil
+	case "add":
+		if req.Fault == nil {
+			return reply{}, errors.New("add: no fault given")
+		}
+		id, err := h.Nemesis.Add(ctx, *req.Fault)
+		return reply{ID: id}, err
+	case "list":
+		return reply{Faults: h.faults()}, nil
+	case "remove":
+		return reply{}, h.Nemesis.Remove(ctx, req.ID)
+	case "diagnose":
+		if h.watcher == nil {
+			return reply{}, errors.New("nothing measures this cluster: it was started with --measure=false, or kept after a run (brownout diagnose RUN tells of that)")
+		}
+		d, known, err := h.watcher.Diagnose(diagnose.Options{BlackBox: req.BlackBox})
+		return reply{Now: &Now{Up: h.watcher.Clock.Now(), Known: known, Diagnosis: d}}, err
+	case "down":
+		h.stop()
+		return reply{}, nil
+	}
+	return reply{}, fmt.Errorf("unknown request %q", req.Verb)
+}
+
+// Info describes the cluster and the current roles of its nodes.
+func (h *Server) Info(ctx context.Context) Info {
+	info := Info{
+		ID: h.ID, PID: os.Getpid(), Dir: h.Dir, Target: h.Kind, Hosts: filepath.Join(h.Dir, hostsFile),
+		Client: fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), h.Cluster.ClientNetNS().Fd()),
+	}
+	status := map[string]cluster.Status{}
+	all := h.Cluster.Statuses(ctx)
+	info.Shards = cluster.Shards(all)
+	for _, st := range all {
+		status[st.Node] = st
+	}
+	for _, n := range h.Cluster.Boxes() {
+		st := status[n.Name()]
+		node := NodeInfo{
+			Name: n.Name(), IP4: n.IP4().String(), IP6: n.IP6().String(), Client: cluster.ClientAddr(h.Cluster.Target(), n),
+			Init: n.InitPid(), Role: st.Role, Term: st.Term,
+		}
+		if n.Name() == cluster.CacheName {
+			info.Cache = &node
+			continue
+		}
+		for shard, one := range st.Shards {
+			if one.Role == cluster.RoleLeader {
+				node.Leads = append(node.Leads, shard)
+			}
+		}
+		info.Nodes = append(info.Nodes, node)
+	}
+	return info
+}
+
+func peerUID(conn net.Conn) (uint32, error) {
+	uc, ok := conn.(*net.UnixConn)
+	if !ok {
+		return 0, errors.New("no Unix socket")
+	}
+	raw, err := uc.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	var cred *unix.Ucred
+	var credErr error
+	if err := raw.Control(func(fd uintptr) {
+		cred, credErr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
+	}); err != nil {
+		return 0, err
+	}
+	if credErr != nil {
+		return 0, credErr
+	}
+	return cred.Uid, nil
+}
+
+func (h *Server) faults() []FaultState {
+	out := []FaultState{}
+	for _, st := range h.Nemesis.List() {
+		out = append(out, FaultState{
+			ID: st.ID, Kind: st.Kind, Nodes: st.Nodes, Provider: st.Provider,
+			Requested: st.Requested, Measured: st.Measured, Bit: string(st.Bit), Why: st.Why,
+		})
+	}
+	return out
+}

@@ -1,0 +1,39 @@
+package cgroup
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"brownout/internal/sys/proc"
+)
+
+// A Reader reads the statistics of a cgroup, whoever created it. Unlike a [Group], it cannot change the cgroup.
+type Reader struct{ statistics }
+
+// statistics are the read-only methods of a [Group].
+type statistics interface {
+	StatBy(files *proc.Reader) (Stat, error)
+	PidsBy(files *proc.Reader) ([]int, error)
+	FrozenBy(files *proc.Reader) (bool, error)
+}
+
+// Reader returns a read-only view of the group.
+func (g *Group) Reader() *Reader { return &Reader{g} }
+
+// Reader opens any cgroup by its path in /proc/PID/cgroup, such as /system.slice/etcd.service.
+// Read-only hierarchies work too. The error matches [os.ErrNotExist] if no hierarchy has the cgroup.
+func (h *Host) Reader(path string) (*Reader, error) {
+	g := &Group{host: h, name: filepath.Join("/", path)}
+	for i, hi := range h.hs {
+		at := filepath.Join(hi.dir, strings.TrimPrefix(g.name, hi.root))
+		if below(g.name, hi.root) && h.k.version(at) == hi.version {
+			g.dirs = append(g.dirs, dir{path: at, h: &h.hs[i]})
+		}
+	}
+	if g.dirs == nil {
+		return nil, fmt.Errorf("open cgroup %s: %w", path, os.ErrNotExist)
+	}
+	return g.Reader(), nil
+}

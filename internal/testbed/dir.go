@@ -1,0 +1,113 @@
+package testbed
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"brownout/internal/plan"
+)
+
+// MakeDir creates a run's directory and proves that it can be written, before
+// anything is started. A directory that already holds something is refused:
+// a run's data is never overwritten.
+func MakeDir(dir string, t plan.Target) (err error) {
+	entries, err := os.ReadDir(dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			return &DirError{dir, fmt.Errorf("create: %w", err)}
+		}
+		defer func() {
+			if err != nil {
+				_ = os.Remove(dir) // as empty as it was made
+			}
+		}()
+	case err != nil:
+		return &DirError{dir, err}
+	case len(entries) > 0:
+		return &DirError{dir, errors.New("the directory is not empty, and a run never overwrites the data of another; name a new directory")}
+	}
+	if err := probeSpace(dir, t); err != nil {
+		return &DirError{dir, err}
+	}
+	return nil
+}
+
+// recordSpace is what a short run's records need, and what lies beside a node's log.
+const recordSpace = 64 << 20
+
+// spaceFor is what a short run needs: every shard of a node begins with a file of its
+// log in full length.
+func spaceFor(t plan.Target) uint64 {
+	segment := uint64(64<<20) / uint64(t.Shards())
+	if n, err := strconv.ParseUint(t.Config["segment_bytes"], 10, 64); err == nil {
+		segment = n
+	}
+	if log := t.Config["log"]; log != "" && log != "wal" {
+		segment = 1 << 20
+	}
+	return recordSpace + uint64(t.Nodes*t.Shards())*segment
+}
+
+// probeSpace writes and syncs a little, because a read-only or full file system
+// shows itself only then.
+func probeSpace(dir string, t plan.Target) error {
+	if free, err := freeBytes(dir); err == nil && free < spaceFor(t) {
+		return fmt.Errorf("only %[2]d MiB are free, and the run's records and logs need at least %[1]d MiB", spaceFor(t)>>20, free>>20)
+	}
+	f, err := os.CreateTemp(dir, ".space-")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+	data := make([]byte, 1<<20)
+	_, _ = rand.Read(data) // zeros take no space on a file system that compresses; Read never fails
+	if _, err := f.Write(data); err != nil {
+		return err
+	}
+	return f.Sync()
+}
+
+// A DirError says why a run's directory cannot be used.
+type DirError struct {
+	Dir string
+	Err error
+}
+
+func (e *DirError) Error() string { return fmt.Sprintf("run directory %s: %v", e.Dir, e.Err) }
+func (e *DirError) Unwrap() error { return e.Err }
+
+// WriteJSON writes one file whole: a reader sees the old or the new one, and
+// after a crash it is not torn.
+func WriteJSON(path string, v any) error {
+	b, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		return err
+	}
+	return WriteFile(path, append(b, '\n'))
+}
+
+// WriteFile replaces a file atomically.
+func WriteFile(path string, b []byte) error {
+	tmp, err := os.CreateTemp(filepath.Dir(path), ".tmp-")
+	if err != nil {
+		return err
+	}
+	_, err = tmp.Write(b)
+	err = errors.Join(err, tmp.Chmod(0o644), tmp.Sync(), tmp.Close())
+	if err == nil {
+		err = os.Rename(tmp.Name(), path)
+	}
+	if err != nil {
+		os.Remove(tmp.Name())
+		return fmt.Errorf("write %s: %w", filepath.Base(path), err)
+	}
+	return nil
+}

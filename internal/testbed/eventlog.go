@@ -1,0 +1,124 @@
+package testbed
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"sync"
+
+	"brownout/internal/clock"
+	"brownout/internal/run"
+)
+
+// An EventLog writes events.jsonl, each event as one write at once, so that a
+// killed run keeps what it knew, and passes it on to whoever watches.
+//
+// The run's zero is the start of the warm-up, which is known only once the
+// cluster is up; events before it have negative times. They are held until
+// then, so that the file's times are of one line throughout.
+type EventLog struct {
+	mu      sync.Mutex
+	f       *os.File
+	clock   clock.Clock
+	started bool
+	sealed  bool
+	held    []run.Event // T is a raw clock reading
+	watch   func(run.Event)
+	err     error
+}
+
+// NewEventLog creates the file. watch, which may be nil, receives each event.
+func NewEventLog(path string, watch func(run.Event)) (*EventLog, error) {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	if watch == nil {
+		watch = func(run.Event) {}
+	}
+	return &EventLog{f: f, watch: watch}, nil
+}
+
+// Emit records e, and stamps it if its time is 0.
+func (l *EventLog) Emit(e run.Event) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.started {
+		l.watch(e)
+		e.T = clock.Raw()
+		l.held = append(l.held, e)
+		return
+	}
+	if e.T == 0 {
+		e.T = int64(l.clock.Now())
+	}
+	l.watch(e)
+	if !l.sealed {
+		l.write(e)
+	}
+}
+
+// Seal ends the record: what happens from now on is only told to whoever watches.
+func (l *EventLog) Seal() {
+	l.Start(clock.At(clock.Raw())) // a run that never started still says why
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.sealed = true
+}
+
+// Start fixes the run's zero and writes what was held.
+func (l *EventLog) Start(c clock.Clock) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.started {
+		return
+	}
+	l.clock, l.started = c, true
+	for _, e := range l.held {
+		e.T -= c.Zero()
+		l.write(e)
+	}
+	l.held = nil
+}
+
+func (l *EventLog) write(e run.Event) {
+	e.Measured = finite(e.Measured)
+	var b bytes.Buffer
+	enc := json.NewEncoder(&b)
+	enc.SetEscapeHTML(false) // a link is "n1>n2"
+	err := enc.Encode(e)
+	if err == nil {
+		_, err = l.f.Write(b.Bytes())
+	}
+	if err != nil && l.err == nil {
+		l.err = fmt.Errorf("write %s: %w", run.EventsFile, err)
+	}
+}
+
+// finite leaves out measured values that JSON has no number for, such as a share of no samples.
+// The event would be lost for them.
+func finite(values map[string]any) map[string]any {
+	values = maps.Clone(values)
+	maps.DeleteFunc(values, func(_ string, v any) bool {
+		x, _ := v.(float64)
+		return math.IsNaN(x) || math.IsInf(x, 0)
+	})
+	return values
+}
+
+// Close flushes to disk and returns the first error of the log's life.
+func (l *EventLog) Close() error {
+	l.Seal()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.f.Sync(); err != nil && l.err == nil {
+		l.err = fmt.Errorf("sync %s: %w", run.EventsFile, err)
+	}
+	if err := l.f.Close(); err != nil && l.err == nil {
+		l.err = err
+	}
+	return l.err
+}

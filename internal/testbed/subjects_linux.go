@@ -1,0 +1,87 @@
+package testbed
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/faultfs"
+	"brownout/internal/observe"
+	"brownout/internal/run"
+	"brownout/internal/telemetry"
+)
+
+// Subjects returns a cluster's nodes for package observe, after the clients' end of the links.
+func Subjects(c *cluster.Cluster) []observe.Subject {
+	all := []observe.Subject{{Name: cluster.ClientName, NetNS: c.ClientNetNS(), Addr: cluster.IP4(len(c.Nodes()))}}
+	for _, n := range c.Boxes() {
+		s := observe.Subject{Name: n.Name(), Cgroup: n.Group().Reader(), NetNS: n.NetNS(), Addr: n.IP4()}
+		if slices.Contains(c.Nodes(), n) {
+			s.Peer = []netip.Addr{n.IP4(), n.IP6()}
+		}
+		if m, ok := c.Target().(cluster.Metered); ok {
+			s.Metrics = func(ctx context.Context) (map[string]float64, error) { return m.Metrics(ctx, n) }
+		}
+		if n.Slowable() {
+			s.Disk = func(ctx context.Context) (disk, device map[string]float64, err error) { return readDisk(ctx, n) }
+		} else if t, ok := c.Target().(cluster.Syncing); ok {
+			s.Device = func(metrics map[string]float64) map[string]float64 {
+				if n, ns, ok := t.Syncs(metrics); ok {
+					return map[string]float64{run.DeviceSyncs: n, run.DeviceSync: ns}
+				}
+				return nil
+			}
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+// readDisk returns slowfs' own metrics, and the fsync latency that the node saw. Device metrics omit reads
+// and writes, which slowfs sees only in runs with a fault that needs them.
+func readDisk(ctx context.Context, n *cluster.Node) (disk, device map[string]float64, err error) {
+	st, err := n.DiskCounts(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	syncs := st.Ops[faultfs.Fsync]
+	device = map[string]float64{run.DeviceSyncs: float64(syncs.Own.N), run.DeviceSync: float64(syncs.OwnTook)}
+	return diskNumbers(st), device, nil
+}
+
+func diskNumbers(st faultfs.Stats) map[string]float64 {
+	v := map[string]float64{run.DiskWaiting: float64(st.Waiting)}
+	for op, o := range st.Ops {
+		for name, x := range map[string]float64{
+			run.DiskCount: float64(o.N), run.DiskBytes: float64(o.Bytes), run.DiskErrors: float64(o.Errors),
+			run.DiskBacking: float64(o.Backing), run.DiskDelay: float64(o.Delay), run.DiskDelayed: float64(o.Delayed),
+			run.DiskOwnCount: float64(o.Own.N), run.DiskOwnErrors: float64(o.Own.Failed),
+		} {
+			v[run.MetricName(name, string(op))] = x
+		}
+	}
+	return v
+}
+
+// HelpersCPU is the CPU time of the nodes' inits, which serve slowfs, and of the wire.
+func HelpersCPU(c *cluster.Cluster) time.Duration {
+	var pids []int
+	for _, n := range c.Boxes() {
+		pids = append(pids, n.InitPid())
+	}
+	if pid := c.Switch().WirePID(); pid > 0 {
+		pids = append(pids, pid)
+	}
+	return telemetry.CPUTime(pids...)
+}
+
+// UsedCPU returns the CPU time of the nodes and their helper processes.
+func UsedCPU(c *cluster.Cluster) time.Duration {
+	sum := HelpersCPU(c)
+	if used, err := c.Group().CPUUsage(); err == nil { // else the targets count as foreign, which errs on the safe side
+		sum += used
+	}
+	return sum
+}

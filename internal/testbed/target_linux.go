@@ -1,0 +1,118 @@
+package testbed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+	systems "brownout/internal/target"
+	"brownout/internal/workload"
+)
+
+// NewTarget makes the target that a plan names.
+func NewTarget(p *plan.Plan) (cluster.Target, error) {
+	t := p.Target
+	target, err := systems.New(t, dirOf(p.File))
+	if err != nil {
+		return nil, err
+	}
+	if err := lacks(t, target); err != nil {
+		return nil, err
+	}
+	if c, ok := target.(cluster.Caching); ok && t.Downstream != nil {
+		return target, c.Through(t.Downstream)
+	}
+	return target, nil
+}
+
+// dirOf is where a scenario's file lies; paths in it count from there.
+func dirOf(file string) string {
+	if file == "" || strings.HasPrefix(file, "builtin:") {
+		return "."
+	}
+	return filepath.Dir(file)
+}
+
+// Protocol says how clients speak to a target.
+func Protocol(kind string, t cluster.Target) (protocol string, options map[string]string) {
+	if s, ok := t.(cluster.Speaker); ok {
+		return s.Protocol()
+	}
+	return kind, nil
+}
+
+// lacks says which fields of a scenario need something that its target has not.
+func lacks(t plan.Target, target cluster.Target) error {
+	_, serves := target.(cluster.Server)
+	_, configured := target.(cluster.Configured)
+	_, sharded := target.(cluster.Sharded)
+	_, caching := target.(cluster.Caching)
+	var errs []error
+	for _, f := range []struct {
+		field, what string
+		wanted, has bool
+	}{
+		{"workload", "a port for clients", true, serves},
+		{"target.config", "settings", len(t.Config) > 0, configured},
+		{"target.config.shards", "shards", t.Shards() > 1, sharded},
+		{"target.downstream", "a way to write through to a cache", t.Downstream != nil, caching},
+	} {
+		if f.wanted && !f.has {
+			errs = append(errs, fmt.Errorf("%s: the target %s lacks %s", f.field, t.Kind, f.what))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Shards is how many shards a target has.
+func Shards(t cluster.Target) int {
+	if s, ok := t.(cluster.Sharded); ok {
+		return s.Shards()
+	}
+	return 1
+}
+
+// A roleSource is a target whose clients cannot ask a node for the leader in their own protocol.
+type roleSource interface {
+	// HasRoles reports whether the store has a leader at all.
+	HasRoles() bool
+	// LeaderOf returns the node that n names as the leader, "" for none.
+	LeaderOf(ctx context.Context, n *cluster.Node) (string, error)
+}
+
+// LeaderOf asks the nodes of a cluster for the leader on behalf of its clients. It is nil if
+// the clients ask by themselves, or if the target has no leader.
+func LeaderOf(c *cluster.Cluster) workload.LeaderOf {
+	source, ok := c.Target().(roleSource)
+	if !ok || !source.HasRoles() {
+		return nil
+	}
+	return func(ctx context.Context, node string) (string, error) {
+		for _, n := range c.Nodes() {
+			if n.Name() == node {
+				return source.LeaderOf(ctx, n)
+			}
+		}
+		return "", fmt.Errorf("no node %q", node)
+	}
+}
+
+// Endpoints returns the addresses at which clients reach the nodes.
+func Endpoints(c *cluster.Cluster) (all []workload.Endpoint) {
+	for _, n := range c.Nodes() {
+		all = append(all, workload.Endpoint{Node: n.Name(), Addr: cluster.ClientAddr(c.Target(), n)})
+	}
+	return all
+}
+
+// Config returns the part of a cluster's configuration that the plan determines.
+func Config(p *plan.Plan, t cluster.Target) cluster.Config {
+	return cluster.Config{
+		Nodes: p.Target.Nodes, Target: t, Cache: p.Target.Downstream != nil,
+		Seed: p.Seed, MTU: p.Network.MTU, Congestion: p.Network.Congestion,
+	}
+}

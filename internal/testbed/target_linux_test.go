@@ -1,0 +1,29 @@
+package testbed
+
+import (
+	"strings"
+	"testing"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+)
+
+func TestFieldsThatATargetCannotFollowAreRefused(t *testing.T) {
+	bare := struct{ cluster.Target }{}
+	err := lacks(plan.Target{Kind: "bare", Config: map[string]string{"shards": "3"}, Downstream: map[string]string{}}, bare)
+	for _, want := range []string{
+		"workload: the target bare lacks a port for clients", "target.config: ", "target.config.shards: ", "target.downstream: ",
+	} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: says nothing of %q", err, want)
+		}
+	}
+	kv := plan.Target{Kind: "kvserver", Config: map[string]string{"shards": "3"}, Downstream: map[string]string{"retries": "1"}}
+	target, err := NewTarget(&plan.Plan{Target: kv})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := Shards(target); n != kv.Shards() {
+		t.Errorf("%d shards, the plan has %d", n, kv.Shards())
+	}
+}

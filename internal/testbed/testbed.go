@@ -1,0 +1,27 @@
+// Package testbed has what a run and a long-running cluster share: the directory and its event log,
+// the target and cluster that a plan describes, and the cluster's subjects for package observe.
+package testbed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// StopTimeout bounds each step of a shutdown.
+const StopTimeout = 10 * time.Second
+
+// A TargetError reports that a target cannot be run. Nothing has been created yet.
+type TargetError struct{ Err error }
+
+func (e *TargetError) Error() string { return e.Err.Error() }
+func (e *TargetError) Unwrap() error { return e.Err }
+
+// Wrap prefixes err with the step that failed. It returns nil for nil and for a cancellation.
+func Wrap(what string, err error) error {
+	if err == nil || errors.Is(err, context.Canceled) {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", what, err)
+}

@@ -1,0 +1,76 @@
+package scenarios
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"brownout/faults"
+	"brownout/internal/plan"
+	"brownout/internal/target/kind"
+)
+
+// Locate adds the position in source to an error that refuses the plan's target, faults or fixes,
+// so that the reader need not count to find f7.
+func Locate(err error, p *plan.Plan, source []byte) error {
+	all := []error{err}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		all = slices.Clone(joined.Unwrap())
+	}
+	doc := &document{name: p.File, text: normalize(source)}
+	if doc.read() != nil {
+		return err // of a plan that came from no file
+	}
+	if field, ok := errors.AsType[*kind.FieldError](err); ok && !errors.As(err, new(*faults.Refusal)) {
+		return doc.refusedField(field, err)
+	}
+	for i, err := range all {
+		r, ok := errors.AsType[*faults.Refusal](err)
+		if !ok {
+			continue
+		}
+		var e *Error
+		if at := slices.IndexFunc(p.Faults, func(f plan.Fault) bool { return f.ID == r.Fault }); at >= 0 {
+			e = doc.asks(fmt.Sprintf("timeline.faults[%d]", at), p.Faults[at].Kind, p.Faults[at].Line)
+		} else if at := slices.IndexFunc(p.Fixes, func(f plan.Fix) bool { return f.ID == r.Fault }); at >= 0 {
+			e = doc.asks(fmt.Sprintf("timeline.fixes[%d]", at), p.Fixes[at].Kind, p.Fixes[at].Line)
+		}
+		if e != nil {
+			e.Msg, e.Err = r.Error(), r
+			all[i] = e
+		}
+	}
+	return errors.Join(all...)
+}
+
+// refusedField locates a target field that this host cannot satisfy. It returns err if the file lacks the field.
+func (doc *document) refusedField(field *kind.FieldError, err error) error {
+	path := "target." + field.Field
+	if field.Field == "image" && doc.root.find(path) == nil {
+		path = "target.rootfs"
+	}
+	n := doc.root.find(path)
+	if n == nil {
+		return err
+	}
+	return doc.place(&Error{Path: path, Line: n.at.line, Col: n.at.col, Width: n.width(), Msg: field.Err.Error(), Err: field.Err})
+}
+
+// asks returns where the text asks for a fault or a fix, nil if it does not. Overrides may have
+// added lines above it, which the user's file does not have.
+func (doc *document) asks(path, name string, line int) *Error {
+	n := doc.root.find(path)
+	if n == nil || line == 0 {
+		return nil
+	}
+	kind := n.entry(name)
+	if kind == nil {
+		return nil
+	}
+	added := n.at.line - line
+	shown := func(at int) int { return at - added }
+	return &Error{
+		File: doc.name, Path: join(path, name), Line: shown(kind.at.line), Col: kind.at.col, Width: len(name),
+		Excerpt: excerpt(doc.lines(), shown, kind.at.line, kind.at.col, len(name)),
+	}
+}

@@ -1,0 +1,64 @@
+package scenarios
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"brownout/faults"
+)
+
+// TestRefusedFaultsAreToldWhereTheyAre, in the lines of the user's own file.
+func TestRefusedFaultsAreToldWhereTheyAre(t *testing.T) {
+	const src = `version: 1
+name: big
+timeline:
+  baseline: 1s
+  faults:
+    - {at: 0s, for: 3s, memory.limit: {on: leader, limit: 1TiB}}
+    - at: 1s
+      for: 2s
+      cpu.pin:
+        on: n1
+        cpus: 99
+`
+	memory, cpu := "f1: memory.limit: too much (less)", "f2: cpu.pin: too many (fewer)"
+	refused := errors.Join(
+		&faults.Refusal{Fault: "f1", Err: &faults.Unsupported{What: "memory.limit", Why: "too much", Cure: "less"}},
+		&faults.Refusal{Fault: "f2", Err: &faults.Unsupported{What: "cpu.pin", Why: "too many", Cure: "fewer"}})
+	for _, tt := range []struct {
+		name string
+		set  []string
+		want []string
+	}{
+		{"as it is", nil, []string{"x.yaml:6:25  " + memory + "\n", "x.yaml:9:7  " + cpu + "\n", ">    9 |       cpu.pin:\n               ^^^^^^^"}},
+		{"with a line more", []string{"seed=5", "timeline.faults[0].memory.limit.limit=2TiB"}, []string{"x.yaml:6:25  " + memory, ">    6 |     - {at: 0s, for: 3s, memory.limit: {on: leader, limit: 2TiB}}", "x.yaml:9:7  "}},
+		{"with a line more within", []string{"timeline.faults[1].cpu.pin.provider=affinity"}, []string{"x.yaml:9:7  " + cpu}},
+		{"with a line more at its start", []string{`timeline.faults[1].profile={flap: 1s}`}, []string{"x.yaml:6:25  " + memory, "\n" + cpu}},
+	} {
+		s, text, err := parse([]byte(src), "x.yaml", tt.set)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p, err := Resolve(s, 1, "v0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := Locate(refused, p, text)
+		if !errors.Is(got, errors.ErrUnsupported) {
+			t.Errorf("%s: %v is no longer unsupported", tt.name, got)
+		}
+		for _, want := range tt.want {
+			if !strings.Contains(got.Error(), want) {
+				t.Errorf("%s:\n%v\nwant %q", tt.name, got, want)
+			}
+		}
+	}
+	p, err := Resolve(&Scenario{Name: "x", Timeline: Timeline{Baseline: 1}}, 1, "v0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := Locate(refused, p, nil); got.Error() != refused.Error() {
+		t.Errorf("without a file: %v", got)
+	}
+}

@@ -1,0 +1,64 @@
+package scenarios
+
+import (
+	"context"
+	"io"
+
+	"brownout/faults"
+	"brownout/internal/session"
+	"brownout/internal/standing"
+	"brownout/internal/target/kv"
+)
+
+// Types of the run engine and of long-running clusters.
+type (
+	Options      = session.Options       // options of [Run]
+	StartOptions = standing.StartOptions // options of [StartServer]
+	Remote       = standing.Remote       // a client of a running cluster
+	Captured     = standing.Captured     // the counters of [Capture]
+	NoPlaceError = standing.NoPlaceError // an unknown node name
+)
+
+// Run runs a plan and records it in o.Dir, also after an error or an interrupt. It does not judge the run.
+// An error that matches [errors.ErrUnsupported] means that this host cannot run the plan.
+func Run(ctx context.Context, o Options) error {
+	o.Locate = Locate
+	return session.Run(ctx, o)
+}
+
+// StartServer starts a long-running cluster in the background and returns when it is ready.
+func StartServer(ctx context.Context, o StartOptions) error { return standing.StartServer(ctx, o) }
+
+// ServeForeground holds a long-running cluster until ctx ends or it is stopped. It calls ready once.
+func ServeForeground(ctx context.Context, o StartOptions, ready func()) error {
+	return standing.ServeForeground(ctx, o, ready)
+}
+
+// ServeMain is the main function of the process that holds a long-running cluster.
+func ServeMain(args []string) int { return standing.ServeMain(args) }
+
+// Running returns the ids of the clusters that are up on this host.
+func Running() ([]string, error) { return standing.Running() }
+
+// Connect finds the running cluster called id, or the only one if id is "".
+func Connect(id string) (*Remote, error) { return standing.Connect(id) }
+
+// Ask sends one kvserver command to a running cluster and returns the answer and the node that gave it.
+func Ask(ctx context.Context, info Info, words []string) (a kv.Answer, node string, err error) {
+	return standing.Ask(ctx, info, words)
+}
+
+// Enter runs argv (a shell if empty) in the namespaces of a node or of "client", and returns its exit code.
+func Enter(ctx context.Context, info Info, node string, argv []string) (int, error) {
+	return standing.Enter(ctx, info, node, argv)
+}
+
+// Probe measures the links between two nodes of a running cluster.
+func Probe(ctx context.Context, info Info, a, b string, opt faults.PathOptions) ([]faults.Path, error) {
+	return standing.Probe(ctx, info, a, b, opt)
+}
+
+// Capture writes the frames between two nodes of a running cluster to w as pcapng, until ctx ends.
+func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Captured, err error) {
+	return standing.Capture(ctx, info, a, b, w)
+}
