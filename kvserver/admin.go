@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"brownout/kvserver/internal/transport"
 )
 
 // redisVersion is told to clients that adapt to the server's age.
@@ -48,7 +50,7 @@ func (s *server) serveAdmin(ctx context.Context) error {
 	srv := &http.Server{Handler: s.adminMux(ctx), ReadHeaderTimeout: 5 * time.Second}
 	stop := context.AfterFunc(ctx, func() { srv.Close() })
 	defer stop()
-	if err := srv.Serve(patientListener{s.admin, ctx}); ctx.Err() == nil {
+	if err := srv.Serve(transport.RetryListener{Listener: s.admin, Ctx: ctx}); ctx.Err() == nil {
 		return fmt.Errorf("serve admin: %w", err)
 	}
 	return nil

@@ -132,7 +132,7 @@ func fsyncP50(tb testing.TB, dir string) time.Duration {
 		if _, err := f.Write(block); err != nil {
 			tb.Fatal(err)
 		}
-		if err := datasync(f); err != nil {
+		if err := f.Sync(); err != nil {
 			tb.Fatal(err)
 		}
 		took = append(took, time.Since(start))

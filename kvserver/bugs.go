@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"brownout/kvserver/internal/logstore"
 )
 
 // Planted bugs, to see whether a testbed finds them. A node has one only if
@@ -239,23 +241,8 @@ func voting(c Config, store raft.StableStore) raft.StableStore {
 	return store
 }
 
-// acceptsStale reports whether a request is of an earlier leader, and has it taken for one of the present leader's.
-func (l *groupLink) acceptsStale(a *raft.AppendEntriesRequest) bool {
-	r := l.beside.raft.Load()
-	if l.bug != bugStaleTerm || r == nil || a.Term >= r.CurrentTerm() {
-		return false
-	}
-	a.Term = r.CurrentTerm()
-	return true
-}
-
 // syncEvery is how often bugUnsynced makes the disk durable.
 const syncEvery = time.Second
-
-// lazily reports whether a sync of a file that was synced before may be left out.
-func lazily(bug string, last, now time.Time) bool {
-	return bug == bugUnsynced && now.Sub(last) < syncEvery
-}
 
 // A hangingLog is a log that may store nothing more, until a channel is closed.
 type hangingLog struct {
@@ -289,7 +276,4 @@ func (h *hangingLog) StoreLogs(logs []*raft.Log) error {
 func (h *hangingLog) StoreLog(l *raft.Log) error { return h.StoreLogs([]*raft.Log{l}) }
 
 // IsMonotonic implements [raft.MonotonicLogStore].
-func (h *hangingLog) IsMonotonic() bool {
-	s, ok := h.LogStore.(raft.MonotonicLogStore)
-	return ok && s.IsMonotonic()
-}
+func (h *hangingLog) IsMonotonic() bool { return logstore.IsMonotonic(h.LogStore) }

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"brownout/kvserver/internal/binfmt"
 )
 
 // A codec is a form of entries: what stands behind an entry's first byte, which
@@ -62,7 +64,7 @@ func codecCalled(name string) (*codec, error) {
 // codecOf is the codec that an entry was written with.
 func codecOf(entry []byte) (*codec, error) {
 	if len(entry) == 0 {
-		return nil, errShort
+		return nil, binfmt.ErrShort
 	}
 	if i := slices.IndexFunc(codecs[:], func(c codec) bool { return c.id == entry[0] }); i >= 0 {
 		return &codecs[i], nil

@@ -60,7 +60,7 @@ var commands = []spec{
 
 	{name: "cluster", arity: -2, local: clusterCommand, group: ofCluster, usage: "SLOTS | SHARDS | NODES | INFO | MYID | KEYSLOT key", summary: "Describes the cluster as Redis Cluster does: which node leads the shard of a key."},
 
-	// Refused, but known: see transaction.go.
+	// Refused, but known: see command_transaction.go.
 	{name: "multi", arity: 1, frames: true, local: opened},
 	{name: "exec", arity: 1, frames: true},
 	{name: "discard", arity: 1, frames: true, local: opened},

@@ -2,8 +2,9 @@ package kvserver
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
+
+	"brownout/kvserver/internal/binfmt"
 )
 
 // A Raft entry holds many commands, in the order in which they were proposed:
@@ -102,7 +103,7 @@ func appendCommands(b []byte, ops []op, x *extras) ([]byte, error) {
 		}
 		b = append(b, kind)
 		if o.session != nil {
-			b = appendBytes(b, o.session)
+			b = binfmt.AppendBytes(b, o.session)
 			b = binary.AppendUvarint(b, o.seq)
 		}
 		if !x.empty() {
@@ -110,7 +111,7 @@ func appendCommands(b []byte, ops []op, x *extras) ([]byte, error) {
 		}
 		b = binary.AppendUvarint(b, uint64(len(o.args)))
 		for _, a := range o.args {
-			b = appendBytes(b, a)
+			b = binfmt.AppendBytes(b, a)
 		}
 	}
 	return b, nil
@@ -119,103 +120,59 @@ func appendCommands(b []byte, ops []op, x *extras) ([]byte, error) {
 func (x *extras) append(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(len(x.fields)))
 	for _, f := range x.fields {
-		b = appendBytes(appendBytes(b, f.Name), f.Value)
+		b = binfmt.AppendBytes(binfmt.AppendBytes(b, f.Name), f.Value)
 	}
-	return appendBytes(b, x.padding)
+	return binfmt.AppendBytes(b, x.padding)
 }
 
 // skipExtras passes over what append has written.
-func (r *reader) skipExtras() {
-	n := r.uvarint()
-	if n > uint64(len(r.b)) {
-		r.short = true
+func skipExtras(r *binfmt.Reader) {
+	n := r.Uvarint()
+	if n > uint64(len(r.Rest)) {
+		r.Short = true
 		return
 	}
 	for range 2*n + 1 {
-		r.bytes()
+		r.Bytes()
 	}
 }
 
-func appendBytes[T []byte | string](b []byte, s T) []byte {
-	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
-}
-
-var errShort = errors.New("entry is cut short")
-
 func decodeCommands(b []byte, ops []op) ([]op, error) {
-	r := reader{b: b}
-	count := r.uvarint()
-	if count > uint64(len(r.b)) { // a command takes at least two bytes
-		return nil, errShort
+	r := binfmt.Reader{Rest: b}
+	count := r.Uvarint()
+	if count > uint64(len(r.Rest)) { // a command takes at least two bytes
+		return nil, binfmt.ErrShort
 	}
 	flat := make([][]byte, 0, 2*count)
 	for range count {
-		k := r.byte()
+		k := r.Byte()
 		o := op{kind: opKind(k &^ (onceBit | extrasBit))}
 		if k&onceBit != 0 {
-			o.session = r.bytes()
-			o.seq = r.uvarint()
+			o.session = r.Bytes()
+			o.seq = r.Uvarint()
 		}
 		if k&extrasBit != 0 {
-			r.skipExtras()
+			skipExtras(&r)
 		}
-		nargs := r.uvarint()
-		if nargs > uint64(len(r.b)) {
-			return nil, errShort
+		nargs := r.Uvarint()
+		if nargs > uint64(len(r.Rest)) {
+			return nil, binfmt.ErrShort
 		}
-		if !r.short && !o.kind.takes(int(nargs)) {
+		if !r.Short && !o.kind.takes(int(nargs)) {
 			return nil, fmt.Errorf("command kind %d with %d arguments is unknown", o.kind, nargs)
 		}
 		first := len(flat)
 		for range nargs {
-			flat = append(flat, r.bytes())
+			flat = append(flat, r.Bytes())
 		}
 		o.args = flat[first:len(flat):len(flat)]
 		ops = append(ops, o)
 	}
 	switch {
-	case r.short:
-		return nil, errShort
-	case len(r.b) > 0:
-		return nil, fmt.Errorf("entry has %d bytes too many", len(r.b))
+	case r.Short:
+		return nil, binfmt.ErrShort
+	case len(r.Rest) > 0:
+		return nil, fmt.Errorf("entry has %d bytes too many", len(r.Rest))
 	}
 	return ops, nil
-}
-
-// A reader takes values from the front of b. After the first value that is
-// not there, short is set and all others are empty.
-type reader struct {
-	b     []byte
-	short bool
-}
-
-func (r *reader) byte() byte {
-	if len(r.b) == 0 {
-		r.short = true
-		return 0
-	}
-	v := r.b[0]
-	r.b = r.b[1:]
-	return v
-}
-
-func (r *reader) uvarint() uint64 {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 {
-		r.short, r.b = true, nil
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-func (r *reader) bytes() []byte {
-	n := r.uvarint()
-	if n > uint64(len(r.b)) {
-		r.short, r.b = true, nil
-		return []byte{}
-	}
-	v := r.b[:n:n]
-	r.b = r.b[n:]
-	return v
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"brownout/kvserver/internal/transport"
 	"brownout/kvserver/stages"
 )
 
@@ -47,7 +48,7 @@ func (f *front) serve(ctx context.Context, ln net.Listener) error {
 	var wg sync.WaitGroup // readers and writers
 	defer wg.Wait()
 	for {
-		conn, err := accept(ctx, ln)
+		conn, err := transport.Accept(ctx, ln)
 		switch {
 		case ctx.Err() != nil:
 			if err == nil {

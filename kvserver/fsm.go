@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"brownout/kvserver/internal/binfmt"
 	"brownout/kvserver/stages"
 )
 
@@ -314,7 +315,7 @@ func (v *view) hash() (digest [sha256.Size]byte) {
 	slices.Sort(keys)
 	var buf []byte
 	for _, k := range keys {
-		buf = appendBytes(appendBytes(buf[:0], k), values[k])
+		buf = binfmt.AppendBytes(binfmt.AppendBytes(buf[:0], k), values[k])
 		h.Write(buf)
 	}
 	for _, s := range v.sessions {

@@ -29,7 +29,7 @@ type group struct {
 	stand bool // and it is for this node to lead it
 
 	store   *storage
-	trans   *transport
+	trans   *meteredTransport
 	raft    *raft.Raft
 	leads   chan bool // from Raft: leadership won or lost
 	fsm     *fsm
@@ -69,7 +69,7 @@ func (g *group) open(between seams) (err error) {
 func (g *group) close() []error {
 	var errs []error
 	if g.raft != nil {
-		g.store.stable.end()
+		g.store.stable.Shutdown()
 		errs = append(errs, g.raft.Shutdown().Error())
 	}
 	if g.trans != nil {
@@ -114,7 +114,7 @@ func (g *group) startRaft() error {
 			return fmt.Errorf("bootstrap: %w", err)
 		}
 	}
-	g.trans.mayVote(g.fresh)
+	g.trans.SetFirstStart(g.fresh)
 	g.trans.accepted = func(id raft.ServerID, term uint64, sent time.Time) { g.reads.accepted(id, term, g.clock.at(sent)) }
 	// Raft may call back as soon as it runs, so the confirmer must be there; it asks Raft nothing before leadership.
 	g.reads = newConfirmer(g.c, nil, g.trans, g.redirect)
@@ -131,8 +131,8 @@ func (g *group) startRaft() error {
 	if g.raft, err = raft.NewRaft(conf, g.fsm, g.store.logs, g.store.stable, g.store.snaps, g.trans); err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}
-	g.store.stable.waits.Store(true)
-	g.trans.answerBeside(g.raft)
+	g.store.stable.Retry.Store(true)
+	g.trans.Attach(g.raft)
 	g.reads.raft = g.raft
 	running.Store(g.raft)
 	if err := g.checkMembers(peers); err != nil {
@@ -160,7 +160,7 @@ func (g *group) ahead(r *raft.Raft, logs []*raft.Log) {
 	term, commit := logs[0].Term, r.CommitIndex()
 	// As in confirmer.leads: a leader's role between two equal terms belongs to that term.
 	if r.CurrentTerm() == term && r.State() == raft.Leader && r.CurrentTerm() == term && logs[len(logs)-1].Term == term {
-		g.trans.ahead(logs, commit)
+		g.trans.SendAhead(logs, commit)
 	}
 }
 

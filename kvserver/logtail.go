@@ -1,18 +1,13 @@
 package kvserver
 
 import (
-	"bufio"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 
-	"github.com/hashicorp/raft"
+	"brownout/kvserver/internal/logstore"
 )
 
 // A LogTail reads what nodes with log: wal append to their logs, from the files
@@ -49,104 +44,11 @@ func (t *LogTail) Next(each func(entry []byte)) error {
 		return fmt.Errorf("%s: %w", t.dir, ErrNoLog)
 	}
 	for _, name := range files { // in order: their names begin with an index
-		end, err := readSegment(name, t.read[name], each)
+		end, err := logstore.ReadSegment(name, t.read[name], each)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("read %s: %w", filepath.Base(name), err)
 		}
 		t.read[name] = end
-	}
-	return nil
-}
-
-// The form of raft-wal's segments, see segment/format.go there: a header, then
-// frames of multiples of 8 bytes. A commit's number is the checksum of all from
-// the end of the commit before it, or the file's start.
-const (
-	segmentMagic  = 0x58eb6b0d
-	segmentHeader = 32
-	frameSize     = 8
-
-	frameEntry  = 1
-	frameIndex  = 2
-	frameCommit = 3
-)
-
-// readSegment reads whole commits from an offset on, and returns where the last one ends.
-func readSegment(name string, from int64, each func([]byte)) (end int64, err error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return from, err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return from, err
-	}
-	return readCommits(f, from, info.Size(), func(entry []byte) error { return commandsOf(entry, each) })
-}
-
-// readCommits calls each for the entries of all whole commits between an offset,
-// where one must begin, and the file's size. It returns where the last one ends:
-// what follows is not written yet, or was being written when the machine lost power.
-func readCommits(f io.ReaderAt, from, size int64, each func(entry []byte) error) (end int64, err error) {
-	in := bufio.NewReaderSize(io.NewSectionReader(f, from, size-from), 256<<10)
-	var batch []byte
-	var failed error
-	take := func(n int) (ok bool) {
-		at := len(batch)
-		batch = append(batch, make([]byte, n)...)
-		_, err := io.ReadFull(in, batch[at:])
-		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
-			failed = err // not to be mistaken for the end
-		}
-		return err == nil
-	}
-	if from == 0 && (!take(segmentHeader) || binary.LittleEndian.Uint32(batch) != segmentMagic) {
-		return 0, failed // nothing is written yet
-	}
-	var entries [][2]int // in batch
-	for {
-		at := len(batch)
-		if !take(frameSize) {
-			return from, failed
-		}
-		kind, number := batch[at], binary.LittleEndian.Uint32(batch[at+4:])
-		switch kind {
-		case frameEntry, frameIndex:
-			if int64(number) > size-from || !take(int(number+7)&^7) {
-				return from, failed
-			}
-			if kind == frameEntry {
-				entries = append(entries, [2]int{at + frameSize, at + frameSize + int(number)})
-			}
-		case frameCommit:
-			if crc32.Checksum(batch[:at], castagnoli) != number {
-				return from, nil
-			}
-			for _, e := range entries {
-				if err := each(batch[e[0]:e[1]]); err != nil {
-					return from, err
-				}
-			}
-			from += int64(len(batch))
-			batch, entries = batch[:0], entries[:0]
-		default:
-			return from, nil
-		}
-	}
-}
-
-// commandsOf takes raft-wal's record of an entry apart.
-func commandsOf(record []byte, each func([]byte)) error {
-	r := reader{b: record}
-	r.uvarint() // index
-	r.uvarint() // term
-	kind, data := raft.LogType(r.uvarint()), r.bytes()
-	if r.short {
-		return errShort
-	}
-	if kind == raft.LogCommand {
-		each(data)
 	}
 	return nil
 }

@@ -143,7 +143,7 @@ func (s *server) metrics() Metrics {
 	for i, g := range s.groups {
 		commit, store = append(commit, &g.writes.commit), append(store, &g.store.meter.store)
 		wait, rtt = append(wait, &g.reads.wait), append(rtt, &g.trans.rtt)
-		ahead, asked := g.trans.aheads()
+		ahead, asked := g.trans.SentAhead()
 		one := ShardMetrics{Entries: g.writes.entries.Load(), EntryCommands: g.writes.commands.Load(), Queued: g.writes.waiting()}
 		m.Entries, m.EntryCommands, m.Queued = m.Entries+one.Entries, m.EntryCommands+one.EntryCommands, m.Queued+one.Queued
 		m.StoreEntries, m.StoreBytes = m.StoreEntries+g.store.meter.entries.Load(), m.StoreBytes+g.store.meter.bytes.Load()

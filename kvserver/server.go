@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/errgroup"
 
+	"brownout/kvserver/internal/transport"
 	"brownout/kvserver/stages"
 )
 
@@ -130,13 +131,13 @@ func open(c Config, logTo io.Writer, between seams) (_ *server, err error) {
 		}
 	}
 	// Listen first: peers that want to kick off an election find the port while the disk is still busy.
-	l, err := newLink(c, s.log.Named("net"), s.notes)
+	l, err := transport.Listen(c.transport(), s.log.Named("net"), s.notes)
 	if err != nil {
 		return nil, err
 	}
 	for i := range c.Shards {
 		g := newGroup(s, i)
-		g.trans = &transport{link: between.around(l.groups[i])}
+		g.trans = &meteredTransport{link: between.around(l.Groups[i])}
 		s.groups = append(s.groups, g)
 	}
 	if err := s.listen(); err != nil {

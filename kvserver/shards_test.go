@@ -3,17 +3,14 @@ package kvserver
 import (
 	"context"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
+	"brownout/kvserver/internal/transport"
 	"brownout/kvserver/slots"
 )
 
@@ -177,11 +174,9 @@ func TestShards(t *testing.T) {
 		})
 	})
 	t.Run("one connection to a peer carries the messages of all shards", func(t *testing.T) {
-		l := k.nodes[0].s.groups[0].trans.link.(*groupLink).tcpLink
-		l.mu.Lock()
-		defer l.mu.Unlock()
+		l := k.nodes[0].s.groups[0].trans.link.(*transport.Group)
 		// Each peer's two lanes there and back, and the two to itself, of which kick needs one.
-		if n := len(l.conns); n > 2*2*2+2 {
+		if n := l.Conns(); n > 2*2*2+2 {
 			t.Errorf("%d connections, want at most 10", n)
 		}
 	})
@@ -290,33 +285,6 @@ func TestShardsDoNotWaitForEachOther(t *testing.T) {
 	}
 	if got := <-done; got != "OK" {
 		t.Errorf("write after the disks were released = %s, want OK", got)
-	}
-}
-
-// TestPeersMustHaveTheSameShards: a node that is configured otherwise is told so, and takes no part.
-func TestPeersMustHaveTheSameShards(t *testing.T) {
-	conf := testConfigs(t, 1, func(c *Config) { c.Shards, c.Log = 2, "memory" })[0]
-	conf, err := conf.withDefaults()
-	if err != nil {
-		t.Fatal(err)
-	}
-	l, err := newLink(conf, hclog.NewNullLogger(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	for _, tt := range []struct{ greeting, want string }{
-		{peerMagic + "\x03", "the peer is configured with 3 shards, this node with 2"},
-		{"brk1\x02", errFrame.Error()},
-	} {
-		ours, theirs := net.Pipe()
-		go func() {
-			defer theirs.Close()
-			io.WriteString(theirs, tt.greeting)
-		}()
-		if err := l.serveConn(ours); err == nil || err.Error() != tt.want {
-			t.Errorf("a connection that begins with %q: %v, want %s", tt.greeting, err, tt.want)
-		}
 	}
 }
 

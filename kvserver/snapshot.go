@@ -10,6 +10,8 @@ import (
 	"io"
 
 	"github.com/hashicorp/raft"
+
+	"brownout/kvserver/internal/binfmt"
 )
 
 // A snapshot is a stream, so that neither side holds it whole:
@@ -52,7 +54,7 @@ func (v *view) write(to io.Writer) error {
 		return err
 	}
 	for k, val := range v.keys.all() {
-		b = appendBytes(appendBytes(b[:0], k), val)
+		b = binfmt.AppendBytes(binfmt.AppendBytes(b[:0], k), val)
 		if _, err := w.Write(b); err != nil {
 			return err
 		}
@@ -65,7 +67,7 @@ func (v *view) write(to io.Writer) error {
 }
 
 func appendSession(b []byte, s session) []byte {
-	b = appendBytes(b, s.id)
+	b = binfmt.AppendBytes(b, s.id)
 	b = binary.AppendUvarint(b, s.seq)
 	return appendResult(b, s.last)
 }
@@ -73,7 +75,7 @@ func appendSession(b []byte, s session) []byte {
 func appendResult(b []byte, r result) []byte {
 	b = append(b, byte(r.code))
 	b = binary.AppendVarint(b, r.n)
-	b = appendBytes(b, r.s)
+	b = binfmt.AppendBytes(b, r.s)
 	b = binary.AppendUvarint(b, uint64(len(r.list)))
 	for _, e := range r.list {
 		b = appendResult(b, e)

@@ -1,0 +1,55 @@
+// Package binfmt reads and writes the varints and length-prefixed bytes of entries, logs and peer messages.
+package binfmt
+
+import (
+	"encoding/binary"
+	"errors"
+)
+
+// AppendBytes appends the length of s and then s.
+func AppendBytes[T []byte | string](b []byte, s T) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
+}
+
+// ErrShort reports a truncated entry.
+var ErrShort = errors.New("entry is truncated")
+
+// A Reader consumes values from Rest. After the first truncated value, Short is set and all values are empty.
+type Reader struct {
+	Rest  []byte
+	Short bool
+}
+
+// Byte reads one byte.
+func (r *Reader) Byte() byte {
+	if len(r.Rest) == 0 {
+		r.Short = true
+		return 0
+	}
+	v := r.Rest[0]
+	r.Rest = r.Rest[1:]
+	return v
+}
+
+// Uvarint reads an unsigned varint.
+func (r *Reader) Uvarint() uint64 {
+	v, n := binary.Uvarint(r.Rest)
+	if n <= 0 {
+		r.Short, r.Rest = true, nil
+		return 0
+	}
+	r.Rest = r.Rest[n:]
+	return v
+}
+
+// Bytes reads what [AppendBytes] wrote, without copying it.
+func (r *Reader) Bytes() []byte {
+	n := r.Uvarint()
+	if n > uint64(len(r.Rest)) {
+		r.Short, r.Rest = true, nil
+		return []byte{}
+	}
+	v := r.Rest[:n:n]
+	r.Rest = r.Rest[n:]
+	return v
+}

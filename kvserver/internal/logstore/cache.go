@@ -1,0 +1,166 @@
+package logstore
+
+import (
+	"sort"
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// A Cache keeps the newest entries in memory, for followers, and knows how many
+// bytes the log has. Both are bounded in bytes: an entry can have 8 MiB or 50 bytes.
+type Cache struct {
+	raft.LogStore
+	maxEntries, maxBytes int
+	every                uint64        // bytes between two looks at the log's size
+	Grown                chan struct{} // gets something when there is cause for one
+
+	mu     sync.RWMutex
+	newest []*raft.Log // consecutive
+	bytes  int         // of newest
+	first  uint64      // the first entry whose size is known
+	base   uint64      // bytes that were before it
+	total  []uint64    // bytes up to the end of each entry, from first on
+	seen   uint64      // of total at the last look
+}
+
+// NewCache caches at most maxEntries and maxBytes of store. Grown fires after every eighth of snapshotBytes.
+func NewCache(store raft.LogStore, maxEntries, maxBytes, snapshotBytes int) *Cache {
+	return &Cache{
+		LogStore: store, maxEntries: maxEntries, maxBytes: maxBytes,
+		every: uint64(snapshotBytes) / 8, Grown: make(chan struct{}, 1),
+	}
+}
+
+// IsMonotonic implements [raft.MonotonicLogStore].
+func (c *Cache) IsMonotonic() bool { return IsMonotonic(c.LogStore) }
+
+// StoreLog implements [raft.LogStore].
+func (c *Cache) StoreLog(l *raft.Log) error { return c.StoreLogs([]*raft.Log{l}) }
+
+// StoreLogs implements [raft.LogStore].
+func (c *Cache) StoreLogs(logs []*raft.Log) error {
+	if err := c.LogStore.StoreLogs(logs); err != nil || len(logs) == 0 {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.forget(logs[0].Index)
+	for _, l := range logs {
+		c.newest = append(c.newest, l)
+		c.bytes += len(l.Data)
+		c.count(l)
+	}
+	drop := 0
+	for drop < len(c.newest) && (len(c.newest)-drop > c.maxEntries || c.bytes > c.maxBytes) {
+		c.bytes -= len(c.newest[drop].Data)
+		c.newest[drop] = nil
+		drop++
+	}
+	c.newest = c.newest[drop:]
+	if end := c.total[len(c.total)-1]; end-c.seen >= c.every {
+		c.seen = end
+		select {
+		case c.Grown <- struct{}{}:
+		default:
+		}
+	}
+	return nil
+}
+
+// forget removes entries from an index on: others take their place.
+func (c *Cache) forget(from uint64) {
+	for n := len(c.newest); n > 0 && c.newest[n-1].Index >= from; n-- {
+		c.bytes -= len(c.newest[n-1].Data)
+		c.newest[n-1] = nil
+		c.newest = c.newest[:n-1]
+	}
+	if n := len(c.newest); n > 0 && c.newest[n-1].Index != from-1 {
+		c.newest, c.bytes = nil, 0
+	}
+	switch end := c.first + uint64(len(c.total)); {
+	case from <= c.first || from > end:
+		c.first, c.base, c.total, c.seen = from, 0, nil, 0
+	default:
+		c.total = c.total[:from-c.first]
+		c.seen = min(c.seen, c.total[len(c.total)-1])
+	}
+}
+
+// count notes an entry's size, which is the next.
+func (c *Cache) count(l *raft.Log) {
+	before := c.base
+	if n := len(c.total); n > 0 {
+		before = c.total[n-1]
+	}
+	c.total = append(c.total, before+uint64(len(l.Data))+32) // and what the log adds to each
+}
+
+// GetLog implements [raft.LogStore].
+func (c *Cache) GetLog(i uint64, l *raft.Log) error {
+	c.mu.RLock()
+	if n := len(c.newest); n > 0 && i >= c.newest[0].Index && i <= c.newest[n-1].Index {
+		*l = *c.newest[i-c.newest[0].Index]
+		c.mu.RUnlock()
+		return nil
+	}
+	known := len(c.total) > 0 && i >= c.first && i < c.first+uint64(len(c.total))
+	c.mu.RUnlock()
+	err := c.LogStore.GetLog(i, l)
+	if err == nil && !known {
+		c.learn(l)
+	}
+	return err
+}
+
+// learn notes the sizes of entries that were there when the process started. Raft
+// then reads the last one, and after that all that follow the newest snapshot
+// (raft@v1.8.0 api.go:611).
+func (c *Cache) learn(l *raft.Log) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch n := uint64(len(c.total)); {
+	case n == 0 || n == 1 && l.Index < c.first:
+		c.first, c.total = l.Index, nil
+	case l.Index != c.first+n:
+		return
+	}
+	c.count(l)
+}
+
+// DeleteRange implements [raft.LogStore].
+func (c *Cache) DeleteRange(from, to uint64) error {
+	c.mu.Lock()
+	c.newest, c.bytes = nil, 0
+	if end := c.first + uint64(len(c.total)); from <= c.first && c.first <= to && to < end-1 {
+		n := to - c.first + 1
+		c.first, c.base, c.total = to+1, c.total[n-1], append([]uint64(nil), c.total[n:]...)
+	}
+	c.mu.Unlock()
+	return c.LogStore.DeleteRange(from, to)
+}
+
+// BytesAfter returns how many bytes the log has behind an entry, as far as is known.
+func (c *Cache) BytesAfter(i uint64) uint64 {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	n := len(c.total)
+	switch {
+	case n == 0 || i >= c.first+uint64(n):
+		return 0
+	case i < c.first:
+		return c.total[n-1] - c.base
+	}
+	return c.total[n-1] - c.total[i-c.first]
+}
+
+// IndexWithin returns the first entry behind which the log has no more than so many bytes; the last one at most.
+func (c *Cache) IndexWithin(bytes uint64) uint64 {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	n := len(c.total)
+	if n == 0 || c.total[n-1]-c.base <= bytes {
+		return 0
+	}
+	return c.first + uint64(sort.Search(n-1, func(i int) bool { return c.total[n-1]-c.total[i] <= bytes }))
+}

@@ -1,0 +1,141 @@
+package logstore
+
+import (
+	"errors"
+	"io"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// noFSM forgets everything.
+type noFSM struct{}
+
+func (noFSM) Apply(*raft.Log) any                 { return nil }
+func (noFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
+func (noFSM) Restore(r io.ReadCloser) error       { return r.Close() }
+
+// A follower is node "f" of three. The test acts as its peers "a" and "b".
+type follower struct {
+	t     *testing.T
+	raft  *raft.Raft
+	peers *raft.InmemTransport
+}
+
+func follow(t *testing.T, logs raft.LogStore, stable raft.StableStore) follower {
+	t.Helper()
+	conf := raft.DefaultConfig()
+	conf.LocalID, conf.Logger = "f", hclog.NewNullLogger()
+	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = 30*time.Second, 30*time.Second, 20*time.Second
+	_, own := raft.NewInmemTransport("f")
+	_, peers := raft.NewInmemTransportWithTimeout("a", patience)
+	peers.Connect("f", own)
+	snaps := raft.NewInmemSnapshotStore()
+	all := raft.Configuration{Servers: []raft.Server{{ID: "f", Address: "f"}, {ID: "a", Address: "a"}, {ID: "b", Address: "b"}}}
+	if err := raft.BootstrapCluster(conf, logs, stable, snaps, own, all); err != nil {
+		t.Fatal(err)
+	}
+	r, err := raft.NewRaft(conf, noFSM{}, logs, stable, snaps, own)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { r.Shutdown().Error() })
+	return follower{t, r, peers}
+}
+
+func headerBy(id string) raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: 3, ID: []byte(id), Addr: []byte(id)}
+}
+
+// append sends a leader's entries that follow index prev.
+func (f follower) append(id string, term, prev, prevTerm uint64, logs ...*raft.Log) (resp raft.AppendEntriesResponse) {
+	req := &raft.AppendEntriesRequest{RPCHeader: headerBy(id), Term: term, PrevLogEntry: prev, PrevLogTerm: prevTerm, Entries: logs}
+	if err := f.peers.AppendEntries("f", "f", req, &resp); err != nil {
+		f.t.Error(err)
+	}
+	return resp
+}
+
+// vote requests a vote for a candidate whose log ends at index 1.
+func (f follower) vote(id string, term uint64) (resp raft.RequestVoteResponse) {
+	req := &raft.RequestVoteRequest{RPCHeader: headerBy(id), Term: term, LastLogIndex: 1, LastLogTerm: 1}
+	if err := f.peers.RequestVote("f", "f", req, &resp); err != nil {
+		f.t.Error(err)
+	}
+	return resp
+}
+
+// patience is how long a test waits for something that should happen soon.
+const patience = 20 * time.Second
+
+func eventually(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	for end := time.Now().Add(patience); !holds(); time.Sleep(2 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("no %s within %v", what, patience)
+		}
+	}
+}
+
+// A sickBolt fails to replace entries as long as it is told to.
+type sickBolt struct {
+	*boltLog
+	sick atomic.Bool
+}
+
+func (s *sickBolt) replace(from uint64, logs []*raft.Log) error {
+	if s.sick.Load() {
+		return errTrouble
+	}
+	return s.boltLog.replace(from, logs)
+}
+
+// TestAFollowerGoesOnAfterItsDiskFailed: it has to replace entries of a deposed
+// leader, and its disk refuses the new ones. When that is well, it takes them.
+func TestAFollowerGoesOnAfterItsDiskFailed(t *testing.T) {
+	for _, log := range []string{"wal", "bolt"} {
+		t.Run(log, func(t *testing.T) {
+			var store Store
+			var sick func(bool)
+			if log == "wal" {
+				disk := &troubledDisk{}
+				disk.heal()
+				store = openTroubled(t, t.TempDir(), disk)
+				sick = func(yes bool) {
+					if disk.heal(); yes {
+						disk.left.Store(2) // something succeeds
+					}
+				}
+			} else {
+				b, err := openBolt(filepath.Join(t.TempDir(), "log.db"))
+				if err != nil {
+					t.Fatal(err)
+				}
+				s := &sickBolt{boltLog: b}
+				store, sick = deferTruncation(s), s.sick.Store
+			}
+			defer store.Close()
+			n := follow(t, store, store)
+			defer func() { n.raft.Shutdown().Error() }() // before its log is closed
+			if resp := n.append("b", 2, 1, 1, logsOf(2, 10, 2)...); !resp.Success {
+				t.Fatalf("entries of term 2: %+v", resp)
+			}
+			sick(true)
+			if resp := n.append("a", 3, 5, 2, logsOf(6, 7, 3)...); resp.Success {
+				t.Fatal("entries were accepted that a sick disk did not take")
+			}
+			if err := (terms{1, 2, 2, 2, 2, 2, 2, 2, 2, 2}).check(store); err != nil {
+				t.Error(err)
+			}
+			sick(false)
+			eventually(t, "entries of term 3", func() bool { return n.append("a", 3, 5, 2, logsOf(6, 7, 3)...).Success })
+			if err := (terms{1, 2, 2, 2, 2, 3, 3}).check(store); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}

@@ -1,0 +1,133 @@
+package logstore
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// A dirSyncs notes what names were in each directory when it was synced.
+type dirSyncs struct {
+	root  string
+	names map[string][]string
+	order []string
+	err   error
+}
+
+func (d *dirSyncs) sync(dir string) error {
+	found, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	rel, err := filepath.Rel(d.root, dir)
+	if d.names == nil {
+		d.names = map[string][]string{}
+	}
+	d.names[rel] = nil
+	for _, e := range found {
+		d.names[rel] = append(d.names[rel], e.Name())
+	}
+	d.order = append(d.order, rel)
+	return errors.Join(err, d.err)
+}
+
+func TestNamesOfDirectoriesAreDurable(t *testing.T) {
+	d := &dirSyncs{root: t.TempDir()}
+	data := filepath.Join(d.root, "data")
+	for range 2 { // also if they are there
+		d.order = nil
+		if err := makeDir(filepath.Join(data, "shards-2", "1", "wal"), data, d.sync); err != nil {
+			t.Fatal(err)
+		}
+		if diff := cmp.Diff([]string{"data/shards-2/1", "data/shards-2", "data", "."}, d.order); diff != "" {
+			t.Errorf("synced directories (-want +got):\n%s", diff)
+		}
+	}
+}
+
+func TestNamesInASnapshotAreDurable(t *testing.T) {
+	d := &dirSyncs{root: t.TempDir()}
+	write := func() (*snapshots, error) {
+		s, err := openSnapshots(d.root, hclog.NewNullLogger())
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.sync = d.sync
+		sink, err := s.Create(1, 7, 2, raft.Configuration{}, 1, new(raft.InmemTransport))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := sink.Write([]byte("state")); err != nil {
+			t.Fatal(err)
+		}
+		return s, sink.Close()
+	}
+	s, err := write()
+	all, lerr := s.List()
+	if err != nil || lerr != nil || len(all) != 1 || all[0].Index != 7 {
+		t.Fatalf("snapshot: %v; list %v %v", err, all, lerr)
+	}
+	// Before the directory got its final name, it had both files.
+	if got := d.names[filepath.Join("snapshots", all[0].ID+unfinished)]; !slices.Equal(got, []string{"meta.json", "state.bin"}) {
+		t.Errorf("names that were synced are %v, of %v", got, d.names)
+	}
+
+	d.err = errTrouble
+	if _, err := write(); !errors.Is(err, errTrouble) {
+		t.Errorf("err = %v, want that the directory could not be synced", err)
+	}
+	if all, err := s.List(); err != nil || len(all) != 1 {
+		t.Errorf("there are %d snapshots, %v, want the first one", len(all), err)
+	}
+	if left, _ := filepath.Glob(filepath.Join(s.dir, "*"+unfinished)); left != nil {
+		t.Errorf("left behind: %v", left)
+	}
+}
+
+// A fullSink cannot finish its files, and leaves them.
+type fullSink struct{ raft.SnapshotSink }
+
+func (fullSink) Cancel() error { return errTrouble }
+
+func TestASnapshotThatFailedTakesNoSpace(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "1-2-3"+unfinished)
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := (&snapshotSink{SnapshotSink: fullSink{}, dir: dir}).Cancel(); !errors.Is(err, errTrouble) {
+		t.Errorf("err = %v, want why it was not finished", err)
+	}
+	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("its directory is still there: %v", err)
+	}
+}
+
+// TestNameOfALogFileIsDurable: the first append of a process syncs the directory,
+// also when the file was made by a process before it.
+func TestNameOfALogFileIsDurable(t *testing.T) {
+	d := &dirSyncs{root: t.TempDir()}
+	for first := range uint64(2) {
+		s, err := openWAL(d.root, 1<<20, hclog.NewNullLogger(), walFS{times: &DiskTimes{}, syncDir: d.sync})
+		if err != nil {
+			t.Fatal(err)
+		}
+		d.names = nil
+		if first == 1 {
+			if err := s.StoreLogs(logsOf(1, 1, 1)); err != nil {
+				t.Fatal(err)
+			}
+			if got := d.names["."]; len(got) != 2 {
+				t.Errorf("names that were synced are %v, want the log's file and its notes", got)
+			}
+		}
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

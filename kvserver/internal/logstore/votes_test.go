@@ -1,0 +1,91 @@
+package logstore
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+
+	"github.com/hashicorp/raft"
+)
+
+// TestAKillMakesNoOtherVote: whatever write is the last, the candidate of an older
+// vote does not get the new one.
+func TestAKillMakesNoOtherVote(t *testing.T) {
+	for writes := range 3 {
+		mem := raft.NewInmemStore()
+		s := NewVoteStore(&dyingStable{mem, 2 + writes})
+		vote := func(term uint64, candidate string) error {
+			return errors.Join(s.SetUint64([]byte(lastVoteTerm), term), s.Set([]byte(lastVoteCand), []byte(candidate)))
+		}
+		if err := vote(2, "a"); err != nil {
+			t.Fatal(err)
+		}
+		err := vote(3, "b")
+		term, _ := mem.GetUint64([]byte(lastVoteTerm))
+		candidate, _ := mem.Get([]byte(lastVoteCand))
+		if term == 3 && string(candidate) != "b" || (err == nil) != (term == 3) {
+			t.Errorf("after %d writes of the second vote (%v), %q has it of term %d", writes, err, candidate, term)
+		}
+	}
+}
+
+// A dyingStable takes so many writes.
+type dyingStable struct {
+	raft.StableStore
+	left int
+}
+
+func (s *dyingStable) write(f func() error) error {
+	if s.left--; s.left < 0 {
+		return errTrouble
+	}
+	return f()
+}
+
+func (s *dyingStable) Set(k, v []byte) error {
+	return s.write(func() error { return s.StableStore.Set(k, v) })
+}
+
+func (s *dyingStable) SetUint64(k []byte, v uint64) error {
+	return s.write(func() error { return s.StableStore.SetUint64(k, v) })
+}
+
+// TestANodeWaitsForItsDiskToChangeItsTerm: it neither ends nor answers before the
+// new term is on the disk.
+func TestANodeWaitsForItsDiskToChangeItsTerm(t *testing.T) {
+	mem := raft.NewInmemStore()
+	disk := &sickStable{StableStore: mem}
+	store := NewVoteStore(disk)
+	n := follow(t, mem, store)
+	store.Retry.Store(true)
+	disk.sick.Store(true)
+	vote := make(chan bool, 1)
+	go func() { vote <- n.vote("a", 3).Granted }()
+	eventually(t, "second attempt", func() bool { return disk.refused.Load() >= 2 })
+	if term := n.raft.CurrentTerm(); term >= 3 || len(vote) > 0 {
+		t.Errorf("the node is in term %d, which it has not written down", term)
+	}
+	disk.sick.Store(false)
+	if !<-vote {
+		t.Error("no vote, though the disk is well again")
+	}
+	disk.sick.Store(true)
+	go n.peers.AppendEntries("f", "f", &raft.AppendEntriesRequest{RPCHeader: headerBy("b"), Term: 4}, &raft.AppendEntriesResponse{}) // not answered
+	eventually(t, "attempt", func() bool { return disk.refused.Load() >= 3 })
+	store.Shutdown() // or the test would not end
+}
+
+// A sickStable refuses writes as long as it is told to.
+type sickStable struct {
+	raft.StableStore
+	sick    atomic.Bool
+	refused atomic.Int64
+}
+
+func (s *sickStable) SetUint64(k []byte, v uint64) error {
+	if s.sick.Load() {
+		s.refused.Add(1)
+		return errTrouble
+	}
+	return s.StableStore.SetUint64(k, v)
+}

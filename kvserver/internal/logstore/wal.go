@@ -1,0 +1,233 @@
+package logstore
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+	wal "github.com/hashicorp/raft-wal"
+	"github.com/hashicorp/raft-wal/fs"
+)
+
+// A walLog is a WAL that goes on after anything that failed.
+//
+// The library's WAL does not. After an append that failed, it writes to the same
+// place again (raft-wal@v0.4.1 segment/writer.go:271), though what reached the disk is
+// unknown, and after a failed fsync the kernel may hold pages that it calls clean and
+// that are not on the disk (fsync(2); Rebello et al., "Can Applications Recover from
+// fsync Failures?", ATC '20). After a file that could not be made, it believes in
+// files other than those it has noted (wal.go:278), and never makes that one. So
+// whenever something has failed, the next write begins with opening the log again
+// from its files, and entries that are in doubt are not appended to: a new file takes
+// their place ([segments.replace]). Until then the log is read as it was.
+type walLog struct {
+	files *segments
+	log   hclog.Logger
+
+	writing sync.Mutex // held by who changes the log
+	broken  bool       // it must be opened again before it is changed
+	why     error      // of the last repair that failed
+	next    time.Time  // no other before
+
+	mu  sync.RWMutex
+	wal *wal.WAL
+	end uint64 // entries from here on count for nothing: their append failed, or they are deleted; 0: none
+}
+
+// repairPause is between attempts: each reads the newest file.
+const repairPause = 50 * time.Millisecond
+
+func openWAL(dir string, segmentBytes int, log hclog.Logger, files walFS) (*deferredTruncation, error) {
+	files.FS = fs.New()
+	w := &walLog{files: newSegments(dir, segmentBytes, files, log), log: log}
+	var err error
+	if w.wal, err = w.files.open(); err != nil {
+		return nil, errors.Join(err, w.files.close())
+	}
+	return deferTruncation(w), nil
+}
+
+// StoreLogs implements [raft.LogStore].
+func (w *walLog) StoreLogs(logs []*raft.Log) error {
+	if len(logs) == 0 {
+		return nil
+	}
+	w.writing.Lock()
+	defer w.writing.Unlock()
+	if !w.broken {
+		err := w.wal.StoreLogs(logs)
+		switch {
+		case err == nil, errors.Is(err, wal.ErrClosed):
+			return err
+		case !errors.Is(err, wal.ErrSealed):
+			// What was appended without an error is in no doubt, whatever was asked for now.
+			last, lerr := w.wal.LastIndex()
+			w.broken = true
+			w.endAt(last + 1)
+			return errors.Join(err, lerr)
+		}
+		// The file is full, and the next one could not be made. Nothing was written.
+		w.broken = true
+	}
+	return w.restore(0, logs)
+}
+
+// StoreLog implements [raft.LogStore].
+func (w *walLog) StoreLog(l *raft.Log) error { return w.StoreLogs([]*raft.Log{l}) }
+
+// replace implements [rewritable].
+func (w *walLog) replace(from uint64, logs []*raft.Log) error {
+	w.writing.Lock()
+	defer w.writing.Unlock()
+	return w.restore(from, logs)
+}
+
+// DeleteRange implements [raft.LogStore].
+func (w *walLog) DeleteRange(from, to uint64) error {
+	w.writing.Lock()
+	defer w.writing.Unlock()
+	first, last, err := w.edges()
+	if err != nil || to < first || from > last || last == 0 {
+		return err
+	}
+	if to >= last {
+		w.broken = true
+		w.endAt(max(from, first))
+	}
+	if w.broken {
+		if err := w.restore(0, nil); err != nil || to >= last {
+			return err
+		}
+	}
+	err = w.wal.DeleteRange(from, to)
+	w.broken = err != nil
+	return err
+}
+
+// endAt has entries from an index on count for nothing.
+func (w *walLog) endAt(i uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.end == 0 || i < w.end {
+		w.end = i
+	}
+}
+
+// restore opens the log again and replaces entries by logs, from an index on, if it
+// is not 0, and from the first one that counts for nothing. The caller holds writing.
+func (w *walLog) restore(from uint64, logs []*raft.Log) error {
+	_, last, err := w.edges()
+	if err != nil {
+		return err
+	}
+	if from == 0 || from > last {
+		from = last + 1
+	}
+	if len(logs) > 0 && from > 1 && logs[0].Index != from {
+		return fmt.Errorf("entry %d cannot follow entry %d", logs[0].Index, from-1)
+	}
+	if time.Now().Before(w.next) {
+		return fmt.Errorf("log not repaired since something failed: %w", w.why)
+	}
+	if w.why = w.reopen(from, logs); w.why != nil {
+		w.broken, w.next = true, time.Now().Add(repairPause)
+		return fmt.Errorf("repair log: %w", w.why)
+	}
+	w.log.Info("log goes on in a new file", "from", from)
+	return nil
+}
+
+func (w *walLog) reopen(from uint64, logs []*raft.Log) error {
+	// There are no such entries; but the call waits for what the library still does by itself.
+	if err := w.wal.DeleteRange(math.MaxUint64, math.MaxUint64); err != nil {
+		return err
+	}
+	fresh, err := w.files.replace(from, logs)
+	if err != nil {
+		return err
+	}
+	old := w.wal
+	w.mu.Lock()
+	w.wal, w.end = fresh, 0
+	w.mu.Unlock()
+	w.broken = false
+	_ = old.Close() // whatever it says, nothing is in it that is not in its files
+	return nil
+}
+
+// edges returns the first and the last index that count; both are 0 if there is none.
+func (w *walLog) edges() (first, last uint64, err error) {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	if first, err = w.wal.FirstIndex(); err != nil {
+		return 0, 0, err
+	}
+	if last, err = w.wal.LastIndex(); err != nil {
+		return 0, 0, err
+	}
+	switch {
+	case w.end == 0 || w.end > last:
+	case w.end <= first:
+		return 0, 0, nil
+	default:
+		last = w.end - 1
+	}
+	return first, last, nil
+}
+
+// FirstIndex implements [raft.LogStore].
+func (w *walLog) FirstIndex() (uint64, error) {
+	first, _, err := w.edges()
+	return first, err
+}
+
+// LastIndex implements [raft.LogStore].
+func (w *walLog) LastIndex() (uint64, error) {
+	_, last, err := w.edges()
+	return last, err
+}
+
+// GetLog implements [raft.LogStore].
+func (w *walLog) GetLog(i uint64, log *raft.Log) error {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	if w.end != 0 && i >= w.end {
+		return raft.ErrLogNotFound
+	}
+	return w.wal.GetLog(i, log)
+}
+
+// Set implements [raft.StableStore]. Terms and votes do not depend on the log's files.
+func (w *walLog) Set(key, val []byte) error { return w.files.meta.SetStable(key, val) }
+
+// Get implements [raft.StableStore].
+func (w *walLog) Get(key []byte) ([]byte, error) { return w.files.meta.GetStable(key) }
+
+// SetUint64 implements [raft.StableStore].
+func (w *walLog) SetUint64(key []byte, val uint64) error {
+	return w.Set(key, binary.LittleEndian.AppendUint64(nil, val))
+}
+
+// GetUint64 implements [raft.StableStore].
+func (w *walLog) GetUint64(key []byte) (uint64, error) {
+	b, err := w.Get(key)
+	switch {
+	case err != nil || len(b) == 0:
+		return 0, err
+	case len(b) != 8:
+		return 0, fmt.Errorf("%q holds %d bytes, not a number", key, len(b))
+	}
+	return binary.LittleEndian.Uint64(b), nil
+}
+
+// Close implements [io.Closer].
+func (w *walLog) Close() error {
+	w.writing.Lock()
+	defer w.writing.Unlock()
+	return errors.Join(w.wal.Close(), w.files.close())
+}

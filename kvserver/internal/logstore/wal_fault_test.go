@@ -1,0 +1,199 @@
+package logstore
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// terms are what a log holds: the terms of its entries, from 1 on.
+type terms []uint64
+
+func (want terms) check(s raft.LogStore) error {
+	if last, err := s.LastIndex(); err != nil || last != uint64(len(want)) {
+		return fmt.Errorf("last index is %d, %w, want %d", last, err, len(want))
+	}
+	for i, term := range want {
+		var l raft.Log
+		if err := s.GetLog(uint64(i)+1, &l); err != nil || l.Index != uint64(i)+1 || l.Term != term {
+			return fmt.Errorf("entry %d is %d of term %d, %w, want term %d", i+1, l.Index, l.Term, err, term)
+		}
+	}
+	return nil
+}
+
+// afterKill opens the log as the next process would find it.
+func afterKill(t *testing.T, dir string) Store {
+	t.Helper()
+	left := t.TempDir()
+	if err := os.CopyFS(left, os.DirFS(dir)); err != nil {
+		t.Fatal(err)
+	}
+	disk := &troubledDisk{}
+	disk.heal()
+	s := openTroubled(t, left, disk)
+	t.Cleanup(func() { s.Close() })
+	return s
+}
+
+// TestALogIsAsBeforeOrAsAfter has each operation of a change fail in turn, and all
+// after it, before it is done or when it is. The log must be as it was before, take
+// the same change when the disk is well, and never lose what was there.
+func TestALogIsAsBeforeOrAsAfter(t *testing.T) {
+	old := terms{1, 1, 1, 1, 1, 1, 1, 1, 1, 1}
+	large := logsOf(11, 13, 2)
+	for _, l := range large {
+		l.Data = make([]byte, 400<<10) // they fill the file, and the next one is made
+	}
+	for _, tt := range []struct {
+		name   string
+		change func(raft.LogStore) error
+		want   terms
+	}{
+		{"append", func(s raft.LogStore) error { return s.StoreLogs(logsOf(11, 12, 2)) }, append(old[:10:10], 2, 2)},
+		{"replace the end", func(s raft.LogStore) error {
+			if err := s.DeleteRange(6, 10); err != nil {
+				return err
+			}
+			return s.StoreLogs(logsOf(6, 7, 2))
+		}, append(old[:5:5], 2, 2)},
+		{"fill a file", func(s raft.LogStore) error { return s.StoreLogs(large) }, append(old[:10:10], 2, 2, 2)},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			for ok, done := int64(0), false; !done; ok++ {
+				dir, disk := t.TempDir(), &troubledDisk{}
+				disk.heal()
+				s := openTroubled(t, dir, disk)
+				if err := s.StoreLogs(logsOf(1, 10, 1)); err != nil {
+					t.Fatal(err)
+				}
+				disk.left.Store(ok)
+				err := tt.change(s)
+				next := s.StoreLogs(logsOf(uint64(len(tt.want))+1, uint64(len(tt.want))+1, 2)) // waits for a new file
+				done = next == nil
+				now, doubtful := tt.want, append(tt.want[:len(tt.want):len(tt.want)], 2)
+				switch {
+				case err != nil:
+					now, doubtful = old, tt.want
+				case done:
+					now = doubtful
+				}
+				if wrong := now.check(s); wrong != nil {
+					t.Errorf("after %d operations, when the change ended with %v: %v", ok, err, wrong)
+				}
+				killed := afterKill(t, dir)
+				if a, b := now.check(killed), doubtful.check(killed); a != nil && b != nil {
+					t.Errorf("after %d operations and a kill, the log is neither as before (%v) nor as after (%v)", ok, a, b)
+				}
+				if last, _ := killed.LastIndex(); killed.StoreLogs(logsOf(last+1, last+1, 3)) != nil {
+					t.Errorf("after %d operations and a kill, the log takes no entry", ok)
+				}
+				disk.heal()
+				time.Sleep(repairPause) // nothing tells that the next attempt may begin
+				if err != nil {
+					if err := tt.change(s); err != nil {
+						t.Errorf("after %d operations, and the disk well again: %v", ok, err)
+					}
+				}
+				if !done {
+					if err := tt.want.check(s); err != nil {
+						t.Errorf("after %d operations, and the change made again: %v", ok, err)
+					}
+				}
+				if err := s.Close(); err != nil {
+					t.Error(err)
+				}
+				if ok > 60 {
+					t.Fatal("no end of operations")
+				}
+			}
+		})
+	}
+}
+
+// TestPowerLossAmidAWrite cuts every write of an append to its first sectors, also
+// of one that fills a file: what was synced before can be read, and the log goes on.
+func TestPowerLossAmidAWrite(t *testing.T) {
+	const synced = 3000 // their index takes 24 sectors
+	for name, size := range map[string]int{"of some sectors": 2000, "that fills the file": 1000 << 10} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir, disk := t.TempDir(), &troubledDisk{}
+			disk.heal()
+			s := openTroubled(t, dir, disk)
+			if err := s.StoreLogs(logsOf(1, synced, 1)); err != nil {
+				t.Fatal(err)
+			}
+			want := make(terms, synced)
+			for i := range want {
+				want[i] = 1
+			}
+			read := func() (notes, file []byte, name string) {
+				names, err := filepath.Glob(filepath.Join(dir, "*.wal"))
+				if err != nil || len(names) == 0 {
+					t.Fatal(names, err)
+				}
+				notes, err1 := os.ReadFile(filepath.Join(dir, "wal-meta.db"))
+				file, err2 := os.ReadFile(names[0])
+				if err1 != nil || err2 != nil {
+					t.Fatal(err1, err2)
+				}
+				return notes, file, filepath.Base(names[0])
+			}
+			notes, before, name := read()
+			logs := logsOf(synced+1, synced+3, 2)
+			logs[1].Data = make([]byte, size) // zeros, which change nothing
+			logs[2].Data = bytes.Repeat([]byte("x"), 2000)
+			if err := s.StoreLogs(logs); err != nil {
+				t.Fatal(err)
+			}
+			_, after, _ := read()
+			if err := s.Close(); err != nil {
+				t.Fatal(err)
+			}
+			before = append(before, make([]byte, max(0, len(after)-len(before)))...)
+			const sector = 512
+			var changed []int
+			for at := 0; at < len(after); at += sector {
+				if end := min(at+sector, len(after)); string(before[at:end]) != string(after[at:end]) {
+					changed = append(changed, at)
+				}
+			}
+			if len(changed) < 1 {
+				t.Fatal("the write has changed nothing")
+			}
+			left := t.TempDir()
+			for lost := 1; lost <= len(changed); lost++ {
+				torn := append([]byte{}, after...)
+				for _, at := range changed[len(changed)-lost:] {
+					copy(torn[at:min(at+sector, len(torn))], before[at:])
+				}
+				err1 := os.WriteFile(filepath.Join(left, "wal-meta.db"), notes, 0o600)
+				err2 := os.WriteFile(filepath.Join(left, name), torn, 0o600)
+				if err1 != nil || err2 != nil {
+					t.Fatal(err1, err2)
+				}
+				s, err := openWAL(left, 1<<20, hclog.NewNullLogger(), walFS{times: &DiskTimes{}})
+				if err != nil {
+					t.Fatalf("%d of %d sectors lost: %v", lost, len(changed), err)
+				}
+				if err := want.check(s); err != nil {
+					t.Errorf("%d of %d sectors lost: %v", lost, len(changed), err)
+				}
+				if err := s.StoreLogs(logsOf(synced+1, synced+1, 3)); err != nil {
+					t.Errorf("%d of %d sectors lost: %v", lost, len(changed), err)
+				}
+				if err := s.Close(); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,46 @@
+package logstore
+
+import (
+	"errors"
+	"syscall"
+	"testing"
+)
+
+// A shortWriter writes a byte each time, and fails instead where errs say so.
+type shortWriter struct {
+	errs []error
+	got  string
+}
+
+func (w *shortWriter) WriteAt(p []byte, off int64) (int, error) {
+	if len(w.errs) > 0 {
+		err := w.errs[0]
+		w.errs = w.errs[1:]
+		if err != syscall.ENOMEM || off%2 == 0 {
+			return 0, err
+		}
+		w.got += string(p[:1])
+		return 1, err
+	}
+	w.got += string(p)
+	return len(p), nil
+}
+
+func TestALogWriteWaitsForMemory(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		errs []error
+		n    int
+		err  error
+	}{
+		{name: "at once", n: 4},
+		{name: "there is none for a while", errs: []error{syscall.ENOMEM, syscall.ENOMEM}, n: 4},
+		{name: "the disk is full", errs: []error{syscall.ENOMEM, syscall.ENOSPC}, n: 1, err: syscall.ENOSPC},
+	} {
+		w := &shortWriter{errs: tt.errs}
+		n, err := writeRetrying(w, []byte("abcd"), 7)
+		if n != tt.n || !errors.Is(err, tt.err) || w.got != "abcd"[:n] {
+			t.Errorf("%s: %d bytes, %v, wrote %q; want %d, %v", tt.name, n, err, w.got, tt.n, tt.err)
+		}
+	}
+}

@@ -1,0 +1,263 @@
+package transport
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"brownout/kvserver/internal/logstore"
+)
+
+// noFSM forgets everything.
+type noFSM struct{}
+
+func (noFSM) Apply(*raft.Log) any                 { return nil }
+func (noFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
+func (noFSM) Restore(r io.ReadCloser) error       { return r.Close() }
+
+// A follower is one real Raft node of three, over this package's transport. A test plays the others.
+type follower struct {
+	t    *testing.T
+	peer // the node's own
+	raft *raft.Raft
+}
+
+// follow starts node "f". Its peers "a" and "b" never answer it.
+func follow(t *testing.T, f, a, b peer, logs raft.LogStore, stable raft.StableStore) follower {
+	t.Helper()
+	return followFrom(t, f, a, b, logs, stable, raft.NewInmemSnapshotStore())
+}
+
+func followFrom(t *testing.T, f, a, b peer, logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore) follower {
+	t.Helper()
+	conf := raft.DefaultConfig()
+	conf.LocalID, conf.Logger = "f", hclog.NewNullLogger()
+	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = 30*time.Second, 30*time.Second, 20*time.Second
+	old, err := raft.HasExistingState(logs, stable, snaps)
+	if err == nil && !old {
+		all := raft.Configuration{Servers: []raft.Server{{ID: "f", Address: f.addr}, {ID: "a", Address: a.addr}, {ID: "b", Address: b.addr}}}
+		err = raft.BootstrapCluster(conf, logs, stable, snaps, f, all)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := raft.NewRaft(conf, noFSM{}, logs, stable, snaps, f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.Attach(r)
+	t.Cleanup(func() { r.Shutdown().Error() })
+	return follower{t, f, r}
+}
+
+func headerBy(id string, p peer) raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: 3, ID: []byte(id), Addr: []byte(p.addr)}
+}
+
+// append sends entries that a leader has from prev on, or a heartbeat if prev is 0.
+func (f follower) append(id string, p peer, term, prev, prevTerm uint64, logs ...*raft.Log) (resp raft.AppendEntriesResponse) {
+	req := &raft.AppendEntriesRequest{RPCHeader: headerBy(id, p), Term: term, PrevLogEntry: prev, PrevLogTerm: prevTerm, Entries: logs}
+	if err := p.AppendEntries("f", f.addr, req, &resp); err != nil {
+		f.t.Error(err)
+	}
+	return resp
+}
+
+// vote asks for a vote as a candidate would whose log ends at index 1.
+func (f follower) vote(id string, p peer, term uint64) (resp raft.RequestVoteResponse) {
+	req := &raft.RequestVoteRequest{RPCHeader: headerBy(id, p), Term: term, LastLogIndex: 1, LastLogTerm: 1}
+	if err := p.RequestVote("f", f.addr, req, &resp); err != nil {
+		f.t.Error(err)
+	}
+	return resp
+}
+
+// A waitingStable writes one value at a time, and each takes long.
+type waitingStable struct {
+	raft.StableStore
+	took time.Duration
+	mu   sync.Mutex
+}
+
+func (s *waitingStable) write(f func() error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	time.Sleep(s.took)
+	return f()
+}
+
+func (s *waitingStable) Set(k, v []byte) error {
+	return s.write(func() error { return s.StableStore.Set(k, v) })
+}
+
+func (s *waitingStable) SetUint64(k []byte, v uint64) error {
+	return s.write(func() error { return s.StableStore.SetUint64(k, v) })
+}
+
+// TestATermNeverGoesBack sends heartbeats of an older term while a node writes
+// down that there is a newer one, in two groups of one node.
+func TestATermNeverGoesBack(t *testing.T) {
+	const fsync = 4 * time.Millisecond
+	two := func(c *Config) { c.Groups = 2 }
+	f, a, b := newPeers(t, two), newPeers(t, two), newPeers(t, two)
+	var nodes [2]follower
+	for i := range nodes {
+		mem := raft.NewInmemStore()
+		nodes[i] = follow(t, f[i], a[i], b[i], mem, &waitingStable{StableStore: mem, took: fsync})
+	}
+	for round := range uint64(8) {
+		older, newer := 3*round+2, 3*round+3
+		var all sync.WaitGroup
+		for i, n := range nodes {
+			all.Go(func() { n.append("a", a[i], newer, 1, 1) })
+			all.Go(func() {
+				time.Sleep(time.Duration(round) * fsync / 8) // anywhere in the write
+				n.append("b", b[i], older, 0, 0)
+			})
+		}
+		all.Wait()
+		for i, n := range nodes {
+			if term := n.raft.CurrentTerm(); term != newer {
+				t.Fatalf("group %d is in term %d after it has heard of %d", i, term, newer)
+			}
+		}
+	}
+}
+
+// TestHeartbeatsDoNotWaitForTheDisk: while a node writes entries, it answers its
+// leader's heartbeats, but none that changes anything.
+func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
+	f, a, b := newPeer(t, 0), newPeer(t, 0), newPeer(t, 0)
+	mem := raft.NewInmemStore()
+	disk := &heldStore{LogStore: mem}
+	n := follow(t, f, a, b, disk, mem)
+	if resp := n.append("a", a, 2, 0, 0); !resp.Success || !BeginsLease(&resp) {
+		t.Fatalf("first heartbeat: %+v, want it accepted by the main loop", resp)
+	}
+	release := disk.hold(nil)
+	defer release()
+	written := make(chan raft.AppendEntriesResponse, 1)
+	go func() { written <- n.append("a", a, 2, 1, 1, entry(2, 2)...) }()
+	eventually(t, "held write", func() bool { return disk.held.Load() == 1 })
+
+	before := time.Now()
+	if resp := n.append("a", a, 2, 0, 0); !resp.Success || resp.Term != 2 || BeginsLease(&resp) {
+		t.Errorf("heartbeat during a write: %+v, want it accepted, but no lease", resp)
+	}
+	newer := make(chan raft.AppendEntriesResponse, 1)
+	go func() { newer <- n.append("b", b, 3, 0, 0) }()
+	select {
+	case resp := <-newer:
+		t.Errorf("heartbeat of a new leader was answered beside the main loop: %+v", resp)
+	case <-time.After(20 * time.Millisecond):
+	}
+	if term := n.raft.CurrentTerm(); term != 2 {
+		t.Errorf("term is %d while the main loop is busy, want 2", term)
+	}
+	release()
+	if resp := <-written; !resp.Success {
+		t.Errorf("entries: %+v", resp)
+	}
+	if resp := <-newer; !resp.Success || resp.Term != 3 {
+		t.Errorf("heartbeat of the new leader: %+v", resp)
+	}
+	eventually(t, "contact that the main loop knows of", func() bool { return n.raft.LastContact().After(before) })
+}
+
+// TestNoVoteAfterARestart: a node that accepted a heartbeat and starts again does
+// not help another leader while the lease lasts that the first one has of it.
+func TestNoVoteAfterARestart(t *testing.T) {
+	a, b, mem := newPeer(t, 0), newPeer(t, 0), raft.NewInmemStore()
+	const lease = 200 * time.Millisecond
+	for _, fresh := range []bool{true, false} {
+		began := time.Now()
+		f := newPeers(t, func(c *Config) { c.Lease = lease })[0]
+		n := follow(t, f, a, b, mem, mem)
+		f.SetFirstStart(fresh)
+		term := n.raft.CurrentTerm() + 1
+		granted := n.vote("a", a, term).Granted
+		if soon := time.Since(began) < lease; granted != fresh && soon {
+			t.Errorf("first start %v: vote granted %v", fresh, granted)
+		}
+		eventually(t, "vote", func() bool { return n.vote("a", a, term).Granted })
+		if took := time.Since(began); !fresh && took < lease {
+			t.Errorf("voted %v after a restart, want no vote within %v", took, lease)
+		}
+		n.raft.Shutdown().Error()
+	}
+}
+
+// TestOnlyWhatMatchesIsCommitted: a request that a node has all entries of says
+// nothing of those behind them, which a deposed leader left there.
+func TestOnlyWhatMatchesIsCommitted(t *testing.T) {
+	f, a, b, mem := newPeer(t, 0), newPeer(t, 0), newPeer(t, 0), raft.NewInmemStore()
+	n := follow(t, f, a, b, mem, mem)
+	n.append("b", b, 2, 1, 1, logsOf(2, 10, 2)...)
+	req := &raft.AppendEntriesRequest{RPCHeader: headerBy("a", a), Term: 3, PrevLogEntry: 1, PrevLogTerm: 1, Entries: logsOf(2, 5, 2), LeaderCommitIndex: 100}
+	var resp raft.AppendEntriesResponse
+	if err := a.AppendEntries("f", f.addr, req, &resp); err != nil || !resp.Success {
+		t.Fatal(err, resp)
+	}
+	if got := n.raft.CommitIndex(); got != 5 {
+		t.Errorf("entries up to %d are committed, want 5", got)
+	}
+}
+
+// TestSnapshotsOfALeader: a node that gets a snapshot goes on from there, whatever
+// another leader had left in its log; one that comes late takes nothing back.
+func TestSnapshotsOfALeader(t *testing.T) {
+	for _, log := range []string{"wal", "bolt"} {
+		t.Run(log, func(t *testing.T) {
+			dir := t.TempDir()
+			store, snaps, err := logstore.Open(logstore.Options{Kind: log, Dir: dir, DataDir: dir, SegmentBytes: 1 << 20, Times: new(logstore.DiskTimes)}, hclog.NewNullLogger())
+			logs := logstore.NewCache(store, 512, 1<<20, 1<<20)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer store.Close()
+			f, a, b := newPeer(t, 0), newPeer(t, 0), newPeer(t, 0)
+			n := followFrom(t, f, a, b, logs, logstore.NewVoteStore(store), snaps)
+			defer func() { n.raft.Shutdown().Error() }() // before its log is closed
+			n.append("b", b, 2, 1, 1, logsOf(2, 10, 2)...)
+			install := func() {
+				t.Helper()
+				members := raft.EncodeConfiguration(n.raft.GetConfiguration().Configuration())
+				req := &raft.InstallSnapshotRequest{
+					RPCHeader: headerBy("a", a), SnapshotVersion: 1, Term: 3, LastLogIndex: 5, LastLogTerm: 3, Configuration: members, ConfigurationIndex: 1, Size: 5,
+				}
+				var resp raft.InstallSnapshotResponse
+				if err := a.InstallSnapshot("f", f.addr, req, &resp, strings.NewReader("state")); err != nil || !resp.Success {
+					t.Fatalf("snapshot: %+v, %v", resp, err)
+				}
+			}
+			install()
+			req := &raft.AppendEntriesRequest{RPCHeader: headerBy("a", a), Term: 3, PrevLogEntry: 5, PrevLogTerm: 3, Entries: logsOf(6, 7, 3), LeaderCommitIndex: 7}
+			var resp raft.AppendEntriesResponse
+			if err := a.AppendEntries("f", f.addr, req, &resp); err != nil || !resp.Success {
+				t.Fatalf("entries behind the snapshot: %+v, %v", resp, err)
+			}
+			eventually(t, "applied entries", func() bool { return n.raft.AppliedIndex() == 7 })
+			install()
+			if applied, last := n.raft.AppliedIndex(), n.raft.LastIndex(); applied != 7 || last != 7 {
+				t.Errorf("after an old snapshot, entries up to %d are applied and %d is the last, want 7 and 7", applied, last)
+			}
+			var l raft.Log
+			if err := logs.GetLog(7, &l); err != nil || l.Term != 3 {
+				t.Errorf("entry 7 is of term %d, %v", l.Term, err)
+			}
+		})
+	}
+}
+
+func logsOf(from, to, term uint64) (logs []*raft.Log) {
+	for i := from; i <= to; i++ {
+		logs = append(logs, entry(term, i)...)
+	}
+	return logs
+}

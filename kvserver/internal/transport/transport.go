@@ -1,0 +1,319 @@
+// Package transport carries the Raft messages of all of a node's groups over shared TCP connections.
+package transport
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"brownout/kvserver/stages"
+)
+
+// A Mux connects a node with its peers, for all of its groups: each has a
+// [Group], and their messages share the connections. Which way a message
+// goes: [lane] to a peer, [inbound] from one, [pipeline] for a leader's entries;
+// how it is written: see peerMagic.
+//
+// A peer whose kernel acknowledges nothing for the given patience is given up,
+// so that after a partition the nodes do not wait for the end of TCP's
+// exponential backoff. A slow link is not affected: there, bytes are
+// acknowledged, if slowly.
+type Mux struct {
+	addr     string // told to peers, unresolved as it was configured
+	ln       net.Listener
+	log      hclog.Logger
+	timeout  time.Duration
+	patience time.Duration
+	Groups   []*Group // by shard
+
+	notes   *stages.Recorder
+	members map[string]uint8 // places in the header of notes, by address
+
+	ctx  context.Context // ends with the link
+	shut context.CancelFunc
+	wg   sync.WaitGroup // all its goroutines
+
+	mu    sync.Mutex
+	conns map[net.Conn]struct{}
+	lanes map[raft.ServerAddress]*[2]*lane
+}
+
+// A Group is the link of one group.
+type Group struct {
+	*Mux
+	group    uint8
+	consume  chan raft.RPC
+	fastPath *heartbeatFastPath
+	embargo  *voteEmbargo // nil: never
+	stale    bool         // see Config.AcceptStale
+
+	early, claimed atomic.Uint64 // requests sent ahead, and of these asked for by Raft
+
+	pmu       sync.Mutex
+	pipelines map[*pipeline]struct{}
+}
+
+// The lanes to a peer.
+const (
+	urgent = iota
+	entries
+)
+
+// Config holds the settings of a [Mux].
+type Config struct {
+	Addr        string   // listen address, also advertised to peers
+	Members     []string // addresses of all nodes, in the order of the trace header
+	Groups      int
+	RPCTimeout  time.Duration
+	PeerTimeout time.Duration // TCP_USER_TIMEOUT of outbound connections
+	Heartbeat   time.Duration // Raft's heartbeat timeout
+	Lease       time.Duration // length of a read lease; 0 without lease reads
+	AcceptStale bool          // planted bug: accept entries from the leader of an earlier term
+}
+
+// Listen starts accepting connections from peers.
+func Listen(c Config, log hclog.Logger, notes *stages.Recorder) (*Mux, error) {
+	ln, err := net.Listen("tcp", c.Addr)
+	if err != nil {
+		return nil, fmt.Errorf("listen for peers: %w", err)
+	}
+	l := &Mux{
+		addr: c.Addr, ln: ln, log: log, timeout: c.RPCTimeout, patience: c.PeerTimeout,
+		conns: map[net.Conn]struct{}{}, lanes: map[raft.ServerAddress]*[2]*lane{},
+		notes: notes, members: map[string]uint8{},
+	}
+	for i := range c.Groups {
+		l.Groups = append(l.Groups, &Group{
+			Mux: l, group: uint8(i), consume: make(chan raft.RPC), pipelines: map[*pipeline]struct{}{},
+			fastPath: newHeartbeatFastPath(c), embargo: newVoteEmbargo(c), stale: c.AcceptStale,
+		})
+	}
+	for i, addr := range c.Members {
+		l.members[addr] = uint8(i)
+	}
+	l.ctx, l.shut = context.WithCancel(context.Background())
+	l.wg.Go(l.serve)
+	l.wg.Go(l.expire)
+	return l, nil
+}
+
+// Close implements [raft.WithClose]. It also ends the messages under way, those
+// of the other groups too: the groups of a node end together.
+func (l *Mux) Close() error {
+	l.end()
+	l.wg.Wait()
+	return nil
+}
+
+func (l *Mux) end() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.shut()
+	l.ln.Close()
+	for conn := range l.conns {
+		conn.Close()
+	}
+}
+
+// Conns returns the number of open connections.
+func (l *Mux) Conns() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.conns)
+}
+
+// keep has conn closed with the link. It reports whether that is still to come.
+func (l *Mux) keep(conn net.Conn) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ctx.Err() != nil {
+		return false
+	}
+	l.conns[conn] = struct{}{}
+	return true
+}
+
+// start runs f in a goroutine, unless the link has ended.
+func (l *Mux) start(f func()) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ctx.Err() != nil {
+		return false
+	}
+	l.wg.Go(f)
+	return true
+}
+
+func (l *Mux) forget(conn net.Conn) {
+	conn.Close()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.conns, conn)
+}
+
+func (l *Mux) dial(addr string) (net.Conn, error) {
+	d := net.Dialer{Timeout: min(l.timeout, l.patience), ControlContext: giveUpAfter(l.patience)}
+	conn, err := d.DialContext(l.ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	if !l.keep(conn) {
+		conn.Close()
+		return nil, net.ErrClosed
+	}
+	return conn, nil
+}
+
+// greeting is what a connection to a peer begins with.
+func (l *Mux) greeting() []byte { return append([]byte(peerMagic), byte(len(l.Groups))) }
+
+// expire looks for peers that do not answer.
+func (l *Mux) expire() {
+	tick := time.NewTicker(max(l.timeout/8, time.Millisecond))
+	defer tick.Stop()
+	for {
+		select {
+		case <-l.ctx.Done():
+			return
+		case now := <-tick.C:
+			l.mu.Lock()
+			var all []*lane
+			for _, two := range l.lanes {
+				all = append(all, two[:]...)
+			}
+			l.mu.Unlock()
+			for _, n := range all {
+				n.expire(now.Add(-l.timeout))
+			}
+		}
+	}
+}
+
+func (l *Mux) lane(addr raft.ServerAddress, which int) *lane {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	two := l.lanes[addr]
+	if two == nil {
+		two = &[2]*lane{{l: l, addr: string(addr)}, {l: l, addr: string(addr)}}
+		l.lanes[addr] = two
+	}
+	return two[which]
+}
+
+// Consumer implements [raft.Transport].
+func (l *Group) Consumer() <-chan raft.RPC { return l.consume }
+
+// LocalAddr implements [raft.Transport].
+func (l *Group) LocalAddr() raft.ServerAddress { return raft.ServerAddress(l.addr) }
+
+// EncodePeer implements [raft.Transport].
+func (l *Group) EncodePeer(_ raft.ServerID, addr raft.ServerAddress) []byte { return []byte(addr) }
+
+// DecodePeer implements [raft.Transport].
+func (l *Group) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAddress(b) }
+
+// SetHeartbeatHandler implements [raft.Transport]. The handler is not used: see heartbeatFastPath.
+func (l *Group) SetHeartbeatHandler(func(raft.RPC)) {}
+
+// AppendEntries implements [raft.Transport].
+func (l *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	which := entries
+	if isHeartbeat(req) {
+		which = urgent
+	}
+	if len(req.Entries) == 0 {
+		return l.lane(addr, which).call(l.group, kindAppend, req, resp)
+	}
+	rec := l.sending(string(addr), req)
+	err := l.lane(addr, which).call(l.group, kindAppend, req, resp)
+	if err == nil {
+		// The call does not tell when its bytes were gone: they count as on their way.
+		rec.T[stages.SendDone], rec.T[stages.SendAcked] = rec.T[stages.SendBegun], l.notes.Now()
+		l.notes.Note(&rec)
+	}
+	return err
+}
+
+// sending begins a note about entries for a peer.
+func (l *Group) sending(addr string, req *raft.AppendEntriesRequest) stages.Record {
+	return stages.Record{
+		Kind: stages.Send, Group: l.group, Peer: l.members[addr], A: req.Entries[0].Index, B: req.Entries[len(req.Entries)-1].Index,
+		T: [9]int64{stages.SendBegun: l.notes.Now()},
+	}
+}
+
+// AppendEntriesPipeline implements [raft.Transport].
+func (l *Group) AppendEntriesPipeline(_ raft.ServerID, addr raft.ServerAddress) (raft.AppendPipeline, error) {
+	n := l.lane(addr, entries)
+	if err := n.dial(); err != nil {
+		return nil, err
+	}
+	return newPipeline(l, n), nil
+}
+
+// SendAhead sends a leader's new entries to up-to-date followers before the leader has stored them.
+func (l *Group) SendAhead(logs []*raft.Log, commit uint64) {
+	l.pmu.Lock()
+	var few [8]*pipeline
+	all := few[:0]
+	for p := range l.pipelines {
+		all = append(all, p)
+	}
+	l.pmu.Unlock()
+	for _, p := range all {
+		p.ahead(logs, commit)
+	}
+}
+
+// SentAhead returns how many messages were sent ahead, and how many of those Raft requested later.
+func (l *Group) SentAhead() (sent, claimed uint64) { return l.early.Load(), l.claimed.Load() }
+
+// RequestVote implements [raft.Transport].
+func (l *Group) RequestVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	return l.lane(addr, urgent).call(l.group, kindVote, req, resp)
+}
+
+// RequestPreVote implements [raft.WithPreVote].
+func (l *Group) RequestPreVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	return l.lane(addr, urgent).call(l.group, kindPreVote, req, resp)
+}
+
+// TimeoutNow implements [raft.Transport].
+func (l *Group) TimeoutNow(_ raft.ServerID, addr raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	return l.lane(addr, urgent).call(l.group, kindTimeout, req, resp)
+}
+
+// InstallSnapshot implements [raft.Transport]. It has a connection of its own.
+func (l *Group) InstallSnapshot(_ raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	conn, err := l.dial(string(addr))
+	if err != nil {
+		return err
+	}
+	defer l.forget(conn)
+	const scale = 256 << 10 // bytes for which the timeout is meant
+	conn.SetDeadline(time.Now().Add(l.timeout * time.Duration(max(1, req.Size/scale))))
+	if _, err := conn.Write(appendFrame(l.greeting(), frame{id: 1, group: l.group, kind: kindSnapshot}, "", req)); err != nil {
+		return err
+	}
+	if _, err := io.CopyN(conn, data, req.Size); err != nil {
+		return err
+	}
+	f, err := readFrame(bufio.NewReader(conn))
+	if err != nil {
+		return err
+	}
+	text, err := f.answer(resp)
+	if err == nil && text != "" {
+		err = errors.New(text)
+	}
+	return err
+}

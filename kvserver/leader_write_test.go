@@ -1,0 +1,139 @@
+package kvserver
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// hold makes a running node's writes wait.
+func hold(s *server, err error) (h *heldStore, release func()) {
+	h = s.groups[0].store.meter.LogStore.(*heldStore)
+	return h, h.hold(err)
+}
+
+// TestLeaderWriteIsParallel holds the leader's own disk: its followers get the
+// entry all the same, but nobody is told that it is done before the leader has it.
+func TestLeaderWriteIsParallel(t *testing.T) {
+	t.Parallel()
+	k := startClusterOn(t, 3, steady, nil, underHeld)
+	lead := k.leader()
+	c := k.dial(lead)
+	l := k.nodes[lead].s.groups[0].trans.link
+	sent := func() uint64 { n, _ := l.SentAhead(); return n }
+	eventually(t, "write sent ahead to both followers", func() bool {
+		before := sent()
+		c.must("OK", "SET", "k", "1")
+		return sent() == before+2
+	})
+
+	h, release := hold(k.nodes[lead].s, nil)
+	defer release()
+	last := k.nodes[lead].s.groups[0].raft.LastIndex()
+	done := make(chan string, 1)
+	go func() { done <- c.do("SET", "k", "3") }()
+	eventually(t, "held write", func() bool { return h.held.Load() == 1 })
+	eventually(t, "entry in the followers' logs", func() bool {
+		for i, n := range k.nodes {
+			if i != lead && n.s.groups[0].raft.LastIndex() <= last {
+				return false
+			}
+		}
+		return true
+	})
+	if got := k.nodes[lead].s.groups[0].raft.LastIndex(); got != last {
+		t.Errorf("leader's last index is %d, want %d as long as its disk has not answered", got, last)
+	}
+	select {
+	case got := <-done:
+		t.Errorf("write was answered %s before the leader had stored it", got)
+	case <-time.After(30 * time.Millisecond):
+	}
+	release()
+	if got := <-done; got != "OK" {
+		t.Errorf("SET = %s, want OK", got)
+	}
+	if _, claimed := l.SentAhead(); claimed == 0 {
+		t.Errorf("%d messages were sent ahead, none of them was asked for", sent())
+	}
+}
+
+// TestLeaderWriteFails lets the leader's disk fail when its followers have the entry already.
+func TestLeaderWriteFails(t *testing.T) {
+	t.Parallel()
+	k := startClusterOn(t, 3, func(c *Config) { c.Log = "memory" }, nil, underHeld)
+	lead := k.leader()
+	c := k.dial(lead)
+	c.must("OK", "SET", "k", "1")
+
+	h, release := hold(k.nodes[lead].s, errors.New("no space left"))
+	defer release()
+	done := make(chan string, 1)
+	go func() { done <- c.do("SET", "k", "2") }()
+	eventually(t, "held write", func() bool { return h.held.Load() == 1 })
+	release()
+	if got := <-done; !strings.HasPrefix(got, "(error) UNKNOWN") {
+		t.Errorf("SET = %s, want UNKNOWN: the followers have it", got)
+	}
+	// Whatever the next leader made of it, all agree, and go on.
+	next := k.leader()
+	nc := k.dial(next)
+	if got := nc.do("GET", "k"); got != `"1"` && got != `"2"` {
+		t.Errorf("GET = %s, want the old value or the new one", got)
+	}
+	eventually(t, "write", func() bool { return k.dial(k.leader()).do("SET", "k", "3") == "OK" })
+	eventually(t, "equal state", func() bool {
+		var all []string
+		for _, n := range k.nodes {
+			v := n.s.groups[0].fsm.view()
+			all = append(all, fmt.Sprintf("%d %x", v.applied, v.hash()))
+			v.release()
+		}
+		return all[0] == all[1] && all[1] == all[2]
+	})
+}
+
+func underHeld(s raft.LogStore) raft.LogStore { return &heldStore{LogStore: s} }
+
+// A heldStore lets a test decide when a node's log is written.
+type heldStore struct {
+	raft.LogStore
+	mu   sync.Mutex
+	gate chan struct{} // not nil: writes wait until it is closed
+	err  error         // and then fail with this
+	held atomic.Int64
+}
+
+func (h *heldStore) StoreLogs(logs []*raft.Log) error {
+	h.mu.Lock()
+	gate, err := h.gate, h.err
+	h.mu.Unlock()
+	if gate != nil {
+		h.held.Add(1)
+		<-gate
+		if err != nil {
+			return err
+		}
+	}
+	return h.LogStore.StoreLogs(logs)
+}
+
+// hold makes writes wait. The release may make them fail.
+func (h *heldStore) hold(err error) (release func()) {
+	gate := make(chan struct{})
+	h.mu.Lock()
+	h.gate, h.err = gate, err
+	h.mu.Unlock()
+	return sync.OnceFunc(func() {
+		h.mu.Lock()
+		h.gate = nil
+		h.mu.Unlock()
+		close(gate)
+	})
+}

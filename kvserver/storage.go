@@ -1,0 +1,102 @@
+package kvserver
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"brownout/kvserver/internal/logstore"
+	"brownout/kvserver/stages"
+)
+
+// A storage is everything a node keeps: entries, votes and snapshots.
+type storage struct {
+	logs   *logstore.Cache
+	stable *logstore.VoteStore
+	snaps  raft.SnapshotStore
+	meter  *meteredLog
+	close  func() error
+}
+
+// openStorage opens what c.Log names, below c.Dir, and puts it under between.
+func openStorage(c Config, log hclog.Logger, notes *stages.Recorder, between func(raft.LogStore) raft.LogStore) (*storage, error) {
+	m := &meteredLog{notes: notes}
+	mem := raft.NewInmemStore()
+	s := &storage{meter: m, snaps: raft.NewInmemSnapshotStore(), close: func() error { return nil }}
+	var entries raft.LogStore = mem
+	var votes raft.StableStore = mem
+	if c.Log != "memory" {
+		o := logstore.Options{
+			Kind: c.Log, Dir: c.Dir, DataDir: dataDir(c.Dir), SegmentBytes: c.SegmentBytes, Times: &m.disk,
+			UnsyncedSnapshots: c.Bug == bugSnapshotNames,
+		}
+		if c.Bug == bugUnsynced {
+			o.SyncEvery = syncEvery
+		}
+		disk, snaps, err := logstore.Open(o, log)
+		if err != nil {
+			return nil, err
+		}
+		entries, votes, s.snaps, s.close = disk, voting(c, disk), snaps, disk.Close
+	}
+	if between != nil {
+		entries = between(entries)
+	}
+	m.LogStore = plantInLog(c, entries)
+	s.logs, s.stable = logstore.NewCache(m, c.LogCache, c.LogCacheBytes, c.SnapshotBytes), logstore.NewVoteStore(votes)
+	return s, nil
+}
+
+// A meteredLog measures what storing entries costs: encoding, writing and,
+// where the store is durable, waiting for the disk.
+type meteredLog struct {
+	raft.LogStore
+	before         func([]*raft.Log) // if not nil, gets what is about to be stored
+	notes          *stages.Recorder
+	group          uint8  // for notes
+	term           uint64 // that was noted last; Raft stores from one goroutine
+	disk           logstore.DiskTimes
+	store          histogram
+	entries, bytes atomic.Uint64
+}
+
+// StoreLog implements [raft.LogStore].
+func (m *meteredLog) StoreLog(l *raft.Log) error { return m.StoreLogs([]*raft.Log{l}) }
+
+// StoreLogs implements [raft.LogStore].
+func (m *meteredLog) StoreLogs(logs []*raft.Log) error {
+	if m.before != nil {
+		m.before(logs)
+	}
+	m.disk.Reset()
+	start := time.Now()
+	err := m.LogStore.StoreLogs(logs)
+	took := time.Since(start)
+	m.store.record(took)
+	m.entries.Add(uint64(len(logs)))
+	var n int
+	for _, l := range logs {
+		n += len(l.Data)
+	}
+	m.bytes.Add(uint64(n))
+	if m.notes != nil && err == nil && len(logs) > 0 {
+		rec := stages.Record{
+			Kind: stages.Store, Group: m.group, Peer: stages.NoPeer, N: uint32(n), A: logs[0].Index, B: logs[len(logs)-1].Index,
+			T: [9]int64{stages.StoreBegun: m.notes.At(start), stages.StoreDone: m.notes.At(start.Add(took))},
+		}
+		m.disk.Note(&rec, m.notes)
+		m.notes.Note(&rec)
+		for _, l := range logs {
+			if l.Term != m.term {
+				m.term = l.Term
+				m.notes.Note(&stages.Record{Kind: stages.Term, Group: m.group, Peer: stages.NoPeer, A: l.Index, B: l.Term, T: [9]int64{rec.T[stages.StoreBegun]}})
+			}
+		}
+	}
+	return err
+}
+
+// IsMonotonic implements [raft.MonotonicLogStore].
+func (m *meteredLog) IsMonotonic() bool { return logstore.IsMonotonic(m.LogStore) }
