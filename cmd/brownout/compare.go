@@ -8,32 +8,23 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"brownout/internal/analysis/expect"
 	"brownout/internal/campaign/compare"
-	"brownout/internal/plan"
-	"brownout/internal/quantity"
-	"brownout/internal/report/text"
+	"brownout/internal/campaign/pairs"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/scenarios"
 )
 
 type compareOptions struct {
-	runOptions
-	a, b   []string
-	gates  []string
-	within string
-	risk   string
-	limit  time.Duration
-	pairs  int
-	slice  time.Duration
+	pairs.Options
+	output, out, target string
+	nodes               int
+	seed                uint64
+	limit               time.Duration
 }
 
 func compareCommand() *cobra.Command {
@@ -53,8 +44,16 @@ A folder is that of a comparison, which is shown again.`,
   brownout compare latest~1 latest`,
 		Args: usageArgs(cobra.MaximumNArgs(2)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			opt.given(cmd)
-			opt.onViolation = "stop"
+			opt.Version = version
+			if cmd.Flags().Changed("seed") {
+				opt.Seed = &opt.seed
+			}
+			if opt.target != "" {
+				opt.Set = append(opt.Set, "target.kind="+opt.target)
+			}
+			if cmd.Flags().Changed("nodes") {
+				opt.Set = append(opt.Set, fmt.Sprint("target.nodes=", opt.nodes))
+			}
 			o, err := newOutput(opt.output)
 			if err != nil {
 				return err
@@ -75,26 +74,22 @@ A folder is that of a comparison, which is shown again.`,
 			return compareTargets(cmd.Context(), o, args[0], opt)
 		},
 	}
-	compareFlags(cmd, &opt)
-	return cmd
-}
-
-func compareFlags(cmd *cobra.Command, opt *compareOptions) {
 	f := cmd.Flags()
-	f.StringArrayVar(&opt.a, "a", nil, "what is different in a: PATH=VALUE, as for run --set; may be repeated")
-	f.StringArrayVar(&opt.b, "b", nil, "what is different in b")
-	f.StringArrayVar(&opt.gates, "gate", nil, "limit of a change from a to b, e.g. 'p50(put) during f1 < +10%'; may be repeated")
+	f.StringArrayVar(&opt.A, "a", nil, "what is different in a: PATH=VALUE, as for run --set; may be repeated")
+	f.StringArrayVar(&opt.B, "b", nil, "what is different in b")
+	f.StringArrayVar(&opt.Gates, "gate", nil, "limit of a change from a to b, e.g. 'p50(put) during f1 < +10%'; may be repeated")
 	f.DurationVar(&opt.limit, "for", 3*time.Minute, "how long to go on at most; it ends sooner if it can tell")
-	f.IntVar(&opt.pairs, "pairs", 0, "how many pairs of runs to make at most, instead of --for")
-	f.StringVar(&opt.within, "within", "10%", "differences below it do not matter; for questions without a gate")
-	f.StringVar(&opt.risk, "risk", "0.2%", "how many comparisons may give a false answer")
-	f.DurationVar(&opt.slice, "slice", 500*time.Millisecond, "length of a turn")
-	f.StringArrayVar(&opt.set, "set", nil, "override a field for both: PATH=VALUE")
+	f.IntVar(&opt.Pairs, "pairs", 0, "how many pairs of runs to make at most, instead of --for")
+	f.StringVar(&opt.Within, "within", "10%", "differences below it do not matter; for questions without a gate")
+	f.StringVar(&opt.Risk, "risk", "0.2%", "how many comparisons may give a false answer")
+	f.DurationVar(&opt.Slice, "slice", 500*time.Millisecond, "length of a turn")
+	f.StringArrayVar(&opt.Set, "set", nil, "override a field for both: PATH=VALUE")
 	f.StringVar(&opt.target, "target", "", "kind of target, overrides target.kind")
 	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes, overrides target.nodes")
 	f.Uint64Var(&opt.seed, "seed", 0, "seed of the first pair's plan; the others have the next ones")
 	f.StringVar(&opt.out, "out", "", "folder of the runs; default runs/ID")
 	f.StringVarP(&opt.output, "output", "o", "text", "text or json")
+	return cmd
 }
 
 // comparison prints a comparison and carries its exit code.
@@ -109,77 +104,6 @@ func (o *output) comparison(e *compare.Experiment) error {
 		err = &judged{e.Verdict}
 	}
 	return err
-}
-
-// arms returns the plans of a pair, which have one seed.
-func (opt compareOptions) arms(scenario string, pair int) (arms [2]loaded, err error) {
-	for i, set := range [][]string{opt.a, opt.b} {
-		one := opt.runOptions
-		one.set = append(append([]string{}, opt.set...), set...)
-		if arms[i], err = load(scenario, one, pair); err != nil {
-			return arms, setBy(err, set, [...]string{"--a", "--b"}[i])
-		}
-	}
-	if a, b := arms[0].plan, arms[1].plan; a.HurtsDisks() != b.HurtsDisks() { // else one might do without the file system that the other needs
-		a.Target.Disk, b.Target.Disk = cmp.Or(a.Target.Disk, plan.DiskSlowFS), cmp.Or(b.Target.Disk, plan.DiskSlowFS)
-	}
-	if err := compare.Alike(arms[0].plan, arms[1].plan); err != nil {
-		return arms, &usageError{err}
-	}
-	return arms, nil
-}
-
-// setBy names the flag by which a field was set, in errors that know only of --set.
-func setBy(err error, set []string, flag string) error {
-	if errs, ok := errors.AsType[scenarios.Errors](err); ok {
-		for _, e := range errs {
-			if text, ok := strings.CutPrefix(e.File, "--set "); ok && slices.Contains(set, text) {
-				e.File = flag + " " + text
-			}
-		}
-	}
-	return err
-}
-
-// experiment plans a comparison.
-func (opt compareOptions) experiment(scenario string) (*compare.Experiment, error) {
-	var gates []expect.Question
-	for _, text := range opt.gates {
-		q, err := expect.ParseGate(text)
-		if err != nil {
-			return nil, &usageError{fmt.Errorf("--gate: %w", err)}
-		}
-		gates = append(gates, q)
-	}
-	within, err := quantity.ParsePercent(opt.within)
-	if err != nil || within <= 0 {
-		return nil, &usageError{fmt.Errorf("--within %q: want a share above 0, as in 10%%", opt.within)}
-	}
-	risk, err := quantity.ParsePercent(opt.risk)
-	if err != nil || risk <= 0 || risk >= 50 {
-		return nil, &usageError{fmt.Errorf("--risk %q: want a share between 0 and 50%%, as in 0.2%%", opt.risk)}
-	}
-	if opt.pairs < 0 || opt.limit <= 0 {
-		return nil, &usageError{errors.New("--pairs and --for must be above 0")}
-	}
-	if opt.slice < 200*time.Millisecond || opt.slice > 10*time.Second {
-		return nil, &usageError{fmt.Errorf("--slice %v: want 200ms to 10s", opt.slice)}
-	}
-	arms, err := opt.arms(scenario, 0)
-	if err != nil {
-		return nil, err
-	}
-	for _, q := range gates {
-		if err := compare.Askable(arms[0].plan, q); err != nil {
-			return nil, &usageError{fmt.Errorf("--gate %q: %w", q, err)}
-		}
-	}
-	e := compare.New(arms[0].plan, gates, risk/100, within)
-	e.A, e.B = opt.a, opt.b
-	if opt.pairs > 0 {
-		e.Plan(opt.pairs)
-	}
-	return e, nil
 }
 
 func compareTargets(ctx context.Context, o *output, scenario string, opt compareOptions) error {
@@ -198,8 +122,11 @@ func compareTargets(ctx context.Context, o *output, scenario string, opt compare
 // compare makes pairs of runs until they tell, or until the time is over. The experiment is
 // in its folder, also if it ended early with an error.
 func (opt compareOptions) compare(ctx context.Context, talk io.Writer, scenario string) (e *compare.Experiment, folder string, err error) {
-	if e, err = opt.experiment(scenario); err != nil {
-		return nil, "", err
+	if opt.limit <= 0 {
+		return nil, "", &usageError{errors.New("--for must be above 0")}
+	}
+	if e, err = opt.Experiment(scenario); err != nil {
+		return nil, "", &usageError{err}
 	}
 	if err := runner.NeedRoot("compare"); err != nil {
 		return nil, "", err
@@ -219,11 +146,7 @@ func (opt compareOptions) compare(ctx context.Context, talk io.Writer, scenario 
 	}()
 	began := time.Now()
 	for done := false; !done; {
-		arms, err := opt.arms(scenario, len(e.Pairs))
-		if err != nil {
-			return e, folder, err
-		}
-		p, err := opt.pair(ctx, talk, e, arms, folder)
+		p, err := opt.Run(ctx, talk, e, scenario, folder)
 		if err != nil {
 			return e, folder, err
 		}
@@ -238,40 +161,7 @@ func (opt compareOptions) compare(ctx context.Context, talk io.Writer, scenario 
 		}
 		violated := p.A.Verdict == run.Violation || p.B.Verdict == run.Violation
 		nothing := len(e.Pairs) == 1 && e.Latest() == "" // the next would end alike
-		done = e.Look() || violated || nothing || opt.pairs == 0 && took > opt.limit
+		done = e.Look() || violated || nothing || opt.Pairs == 0 && took > opt.limit
 	}
 	return e, folder, nil
-}
-
-// pair makes one run with each target. They change places with every pair.
-func (opt compareOptions) pair(ctx context.Context, talk io.Writer, e *compare.Experiment, arms [2]loaded, folder string) (compare.Pair, error) {
-	first := len(e.Pairs) % 2
-	out := compare.Pair{First: [...]string{"a", "b"}[first]}
-	together := scenarios.NewPair(arms[first].plan, arms[1-first].plan, opt.slice)
-	var ran [2]text.Outcome
-	var runs sync.WaitGroup
-	for i, l := range arms {
-		dir := filepath.Join(folder, fmt.Sprintf("%d-%c", len(e.Pairs)+1, 'a'+i))
-		id := runner.NewID(l.plan.Scenario)
-		runs.Go(func() {
-			ran[i] = runner.Run(ctx, runner.Options{
-				Plan: l.plan, Source: l.source, Dir: dir, ID: id, Pair: together, Watch: l.watch,
-				Warn: func(err error) { fmt.Fprintf(talk, "brownout: %s: %v\n", filepath.Base(dir), err) },
-			})
-		})
-	}
-	runs.Wait()
-	if cause := context.Cause(ctx); cause != nil {
-		return out, cause
-	}
-	if err := cmp.Or(ran[0].Err, ran[1].Err); err != nil {
-		return out, err
-	}
-	for i, arm := range []*compare.Arm{&out.A, &out.B} {
-		arm.Dir, arm.Verdict, arm.Why = filepath.Base(ran[i].Dir), ran[i].Result.Verdict, strings.TrimSpace(ran[i].Result.Why)
-		if err := e.Measure(ran[i].Dir, arm); err != nil {
-			return out, fmt.Errorf("%s: %w", ran[i].Dir, err)
-		}
-	}
-	return out, nil
 }

@@ -13,12 +13,12 @@ import (
 
 // compareRuns shows two finished runs beside each other.
 func compareRuns(ctx context.Context, o *output, words []string, opt compareOptions) error {
-	if len(opt.a)+len(opt.b)+len(opt.gates) > 0 {
+	if len(opt.A)+len(opt.B)+len(opt.Gates) > 0 {
 		return &usageError{errors.New("two finished runs are one pair, which decides nothing: --gate, --a and --b take one SCENARIO, of which pairs of runs are made")}
 	}
 	checking.Store(true)
 	defer checking.Store(false)
-	var both [2]compare.Finished
+	var both [2]compare.StoredRun
 	for i, word := range words {
 		dir, err := run.Find(run.StoreDir, word)
 		if err != nil {
@@ -31,13 +31,13 @@ func compareRuns(ctx context.Context, o *output, words []string, opt compareOpti
 				return &usageError{errors.Join(err, again)}
 			}
 		}
-		both[i] = compare.Finish(dir, res)
+		both[i] = compare.LoadRun(dir, res)
 	}
 	repeats := [][]run.Result{compare.Repeats(both[0])}
 	if both[0].Manifest.Hash != both[1].Manifest.Hash {
 		repeats = append(repeats, compare.Repeats(both[1]))
 	}
-	two := compare.Beside(both[0], both[1], repeats)
+	two := compare.Runs(both[0], both[1], repeats)
 	if o.json {
 		return o.print(two)
 	}

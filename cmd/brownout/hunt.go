@@ -16,6 +16,7 @@ import (
 	"brownout/internal/campaign/hunt"
 	"brownout/internal/run"
 	"brownout/internal/runner"
+	"brownout/internal/target"
 	"brownout/scenarios"
 )
 
@@ -69,7 +70,13 @@ minority, 4 if the hunt could not go on, and 0 otherwise.`,
 	f.DurationVar(&opt.Shrink, "shrink", 10*time.Minute, "time limit for shrinking a plan; 0: do not shrink")
 	f.BoolVar(&opt.noStrictNames, "no-strict-names", false,
 		"inject power losses with the default model only, never with names: synced")
-	f.DurationVar(&opt.recover, "recover", 0, "time that the store has to come back after each plan (default 5s; zookeeper 10s, nats 15s)")
+	usual := hunt.MinRecover.String()
+	for _, d := range target.Defs {
+		if d.RecoverWithin > hunt.MinRecover {
+			usual += fmt.Sprintf(", %s %v", d.Kind.Name, d.RecoverWithin)
+		}
+	}
+	f.DurationVar(&opt.recover, "recover", 0, "recovery timeout after each plan (default "+usual+")")
 	f.IntVar(&opt.Tries, "tries", 10, "runs of the smallest plan that its rate is measured with")
 	f.IntVar(&opt.Jobs, "jobs", 3, "runs at a time while a plan is repeated and made smaller")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the scenario of the first run and stop")
@@ -86,7 +93,7 @@ func runHunt(ctx context.Context, file string, opt huntOptions) error {
 		return err
 	}
 	if opt.dryRun {
-		source, err := h.Bed.Source(h.First())
+		source, err := h.Testbed.Source(h.First())
 		if err == nil {
 			_, err = o.out.Write(source)
 		}
@@ -95,7 +102,7 @@ func runHunt(ctx context.Context, file string, opt huntOptions) error {
 	if err := os.MkdirAll(h.Dir, 0o755); err != nil {
 		return &usageError{err}
 	}
-	fmt.Fprintf(o.talk, "seed %d, %d combinations of fault, node and moment, in %s\n", opt.seed, len(h.Drawer.Cells()), h.Dir)
+	fmt.Fprintf(o.talk, "seed %d, %d combinations of fault, node and moment, in %s\n", opt.seed, len(h.Generator.Cells()), h.Dir)
 	r, stopped := h.Run(ctx)
 	_ = os.Remove(h.Dir) // if nothing is in it
 	if r.Runs == 0 && errors.Is(stopped, errors.ErrUnsupported) {
@@ -123,8 +130,8 @@ func newHunter(ctx context.Context, o *output, file string, opt huntOptions) (*h
 	if opt.Jobs < 1 {
 		return nil, &usageError{fmt.Errorf("--jobs %d: want more than 0", opt.Jobs)}
 	}
-	if opt.recover != 0 && opt.recover < hunt.LeastRecover {
-		return nil, &usageError{fmt.Errorf("--recover %v: want at least %v", opt.recover, hunt.LeastRecover)}
+	if opt.recover != 0 && opt.recover < hunt.MinRecover {
+		return nil, &usageError{fmt.Errorf("--recover %v: want at least %v", opt.recover, hunt.MinRecover)}
 	}
 	if opt.target != "" {
 		opt.set = append(opt.set, "target.kind="+opt.target)
@@ -137,9 +144,9 @@ func newHunter(ctx context.Context, o *output, file string, opt huntOptions) (*h
 		return nil, &usageError{err}
 	}
 	h := &hunt.Hunter{
-		Options: opt.Options, Bed: huntBed{o, file, opt.set}, From: filepath.Dir(file),
-		Like: hunt.Case{Nodes: base.Target.Nodes, Rate: int(base.Workload.Load.Rate), Recover: cmp.Or(opt.recover, hunt.UsualRecover(base.Target.Kind))},
-		Say: func(after time.Duration, line string) {
+		Options: opt.Options, Testbed: huntTestbed{o, file, opt.set}, From: filepath.Dir(file),
+		Like: hunt.Case{Nodes: base.Target.Nodes, Rate: int(base.Workload.Load.Rate), Recover: cmp.Or(opt.recover, hunt.DefaultRecover(base.Target.Kind))},
+		Log: func(after time.Duration, line string) {
 			fmt.Fprintf(o.talk, "%8v  %s\n", after.Round(time.Second), line)
 		},
 	}
@@ -158,32 +165,32 @@ func newHunter(ctx context.Context, o *output, file string, opt huntOptions) (*h
 			return nil, err
 		}
 	}
-	h.Drawer = hunt.NewDrawer(opt.seed, h.Like.Nodes, func(f hunt.Fault) bool {
+	h.Generator = hunt.NewGenerator(opt.seed, h.Like.Nodes, func(f hunt.Fault) bool {
 		c := h.Like
 		c.Before, c.Faults = time.Second, []hunt.Fault{f}
-		_, err := h.Bed.Source(c)
+		_, err := h.Testbed.Source(c)
 		return able(f.Kind) && err == nil
 	})
-	h.Drawer.NoStrictNames = opt.noStrictNames
-	if len(h.Drawer.Cells()) == 0 {
+	h.Generator.NoStrictNames = opt.noStrictNames
+	if len(h.Generator.Cells()) == 0 {
 		return nil, fmt.Errorf("this host can give this target no fault; brownout doctor says what is missing: %w", errors.ErrUnsupported)
 	}
 	return h, nil
 }
 
-// A huntBed makes the runs of a hunt, of a scenario with the user's overrides.
-type huntBed struct {
+// A huntTestbed makes the runs of a hunt, of a scenario with the user's overrides.
+type huntTestbed struct {
 	o    *output
 	file string
 	set  []string
 }
 
-func (b huntBed) Source(c hunt.Case, more ...string) ([]byte, error) {
+func (b huntTestbed) Source(c hunt.Case, more ...string) ([]byte, error) {
 	_, source, err := scenarios.Load(b.file, append(c.Set(b.set), more...))
 	return source, err
 }
 
-func (b huntBed) Play(ctx context.Context, r hunt.Round) (run.Result, error) {
+func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) {
 	sc, source, err := scenarios.Load(b.file, append(r.Set(b.set), fmt.Sprint("seed=", r.Seed)))
 	if err != nil {
 		return run.Result{}, err
@@ -201,8 +208,7 @@ func (b huntBed) Play(ctx context.Context, r hunt.Round) (run.Result, error) {
 	opt.Warn = func(err error) {
 		full = full || strings.Contains(err.Error(), syscall.ENOSPC.Error()) // helper processes send their errors as text
 		if !r.Again {                                                        // else it was told the first time
-			first, _, _ := strings.Cut(err.Error(), "; the end of its log:") // which the run keeps
-			fmt.Fprintln(b.o.talk, "brownout:", first)
+			fmt.Fprintln(b.o.talk, "brownout:", hunt.Headline(err.Error()))
 		}
 	}
 	done := runner.Run(ctx, opt)

@@ -25,7 +25,7 @@ func TestHuntFindsAPlantedBug(t *testing.T) {
 		t.Fatalf("exit %d, %v:\n%s\n%s", code, err, stdout, stderr)
 	}
 	f := got.Found[0]
-	if f.Promise != hunt.Safety || f.File == "" || f.Tries != 1 {
+	if f.Property != hunt.Safety || f.File == "" || f.Tries != 1 {
 		t.Errorf("%+v\n%s", f, stderr)
 	}
 	if stdout, stderr, code := brownoutIn(t, dir, "run", f.File, "--dry-run"); code != 0 {

@@ -109,7 +109,7 @@ func rootCommand() *cobra.Command {
 		Version:       version,
 	}
 	root.AddCommand(
-		doctorCommand(), demoCommand(), learnCommand(), runCommand(), testCommand(), compareCommand(), compareTrialsCommand(), listCommand(),
+		doctorCommand(), demoCommand(), learnCommand(), runCommand(), testCommand(), compareCommand(), listCommand(),
 		upCommand(), downCommand(), enterCommand(), probeCommand(), pcapCommand(), faultCommand(), cleanCommand(), calibrateCommand(), targetCommand(),
 		checkCommand(), diagnoseCommand(), traceCommand(), reportCommand(), exportCommand(), mergeCommand(), sweepCommand(), huntCommand(), showCommand(), lsCommand(), serveCommand(), schemaCommand(), manCommand(), versionCommand(),
 	)

@@ -95,29 +95,29 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 		return &usageError{err}
 	}
 	defer store.Close()
-	before, err := sweep.Visits(dir)
+	before, err := sweep.Trials(dir)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintln(o.talk, d.Estimate(before))
 	began, n := time.Now(), 0
-	visits, err := store.Run(ctx, d, func(ctx context.Context, j sweep.Job, dir string) ([]sweep.Visit, error) {
+	trials, err := store.Run(ctx, d, func(ctx context.Context, j sweep.Job, dir string) ([]sweep.Trial, error) {
 		n++
 		j.Busy = opt.busy
 		return sweepRun(ctx, o, d, j, dir)
 	}, version)
 	if err != nil {
-		if len(visits) > 0 {
-			fmt.Fprintf(o.talk, "%d visits are in %s; the same command goes on from there\n", len(visits), dir)
+		if len(trials) > 0 {
+			fmt.Fprintf(o.talk, "%d visits are in %s; the same command goes on from there\n", len(trials), dir)
 		}
 		return err
 	}
 	fmt.Fprintf(o.talk, "%d runs in %v\n", n, time.Since(began).Round(time.Second))
-	return concludeSweep(o, d, visits, dir)
+	return concludeSweep(o, d, trials, dir)
 }
 
 // sweepRun makes one run of a sweep and measures it.
-func sweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Job, dir string) ([]sweep.Visit, error) {
+func sweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Job, dir string) ([]sweep.Trial, error) {
 	live := newProgress(o, j.Name)
 	began := time.Now()
 	done := runner.Run(ctx, runner.Options{
@@ -127,30 +127,30 @@ func sweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Job, dir 
 	if _, unjudged := errors.AsType[*runner.UnjudgedError](done.Err); done.Err != nil && !unjudged {
 		return nil, done.Err
 	}
-	visits, err := j.Measure(os.DirFS(dir), done.Result, done.Err, time.Since(began))
+	trials, err := j.Measure(os.DirFS(dir), done.Result, done.Err, time.Since(began))
 	if err != nil {
 		return nil, err
 	}
-	for _, v := range visits {
+	for _, v := range trials {
 		fmt.Fprintln(o.talk, escape.Line(d.Line(v)))
 	}
-	return visits, nil
+	return trials, nil
 }
 
 // concludeSweep writes the results of visits into dir, and prints what was found.
-func concludeSweep(o *output, d *sweep.Design, visits []sweep.Visit, dir string) error {
-	if err := errors.Join(d.WriteTables(dir, visits), sweeppage.Write(dir, d, visits)); err != nil {
+func concludeSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string) error {
+	if err := errors.Join(d.WriteTables(dir, trials), sweeppage.Write(dir, d, trials)); err != nil {
 		return err
 	}
-	r := d.Results(visits, dir)
+	r := d.Results(trials, dir)
 	if o.json {
 		if err := o.print(r); err != nil {
 			return err
 		}
 	} else {
-		fmt.Fprintf(o.out, "%s: %s, %d of %d visits count\n", r.Name, r.Figure, r.Counted, r.Visits)
+		fmt.Fprintf(o.out, "%s: %s, %d of %d visits count\n", r.Name, r.Metric, r.Counted, r.Trials)
 		for _, m := range r.Settings {
-			fmt.Fprintf(o.out, "  %-44s %9s  %s\n", escape.Line(m.Setting), sweep.Show(m.Mean, r.Unit),
+			fmt.Fprintf(o.out, "  %-44s %9s  %s\n", escape.Line(m.Setting), sweep.Format(m.Mean, r.Unit),
 				strings.TrimSpace(m.Interval(r.Unit)+"  "+m.Failures()))
 		}
 		for _, z := range sweeppage.Zones(d, r) {
@@ -163,7 +163,7 @@ func concludeSweep(o *output, d *sweep.Design, visits []sweep.Visit, dir string)
 	}
 	switch {
 	case len(r.Violations) > 0:
-		first := visits[slices.IndexFunc(visits, func(v sweep.Visit) bool { return v.Verdict == run.Violation })]
+		first := trials[slices.IndexFunc(trials, func(v sweep.Trial) bool { return v.Verdict == run.Violation })]
 		fmt.Fprintf(o.talk, "brownout: the store violated a guarantee: brownout show %s\n", escape.Line(first.Dir()))
 		return &silent{run.Violation.ExitCode()}
 	case len(r.Missing) > 0:
@@ -171,56 +171,4 @@ func concludeSweep(o *output, d *sweep.Design, visits []sweep.Visit, dir string)
 		return &silent{run.Inconclusive.ExitCode()}
 	}
 	return nil
-}
-
-type mergeOptions struct {
-	output, out string
-	relative    bool
-}
-
-func mergeCommand() *cobra.Command {
-	var opt mergeOptions
-	cmd := &cobra.Command{
-		Use:   "merge DIR...",
-		Short: "Put the parts of a sweep together that several machines have made",
-		Long: `Put the parts of a sweep together that several machines have made.
-
-A DIR is that of a part, or a folder of such. Parts of another sweep or of another
-version are left out, and it is said why. Several hosts can be put together only where
-figures are relative to a baseline of the same host.`,
-		Example: "  brownout merge sweeps/disk-* --out sweeps/disk",
-		Args:    usageArgs(cobra.MinimumNArgs(1)),
-		RunE:    func(_ *cobra.Command, args []string) error { return mergeSweeps(args, opt) },
-	}
-	f := cmd.Flags()
-	f.StringVarP(&opt.output, "output", "o", "text", "text or json (what was found)")
-	f.StringVar(&opt.out, "out", "", "directory of the result")
-	f.BoolVar(&opt.relative, "relative", false, "take the figure relative to the baseline of each run")
-	return cmd
-}
-
-func mergeSweeps(dirs []string, opt mergeOptions) error {
-	o, err := newOutput(opt.output)
-	if err != nil {
-		return err
-	}
-	if opt.out == "" {
-		return &usageError{errors.New("--out is missing: the directory of the result")}
-	}
-	d, visits, notes, err := sweep.Merge(dirs)
-	if err != nil {
-		return &usageError{err}
-	}
-	for _, n := range notes {
-		fmt.Fprintln(o.talk, "brownout:", escape.Line(n))
-	}
-	d.Figure.Relative = d.Figure.Relative || opt.relative
-	how, err := d.Mixed(visits)
-	if err != nil {
-		return &usageError{err}
-	}
-	if how != "" {
-		fmt.Fprintln(o.talk, how)
-	}
-	return concludeSweep(o, d, visits, opt.out)
 }

@@ -108,8 +108,8 @@ func Questions(p *plan.Plan) (asked, details []expect.Question) {
 	return asked, details
 }
 
-// Askable says what a plan lacks for a question.
-func Askable(p *plan.Plan, q expect.Question) error {
+// CheckGate says what a plan lacks for a question.
+func CheckGate(p *plan.Plan, q expect.Question) error {
 	var has []string
 	for _, phase := range p.Phases {
 		has = append(has, phase.Name)
@@ -252,8 +252,8 @@ func Read(fsys fs.FS) (*Experiment, error) {
 	return e, err
 }
 
-// Alike says whether runs of two plans can take turns.
-func Alike(a, b *plan.Plan) error {
+// CheckPlans says whether runs of two plans can take turns.
+func CheckPlans(a, b *plan.Plan) error {
 	switch {
 	case !slices.Equal(a.Phases, b.Phases):
 		return errors.New("a and b have phases of different lengths: change the timeline for both, by --set")

@@ -113,10 +113,10 @@ func TestATargetDoesNotWinByFailing(t *testing.T) {
 }
 
 func TestTwoRunsShowRefusalsAndNotTheirLatency(t *testing.T) {
-	finished := func(o run.Ops) Finished {
-		return Finished{Result: run.Result{Phases: []run.Phase{{Name: "baseline", Ops: map[string]run.Ops{"put": o}}}}}
+	finished := func(o run.Ops) StoredRun {
+		return StoredRun{Result: run.Result{Phases: []run.Phase{{Name: "baseline", Ops: map[string]run.Ops{"put": o}}}}}
 	}
-	two := Beside(finished(run.Ops{OK: 9, Response: run.Quantiles{P50: 5e6}}),
+	two := Runs(finished(run.Ops{OK: 9, Response: run.Quantiles{P50: 5e6}}),
 		finished(run.Ops{Fail: 9, Response: run.Quantiles{P50: 1e6}}), nil)
 	first, last := two.Rows[0], two.Rows[len(two.Rows)-1]
 	if first.A == nil || first.B != nil || last.Name != "errors" || *last.B != 100 {

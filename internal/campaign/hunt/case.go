@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"brownout/internal/quantity"
+	"brownout/internal/target"
 )
 
 // A Setting is a field of the scenario, or several that belong together: each PATH=VALUE, as
@@ -21,36 +22,31 @@ type Case struct {
 	Faults   []Fault
 	Before   time.Duration // load before the first fault
 	After    time.Duration // load after the last one
-	Recover  time.Duration // that the store has to come back after a plan; at least [LeastRecover]
+	Recover  time.Duration // that the store has to come back after a plan; at least [MinRecover]
 }
 
 const (
-	// LeastRecover is the shortest silence that the judge of a run calls a hang.
-	LeastRecover = 5 * time.Second
-	// looking is the time for a look at the nodes, between their recovery and the next plan.
-	looking = 1500 * time.Millisecond
-	// breath is a time without faults that is just enough for an election.
-	breath = 1500 * time.Millisecond
+	// MinRecover is the shortest silence that the judge of a run calls a hang.
+	MinRecover = 5 * time.Second
+	// checkTime is the time for a look at the nodes, between their recovery and the next plan.
+	checkTime = 1500 * time.Millisecond
+	// electionGap is a time without faults that is just enough for an election.
+	electionGap = 1500 * time.Millisecond
 	// before is the load before the first plan.
 	before = 2 * time.Second
 )
 
-// UsualRecover returns the time that a kind of target has to come back, unless the user gives one.
-func UsualRecover(target string) time.Duration {
-	switch target {
-	case "nats": // its followers wait 4 to 9 s before an election
-		return 15 * time.Second
-	case "zookeeper": // a Java program takes seconds to start
-		return 10 * time.Second
-	}
-	return LeastRecover
+// DefaultRecover returns the time that a kind of target has to come back, unless the user gives one.
+func DefaultRecover(kind string) time.Duration {
+	d, _ := target.Lookup(kind)
+	return max(d.RecoverWithin, MinRecover)
 }
 
-// comeBack is the time that the store has after a plan.
-func (c Case) comeBack() time.Duration { return max(c.Recover, LeastRecover) }
+// recoveryTimeout is the time that the store has after a plan.
+func (c Case) recoveryTimeout() time.Duration { return max(c.Recover, MinRecover) }
 
 // quiet is the time without faults after each plan.
-func (c Case) quiet() time.Duration { return c.comeBack() + looking }
+func (c Case) quiet() time.Duration { return c.recoveryTimeout() + checkTime }
 
 // A Session is one run that plays plans in turn on a standing cluster.
 type Session struct {
@@ -97,7 +93,7 @@ func (s Session) idOf(plan int) string {
 // checkpoints returns when the store has had its time to come back, after each plan.
 func (s Session) checkpoints() (at []time.Duration) {
 	for i, p := range s.Plans {
-		at = append(at, s.starts[i]+p.length()+s.comeBack())
+		at = append(at, s.starts[i]+p.length()+s.recoveryTimeout())
 	}
 	return at
 }
@@ -143,7 +139,7 @@ func (c Case) timeline() string {
 func (c Case) without(i, n int) Case {
 	gap := c.longestGap()
 	c.Faults = slices.Delete(slices.Clone(c.Faults), i, min(i+n, len(c.Faults)))
-	return c.closer(max(gap, breath))
+	return c.closer(max(gap, electionGap))
 }
 
 // inOrder returns the faults by their start.

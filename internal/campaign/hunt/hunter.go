@@ -14,13 +14,13 @@ import (
 	"brownout/internal/run"
 )
 
-// A Bed plays cases.
-type Bed interface {
+// A Testbed plays cases.
+type Testbed interface {
 	// Source returns the scenario of a case with more overrides, or why there can be none.
 	Source(c Case, more ...string) ([]byte, error)
-	// Play makes a run. One that left nothing to judge has only Why; an error ends the hunt.
+	// Run makes a run. One that left nothing to judge has only Why; an error ends the hunt.
 	// Several may go on at once.
-	Play(ctx context.Context, r Round) (run.Result, error)
+	Run(ctx context.Context, r Round) (run.Result, error)
 }
 
 // A Round is one run that a hunt asks for.
@@ -46,12 +46,12 @@ type Options struct {
 // A Hunter looks for plans that break a promise.
 type Hunter struct {
 	Options
-	Bed    Bed
-	Drawer *Drawer
-	Like   Case   // has the nodes, the rate and the time to recover of all runs
-	From   string // the folder of the scenario, which its paths count from
-	Vary   string // the kind of target, if its settings take turns; see [Turns]
-	Say    func(after time.Duration, line string)
+	Testbed   Testbed
+	Generator *Generator
+	Like      Case   // has the nodes, the rate and the time to recover of all runs
+	From      string // the folder of the scenario, which its paths count from
+	Vary      string // the kind of target, if its settings take turns; see [Variant]
+	Log       func(after time.Duration, line string)
 
 	began  time.Time
 	tally  *Tally
@@ -61,12 +61,12 @@ type Hunter struct {
 const (
 	// plansPerRun is how many plans a cluster lives for. What it has recorded is judged as a whole.
 	plansPerRun = 11
-	// mostUnjudged runs in a row end a hunt: the next would end alike.
-	mostUnjudged = 3
+	// maxUnjudged runs in a row end a hunt: the next would end alike.
+	maxUnjudged = 3
 )
 
 func errUnjudged(why string) error {
-	return fmt.Errorf("%d runs in a row could not be judged; the last: %s", mostUnjudged, why)
+	return fmt.Errorf("%d runs in a row could not be judged; the last: %s", maxUnjudged, why)
 }
 
 // First returns what the first run plays.
@@ -74,10 +74,10 @@ func (h *Hunter) First() Case { return h.session(0, h.For, Coverage{}).Case }
 
 // session draws the plans of a run that has so much time.
 func (h *Hunter) session(number int, left time.Duration, played Coverage) Session {
-	settings, outOfReach := Turns(h.Vary, number)
+	settings, outOfReach := Variant(h.Vary, number)
 	like := h.Like
 	like.Settings = settings
-	plans := h.Drawer.Draw(number, plansPerRun, played, outOfReach...)
+	plans := h.Generator.Draw(number, plansPerRun, played, outOfReach...)
 	s := NewSession(like, plans)
 	for len(plans) > 1 && s.Length() > left {
 		plans = plans[:len(plans)-1]
@@ -90,7 +90,7 @@ func (h *Hunter) session(number int, left time.Duration, played Coverage) Sessio
 // too, which says why the hunt could not go on.
 func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	h.began, h.tally = time.Now(), NewTally()
-	h.report = Report{Seed: h.Drawer.Seed, Found: []Finding{}, Stuck: []Stuck{}, Unjudged: []Unjudged{}}
+	h.report = Report{Seed: h.Generator.Seed, Found: []Finding{}, Stuck: []Stuck{}, Unjudged: []Unjudged{}}
 	err := h.search(ctx)
 	if err != nil {
 		h.report.Stopped = err.Error()
@@ -108,7 +108,7 @@ func (h *Hunter) search(ctx context.Context) error {
 			return nil
 		}
 		r := Round{
-			Case: s.Case, Seed: h.Drawer.Seed + uint64(n), Checkpoints: s.checkpoints(),
+			Case: s.Case, Seed: h.Generator.Seed + uint64(n), Checkpoints: s.checkpoints(),
 			Dir: filepath.Join(h.Dir, fmt.Sprintf("run-%d", n+1)), Label: fmt.Sprintf("run %d", n+1),
 		}
 		o, err := h.play(ctx, r)
@@ -124,7 +124,7 @@ func (h *Hunter) search(ctx context.Context) error {
 		h.save()
 		if o.known() {
 			unjudged = 0
-		} else if unjudged++; unjudged == mostUnjudged {
+		} else if unjudged++; unjudged == maxUnjudged {
 			return errUnjudged(o.Why)
 		}
 	}
@@ -138,7 +138,7 @@ type played struct {
 }
 
 func (h *Hunter) play(ctx context.Context, r Round) (played, error) {
-	res, err := h.Bed.Play(ctx, r)
+	res, err := h.Testbed.Run(ctx, r)
 	if err != nil || res.Verdict == "" {
 		return played{Outcome: Outcome{Why: res.Why}}, err
 	}
@@ -151,7 +151,7 @@ func (h *Hunter) take(ctx context.Context, s Session, r Round, o played) error {
 	h.report.Runs++
 	if !o.known() {
 		h.report.Unjudged = append(h.report.Unjudged, Unjudged{Run: r.Dir, Why: o.Why})
-		h.say("%s: not known whether it kept its promises: %s; kept in %s", r.Label, o.Why, r.Dir)
+		h.logf("%s: not known whether it kept its promises: %s; kept in %s", r.Label, o.Why, r.Dir)
 		return nil
 	}
 	s.Plans = s.Until(o.At) // the store was broken for those that followed
@@ -163,15 +163,15 @@ func (h *Hunter) take(ctx context.Context, s Session, r Round, o played) error {
 	switch {
 	case o.Kept:
 		h.sum()
-		h.say("%s: %d plans, %d in all, kept all promises; %s", r.Label, len(s.Plans), h.tally.Plans, h.report.progress())
-		if o.CalledOff != "" {
-			h.say("%s: no more plans on this cluster: %s", r.Label, o.CalledOff)
+		h.logf("%s: %d plans, %d in all, kept all promises; %s", r.Label, len(s.Plans), h.tally.Plans, h.report.progress())
+		if o.EndedEarly != "" {
+			h.logf("%s: no more plans on this cluster: %s", r.Label, o.EndedEarly)
 		}
 		return os.RemoveAll(r.Dir)
 	case o.Stuck, o.Broken == Liveness && !survivable:
 		return h.stuck(s, Stuck{Run: r.Dir, Why: o.Why, Survivable: survivable}, r.Seed)
 	}
-	return h.caught(ctx, s, Finding{Promise: o.Broken, Kind: o.Kind, Why: o.Why, Run: r.Dir, Guarantee: o.Guarantee})
+	return h.recordFinding(ctx, s, Finding{Property: o.Broken, Kind: o.Kind, Why: o.Why, Run: r.Dir, Guarantee: o.Guarantee})
 }
 
 // stuck writes the last plan of a store that did not come back as a scenario.
@@ -179,15 +179,15 @@ func (h *Hunter) stuck(s Session, st Stuck, seed uint64) (err error) {
 	name := fmt.Sprintf("stuck-%d", len(h.report.Stuck)+1)
 	st.File, err = h.write(s.last(1), name, seed, "The last plan of a hunt before the store did not come back. It was not repeated.")
 	h.report.Stuck = append(h.report.Stuck, st)
-	h.say("the store did not come back: %s; its logs are in %s, the plan in %s; going on with a new cluster",
+	h.logf("the store did not come back: %s; its logs are in %s, the plan in %s; going on with a new cluster",
 		st.Why, filepath.Join(st.Run, run.NodesDir), cmp.Or(st.File, st.Run))
 	return err
 }
 
-// caught takes down a broken promise. If no finding is like it, it is repeated and made smaller.
-func (h *Hunter) caught(ctx context.Context, s Session, f Finding) error {
+// recordFinding takes down a broken promise. If no finding is like it, it is repeated and made smaller.
+func (h *Hunter) recordFinding(ctx context.Context, s Session, f Finding) error {
 	f.After, f.Plans = int64(time.Since(h.began)), h.tally.Plans
-	h.say("found after %d plans: %s; kept in %s", f.Plans, f.Why, f.Run)
+	h.logf("found after %d plans: %s; kept in %s", f.Plans, f.Why, f.Run)
 	// A finding that needs the strict model does not stand for one of its kind without that model.
 	strict := slices.ContainsFunc(s.last(len(s.Plans)).Faults, Fault.strict)
 	if slices.ContainsFunc(h.report.Found, func(o Finding) bool { return o.Kind == f.Kind && (strict || !o.needsStrict()) }) {
@@ -209,7 +209,7 @@ func (h *Hunter) caught(ctx context.Context, s Session, f Finding) error {
 
 // write saves a case as a scenario, and returns its path.
 func (h *Hunter) write(c Case, name string, seed uint64, comment string) (string, error) {
-	source, err := h.Bed.Source(c, "name="+name, fmt.Sprintf("seed=%d", seed))
+	source, err := h.Testbed.Source(c, "name="+name, fmt.Sprintf("seed=%d", seed))
 	if err != nil {
 		return "", err
 	}
@@ -222,7 +222,7 @@ func (h *Hunter) write(c Case, name string, seed uint64, comment string) (string
 
 // sum brings the report's counts up to date.
 func (h *Hunter) sum() {
-	r, cells := &h.report, h.Drawer.Cells()
+	r, cells := &h.report, h.Generator.Cells()
 	r.Took, r.Plans, r.Compared = int64(time.Since(h.began)), h.tally.Plans, h.tally.Compared
 	r.Moments, r.Cells, r.Never = h.tally.Moments, len(cells), h.tally.Never(cells)
 }
@@ -233,10 +233,10 @@ func (h *Hunter) save() {
 		return
 	}
 	if err := run.WriteDocument(filepath.Join(h.Dir, ReportFile), h.report); err != nil {
-		h.say("%v", err) // it is printed all the same
+		h.logf("%v", err) // it is printed all the same
 	}
 }
 
-func (h *Hunter) say(format string, a ...any) {
-	h.Say(time.Since(h.began), escape.Line(fmt.Sprintf(format, a...)))
+func (h *Hunter) logf(format string, a ...any) {
+	h.Log(time.Since(h.began), escape.Line(fmt.Sprintf(format, a...)))
 }

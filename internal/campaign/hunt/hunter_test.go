@@ -23,7 +23,7 @@ func (model) Source(c Case, _ ...string) ([]byte, error) {
 	return []byte("timeline: " + c.timeline()), nil
 }
 
-func (m model) Play(_ context.Context, r Round) (run.Result, error) {
+func (m model) Run(_ context.Context, r Round) (run.Result, error) {
 	<-time.After(r.Length())
 	res, last, err := m(r)
 	var events []run.Event
@@ -84,7 +84,7 @@ func TestHunter(t *testing.T) {
 		},
 		{
 			"runs that cannot be judged", func(Round) (run.Result, []run.Event, error) { return run.Result{Why: "no record"}, nil, nil },
-			run.Inconclusive, mostUnjudged, "hunt.json run-1 run-2 run-3", "no record",
+			run.Inconclusive, maxUnjudged, "hunt.json run-1 run-2 run-3", "no record",
 		},
 		{
 			"a disk that fills while a plan is made smaller", func(r Round) (run.Result, []run.Event, error) {
@@ -100,7 +100,7 @@ func TestHunter(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := Hunter{
 					Options: Options{Dir: t.TempDir(), For: 10 * time.Minute, Shrink: 10 * time.Minute, Tries: 3, Jobs: 2},
-					Bed:     tt.bed, Drawer: NewDrawer(1, 3, anything), Like: Case{Nodes: 3}, Say: func(time.Duration, string) {},
+					Testbed: tt.bed, Generator: NewGenerator(1, 3, anything), Like: Case{Nodes: 3}, Log: func(time.Duration, string) {},
 				}
 				r, stopped := h.Run(t.Context())
 				var text strings.Builder

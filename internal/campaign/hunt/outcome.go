@@ -12,20 +12,20 @@ import (
 	"brownout/internal/run"
 )
 
-// A Promise is what a store can break.
-type Promise string
+// A Property is what a store can break.
+type Property string
 
 // Promises.
 const (
-	Safety   Promise = "safety"   // what clients saw is linearizable, no acknowledged write is lost, replicas are equal
-	Liveness Promise = "liveness" // it answers, and all nodes catch up, when nothing hurts it any more
-	Uptime   Promise = "uptime"   // its program does not end by itself
+	Safety   Property = "safety"   // what clients saw is linearizable, no acknowledged write is lost, replicas are equal
+	Liveness Property = "liveness" // it answers, and all nodes catch up, when nothing hurts it any more
+	Uptime   Property = "uptime"   // its program does not end by itself
 )
 
 // An Outcome is what a run means for a hunt. With none of Kept, Broken and Stuck it is not known.
 type Outcome struct {
 	Kept   bool
-	Broken Promise
+	Broken Property
 	Stuck  bool   // the store, or a node of it, did not come back
 	Kind   string // of what was broken, in a few words
 	Why    string
@@ -33,7 +33,7 @@ type Outcome struct {
 
 	Guarantee run.Breach // what the store documents about a broken Safety
 
-	CalledOff string // why no more plans were played in a run that kept its promises
+	EndedEarly string // why no more plans were played in a run that kept its promises
 }
 
 func (o Outcome) known() bool { return o.Kept || o.Stuck || o.Broken != "" }
@@ -77,12 +77,12 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 		o.Kept, o.At = safe, killed.T
 		o.Why = fmt.Sprintf("%s ran out of memory under memory.pressure and was killed at %s", killed.Node, quantity.At(killed.T))
 		if safe {
-			o.CalledOff = o.Why
+			o.EndedEarly = o.Why
 		}
 	case res.Verdict == run.Fail && res.Reason == run.Hang:
 		o.Broken, o.At = Liveness, res.Progress.Start
 	case res.Verdict == run.Fail && res.Reason == run.NodeEnded:
-		o.Broken, o.At = Uptime, when(endedUnasked)
+		o.Broken, o.At = Uptime, when(exitedUnexpectedly)
 	case excused, res.Reason == run.NeverReady:
 	case wentDown >= 0:
 		gone := events[wentDown]
@@ -96,11 +96,11 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 		o.Kept = safe
 	}
 	if late := when(func(e run.Event) bool { return e.Type == run.NodesNotBack }); late < o.At { // no plan followed
-		if o.At = late; o.Kept && o.CalledOff == "" {
-			o.CalledOff = fmt.Sprintf("the nodes were not back after %s; if that is usual for this store, give it more with --recover", quantity.Duration(c.comeBack()))
+		if o.At = late; o.Kept && o.EndedEarly == "" {
+			o.EndedEarly = fmt.Sprintf("the nodes were not back after %s; if that is usual for this store, give it more with --recover", quantity.Duration(c.recoveryTimeout()))
 		}
 	}
-	if taken := takenByOthers(events, o.At, c.quiet()); (o.Broken == Liveness || o.Stuck) && taken > mostTaken {
+	if taken := takenByOthers(events, o.At, c.quiet()); (o.Broken == Liveness || o.Stuck) && taken > maxForeignCPU {
 		return Outcome{At: o.At, Why: fmt.Sprintf("other programs used %.0f %% of the host's CPU time, which may be why: %s", 100*taken, o.Why)}
 	}
 	return o
@@ -113,13 +113,13 @@ func withoutHang(res run.Result, events []run.Event) run.Result {
 	for _, e := range events {
 		switch {
 		case e.Type == run.TestbedFailed:
-			res.Reason, res.Why = run.TestbedBroken, "the testbed failed: "+firstLine(e)
+			res.Reason, res.Why = run.TestbedBroken, "the testbed failed: "+Headline(e.Text)
 			return res
-		case endedUnasked(e):
+		case exitedUnexpectedly(e):
 			if d, err := run.Unpack[run.ExitData](e); err == nil && d.Crashed() {
 				res.Verdict = run.Fail
 			}
-			res.Reason, res.Why = run.NodeEnded, fmt.Sprintf("%s ended by itself at %s: %s", e.Node, quantity.At(e.T), firstLine(e))
+			res.Reason, res.Why = run.NodeEnded, fmt.Sprintf("%s ended by itself at %s: %s", e.Node, quantity.At(e.T), Headline(e.Text))
 			return res
 		}
 	}
@@ -132,14 +132,17 @@ func withoutHang(res run.Result, events []run.Event) run.Result {
 
 func storeFailed(e run.Event) bool { return e.Type == run.StoreFailed }
 
-// firstLine returns the text of an event without the log that it quotes.
-func firstLine(e run.Event) string {
-	text, _, _ := strings.Cut(e.Text, "; the end of its log:")
+// Headline returns the first line of a message, without a last clause that introduces a quoted log.
+func Headline(text string) string {
+	text, _, _ = strings.Cut(text, "\n")
+	if i := strings.LastIndex(text, "; "); i >= 0 && strings.HasSuffix(text, ":") {
+		return text[:i]
+	}
 	return text
 }
 
-// mostTaken is the share of the host's CPU time that others may have while a store has to come back.
-const mostTaken = 0.75
+// maxForeignCPU is the share of the host's CPU time that others may have while a store has to come back.
+const maxForeignCPU = 0.75
 
 // takenByOthers returns that share for the quiet time from at on, or for the last one of the load.
 func takenByOthers(events []run.Event, at int64, quiet time.Duration) float64 {
@@ -151,7 +154,7 @@ func takenByOthers(events []run.Event, at int64, quiet time.Duration) float64 {
 	return others.Share(at, at+int64(quiet))
 }
 
-func endedUnasked(e run.Event) bool {
+func exitedUnexpectedly(e run.Event) bool {
 	if e.Type != run.NodeExited {
 		return false
 	}
@@ -162,14 +165,14 @@ func endedUnasked(e run.Event) bool {
 // killedByPressure returns the index of the first unexpected exit if it is an out-of-memory kill
 // of a node under memory.pressure, and -1 otherwise. The fault causes such a kill, not the store.
 func killedByPressure(events []run.Event) int {
-	i := slices.IndexFunc(events, endedUnasked)
+	i := slices.IndexFunc(events, exitedUnexpectedly)
 	if i < 0 || !strings.Contains(events[i].Text, run.OutOfMemory) {
 		return -1
 	}
 	// Times are compared, not the order: the kill can be recorded before the fault fired or after it was healed.
 	pressure := func(e run.Event) bool {
 		return e.Type == run.FaultFired && e.Kind == "memory.pressure" && slices.Contains(e.Nodes, events[i].Node) &&
-			time.Duration(events[i].T-e.T).Abs() < longest+LeastRecover+looking
+			time.Duration(events[i].T-e.T).Abs() < longest+MinRecover+checkTime
 	}
 	if !slices.ContainsFunc(events, pressure) {
 		return -1

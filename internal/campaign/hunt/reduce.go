@@ -38,13 +38,13 @@ func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
 			return err
 		}
 		f.Shrunk = fmt.Sprintf("it did not fail again in %d tries: too seldom to make the plan smaller; the run's record has all that is known", tries)
-		h.say("%s", f.Shrunk)
+		h.logf("%s", f.Shrunk)
 		if slices.ContainsFunc(c.Faults, Fault.strict) {
 			f.Model = &ModelCheck{Needs: "unknown", Synced: Count{Tries: rate.N}}
 		}
 		return nil
 	}
-	h.say("it fails again, in %s; making it smaller", rate)
+	h.logf("it fails again, in %s; making it smaller", rate)
 	all, err := Shrink(c, Still(rate, timed))
 	cutShort := errors.Is(err, errShrunkEnough)
 	c, rate = all[len(all)-1], Rate{}
@@ -73,18 +73,18 @@ func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
 // is nearly always tried several times in a row, so it makes so many runs at once and tells of one at a time.
 func (h *Hunter) fails(ctx context.Context, f *Finding, jobs int, tries *int) Fails {
 	var of []string // the case, as overrides
-	var untold []bool
+	var pending []bool
 	return func(c Case) (broke bool, err error) {
-		if len(untold) == 0 || !slices.Equal(of, c.Set(nil)) {
-			if _, err := h.Bed.Source(c); err != nil {
+		if len(pending) == 0 || !slices.Equal(of, c.Set(nil)) {
+			if _, err := h.Testbed.Source(c); err != nil {
 				return false, nil // some settings need others
 			}
-			if untold, err = h.try(ctx, c, f, jobs, fmt.Sprint("try ", *tries+1)); err != nil {
+			if pending, err = h.try(ctx, c, f, jobs, fmt.Sprint("try ", *tries+1)); err != nil {
 				return false, err
 			}
 			of, *tries = c.Set(nil), *tries+jobs
 		}
-		broke, untold = untold[0], untold[1:]
+		broke, pending = pending[0], pending[1:]
 		return broke, nil
 	}
 }
@@ -104,11 +104,11 @@ func (h *Hunter) try(ctx context.Context, c Case, f *Finding, jobs int, label st
 		all.Go(func() error {
 			for n := 1; ; n++ { // a run that could not be judged says nothing of the case
 				o, err := h.play(ctx, r)
-				broke[i] = o.Broken == f.Promise && (o.Kind == f.Kind || f.Promise == Safety) // one bug shows as many kinds of wrong answers
+				broke[i] = o.Broken == f.Property && (o.Kind == f.Kind || f.Property == Safety) // one bug shows as many kinds of wrong answers
 				if err := errors.Join(err, os.RemoveAll(r.Dir)); err != nil || o.known() || ctx.Err() != nil {
 					return err
 				}
-				if n == mostUnjudged {
+				if n == maxUnjudged {
 					return errUnjudged(o.Why)
 				}
 			}
@@ -129,7 +129,7 @@ func (h *Hunter) writeFinding(c Case, f *Finding) (err error) {
 	if f.File, err = h.write(c, name, fileSeed, comment); err != nil {
 		return err
 	}
-	h.say("%s: %s", f.File, f.howOften())
+	h.logf("%s: %s", f.File, f.howOften())
 	if len(f.Curve) == 0 {
 		return nil
 	}

@@ -38,7 +38,7 @@ func (s Session) last(n int) Case {
 	}
 	swap := map[string]string{s.leaders[0]: s.leaders[from], s.leaders[from]: s.leaders[0]}
 	for i, f := range c.Faults {
-		c.Faults[i].Words = nodeName.ReplaceAllStringFunc(f.Words, func(name string) string { return cmp.Or(swap[name], name) })
+		c.Faults[i].Params = nodeName.ReplaceAllStringFunc(f.Params, func(name string) string { return cmp.Or(swap[name], name) })
 	}
 	return c
 }
@@ -63,5 +63,5 @@ func (s Session) Suspects() (out []Case) {
 			restarts.Faults = append(restarts.Faults, f)
 		}
 	}
-	return append(out, restarts.closer(2*breath), all.closer(breath), all)
+	return append(out, restarts.closer(2*electionGap), all.closer(electionGap), all)
 }

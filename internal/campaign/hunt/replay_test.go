@@ -14,7 +14,7 @@ import (
 func TestAPlanIsRepeatedAsItWasPlayed(t *testing.T) {
 	on := func(nodes ...string) (p Plan) {
 		for i, n := range nodes {
-			p.Faults = append(p.Faults, Fault{At: time.Duration(i) * time.Second, Words: "on: " + n})
+			p.Faults = append(p.Faults, Fault{At: time.Duration(i) * time.Second, Params: "on: " + n})
 		}
 		return p
 	}

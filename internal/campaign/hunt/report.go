@@ -9,10 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"brownout/internal/campaign/sweep"
-	figure "brownout/internal/campaign/sweep/page"
 	"brownout/internal/escape"
 	"brownout/internal/quantity"
+	"brownout/internal/report/plot"
 	"brownout/internal/run"
 )
 
@@ -37,17 +36,17 @@ type Report struct {
 
 // A Finding is a broken promise, and the smallest plan that still breaks it.
 type Finding struct {
-	Promise Promise `json:"promise"`
-	Kind    string  `json:"kind"` // stale read, hang, ...
-	Why     string  `json:"why"`
-	After   int64   `json:"after_ns"` // from the start of the hunt
-	Plans   int     `json:"plans"`    // that were played before
-	Run     string  `json:"run"`      // its directory
-	File    string  `json:"file,omitempty"`
-	Failed  int     `json:"failed"` // of Tries of the file's scenario
-	Tries   int     `json:"tries"`
-	Shrunk  string  `json:"shrunk"` // how that went
-	Curve   []Step  `json:"curve,omitempty"`
+	Property Property `json:"promise"`
+	Kind     string   `json:"kind"` // stale read, hang, ...
+	Why      string   `json:"why"`
+	After    int64    `json:"after_ns"` // from the start of the hunt
+	Plans    int      `json:"plans"`    // that were played before
+	Run      string   `json:"run"`      // its directory
+	File     string   `json:"file,omitempty"`
+	Failed   int      `json:"failed"` // of Tries of the file's scenario
+	Tries    int      `json:"tries"`
+	Shrunk   string   `json:"shrunk"` // how that went
+	Curve    []Step   `json:"curve,omitempty"`
 
 	Guarantee run.Breach  `json:"guarantee,omitzero"` // whether the store documents what was violated
 	Model     *ModelCheck `json:"names,omitempty"`    // if the plan has a power loss with the strict model
@@ -107,8 +106,8 @@ func (r Report) progress() string {
 	return text
 }
 
-// mostNever is how many combinations that were never reached the text names.
-const mostNever = 5
+// maxNever is how many combinations that were never reached the text names.
+const maxNever = 5
 
 // WriteText prints the report for people.
 func (r Report) WriteText(w io.Writer) {
@@ -133,7 +132,7 @@ func (r Report) WriteText(w io.Writer) {
 			line("", "%-17s met by %d of %d plans", m.Moment, m.Met, m.Plans)
 		}
 	}
-	if len(r.Never) <= mostNever {
+	if len(r.Never) <= maxNever {
 		for i, c := range r.Never {
 			line(first(i, "Never"), "%s, %s, %s", c.Family, c.Role, c.Moment)
 		}
@@ -172,16 +171,17 @@ func (r Report) WriteText(w io.Writer) {
 }
 
 // curveOf draws how often a plan fails that is cut after each of its faults.
-func curveOf(f *Finding) figure.Chart {
-	c := figure.Chart{
+func curveOf(f *Finding) plot.Chart {
+	c := plot.Chart{
 		Title: f.Kind + ": which fault matters", X: "last fault that is played", Y: "runs that fail",
 		ShowY: func(v float64) string { return fmt.Sprintf("%.0f %%", 100*v) },
-		Lines: make([]figure.Line, 1),
+		Lines: make([]plot.Line, 1),
 	}
 	for i, s := range f.Curve {
-		low, high := s.Ratio().Interval(0.95)
+		p := plot.Point{X: float64(i + 1), Y: float64(s.Failed) / float64(s.Tries)}
+		p.Low, p.High = s.Ratio().Interval(0.95)
 		c.Names = append(c.Names, cmp.Or(s.Last, "none"))
-		c.Lines[0].Points = append(c.Lines[0].Points, sweep.Point{Dose: float64(i + 1), N: s.Tries, Mid: float64(s.Failed) / float64(s.Tries), Low: low, High: high})
+		c.Lines[0].Points = append(c.Lines[0].Points, p)
 	}
 	c.ShowX = func(v float64) string { return c.Names[int(v)-1] }
 	return c

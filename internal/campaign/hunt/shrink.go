@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"brownout/internal/dev/blindtest"
+	"brownout/internal/stats"
 )
 
 // Fails tries a case once and says whether it broke the promise that is looked for. An error
@@ -15,7 +15,7 @@ import (
 type Fails func(Case) (bool, error)
 
 // A Rate is how often a case failed, of how many tries.
-type Rate = blindtest.Ratio
+type Rate = stats.Ratio
 
 // rounds is how often all suspects get their tries before a failure counts as too rare.
 const rounds = 4
@@ -114,18 +114,18 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 			}
 		}
 	}
-	if less := c; c.After > 2*breath { // first what makes all other tries quicker
-		less.After = 2 * breath
+	if less := c; c.After > 2*electionGap { // first what makes all other tries quicker
+		less.After = 2 * electionGap
 		try(less)
 	}
-	if c.longestGap() > breath {
-		try(c.closer(breath))
+	if c.longestGap() > electionGap {
+		try(c.closer(electionGap))
 	}
 	// What lasts from one plan to a later one is mostly on a disk. One restart before the last fault is quickly tried.
 	for i := len(c.Faults) - 2; i >= 0 && len(c.Faults) > 3; i-- {
 		if pair := c; c.Faults[i].restarts() {
 			pair.Faults = []Fault{c.Faults[i], c.Faults[len(c.Faults)-1]}
-			try(pair.closer(2 * breath))
+			try(pair.closer(2 * electionGap))
 		}
 	}
 	remove := func(n int) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"brownout/internal/dev/blindtest"
 	"brownout/internal/seed"
 	"brownout/scenarios"
 )
@@ -29,7 +28,7 @@ func TestShrinkFindsWhatMatters(t *testing.T) {
 		right, tries := 0, 0
 		for n := range 100 {
 			r := seed.Stream(uint64(n), "flaky")
-			s := NewSession(Case{Nodes: 5, Rate: 400, Settings: []Setting{{"a=1"}, {"b=2"}, {"c=3"}}}, NewDrawer(uint64(n), 5, anything).Draw(0, 6, Coverage{}))
+			s := NewSession(Case{Nodes: 5, Rate: 400, Settings: []Setting{{"a=1"}, {"b=2"}, {"c=3"}}}, NewGenerator(uint64(n), 5, anything).Draw(0, 6, Coverage{}))
 			one, two := 2, len(s.Faults)-2
 			s.Faults[one] = Fault{At: s.Faults[one].At, For: 2 * time.Second, Kind: "one"}
 			s.Faults[two] = Fault{At: s.Faults[two].At, For: 2 * time.Second, Kind: "two"}
@@ -41,7 +40,7 @@ func TestShrinkFindsWhatMatters(t *testing.T) {
 				setting := slices.ContainsFunc(c.Settings, func(s Setting) bool { return s[0] == "b=2" })
 				return has("one") && has("two") && setting && c.After >= time.Second && r.Float64() < tt.rate, nil
 			}
-			measured := blindtest.Ratio{Hits: int(10 * tt.rate), N: 10}
+			measured := Rate{Hits: int(10 * tt.rate), N: 10}
 			all, err := Shrink(s.Case, Still(measured, fails))
 			if err != nil {
 				t.Fatal(err)
@@ -60,7 +59,7 @@ func TestShrinkFindsWhatMatters(t *testing.T) {
 
 // TestShrinkKeepsWhatItHas when trying ends before it is done.
 func TestShrinkKeepsWhatItHas(t *testing.T) {
-	s := NewSession(Case{Nodes: 3}, NewDrawer(1, 3, anything).Draw(0, 6, Coverage{}))
+	s := NewSession(Case{Nodes: 3}, NewGenerator(1, 3, anything).Draw(0, 6, Coverage{}))
 	left, over := 4, errors.New("time is over")
 	all, err := Shrink(s.Case, func(Case) (bool, error) {
 		if left--; left < 0 {
@@ -89,7 +88,7 @@ func TestConfirmGoesBack(t *testing.T) {
 		{"it does not fail again", 500, 400, 0},
 	} {
 		c, r, err := Confirm(cases, 3, func(c Case) (bool, error) { return c.Rate >= tt.least, nil })
-		if err != nil || c.Rate != tt.want || r != (blindtest.Ratio{Hits: tt.hits, N: 3}) {
+		if err != nil || c.Rate != tt.want || r != (Rate{Hits: tt.hits, N: 3}) {
 			t.Errorf("%s: %d a second, %v, %v; want %d", tt.name, c.Rate, r, err, tt.want)
 		}
 	}
@@ -101,10 +100,10 @@ func TestReproduce(t *testing.T) {
 		name string
 		from int // nodes with which it fails every second time
 		want int
-		rate blindtest.Ratio
+		rate Rate
 	}{
-		{"the first that fails", 2, 2, blindtest.Ratio{Hits: 2, N: 4}},
-		{"none fails", 9, 3, blindtest.Ratio{N: 4 * rounds}},
+		{"the first that fails", 2, 2, Rate{Hits: 2, N: 4}},
+		{"none fails", 9, 3, Rate{N: 4 * rounds}},
 	} {
 		n := 0
 		c, r, err := Reproduce(cases, 4, func(c Case) (bool, error) { n++; return c.Nodes >= tt.from && n%2 == 0, nil })
@@ -116,13 +115,13 @@ func TestReproduce(t *testing.T) {
 
 // TestFileIsTheScenario: what is written for people is what was played.
 func TestFileIsTheScenario(t *testing.T) {
-	settings, _ := Turns("kvserver", 0)
-	s := NewSession(Case{Nodes: 3, Rate: 300, Settings: settings}, NewDrawer(3, 3, anything).Draw(0, 2, Coverage{}))
+	settings, _ := Variant("kvserver", 0)
+	s := NewSession(Case{Nodes: 3, Rate: 300, Settings: settings}, NewGenerator(3, 3, anything).Draw(0, 2, Coverage{}))
 	want, source, err := scenarios.Load(scenarios.Hunted, append(s.Set(nil), "name=found-1"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := s.File(source, Comment("stale read", blindtest.Ratio{Hits: 9, N: 10}, nil))
+	file := s.File(source, Comment("stale read", Rate{Hits: 9, N: 10}, nil))
 	got, err := scenarios.Parse(file, want.File)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, file)

@@ -31,10 +31,10 @@ const (
 )
 
 // pointOf returns the figure's point at a setting.
-func pointOf(f Figure, s Setting, visits []Visit) Point {
+func pointOf(f Metric, s Setting, trials []Trial) Point {
 	var values []float64
-	for _, v := range visits {
-		if x, ok := f.Of(v); ok && v.Unfit == "" && v.equal(s) {
+	for _, v := range trials {
+		if x, ok := f.Of(v); ok && v.Excluded == "" && v.equal(s) {
 			values = append(values, x)
 		}
 	}
@@ -42,7 +42,7 @@ func pointOf(f Figure, s Setting, visits []Visit) Point {
 }
 
 // with returns the point as these values of a figure make it.
-func (p Point) with(f Figure, values []float64) Point {
+func (p Point) with(f Metric, values []float64) Point {
 	p = Point{Setting: p.Setting, Dose: p.Dose, values: values}
 	if p.N = len(values); p.N == 0 {
 		return p
@@ -64,9 +64,9 @@ func (p Point) with(f Figure, values []float64) Point {
 }
 
 // Points returns a curve's points for a figure, by their dose.
-func (d *Design) Points(c Curve, f Figure, visits []Visit) (out []Point) {
+func (d *Design) Points(c Curve, f Metric, trials []Trial) (out []Point) {
 	for _, s := range c.Doses {
-		p := pointOf(f, s, visits)
+		p := pointOf(f, s, trials)
 		if d.Dose >= 0 {
 			p.Dose = d.scale.value(s.Levels[d.Dose])
 		}
@@ -79,9 +79,9 @@ func (d *Design) Points(c Curve, f Figure, visits []Visit) (out []Point) {
 }
 
 // Curves returns the curves of all settings that were visited or are to be.
-func (d *Design) Curves(visits []Visit) []Curve {
+func (d *Design) Curves(trials []Trial) []Curve {
 	out := d.curves()
-	for _, v := range visits {
+	for _, v := range trials {
 		if v.Control {
 			continue
 		}

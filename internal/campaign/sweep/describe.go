@@ -13,8 +13,8 @@ import (
 	"brownout/scenarios"
 )
 
-// Words names a setting: the factors' values, each with the end of its path.
-func (d *Design) Words(s Setting) string {
+// Label names a setting: the factors' values, each with the end of its path.
+func (d *Design) Label(s Setting) string {
 	var out []string
 	for i, l := range s.Levels {
 		if l != "" && l != scenarios.AsWritten {
@@ -58,16 +58,16 @@ func inFault(path string) string {
 }
 
 // Estimate says how many runs are to come and how long they take.
-func (d *Design) Estimate(done []Visit) string {
+func (d *Design) Estimate(done []Trial) string {
 	least, most := d.Runs(done)
 	if most == 0 {
 		return fmt.Sprintf("%s: all of its %d runs are done", d.Sweep.Name, len(done))
 	}
 	each := float64(d.each(done))
 	what, times := "runs", fmt.Sprintf("%d", least)
-	long := Long(float64(least) * each)
+	long := FormatDuration(float64(least) * each)
 	if most > least {
-		times, long = fmt.Sprintf("%d to %d", least, most), long+" to "+Long(float64(most)*each)
+		times, long = fmt.Sprintf("%d to %d", least, most), long+" to "+FormatDuration(float64(most)*each)
 	}
 	switch {
 	case d.Sweep.Standing:
@@ -89,7 +89,7 @@ func (d *Design) Estimate(done []Visit) string {
 }
 
 // each is how long a visit takes: as those before it, or by the plan.
-func (d *Design) each(done []Visit) time.Duration {
+func (d *Design) each(done []Trial) time.Duration {
 	if len(done) > 0 {
 		sum := int64(0)
 		for _, v := range done {
@@ -112,7 +112,7 @@ func (d *Design) each(done []Visit) time.Duration {
 }
 
 // Describe prints the design and the first block.
-func (d *Design) Describe(w io.Writer, done []Visit) error {
+func (d *Design) Describe(w io.Writer, done []Trial) error {
 	var b strings.Builder
 	fmt.Fprintln(&b, d.Estimate(done))
 	fmt.Fprintln(&b)
@@ -122,7 +122,7 @@ func (d *Design) Describe(w io.Writer, done []Visit) error {
 	s := d.Sweep
 	fmt.Fprintf(&b, "%d settings and %d without fault in each block; each runs %s times", len(d.settings), len(d.controls), d.Repeats())
 	if d.Within > 0 {
-		fmt.Fprintf(&b, ", until %s is known to ±%s", d.Figure, quantity.Percent(d.Within*100))
+		fmt.Fprintf(&b, ", until %s is known to ±%s", d.Metric, quantity.Percent(d.Within*100))
 	}
 	fmt.Fprintf(&b, "\nan inconclusive run is done again, at most %d times for a setting\n", s.Retries)
 	for _, l := range d.Limits {
@@ -133,7 +133,7 @@ func (d *Design) Describe(w io.Writer, done []Visit) error {
 		fmt.Fprintf(&b, "\nblock %d, in this order (seed %d):\n", next[0].Block+1, s.Seed)
 	}
 	for _, v := range next {
-		fmt.Fprintf(&b, "  %s\n", escape.Line(d.Words(v.Setting)))
+		fmt.Fprintf(&b, "  %s\n", escape.Line(d.Label(v.Setting)))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
@@ -152,31 +152,31 @@ type Outline struct {
 }
 
 // Outline says what is to come after some visits.
-func (d *Design) Outline(done []Visit) Outline {
+func (d *Design) Outline(done []Trial) Outline {
 	o := Outline{Name: d.Sweep.Name, Settings: len(d.settings), Controls: len(d.controls), Each: int64(d.each(done)), Shard: d.Shard, NextBlock: []string{}}
 	o.Least, o.Most = d.Runs(done)
 	for _, v := range d.Next(done) {
-		o.NextBlock = append(o.NextBlock, d.Words(v.Setting))
+		o.NextBlock = append(o.NextBlock, d.Label(v.Setting))
 	}
 	return o
 }
 
 // Line says what a visit came to: the figure, and those that limits are about.
-func (d *Design) Line(v Visit) string {
-	text := fmt.Sprintf("block %-3d %-40s", v.Block+1, d.Words(v.Setting))
-	if v.Unfit != "" {
-		return text + "  does not count: " + v.Unfit
+func (d *Design) Line(v Trial) string {
+	text := fmt.Sprintf("block %-3d %-40s", v.Block+1, d.Label(v.Setting))
+	if v.Excluded != "" {
+		return text + "  does not count: " + v.Excluded
 	}
-	value, ok := d.Figure.Of(v)
+	value, ok := d.Metric.Of(v)
 	if !ok {
-		return text + "  without " + d.Figure.String()
+		return text + "  without " + d.Metric.String()
 	}
-	text = fmt.Sprintf("%s  %s %s", text, d.Figure, Show(value, d.Figure.Unit()))
-	shown := map[string]bool{d.Figure.String(): true}
+	text = fmt.Sprintf("%s  %s %s", text, d.Metric, Format(value, d.Metric.Unit()))
+	shown := map[string]bool{d.Metric.String(): true}
 	for _, l := range d.Limits {
-		if value, ok := l.Figure.Of(v); ok && !shown[l.Figure.String()] {
-			shown[l.Figure.String()] = true
-			text += fmt.Sprintf("  %s %s", l.Figure, Show(value, l.Figure.Unit()))
+		if value, ok := l.Metric.Of(v); ok && !shown[l.Metric.String()] {
+			shown[l.Metric.String()] = true
+			text += fmt.Sprintf("  %s %s", l.Metric, Format(value, l.Metric.Unit()))
 		}
 	}
 	if v.Verdict == run.Violation {
@@ -185,8 +185,8 @@ func (d *Design) Line(v Visit) string {
 	return text
 }
 
-// Show prints a value of a figure.
-func Show(v float64, unit string) string {
+// Format prints a value of a figure.
+func Format(v float64, unit string) string {
 	switch unit {
 	case "ns":
 		return quantity.Time(int64(v))

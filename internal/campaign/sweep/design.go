@@ -26,7 +26,7 @@ func (s Setting) equal(o Setting) bool {
 // A Design says which settings run, in which order, how often and until when.
 type Design struct {
 	Sweep  *scenarios.Sweep
-	Figure Figure  // that is to be known
+	Metric Metric  // that is to be known
 	Within float64 // how exactly, as a share; 0: the runs are counted, not judged
 	Limits []Limit
 	Dose   int // the factor whose levels are numbers, over which curves are drawn; -1: none
@@ -51,7 +51,7 @@ func New(s *scenarios.Sweep, shard Shard, allowed int) (*Design, error) {
 			d.Dose, d.scale = i, sc
 		}
 	}
-	if err := d.readWords(); err != nil {
+	if err := d.parseGoals(); err != nil {
 		return nil, err
 	}
 	if err := d.expand(allowed); err != nil {
@@ -61,7 +61,7 @@ func New(s *scenarios.Sweep, shard Shard, allowed int) (*Design, error) {
 		return nil, err
 	}
 	if s.Until.Text == "" && len(d.controls) > 0 {
-		d.Figure.Relative = true
+		d.Metric.Relative = true
 	}
 	if s.Search && (d.Dose < 0 || len(d.Limits) == 0) {
 		return nil, s.TooMuch("search needs a field with numbers, and limits to look for", "as in limits: [throughput < 90% of baseline]")
@@ -99,7 +99,7 @@ func (d *Design) expand(allowed int) error {
 			limit, hint = fmt.Sprintf("at most %d settings", scenarios.MaxSettings), "list fewer values"
 		}
 		return s.TooMuch(fmt.Sprintf("%s settings, each up to %d times, are %s runs and %s; %s are allowed", many(count),
-			d.Repeats().Most, many(runs), Long(runs*float64(sc.Timeline.Length()+overhead)), limit), hint)
+			d.Repeats().Most, many(runs), FormatDuration(runs*float64(sc.Timeline.Length()+overhead)), limit), hint)
 	}
 	if rows == nil {
 		rows = [][]string{{}}
@@ -167,13 +167,13 @@ func (d *Design) whole(s Setting) []string {
 //
 // A block has each setting that is not known well enough yet, and the controls, in an order
 // drawn by the seed: a host that drifts slows all of them alike.
-func (d *Design) Next(done []Visit) []Visit {
+func (d *Design) Next(done []Trial) []Trial {
 	first, step := max(0, d.Shard.I-1), max(1, d.Shard.Of)
 	if d.Sweep.Search {
 		first, step = 0, 1
 	}
 	for block := first; ; block += step {
-		var before []Visit
+		var before []Trial
 		for _, v := range done {
 			if v.Block < block {
 				before = append(before, v)
@@ -191,7 +191,7 @@ func (d *Design) Next(done []Visit) []Visit {
 
 // missing returns the visits of a block that have to be made: of open settings, with a control. before are those of
 // the blocks before it.
-func (d *Design) missing(block int, open []Setting, before, done []Visit) (out []Visit) {
+func (d *Design) missing(block int, open []Setting, before, done []Trial) (out []Trial) {
 	all := slices.Clone(open)
 	for _, s := range open {
 		c := d.controlOf(s.Levels)
@@ -206,11 +206,11 @@ func (d *Design) missing(block int, open []Setting, before, done []Visit) (out [
 	for _, s := range all {
 		t := tallyOf(s, done)
 		if !slices.Contains(t.blocks, block) && t.unfit <= d.Sweep.Retries {
-			out = append(out, Visit{Setting: s, Block: block, Try: t.tries[block] + 1})
+			out = append(out, Trial{Setting: s, Block: block, Try: t.tries[block] + 1})
 		}
 	}
 	// What was inconclusive comes last, when a busy host may be busy no more.
-	slices.SortStableFunc(out, func(a, b Visit) int { return cmp.Compare(a.Try, b.Try) })
+	slices.SortStableFunc(out, func(a, b Trial) int { return cmp.Compare(a.Try, b.Try) })
 	return out
 }
 
@@ -221,14 +221,14 @@ type tally struct {
 	tries      map[int]int // by block
 }
 
-func tallyOf(s Setting, visits []Visit) tally {
+func tallyOf(s Setting, trials []Trial) tally {
 	t := tally{tries: map[int]int{}}
-	for _, v := range visits {
+	for _, v := range trials {
 		if !v.equal(s) {
 			continue
 		}
 		t.tries[v.Block]++
-		if v.Unfit != "" {
+		if v.Excluded != "" {
 			t.unfit++
 			continue
 		}
@@ -239,7 +239,7 @@ func tallyOf(s Setting, visits []Visit) tally {
 }
 
 // open returns the settings that have to run again after these visits.
-func (d *Design) open(before []Visit) (out []Setting) {
+func (d *Design) open(before []Trial) (out []Setting) {
 	if d.Sweep.Search {
 		return d.searched(before)
 	}
@@ -256,11 +256,11 @@ func (d *Design) open(before []Visit) (out []Setting) {
 
 // known reports whether the figure's interval is as narrow as was asked for. A part of a
 // sweep counts on the others to have as many runs.
-func (d *Design) known(s Setting, visits []Visit) bool {
+func (d *Design) known(s Setting, trials []Trial) bool {
 	if d.Within == 0 {
 		return true
 	}
-	p := pointOf(d.Figure, s, visits)
+	p := pointOf(d.Metric, s, trials)
 	if p.N < 2 {
 		return false
 	}
@@ -268,7 +268,7 @@ func (d *Design) known(s Setting, visits []Visit) bool {
 }
 
 // Runs returns how many visits are to come at least and at most.
-func (d *Design) Runs(done []Visit) (least, most int) {
+func (d *Design) Runs(done []Trial) (least, most int) {
 	count := func(repeats int) (n int) {
 		for _, s := range append(slices.Clone(d.settings), d.controls...) {
 			t := tallyOf(s, done)

@@ -55,11 +55,11 @@ type world struct {
 	noise  float64 // standard deviation of its logarithm
 	stalls float64 // share of visits in which the host stalls, mostly during the fault
 	seed   uint64
-	unfit  func(v Visit) bool
+	unfit  func(v Trial) bool
 }
 
 // visit measures a setting. Its noise depends on the visit alone, whenever that is made.
-func (w world) visit(d *Design, v Visit) Visit {
+func (w world) visit(d *Design, v Trial) Trial {
 	r := seed.Stream(w.seed, v.name())
 	put := func(times float64) run.Phase {
 		return run.Phase{Ops: map[string]run.Ops{"put": {Rate: 1000 / times, Response: run.Quantiles{P50: int64(1e6 * times), N: 100}}, "all": {Rate: 1000 / times}}}
@@ -75,13 +75,13 @@ func (w world) visit(d *Design, v Visit) Visit {
 	b.Name, f.Name = "baseline", "fault"
 	v.Phases, v.Verdict, v.Run = []run.Phase{b, f}, run.Pass, v.name()
 	if w.unfit != nil && w.unfit(v) {
-		v.Unfit = "a busy host"
+		v.Excluded = "a busy host"
 	}
 	return v
 }
 
 // play makes all visits of a sweep.
-func (w world) play(t testing.TB, d *Design) (done []Visit) {
+func (w world) play(t testing.TB, d *Design) (done []Trial) {
 	t.Helper()
 	for next := d.Next(nil); len(next) > 0; next = d.Next(done) {
 		for _, v := range next {
@@ -115,7 +115,7 @@ func TestBlocksHaveEverythingInAnOrderOfTheirOwn(t *testing.T) {
 			if v.Block != b[0].Block {
 				t.Errorf("blocks are mixed: %+v", b)
 			}
-			names = append(names, d.Words(v.Setting))
+			names = append(names, d.Label(v.Setting))
 		}
 		orders = append(orders, strings.Join(names, "; "))
 		if slices.Sort(names); len(slices.Compact(names)) != 8 {
@@ -126,7 +126,7 @@ func TestBlocksHaveEverythingInAnOrderOfTheirOwn(t *testing.T) {
 		t.Errorf("blocks have the same order: %q", orders)
 	}
 	again := world{slower: steady(2)}.play(t, d)
-	if !slices.EqualFunc(done, again, func(a, b Visit) bool { return a.Run == b.Run }) {
+	if !slices.EqualFunc(done, again, func(a, b Trial) bool { return a.Run == b.Run }) {
 		t.Error("the same seed gave another order")
 	}
 }
@@ -135,7 +135,7 @@ func TestRepeatsUntilTheFigureIsKnown(t *testing.T) {
 	d := design(t, doses+"until: p50(put) / baseline ±5%\nrepeats: 3 to 40\n")
 	done := world{noise: 0.08, slower: func(levels []string, block int) float64 { return 2 }}.play(t, d)
 	for _, s := range d.settings {
-		p := pointOf(d.Figure, s, done)
+		p := pointOf(d.Metric, s, done)
 		if width := math.Log(p.High / p.Low); width > 2*math.Log(1.05)+1e-9 || p.N < 4 || p.N > 30 {
 			t.Errorf("%v: %d runs, %.3f to %.3f", s.Levels, p.N, p.Low, p.High)
 		}
@@ -148,7 +148,7 @@ func TestIntervalsHoldThoughTheyEndTheRuns(t *testing.T) {
 	const sweeps = 400
 	hit := 0
 	for i := range sweeps {
-		p := pointOf(d.Figure, d.settings[0], world{noise: 0.15, seed: uint64(i), slower: steady(3)}.play(t, d))
+		p := pointOf(d.Metric, d.settings[0], world{noise: 0.15, seed: uint64(i), slower: steady(3)}.play(t, d))
 		if p.Low <= 3 && 3 <= p.High {
 			hit++
 		}
@@ -162,7 +162,7 @@ func TestIntervalsHoldThoughTheyEndTheRuns(t *testing.T) {
 
 func TestInconclusiveRunsAreDoneAgainAtMostSoOften(t *testing.T) {
 	d := design(t, doses+"repeats: 3\nretries: 2\n")
-	done := world{slower: steady(2), unfit: func(v Visit) bool {
+	done := world{slower: steady(2), unfit: func(v Trial) bool {
 		return !v.Control && (v.Levels[0] == "100ms" || v.Levels[0] == "10ms" && v.Block == 1 && v.Try == 1)
 	}}.play(t, d)
 	for level, want := range map[string]tally{"1ms": {fit: 3}, "10ms": {fit: 3, unfit: 1}, "100ms": {unfit: 3}} {

@@ -14,12 +14,12 @@ import (
 // of a trial counts an operation that did not succeed as at least as slow as the clients' timeout.
 
 // chargeFailures sets Charged of the trials of one run that have failures and lack it.
-func chargeFailures(fsys fs.FS, visits []Visit) error {
-	open := func(v Visit) bool {
+func chargeFailures(fsys fs.FS, trials []Trial) error {
+	open := func(v Trial) bool {
 		return v.Charged == nil &&
 			slices.ContainsFunc(v.Phases, func(p run.Phase) bool { return failed(p.Ops["all"]) > 0 })
 	}
-	if !slices.ContainsFunc(visits, open) {
+	if !slices.ContainsFunc(trials, open) {
 		return nil
 	}
 	var p plan.Plan
@@ -36,14 +36,14 @@ func chargeFailures(fsys fs.FS, visits []Visit) error {
 			o.Return = max(o.Return, o.Call+int64(p.Load.Timeout))
 		}
 	}
-	for i, v := range visits {
+	for i, v := range trials {
 		if !open(v) {
 			continue
 		}
-		visits[i].Charged = map[string]map[string]run.Ops{}
+		trials[i].Charged = map[string]map[string]run.Ops{}
 		for _, phase := range v.Phases {
 			if failed(phase.Ops["all"]) > 0 {
-				visits[i].Charged[phase.Name], _ = judge.Numbers(ops, 1, phase.Start, phase.End)
+				trials[i].Charged[phase.Name], _ = judge.Numbers(ops, 1, phase.Start, phase.End)
 			}
 		}
 	}
@@ -53,7 +53,7 @@ func chargeFailures(fsys fs.FS, visits []Visit) error {
 func failed(o run.Ops) int64 { return o.Fail + o.Unknown }
 
 // latency returns the quantiles of a kind of operation in a phase; false if they are not known.
-func (v Visit) latency(p run.Phase, kind string, service bool) (run.Quantiles, bool) {
+func (v Trial) latency(p run.Phase, kind string, service bool) (run.Quantiles, bool) {
 	o, charged := v.Charged[p.Name][kind]
 	if !charged {
 		o = p.Ops[kind]
@@ -70,10 +70,10 @@ func (v Visit) latency(p run.Phase, kind string, service bool) (run.Quantiles, b
 }
 
 // failedShare returns the percentage of a figure's operations that did not succeed at a setting.
-func failedShare(f Figure, s Setting, visits []Visit) float64 {
+func failedShare(f Metric, s Setting, trials []Trial) float64 {
 	var bad, all int64
-	for _, v := range visits {
-		if p, ok := f.phase(v); ok && v.Unfit == "" && v.equal(s) {
+	for _, v := range trials {
+		if p, ok := f.phase(v); ok && v.Excluded == "" && v.equal(s) {
 			o := p.Ops[f.kind()]
 			bad, all = bad+failed(o), all+failed(o)+o.OK
 		}

@@ -14,6 +14,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
+	"brownout/internal/stats"
 	"brownout/scenarios"
 )
 
@@ -22,7 +23,7 @@ type Job struct {
 	Name   string // of its directory
 	Plan   *plan.Plan
 	Source []byte
-	Visits []Visit
+	Trials []Trial
 
 	Busy bool // what other programs take of the host's CPUs does not matter
 
@@ -33,19 +34,19 @@ type Job struct {
 type turn struct {
 	start, end int64
 	faults     []string // ids
-	calm       [2]int64 // that it is compared with; if this is not given, so long before it:
+	baseline   [2]int64 // that it is compared with; if this is not given, so long before it:
 	before     int64
 }
 
 // Bounds of a run on a standing cluster: how many faults a plan has, and how much is lost if it
 // is killed.
 const (
-	mostFaults  = 100
+	maxFaults   = 100
 	longestTurn = 10 * time.Minute
 )
 
 // Job makes a run of the first of these visits, or on a standing cluster of as many as fit.
-func (d *Design) Job(next []Visit, version string) (Job, error) {
+func (d *Design) Job(next []Trial, version string) (Job, error) {
 	if d.Sweep.Stairs > 0 {
 		return d.stairs(next, version)
 	}
@@ -57,7 +58,7 @@ func (d *Design) Job(next []Visit, version string) (Job, error) {
 	if err != nil {
 		return Job{}, err
 	}
-	j := Job{Name: v.name(), Source: source, Visits: next[:1]}
+	j := Job{Name: v.name(), Source: source, Trials: next[:1]}
 	from := sc.Seed + uint64(v.Block) // alike for all of a block, unless the seed varies
 	j.Plan, err = scenarios.Resolve(sc, from, version)
 	if err != nil || !v.Control {
@@ -71,7 +72,7 @@ func (d *Design) Job(next []Visit, version string) (Job, error) {
 }
 
 // name tells the runs of a sweep apart, in the order in which they were made or nearly so.
-func (v Visit) name() string {
+func (v Trial) name() string {
 	word := strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' {
 			return r
@@ -96,11 +97,11 @@ func (v Visit) name() string {
 
 // withoutFaults plans a run that has the same phases and operations, and no fault.
 func withoutFaults(sc *scenarios.Scenario, seed uint64, version string) (*plan.Plan, error) {
-	calm := *sc
+	baseline := *sc
 	faulty := sc.Timeline.Faulty()
-	calm.Timeline.Faults, calm.Timeline.Fixes, calm.Expect = nil, nil, nil
-	calm.Timeline.Recovery += faulty
-	p, err := scenarios.Resolve(&calm, seed, version)
+	baseline.Timeline.Faults, baseline.Timeline.Fixes, baseline.Expect = nil, nil, nil
+	baseline.Timeline.Recovery += faulty
+	p, err := scenarios.Resolve(&baseline, seed, version)
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +149,7 @@ const leastRest = time.Second
 
 // rest returns how long a cluster stands without faults after a visit with such kinds, and the part of it, up to
 // the next visit, that this one is compared with.
-func (d *Design) rest(kinds []string) (whole, calm time.Duration) {
+func (d *Design) rest(kinds []string) (whole, baseline time.Duration) {
 	if r := d.Sweep.Rest; r > 0 {
 		return r, min(r/2, turns.Stretch)
 	}
@@ -156,26 +157,26 @@ func (d *Design) rest(kinds []string) (whole, calm time.Duration) {
 }
 
 // standing lays visits out in turn: before each a calm time, which it is compared with.
-func (d *Design) standing(next []Visit, version string) (Job, error) {
+func (d *Design) standing(next []Trial, version string) (Job, error) {
 	var j Job
 	var all scenarios.Scenario
 	at := time.Duration(0)
-	_, calm := d.rest(nil)
+	_, baseline := d.rest(nil)
 	for _, v := range next {
 		sc, source, err := d.Sweep.Scenario(d.whole(v.Setting))
 		if err != nil {
 			return j, err
 		}
 		faults, length := sc.Timeline.Faults, sc.Timeline.Faulty()
-		if j.Visits == nil {
+		if j.Trials == nil {
 			all = *sc
 			all.Timeline.Faults, all.Expect = nil, nil
 			all.Timeline.Baseline = max(all.Timeline.Baseline, turns.Calm)
 			j.Name, j.Source = strings.Replace(v.name(), "-", "-standing-from-", 1), source // it has others, too
-		} else if len(all.Timeline.Faults)+len(faults) > mostFaults || at+length > longestTurn {
+		} else if len(all.Timeline.Faults)+len(faults) > maxFaults || at+length > longestTurn {
 			break
 		}
-		t := turn{start: int64(at), end: int64(at + length), before: int64(calm)}
+		t := turn{start: int64(at), end: int64(at + length), before: int64(baseline)}
 		var kinds []string
 		if !v.Control {
 			for _, f := range faults {
@@ -185,7 +186,7 @@ func (d *Design) standing(next []Visit, version string) (Job, error) {
 				t.faults = append(t.faults, fmt.Sprintf("f%d", len(all.Timeline.Faults)))
 			}
 		}
-		j.Visits, j.turns = append(j.Visits, v), append(j.turns, t)
+		j.Trials, j.turns = append(j.Trials, v), append(j.turns, t)
 		rest, _ := d.rest(kinds)
 		at += length + rest
 	}
@@ -202,14 +203,14 @@ func (d *Design) standing(next []Visit, version string) (Job, error) {
 
 // Measure returns the visits of a run that was made, with their numbers. fsys is its directory;
 // unjudged says why it has no result.
-func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Duration) ([]Visit, error) {
-	out := slices.Clone(j.Visits)
+func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Duration) ([]Trial, error) {
+	out := slices.Clone(j.Trials)
 	for i := range out {
 		v := &out[i]
 		v.Run, v.Verdict, v.Took = j.Name, res.Verdict, int64(took)/int64(len(out))
 		v.Offered = offered(j.Plan.Load)
 		if unjudged != nil {
-			v.Verdict, v.Unfit = run.Inconclusive, unjudged.Error()
+			v.Verdict, v.Excluded = run.Inconclusive, unjudged.Error()
 		}
 	}
 	if unjudged != nil {
@@ -225,7 +226,7 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 	}
 	if j.turns == nil {
 		out[0].Phases, out[0].LeaderChanges = res.Phases, res.LeaderChanges
-		out[0].Unfit = cmp.Or(unfit(res), j.crowded(&out[0], others))
+		out[0].Excluded = cmp.Or(unfit(res), j.hostBusy(&out[0], others))
 	} else if err := j.measureTurns(fsys, res, events, others, out); err != nil {
 		return nil, err
 	}
@@ -244,7 +245,7 @@ func unfit(r run.Result) string {
 		return "interrupted"
 	}
 	for _, f := range r.Faults {
-		if why := notAsAsked(f); why != "" && onlyRead(r) { // the verdict has the first of its reasons alone
+		if why := unverified(f); why != "" && onlyRead(r) { // the verdict has the first of its reasons alone
 			return why
 		}
 	}
@@ -259,30 +260,30 @@ func onlyRead(r run.Result) bool {
 	})
 }
 
-// notAsAsked says why a fault's time is no measurement; empty if it bit.
-func notAsAsked(f run.Fault) string {
+// unverified says why a fault's time is no measurement; empty if it bit.
+func unverified(f run.Fault) string {
 	if f.Bit == run.BitYes {
 		return ""
 	}
 	return fmt.Sprintf("%s was not seen to be as asked: %s (bit: %s)", f.Kind, f.Why, f.Bit)
 }
 
-// mostForeign is the share of the host's CPU time that others may take while a figure is measured.
-const mostForeign = 0.3
+// maxForeign is the share of the host's CPU time that others may take while a figure is measured.
+const maxForeign = 0.3
 
-// crowded notes how much of the host others had in the times that figures are of, and says
+// hostBusy notes how much of the host others had in the times that figures are of, and says
 // so if it was too much.
-func (j Job) crowded(v *Visit, others turns.Others) string {
+func (j Job) hostBusy(v *Trial, others turns.Others) string {
 	when := ""
 	for _, p := range v.Phases {
 		if share := others.Share(p.Start, p.End); share > v.Foreign && (p.Name == "baseline" || p.Name == "fault") {
 			v.Foreign, when = share, p.Name
 		}
 	}
-	if v.Foreign <= mostForeign || j.Busy {
+	if v.Foreign <= maxForeign || j.Busy {
 		return ""
 	}
-	return fmt.Sprintf("other programs used %.0f %% of the host's CPU time in %s (limit %.0f %%)", 100*v.Foreign, when, 100*mostForeign)
+	return fmt.Sprintf("other programs used %.0f %% of the host's CPU time in %s (limit %.0f %%)", 100*v.Foreign, when, 100*maxForeign)
 }
 
 // Reasons for which a run on a standing cluster is inconclusive though most of its visits are not.
@@ -291,7 +292,7 @@ var single = []run.Reason{run.HostBusy, run.FaultNotSeen, run.FaultUnmeasured, r
 // restless is how many times slower than usual the calm before a visit may be.
 const restless = 1.5
 
-func (j Job) measureTurns(fsys fs.FS, res run.Result, events []run.Event, others turns.Others, visits []Visit) error {
+func (j Job) measureTurns(fsys fs.FS, res run.Result, events []run.Event, others turns.Others, trials []Trial) error {
 	ops, _, err := history.ReadFiles(fsys, run.HistoryFile, run.SpoolFile)
 	if err != nil {
 		return err
@@ -301,11 +302,11 @@ func (j Job) measureTurns(fsys fs.FS, res run.Result, events []run.Event, others
 	if err != nil {
 		return err
 	}
-	var calm []float64
-	for i := range visits {
-		v := &visits[i]
-		start, end, why := j.turns[i].inForce(res)
-		before := j.turns[i].calm
+	var baseline []float64
+	for i := range trials {
+		v := &trials[i]
+		start, end, why := j.turns[i].activeSpan(res)
+		before := j.turns[i].baseline
 		if before[1] == 0 {
 			before = [2]int64{start - j.turns[i].before, start}
 		}
@@ -316,18 +317,18 @@ func (j Job) measureTurns(fsys fs.FS, res run.Result, events []run.Event, others
 		if res.Verdict == run.Inconclusive && !slices.Contains(single, res.Reason) && !onlyRead(res) {
 			why = res.Why
 		}
-		v.Unfit = cmp.Or(why, j.crowded(v, others))
-		calm = append(calm, float64(v.Phases[0].Ops["all"].Response.P50))
+		v.Excluded = cmp.Or(why, j.hostBusy(v, others))
+		baseline = append(baseline, float64(v.Phases[0].Ops["all"].Response.P50))
 		for _, t := range changes {
 			if t >= start && t < end {
 				v.LeaderChanges++
 			}
 		}
 	}
-	usual := turns.Median(calm)
-	for i := range visits {
-		if visits[i].Unfit == "" && calm[i] > restless*usual {
-			visits[i].Unfit = fmt.Sprintf("the cluster was not as usual before: the calm was %.1f times slower than between other visits", calm[i]/usual)
+	usual := stats.Median(baseline)
+	for i := range trials {
+		if trials[i].Excluded == "" && baseline[i] > restless*usual {
+			trials[i].Excluded = fmt.Sprintf("the cluster was not as usual before: the calm was %.1f times slower than between other visits", baseline[i]/usual)
 		}
 	}
 	return nil
@@ -352,8 +353,8 @@ func leaderChanges(events []run.Event) (at []int64, err error) {
 	return at, nil
 }
 
-// inForce returns when a turn's faults were in force, and why it is no measurement if it is none.
-func (t turn) inForce(res run.Result) (start, end int64, why string) {
+// activeSpan returns when a turn's faults were in force, and why it is no measurement if it is none.
+func (t turn) activeSpan(res run.Result) (start, end int64, why string) {
 	start, end = t.start, t.end
 	for i, id := range t.faults {
 		k := slices.IndexFunc(res.Faults, func(f run.Fault) bool { return f.ID == id })
@@ -361,7 +362,7 @@ func (t turn) inForce(res run.Result) (start, end int64, why string) {
 			return start, end, "a fault was never in force: " + id
 		}
 		f := res.Faults[k]
-		why = cmp.Or(notAsAsked(f), why)
+		why = cmp.Or(unverified(f), why)
 		if i == 0 {
 			start, end = f.Start, f.End
 		}

@@ -20,7 +20,7 @@ func TestAControlHasTheDiskOfTheOthers(t *testing.T) {
 	} {
 		d := design(t, "vary:\n  "+tt.vary+"\nrepeats: 1\n")
 		for _, v := range d.Next(nil) {
-			j, err := d.Job([]Visit{v}, "v")
+			j, err := d.Job([]Trial{v}, "v")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -35,11 +35,11 @@ func TestAControlHasTheDiskOfTheOthers(t *testing.T) {
 func TestListedSettingsNameWhatTheyNeed(t *testing.T) {
 	d := design(t, "vary:\n  - {target.kind: etcd, target.config.version: \"3.6\"}\n  - {target.config.reads: lease, seed: 100}\n")
 	for _, v := range d.Next(nil) {
-		j, err := d.Job([]Visit{v}, "test")
+		j, err := d.Job([]Trial{v}, "test")
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := fmt.Sprint(strings.TrimPrefix(d.Words(v.Setting), "no fault, "), ": ", j.Plan.Target.Kind, j.Plan.Target.Config, j.Plan.Seed)
+		got := fmt.Sprint(strings.TrimPrefix(d.Label(v.Setting), "no fault, "), ": ", j.Plan.Target.Kind, j.Plan.Target.Config, j.Plan.Seed)
 		if got != "kind etcd, version 3.6: etcdmap[version:3.6] 7" && got != "reads lease, seed 100: kvservermap[reads:lease] 100" {
 			t.Error(got)
 		}

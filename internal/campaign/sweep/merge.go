@@ -15,7 +15,7 @@ import (
 
 // Merge reads the parts of one sweep that were made in several directories, or lie in folders of
 // these. notes say what was left out, and why, and what is missing.
-func Merge(dirs []string) (d *Design, visits []Visit, notes []string, err error) {
+func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error) {
 	found, err := parts(dirs)
 	if err != nil {
 		return nil, nil, nil, err
@@ -43,7 +43,7 @@ func Merge(dirs []string) (d *Design, visits []Visit, notes []string, err error)
 			return nil, nil, nil, err
 		}
 		d, read[shard] = own, dir
-		some, err := Visits(dir)
+		some, err := Trials(dir)
 		if err != nil {
 			return nil, nil, nil, err
 		}
@@ -60,7 +60,7 @@ func Merge(dirs []string) (d *Design, visits []Visit, notes []string, err error)
 			}
 			rest = rest[n:]
 		}
-		visits = append(visits, some...)
+		trials = append(trials, some...)
 	}
 	for i := range d.Shard.Of {
 		if _, ok := read[Shard{i + 1, d.Shard.Of}]; !ok {
@@ -68,7 +68,7 @@ func Merge(dirs []string) (d *Design, visits []Visit, notes []string, err error)
 		}
 	}
 	d.Shard = Shard{}
-	return d, visits, notes, nil
+	return d, trials, notes, nil
 }
 
 // apart says why a part does not belong to the sweep of another one; empty if it does.
@@ -127,11 +127,11 @@ func parts(dirs []string) (found []string, err error) {
 func RunDirs(dir string) (runs []string, err error) {
 	found, _ := parts([]string{dir}) // the error says that there is no sweep
 	for _, part := range found {
-		visits, err := Visits(part)
+		trials, err := Trials(part)
 		if err != nil {
 			return nil, err
 		}
-		for _, v := range visits {
+		for _, v := range trials {
 			if len(v.Phases) > 0 && !slices.Contains(runs, v.dir) { // a run that could not be judged has no rows
 				runs = append(runs, v.dir)
 			}
@@ -145,29 +145,29 @@ func RunDirs(dir string) (runs []string, err error) {
 
 // Mixed says why figures of several hosts cannot be put together; nil if they can. how says by
 // how much the hosts differ, in the figure without faults; it is empty if there is one.
-func (d *Design) Mixed(visits []Visit) (how string, err error) {
+func (d *Design) Mixed(trials []Trial) (how string, err error) {
 	var hosts []string
-	for _, v := range visits {
-		if v.Unfit == "" && !slices.Contains(hosts, v.Host) {
+	for _, v := range trials {
+		if v.Excluded == "" && !slices.Contains(hosts, v.Host) {
 			hosts = append(hosts, v.Host)
 		}
 	}
 	if len(hosts) < 2 {
 		return "", nil
 	}
-	calm := d.Figure
-	calm.Relative, calm.Period = false, expect.Period{Place: expect.InPhase, Name: "baseline"}
+	baseline := d.Metric
+	baseline.Relative, baseline.Period = false, expect.Period{Place: expect.InPhase, Name: "baseline"}
 	var each []string
 	var first stats.Geometric
 	for i, host := range hosts {
 		var values []float64
-		for _, v := range visits {
-			if x, ok := calm.Of(v); ok && v.Unfit == "" && v.Host == host && x > 0 {
+		for _, v := range trials {
+			if x, ok := baseline.Of(v); ok && v.Excluded == "" && v.Host == host && x > 0 {
 				values = append(values, x)
 			}
 		}
 		g := stats.NewGeometric(values)
-		text := fmt.Sprintf("%s on %s", Show(g.Mean, calm.Unit()), host)
+		text := fmt.Sprintf("%s on %s", Format(g.Mean, baseline.Unit()), host)
 		if i == 0 {
 			first = g
 		} else {
@@ -175,8 +175,8 @@ func (d *Design) Mixed(visits []Visit) (how string, err error) {
 		}
 		each = append(each, text)
 	}
-	how = fmt.Sprintf("%d hosts; %s is %s", len(hosts), calm, strings.Join(each, ", "))
-	for _, f := range append([]Figure{d.Figure}, figures(d.Limits)...) {
+	how = fmt.Sprintf("%d hosts; %s is %s", len(hosts), baseline, strings.Join(each, ", "))
+	for _, f := range append([]Metric{d.Metric}, metricsOf(d.Limits)...) {
 		if !f.Relative && !f.counts() {
 			return how, fmt.Errorf("%s cannot be put together from several hosts, only its ratio to the baseline of the same host: %s; "+
 				"merge the directories of one host, or say --relative", f, how)
@@ -185,9 +185,9 @@ func (d *Design) Mixed(visits []Visit) (how string, err error) {
 	return how, nil
 }
 
-func figures(limits []Limit) (out []Figure) {
+func metricsOf(limits []Limit) (out []Metric) {
 	for _, l := range limits {
-		out = append(out, l.Figure)
+		out = append(out, l.Metric)
 	}
 	return out
 }

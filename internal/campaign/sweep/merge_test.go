@@ -31,7 +31,7 @@ func part(t *testing.T, folder, name, more string, shard Shard, host string, slo
 		if err := os.MkdirAll(run, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := writeJSON(filepath.Join(run, VisitsFile), []Visit{v}); err != nil {
+		if err := writeJSON(filepath.Join(run, TrialsFile), []Trial{v}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -56,14 +56,14 @@ func TestMerge(t *testing.T) {
 			part(t, dir, "2", tt.more, Shard{2, 2}, tt.second, tt.slower)
 			part(t, dir, "3", tt.more, Shard{2, 2}, "a", 1)
 			part(t, dir, "4", doses+"repeats: 1\n", Shard{}, "a", 1)
-			d, visits, notes, err := Merge([]string{dir})
-			if err != nil || len(visits) != 16 {
-				t.Fatalf("%d visits, %v; want 16", len(visits), err)
+			d, trials, notes, err := Merge([]string{dir})
+			if err != nil || len(trials) != 16 {
+				t.Fatalf("%d visits, %v; want 16", len(trials), err)
 			}
 			if all := strings.Join(notes, "\n"); len(notes) != 2 || !strings.Contains(all, "part 2/2 was read from") || !strings.Contains(all, "its file or what --set changed was another") {
 				t.Errorf("notes:\n%s", all)
 			}
-			how, err := d.Mixed(visits)
+			how, err := d.Mixed(trials)
 			if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) || !strings.Contains(how, tt.how) || (how == "") != (tt.how == "") {
 				t.Errorf("%q, %v; want %q, %q", how, err, tt.how, tt.err)
 			}

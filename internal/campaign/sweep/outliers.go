@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"brownout/internal/campaign/turns"
+	"brownout/internal/stats"
 )
 
 // An outlier differs from the median of the visits around it by more than both of these.
@@ -16,13 +16,13 @@ const (
 // withoutOutliers returns a curve without the visits that are far from the others at their dose and beside it, as after
 // a stall of the host (Hampel's filter), and the points that had such visits. One of them would tilt a line that is
 // fitted to few. A curve that only rises or falls has none, however steeply. What is counted, such as an election, is none.
-func withoutOutliers(f Figure, points []Point) (kept, doubted []Point) {
+func withoutOutliers(f Metric, points []Point) (kept, doubted []Point) {
 	if f.counts() {
 		return points, nil
 	}
 	most := max(outlierRatio, math.Exp(outlierSDs*noise(points)))
 	for i, p := range points {
-		usual := turns.Median(around(points, i))
+		usual := stats.Median(around(points, i))
 		values := slices.DeleteFunc(slices.Clone(p.values), func(v float64) bool { return apart(v, usual) > most })
 		if p.N > 1 && apart(slices.Min(p.values), slices.Max(p.values)) <= most {
 			values = p.values // they confirm each other
@@ -47,7 +47,7 @@ func around(points []Point, at int) []float64 {
 		return values
 	}
 	for i := 1; i <= min(2, at, len(points)-1-at); i++ {
-		values = append(values, turns.Median(points[at-i].values), turns.Median(points[at+i].values))
+		values = append(values, stats.Median(points[at-i].values), stats.Median(points[at+i].values))
 	}
 	return values
 }
@@ -65,10 +65,10 @@ func noise(points []Point) float64 {
 	if len(steps) < least {
 		return 0
 	}
-	return turns.Median(steps) / medianSDs
+	return stats.Median(steps) / medianSDs
 }
 
-func visitsOf(points []Point) (n int) {
+func trialsOf(points []Point) (n int) {
 	for _, p := range points {
 		n += p.N
 	}

@@ -20,12 +20,12 @@ type Results struct {
 	Schema     string     `json:"schema"`
 	Name       string     `json:"name"`
 	Dir        string     `json:"dir"`
-	Visits     int        `json:"visits"`
+	Trials     int        `json:"visits"`
 	Counted    int        `json:"counted"`
 	LeftOut    []LeftOut  `json:"left_out"`
 	Violations []string   `json:"violations"` // runs in which the store broke a promise
 	Missing    []string   `json:"missing"`    // settings without a run that counts
-	Figure     string     `json:"figure"`
+	Metric     string     `json:"figure"`
 	Unit       string     `json:"unit"`
 	Doses      string     `json:"dose,omitempty"` // the field that curves are drawn over
 	DoseUnit   string     `json:"dose_unit,omitempty"`
@@ -54,7 +54,7 @@ func (m Measured) Interval(unit string) string {
 	if m.N < 2 {
 		return "(n=1)"
 	}
-	return fmt.Sprintf("(%s to %s, n=%d)", Show(m.Low, unit), Show(m.High, unit), m.N)
+	return fmt.Sprintf("(%s to %s, n=%d)", Format(m.Low, unit), Format(m.High, unit), m.N)
 }
 
 // Failures prints the share of operations that did not succeed; empty if all did.
@@ -72,24 +72,24 @@ type Zone struct {
 }
 
 // Results sums up visits.
-func (d *Design) Results(visits []Visit, dir string) Results {
+func (d *Design) Results(trials []Trial, dir string) Results {
 	r := Results{
-		Schema: Schema, Name: d.Sweep.Name, Dir: dir, Visits: len(visits), Figure: d.Figure.String(), Unit: d.Figure.Unit(),
+		Schema: Schema, Name: d.Sweep.Name, Dir: dir, Trials: len(trials), Metric: d.Metric.String(), Unit: d.Metric.Unit(),
 		LeftOut: []LeftOut{}, Violations: []string{}, Missing: []string{}, Settings: []Measured{}, Zones: []Zone{},
 	}
 	if d.Dose >= 0 {
 		r.Doses, r.DoseUnit = d.Sweep.Factors[d.Dose].Path, d.scale.Unit
 	}
-	for _, v := range visits {
+	for _, v := range trials {
 		if v.Verdict == run.Violation && !slices.Contains(r.Violations, v.Run) {
 			r.Violations = append(r.Violations, v.Run)
 		}
-		if v.Unfit == "" {
+		if v.Excluded == "" {
 			r.Counted++
 			continue
 		}
 		// Reasons that differ only in their numbers and details are one.
-		why, _, _ := strings.Cut(v.Unfit, ": ")
+		why, _, _ := strings.Cut(v.Excluded, ": ")
 		i := slices.IndexFunc(r.LeftOut, func(l LeftOut) bool { return withoutDigits(l.Why) == withoutDigits(why) })
 		if i < 0 {
 			r.LeftOut, i = append(r.LeftOut, LeftOut{Why: why}), len(r.LeftOut)
@@ -97,24 +97,24 @@ func (d *Design) Results(visits []Visit, dir string) Results {
 		r.LeftOut[i].N++
 	}
 	measure := func(s Setting) {
-		p := pointOf(d.Figure, s, visits)
+		p := pointOf(d.Metric, s, trials)
 		if p.N == 0 {
-			r.Missing = append(r.Missing, d.Words(s))
+			r.Missing = append(r.Missing, d.Label(s))
 			return
 		}
-		m := Measured{Setting: d.Words(s), N: p.N, Mean: p.Mid, Failed: failedShare(d.Figure, s, visits)}
+		m := Measured{Setting: d.Label(s), N: p.N, Mean: p.Mid, Failed: failedShare(d.Metric, s, trials)}
 		if p.N > 1 {
 			m.Low, m.High = p.Low, p.High
 		}
 		r.Settings = append(r.Settings, m)
 	}
-	for _, c := range d.Curves(visits) {
+	for _, c := range d.Curves(trials) {
 		for _, s := range d.inOrder(c) {
 			measure(s)
 		}
 		for _, l := range d.Limits {
-			if points := d.Points(c, l.Figure, visits); d.Dose >= 0 && len(points) > 0 {
-				r.Zones = append(r.Zones, Zone{d.Words(c.Setting), d.crossing(l, points)})
+			if points := d.Points(c, l.Metric, trials); d.Dose >= 0 && len(points) > 0 {
+				r.Zones = append(r.Zones, Zone{d.Label(c.Setting), d.crossing(l, points)})
 			}
 		}
 	}
@@ -164,12 +164,12 @@ func (d *Design) Narrow(z Zone) string {
 	return "add search: true to narrow the range"
 }
 
-// Figures are those that are drawn: the one that is to be known, those of the limits, and what
+// Metrics are those that are drawn: the one that is to be known, those of the limits, and what
 // clients notice first.
-func (d *Design) Figures() (out []Figure) {
-	all := append([]Figure{d.Figure}, figures(d.Limits)...)
+func (d *Design) Metrics() (out []Metric) {
+	all := append([]Metric{d.Metric}, metricsOf(d.Limits)...)
 	for _, name := range []string{"throughput", "p50", "p99"} {
-		all = append(all, Figure{Metric: expect.Metric{Name: name, Op: cmp.Or(d.Figure.Op, "all")}, Relative: d.Figure.Relative})
+		all = append(all, Metric{Metric: expect.Metric{Name: name, Op: cmp.Or(d.Metric.Op, "all")}, Relative: d.Metric.Relative})
 	}
 	for _, f := range all {
 		if !slices.Contains(out, f) {
@@ -179,8 +179,8 @@ func (d *Design) Figures() (out []Figure) {
 	return out
 }
 
-// ShowDose prints a value of the factor that curves are drawn over.
-func (d *Design) ShowDose(v float64) string { return d.scale.print(v) }
+// FormatDose prints a value of the factor that curves are drawn over.
+func (d *Design) FormatDose(v float64) string { return d.scale.print(v) }
 
 // inOrder returns a curve's settings by their dose.
 func (d *Design) inOrder(c Curve) []Setting {
@@ -204,7 +204,7 @@ func withoutDigits(s string) string {
 
 // WriteTables writes runs.parquet and runs.csv: a row for each phase of each visit, with the
 // setting in columns of its own.
-func (d *Design) WriteTables(dir string, visits []Visit) error {
+func (d *Design) WriteTables(dir string, trials []Trial) error {
 	var more []export.Column
 	var scales []*scale
 	for i, f := range d.Sweep.Factors {
@@ -224,7 +224,7 @@ func (d *Design) WriteTables(dir string, visits []Visit) error {
 		export.Column{Name: "foreign_cpu", Zero: 0.0}, export.Column{Name: "left_out", Zero: ""}, export.Column{Name: "machine", Zero: ""})
 	more = append(more, export.Column{Name: "run_dir", Zero: ""}, export.Column{Name: "trial", Zero: ""})
 	var rows []export.Marked
-	for _, v := range visits {
+	for _, v := range trials {
 		m := export.Marked{Result: run.Result{Scenario: d.Sweep.Name}}
 		if res, err := run.ReadResult(os.DirFS(v.dir)); err == nil { // one that could not be judged has none
 			m.Result = res
@@ -244,7 +244,7 @@ func (d *Design) WriteTables(dir string, visits []Visit) error {
 				m.Values = append(m.Values, &value)
 			}
 		}
-		m.Values = append(m.Values, v.Control, v.Way, int64(v.Block+1), int64(v.Try), v.Foreign, v.Unfit, v.Host)
+		m.Values = append(m.Values, v.Control, v.Way, int64(v.Block+1), int64(v.Try), v.Foreign, v.Excluded, v.Host)
 		m.Values = append(m.Values, v.Run, v.name())
 		rows = append(rows, m)
 	}

@@ -51,12 +51,12 @@ func TestAThresholdBetweenTestedValuesIsTheirRange(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var visits []Visit
+		var trials []Trial
 		for _, s := range slices.Concat(d.settings, d.settings) {
 			rate := tt.rate(d.scale.value(s.Levels[0]) / 1e6)
-			visits = append(visits, Visit{Setting: s, Phases: []run.Phase{{Name: "fault", Ops: map[string]run.Ops{"all": {Rate: rate}}}}})
+			trials = append(trials, Trial{Setting: s, Phases: []run.Phase{{Name: "fault", Ops: map[string]run.Ops{"all": {Rate: rate}}}}})
 		}
-		z := d.Results(visits, "").Zones[0]
+		z := d.Results(trials, "").Zones[0]
 		hint := strings.Contains(d.Narrow(z), "search: true")
 		if want := tt.low > 0; !z.Found || z.Between != want || hint != want || want && (z.Low != tt.low || z.High != tt.high) {
 			t.Errorf("%s: %+v, hint %v; want %v to %v", tt.name, z.Crossing, hint, tt.low, tt.high)
@@ -75,12 +75,12 @@ func TestTheTableHasTheRunsIDAndEachTrialsCulprit(t *testing.T) {
 	if err := writeJSON(filepath.Join(dir, run.ResultFile), res); err != nil {
 		t.Fatal(err)
 	}
-	var visits []Visit
+	var trials []Trial
 	for i, s := range slices.Concat(d.settings, d.controls) {
 		at := 10 + 10*int64(i)
-		visits = append(visits, Visit{Setting: s, Run: "folder", dir: dir, Phases: []run.Phase{{Name: "fault", Start: at, End: at + 10}}})
+		trials = append(trials, Trial{Setting: s, Run: "folder", dir: dir, Phases: []run.Phase{{Name: "fault", Start: at, End: at + 10}}})
 	}
-	if err := d.WriteTables(dir, visits); err != nil {
+	if err := d.WriteTables(dir, trials); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "runs.csv"))
@@ -111,18 +111,18 @@ func TestRefusalsAreNotLowLatency(t *testing.T) {
 	const refused = `{"op":1,"client":1,"key":"k","kind":"put","value":"v","outcome":"fail","due_ns":1,"call_ns":1,"return_ns":2,"node":"n1"}`
 	fsys := fstest.MapFS{run.PlanFile: {Data: p}, run.HistoryFile: {Data: []byte(refused + "\n")}}
 	quick := run.Ops{Fail: 1, Response: run.Quantiles{P50: 1, N: 1}}
-	visits := []Visit{{Phases: []run.Phase{{Name: "fault", End: 5e9, Ops: map[string]run.Ops{"all": quick, "put": quick}}}}}
-	p50, rate := Figure{Metric: expect.Metric{Name: "p50", Op: "put"}}, Figure{Metric: expect.Metric{Name: "throughput", Op: "put"}}
-	if v, ok := p50.Of(visits[0]); ok {
+	trials := []Trial{{Phases: []run.Phase{{Name: "fault", End: 5e9, Ops: map[string]run.Ops{"all": quick, "put": quick}}}}}
+	p50, rate := Metric{Metric: expect.Metric{Name: "p50", Op: "put"}}, Metric{Metric: expect.Metric{Name: "throughput", Op: "put"}}
+	if v, ok := p50.Of(trials[0]); ok {
 		t.Errorf("without the history, refusals have a latency of %v ns", v)
 	}
-	if err := chargeFailures(fsys, visits); err != nil {
+	if err := chargeFailures(fsys, trials); err != nil {
 		t.Fatal(err)
 	}
-	if v, ok := p50.Of(visits[0]); !ok || v < 0.99e9 {
+	if v, ok := p50.Of(trials[0]); !ok || v < 0.99e9 {
 		t.Errorf("p50 of refusals: %v ns, %v; want the timeout", v, ok)
 	}
-	hung := Visit{Phases: []run.Phase{{Name: "fault", End: 5e9, Ops: map[string]run.Ops{"all": {}}}}}
+	hung := Trial{Phases: []run.Phase{{Name: "fault", End: 5e9, Ops: map[string]run.Ops{"all": {}}}}}
 	if v, ok := rate.Of(hung); !ok || v != 0 {
 		t.Errorf("throughput of a store that hangs: %v, %v; want 0", v, ok)
 	}
@@ -142,7 +142,7 @@ func TestAHugeSweepIsRefusedWithItsSize(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "2000000000 runs and ") || !strings.Contains(err.Error(), " years; at most") {
 		t.Errorf("%v", err)
 	}
-	if got := Long(1e300); got != "more than 10^15 years" {
+	if got := FormatDuration(1e300); got != "more than 10^15 years" {
 		t.Errorf("Long(1e300) = %q", got)
 	}
 }
@@ -150,11 +150,11 @@ func TestAHugeSweepIsRefusedWithItsSize(t *testing.T) {
 func TestRunDirsAreThoseOfTheTable(t *testing.T) {
 	folder := t.TempDir()
 	dir := filepath.Join(folder, "s")
-	measured := []Visit{{Phases: []run.Phase{{Name: "fault"}}}, {Phases: []run.Phase{{Name: "fault"}}}}
-	for name, visits := range map[string][]Visit{"measured": measured, "unjudged": {{Unfit: "no result"}}, "killed": nil} {
+	measured := []Trial{{Phases: []run.Phase{{Name: "fault"}}}, {Phases: []run.Phase{{Name: "fault"}}}}
+	for name, trials := range map[string][]Trial{"measured": measured, "unjudged": {{Excluded: "no result"}}, "killed": nil} {
 		err := os.MkdirAll(filepath.Join(dir, RunsDir, name), 0o755)
-		if err == nil && visits != nil {
-			err = writeJSON(filepath.Join(dir, RunsDir, name, VisitsFile), visits)
+		if err == nil && trials != nil {
+			err = writeJSON(filepath.Join(dir, RunsDir, name, TrialsFile), trials)
 		}
 		if err != nil {
 			t.Fatal(err)

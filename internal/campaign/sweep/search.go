@@ -13,7 +13,7 @@ const (
 )
 
 // searched returns the settings that a search has to run next.
-func (d *Design) searched(before []Visit) (open []Setting) {
+func (d *Design) searched(before []Trial) (open []Setting) {
 	for i, c := range d.Curves(before) {
 		if d.Shard.Of > 1 && i%d.Shard.Of != d.Shard.I-1 {
 			continue
@@ -23,7 +23,7 @@ func (d *Design) searched(before []Visit) (open []Setting) {
 	return open
 }
 
-func (d *Design) searchCurve(c Curve, before []Visit) (open []Setting) {
+func (d *Design) searchCurve(c Curve, before []Trial) (open []Setting) {
 	add := func(settings []Setting, repeats int) {
 		for _, s := range settings {
 			if t := tallyOf(s, before); t.fit < repeats && t.unfit <= d.Sweep.Retries && !slices.ContainsFunc(open, s.equal) {
@@ -33,9 +33,9 @@ func (d *Design) searchCurve(c Curve, before []Visit) (open []Setting) {
 	}
 	add(c.Doses, d.Sweep.Repeats.Least)
 	for _, l := range d.Limits {
-		points := d.Points(c, l.Figure, before)
+		points := d.Points(c, l.Metric, before)
 		crossing := Cross(l, points)
-		add(d.telling(l, crossing, points), d.Sweep.Repeats.Most)
+		add(d.informative(l, crossing, points), d.Sweep.Repeats.Most)
 		for _, p := range crossing.doubted { // an outlier, or a curve that turns back?
 			add([]Setting{p.Setting}, min(3, d.Sweep.Repeats.Most))
 		}
@@ -43,10 +43,10 @@ func (d *Design) searchCurve(c Curve, before []Visit) (open []Setting) {
 	return open
 }
 
-// telling returns the settings whose next runs tell most about a limit's dose; none if it is known.
+// informative returns the settings whose next runs tell most about a limit's dose; none if it is known.
 // The range is cut down until a line can be drawn through it. Then the runs go to both flanks of where
 // that line meets the limit, and all of them make it more exact.
-func (d *Design) telling(l Limit, c Crossing, points []Point) (out []Setting) {
+func (d *Design) informative(l Limit, c Crossing, points []Point) (out []Setting) {
 	if c.Found {
 		a, b := c.beside[0], c.beside[1]
 		if ratio := b.Dose / a.Dose; ratio > wide || c.leap && ratio > closeLeap {
@@ -70,7 +70,7 @@ func (d *Design) telling(l Limit, c Crossing, points []Point) (out []Setting) {
 // near their middle that each step cuts off a third of the range, whatever the curve is like.
 func (l Limit) aim(c Crossing) float64 {
 	a, b := c.beside[0].Dose, c.beside[1].Dose
-	if l.Figure.counts() || c.UpTo || b/a <= wide {
+	if l.Metric.counts() || c.UpTo || b/a <= wide {
 		return math.Sqrt(a * b)
 	}
 	third := math.Cbrt(b / a)

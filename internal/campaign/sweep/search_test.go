@@ -30,7 +30,7 @@ func find(t *testing.T, w world, more string, slowdown func(float64) float64) (f
 	done := w.of(slowdown, d).play(t, d)
 	c := d.Curves(done)[0]
 	for _, l := range d.Limits {
-		found = append(found, Cross(l, d.Points(c, l.Figure, done)))
+		found = append(found, Cross(l, d.Points(c, l.Metric, done)))
 	}
 	return found, len(done)
 }
@@ -78,9 +78,9 @@ func TestSearchFindsTheDoses(t *testing.T) {
 
 func TestASearchGoesOnWithoutADoseThatNeverCounts(t *testing.T) {
 	d := design(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 100ms]\nsearch: true\nretries: 1\n"+zone)
-	w := world{unfit: func(v Visit) bool { return !v.Control && v.Levels[0] != "1ms" && v.Levels[0] != "100ms" }}
+	w := world{unfit: func(v Trial) bool { return !v.Control && v.Levels[0] != "1ms" && v.Levels[0] != "100ms" }}
 	done := w.of(slowdowns["a threshold"], d).play(t, d)
-	if r := d.Results(done, ""); r.Visits-r.Counted != 2*len(d.Limits) || !r.Zones[0].Found {
+	if r := d.Results(done, ""); r.Trials-r.Counted != 2*len(d.Limits) || !r.Zones[0].Found {
 		t.Errorf("%+v; want two visits of the dose that each limit asks for, and a zone by the others", r)
 	}
 }
@@ -139,7 +139,7 @@ func TestTheFlatPartOfACurveIsLeftOutOfItsLine(t *testing.T) {
 	l := design(t, doses+zone).Limits[0]
 	var points []Point
 	for _, p := range [][2]float64{{1, 1}, {10, 0.971}, {21.5, 0.564}, {100, 0.117}} {
-		points = append(points, Point{Dose: p[0]}.with(l.Figure, p[1:]))
+		points = append(points, Point{Dose: p[0]}.with(l.Metric, p[1:]))
 	}
 	if c := Cross(l, points); c.Dose < 10 || c.Dose > 21.5 {
 		t.Errorf("a loss of 10 %% from %.3g on, want between 10 and 21.5", c.Dose)
@@ -154,7 +154,7 @@ func TestAnIntervalIsNoNarrowerThanRepetitionsAllow(t *testing.T) {
 	}
 	curve := func(repeated ...float64) (out []Point) {
 		for i, values := range [][]float64{{1.6}, {1.02}, {0.922}, {0.865}, {0.74}, repeated, {0.1}} {
-			out = append(out, Point{Dose: []float64{0.1, 1.92, 2.72, 3.23, 4.64, 10, 100}[i]}.with(l.Figure, values))
+			out = append(out, Point{Dose: []float64{0.1, 1.92, 2.72, 3.23, 4.64, 10, 100}[i]}.with(l.Metric, values))
 		}
 		return out
 	}

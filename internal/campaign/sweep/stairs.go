@@ -60,7 +60,7 @@ func (d *Design) greatest() (most float64) {
 }
 
 // stairs makes a run of all loads for those visits that differ from the first in these alone.
-func (d *Design) stairs(next []Visit, version string) (Job, error) {
+func (d *Design) stairs(next []Trial, version string) (Job, error) {
 	top := slices.Clone(next[0].Levels)
 	levels := slices.Clone(d.Sweep.Factors[d.Dose].Levels)
 	slices.SortFunc(levels, func(a, b string) int { return int(d.scale.value(a) - d.scale.value(b)) })
@@ -92,10 +92,10 @@ func (d *Design) stairs(next []Visit, version string) (Job, error) {
 		}
 		for _, v := range next {
 			if v.Way == way && v.Levels[d.Dose] == level && slices.Equal(d.without(v.Setting), d.without(next[0].Setting)) {
-				j.Visits = append(j.Visits, v)
+				j.Trials = append(j.Trials, v)
 				j.turns = append(j.turns, turn{
 					start: int64(at + startStep), end: int64(at + d.Sweep.Stairs),
-					calm: [2]int64{int64(sc.Timeline.Warmup), int64(sc.Timeline.Warmup + d.Sweep.Stairs)},
+					baseline: [2]int64{int64(sc.Timeline.Warmup), int64(sc.Timeline.Warmup + d.Sweep.Stairs)},
 				})
 			}
 		}

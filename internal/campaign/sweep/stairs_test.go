@@ -28,18 +28,18 @@ func TestStairsGoUpAndDown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var steps, visits []string
+	var steps, trials []string
 	for _, thin := range j.Plan.Load.Thin {
-		steps = append(steps, thin.At.String()+" "+d.ShowDose(thin.To*j.Plan.Load.Rate))
+		steps = append(steps, thin.At.String()+" "+d.FormatDose(thin.To*j.Plan.Load.Rate))
 	}
 	if want := []string{"0s 100/s", "7s 200/s", "12s 400/s", "17s 200/s", "22s 100/s"}; !slices.Equal(steps, want) {
 		t.Errorf("steps %q, want %q", steps, want)
 	}
-	for _, v := range j.Visits {
-		visits = append(visits, v.Levels[0]+" "+v.Way)
+	for _, v := range j.Trials {
+		trials = append(trials, v.Levels[0]+" "+v.Way)
 	}
-	if want := []string{"100/s up", "200/s up", "400/s up", "200/s down", "100/s down"}; !slices.Equal(visits, want) || j.turns[4].start != 23e9 || j.turns[4].end != 27e9 {
-		t.Errorf("visits %q at %v, want %q", visits, j.turns, want)
+	if want := []string{"100/s up", "200/s up", "400/s up", "200/s down", "100/s down"}; !slices.Equal(trials, want) || j.turns[4].start != 23e9 || j.turns[4].end != 27e9 {
+		t.Errorf("visits %q at %v, want %q", trials, j.turns, want)
 	}
 	if curves := d.Curves(nil); len(curves) != 2 || len(curves[0].Doses) != 3 || len(curves[1].Doses) != 2 {
 		t.Errorf("curves %+v, want one for each way", curves)
@@ -53,8 +53,8 @@ func TestVisitsOfAStandingClusterAreInTurn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(j.Visits) != 4 || len(j.Plan.Faults) != 3 {
-		t.Fatalf("%d visits with %d faults, want 4 and 3", len(j.Visits), len(j.Plan.Faults))
+	if len(j.Trials) != 4 || len(j.Plan.Faults) != 3 {
+		t.Fatalf("%d visits with %d faults, want 4 and 3", len(j.Trials), len(j.Plan.Faults))
 	}
 	last := j.turns[0].start - 5e9 // of which 4.2 s are calm
 	for i, turn := range j.turns {
@@ -62,8 +62,8 @@ func TestVisitsOfAStandingClusterAreInTurn(t *testing.T) {
 			t.Errorf("turn %d is at %+v, after one that ended at %d", i, turn, last)
 		}
 		last = turn.end
-		if control := j.Visits[i].Control; control != (turn.faults == nil) {
-			t.Errorf("%+v has the faults %v", j.Visits[i], turn.faults)
+		if control := j.Trials[i].Control; control != (turn.faults == nil) {
+			t.Errorf("%+v has the faults %v", j.Trials[i], turn.faults)
 		}
 	}
 	if end := int64(j.Plan.Phases[len(j.Plan.Phases)-1].End); end < last {
@@ -71,8 +71,8 @@ func TestVisitsOfAStandingClusterAreInTurn(t *testing.T) {
 	}
 	for _, f := range j.Plan.Faults {
 		i := slices.IndexFunc(j.turns, func(one turn) bool { return slices.Contains(one.faults, f.ID) })
-		if got := d.scale.print(f.Params.Float("add_ns")); got != j.Visits[i].Levels[0] || int64(f.Start) != j.turns[i].start {
-			t.Errorf("%s adds %s at %v in the turn of %v", f.ID, got, f.Start, j.Visits[i].Levels)
+		if got := d.scale.print(f.Params.Float("add_ns")); got != j.Trials[i].Levels[0] || int64(f.Start) != j.turns[i].start {
+			t.Errorf("%s adds %s at %v in the turn of %v", f.ID, got, f.Start, j.Trials[i].Levels)
 		}
 	}
 	if j, err = design(t, doses+"standing: true\nrest: 2s\n").Job(next, "test"); err != nil {

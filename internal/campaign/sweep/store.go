@@ -22,7 +22,7 @@ const (
 	StateFile  = "sweep.json"
 	SourceFile = "sweep.yaml"
 	RunsDir    = "runs"
-	VisitsFile = "visits.json"
+	TrialsFile = "visits.json"
 )
 
 // Schema is the version of sweep.json and of visits.json.
@@ -98,15 +98,15 @@ func readState(dir string) (s State, err error) {
 	return s, err
 }
 
-// Visits returns all that was measured. A run without its visits was killed.
-func Visits(dir string) (all []Visit, err error) {
+// Trials returns all that was measured. A run without its visits was killed.
+func Trials(dir string) (all []Trial, err error) {
 	entries, err := os.ReadDir(filepath.Join(dir, RunsDir))
 	if err != nil {
 		return nil, err
 	}
 	for _, e := range entries {
-		var some []Visit
-		err := run.ReadJSON(os.DirFS(filepath.Join(dir, RunsDir, e.Name())), VisitsFile, &some)
+		var some []Trial
+		err := run.ReadJSON(os.DirFS(filepath.Join(dir, RunsDir, e.Name())), TrialsFile, &some)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -118,20 +118,20 @@ func Visits(dir string) (all []Visit, err error) {
 			all = append(all, v)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Visit) int {
+	slices.SortStableFunc(all, func(a, b Trial) int {
 		return cmp.Or(cmp.Compare(a.Block, b.Block), cmp.Compare(a.Try, b.Try), strings.Compare(a.Run, b.Run))
 	})
 	return all, nil
 }
 
 // A Runner makes the run of a job in a directory and measures it. An error ends the sweep.
-type Runner func(ctx context.Context, j Job, dir string) ([]Visit, error)
+type Runner func(ctx context.Context, j Job, dir string) ([]Trial, error)
 
 // Run makes the runs that are missing, one after the other, until the design has enough. Each
 // counts from the moment at which its visits are written.
-func (s *Store) Run(ctx context.Context, d *Design, make Runner, version string) ([]Visit, error) {
+func (s *Store) Run(ctx context.Context, d *Design, make Runner, version string) ([]Trial, error) {
 	for {
-		done, err := Visits(s.Dir)
+		done, err := Trials(s.Dir)
 		if err != nil {
 			return nil, err
 		}
@@ -150,14 +150,14 @@ func (s *Store) Run(ctx context.Context, d *Design, make Runner, version string)
 		if err := os.RemoveAll(dir); err != nil { // of a run that was killed
 			return done, err
 		}
-		visits, err := make(ctx, job, dir)
+		trials, err := make(ctx, job, dir)
 		if err != nil {
 			return done, err
 		}
-		for i := range visits {
-			visits[i].Host = machine()
+		for i := range trials {
+			trials[i].Host = machine()
 		}
-		if err := errors.Join(os.MkdirAll(dir, 0o755), writeJSON(filepath.Join(dir, VisitsFile), visits)); err != nil {
+		if err := errors.Join(os.MkdirAll(dir, 0o755), writeJSON(filepath.Join(dir, TrialsFile), trials)); err != nil {
 			return done, err
 		}
 	}

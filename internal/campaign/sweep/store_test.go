@@ -68,9 +68,9 @@ func table(t *testing.T, dir string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	visits, err := Visits(filepath.Join(dir, "out"))
+	trials, err := Trials(filepath.Join(dir, "out"))
 	if err == nil {
-		err = d.WriteTables(dir, visits)
+		err = d.WriteTables(dir, trials)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -98,8 +98,8 @@ func sweepSlowly(t *testing.T, dir string) {
 	}
 	defer store.Close()
 	w := world{noise: 0.1, slower: steady(2)}
-	if _, err := store.Run(t.Context(), d, func(_ context.Context, j Job, dir string) ([]Visit, error) {
-		v := w.visit(d, j.Visits[0])
+	if _, err := store.Run(t.Context(), d, func(_ context.Context, j Job, dir string) ([]Trial, error) {
+		v := w.visit(d, j.Trials[0])
 		b, err := json.Marshal(run.Result{Schema: run.ResultSchema, Run: j.Name, Phases: v.Phases})
 		if err == nil {
 			err = os.Mkdir(dir, 0o755)
@@ -111,7 +111,7 @@ func sweepSlowly(t *testing.T, dir string) {
 		if err == nil {
 			err = os.WriteFile(filepath.Join(dir, run.ResultFile), b, 0o644)
 		}
-		return []Visit{v}, err
+		return []Trial{v}, err
 	}, "test"); err != nil {
 		t.Fatal(err)
 	}

@@ -24,11 +24,11 @@ func round(v float64) float64 {
 
 // Methods writes the paragraph of a paper that says how the figures were measured, from the
 // manifests of the runs.
-func Methods(d *sweep.Design, visits []sweep.Visit, r sweep.Results) (string, error) {
+func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, error) {
 	var hosts, targets []string
 	var first run.Manifest
 	seen := map[string]bool{}
-	for _, v := range visits {
+	for _, v := range trials {
 		if seen[v.Dir()] {
 			continue
 		}
@@ -61,13 +61,13 @@ func Methods(d *sweep.Design, visits []sweep.Visit, r sweep.Results) (string, er
 		factors = append(factors, fmt.Sprintf("%s (%s)", f.Path, strings.Join(f.Shown(), ", ")))
 	}
 	fmt.Fprintf(&b, "We varied %s. The settings were visited in blocks, %s, in an order drawn anew for each block, together with controls without faults. ", strings.Join(factors, " and "), what)
-	fmt.Fprintf(&b, "%d of %d visits count. ", r.Counted, r.Visits)
+	fmt.Fprintf(&b, "%d of %d visits count. ", r.Counted, r.Trials)
 	for _, l := range r.LeftOut {
 		fmt.Fprintf(&b, "Left out: %d, as “%s”. ", l.N, l.Why)
 	}
 	most := 0.0
-	for _, v := range visits {
-		if v.Unfit == "" {
+	for _, v := range trials {
+		if v.Excluded == "" {
 			most = max(most, v.Foreign)
 		}
 	}
@@ -77,7 +77,7 @@ func Methods(d *sweep.Design, visits []sweep.Visit, r sweep.Results) (string, er
 		b.WriteString("An operation that did not succeed counts with a latency of at least the clients' timeout. ")
 	}
 	if d.Within > 0 {
-		fmt.Fprintf(&b, "A setting was repeated until the interval of %s was within ±%s, or %d times; since the intervals decided when to stop, they hold the true value somewhat less often than 95 %%. ", d.Figure, quantity.Percent(d.Within*100), s.Repeats.Most)
+		fmt.Fprintf(&b, "A setting was repeated until the interval of %s was within ±%s, or %d times; since the intervals decided when to stop, they hold the true value somewhat less often than 95 %%. ", d.Metric, quantity.Percent(d.Within*100), s.Repeats.Most)
 	}
 	if s.Search {
 		b.WriteString("Doses were chosen by a search: it narrowed the range around each limit, then repeated doses on both sides of it. ")

@@ -15,6 +15,7 @@ import (
 
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/escape"
+	"brownout/internal/report/plot"
 )
 
 // Names in a sweep's directory.
@@ -27,12 +28,12 @@ const (
 //go:embed page.html
 var files embed.FS
 
-var page = template.Must(template.New("page.html").Funcs(template.FuncMap{"show": sweep.Show}).ParseFS(files, "page.html"))
+var page = template.Must(template.New("page.html").Funcs(template.FuncMap{"show": sweep.Format}).ParseFS(files, "page.html"))
 
 // Write writes the page, the figures and the methods of visits into a directory.
-func Write(dir string, d *sweep.Design, visits []sweep.Visit) error {
-	results := d.Results(visits, dir)
-	methods, err := Methods(d, visits, results)
+func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
+	results := d.Results(trials, dir)
+	methods, err := Methods(d, trials, results)
 	if err != nil {
 		return err
 	}
@@ -40,8 +41,8 @@ func Write(dir string, d *sweep.Design, visits []sweep.Visit) error {
 		return err
 	}
 	var drawn []template.HTML
-	for _, f := range d.Figures() {
-		chart, ok := chartOf(d, f, visits, results.Zones)
+	for _, f := range d.Metrics() {
+		chart, ok := chartOf(d, f, trials, results.Zones)
 		if !ok {
 			continue
 		}
@@ -61,7 +62,7 @@ func Write(dir string, d *sweep.Design, visits []sweep.Visit) error {
 		return err
 	}
 	var b strings.Builder
-	if err := page.Execute(&b, map[string]any{"Results": results, "Charts": drawn, "Methods": methods, "Zones": Zones(d, results), "Runs": runs(dir, d, visits)}); err != nil {
+	if err := page.Execute(&b, map[string]any{"Results": results, "Charts": drawn, "Methods": methods, "Zones": Zones(d, results), "Runs": runs(dir, d, trials)}); err != nil {
 		return fmt.Errorf("make %s: %w", File, err)
 	}
 	return os.WriteFile(filepath.Join(dir, File), []byte(b.String()), 0o644)
@@ -72,17 +73,20 @@ func fileName(name string) string {
 	return strings.Join(strings.FieldsFunc(name, func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') }), "-")
 }
 
-func chartOf(d *sweep.Design, f sweep.Figure, visits []sweep.Visit, zones []sweep.Zone) (Chart, bool) {
-	c := Chart{Title: f.String(), Y: f.String(), ShowX: d.ShowDose, ShowY: func(v float64) string { return sweep.Show(v, f.Unit()) }}
+func chartOf(d *sweep.Design, f sweep.Metric, trials []sweep.Trial, zones []sweep.Zone) (plot.Chart, bool) {
+	c := plot.Chart{Title: f.String(), Y: f.String(), ShowX: d.FormatDose, ShowY: func(v float64) string { return sweep.Format(v, f.Unit()) }}
 	n := 0
-	for _, curve := range d.Curves(visits) {
-		l := Line{Name: d.Words(curve.Setting), Points: d.Points(curve, f, visits)}
-		if d.Dose < 0 {
-			for i := range l.Points {
+	for _, curve := range d.Curves(trials) {
+		l := plot.Line{Name: d.Label(curve.Setting)}
+		for _, p := range d.Points(curve, f, trials) {
+			if d.Dose < 0 {
 				c.Names = append(c.Names, l.Name)
-				l.Points[i].Dose = float64(len(c.Names))
+				p.Dose, l.Name = float64(len(c.Names)), ""
 			}
-			l.Name = ""
+			if p.N < 2 {
+				p.Low, p.High = 0, 0
+			}
+			l.Points = append(l.Points, plot.Point{X: p.Dose, Y: p.Mid, Low: p.Low, High: p.High})
 		}
 		n += len(l.Points)
 		c.Lines = append(c.Lines, l)
@@ -93,7 +97,7 @@ func chartOf(d *sweep.Design, f sweep.Figure, visits []sweep.Visit, zones []swee
 		c.ShowX = func(v float64) string { return c.Names[int(v)-1] }
 	}
 	for _, limit := range d.Limits {
-		if limit.Figure != f {
+		if limit.Metric != f {
 			continue
 		}
 		if !slices.Contains(c.Limits, limit.Value) {
@@ -101,12 +105,14 @@ func chartOf(d *sweep.Design, f sweep.Figure, visits []sweep.Visit, zones []swee
 		}
 		for _, z := range zones {
 			if z.Limit == limit.Text && z.Found {
-				where := d.ShowDose(round(z.Dose))
+				where := d.FormatDose(round(z.Dose))
 				if z.Between {
 					where = between(d, z)
 				}
 				label := strings.TrimSpace(z.Curve + " " + where)
-				c.Zones = append(c.Zones, Zone{z.Dose, z.Low, z.High, label, z.UpTo, z.Between})
+				c.Zones = append(c.Zones, plot.Zone{
+					X: z.Dose, Low: z.Low, High: z.High, Text: label, UpTo: z.UpTo, Between: z.Between,
+				})
 			}
 		}
 	}
@@ -114,7 +120,7 @@ func chartOf(d *sweep.Design, f sweep.Figure, visits []sweep.Visit, zones []swee
 }
 
 func between(d *sweep.Design, z sweep.Zone) string {
-	return fmt.Sprintf("between %s and %s", d.ShowDose(z.Low), d.ShowDose(z.High))
+	return fmt.Sprintf("between %s and %s", d.FormatDose(z.Low), d.FormatDose(z.High))
 }
 
 // Zones says in words from which dose on each limit holds.
@@ -130,11 +136,11 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 		case z.Between:
 			text += " begins " + between(d, z)
 		case z.Found:
-			side := "from " + d.ShowDose(round(z.Dose)) + " on"
+			side := "from " + d.FormatDose(round(z.Dose)) + " on"
 			if z.UpTo {
-				side = "up to " + d.ShowDose(round(z.Dose))
+				side = "up to " + d.FormatDose(round(z.Dose))
 			}
-			text += fmt.Sprintf(" %s (%s to %s)", side, d.ShowDose(round(z.Low)), d.ShowDose(round(z.High)))
+			text += fmt.Sprintf(" %s (%s to %s)", side, d.FormatDose(round(z.Low)), d.FormatDose(round(z.High)))
 		case z.Always:
 			text += " at the least dose already"
 		default:
@@ -144,7 +150,7 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 			text += ", not surely: the figure is not known well enough beside it"
 		}
 		if len(z.Back) > 0 {
-			text += fmt.Sprintf("; the curve turns back: no more at %s", d.ShowDose(z.Back[0]))
+			text += fmt.Sprintf("; the curve turns back: no more at %s", d.FormatDose(z.Back[0]))
 		}
 		text += fmt.Sprintf("; %d runs", z.Runs)
 		if z.Outliers > 0 {
@@ -160,15 +166,15 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 
 // A row of the page is one visit.
 type row struct {
-	sweep.Visit
+	sweep.Trial
 	Words, Link, Value string
 }
 
-func runs(dir string, d *sweep.Design, visits []sweep.Visit) (out []row) {
-	for _, v := range visits {
-		r := row{Visit: v, Words: d.Words(v.Setting)}
-		if value, ok := d.Figure.Of(v); ok {
-			r.Value = sweep.Show(value, d.Figure.Unit())
+func runs(dir string, d *sweep.Design, trials []sweep.Trial) (out []row) {
+	for _, v := range trials {
+		r := row{Trial: v, Words: d.Label(v.Setting)}
+		if value, ok := d.Metric.Of(v); ok {
+			r.Value = sweep.Format(value, d.Metric.Unit())
 		}
 		if to, err := filepath.Rel(dir, v.Dir()); err == nil {
 			r.Link = filepath.ToSlash(to) + "/report.html"

@@ -42,8 +42,8 @@ func TestPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var visits []sweep.Visit
-	for next := d.Next(nil); len(next) > 0; next = d.Next(visits) {
+	var trials []sweep.Trial
+	for next := d.Next(nil); len(next) > 0; next = d.Next(trials) {
 		for _, v := range next {
 			times := map[string]float64{"1ms": 1.5, "10ms": 6, "100ms": 40}[v.Levels[0]]
 			if v.Control || v.Levels[1] != "leader" {
@@ -52,11 +52,11 @@ func TestPage(t *testing.T) {
 			for name, p50 := range map[string]float64{"baseline": 1e6, "fault": 1e6 * times * (1 + 0.05*float64(v.Block))} {
 				v.Phases = append(v.Phases, run.Phase{Name: name, Ops: map[string]run.Ops{"all": {Rate: 300, Response: run.Quantiles{P50: int64(p50), P99: int64(2 * p50), N: 99}}}})
 			}
-			visits = append(visits, v)
+			trials = append(trials, v)
 		}
 	}
-	visits[0].Unfit = "a <busy> host"
-	if err := Write(dir, d, visits); err != nil {
+	trials[0].Excluded = "a <busy> host"
+	if err := Write(dir, d, trials); err != nil {
 		t.Fatal(err)
 	}
 	b, err := os.ReadFile(filepath.Join(dir, File))

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-
-	"brownout/internal/dev/blindtest"
 )
 
 // TestCurve of a plan that fails with its second fault, and always with its third.
@@ -19,11 +17,11 @@ func TestCurve(t *testing.T) {
 		return len(c.Faults) > 1 && tries%2 == 0, nil
 	}
 	want := []Step{{"", 0, 4}, {"one", 0, 4}, {"two", 2, 4}, {"three", 5, 5}}
-	got, err := Curve(c, blindtest.Ratio{Hits: 5, N: 5}, 4, fails)
+	got, err := Curve(c, Rate{Hits: 5, N: 5}, 4, fails)
 	if diff := cmp.Diff(want, got); diff != "" || err != nil {
 		t.Errorf("%v\n%s", err, diff)
 	}
-	got, err = Curve(c, blindtest.Ratio{}, 4, func(c Case) (bool, error) {
+	got, err = Curve(c, Rate{}, 4, func(c Case) (bool, error) {
 		if len(c.Faults) > 0 {
 			return false, over
 		}

@@ -8,15 +8,15 @@ import (
 	"brownout/internal/run"
 )
 
-// A Visit is the time that a cluster spent at one setting.
-type Visit struct {
+// A Trial is the time that a cluster spent at one setting.
+type Trial struct {
 	Setting
 	Block int    `json:"block"`          // from 0
 	Try   int    `json:"try"`            // from 1, of this setting in this block
 	Run   string `json:"run,omitempty"`  // its directory, below that of the sweep
 	Host  string `json:"host,omitempty"` // the machine, by a word that no other has
 
-	Unfit         string      `json:"unfit,omitempty"` // why its numbers do not count; empty if they do
+	Excluded      string      `json:"unfit,omitempty"` // why its numbers do not count; empty if they do
 	Verdict       run.Verdict `json:"verdict"`
 	Phases        []run.Phase `json:"phases"`
 	Foreign       float64     `json:"foreign_cpu"` // share of the host's CPU time that others took in the baseline or the fault, whichever is more, 0..1
@@ -32,9 +32,9 @@ type Visit struct {
 }
 
 // Dir is the directory of the run, once it was read from there.
-func (v Visit) Dir() string { return v.dir }
+func (v Trial) Dir() string { return v.dir }
 
-func (v Visit) phase(name string) (run.Phase, bool) {
+func (v Trial) phase(name string) (run.Phase, bool) {
 	i := slices.IndexFunc(v.Phases, func(p run.Phase) bool { return p.Name == name })
 	if i < 0 {
 		return run.Phase{}, false
@@ -44,7 +44,7 @@ func (v Visit) phase(name string) (run.Phase, bool) {
 
 // suspects returns those of a run of several visits that belong to this one: most of their time lies in
 // its fault phase.
-func (v Visit) suspects(all []run.Suspect) (own []run.Suspect) {
+func (v Trial) suspects(all []run.Suspect) (own []run.Suspect) {
 	p, _ := v.phase("fault")
 	for _, s := range all {
 		if s.End > s.Onset && 2*(min(s.End, p.End)-max(s.Onset, p.Start)) > s.End-s.Onset {
@@ -58,8 +58,8 @@ func (v Visit) suspects(all []run.Suspect) (own []run.Suspect) {
 // reads, the judgement.
 const overhead = 10 * time.Second
 
-// Long prints a time that need not be exact.
-func Long(ns float64) string {
+// FormatDuration prints a time that need not be exact.
+func FormatDuration(ns float64) string {
 	const day, year = 24 * time.Hour, 365 * 24 * time.Hour
 	in := func(unit time.Duration) float64 { return ns / float64(unit) } // a Duration ends at 292 years
 	switch {

@@ -5,7 +5,7 @@
 //	                                       └─broken─► Reproduce ─► Shrink ─► Confirm ─► Curve ─► scenario file
 //
 // What is played follows from a seed, from what was played before, and from whether a plan fails.
-// Nothing here needs root: the command passes the [Bed] that makes runs.
+// Nothing here needs root: the command passes the [Testbed] that makes runs.
 package hunt
 
 import (
@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"brownout/internal/seed"
+	"brownout/internal/target"
 )
 
 // A Cell is what a plan combines: a family of faults, whom it hurts, and what the store is busy
@@ -46,38 +47,38 @@ func (p Plan) length() (end time.Duration) {
 	return end
 }
 
-// A Drawer draws plans for a target.
-type Drawer struct {
+// A Generator draws plans for a target.
+type Generator struct {
 	Seed  uint64
 	Nodes int
 
 	// NoStrictNames gives every power loss the default model. All other draws stay the same.
 	NoStrictNames bool
 
-	ways    []way
-	roles   []string // the last one is all
-	moments []moment
-	can     func(Fault) bool
+	templates []template
+	roles     []string // the last one is all
+	moments   []moment
+	can       func(Fault) bool
 }
 
-// NewDrawer returns one that leaves out the faults, roles and moments that host or target cannot have,
+// NewGenerator returns one that leaves out the faults, roles and moments that host or target cannot have,
 // by an example of each.
-func NewDrawer(seed uint64, nodes int, can func(Fault) bool) *Drawer {
-	d := &Drawer{Seed: seed, Nodes: nodes, roles: []string{named, all}, can: can}
-	r := dice{rand.New(rand.NewPCG(seed, 0))}
-	able := func(kind, words, who string) bool {
-		return can(Fault{For: longest, Kind: kind, Words: r.fill(words, who)})
+func NewGenerator(seed uint64, nodes int, can func(Fault) bool) *Generator {
+	d := &Generator{Seed: seed, Nodes: nodes, roles: []string{named, all}, can: can}
+	r := sampler{rand.New(rand.NewPCG(seed, 0))}
+	able := func(kind, params, who string) bool {
+		return can(Fault{For: longest, Kind: kind, Params: r.fill(params, who)})
 	}
-	for _, w := range ways {
-		if (nodes > 1 || w.family != "net") && able(w.kind, w.words, "n1") {
-			d.ways = append(d.ways, w)
+	for _, w := range templates {
+		if (nodes > 1 || w.family != "net") && able(w.kind, w.params, "n1") {
+			d.templates = append(d.templates, w)
 		}
 	}
-	if len(d.ways) > 0 && able(d.ways[0].kind, d.ways[0].words, "one follower") {
+	if len(d.templates) > 0 && able(d.templates[0].kind, d.templates[0].params, "one follower") {
 		d.roles = []string{leader, follower, all}
 	}
 	for _, m := range moments {
-		if m.kind == "" || able(m.kind, m.words, "n1") {
+		if m.kind == "" || able(m.kind, m.params, "n1") {
 			d.moments = append(d.moments, m)
 		}
 	}
@@ -85,9 +86,9 @@ func NewDrawer(seed uint64, nodes int, can func(Fault) bool) *Drawer {
 }
 
 // Cells returns all combinations that can be drawn.
-func (d *Drawer) Cells() (out []Cell) {
+func (d *Generator) Cells() (out []Cell) {
 	var families []string
-	for _, w := range d.ways {
+	for _, w := range d.templates {
 		if !slices.Contains(families, w.family) {
 			families = append(families, w.family)
 		}
@@ -107,8 +108,8 @@ func (d *Drawer) Cells() (out []Cell) {
 //
 // The last two plans cut the power of all nodes. Whatever was acknowledged on a cluster has to be there
 // after the first, and what a recovery gets wrong often shows only in the next one.
-func (d *Drawer) Draw(run, plans int, played Coverage, outOfReach ...string) []Plan {
-	r := dice{seed.Stream(d.Seed, fmt.Sprintf("hunt %d", run))}
+func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) []Plan {
+	r := sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d", run))}
 	cells := slices.DeleteFunc(d.Cells(), func(c Cell) bool { return slices.Contains(outOfReach, c.Moment) })
 	weights := make([]float64, len(cells))
 	for i, c := range cells {
@@ -125,9 +126,9 @@ func (d *Drawer) Draw(run, plans int, played Coverage, outOfReach ...string) []P
 			}
 		}
 	}
-	if slices.ContainsFunc(d.ways, func(w way) bool { return w.kind == "power.loss" }) {
+	if slices.ContainsFunc(d.templates, func(w template) bool { return w.kind == "power.loss" }) {
 		for i := max(plans-2, 1); i < plans; i++ {
-			f := Fault{For: r.time(shortest, time.Second), Kind: "power.loss", Words: "on: all, " + strictNames + ", restart: " + itsLength}
+			f := Fault{For: r.time(shortest, time.Second), Kind: "power.loss", Params: "on: all, " + strictNames + ", restart: " + lengthPlaceholder}
 			out[i] = Plan{Cell: Cell{"power", all, moments[0].name}, Faults: []Fault{f}}
 		}
 	}
@@ -142,7 +143,7 @@ func (d *Drawer) Draw(run, plans int, played Coverage, outOfReach ...string) []P
 // weight is how likely a combination is that was played so often, compared with others.
 func weight(played int) float64 { return 1 / float64((1+played)*(1+played)*(1+played)) }
 
-func (d dice) weighted(weights []float64) int {
+func (d sampler) weighted(weights []float64) int {
 	sum := 0.0
 	for _, w := range weights {
 		sum += w
@@ -156,25 +157,15 @@ func (d dice) weighted(weights []float64) int {
 	return len(weights) - 1
 }
 
-// Turns returns settings of a target for a run, so that its rarer paths are used: those of
-// kvserver take turns, others have none. It also returns the moments that these settings rule out.
-func Turns(target string, run int) (out []Setting, outOfReach []string) {
-	if target != "kvserver" {
+// Variant returns the settings that exercise a target's rarer paths in one run, and the moments that they rule out.
+func Variant(kind string, run int) (out []Setting, outOfReach []string) {
+	d, _ := target.Lookup(kind)
+	if d.Variants == nil {
 		return nil, nil
 	}
-	out = []Setting{{"target.config.reads=" + []string{"readindex", "lease"}[run%2]}}
-	switch run % 3 { // snapshots that hold nearly all of the log, or that come all the time, or seldom
-	case 0:
-		out = append(out, Setting{"target.config.snapshot_threshold=32", "target.config.snapshot_interval=50ms", "target.config.trailing_logs=1"})
-		outOfReach = []string{snapshotInstall} // a wal still serves deleted entries from its newest file
-	case 1:
-		out = append(out, Setting{"target.config.snapshot_threshold=16", "target.config.snapshot_interval=20ms", "target.config.trailing_logs=64"})
-		out = append(out, Setting{"target.config.log=bolt"})
-	default:
-		outOfReach = []string{snapshotInstall, logTruncation}
-	}
-	if run%4 != 3 { // elections that take less than most faults
-		out = append(out, Setting{"target.config.heartbeat=300ms", "target.config.election=300ms", "target.config.lease=150ms"})
+	sets, outOfReach := d.Variants(run)
+	for _, s := range sets {
+		out = append(out, s)
 	}
 	return out, outOfReach
 }
@@ -183,42 +174,42 @@ const (
 	shortest = 300 * time.Millisecond // of a fault
 	longest  = 3500 * time.Millisecond
 
-	// mostDraws is how often the values of a fault are drawn. If none fit, the run says what is wrong with the last.
-	mostDraws = 20
+	// maxDraws is how often the values of a fault are drawn. If none fit, the run says what is wrong with the last.
+	maxDraws = 20
 )
 
-func (d *Drawer) plan(r dice, c Cell) Plan {
+func (d *Generator) plan(r sampler, c Cell) Plan {
 	p := Plan{Cell: c, Survivable: c.Role != all && r.IntN(3) > 0 && d.Nodes > 2}
 	m := momentNamed(c.Moment)
 	who, at := c.Role, time.Duration(0)
 	if m.kind != "" {
 		victim := r.node(d.Nodes)
-		opener := Fault{For: r.time(m.least, m.most), Kind: m.kind, Words: r.fill(m.words, victim)}
-		p.Faults = append(p.Faults, opener)
+		setup := Fault{For: r.time(m.least, m.most), Kind: m.kind, Params: r.fill(m.params, victim)}
+		p.Faults = append(p.Faults, setup)
 		if m.same && (c.Role == follower || c.Role == named) {
 			who = victim
 		}
 		switch {
 		case m.after:
-			at = opener.For + r.time(10*time.Millisecond, 800*time.Millisecond)
+			at = setup.For + r.time(10*time.Millisecond, 800*time.Millisecond)
 		case p.Survivable && d.Nodes < 5: // the two may hurt different nodes, and one is a minority
-			at = opener.For
+			at = setup.For
 		default:
-			at = r.time(100*time.Millisecond, opener.For)
+			at = r.time(100*time.Millisecond, setup.For)
 		}
 	}
 	p.Main = len(p.Faults)
 	p.Faults = append(p.Faults, d.fault(r, c.Family, who, at))
 	if !p.Survivable && r.IntN(2) == 0 {
-		other := d.ways[r.IntN(len(d.ways))]
+		other := d.templates[r.IntN(len(d.templates))]
 		p.Faults = append(p.Faults, d.fault(r, other.family, d.roles[r.IntN(len(d.roles)-1)], r.time(100*time.Millisecond, 2*time.Second)))
 	}
 	return p
 }
 
-func (d *Drawer) fault(r dice, family, who string, at time.Duration) Fault {
-	var of []way
-	for _, w := range d.ways {
+func (d *Generator) fault(r sampler, family, who string, at time.Duration) Fault {
+	var of []template
+	for _, w := range d.templates {
 		if w.family == family {
 			of = append(of, w)
 		}
@@ -234,8 +225,8 @@ func (d *Drawer) fault(r dice, family, who string, at time.Duration) Fault {
 	}
 	// Not all values go together: a long delay cannot be measured in a short fault.
 	var f Fault
-	for range mostDraws {
-		if f = (Fault{At: at, For: r.time(w.least, longest), Kind: w.kind, Words: r.fill(w.words, who)}); d.can(f) {
+	for range maxDraws {
+		if f = (Fault{At: at, For: r.time(w.least, longest), Kind: w.kind, Params: r.fill(w.params, who)}); d.can(f) {
 			break
 		}
 	}

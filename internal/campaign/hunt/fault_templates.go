@@ -13,18 +13,18 @@ import (
 	"brownout/internal/run"
 )
 
-// A way is one fault that can be drawn. In its words, {who} stands for nodes and {for} for the
+// A template is one fault that can be drawn. In its words, {who} stands for nodes and {for} for the
 // fault's length; {a|b} is one of several, and {1ms..1s} is between two, evenly on a logarithmic
 // scale. least is the shortest time in which it can be measured.
-type way struct {
-	family, kind, words string
-	least               time.Duration
+type template struct {
+	family, kind, params string
+	least                time.Duration
 }
 
-// ways are what a store has to survive, whatever its settings: none takes away or changes what was
+// templates are what a store has to survive, whatever its settings: none takes away or changes what was
 // synced, none sets the time of day wrong, by which leases may go, and none fails a call, after which a
 // program may well end.
-var ways = []way{
+var templates = []template{
 	{"process", "process.pause", "on: {who}, length: {for}", shortest},
 	{"process", "process.kill", "on: {who}, restart: {for}", shortest},
 	{"process", "process.term", "on: {who}, restart: {for}", shortest},
@@ -58,16 +58,16 @@ const (
 // A moment is what a store is busy with when the fault of interest hits it. Another fault,
 // the opener, brings it about.
 type moment struct {
-	name        string
-	kind, words string        // of the opener; "" for none
-	least, most time.Duration // its length
-	after       bool          // the fault hits when the opener ends, else while it lasts
-	same        bool          // a fault of a follower hits the opener's node
-	event       run.EventType // that tells of it,
-	log         string        // or what kvserver logs then
+	name         string
+	kind, params string        // of the opener; "" for none
+	least, most  time.Duration // its length
+	after        bool          // the fault hits when the opener ends, else while it lasts
+	same         bool          // a fault of a follower hits the opener's node
+	event        run.EventType // that tells of it,
+	log          string        // or what kvserver logs then
 }
 
-// The moments that kvserver reaches only with some of its settings; see [Turns].
+// The moments that kvserver reaches only with some of its settings; see [Variant].
 const (
 	snapshotInstall = "snapshot install"
 	logTruncation   = "log truncation"
@@ -75,12 +75,12 @@ const (
 
 var moments = []moment{
 	{name: "calm", event: run.FaultFired},
-	{name: "election", kind: "net.partition", words: "from: leader, plane: peer", least: 800 * time.Millisecond, most: 3 * time.Second, event: run.LeaderChanged},
-	{name: "late messages", kind: "net.delay", words: "from: leader, add: {600ms..1500ms}", least: 2 * time.Second, most: 3500 * time.Millisecond, event: run.LeaderChanged},
-	{name: "start", kind: "process.kill", words: "on: {who}, restart: {for}", least: 100 * time.Millisecond, most: time.Second, after: true, same: true, event: run.NodeReady},
-	{name: "lagging follower", kind: "net.partition", words: "from: {who}, plane: peer", least: 1500 * time.Millisecond, most: 4 * time.Second, event: run.FaultFired},
-	{name: snapshotInstall, kind: "process.kill", words: "on: {who}, restart: {for}", least: 2 * time.Second, most: 4 * time.Second, after: true, same: true, log: "nstalled remote snapshot"},
-	{name: logTruncation, kind: "disk.delay", words: "on: leader, op: fsync, add: {20ms..250ms}", least: time.Second, most: 3 * time.Second, log: "compacting logs"},
+	{name: "election", kind: "net.partition", params: "from: leader, plane: peer", least: 800 * time.Millisecond, most: 3 * time.Second, event: run.LeaderChanged},
+	{name: "late messages", kind: "net.delay", params: "from: leader, add: {600ms..1500ms}", least: 2 * time.Second, most: 3500 * time.Millisecond, event: run.LeaderChanged},
+	{name: "start", kind: "process.kill", params: "on: {who}, restart: {for}", least: 100 * time.Millisecond, most: time.Second, after: true, same: true, event: run.NodeReady},
+	{name: "lagging follower", kind: "net.partition", params: "from: {who}, plane: peer", least: 1500 * time.Millisecond, most: 4 * time.Second, event: run.FaultFired},
+	{name: snapshotInstall, kind: "process.kill", params: "on: {who}, restart: {for}", least: 2 * time.Second, most: 4 * time.Second, after: true, same: true, log: "nstalled remote snapshot"},
+	{name: logTruncation, kind: "disk.delay", params: "on: leader, op: fsync, add: {20ms..250ms}", least: time.Second, most: 3 * time.Second, log: "compacting logs"},
 }
 
 func momentNamed(name string) moment {
@@ -94,40 +94,40 @@ func momentNamed(name string) moment {
 
 // A Fault is one entry of a timeline, as a scenario has it.
 type Fault struct {
-	At    time.Duration `json:"at_ns"`
-	For   time.Duration `json:"for_ns"`
-	Kind  string        `json:"kind"`
-	Words string        `json:"words"` // its parameters; {for} stands for For
+	At     time.Duration `json:"at_ns"`
+	For    time.Duration `json:"for_ns"`
+	Kind   string        `json:"kind"`
+	Params string        `json:"words"` // its parameters; {for} stands for For
 }
 
-const itsLength = "{for}"
+const lengthPlaceholder = "{for}"
 
 // String returns the fault as a scenario has it.
 func (f Fault) String() string {
 	length := quantity.Duration(f.For)
 	ends := fmt.Sprintf("for: %s, ", length)
-	if strings.Contains(f.Words, itsLength) {
+	if strings.Contains(f.Params, lengthPlaceholder) {
 		ends = ""
 	}
-	return fmt.Sprintf("{at: %s, %s%s: {%s}}", quantity.Duration(f.At), ends, f.Kind, strings.ReplaceAll(f.Words, itsLength, length))
+	return fmt.Sprintf("{at: %s, %s%s: {%s}}", quantity.Duration(f.At), ends, f.Kind, strings.ReplaceAll(f.Params, lengthPlaceholder, length))
 }
 
 func (f Fault) end() time.Duration { return f.At + f.For }
 
 // restarts reports whether the fault has a node start again from what is on its disk.
 func (f Fault) restarts() bool {
-	return strings.Contains(f.Words, "restart:") || f.Kind == "process.crashloop" || f.Kind == "clock.offset"
+	return strings.Contains(f.Params, "restart:") || f.Kind == "process.crashloop" || f.Kind == "clock.offset"
 }
 
-// dice draw what a fault leaves open.
-type dice struct{ *rand.Rand }
+// sampler draw what a fault leaves open.
+type sampler struct{ *rand.Rand }
 
-var blank = regexp.MustCompile(`\{[^{}]+\}`)
+var placeholder = regexp.MustCompile(`\{[^{}]+\}`)
 
 // fill replaces what is between braces, except for the fault's length.
-func (d dice) fill(words, who string) string {
-	return blank.ReplaceAllStringFunc(words, func(b string) string {
-		if b == itsLength {
+func (d sampler) fill(params, who string) string {
+	return placeholder.ReplaceAllStringFunc(params, func(b string) string {
+		if b == lengthPlaceholder {
 			return b
 		}
 		b = b[1 : len(b)-1]
@@ -143,10 +143,10 @@ func (d dice) fill(words, who string) string {
 }
 
 // node draws the name of one of so many.
-func (d dice) node(of int) string { return fmt.Sprint("n", 1+d.IntN(of)) }
+func (d sampler) node(of int) string { return fmt.Sprint("n", 1+d.IntN(of)) }
 
 // between draws a whole number, or a time, from the words for the lowest and the highest.
-func (d dice) between(low, high string) string {
+func (d sampler) between(low, high string) string {
 	a, errA := strconv.Atoi(low)
 	b, errB := strconv.Atoi(high)
 	if errA == nil && errB == nil {
@@ -161,7 +161,7 @@ func (d dice) between(low, high string) string {
 }
 
 // time draws one with two digits, so that people can read it.
-func (d dice) time(low, high time.Duration) time.Duration {
+func (d sampler) time(low, high time.Duration) time.Duration {
 	t := time.Duration(d.even(float64(low), float64(high)))
 	unit := time.Millisecond
 	for t/unit >= 100 {
@@ -171,4 +171,4 @@ func (d dice) time(low, high time.Duration) time.Duration {
 }
 
 // even draws a number evenly on a logarithmic scale.
-func (d dice) even(low, high float64) float64 { return low * math.Pow(high/low, d.Float64()) }
+func (d sampler) even(low, high float64) float64 { return low * math.Pow(high/low, d.Float64()) }

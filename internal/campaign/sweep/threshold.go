@@ -32,12 +32,12 @@ type Crossing struct {
 
 // Cross finds where a curve crosses a limit. Its points are in the order of their doses.
 func Cross(l Limit, points []Point) Crossing {
-	kept, doubted := withoutOutliers(l.Figure, points)
-	if !l.Figure.counts() {
+	kept, doubted := withoutOutliers(l.Metric, points)
+	if !l.Metric.counts() {
 		l.noise = noise(points)
 	}
 	c := l.cross(kept)
-	c.Runs, c.Outliers, c.doubted = visitsOf(points), visitsOf(points)-visitsOf(kept), doubted
+	c.Runs, c.Outliers, c.doubted = trialsOf(points), trialsOf(points)-trialsOf(kept), doubted
 	return c
 }
 
@@ -156,4 +156,4 @@ func (l Limit) beyond(p Point) bool { return l.holds(p.Mid) && (l.sure(p) || l.l
 // leap is by how much a figure may change between two points that a line is drawn through.
 const leap = 2
 
-func (l Limit) leaps(a, b float64) bool { return l.Figure.counts() || apart(a, b) > leap }
+func (l Limit) leaps(a, b float64) bool { return l.Metric.counts() || apart(a, b) > leap }

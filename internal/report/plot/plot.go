@@ -1,16 +1,15 @@
-package page
+// Package plot draws line charts with confidence intervals as SVG and PDF.
+package plot
 
 import (
 	"math"
 	"unicode/utf8"
-
-	"brownout/internal/campaign/sweep"
 )
 
 // Colours are Okabe and Ito's, as those of a run's report.
 var colours = []string{"#0072b2", "#d55e00", "#009e73", "#b5568f", "#a87400", "#3d9bd1", "#6b6b6b", "#8a5a2b", "#7a68c4"}
 
-// A Chart is one figure over the doses, a line for each curve.
+// A Chart is one figure over the xs, a line for each curve.
 type Chart struct {
 	Title  string
 	X, Y   string // what the axes show
@@ -25,15 +24,18 @@ type Chart struct {
 // A Line is a curve with its intervals.
 type Line struct {
 	Name   string
-	Points []sweep.Point
+	Points []Point
 }
+
+// A Point is a value with its interval from Low to High. Both are 0 if it has none.
+type Point struct{ X, Y, Low, High float64 }
 
 // A Zone is shaded from its dose on, or up to it.
 type Zone struct {
-	Dose, Low, High float64
-	Text            string
-	UpTo            bool
-	Between         bool // only the range from Low to High is known
+	X, Low, High float64
+	Text         string
+	UpTo         bool
+	Between      bool // only the range from Low to High is known
 }
 
 // Size of a chart, in px: that of a column and a half of a paper at 96 px an inch.
@@ -150,8 +152,8 @@ func (c Chart) draw(on canvas) {
 	var xs, ys []float64
 	for _, l := range c.Lines {
 		for _, p := range l.Points {
-			xs, ys = append(xs, p.Dose), append(ys, p.Mid)
-			if p.N > 1 {
+			xs, ys = append(xs, p.X), append(ys, p.Y)
+			if p.High > 0 {
 				ys = append(ys, p.Low, p.High)
 			}
 		}
@@ -217,8 +219,8 @@ func (c Chart) legend(on canvas, x, y axis) {
 			for k, p := range l.Points {
 				from := l.Points[max(0, k-1)]
 				for part := 0.0; part < 1; part += 0.1 { // of the way from the point before
-					px := x.at(from.Dose) + part*(x.at(p.Dose)-x.at(from.Dose))
-					py := y.at(from.Mid) + part*(y.at(p.Mid)-y.at(from.Mid))
+					px := x.at(from.X) + part*(x.at(p.X)-x.at(from.X))
+					py := y.at(from.Y) + part*(y.at(p.Y)-y.at(from.Y))
 					if px >= at[0]-room && px <= at[0]+box[0] && py >= at[1]-room && py <= at[1]+box[1] {
 						inside++
 					}
@@ -255,22 +257,22 @@ func (z Zone) shade(on canvas, x axis) {
 
 // mark says where a limit is crossed.
 func (z Zone) mark(on canvas, x axis, i int) {
-	doses := []float64{z.Dose}
+	xs := []float64{z.X}
 	if z.Between {
-		doses = []float64{z.Low, z.High}
+		xs = []float64{z.Low, z.High}
 	}
-	for _, dose := range doses {
-		on.line([][2]float64{{x.at(dose), top}, {x.at(dose), height - bottom}}, stroke{colour: warn, width: 1})
+	for _, v := range xs {
+		on.line([][2]float64{{x.at(v), top}, {x.at(v), height - bottom}}, stroke{colour: warn, width: 1})
 	}
-	on.text(x.at(doses[0])+4, top+12+13*float64(i), z.Text, style{colour: warn, size: 11, anchor: start})
+	on.text(x.at(xs[0])+4, top+12+13*float64(i), z.Text, style{colour: warn, size: 11, anchor: start})
 }
 
 func (l Line) draw(on canvas, x, y axis, colour string, joined bool) {
 	var path [][2]float64
 	for _, p := range l.Points {
-		px, py := x.at(p.Dose), y.at(p.Mid)
+		px, py := x.at(p.X), y.at(p.Y)
 		path = append(path, [2]float64{px, py})
-		if p.N > 1 {
+		if p.High > 0 {
 			low, high, s := y.at(p.Low), y.at(p.High), stroke{colour: colour, width: 1}
 			on.line([][2]float64{{px - 4, low}, {px + 4, low}}, s)
 			on.line([][2]float64{{px, low}, {px, high}}, s)

@@ -12,7 +12,7 @@ import (
 )
 
 func TestAFindingIsRepeatedWithTheDefaultModel(t *testing.T) {
-	afterAll := func(f Fault) bool { return f.Kind == "power.loss" && strings.Contains(f.Words, "on: all") }
+	afterAll := func(f Fault) bool { return f.Kind == "power.loss" && strings.Contains(f.Params, "on: all") }
 	for _, tt := range []struct {
 		name     string
 		loses    func(Fault) bool
@@ -35,9 +35,9 @@ func TestAFindingIsRepeatedWithTheDefaultModel(t *testing.T) {
 					})
 					h := Hunter{
 						Options: Options{Dir: t.TempDir(), For: 10 * time.Minute, Shrink: shrink, Tries: 3, Jobs: 2},
-						Bed:     bed, Drawer: NewDrawer(1, 3, anything), Like: Case{Nodes: 3}, Say: func(time.Duration, string) {},
+						Testbed: bed, Generator: NewGenerator(1, 3, anything), Like: Case{Nodes: 3}, Log: func(time.Duration, string) {},
 					}
-					h.Drawer.NoStrictNames = tt.noStrict
+					h.Generator.NoStrictNames = tt.noStrict
 					r, err := h.Run(t.Context())
 					var text strings.Builder
 					r.WriteText(&text)
@@ -55,7 +55,7 @@ func TestAFindingIsRepeatedWithTheDefaultModel(t *testing.T) {
 }
 
 func TestARareFindingNeedsMoreRunsOfTheDefaultModel(t *testing.T) {
-	c := Case{Faults: []Fault{{Kind: "power.loss", Words: "on: all, " + strictNames}}}
+	c := Case{Faults: []Fault{{Kind: "power.loss", Params: "on: all, " + strictNames}}}
 	for _, tt := range []struct {
 		strict Rate
 		needs  string

@@ -9,69 +9,75 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"brownout/internal/campaign/compare"
-	"brownout/internal/dev/blindtest"
+	"brownout/internal/campaign/pairs"
 	"brownout/internal/runner"
+	"brownout/internal/stats"
 	"brownout/scenarios"
 )
 
 type trialOptions struct {
-	compareOptions
+	pairs.Options
 	times int
 	log   string
 }
 
-// compareTrialsCommand is what make comparetest calls: it says how often compare is right.
-func compareTrialsCommand() *cobra.Command {
+// comparetestCommand is what make comparetest calls: it says how often compare is right.
+func comparetestCommand() *cobra.Command {
 	var opt trialOptions
 	cmd := &cobra.Command{
-		Use: "_comparetest [SCENARIO]", Short: "Make many pairs of runs, and count what comparisons of them find (root)", Hidden: true, Args: usageArgs(cobra.MaximumNArgs(1)),
+		Use: "comparetest [SCENARIO]", Short: "Make many pairs of runs, and count what comparisons of them find (root)",
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			opt.given(cmd)
-			o, err := newOutput("text")
-			if err != nil {
-				return err
-			}
-			return opt.run(cmd.Context(), o, append(args, scenarios.Steady)[0])
+			opt.Version = version
+			return opt.run(cmd.Context(), append(args, scenarios.Steady)[0])
 		},
 	}
-	compareFlags(cmd, &opt.compareOptions)
 	f := cmd.Flags()
+	f.StringArrayVar(&opt.Set, "set", nil, "override for both targets: PATH=VALUE")
+	f.StringArrayVar(&opt.A, "a", nil, "override for target a")
+	f.StringArrayVar(&opt.B, "b", nil, "override for target b")
+	f.StringArrayVar(&opt.Gates, "gate", nil, "as for brownout compare")
+	f.IntVar(&opt.Pairs, "pairs", 0, "maximum pairs in a comparison (default: 4, 8 and 16)")
+	f.StringVar(&opt.Within, "within", "10%", "as for brownout compare")
+	f.StringVar(&opt.Risk, "risk", "0.2%", "as for brownout compare")
+	f.DurationVar(&opt.Slice, "slice", 500*time.Millisecond, "as for brownout compare")
 	f.IntVar(&opt.times, "times", 0, "how many pairs there are to be in the log: those that are missing are made")
 	f.StringVar(&opt.log, "log", "out/comparetest.jsonl", "where the pairs' figures are kept; their runs are not")
 	return cmd
 }
 
-func (opt trialOptions) run(ctx context.Context, o *output, scenario string) error {
-	pairs, err := opt.record(ctx, o.talk, scenario)
-	if len(pairs) > 1 {
-		e, wrong := opt.experiment(scenario)
+func (opt trialOptions) run(ctx context.Context, scenario string) error {
+	logged, err := opt.record(ctx, stderr, scenario)
+	if len(logged) > 1 {
+		e, wrong := opt.Experiment(scenario)
 		if wrong != nil {
 			return wrong
 		}
-		e.Pairs = pairs
+		e.Pairs = logged
 		e.End()
-		fmt.Fprintf(o.out, "all %d pairs\n", len(pairs))
+		fmt.Fprintf(stdout, "all %d pairs\n", len(logged))
 		for _, a := range e.Answers {
-			fmt.Fprintf(o.out, "  %s: %s\n", a.Question, a.Text())
+			fmt.Fprintf(stdout, "  %s: %s\n", a.Question, a.Text())
 		}
 	}
 	sizes := []int{4, 8, 16}
-	if opt.pairs > 0 {
-		sizes = []int{opt.pairs}
+	if opt.Pairs > 0 {
+		sizes = []int{opt.Pairs}
 	}
 	for _, size := range sizes {
-		opt.pairs = size
-		err = errors.Join(err, opt.count(o.out, scenario, pairs))
+		opt.Pairs = size
+		err = errors.Join(err, opt.count(stdout, scenario, logged))
 	}
 	return err
 }
 
 // record makes the pairs that the log lacks, and returns all.
-func (opt trialOptions) record(ctx context.Context, talk io.Writer, scenario string) (pairs []compare.Pair, err error) {
+func (opt trialOptions) record(ctx context.Context, talk io.Writer, scenario string) (logged []compare.Pair, err error) {
 	if err := os.MkdirAll(filepath.Dir(opt.log), 0o755); err != nil {
 		return nil, err
 	}
@@ -87,54 +93,50 @@ func (opt trialOptions) record(ctx context.Context, talk io.Writer, scenario str
 		} else if err != nil {
 			return nil, fmt.Errorf("%s: %w", opt.log, err)
 		}
-		pairs = append(pairs, p)
+		logged = append(logged, p)
 	}
-	if len(pairs) >= opt.times {
-		return pairs, nil
+	if len(logged) >= opt.times {
+		return logged, nil
 	}
 	if err := runner.NeedRoot("comparetest"); err != nil {
-		return pairs, err
+		return logged, err
 	}
 	folder, err := os.MkdirTemp("", "brownout-compare-")
 	if err != nil {
-		return pairs, err
+		return logged, err
 	}
 	defer os.RemoveAll(folder)
-	for len(pairs) < opt.times {
-		e, err := opt.experiment(scenario)
+	for len(logged) < opt.times {
+		e, err := opt.Experiment(scenario)
 		if err != nil {
-			return pairs, err
+			return logged, err
 		}
-		e.Pairs = pairs
-		arms, err := opt.arms(scenario, len(pairs))
+		e.Pairs = logged
+		p, err := opt.Run(ctx, talk, e, scenario, folder)
 		if err != nil {
-			return pairs, err
-		}
-		p, err := opt.pair(ctx, talk, e, arms, folder)
-		if err != nil {
-			return pairs, err
+			return logged, err
 		}
 		for _, arm := range []compare.Arm{p.A, p.B} {
 			if err := os.RemoveAll(filepath.Join(folder, arm.Dir)); err != nil {
-				return pairs, err
+				return logged, err
 			}
 		}
-		pairs, e.Pairs = append(pairs, p), append(pairs, p)
-		fmt.Fprintf(talk, "%d of %d: %s\n", len(pairs), opt.times, e.Latest())
+		logged, e.Pairs = append(logged, p), append(logged, p)
+		fmt.Fprintf(talk, "%d of %d: %s\n", len(logged), opt.times, e.Latest())
 		if err := json.NewEncoder(log).Encode(p); err != nil {
-			return pairs, err
+			return logged, err
 		}
 	}
-	return pairs, nil
+	return logged, nil
 }
 
 // count makes comparisons of pairs, each of the next ones that no other has used, and
 // prints how often each answer was given.
-func (opt trialOptions) count(w io.Writer, scenario string, pairs []compare.Pair) error {
+func (opt trialOptions) count(w io.Writer, scenario string, logged []compare.Pair) error {
 	var all [][]compare.Answer
 	used := 0
-	for left := pairs; ; {
-		e, err := opt.experiment(scenario)
+	for left := logged; ; {
+		e, err := opt.Experiment(scenario)
 		if err != nil {
 			return err
 		}
@@ -152,11 +154,11 @@ func (opt trialOptions) count(w io.Writer, scenario string, pairs []compare.Pair
 	if len(all) == 0 {
 		return nil
 	}
-	fmt.Fprintf(w, "%d comparisons of %d pairs at most, %.1f on average\n", len(all), opt.pairs, float64(used)/float64(len(all)))
+	fmt.Fprintf(w, "%d comparisons of %d pairs at most, %.1f on average\n", len(all), opt.Pairs, float64(used)/float64(len(all)))
 	for i, q := range all[0] {
 		fmt.Fprintf(w, "  %s:", q.Question)
 		for _, f := range []compare.Finding{compare.More, compare.Less, compare.Same, compare.Unclear, compare.Kept, compare.Broken} {
-			var n blindtest.Ratio
+			var n stats.Ratio
 			for _, one := range all {
 				n.Add(one[i].Finding == f)
 			}
@@ -166,7 +168,7 @@ func (opt trialOptions) count(w io.Writer, scenario string, pairs []compare.Pair
 		}
 		fmt.Fprintln(w)
 	}
-	var found blindtest.Ratio
+	var found stats.Ratio
 	for _, one := range all {
 		found.Add(slices.ContainsFunc(one, func(a compare.Answer) bool {
 			return slices.Contains([]compare.Finding{compare.More, compare.Less, compare.Broken}, a.Finding)

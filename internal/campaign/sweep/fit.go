@@ -28,10 +28,10 @@ type line struct {
 func (l Limit) fit(points []Point) (f line) {
 	// Noise is a share of the figure.
 	weight := func(p Point) float64 { return float64(p.N) / square(1+l.excess(p.Mid)) }
-	visits := 0
+	trials := 0
 	for _, p := range points {
 		w := weight(p)
-		f.weight, f.x, f.y, visits = f.weight+w, f.x+w*p.Dose, f.y+w*l.excess(p.Mid), visits+p.N
+		f.weight, f.x, f.y, trials = f.weight+w, f.x+w*p.Dose, f.y+w*l.excess(p.Mid), trials+p.N
 	}
 	f.x, f.y = f.x/f.weight, f.y/f.weight
 	for _, p := range points {
@@ -39,14 +39,14 @@ func (l Limit) fit(points []Point) (f line) {
 		f.slope += weight(p) * (p.Dose - f.x) * (l.excess(p.Mid) - f.y)
 	}
 	f.slope /= f.spread
-	if visits <= 2 {
+	if trials <= 2 {
 		return f
 	}
 	for _, p := range points {
 		f.variance += weight(p)*square(l.excess(p.Mid)-f.y-f.slope*(p.Dose-f.x)) + float64(p.N-1)*square(p.sd)
 	}
 	// A few visits may lie on a line by chance, and would then promise more than the curve's repetitions hold.
-	f.variance, f.t = max(f.variance/float64(visits-2), square(l.noise)), stats.StudentT(visits-2, (1+confidence)/2)
+	f.variance, f.t = max(f.variance/float64(trials-2), square(l.noise)), stats.StudentT(trials-2, (1+confidence)/2)
 	return f
 }
 

@@ -43,13 +43,13 @@ func (m *ModelCheck) String() string {
 	return "not known whether it needs the strict power-loss model: " + counts
 }
 
-func (f Fault) strict() bool { return strings.Contains(f.Words, strictNames) }
+func (f Fault) strict() bool { return strings.Contains(f.Params, strictNames) }
 
 // withDefaultNames returns the faults with the default power-loss model in place of the strict one.
 func withDefaultNames(faults []Fault) []Fault {
 	faults = slices.Clone(faults)
 	for i := range faults {
-		faults[i].Words = strings.ReplaceAll(faults[i].Words, strictNames, defaultNames)
+		faults[i].Params = strings.ReplaceAll(faults[i].Params, strictNames, defaultNames)
 	}
 	return faults
 }
@@ -90,7 +90,7 @@ func (h *Hunter) checkModelOfRun(ctx context.Context, s Session, f *Finding) err
 	if !slices.ContainsFunc(c.Faults, Fault.strict) {
 		return nil
 	}
-	h.say("repeating it with both power-loss models")
+	h.logf("repeating it with both power-loss models")
 	fails := h.fails(ctx, f, max(h.Jobs, 1), &tries)
 	strict, err := Measure(c, triesEach, fails)
 	if err == nil {

@@ -12,14 +12,14 @@ import (
 	"brownout/scenarios"
 )
 
-// A Figure is a number of a visit: of the time of its faults, or of its baseline if it has none.
-type Figure struct {
+// A Metric is a number of a visit: of the time of its faults, or of its baseline if it has none.
+type Metric struct {
 	expect.Metric
 	Period   expect.Period
 	Relative bool // to the visit's own baseline, which is another time of the same nodes on the same host
 }
 
-func (f Figure) String() string {
+func (f Metric) String() string {
 	text := strings.TrimSpace(strings.Replace(f.Metric.String(), "(all)", "", 1) + " " + f.Period.String())
 	if f.Relative {
 		text += " / baseline"
@@ -28,7 +28,7 @@ func (f Figure) String() string {
 }
 
 // Unit is that of the figure's values: ns, per_s, count, or x for a ratio.
-func (f Figure) Unit() string {
+func (f Metric) Unit() string {
 	switch {
 	case f.Relative:
 		return "x"
@@ -41,12 +41,12 @@ func (f Figure) Unit() string {
 }
 
 // counts reports whether the figure is a number of events, often none.
-func (f Figure) counts() bool {
+func (f Metric) counts() bool {
 	return slices.Contains([]string{"errors", "unknown", "fails", "leader_changes"}, f.Name)
 }
 
 // Of returns the figure of a visit; false if the visit does not have it.
-func (f Figure) Of(v Visit) (float64, bool) {
+func (f Metric) Of(v Trial) (float64, bool) {
 	if f.Name == "leader_changes" {
 		return float64(v.LeaderChanges), true
 	}
@@ -64,10 +64,10 @@ func (f Figure) Of(v Visit) (float64, bool) {
 	return value / was, ok && known && based && knew && was > 0
 }
 
-func (f Figure) kind() string { return cmp.Or(f.Op, "all") }
+func (f Metric) kind() string { return cmp.Or(f.Op, "all") }
 
 // phase returns the phase of a visit that the figure is of.
-func (f Figure) phase(v Visit) (run.Phase, bool) {
+func (f Metric) phase(v Trial) (run.Phase, bool) {
 	p, ok := v.phase(cmp.Or(f.Period.Name, "fault"))
 	if !ok && f.Period.Name == "" {
 		return v.phase("baseline")
@@ -75,7 +75,7 @@ func (f Figure) phase(v Visit) (run.Phase, bool) {
 	return p, ok
 }
 
-func (f Figure) in(v Visit, p run.Phase) (float64, bool) {
+func (f Metric) in(v Trial, p run.Phase) (float64, bool) {
 	o, ok := p.Ops[f.kind()], len(p.Ops) > 0 // a kind is missing if the store completed none of it
 	q, timed := v.latency(p, f.kind(), f.Service)
 	switch f.Name {
@@ -105,7 +105,7 @@ func (f Figure) in(v Visit, p run.Phase) (float64, bool) {
 // is the begin of a danger zone.
 type Limit struct {
 	Text   string
-	Figure Figure
+	Metric Metric
 	Value  float64
 	Cmp    string
 
@@ -127,9 +127,9 @@ func (l Limit) holds(v float64) bool {
 	return v == l.Value
 }
 
-// readWords reads the sentences of the sweep's file.
-func (d *Design) readWords() (err error) {
-	if d.Figure, d.Within, err = readUntil(d.Sweep); err != nil {
+// parseGoals reads the sentences of the sweep's file.
+func (d *Design) parseGoals() (err error) {
+	if d.Metric, d.Within, err = readUntil(d.Sweep); err != nil {
 		return err
 	}
 	for _, w := range d.Sweep.Limits {
@@ -155,7 +155,7 @@ func (d *Design) checkOperations() error {
 		}
 	}
 	words := append([]scenarios.Words{d.Sweep.Until}, d.Sweep.Limits...)
-	for i, f := range append([]Figure{d.Figure}, figures(d.Limits)...) {
+	for i, f := range append([]Metric{d.Metric}, metricsOf(d.Limits)...) {
 		if !sent[f.Op] {
 			return d.Sweep.Mistake(words[i], "the workload has no "+f.Op, "name a kind of operation that workload.mix has")
 		}
@@ -164,10 +164,10 @@ func (d *Design) checkOperations() error {
 }
 
 // readUntil reads "p50(put) ±5%" or "p50(put) / baseline ±5%".
-func readUntil(s *scenarios.Sweep) (f Figure, within float64, err error) {
+func readUntil(s *scenarios.Sweep) (f Metric, within float64, err error) {
 	text := s.Until.Text
 	if text == "" {
-		return Figure{Metric: expect.Metric{Name: "p50", Op: "all"}}, 0, nil
+		return Metric{Metric: expect.Metric{Name: "p50", Op: "all"}}, 0, nil
 	}
 	const example = "as in p50(put) ±5%, or p50(put) / baseline ±5%"
 	what, share, ok := strings.Cut(strings.Replace(text, "+-", "±", 1), "±")
@@ -184,7 +184,7 @@ func readUntil(s *scenarios.Sweep) (f Figure, within float64, err error) {
 	// A sentence about a figure begins with it, whatever follows.
 	sentence, err := expect.Parse(strings.TrimSpace(what) + " < 1x baseline")
 	if err == nil {
-		f, err = figureOf(sentence)
+		f, err = metricOf(sentence)
 	}
 	if err != nil {
 		why, _, _ := strings.Cut(err.Error(), "\n") // what follows shows the sentence that was made up above
@@ -199,7 +199,7 @@ func readLimit(text string) (l Limit, err error) {
 	if err != nil {
 		return l, err
 	}
-	if l.Figure, err = figureOf(s); err != nil {
+	if l.Metric, err = metricOf(s); err != nil {
 		return l, err
 	}
 	l.Text, l.Cmp = text, s.Cmp
@@ -210,7 +210,7 @@ func readLimit(text string) (l Limit, err error) {
 		if s.Reference() != "baseline" {
 			return l, fmt.Errorf("a limit of a sweep is compared with the baseline, not with %s", s.Reference())
 		}
-		l.Figure.Relative, l.Value = true, s.Limit.Ratio.Factor()
+		l.Metric.Relative, l.Value = true, s.Limit.Ratio.Factor()
 	case expect.Percent:
 		return l, fmt.Errorf("a limit of a sweep counts operations, as in %s > 0", s.Metric.Name)
 	default:
@@ -219,15 +219,15 @@ func readLimit(text string) (l Limit, err error) {
 	return l, nil
 }
 
-// figureOf returns the figure that a sentence is about, if a visit has it.
-func figureOf(s expect.Sentence) (Figure, error) {
+// metricOf returns the figure that a sentence is about, if a visit has it.
+func metricOf(s expect.Sentence) (Metric, error) {
 	switch {
 	case s.Check != expect.Compare:
-		return Figure{}, fmt.Errorf("%s is no figure", s)
+		return Metric{}, fmt.Errorf("%s is no figure", s)
 	case s.Metric.Name == "time_to_recover" || s.Metric.Shard != "":
-		return Figure{}, fmt.Errorf("%s is not known of every run of a sweep", s.Metric)
+		return Metric{}, fmt.Errorf("%s is not known of every run of a sweep", s.Metric)
 	case s.Period.Place == expect.DuringFault, s.Period.Name == "run":
-		return Figure{}, fmt.Errorf("a sweep has figures by phase: leave out during %s", s.Period.Name)
+		return Metric{}, fmt.Errorf("a sweep has figures by phase: leave out during %s", s.Period.Name)
 	}
-	return Figure{Metric: s.Metric, Period: s.Period}, nil
+	return Metric{Metric: s.Metric, Period: s.Period}, nil
 }

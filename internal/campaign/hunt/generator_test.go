@@ -15,9 +15,9 @@ func anything(Fault) bool { return true }
 
 // TestSameSeedSamePlans: and another seed, run or coverage gives others.
 func TestSameSeedSamePlans(t *testing.T) {
-	d := NewDrawer(7, 3, anything)
+	d := NewGenerator(7, 3, anything)
 	first := d.Draw(2, 10, Coverage{})
-	if diff := cmp.Diff(first, NewDrawer(7, 3, anything).Draw(2, 10, Coverage{})); diff != "" {
+	if diff := cmp.Diff(first, NewGenerator(7, 3, anything).Draw(2, 10, Coverage{})); diff != "" {
 		t.Errorf("the same seed gave other plans:\n%s", diff)
 	}
 	played := Coverage{}
@@ -25,7 +25,7 @@ func TestSameSeedSamePlans(t *testing.T) {
 		played[c] = 9
 	}
 	for name, other := range map[string][]Plan{
-		"seed": NewDrawer(8, 3, anything).Draw(2, 10, Coverage{}), "run": d.Draw(3, 10, Coverage{}), "coverage": d.Draw(2, 10, played),
+		"seed": NewGenerator(8, 3, anything).Draw(2, 10, Coverage{}), "run": d.Draw(3, 10, Coverage{}), "coverage": d.Draw(2, 10, played),
 	} {
 		if cmp.Equal(first, other) {
 			t.Errorf("another %s gave the same plans", name)
@@ -39,10 +39,10 @@ func TestSameSeedSamePlans(t *testing.T) {
 // TestEveryPlanIsAScenario draws until nearly all combinations were played, and reads some of the runs.
 func TestEveryPlanIsAScenario(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
-		d := NewDrawer(uint64(nodes), nodes, anything)
+		d := NewGenerator(uint64(nodes), nodes, anything)
 		played, survivable := Coverage{}, 0
 		for n := range 30 {
-			settings, outOfReach := Turns("kvserver", n)
+			settings, outOfReach := Variant("kvserver", n)
 			plans := d.Draw(n, plansPerRun, played, outOfReach...)
 			for _, p := range plans {
 				played[p.Cell]++
@@ -80,7 +80,7 @@ func TestEveryPlanIsAScenario(t *testing.T) {
 // TestValuesThatDoNotGoTogetherAreDrawnAgain: a fault that a scenario refuses would end the hunt.
 func TestValuesThatDoNotGoTogetherAreDrawnAgain(t *testing.T) {
 	long := func(f Fault) bool { return f.For >= time.Second }
-	for _, p := range NewDrawer(1, 3, long).Draw(0, 200, Coverage{})[:198] {
+	for _, p := range NewGenerator(1, 3, long).Draw(0, 200, Coverage{})[:198] {
 		if f := p.Faults[p.Main]; !long(f) {
 			t.Errorf("drew %v", f)
 		}
@@ -88,7 +88,7 @@ func TestValuesThatDoNotGoTogetherAreDrawnAgain(t *testing.T) {
 }
 
 func TestAClusterEndsWithTwoPowerLosses(t *testing.T) {
-	for _, p := range NewDrawer(1, 3, anything).Draw(0, plansPerRun, Coverage{})[plansPerRun-2:] {
+	for _, p := range NewGenerator(1, 3, anything).Draw(0, plansPerRun, Coverage{})[plansPerRun-2:] {
 		if len(p.Faults) != 1 || !strings.Contains(p.Faults[0].String(), "power.loss: {on: all,") {
 			t.Errorf("one of the last two plans is %v", p.Faults)
 		}
@@ -104,7 +104,7 @@ func TestPlansFitTheTarget(t *testing.T) {
 		"no leader": {3, []string{"target={kind: exec, command: ./store, port: 7000, client: ./client}"}},
 	} {
 		load := func(c Case) error { _, _, err := scenarios.Load(scenarios.Hunted, c.Set(tt.set)); return err }
-		d := NewDrawer(1, tt.nodes, func(f Fault) bool { return load(Case{Nodes: tt.nodes, Before: before, Faults: []Fault{f}}) == nil })
+		d := NewGenerator(1, tt.nodes, func(f Fault) bool { return load(Case{Nodes: tt.nodes, Before: before, Faults: []Fault{f}}) == nil })
 		if len(d.Cells()) < 30 {
 			t.Fatalf("%s: only %d combinations", name, len(d.Cells()))
 		}
@@ -119,7 +119,7 @@ func hurt(p Plan, nodes int) (most int) {
 	for _, at := range p.Faults {
 		var who []string
 		for _, f := range p.Faults {
-			_, on, _ := strings.Cut(f.Words, ": ")
+			_, on, _ := strings.Cut(f.Params, ": ")
 			if on, _, _ = strings.Cut(on, ","); f.At <= at.At && at.At < f.end() && !slices.Contains(who, on) {
 				who = append(who, on)
 			}
@@ -134,7 +134,7 @@ func hurt(p Plan, nodes int) (most int) {
 }
 
 func TestFaultsAreLeftOutThatCannotBe(t *testing.T) {
-	d := NewDrawer(1, 3, func(f Fault) bool { return strings.HasPrefix(f.Kind, "net.") })
+	d := NewGenerator(1, 3, func(f Fault) bool { return strings.HasPrefix(f.Kind, "net.") })
 	for _, p := range d.Draw(0, 50, Coverage{}) {
 		if p.Cell.Family != "net" {
 			t.Fatalf("drew %v", p)
@@ -143,7 +143,7 @@ func TestFaultsAreLeftOutThatCannotBe(t *testing.T) {
 }
 
 func TestSuspects(t *testing.T) {
-	plans := NewDrawer(1, 3, anything).Draw(0, 4, Coverage{})
+	plans := NewGenerator(1, 3, anything).Draw(0, 4, Coverage{})
 	s := NewSession(Case{Nodes: 3}, plans)
 	restarts := len(slices.DeleteFunc(slices.Clone(s.Faults), func(f Fault) bool { return !f.restarts() })) // the last plan is one
 	count := func(plans []Plan) (n int) {

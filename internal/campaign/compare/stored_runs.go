@@ -19,8 +19,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// A Finished run is one that is compared with another after both ended.
-type Finished struct {
+// A StoredRun run is one that is compared with another after both ended.
+type StoredRun struct {
 	Dir      string       `json:"dir"`
 	Verdict  run.Verdict  `json:"verdict"`
 	Why      string       `json:"why"`
@@ -30,9 +30,9 @@ type Finished struct {
 	Result   run.Result   `json:"-"`
 }
 
-// Finish reads a run whose result is known. What else is damaged or missing is noted.
-func Finish(dir string, res run.Result) Finished {
-	f := Finished{Dir: dir, Verdict: res.Verdict, Why: res.Why, Result: res}
+// LoadRun reads a run whose result is known. What else is damaged or missing is noted.
+func LoadRun(dir string, res run.Result) StoredRun {
+	f := StoredRun{Dir: dir, Verdict: res.Verdict, Why: res.Why, Result: res}
 	fsys := os.DirFS(dir)
 	var err error
 	if f.Manifest, err = run.ReadManifest(fsys); err != nil {
@@ -44,11 +44,11 @@ func Finish(dir string, res run.Result) Finished {
 	return f
 }
 
-// Two finished runs beside each other. They are one pair, which decides nothing: Usual
+// RunComparison finished runs beside each other. They are one pair, which decides nothing: Usual
 // says how much repeated runs of one target differ.
-type Two struct {
-	A       Finished     `json:"a"`
-	B       Finished     `json:"b"`
+type RunComparison struct {
+	A       StoredRun    `json:"a"`
+	B       StoredRun    `json:"b"`
 	Differs []Difference `json:"differs"` // what was not the same for both
 	Rows    []Row        `json:"rows"`
 	Repeats int          `json:"repeats"` // runs that Usual is from; 0: from brownout's own tests
@@ -104,9 +104,9 @@ func errorRow(a, b run.Result, phase, kind string) (Row, bool) {
 	return row, row.A != nil || row.B != nil
 }
 
-// Beside compares two finished runs. repeats are further runs of either.
-func Beside(a, b Finished, repeats [][]run.Result) Two {
-	out := Two{A: a, B: b, Differs: differences(a, b), Rows: []Row{}}
+// Runs compares two finished runs. repeats are further runs of either.
+func Runs(a, b StoredRun, repeats [][]run.Result) RunComparison {
+	out := RunComparison{A: a, B: b, Differs: differences(a, b), Rows: []Row{}}
 	for _, group := range repeats {
 		if len(group) > 2 {
 			out.Repeats += len(group)
@@ -180,7 +180,7 @@ func spread(groups [][]run.Result, value func(run.Result) *float64, usual float6
 
 // Repeats returns the results of runs in the folder of f that had the same scenario, target
 // and version, f's own among them.
-func Repeats(f Finished) (out []run.Result) {
+func Repeats(f StoredRun) (out []run.Result) {
 	if f.Manifest.Hash == "" {
 		return nil
 	}
@@ -201,9 +201,9 @@ func Repeats(f Finished) (out []run.Result) {
 
 // differences names every setting of plan, target and host that is not the same. Of two
 // scenarios it leaves out what makes them two.
-func differences(a, b Finished) []Difference {
+func differences(a, b StoredRun) []Difference {
 	out := []Difference{}
-	flat := func(f Finished) map[string]string {
+	flat := func(f StoredRun) map[string]string {
 		p, m := f.Plan, f.Manifest
 		if a.Result.Scenario != b.Result.Scenario {
 			p.Scenario, p.Seed, p.Phases, p.Faults, p.Fixes = "", 0, nil, nil, nil
@@ -257,9 +257,9 @@ func flatten(all map[string]string, path string, v any) {
 const mostDiffering = 15
 
 // Text prints two runs for people.
-func (t Two) Text(w io.Writer) error {
+func (t RunComparison) Text(w io.Writer) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	for i, f := range []Finished{t.A, t.B} {
+	for i, f := range []StoredRun{t.A, t.B} {
 		fmt.Fprintf(table, "%c  %s  %s: %s\n", 'a'+i, escape.Line(f.Dir), f.Verdict, escape.Line(f.Why))
 		for _, m := range f.Missing {
 			fmt.Fprintf(table, "   cannot be shown: %s\n", escape.Line(m))

@@ -1,0 +1,139 @@
+// Package pairs makes the pairs of runs that package compare evaluates.
+package pairs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/campaign/compare"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/report/text"
+	"brownout/internal/runner"
+	"brownout/scenarios"
+)
+
+// Options holds the settings of a comparison, as given on the command line.
+type Options struct {
+	Set, A, B    []string // PATH=VALUE overrides for both targets, for a, and for b
+	Gates        []string
+	Within, Risk string // percentages
+	Pairs        int    // maximum number of pairs; 0 if a time limit decides
+	Slice        time.Duration
+	Seed         *uint64 // seed of the first pair; nil for the scenario's
+	Version      string  // brownout's version
+}
+
+// arms returns the plans of a pair, which have one seed.
+func (opt Options) arms(scenario string, pair int) (arms [2]runner.Options, err error) {
+	for i, set := range [][]string{opt.A, opt.B} {
+		sc, source, err := scenarios.Load(scenario, slices.Concat(opt.Set, set))
+		if err == nil {
+			arms[i].Plan, err = scenarios.Resolve(sc, *cmp.Or(opt.Seed, &sc.Seed)+uint64(pair), opt.Version)
+		}
+		if err != nil {
+			return arms, setBy(err, set, [...]string{"--a", "--b"}[i])
+		}
+		arms[i].Source = source
+	}
+	if a, b := arms[0].Plan, arms[1].Plan; a.HurtsDisks() != b.HurtsDisks() { // else one might do without the file system that the other needs
+		a.Target.Disk, b.Target.Disk = cmp.Or(a.Target.Disk, plan.DiskSlowFS), cmp.Or(b.Target.Disk, plan.DiskSlowFS)
+	}
+	return arms, compare.CheckPlans(arms[0].Plan, arms[1].Plan)
+}
+
+// setBy names the flag by which a field was set, in errors that know only of --set.
+func setBy(err error, set []string, flag string) error {
+	if errs, ok := errors.AsType[scenarios.Errors](err); ok {
+		for _, e := range errs {
+			if text, ok := strings.CutPrefix(e.File, "--set "); ok && slices.Contains(set, text) {
+				e.File = flag + " " + text
+			}
+		}
+	}
+	return err
+}
+
+// Experiment plans a comparison.
+func (opt Options) Experiment(scenario string) (*compare.Experiment, error) {
+	var gates []expect.Question
+	for _, text := range opt.Gates {
+		q, err := expect.ParseGate(text)
+		if err != nil {
+			return nil, fmt.Errorf("--gate: %w", err)
+		}
+		gates = append(gates, q)
+	}
+	within, err := quantity.ParsePercent(opt.Within)
+	if err != nil || within <= 0 {
+		return nil, fmt.Errorf("--within %q: want a share above 0, as in 10%%", opt.Within)
+	}
+	risk, err := quantity.ParsePercent(opt.Risk)
+	if err != nil || risk <= 0 || risk >= 50 {
+		return nil, fmt.Errorf("--risk %q: want a share between 0 and 50%%, as in 0.2%%", opt.Risk)
+	}
+	if opt.Pairs < 0 {
+		return nil, errors.New("--pairs must be above 0")
+	}
+	if opt.Slice < 200*time.Millisecond || opt.Slice > 10*time.Second {
+		return nil, fmt.Errorf("--slice %v: want 200ms to 10s", opt.Slice)
+	}
+	arms, err := opt.arms(scenario, 0)
+	if err != nil {
+		return nil, err
+	}
+	for _, q := range gates {
+		if err := compare.CheckGate(arms[0].Plan, q); err != nil {
+			return nil, fmt.Errorf("--gate %q: %w", q, err)
+		}
+	}
+	e := compare.New(arms[0].Plan, gates, risk/100, within)
+	e.A, e.B = opt.A, opt.B
+	if opt.Pairs > 0 {
+		e.Plan(opt.Pairs)
+	}
+	return e, nil
+}
+
+// Run makes one run with each target. They change places with every pair.
+func (opt Options) Run(ctx context.Context, progress io.Writer, e *compare.Experiment, scenario, dir string) (compare.Pair, error) {
+	arms, err := opt.arms(scenario, len(e.Pairs))
+	if err != nil {
+		return compare.Pair{}, err
+	}
+	first := len(e.Pairs) % 2
+	out := compare.Pair{First: [...]string{"a", "b"}[first]}
+	together := scenarios.NewPair(arms[first].Plan, arms[1-first].Plan, opt.Slice)
+	var ran [2]text.Outcome
+	var runs sync.WaitGroup
+	for i, arm := range arms {
+		name := fmt.Sprintf("%d-%c", len(e.Pairs)+1, 'a'+i)
+		arm.Dir, arm.ID = filepath.Join(dir, name), runner.NewID(arm.Plan.Scenario)
+		arm.Pair, arm.Watch = together, true
+		arm.Warn = func(err error) { fmt.Fprintf(progress, "brownout: %s: %v\n", name, err) }
+		runs.Go(func() { ran[i] = runner.Run(ctx, arm) })
+	}
+	runs.Wait()
+	if cause := context.Cause(ctx); cause != nil {
+		return out, cause
+	}
+	if err := cmp.Or(ran[0].Err, ran[1].Err); err != nil {
+		return out, err
+	}
+	for i, arm := range []*compare.Arm{&out.A, &out.B} {
+		arm.Dir, arm.Verdict, arm.Why = filepath.Base(ran[i].Dir), ran[i].Result.Verdict, strings.TrimSpace(ran[i].Result.Why)
+		if err := e.Measure(ran[i].Dir, arm); err != nil {
+			return out, fmt.Errorf("%s: %w", ran[i].Dir, err)
+		}
+	}
+	return out, nil
+}
