@@ -372,7 +372,7 @@ const startGrace = 5 * time.Second
 // [Node.WaitReady]. It is an error if it runs already. A node without power is powered on.
 func (n *Node) Start(ctx context.Context) error {
 	b := &n.box
-	cmd := b.c.cfg.Target.Command(n)
+	cmd := n.Target().Command(n)
 	t := &life{done: make(chan struct{})}
 	t.ooms, _ = b.group.OOMKills()
 	t.logs = n.logSizes()
@@ -503,7 +503,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	t := b.target
 	b.mu.Unlock()
 	if t == nil {
-		return &NotReadyError{n.name, fmt.Errorf("%s: %w", n.name, ErrNotRunning)}
+		return n.notReady(fmt.Errorf("%s: %w", n.name, ErrNotRunning))
 	}
 	for {
 		st := n.status(ctx)
@@ -513,13 +513,15 @@ func (n *Node) WaitReady(ctx context.Context) error {
 		}
 		select {
 		case <-t.done:
-			return &NotReadyError{n.name, n.died()}
+			return n.notReady(n.died())
 		case <-ctx.Done():
-			return &NotReadyError{n.name, n.unready(ctx, st)}
+			return n.notReady(n.unready(ctx, st))
 		case <-tick.C:
 		}
 	}
 }
+
+func (n *Node) notReady(err error) error { return &NotReadyError{n.name, err, !n.Serves()} }
 
 // died says that a target ended before it was ready.
 func (n *Node) died() error {
@@ -569,7 +571,7 @@ func (n *Node) status(ctx context.Context) Status {
 	defer cancel()
 	answer := make(chan Status, 1)
 	n.box.c.background.Go(func() {
-		st, err := n.box.c.cfg.Target.Status(ctx, n)
+		st, err := n.Target().Status(ctx, n)
 		if errors.Is(err, errors.ErrUnsupported) {
 			st, err = Status{Ready: n.Running()}, nil
 		}

@@ -26,8 +26,8 @@ import (
 type Cluster struct {
 	cfg    Config
 	owner  undo.Owner
-	nodes  []*Node
-	boxes  []*Node       // the nodes, and the cache if there is one
+	nodes  []*Node       // the serving ones
+	boxes  []*Node       // the nodes of all groups
 	groups *cgroup.Group // of the run, around those of the nodes
 	sw     *Switch
 	client *os.File
@@ -81,12 +81,10 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 		cfg.Disk, _, _ = strings.Cut(disk, ":")
 	}
 	c := &Cluster{
-		cfg: cfg, nodes: newNodes(cfg.Dir, cfg.Nodes), mark: cfg.Journal.Mark(),
+		cfg: cfg, boxes: NewNodes(cfg.Dir, cfg.Groups), mark: cfg.Journal.Mark(),
 		going: make(chan struct{}), mech: map[string]string{"disk": disk},
 	}
-	if c.boxes = slices.Clone(c.nodes); cfg.Cache {
-		c.boxes = append(c.boxes, NewCache(cfg.Dir, c.nodes))
-	}
+	c.nodes = serving(c.boxes)
 	if c.owner, err = undo.Self(cfg.ID); err != nil {
 		return nil, err
 	}
@@ -162,12 +160,15 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 		return fmt.Errorf("make cgroups: %w", err)
 	}
 	lap("cgroups")
-	names := hosts(c.boxes, len(c.nodes))
-	var furniture Furniture
-	if f, ok := c.cfg.Target.(Furnished); ok {
-		furniture = f.Furniture()
-	}
+	names := hosts(c.boxes, numbered(c.cfg.Groups))
+	started := make([]chan struct{}, len(c.boxes))
 	for i, n := range c.boxes {
+		var furniture Furniture
+		if f, ok := n.Target().(Furnished); ok {
+			furniture = f.Furniture()
+		}
+		started[i] = make(chan struct{})
+		before := started[:slices.Index(c.boxes, n.Members(n.GroupName())[0])]
 		if ctx.Err() != nil {
 			return nil // whoever failed says why
 		}
@@ -192,15 +193,19 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 			if switchErr != nil {
 				return switchErr
 			}
-			return c.join(ctx, n)
+			err := c.join(ctx, n, before)
+			if err == nil {
+				close(started[i])
+			}
+			return err
 		})
 	}
 	lap("clone")
 	return nil
 }
 
-// join plugs a box into the switch, waits until it is built, and starts its target.
-func (c *Cluster) join(ctx context.Context, n *Node) error {
+// join plugs a box into the switch, waits until it is built, and starts its target after earlier groups.
+func (c *Cluster) join(ctx context.Context, n *Node, before []chan struct{}) error {
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -216,6 +221,13 @@ func (c *Cluster) join(ctx context.Context, n *Node) error {
 	if n.box.block != nil { // from here on it goes when the box does, whatever happens to us
 		if err := n.box.block.dev.Remove(); err != nil {
 			return fmt.Errorf("%s: %w", n.name, err)
+		}
+	}
+	for _, started := range before {
+		select {
+		case <-started:
+		case <-ctx.Done():
+			return nil // whoever failed says why
 		}
 	}
 	return n.Start(ctx)
@@ -293,10 +305,10 @@ func weigh(g *cgroup.Group, nodes int) error {
 	return os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(each*nodes)), 0)
 }
 
-// Target is what runs on the nodes.
-func (c *Cluster) Target() Target { return c.cfg.Target }
+// Target returns the program of the first serving group. For a particular node, use [Node.Target].
+func (c *Cluster) Target() Target { return c.nodes[0].Target() }
 
-// Nodes returns all nodes in order.
+// Nodes returns the serving nodes in order.
 func (c *Cluster) Nodes() []*Node { return c.nodes }
 
 // Group is the run's cgroup, around those of the nodes. Who needs others on
@@ -307,10 +319,10 @@ func (c *Cluster) Group() *cgroup.Group { return c.groups }
 // environment as [undo.RunEnv], so that they can be told from others' when they are orphans.
 func (c *Cluster) Owner() undo.Owner { return c.owner }
 
-// Boxes returns all nodes in order, and then the cache if there is one.
+// Boxes returns the nodes of all groups in order, auxiliary ones included.
 func (c *Cluster) Boxes() []*Node { return c.boxes }
 
-// Node returns the node called name, which may be [CacheName].
+// Node returns the node called name, of any group.
 func (c *Cluster) Node(name string) (*Node, bool) {
 	for _, n := range c.boxes {
 		if n.name == name {
@@ -323,7 +335,7 @@ func (c *Cluster) Node(name string) (*Node, bool) {
 // Index returns the port on the switch of a node or of [ClientName].
 func (c *Cluster) Index(name string) (int, bool) {
 	if name == ClientName {
-		return len(c.nodes), true
+		return numbered(c.cfg.Groups), true
 	}
 	n, ok := c.Node(name)
 	if !ok {
@@ -352,9 +364,21 @@ func (c *Cluster) Statuses(ctx context.Context) []Status {
 	sts := make([]Status, len(c.nodes))
 	var wg sync.WaitGroup
 	for i, n := range c.nodes {
-		wg.Go(func() { sts[i] = n.status(ctx) })
+		wg.Go(func() { sts[i] = n.status(ctx); sts[i].Group = n.GroupName() })
 	}
 	wg.Wait()
+	return sts
+}
+
+// AllStatuses returns [Cluster.Statuses] followed by the auxiliary nodes, which are named but not queried.
+// With it, [Select] can resolve the name of any group.
+func (c *Cluster) AllStatuses(ctx context.Context) []Status {
+	sts := c.Statuses(ctx)
+	for _, n := range c.boxes {
+		if !n.Serves() {
+			sts = append(sts, Status{Node: n.name, Group: n.GroupName(), Auxiliary: true, Ready: n.Running()})
+		}
+	}
 	return sts
 }
 

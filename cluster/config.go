@@ -20,13 +20,16 @@ const MaxNodes = 25
 // A Config says what to bring up. The zero value of an optional field means
 // the default written beside it.
 type Config struct {
-	ID     string // short run id, [a-z0-9]{1,32}; part of the name of everything that is made
-	Dir    string // absolute run directory; nodes live in Dir/nodes/n1/{data/,stdout.log,stderr.log}
-	Nodes  int    // 1..25
-	Target Target // what runs on the nodes
-	Cache  bool   // beside the nodes, a box called cache, which is none of them; the target runs there, too
-	Exe    string // this binary, for helpers and as /bin/brownout on the nodes; default /proc/self/exe
-	Disk   string // slowfs: /data through our own filesystem, so that disks can be hurt (default); plain: without; any: slowfs if this host has it
+	ID  string // short run id, [a-z0-9]{1,32}; part of the name of everything that is made
+	Dir string // absolute run directory; nodes live in Dir/nodes/n1/{data/,stdout.log,stderr.log}
+	// Groups are started in order: a group's programs are executed after all of the groups before it.
+	Groups []Group
+	Nodes  int    // shorthand in place of Groups, with Target: one serving group of 1..25 nodes
+	Target Target // the program on them
+	Cache  bool   // shorthand for a second, auxiliary group of one node called cache, which also runs Target
+
+	Exe  string // this binary, for helpers and as /bin/brownout on the nodes; default /proc/self/exe
+	Disk string // slowfs: /data through our own filesystem, so that disks can be hurt (default); plain: without; any: slowfs if this host has it
 	// Passthrough lets reads and writes of slowfs go to the backing files
 	// directly, where the kernel can: nearly the speed of a plain disk, but rules
 	// for reads and writes do not reach files that are open.
@@ -85,12 +88,12 @@ func (c Config) withDefaults() (Config, error) {
 	if !filepath.IsAbs(c.Dir) {
 		errs = append(errs, fmt.Errorf("dir: %q is not an absolute path", c.Dir))
 	}
-	if c.Nodes < 1 || c.Nodes > MaxNodes {
-		errs = append(errs, fmt.Errorf("nodes: %d is not in 1..%d", c.Nodes, MaxNodes))
+	if len(c.Groups) == 0 {
+		c.Groups = shorthand(c.Nodes, c.Target, c.Cache)
+	} else if c.Nodes != 0 || c.Target != nil || c.Cache {
+		errs = append(errs, errors.New("groups: cannot be combined with nodes, target or cache"))
 	}
-	if c.Target == nil {
-		errs = append(errs, errors.New("target: missing"))
-	}
+	errs = append(errs, validateGroups(c.Groups)...)
 	if c.Journal == nil {
 		errs = append(errs, errors.New("journal: missing"))
 	}

@@ -22,7 +22,7 @@ func (c *Cluster) makeSwitch(ctx context.Context) (err error) {
 	if c.client, err = netns.New(); err != nil {
 		return fmt.Errorf("make the client's namespace: %w", err)
 	}
-	p, err := c.sw.Plug(ctx, len(c.nodes), ClientName, c.client)
+	p, err := c.sw.Plug(ctx, numbered(c.cfg.Groups), ClientName, c.client)
 	c.note("congestion", p.Congestion)
 	return err
 }

@@ -2,68 +2,66 @@ package cluster
 
 import (
 	"net/netip"
-	"path/filepath"
+	"slices"
 	"strconv"
 )
 
 // ClientName is the name of the load generator's own place on the switch.
 const ClientName = "client"
 
-// CacheName is the name of the box beside the nodes, where a cluster has one.
-const CacheName = "cache"
-
-// A Node is a box with a program in it: namespaces, a cgroup, a disk, an
-// address. Its accessors are plain facts that hold for the cluster's life; what
-// can wait takes a context.
+// A Node is a program in a sandbox: namespaces, a cgroup, a disk and an address. Its accessors return
+// values that are constant for the cluster's lifetime; methods that can block take a context.
 type Node struct {
 	name  string
 	index int
-	dir   string  // of its logs and data, on the host
-	nodes []*Node // the whole cluster, n included; of the cache, itself
-	cache *Node   // beside them; nil if there is none
+	dir   string // of its logs and data, on the host
+	group Group
+	all   []*Node // of all groups, n included
 	box   box
 }
 
 // NodeName returns the name of node i, counted from 0: n1, n2, ...
 func NodeName(i int) string { return "n" + strconv.Itoa(i+1) }
 
-// NewNode returns a node that is not there, for tests of targets: it has a
-// name, addresses and paths, but no box. All nodes of one cluster share names.
-func NewNode(dir string, index, nodes int) *Node { return newNodes(dir, nodes)[index] }
-
-func newNodes(dir string, count int) []*Node {
-	nodes := make([]*Node, count)
-	for i := range nodes {
-		nodes[i] = &Node{
-			name: NodeName(i), index: i, nodes: nodes,
-			dir: filepath.Join(dir, "nodes", NodeName(i)),
-		}
-	}
-	return nodes
+// NewNode returns one of so many replicas without a sandbox, for tests of targets; see [NewNodes].
+func NewNode(dir string, index, nodes int) *Node {
+	return NewNodes(dir, shorthand(nodes, nil, false))[index]
 }
 
-// NewCache returns a cache beside nodes that is not there, as [NewNode] does. Its
-// place on the switch is behind theirs and the client's.
-func NewCache(dir string, nodes []*Node) *Node {
-	c := &Node{name: CacheName, index: len(nodes) + 1, dir: filepath.Join(dir, "nodes", CacheName)}
-	c.nodes = []*Node{c}
-	for _, n := range nodes {
-		n.cache = c
-	}
-	return c
-}
+// GroupName returns the name of the node's [Group].
+func (n *Node) GroupName() string { return n.group.Name }
 
-// Cache is the box beside the nodes that they may use, nil if there is none.
-func (n *Node) Cache() *Node { return n.cache }
+// Target returns the program on the node. Optional interfaces, such as [Pinger], are asserted on it.
+func (n *Node) Target() Target { return n.group.Target }
+
+// Serves reports whether the node is a replica of the store; see [Group].
+func (n *Node) Serves() bool { return n.group.Serves }
+
+// Members returns the nodes of the group called name, in order.
+func (n *Node) Members(name string) []*Node {
+	return slices.DeleteFunc(slices.Clone(n.all), func(o *Node) bool { return o.group.Name != name })
+}
 
 // Name is n1, n2, ... It is also the node's host name, known to all nodes and to the client.
 func (n *Node) Name() string { return n.name }
 
-// Index counts from 0; the cache's is behind those of the nodes and of the client. It is also the node's port on the switch; see [Cluster.Index].
+// Index is the node's switch port: 0 for n1. The client follows the numbered nodes, then those with a hostname.
 func (n *Node) Index() int { return n.index }
 
-// Peers returns all nodes of the cluster in order, n included.
-func (n *Node) Peers() []*Node { return n.nodes }
+// Peers returns all serving nodes in order, or for an auxiliary node the members of its group. n is included.
+func (n *Node) Peers() []*Node {
+	if !n.Serves() {
+		return n.Members(n.group.Name)
+	}
+	return serving(n.all)
+}
+
+// Rank is the node's position in [Node.Peers].
+func (n *Node) Rank() int { return slices.Index(n.Peers(), n) }
+
+func serving(all []*Node) []*Node {
+	return slices.DeleteFunc(slices.Clone(all), func(n *Node) bool { return !n.Serves() })
+}
 
 // IP4 is the node's address on the switch.
 func (n *Node) IP4() netip.Addr { return IP4(n.index) }

@@ -6,6 +6,8 @@ import "slices"
 type NotReadyError struct {
 	Node string // "" if every node is ready but they agree on no leader
 	Err  error
+
+	Auxiliary bool // Node is not a replica of the store; see [Group]
 }
 
 func (e *NotReadyError) Error() string { return e.Err.Error() }

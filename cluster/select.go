@@ -12,26 +12,21 @@ import (
 // SelectorWords are the words of a selector, for error messages and documentation.
 const SelectorWords = "n1 (or n1,n2), all, leader, follower, one follower, followers, all but leader (each with of shard 1), minority, majority, client, cache"
 
-// Select says which nodes the words of a selector mean, given what the nodes
-// say of themselves now. The names are in the nodes' order and all different.
+// Select resolves a selector against the nodes' current statuses. It returns distinct names in the statuses' order.
 //
-//	n3 | n1,n2        these nodes, whatever they do
-//	all               every node
-//	leader            who leads in the highest term; nobody is an error
-//	follower          one of the nodes that follow, drawn; also "one follower"
-//	followers         every node that says it follows
-//	all but leader    every node but the leader, also those that do not answer
-//	minority          the most nodes that a quorum can do without, drawn from all
-//	majority          a smallest quorum, drawn from all
-//	client            the load generator's place on the network, which is no node
-//	cache             the box beside the nodes, which is none of them
+//	n3 | n1,n2        these nodes, whatever their role
+//	proxy             all nodes of the [Group] with this name
+//	all               every serving node
+//	leader            the leader in the highest term; an error if there is none
+//	follower          a random follower; also "one follower"
+//	followers         every node that reports being a follower
+//	all but leader    every serving node but the leader, unresponsive ones included
+//	minority          the largest random set of serving nodes that a quorum can lose
+//	majority          a smallest random quorum
+//	client            the load generator's network endpoint, which is not a node
 //
-// Where the nodes have several shards, the words for roles are about shard 0
-// unless "of shard N" follows them, as in "leader of shard 2".
-//
-// The draws take from rng what they need and nothing else matters to them, so
-// the same rng and statuses give the same nodes. Words joined by commas are
-// united.
+// A role refers to shard 0 and all serving groups, unless it is qualified: "leader of shard 2", "follower of standby".
+// Comma-separated terms are united. The same rng state and statuses give the same nodes.
 func Select(words string, st []Status, rng *rand.Rand) ([]string, error) {
 	return SelectParsed(selector.Parse(words), st, rng)
 }
@@ -66,28 +61,26 @@ func SplitShard(word string) (role string, shard int, given bool) {
 }
 
 func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) {
-	var everyone, followers, others []string
 	if w.Of != "" && w.Shard >= 0 && w.Kind != selector.Role {
 		return nil, fmt.Errorf("%s has no shard; a role has, as in leader of shard 1", w.Name)
 	}
-	st = Shard(st, max(w.Shard, 0))
+	if named := nodesOf(st, func(s Status) bool { return w.Text != "" && (s.Node == w.Text || s.Group == w.Text) }); named != nil {
+		return named, nil
+	}
+	st = slices.DeleteFunc(Shard(st, max(w.Shard, 0)), func(s Status) bool { return s.Auxiliary })
 	leader, _ := leaderOf(st)
-	for _, s := range st {
-		everyone = append(everyone, s.Node)
-		if s.Err == nil && s.Role == RoleFollower && s.Node != leader {
-			followers = append(followers, s.Node)
-		}
-		if s.Node != leader {
-			others = append(others, s.Node)
-		}
-	}
-	if slices.Contains(everyone, w.Text) {
-		return []string{w.Text}, nil
-	}
+	everyone := nodesOf(st, func(Status) bool { return true })
 	name := w.Name
-	if w.Shard < 0 { // of a key, whose shard the plan knows
-		name = ""
+	if w.Shard < 0 { // of a group, or of a key, whose shard the plan resolves
+		st = slices.DeleteFunc(st, func(s Status) bool { return s.Group != w.Of })
+		if len(st) == 0 || w.Kind != selector.Role {
+			name = ""
+		} else if name == selector.Leader && nodesOf(st, func(s Status) bool { return s.Node == leader }) == nil {
+			leader = ""
+		}
 	}
+	others := nodesOf(st, func(s Status) bool { return s.Node != leader })
+	followers := nodesOf(st, func(s Status) bool { return s.Err == nil && s.Role == RoleFollower && s.Node != leader })
 	switch name {
 	case selector.All:
 		return everyone, nil
@@ -115,6 +108,15 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 		return []string{name}, nil
 	}
 	return nil, fmt.Errorf("%q is neither a node (%s) nor a word of: %s", w.Text, strings.Join(everyone, " "), SelectorWords)
+}
+
+func nodesOf(st []Status, keep func(Status) bool) (names []string) {
+	for _, s := range st {
+		if keep(s) {
+			names = append(names, s.Node)
+		}
+	}
+	return names
 }
 
 // draw returns n of names, every subset as likely as any other, in names' order.

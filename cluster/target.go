@@ -28,6 +28,9 @@ type Status struct {
 	// what is above is then shard 0's, but Ready, which is all of theirs.
 	Shards []ShardStatus
 	Err    error // could not be asked
+
+	Group     string // name of its [Group]; set by the cluster
+	Auxiliary bool   // its group does not serve; see [Cluster.AllStatuses]
 }
 
 // A ShardStatus is what a node says of one Raft group; see [Status].
@@ -42,7 +45,7 @@ func (s Status) Shard(i int) Status {
 		one := s.Shards[i]
 		s.Role, s.Leader, s.Term, s.Applied = one.Role, one.Leader, one.Term, one.Applied
 	} else if i > 0 && s.Err == nil {
-		s = Status{Node: s.Node, Err: fmt.Errorf("it has no shard %d", i)}
+		s = Status{Node: s.Node, Group: s.Group, Auxiliary: s.Auxiliary, Err: fmt.Errorf("it has no shard %d", i)}
 	}
 	s.Shards = nil
 	return s

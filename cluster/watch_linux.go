@@ -36,7 +36,10 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 		}
 		if agreed(st) {
 			c.saw(st)
-			for _, n := range c.boxes[len(c.nodes):] {
+			for _, n := range c.boxes {
+				if n.Serves() {
+					continue
+				}
 				if err := n.WaitReady(ctx); err != nil {
 					return err
 				}
@@ -45,7 +48,7 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 		}
 		for i, n := range c.nodes {
 			if errors.Is(st[i].Err, ErrNotRunning) {
-				return &NotReadyError{n.name, n.died()}
+				return n.notReady(n.died())
 			}
 		}
 		// Questions cost the nodes CPU time, so a long wait asks less often.
@@ -63,7 +66,7 @@ func (c *Cluster) disagree(ctx context.Context, st []Status) error {
 	var views []string
 	for i, s := range st {
 		if s.Err != nil || !s.Ready {
-			return &NotReadyError{s.Node, c.nodes[i].unready(ctx, s)}
+			return c.nodes[i].notReady(c.nodes[i].unready(ctx, s))
 		}
 	}
 	shards := Shards(st)

@@ -17,20 +17,22 @@ const Schema = "brownout.plan/1"
 // A Plan is everything that a run will do. Times count from the run's zero,
 // which is the start of the warm-up, unless a field says otherwise.
 type Plan struct {
-	Schema   string        `json:"schema"`
-	Scenario string        `json:"scenario"`
-	File     string        `json:"file"`          // as the user named it; "builtin:NAME" for embedded ones
-	SHA256   string        `json:"scenario_hash"` // of the scenario file's bytes after --set
-	Seed     uint64        `json:"seed"`
-	Version  string        `json:"version"` // of brownout
-	Target   Target        `json:"target"`
-	Network  Network       `json:"network"`
-	Load     Load          `json:"load"`
-	Phases   []Phase       `json:"phases"` // warmup, baseline, fault, fixed, recovery, in order, without gaps
-	Faults   []Fault       `json:"faults"`
-	Fixes    []Fix         `json:"fixes,omitempty"`
-	Expect   []Expectation `json:"expect"`
-	Ops      Ops           `json:"ops"`
+	Schema      string        `json:"schema"`
+	Scenario    string        `json:"scenario"`
+	Description string        `json:"description,omitempty"`
+	Tags        []string      `json:"tags,omitempty"`
+	File        string        `json:"file"`          // as the user named it; "builtin:NAME" for embedded ones
+	SHA256      string        `json:"scenario_hash"` // of the scenario file's bytes after --set
+	Seed        uint64        `json:"seed"`
+	Version     string        `json:"version"` // of brownout
+	Target      Target        `json:"target"`
+	Network     Network       `json:"network"`
+	Load        Load          `json:"load"`
+	Phases      []Phase       `json:"phases"` // warmup, baseline, fault, fixed, recovery, in order, without gaps
+	Faults      []Fault       `json:"faults"`
+	Fixes       []Fix         `json:"fixes,omitempty"`
+	Expect      []Expectation `json:"expect"`
+	Ops         Ops           `json:"ops"`
 }
 
 // Target is what runs on the nodes.
@@ -46,6 +48,34 @@ type Target struct {
 	Program *Program `json:"program,omitempty"` // of kind exec
 
 	Disk string `json:"disk,omitempty"` // [DiskSlowFS] or [DiskPlain]; "" leaves the choice to the run
+
+	// Groups are the node groups in start order; Nodes is then the number of serving nodes. See [Target.NodeGroups].
+	Groups []Group `json:"groups,omitempty"`
+}
+
+// A Group is a set of nodes that run the same program; see cluster.Group.
+type Group struct {
+	Name     string            `json:"name"`
+	Count    int               `json:"count"`
+	Program  *Program          `json:"program,omitempty"`  // replaces the target's kind and program
+	Config   map[string]string `json:"config,omitempty"`   // overrides settings of the target
+	Serves   bool              `json:"serves"`             // clients, quorum selectors and replica checks count its nodes
+	Hostname string            `json:"hostname,omitempty"` // name of its only node; "" for n1, n2, ...
+}
+
+// Names of the groups that a target's Nodes and Downstream are shorthand for.
+const StoreGroup, CacheGroup = "store", "cache"
+
+// NodeGroups returns the target's groups with the shorthands resolved.
+func (t Target) NodeGroups() []Group {
+	groups := slices.Clone(t.Groups)
+	if len(groups) == 0 {
+		groups = []Group{{Name: StoreGroup, Count: t.Nodes, Serves: true}}
+	}
+	if t.Downstream != nil {
+		groups = append(groups, Group{Name: CacheGroup, Count: 1, Hostname: CacheGroup})
+	}
+	return groups
 }
 
 // HurtsDisks reports whether a fault is one of disks.
@@ -97,6 +127,7 @@ func (t Target) Shards() int {
 
 // Load is the operation stream and how it is offered.
 type Load struct {
+	Kind      string        `json:"kind,omitempty"` // workload's name; empty means kv
 	Keys      int           `json:"keys"`
 	Dist      string        `json:"dist"` // uniform, zipf, sequential
 	Zipf      float64       `json:"zipf,omitempty"`
@@ -173,4 +204,5 @@ type Row struct {
 	Kind  string  `json:"kind"`
 	Key   string  `json:"key"`
 	Value string  `json:"value,omitempty"` // of put, append and delete (its tombstone), and cas's new value
+	Data  string  `json:"data,omitempty"`  // JSON payload of an operation that is not key-value
 }

@@ -2,6 +2,7 @@ package selector
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,8 +12,17 @@ import (
 
 // A Cluster is what selectors are held against.
 type Cluster struct {
-	Nodes, Shards int
-	Cache         bool // that nodes write through to
+	Nodes, Shards int      // Nodes counts the serving ones
+	Auxiliary     int      // numbered nodes that do not serve
+	Groups        []string // names of node groups
+	Cache         bool     // shorthand for a group called cache
+}
+
+var groupName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,31}$`)
+
+// ValidGroup reports whether name can name a node group: it must not be a node's name or another selector.
+func ValidGroup(name string) bool {
+	return groupName.MatchString(name) && (parseWord(name).Kind == Unknown || name == Cache)
 }
 
 // An Error is what is wrong with a selector. All errors of this package are of this type.
@@ -36,7 +46,7 @@ var everywhere = []string{Leader, Follower, Followers, OneFollower, All, AllButL
 // Check says what is wrong with a selector in a cluster. The words [Client],
 // [EveryPair] and [Others] are known only where they are given as also.
 func (s Selector) Check(in Cluster, also ...string) error {
-	known := slices.Concat(everywhere, also)
+	known := slices.Concat(everywhere, also, in.Groups)
 	if in.Cache {
 		known = append(known, Cache)
 	}
@@ -63,6 +73,8 @@ func (w Word) check(in Cluster, known []string) error {
 	switch {
 	case w.Kind == Node:
 		return in.CheckNode(w.Name)
+	case slices.Contains(in.Groups, w.Text):
+		return nil
 	case w.Text == Cache && !in.Cache:
 		return wrong("there is no cache: the nodes write through to nothing").hint("target.downstream makes one")
 	case w.Kind == Unknown || !slices.Contains(known, w.Name):
@@ -76,7 +88,7 @@ func (w Word) check(in Cluster, known []string) error {
 		if err := in.CheckShard(number); err != nil {
 			return err
 		}
-	} else if w.Of != "" && w.Key == "" {
+	} else if w.Of != "" && w.Key == "" && !slices.Contains(in.Groups, w.Of) {
 		return wrong("%q is neither a shard nor a key", w.Of).hint("write leader of shard 0, or leader of key k7")
 	}
 	if in.Nodes < needs(w.Name) {
@@ -99,8 +111,9 @@ func needs(name string) int {
 // CheckNode says that there is no n9 in the cluster. What is no node's name is
 // none of its business.
 func (in Cluster) CheckNode(name string) error {
-	if i, ok := Number(name); ok && (i < 1 || i > in.Nodes) {
-		return wrong("there is no %s: the cluster has %s", name, count(in.Nodes, "node")).hint("n1 to n%d", in.Nodes)
+	last := in.Nodes + in.Auxiliary
+	if i, ok := Number(name); ok && (i < 1 || i > last) {
+		return wrong("there is no %s: the cluster has %s", name, count(last, "node")).hint("n1 to n%d", last)
 	}
 	return nil
 }

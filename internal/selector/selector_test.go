@@ -52,6 +52,7 @@ func TestCheck(t *testing.T) {
 		{"n1, leader of shard 1", three, ""},
 		{"leader of key k7", three, ""},
 		{"cache", Cluster{Nodes: 1, Shards: 1, Cache: true}, ""},
+		{"pool, n4, leader of store", Cluster{Nodes: 3, Auxiliary: 1, Groups: []string{"store", "pool"}}, ""},
 		{"cache", three, "there is no cache: the nodes write through to nothing — target.downstream makes one"},
 		{"n4", three, "there is no n4: the cluster has 3 nodes — n1 to n3"},
 		{"leeder", three, `unknown selector "leeder" — did you mean "leader"?`},

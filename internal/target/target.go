@@ -5,6 +5,7 @@ package target
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -87,6 +88,32 @@ func New(t plan.Target, dir string) (cluster.Target, error) {
 		return d.New(t, dir)
 	}
 	return nil, fmt.Errorf("target.kind %q: this version supports %s", t.Kind, strings.Join(Names(), ", "))
+}
+
+// Groups returns the node groups of a plan's target, each with its own [cluster.Target].
+func Groups(t plan.Target, dir string) (groups []cluster.Group, err error) {
+	for _, g := range t.NodeGroups() {
+		spec := plan.Target{Kind: t.Kind, Nodes: t.Nodes, Program: t.Program, Config: map[string]string{}}
+		if g.Program != nil {
+			spec.Kind, spec.Program = program.Kind.Name, g.Program
+		}
+		if !g.Serves {
+			spec.Nodes = g.Count
+		}
+		maps.Copy(spec.Config, t.Config)
+		maps.Copy(spec.Config, g.Config)
+		made, err := New(spec, dir)
+		if c, ok := made.(cluster.Caching); ok && err == nil && g.Serves && t.Downstream != nil {
+			err = c.Through(t.Downstream)
+		}
+		if err != nil {
+			return nil, err
+		}
+		groups = append(groups, cluster.Group{
+			Name: g.Name, Count: g.Count, Target: made, Serves: g.Serves, Hostname: g.Hostname,
+		})
+	}
+	return groups, nil
 }
 
 // Dialer returns the dialer for a client protocol.

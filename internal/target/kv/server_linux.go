@@ -211,12 +211,12 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 	var config []byte
 	var err error
 	switch c := n.Cache(); {
-	case n.Name() == cluster.CacheName:
+	case n == c:
 		config, err = cacheJSON(peers[0])
 	case c != nil:
-		config, err = t.json(peers, n.Index(), c.IP4())
+		config, err = t.json(peers, n.Rank(), c.IP4())
 	default:
-		config, err = t.json(peers, n.Index(), netip.Addr{}) // which no downstream has: kvserver says so
+		config, err = t.json(peers, n.Rank(), netip.Addr{}) // which no downstream has: kvserver says so
 	}
 	if err != nil {
 		config = fmt.Appendf(nil, "%q", err) // cannot happen: it was encoded before; kvserver would say what it is

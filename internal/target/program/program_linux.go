@@ -190,7 +190,7 @@ func places(n *cluster.Node) (all []Place) {
 
 // expand replaces placeholders, which were checked with the scenario.
 func expand(text string, n *cluster.Node) string {
-	out, err := Expand(text, n.Index(), places(n))
+	out, err := Expand(text, n.Rank(), places(n))
 	if err != nil {
 		return text
 	}
@@ -250,7 +250,7 @@ func (t *Target) status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 		if err != nil {
 			return cluster.Status{Node: n.Name(), Err: err}, err
 		}
-		st.Role, st.Leader = roleOf(text, n.Index(), places(n))
+		st.Role, st.Leader = roleOf(text, n.Rank(), places(n))
 	case t.p.Leader.Command != nil:
 		said := t.askCommand(ctx, n)
 		if said.err != nil {
@@ -318,7 +318,7 @@ func (t *Target) redisRole(ctx context.Context, n *cluster.Node) (role, leader s
 	if r.List[0].Text == "master" {
 		return cluster.RoleLeader, n.Name()
 	}
-	_, leader = roleOf(r.List[1].Text, n.Index(), places(n))
+	_, leader = roleOf(r.List[1].Text, n.Rank(), places(n))
 	return cluster.RoleFollower, leader
 }
 

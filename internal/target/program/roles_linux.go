@@ -53,7 +53,7 @@ func (t *Target) askCommand(ctx context.Context, n *cluster.Node) told {
 	if err == nil {
 		var text string
 		if text, now.err = fieldOf(out, t.p.Leader.Field); now.err == nil {
-			now.role, now.leader = roleOf(text, n.Index(), places(n))
+			now.role, now.leader = roleOf(text, n.Rank(), places(n))
 		}
 	}
 	t.remember(n.Name(), now)

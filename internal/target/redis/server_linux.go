@@ -114,7 +114,7 @@ func (t *Server) duration(name string) time.Duration { return kind.Duration(t.co
 // it says what the sentinels made of the server.
 func firstServer(n *cluster.Node) []byte {
 	text := "# Written anew by the server when a sentinel changes its role.\n"
-	if n.Index() > 0 {
+	if n.Rank() > 0 {
 		text += fmt.Sprintf("replicaof %s %d\n", n.Peers()[0].IP4(), serverPort)
 	}
 	return []byte(text)

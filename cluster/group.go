@@ -1,0 +1,113 @@
+package cluster
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"brownout/internal/plan"
+	"brownout/internal/selector"
+)
+
+// A Group is a set of nodes that run the same program. Its name is a selector; see [Select].
+type Group struct {
+	Name   string
+	Count  int
+	Target Target
+	// Serves is true for replicas of the store: clients, role and quorum selectors and replica checks
+	// count only these. Other nodes, such as a proxy or a cache, are auxiliary.
+	Serves   bool
+	Hostname string // name of the group's only node; "" numbers its nodes, n1, n2, ... across all groups
+}
+
+// CacheName is the name of the group, and of its only node, that [Config.Cache] adds.
+const CacheName = plan.CacheGroup
+
+// shorthand returns the groups that the fields Nodes, Target and Cache of a [Config] stand for.
+func shorthand(nodes int, t Target, cache bool) []Group {
+	groups := []Group{{Name: plan.StoreGroup, Count: nodes, Target: t, Serves: true}}
+	if cache {
+		groups = append(groups, Group{Name: CacheName, Count: 1, Target: t, Hostname: CacheName})
+	}
+	return groups
+}
+
+// validateGroups returns all errors in a cluster's groups.
+func validateGroups(groups []Group) (errs []error) {
+	owner := map[string]int{} // group number by group or host name
+	for i, g := range groups {
+		for _, name := range slices.Compact([]string{g.Name, cmp.Or(g.Hostname, g.Name)}) {
+			if !selector.ValidGroup(name) || owner[name] != 0 {
+				errs = append(errs, fmt.Errorf("groups: name %q is invalid, reserved or used twice", name))
+			}
+			owner[name] = i + 1
+		}
+		if g.Count < 1 || g.Count > MaxNodes {
+			errs = append(errs, fmt.Errorf("nodes: %d is not in 1..%d (group %s)", g.Count, MaxNodes, g.Name))
+		} else if g.Hostname != "" && g.Count > 1 {
+			errs = append(errs, fmt.Errorf("hostname: group %s has more than one node", g.Name))
+		}
+		if g.Target == nil {
+			errs = append(errs, fmt.Errorf("target: missing (group %s)", g.Name))
+		}
+	}
+	if !slices.ContainsFunc(groups, func(g Group) bool { return g.Serves }) {
+		errs = append(errs, errors.New("groups: none serves clients"))
+	}
+	if n := numbered(groups); len(groups) > 1 && (n > MaxNodes || len(groups) > MaxNodes) {
+		errs = append(errs, fmt.Errorf("groups: more than %d nodes in total", MaxNodes))
+	}
+	return errs
+}
+
+// numbered returns the number of nodes that are called n1, n2, ... It is also the client's switch port.
+func numbered(groups []Group) (n int) {
+	for _, g := range groups {
+		if g.Hostname == "" {
+			n += g.Count
+		}
+	}
+	return n
+}
+
+// NewNodes returns the nodes of groups, in order, with names, addresses and paths but without sandboxes.
+func NewNodes(dir string, groups []Group) (all []*Node) {
+	number, port := 0, numbered(groups)
+	for _, g := range groups {
+		for range g.Count {
+			n := &Node{name: NodeName(number), index: number, group: g}
+			if g.Hostname == "" {
+				number++
+			} else {
+				port++
+				n.name, n.index = g.Hostname, port
+			}
+			n.dir = filepath.Join(dir, "nodes", n.name)
+			all = append(all, n)
+		}
+	}
+	for _, n := range all {
+		n.all = all
+	}
+	return all
+}
+
+// NewCache adds a cache to nodes made by [NewNode], as [Config.Cache] does, and returns it.
+func NewCache(dir string, nodes []*Node) *Node {
+	cache := NewNodes(dir, shorthand(len(nodes), nil, true))[len(nodes)]
+	copy(cache.all, nodes)
+	for _, n := range nodes {
+		n.all = cache.all
+	}
+	return cache
+}
+
+// Cache returns the node that [Config.Cache] adds, or nil.
+func (n *Node) Cache() *Node {
+	if c := n.Members(CacheName); len(c) > 0 {
+		return c[0]
+	}
+	return nil
+}
