@@ -48,8 +48,6 @@ func Of(n *cluster.Node) *Client {
 	}}}
 }
 
-func (a *Client) Close() { a.http.CloseIdleConnections() }
-
 // Call sends in as JSON, unless nil, and decodes the answer into out, unless
 // nil; a *string takes it as it is.
 func (a *Client) Call(ctx context.Context, method, path string, in, out any) error {

@@ -47,7 +47,6 @@ func Tell(ctx context.Context, b *fault.Bench, node, path string, ask any) error
 		return err
 	}
 	a := Of(n)
-	defer a.Close()
 	for {
 		err := a.Call(ctx, http.MethodPost, path, ask, nil)
 		if err == nil || !n.Running() {

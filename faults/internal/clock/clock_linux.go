@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/process"
 	"brownout/internal/sys/proc"
@@ -26,13 +27,8 @@ func Signed(d fault.Dose) time.Duration {
 	return d.Duration("add")
 }
 
-// An offsetFault starts nodes in a time namespace.
-type offsetFault struct{ b *Bench }
-
-func newOffset(b *Bench) fault.Provider { return &offsetFault{b} }
-
-// Probe lets a child live in a time namespace and compares its uptime with ours.
-func (f *offsetFault) Probe(ctx context.Context) error {
+// probeOffset lets a child live in a time namespace and compares its uptime with ours.
+func (b *Bench) probeOffset(ctx context.Context) error {
 	no := func(err error) error {
 		return &fault.Unsupported{What: "clock.offset by time namespaces", Why: err.Error(), Cure: "Linux 5.6 or later with CONFIG_TIME_NS, as root"}
 	}
@@ -69,11 +65,9 @@ func (f *offsetFault) Probe(ctx context.Context) error {
 	return err
 }
 
-func (f *offsetFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return f.b.clocks.Inject(ctx, site.Nodes, d, offsetOf)
+func (b *Bench) injectOffset(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return b.clocks.Inject(ctx, site.Nodes, d, offsetOf)
 }
-
-func (f *offsetFault) Bound(d fault.Dose) error { _, err := offsetOf(d); return err }
 
 func offsetOf(d fault.Dose) (time.Duration, error) {
 	off := Signed(d)
@@ -87,21 +81,17 @@ func offsetOf(d fault.Dose) (time.Duration, error) {
 }
 
 // setClock restarts a node with its clocks off by the sum of what is asked.
-func (b *Bench) setClock(ctx context.Context, node string, asked []time.Duration) error {
-	n, err := b.Node(node)
-	if err != nil {
-		return err
-	}
+func (b *Bench) setClock(ctx context.Context, n *cluster.Node, asked []time.Duration) error {
 	var sum time.Duration
 	for _, off := range asked {
 		sum += off
 	}
 	if least := -time.Duration(fault.Monotonic()); sum < least { // each may be possible, and all together not
-		return fmt.Errorf("clocks of %s set back by %v in all: at most %v is possible, the uptime of this host", node, -sum, -least)
+		return fmt.Errorf("clocks of %s set back by %v in all: at most %v is possible, the uptime of this host", n.Name(), -sum, -least)
 	}
 	n.ShiftClocks(sum)
 	processes := process.At(b.Bench)
-	down, err := processes.Downs.Inject(ctx, []string{node}, nil, func(fault.Dose) (syscall.Signal, error) { return syscall.SIGKILL, nil })
+	down, err := processes.Downs.Inject(ctx, []string{n.Name()}, nil, func(fault.Dose) (syscall.Signal, error) { return syscall.SIGKILL, nil })
 	if err != nil {
 		return err
 	}

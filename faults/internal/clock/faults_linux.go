@@ -17,7 +17,7 @@ func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
 	b := &Bench{Bench: at}
-	b.clocks.Apply = b.setClock
+	b.clocks.Apply = fault.PerNode(at, b.setClock)
 	return b
 }
 
@@ -25,12 +25,13 @@ func newBench(at *fault.Bench) *Bench {
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "clock.offset", Meter: meterOffset,
-		Sources: []fault.Source[Bench]{fault.By("timens", newOffset)},
-		Trial:   fault.Trial[Bench]{Hold: 500 * time.Millisecond, Doses: fault.Times("add", 10, 1000, 60_000, 3_600_000, 86_400_000), Print: printOffset},
+		Sources: []fault.Source[Bench]{
+			fault.Via("timens", (*Bench).probeOffset, (*Bench).injectOffset, fault.Valid(offsetOf)),
+		},
+		Trial: fault.Trial[Bench]{Hold: 500 * time.Millisecond, Doses: fault.Times("add", 10, 1000, 60_000, 3_600_000, 86_400_000), Print: printOffset},
 	},
 })
 
 func printOffset(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = fault.Short(Signed(d)), fault.Short(v.Duration("off"))
-	r.ErrorPct = fault.Off(v.Float("off_ns"), float64(Signed(d)))
+	r.Compare(float64(Signed(d)), v.Float("off_ns"), fault.Nanos)
 }

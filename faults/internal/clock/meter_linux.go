@@ -2,11 +2,9 @@ package clock
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/cluster"
@@ -53,9 +51,6 @@ type offsetMeter struct {
 
 func meterOffset(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
-	if err == nil && len(nodes) == 0 {
-		err = errors.New("no nodes")
-	}
 	return &offsetMeter{b: b, nodes: nodes}, err
 }
 
@@ -64,12 +59,10 @@ func (m *offsetMeter) look(ctx context.Context, n *cluster.Node) (mono, boot Loo
 		off, err := kernelOffset(n)
 		return Look{When: time.Now(), Off: off}, Look{When: time.Now(), Off: off}, err
 	}
-	a := admin.Of(n)
-	defer a.Close()
 	read := func(which func(kvserver.Clocks) int64) func(context.Context) (int64, error) {
 		return func(ctx context.Context) (int64, error) {
 			var c kvserver.Clocks
-			err := a.Call(ctx, http.MethodGet, "/clock", nil, &c)
+			err := admin.Of(n).Call(ctx, http.MethodGet, "/clock", nil, &c)
 			return which(c), err
 		}
 	}
@@ -139,27 +132,15 @@ func (m *offsetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 			}
 		}
 	}
-	got := quantile64(all)
+	got := slices.Sorted(slices.Values(all))[len(all)/2]
 	n, by := len(all)*Looks, "read by the nodes' programs"
 	if !m.reports() {
 		n, by = len(all), "reported by the kernel for the nodes' processes"
 	}
 	values := map[string]any{"off_ns": int64(got), "n": n}
 	why := fmt.Sprintf("requested: clocks off by %s; measured: %s, %s (n=%d)", want, fault.Short(got), by, n)
-	if bad != nil {
-		slices.Sort(bad)
-		return fault.Reading{Values: values}, fault.Answer{Why: why + ": " + strings.Join(bad, "; ")}, nil
-	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
-}
-
-// quantile64 is the median of times that may be negative.
-func quantile64(ds []time.Duration) time.Duration {
-	if len(ds) == 0 {
-		return 0
-	}
-	ds = slices.Sorted(slices.Values(ds))
-	return ds[len(ds)/2]
+	slices.Sort(bad)
+	return fault.Judge(values, why, bad)
 }
 
 func (m *offsetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -169,10 +150,10 @@ func (m *offsetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, 
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		if !fault.Within(mono.Off, 0, 0, mono.Err+Least) && !m.b.clocks.Still(n.Name(), m.others[n.Name()]) {
-			return fault.Reading{Values: map[string]any{"off_ns": int64(mono.Off)}}, fault.Answer{Why: fmt.Sprintf("%s: its clock is off by %s", n.Name(), fault.Short(mono.Off))}, nil
+			return fault.No(map[string]any{"off_ns": int64(mono.Off)}, "%s: its clock is off by %s", n.Name(), fault.Short(mono.Off))
 		}
 	}
-	return fault.Reading{Values: map[string]any{"off_ns": int64(0)}}, fault.Answer{Yes: true, Why: "the programs read the host's clocks"}, nil
+	return fault.Yes(map[string]any{"off_ns": int64(0)}, "the programs read the host's clocks")
 }
 
 func (m *offsetMeter) Close() error { return nil }

@@ -2,7 +2,6 @@ package cpu
 
 import (
 	"context"
-	"fmt"
 	"strconv"
 	"sync"
 
@@ -26,14 +25,8 @@ func pins() (out []fault.Dose) {
 	return out
 }
 
-func printQuota(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = fmt.Sprintf("%.4g%%", d.Float("percent")), fmt.Sprintf("%.4g%%", v.Float("percent"))
-	r.ErrorPct = fault.Off(v.Float("percent"), d.Float("percent"))
-}
-
 func printTaken(r *fault.Row, _, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = fmt.Sprintf("%.4g%%", v.Float("asked_percent")), fmt.Sprintf("%.4g%%", v.Float("percent"))
-	r.ErrorPct = fault.Off(v.Float("percent"), v.Float("asked_percent"))
+	r.Compare(v.Float("asked_percent"), v.Float("percent"), fault.Unit("%", 1))
 }
 
 func printPin(r *fault.Row, d, v fault.Dose) {

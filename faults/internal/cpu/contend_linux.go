@@ -63,7 +63,7 @@ func (w burning) quota(cpus int) (percent float64, period time.Duration) {
 }
 
 func (f *contendFault) Probe(context.Context) error {
-	return f.b.ProbeCPU(f.kind, f.version, func(g *cgroup.Group) error {
+	return tenant.ProbeController(f.b.Bench, f.kind, "cpu", f.version, func(g *cgroup.Group) error {
 		return errors.Join(g.SetCPUShares(cgroup.MaxShares), g.SetCPUQuota(50, 20*time.Millisecond))
 	})
 }
@@ -87,13 +87,13 @@ func (f *contendFault) Inject(ctx context.Context, site fault.Site, d fault.Dose
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	contendInjection := &contendInjection{f: f, fires: map[string]*burners{}}
+	inj := &contendInjection{f: f, burners: map[string]*burners{}}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, contendInjection.Heal(context.WithoutCancel(ctx)))
+			err = errors.Join(err, inj.Heal(context.WithoutCancel(ctx)))
 		}
 	}()
-	if contendInjection.lift, err = f.b.weights.Inject(ctx, []string{""}, nil, func(fault.Dose) (bool, error) { return true, nil }); err != nil {
+	if inj.lift, err = f.b.weights.Inject(ctx, []string{""}, nil, func(fault.Dose) (bool, error) { return true, nil }); err != nil {
 		return nil, err
 	}
 	for _, n := range site.Nodes {
@@ -102,18 +102,18 @@ func (f *contendFault) Inject(ctx context.Context, site fault.Site, d fault.Dose
 			if err != nil {
 				return nil, err
 			}
-			contendInjection.pins = append(contendInjection.pins, hold)
+			inj.pins = append(inj.pins, hold)
 		}
-		if contendInjection.fires[at[n]] != nil {
+		if inj.burners[at[n]] != nil {
 			continue
 		}
 		b, err := f.b.burn(at[n], w)
 		if err != nil {
 			return nil, err
 		}
-		contendInjection.fires[at[n]] = b
+		inj.burners[at[n]] = b
 	}
-	return contendInjection, nil
+	return inj, nil
 }
 
 // Burners are a process that spins on a list of CPUs.
@@ -220,7 +220,7 @@ type contendInjection struct {
 	pins []fault.Injection
 
 	mu       sync.Mutex
-	fires    map[string]*burners // by list of CPUs
+	burners  map[string]*burners // by list of CPUs
 	settings membership.Settings // of Undone
 }
 
@@ -232,7 +232,7 @@ func (f *contendInjection) Set(_ context.Context, d fault.Dose) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, b := range f.fires {
+	for _, b := range f.burners {
 		if w.threads != b.w.threads && w.threads > 0 {
 			return fmt.Errorf("%d burners: there are %d, and their number cannot change while the fault lasts", w.threads, b.w.threads)
 		}
@@ -247,12 +247,12 @@ func (f *contendInjection) Heal(ctx context.Context) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var errs []error
-	for list, b := range f.fires {
+	for list, b := range f.burners {
 		if err := b.end(ctx); err != nil {
 			errs = append(errs, err)
 			continue
 		}
-		delete(f.fires, list)
+		delete(f.burners, list)
 	}
 	for _, p := range f.pins {
 		errs = append(errs, p.Heal(ctx))
@@ -298,7 +298,7 @@ func (b *Bench) setWeight(_ context.Context, _ string, asked []bool) error {
 func (f *contendInjection) Undone(context.Context, fault.Dose) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, b := range f.fires {
+	for _, b := range f.burners {
 		if why := cmp.Or(b.t.Helper.Idle(), f.settings.Altered(b.group, "cpu", "cpuset")); why != "" {
 			return why
 		}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"strings"
 	"time"
 
 	"brownout/cluster"
@@ -103,9 +102,6 @@ func meterContend(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) 
 
 func newContendMeter(b *Bench, site fault.Site, d fault.Dose, ratio bool, expect func(fault.Dose, *cluster.Node, int) (float64, error)) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
-	if err == nil && len(nodes) == 0 {
-		err = errors.New("no nodes")
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +167,7 @@ func WaitOf(n *cluster.Node) (SchedWait, error) {
 	return w, err
 }
 
-// A otherUsage is what the run had used beside its nodes, at a time.
+// An otherUsage is what the run had used beside its nodes, at a time.
 type otherUsage struct {
 	when time.Time
 	used time.Duration
@@ -308,9 +304,8 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 	}
 	if bad != nil {
 		m.spins, m.taken, m.ours = nil, nil, nil // to be looked at again
-		return values, fault.Answer{Why: why + ": " + strings.Join(bad, "; ")}, nil
 	}
-	return values, fault.Answer{Yes: true, Why: why}, nil
+	return fault.Judge(values.Values, why, bad)
 }
 
 // Healed lets a process spin where the node is now: it must get about what it
@@ -325,13 +320,13 @@ func (m *contendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 		got := look.percent + look.stolen
 		values.Values["percent"] = fault.Round1(got)
 		if least := min(m.base, 100) * 0.9; got < least {
-			return values, fault.Answer{Why: fmt.Sprintf("%s: a spinning process got %.1f %% of a CPU, less than the %.1f %% before", n.Name(), got, m.base)}, nil
+			return fault.No(values.Values, "%s: a spinning process got %.1f %% of a CPU, less than the %.1f %% before", n.Name(), got, m.base)
 		}
 		if cpus, err := AllowedCPUs(n); err == nil && cpus != tenant.FormatCPUs(tenant.UsableCPUs()) && !m.b.pins.Still(n.Name(), m.pinned[n.Name()]) {
-			return values, fault.Answer{Why: fmt.Sprintf("%s may run on CPUs %s only", n.Name(), cpus)}, nil
+			return fault.No(values.Values, "%s may run on CPUs %s only", n.Name(), cpus)
 		}
 	}
-	return values, fault.Answer{Yes: true, Why: fmt.Sprintf("a spinning process got %v %% of a CPU, %.1f %% before", values.Values["percent"], m.base)}, nil
+	return fault.Yes(values.Values, "a spinning process got %v %% of a CPU, %.1f %% before", values.Values["percent"], m.base)
 }
 
 func (m *contendMeter) Close() error { return nil }

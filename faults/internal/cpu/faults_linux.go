@@ -21,8 +21,8 @@ func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
 	b := &Bench{Bench: at}
-	b.quotas.Apply = b.setQuota
-	b.pins.Apply = b.setPin
+	b.quotas.Apply = fault.PerNode(at, b.setQuota)
+	b.pins.Apply = fault.PerNode(at, b.setPin)
 	b.weights.Apply = b.setWeight
 	return b
 }
@@ -31,14 +31,11 @@ func newBench(at *fault.Bench) *Bench {
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "cpu.quota", Meter: meterQuota,
-		Sources: []fault.Source[Bench]{
-			fault.By("cgroup2", newQuota(2)),
-			fault.By("cgroup1", newQuota(1)),
-			fault.By("freezer2", newQuotaByFreezer("freezer2")),
-		},
+		Sources: append(fault.ViaCgroup((*Bench).probeQuota, (*Bench).injectQuota, nil),
+			fault.By("freezer2", newQuotaByFreezer("freezer2"))),
 		Trial: fault.Trial[Bench]{
 			Hold: 3 * time.Second, Doses: fault.Percents(5, 10, 20, 50, 80),
-			Busy: keepBusy, Print: printQuota,
+			Busy: keepBusy, Print: fault.PrintPercent,
 		},
 	},
 	{

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
+	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/tenant"
 	"brownout/internal/sys/cgroup"
@@ -19,7 +21,7 @@ func cpuList(list string) ([]int, error) {
 	}
 	have := tenant.UsableCPUs()
 	for _, c := range cpus {
-		if !tenant.Contains(have, c) {
+		if !slices.Contains(have, c) {
 			return nil, fmt.Errorf("cpus %s: CPU %d is not available; this host has %s", list, c, tenant.FormatCPUs(have))
 		}
 	}
@@ -64,16 +66,13 @@ func (f *pinFault) Probe(context.Context) error {
 	if f.how == "affinity" {
 		return nil // whoever can start a node can move its threads
 	}
-	h, err := cgroup.Discover()
+	version, other := 2, "cgroup1"
+	if f.how == other {
+		version, other = 1, "cgroup2"
+	}
+	h, err := tenant.Controller("cpuset", version, "cpu.pin by "+f.how, other)
 	if err != nil {
 		return err
-	}
-	c, err := h.Controller("cpuset")
-	if err != nil {
-		return err
-	}
-	if by := fmt.Sprintf("cgroup%d", c.Version); by != f.how {
-		return &fault.Unsupported{What: "cpu.pin by " + f.how, Why: fmt.Sprintf("this host's cpuset controller belongs to cgroup v%d", c.Version), Cure: "provider: " + by}
 	}
 	return tenant.WithProbeGroup(f.b.Bench, h, func(g *cgroup.Group) error {
 		return errors.Join(g.SetCPUs(strconv.Itoa(tenant.UsableCPUs()[0])), g.ClearCPUs())
@@ -99,11 +98,7 @@ type pin struct{ cpus, how string }
 
 // setPin binds a node to the CPUs of the latest pin, or to none. A pinned node
 // that is started again stays where it was if its cgroup is what binds it.
-func (b *Bench) setPin(_ context.Context, node string, asked []pin) error {
-	n, err := b.Node(node)
-	if err != nil {
-		return err
-	}
+func (b *Bench) setPin(_ context.Context, n *cluster.Node, asked []pin) error {
 	if len(asked) == 0 {
 		if err := n.Group().ClearCPUs(); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 			return err

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/cluster"
@@ -30,9 +30,6 @@ func meterPin(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		return nil, err
 	}
 	nodes, err := b.Nodes(site.Nodes)
-	if err == nil && len(nodes) == 0 {
-		err = errors.New("no nodes")
-	}
 	return &pinMeter{b: b, nodes: nodes}, err
 }
 
@@ -133,17 +130,9 @@ func joinCPUs(pid int, n *cluster.Node) error {
 	return tenant.PinProcess(pid, cpus)
 }
 
-func seenOn(on map[int]int) (cpus []int) {
-	for c := range on {
-		cpus = append(cpus, c)
-	}
-	slices.Sort(cpus)
-	return cpus
-}
-
 func (m *pinMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	l, err := m.look(ctx, m.nodes[0], pinSpin/3)
-	return fault.Reading{Values: map[string]any{"cpus": tenant.FormatCPUs(seenOn(l.spinner)), "percent": fault.Round1(l.percent)}}, err
+	return fault.Reading{Values: map[string]any{"cpus": tenant.FormatCPUs(slices.Sorted(maps.Keys(l.spinner))), "percent": fault.Round1(l.percent)}}, err
 }
 
 func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -184,10 +173,7 @@ func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	slices.Sort(seen)
 	values["cpus"], values["n"] = tenant.FormatCPUs(slices.Compact(seen)), n
 	why := fmt.Sprintf("CPUs %s asked; running threads were seen on %s (n=%d), and got %v %% of a CPU", tenant.FormatCPUs(want), values["cpus"], n, values["percent"])
-	if bad != nil {
-		return fault.Reading{Values: values}, fault.Answer{Why: why + ": " + strings.Join(bad, "; ")}, nil
-	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
+	return fault.Judge(values, why, bad)
 }
 
 // Healed looks whether threads are seen on every CPU again.
@@ -199,15 +185,15 @@ func (m *pinMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, err
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		values["cpus"] = tenant.FormatCPUs(seenOn(l.spinner))
+		values["cpus"] = tenant.FormatCPUs(slices.Sorted(maps.Keys(l.spinner)))
 		if values["cpus"] != tenant.FormatCPUs(all) {
-			return fault.Reading{Values: values}, fault.Answer{Why: fmt.Sprintf("%s: spinning threads were seen on CPUs %s only", node.Name(), values["cpus"])}, nil
+			return fault.No(values, "%s: spinning threads were seen on CPUs %s only", node.Name(), values["cpus"])
 		}
 		if cpus, err := AllowedCPUs(node); err != nil || cpus != tenant.FormatCPUs(all) {
-			return fault.Reading{Values: values}, fault.Answer{Why: fmt.Sprintf("%s may run on CPUs %s only (%v)", node.Name(), cpus, err)}, nil
+			return fault.No(values, "%s may run on CPUs %s only (%v)", node.Name(), cpus, err)
 		}
 	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: fmt.Sprintf("spinning threads were seen on CPUs %s", values["cpus"])}, nil
+	return fault.Yes(values, "spinning threads were seen on CPUs %s", values["cpus"])
 }
 
 func (m *pinMeter) Close() error { return nil }

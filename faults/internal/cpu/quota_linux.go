@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"runtime"
 	"sync"
 	"time"
@@ -44,17 +45,6 @@ func (q quota) of(node string) (quota, error) {
 	return q, err
 }
 
-// lowestQuota is what several quotas on one node are together.
-func lowestQuota(qs []quota) quota {
-	var low quota
-	for _, q := range qs {
-		if low.percent == 0 || q.percent < low.percent {
-			low = q
-		}
-	}
-	return low
-}
-
 // quotaOf reads a dose. used is what the nodes used in the baseline, if that matters.
 func quotaOf(d fault.Dose, used map[string]float64) (quota, error) {
 	q := quota{percent: d.Float("percent"), period: d.Duration("period"), burst: d.Duration("burst"), demand: d.Float("of_demand"), used: used}
@@ -74,18 +64,8 @@ func quotaOf(d fault.Dose, used map[string]float64) (quota, error) {
 	return q, err
 }
 
-// A quotaFault throttles by the bandwidth controller of one version of cgroups.
-type quotaFault struct {
-	b       *Bench
-	version int
-}
-
-func newQuota(version int) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &quotaFault{b, version} }
-}
-
-func (f *quotaFault) Probe(context.Context) error {
-	return f.b.ProbeCPU("cpu.quota", f.version, func(g *cgroup.Group) error {
+func (b *Bench) probeQuota(version int) error {
+	return tenant.ProbeController(b.Bench, "cpu.quota", "cpu", version, func(g *cgroup.Group) error {
 		if err := g.SetCPUQuota(50, 100*time.Millisecond); err != nil {
 			return &fault.Unsupported{What: "cpu.quota", Why: err.Error(), Cure: "a kernel with CONFIG_CFS_BANDWIDTH"}
 		}
@@ -93,40 +73,18 @@ func (f *quotaFault) Probe(context.Context) error {
 	})
 }
 
-// ProbeCPU tries something in a group of the cpu controller of a version.
-func (b *Bench) ProbeCPU(kind string, version int, try func(*cgroup.Group) error) error {
-	h, err := cgroup.Discover()
-	if err != nil {
-		return err
-	}
-	c, err := h.Controller("cpu")
-	if err != nil {
-		return err
-	}
-	if c.Version != version {
-		return &fault.Unsupported{
-			What: fmt.Sprintf("%s by cgroup v%d", kind, version), Why: fmt.Sprintf("this host's cpu controller belongs to cgroup v%d", c.Version),
-			Cure: fmt.Sprintf("provider: cgroup%d", c.Version),
-		}
-	}
-	return tenant.WithProbeGroup(b.Bench, h, try)
-}
-
-func (f *quotaFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	used, err := f.b.demandOf(ctx, site.Nodes, d)
+// injectQuota throttles nodes with the bandwidth controller of their cgroups.
+func (b *Bench) injectQuota(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	used, err := b.demandOf(ctx, site.Nodes, d)
 	if err != nil {
 		return nil, err
 	}
-	return f.b.quotas.Inject(ctx, site.Nodes, d, func(d fault.Dose) (quota, error) { return quotaOf(d, used) })
+	return b.quotas.Inject(ctx, site.Nodes, d, func(d fault.Dose) (quota, error) { return quotaOf(d, used) })
 }
 
 // setQuota limits a node; the cgroup package reads back what it wrote.
-func (b *Bench) setQuota(_ context.Context, node string, asked []quota) error {
-	n, err := b.Node(node)
-	if err != nil {
-		return err
-	}
-	q, err := lowestOf(node, asked)
+func (b *Bench) setQuota(_ context.Context, n *cluster.Node, asked []quota) error {
+	q, err := lowestOf(n.Name(), asked)
 	if err != nil {
 		return err
 	}
@@ -144,15 +102,16 @@ func (b *Bench) setQuota(_ context.Context, node string, asked []quota) error {
 }
 
 // lowestOf is the lowest of several quotas for one node.
-func lowestOf(node string, asked []quota) (quota, error) {
-	own := make([]quota, len(asked))
-	for i, q := range asked {
-		var err error
-		if own[i], err = q.of(node); err != nil {
+func lowestOf(node string, asked []quota) (low quota, err error) {
+	for _, q := range asked {
+		if q, err = q.of(node); err != nil {
 			return quota{}, err
 		}
+		if low.percent == 0 || q.percent < low.percent {
+			low = q
+		}
 	}
-	return lowestQuota(own), nil
+	return low, nil
 }
 
 // A demand is what nodes used of the CPU, looked at all the time: a quota may be
@@ -234,15 +193,11 @@ func (b *Bench) demandOf(_ context.Context, nodes []string, d fault.Dose) (map[s
 	return used, nil
 }
 
-// lastDemand is what the latest of_demand found.
+// lastDemand returns the CPU usage by node that the latest of_demand was based on.
 func (b *Bench) lastDemand() map[string]float64 {
 	b.demand.mu.Lock()
 	defer b.demand.mu.Unlock()
-	out := map[string]float64{}
-	for n, u := range b.demand.last {
-		out[n] = u
-	}
-	return out
+	return maps.Clone(b.demand.last)
 }
 
 // A freezerQuota gives a quota where no controller does: it looks what the node

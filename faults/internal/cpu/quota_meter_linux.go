@@ -2,7 +2,6 @@ package cpu
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -73,9 +72,6 @@ func meterQuota(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		return nil, err
 	}
 	nodes, err := b.Nodes(site.Nodes)
-	if err == nil && len(nodes) == 0 {
-		err = errors.New("no nodes")
-	}
 	return &quotaMeter{b: b, nodes: nodes, dose: d, period: q.period}, err
 }
 
@@ -180,15 +176,8 @@ func (m *quotaMeter) lookFrozen(ctx context.Context) []frozenSamples {
 				continue
 			}
 			out[i].looks++
-			for _, v := range []int{2, 1} {
-				f, err := n.Group().Freezer(v)
-				if err != nil {
-					continue
-				}
-				if is, _ := f.Frozen(); is {
-					out[i].yes++
-					break
-				}
+			if Stopped(n) != "" {
+				out[i].yes++
 			}
 		}
 	}
@@ -260,9 +249,6 @@ func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	values := map[string]any{}
-	no := func(format string, args ...any) (fault.Reading, fault.Answer, error) {
-		return fault.Reading{Values: values}, fault.Answer{Why: fmt.Sprintf(format, args...)}, nil
-	}
 	for _, n := range m.nodes {
 		own, err := q.of(n.Name())
 		if err != nil {
@@ -281,18 +267,17 @@ func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		now, err := n.Group().CPUQuota()
 		switch why := Stopped(n); {
 		case why != "":
-			return no("%s: %s", n.Name(), why)
+			return fault.No(values, "%s: %s", n.Name(), why)
 		case look.throttled > 0:
-			return no("%s: a spinning process is throttled in %d of %d periods", n.Name(), look.throttled, look.periods)
+			return fault.No(values, "%s: a spinning process is throttled in %d of %d periods", n.Name(), look.throttled, look.periods)
 		case err == nil && now.Quota >= 0 && now.Percent() <= most:
-			return no("the kernel still grants %s's cgroup only %s", n.Name(), now)
+			return fault.No(values, "the kernel still grants %s's cgroup only %s", n.Name(), now)
 		case (err != nil || !m.kernelQuota) && look.percent <= most:
 			return fault.CannotTell(run.ProbeStarved, values, "%s: a spinning process got %.1f %% of a CPU, "+
 				"which the quota allows as well", n.Name(), look.percent)
 		}
 	}
-	why := fmt.Sprintf("a spinning process got %.1f %% and was not throttled", values["percent"])
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
+	return fault.Yes(values, "a spinning process got %.1f %% and was not throttled", values["percent"])
 }
 
 func (m *quotaMeter) Close() error { return nil }
@@ -424,10 +409,9 @@ func (m *quotaMeter) Raised(ctx context.Context, d fault.Dose) (fault.Reading, f
 			least = got
 		}
 		if got < wanted {
-			return fault.Reading{Values: map[string]any{"percent": fault.Round1(got)}},
-				fault.Answer{Why: fmt.Sprintf("%s gets %.4g %% of a CPU, not %.4g %%", n.Name(), got, own.percent)}, nil
+			return fault.No(map[string]any{"percent": fault.Round1(got)}, "%s gets %.4g %% of a CPU, not %.4g %%", n.Name(), got, own.percent)
 		}
 	}
 	values := map[string]any{"percent": fault.Round1(least), "throttled_periods": int64(throttled), "periods": int64(periods)}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: fmt.Sprintf("%.4g %% of a CPU granted; throttled in %d of %d periods since", least, throttled, periods)}, nil
+	return fault.Yes(values, "%.4g %% of a CPU granted; throttled in %d of %d periods since", least, throttled, periods)
 }

@@ -15,8 +15,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/tenant"
@@ -251,11 +249,5 @@ func SpinThreads(percent float64) int {
 	return min(int(percent/60)+1, Usable())
 }
 
-// Usable is how many CPUs this process may use.
-func Usable() int {
-	var set unix.CPUSet
-	if err := unix.SchedGetaffinity(0, &set); err == nil && set.Count() > 0 {
-		return set.Count()
-	}
-	return runtime.NumCPU()
-}
+// Usable returns the number of CPUs that this process may use.
+func Usable() int { return len(tenant.UsableCPUs()) }

@@ -35,16 +35,6 @@ func printHang(r *fault.Row, d, v fault.Dose) {
 	r.ErrorPct = 100 * v.Float("returned")
 }
 
-func printDiskRate(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = bytesPerSecond(d.Float("limit_bytes_per_s")), bytesPerSecond(v.Float("bytes_per_s"))
-	r.ErrorPct = fault.Off(v.Float("bytes_per_s"), d.Float("limit_bytes_per_s"))
-}
-
-func printIOPS(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = fmt.Sprintf("%.4g ops/s", d.Float("limit")), fmt.Sprintf("%.4g ops/s", v.Float("ops_per_s"))
-	r.ErrorPct = fault.Off(v.Float("ops_per_s"), d.Float("limit"))
-}
-
 func printFull(r *fault.Row, d, v fault.Dose) {
 	r.Requested, r.MeasuredP50 = fmt.Sprintf("ENOSPC after %.0f bytes", d.Float("free_bytes")), fmt.Sprintf("%.4g%% ENOSPC from then on", v.Float("percent"))
 	r.ErrorPct = fault.Off(v.Float("percent"), 100)
@@ -60,18 +50,14 @@ func printTorn(r *fault.Row, d, v fault.Dose) {
 	r.ErrorPct = v.Float("percent") - v.Float("asked_percent")
 }
 
-func printDiskContend(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = fmt.Sprintf("%.4g/s", d.Float("rate")), fmt.Sprintf("%.4g/s", v.Float("per_s"))
-	r.ErrorPct = fault.Off(v.Float("per_s"), d.Float("rate"))
-}
-
-func printDiskShare(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = fmt.Sprintf("%.4g%%", d.Float("percent")), fmt.Sprintf("%.4g%%", v.Float("percent"))
-	r.ErrorPct = fault.Off(v.Float("percent"), d.Float("percent"))
-}
-
 const diskIdle = 1500.0 // probes a second that are sure to come on a host of two CPUs
 
 func shareOfOperations(d fault.Dose) (share, stretch, perSecond float64) {
 	return d.Float("percent") / 100, 1, diskIdle
 }
+
+var printDiskRate = fault.Prints("limit_bytes_per_s", "bytes_per_s", bytesPerSecond)
+
+var printIOPS = fault.Prints("limit", "ops_per_s", fault.Unit(" ops/s", 1))
+
+var printDiskContend = fault.Prints("rate", "per_s", fault.Unit("/s", 1))

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
-	"strconv"
-	"strings"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,20 +14,17 @@ import (
 	"brownout/faults/internal/process"
 	"brownout/faults/internal/tenant"
 	"brownout/internal/faultfs"
+	"brownout/internal/stats"
 	"brownout/internal/sys/cgroup"
+	"brownout/internal/sys/proc"
 )
 
-// A diskContendFault is a tenant that writes to and fsyncs the device below a node's disk.
-type diskContendFault struct{ b *Bench }
-
-func newDiskContend(b *Bench) fault.Provider { return &diskContendFault{b} }
-
-func (f *diskContendFault) Probe(context.Context) error {
-	if f.b.Bench == nil {
+func (b *Bench) probeContend(context.Context) error {
+	if b.Bench == nil {
 		return nil
 	}
-	for _, n := range f.b.Cluster.Nodes() {
-		file, err := tenant.ScratchFile(f.b.Bench, n, 0)
+	for _, n := range b.Cluster.Nodes() {
+		file, err := tenant.ScratchFile(b.Bench, n, 0)
 		if err != nil {
 			return err
 		}
@@ -38,8 +33,9 @@ func (f *diskContendFault) Probe(context.Context) error {
 	return nil
 }
 
-func (f *diskContendFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	c := &contendInjection{b: f.b, nodes: site.Nodes}
+// injectContend starts processes that write and fsync on the device that holds the nodes' data.
+func (b *Bench) injectContend(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	c := &contendInjection{b: b, nodes: site.Nodes}
 	if err := c.Set(ctx, d); err != nil {
 		return nil, err
 	}
@@ -152,13 +148,7 @@ func (h *hammers) add(node string, pid int) {
 func (h *hammers) remove(node string, pid int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var left []int
-	for _, p := range h.pids[node] {
-		if p != pid {
-			left = append(left, p)
-		}
-	}
-	h.pids[node] = left
+	h.pids[node] = slices.DeleteFunc(h.pids[node], func(p int) bool { return p == pid })
 }
 
 func (h *hammers) of(node string) []int {
@@ -204,36 +194,22 @@ func (m *diskContendMeter) Baseline(ctx context.Context) (fault.Reading, error) 
 	var all []time.Duration
 	for _, p := range m.probers {
 		took, _, _ := p.look(w)
-		m.base = append(m.base, fault.Quantile(took, 0.5))
+		m.base = append(m.base, stats.Quantile(took, 0.5))
 		all = append(all, took...)
 	}
-	return fault.Reading{Values: map[string]any{"fsync_p50_ns": int64(fault.Quantile(all, 0.5)), "fsync_p99_ns": int64(fault.Quantile(all, 0.99)), "n": len(all)}}, nil
+	return fault.Reading{Values: map[string]any{"fsync_p50_ns": int64(stats.Quantile(all, 0.5)), "fsync_p99_ns": int64(stats.Quantile(all, 0.99)), "n": len(all)}}, nil
 }
 
 const contendTolerance = 0.1
 
-// written is what a process wrote to block devices, by the kernel's account.
-func written(pid int) (float64, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
-	if err != nil {
-		return 0, err
-	}
-	for line := range strings.Lines(string(b)) {
-		if v, ok := strings.CutPrefix(line, "write_bytes: "); ok {
-			return strconv.ParseFloat(strings.TrimSpace(v), 64)
-		}
-	}
-	return 0, fmt.Errorf("no write_bytes in /proc/%d/io", pid)
-}
-
 func (m *diskContendMeter) account() (sum float64, pids int, err error) {
 	for _, n := range m.nodes {
 		for _, pid := range m.b.hammers.of(n.Name()) {
-			v, err := written(pid)
+			io, err := proc.ReadIO(pid)
 			if err != nil {
 				return 0, 0, err
 			}
-			sum, pids = sum+v, pids+1
+			sum, pids = sum+float64(io.WriteBytes), pids+1
 		}
 	}
 	return sum, pids, nil
@@ -262,13 +238,13 @@ func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 		}
 		all = append(all, took...)
 	}
-	base := fault.Quantile(m.base, 1)
+	base := stats.Quantile(m.base, 1)
 	values := fault.Reading{Values: map[string]any{
-		"per_s": rate, "bytes_per_s": rate * m.block, "fsync_p50_ns": int64(fault.Quantile(all, 0.5)), "fsync_p99_ns": int64(fault.Quantile(all, 0.99)),
+		"per_s": rate, "bytes_per_s": rate * m.block, "fsync_p50_ns": int64(stats.Quantile(all, 0.5)), "fsync_p99_ns": int64(stats.Quantile(all, 0.99)),
 		"before_fsync_p50_ns": int64(base), "n": len(all),
 	}}
 	why := fmt.Sprintf("%.4g writes of %.0f KiB a second asked, %.4g by the kernel's account; an fsync on that device takes %s (p50, p99 %s, n=%d), before it %s",
-		m.rate, m.block/1024, rate, fault.Short(fault.Quantile(all, 0.5)), fault.Short(fault.Quantile(all, 0.99)), len(all), fault.Short(base))
+		m.rate, m.block/1024, rate, fault.Short(stats.Quantile(all, 0.5)), fault.Short(stats.Quantile(all, 0.99)), len(all), fault.Short(base))
 	switch {
 	case pids == 0:
 		return values, fault.Answer{Why: why + ": the neighbour has no process that writes"}, nil
@@ -284,10 +260,10 @@ func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 
 func (m *diskContendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	if _, pids, err := m.account(); err != nil || pids > 0 {
-		return fault.Reading{}, fault.Answer{Why: fmt.Sprintf("%d processes write on (%v)", pids, err)}, nil
+		return fault.No(nil, "%d processes write on (%v)", pids, err)
 	}
 	r, answer, err := m.probers.healthy(ctx, 1)
-	base := fault.Quantile(m.base, 1)
+	base := stats.Quantile(m.base, 1)
 	if p50 := time.Duration(process.AsInt(r.Values["p50_ns"])); err == nil && answer.Yes && p50 > max(3*base, base+2*time.Millisecond) {
 		answer = fault.Answer{Why: fmt.Sprintf("an fsync on that device takes %s, before the fault %s", fault.Short(p50), fault.Short(base))}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/internal/faultfs"
+	"brownout/internal/stats"
 )
 
 // Tolerance of file operations: see [diskMeter.tolerance].
@@ -60,9 +61,6 @@ func newDiskMeter(b *Bench, site fault.Site, op faultfs.Op, delay faultfs.Delay)
 	if err != nil {
 		return nil, err
 	}
-	if len(nodes) == 0 {
-		return nil, errors.New("no nodes")
-	}
 	m := &diskMeter{op: op, delay: delay, add: delay.Quantile(diskFloor)}
 	for _, n := range nodes {
 		p := newDiskProber(n, op)
@@ -83,12 +81,12 @@ func (m *diskMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		if !m.varies() { // else a distribution is to be seen, which takes many
 			p.calm()
 		}
-		m.base = append(m.base, fault.Quantile(took, 0.5))
-		m.floor = append(m.floor, fault.Quantile(took, diskFloor))
-		m.scatter = append(m.scatter, fault.Quantile(took, 0.5)-fault.Quantile(took, diskFloor))
+		m.base = append(m.base, stats.Quantile(took, 0.5))
+		m.floor = append(m.floor, stats.Quantile(took, diskFloor))
+		m.scatter = append(m.scatter, stats.Quantile(took, 0.5)-stats.Quantile(took, diskFloor))
 		all = append(all, took...)
 	}
-	return fault.Reading{Values: map[string]any{"p50_ns": int64(fault.Quantile(all, 0.5)), "n": len(all)}}, ctx.Err()
+	return fault.Reading{Values: map[string]any{"p50_ns": int64(stats.Quantile(all, 0.5)), "n": len(all)}}, ctx.Err()
 }
 
 func (m *diskMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -109,14 +107,14 @@ func (m *diskMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 			all = append(all, t-m.base[i])
 		}
 		if len(took) > 0 {
-			floors = append(floors, fault.Quantile(took, diskFloor)-m.floor[i])
+			floors = append(floors, stats.Quantile(took, diskFloor)-m.floor[i])
 		}
 		m.replayed(i, took).judge(&found, i, took, on)
 	}
 	if len(all) == 0 {
 		return found.Answer(map[string]any{"n": 0}, fmt.Sprintf("%s added to %s requested", m.asked(), m.op))
 	}
-	p50, p99, p10 := fault.Quantile(all, 0.5), fault.Quantile(all, 0.99), slices.Min(floors)
+	p50, p99, p10 := stats.Quantile(all, 0.5), stats.Quantile(all, 0.99), slices.Min(floors)
 	values := map[string]any{"p50_ns": int64(p50), "p99_ns": int64(p99), "p10_ns": int64(p10), "n": len(all)}
 	return found.Answer(values, fmt.Sprintf("%s added to %s asked, %s measured by a probe on the node's disk "+
 		"(p50, fastest tenth %s, p99 %s, n=%d, beyond a baseline of %s)",
@@ -165,13 +163,13 @@ func (m *diskMeter) showsAlone(i int, took time.Duration) bool {
 // judge compares the latencies of prober i with the requested delay. Its current operation began on ago.
 func (m *diskMeter) judge(found *fault.Findings, i int, took []time.Duration, on time.Duration) {
 	p, n := m.probers[i], len(took)
-	got, tol := fault.Quantile(took, diskFloor)-m.floor[i], m.tolerance(i)+m.spread(diskFloor, n)
+	got, tol := stats.Quantile(took, diskFloor)-m.floor[i], m.tolerance(i)+m.spread(diskFloor, n)
 	switch {
 	case n == 0 && on > 2*m.delay.Quantile(1)+time.Second:
 		found.Wrong("%s: a probe's %s is on for %s, none has ended", p.node, named(p.op), fault.Short(on))
 	case n > 0 && n < diskSamples && m.showsAlone(i, slices.Min(took)): // a busy host only adds to the others
 	case n < diskSamples:
-		each := max(m.delay.Quantile(0.9), fault.Quantile(took, 1), on) + diskPace
+		each := max(m.delay.Quantile(0.9), stats.Quantile(took, 1), on) + diskPace
 		if m.op == faultfs.All && !p.bare {
 			each *= 2
 		}
@@ -206,7 +204,7 @@ func (m *diskMeter) varies() bool { return m.delay.Jitter > 0 || m.delay.Trace !
 func (m *diskMeter) judgeSpread(i int, took []time.Duration) (bad []string) {
 	own := max(diskLeast, m.base[i]/2, m.scatter[i])
 	for _, q := range []float64{0.5, 0.9} {
-		got, want := fault.Quantile(took, q)-m.base[i], m.delay.Quantile(q)
+		got, want := stats.Quantile(took, q)-m.base[i], m.delay.Quantile(q)
 		tol := max(fault.Tolerance(want, diskShare, 0), own) + m.spread(q, len(took))
 		if got > want { // a busy host wakes the file system and the probe late, and never early
 			tol += 2 * fault.TwiceLate(m.late)(q)
@@ -259,17 +257,17 @@ func (m *diskMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		got := fault.Quantile(took, diskFloor)
+		got := stats.Quantile(took, diskFloor)
 		most := healedBelow(m.floor[i], m.add)
 		values := fault.Reading{Values: map[string]any{"p10_ns": int64(got - m.floor[i]), "n": len(took)}}
 		if len(took) == 0 {
-			return values, fault.Answer{Why: fmt.Sprintf("%s: no %s of a probe ended (one is on for %s)", p.node, named(p.op), fault.Short(on))}, nil
+			return fault.No(values.Values, "%s: no %s of a probe ended (one is on for %s)", p.node, named(p.op), fault.Short(on))
 		}
 		if got > most {
-			return values, fault.Answer{Why: fmt.Sprintf("%s: %s takes %s (fastest tenth, n=%d), more than %s", p.node, named(p.op), fault.Short(got), len(took), fault.Short(most))}, nil
+			return fault.No(values.Values, "%s: %s takes %s (fastest tenth, n=%d), more than %s", p.node, named(p.op), fault.Short(got), len(took), fault.Short(most))
 		}
 		if i == len(m.probers)-1 {
-			return values, fault.Answer{Yes: true, Why: fmt.Sprintf("%s takes %s (fastest tenth, n=%d), %s before the fault", named(p.op), fault.Short(got), len(took), fault.Short(m.floor[i]))}, nil
+			return fault.Yes(values.Values, "%s takes %s (fastest tenth, n=%d), %s before the fault", named(p.op), fault.Short(got), len(took), fault.Short(m.floor[i]))
 		}
 	}
 	return fault.Reading{}, fault.Answer{}, errors.New("no probes")

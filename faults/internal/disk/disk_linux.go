@@ -6,6 +6,7 @@ import (
 	"slices"
 	"syscall"
 
+	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/tenant"
 	"brownout/internal/faultfs"
@@ -124,11 +125,7 @@ func (f *slowDisk) Inject(ctx context.Context, site fault.Site, d fault.Dose) (f
 	return f.b.disks.Inject(ctx, site.Nodes, d, func(d fault.Dose) (faultfs.Rules, error) { return diskFault(f.kind, id, d) })
 }
 
-func (b *Bench) setDisk(ctx context.Context, node string, asked []faultfs.Rules) error {
-	n, err := b.Node(node)
-	if err != nil {
-		return err
-	}
+func (b *Bench) setDisk(ctx context.Context, n *cluster.Node, asked []faultfs.Rules) error {
 	r := diskRules(asked)
 	r.Seed = b.Seed
 	return n.SetDisk(ctx, r)
@@ -176,11 +173,7 @@ func (f *trapFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 	})
 }
 
-func (b *Bench) setTrap(ctx context.Context, node string, asked []faultfs.Rules) error {
-	n, err := b.Node(node)
-	if err != nil {
-		return err
-	}
+func (b *Bench) setTrap(ctx context.Context, n *cluster.Node, asked []faultfs.Rules) error {
 	r := diskRules(asked)
 	r.Seed = b.Seed
 	return n.SetTrap(ctx, r)

@@ -29,10 +29,10 @@ func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
 	b := &Bench{Bench: at}
-	b.disks.Apply = b.setDisk
-	b.traps.Apply = b.setTrap
-	b.blocks.Apply = b.setBlock
-	b.throttles.Apply = b.setThrottle
+	b.disks.Apply = fault.PerNode(at, b.setDisk)
+	b.traps.Apply = fault.PerNode(at, b.setTrap)
+	b.blocks.Apply = fault.PerNode(at, b.setBlock)
+	b.throttles.Apply = fault.PerNode(at, b.setThrottle)
 	return b
 }
 
@@ -87,7 +87,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("seccomp", newTrap("disk.error")).On(trapped),
 			fault.By("dm-flakey", newBlockFault("dm-flakey", blockErrorOf)).On(fault.Need{Disk: cluster.DiskSlowFS, Block: blockKinds["dm-flakey"]}),
 		},
-		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: diskErrors(5, 10, 25, 50, 100), Share: shareOfOperations, Print: printDiskShare},
+		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: diskErrors(5, 10, 25, 50, 100), Share: shareOfOperations, Print: fault.PrintPercent},
 	},
 	{
 		Kind: "disk.full", Data: true, Meter: onDisk("disk.full", meterFull),
@@ -102,7 +102,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "disk.corrupt", Data: true, Meter: onDisk("disk.corrupt", meterBitFlips),
 		Sources: []fault.Source[Bench]{fault.By("fuse", newSlowDisk("disk.corrupt")).On(onSlowFS)},
-		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Percents(5, 10, 25, 50, 100), Share: shareOfOperations, Print: printDiskShare},
+		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Percents(5, 10, 25, 50, 100), Share: shareOfOperations, Print: fault.PrintPercent},
 	},
 	{
 		Kind: "power.loss", Lacks: fault.LacksPing, Data: true, Meter: meterPower,
@@ -114,7 +114,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "disk.contend", Meter: onDisk("disk.contend", meterDiskContend),
-		Sources: []fault.Source[Bench]{fault.By("tenant", newDiskContend)},
+		Sources: []fault.Source[Bench]{fault.Via("tenant", (*Bench).probeContend, (*Bench).injectContend, nil)},
 		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: counts("rate", 10, 25, 50, 100, 200), Print: printDiskContend},
 	},
 })

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A impactMeter is the meter of a fault that a node has to run into: a probe may feel it
+// An impactMeter is the meter of a fault that a node has to run into: a probe may feel it
 // while the node never does. It counts the operations of the node's own programs that
 // the fault reached, and without any the fault did not bite.
 type impactMeter struct {

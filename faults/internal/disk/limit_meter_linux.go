@@ -23,14 +23,18 @@ import (
 // system itself counts during the trains tells whether they had as much as
 // allowed together.
 type limitMeter struct {
-	nodes   []*cluster.Node
-	probers diskProbers
-	limit   float64 // per second, in unit
-	each    float64 // of one operation, in unit
-	unit    string
-	op      faultfs.Op
-	looks   fault.Spans
-	base    float64
+	diskLimit
+	each float64 // size of one operation, in unit
+}
+
+// A diskLimit is the state that the meters of throughput and IOPS limits share.
+type diskLimit struct {
+	nodes       []*cluster.Node
+	probers     diskProbers
+	limit, base float64 // requested and baseline rates, in unit per second
+	unit        string  // "bytes" or "ops"
+	op          faultfs.Op
+	looks       fault.Spans
 }
 
 const (
@@ -43,20 +47,20 @@ const (
 func meterDiskRate(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	limit := d.Float("limit_bytes_per_s")
 	size := int(min(max(limit*limitTrain.Seconds()/6, 4096), 1<<20))
-	op := faultfs.Op(d.String("op"))
+	l := diskLimit{limit: limit, unit: "bytes", op: faultfs.Op(d.String("op"))}
 	if b.ownDisks(site) {
 		size = (min(int(limit*throttleShare), 1<<20) + throttlePage) &^ (throttlePage - 1)
-		return newThrottleMeter(b, site, &throttleMeter{limit: limit, size: float64(size), unit: "bytes", op: op}, size)
+		return newThrottleMeter(b, site, &throttleMeter{diskLimit: l, size: float64(size)}, size)
 	}
-	return newLimitMeter(b, site, &limitMeter{limit: limit, each: float64(size), unit: "bytes", op: op}, size, 6)
+	return newLimitMeter(b, site, &limitMeter{diskLimit: l, each: float64(size)}, size, 6)
 }
 
 func meterIOPS(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	limit := d.Float("limit")
+	l := diskLimit{limit: d.Float("limit"), unit: "ops", op: faultfs.Op(d.String("op"))}
 	if b.ownDisks(site) {
-		return newThrottleMeter(b, site, &throttleMeter{limit: limit, size: 1, unit: "ops", op: faultfs.Op(d.String("op"))}, throttlePage)
+		return newThrottleMeter(b, site, &throttleMeter{diskLimit: l, size: 1}, throttlePage)
 	}
-	return newLimitMeter(b, site, &limitMeter{limit: limit, each: 1, unit: "ops", op: faultfs.Op(d.String("op"))}, 64, int(min(max(limit*limitTrain.Seconds(), 3), 200)))
+	return newLimitMeter(b, site, &limitMeter{diskLimit: l, each: 1}, 64, int(min(max(l.limit*limitTrain.Seconds(), 3), 200)))
 }
 
 func newLimitMeter(b *Bench, site fault.Site, m *limitMeter, size, train int) (_ fault.Meter, err error) {
@@ -187,7 +191,7 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 }
 
 // judgeBase records a limit that the disk does not reach even without the fault.
-func (m *limitMeter) judgeBase(found *fault.Findings) {
+func (m *diskLimit) judgeBase(found *fault.Findings) {
 	if m.base < m.limit*(1+limitTolerance) {
 		found.NoEffect(run.NotReached, "without the fault it was %s, hardly more than the limit of %s: "+
 			"the limit has no effect", m.print(m.base), m.print(m.limit))
@@ -199,7 +203,7 @@ func (m *limitMeter) trainTime(p *diskProber) time.Duration {
 	return time.Duration(m.each * float64(p.train) / m.limit * float64(time.Second))
 }
 
-func (m *limitMeter) print(v float64) string {
+func (m *diskLimit) print(v float64) string {
 	if m.unit == "ops" {
 		return fmt.Sprintf("%.4g ops/s", v)
 	}
@@ -227,20 +231,25 @@ func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		if len(rs) == 0 {
-			return fault.Reading{}, fault.Answer{Why: fmt.Sprintf("%s: no train has ended (one is on for %s)", p.node, fault.Short(on))}, nil
+			return fault.No(nil, "%s: no train has ended (one is on for %s)", p.node, fault.Short(on))
 		}
 		least = min(least, rs[len(rs)-1])
 	}
-	// What a host leaves to one train varies; above the limit is above the limit.
-	least1 := min(m.limit*2, m.limit+(m.base-m.limit)/4)
-	values := fault.Reading{Values: map[string]any{m.unit + "_per_s": least}}
-	if least < least1 {
-		return values, fault.Answer{Why: fmt.Sprintf("%s, not %s again", m.print(least), m.print(least1))}, nil
-	}
-	return values, fault.Answer{Yes: true, Why: fmt.Sprintf("%s again, before the fault %s", m.print(least), m.print(m.base))}, nil
+	return m.judgeHealed(least)
 }
 
-func (m *limitMeter) Close() error { m.probers.close(); return nil }
+// healedRate is the rate that shows that the limit is gone. It is far below the baseline, which varies with the host.
+func (m *diskLimit) healedRate() float64 { return min(m.limit*2, m.limit+(m.base-m.limit)/4) }
+
+func (m *diskLimit) judgeHealed(rate float64) (fault.Reading, fault.Answer, error) {
+	values := map[string]any{m.unit + "_per_s": rate}
+	if rate < m.healedRate() {
+		return fault.No(values, "rate %s, expected at least %s", m.print(rate), m.print(m.healedRate()))
+	}
+	return fault.Yes(values, "rate %s (baseline %s)", m.print(rate), m.print(m.base))
+}
+
+func (m *diskLimit) Close() error { m.probers.close(); return nil }
 
 // Again has trains of operations timed anew.
 func (m *limitMeter) Again() { m.looks = nil }
@@ -259,27 +268,27 @@ func (m *limitMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, f
 			return 0, err
 		}
 		return slices.Max(rs), err
-	}, m.probers)
+	})
 }
 
 // Raised does the same for a limit of the nodes' own disks.
 func (m *throttleMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	return (&limitMeter{unit: m.unit, limit: m.limit}).waitFor(ctx, m.limit*(1+throttleTolerance), func(p *diskProber, w fault.Spans) (float64, error) {
+	return m.waitFor(ctx, m.limit*(1+throttleTolerance), func(p *diskProber, w fault.Spans) (float64, error) {
 		seen, _, err := p.probes(w)
 		if rs := m.rates(seen); rs != nil {
 			return m.size * slices.Max(rs), err
 		}
 		return 0, err
-	}, m.probers)
+	})
 }
 
 // waitFor looks at the disks until each gives more than enough, or ctx ends.
-func (m *limitMeter) waitFor(ctx context.Context, enough float64, rate func(*diskProber, fault.Spans) (float64, error), ps diskProbers) (fault.Reading, fault.Answer, error) {
+func (m *diskLimit) waitFor(ctx context.Context, enough float64, rate func(*diskProber, fault.Spans) (float64, error)) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	for {
 		more := fault.Sleep(ctx, raisedTurn)
 		least := 0.0
-		for i, p := range ps {
+		for i, p := range m.probers {
 			got, err := rate(p, fault.Spans{{From: from, To: time.Now()}})
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err

@@ -81,11 +81,7 @@ func blockErrorOf(d fault.Dose) (cluster.BlockFault, error) {
 
 // setBlock puts all that is asked of a node's device in force: delays add up,
 // and where writes fail there is nothing to delay.
-func (b *Bench) setBlock(_ context.Context, node string, asked []cluster.BlockFault) error {
-	n, err := b.Node(node)
-	if err != nil {
-		return err
-	}
+func (b *Bench) setBlock(_ context.Context, n *cluster.Node, asked []cluster.BlockFault) error {
 	var all cluster.BlockFault
 	for _, a := range asked {
 		all.Read += a.Read
@@ -93,7 +89,7 @@ func (b *Bench) setBlock(_ context.Context, node string, asked []cluster.BlockFa
 		all.FailWrites = all.FailWrites || a.FailWrites
 	}
 	if all.FailWrites && all.Read+all.Flush > 0 {
-		return &fault.Unsupported{What: "disk.error by dm-flakey", Why: "a device either fails or is slow, and " + node + "'s is slow", Cure: "faults one after the other"}
+		return &fault.Unsupported{What: "disk.error by dm-flakey", Why: "a device either fails or is slow, and " + n.Name() + "'s is slow", Cure: "faults one after the other"}
 	}
 	return n.SetBlock(all)
 }

@@ -17,6 +17,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/internal/faultfs"
 	"brownout/internal/run"
+	"brownout/internal/stats"
 )
 
 // A hangMeter has an operation that shall not return, and beside it one that
@@ -64,7 +65,7 @@ func (m *hangMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		took, _, _ := p.look(w)
 		all = append(all, took...)
 	}
-	return fault.Reading{Values: map[string]any{"p50_ns": int64(fault.Quantile(all, 0.5)), "n": len(all)}}, nil
+	return fault.Reading{Values: map[string]any{"p50_ns": int64(stats.Quantile(all, 0.5)), "n": len(all)}}, nil
 }
 
 func (m *hangMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -120,24 +121,22 @@ func (ps diskProbers) healthy(ctx context.Context, least int) (fault.Reading, fa
 			}
 			r := fault.Reading{Values: map[string]any{"n": len(seen)}}
 			if len(seen) == 0 {
-				why := fmt.Sprintf("%s: no %s of a probe returned (one is on for %s)", p.node, named(p.op),
+				return fault.No(r.Values, "%s: no %s of a probe returned (one is on for %s)", p.node, named(p.op),
 					fault.Short(on))
-				return r, fault.Answer{Why: why}, nil
 			}
 			for _, x := range seen {
 				if x.note != nil {
-					return r, fault.Answer{Why: fmt.Sprintf("%s: %s: %v", p.node, named(p.op), x.note)}, nil
+					return fault.No(r.Values, "%s: %s: %v", p.node, named(p.op), x.note)
 				}
 				all = append(all, x.to.Sub(x.from))
 			}
 			fewest = min(fewest, len(seen))
 		}
-		p50 := fault.Quantile(all, 0.5)
+		p50 := stats.Quantile(all, 0.5)
 		values := map[string]any{"p50_ns": int64(p50), "n": len(all)}
 		if fewest >= least {
-			why := fmt.Sprintf("all %s of a probe were well, half within %s", howMany(len(all), ps[0].op),
+			return fault.Yes(values, "all %s of a probe were well, half within %s", howMany(len(all), ps[0].op),
 				fault.Short(p50))
-			return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
 		}
 		if !more {
 			return fault.CannotTell(run.ProbeStarved, values, "it needs %s and saw %d", howMany(least, ps[0].op),
@@ -160,14 +159,6 @@ func howMany(n int, op faultfs.Op) string {
 		return "1 " + named(op)
 	}
 	return fmt.Sprintf("%d %ss", n, named(op))
-}
-
-// bitsOf is so many bits.
-func bitsOf(n int) string {
-	if n == 1 {
-		return "1 bit"
-	}
-	return fmt.Sprintf("%d bits", n)
 }
 
 // A diskShareMeter counts operations that are not well.
@@ -196,7 +187,12 @@ func meterDiskErrors(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, erro
 	if d.Has("after") {
 		m.want, m.after = 1, true
 	}
-	return m.with(b, site, diskOp(d), func(_, _ []byte, err error) any {
+	return m.with(b, site, diskOp(d), failsWith(want))
+}
+
+// failsWith returns a judge of operations that expects success or this error.
+func failsWith(want syscall.Errno) func(_, _ []byte, err error) any {
+	return func(_, _ []byte, err error) any {
 		switch {
 		case err == nil:
 			return nil
@@ -204,25 +200,17 @@ func meterDiskErrors(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, erro
 			return unix.ErrnoName(want)
 		}
 		return wrong{err.Error()}
-	})
+	}
 }
 
 func meterFull(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m := &diskShareMeter{want: 1, after: true, what: "fail with ENOSPC"}
-	return m.with(b, site, grow, func(_, _ []byte, err error) any {
-		switch {
-		case err == nil:
-			return nil
-		case errors.Is(err, syscall.ENOSPC):
-			return "ENOSPC"
-		}
-		return wrong{err.Error()}
-	})
+	return m.with(b, site, grow, failsWith(syscall.ENOSPC))
 }
 
 func meterBitFlips(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	flips := max(int(d.Float("bits")), 1)
-	m := &diskShareMeter{want: d.Float("percent") / 100, what: fmt.Sprintf("bring bytes with %s flipped", bitsOf(flips))}
+	m := &diskShareMeter{want: d.Float("percent") / 100, what: fmt.Sprintf("bring bytes with %s flipped", howMany(flips, "bit"))}
 	return m.with(b, site, faultfs.Read, func(data, written []byte, err error) any {
 		if err != nil {
 			return wrong{err.Error()}
@@ -236,9 +224,9 @@ func meterBitFlips(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 		}
 		// One that is flipped twice is not flipped.
 		if n > flips || (flips-n)%2 != 0 {
-			return wrong{bitsOf(n) + " flipped"}
+			return wrong{howMany(n, "bit") + " flipped"}
 		}
-		return bitsOf(n) + " flipped"
+		return howMany(n, "bit") + " flipped"
 	})
 }
 

@@ -176,9 +176,7 @@ func (f *powerLoss) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 			err = f.lose(context.WithoutCancel(ctx), n, d) // nothing is half lost
 		}
 		if err != nil {
-			heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
-			defer cancel()
-			return nil, errors.Join(err, dead.Heal(heal))
+			return nil, fault.Abort(ctx, err, dead)
 		}
 	}
 	return process.At(f.b.Bench).ComeBack(ctx, site.Nodes, dead, died, d.Duration("restart")), nil
@@ -214,11 +212,11 @@ type canary struct {
 }
 
 const (
-	witnessRecord = 256
-	witnessRing   = cluster.ProbeFileBytes/witnessRecord - 1 // records; one more shows that the disk is healed
-	witnessBlock  = 32 << 10
-	witnessPace   = 20 * time.Millisecond
-	sector        = 512
+	canaryRecord = 256
+	canaryRing   = cluster.ProbeFileBytes/canaryRecord - 1 // records; one more shows that the disk is healed
+	canaryBlock  = 32 << 10
+	canaryPace   = 20 * time.Millisecond
+	sector       = 512
 )
 
 func meterPower(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -232,12 +230,12 @@ func meterPower(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	}
 	m := &powerMeter{KillMeter: kill.(*process.KillMeter), torn: d.Has("prefix"), share: d.Float("prefix") / 100}
 	for _, n := range nodes {
-		m.canaries = append(m.canaries, b.newWitness(n))
+		m.canaries = append(m.canaries, b.newCanary(n))
 	}
 	return m, nil
 }
 
-func (b *Bench) newWitness(n *cluster.Node) *canary {
+func (b *Bench) newCanary(n *cluster.Node) *canary {
 	if n.OwnDisk() {
 		count, _ := b.canaries.LoadOrStore(n.Name(), new(atomic.Int64))
 		i := 2 * int(count.(*atomic.Int64).Add(1))
@@ -248,14 +246,14 @@ func (b *Bench) newWitness(n *cluster.Node) *canary {
 }
 
 func (w *canary) record(i int64) []byte {
-	b := bytes.Repeat([]byte{byte(i%255 + 1)}, witnessRecord)
+	b := bytes.Repeat([]byte{byte(i%255 + 1)}, canaryRecord)
 	binary.BigEndian.PutUint64(b, uint64(i))
 	return b
 }
 
 // version is the i-th content of the block: every sector of it says so.
 func (w *canary) version(i int64) []byte {
-	b := make([]byte, witnessBlock)
+	b := make([]byte, canaryBlock)
 	for at := range b {
 		b[at] = byte(i) ^ byte(at/sector)
 	}
@@ -289,7 +287,7 @@ func (w *canary) start() error {
 				w.mu.Unlock()
 				return
 			}
-			fault.Sleep(ctx, witnessPace)
+			fault.Sleep(ctx, canaryPace)
 		}
 	}()
 	return nil
@@ -300,7 +298,7 @@ func (w *canary) write(log, block *os.File) error {
 	i := w.begun
 	w.begun++
 	w.mu.Unlock()
-	if err := writeSynced(log, w.record(i), i%witnessRing*witnessRecord); err != nil {
+	if err := writeSynced(log, w.record(i), i%canaryRing*canaryRecord); err != nil {
 		return err
 	}
 	w.mu.Lock()
@@ -362,22 +360,22 @@ func (w *canary) look(share float64) (r remnant, err error) {
 	if err != nil {
 		return r, err
 	}
-	for i := max(w.begun-witnessRing, 0); i < w.synced; i++ {
+	for i := max(w.begun-canaryRing, 0); i < w.synced; i++ {
 		r.synced++
-		if have := log[min(i%witnessRing*witnessRecord, int64(len(log))):]; !bytes.HasPrefix(have, w.record(i)) {
-			r.lost += witnessRecord
+		if have := log[min(i%canaryRing*canaryRecord, int64(len(log))):]; !bytes.HasPrefix(have, w.record(i)) {
+			r.lost += canaryRecord
 		}
 	}
-	if len(block) < witnessBlock {
-		r.lost += int64(witnessBlock - len(block))
+	if len(block) < canaryBlock {
+		r.lost += int64(canaryBlock - len(block))
 		return r, nil
 	}
-	for at := 0; at < witnessBlock; at += sector {
+	for at := 0; at < canaryBlock; at += sector {
 		if !bytes.Equal(block[at:at+sector], w.base[at:at+sector]) {
 			r.kept += sector
 		}
 	}
-	r.cut = int64(share*witnessBlock) / sector * sector
+	r.cut = int64(share*canaryBlock) / sector * sector
 	// The last one may not have got so far as to be written at all.
 	for _, k := range []int64{w.blocks, w.blocks - 1} {
 		if k < 1 {
@@ -385,10 +383,10 @@ func (w *canary) look(share float64) (r remnant, err error) {
 		}
 		last, before := w.version(k), w.version(k-1)
 		n := 0
-		for n < witnessBlock && bytes.Equal(block[n:n+sector], last[n:n+sector]) {
+		for n < canaryBlock && bytes.Equal(block[n:n+sector], last[n:n+sector]) {
 			n += sector
 		}
-		if bytes.Equal(block[n:witnessBlock], before[n:]) && n < witnessBlock {
+		if bytes.Equal(block[n:canaryBlock], before[n:]) && n < canaryBlock {
 			r.prefix, r.torn = int64(n), true
 			if r.prefix == r.cut {
 				break
@@ -531,10 +529,10 @@ func (m *powerMeter) look() (fault.Reading, []string, error) {
 			bad = append(bad, fmt.Sprintf("%s: %d bytes that were not synced are there", name, r.kept))
 		}
 	}
-	values := map[string]any{"synced_bytes": all.synced*witnessRecord + witnessBlock*int64(len(m.canaries)), "synced_lost_bytes": all.lost}
+	values := map[string]any{"synced_bytes": all.synced*canaryRecord + canaryBlock*int64(len(m.canaries)), "synced_lost_bytes": all.lost}
 	if m.torn {
-		values["percent"] = 100 * float64(all.prefix) / witnessBlock
-		values["asked_percent"] = 100 * math.Floor(m.share*witnessBlock/sector) * sector / witnessBlock
+		values["percent"] = 100 * float64(all.prefix) / canaryBlock
+		values["asked_percent"] = 100 * math.Floor(m.share*canaryBlock/sector) * sector / canaryBlock
 	} else {
 		values["unsynced_kept_bytes"] = all.kept
 	}
@@ -560,7 +558,7 @@ func (m *powerMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		if !ready[w.n.Name()] {
 			bad = append(bad, w.n.Name()+" is not ready")
 		}
-		f, err := overwrite(w.log, w.record(0), witnessRing*witnessRecord)
+		f, err := overwrite(w.log, w.record(0), canaryRing*canaryRecord)
 		if err == nil {
 			err = f.Close()
 		}

@@ -16,9 +16,6 @@ import (
 	"brownout/internal/sys/dm"
 )
 
-// Versions of the io controller, by the name of their provider.
-var throttleVersions = map[string]int{"io.max": 2, "blkio.throttle": 1}
-
 // A throttleFault caps what a node's processes ask of the block device below
 // their data. It is never chosen by itself: nodes have such devices only where a
 // scenario names the provider.
@@ -32,22 +29,13 @@ func newThrottle(kind, provider string) func(*Bench) fault.Provider {
 }
 
 func (f *throttleFault) Probe(context.Context) error {
-	h, err := cgroup.Discover()
+	version, other := 2, "blkio.throttle"
+	if f.provider == other {
+		version, other = 1, "io.max"
+	}
+	h, err := tenant.Controller("io", version, f.kind+" by "+f.provider, other)
 	if err != nil {
 		return err
-	}
-	c, err := h.Controller("io")
-	if err != nil {
-		return err
-	}
-	if c.Version != throttleVersions[f.provider] {
-		other := "io.max"
-		if c.Version == 1 {
-			other = "blkio.throttle"
-		}
-		return &fault.Unsupported{
-			What: f.kind + " by " + f.provider, Why: fmt.Sprintf("this host's io controller belongs to cgroup v%d", c.Version), Cure: "provider: " + other,
-		}
 	}
 	if err := cluster.ProbeLoop(); err != nil {
 		return err
@@ -114,11 +102,7 @@ func (f *throttleFault) limitOf(d fault.Dose) (l cgroup.IOLimit, err error) {
 }
 
 // setThrottle makes the lowest of the limits that are asked for the node's own.
-func (b *Bench) setThrottle(_ context.Context, node string, asked []cgroup.IOLimit) error {
-	n, err := b.Node(node)
-	if err != nil {
-		return err
-	}
+func (b *Bench) setThrottle(_ context.Context, n *cluster.Node, asked []cgroup.IOLimit) error {
 	dev, err := DeviceOf(n)
 	if err != nil {
 		return err

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/membership"
 	"brownout/internal/faultfs"
@@ -24,16 +23,10 @@ import (
 // kernel's account of the cgroup, from lump to lump, tells whether they had as much
 // as allowed together.
 type throttleMeter struct {
-	limit   float64 // per second, in unit
-	busy    time.Duration
-	size    float64 // of one operation, in unit
-	unit    string
-	op      faultfs.Op
-	probers diskProbers
-	looks   fault.Spans
-	base    float64
-	nodes   []*cluster.Node
-	grip    membership.Grip // of Undone
+	diskLimit
+	busy time.Duration
+	size float64         // of one operation, in unit
+	grip membership.Grip // of Undone
 }
 
 // The probe's turns, and what counts as a wait of the kernel's.
@@ -174,14 +167,13 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 	if !math.IsInf(typical, 1) {
 		values.Values[m.unit+"_per_s"] = typical
 	}
-	(&limitMeter{limit: m.limit, base: m.base, unit: m.unit}).judgeBase(&found)
+	m.judgeBase(&found)
 	words = slices.Concat([]string{"limit " + m.print(m.limit)}, words, []string{"before it " + m.print(m.base)})
 	return found.Answer(values.Values, strings.Join(words, "; "))
 }
 
 func (m *throttleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
-	least := min(m.limit*2, m.limit+(m.base-m.limit)/4)
 	got := 0.0
 	for time.Since(from) < (throttleRest+1)*m.busy { // until its next turn has begun
 		if !fault.Sleep(ctx, diskBase) {
@@ -199,21 +191,11 @@ func (m *throttleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 			}
 			got = min(got, own)
 		}
-		if got >= least {
+		if got >= m.healedRate() {
 			break
 		}
 	}
-	values := fault.Reading{Values: map[string]any{m.unit + "_per_s": got}}
-	if got < least {
-		return values, fault.Answer{Why: fmt.Sprintf("%s, not %s again", m.print(got), m.print(least))}, nil
-	}
-	return values, fault.Answer{Yes: true, Why: fmt.Sprintf("%s again, before the fault %s", m.print(got), m.print(m.base))}, nil
-}
-
-func (m *throttleMeter) Close() error { m.probers.close(); return nil }
-
-func (m *throttleMeter) print(v float64) string {
-	return (&limitMeter{unit: m.unit}).print(v)
+	return m.judgeHealed(got)
 }
 
 // counted is the rate of the whole cgroup during the probe's turns, by the

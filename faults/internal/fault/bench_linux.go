@@ -167,3 +167,14 @@ func (b *Bench) Endpoint(name string) (index int, ns *os.File, err error) {
 	}
 	return index, n.NetNS(), nil
 }
+
+// PerNode adapts a function that changes a node to [Ledger.Apply], whose places are node names.
+func PerNode[V any](b *Bench, set func(context.Context, *cluster.Node, []V) error) ApplyFunc[string, V] {
+	return func(ctx context.Context, name string, requested []V) error {
+		n, err := b.Node(name)
+		if err != nil {
+			return err
+		}
+		return set(ctx, n, requested)
+	}
+}

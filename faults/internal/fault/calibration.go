@@ -130,11 +130,29 @@ func (r *Row) Time(d, v Dose) {
 	r.ErrorPct, r.ErrorNS = Off(v.Float("p50_ns"), float64(want)), int64(v.Duration("p50")-want)
 }
 
-// Down prints a fault after which a node is started again.
-func (r *Row) Down(d, v Dose) {
-	r.Requested, r.MeasuredP50 = Short(d.Duration("restart")), Short(v.Duration("down"))
-	r.ErrorPct = Off(v.Float("down_ns"), d.Float("restart_ns"))
+// Compare fills in a row that compares one measured number with the requested one.
+func (r *Row) Compare(requested, measured float64, format func(float64) string) {
+	r.Requested, r.MeasuredP50, r.ErrorPct = format(requested), format(measured), Off(measured, requested)
 }
+
+// Prints returns a [Trial.Print] that compares a parameter of the dose with a measured value.
+func Prints(param, value string, format func(float64) string) func(r *Row, d, v Dose) {
+	return func(r *Row, d, v Dose) { r.Compare(d.Float(param), v.Float(value), format) }
+}
+
+// Unit returns a format for multiples of a unit, with four digits.
+func Unit(name string, size float64) func(float64) string {
+	return func(x float64) string { return fmt.Sprintf("%.4g%s", x/size, name) }
+}
+
+// Nanos formats nanoseconds as [Short] does.
+func Nanos(ns float64) string { return Short(time.Duration(ns)) }
+
+// Values of [Trial.Print] that several families use.
+var (
+	PrintDowntime = Prints("restart_ns", "down_ns", Nanos)
+	PrintPercent  = Prints("percent", "percent", Unit("%", 1))
+)
 
 // Times are doses of a time.
 func Times(name string, millis ...int64) (out []Dose) {

@@ -72,6 +72,21 @@ func (f *Findings) Answer(values map[string]any, summary string) (Reading, Answe
 	return Reading{Values: values}, Answer{}, &UnsureError{Why: why}
 }
 
+// Yes returns the results of a meter that saw what it expected, with the evidence.
+func Yes(values map[string]any, format string, args ...any) (Reading, Answer, error) {
+	return Reading{Values: values}, Answer{Yes: true, Why: fmt.Sprintf(format, args...)}, nil
+}
+
+// No returns the results of a meter that has evidence against what it expected.
+func No(values map[string]any, format string, args ...any) (Reading, Answer, error) {
+	return Reading{Values: values}, Answer{Why: fmt.Sprintf(format, args...)}, nil
+}
+
+// Judge is [Findings.Answer] for a list of deviations from the requested fault: yes if there are none.
+func Judge(values map[string]any, summary string, deviations []string) (Reading, Answer, error) {
+	return (&Findings{against: finding{words: deviations}}).Answer(values, summary)
+}
+
 // CannotTell returns the results of a meter that has evidence neither for a fault nor against it.
 func CannotTell(c run.Cause, values map[string]any, format string, args ...any) (Reading, Answer, error) {
 	var f Findings

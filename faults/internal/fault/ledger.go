@@ -13,13 +13,16 @@ import (
 type Ledger[K comparable, V any] struct {
 	// Apply puts in force at one place what is asked for there, oldest first:
 	// all of it together. With nothing asked for, the place is to be healthy.
-	Apply func(context.Context, K, []V) error
+	Apply ApplyFunc[K, V]
 
 	mu      sync.Mutex
 	entries map[K][]entry[V]
 	Past    map[K]*Timeline[V]
 	last    int
 }
+
+// ApplyFunc is the type of [Ledger.Apply].
+type ApplyFunc[K, V any] = func(context.Context, K, []V) error
 
 // ApplyWithin bounds one change. It takes a millisecond where all is well.
 const ApplyWithin = 5 * time.Second

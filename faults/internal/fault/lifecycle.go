@@ -2,6 +2,7 @@ package fault
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
@@ -55,4 +56,11 @@ type Stander interface {
 type Patient interface {
 	// Relapse observes for a turn, or until ctx ends, and says what came again; "" for nothing.
 	Relapse(ctx context.Context) string
+}
+
+// Abort heals an injection that failed halfway, even if ctx has ended, and returns err joined with the heal's error.
+func Abort(ctx context.Context, err error, inj Injection) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), HealWithin)
+	defer cancel()
+	return errors.Join(err, inj.Heal(ctx))
 }

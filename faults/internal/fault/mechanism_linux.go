@@ -2,9 +2,11 @@ package fault
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/plan"
 )
 
 // A Mechanism is all that is known of a kind of fault but its words, which are
@@ -35,6 +37,56 @@ type Source[B any] struct {
 // By names a provider.
 func By[B any](name string, create func(*B) Provider) Source[B] {
 	return Source[B]{Name: name, New: create}
+}
+
+// InjectFunc is [Provider.Inject] as a method expression of a family's bench.
+type InjectFunc[B any] = func(*B, context.Context, Site, Dose) (Injection, error)
+
+// Via returns a source whose provider has no state of its own. A nil probe accepts every host. A nil bound accepts
+// every dose; see [Bounded].
+func Via[B any](name string, probe func(*B, context.Context) error, inject InjectFunc[B], bound Check) Source[B] {
+	return By(name, func(b *B) Provider { return &funcs[B]{b, probe, inject, bound} })
+}
+
+// ViaCgroup returns the sources cgroup2 and cgroup1, which differ only in the version that they probe.
+func ViaCgroup[B any](probe func(b *B, version int) error, inject InjectFunc[B], bound Check) []Source[B] {
+	return []Source[B]{
+		Via("cgroup2", func(b *B, _ context.Context) error { return probe(b, 2) }, inject, bound),
+		Via("cgroup1", func(b *B, _ context.Context) error { return probe(b, 1) }, inject, bound),
+	}
+}
+
+// A Check returns why this host cannot inject a dose, or nil.
+type Check func(Dose) error
+
+// Valid returns the check that parse accepts a dose.
+func Valid[T any](parse func(Dose) (T, error)) Check {
+	return func(d Dose) error { _, err := parse(d); return err }
+}
+
+type funcs[B any] struct {
+	b      *B
+	probe  func(*B, context.Context) error
+	inject InjectFunc[B]
+	bound  Check
+}
+
+func (f *funcs[B]) Probe(ctx context.Context) error {
+	if f.probe == nil {
+		return nil
+	}
+	return f.probe(f.b, ctx)
+}
+
+func (f *funcs[B]) Inject(ctx context.Context, site Site, d Dose) (Injection, error) {
+	return f.inject(f.b, ctx, site, d)
+}
+
+func (f *funcs[B]) Bound(d Dose) error {
+	if f.bound == nil {
+		return nil
+	}
+	return f.bound(d)
 }
 
 // On says what disks a source needs.
@@ -73,7 +125,12 @@ type Trial[B any] struct {
 func Everywhere[B any](at func(*Bench) *B, rows []Mechanism[B]) (out []Mechanism[Bench]) {
 	for _, m := range rows {
 		general := Mechanism[Bench]{Kind: m.Kind, Trial: m.Trial.everywhere(at), Lacks: m.Lacks, Data: m.Data}
-		general.Meter = func(b *Bench, s Site, d Dose) (Meter, error) { return m.Meter(at(b), s, d) }
+		general.Meter = func(b *Bench, s Site, d Dose) (Meter, error) {
+			if kind, _ := plan.KindNamed(m.Kind); kind.Where == plan.OnNodes && len(s.Nodes) == 0 {
+				return nil, errors.New("no nodes")
+			}
+			return m.Meter(at(b), s, d)
+		}
 		for _, s := range m.Sources {
 			general.Sources = append(general.Sources, By(s.Name, func(b *Bench) Provider { return s.New(at(b)) }).On(s.Needs))
 		}

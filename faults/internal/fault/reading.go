@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"brownout/internal/stats"
 )
 
 // Spans are the times during which a meter looked.
@@ -65,17 +67,9 @@ func Tolerance(want time.Duration, share float64, least time.Duration) time.Dura
 	return max(time.Duration(share*float64(want)), least)
 }
 
-// Quantile returns the q-quantile by nearest rank, 0 of none.
-func Quantile(ds []time.Duration, q float64) time.Duration {
-	if len(ds) == 0 {
-		return 0
-	}
-	return Nearest(slices.Sorted(slices.Values(ds)), q)
-}
-
 // Nearest is the q-quantile by nearest rank of what is sorted and not empty.
 func Nearest[T any](sorted []T, q float64) T {
-	return sorted[min(max(int(math.Ceil(q*float64(len(sorted))))-1, 0), len(sorted)-1)]
+	return sorted[stats.Rank(q, len(sorted))]
 }
 
 func Deviation(ds []time.Duration) time.Duration {
@@ -156,8 +150,6 @@ func Round1(x float64) float64 { return math.Round(10*x) / 10 }
 
 // Sigma is the standard error of a share of n that p has.
 func Sigma(p float64, n int) float64 { return math.Sqrt(p * (1 - p) / float64(max(n, 1))) }
-
-func Abs(x float64) float64 { return max(x, -x) }
 
 // An Asking is a time in which Undone is called again and again: while a fault is in force.
 type Asking struct{ from, latest time.Time }

@@ -103,11 +103,9 @@ func transfer(ctx context.Context, b *fault.Bench, leader string, shard int, to 
 	if !ok {
 		return fmt.Errorf("the leader %s is no node of the cluster", leader)
 	}
-	a := admin.Of(n)
-	defer a.Close()
 	ctx, cancel := context.WithTimeout(ctx, moveEach)
 	defer cancel()
-	return a.Call(ctx, http.MethodPost, "/transfer", map[string]any{"shard": shard, "to": to}, nil)
+	return admin.Of(n).Call(ctx, http.MethodPost, "/transfer", map[string]any{"shard": shard, "to": to}, nil)
 }
 
 // leadsNot asks all nodes which node leads each shard.
@@ -218,11 +216,11 @@ func inForce(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, asked m
 		for _, name := range slices.Sorted(maps.Keys(asked)) {
 			values[name] = have[name]
 			if have[name] != wanted[name] {
-				return fault.Reading{Values: values}, fault.Answer{Why: fmt.Sprintf("%s has %s: %s, not %s", n.Name(), name, have[name], wanted[name])}, nil
+				return fault.No(values, "%s has %s: %s, not %s", n.Name(), name, have[name], wanted[name])
 			}
 		}
 	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: "all nodes meant have the settings"}, nil
+	return fault.Yes(values, "all nodes meant have the settings")
 }
 
 // setCodec has nodes encode otherwise, also after a restart.
@@ -304,10 +302,8 @@ func hasCollector(ctx context.Context, _ *fault.Bench, nodes []*cluster.Node, f 
 	want := collectorOf(f)
 	values := map[string]any{}
 	for _, n := range nodes {
-		a := admin.Of(n)
 		var have collector
-		err := a.Call(ctx, http.MethodGet, "/collector", nil, &have)
-		a.Close()
+		err := admin.Of(n).Call(ctx, http.MethodGet, "/collector", nil, &have)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, fmt.Errorf("ask %s for its collector: %w", n.Name(), err)
 		}
@@ -318,8 +314,8 @@ func hasCollector(ctx context.Context, _ *fault.Bench, nodes []*cluster.Node, f 
 			values["memory_bytes"] = have.Memory
 		}
 		if want.GOGC > 0 && have.GOGC != want.GOGC || want.Memory > 0 && have.Memory != want.Memory {
-			return fault.Reading{Values: values}, fault.Answer{Why: fmt.Sprintf("%s's runtime has GOGC %d and a memory limit of %d bytes", n.Name(), have.GOGC, have.Memory)}, nil
+			return fault.No(values, "%s's runtime has GOGC %d and a memory limit of %d bytes", n.Name(), have.GOGC, have.Memory)
 		}
 	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: "the runtimes of all nodes meant have the settings"}, nil
+	return fault.Yes(values, "the runtimes of all nodes meant have the settings")
 }

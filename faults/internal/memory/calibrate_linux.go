@@ -2,7 +2,6 @@ package memory
 
 import (
 	"context"
-	"fmt"
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
@@ -15,11 +14,6 @@ func sizes(name string, mib ...int64) (out []fault.Dose) {
 		out = append(out, fault.Dose{name + "_bytes": m << 20, "rate_bytes_per_s": int64(64 << 20)})
 	}
 	return out
-}
-
-func printLimit(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = fmt.Sprintf("%.0fMiB", d.Float("limit_bytes")/(1<<20)), fmt.Sprintf("%.1fMiB", v.Float("bytes")/(1<<20))
-	r.ErrorPct = fault.Off(v.Float("bytes"), d.Float("limit_bytes"))
 }
 
 // What a node must want for faults that are felt only by those who want more.
@@ -60,3 +54,5 @@ func KeepGrowing(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 		_ = storm.Heal(ctx) // it ends with the cluster at the latest
 	}
 }
+
+var printLimit = fault.Prints("limit_bytes", "bytes", fault.Unit("MiB", 1<<20))

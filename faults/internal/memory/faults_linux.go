@@ -17,7 +17,7 @@ func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
 	b := &Bench{Bench: at}
-	b.memory.Apply = b.setMemory
+	b.memory.Apply = fault.PerNode(at, b.setMemory)
 	return b
 }
 
@@ -25,10 +25,7 @@ func newBench(at *fault.Bench) *Bench {
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "memory.limit", Meter: meterLimit,
-		Sources: []fault.Source[Bench]{
-			fault.By("cgroup2", newLimit(2)),
-			fault.By("cgroup1", newLimit(1)),
-		},
+		Sources: fault.ViaCgroup(probeLimit("memory.limit"), (*Bench).injectLimit, fault.Valid(limitOf)),
 		Trial: fault.Trial[Bench]{
 			Hold: 1500 * time.Millisecond, Doses: sizes("limit", 64, 96, 128, 192, 256),
 			Busy: KeepHungry, Print: printLimit,
@@ -36,19 +33,13 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "memory.pressure", Meter: meterPressure,
-		Sources: []fault.Source[Bench]{
-			fault.By("cgroup2", newPressure(2)),
-			fault.By("cgroup1", newPressure(1)),
-		},
-		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: sizes("limit", 8, 16, 32, 64, 96), Print: printLimit},
+		Sources: fault.ViaCgroup(probeLimit("memory.pressure"), (*Bench).injectPressure, fault.Valid(roomOf)),
+		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: sizes("limit", 8, 16, 32, 64, 96), Print: printLimit},
 	},
 	{
 		Kind: "memory.oom", Lacks: fault.LacksPing, Meter: meterOOM,
-		Sources: []fault.Source[Bench]{
-			fault.By("cgroup2", newOOM(2)),
-			fault.By("cgroup1", newOOM(1)),
-		},
-		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750, 1000), Print: (*fault.Row).Down},
+		Sources: fault.ViaCgroup(probeLimit("memory.oom"), (*Bench).injectOOM, nil),
+		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750, 1000), Print: fault.PrintDowntime},
 	},
 	{
 		Kind: "memory.stall", Lacks: fault.LacksPing, Meter: meterStall,

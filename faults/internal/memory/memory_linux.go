@@ -34,21 +34,7 @@ type memoryRequest struct {
 
 // probeMemoryOf tries something in a group of the memory controller of a version.
 func (b *Bench) probeMemoryOf(kind string, version int, try func(*cgroup.Group) error) error {
-	h, err := cgroup.Discover()
-	if err != nil {
-		return err
-	}
-	c, err := h.Controller("memory")
-	if err != nil {
-		return err
-	}
-	if c.Version != version {
-		return &fault.Unsupported{
-			What: fmt.Sprintf("%s by cgroup v%d", kind, version), Why: fmt.Sprintf("this host's memory controller belongs to cgroup v%d", c.Version),
-			Cure: fmt.Sprintf("provider: cgroup%d", c.Version),
-		}
-	}
-	return tenant.WithProbeGroup(b.Bench, h, func(g *cgroup.Group) error {
+	return tenant.ProbeController(b.Bench, kind, "memory", version, func(g *cgroup.Group) error {
 		if err := try(g); err != nil {
 			return &fault.Unsupported{What: kind, Why: err.Error(), Cure: "a kernel with CONFIG_MEMCG, booted without cgroup_disable=memory"}
 		}
@@ -65,11 +51,7 @@ const limitSlack = 2 << 20
 
 // setMemory makes the lowest of the limits that are asked for a node's own. A
 // stall beats them all.
-func (b *Bench) setMemory(ctx context.Context, node string, asked []memoryRequest) error {
-	n, err := b.Node(node)
-	if err != nil {
-		return err
-	}
+func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, asked []memoryRequest) error {
 	g := n.Group()
 	low, stall, kill := cgroup.NoLimit, false, false
 	for _, a := range asked {
@@ -112,7 +94,7 @@ func (b *Bench) setMemory(ctx context.Context, node string, asked []memoryReques
 		}
 		if least := held(m) + limitSlack; low < least {
 			return fmt.Errorf("limit of %d MiB: %s holds %.1f MiB besides page cache, so use %d MiB or more; a lower limit would kill the node (use memory.oom for that)",
-				low>>20, node, float64(held(m))/(1<<20), least>>20+1)
+				low>>20, n.Name(), float64(held(m))/(1<<20), least>>20+1)
 		}
 	}
 	if err := g.SetMemoryLimit(low); err != nil {
@@ -198,18 +180,11 @@ func leastMemory(ctx context.Context, g *cgroup.Group) (limit int64, err error) 
 	}
 }
 
-// A limitFault limits what nodes may hold.
-type limitFault struct {
-	b       *Bench
-	version int
-}
-
-func newLimit(version int) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &limitFault{b, version} }
-}
-
-func (f *limitFault) Probe(context.Context) error {
-	return f.b.probeMemoryOf("memory.limit", f.version, func(g *cgroup.Group) error { return g.SetMemoryLimit(64 << 20) })
+// probeLimit returns the probe of a kind of fault that sets a memory limit.
+func probeLimit(kind string) func(*Bench, int) error {
+	return func(b *Bench, version int) error {
+		return b.probeMemoryOf(kind, version, func(g *cgroup.Group) error { return g.SetMemoryLimit(64 << 20) })
+	}
 }
 
 func limitOf(d fault.Dose) (memoryRequest, error) {
@@ -224,24 +199,8 @@ func limitOf(d fault.Dose) (memoryRequest, error) {
 	return memoryRequest{limit: limit}, nil
 }
 
-func (f *limitFault) Bound(d fault.Dose) error { _, err := limitOf(d); return err }
-
-func (f *limitFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return f.b.memory.Inject(ctx, site.Nodes, d, limitOf)
-}
-
-// A pressureFault has a neighbour in a node's cgroup take every page that gets free.
-type pressureFault struct {
-	b       *Bench
-	version int
-}
-
-func newPressure(version int) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &pressureFault{b, version} }
-}
-
-func (f *pressureFault) Probe(context.Context) error {
-	return f.b.probeMemoryOf("memory.pressure", f.version, func(g *cgroup.Group) error { return g.SetMemoryLimit(64 << 20) })
+func (b *Bench) injectLimit(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return b.memory.Inject(ctx, site.Nodes, d, limitOf)
 }
 
 func roomOf(d fault.Dose) (memoryRequest, error) {
@@ -249,29 +208,22 @@ func roomOf(d fault.Dose) (memoryRequest, error) {
 	if room < 1<<20 {
 		return memoryRequest{}, fmt.Errorf("limit of %d bytes: use 1MiB or more", room)
 	}
-	m, err := proc.ReadMemInfo()
-	if err != nil {
-		return memoryRequest{}, err
-	}
-	if room > int64(m.Total) {
-		return memoryRequest{}, fmt.Errorf("limit of %d MiB: this host has %d MiB of memory, so a higher limit would have no effect", room>>20, m.Total>>20)
-	}
-	return memoryRequest{room: max(room, limitSlack)}, nil
+	_, err := limitOf(d) // no more than the host has
+	return memoryRequest{room: max(room, limitSlack)}, err
 }
-
-func (f *pressureFault) Bound(d fault.Dose) error { _, err := roomOf(d); return err }
 
 // roomEvery is how often the limit follows what the node holds: its heap grows
 // and shrinks, and it must not be killed for that.
 const roomEvery = 50 * time.Millisecond
 
-func (f *pressureFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
-	nodes, err := f.b.Nodes(site.Nodes)
+// injectPressure starts a process in each node's cgroup that takes every free page.
+func (b *Bench) injectPressure(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
+	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
 	}
-	p := &pressure{b: f.b, nodes: nodes}
-	if p.limit, err = f.b.memory.Inject(ctx, site.Nodes, d, roomOf); err != nil {
+	p := &pressure{b: b, nodes: nodes}
+	if p.limit, err = b.memory.Inject(ctx, site.Nodes, d, roomOf); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -374,27 +326,14 @@ func (p *pressure) Heal(ctx context.Context) error {
 	return err
 }
 
-// An oomFault has the kernel kill nodes for want of memory.
-type oomFault struct {
-	b       *Bench
-	version int
-}
-
-func newOOM(version int) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &oomFault{b, version} }
-}
-
-func (f *oomFault) Probe(context.Context) error {
-	return f.b.probeMemoryOf("memory.oom", f.version, func(g *cgroup.Group) error { return g.SetMemoryLimit(64 << 20) })
-}
-
 const (
 	oomGrab   = 64 << 20 // more than there can be room for below the limit
 	oomWithin = 5 * time.Second
 )
 
-func (f *oomFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	nodes, err := f.b.Nodes(site.Nodes)
+// injectOOM makes the kernel's OOM killer kill the nodes.
+func (b *Bench) injectOOM(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
 	}
@@ -402,7 +341,7 @@ func (f *oomFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (f
 		return nil, err
 	}
 	// Until it is healed no other fault starts them.
-	dead, err := process.At(f.b.Bench).Downs.Inject(ctx, site.Nodes, fault.Dose{}, func(fault.Dose) (syscall.Signal, error) { return process.DyingAnyway, nil })
+	dead, err := process.At(b.Bench).Downs.Inject(ctx, site.Nodes, fault.Dose{}, func(fault.Dose) (syscall.Signal, error) { return process.DyingAnyway, nil })
 	if err != nil {
 		return nil, err
 	}
@@ -410,7 +349,7 @@ func (f *oomFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (f
 	var all sync.WaitGroup
 	for i, n := range nodes {
 		all.Go(func() {
-			if died[i], errs[i] = f.b.starve(context.WithoutCancel(ctx), n); errs[i] != nil {
+			if died[i], errs[i] = b.starve(context.WithoutCancel(ctx), n); errs[i] != nil {
 				errs[i] = fmt.Errorf("let %s run out of memory: %w", n.Name(), errs[i])
 			}
 		})
@@ -421,12 +360,12 @@ func (f *oomFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (f
 		defer cancel()
 		err = errors.Join(err, dead.Heal(heal))
 		for _, n := range nodes { // those that died already
-			err = errors.Join(err, process.At(f.b.Bench).WaitBack(heal, n))
+			err = errors.Join(err, process.At(b.Bench).WaitBack(heal, n))
 		}
 		return nil, err
 	}
 	// Dead they are; from here on it is a kill like any other.
-	return process.At(f.b.Bench).ComeBack(ctx, site.Nodes, dead, slices.MaxFunc(died, time.Time.Compare), d.Duration("restart")), nil
+	return process.At(b.Bench).ComeBack(ctx, site.Nodes, dead, slices.MaxFunc(died, time.Time.Compare), d.Duration("restart")), nil
 }
 
 // starve limits a node to what it holds and has a process in its cgroup ask for
@@ -451,7 +390,7 @@ func (b *Bench) starve(ctx context.Context, n *cluster.Node) (died time.Time, er
 			return died, err
 		}
 		// It must not dirty pages any more: see writeBack. Who is stopped can be killed all the same.
-		if err := tenant.Ignore(unix.Kill(pid, unix.SIGSTOP), unix.ESRCH); err != nil {
+		if err := unix.Kill(pid, unix.SIGSTOP); err != nil && err != unix.ESRCH {
 			return died, err
 		}
 		defer func() { _ = unix.Kill(pid, unix.SIGCONT) }() // somebody else's in the same group lives on

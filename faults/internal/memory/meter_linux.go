@@ -2,7 +2,6 @@ package memory
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -54,9 +53,6 @@ func lookAtMemory(n *cluster.Node) (memorySample, error) {
 
 func newMemoryMeter(b *Bench, site fault.Site) (memoryMeter, error) {
 	nodes, err := b.Nodes(site.Nodes)
-	if err == nil && len(nodes) == 0 {
-		err = errors.New("no nodes")
-	}
 	return memoryMeter{b: b, nodes: nodes}, err
 }
 
@@ -101,13 +97,13 @@ const (
 	fillMost = 3 * time.Second
 )
 
-// capTolerance is by how much what a group holds at most may be off its limit.
-func capTolerance(limit int64) int64 { return max(int64(limitShare*float64(limit)), limitLeast) }
+// limitTolerance is by how much what a group holds at most may be off its limit.
+func limitTolerance(limit int64) int64 { return max(int64(limitShare*float64(limit)), limitLeast) }
 
 // fill reads a file of some size in a node's group and returns what the group
 // held at most. A disk may take its time.
 func (m *limitMeter) fill(ctx context.Context, n *cluster.Node, size int64) (peak int64, err error) {
-	least := m.limit - capTolerance(m.limit)
+	least := m.limit - limitTolerance(m.limit)
 	f, err := tenant.ScratchFile(m.b.Bench, n, size)
 	if err != nil {
 		return 0, err
@@ -168,7 +164,7 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		values["bytes"], values["used_bytes"], values["hits"] = peak, now.Usage, int64(hits)
 		whys = append(whys, fmt.Sprintf("%s: a limit of %.1f MiB asked; a process that fills the group with page cache got it to %.1f MiB; the node held %.1f MiB before and runs into the limit %d times",
 			n.Name(), float64(m.limit)/(1<<20), float64(peak)/(1<<20), float64(m.before[i].Usage)/(1<<20), hits))
-		switch tol := capTolerance(m.limit); {
+		switch tol := limitTolerance(m.limit); {
 		case peak > m.limit+tol || peak < m.limit-tol:
 			found.Wrong("%s: tolerance %.1f MiB", n.Name(), float64(tol)/(1<<20))
 		case hits == 0 && m.before[i].Usage <= m.limit:
@@ -190,11 +186,11 @@ func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		values["bytes"] = peak
-		if peak <= m.limit+capTolerance(m.limit) {
-			return fault.Reading{Values: values}, fault.Answer{Why: fmt.Sprintf("%s: its group holds %.1f MiB at most", n.Name(), float64(peak)/(1<<20))}, nil
+		if peak <= m.limit+limitTolerance(m.limit) {
+			return fault.No(values, "%s: its group holds %.1f MiB at most", n.Name(), float64(peak)/(1<<20))
 		}
 	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: "a process filled the group with page cache beyond the limit"}, nil
+	return fault.Yes(values, "a process filled the group with page cache beyond the limit")
 }
 
 // A pressureMeter counts how often nodes ran into their limits, how long
@@ -268,11 +264,7 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 			bad = append(bad, fmt.Sprintf("%s: the room differs from what was asked for by more than the tolerance of %.1f MiB", n.Name(), tol/(1<<20)))
 		}
 	}
-	why := strings.Join(whys, "; ")
-	if bad != nil {
-		return fault.Reading{Values: values}, fault.Answer{Why: why + ": " + strings.Join(bad, "; ")}, nil
-	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
+	return fault.Judge(values, strings.Join(whys, "; "), bad)
 }
 
 func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -293,10 +285,10 @@ func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		if b.Hits != a.Hits || limit != cgroup.NoLimit && !m.b.memory.Still(n.Name(), m.others[n.Name()]) {
-			return fault.Reading{Values: values}, fault.Answer{Why: fmt.Sprintf("%s: its cgroup still has a limit of %d bytes, reached %d times in %s", n.Name(), limit, b.Hits-a.Hits, fault.Short(b.when.Sub(a.when)))}, nil
+			return fault.No(values, "%s: its cgroup still has a limit of %d bytes, reached %d times in %s", n.Name(), limit, b.Hits-a.Hits, fault.Short(b.when.Sub(a.when)))
 		}
 	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: "no node's cgroup reaches a memory limit"}, nil
+	return fault.Yes(values, "no node's cgroup reaches a memory limit")
 }
 
 // An oomMeter is a killMeter that also asks the kernel what the nodes died of.
@@ -399,9 +391,9 @@ func (m *limitMeter) Raised(_ context.Context, d fault.Dose) (fault.Reading, fau
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		values["bytes"] = now
-		if now != cgroup.NoLimit && now < want-capTolerance(want) {
-			return fault.Reading{Values: values}, fault.Answer{Why: fmt.Sprintf("%s's cgroup may hold %s only", n.Name(), bytesOf(now))}, nil
+		if now != cgroup.NoLimit && now < want-limitTolerance(want) {
+			return fault.No(values, "%s's cgroup may hold %s only", n.Name(), bytesOf(now))
 		}
 	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: fmt.Sprintf("each cgroup may hold %s", bytesOf(want))}, nil
+	return fault.Yes(values, "each cgroup may hold %s", bytesOf(want))
 }

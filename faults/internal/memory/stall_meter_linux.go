@@ -3,7 +3,6 @@ package memory
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"brownout/faults/internal/ping"
 	"brownout/faults/internal/tenant"
 	"brownout/internal/run"
+	"brownout/internal/stats"
 )
 
 // A stallMeter has a process in each node's cgroup that needs new memory all
@@ -44,9 +44,6 @@ type stallProbe struct {
 }
 
 func meterStall(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	if len(site.Nodes) == 0 {
-		return nil, errors.New("no nodes")
-	}
 	return &stallMeter{b: b, names: site.Nodes, length: d.Duration("length"), every: d.Duration("every")}, nil
 }
 
@@ -173,7 +170,7 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 			bad = append(bad, n.Name()+": the process that measures the stalls has ended")
 			continue
 		}
-		got := fault.Quantile(gaps, 0.5)
+		got := stats.Quantile(gaps, 0.5)
 		whys = append(whys, fmt.Sprintf("%s: %s asked, a process that needs memory waited %s (p50, n=%d); the node itself did not answer pings for %s at most", n.Name(), fault.Short(m.length), fault.Short(got), len(gaps), fault.Short(longest)))
 		early, late := fault.Tolerance(m.length, ping.PauseEarlyShare, ping.PauseEarlyLeast), fault.Tolerance(m.length, ping.PauseLateShare, ping.PauseLateLeast)
 		switch {
@@ -184,15 +181,12 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 			bad = append(bad, n.Name()+": the node itself never waited: it needed no new memory")
 		}
 	}
-	values["p50_ns"], values["max_ns"], values["n"] = int64(fault.Quantile(all, 0.5)), int64(fault.Quantile(all, 1)), len(all)
+	values["p50_ns"], values["max_ns"], values["n"] = int64(stats.Quantile(all, 0.5)), int64(stats.Quantile(all, 1)), len(all)
 	why := strings.Join(whys, "; ")
 	if m.idle = idle > 0 && idle == len(bad); m.idle {
 		values = run.NotCalled.Mark(values)
 	}
-	if bad != nil {
-		return fault.Reading{Values: values}, fault.Answer{Why: why + ": " + strings.Join(bad, "; ")}, nil
-	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
+	return fault.Judge(values, why, bad)
 }
 
 // Spared reports whether the fault was there and the node did not run into it.
@@ -206,10 +200,10 @@ func (m *stallMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	}
 	for i, n := range m.Nodes {
 		if gaps := m.probes[i].since(from, 5*ping.PauseEarlyLeast); len(gaps) > 0 {
-			return r, fault.Answer{Why: fmt.Sprintf("%s: a process waited %s for memory", n.Name(), fault.Short(gaps[0]))}, nil
+			return fault.No(r.Values, "%s: a process waited %s for memory", n.Name(), fault.Short(gaps[0]))
 		}
 		if now, err := lookAtMemory(n); err != nil || now.UnderOOM {
-			return r, fault.Answer{Why: fmt.Sprintf("%s: a process in its cgroup still waits for memory (%v)", n.Name(), err)}, nil
+			return fault.No(r.Values, "%s: a process in its cgroup still waits for memory (%v)", n.Name(), err)
 		}
 	}
 	return r, a, nil

@@ -3,7 +3,6 @@
 package neighbour
 
 import (
-	"fmt"
 	"math"
 	"strings"
 	"time"
@@ -17,21 +16,15 @@ type Bench struct {
 	noisy neighbours
 }
 
-func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
-
-func newBench(at *fault.Bench) *Bench {
-	b := &Bench{Bench: at}
-	return b
+func At(b *fault.Bench) *Bench {
+	return fault.Keep(b, func(b *fault.Bench) *Bench { return &Bench{Bench: b} })
 }
 
 // Faults are the faults of tenants beside the nodes.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "neighbour.noisy", Lacks: fault.LacksPing, Meter: meterNeighbour,
-		Sources: []fault.Source[Bench]{
-			fault.By("cgroup2", newNeighbour(2)),
-			fault.By("cgroup1", newNeighbour(1)),
-		},
+		Sources: fault.ViaCgroup((*Bench).probe, (*Bench).inject, fault.Valid(loadOf)),
 		Trial: fault.Trial[Bench]{
 			Hold: 2 * time.Second, Print: printNoisy,
 			Doses: []fault.Dose{
@@ -54,10 +47,10 @@ func printNoisy(r *fault.Row, d, v fault.Dose) {
 		want, got float64
 		print     func(float64) string
 	}{
-		{"cpu", d.Float("cpu"), v.Float("percent"), func(x float64) string { return fmt.Sprintf("%.4g%%", x) }},
-		{"memory", d.Float("memory_bytes"), v.Float("memory_bytes"), func(x float64) string { return fmt.Sprintf("%.4gMiB", x/(1<<20)) }},
+		{"cpu", d.Float("cpu"), v.Float("percent"), fault.Unit("%", 1)},
+		{"memory", d.Float("memory_bytes"), v.Float("memory_bytes"), fault.Unit("MiB", 1<<20)},
 		{"net", d.Float("net_bits_per_s"), v.Float("bits_per_s"), fault.Rate},
-		{"disk", d.Float("disk_bytes_per_s"), v.Float("bytes_per_s"), func(x float64) string { return fmt.Sprintf("%.4gMiB/s", x/(1<<20)) }},
+		{"disk", d.Float("disk_bytes_per_s"), v.Float("bytes_per_s"), fault.Unit("MiB/s", 1<<20)},
 	} {
 		if x.want == 0 {
 			continue

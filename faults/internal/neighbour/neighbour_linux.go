@@ -24,18 +24,9 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A neighbourFault is a tenant with an appetite.
-type neighbourFault struct {
-	b       *Bench
-	version int
-}
-
-func newNeighbour(version int) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &neighbourFault{b, version} }
-}
-
-func (f *neighbourFault) Probe(context.Context) error {
-	return cpu.At(f.b.Bench).ProbeCPU("neighbour.noisy", f.version, func(g *cgroup.Group) error { return g.SetCPUQuota(50, neighbourPeriod) })
+func (b *Bench) probe(version int) error {
+	try := func(g *cgroup.Group) error { return g.SetCPUQuota(50, neighbourPeriod) }
+	return tenant.ProbeController(b.Bench, "neighbour.noisy", "cpu", version, try)
 }
 
 const (
@@ -52,7 +43,7 @@ type loadRequest struct {
 	memory int64
 }
 
-func wishOf(d fault.Dose) (loadRequest, error) {
+func loadOf(d fault.Dose) (loadRequest, error) {
 	w := loadRequest{d.Float("cpu"), int64(d.Float("disk_bytes_per_s")), int64(d.Float("net_bits_per_s")), int64(d.Float("memory_bytes"))}
 	if w == (loadRequest{}) {
 		return w, errors.New("neighbour.noisy: give at least one of cpu, disk, net and memory")
@@ -70,14 +61,12 @@ func wishOf(d fault.Dose) (loadRequest, error) {
 	return w, nil
 }
 
-func (f *neighbourFault) Bound(d fault.Dose) error { _, err := wishOf(d); return err }
-
-func (f *neighbourFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	nodes, err := f.b.Nodes(site.Nodes)
+func (b *Bench) inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
 	}
-	n := &neighbour{b: f.b, nodes: nodes}
+	n := &neighbour{b: b, nodes: nodes}
 	if err := n.Set(ctx, d); err != nil {
 		return nil, err
 	}
@@ -105,7 +94,7 @@ type neighbour struct {
 
 // Set lets another tenant take the place of the one there is.
 func (n *neighbour) Set(ctx context.Context, d fault.Dose) error {
-	w, err := wishOf(d)
+	w, err := loadOf(d)
 	if err != nil {
 		return err
 	}
@@ -305,11 +294,10 @@ type neighbourMeter struct {
 
 	ping.Pingers
 	first *consumption
-	waits []cpu.SchedWait // before
 	from  []cpu.SchedWait // in force
 }
 
-// Ate is what a tenant has had at a time.
+// A consumption is the neighbour's cumulative resource usage at one time.
 type consumption struct {
 	when    time.Time
 	cpu     time.Duration
@@ -319,39 +307,37 @@ type consumption struct {
 }
 
 func meterNeighbour(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	if len(site.Nodes) == 0 {
-		return nil, errors.New("no nodes")
-	}
-	_, err := wishOf(d)
+	_, err := loadOf(d)
 	return &neighbourMeter{b: b, names: site.Nodes}, err
 }
 
 func (m *neighbourMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	var before []cpu.SchedWait
 	nodes, err := m.b.Nodes(m.names)
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	for _, n := range nodes {
-		w, err := cpu.WaitOf(n)
-		if err != nil {
-			return fault.Reading{}, err
-		}
-		before = append(before, w)
+	before, err := waitsOf(nodes)
+	if err != nil {
+		return fault.Reading{}, err
 	}
 	if err := m.Start(ctx, m.b.Bench, m.names, ping.KillPing, 10*ping.KillPing); err != nil {
 		m.Close()
 		return fault.Reading{}, err
 	}
-	for _, n := range m.Nodes {
-		w, err := cpu.WaitOf(n)
-		if err != nil {
-			m.Close()
-			return fault.Reading{}, err
-		}
-		m.waits = append(m.waits, w)
+	after, err := waitsOf(nodes)
+	if err != nil {
+		m.Close()
+		return fault.Reading{}, err
 	}
-	return fault.Reading{Values: map[string]any{"node_wait_percent": fault.Round1(waited(before, m.waits))}}, nil
+	return fault.Reading{Values: map[string]any{"node_wait_percent": fault.Round1(waited(before, after))}}, nil
+}
+
+func waitsOf(nodes []*cluster.Node) (waits []cpu.SchedWait, err error) {
+	waits = make([]cpu.SchedWait, len(nodes))
+	for i := 0; i < len(nodes) && err == nil; i++ {
+		waits[i], err = cpu.WaitOf(nodes[i])
+	}
+	return waits, err
 }
 
 // waited is how long nodes' threads waited to run, in percent of the time.
@@ -405,7 +391,7 @@ func (m *neighbourMeter) look() (*consumption, error) {
 const neighbourStart = 100 * time.Millisecond
 
 func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	w, err := wishOf(d)
+	w, err := loadOf(d)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
@@ -414,13 +400,8 @@ func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 		if m.first, err = m.look(); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		m.from = nil
-		for _, n := range m.Nodes {
-			wait, err := cpu.WaitOf(n)
-			if err != nil {
-				return fault.Reading{}, fault.Answer{}, err
-			}
-			m.from = append(m.from, wait)
+		if m.from, err = waitsOf(m.Nodes); err != nil {
+			return fault.Reading{}, fault.Answer{}, err
 		}
 	}
 	<-ctx.Done()
@@ -430,17 +411,13 @@ func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	}
 	switch {
 	case m.first == nil:
-		return fault.Reading{Values: map[string]any{}}, fault.Answer{Why: "there is no tenant"}, nil
+		return fault.No(map[string]any{}, "there is no tenant")
 	case last == nil: // this host was so busy that the fault was healed before we looked
 		return fault.Reading{}, fault.Answer{}, errors.New("too late to measure: the neighbour's processes have ended")
 	}
-	var now []cpu.SchedWait
-	for _, n := range m.Nodes {
-		wait, err := cpu.WaitOf(n)
-		if err != nil {
-			return fault.Reading{}, fault.Answer{}, err
-		}
-		now = append(now, wait)
+	now, err := waitsOf(m.Nodes)
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
 	}
 	took := last.when.Sub(m.first.when).Seconds()
 	values := map[string]any{"n": 1, "node_wait_percent": fault.Round1(waited(m.from, now))}
@@ -460,15 +437,12 @@ func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	compare("disk", "bytes_per_s", float64(w.disk), float64(last.disk-m.first.disk)/took, 0.2, 1<<20, " MiB/s", 1<<20)
 	compare("net", "bits_per_s", float64(w.bits), 8*float64(last.packets-m.first.packets)/took/float64(len(m.Nodes)), 0.1, 1e5, " Mbit/s", 1e6)
 	why := "the tenant: " + strings.Join(whys, ", ") + fmt.Sprintf("; the node's threads waited %.1f %% of the time to run", waited(m.from, now))
-	if bad != nil {
-		return fault.Reading{Values: values}, fault.Answer{Why: why + ": " + strings.Join(bad, "; ")}, nil
-	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
+	return fault.Judge(values, why, bad)
 }
 
 func (m *neighbourMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	if m.b.noisy.of(m.Nodes) != nil {
-		return fault.Reading{Values: map[string]any{}}, fault.Answer{Why: "the neighbour's processes are still there"}, nil
+		return fault.No(map[string]any{}, "the neighbour's processes are still there")
 	}
 	return m.Alive(ctx, 25*ping.KillPing)
 }

@@ -39,7 +39,7 @@ type gauge struct {
 
 func (g *gauge) Raised(_ context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	g.raised = d
-	return fault.Reading{Values: d}, fault.Answer{Yes: true, Why: "more gets through"}, nil
+	return fault.Yes(d, "more gets through")
 }
 
 func TestFixesChangeFaultsInForce(t *testing.T) {

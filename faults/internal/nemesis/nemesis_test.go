@@ -488,7 +488,7 @@ func (m *spanMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	}
 	was, _ := m.spans.LoadOrStore(name, time.Duration(0))
 	m.spans.Store(name, was.(time.Duration)+time.Since(began))
-	return fault.Reading{Values: map[string]any{"n": 1}}, fault.Answer{Yes: true, Why: "as asked"}, nil
+	return fault.Yes(map[string]any{"n": 1}, "as asked")
 }
 
 func (m *spanMeter) Healed(context.Context) (fault.Reading, fault.Answer, error) {
@@ -621,7 +621,7 @@ type fewMeter struct {
 
 func (m *fewMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
-	return fault.Reading{Values: map[string]any{"n": m.n}}, fault.Answer{Why: "only so many probes"}, nil
+	return fault.No(map[string]any{"n": m.n}, "only so many probes")
 }
 
 func TestAFaultTooShortForItsProbeIsToldWithItsLine(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/seed"
+	"brownout/internal/stats"
 )
 
 // A fault that comes every so often and follows a role is played in rounds: each is
@@ -261,12 +262,12 @@ func tally(all []round, every, length time.Duration) *look {
 	seen.values = map[string]any{"n": len(all), "asked": asked, "nodes": strings.Join(hit(all), ",")}
 	seen.why = fmt.Sprintf("%d of %d rounds, every %s asked", len(all), asked, fault.Short(every))
 	if between != nil {
-		seen.values["every_ns"] = int64(fault.Quantile(between, 0.5))
+		seen.values["every_ns"] = int64(stats.Quantile(between, 0.5))
 		seen.values["every_min_ns"], seen.values["every_max_ns"] = int64(slices.Min(between)), int64(slices.Max(between))
-		seen.why += fmt.Sprintf(", %s measured from start to start (%s to %s)", fault.Short(fault.Quantile(between, 0.5)), fault.Short(slices.Min(between)), fault.Short(slices.Max(between)))
+		seen.why += fmt.Sprintf(", %s measured from start to start (%s to %s)", fault.Short(stats.Quantile(between, 0.5)), fault.Short(slices.Min(between)), fault.Short(slices.Max(between)))
 	}
 	if lengths != nil {
-		seen.values["p50_ns"] = int64(fault.Quantile(lengths, 0.5))
+		seen.values["p50_ns"] = int64(stats.Quantile(lengths, 0.5))
 	}
 	seen.why += ", on " + strings.Join(hit(all), ", ")
 	if spared > 0 {

@@ -22,7 +22,7 @@ type dosed struct {
 }
 
 func (m *dosed) Measure(context.Context, fault.Dose) (fault.Reading, fault.Answer, error) {
-	return fault.Reading{Values: map[string]any{"n": 1}}, fault.Answer{Yes: true, Why: "as asked"}, nil
+	return fault.Yes(map[string]any{"n": 1}, "as asked")
 }
 
 func (m *dosed) Undone(context.Context, fault.Dose) string {

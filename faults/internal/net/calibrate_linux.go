@@ -93,11 +93,10 @@ func printDelay(r *fault.Row, d, v fault.Dose) {
 }
 
 func printRate(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = fault.Rate(d.Float("limit_bits_per_s")), fault.Rate(v.Float("bits_per_s"))
+	r.Compare(d.Float("limit_bits_per_s"), v.Float("bits_per_s"), fault.Rate)
 	if sd := v.Float("sd_bits_per_s"); sd > 0 {
 		r.Sigma = fault.Rate(sd)
 	}
-	r.ErrorPct = fault.Off(v.Float("bits_per_s"), d.Float("limit_bits_per_s"))
 }
 
 func printShare(r *fault.Row, d, v fault.Dose) {

@@ -31,17 +31,17 @@ func newBench(at *fault.Bench) *Bench {
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "net.reset", Meter: meterReset,
-		Sources: []fault.Source[Bench]{fault.By("sock_diag", newReset)},
+		Sources: []fault.Source[Bench]{fault.Via("sock_diag", (*Bench).probeReset, (*Bench).injectReset, nil)},
 		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Times("every", 50, 100, 200, 500), Links: trialLinks, Print: printResets},
 	},
 	{
 		Kind: "net.halfopen", Meter: meterHalfOpen,
-		Sources: []fault.Source[Bench]{fault.By("ebpf", newHalfOpen)},
+		Sources: []fault.Source[Bench]{fault.Via("ebpf", (*Bench).probeSwitch, (*Bench).injectHalfOpen, nil)},
 		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: halfOpenDoses, Links: trialLinks, Print: printHalfOpen},
 	},
 	{
 		Kind: "net.flood", Meter: meterFlood,
-		Sources: []fault.Source[Bench]{fault.By("flows", newFlood)},
+		Sources: []fault.Source[Bench]{fault.Via("flows", nil, (*Bench).injectFlood, nil)},
 		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: floodDoses, Links: trialLinks, Print: printFlood},
 	},
 	{

@@ -9,8 +9,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
-	"runtime"
 	"sync"
 	"syscall"
 	"time"
@@ -21,18 +19,7 @@ import (
 	"brownout/faults/internal/tenant"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/netns"
-	"brownout/internal/undo"
 )
-
-// A flood is real traffic. Its sockets are opened in the nodes' namespaces and
-// handed to a process in a cgroup of its own, so that the work of sending is no
-// node's.
-type floodFault struct{ b *Bench }
-
-func newFlood(b *Bench) fault.Provider { return &floodFault{b} }
-
-// Probe needs nothing that a cluster does not.
-func (f *floodFault) Probe(context.Context) error { return nil }
 
 // A floodPlan tells the process what its files are: of each link a UDP socket
 // at both ends, then TCP connections, near end before far end.
@@ -47,14 +34,15 @@ const (
 	floodDatagram = 1400 // bytes of payload
 	floodChunk    = 64 << 10
 	floodTick     = 2 * time.Millisecond
-	floodReady    = 5 * time.Second
 )
 
-func (f *floodFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
+// injectFlood sends real traffic. The sockets are opened in the nodes' namespaces and passed to a process in a
+// separate cgroup, so that no node is charged for sending.
+func (b *Bench) injectFlood(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
 	if len(site.Links) == 0 {
 		return nil, errors.New("no links to flood")
 	}
-	x := &flooding{b: f.b, links: site.Links}
+	x := &flooding{b: b, links: site.Links}
 	if err := x.start(ctx, d); err != nil {
 		return nil, err
 	}
@@ -67,11 +55,8 @@ type flooding struct {
 	links []fault.Link
 
 	mu     sync.Mutex
-	cmd    *exec.Cmd
-	in     io.WriteCloser
-	ended  chan struct{}
+	sender *tenant.Tenant // nil once healed
 	group  *cgroup.Group
-	helper tenant.Helper
 }
 
 // start opens the sockets and lets the process go.
@@ -165,46 +150,19 @@ func (x *flooding) sockets(ctx context.Context, l fault.Link, flows int, each fl
 
 // run starts the process in a cgroup of its own, and then lets it send.
 func (x *flooding) run(ctx context.Context, plan string, files []*os.File) error {
-	cmd := exec.Command(x.b.Exe, "_flood", plan)
-	cmd.Env = []string{undo.RunEnv + "=" + x.b.Cluster.Owner().String()}
-	cmd.ExtraFiles = files
-	cmd.Stderr = os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	in, err := cmd.StdinPipe()
-	if err != nil {
-		return err
-	}
 	group, err := x.b.Cluster.Group().Child(fmt.Sprintf("flood%d", x.b.links.ID()))
 	if err != nil {
 		return err
 	}
-	started, ended := make(chan error, 1), make(chan struct{})
-	go func() {
-		// The death signal is the thread's that forked: it stays.
-		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
-		defer close(ended)
-		err := cmd.Start()
-		started <- err
-		if err == nil {
-			_ = cmd.Wait() // killed: what it says is known
-		}
-	}()
-	drop := func() error { return group.Delete(context.WithoutCancel(ctx)) }
-	if err := <-started; err != nil {
-		return errors.Join(fmt.Errorf("start flood: %w", err), drop())
+	sender, err := tenant.StartHelper(x.b.Bench, group, []string{"_flood", plan}, nil, files...)
+	if err != nil {
+		return errors.Join(err, group.Delete(context.WithoutCancel(ctx)))
 	}
 	x.mu.Lock()
-	x.cmd, x.in, x.ended, x.group = cmd, in, ended, group
+	x.sender, x.group = sender, group
 	x.mu.Unlock()
-	if err := group.Add(cmd.Process.Pid); err != nil {
-		return errors.Join(err, x.Heal(context.WithoutCancel(ctx)))
-	}
-	x.mu.Lock()
-	x.helper = tenant.NewHelper(cmd.Process.Pid, ended)
-	x.mu.Unlock()
-	if _, err := in.Write([]byte("\n")); err != nil {
-		return errors.Join(fmt.Errorf("start flood: %w", err), x.Heal(context.WithoutCancel(ctx)))
+	if err := sender.Begin(); err != nil {
+		return fault.Abort(ctx, err, x)
 	}
 	return nil
 }
@@ -221,20 +179,14 @@ func (x *flooding) Set(ctx context.Context, d fault.Dose) error {
 func (x *flooding) Heal(ctx context.Context) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.cmd == nil {
+	if x.sender == nil {
 		return nil
 	}
-	x.in.Close()
-	_ = x.cmd.Process.Kill()
-	if err := x.group.Delete(ctx); err != nil && !errors.Is(err, os.ErrNotExist) { // whom somebody has frozen, too
+	if err := x.group.Delete(ctx); err != nil && !errors.Is(err, os.ErrNotExist) { // kills it, even if frozen
 		return fmt.Errorf("end flood: %w", err)
 	}
-	select {
-	case <-x.ended:
-	case <-ctx.Done():
-		return fmt.Errorf("end flood: %w", ctx.Err())
-	}
-	x.cmd = nil
+	x.sender.End()
+	x.sender = nil
 	return nil
 }
 
@@ -315,8 +267,8 @@ func drain(c net.Conn, size int) {
 func (x *flooding) Undone(context.Context, fault.Dose) string {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.cmd == nil {
+	if x.sender == nil {
 		return ""
 	}
-	return x.helper.Idle()
+	return x.sender.Helper.Idle()
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/stats"
 	"brownout/internal/sys/netns"
 )
 
@@ -38,17 +39,8 @@ func meterFlood(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		return nil, err
 	}
 	f := &floodMeter{linkMeter: m, shape: trainsFor(d.Float("limit_bits_per_s"), 0)}
-	seen := map[string]bool{}
-	for _, l := range m.links {
-		if seen[l.To] {
-			continue
-		}
-		seen[l.To] = true
-		_, ns, err := b.Endpoint(l.To)
-		if err != nil {
-			return nil, err
-		}
-		f.receive = append(f.receive, place{l.To, ns})
+	if f.receive, err = b.receivers(m.links); err != nil {
+		return nil, err
 	}
 	f.sum.came = make([]float64, len(f.receive))
 	return f, nil
@@ -117,7 +109,7 @@ func (m *floodMeter) train(ctx context.Context, i int) (float64, error) {
 	if got == nil {
 		return 0, errors.New("no train of probes arrived before the flood")
 	}
-	return median(got), ctx.Err()
+	return stats.Quantile(got, 0.5), ctx.Err()
 }
 
 // came is how many bits came in at each receiver's device, ever.
@@ -135,9 +127,8 @@ func (m *floodMeter) came() (bits []float64, err error) {
 // offered is how many bits the switch saw on the links; 0 if it does not count.
 func (m *floodMeter) offered() (bits float64) {
 	for _, l := range m.links {
-		from, _, err1 := m.b.Endpoint(l.From)
-		to, _, err2 := m.b.Endpoint(l.To)
-		if errors.Join(err1, err2) != nil {
+		from, to, err := m.b.ports(l)
+		if err != nil {
 			return 0
 		}
 		c, err := m.b.Cluster.Switch().Counters(from, to)
@@ -201,20 +192,20 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		seen := m.probes.look(i, m.looks, time.Second/2)
 		s := shareOf(seen, (*datagram).lost)
 		gone.k, gone.n = gone.k+s.k, gone.n+s.n
-		late = append(late, beyond(delays(seen), fault.Quantile(m.base[i], 0.5))...)
+		late = append(late, beyond(delays(seen), stats.Quantile(m.base[i], 0.5))...)
 	}
 	values := map[string]any{
 		"bits_per_s": goodput, "asked_bits_per_s": asked, "sent_bits_per_s": m.sum.sent / seconds, "capacity_bits_per_s": capacity,
-		"p50_ns": int64(fault.Quantile(late, 0.5)), "p99_ns": int64(fault.Quantile(late, 0.99)), "lost_percent": 100 * gone.of(), "n": gone.n,
+		"p50_ns": int64(stats.Quantile(late, 0.5)), "p99_ns": int64(stats.Quantile(late, 0.99)), "lost_percent": 100 * gone.of(), "n": gone.n,
 	}
 	why := fmt.Sprintf("%s of flood came in, %s asked, on links of %s; probes are slower by %s (p50, p99 %s) and %d of %d lost%s",
-		fault.Rate(goodput), fault.Rate(limit*float64(len(m.links))), fault.Rate(capacity), fault.Short(fault.Quantile(late, 0.5)), fault.Short(fault.Quantile(late, 0.99)), gone.k, gone.n, m.tcp.measured(values))
+		fault.Rate(goodput), fault.Rate(limit*float64(len(m.links))), fault.Rate(capacity), fault.Short(stats.Quantile(late, 0.5)), fault.Short(stats.Quantile(late, 0.99)), gone.k, gone.n, m.tcp.measured(values))
 	if each < limit {
 		taken := 100 * goodput / (each * float64(len(m.links)))
 		values["taken_percent"] = taken
 		why += fmt.Sprintf("; %.0f %% of what the links carry is taken", taken)
 	}
-	return verdict(values, why, bad)
+	return fault.Judge(values, why, bad)
 }
 
 func (m *floodMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -234,7 +225,7 @@ func (m *floodMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	for i, p := range m.receive {
 		// A target that is let go may send more than before for a while.
 		if got, was := (after[i]-before[i])/time.Since(from).Seconds(), m.sum.came[i]/max(m.sum.took.Seconds(), 1e-3); got > max(was, 2*m.load[i])/2+1e6 {
-			return r, fault.Answer{Why: fmt.Sprintf("%s still gets %s", p.name, fault.Rate(got))}, nil
+			return fault.No(r.Values, "%s still gets %s", p.name, fault.Rate(got))
 		}
 	}
 	return r, answer, nil

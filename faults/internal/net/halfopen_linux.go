@@ -17,13 +17,7 @@ import (
 	"brownout/internal/sys/tcpdiag"
 )
 
-// A halfOpenFault has the switch drop the connections that are established when
-// it begins. Each flow is a place of its own, so that two such faults compose.
-type halfOpenFault struct{ b *Bench }
-
-func newHalfOpen(b *Bench) fault.Provider { return &halfOpenFault{b} }
-
-func (f *halfOpenFault) Probe(ctx context.Context) error { return cluster.ProbeSwitch(ctx) }
+func (b *Bench) probeSwitch(ctx context.Context) error { return cluster.ProbeSwitch(ctx) }
 
 // A portFlow is a flow at the port where it comes in.
 type portFlow struct {
@@ -31,15 +25,17 @@ type portFlow struct {
 	cluster.Flow
 }
 
-func (f *halfOpenFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+// injectHalfOpen makes the switch drop the packets of the connections that are established now. Each flow has its
+// own ledger entry, so that two such faults compose.
+func (b *Bench) injectHalfOpen(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	if len(site.Links) == 0 {
 		return nil, errors.New("no links whose connections could be cut")
 	}
-	flows, err := f.b.flowsOf(site.Links, d)
+	flows, err := b.flowsOf(site.Links, d)
 	if err != nil {
 		return nil, err
 	}
-	return f.b.flows.Inject(ctx, flows, d, func(fault.Dose) (bool, error) { return true, nil })
+	return b.flows.Inject(ctx, flows, d, func(fault.Dose) (bool, error) { return true, nil })
 }
 
 // flowsOf lists what a half-open fault drops: the connections on the links,
@@ -137,7 +133,7 @@ func (m *halfOpenMeter) Baseline(ctx context.Context) (r fault.Reading, err erro
 	if err != nil {
 		return r, err
 	}
-	if m.old, err = release(ctx, m.b, m.links); err != nil { // after the real ones were counted
+	if m.old, err = openCanaries(ctx, m.b, m.links); err != nil { // after the real ones were counted
 		return r, err
 	}
 	for _, l := range m.links {
@@ -186,7 +182,7 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	m.watch(ctx, d)
 	var bad []string
 	silent := 0
-	for _, c := range m.old.birds {
+	for _, c := range m.old.canaries {
 		// What was on its way when it was cut, on a slow link for long.
 		under := m.b.slowness(c.link) + m.b.slowness(fault.Link{From: c.link.To, To: c.link.From})
 		c.mu.Lock()
@@ -231,19 +227,14 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	if udp.n > 0 && udp.of() < halfPasses {
 		bad = append(bad, fmt.Sprintf("only %d of %d UDP probes passed: that is no half-open connection", udp.k, udp.n))
 	}
-	left := 0
-	for _, c := range m.tcp.conns() {
-		if _, was := m.tcp.base[c.Cookie]; was {
-			left++
-		}
-	}
+	left := len(m.tcp.surviving(m.tcp.conns()))
 	values := map[string]any{
-		"silent": silent, "n": len(m.old.birds), "connects": made, "connects_n": tried, "udp_passed": udp.k, "udp_n": udp.n,
+		"silent": silent, "n": len(m.old.canaries), "connects": made, "connects_n": tried, "udp_passed": udp.k, "udp_n": udp.n,
 		"tcp_conns": len(m.tcp.base), "tcp_open": left,
 	}
 	why := fmt.Sprintf("%d of %d connections of the meter's own are silent and open; %d of %d new ones were made, %d of %d UDP probes passed; of %d real ones that were established, %d are not closed yet",
-		silent, len(m.old.birds), made, tried, udp.k, udp.n, len(m.tcp.base), left)
-	return verdict(values, why, bad)
+		silent, len(m.old.canaries), made, tried, udp.k, udp.n, len(m.tcp.base), left)
+	return fault.Judge(values, why, bad)
 }
 
 func (m *halfOpenMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -263,7 +254,7 @@ func (m *halfOpenMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 			_, err = f.near.Read(buf)
 		}
 		if err != nil {
-			return fault.Reading{Values: map[string]any{"n": len(m.fresh)}}, fault.Answer{Why: fmt.Sprintf("%s: a connection that was cut carries nothing: %v", f.c.link, err)}, nil
+			return fault.No(map[string]any{"n": len(m.fresh)}, "%s: a connection that was cut carries nothing: %v", f.c.link, err)
 		}
 	}
 	return fault.Reading{Values: map[string]any{"n": len(m.fresh)}}, fault.Answer{Yes: true, Why: fmt.Sprintf("all %d connections that were cut and untouched since carry data again", len(m.fresh))}, ctx.Err()

@@ -1,6 +1,7 @@
 package net
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -78,11 +79,7 @@ func (f *netFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (f
 // reads back.
 func (b *Bench) impair(ctx context.Context, l fault.Link, imps []wire.Impairment) error {
 	imp := wire.Compose(append(imps, healthyLink(b.Network))...)
-	from, _, err := b.Endpoint(l.From)
-	if err != nil {
-		return err
-	}
-	to, _, err := b.Endpoint(l.To)
+	from, to, err := b.ports(l)
 	if err != nil {
 		return err
 	}
@@ -107,11 +104,7 @@ func (b *Bench) ApplyProfile(ctx context.Context) error {
 	if healthyLink(b.Network) == (wire.Impairment{}) {
 		return nil
 	}
-	names := []string{cluster.ClientName}
-	for _, n := range b.Cluster.Boxes() {
-		names = append(names, n.Name())
-	}
-	return b.links.Renew(ctx, fault.AppendLinks(nil, names, names))
+	return b.links.Renew(ctx, b.allLinks())
 }
 
 // lossOf is what a dose of net.loss asks for.
@@ -151,4 +144,20 @@ func reorderOf(d fault.Dose) (wire.Impairment, error) {
 func corruptOf(d fault.Dose) (wire.Impairment, error) {
 	imp := wire.Impairment{Corrupt: d.Float("percent") / 100}
 	return imp, imp.Validate()
+}
+
+// ports returns the switch ports at the ends of a link.
+func (b *Bench) ports(l fault.Link) (from, to int, err error) {
+	from, _, err = b.Endpoint(l.From)
+	to, _, errTo := b.Endpoint(l.To)
+	return from, to, cmp.Or(err, errTo)
+}
+
+// allLinks returns the links between all nodes and the client.
+func (b *Bench) allLinks() []fault.Link {
+	names := []string{cluster.ClientName}
+	for _, n := range b.Cluster.Boxes() {
+		names = append(names, n.Name())
+	}
+	return fault.AppendLinks(nil, names, names)
 }

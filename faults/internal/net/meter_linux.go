@@ -12,6 +12,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/run"
+	"brownout/internal/stats"
 	"brownout/internal/wire"
 )
 
@@ -92,7 +93,7 @@ func (m *linkMeter) begin(ctx context.Context, perLink float64, batch, size int)
 	for _, ds := range m.base {
 		sum = append(sum, ds...)
 	}
-	values := map[string]any{"p50_ns": int64(fault.Quantile(sum, 0.5)), "n": len(sum)}
+	values := map[string]any{"p50_ns": int64(stats.Quantile(sum, 0.5)), "n": len(sum)}
 	m.tcp.baseline(values)
 	return fault.Reading{Values: values}, nil
 }
@@ -145,9 +146,8 @@ const lookAtOnce = 2
 func (m *linkMeter) Undone(ctx context.Context, _ fault.Dose) string {
 	for range min(lookAtOnce, len(m.paths)) {
 		l := m.paths[m.next%len(m.paths)]
-		from, _, err1 := m.b.Endpoint(l.From)
-		to, _, err2 := m.b.Endpoint(l.To)
-		if errors.Join(err1, err2) != nil {
+		from, to, err := m.b.ports(l)
+		if err != nil {
 			return ""
 		}
 		if why := cluster.Tampered(m.b.Cluster.Switch().Intact(ctx, from, to)); why != "" {
@@ -214,7 +214,7 @@ func (m *linkMeter) host(i int) time.Duration {
 	for q := 0.1; q < 0.95; q += 0.1 {
 		off = append(off, fault.Nearest(sorted, q)-then(q))
 	}
-	return fault.Quantile(off, 0.5)
+	return stats.Quantile(off, 0.5)
 }
 
 // own are the parts of delays on a link that neither the host nor other faults
@@ -233,24 +233,17 @@ func (m *linkMeter) wanted(i int) fault.Law {
 // baseline is known where others make it spread.
 func (m *linkMeter) noise(i int) time.Duration {
 	then := m.law(m.with[i].then)
-	spread := fault.Quantile(m.base[i], 0.9) - fault.Quantile(m.base[i], 0.5) - (then(0.9) - then(0.5))
+	spread := stats.Quantile(m.base[i], 0.9) - stats.Quantile(m.base[i], 0.5) - (then(0.9) - then(0.5))
 	unsure := 3.5 * 1.25 * float64(then(0.84)-then(0.16)) / 2 / math.Sqrt(float64(max(len(m.base[i]), 1)))
 	return min(max(spread, 0), 2*time.Millisecond) + time.Duration(unsure)
 }
 
-// verdict ends a measurement: yes if nothing is bad.
-func verdict(values map[string]any, why string, bad []string) (fault.Reading, fault.Answer, error) {
-	return settled(values, why, bad, &fault.Findings{})
-}
-
-// settled does, where the probe may have seen too little to tell.
-func settled(values map[string]any, why string, bad []string, few *fault.Findings) (fault.Reading, fault.Answer,
-	error,
-) {
+// settled is [fault.Judge] for a probe that may have had too few samples.
+func settled(v map[string]any, why string, bad []string, few *fault.Findings) (fault.Reading, fault.Answer, error) {
 	for _, b := range bad {
 		few.Wrong("%s", b)
 	}
-	return few.Answer(values, why)
+	return few.Answer(v, why)
 }
 
 // Tolerances of one-way delays. The wire is late by tens of microseconds, the
@@ -369,7 +362,7 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	}
 	back := m.leftAlone(&bad)
 	values := map[string]any{
-		"p50_ns": int64(fault.Quantile(sum, 0.5)), "p99_ns": int64(fault.Quantile(sum, 0.99)), "max_ns": int64(fault.Quantile(sum, 1)),
+		"p50_ns": int64(stats.Quantile(sum, 0.5)), "p99_ns": int64(stats.Quantile(sum, 0.99)), "max_ns": int64(stats.Quantile(sum, 1)),
 		"sd_ns": int64(fault.Deviation(sum)), "n": len(sum),
 	}
 	if gone.k > 0 {
@@ -379,7 +372,7 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		values["reverse_p50_ns"] = int64(back)
 	}
 	why := fmt.Sprintf("%s asked one way, %s measured by UDP probes (p50, p99 %s, sd %s, n=%d, %d links)%s",
-		fault.Short(m.law(own)(0.5)), fault.Short(fault.Quantile(sum, 0.5)), fault.Short(fault.Quantile(sum, 0.99)), fault.Short(fault.Deviation(sum)), len(sum), len(m.links)-hidden, m.tcp.measured(values))
+		fault.Short(m.law(own)(0.5)), fault.Short(stats.Quantile(sum, 0.5)), fault.Short(stats.Quantile(sum, 0.99)), fault.Short(fault.Deviation(sum)), len(sum), len(m.links)-hidden, m.tcp.measured(values))
 	if own.Ordered {
 		why += "; order: keep, so packets wait for slower ones before them"
 	}
@@ -422,11 +415,11 @@ func (m *linkMeter) leftAlone(bad *[]string) time.Duration {
 		healthy := m.law(healthyLink(m.b.Network))(0.5)
 		extra := beyond(delays(m.untouched(i, arriveBy)), m.host(i)+healthy)
 		sum = append(sum, extra...)
-		if got := fault.Quantile(extra, 0.5); len(extra) >= delayProbes && got > otherMost+m.noise(i) {
+		if got := stats.Quantile(extra, 0.5); len(extra) >= delayProbes && got > otherMost+m.noise(i) {
 			*bad = append(*bad, fmt.Sprintf("%s, which was to be left alone, is slower by %s", l, fault.Short(got)))
 		}
 	}
-	return fault.Quantile(sum, 0.5)
+	return stats.Quantile(sum, 0.5)
 }
 
 func (m *delayMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -461,7 +454,7 @@ func (m *linkMeter) healed(ctx context.Context, most time.Duration) (fault.Readi
 	for i, l := range m.links {
 		var extra []time.Duration
 		var sent, pass, blur float64
-		for _, s := range m.spells(i, from, to) {
+		for _, s := range m.periods(i, from, to) {
 			if s.with.Partition {
 				continue
 			}
@@ -476,17 +469,16 @@ func (m *linkMeter) healed(ctx context.Context, most time.Duration) (fault.Readi
 				"%s: other faults cut it or change it too often: of %.0f probes %.0f could tell", l, sent, pass)
 		}
 		sum = append(sum, extra...)
-		values := fault.Reading{Values: map[string]any{"p50_ns": int64(fault.Quantile(extra, 0.5)), "n": len(extra)}}
+		values := fault.Reading{Values: map[string]any{"p50_ns": int64(stats.Quantile(extra, 0.5)), "n": len(extra)}}
 		tol := most + m.noise(i) + time.Duration(3.5*1.25*blur/math.Sqrt(float64(max(len(extra), 1))))
-		switch got := fault.Quantile(extra, 0.5); {
+		switch got := stats.Quantile(extra, 0.5); {
 		case float64(len(extra))*2 <= pass:
-			return values, fault.Answer{Why: fmt.Sprintf("%s: %d of %.0f probes arrived", l, len(extra), sent)}, nil
+			return fault.No(values.Values, "%s: %d of %.0f probes arrived", l, len(extra), sent)
 		case got > tol:
-			return values, fault.Answer{Why: fmt.Sprintf("%s: still slower than before by %s (p50, n=%d), more than %s", l, fault.Short(got), len(extra), fault.Short(tol))}, nil
+			return fault.No(values.Values, "%s: still slower than before by %s (p50, n=%d), more than %s", l, fault.Short(got), len(extra), fault.Short(tol))
 		}
 	}
-	return fault.Reading{Values: map[string]any{"p50_ns": int64(fault.Quantile(sum, 0.5)), "n": len(sum)}},
-		fault.Answer{Yes: true, Why: fmt.Sprintf("as before: %s beyond the baseline (p50, n=%d)", fault.Short(fault.Quantile(sum, 0.5)), len(sum))}, nil
+	return fault.Yes(map[string]any{"p50_ns": int64(stats.Quantile(sum, 0.5)), "n": len(sum)}, "as before: %s beyond the baseline (p50, n=%d)", fault.Short(stats.Quantile(sum, 0.5)), len(sum))
 }
 
 // A partitionMeter looks whether nothing passes where it is cut, and everything
@@ -498,11 +490,7 @@ func meterPartition(b *Bench, site fault.Site, _ fault.Dose) (fault.Meter, error
 	if err != nil {
 		return nil, err
 	}
-	names := []string{cluster.ClientName}
-	for _, n := range b.Cluster.Boxes() {
-		names = append(names, n.Name())
-	}
-	m.others = slices.DeleteFunc(fault.AppendLinks(nil, names, names), func(l fault.Link) bool { return slices.Contains(m.links, l) })
+	m.others = slices.DeleteFunc(b.allLinks(), func(l fault.Link) bool { return slices.Contains(m.links, l) })
 	m.ask = func(fault.Dose) (wire.Impairment, error) { return wire.Impairment{Partition: true}, nil }
 	return &partitionMeter{m}, nil
 }
@@ -522,7 +510,7 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	var bad []string
 	few := &fault.Findings{}
 	for i, l := range m.probes.links {
-		patience := max(arriveBy/2, 2*fault.Quantile(m.base[i], 1))
+		patience := max(arriveBy/2, 2*stats.Quantile(m.base[i], 1))
 		if i < len(m.links) { // what is dropped never comes, and what slips through does so at once
 			patience = cutSlip + m.law(m.with[i].then)(0.999)
 		}

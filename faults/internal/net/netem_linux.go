@@ -39,11 +39,7 @@ func (f *netemFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) 
 // the healthy state of links, which is the wire's: where there is one, the
 // switch refuses.
 func (b *Bench) emulate(ctx context.Context, l fault.Link, imps []wire.Impairment) error {
-	from, _, err := b.Endpoint(l.From)
-	if err != nil {
-		return err
-	}
-	to, _, err := b.Endpoint(l.To)
+	from, to, err := b.ports(l)
 	if err != nil {
 		return err
 	}

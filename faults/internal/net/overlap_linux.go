@@ -47,7 +47,7 @@ type overlapPeriod struct {
 // spells are those of a time on link i of the probes. What is sent right before a
 // change is left out, since that meets it, and what is sent behind packets that a
 // fault still holds when it is gone.
-func (m *linkMeter) spells(i int, from, to time.Time) (out []overlapPeriod) {
+func (m *linkMeter) periods(i int, from, to time.Time) (out []overlapPeriod) {
 	all := m.b.onLink(m.probes.links[i], fault.Earliest(m.began, from), to)
 	var held time.Duration
 	for k, s := range all {
@@ -74,7 +74,7 @@ func (m *linkMeter) untouched(i int, patience time.Duration) []datagram {
 		return nil
 	}
 	var free fault.Spans
-	for _, s := range m.spells(i, m.looks[0].From, m.looks[len(m.looks)-1].To) {
+	for _, s := range m.periods(i, m.looks[0].From, m.looks[len(m.looks)-1].To) {
 		if s.free {
 			free = append(free, s.Spans...)
 		}

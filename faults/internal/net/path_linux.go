@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/stats"
 )
 
 // A Place is an end of links: a node or the client.
@@ -145,7 +146,7 @@ func (x *Path) fill(ps []datagram) {
 		}
 	}
 	ds := delays(ps)
-	at := func(q float64) int64 { return int64(fault.Quantile(ds, q)) }
+	at := func(q float64) int64 { return int64(stats.Quantile(ds, q)) }
 	x.Min, x.P50, x.P90, x.P99, x.Max = at(0), at(0.5), at(0.9), at(0.99), at(1)
 	x.Deviation = int64(fault.Deviation(ds))
 }

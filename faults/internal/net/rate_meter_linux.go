@@ -11,6 +11,7 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/internal/run"
+	"brownout/internal/stats"
 	"brownout/internal/wire"
 )
 
@@ -167,7 +168,7 @@ func (m *rateMeter) trainsOf(i int, w fault.Spans) (out [][]datagram) {
 			continue
 		}
 		run := m.probes.sent[i][at : at+m.count]
-		if w.Hold(t.sent, t.sent.Add(fault.Quantile(delays(run), 1))) {
+		if w.Hold(t.sent, t.sent.Add(stats.Quantile(delays(run), 1))) {
 			out = append(out, slices.Clone(run))
 		}
 	}
@@ -200,7 +201,7 @@ func (m *rateMeter) outflowOf(i int, w fault.Spans) outflow {
 	more := (1 + with.Duplicate) / max(1-with.Corrupt, 0.01)
 	if !scrambled(with) && with.Reorder == 0 {
 		got := m.ratesOf(i, w)
-		return outflow{more * median(got), more * spreadOf(got), m.tolerance(got), len(got)}
+		return outflow{more * stats.Quantile(got, 0.5), more * spreadOf(got), m.tolerance(got), len(got)}
 	}
 	var slopes []float64
 	for _, run := range m.trainsOf(i, w) {
@@ -268,13 +269,6 @@ func dispersion(run []datagram, frame int) (bitsPerSec float64, ok bool) {
 	return float64((came-1)*frame*8) / max(last-first, least).Seconds(), true
 }
 
-func median(xs []float64) float64 {
-	if len(xs) == 0 {
-		return 0
-	}
-	return fault.Nearest(slices.Sorted(slices.Values(xs)), 0.5)
-}
-
 // spreadOf is half the distance of the quartiles in standard deviations of a
 // normal distribution: trains that a busy host tore apart do not count.
 func spreadOf(xs []float64) float64 {
@@ -340,9 +334,9 @@ func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 			bad = append(bad, fmt.Sprintf("%s: %s (p50, n=%d), tolerance %.2g %%", l, fault.Rate(got.bits), got.n, 100*got.off))
 		}
 	}
-	values := map[string]any{"bits_per_s": median(all), "sd_bits_per_s": median(sds), "n": n, "packets": m.count, "probe_bytes": bytes}
+	values := map[string]any{"bits_per_s": stats.Quantile(all, 0.5), "sd_bits_per_s": stats.Quantile(sds, 0.5), "n": n, "packets": m.count, "probe_bytes": bytes}
 	why := fmt.Sprintf("%s asked, %s measured by the dispersion of %d trains of %d packets (sd %s, %d bytes sent in all)%s",
-		fault.Rate(m.limit), fault.Rate(median(all)), n, m.count, fault.Rate(median(sds)), bytes, m.tcp.measured(values))
+		fault.Rate(m.limit), fault.Rate(stats.Quantile(all, 0.5)), n, m.count, fault.Rate(stats.Quantile(sds, 0.5)), bytes, m.tcp.measured(values))
 	return settled(values, why, bad, m.alsoHidden(few, hidden))
 }
 
@@ -380,12 +374,10 @@ func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 				"%s: other faults are on it, so that its own rate does not show", l)
 		}
 		if got.bits < need || got.n == 0 {
-			return fault.Reading{Values: map[string]any{"bits_per_s": got.bits, "n": got.n}},
-				fault.Answer{Why: fmt.Sprintf("%s: %s, less than %s (n=%d)", l, fault.Rate(got.bits), fault.Rate(need), got.n)}, nil
+			return fault.No(map[string]any{"bits_per_s": got.bits, "n": got.n}, "%s: %s, less than %s (n=%d)", l, fault.Rate(got.bits), fault.Rate(need), got.n)
 		}
 	}
-	return fault.Reading{Values: map[string]any{"bits_per_s": median(all), "n": n}},
-		fault.Answer{Yes: true, Why: fmt.Sprintf("%s by trains, limit was %s (n=%d)", fault.Rate(median(all)), fault.Rate(m.limit), n)}, nil
+	return fault.Yes(map[string]any{"bits_per_s": stats.Quantile(all, 0.5), "n": n}, "%s by trains, limit was %s (n=%d)", fault.Rate(stats.Quantile(all, 0.5)), fault.Rate(m.limit), n)
 }
 
 // Again has the rate measured anew.
@@ -412,7 +404,7 @@ func (m *rateMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fa
 		r := fault.Reading{Values: map[string]any{"bits_per_s": least, "n": n}}
 		switch {
 		case slow == "":
-			return r, fault.Answer{Yes: true, Why: fmt.Sprintf("%s by %d trains, and the old limit was %s", fault.Rate(least), n, fault.Rate(m.limit))}, nil
+			return fault.Yes(r.Values, "%s by %d trains, and the old limit was %s", fault.Rate(least), n, fault.Rate(m.limit))
 		case !more:
 			return r, fault.Answer{Why: slow}, nil
 		}

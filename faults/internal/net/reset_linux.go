@@ -1,6 +1,7 @@
 package net
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,28 +13,23 @@ import (
 	"brownout/internal/sys/tcpdiag"
 )
 
-// A resetFault has the kernel of a link's sender destroy its connections to the receiver.
-type resetFault struct{ b *Bench }
+func (b *Bench) probeReset(context.Context) error { return tcpdiag.ProbeDestroy() }
 
-func newReset(b *Bench) fault.Provider { return &resetFault{b} }
-
-func (f *resetFault) Probe(context.Context) error { return tcpdiag.ProbeDestroy() }
-
-func (f *resetFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	r := &resetting{watch: watchTCP(f.b, site.Links), done: make(chan struct{}), every: d.Duration("every")}
+// injectReset makes the kernel of each link's sender destroy its connections to the receiver.
+func (b *Bench) injectReset(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	r := &resetting{watch: watchTCP(b, site.Links), done: make(chan struct{}), every: d.Duration("every")}
+	var err error
 	if len(r.watch.links) == 0 || len(r.watch.diag) == 0 {
-		r.watch.close()
-		return nil, errors.New("no links whose connections could be reset")
+		err = errors.New("no links whose connections could be reset")
 	}
-	if _, err := f.b.nodesOf(site.Links); err != nil {
-		r.watch.close()
-		return nil, err
+	for _, l := range site.Links {
+		_, _, unknown := b.ports(l)
+		err = cmp.Or(err, unknown)
 	}
-	if err := ctx.Err(); err != nil {
-		r.watch.close()
-		return nil, err
+	if err = cmp.Or(err, ctx.Err()); err == nil {
+		err = r.reset()
 	}
-	if err := r.reset(); err != nil {
+	if err != nil {
 		r.watch.close()
 		return nil, err
 	}
@@ -44,19 +40,6 @@ func (f *resetFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) 
 		return onceReset{r}, nil
 	}
 	return r, nil
-}
-
-// nodesOf checks that the ends of links are there.
-func (b *Bench) nodesOf(links []fault.Link) (names []string, err error) {
-	for _, l := range links {
-		for _, name := range []string{l.From, l.To} {
-			if _, _, err := b.Endpoint(name); err != nil {
-				return nil, err
-			}
-			names = append(names, name)
-		}
-	}
-	return names, nil
 }
 
 // Resetting is a reset, once or again and again.
@@ -121,8 +104,8 @@ func (r onceReset) Done() <-chan struct{} { return r.done }
 // A resetMeter looks whether connections end, and how.
 type resetMeter struct {
 	linkMeter
-	every     time.Duration
-	canarySet *canarySet
+	every time.Duration
+	conns *canarySet
 }
 
 func meterReset(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -136,7 +119,7 @@ func (m *resetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	values := map[string]any{"n": len(m.links)}
 	m.tcp.baseline(values) // before there are any of ours
 	var err error
-	m.canarySet, err = release(ctx, m.b, m.links)
+	m.conns, err = openCanaries(ctx, m.b, m.links)
 	return fault.Reading{Values: values}, err
 }
 
@@ -157,7 +140,7 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	resets, polite, fewest := 0, 0, -1
 	turn := m.looks.Length() // from one reset to the next
 	var bad []string
-	for _, c := range m.canarySet.birds {
+	for _, c := range m.conns.canaries {
 		n := 0
 		both := slices.Contains(m.links, fault.Link{From: c.link.To, To: c.link.From})
 		c.mu.Lock()
@@ -184,25 +167,20 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	if want := int(m.looks.Length()/max(m.every, 1)) * 2 / 3; m.every > 0 && fewest < want {
 		bad = append(bad, fmt.Sprintf("%d resets of some connection in %s, wanted one every %s", fewest, fault.Short(m.looks.Length()), fault.Short(m.every)))
 	}
-	left := 0
-	for _, c := range m.tcp.conns() {
-		if _, was := m.tcp.base[c.Cookie]; was {
-			left++
-		}
-	}
+	left := len(m.tcp.surviving(m.tcp.conns()))
 	if left > 0 {
 		bad = append(bad, fmt.Sprintf("%d of %d real connections that there were before are still there", left, len(m.tcp.base)))
 	}
-	values := map[string]any{"resets": resets, "looked_ns": int64(m.looks.Length()), "every_ns": int64(turn), "n": len(m.canarySet.birds), "tcp_conns": len(m.tcp.base), "tcp_gone": len(m.tcp.base) - left}
+	values := map[string]any{"resets": resets, "looked_ns": int64(m.looks.Length()), "every_ns": int64(turn), "n": len(m.conns.canaries), "tcp_conns": len(m.tcp.base), "tcp_gone": len(m.tcp.base) - left}
 	why := fmt.Sprintf("%d resets seen by the far ends of %d connections of the meter's own; %d of %d real ones are gone",
-		resets, len(m.canarySet.birds), len(m.tcp.base)-left, len(m.tcp.base))
-	return verdict(values, why, bad)
+		resets, len(m.conns.canaries), len(m.tcp.base)-left, len(m.tcp.base))
+	return fault.Judge(values, why, bad)
 }
 
 // fewest is how often the canary that was reset least was reset.
 func (m *resetMeter) fewest() int {
 	fewest := -1
-	for _, c := range m.canarySet.birds {
+	for _, c := range m.conns.canaries {
 		c.mu.Lock()
 		if n := len(c.ends); fewest < 0 || n < fewest {
 			fewest = n
@@ -219,7 +197,7 @@ func (m *resetMeter) Relapse(ctx context.Context) string {
 	}
 	from := time.Now()
 	fault.Sleep(ctx, min(m.every, fault.RelapseWithin))
-	for _, c := range m.canarySet.birds {
+	for _, c := range m.conns.canaries {
 		c.mu.Lock()
 		again := len(c.ends) > 0 && c.ends[len(c.ends)-1].at.After(from)
 		c.mu.Unlock()
@@ -236,7 +214,7 @@ func (m *resetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	var w fault.Spans
 	w.Add(from, time.Now())
 	n := 0
-	for _, c := range m.canarySet.birds {
+	for _, c := range m.conns.canaries {
 		c.mu.Lock()
 		came := w.Count(c.back)
 		for _, e := range c.ends {
@@ -246,14 +224,14 @@ func (m *resetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		}
 		c.mu.Unlock()
 		if came == 0 {
-			return fault.Reading{Values: map[string]any{"n": n}}, fault.Answer{Why: fmt.Sprintf("%s: its connection does not hold", c.link)}, nil
+			return fault.No(map[string]any{"n": n}, "%s: its connection does not hold", c.link)
 		}
 		n += came
 	}
-	return fault.Reading{Values: map[string]any{"n": n}}, fault.Answer{Yes: true, Why: fmt.Sprintf("new connections hold (%d bytes came back)", n)}, nil
+	return fault.Yes(map[string]any{"n": n}, "new connections hold (%d bytes came back)", n)
 }
 
 func (m *resetMeter) Close() error {
-	m.canarySet.close()
+	m.conns.close()
 	return m.linkMeter.Close()
 }

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"brownout/faults/internal/fault"
 	"brownout/internal/run"
+	"brownout/internal/stats"
 	"brownout/internal/sys/netns"
 	"brownout/internal/wire"
 )
@@ -261,7 +263,7 @@ func (m *shareMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	m.elsewhere(asked, &bad)
 	values := map[string]any{
 		"percent": 100 * all.of(), "hits": all.k, "n": all.n, "expected_percent": 100 * want, "sigma_percent": 100 * sd,
-		"off_sigmas": (all.of() - want) / max(sd, 1e-9), "p50_ns": int64(fault.Quantile(way, 0.5)),
+		"off_sigmas": (all.of() - want) / max(sd, 1e-9), "p50_ns": int64(stats.Quantile(way, 0.5)),
 	}
 	why := fmt.Sprintf("%.4g %% asked, %d of %d probes %s (%.4g %%, %.3g %% expected, sigma %.2g, %d links)%s",
 		100*asked, all.k, all.n, m.kind.word, 100*all.of(), 100*want, 100*sd, len(m.links)-hidden, m.tcp.measured(values))
@@ -290,7 +292,7 @@ func (m *shareMeter) timeFor(i int, e expectation, n int) time.Duration {
 func (m *shareMeter) look(i int) []datagram { return m.probes.look(i, m.looks, m.patience(i)) }
 
 func (m *shareMeter) patience(i int) time.Duration {
-	late := 2 * fault.Quantile(m.base[i], 1)
+	late := 2 * stats.Quantile(m.base[i], 1)
 	if i < len(m.links) {
 		late = max(late, m.law(m.with[i].all)(0.999))
 	}
@@ -326,7 +328,7 @@ func (m *shareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	var all share
 	var sum expectation
 	for i := range m.links {
-		for _, s := range m.spells(i, from, to) {
+		for _, s := range m.periods(i, from, to) {
 			if s.with.Partition {
 				continue
 			}
@@ -414,7 +416,7 @@ func (m *firstMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			few.Unknown(run.Overlapped, "%s: another fault loses packets as well", l)
 			continue
 		}
-		seen := m.probes.look(i, w, arriveBy+2*fault.Quantile(m.base[i], 1))
+		seen := m.probes.look(i, w, arriveBy+2*stats.Quantile(m.base[i], 1))
 		lost, last := 0, -1
 		for j, p := range seen {
 			if p.lost() {
@@ -455,22 +457,25 @@ type place struct {
 // nearly all bits are UDP's.
 const damageSize = 512
 
-func (d *damage) begin(b *Bench, links []fault.Link) error {
-	seen := map[string]bool{}
+func (d *damage) begin(b *Bench, links []fault.Link) (err error) {
+	if d.at, err = b.receivers(links); err == nil {
+		d.before, err = d.count()
+	}
+	return err
+}
+
+// receivers returns the distinct receiving ends of links.
+func (b *Bench) receivers(links []fault.Link) (all []place, err error) {
 	for _, l := range links {
-		if seen[l.To] {
-			continue
-		}
-		seen[l.To] = true
 		_, ns, err := b.Endpoint(l.To)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		d.at = append(d.at, place{l.To, ns})
+		if !slices.ContainsFunc(all, func(p place) bool { return p.name == l.To }) {
+			all = append(all, place{l.To, ns})
+		}
 	}
-	var err error
-	d.before, err = d.count()
-	return err
+	return all, nil
 }
 
 func (d *damage) count() (sum int64, err error) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/stats"
 	"brownout/internal/sys/tcpdiag"
 )
 
@@ -87,7 +88,7 @@ func (w *tcpWatch) baseline(values map[string]any) {
 	for _, c := range cs {
 		w.base[c.Cookie] = c
 	}
-	w.rtt = fault.Quantile(rtts(cs), 0.5)
+	w.rtt = stats.Quantile(rtts(cs), 0.5)
 	if len(cs) > 0 {
 		values["tcp_rtt_ns"], values["tcp_conns"] = int64(w.rtt), len(cs)
 	}
@@ -97,7 +98,7 @@ func (w *tcpWatch) baseline(values map[string]any) {
 // and says it in words. Where there were none, those that are there now tell.
 func (w *tcpWatch) measured(values map[string]any) string {
 	all := w.conns()
-	cs := slices.DeleteFunc(slices.Clone(all), func(c tcpdiag.Conn) bool { _, was := w.base[c.Cookie]; return !was })
+	cs := w.surviving(all)
 	if len(w.base) == 0 {
 		cs = all
 	}
@@ -108,7 +109,12 @@ func (w *tcpWatch) measured(values map[string]any) string {
 	for _, c := range cs {
 		again += c.Retrans - w.base[c.Cookie].Retrans
 	}
-	rtt := fault.Quantile(rtts(cs), 0.5)
+	rtt := stats.Quantile(rtts(cs), 0.5)
 	values["tcp_rtt_ns"], values["tcp_conns"], values["tcp_retrans"] = int64(rtt), len(cs), int(again)
 	return fmt.Sprintf("; %d real connections: round trip %s (%s before), %d segments sent again", len(cs), fault.Short(rtt), fault.Short(w.rtt), again)
+}
+
+// surviving returns those of all that were established at the baseline.
+func (w *tcpWatch) surviving(all []tcpdiag.Conn) []tcpdiag.Conn {
+	return slices.DeleteFunc(slices.Clone(all), func(c tcpdiag.Conn) bool { _, was := w.base[c.Cookie]; return !was })
 }

@@ -192,13 +192,13 @@ func (c *canary) note(times *[]time.Time) {
 
 // A canarySet is a canary on each link.
 type canarySet struct {
-	birds  []*canary
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	canaries []*canary
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup
 }
 
-// release opens a connection on every link and returns when all are there.
-func release(ctx context.Context, at endpoints, links []fault.Link) (_ *canarySet, err error) {
+// openCanaries opens a connection on every link and returns when all are there.
+func openCanaries(ctx context.Context, at endpoints, links []fault.Link) (_ *canarySet, err error) {
 	f := &canarySet{}
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	f.cancel = cancel
@@ -213,7 +213,7 @@ func release(ctx context.Context, at endpoints, links []fault.Link) (_ *canarySe
 		if err != nil {
 			return nil, err
 		}
-		f.birds = append(f.birds, c)
+		f.canaries = append(f.canaries, c)
 		ready.Add(1)
 		f.wg.Go(func() { c.keep(own, sync.OnceFunc(ready.Done)) })
 	}
@@ -224,7 +224,7 @@ func release(ctx context.Context, at endpoints, links []fault.Link) (_ *canarySe
 		return f, nil
 	case <-ctx.Done():
 	}
-	for _, c := range f.birds {
+	for _, c := range f.canaries {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if !c.up {
@@ -240,7 +240,7 @@ func (f *canarySet) close() {
 	}
 	f.cancel()
 	f.wg.Wait()
-	for _, c := range f.birds {
+	for _, c := range f.canaries {
 		c.close()
 	}
 }

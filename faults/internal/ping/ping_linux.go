@@ -267,8 +267,7 @@ func (g *Pingers) Alive(ctx context.Context, limit time.Duration) (fault.Reading
 		gaps, _, last := p.State(since)
 		longest := now.Sub(last)
 		if !last.After(since) { // limit may be longer than this look
-			why := fmt.Sprintf("%s did not answer pings for %s", g.Nodes[i].Name(), fault.Short(longest))
-			return fault.Reading{Values: map[string]any{"max_ns": int64(longest)}}, fault.Answer{Why: why}, nil
+			return fault.No(map[string]any{"max_ns": int64(longest)}, "%s did not answer pings for %s", g.Nodes[i].Name(), fault.Short(longest))
 		}
 		for _, x := range gaps {
 			if x.From.After(since) {
@@ -281,9 +280,9 @@ func (g *Pingers) Alive(ctx context.Context, limit time.Duration) (fault.Reading
 	}
 	values := fault.Reading{Values: map[string]any{"max_ns": int64(worst)}}
 	if worst > limit {
-		return values, fault.Answer{Why: fmt.Sprintf("%s did not answer pings for %s, more than %s", node, fault.Short(worst), fault.Short(limit))}, nil
+		return fault.No(values.Values, "%s did not answer pings for %s, more than %s", node, fault.Short(worst), fault.Short(limit))
 	}
-	return values, fault.Answer{Yes: true, Why: fmt.Sprintf("all answer pings, longest gap %s in %s", fault.Short(worst), fault.Short(now.Sub(since)))}, nil
+	return fault.Yes(values.Values, "all answer pings, longest gap %s in %s", fault.Short(worst), fault.Short(now.Sub(since)))
 }
 
 // Tolerances of pauses. One that is too short is not what was asked for. On a

@@ -95,9 +95,7 @@ func injectEach(ctx context.Context, nodes []string, inject func(string) (fault.
 		return err
 	})
 	if err != nil {
-		heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
-		defer cancel()
-		return nil, errors.Join(err, all.Heal(heal))
+		return nil, fault.Abort(ctx, err, all)
 	}
 	return all, nil
 }

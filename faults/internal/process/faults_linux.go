@@ -46,16 +46,16 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "process.kill", Lacks: fault.LacksPing, Meter: MeterKill,
 		Sources: []fault.Source[Bench]{fault.By("signal", newKill(syscall.SIGKILL))},
-		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750, 1000), Print: (*fault.Row).Down},
+		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750, 1000), Print: fault.PrintDowntime},
 	},
 	{
 		Kind: "process.term", Lacks: fault.LacksPing, Meter: meterTerm,
 		Sources: []fault.Source[Bench]{fault.By("signal", newKill(syscall.SIGTERM))},
-		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750, 1000), Print: (*fault.Row).Down},
+		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750, 1000), Print: fault.PrintDowntime},
 	},
 	{
 		Kind: "process.restart", Lacks: fault.LacksPing, Meter: meterRestart,
-		Sources: []fault.Source[Bench]{fault.By("signal", newRestart)},
+		Sources: []fault.Source[Bench]{fault.Via("signal", nil, (*Bench).injectRestart, nil)},
 		Trial: fault.Trial[Bench]{
 			Hold: 2500 * time.Millisecond, Print: printRestart,
 			Doses: []fault.Dose{
@@ -69,17 +69,14 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "process.crashloop", Lacks: fault.LacksPing, Meter: meterCrashloop,
-		Sources: []fault.Source[Bench]{fault.By("signal", newCrashloop)},
+		Sources: []fault.Source[Bench]{fault.Via("signal", nil, (*Bench).injectCrashloop, nil)},
 		Trial:   fault.Trial[Bench]{Hold: 3 * time.Second, Doses: fault.Times("every", 200, 300, 500, 750, 1000), Print: printCrashloop},
 	},
 })
-
-func printCrashloop(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = fault.Short(d.Duration("every")), fault.Short(v.Duration("every"))
-	r.ErrorPct = fault.Off(v.Float("every_ns"), d.Float("every_ns"))
-}
 
 func printRestart(r *fault.Row, d, v fault.Dose) {
 	r.Requested, r.MeasuredP50 = fault.Short(d.Duration("down"))+" "+d.String("data"), fault.Short(v.Duration("down"))
 	r.ErrorPct = fault.Off(v.Float("down_ns"), d.Float("down_ns"))
 }
+
+var printCrashloop = fault.Prints("every_ns", "every_ns", fault.Nanos)

@@ -62,9 +62,7 @@ func (f *killFault) takeDown(ctx context.Context, node string, d fault.Dose) (fa
 		return nil, err
 	}
 	if err := n.Terminate(ctx, graceOf(d)); err != nil {
-		heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
-		defer cancel()
-		return nil, errors.Join(err, hold.Heal(heal))
+		return nil, fault.Abort(ctx, err, hold)
 	}
 	return hold, nil
 }

@@ -15,6 +15,7 @@ import (
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/ping"
+	"brownout/internal/stats"
 	"brownout/internal/sys/proc"
 )
 
@@ -54,9 +55,6 @@ func meterPause(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 }
 
 func NewPauseMeter(b *Bench, site fault.Site, d fault.Dose, gc bool) (fault.Meter, error) {
-	if len(site.Nodes) == 0 {
-		return nil, errors.New("no nodes")
-	}
 	m := &pauseMeter{b: b, nodes: site.Nodes, gc: gc, length: d.Duration("length"), every: d.Duration("every")}
 	if d.String("dist") == "pareto" {
 		lengths := b.PauseLengths(site.Nodes)
@@ -90,9 +88,7 @@ func AccountOf(ctx context.Context, b *fault.Bench, n *cluster.Node) (admin.GCAc
 	if !cluster.Serves(b.Cluster.Target(), accountPath) {
 		return admin.GCAccount{}, admin.ErrNoSocket
 	}
-	a := admin.Of(n)
-	defer a.Close()
-	return a.GCAccount(ctx)
+	return admin.Of(n).GCAccount(ctx)
 }
 
 // want is the q-quantile of the first n pauses that were asked for.
@@ -103,7 +99,7 @@ func (m *pauseMeter) want(q float64, n int) time.Duration {
 	for len(m.drawn) < n {
 		m.drawn = append(m.drawn, m.draw())
 	}
-	return fault.Quantile(m.drawn[:n], q)
+	return stats.Quantile(m.drawn[:n], q)
 }
 
 func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -150,21 +146,21 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		}
 	}
 	values := map[string]any{
-		"p50_ns": int64(fault.Quantile(all, 0.5)), "max_ns": int64(fault.Quantile(all, 1)), "n": len(all), "runtime_n": len(own),
+		"p50_ns": int64(stats.Quantile(all, 0.5)), "max_ns": int64(stats.Quantile(all, 1)), "n": len(all), "runtime_n": len(own),
 	}
 	if len(own) > 0 {
-		values["runtime_p50_ns"] = int64(fault.Quantile(own, 0.5))
+		values["runtime_p50_ns"] = int64(stats.Quantile(own, 0.5))
 	}
 	if bad != nil {
 		return fault.Reading{Values: values}, fault.Answer{Why: strings.Join(bad, "; ")}, nil
 	}
-	why := fmt.Sprintf("%s asked, %s measured by pings from outside (p50, n=%d)", fault.Short(m.want(0.5, len(all))), fault.Short(fault.Quantile(all, 0.5)), len(all))
+	why := fmt.Sprintf("%s asked, %s measured by pings from outside (p50, n=%d)", fault.Short(m.want(0.5, len(all))), fault.Short(stats.Quantile(all, 0.5)), len(all))
 	if m.draw != nil {
-		why = fmt.Sprintf("heavy-tailed: %s at most asked, %s measured; p50 ", fault.Short(m.want(1, len(all))), fault.Short(fault.Quantile(all, 1))) + why
+		why = fmt.Sprintf("heavy-tailed: %s at most asked, %s measured; p50 ", fault.Short(m.want(1, len(all))), fault.Short(stats.Quantile(all, 1))) + why
 		values["asked_p50_ns"], values["asked_max_ns"] = int64(m.want(0.5, len(all))), int64(m.want(1, len(all)))
 	}
 	if m.gc {
-		why += fmt.Sprintf(", %s by the runtime's own account (p50, n=%d)", fault.Short(fault.Quantile(own, 0.5)), len(own))
+		why += fmt.Sprintf(", %s by the runtime's own account (p50, n=%d)", fault.Short(stats.Quantile(own, 0.5)), len(own))
 	} else {
 		if accounts > 0 {
 			why += ", none of it in the runtime's account"
@@ -188,7 +184,7 @@ func (m *pauseMeter) judge(outside, inside []time.Duration, noAccount error, sil
 		return why
 	}
 	for _, q := range m.quantiles() {
-		got, want := fault.Quantile(outside, q), m.want(q, len(outside))
+		got, want := stats.Quantile(outside, q), m.want(q, len(outside))
 		early, late := pauseEarly(want, usual), fault.Tolerance(want, ping.PauseLateShare, ping.PauseLateLeast)
 		if m.gc {
 			late = max(late, gcLate)
@@ -208,10 +204,10 @@ func (m *pauseMeter) judge(outside, inside []time.Duration, noAccount error, sil
 	case noAccount != nil:
 		return fmt.Sprintf("the runtime's account cannot be read: %v", noAccount)
 	case len(inside) == 0:
-		return fmt.Sprintf("pings stopped for %s, but the runtime reports no GC pause of half of %s", fault.Short(fault.Quantile(outside, 0.5)), fault.Short(m.length))
+		return fmt.Sprintf("pings stopped for %s, but the runtime reports no GC pause of half of %s", fault.Short(stats.Quantile(outside, 0.5)), fault.Short(m.length))
 	}
 	for _, q := range m.quantiles() {
-		got, want := fault.Quantile(inside, q), m.want(q, len(inside))
+		got, want := stats.Quantile(inside, q), m.want(q, len(inside))
 		early, late := fault.Tolerance(want, gcOwnShare, gcOwnLeast), fault.Tolerance(want, ping.PauseLateShare, ping.PauseLateLeast)
 		if got < want-early || got > want+late {
 			return fmt.Sprintf("%s asked, the runtime reports %s (%s, n=%d), tolerance -%s +%s", fault.Short(want), fault.Short(got), quantileName(q), len(inside), fault.Short(early), fault.Short(late))
@@ -294,9 +290,6 @@ type KillMeter struct {
 }
 
 func MeterKill(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	if len(site.Nodes) == 0 {
-		return nil, errors.New("no nodes")
-	}
 	return &KillMeter{B: b, names: site.Nodes, restart: d.Duration("restart")}, nil
 }
 
@@ -445,10 +438,10 @@ func (m *KillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 				m.Pingers.Nodes[i].Name(), fault.Short(without), fault.Short(m.restart), fault.Short(early), fault.Short(late)))
 		}
 	}
-	values := fault.Reading{Values: map[string]any{"n": len(killed), "down_ns": int64(fault.Quantile(down, 1)), "silent_ns": int64(fault.Quantile(silent, 1)), "processes": len(m.old)}}
+	values := fault.Reading{Values: map[string]any{"n": len(killed), "down_ns": int64(stats.Quantile(down, 1)), "silent_ns": int64(stats.Quantile(silent, 1)), "processes": len(m.old)}}
 	why := fmt.Sprintf("%d processes of %d nodes ended (seen by pidfd), ", len(m.old), len(killed)) +
 		fmt.Sprintf("no new process for %s, no answer to pings for %s so far",
-			fault.Short(fault.Quantile(down, 1)), fault.Short(fault.Quantile(silent, 1)))
+			fault.Short(stats.Quantile(down, 1)), fault.Short(stats.Quantile(silent, 1)))
 	if m.grace > 0 {
 		why += m.shutdown(values.Values)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/stats"
 )
 
 func TestPausesAreNoMoreThanWereMade(t *testing.T) {
@@ -65,13 +66,13 @@ func TestHeavyTailedPausesHaveTheMedianAskedFor(t *testing.T) {
 		}
 		all = append(all, x)
 	}
-	if got := fault.Quantile(all, 0.5); !fault.Within(got, median, 0.03, 0) {
+	if got := stats.Quantile(all, 0.5); !fault.Within(got, median, 0.03, 0) {
 		t.Errorf("median %v, want %v", got, median)
 	}
-	if got := fault.Quantile(all, 1); got > fault.ParetoCut*median*102/100 || got < 10*median {
+	if got := stats.Quantile(all, 1); got > fault.ParetoCut*median*102/100 || got < 10*median {
 		t.Errorf("longest %v, want up to %v", got, fault.ParetoCut*median)
 	}
-	if got, want := fault.Quantile(all, 0.95), time.Duration(float64(median)*math.Pow(0.1, -1/fault.ParetoShape)); !fault.Within(got, want, 0.06, 0) {
+	if got, want := stats.Quantile(all, 0.95), time.Duration(float64(median)*math.Pow(0.1, -1/fault.ParetoShape)); !fault.Within(got, want, 0.06, 0) {
 		t.Errorf("p95 %v, want %v", got, want)
 	}
 	d["dist"] = "constant"

@@ -224,9 +224,7 @@ func StartPulses(ctx context.Context, d fault.Dose, may func(fault.Dose) error, 
 		err = ctx.Err()
 	}
 	if err != nil {
-		heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
-		defer cancel()
-		return nil, errors.Join(err, p.Heal(heal))
+		return nil, fault.Abort(ctx, err, p)
 	}
 	if d.Duration("every") <= 0 {
 		return onePulse{p}, nil

@@ -20,34 +20,26 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// What a restarted node finds of its data.
+// Values of the parameter data that change what a restarted node finds.
 const (
-	dataSame  = "same"
 	dataLost  = "lost"
 	dataOlder = "older"
 )
 
-// A restartFault kills nodes and starts them again, one after the other.
-type restartFault struct{ b *Bench }
-
-func newRestart(b *Bench) fault.Provider { return &restartFault{b} }
-
-// Probe finds nothing to ask: whoever can start a node can kill it.
-func (f *restartFault) Probe(context.Context) error { return nil }
-
-func (f *restartFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
-	nodes, err := f.b.Nodes(site.Nodes)
+// injectRestart kills and restarts the nodes, one at a time.
+func (b *Bench) injectRestart(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
+	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	r := &restarts{b: f.b, nodes: nodes, data: d.String("data"), down: d.Duration("down"), done: make(chan struct{})}
+	r := &restarts{b: b, nodes: nodes, data: d.String("data"), down: d.Duration("down"), done: make(chan struct{})}
 	if r.data == dataOlder {
 		r.copies = map[string]string{}
 		for _, n := range nodes {
-			if r.copies[n.Name()], err = f.b.snapshot(ctx, n); err != nil {
+			if r.copies[n.Name()], err = b.snapshot(ctx, n); err != nil {
 				return nil, errors.Join(fmt.Errorf("copy the data of %s: %w", n.Name(), err), r.dropCopies())
 			}
 		}
@@ -341,16 +333,9 @@ func copyData(from io.ReaderAt, to *os.File, at, end int64) error {
 	return nil
 }
 
-// A crashloopFault kills nodes again and again.
-type crashloopFault struct{ b *Bench }
-
-func newCrashloop(b *Bench) fault.Provider { return &crashloopFault{b} }
-
-// Probe finds nothing to ask.
-func (f *crashloopFault) Probe(context.Context) error { return nil }
-
-func (f *crashloopFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	nodes, err := f.b.Nodes(site.Nodes)
+// injectCrashloop kills and restarts the nodes at a fixed interval.
+func (b *Bench) injectCrashloop(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
 	}
@@ -358,12 +343,10 @@ func (f *crashloopFault) Inject(ctx context.Context, site fault.Site, d fault.Do
 		return nil, errors.New("crash loop without a time between crashes")
 	}
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	l := &crashloop{b: f.b, nodes: nodes, every: d.Duration("every"), cancel: cancel}
+	l := &crashloop{b: b, nodes: nodes, every: d.Duration("every"), cancel: cancel}
 	// The first crash is part of the injection.
 	if err := atOnce(len(nodes), func(i int) error { return l.crash(ctx, nodes[i]) }); err != nil {
-		heal, stop := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
-		defer stop()
-		return nil, errors.Join(err, l.Heal(heal))
+		return nil, fault.Abort(ctx, err, l)
 	}
 	for _, n := range nodes {
 		l.wg.Go(func() { l.run(own, n) })

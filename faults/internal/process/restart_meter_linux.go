@@ -14,6 +14,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/ping"
 	"brownout/internal/faultfs"
+	"brownout/internal/stats"
 	"brownout/internal/sys/proc"
 )
 
@@ -141,9 +142,6 @@ type crashes struct {
 }
 
 func meterCrashloop(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	if len(site.Nodes) == 0 {
-		return nil, errors.New("no nodes")
-	}
 	return &crashMeter{b: b, names: site.Nodes, every: d.Duration("every")}, nil
 }
 
@@ -247,12 +245,9 @@ func (m *crashMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		}
 	}
 	if between != nil {
-		values.Values["every_ns"] = int64(fault.Quantile(between, 0.5))
+		values.Values["every_ns"] = int64(stats.Quantile(between, 0.5))
 	}
-	if bad != nil {
-		return values, fault.Answer{Why: why + ": " + strings.Join(bad, "; ")}, nil
-	}
-	return values, fault.Answer{Yes: true, Why: why}, nil
+	return fault.Judge(values.Values, why, bad)
 }
 
 // leastCrashes is how many a node must have had so long after its first: one may be

@@ -10,20 +10,11 @@ import (
 	"brownout/kvserver"
 )
 
-// A codecFault asks the target itself to encode otherwise.
-type codecFault struct{ b *Bench }
-
-func newCodecFault(b *Bench) fault.Provider { return &codecFault{b} }
-
-func (f *codecFault) Probe(ctx context.Context) error {
-	return f.b.probeAdmin(ctx, "codec.switch")
-}
-
-func (f *codecFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+func (b *Bench) injectCodec(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	if r, _ := codecOf(d); r == (kvserver.CodecRequest{}) {
 		return nil, errors.New("codec.switch: give at least one of codec, bloat and fields")
 	}
-	return f.b.codecs.Inject(ctx, site.Nodes, d, codecOf)
+	return b.codecs.Inject(ctx, site.Nodes, d, codecOf)
 }
 
 // codecOf reads a dose, of which a profile may leave nothing.

@@ -62,9 +62,6 @@ const (
 
 func meterCodec(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	ask, err := codecOf(d)
-	if err == nil && len(site.Nodes) == 0 {
-		err = errors.New("no nodes")
-	}
 	return &codecMeter{b: b, names: site.Nodes, ask: ask}, err
 }
 
@@ -112,9 +109,7 @@ func (m *codecMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) 
 // codecAccount asks a node what coding costs it.
 func codecAccount(ctx context.Context, n *cluster.Node) (kvserver.Codec, error) {
 	var got kvserver.Metrics
-	a := admin.Of(n)
-	defer a.Close()
-	if err := a.Call(ctx, http.MethodGet, "/metrics", nil, &got); err != nil {
+	if err := admin.Of(n).Call(ctx, http.MethodGet, "/metrics", nil, &got); err != nil {
 		return kvserver.Codec{}, fmt.Errorf("ask %s how it encodes: %w", n.Name(), err)
 	}
 	return got.Codec, nil
@@ -242,10 +237,7 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		}
 	}
 	why := strings.Join(whys, "; ")
-	if bads != nil {
-		return fault.Reading{Values: values}, fault.Answer{Why: strings.Join(bads, "; ") + " (" + why + ")"}, nil
-	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
+	return fault.Judge(values, why, bads)
 }
 
 // judge says what was seen of a node, and what of it is not as asked for, "" for nothing.
@@ -282,11 +274,11 @@ func (m *codecMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	for _, c := range m.nodes {
 		values["bytes"], values["n"] = c.saw.perCommand(c.saw.bytes), c.saw.commands
 		if c.saw.own < c.saw.entries-1 { // one may have been on its way
-			return fault.Reading{Values: values}, fault.Answer{Why: fmt.Sprintf("%s: %d of %d entries are as configured, %d bytes a command",
-				c.Name(), c.saw.own, c.saw.entries, c.saw.perCommand(c.saw.bytes))}, nil
+			return fault.No(values, "%s: %d of %d entries are as configured, %d bytes a command",
+				c.Name(), c.saw.own, c.saw.entries, c.saw.perCommand(c.saw.bytes))
 		}
 	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: fmt.Sprintf("entries are as configured, %d bytes a command (n=%d)", values["bytes"], values["n"])}, nil
+	return fault.Yes(values, "entries are as configured, %d bytes a command (n=%d)", values["bytes"], values["n"])
 }
 
 func (m *codecMeter) Close() error {

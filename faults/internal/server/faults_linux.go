@@ -29,18 +29,24 @@ func newBench(at *fault.Bench) *Bench {
 	b.locks.Apply = b.setLocks
 	b.codecs.Apply = b.setCodec
 	b.Storms.Apply = b.setStorm
-	b.skews.Apply = b.setSkew
+	b.skews.Apply = fault.PerNode(at, b.setSkew)
 	for _, again := range []func(context.Context, string) error{b.locks.Again, b.codecs.Again, b.skews.Again, b.Storms.Again} {
 		b.OnStart(again)
 	}
 	return b
 }
 
+// agent returns the only source of a kind of fault that the target injects itself, on request.
+func agent(kind string, inject fault.InjectFunc[Bench], bound fault.Check) []fault.Source[Bench] {
+	probe := func(b *Bench, ctx context.Context) error { return b.probeAdmin(ctx, kind) }
+	return []fault.Source[Bench]{fault.Via("agent", probe, inject, bound)}
+}
+
 // Faults are the faults of what only the target itself can do.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "lock.hold", Meter: meterHold,
-		Sources: []fault.Source[Bench]{fault.By("agent", newLockFault("lock.hold", holdOf))},
+		Sources: agent("lock.hold", (*Bench).injectHold, nil),
 		Trial: fault.Trial[Bench]{
 			Hold: 1500 * time.Millisecond, Leader: true,
 			Doses: append(fault.Times("add", 1, 2, 5, 20, 100),
@@ -49,7 +55,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "lock.convoy", Meter: meterConvoy,
-		Sources: []fault.Source[Bench]{fault.By("agent", newLockFault("lock.convoy", convoyOf))},
+		Sources: agent("lock.convoy", (*Bench).injectConvoy, nil),
 		Trial: fault.Trial[Bench]{
 			Hold: 2 * time.Second, Leader: true, Print: printConvoy,
 			Doses: []fault.Dose{convoys(5, 0), convoys(5, 3), convoys(10, 0), convoys(20, 1), convoys(80, 0)},
@@ -57,7 +63,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "codec.switch", Meter: meterCodec,
-		Sources: []fault.Source[Bench]{fault.By("agent", newCodecFault)},
+		Sources: agent("codec.switch", (*Bench).injectCodec, nil),
 		Trial: fault.Trial[Bench]{
 			Hold: time.Second, Leader: true, Print: printCodec,
 			Doses: []fault.Dose{
@@ -77,7 +83,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "clock.skew", Meter: meterSkew,
-		Sources: []fault.Source[Bench]{fault.By("agent", newSkew)},
+		Sources: agent("clock.skew", (*Bench).injectSkew, nil),
 		Trial: fault.Trial[Bench]{
 			Hold: time.Second, Print: printSkew,
 			Doses: append(fault.Times("add", 10, 1000, 60_000, 3_600_000, 86_400_000),
@@ -86,12 +92,12 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "gc.pause", Lacks: fault.LacksPing, Meter: meterGCPause,
-		Sources: []fault.Source[Bench]{fault.By("agent", newGCPause)},
+		Sources: agent("gc.pause", (*Bench).injectGCPause, nil),
 		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Times("length", 20, 50, 100, 200, 500)},
 	},
 	{
 		Kind: "gc.storm", Lacks: fault.LacksPing, Meter: meterStorm,
-		Sources: []fault.Source[Bench]{fault.By("agent", newGCStorm)},
+		Sources: agent("gc.storm", (*Bench).injectStorm, fault.Valid(StormOf)),
 		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: storms(8, 16, 32, 64, 128), Print: printStorm},
 	},
 })
@@ -107,11 +113,6 @@ func convoys(millis, contenders int64) fault.Dose {
 	return fault.Dose{"hold_ns": millis * int64(time.Millisecond), "period_ns": int64(100 * time.Millisecond), "contenders": contenders}
 }
 
-func printStorm(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = fmt.Sprintf("%.0fMiB", d.Float("heap_bytes")/(1<<20)), fmt.Sprintf("%.1fMiB", v.Float("heap_bytes")/(1<<20))
-	r.ErrorPct = fault.Off(v.Float("heap_bytes"), d.Float("heap_bytes"))
-}
-
 func printConvoy(r *fault.Row, _, v fault.Dose) {
 	r.Requested, r.MeasuredP50, r.MeasuredP99 = fault.Short(v.Duration("asked")), fault.Short(v.Duration("p50")), fault.Short(v.Duration("max"))
 	r.ErrorPct, r.ErrorNS = fault.Off(v.Float("p50_ns"), v.Float("asked_ns")), int64(v.Duration("p50")-v.Duration("asked"))
@@ -125,10 +126,11 @@ func printCodec(r *fault.Row, _, v fault.Dose) {
 func printSkew(r *fault.Row, d, v fault.Dose) {
 	ask, _ := skewOf(d) // it was injected
 	if ask.Rate == 0 {
-		r.Requested, r.MeasuredP50 = fault.Short(clock.Signed(d)), fault.Short(v.Duration("off"))
-		r.ErrorPct = fault.Off(v.Float("off_ns"), float64(clock.Signed(d)))
+		r.Compare(float64(clock.Signed(d)), v.Float("off_ns"), fault.Nanos)
 		return
 	}
 	r.Requested, r.MeasuredP50 = fmt.Sprintf("%+.4g%%", 100*ask.Rate), fmt.Sprintf("%+.4g%%", v.Float("percent"))
 	r.ErrorPct = fault.Off(v.Float("percent"), 100*ask.Rate)
 }
+
+var printStorm = fault.Prints("heap_bytes", "heap_bytes", fault.Unit("MiB", 1<<20))

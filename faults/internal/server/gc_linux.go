@@ -15,18 +15,6 @@ import (
 	"brownout/internal/plan"
 )
 
-// A gcFault asks the target itself for a stop-the-world: a pause that the
-// target's runtime makes and accounts for as one of its collector's.
-type gcFault struct{ b *Bench }
-
-func newGCPause(b *Bench) fault.Provider { return &gcFault{b} }
-
-// Probe asks the nodes, if there are any, whether they can: the mechanism is in
-// the target, not in this host.
-func (f *gcFault) Probe(ctx context.Context) error {
-	return f.b.probeAdmin(ctx, "gc.pause")
-}
-
 // probeAdmin asks whether the target has an admin socket that serves what a kind of fault asks
 // for, as faults do that only a program itself can give.
 func (b *Bench) probeAdmin(ctx context.Context, kind string) error {
@@ -41,9 +29,7 @@ func (b *Bench) probeAdmin(ctx context.Context, kind string) error {
 		return no("the target has no admin socket that could be asked for it")
 	}
 	for _, n := range b.Cluster.Nodes() {
-		c := admin.Of(n)
-		err := c.Call(ctx, http.MethodGet, "/metrics", nil, nil)
-		c.Close()
+		err := admin.Of(n).Call(ctx, http.MethodGet, "/metrics", nil, nil)
 		var status *admin.StatusError
 		switch {
 		case errors.As(err, &status) && status.Code == http.StatusNotFound, errors.Is(err, admin.ErrNoSocket):
@@ -55,8 +41,9 @@ func (b *Bench) probeAdmin(ctx context.Context, kind string) error {
 	return errors.New("no node answers on its admin socket")
 }
 
-func (f *gcFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	nodes, err := f.b.Nodes(site.Nodes)
+// injectGCPause requests stop-the-world pauses, which the target's runtime counts as GC pauses.
+func (b *Bench) injectGCPause(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +56,7 @@ func (f *gcFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fa
 			return nil, fmt.Errorf("ask %s: %w", nodes[i].Name(), err)
 		}
 	}
-	return process.StartPulses(ctx, d, nil, process.At(f.b.Bench).PauseLengths(site.Nodes), nil, func(ctx context.Context, d fault.Dose, begun func()) error {
+	return process.StartPulses(ctx, d, nil, process.At(b.Bench).PauseLengths(site.Nodes), nil, func(ctx context.Context, d fault.Dose, begun func()) error {
 		length := d.Duration("length")
 		// It cannot be cut short: the world of who should hear of it has stopped.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), length+10*time.Second)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/stats"
 	"brownout/kvserver"
 )
 
@@ -51,7 +52,7 @@ func (j holdJudge) judge(was, is lockSample, values map[string]any) (why, bad st
 		}
 		// Of those that are held, if not all are, the median is compared.
 		q := 1 - j.ask.Share/200
-		outside := fault.Quantile(side.is, q) - fault.Quantile(side.was, q)
+		outside := stats.Quantile(side.is, q) - stats.Quantile(side.was, q)
 		inside := mean(side.now) - mean(side.before)
 		values["p50_ns"], values["hold_ns"], values["n"], values["turns"] = int64(outside), int64(inside), len(side.is), side.now.Count
 		whys = append(whys, fmt.Sprintf("a %s takes %s longer (p%g, n=%d), a turn of it holds the lock %s longer by the target's account (mean, n=%d)",
@@ -93,10 +94,10 @@ func (j holdJudge) healed(was, is lockSample) string {
 	add := time.Duration(j.ask.AddNS)
 	limit := max(add/2, 5*time.Millisecond)
 	inside := mean(is.locks.ApplyHold) - mean(was.locks.ApplyHold)
-	outside := fault.Quantile(is.writes, 0.5) - fault.Quantile(was.writes, 0.5)
+	outside := stats.Quantile(is.writes, 0.5) - stats.Quantile(was.writes, 0.5)
 	if j.ask.Which != "apply" {
 		inside = max(inside, mean(is.locks.ReadHold)-mean(was.locks.ReadHold))
-		outside = max(outside, fault.Quantile(is.reads, 0.5)-fault.Quantile(was.reads, 0.5))
+		outside = max(outside, stats.Quantile(is.reads, 0.5)-stats.Quantile(was.reads, 0.5))
 	}
 	if want := time.Duration(float64(add) * j.ask.Share / 100); inside > max(want/2, holdLateLeast/10) {
 		return fmt.Sprintf("locks are still held for %s longer", fault.Short(inside))
@@ -149,13 +150,13 @@ func (j convoyJudge) length(l kvserver.Locks) time.Duration {
 func (j convoyJudge) judge(was, is lockSample, values map[string]any) (why, bad string) {
 	want := j.length(is.locks)
 	rounds := int(is.looked/time.Duration(j.ask.PeriodNS)) + 1
-	usual := fault.Quantile(was.writes, 0.5)
+	usual := stats.Quantile(was.writes, 0.5)
 	held := j.held(is.writes, usual, want, rounds)
-	got := fault.Quantile(held, 0.5) + j.missed(usual, want)
+	got := stats.Quantile(held, 0.5) + j.missed(usual, want)
 	// All that applying waited for, by round: the tasks keep it out for so long at most.
 	inside := time.Duration(is.locks.ApplyWait.SumNS-mean(was.locks.ApplyWait).Nanoseconds()*is.locks.ApplyWait.Count) / time.Duration(rounds)
-	values["asked_ns"], values["p50_ns"], values["max_ns"], values["n"] = int64(want), int64(got), int64(fault.Quantile(held, 1)), len(held)
-	values["wait_ns"], values["read_max_ns"] = int64(inside), int64(fault.Quantile(is.reads, 1))
+	values["asked_ns"], values["p50_ns"], values["max_ns"], values["n"] = int64(want), int64(got), int64(stats.Quantile(held, 1)), len(held)
+	values["wait_ns"], values["read_max_ns"] = int64(inside), int64(stats.Quantile(is.reads, 1))
 	why = fmt.Sprintf("%d writes waited, for %s (p50, with what was over when they came) of %s in each of %d periods; applying waited for locks for %s in a period, by the target's account",
 		len(held), fault.Short(got), fault.Short(want), rounds, fault.Short(inside))
 	early, late := fault.Tolerance(want, convoyEarlyShare, convoyEarlyLeast), fault.Tolerance(want, convoyLateShare, convoyLateLeast)
@@ -204,12 +205,12 @@ func (j convoyJudge) held(writes []time.Duration, usual, want time.Duration, rou
 func (j convoyJudge) round() time.Duration { return time.Duration(j.ask.PeriodNS) }
 
 func (j convoyJudge) healed(was, is lockSample) string {
-	want, usual := j.length(is.locks), fault.Quantile(was.writes, 0.5)
+	want, usual := j.length(is.locks), stats.Quantile(was.writes, 0.5)
 	rounds := int(is.looked/time.Duration(j.ask.PeriodNS)) + 1
 	held := j.held(is.writes, usual, want, rounds)
 	inside := time.Duration(is.locks.ApplyWait.SumNS) / time.Duration(rounds)
 	if inside > max(want/8, convoyGone) { // a probe's few writes may come between convoys
-		return fmt.Sprintf("%d writes still waited for %s, applying %s in a period for locks", len(held), fault.Short(fault.Quantile(held, 0.5)), fault.Short(inside))
+		return fmt.Sprintf("%d writes still waited for %s, applying %s in a period for locks", len(held), fault.Short(stats.Quantile(held, 0.5)), fault.Short(inside))
 	}
 	return ""
 }

@@ -10,23 +10,12 @@ import (
 	"brownout/kvserver"
 )
 
-// A lockFault asks the target itself to hold its state's lock.
-type lockFault struct {
-	b    *Bench
-	kind string
-	ask  func(fault.Dose) (kvserver.LockRequest, error)
+func (b *Bench) injectHold(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return b.locks.Inject(ctx, site.Nodes, d, holdOf)
 }
 
-func newLockFault(kind string, ask func(fault.Dose) (kvserver.LockRequest, error)) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &lockFault{b, kind, ask} }
-}
-
-func (f *lockFault) Probe(ctx context.Context) error {
-	return f.b.probeAdmin(ctx, f.kind)
-}
-
-func (f *lockFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return f.b.locks.Inject(ctx, site.Nodes, d, f.ask)
+func (b *Bench) injectConvoy(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return b.locks.Inject(ctx, site.Nodes, d, convoyOf)
 }
 
 func holdOf(d fault.Dose) (kvserver.LockRequest, error) {

@@ -13,6 +13,7 @@ import (
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
 	"brownout/internal/run"
+	"brownout/internal/stats"
 	"brownout/kvserver"
 )
 
@@ -63,9 +64,6 @@ const (
 )
 
 func newLockMeter(b *Bench, site fault.Site, pause pauses, j lockJudge) (fault.Meter, error) {
-	if len(site.Nodes) == 0 {
-		return nil, errors.New("no nodes")
-	}
 	return &lockMeter{b: b, names: site.Nodes, pause: pause, judge: j}, nil
 }
 
@@ -94,7 +92,7 @@ func (m *lockMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
 		return fault.Reading{}, err
 	}
 	w, r := m.before[0].writes, m.before[0].reads
-	return fault.Reading{Values: map[string]any{"write_p50_ns": int64(fault.Quantile(w, 0.5)), "read_p50_ns": int64(fault.Quantile(r, 0.5)), "n": len(w)}}, nil
+	return fault.Reading{Values: map[string]any{"write_p50_ns": int64(stats.Quantile(w, 0.5)), "read_p50_ns": int64(stats.Quantile(r, 0.5)), "n": len(w)}}, nil
 }
 
 // enough reports whether what is usual is known of all nodes.
@@ -107,9 +105,7 @@ func (m *lockMeter) locks(ctx context.Context) (at time.Time, all []kvserver.Loc
 	at = time.Now()
 	for _, n := range m.nodes {
 		var got kvserver.Metrics
-		a := admin.Of(n)
-		err := a.Call(ctx, http.MethodGet, "/metrics", nil, &got)
-		a.Close()
+		err := admin.Of(n).Call(ctx, http.MethodGet, "/metrics", nil, &got)
 		if err != nil {
 			return at, nil, fmt.Errorf("ask %s what it waited for locks: %w", n.Name(), err)
 		}
@@ -189,10 +185,7 @@ func (m *lockMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		found.TooFew(needs+time.Second, "%s in only %s", strings.Join(bad, "; "), fault.Short(all[0].looked))
 		return found.Answer(values, why)
 	}
-	if bad != nil {
-		return fault.Reading{Values: values}, fault.Answer{Why: strings.Join(bad, "; ") + " (" + why + ")"}, nil
-	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
+	return fault.Judge(values, why, bad)
 }
 
 func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -217,7 +210,7 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 	}
 	values := map[string]any{}
 	for i, n := range m.nodes {
-		values["write_p50_ns"], values["hold_ns"], values["wait_ns"] = int64(fault.Quantile(all[i].writes, 0.5)), int64(mean(all[i].locks.ApplyHold)), int64(mean(all[i].locks.ApplyWait))
+		values["write_p50_ns"], values["hold_ns"], values["wait_ns"] = int64(stats.Quantile(all[i].writes, 0.5)), int64(mean(all[i].locks.ApplyHold)), int64(mean(all[i].locks.ApplyWait))
 		values["n"] = len(all[i].writes)
 		bad := "no write or no read came through"
 		if len(all[i].writes) > 0 && len(all[i].reads) > 0 {
@@ -230,7 +223,7 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 	if few {
 		return fault.CannotTell(run.ProbeStarved, values, "fewer than %d writes or reads came through", lockLeast)
 	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: fmt.Sprintf("requests are as quick as before, locks held for %s (mean)", fault.Short(time.Duration(values["hold_ns"].(int64))))}, nil
+	return fault.Yes(values, "requests are as quick as before, locks held for %s (mean)", fault.Short(time.Duration(values["hold_ns"].(int64))))
 }
 
 func (m *lockMeter) Close() error {
@@ -258,7 +251,7 @@ func (m *lockMeter) Undone(context.Context, fault.Dose) string {
 		return ""
 	}
 	for i, p := range m.probes {
-		want, usual := j.length(m.before[i].locks), fault.Quantile(m.before[i].writes, 0.5)
+		want, usual := j.length(m.before[i].locks), stats.Quantile(m.before[i].writes, 0.5)
 		writes, _ := p.took(&p.writes, from, now)
 		if len(writes) >= lockLeast && len(j.held(writes, usual, want, 1)) == 0 {
 			return fmt.Sprintf("%s: none of %d writes waited in %s", m.nodes[i].Name(), len(writes), fault.Short(patience))

@@ -6,20 +6,12 @@ import (
 	"fmt"
 	"time"
 
+	"brownout/cluster"
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/clock"
 	"brownout/faults/internal/fault"
 	"brownout/kvserver"
 )
-
-// A skewFault asks the target itself to be wrong about the time.
-type skewFault struct{ b *Bench }
-
-func newSkew(b *Bench) fault.Provider { return &skewFault{b} }
-
-func (f *skewFault) Probe(ctx context.Context) error {
-	return f.b.probeAdmin(ctx, "clock.skew")
-}
 
 func skewOf(d fault.Dose) (kvserver.ClockRequest, error) {
 	rate := d.Float("rate") / 100
@@ -36,8 +28,8 @@ func skewOf(d fault.Dose) (kvserver.ClockRequest, error) {
 	return r, nil
 }
 
-func (f *skewFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return f.b.skews.Inject(ctx, site.Nodes, d, skewOf)
+func (b *Bench) injectSkew(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return b.skews.Inject(ctx, site.Nodes, d, skewOf)
 }
 
 // A drift is what a node's clock has gained while it ran at a wrong rate. A clock
@@ -51,18 +43,14 @@ type drift struct {
 }
 
 // setSkew tells a node's program how wrong its clock is in all.
-func (b *Bench) setSkew(ctx context.Context, node string, asked []kvserver.ClockRequest) error {
-	n, err := b.Node(node)
-	if err != nil {
-		return err
-	}
+func (b *Bench) setSkew(ctx context.Context, n *cluster.Node, asked []kvserver.ClockRequest) error {
 	var sum kvserver.ClockRequest
 	for _, r := range asked {
 		sum.OffsetNS += r.OffsetNS
 		sum.Rate += r.Rate
 	}
 	now, d := time.Now(), drift{}
-	if was, ok := b.drifts[node]; ok && sum.Rate != 0 {
+	if was, ok := b.drifts[n.Name()]; ok && sum.Rate != 0 {
 		d = was
 		d.gained += time.Duration(d.rate * float64(now.Sub(d.since)))
 	}
@@ -71,9 +59,9 @@ func (b *Bench) setSkew(ctx context.Context, node string, asked []kvserver.Clock
 	}
 	d.rate, d.since = sum.Rate, now
 	sum.OffsetNS += int64(d.told) // what it has gained since, it knows itself
-	if err := admin.Tell(ctx, b.Bench, node, "/fault/clock", sum); err != nil {
+	if err := admin.Tell(ctx, b.Bench, n.Name(), "/fault/clock", sum); err != nil {
 		return err
 	}
-	b.drifts[node] = d
+	b.drifts[n.Name()] = d
 	return nil
 }

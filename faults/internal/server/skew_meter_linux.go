@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"syscall"
@@ -32,9 +33,6 @@ func meterSkew(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		return nil, err
 	}
 	nodes, err := b.Nodes(site.Nodes)
-	if err == nil && len(nodes) == 0 {
-		err = errors.New("no nodes")
-	}
 	return &skewMeter{b: b, nodes: nodes}, err
 }
 
@@ -150,7 +148,7 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		values["percent"] = got
 		whys = append(whys, fmt.Sprintf("%s: a clock that gains %+.4g %% asked, TIME gains %+.4g %% over %s", n.Name(), 100*ask.Rate, got, fault.Short(took)))
 		known := 100 * float64(l.Err+m.first[i].Err) / float64(max(took, 1))
-		if tol := max(100*clock.Share*fault.Abs(ask.Rate), ratePoints, known); fault.Abs(got-100*ask.Rate) > tol {
+		if tol := max(100*clock.Share*math.Abs(ask.Rate), ratePoints, known); math.Abs(got-100*ask.Rate) > tol {
 			bad = append(bad, fmt.Sprintf("%s: tolerance %.3g points", n.Name(), tol))
 		}
 	}
@@ -171,10 +169,10 @@ func (m *skewMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		}
 		values["off_ns"] = int64(l.Off)
 		if tol := l.Err + m.base[i].Err + clock.Least; !fault.Within(l.Off, m.base[i].Off, 0, tol) {
-			return fault.Reading{Values: values}, fault.Answer{Why: fmt.Sprintf("%s: TIME is off by %s, tolerance %s", n.Name(), fault.Short(l.Off), fault.Short(tol))}, nil
+			return fault.No(values, "%s: TIME is off by %s, tolerance %s", n.Name(), fault.Short(l.Off), fault.Short(tol))
 		}
 	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: "TIME is the host's time"}, nil
+	return fault.Yes(values, "TIME is the host's time")
 }
 
 func (m *skewMeter) Close() error { return nil }

@@ -21,15 +21,6 @@ import (
 	"brownout/kvserver"
 )
 
-// A stormFault asks the target itself to keep its collector at work.
-type stormFault struct{ b *Bench }
-
-func newGCStorm(b *Bench) fault.Provider { return &stormFault{b} }
-
-func (f *stormFault) Probe(ctx context.Context) error {
-	return f.b.probeAdmin(ctx, "gc.storm")
-}
-
 func StormOf(d fault.Dose) (kvserver.StormRequest, error) {
 	req := kvserver.StormRequest{
 		HeapBytes: int64(d.Float("heap_bytes")), GOGC: int64(d.Float("gogc")),
@@ -48,11 +39,9 @@ func StormOf(d fault.Dose) (kvserver.StormRequest, error) {
 	return req, nil
 }
 
-func (f *stormFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return f.b.Storms.Inject(ctx, site.Nodes, d, StormOf)
+func (b *Bench) injectStorm(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return b.Storms.Inject(ctx, site.Nodes, d, StormOf)
 }
-
-func (f *stormFault) Bound(d fault.Dose) error { _, err := StormOf(d); return err }
 
 // setStorm tells a node's program which storm to make: the last one asked for.
 func (b *Bench) setStorm(ctx context.Context, node string, asked []kvserver.StormRequest) error {
@@ -91,9 +80,6 @@ type stormSample struct {
 }
 
 func meterStorm(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	if len(site.Nodes) == 0 {
-		return nil, errors.New("no nodes")
-	}
 	ask, err := StormOf(d)
 	return &stormMeter{b: b, names: site.Nodes, ask: ask}, err
 }
@@ -106,9 +92,7 @@ func lookAtStorm(ctx context.Context, b *fault.Bench, n *cluster.Node) (stormSam
 	}
 	l.cycles = acc.Cycles
 	var m kvserver.Metrics
-	a := admin.Of(n)
-	defer a.Close()
-	if err := a.Call(ctx, http.MethodGet, "/metrics", nil, &m); err != nil {
+	if err := admin.Of(n).Call(ctx, http.MethodGet, "/metrics", nil, &m); err != nil {
 		return l, fmt.Errorf("read what %s's collector follows: %w", n.Name(), err)
 	}
 	l.follow, l.gogc = int64(m.Runtime.ScanBytes), m.Runtime.GOGC
@@ -224,11 +208,7 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			bad = append(bad, fmt.Sprintf("%s: %.1f collections a second, lately %.1f, are no storm", n.Name(), cycles, lately))
 		}
 	}
-	why := strings.Join(whys, "; ")
-	if bad != nil {
-		return fault.Reading{Values: values}, fault.Answer{Why: why + ": " + strings.Join(bad, "; ")}, nil
-	}
-	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
+	return fault.Judge(values, strings.Join(whys, "; "), bad)
 }
 
 func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {

@@ -18,8 +18,6 @@ var (
 	FormatCPUs = plan.FormatCPUs
 )
 
-func Contains(list []int, c int) bool { return slices.Contains(list, c) }
-
 // UsableCPUs are the CPUs that this process may use.
 func UsableCPUs() []int {
 	var set unix.CPUSet

@@ -2,6 +2,7 @@ package tenant
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -37,4 +38,28 @@ func WithProbeGroup(b *fault.Bench, h *cgroup.Host, f func(*cgroup.Group) error)
 		_ = g.Delete(ctx) // an empty group in the worst case
 	}()
 	return f(g)
+}
+
+// Controller returns the host's cgroups if a controller belongs to this cgroup version. Otherwise it returns a
+// [fault.Unsupported] for what, whose remedy is the other provider.
+func Controller(name string, version int, what, other string) (*cgroup.Host, error) {
+	h, err := cgroup.Discover()
+	if err != nil {
+		return nil, err
+	}
+	c, err := h.Controller(name)
+	if err == nil && c.Version != version {
+		why := fmt.Sprintf("this host's %s controller belongs to cgroup v%d", name, c.Version)
+		err = &fault.Unsupported{What: what, Why: why, Cure: "provider: " + other}
+	}
+	return h, err
+}
+
+// ProbeController calls try with an empty cgroup, if a controller belongs to this cgroup version.
+func ProbeController(b *fault.Bench, kind, name string, version int, try func(*cgroup.Group) error) error {
+	h, err := Controller(name, version, fmt.Sprintf("%s by cgroup v%d", kind, version), fmt.Sprint("cgroup", 3-version))
+	if err != nil {
+		return err
+	}
+	return WithProbeGroup(b, h, try)
 }

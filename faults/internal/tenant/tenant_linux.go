@@ -131,18 +131,11 @@ func TenantMain(args []string) int {
 func pages(size int64) ([]byte, error) {
 	b, err := unix.Mmap(-1, 0, int(size), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err == nil {
-		err = Ignore(unix.Madvise(b, unix.MADV_NOHUGEPAGE), unix.EINVAL) // a kernel without huge pages
-	}
-	return b, err
-}
-
-func Ignore(err error, those ...error) error {
-	for _, e := range those {
-		if errors.Is(err, e) {
-			return nil
+		if err = unix.Madvise(b, unix.MADV_NOHUGEPAGE); err == unix.EINVAL { // a kernel without huge pages
+			err = nil
 		}
 	}
-	return err
+	return b, err
 }
 
 const pageSize = 4096
@@ -425,18 +418,6 @@ func (t *Tenant) Alive() bool {
 	}
 }
 
-// newGroup makes a group for tenants beside those of the nodes. It goes away
-// with the run's, whatever happens to us.
-func newGroup(b *fault.Bench) (*cgroup.Group, error) {
-	return b.Cluster.Group().Child("t" + strconv.FormatInt(Probes.Add(1), 10))
-}
-
-func deleteGroup(ctx context.Context, g *cgroup.Group) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
-	defer cancel()
-	return g.Delete(ctx)
-}
-
 // bystanders are the groups of tenants of which a meter of who takes a node's CPU
 // time leaves some out: those that are not there to take any, though they use some,
 // those that do so on CPUs on which the node is not, and those that did before.
@@ -458,7 +439,7 @@ type tenancy struct {
 
 // NewGroup makes the group of a tenant that takes time of some CPUs, or of none.
 func (s *bystanders) NewGroup(b *fault.Bench, takes string) (*cgroup.Group, error) {
-	g, err := newGroup(b)
+	g, err := b.Cluster.Group().Child("t" + strconv.FormatInt(Probes.Add(1), 10)) // removed with the run's, in any case
 	if err != nil {
 		return nil, err
 	}
@@ -477,7 +458,9 @@ func (s *bystanders) Delete(ctx context.Context, g *cgroup.Group) error {
 		s.groups[i].group = nil
 	}
 	s.mu.Unlock()
-	err := deleteGroup(ctx, g)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
+	defer cancel()
+	err := g.Delete(ctx)
 	if err != nil && i >= 0 { // it is there still
 		s.mu.Lock()
 		s.groups[i].group = g
@@ -500,7 +483,7 @@ func (s *bystanders) Used(cpus []int, first int) (sum time.Duration) {
 	defer s.mu.Unlock()
 	for i, t := range s.groups {
 		takes, err := ParseCPUs(t.takes)
-		if i >= first && t.takes != "" && (err != nil || slices.ContainsFunc(takes, func(c int) bool { return Contains(cpus, c) })) {
+		if i >= first && t.takes != "" && (err != nil || slices.ContainsFunc(takes, func(c int) bool { return slices.Contains(cpus, c) })) {
 			continue
 		}
 		used := t.used

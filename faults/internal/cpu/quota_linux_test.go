@@ -6,11 +6,11 @@ import (
 )
 
 func TestTheLowestQuotaWins(t *testing.T) {
-	a, b := quota{percent: 50, period: time.Second}, quota{percent: 20, period: time.Millisecond}
-	if got := lowestQuota([]quota{a, b}); got.percent != b.percent || got.period != b.period {
+	a, b := quota{percent: 50, period: time.Second}, quota{percent: 20, period: 10 * time.Millisecond}
+	if got, err := lowestOf("n1", []quota{a, b}); err != nil || got.percent != b.percent || got.period != b.period {
 		t.Errorf("lowest = %v", got)
 	}
-	if got := lowestQuota(nil); got.percent != 0 {
+	if got, err := lowestOf("n1", nil); err != nil || got.percent != 0 {
 		t.Errorf("of none = %v", got)
 	}
 }
