@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"brownout/internal/campaign/turns"
 	"brownout/internal/run"
+	"brownout/internal/stats"
 )
 
 // A series is one number of one node over time; of a counter, how fast it grew.
@@ -18,12 +18,11 @@ type series struct {
 
 type seriesKey struct{ node, source, name string }
 
-// A Rival names a culprit as BARO does (Pham et al., FSE 2024), the best of the simple rules
-// that were published: of all numbers the one that rose most, counted in interquartile
-// ranges of its baseline. Unlike a diagnosis it is told when the fault began.
+// A Rival is the baseline to beat: BARO (Pham et al., FSE 2024), the best published simple rule. It blames the metric
+// that rose most, in interquartile ranges of its baseline. Unlike the diagnosis, it is given the fault's start time.
 type Rival map[seriesKey]*series
 
-// NewRival reads a run's telemetry, without the testbed's own account.
+// NewRival reads a run's telemetry, without the testbed's own metrics.
 func NewRival(fsys fs.FS) (Rival, error) {
 	r, last := Rival{}, map[seriesKey][2]float64{}
 	for s, err := range run.Samples(fsys) {
@@ -55,8 +54,7 @@ func (s *series) in(start, end int64) []float64 {
 	return s.v[from:max(from, to)]
 }
 
-// Names returns the culprit and the node of the number that rose most from the calm before
-// a time to its highest value within it.
+// Names returns the culprit and node of the metric whose peak in an interval rose most over the preceding baseline.
 func (r Rival) Names(start, end int64) (culprit, node string) {
 	highest := 0.0
 	for _, k := range slices.SortedFunc(maps.Keys(r), func(a, b seriesKey) int {
@@ -71,7 +69,7 @@ func (r Rival) Names(start, end int64) (culprit, node string) {
 		if spread == 0 { // as the published program does, whose numbers have no such small units
 			spread = unit(k)
 		}
-		if score := (slices.Max(now) - turns.Median(before)) / spread; score > highest {
+		if score := (slices.Max(now) - stats.Median(before)) / spread; score > highest {
 			highest, culprit, node = score, culpritOfMetric(k), k.node
 		}
 	}

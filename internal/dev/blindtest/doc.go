@@ -1,25 +1,22 @@
-// Package blindtest says how often a diagnosis is right. It draws faults, has them played one
-// after the other on standing clusters, and compares what the diagnosis names with what was
-// done and with what clients noticed. A diagnosis is written down before anything in here
-// reads the run's plan and events.
+// Package blindtest measures the accuracy of the diagnosis. It generates random faults, injects them in sequence, and
+// compares the diagnosis with the injected faults and their client impact. The diagnosis is written to disk before this
+// package reads the run's plan and events.
 //
-// Its rules:
+// Scoring rules:
 //
-//   - A case is a time with one fault in force, or with two that overlap. A fault that its own
-//     probe did not measure as asked for is no case, and neither is time in which it was in force.
-//   - A clean case is a stretch of 4 s that ends before the next fault, or before another such
-//     stretch, and begins at least 2 s after the last fault was healed.
-//   - What clients felt is told by the operations that were due in that time: p50 and p99 of reads
-//     and of writes, and the share that was answered in time. Each is compared with its median in the three
-//     clean stretches before it. A fault is felt if one of them is worse by 30 % or more, and by more than
-//     three standard deviations of the same comparison among the run's clean stretches.
-//   - Of two faults at once each is in force alone for a while, which tells whether it is felt. A
-//     pair counts if both are. It is found if both are among the suspects, with their nodes.
-//   - Where a fault is felt, the first suspect has to be the culprit on the node that was hurt.
-//     Of several links that were hurt it is the node at which all of them end; of one link, either end.
-//     Of a cache, the culprit alone counts.
-//   - Where a fault is not felt, "none" and "hidden" are right. In a clean case any suspect is
-//     false blame. Times in which other programs on the host took more of its CPUs than usual are
-//     left out: nobody knows what is right there. A clean stretch in which clients were slowed down nevertheless, by the host or
-//     by the store's own work, is counted apart.
+//   - A case is an interval with one active fault, or two that overlap. A fault that its probe did not verify is
+//     not a case, and the time in which it was active is excluded.
+//   - A clean case is a 4 s interval that ends before the next fault or the next such interval, and starts at
+//     least 2 s after the last heal.
+//   - Client impact is measured on the operations due in the interval: p50 and p99 of reads and of writes, and
+//     the share answered in time. Each is compared with its median over the three preceding clean intervals. A
+//     fault has impact if one metric is worse by at least 30 %, and by more than three standard deviations of
+//     the same comparison among the run's clean intervals.
+//   - Each fault of a pair is active alone for a while, which shows whether it has impact. A pair counts if both
+//     have. It is found if both are among the suspects, with their nodes.
+//   - For a fault with impact, the first suspect must be the culprit on the affected node. For several links that
+//     is their common node; for one link, either end. For a cache, only the culprit counts.
+//   - For a fault without impact, "none" and "hidden" are correct. In a clean case any suspect is a false positive.
+//     Intervals in which other programs used unusually much CPU have no ground truth and are excluded. A clean
+//     interval in which the host or the store's own work slowed clients is counted separately.
 package blindtest

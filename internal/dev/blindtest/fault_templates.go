@@ -10,10 +10,10 @@ import (
 	"brownout/scenarios"
 )
 
-// A way is one fault that causes a culprit. Its doses cover two or three orders of
+// A template is one fault that causes a culprit. Its doses cover two or three orders of
 // magnitude, from what nobody feels to what nearly stops the node; which of them are felt
 // is for the clients to say.
-type way struct {
+type template struct {
 	culprit string
 	kind    string
 	only    string // the one place where it has an effect; "" for any node
@@ -39,9 +39,9 @@ func (d *dice) time(mild, severe time.Duration) int64 {
 // pick returns one of some values.
 func pick[T any](d *dice, of ...T) T { return of[d.IntN(len(of))] }
 
-// ways are all that is drawn from. Each culprit is as likely as another, and so is each of
-// its ways.
-var ways = []way{
+// templates are all that is drawn from. Each culprit is as likely as another, and so is each of
+// its templates.
+var templates = []template{
 	{run.CulpritNetwork, "net.delay", "", func(d *dice, _ *scenarios.Scenario) plan.Params {
 		p := plan.Params{"add_ns": d.time(200*time.Microsecond, 100*time.Millisecond)}
 		if d.IntN(3) == 0 {
@@ -143,7 +143,7 @@ func culpritOf(f plan.Fault) string {
 			return run.CulpritDownstream
 		}
 	}
-	for _, w := range ways {
+	for _, w := range templates {
 		if w.kind == f.Kind && w.only != "cache" {
 			return w.culprit
 		}

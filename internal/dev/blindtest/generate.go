@@ -16,10 +16,10 @@ import (
 	"brownout/scenarios"
 )
 
-// A Session is one run with many cases in turn on one standing cluster.
+// A Session is one run that injects many cases in sequence into one cluster.
 type Session struct {
 	Scenario scenarios.Scenario
-	Busy     float64 // CPUs that a process beside the cluster uses all the time; 0 for none
+	Busy     float64 // constant CPU load outside the cluster, in CPUs; 0 for none
 }
 
 const (
@@ -29,11 +29,11 @@ const (
 	alone    = 2300 * time.Millisecond // of a pair, how long each is in force without the other
 )
 
-// Pairs is the usual share of cases with two culprits at once.
+// Pairs is the default share of cases with two simultaneous culprits.
 const Pairs = 0.2
 
-// Draw returns sessions with so many cases in all, at most perRun in each, and this share of pairs.
-// The targets take turns; without any it is the default one. The same seed gives the same sessions.
+// Draw generates sessions with the given total number of cases, at most perRun each, and the given share of pairs.
+// Sessions alternate between the targets, or use the default target. The same seed gives the same sessions.
 func Draw(from uint64, cases, perRun int, pairs float64, targets ...kind.Kind) []Session {
 	if len(targets) == 0 {
 		k, _ := target.Named(target.Default)
@@ -56,11 +56,6 @@ func btoi(b bool) int {
 	return 0
 }
 
-// durable are the settings with which stores of others wait for their disks, so that a slow one can be felt.
-var durable = map[string]map[string]string{
-	"redis": {"appendfsync": "always"}, "valkey": {"appendfsync": "always"}, "nats": {"sync_interval": "always"},
-}
-
 func drawSession(r *rand.Rand, b *bag, k kind.Kind, i, cases int) Session {
 	pick := func(words ...string) string { return words[r.IntN(len(words))] }
 	reads := math.Round(20+60*r.Float64()) / 100
@@ -78,11 +73,12 @@ func drawSession(r *rand.Rand, b *bag, k kind.Kind, i, cases int) Session {
 		Timeline: scenarios.Timeline{Warmup: warmup, Baseline: baseline, Recovery: 2 * turns.Calm},
 	}
 	if k.Name != target.Default { // they need more CPU time a node
-		s.Target = scenarios.Target{Kind: k.Name, Nodes: 3, Config: durable[k.Name]}
+		d, _ := target.Lookup(k.Name)
+		s.Target = scenarios.Target{Kind: k.Name, Nodes: 3, Config: d.DurableConfig}
 		s.Workload.Load.Rate = math.Round(s.Workload.Load.Rate * 2 / 3)
 	}
 	cache := i%3 == 1 && k.Cache != nil
-	possible := slices.DeleteFunc(slices.Clone(ways), func(w way) bool {
+	possible := slices.DeleteFunc(slices.Clone(templates), func(w template) bool {
 		f, _ := plan.KindNamed(w.kind)
 		fatal := w.kind == "memory.stall" && k.Name != target.Default // it fails writes to files, which ends etcd
 		return fatal || w.only == "cache" && !cache || f.Asks != "" && !k.Serves(f.Asks)
@@ -120,7 +116,7 @@ func drawSession(r *rand.Rand, b *bag, k kind.Kind, i, cases int) Session {
 }
 
 // drawCase returns one fault, or two of different culprits.
-func drawCase(r *rand.Rand, b *bag, s *scenarios.Scenario, possible []way) []scenarios.Fault {
+func drawCase(r *rand.Rand, b *bag, s *scenarios.Scenario, possible []template) []scenarios.Fault {
 	one := b.next(possible)
 	out := []scenarios.Fault{drawFault(r, s, one, possible)}
 	if r.Float64() < b.pairs {
@@ -138,8 +134,8 @@ func drawCase(r *rand.Rand, b *bag, s *scenarios.Scenario, possible []way) []sce
 	return out
 }
 
-func drawFault(r *rand.Rand, s *scenarios.Scenario, c cell, possible []way) scenarios.Fault {
-	var of []way
+func drawFault(r *rand.Rand, s *scenarios.Scenario, c cell, possible []template) scenarios.Fault {
+	var of []template
 	for _, w := range possible {
 		if w.culprit == c.culprit {
 			of = append(of, w)
@@ -174,7 +170,7 @@ type bag struct {
 	left  []cell
 }
 
-func (b *bag) next(possible []way) cell {
+func (b *bag) next(possible []template) cell {
 	for {
 		if len(b.left) == 0 {
 			for _, c := range run.Culprits {
@@ -187,7 +183,7 @@ func (b *bag) next(possible []way) cell {
 		}
 		c := b.left[0]
 		b.left = b.left[1:]
-		if slices.ContainsFunc(possible, func(w way) bool { return w.culprit == c.culprit }) {
+		if slices.ContainsFunc(possible, func(w template) bool { return w.culprit == c.culprit }) {
 			return c
 		}
 	}

@@ -64,7 +64,7 @@ func TestTheDrawIsTheSeedsAndHasEverything(t *testing.T) {
 			}
 		}
 	}
-	for _, w := range ways {
+	for _, w := range templates {
 		if kinds[w.culprit+" "+w.kind] == 0 {
 			t.Errorf("%s by %s was never drawn", w.culprit, w.kind)
 		}

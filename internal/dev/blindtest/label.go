@@ -16,21 +16,21 @@ import (
 	"brownout/internal/stats"
 )
 
-// A Truth is one fault that was in force, as the run's events have it.
+// A Truth is one injected fault, as recorded in the run's events.
 type Truth struct {
 	Fault    string
 	Kind     string
 	Culprit  string
 	Role     string   // leader, follower or cache
-	Nodes    []string // that are right to blame: of several hurt links, those on which all of them end
+	Nodes    []string // nodes that are correct to blame; for several links, their common nodes
 	Dose     map[string]any
-	Severity string // the dose in words
+	Severity string // fault intensity, as text
 	Start    int64  // ns, as all times here
 	End      int64
-	Effect   Effect // while no other fault was in force
+	Effect   Effect // client impact while no other fault was active
 }
 
-// A Case is a time with one fault in force, or with several at once.
+// A Case is an interval with one or more active faults.
 type Case struct {
 	Dir        string
 	Start, End int64
@@ -38,32 +38,32 @@ type Case struct {
 	Effect     Effect
 }
 
-// Clean is a stretch of time with no fault in it nor shortly before.
+// Clean is an interval with no fault in it or shortly before it.
 type Clean struct {
 	Dir        string
 	Start, End int64
-	Effect     Effect // if clients were slowed down nevertheless, something else did it
+	Effect     Effect // client impact from some other cause
 }
 
-// An Effect is what clients noticed.
+// An Effect is the client impact in an interval.
 type Effect struct {
-	Known bool // there was enough time to tell
+	Known bool // the interval was long enough to measure
 	Felt  bool
-	What  string             // the number that changed most, if it is felt
-	Times float64            // how many times worse it was than in the calm around it
-	Slow  float64            // the same of the slower of p50 and p99 of reads and writes, felt or not
-	Lost  map[string]float64 // by how many ns typical reads and writes took longer
+	What  string             // metric that changed most, if there was impact
+	Times float64            // factor by which that metric was worse than in the nearby baseline
+	Slow  float64            // largest such factor among p50 and p99 of reads and writes, with or without impact
+	Lost  map[string]float64 // added median latency of reads and writes, in ns
 }
 
-// Labels are what is right about one run.
+// Labels are the ground truth of one run.
 type Labels struct {
 	Dir    string
 	Nodes  int
 	Cases  []Case
 	Clean  []Clean
-	Spread map[string]float64 // of each number over calm stretches, as a factor
-	No     []string           // faults that are no case, and why
-	Busy   int                // cases and clean stretches left out, since other programs took the host's CPUs
+	Spread map[string]float64 // variation of each metric over clean intervals, as a factor
+	No     []string           // excluded faults, with the reason
+	Busy   int                // number of cases and clean intervals excluded because the host was busy
 }
 
 const (
@@ -79,7 +79,7 @@ const (
 	writes   = "put"
 )
 
-// Label reads a run's plan, events and history. No diagnosis may be made after it.
+// Label reads a run's plan, events and history. It must be called after the diagnosis.
 func Label(fsys fs.FS, dir string) (Labels, error) {
 	l := Labels{Dir: dir}
 	var p plan.Plan
@@ -137,7 +137,7 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 	for _, f := range p.Faults {
 		t := Truth{Fault: f.ID, Kind: f.Kind, Culprit: culpritOf(f), Dose: f.Params, Severity: words(f.Params)}
 		bit := run.BitUnmeasured
-		why := "it was never in force"
+		why := "it was never injected"
 		for _, e := range events {
 			if e.Fault != f.ID {
 				continue
@@ -163,7 +163,7 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 		case t.Culprit == "":
 			no = append(no, fmt.Sprintf("%s %s: the blind test knows no culprit for it", f.ID, f.Kind))
 		case bit != run.BitYes:
-			no = append(no, fmt.Sprintf("%s %s (%s): bit %s: %s", f.ID, f.Kind, t.Severity, bit, why))
+			no = append(no, fmt.Sprintf("%s %s (%s): verified %s: %s", f.ID, f.Kind, t.Severity, bit, why))
 			t.Culprit = ""
 		}
 		out = append(out, t)
@@ -333,7 +333,7 @@ func newClients(all []history.Op, calm [][2]int64) *clients {
 		}
 	}
 	for name, d := range off {
-		c.spread[name] = math.Exp(sigmas * normal * turns.Median(d))
+		c.spread[name] = math.Exp(sigmas * normal * stats.Median(d))
 	}
 	return c
 }
@@ -411,7 +411,7 @@ func worse(now map[string]float64, before []map[string]float64) map[string]float
 		if len(was) == 0 {
 			continue
 		}
-		out[name] = v / turns.Median(was)
+		out[name] = v / stats.Median(was)
 		if name == "throughput" {
 			out[name] = 1 / out[name]
 		}

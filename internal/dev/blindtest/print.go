@@ -9,11 +9,11 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"brownout/internal/campaign/turns"
 	"brownout/internal/run"
+	"brownout/internal/stats"
 )
 
-// Print writes what some diagnoses were worth, and what is wrong with them.
+// Print writes the confusion matrix and the accuracy figures.
 func (s *Score) Print(out io.Writer, title string) {
 	fmt.Fprintf(out, "\n%s\n", title)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -40,33 +40,33 @@ func (s *Score) Print(out io.Writer, title string) {
 	_ = w.Flush()
 	fmt.Fprintln(out)
 	line := func(what string, v any) { fmt.Fprintf(w, "%s\t%v\n", what, v) }
-	line("culprit right, single faults that were felt", s.Single.Culprit)
-	line("culprit and node right", s.Single.Node)
+	line("culprit correct, single faults with client impact", s.Single.Culprit)
+	line("culprit and node correct", s.Single.Node)
 	for _, g := range slices.Sorted(maps.Keys(s.Groups)) {
 		line("  "+g, s.Groups[g].Node)
 	}
-	line("another culprit named, alone or beside it", s.Beside)
-	line("onset, error at the median", fmt.Sprintf("%.2f s (n=%d)", turns.Median(s.Onsets), len(s.Onsets)))
+	line("another culprit named, instead or in addition", s.Beside)
+	line("onset, median error", fmt.Sprintf("%.2f s (n=%d)", stats.Median(s.Onsets), len(s.Onsets)))
 	if len(s.Shares) > 0 {
-		most := Ratio{N: len(s.Shares)}
+		most := stats.Ratio{N: len(s.Shares)}
 		for _, share := range s.Shares {
 			most.Hits += btoi(share >= 0.9)
 		}
-		line("share of the slowdown that it explains, median", fmt.Sprintf("%.0f %%", 100*turns.Median(s.Shares)))
+		line("share of the slowdown explained, median", fmt.Sprintf("%.0f %%", 100*stats.Median(s.Shares)))
 		line("  90 % or more", most)
 	}
 	line("pairs, both found", s.Pairs)
 	line("pairs, at least one found", s.Either)
 	if len(s.Parts) > 0 {
-		line("share of each of a pair, error at the median", fmt.Sprintf("%.0f %% of the whole (n=%d)", 100*turns.Median(s.Parts), len(s.Parts)))
+		line("share of each fault of a pair, median error", fmt.Sprintf("%.0f %% of the whole (n=%d)", 100*stats.Median(s.Parts), len(s.Parts)))
 	}
-	line("faults not felt, nothing blamed on clients' behalf", s.Unfelt)
-	line("clean stretches in which a culprit was named", s.Blamed)
-	line("the same where clients were slowed down by something else", s.Other)
+	line("faults without impact, reported as such", s.Unfelt)
+	line("false positives in clean intervals", s.Blamed)
+	line("the same where something else slowed clients", s.Other)
 	_ = w.Flush()
 }
 
-// PrintDoses writes which doses clients felt, and which faults were no case.
+// PrintDoses writes each fault's intensity and client impact, and the excluded faults.
 func PrintDoses(out io.Writer, all []Labels) {
 	type dose struct {
 		Truth
@@ -85,7 +85,7 @@ func PrintDoses(out io.Writer, all []Labels) {
 		return cmp.Or(cmp.Compare(a.Culprit, b.Culprit), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Role, b.Role), cmp.Compare(a.Effect.Slow, b.Effect.Slow))
 	})
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "CULPRIT\tFAULT\tROLE\tNODES\tFELT\tMOST SLOWED\tDOSE\tWHERE")
+	fmt.Fprintln(w, "CULPRIT\tFAULT\tROLE\tNODES\tIMPACT\tSLOWDOWN\tINTENSITY\tRUN")
 	for _, d := range doses {
 		felt := "no"
 		switch {
@@ -102,19 +102,19 @@ func PrintDoses(out io.Writer, all []Labels) {
 		for _, c := range l.Clean {
 			disturbed += btoi(c.Effect.Felt)
 		}
-		fmt.Fprintf(out, "%s: %d cases, %d clean stretches, in %d of them clients were slowed down by something else; %d more left out, since other programs took the CPUs; usual spread", l.Dir, len(l.Cases), len(l.Clean), disturbed, l.Busy)
+		fmt.Fprintf(out, "%s: %d cases, %d clean intervals (%d with other client impact), %d excluded (host busy); spread", l.Dir, len(l.Cases), len(l.Clean), disturbed, l.Busy)
 		for _, name := range slices.Sorted(maps.Keys(l.Spread)) {
 			fmt.Fprintf(out, " %s %.2fx", name, l.Spread[name])
 		}
 		fmt.Fprintln(out)
 		for _, why := range l.No {
-			fmt.Fprintf(out, "    no case: %s\n", why)
+			fmt.Fprintf(out, "    excluded: %s\n", why)
 		}
 	}
 }
 
-// Diagnosis makes a rival's answers look like a diagnosis. It is asked only where a fault
-// or a clean stretch is, and always names something.
+// Diagnosis returns the rival's answers as a diagnosis. The rival is asked only about cases and clean intervals, and
+// always names a culprit.
 func (r Rival) Diagnosis(l Labels) run.Diagnosis {
 	var d run.Diagnosis
 	ask := func(start, end int64) {

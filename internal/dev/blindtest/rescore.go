@@ -12,18 +12,17 @@ import (
 	"brownout/internal/run"
 )
 
-// Diagnose names what slowed clients down, from a run's files. With blackbox it does without
-// what the target says of itself.
+// Diagnose diagnoses a run from its files. With blackbox it ignores the target's own metrics and traces.
 type Diagnose func(fsys fs.FS, blackbox bool) (run.Diagnosis, error)
 
-// Files in a run's directory that hold what was said of it before the plan was read.
+// Files in a run's directory that hold the diagnoses, written before the plan is read.
 const (
 	GlassFile = "diagnosis.json"
 	BlackFile = "diagnosis-blackbox.json"
 )
 
-// Again diagnoses recorded runs and scores what is said of them. diagnose may be nil, if only
-// the doses and the rival are of interest.
+// Again diagnoses recorded runs and scores the diagnoses. With a nil diagnose it prints only the faults and the rival's
+// score.
 func Again(out io.Writer, dirs []string, diagnose Diagnose) error {
 	var glass, black, rival Score
 	var all []Labels
@@ -39,9 +38,9 @@ func Again(out io.Writer, dirs []string, diagnose Diagnose) error {
 	PrintDoses(out, all)
 	if diagnose != nil {
 		glass.Print(out, "With all signals")
-		black.Print(out, "Black box: without what the target says of itself")
+		black.Print(out, "Black box: without the target's own metrics and traces")
 	}
-	rival.Print(out, "BARO's score, which is told when to look and always names something")
+	rival.Print(out, "BARO, which is given the fault's time and always names a culprit")
 	for _, s := range []struct {
 		title string
 		of    Score

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"brownout/internal/run"
+	"brownout/internal/stats"
 )
 
 // Answers beside the culprits, in the columns of the confusion matrix.
@@ -27,25 +28,25 @@ const (
 // what a diagnosis compares.
 const early = second
 
-// A Score is how right the diagnoses of some runs were.
+// A Score is the accuracy of the diagnoses of some runs.
 type Score struct {
-	Matrix map[string]map[string]int // single faults that were felt, by culprit; and rowUnfelt, rowClean
-	Single Tally                     // all of them
+	Matrix map[string]map[string]int // single faults with impact, by culprit; and rowUnfelt, rowClean
+	Single Tally                     // all single faults with impact
 	Groups map[string]*Tally         // the same by role and number of nodes
-	Beside Ratio                     // single faults that were felt, beside which another culprit was named
-	Pairs  Ratio                     // both members found, where each was felt alone
-	Either Ratio                     // at least one of them
-	Unfelt Ratio                     // unfelt faults of which clients were told that they felt nothing
-	Blamed Ratio                     // clean cases in which a culprit was named
-	Other  Ratio                     // stretches without a fault in which clients were slowed down nevertheless; hits named a culprit
-	Onsets []float64                 // errors in seconds, where culprit and node are right
-	Shares []float64                 // of the slowdown that the culprit explains, where it is right, alone and told
-	Parts  []float64                 // errors of the shares of both members of a pair, by what clients lost while each was alone
+	Beside stats.Ratio                     // single faults with impact for which another culprit was named
+	Pairs  stats.Ratio                     // pairs with both faults found, where each had impact alone
+	Either stats.Ratio                     // pairs with at least one fault found
+	Unfelt stats.Ratio                     // faults without impact that were reported as such
+	Blamed stats.Ratio                     // clean cases in which a culprit was named
+	Other  stats.Ratio                     // fault-free intervals with client impact; a hit named a culprit
+	Onsets []float64                 // onset errors in seconds, where culprit and node are correct
+	Shares []float64                 // share of the slowdown attributed to a correct single culprit
+	Parts  []float64                 // errors of a pair's shares, against each fault's impact alone
 	Wrong  []string                  // each wrong case with its evidence
 }
 
-// A Tally counts answers about felt faults.
-type Tally struct{ Culprit, Node Ratio }
+// A Tally counts correct answers about faults with client impact.
+type Tally struct{ Culprit, Node stats.Ratio }
 
 // Add scores one run.
 func (s *Score) Add(l Labels, d run.Diagnosis) {
@@ -170,11 +171,11 @@ func (s *Score) wrong(dir string, start, end int64, truth string, a answer) {
 	s.Wrong = append(s.Wrong, text)
 }
 
-// String says what a case is.
+// String describes the case.
 func (c Case) String() string {
 	var b []string
 	for _, t := range c.Truths {
-		what := "not felt"
+		what := "no impact"
 		if e := t.Effect; e.Felt {
 			what = fmt.Sprintf("%s %.1f times worse", e.What, e.Times)
 		}

@@ -7,25 +7,8 @@ import (
 	"testing"
 
 	"brownout/internal/run"
+	"brownout/internal/stats"
 )
-
-func TestIntervalsAreExact(t *testing.T) {
-	for _, tt := range []struct {
-		of        Ratio
-		low, high float64
-	}{ // tables of Clopper and Pearson
-		{Ratio{0, 299}, 0, 0.01226},
-		{Ratio{0, 10}, 0, 0.3085},
-		{Ratio{10, 10}, 0.6915, 1},
-		{Ratio{5, 10}, 0.1871, 0.8129},
-		{Ratio{81, 84}, 0.8992, 0.9926},
-	} {
-		low, high := tt.of.Interval(0.95)
-		if math.Abs(low-tt.low) > 2e-4 || math.Abs(high-tt.high) > 2e-4 {
-			t.Errorf("%d of %d: %.4f to %.4f, want %.4f to %.4f", tt.of.Hits, tt.of.N, low, high, tt.low, tt.high)
-		}
-	}
-}
 
 func TestLinksAreToBlameOnTheNodeTheyShare(t *testing.T) {
 	for _, tt := range []struct{ places, want []string }{
@@ -67,31 +50,31 @@ func TestAnswersAreScored(t *testing.T) {
 		name string
 		is   Labels
 		said run.Diagnosis
-		want func(*Score) Ratio
+		want func(*Score) stats.Ratio
 		hit  int
 		of   int
 	}{
-		{"the right culprit and node", one, said(20, 25, run.Named, suspect("disk", "n1")), func(s *Score) Ratio { return s.Single.Node }, 1, 1},
-		{"another node", one, said(20, 25, run.Named, suspect("disk", "n2")), func(s *Score) Ratio { return s.Single.Node }, 0, 1},
-		{"another node, but the culprit is right", one, said(20, 25, run.Named, suspect("disk", "n2")), func(s *Score) Ratio { return s.Single.Culprit }, 1, 1},
-		{"right in the second place is wrong", one, said(20, 25, run.Named, suspect("cpu", "n1"), suspect("disk", "n1")), func(s *Score) Ratio { return s.Single.Culprit }, 0, 1},
-		{"hidden where clients felt it", one, said(20, 25, run.Hidden, suspect("disk", "n1")), func(s *Score) Ratio { return s.Single.Node }, 0, 1},
-		{"nothing said", one, run.Diagnosis{}, func(s *Score) Ratio { return s.Single.Node }, 0, 1},
-		{"at another time", one, said(30, 35, run.Named, suspect("disk", "n1")), func(s *Score) Ratio { return s.Single.Node }, 0, 1},
-		{"hidden where nobody felt it", unfelt, said(20, 25, run.Hidden, suspect("cpu", "n2")), func(s *Score) Ratio { return s.Unfelt }, 1, 1},
-		{"named where nobody felt it", unfelt, said(20, 25, run.Named, suspect("cpu", "n2")), func(s *Score) Ratio { return s.Unfelt }, 0, 1},
-		{"both of a pair", pair, said(20, 27, run.Several, suspect("cpu", "n2"), suspect("disk", "n1")), func(s *Score) Ratio { return s.Pairs }, 1, 1},
-		{"one of a pair", pair, said(20, 27, run.Named, suspect("disk", "n1")), func(s *Score) Ratio { return s.Pairs }, 0, 1},
-		{"half a pair cannot be found", half, said(20, 27, run.Named, suspect("disk", "n1")), func(s *Score) Ratio { return s.Pairs }, 0, 0},
-		{"blame in a calm time", clean, said(11, 12, run.Named, suspect("disk", "n1")), func(s *Score) Ratio { return s.Blamed }, 1, 1},
-		{"hidden blame is blame", clean, said(11, 12, run.Hidden, suspect("disk", "n1")), func(s *Score) Ratio { return s.Blamed }, 1, 1},
-		{"unclear blames nobody", clean, said(11, 12, run.Unclear), func(s *Score) Ratio { return s.Blamed }, 0, 1},
-		{"the end of what was before", clean, said(5, 10.5, run.Named, suspect("disk", "n1")), func(s *Score) Ratio { return s.Blamed }, 0, 1},
-		{"slow for another reason is no clean case", shaken, said(11, 12, run.Named, suspect("cpu", "n1")), func(s *Score) Ratio { return s.Blamed }, 0, 0},
+		{"the right culprit and node", one, said(20, 25, run.Named, suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Single.Node }, 1, 1},
+		{"another node", one, said(20, 25, run.Named, suspect("disk", "n2")), func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1},
+		{"another node, but the culprit is right", one, said(20, 25, run.Named, suspect("disk", "n2")), func(s *Score) stats.Ratio { return s.Single.Culprit }, 1, 1},
+		{"right in the second place is wrong", one, said(20, 25, run.Named, suspect("cpu", "n1"), suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Single.Culprit }, 0, 1},
+		{"hidden where clients felt it", one, said(20, 25, run.Hidden, suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1},
+		{"nothing said", one, run.Diagnosis{}, func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1},
+		{"at another time", one, said(30, 35, run.Named, suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1},
+		{"hidden where nobody felt it", unfelt, said(20, 25, run.Hidden, suspect("cpu", "n2")), func(s *Score) stats.Ratio { return s.Unfelt }, 1, 1},
+		{"named where nobody felt it", unfelt, said(20, 25, run.Named, suspect("cpu", "n2")), func(s *Score) stats.Ratio { return s.Unfelt }, 0, 1},
+		{"both of a pair", pair, said(20, 27, run.Several, suspect("cpu", "n2"), suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Pairs }, 1, 1},
+		{"one of a pair", pair, said(20, 27, run.Named, suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Pairs }, 0, 1},
+		{"half a pair cannot be found", half, said(20, 27, run.Named, suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Pairs }, 0, 0},
+		{"blame in a calm time", clean, said(11, 12, run.Named, suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Blamed }, 1, 1},
+		{"hidden blame is blame", clean, said(11, 12, run.Hidden, suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Blamed }, 1, 1},
+		{"unclear blames nobody", clean, said(11, 12, run.Unclear), func(s *Score) stats.Ratio { return s.Blamed }, 0, 1},
+		{"the end of what was before", clean, said(5, 10.5, run.Named, suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Blamed }, 0, 1},
+		{"slow for another reason is no clean case", shaken, said(11, 12, run.Named, suspect("cpu", "n1")), func(s *Score) stats.Ratio { return s.Blamed }, 0, 0},
 	} {
 		var s Score
 		s.Add(tt.is, tt.said)
-		if got := tt.want(&s); got != (Ratio{tt.hit, tt.of}) {
+		if got := tt.want(&s); got != (stats.Ratio{Hits: tt.hit, N: tt.of}) {
 			t.Errorf("%s: %d of %d, want %d of %d", tt.name, got.Hits, got.N, tt.hit, tt.of)
 		}
 	}

@@ -33,11 +33,11 @@ func faultAdvice(r run.Result) string {
 	case run.TooShort:
 		return longer(f)
 	case run.NotCalled:
-		return fmt.Sprintf("the store did nothing that %s affects, whatever its intensity; %s", f.ID, provoke(f))
+		return fmt.Sprintf("the store did nothing that %s affects, at any intensity; %s", f.ID, provoke(f))
 	case run.NotReached:
 		return fmt.Sprintf("the store stays below the limit of %s; %s", f.ID, tighten(f))
 	case run.Undone:
-		return fmt.Sprintf("something outside the run removed %s; find out what, and repeat the run without it", f.ID)
+		return fmt.Sprintf("something outside the run removed %s; find out what, and run it again without that", f.ID)
 	}
 	other := overlapping(r.Faults, f)
 	switch {
@@ -45,7 +45,7 @@ func faultAdvice(r run.Result) string {
 		return apart(f, other)
 	case cause == run.ProbeStarved || busy(r.Host):
 		return fmt.Sprintf("the host was too busy for the probe of %s; run it again on a quieter host "+
-			"(brownout doctor shows the noise now)", f.ID)
+			"(brownout doctor shows the current noise)", f.ID)
 	case r.Reason != run.FaultNotSeen:
 		return ""
 	case other != "":
@@ -55,7 +55,7 @@ func faultAdvice(r run.Result) string {
 	calibrate := fmt.Sprintf("brownout calibrate %s shows which values this host injects accurately", family)
 	switch off := intensityOff(f); {
 	case off > 0:
-		return fmt.Sprintf("%s was stronger than requested, so something else adds to it: offer less load; %s", f.ID,
+		return fmt.Sprintf("%s was stronger than requested, so something else adds to it: reduce the load; %s", f.ID,
 			calibrate)
 	case off < 0:
 		return fmt.Sprintf("%s was weaker than requested, so this host did not inject all of it; %s", f.ID, calibrate)
@@ -83,21 +83,21 @@ func longer(f run.Fault) string {
 	case needs > longestFor:
 		return head + "the fault is too rare to be verified in any run; raise its percentage"
 	case f.Requested["profile"] != nil:
-		return head + fmt.Sprintf("give it a profile and a for that hold its full intensity for %s at a time",
+		return head + fmt.Sprintf("use a profile and a duration (for) that hold the full intensity for %s at a time",
 			quantity.Duration(needs))
 	case f.Kind == "net.rate":
-		return head + fmt.Sprintf("write for: %s. The probe waits in the link's queue: if the store keeps that full, "+
-			"offer less load or raise the limit", quantity.Duration(needs))
+		return head + fmt.Sprintf("set for: %s. The probe waits in the link's queue: if the store keeps that full, "+
+			"reduce the load or raise the limit", quantity.Duration(needs))
 	}
-	return head + "write for: " + quantity.Duration(needs)
+	return head + "set for: " + quantity.Duration(needs)
 }
 
 // provoke says how to make the store do what a fault affects.
 func provoke(f run.Fault) string {
 	if strings.HasPrefix(f.Kind, "disk.") {
-		return "the reason above says how to make it do so"
+		return "see the verdict for how to trigger it"
 	}
-	return "offer more writes, or let the fault last longer"
+	return "increase the share of writes or the fault's duration (for)"
 }
 
 // tighten says how to make the store reach a limit.
@@ -106,12 +106,12 @@ func tighten(f run.Fault) string {
 	for _, p := range k.Params {
 		if v, ok := f.Requested[p.Key()]; ok && p.Worse == plan.Lower {
 			if now := plan.Params(f.Requested).Float(p.Key()); now > leastOf(p) {
-				return fmt.Sprintf("lower it (%s now, %s at least), or offer more load", quantity.Field(p.Key(), v),
+				return fmt.Sprintf("lower it (currently %s, minimum %s), or increase the load", quantity.Field(p.Key(), v),
 					p.Min)
 			}
 		}
 	}
-	return "offer more load"
+	return "increase the load"
 }
 
 // leastOf returns the lower bound of a limit as a plan stores it.
@@ -144,7 +144,7 @@ func apart(f run.Fault, other string) string {
 	if other == "" {
 		other = "another fault"
 	}
-	return fmt.Sprintf("the probe cannot tell %s from %s; move one of them (at), so that some seconds lie between them",
+	return fmt.Sprintf("the probe cannot distinguish %s from %s; move one of them (at) to leave a few seconds between them",
 		f.ID, other)
 }
 

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Mark is the sign beside a verdict. Only a check that was made and passed gets a tick.
+// Mark returns the symbol for a verdict. Only a check that ran and passed gets a tick.
 func Mark(verdict string) string {
 	switch verdict {
 	case "pass", "ok", "yes", "quiet":
@@ -21,7 +21,7 @@ func Mark(verdict string) string {
 	return "?"
 }
 
-// Word is a verdict as reports print it.
+// Word returns a verdict as reports spell it.
 func Word(verdict string) string {
 	if verdict == run.NotChecked {
 		return notChecked
@@ -30,6 +30,16 @@ func Word(verdict string) string {
 }
 
 const notChecked = "not checked"
+
+// Effect returns the label for a probe's answer to whether a fault or a fix took effect.
+func Effect(b run.Bit) string {
+	return cmp.Or(map[run.Bit]string{run.BitYes: "verified", run.BitNo: "not verified"}[b], "not measured")
+}
+
+// Heal returns the label for a probe's answer to whether a fault's effect is gone.
+func Heal(h run.Healed) string {
+	return cmp.Or(map[run.Healed]string{run.HealedYes: "healed", run.HealedNo: "not healed"}[h], "heal not verified")
+}
 
 // Measured reports whether the workload of a run sent any operation.
 func Measured(r run.Result) bool {
@@ -93,8 +103,7 @@ func Unchecked(r run.Result) string {
 	return notChecked + ": " + strings.Join(names, ", ")
 }
 
-// Notes are the sentences that belong directly under a verdict: what the store guarantees, and
-// the warnings.
+// Notes returns the lines that accompany a verdict: the store's documented guarantee, and the warnings.
 func Notes(r run.Result) (notes []string) {
 	if g := r.Guarantee; g != nil && g.Text != "" {
 		notes = append(notes, "guarantee: "+g.Text)

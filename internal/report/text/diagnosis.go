@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Why says in one sentence what slowed a run's clients down; empty if that is not known.
+// Why returns a one-sentence diagnosis of what slowed a run's clients, or "" if there is no diagnosis.
 func Why(d run.Diagnosis) string {
 	if d.Answer == "" {
 		return ""
@@ -19,14 +19,14 @@ func Why(d run.Diagnosis) string {
 	if d.Answer == run.NotChecked && !strings.HasPrefix(text, notChecked) {
 		return strings.TrimSuffix(notChecked+": "+text, ": ")
 	}
-	told := 0
+	slow := 0
 	for _, t := range d.Slow {
 		if t.Answer != run.Hidden {
-			told++
+			slow++
 		}
 	}
-	if told > 1 {
-		text += fmt.Sprintf(" (the worst of %d slow times)", told)
+	if slow > 1 {
+		text += fmt.Sprintf(" (worst of %d slowdowns)", slow)
 	}
 	return text
 }
@@ -46,7 +46,7 @@ func Diagnosis(w io.Writer, d run.Diagnosis) error {
 			suspect(b, t, s)
 		}
 		if len(t.Felt) > 0 {
-			b.WriteString("  clients felt\n")
+			b.WriteString("  client impact\n")
 			for _, f := range t.Felt {
 				b.printf("    %-12s %s → %s\n", f.What, Quantity(f.Before, f.Unit), Quantity(f.Now, f.Unit))
 			}
@@ -59,7 +59,7 @@ func Diagnosis(w io.Writer, d run.Diagnosis) error {
 		}
 	}
 	for _, m := range d.Missing {
-		b.printf("\nDone without %s\n", m)
+		b.printf("\nNot available: %s\n", m)
 	}
 	return b.show(w)
 }
@@ -73,9 +73,9 @@ func suspect(b *printer, t run.SlowTime, s run.Suspect) {
 	switch {
 	case s.Share == nil:
 	case t.Answer == run.Several:
-		share = fmt.Sprintf(", %s %% of it", quantity.Digits(100**s.Share))
+		share = fmt.Sprintf(", %s %% of the slowdown", quantity.Digits(100**s.Share))
 	case t.Answer == run.Named:
-		explains = fmt.Sprintf("; it explains %s %% of the longer wait", quantity.Digits(100**s.Share))
+		explains = fmt.Sprintf("; it explains %s %% of the added latency", quantity.Digits(100**s.Share))
 	}
 	b.printf("  %s on %s%s since %s%s, confidence %.2f%s\n",
 		s.Culprit, s.Node, role, quantity.At(s.Onset), share, s.Confidence, explains)

@@ -15,14 +15,14 @@ func fixes(b *printer, r run.Result) {
 	}
 	b.WriteString("\nFixes\n")
 	for _, f := range r.Fixes {
-		b.printf("  %s  %s\n", b.verdict(string(f.TookHold), Mark(string(f.TookHold))+" "+f.ID), Fixed(r, f))
+		b.printf("  %s  %s\n", b.marked(string(f.TookHold), f.ID), Fixed(r, f))
 		if f.TookHold != run.BitYes && f.Why != "" {
 			b.printf("       %s\n", f.Why)
 		}
 	}
 }
 
-// Fixed says in a line what a fix was, and what clients regained by it.
+// Fixed returns one line that describes a fix and how much of the client impact it removed.
 func Fixed(r run.Result, f run.Fix) string {
 	what := f.Kind
 	for _, fault := range r.Faults {
@@ -32,12 +32,12 @@ func Fixed(r run.Result, f run.Fix) string {
 			_, value, _ := strings.Cut(params(f.Requested), " ") // behind the parameter's name
 			what = fault.Kind + " raised to " + value
 		case f.Kind == "fault.heal":
-			what = fault.Kind + " ended"
+			what = fault.Kind + " healed"
 		}
 	}
 	switch {
 	case f.Kind == "load.thin":
-		what = fmt.Sprintf("load thinned out to %v %%", f.Requested["to"])
+		what = fmt.Sprintf("load reduced to %v %%", f.Requested["to"])
 	case f.Fault == "" && len(f.Requested) > 0:
 		what += " " + params(f.Requested)
 	}
@@ -46,10 +46,10 @@ func Fixed(r run.Result, f run.Fix) string {
 	}
 	switch f.TookHold {
 	case run.BitNo:
-		return what + ": did not take hold"
+		return what + ": did not take effect"
 	case run.BitYes:
 	default:
-		what += " (not seen whether it took hold)"
+		what += " (not verified)"
 	}
 	if f.Before == nil || f.Slow == nil || f.Fixed == nil {
 		return what
@@ -75,11 +75,11 @@ func change(f run.Fix) string {
 func back(f run.Fix) string {
 	switch {
 	case f.Regained == nil:
-		return "clients had lost too little to tell what came back"
+		return "client impact too small to measure the improvement"
 	case *f.Regained < 0:
-		return "it became worse"
+		return "performance got worse"
 	}
-	return fmt.Sprintf("%.0f %% of the loss came back", min(*f.Regained, 1)*100)
+	return fmt.Sprintf("%.0f %% of the loss recovered", min(*f.Regained, 1)*100)
 }
 
 // fixesPage is the part of summary.md about fixes.
@@ -87,7 +87,7 @@ func fixesPage(b *printer, r run.Result) {
 	if len(r.Fixes) == 0 {
 		return
 	}
-	b.WriteString("\n## Fixes\n\n| fix | took hold | baseline → slow → fixed: p50 | p99 | throughput | |\n|---|---|---|---|---|---|\n")
+	b.WriteString("\n## Fixes\n\n| fix | verified | baseline → slow → fixed: p50 | p99 | throughput | |\n|---|---|---|---|---|---|\n")
 	for _, f := range r.Fixes {
 		column := func(show func(*run.Pace) string) string {
 			var words []string

@@ -2,6 +2,7 @@ package text
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -11,16 +12,15 @@ import (
 	"brownout/internal/run"
 )
 
-// A Remark is something that a run showed to be broken, or did not show, and where the
-// scenario asks for it.
+// A Remark is a failed or inconclusive check of a run, with its position in the scenario.
 type Remark struct {
-	Broken bool   // else it is not known
-	File   string // of the scenario
-	Line   int    // 0: none in particular
+	Broken bool   // the check failed; false means inconclusive
+	File   string // scenario file
+	Line   int    // 0 if the remark is about the whole scenario
 	Text   string
 }
 
-// Place is the remark's line, as compilers name one.
+// Place returns the remark's position as FILE:LINE.
 func (r Remark) Place() string {
 	if r.Line == 0 {
 		return r.File
@@ -28,9 +28,8 @@ func (r Remark) Place() string {
 	return fmt.Sprintf("%s:%d", r.File, r.Line)
 }
 
-// Remarks returns one remark for each expectation that was not met. What the verdict is about
-// comes first if no expectation asks for it. The [Notes] and the checks that were not made
-// follow; a run that passed has only these.
+// Remarks returns one remark for each unmet expectation, preceded by the verdict's reason if no expectation covers it.
+// The [Notes] and the skipped checks follow; a run that passed has only these.
 func Remarks(o Outcome) []Remark {
 	all := unmet(o)
 	for _, note := range append(Notes(o.Result), Unchecked(o.Result)) {
@@ -53,7 +52,8 @@ func unmet(o Outcome) (all []Remark) {
 		if e.Verdict == run.Pass {
 			continue
 		}
-		r := Remark{Broken: e.Verdict != run.Inconclusive, File: e.File, Line: e.Line, Text: strings.TrimSuffix(e.Text+": "+cmpWhy(e), ": ")}
+		text := strings.TrimSuffix(e.Text+": "+cmp.Or(e.Why, Observed(e)), ": ")
+		r := Remark{e.Verdict != run.Inconclusive, e.File, e.Line, text}
 		all = append(all, r)
 		told = told || r.Broken == broken
 	}
@@ -63,9 +63,8 @@ func unmet(o Outcome) (all []Remark) {
 	return all
 }
 
-// GitHub writes the remarks of a run as commands that have GitHub Actions show each of them
-// at its line of the scenario: as an error what is broken, as a warning what is not known.
-// root is the folder of the repository.
+// GitHub writes a run's remarks as GitHub Actions annotations on the scenario's lines: errors for failed checks,
+// warnings for inconclusive ones. root is the repository's directory.
 func GitHub(w io.Writer, o Outcome, root string) error {
 	var b bytes.Buffer
 	for _, r := range Remarks(o) {
@@ -86,8 +85,8 @@ func GitHub(w io.Writer, o Outcome, root string) error {
 	return err
 }
 
-// StepSummary writes a page about several runs for the summary of a step of GitHub Actions,
-// which holds so many bytes before. GitHub shows nothing of one that is too long.
+// StepSummary writes a GitHub Actions step summary of several runs. before is the summary's current size in bytes:
+// GitHub drops a summary that is too long.
 func StepSummary(w io.Writer, all []Outcome, before int64) error {
 	const little = 1000 // there is no point in less
 	if room := maxSummary - before; room > little {

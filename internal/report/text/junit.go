@@ -1,6 +1,7 @@
 package text
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"io"
@@ -47,15 +48,14 @@ type problem struct {
 	Text    string `xml:",chardata"`
 }
 
-// JUnit writes one test case for each expectation, for linearizability, for
-// durability, for each fault's dose, and for the run as a whole.
+// JUnit writes one test case for each expectation, for linearizability, for durability, for each fault's verification,
+// and for the run as a whole.
 //
-// What was missed is a failure. What is inconclusive is an error and not a
-// skip: CI systems count skips as green, and a run that shows nothing is not.
-// A check of the history that had no data is skipped; the case "verdict" has the outcome.
+// A missed expectation is a failure. An inconclusive one is an error, not a skip, because CI systems count skips as
+// green. A history check that had no data is skipped; the case "verdict" has the outcome.
 //
-// No two test cases of the runs in one folder have the same class and name: CI systems
-// that collect them would keep one of the two, and perhaps not the one that failed.
+// Class and name are unique among the runs in one directory: CI systems keep only one of two duplicates, and it may not
+// be the one that failed.
 func JUnit(w io.Writer, _ fs.FS, r run.Result) error { return writeXML(w, suiteOf(r)) }
 
 // className tells the runs of one scenario in a folder apart.
@@ -102,7 +102,7 @@ func suiteOf(r run.Result) suite {
 		s.Cases = append(s.Cases, c)
 	}
 	for _, e := range r.Expectations {
-		add("expect: "+e.Text, e.Verdict, string(e.Verdict), cmpWhy(e), strings.TrimSpace(Observed(e)+"\n"+Where(e)))
+		add("expect: "+e.Text, e.Verdict, string(e.Verdict), cmp.Or(e.Why, Observed(e)), strings.TrimSpace(Observed(e)+"\n"+Where(e)))
 	}
 	var conflicts []string
 	for _, v := range r.Consistency.Violations {
@@ -115,15 +115,15 @@ func suiteOf(r run.Result) suite {
 	}
 	add("history: no acknowledged write is lost", verdictOf(r.Durability.Verdict), r.Durability.Verdict, r.Durability.Why, strings.Join(lost, "\n"))
 	for _, f := range r.Faults {
-		v, message := run.Inconclusive, fmt.Sprintf("bit: %s, healed: %s. %s", f.Bit, f.Healed, f.Why)
+		v, message := run.Inconclusive, fmt.Sprintf("%s, %s. %s", Effect(f.Bit), Heal(f.Healed), f.Why)
 		switch {
 		case f.Bit == run.BitYes && f.Healed == run.HealedYes:
 			v = run.Pass
 		case !Injected(f):
 			message = "not injected. " + f.Why
 		}
-		add(fmt.Sprintf("dose: %s %s", f.ID, f.Kind), v, "dose", message,
-			fmt.Sprintf("asked for %s\nmeasured %s", params(f.Requested), params(f.Measured)))
+		add(fmt.Sprintf("fault: %s %s", f.ID, f.Kind), v, "dose", message,
+			fmt.Sprintf("requested %s\nmeasured %s", params(f.Requested), params(f.Measured)))
 	}
 	add("verdict", r.Verdict, string(r.Verdict), r.Why, evidence(r))
 	s.Tests = len(s.Cases)
@@ -164,13 +164,6 @@ func writeXML(w io.Writer, v any) error {
 	}
 	_, err := io.WriteString(w, "\n")
 	return err
-}
-
-func cmpWhy(e run.Expectation) string {
-	if e.Why != "" {
-		return e.Why
-	}
-	return Observed(e)
 }
 
 func verdictOf(word string) run.Verdict {

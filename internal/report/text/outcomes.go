@@ -15,18 +15,18 @@ import (
 	"brownout/internal/run"
 )
 
-// An Outcome is one of several runs that a command made.
+// An Outcome is the result of one of the runs that a command started.
 type Outcome struct {
 	Scenario string
-	File     string // of the scenario, as plan.json has it
-	Number   int    // of the runs of this scenario
+	File     string // scenario file, as in plan.json
+	Number   int    // ordinal among the runs of this scenario
 	Seed     uint64
 	Dir      string
 	Code     int           // exit code of this run alone
-	Result   run.Result    // if there is one
-	Err      error         // why there is none
-	Took     time.Duration // with judging it
-	Again    bool          // it was inconclusive and done again, so that it does not count
+	Result   run.Result    // zero if the run was not judged
+	Err      error         // reason why the run was not judged
+	Took     time.Duration // wall time, including the checks
+	Again    bool          // the run was inconclusive and was retried, so it does not count
 }
 
 func (o Outcome) judged() bool { return o.Result.Schema != "" }
@@ -48,10 +48,10 @@ func (o Outcome) why() string {
 	if o.judged() {
 		return o.Result.Why
 	}
-	return fmt.Sprint(cmp.Or(o.Err, errors.New("it was interrupted")))
+	return fmt.Sprint(cmp.Or(o.Err, errors.New("the run was interrupted")))
 }
 
-// Reason is why the run came to its outcome, in one line.
+// Reason returns the first line of the outcome's reason.
 func (o Outcome) Reason() string {
 	why, _, _ := strings.Cut(o.why(), "\n")
 	return why
@@ -60,7 +60,7 @@ func (o Outcome) Reason() string {
 // order of the words of a tally, the worst first.
 var order = []string{string(run.Violation), string(run.Fail), string(run.Inconclusive), "unsupported", "not run", string(run.Pass)}
 
-// Count says how many of several runs came to what.
+// Count returns the number of runs per verdict, as in "3 runs: 1 fail, 2 pass".
 func Count(all []Outcome) string {
 	count, again := map[string]int{}, 0
 	for _, o := range all {
@@ -82,19 +82,19 @@ func Count(all []Outcome) string {
 	}
 	text := fmt.Sprintf("%d %s: %s", len(all)-again, runs, strings.Join(parts, ", "))
 	if again > 0 {
-		text += fmt.Sprintf("; inconclusive and done again: %d", again)
+		text += fmt.Sprintf("; inconclusive and retried: %d", again)
 	}
 	return text
 }
 
-// Tally prints a line for each of several runs, and how many came to what.
+// Tally prints the number of runs per verdict and a line for each run.
 func Tally(w io.Writer, all []Outcome) error {
 	b := terminal(false)
 	b.printf("%s\n", Count(all))
 	for _, o := range all {
 		why := o.Reason()
 		if o.Again {
-			why = "(done again) " + why
+			why = "(retried) " + why
 		}
 		b.printf("  %-12s  %-24s  seed %-6d  %s\n", o.word(), o.Dir, o.Seed, why)
 		for _, note := range Notes(o.Result) {
@@ -104,8 +104,7 @@ func Tally(w io.Writer, all []Outcome) error {
 	return b.show(w)
 }
 
-// JUnitOfAll writes one JUnit file for several runs, as [JUnit] does for one. Those that were
-// done again are not in it.
+// JUnitOfAll writes one JUnit file for several runs, as [JUnit] does for one. It omits retried runs.
 func JUnitOfAll(w io.Writer, all []Outcome) error {
 	var xml suites
 	for _, o := range all {
@@ -147,8 +146,8 @@ func summaryOfAll(w io.Writer, all []Outcome, most int) error {
 	return err
 }
 
-// Folder writes one junit.xml and one summary.md for all runs of a folder, beside
-// their directories: those of a command, and those that were there before.
+// Folder writes one junit.xml and one summary.md into a directory of runs. They cover the given runs and the earlier
+// runs in that directory.
 func Folder(folder string, all []Outcome) error {
 	known := map[string]bool{}
 	for _, o := range all {

@@ -57,8 +57,11 @@ func (p *printer) verdict(word, text string) escaped {
 
 // check returns the result of one check, as in "✓ durable: ok".
 func (p *printer) check(what, verdict string) escaped {
-	return p.verdict(verdict, fmt.Sprintf("%s %s: %s", Mark(verdict), what, Word(verdict)))
+	return p.marked(verdict, what+": "+Word(verdict))
 }
+
+// marked returns text after the symbol of a verdict, in its colour.
+func (p *printer) marked(verdict, text string) escaped { return p.verdict(verdict, Mark(verdict)+" "+text) }
 
 // show writes the report to a terminal. Every ESC in it starts one of the printer's own colours.
 func (p *printer) show(w io.Writer) error {

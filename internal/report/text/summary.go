@@ -16,7 +16,7 @@ import (
 // maxSummary bounds summary.md, in bytes: CI systems cut longer ones off.
 const maxSummary = 900 << 10
 
-// Summary writes a page of Markdown.
+// Summary writes a result as Markdown.
 func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 	r = Checked(r)
 	b := markdown()
@@ -29,14 +29,14 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 	}
 	b.printf("%s, run %s, exit code %d.\n", target(r), r.Run, r.ExitCode)
 	if st := r.Stopped; st != nil {
-		b.printf("\nIt was %s.\n", stopped(st))
+		b.printf("\nThe run %s.\n", stopped(st))
 	}
 	if next := Next(r); next != "" {
 		b.printf("\nNext: %s.\n", strings.TrimSuffix(next, "."))
 	}
 	failedNodesPage(b, r.FailedNodes)
 	if len(r.Expectations) > 0 {
-		b.WriteString("\n## Expectations\n\n| | expectation | observed | where | why |\n|---|---|---|---|---|\n")
+		b.WriteString("\n## Expectations\n\n| | expectation | observed | source | details |\n|---|---|---|---|---|\n")
 		for _, e := range r.Expectations {
 			b.printf("| %s %s | %s | %s | %s | %s |\n",
 				Mark(string(e.Verdict)), e.Verdict, e.Text, Observed(e), Where(e), e.Why)
@@ -70,7 +70,7 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 	item("load", r.Load.Verdict, details(r.Load.Verdict, loadWords(r.Load), r.Load.Why))
 	item("host", r.Host.Noise, details(r.Host.Noise, hostWords(r.Host), r.Host.Why))
 	if r.Wire.Frames > 0 {
-		b.printf("- wire: %s\n", wireWords(r.Wire))
+		b.printf("- link emulator (wire): %s\n", wireWords(r.Wire))
 	}
 	if Measured(r) {
 		b.printf("- leader changes: %d\n", r.LeaderChanges)
@@ -101,7 +101,7 @@ func faultsPage(b *printer, faults []run.Fault) {
 	if len(faults) == 0 {
 		return
 	}
-	b.WriteString("\n## Faults\n\n| fault | on | by | asked for | measured | bit | healed | recovery |\n")
+	b.WriteString("\n## Faults\n\n| fault | on | provider | requested | measured | verified | healed | recovery time |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|\n")
 	for _, f := range faults {
 		b.printf("| %s %s | %s | %s | %s | ", f.ID, f.Kind, strings.Join(f.Nodes, ", "), f.Provider, params(f.Requested))
@@ -121,19 +121,19 @@ func phasesPage(b *printer, r run.Result) {
 	b.WriteString("\n## Phases\n\n| phase | op | rate/s | p50 | p90 | p99 | p99.9 | max | n | fail | unknown |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, p := range r.Phases {
-		for _, row := range rowsOf(p, kindsOf(r.Phases)) {
+		for _, row := range rowsOf(p) {
 			o, q := row.Ops, row.Response
 			b.printf("| %s | %s | %.0f | %s | %s | %s | %s | %s | %d | %d | %d |\n", p.Name, row.name, o.Rate,
 				Duration(q.P50), Duration(q.P90), Duration(q.P99), Duration(q.P999), Duration(q.Max),
 				q.N, o.Fail, o.Unknown)
 		}
 	}
-	b.WriteString("\nResponse times count from when an operation was due.\n")
+	b.WriteString("\nLatency is measured from when an operation was due.\n")
 }
 
 // cut shortens a page to n bytes, at a line's end, and says so.
 func cut(b []byte, n int) []byte {
-	const note = "\n(cut off here: the whole is in result.json)\n"
+	const note = "\n(truncated; the full result is in result.json)\n"
 	if len(b) <= n {
 		return b
 	}
@@ -141,8 +141,7 @@ func cut(b []byte, n int) []byte {
 	return append(b[:bytes.LastIndexByte(b, '\n')+1], note...)
 }
 
-// Write writes every form of a result into a run's directory: result.json,
-// summary.md and junit.xml.
+// Write writes result.json, summary.md, junit.xml and the diagrams of violations into a run's directory.
 func Write(dir string, fsys fs.FS, r run.Result) error {
 	if err := run.WriteResult(dir, r); err != nil {
 		return fmt.Errorf("write %s: %w", run.ResultFile, err)

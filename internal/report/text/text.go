@@ -1,8 +1,7 @@
-// Package text prints a result: for a terminal, a page of Markdown, a JUnit
-// file. Each form is one function of the result (and, where it needs more, of
-// the run's files), so that every form can be made again from a run's directory.
+// Package text renders a result for a terminal, as Markdown and as JUnit XML. Each format is a function of the result
+// and the run's files, so it can be regenerated from a run directory.
 //
-// Nothing is judged here, and nothing is said by colour alone.
+// The package judges nothing, and never conveys information by colour alone.
 package text
 
 import (
@@ -20,9 +19,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Text prints what a person at a terminal wants to know, the most important
-// first: the verdict and its reason, what was missed, what was measured, and
-// what to do next.
+// Text prints a result for a terminal: the verdict and its reason, the checks, the measurements and the remedy.
 func Text(w io.Writer, r run.Result, colour bool) error {
 	r = Checked(r)
 	b := terminal(colour)
@@ -35,7 +32,7 @@ func Text(w io.Writer, r run.Result, colour bool) error {
 		b.printf("  diagnosis: %s\n", why)
 	}
 	if st := r.Stopped; st != nil {
-		b.printf("  %s (--on-violation continue goes on)\n", stopped(st))
+		b.printf("  %s (use --on-violation continue to finish the run)\n", stopped(st))
 	}
 	failedNodes(b, r.FailedNodes)
 	expectations(b, r)
@@ -52,7 +49,8 @@ func Text(w io.Writer, r run.Result, colour bool) error {
 }
 
 func stopped(st *run.Stopped) string {
-	return fmt.Sprintf("stopped %s, %s after operation %d returned, with which it could be seen", clock(st.Returned+st.StoppedIn), Duration(st.StoppedIn), st.Op)
+	return fmt.Sprintf("stopped %s, %s after operation %d revealed the violation",
+		clock(st.Returned+st.StoppedIn), Duration(st.StoppedIn), st.Op)
 }
 
 func target(r run.Result) string {
@@ -83,7 +81,7 @@ func expectations(b *printer, r run.Result) {
 	}
 	b.printf("\nExpectations  %d of %d met\n", met, len(r.Expectations))
 	for _, e := range r.Expectations {
-		mark := b.verdict(string(e.Verdict), Mark(string(e.Verdict))+" "+fmt.Sprintf("%-12s", e.Verdict))
+		mark := b.marked(string(e.Verdict), fmt.Sprintf("%-12s", e.Verdict))
 		b.printf("  %s  %-*s  %s\n",
 			mark, wide, e.Text, strings.TrimSpace(fmt.Sprintf("%-24s %s", Observed(e), Where(e))))
 		if e.Verdict != run.Pass && e.Why != "" {
@@ -92,7 +90,7 @@ func expectations(b *printer, r run.Result) {
 	}
 }
 
-// Observed says what an expectation measured, and its limit.
+// Observed returns an expectation's measured value and its limit.
 func Observed(e run.Expectation) string {
 	if e.Observed == nil {
 		return ""
@@ -103,7 +101,7 @@ func Observed(e run.Expectation) string {
 	return fmt.Sprintf("%s (limit %s)", Quantity(*e.Observed, e.Unit), Quantity(*e.Limit, e.Unit))
 }
 
-// Where is the place of an expectation in its file.
+// Where returns an expectation's position as FILE:LINE.
 func Where(e run.Expectation) string {
 	if e.File == "" {
 		return ""
@@ -111,7 +109,7 @@ func Where(e run.Expectation) string {
 	return fmt.Sprintf("%s:%d", strings.TrimPrefix(e.File, "./"), e.Line)
 }
 
-// Quantity prints a number with its unit, with three digits that matter.
+// Quantity formats a number with its unit, to three significant digits.
 func Quantity(v float64, unit string) string {
 	switch unit {
 	case "ns":
@@ -128,7 +126,7 @@ func Quantity(v float64, unit string) string {
 	return strings.TrimSpace(quantity.Digits(v) + " " + unit)
 }
 
-// Duration prints ns with three digits that matter.
+// Duration formats nanoseconds to three significant digits.
 func Duration(ns int64) string { return quantity.Time(ns) }
 
 func history(b *printer, r run.Result) {
@@ -175,19 +173,19 @@ func durabilityWords(d run.Durability) string {
 const shown = 5
 
 func consistency(b *printer, c run.Consistency) {
-	numbers := fmt.Sprintf("%d operations, %d keys, model %s, engine %s, %s of CPU",
+	numbers := fmt.Sprintf("%d operations, %d keys, model %s, engine %s, %s CPU time",
 		c.Ops, c.Keys, c.Model, c.Engine, Duration(c.CPU))
 	b.printf("  %s  %s\n", b.check("linearizable", c.Verdict), details(c.Verdict, numbers, c.Why))
 	if n := c.Counts; n.Reads+n.Writes+n.Unknown > 0 {
-		b.printf("       %d reads, %d acknowledged writes; unknown whether they were done: %d (%.2g %%)\n",
+		b.printf("       %d reads, %d acknowledged writes, %d with unknown outcome (%.2g %%)\n",
 			n.Reads, n.Writes, n.Unknown, n.UnknownShare*100)
 	}
 	if c.NilReads > 0 {
-		b.printf("       left out: %d reads of nil, which constrain nothing in Knossos' histories; "+
-			"--init nil makes them count\n", c.NilReads)
+		b.printf("       ignored: %d reads of nil, which constrain nothing in Knossos' histories; "+
+			"--init nil includes them\n", c.NilReads)
 	}
 	if c.OldReads > 0 {
-		b.printf("       left out: %d reads of old revisions\n", c.OldReads)
+		b.printf("       ignored: %d reads of old revisions\n", c.OldReads)
 	}
 	for i, v := range c.Violations {
 		if i == shown {
@@ -204,7 +202,7 @@ func consistency(b *printer, c run.Consistency) {
 
 func levels(b *printer, all []run.Level) {
 	for _, l := range all {
-		b.printf("       of %d reads %s: %d stale", l.Reads, l.Mode, l.Stale)
+		b.printf("       %d reads (%s): %d stale", l.Reads, l.Mode, l.Stale)
 		if l.Stale > 0 {
 			b.printf(", by up to %s and %d versions", Duration(l.StaleMax), l.VersionsMax)
 		}
@@ -224,7 +222,7 @@ func levels(b *printer, all []run.Level) {
 	}
 }
 
-// Consistency prints the check of a history that belongs to no run.
+// Consistency prints the check of a standalone history file.
 func Consistency(w io.Writer, name string, c run.Consistency, colour bool) error {
 	b := terminal(colour)
 	b.printf("%s\n", path.Clean(name))
@@ -260,18 +258,18 @@ func faults(b *printer, r run.Result) {
 	b.WriteString("\nFaults\n")
 	for _, f := range r.Faults {
 		if !Injected(f) {
-			b.printf("  %s %s  not injected\n       asked for %s; %s\n", f.ID, f.Kind, params(f.Requested), f.Why)
+			b.printf("  %s %s  not injected\n       requested %s; %s\n", f.ID, f.Kind, params(f.Requested), f.Why)
 			continue
 		}
 		b.printf("  %s %s  %s", f.ID, f.Kind, strings.Join(f.Nodes, ","))
 		if f.Provider != "" {
 			b.printf("  by %s, %s for %s", f.Provider, clock(f.Start), Duration(f.End-f.Start))
 		}
-		b.printf("\n       asked for %s; measured %s\n", params(f.Requested), params(f.Measured))
-		b.printf("       %s  %s  recovery %s\n",
-			b.check("bit", string(f.Bit)), b.check("healed", string(f.Healed)), recovery(f))
+		b.printf("\n       requested %s; measured %s\n", params(f.Requested), params(f.Measured))
+		b.printf("       %s  %s  recovery time: %s\n",
+			b.marked(string(f.Bit), Effect(f.Bit)), b.marked(string(f.Healed), Heal(f.Healed)), recovery(f))
 		if f.Overlap > 0 && f.Answered == 0 {
-			b.printf("       none of the %d operations that were open then was answered while it lasted\n", f.Overlap)
+			b.printf("       none of the %d operations in flight completed while the fault was active\n", f.Overlap)
 		}
 		if f.Why != "" && (f.Bit != run.BitYes || f.Healed != run.HealedYes) {
 			b.printf("       %s\n", f.Why)
@@ -286,9 +284,9 @@ func faults(b *printer, r run.Result) {
 func recovery(f run.Fault) string {
 	switch {
 	case f.NotBack:
-		return "none: the store did not recover"
+		return "the store did not recover"
 	case f.Recovery < 0:
-		return "not within this run"
+		return "longer than the run"
 	}
 	return Duration(f.Recovery)
 }
@@ -296,32 +294,13 @@ func recovery(f run.Fault) string {
 // clock is a time of the run.
 func clock(ns int64) string { return "at " + quantity.At(ns) }
 
-// params prints a dose with the units of its names.
-func params(p map[string]any) string {
-	if len(p) == 0 {
-		return "nothing"
-	}
+// Params formats a fault's parameters or measurements with their units: "add 20ms, op fsync".
+func Params(p map[string]any) string {
 	var words []string
 	for _, k := range slices.Sorted(maps.Keys(p)) {
 		words = append(words, quantity.Field(k, p[k]))
 	}
 	return strings.Join(words, ", ")
-}
-
-// kindsOf returns the kinds of operation of all phases, "all" last.
-func kindsOf(phases []run.Phase) []string {
-	seen := map[string]bool{}
-	for _, p := range phases {
-		for k := range p.Ops {
-			seen[k] = true
-		}
-	}
-	return slices.SortedFunc(maps.Keys(seen), func(a, b string) int {
-		if (a == "all") != (b == "all") {
-			return cmp.Compare(boolInt(a == "all"), boolInt(b == "all"))
-		}
-		return strings.Compare(a, b)
-	})
 }
 
 // A row is one line of a phase's numbers.
@@ -334,23 +313,19 @@ type row struct {
 const shownShards = 8
 
 // rowsOf returns a phase's lines: by kind, and if there are several but not many, by shard.
-func rowsOf(p run.Phase, kinds []string) (rows []row) {
-	for _, k := range kinds {
-		if o, ok := p.Ops[k]; ok {
-			rows = append(rows, row{k, o})
+func rowsOf(p run.Phase) (rows []row) {
+	for _, k := range slices.Sorted(maps.Keys(p.Ops)) {
+		if k != "all" {
+			rows = append(rows, row{k, p.Ops[k]})
 		}
+	}
+	if o, ok := p.Ops["all"]; ok {
+		rows = append(rows, row{"all", o})
 	}
 	for i, o := range p.Shards[:min(len(p.Shards), shownShards)] {
 		rows = append(rows, row{fmt.Sprint("shard ", i), o})
 	}
 	return rows
-}
-
-func boolInt(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }
 
 func phases(b *printer, r run.Result) {
@@ -360,7 +335,7 @@ func phases(b *printer, r run.Result) {
 	b.printf("\n%-10s %-7s %9s %9s %9s %9s %9s %8s %8s\n",
 		"Phase", "op", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
 	for _, p := range r.Phases {
-		for _, row := range rowsOf(p, kindsOf(r.Phases)) {
+		for _, row := range rowsOf(p) {
 			o := row.Ops
 			if o.Response.N == 0 && row.name != "all" {
 				continue
@@ -369,19 +344,18 @@ func phases(b *printer, r run.Result) {
 				Duration(o.Response.P50), Duration(o.Response.P99), Duration(o.Response.Max), o.Response.N, o.Fail, o.Unknown)
 		}
 	}
-	b.WriteString("(response times count from when an operation was due; failed and unknown operations count with the time they took)\n")
+	b.WriteString("(latency is measured from when an operation was due, and includes failed and unknown operations)\n")
 }
 
-// clientErrors are what clients were told most often.
+// clientErrors prints the most frequent client errors.
 func clientErrors(b *printer, all []run.ClientError) {
-	for i, e := range all {
-		lead := "                  "
-		if i == 0 {
-			lead = "Clients were told "
-		}
-		b.printf("%s%d times: %s (%s)\n", lead, e.Count, shorten(e.Text, 200), e.Outcome)
+	for _, e := range all {
+		b.printf("Client error, %d times: %s (%s)\n", e.Count, shorten(e.Text, 200), e.Outcome)
 	}
 }
+
+// params is [Params] with a placeholder for an empty map.
+func params(p map[string]any) string { return cmp.Or(Params(p), "nothing") }
 
 // shorten cuts a text that is longer than a line or two.
 func shorten(s string, most int) string {
@@ -393,25 +367,25 @@ func shorten(s string, most int) string {
 }
 
 func loadWords(l run.Load) string {
-	words := fmt.Sprintf("late by %s at p50, %s at p99; %d never sent",
+	words := fmt.Sprintf("send lag p50 %s, p99 %s; %d never sent",
 		Duration(l.Lateness.P50), Duration(l.Lateness.P99), l.Dropped)
 	if l.OfferedPerS > 0 {
 		words += fmt.Sprintf("; offered %.0f/s", l.OfferedPerS)
 	}
 	if l.MaxPerS > 0 {
-		words += fmt.Sprintf(" of at most %.0f/s", l.MaxPerS)
+		words += fmt.Sprintf(" of a maximum of %.0f/s", l.MaxPerS)
 	}
 	return words
 }
 
 func hostWords(h run.Noise) string {
-	words := fmt.Sprintf("other programs used up to %.0f %% of the CPU in a phase", h.ForeignCPU*100)
+	words := fmt.Sprintf("other programs used up to %.0f %% CPU", h.ForeignCPU*100)
 	if h.TestbedCPU > 0 {
-		words += fmt.Sprintf(", brownout itself %.0f %%", h.TestbedCPU*100)
+		words += fmt.Sprintf(", brownout %.0f %%", h.TestbedCPU*100)
 	}
 	words += ", fsync p50 " + Duration(h.FsyncP50)
 	if h.StolenCPU >= 0.01 {
-		words += fmt.Sprintf(", %.0f %% of the CPU time wanted was stolen", h.StolenCPU*100)
+		words += fmt.Sprintf(", %.0f %% CPU steal", h.StolenCPU*100)
 	}
 	if h.DiskStalled > 0 {
 		words += fmt.Sprintf(", disk stalled %.1f %% of the time (up to %s)", h.DiskStalled*100, Duration(h.FsyncMax))
@@ -436,7 +410,7 @@ func trust(b *printer, r run.Result) {
 		if r.Wire.LatenessMax > lateFlag.Nanoseconds() {
 			mark = "!"
 		}
-		b.printf("  %s wire: %s\n", mark, wireWords(r.Wire))
+		b.printf("  %s link emulator (wire): %s\n", mark, wireWords(r.Wire))
 	}
 	if r.Downstream != nil {
 		b.printf("    cache: %s\n", downstreamWords(*r.Downstream))
@@ -445,7 +419,7 @@ func trust(b *printer, r run.Result) {
 		b.printf("    leader changes: %d\n", r.LeaderChanges)
 	}
 	for _, left := range r.Cleanup.Residue {
-		b.printf("    not known to be undone: %s\n", left)
+		b.printf("    cleanup not confirmed: %s\n", left)
 	}
 }
 
@@ -454,21 +428,21 @@ const lateFlag = 5 * time.Millisecond
 
 // downstreamWords says how writing through to the cache went.
 func downstreamWords(d run.Downstream) string {
-	return fmt.Sprintf("%d writes through to it, each waited %s on average and %s at most; %d failed, %d of them because the queue was full; %d attempts timed out, %d were repeated",
+	return fmt.Sprintf("%d write-throughs, wait mean %s, max %s; %d failed (%d on a full queue); %d timeouts, %d retries",
 		d.Writes, Duration(d.WaitMean), Duration(d.WaitMax), d.Failed, d.Dropped, d.Late, d.Retried)
 }
 
 // wireWords says how exactly the wire worked.
 func wireWords(w run.Wire) string {
-	s := fmt.Sprintf("%d packets held, late by %s at p99", w.Frames, Duration(w.LatenessP99))
+	s := fmt.Sprintf("%d packets delayed, delivery lag p99 %s", w.Frames, Duration(w.LatenessP99))
 	if w.LatenessMax > 0 {
-		s += fmt.Sprintf(", %s at most", Duration(w.LatenessMax))
+		s += fmt.Sprintf(", max %s", Duration(w.LatenessMax))
 	}
 	if w.LatenessMax > lateFlag.Nanoseconds() {
-		s += fmt.Sprintf(", which is more than %s", Duration(lateFlag.Nanoseconds()))
+		s += fmt.Sprintf(" (above %s)", Duration(lateFlag.Nanoseconds()))
 	}
 	if w.Lost > 0 {
-		s += fmt.Sprintf("; it could not keep up and lost %d", w.Lost)
+		s += fmt.Sprintf("; overloaded, dropped %d", w.Lost)
 	}
 	return s
 }

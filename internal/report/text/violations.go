@@ -22,11 +22,9 @@ import (
 // maxPictures is how many conflicts are drawn.
 const maxPictures = 10
 
-// Violations writes, for each of the first conflicts of a history, into dir:
-// N.json (the operations that contradict each other), N.svg (when they were, on
-// which nodes, and under which faults) and N.html (porcupine's picture of the
-// same). Those of an earlier call are taken away, other files are left alone. Without
-// conflicts it writes nothing.
+// Violations writes three files into dir for each of a history's first conflicts: N.json (the conflicting operations),
+// N.svg (their timeline, with nodes and active faults) and N.html (porcupine's visualization). It removes the files of
+// an earlier call and leaves other files alone.
 func Violations(dir string, c run.Consistency, faults []run.Fault) error {
 	if err := clear(dir); err != nil {
 		return err
@@ -84,7 +82,7 @@ func clear(dir string) error {
 				return err
 			}
 			if !ours {
-				return fmt.Errorf("%s%s exists and was not written by brownout: name another directory, or move the file", base, ext)
+				return fmt.Errorf("%s%s exists and was not written by brownout: use another directory, or move the file", base, ext)
 			}
 			if err := os.Remove(base + ext); err != nil {
 				return err
@@ -130,19 +128,14 @@ const (
 	letterWidth = 7.3
 )
 
-// Timeline draws the operations of a conflict as bars over time, faults behind
-// them, and says below what it is about. Operations whose end is unknown are open
-// to the right.
-func Timeline(v *run.Conflict, core []hist.Op, faults []run.Fault) []byte {
-	return timeline(v, core, faults, foreign.Words{})
-}
-
 // A bar is where an operation is drawn, and its text: in it, or behind it if it is longer.
 type bar struct {
 	left, right, y, at float64
 	text               string
 }
 
+// timeline draws the operations of a conflict as bars over time, with the active faults behind them and the
+// explanation below. Operations with an unknown outcome are open to the right.
 func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.Words) []byte {
 	from, to := v.At, v.At
 	first := v.At // the state at the start has no time of its own
@@ -255,7 +248,7 @@ func told(v *run.Conflict) (lines []string) {
 
 func span(v *run.Conflict, o *hist.Op, say foreign.Words) string {
 	if o.Client < 0 {
-		return "the value at the start"
+		return "initial value"
 	}
 	return fmt.Sprintf("operation %d of %s, %s to %s, %s", o.ID, say.Client(o.Client), when(v, o.Call), when(v, o.Return), o.Outcome)
 }
@@ -305,7 +298,7 @@ func what(say foreign.Words, o *hist.Op) string {
 	case o.Outcome != hist.OK:
 		out += " " + string(o.Outcome)
 	case !lock && o.Blind:
-		out += " refused"
+		out += " rejected"
 	case !lock && (o.Kind == hist.Get || o.Kind == hist.CAS):
 		out += " found " + value(say, o.Result, true)
 	}

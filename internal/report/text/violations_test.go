@@ -74,13 +74,13 @@ func TestViolationsAreDrawn(t *testing.T) {
 func TestLinesAreNoSeconds(t *testing.T) {
 	a := "v1"
 	core := []hist.Op{{ID: 1, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.OK, Call: 1, Return: 41}}
-	svg := string(Timeline(&run.Conflict{Key: "k", At: 41, Untimed: true}, core, nil))
+	svg := string(timeline(&run.Conflict{Key: "k", At: 41, Untimed: true}, core, nil, foreign.Words{}))
 	for _, want := range []string{"line 1 to line 41", ">line 1<", ">line 41<", `width="818.2"`} {
 		if !strings.Contains(svg, want) {
 			t.Errorf("lacks %q:\n%s", want, svg)
 		}
 	}
-	if svg := string(Timeline(&run.Conflict{Key: "k", At: 41}, core, nil)); strings.Contains(svg, "line 1") {
+	if svg := string(timeline(&run.Conflict{Key: "k", At: 41}, core, nil, foreign.Words{})); strings.Contains(svg, "line 1") {
 		t.Errorf("of a history with times:\n%s", svg)
 	}
 }

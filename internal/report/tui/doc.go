@@ -1,7 +1,5 @@
-// Package tui shows a run while it goes on: events, samples and the load's progress in,
-// the text of a terminal's screen out.
+// Package tui renders the live view of a run from its events, samples and load progress.
 //
-// It knows no terminal and no clock: whoever calls it says how large the screen is and
-// what time it is, so that every screen can be tested as text. Text of a scenario, a node
-// or a log is shown with what could steer a terminal taken out of it.
+// It uses no terminal and no clock: the caller passes the screen size and the time, so every screen can be tested as
+// text. Control characters in text from a scenario, a node or a log are escaped.
 package tui

@@ -1,8 +1,6 @@
 package tui
 
-import (
-	"testing"
-)
+import "testing"
 
 func TestDosesArePrintedAsTheyAreWritten(t *testing.T) {
 	got := Dose(map[string]any{"add_ns": 2e7, "memory_bytes": 1.6777216e+07, "limit_bytes_per_s": int64(1 << 20), "net_bits_per_s": 2e7, "op": "fsync"})

@@ -10,11 +10,12 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/stats"
 	"brownout/internal/workload"
 )
 
-// A Model is what is known of a run so far. It is safe for concurrent use, and never
-// keeps anybody waiting for longer than it takes to make a screen.
+// A Model is the current state of a run. It is safe for concurrent use, and blocks a caller for at most the time to
+// render one screen.
 type Model struct {
 	mu    sync.Mutex
 	title string
@@ -24,7 +25,7 @@ type Model struct {
 	zero     time.Time // of the run's time line; the zero value until the load begins
 	phase    string
 	doing    string // what goes on before the first phase and after the last
-	byHand   bool   // a person has changed the run
+	manual   bool   // a person has changed the run
 	held     string // the phase that a person has go on
 	violated string // a contradiction that was found
 	faults   []*fault
@@ -32,28 +33,28 @@ type Model struct {
 	leads    map[int]string // leader of each shard
 	load     workload.Progress
 	points   []point
-	usual    *usual // nil until the baseline is over
-	told     []told
+	baseline    *baseline // nil until the baseline is over
+	logged     []logged
 	latest   int64 // time of the latest sample
 }
 
-// A fault is one of the plan's as it stands.
+// A fault is a planned fault with its current state.
 type fault struct {
 	plan.Fault
 	state    state
-	from, to time.Duration // in force
+	from, to time.Duration // active
 	nodes    string
-	asked    string
+	requested    string
 	bit      run.Bit
 	seen     string // what was measured, in words
-	byHand   bool
+	manual   bool
 }
 
 type state int
 
 const (
 	planned state = iota
-	inForce
+	active
 	healed
 	failed
 )
@@ -65,21 +66,20 @@ type point struct {
 	okPerS float64
 }
 
-// usual is what the load was like in the baseline.
-type usual struct{ p99, okPerS float64 }
+// baseline holds the load's metrics in the baseline phase.
+type baseline struct{ p99, okPerS float64 }
 
-// A told event is one that was put into words.
-type told struct {
+// A logged event is one line of the event list.
+type logged struct {
 	at   time.Duration // meaningless before the run's zero
 	live bool          // it is after that
 	text string
 }
 
 // Most events that are kept to be shown, more than the tallest screen has lines.
-const mostTold = 200
+const maxLogged = 200
 
-// New returns what is known of a run before it begins. label says which of several it is;
-// "" if it is alone.
+// New returns the state of a run before it starts. label identifies one of several runs; it is "" for a single run.
 func New(p *plan.Plan, label string) *Model {
 	m := &Model{plan: p, title: p.Scenario, leads: map[int]string{}, doing: "starting the nodes"}
 	if label != "" {
@@ -89,7 +89,7 @@ func New(p *plan.Plan, label string) *Model {
 		m.total = p.Phases[n-1].End
 	}
 	for _, f := range p.Faults {
-		m.faults = append(m.faults, &fault{Fault: f, nodes: aimedAt(f), asked: Dose(f.Params)})
+		m.faults = append(m.faults, &fault{Fault: f, nodes: selectorOf(f), requested: Dose(f.Params)})
 	}
 	for i := range p.Target.Nodes {
 		m.nodes = append(m.nodes, newNode(fmt.Sprintf("n%d", i+1)))
@@ -97,15 +97,15 @@ func New(p *plan.Plan, label string) *Model {
 	return m
 }
 
-// aimedAt says in the scenario's words where a fault is to be.
-func aimedAt(f plan.Fault) string {
+// selectorOf says in the scenario's words where a fault is to be.
+func selectorOf(f plan.Fault) string {
 	if f.From != "" || f.To != "" {
 		return f.From + ">" + f.To
 	}
 	return f.On + f.Split
 }
 
-// Event takes in an event that happens now.
+// Event records an event that occurred at now.
 func (m *Model) Event(e run.Event, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -113,25 +113,25 @@ func (m *Model) Event(e run.Event, now time.Time) {
 		m.zero = now.Add(-time.Duration(e.T))
 	}
 	if text := Line(e); text != "" {
-		m.told = append(m.told, told{time.Duration(e.T), !m.zero.IsZero(), text})
-		m.told = m.told[max(0, len(m.told)-mostTold):]
+		m.logged = append(m.logged, logged{time.Duration(e.T), !m.zero.IsZero(), text})
+		m.logged = m.logged[max(0, len(m.logged)-maxLogged):]
 	}
 	switch e.Type {
 	case run.PhaseStarted:
 		m.phase = e.Phase
-		if e.Phase != "warmup" && e.Phase != "baseline" && m.usual == nil {
-			m.usual = m.settled()
+		if e.Phase != "warmup" && e.Phase != "baseline" && m.baseline == nil {
+			m.baseline = m.settled()
 			m.remember()
 		}
 	case run.PhaseHeld:
-		m.held, m.byHand = e.Phase, true
+		m.held, m.manual = e.Phase, true
 	case run.PhaseReleased:
 		m.lengthen(time.Duration(e.T))
 		m.held = ""
 	case run.LoadEnded:
-		m.phase, m.doing = "", "reading everything once more"
+		m.phase, m.doing = "", "running the final reads"
 	case run.RunEnded:
-		m.doing = "taking the nodes down"
+		m.doing = "stopping the nodes"
 	case run.Violated:
 		m.violated = e.Text
 	case run.LeaderChanged:
@@ -147,7 +147,7 @@ func (m *Model) Event(e run.Event, now time.Time) {
 	}
 	if i := slices.IndexFunc(m.faults, func(f *fault) bool { return f.ID == e.Fault }); i >= 0 {
 		m.faults[i].event(e)
-		m.byHand = m.byHand || m.faults[i].byHand
+		m.manual = m.manual || m.faults[i].manual
 	}
 }
 
@@ -159,12 +159,12 @@ func (f *fault) event(e run.Event) {
 	}
 	switch e.Type {
 	case run.FaultFired:
-		f.state, f.from = inForce, at
-		f.asked = Dose(e.Requested)
+		f.state, f.from = active, at
+		f.requested = Dose(e.Requested)
 	case run.FaultMeasured:
 		f.bit, f.seen = e.Bit, e.Text
 	case run.FaultRemoved:
-		f.byHand = true
+		f.manual = true
 	case run.FaultHealed:
 		f.state, f.to = healed, at
 	case run.FaultFailed:
@@ -190,7 +190,7 @@ func (m *Model) lengthen(now time.Duration) {
 
 // settled is the load of the baseline: the middle of what was seen of each of its seconds.
 // The first second still has the warm-up's in it.
-func (m *Model) settled() *usual {
+func (m *Model) settled() *baseline {
 	i := slices.IndexFunc(m.plan.Phases, func(p plan.Phase) bool { return p.Name == "baseline" })
 	if i < 0 {
 		return nil
@@ -204,16 +204,10 @@ func (m *Model) settled() *usual {
 	if p99 == nil {
 		return nil
 	}
-	return &usual{middle(p99), middle(rate)}
+	return &baseline{stats.Median(p99), stats.Median(rate)}
 }
 
-// middle returns the median of xs, which it sorts.
-func middle(xs []float64) float64 {
-	slices.Sort(xs)
-	return xs[len(xs)/2]
-}
-
-// Load takes in the load's latest second.
+// Load records the load generator's latest second.
 func (m *Model) Load(p workload.Progress, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -224,7 +218,7 @@ func (m *Model) Load(p workload.Progress, now time.Time) {
 	m.points = append(m.points, point{now.Sub(m.zero), float64(p.P99), p.OKPerS})
 }
 
-// Sample takes in what was measured of a node.
+// Sample records a node's telemetry sample.
 func (m *Model) Sample(s run.Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

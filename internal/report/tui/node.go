@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A node is what was measured of one.
+// A node holds the latest metrics of one node.
 type node struct {
 	name                 string
 	down, frozen         bool
@@ -19,11 +19,11 @@ type node struct {
 	memory               float64
 	position             map[string]float64 // in what is replicated, by the metrics of behindBy
 	to                   map[string]trip
-	usual                map[string]float64 // in the baseline, by the titles of columns
+	baseline                map[string]float64 // in the baseline, by the titles of columns
 }
 
 func newNode(name string) *node {
-	return &node{name: name, position: map[string]float64{}, to: map[string]trip{}, usual: map[string]float64{}}
+	return &node{name: name, position: map[string]float64{}, to: map[string]trip{}, baseline: map[string]float64{}}
 }
 
 // A trip is how long packets took to another node lately.
@@ -134,19 +134,19 @@ type column struct {
 
 // columns are shown from the first on, as far as there is room and the target has them.
 var columns = []column{
-	{"cpu", "of one CPU that it used", of(func(n *node) *rate { return &n.cpu }), share, 0.5},
-	{"fsync", "mean time of an fsync, as the node met it", func(_ *Model, n *node) (float64, bool) {
+	{"cpu", "CPU usage, in percent of one CPU", of(func(n *node) *rate { return &n.cpu }), share, 0.5},
+	{"fsync", "mean fsync latency, as seen by the node", func(_ *Model, n *node) (float64, bool) {
 		return n.fsyncs.ns, n.fsyncs.known
 	}, duration, 5e6},
-	{"rtt", "there and back between it and the leader", (*Model).roundTrip, duration, 2e6},
-	{"behind", "entries or bytes that the furthest node has applied and it has not", (*Model).behind, nil, 100},
-	{"cpu wait", "time that its threads could run and got no CPU, summed up, for each second", of(func(n *node) *rate { return &n.wait }), share, 0.5},
-	{"throttled", "time that it was stopped for its CPU quota, for each second", of(func(n *node) *rate { return &n.throttled }), share, 0.05},
-	{"gc pause", "time that its garbage collector stopped it, for each second", of(func(n *node) *rate { return &n.pauses }), share, 0.02},
-	{"resent", "TCP segments sent again to other nodes, for each second", func(_ *Model, n *node) (float64, bool) {
+	{"rtt", "round-trip time to the leader", (*Model).roundTrip, duration, 2e6},
+	{"lag", "replication lag behind the most advanced node, in entries or bytes", (*Model).behind, nil, 100},
+	{"cpu wait", "run-queue time per second, summed over threads", of(func(n *node) *rate { return &n.wait }), share, 0.5},
+	{"throttled", "share of time throttled by the CPU quota", of(func(n *node) *rate { return &n.throttled }), share, 0.05},
+	{"gc pause", "share of time in GC pauses", of(func(n *node) *rate { return &n.pauses }), share, 0.02},
+	{"retrans", "TCP retransmissions to other nodes per second", func(_ *Model, n *node) (float64, bool) {
 		return n.resent.perS, n.resent.known
 	}, func(v float64) string { return fmt.Sprintf("%.0f/s", v) }, 5},
-	{"memory", "in use, page cache included", func(_ *Model, n *node) (float64, bool) {
+	{"memory", "memory usage, including page cache", func(_ *Model, n *node) (float64, bool) {
 		return n.memory, n.memory > 0
 	}, func(v float64) string { return fmt.Sprintf("%.0fMiB", v/(1<<20)) }, 1 << 30},
 }
@@ -237,8 +237,8 @@ func (m *Model) cell(c *column, n *node) (text string, odd bool) {
 	if !known {
 		return "-", false
 	}
-	usual, had := n.usual[c.title]
-	odd = had && (v == lost && usual != lost || v > c.much && v > 3*usual)
+	baseline, had := n.baseline[c.title]
+	odd = had && (v == lost && baseline != lost || v > c.much && v > 3*baseline)
 	if c.text == nil {
 		for _, by := range behindBy {
 			if _, ok := n.position[by.name]; ok {
@@ -254,7 +254,7 @@ func (m *Model) remember() {
 	for _, n := range m.nodes {
 		for i := range columns {
 			if v, known := columns[i].value(m, n); known {
-				n.usual[columns[i].title] = v
+				n.baseline[columns[i].title] = v
 			}
 		}
 	}

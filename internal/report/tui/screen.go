@@ -19,8 +19,8 @@ import (
 
 // The smallest screen with a timeline.
 const (
-	leastWidth  = 60
-	leastHeight = 15
+	minWidth  = 60
+	minHeight = 15
 )
 
 // Styles: none of them says anything that the text does not.
@@ -100,8 +100,7 @@ func (s *sheet) row() *row { return &row{left: s.width} }
 
 func (s *sheet) put(r *row) { s.rows = append(s.rows, r.b.String()) }
 
-// Screen returns the run as it stands on a screen of some size: at most so many lines of at
-// most such a width.
+// Screen renders the run in at most height lines of at most width columns.
 func (m *Model) Screen(width, height int, now time.Time) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -110,7 +109,7 @@ func (m *Model) Screen(width, height int, now time.Time) string {
 		m.lengthen(now.Sub(m.zero))
 		s.now = min(max(now.Sub(m.zero), 0), m.total)
 	}
-	if width < leastWidth || height < leastHeight {
+	if width < minWidth || height < minHeight {
 		m.small(s)
 	} else {
 		m.large(s)
@@ -122,7 +121,7 @@ func (m *Model) Screen(width, height int, now time.Time) string {
 func (m *Model) small(s *sheet) {
 	s.put(s.row().add(bold, m.title+"  ").add(plain, m.where()+"  "+s.clock(m.total)))
 	for _, f := range m.faults {
-		if f.state == inForce {
+		if f.state == active {
 			s.put(s.row().add(bad, "▼ "+f.ID+" "+f.Kind+" "+f.nodes))
 		}
 	}
@@ -130,7 +129,7 @@ func (m *Model) small(s *sheet) {
 	s.put(s.row().add(plain, "p99 "+p99+" "+times))
 	s.put(s.row().add(plain, perS+" "+share))
 	s.put(m.keys(s))
-	s.put(s.row().add(faint, fmt.Sprintf("more from %d×%d on", leastWidth, leastHeight)))
+	s.put(s.row().add(faint, fmt.Sprintf("full view needs %d×%d", minWidth, minHeight)))
 }
 
 // large draws the run over time, its nodes and its latest events.
@@ -149,13 +148,13 @@ func (m *Model) large(s *sheet) {
 	m.table(s, l.nodes)
 	s.gap(l.airy)
 	if l.expect > 0 {
-		s.put(s.row().add(faint, " judged at the end"))
+		s.put(s.row().add(faint, " expectations (checked at the end)"))
 		for _, e := range m.plan.Expect {
 			s.put(s.row().add(plain, "   "+e.Text))
 		}
 		s.gap(true)
 	}
-	for _, t := range m.told[max(0, len(m.told)-l.told):] {
+	for _, t := range m.logged[max(0, len(m.logged)-l.logged):] {
 		at := ""
 		if t.live {
 			at = fmt.Sprintf("%.1fs", max(t.at, 0).Seconds())
@@ -176,7 +175,7 @@ func (s *sheet) gap(wanted bool) {
 
 // A layout says how many lines each part of a screen has.
 type layout struct {
-	bands, chart, doses, nodes, expect, told int
+	bands, chart, doses, nodes, expect, logged int
 	airy                                     bool // there are empty lines between parts
 }
 
@@ -203,11 +202,11 @@ func (m *Model) layout(height int) layout {
 		l.expect = n
 		left -= n + 2
 	}
-	l.told = left
+	l.logged = left
 	return l
 }
 
-// atOnce is how many faults are in force at once, at most.
+// atOnce is how many faults are active at once, at most.
 func atOnce(fs []plan.Fault) (most int) {
 	for _, f := range fs {
 		n := 0
@@ -223,8 +222,8 @@ func atOnce(fs []plan.Fault) (most int) {
 
 func (m *Model) head(s *sheet) {
 	right := m.where()
-	if m.byHand {
-		right = "changed by hand  " + right
+	if m.manual {
+		right = "changed manually  " + right
 	}
 	t := m.plan.Target
 	r := s.row()
@@ -266,7 +265,7 @@ func (m *Model) timeline(s *sheet, bands int) (first int) {
 	title := ""
 	if bands < len(m.faults) {
 		// From the last that is over on.
-		next := slices.IndexFunc(m.faults, func(f *fault) bool { return f.state == planned || f.state == inForce })
+		next := slices.IndexFunc(m.faults, func(f *fault) bool { return f.state == planned || f.state == active })
 		first = min(max(next-1, 0), len(m.faults)-bands)
 		title = fmt.Sprintf(" faults %d to %d of %d", first+1, first+bands, len(m.faults))
 	}
@@ -288,11 +287,11 @@ func (m *Model) timeline(s *sheet, bands int) (first int) {
 	return first
 }
 
-// band draws when a fault is in force.
+// band draws when a fault is active.
 func (m *Model) band(s *sheet, f *fault) {
 	from, to, fill, style, mark := f.Start, f.End, "░", faint, " "
 	switch f.state {
-	case inForce:
+	case active:
 		from, fill, style, mark = f.from, "█", bad, "▼"
 		to = max(f.End, s.now)
 	case healed:
@@ -312,9 +311,9 @@ func (m *Model) figures() (p99, times, perS, share string) {
 	}
 	now := m.points[len(m.points)-1]
 	p99, perS = quantity.Time(int64(now.p99)), fmt.Sprintf("%.0f op/s", now.okPerS)
-	if m.usual != nil {
-		times = quantity.Digits(ratio(now.p99, m.usual.p99)) + "x"
-		share = fmt.Sprintf("%.0f%%", 100*ratio(now.okPerS, m.usual.okPerS))
+	if m.baseline != nil {
+		times = quantity.Digits(ratio(now.p99, m.baseline.p99)) + "x"
+		share = fmt.Sprintf("%.0f%%", 100*ratio(now.okPerS, m.baseline.okPerS))
 	}
 	return p99, times, perS, share
 }
@@ -342,12 +341,12 @@ func (m *Model) charts(s *sheet, lines int) {
 	}
 	p99Scale, rateScale := logarithmic(least, most), linear(mostRate)
 	usualP99, usualRate := none, none
-	if m.usual != nil {
-		usualP99, usualRate = p99Scale(m.usual.p99), rateScale(m.usual.okPerS)
+	if m.baseline != nil {
+		usualP99, usualRate = p99Scale(m.baseline.p99), rateScale(m.baseline.okPerS)
 	}
 	time, times, perS, share := m.figures()
 	m.chart(s, chart(scaled(p99, p99Scale), lines, usualP99), "p99", time, times)
-	m.chart(s, chart(scaled(rate, rateScale), lines, usualRate), "done", perS, share)
+	m.chart(s, chart(scaled(rate, rateScale), lines, usualRate), "rate", perS, share)
 }
 
 func zeroIfNone(v float64) float64 {
@@ -374,7 +373,7 @@ func (m *Model) chart(s *sheet, lines []string, name, value, beside string) {
 		case i == 0:
 			r.cell(faint, " "+name, 6).cell(bold, value, 10).cell(plain, beside, s.gutter-17).add(plain, " ")
 		case i == 1 && beside != "":
-			r.cell(faint, "      of the baseline", s.gutter)
+			r.cell(faint, "      of baseline", s.gutter)
 		default:
 			r.cell(plain, "", s.gutter)
 		}
@@ -385,7 +384,7 @@ func (m *Model) chart(s *sheet, lines []string, name, value, beside string) {
 // operations says how many there were, and what became of them.
 func (m *Model) operations(s *sheet) {
 	p := m.load
-	r := s.row().add(faint, " ops  ").add(plain, fmt.Sprintf("%d answered  %d refused  ", p.OK, p.Failed))
+	r := s.row().add(faint, " ops  ").add(plain, fmt.Sprintf("%d ok  %d failed  ", p.OK, p.Failed))
 	style := plain
 	if p.Unknown > 0 {
 		style = odd
@@ -395,17 +394,17 @@ func (m *Model) operations(s *sheet) {
 	case m.violated != "":
 		r.add(bad, "  ✗ "+m.violated)
 	case p.Checked > 0:
-		r.add(good, "  ✓").add(plain, fmt.Sprintf(" %d checked, no contradiction", p.Checked))
+		r.add(good, "  ✓").add(plain, fmt.Sprintf(" %d checked, no violation", p.Checked))
 	}
 	s.put(r)
 }
 
-// doses says what is in force, as asked and as measured, in some lines.
+// doses says what is active, as asked and as measured, in some lines.
 func (m *Model) doses(s *sheet, lines int) {
 	end := len(s.rows) + lines
 	var now []*fault
 	for _, f := range m.faults {
-		if f.state == inForce {
+		if f.state == active {
 			now = append(now, f)
 		}
 	}
@@ -413,7 +412,7 @@ func (m *Model) doses(s *sheet, lines int) {
 		if len(s.rows) == end {
 			break
 		}
-		r := s.row().add(bad, " ▼ "+f.ID+" "+f.Kind).add(plain, " on "+f.nodes+": "+f.asked)
+		r := s.row().add(bad, " ▼ "+f.ID+" "+f.Kind).add(plain, " on "+f.nodes+": "+f.requested)
 		if 2*len(now) <= lines {
 			s.put(r)
 			r = s.row().add(plain, "  ")
@@ -430,7 +429,7 @@ func (m *Model) doses(s *sheet, lines int) {
 		s.put(r.add(style, " "+mark).add(plain, " "+seen))
 	}
 	if now == nil {
-		s.put(s.row().add(faint, " no fault in force"+m.next(s)))
+		s.put(s.row().add(faint, " no active fault"+m.next(s)))
 	}
 	for len(s.rows) < end {
 		s.put(s.row())
@@ -448,7 +447,7 @@ func (m *Model) next(s *sheet) string {
 	if next == nil {
 		return ""
 	}
-	return fmt.Sprintf("; next in %.0fs: %s %s on %s: %s", (next.Start - s.now).Seconds(), next.ID, next.Kind, next.nodes, next.asked)
+	return fmt.Sprintf("; next in %.0fs: %s %s on %s: %s", (next.Start - s.now).Seconds(), next.ID, next.Kind, next.nodes, next.requested)
 }
 
 // table has a line for each node, as many as there is room for.
@@ -485,7 +484,7 @@ func (m *Model) table(s *sheet, lines int) {
 			}
 		}
 		for _, f := range m.faults {
-			if f.state == inForce && f.hits(n.name) {
+			if f.state == active && f.hits(n.name) {
 				r.add(bad, "◄ "+f.ID+" ")
 			}
 		}
@@ -501,7 +500,7 @@ func (f *fault) hits(node string) bool {
 // keys says what a person can do.
 func (m *Model) keys(s *sheet) *row {
 	heal := faint
-	if slices.ContainsFunc(m.faults, func(f *fault) bool { return f.state == inForce }) {
+	if slices.ContainsFunc(m.faults, func(f *fault) bool { return f.state == active }) {
 		heal = plain
 	}
 	hold, words := faint, " hold  "
@@ -509,27 +508,27 @@ func (m *Model) keys(s *sheet) *row {
 		hold = plain
 	}
 	if m.held != "" {
-		words = " go on  "
+		words = " resume  "
 	}
 	return s.row().add(bold, " q").add(plain, " quit  ").add(bold, "h").add(heal, " heal now  ").add(bold, "space").add(hold, words).add(bold, "?").add(plain, " help")
 }
 
-// Help explains the screen, on one of some size.
+// Help renders the help screen in at most height lines of at most width columns.
 func Help(width, height int) string {
 	s := &sheet{width: width, height: height}
 	say := func(word, text string) { s.put(s.row().cell(bold, " "+word, 12).add(plain, text)) }
-	say("q, Ctrl-C", "end the run: heal, write what was recorded, judge it; exit code 130")
-	say("h", "heal the faults in force now; later ones still come. The run is")
-	say("", "no longer its scenario's then, and ends inconclusive")
-	say("space", "have this phase and its faults last until you press it again. Such a")
-	say("", "run is inconclusive, too; its figures are those of the longer phase")
+	say("q, Ctrl-C", "stop the run: heal, save and check the results; exit code 130")
+	say("h", "heal the active faults now; later faults are still injected.")
+	say("", "The run deviates from its scenario and ends inconclusive")
+	say("space", "hold this phase and its faults until you press it again. The run")
+	say("", "ends inconclusive; its metrics cover the extended phase")
 	say("?", "back to the run")
 	s.put(s.row())
-	say("░ █ ▓", "a fault that is planned, in force, over")
-	say("p99", "of the last second, from due to answered; logarithmic chart")
-	say("done", "operations that succeeded in the last second")
-	say("✓ ✗ ?", "a fault's probe saw the dose that was asked for, did not, cannot tell")
-	say("▲", "more than three times what it was in the baseline")
+	say("░ █ ▓", "fault: planned, active, healed")
+	say("p99", "latency in the last second, from due time to response; log scale")
+	say("rate", "throughput: successful operations in the last second")
+	say("✓ ✗ ?", "fault verified by its probe, not verified, not measured")
+	say("▲", "more than three times the baseline value")
 	for _, c := range columns {
 		say(c.title, c.doc)
 	}
