@@ -35,26 +35,24 @@ func checkCommand() *cobra.Command {
 	var opt checkOptions
 	cmd := &cobra.Command{
 		Use:   "check RUN|HISTORY...",
-		Short: "Judge recorded runs again, or the histories of other tools, without root",
-		Long: `Judge recorded runs again from their files, or check the histories of other tools.
-This needs no root.
+		Short: "Re-check recorded runs, or check histories from other tools",
+		Long: `Recompute the verdict of recorded runs from their files, or check histories
+from other tools. This needs no root and writes nothing into a run's directory.
 
-RUN is "latest", "latest~1", a run's id, the beginning of an id, or the path of a
-run's directory. If the run was killed, its record is judged up to that point.
-Nothing is written into the run's directory.
+RUN is "latest", "latest~1", a run id or a prefix of one, or a run directory.
+A run that was killed is checked up to that point.
 
-HISTORY is a file, "-" for the standard input, or a directory that Jepsen or etcd's
-robustness tests left; every test below it is checked. A history is only checked for
-consistency. Check a run's history.jsonl by naming the run: if the file alone is
-given and its last lines are missing, that cannot be noticed, and reads may seem
-to return values that were never written.
+HISTORY is a file, "-" for stdin, or an output directory of Jepsen or of etcd's
+robustness tests, in which every test is checked. A history is checked for
+consistency only. To check a run's history.jsonl, name the run: in the file
+alone, missing last lines cannot be detected, and reads may then appear to
+return values that were never written.
 
 ` + foreign.About + `
 
-Exit codes for histories: 0 linearizable; 3 not linearizable; 4 undecided, or the
-history shows nothing; 2 not a history, a damaged one, or one of a workload that
-is not modelled. Of several files the first of 2, 3, 4, 0 that occurs is the
-exit code.`,
+Exit codes for histories: 0 linearizable; 3 not linearizable; 4 undecided, or
+nothing to check; 2 not a history, a damaged history or an unsupported workload.
+With several files, the precedence is 2, 3, 4, 0.`,
 		Args: usageArgs(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
@@ -70,14 +68,15 @@ exit code.`,
 			return check(cmd.Context(), args, opt)
 		},
 	}
-	cmd.Flags().StringVarP(&opt.output, "output", "o", "text", "text or json (the consistency object)")
-	cmd.Flags().DurationVar(&opt.budget.Budget, "budget", 0, "time limit for checking each run or history (default 2m)")
-	cmd.Flags().StringVar(&opt.format, "format", "",
-		"format of the files: brownout, edn, jepsen-json, jepsen-log, kv-log or etcd "+
-			"(default: recognised by how a file begins)")
-	cmd.Flags().StringVar(&opt.model, "model", "", "model of the files: kv, cas-register, append-list or mutex (default: chosen by the format and the first operations)")
-	cmd.Flags().StringVar(&opt.explain, "explain", "", "write the operations of each conflict, a timeline and porcupine's picture to this `directory`; with several files, to a subdirectory for each")
-	cmd.Flags().StringVar(&opt.init, "init", "", "value of a cas-register at the start; nil for none")
+	f := cmd.Flags()
+	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json (the consistency object)")
+	f.DurationVar(&opt.budget.Budget, "budget", 0, "time limit for checking each run or history (default 2m)")
+	f.StringVar(&opt.format, "format", "",
+		"history format: brownout, edn, jepsen-json, jepsen-log, kv-log or etcd (default: detected)")
+	f.StringVar(&opt.model, "model", "", "data model: kv, cas-register, append-list or mutex (default: detected)")
+	f.StringVar(&opt.explain, "explain", "",
+		"output `directory` for each conflict's operations and diagrams; one subdirectory per input if there are several")
+	f.StringVar(&opt.init, "init", "", "initial value of a cas-register; nil for none")
 	return cmd
 }
 
@@ -148,7 +147,7 @@ func sourcesOf(arg string, format foreign.Format) []foreign.Source {
 	}
 	for i, src := range found {
 		if src.Clients != nil && format != "" && format != foreign.Etcd {
-			found[i].Err = fmt.Errorf("%s is an etcd robustness report: leave out --format %s", src.Path, format)
+			found[i].Err = fmt.Errorf("%s is an etcd robustness report: remove --format %s", src.Path, format)
 		}
 	}
 	return found
@@ -188,14 +187,14 @@ func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (int
 	}
 	dir, err := run.Find(run.StoreDir, arg)
 	if st, missing := os.Stat(arg); err != nil && missing == nil && st.IsDir() {
-		err = fmt.Errorf("%w; nor does it have a Jepsen test (history.edn, jepsen.log) or an etcd report "+
+		err = fmt.Errorf("%w; it also contains no Jepsen test (history.edn, jepsen.log) and no etcd report "+
 			"(client-N/operations.json)", err)
 	}
 	if err != nil {
 		return 0, err
 	}
 	if opt.history != (foreign.Options{}) {
-		return 0, fmt.Errorf("%s is a run: --format, --model and --init are for files of other tools", arg)
+		return 0, fmt.Errorf("%s is a run: --format, --model and --init apply only to history files", arg)
 	}
 	res, err := runner.Judge(ctx, dir, opt.budget)
 	if err != nil {

@@ -12,7 +12,7 @@ func demoCommand() *cobra.Command {
 	var opt runOptions
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "A first run with explanations: what to expect, what happened, what to do next (root)",
+		Short: "Run a guided first scenario (root)",
 		Args:  usageArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			opt.given(cmd)
@@ -39,16 +39,15 @@ func demo(ctx context.Context, opt runOptions) error {
 	return err
 }
 
-const demoIntro = `This run starts a key-value store of three nodes, replicated by Raft, and sends it
-a steady load. Then it makes the disk of a follower slow, and after that the disk of
-the leader. The first fault should change next to nothing, because two of the three
-disks are enough to commit a write. The second should slow every write down, because
-in this store no write commits without the leader's disk.
+const demoIntro = `This run starts a three-node Raft key-value store under constant load. It adds
+20 ms to every fsync, first on a follower (f1), then on the leader (f2).
+f1 should have almost no client impact: two of three disks can commit a write.
+f2 should slow every write: in this store, each commit needs the leader's disk.
 
 `
 
 const demoNext = `
 Next       brownout list                         list the other scenarios
            sudo brownout doctor                  show which faults this host can inject
-           sudo brownout up                      start a cluster to try faults by hand
+           sudo brownout up                      start a cluster to inject faults manually
 `

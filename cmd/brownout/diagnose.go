@@ -29,19 +29,17 @@ func diagnoseCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "diagnose [RUN]",
-		Short: "Name what slowed the clients of a run down, on which node, and the evidence",
-		Long: `Name what slowed the clients of a run down: the culprit, the node and its role, since
-when, the numbers that point there, and what was ruled out.
+		Short: "Find the cause of a slowdown, with the node and the evidence",
+		Long: `Find what slowed the clients of a run: the cause, the node and its role, the
+onset, the evidence, and the causes that were ruled out.
 
-The diagnosis reads only what an operator could have seen: what the kernel and the nodes
-say of themselves, and what clients measured. It never reads the scenario or the faults.
-With --blackbox it also ignores what the nodes' program says, and goes by the kernel and
-the clients alone.
+The diagnosis uses only what an operator could see: kernel and node metrics, and
+client latency. It never reads the scenario or the injected faults.
 
---live says what is slow now in a cluster that "brownout up" started, and again whenever
-that changes, until Ctrl-C: a line each time, with -o json an object. What clients feel is
-known there from small requests that brownout itself sends. The answer is a comparison with
-the calm times since the cluster was up.`,
+--live diagnoses a cluster that "brownout up" started, and prints a line (with
+-o json, an object) whenever the diagnosis changes, until Ctrl-C. Client impact
+is measured with brownout's own probe requests, and compared with the fault-free
+periods since the cluster started.`,
 		Example: `  brownout diagnose latest
   brownout diagnose latest --blackbox -o json
   brownout diagnose --live`,
@@ -52,7 +50,7 @@ the calm times since the cluster was up.`,
 					return &usageError{errors.New("--live diagnoses a running cluster: remove RUN, or name the cluster with -c")}
 				}
 				if opt.length < 0 || opt.length == 0 && cmd.Flags().Changed("for") {
-					return &usageError{fmt.Errorf("--for %v: want a time above 0, such as 10s", opt.length)}
+					return &usageError{fmt.Errorf("--for %v: want a positive duration, such as 10s", opt.length)}
 				}
 				return diagnoseLive(cmd.Context(), cluster, opt)
 			}
@@ -65,11 +63,7 @@ the calm times since the cluster was up.`,
 			if err != nil {
 				return err
 			}
-			word := "latest"
-			if len(args) > 0 {
-				word = args[0]
-			}
-			dir, err := run.Find(run.StoreDir, word)
+			dir, err := run.Find(run.StoreDir, append(args, "latest")[0])
 			if err != nil {
 				return &usageError{err}
 			}
@@ -80,7 +74,7 @@ the calm times since the cluster was up.`,
 			defer done()
 			d, err := diagnose.Run(record, diagnose.Options{BlackBox: opt.blackbox})
 			if errors.Is(err, os.ErrNotExist) {
-				err = errors.New("it holds no history: nothing is known of its clients")
+				err = errors.New("the run has no history, so client impact is unknown")
 			}
 			if err != nil {
 				return &usageError{fmt.Errorf("%s: %w", dir, err)}
@@ -93,10 +87,10 @@ the calm times since the cluster was up.`,
 	}
 	f := cmd.Flags()
 	clusterFlag(cmd, &cluster)
-	f.StringVarP(&opt.output, "output", "o", "text", "text or json")
-	f.BoolVar(&opt.blackbox, "blackbox", false, "ignore what the nodes' program says of itself")
-	f.BoolVar(&live, "live", false, "say what is slow now in a running cluster, until Ctrl-C (root)")
-	f.BoolVar(&opt.once, "once", false, "with --live: end after the first answer")
-	f.DurationVar(&opt.length, "for", 0, "with --live: end after this time")
+	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
+	f.BoolVar(&opt.blackbox, "blackbox", false, "ignore the target's own metrics and traces")
+	f.BoolVar(&live, "live", false, "diagnose a running cluster continuously (root)")
+	f.BoolVar(&opt.once, "once", false, "with --live: exit after the first diagnosis")
+	f.DurationVar(&opt.length, "for", 0, "with --live: time after which to exit")
 	return cmd
 }

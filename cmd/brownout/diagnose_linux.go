@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"brownout/internal/run"
-	"brownout/scenarios"
+	"brownout/internal/standing"
 )
 
 const (
@@ -28,7 +28,7 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 	if err := needRoot("diagnose --live"); err != nil {
 		return err
 	}
-	r, err := scenarios.Connect(name)
+	r, err := standing.Connect(name)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -48,25 +48,25 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil && told && r.Gone():
-			fmt.Fprintln(o.talk, "the cluster was taken down")
+			fmt.Fprintln(o.talk, "the cluster was stopped")
 			return nil
 		case err != nil:
 			return err
 		case !now.Known && time.Since(began) > knownWithin:
-			return errors.New("the cluster answers none of brownout's requests: nothing is known of its clients")
+			return errors.New("the cluster answers no probe requests, so client impact is unknown")
 		case !now.Known && !told:
-			fmt.Fprintln(o.talk, "the cluster is new: measuring for some seconds what is usual")
+			fmt.Fprintln(o.talk, "the cluster just started: measuring the baseline for a few seconds")
 			told = true
 		case now.Known:
 			told = true
-			this := essence(now.Diagnosis)
+			this := fingerprint(now.Diagnosis)
 			if this != before { // the first half second of a fault may look like another one
 				before = this
 				break
 			}
 			if this != last {
 				last = this
-				if err := tellNow(o, now); err != nil {
+				if err := printLive(o, now); err != nil {
 					return err
 				}
 			}
@@ -82,8 +82,8 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 	}
 }
 
-// essence is what must change for an answer to be told again.
-func essence(d run.Diagnosis) string {
+// fingerprint is what must change for an answer to be told again.
+func fingerprint(d run.Diagnosis) string {
 	words := []string{string(d.Answer)}
 	for _, s := range d.Suspects {
 		words = append(words, strings.Join([]string{s.Culprit, s.Node, s.Role}, " "))
@@ -92,8 +92,8 @@ func essence(d run.Diagnosis) string {
 	return strings.Join(slices.Compact(words), ", ")
 }
 
-// tellNow prints an answer: a line for each slow time, or an object.
-func tellNow(o *output, now scenarios.Now) error {
+// printLive prints an answer: a line for each slow time, or an object.
+func printLive(o *output, now standing.Now) error {
 	at := time.Now()
 	if o.json {
 		enc := json.NewEncoder(o.out)

@@ -7,18 +7,18 @@ func doctorCommand() *cobra.Command {
 	measure := true
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Show which faults this host can inject, and how to enable the others",
-		Long: `Show which faults this host can inject. For each fault, doctor names the provider
-(mechanism) that a run would use and the others that work. For a fault that is not
-available it says why, and what to do about it. It also shows how noisy the host is.
+		Short: "Show which faults this host can inject",
+		Long: `Show which faults this host can inject, and how noisy the host is. For each
+fault, doctor prints the provider (mechanism) that a run would use and the
+alternatives. For an unavailable fault it prints the reason and the remedy.
 
-As a test, doctor injects and measures one fault of each mechanism on a small cluster
-of its own, which takes ten seconds; "brownout calibrate" does so for all faults, each
-at several doses. ~ marks a fault whose measured dose was off by more than its tolerance.`,
+As a self-test, doctor injects and measures one fault per mechanism in a small
+temporary cluster, which takes ten seconds. ~ marks a fault that was measured
+outside its tolerance. "brownout calibrate" measures all faults.`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return doctor(cmd.Context(), format, measure) },
 	}
-	cmd.Flags().BoolVar(&measure, "measure", true, "inject and measure some faults; --measure=false only checks what is available")
-	cmd.Flags().StringVarP(&format, "output", "o", "text", "text or json")
+	cmd.Flags().BoolVar(&measure, "measure", true, "run the self-test; --measure=false only checks availability")
+	cmd.Flags().StringVarP(&format, "output", "o", "text", "output format: text or json")
 	return cmd
 }

@@ -28,12 +28,12 @@ func doctor(ctx context.Context, format string, measure bool) error {
 	// Before we measure, which would be most of what there is to see.
 	now, err := telemetry.Look(ctx, os.TempDir(), 500*time.Millisecond)
 	if err != nil {
-		fmt.Fprintf(o.talk, "the host's noise is not known: %v\n", err)
+		fmt.Fprintf(o.talk, "host noise not measured: %v\n", err)
 	}
 	known := err == nil
 	if measure && available > 0 {
 		if o.tty {
-			fmt.Fprintln(o.talk, "measuring some of them on this host, 10 s ...")
+			fmt.Fprintln(o.talk, "injecting and measuring sample faults (10 s) ...")
 		}
 		measured, err := faults.Quick(ctx, self)
 		if ctx.Err() != nil {
@@ -65,7 +65,7 @@ func doctor(ctx context.Context, format string, measure bool) error {
 		}
 		return err
 	}
-	fmt.Fprintf(o.out, "  %-17s  %-9s  %-34s  %s\n", "FAULT", "BY", "ASKED: MEASURED NOW", "OTHER PROVIDERS, WHAT IS MISSING  → ITS CURE")
+	fmt.Fprintf(o.out, "  %-17s  %-9s  %-34s  %s\n", "FAULT", "PROVIDER", "REQUESTED: MEASURED", "ALTERNATIVES, PROBLEM → REMEDY")
 	said := rows
 	if all := sameReason(rows); all != nil { // once is enough
 		said = []faults.Row{*all}
@@ -78,9 +78,9 @@ func doctor(ctx context.Context, format string, measure bool) error {
 		fmt.Fprintf(o.out, "\nHost now: %s (in %s)\n", now, os.TempDir())
 	}
 	if err := stacks.Check(); err != nil {
-		fmt.Fprintf(o.out, "Stacks of threads are not recorded: %v\n", err)
+		fmt.Fprintf(o.out, "Thread stack sampling is not available: %v\n", err)
 	} else {
-		fmt.Fprintln(o.out, "Stacks of threads can be recorded.")
+		fmt.Fprintln(o.out, "Thread stack sampling is available.")
 	}
 	fmt.Fprintf(o.out, "%d of %d faults available (✓ or ~).\n", available, len(rows))
 	if available == 0 {

@@ -19,50 +19,45 @@ import (
 )
 
 func exportCommand() *cobra.Command {
-	var format, folder, output string
+	var format, outDir string
 	cmd := &cobra.Command{
 		Use:   "export RUN...",
-		Short: "Write what runs recorded as tables, or for other tools",
-		Long: `Write what runs recorded as tables, each in one file for all runs.
+		Short: "Export runs as tables, or in the formats of other tools",
+		Long: `Export runs as tables, with one file per table for all runs.
 
-The tables are runs (a row for each phase of a run), operations, stages, telemetry,
-events and faults. Units are in the columns' names. The formats openmetrics, hlog and edn
-are for one kind of data each, and each run gets a file. RUN may also be a folder of runs,
-or the directory of a sweep.`,
+The tables are runs (one row per phase), operations, stages, telemetry, events
+and faults. Column names include the unit. RUN may also be a directory of runs
+or of a sweep. Three other formats write one file per run: openmetrics
+(telemetry, for Prometheus), hlog (latencies, for HdrHistogram) and edn
+(histories, for Jepsen and Knossos).`,
 		Example: "  brownout export latest --out tables\n  brownout export runs --format csv --out tables\n  brownout export latest --format edn --out histories",
 		Args:    usageArgs(cobra.MinimumNArgs(1)),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := newOutput(output)
-			if err != nil {
-				return err
-			}
-			if folder == "" {
-				return &usageError{errors.New("--out is missing: the folder for the files")}
-			}
-			if err := export.Format(format).Check(); err != nil {
-				return &usageError{err}
-			}
-			if isSweepResult(folder) {
-				return &usageError{fmt.Errorf("--out %s: the export would replace the table of the sweep there; "+
-					"use %s", folder, filepath.Join(folder, "tables"))}
-			}
-			return exportRuns(cmd.Context(), o, args, export.Format(format), folder)
-		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&format, "format", string(export.Parquet), "parquet, csv, openmetrics (telemetry, for Prometheus), hlog (response times, for HdrHistogram), or edn (histories, for Jepsen and Knossos)")
-	f.StringVar(&folder, "out", "", "folder for the files; those of an earlier export are replaced")
-	f.StringVarP(&output, "output", "o", "text", "text or json (the files that were written)")
-	return cmd
+	f.StringVar(&format, "format", string(export.Parquet), "file format: parquet, csv, openmetrics, hlog or edn")
+	f.StringVar(&outDir, "out", "", "output directory; an earlier export in it is replaced")
+	return withOutput(cmd, "(the list of files)", func(ctx context.Context, o *output, args []string) error {
+		if outDir == "" {
+			return &usageError{errors.New("--out is required: the output directory")}
+		}
+		if err := export.Format(format).Check(); err != nil {
+			return &usageError{err}
+		}
+		if isSweepResult(outDir) {
+			return &usageError{fmt.Errorf("--out %s: the export would overwrite the sweep's table; "+
+				"use %s", outDir, filepath.Join(outDir, "tables"))}
+		}
+		return exportRuns(ctx, o, args, export.Format(format), outDir)
+	})
 }
 
-func exportRuns(ctx context.Context, o *output, words []string, format export.Format, folder string) error {
+func exportRuns(ctx context.Context, o *output, words []string, format export.Format, outDir string) error {
 	dirs, err := runsNamed(words)
 	if err != nil {
 		return &usageError{err}
 	}
 	seen := map[string]bool{} // a run may have several names, as latest
-	written, err := export.Write(folder, format, func(yield func(export.Run, error) bool) {
+	written, err := export.Write(outDir, format, func(yield func(export.Run, error) bool) {
 		for _, dir := range dirs {
 			if err := context.Cause(ctx); err != nil {
 				yield(export.Run{}, err)
@@ -96,7 +91,7 @@ func isSweepResult(dir string) bool {
 	return err == nil
 }
 
-// runsNamed returns the directories of runs, and of all runs in a sweep or in a folder that is no run itself.
+// runsNamed returns the directories of runs, and of all runs in a sweep or in a directory that is no run itself.
 func runsNamed(words []string) (dirs []string, err error) {
 	for _, word := range words {
 		swept, err := sweep.RunDirs(word)

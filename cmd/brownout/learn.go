@@ -23,36 +23,30 @@ func learnCommand() *cobra.Command {
 	var opt runOptions
 	cmd := &cobra.Command{
 		Use:   "learn [CULPRIT]",
-		Short: "Lessons: what makes a replicated store slow, how to tell, and what helps (root)",
-		Long: `List the lessons, or play one: brownout runs a store of three nodes, breaks something, says
-what follows from it, applies a fix while clients go on, and shows what the diagnosis found.
+		Short: "Run a lesson on one cause of slowness and its fix (root)",
+		Long: `List the lessons, or run one. A lesson starts a three-node store, injects a
+fault, explains its effect, applies a fix under load and shows the diagnosis.
 
-A lesson is a scenario, too: brownout run lesson-disk-leader runs that of disk as a test.`,
+Each lesson is also a scenario: "brownout run lesson-disk-leader" runs the disk
+lesson as a test.`,
 		Example: `  brownout learn
   sudo brownout learn disk
   sudo brownout learn disk-follower`,
 		Args:      usageArgs(cobra.MaximumNArgs(1)),
 		ValidArgs: lessonNames(),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := newOutput(opt.output)
-			if err != nil {
-				return err
-			}
-			if len(args) == 0 {
-				return listLessons(o)
-			}
-			l, p, ok := lessons.Get(args[0])
-			if !ok {
-				hint := cmp.Or(nearest.Hint(args[0], lessonNames()), "brownout learn lists them")
-				return &usageError{fmt.Errorf("no lesson %q: %s", args[0], hint)}
-			}
-			return learn(cmd.Context(), o, l, p, opt)
-		},
 	}
-	f := cmd.Flags()
-	f.StringVarP(&opt.output, "output", "o", "text", "text or json (the list, or the run's result)")
-	f.StringVar(&opt.out, "out", "", "directory of the run; default runs/ID")
-	return cmd
+	cmd.Flags().StringVar(&opt.out, "out", "", "run directory (default: runs/ID)")
+	return withOutput(cmd, "(the list, or the run's result)", func(ctx context.Context, o *output, args []string) error {
+		if len(args) == 0 {
+			return listLessons(o)
+		}
+		l, p, ok := lessons.Get(args[0])
+		if !ok {
+			hint := cmp.Or(nearest.Hint(args[0], lessonNames()), "brownout learn lists them")
+			return &usageError{fmt.Errorf("no lesson %q: %s", args[0], hint)}
+		}
+		return learn(ctx, o, l, p, opt)
+	})
 }
 
 // lessonNames are all words that learn takes.
@@ -75,7 +69,7 @@ func listLessons(o *output) error {
 		}
 		fmt.Fprintf(o.out, "%-14s  %-36s  %s\n", l.Culprit, l.Title, strings.Join(names, ", "))
 	}
-	fmt.Fprintln(o.talk, "\nPlay one   sudo brownout learn disk       (20 s)")
+	fmt.Fprintln(o.talk, "\nRun one    sudo brownout learn disk       (20 s)")
 	return nil
 }
 
@@ -114,7 +108,7 @@ func learn(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play, opt
 		next = dir
 	}
 	fmt.Fprintf(w, "\nSee more   %-32s  the evidence, and what was ruled out\n", "brownout diagnose "+next)
-	fmt.Fprintf(w, "           %-32s  where the time of a typical request went\n", "brownout trace "+next)
+	fmt.Fprintf(w, "           %-32s  latency breakdown of a typical request\n", "brownout trace "+next)
 	fmt.Fprintf(w, "           %-32s  the other lessons\n", "brownout learn")
 	if one.Code != 0 {
 		return &silent{one.Code}

@@ -15,24 +15,15 @@ import (
 )
 
 func lsCommand() *cobra.Command {
-	var format string
 	cmd := &cobra.Command{
 		Use:   "ls",
 		Short: "List running clusters and the runs in ./runs, newest last",
 		Args:  usageArgs(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			o, err := newOutput(format)
-			if err != nil {
-				return err
-			}
-			return listRuns(cmd.Context(), o)
-		},
 	}
-	cmd.Flags().StringVarP(&format, "output", "o", "text", "text or json")
-	return cmd
+	return withOutput(cmd, "", listRuns)
 }
 
-// runRow is one line of ls.
+// runRow is one line of "brownout ls".
 type runRow struct {
 	Run      string `json:"run"`
 	Scenario string `json:"scenario"`
@@ -43,12 +34,12 @@ type runRow struct {
 	Notes []string `json:"notes,omitempty"` // warnings, and what the store guarantees
 }
 
-func listRuns(ctx context.Context, o *output) error {
+func listRuns(ctx context.Context, o *output, _ []string) error {
 	ids, err := run.List(run.StoreDir)
 	if err != nil {
 		return err
 	}
-	rows := standing(ctx)
+	rows := runningClusters(ctx)
 	for _, id := range ids {
 		row := runRow{Run: id, Verdict: "not judged"}
 		if row.Dir, err = run.Find(run.StoreDir, id); err != nil {
@@ -64,7 +55,7 @@ func listRuns(ctx context.Context, o *output) error {
 		return o.print(rows)
 	}
 	if len(ids) == 0 {
-		fmt.Fprintln(o.talk, "no runs in", run.StoreDir, "yet: sudo brownout demo makes one")
+		fmt.Fprintln(o.talk, "no runs in", run.StoreDir, "yet; create one with: sudo brownout demo")
 	}
 	for _, r := range rows {
 		elsewhere := ""
@@ -77,5 +68,5 @@ func listRuns(ctx context.Context, o *output) error {
 	return nil
 }
 
-// upWord stands where runs have a verdict.
+// upWord is the verdict column of a running cluster.
 const upWord = "up"

@@ -1,5 +1,4 @@
-// Command brownout makes a replicated store slow on purpose, proves what held,
-// and names what slowed it down.
+// Command brownout injects faults into a replicated store, checks its guarantees and diagnoses slowdowns.
 package main
 
 import (
@@ -61,19 +60,19 @@ func interruptible() (context.Context, func()) {
 		if !ok {
 			return
 		}
-		doing := "healing and writing what was recorded"
+		doing := "healing faults and saving results"
 		switch {
 		case keeping.Load():
-			doing = "taking the nodes down"
+			doing = "stopping the nodes"
 		case checking.Load():
-			doing = "ending without a verdict"
+			doing = "exiting without a verdict"
 		case following.Load():
-			doing = "ending"
+			doing = "exiting"
 		}
 		if v := showing.Load(); v != nil {
 			v.close() // the terminal is to be as it was, also if the next signal aborts
 		}
-		fmt.Fprintf(stderr, "\nbrownout: %v: %s; once more to abort\n", sig, doing)
+		fmt.Fprintf(stderr, "\nbrownout: %v: %s; press Ctrl-C again to abort\n", sig, doing)
 		cancel(&interrupted{sig})
 		for sig := range ch {
 			if sig == syscall.SIGHUP {
@@ -103,7 +102,7 @@ func (i *interrupted) Error() string { return i.sig.String() }
 func rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "brownout",
-		Short:         "Make a replicated store slow on purpose, prove what held, name what slowed it down",
+		Short:         "Inject faults into a replicated store, check its guarantees and diagnose slowdowns",
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Version:       version,
@@ -156,7 +155,7 @@ func exitCode(err error) int {
 		return run.Inconclusive.ExitCode()
 	}
 	if i, ok := errors.AsType[*interrupted](err); ok {
-		fmt.Fprintf(stderr, "brownout: interrupted: %v (exit %d, whatever the verdict)\n", i, exitInterrupted)
+		fmt.Fprintf(stderr, "brownout: interrupted: %v (exit %d, regardless of the verdict)\n", i, exitInterrupted)
 		return exitInterrupted
 	}
 	fmt.Fprintln(stderr, "brownout:", err)

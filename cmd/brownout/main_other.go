@@ -25,7 +25,7 @@ func doctor(context.Context, string, bool) error                    { return err
 func calibrate(context.Context, []string, string) error             { return errNeedsLinux }
 func probePath(context.Context, string, string, probeOptions) error { return errNeedsLinux }
 func pcap(context.Context, string, string, pcapOptions) error       { return errNeedsLinux }
-func standing(context.Context) []runRow                             { return []runRow{} }
+func runningClusters(context.Context) []runRow                      { return []runRow{} }
 func traceLive(context.Context, string, string, traceOptions) error { return errNeedsLinux }
 func hostFaults(context.Context) (func(string) bool, error)         { return nil, errNeedsLinux }
 func diagnoseLive(context.Context, string, liveOptions) error       { return errNeedsLinux }

@@ -22,7 +22,7 @@ func manCommand() *cobra.Command {
 			head := &doc.GenManHeader{Section: "1", Source: "brownout " + version}
 			if dir != "" {
 				if len(args) > 0 {
-					return &usageError{fmt.Errorf("man: --dir writes all pages; leave out %q", args[0])}
+					return &usageError{fmt.Errorf("man: --dir writes all pages; remove %q", args[0])}
 				}
 				if err := os.MkdirAll(dir, 0o755); err != nil {
 					return err
@@ -36,6 +36,6 @@ func manCommand() *cobra.Command {
 			return doc.GenMan(page, head, stdout)
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", "", "write the pages of all commands into this directory")
+	cmd.Flags().StringVar(&dir, "dir", "", "output directory for the pages of all commands")
 	return cmd
 }

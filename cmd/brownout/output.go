@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -8,11 +9,12 @@ import (
 	"strings"
 
 	"github.com/mattn/go-isatty"
+	"github.com/spf13/cobra"
 
 	"brownout/internal/escape"
 )
 
-// output is how a command prints: facts to out, talk to talk.
+// An output is where a command prints: results go to out, progress and errors to talk.
 type output struct {
 	out, talk io.Writer
 	json      bool
@@ -21,8 +23,7 @@ type output struct {
 	screen    bool // a run may have the whole terminal while it goes on
 }
 
-// newOutput reads the format word and the environment. Nobody else asks for a
-// terminal or a colour.
+// newOutput parses the value of --output, and detects terminal and colour support.
 func newOutput(format string) (*output, error) {
 	o := &output{out: stdout, talk: stderr}
 	switch format {
@@ -36,6 +37,20 @@ func newOutput(format string) (*output, error) {
 	o.colour = isTerminal(os.Stdout) && os.Getenv("NO_COLOR") == "" && !dumb
 	o.tty = isTerminal(os.Stderr) && !dumb
 	return o, nil
+}
+
+// withOutput gives cmd the flag --output and makes run its body. jsonIs names what -o json prints, if that is not
+// the same information as the text.
+func withOutput(cmd *cobra.Command, jsonIs string, run func(context.Context, *output, []string) error) *cobra.Command {
+	format := cmd.Flags().StringP("output", "o", "text", strings.TrimSpace("output format: text or json "+jsonIs))
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		o, err := newOutput(*format)
+		if err != nil {
+			return err
+		}
+		return run(cmd.Context(), o, args)
+	}
+	return cmd
 }
 
 // allowScreen lets runs have the whole terminal, if it is one for people.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -15,12 +16,12 @@ func reportCommand() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
 		Use:   "report [RUN…]",
-		Short: "Write a run's " + htmlpage.File + " anew and print its path",
-		Long: `Write the page that shows what happened in a run, why, and what proves it, and print
-its path. Every run has one beside its ` + run.ResultFile + `; this command makes it anew, also of runs of
-older versions, of runs that were cut short, and of directories in which a file is damaged.
+		Short: "Regenerate a run's HTML report and print its path",
+		Long: `Regenerate the HTML report of a run (default: latest) and print its path. Every
+run already has a ` + htmlpage.File + `. This command also works on runs of older
+versions, on interrupted runs and on run directories with a damaged file.
 
-The page is one file that needs no network: it can be mailed, or kept by a CI system.`,
+The report is one self-contained file: you can mail it or keep it in CI.`,
 		Example: `  brownout report latest
   brownout report latest~1 --out /tmp/yesterday.html`,
 		Args: usageArgs(cobra.ArbitraryArgs),
@@ -29,32 +30,25 @@ The page is one file that needs no network: it can be mailed, or kept by a CI sy
 				args = []string{"latest"}
 			}
 			if out != "" && len(args) > 1 {
-				return &usageError{fmt.Errorf("--out names one file, and there are %d runs: leave it out, and each run's page is written into its directory", len(args))}
+				return &usageError{fmt.Errorf("--out takes one run, not %d: without it, each report goes to its run's directory", len(args))}
 			}
 			if cmd.Flags().Changed("out") && out == "" {
-				return &usageError{errors.New("--out is empty: want the name of a file")}
-			}
-			o, err := newOutput("text")
-			if err != nil {
-				return err
+				return &usageError{errors.New("--out is empty: want a file name")}
 			}
 			for _, word := range args {
 				dir, err := run.Find(run.StoreDir, word)
 				if err != nil {
 					return &usageError{err}
 				}
-				path := out
-				if path == "" {
-					path = filepath.Join(dir, htmlpage.File)
-				}
+				path := cmp.Or(out, filepath.Join(dir, htmlpage.File))
 				if err := htmlpage.Write(dir, path); err != nil {
 					return &usageError{err}
 				}
-				fmt.Fprintln(o.out, path)
+				fmt.Fprintln(stdout, path)
 			}
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&out, "out", "", "write the page of one run to this file")
+	cmd.Flags().StringVar(&out, "out", "", "output file, for one run (default: in the run directory)")
 	return cmd
 }

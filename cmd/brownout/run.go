@@ -17,6 +17,7 @@ import (
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/runner"
+	"brownout/internal/standing"
 	"brownout/scenarios"
 )
 
@@ -50,7 +51,7 @@ func runCommand() *cobra.Command {
 	var opt runOptions
 	cmd := &cobra.Command{
 		Use:   "run FILE|NAME...",
-		Short: "Run scenarios: files, or built-in ones by name (root)",
+		Short: "Run scenario files or built-in scenarios (root)",
 		Args:  usageArgs(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opt.given(cmd)
@@ -59,24 +60,31 @@ func runCommand() *cobra.Command {
 		},
 	}
 	runFlags(cmd, &opt)
-	cmd.Flags().BoolVar(&opt.noStacks, "no-stacks", false, "do not sample the stacks of the nodes' threads: less work for a small or slow host, less evidence for the diagnosis")
-	cmd.Flags().BoolVar(&opt.plain, "plain", false, "print a line for each event, also at a terminal, where a live view would show the run")
+	cmd.Flags().BoolVar(&opt.noStacks, "no-stacks", false, "disable stack sampling: less overhead, less diagnostic evidence")
+	cmd.Flags().BoolVar(&opt.plain, "plain", false, "print one line per event instead of the live view")
 	return cmd
 }
 
 func runFlags(cmd *cobra.Command, opt *runOptions) {
 	f := cmd.Flags()
-	f.StringVarP(&opt.output, "output", "o", "text", "text or json (the result)")
-	f.Uint64Var(&opt.seed, "seed", 0, "seed of the plan (default: the scenario's)")
-	f.StringArrayVar(&opt.set, "set", nil, "override a field: PATH=VALUE, e.g. workload.load.rate=500/s")
-	f.StringVar(&opt.out, "out", "", "directory of the run (several runs: their parent); default runs/ID")
-	f.StringVar(&opt.target, "target", "", "kind of target, overrides target.kind")
-	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes, overrides target.nodes")
-	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the plan and stop")
-	f.IntVar(&opt.repeat, "repeat", 1, "how often to run each scenario")
-	f.BoolVar(&opt.varySeed, "vary-seed", false, "with --repeat: another plan each time, by the next seed")
-	f.StringVar(&opt.onViolation, "on-violation", "stop", "stop or continue: whether a violation that is seen while the run goes on ends it")
-	f.BoolVar(&opt.keep, "keep", false, "keep the nodes' data also when the run passes; at a terminal, keep the nodes of a run that did not pass running until Ctrl-C or brownout down")
+	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json (the result)")
+	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: the scenario's)")
+	f.StringVar(&opt.out, "out", "", "run directory, or the parent directory of several runs (default: runs/ID)")
+	overrideFlags(cmd, opt)
+	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the plan without running it (no root)")
+	f.IntVar(&opt.repeat, "repeat", 1, "number of runs per scenario")
+	f.BoolVar(&opt.varySeed, "vary-seed", false, "with --repeat: increment the seed for each run")
+	f.StringVar(&opt.onViolation, "on-violation", "stop", "action on a violation detected during the run: stop or continue")
+	f.BoolVar(&opt.keep, "keep", false, "keep the nodes' data even if the run passes; if it does not, and on a "+
+		"terminal, keep the nodes running until Ctrl-C or brownout down")
+}
+
+// overrideFlags adds the flags that change fields of a scenario.
+func overrideFlags(cmd *cobra.Command, opt *runOptions) {
+	f := cmd.Flags()
+	f.StringArrayVar(&opt.set, "set", nil, "field override as `PATH=VALUE`, such as workload.load.rate=500/s")
+	f.StringVar(&opt.target, "target", "", "target kind; overrides target.kind")
+	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
 }
 
 // loaded is a scenario with its plan and the bytes it came from.
@@ -139,14 +147,14 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 			all = all[:len(args)]
 		}
 		for _, l := range all {
-			if _, err := o.out.Write(scenarios.Encode(l.plan)); err != nil {
+			if _, err := o.out.Write(plan.Encode(l.plan)); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
 	if opt.keep && !attended() {
-		fmt.Fprintln(o.talk, "brownout: --keep: no terminal to end it from: the nodes end with the run, and only their data stays")
+		fmt.Fprintln(o.talk, "brownout: --keep: no terminal, so the nodes stop with the run; their data is kept")
 	}
 	begin := func(t turn) runner.Options {
 		label := ""
@@ -267,13 +275,13 @@ func tally(o *output, done []text.Outcome, missing int, folder string) {
 		fmt.Fprintln(o.talk, "brownout:", err)
 	}
 	if missing > 0 {
-		fmt.Fprintf(o.talk, "%d more runs were not begun\n", missing)
+		fmt.Fprintf(o.talk, "%d more runs were not started\n", missing)
 	}
 	if folder == "" {
 		return
 	}
 	if err := text.Folder(folder, done); err != nil {
-		fmt.Fprintln(o.talk, "brownout: write the reports of all runs:", err)
+		fmt.Fprintln(o.talk, "brownout: write the combined reports:", err)
 	}
 }
 
@@ -296,7 +304,7 @@ func runnerOptions(o *output, l loaded, dir, id, label string, keep bool) runner
 	lines, printed := newProgress(o, label), false
 	opt := runner.Options{
 		Plan: l.plan, Source: l.source, Dir: dir, ID: id, Store: run.StoreDir, Watch: l.watch, KeepData: keep, NoStacks: l.noStacks,
-		Event: lines.event, Status: lines.load,
+		Event: lines.event, Status: lines.load, Locate: scenarios.Locate,
 		Ended: func() {
 			keeping.Store(false)
 			lines.done()
@@ -304,7 +312,7 @@ func runnerOptions(o *output, l loaded, dir, id, label string, keep bool) runner
 		Judged: func(res run.Result) error {
 			if printed { // before its nodes were held
 				for _, left := range res.Cleanup.Residue {
-					fmt.Fprintln(o.talk, "brownout: not known to be undone:", left)
+					fmt.Fprintln(o.talk, "brownout: cleanup not confirmed:", left)
 				}
 				return nil
 			}
@@ -320,9 +328,9 @@ func runnerOptions(o *output, l loaded, dir, id, label string, keep bool) runner
 		newView(l.plan, label, lines, os.Stdin, os.Stderr).follow(&opt)
 	}
 	if keep && attended() {
-		opt.Hold = func(standing scenarios.Info) bool {
+		opt.Hold = func(info standing.Info) bool {
 			keeping.Store(true)
-			describeKept(o, standing)
+			describeKept(o, info)
 			return true
 		}
 	}
@@ -337,6 +345,6 @@ func (o *output) result(res run.Result, dir string) error {
 	if err := text.Text(o.out, res, o.colour); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(o.out, "\nRun        %s\nReport     %s\nAgain      brownout check %s   (no root)\n", dir, filepath.Join(dir, htmlpage.File), dir)
+	_, err := fmt.Fprintf(o.out, "\nRun        %s\nReport     %s\nRe-check   brownout check %s   (no root)\n", dir, filepath.Join(dir, htmlpage.File), dir)
 	return err
 }

@@ -18,37 +18,29 @@ func serveCommand() *cobra.Command {
 	var address string
 	cmd := &cobra.Command{
 		Use:   "serve [DIR]",
-		Short: "Show the runs in a folder to a browser",
-		Long: `Show the runs in a folder (` + run.StoreDir + ` unless it is named) to a browser on this host, and print the
-address: a list that can be searched and sorted, each run's page, and several runs on one time axis
-that begins with the first fault. New runs appear by themselves.
+		Short: "Browse runs in a web browser",
+		Long: `Serve the runs in a directory (default: ` + run.StoreDir + `) over HTTP and print the URL. The
+site has a searchable list of runs, each run's report, and an overlay of several
+runs aligned at their first fault. New runs appear automatically.
 
-Nothing is written, and nothing outside of the folder is read.`,
+The server writes nothing and reads nothing outside the directory.`,
 		Example: "  brownout serve\n  brownout serve out --addr 127.0.0.1:8080",
 		Args:    usageArgs(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			folder := run.StoreDir
-			if len(args) > 0 {
-				folder = args[0]
-			}
-			return serveRuns(cmd.Context(), folder, address)
+			return serveRuns(cmd.Context(), append(args, run.StoreDir)[0], address)
 		},
 	}
-	cmd.Flags().StringVar(&address, "addr", "127.0.0.1:7777", "address to listen at; port 0 takes a free one")
+	cmd.Flags().StringVar(&address, "addr", "127.0.0.1:7777", "listen address; port 0 picks a free port")
 	return cmd
 }
 
-func serveRuns(ctx context.Context, folder, address string) error {
-	o, err := newOutput("text")
-	if err != nil {
-		return err
+func serveRuns(ctx context.Context, dir, address string) error {
+	if run.Is(os.DirFS(dir)) {
+		return &usageError{fmt.Errorf("%s is one run: want a directory of runs (for its report: brownout report %[1]s)", dir)}
 	}
-	if run.Is(os.DirFS(folder)) {
-		return &usageError{fmt.Errorf("%s is one run: want a folder of runs (brownout report %[1]s writes the page of this one)", folder)}
-	}
-	s, err := serve.New(folder, address)
-	if errors.Is(err, fs.ErrNotExist) && folder == run.StoreDir {
-		err = fmt.Errorf("there is no folder %s here yet: sudo brownout demo makes a run, and brownout serve DIR shows another folder", folder)
+	s, err := serve.New(dir, address)
+	if errors.Is(err, fs.ErrNotExist) && dir == run.StoreDir {
+		err = fmt.Errorf("no directory %s here yet: create a run with sudo brownout demo, or use brownout serve DIR", dir)
 	}
 	if err != nil {
 		return &usageError{err}
@@ -56,12 +48,12 @@ func serveRuns(ctx context.Context, folder, address string) error {
 	defer s.Close()
 	l, err := net.Listen("tcp", address)
 	if err != nil {
-		return &usageError{fmt.Errorf("%w (--addr names another address)", err)}
+		return &usageError{fmt.Errorf("%w (choose another address with --addr)", err)}
 	}
 	if !s.Loopback() {
-		fmt.Fprintf(o.talk, "brownout: NOT ONLY THIS HOST: whoever reaches %s can read all runs in %s, without a password\n", l.Addr(), folder)
+		fmt.Fprintf(stderr, "brownout: WARNING: anyone who can reach %s can read all runs in %s without a password\n", l.Addr(), dir)
 	}
-	fmt.Fprintln(o.out, serve.Address(l))
+	fmt.Fprintln(stdout, serve.Address(l))
 	following.Store(true)
 	return s.Serve(ctx, l)
 }

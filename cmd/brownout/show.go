@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -12,33 +13,26 @@ import (
 )
 
 func showCommand() *cobra.Command {
-	var format string
 	cmd := &cobra.Command{
 		Use:   "show RUN",
-		Short: "Print the result of a run as it was judged",
+		Short: "Print the stored result of a run",
 		Args:  usageArgs(cobra.ExactArgs(1)),
-		RunE: func(_ *cobra.Command, args []string) error {
-			o, err := newOutput(format)
-			if err != nil {
-				return err
-			}
-			dir, err := run.Find(run.StoreDir, args[0])
-			if err != nil {
-				return &usageError{err}
-			}
-			res, err := run.ReadResult(os.DirFS(dir))
-			if err != nil {
-				if errors.Is(err, os.ErrNotExist) {
-					err = fmt.Errorf("%s was never judged; brownout check %s does it now", dir, args[0])
-				}
-				return &usageError{err}
-			}
-			if o.json {
-				return o.print(res)
-			}
-			return text.Text(o.out, res, o.colour)
-		},
 	}
-	cmd.Flags().StringVarP(&format, "output", "o", "text", "text or json (the whole result)")
-	return cmd
+	return withOutput(cmd, "(the full result)", func(_ context.Context, o *output, args []string) error {
+		dir, err := run.Find(run.StoreDir, args[0])
+		if err != nil {
+			return &usageError{err}
+		}
+		res, err := run.ReadResult(os.DirFS(dir))
+		if err != nil {
+			if errors.Is(err, os.ErrNotExist) {
+				err = fmt.Errorf("%s has no result; compute it with: brownout check %s", dir, args[0])
+			}
+			return &usageError{err}
+		}
+		if o.json {
+			return o.print(res)
+		}
+		return text.Text(o.out, res, o.colour)
+	})
 }

@@ -8,30 +8,30 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/target"
 	"brownout/internal/target/install"
 )
 
 func targetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "target",
-		Short: "Get the stores that can be tested beside kvserver",
+		Short: "Build stores to test, such as etcd",
 	}
 	cmd.AddCommand(targetBuildCommand())
 	return cmd
 }
 
 func targetBuildCommand() *cobra.Command {
-	var format string
 	var list bool
 	cmd := &cobra.Command{
 		Use:   "build NAME[@VERSION]",
-		Short: "Build a store from source, with this host's Go and Go's module proxy",
+		Short: "Build a store from source with the Go toolchain",
 		Long: `Build a store from source, with this host's Go and Go's module proxy.
 
-VERSION is a full one, as in etcd@3.6.17, or a part of one that is known to work:
-etcd@3.6, etcd@latest, or none for the latest. The program is kept in
-brownout/targets below the user's cache directory, or in $` + install.DirEnv + `,
-and runs find it there. This needs no root; with sudo, runs find what the user built.`,
+VERSION is a full version (etcd@3.6.17), a prefix of a tested version (etcd@3.6)
+or "latest", the default. The binary is stored in brownout/targets in the user's
+cache directory, or in $` + install.DirEnv + `. Building needs no root; runs
+under sudo find the binaries that the invoking user built.`,
 		Example: "  brownout target build etcd@3.6\n  sudo brownout run quickstart --target etcd",
 		Args: usageArgs(func(cmd *cobra.Command, args []string) error {
 			if list {
@@ -39,20 +39,14 @@ and runs find it there. This needs no root; with sudo, runs find what the user b
 			}
 			return cobra.ExactArgs(1)(cmd, args)
 		}),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := newOutput(format)
-			if err != nil {
-				return err
-			}
-			if list {
-				return listTargets(o)
-			}
-			return buildTarget(cmd.Context(), o, args[0])
-		},
 	}
-	cmd.Flags().BoolVar(&list, "list", false, "show what can be built, and what was")
-	cmd.Flags().StringVarP(&format, "output", "o", "text", "text or json")
-	return cmd
+	cmd.Flags().BoolVar(&list, "list", false, "list the tested and the built versions")
+	return withOutput(cmd, "", func(ctx context.Context, o *output, args []string) error {
+		if list {
+			return listTargets(o)
+		}
+		return buildTarget(ctx, o, args[0])
+	})
 }
 
 func buildTarget(ctx context.Context, o *output, what string) error {
@@ -60,8 +54,12 @@ func buildTarget(ctx context.Context, o *output, what string) error {
 	if given && version == "" {
 		return &usageError{errors.New(what + ": no version after the @")}
 	}
+	r, err := target.Recipe(name)
+	if err != nil {
+		return err
+	}
 	following.Store(true)
-	p, err := install.Build(ctx, name, version, o.talk)
+	p, err := r.Build(ctx, version, o.talk)
 	if err != nil {
 		return err
 	}
@@ -81,8 +79,10 @@ type targetRow struct {
 
 func listTargets(o *output) error {
 	rows := []targetRow{}
-	for _, r := range install.Recipes {
-		rows = append(rows, targetRow{r.Name, r.Known, append([]install.Program{}, install.Built(r.Name)...)})
+	for _, d := range target.Defs {
+		if r := d.Recipe; r != nil {
+			rows = append(rows, targetRow{r.Name, r.Known, append([]install.Program{}, install.Built(r.Name)...)})
+		}
 	}
 	if o.json {
 		return o.print(rows)

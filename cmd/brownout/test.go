@@ -40,16 +40,16 @@ func testCommand() *cobra.Command {
 	opt := testOptions{runOptions: runOptions{onViolation: "stop"}}
 	cmd := &cobra.Command{
 		Use:   "test [PATTERN...]",
-		Short: "Run all scenarios that match, with the habits of go test (root)",
-		Long: `Run all scenarios that match, one after the other, with one result for all.
+		Short: "Run a suite of scenarios, like go test (root)",
+		Long: `Run all matching scenarios in sequence and report one overall result.
 
-A PATTERN is a file, a folder, a folder and all below it (./...), the name of a
-built-in scenario, or a glob of files or of names. Without one, all scenario files in
-the current folder and below it run. Flags may have one dash, as those of go test.
+A PATTERN is a file, a directory, a directory tree (./..., the default), the
+name of a built-in scenario, or a glob of files or names. As in go test, flags
+may have one dash.
 
-A line says what each run came to: ok, FAIL (an expectation was missed), VIOLATION
-(consistency or durability was broken) or ??? (nothing can be said). The exit code is
-that of the worst, as of brownout run.`,
+Each run prints one line: ok, FAIL (an expectation was missed), VIOLATION (of
+consistency or durability) or ??? (inconclusive or not run). The exit code is
+that of the worst run.`,
 		Example: `  sudo brownout test ./... -run 'leader$' -count 3 -failfast
   sudo brownout test 'net-*' -shuffle on -junit junit.xml`,
 		Args: usageArgs(cobra.ArbitraryArgs),
@@ -62,21 +62,19 @@ that of the worst, as of brownout run.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&opt.run, "run", "", "only scenarios whose name matches this regular expression")
-	f.StringVar(&opt.skip, "skip", "", "no scenarios whose name matches this regular expression")
-	f.IntVar(&opt.repeat, "count", 1, "how often to run each scenario")
-	f.BoolVar(&opt.failfast, "failfast", false, "begin no run after one that failed or found a violation")
-	f.StringVar(&opt.shuffle, "shuffle", "off", "order of the runs: off, on, or the seed of an order that was printed")
-	f.DurationVar(&opt.timeout, "timeout", 0, "end after this time; what was not done by then is inconclusive (default: no limit)")
-	f.StringVar(&opt.junit, "junit", "", "write a JUnit file for all runs")
-	f.BoolVarP(&opt.verbose, "v", "v", false, "print events, and the whole result of each run")
-	f.IntVar(&opt.retries, "retry-inconclusive", 0, "do a run that is inconclusive again, at most so many times")
-	f.BoolVar(&opt.github, "github", false, "annotate scenarios and write the step's summary for GitHub Actions (default: where GITHUB_ACTIONS=true)")
-	f.StringVarP(&opt.output, "output", "o", "text", "text or json (the result of each run)")
-	f.StringVar(&opt.out, "out", "", "folder of the runs' directories and of reports for all; default runs/ID for each")
-	f.StringVar(&opt.target, "target", "", "kind of target, overrides target.kind")
-	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes, overrides target.nodes")
-	f.StringArrayVar(&opt.set, "set", nil, "override a field: PATH=VALUE, e.g. workload.load.rate=500/s")
+	f.StringVar(&opt.run, "run", "", "regular expression for the names of the scenarios to run")
+	f.StringVar(&opt.skip, "skip", "", "regular expression for the names of the scenarios to skip")
+	f.IntVar(&opt.repeat, "count", 1, "number of runs per scenario")
+	f.BoolVar(&opt.failfast, "failfast", false, "stop after the first failure or violation")
+	f.StringVar(&opt.shuffle, "shuffle", "off", "random run order: off, on, or the seed that an earlier run printed")
+	f.DurationVar(&opt.timeout, "timeout", 0, "total time limit; unfinished runs are inconclusive (default: none)")
+	f.StringVar(&opt.junit, "junit", "", "JUnit XML file to write for all runs")
+	f.BoolVarP(&opt.verbose, "v", "v", false, "print each run's events and full result")
+	f.IntVar(&opt.retries, "retry-inconclusive", 0, "maximum number of retries of an inconclusive run")
+	f.BoolVar(&opt.github, "github", false, "write GitHub annotations and a step summary (default: on in GitHub Actions)")
+	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json (each run's result)")
+	f.StringVar(&opt.out, "out", "", "directory for the runs and the combined reports (default: runs)")
+	overrideFlags(cmd, &opt.runOptions)
 	return cmd
 }
 
@@ -116,7 +114,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	for _, folder := range []string{opt.out, filepath.Dir(opt.junit)} { // now, and not when the runs are done
 		if folder != "" {
 			if err := os.MkdirAll(folder, 0o755); err != nil {
-				return &usageError{fmt.Errorf("make the folder of reports: %w", err)}
+				return &usageError{fmt.Errorf("create the report directory: %w", err)}
 			}
 		}
 	}
@@ -134,7 +132,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	}
 	if opt.timeout > 0 {
 		var cancel context.CancelFunc
-		t.ctx, cancel = context.WithTimeoutCause(ctx, opt.timeout, fmt.Errorf("the time for all runs was over (-timeout %v)", opt.timeout))
+		t.ctx, cancel = context.WithTimeoutCause(ctx, opt.timeout, fmt.Errorf("the time limit for all runs expired (-timeout %v)", opt.timeout))
 		defer cancel()
 	}
 	for _, l := range all {
@@ -179,7 +177,7 @@ func (opt testOptions) choose(patterns []string) ([]loaded, error) {
 		return nil, &usageError{err}
 	}
 	if len(chosen) == 0 {
-		return nil, &usageError{fmt.Errorf("no scenario to run: -run and -skip leave none of %d", len(found))}
+		return nil, &usageError{fmt.Errorf("no scenario to run: -run and -skip exclude all %d", len(found))}
 	}
 	return loadAll(chosen, opt.runOptions)
 }
@@ -191,7 +189,7 @@ func seedOfOrder(word string) (uint64, error) {
 	}
 	order, err := strconv.ParseUint(word, 10, 64)
 	if err != nil {
-		return 0, &usageError{fmt.Errorf("-shuffle %q: want on, off, or a seed that was printed", word)}
+		return 0, &usageError{fmt.Errorf("-shuffle %q: want on, off, or the seed that an earlier run printed", word)}
 	}
 	return order, nil
 }
@@ -268,7 +266,7 @@ func word(code int) string {
 func line(o text.Outcome, width int) string {
 	why := o.Reason()
 	if o.Again {
-		why = "(to be done again) " + why
+		why = "(will be retried) " + why
 	}
 	lines := fmt.Sprintf("%-9s  %-*s  %6.1fs  %s\n", word(o.Code), width, o.Scenario, o.Took.Seconds(), escape.Line(why))
 	for _, note := range text.Notes(o.Result) {
@@ -296,11 +294,11 @@ func (t *tester) conclude(done []text.Outcome, missing int, took time.Duration) 
 	}
 	text := text.Count(done)
 	if missing > 0 {
-		text += fmt.Sprintf("; not begun: %d", missing)
+		text += fmt.Sprintf("; not started: %d", missing)
 	}
 	fmt.Fprintf(t.out, "%-9s  %s, in %v\n", word(code), text, took.Round(100*time.Millisecond))
 	if wrong := t.reports(done); wrong != nil { // a pass without its report is no pass
-		fmt.Fprintln(t.o.talk, "brownout: write the reports of all runs:", wrong)
+		fmt.Fprintln(t.o.talk, "brownout: write the combined reports:", wrong)
 		return cmp.Or(err, error(&silent{exitUsage}))
 	}
 	return err

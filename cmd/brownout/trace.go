@@ -28,46 +28,40 @@ func traceCommand() *cobra.Command {
 	opt := traceOptions{pick: trace.Pick{Op: -1}}
 	cmd := &cobra.Command{
 		Use:   "trace [RUN]",
-		Short: "Show the path of a request through Raft, stage by stage, and where time was spent",
-		Long: `Show the path of requests of a recorded run through Raft, stage by stage.
+		Short: "Break down request latency by Raft stage",
+		Long: `Break down the latency of a run's requests by Raft stage.
 
-Without flags, trace prints how long typical operations spent in each stage, for
-each phase of the run, and then the stages of one operation of median length. The
-stages follow each other without gaps, from the time when an operation was due
-until its client had the answer, so they add up to the response time.
+Without flags, trace prints the typical time in each stage for each phase, then
+the stages of the operation with the median latency. Stages have no gaps, from
+the time an operation was due until its response, so they add up to its latency.
 
---live sends one command to a cluster that "brownout up" started, and shows the
-stages of that command.
+--live sends one command to a cluster that "brownout up" started, and traces it.
 
 -o perfetto prints the trace for ui.perfetto.dev, -o otlp for OpenTelemetry.
---to URL sends the trace to an OpenTelemetry collector, as in http://localhost:4318.`,
+--to URL sends the trace to an OpenTelemetry collector: http://localhost:4318.`,
 		Example: `  brownout trace --slowest 3 --during disk.delay
   brownout trace --live "SET key1 value1"`,
 		Args: usageArgs(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("live") {
 				if len(args) > 0 || opt.median || opt.pick != (trace.Pick{Op: -1}) {
-					return &usageError{errors.New("--live traces one new command: remove RUN and the flags that choose operations")}
+					return &usageError{errors.New("--live traces one new command: remove RUN and the flags that select operations")}
 				}
 				return traceLive(cmd.Context(), opt.cluster, opt.live, opt)
 			}
-			word := "latest"
-			if len(args) > 0 {
-				word = args[0]
-			}
-			return traceRun(cmd.Context(), word, opt)
+			return traceRun(cmd.Context(), append(args, "latest")[0], opt)
 		},
 	}
 	f := cmd.Flags()
 	clusterFlag(cmd, &opt.cluster)
-	f.StringVar(&opt.live, "live", "", `send this command to a running cluster and trace it: "SET key1 value1" (root)`)
-	f.StringVarP(&opt.output, "output", "o", "text", "text, json, perfetto or otlp")
+	f.StringVar(&opt.live, "live", "", `command to send to a running cluster and trace: "SET key1 value1" (root)`)
+	f.StringVarP(&opt.output, "output", "o", "text", "output format: text, json, perfetto or otlp")
 	f.StringVar(&opt.to, "to", "", "URL of an OpenTelemetry collector (OTLP/HTTP) to send the trace to")
-	f.Int64Var(&opt.pick.Op, "op", -1, "the operation with this number")
-	f.IntVar(&opt.pick.Slowest, "slowest", 0, "this many of the slowest operations")
-	f.BoolVar(&opt.median, "median", false, "the operation with the median response time")
-	f.StringVar(&opt.pick.Kind, "kind", "", "only operations of this kind: put, get, cas, append, delete")
-	f.StringVar(&opt.pick.Phase, "during", "", "only operations that were due in this phase or during this fault: baseline, f1, disk.delay")
+	f.Int64Var(&opt.pick.Op, "op", -1, "id of the operation to trace")
+	f.IntVar(&opt.pick.Slowest, "slowest", 0, "number of slowest operations to trace")
+	f.BoolVar(&opt.median, "median", false, "trace the operation with the median latency")
+	f.StringVar(&opt.pick.Kind, "kind", "", "operation kind to select: put, get, cas, append or delete")
+	f.StringVar(&opt.pick.Phase, "during", "", "phase or fault to select operations from: baseline, f1, disk.delay")
 	return cmd
 }
 
@@ -103,7 +97,7 @@ func traceRun(ctx context.Context, word string, opt traceOptions) error {
 	}
 	stories := notes.Select(opt.pick)
 	if len(stories) == 0 {
-		return &usageError{fmt.Errorf("%s: the nodes recorded none of the operations that you asked for", dir)}
+		return &usageError{fmt.Errorf("%s: the nodes recorded no trace of the selected operations", dir)}
 	}
 	switch {
 	case overview && opt.output == "json":
@@ -124,7 +118,7 @@ func (opt traceOptions) print(ctx context.Context, o *output, dir string, notes 
 	if opt.to != "" || opt.output == "otlp" {
 		zero, rough := notes.Zero()
 		if rough {
-			fmt.Fprintln(o.talk, "this run was made by an older version, which did not record the exact time of its start: spans may be some tenths of a second early")
+			fmt.Fprintln(o.talk, "this run has no exact start time (older version): spans may be a few 100 ms early")
 		}
 		parts := func(yield func(trace.OTLP) bool) {
 			for part := range slices.Chunk(stories, otlp.Batch) {
@@ -153,7 +147,7 @@ func (opt traceOptions) print(ctx context.Context, o *output, dir string, notes 
 		}
 	}
 	if n := notes.Lost(); n > 0 {
-		fmt.Fprintf(o.talk, "\n%d stage records were lost: there were more than could be stored\n", n)
+		fmt.Fprintf(o.talk, "\n%d stage records were lost: the trace buffer overflowed\n", n)
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/analysis/trace"
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/scenarios"
+	"brownout/internal/standing"
 )
 
 // Bounds of a live trace: how long the command may take, and how long the notes of
@@ -35,7 +35,7 @@ func traceLive(ctx context.Context, name, command string, opt traceOptions) erro
 	if err := needRoot("trace --live"); err != nil {
 		return err
 	}
-	r, err := scenarios.Connect(name)
+	r, err := standing.Connect(name)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -43,17 +43,17 @@ func traceLive(ctx context.Context, name, command string, opt traceOptions) erro
 	if err != nil {
 		return err
 	}
-	inForce, err := r.Faults(ctx)
+	active, err := r.Faults(ctx)
 	if err != nil {
 		return err
 	}
 	var events []run.Event
-	for _, f := range inForce {
+	for _, f := range active {
 		events = append(events, run.Event{Fault: f.ID, Kind: f.Kind, Nodes: f.Nodes})
 	}
-	bounded, cancel := context.WithTimeoutCause(ctx, liveWithin, fmt.Errorf("no answer within %v", liveWithin))
+	bounded, cancel := context.WithTimeoutCause(ctx, liveWithin, fmt.Errorf("no response within %v", liveWithin))
 	defer cancel()
-	answer, node, err := scenarios.Ask(bounded, info, words)
+	answer, node, err := standing.Ask(bounded, info, words)
 	if err != nil {
 		return err
 	}
@@ -70,12 +70,12 @@ func traceLive(ctx context.Context, name, command string, opt traceOptions) erro
 }
 
 // awaitNotes reads the nodes' notes until all of an operation is there, or will not come any more.
-func awaitNotes(ctx context.Context, dir string, op history.Op, inForce []run.Event) (*trace.Notes, *trace.Story, error) {
+func awaitNotes(ctx context.Context, dir string, op history.Op, active []run.Event) (*trace.Notes, *trace.Story, error) {
 	tick := time.NewTicker(notesEvery)
 	defer tick.Stop()
 	late := time.After(notesWithin)
 	for last := false; ; {
-		notes, err := trace.Live(os.DirFS(dir), op, inForce)
+		notes, err := trace.Live(os.DirFS(dir), op, active)
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", dir, err)
 		}
@@ -84,7 +84,7 @@ func awaitNotes(ctx context.Context, dir string, op history.Op, inForce []run.Ev
 			return notes, story, nil
 		}
 		if last {
-			return nil, nil, errors.New("no node recorded the stages of the command: too many others arrived at the same time; try again")
+			return nil, nil, errors.New("no node recorded the stages of the command: too many concurrent requests; try again")
 		}
 		select {
 		case <-tick.C:
@@ -143,7 +143,7 @@ func split(text string) (words []string, err error) {
 		}
 	}
 	if quote != 0 {
-		return nil, fmt.Errorf("--live %q: a quote is not closed", text)
+		return nil, fmt.Errorf("--live %q: unterminated quote", text)
 	}
 	if in {
 		words = append(words, word.String())

@@ -65,8 +65,8 @@ func notUp(err error, dir string) error {
 	return &silent{run.Inconclusive.ExitCode()}
 }
 
-// standing are the clusters that are up on this host.
-func standing(ctx context.Context) []runRow {
+// runningClusters are the clusters that are up on this host.
+func runningClusters(ctx context.Context) []runRow {
 	rows := []runRow{}
 	ids, _ := scenarios.Running() // where that cannot be read, no cluster runs either
 	for _, id := range ids {

@@ -81,7 +81,7 @@ func (v *view) show() {
 	close(v.ended)
 	showing.CompareAndSwap(v, nil) // the next run's may be there already
 	if err != nil {
-		fmt.Fprintln(v.lines.o.talk, "brownout: the live view ended:", err)
+		fmt.Fprintln(v.lines.o.talk, "brownout: the live view failed:", err)
 	}
 	if w, ok := end.(*window); ok && w.quit {
 		if self, err := os.FindProcess(os.Getpid()); err == nil {

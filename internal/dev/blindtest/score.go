@@ -33,12 +33,12 @@ type Score struct {
 	Matrix map[string]map[string]int // single faults with impact, by culprit; and rowUnfelt, rowClean
 	Single Tally                     // all single faults with impact
 	Groups map[string]*Tally         // the same by role and number of nodes
-	Beside stats.Ratio                     // single faults with impact for which another culprit was named
-	Pairs  stats.Ratio                     // pairs with both faults found, where each had impact alone
-	Either stats.Ratio                     // pairs with at least one fault found
-	Unfelt stats.Ratio                     // faults without impact that were reported as such
-	Blamed stats.Ratio                     // clean cases in which a culprit was named
-	Other  stats.Ratio                     // fault-free intervals with client impact; a hit named a culprit
+	Beside stats.Ratio               // single faults with impact for which another culprit was named
+	Pairs  stats.Ratio               // pairs with both faults found, where each had impact alone
+	Either stats.Ratio               // pairs with at least one fault found
+	Unfelt stats.Ratio               // faults without impact that were reported as such
+	Blamed stats.Ratio               // clean cases in which a culprit was named
+	Other  stats.Ratio               // fault-free intervals with client impact; a hit named a culprit
 	Onsets []float64                 // onset errors in seconds, where culprit and node are correct
 	Shares []float64                 // share of the slowdown attributed to a correct single culprit
 	Parts  []float64                 // errors of a pair's shares, against each fault's impact alone

@@ -61,7 +61,9 @@ func (p *printer) check(what, verdict string) escaped {
 }
 
 // marked returns text after the symbol of a verdict, in its colour.
-func (p *printer) marked(verdict, text string) escaped { return p.verdict(verdict, Mark(verdict)+" "+text) }
+func (p *printer) marked(verdict, text string) escaped {
+	return p.verdict(verdict, Mark(verdict)+" "+text)
+}
 
 // show writes the report to a terminal. Every ESC in it starts one of the printer's own colours.
 func (p *printer) show(w io.Writer) error {

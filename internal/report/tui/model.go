@@ -33,21 +33,21 @@ type Model struct {
 	leads    map[int]string // leader of each shard
 	load     workload.Progress
 	points   []point
-	baseline    *baseline // nil until the baseline is over
-	logged     []logged
+	baseline *baseline // nil until the baseline is over
+	logged   []logged
 	latest   int64 // time of the latest sample
 }
 
 // A fault is a planned fault with its current state.
 type fault struct {
 	plan.Fault
-	state    state
-	from, to time.Duration // active
-	nodes    string
-	requested    string
-	bit      run.Bit
-	seen     string // what was measured, in words
-	manual   bool
+	state     state
+	from, to  time.Duration // active
+	nodes     string
+	requested string
+	bit       run.Bit
+	seen      string // what was measured, in words
+	manual    bool
 }
 
 type state int

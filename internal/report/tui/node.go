@@ -19,7 +19,7 @@ type node struct {
 	memory               float64
 	position             map[string]float64 // in what is replicated, by the metrics of behindBy
 	to                   map[string]trip
-	baseline                map[string]float64 // in the baseline, by the titles of columns
+	baseline             map[string]float64 // in the baseline, by the titles of columns
 }
 
 func newNode(name string) *node {

@@ -176,7 +176,7 @@ func (s *sheet) gap(wanted bool) {
 // A layout says how many lines each part of a screen has.
 type layout struct {
 	bands, chart, doses, nodes, expect, logged int
-	airy                                     bool // there are empty lines between parts
+	airy                                       bool // there are empty lines between parts
 }
 
 // layout shares out the lines of a screen, to what matters most first.
