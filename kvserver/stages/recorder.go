@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"brownout/kvserver/stages/stagefile"
 )
 
 // Bounds of a recorder. Of the requests between two drains the first perDrain are
@@ -104,7 +106,7 @@ func hostTime(at time.Time) (ns int64) {
 
 // begin writes a header behind the last whole record: a killed node may have left half of one.
 func (r *Recorder) begin() error {
-	end, err := wholeLength(r.file)
+	end, err := stagefile.ValidLength(r.file)
 	if err != nil {
 		return err
 	}
@@ -114,9 +116,6 @@ func (r *Recorder) begin() error {
 	r.size = end
 	return r.write(r.head)
 }
-
-// Old is the name of the file with what was noted before a file became too long.
-func Old(path string) string { return path + ".old" }
 
 // turn makes room: the file becomes the old one, and that one's records are gone.
 func (r *Recorder) turn() error {

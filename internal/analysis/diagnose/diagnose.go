@@ -5,9 +5,9 @@
 // what clients measured, the nodes' own notes of stages) through [View], and never the plan,
 // the scenario, what was injected or how much.
 //
-// Each number of a node that moves with a culprit is a [clue]. From what is usual for it
+// Each number of a node that moves with a culprit is a [signal]. From what is usual for it
 // and what it is now follows by how much a request that needs the node gets slower, in ns:
-// that makes clues comparable. Where one stays above what is usual, its culprit is a
+// that makes signals comparable. Where one stays above what is usual, its culprit is a
 // suspect; suspects of the same time are compared, and those that only follow from another
 // one are dropped. What clients measured decides whether there is anything to explain.
 package diagnose
@@ -62,7 +62,7 @@ type suspect struct {
 // Diagnose finds the slow times of a run and their causes.
 func (o *Observed) Diagnose(opt Options) run.Diagnosis {
 	d := run.Diagnosis{BlackBox: opt.BlackBox, Suspects: []run.Suspect{}}
-	o.blackbox, o.calm = opt.BlackBox, o.calmWays()
+	o.blackbox, o.calm = opt.BlackBox, o.baselineDelays()
 	tracks := o.tracks(opt.BlackBox)
 	suspects := o.suspects(tracks)
 	much, some := o.waits()

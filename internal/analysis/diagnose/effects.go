@@ -33,7 +33,7 @@ func (o *Observed) sideEffects(all []*suspect, calm []span) (left []*suspect, fo
 // always is for effects that cannot be told from a culprit of their own, however strong they are.
 const always = 1e9
 
-// An effect is that a culprit raises the clues to another one, too.
+// An effect is that a culprit raises the signals to another one, too.
 type effect struct {
 	culprit string
 	upTo    float64 // part of the main one's cost
@@ -178,7 +178,7 @@ func (o *Observed) without(s *suspect, others []*suspect, calm []span) bool {
 		if cost < leastCost {
 			continue
 		}
-		if _, times := o.feel(part, calm, fewer); times > 1 {
+		if _, times := o.impact(part, calm, fewer); times > 1 {
 			s.alone = true
 			return true
 		}
@@ -187,7 +187,7 @@ func (o *Observed) without(s *suspect, others []*suspect, calm []span) bool {
 }
 
 // main is the part of a suspect's time from when on it costs about as much as on average until it no
-// longer does: before and after it, its clues may be an effect of another one.
+// longer does: before and after it, its signals may be an effect of another one.
 func (s *suspect) main(o *Observed) span {
 	out := span{s.to, s.from}
 	for _, t := range s.tracks {
@@ -204,7 +204,7 @@ func (s *suspect) main(o *Observed) span {
 }
 
 // plain reports whether a suspect is worth naming beside a far stronger one: clients felt it
-// if they had only that, and nothing else raises its clues.
+// if they had only that, and nothing else raises its signals.
 func (s *suspect) plain() bool {
 	return s.weight >= 0.5 && s.cost > 1.5*leastCost && s.culprit != run.CulpritCPU && (!s.tracks[0].wide || s.outside())
 }

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-// What is over within a hiccup is no culprit's doing unless a clue says so. If only the slowest requests got
+// What is over within a hiccup is no culprit's doing unless a signal says so. If only the slowest requests got
 // slower, they have to by so many times for their stages alone to name one.
 const (
 	hiccup    = int64(25e8)
@@ -21,7 +21,7 @@ const leastShare = 0.15
 // weigh compares the suspects of a group and asks what clients felt; it returns whether there
 // is anything to tell.
 func (o *Observed) weigh(g *group, calm []span) bool {
-	g.felt, g.times = o.feel(g.span, calm, sigmas)
+	g.felt, g.times = o.impact(g.span, calm, sigmas)
 	g.sure = g.times > 1
 	for _, s := range g.suspects { // what lasted for a moment says little about the whole time
 		s.weight = o.weight(s) * min(1, 1.5*float64(s.length())/float64(g.length()))
@@ -29,7 +29,7 @@ func (o *Observed) weigh(g *group, calm []span) bool {
 	slices.SortStableFunc(g.suspects, func(a, b *suspect) int { return cmp.Compare(b.cost*b.weight, a.cost*a.weight) })
 	g.left, g.follows = o.sideEffects(g.suspects, calm)
 	if !g.sure && len(g.left) > 0 && g.left[0].cost*g.left[0].weight >= muchCost {
-		g.felt, g.times = o.feel(g.span, calm, fewer)
+		g.felt, g.times = o.impact(g.span, calm, fewer)
 	}
 	return g.times > 1 || o.hidden(g)
 }
@@ -44,7 +44,7 @@ func (o *Observed) hidden(g *group) bool {
 	return s.cost >= max(3*muchCost, o.typical()) && o.role(s.node, g.span) == follower && s.culprit != run.CulpritCPU && !o.diskIsQuick(s)
 }
 
-// explain makes a slow time of a group, by what its clues cost and where requests spent their time.
+// explain makes a slow time of a group, by what its signals cost and where requests spent their time.
 func (o *Observed) explain(g *group, by *growth, calm []span, tracks []*track) run.SlowTime {
 	sum := 0.0
 	for _, s := range g.left {
@@ -90,7 +90,7 @@ func (o *Observed) explain(g *group, by *growth, calm []span, tracks []*track) r
 		strong := g.left[0].cost * g.left[0].weight
 		for i, s := range g.left {
 			part := s.cost * s.weight / max(sum, 1)
-			told := o.tell(s, part)
+			told := o.report(s, part)
 			if s.inferred {
 				told.Confidence /= 2
 			}

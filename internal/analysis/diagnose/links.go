@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"brownout/internal/run"
+	"brownout/internal/stats"
 )
 
 // A pair of boxes, the lesser name first: a link hurts both, whichever way it is slow.
@@ -13,16 +14,16 @@ type pair [2]string
 
 func pairOf(a, b string) pair { return pair{min(a, b), max(a, b)} }
 
-// ways are how long packets need between two boxes in calm times, by "from>to".
-type ways map[string]float64
+// linkDelays are the baseline packet delays between two sandboxes in ns, by "from>to".
+type linkDelays map[string]float64
 
-// calmWays are the usual times of packets, of the quicker part of the run.
-func (o *Observed) calmWays() ways {
-	out := ways{}
+// baselineDelays returns the usual packet delays, taken from the faster part of the run.
+func (o *Observed) baselineDelays() linkDelays {
+	out := linkDelays{}
 	for from, n := range o.nodes {
 		for name, s := range n {
 			if to, ok := wayTo(name); ok && len(s.v) > 0 {
-				out[from+">"+to] = quantile(append([]float64{}, s.v...), 0.35)
+				out[from+">"+to] = stats.UpperQuantile(s.v, 0.35)
 			}
 		}
 	}
@@ -38,9 +39,9 @@ func wayTo(name string) (string, bool) {
 	return strings.CutSuffix(to, "_ns")
 }
 
-// slowWays are by how much packets between two boxes took longer in a span than usual, by the
-// slower of the two ways. q is the quantile of the packets that counts.
-func (o *Observed) slowWays(s span, q float64) map[pair]float64 {
+// addedDelays returns how much longer than usual packets between two sandboxes took in a span, in the
+// slower direction. q is the quantile of the packets that counts.
+func (o *Observed) addedDelays(s span, q float64) map[pair]float64 {
 	out := map[pair]float64{}
 	for from, n := range o.nodes {
 		for name, line := range n {
@@ -50,7 +51,7 @@ func (o *Observed) slowWays(s span, q float64) map[pair]float64 {
 			}
 			grown := 0.0
 			if v := line.within(s.from, s.to); len(v) > 0 {
-				grown = max(0, quantile(slices.Clone(v), q)-o.calm[from+">"+to])
+				grown = max(0, stats.UpperQuantile(v, q)-o.calm[from+">"+to])
 			}
 			p := pairOf(from, to)
 			out[p] = max(out[p], grown)
@@ -61,13 +62,13 @@ func (o *Observed) slowWays(s span, q float64) map[pair]float64 {
 
 // worstLink is by how much all links of a node got slower: the least of them, so that a slow
 // node is not taken for its neighbours. The link to the clients counts on its own.
-func worstLink(l look) (float64, bool) { return worstOf(l, 0.5) }
+func worstLink(l window) (float64, bool) { return worstOf(l, 0.5) }
 
 // worstOf is worstLink by a quantile of the packets.
-func worstOf(l look, q float64) (float64, bool) {
-	ways := l.o.slowWays(span{l.from, l.to}, q)
+func worstOf(l window, q float64) (float64, bool) {
+	linkDelays := l.o.addedDelays(span{l.from, l.to}, q)
 	least, clients, known := math.Inf(1), 0.0, false
-	for p, grown := range ways {
+	for p, grown := range linkDelays {
 		if p[0] != l.node && p[1] != l.node {
 			continue
 		}
@@ -82,22 +83,22 @@ func worstOf(l look, q float64) (float64, bool) {
 		least = 0
 	}
 	if least == 0 && l.o.role(l.node, span{l.from, l.to}) == follower {
-		least = l.o.only(ways, l.node)
+		least = l.o.only(linkDelays, l.node)
 	}
 	return max(least, clients), known
 }
 
 // toCache is by how much the link of a leader with the cache behind the store got slower.
-func toCache(l look) (float64, bool) {
+func toCache(l window) (float64, bool) {
 	if l.o.nodes[cache] == nil || l.o.role(l.node, span{l.from, l.to}) != leader {
 		return 0, l.o.nodes[cache] != nil
 	}
-	return l.o.slowWays(span{l.from, l.to}, 0.5)[pairOf(l.node, cache)], true
+	return l.o.addedDelays(span{l.from, l.to}, 0.5)[pairOf(l.node, cache)], true
 }
 
 // cacheStood is the share of the time in which the cache was stopped or frozen, for the leader
 // that writes through to it.
-func cacheStood(l look) (float64, bool) {
+func cacheStood(l window) (float64, bool) {
 	if l.o.nodes[cache] == nil || l.o.role(l.node, span{l.from, l.to}) != leader {
 		return 0, l.o.nodes[cache] != nil
 	}
@@ -106,9 +107,9 @@ func cacheStood(l look) (float64, bool) {
 }
 
 // only is by how much a node's link with one other got slower, if no other link of the store did.
-func (o *Observed) only(ways map[pair]float64, node string) float64 {
+func (o *Observed) only(linkDelays map[pair]float64, node string) float64 {
 	slow, mine := 0, 0.0
-	for p, grown := range ways {
+	for p, grown := range linkDelays {
 		if grown < leastCost/2 || p[0] == "client" || p[0] == cache || p[1] == "client" {
 			continue
 		}
@@ -127,7 +128,7 @@ func (o *Observed) only(ways map[pair]float64, node string) float64 {
 const rareLook = int64(15e8)
 
 // lostPackets is the share of probing packets from a node, or of those to it, that did not arrive.
-func lostPackets(l look) (float64, bool) {
+func lostPackets(l window) (float64, bool) {
 	from, to := l.from-rareLook, l.to+rareLook
 	var sent, lost [2]float64 // from it, and to it
 	for name, n := range l.o.nodes {
@@ -141,7 +142,7 @@ func lostPackets(l look) (float64, bool) {
 			}
 			s, ok := line.grown(from, to)
 			a, ok2 := n["link.to_"+box+"_arrived"].grown(from, to)
-			sender := look{o: l.o, node: name, from: from - lookFor, to: to + lookEvery}
+			sender := window{o: l.o, node: name, from: from - lookFor, to: to + lookEvery}
 			if ok2 && s-a >= 1 && sender.stoodFor(run.NodeDown) > 0 {
 				a = s // a node without power sends nothing: it is down, and its links are not at fault
 			}

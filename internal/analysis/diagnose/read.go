@@ -24,7 +24,7 @@ type Observed struct {
 	fsys      fs.FS // what may be read, for the nodes' notes; nil: none
 
 	start, end int64 // of the load
-	calm       ways
+	calm       linkDelays
 	blackbox   bool
 	usual      float64            // see typical
 	slices     float64            // see wakes
@@ -114,7 +114,7 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 }
 
 // stoodFor is the share of a look in which a node was in one of some ways.
-func (l look) stoodFor(how ...run.Standstill) float64 {
+func (l window) stoodFor(how ...run.Standstill) float64 {
 	sum := int64(0)
 	for _, d := range l.o.stood[l.node] {
 		if slices.Contains(how, d.How) {

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"brownout/internal/run"
+	"brownout/internal/stats"
 )
 
 const (
@@ -15,7 +16,7 @@ const (
 // traffic: a leader sends more to the other nodes than it receives.
 func (o *Observed) role(node string, s span) string {
 	if r := o.nodes[node]["runtime.raft_role"].within(s.from, s.to); len(r) > 0 && !o.blackbox {
-		if median(r) == 2 {
+		if stats.UpperQuantile(r, 0.5) == 2 {
 			return leader
 		}
 		return follower

@@ -5,17 +5,18 @@ import (
 	"slices"
 
 	"brownout/internal/run"
+	"brownout/internal/stats"
 )
 
-// Lengths of the stretches in which clues are looked at, in ns, and how far they are apart.
+// Lengths of the stretches in which signals are looked at, in ns, and how far they are apart.
 const (
 	lookFor   = int64(500e6)
 	lookEvery = int64(250e6)
 )
 
-// A track is a clue on one node over the run.
+// A track is a signal on one node over the run.
 type track struct {
-	*clue
+	*signal
 	node string
 	read []float64    // by look; NaN if it was not known
 	skip map[int]bool // looks that do not count for what is usual
@@ -27,19 +28,19 @@ type track struct {
 // gets faster and slower by itself.
 const nearCalm = 80
 
-// tracks looks at all clues on all nodes.
+// tracks looks at all signals on all nodes.
 func (o *Observed) tracks(blackbox bool) []*track {
 	var out []*track
 	for _, node := range o.names() {
-		for i := range clues {
-			c := &clues[i]
-			if c.glass && blackbox {
+		for i := range signals {
+			c := &signals[i]
+			if c.selfReported && blackbox {
 				continue
 			}
-			t := &track{clue: c, node: node, skip: map[int]bool{}}
+			t := &track{signal: c, node: node, skip: map[int]bool{}}
 			known := false
 			for at := o.start; at+lookFor <= o.end; at += lookEvery {
-				l := look{o, node, o.nodes[node], at, at + lookFor}
+				l := window{o, node, o.nodes[node], at, at + lookFor}
 				v, ok := c.read(l)
 				if ok && c.usualFrom != nil && !c.usualFrom(l) {
 					t.skip[len(t.read)] = true
@@ -68,7 +69,7 @@ func (t *track) settle(o *Observed, busy []bool) {
 			continue
 		}
 		from := o.start + int64(i)*lookEvery
-		t.cost[i] = max(0, t.costs(look{o, t.node, o.nodes[t.node], from, from + lookFor}, t.calm[i], x))
+		t.cost[i] = max(0, t.costs(window{o, t.node, o.nodes[t.node], from, from + lookFor}, t.calm[i], x))
 	}
 }
 
@@ -87,7 +88,7 @@ func (t *track) usual(busy []bool) []float64 {
 		if busy == nil {
 			q = 0.35 // the culprit may be at work for most of the run
 		}
-		all := quantile(v, q)
+		all := stats.UpperQuantile(v, q)
 		for i := range out {
 			out[i] = all
 		}
@@ -102,7 +103,7 @@ func (t *track) usual(busy []bool) []float64 {
 			out[i] = out[i-1]
 			continue
 		}
-		out[i], known = median(v[from:from+nearCalm]), from
+		out[i], known = stats.UpperQuantile(v[from:from+nearCalm], 0.5), from
 	}
 	return out
 }
@@ -123,10 +124,10 @@ func (t *track) spread(busy []bool) float64 {
 	if len(v) == 0 {
 		return 0
 	}
-	return quantile(slices.Clone(v), 0.95)
+	return stats.UpperQuantile(v, 0.95)
 }
 
-// settleAll says what each clue costs, with what belongs to the host taken out.
+// settleAll says what each signal costs, with what belongs to the host taken out.
 func (o *Observed) settleAll(tracks []*track, busy []bool) {
 	for _, t := range tracks {
 		t.settle(o, busy)
@@ -182,7 +183,7 @@ func (o *Observed) withoutRivals(tracks []*track) {
 		}
 		used = append(used, busy)
 	}
-	usual := quantile(slices.DeleteFunc(slices.Clone(used), math.IsNaN), 0.35)
+	usual := stats.UpperQuantile(slices.DeleteFunc(slices.Clone(used), math.IsNaN), 0.35)
 	for _, t := range tracks {
 		if t.culprit != run.CulpritCPU {
 			continue
@@ -196,14 +197,14 @@ func (o *Observed) withoutRivals(tracks []*track) {
 	}
 }
 
-// setApart takes from the clues to a culprit what all nodes have in common, and returns that:
+// setApart takes from the signals to a culprit what all nodes have in common, and returns that:
 // one node's disk or share of the CPUs is never slow on all of them at once.
 func (o *Observed) setApart(tracks []*track, culprit string) []float64 {
 	var shared []float64
-	for c := range clues {
+	for c := range signals {
 		var of []*track
 		for _, t := range tracks {
-			if t.clue == &clues[c] && t.alone && t.culprit == culprit {
+			if t.signal == &signals[c] && t.alone && t.culprit == culprit {
 				of = append(of, t)
 			}
 		}
@@ -295,7 +296,7 @@ func (o *Observed) hostDiskLate(at span) float64 {
 	if len(v) == 0 {
 		return math.Inf(1)
 	}
-	return median(v)
+	return stats.UpperQuantile(v, 0.5)
 }
 
 // leastStall is the share of the time that processes have to wait for memory to count as short of it.
@@ -313,8 +314,8 @@ func (o *Observed) squeezed(node string, at span) bool {
 	}
 	usual, known := o.cpus[node]
 	if !known {
-		usual = quantile(slices.Clone(s.v), 0.65)
+		usual = stats.UpperQuantile(s.v, 0.65)
 		o.cpus[node] = usual
 	}
-	return median(v) < usual
+	return stats.UpperQuantile(v, 0.5) < usual
 }

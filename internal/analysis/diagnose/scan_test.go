@@ -3,11 +3,13 @@ package diagnose
 import (
 	"math"
 	"testing"
+
+	"brownout/internal/stats"
 )
 
 func TestWhatIsUsualFollowsTheHost(t *testing.T) {
 	const looks = 1200
-	tr, busy := track{clue: &clue{costs: grownBy(1)}}, make([]bool, looks)
+	tr, busy := track{signal: &signal{costs: grownBy(1)}}, make([]bool, looks)
 	for i := range looks {
 		v := 100 + float64(i%7) // and twice that from the middle of the run on
 		if i >= looks/2 {
@@ -63,7 +65,7 @@ func TestPacketsUnderWayCount(t *testing.T) {
 	if got := s.within(0, 10e8); len(got) != 3 {
 		t.Errorf("until 1 s: %v, want what arrived", got)
 	}
-	if got := s.within(11e8, 22e8); len(got) != 11 || median(got) != 9e8 {
+	if got := s.within(11e8, 22e8); len(got) != 11 || stats.UpperQuantile(got, 0.5) != 9e8 {
 		t.Errorf("from 1.1 s on: %v, want 0.9 s all the time", got)
 	}
 }

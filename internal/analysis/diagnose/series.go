@@ -1,8 +1,6 @@
 package diagnose
 
 import (
-	"math"
-	"slices"
 	"sort"
 )
 
@@ -121,14 +119,3 @@ func total(v []float64) (sum float64) {
 	}
 	return sum
 }
-
-// quantile of numbers, which it sorts; NaN of none.
-func quantile(v []float64, q float64) float64 {
-	if len(v) == 0 {
-		return math.NaN()
-	}
-	slices.Sort(v)
-	return v[min(int(q*float64(len(v))), len(v)-1)]
-}
-
-func median(v []float64) float64 { return quantile(slices.Clone(v), 0.5) }

@@ -61,7 +61,7 @@ type contrast struct {
 }
 
 func (o *Observed) contrast(calm, slow span) *contrast {
-	c := &contrast{o: o, calm: calm, slow: slow, was: o.slowWays(calm, 0.5), is: o.slowWays(slow, 0.5)}
+	c := &contrast{o: o, calm: calm, slow: slow, was: o.addedDelays(calm, 0.5), is: o.addedDelays(slow, 0.5)}
 	for _, n := range o.names() {
 		if o.role(n, slow) == leader {
 			c.leads = n
@@ -100,7 +100,7 @@ const longSeen = 2
 
 // fsync is how long one took on a node, as its disk has it; 0 if that is not known.
 func (c *contrast) fsync(node string, s span) float64 {
-	if v, ok := (look{o: c.o, node: node, n: c.o.nodes[node], from: s.from, to: s.to}).each("device.fsync_ns", "device.fsync_count"); ok {
+	if v, ok := (window{o: c.o, node: node, n: c.o.nodes[node], from: s.from, to: s.to}).each("device.fsync_ns", "device.fsync_count"); ok {
 		return v
 	}
 	return 0

@@ -41,7 +41,7 @@ func TestStagesCountForWhatMadeThemLonger(t *testing.T) {
 			line.add(at, v)
 		}
 		o.nodes["client"] = numbers{"link.to_n1_ns": line}
-		o.calm = o.calmWays()
+		o.calm = o.baselineDelays()
 		st := o.contrast(span{2e9, 9e9}, span{happens, ends}).late(tt.stage)
 		g := growth{stages: []stageGrowth{st}, own: tt.stage.NS}
 		if got := g.shares([]*suspect{&tt.of})[0]; math.Abs(got-tt.want) > 0.05 {

@@ -86,18 +86,18 @@ func (o *Observed) addStacks(s run.StackSample, known map[sampled]place) {
 // unseen is what is left of the confidence in a culprit where stacks could not be sampled.
 const unseen = 0.9
 
-// ofStacks is a clue's number from stacks, which are told once a second.
-func ofStacks(name string) func(look) (float64, bool) {
-	return func(l look) (float64, bool) { return wider(l).mean(name) }
+// ofStacks is a signal's number from stacks, which are told once a second.
+func ofStacks(name string) func(window) (float64, bool) {
+	return func(l window) (float64, bool) { return wider(l).mean(name) }
 }
 
 // chance is what a share of the CPU may differ by without any cause, since stacks are a sample.
-func chance(share float64, l look) float64 {
+func chance(share float64, l window) float64 {
 	return math.Sqrt(max(share, 0) / stacksPerSecond / wider(l).seconds())
 }
 
 // chanceOfWaits is the same for a number of threads that wait, which are counted more seldom.
-func chanceOfWaits(threads float64, l look) float64 {
+func chanceOfWaits(threads float64, l window) float64 {
 	return math.Sqrt(max(threads, 0) / countsPerSecond / wider(l).seconds())
 }
 

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-// suspects finds where clues stay above what is usual.
+// suspects finds where signals stay above what is usual.
 func (o *Observed) suspects(tracks []*track) []*suspect {
 	if len(tracks) == 0 {
 		return nil
@@ -97,7 +97,7 @@ func (t *track) within(o *Observed, s span) float64 {
 	return sum / float64(max(n, 1))
 }
 
-// unite makes one suspect of all clues to the same culprit on the same node at the same time.
+// unite makes one suspect of all signals to the same culprit on the same node at the same time.
 func unite(all []*suspect) (out []*suspect) {
 	slices.SortStableFunc(all, func(a, b *suspect) int { return cmp.Compare(a.from, b.from) })
 	for _, s := range all {

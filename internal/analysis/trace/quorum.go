@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"brownout/kvserver/stages"
+	"brownout/internal/stats"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // entriesLooked is about how many entries of one time are looked at: those whose mixed index has
@@ -34,13 +35,13 @@ func newQuorums(spans []Span) *quorums {
 func mix(index uint64) uint64 { return index * 0x9e3779b97f4a7c15 >> 20 }
 
 // add takes in a note.
-func (q *quorums) add(nd *node, r *stages.Record) {
+func (q *quorums) add(nd *node, r *stagefile.Record) {
 	member, at := int(r.Peer), int64(0)
 	switch r.Kind {
-	case stages.Send:
-		at = r.T[stages.SendAcked]
-	case stages.Store:
-		member, at = slices.Index(nd.members, nd.name), r.T[stages.StoreDone]
+	case stagefile.Send:
+		at = r.T[stagefile.SendAcked]
+	case stagefile.Store:
+		member, at = slices.Index(nd.members, nd.name), r.T[stagefile.StoreDone]
 	}
 	if at == 0 || member < 0 || member >= len(nd.members) || !slices.ContainsFunc(q.spans, func(s Span) bool { return s.has(at) }) {
 		return
@@ -124,8 +125,7 @@ func (q *quorums) closed() []map[string]Closed {
 			}
 		}
 		for name, times := range waited[i] {
-			slices.Sort(times)
-			out[i][name] = Closed{Share: float64(len(times)) / float64(of[i]), Waited: float64(times[len(times)/2]), Of: of[i]}
+			out[i][name] = Closed{Share: float64(len(times)) / float64(of[i]), Waited: stats.UpperQuantile(times, 0.5), Of: of[i]}
 		}
 	}
 	return out

@@ -8,7 +8,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // A Class is what a summary puts together: operations that go the same way.
@@ -169,7 +169,7 @@ func (n *Notes) summary(g group) (Summary, bool) {
 		if !summarized(op) || ClassOf(op.Kind) != g.class || !p.has(op) || lot(op) > sample.worst {
 			continue
 		}
-		if r := n.request(op); r != nil && r.Code&stages.Slow == 0 {
+		if r := n.request(op); r != nil && r.Code&stagefile.Slow == 0 {
 			all = append(all, op)
 		}
 	}

@@ -10,10 +10,10 @@ import (
 	"io/fs"
 
 	"brownout/internal/run"
-	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
-// throttled is the code of a [stages.Still] that the node's quota explains. Nodes cannot tell it
+// throttled is the code of a [stagefile.Still] that the node's quota explains. Nodes cannot tell it
 // themselves: they see that they had no CPU, and on some kernels only that they did not run.
 const throttled = 0x40
 
@@ -72,9 +72,9 @@ func (n *Notes) readTelemetry(fsys fs.FS) error {
 			continue
 		}
 		// The period may have ended after the node could run again, or the last sample was taken.
-		for ; was.next < len(nd.still) && nd.still[was.next].T[stages.StillFrom] < s.T; was.next++ {
+		for ; was.next < len(nd.still) && nd.still[was.next].T[stagefile.StillFrom] < s.T; was.next++ {
 			r := &nd.still[was.next]
-			if count > was.count && r.T[stages.StillUntil] > was.t && (r.Code == stages.NoCPU || r.Code == stages.Stopped) {
+			if count > was.count && r.T[stagefile.StillUntil] > was.t && (r.Code == stagefile.NoCPU || r.Code == stagefile.Stopped) {
 				r.Code = throttled
 			}
 		}

@@ -23,7 +23,7 @@ func (n *Notes) Text(w io.Writer, s *Story) error {
 	} else {
 		fmt.Fprintf(&b, "op %d  %s %s  %s in %s, due at %.3fs%s\n\n", op.ID, op.Kind, command(op), op.Outcome, quantity.Time(s.response()), float64(op.Due)/1e9, n.during(op.Due))
 	}
-	for _, sentence := range n.words(s) {
+	for _, sentence := range n.narrate(s) {
 		fmt.Fprintf(&b, "  %s\n", sentence)
 	}
 	b.WriteString("\n")
@@ -90,8 +90,8 @@ func (n *Notes) during(t int64) string {
 	return ", in " + strings.Join(slices.Compact(out), " with ")
 }
 
-// words tells the story as a person would.
-func (n *Notes) words(s *Story) (out []string) {
+// narrate describes a request in sentences.
+func (n *Notes) narrate(s *Story) (out []string) {
 	say := func(format string, a ...any) { out = append(out, fmt.Sprintf(format, a...)) }
 	took := func(name string) int64 {
 		for _, st := range s.Stages {
@@ -111,7 +111,7 @@ func (n *Notes) words(s *Story) (out []string) {
 		say("A read: %s confirmed in %s that it was still the leader, and read after waiting %s for the lock.",
 			s.Node, d(took("confirm leadership")), d(took("lock wait")))
 	} else {
-		n.wordsOfEntry(s, say, took)
+		n.narrateEntry(s, say, took)
 	}
 	if down := took("downstream"); down > 0 {
 		say("Then it was written through to the cache: this waited %s in a queue and took %s.", d(took("downstream queue")), d(down))
@@ -141,7 +141,7 @@ func (n *Notes) ofShard(s *Story) string {
 	return fmt.Sprintf(" of shard %d", s.Shard)
 }
 
-func (n *Notes) wordsOfEntry(s *Story, say func(string, ...any), took func(string) int64) {
+func (n *Notes) narrateEntry(s *Story, say func(string, ...any), took func(string) int64) {
 	d := quantity.Time
 	beside := ""
 	if s.Beside > 0 {

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/analysis/trace/tracetest"
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // zero is the host's clock at the run's zero.
@@ -31,26 +31,26 @@ func us(t ...int64) (out [9]int64) {
 
 // A write of 1000 µs: queued for 100, n1's disk 200 to 400, n2 has it at 600,
 // n3 a long time after.
-func records() map[string][]stages.Record {
-	return map[string][]stages.Record{
+func records() map[string][]stagefile.Record {
+	return map[string][]stagefile.Record{
 		"n1": {
-			{Kind: stages.Request, A: stages.Hash("k1", "v7~~~~~~"), B: 42, T: us(100, 110, 120, 190, -1, -1, 800, 820, 850)},
-			{Kind: stages.Store, A: 42, B: 42, T: us(200, 210, 220, 390, 400)},
-			{Kind: stages.Send, Peer: 1, A: 42, B: 42, T: us(420, 425, 600)},
-			{Kind: stages.Send, Peer: 2, A: 42, B: 42, T: us(430, 435, 9000)},
-			{Kind: stages.Apply, A: 42, B: 42, T: us(650, 700, 750, 680)},
-			{Kind: stages.Request, A: stages.Hash("k1", ""), T: us(2010, 2020, 2030, 2100, 2110, 2120, 2130, 2140, 2150)},
-			{Kind: stages.Encode, A: 42, B: 42, N: 300, T: us(190, 197)},
+			{Kind: stagefile.Request, A: stagefile.Hash("k1", "v7~~~~~~"), B: 42, T: us(100, 110, 120, 190, -1, -1, 800, 820, 850)},
+			{Kind: stagefile.Store, A: 42, B: 42, T: us(200, 210, 220, 390, 400)},
+			{Kind: stagefile.Send, Peer: 1, A: 42, B: 42, T: us(420, 425, 600)},
+			{Kind: stagefile.Send, Peer: 2, A: 42, B: 42, T: us(430, 435, 9000)},
+			{Kind: stagefile.Apply, A: 42, B: 42, T: us(650, 700, 750, 680)},
+			{Kind: stagefile.Request, A: stagefile.Hash("k1", ""), T: us(2010, 2020, 2030, 2100, 2110, 2120, 2130, 2140, 2150)},
+			{Kind: stagefile.Encode, A: 42, B: 42, N: 300, T: us(190, 197)},
 		},
 		"n2": {
-			{Kind: stages.Receive, Peer: 0, A: 42, B: 42, T: us(440, 445, 580)},
-			{Kind: stages.Store, A: 42, B: 42, T: us(450, 460, 470, 560, 570)},
+			{Kind: stagefile.Receive, Peer: 0, A: 42, B: 42, T: us(440, 445, 580)},
+			{Kind: stagefile.Store, A: 42, B: 42, T: us(450, 460, 470, 560, 570)},
 		},
-		"n3": {{Kind: stages.Receive, Peer: 0, A: 42, B: 42, T: us(8000, 8010, 8900)}},
+		"n3": {{Kind: stagefile.Receive, Peer: 0, A: 42, B: 42, T: us(8000, 8010, 8900)}},
 	}
 }
 
-func notes(t testing.TB, recs map[string][]stages.Record) *Notes {
+func notes(t testing.TB, recs map[string][]stagefile.Record) *Notes {
 	t.Helper()
 	files := fstest.MapFS{
 		run.EventsFile: {Data: fmt.Appendf(nil, `{"t_ns":0,"type":"phase","phase":"baseline"}
@@ -65,7 +65,7 @@ func notes(t testing.TB, recs map[string][]stages.Record) *Notes {
 `)},
 	}
 	for name, rs := range recs {
-		h, _ := json.Marshal(stages.Header{Format: stages.Format, Node: name, Members: []string{"n1", "n2", "n3"}})
+		h, _ := json.Marshal(stagefile.Header{Format: stagefile.Format, Node: name, Members: []string{"n1", "n2", "n3"}})
 		b := append(h, '\n')
 		for i := range rs {
 			b = rs[i].Append(b)
@@ -97,7 +97,7 @@ func TestStoryGoesDownstream(t *testing.T) {
 		{805, 900, "n1 wake 50, n1 answer queue 20, n1 encode and send 30"},
 	} {
 		recs := records()
-		recs["n1"] = append(recs["n1"], stages.Record{Kind: stages.Through, A: 40, B: 43, T: us(tt.begun, tt.done)})
+		recs["n1"] = append(recs["n1"], stagefile.Record{Kind: stagefile.Through, A: 40, B: 43, T: us(tt.begun, tt.done)})
 		n := notes(t, recs)
 		s := n.Story(&n.Ops[0])
 		if got := line(s.Stages); !strings.Contains(got, tt.want) {
@@ -141,7 +141,7 @@ func TestStoryOfAShard(t *testing.T) {
 	want := line(plain.Story(&plain.Ops[0]).Stages)
 	for node, rs := range records() {
 		for _, r := range rs {
-			if r.Kind == stages.Request {
+			if r.Kind == stagefile.Request {
 				r.A++
 			}
 			r.Group = 3
@@ -176,7 +176,7 @@ func TestStoryTellsTheTerm(t *testing.T) {
 		t.Errorf("term %d by the events, want 6", s.Term)
 	}
 	for index, term := range map[uint64]uint64{3: 2, 42: 7, 43: 9} {
-		recs["n1"] = append(recs["n1"], stages.Record{Kind: stages.Term, A: index, B: term, T: us(-1)})
+		recs["n1"] = append(recs["n1"], stagefile.Record{Kind: stagefile.Term, A: index, B: term, T: us(-1)})
 	}
 	n = notes(t, recs)
 	s := n.Story(&n.Ops[0])
@@ -190,9 +190,9 @@ func TestStoryTellsTheTerm(t *testing.T) {
 func TestWaitsForACPUAreSplit(t *testing.T) {
 	recs := records()
 	recs["n1"] = append(recs["n1"],
-		stages.Record{Kind: stages.Still, Code: stages.NoCPU, T: us(60, 105)},
-		stages.Record{Kind: stages.Still, Code: stages.Stopped, T: us(300, 350)},
-		stages.Record{Kind: stages.Still, Code: stages.Collecting, T: us(360, 370)})
+		stagefile.Record{Kind: stagefile.Still, Code: stagefile.NoCPU, T: us(60, 105)},
+		stagefile.Record{Kind: stagefile.Still, Code: stagefile.Stopped, T: us(300, 350)},
+		stagefile.Record{Kind: stagefile.Still, Code: stagefile.Collecting, T: us(360, 370)})
 	n := notes(t, recs)
 	telemetry := fstest.MapFS{run.TelemetryFile: {Data: []byte(`{"t_ns":0,"node":"n1","source":"cgroup","values":{"throttled":3}}
 {"t_ns":200000,"node":"n1","source":"cgroup","values":{"throttled":3}}
@@ -248,7 +248,7 @@ func TestStagesAlwaysAddUp(t *testing.T) {
 		for name := range recs {
 			for range rng.IntN(4) {
 				from := rng.Int64N(1000)
-				recs[name] = append(recs[name], stages.Record{Kind: stages.Still, Code: uint8(rng.IntN(6)), T: us(from, from+rng.Int64N(400))})
+				recs[name] = append(recs[name], stagefile.Record{Kind: stagefile.Still, Code: uint8(rng.IntN(6)), T: us(from, from+rng.Int64N(400))})
 			}
 			for i := range recs[name] {
 				r := &recs[name][i]
@@ -435,10 +435,10 @@ func TestAllDisksAtOnce(t *testing.T) {
 		for name, took := range map[string]int64{"n1": tt.n1, "n2": tt.n2} {
 			nd := &node{name: name}
 			for i := range int64(20) {
-				r := stages.Record{Kind: stages.Store}
-				r.T[stages.StoreBegun], r.T[stages.StoreWritten], r.T[stages.StoreSynced] = 1+i*1e8, 1+i*1e8, 1+i*1e8+1e6
+				r := stagefile.Record{Kind: stagefile.Store}
+				r.T[stagefile.StoreBegun], r.T[stagefile.StoreWritten], r.T[stagefile.StoreSynced] = 1+i*1e8, 1+i*1e8, 1+i*1e8+1e6
 				if i >= 10 {
-					r.T[stages.StoreSynced] = 1 + i*1e8 + took*1e6
+					r.T[stagefile.StoreSynced] = 1 + i*1e8 + took*1e6
 				}
 				nd.store = append(nd.store, r)
 			}

@@ -17,7 +17,7 @@ import (
 	"github.com/parquet-go/parquet-go"
 
 	"brownout/internal/run"
-	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // zero is the host's clock at the run's zero.
@@ -26,11 +26,11 @@ const zero = int64(5e12)
 // recorded is a run of three operations, of which its leader noted the first.
 func recorded(t *testing.T) Run {
 	t.Helper()
-	head, err := json.Marshal(stages.Header{Format: stages.Format, Node: "n1", Members: []string{"n1"}})
+	head, err := json.Marshal(stagefile.Header{Format: stagefile.Format, Node: "n1", Members: []string{"n1"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	request := stages.Record{Kind: stages.Request, A: stages.Hash("k1", "v7~~~~~~"), B: 42}
+	request := stagefile.Record{Kind: stagefile.Request, A: stagefile.Hash("k1", "v7~~~~~~"), B: 42}
 	for i, us := range []int64{100, 110, 120, 190, 0, 0, 800, 820, 850} {
 		if us > 0 {
 			request.T[i] = zero + us*1000

@@ -12,7 +12,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // BenchmarkMake makes the page of a run with a million operations in 100 s: in either form of its
@@ -113,14 +113,14 @@ func noted(dir string) (err error) {
 		}
 		nodes[i] = bufio.NewWriter(f)
 		defer func() { err = errors.Join(err, nodes[i].Flush(), f.Close()) }()
-		head, marshalErr := json.Marshal(stages.Header{Format: stages.Format, Node: name, Members: members})
+		head, marshalErr := json.Marshal(stagefile.Header{Format: stagefile.Format, Node: name, Members: members})
 		if marshalErr != nil {
 			return marshalErr
 		}
 		nodes[i].Write(append(head, '\n'))
 	}
-	note := func(node int, kind stages.Kind, peer uint8, a, b uint64, begun, took int64, steps int) {
-		r := stages.Record{Kind: kind, Peer: peer, A: a, B: b}
+	note := func(node int, kind stagefile.Kind, peer uint8, a, b uint64, begun, took int64, steps int) {
+		r := stagefile.Record{Kind: kind, Peer: peer, A: a, B: b}
 		for i := range steps {
 			r.T[i] = begun + took*int64(i)/int64(steps)
 		}
@@ -132,17 +132,17 @@ func noted(dir string) (err error) {
 		if op.Kind == history.Put {
 			index, value = uint64(1+i/16), *op.Value
 		}
-		note(0, stages.Request, 0, stages.Hash(op.Key, value), index, begun, took, 9)
+		note(0, stagefile.Request, 0, stagefile.Hash(op.Key, value), index, begun, took, 9)
 		if i%16 != 1 {
 			continue
 		}
-		note(0, stages.Encode, 0, index, index, begun+took*3/9, took/20, 2)
+		note(0, stagefile.Encode, 0, index, index, begun+took*3/9, took/20, 2)
 		for k := range nodes {
-			note(k, stages.Store, 0, index, index, begun+took*4/9, took/9, 5)
-			note(k, stages.Apply, 0, index, index, begun+took*6/9, took/20, 4)
+			note(k, stagefile.Store, 0, index, index, begun+took*4/9, took/9, 5)
+			note(k, stagefile.Apply, 0, index, index, begun+took*6/9, took/20, 4)
 			if k > 0 {
-				note(0, stages.Send, uint8(k), index, index, begun+took*4/9, took/5, 3)
-				note(k, stages.Receive, 0, index, index, begun+took*4/9, took/6, 3)
+				note(0, stagefile.Send, uint8(k), index, index, begun+took*4/9, took/5, 3)
+				note(k, stagefile.Receive, 0, index, index, begun+took*4/9, took/6, 3)
 			}
 		}
 	}

@@ -60,7 +60,7 @@ func TestNumbersAreShort(t *testing.T) {
 }
 
 func TestOutages(t *testing.T) {
-	s := silence{what: "write"}
+	s := availability{what: "write"}
 	for at := int64(0); at < 10e9; at += 1e7 {
 		op := history.Op{Due: at, Return: at + 1e6, Outcome: history.OK}
 		if at > 3e9 && at < 4.5e9 { // all wait until the store is back
@@ -72,7 +72,7 @@ func TestOutages(t *testing.T) {
 	if len(got) != 1 || !strings.HasPrefix(got[0].Text, "No write was done for 1.49s, from 3.01s on") {
 		t.Errorf("%+v", got)
 	}
-	seldom := silence{what: "read"}
+	seldom := availability{what: "read"}
 	for at := int64(0); at < 10e9; at += 5e8 {
 		seldom.add(&history.Op{Due: at, Return: at + 1e6, Outcome: history.OK})
 	}

@@ -96,7 +96,7 @@ func render(v *view, charts Charts) ([]byte, error) {
 	return []byte(escape.Visible(b.String())), nil // the template escapes markup, but not control characters
 }
 
-var page = template.Must(template.New("page.html").Funcs(words).ParseFS(web, "web/page.html"))
+var page = template.Must(template.New("page.html").Funcs(funcs).ParseFS(web, "web/page.html"))
 
 // embedded returns an embedded file, which is always there.
 func embedded(name string) string {

@@ -2,6 +2,7 @@ package html
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -182,30 +183,17 @@ func eachOp(fsys fs.FS, take func(*history.Op)) error {
 	return first
 }
 
+// readHistory reads one history file. Of a spool without its end mark it reads the complete part.
 func readHistory(fsys fs.FS, name string, take func(*history.Op)) error {
-	f, err := fsys.Open(name)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	size := int64(0)
-	if st, err := f.Stat(); err == nil {
-		size = st.Size()
-	}
-	_, err = history.Each(bufio.NewReaderSize(f, 1<<18), size, take)
-	if at, ok := f.(io.ReaderAt); ok && errors.Is(err, history.ErrTorn) {
-		for op, bad := range history.ReadSpool(at, size) {
+	err := history.EachInFile(fsys, name, take)
+	if errors.Is(err, history.ErrTorn) {
+		b, _ := fs.ReadFile(fsys, name) // err already reports the file as damaged
+		for op, bad := range history.ReadSpool(bytes.NewReader(b), int64(len(b))) {
 			if bad != nil {
 				break
 			}
 			take(&op)
 		}
-	}
-	if line, ok := errors.AsType[*history.LineError](err); ok {
-		return fmt.Errorf("%s:%d: %w", name, line.Line, line.Err)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s: %w", name, err)
 	}
 	return err
 }

@@ -14,15 +14,14 @@ import (
 	"brownout/internal/run"
 )
 
-// A station is where a request spends time, in words for people who do not know Raft. Several
-// stages of internal/analysis/trace belong to each.
-type station struct {
+// A category groups the stages of package trace for the charts.
+type category struct {
 	Name, Help string
 	stages     []string // names, or how they begin
 }
 
 // Those in which a node could not run come first: they are parts of others.
-var stations = []station{
+var categories = []category{
 	{"could not run", "the program was stopped, or waited for a CPU", []string{trace.WaitsForCPU, trace.Throttled, trace.Stopped, trace.Collecting, trace.WaitsForGo}},
 	{"not sent yet", "it waited until a client was free to send it", []string{"waits in the client"}},
 	{"network", "it was on its way between the client and a node, or between nodes", []string{"network ", "follower: network ", "follower: send", "follower: answer"}},
@@ -36,19 +35,19 @@ var stations = []station{
 	{"not recorded", "no node noted where it was", []string{trace.Unseen}},
 }
 
-// stationColours are those of page.css for the stations.
-var stationColours = []int{7, 6, 5, 4, 3, 0, 2, 1, 8, 9, 10}
+// categoryColours are the indices of the categories' colours in page.css.
+var categoryColours = []int{7, 6, 5, 4, 3, 0, 2, 1, 8, 9, 10}
 
-// stationOf returns the place of a stage's station.
-func stationOf(stage string) int {
-	for i, s := range stations {
+// categoryOf returns the index of a stage's category.
+func categoryOf(stage string) int {
+	for i, s := range categories {
 		for _, name := range s.stages {
 			if strings.HasPrefix(stage, name) || strings.Contains(stage, ": "+name) {
 				return i
 			}
 		}
 	}
-	return len(stations) - 1
+	return len(categories) - 1
 }
 
 // A Journey is one request, step by step.
@@ -70,7 +69,7 @@ type Bar struct {
 type journeys struct {
 	charts []Chart
 	told   []Journey
-	legend []station // of the charts
+	legend []category // of the charts
 }
 
 // stageSlices is how many columns the charts of stages have at most.
@@ -92,7 +91,7 @@ func readJourneys(fsys fs.FS, end int64, phases []run.Phase) (*journeys, error) 
 		return out, nil
 	}
 	out.charts = stageCharts(stories, end)
-	for _, s := range stations {
+	for _, s := range categories {
 		if slices.ContainsFunc(out.charts, func(c Chart) bool { return slices.ContainsFunc(c.Lines, func(l Line) bool { return l.Text == s.Name }) }) {
 			out.legend = append(out.legend, s)
 		}
@@ -127,18 +126,18 @@ func stageCharts(stories []*trace.Story, end int64) (charts []Chart) {
 			}
 		}
 		c := Chart{ID: "stages-" + string(class), Unit: "ns", Over: "time", Stack: true}
-		sums := make([]Numbers, len(stations))
+		sums := make([]Numbers, len(categories))
 		for i := range sums {
 			sums[i] = make(Numbers, len(columns))
 		}
-		whole := make([]float64, len(stations))
+		whole := make([]float64, len(categories))
 		for i, column := range columns {
 			c.X = append(c.X, seconds(int64(i)*width+width/2))
 			slices.SortFunc(column, func(a, b *trace.Story) int { return cmp.Compare(a.Op.Return-a.Op.Due, b.Op.Return-b.Op.Due) })
 			middle := column[len(column)/4 : len(column)-len(column)/4]
 			for _, s := range middle {
 				for _, st := range s.Stages {
-					k := stationOf(st.Name)
+					k := categoryOf(st.Name)
 					part := float64(st.Length()) / float64(len(middle))
 					sums[k][i] += part
 					whole[k] += part
@@ -154,9 +153,9 @@ func stageCharts(stories []*trace.Story, end int64) (charts []Chart) {
 		for _, w := range whole {
 			all += w
 		}
-		for k, s := range stations {
+		for k, s := range categories {
 			if whole[k] > all/200 { // less cannot be seen
-				c.Lines = append(c.Lines, Line{Text: s.Name, Values: sums[k], Colour: stationColours[k]})
+				c.Lines = append(c.Lines, Line{Text: s.Name, Values: sums[k], Colour: categoryColours[k]})
 			}
 		}
 		if len(c.Lines) > 0 {
@@ -189,7 +188,7 @@ func journey(title string, s *trace.Story) Journey {
 		parts = append(parts, part{st, few})
 	}
 	for _, p := range parts {
-		at := stationOf(p.Name)
+		at := categoryOf(p.Name)
 		b := Bar{Text: p.Name, Note: quantity.Time(p.Length()), Class: fmt.Sprint("station", at)}
 		if p.Node != "" && !strings.Contains(p.Name, p.Node) {
 			b.Text += ", " + p.Node

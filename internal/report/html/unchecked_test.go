@@ -81,7 +81,7 @@ func TestAWarningIsInTheHeader(t *testing.T) {
 
 func TestAnOutageThatNeverEndsIsShown(t *testing.T) {
 	for served, want := range map[int64]int{0: 1, 1e9: 1, 2990e6: 0, 3e9: 0} {
-		s := silence{what: "write"}
+		s := availability{what: "write"}
 		for due := int64(0); due < 3e9; due += 10e6 {
 			op := history.Op{Due: due, Return: due + 1e6, Outcome: history.Fail}
 			if due < served {

@@ -30,7 +30,7 @@ type view struct {
 	Next     string
 	Expected []expected
 	Met      int
-	Broken   []broken
+	Broken   []faultView
 
 	Charted   bool // the history has operations to draw
 	Measured  bool // the result has their numbers
@@ -44,7 +44,7 @@ type view struct {
 	Unknown   []string
 	Leaders   []string
 	Stages    []string
-	Legend    []station
+	Legend    []category
 	Journeys  []Journey
 	Trust     []Fact
 	Limits    []string
@@ -52,8 +52,8 @@ type view struct {
 	Repaired  []Fact
 }
 
-// words are the template's functions.
-var words = template.FuncMap{
+// funcs are the template's functions.
+var funcs = template.FuncMap{
 	"mark":     mark,
 	"word":     text.Word,
 	"injected": text.Injected,
@@ -110,13 +110,13 @@ func (r *record) together(parts ...*part) {
 // clients is what the history says, counted in one pass.
 type clients struct {
 	line          *timeline
-	spread        *spread
-	reads, writes silence
+	distribution  *distribution
+	reads, writes availability
 }
 
 func (c *clients) add(op *history.Op) {
 	c.line.add(op)
-	c.spread.add(op)
+	c.distribution.add(op)
 	if op.Kind == history.Get {
 		c.reads.add(op)
 	} else {
@@ -141,9 +141,9 @@ func (r *record) view() (*view, Charts) {
 		v.Expected = append(v.Expected, expected{e, gaugeOf(e), promises[e.Text]})
 	}
 	for _, f := range res.Faults {
-		v.Broken = append(v.Broken, brokenOf(f))
+		v.Broken = append(v.Broken, newFaultView(f))
 	}
-	c := clients{line: newTimeline(), spread: newSpread(res.Phases), reads: silence{what: "read"}, writes: silence{what: "write"}}
+	c := clients{line: newTimeline(), distribution: newDistribution(res.Phases), reads: availability{what: "read"}, writes: availability{what: "write"}}
 	end := int64(0)
 	for _, p := range res.Phases {
 		end = max(end, p.End)
@@ -179,7 +179,7 @@ func (r *record) view() (*view, Charts) {
 			data.Faults = append(data.Faults, Band{seconds(f.Start), seconds(f.End), strings.TrimSpace(f.Kind + " " + strings.Join(f.Nodes, ", "))})
 		}
 	}
-	for _, chart := range c.spread.charts() {
+	for _, chart := range c.distribution.charts() {
 		v.Spreads = append(v.Spreads, chart.ID)
 		data.Charts = append(data.Charts, chart)
 	}

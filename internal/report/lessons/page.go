@@ -24,7 +24,7 @@ var block = regexp.MustCompile(`(?s)` + blockBegin + `(\S+) -->\n.*?` + blockEnd
 
 const intro = `# The seven culprits, and the eighth
 
-<!-- Written by make lessons; change internal/report/lessons/texts.go instead. -->
+<!-- Written by make lessons; change internal/report/lessons/catalog.go instead. -->
 
 A replicated store gets slow for seven reasons, and once it is fast again, an eighth shows downstream. For
 each there is a lesson: brownout runs a store of three nodes, breaks something, names the culprit without being

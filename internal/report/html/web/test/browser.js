@@ -6,7 +6,7 @@
 // prints them. That a page asks for nothing but itself is looked at all the time.
 import { pathToFileURL } from "node:url";
 import { chromium } from "playwright-core";
-import { blank, fits, listen } from "./look.js";
+import { blank, fits, listen } from "./checks.js";
 
 const [program, ...files] = process.argv.slice(2);
 /** @type {string[]} */

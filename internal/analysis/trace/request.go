@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"brownout/internal/history"
-	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // A Stage is one step of a request's way. The steps of a story follow each
@@ -66,26 +66,26 @@ func (n *Notes) Story(op *history.Op) *Story {
 	if r == nil {
 		return nil
 	}
-	s := &Story{Op: *op, Node: r.node.name, Shard: int(r.Group), Index: r.B, Slow: r.Code&stages.Slow != 0}
-	t := &way{of: n, at: op.Due}
+	s := &Story{Op: *op, Node: r.node.name, Shard: int(r.Group), Index: r.B, Slow: r.Code&stagefile.Slow != 0}
+	t := &pathBuilder{of: n, at: op.Due}
 	t.to("waits in the client", "client", op.Call)
-	t.to("network to "+s.Node, "client", r.T[stages.Received])
-	t.to("decode", s.Node, r.T[stages.Parsed])
+	t.to("network to "+s.Node, "client", r.T[stagefile.Received])
+	t.to("decode", s.Node, r.T[stagefile.Parsed])
 	if r.B == 0 {
-		t.to("hand over", s.Node, r.T[stages.Queued])
-		t.to("confirm leadership", s.Node, r.T[stages.Proposed])
-		t.to("wake", s.Node, r.T[stages.Locking])
-		t.to("lock wait", s.Node, r.T[stages.Locked])
-		t.to("read", s.Node, r.T[stages.Answered])
+		t.to("hand over", s.Node, r.T[stagefile.Queued])
+		t.to("confirm leadership", s.Node, r.T[stagefile.Proposed])
+		t.to("wake", s.Node, r.T[stagefile.Locking])
+		t.to("lock wait", s.Node, r.T[stagefile.Locked])
+		t.to("read", s.Node, r.T[stagefile.Answered])
 	} else {
-		t.to("hand over", s.Node, r.T[stages.Queued])
-		t.to("proposal queue", s.Node, r.T[stages.Proposed])
+		t.to("hand over", s.Node, r.T[stagefile.Queued])
+		t.to("proposal queue", s.Node, r.T[stagefile.Proposed])
 		n.replicate(s, r, t)
-		t.to("wake", s.Node, r.T[stages.Answered])
+		t.to("wake", s.Node, r.T[stagefile.Answered])
 		n.through(s, r, t)
 	}
-	t.to("answer queue", s.Node, r.T[stages.Encoding])
-	t.to("encode and send", s.Node, earlier(r.T[stages.Sent], op.Return))
+	t.to("answer queue", s.Node, r.T[stagefile.Encoding])
+	t.to("encode and send", s.Node, earlier(r.T[stagefile.Sent], op.Return))
 	t.to("network to the client", "client", op.Return)
 	s.Stages = t.stages
 	if r.B != 0 {
@@ -95,28 +95,28 @@ func (n *Notes) Story(op *history.Op) *Story {
 }
 
 // through tells how what an entry changed went downstream before the answer.
-func (n *Notes) through(s *Story, r *request, t *way) {
-	from, until := r.T[stages.Answered], r.T[stages.Encoding]
-	down := find(r.node.through, position{r.Group, r.B}, from, until, func(d *stages.Record) bool {
-		return d.T[stages.ThroughDone] <= until // else nobody waited for it
+func (n *Notes) through(s *Story, r *request, t *pathBuilder) {
+	from, until := r.T[stagefile.Answered], r.T[stagefile.Encoding]
+	down := find(r.node.through, position{r.Group, r.B}, from, until, func(d *stagefile.Record) bool {
+		return d.T[stagefile.ThroughDone] <= until // else nobody waited for it
 	})
 	if down == nil {
 		return
 	}
-	t.to("downstream queue", s.Node, down.T[stages.ThroughBegun])
-	t.to("downstream", s.Node, down.T[stages.ThroughDone])
+	t.to("downstream queue", s.Node, down.T[stagefile.ThroughBegun])
+	t.to("downstream", s.Node, down.T[stagefile.ThroughDone])
 }
 
-// A way grows stage by stage. A stage whose end is not known is merged into
+// A pathBuilder appends stages to a request's critical path. A stage whose end is not known is merged into
 // the next that is, under the name Unseen.
-type way struct {
+type pathBuilder struct {
 	of     *Notes // to tell when nodes could not run; nil: stages are whole
 	at     int64
 	gap    bool
 	stages []Stage
 }
 
-func (p *way) to(name, node string, end int64) {
+func (p *pathBuilder) to(name, node string, end int64) {
 	if end == 0 {
 		p.gap = true
 		return
@@ -141,7 +141,7 @@ func (p *way) to(name, node string, end int64) {
 	p.add(name, node, end)
 }
 
-func (p *way) add(name, node string, end int64) {
+func (p *pathBuilder) add(name, node string, end int64) {
 	if end <= p.at {
 		return
 	}
@@ -155,13 +155,13 @@ func (p *way) add(name, node string, end int64) {
 
 // replicate tells how an entry came into the logs of a quorum and into the
 // state, and takes the path along what the commit waited for.
-func (n *Notes) replicate(s *Story, r *request, t *way) {
+func (n *Notes) replicate(s *Story, r *request, t *pathBuilder) {
 	leader := r.node
 	at := position{r.Group, r.B}
-	from, until := r.T[stages.Proposed], r.T[stages.Answered]
+	from, until := r.T[stagefile.Proposed], r.T[stagefile.Answered]
 	s.Quorum = len(leader.members)/2 + 1
 	if e := find(leader.encode, at, from, until, nil); e != nil {
-		t.to("encode commands", leader.name, e.T[stages.EncodeDone])
+		t.to("encode commands", leader.name, e.T[stagefile.EncodeDone])
 	}
 	own := find(leader.store, at, from, until, nil)
 	if own == nil {
@@ -181,27 +181,27 @@ func (n *Notes) replicate(s *Story, r *request, t *way) {
 		}
 		return cmp.Compare(a.Acked, b.Acked)
 	})
-	applied := find(leader.apply, at, own.T[stages.StoreBegun], until, nil)
+	applied := find(leader.apply, at, own.T[stagefile.StoreBegun], until, nil)
 	// The leader's main loop writes its own log before it looks at answers: the
 	// commit waits for that, and for the slowest follower of the fastest quorum.
-	s.Commit = own.T[stages.StoreDone]
+	s.Commit = own.T[stagefile.StoreDone]
 	var last *Copy
 	for i := range min(s.Quorum-1, len(s.Copies)) {
-		if c := &s.Copies[i]; c.Acked > 0 && (applied == nil || c.Acked <= applied.T[stages.ApplyLocked]) {
+		if c := &s.Copies[i]; c.Acked > 0 && (applied == nil || c.Acked <= applied.T[stagefile.ApplyLocked]) {
 			c.Quorum = true
 			if c.Acked > s.Commit {
 				s.Commit, last = c.Acked, c
 			}
 		}
 	}
-	begun := own.T[stages.StoreBegun]
+	begun := own.T[stagefile.StoreBegun]
 	if last == nil {
 		t.to("raft takes it", leader.name, begun)
 		t.follow("leader's log: ", s.Log)
 	} else {
 		sent := last.Stages[0].Start
 		t.to("raft takes it", leader.name, min(begun, sent))
-		if sent > own.T[stages.StoreDone] { // first its own disk, then the others'
+		if sent > own.T[stagefile.StoreDone] { // first its own disk, then the others'
 			t.follow("leader's log: ", s.Log)
 			t.to("to the senders", leader.name, sent)
 		} else {
@@ -218,13 +218,13 @@ func (n *Notes) replicate(s *Story, r *request, t *way) {
 	} else {
 		t.to("commit", leader.name, s.Commit)
 	}
-	t.to("apply queue", leader.name, applied.T[stages.ApplyBegun])
-	p := way{of: n, at: applied.T[stages.ApplyBegun]}
-	if decoded := applied.T[stages.ApplyDecoded]; decoded != 0 { // else its node knew no such stage
+	t.to("apply queue", leader.name, applied.T[stagefile.ApplyBegun])
+	p := pathBuilder{of: n, at: applied.T[stagefile.ApplyBegun]}
+	if decoded := applied.T[stagefile.ApplyDecoded]; decoded != 0 { // else its node knew no such stage
 		p.to("decode commands", leader.name, decoded)
 	}
-	p.to("lock wait", leader.name, applied.T[stages.ApplyLocked])
-	p.to("apply", leader.name, applied.T[stages.ApplyDone])
+	p.to("lock wait", leader.name, applied.T[stagefile.ApplyLocked])
+	p.to("apply", leader.name, applied.T[stagefile.ApplyDone])
 	s.Applied = p.stages
 	t.follow("", s.Applied)
 }
@@ -239,7 +239,7 @@ func quorum(copies []Copy) (n int) {
 }
 
 // follow appends stages that are known.
-func (p *way) follow(prefix string, stages []Stage) {
+func (p *pathBuilder) follow(prefix string, stages []Stage) {
 	of := p.of
 	p.of = nil // they are split already
 	for _, st := range stages {
@@ -249,16 +249,16 @@ func (p *way) follow(prefix string, stages []Stage) {
 }
 
 // store are the stages of entries on their way into a node's log.
-func (n *Notes) store(name string, r *stages.Record) []Stage {
-	p := way{of: n, at: r.T[stages.StoreBegun]}
-	if r.T[stages.StoreSynced] == 0 { // a store that does not tell more
-		p.to("write and sync", name, r.T[stages.StoreDone])
+func (n *Notes) store(name string, r *stagefile.Record) []Stage {
+	p := pathBuilder{of: n, at: r.T[stagefile.StoreBegun]}
+	if r.T[stagefile.StoreSynced] == 0 { // a store that does not tell more
+		p.to("write and sync", name, r.T[stagefile.StoreDone])
 		return p.whole("write and sync")
 	}
-	p.to("encode", name, r.T[stages.StoreCoded])
-	p.to("write", name, r.T[stages.StoreWritten])
-	p.to("fsync", name, r.T[stages.StoreSynced])
-	p.to("index", name, r.T[stages.StoreDone])
+	p.to("encode", name, r.T[stagefile.StoreCoded])
+	p.to("write", name, r.T[stagefile.StoreWritten])
+	p.to("fsync", name, r.T[stagefile.StoreSynced])
+	p.to("index", name, r.T[stagefile.StoreDone])
 	return p.whole("index")
 }
 
@@ -266,19 +266,19 @@ func (n *Notes) store(name string, r *stages.Record) []Stage {
 func (n *Notes) copy(leader *node, peer uint8, name string, at position, from int64) Copy {
 	c := Copy{Node: name}
 	const never = int64(1) << 62
-	sent := find(leader.send, at, from, never, func(r *stages.Record) bool { return r.Peer == peer && r.T[stages.SendAcked] != 0 })
+	sent := find(leader.send, at, from, never, func(r *stagefile.Record) bool { return r.Peer == peer && r.T[stagefile.SendAcked] != 0 })
 	if sent == nil {
 		return c
 	}
-	c.Acked = sent.T[stages.SendAcked]
-	p := way{of: n, at: sent.T[stages.SendBegun]}
+	c.Acked = sent.T[stagefile.SendAcked]
+	p := pathBuilder{of: n, at: sent.T[stagefile.SendBegun]}
 	f := n.nodes[name]
-	var got, kept *stages.Record
+	var got, kept *stagefile.Record
 	if f != nil {
 		// It may arrive before the sender has noted that it is gone.
-		got = find(f.receive, at, sent.T[stages.SendBegun], c.Acked, nil)
+		got = find(f.receive, at, sent.T[stagefile.SendBegun], c.Acked, nil)
 		if got != nil {
-			kept = find(f.store, at, got.T[stages.ReceiveBegun], c.Acked, nil)
+			kept = find(f.store, at, got.T[stagefile.ReceiveBegun], c.Acked, nil)
 		}
 	}
 	if got == nil {
@@ -286,15 +286,15 @@ func (n *Notes) copy(leader *node, peer uint8, name string, at position, from in
 		c.Stages = p.whole("send")
 		return c
 	}
-	p.to("send", leader.name, earlier(sent.T[stages.SendDone], got.T[stages.ReceiveBegun]))
-	p.to("network to "+name, name, got.T[stages.ReceiveBegun])
-	p.to("decode", name, got.T[stages.ReceiveDecoded])
+	p.to("send", leader.name, earlier(sent.T[stagefile.SendDone], got.T[stagefile.ReceiveBegun]))
+	p.to("network to "+name, name, got.T[stagefile.ReceiveBegun])
+	p.to("decode", name, got.T[stagefile.ReceiveDecoded])
 	if kept != nil {
-		p.to("raft takes it", name, kept.T[stages.StoreBegun])
+		p.to("raft takes it", name, kept.T[stagefile.StoreBegun])
 		p.follow("", n.store(name, kept))
 	}
 	// Whoever writes may note it only after the other side has read it.
-	p.to("answer", name, earlier(got.T[stages.ReceiveAnswered], c.Acked))
+	p.to("answer", name, earlier(got.T[stagefile.ReceiveAnswered], c.Acked))
 	p.to("network to "+leader.name, leader.name, c.Acked)
 	c.Stages = p.whole("send")
 	return c
@@ -309,7 +309,7 @@ func earlier(a, b int64) int64 {
 }
 
 // whole returns the stages; if their times contradict each other so that there is none, one of no length.
-func (p *way) whole(name string) []Stage {
+func (p *pathBuilder) whole(name string) []Stage {
 	if p.stages == nil {
 		return []Stage{{Name: name, Start: p.at, End: p.at}}
 	}

@@ -60,16 +60,16 @@ func gaugeOf(e run.Expectation) *gauge {
 	return g
 }
 
-// A broken is a fault with its dose in words.
-type broken struct {
+// A faultView is a fault with its requested and measured intensity as text.
+type faultView struct {
 	run.Fault
 	Dose  string // asked and measured
 	Rest  string // how it was measured
 	After string // how long its traces stayed
 }
 
-func brokenOf(f run.Fault) broken {
-	b := broken{Fault: f}
+func newFaultView(f run.Fault) faultView {
+	b := faultView{Fault: f}
 	switch i := strings.IndexAny(f.Why, "(;"); {
 	case !text.Injected(f):
 		b.Dose = allOf("asked for "+cmp.Or(dose(f.Requested), "it"), "not injected", f.Why)

@@ -1,10 +1,8 @@
 package trace
 
 import (
-	"bufio"
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"math"
 	"slices"
@@ -153,57 +151,16 @@ func (n *Notes) choose(fsys fs.FS, pick Pick, picks int, overview bool) error {
 	return nil
 }
 
-// eachOp reads a run's history. What f gets is valid until it returns.
+// eachOp calls f for each operation of a run's history. The operation is valid until f returns.
 func eachOp(fsys fs.FS, f func(*history.Op)) error {
-	if given, err := eachSpooled(fsys, f); err == nil || given {
+	given := false
+	first := history.EachInFile(fsys, run.SpoolFile, func(op *history.Op) { given = true; f(op) }) // 5x faster
+	if first == nil || given {
+		return first
+	}
+	err := history.EachInFile(fsys, run.HistoryFile, f)
+	if !errors.Is(err, fs.ErrNotExist) || errors.Is(first, fs.ErrNotExist) {
 		return err
 	}
-	file, err := fsys.Open(run.HistoryFile)
-	if err == nil {
-		defer file.Close()
-		in := bufio.NewReader(file) // to see its beginning; what reads it has a buffer of its own
-		if head, _ := in.Peek(64); !history.IsSpool(head) {
-			for op, err := range history.Read(in) {
-				if le, ok := errors.AsType[*history.LineError](err); ok {
-					return fmt.Errorf("%s:%d: %w", run.HistoryFile, le.Line, le.Err)
-				}
-				if err != nil {
-					return fmt.Errorf("%s: %w", run.HistoryFile, err)
-				}
-				f(&op)
-			}
-			return nil
-		}
-	}
-	// As the load generator spooled it, where that is all there is.
-	ops, _, err := history.ReadFiles(fsys, run.HistoryFile, run.SpoolFile)
-	for i := range ops {
-		f(&ops[i])
-	}
-	return err
-}
-
-// eachSpooled reads the history as the load generator spooled it, which takes a fifth of the time.
-// It reports whether f got any of it.
-func eachSpooled(fsys fs.FS, f func(*history.Op)) (given bool, err error) {
-	file, err := fsys.Open(run.SpoolFile)
-	if err != nil {
-		return false, err
-	}
-	defer file.Close()
-	st, err := file.Stat()
-	if err != nil {
-		return false, err
-	}
-	in := bufio.NewReaderSize(file, 1<<18)
-	if head, _ := in.Peek(64); !history.IsSpool(head) {
-		return false, fmt.Errorf("%s: no spool", run.SpoolFile)
-	}
-	if _, err = history.Each(in, st.Size(), func(op *history.Op) {
-		given = true
-		f(op)
-	}); err != nil {
-		err = fmt.Errorf("%s: %w", run.SpoolFile, err)
-	}
-	return given, err
+	return first
 }

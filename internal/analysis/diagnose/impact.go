@@ -8,6 +8,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/run"
+	"brownout/internal/stats"
 )
 
 // leastFelt is the smallest change that counts as one: 30 % more time, or as much less throughput.
@@ -78,7 +79,7 @@ func (o *Observed) typical() float64 {
 				v = append(v, m.p50[1])
 			}
 		}
-		if o.usual = quantile(v, 0.35); math.IsNaN(o.usual) {
+		if o.usual = stats.UpperQuantile(v, 0.35); math.IsNaN(o.usual) {
 			o.usual = 2 * leastCost
 		}
 	}
@@ -130,7 +131,7 @@ type number struct {
 	sign       float64 // -1 if less of it is worse
 }
 
-var felts = []number{
+var impactMetrics = []number{
 	{"p50(get)", "ns", func(m measured) float64 { return m.p50[0] }, 1},
 	{"p99(get)", "ns", func(m measured) float64 { return m.p99[0] }, 1},
 	{"p50(put)", "ns", func(m measured) float64 { return m.p50[1] }, 1},
@@ -145,10 +146,10 @@ const (
 	normal = 1.4826 // a median absolute deviation in standard deviations
 )
 
-// feel says what clients measured in a span, beside calm stretches of the same length near
+// impact returns what clients measured in a span, beside calm stretches of the same length near
 // it, and how many times slower they were: 1 if that is no more than so many standard deviations of what
 // they vary by themselves.
-func (o *Observed) feel(s span, calm []span, sigmas float64) (felt []run.Felt, times float64) {
+func (o *Observed) impact(s span, calm []span, sigmas float64) (felt []run.Felt, times float64) {
 	now := measure(o.due(s), s.length())
 	all := pieces(calm, s.length())
 	in := make([]measured, len(all))
@@ -156,7 +157,7 @@ func (o *Observed) feel(s span, calm []span, sigmas float64) (felt []run.Felt, t
 		in[i] = measure(o.due(c), c.length())
 	}
 	times = 1
-	for _, n := range felts {
+	for _, n := range impactMetrics {
 		is, usual := n.of(now), n.near(in, all, s, -1)
 		if math.IsNaN(is) || math.IsNaN(usual) {
 			continue
@@ -170,7 +171,7 @@ func (o *Observed) feel(s span, calm []span, sigmas float64) (felt []run.Felt, t
 		}
 		spread := 0.0
 		if len(off) > 0 {
-			spread = sigmas * normal * median(off)
+			spread = sigmas * normal * stats.UpperQuantile(off, 0.5)
 		}
 		if grown := n.sign * math.Log(max(is, 1e-9)/usual); grown > max(math.Log(1+leastFelt), spread) {
 			times = max(times, min(math.Exp(grown), 1e6))
@@ -194,7 +195,7 @@ func (n number) near(in []measured, at []span, s span, but int) float64 {
 			after = append(after, x)
 		}
 	}
-	a, b := median(before), median(after)
+	a, b := stats.UpperQuantile(before, 0.5), stats.UpperQuantile(after, 0.5)
 	if len(before) == 0 || len(after) > 0 && n.sign*b > n.sign*a {
 		return b
 	}

@@ -6,35 +6,35 @@ import (
 	"brownout/internal/run"
 )
 
-// Clues to what goes on inside a program that does not tell, when all around it is ruled out.
+// Signals to what goes on inside a program that does not tell, when all around it is ruled out.
 var (
-	unread = clue{
+	unread = signal{
 		culprit: run.CulpritGC, name: "wait of requests until the program reads them", unit: "ns",
 		why:  "it stood still, and nothing outside of it explains that",
 		read: waitUnread,
 	}
-	working = clue{
+	working = signal{
 		culprit: run.CulpritCPU, name: "CPU time of its own program for each request", unit: "ns",
 		why:  "no other process took its CPUs: it had more to compute",
 		read: workEach,
 	}
-	unanswered = clue{
+	unanswered = signal{
 		culprit: run.CulpritLocks, name: "time of a request", unit: "ns",
 		why:  "its program had read the requests, and neither CPUs, disks, links nor its collector explain the wait",
-		read: func(l look) (float64, bool) { return l.o.mean(span{l.from, l.to}), true },
+		read: func(l window) (float64, bool) { return l.o.mean(span{l.from, l.to}), true },
 	}
 )
 
 // waitUnread is how long requests of clients lie in a node's sockets, by Little's law: the
 // bytes there by those that come.
-func waitUnread(l look) (float64, bool) {
+func waitUnread(l window) (float64, bool) {
 	waiting, ok := l.mean("tcp.client_recv_queue_bytes")
 	come, ok2 := l.rate("tcp.client_received_bytes")
 	return waiting / come * 1e9, ok && ok2 && come > 0
 }
 
 // workEach is the CPU time that a node used for each request of the clients.
-func workEach(l look) (float64, bool) {
+func workEach(l window) (float64, bool) {
 	used, ok := l.n["cgroup.cpu_ns"].grown(l.from, l.to)
 	requests := len(l.o.due(span{l.from, l.to}))
 	return used / float64(requests), ok && requests >= fewest
@@ -44,8 +44,8 @@ func workEach(l look) (float64, bool) {
 // and its stacks say in which function; else nil.
 func (o *Observed) ownWork(node string, s span, calm []span, longer float64) *suspect {
 	before := nearestCalm(calm, s)
-	now, ok := workEach(look{o, node, o.nodes[node], s.from, s.to})
-	usual, ok2 := workEach(look{o, node, o.nodes[node], before.from, before.to})
+	now, ok := workEach(window{o, node, o.nodes[node], s.from, s.to})
+	usual, ok2 := workEach(window{o, node, o.nodes[node], before.from, before.to})
 	r, ok3 := o.risen(node, s, calm, place.onCPU)
 	if !ok || !ok2 || !ok3 || r.locked || r.kind != "on.other" || now < (1+leastFelt)*usual {
 		return nil
@@ -54,7 +54,7 @@ func (o *Observed) ownWork(node string, s span, calm []span, longer float64) *su
 	if used := now * float64(len(o.due(s))) / float64(s.length()); now-usual < longer/3 && used < nearlyFull {
 		return nil
 	}
-	return &suspect{culprit: run.CulpritCPU, node: node, span: s, tracks: []*track{{clue: &working, node: node, calm: []float64{usual}}}, cost: longer, weight: 1, inferred: true}
+	return &suspect{culprit: run.CulpritCPU, node: node, span: s, tracks: []*track{{signal: &working, node: node, calm: []float64{usual}}}, cost: longer, weight: 1, inferred: true}
 }
 
 // fullHost is the share of the host's CPU time in use from which on everything takes longer at
@@ -91,7 +91,7 @@ func (o *Observed) inside(g *group, calm []span, tracks []*track) *suspect {
 			enough = longer
 		}
 		now, ok := t.read1(o, g.span)
-		if ok && t.costs(look{o, t.node, o.nodes[t.node], g.from, g.to}, t.before(o, g.from), now) > enough {
+		if ok && t.costs(window{o, t.node, o.nodes[t.node], g.from, g.to}, t.before(o, g.from), now) > enough {
 			return nil
 		}
 		if t.within(o, span{g.from - mergeGap, g.from}) > enough { // its backlog
@@ -101,7 +101,7 @@ func (o *Observed) inside(g *group, calm []span, tracks []*track) *suspect {
 	if s := o.ownWork(node, g.span, calm, longer); s != nil {
 		return s
 	}
-	l := look{o, node, o.nodes[node], g.from, g.to}
+	l := window{o, node, o.nodes[node], g.from, g.to}
 	now, ok := waitUnread(l)
 	if node == "" || !ok {
 		return nil
@@ -112,9 +112,9 @@ func (o *Observed) inside(g *group, calm []span, tracks []*track) *suspect {
 	if !ok || math.IsNaN(usual) {
 		return nil
 	}
-	t := &track{clue: &unanswered, node: node, calm: []float64{o.mean(calm...)}}
+	t := &track{signal: &unanswered, node: node, calm: []float64{o.mean(calm...)}}
 	if now-usual > longer/3 {
-		t = &track{clue: &unread, node: node, calm: []float64{usual}}
+		t = &track{signal: &unread, node: node, calm: []float64{usual}}
 	}
 	return &suspect{culprit: t.culprit, node: node, span: g.span, tracks: []*track{t}, cost: longer, weight: 1, inferred: true}
 }

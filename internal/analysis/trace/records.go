@@ -3,7 +3,7 @@
 // and the history says.
 //
 // It belongs to the judging half: a run's files are all it reads. The nodes'
-// notes are of [brownout/kvserver/stages]; their clock is the host's, so that
+// notes are of [stagefile]; their clock is the host's, so that
 // the way between two nodes is one's arrival less the other's departure.
 package trace
 
@@ -19,7 +19,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 const notesFiles = "nodes/*/notes/stages.bin"
@@ -40,10 +40,10 @@ type Notes struct {
 	lost    uint64
 	host    []busy // by time
 	zero    time.Time
-	rough   bool                        // zero is a guess
-	live    bool                        // of one operation just now, see [Live]
-	sharded bool                        // there are several Raft groups
-	each    func(*node, *stages.Record) // also gets every note, once; nil: nothing does
+	rough   bool                           // zero is a guess
+	live    bool                           // of one operation just now, see [Live]
+	sharded bool                           // there are several Raft groups
+	each    func(*node, *stagefile.Record) // also gets every note, once; nil: nothing does
 }
 
 // A position is where an entry is: in the log of one Raft group.
@@ -62,27 +62,27 @@ type entry struct {
 type node struct {
 	name          string
 	members       []string
-	encode        []stages.Record
-	store, apply  []stages.Record
-	through       []stages.Record
-	send, receive []stages.Record
-	still, terms  []stages.Record // of the whole run
+	encode        []stagefile.Record
+	store, apply  []stagefile.Record
+	through       []stagefile.Record
+	send, receive []stagefile.Record
+	still, terms  []stagefile.Record // of the whole run
 }
 
 // of is where records of a kind are kept, nil for those that are not a log entry's.
-func (nd *node) of(k stages.Kind) *[]stages.Record {
+func (nd *node) of(k stagefile.Kind) *[]stagefile.Record {
 	switch k {
-	case stages.Encode:
+	case stagefile.Encode:
 		return &nd.encode
-	case stages.Store:
+	case stagefile.Store:
 		return &nd.store
-	case stages.Apply:
+	case stagefile.Apply:
 		return &nd.apply
-	case stages.Send:
+	case stagefile.Send:
 		return &nd.send
-	case stages.Receive:
+	case stagefile.Receive:
 		return &nd.receive
-	case stages.Through:
+	case stagefile.Through:
 		return &nd.through
 	}
 	return nil
@@ -90,7 +90,7 @@ func (nd *node) of(k stages.Kind) *[]stages.Record {
 
 type request struct {
 	node *node
-	stages.Record
+	stagefile.Record
 }
 
 // entry is the one that the request's command is in.
@@ -184,7 +184,7 @@ func firstPicks(p Pick) int {
 // notesOf returns the files with the nodes' notes.
 func notesOf(fsys fs.FS) ([]string, error) {
 	var files []string
-	for _, pattern := range []string{notesFiles, stages.Old(notesFiles)} {
+	for _, pattern := range []string{notesFiles, stagefile.Old(notesFiles)} {
 		found, err := fs.Glob(fsys, pattern)
 		if err != nil {
 			return nil, err
@@ -206,18 +206,18 @@ func (n *Notes) readNodes(fsys fs.FS, zero int64) error {
 	n.nodes, n.byHash, n.entries, n.lost = map[string]*node{}, map[uint64][]request{}, map[entry]int{}, 0
 	needed := n.neededRequests()
 	for _, name := range files {
-		if err := n.read(fsys, name, zero, func(nd *node, r *stages.Record) {
+		if err := n.read(fsys, name, zero, func(nd *node, r *stagefile.Record) {
 			if n.each != nil {
 				n.each(nd, r)
 			}
 			switch {
-			case r.Kind == stages.Lost:
+			case r.Kind == stagefile.Lost:
 				n.lost += r.A
-			case r.Kind == stages.Still:
+			case r.Kind == stagefile.Still:
 				nd.still = append(nd.still, *r)
-			case r.Kind == stages.Term:
+			case r.Kind == stagefile.Term:
 				nd.terms = append(nd.terms, *r)
-			case r.Kind == stages.Request && needed(r):
+			case r.Kind == stagefile.Request && needed(r):
 				n.byHash[r.A] = append(n.byHash[r.A], request{nd, *r})
 			}
 		}); err != nil {
@@ -231,8 +231,8 @@ func (n *Notes) readNodes(fsys fs.FS, zero int64) error {
 		}
 	}
 	for _, name := range files {
-		if err := n.read(fsys, name, zero, func(nd *node, r *stages.Record) {
-			if r.Kind == stages.Request {
+		if err := n.read(fsys, name, zero, func(nd *node, r *stagefile.Record) {
+			if r.Kind == stagefile.Request {
 				e := (&request{nd, *r}).entry()
 				if count, ok := n.entries[e]; ok {
 					n.entries[e] = count + 1
@@ -245,8 +245,8 @@ func (n *Notes) readNodes(fsys fs.FS, zero int64) error {
 		}
 	}
 	for _, nd := range n.nodes {
-		for _, recs := range [][]stages.Record{nd.encode, nd.store, nd.apply, nd.send, nd.receive, nd.through, nd.still} {
-			slices.SortStableFunc(recs, func(a, b stages.Record) int { return cmp.Compare(a.T[0], b.T[0]) })
+		for _, recs := range [][]stagefile.Record{nd.encode, nd.store, nd.apply, nd.send, nd.receive, nd.through, nd.still} {
+			slices.SortStableFunc(recs, func(a, b stagefile.Record) int { return cmp.Compare(a.T[0], b.T[0]) })
 		}
 	}
 	return nil
@@ -265,20 +265,20 @@ func unreadable(fsys fs.FS) error {
 }
 
 // read passes on the notes of a file that are of after zero.
-func (n *Notes) read(fsys fs.FS, name string, zero int64, each func(*node, *stages.Record)) error {
+func (n *Notes) read(fsys fs.FS, name string, zero int64, each func(*node, *stagefile.Record)) error {
 	f, err := fsys.Open(name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	err = stages.Read(f, func(h *stages.Header, r *stages.Record) {
+	err = stagefile.Read(f, func(h *stagefile.Header, r *stagefile.Record) {
 		nd := n.nodes[h.Node]
 		if nd == nil {
 			nd = &node{name: h.Node}
 			n.nodes[h.Node] = nd
 		}
 		nd.members = h.Members
-		if r.Kind != stages.Lost && r.Kind != stages.Term && slices.Max(r.T[:]) < zero {
+		if r.Kind != stagefile.Lost && r.Kind != stagefile.Term && slices.Max(r.T[:]) < zero {
 			return // of before the run, or the operation
 		}
 		for i, t := range r.T {
@@ -322,8 +322,8 @@ func (n *Notes) term(leader *node, at position, t int64) (term uint64) {
 
 // find returns the first record that began at from or later, before until, and holds
 // an entry; nil if there is none.
-func find(recs []stages.Record, at position, from, until int64, is func(*stages.Record) bool) *stages.Record {
-	i, _ := slices.BinarySearchFunc(recs, from, func(r stages.Record, t int64) int { return cmp.Compare(r.T[0], t) })
+func find(recs []stagefile.Record, at position, from, until int64, is func(*stagefile.Record) bool) *stagefile.Record {
+	i, _ := slices.BinarySearchFunc(recs, from, func(r stagefile.Record, t int64) int { return cmp.Compare(r.T[0], t) })
 	for ; i < len(recs) && recs[i].T[0] <= until; i++ {
 		if r := &recs[i]; r.Group == at.group && r.A <= at.index && at.index <= r.B && (is == nil || is(r)) {
 			return r
@@ -340,12 +340,47 @@ func (n *Notes) request(op *history.Op) *request {
 	all := n.byHash[n.hash(op)]
 	for i := range all {
 		r := &all[i]
-		if r.T[stages.Received] >= op.Call && r.T[stages.Encoding] <= op.Return && (op.Node == "" || r.node.name == op.Node) {
+		if r.T[stagefile.Received] >= op.Call && r.T[stagefile.Encoding] <= op.Return && (op.Node == "" || r.node.name == op.Node) {
 			// The last is the one that was answered; earlier ones were sent elsewhere by a redirect.
-			if best == nil || r.T[stages.Received] > best.T[stages.Received] {
+			if best == nil || r.T[stagefile.Received] > best.T[stagefile.Received] {
 				best = r
 			}
 		}
 	}
 	return best
+}
+
+// Zero is the time of day at the run's zero, from which all times are counted. It is
+// rough if the run is of a version that did not note it: then it is some tenths of a
+// second early at most, and right among the run's own times.
+func (n *Notes) Zero() (at time.Time, rough bool) { return n.zero, n.rough }
+
+// readZero finds the time of day at the run's zero.
+func (n *Notes) readZero(fsys fs.FS) {
+	for _, e := range n.Events {
+		if e.Type != run.LoadStarted {
+			continue
+		}
+		if d, err := run.Unpack[run.LoadStartData](e); err == nil {
+			if at, err := time.Parse(time.RFC3339Nano, d.ZeroTime); err == nil {
+				n.zero = at
+				return
+			}
+		}
+	}
+	n.rough = true
+	m, err := run.ReadManifest(fsys)
+	if err != nil {
+		return // the traces are in 1970, and still right among themselves
+	}
+	started, err := time.Parse(time.RFC3339, m.Started)
+	if err != nil {
+		return
+	}
+	// The manifest is made right before the cluster, whose first event has a time before zero.
+	first := int64(0)
+	for _, e := range n.Events {
+		first = min(first, e.T)
+	}
+	n.zero = started.Add(-time.Duration(first))
 }

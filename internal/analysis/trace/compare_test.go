@@ -9,18 +9,18 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // observed is a run's directory with nothing of what was done to it: writes through n1, one every
 // ms, each its own entry. change may change the records of the one that is due at a time; its times are
 // µs since then.
-func observed(total int, change func(due int64, n1, n2, n3 []stages.Record, op *history.Op)) fstest.MapFS {
+func observed(total int, change func(due int64, n1, n2, n3 []stagefile.Record, op *history.Op)) fstest.MapFS {
 	files := fstest.MapFS{run.EventsFile: {Data: fmt.Appendf(nil, `{"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":%d,"value_bytes":8}}`+"\n", zero)}}
 	members := []string{"n1", "n2", "n3"}
 	notes := map[string][]byte{}
 	for _, name := range members {
-		h, _ := json.Marshal(stages.Header{Format: stages.Format, Node: name, Members: members})
+		h, _ := json.Marshal(stagefile.Header{Format: stagefile.Format, Node: name, Members: members})
 		notes[name] = append(h, '\n')
 	}
 	var lines []byte
@@ -29,25 +29,25 @@ func observed(total int, change func(due int64, n1, n2, n3 []stages.Record, op *
 		due := int64(i+1) * 1e6
 		op := history.Op{ID: int64(i), Key: "k", Kind: history.Put, Value: &value, Outcome: history.OK, Node: "n1", Due: due, Call: due, Return: due + 500e3}
 		index := uint64(i + 10)
-		about := func(k stages.Kind, peer uint8, t ...int64) stages.Record {
-			r := stages.Record{Kind: k, Peer: peer, A: index, B: index}
+		about := func(k stagefile.Kind, peer uint8, t ...int64) stagefile.Record {
+			r := stagefile.Record{Kind: k, Peer: peer, A: index, B: index}
 			for j, at := range t {
 				r.T[j] = zero + due + at*1000
 			}
 			return r
 		}
-		put := about(stages.Request, stages.NoPeer, 50, 60, 65, 70, 0, 0, 420, 430, 440)
-		put.A, put.T[4], put.T[5] = stages.Hash("k", history.Padding{Size: 8}.OnWire(op.Kind, value)), 0, 0
-		n1 := []stages.Record{
-			put, about(stages.Encode, stages.NoPeer, 70, 75), about(stages.Store, stages.NoPeer, 80, 85, 90, 190, 200),
-			about(stages.Send, 1, 205, 210, 380), about(stages.Send, 2, 205, 210, 400), about(stages.Apply, stages.NoPeer, 405, 410, 415, 407),
+		put := about(stagefile.Request, stagefile.NoPeer, 50, 60, 65, 70, 0, 0, 420, 430, 440)
+		put.A, put.T[4], put.T[5] = stagefile.Hash("k", history.Padding{Size: 8}.OnWire(op.Kind, value)), 0, 0
+		n1 := []stagefile.Record{
+			put, about(stagefile.Encode, stagefile.NoPeer, 70, 75), about(stagefile.Store, stagefile.NoPeer, 80, 85, 90, 190, 200),
+			about(stagefile.Send, 1, 205, 210, 380), about(stagefile.Send, 2, 205, 210, 400), about(stagefile.Apply, stagefile.NoPeer, 405, 410, 415, 407),
 		}
-		n2 := []stages.Record{about(stages.Receive, 0, 230, 235, 360), about(stages.Store, stages.NoPeer, 240, 245, 250, 340, 350)}
-		n3 := []stages.Record{about(stages.Receive, 0, 230, 235, 380), about(stages.Store, stages.NoPeer, 240, 245, 250, 360, 370)}
+		n2 := []stagefile.Record{about(stagefile.Receive, 0, 230, 235, 360), about(stagefile.Store, stagefile.NoPeer, 240, 245, 250, 340, 350)}
+		n3 := []stagefile.Record{about(stagefile.Receive, 0, 230, 235, 380), about(stagefile.Store, stagefile.NoPeer, 240, 245, 250, 360, 370)}
 		if change != nil {
 			change(due, n1, n2, n3, &op)
 		}
-		for name, rs := range map[string][]stages.Record{"n1": n1, "n2": n2, "n3": n3} {
+		for name, rs := range map[string][]stagefile.Record{"n1": n1, "n2": n2, "n3": n3} {
 			for j := range rs {
 				notes[name] = rs[j].Append(notes[name])
 			}
@@ -62,7 +62,7 @@ func observed(total int, change func(due int64, n1, n2, n3 []stages.Record, op *
 }
 
 // later moves the times of a record from the given one on by so many µs.
-func later(r *stages.Record, from int, us int64) {
+func later(r *stagefile.Record, from int, us int64) {
 	for i := from; i < len(r.T); i++ {
 		if r.T[i] != 0 {
 			r.T[i] += us * 1000
@@ -85,21 +85,21 @@ func TestCompareNamesStageAndNode(t *testing.T) {
 		{"one follower", false, 20e3, "follower: fsync", "n3", "n3", 200e3},
 		{"all followers", true, 300e3, "follower: fsync", "n2", "n2", 480e3},
 	} {
-		files := observed(400, func(due int64, n1, n2, n3 []stages.Record, op *history.Op) {
+		files := observed(400, func(due int64, n1, n2, n3 []stagefile.Record, op *history.Op) {
 			if !slow.has(due) {
 				return
 			}
-			later(&n2[0], stages.ReceiveAnswered, 300)
-			later(&n2[1], stages.StoreSynced, 300)
-			later(&n1[3], stages.SendAcked, 300)
+			later(&n2[0], stagefile.ReceiveAnswered, 300)
+			later(&n2[1], stagefile.StoreSynced, 300)
+			later(&n1[3], stagefile.SendAcked, 300)
 			wait := int64(20)
 			if tt.both {
 				wait = 300
-				later(&n3[0], stages.ReceiveAnswered, 300)
-				later(&n3[1], stages.StoreSynced, 300)
-				later(&n1[4], stages.SendAcked, 300)
+				later(&n3[0], stagefile.ReceiveAnswered, 300)
+				later(&n3[1], stagefile.StoreSynced, 300)
+				later(&n1[4], stagefile.SendAcked, 300)
 			}
-			later(&n1[0], stages.Answered, wait)
+			later(&n1[0], stagefile.Answered, wait)
 			later(&n1[5], 0, wait)
 			op.Return += wait * 1000
 		})
@@ -135,17 +135,17 @@ func TestCompareNamesStageAndNode(t *testing.T) {
 // TestLateOperationsAreComparedApart: one write of ten waits for the followers' disks, which a typical one does not show.
 func TestLateOperationsAreComparedApart(t *testing.T) {
 	calm, slow := Span{0, 200e6}, Span{200e6, 400e6}
-	files := observed(400, func(due int64, n1, n2, n3 []stages.Record, op *history.Op) {
+	files := observed(400, func(due int64, n1, n2, n3 []stagefile.Record, op *history.Op) {
 		if !slow.has(due) || due/1e6%10 != 0 {
 			return
 		}
-		for _, follower := range [][]stages.Record{n2, n3} {
-			later(&follower[0], stages.ReceiveAnswered, 300)
-			later(&follower[1], stages.StoreSynced, 300)
+		for _, follower := range [][]stagefile.Record{n2, n3} {
+			later(&follower[0], stagefile.ReceiveAnswered, 300)
+			later(&follower[1], stagefile.StoreSynced, 300)
 		}
-		later(&n1[3], stages.SendAcked, 300)
-		later(&n1[4], stages.SendAcked, 300)
-		later(&n1[0], stages.Answered, 300)
+		later(&n1[3], stagefile.SendAcked, 300)
+		later(&n1[4], stagefile.SendAcked, 300)
+		later(&n1[0], stagefile.Answered, 300)
 		later(&n1[5], 0, 300)
 		op.Return += 300e3
 	})

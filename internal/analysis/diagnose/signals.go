@@ -7,53 +7,53 @@ import (
 	"brownout/internal/run"
 )
 
-// A look is one node in one stretch of time.
-type look struct {
+// A window is one node in one time window.
+type window struct {
 	o        *Observed
 	node     string
 	n        numbers
 	from, to int64
 }
 
-func (l look) seconds() float64 { return float64(l.to-l.from) / 1e9 }
+func (l window) seconds() float64 { return float64(l.to-l.from) / 1e9 }
 
 // rate is how fast a counter grew, per second; of one in ns the share of the time.
-func (l look) rate(name string) (float64, bool) {
+func (l window) rate(name string) (float64, bool) {
 	g, ok := l.n[name].grown(l.from, l.to)
 	return g / l.seconds(), ok
 }
 
 // each is by how much one counter grew for each step of another. Without a step it is not known.
-func (l look) each(name, of string) (float64, bool) {
+func (l window) each(name, of string) (float64, bool) {
 	a, ok := l.n[name].grown(l.from, l.to)
 	b, ok2 := l.n[of].grown(l.from, l.to)
 	return a / b, ok && ok2 && b >= 1
 }
 
 // inNS is a share of the time, of a counter in ns.
-func (l look) inNS(name string) (float64, bool) {
+func (l window) inNS(name string) (float64, bool) {
 	v, ok := l.rate(name)
 	return v / 1e9, ok
 }
 
-func (l look) mean(name string) (float64, bool) { return l.n[name].mean(l.from, l.to) }
+func (l window) mean(name string) (float64, bool) { return l.n[name].mean(l.from, l.to) }
 
-// A clue is a number that moves when a culprit is at work on a node.
-type clue struct {
-	culprit string
-	name    string // of the number, for people
-	unit    string // ns, share, per_s, bytes, count
-	why     string // it points to the culprit
-	glass   bool   // the target itself says it
-	wide    bool   // it looks at more time than asked for, by rareLook on either side
-	alone   bool   // what all nodes have in common is the host's doing, not the node's
-	outside bool   // it is of a link or of another system, and nothing that slows the node down moves it
-	read    func(l look) (float64, bool)
+// A signal is a number that moves when a culprit is at work on a node.
+type signal struct {
+	culprit      string
+	name         string // of the number, for people
+	unit         string // ns, share, per_s, bytes, count
+	why          string // it points to the culprit
+	selfReported bool   // the target itself says it
+	wide         bool   // it looks at more time than asked for, by rareLook on either side
+	alone        bool   // what all nodes have in common is the host's doing, not the node's
+	outside      bool   // it is of a link or of another system, and nothing that slows the node down moves it
+	read         func(l window) (float64, bool)
 	// usualFrom, if set, says which looks count for what is usual.
-	usualFrom func(l look) bool
+	usualFrom func(l window) bool
 	// costs is by how much it slows down one request that needs the node, in ns, going by
-	// the number in calm times and now. It is an estimate that makes clues comparable.
-	costs func(l look, calm, now float64) float64
+	// the number in calm times and now. It is an estimate that makes signals comparable.
+	costs func(l window, calm, now float64) float64
 }
 
 // looksPerSecond is how often threads are looked at.
@@ -63,16 +63,16 @@ const looksPerSecond = 10
 // for a share of it, in stretches of such a length.
 func stalls(share, length float64) float64 { return max(0, min(share, 1)) * length / 2 }
 
-// grownBy is for clues that are times a request waits for.
-func grownBy(times float64) func(look, float64, float64) float64 {
-	return func(_ look, calm, now float64) float64 { return times * (now - calm) }
+// grownBy is for signals that are times a request waits for.
+func grownBy(times float64) func(window, float64, float64) float64 {
+	return func(_ window, calm, now float64) float64 { return times * (now - calm) }
 }
 
-// clues are what a diagnosis looks at.
-var clues = []clue{
+// signals are what a diagnosis looks at.
+var signals = []signal{
 	{
 		culprit: run.CulpritPause, name: "stopped or frozen", unit: "share", why: "its processes were stopped from outside",
-		read: func(l look) (float64, bool) {
+		read: func(l window) (float64, bool) {
 			stopped := l.n["sched.stopped"].within(l.from, l.to)
 			frozen := l.n["cgroup.frozen"].within(l.from, l.to)
 			if len(stopped)+len(frozen) == 0 {
@@ -80,17 +80,17 @@ var clues = []clue{
 			}
 			return max(positive(stopped), positive(frozen), l.stoodFor(run.NodeStopped, run.NodeFrozen)), true
 		},
-		costs: func(_ look, calm, now float64) float64 { return stalls(now-calm, 100e6) },
+		costs: func(_ window, calm, now float64) float64 { return stalls(now-calm, 100e6) },
 	},
 	{
 		culprit: run.CulpritDown, name: "without a process", unit: "share", why: "its program had ended or was killed",
-		read:  func(l look) (float64, bool) { return l.stoodFor(run.NodeDown), l.o.stood != nil },
-		costs: func(_ look, calm, now float64) float64 { return stalls(now-calm, 1e9) },
+		read:  func(l window) (float64, bool) { return l.stoodFor(run.NodeDown), l.o.stood != nil },
+		costs: func(_ window, calm, now float64) float64 { return stalls(now-calm, 1e9) },
 	},
 	{
 		culprit: run.CulpritThrottling, name: "stopped by its CPU quota", unit: "share", why: "the kernel throttled it: it had used up its quota",
-		read: func(l look) (float64, bool) { return l.inNS("cgroup.throttled_ns") },
-		costs: func(l look, calm, now float64) float64 {
+		read: func(l window) (float64, bool) { return l.inNS("cgroup.throttled_ns") },
+		costs: func(l window, calm, now float64) float64 {
 			length, ok := l.each("cgroup.throttled_ns", "cgroup.throttled")
 			if !ok {
 				length = 50e6
@@ -100,18 +100,18 @@ var clues = []clue{
 	},
 	{
 		culprit: run.CulpritMemory, name: "waits for memory", unit: "share", why: "its processes waited while the kernel looked for free memory",
-		read:  func(l look) (float64, bool) { return l.inNS("cgroup.memory_some_ns") },
-		costs: func(_ look, calm, now float64) float64 { return stalls(now-calm, 100e6) },
+		read:  func(l window) (float64, bool) { return l.inNS("cgroup.memory_some_ns") },
+		costs: func(_ window, calm, now float64) float64 { return stalls(now-calm, 100e6) },
 	},
 	{
 		culprit: run.CulpritMemory, name: "threads that wait for a page of memory", unit: "count", why: "the kernel had none to give, or had to read it from the disk", wide: true,
-		read:  func(l look) (float64, bool) { return wider(l).mean("threads.in_fault") },
-		costs: func(_ look, calm, now float64) float64 { return stalls(now-calm-0.02, 200e6) },
+		read:  func(l window) (float64, bool) { return wider(l).mean("threads.in_fault") },
+		costs: func(_ window, calm, now float64) float64 { return stalls(now-calm-0.02, 200e6) },
 	},
 	{
-		culprit: run.CulpritGC, name: "paused by the garbage collector", unit: "share", why: "the collector stopped the whole program", glass: true,
-		read: func(l look) (float64, bool) { return l.inNS("runtime.gc_pause_ns") },
-		costs: func(l look, calm, now float64) float64 {
+		culprit: run.CulpritGC, name: "paused by the garbage collector", unit: "share", why: "the collector stopped the whole program", selfReported: true,
+		read: func(l window) (float64, bool) { return l.inNS("runtime.gc_pause_ns") },
+		costs: func(l window, calm, now float64) float64 {
 			length, ok := l.each("runtime.gc_pause_ns", "runtime.gc_pause_count")
 			if !ok {
 				return 0
@@ -120,20 +120,20 @@ var clues = []clue{
 		},
 	},
 	{
-		culprit: run.CulpritGC, name: "CPU time of the garbage collector", unit: "share", why: "the collector took CPU time from the requests", glass: true,
-		read:  func(l look) (float64, bool) { return l.inNS("runtime.gc_cpu_ns") },
-		costs: func(_ look, calm, now float64) float64 { return stalls(now-calm, 50e6) },
+		culprit: run.CulpritGC, name: "CPU time of the garbage collector", unit: "share", why: "the collector took CPU time from the requests", selfReported: true,
+		read:  func(l window) (float64, bool) { return l.inNS("runtime.gc_cpu_ns") },
+		costs: func(_ window, calm, now float64) float64 { return stalls(now-calm, 50e6) },
 	},
 	{
 		culprit: run.CulpritDisk, name: "time of an fsync", unit: "ns", alone: true, why: "its disk took longer to make data durable",
 		read: fsyncLatency,
 		// A store that syncs once a second has few looks with a fast fsync, and a slow one fills them all.
-		usualFrom: func(l look) bool { _, ok := l.each("device.fsync_ns", "device.fsync_count"); return ok },
+		usualFrom: func(l window) bool { _, ok := l.each("device.fsync_ns", "device.fsync_count"); return ok },
 		costs:     grownBy(1),
 	},
 	{
-		culprit: run.CulpritLocks, name: "lock of the state, waited for and held, for each batch of entries", unit: "ns", why: "requests waited for a lock inside the program", glass: true,
-		read: func(l look) (float64, bool) {
+		culprit: run.CulpritLocks, name: "lock of the state, waited for and held, for each batch of entries", unit: "ns", why: "requests waited for a lock inside the program", selfReported: true,
+		read: func(l window) (float64, bool) {
 			wait, ok := l.each("runtime.lock_apply_wait_ns", "runtime.lock_apply_wait_count")
 			hold, ok2 := l.each("runtime.lock_apply_hold_ns", "runtime.lock_apply_hold_count")
 			return wait + hold, ok && ok2
@@ -141,15 +141,15 @@ var clues = []clue{
 		costs: grownBy(1),
 	},
 	{
-		culprit: run.CulpritLocks, name: "wait of reads for the lock of the state", unit: "ns", why: "requests waited for a lock inside the program", glass: true,
-		read: func(l look) (float64, bool) {
+		culprit: run.CulpritLocks, name: "wait of reads for the lock of the state", unit: "ns", why: "requests waited for a lock inside the program", selfReported: true,
+		read: func(l window) (float64, bool) {
 			return l.each("runtime.lock_read_wait_ns", "runtime.lock_read_wait_count")
 		},
 		costs: grownBy(1),
 	},
 	{
-		culprit: run.CulpritSerialization, name: "encoding and decoding of a log entry", unit: "ns", why: "entries took longer to encode and decode", glass: true,
-		read: func(l look) (float64, bool) {
+		culprit: run.CulpritSerialization, name: "encoding and decoding of a log entry", unit: "ns", why: "entries took longer to encode and decode", selfReported: true,
+		read: func(l window) (float64, bool) {
 			decode, ok := l.each("runtime.codec_decode_ns", "runtime.codec_decode_count")
 			encode, _ := l.each("runtime.codec_encode_ns", "runtime.codec_encode_count")
 			return encode + decode, ok
@@ -162,24 +162,24 @@ var clues = []clue{
 	},
 	{
 		culprit: run.CulpritNetwork, name: "without a route to the others", unit: "share", why: "its link was down, or its address gone",
-		read:  func(l look) (float64, bool) { return l.stoodFor(run.NodeUnreachable), l.o.stood != nil },
-		costs: func(_ look, calm, now float64) float64 { return stalls(now-calm, 1e9) },
+		read:  func(l window) (float64, bool) { return l.stoodFor(run.NodeUnreachable), l.o.stood != nil },
+		costs: func(_ window, calm, now float64) float64 { return stalls(now-calm, 1e9) },
 	},
 	{
 		culprit: run.CulpritNetwork, name: "the slower packets' way on its slowest link", unit: "ns", why: "packets wait in a queue before the link", wide: true,
-		read:  func(l look) (float64, bool) { return worstOf(wider(l), 0.75) },
+		read:  func(l window) (float64, bool) { return worstOf(wider(l), 0.75) },
 		costs: grownBy(2),
 	},
 	{
 		culprit: run.CulpritNetwork, name: "packets lost on its links", unit: "share", wide: true, outside: true, why: "what is lost has to be sent again",
 		read: lostPackets,
 		// A loss is noticed after some round trips, or only after a time-out of 200 ms.
-		costs: func(_ look, calm, now float64) float64 { return 100e6 * (now - calm) },
+		costs: func(_ window, calm, now float64) float64 { return 100e6 * (now - calm) },
 	},
 	{
 		culprit: run.CulpritDisk, name: "threads that wait for an fsync", unit: "count", why: "its threads were in calls that make files durable", alone: true, wide: true,
-		read: func(l look) (float64, bool) { return wider(l).mean("threads.in_fsync") },
-		costs: func(l look, calm, now float64) float64 {
+		read: func(l window) (float64, bool) { return wider(l).mean("threads.in_fsync") },
+		costs: func(l window, calm, now float64) float64 {
 			if _, known := fsyncLatency(l); known {
 				return 0 // then the time of an fsync is known, and tells more
 			}
@@ -188,22 +188,22 @@ var clues = []clue{
 	},
 	{
 		culprit: run.CulpritDisk, name: "threads that wait for files", unit: "count", why: "its threads were in calls that read and write files", alone: true, wide: true,
-		read: func(l look) (float64, bool) { return wider(l).mean("threads.in_file") }, costs: inCalls("threads.in_file", false),
+		read: func(l window) (float64, bool) { return wider(l).mean("threads.in_file") }, costs: inCalls("threads.in_file", false),
 	},
 	{
 		culprit: run.CulpritGC, name: "CPU time in functions of the garbage collector", unit: "share", why: "the collector took CPU time from the requests", wide: true,
 		read:  ofStacks("on.gc"),
-		costs: func(l look, calm, now float64) float64 { return stalls(now-calm-2*chance(now, l), 50e6) },
+		costs: func(l window, calm, now float64) float64 { return stalls(now-calm-2*chance(now, l), 50e6) },
 	},
 	{
 		culprit: run.CulpritGC, name: "threads that wait for the garbage collector", unit: "count", why: "the collector stopped them", wide: true,
 		read:  ofStacks("off.gc"),
-		costs: func(l look, calm, now float64) float64 { return stalls(now-calm-chance(now, l)/2, 200e6) },
+		costs: func(l window, calm, now float64) float64 { return stalls(now-calm-chance(now, l)/2, 200e6) },
 	},
 	{
 		culprit: run.CulpritSerialization, name: "CPU time in functions that encode and decode", unit: "share", why: "turning values into bytes and back took the CPU", wide: true,
 		read: ofStacks("on.serialization"),
-		costs: func(l look, calm, now float64) float64 {
+		costs: func(l window, calm, now float64) float64 {
 			return 2e9 * (now - calm - 1.5*chance(now, l)) / max(l.o.writes(span{l.from, l.to}), 20)
 		},
 	},
@@ -214,12 +214,12 @@ var clues = []clue{
 	{
 		culprit: run.CulpritLocks, name: "threads that wait for a lock", unit: "count", why: "its threads waited for each other", wide: true,
 		read:  ofStacks("off.lock"),
-		costs: func(l look, calm, now float64) float64 { return stalls(now-calm-2*chanceOfWaits(now, l), 50e6) },
+		costs: func(l window, calm, now float64) float64 { return stalls(now-calm-2*chanceOfWaits(now, l), 50e6) },
 	},
 	{
 		culprit: run.CulpritCPU, name: "wait for a CPU, each time that a thread could run", unit: "ns", why: "its threads were ready to run, and other processes had the CPUs", alone: true,
-		read:  func(l look) (float64, bool) { return l.each("sched.wait_ns", "sched.slices") },
-		costs: func(l look, calm, now float64) float64 { return l.o.wakes() * (now - calm) },
+		read:  func(l window) (float64, bool) { return l.each("sched.wait_ns", "sched.slices") },
+		costs: func(l window, calm, now float64) float64 { return l.o.wakes() * (now - calm) },
 	},
 	{
 		culprit: run.CulpritDownstream, name: "a packet's way to the cache", unit: "ns", why: "the way to the system that it writes through to got slower",
@@ -228,11 +228,11 @@ var clues = []clue{
 	{
 		culprit: run.CulpritDownstream, name: "cache stopped or frozen", unit: "share", outside: true, why: "the system that it writes through to stood still",
 		read:  cacheStood,
-		costs: func(_ look, calm, now float64) float64 { return stalls(now-calm, 200e6) },
+		costs: func(_ window, calm, now float64) float64 { return stalls(now-calm, 200e6) },
 	},
 	{
-		culprit: run.CulpritDownstream, name: "write to the cache behind it", unit: "ns", why: "the system that it writes through to answered late", glass: true,
-		read: func(l look) (float64, bool) {
+		culprit: run.CulpritDownstream, name: "write to the cache behind it", unit: "ns", why: "the system that it writes through to answered late", selfReported: true,
+		read: func(l window) (float64, bool) {
 			return l.each("runtime.downstream_wait_ns", "runtime.downstream_wait_count")
 		},
 		costs: grownBy(1),
@@ -241,7 +241,7 @@ var clues = []clue{
 
 // fsyncLatency is the mean time of an fsync. One that takes seconds spans looks in which no other begins: while the
 // time in fsyncs grows and their count does not, the look reaches back to the start of that fsync.
-func fsyncLatency(l look) (float64, bool) {
+func fsyncLatency(l window) (float64, bool) {
 	if v, ok := l.each("device.fsync_ns", "device.fsync_count"); ok {
 		return v, true
 	}
@@ -254,8 +254,8 @@ func fsyncLatency(l look) (float64, bool) {
 
 // inCalls is what more threads in calls on files cost: by Little's law, the time in such calls for
 // each operation of the clients. One that comes while a call takes long waits for half of it.
-func inCalls(name string, often bool) func(look, float64, float64) float64 {
-	return func(l look, calm, now float64) float64 {
+func inCalls(name string, often bool) func(window, float64, float64) float64 {
+	return func(l window, calm, now float64) float64 {
 		l = wider(l)
 		n := looksPerSecond * l.seconds()
 		chance := 1.5 * math.Sqrt(now*n)
@@ -268,7 +268,7 @@ func inCalls(name string, often bool) func(look, float64, float64) float64 {
 }
 
 // wider is a look at more time: ten samples a second are few.
-func wider(l look) look {
+func wider(l window) window {
 	l.from, l.to = l.from-rareLook, l.to+rareLook
 	return l
 }
@@ -279,7 +279,7 @@ const perByte = 30
 
 // sentEach is how many bytes a leader sends to each of the others for a write of the clients. The
 // least counts: one that was away gets more to catch up.
-func sentEach(l look) (float64, bool) {
+func sentEach(l window) (float64, bool) {
 	l = wider(l)
 	s := span{l.from, l.to}
 	writes := l.o.writes(s) * l.seconds()

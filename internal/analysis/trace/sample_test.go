@@ -13,7 +13,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // TestLongRunsAreSampled has more operations than are looked at: the slowest must be
@@ -23,19 +23,19 @@ func TestLongRunsAreSampled(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	var ops []history.Op
 	var lines []byte
-	h, _ := json.Marshal(stages.Header{Format: stages.Format, Node: "n1", Members: []string{"n1"}})
+	h, _ := json.Marshal(stagefile.Header{Format: stagefile.Format, Node: "n1", Members: []string{"n1"}})
 	notes := append(h, '\n')
 	for i := range total {
 		due := int64(i+1) * every
 		op := history.Op{ID: int64(i), Key: fmt.Sprintf("k%d", i), Kind: history.Get, Outcome: history.OK, Node: "n1", Due: due, Call: due, Return: due + 100 + int64(1e5*rng.ExpFloat64())}
 		ops = append(ops, op)
 		lines = append(history.AppendJSON(lines, &op), '\n')
-		r := stages.Record{Kind: stages.Request, A: stages.Hash(op.Key, "")}
+		r := stagefile.Record{Kind: stagefile.Request, A: stagefile.Hash(op.Key, "")}
 		if i%4 == 3 { // too many to note them all
 			if response(&op) < 4e5 {
 				continue
 			}
-			r.Code = stages.Slow
+			r.Code = stagefile.Slow
 		}
 		for j := range r.T {
 			r.T[j] = zero + due + int64(j+1)*10

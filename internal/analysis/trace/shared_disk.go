@@ -5,7 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"brownout/kvserver/stages"
+	"brownout/internal/stats"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // Bounds of what is said of all nodes' disks together.
@@ -44,15 +45,14 @@ func (n *Notes) everywhere(now, before Period) string {
 func (nd *node) fsync(p Period) float64 {
 	var took []int64
 	for i := range nd.store {
-		if r := &nd.store[i]; r.T[stages.StoreSynced] != 0 && p.Start <= r.T[stages.StoreBegun] && r.T[stages.StoreBegun] < p.End {
-			took = append(took, r.T[stages.StoreSynced]-r.T[stages.StoreWritten])
+		if r := &nd.store[i]; r.T[stagefile.StoreSynced] != 0 && p.Start <= r.T[stagefile.StoreBegun] && r.T[stagefile.StoreBegun] < p.End {
+			took = append(took, r.T[stagefile.StoreSynced]-r.T[stagefile.StoreWritten])
 		}
 	}
 	if len(took) < leastSyncs {
 		return 0
 	}
-	slices.Sort(took)
-	return float64(took[len(took)/2])
+	return stats.UpperQuantile(took, 0.5)
 }
 
 // busy is the share of the host's CPU time that was used in a period, 0 if it is not known.

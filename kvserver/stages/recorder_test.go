@@ -234,32 +234,3 @@ func TestNoRecorderTakesEverything(t *testing.T) {
 		t.Error("a nil recorder does something")
 	}
 }
-
-func TestReadRefusesOtherFiles(t *testing.T) {
-	for name, b := range map[string]string{
-		"no header":           string((&Record{Kind: Store}).Append(nil)),
-		"another format":      "{\"format\":\"x/1\"}\n",
-		"not a header":        "{...}\n",
-		"a kind that is none": "{\"format\":\"" + Format + "\"}\n" + string((&Record{Kind: kinds}).Append(nil)),
-	} {
-		if err := Read(bytes.NewReader([]byte(b)), func(*Header, *Record) {}); err == nil {
-			t.Errorf("%s: no error", name)
-		}
-	}
-}
-
-func FuzzRead(f *testing.F) {
-	f.Add([]byte("{\"format\":\"" + Format + "\"}\n" + string((&Record{Kind: Store, T: [9]int64{1}}).Append(nil))))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		n := 0
-		_ = Read(bytes.NewReader(b), func(h *Header, r *Record) {
-			if h == nil || r.Kind == 0 {
-				t.Fatal("a record of nobody")
-			}
-			n++
-		})
-		if n > len(b)/Size {
-			t.Fatalf("%d records in %d bytes", n, len(b))
-		}
-	})
-}

@@ -182,7 +182,7 @@ func TestWhoMayAsk(t *testing.T) {
 	}
 }
 
-// TestInABrowser uses the list as people do; site.js in internal/report/html/web/test says how.
+// TestInABrowser uses the list as people do; serve.js in internal/report/html/web/test says how.
 func TestInABrowser(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a browser")
@@ -195,7 +195,7 @@ func TestInABrowser(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.CommandContext(t.Context(), "node", "../html/web/test/site.js", chromium, server.URL+"/", dir).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), "node", "../html/web/test/serve.js", chromium, server.URL+"/", dir).CombinedOutput()
 	if err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

@@ -1,12 +1,12 @@
 // Uses the list of runs as people do, and says what is wrong with it, a line each:
 //
-//	node site.js CHROMIUM ADDRESS FOLDER [PICTURES]
+//	node serve.js CHROMIUM ADDRESS FOLDER [PICTURES]
 //
 // It adds a run to the folder while the list is open. PICTURES is a folder for screenshots.
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { chromium } from "playwright-core";
-import { blank, fits, listen } from "./look.js";
+import { blank, fits, listen } from "./checks.js";
 
 const [program, address, folder, pictures] = process.argv.slice(2);
 /** @type {string[]} */

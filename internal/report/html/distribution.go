@@ -7,15 +7,17 @@ import (
 	"brownout/internal/run"
 )
 
-// A spread holds the response times of each phase, for reads and for writes.
-type spread struct {
+// A distribution holds the latencies of each phase, for reads and for writes.
+type distribution struct {
 	phases []run.Phase
 	of     []tally // two for each phase: reads, writes
 }
 
-func newSpread(phases []run.Phase) *spread { return &spread{phases, make([]tally, 2*len(phases))} }
+func newDistribution(phases []run.Phase) *distribution {
+	return &distribution{phases, make([]tally, 2*len(phases))}
+}
 
-func (s *spread) add(op *history.Op) {
+func (s *distribution) add(op *history.Op) {
 	for i, p := range s.phases {
 		if op.Due < p.Start || op.Due >= p.End {
 			continue
@@ -33,7 +35,7 @@ const finest = 20
 
 // charts draws for each phase how long so many of a hundred, of a thousand and so on took at
 // most. A curve ends with the slowest operation: there is nothing to be known beyond it.
-func (s *spread) charts() (out []Chart) {
+func (s *distribution) charts() (out []Chart) {
 	for k, class := range []string{"reads", "writes"} {
 		c := Chart{ID: "spread-" + class, Unit: "ns", Over: "share", Log: true}
 		longest := int64(0)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"brownout/internal/history"
+	"brownout/internal/stats"
 )
 
 // waits are the times in which clients waited longer than usual, whatever the nodes say: much longer on
@@ -28,14 +29,14 @@ func (o *Observed) waits() (much, some []span) {
 			}
 		}
 	}
-	usual := quantile(slices.Clone(mean), 0.35)
+	usual := stats.UpperQuantile(mean, 0.35)
 	around := make([]float64, looks) // so many were late in and around a look
 	for i := range late {
 		for j := max(0, i-lateLooks); j <= min(looks-1, i+lateLooks); j += 2 {
 			around[i] += late[j]
 		}
 	}
-	often := quantile(slices.Clone(around), 0.5)
+	often := stats.UpperQuantile(around, 0.5)
 	mild := o.mild(looks)
 	much = o.when(looks, mergeGap, func(i int) bool { return none[i] || mean[i] >= max(3*usual, usual+2*leastCost) })
 	some = o.when(looks, mergeGap/2, func(i int) bool {
@@ -107,12 +108,12 @@ func (o *Observed) lateness() (out [2]float64) {
 		}
 		for c := range times {
 			if len(times[c]) >= fewest {
-				most[c] = append(most[c], quantile(times[c], 0.95))
+				most[c] = append(most[c], stats.UpperQuantile(times[c], 0.95))
 			}
 		}
 	}
 	for c := range out {
-		if out[c] = 3 * quantile(most[c], 0.35); math.IsNaN(out[c]) {
+		if out[c] = 3 * stats.UpperQuantile(most[c], 0.35); math.IsNaN(out[c]) {
 			out[c] = math.Inf(1)
 		}
 	}
@@ -131,8 +132,8 @@ func (o *Observed) mild(looks int) []bool {
 		}
 		for i, is := range typical {
 			near := slices.DeleteFunc(slices.Clone(typical[max(0, i-nearCalm):min(looks, i+nearCalm)]), math.IsNaN)
-			usual := quantile(near, 0.35)                 // there may be a culprit at work for most of the time
-			spread := (usual - quantile(near, 0.1)) / 0.9 // a standard deviation, by the normal distribution
+			usual := stats.UpperQuantile(near, 0.35)                 // there may be a culprit at work for most of the time
+			spread := (usual - stats.UpperQuantile(near, 0.1)) / 0.9 // a standard deviation, by the normal distribution
 			out[i] = out[i] || is-usual > max(math.Log(1+leastFelt), 4*spread)
 		}
 	}

@@ -8,9 +8,8 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A silence watches for times in which no operation of some kind was done although some were
-// due: the store was not available to those who asked for it.
-type silence struct {
+// An availability tracks the periods in which operations of one class were due but none succeeded.
+type availability struct {
 	what  string
 	done  []bool // in each hundredth of a second
 	due   []bool
@@ -23,7 +22,7 @@ const (
 	longGo = int64(1e6)   // moments: a run of longer than three hours is not watched to its end
 )
 
-func (s *silence) add(op *history.Op) {
+func (s *availability) add(op *history.Op) {
 	s.count++
 	set(&s.due, op.Due)
 	if op.Outcome == history.OK {
@@ -50,7 +49,7 @@ type Outage struct {
 
 // outages returns the silent times, also one that lasts to the end of the load. Where operations come
 // seldom, a pause must be ten times as long as is usual between them.
-func (s *silence) outages() (out []Outage) {
+func (s *availability) outages() (out []Outage) {
 	if s.count == 0 {
 		return nil
 	}

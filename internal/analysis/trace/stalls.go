@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // Names of stages in which a node could not run though it had something to do. They are split from
@@ -18,8 +18,8 @@ const (
 	WaitsForGo  = "waits for Go's scheduler"
 )
 
-// stillNames are those of the codes of a [stages.Still].
-var stillNames = map[uint8]string{stages.NoCPU: WaitsForCPU, stages.Stopped: Stopped, stages.Collecting: Collecting, stages.Busy: WaitsForGo, throttled: Throttled}
+// stillNames are those of the codes of a [stagefile.Still].
+var stillNames = map[uint8]string{stagefile.NoCPU: WaitsForCPU, stagefile.Stopped: Stopped, stagefile.Collecting: Collecting, stagefile.Busy: WaitsForGo, throttled: Throttled}
 
 // onDisk are stages in the kernel, which need no processor of Go's. They may even keep it from
 // other goroutines for a while.
@@ -34,13 +34,13 @@ func (n *Notes) still(name, node string, start, end int64) (out []Stage) {
 	if nd == nil {
 		return nil
 	}
-	i, _ := slices.BinarySearchFunc(nd.still, start, func(r stages.Record, t int64) int { return cmp.Compare(r.T[stages.StillUntil], t) })
-	for ; i < len(nd.still) && nd.still[i].T[stages.StillFrom] < end; i++ {
+	i, _ := slices.BinarySearchFunc(nd.still, start, func(r stagefile.Record, t int64) int { return cmp.Compare(r.T[stagefile.StillUntil], t) })
+	for ; i < len(nd.still) && nd.still[i].T[stagefile.StillFrom] < end; i++ {
 		r := &nd.still[i]
-		from, until := max(r.T[stages.StillFrom], start), min(r.T[stages.StillUntil], end)
+		from, until := max(r.T[stagefile.StillFrom], start), min(r.T[stagefile.StillUntil], end)
 		start = max(start, until) // two of them may overlap where a node was started again
 		reason := stillNames[r.Code]
-		if until <= from || reason == "" || r.Code == stages.Busy && slices.Contains(onDisk, name) {
+		if until <= from || reason == "" || r.Code == stagefile.Busy && slices.Contains(onDisk, name) {
 			continue
 		}
 		if k := slices.IndexFunc(out, func(s Stage) bool { return s.Name == reason }); k >= 0 {

@@ -10,7 +10,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // A Span is a time of a run, from Start up to End, in ns since the run's zero.
@@ -317,7 +317,7 @@ func (n *Notes) causes(s *Story) []Stage {
 		return all
 	}
 	late := all[0]
-	t := &way{at: late.Start}
+	t := &pathBuilder{at: late.Start}
 	waits := n.still("", s.Node, late.Start, late.End)
 	end := late.End
 	for _, w := range waits {
@@ -342,9 +342,9 @@ func (n *Notes) queued(s *Story) []Stage {
 	if before == nil {
 		return s.Stages
 	}
-	r := &request{leader, stages.Record{Group: at.group, B: at.index}}
-	r.T[stages.Proposed], r.T[stages.Answered] = before.T[stages.EncodeBegun], queue.End
-	t := &way{of: n, at: before.T[stages.EncodeBegun]}
+	r := &request{leader, stagefile.Record{Group: at.group, B: at.index}}
+	r.T[stagefile.Proposed], r.T[stagefile.Answered] = before.T[stagefile.EncodeBegun], queue.End
+	t := &pathBuilder{of: n, at: before.T[stagefile.EncodeBegun]}
 	n.replicate(&Story{Node: s.Node}, r, t)
 	t.to("wake", s.Node, queue.End)
 	out := slices.Clone(s.Stages[:i])

@@ -1,10 +1,9 @@
-// Package stages is what a node notes about requests on their way through it:
-// which stage began when, in records of one fixed size, and the file they are in.
+// Package stagefile defines and reads the file of trace records that a kvserver node writes: fixed-size records with
+// the time at which a request passed each stage. Package stages has the recorder.
 //
-// All nodes of a host share one monotonic clock, so times of different nodes
-// can be subtracted: the way between two of them takes one's arrival less the
-// other's departure, exactly.
-package stages
+// All nodes of a host share one monotonic clock, so the network latency between two nodes is exactly the arrival time
+// at one minus the departure time at the other.
+package stagefile
 
 import (
 	"bufio"
@@ -194,8 +193,11 @@ func Read(r io.Reader, each func(*Header, *Record)) error {
 	return err
 }
 
-// wholeLength is the length of a file up to the end of its last whole record.
-func wholeLength(r io.Reader) (int64, error) { return read(r, func(*Header, *Record) {}) }
+// Old returns the name under which the recorder keeps a file after rotating it.
+func Old(path string) string { return path + ".old" }
+
+// ValidLength returns the length of a file in bytes, up to the end of its last complete record.
+func ValidLength(r io.Reader) (int64, error) { return read(r, func(*Header, *Record) {}) }
 
 func read(r io.Reader, each func(*Header, *Record)) (whole int64, err error) {
 	in := bufio.NewReaderSize(r, 1<<16)

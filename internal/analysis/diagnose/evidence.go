@@ -18,8 +18,8 @@ func btoi(b bool) int {
 	return 0
 }
 
-// tell makes a suspect of the result.
-func (o *Observed) tell(s *suspect, share float64) run.Suspect {
+// report converts a suspect to its form in the result.
+func (o *Observed) report(s *suspect, share float64) run.Suspect {
 	out := run.Suspect{
 		Culprit: s.culprit, Node: s.node, Role: o.hurt(s), Confidence: confidence(s, share),
 		Onset: s.from, End: s.to, Share: &share, Evidence: []string{},
@@ -43,9 +43,9 @@ func (o *Observed) tell(s *suspect, share float64) run.Suspect {
 	return out
 }
 
-// read1 is the clue's number over a whole span.
+// read1 is the signal's number over a whole span.
 func (t *track) read1(o *Observed, s span) (float64, bool) {
-	return t.clue.read(look{o, t.node, o.nodes[t.node], s.from, s.to})
+	return t.signal.read(window{o, t.node, o.nodes[t.node], s.from, s.to})
 }
 
 func evidence(s run.Signal) string {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"brownout/internal/history"
-	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // spans are the times from call to return of operations with the same hash.
@@ -25,11 +25,11 @@ func (n *Notes) hash(op *history.Op) uint64 {
 	if op.Value != nil {
 		value = n.padding.OnWire(op.Kind, *op.Value)
 	}
-	return stages.Hash(op.Key, value)
+	return stagefile.Hash(op.Key, value)
 }
 
 // neededRequests says which notes of requests can be of the chosen operations.
-func (n *Notes) neededRequests() func(*stages.Record) bool {
+func (n *Notes) neededRequests() func(*stagefile.Record) bool {
 	byHash := map[uint64]*spans{}
 	order := make([]int, len(n.Ops))
 	for i := range order {
@@ -50,15 +50,15 @@ func (n *Notes) neededRequests() func(*stages.Record) bool {
 		}
 		s.calls, s.returns = append(s.calls, op.Call), append(s.returns, latest)
 	}
-	return func(r *stages.Record) bool {
+	return func(r *stagefile.Record) bool {
 		s := byHash[r.A]
-		return s != nil && s.has(r.T[stages.Received], r.T[stages.Encoding])
+		return s != nil && s.has(r.T[stagefile.Received], r.T[stagefile.Encoding])
 	}
 }
 
 // neededEntries says which notes are of the log entries that the found requests are in, or
 // of those right before, which requests wait for.
-func (n *Notes) neededEntries() func(*stages.Record) bool {
+func (n *Notes) neededEntries() func(*stagefile.Record) bool {
 	indexes := map[uint8][]uint64{}
 	for _, rs := range n.byHash {
 		for i := range rs {
@@ -71,7 +71,7 @@ func (n *Notes) neededEntries() func(*stages.Record) bool {
 		slices.Sort(is)
 		indexes[g] = slices.Compact(is)
 	}
-	return func(r *stages.Record) bool {
+	return func(r *stagefile.Record) bool {
 		is := indexes[r.Group]
 		i, _ := slices.BinarySearch(is, r.A)
 		return i < len(is) && is[i] <= r.B
