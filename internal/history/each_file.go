@@ -7,7 +7,8 @@ import (
 	"io/fs"
 )
 
-// EachInFile calls [Each] on a file. Its errors name the file, and the line if there is one.
+// EachInFile calls take for each operation of a file in either form. take may keep a copy of the operation. Errors
+// name the file, and the line if there is one.
 func EachInFile(fsys fs.FS, name string, take func(*Op)) error {
 	f, err := fsys.Open(name)
 	if err != nil {
@@ -18,11 +19,16 @@ func EachInFile(fsys fs.FS, name string, take func(*Op)) error {
 	if err != nil {
 		return err
 	}
-	if _, err = Each(bufio.NewReaderSize(f, 1<<18), st.Size(), take); err == nil {
-		return nil
+	in := bufio.NewReaderSize(f, 1<<18)
+	if head, _ := in.Peek(len(spoolMagic)); IsSpool(head) {
+		err = eachSpooled(in, st.Size(), take)
+	} else {
+		_, err = eachOp(in, false, take)
 	}
 	if line, ok := errors.AsType[*LineError](err); ok {
 		return fmt.Errorf("%s:%d: %w", name, line.Line, line.Err)
+	} else if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
 	}
-	return fmt.Errorf("%s: %w", name, err)
+	return nil
 }

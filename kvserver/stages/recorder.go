@@ -23,8 +23,8 @@ const (
 	maxFile    = 512 << 20 // bytes: then the file becomes the old one, and the old one is gone
 )
 
-// A Recorder keeps notes and writes them to a file. A nil one keeps none: its
-// methods may be called all the same. It is safe for concurrent use.
+// A Recorder buffers trace records and writes them to a file. It is safe for concurrent use, and a nil Recorder
+// discards everything.
 type Recorder struct {
 	base time.Time // carries a monotonic reading
 	zero int64     // the host's monotonic clock then
@@ -54,7 +54,7 @@ type Recorder struct {
 	failed bool
 }
 
-// Open appends to a file, which it makes if need be. h.Node and h.Members are the caller's.
+// Open creates or appends to a file. The caller sets h.Node and h.Members.
 func Open(path string, h Header) (*Recorder, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, err
@@ -146,7 +146,7 @@ func (r *Recorder) write(b []byte) error {
 	return nil
 }
 
-// Now is a time for a record.
+// Now returns the current time as a record timestamp.
 func (r *Recorder) Now() int64 {
 	if r == nil {
 		return 0
@@ -154,7 +154,7 @@ func (r *Recorder) Now() int64 {
 	return r.zero + int64(time.Since(r.base))
 }
 
-// At is the time for a record of a [time.Time] that carries a monotonic reading.
+// At converts a [time.Time] with a monotonic reading to a record timestamp.
 func (r *Recorder) At(t time.Time) int64 {
 	if r == nil {
 		return 0
@@ -162,8 +162,8 @@ func (r *Recorder) At(t time.Time) int64 {
 	return r.zero + int64(t.Sub(r.base))
 }
 
-// Wants reports whether n Requests that took so many ns shall be noted, and whether
-// only because they were slow: then they are no fair sample of all. Whoever asks notes them.
+// Wants reports whether the caller must record n Requests that lasted took ns, and whether only because they were slow,
+// in which case they are not part of the random sample.
 func (r *Recorder) Wants(took int64, n int) (keep, slow bool) {
 	if r == nil {
 		return false, false
@@ -182,7 +182,7 @@ func (r *Recorder) Wants(took int64, n int) (keep, slow bool) {
 	return false, false
 }
 
-// Note keeps a record.
+// Note buffers a record.
 func (r *Recorder) Note(rec *Record) {
 	if r == nil {
 		return
@@ -251,7 +251,7 @@ func (r *Recorder) flush(lost uint64) bool {
 	return r.err == nil
 }
 
-// Close writes what is left and says whether anything could not be written.
+// Close flushes the buffer and returns any write error.
 func (r *Recorder) Close() error {
 	if r == nil {
 		return nil

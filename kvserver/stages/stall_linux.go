@@ -42,7 +42,7 @@ func (r *Recorder) watchStill() error {
 	defer runtime.UnlockOSThread()
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_CLOEXEC)
 	if err != nil {
-		return fmt.Errorf("make timer: %w", err)
+		return fmt.Errorf("create timer: %w", err)
 	}
 	defer unix.Close(fd)
 	sched, err := os.Open("/proc/thread-self/schedstat")

@@ -1,15 +1,12 @@
-// Package diagnose says why clients had to wait: which culprit, on which node, since when,
-// with the numbers that point there and what was ruled out.
+// Package diagnose finds the cause of a slowdown: the culprit, its node and its onset, with the evidence and what was
+// ruled out.
 //
-// It is blind: it reads what an operator of the store could have seen (telemetry, stacks,
-// what clients measured, the nodes' own notes of stages) through [View], and never the plan,
-// the scenario, what was injected or how much.
+// It is blind: through [View] it reads only what an operator could see (telemetry, stacks, client latencies, trace
+// records), never the plan, the scenario or the injected faults.
 //
-// Each number of a node that moves with a culprit is a [signal]. From what is usual for it
-// and what it is now follows by how much a request that needs the node gets slower, in ns:
-// that makes signals comparable. Where one stays above what is usual, its culprit is a
-// suspect; suspects of the same time are compared, and those that only follow from another
-// one are dropped. What clients measured decides whether there is anything to explain.
+// A [signal] is a node metric that moves with a culprit. Its change from the baseline is converted to added latency per
+// request, which makes signals comparable. A signal that stays elevated makes its culprit a suspect; of concurrent
+// suspects, side effects of another are dropped. Client impact decides whether there is anything to explain.
 package diagnose
 
 import (
@@ -21,13 +18,12 @@ import (
 	"brownout/internal/run"
 )
 
-// Options of a diagnosis.
+// Options configure a diagnosis.
 type Options struct {
-	BlackBox bool // ignore what the target says of itself
+	BlackBox bool // ignore the target's own metrics and traces
 }
 
-// Run diagnoses the run whose directory is fsys. What is missing there is named in the
-// answer; a file that is damaged is an error.
+// Run diagnoses the run in fsys. Missing data are listed in the result; a damaged history is an error.
 func Run(fsys fs.FS, opt Options) (run.Diagnosis, error) {
 	o, err := Read(fsys, nil)
 	if err != nil {
@@ -59,7 +55,7 @@ type suspect struct {
 	inferred bool // from all else being ruled out
 }
 
-// Diagnose finds the slow times of a run and their causes.
+// Diagnose returns the slowdowns of a run and their causes.
 func (o *Observed) Diagnose(opt Options) run.Diagnosis {
 	d := run.Diagnosis{BlackBox: opt.BlackBox, Suspects: []run.Suspect{}}
 	o.blackbox, o.calm = opt.BlackBox, o.baselineDelays()
@@ -96,9 +92,9 @@ func (o *Observed) Diagnose(opt Options) run.Diagnosis {
 
 // conclude sums a run up by the slow time that hurt its clients most.
 func (o *Observed) conclude(d *run.Diagnosis) {
-	d.Answer, d.Text = run.None, "nothing slowed the clients down"
+	d.Answer, d.Text = run.None, "no client impact"
 	if len(o.ops) == 0 {
-		d.Text = "clients sent nothing, so there is nothing to explain"
+		d.Text = "no operations to diagnose"
 	}
 	if len(d.Slow) > 0 {
 		worst := slices.MaxFunc(d.Slow, func(a, b run.SlowTime) int { return cmp.Compare(harm(a), harm(b)) })

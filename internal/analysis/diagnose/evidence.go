@@ -68,24 +68,23 @@ func amount(v float64, unit string) string {
 
 // whyUnclear says why no culprit can be named for a time in which clients were slowed down.
 func (o *Observed) whyUnclear(g *group, calm []span) string {
-	const nothing = "nothing that was observed explains it"
+	const nothing = "no node metric explains it"
 	before := nearestCalm(calm, g.span)
 	rate := func(s span) float64 { return float64(len(o.due(s))) / float64(max(s.length(), 1)) * 1e9 }
 	was, is := o.hostDiskLate(before), o.hostDiskLate(g.span)
 	switch {
 	case before.length() > 0 && rate(g.span) > 1.5*rate(before):
-		return fmt.Sprintf("%s but the load: they sent %s → %s", nothing, amount(rate(before), "per_s"), amount(rate(g.span), "per_s"))
+		return fmt.Sprintf("%s, but the request rate rose: %s → %s", nothing, amount(rate(before), "per_s"), amount(rate(g.span), "per_s"))
 	case is > 2*was+leastCost && !math.IsInf(is, 0):
-		return fmt.Sprintf("%s but the host's disk: an fsync beside the nodes took %s → %s", nothing, amount(was, "ns"), amount(is, "ns"))
+		return fmt.Sprintf("%s, but the host's fsync latency rose: %s → %s", nothing, amount(was, "ns"), amount(is, "ns"))
 	case o.hostFull(g.span):
-		return nothing + ": all CPUs of the host were in use, which slows every node"
+		return nothing + ", but the host's CPUs were saturated, which slows every node"
 	}
 	return nothing
 }
 
 // sentence says a slow time that has suspects in one sentence with its two strongest numbers.
 func sentence(t *run.SlowTime) string {
-	felt := strongestFelt(t.Felt)
 	var names []string
 	for _, s := range t.Suspects {
 		names = append(names, named(s))
@@ -96,13 +95,10 @@ func sentence(t *run.SlowTime) string {
 		s := first.Signals[0]
 		why = fmt.Sprintf("%s %s → %s", s.Name, amount(s.Before, s.Unit), amount(s.Now, s.Unit))
 	}
-	switch t.Answer {
-	case run.Hidden:
-		return fmt.Sprintf("%s, and clients do not feel it: %s", strings.Join(names, " and "), why)
-	case run.Several:
-		return fmt.Sprintf("%s: %s; %s", strings.Join(names, " and "), why, felt)
+	if t.Answer == run.Hidden {
+		return fmt.Sprintf("%s, with no client impact: %s", strings.Join(names, " and "), why)
 	}
-	return fmt.Sprintf("%s: %s; %s", names[0], why, felt)
+	return fmt.Sprintf("%s: %s; %s", strings.Join(names, " and "), why, strongestFelt(t.Felt))
 }
 
 // named is a suspect in words.
@@ -124,14 +120,9 @@ func change(f run.Felt) float64 {
 // strongestFelt is the number of the clients that changed most.
 func strongestFelt(felt []run.Felt) string {
 	if len(felt) == 0 {
-		return "clients measured too little"
+		return "too few operations"
 	}
-	f := slices.MaxFunc(felt, func(a, b run.Felt) int {
-		if change(a) > change(b) {
-			return 1
-		}
-		return -1
-	})
+	f := slices.MaxFunc(felt, func(a, b run.Felt) int { return cmp.Compare(change(a), change(b)) })
 	return fmt.Sprintf("%s %s → %s", f.What, amount(f.Before, f.Unit), amount(f.Now, f.Unit))
 }
 
@@ -144,7 +135,7 @@ func (o *Observed) ruledOut(g *group, tracks []*track) (out []run.RuledOut) {
 		if i := slices.IndexFunc(g.suspects, func(s *suspect) bool { return s.culprit == c }); i >= 0 {
 			s := g.suspects[i]
 			if main := g.follows[s]; main != nil {
-				out = append(out, run.RuledOut{Culprit: c, Because: fmt.Sprintf("what changed on %s follows from %s on %s, or is small beside it", s.node, main.culprit, main.node)})
+				out = append(out, run.RuledOut{Culprit: c, Because: fmt.Sprintf("the change on %s is a side effect of %s on %s, or minor in comparison", s.node, main.culprit, main.node)})
 			}
 			continue
 		}

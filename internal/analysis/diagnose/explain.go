@@ -117,7 +117,7 @@ func (o *Observed) explain(g *group, by *growth, calm []span, tracks []*track) r
 	}
 	t.RuledOut = o.ruledOut(g, tracks)
 	if t.Answer == run.Unclear {
-		t.Text = "clients were slowed down (" + strongestFelt(t.Felt) + "), and " + o.whyUnclear(g, calm)
+		t.Text = "clients were slowed down (" + strongestFelt(t.Felt) + "); " + o.whyUnclear(g, calm)
 		return t
 	}
 	t.Text = sentence(&t)

@@ -9,18 +9,18 @@ import (
 // Signals to what goes on inside a program that does not tell, when all around it is ruled out.
 var (
 	unread = signal{
-		culprit: run.CulpritGC, name: "wait of requests until the program reads them", unit: "ns",
-		why:  "it stood still, and nothing outside of it explains that",
+		culprit: run.CulpritGC, name: "time requests stay unread in its sockets", unit: "ns",
+		why:  "the process stalled without an external cause",
 		read: waitUnread,
 	}
 	working = signal{
-		culprit: run.CulpritCPU, name: "CPU time of its own program for each request", unit: "ns",
-		why:  "no other process took its CPUs: it had more to compute",
+		culprit: run.CulpritCPU, name: "CPU time per request", unit: "ns",
+		why:  "there was no CPU contention; each request needed more computation",
 		read: workEach,
 	}
 	unanswered = signal{
-		culprit: run.CulpritLocks, name: "time of a request", unit: "ns",
-		why:  "its program had read the requests, and neither CPUs, disks, links nor its collector explain the wait",
+		culprit: run.CulpritLocks, name: "request latency", unit: "ns",
+		why:  "the process had read the requests, and CPU, disk, network and GC do not explain the wait",
 		read: func(l window) (float64, bool) { return l.o.mean(span{l.from, l.to}), true },
 	}
 )

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Observed is all that a diagnosis is made from.
+// Observed holds the inputs of a diagnosis.
 type Observed struct {
 	ops       []history.Op // by the time they were due
 	nodes     map[string]numbers
@@ -56,9 +56,8 @@ func (o *Observed) add(v run.Value, cache map[run.Value]*series) {
 	}
 }
 
-// Read reads what there is in a run's directory to make a diagnosis from. What is missing
-// or damaged is remembered and no error, unless it is the history. A caller that has read that
-// already passes its operations; else ops is nil.
+// Read reads the inputs of a diagnosis from a run directory. Only a missing or damaged history is an error; other gaps
+// are listed in the diagnosis. ops is the history if the caller has already read it, or nil.
 func Read(fsys fs.FS, ops []history.Op) (*Observed, error) {
 	fsys = View(fsys)
 	o := &Observed{nodes: map[string]numbers{}, fsys: fsys}
@@ -130,7 +129,7 @@ const begins = int64(1e9)
 // miss remembers that something could not be read, or not to its end.
 func (o *Observed) miss(what string, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
-		err = errors.New("this run did not record it")
+		err = errors.New("not recorded in this run")
 	}
 	o.missing = append(o.missing, fmt.Sprintf("%s: %v", what, err))
 }

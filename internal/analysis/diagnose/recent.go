@@ -19,9 +19,8 @@ const (
 	fewestCalm = int64(5e9)  // before there is anything to compare with
 )
 
-// Recent is what was observed lately, for a diagnosis of now. It is bounded, and remembers
-// calm times for as long as a slow time goes on: else what has been slow for minutes would
-// count as usual. For that it cuts pieces out of slow times, and moves what is before them.
+// Recent is a bounded buffer of observations for live diagnosis. It keeps the baseline during a long slowdown, which
+// would otherwise become the new baseline: it cuts out parts of the slowdown and shifts older data forward.
 type Recent struct {
 	o     *Observed
 	cache map[run.Value]*series
@@ -31,13 +30,12 @@ type Recent struct {
 // A cut is a piece that was taken out: what is before at happened earlier by length.
 type cut struct{ at, length int64 }
 
-// NewRecent returns an empty memory.
+// NewRecent returns an empty buffer.
 func NewRecent() *Recent {
 	return &Recent{o: &Observed{nodes: map[string]numbers{}, places: map[place]*series{}, start: -1}, cache: map[run.Value]*series{}}
 }
 
-// Add takes in what was observed since the last call, in any order. All times count from the
-// same zero.
+// Add adds new samples and operations, in any order. All times count from the same zero.
 func (r *Recent) Add(samples []run.Sample, ops []history.Op) {
 	for _, s := range samples {
 		for name, v := range s.Values {
@@ -55,7 +53,7 @@ func (r *Recent) Add(samples []run.Sample, ops []history.Op) {
 	}
 }
 
-// AddStacks takes in stacks of nodes whose first samples were added.
+// AddStacks adds stack samples of nodes that already have telemetry.
 func (r *Recent) AddStacks(stacks []run.StackSample) {
 	known := map[sampled]place{}
 	for _, s := range stacks {
@@ -63,7 +61,7 @@ func (r *Recent) AddStacks(stacks []run.StackSample) {
 	}
 }
 
-// Leads takes in which node was seen to lead at a time; "" for none.
+// Leads records the leader observed at a time; "" means none.
 func (r *Recent) Leads(node string, at int64) {
 	if n := len(r.o.leaders); node != "" && (n == 0 || r.o.leaders[n-1].Node != node) {
 		r.o.leaders = append(r.o.leaders, run.Event{T: at, Node: node})
@@ -79,8 +77,7 @@ func (r *Recent) lines() []*series {
 	return all
 }
 
-// Now diagnoses the slow times that are not over, and forgets what is too old. ok is false
-// as long as there is too little to compare with.
+// Now diagnoses ongoing slowdowns and drops old data. ok is false until there is enough baseline.
 func (r *Recent) Now(opt Options) (d run.Diagnosis, ok bool) {
 	if r.o.end-r.o.start < fewestCalm {
 		return run.Diagnosis{Suspects: []run.Suspect{}}, false

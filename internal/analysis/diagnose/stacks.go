@@ -26,7 +26,7 @@ func (o *Observed) readStacks(fsys fs.FS) {
 	}
 	if !any {
 		o.unsampled = true
-		o.miss("stacks", errors.New("this run has none; brownout doctor says why if this host forbids them"))
+		o.miss("stacks", errors.New("not sampled in this run; brownout doctor reports whether this host allows sampling"))
 	}
 }
 

@@ -41,9 +41,9 @@ func (o *Observed) grow(slow []span, calm []span) []*growth {
 	grown, err := trace.Compare(o.fsys, pairs...)
 	if err != nil {
 		if errors.Is(err, trace.ErrNoNotes) {
-			err = errors.New("the nodes noted none")
+			err = errors.New("the nodes recorded none")
 		}
-		o.miss("stages of requests", err)
+		o.miss("request traces", err)
 		return out
 	}
 	for i, g := range grown {
@@ -165,13 +165,14 @@ func (g *growth) evidence(s *suspect) (sig run.Signal, text string) {
 		return g.passedBy(s)
 	}
 	st := g.stages[i]
-	which, one := "typical", "a typical request"
+	which, one := "typical", "a typical request's"
 	if g.late {
-		which, one = "the slowest", "one of the slowest requests"
+		which, one = "the slowest", "a tail request's"
 	}
-	sig = run.Signal{Name: "stage " + st.Stage, Node: st.Node, Now: st.NS, Unit: "ns", Why: one + " spent so much more time there than in calm times"}
+	sig = run.Signal{Name: "added wait in " + st.Stage, Node: st.Node, Now: st.NS, Unit: "ns", Why: "increase of " + one + " wait for this stage, including queueing"}
 	longer, there := quantity.Time(int64(g.ns)), quantity.Time(int64(st.NS))
-	return sig, fmt.Sprintf("%s: %s %s took %s longer, and %s more in the stage %q", st.Node, which, g.class, longer, there, st.Stage)
+	return sig, fmt.Sprintf("%s: %s %s took %s longer, with %s more waiting for %q (queueing included)",
+		st.Node, which, g.class, longer, there, st.Stage)
 }
 
 // fewestEntries of the log are needed to say how often a node completed a quorum.
@@ -187,6 +188,6 @@ func (g *growth) passedBy(s *suspect) (sig run.Signal, text string) {
 	if min(calm.Of, slow.Of) < fewestEntries || slow.Share > calm.Share/2 {
 		return sig, ""
 	}
-	sig = run.Signal{Name: "quorums that it completed", Node: s.node, Before: calm.Share, Now: slow.Share, Unit: "share", Why: "most writes did not wait for it"}
+	sig = run.Signal{Name: "share of quorums completed", Node: s.node, Before: calm.Share, Now: slow.Share, Unit: "share", Why: "most writes did not wait for it"}
 	return sig, evidence(sig)
 }

@@ -118,7 +118,7 @@ func unite(all []*suspect) (out []*suspect) {
 	return out
 }
 
-// A group is what belongs to one slow time.
+// A group holds the suspects and the client impact of one slowdown.
 type group struct {
 	span
 	suspects []*suspect

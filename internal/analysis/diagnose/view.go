@@ -26,9 +26,8 @@ var permitted = []string{
 // without a route.
 var known = []run.EventType{run.LoadStarted, run.LoadEnded, run.LeaderChanged, run.NodeStood}
 
-// View returns what a diagnosis may see of a run's directory. The plan, the scenario, the
-// result and all that tells of faults are not there. The testbed's own numbers in
-// telemetry are left out when samples are read.
+// View returns the part of a run directory that a diagnosis may read: no plan, scenario, result or fault events. The
+// testbed's own metrics are dropped when samples are read.
 func View(fsys fs.FS) fs.FS { return view{fsys} }
 
 type view struct{ fsys fs.FS }

@@ -13,59 +13,56 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// A Span is a time of a run, from Start up to End, in ns since the run's zero.
+// A Span is the interval [Start, End) in ns since the run's zero.
 type Span struct{ Start, End int64 }
 
 func (s Span) has(t int64) bool { return s.Start <= t && t < s.End }
 
-// A Pair is two times of a run to be compared.
+// A Pair is a baseline interval and a slow interval to compare with it.
 type Pair struct{ Calm, Slow Span }
 
-// A Growth is how two times of a run differ.
+// A Growth is the difference between the two intervals of a [Pair].
 type Growth struct {
-	Classes []ClassGrowth // reads, writes; without those of which one of the times has no noted operation
-	Late    []ClassGrowth // the same of late operations in place of typical ones
-	Quorum  []Closer      // nodes that completed a quorum in any of the times, by name
+	Classes []ClassGrowth // reads and writes; a class is left out if either interval has no trace of it
+	Late    []ClassGrowth // the same for tail operations (p95 to p99.5)
+	Quorum  []Closer      // nodes that completed a quorum in either interval, sorted by name
 }
 
-// A ClassGrowth says by how much longer a typical operation took in the slow time, and where
-// it spent that. Typical are those around the median of all that were answered.
+// A ClassGrowth is the latency increase of successful operations around the median, broken down by stage.
 type ClassGrowth struct {
 	Class        Class
-	Calm, Slow   float64 // mean response time of typical operations, ns
-	NCalm, NSlow int     // so many of them were looked at
-	NS           float64 // Slow less Calm; below 0 if it got faster
+	Calm, Slow   float64 // mean latency of those operations in ns
+	NCalm, NSlow int     // number of operations examined
+	NS           float64 // Slow minus Calm; negative if latency fell
 	Stages       []NodeGrowth
-	Explained    float64 // share of NS that is in stages that were noted; 0 if nothing grew
+	Explained    float64 // share of NS in recorded stages; 0 if latency did not rise
 }
 
-// A NodeGrowth is how much longer a stage took on one node. What got shorter counts as less than
-// nothing, so that all of them sum up to the whole growth; those that grew most come first.
+// A NodeGrowth is the latency increase of one stage on one node. Decreases are negative, so all sum to the total; the
+// largest comes first.
 //
-// Stage is a name as in a [Summary]. Node is the one at the far end for ways through the
-// network, there and back: the follower between a leader and a follower, the node between a
-// client and a node. It is "client" for what waits in the client alone. The time in which a
-// write waited for the log entry before it counts as what that entry waited for, and that in which
-// a client waited as far as the node could not run, as that.
+// Stage is a name as in a [Summary]. For network stages, in both directions, Node is the far end: the follower of a
+// leader, or the node of a client. For time in the client it is "client". Queueing behind the previous log entry is
+// attributed to what that entry waited for, and a late send during a stall of the node to that stall.
 type NodeGrowth struct {
 	Stage string
 	Node  string
 	NS    float64
-	Sure  float64 // by so many standard errors the stage got longer, on all nodes together
+	Sure  float64 // the increase over all nodes, in standard errors
 }
 
-// A Closer is a node whose part completed quorums: its answer, or for a leader its own log,
-// was the last that a commit waited for.
+// A Closer is a node that completed quorums: its acknowledgement, or a leader's own log write, was the last one that a
+// commit waited for.
 type Closer struct {
 	Node       string
 	Calm, Slow Closed
 }
 
-// Closed says how often a node completed the quorum.
+// Closed reports how often a node completed the quorum in one interval.
 type Closed struct {
-	Share  float64 // of the entries that were committed then, 0..1
-	Waited float64 // median time for which the rest of the quorum had been waiting for it, ns
-	Of     int     // so many entries were looked at, whoever completed their quorum
+	Share  float64 // share of the committed entries, 0..1
+	Waited float64 // median time that the rest of the quorum waited for the node, in ns
+	Of     int     // number of committed entries examined
 }
 
 // Bounds of what is looked at for [Compare]: typical operations of all times together, and of one
@@ -83,9 +80,8 @@ type timed struct {
 	seq  int
 }
 
-// Compare says for each pair of times how the slow one differs from the calm one. It reads
-// the files once for all pairs: the history, the nodes' notes, and of the events only how the load began.
-// The error is [ErrNoNotes] if nodes noted nothing.
+// Compare returns the growth of each pair. It reads the history, the trace records and the load's start event once for
+// all pairs. The error is [ErrNoNotes] if the run has no trace records.
 func Compare(fsys fs.FS, pairs ...Pair) ([]Growth, error) {
 	events, err := run.ReadEvents(fsys)
 	if err != nil {

@@ -8,9 +8,8 @@ import (
 	"brownout/internal/run"
 )
 
-// Live reads what the nodes of a running cluster noted of one operation, whose
-// times are of the host's monotonic clock and whose values are as on the wire. inForce are
-// the faults that are there now. The operation in the result counts from its due time.
+// Live reads a running cluster's trace records of one operation, which has monotonic host times and padded values.
+// inForce are the active faults. Times in the result count from the operation's due time.
 func Live(fsys fs.FS, op history.Op, inForce []run.Event) (*Notes, error) {
 	n := &Notes{live: true}
 	zero := op.Due - 1 // a time of 0 is none
@@ -28,8 +27,7 @@ func Live(fsys fs.FS, op history.Op, inForce []run.Event) (*Notes, error) {
 	return n, nil
 }
 
-// Whole reports whether all that will be noted of an operation has been: its own
-// way, and the answers of all other members.
+// Whole reports whether the trace is complete: all stages, and the acknowledgements of all followers.
 func (s *Story) Whole() bool {
 	if s == nil || s.Unexplained() > 0 {
 		return false

@@ -52,8 +52,7 @@ func (s *Story) lanes() []lane {
 	return out
 }
 
-// OTLP is a trace as the OpenTelemetry protocol's JSON encoding has it
-// (opentelemetry-proto, trace/v1), for a collector's /v1/traces.
+// OTLP is a trace in the JSON encoding of the OpenTelemetry protocol (trace/v1), for a collector's /v1/traces.
 type OTLP struct {
 	ResourceSpans []otlpResource `json:"resourceSpans"`
 }
@@ -101,7 +100,7 @@ type otlpValue struct {
 	Int    *string `json:"intValue,omitempty"` // 64-bit integers are strings in JSON
 }
 
-// Spans is how many there are in the document.
+// Spans returns the number of spans in the document.
 func (o OTLP) Spans() (n int) {
 	for _, r := range o.ResourceSpans {
 		for _, s := range r.ScopeSpans {
@@ -111,10 +110,9 @@ func (o OTLP) Spans() (n int) {
 	return n
 }
 
-// NewOTLP puts stories into one trace document. id names the run, zero is the
-// wall clock at its zero. Each story is a trace, whose root is the client's request. What a
-// node did for it beyond the answer, as a slow follower's copy, is a tree of its own in
-// that trace, with a link to the request: viewers move spans that leave their parents.
+// NewOTLP returns one document with a trace for each story, rooted in the client's request. id names the run, and zero
+// is its wall-clock start. Work that outlasts the response, such as replication to a slow follower, is a separate tree
+// linked to the request, because viewers move spans that outlast their parents.
 func NewOTLP(id string, zero time.Time, stories []*Story) OTLP {
 	text := func(k, v string) otlpAttribute { return otlpAttribute{k, otlpValue{String: &v}} }
 	number := func(k string, v int64) otlpAttribute {

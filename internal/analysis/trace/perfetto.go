@@ -9,7 +9,7 @@ type Perfetto struct {
 	Unit        string          `json:"displayTimeUnit"`
 }
 
-// A PerfettoEvent is a stage, or the name of a row.
+// A PerfettoEvent is a stage, or the name of a process or track.
 type PerfettoEvent struct {
 	Name  string         `json:"name"`
 	Phase string         `json:"ph"`
@@ -23,8 +23,8 @@ type PerfettoEvent struct {
 // most is more than the lanes of a story: its way, the leader's log, and the followers.
 const most = 1 << 8
 
-// NewPerfetto puts stories into one trace: a process a node, and a track for each lane of a
-// story. Slices of one track follow each other or nest, as viewers need it.
+// NewPerfetto returns one trace with a process for each node and a track for each lane of a story. The slices of a
+// track are sequential or nested, as viewers require.
 func NewPerfetto(stories []*Story) Perfetto {
 	p := Perfetto{TraceEvents: []PerfettoEvent{}, Unit: "ns"}
 	pids := map[string]int{}

@@ -1,10 +1,8 @@
-// Package trace tells the life of one request: through the client, the leader,
-// its log, its followers and back, stage by stage, from what the nodes noted
-// and the history says.
+// Package trace reconstructs a request's path through the client, the leader, its log and its followers, stage by
+// stage, from the nodes' trace records ([stagefile]) and the history.
 //
-// It belongs to the judging half: a run's files are all it reads. The nodes'
-// notes are of [stagefile]; their clock is the host's, so that
-// the way between two nodes is one's arrival less the other's departure.
+// It reads only a run's files. All records use the host's clock, so the network latency between two nodes is the
+// arrival time minus the departure time.
 package trace
 
 import (
@@ -24,12 +22,12 @@ import (
 
 const notesFiles = "nodes/*/notes/stages.bin"
 
-// ErrNoNotes says that a run's nodes noted nothing.
-var ErrNoNotes = errors.New("the nodes of this run noted no stages")
+// ErrNoNotes means that a run has no trace records.
+var ErrNoNotes = errors.New("this run has no trace records")
 
-// Notes are what the nodes of a run noted of some operations, in run time.
+// Notes are the trace records of a sample of a run's operations, with times since the run's zero.
 type Notes struct {
-	Ops     []history.Op // that are looked at, in the history's order
+	Ops     []history.Op // sampled operations, in history order
 	Events  []run.Event
 	periods []Period
 	chosen  chosen
@@ -96,8 +94,7 @@ type request struct {
 // entry is the one that the request's command is in.
 func (r *request) entry() entry { return entry{r.node.name, position{r.Group, r.B}} }
 
-// Read reads what a run's nodes noted of the operations that pick asks for, and of those
-// that [Notes.Summarize] needs, if there shall be an overview.
+// Read reads the trace records of the operations that pick selects and, with overview, those for [Notes.Summarize].
 func Read(fsys fs.FS, pick Pick, overview bool) (*Notes, error) {
 	n := &Notes{}
 	var err error
@@ -144,7 +141,7 @@ func loadOf(events []run.Event) (d run.LoadStartData, err error) {
 		}
 	}
 	if d.Zero == 0 {
-		return d, fmt.Errorf("%w: its load never started, or it is of an older version", ErrNoNotes)
+		return d, fmt.Errorf("%w: its load never started, or an older version recorded it", ErrNoNotes)
 	}
 	return d, nil
 }
@@ -168,7 +165,7 @@ func valueSize(fsys fs.FS, load run.LoadStartData) (int, error) {
 		err = json.Unmarshal(b, &plan)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("read size of values from %s: %w", run.PlanFile, err)
+		return 0, fmt.Errorf("read the value size from %s: %w", run.PlanFile, err)
 	}
 	return plan.Load.ValueSize, nil
 }
@@ -295,7 +292,7 @@ func (n *Notes) read(fsys fs.FS, name string, zero int64, each func(*node, *stag
 	return nil
 }
 
-// Lost is how many records the nodes could not keep.
+// Lost returns the number of records that the nodes dropped.
 func (n *Notes) Lost() uint64 { return n.lost }
 
 // term is that of an entry in the log of a leader, 0 if it is not known. Notes of

@@ -8,48 +8,47 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// A Stage is one step of a request's way. The steps of a story follow each
-// other without gaps, from when the operation was due to when its client had
-// the answer, so that their lengths add up to its response time.
+// A Stage is one step of a request's critical path. The stages of a story are contiguous from the due time to the
+// response, so they sum to the latency.
 type Stage struct {
 	Name  string `json:"stage"`
-	Node  string `json:"node"` // that it passed on; "client" for the client
+	Node  string `json:"node"` // node on which the stage ran, or "client"
 	Start int64  `json:"start_ns"`
 	End   int64  `json:"end_ns"`
 }
 
-// Unseen is the name of stages that nobody noted.
+// Unseen is the name of time that no record covers.
 const Unseen = "not seen"
 
-// Length of the stage in ns.
+// Length returns the stage's duration in ns.
 func (s Stage) Length() int64 { return s.End - s.Start }
 
-// A Copy is what became of the entry at one follower.
+// A Copy is the replication of a log entry to one follower.
 type Copy struct {
 	Node   string  `json:"node"`
 	Stages []Stage `json:"stages"`
-	Acked  int64   `json:"acked_ns,omitempty"` // when the leader had its answer; 0 if it never had
-	Quorum bool    `json:"quorum"`             // it was among those that the commit waited for
+	Acked  int64   `json:"acked_ns,omitempty"` // time of the acknowledgement at the leader; 0 if there was none
+	Quorum bool    `json:"quorum"`             // whether the commit waited for this follower
 }
 
-// A Story is the life of one operation.
+// A Story is the trace of one operation.
 type Story struct {
 	Op      history.Op `json:"-"`
-	Node    string     `json:"node"`                   // that answered
-	Shard   int        `json:"shard,omitempty"`        // whose log has the entry
-	Slow    bool       `json:"kept_as_slow,omitempty"` // noted only because it was slow; no sample of all
+	Node    string     `json:"node"`                   // node that responded
+	Shard   int        `json:"shard,omitempty"`        // shard whose log has the entry
+	Slow    bool       `json:"kept_as_slow,omitempty"` // recorded only because it was slow; not part of the random sample
 	Index   uint64     `json:"index,omitempty"`
-	Term    uint64     `json:"term,omitempty"`   // of the entry; 0 if it is not known
-	Beside  int        `json:"beside,omitempty"` // other commands in the same entry that were noted
+	Term    uint64     `json:"term,omitempty"`   // Raft term of the entry; 0 if unknown
+	Beside  int        `json:"beside,omitempty"` // number of other traced commands in the same entry
 	Stages  []Stage    `json:"stages"`
-	Log     []Stage    `json:"log,omitempty"` // the leader's own log, whether or not it was waited for
+	Log     []Stage    `json:"log,omitempty"` // the leader's log write, on the critical path or not
 	Copies  []Copy     `json:"copies,omitempty"`
-	Quorum  int        `json:"quorum,omitempty"`    // members that must have the entry
-	Commit  int64      `json:"commit_ns,omitempty"` // when they had
+	Quorum  int        `json:"quorum,omitempty"`    // number of members that must have the entry
+	Commit  int64      `json:"commit_ns,omitempty"` // time at which the quorum had the entry
 	Applied []Stage    `json:"applied,omitempty"`
 }
 
-// Unexplained is how much of the response time nobody noted.
+// Unexplained returns the part of the latency that no record covers, in ns.
 func (s *Story) Unexplained() (sum int64) {
 	for _, st := range s.Stages {
 		if st.Name == Unseen {
@@ -59,8 +58,7 @@ func (s *Story) Unexplained() (sum int64) {
 	return sum
 }
 
-// Story tells the life of an operation. It is nil if no node noted it: notes
-// are a sample where there are thousands of requests a second.
+// Story returns the trace of an operation, or nil if no node recorded it: at high rates nodes record a sample.
 func (n *Notes) Story(op *history.Op) *Story {
 	r := n.request(op)
 	if r == nil {

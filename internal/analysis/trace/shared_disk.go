@@ -34,11 +34,11 @@ func (n *Notes) everywhere(now, before Period) string {
 	if len(n.nodes) < 2 || low == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("fsync took %.0f to %.0f times as long on all nodes at once, so it is not one node's disk", low, high)
+	text := fmt.Sprintf("fsync latency rose %.0fx to %.0fx on all nodes at once, so the cause is not one node's disk", low, high)
 	if share := n.busy(now); share >= allBusy {
-		return text + fmt.Sprintf(": the host's CPUs were %.0f %% busy, and its disk waits for them, too", 100*share)
+		return text + fmt.Sprintf(": the host's CPUs were %.0f %% busy, which delays its disk I/O too", 100*share)
 	}
-	return text + " but the one that they share"
+	return text + " but the shared one"
 }
 
 // fsync is its median length on a node in a period, 0 if too few were noted.

@@ -8,8 +8,7 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// Names of stages in which a node could not run though it had something to do. They are split from
-// the stages in which it happened.
+// Names of the stages in which a node was stalled. A stall is split off the stage in which it happened.
 const (
 	WaitsForCPU = "waits for a CPU"
 	Throttled   = "CPU quota used up"

@@ -11,7 +11,7 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// A Class is what a summary puts together: operations that go the same way.
+// A Class groups operations that take the same path.
 type Class string
 
 // Classes of operation.
@@ -20,7 +20,7 @@ const (
 	Reads  Class = "reads"
 )
 
-// ClassOf is the class of a kind of operation.
+// ClassOf returns the class of a kind of operation.
 func ClassOf(k history.Kind) Class {
 	if k == history.Get {
 		return Reads
@@ -28,39 +28,36 @@ func ClassOf(k history.Kind) Class {
 	return Writes
 }
 
-// A Mean is a stage's mean length among the operations around the median.
+// A Mean is a stage's mean duration over the operations around the median.
 type Mean struct {
 	Stage string  `json:"stage"`
 	NS    float64 `json:"mean_ns"`
 }
 
-// A Summary says where the time of a typical operation of one class went in
-// one phase. Only operations near the median are averaged: then the stages add
-// up to the median response time, which means of all would not.
+// A Summary is the latency breakdown of one class in one phase. It averages only operations near the median, so that
+// the stages sum to the median latency.
 type Summary struct {
 	Class     Class   `json:"class"`
 	Phase     string  `json:"phase"`
-	N         int     `json:"n"`                // operations that were noted, as a fair sample
-	Of        int     `json:"of"`               // so many that were answered
-	Sample    int     `json:"sample,omitempty"` // so many of them were looked at, if not all
-	Response  float64 `json:"response_ns"`      // mean of those around the median
+	N         int     `json:"n"`                // traced operations in the random sample
+	Of        int     `json:"of"`               // successful operations
+	Sample    int     `json:"sample,omitempty"` // size of the sample; 0 if all were examined
+	Response  float64 `json:"response_ns"`      // mean latency of the operations around the median
 	Stages    []Mean  `json:"stages"`
-	Explained float64 `json:"explained"` // share of Response, 0..1
+	Explained float64 `json:"explained"` // share of Response in recorded stages, 0..1
 
-	Increase *Increase `json:"increase,omitempty"` // over the baseline; nil if there is none to speak of
+	Increase *Increase `json:"increase,omitempty"` // increase over the baseline; nil if it is within noise
 
 	causes map[string]float64 // as Stages, see [Notes.causes]
 }
 
-// An Increase says by how much more time a typical operation took than in the
-// baseline, and where. What got shorter meanwhile counts as less than nothing, so that
-// stages add up to the whole here too. The time in which a write waited for the log entry
-// before it counts as what that entry waited for.
+// An Increase is the rise of the median latency over the baseline, by stage. Decreases are negative, so the stages sum
+// to the total. Queueing behind the previous log entry is attributed to what that entry waited for.
 type Increase struct {
 	NS        float64 `json:"ns"`
-	Stages    []Mean  `json:"stages"`           // by how much each grew, those that grew most first
-	Explained float64 `json:"explained"`        // share of NS, 0..1
-	Shared    string  `json:"shared,omitempty"` // a sentence, if all nodes' disks became slow at once
+	Stages    []Mean  `json:"stages"`           // increase of each stage, largest first
+	Explained float64 `json:"explained"`        // share of NS in recorded stages, 0..1
+	Shared    string  `json:"shared,omitempty"` // a message, if the disks of all nodes slowed down at once
 }
 
 // leastIncrease is the smallest share of the baseline's response time that is
@@ -75,8 +72,7 @@ const (
 	bandTo   = 0.60
 )
 
-// Summarize tells of every class and phase where the time went. Faults are
-// phases of their own, named as "fault f1 disk.delay".
+// Summarize returns the breakdown of each class and phase. Each fault is a phase too, as in "fault f1 disk.delay".
 func (n *Notes) Summarize() []Summary {
 	var out []Summary
 	before := map[Class]Summary{}
@@ -118,7 +114,7 @@ func (s Summary) over(before Summary) *Increase {
 	return inc
 }
 
-// A Period is a part of the run.
+// A Period is a phase of the run, or the time in which a fault was active.
 type Period struct {
 	Name       string
 	Start, End int64
@@ -252,18 +248,16 @@ func (s *Story) response() int64 { return response(&s.Op) }
 
 func response(op *history.Op) int64 { return op.Return - op.Due }
 
-// Pick returns the operation of a run's notes that is asked for, among those
-// that were noted and are not of the last reads.
+// A Pick selects traced operations. Final reads are selected only by number.
 type Pick struct {
-	Op      int64  // the operation with this number, if not negative
-	Slowest int    // the nth slowest, from 1
-	Kind    string // of this kind only; "" for all
-	Phase   string // due in this phase or fault ("f1", "disk.delay") only; "" for all
+	Op      int64  // operation number; negative for any
+	Slowest int    // number of slowest operations; 0 for the median one
+	Kind    string // kind of operation; "" for all
+	Phase   string // phase or fault ("f1", "disk.delay") in which it was due; "" for all
 }
 
-// Select returns the stories that a pick asks for: one, or the n slowest from
-// the slowest on; without Op and Slowest the one with the median response time. The
-// notes must have been read for it.
+// Select returns the stories that a pick selects, slowest first; without Op and Slowest, the one with the median
+// latency. [Read] must have been called with that pick.
 func (n *Notes) Select(p Pick) []*Story {
 	ops := n.noted(p)
 	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(response(b), response(a)) })
@@ -281,8 +275,7 @@ func (n *Notes) Select(p Pick) []*Story {
 	return out
 }
 
-// Fair returns the stories of a fair sample of all operations, the slowest first. The notes must
-// have been read for a pick that can be any.
+// Fair returns the stories of a random sample, slowest first. [Read] must have had a pick without Op and Slowest.
 func (n *Notes) Fair() []*Story {
 	ops := n.noted(Pick{Op: -1})
 	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(response(b), response(a)) })

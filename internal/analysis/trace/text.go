@@ -14,7 +14,7 @@ import (
 // barWidth is the width of a waterfall's bars, in characters.
 const barWidth = 40
 
-// Text tells a story in words and as a waterfall.
+// Text prints a story as sentences and a waterfall.
 func (n *Notes) Text(w io.Writer, s *Story) error {
 	var b bytes.Buffer
 	op := &s.Op
@@ -29,7 +29,7 @@ func (n *Notes) Text(w io.Writer, s *Story) error {
 	b.WriteString("\n")
 	waterfall(&b, s.Stages, op.Due, op.Return)
 	if len(s.Copies) > 0 {
-		fmt.Fprintf(&b, "\n  Copies of entry %d%s (%d of %d make it safe)\n", s.Index, n.ofShard(s), s.Quorum, len(s.Copies)+1)
+		fmt.Fprintf(&b, "\n  Replication of entry %d%s (quorum: %d of %d)\n", s.Index, n.ofShard(s), s.Quorum, len(s.Copies)+1)
 		end := op.Return
 		for _, c := range s.Copies {
 			if k := len(c.Stages); k > 0 {
@@ -38,17 +38,17 @@ func (n *Notes) Text(w io.Writer, s *Story) error {
 		}
 		rows := []Stage{}
 		if k := len(s.Log); k > 0 {
-			rows = append(rows, Stage{Name: "own log", Node: s.Node, Start: s.Log[0].Start, End: s.Log[k-1].End})
+			rows = append(rows, Stage{Name: "local log", Node: s.Node, Start: s.Log[0].Start, End: s.Log[k-1].End})
 		}
 		for _, c := range s.Copies {
 			k := len(c.Stages)
 			switch {
 			case k == 0:
-				rows = append(rows, Stage{Name: "no answer seen", Node: c.Node, Start: op.Return, End: op.Return})
+				rows = append(rows, Stage{Name: "no ack recorded", Node: c.Node, Start: op.Return, End: op.Return})
 			case c.Quorum:
-				rows = append(rows, Stage{Name: "there and back", Node: c.Node, Start: c.Stages[0].Start, End: c.Stages[k-1].End})
+				rows = append(rows, Stage{Name: "round trip", Node: c.Node, Start: c.Stages[0].Start, End: c.Stages[k-1].End})
 			default:
-				rows = append(rows, Stage{Name: "not waited for", Node: c.Node, Start: c.Stages[0].Start, End: c.Stages[k-1].End})
+				rows = append(rows, Stage{Name: "not in quorum", Node: c.Node, Start: c.Stages[0].Start, End: c.Stages[k-1].End})
 			}
 		}
 		waterfall(&b, rows, op.Due, end)
@@ -87,7 +87,7 @@ func (n *Notes) during(t int64) string {
 	if out == nil {
 		return ""
 	}
-	return ", in " + strings.Join(slices.Compact(out), " with ")
+	return ", during " + strings.Join(slices.Compact(out), ", ")
 }
 
 // narrate describes a request in sentences.
@@ -104,23 +104,23 @@ func (n *Notes) narrate(s *Story) (out []string) {
 	d := quantity.Time
 	first := ""
 	if late := took("waits in the client"); late > 0 {
-		first = fmt.Sprintf("Its client sent it %s after it was due. ", d(late))
+		first = fmt.Sprintf("The client sent the request %s after it was due. ", d(late))
 	}
 	say("%sIt reached %s after %s.", first, s.Node, d(took("network to "+s.Node)))
 	if s.Index == 0 {
-		say("A read: %s confirmed in %s that it was still the leader, and read after waiting %s for the lock.",
+		say("%s confirmed its leadership in %s and waited %s for the lock before reading.",
 			s.Node, d(took("confirm leadership")), d(took("lock wait")))
 	} else {
 		n.narrateEntry(s, say, took)
 	}
 	if down := took("downstream"); down > 0 {
-		say("Then it was written through to the cache: this waited %s in a queue and took %s.", d(took("downstream queue")), d(down))
+		say("The write-through to the cache queued for %s and took %s.", d(took("downstream queue")), d(down))
 	}
-	say("The answer was sent after %s and reached the client %s later.", d(took("answer queue")+took("encode and send")), d(took("network to the client")))
+	say("The response was sent after %s and reached the client %s later.", d(took("answer queue")+took("encode and send")), d(took("network to the client")))
 	most := slices.MaxFunc(s.Stages, func(a, b Stage) int { return int(a.Length() - b.Length()) })
-	say("Most of it, %s or %.0f %%, was: %s (%s).", d(most.Length()), 100*float64(most.Length())/float64(max(s.response(), 1)), most.Name, most.Node)
+	say("Longest stage: %s (%.0f %%) in %s on %s.", d(most.Length()), 100*float64(most.Length())/float64(max(s.response(), 1)), most.Name, most.Node)
 	if u := s.Unexplained(); u > 0 {
-		say("%s of it was not recorded by any stage.", d(u))
+		say("%s is not covered by any trace record.", d(u))
 	}
 	return out
 }
@@ -151,42 +151,42 @@ func (n *Notes) narrateEntry(s *Story, say func(string, ...any), took func(strin
 	if t := took("encode commands"); t > 0 {
 		encoding = "encoded it in " + d(t) + " and "
 	}
-	say("It waited %s for the log entry before it; then %s %smade it entry %d%s%s%s.", d(took("proposal queue")), s.Node, encoding, s.Index, s.inTerm(), n.ofShard(s), beside)
+	say("It queued for %s behind the previous log entry; then %s %sproposed it as entry %d%s%s%s.", d(took("proposal queue")), s.Node, encoding, s.Index, s.inTerm(), n.ofShard(s), beside)
 	if k := len(s.Log); k > 0 {
 		fsync := ""
 		for _, st := range s.Log {
 			if st.Name == "fsync" {
-				fsync = fmt.Sprintf(", of which %s were fsync", d(st.Length()))
+				fsync = fmt.Sprintf(", including %s of fsync", d(st.Length()))
 			}
 		}
-		say("%s wrote it to its own log in %s%s.", s.Node, d(s.Log[k-1].End-s.Log[0].Start), fsync)
+		say("%s wrote it to its log in %s%s.", s.Node, d(s.Log[k-1].End-s.Log[0].Start), fsync)
 	}
 	voters := []string{s.Node}
 	for _, c := range s.Copies {
 		k := len(c.Stages)
 		if k == 0 {
-			say("The records show no answer of %s.", c.Node)
+			say("No acknowledgement from %s was recorded.", c.Node)
 			continue
 		}
 		whole := c.Stages[k-1].End - c.Stages[0].Start
 		most := slices.MaxFunc(c.Stages, func(a, b Stage) int { return int(a.Length() - b.Length()) })
-		words := fmt.Sprintf("%s had the entry on its disk, and %s had its answer, %s after sending it (%s of that: %s)", c.Node, s.Node, d(whole), d(most.Length()), most.Name)
+		words := fmt.Sprintf("%s stored and acknowledged it within %s (%s in %s)", c.Node, d(whole), d(most.Length()), most.Name)
 		if c.Quorum {
 			voters = append(voters, c.Node)
 			say("%s.", words)
 		} else {
-			say("%s; the commit did not wait for this copy.", words)
+			say("%s; the commit did not wait for this replica.", words)
 		}
 	}
 	if len(s.Copies) > 0 {
 		if len(voters) >= s.Quorum {
 			say("With %s, %d of %d nodes had the entry, which is a quorum: it was committed.", strings.Join(voters, " and "), len(voters), len(s.Copies)+1)
 		} else {
-			say("The records do not show which other nodes made up the quorum of %d.", s.Quorum)
+			say("The records do not show which other nodes formed the quorum of %d.", s.Quorum)
 		}
 	}
 	decode, wait := took("decode commands"), took("lock wait")
-	say("It was applied %s later, after %s of decoding and %s of waiting for the lock.", d(took("apply queue")+decode+wait+took("apply")), d(decode), d(wait))
+	say("It was applied %s later, including %s of decoding and %s of lock wait.", d(took("apply queue")+decode+wait+took("apply")), d(decode), d(wait))
 }
 
 // waterfall draws stages one below the other between two times.
@@ -204,7 +204,7 @@ func waterfall(b *bytes.Buffer, stages []Stage, from, to int64) {
 	}
 }
 
-// SummaryText is where the time of typical operations went: a column a phase.
+// SummaryText prints the latency breakdown as a table with a column for each phase.
 func SummaryText(w io.Writer, all []Summary) error {
 	var b bytes.Buffer
 	for _, c := range []Class{Writes, Reads} {
@@ -242,7 +242,7 @@ func SummaryText(w io.Writer, all []Summary) error {
 			}
 			b.WriteString("\n")
 		}
-		fmt.Fprintf(&b, "%-26s", "response (median)")
+		fmt.Fprintf(&b, "%-26s", "latency (median)")
 		for _, s := range cols {
 			fmt.Fprintf(&b, "  %20s", quantity.Time(int64(s.Response)))
 		}
@@ -250,14 +250,14 @@ func SummaryText(w io.Writer, all []Summary) error {
 		for _, s := range cols {
 			fmt.Fprintf(&b, "  %20s", fmt.Sprintf("%.1f %%", 100*s.Explained))
 		}
-		fmt.Fprintf(&b, "\n%-26s", "n noted of answered")
+		fmt.Fprintf(&b, "\n%-26s", "traced of successful")
 		for _, s := range cols {
 			fmt.Fprintf(&b, "  %20s", fmt.Sprintf("%d of %d", s.N, s.Of))
 		}
 		b.WriteString("\n")
 		for _, s := range cols {
 			if s.Sample > 0 {
-				fmt.Fprintf(&b, "%s: a fair sample of %d operations was looked at\n", strings.TrimPrefix(s.Phase, "fault "), s.Sample)
+				fmt.Fprintf(&b, "%s: based on a random sample of %d operations\n", strings.TrimPrefix(s.Phase, "fault "), s.Sample)
 			}
 		}
 		for _, s := range cols {
@@ -287,6 +287,6 @@ func (s Summary) words() string {
 		sum += m.NS
 		parts = append(parts, fmt.Sprintf("%s +%s", m.Stage, quantity.Time(int64(m.NS))))
 	}
-	return fmt.Sprintf("%s: +%s over the baseline, %.1f %% of it explained: %s", strings.TrimPrefix(s.Phase, "fault "),
+	return fmt.Sprintf("%s: +%s over the baseline, %.1f %% explained; waits including queueing: %s", strings.TrimPrefix(s.Phase, "fault "),
 		quantity.Time(int64(inc.NS)), 100*inc.Explained, strings.Join(parts, ", "))
 }

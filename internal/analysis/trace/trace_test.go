@@ -128,7 +128,7 @@ func TestStoryOfAWrite(t *testing.T) {
 	if err := n.Text(&b, s); err != nil {
 		t.Fatal(err)
 	}
-	for _, words := range []string{"entry 42", "With n1 and n2, 2 of 3 nodes had the entry, which is a quorum", "the commit did not wait for this copy", "170µs were fsync", "put k1 \"v7\""} {
+	for _, words := range []string{"entry 42", "With n1 and n2, 2 of 3 nodes had the entry, which is a quorum", "the commit did not wait for this replica", "170µs of fsync", "put k1 \"v7\""} {
 		if !strings.Contains(b.String(), words) {
 			t.Errorf("the story lacks %q:\n%s", words, b.String())
 		}
@@ -157,7 +157,7 @@ func TestStoryOfAShard(t *testing.T) {
 		t.Errorf("stages\n%s\nwant\n%s, and nobody beside it but %d", got, want, s.Beside)
 	}
 	var b bytes.Buffer
-	if err := n.Text(&b, s); err != nil || !strings.Contains(b.String(), "made it entry 42 of shard 0.") {
+	if err := n.Text(&b, s); err != nil || !strings.Contains(b.String(), "proposed it as entry 42 of shard 0.") {
 		t.Errorf("%v: the story does not tell the shard:\n%s", err, b.String())
 	}
 }
@@ -428,7 +428,7 @@ func TestAllDisksAtOnce(t *testing.T) {
 		want   string
 	}{
 		{"one", 20, 1, 1, ""},
-		{"all, with idle CPUs", 10, 20, 0.5, "the one that they share"},
+		{"all, with idle CPUs", 10, 20, 0.5, "but the shared one"},
 		{"all, with busy CPUs", 10, 20, 0.99, "CPUs were 99 % busy"},
 	} {
 		n := &Notes{nodes: map[string]*node{}, host: []busy{{1e9, 0, 0}, {19e8, tt.busy, 1}}}

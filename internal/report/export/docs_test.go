@@ -22,9 +22,9 @@ var described = []struct {
 	row       reflect.Type
 }{
 	{"runs", "A row for each phase of a run.", reflect.TypeFor[runRow]()},
-	{"operations", "A row for each operation of a client, and for each of the last reads.", reflect.TypeFor[operationRow]()},
-	{"stages", "A row for each stage of each operation that the nodes noted; [trace.md](../guides/trace.md) explains them. Only kvserver's nodes do.", reflect.TypeFor[stageRow]()},
-	{"telemetry", "A row for each number of each sample.", reflect.TypeFor[sampleRow]()},
+	{"operations", "A row for each operation of a client, and for each final read.", reflect.TypeFor[operationRow]()},
+	{"stages", "A row for each stage of each operation that was traced (kvserver only); see [trace.md](../guides/trace.md).", reflect.TypeFor[stageRow]()},
+	{"telemetry", "A row for each metric of each sample.", reflect.TypeFor[sampleRow]()},
 	{"events", "A row for each line of events.jsonl.", reflect.TypeFor[eventRow]()},
 	{"faults", "A row for each fault.", reflect.TypeFor[faultRow]()},
 }
@@ -33,7 +33,7 @@ var described = []struct {
 func schema() string {
 	var b strings.Builder
 	for _, t := range described {
-		fmt.Fprintf(&b, "\n### %s\n\n%s\n\n| column | type | |\n|---|---|---|\n", t.name, t.doc)
+		fmt.Fprintf(&b, "\n### %s\n\n%s\n\n| column | type | meaning |\n|---|---|---|\n", t.name, t.doc)
 		for i, name := range columns(t.row) {
 			f, null := t.row.Field(i), ""
 			if f.Type.Kind() == reflect.Pointer {

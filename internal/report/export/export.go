@@ -1,7 +1,7 @@
-// Package export writes what runs recorded in formats that other programs read.
+// Package export writes recorded runs in formats that other programs read.
 //
-// A table is one file for all runs; its columns are the fields of its row's type. In the formats
-// that are for one kind of data, each run has a file of its own.
+// A table is one file for all runs, with a column for each field of its row type. The other formats write one file per
+// run.
 package export
 
 import (
@@ -16,7 +16,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A Format of files.
+// A Format is an export file format.
 type Format string
 
 // Formats.
@@ -24,14 +24,14 @@ const (
 	Parquet     Format = "parquet"
 	CSV         Format = "csv"
 	OpenMetrics Format = "openmetrics" // telemetry, for Prometheus
-	HDR         Format = "hlog"        // response times, for HdrHistogram's tools
+	HDR         Format = "hlog"        // latencies, for HdrHistogram's tools
 	EDN         Format = "edn"         // histories, for Jepsen's and Knossos' checkers
 )
 
-// Formats lists them.
+// Formats lists all formats.
 var Formats = []Format{Parquet, CSV, OpenMetrics, HDR, EDN}
 
-// Check says what is wrong with a format.
+// Check returns an error if the format is unknown.
 func (f Format) Check() error {
 	if !slices.Contains(Formats, f) {
 		return fmt.Errorf("format %q: want one of %v", f, Formats)
@@ -39,20 +39,19 @@ func (f Format) Check() error {
 	return nil
 }
 
-// A Run is what was recorded and judged of one run.
+// A Run is the files and the result of one run.
 type Run struct {
-	Files  fs.FS // its directory
+	Files  fs.FS // the run's directory
 	Result run.Result
 }
 
-// A Table is a file that was written.
+// A Table describes a written file.
 type Table struct {
 	File string `json:"file"`
-	Rows int    `json:"rows"` // or samples, histograms, operations
+	Rows int    `json:"rows"` // number of rows, samples, histograms or operations
 }
 
-// Write writes files about runs into a folder, which it makes if it is not there. It
-// replaces tables that are there, all of them or, if there is an error, none.
+// Write exports runs into a directory, creating it if needed. It replaces all existing tables or, on an error, none.
 func Write(folder string, format Format, runs iter.Seq2[Run, error]) ([]Table, error) {
 	if err := format.Check(); err != nil {
 		return nil, err

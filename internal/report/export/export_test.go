@@ -204,7 +204,7 @@ func TestOpenMetrics(t *testing.T) {
 # TYPE brownout_cgroup_throttled counter
 `+doc("throttled")+`brownout_cgroup_throttled_total{run="r1",node="n1"} 3 1767323045.250
 # TYPE brownout_fault gauge
-# HELP brownout_fault 1 while the fault is in force
+# HELP brownout_fault 1 while the fault is active
 brownout_fault{run="r1",fault="f1",kind="disk.delay"} 1 1767323045.251
 brownout_fault{run="r1",fault="f1",kind="disk.delay"} 0 1767323045.253
 # EOF

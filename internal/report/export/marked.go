@@ -10,19 +10,19 @@ import (
 	"brownout/internal/run"
 )
 
-// A Column is one that runs have beside those of every table of runs.
+// A Column is an extra column of the runs table.
 type Column struct {
 	Name string
-	Zero any // of its type: a string, int64, bool, or *float64 for a number that may be null
+	Zero any // zero value of its type: string, int64, bool, or *float64 for a nullable number
 }
 
-// A Marked run has a value for each further column.
+// A Marked run has a value for each extra column.
 type Marked struct {
 	Result run.Result
 	Values []any
 }
 
-// MarkedRuns writes the table of runs with further columns before its own.
+// MarkedRuns writes the runs table with extra columns in front.
 func MarkedRuns(folder string, format Format, more []Column, runs []Marked) (Table, error) {
 	if format != Parquet && format != CSV {
 		return Table{}, fmt.Errorf("format %q: want %s or %s", format, Parquet, CSV)

@@ -68,7 +68,7 @@ func telemetryText(w io.Writer, r Run) (n int, err error) {
 			}
 		}
 	}
-	fmt.Fprintln(out, "# TYPE brownout_fault gauge\n# HELP brownout_fault 1 while the fault is in force")
+	fmt.Fprintln(out, "# TYPE brownout_fault gauge\n# HELP brownout_fault 1 while the fault is active")
 	for _, f := range r.Result.Faults {
 		if f.Provider == "" {
 			continue // it never fired
@@ -126,5 +126,5 @@ func startOf(fsys fs.FS) (time.Time, error) {
 			return at, nil
 		}
 	}
-	return time.Time{}, errors.New("the time of day of its start was not recorded, which this format needs: use parquet or csv")
+	return time.Time{}, errors.New("this format needs the run's wall-clock start, which was not recorded: use parquet or csv")
 }

@@ -43,7 +43,7 @@ func BenchmarkMake(b *testing.B) {
 				if err != nil {
 					b.Fatal(err)
 				}
-				if tt.notes && !strings.Contains(string(page), "The slowest request of all") {
+				if tt.notes && !strings.Contains(string(page), "Slowest request") {
 					b.Fatal("the notes are of other operations")
 				}
 				b.ReportMetric(float64(len(page))/1e3, "KB")

@@ -13,8 +13,8 @@ import (
 	"brownout/internal/run"
 )
 
-// Charts is what the page's program draws; web/data.js has the same types. Times of the run
-// are in s since its zero, as reports print them; all other times are in ns.
+// Charts is the data that the page's script draws; web/data.js has the same types. Points in time are in seconds since
+// the run's zero, and latencies in ns.
 type Charts struct {
 	Start  float64 `json:"start"`
 	End    float64 `json:"end"`
@@ -24,55 +24,55 @@ type Charts struct {
 	Charts []Chart `json:"charts"`
 }
 
-// A Band is a time in which something was so.
+// A Band is a labelled time interval: a phase or a fault.
 type Band struct {
 	Start float64 `json:"start"`
 	End   float64 `json:"end"`
 	Text  string  `json:"text"`
 }
 
-// A Mark is an instant at which something happened.
+// A Mark is a labelled point in time.
 type Mark struct {
 	At   float64 `json:"at"`
 	Text string  `json:"text"`
 	Kind string  `json:"kind"` // leader, fix, exit
 }
 
-// A Chart has lines over the time of the run, or over shares of all operations.
+// A Chart plots lines over time or over percentiles.
 type Chart struct {
-	ID     string  `json:"id"`   // of the element that it is drawn into
+	ID     string  `json:"id"`   // id of the element to draw into
 	Unit   string  `json:"unit"` // ns, per_s, count, share
-	Over   string  `json:"over"` // time, or share: of operations, by log nines
+	Over   string  `json:"over"` // x axis: "time", or "share" for percentiles in log nines
 	Log    bool    `json:"log,omitempty"`
-	Stack  bool    `json:"stack,omitempty"` // lines lie on each other
-	Small  bool    `json:"small,omitempty"` // without a legend
-	Names  bool    `json:"names,omitempty"` // of faults and marks are written into it
-	Top    float64 `json:"top,omitempty"`   // the least that the scale reaches
+	Stack  bool    `json:"stack,omitempty"` // whether the lines are stacked
+	Small  bool    `json:"small,omitempty"` // whether the legend is hidden
+	Names  bool    `json:"names,omitempty"` // whether faults and marks are labelled
+	Top    float64 `json:"top,omitempty"`   // minimum top of the y axis
 	X      Numbers `json:"x"`
 	Lines  []Line  `json:"lines"`
 	Limits []Limit `json:"limits,omitempty"`
-	Heat   *Heat   `json:"heat,omitempty"` // behind the lines
+	Heat   *Heat   `json:"heat,omitempty"` // heat map behind the lines
 }
 
-// A Line is one of a chart's.
+// A Line is one series of a chart.
 type Line struct {
 	Text   string  `json:"text"`
-	Values Numbers `json:"values"` // NaN where there is none
-	Colour int     `json:"colour"` // its place in the page's colours
+	Values Numbers `json:"values"` // NaN for missing values
+	Colour int     `json:"colour"` // index into the page's palette
 	Thin   bool    `json:"thin,omitempty"`
 }
 
-// A Limit is what an expectation allows, over the time that it is about.
+// A Limit is the threshold of an expectation over the interval to which it applies.
 type Limit struct {
 	Start   float64 `json:"start"`
 	End     float64 `json:"end"`
-	Value   float64 `json:"value"` // 0 for a time by which something had to be so: End
+	Value   float64 `json:"value"` // threshold; 0 for a deadline at End
 	Text    string  `json:"text"`
 	Verdict string  `json:"verdict"`
-	Colour  int     `json:"colour"` // of the line that it is about
+	Colour  int     `json:"colour"` // colour of the line that it limits
 }
 
-// Numbers are written with so many digits as can be seen, and NaN as null.
+// Numbers encode as JSON with four significant digits, and NaN as null.
 type Numbers []float64
 
 // MarshalJSON implements [json.Marshaler].
@@ -109,18 +109,8 @@ type curve struct {
 
 var shares = map[string]float64{"p50": 0.5, "p90": 0.9, "p99": 0.99, "p999": 0.999, "max": 1}
 
-func (c curve) String() string {
-	name := map[string]string{"p50": "median", "p90": "slowest 10 %", "p99": "slowest 1 %", "p999": "slowest 0.1 %", "max": "slowest"}[c.quantile]
-	return fmt.Sprintf("%s, %s (%s)", kindWords(c.kind), name, c.quantile)
-}
-
-// kindWords names a kind of operation for people who do not know the word for it.
-func kindWords(kind string) string {
-	if kind == "all" {
-		return "all operations"
-	}
-	return kind
-}
+// String returns the curve's name as expectations spell it.
+func (c curve) String() string { return strings.TrimSuffix(c.quantile+"("+c.kind+")", "(all)") }
 
 // mostCurves is how many lines of response times can be told apart in one chart.
 const mostCurves = 5
@@ -143,12 +133,12 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 		response.Lines = append(response.Lines, Line{Text: c.String(), Colour: i, Values: t.quantiles(c)})
 	}
 	rate := Chart{ID: "throughput", Unit: "per_s", Over: "time", X: x, Lines: []Line{
-		{Text: "done", Colour: 0, Values: t.each("all", func(c *tally) float64 { return float64(c.done) / t.seconds() })},
-		{Text: "asked for", Colour: 1, Thin: true, Values: t.each("all", func(c *tally) float64 { return float64(c.due) / t.seconds() })},
+		{Text: "successful", Colour: 0, Values: t.each("all", func(c *tally) float64 { return float64(c.done) / t.seconds() })},
+		{Text: "requested", Colour: 1, Thin: true, Values: t.each("all", func(c *tally) float64 { return float64(c.due) / t.seconds() })},
 	}}
 	errors := Chart{ID: "errors", Unit: "per_s", Over: "time", X: x, Top: 1, Lines: []Line{
-		{Text: "certainly not done", Colour: 0, Values: t.each("all", func(c *tally) float64 { return float64(c.fail) / t.seconds() })},
-		{Text: "unknown: no answer in time", Colour: 1, Values: t.each("all", func(c *tally) float64 { return float64(c.unknown) / t.seconds() })},
+		{Text: "failed", Colour: 0, Values: t.each("all", func(c *tally) float64 { return float64(c.fail) / t.seconds() })},
+		{Text: "unknown outcome (timeout)", Colour: 1, Values: t.each("all", func(c *tally) float64 { return float64(c.unknown) / t.seconds() })},
 	}}
 	for _, l := range limits {
 		if k := slices.Index(curves, l.curve); k >= 0 {
@@ -173,7 +163,7 @@ func (c *Chart) lineOf(kind string, t *timeline) int {
 	if kind == "all" {
 		return 0
 	}
-	text := "done, " + kindWords(kind)
+	text := "successful " + kind
 	if i := slices.IndexFunc(c.Lines, func(l Line) bool { return l.Text == text }); i >= 0 {
 		return c.Lines[i].Colour
 	}
@@ -227,7 +217,7 @@ func limitsOf(r run.Result) (out []bound) {
 			for _, f := range n.Faults {
 				if f.Fired && (f.ID == s.Metric.Fault || f.Kind == s.Metric.Fault || s.Metric.Fault == "") {
 					b.Start, b.End = seconds(f.End), seconds(f.End+int64(s.Limit.Time))
-					b.Text = "recovered by here" + lineNumber(e)
+					b.Text = "recovery deadline" + lineNumber(e)
 					out = append(out, b)
 				}
 			}

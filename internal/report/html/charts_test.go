@@ -31,7 +31,7 @@ func TestLimitsAreDrawnWhereTheyCount(t *testing.T) {
 		{"p50(get) in recovery < 20ms", 9, 12, 20e6, "p50(get) < 20ms (line 7)"},
 		{"throughput during f1 > 80% of baseline", 6, 8, 160, "throughput > 160/s (line 7)"},
 		{"throughput(put) during f1 > 50/s", 6, 8, 50, "throughput(put) > 50/s (line 7)"},
-		{"time_to_recover(disk.delay) < 3s", 8, 11, 0, "recovered by here (line 7)"},
+		{"time_to_recover(disk.delay) < 3s", 8, 11, 0, "recovery deadline (line 7)"},
 		{"p99 during disk.delay < 2x baseline", 6, 8, 8e6, "p99 < 8ms (line 7)"},
 		{"p99(cas) during disk.delay < 2x baseline", 0, 0, 0, ""}, // the baseline had none
 		{"errors = 0", 0, 0, 0, ""},
@@ -69,7 +69,7 @@ func TestOutages(t *testing.T) {
 		s.add(&op)
 	}
 	got := s.outages()
-	if len(got) != 1 || !strings.HasPrefix(got[0].Text, "No write was done for 1.49s, from 3.01s on") {
+	if len(got) != 1 || !strings.HasPrefix(got[0].Text, "No write succeeded for 1.49s, starting at 3.01s") {
 		t.Errorf("%+v", got)
 	}
 	seldom := availability{what: "read"}

@@ -10,19 +10,19 @@ import (
 	"brownout/internal/run"
 )
 
-// A Conflict is operations that contradict each other, in words and as a picture.
+// A Conflict is a consistency violation as text and as a timeline of its operations.
 type Conflict struct {
-	Label string // the checker's word for it, and the key
-	Text  string // of the checker
+	Label string // the key and the checker's label
+	Text  string // the checker's explanation
 	Steps []Bar
-	From  string // of the picture, and its end
+	From  string // start of the timeline; To is its end
 	To    string
-	Bands []Shade // faults that were in force
+	Bands []Shade // active faults
 	Rest  []string
 	Again string
 }
 
-// A Shade is a band behind a picture, in percent of its width.
+// A Shade is a band behind a timeline, in percent of its width.
 type Shade struct {
 	From, Wide float64
 	Text       string
@@ -39,7 +39,7 @@ func conflicts(r run.Result) (out []Conflict, err error) {
 		for _, raw := range v.Core {
 			op, bad := history.DecodeCore(raw)
 			if bad != nil {
-				err = fmt.Errorf("%s: an operation of the conflict on %s: %w", run.ResultFile, v.Key, bad)
+				err = fmt.Errorf("%s: an operation of the violation on %s: %w", run.ResultFile, v.Key, bad)
 				continue
 			}
 			ops = append(ops, op)
@@ -80,9 +80,9 @@ func (c *Conflict) draw(v run.Conflict, ops []history.Op, faults []run.Fault) {
 		}
 		switch o.Outcome {
 		case history.Unknown:
-			b.Note = "no answer"
+			b.Note = "no response"
 		case history.Fail:
-			b.Note = "refused"
+			b.Note = "failed"
 		}
 		c.Steps = append(c.Steps, b)
 	}
@@ -97,7 +97,7 @@ func (c *Conflict) draw(v run.Conflict, ops []history.Op, faults []run.Fault) {
 // told says what an operation did, as its client would.
 func told(o *history.Op) string {
 	if o.Client < 0 {
-		return "at the start it was " + shown(o.Value)
+		return "initial value: " + shown(o.Value)
 	}
 	who := fmt.Sprintf("client %d", o.Client)
 	var did string
@@ -109,18 +109,18 @@ func told(o *history.Op) string {
 	case history.Append:
 		did = "appended " + shown(o.Value)
 	case history.Delete:
-		did = "deleted it"
+		did = "deleted the key"
 	case history.CAS:
 		did = fmt.Sprintf("changed %s to %s", shown(o.Expect), shown(o.Value))
 		if o.Outcome == history.OK && !o.Swapped {
-			did = fmt.Sprintf("did not change %s to %s, since it found %s", shown(o.Expect), shown(o.Value), shown(o.Result))
+			did = fmt.Sprintf("did not change %s to %s because it found %s", shown(o.Expect), shown(o.Value), shown(o.Result))
 		}
 	}
 	switch o.Outcome {
 	case history.Unknown:
-		did += " perhaps"
+		did += " (outcome unknown)"
 	case history.Fail:
-		did += ", and was told that this had failed"
+		did += " (reported as failed)"
 	}
 	if o.Node != "" {
 		did += ", on " + o.Node

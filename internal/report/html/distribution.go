@@ -70,11 +70,11 @@ func (s *distribution) charts() (out []Chart) {
 	return out
 }
 
-// Heat is how many operations took how long, when.
+// Heat is a heat map of operations by time and latency.
 type Heat struct {
-	Width  float64 `json:"width"`  // of a column, in s
-	Rows   Numbers `json:"rows"`   // where each begins, and where the last one ends
-	Counts [][]int `json:"counts"` // by column, and then by row
+	Width  float64 `json:"width"`  // column width in seconds
+	Rows   Numbers `json:"rows"`   // row boundaries in ns
+	Counts [][]int `json:"counts"` // operations by column, then by row
 }
 
 // heatRows is how many rows a doubling of the response time has.

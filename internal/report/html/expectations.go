@@ -15,10 +15,10 @@ import (
 	"brownout/internal/run"
 )
 
-// promises say what the checks of a history are about.
-var promises = map[string]string{
-	string(expect.Linearizable): "every answer fits one order of all operations, as if there were a single copy of the data",
-	string(expect.Durable):      "what the store had confirmed was still there at the end",
+// guarantees explain the history checks.
+var guarantees = map[string]string{
+	string(expect.Linearizable): "all responses fit one order of operations, as with a single copy of the data",
+	string(expect.Durable):      "no acknowledged write was lost",
 }
 
 // An expected is an expectation with a picture of its value beside its limit.
@@ -72,10 +72,10 @@ func newFaultView(f run.Fault) faultView {
 	b := faultView{Fault: f}
 	switch i := strings.IndexAny(f.Why, "(;"); {
 	case !text.Injected(f):
-		b.Dose = allOf("asked for "+cmp.Or(dose(f.Requested), "it"), "not injected", f.Why)
+		b.Dose = allOf(strings.TrimSpace("requested "+dose(f.Requested)), "not injected", f.Why)
 		return b
 	case f.Why == "":
-		b.Dose = fmt.Sprintf("asked for %s; measured %s", cmp.Or(dose(f.Requested), "it"), cmp.Or(dose(f.Measured), "nothing"))
+		b.Dose = fmt.Sprintf("requested %s; measured %s", cmp.Or(dose(f.Requested), f.Kind), cmp.Or(dose(f.Measured), "nothing"))
 	case i > 0:
 		b.Dose, b.Rest = strings.TrimSpace(f.Why[:i]), f.Why
 	default:
@@ -85,11 +85,11 @@ func newFaultView(f run.Fault) faultView {
 	case f.NotBack:
 		b.After = "the store did not recover"
 	case f.Recovery < 0:
-		b.After = "clients were not served as before again while the run lasted"
+		b.After = "latency did not return to the baseline before the run ended"
 	case f.Recovery == 0:
-		b.After = "clients were served as before at once"
+		b.After = "recovered immediately"
 	default:
-		b.After = "clients were served as before " + quantity.Time(f.Recovery) + " later"
+		b.After = "recovered after " + quantity.Time(f.Recovery)
 	}
 	return b
 }
@@ -107,12 +107,12 @@ func dose(fields map[string]any) string {
 // repaired says what each fix did for the clients.
 func repaired(r run.Result) (out []Fact) {
 	for _, f := range r.Fixes {
-		text := "it was never applied"
+		text := "never applied"
 		if f.Done > 0 {
 			text = "at " + quantity.At(f.Done)
 		}
 		if f.Regained != nil {
-			text += fmt.Sprintf("; %s %% of what clients had lost (%s) came back", quantity.Digits(100**f.Regained), f.Lost)
+			text += fmt.Sprintf("; recovered %s %% of the regression (%s)", quantity.Digits(100**f.Regained), f.Lost)
 		}
 		out = append(out, Fact{mark(f.TookHold), strings.TrimSpace(f.Kind + " " + strings.Join(f.Nodes, ", ")), allOf(text, f.Why)})
 	}

@@ -1,6 +1,7 @@
 package html
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,63 +11,63 @@ import (
 	"brownout/internal/run"
 )
 
-// slow says what each culprit does, for people who do not know the word. %s is the node.
-var slow = map[string]string{
-	run.CulpritNetwork:       "the network of %s was slow or lost packets",
-	run.CulpritCPU:           "other programs took the CPUs from %s",
-	run.CulpritDisk:          "the disk of %s was slow",
-	run.CulpritGC:            "the garbage collector of %s took its time",
-	run.CulpritSerialization: "%s spent its time on encoding and decoding",
-	run.CulpritThrottling:    "%s had used up its CPU quota",
-	run.CulpritLocks:         "requests on %s waited for a lock",
-	run.CulpritDownstream:    "the store behind %s answered late",
-	run.CulpritMemory:        "%s had too little memory",
-	run.CulpritPause:         "%s was stopped for a while",
-	run.CulpritDown:          "the program of %s was not running",
+// culpritTexts describe each culprit. %s is the node.
+var culpritTexts = map[string]string{
+	run.CulpritNetwork:       "network latency or packet loss on %s",
+	run.CulpritCPU:           "CPU contention on %s",
+	run.CulpritDisk:          "slow disk on %s",
+	run.CulpritGC:            "garbage collection on %s",
+	run.CulpritSerialization: "slow serialization on %s",
+	run.CulpritThrottling:    "CPU throttling on %s",
+	run.CulpritLocks:         "lock contention on %s",
+	run.CulpritDownstream:    "slow downstream dependency of %s",
+	run.CulpritMemory:        "memory pressure on %s",
+	run.CulpritPause:         "process paused on %s",
+	run.CulpritDown:          "process down on %s",
 }
 
-// wrong says what each kind of conflict in a history means. The words are the checker's labels.
-var wrong = map[string]string{
-	"stale read":                  "a read returned an old value, although a newer one had been confirmed before",
-	"non-monotonic read":          "a read returned an old value, although a newer one had been read before",
-	"lost acknowledged write":     "a write that had been confirmed is gone",
-	"lost append":                 "an append that had been confirmed is gone",
-	"lost update":                 "two changes were made to the same old value, so that one of them is lost",
-	"diverging appends":           "reads saw different appends, as if there were two copies of the value",
+// anomalyTexts explain the checker's labels.
+var anomalyTexts = map[string]string{
+	"stale read":                  "a read returned an old value after a newer one was acknowledged",
+	"non-monotonic read":          "a read returned an old value after a newer one was read",
+	"lost acknowledged write":     "an acknowledged write was lost",
+	"lost append":                 "an acknowledged append was lost",
+	"lost update":                 "two updates applied to the same old value, so one was lost",
+	"diverging appends":           "reads saw diverging appends, as if the value had two copies",
 	"reordered appends":           "reads saw the same appends in different orders",
-	"double apply":                "one write was done twice",
-	"resurrected value":           "a value that had been deleted or replaced came back",
-	"phantom value":               "a read returned a value that nobody had written",
+	"double apply":                "a write was applied twice",
+	"resurrected value":           "a deleted or overwritten value came back",
+	"phantom value":               "a read returned a value that was never written",
 	"read from the future":        "a read returned a value before it was written",
-	"aborted write observed":      "a read returned a value whose write had been refused",
-	"cas ignored its expectation": "a value was replaced on the condition that it was another one",
-	"cas refused a match":         "a value was not replaced, although it was the one that the client had named",
-	"not linearizable":            "no order of the operations explains all answers",
+	"aborted write observed":      "a read returned the value of a failed write",
+	"cas ignored its expectation": "a compare-and-swap succeeded although the value did not match",
+	"cas refused a match":         "a compare-and-swap failed although the value matched",
+	"not linearizable":            "no order of the operations explains all responses",
 }
 
-// unclear says why a run cannot answer the question, by the reason that result.json has.
-var unclear = map[run.Reason]string{
+// reasonTexts explain why a run is inconclusive.
+var reasonTexts = map[run.Reason]string{
 	run.WasInterrupted:  "it was interrupted",
-	run.ChangedByHand:   "a person healed a fault before its time",
-	run.TestbedBroken:   "a part of brownout itself failed",
-	run.NodeEnded:       "a node ended, and no fault had ended it",
-	run.EndedEarly:      "it ended before its time",
-	run.TestbedLate:     "brownout itself did not keep time",
-	run.HostBusy:        "other programs kept this host busy meanwhile",
-	run.HostUnknown:     "nobody measured what else this host did",
-	run.NodesStood:      "something other than a fault stopped nodes",
-	run.LoadNotSent:     "the load was not sent as it was asked for",
-	run.FaultNotFired:   "a fault never began",
-	run.FaultNotSeen:    "a fault was asked for, and its probe did not see it",
-	run.FaultUnmeasured: "nobody measured whether a fault was there",
-	run.FaultNotMet:     "no operation met a fault",
-	run.FaultNotHealed:  "a fault was still there after its end",
-	run.FixNotSeen:      "a fix did not take hold, or nobody measured it",
-	run.Unsteady:        "the store was not steady before the first fault",
-	run.Undecided:       "the checker did not come to an end",
-	run.NothingSeen:     "no read or no write was done",
-	run.TooLittle:       "too little happened in the time that was asked about",
-	run.NotUnderstood:   "an expectation is of another version of brownout",
+	run.ChangedByHand:   "a fault was healed manually before its scheduled end",
+	run.TestbedBroken:   "a brownout component failed",
+	run.NodeEnded:       "a node exited, and no fault explains it",
+	run.EndedEarly:      "it ended early",
+	run.TestbedLate:     "brownout fell behind its schedule",
+	run.HostBusy:        "other processes kept the host busy",
+	run.HostUnknown:     "host noise was not measured",
+	run.NodesStood:      "nodes stalled for a reason other than a fault",
+	run.LoadNotSent:     "the load was not sent as requested",
+	run.FaultNotFired:   "a fault was never injected",
+	run.FaultNotSeen:    "a fault did not take effect",
+	run.FaultUnmeasured: "a fault could not be verified",
+	run.FaultNotMet:     "no operation ran while a fault was active",
+	run.FaultNotHealed:  "a fault remained active after its end",
+	run.FixNotSeen:      "a fix was not verified",
+	run.Unsteady:        "the baseline was not stable",
+	run.Undecided:       "the checker did not finish",
+	run.NothingSeen:     "no read or no write succeeded",
+	run.TooLittle:       "an expectation had too few samples",
+	run.NotUnderstood:   "an expectation needs another version of brownout",
 }
 
 // headline says what came out, in a sentence.
@@ -77,45 +78,43 @@ func headline(r run.Result) string {
 		if len(r.Warnings) > 0 {
 			return "The run passed, with a warning."
 		}
-		return "All that was asked of the store held."
+		return "All expectations were met."
 	case run.Violation:
 		if v := r.Consistency.Violations; len(v) > 0 {
-			if words, ok := wrong[v[0].Label]; ok {
-				if g := r.Guarantee; g != nil && g.Verdict == run.GuaranteeNotPromised {
-					return "The history is not linearizable: " + words + "."
-				}
-				return "The store gave a wrong answer: " + words + "."
+			anomaly := cmp.Or(anomalyTexts[v[0].Label], v[0].Label)
+			if g := r.Guarantee; g != nil && g.Verdict == run.GuaranteeNotPromised {
+				return "The history is not linearizable: " + anomaly + "."
 			}
-			return "The store gave answers that contradict each other: " + v[0].Label + "."
+			return "Consistency violation: " + anomaly + "."
 		}
 		if g := r.Guarantee; g != nil && g.Verdict != run.GuaranteeBroken {
 			return "The run found a violation: " + sentence(r.Why)
 		}
-		return "The store broke a promise: " + sentence(r.Why)
+		return "The store violated a guarantee: " + sentence(r.Why)
 	case run.Fail:
 		if (r.Reason == run.Missed || r.Reason == "") && len(missed) > 0 {
-			return missedWords(missed)
+			return failedText(missed)
 		}
 	case run.Inconclusive:
-		if words, ok := unclear[r.Reason]; ok {
-			return "This run cannot answer the question: " + words + "."
+		if words, ok := reasonTexts[r.Reason]; ok {
+			return "The run is inconclusive: " + words + "."
 		}
-		return "This run cannot answer the question."
+		return "The run is inconclusive."
 	case "":
 		return "This run has no verdict."
 	}
 	return sentence(r.Why)
 }
 
-// missedWords says which expectation was missed, and by how much.
-func missedWords(missed []run.Expectation) string {
+// failedText says which expectation was missed, and by how much.
+func failedText(missed []run.Expectation) string {
 	e := missed[0]
-	msg := "Expected was: " + e.Text
+	msg := "Expectation failed: " + e.Text
 	if e.Observed != nil {
-		msg += ". It was " + text.Quantity(*e.Observed, e.Unit)
+		msg += ". Observed " + text.Quantity(*e.Observed, e.Unit)
 	}
 	if more := len(missed) - 1; more > 0 {
-		msg += fmt.Sprintf(", and %d more missed", more)
+		msg += fmt.Sprintf("; %d more failed", more)
 	}
 	return msg + "."
 }
@@ -123,7 +122,7 @@ func missedWords(missed []run.Expectation) string {
 // sentence ends with a full stop.
 func sentence(s string) string {
 	if s == "" {
-		return "the reason is not known."
+		return "the reason is unknown."
 	}
 	return strings.TrimSuffix(s, ".") + "."
 }
@@ -141,20 +140,16 @@ func cause(verdict run.Verdict, d run.Diagnosis) string {
 		if verdict == run.Violation { // then nobody asks for it
 			return ""
 		}
-		return "nothing slowed the clients down."
+		return "no client impact."
 	case run.Unclear:
-		return "clients were slowed down" + effect(worst.Felt) + ", and nothing that was measured explains it."
+		return "clients were slowed down" + effect(worst.Felt) + ", and no measured metric explains it."
 	case run.Hidden, run.Named, run.Several:
 	default:
 		return ""
 	}
 	var reasons []string
 	for _, s := range worst.Suspects {
-		words, ok := slow[s.Culprit]
-		if !ok {
-			words = s.Culprit + " on %s"
-		}
-		reason := fmt.Sprintf(words, who(s))
+		reason := strings.Replace(cmp.Or(culpritTexts[s.Culprit], s.Culprit+" on %s"), "%s", who(s), 1)
 		if !slices.Contains(reasons, reason) && (len(reasons) == 0 || d.Answer == run.Several) {
 			reasons = append(reasons, reason)
 		}
@@ -162,9 +157,9 @@ func cause(verdict run.Verdict, d run.Diagnosis) string {
 	if len(reasons) == 0 {
 		return sentence(d.Text)
 	}
-	because := strings.Join(reasons, ", and ")
+	because := strings.Join(reasons, " and ")
 	if d.Answer == run.Hidden {
-		return because + ", but clients did not have to wait for it."
+		return because + ", with no client impact."
 	}
 	return because + effect(worst.Felt) + "."
 }
@@ -182,7 +177,7 @@ func who(s run.Suspect) string {
 	if s.Role == "" {
 		return s.Node
 	}
-	return fmt.Sprintf("%s (the %s)", s.Node, s.Role)
+	return fmt.Sprintf("%s (%s)", s.Node, s.Role)
 }
 
 // effect tells the change that clients felt most: a median rather than another number.
@@ -196,17 +191,13 @@ func effect(felt []run.Felt) string {
 			}
 		}
 		if best.What != "" {
-			kind := strings.TrimSuffix(strings.TrimPrefix(best.What, prefix), ")")
-			one := "a typical " + kind
-			if prefix == "p99(" {
-				one = "the slowest " + kind + " of a hundred"
-			}
-			return fmt.Sprintf(": %s took %s instead of %s", one, quantity.Time(int64(best.Now)), quantity.Time(int64(best.Before)))
+			before, now := quantity.Time(int64(best.Before)), quantity.Time(int64(best.Now))
+			return fmt.Sprintf(": %s latency rose from %s to %s", best.What, before, now)
 		}
 	}
 	for _, f := range felt {
 		if f.What == "throughput" && f.Now > 0 && f.Before/f.Now > clear {
-			return fmt.Sprintf(": %s instead of %s operations a second were done", quantity.Digits(f.Now), quantity.Digits(f.Before))
+			return fmt.Sprintf(": throughput fell from %s/s to %s/s", quantity.Digits(f.Before), quantity.Digits(f.Now))
 		}
 	}
 	return ""

@@ -41,7 +41,7 @@ func set(at *[]bool, ns int64) {
 	(*at)[i] = true
 }
 
-// An Outage is a time in which nothing was done.
+// An Outage is an interval in which no operation of a class succeeded.
 type Outage struct {
 	Start, End int64
 	Text       string
@@ -58,7 +58,7 @@ func (s *availability) outages() (out []Outage) {
 	for i, done := range s.done {
 		if done {
 			if start, end := int64(last+1)*moment, int64(i)*moment; last >= 0 && asked && end-start >= least {
-				out = append(out, Outage{start, end, fmt.Sprintf("No %s was done for %s, from %s on", s.what, quantity.Time(end-start), quantity.At(start))})
+				out = append(out, Outage{start, end, fmt.Sprintf("No %s succeeded for %s, starting at %s", s.what, quantity.Time(end-start), quantity.At(start))})
 			}
 			last, asked = i, false
 		}
@@ -66,7 +66,7 @@ func (s *availability) outages() (out []Outage) {
 	}
 	if first := slices.Index(s.due[min(last+1, len(s.due)):], true); first >= 0 {
 		if start, end := int64(last+1+first)*moment, int64(len(s.due))*moment; end-start >= least {
-			text := fmt.Sprintf("No %s was done from %s to the end of the load", s.what, quantity.At(start))
+			text := fmt.Sprintf("No %s succeeded from %s to the end of the load", s.what, quantity.At(start))
 			out = append(out, Outage{start, end, text})
 		}
 	}

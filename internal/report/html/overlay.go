@@ -11,11 +11,11 @@ import (
 	"brownout/internal/history"
 )
 
-// MostBeside is how many runs can be told apart in one chart.
+// MostBeside is the maximum number of runs in one chart.
 const MostBeside = 6
 
-// Beside draws runs on one time axis, whose zero is when the first fault of each began. They are
-// called A, B and so on, in their order. What of them cannot be read is named.
+// Beside overlays runs, named A, B and so on, on a time axis that is zero at each run's first fault. It also returns
+// messages about data that could not be read.
 func Beside(runs []fs.FS) (Charts, []string, error) {
 	if len(runs) == 0 || len(runs) > MostBeside {
 		return Charts{}, nil, fmt.Errorf("%d runs: want 1 to %d", len(runs), MostBeside)
@@ -65,7 +65,7 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 			data.Marks = append(data.Marks, m)
 		}
 		if len(a.line.slices) == 0 && len(a.gaps) == 0 {
-			lacks = append(lacks, name+" sent no operation, so it has no line.")
+			lacks = append(lacks, name+" has no operations to chart.")
 		}
 		for _, g := range a.gaps {
 			lacks = append(lacks, fmt.Sprintf("%s lacks %s. %s.", name, g.Lacks, g.Why))

@@ -1,10 +1,7 @@
-// Package html makes a run's report.html: one file that shows what happened, why, and what
-// proves it, to people who have never seen the store or brownout.
+// Package html renders a run's report.html: one self-contained file with the verdict, its cause and the evidence.
 //
-// It belongs to the judging half: a run's files are all it reads, and nothing is judged
-// here. What cannot be read is named on the page, which shows the rest. The words are
-// written here as HTML, so that they are there at once and without a program; the charts are
-// data, which the program in web draws when they are scrolled to.
+// It reads only a run's files and judges nothing. The page lists what could not be read and shows the rest. Text is
+// static HTML; charts are embedded data, which the scripts in web draw when they scroll into view.
 package html
 
 import (
@@ -32,7 +29,7 @@ const File = "report.html"
 //go:embed web/runs.html web/runs.css web/runs.js
 var web embed.FS
 
-// Web returns the files that pages are made of: styles, programs, and the list of runs.
+// Web returns the static files: styles, scripts and the page that lists runs.
 func Web() fs.FS {
 	files, err := fs.Sub(web, "web")
 	if err != nil {
@@ -44,7 +41,7 @@ func Web() fs.FS {
 // modules are the page's program, in an order in which each uses only those before it.
 var modules = []string{"units.js", "colours.js", "marks.js", "chart.js", "main.js"}
 
-// Write makes the page of the run in dir and writes it to path, whole or not at all.
+// Write renders the report of the run in dir and writes it to path atomically.
 func Write(dir, path string) error {
 	b, err := Make(os.DirFS(dir))
 	if err != nil {
@@ -68,7 +65,7 @@ func Write(dir, path string) error {
 	return os.Rename(f.Name(), path)
 }
 
-// Make makes the page of the run whose directory is fsys. Its error says that there is no run.
+// Make renders the report of the run in fsys. It returns an error if fsys holds no run.
 func Make(fsys fs.FS) ([]byte, error) {
 	r, err := read(fsys)
 	if err != nil {

@@ -34,10 +34,10 @@ func recorded(t *testing.T, name string) fstest.MapFS {
 
 func TestAPageSaysWhatHappened(t *testing.T) {
 	for name, want := range map[string][]string{
-		"pass":         {"✓ PASS", "All that was asked of the store held."},
-		"fail":         {"✗ FAIL", "Expected was: "},
-		"violation":    {"✗ VIOLATION", "The store gave a wrong answer: "},
-		"inconclusive": {"? INCONCLUSIVE", "This run cannot answer the question"},
+		"pass":         {"✓ PASS", "All expectations were met."},
+		"fail":         {"✗ FAIL", "Expectation failed: "},
+		"violation":    {"✗ VIOLATION", "Consistency violation: "},
+		"inconclusive": {"? INCONCLUSIVE", "The run is inconclusive"},
 	} {
 		b, err := Make(recorded(t, name))
 		if err != nil {

@@ -25,14 +25,14 @@ type record struct {
 	gaps     gaps
 }
 
-// A Gap is something that the page lacks.
+// A Gap is content that is missing from the page.
 type Gap struct {
-	Lacks string // of the page
-	Why   string // what is wrong with which file
+	Lacks string // the missing content
+	Why   string // the file and its error
 }
 
 // noVerdict is what a run without a result lacks.
-const noVerdict = "the verdict and its reason; brownout check judges the run from its other files"
+const noVerdict = "the verdict and its reason; brownout check can compute them"
 
 type gaps []Gap
 
@@ -42,7 +42,7 @@ func (g *gaps) add(lacks string, err error) {
 	}
 	why := err.Error()
 	if path, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(err, fs.ErrNotExist) {
-		why = path.Path + " is not there"
+		why = path.Path + " is missing"
 	}
 	*g = append(*g, Gap{lacks, why})
 }
@@ -58,14 +58,14 @@ func read(fsys fs.FS) (*record, error) {
 	none := errors.Is(err, fs.ErrNotExist)
 	if r.manifest, err = run.ReadManifest(fsys); err != nil {
 		r.manifest = run.Manifest{}
-		r.gaps.add("the conditions of the run", err)
+		r.gaps.add("the host and version details", err)
 	}
 	none = none && errors.Is(err, fs.ErrNotExist)
 	if r.events, err = readEvents(fsys); err != nil {
-		r.gaps.add("some of the marks in the charts", err)
+		r.gaps.add("some events", err)
 	}
 	if none && errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("no run: neither %s nor %s nor %s is there", run.ResultFile, run.ManifestFile, run.EventsFile)
+		return nil, fmt.Errorf("no run: %s, %s and %s are all missing", run.ResultFile, run.ManifestFile, run.EventsFile)
 	}
 	if r.result.Schema == "" {
 		r.result = r.unjudged()
@@ -212,10 +212,10 @@ func (r *record) leaders() (marks []Mark) {
 		}
 		shard, of := 0, ""
 		if d.Shard != nil {
-			shard, of = *d.Shard, fmt.Sprintf(" shard %d", *d.Shard)
+			shard, of = *d.Shard, fmt.Sprintf(" of shard %d", *d.Shard)
 		}
 		if before, known := now[shard]; known && before != e.Node {
-			marks = append(marks, Mark{At: seconds(e.T), Text: e.Node + " leads" + of, Kind: "leader"})
+			marks = append(marks, Mark{At: seconds(e.T), Text: e.Node + " is leader" + of, Kind: "leader"})
 		}
 		now[shard] = e.Node
 	}
@@ -231,7 +231,7 @@ func (r *record) marks() []Mark {
 			marks = append(marks, Mark{seconds(e.T), "fix: " + e.Kind, "fix"})
 		case run.NodeExited:
 			if len(r.result.Phases) > 0 && e.T < r.result.Phases[len(r.result.Phases)-1].End {
-				marks = append(marks, Mark{seconds(e.T), strings.TrimSpace(e.Node + " ended"), "exit"})
+				marks = append(marks, Mark{seconds(e.T), strings.TrimSpace(e.Node + " exited"), "exit"})
 			}
 		}
 	}

@@ -32,26 +32,26 @@ const (
 )
 
 var signals = []signal{
-	{"cpu", "CPU", "time on a CPU; 100 % is one whole CPU", "share", run.CgroupSource, rate, run.CgroupCPU, "", 0.02},
-	{"queue", "Waiting for a CPU", "threads that were ready to run and had to wait, on average", "count", run.SchedSource, rate, run.SchedWait, "", 0.15},
-	{"throttled", "CPU quota used up", "time in which it was stopped because it had used up its share of the CPUs", "share", run.CgroupSource, rate, run.CgroupThrottledTime, "", 0.01},
-	{"fsync", "Disk", "how long the disk took to make written data safe (fsync)", "ns", run.DeviceSource, ratio, run.DeviceSync, run.DeviceSyncs, 1e5},
-	{"way", "Network", "how long a small packet took to the farthest of the other nodes", "ns", run.LinkSource, highest, "to_*_ns", "", 1e5},
-	{"trip", "Network, there and back", "round trip of its slowest connection, which waits for the other program, too", "ns", run.TCPSource, highest, "peer_rtt_max_ns", "", 1e5},
-	{"collector", "Garbage collector", "CPU time that the program spent on tidying up its memory", "share", run.RuntimeSource, rate, run.KVGCCPU, "", 0.02},
-	{"pauses", "Stopped by the collector", "time in which the collector stopped the whole program", "share", run.RuntimeSource, rate, run.KVGCPause, "", 0.01},
-	{"lock", "Waiting for locks", "parts of the program that waited for another part of it, on average", "count", run.RuntimeSource, rate, run.KVMutexWait, "", 0.2},
-	{"lag", "Behind the log", "writes that another node had done, and this one had not yet", "count", run.RuntimeSource, behind, "raft_applied_index", "raft_applied_index", 60},
-	{"memory", "Waiting for memory", "time in which some of its threads waited for memory", "share", run.CgroupSource, rate, run.MemorySome, "", 0.01},
+	{"cpu", "CPU usage", "100 % is one core", "share", run.CgroupSource, rate, run.CgroupCPU, "", 0.02},
+	{"queue", "Run queue", "mean number of threads waiting for a CPU", "count", run.SchedSource, rate, run.SchedWait, "", 0.15},
+	{"throttled", "CPU throttling", "share of time throttled by the CPU quota", "share", run.CgroupSource, rate, run.CgroupThrottledTime, "", 0.01},
+	{"fsync", "fsync latency", "mean duration of one fsync call, without queueing", "ns", run.DeviceSource, ratio, run.DeviceSync, run.DeviceSyncs, 1e5},
+	{"way", "Link latency", "one-way delay of probe packets on the slowest link", "ns", run.LinkSource, highest, "to_*_ns", "", 1e5},
+	{"trip", "TCP round-trip time", "of the slowest peer connection; a slow peer process raises it too", "ns", run.TCPSource, highest, "peer_rtt_max_ns", "", 1e5},
+	{"collector", "GC CPU time", "100 % is one core", "share", run.RuntimeSource, rate, run.KVGCCPU, "", 0.02},
+	{"pauses", "GC pauses", "share of time in stop-the-world pauses", "share", run.RuntimeSource, rate, run.KVGCPause, "", 0.01},
+	{"lock", "Lock contention", "mean number of goroutines blocked on a lock", "count", run.RuntimeSource, rate, run.KVMutexWait, "", 0.2},
+	{"lag", "Replication lag", "applied log entries behind the most advanced node", "count", run.RuntimeSource, behind, "raft_applied_index", "raft_applied_index", 60},
+	{"memory", "Memory pressure", "share of time in which some threads stalled on memory", "share", run.CgroupSource, rate, run.MemorySome, "", 0.01},
 }
 
-// A Row is a signal on the page: a small chart for each node.
+// A Row shows one metric as a small chart for each node.
 type Row struct {
 	Title, Help string
 	Cells       []Cell
 }
 
-// A Cell is where a node's chart of a signal is drawn.
+// A Cell is the place of one node's chart in a [Row].
 type Cell struct{ ID, Node string }
 
 // A track is what a metric of a node was at the end of each slice of time.

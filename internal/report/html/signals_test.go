@@ -14,7 +14,7 @@ func TestSignalsOfNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	rows, charts, _, unknown := tracks.rows()
-	if len(rows) != 3 || len(charts) != 9 || len(rows[0].Cells) != 3 || !slices.Contains(unknown, "Garbage collector") {
+	if len(rows) != 3 || len(charts) != 9 || len(rows[0].Cells) != 3 || !slices.Contains(unknown, "GC CPU time") {
 		t.Fatalf("%d rows, %d charts, unknown: %v", len(rows), len(charts), unknown)
 	}
 	for _, tt := range []struct {

@@ -22,17 +22,17 @@ type category struct {
 
 // Those in which a node could not run come first: they are parts of others.
 var categories = []category{
-	{"could not run", "the program was stopped, or waited for a CPU", []string{trace.WaitsForCPU, trace.Throttled, trace.Stopped, trace.Collecting, trace.WaitsForGo}},
-	{"not sent yet", "it waited until a client was free to send it", []string{"waits in the client"}},
-	{"network", "it was on its way between the client and a node, or between nodes", []string{"network ", "follower: network ", "follower: send", "follower: answer"}},
-	{"queue", "it waited its turn behind other requests", []string{"hand over", "proposal queue", "raft takes it", "to the senders", "apply queue", "answer queue", "wake", "commit"}},
-	{"leader check", "the leader asked the others whether it still leads, so that a read is not out of date", []string{"confirm leadership"}},
-	{"leader's disk", "the leader wrote it to its disk, and waited until it was safe there", []string{"leader's log: "}},
-	{"another disk", "a second node wrote it to its disk: a majority must have it before it counts", []string{"follower: write", "follower: fsync", "follower: encode", "follower: index"}},
-	{"lock", "it waited until another part of the program let go of the data", []string{"lock wait"}},
-	{"store behind", "it was written through to another store before the answer", []string{"downstream"}},
-	{"work", "the program worked on it: reading, writing and translating data", []string{"decode", "encode", "read", "apply"}},
-	{"not recorded", "no node noted where it was", []string{trace.Unseen}},
+	{"stalled", "the process was stopped or waited for a CPU", []string{trace.WaitsForCPU, trace.Throttled, trace.Stopped, trace.Collecting, trace.WaitsForGo}},
+	{"client queue", "the request was due, and no client was free", []string{"waits in the client"}},
+	{"network", "between the client and a node, or between nodes", []string{"network ", "follower: network ", "follower: send", "follower: answer"}},
+	{"queue", "behind other requests on the node", []string{"hand over", "proposal queue", "raft takes it", "to the senders", "apply queue", "answer queue", "wake", "commit"}},
+	{"leader check", "the leader confirms its leadership to avoid a stale read", []string{"confirm leadership"}},
+	{"leader disk", "write and fsync of the leader's log", []string{"leader's log: "}},
+	{"follower disk", "write and fsync on the follower that completed the quorum", []string{"follower: write", "follower: fsync", "follower: encode", "follower: index"}},
+	{"lock", "wait for the state machine's lock", []string{"lock wait"}},
+	{"downstream", "write-through to the cache before the response", []string{"downstream"}},
+	{"processing", "encoding, decoding, reading and applying", []string{"decode", "encode", "read", "apply"}},
+	{"not recorded", "not covered by any trace record", []string{trace.Unseen}},
 }
 
 // categoryColours are the indices of the categories' colours in page.css.
@@ -50,15 +50,14 @@ func categoryOf(stage string) int {
 	return len(categories) - 1
 }
 
-// A Journey is one request, step by step.
+// A Journey is the waterfall of one request.
 type Journey struct {
 	Title string
 	What  string
 	Steps []Bar
 }
 
-// A Bar is a row of a picture of what happened when: its words, and from where to where it
-// goes, in percent of the width.
+// A Bar is a row of a waterfall or timeline, with its position in percent of the width.
 type Bar struct {
 	Text, Note string
 	From, Wide float64
@@ -96,7 +95,7 @@ func readJourneys(fsys fs.FS, end int64, phases []run.Phase) (*journeys, error) 
 			out.legend = append(out.legend, s)
 		}
 	}
-	titles := map[string]string{"baseline": "A typical write before anything was broken", "fault": "A typical write while something was broken"}
+	titles := map[string]string{"baseline": "Typical write in the baseline", "fault": "Typical write in the fault phase"}
 	for _, p := range phases {
 		var writes []*trace.Story // the slowest first
 		for _, s := range stories {
@@ -109,7 +108,7 @@ func readJourneys(fsys fs.FS, end int64, phases []run.Phase) (*journeys, error) 
 		}
 	}
 	for _, slowest := range notes.Select(trace.Pick{Op: -1, Slowest: 1}) {
-		out.told = append(out.told, journey("The slowest request of all", slowest))
+		out.told = append(out.told, journey("Slowest request", slowest))
 	}
 	return out, nil
 }
@@ -168,7 +167,7 @@ func stageCharts(stories []*trace.Story, end int64) (charts []Chart) {
 // journey tells the steps of one request. Short ones that follow each other are one.
 func journey(title string, s *trace.Story) Journey {
 	took := max(s.Op.Return-s.Op.Due, 1)
-	j := Journey{Title: title, What: fmt.Sprintf("%s of key %s, due at %s: %s in all, answered by %s", s.Op.Kind, s.Op.Key, quantity.At(s.Op.Due), quantity.Time(took), s.Node)}
+	j := Journey{Title: title, What: fmt.Sprintf("%s of key %s, due at %s: latency %s, served by %s", s.Op.Kind, s.Op.Key, quantity.At(s.Op.Due), quantity.Time(took), s.Node)}
 	type part struct {
 		trace.Stage
 		few int
@@ -194,7 +193,7 @@ func journey(title string, s *trace.Story) Journey {
 			b.Text += ", " + p.Node
 		}
 		if p.few > 1 {
-			b.Text, b.Class = fmt.Sprintf("%d short steps", p.few), "soft"
+			b.Text, b.Class = fmt.Sprintf("%d short stages", p.few), "soft"
 		}
 		b.From, b.Wide = percent(p.Start-s.Op.Due, took), max(percent(p.Length(), took), 0.4)
 		j.Steps = append(j.Steps, b)

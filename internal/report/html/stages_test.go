@@ -42,14 +42,14 @@ func TestStagesAddUpToTheResponseTime(t *testing.T) {
 			}
 		}
 	}
-	if got := charts[0].Lines[0].Text; got != "could not run" {
-		t.Errorf("the first station of writes is %q", got)
+	if got := charts[0].Lines[0].Text; got != "stalled" {
+		t.Errorf("the first category of writes is %q", got)
 	}
 }
 
 func TestAJourneyPutsShortStepsTogether(t *testing.T) {
 	j := journey("", someStories()[0])
-	want := []string{"network to n1, client", "2 short steps", "leader's log: fsync, n1", "follower: waits for a CPU, n2"}
+	want := []string{"network to n1, client", "2 short stages", "leader's log: fsync, n1", "follower: waits for a CPU, n2"}
 	if len(j.Steps) != len(want) {
 		t.Fatalf("%+v", j.Steps)
 	}

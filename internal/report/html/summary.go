@@ -11,30 +11,30 @@ import (
 	"brownout/internal/run"
 )
 
-// A Summary is a run in a line, from its small files alone.
+// A Summary is a run's entry in the list of runs, read from its small files only.
 type Summary struct {
-	Run      string   `json:"run"` // its name in the folder
+	Run      string   `json:"run"` // name of the run's directory
 	Scenario string   `json:"scenario"`
 	Started  string   `json:"started"`
 	Target   string   `json:"target"`
-	Verdict  string   `json:"verdict"` // of [run.Verdict], [Running], [Elsewhere], or "" if it has none
+	Verdict  string   `json:"verdict"` // a [run.Verdict], [Running], [Elsewhere], or "" if there is none
 	Headline string   `json:"headline"`
-	Notes    []string `json:"notes,omitempty"` // warnings, the store's guarantee, and checks that were not made
+	Notes    []string `json:"notes,omitempty"` // warnings, the target's guarantee, and skipped checks
 	Cause    string   `json:"cause"`
-	Factor   float64  `json:"factor"` // p99 while something was broken, as a multiple of the baseline's; 0 if not known
-	Lacks    []string `json:"lacks"`  // what cannot be told, and why
+	Factor   float64  `json:"factor"` // p99 in the fault phase divided by the baseline's; 0 if unknown
+	Lacks    []string `json:"lacks"`  // missing data, with reasons
 }
 
-// Words that stand where runs have a verdict.
+// Values of Summary.Verdict for runs without a verdict.
 const (
 	Running   = "running"
-	Elsewhere = "elsewhere" // a link to a run that may not be read from here
+	Elsewhere = "elsewhere" // a symbolic link to a run outside the served directory
 )
 
 // alive is how recently a run must have written to be taken for one that goes on.
 const alive = 15 * time.Second
 
-// Summarize tells a run in a line. What cannot be read is named.
+// Summarize returns the summary of a run, including what could not be read.
 func Summarize(fsys fs.FS, now time.Time) Summary {
 	var missing gaps
 	res, err := run.ReadResult(fsys)
@@ -49,7 +49,7 @@ func Summarize(fsys fs.FS, now time.Time) Summary {
 	m, err := run.ReadManifest(fsys)
 	if err != nil {
 		m = run.Manifest{}
-		missing.add("when it was made", err)
+		missing.add("the start time", err)
 	}
 	if !judged {
 		res.Scenario, res.Target = m.Scenario, m.Target
@@ -62,7 +62,7 @@ func Summarize(fsys fs.FS, now time.Time) Summary {
 		}
 	}
 	if running {
-		s.Verdict, s.Headline = Running, "This run goes on, or is being judged."
+		s.Verdict, s.Headline = Running, "This run is in progress or being analysed."
 	}
 	for _, g := range missing {
 		s.Lacks = append(s.Lacks, fmt.Sprintf("%s. %s.", g.Lacks, g.Why))

@@ -49,7 +49,7 @@ func TestAStoreThatNeverStartedHasItsLogAndNoChart(t *testing.T) {
 				t.Errorf("%s: the page lacks %q:\n%s", name, want, body)
 			}
 		}
-		for _, wrong := range []string{"✓", `class="chart"`, "nothing slowed", "There was none", run.TelemetryFile} {
+		for _, wrong := range []string{"✓", `class="chart"`, "no client impact", "No outage", run.TelemetryFile} {
 			if strings.Contains(body, wrong) {
 				t.Errorf("%s: the page has %q:\n%s", name, wrong, body)
 			}
@@ -71,7 +71,7 @@ func TestAWarningIsInTheHeader(t *testing.T) {
 	r.Warnings = []string{"the store refused most writes"}
 	b, err := Make(withResult(t, files, r))
 	header, _, _ := strings.Cut(string(b), "</header>")
-	if err != nil || !strings.Contains(header, r.Warnings[0]) || strings.Contains(header, "All that was asked") {
+	if err != nil || !strings.Contains(header, r.Warnings[0]) || strings.Contains(header, "All expectations") {
 		t.Errorf("the header hides the warning, %v", err)
 	}
 	if got := Summarize(files, time.Now()).Notes; len(got) != 1 || !strings.Contains(got[0], r.Warnings[0]) {

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A Fact is a verdict about one thing, with its words.
+// A Fact is a list item: a status mark, a subject and details.
 type Fact struct {
 	Mark, What, Text string
 }
@@ -18,38 +18,38 @@ func trust(r run.Result) (out []Fact) {
 	if h := r.Host; h.Noise == run.NotChecked {
 		out = append(out, Fact{mark(h.Noise), "host: not checked", h.Why})
 	} else if h.Noise != "" {
-		text := fmt.Sprintf("other programs used up to %s %% of the CPU time in a phase", quantity.Digits(100*h.ForeignCPU))
+		text := fmt.Sprintf("other processes used up to %s %% of the CPU time in a phase", quantity.Digits(100*h.ForeignCPU))
 		if h.TestbedCPU > 0 {
 			text += fmt.Sprintf("; brownout itself used %s %%", quantity.Digits(100*h.TestbedCPU))
 		}
 		if h.StolenCPU >= 0.01 {
-			text += fmt.Sprintf("; the hypervisor withheld %s %% of what was wanted", quantity.Digits(100*h.StolenCPU))
+			text += fmt.Sprintf("; CPU steal was %s %%", quantity.Digits(100*h.StolenCPU))
 		}
 		if h.DiskStalled > 0 {
-			text += fmt.Sprintf("; the host's disk stood still %s %% of the time, for %s at most", quantity.Digits(100*h.DiskStalled), quantity.Time(h.FsyncMax))
+			text += fmt.Sprintf("; the host's disk stalled %s %% of the time, for up to %s", quantity.Digits(100*h.DiskStalled), quantity.Time(h.FsyncMax))
 		}
 		out = append(out, Fact{mark(h.Noise), "the host was " + h.Noise, allOf(text, h.Why)})
 	}
 	if l := r.Load; l.Verdict == run.NotChecked {
 		out = append(out, Fact{mark(l.Verdict), "load: not checked", l.Why})
 	} else if l.Verdict != "" {
-		text := fmt.Sprintf("operations were sent %s after they were due, and 1 of 100 later than %s", quantity.Time(l.Lateness.P50), quantity.Time(l.Lateness.P99))
+		text := fmt.Sprintf("send delay after the due time: p50 %s, p99 %s", quantity.Time(l.Lateness.P50), quantity.Time(l.Lateness.P99))
 		if l.Dropped > 0 {
 			text += fmt.Sprintf("; %d were never sent", l.Dropped)
 		}
-		what := map[string]string{"ok": "the load was sent on time", "waited": "the load was not sent as asked", "starved": "the testbed was overloaded"}[l.Verdict]
+		what := map[string]string{"ok": "the load was sent on time", "waited": "the load was not sent as requested", "starved": "the testbed was overloaded"}[l.Verdict]
 		out = append(out, Fact{mark(l.Verdict), what, allOf(text, l.Why)})
 	}
 	if w := r.Wire; w.Frames > 0 {
-		sign, text := mark("ok"), fmt.Sprintf("%d packets were held back, and 1 of 100 was more than %s late",
+		sign, text := mark("ok"), fmt.Sprintf("%d packets delayed, with a p99 timing error of %s",
 			w.Frames, quantity.Time(w.LatenessP99))
 		if w.Lost > 0 {
-			sign, text = mark("unknown"), fmt.Sprintf("%s; the link emulator fell behind and lost %d", text, w.Lost)
+			sign, text = mark("unknown"), fmt.Sprintf("%s; it fell behind and dropped %d", text, w.Lost)
 		}
-		out = append(out, Fact{sign, "the network's faults", text})
+		out = append(out, Fact{sign, "link emulator", text})
 	}
 	for _, left := range r.Cleanup.Residue {
-		out = append(out, Fact{"?", "perhaps left on the host", left})
+		out = append(out, Fact{"?", "possibly left on the host", left})
 	}
 	return out
 }
@@ -66,16 +66,16 @@ func allOf(parts ...string) string {
 
 // limits says what the run cannot show, whatever it found.
 func limits(m run.Manifest, r run.Result) []string {
-	out := []string{"All nodes ran on one host. They shared its disk, its memory and its clock, which nodes in a data centre do not."}
+	out := []string{"All nodes ran on one host. Unlike production nodes, they shared its disk, memory and clock."}
 	if cpus := m.Host.CPUs; cpus > 0 && cpus < r.Target.Nodes {
-		out = append(out, fmt.Sprintf("%d nodes shared %d CPUs: every time contains some waiting for a CPU. Compare parts of this run with each other, and not with another machine.", r.Target.Nodes, cpus))
+		out = append(out, fmt.Sprintf("%d nodes shared %d CPUs: all latencies include CPU contention. Compare phases within this run, not with another machine.", r.Target.Nodes, cpus))
 	}
 	if r.Consistency.Verdict == "ok" {
-		out = append(out, "That no wrong answer was seen does not prove that there can be none: another run may have other luck.")
+		out = append(out, "A run without a violation does not prove correctness: another run may find one.")
 	}
 	if r.Diagnosis.Answer != run.NotChecked {
 		for _, missing := range r.Diagnosis.Missing {
-			out = append(out, "The diagnosis was made without "+sentence(missing))
+			out = append(out, "The diagnosis ran without "+sentence(missing))
 		}
 	}
 	return out

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A view is what the template writes: words, and numbers that need no program.
+// A view is the data of the page template.
 type view struct {
 	Policy         string
 	Style, Program template.HTML
@@ -90,7 +90,7 @@ type part struct {
 func (p *part) run() {
 	defer func() {
 		if what := recover(); what != nil {
-			p.err = fmt.Errorf("its files hold something unexpected: %v", what)
+			p.err = fmt.Errorf("unexpected data in the run's files: %v", what)
 		}
 	}()
 	p.err = p.make()
@@ -138,7 +138,7 @@ func (r *record) view() (*view, Charts) {
 		if e.Verdict == run.Pass {
 			v.Met++
 		}
-		v.Expected = append(v.Expected, expected{e, gaugeOf(e), promises[e.Text]})
+		v.Expected = append(v.Expected, expected{e, gaugeOf(e), guarantees[e.Text]})
 	}
 	for _, f := range res.Faults {
 		v.Broken = append(v.Broken, newFaultView(f))
@@ -148,7 +148,7 @@ func (r *record) view() (*view, Charts) {
 	for _, p := range res.Phases {
 		end = max(end, p.End)
 	}
-	met := &part{lacks: "some or all of what clients met", make: func() error { return eachOp(r.fsys, c.add) }}
+	met := &part{lacks: "some or all client operations", make: func() error { return eachOp(r.fsys, c.add) }}
 	if end == 0 { // only the operations tell how long the run was
 		r.together(met)
 		met = &part{make: func() error { return nil }}
@@ -157,14 +157,14 @@ func (r *record) view() (*view, Charts) {
 	var nodes *tracks
 	var ways *journeys
 	r.together(met,
-		&part{lacks: "some or all charts of the nodes", make: func() (err error) {
+		&part{lacks: "some or all node metrics", make: func() (err error) {
 			if end > 0 { // otherwise the run has no time to chart
 				nodes, err = readTracks(r.fsys, end)
 			}
 			return err
 		}},
-		&part{lacks: "where requests spent their time", make: func() (err error) { ways, err = readJourneys(r.fsys, end, res.Phases); return err }},
-		&part{lacks: "a picture of the conflict", make: func() (err error) { v.Conflicts, err = conflicts(res); return err }},
+		&part{lacks: "the latency breakdown", make: func() (err error) { ways, err = readJourneys(r.fsys, end, res.Phases); return err }},
+		&part{lacks: "the timeline of the violation", make: func() (err error) { v.Conflicts, err = conflicts(res); return err }},
 	)
 	c.line.finish()
 	v.Charted = len(c.line.slices) > 0

@@ -1,5 +1,4 @@
-// Package lessons holds what brownout teaches about each culprit: the words of
-// `brownout learn` and of docs/concepts/culprits.md. The figures beside them come from runs.
+// Package lessons holds the text of `brownout learn` and docs/concepts/culprits.md. Their figures come from runs.
 package lessons
 
 import (
@@ -8,16 +7,16 @@ import (
 
 // A Lesson explains one culprit.
 type Lesson struct {
-	Culprit string `json:"culprit"` // as diagnoses name it
+	Culprit string `json:"culprit"` // the culprit's name in a diagnosis
 	Title   string `json:"title"`
-	Inside  string `json:"inside"` // what happens inside a Raft store, and why
-	Looks   string `json:"looks"`  // what it looks like in brownout
-	Tools   []Tool `json:"tools"`  // that show it on a real system
-	Cure    string `json:"cure"`   // what helps on a real system
-	Plays   []Play `json:"plays"`  // the leader's first
+	Inside  string `json:"inside"` // the mechanism inside a Raft store
+	Looks   string `json:"looks"`  // the symptoms
+	Tools   []Tool `json:"tools"`  // commands that show it on a production system
+	Cure    string `json:"cure"`   // the remedy on a production system
+	Plays   []Play `json:"plays"`  // its scenarios, the leader's first
 }
 
-// A Tool is a command for a real system.
+// A Tool is a diagnostic command for a production system.
 type Tool struct {
 	Command string `json:"command"`
 	Shows   string `json:"shows"`
@@ -25,14 +24,13 @@ type Tool struct {
 
 // A Play is a scenario that shows the culprit.
 type Play struct {
-	Name   string `json:"name"`   // of the scenario, without lesson-
-	Breaks string `json:"breaks"` // what is broken
-	So     string `json:"so"`     // what follows from it
-	Fix    string `json:"fix"`    // what the fix does
+	Name   string `json:"name"`   // scenario name without "lesson-"
+	Breaks string `json:"breaks"` // the injected fault
+	So     string `json:"so"`     // its effect
+	Fix    string `json:"fix"`    // the applied fix
 }
 
-// Get returns the lesson and the play called name: a culprit, which means its first
-// play, or a play of its own as in disk-follower.
+// Get returns a lesson and play by name. A culprit selects its first play; disk-follower selects that play.
 func Get(name string) (Lesson, Play, bool) {
 	for _, l := range All {
 		i := slices.IndexFunc(l.Plays, func(p Play) bool { return p.Name == name })
@@ -46,7 +44,7 @@ func Get(name string) (Lesson, Play, bool) {
 	return Lesson{}, Play{}, false
 }
 
-// Names are the names of all plays.
+// Names returns the names of all plays.
 func Names() (names []string) {
 	for _, l := range All {
 		for _, p := range l.Plays {
@@ -56,5 +54,5 @@ func Names() (names []string) {
 	return names
 }
 
-// ScenarioPrefix stands before a play's name in the name of its scenario.
+// ScenarioPrefix is the prefix that turns a play's name into its scenario's.
 const ScenarioPrefix = "lesson-"

@@ -1,6 +1,7 @@
 package lessons
 
 import (
+	"flag"
 	"os"
 	"strings"
 	"testing"
@@ -8,6 +9,8 @@ import (
 
 	"brownout/internal/run"
 )
+
+var update = flag.Bool("update", false, "rewrite docs/concepts/culprits.md")
 
 func TestEveryCulpritHasALesson(t *testing.T) {
 	for _, c := range []string{
@@ -36,8 +39,13 @@ func TestThePageIsUpToDate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if Page(string(old), nil) != string(old) {
-		t.Error("the texts have changed: go run ./cmd/brownout _lessons, or make lessons for new figures")
+	switch page := Page(string(old), nil); {
+	case *update:
+		if err := os.WriteFile("../../../docs/concepts/culprits.md", []byte(page), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	case page != string(old):
+		t.Error("the text has changed: go test ./internal/report/lessons -update, or make lessons for new figures")
 	}
 	for _, l := range All {
 		if !strings.Contains(string(old), blockBegin+l.Plays[0].Name+" -->") {
@@ -83,8 +91,8 @@ func TestAStoryTellsWhatHappens(t *testing.T) {
 	s.End(result())
 	at := 0
 	for _, want := range []string{
-		"A SLOW DISK", "CALM", "n1 leads", "takes 2ms.", "BROKEN: n1", "30 ms longer", "takes 33ms, 16.5 times", "THE FIX", "takes 2.1ms, as in calm times.",
-		"before the fix: disk on n1, leader", "after the fix: nothing slowed", "calm", "2ms", "slow", "32ms", "5 %", "Verdict    fail", "p99 < 1ms (it was 9ms)",
+		"A SLOW DISK", "BASELINE", "n1 is the leader", "is 2ms.", "FAULT on n1", "30 ms longer", "is 33ms, 16.5x", "FIX", "is 2.1ms, the same as the baseline.",
+		"before the fix: disk on n1, leader", "after the fix: no client impact", "baseline", "2ms", "fault", "32ms", "5 %", "Verdict    fail", "p99 < 1ms (it was 9ms)",
 	} {
 		i := strings.Index(b.String()[at:], want)
 		if i < 0 {
@@ -101,13 +109,13 @@ func TestAStoryTellsWhatHappens(t *testing.T) {
 
 func TestThePageKeepsFiguresThatNoRunRenews(t *testing.T) {
 	first := Page("", map[string]Measured{"disk-leader": {Result: result()}, "downstream": {Result: result()}})
-	if n := strings.Count(first, "| slow | 32ms | 1ms |"); n != 2 {
+	if n := strings.Count(first, "| fault | 32ms | 1ms |"); n != 2 {
 		t.Fatalf("%d tables of figures, want 2:\n%s", n, first)
 	}
 	faster := result()
 	faster.Phases[2].Ops["put"] = run.Ops{Response: run.Quantiles{P50: 7e6}}
 	second := Page(first, map[string]Measured{"downstream": {Result: faster}})
-	if strings.Count(second, "| slow | 32ms |") != 1 || strings.Count(second, "| slow | 7ms |") != 1 {
+	if strings.Count(second, "| fault | 32ms |") != 1 || strings.Count(second, "| fault | 7ms |") != 1 {
 		t.Errorf("want the old figures of disk-leader and the new ones of downstream:\n%s", second)
 	}
 	if third := Page(second, nil); third != second {

@@ -3,17 +3,16 @@ package lessons
 import (
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"brownout/internal/quantity"
 	"brownout/internal/run"
+	"brownout/internal/stats"
 )
 
-// A Story tells of a run while it goes on: what is being broken, what follows from it, and
-// what the fix does, with the numbers of this very run between.
+// A Story narrates a run as it happens: the fault, its effect and the fix, with the run's own latencies.
 type Story struct {
 	w    io.Writer
 	play Play
@@ -28,7 +27,7 @@ type Story struct {
 
 const columns = 90
 
-// Tell begins the story of a play.
+// Tell prints the lesson's introduction and returns the narrator of a play.
 func Tell(w io.Writer, l Lesson, p Play) *Story {
 	s := &Story{w: w, play: p}
 	s.say(strings.ToUpper(l.Title), l.Inside)
@@ -41,7 +40,7 @@ func (s *Story) say(head, text string) {
 	fmt.Fprintf(s.w, "\n%s\n%s", head, wrap(strings.ReplaceAll(text, "`", ""), columns, "  "))
 }
 
-// Pace takes the median response time of the last half second.
+// Pace records the median latency of the last half second.
 func (s *Story) Pace(p50 time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -50,7 +49,7 @@ func (s *Story) Pace(p50 time.Duration) {
 	}
 }
 
-// Event takes what happens in the run.
+// Event narrates an event of the run.
 func (s *Story) Event(e run.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,11 +62,11 @@ func (s *Story) Event(e run.Event) {
 		if !s.told {
 			s.told = true
 			s.close() // it may fire a moment before its phase begins
-			s.say("BROKEN: "+strings.Join(e.Nodes, " and "), s.play.Breaks+" "+s.play.So)
+			s.say("FAULT on "+strings.Join(e.Nodes, " and "), s.play.Breaks+" "+s.play.So)
 		}
 	case run.FixMeasured:
 		if e.Bit != run.BitYes {
-			fmt.Fprint(s.w, wrap("It is not sure that the fix took hold: "+e.Text, columns, "  "))
+			fmt.Fprint(s.w, wrap("The fix was not verified: "+e.Text, columns, "  "))
 		}
 	case run.Violated, run.TestbedFailed, run.StoreFailed, run.Interrupted:
 		fmt.Fprint(s.w, wrap("! "+e.Text, columns, "  "))
@@ -81,18 +80,17 @@ func (s *Story) close() {
 	if len(pace) == 0 || s.phase == "warmup" {
 		return
 	}
-	slices.Sort(pace)
-	typical := pace[len(pace)/2]
+	typical := time.Duration(stats.UpperQuantile(pace, 0.5))
 	compared := ""
 	switch times := float64(typical) / float64(max(s.calm, 1)); {
 	case s.phase == "baseline":
 		s.calm = typical
 	case s.calm > 0 && times < 1.3:
-		compared = ", as in calm times"
+		compared = ", the same as the baseline"
 	case s.calm > 0:
-		compared = fmt.Sprintf(", %.1f times as long as in calm times", times)
+		compared = fmt.Sprintf(", %.1fx the baseline", times)
 	}
-	fmt.Fprintf(s.w, "  → A typical request takes %s%s.\n", quantity.Time(int64(typical)), compared)
+	fmt.Fprintf(s.w, "  → Median latency is %s%s.\n", quantity.Time(int64(typical)), compared)
 }
 
 // enter closes a phase and opens the next.
@@ -101,26 +99,26 @@ func (s *Story) enter(phase string) {
 	s.phase = phase
 	switch phase {
 	case "baseline":
-		s.say("CALM", "Nothing is broken yet. "+s.lead+" leads, the others follow.")
+		s.say("BASELINE", "No fault is active yet. "+s.lead+" is the leader.")
 	case "fixed":
-		s.say("THE FIX", s.play.Fix)
+		s.say("FIX", s.play.Fix)
 	case "recovery":
-		fmt.Fprintln(s.w, "\nStopping, and looking at what was recorded …")
+		fmt.Fprintln(s.w, "\nStopping the cluster and analysing the run …")
 	}
 }
 
-// End tells what the run came to.
+// End prints the diagnosis, the client metrics and the verdict.
 func (s *Story) End(res run.Result) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.say("WHAT THE DIAGNOSIS SAYS", "It sees what an operator could see, and nothing of what was broken.")
+	s.say("DIAGNOSIS", "The diagnosis uses only what an operator could see. It does not know the injected fault.")
 	for _, line := range diagnoses(res) {
 		fmt.Fprint(s.w, wrap(line, columns, "  "))
 	}
-	fmt.Fprintf(s.w, "\nWHAT CLIENTS MEASURED\n%s\n", table(figures(res)))
+	fmt.Fprintf(s.w, "\nCLIENT METRICS\n%s\n", table(figures(res)))
 	fmt.Fprintf(s.w, "Verdict    %s", res.Verdict)
 	if res.Verdict == run.Pass {
-		fmt.Fprintf(s.w, ": all %d expectations held\n", len(res.Expectations))
+		fmt.Fprintf(s.w, ": all %d expectations met\n", len(res.Expectations))
 		return
 	}
 	fmt.Fprintf(s.w, ": %s\n", res.Why)

@@ -9,14 +9,11 @@ import (
 	"brownout/internal/run"
 )
 
-// stages are the phases of a run that a lesson compares, and what they are called there.
-var stages = []struct{ phase, name string }{{"baseline", "calm"}, {"fault", "slow"}, {"fixed", "fixed"}}
-
 // figures are what clients measured in each stage of a run, under a row of headings.
 func figures(res run.Result) [][]string {
-	rows := [][]string{{"", "typical write", "typical read", "slowest 1 %", "answered", "errors"}}
-	for _, s := range stages {
-		i := slices.IndexFunc(res.Phases, func(p run.Phase) bool { return p.Name == s.phase })
+	rows := [][]string{{"", "write p50", "read p50", "p99", "throughput", "errors"}}
+	for _, phase := range []string{"baseline", "fault", "fixed"} {
+		i := slices.IndexFunc(res.Phases, func(p run.Phase) bool { return p.Name == phase })
 		if i < 0 {
 			continue
 		}
@@ -27,8 +24,8 @@ func figures(res run.Result) [][]string {
 			lost = fmt.Sprintf("%.2g %%", 100*float64(n)/float64(n+all.OK))
 		}
 		rows = append(rows, []string{
-			s.name, quantity.Time(ops["put"].Response.P50), quantity.Time(ops["get"].Response.P50),
-			"over " + quantity.Time(all.Response.P99), fmt.Sprintf("%.0f/s", all.Rate), lost,
+			phase, quantity.Time(ops["put"].Response.P50), quantity.Time(ops["get"].Response.P50),
+			quantity.Time(all.Response.P99), fmt.Sprintf("%.0f/s", all.Rate), lost,
 		})
 	}
 	return rows
@@ -42,15 +39,12 @@ func table(rows [][]string) string {
 			wide[i] = max(wide[i], len([]rune(cell)))
 		}
 	}
+	wide[0] = -wide[0] // left-aligned
 	var b strings.Builder
 	for _, row := range rows {
 		line := ""
 		for i, cell := range row {
-			if i == 0 {
-				line += fmt.Sprintf("  %-*s", wide[i], cell)
-			} else {
-				line += fmt.Sprintf("  %*s", wide[i], cell)
-			}
+			line += fmt.Sprintf("  %*s", wide[i], cell)
 		}
 		b.WriteString(strings.TrimRight(line, " ") + "\n")
 	}
@@ -82,10 +76,10 @@ func diagnoses(res run.Result) []string {
 // with it.
 func diagnosis(res run.Result, phase string) string {
 	if res.Diagnosis.Answer == "" {
-		return "no diagnosis was made"
+		return "not diagnosed"
 	}
 	i := slices.IndexFunc(res.Phases, func(p run.Phase) bool { return p.Name == phase })
-	text, most := "nothing slowed the clients down", int64(0)
+	text, most := "no client impact", int64(0)
 	for _, t := range res.Diagnosis.Slow {
 		if i < 0 {
 			break

@@ -37,11 +37,11 @@ type state struct {
 // open returns a run's directory.
 func (r *runs) open(name string) (fs.FS, error) {
 	if strings.ContainsRune(name, '/') || !fs.ValidPath(name) || name == "." {
-		return nil, fmt.Errorf("run %q: no name of a run", name)
+		return nil, fmt.Errorf("run %q: invalid run name", name)
 	}
 	fsys, err := fs.Sub(regular{r.root.FS()}, name)
 	if err == nil && !run.Is(fsys) {
-		err = errors.New("there is none of this name here")
+		err = errors.New("no such run in this directory")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("run %q: %w", name, err)
@@ -88,7 +88,7 @@ func (r *runs) summary(e fs.DirEntry, now time.Time) *html.Summary {
 			return nil
 		} else if err != nil {
 			to, _ := r.root.Readlink(name) // without it the rest is still true
-			return &html.Summary{Run: name, Verdict: html.Elsewhere, Headline: fmt.Sprintf("This is a link to %s, which is not in this folder: brownout serve shows the folder that it is in.", to), Lacks: []string{}}
+			return &html.Summary{Run: name, Verdict: html.Elsewhere, Headline: fmt.Sprintf("This is a link to %s, outside this directory. Run brownout serve on the directory that contains it.", to), Lacks: []string{}}
 		}
 	}
 	var files [2]state
@@ -123,7 +123,7 @@ type regular struct{ fs.FS }
 func (r regular) Open(name string) (fs.File, error) {
 	st, err := fs.Stat(r.FS, name)
 	if err == nil && !st.Mode().IsRegular() && !st.IsDir() {
-		err = &fs.PathError{Op: "open", Path: name, Err: errors.New("neither a file nor a folder")}
+		err = &fs.PathError{Op: "open", Path: name, Err: errors.New("not a regular file or directory")}
 	}
 	if err != nil {
 		return nil, err

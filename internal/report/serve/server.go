@@ -1,8 +1,8 @@
-// Package serve shows the runs of a folder to a browser on this host: a list that can be searched,
-// the page of each run, and several runs on one time axis.
+// Package serve serves a directory of runs to a browser: a searchable list, each run's report, and an overlay of
+// several runs.
 //
-// It only reads, and nothing outside of the folder. It trusts neither what runs hold, which is
-// shown as text, nor who asks: pages of other sites get no answer.
+// It is read-only and stays inside the directory. Run contents are shown as text, and requests with a foreign Host
+// header are refused.
 package serve
 
 import (
@@ -25,7 +25,7 @@ import (
 	"brownout/internal/report/html"
 )
 
-// A Site is the runs of one folder.
+// A Site serves the runs of one directory.
 type Site struct {
 	runs     runs
 	name     string        // of this host, as its user calls it; may be empty
@@ -33,7 +33,7 @@ type Site struct {
 	busy     chan struct{} // holds one token for each page or picture that is being made from whole histories
 }
 
-// New opens the folder. It is going to be asked at address, which decides by which names.
+// New opens the directory. address is the listen address, which determines the accepted Host headers.
 func New(folder, address string) (*Site, error) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -46,10 +46,10 @@ func New(folder, address string) (*Site, error) {
 	return &Site{runs: runs{root: root, known: map[string]known{}}, name: host, loopback: isLoopback(host), busy: make(chan struct{}, 1)}, nil
 }
 
-// Close ends what New began.
+// Close releases the directory.
 func (s *Site) Close() error { return s.runs.root.Close() }
 
-// Loopback reports whether only programs of this host can ask.
+// Loopback reports whether the site is reachable from this host only.
 func (s *Site) Loopback() bool { return s.loopback }
 
 func isLoopback(host string) bool {
@@ -57,7 +57,7 @@ func isLoopback(host string) bool {
 	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
-// Serve answers at l until ctx ends.
+// Serve serves requests on l until ctx is done.
 func (s *Site) Serve(ctx context.Context, l net.Listener) error {
 	server := &http.Server{
 		Handler: s.Handler(), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute,
@@ -72,7 +72,7 @@ func (s *Site) Serve(ctx context.Context, l net.Listener) error {
 	return nil
 }
 
-// Handler answers requests.
+// Handler returns the site's HTTP handler.
 func (s *Site) Handler() http.Handler {
 	mux := http.NewServeMux()
 	web := html.Web()
@@ -98,10 +98,10 @@ func (s *Site) guard(next http.Handler) http.Handler {
 		h.Set("Cache-Control", "no-cache")
 		switch {
 		case !s.called(r.Host):
-			http.Error(w, fmt.Sprintf("This site is not called %q. If it should be, start it with that name: brownout serve --addr NAME:PORT", r.Host), http.StatusMisdirectedRequest)
+			http.Error(w, fmt.Sprintf("Host %q is not accepted. To accept it, run: brownout serve --addr NAME:PORT", r.Host), http.StatusMisdirectedRequest)
 		case r.Method != http.MethodGet && r.Method != http.MethodHead:
 			h.Set("Allow", "GET, HEAD")
-			http.Error(w, "Runs can only be read here.", http.StatusMethodNotAllowed)
+			http.Error(w, "This server is read-only.", http.StatusMethodNotAllowed)
 		default:
 			next.ServeHTTP(w, r)
 		}
@@ -201,7 +201,7 @@ func answer(w http.ResponseWriter, r *http.Request, v any) {
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(b))
 }
 
-// Address is where a browser finds the site that listens at l.
+// Address returns the URL of a site that listens on l.
 func Address(l net.Listener) string {
 	host := l.Addr().String()
 	if at, err := netip.ParseAddrPort(host); err == nil && at.Addr().IsUnspecified() { // all of this host's

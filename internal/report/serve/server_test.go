@@ -111,7 +111,7 @@ func TestTheListSaysWhatIsMissing(t *testing.T) {
 		"run-fail":      {"fail", ""},
 		"run-violation": {"violation", ""},
 		"run-torn":      {"", "result.json:"},
-		"run-killed":    {"", "result.json is not there"},
+		"run-killed":    {"", "result.json is missing"},
 		"run-live":      {"running", ""},
 		"run-elsewhere": {html.Elsewhere, ""},
 		oddName:         {"fail", ""},

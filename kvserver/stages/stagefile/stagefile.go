@@ -15,33 +15,31 @@ import (
 	"io"
 )
 
-// A Kind says what a record is about, and with it what its fields mean.
+// A Kind is a record's type, which determines the meaning of its fields.
 type Kind uint8
 
 // Kinds of record.
 const (
-	// Request is one command of a client, noted by the node that answered it.
-	// A is its [Hash], B the index of its entry (0 for reads), N its connection.
+	// Request is a client command, recorded by the node that responded. A is its [Hash], B the index of its entry (0
+	// for reads), N its connection.
 	Request Kind = 1 + iota
-	// Store is a run of entries on its way into a node's log. A is the first
-	// index, B the last, N their bytes.
+	// Store is a write of the entries A to B, of N bytes, to a node's log.
 	Store
-	// Send is one message of the leader's with the entries A to B for the member Peer.
+	// Send is a message from the leader to the member Peer with the entries A to B.
 	Send
 	// Receive is that message at the follower; Peer is the leader.
 	Receive
-	// Apply is a run of entries A to B applied to the state.
+	// Apply is the application of the entries A to B to the state machine.
 	Apply
-	// Lost says that A records are not here: notes came faster than they were
-	// written, or made room for later ones.
+	// Lost counts A records that were dropped because the buffer was full or the file was rotated.
 	Lost
-	// Through is a run of entries A to B of which the leader wrote downstream what they changed.
+	// Through is the leader's write-through of the entries A to B to the downstream cache.
 	Through
 	// Encode is a batch of commands that became the entry A (and B), of N bytes.
 	Encode
-	// Still is a time in which the node's threads could not run, though they were to. Code says why.
+	// Still is a stall: the node's threads were due to run and could not. Code is the reason.
 	Still
-	// Term says that the entries from A on are of the term B, until a record of a later one.
+	// Term marks the entries from A on as being of the Raft term B, until a later Term record.
 	Term
 	kinds
 )
@@ -49,12 +47,12 @@ const (
 // Stages of a Request, as indices of [Record.T].
 const (
 	Received = iota // the command's last byte was read from the socket
-	Parsed          // and understood
-	Queued          // it waits for the proposer; a read, for the confirmation of leadership
-	Proposed        // taken to be encoded for Raft, see Encode; a read: leadership is confirmed
+	Parsed          // the command was parsed
+	Queued          // a write waits for the proposer, a read for the leadership check
+	Proposed        // a write was dequeued for encoding; a read passed the leadership check
 	Locking         // a read waits for the state's lock
-	Locked          // and has it
-	Answered        // its result is there
+	Locked          // the read holds the lock
+	Answered        // the result is ready
 	Encoding        // its reply is being written
 	Sent            // the reply's bytes were given to the socket
 )
@@ -62,8 +60,8 @@ const (
 // Stages of a Store.
 const (
 	StoreBegun   = iota
-	StoreCoded   // encoded: the first byte is about to be written
-	StoreWritten // written: the disk is asked to make it durable
+	StoreCoded   // the entries are encoded, and the write begins
+	StoreWritten // the entries are written, and fsync begins
 	StoreSynced
 	StoreDone
 )
@@ -72,14 +70,14 @@ const (
 const (
 	SendBegun = iota
 	SendDone  // its bytes were given to the socket
-	SendAcked // the answer was read
+	SendAcked // the acknowledgement was read
 )
 
 // Stages of a Receive.
 const (
 	ReceiveBegun    = iota // its first byte was read
-	ReceiveDecoded         // whole and understood
-	ReceiveAnswered        // the answer was given to the socket
+	ReceiveDecoded         // the message was read and decoded
+	ReceiveAnswered        // the acknowledgement was given to the socket
 )
 
 // Stages of an Apply.
@@ -96,14 +94,13 @@ const (
 	EncodeDone
 )
 
-// Slow is the bit of a Request's Code that says that it was kept only because it
-// was slower than most, when many more came than are kept.
+// Slow is set in the Code of a Request that was recorded beyond the sampling quota because it was slow.
 const Slow = 0x80
 
 // Stages of a Through.
 const (
-	ThroughBegun = iota // its turn came
-	ThroughDone         // the answers were read, or it was given up
+	ThroughBegun = iota // the write left the queue
+	ThroughDone         // the replies were read, or the write was abandoned
 )
 
 // Stages of a Still.
@@ -114,21 +111,20 @@ const (
 
 // Codes of a Still.
 const (
-	NoCPU      = 1 + iota // others had the CPUs, or the node's quota was used up
-	Stopped               // by a signal or a freezer
-	Collecting            // the garbage collector had stopped all else
+	NoCPU      = 1 + iota // CPU contention, or the CPU quota was exhausted
+	Stopped               // stopped by a signal or a freezer
+	Collecting            // stop-the-world GC pause
 	Busy                  // other goroutines had Go's processors
 )
 
-// NoPeer is the Peer of a record that is about no other member.
+// NoPeer is the Peer of a record that involves no other member.
 const NoPeer = 0xff
 
-// A Record is a note. T holds times in ns of the host's monotonic clock, 0
-// for stages that were not passed.
+// A Record is one trace record. T holds monotonic host times in ns, and 0 for stages that were not passed.
 type Record struct {
 	Kind  Kind
-	Code  uint8 // of a Request: the kind of command in kvserver's own numbers, and perhaps [Slow]
-	Peer  uint8 // a member, by its place in the header's list
+	Code  uint8 // for a Request: kvserver's command code, possibly with [Slow]
+	Peer  uint8 // index into the header's Members
 	Group uint8 // the Raft group that indices belong to
 	N     uint32
 	A, B  uint64
@@ -153,7 +149,7 @@ func (r *Record) Append(b []byte) []byte {
 func (r *Record) decode(b []byte) error {
 	r.Kind, r.Code, r.Peer, r.Group = Kind(b[0]), b[1], b[2], b[3]
 	if r.Kind == 0 || r.Kind >= kinds {
-		return fmt.Errorf("record of kind %d", b[0])
+		return fmt.Errorf("unknown record kind %d", b[0])
 	}
 	r.N = binary.LittleEndian.Uint32(b[4:])
 	r.A, r.B = binary.LittleEndian.Uint64(b[8:]), binary.LittleEndian.Uint64(b[16:])
@@ -163,8 +159,8 @@ func (r *Record) decode(b []byte) error {
 	return nil
 }
 
-// Hash names a command by its key and the value that it writes ("" if none).
-// Values of a history are unique, so it tells one write from all others.
+// Hash identifies a command by its key and the value that it writes ("" if none). Values in a history are unique, so it
+// distinguishes all writes.
 func Hash[K, V []byte | string](key K, value V) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte(key))
@@ -178,16 +174,15 @@ type Header struct {
 	Format  string   `json:"format"` // brownout.stages/1
 	Node    string   `json:"node"`
 	Members []string `json:"members"`
-	// Offset is what this process's monotonic clock is ahead of the host's, in
-	// ns: not 0 in a time namespace. Times in records are the host's already.
+	// Offset is the time namespace's offset from the host's monotonic clock in ns. Records already have host times.
 	Offset int64 `json:"offset_ns"`
 }
 
 // Format is the version of the file.
 const Format = "brownout.stages/1"
 
-// Read reads a file of records. One that a killed node did not finish ends
-// early, which is no error; a node that was started again begins a new header.
+// Read calls each for every record of a file. A truncated last record, as a killed node leaves it, is not an error. A
+// restarted node writes a new header.
 func Read(r io.Reader, each func(*Header, *Record)) error {
 	_, err := read(r, each)
 	return err
@@ -222,13 +217,13 @@ func read(r io.Reader, each func(*Header, *Record)) (whole int64, err error) {
 			}
 			h = &Header{}
 			if err := json.Unmarshal(line, h); err != nil || h.Format != Format {
-				return whole, fmt.Errorf("header %.60q is not of %s", line, Format)
+				return whole, fmt.Errorf("header %.60q: want format %s", line, Format)
 			}
 			whole += int64(len(line))
 			continue
 		}
 		if h == nil {
-			return whole, fmt.Errorf("no header of %s", Format)
+			return whole, fmt.Errorf("missing %s header", Format)
 		}
 		if _, err := io.ReadFull(in, buf); errors.Is(err, io.ErrUnexpectedEOF) {
 			return whole, nil

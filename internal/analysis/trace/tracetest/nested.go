@@ -1,4 +1,4 @@
-// Package tracetest checks what brownout trace writes, as its readers need it.
+// Package tracetest checks that the output of brownout trace meets the requirements of trace viewers.
 package tracetest
 
 import (
@@ -10,8 +10,7 @@ import (
 	"slices"
 )
 
-// Nested says which slices of a trace in the Chrome trace event format overlap on a track
-// without one being within the other: viewers drop or move those.
+// Nested returns an error if slices of a Chrome trace overlap on a track without nesting: viewers drop or move those.
 func Nested(file []byte) error {
 	var p struct {
 		Events []struct {
@@ -56,8 +55,8 @@ func Nested(file []byte) error {
 	return nil
 }
 
-// Within says which span of an OTLP trace leaves its parent's time, or has none that exists.
-// It returns the starts of the requests: the spans without a parent and without a link.
+// Within returns an error if a span of an OTLP trace exceeds its parent's time or its parent is missing. It also
+// returns the start times of the requests: the spans without a parent or link.
 func Within(file []byte) (requests []int64, err error) {
 	type span struct {
 		ID     string `json:"spanId"`

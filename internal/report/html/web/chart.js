@@ -144,7 +144,7 @@ export function draw(data, chart, at) {
 		scales: { x: { time: false, range: timed ? [data.start, data.end] : undefined }, y: vertical(chart) },
 		axes: axes(chart),
 		series: [
-			{ label: timed ? "at" : "share of operations", value: (_u, v) => (v === null ? "–" : timed ? clock(v) : shareName(v)) },
+			{ label: timed ? "time" : "percentile", value: (_u, v) => (v === null ? "–" : timed ? clock(v) : shareName(v)) },
 			...chart.lines.map((line, i) => ({
 				label: line.text,
 				stroke: lineColour(line.colour),

@@ -115,7 +115,7 @@ function list() {
 		body.replaceChildren(...all);
 		if (focused instanceof HTMLElement && body.contains(focused)) focused.focus();
 	}
-	find("count", HTMLElement).textContent = runs.length === 0 ? "There is no run here yet." : `${seen} of ${runs.length} runs`;
+	find("count", HTMLElement).textContent = runs.length === 0 ? "No runs yet." : `${seen} of ${runs.length} runs`;
 	for (const button of form.querySelectorAll("button")) {
 		const th = button.parentElement;
 		if (button.dataset.sort === by) th?.setAttribute("aria-sort", down ? "descending" : "ascending");
@@ -186,7 +186,7 @@ async function beside() {
  */
 async function ask(path) {
 	let text = "";
-	let why = "brownout serve does not answer any more. What is shown may be old.";
+	let why = "brownout serve is not responding. This list may be stale.";
 	try {
 		const response = await fetch(path);
 		text = await response.text();

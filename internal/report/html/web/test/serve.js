@@ -63,7 +63,7 @@ for (const [width, height, colorScheme] of /** @type {[number, number, "light" |
 
 	await page.locator("#runs tbody tr", { has: page.locator('input[value="run-fail"]') }).locator("a").click();
 	await page.waitForSelector("html[data-ready]", { state: "attached" });
-	if (!(await page.locator("h1").textContent())?.startsWith("Expected was")) say("a click does not open the run's page");
+	if (!(await page.locator("h1").textContent())?.startsWith("Expectation failed")) say("a click does not open the run's page");
 	await page.goBack();
 	await page.waitForSelector("#beside-p50 canvas");
 	await page.close();
