@@ -38,7 +38,7 @@ func TestChoose(t *testing.T) {
 		{"all", testOptions{}, "kill-follower kill-leader", ""},
 		{"some", testOptions{run: "leader$"}, "kill-leader", ""},
 		{"not some", testOptions{skip: "leader"}, "kill-follower", ""},
-		{"none", testOptions{run: "disk"}, "", "leave none of 2"},
+		{"none", testOptions{run: "disk"}, "", "exclude all 2"},
 		{"no regular expression", testOptions{run: "("}, "", "-run: error parsing regexp"},
 		{"an override that does not fit", testOptions{runOptions: runOptions{set: []string{"workload.laod=1/s"}}}, "", "laod"},
 		{"again", testOptions{run: "leader", runOptions: runOptions{repeat: 3}}, "kill-leader kill-leader kill-leader", ""},
@@ -102,7 +102,7 @@ func TestLine(t *testing.T) {
 		{text.Outcome{Result: passed}, "ok         s       1.5s  all well\n"},
 		{text.Outcome{Result: missed, Code: 1, Dir: "runs/x"}, "FAIL       s       1.5s  p99 < 1ms: 3ms\n    a.yaml:11, brownout show runs/x\n"},
 		{text.Outcome{Code: 5, Err: errors.New("no root\nat all")}, "???        s       1.5s  no root\n"},
-		{text.Outcome{Code: 4, Again: true, Err: errors.New("busy")}, "???        s       1.5s  (to be done again) busy\n"},
+		{text.Outcome{Code: 4, Again: true, Err: errors.New("busy")}, "???        s       1.5s  (will be retried) busy\n"},
 	} {
 		tt.one.Scenario, tt.one.Took = "s", 1500*time.Millisecond
 		if got := line(tt.one, 3); got != tt.want {

@@ -133,12 +133,12 @@ func TestTheViewHasATerminal(t *testing.T) {
 			o.Event(run.Event{Type: run.Note, Text: "a log with \x1b]0;a title\a and \x1b[31mcolour"})
 			o.Status(workload.Progress{OK: 12, Checked: 12})
 			at := person.await(t, 0, "? help")
-			if strings.Contains(ansi.Strip(person.all()), "judged at the end") {
+			if strings.Contains(ansi.Strip(person.all()), "checked at the end") {
 				t.Error("24 lines show what only a large terminal has room for")
 			}
 			resize(t, master, 200, 60)
 			_ = syscall.Kill(os.Getpid(), syscall.SIGWINCH) // the kernel sends it to the terminal's own session only
-			person.await(t, at, "judged at the end")
+			person.await(t, at, "checked at the end")
 			fmt.Fprint(person, "h")
 			select {
 			case <-o.Heal:

@@ -19,12 +19,12 @@ func TestAdviceFollowsFromWhatTheProbeSaw(t *testing.T) {
 		beside              bool
 		want                string
 	}{
-		{name: "few samples", measured: run.MarkTooShort(nil, 12500*time.Millisecond), want: "write for: 13s"},
-		{name: "a low estimate", measured: run.MarkTooShort(nil, time.Second), want: "write for: 17s"},
+		{name: "few samples", measured: run.MarkTooShort(nil, 12500*time.Millisecond), want: "set for: 13s"},
+		{name: "a low estimate", measured: run.MarkTooShort(nil, time.Second), want: "set for: 17s"},
 		{name: "no run is long enough", measured: run.MarkTooShort(nil, 99*time.Hour), want: "too rare"},
 		{name: "more", requested: delay, measured: values{"p50_ns": 4e9}, want: "stronger than requested"},
 		{name: "less", requested: delay, measured: values{"p50_ns": 1e9}, want: "weaker than requested"},
-		{name: "the same", requested: delay, measured: values{"p50_ns": 3e9}, want: "what the probe measured"},
+		{name: "the same", requested: delay, measured: values{"p50_ns": 3e9}, want: "the probe's measurement"},
 		{
 			name: "above a limit", kind: "net.rate", want: "weaker than requested",
 			requested: values{"limit_bits_per_s": 1e6}, measured: values{"bits_per_s": 2e6},
@@ -35,17 +35,17 @@ func TestAdviceFollowsFromWhatTheProbeSaw(t *testing.T) {
 		},
 		{name: "no call", measured: run.NotCalled.Mark(nil), want: "did nothing that f1 affects"},
 		{
-			name: "limit not reached", kind: "disk.iops", want: "lower it (limit 500 now",
+			name: "limit not reached", kind: "disk.iops", want: "lower it (currently limit 500",
 			requested: values{"limit": 500.0}, measured: run.NotReached.Mark(nil),
 		},
 		{
-			name: "the lowest limit", kind: "disk.iops", want: "f1; offer more load",
+			name: "the lowest limit", kind: "disk.iops", want: "f1; increase the load",
 			requested: values{"limit": 1.0}, measured: run.NotReached.Mark(nil),
 		},
 		{name: "steal", requested: delay, measured: values{"p50_ns": 4e9}, stolen: 0.47, want: "quieter host"},
 		{name: "another fault", requested: delay, measured: values{"p50_ns": 6e9}, beside: true, want: "f1 from f2"},
 		{name: "undone", measured: run.Undone.Mark(nil), want: "outside the run"},
-		{name: "not healed", reason: run.FaultNotHealed, want: "still saw the fault's effect"},
+		{name: "not healed", reason: run.FaultNotHealed, want: "still measured the fault"},
 		{name: "healed or not", reason: run.FaultNotHealed, measured: run.ProbeStarved.Mark(nil), want: "quieter host"},
 	} {
 		f := run.Fault{

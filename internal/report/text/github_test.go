@@ -68,7 +68,7 @@ func TestAStepsSummaryIsNeverTooLong(t *testing.T) {
 		if (b.Len() > 0) != tt.some || strings.Contains(b.String(), "cut off here") != tt.tail || tt.before+int64(b.Len()) > maxSummary {
 			t.Errorf("after %d bytes: %d more", tt.before, b.Len())
 		}
-		if tt.some && !strings.Contains(b.String(), "2 runs: 1 fail, 1 pass; inconclusive and done again: 1") {
+		if tt.some && !strings.Contains(b.String(), "2 runs: 1 fail, 1 pass; inconclusive and retried: 1") {
 			t.Errorf("the count is missing in\n%.300s", b.String())
 		}
 	}

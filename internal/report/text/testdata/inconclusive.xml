@@ -9,8 +9,8 @@
   <testcase classname="brownout.slow-leader-disk" name="history: no acknowledged write is lost">
     <error message="no final read of 1 keys with acknowledged writes: [k4]" type="unknown"></error>
   </testcase>
-  <testcase classname="brownout.slow-leader-disk" name="dose: f1 disk.delay">
-    <error message="bit: unmeasured, healed: no. the meter saw no fsync" type="dose">asked for add 20ms, op fsync&#xA;measured n 487, p50 20.1ms</error>
+  <testcase classname="brownout.slow-leader-disk" name="fault: f1 disk.delay">
+    <error message="not measured, not healed. the meter saw no fsync" type="dose">requested add 20ms, op fsync&#xA;measured n 487, p50 20.1ms</error>
   </testcase>
   <testcase classname="brownout.slow-leader-disk" name="verdict">
     <error message="testbed starved: 300 of 2000 due operations were never sent (limit 0.1 %)" type="inconclusive"></error>

@@ -5,6 +5,6 @@
   <testcase classname="brownout.slow-leader-disk" name="expect: time_to_recover(disk.delay) &lt; 5s"></testcase>
   <testcase classname="brownout.slow-leader-disk" name="history: linearizable"></testcase>
   <testcase classname="brownout.slow-leader-disk" name="history: no acknowledged write is lost"></testcase>
-  <testcase classname="brownout.slow-leader-disk" name="dose: f1 disk.delay"></testcase>
+  <testcase classname="brownout.slow-leader-disk" name="fault: f1 disk.delay"></testcase>
   <testcase classname="brownout.slow-leader-disk" name="verdict"></testcase>
 </testsuite>

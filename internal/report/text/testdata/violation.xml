@@ -11,7 +11,7 @@
   <testcase classname="brownout.slow-leader-disk" name="history: no acknowledged write is lost">
     <failure message="" type="lost">k7: &#34;v18&#34; was acknowledged, but …</failure>
   </testcase>
-  <testcase classname="brownout.slow-leader-disk" name="dose: f1 disk.delay"></testcase>
+  <testcase classname="brownout.slow-leader-disk" name="fault: f1 disk.delay"></testcase>
   <testcase classname="brownout.slow-leader-disk" name="verdict">
     <failure message="not linearizable: stale read: k7: …" type="violation"></failure>
   </testcase>
