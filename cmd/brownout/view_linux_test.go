@@ -209,7 +209,7 @@ func TestAPersonHealsAndEndsARun(t *testing.T) {
 		t.Errorf("exit %d, want %d", code, exitInterrupted)
 	}
 	_, after, _ := strings.Cut(person.all(), givesScreen)
-	for _, want := range []string{"▼ f1 disk.delay", "is healed by hand", "once more to abort", "INCONCLUSIVE"} {
+	for _, want := range []string{"▼ f1 disk.delay", "healed manually", "again to abort", "INCONCLUSIVE"} {
 		if !strings.Contains(after, want) {
 			t.Errorf("%q is not in what stays on the terminal:\n%s", want, after)
 		}

@@ -162,7 +162,7 @@ func TestASummaryIsNeverTooLong(t *testing.T) {
 	if err := Summary(&b, nil, r); err != nil {
 		t.Fatal(err)
 	}
-	if b.Len() > maxSummary || !strings.HasSuffix(b.String(), "cut off here: the whole is in result.json)\n") {
+	if b.Len() > maxSummary || !strings.HasSuffix(b.String(), "truncated; the full result is in result.json)\n") {
 		t.Errorf("summary has %d bytes and ends %q", b.Len(), b.String()[b.Len()-50:])
 	}
 }
