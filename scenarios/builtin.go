@@ -55,7 +55,7 @@ func folder(dir, prefix string) []Entry {
 func entries(names []string) []Entry {
 	var out []Entry
 	for _, name := range names {
-		src, _ := builtin(name)
+		src, _ := Get(name)
 		e := Entry{Name: name, Summary: summary(string(src)), Kinds: []string{}}
 		if s, err := Parse(src, "builtin:"+name); err == nil { // a test parses them all
 			for _, f := range s.Timeline.Faults {
@@ -70,9 +70,7 @@ func entries(names []string) []Entry {
 }
 
 // Get returns the source of a built-in scenario.
-func Get(name string) ([]byte, bool) { return builtin(name) }
-
-func builtin(name string) ([]byte, bool) {
+func Get(name string) ([]byte, bool) {
 	if strings.ContainsAny(name, `/\.`) {
 		return nil, false
 	}
@@ -95,7 +93,7 @@ func names() []string {
 			out = append(out, n)
 		}
 	}
-	return slices.DeleteFunc(out, func(n string) bool { _, ok := builtin(n); return !ok })
+	return slices.DeleteFunc(out, func(n string) bool { _, ok := Get(n); return !ok })
 }
 
 // summary is the first comment line of a scenario.

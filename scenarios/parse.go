@@ -20,7 +20,7 @@ import (
 // applied, which gives the same scenario when it is read again. All mistakes of
 // a scenario come as one [Errors].
 func Load(arg string, set []string) (*Scenario, []byte, error) {
-	src, ok := builtin(arg)
+	src, ok := Get(arg)
 	if ok {
 		return parse(src, "builtin:"+arg, set)
 	}

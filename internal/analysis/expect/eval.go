@@ -1,6 +1,7 @@
 package expect
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -60,7 +61,7 @@ func (e *evaluation) linearizable() {
 	case c.Verdict == run.NotChecked:
 		e.unclear(run.NothingSeen, "%s", c.Why)
 	case c.Verdict != "ok":
-		e.unclear(run.Undecided, "the checker does not know: %s", or(c.Why, "it gave no answer"))
+		e.unclear(run.Undecided, "the checker does not know: %s", cmp.Or(c.Why, "it gave no answer"))
 	case c.Ops == 0:
 		e.unclear(run.NothingSeen, "no operation was checked")
 	default:
@@ -79,7 +80,7 @@ func (e *evaluation) durable() {
 	case d.Verdict == run.NotChecked:
 		e.unclear(run.NothingSeen, "%s", d.Why)
 	case d.Verdict != "ok":
-		e.unclear(run.Undecided, "it is not known: %s", or(d.Why, "the final reads gave no answer"))
+		e.unclear(run.Undecided, "it is not known: %s", cmp.Or(d.Why, "the final reads gave no answer"))
 	case d.Acknowledged == 0:
 		e.unclear(run.NothingSeen, "no write was acknowledged")
 	default:
@@ -160,13 +161,6 @@ func because(why string) string {
 	return ": " + why
 }
 
-func or(s, other string) string {
-	if s == "" {
-		return other
-	}
-	return s
-}
-
 func first(texts []string, none string) string {
 	switch len(texts) {
 	case 0:
@@ -237,7 +231,7 @@ func (e *evaluation) compare() {
 		e.unclear(run.TooLittle, "the run has no such time (%s)", words)
 		return
 	}
-	switch _, isQuantile := e.s.Metric.quantile(); {
+	switch _, isQuantile := e.s.Metric.Quantile(); {
 	case isQuantile:
 		e.measured(e.latency(spans, words))
 	case e.s.Metric.Name == "throughput":
@@ -256,7 +250,7 @@ func (e *evaluation) compare() {
 }
 
 // reference is the phase that other phases are compared with.
-func (e *evaluation) reference() string { return or(e.s.Reference(), "baseline") }
+func (e *evaluation) reference() string { return cmp.Or(e.s.Reference(), "baseline") }
 
 // A figure is a number with the words that show it; problem is why it is none.
 type figure struct {
@@ -268,7 +262,7 @@ type figure struct {
 // latency takes a quantile over spans.
 func (e *evaluation) latency(spans []Span, words string) (f, base figure) {
 	m := e.s.Metric
-	q, _ := m.quantile()
+	q, _ := m.Quantile()
 	take := func(spans []Span, words string) figure {
 		v, n := e.n.Quantile(m.ops(), m.Service, q, spans)
 		if need := needed(q); n < need {
@@ -328,14 +322,11 @@ func (e *evaluation) throughput(spans []Span, words string) (f, base figure) {
 	return f, base
 }
 
-func (e *evaluation) length(spans []Span) (ns int64) {
+func (e *evaluation) length(spans []Span) int64 {
 	if e.n.Length != nil {
 		return e.n.Length(spans)
 	}
-	for _, s := range spans {
-		ns += s.End - s.Start
-	}
-	return ns
+	return total(spans)
 }
 
 // measured compares a figure with a limit, of its own or of the baseline's.
@@ -408,7 +399,7 @@ func (e *evaluation) recovery() {
 				return
 			}
 			e.verdict(e.s.Cmp[0] == '>', "%s had not recovered when the run ended %s after its heal, limit %s %s", f.ID, quantity.Time(left), e.s.Cmp, quantity.Duration(e.s.Limit.Time))
-			e.out.Limit, e.out.Unit = pointer(float64(limit)), "ns"
+			e.out.Limit, e.out.Unit = new(float64(limit)), "ns"
 			return
 		}
 		if slowest.ID == "" || f.Recovery > slowest.Recovery {
@@ -437,7 +428,7 @@ func (e *evaluation) judge(observed, limit float64, unit, show string) {
 	case "=":
 		ok = observed == limit
 	}
-	e.out.Observed, e.out.Limit, e.out.Unit = pointer(observed), pointer(limit), unit
+	e.out.Observed, e.out.Limit, e.out.Unit = new(observed), new(limit), unit
 	switch unit {
 	case "x":
 		show += fmt.Sprintf(": %sx, limit %s %sx", quantity.Digits(observed), e.s.Cmp, number(limit))
@@ -452,8 +443,6 @@ func (e *evaluation) judge(observed, limit float64, unit, show string) {
 	}
 	e.verdict(ok, "%s", show)
 }
-
-func pointer(v float64) *float64 { return &v }
 
 func number(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 

@@ -20,6 +20,9 @@ type Numbers struct {
 	// and how many there were. service counts from call, else from due.
 	Quantile func(ops Ops, service bool, q float64, spans []Span) (ns, n int64)
 
+	// Mean returns the mean latency of the operations that Quantile would use, and their number.
+	Mean func(ops Ops, service bool, spans []Span) (ns, n int64)
+
 	// Trimmed returns the mean response time without the slowest 5 %, and how many operations
 	// there were. Only questions ask for it.
 	Trimmed func(ops Ops, spans []Span) (ns, n int64)

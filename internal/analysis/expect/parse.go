@@ -249,7 +249,7 @@ func (p *parser) metric() (Metric, error) {
 	m.Service = timed && clock.text == "service"
 	w := p.take()
 	m.Name = w.text
-	_, isQuantile := m.quantile()
+	_, isQuantile := m.Quantile()
 	switch {
 	case timed && !isQuantile:
 		return m, p.wrong(w, oneOf(quantiles), quantiles...)
@@ -286,7 +286,7 @@ func (p *parser) of(m *Metric, timed bool) error {
 		case w.text == "shard":
 			return p.invalid(w, w, "a shard was named before")
 		case timed && (w.text == "service" || w.text == "response"):
-			if _, isQuantile := m.quantile(); isQuantile {
+			if _, isQuantile := m.Quantile(); isQuantile {
 				return p.invalid(w, w, "service or response was said before")
 			}
 			return p.wrong(w, "a shard, as in of shard 1", "shard")

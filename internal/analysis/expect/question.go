@@ -121,7 +121,7 @@ func (q Question) Measure(n Numbers) Figure {
 	}
 	var v, count int64
 	need := int64(fewest)
-	if share, ok := q.Metric.quantile(); ok {
+	if share, ok := q.Metric.Quantile(); ok {
 		v, count = n.Quantile(ops, q.Metric.Service, share, spans)
 		need = max(need, int64(steady/(1-share)+0.5))
 	} else {

@@ -99,21 +99,13 @@ var (
 	culprits  = slices.Clip(append(slices.Clone(run.Culprits), "none"))
 )
 
-// quantile returns which quantile a metric is; ok is false if it is none.
-func (m Metric) quantile() (q float64, ok bool) {
-	switch m.Name {
-	case "p50":
-		return 0.5, true
-	case "p90":
-		return 0.9, true
-	case "p99":
-		return 0.99, true
-	case "p999":
-		return 0.999, true
-	case "max":
-		return 1, true
-	}
-	return 0, false
+// Mean is the name of the metric for the arithmetic mean of latencies.
+const Mean = "mean"
+
+// Quantile returns the metric's quantile, from 0 to 1; ok is false if the metric is not a percentile or max.
+func (m Metric) Quantile() (q float64, ok bool) {
+	q, ok = map[string]float64{"p50": 0.5, "p90": 0.9, "p99": 0.99, "p999": 0.999, "max": 1}[m.Name]
+	return q, ok
 }
 
 // forms returns how the limit of a metric can be written.
