@@ -14,8 +14,8 @@ var library embed.FS
 // An Entry is one built-in scenario.
 type Entry struct {
 	Name    string   `json:"name"`
-	Summary string   `json:"summary"` // one line: what it teaches
-	Kinds   []string `json:"kinds"`   // of its faults, without repetition
+	Summary string   `json:"summary"` // one-line description
+	Kinds   []string `json:"kinds"`   // distinct fault kinds in the timeline
 }
 
 // Folders of scenarios that belong together: bug-NAME is in bugs/NAME.yaml.
@@ -27,7 +27,7 @@ const (
 	plainDir     = "plain/" // hurts nothing, and is in no list
 )
 
-// Steady is the scenario that targets are compared with by default.
+// Steady is the default scenario of `brownout compare`.
 const Steady = "steady"
 
 // Hunted is the scenario whose target and load `brownout hunt` uses by default.

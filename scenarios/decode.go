@@ -10,8 +10,8 @@ import (
 	"brownout/internal/nearest"
 )
 
-// A spec says what may stand at one place of a scenario: fields, items or a
-// value. The decoder, the overrides and the JSON schema are loops over specs.
+// A spec describes the allowed content at one path of a scenario: fields, list items or a scalar. The decoder, the
+// overrides and the JSON schema all walk the same specs.
 type spec struct {
 	doc    string
 	fields []field                // of a mapping
@@ -37,7 +37,7 @@ type field struct {
 	spec     *spec
 }
 
-// A leaf is a value written as text.
+// A leaf describes a scalar value and how to parse it.
 type leaf struct {
 	example string
 	words   []string // the only ones, if any
@@ -76,7 +76,7 @@ func (s *spec) expected() string {
 	case s.item != nil:
 		return "a list"
 	case s.free != nil:
-		return "names with their values"
+		return "a mapping of names to values"
 	}
 	return "fields: " + strings.Join(s.names(), ", ")
 }
@@ -161,9 +161,9 @@ func (d *decoder) decode(n *node, s *spec, path string) {
 	default:
 		hint := ""
 		if n.kind == mapping && s.leaf != nil && n.flow {
-			hint = "quote text that begins with {"
+			hint = "quote text that starts with {"
 		} else if n.kind == mapping && s.leaf != nil && len(n.keys) == 1 {
-			hint = "quote text that holds a colon"
+			hint = "quote text that contains a colon"
 		} else if n.kind == list && s.leaf != nil {
 			var texts []string
 			for _, item := range n.items {
@@ -209,7 +209,7 @@ func last(path string) string {
 // read sets the leaf, or says what is wrong with text.
 func (l *leaf) read(text string) (msg, hint string) {
 	if len(l.words) > 0 && !slices.Contains(l.words, text) {
-		return fmt.Sprintf("%q is none of %s", text, strings.Join(l.words, ", ")), nearest.Hint(strings.ToLower(text), l.words)
+		return fmt.Sprintf("%q is not one of %s", text, strings.Join(l.words, ", ")), nearest.Hint(strings.ToLower(text), l.words)
 	}
 	if err := l.set(text); err != nil {
 		if h, ok := err.(*hinted); ok {
@@ -239,7 +239,7 @@ func (d *decoder) mapping(n *node, s *spec, path string) {
 		if f == nil {
 			if i > 0 && n.flow && e.value.kind == null && n.keys[i-1].value.kind == scalar { // {on: n1,n2}
 				was := n.keys[i-1]
-				d.fail(join(path, e.key), e.at, len([]rune(e.key)), fmt.Sprintf("a comma ends the text before %q", e.key),
+				d.fail(join(path, e.key), e.at, len([]rune(e.key)), fmt.Sprintf("an unquoted comma ends the value before %q", e.key),
 					fmt.Sprintf("write %s: %q", was.key, was.value.text+","+e.key))
 				continue
 			}
@@ -247,12 +247,12 @@ func (d *decoder) mapping(n *node, s *spec, path string) {
 			continue
 		}
 		if first, twice := seen[e.key]; twice {
-			d.fail(join(path, e.key), e.at, len([]rune(e.key)), fmt.Sprintf("%s is written twice; first on line %d", e.key, first.at.line), "")
+			d.fail(join(path, e.key), e.at, len([]rune(e.key)), fmt.Sprintf("duplicate field %s; first defined on line %d", e.key, first.at.line), "")
 			continue
 		}
 		seen[e.key] = e
 		if i := slices.IndexFunc(s.oneOf, func(o string) bool { _, ok := seen[o]; return ok && o != e.key }); i >= 0 && slices.Contains(s.oneOf, e.key) {
-			d.fail(join(path, e.key), e.at, len([]rune(e.key)), fmt.Sprintf("%s beside %s; one entry is one %s", e.key, s.oneOf[i], s.noun), "write two entries")
+			d.fail(join(path, e.key), e.at, len([]rune(e.key)), fmt.Sprintf("both %s and %s in one entry; an entry defines one %s", e.key, s.oneOf[i], s.noun), "write two entries")
 			continue
 		}
 		if e.value.kind == null { // point at the key, the value is not there
@@ -294,7 +294,7 @@ func (d *decoder) unknown(n *node, e entry, s *spec, path string) {
 		hint = fmt.Sprintf("%s is a field of %s: write %[2]s: {%[1]s: %[3]s, ...}", e.key, in, s.field(in).spec.field(e.key).spec.sample(e.value))
 	} else {
 		// The very word in another place is more likely meant than one that is like it here.
-		hint = cmp.Or(d.around(e.key), nearest.Hint(strings.ToLower(e.key), s.names()), d.elsewhere(e.key), "here may be "+strings.Join(s.names(), ", "))
+		hint = cmp.Or(d.around(e.key), nearest.Hint(strings.ToLower(e.key), s.names()), d.elsewhere(e.key), "valid fields: "+strings.Join(s.names(), ", "))
 	}
 	d.fail(join(path, e.key), e.at, len([]rune(e.key)), msg, hint)
 	if meant := nearest.Word(strings.ToLower(e.key), s.names()); meant != "" {
@@ -320,7 +320,7 @@ func (d *decoder) around(name string) string {
 	for _, l := range slices.Backward(d.above[:len(d.above)-1]) {
 		if l.spec.field(name) != nil {
 			d.failed = append(d.failed, join(l.path, name)) // it is there, a level too low
-			return fmt.Sprintf("%s is a field of %s, beside %s", name, last(l.path), next(l.path, here.path))
+			return fmt.Sprintf("%s is a field of %s, at the same level as %s", name, last(l.path), next(l.path, here.path))
 		}
 	}
 	return ""
@@ -363,7 +363,7 @@ func next(top, path string) string {
 func (d *decoder) list(n *node, s *spec, path string) {
 	for i, item := range n.items {
 		if i == s.most {
-			d.fail(path, item.at, 1, fmt.Sprintf("%d entries; %s has at most %d", len(n.items), last(path), s.most), "")
+			d.fail(path, item.at, 1, fmt.Sprintf("%d entries; %s allows at most %d", len(n.items), last(path), s.most), "")
 			return
 		}
 		d.decode(item, s.item(i), path+"["+strconv.Itoa(i)+"]")

@@ -1,5 +1,5 @@
-// Package scenarios turns a scenario file into a plan, and a plan into a run.
+// Package scenarios parses and validates scenario files and resolves them into a [plan.Plan].
 //
-// Parsing and resolving are pure and work on any system; running (the files
-// that end in _linux.go) needs root and a kernel. The two meet in [plan.Plan].
+// Parsing and resolving work on any system. Run and the cluster functions, which need Linux and root, forward to
+// the packages that execute a plan.
 package scenarios

@@ -4,25 +4,27 @@ import (
 	"fmt"
 	"strings"
 	"unicode"
+
+	"brownout/internal/testbed"
 )
 
 // maxErrors bounds how many mistakes of one file are told.
 const maxErrors = 20
 
-// An Error is a mistake in a scenario and where it is.
+// An Error is a problem in a scenario, with its position.
 type Error struct {
-	File    string // "" for a literal; "--set PATH=VALUE" if it came with an override
-	Path    string // of the field, as in timeline.faults[0].for
-	Line    int    // from 1; 0 if there is no place in a file
-	Col     int    // from 1, in characters
-	Width   int    // characters that are wrong, at least 1
-	Excerpt string // the lines around, with a caret below; may be empty
-	Msg     string // what is wrong, and what was expected
-	Hint    string // what was probably meant; may be empty
-	Err     error  // that Msg tells of, where it is not the scenario's own mistake
+	File    string // file name; "" for a Go literal; "--set PATH=VALUE" for an override
+	Path    string // field path, such as timeline.faults[0].for
+	Line    int    // line number from 1; 0 if the error has no position
+	Col     int    // column from 1, in characters
+	Width   int    // length of the offending text in characters, at least 1
+	Excerpt string // source lines with a caret under the error; may be empty
+	Msg     string // description of the problem
+	Hint    string // suggested fix; may be empty
+	Err     error  // underlying error, if the cause is outside the scenario
 }
 
-// Error prints place, message, suggestion and excerpt.
+// Error returns the position, message, hint and excerpt.
 func (e *Error) Error() string {
 	var b strings.Builder
 	switch {
@@ -62,7 +64,7 @@ func shortened(s string) string {
 	return string(runes[:maxMessage/2]) + " ... " + string(runes[len(runes)-maxMessage/2:])
 }
 
-// Errors are all mistakes of one scenario, in the file's order.
+// Errors lists all problems of one scenario, in file order.
 type Errors []*Error
 
 func (e Errors) Error() string {
@@ -80,7 +82,7 @@ func (e Errors) Error() string {
 	return b.String()
 }
 
-// Unwrap gives the single mistakes to errors.As.
+// Unwrap returns the individual errors, for errors.As.
 func (e Errors) Unwrap() []error {
 	out := make([]error, len(e))
 	for i, one := range e {
@@ -128,8 +130,5 @@ func window(line string, from int) string {
 	return string(runes)
 }
 
-// A TargetError says why a target cannot be run, before anything was made for it.
-type TargetError struct{ Err error }
-
-func (e *TargetError) Error() string { return e.Err.Error() }
-func (e *TargetError) Unwrap() error { return e.Err }
+// A TargetError reports that a target cannot be run. Nothing has been created yet.
+type TargetError = testbed.TargetError

@@ -15,10 +15,9 @@ import (
 // handFault is the length a fault by hand is parsed with if none was given.
 const handFault = time.Hour
 
-// ParseFault reads a fault as the command line gives it: a kind and words like
-// "on=leader", "add=20ms", "for=30s". It is held against the same vocabulary as
-// a scenario of a cluster of so many nodes and shards, and perhaps a cache; "profile.flap=2s" is its profile. Without "for" its End is its Start:
-// it lasts until it is removed, or by itself if its kind is instant.
+// ParseFault parses a fault from command-line arguments such as "on=leader", "add=20ms", "for=30s" and
+// "profile.flap=2s". It validates them as a scenario would for a cluster with the given nodes, shards and cache.
+// Without "for", End equals Start: the fault lasts until it is removed, or ends by itself if its kind is instant.
 func ParseFault(kind string, words []string, nodes, shards int, cache bool) (plan.Fault, error) {
 	if _, ok := plan.KindNamed(kind); !ok {
 		err := fmt.Errorf("unknown fault %q", kind)
@@ -32,16 +31,16 @@ func ParseFault(kind string, words []string, nodes, shards int, cache bool) (pla
 	for _, w := range words {
 		name, value, ok := strings.Cut(w, "=")
 		if !ok || name == "" || value == "" {
-			return plan.Fault{}, fmt.Errorf("fault %s: %q is not NAME=VALUE, as in on=leader or add=20ms", kind, w)
+			return plan.Fault{}, fmt.Errorf("fault %s: %q is not NAME=VALUE, such as on=leader or add=20ms", kind, w)
 		}
 		switch name {
 		case "for":
 			length = value
 			continue
 		case "at":
-			return plan.Fault{}, fmt.Errorf("fault %s: at is for scenario files only; brownout fault add starts the fault at once", kind)
+			return plan.Fault{}, fmt.Errorf("fault %s: at is for scenario files only; brownout fault add injects the fault immediately", kind)
 		case "profile":
-			return plan.Fault{}, fmt.Errorf("fault %s: a profile is given by its fields, as in profile.flap=2s", kind)
+			return plan.Fault{}, fmt.Errorf("fault %s: set a profile by its fields, such as profile.flap=2s", kind)
 		}
 		if field, ok := strings.CutPrefix(name, "profile."); ok {
 			profile = append(profile, fmt.Sprintf("%s: %s", field, quoted(value)))

@@ -29,7 +29,7 @@ func TestParseFault(t *testing.T) {
 		{"an unknown word", "net.delay", []string{"from=leader", "to=followers", "ad=5ms"}, 0, `"add"`},
 		{"a missing word", "net.delay", []string{"from=leader", "to=followers"}, 0, "add"},
 		{"a missing length", "process.pause", []string{"on=leader", "for=4s"}, 0, "process.pause has no length — write length=20ms"},
-		{"nowhere", "disk.delay", []string{"add=5ms"}, 0, "disk.delay has no on — write on=leader"},
+		{"nowhere", "disk.delay", []string{"add=5ms"}, 0, "disk.delay requires on — write on=leader"},
 		{"between nobody", "net.partition", nil, 0, `write split="minority | majority", or from=leader, to=followers`},
 		{"half a profile", "disk.delay", []string{"on=n2", "add=5ms", "profile.step=5"}, 0, "write profile.step=5 profile.every=2s"},
 		{"no unit", "net.delay", []string{"from=leader", "to=followers", "add=5"}, 0, "5"},
@@ -43,7 +43,7 @@ func TestParseFault(t *testing.T) {
 		{"the way to a cache", "net.delay", []string{"from=leader", "to=cache", "add=5ms"}, 0, ""},
 		{"a cache and itself", "net.delay", []string{"from=cache", "to=cache", "add=5ms"}, 0, "no link from cache to cache"},
 		{"nothing to write through to", "process.pause", []string{"on=cache", "length=1s"}, 0, "there is no cache: the nodes write through to nothing — target.downstream makes one"},
-		{"a start", "disk.delay", []string{"on=n2", "add=5ms", "at=3s"}, 0, "starts the fault at once"},
+		{"a start", "disk.delay", []string{"on=n2", "add=5ms", "at=3s"}, 0, "injects the fault immediately"},
 		{"a profile as a whole", "disk.delay", []string{"on=n2", "add=5ms", "profile=2s"}, 0, "profile.flap=2s"},
 		{"no value", "disk.delay", []string{"on"}, 0, "NAME=VALUE"},
 	} {

@@ -53,7 +53,7 @@ const (
 func text(doc, example string, v *string, words ...string) *spec {
 	return &spec{doc: doc, leaf: &leaf{example: example, words: words, set: func(s string) error {
 		if s == "" {
-			return errors.New("the text is empty")
+			return errors.New("the value is empty")
 		}
 		*v = s
 		return nil
@@ -80,7 +80,7 @@ func integer(doc, example string, least, most int64, set func(int64) error) *spe
 	return &spec{doc: doc, leaf: &leaf{example: example, integer: true, least: least, most: most, set: func(s string) error {
 		v, err := strconv.ParseInt(s, 10, 64)
 		if err != nil {
-			return fmt.Errorf("%q is not a whole number, as in %s", s, example)
+			return fmt.Errorf("%q is not an integer, such as %s", s, example)
 		}
 		return set(v)
 	}}}
@@ -88,29 +88,29 @@ func integer(doc, example string, least, most int64, set func(int64) error) *spe
 
 // scenarioSpec is the whole format. Decoding root with it fills s.
 func scenarioSpec(s *Scenario) *spec {
-	return &spec{doc: "A brownout scenario: what to break, when, and what must hold.", absent: sweepFields(), fields: []field{
-		{"version", true, integer("version of this format", strconv.Itoa(Version), Version, Version, func(v int64) error {
+	return &spec{doc: "A brownout scenario: which faults to inject, when, and what must hold.", absent: sweepFields(), fields: []field{
+		{"version", true, integer("version of the scenario format", strconv.Itoa(Version), Version, Version, func(v int64) error {
 			if v != Version {
-				return fmt.Errorf("version %d is not known; this brownout reads version %d", v, Version)
+				return fmt.Errorf("unsupported version %d; this brownout reads version %d", v, Version)
 			}
 			return nil
 		})},
-		{"name", true, text("names runs and reports", "slow-leader-disk", &s.Name)},
+		{"name", true, text("scenario name, used in run directories and reports", "slow-leader-disk", &s.Name)},
 		{"target", false, targetSpec(&s.Target)},
 		{"network", false, networkSpec(&s.Network)},
 		{"workload", false, workloadSpec(&s.Workload)},
 		{"timeline", true, timelineSpec(&s.Timeline)},
-		{"expect", false, &spec{doc: "what the run must show, one sentence each; linearizability and durability are always checked", most: maxExpect, item: func(int) *spec {
+		{"expect", false, &spec{doc: "assertions about the run; linearizability and durability are always checked", most: maxExpect, item: func(int) *spec {
 			s.Expect = append(s.Expect, Expectation{})
 			e := &s.Expect[len(s.Expect)-1]
-			sp := text("a sentence", "p99(put) during disk.delay < 3x baseline", &e.Text)
+			sp := text("an expectation", "p99(put) during disk.delay < 3x baseline", &e.Text)
 			sp.begin = func(n *node) { e.Line, e.Col = n.at.line, n.at.col }
 			return sp
 		}}},
-		{"seed", false, &spec{doc: "of all that is drawn", leaf: &leaf{example: "42", integer: true, most: 1<<63 - 1, set: func(t string) error {
+		{"seed", false, &spec{doc: "random seed (default 0)", leaf: &leaf{example: "42", integer: true, most: 1<<63 - 1, set: func(t string) error {
 			v, err := strconv.ParseUint(t, 10, 64)
 			if err != nil {
-				return fmt.Errorf("%q is not a whole number from 0 to 18446744073709551615", t)
+				return fmt.Errorf("%q is not an integer from 0 to 18446744073709551615", t)
 			}
 			s.Seed = v
 			return nil
@@ -120,27 +120,27 @@ func scenarioSpec(s *Scenario) *spec {
 
 func workloadSpec(w *Workload) *spec {
 	l := &w.Load
-	load := &spec{doc: "how requests are sent: open, at a given rate with Poisson arrivals, or closed, each client waiting for its answer", fields: []field{
-		{"rate", false, parsed("operations a second, or a share of the calibrated maximum", "2000/s", ratePattern, new(quantity.Rate), func(t string) (quantity.Rate, error) {
+	load := &spec{doc: "offered load: open loop (a rate with Poisson arrivals) or closed loop", fields: []field{
+		{"rate", false, parsed("operations per second, or a share of the calibrated maximum (default 500/s)", "2000/s", ratePattern, new(quantity.Rate), func(t string) (quantity.Rate, error) {
 			r, err := quantity.ParseRate(t)
 			l.Rate, l.OfMax = r.PerS, r.OfMax
 			if err == nil && r.PerS == 0 && r.OfMax == 0 {
-				err = errors.New("0/s offers nothing")
+				err = errors.New("a rate of 0/s sends no requests")
 			}
 			return r, err
 		})},
-		{"clients", false, integer("connections; in a closed loop, concurrent callers", "16", 1, maxClients, func(v int64) error {
+		{"clients", false, integer("number of client connections; the concurrency of a closed loop (default 16)", "16", 1, maxClients, func(v int64) error {
 			if v < 1 || v > maxClients {
-				return fmt.Errorf("%d clients; 1 to %d", v, maxClients)
+				return fmt.Errorf("%d clients is out of range (1 to %d)", v, maxClients)
 			}
 			l.Clients = int(v)
 			return nil
 		})},
-		{"closed", false, yesNo("every client waits for its answer before it sends the next request", func(v bool) { l.Closed = v })},
+		{"closed", false, yesNo("closed loop: each client waits for a response before its next request", func(v bool) { l.Closed = v })},
 	}}
 	load.leaf = &leaf{example: "closed", words: []string{"closed"}, set: func(string) error { l.Closed = true; return nil }}
 
-	mix := &spec{doc: "shares of operations; they sum to 100%"}
+	mix := &spec{doc: "share of each operation; the shares must sum to 100% (default: half get, half put)"}
 	for _, k := range opKinds {
 		mix.fields = append(mix.fields, field{k, false, parsed("share of "+k, "50%", percentPattern, new(float64), func(t string) (float64, error) {
 			p, err := quantity.ParsePercent(t)
@@ -150,38 +150,38 @@ func workloadSpec(w *Workload) *spec {
 			return p, err
 		})})
 	}
-	return &spec{doc: "what clients do", fields: []field{
-		{"keys", false, &spec{doc: "what operations are spread over", fields: []field{
-			{"count", false, countSpec("how many keys", "1000", &w.Keys.Count)},
+	return &spec{doc: "client workload", fields: []field{
+		{"keys", false, &spec{doc: "key space", fields: []field{
+			{"count", false, countSpec("number of keys (default 100)", "1000", &w.Keys.Count)},
 			{"dist", false, distSpec(&w.Keys)},
 		}}},
-		{"value", false, parsed("size of a written value", "256B", sizePattern, &w.Value, func(t string) (int64, error) {
+		{"value", false, parsed("size of a written value (default 256B)", "256B", sizePattern, &w.Value, func(t string) (int64, error) {
 			v, err := quantity.ParseSize(t)
 			if err == nil && (v < 1 || v > maxValue) {
-				err = fmt.Errorf("a value of %s; 1B to %s", t, quantity.Size(maxValue))
+				err = fmt.Errorf("value size %s is out of range (1B to %s)", t, quantity.Size(maxValue))
 			}
 			return v, err
 		})},
-		{"compression", false, parsed("ratio by which values compress; default 1x: random characters", "3x",
+		{"compression", false, parsed("compression ratio of values (default 1x: random characters)", "3x",
 			ratioPattern, &w.Compression, parseCompression)},
 		{"mix", false, mix},
 		{"load", false, load},
-		{"endpoints", false, text("which node a client talks to: leader, any, nearest, or a node", "leader", &w.Endpoints)},
-		{"timeout", false, parsed("of one operation", "1s", durationPattern, &w.Timeout, func(t string) (time.Duration, error) {
+		{"endpoints", false, text("request routing: leader (default), any, nearest, or a node name", "leader", &w.Endpoints)},
+		{"timeout", false, parsed("timeout per operation (default 1s)", "1s", durationPattern, &w.Timeout, func(t string) (time.Duration, error) {
 			v, err := quantity.ParseDuration(t)
 			if err == nil && v == 0 {
 				err = errors.New("a timeout of 0s would fail every operation")
 			}
 			return v, err
 		})},
-		{"retries", false, integer("how often a client repeats an operation that failed or timed out, each time as a new one", "3", 0, maxRetries, func(v int64) error {
+		{"retries", false, integer("retries after a failure or timeout, each recorded as a new operation (default 0)", "3", 0, maxRetries, func(v int64) error {
 			if v < 0 || v > maxRetries {
-				return fmt.Errorf("%d retries; 0 to %d", v, maxRetries)
+				return fmt.Errorf("%d retries is out of range (0 to %d)", v, maxRetries)
 			}
 			w.Retries = int(v)
 			return nil
 		})},
-		{"backoff", false, parsed("pause before the first retry; it doubles with each further one", "20ms", durationPattern, &w.Backoff, quantity.ParseDuration)},
+		{"backoff", false, parsed("delay before the first retry; doubles with each retry (default 20ms)", "20ms", durationPattern, &w.Backoff, quantity.ParseDuration)},
 	}}
 }
 
@@ -189,7 +189,7 @@ func parseCompression(t string) (float64, error) {
 	number, ok := strings.CutSuffix(t, "x")
 	v, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 	if !ok || err != nil || !(v >= 1 && v <= workload.MaxCompression) {
-		return 0, fmt.Errorf("%q is not a ratio from 1x (incompressible) to %dx, as in 3x", t, workload.MaxCompression)
+		return 0, fmt.Errorf("%q is not a ratio from 1x (incompressible) to %dx, such as 3x", t, workload.MaxCompression)
 	}
 	return v, nil
 }
@@ -198,7 +198,7 @@ func countSpec(doc, example string, v *int64) *spec {
 	sp := parsed(doc, example, countPattern, v, func(t string) (int64, error) {
 		n, err := quantity.ParseCount(t)
 		if err == nil && n < 1 {
-			err = fmt.Errorf("%s is too few", t)
+			err = fmt.Errorf("%s is less than 1", t)
 		}
 		return n, err
 	})
@@ -207,7 +207,7 @@ func countSpec(doc, example string, v *int64) *spec {
 }
 
 func distSpec(k *Keys) *spec {
-	return &spec{doc: "how keys are chosen: uniform, sequential, or zipf with an exponent", leaf: &leaf{
+	return &spec{doc: "key distribution: uniform (default), sequential, or zipf with an exponent", leaf: &leaf{
 		example: "zipf 0.99", pattern: `^(uniform|sequential|zipf( ` + numberPattern + `)?)$`,
 		set: func(t string) error {
 			name, exp, _ := strings.Cut(t, " ")
@@ -219,7 +219,7 @@ func distSpec(k *Keys) *spec {
 				}
 				v, err := strconv.ParseFloat(exp, 64)
 				if err != nil || !(v > 0 && v <= 10) {
-					return fmt.Errorf("zipf %s: the exponent is a number above 0 and up to 10, as in zipf 0.99", exp)
+					return fmt.Errorf("zipf %s: the exponent must be above 0 and at most 10, such as zipf 0.99", exp)
 				}
 				k.Zipf = v
 				return nil
@@ -227,7 +227,7 @@ func distSpec(k *Keys) *spec {
 				k.Dist = t
 				return nil
 			}
-			return &hinted{fmt.Sprintf("%q is none of uniform, sequential, zipf 0.99", t), ""}
+			return &hinted{fmt.Sprintf("%q is not one of uniform, sequential, zipf 0.99", t), ""}
 		},
 	}}
 }
@@ -241,16 +241,16 @@ func yesNo(doc string, set func(bool)) *spec {
 
 func timelineSpec(t *Timeline) *spec {
 	return &spec{doc: "phases, faults and fixes of the run; at counts from the end of the baseline", fields: []field{
-		{"warmup", false, duration("load without faults, compared with nothing", "2s", &t.Warmup)},
-		{"baseline", false, duration("time of load without faults, with which the faults are compared", "6s", &t.Baseline)},
-		{"faults", false, &spec{doc: "what gets broken", most: maxFaults, item: func(int) *spec {
+		{"warmup", false, duration("length of the warm-up phase, which is excluded from comparisons", "2s", &t.Warmup)},
+		{"baseline", false, duration("length of the fault-free phase that the fault phase is compared with", "6s", &t.Baseline)},
+		{"faults", false, &spec{doc: "faults to inject", most: maxFaults, item: func(int) *spec {
 			t.Faults = append(t.Faults, Fault{})
 			return faultSpec(&t.Faults[len(t.Faults)-1])
 		}}},
-		{"fixes", false, &spec{doc: "what an operator would do while faults are in force", most: maxFixes, item: func(int) *spec {
+		{"fixes", false, &spec{doc: "mitigations to apply while faults are active", most: maxFixes, item: func(int) *spec {
 			t.Fixes = append(t.Fixes, Fix{})
 			return fixSpec(&t.Fixes[len(t.Fixes)-1])
 		}}},
-		{"recovery", false, duration("load after the last fault", "6s", &t.Recovery)},
+		{"recovery", false, duration("length of the phase after the last fault", "6s", &t.Recovery)},
 	}}
 }

@@ -11,8 +11,8 @@ import (
 // faultSpec is one entry of timeline.faults.
 func faultSpec(fault *Fault) *spec {
 	sp := &spec{doc: "one fault", noun: "fault", absent: map[string]string{}, fields: []field{
-		{"at", true, duration("when, from the end of the baseline", "5s", &fault.At)},
-		{"for", false, duration("how long", "10s", &fault.For)},
+		{"at", true, duration("start time, from the end of the baseline", "5s", &fault.At)},
+		{"for", false, duration("duration of the fault", "10s", &fault.For)},
 		{"profile", false, profileSpec(&fault.Profile)},
 	}}
 	sp.begin = func(n *node) { fault.Line = n.at.line }
@@ -41,15 +41,15 @@ func kindSpec(k plan.Kind, f *Fault) *spec {
 	add := func(name string, required bool, s *spec) { sp.fields = append(sp.fields, field{name, required, s}) }
 	switch k.Where {
 	case plan.OnNodes:
-		add("on", true, text("which nodes: n1 (or n1,n2), leader, one follower, followers, all but leader, minority, majority, all; roles also of shard 1, or of key k7", "leader", &f.On))
+		add("on", true, text("nodes: n1,n2, leader, one follower, followers, all but leader, minority, majority, all; a role may be of shard 1 or of key k7", "leader", &f.On))
 		sp.field("on").spec.checked = true
 	default:
-		add("from", false, text("senders: nodes as in on, client, every pair", "leader", &f.From))
-		add("to", false, text("receivers: nodes as in on, client", "followers", &f.To))
+		add("from", false, text("senders: a node selector, client, or every pair", "leader", &f.From))
+		add("to", false, text("receivers: a node selector, or client", "followers", &f.To))
 		if k.Where == plan.Cut {
 			add("split", false, text("groups of nodes that cannot reach each other; a node in no group reaches all", "n1 | n2,n3", &f.Split))
 		}
-		add("plane", false, text("traffic between nodes (default), between nodes and clients, or both", "peer", &f.Plane, "peer", "client", "both"))
+		add("plane", false, text("affected traffic: peer (between nodes, the default), client, or both", "peer", &f.Plane, "peer", "client", "both"))
 	}
 	for _, p := range k.Params {
 		add(p.Name, p.Required, paramSpec(k, p, &f.Params))
@@ -57,9 +57,9 @@ func kindSpec(k plan.Kind, f *Fault) *spec {
 			sp.end = func() (string, error) { return p.Name, f.readTrace(p) }
 		}
 	}
-	add("follow", false, text("role: move with the role while the fault lasts; without it, stay with the node", "role", &f.Follow, "role"))
+	add("follow", false, text("role: move the fault when the role moves (default: stay on the node)", "role", &f.Follow, "role"))
 	names := plan.Providers[k.Name]
-	add("provider", false, text("mechanism that causes the fault; if absent, the first that works on this host", slices.Concat(names, []string{"wire"})[0], &f.Provider, names...))
+	add("provider", false, text("injection mechanism (default: the first that works on this host)", slices.Concat(names, []string{"wire"})[0], &f.Provider, names...))
 	return sp
 }
 
@@ -124,7 +124,7 @@ func outside(p plan.Param, v any) error {
 		if b.out(plan.Params{"v": bound}.Float("v")) {
 			err := fmt.Errorf("%s is %s %s", printParam(p, v), b.word, b.text)
 			if p.Min != "" && p.Max != "" {
-				err = fmt.Errorf("%w; possible is %s to %s", err, p.Min, p.Max)
+				err = fmt.Errorf("%w; the range is %s to %s", err, p.Min, p.Max)
 			}
 			return err
 		}
@@ -214,7 +214,7 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 			}
 			if s.Dev != 0 {
 				if params.Has(jitter.Key()) {
-					return fmt.Errorf("%s says the jitter a second time", t)
+					return fmt.Errorf("%s sets the jitter a second time", t)
 				}
 				(*params)[jitter.Key()] = int64(s.Dev)
 				if err := outside(jitter, int64(s.Dev)); err != nil {
@@ -224,7 +224,7 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 			t = quantity.Duration(s.Mean)
 		}
 		if p.Name == "jitter" && params.Has(p.Key()) {
-			return fmt.Errorf("%s says the jitter a second time", t)
+			return fmt.Errorf("%s sets the jitter a second time", t)
 		}
 		v, err := parseParam(p, t)
 		if err != nil {

@@ -19,28 +19,28 @@ func networkSpec(n *plan.Network) *spec {
 		docs = append(docs, p.Name+": "+p.Doc)
 	}
 	profile := func() *spec {
-		return text("a named profile, which sets the fields that are not given here ("+strings.Join(docs, "; ")+")", names[0], &n.Profile, names...)
+		return text("named profile that supplies defaults for the other fields ("+strings.Join(docs, "; ")+")", names[0], &n.Profile, names...)
 	}
 	sp := profile()
-	sp.doc = "delays and limits of the links without faults; if absent, those of the bare bridge"
+	sp.doc = "baseline latency and bandwidth of all links (default: an unshaped bridge)"
 	sp.fields = []field{
 		{"profile", false, profile()},
-		{"delay", false, duration("one way, on every link", "200us", &n.Delay)},
-		{"jitter", false, duration("spread around delay; never reorders", "20us", &n.Jitter)},
-		{"limit", false, parsed("bits a second on every link", "100Mbit/s", bitRatePattern, &n.Rate, quantity.ParseBitRate)},
+		{"delay", false, duration("one-way latency of every link", "200us", &n.Delay)},
+		{"jitter", false, duration("variation of the delay; packets are never reordered", "20us", &n.Jitter)},
+		{"limit", false, parsed("bandwidth limit of every link", "100Mbit/s", bitRatePattern, &n.Rate, quantity.ParseBitRate)},
 		{"queue", false, parsed("size of the queue before the rate limit; further packets are dropped", "256KiB", sizePattern, &n.Queue, quantity.ParseSize)},
-		{"congestion", false, &spec{doc: "TCP's congestion control on every link (default cubic)", leaf: &leaf{
+		{"congestion", false, &spec{doc: "TCP congestion control on every link (default cubic)", leaf: &leaf{
 			example: "cubic", pattern: congestionPattern, set: func(t string) error {
 				if !validCongestion().MatchString(t) {
-					return fmt.Errorf("%q is no name of a congestion control, as in cubic", t)
+					return fmt.Errorf("%q is not the name of a congestion control algorithm, such as cubic", t)
 				}
 				n.Congestion = t
 				return nil
 			},
 		}}},
-		{"mtu", false, integer("bytes of the largest packet (default 1500)", "1500", leastMTU, mostMTU, func(v int64) error {
+		{"mtu", false, integer("maximum packet size in bytes (default 1500)", "1500", leastMTU, mostMTU, func(v int64) error {
 			if v < leastMTU || v > mostMTU {
-				return fmt.Errorf("an MTU of %d is not in %d..%d", v, leastMTU, mostMTU)
+				return fmt.Errorf("MTU %d is out of range (%d to %d)", v, leastMTU, mostMTU)
 			}
 			n.MTU = int(v)
 			return nil
@@ -74,26 +74,26 @@ func networkProblems(n plan.Network) (out []problem) {
 		}
 	}
 	if n.Rate != 0 && (n.Rate < leastRate || n.Rate > mostRate) {
-		add("limit", "%s is not in %s … %s", quantity.BitRate(n.Rate), quantity.BitRate(leastRate), quantity.BitRate(mostRate))
+		add("limit", "%s is out of range (%s to %s)", quantity.BitRate(n.Rate), quantity.BitRate(leastRate), quantity.BitRate(mostRate))
 	}
 	switch {
 	case n.Queue != 0 && n.Rate == 0:
 		add("queue", "a queue without a limit never fills")
 	case n.Queue != 0 && (n.Queue < leastQueue || n.Queue > mostQueue):
-		add("queue", "%s is not in %s … %s", quantity.Size(n.Queue), quantity.Size(leastQueue), quantity.Size(mostQueue))
+		add("queue", "%s is out of range (%s to %s)", quantity.Size(n.Queue), quantity.Size(leastQueue), quantity.Size(mostQueue))
 	}
 	if n.MTU != 0 && (n.MTU < leastMTU || n.MTU > mostMTU) {
-		add("mtu", "%d is not in %d..%d", n.MTU, leastMTU, mostMTU)
+		add("mtu", "%d is out of range (%d to %d)", n.MTU, leastMTU, mostMTU)
 	}
 	if n.Congestion != "" && !validCongestion().MatchString(n.Congestion) {
-		add("congestion", "%q is no name of a congestion control", n.Congestion)
+		add("congestion", "%q is not the name of a congestion control algorithm", n.Congestion)
 	}
 	known := n.Profile == ""
 	for _, p := range plan.NetworkProfiles {
 		known = known || p.Name == n.Profile
 	}
 	if !known {
-		add("profile", "there is no profile %q", n.Profile)
+		add("profile", "unknown network profile %q", n.Profile)
 	}
 	return out
 }

@@ -20,7 +20,7 @@ const (
 // profileSpec is how severe a fault is over its time.
 func profileSpec(profile **plan.Profile) *spec {
 	p := &plan.Profile{}
-	sp := &spec{doc: "how the severity of the fault changes over time; if absent, the full dose all the time", noun: "profile", oneOf: []string{"ramp", "step", "sine", "flap", "trace"}}
+	sp := &spec{doc: "fault intensity over time (default: constant full intensity)", noun: "profile", oneOf: []string{"ramp", "step", "sine", "flap", "trace"}}
 	sp.begin = func(*node) { *profile = p }
 	turn := func(doc, example string, v *time.Duration) *spec {
 		return parsed(doc, example, durationPattern, v, func(t string) (time.Duration, error) {
@@ -32,25 +32,25 @@ func profileSpec(profile **plan.Profile) *spec {
 		})
 	}
 	sp.fields = []field{
-		{"ramp", false, turn("rise from nothing to the full dose in this time, and stay there", "5s", &p.Ramp)},
-		{"step", false, integer("number of equal steps up to the full dose; needs every", "5", 2, mostSteps, func(v int64) error {
+		{"ramp", false, turn("time to rise linearly from zero to full intensity, which then holds", "5s", &p.Ramp)},
+		{"step", false, integer("number of equal steps up to full intensity; requires every", "5", 2, mostSteps, func(v int64) error {
 			if v < 2 || v > mostSteps {
-				return fmt.Errorf("%d steps; 2 to %d", v, mostSteps)
+				return fmt.Errorf("%d steps is out of range (2 to %d)", v, mostSteps)
 			}
 			p.Step = int(v)
 			return nil
 		})},
 		{"every", false, turn("length of a step", "2s", &p.Every)},
-		{"sine", false, turn("go from nothing to the full dose and back, once in this time", "4s", &p.Sine)},
-		{"flap", false, turn("alternate between the full dose and nothing, once in this time", "2s", &p.Flap)},
-		{"duty", false, parsed("share of each flap that has the full dose; 50% if absent", "50%", percentPattern, &p.Duty, func(t string) (float64, error) {
+		{"sine", false, turn("period of a sine wave between zero and full intensity", "4s", &p.Sine)},
+		{"flap", false, turn("period of an on/off cycle", "2s", &p.Flap)},
+		{"duty", false, parsed("share of each flap period at full intensity (default 50%)", "50%", percentPattern, &p.Duty, func(t string) (float64, error) {
 			v, err := quantity.ParsePercent(t)
 			if err == nil && !(v > 0 && v < 100) {
-				err = fmt.Errorf("duty %s; above 0%% and below 100%%", t)
+				err = fmt.Errorf("duty %s must be above 0%% and below 100%%", t)
 			}
 			return v / 100, err
 		})},
-		{"trace", false, parsed("a recorded course: TIME SEVERITY, TIME SEVERITY, ... from the fault's start; the last lasts", "0s 10%, 2s 100%, 4s 0%", "", &p.Trace, parseTrace)},
+		{"trace", false, parsed("intensity curve: TIME SEVERITY, TIME SEVERITY, ... from the fault's start; the last value holds", "0s 10%, 2s 100%, 4s 0%", "", &p.Trace, parseTrace)},
 	}
 	return sp
 }
@@ -60,7 +60,7 @@ func parseTrace(text string) ([]plan.Point, error) {
 	for i, item := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == '\n' }) {
 		at, severity, ok := strings.Cut(strings.TrimSpace(item), " ")
 		if !ok {
-			return nil, fmt.Errorf("point %d: %q is not TIME SEVERITY, as in 2s 50%%", i+1, strings.TrimSpace(item))
+			return nil, fmt.Errorf("point %d: %q is not TIME SEVERITY, such as 2s 50%%", i+1, strings.TrimSpace(item))
 		}
 		t, err := quantity.ParseDuration(at)
 		if err != nil {
@@ -71,7 +71,7 @@ func parseTrace(text string) ([]plan.Point, error) {
 		case err != nil:
 			return nil, fmt.Errorf("point %d: %w", i+1, err)
 		case v > 100:
-			return nil, fmt.Errorf("point %d: a severity of %s; 0%% to 100%% of the dose", i+1, quantity.Percent(v))
+			return nil, fmt.Errorf("point %d: severity %s is out of range (0%% to 100%%)", i+1, quantity.Percent(v))
 		case i > 0 && t <= out[i-1].At:
 			return nil, fmt.Errorf("point %d: %s is not after %s", i+1, quantity.Duration(t), quantity.Duration(out[i-1].At))
 		case i == mostPoints:
@@ -80,7 +80,7 @@ func parseTrace(text string) ([]plan.Point, error) {
 		out = append(out, plan.Point{At: t, Severity: v / 100})
 	}
 	if (&plan.Profile{Trace: out}).Peak() == 0 {
-		return nil, errors.New("the trace never leaves 0%")
+		return nil, errors.New("the trace is 0% throughout")
 	}
 	return out, nil
 }
@@ -99,19 +99,19 @@ func (f *Fault) validateProfile(k plan.Kind) (out []problem) {
 	}
 	switch {
 	case k.Instant:
-		bad("", fmt.Sprintf("%s is over by itself and has no profile", k.Name), remedy{"no profile"})
+		bad("", fmt.Sprintf("%s is instantaneous and cannot have a profile", k.Name), remedy{"no profile"})
 	case !p.OnOff() && !k.Scales():
-		bad("", fmt.Sprintf("%s has no degrees", k.Name), remedy{"profile: {flap: 2s}"})
+		bad("", fmt.Sprintf("%s is either on or off, so its intensity cannot vary", k.Name), remedy{"profile: {flap: 2s}"})
 	}
 	if (p.Step > 0) != (p.Every > 0) {
-		bad("", "step and every belong together", remedy{"profile: {step: 5, every: 2s}"})
+		bad("", "step and every must be set together", remedy{"profile: {step: 5, every: 2s}"})
 	}
 	if p.Duty != 0 && p.Flap == 0 {
-		bad("duty", "duty is of a flap", remedy{"profile: {flap: 2s, duty: 50%}"})
+		bad("duty", "duty requires flap", remedy{"profile: {flap: 2s, duty: 50%}"})
 	}
 	if f.For > 0 {
 		if longest := max(p.Ramp, p.Sine, p.Flap, time.Duration(p.Step)*p.Every); longest > f.For {
-			bad("", fmt.Sprintf("for %s ends before the profile's %s: its full dose would hardly be seen",
+			bad("", fmt.Sprintf("for %s is shorter than the profile's %s, so full intensity could not be verified",
 				quantity.Duration(f.For), quantity.Duration(longest)), lasting(longest))
 		}
 		if n := len(p.Trace); n > 0 && p.Trace[n-1].At >= f.For {

@@ -20,22 +20,22 @@ func targetSpec(t *Target) *spec {
 	through := func(name, value string) { t.Downstream[name] = value }
 	config := &spec{doc: "settings of the target", fields: anySettings(configOf, store)}
 	downstream := &spec{
-		doc:    "a cache beside the nodes that the leader writes through to, after applying and before it answers; {} has one with all defaults",
+		doc:    "cache that the leader writes through to before it responds; {} uses the defaults",
 		begin:  func(*node) { t.Downstream = map[string]string{} },
 		fields: anySettings(cacheOf, through),
 	}
-	sp := &spec{doc: "what runs on the nodes", fields: []field{
+	sp := &spec{doc: "system under test", fields: []field{
 		{"kind", false, targetKindSpec(&t.Kind)},
-		{"nodes", false, integer("how many nodes", "3", 1, maxNodes, func(v int64) error {
+		{"nodes", false, integer("number of nodes (default 3)", "3", 1, maxNodes, func(v int64) error {
 			if v < 1 || v > maxNodes {
-				return fmt.Errorf("%d nodes; a cluster has 1 to %d", v, maxNodes)
+				return fmt.Errorf("%d nodes is out of range (1 to %d)", v, maxNodes)
 			}
 			t.Nodes = int(v)
 			return nil
 		})},
 		{"config", false, config},
 		{"downstream", false, downstream},
-		{"disk", false, text("what the nodes' data lie on: slowfs, brownout's file system, which most faults of disks need; or plain, the host's as it is, which is faster; by default what the target and the faults need", diskSlowFS, &t.Disk, diskSlowFS, diskPlain)},
+		{"disk", false, text("file system of the data: slowfs, which most disk faults need, or plain, the host's, which is faster (default: chosen by target and faults)", diskSlowFS, &t.Disk, diskSlowFS, diskPlain)},
 	}}
 	sp.fields = append(sp.fields, programFields(t)...)
 	sp.begin = func(n *node) {
@@ -54,7 +54,7 @@ func targetSpec(t *Target) *spec {
 }
 
 func targetKindSpec(v *string) *spec {
-	sp := text("what runs on the nodes: "+strings.Join(target.Names(), ", "), target.Default, v)
+	sp := text("target kind: "+strings.Join(target.Names(), ", "), target.Default, v)
 	sp.leaf.set = func(t string) error { *v = t; return validateTarget(t) }
 	return sp
 }
@@ -66,7 +66,7 @@ func validateTarget(kind string) error {
 	}
 	hint := nearest.Hint(strings.ToLower(kind), target.Names())
 	if hint == "" {
-		hint = "there are " + strings.Join(target.Names(), ", ") + "; exec runs any program"
+		hint = "valid kinds: " + strings.Join(target.Names(), ", ") + "; exec runs any program"
 	}
 	return &hinted{fmt.Sprintf("unknown target %q", kind), hint}
 }

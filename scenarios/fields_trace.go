@@ -45,7 +45,7 @@ func (f *Fault) readTrace(p plan.Param) error {
 	if len(t.Delays) > plan.MostDurations {
 		msg := fmt.Sprintf("%s:%d: the trace has %d delays; at most %d",
 			name, t.Lines[plan.MostDurations], len(t.Delays), plan.MostDurations)
-		return &hinted{msg, fmt.Sprintf("keep a part of it, as with head -n %d", t.Lines[plan.MostDurations]-1)}
+		return &hinted{msg, fmt.Sprintf("truncate it, for example with head -n %d", t.Lines[plan.MostDurations]-1)}
 	}
 	words := make([]string, len(t.Delays))
 	for i, d := range t.Delays {
@@ -76,8 +76,8 @@ func readTraceFile(name string) ([]byte, error) {
 	defer file.Close()
 	data, err := io.ReadAll(io.LimitReader(file, maxTraceBytes+1))
 	if err == nil && len(data) > maxTraceBytes {
-		msg := fmt.Sprintf("%s has more than %s", name, quantity.Size(maxTraceBytes))
-		return nil, &hinted{msg, fmt.Sprintf("keep a part of it, as with head -n %d", plan.MostDurations)}
+		msg := fmt.Sprintf("%s is larger than %s", name, quantity.Size(maxTraceBytes))
+		return nil, &hinted{msg, fmt.Sprintf("truncate it, for example with head -n %d", plan.MostDurations)}
 	}
 	return data, err
 }

@@ -21,7 +21,7 @@ import (
 // fixSpec is one entry of timeline.fixes.
 func fixSpec(fix *Fix) *spec {
 	sp := &spec{doc: "one fix", noun: "fix", fields: []field{
-		{"at", true, duration("when, from the end of the baseline; a fault must be in force then", "8s", &fix.At)},
+		{"at", true, duration("time to apply the fix, from the end of the baseline; a fault must be active then", "8s", &fix.At)},
 	}}
 	sp.begin = func(n *node) { fix.Line = n.at.line }
 	for _, k := range plan.FixKinds {
@@ -44,17 +44,17 @@ func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 	sp.begin = func(*node) { f.Kind, f.Params = k.Name, plan.Params{} }
 	add := func(name string, required bool, s *spec) { sp.fields = append(sp.fields, field{name, required, s}) }
 	if k.Changes != plan.NoFault {
-		add("fault", true, text("the fault that it changes, by its number in the file", "f1", &f.Fault))
+		add("fault", true, text("id of the fault to change: f1 is the first in the file", "f1", &f.Fault))
 	}
 	if k.On != "" {
-		add("on", false, text("which nodes, as for faults (default "+k.On+")", k.On, &f.On))
+		add("on", false, text("node selector (default "+k.On+")", k.On, &f.On))
 	}
 	for _, p := range k.Params {
 		add(p.Name, p.Required, paramSpec(plan.Kind{}, p, &f.Params))
 	}
 	if k.Config {
-		config := &spec{doc: "settings of the target from then on", absent: map[string]string{}, begin: func(*node) { f.Config = map[string]string{} }}
-		for _, t := range target.Kinds {
+		config := &spec{doc: "new settings of the target", absent: map[string]string{}, begin: func(*node) { f.Config = map[string]string{} }}
+		for _, t := range target.Defs {
 			for _, c := range t.Settings {
 				switch {
 				case t.Fixed == nil:
@@ -99,7 +99,7 @@ func (s *Scenario) validateFix(f *Fix) (out []problem) {
 	}
 	out = append(out, validateTimes("at", f.At, longestRun)...)
 	if !slices.ContainsFunc(s.Timeline.Faults, func(o Fault) bool { return o.lasts(f.At) }) {
-		out = append(out, problem{path: "at", msg: fmt.Sprintf("no fault is in force at %s", quantity.Duration(f.At)), hint: s.faultTimes(), needs: []string{"timeline.faults"}})
+		out = append(out, problem{path: "at", msg: fmt.Sprintf("no fault is active at %s", quantity.Duration(f.At)), hint: s.faultTimes(), needs: []string{"timeline.faults"}})
 	}
 	if k.Changes != plan.NoFault {
 		out = append(out, s.validateFixed(f, k)...)
@@ -119,7 +119,7 @@ func (s *Scenario) validateFix(f *Fix) (out []problem) {
 		case !given && p.Required:
 			bad(p.Name, "", "%s has no %s", k.Name, p.Name)
 		case given && len(p.Words) > 0 && !slices.Contains(p.Words, f.Params.String(p.Name)):
-			bad(p.Name, "", "%v is none of %s", v, strings.Join(p.Words, ", "))
+			bad(p.Name, "", "%v is not one of %s", v, strings.Join(p.Words, ", "))
 		case given && p.Type != plan.Word && p.Type != plan.Selector && p.Type != plan.Limit:
 			if err := outside(p, v); err != nil {
 				bad(p.Name, "", "%v", err)
@@ -127,12 +127,12 @@ func (s *Scenario) validateFix(f *Fix) (out []problem) {
 		}
 	}
 	if k.AnyOf != nil && !slices.ContainsFunc(k.AnyOf, has) {
-		bad("", "write one or more of them", "%s has none of %s", k.Name, strings.Join(k.AnyOf, ", "))
+		bad("", "set at least one of them", "%s requires one of %s", k.Name, strings.Join(k.AnyOf, ", "))
 	}
 	switch k.Name {
 	case "leader.move":
 		if s.Target.Nodes == 1 {
-			bad("", "more nodes", "one node has nobody to hand the leadership to")
+			bad("", "increase target.nodes", "a single node cannot transfer leadership")
 		}
 		if to := f.Params.String("to"); to != "" {
 			if _, ok := selector.Number(to); !ok {
@@ -140,11 +140,11 @@ func (s *Scenario) validateFix(f *Fix) (out []problem) {
 				if f.On == other {
 					other = "n1"
 				}
-				bad("to", "write to: "+other, "%q is no node", to)
+				bad("to", "write to: "+other, "%q is not a node name", to)
 			} else if err := s.Target.extent().CheckNode(to); err != nil {
 				bad("to", "", "%v", err)
 			} else if to == f.On {
-				bad("to", "", "%s is where it is taken from", to)
+				bad("to", "", "%s is both the source and the destination", to)
 			}
 		}
 	case "node.restart":
@@ -156,7 +156,7 @@ func (s *Scenario) validateFix(f *Fix) (out []problem) {
 		}
 	case "load.thin":
 		if s.Workload.Load.Closed && int(f.Params.Float("to")/100*float64(s.Workload.Load.Clients)) < 1 {
-			bad("to", "more workload.load.clients", "%s of %d clients is less than one", quantity.Percent(f.Params.Float("to")), s.Workload.Load.Clients)
+			bad("to", "increase workload.load.clients", "%s of %d clients is less than one", quantity.Percent(f.Params.Float("to")), s.Workload.Load.Clients)
 		}
 	}
 	return out
@@ -185,16 +185,16 @@ func (s *Scenario) validateFixed(f *Fix, k plan.FixKind) (out []problem) {
 	case fault == nil:
 		return bad("fault", s.faultHint(), "there is no fault %q in this timeline", f.Fault)
 	case !fault.lasts(f.At):
-		return bad("fault", s.faultTimes(), "%s is not in force at %s", f.Fault, quantity.Duration(f.At))
+		return bad("fault", s.faultTimes(), "%s is not active at %s", f.Fault, quantity.Duration(f.At))
 	case k.Changes != plan.LimitFault:
 		return nil
 	}
 	limit, ok := plan.LimitOf(fault.Kind)
 	switch {
 	case !ok:
-		return bad("fault", "", "%s %s is no limit that can be raised; those are %s", f.Fault, fault.Kind, strings.Join(plan.Limits(), ", "))
+		return bad("fault", "", "%s %s has no limit to raise; these faults do: %s", f.Fault, fault.Kind, strings.Join(plan.Limits(), ", "))
 	case fault.Profile != nil:
-		return bad("fault", "", "%s has a profile, which changes its limit all the time", f.Fault)
+		return bad("fault", "", "%s has a profile, so its limit is not constant", f.Fault)
 	}
 	to, err := parseParam(limit, f.Params.String("to"))
 	if err == nil {
@@ -208,7 +208,7 @@ func (s *Scenario) validateFixed(f *Fix, k plan.FixKind) (out []problem) {
 		return bad("to", hint, "limit of %s: %v", fault.Kind, err)
 	}
 	if old, ok := fault.Params[limit.Key()]; ok && (plan.Params{"v": to}).Float("v") <= (plan.Params{"v": old}).Float("v") {
-		return bad("to", "", "%s is not more than the %s that %s has", printParam(limit, to), printParam(limit, old), f.Fault)
+		return bad("to", "", "%s is not above the current limit %s of %s", printParam(limit, to), printParam(limit, old), f.Fault)
 	}
 	return nil
 }
@@ -229,7 +229,7 @@ func (s *Scenario) faultNamed(id string) *Fault {
 func (s *Scenario) faultTimes() string {
 	var words []string
 	for i, f := range s.Timeline.Faults {
-		words = append(words, fmt.Sprintf("%s is from %s to %s", faultID(i), quantity.Duration(f.At), quantity.Duration(f.At+f.length())))
+		words = append(words, fmt.Sprintf("%s is active from %s to %s", faultID(i), quantity.Duration(f.At), quantity.Duration(f.At+f.length())))
 	}
 	if words == nil {
 		return "the timeline has no faults"

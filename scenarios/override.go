@@ -36,7 +36,7 @@ func (doc *document) apply(set []string) (errs Errors) {
 func (doc *document) override(text string) error {
 	path, value, ok := strings.Cut(text, "=")
 	if !ok || path == "" {
-		return &hinted{"want PATH=VALUE", "as in workload.load.rate=500/s"}
+		return &hinted{"expected PATH=VALUE", "for example workload.load.rate=500/s"}
 	}
 	path = strings.TrimSpace(path)
 	t, err := doc.locate(path)
@@ -53,11 +53,11 @@ func (doc *document) override(text string) error {
 	}
 	if err := doc.read(); err != nil {
 		*doc = before
-		return fmt.Errorf("%s does not fit here: %v", value, err)
+		return fmt.Errorf("%s is not valid here: %v", value, err)
 	}
 	if n := doc.root.find(path); n == nil || n.kind == scalar && n.text != value {
 		*doc = before
-		return fmt.Errorf("%s cannot be set in the way that this file is written", path)
+		return fmt.Errorf("%s cannot be overridden in this file's layout", path)
 	}
 	doc.set = append(doc.set, override{path, text})
 	return nil
@@ -76,7 +76,7 @@ func (doc *document) locate(path string) (spot, error) {
 	t := spot{node: doc.root}
 	for rest, done := path, ""; rest != ""; {
 		if len(sp.fields) == 0 && sp.item == nil && sp.free == nil {
-			return t, fmt.Errorf("%s is a value and has nothing below it", done)
+			return t, fmt.Errorf("%s is a value and has no fields", done)
 		}
 		if sp.item != nil {
 			i, after, err := index(rest, done)
@@ -109,7 +109,7 @@ func (doc *document) locate(path string) (spot, error) {
 		case len(t.rest) > 0 || t.node.kind == mapping && e == nil:
 			t.rest = append(t.rest, f.name)
 		case t.node.kind != mapping:
-			return t, fmt.Errorf("%s is %s in this file and has no %s; set it as a whole, as in %s={%s: ...}", done, t.node.kind, f.name, done, f.name)
+			return t, fmt.Errorf("%s is %s in this file and has no %s; set it as a whole: %s={%s: ...}", done, t.node.kind, f.name, done, f.name)
 		default:
 			t.node, t.entry = e.value, e
 		}
@@ -150,7 +150,7 @@ func index(rest, done string) (int, string, error) {
 	digits, after, ok := strings.Cut(strings.TrimPrefix(rest, "["), "]")
 	i, err := strconv.Atoi(digits)
 	if !ok || rest[0] != '[' || err != nil || i < 0 {
-		return 0, "", &hinted{fmt.Sprintf("%s is a list", done), fmt.Sprintf("name an entry, as in %s[0]", done)}
+		return 0, "", &hinted{fmt.Sprintf("%s is a list", done), fmt.Sprintf("add an index, such as %s[0]", done)}
 	}
 	return i, after, nil
 }
@@ -182,7 +182,7 @@ func (doc *document) unknownPath(sp *spec, rest, done string) error {
 		hint = nearest.Hint(name, sp.names())
 	}
 	if hint == "" {
-		hint = "there are " + strings.Join(sp.names(), ", ")
+		hint = "valid fields: " + strings.Join(sp.names(), ", ")
 	}
 	return &hinted{fmt.Sprintf("%s has no field %q", where, name), hint}
 }

@@ -15,10 +15,9 @@ import (
 	"brownout/internal/plan"
 )
 
-// Load reads the scenario that arg names, a file or a built-in one, after the
-// overrides set, each PATH=VALUE. It returns the source with the overrides
-// applied, which gives the same scenario when it is read again. All mistakes of
-// a scenario come as one [Errors].
+// Load reads the scenario file or built-in scenario named arg and applies the overrides in set, each PATH=VALUE. It
+// also returns the source with the overrides applied, which parses to the same scenario. All validation errors are
+// returned as one [Errors].
 func Load(arg string, set []string) (*Scenario, []byte, error) {
 	src, ok := Get(arg)
 	if ok {
@@ -28,9 +27,9 @@ func Load(arg string, set []string) (*Scenario, []byte, error) {
 	if errors.Is(err, os.ErrNotExist) && arg == filepath.Base(arg) && filepath.Ext(arg) == "" {
 		hint := nearest.Hint(arg, names())
 		if hint == "" {
-			hint = "brownout list names the built-in ones"
+			hint = "brownout list shows the built-in scenarios"
 		}
-		return nil, nil, &Error{File: arg, Msg: "no such scenario: neither a built-in one nor a file", Hint: hint}
+		return nil, nil, &Error{File: arg, Msg: "no such file or built-in scenario", Hint: hint}
 	}
 	if e, ok := errors.AsType[*Error](err); ok {
 		return nil, nil, Errors{e}
@@ -58,13 +57,12 @@ func readFile(name string) ([]byte, error) {
 		if st != nil && st.Mode().IsRegular() {
 			size = fmt.Sprint(st.Size())
 		}
-		return nil, &Error{File: name, Line: 1, Col: 1, Msg: fmt.Sprintf("%s bytes; a scenario has at most %d", size, maxBytes)}
+		return nil, &Error{File: name, Line: 1, Col: 1, Msg: fmt.Sprintf("the file has %s bytes; the limit is %d", size, maxBytes)}
 	}
 	return b, err
 }
 
-// Parse reads a scenario file. name is what the user called it. All mistakes
-// come as one [Errors], each with its place.
+// Parse parses a scenario file; name is its name in errors. All validation errors are returned as one [Errors].
 func Parse(src []byte, name string) (*Scenario, error) {
 	s, _, err := parse(src, name, nil)
 	return s, err

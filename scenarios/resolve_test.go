@@ -214,7 +214,7 @@ func TestLiteralsAreCheckedAsFilesAre(t *testing.T) {
 		change func(*Scenario)
 		want   string
 	}{
-		{"name", func(s *Scenario) { s.Name = "" }, "name: name"},
+		{"name", func(s *Scenario) { s.Name = "" }, "name: invalid name"},
 		{"target", func(s *Scenario) { s.Target.Kind = "raftd" }, `target.kind: unknown target "raftd"`},
 		{"nodes", func(s *Scenario) { s.Target.Nodes = 99 }, "target.nodes: 99 nodes"},
 		{"config", func(s *Scenario) { s.Target.Config = map[string]string{"x": "y"} }, "target.config.x: unknown setting"},
@@ -226,8 +226,8 @@ func TestLiteralsAreCheckedAsFilesAre(t *testing.T) {
 			s.Timeline.Faults = []Fault{{Kind: "process.pause", On: "cache", Params: plan.Params{"length_ns": 1e6}}}
 		}, "there is no cache"},
 		{"keys", func(s *Scenario) { s.Workload.Keys.Count = -1 }, "workload.keys.count: -1 keys"},
-		{"mix", func(s *Scenario) { s.Workload.Mix = []plan.Share{{Kind: "scan", P: 1}} }, `workload.mix: share 1 of "scan"`},
-		{"mix twice", func(s *Scenario) { s.Workload.Mix = []plan.Share{{Kind: "get", P: .5}, {Kind: "get", P: .5}} }, "get twice"},
+		{"mix", func(s *Scenario) { s.Workload.Mix = []plan.Share{{Kind: "scan", P: 1}} }, `workload.mix: invalid share 1 of "scan"`},
+		{"mix twice", func(s *Scenario) { s.Workload.Mix = []plan.Share{{Kind: "get", P: .5}, {Kind: "get", P: .5}} }, "get is listed twice"},
 		{"rate", func(s *Scenario) { s.Workload.Load.Rate = -1 }, "workload.load.rate: -1/s"},
 		{"two loads", func(s *Scenario) { s.Workload.Load = Offer{Rate: 5, OfMax: 5} }, "workload.load:"},
 		{"timeout", func(s *Scenario) { s.Workload.Timeout = time.Hour }, "workload.timeout:"},
@@ -239,11 +239,11 @@ func TestLiteralsAreCheckedAsFilesAre(t *testing.T) {
 		}, `has no parameter "add_ms"`},
 		{"on of a link", func(s *Scenario) {
 			s.Timeline.Faults = []Fault{{Kind: "net.delay", On: "n1", From: "n1", For: 1e9, Params: plan.Params{"add_ns": 1e6}}}
-		}, "net.delay has no on"},
+		}, "net.delay requires on"},
 		{"from of a node", func(s *Scenario) {
 			s.Timeline.Faults = []Fault{{Kind: "disk.delay", On: "n1", From: "n1", For: 1e9, Params: plan.Params{"add_ns": 1e6}}}
-		}, "disk.delay has no from"},
-		{"sentence", func(s *Scenario) { s.Expect = []Expectation{{Text: "p99 < 5"}} }, "expect[0]: 5 what?"},
+		}, "disk.delay does not take from"},
+		{"sentence", func(s *Scenario) { s.Expect = []Expectation{{Text: "p99 < 5"}} }, "expect[0]: 5 has no unit"},
 	} {
 		s := ok
 		tt.change(&s)
@@ -261,7 +261,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(small)
 	f.Add(styled)
 	for _, name := range names() {
-		src, _ := builtin(name)
+		src, _ := Get(name)
 		f.Add(string(src))
 	}
 	for _, m := range mistakes {

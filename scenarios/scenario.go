@@ -6,34 +6,32 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Scenario is what a scenario file says: what to break, when, and what must
-// hold. A file and a literal have the same power; the zero value of a field
-// means the default written beside it, and whatever else is wrong with a
-// literal is told by [Resolve].
+// A Scenario describes a test: which faults to inject, when, and what must hold. A Go literal can express everything
+// that a file can. A zero field takes the default noted beside it; [Resolve] validates a literal.
 type Scenario struct {
 	Name     string // required; [a-z0-9][a-z0-9._-]*
 	Target   Target
-	Network  plan.Network // of healthy links; default: the bare bridge
+	Network  plan.Network // baseline properties of all links; default: an unshaped bridge
 	Workload Workload
 	Timeline Timeline
 	Expect   []Expectation
-	Seed     uint64 // of all that is drawn; default 0
+	Seed     uint64 // random seed; default 0
 
-	File string // as the user named it, builtin:NAME, or empty for a literal
-	Hash string // sha256 of the file's bytes; of the literal itself if empty
+	File string // file name as given, builtin:NAME, or empty for a literal
+	Hash string // SHA-256 of the source; if empty, Resolve hashes the literal
 }
 
-// Target is what runs on the nodes.
+// Target is the system under test.
 type Target struct {
 	Kind   string            // default kvserver
 	Nodes  int               // default 3
-	Config map[string]string // see the target's fields in the schema
+	Config map[string]string // settings of the target; the schema lists them
 
-	Downstream map[string]string // a cache that nodes write through to, and how; nil: none
+	Downstream map[string]string // settings of a write-through cache; nil: no cache
 
-	Program *plan.Program // of kind exec: what runs on the nodes, and how to speak to it
+	Program *plan.Program // for kind exec: the command and its client protocol
 
-	Disk string // slowfs or plain: what the nodes' data lie on; "" chooses by target and faults
+	Disk string // file system of the data: slowfs or plain; "" chooses by target and faults
 }
 
 // What the nodes' data lie on.
@@ -42,79 +40,79 @@ const (
 	diskPlain  = plan.DiskPlain
 )
 
-// Workload is what clients do.
+// Workload describes the client load.
 type Workload struct {
 	Keys      Keys
-	Value     int64         // bytes of a written value; default 256
+	Value     int64         // size of a written value in bytes; default 256
 	Mix       []plan.Share  // shares that sum to 1; default half gets, half puts
-	Load      Offer         // default 500 operations a second
-	Endpoints string        // leader (default), any, nearest, or a node: which node a client talks to
-	Timeout   time.Duration // of one operation; default 1s
-	Retries   int           // of an operation that did not succeed; default 0
-	Backoff   time.Duration // before the first retry; default 20ms, if there are any
+	Load      Offer         // default 500 operations per second
+	Endpoints string        // request routing: leader (default), any, nearest, or a node name
+	Timeout   time.Duration // timeout per operation; default 1s
+	Retries   int           // retries of a failed operation; default 0
+	Backoff   time.Duration // delay before the first retry; default 20ms if Retries is set
 
-	Compression float64 `json:",omitempty"` // ratio by which values compress; default 1: random
+	Compression float64 `json:",omitempty"` // compression ratio of values; default 1 (random data)
 }
 
-// Keys are what operations are spread over.
+// Keys describes the key space.
 type Keys struct {
 	Count int64   // default 100
 	Dist  string  // uniform (default), zipf, sequential
 	Zipf  float64 // exponent of zipf; default 0.99
 }
 
-// Offer is how many operations are offered. Rate, OfMax and Closed exclude each other.
+// Offer is the offered load. Rate, OfMax and Closed are mutually exclusive.
 type Offer struct {
-	Rate    float64 // a second, open loop
-	OfMax   float64 // percent of the maximum that a calibration finds, open loop
-	Closed  bool    // each client waits for its answer before it asks again
+	Rate    float64 // operations per second, open loop
+	OfMax   float64 // percent of the calibrated maximum throughput, open loop
+	Closed  bool    // closed loop: each client waits for a response before its next request
 	Clients int     // connections; default 16
 }
 
-// Timeline is what happens when. Phases of zero length do not happen.
+// Timeline schedules the phases, faults and fixes. Phases of zero length are skipped.
 type Timeline struct {
-	Warmup   time.Duration // measured, but compared with nothing
-	Baseline time.Duration // what faults are compared with
+	Warmup   time.Duration // phase that is measured but not used in comparisons
+	Baseline time.Duration // fault-free phase that the fault phase is compared with
 	Faults   []Fault
 	Fixes    []Fix
-	Recovery time.Duration // after the last fault
+	Recovery time.Duration // phase after the last fault
 }
 
 // Fault is one entry of the timeline.
 type Fault struct {
-	At       time.Duration // from the end of the baseline
-	For      time.Duration // required unless the kind ends by itself
+	At       time.Duration // start time, from the end of the baseline
+	For      time.Duration // duration; required unless the kind ends by itself
 	Kind     string        // a name of [plan.Kinds]
 	On       string        // selectors; see the kind's Where
 	From, To string
 	Split    string
-	Plane    string        // of network faults: peer (default), client, both
-	Follow   string        // "role": move with the role; else stay with the node that had it
-	Provider string        // pins a mechanism; else chosen by probing
-	Profile  *plan.Profile // how severe over its time; nil: the full dose all the time
+	Plane    string        // traffic that a network fault affects: peer (default), client, both
+	Follow   string        // "role": move with the role; "": stay on the original node
+	Provider string        // injection mechanism; "": the first that works on the host
+	Profile  *plan.Profile // intensity over time; nil: constant full intensity
 	Params   plan.Params
-	Line     int // in the file
+	Line     int // line number in the file
 }
 
 // Fix is one entry of the timeline's fixes.
 type Fix struct {
-	At     time.Duration // from the end of the baseline
+	At     time.Duration // start time, from the end of the baseline
 	Kind   string        // a name of [plan.FixKinds]
 	On     string        // selector; default is the kind's
-	Fault  string        // that it changes: f1, f2, ...
+	Fault  string        // id of the fault to change: f1, f2, ...
 	Params plan.Params
-	Config map[string]string // see the target's fields in the schema
-	Line   int               // in the file
+	Config map[string]string // settings of the target; the schema lists them
+	Line   int               // line number in the file
 }
 
-// Expectation is one sentence; see package expect.
+// Expectation is one assertion about the run; package expect has the syntax.
 type Expectation struct {
 	Text string
 	Line int
 	Col  int
 }
 
-// Faulty returns how long the time of faults is, from the end of the baseline.
+// Faulty returns the time from the end of the baseline to the end of the last fault.
 func (t Timeline) Faulty() (end time.Duration) {
 	for _, f := range t.Faults {
 		end = max(end, f.At+f.length())

@@ -51,7 +51,7 @@ func TestSchemaRefusesTypos(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		form := strings.Contains(m.msg, "unknown field") || strings.Contains(m.msg, " what?") || strings.Contains(m.msg, "none of") ||
+		form := strings.Contains(m.msg, "unknown field") || strings.Contains(m.msg, " has no unit") || strings.Contains(m.msg, "not one of") ||
 			strings.Contains(m.msg, "has no ") && !strings.Contains(m.msg, "workload has no") || strings.Contains(m.msg, "unknown unit") || strings.Contains(m.msg, "is not in this version") && strings.Contains(m.new, ".")
 		if strings.Contains(m.new, "endpoints") || strings.Contains(m.msg, "closed load") { // rules beyond the schema
 			form = false
@@ -120,7 +120,7 @@ func invalidString(s object, n *node, path string) string {
 		return fmt.Sprintf("%s: %q does not match %s", path, n.text, p)
 	}
 	if words, ok := s["enum"].([]any); ok && !slices.Contains(words, any(n.text)) {
-		return fmt.Sprintf("%s: %q is none of %v", path, n.text, words)
+		return fmt.Sprintf("%s: %q is not one of %v", path, n.text, words)
 	}
 	return ""
 }

@@ -12,8 +12,7 @@ import (
 	"unicode/utf8"
 )
 
-// A Sweep is a scenario some of whose fields take several values in turn, and what is asked
-// of all its runs together.
+// A Sweep is a scenario with fields that vary over lists of values, and the rules for repeating its runs.
 type Sweep struct {
 	Name     string
 	File     string
@@ -21,15 +20,15 @@ type Sweep struct {
 	Source   []byte
 	Seed     uint64
 	Factors  []Factor
-	Listed   [][]string // a value of each factor for each setting; nil: every combination
-	Until    Words      // a figure and how exactly it is to be known, as in p50(put) ±5%
+	Listed   [][]string // explicit settings, each with one value per factor; nil: every combination
+	Until    Words      // metric and requested precision, such as p50(put) ±5%
 	Repeats  Repeats
-	Retries  int           // how often a run that is inconclusive is done again
-	Limits   []Words       // sentences as in expect: the dose at which each begins to hold is looked for
-	Search   bool          // for these doses, between those that are listed
-	Standing bool          // several settings in turn on one cluster
-	Rest     time.Duration // without faults between two of them; 0: as long as their kinds need
-	Stairs   time.Duration // of each load, if all follow on each other in one run, up and down again
+	Retries  int           // retries of an inconclusive run
+	Limits   []Words       // thresholds in the syntax of expect; the sweep finds the intensity that crosses each
+	Search   bool          // whether to search between the listed values for each threshold
+	Standing bool          // whether several settings run in turn on one long-running cluster
+	Rest     time.Duration // fault-free gap between two trials; 0: chosen by fault kind
+	Stairs   time.Duration // length of each load step, if one run steps through all loads, up and down
 
 	whole *document // the file
 	text  string    // of the scenario alone, with the file's line numbers
@@ -45,10 +44,10 @@ type Factor struct {
 	nodes []*node // of the levels
 }
 
-// AsWritten is the level of a factor that a listed setting does not name: the scenario stays as it is there.
+// AsWritten is the level of a factor that a listed setting omits: the field keeps the scenario's value.
 const AsWritten = "-"
 
-// Shown returns the levels as people read them.
+// Shown returns the levels as display labels.
 func (f Factor) Shown() []string {
 	out := slices.Clone(f.Levels)
 	if i := slices.Index(out, AsWritten); i >= 0 {
@@ -57,13 +56,13 @@ func (f Factor) Shown() []string {
 	return out
 }
 
-// Words are a sentence of the file and where it stands.
+// Words is an expression in the sweep file, with its position.
 type Words struct {
 	Text string
 	node *node
 }
 
-// Repeats are how often each setting runs.
+// Repeats is the minimum and maximum number of runs per setting.
 type Repeats struct{ Least, Most int }
 
 func (r Repeats) String() string {
@@ -81,7 +80,7 @@ const (
 // MaxSettings is the most settings that a sweep can have.
 const MaxSettings = 100_000
 
-// Settings returns how many settings the sweep has. The product of its lists may exceed every integer.
+// Settings returns the number of settings, as a float because the product of the lists may overflow an integer.
 func (s *Sweep) Settings() float64 {
 	if s.Listed != nil {
 		return float64(len(s.Listed))
@@ -93,14 +92,14 @@ func (s *Sweep) Settings() float64 {
 	return count
 }
 
-// LoadSweep reads the file of a sweep, after overrides as of [Load]. All its mistakes come as
-// one [Errors], but for those of settings that are wrong only together; see [Sweep.Scenario].
+// LoadSweep reads a sweep file and applies overrides like [Load]. All validation errors are returned as one [Errors],
+// except for values that are invalid only in combination; see [Sweep.Scenario].
 func LoadSweep(file string, set []string) (*Sweep, error) {
 	return LoadSweepUpTo(file, set, MaxSettings)
 }
 
-// LoadSweepUpTo is [LoadSweep] for a caller that will refuse a sweep of more than so many settings. Of
-// such a sweep it checks only the first values, since checking all of them takes seconds.
+// LoadSweepUpTo is [LoadSweep] for a caller that rejects sweeps with more than the given number of settings. In such a
+// sweep it validates only the first values, because validating all takes seconds.
 func LoadSweepUpTo(file string, set []string, settings int) (*Sweep, error) {
 	src, err := readFile(file)
 	if e, ok := errors.AsType[*Error](err); ok {
@@ -134,7 +133,7 @@ func parseSweep(src []byte, name string, set []string, settings int) (*Sweep, er
 func (s *Sweep) decode() Errors {
 	root := s.whole.root
 	if root.kind != mapping || root.flow {
-		return Errors{s.mistake(root, "a sweep's fields stand on lines of their own", "")}
+		return Errors{s.mistake(root, "a sweep file must be a block mapping, with one field per line", "")}
 	}
 	sp := sweepSpec(s)
 	own, d := &node{kind: mapping, at: root.at}, &decoder{marks: map[string]mark{}}
@@ -171,31 +170,31 @@ func sweepSpec(s *Sweep) *spec {
 		return sp
 	}
 	value := anything(&spec{doc: "a value of a field, or a list of them"})
-	return &spec{doc: "a sweep: a scenario with fields that take several values", fields: []field{
+	return &spec{doc: "a sweep: a scenario with fields that vary", fields: []field{
 		{"vary", true, &spec{
-			doc: "fields by their paths, each with a list of values", begin: func(n *node) { s.vary = n },
+			doc: "field paths, each with a list of values; or a list of explicit settings", begin: func(n *node) { s.vary = n },
 			free: func(string) *spec { return value }, item: func(int) *spec { return value }, most: maxLevels,
 		}},
-		{"until", false, sentence("the figure that is to be known, and how exactly", "p50(put) ±5%", &s.Until)},
-		{"repeats", false, &spec{doc: "how often each setting runs: at least and at most", leaf: &leaf{example: "3 to 10", set: func(t string) (err error) {
+		{"until", false, sentence("metric and the confidence interval at which to stop repeating", "p50(put) ±5%", &s.Until)},
+		{"repeats", false, &spec{doc: "runs per setting: a number or a range (default 3 to 10)", leaf: &leaf{example: "3 to 10", set: func(t string) (err error) {
 			s.Repeats, err = parseRepeats(t)
 			return err
 		}}}},
-		{"retries", false, integer("how often an inconclusive run is done again", "2", 0, maxRepeats, func(v int64) error {
+		{"retries", false, integer("retries of an inconclusive run (default 2)", "2", 0, maxRepeats, func(v int64) error {
 			if v < 0 || v > maxRepeats {
-				return fmt.Errorf("%d retries; 0 to %d", v, maxRepeats)
+				return fmt.Errorf("%d retries is out of range (0 to %d)", v, maxRepeats)
 			}
 			s.Retries = int(v)
 			return nil
 		})},
-		{"limits", false, &spec{doc: "sentences as in expect: the dose from which on each holds is told", most: maxExpect, item: func(int) *spec {
+		{"limits", false, &spec{doc: "thresholds in the syntax of expect; the sweep reports the intensity that crosses each", most: maxExpect, item: func(int) *spec {
 			s.Limits = append(s.Limits, Words{})
-			return sentence("a sentence", "throughput < 90% of baseline", &s.Limits[len(s.Limits)-1])
+			return sentence("an expectation", "throughput < 90% of baseline", &s.Limits[len(s.Limits)-1])
 		}}},
-		{"search", false, yesNo("look for the limits' doses between those that are listed", func(v bool) { s.Search = v })},
-		{"stairs", false, duration("visit the loads of workload.load.rate in one run, up and down again, each for this long", "5s", &s.Stairs)},
-		{"standing", false, yesNo("visit several settings in turn on one cluster", func(v bool) { s.Standing = v })},
-		{"rest", false, duration("the time without faults between two visits of a standing cluster", "2s", &s.Rest)},
+		{"search", false, yesNo("search between the listed values for each threshold", func(v bool) { s.Search = v })},
+		{"stairs", false, duration("step through the values of workload.load.rate in one run, up and down, with steps of this length", "5s", &s.Stairs)},
+		{"standing", false, yesNo("run several settings in turn on one long-running cluster", func(v bool) { s.Standing = v })},
+		{"rest", false, duration("fault-free gap between two trials on a long-running cluster", "2s", &s.Rest)},
 	}}
 }
 
@@ -216,10 +215,10 @@ func parseRepeats(t string) (r Repeats, err error) {
 	r.Least, e1 = strconv.Atoi(strings.TrimSpace(least))
 	r.Most, e2 = strconv.Atoi(strings.TrimSpace(most))
 	if e1 != nil || e2 != nil {
-		return r, fmt.Errorf("%q is no number of runs, as in 5 or 3 to 10", t)
+		return r, fmt.Errorf("%q is not a number of runs, such as 5 or 3 to 10", t)
 	}
 	if r.Least < 1 || r.Most < r.Least || r.Most > maxRepeats {
-		return r, fmt.Errorf("%s runs; at least 1, at most %d, the smaller number first", t, maxRepeats)
+		return r, fmt.Errorf("%s runs is out of range (1 to %d, the smaller number first)", t, maxRepeats)
 	}
 	return r, nil
 }
@@ -238,9 +237,9 @@ func (s *Sweep) readVary() (errs Errors) {
 			f := factor(e)
 			switch {
 			case f.nodes != nil:
-				errs = append(errs, s.mistake(e.value, e.key+" is written twice", ""))
+				errs = append(errs, s.mistake(e.value, e.key+" is defined twice", ""))
 			case e.value.kind != list || len(e.value.items) == 0:
-				errs = append(errs, s.mistake(e.value, e.key+" has no list of values", "write "+e.key+": [1ms, 10ms]"))
+				errs = append(errs, s.mistake(e.value, e.key+" needs a list of values", "write "+e.key+": [1ms, 10ms]"))
 			default:
 				for _, n := range e.value.items {
 					if !f.add(s, n) {
@@ -252,7 +251,7 @@ func (s *Sweep) readVary() (errs Errors) {
 	}
 	for _, row := range s.vary.items {
 		if row.kind != mapping {
-			return append(errs, s.mistake(row, "want a mapping of fields to values", "as in {target.nodes: 3, workload.load.rate: 500/s}"))
+			return append(errs, s.mistake(row, "expected a mapping of fields to values", "for example {target.nodes: 3, workload.load.rate: 500/s}"))
 		}
 		for _, e := range row.keys {
 			factor(e).add(s, e.value)
@@ -312,7 +311,7 @@ func (s *Sweep) override(set []string) (errs Errors) {
 	}
 	doc := &document{name: s.File, text: s.text}
 	if err := doc.read(); err != nil {
-		return Errors{s.mistake(s.whole.root, "there is no scenario beside the sweep's own fields", "a scenario begins with version: 1")}
+		return Errors{s.mistake(s.whole.root, "the file has sweep fields but no scenario", "a scenario starts with version: 1")}
 	}
 	for _, f := range s.Factors {
 		if _, err := doc.locate(f.Path); err != nil {
@@ -412,10 +411,10 @@ func (s *Sweep) relocate(e *Error, set, setting []string) *Error {
 	return moved
 }
 
-// Mistake says what is wrong with a sentence of the file.
+// Mistake returns an error at the position of w.
 func (s *Sweep) Mistake(w Words, msg, hint string) error { return Errors{s.mistake(w.node, msg, hint)} }
 
-// TooMuch says what is wrong with all that varies together.
+// TooMuch returns an error at the position of the vary block.
 func (s *Sweep) TooMuch(msg, hint string) error { return Errors{s.mistake(s.vary, msg, hint)} }
 
 func (s *Sweep) mistake(n *node, msg, hint string) *Error {
@@ -426,7 +425,7 @@ func (s *Sweep) mistake(n *node, msg, hint string) *Error {
 func sweepFields() map[string]string {
 	out := map[string]string{}
 	for _, f := range sweepSpec(new(Sweep)).fields {
-		out[f.name] = f.name + " belongs to a sweep, which brownout sweep runs"
+		out[f.name] = f.name + " is a sweep field; run this file with brownout sweep"
 	}
 	return out
 }

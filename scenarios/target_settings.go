@@ -49,8 +49,8 @@ func settingFields(settings []kind.Setting, store func(name, value string)) (fie
 // anySettings are the fields of all targets, for those who do not know which one is meant: the
 // schema, and overrides.
 func anySettings(of func(kind.Kind) []kind.Setting, store func(name, value string)) (fields []field) {
-	for _, k := range target.Kinds {
-		for _, f := range settingFields(of(k), store) {
+	for _, k := range target.Defs {
+		for _, f := range settingFields(of(k.Kind), store) {
 			f.spec.doc = k.Name + ": " + f.spec.doc
 			if i := slices.IndexFunc(fields, func(o field) bool { return o.name == f.name }); i >= 0 {
 				fields[i].spec.or = append(fields[i].spec.or, f.spec)

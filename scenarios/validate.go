@@ -41,7 +41,7 @@ var validName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile
 // validate returns everything that is wrong with a scenario that has its defaults; see [Scenario.problems].
 func (s *Scenario) validate() (out []problem) {
 	if !validName().MatchString(s.Name) {
-		out = append(out, problem{path: "name", msg: fmt.Sprintf("name %q; want a-z, 0-9, ., _ and -, at most 64", s.Name), hint: "it names directories and files"})
+		out = append(out, problem{path: "name", msg: fmt.Sprintf("invalid name %q; use at most 64 of a-z, 0-9, ., _ and -", s.Name), hint: "it is used in directory and file names"})
 	}
 	out = append(out, s.Target.problems()...)
 	out = append(out, s.abilities()...)
@@ -77,20 +77,20 @@ func (w *Workload) problems(nodes int) (out []problem) {
 		out = append(out, problem{path: "workload." + path, msg: fmt.Sprintf(format, a...)})
 	}
 	if w.Keys.Count < 1 || w.Keys.Count > maxKeys {
-		add("keys.count", "%d keys; 1 to %s", w.Keys.Count, quantity.Count(maxKeys))
+		add("keys.count", "%d keys is out of range (1 to %s)", w.Keys.Count, quantity.Count(maxKeys))
 	}
 	if !slices.Contains([]string{"uniform", "zipf", "sequential"}, w.Keys.Dist) || w.Keys.Dist == "zipf" && !(w.Keys.Zipf > 0 && w.Keys.Zipf <= 10) {
-		add("keys.dist", "dist %s with exponent %v; want uniform, sequential, or zipf above 0 and up to 10", w.Keys.Dist, w.Keys.Zipf)
+		add("keys.dist", "invalid dist %s with exponent %v; use uniform, sequential, or zipf above 0 and up to 10", w.Keys.Dist, w.Keys.Zipf)
 	}
 	if w.Value < 1 || w.Value > maxValue {
-		add("value", "a value of %d bytes; 1B to %s", w.Value, quantity.Size(maxValue))
+		add("value", "value size %dB is out of range (1B to %s)", w.Value, quantity.Size(maxValue))
 	}
 	var sum float64
 	for i, m := range w.Mix {
 		if !slices.Contains(opKinds, m.Kind) || !(m.P >= 0 && m.P <= 1) {
-			add("mix", "share %v of %q; want shares from 0 to 1 of %s", m.P, m.Kind, strings.Join(opKinds, ", "))
+			add("mix", "invalid share %v of %q; expected shares from 0 to 1 of %s", m.P, m.Kind, strings.Join(opKinds, ", "))
 		} else if slices.ContainsFunc(w.Mix[:i], func(o plan.Share) bool { return o.Kind == m.Kind }) {
-			add("mix", "%s twice", m.Kind)
+			add("mix", "%s is listed twice", m.Kind)
 		}
 		sum += m.P
 	}
@@ -106,30 +106,30 @@ func (w *Workload) problems(nodes int) (out []problem) {
 	}
 	switch {
 	case set > 1:
-		add("load", "a closed load has no rate: each client sends its next request as soon as it has an answer")
+		add("load", "a closed load has no rate: each client sends its next request as soon as it has a response")
 	case !(l.Rate >= 0 && l.Rate <= maxRate):
-		add("load.rate", "%s is not in 0/s..%s", quantity.PerSecond(l.Rate), quantity.PerSecond(maxRate))
+		add("load.rate", "%s is out of range (0/s to %s)", quantity.PerSecond(l.Rate), quantity.PerSecond(maxRate))
 	case !(l.OfMax >= 0 && l.OfMax <= 100):
-		add("load.rate", "%s of max is more than there is", quantity.Percent(l.OfMax))
+		add("load.rate", "%s of max exceeds 100%%", quantity.Percent(l.OfMax))
 	}
 	if l.Clients < 1 || l.Clients > maxClients {
-		add("load.clients", "%d clients; 1 to %d", l.Clients, maxClients)
+		add("load.clients", "%d clients is out of range (1 to %d)", l.Clients, maxClients)
 	}
 	if words := []string{"leader", "any", "nearest"}; !slices.Contains(words, w.Endpoints) {
 		if _, ok := selector.Number(w.Endpoints); !ok {
-			out = append(out, problem{path: "workload.endpoints", msg: fmt.Sprintf("%q is none of %s, n1", w.Endpoints, strings.Join(words, ", ")), hint: nearest.Hint(strings.ToLower(w.Endpoints), words)})
+			out = append(out, problem{path: "workload.endpoints", msg: fmt.Sprintf("%q is not one of %s, n1", w.Endpoints, strings.Join(words, ", ")), hint: nearest.Hint(strings.ToLower(w.Endpoints), words)})
 		} else if err := (selector.Cluster{Nodes: nodes}).CheckNode(w.Endpoints); err != nil {
 			out = append(out, problem{path: "workload.endpoints", msg: err.Error(), needs: []string{"target.nodes"}})
 		}
 	}
 	if w.Timeout < time.Millisecond || w.Timeout > 10*time.Minute {
-		add("timeout", "%v is not in 1ms..10m", w.Timeout)
+		add("timeout", "%v is out of range (1ms to 10m)", w.Timeout)
 	}
 	if w.Retries < 0 || w.Retries > maxRetries {
-		add("retries", "%d retries; 0 to %d", w.Retries, maxRetries)
+		add("retries", "%d retries is out of range (0 to %d)", w.Retries, maxRetries)
 	}
 	if w.Backoff < 0 || w.Backoff > time.Minute {
-		add("backoff", "%v is not in 0s..1m", w.Backoff)
+		add("backoff", "%v is out of range (0s to 1m)", w.Backoff)
 	}
 	return out
 }

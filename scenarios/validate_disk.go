@@ -35,7 +35,7 @@ func (s *Scenario) validatePlain() (out []problem) {
 		if f.needsSlowFS() {
 			out = append(out, problem{
 				path: fmt.Sprintf("timeline.faults[%d].%s", i, f.Kind),
-				msg:  f.Kind + " needs brownout's file system below the nodes' data, and the target has disk: " + diskPlain,
+				msg:  f.Kind + " requires slowfs, but the target has disk: " + diskPlain,
 				hint: "target: {disk: " + diskSlowFS + "}", needs: []string{"target.disk"},
 			})
 		}
@@ -51,7 +51,7 @@ func (t *Timeline) validateDisks() (out []problem) {
 		if other >= 0 && slices.Contains(loopProviders, f.Provider) {
 			out = append(out, problem{
 				path: fmt.Sprintf("timeline.faults[%d].%s.provider", i, f.Kind),
-				msg:  fmt.Sprintf("%s works on a disk that %s %s cannot be on, and nodes have one", f.Provider, faultID(other), t.Faults[other].Kind),
+				msg:  fmt.Sprintf("%s needs a loop device but %s %s needs slowfs, and a node has only one disk", f.Provider, faultID(other), t.Faults[other].Kind),
 				hint: "use two scenarios", remedies: anyOf("provider: fuse"), needs: []string{"timeline.faults"},
 			})
 		}

@@ -23,7 +23,7 @@ func (f *Fault) validateSettings(config map[string]string) []problem {
 			needs: []string{"target.config"},
 		}}
 	case f.Kind == "codec.switch" && log != "wal":
-		return []problem{{path: f.Kind, msg: fmt.Sprintf("codec.switch is measured in the files of log: wal, and target.config.log is %s", log), hint: "write log: wal in target.config", needs: []string{"target.config"}}}
+		return []problem{{path: f.Kind, msg: fmt.Sprintf("codec.switch can only be verified with log: wal, but target.config.log is %s", log), hint: "write log: wal in target.config", needs: []string{"target.config"}}}
 	case f.Kind == "codec.switch" && p.String("codec") == configured && p.Float("bloat_bytes") == 0 && p.Float("fields") == 0:
 		return []problem{{
 			path:     join(f.Kind, "codec"),
@@ -49,7 +49,7 @@ func (f *Fault) validateDose() (out []problem) {
 	}
 	lasts := func(name string, what string) {
 		if v := p.Duration(name); f.For > 0 && v >= f.For {
-			bad(name, []remedy{lasting(2 * v)}, "%s %s, and the fault is over after %s", what, d(v), d(f.For))
+			bad(name, []remedy{lasting(2 * v)}, "%s %s, but the fault ends after %s", what, d(v), d(f.For))
 		}
 	}
 	switch f.Kind {
@@ -57,7 +57,7 @@ func (f *Fault) validateDose() (out []problem) {
 		percent, burst := p.Float("percent"), p.Duration("burst")
 		if most := time.Duration(percent / 100 * float64(cgroup.MaxPeriod)); most >= cgroup.MinQuota && burst > most {
 			bad("burst", anyOf(setTo("burst", most.Truncate(time.Millisecond))),
-				"%s at once are %s of more than %s, the longest period of the kernel", d(burst),
+				"a burst of %s at %s needs a period above the kernel's maximum of %s", d(burst),
 				quantity.Percent(percent), d(cgroup.MaxPeriod))
 		}
 	case "disk.delay":
@@ -74,23 +74,23 @@ func (f *Fault) validateDose() (out []problem) {
 			bad("add", []remedy{
 				{lasting(add + time.Second)[0], fmt.Sprintf("profile: {flap: %s}", d(4*add))}, {setTo("add", on/4)},
 			},
-				"the fault is too short to be measured: packets take %s, and the fault ends after %s, so that too few packets arrive", d(add), d(on))
+				"the fault is too short to verify: packets take %s and the fault ends after %s", d(add), d(on))
 		}
 	case "disk.hang":
 		if each := p.Duration("each"); f.For > 0 && each >= f.For {
 			bad("each", []remedy{{"no each"}, lasting(2 * each)},
-				"each operation hangs for %s, which is until the fault ends after %s", d(each), d(f.For))
+				"each operation would hang for %s, but the fault ends after %s", d(each), d(f.For))
 		}
 	case "process.restart":
 		switch older := p.String("data") == "older"; {
 		case p.Has("age_ns") && !older:
-			bad("age", anyOf("data: older", "no age"), "age says nothing without data: older")
+			bad("age", anyOf("data: older", "no age"), "age requires data: older")
 		case older && !p.Has("age_ns"):
 			kind, _ := plan.KindNamed(f.Kind)
 			age, _ := param(kind, "age")
 			if v, err := quantity.ParseDuration(age.Default); err == nil && f.For > 0 && v >= f.For {
 				bad("data", []remedy{lasting(10 * time.Second)},
-					"the data are %s old when the first node is restarted, and the fault is over after %s", age.Default,
+					"the first node restarts with data that is %s old, but the fault ends after %s", age.Default,
 					d(f.For))
 			}
 		case older:
@@ -99,7 +99,7 @@ func (f *Fault) validateDose() (out []problem) {
 		lasts("down", "a node is down for")
 	case "clock.skew":
 		if rate := p.Float("rate"); p.String("direction") == "back" && rate >= 100 {
-			bad("rate", anyOf("rate: 99%"), "a clock that loses %s stands still, or goes back", quantity.Percent(rate))
+			bad("rate", anyOf("rate: 99%"), "a clock that loses %s would stop or run backwards", quantity.Percent(rate))
 		}
 	case "lock.convoy":
 		period := 100 * time.Millisecond
@@ -112,10 +112,10 @@ func (f *Fault) validateDose() (out []problem) {
 				{setTo("hold", most.Truncate(time.Microsecond))},
 				{setTo("period", 2*tasks*p.Duration("hold")), "no contenders"},
 			},
-				"the lock held %d times for %s takes more than 90%% of a period of %s",
+				"holding the lock %d times for %s takes more than 90%% of the %s period",
 				int(tasks), d(p.Duration("hold")), d(period))
 		}
-		lasts("period", "the tasks come every")
+		lasts("period", "the tasks run every")
 	case "codec.switch":
 		if word := p.String("codec"); (word == "" || word == "same") && p.Float("bloat_bytes") == 0 && p.Float("fields") == 0 {
 			out = append(out, problem{

@@ -29,20 +29,20 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 	if f := sentence.Fault(); f != "" && !s.hasFault(f) {
 		within(f, fmt.Sprintf("there is no %s in this timeline", f), s.faultHint(), "timeline.faults")
 	} else if sentence.NeedsFault() && f == "" && len(s.Timeline.Faults) == 0 && sentence.Period.Name == "" {
-		within("", "this expectation is about the time during faults, and the timeline has no fault",
+		within("", "this expectation applies to the fault phase, but the timeline has no fault",
 			s.Timeline.periodsHint(), "timeline.faults")
 	}
 	if why := settled(sentence); why != "" && err == nil {
 		within("", why, "")
 	}
 	if sentence.NeedsBaseline() && s.Timeline.Baseline == 0 {
-		within("", "this expectation compares with the baseline, and timeline.baseline is 0s", "", "timeline.baseline")
+		within("", "this expectation compares with the baseline, but timeline.baseline is 0s", "", "timeline.baseline")
 	}
 	if sentence.Period.Name == "fixed" && len(s.Timeline.Fixes) == 0 {
 		within("fixed", "the timeline has no fixes", "", "timeline.fixes")
 	}
 	if sentence.Reference() == "fault" && len(s.Timeline.Faults) == 0 {
-		within("", "this expectation compares with the time of faults, and the timeline has no fault", "", "timeline.faults")
+		within("", "this expectation compares with the fault phase, but the timeline has no fault", "", "timeline.faults")
 	}
 	if sentence.Period.Name == "recovery" && s.Timeline.Recovery == 0 {
 		within("recovery", "timeline.recovery is 0s", "", "timeline.recovery")
@@ -51,7 +51,7 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 		within("warmup", "timeline.warmup is 0s", "", "timeline.warmup")
 	}
 	if sentence.Metric.Name == "time_to_recover" && s.Timeline.Recovery == 0 {
-		within("", "timeline.recovery is 0s: there is no time to recover in", "", "timeline.recovery")
+		within("", "timeline.recovery is 0s, so recovery cannot be measured", "", "timeline.recovery")
 	}
 	if op := sentence.Metric.Op; op != "" && op != "all" && !slices.ContainsFunc(s.Workload.Mix, func(m plan.Share) bool { return m.Kind == op && m.P > 0 }) {
 		within("("+op, fmt.Sprintf("the workload has no %s", op), "", "workload.mix")
@@ -89,17 +89,17 @@ func settled(s expect.Sentence) string {
 	none := l.Value == 0 && l.Time == 0 && l.Ratio.Value == 0
 	switch {
 	case l.Form == expect.Ratio && l.Of == "" && s.Period == expect.Period{Place: expect.InPhase, Name: "baseline"}:
-		return "it compares the baseline with itself"
+		return "this expectation compares the baseline with itself"
 	case l.Of == "fault" && s.Period == expect.Period{}:
-		return "it compares the phase fault with itself"
+		return "this expectation compares the fault phase with itself"
 	case none && s.Cmp == "<":
-		return "nothing is less than " + l.String()
+		return "always false: no value is less than " + l.String()
 	case none && s.Cmp == ">=":
-		return "it says nothing: all is " + l.String() + " or more"
+		return "always true: every value is " + l.String() + " or more"
 	case l.Form == expect.Percent && (l.Value > 100 || l.Value == 100 && s.Cmp == ">"):
-		return "no share is more than 100%"
+		return "a share cannot exceed 100%"
 	case l.Form == expect.Percent && l.Value == 100 && s.Cmp == "<=":
-		return "it says nothing: all shares are 100% or less"
+		return "always true: every share is 100% or less"
 	}
 	return ""
 }
@@ -122,7 +122,7 @@ func (s *Scenario) faultHint() string {
 	if words == nil {
 		return "the timeline has no faults"
 	}
-	return "it has " + strings.Join(words, ", ")
+	return "the timeline has " + strings.Join(words, ", ")
 }
 
 // faultID is the name of the fault at an index.

@@ -38,7 +38,7 @@ func (f *Fault) problems(in selector.Cluster, mustEnd bool) (out []problem) {
 			path, needs = join(k.Name, "provider"), []string{k.Name}
 		}
 		out = append(out, problem{
-			path: path, msg: fmt.Sprintf("%s cannot give this %s: %s", f.Provider, k.Name, r.Why),
+			path: path, msg: fmt.Sprintf("%s cannot inject this %s: %s", f.Provider, k.Name, r.Why),
 			remedies: anyOf(strings.Split(r.Cure, ", or ")...), needs: needs,
 		})
 	}
@@ -56,7 +56,7 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 		case !ok && p.Required:
 			out = append(out, problem{path: path, msg: fmt.Sprintf("%s has no %s", k.Name, p.Name)})
 		case ok && len(p.Words) > 0 && !slices.Contains(p.Words, f.Params.String(p.Name)):
-			out = append(out, problem{path: path, msg: fmt.Sprintf("%v is none of %s", v, strings.Join(p.Words, ", "))})
+			out = append(out, problem{path: path, msg: fmt.Sprintf("%v is not one of %s", v, strings.Join(p.Words, ", "))})
 		case ok && p.Type != plan.Flag && p.Type != plan.Word:
 			if err := outside(p, v); err != nil {
 				out = append(out, problem{path: path, msg: err.Error()})
@@ -72,9 +72,9 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 		switch {
 		case !has(p.Name):
 		case p.With != nil && !slices.ContainsFunc(p.With, has):
-			out = append(out, problem{path: path, msg: fmt.Sprintf("%s says nothing without %s", p.Name, strings.Join(p.With, " or "))})
+			out = append(out, problem{path: path, msg: fmt.Sprintf("%s has no effect without %s", p.Name, strings.Join(p.With, " or "))})
 		case p.Needs != "" && !has(p.Needs):
-			out = append(out, problem{path: path, msg: fmt.Sprintf("%s needs %s beside it", p.Name, p.Needs), needs: []string{k.Name}})
+			out = append(out, problem{path: path, msg: fmt.Sprintf("%s requires %s", p.Name, p.Needs), needs: []string{k.Name}})
 		}
 	}
 	var given []string
@@ -85,11 +85,11 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 	}
 	switch {
 	case len(k.OneOf) > 0 && len(given) == 0:
-		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s has none of %s", k.Name, strings.Join(k.OneOf, ", ")), hint: "write one of them", needs: []string{k.Name}})
+		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s requires one of %s", k.Name, strings.Join(k.OneOf, ", ")), hint: "set one of them", needs: []string{k.Name}})
 	case len(k.AnyOf) > 0 && !slices.ContainsFunc(k.AnyOf, func(name string) bool { p, _ := param(k, name); return f.Params.Has(p.Key()) }):
-		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s has none of %s", k.Name, strings.Join(k.AnyOf, ", ")), hint: "write one or more of them", needs: []string{k.Name}})
+		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s requires one of %s", k.Name, strings.Join(k.AnyOf, ", ")), hint: "set at least one of them", needs: []string{k.Name}})
 	case len(given) > 1:
-		out = append(out, problem{path: join(k.Name, given[1]), msg: fmt.Sprintf("%s and %s exclude each other; remove one", given[1], given[0])})
+		out = append(out, problem{path: join(k.Name, given[1]), msg: fmt.Sprintf("%s and %s are mutually exclusive; remove one", given[1], given[0])})
 	}
 	for _, name := range f.Params.Names() {
 		if !known[name] {
@@ -117,7 +117,7 @@ func (f *Fault) validateQuota() []problem {
 		return []problem{{path: join(f.Kind, "percent"), msg: err.Error()}}
 	}
 	if burst := f.Params.Duration("burst"); burst > q.Quota {
-		return []problem{{path: join(f.Kind, "burst"), msg: fmt.Sprintf("a burst of %v is more than %v, the quota of one period; the kernel allows no more", burst, q.Quota)}}
+		return []problem{{path: join(f.Kind, "burst"), msg: fmt.Sprintf("burst %v exceeds the kernel's maximum of %v, the quota of one period", burst, q.Quota)}}
 	}
 	return nil
 }
@@ -130,14 +130,14 @@ func (f *Fault) validateNet() (out []problem) {
 	offer := func(r ...remedy) { out[len(out)-1].remedies = r }
 	p := f.Params
 	if add := p.Duration("add"); (f.Kind == "net.delay" || f.Kind == "net.reorder") && f.For > 0 && add >= f.For {
-		bad("add", "packets delayed by %s arrive after the fault has ended (for: %s), so its effect could not be measured", quantity.Duration(add), quantity.Duration(f.For))
+		bad("add", "packets delayed by %s arrive after the fault has ended (for: %s), so the fault could not be verified", quantity.Duration(add), quantity.Duration(f.For))
 		offer(lasting(add + time.Second))
 	}
 	switch f.Kind {
 	case "net.loss":
 		percent, burst := p.Float("percent"), p.Float("burst")
 		if burst > 0 && percent < 100 && percent/(100-percent) > burst {
-			bad("burst", "with bursts of %g on average, no loss of %g %% is possible", burst, percent)
+			bad("burst", "a mean burst length of %g cannot produce %g %% loss", burst, percent)
 			offer(anyOf(fmt.Sprintf("burst: %.0f", math.Ceil(percent/(100-percent))), "no burst")...)
 		}
 		if p.Has("to_bad") && p.Float("to_bad") > 0 && p.Has("bad") && p.Float("bad") == 0 && p.Float("good") == 0 {
@@ -145,7 +145,7 @@ func (f *Fault) validateNet() (out []problem) {
 		}
 	case "net.rate":
 		if p.Has("queue_bytes") && p.Has("queue_time_ns") {
-			bad("queue_time", "queue_time and queue exclude each other: both set the size of the queue; remove one")
+			bad("queue_time", "queue_time and queue are mutually exclusive: both set the queue size; remove one")
 		}
 		if limit := p.Float("limit_bits_per_s"); p.Has("queue_time_ns") && limit > 0 {
 			if room := p.Duration("queue_time").Seconds() * limit / 8; room < 1514 {
@@ -182,11 +182,11 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 	case f.length() == 0 && mustEnd && hasRestart:
 		out = append(out, problem{
 			path:     k.Name,
-			msg:      fmt.Sprintf("%s does not end: nothing says when the node comes back", k.Name),
+			msg:      fmt.Sprintf("%s never ends: no restart time is set", k.Name),
 			remedies: anyOf("restart: 3s", "for: 10s"), needs: []string{k.Name, "for"},
 		})
 	case hasLength && f.For != 0 && f.For < length:
-		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s ends before a pause of %s does",
+		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s is shorter than the pause of %s",
 			quantity.Duration(f.For), quantity.Duration(length)), remedies: []remedy{lasting(length)}})
 	case hasLength && every != 0 && every <= length:
 		out = append(out, problem{
@@ -197,7 +197,7 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 	case f.Params.String("dist") == "pareto" && every != 0 && every < 2*length: // they last 1.9 times their median on average
 		out = append(out, problem{
 			path: join(k.Name, "every"),
-			msg:  fmt.Sprintf("heavy-tailed pauses with a median of %s last nearly twice as long on average, which is too long for one every %s", quantity.Duration(length), quantity.Duration(every)), remedies: anyOf(setTo("every", 2*length)),
+			msg:  fmt.Sprintf("heavy-tailed pauses with a median of %s average nearly twice that, too long to repeat every %s", quantity.Duration(length), quantity.Duration(every)), remedies: anyOf(setTo("every", 2*length)),
 		})
 	case f.For != 0 && every >= f.For:
 		out = append(out, problem{

@@ -18,14 +18,14 @@ func (f *Fault) validateWhere(k plan.Kind, in selector.Cluster) (out []problem) 
 	if k.Where == plan.OnNodes {
 		if f.On == "" {
 			out = append(out, problem{
-				path: join(k.Name, "on"), msg: k.Name + " has no on",
+				path: join(k.Name, "on"), msg: k.Name + " requires on",
 				remedies: []remedy{{"on: leader", "on: n1"}},
 			})
 		} else {
 			at("on", selector.Parse(f.On).Check(in))
 		}
 		if f.From+f.To+f.Split+f.Plane != "" {
-			out = append(out, problem{path: k.Name, msg: k.Name + " has no from, to, split or plane"})
+			out = append(out, problem{path: k.Name, msg: k.Name + " does not take from, to, split or plane"})
 		}
 	} else {
 		for _, p := range f.validateLinks(k, in) {
@@ -34,7 +34,7 @@ func (f *Fault) validateWhere(k plan.Kind, in selector.Cluster) (out []problem) 
 		}
 	}
 	if f.Follow != "" && f.Follow != "role" {
-		out = append(out, problem{path: join(k.Name, "follow"), msg: fmt.Sprintf("follow %q; the only word is role", f.Follow)})
+		out = append(out, problem{path: join(k.Name, "follow"), msg: fmt.Sprintf("invalid follow %q; the only value is role", f.Follow)})
 	} else if f.Follow != "" && !f.mayNameRole() {
 		out = append(out, problem{path: join(k.Name, "follow"), msg: "follow: role, but no selector names a role"})
 	}
@@ -54,10 +54,10 @@ func (f *Fault) mayNameRole() bool {
 // validateLinks checks from, to, split and plane; paths are below the kind.
 func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) {
 	if f.On != "" {
-		out = append(out, problem{path: "", msg: k.Name + " has no on", hint: "write from: and to:"})
+		out = append(out, problem{path: "", msg: k.Name + " requires on", hint: "write from: and to:"})
 	}
 	if !slices.Contains([]string{"", "peer", "client", "both"}, f.Plane) {
-		out = append(out, problem{path: "plane", msg: fmt.Sprintf("%q is none of peer, client, both", f.Plane)})
+		out = append(out, problem{path: "plane", msg: fmt.Sprintf("%q is not one of peer, client, both", f.Plane)})
 	}
 	isolate, bridge := f.Params.String("isolate"), f.Params.String("bridge")
 	if k.Where == plan.Cut && isolate+bridge != "" {
@@ -65,10 +65,10 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 	}
 	if f.Split != "" {
 		if k.Where != plan.Cut {
-			return append(out, problem{path: "", msg: k.Name + " has no split"})
+			return append(out, problem{path: "", msg: k.Name + " does not take split"})
 		}
 		if f.From+f.To != "" {
-			out = append(out, problem{path: "split", msg: "split and from or to exclude each other: split names both sides; remove one"})
+			out = append(out, problem{path: "split", msg: "split cannot be combined with from or to: it names both sides; remove one"})
 		}
 		if err := selector.ParseSplit(f.Split).Check(in); err != nil {
 			out = append(out, problemAt("split", err, inExtent...))
@@ -83,7 +83,7 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 			remedies = []remedy{{`split: "minority | majority"`}, remedies[0]}
 		}
 		return append(out, problem{
-			msg: k.Name + " does not say which links are meant", remedies: remedies,
+			msg: k.Name + " selects no links", remedies: remedies,
 			needs: []string{k.Name},
 		})
 	}
@@ -98,7 +98,7 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 		if err := side.Check(in, selector.Client, selector.EveryPair); err != nil {
 			out = append(out, problemAt(side.name, err, inExtent...))
 		} else if side.Has(selector.Client) && !side.Is(selector.Client) {
-			out = append(out, problem{path: side.name, msg: "client stands alone in from and to"})
+			out = append(out, problem{path: side.name, msg: "client cannot be combined with nodes in from or to"})
 		}
 	}
 	from, to := senders.Sole(in.Nodes), receivers.Sole(in.Nodes)
@@ -120,7 +120,7 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 	}
 	beside := func(w selector.Word) bool { return w.Name == selector.Client || w.Name == selector.Cache }
 	if in.Nodes == 1 && !beside(from) && !beside(to) && (f.Plane == "" || f.Plane == "peer") && out == nil {
-		out = append(out, problem{path: "", msg: "one node has no links to others", hint: "plane: client, or more nodes", needs: []string{"target.nodes"}})
+		out = append(out, problem{path: "", msg: "a single node has no peer links", hint: "use plane: client, or more nodes", needs: []string{"target.nodes"}})
 	}
 	return out
 }
@@ -133,9 +133,9 @@ func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (
 	}
 	switch {
 	case isolate != "" && f.Split != "":
-		out = append(out, problem{path: "isolate", msg: "isolate and split exclude each other: each names both sides; remove one"})
+		out = append(out, problem{path: "isolate", msg: "isolate and split are mutually exclusive: each names both sides; remove one"})
 	case f.From+f.To != "":
-		out = append(out, problem{path: shape, msg: shape + " and from or to exclude each other: each names both sides; remove one"})
+		out = append(out, problem{path: shape, msg: shape + " cannot be combined with from or to: it names both sides; remove one"})
 	}
 	withClient := bridge == "" && (f.Plane == "client" || f.Plane == "both") // the other side, if nobody else is
 	for _, s := range []struct{ name, words string }{{"isolate", isolate}, {"bridge", bridge}} {
@@ -157,7 +157,7 @@ func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (
 		groups = 0
 	}
 	if out == nil && in.Nodes-selector.Parse(words).Least(in.Nodes) < groups {
-		out = append(out, problem{path: shape, msg: fmt.Sprintf("%s: %s of %d nodes leaves no two groups", shape, words, in.Nodes), hint: "more nodes", needs: []string{"target.nodes"}})
+		out = append(out, problem{path: shape, msg: fmt.Sprintf("%s: %s of %d nodes does not leave two groups", shape, words, in.Nodes), hint: "increase target.nodes", needs: []string{"target.nodes"}})
 	}
 	if f.Split != "" {
 		if err := selector.ParseSplit(f.Split).Check(in); err != nil {

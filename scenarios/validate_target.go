@@ -20,10 +20,10 @@ func (t *Target) problems() (out []problem) {
 		return []problem{problemAt("target.kind", validateTarget(t.Kind))}
 	}
 	if t.Nodes < 1 || t.Nodes > maxNodes {
-		out = append(out, problem{path: "target.nodes", msg: fmt.Sprintf("%d nodes; a cluster has 1 to %d", t.Nodes, maxNodes)})
+		out = append(out, problem{path: "target.nodes", msg: fmt.Sprintf("%d nodes is out of range (1 to %d)", t.Nodes, maxNodes)})
 	}
 	if disks := []string{diskSlowFS, diskPlain}; t.Disk != "" && !slices.Contains(disks, t.Disk) {
-		out = append(out, problem{path: "target.disk", msg: fmt.Sprintf("%q is none of %s", t.Disk, strings.Join(disks, ", ")), hint: nearest.Hint(strings.ToLower(t.Disk), disks)})
+		out = append(out, problem{path: "target.disk", msg: fmt.Sprintf("%q is not one of %s", t.Disk, strings.Join(disks, ", ")), hint: nearest.Hint(strings.ToLower(t.Disk), disks)})
 	}
 	out = append(out, validateConfig(k, t.Config)...)
 	out = append(out, t.validateProgram()...)
@@ -63,14 +63,14 @@ func (s *Scenario) abilities() (out []problem) {
 			if strings.Contains(instead, "process.pause") && !s.Target.answersPings() {
 				instead += "; process.pause needs target.ready.http for its probe"
 			}
-			out = append(out, problem{path: join(path, name), msg: fmt.Sprintf("%s is done by the program on the nodes itself, and %s cannot", name, k.Name), hint: instead, needs: []string{"target"}})
+			out = append(out, problem{path: join(path, name), msg: fmt.Sprintf("%s needs support from the target, which %s lacks", name, k.Name), hint: instead, needs: []string{"target"}})
 		}
 	}
 	for i, f := range s.Timeline.Faults {
 		if s.Target.leaderless() {
 			for field, words := range map[string]string{"on": f.On, "from": f.From, "to": f.To} {
 				if w := roleIn(words); w != "" {
-					out = append(out, problem{path: fmt.Sprintf("timeline.faults[%d].%s.%s", i, f.Kind, field), msg: fmt.Sprintf("%s: brownout does not know which node leads this program", w), hint: "name nodes, as in n1, or say in target.leader how to ask", needs: []string{"target"}})
+					out = append(out, problem{path: fmt.Sprintf("timeline.faults[%d].%s.%s", i, f.Kind, field), msg: fmt.Sprintf("%s: brownout cannot determine this program's leader", w), hint: "select nodes by name, such as n1, or set target.leader", needs: []string{"target"}})
 				}
 			}
 		}

@@ -39,7 +39,7 @@ func (k nodeKind) String() string {
 // A place is a line and a column, both from 1, the column in characters.
 type place struct{ line, col int }
 
-// A node is a piece of YAML: only what a scenario may consist of.
+// A node is a YAML value with its position, restricted to the subset that scenarios use.
 type node struct {
 	kind  nodeKind
 	at    place
@@ -89,7 +89,7 @@ func (e *yamlError) Error() string { return fmt.Sprintf("%d:%d %s", e.at.line, e
 func parseYAML(text string) (n *node, err error) {
 	defer func() { // the library is not ours, and a file may be anything
 		if r := recover(); r != nil {
-			n, err = nil, &yamlError{at: place{1, 1}, msg: fmt.Sprintf("not understood as YAML (%v)", r)}
+			n, err = nil, &yamlError{at: place{1, 1}, msg: fmt.Sprintf("invalid YAML (%v)", r)}
 		}
 	}()
 	if err := validateText(text); err != nil {
@@ -104,10 +104,10 @@ func parseYAML(text string) (n *node, err error) {
 		return nil, syntaxError(err)
 	}
 	if len(file.Docs) > 1 && file.Docs[1].Body != nil {
-		return nil, &yamlError{at: placeOf(file.Docs[1].Body.GetToken()), msg: "a second document; one file is one scenario"}
+		return nil, &yamlError{at: placeOf(file.Docs[1].Body.GetToken()), msg: "a second document; a file holds one scenario"}
 	}
 	if len(file.Docs) == 0 || file.Docs[0].Body == nil || file.Docs[0].Body.Type() == ast.CommentType {
-		return nil, &yamlError{at: place{1, 1}, msg: "the file is empty", hint: "a scenario begins with version: 1"}
+		return nil, &yamlError{at: place{1, 1}, msg: "the file is empty", hint: "a scenario starts with version: 1"}
 	}
 	return convert(file.Docs[0].Body, 0)
 }
@@ -115,13 +115,13 @@ func parseYAML(text string) (n *node, err error) {
 // validateText refuses what is no text before anything else looks at it.
 func validateText(text string) error {
 	if len(text) > maxBytes {
-		return &yamlError{at: place{1, 1}, msg: fmt.Sprintf("%d bytes; a scenario has at most %d", len(text), maxBytes)}
+		return &yamlError{at: place{1, 1}, msg: fmt.Sprintf("the file has %d bytes; the limit is %d", len(text), maxBytes)}
 	}
 	line, col := 1, 1
 	for i, r := range text {
 		switch {
 		case r == utf8.RuneError && !strings.HasPrefix(text[i:], "\ufffd"):
-			return &yamlError{at: place{line, col}, msg: fmt.Sprintf("not a text file: byte 0x%02x is no UTF-8", text[i])}
+			return &yamlError{at: place{line, col}, msg: fmt.Sprintf("not a text file: byte 0x%02x is not UTF-8", text[i])}
 		case r < ' ' && r != '\n' && r != '\t' || r == 0x7f:
 			return &yamlError{at: place{line, col}, msg: fmt.Sprintf("not a text file: control character 0x%02x", r)}
 		case r == '\t' && strings.TrimSpace(lineUpTo(text, i)) == "":
@@ -141,7 +141,7 @@ func lineUpTo(text string, i int) string {
 // validateTokens refuses what would take the parser too long or too deep.
 func validateTokens(tokens token.Tokens) error {
 	if len(tokens) > maxTokens {
-		return &yamlError{at: placeOf(tokens[maxTokens]), msg: fmt.Sprintf("too much for a scenario: more than %d words and signs", maxTokens)}
+		return &yamlError{at: placeOf(tokens[maxTokens]), msg: fmt.Sprintf("the file is too large: more than %d YAML tokens", maxTokens)}
 	}
 	depth, dashes, line := 0, 0, 0
 	for _, t := range tokens {
@@ -163,7 +163,7 @@ func validateTokens(tokens token.Tokens) error {
 		case token.AnchorType, token.AliasType, token.MergeKeyType:
 			return &yamlError{at: placeOf(t), msg: "anchors, aliases and merge keys are not used in scenarios", hint: "write it out"}
 		case token.TagType, token.DirectiveType:
-			return &yamlError{at: placeOf(t), msg: "tags and directives are not used in scenarios"}
+			return &yamlError{at: placeOf(t), msg: "YAML tags and directives are not supported"}
 		}
 	}
 	return nil
@@ -181,7 +181,7 @@ func syntaxError(err error) error {
 	if errors.As(err, &y) {
 		hint := ""
 		if strings.Contains(y.GetMessage(), "mapping value is not allowed") { // which the library tells of the line before, too
-			hint = "indent this line and the next like their neighbours, and quote text that holds a colon"
+			hint = "check the indentation of this line and the next, and quote text that contains a colon"
 		}
 		return &yamlError{at: placeOf(y.GetToken()), msg: y.GetMessage(), hint: hint}
 	}
@@ -228,7 +228,7 @@ func convert(a ast.Node, depth int) (*node, error) {
 		}
 		return n, nil
 	}
-	return nil, &yamlError{at: n.at, msg: fmt.Sprintf("%s is not used in scenarios", strings.ToLower(a.Type().String()))}
+	return nil, &yamlError{at: n.at, msg: fmt.Sprintf("%s is not supported in scenarios", strings.ToLower(a.Type().String()))}
 }
 
 func (n *node) fillMapping(a *ast.MappingNode, depth int) error {

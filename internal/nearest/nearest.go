@@ -1,6 +1,4 @@
-// Package nearest finds the word that somebody probably meant.
-//
-// It knows letters only; what words there are is the caller's business.
+// Package nearest suggests corrections for misspelled words, from candidates that the caller supplies.
 package nearest
 
 // longest is the length beyond which a word is not compared: it is no typo.

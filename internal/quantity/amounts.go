@@ -60,7 +60,7 @@ func ParsePercent(s string) (float64, error) {
 		return 0, err
 	}
 	if name == "" {
-		return 0, fmt.Errorf("%s what? write %s%%", num, num)
+		return 0, fmt.Errorf("%s has no unit; write %s%%", num, num)
 	}
 	if name != "%" {
 		return 0, fmt.Errorf("%q is not a percentage; write it as 30%%", s)
@@ -76,18 +76,17 @@ func Percent(v float64) string { return plain(v) + "%" }
 func float(num string) (float64, error) {
 	v, err := strconv.ParseFloat(num, 64)
 	if err != nil || math.IsInf(v, 0) {
-		return 0, fmt.Errorf("%s is not a number that can be used", num)
+		return 0, fmt.Errorf("%s is out of range", num)
 	}
 	return v, nil
 }
 
 func plain(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
-// A Rate is how many operations are offered: so many a second, or a share of
-// the maximum that a calibration will find.
+// A Rate is an offered load: operations per second, or a share of the calibrated maximum throughput.
 type Rate struct {
 	PerS  float64
-	OfMax float64 // in percent; 0 if PerS counts
+	OfMax float64 // percent of the maximum; 0 if PerS applies
 }
 
 // ParseRate parses "2000/s", "2k/s" or "50% of max".
@@ -95,7 +94,7 @@ func ParseRate(s string) (Rate, error) {
 	if share, ok := strings.CutSuffix(s, " of max"); ok {
 		v, err := ParsePercent(share)
 		if err == nil && v == 0 {
-			err = fmt.Errorf("%s is nothing", s)
+			err = fmt.Errorf("%s sends no requests", s)
 		}
 		return Rate{OfMax: v}, err
 	}
@@ -111,9 +110,9 @@ func ParseRate(s string) (Rate, error) {
 		v, err := whole(num, counts[1], "rate")
 		return Rate{PerS: float64(v)}, err
 	case "":
-		return Rate{}, fmt.Errorf("%s what? write %s/s, or %s%% of max", num, num, num)
+		return Rate{}, fmt.Errorf("%s has no unit; write %s/s, or %s%% of max", num, num, num)
 	case "%":
-		return Rate{}, fmt.Errorf("%s of what? write %s of max", s, s)
+		return Rate{}, fmt.Errorf("%s has no reference; write %s of max", s, s)
 	}
 	return Rate{}, fmt.Errorf("%q is not a rate; write it as 2000/s or 50%% of max", s)
 }
@@ -134,7 +133,7 @@ type Ratio struct {
 	Percent bool
 }
 
-// Factor is what the baseline's value is multiplied with.
+// Factor returns the multiplier of the baseline's value.
 func (r Ratio) Factor() float64 {
 	if r.Percent {
 		return r.Value / 100

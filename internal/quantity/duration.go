@@ -21,7 +21,7 @@ func ParseDuration(s string) (time.Duration, error) {
 	const example = "20ms"
 	rest := strings.NewReplacer("µ", "u", "μ", "u").Replace(s)
 	if rest == "0" {
-		return 0, fmt.Errorf("0 what? write 0s")
+		return 0, fmt.Errorf("0 has no unit; write 0s")
 	}
 	var sum int64
 	least := len(durations)
@@ -35,7 +35,7 @@ func ParseDuration(s string) (time.Duration, error) {
 			name = strings.TrimSpace(after[:i])
 		}
 		if name == "" {
-			return 0, fmt.Errorf("%s what? write %sms", s, s)
+			return 0, fmt.Errorf("%s has no unit; write %sms", s, s)
 		}
 		u, i := unitNamed(name)
 		if i < 0 {
@@ -49,7 +49,7 @@ func ParseDuration(s string) (time.Duration, error) {
 			return 0, err
 		}
 		if sum += v; sum < 0 {
-			return 0, fmt.Errorf("%s is larger than a duration can be", s)
+			return 0, fmt.Errorf("%s is too large for a duration", s)
 		}
 		least = i
 		if rest = strings.TrimPrefix(after, name); rest == "" {

@@ -18,7 +18,7 @@ var (
 	measuredBytes = append(sizes[:len(sizes):len(sizes)], unit{"PiB", 1 << 50})
 )
 
-// Digits prints a number with three digits that matter, and all before its point.
+// Digits prints v with three significant digits, or all digits before the decimal point.
 func Digits(v float64) string {
 	switch a := math.Abs(v); {
 	case a >= 99.95:
@@ -30,7 +30,7 @@ func Digits(v float64) string {
 	return plain(rounded)
 }
 
-// Time prints a measured time of so many ns: 22.1ms.
+// Time prints a measured duration given in ns: 22.1ms.
 func Time(ns int64) string {
 	if ns == 0 {
 		return "0s"
@@ -56,7 +56,7 @@ var named = []struct {
 	units  []unit
 }{{"_ns", times}, {"_bytes_per_s", byteRates}, {"_bits_per_s", bitRates}, {"_bytes", measuredBytes}}
 
-// Field prints a field of a dose, whose name tells its unit: add_ns 20e6 is "add 20ms".
+// Field prints a fault parameter in the unit that its name's suffix implies: add_ns 20e6 is "add 20ms".
 func Field(name string, v any) string {
 	if list, ok := v.(string); ok && name == "trace" {
 		return name + " " + traceOf(list)

@@ -1,10 +1,8 @@
-// Package quantity reads and prints amounts as people write them: "20ms",
-// "5ms ± 1ms", "64KiB", "10Mbit/s", "0.5%", "2000/s", "50% of max", "3x baseline".
+// Package quantity parses and prints quantities with units: "20ms", "5ms ± 1ms", "64KiB", "10Mbit/s", "0.5%", "2000/s",
+// "50% of max", "3x baseline".
 //
-// Its one law is that printing and parsing are exactly inverse: what a parser
-// accepts is represented without rounding, and what a printer writes parses to
-// the same value. A number without a unit is an error, never a guess. The
-// package knows nothing of bounds; whoever asks for a quantity has them.
+// Parsing never rounds, and a printed value parses back to the same value. A number without a unit is an error, never a
+// guess. Range checks are the caller's job.
 package quantity
 
 import (
@@ -48,7 +46,7 @@ func amount(s, what, example string, units []unit) (int64, error) {
 		return 0, err
 	}
 	if name == "" {
-		return 0, fmt.Errorf("%s what? write %s", num, withUnit(num, example))
+		return 0, fmt.Errorf("%s has no unit; write %s", num, withUnit(num, example))
 	}
 	for _, u := range units {
 		if u.name == name {
@@ -84,10 +82,10 @@ func whole(num string, u unit, what string) (int64, error) {
 	}
 	r.Mul(r, new(big.Rat).SetInt64(u.size))
 	if !r.IsInt() {
-		return 0, fmt.Errorf("%s%s is finer than a %s can be", num, u.name, what)
+		return 0, fmt.Errorf("%s%s is below the resolution of a %s", num, u.name, what)
 	}
 	if !r.Num().IsInt64() {
-		return 0, fmt.Errorf("%s%s is larger than a %s can be", num, u.name, what)
+		return 0, fmt.Errorf("%s%s is too large for a %s", num, u.name, what)
 	}
 	return r.Num().Int64(), nil
 }

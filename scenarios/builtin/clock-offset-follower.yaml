@@ -1,7 +1,7 @@
-# A machine whose uptime jumps: nobody who measures time by differences cares
+# A jump in a follower's monotonic clock has no effect beyond the restart
 #
-# The follower comes back with a monotonic clock that is a month ahead, as a restored
-# machine has. Raft's timers only look at differences, so all it costs is the restart.
+# The follower restarts with a monotonic clock that is a month ahead, like a restored
+# machine. Raft timers use only time differences, so the only cost is the restart.
 version: 1
 name: clock-offset-follower
 target: {kind: kvserver, nodes: 3}

@@ -1,7 +1,7 @@
-# A leader whose clock is an hour slow serves no stale read by read index
+# A leader whose clock is an hour behind serves no stale reads with ReadIndex
 #
-# Its wall clock jumps back by an hour. With `reads: readindex` nothing goes by the time of
-# day; set `reads: lease` and cut the leader off, and its lease would outlive it.
+# Its wall clock jumps back by an hour. With `reads: readindex` nothing depends on the time
+# of day. With `reads: lease` and a partition, its lease would outlast its leadership.
 version: 1
 name: clock-skew-leader
 target: {kind: kvserver, nodes: 3}

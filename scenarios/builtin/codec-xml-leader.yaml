@@ -1,10 +1,10 @@
-# A verbose interface in the way of every write: disks and network are idle, CPUs are busy with text
+# A verbose codec on the write path saturates the CPU while disks and network are idle
 #
-# For some seconds the leader encodes log entries as XML, each command with 20 named
-# fields and 4 KiB of padding: what a service with generous schemas does to its own log.
-# Every node parses all of it again before it applies a thing. One client's latency hardly
-# tells; under load the CPU is the bottleneck, and batches, which get dearer, no longer help.
-# Compare --set target.config.codec=json, and docs/measurements/codecs.md for all of them.
+# The leader temporarily encodes log entries as XML, with 20 named fields and 4 KiB of
+# padding per command, like a service with oversized schemas. Every node parses each entry
+# before applying it. A single client barely notices; under load the CPU is the bottleneck
+# and batching no longer helps. Compare --set target.config.codec=json;
+# docs/measurements/codecs.md has all codecs.
 version: 1
 name: codec-xml-leader
 target: {kind: kvserver, nodes: 3, config: {log: wal, codec: binary}}

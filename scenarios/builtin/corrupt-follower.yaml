@@ -1,8 +1,8 @@
-# Bits flip in what followers read when they start again
+# Followers read corrupted data from disk when they restart
 #
-# A node that runs reads hardly anything from its disk: it has all in memory. Bit rot
-# shows when it starts again and reads its log. So the followers are restarted, one after
-# the other. What they find broken they must not take for what was agreed upon.
+# A running node serves from memory and rarely reads its disk, so bit rot appears only when
+# it restarts and replays its log. The followers are therefore restarted one at a time. They
+# must not treat corrupted entries as committed data.
 version: 1
 name: corrupt-follower
 target: {kind: kvserver, nodes: 3}

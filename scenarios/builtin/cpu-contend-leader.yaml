@@ -1,8 +1,8 @@
-# Neighbours of equal weight hardly hurt a leader that needs little
+# CPU contention at equal weight barely affects a lightly loaded leader
 #
-# Four spinning threads share the leader's CPU and weigh as much as it does. A
-# scheduler that is fair gives it what it asks for as long as that is less than half:
-# contention is a matter of weight and of demand, not of load.
+# Four busy threads share the leader's CPU and have the same weight as the leader. A fair
+# scheduler meets its demand as long as that is below half a CPU: the impact of contention
+# depends on weight and demand, not on total load.
 version: 1
 name: cpu-contend-leader
 target: {kind: kvserver, nodes: 3}

@@ -1,7 +1,7 @@
-# A quota of three quarters of what a leader needs is an overload, not a slowdown
+# A CPU quota at 75% of the leader's demand causes overload, not just a slowdown
 #
-# Below its demand every quota ends the same way: work queues up until something gives.
-# Quotas are most telling near 100% of the demand, so that is how this one is said.
+# Any quota below demand makes the queue grow until requests fail. Quotas are most
+# informative near 100% of demand, so this one is set relative to demand.
 version: 1
 name: cpu-demand-leader
 target: {kind: kvserver, nodes: 3}

@@ -1,7 +1,7 @@
-# One CPU less costs a leader nothing that it does not use
+# Pinning a lightly loaded leader to one CPU costs little
 #
-# The leader may run on one CPU only. At this load it needs less than one; what it loses
-# is the freedom to dodge whoever else runs there.
+# The leader is restricted to one CPU. At this load it needs less than one, but it can no
+# longer migrate away from other processes on that CPU.
 version: 1
 name: cpu-pin-leader
 target: {kind: kvserver, nodes: 3}

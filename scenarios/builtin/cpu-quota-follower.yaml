@@ -1,7 +1,7 @@
-# A CPU limit on one follower is hidden by the quorum
+# The quorum masks a CPU limit on one follower
 #
-# The throttled follower answers late or lags behind. Nobody waits for it as long as
-# the other two are well.
+# The throttled follower responds late or lags. Commits do not wait for it while the other
+# two nodes are healthy.
 version: 1
 name: cpu-quota-follower
 target: {kind: kvserver, nodes: 3}

@@ -1,8 +1,8 @@
-# A CPU limit on the leader shows in the tail: bursts of work, then standstill
+# A CPU limit on the leader raises tail latency through throttling
 #
-# The kernel hands out the quota in periods of 100 ms. A node that has used its share
-# stands still until the next period, whatever waits for it: container throttling,
-# seen as a tail of up to a period while the average use of the CPU looks low.
+# The kernel grants the quota in periods of 100 ms. A node that has used its share is
+# stalled until the next period. This is container throttling: tail latency of up to one
+# period while average CPU usage looks low.
 version: 1
 name: cpu-quota-leader
 target: {kind: kvserver, nodes: 3}

@@ -1,8 +1,8 @@
-# A leader whose CPU is taken from under it waits to run, and nothing says so
+# CPU steal delays the leader without any sign of throttling
 #
-# Half of its CPU goes to somebody with more weight, 20 ms at a time: what a guest sees
-# whose hypervisor serves another. No throttling is counted; only the time that
-# runnable threads wait grows. Requests that meet a burst wait for its end.
+# A higher-weight process takes half of its CPU in bursts of 20 ms, as when a hypervisor
+# runs another guest. Throttling counters stay at zero; only run queue latency grows.
+# Requests that arrive during a burst wait for it to end.
 version: 1
 name: cpu-steal-leader
 target: {kind: kvserver, nodes: 3}

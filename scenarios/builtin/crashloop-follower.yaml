@@ -1,7 +1,7 @@
-# A follower in a crash loop is nobody's problem but its own
+# A follower in a crash loop does not affect clients
 #
-# The follower is killed every 500 ms, as a supervisor restarts a program that dies at
-# once. The other two are a quorum; the leader tries to reach the third in vain.
+# The follower is killed every 500 ms, as when a supervisor restarts a crashing process. The
+# other two nodes form a quorum while the leader keeps retrying the third.
 version: 1
 name: crashloop-follower
 target: {kind: kvserver, nodes: 3}

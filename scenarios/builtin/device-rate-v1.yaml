@@ -1,9 +1,9 @@
-# A cloud volume's limit of 512 KiB a second under the leader, by cgroup v1
+# A 512 KiB/s volume throughput limit on the leader, using cgroup v1
 #
-# The nodes have file systems of their own on loop devices, and the kernel limits what
-# the leader's processes write: what a container's storage limit does. Large values
-# reach it; each write then waits for those before it. device-rate-v2 is the same on
-# hosts whose io controller is cgroup v2's; brownout doctor says which one this is.
+# Each node has its own file system on a loop device, and the kernel throttles the leader's
+# writes, like a container storage limit. Large values hit the limit and writes queue.
+# device-rate-v2 is the same scenario for hosts with the cgroup v2 io controller; brownout
+# doctor shows which one this host has.
 version: 1
 name: device-rate-v1
 target: {kind: kvserver, nodes: 3}

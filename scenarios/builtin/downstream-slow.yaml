@@ -1,8 +1,8 @@
-# The cache behind the leader is far away: writes are slow although disks and Raft are not
+# A slow downstream cache delays writes while disks and Raft are healthy
 #
-# The leader writes through to a cache before it answers. What it sends there takes 30 ms
-# longer. Entries are stored, replicated and applied as quickly as ever, and reads never go
-# there: only the answers to writes are late. The next timeout is at another component.
+# The leader writes through to a cache before it responds, and traffic to the cache gets 30 ms
+# of extra latency. Entries are stored, replicated and applied as fast as before, and reads
+# never use the cache. Only write responses are late, so timeouts appear in another component.
 version: 1
 name: downstream-slow
 target: {kind: kvserver, nodes: 3, downstream: {timeout: 500ms, retries: 1}}

@@ -1,8 +1,8 @@
-# A single etcd node loses power, and with it writes that it had acknowledged
+# A single etcd node loses acknowledged writes on power loss
 #
-# Up to version 3.5.4, an etcd that is alone in its cluster answers a write while it still writes
-# it to the log (etcd#14370). A slower disk makes that time longer; the power fails in it. So most
-# runs end as a violation. With --set target.config.version=3.5.5 they pass.
+# Up to version 3.5.4, a single-node etcd acknowledges a write while it is still writing it
+# to the log (etcd#14370). A slow disk widens that window and the power fails inside it, so
+# most runs end in a violation. They pass with --set target.config.version=3.5.5.
 version: 1
 name: etcd-single-power-loss
 target: {kind: etcd, nodes: 1, config: {version: "3.5.4"}}

@@ -1,9 +1,9 @@
-# A deposed leader of etcd answers a linearizable read with an old value
+# A deposed etcd leader serves a stale value to a linearizable read
 #
-# Up to version 3.6.8, etcd repeats an unanswered ReadIndex request with the same id (etcd#20418).
-# A late answer to the first one's heartbeats then confirms reads that began after it. Here what is
-# sent to the leader arrives later and later; then it is cut off, and learns late of its successor.
-# About one run in five ends as a violation; --set target.config.version=3.6.9 has the fix.
+# Up to version 3.6.8, etcd retries an unanswered ReadIndex request with the same id (etcd#20418).
+# A late response to the first request's heartbeats then confirms reads that started after it. Here
+# traffic to the leader is increasingly delayed; then it is partitioned and learns of its successor
+# late. About one run in five ends in a violation; --set target.config.version=3.6.9 has the fix.
 version: 1
 name: etcd-stale-read
 target: {kind: etcd, nodes: 3, config: {version: "3.6.8", heartbeat: 50ms, election: 500ms}}

@@ -1,9 +1,9 @@
-# Faults of four families at once, then a pause, a cut and a kill: slow may be, wrong may not
+# Four fault families at once, then a pause, a partition and a kill: slow, but never incorrect
 #
-# The faults overlap on different nodes and links, so that each can still be measured.
-# What clients feel in the meantime is anybody's guess and nobody's promise; that
-# every answer was right, that nothing acknowledged is lost, and that all is as
-# before in the end is.
+# The faults overlap on different nodes and links, so that each can still be
+# verified. Latency during the faults is not asserted. The scenario requires that
+# every response is correct, no acknowledged write is lost, and the cluster returns
+# to baseline.
 version: 1
 name: everything
 target: {kind: kvserver, nodes: 3}

@@ -1,7 +1,7 @@
-# A follower whose links come and go is caught up again and again
+# A follower with flapping links catches up repeatedly
 #
-# Each second cut off is made up for in the next. The profile turns the partition on
-# and off; its meter looks at both, so a cut that stays would be found out.
+# After each second of partition the follower catches up in the next. The profile turns the
+# partition on and off; the probe verifies both states, so a stuck partition is detected.
 version: 1
 name: flapping-partition
 target: {kind: kvserver, nodes: 3}

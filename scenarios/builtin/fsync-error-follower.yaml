@@ -1,8 +1,8 @@
-# A follower whose fsync fails must not go on as if it had not
+# A follower must not ignore a failed fsync
 #
-# After a failed fsync nobody knows what is on the disk, and a second one that returns
-# well proves nothing (PostgreSQL learnt it in 2018). The others are a majority and
-# serve; what counts is that nothing acknowledged is lost.
+# After a failed fsync the disk contents are unknown, and a later successful fsync proves
+# nothing (PostgreSQL found this in 2018). The other nodes form a majority and keep serving.
+# No acknowledged write may be lost.
 version: 1
 name: fsync-error-follower
 target: {kind: kvserver, nodes: 3}

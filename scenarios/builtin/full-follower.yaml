@@ -1,7 +1,7 @@
 # A follower's disk is full
 #
-# It can append nothing and falls behind, or gives up; the majority needs it for
-# nothing. Who alerts on the leader's disk alone does not see it.
+# The follower cannot append, so it lags or exits, and the majority continues without it.
+# Alerts on the leader's disk alone miss this failure.
 version: 1
 name: full-follower
 target: {kind: kvserver, nodes: 3, config: {segment_bytes: 1MiB}}

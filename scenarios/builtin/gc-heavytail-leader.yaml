@@ -1,7 +1,7 @@
-# Pauses with a heavy tail: the rare long one decides over p99
+# Heavy-tailed GC pauses: the rare long pause determines p99
 #
-# A pause each 500 ms with a median of 30 ms, as heavy-tailed as it is said of JVMs:
-# one in twenty is more than five times as long. The median request sees nothing of it.
+# One pause every 500 ms with a median of 30 ms and a heavy tail, as reported for JVMs: one
+# in twenty is over five times as long. Median latency is unaffected.
 version: 1
 name: gc-heavytail-leader
 target: {kind: kvserver, nodes: 3}

@@ -1,6 +1,6 @@
-# Stop-the-world pauses of one follower are hidden by the other
+# The quorum masks stop-the-world pauses on one follower
 #
-# While one follower stands still, the other answers. A tail remains only if both are
+# While one follower is stalled, the other responds. Tail latency rises only if both are
 # slow at the same time.
 version: 1
 name: gc-pause-follower

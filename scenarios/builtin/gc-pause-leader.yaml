@@ -1,8 +1,8 @@
-# Stop-the-world pauses of the leader are a tail that the median does not show
+# Stop-the-world pauses on the leader raise tail latency but not the median
 #
-# 150 ms of every second nothing in the leader's process runs. Some 15% of all
-# operations arrive in a pause or behind one: p99 is beyond 100 ms while the median
-# stays. The pauses are shorter than the election timeout, so nobody is deposed.
+# The leader's process stops for 150 ms of every second. About 15% of operations arrive
+# during a pause or queue behind one, so p99 exceeds 100 ms while the median is unchanged.
+# The pauses are shorter than the election timeout and cause no election.
 version: 1
 name: gc-pause-leader
 target: {kind: kvserver, nodes: 3}

@@ -1,8 +1,8 @@
-# A collector that never rests costs CPU and scheduling latency, not pauses
+# Continuous GC costs CPU and scheduling latency rather than pauses
 #
-# 64 MiB of pointers and GOGC=10: the leader's runtime marks its heap several times a
-# second. No stop-the-world is longer than a millisecond or two; what hurts is the CPU
-# that marking takes and that goroutines which allocate must help.
+# With 64 MiB of pointers and GOGC=10, the leader's runtime marks its heap several times per
+# second. Stop-the-world pauses last a millisecond or two at most. The cost is the CPU time
+# of marking, including mark assists by allocating goroutines.
 version: 1
 name: gc-storm-leader
 target: {kind: kvserver, nodes: 3}

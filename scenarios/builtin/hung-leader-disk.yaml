@@ -1,7 +1,7 @@
-# A leader whose fsync never returns still leads
+# A leader whose fsync hangs keeps its leadership
 #
-# Its heartbeats need no disk, so nobody elects another: a gray failure. Every write
-# waits until the disk comes back, and on each connection so do the reads behind it.
+# Heartbeats need no disk, so no election starts: a gray failure. Every write blocks until
+# the disk recovers, as do the reads behind it on the same connection.
 version: 1
 name: hung-leader-disk
 target: {kind: kvserver, nodes: 3}

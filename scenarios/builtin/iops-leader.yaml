@@ -1,7 +1,7 @@
-# A leader's disk of 100 operations a second carries more writes than that
+# A leader limited to 100 IOPS sustains more than 100 writes per second
 #
-# Cloud volumes are sold by operations per second. Group commit puts many writes into
-# one fsync: throughput stays, latency pays.
+# Cloud volumes are provisioned by IOPS. Group commit batches many writes into one fsync, so
+# throughput holds and latency rises.
 version: 1
 name: iops-leader
 target: {kind: kvserver, nodes: 3}

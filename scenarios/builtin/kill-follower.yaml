@@ -1,7 +1,7 @@
-# A killed follower is not missed, and catches up from its own disk
+# A killed follower causes no outage and catches up after its restart
 #
-# Two nodes are a quorum. The killed one starts again after 3 s, reads its log, and
-# gets from the leader what it missed.
+# Two nodes form a quorum. The killed node restarts after 3 s, replays its log, and receives
+# the missing entries from the leader.
 version: 1
 name: kill-follower
 target: {kind: kvserver, nodes: 3}

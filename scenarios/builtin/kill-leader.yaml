@@ -1,8 +1,8 @@
-# A killed leader costs an election, and no acknowledged write
+# Killing the leader costs an election but no acknowledged write
 #
-# kill -9 takes what the process had in memory. Every write that was acknowledged is
-# on two disks, so it survives; writes in flight are unknown to their clients, who
-# must not take them for failed. After 3 s the node is started again with the same
+# kill -9 discards everything that the process had in memory. Every acknowledged
+# write is on two disks and survives. Writes in flight have an unknown outcome, and
+# clients must not treat them as failed. The node restarts after 3 s with the same
 # data.
 version: 1
 name: kill-leader

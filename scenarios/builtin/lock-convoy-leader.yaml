@@ -1,9 +1,9 @@
-# Background tasks that scan under the leader's lock: requests queue behind all of them
+# Background scans under the leader's lock create a lock convoy
 #
-# Twice a second four tasks come for the lock of the state together and keep it for 25 ms
-# each. What comes meanwhile waits for up to 100 ms, and then all goes on at once: a tail
-# that the median does not show, while disks and network are idle. A readers-writer lock
-# lets readers in between two tasks; with config: {lock: global} they queue behind all.
+# Twice per second, four tasks request the state lock together and hold it for 25 ms each.
+# Requests wait up to 100 ms and are then released at once: tail latency rises while the
+# median, disks and network look normal. A readers-writer lock admits readers between two
+# tasks; with config: {lock: global} they queue behind all four.
 version: 1
 name: lock-convoy-leader
 target: {kind: kvserver, nodes: 3, config: {lock: rw}}

@@ -1,8 +1,8 @@
-# Slow code under the leader's lock: disks, network and CPU are idle, and clients wait
+# A slow critical section on the leader delays clients while disks, network and CPU are idle
 #
-# Applying holds the lock of the state 5 ms longer, asleep, each time. A write waits for
-# the entry before its own and for its own; a read, which needs no disk and no entry, for
-# the readers-writer lock. Try --set target.config.lock=lockfree-read: reads no longer wait.
+# Each apply sleeps for 5 ms while it holds the state lock. A write waits for the previous
+# entry and for its own; a read needs no disk but waits for the readers-writer lock. With
+# --set target.config.lock=lockfree-read, reads no longer wait.
 version: 1
 name: lock-hold-leader
 target: {kind: kvserver, nodes: 3, config: {lock: rw}}

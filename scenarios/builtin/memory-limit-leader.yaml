@@ -1,9 +1,9 @@
-# A memory limit above the heap costs a leader its page cache, and nothing else
+# A memory limit above the heap size costs the leader only its page cache
 #
-# What the leader has written to its log stays in the page cache, and is charged to it.
-# A limit that the heap fits into makes the kernel take those pages back as soon as they
-# are on disk; nobody reads them again. A limit below the heap would kill: of large entries
-# few are kept in memory (log_cache), or they would outgrow it.
+# Log writes stay in the page cache and are charged to the leader. Under a limit that fits
+# the heap, the kernel reclaims those pages once they are on disk, and nothing reads them
+# again. A limit below the heap would cause an OOM kill, so log_cache keeps only a few of
+# the large entries in memory.
 version: 1
 name: memory-limit-leader
 target: {kind: kvserver, nodes: 3, config: {log_cache: 64}}

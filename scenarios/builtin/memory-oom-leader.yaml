@@ -1,7 +1,7 @@
-# The kernel kills the leader for want of memory, and nobody else
+# The OOM killer terminates the leader and no other process
 #
-# The kill comes from inside the leader's own cgroup, as it does in a container whose
-# limit was too low. To the others it is a kill -9: an election, and the log survives.
+# The kill comes from the leader's own cgroup, as in a container whose limit is too low. For
+# the other nodes it is a kill -9: they hold an election, and the log survives.
 version: 1
 name: memory-oom-leader
 target: {kind: kvserver, nodes: 3}

@@ -1,7 +1,7 @@
-# Every page the leader wants has to be taken from somebody first
+# Under memory pressure, the leader's allocations must reclaim pages first
 #
-# A neighbour in the leader's cgroup dirties 64 MiB of pages a second in 16 MiB of room.
-# The leader's allocations reclaim what they need, and its log's pages go with the rest.
+# A noisy neighbour in the leader's cgroup dirties 64 MiB per second with 16 MiB of headroom.
+# The leader's allocations trigger reclaim, which also evicts the pages of its log.
 version: 1
 name: memory-pressure-leader
 target: {kind: kvserver, nodes: 3}

@@ -1,9 +1,9 @@
-# A leader that waits for memory waits with all its threads
+# A memory stall in one thread stalls the whole leader
 #
-# For 100 ms of every second whoever needs a new page waits. One goroutine is enough: the
-# next collection must stop all, and waits for the one that waits for memory. With large
-# values and many keys the heap grows, so that there is always one. A host that has cgroup
-# v2 alone stalls for 2 s at a time and nothing shorter: ask for `length: 2s, every: 5s` there.
+# For 100 ms of every second, each new page allocation blocks. One blocked goroutine is
+# enough, because the next GC must stop all of them and waits for it. Large values and many
+# keys keep the heap growing, so one is always blocked. On a host with only cgroup v2,
+# stalls last at least 2 s: use `length: 2s, every: 5s` there.
 version: 1
 name: memory-stall-leader
 target: {kind: kvserver, nodes: 3}

@@ -1,8 +1,8 @@
-# NATS JetStream that syncs each write keeps them all when power fails on all nodes
+# NATS JetStream with an fsync per write loses nothing when all nodes lose power
 #
-# The same run as nats-power-loss with one setting changed, sync_interval: always. A write is
-# acknowledged only when it is on the disks of a majority. What that costs is seen in the
-# baseline: compare p50(put) of both runs.
+# This is nats-power-loss with one change, sync_interval: always. A write is acknowledged
+# only once it is on disk on a majority. The cost shows in the baseline: compare p50(put) of
+# the two runs.
 version: 1
 name: nats-power-loss-synced
 target: {kind: nats, nodes: 3, config: {sync_interval: always}}

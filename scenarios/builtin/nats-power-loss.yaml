@@ -1,10 +1,10 @@
-# Power fails on all nodes of NATS JetStream, and acknowledged writes are gone
+# NATS JetStream loses acknowledged writes when all nodes lose power
 #
-# A write is acknowledged when a majority of the nodes has it, but by default each of them
-# syncs to its disk only every two minutes. One node that loses power gets what it lost
-# from the others. Here all three lose it at once, as in a rack or a building, and what
-# was not on any disk is lost. So this run ends as a violation. In nats-power-loss-synced
-# the same happens to servers that sync each write.
+# A write is acknowledged once a majority has it, but by default each node syncs to disk
+# only every two minutes. A single node that loses power recovers the missing data from its
+# peers. Here all three lose power at once, as in a rack or site outage, and unsynced writes
+# are lost, so the run ends in a violation. nats-power-loss-synced injects the same fault
+# into servers that sync each write.
 version: 1
 name: nats-power-loss
 target: {kind: nats, nodes: 3}

@@ -1,8 +1,8 @@
-# A noisy neighbour takes a little of everything, and the leader's tail shows it
+# A noisy neighbour on CPU, disk and network raises the leader's tail latency
 #
-# A tenant on the same host spins on most of a CPU, writes 4 MiB a second and makes it
-# durable, and sends datagrams to the leader. No limit is set and nothing is broken: what
-# is left is shared, and whoever is unlucky waits.
+# A process on the same host uses most of a CPU, writes and syncs 4 MiB per second, and
+# sends datagrams to the leader. No limit is set and nothing fails; some requests simply
+# queue for the shared resources.
 version: 1
 name: neighbour-leader
 target: {kind: kvserver, nodes: 3}

@@ -1,8 +1,8 @@
-# A queue that is too large turns a full link into a slow one
+# Bufferbloat turns a saturated link into a high-latency link
 #
-# The links out of the leader carry 10 Mbit/s behind room for 300 ms, as a cheap router has
-# it. Somebody's downloads fill that room and keep it full, for TCP slows down only when
-# packets are lost. The leader's entries are few, and each waits behind all of that.
+# The leader's outgoing links carry 10 Mbit/s behind a 300 ms queue, like a cheap router.
+# Bulk flows keep the queue full, because TCP slows down only on packet loss. The leader
+# sends few entries, but each waits behind the whole queue.
 version: 1
 name: net-bufferbloat-leader
 target: {kind: kvserver, nodes: 3}

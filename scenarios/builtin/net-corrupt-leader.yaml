@@ -1,7 +1,7 @@
-# Damaged packets are lost packets, as long as checksums catch them
+# Corrupted packets act as packet loss while checksums catch them
 #
-# One bit in every tenth packet from the leader flips after its checksum was made. The
-# receivers' kernels throw those away, so it slows down like loss and corrupts nothing.
+# One bit flips in every tenth packet from the leader, after the checksum is computed. The
+# receiving kernels drop those packets, so latency rises and no data is corrupted.
 version: 1
 name: net-corrupt-leader
 target: {kind: kvserver, nodes: 3}

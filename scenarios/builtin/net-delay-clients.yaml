@@ -1,7 +1,7 @@
-# Clients far away see a slow store that is none
+# Client-side network latency makes a healthy store look slow
 #
-# 20 ms on the way from the clients to the nodes, and none between nodes. Every operation pays
-# once; what the nodes do takes as long as before.
+# Traffic from clients to nodes gets 20 ms of latency; peer traffic gets none. Every
+# operation pays it once, and server-side processing time is unchanged.
 version: 1
 name: net-delay-clients
 target: {kind: kvserver, nodes: 3}

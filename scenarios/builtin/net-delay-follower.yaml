@@ -1,7 +1,7 @@
-# Delay from one follower is hidden by the other
+# The quorum masks network latency from one follower
 #
-# The leader goes on with the first quorum that answers. One follower whose answers
-# come 20 ms later is simply never the one that is waited for.
+# The leader proceeds with the first quorum that responds, so it never waits for the
+# follower whose responses arrive 20 ms later.
 version: 1
 name: net-delay-follower
 target: {kind: kvserver, nodes: 3}

@@ -1,8 +1,8 @@
-# Delay between the leader and its followers is paid by writes and by reads
+# Latency between the leader and its followers slows both writes and reads
 #
-# A write waits for one follower's answer, and so does a linearizable read, which asks
-# a quorum whether the leader still leads. With 20 ms on what the leader sends, both
-# pay it in full. Only a read that trusts a lease, or no one, would be faster.
+# A write waits for one follower's response. So does a linearizable read, which confirms
+# leadership with a quorum. Both pay the full 20 ms added to the leader's traffic. Only
+# lease reads or unchecked local reads would be faster.
 version: 1
 name: net-delay-leader
 target: {kind: kvserver, nodes: 3}

@@ -1,7 +1,7 @@
-# Packets that come twice are TCP's business, and nobody else's
+# TCP hides duplicated packets from the application
 #
-# TCP throws the second copy away. Nothing but a little bandwidth is lost; a protocol
-# over datagrams would have to do as much itself.
+# TCP discards the second copy, at the cost of a little bandwidth. A datagram protocol would
+# have to deduplicate by itself.
 version: 1
 name: net-duplicate-leader
 target: {kind: kvserver, nodes: 3}

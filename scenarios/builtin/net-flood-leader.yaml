@@ -1,8 +1,8 @@
-# Somebody else's bytes in front of the leader's
+# Competing traffic congests the leader's links
 #
-# All links carry 50 Mbit/s and hold 256 KiB, which is 42 ms of queue. Four TCP flows and
-# a stream of UDP to each follower want twice of what there is: the leader's entries
-# wait behind them, and some are dropped and sent again.
+# All links carry 50 Mbit/s with a 256 KiB (42 ms) queue. Four TCP flows and a UDP stream to
+# each follower offer twice the capacity. The leader's entries queue behind them, and some
+# are dropped and retransmitted.
 version: 1
 name: net-flood-leader
 target: {kind: kvserver, nodes: 3}

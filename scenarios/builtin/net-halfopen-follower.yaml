@@ -1,8 +1,8 @@
-# A connection that is dead and does not know it
+# A half-open connection drops traffic without an error
 #
-# What the leader and one follower had open carries nothing any more, and neither end
-# is told: no reset, no end, as after a firewall forgot its table. New connections
-# would pass. The other follower hides it from clients, if the leader waits for nobody.
+# The existing connections between the leader and one follower go silent, with no RST or
+# FIN, as when a firewall loses its state table. New connections would work. The other
+# follower masks the fault, provided that the leader does not block.
 version: 1
 name: net-halfopen-follower
 target: {kind: kvserver, nodes: 3}

@@ -1,8 +1,8 @@
-# Losses in a row from one follower are hidden by the other
+# The quorum masks bursty packet loss from one follower
 #
-# A tenth of what one follower sends is lost, twenty packets at a time, as on a radio link
-# that fades. Sending again meets the same fade, so its answers are late by whole
-# timeouts. The leader commits with the other follower's.
+# One follower loses 10% of its outgoing packets in bursts of twenty, like a fading radio
+# link. Retransmissions hit the same burst, so its responses are late by whole timeouts. The
+# leader commits with the other follower.
 version: 1
 name: net-loss-burst-follower
 target: {kind: kvserver, nodes: 3}

@@ -1,7 +1,7 @@
-# Every twentieth packet is lost, no more and no fewer
+# Exactly every twentieth packet from the leader is lost
 #
-# Losses that are spread evenly are the kindest: behind each there are packets that tell of
-# it, or TCP's probe for a lost tail, and hardly one waits for the long timer.
+# Evenly spaced loss is the mildest kind: later packets or TCP's tail loss probe reveal each
+# gap, so few packets wait for the retransmission timeout.
 version: 1
 name: net-loss-every-leader
 target: {kind: kvserver, nodes: 3}

@@ -1,7 +1,7 @@
-# A link that loses the first packets, and none later
+# A link drops its first packets and then recovers
 #
-# As where a cache of addresses is cold: fifty packets to one follower are gone before one
-# passes. TCP doubles its patience each time; the other follower hides it.
+# Fifty packets to one follower are dropped before any passes, as with a cold address cache.
+# TCP backs off exponentially, and the other follower masks the delay.
 version: 1
 name: net-loss-first-follower
 target: {kind: kvserver, nodes: 3}

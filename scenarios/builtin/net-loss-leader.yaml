@@ -1,7 +1,7 @@
-# Lost packets hurt by TCP's patience, not by their number
+# Packet loss raises tail latency through TCP retransmission timeouts
 #
-# Each loss stops the stream behind it until TCP sends again. At 5 % in bursts most
-# entries get through at once and some wait for a timer: watch the tail, not the median.
+# Each loss blocks the stream until TCP retransmits. At 5% in bursts, most entries pass
+# immediately and some wait for a timer: watch the tail, not the median.
 version: 1
 name: net-loss-leader
 target: {kind: kvserver, nodes: 3}

@@ -1,8 +1,8 @@
-# A thin link into one follower makes it lag, and nobody waits for it
+# A bandwidth limit makes one follower lag without affecting clients
 #
-# The link carries about half of what the leader sends, so the follower falls behind
-# for as long as it lasts. Writes commit with the other one. After the heal the lag is
-# sent within a moment.
+# The link carries about half of the leader's replication traffic, so the follower falls
+# behind for as long as the fault is active. Writes commit with the other follower. The
+# backlog drains quickly after the heal.
 version: 1
 name: net-rate-follower
 target: {kind: kvserver, nodes: 3}

@@ -1,8 +1,8 @@
-# A thin link out of the leader slows writes by their size
+# A bandwidth limit on the leader slows writes in proportion to their size
 #
-# Every put of 4 KiB has to pass each of the leader's links: 32768 bits at 10 Mbit/s
-# are 3.3 ms, before any queue. Reads carry no values between nodes and wait only when
-# a write is in front of them.
+# Each 4 KiB put crosses each of the leader's links: 32768 bits at 10 Mbit/s take 3.3 ms
+# before any queueing. Reads send no values between nodes and wait only when they are queued
+# behind a write.
 version: 1
 name: net-rate-leader
 target: {kind: kvserver, nodes: 3}

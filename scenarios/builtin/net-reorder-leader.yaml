@@ -1,7 +1,7 @@
-# Packets that overtake look like losses
+# TCP treats reordered packets as loss
 #
-# One in four from the leader passes at once, the others 5 ms later. TCP takes what
-# comes too early for a gap and asks again for what is only late.
+# One in four packets from the leader passes immediately and the rest 5 ms later. TCP reads
+# the early packets as a gap and retransmits data that is only late.
 version: 1
 name: net-reorder-leader
 target: {kind: kvserver, nodes: 3}

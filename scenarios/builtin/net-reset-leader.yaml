@@ -1,8 +1,8 @@
-# Connections that break cost a reconnect, not a write
+# Connection resets cost a reconnect but no write
 #
-# Twice a second every TCP connection between the leader and its followers is reset, as
-# by a firewall that restarts. Raft sends again on a new one: writes in flight wait for
-# a round trip or two, none may be lost, and nobody needs an election.
+# Every TCP connection between the leader and its followers is reset twice per second, as by
+# a restarting firewall. Raft resends on a new connection. Writes in flight wait a round
+# trip or two; none may be lost, and no election is needed.
 version: 1
 name: net-reset-leader
 target: {kind: kvserver, nodes: 3}

@@ -1,7 +1,7 @@
-# Delays as they were recorded, packet by packet, in order
+# Replay recorded per-packet delays on the leader's links
 #
-# A burst of slow packets every now and then, as where a radio link changes its rate. What
-# is behind a slow packet waits for it, so the mean of the trace says little about writes.
+# The trace has occasional bursts of slow packets, as when a radio link changes its rate.
+# Packets queue behind a slow one, so the trace's mean is a poor predictor of write latency.
 version: 1
 name: net-trace-leader
 target: {kind: kvserver, nodes: 3}

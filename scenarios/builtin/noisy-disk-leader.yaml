@@ -1,8 +1,8 @@
-# A neighbour fsyncs 500 times a second on the leader's disk
+# A noisy neighbour issues 500 fsyncs per second on the leader's disk
 #
-# No limit is reached and nothing fails, but each fsync waits for those of somebody
-# else. On a fast disk it is hardly felt, on a cloud volume it is an outage: what
-# matters is the device's latency then and before, which the run tells.
+# No limit is hit and nothing fails, but each fsync queues behind the neighbour's. The
+# impact is negligible on a fast disk and an outage on a cloud volume. The run reports the
+# device latency before and during the fault.
 version: 1
 name: noisy-disk-leader
 target: {kind: kvserver, nodes: 3}

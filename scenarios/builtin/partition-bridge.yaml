@@ -1,8 +1,8 @@
-# Two halves that only one node can see both of
+# A bridge partition: only one node can reach both halves
 #
-# Of five nodes, each pair of a half has lost the other half, and one follower has lost
-# nobody. With it the leader's half is a quorum. The other half would like an election, and
-# the bridge refuses its vote, because it hears the leader.
+# Five nodes split into two pairs that cannot reach each other and one follower that reaches
+# all. With that bridge node, the leader's half has a quorum. The other half tries to start
+# an election, but the bridge still hears the leader and refuses its vote.
 version: 1
 name: partition-bridge
 target: {kind: kvserver, nodes: 5}

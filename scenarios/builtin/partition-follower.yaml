@@ -1,7 +1,7 @@
-# A follower cut off is not missed, and does not disturb when it returns
+# A partitioned follower causes no outage and rejoins without an election
 #
-# Two nodes are a quorum. The lost one would like to be elected all the while; it asks
-# first whether it could win (pre-vote), so its return deposes nobody.
+# Two nodes form a quorum. The partitioned node keeps trying to be elected, but pre-vote
+# stops it from deposing the leader when it rejoins.
 version: 1
 name: partition-follower
 target: {kind: kvserver, nodes: 3}

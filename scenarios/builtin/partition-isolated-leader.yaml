@@ -1,8 +1,8 @@
-# A leader that nobody can reach, and that reaches nobody
+# The leader is isolated from both its peers and its clients
 #
-# The cut is around the leader, and its clients are on the other side. Unlike one that only
-# lost its followers, it can not even refuse: clients wait for their time out, once, and
-# ask another node.
+# The partition surrounds the leader. Unlike a leader that has lost only its followers, it
+# cannot even reject requests: each client waits for one timeout and then tries another
+# node.
 version: 1
 name: partition-isolated-leader
 target: {kind: kvserver, nodes: 3}

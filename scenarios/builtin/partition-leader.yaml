@@ -1,9 +1,9 @@
-# A leader cut off from its followers must stop, and a new one take over
+# A leader partitioned from its followers must step down for a new one
 #
-# Clients still reach the old leader. It can neither commit nor prove that it leads,
-# so it must refuse, not answer from memory: a stale read here would be a violation.
-# The followers elect one of them after about a second, and the store goes on without
-# it.
+# Clients still reach the old leader. It can neither commit nor confirm its leadership,
+# so it must reject requests: a stale read from memory would be a violation. The
+# followers elect a new leader after about a second, and the store continues without the
+# old one.
 version: 1
 name: partition-leader
 target: {kind: kvserver, nodes: 3}

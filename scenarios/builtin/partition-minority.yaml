@@ -1,7 +1,7 @@
-# A minority cut off is not missed, wherever the leader is
+# A partitioned minority causes no outage, whichever side has the leader
 #
-# Two of five nodes are on the smaller side. If the leader is one of them, the others elect
-# one; if not, only the load moves. Either way the majority has all that was acknowledged.
+# Two of five nodes are cut off. If one of them is the leader, the majority elects another;
+# otherwise only the load moves. Either way the majority has every acknowledged write.
 version: 1
 name: partition-minority
 target: {kind: kvserver, nodes: 5}

@@ -1,7 +1,7 @@
-# A leader that hears its followers, and is not heard
+# An asymmetric partition: the leader can receive but not send
 #
-# Its heartbeats are lost, their answers would arrive. The followers elect one of them; the
-# old leader learns of the new term from the new leader's own heartbeats, and follows.
+# Its heartbeats are dropped while inbound traffic passes. The followers elect a new leader;
+# the old one learns the new term from its heartbeats and steps down.
 version: 1
 name: partition-oneway-leader
 target: {kind: kvserver, nodes: 3}

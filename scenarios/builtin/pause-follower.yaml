@@ -1,7 +1,7 @@
-# A frozen follower is not missed
+# A frozen follower causes no outage
 #
-# Two nodes are a quorum. The frozen one wakes up 4 s late and catches up; it has not
-# missed a vote, because none was needed.
+# Two nodes form a quorum. The frozen node resumes after 4 s and catches up. No election
+# takes place meanwhile.
 version: 1
 name: pause-follower
 target: {kind: kvserver, nodes: 3}

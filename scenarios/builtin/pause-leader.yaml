@@ -1,8 +1,8 @@
-# A leader frozen for longer than its lease wakes up deposed, and must know it
+# A leader frozen for longer than its lease must detect that it was deposed
 #
-# For 4 s the leader's process does not run at all: a long pause of a VM or a laptop
-# lid. The others elect a new leader. The old one wakes up believing that it leads;
-# the first read it answers without asking would be stale.
+# The leader's process is stopped for 4 s, like a paused VM or a suspended laptop. The other
+# nodes elect a new leader. The old one resumes believing that it still leads; a read served
+# without checking would be stale.
 version: 1
 name: pause-leader
 target: {kind: kvserver, nodes: 3}

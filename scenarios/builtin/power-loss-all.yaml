@@ -1,9 +1,9 @@
-# All nodes lose power at once: only what is on the disks is left
+# All nodes lose power at once, and only synced data survives
 #
-# A crash of one node tests the protocol; a power cut of the whole rack tests fsync.
-# Every node is killed in the same moment and all that it had not fsynced is gone. With
-# an fsync missing anywhere before an acknowledgement, writes are lost here and nowhere
-# else: try --set target.config.log=memory.
+# A single crash tests the protocol; a rack-wide power loss tests fsync. Every node is
+# killed at the same instant and its unsynced data is discarded. If an fsync is missing
+# before an acknowledgement, only this fault exposes the lost writes: try --set
+# target.config.log=memory.
 version: 1
 name: power-loss-all
 target: {kind: kvserver, nodes: 3}

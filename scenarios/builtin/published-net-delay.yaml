@@ -1,8 +1,8 @@
-# A slow link of one node, as the papers on slow nodes have it
+# One node with a slow link, as in published studies of fail-slow nodes
 #
-# Clients send as soon as they have an answer, so that throughput shows what the link costs. It
-# depends on which node is slow, which nodes clients talk to (workload.endpoints), and whether
-# their own links to it are slow, too (plane: both). docs/measurements/reproduced.md compares them.
+# The load is closed-loop, so throughput shows the cost of the link. The result depends on
+# which node is slow, which nodes the clients use (workload.endpoints), and whether client
+# links are slow too (plane: both). docs/measurements/reproduced.md compares the cases.
 version: 1
 name: published-net-delay
 target: {kind: etcd, nodes: 3}

@@ -1,10 +1,10 @@
-# First a follower's disk gets slow, then the leader's: only the second is felt
+# A slow disk on a follower, then on the leader: only the second affects clients
 #
-# A write commits when a majority has it on disk: of three disks the two fastest
-# decide. So 20 ms on one follower's fsync changes next to nothing for clients.
-# The leader's own disk is different in this store: it writes its log before a
-# write is acknowledged, so every put waits for it, and clients feel the whole 20 ms.
-# Nothing is lost and nothing is stale either way: slow is not wrong.
+# A write commits once a majority has it on disk, so the two fastest of three disks decide.
+# Adding 20 ms to one follower's fsync therefore has almost no client impact. The leader's
+# disk is different in this store: the leader syncs its log before it acknowledges a write,
+# so every put pays the full 20 ms. In both cases no write is lost and no read is stale: the
+# store is slow but correct.
 version: 1
 name: quickstart
 target: {kind: kvserver, nodes: 3}
@@ -24,11 +24,11 @@ timeline:
 expect:
   - linearizable
   - no acknowledged write is lost
-  - p50(put) during f1 < 20ms                   # the quorum hides a slow follower ...
+  - p50(put) during f1 < 20ms                   # the quorum masks a slow follower ...
   - p50(put) during f1 < 5x baseline
   - p50(put) during f2 > 20ms                   # ... but not a slow leader
-  - p50(get) during f2 < 20ms                   # whose reads need no disk
-  - throughput during f2 > 80% of baseline      # slower, yet all are served
+  - p50(get) during f2 < 20ms                   # reads need no disk
+  - throughput during f2 > 80% of baseline      # latency rises, throughput holds
   - errors < 1%
   - time_to_recover(f2) < 4s
 seed: 42

@@ -1,7 +1,7 @@
-# The leader's disk gets slower in steps, as a worn one does
+# The leader's disk latency rises in steps, like that of a worn drive
 #
-# At each step writes take that much longer: nothing in the cluster hides a slow leader.
-# The dose is measured at the last step, when it is full.
+# Write latency rises with each step, because no quorum masks a slow leader. The fault is
+# verified at the last step, at full intensity.
 version: 1
 name: ramp-disk
 target: {kind: kvserver, nodes: 3}

@@ -1,10 +1,10 @@
-# Redis clients that wait for a replica lose no acknowledged write, but still read old values
+# Redis with WAIT loses no acknowledged write in a failover, but still serves stale reads
 #
-# The same run as redis-failover, but a client counts a write as done only if a replica has
-# it (WAIT), and a primary without replicas refuses writes after a second. So the clients
-# know which writes are in doubt, and no other is lost. Reads have no such protection: the
-# cut-off primary answers them from what it has, and shows writes that will be gone. That
-# is what this run ends with.
+# This is redis-failover with two changes: a write succeeds only once a replica has it
+# (WAIT), and a primary without replicas rejects writes after a second. Clients know which
+# writes are in doubt, and no others are lost. Reads have no such protection: the
+# partitioned primary serves its local state, including writes that will be discarded. The
+# run ends with that violation.
 version: 1
 name: redis-failover-wait
 target: {kind: redis, nodes: 3, config: {wait: 1, min_replicas_to_write: 1, min_replicas_max_lag: 1s}}

@@ -1,10 +1,10 @@
-# A Redis primary that is cut off goes on acknowledging writes, and all of them are lost
+# A partitioned Redis primary keeps acknowledging writes, and all of them are lost
 #
-# Redis acknowledges a write before any replica has it. The primary is cut off from its
-# replicas, and its clients still reach it. After a second the sentinels make a replica
-# the new primary. When the link is back, the old primary follows the new one and throws
-# away all that it took in meanwhile. So this run ends as a violation: it shows what Redis
-# does not promise. In redis-failover-wait, clients wait for a replica.
+# Redis acknowledges a write before any replica has it. The primary is partitioned from its
+# replicas while its clients still reach it. After a second, the sentinels promote a
+# replica. When the partition heals, the old primary follows the new one and discards the
+# writes that it accepted meanwhile. The run ends in a violation of a guarantee that Redis
+# does not claim. In redis-failover-wait, clients wait for a replica.
 version: 1
 name: redis-failover
 target: {kind: redis, nodes: 3}

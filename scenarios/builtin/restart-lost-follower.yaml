@@ -1,7 +1,7 @@
-# A follower that lost its disk is filled up by the leader
+# The leader rebuilds a follower that lost its disk
 #
-# The follower is killed and comes back with an empty directory. It must not vote on
-# what it does not know, and the leader has to send it everything again.
+# The follower is killed and restarts with an empty data directory. It must not vote on the
+# basis of lost state, and the leader has to resend all data.
 version: 1
 name: restart-lost-follower
 target: {kind: kvserver, nodes: 3}

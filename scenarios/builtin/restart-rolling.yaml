@@ -1,7 +1,7 @@
-# A rolling restart costs one election, if the leader comes last
+# A rolling restart costs one election if the leader goes last
 #
-# All nodes are killed and started again, one after the other, each when the one before
-# is ready: an upgrade in a hurry. Clients stall whenever it is the leader's turn.
+# Each node is killed and restarted as soon as the previous one is ready, as in a hurried
+# upgrade. Clients stall whenever the current leader restarts.
 version: 1
 name: restart-rolling
 target: {kind: kvserver, nodes: 3}

@@ -1,9 +1,9 @@
-# A slow disk under one shard's leader is felt by that shard's writes alone
+# A slow disk on one shard's leader affects only that shard's writes
 #
-# Three shards on the same three nodes, each led by another one. The node whose disk
-# is slow holds a copy of every key, and still only the writes to the shard that it
-# leads wait for it: in the other two it is a follower, whom their quorums do without.
-# Its reads need no disk. With one shard all writes would wait, as in slow-leader-disk.
+# Three shards run on the same three nodes, each with a different leader. The slow node
+# holds a replica of every key, but only writes to the shard that it leads wait for it; in
+# the other two it is a follower, and the quorum masks it. Reads need no disk. With one
+# shard all writes would wait, as in slow-leader-disk.
 version: 1
 name: shards-slow-disk
 target: {kind: kvserver, nodes: 3, config: {shards: 3}}

@@ -1,8 +1,8 @@
-# A leader's disk of 512 KiB/s is busy with every byte twice
+# Write amplification saturates a leader's disk that is limited to 512 KiB/s
 #
-# The log takes each value, and so do what comes with it: the disk's limit is reached
-# far below the clients' rate of bytes, and writes queue for it. Bytes per second hurt
-# large values; group commit, which saves fsyncs, saves none of them.
+# The log stores each value plus its overhead, so the disk saturates at a client byte rate
+# far below the limit and writes queue. Throughput limits hurt large values: group commit
+# saves fsyncs, not bytes.
 version: 1
 name: slow-bandwidth-leader
 target: {kind: kvserver, nodes: 3}

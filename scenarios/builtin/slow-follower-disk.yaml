@@ -1,8 +1,8 @@
-# A slow disk under one follower is hidden by the quorum
+# The quorum masks a slow disk on one follower
 #
-# A write commits when two of three nodes have it on disk. The leader and the fast
-# follower are enough, so the slow one costs clients next to nothing. What it does
-# cost is the spare: until it catches up, losing another node would stop the writes.
+# A write commits once two of three nodes have it on disk. The leader and the fast follower
+# suffice, so clients see almost no impact. The cost is redundancy: until the slow follower
+# catches up, losing another node would block writes.
 version: 1
 name: slow-follower-disk
 target: {kind: kvserver, nodes: 3}

@@ -1,9 +1,9 @@
-# A slow disk under the leader is felt by every write
+# A slow disk on the leader delays every write
 #
-# kvserver's leader has a write in its own log before it asks the followers, so each
-# put waits for the leader's fsync. Reads do not: they need a round of messages, no
-# disk. Put latency jumps to the dose while throughput stays, because many writes
-# share one fsync.
+# kvserver's leader writes an entry to its own log before it replicates it, so each put
+# waits for the leader's fsync. Reads need a round of messages but no disk. Put latency
+# rises by the injected delay while throughput holds, because many writes share one
+# fsync.
 version: 1
 name: slow-leader-disk
 target: {kind: kvserver, nodes: 3}

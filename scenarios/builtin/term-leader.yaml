@@ -1,7 +1,7 @@
-# A leader that is asked to end costs an election, too
+# A graceful shutdown of the leader also costs an election
 #
-# SIGTERM instead of kill -9, as every deployment does it. The leader closes its files
-# and goes; the others notice by its silence, after the election timeout.
+# The leader gets SIGTERM instead of SIGKILL, as in a deployment. It closes its files and
+# exits; the followers notice only after the election timeout.
 version: 1
 name: term-leader
 target: {kind: kvserver, nodes: 3}

@@ -1,7 +1,7 @@
-# Power fails in the middle of the leader's write
+# A power loss tears the leader's last write
 #
-# The tail of its log is half a record. Whoever reads it again has to find out where the
-# truth ends, by checksums, and what it cuts off must never have been acknowledged.
+# The log ends in a partial record. Recovery must find the last valid record by checksum,
+# and the truncated data must never have been acknowledged.
 version: 1
 name: torn-write-leader
 target: {kind: kvserver, nodes: 3}

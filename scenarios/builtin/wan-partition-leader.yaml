@@ -1,8 +1,8 @@
-# An election between two coasts
+# A leader election over a cross-continent WAN
 #
-# All links take 33 ms one way. A write costs two round trips before any fault, its client's
-# and the followers'. A leader cut off costs what it does next door, its time out, and a few
-# round trips more.
+# Every link has 33 ms of one-way latency, so a write takes two round trips at baseline: the
+# client's and the followers'. Partitioning the leader costs the same election timeout as on
+# a LAN, plus a few round trips.
 version: 1
 name: wan-partition-leader
 target: {kind: kvserver, nodes: 3}

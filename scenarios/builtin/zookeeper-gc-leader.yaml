@@ -1,8 +1,8 @@
-# Pauses of a Java collector on the leader stop every client; another collector has none
+# JVM GC pauses on the ZooKeeper leader stall every client; ZGC avoids them
 #
-# ZooKeeper on a heap of 128 MiB. Half-way, the leader's heap fills with 40 MiB of small
-# objects and more garbage than it can hold, and the serial collector stops the whole
-# program to collect it. Try --set target.config.gc=zgc, which works while it runs.
+# ZooKeeper runs with a 128 MiB heap. Midway, the leader's heap fills with 40 MiB of small
+# objects and more garbage than it can hold, so the serial collector stops the world. Try
+# --set target.config.gc=zgc, which collects concurrently.
 version: 1
 name: zookeeper-gc-leader
 target: {kind: zookeeper, nodes: 3, config: {gc: serial, heap: 128MiB}}

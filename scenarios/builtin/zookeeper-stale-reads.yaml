@@ -1,9 +1,9 @@
-# Local reads of ZooKeeper are stale when a follower lags, and the checker finds them
+# ZooKeeper's local reads are stale on a lagging follower, and the checker detects it
 #
-# A node answers a read with what it has. One follower hears of each write 400 ms late, so
-# that its clients read values that were overwritten before they asked: this run ends with a
-# violation. Healthy followers lag a little, too, so that it may end before the fault.
-# It passes with --set target.config.reads=sync, which has the node catch up first.
+# A node serves reads from its local state. One follower receives each write 400 ms late, so
+# its clients read values that were already overwritten, and the run ends in a violation.
+# Healthy followers also lag slightly, so it may end before the fault. It passes with --set
+# target.config.reads=sync, which makes the node catch up first.
 version: 1
 name: zookeeper-stale-reads
 target: {kind: zookeeper, nodes: 3, config: {reads: local}}

@@ -25,11 +25,11 @@ func (e *evaluation) diagnosis() {
 	}
 	t, ok := slowIn(e.n.Diagnosis.Slow, spans)
 	if !ok {
-		e.verdict(e.s.Culprit == "none", "nothing slowed the clients down %s", words)
+		e.verdict(e.s.Culprit == "none", "no client impact %s", words)
 		return
 	}
 	if e.s.Culprit == "none" {
-		e.verdict(t.Answer == run.Hidden, "the diagnosis says: %s", t.Text)
+		e.verdict(t.Answer == run.Hidden, "diagnosis: %s", t.Text)
 		return
 	}
 	for _, s := range t.Suspects {
@@ -39,10 +39,10 @@ func (e *evaluation) diagnosis() {
 		}
 	}
 	if missing := e.n.Diagnosis.Missing; t.Answer == run.Unclear && len(missing) > 0 {
-		e.unclear(run.TooLittle, "the diagnosis had to do without %s", strings.Join(missing, "; "))
+		e.unclear(run.TooLittle, "the diagnosis lacked %s", strings.Join(missing, "; "))
 		return
 	}
-	e.verdict(false, "the diagnosis says: %s", t.Text)
+	e.verdict(false, "diagnosis: %s", t.Text)
 }
 
 // suspect is one as sentences name it, with its role.

@@ -14,9 +14,8 @@ import (
 // fewest is how many operations any statement about latency or throughput needs.
 const fewest = 20
 
-// Eval judges one sentence. Text is the sentence as it prints; file and line
-// are the caller's. The verdict is pass, fail or inconclusive, and why has the
-// numbers in words.
+// Eval evaluates one expectation. The verdict is pass, fail or inconclusive, and Why explains it with the observed
+// values. Text is the canonical form; the caller sets file and line.
 func Eval(s Sentence, n Numbers) run.Expectation {
 	out := run.Expectation{Text: s.String()}
 	e := evaluation{s, n, &out}
@@ -30,7 +29,7 @@ func Eval(s Sentence, n Numbers) run.Expectation {
 	case Compare:
 		e.compare()
 	default:
-		e.unclear(run.NotUnderstood, "no sentence")
+		e.unclear(run.NotUnderstood, "invalid expectation")
 	}
 	return out
 }
@@ -61,7 +60,7 @@ func (e *evaluation) linearizable() {
 	case c.Verdict == run.NotChecked:
 		e.unclear(run.NothingSeen, "%s", c.Why)
 	case c.Verdict != "ok":
-		e.unclear(run.Undecided, "the checker does not know: %s", cmp.Or(c.Why, "it gave no answer"))
+		e.unclear(run.Undecided, "the checker is undecided: %s", cmp.Or(c.Why, "it returned no result"))
 	case c.Ops == 0:
 		e.unclear(run.NothingSeen, "no operation was checked")
 	default:
@@ -80,11 +79,11 @@ func (e *evaluation) durable() {
 	case d.Verdict == run.NotChecked:
 		e.unclear(run.NothingSeen, "%s", d.Why)
 	case d.Verdict != "ok":
-		e.unclear(run.Undecided, "it is not known: %s", cmp.Or(d.Why, "the final reads gave no answer"))
+		e.unclear(run.Undecided, "durability is unknown: %s", cmp.Or(d.Why, "the final reads got no response"))
 	case d.Acknowledged == 0:
 		e.unclear(run.NothingSeen, "no write was acknowledged")
 	default:
-		e.say(run.Pass, "%d acknowledged writes are there", d.Acknowledged)
+		e.say(run.Pass, "all %d acknowledged writes are present", d.Acknowledged)
 	}
 }
 
@@ -122,13 +121,13 @@ func (e *evaluation) unproven() (r run.Reason, why string) {
 	for _, f := range faults {
 		switch {
 		case !f.Fired:
-			return run.FaultNotFired, fmt.Sprintf("%s %s never fired%s", f.ID, f.Kind, because(f.Why))
+			return run.FaultNotFired, fmt.Sprintf("%s %s was never injected%s", f.ID, f.Kind, because(f.Why))
 		case f.Bit == run.BitNo:
-			return run.FaultNotSeen, fmt.Sprintf("%s %s did not bite%s", f.ID, f.Kind, because(f.Why))
+			return run.FaultNotSeen, fmt.Sprintf("%s %s had no verified effect%s", f.ID, f.Kind, because(f.Why))
 		case f.Bit != run.BitYes:
 			return run.FaultUnmeasured, fmt.Sprintf("%s %s was not measured%s", f.ID, f.Kind, because(f.Why))
 		case f.Healed == run.HealedNo && e.afterwards():
-			return run.FaultNotHealed, fmt.Sprintf("%s %s was not seen to heal%s", f.ID, f.Kind, because(f.Why))
+			return run.FaultNotHealed, fmt.Sprintf("%s %s was not verified as healed%s", f.ID, f.Kind, because(f.Why))
 		}
 	}
 	if e.s.Period != (Period{InPhase, "fixed"}) {
@@ -141,9 +140,9 @@ func (e *evaluation) unproven() (r run.Reason, why string) {
 		switch f.TookHold {
 		case run.BitYes:
 		case run.BitNo:
-			return run.FixNotSeen, fmt.Sprintf("%s %s did not take hold%s", f.ID, f.Kind, because(f.Why))
+			return run.FixNotSeen, fmt.Sprintf("%s %s did not take effect%s", f.ID, f.Kind, because(f.Why))
 		default:
-			return run.FixNotSeen, fmt.Sprintf("whether %s %s took hold was not measured%s", f.ID, f.Kind, because(f.Why))
+			return run.FixNotSeen, fmt.Sprintf("the effect of %s %s was not measured%s", f.ID, f.Kind, because(f.Why))
 		}
 	}
 	return "", ""
@@ -200,7 +199,7 @@ func (e *evaluation) spans() (spans []Span, words string) {
 	}
 	name, words := e.s.Period.Name, e.s.Period.String()
 	if name == "" {
-		name, words = "fault", "while faults lasted"
+		name, words = "fault", "during faults"
 	}
 	if sp, ok := e.phase(name); ok {
 		spans = []Span{sp}
@@ -228,7 +227,7 @@ func (e *evaluation) compare() {
 	}
 	spans, words := e.spans()
 	if len(spans) == 0 {
-		e.unclear(run.TooLittle, "the run has no such time (%s)", words)
+		e.unclear(run.TooLittle, "the run has no such period (%s)", words)
 		return
 	}
 	switch _, isQuantile := e.s.Metric.Quantile(); {
@@ -300,7 +299,7 @@ func (e *evaluation) throughput(spans []Span, words string) (f, base figure) {
 	take := func(spans []Span, words string) figure {
 		length := e.length(spans)
 		if length <= 0 {
-			return figure{problem: "no time is left that can be counted " + words}
+			return figure{problem: "no measurable time " + words}
 		}
 		n := e.n.Completed(m.ops(), spans)
 		rate := float64(n) / (float64(length) / 1e9)
@@ -356,7 +355,7 @@ func (e *evaluation) measured(f, base figure) {
 	if l.Ratio.Percent {
 		scale, unit = 100, "%"
 	}
-	e.judge(f.v/base.v*scale, l.Ratio.Value, unit, fmt.Sprintf("%s %s against %s", name, f.show, base.show))
+	e.judge(f.v/base.v*scale, l.Ratio.Value, unit, fmt.Sprintf("%s %s vs %s", name, f.show, base.show))
 }
 
 // counted compares errors, unknown or fails.
@@ -387,7 +386,7 @@ func (e *evaluation) recovery() {
 	limit := int64(e.s.Limit.Time)
 	sp, _ := e.phase("run")
 	if _, ok := e.phase("baseline"); !ok {
-		e.unclear(run.TooLittle, "the run has no baseline to come back to")
+		e.unclear(run.TooLittle, "the run has no baseline to measure recovery against")
 		return
 	}
 	var slowest Fault
@@ -395,10 +394,10 @@ func (e *evaluation) recovery() {
 		if f.Recovery < 0 {
 			left := max(0, sp.End-e.end(f))
 			if left < limit {
-				e.unclear(run.TooLittle, "%s had not recovered when the run ended %s after its heal; the limit is %s", f.ID, quantity.Time(left), quantity.Duration(e.s.Limit.Time))
+				e.unclear(run.TooLittle, "%s had not recovered when the run ended %s after the heal; the limit is %s", f.ID, quantity.Time(left), quantity.Duration(e.s.Limit.Time))
 				return
 			}
-			e.verdict(e.s.Cmp[0] == '>', "%s had not recovered when the run ended %s after its heal, limit %s %s", f.ID, quantity.Time(left), e.s.Cmp, quantity.Duration(e.s.Limit.Time))
+			e.verdict(e.s.Cmp[0] == '>', "%s had not recovered when the run ended %s after the heal, limit %s %s", f.ID, quantity.Time(left), e.s.Cmp, quantity.Duration(e.s.Limit.Time))
 			e.out.Limit, e.out.Unit = new(float64(limit)), "ns"
 			return
 		}
@@ -406,11 +405,11 @@ func (e *evaluation) recovery() {
 			slowest = f
 		}
 	}
-	after := "as soon as it was healed"
+	after := "immediately after the heal"
 	if slowest.Recovery > 0 {
-		after = quantity.Time(slowest.Recovery) + " after its heal"
+		after = quantity.Time(slowest.Recovery) + " after the heal"
 	}
-	e.judge(float64(slowest.Recovery), float64(limit), "ns", fmt.Sprintf("%s: as in baseline %s", slowest.ID, after))
+	e.judge(float64(slowest.Recovery), float64(limit), "ns", fmt.Sprintf("%s: back to baseline %s", slowest.ID, after))
 }
 
 // judge compares, and says both numbers.

@@ -7,41 +7,38 @@ import (
 	"brownout/internal/run"
 )
 
-// Ops are the operations that a number is about: a kind (get, put, cas, append,
-// delete or all), on the keys of one shard or, where that is "", on all.
+// Ops selects operations by kind (or "all") and by the shard of their key ("" for all shards).
 type Ops struct{ Kind, Shard string }
 
-// Numbers are what sentences are judged by. Times are ns since the run's zero.
-// The functions count operations by the time they were due, without the final
-// reads; spans do not overlap.
+// Numbers supplies the measurements that expectations are evaluated against. Times are ns since the run's start. The
+// functions select operations by their due time and exclude the final reads; spans do not overlap.
 type Numbers struct {
-	// Quantile returns the value that the share q of all operations of spans do
-	// not exceed, from the operations themselves (never from other quantiles),
-	// and how many there were. service counts from call, else from due.
+	// Quantile returns the q-quantile of the latencies in spans, computed from the operations themselves, and their
+	// number. Latency counts from the send time if service is set, else from the due time.
 	Quantile func(ops Ops, service bool, q float64, spans []Span) (ns, n int64)
 
 	// Mean returns the mean latency of the operations that Quantile would use, and their number.
 	Mean func(ops Ops, service bool, spans []Span) (ns, n int64)
 
-	// Trimmed returns the mean response time without the slowest 5 %, and how many operations
-	// there were. Only questions ask for it.
+	// Trimmed returns the mean latency without the slowest 5 %, and the number of operations. Only a [Question] uses
+	// it.
 	Trimmed func(ops Ops, spans []Span) (ns, n int64)
 
 	// Count returns the outcomes of the operations that were due in spans.
 	Count func(ops Ops, spans []Span) Counts
 
-	// Completed returns how many operations came back ok within spans, whenever they were due.
+	// Completed returns the number of operations that succeeded within spans, whenever they were due.
 	Completed func(ops Ops, spans []Span) int64
 
-	// Length returns how much time of spans counts for a rate; nil: all of it.
+	// Length returns the time within spans that counts toward a rate; nil: all of it.
 	Length func(spans []Span) int64
 
 	// LeaderChanges returns how often the leader of a shard changed within spans,
 	// or any leader where the shard is "".
 	LeaderChanges func(shard string, spans []Span) int
 
-	Phases      []run.Phase // name, start and end are read
-	Faults      []Fault     // of the plan, all of them
+	Phases      []run.Phase // only name, start and end are used
+	Faults      []Fault     // all faults of the plan
 	Fixes       []run.Fix
 	Consistency run.Consistency
 	Durability  run.Durability
@@ -57,10 +54,10 @@ type Counts struct{ OK, Fail, Unknown int64 }
 // All is the number of operations.
 func (c Counts) All() int64 { return c.OK + c.Fail + c.Unknown }
 
-// A Fault is what is known of one fault of the plan.
+// A Fault is the recorded state of one planned fault.
 type Fault struct {
 	run.Fault
-	Fired bool // Start and End are the times that it was really in force
+	Fired bool // whether it was injected; Start and End are then the actual times
 }
 
 // Union returns spans that cover the same time in order and without overlap.

@@ -17,13 +17,13 @@ import (
 // MaxLength bounds a sentence, in bytes.
 const MaxLength = 500
 
-// An Error is a mistake in a sentence.
+// An Error is a syntax error in an expectation.
 type Error struct {
-	Text  string // the sentence
-	Start int    // of the word that is wrong, in characters from the sentence's first
-	Width int    // of that word, in characters; at least 1
+	Text  string // the expectation
+	Start int    // offset of the offending word, in characters
+	Width int    // length of that word, in characters; at least 1
 	Msg   string // what is wrong and what was expected
-	Hint  string // what was probably meant; may be empty
+	Hint  string // suggested fix; may be empty
 }
 
 // Error prints the sentence with a caret under the word.
@@ -59,7 +59,7 @@ type parser struct {
 // scan cuts the text into words; parentheses and comparisons are words of their own.
 func (p *parser) scan() error {
 	if len(p.text) > MaxLength {
-		return &Error{Text: p.text[:20] + "...", Width: 1, Msg: fmt.Sprintf("a sentence of %d bytes; at most %d", len(p.text), MaxLength)}
+		return &Error{Text: p.text[:20] + "...", Width: 1, Msg: fmt.Sprintf("the expectation has %d bytes; the limit is %d", len(p.text), MaxLength)}
 	}
 	if !utf8.ValidString(p.text) {
 		return &Error{Text: strings.ToValidUTF8(p.text, "?"), Width: 1, Msg: "not valid UTF-8"}
@@ -116,7 +116,7 @@ func (p *parser) accept(words ...string) bool {
 func (p *parser) wrong(w word, expected string, known ...string) error {
 	e := &Error{Text: p.text, Start: w.start, Width: max(1, w.end-w.start)}
 	if w.text == "" {
-		e.Msg = "the sentence ends here; expected " + expected
+		e.Msg = "the expectation is incomplete; expected " + expected
 		return e
 	}
 	e.Msg = fmt.Sprintf("unexpected %q; expected %s", w.text, expected)
@@ -153,7 +153,7 @@ func (p *parser) sentence() (Sentence, error) {
 		return Sentence{}, err
 	}
 	if w := p.peek(); w.text != "" {
-		return Sentence{}, p.wrong(w, "the end of the sentence")
+		return Sentence{}, p.wrong(w, "the end of the expectation")
 	}
 	return s, nil
 }
@@ -185,10 +185,10 @@ func (p *parser) diagnosis() (Sentence, error) {
 		return s, p.wrong(w, "a culprit ("+strings.Join(culprits, ", ")+"), as in disk@follower", append(culprits, "disk@leader", "disk@follower")...)
 	}
 	if found && culprit == "none" {
-		return s, p.invalid(w, w, "none has no place")
+		return s, p.invalid(w, w, "none takes no location")
 	}
 	if i, _ := selector.Number(at); found && at != selector.Leader && at != selector.Follower && i == 0 {
-		return s, p.wrong(w, "leader, follower or a node behind @, as in disk@leader", culprit+"@leader", culprit+"@follower")
+		return s, p.wrong(w, "leader, follower or a node after @, as in disk@leader", culprit+"@leader", culprit+"@follower")
 	}
 	s.Culprit, s.At = culprit, at
 	return s, nil
@@ -284,10 +284,10 @@ func (p *parser) of(m *Metric, timed bool) error {
 			}
 			m.Shard = n.text
 		case w.text == "shard":
-			return p.invalid(w, w, "a shard was named before")
+			return p.invalid(w, w, "the shard is given twice")
 		case timed && (w.text == "service" || w.text == "response"):
 			if _, isQuantile := m.Quantile(); isQuantile {
-				return p.invalid(w, w, "service or response was said before")
+				return p.invalid(w, w, "service or response is given twice")
 			}
 			return p.wrong(w, "a shard, as in of shard 1", "shard")
 		case w.text == "service" || w.text == "response":
@@ -362,7 +362,7 @@ func (p *parser) period(follow ...string) (Period, error) {
 		}
 		fault, err := p.fault()
 		if err != nil {
-			return Period{}, p.wrong(name, "a fault in force ("+strings.Join(kinds(), ", ")+", or f1) or a phase ("+strings.Join(phases, ", ")+")", append(kinds(), phases...)...)
+			return Period{}, p.wrong(name, "a fault ("+strings.Join(kinds(), ", ")+", or f1) or a phase ("+strings.Join(phases, ", ")+")", append(kinds(), phases...)...)
 		}
 		return Period{DuringFault, fault}, nil
 	case p.accept("in"):
@@ -424,13 +424,13 @@ func (p *parser) limit(m Metric) (Limit, error) {
 			return wrong(err.Error() + "; expected " + example(m))
 		}
 	}
-	return wrong(fmt.Sprintf("%q is no limit of %s; expected %s", text, m.Name, example(m)))
+	return wrong(fmt.Sprintf("%q is not a valid limit for %s; expected %s", text, m.Name, example(m)))
 }
 
 func example(m Metric) string {
 	switch m.Name {
 	case "throughput":
-		return "a share of the baseline, of the phase fault, or a rate, as in 80% of baseline, 200% of fault or 500/s"
+		return "a rate, or a share of the baseline or the fault phase, as in 500/s, 80% of baseline or 200% of fault"
 	case "errors", "unknown", "fails":
 		return "a count or a share, as in 0 or 1%"
 	case "leader_changes":
@@ -438,7 +438,7 @@ func example(m Metric) string {
 	case "time_to_recover":
 		return "a duration, as in 5s"
 	}
-	return "a duration, or a multiple of the baseline or of the phase fault, as in 20ms, 3x baseline or 0.5x fault"
+	return "a duration, or a multiple of the baseline or the fault phase, as in 20ms, 3x baseline or 0.5x fault"
 }
 
 func parseLimit(f Form, text string) (l Limit, err error) {
@@ -465,7 +465,7 @@ func parseLimit(f Form, text string) (l Limit, err error) {
 		r, err = quantity.ParseRate(text)
 		l.Value = r.PerS
 		if err == nil && r.OfMax != 0 {
-			err = fmt.Errorf("%s: the maximum is no limit", text)
+			err = fmt.Errorf("%s: a share of max cannot be a limit", text)
 		}
 	}
 	return l, err

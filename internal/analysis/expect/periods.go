@@ -3,9 +3,8 @@ package expect
 // recovered is for how long a system must be as in the baseline to count as recovered.
 const recovered = int64(1e9)
 
-// Periods returns the times in which what happened decides a sentence: its own
-// period, and the baseline, or the phase fault, if it is compared with that. A sentence about the
-// history, and one about a time that the run does not have, has none.
+// Periods returns the time spans that decide an expectation: its own period and, for a relative limit, the reference
+// phase. Both are empty for a check of the history and for a period that the run does not have.
 func Periods(s Sentence, n Numbers) (own, reference []Span) {
 	if s.Check != Compare {
 		return nil, nil

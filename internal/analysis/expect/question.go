@@ -9,16 +9,16 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A Question is about how much a number differs between two targets, and may have a
-// limit: a gate, as in "p50(put) during f1 < +10%".
+// A Question is a metric to compare between two targets. With a limit it is a regression gate, such as "p50(put) during
+// f1 < +10%".
 type Question struct {
 	Metric Metric
 	Period Period
 	Cmp    string  // < or >; "" if there is no limit
-	Limit  float64 // in percent; of errors, in percentage points of all operations
+	Limit  float64 // allowed change in percent; for errors, in percentage points of all operations
 }
 
-// TrimmedMean is the mean response time without the slowest 5 %.
+// TrimmedMean is the mean latency without the slowest 5 %.
 const TrimmedMean = "trimmed_mean"
 
 var measurable = append(slices.Clone(quantiles[:4]), TrimmedMean, "throughput", "errors", "unknown", "fails")
@@ -39,7 +39,7 @@ func ParseGate(text string) (Question, error) {
 		return Question{}, err
 	}
 	if q.Metric.Shard != "" || q.Metric.Name == "max" {
-		return Question{}, p.invalid(from, p.words[p.next-1], "a gate is about all shards, and not about the slowest operation")
+		return Question{}, p.invalid(from, p.words[p.next-1], "a gate cannot use max or a single shard")
 	}
 	if q.Period, err = p.period("<", ">"); err != nil {
 		return Question{}, err
@@ -77,18 +77,20 @@ func (q Question) Counts() bool {
 	return slices.Contains([]string{"errors", "unknown", "fails"}, q.Metric.Name)
 }
 
-// A Figure is the answer of one run to a question.
+// A Figure is the value of a question's metric in one run.
 type Figure struct {
-	Value   float64 `json:"value"`         // ns, operations a second, or a share in percent
-	N       int64   `json:"n"`             // operations that it was made of
-	Problem string  `json:"why,omitempty"` // why there is none
+	Value   float64 `json:"value"`             // ns, operations per second, or percent
+	N       int64   `json:"n"`                 // number of operations measured
+	Problem string  `json:"why,omitempty"`     // reason why there is no value
+	Idle    bool    `json:"idle,omitempty"`    // no value because no operation completed
+	TooFew  bool    `json:"too_few,omitempty"` // no value because N is too small
 }
 
 // steady is how many operations must lie beyond a quantile for it to be compared:
 // with fewer, single operations decide it.
 const steady = 10
 
-// Measure returns what a run's numbers say.
+// Measure returns the question's metric for one run.
 func (q Question) Measure(n Numbers) Figure {
 	e := evaluation{s: Sentence{Check: Compare, Metric: q.Metric, Period: q.Period}, n: n}
 	if q.Period.Name == "" && len(n.Faults) == 0 { // by default, while faults last: here it may do without
@@ -101,20 +103,20 @@ func (q Question) Measure(n Numbers) Figure {
 	}
 	spans, words := e.spans()
 	if len(spans) == 0 {
-		return Figure{Problem: fmt.Sprintf("the run has no such time (%s)", words)}
+		return Figure{Problem: fmt.Sprintf("the run has no such period (%s)", words)}
 	}
 	ops := q.Metric.ops()
 	if q.Metric.Name == "throughput" {
 		done, length := n.Completed(ops, spans), e.length(spans)
 		if length <= 0 || done == 0 {
-			return Figure{Problem: "no operation completed " + words}
+			return Figure{Idle: true, Problem: "no operation completed " + words}
 		}
 		return Figure{Value: float64(done) / (float64(length) / 1e9), N: done}
 	}
 	if q.Counts() {
 		c := n.Count(ops, spans)
 		if c.All() < fewest {
-			return Figure{N: c.All(), Problem: tooFew(c.All(), q, words, fewest)}
+			return Figure{N: c.All(), TooFew: true, Problem: tooFew(c.All(), q, words, fewest)}
 		}
 		bad := map[string]int64{"errors": c.Fail + c.Unknown, "unknown": c.Unknown, "fails": c.Fail}[q.Metric.Name]
 		return Figure{Value: 100 * float64(bad) / float64(c.All()), N: c.All()}
@@ -128,13 +130,13 @@ func (q Question) Measure(n Numbers) Figure {
 		v, count = n.Trimmed(ops, spans)
 	}
 	if count < need {
-		return Figure{N: count, Problem: tooFew(count, q, words, need)}
+		return Figure{N: count, TooFew: true, Problem: tooFew(count, q, words, need)}
 	}
 	return Figure{Value: float64(max(v, 1)), N: count}
 }
 
 func tooFew(n int64, q Question, words string, need int64) string {
-	return fmt.Sprintf("only %s %s; to compare %s takes %d in each run: a longer phase, or a higher rate", plural(float64(n), opWord(q.Metric.Op)+"operation"), words, q.Metric, need)
+	return fmt.Sprintf("only %s %s; comparing %s needs %d per run: use a longer phase or a higher rate", plural(float64(n), opWord(q.Metric.Op)+"operation"), words, q.Metric, need)
 }
 
 // Show prints a value of the question's metric.

@@ -1,11 +1,8 @@
-// Package expect reads the sentences of a scenario's expect list and judges
-// them by a run's numbers.
+// Package expect parses the entries of a scenario's expect list and evaluates them against a run's measurements.
 //
-// A sentence compares one number with one limit over one period, or names a
-// check that is made anyway. Judging has three answers: a sentence about a
-// fault that never fired or did not bite, or about too few operations, is
-// inconclusive and never passes. The package computes no numbers itself and
-// knows neither files nor time.
+// An expectation compares one metric with one limit over one period, or names a check that always runs. One that
+// depends on an unverified fault or on too few operations is inconclusive and never passes. The caller computes all
+// measurements; the package uses no files and no clock.
 package expect
 
 import (
@@ -19,7 +16,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A Check is what kind of sentence it is.
+// A Check is the type of an expectation.
 type Check string
 
 // Checks.
@@ -30,29 +27,28 @@ const (
 	Diagnosis    Check = "diagnosis"
 )
 
-// A Sentence is one expectation. Sentences are comparable: two that mean the
-// same are equal and print the same.
+// A Sentence is one parsed expectation. Equivalent expectations compare equal and print the same.
 type Sentence struct {
 	Check  Check
-	Metric Metric // of Compare
-	Period Period // of Compare and Diagnosis
-	Cmp    string // of Compare: < <= > >= =
-	Limit  Limit  // of Compare
+	Metric Metric // set for Compare
+	Period Period // set for Compare and Diagnosis
+	Cmp    string // operator for Compare: < <= > >= =
+	Limit  Limit  // set for Compare
 
-	Culprit string // of Diagnosis: network, cpu, ..., none
-	At      string // of Diagnosis: a role, a node, or "" for anywhere
+	Culprit string // root cause for Diagnosis: network, cpu, ..., none
+	At      string // location for Diagnosis: a role, a node, or "" for anywhere
 }
 
-// A Metric is a number of a run.
+// A Metric names a measurement of a run.
 type Metric struct {
 	Name    string // p50, p90, p99, p999, max, throughput, errors, unknown, fails, leader_changes, time_to_recover
 	Op      string // get, put, ..., all; "" where it has no meaning
-	Service bool   // latency from call to return; else from due to return
+	Service bool   // latency counts from the send time instead of the due time
 	Shard   string // only operations on keys of this shard, or its leaders; "" for all
-	Fault   string // of time_to_recover: a kind or an id
+	Fault   string // fault kind or id, for time_to_recover
 }
 
-// A Place says what Period.Name is.
+// A Place distinguishes a period that is a phase from one that is a fault.
 type Place string
 
 // Places.
@@ -61,14 +57,14 @@ const (
 	DuringFault Place = "during" // a kind or an id
 )
 
-// A Period is when a metric counts. The zero value means from the first
-// fault's start to the last one's end, or to the first fix: the phase named fault.
+// A Period is the time window of a metric. The zero value is the fault phase: from the first fault's start to the last
+// one's end, or to the first fix.
 type Period struct {
 	Place Place
 	Name  string
 }
 
-// Form says how a limit is written.
+// Form is the unit type of a limit.
 type Form string
 
 // Forms of a limit.
@@ -83,10 +79,10 @@ const (
 // A Limit is what a metric is compared with.
 type Limit struct {
 	Form  Form
-	Value float64        // of Percent, Count, Rate
-	Time  time.Duration  // of Time
-	Ratio quantity.Ratio // of Ratio
-	Of    string         // of Ratio: "fault" if it is compared with that phase; else the baseline
+	Value float64        // value for Percent, Count and Rate
+	Time  time.Duration  // value for Time
+	Ratio quantity.Ratio // value for Ratio
+	Of    string         // reference phase of a Ratio: "fault", or "" for the baseline
 }
 
 // Words that sentences are made of.

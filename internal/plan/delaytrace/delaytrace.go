@@ -14,26 +14,26 @@ import (
 	"unicode/utf8"
 )
 
-// Options say what a file does not. They have the names of a fault's parameters; "" leaves one to the file.
+// Options resolve what a file leaves ambiguous. They are named like the fault's parameters; "" means detect.
 type Options struct {
-	Unit    string // of bare numbers: ns, us, ms or s
+	Unit    string // unit of bare numbers: ns, us, ms or s
 	Column  string // a name from the header, a number from 1, or "all" for every cell
 	Decimal string // "point" or "comma"
 }
 
-// A Trace is the delays of a file, in its order.
+// A Trace holds the delays of a file, in file order.
 type Trace struct {
 	Delays []time.Duration
-	Lines  []int  // of each delay, from 1
-	Source string // which values of the file they are, as in "column 2"; "" if it has no others
+	Lines  []int  // line number of each delay, from 1
+	Source string // part of the file that was read, such as "column 2"; "" if there is only one
 }
 
-// An Error is a line that cannot be read.
+// An Error reports a line that cannot be parsed.
 type Error struct {
 	File string
 	Line int
 	Msg  string
-	Hint string // what to change
+	Hint string // suggested fix
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Msg) }

@@ -71,7 +71,7 @@ func readTable(name string, lines []line, o Options) (Trace, *Error) {
 	for _, r := range t.rows {
 		if i := slices.IndexFunc(r.cells, summaryLabel.MatchString); i >= 0 {
 			return out, &Error{
-				Line: r.line, Msg: fmt.Sprintf("the row %q is a summary, and no recorded delay", r.cells[i]),
+				Line: r.line, Msg: fmt.Sprintf("the row %q is a summary, not a recorded delay", r.cells[i]),
 				Hint: "remove the line, or start it with #",
 			}
 		}
@@ -240,7 +240,7 @@ func checkFioName(name string, line int) *Error {
 		}
 	}
 	return &Error{
-		Line: line, Msg: "this looks like a log of fio, but its name does not say that it has latencies",
+		Line: line, Msg: "this looks like a fio log, but its name does not identify it as a latency log",
 		Hint: "for a latency log write column: 2 and unit: ns beside trace",
 	}
 }
@@ -318,7 +318,7 @@ func (t table) column(want string, used []int) (int, *Error) {
 	}
 	err := &Error{
 		Line: cmp.Or(t.header.line, t.rows[0].line),
-		Msg:  "the file has several columns, and does not say which has the delays",
+		Msg:  "the file has several columns, and none is identified as the delay",
 		Hint: "write column: with one of " + strings.Join(names[:min(len(names), 10)], ", ") + " beside trace",
 	}
 	if want != "" {

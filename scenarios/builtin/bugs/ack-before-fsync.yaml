@@ -1,7 +1,7 @@
 # A write is acknowledged before it is on any disk
 #
-# A killed process loses nothing of it: the kernel has it all. But here all nodes lose
-# power at once, and with it what had not been synced: the writes of the last second.
+# A process crash loses nothing, because the data is in the page cache. Here all nodes lose
+# power at once, and with it the unsynced writes of the last second.
 version: 1
 name: bug-ack-before-fsync
 target: {kind: kvserver, nodes: 3, config: {bug: ack-before-fsync, allow_bugs: true}}

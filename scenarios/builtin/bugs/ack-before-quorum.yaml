@@ -1,7 +1,7 @@
-# A write is acknowledged when it is proposed, not when a majority has it
+# A write is acknowledged when it is proposed, before a majority has it
 #
-# Nobody notices until the leader is cut off: what it acknowledges then is on its own
-# disk alone, and the next leader knows nothing of it.
+# The bug is invisible until the leader is partitioned: the writes that it then acknowledges
+# are only on its own disk, and the next leader does not have them.
 version: 1
 name: bug-ack-before-quorum
 target: {kind: kvserver, nodes: 3, config: {bug: ack-before-quorum, allow_bugs: true}}

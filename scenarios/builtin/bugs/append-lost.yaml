@@ -1,7 +1,7 @@
-# An append that comes during a snapshot is acknowledged and forgotten
+# An append during a snapshot is acknowledged and then lost
 #
-# Snapshots are taken while the store is used. A slow disk makes them take longer; what
-# is written to the old copy meanwhile is gone with it.
+# Snapshots are taken under load, and a slow disk makes them take longer. Writes that go to
+# the old copy meanwhile are discarded with it.
 version: 1
 name: bug-append-lost
 target: {kind: kvserver, nodes: 3, config: {bug: append-lost, allow_bugs: true, snapshot_threshold: 16, snapshot_interval: 20ms, trailing_logs: 64}}

@@ -1,7 +1,7 @@
-# A compare-and-set swaps whatever it finds
+# A compare-and-set ignores the expected value
 #
-# Concurrent clients expect what one of them has just replaced. Most of their swaps must
-# be refused; none is.
+# Concurrent clients expect a value that one of them has just replaced. Most of their swaps
+# should be rejected, but none is.
 version: 1
 name: bug-cas-ignores-expected
 target: {kind: kvserver, nodes: 3, config: {bug: cas-ignores-expected, allow_bugs: true}}

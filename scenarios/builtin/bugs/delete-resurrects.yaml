@@ -1,7 +1,7 @@
-# What was deleted comes back after a while
+# A deleted value reappears
 #
-# As with tombstones that are collected before all replicas have seen them: the old value
-# is there again, although nobody wrote it a second time.
+# The old value returns although no client wrote it again, as when tombstones are collected
+# before all replicas have seen them.
 version: 1
 name: bug-delete-resurrects
 target: {kind: kvserver, nodes: 3, config: {bug: delete-resurrects, allow_bugs: true}}

@@ -1,7 +1,7 @@
-# A deposed leader answers reads with writes that it could not commit
+# A deposed leader serves uncommitted writes to readers
 #
-# Cut off from its peers, a leader cannot commit, and soon leads no more. Clients that
-# still ask it must be sent away. This one answers, and shows them what never was.
+# A partitioned leader cannot commit and soon loses its leadership. It must reject the
+# clients that still reach it. This one responds with values that were never committed.
 version: 1
 name: bug-dirty-read
 target: {kind: kvserver, nodes: 3, config: {bug: dirty-read, allow_bugs: true, heartbeat: 300ms, election: 300ms, lease: 150ms}}

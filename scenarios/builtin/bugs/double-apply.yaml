@@ -1,7 +1,7 @@
-# An entry that takes long is proposed again, and done twice
+# A slow entry is proposed again and applied twice
 #
-# A retry without a number that tells it from a new request. Slow links make every
-# commit take longer than the impatient leader waits.
+# The retry has no id that distinguishes it from a new request. Slow links make every commit
+# take longer than the leader's retry timeout.
 version: 1
 name: bug-double-apply
 target: {kind: kvserver, nodes: 3, config: {bug: double-apply, allow_bugs: true}}

@@ -1,7 +1,7 @@
-# A leader that follows another stores nothing
+# A newly elected leader commits nothing
 #
-# Two of three nodes are well and connected, and one of them leads; still no write gets
-# through. Nothing wrong is ever answered, for nothing is.
+# Two of three nodes are healthy and connected, and one of them leads, yet no write
+# succeeds. No response is incorrect: this is a liveness bug.
 version: 1
 name: bug-hang-after-election
 target: {kind: kvserver, nodes: 3, config: {bug: hang-after-election, allow_bugs: true, heartbeat: 300ms, election: 300ms, lease: 150ms}}

@@ -1,7 +1,7 @@
-# One replica applies the writes of an entry from back to front
+# One replica applies the writes of an entry in reverse order
 #
-# Clients of the leader see nothing. When that replica leads, its state is another one;
-# equal digests of the state on all replicas are what must not be missing.
+# The leader's clients see nothing wrong until that replica leads with a diverged state.
+# Comparing state digests across replicas detects it.
 version: 1
 name: bug-reordered-apply
 target: {kind: kvserver, nodes: 3, config: {bug: reordered-apply, allow_bugs: true}}

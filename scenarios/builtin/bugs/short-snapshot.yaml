@@ -1,7 +1,7 @@
-# A snapshot lacks the last writes before it
+# A snapshot omits the most recent writes
 #
-# Nobody notices until it is needed: after a kill of all nodes the state comes from the
-# snapshot, and the log goes on where the snapshot says it ends.
+# The bug is invisible until a restore: after all nodes are killed, the state comes from the
+# snapshot and the log resumes at the index that the snapshot claims.
 version: 1
 name: bug-short-snapshot
 target: {kind: kvserver, nodes: 3, config: {bug: short-snapshot, allow_bugs: true, snapshot_threshold: 32, snapshot_interval: 50ms, trailing_logs: 1}}

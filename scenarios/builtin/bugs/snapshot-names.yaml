@@ -1,8 +1,8 @@
-# A snapshot's files lose their names with the power
+# A power loss removes the directory entries of a snapshot
 #
-# Each file is synced, its directory is not: hashicorp/raft#744. The log before the snapshot is
-# gone by then, so the node has neither. File systems of Linux save such names by chance; POSIX
-# does not promise it, and names: synced keeps only what it promises.
+# Each file is synced but its directory is not (hashicorp/raft#744). The log before the snapshot
+# is already truncated, so the node has neither. Linux file systems happen to persist such
+# entries; POSIX does not guarantee it, and names: synced keeps only what POSIX guarantees.
 version: 1
 name: bug-snapshot-names
 target: {kind: kvserver, nodes: 3, config: {bug: snapshot-names, allow_bugs: true, snapshot_threshold: 32, snapshot_interval: 50ms, trailing_logs: 1}}

@@ -1,7 +1,7 @@
-# A snapshot lacks the last entry that it says it holds
+# A snapshot omits the last entry that it claims to contain
 #
-# The log after it begins with the next one. After a kill of all nodes each takes its state from a
-# snapshot of its own, and lacks an entry of its own.
+# The log resumes with the next entry. After all nodes are killed, each restores its own
+# snapshot and is missing a different entry.
 version: 1
 name: bug-snapshot-off-by-one
 target: {kind: kvserver, nodes: 3, config: {bug: snapshot-off-by-one, allow_bugs: true, snapshot_threshold: 32, snapshot_interval: 50ms, trailing_logs: 1}}

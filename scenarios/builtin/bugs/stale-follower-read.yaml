@@ -1,7 +1,7 @@
-# A follower answers reads from its own state
+# A follower serves reads from its local state
 #
-# Clients ask any node; a follower must say MOVED, for what it has may be old. A slow
-# link from the leader makes it older than the writes that were acknowledged meanwhile.
+# Clients use any node, and a follower should reply MOVED because its state may be stale. A
+# slow link from the leader makes it lag behind acknowledged writes.
 version: 1
 name: bug-stale-follower-read
 target: {kind: kvserver, nodes: 3, config: {bug: stale-follower-read, allow_bugs: true}}

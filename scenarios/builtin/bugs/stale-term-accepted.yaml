@@ -1,7 +1,7 @@
-# A follower takes entries from a leader of an earlier term
+# A follower accepts entries from the leader of an earlier term
 #
-# What the leader sends takes longer than the others wait for it. They elect another one; then the
-# entries of the old leader arrive after all, and overwrite acknowledged writes of the new one.
+# The leader's traffic is delayed beyond the election timeout, so the others elect a new leader.
+# The old leader's entries then arrive and overwrite writes that the new one acknowledged.
 version: 1
 name: bug-stale-term-accepted
 target: {kind: kvserver, nodes: 3, config: {bug: stale-term-accepted, allow_bugs: true, heartbeat: 300ms, election: 300ms, lease: 150ms}}

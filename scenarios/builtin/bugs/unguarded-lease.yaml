@@ -1,8 +1,8 @@
-# A leader that is cut off takes its lease for valid
+# A partitioned leader never lets its lease expire
 #
-# With reads: lease a leader answers alone for as long as no other can have been
-# elected. This one does not look at the clock: while it hears of no other leader, and
-# cut off from its peers it cannot, it answers with values that have been overwritten.
+# With reads: lease, a leader serves reads locally for as long as no other can have been
+# elected. This one ignores the clock and trusts its lease until it hears of another leader.
+# During a partition it cannot, so it serves overwritten values.
 version: 1
 name: bug-unguarded-lease
 target: {kind: kvserver, nodes: 3, config: {bug: unguarded-lease, allow_bugs: true, reads: lease, heartbeat: 300ms, election: 300ms, lease: 150ms}}

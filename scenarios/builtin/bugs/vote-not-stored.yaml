@@ -1,8 +1,8 @@
-# Nodes that restart have forgotten their terms and votes
+# Nodes lose their term and vote on restart
 #
-# All nodes end at once, and terms begin anew. One node comes back late, with an old entry of a
-# higher term than all that was acknowledged meanwhile. With the leader cut off, it is elected for
-# that entry, and has the other node throw the newer ones away.
+# All nodes crash at once and terms restart from zero. One node returns late, with an old
+# entry whose term is higher than that of all writes acknowledged since. When the leader is
+# partitioned, that node wins the election and makes the other discard the newer entries.
 version: 1
 name: bug-vote-not-stored
 target: {kind: kvserver, nodes: 3, config: {bug: vote-not-stored, allow_bugs: true, heartbeat: 300ms, election: 300ms, lease: 150ms}}

@@ -1,7 +1,7 @@
-# Other processes take a follower's CPU, and the quorum goes on without it
+# The quorum masks CPU contention on a follower
 #
-# A spinning thread with twice the follower's weight competes for its CPU. Its answers come
-# late, and the other follower's complete the quorum.
+# A busy thread with twice the follower's weight competes for its CPU. Its responses are
+# late, and the other follower completes the quorum.
 version: 1
 name: lesson-cpu-follower
 target: {kind: kvserver, nodes: 3}

@@ -1,7 +1,7 @@
-# Other processes take the leader's CPU: all that it does gets slower
+# CPU contention on the leader slows every operation
 #
-# Four spinning threads with ten times the leader's weight share its CPU. Each message that
-# it handles waits for a turn first. The fix is to move the neighbours to another host.
+# Four busy threads with ten times the leader's weight share its CPU, so every message first
+# waits in the run queue. The fix moves the noisy neighbours to another host.
 version: 1
 name: lesson-cpu-leader
 target: {kind: kvserver, nodes: 3}

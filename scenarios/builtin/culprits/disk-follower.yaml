@@ -1,6 +1,6 @@
-# A slow disk under one follower is hidden by the other
+# The quorum masks a slow disk on one follower
 #
-# Each fsync of one follower takes 30 ms longer. The other one completes the quorum.
+# Each fsync on one follower takes 30 ms longer. The other follower completes the quorum.
 version: 1
 name: lesson-disk-follower
 target: {kind: kvserver, nodes: 3}

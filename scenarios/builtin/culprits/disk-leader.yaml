@@ -1,8 +1,8 @@
-# A slow disk under the leader is felt by every write, until another node leads
+# A slow disk on the leader delays every write until leadership moves
 #
-# Each fsync of the leader takes 30 ms longer, and a write is only acknowledged once the
-# leader has it on disk. The fix leaves the disk as it is and hands the leadership to a
-# node with a healthy one: the slow disk is now a follower's, and the quorum hides it.
+# Each fsync on the leader takes 30 ms longer, and a write is acknowledged only once the
+# leader has it on disk. The fix transfers leadership to a node with a healthy disk. The
+# slow disk then belongs to a follower, and the quorum masks it.
 version: 1
 name: lesson-disk-leader
 target: {kind: kvserver, nodes: 3}

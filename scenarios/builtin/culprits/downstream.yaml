@@ -1,8 +1,8 @@
-# The slow disk is repaired, and writes time out at the cache behind the store
+# After a slow disk is repaired, writes time out at the downstream cache
 #
-# The leader writes through to a cache before it answers. The disk is slow at first, and is
-# repaired. Then the way to the cache gets too narrow for the load: 800 kbit/s for 120 writes
-# of 1 KiB a second. The store is as fast as ever, and writes time out behind it.
+# The leader writes through to a cache before it responds. First the disk is slow and is
+# repaired. Then the link to the cache is limited to 800 kbit/s, too little for 120 writes
+# of 1 KiB per second. The store is healthy, but writes time out downstream.
 version: 1
 name: lesson-downstream
 target: {kind: kvserver, nodes: 3, downstream: {timeout: 500ms}}

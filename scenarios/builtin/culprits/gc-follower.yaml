@@ -1,7 +1,7 @@
-# Pauses of a follower's collector are hidden by the quorum
+# The quorum masks GC pauses on a follower
 #
-# Each half second the collector of one follower stops the whole program for 100 ms. The
-# pauses are shorter than the election timeout, and the other follower answers meanwhile.
+# GC stops one follower for 100 ms twice per second. The pauses are shorter than the
+# election timeout, and the other follower responds meanwhile.
 version: 1
 name: lesson-gc-follower
 target: {kind: kvserver, nodes: 3}

@@ -1,8 +1,8 @@
-# A collector that never rests takes the leader's time from its requests
+# Continuous GC on the leader takes CPU time from requests
 #
-# The leader holds a heap full of pointers, makes garbage fast, and may let its heap grow
-# by 10 % only: it marks the whole heap again and again. The fix gives the collector room,
-# GOGC=400, while the node runs.
+# The leader has a pointer-heavy heap, allocates quickly, and may grow its heap by only 10%,
+# so it marks the whole heap continuously. The fix sets GOGC=400 without restarting the
+# node.
 version: 1
 name: lesson-gc-leader
 target: {kind: kvserver, nodes: 3}

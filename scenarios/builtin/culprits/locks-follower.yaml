@@ -1,7 +1,7 @@
-# A slow lock on a follower delays its state, not its answers
+# A slow lock on a follower delays its apply loop but not its acknowledgements
 #
-# Applying holds the lock of one follower's state 20 ms longer. It acknowledges an entry once
-# that is on disk, before it applies it: the quorum waits for no lock of a follower.
+# Each apply holds one follower's state lock 20 ms longer. The follower acknowledges an
+# entry once it is on disk, before applying it, so the quorum never waits for the lock.
 version: 1
 name: lesson-locks-follower
 target: {kind: kvserver, nodes: 3}

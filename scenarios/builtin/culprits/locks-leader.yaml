@@ -1,8 +1,8 @@
-# Slow reads under one global lock: everything is idle, and everybody waits
+# Slow reads under a global lock delay all clients while every resource is idle
 #
-# Each batch of reads holds the lock of the state 5 ms longer, asleep, and with one global
-# lock writes and other reads wait behind it. The fix restarts the nodes with a state that
-# is read without a lock.
+# Each batch of reads sleeps for 5 ms while it holds the state lock. With one global lock,
+# writes and other reads queue behind it. The fix restarts the nodes with lock-free reads
+# enabled.
 version: 1
 name: lesson-locks-leader
 target: {kind: kvserver, nodes: 3, config: {lock: global}}

@@ -1,7 +1,7 @@
-# A slow link to one follower is hidden by the other
+# The quorum masks a slow link to one follower
 #
-# What one follower sends takes 20 ms longer. The leader goes on with the first quorum that
-# answers, so clients hardly notice; but a second slow link would stop hiding.
+# One follower's outgoing traffic takes 20 ms longer. The leader proceeds with the first
+# quorum that responds, so clients barely notice; a second slow link would not be masked.
 version: 1
 name: lesson-network-follower
 target: {kind: kvserver, nodes: 3}

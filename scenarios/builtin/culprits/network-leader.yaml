@@ -1,7 +1,7 @@
-# A slow link between the leader and its followers is paid by every request
+# A slow link between the leader and its followers delays every request
 #
-# What the leader sends to its followers takes 20 ms longer. A write waits for a follower's
-# answer, and so does a linearizable read. The fix is to repair the link.
+# The leader's traffic to its followers takes 20 ms longer. Both writes and linearizable
+# reads wait for a follower's response. The fix repairs the link.
 version: 1
 name: lesson-network-leader
 target: {kind: kvserver, nodes: 3}

@@ -1,8 +1,8 @@
-# The wrong codec does harm only where it leads
+# An expensive codec matters only on the leader
 #
-# The same verbose codec on the node that leads. The fix does not touch it and hands the
-# leadership to another node: a follower encodes nothing, so its codec no longer matters.
-# It will, as soon as that node leads again.
+# The leader uses the same verbose codec. The fix keeps the codec and transfers leadership
+# to another node. A follower encodes nothing, so its codec has no effect until that node
+# becomes the leader again.
 version: 1
 name: lesson-serialization-follower
 target: {kind: kvserver, nodes: 3, config: {log: wal, codec: binary}}

@@ -1,8 +1,8 @@
-# Log entries as verbose XML: disks and network are idle, CPUs are busy with text
+# Verbose XML log entries saturate the CPU while disks and network are idle
 #
-# The leader encodes log entries as XML with 100 named fields in each command, and every
-# node parses all of it before it applies a thing. The fix is the compact codec, switched
-# while the nodes run.
+# The leader encodes log entries as XML with 100 named fields per command, and every node
+# parses each entry before applying it. The fix switches to the compact codec without
+# restarting the nodes.
 version: 1
 name: lesson-serialization-leader
 target: {kind: kvserver, nodes: 3, config: {log: wal, codec: binary}}

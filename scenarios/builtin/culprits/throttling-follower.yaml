@@ -1,6 +1,6 @@
-# A CPU quota on one follower is hidden by the other
+# The quorum masks a CPU quota on one follower
 #
-# One follower may use 3 % of a CPU and lags behind. The other one completes the quorum.
+# One follower is limited to 3% of a CPU and lags. The other follower completes the quorum.
 version: 1
 name: lesson-throttling-follower
 target: {kind: kvserver, nodes: 3}

@@ -1,7 +1,7 @@
-# A CPU quota below its demand makes the leader stand still in every period
+# A CPU quota below demand throttles the leader in every period
 #
-# The leader may use 8 % of a CPU. Once it has, the kernel stops it until the next 100 ms
-# begin, whatever waits for it. The fix is a higher limit.
+# The leader is limited to 8% of a CPU. Once it has used that, the kernel stalls it until
+# the next 100 ms period. The fix raises the limit.
 version: 1
 name: lesson-throttling-leader
 target: {kind: kvserver, nodes: 3}

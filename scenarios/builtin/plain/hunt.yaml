@@ -1,7 +1,7 @@
-# What brownout hunt loads a store with, unless it is given a scenario
+# The default workload of brownout hunt
 #
-# Few keys, so that operations meet on each; all kinds of writes; and clients that ask any
-# node, as one that was cut off does not know that it leads no more. The hunt adds the faults.
+# Few keys, so that operations conflict; every kind of write; and clients that use any node,
+# because a partitioned leader does not know that it was deposed. The hunt adds the faults.
 version: 1
 name: hunt
 target: {kind: kvserver, nodes: 3}

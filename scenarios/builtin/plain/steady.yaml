@@ -1,8 +1,8 @@
-# Nothing is hurt: an even load of reads and writes, to compare targets by
+# A steady, fault-free load of reads and writes for comparing targets
 #
-# brownout compare makes a pair of runs of it, one with each target, until it can tell
-# whether they differ. The phase is long enough for a median of some hundred operations,
-# and short enough for some pairs a minute: several clusters tell more than a long life of one.
+# brownout compare repeats pairs of runs, one per target, until it can decide whether they differ.
+# The phase is long enough for a median of several hundred operations and short enough for several
+# pairs per minute: many short-lived clusters give more information than one long run.
 version: 1
 name: steady
 target: {kind: kvserver, nodes: 3}
