@@ -80,7 +80,7 @@ func TestLongRunsAreSampled(t *testing.T) {
 		t.Errorf("the median operation: %+v, want one of some %.0f ns", s, median)
 	}
 	var b strings.Builder
-	if err := SummaryText(&b, all); err != nil || !strings.Contains(b.String(), "a fair sample of") {
+	if err := SummaryText(&b, all); err != nil || !strings.Contains(b.String(), "a random sample of") {
 		t.Errorf("%v: the overview does not tell that it is of a sample:\n%s", err, b.String())
 	}
 }
