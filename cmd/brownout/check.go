@@ -98,7 +98,7 @@ func check(ctx context.Context, args []string, opt checkOptions) error {
 		if pictures != "" && len(sources) > 1 { // each has its own
 			opt.explain = filepath.Join(pictures, fmt.Sprintf("%d-%s", i+1, filepath.Base(src.Path)))
 		}
-		code, err := promptly(ctx, patience, func() (int, error) { return checkSource(ctx, o, src, opt) })
+		code, err := promptly(ctx, grace, func() (int, error) { return checkSource(ctx, o, src, opt) })
 		if cause := context.Cause(ctx); cause != nil {
 			return cause
 		}
@@ -114,11 +114,11 @@ func check(ctx context.Context, args []string, opt checkOptions) error {
 	return nil
 }
 
-// patience is how long an interrupted check may take to end by itself, so that no file is half written.
-const patience = 300 * time.Millisecond
+// grace is how long an interrupted check may take to exit, so that no file is half written.
+const grace = 300 * time.Millisecond
 
 // promptly does not wait for a check that was interrupted, such as one that sorts ten million operations.
-func promptly(ctx context.Context, patience time.Duration, do func() (int, error)) (code int, err error) {
+func promptly(ctx context.Context, grace time.Duration, do func() (int, error)) (code int, err error) {
 	done := make(chan struct{})
 	var late int
 	var failed error
@@ -134,7 +134,7 @@ func promptly(ctx context.Context, patience time.Duration, do func() (int, error
 	select {
 	case <-done:
 		return late, failed
-	case <-time.After(patience):
+	case <-time.After(grace):
 		return 0, context.Cause(ctx)
 	}
 }
@@ -208,7 +208,7 @@ func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (int
 }
 
 func checkHistory(ctx context.Context, o *output, f *os.File, path string, opt checkOptions) (int, error) {
-	r := newReading(o, f, path)
+	r := newReadProgress(o, f, path)
 	c, err := judge.History(ctx, r, opt.history, opt.budget)
 	r.done()
 	if err == nil && filepath.Base(path) == run.HistoryFile {
@@ -253,9 +253,8 @@ func located(path string, err error) error {
 	return fmt.Errorf("%s: %w", escape.Line(path), err)
 }
 
-// A reading shows on a terminal how far a file has been read, and that it is
-// being checked.
-type reading struct {
+// A readProgress is a reader that shows on a terminal how much of a file has been read and checked.
+type readProgress struct {
 	r          io.Reader
 	o          *output
 	name       string
@@ -266,8 +265,8 @@ type reading struct {
 	gone       sync.WaitGroup
 }
 
-func newReading(o *output, f *os.File, name string) *reading {
-	r := &reading{r: f, o: o, name: filepath.Base(name), began: time.Now(), stop: make(chan struct{})}
+func newReadProgress(o *output, f *os.File, name string) *readProgress {
+	r := &readProgress{r: f, o: o, name: filepath.Base(name), began: time.Now(), stop: make(chan struct{})}
 	if st, err := f.Stat(); err == nil {
 		r.size = st.Size()
 	}
@@ -277,7 +276,7 @@ func newReading(o *output, f *os.File, name string) *reading {
 	return r
 }
 
-func (r *reading) Read(b []byte) (int, error) {
+func (r *readProgress) Read(b []byte) (int, error) {
 	n, err := r.r.Read(b)
 	r.mu.Lock()
 	r.read += int64(n)
@@ -286,9 +285,9 @@ func (r *reading) Read(b []byte) (int, error) {
 }
 
 // Size is 0 for what is no regular file.
-func (r *reading) Size() int64 { return r.size }
+func (r *readProgress) Size() int64 { return r.size }
 
-func (r *reading) show() {
+func (r *readProgress) show() {
 	tick := time.NewTicker(250 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -308,7 +307,7 @@ func (r *reading) show() {
 	}
 }
 
-func (r *reading) done() {
+func (r *readProgress) done() {
 	close(r.stop)
 	r.gone.Wait()
 }

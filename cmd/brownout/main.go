@@ -128,12 +128,12 @@ type usageError struct{ err error }
 func (u *usageError) Error() string { return u.err.Error() }
 func (u *usageError) Unwrap() error { return u.err }
 
-// judged carries a verdict that is not a pass to the exit code.
+// judged is an error that maps a verdict other than pass to its exit code.
 type judged struct{ verdict run.Verdict }
 
 func (j *judged) Error() string { return string(j.verdict) }
 
-// silent carries an exit code whose reason was printed already.
+// silent is an error with an exit code whose reason was already printed.
 type silent struct{ code int }
 
 func (s *silent) Error() string { return fmt.Sprintf("exit %d", s.code) }

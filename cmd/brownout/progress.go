@@ -11,8 +11,7 @@ import (
 	"brownout/internal/workload"
 )
 
-// A progress tells a person what a run is doing: a line per event, and on a
-// terminal one line below them that is redrawn.
+// A progress prints one line per event of a run and, on a terminal, a status line that is redrawn.
 type progress struct {
 	mu    sync.Mutex
 	o     *output
@@ -24,7 +23,7 @@ type progress struct {
 	held    bytes.Buffer
 }
 
-// newProgress tells of a run. label names it where there are several.
+// newProgress returns the progress printer of a run. label identifies one of several runs.
 func newProgress(o *output, label string) *progress {
 	if label != "" {
 		label += "  "

@@ -41,7 +41,7 @@ type runOptions struct {
 	onViolation string // stop or continue
 }
 
-// given remembers which flags were given where their zero is a value too.
+// given records whether the flags for which zero is a valid value were set.
 func (opt *runOptions) given(cmd *cobra.Command) {
 	opt.seedSet = cmd.Flags().Changed("seed")
 	opt.nodesSet = cmd.Flags().Changed("nodes")
@@ -156,7 +156,7 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 	if opt.keep && !attended() {
 		fmt.Fprintln(o.talk, "brownout: --keep: no terminal, so the nodes stop with the run; their data is kept")
 	}
-	begin := func(t turn) runner.Options {
+	begin := func(t job) runner.Options {
 		label := ""
 		if len(all) > 1 {
 			label = t.plan.Scenario
@@ -167,11 +167,11 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 		}
 		return runnerOptions(o, t.loaded, t.dir, t.id, label, opt.keep)
 	}
-	done, missing := runAll(ctx, all, opt, len(all) > 1, begin, func(one *text.Outcome) next {
+	done, missing := runAll(ctx, all, opt, len(all) > 1, begin, func(one *text.Outcome) action {
 		if one.Err != nil {
 			exitCode(one.Err) // says why
 		}
-		return onward
+		return proceed
 	})
 	if len(all) > 1 {
 		tally(o, done, missing, opt.out)
@@ -179,53 +179,54 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 	return conclusion(done, missing)
 }
 
-// A turn is one of the runs that a command makes.
-type turn struct {
+// A job is one of the runs that a command starts.
+type job struct {
 	loaded
-	place   int // in the order of what is to run, from 0
-	number  int // of the runs of this scenario
+	place   int // position in the run order, from 0
+	number  int // ordinal among the runs of this scenario
 	dir, id string
 }
 
-// next is what follows on a run.
-type next int
+// An action is what runAll does after a run.
+type action int
 
 const (
-	onward next = iota // the run after it
-	again              // the same once more
-	enough             // nothing
+	proceed action = iota // start the next run
+	retry                 // repeat this run
+	abort                 // start no more runs
 )
 
-// runAll makes runs, one after the other. It returns what they came to, and how many were
-// not begun. begin is told of each and returns its options; ended is told what it came to and
-// says what follows. With several, each has a directory of its own in --out.
-func runAll(ctx context.Context, all []loaded, opt runOptions, several bool, begin func(turn) runner.Options, ended func(*text.Outcome) next) (done []text.Outcome, missing int) {
+// runAll executes runs in sequence, and returns their outcomes and the number that were not started. begin returns
+// a run's options; ended receives its outcome. With several, each run gets its own directory in --out.
+func runAll(ctx context.Context, all []loaded, opt runOptions, several bool,
+	begin func(job) runner.Options, ended func(*text.Outcome) action,
+) (done []text.Outcome, missing int) {
 	// A pipe that closes behind us (| head) does not kill a run. Caught, not
 	// ignored: what is ignored stays so in the programs that we start.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	times := map[string]int{} // two files may have one name
 	for i := 0; i < len(all); {
-		t := turn{loaded: all[i], place: i}
+		t := job{loaded: all[i], place: i}
 		times[t.plan.Scenario]++
 		t.number = times[t.plan.Scenario]
 		t.dir, t.id = runDir(t.plan, opt, several, t.number)
 		began := time.Now()
 		one := runner.Run(ctx, begin(t))
 		one.File, one.Number, one.Took = t.plan.File, t.number, time.Since(began)
-		follows := ended(&one)
+		next := ended(&one)
 		done = append(done, one)
-		if follows != again {
+		if next != retry {
 			i++
 		}
-		if follows == enough || one.Code == exitUsage || one.Code == exitInterrupted || ctx.Err() != nil { // the next would end alike
+		if next == abort || one.Code == exitUsage || one.Code == exitInterrupted || ctx.Err() != nil { // the next would end alike
 			return done, len(all) - i
 		}
 	}
 	return done, 0
 }
 
-// conclusion carries the exit code of several runs; it is nil if all of them passed. What was
-// not begun shows nothing.
+// conclusion returns the exit code of several runs as an error, or nil if all passed. A run that was
+// not started counts as inconclusive.
 func conclusion(done []text.Outcome, missing int) error {
 	var codes []int
 	if missing > 0 {
@@ -263,8 +264,8 @@ func loadAll(args []string, opt runOptions) ([]loaded, error) {
 	return all, nil
 }
 
-// tally says what several runs came to, and writes their reports together where they
-// lie in a folder of their own. missing were not begun.
+// tally prints the outcomes of several runs, and writes their combined reports to folder if it is set.
+// missing is the number of runs that were not started.
 func tally(o *output, done []text.Outcome, missing int, folder string) {
 	w := o.out
 	if o.json {
@@ -337,7 +338,7 @@ func runnerOptions(o *output, l loaded, dir, id, label string, keep bool) runner
 	return opt
 }
 
-// result prints what a run came to.
+// result prints a run's result.
 func (o *output) result(res run.Result, dir string) error {
 	if o.json {
 		return o.print(res)

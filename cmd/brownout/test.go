@@ -199,7 +199,7 @@ func shuffle(all []loaded, order uint64) {
 	seed.Stream(order, "order of runs").Shuffle(len(all), func(i, k int) { all[i], all[k] = all[k], all[i] })
 }
 
-// A tester tells of runs as go test does of tests.
+// A tester reports runs in the style of go test.
 type tester struct {
 	ctx     context.Context
 	o       *output
@@ -210,7 +210,7 @@ type tester struct {
 	retried int       // how often it was done again
 }
 
-func (t *tester) begin(now turn) runner.Options {
+func (t *tester) begin(now job) runner.Options {
 	if now.place != t.place {
 		t.place, t.retried = now.place, 0
 	}
@@ -224,28 +224,28 @@ func (t *tester) begin(now turn) runner.Options {
 	return opt
 }
 
-// ended prints what a run came to, and decides what follows.
-func (t *tester) ended(one *text.Outcome) next {
+// ended prints a run's outcome and returns the next action.
+func (t *tester) ended(one *text.Outcome) action {
 	if one.Code == exitInterrupted && errors.Is(t.ctx.Err(), context.DeadlineExceeded) {
 		one.Code = run.Inconclusive.ExitCode()
 		if one.Result.Schema != "" { // its record may be whole, if the time was over while it was judged
 			one.Code = one.Result.ExitCode
 		}
 	}
-	follows := onward
+	next := proceed
 	switch {
 	case one.Code == run.Inconclusive.ExitCode() && t.retried < t.opt.retries && t.ctx.Err() == nil:
 		t.retried++
 		one.Again = true
-		follows = again
+		next = retry
 	case t.opt.failfast && (one.Code == run.Fail.ExitCode() || one.Code == run.Violation.ExitCode()):
-		follows = enough
+		next = abort
 	}
 	fmt.Fprint(t.out, line(*one, t.width))
 	if t.opt.github && !one.Again {
 		_ = text.GitHub(t.out, *one, os.Getenv("GITHUB_WORKSPACE")) // stdout remembers its errors
 	}
-	return follows
+	return next
 }
 
 // word begins the line of a run.
@@ -261,7 +261,7 @@ func word(code int) string {
 	return "???"
 }
 
-// line says what a run came to. width is that of the longest name. For a run that did not
+// line formats a run's outcome. width is that of the longest name. For a run that did not
 // pass, a second line names the places of what was not met, and the run's directory.
 func line(o text.Outcome, width int) string {
 	why := o.Reason()
@@ -284,7 +284,7 @@ func line(o text.Outcome, width int) string {
 	return lines + "    " + escape.Line(strings.Join(append(places, "brownout show "+o.Dir), ", ")) + "\n"
 }
 
-// conclude prints how many runs came to what, writes the reports of all, and returns an error
+// conclude prints the totals, writes the combined reports, and returns an error
 // with the exit code.
 func (t *tester) conclude(done []text.Outcome, missing int, took time.Duration) error {
 	err := conclusion(done, missing)
