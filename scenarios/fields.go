@@ -75,26 +75,25 @@ func duration(doc, example string, v *time.Duration) *spec {
 	return parsed(doc, example, durationPattern, v, quantity.ParseDuration)
 }
 
-// integer is a leaf for a whole number without a unit.
-func integer(doc, example string, least, most int64, set func(int64) error) *spec {
+// integer is a leaf for a whole number from least to most. format names a value in the range error, as in "%d nodes".
+func integer(doc, example, format string, least, most int64, set func(int)) *spec {
 	return &spec{doc: doc, leaf: &leaf{example: example, integer: true, least: least, most: most, set: func(s string) error {
 		v, err := strconv.ParseInt(s, 10, 64)
-		if err != nil {
+		switch {
+		case err != nil:
 			return fmt.Errorf("%q is not an integer, such as %s", s, example)
+		case v < least || v > most:
+			return fmt.Errorf("%s is out of range (%d to %d)", fmt.Sprintf(format, v), least, most)
 		}
-		return set(v)
+		set(int(v))
+		return nil
 	}}}
 }
 
 // scenarioSpec is the whole format. Decoding root with it fills s.
 func scenarioSpec(s *Scenario) *spec {
 	return &spec{doc: "A brownout scenario: which faults to inject, when, and what must hold.", absent: sweepFields(), fields: []field{
-		{"version", true, integer("version of the scenario format", strconv.Itoa(Version), Version, Version, func(v int64) error {
-			if v != Version {
-				return fmt.Errorf("unsupported version %d; this brownout reads version %d", v, Version)
-			}
-			return nil
-		})},
+		{"version", true, versionSpec()},
 		{"name", true, text("scenario name, used in run directories and reports", "slow-leader-disk", &s.Name)},
 		{"target", false, targetSpec(&s.Target)},
 		{"network", false, networkSpec(&s.Network)},
@@ -118,6 +117,17 @@ func scenarioSpec(s *Scenario) *spec {
 	}}
 }
 
+func versionSpec() *spec {
+	return &spec{doc: "version of the scenario format", leaf: &leaf{
+		example: strconv.Itoa(Version), integer: true, least: Version, most: Version, set: func(t string) error {
+			if v, err := strconv.Atoi(t); err != nil || v != Version {
+				return fmt.Errorf("unsupported version %s; this brownout reads version %d", t, Version)
+			}
+			return nil
+		},
+	}}
+}
+
 func workloadSpec(w *Workload) *spec {
 	l := &w.Load
 	load := &spec{doc: "offered load: open loop (a rate with Poisson arrivals) or closed loop", fields: []field{
@@ -129,13 +139,8 @@ func workloadSpec(w *Workload) *spec {
 			}
 			return r, err
 		})},
-		{"clients", false, integer("number of client connections; the concurrency of a closed loop (default 16)", "16", 1, maxClients, func(v int64) error {
-			if v < 1 || v > maxClients {
-				return fmt.Errorf("%d clients is out of range (1 to %d)", v, maxClients)
-			}
-			l.Clients = int(v)
-			return nil
-		})},
+		{"clients", false, integer("number of client connections; the concurrency of a closed loop (default 16)", "16",
+			"%d clients", 1, maxClients, func(v int) { l.Clients = v })},
 		{"closed", false, yesNo("closed loop: each client waits for a response before its next request", func(v bool) { l.Closed = v })},
 	}}
 	load.leaf = &leaf{example: "closed", words: []string{"closed"}, set: func(string) error { l.Closed = true; return nil }}
@@ -174,13 +179,8 @@ func workloadSpec(w *Workload) *spec {
 			}
 			return v, err
 		})},
-		{"retries", false, integer("retries after a failure or timeout, each recorded as a new operation (default 0)", "3", 0, maxRetries, func(v int64) error {
-			if v < 0 || v > maxRetries {
-				return fmt.Errorf("%d retries is out of range (0 to %d)", v, maxRetries)
-			}
-			w.Retries = int(v)
-			return nil
-		})},
+		{"retries", false, integer("retries after a failure or timeout, each recorded as a new operation (default 0)", "3",
+			"%d retries", 0, maxRetries, func(v int) { w.Retries = v })},
 		{"backoff", false, parsed("delay before the first retry; doubles with each retry (default 20ms)", "20ms", durationPattern, &w.Backoff, quantity.ParseDuration)},
 	}}
 }

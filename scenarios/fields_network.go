@@ -38,13 +38,8 @@ func networkSpec(n *plan.Network) *spec {
 				return nil
 			},
 		}}},
-		{"mtu", false, integer("maximum packet size in bytes (default 1500)", "1500", leastMTU, mostMTU, func(v int64) error {
-			if v < leastMTU || v > mostMTU {
-				return fmt.Errorf("MTU %d is out of range (%d to %d)", v, leastMTU, mostMTU)
-			}
-			n.MTU = int(v)
-			return nil
-		})},
+		{"mtu", false, integer("maximum packet size in bytes (default 1500)", "1500",
+			"MTU %d", leastMTU, mostMTU, func(v int) { n.MTU = v })},
 	}
 	return sp
 }

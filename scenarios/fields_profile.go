@@ -33,13 +33,8 @@ func profileSpec(profile **plan.Profile) *spec {
 	}
 	sp.fields = []field{
 		{"ramp", false, turn("time to rise linearly from zero to full intensity, which then holds", "5s", &p.Ramp)},
-		{"step", false, integer("number of equal steps up to full intensity; requires every", "5", 2, mostSteps, func(v int64) error {
-			if v < 2 || v > mostSteps {
-				return fmt.Errorf("%d steps is out of range (2 to %d)", v, mostSteps)
-			}
-			p.Step = int(v)
-			return nil
-		})},
+		{"step", false, integer("number of equal steps up to full intensity; requires every", "5",
+			"%d steps", 2, mostSteps, func(v int) { p.Step = v })},
 		{"every", false, turn("length of a step", "2s", &p.Every)},
 		{"sine", false, turn("period of a sine wave between zero and full intensity", "4s", &p.Sine)},
 		{"flap", false, turn("period of an on/off cycle", "2s", &p.Flap)},

@@ -1,7 +1,6 @@
 package scenarios
 
 import (
-	"fmt"
 	"strings"
 
 	"brownout/internal/plan"
@@ -19,13 +18,8 @@ func programFields(t *Target) []field {
 	image := &leaf{example: "./rootfs", set: func(v string) error { p().Image = v; return nil }}
 	return []field{
 		{"command", false, commandSpec("exec: command line of each node, with placeholders like {name}, {ip}, {data} and {peers <ip>:7000}", "./mystore --listen {ip}:7000", func() *[]string { return &p().Command })},
-		{"port", false, integer("exec: client port of each node", "7000", 1, 65535, func(v int64) error {
-			if v < 1 || v > 65535 {
-				return fmt.Errorf("port %d is out of range (1 to 65535)", v)
-			}
-			p().Port = int(v)
-			return nil
-		})},
+		{"port", false, integer("exec: client port of each node", "7000",
+			"port %d", 1, 65535, func(v int) { p().Port = v })},
 		{"client", false, commandSpec("exec: client protocol: "+strings.Join(program.Protocols, ", ")+", or a command that reads operations and writes responses", "redis", func() *[]string { return &p().Client })},
 		{"env", false, namedTexts("exec: environment variables", func() *map[string]string { return &p().Env })},
 		{"files", false, namedTexts("exec: files to create in each node's sandbox, by path; may contain placeholders", func() *map[string]string { return &p().Files })},

@@ -26,13 +26,8 @@ func targetSpec(t *Target) *spec {
 	}
 	sp := &spec{doc: "system under test", fields: []field{
 		{"kind", false, targetKindSpec(&t.Kind)},
-		{"nodes", false, integer("number of nodes (default 3)", "3", 1, maxNodes, func(v int64) error {
-			if v < 1 || v > maxNodes {
-				return fmt.Errorf("%d nodes is out of range (1 to %d)", v, maxNodes)
-			}
-			t.Nodes = int(v)
-			return nil
-		})},
+		{"nodes", false, integer("number of nodes (default 3)", "3",
+			"%d nodes", 1, maxNodes, func(v int) { t.Nodes = v })},
 		{"config", false, config},
 		{"downstream", false, downstream},
 		{"disk", false, text("file system of the data: slowfs, which most disk faults need, or plain, the host's, which is faster (default: chosen by target and faults)", diskSlowFS, &t.Disk, diskSlowFS, diskPlain)},
@@ -59,7 +54,6 @@ func targetKindSpec(v *string) *spec {
 	return sp
 }
 
-// validateTarget says what is wrong with a target's kind.
 func validateTarget(kind string) error {
 	if _, ok := target.Named(kind); ok {
 		return nil

@@ -131,7 +131,7 @@ var mistakes = []struct{ old, new, at, msg, hint string }{
 	{"name: small", "name: small\nname: other", "name", "duplicate field name; first defined on line 2", ""},
 	{"version: 1\n", "", "", "the scenario has no version", "write version: 1"},
 	{"version: 1", "version: 2", "2", "this brownout reads version 1", ""},
-	{"version: 1", "version: one", "one", "not an integer", ""},
+	{"version: 1", "version: one", "one", "unsupported version one", ""},
 	{"name: small", "name: Big Name", "Big Name", `name "Big Name"`, ""},
 	{"name: small", "name:", "name", "name is empty", ""},
 	{"name: small", "name: [a]", "[a]", "name is a list", ""},

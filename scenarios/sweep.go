@@ -180,13 +180,8 @@ func sweepSpec(s *Sweep) *spec {
 			s.Repeats, err = parseRepeats(t)
 			return err
 		}}}},
-		{"retries", false, integer("retries of an inconclusive run (default 2)", "2", 0, maxRepeats, func(v int64) error {
-			if v < 0 || v > maxRepeats {
-				return fmt.Errorf("%d retries is out of range (0 to %d)", v, maxRepeats)
-			}
-			s.Retries = int(v)
-			return nil
-		})},
+		{"retries", false, integer("retries of an inconclusive run (default 2)", "2",
+			"%d retries", 0, maxRepeats, func(v int) { s.Retries = v })},
 		{"limits", false, &spec{doc: "thresholds in the syntax of expect; the sweep reports the intensity that crosses each", most: maxExpect, item: func(int) *spec {
 			s.Limits = append(s.Limits, Words{})
 			return sentence("an expectation", "throughput < 90% of baseline", &s.Limits[len(s.Limits)-1])
