@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -19,7 +20,7 @@ import (
 
 // A block is a device of a node's own below its data: an ext4 on a device of the
 // device mapper, which can be changed under it, on a file in the node's
-// directory. It is removed with its last user, the mount in the node's box.
+// directory. It is removed with its last user, the mount in the node's sandbox.
 type block struct {
 	dev  dm.Device
 	loop string // what is below it
@@ -57,27 +58,34 @@ func mkfs() (string, error) {
 	return "", &unsupported.Error{What: "block devices of nodes", Why: "there is no mkfs.ext4", Cure: "install e2fsprogs"}
 }
 
-// makeBlock makes the node's device with a file system for its user.
-func (c *Cluster) makeBlock(n *Node, uid int) error {
+// makeExt4 creates a sparse file that holds an ext4 file system.
+func makeExt4(ctx context.Context, file string, size int64, options ...string) error {
 	program, err := mkfs()
 	if err != nil {
 		return err
 	}
-	file := filepath.Join(n.dir, blockFile)
 	f, err := os.OpenFile(file, os.O_CREATE|os.O_RDWR|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(f.Truncate(blockBytes), f.Close()); err != nil {
+	if err := errors.Join(f.Truncate(size), f.Close()); err != nil {
 		return err
 	}
-	journal := "has_journal"
+	if out, err := exec.CommandContext(ctx, program, append(options, "-q", "-F", file)...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s %s: %w: %s", program, file, err, strings.TrimSpace(string(out)))
+	}
+	return nil
+}
+
+// makeBlock makes the node's device with a file system for its user.
+func (c *Cluster) makeBlock(ctx context.Context, n *Node, uid int) error {
+	file, journal := filepath.Join(n.dir, blockFile), "has_journal"
 	if c.cfg.Block == BlockBare {
 		journal = "^has_journal"
 	}
-	out, err := exec.Command(program, "-q", "-F", "-O", journal, "-E", fmt.Sprintf("root_owner=%d:%d,lazy_itable_init=1", uid, uid), file).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("%s: %w: %s", program, err, strings.TrimSpace(string(out)))
+	extended := fmt.Sprintf("root_owner=%d:%d,lazy_itable_init=1", uid, uid)
+	if err := makeExt4(ctx, file, blockBytes, "-O", journal, "-E", extended); err != nil {
+		return err
 	}
 	loop, err := dm.Attach(file)
 	if err != nil {
@@ -92,7 +100,7 @@ func (c *Cluster) makeBlock(n *Node, uid int) error {
 		return err
 	})
 	if err == nil {
-		n.box.block = b
+		n.sandbox.block = b
 	}
 	return err
 }
@@ -129,14 +137,14 @@ var errNoBlock = &unsupported.Error{
 // before, and reads back; the zero BlockFault heals it. It is
 // [errors.ErrUnsupported] for nodes without one, see [Config].
 func (n *Node) SetBlock(f BlockFault) error {
-	if n.box.block == nil {
+	if n.sandbox.block == nil {
 		return fmt.Errorf("%s: %w", n.name, errNoBlock)
 	}
-	t := n.box.block.table(f)
-	if err := n.box.block.dev.Load(t); err != nil {
+	t := n.sandbox.block.table(f)
+	if err := n.sandbox.block.dev.Load(t); err != nil {
 		return err
 	}
-	got, err := n.box.block.dev.Table()
+	got, err := n.sandbox.block.dev.Table()
 	if err == nil && (got.Target != t.Target || got.Sectors != t.Sectors) {
 		err = fmt.Errorf("set block device of %s: read back: %s, not %s", n.name, got.Target, t.Target)
 	}
@@ -146,18 +154,18 @@ func (n *Node) SetBlock(f BlockFault) error {
 // BlockTarget says what the node's device is made of, as the kernel has it; ""
 // for nodes without one.
 func (n *Node) BlockTarget() (string, error) {
-	if n.box.block == nil {
+	if n.sandbox.block == nil {
 		return "", nil
 	}
-	t, err := n.box.block.dev.Table()
+	t, err := n.sandbox.block.dev.Table()
 	return t.Target, err
 }
 
 // Block says what file system the node's data are in on a device of its own, ""
 // if they are on none.
 func (n *Node) Block() string {
-	if n.box.block == nil {
+	if n.sandbox.block == nil {
 		return ""
 	}
-	return n.box.c.cfg.Block
+	return n.sandbox.c.cfg.Block
 }

@@ -27,7 +27,7 @@ type Cluster struct {
 	cfg    Config
 	owner  undo.Owner
 	nodes  []*Node       // the serving ones
-	boxes  []*Node       // the nodes of all groups
+	all    []*Node       // the nodes of all groups
 	groups *cgroup.Group // of the run, around those of the nodes
 	sw     *Switch
 	client *os.File
@@ -81,10 +81,10 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 		cfg.Disk, _, _ = strings.Cut(disk, ":")
 	}
 	c := &Cluster{
-		cfg: cfg, boxes: NewNodes(cfg.Dir, cfg.Groups), mark: cfg.Journal.Mark(),
+		cfg: cfg, all: NewNodes(cfg.Dir, cfg.Groups), mark: cfg.Journal.Mark(),
 		going: make(chan struct{}), mech: map[string]string{"disk": disk},
 	}
-	c.nodes = serving(c.boxes)
+	c.nodes = serving(c.all)
 	if c.owner, err = undo.Self(cfg.ID); err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	if err := c.build(ctx); err != nil {
 		return nil, err
 	}
-	lap := c.lapTimer()
+	lap := c.stageTimer()
 	if err := c.WaitReady(ctx); err != nil {
 		return nil, err
 	}
@@ -113,10 +113,10 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 }
 
 // build makes everything and starts the targets. What waits for the kernel or
-// for other processes overlaps: the switch is made beside the boxes, and a node
-// starts while the next one's box is made.
+// for other processes overlaps: the switch is made beside the sandboxes, and a node
+// starts while the next one's sandbox is made.
 func (c *Cluster) build(ctx context.Context) (err error) {
-	lap := c.lapTimer()
+	lap := c.stageTimer()
 	c.parent = newParentThread()
 	whole := ctx
 	g, ctx := errgroup.WithContext(ctx)
@@ -141,9 +141,9 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 		return switchErr
 	})
 	uid, err := c.makeDirs()
-	for _, n := range c.boxes {
+	for _, n := range c.all {
 		if err == nil && c.cfg.Loop {
-			err = n.makeImage(ctx)
+			err = makeExt4(ctx, filepath.Join(n.dir, loopImage), loopBytes, "-E", "nodiscard", "-J", "size=16")
 		}
 	}
 	if err != nil {
@@ -156,23 +156,23 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 	}
 	lap("reaper")
 	record := undo.Record{Kind: undo.Cgroup, Name: c.owner.String(), Run: c.owner.String()}
-	if err := c.cfg.Journal.Do(record, c.makeGroups); err != nil {
+	if err := c.cfg.Journal.Do(record, c.makeCgroups); err != nil {
 		return fmt.Errorf("make cgroups: %w", err)
 	}
 	lap("cgroups")
-	names := hosts(c.boxes, numbered(c.cfg.Groups))
-	started := make([]chan struct{}, len(c.boxes))
-	for i, n := range c.boxes {
+	names := hosts(c.all, numbered(c.cfg.Groups))
+	started := make([]chan struct{}, len(c.all))
+	for i, n := range c.all {
 		var furniture Furniture
 		if f, ok := n.Target().(Furnished); ok {
 			furniture = f.Furniture()
 		}
 		started[i] = make(chan struct{})
-		before := started[:slices.Index(c.boxes, n.Members(n.GroupName())[0])]
+		before := started[:slices.Index(c.all, n.Members(n.GroupName())[0])]
 		if ctx.Err() != nil {
 			return nil // whoever failed says why
 		}
-		s := setup{
+		s := sandboxSpec{
 			Name: n.name, Dir: n.dir, Disk: c.cfg.Disk, Pass: c.cfg.Passthrough, Trap: c.cfg.Trap, Loop: c.cfg.Loop,
 			Keep: c.cfg.Keep, Hosts: names, Show: furniture.Show, Image: furniture.Image,
 		}
@@ -180,10 +180,10 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 			s.UID = uid + i
 		}
 		if c.cfg.Block != "" {
-			if err := c.makeBlock(n, s.UID); err != nil {
+			if err := c.makeBlock(whole, n, s.UID); err != nil {
 				return fmt.Errorf("make block device of %s: %w", n.name, err)
 			}
-			s.Block = n.box.block.dev.Path()
+			s.Block = n.sandbox.block.dev.Path()
 		}
 		if err := n.clone(s); err != nil {
 			return fmt.Errorf("%s: %w", n.name, err)
@@ -204,22 +204,22 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 	return nil
 }
 
-// join plugs a box into the switch, waits until it is built, and starts its target after earlier groups.
+// join plugs a sandbox into the switch, waits until it is built, and starts its target after earlier groups.
 func (c *Cluster) join(ctx context.Context, n *Node, before []chan struct{}) error {
 	if ctx.Err() != nil {
 		return nil
 	}
 	c.plugging.Lock() // the kernel has one lock for all links anyway
-	_, err := c.sw.Plug(ctx, n.index, n.name, n.box.netns)
+	_, err := c.sw.Plug(ctx, n.index, n.name, n.sandbox.netns)
 	c.plugging.Unlock()
 	if err != nil {
 		return err
 	}
-	if _, err := n.box.await(ctx, verbSetup, n.box.built); err != nil {
+	if _, err := n.sandbox.await(ctx, verbSetup, n.sandbox.built); err != nil {
 		return fmt.Errorf("%s: %w", n.name, err)
 	}
-	if n.box.block != nil { // from here on it goes when the box does, whatever happens to us
-		if err := n.box.block.dev.Remove(); err != nil {
+	if n.sandbox.block != nil { // from here on it goes when the sandbox does, whatever happens to us
+		if err := n.sandbox.block.dev.Remove(); err != nil {
 			return fmt.Errorf("%s: %w", n.name, err)
 		}
 	}
@@ -233,8 +233,8 @@ func (c *Cluster) join(ctx context.Context, n *Node, before []chan struct{}) err
 	return n.Start(ctx)
 }
 
-// lapTimer returns a function that notes how long the stage took that ends now.
-func (c *Cluster) lapTimer() func(stage string) {
+// stageTimer returns a function that notes how long the stage took that ends now.
+func (c *Cluster) stageTimer() func(stage string) {
 	last := time.Now()
 	return func(name string) {
 		now := time.Now()
@@ -248,14 +248,14 @@ func (c *Cluster) lapTimer() func(stage string) {
 func (c *Cluster) makeDirs() (uid int, err error) {
 	uid = uidBase
 	c.note("uid", fmt.Sprintf("own, from %d", uidBase))
-	for i, n := range c.boxes {
+	for i, n := range c.all {
 		err := n.makeDirs(uid + i)
 		if c.cfg.noUsers {
 			err = syscall.EPERM
 		}
 		if errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EPERM) {
 			c.note("uid", fmt.Sprintf("root without capabilities (%v)", err))
-			for _, n := range c.boxes {
+			for _, n := range c.all {
 				if err := n.makeDirs(0); err != nil {
 					return 0, err
 				}
@@ -269,8 +269,8 @@ func (c *Cluster) makeDirs() (uid int, err error) {
 	return uid, nil
 }
 
-// makeGroups makes the cgroups of the run and of its nodes.
-func (c *Cluster) makeGroups() (err error) {
+// makeCgroups makes the cgroups of the run and of its nodes.
+func (c *Cluster) makeCgroups() (err error) {
 	host, err := cgroup.Discover()
 	if err != nil {
 		return err
@@ -279,21 +279,21 @@ func (c *Cluster) makeGroups() (err error) {
 	if c.groups, err = host.Create(c.owner.String()); err != nil {
 		return err
 	}
-	if err := weigh(c.groups, len(c.boxes)); err != nil {
+	if err := setCPUWeight(c.groups, len(c.all)); err != nil {
 		c.note("cpu weight", err.Error()) // nodes come short on a busy host, which the host's noise tells
 	}
-	for _, n := range c.boxes {
-		n.box = box{c: c, waiting: map[int]chan report{}}
-		if n.box.group, err = c.groups.Child(n.name); err != nil {
+	for _, n := range c.all {
+		n.sandbox = sandbox{c: c, waiting: map[int]chan response{}}
+		if n.sandbox.group, err = c.groups.Child(n.name); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// weigh lets the run's group weigh as much as its nodes would on their own:
+// setCPUWeight lets the run's group weigh as much as its nodes would on their own:
 // otherwise all of them together had the share of one process of the host.
-func weigh(g *cgroup.Group, nodes int) error {
+func setCPUWeight(g *cgroup.Group, nodes int) error {
 	dir, version, err := g.Dir("cpu")
 	if err != nil {
 		return err
@@ -320,11 +320,11 @@ func (c *Cluster) Group() *cgroup.Group { return c.groups }
 func (c *Cluster) Owner() undo.Owner { return c.owner }
 
 // Boxes returns the nodes of all groups in order, auxiliary ones included.
-func (c *Cluster) Boxes() []*Node { return c.boxes }
+func (c *Cluster) Boxes() []*Node { return c.all }
 
 // Node returns the node called name, of any group.
 func (c *Cluster) Node(name string) (*Node, bool) {
-	for _, n := range c.boxes {
+	for _, n := range c.all {
 		if n.name == name {
 			return n, true
 		}
@@ -374,7 +374,7 @@ func (c *Cluster) Statuses(ctx context.Context) []Status {
 // With it, [Select] can resolve the name of any group.
 func (c *Cluster) AllStatuses(ctx context.Context) []Status {
 	sts := c.Statuses(ctx)
-	for _, n := range c.boxes {
+	for _, n := range c.all {
 		if !n.Serves() {
 			sts = append(sts, Status{Node: n.name, Group: n.GroupName(), Auxiliary: true, Ready: n.Running()})
 		}
@@ -399,7 +399,7 @@ func (c *Cluster) failed(err error) {
 	}
 }
 
-func (c *Cluster) brokenBy() error {
+func (c *Cluster) failure() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.broken
@@ -430,32 +430,32 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 	defer cancel()
 	c.goOnce.Do(func() { close(c.going) })
 	var errs []error
-	for _, n := range c.boxes {
-		n.box.thaw(ctx)
+	for _, n := range c.all {
+		n.sandbox.thaw(ctx)
 	}
-	for _, n := range c.boxes {
-		if n.box.init != nil {
-			_ = n.box.init.Process.Kill() // with init dies all that is in its PID namespace
+	for _, n := range c.all {
+		if n.sandbox.init != nil {
+			_ = n.sandbox.init.Process.Kill() // with init dies all that is in its PID namespace
 		}
 	}
-	for _, n := range c.boxes {
-		if n.box.init == nil {
+	for _, n := range c.all {
+		if n.sandbox.init == nil {
 			continue
 		}
 		select {
-		case <-n.box.gone:
+		case <-n.sandbox.gone:
 		case <-ctx.Done():
 			errs = append(errs, fmt.Errorf("end %s: its init does not end: %w", n.name, context.Cause(ctx)))
 		}
 	}
 	errs = append(errs, c.closeSwitch())
-	for _, n := range c.boxes {
-		if n.box.init != nil {
-			n.box.conn.Close()
+	for _, n := range c.all {
+		if n.sandbox.init != nil {
+			n.sandbox.conn.Close()
 		}
-		closeAll(append(n.box.files, n.box.netns)...)
+		closeAll(append(n.sandbox.files, n.sandbox.netns)...)
 		dropIfEmpty(n.dir + "/box.log")
-		saveSpace(filepath.Join(n.dir, "data"))
+		punchHoles(filepath.Join(n.dir, "data"))
 	}
 	errs = append(errs, c.cfg.Journal.UnwindTo(c.mark))
 	if c.parent != nil {
@@ -476,7 +476,7 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 
 // thaw lets a node's processes run again, whoever stopped them: what a v1
 // freezer holds does not die. That there is no freezer, or nothing to thaw, is fine.
-func (b *box) thaw(ctx context.Context) {
+func (b *sandbox) thaw(ctx context.Context) {
 	if b.group == nil {
 		return
 	}

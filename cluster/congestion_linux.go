@@ -16,12 +16,12 @@ const (
 	kernelCongestion = "reno" // that every kernel has
 )
 
-// congest sets a port's TCP congestion control and returns what is in force.
+// setCongestion sets a port's TCP congestion control and returns what is in force.
 //
 // A namespace may make its default only what the host allows to everybody
 // (net.ipv4.tcp_allowed_congestion_control), and that may lack cubic. A route
 // may have any that the kernel knows, so the subnet's gets it.
-func (s *Switch) congest(p *port, tenant *os.File) (string, error) {
+func (s *Switch) setCongestion(p *port, tenant *os.File) (string, error) {
 	want := cmp.Or(s.cfg.Congestion, usualCongestion)
 	if got, err := link.Congestion(tenant, want); err == nil {
 		return got, nil

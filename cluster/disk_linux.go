@@ -12,7 +12,7 @@ import (
 // errPlain says that a node's disk cannot be hurt.
 var errPlain = fmt.Errorf("the disk is %s, without a file system of ours: %w", DiskPlain, errors.ErrUnsupported)
 
-// A disk is what serves /data of a box, in init: slowfs, or nothing.
+// A disk is what serves /data of a sandbox, in init: slowfs, or nothing.
 type disk struct {
 	server      atomic.Pointer[faultfs.Server] // nil for nothing; the trap reads it, too
 	backing, at string
@@ -99,37 +99,34 @@ func (d *disk) stats() (*faultfs.Stats, error) {
 
 // Slowable reports whether a file system of ours lies below the node's data: it counts what the
 // disk does, and [Node.SetDisk] can slow it down.
-func (n *Node) Slowable() bool { return n.box.c.cfg.Disk != DiskPlain }
+func (n *Node) Slowable() bool { return n.sandbox.c.cfg.Disk != DiskPlain }
 
 // SetDisk puts rules in force for all operations on the node's disk that begin
 // from now on, in place of those before; the zero Rules heal it. It matches
 // [errors.ErrUnsupported] on a plain disk.
 func (n *Node) SetDisk(ctx context.Context, r faultfs.Rules) error {
-	if n.box.c.cfg.Disk == DiskPlain {
+	if n.sandbox.c.cfg.Disk == DiskPlain {
 		return fmt.Errorf("set disk of %s: %w", n.name, errPlain)
 	}
-	if _, err := n.box.call(ctx, order{Verb: verbRules, Rules: &r}); err != nil {
-		return fmt.Errorf("set disk of %s: %w", n.name, err)
-	}
-	return nil
+	return n.do(ctx, "set disk", request{Verb: verbRules, Rules: &r})
 }
 
 // DiskStats returns what the node's disk did since it was mounted. It matches
 // [errors.ErrUnsupported] on a plain disk.
 func (n *Node) DiskStats(ctx context.Context) (faultfs.Stats, error) {
-	return n.diskStats(ctx, order{Verb: verbStats})
+	return n.diskStats(ctx, request{Verb: verbStats})
 }
 
 // DiskCounts is [Node.DiskStats] without histograms: cheap enough to be read ten times a second.
 func (n *Node) DiskCounts(ctx context.Context) (faultfs.Stats, error) {
-	return n.diskStats(ctx, order{Verb: verbStats, Brief: true})
+	return n.diskStats(ctx, request{Verb: verbStats, Brief: true})
 }
 
-func (n *Node) diskStats(ctx context.Context, o order) (faultfs.Stats, error) {
-	if n.box.c.cfg.Disk == DiskPlain {
+func (n *Node) diskStats(ctx context.Context, o request) (faultfs.Stats, error) {
+	if n.sandbox.c.cfg.Disk == DiskPlain {
 		return faultfs.Stats{}, fmt.Errorf("statistics of %s's disk: %w", n.name, errPlain)
 	}
-	r, err := n.box.call(ctx, o)
+	r, err := n.sandbox.call(ctx, o)
 	if err != nil || r.Stats == nil {
 		return faultfs.Stats{}, fmt.Errorf("statistics of %s's disk: %w", n.name, err)
 	}
@@ -146,34 +143,31 @@ func (n *Node) ArmDisk(ctx context.Context, torn bool) error {
 
 // KeepForLoss is [Node.ArmDisk] for power losses of any kind.
 func (n *Node) KeepForLoss(ctx context.Context, k faultfs.Keep) error {
-	if n.box.c.cfg.Disk == DiskPlain {
+	if n.sandbox.c.cfg.Disk == DiskPlain {
 		return fmt.Errorf("arm disk of %s: %w", n.name, errPlain)
 	}
-	o := order{Verb: verbArm, Names: k.Names}
+	o := request{Verb: verbArm, Names: k.Names}
 	if k.Torn {
 		o.Torn = new(float64)
 	}
-	if _, err := n.box.call(ctx, o); err != nil {
-		return fmt.Errorf("arm disk of %s: %w", n.name, err)
-	}
-	return nil
+	return n.do(ctx, "arm disk", o)
 }
 
 // Remounts changes whenever the node's disk is mounted again by [Node.LoseDisk]
 // or [Node.ShutdownDisk]; it is odd while that is under way.
-func (n *Node) Remounts() int64 { return n.box.remounts.Load() }
+func (n *Node) Remounts() int64 { return n.sandbox.remounts.Load() }
 
 // LoseDisk takes everything from the node's disk that is not durable, as a
 // power loss does, and mounts it again; a share torn that is not negative
 // leaves all but the end of each file's last write. The disk is armed, and the
 // target does not run. Files on it that others have open are lost to them.
 func (n *Node) LoseDisk(ctx context.Context, torn float64) (faultfs.Loss, error) {
-	return n.lose(ctx, order{Verb: verbLose, Torn: share(torn)})
+	return n.lose(ctx, request{Verb: verbLose, Torn: share(torn)})
 }
 
 // LoseNames is [Node.LoseDisk] that also takes every name whose directory was not synced.
 func (n *Node) LoseNames(ctx context.Context) (faultfs.Loss, error) {
-	return n.lose(ctx, order{Verb: verbLose, Names: true})
+	return n.lose(ctx, request{Verb: verbLose, Names: true})
 }
 
 func share(torn float64) *float64 {
@@ -183,10 +177,10 @@ func share(torn float64) *float64 {
 	return &torn
 }
 
-func (n *Node) lose(ctx context.Context, o order) (faultfs.Loss, error) {
-	n.box.remounts.Add(1)
-	defer n.box.remounts.Add(1)
-	r, err := n.box.call(ctx, o)
+func (n *Node) lose(ctx context.Context, o request) (faultfs.Loss, error) {
+	n.sandbox.remounts.Add(1)
+	defer n.sandbox.remounts.Add(1)
+	r, err := n.sandbox.call(ctx, o)
 	if err != nil || r.Loss == nil {
 		return faultfs.Loss{}, fmt.Errorf("power loss of %s's disk: %w", n.name, err)
 	}

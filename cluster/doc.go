@@ -3,7 +3,7 @@
 // switch, with a private disk. It knows nothing of faults and of what runs on
 // the nodes beyond [Target].
 //
-// A node is a box: an init process of ours ([InitMain]) that was cloned into
+// A node is a sandbox: an init process of ours ([InitMain]) that was cloned into
 // new namespaces, builds a root directory out of memory and read-only views of
 // the host, serves the node's disk, starts the target as a user of its own
 // without any privileges, and reaps. It obeys its supervisor, the process that

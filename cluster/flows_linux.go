@@ -12,8 +12,8 @@ import (
 // beginning of any between two addresses.
 type Flow = bpf.Flow
 
-// flowCuts are the flows that a switch drops, whatever their links let pass.
-type flowCuts struct {
+// droppedFlows are the flows that a switch drops, whatever their links let pass.
+type droppedFlows struct {
 	mu    sync.Mutex
 	prog  *bpf.Flows   // loaded when first needed
 	ports map[int]bool // that it is attached to
@@ -98,7 +98,7 @@ func (s *Switch) Flows() int {
 	return len(s.flows.cut)
 }
 
-func (c *flowCuts) close() {
+func (c *droppedFlows) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.prog != nil {

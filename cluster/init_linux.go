@@ -19,9 +19,9 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// InitMain is process 1 of a box ("brownout _init"): it builds the box around
+// InitMain is process 1 of a sandbox ("brownout _init"): it builds the sandbox around
 // itself, serves its disk, starts the target when told to, and reaps. It ends
-// with its supervisor, and everything in the box ends with it.
+// with its supervisor, and everything in the sandbox ends with it.
 func InitMain(args []string) int {
 	if len(args) > 0 && args[0] == fsyncFlag {
 		return fsyncMain(args[1:])
@@ -59,7 +59,7 @@ func closeOnExec() error {
 type initProcess struct {
 	conn   *os.File
 	out    *json.Encoder
-	setup  *setup
+	setup  *sandboxSpec
 	disk   disk
 	trap   *trap // of the target's calls; nil if it has none
 	beside map[int]bool
@@ -71,24 +71,24 @@ func (in *initProcess) run() error {
 	in.out = json.NewEncoder(in.conn)
 	children := make(chan os.Signal, 1)
 	signal.Notify(children, syscall.SIGCHLD)
-	orders := make(chan order)
+	requests := make(chan request)
 	ended := make(chan error, 1)
 	go func() { // ends with the process
 		dec := json.NewDecoder(in.conn)
 		for {
-			var o order
+			var o request
 			if err := dec.Decode(&o); err != nil {
 				ended <- err
 				return
 			}
-			orders <- o
+			requests <- o
 		}
 	}()
 	var lost <-chan error // the disk's server ended
 	for {
 		select {
-		case o := <-orders:
-			rep, err := in.obey(o)
+		case o := <-requests:
+			rep, err := in.handle(o)
 			if err != nil {
 				rep.Error = err.Error()
 			}
@@ -98,7 +98,7 @@ func (in *initProcess) run() error {
 			}
 			if o.Verb == verbSetup {
 				if err != nil {
-					return err // there is no box to be in
+					return err // there is no sandbox to be in
 				}
 				lost = in.disk.lost()
 			}
@@ -108,7 +108,7 @@ func (in *initProcess) run() error {
 			}
 		case err := <-lost:
 			lost = nil
-			if err := in.out.Encode(report{Disk: fmt.Sprint(err)}); err != nil {
+			if err := in.out.Encode(response{Disk: fmt.Sprint(err)}); err != nil {
 				return fmt.Errorf("report: %w", err)
 			}
 		case err := <-ended:
@@ -120,7 +120,7 @@ func (in *initProcess) run() error {
 	}
 }
 
-func (in *initProcess) obey(o order) (report, error) {
+func (in *initProcess) handle(o request) (response, error) {
 	switch o.Verb {
 	case verbSetup:
 		in.setup, in.beside = o.Setup, map[int]bool{}
@@ -130,83 +130,83 @@ func (in *initProcess) obey(o order) (report, error) {
 			in.trap = newTrap(s.Trap, nil)
 		}
 		if err := buildRoot(in.setup); err != nil {
-			return report{}, fmt.Errorf("build box: %w", err)
+			return response{}, fmt.Errorf("build box: %w", err)
 		}
 		if in.setup.Disk == DiskSlowFS {
 			if err := in.disk.mount(backing, "/data", in.setup.Pass); err != nil {
-				return report{}, fmt.Errorf("mount disk: %w", err)
+				return response{}, fmt.Errorf("mount disk: %w", err)
 			}
 			if k := in.setup.Keep; k != nil {
-				return report{}, in.disk.arm(*k, true)
+				return response{}, in.disk.arm(*k, true)
 			}
 		}
-		return report{}, nil
+		return response{}, nil
 	case verbStart:
 		if in.target != 0 {
-			return report{}, errors.New("it runs already")
+			return response{}, errors.New("it runs already")
 		}
 		pid, notes, err := in.start(*o.Run, o.Offset, false)
 		in.target = pid
-		return report{PID: pid, Notes: notes}, err
+		return response{PID: pid, Notes: notes}, err
 	case verbSignal:
 		if in.target == 0 {
-			return report{}, syscall.ESRCH
+			return response{}, syscall.ESRCH
 		}
-		return report{}, syscall.Kill(in.target, o.Signal)
+		return response{}, syscall.Kill(in.target, o.Signal)
 	case verbRules:
-		return report{}, in.disk.setRules(o.Rules)
+		return response{}, in.disk.setRules(o.Rules)
 	case verbTrap:
 		if len(in.setup.Trap) == 0 {
-			return report{}, errNoTrap
+			return response{}, errNoTrap
 		}
-		return report{}, in.trap.set(*o.Rules)
+		return response{}, in.trap.set(*o.Rules)
 	case verbTrapped:
 		if len(in.setup.Trap) == 0 {
-			return report{}, errNoTrap
+			return response{}, errNoTrap
 		}
 		own := map[faultfs.Op]faultfs.Own{}
 		for op, c := range in.trap.own {
 			own[op] = c.Stats()
 		}
-		return report{Own: own}, nil
+		return response{Own: own}, nil
 	case verbBeside:
 		pid, notes, err := in.start(*o.Run, 0, true)
 		if err == nil {
 			in.beside[pid] = true
 		}
-		return report{PID: pid, Notes: notes}, err
+		return response{PID: pid, Notes: notes}, err
 	case verbKill:
 		if !in.beside[o.PID] {
-			return report{}, syscall.ESRCH
+			return response{}, syscall.ESRCH
 		}
-		return report{}, syscall.Kill(o.PID, syscall.SIGKILL)
+		return response{}, syscall.Kill(o.PID, syscall.SIGKILL)
 	case verbShut:
 		switch {
 		case in.setup.loop == nil:
-			return report{}, errPlain
+			return response{}, errPlain
 		case in.target != 0:
-			return report{}, errors.New("its target runs")
+			return response{}, errors.New("its target runs")
 		}
-		return report{}, shutdown(in.setup.loop, in.setup.UID)
+		return response{}, shutdown(in.setup.loop, in.setup.UID)
 	case verbSync:
 		if s := in.disk.server.Load(); s != nil {
-			return report{}, s.MakeDurable()
+			return response{}, s.MakeDurable()
 		} else if in.setup.Loop {
-			return report{}, syncOwn("/")
+			return response{}, syncOwn("/")
 		}
-		return report{}, nil
+		return response{}, nil
 	case verbArm:
 		if in.trap != nil && in.trap.missing != nil {
-			return report{}, fmt.Errorf("slowfs cannot see sync(2) and syncfs(2), so it would lose synced data "+
+			return response{}, fmt.Errorf("slowfs cannot see sync(2) and syncfs(2), so it would lose synced data "+
 				"(use power.loss with provider: ext4): %w", in.trap.missing)
 		}
-		return report{}, in.disk.arm(faultfs.Keep{Torn: o.Torn != nil, Names: o.Names}, false)
+		return response{}, in.disk.arm(faultfs.Keep{Torn: o.Torn != nil, Names: o.Names}, false)
 	case verbLose:
 		if in.target != 0 {
-			return report{}, errors.New("its target runs")
+			return response{}, errors.New("its target runs")
 		}
 		loss, err := in.disk.lose(o.Torn, o.Names)
-		return report{Loss: &loss}, err
+		return response{Loss: &loss}, err
 	case verbStats:
 		st, err := in.disk.stats()
 		if err == nil && o.Brief {
@@ -215,9 +215,9 @@ func (in *initProcess) obey(o order) (report, error) {
 				st.Ops[op] = one
 			}
 		}
-		return report{Stats: st}, err
+		return response{Stats: st}, err
 	}
-	return report{}, fmt.Errorf("unknown order %q", o.Verb)
+	return response{}, fmt.Errorf("unknown order %q", o.Verb)
 }
 
 // reap waits for every child that ended, orphans of the target included.
@@ -241,14 +241,14 @@ func (in *initProcess) reap() error {
 		} else {
 			e.Code = ws.ExitStatus()
 		}
-		if err := in.out.Encode(report{Exit: &e}); err != nil {
+		if err := in.out.Encode(response{Exit: &e}); err != nil {
 			return fmt.Errorf("report: %w", err)
 		}
 	}
 }
 
 // start runs the target as the node's user in the node's cgroups, or another
-// program beside it outside of them, and returns its pid as the box sees it.
+// program beside it outside of them, and returns its pid as the sandbox sees it.
 func (in *initProcess) start(c Command, offset time.Duration, beside bool) (pid int, notes []string, err error) {
 	if len(c.Argv) == 0 {
 		return 0, nil, errors.New("no program given")

@@ -1,7 +1,10 @@
 package cluster
 
 import (
+	"io"
 	"os"
+	"path/filepath"
+	"strings"
 
 	"brownout/internal/run/nodelog"
 )
@@ -11,6 +14,31 @@ func (n *Node) log() nodelog.Log { return nodelog.Log{FS: os.DirFS(n.dir), Dir: 
 func (n *Node) logSizes() nodelog.Mark { return n.log().End() }
 
 // lastError is the line in which a program said why it ended, "" if none looks like it.
-func (n *Node) lastError(t *life) string {
+func (n *Node) lastError(t *process) string {
 	return n.log().ExitReason(t.logs, t.exit.Signal == 0 && t.exit.Code != 0)
+}
+
+// LogTail returns the last lines of what the target wrote to its standard
+// error, or to its standard output if that is empty.
+func (n *Node) LogTail(lines int) string {
+	if t := tailOf(filepath.Join(n.dir, "stderr.log"), lines); t != "" {
+		return t
+	}
+	return tailOf(filepath.Join(n.dir, "stdout.log"), lines)
+}
+
+// tailOf returns the last lines of a file, at most 16 KiB of it.
+func tailOf(path string, lines int) string {
+	f, err := os.Open(path)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	const most = 16 << 10
+	if st, err := f.Stat(); err == nil && st.Size() > most {
+		_, _ = f.Seek(-most, io.SeekEnd)
+	}
+	b, _ := io.ReadAll(io.LimitReader(f, most))
+	all := strings.Split(strings.TrimRight(string(b), "\n"), "\n")
+	return strings.Join(all[max(0, len(all)-lines):], "\n")
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"time"
 	"unsafe"
@@ -18,7 +17,7 @@ import (
 )
 
 // A loop is an ext4 of the node's own in a file, on a loop device that goes away
-// with the last who uses it: the box's init, and its mount.
+// with the last who uses it: the sandbox's init, and its mount.
 const (
 	loopImage = "disk.img"
 	loopBytes = 1 << 30 // sparse
@@ -39,27 +38,6 @@ func ProbeLoop() error {
 	defer f.Close()
 	if _, err := unix.IoctlRetInt(int(f.Fd()), unix.LOOP_CTL_GET_FREE); err != nil {
 		return no("get a free loop device: "+err.Error(), "modprobe loop; in a container: --privileged")
-	}
-	return nil
-}
-
-// makeImage makes the node's file system.
-func (n *Node) makeImage(ctx context.Context) error {
-	program, err := mkfs()
-	if err != nil {
-		return err
-	}
-	image := filepath.Join(n.dir, loopImage)
-	f, err := os.OpenFile(image, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(f.Truncate(loopBytes), f.Close()); err != nil {
-		return err
-	}
-	out, err := exec.CommandContext(ctx, program, "-q", "-F", "-E", "nodiscard", "-J", "size=16", image).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("make a file system for %s: %w: %s", n.name, err, out)
 	}
 	return nil
 }
@@ -146,16 +124,13 @@ func shutdown(dev *dm.Loop, uid int) error {
 // as a power loss does, and mounts it again. The target does not run. It matches
 // [errors.ErrUnsupported] without [Config.Loop].
 func (n *Node) ShutdownDisk(ctx context.Context) error {
-	if !n.box.c.cfg.Loop {
+	if !n.sandbox.c.cfg.Loop {
 		return fmt.Errorf("shut down the disk of %s: it is not its own: %w", n.name, errors.ErrUnsupported)
 	}
-	n.box.remounts.Add(1)
-	defer n.box.remounts.Add(1)
-	if _, err := n.box.call(ctx, order{Verb: verbShut}); err != nil {
-		return fmt.Errorf("shut down the disk of %s: %w", n.name, err)
-	}
-	return nil
+	n.sandbox.remounts.Add(1)
+	defer n.sandbox.remounts.Add(1)
+	return n.do(ctx, "shut down the disk", request{Verb: verbShut})
 }
 
 // OwnDisk says whether the node's disk is a file system of its own.
-func (n *Node) OwnDisk() bool { return n.box.c.cfg.Loop }
+func (n *Node) OwnDisk() bool { return n.sandbox.c.cfg.Loop }

@@ -90,7 +90,7 @@ func ask(ctx context.Context, n *Node, words string) (string, error) {
 	return strings.TrimSpace(line), err
 }
 
-// insight is what a target sees of the world from inside its box.
+// insight is what a target sees of the world from inside its sandbox.
 type insight struct {
 	UID, GID, PID  int
 	Host           string

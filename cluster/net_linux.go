@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 
 	"brownout/internal/run"
+	"brownout/internal/sys/link"
 	"brownout/internal/sys/netns"
 )
 
@@ -18,7 +20,7 @@ func (c *Cluster) makeSwitch(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	c.background.Go(c.minder(c.sw))
+	c.background.Go(c.monitorWire(c.sw))
 	if c.client, err = netns.New(); err != nil {
 		return fmt.Errorf("make the client's namespace: %w", err)
 	}
@@ -27,8 +29,8 @@ func (c *Cluster) makeSwitch(ctx context.Context) (err error) {
 	return err
 }
 
-// minder tells when the wire ended before its time.
-func (c *Cluster) minder(s *Switch) func() {
+// monitorWire tells when the wire ended before its time.
+func (c *Cluster) monitorWire(s *Switch) func() {
 	return func() {
 		select {
 		case <-s.WireDone():
@@ -57,3 +59,29 @@ func (c *Cluster) Switch() *Switch { return c.sw }
 // ClientNetNS is the network namespace of the load generator, on the switch as
 // [ClientName], open for the cluster's life.
 func (c *Cluster) ClientNetNS() *os.File { return c.client }
+
+// tcpSettings are the settings of a node's namespace that change how TCP meets
+// a fault of the network, below net/ipv4.
+var tcpSettings = []string{
+	"tcp_rmem", "tcp_wmem", "tcp_congestion_control", "tcp_sack", "tcp_timestamps", "tcp_window_scaling",
+	"tcp_slow_start_after_idle", "tcp_retries2", "tcp_keepalive_time", "tcp_early_retrans", "tcp_recovery",
+}
+
+// Network says what the links between nodes are, as the kernel has them: they
+// are the same at all ports. What cannot be read is absent.
+func (c *Cluster) Network() run.Network {
+	n := run.Network{MTU: c.sw.cfg.MTU, TCP: map[string]string{}}
+	for _, p := range c.sw.Ports() {
+		n.Congestion = p.Congestion
+	}
+	n.Offloads, _ = link.Offloads(c.client, tenantDevice)
+	_ = netns.Do(c.client, func() error {
+		for _, name := range tcpSettings {
+			if b, err := os.ReadFile("/proc/sys/net/ipv4/" + name); err == nil {
+				n.TCP[name] = strings.Join(strings.Fields(string(b)), " ")
+			}
+		}
+		return nil
+	})
+	return n
+}

@@ -30,7 +30,7 @@ type emulated struct {
 	imp   wire.Impairment // in force
 }
 
-var errTwoWays = errors.New("the pair is impaired by netem and by the wire at once; give both faults the same provider")
+var errTwoProviders = errors.New("the pair is impaired by netem and by the wire at once; give both faults the same provider")
 
 // Places of the couples' indices, clear of the ports'.
 const firstPairIndex = 10_000
@@ -124,17 +124,17 @@ func (s *Switch) emulate(src, dst int, imp wire.Impairment) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	pair := [2]int{src, dst}
-	other := s.inOut[pair]
+	other := s.active[pair]
 	healthy := wire.Impairment{}
 	if imp != healthy && other != healthy && !other.Partition {
-		return errTwoWays
+		return errTwoProviders
 	}
 	p := s.emu.pairs[pair]
 	switch {
 	case p == nil && imp == healthy:
 		return nil
 	case p == nil:
-		if p, err = s.couple(pair); err != nil {
+		if p, err = s.createVethPair(pair); err != nil {
 			return err
 		}
 	}
@@ -171,8 +171,8 @@ func (s *Switch) Emulated(src, dst int) wire.Impairment {
 	return wire.Impairment{}
 }
 
-// couple makes a pair's devices. They stay for the switch's life.
-func (s *Switch) couple(pair [2]int) (*emulated, error) {
+// createVethPair makes a pair's devices. They stay for the switch's life.
+func (s *Switch) createVethPair(pair [2]int) (*emulated, error) {
 	if s.emu.conn == nil {
 		conn, err := qdisc.At(s.ns)
 		if err != nil {

@@ -12,12 +12,12 @@ const ClientName = "client"
 // A Node is a program in a sandbox: namespaces, a cgroup, a disk and an address. Its accessors return
 // values that are constant for the cluster's lifetime; methods that can block take a context.
 type Node struct {
-	name  string
-	index int
-	dir   string // of its logs and data, on the host
-	group Group
-	all   []*Node // of all groups, n included
-	box   box
+	name    string
+	index   int
+	dir     string // of its logs and data, on the host
+	group   Group
+	all     []*Node // of all groups, n included
+	sandbox sandbox
 }
 
 // NodeName returns the name of node i, counted from 0: n1, n2, ...
@@ -68,6 +68,9 @@ func (n *Node) IP4() netip.Addr { return IP4(n.index) }
 
 // IP6 is the node's address on the switch.
 func (n *Node) IP6() netip.Addr { return IP6(n.index) }
+
+// Addr returns the node's IPv4 address with a port.
+func (n *Node) Addr(port int) string { return netip.AddrPortFrom(n.IP4(), uint16(port)).String() }
 
 // Dir is the node's directory on the host: its logs and, below data, the
 // backing of its disk. Whoever writes to data from the host goes round the

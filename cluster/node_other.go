@@ -2,5 +2,5 @@
 
 package cluster
 
-// A box exists on Linux only.
-type box struct{}
+// A sandbox exists on Linux only.
+type sandbox struct{}

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/sys/enter"
 )
 
-// Run runs a short command in the node's box, as the target's user and outside its cgroup, and
+// Run runs a short command in the node's sandbox, as the target's user and outside its cgroup, and
 // returns what it writes to its standard output. Its error has the end of its standard error.
 func (n *Node) Run(ctx context.Context, argv ...string) ([]byte, error) {
 	var out []byte
@@ -23,8 +23,8 @@ func (n *Node) Run(ctx context.Context, argv ...string) ([]byte, error) {
 		cmd := exec.CommandContext(ctx, path, argv[1:]...)
 		cmd.Env, cmd.Dir = environ(nil), "/"
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-		if n.box.uid != 0 {
-			cmd.SysProcAttr.Credential = &syscall.Credential{Uid: uint32(n.box.uid), Gid: uint32(n.box.uid)}
+		if n.sandbox.uid != 0 {
+			cmd.SysProcAttr.Credential = &syscall.Credential{Uid: uint32(n.sandbox.uid), Gid: uint32(n.sandbox.uid)}
 		}
 		out, err = cmd.Output()
 		return err

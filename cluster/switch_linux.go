@@ -63,24 +63,24 @@ type Switch struct {
 
 	steer    *bpf.Steering // nil without eBPF
 	steerErr error         // why
-	flows    flowCuts
+	flows    droppedFlows
 
-	mu    sync.Mutex // guards the fields below and the order of changes of one pair
-	emu   emulator
-	ports map[int]*port
-	inOut map[[2]int]wire.Impairment // what is in force; healthy pairs are not in it
-	wired map[[2]int]bool            // pairs of which the wire knows
+	mu     sync.Mutex // guards the fields below and the order of changes of one pair
+	emu    emulator
+	ports  map[int]*port
+	active map[[2]int]wire.Impairment // what is in force; healthy pairs are not in it
+	wired  map[[2]int]bool            // pairs of which the wire knows
 
-	wireOnce sync.Once
-	wire     *wire.Client
-	wireErr  error
-	patience time.Duration // with the wire; see [wire.Process]
-	tap      *os.File
-	tapIndex int
-	dead     chan struct{} // closed when a wire that was started has ended, and not by Close
-	closing  chan struct{}
-	watch    sync.WaitGroup
-	close    func() error
+	wireOnce    sync.Once
+	wire        *wire.Client
+	wireErr     error
+	wireTimeout time.Duration // with the wire; see [wire.Process]
+	tap         *os.File
+	tapIndex    int
+	dead        chan struct{} // closed when a wire that was started has ended, and not by Close
+	closing     chan struct{}
+	watch       sync.WaitGroup
+	close       func() error
 }
 
 type port struct {
@@ -110,7 +110,7 @@ func NewSwitch(ctx context.Context, cfg SwitchConfig) (s *Switch, err error) {
 		return nil, fmt.Errorf("make switch: %w", err)
 	}
 	s = &Switch{
-		cfg: cfg, ports: map[int]*port{}, inOut: map[[2]int]wire.Impairment{}, wired: map[[2]int]bool{},
+		cfg: cfg, ports: map[int]*port{}, active: map[[2]int]wire.Impairment{}, wired: map[[2]int]bool{},
 		dead: make(chan struct{}), closing: make(chan struct{}),
 	}
 	s.close = sync.OnceValue(s.closeAll)
@@ -185,7 +185,7 @@ func (s *Switch) Unplug(ctx context.Context, index int) error {
 	s.mu.Lock()
 	p := s.ports[index]
 	var links [][2]int
-	for pair := range s.inOut {
+	for pair := range s.active {
 		if pair[0] == index || pair[1] == index {
 			links = append(links, pair)
 		}
@@ -216,7 +216,7 @@ func (s *Switch) leave(p *port) {
 
 // join makes a port's devices and introduces it to the others.
 func (s *Switch) join(ctx context.Context, p *port, tenant *os.File) error {
-	if err := s.wireUp(ctx, p, tenant); err != nil {
+	if err := s.createDevices(ctx, p, tenant); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -225,7 +225,7 @@ func (s *Switch) join(ctx context.Context, p *port, tenant *os.File) error {
 		if q == p || !q.joined {
 			continue
 		}
-		if err := errors.Join(s.introduce(p, q), s.introduce(q, p)); err != nil {
+		if err := errors.Join(s.addNeighbour(p, q), s.addNeighbour(q, p)); err != nil {
 			return err
 		}
 	}
@@ -233,8 +233,8 @@ func (s *Switch) join(ctx context.Context, p *port, tenant *os.File) error {
 	return nil
 }
 
-// wireUp makes the devices of a port on both ends.
-func (s *Switch) wireUp(ctx context.Context, p *port, tenant *os.File) error {
+// createDevices makes the devices of a port on both ends.
+func (s *Switch) createDevices(ctx context.Context, p *port, tenant *os.File) error {
 	conn, err := link.At(tenant)
 	if err != nil {
 		return err
@@ -291,7 +291,7 @@ func (s *Switch) wireUp(ctx context.Context, p *port, tenant *os.File) error {
 		steps = slices.Delete(steps, 3, 4)
 	}
 	steps = append(steps, func() (err error) {
-		p.Congestion, err = s.congest(p, tenant)
+		p.Congestion, err = s.setCongestion(p, tenant)
 		return err
 	})
 	for _, step := range steps {
@@ -302,8 +302,8 @@ func (s *Switch) wireUp(ctx context.Context, p *port, tenant *os.File) error {
 	return nil
 }
 
-// introduce makes q a permanent neighbour of p.
-func (s *Switch) introduce(p, q *port) error {
+// addNeighbour makes q a permanent neighbour of p.
+func (s *Switch) addNeighbour(p, q *port) error {
 	if err := p.conn.Neighbour(p.eth0, q.IP4, q.MAC); err != nil || !s.ipv6 {
 		return err
 	}
@@ -355,7 +355,7 @@ func (s *Switch) impair(ctx context.Context, src, dst int, imp wire.Impairment) 
 	switch {
 	case throughWire:
 		if s.emu.active(pair) {
-			return errTwoWays
+			return errTwoProviders
 		}
 		if err := s.wire.Set(ctx, src, dst, imp); err != nil {
 			return err
@@ -380,9 +380,9 @@ func (s *Switch) impair(ctx context.Context, src, dst int, imp wire.Impairment) 
 		}
 	}
 	if imp == healthy {
-		delete(s.inOut, pair)
+		delete(s.active, pair)
 	} else {
-		s.inOut[pair] = imp
+		s.active[pair] = imp
 	}
 	return nil
 }
@@ -400,7 +400,7 @@ func (s *Switch) rewire(ctx context.Context, pair [2]int, imp wire.Impairment) {
 func (s *Switch) Impairment(src, dst int) wire.Impairment {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.inOut[[2]int{src, dst}]
+	return s.active[[2]int{src, dst}]
 }
 
 // Prepare starts the wire, so that the first Impair is as fast as the others.
@@ -439,7 +439,7 @@ func (s *Switch) startWire(ctx context.Context) error {
 	if err := s.conn.Up(s.tapIndex); err != nil {
 		return err
 	}
-	p := wire.Process{Exe: s.cfg.Exe, Args: []string{"_wire"}, Tap: tap, Seed: s.cfg.Seed, Patience: s.patience}
+	p := wire.Process{Exe: s.cfg.Exe, Args: []string{"_wire"}, Tap: tap, Seed: s.cfg.Seed, Patience: s.wireTimeout}
 	if s.cfg.Run != "" {
 		p.Env = []string{undo.RunEnv + "=" + s.cfg.Run}
 	}
@@ -450,7 +450,7 @@ func (s *Switch) startWire(ctx context.Context) error {
 	s.mu.Lock()
 	s.wire = w
 	s.mu.Unlock()
-	s.watch.Go(func() { s.minder(w) })
+	s.watch.Go(func() { s.monitorWire(w) })
 	return nil
 }
 
@@ -458,8 +458,8 @@ func (s *Switch) startWire(ctx context.Context) error {
 // hangs is found while nobody changes a fault.
 const pulse = time.Second
 
-// minder waits for the end of the wire.
-func (s *Switch) minder(w *wire.Client) {
+// monitorWire waits for the end of the wire.
+func (s *Switch) monitorWire(w *wire.Client) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	tick := time.NewTicker(pulse)
@@ -585,4 +585,15 @@ func ProbeWire(ctx context.Context) error {
 		return err
 	}
 	return link.ProbeTap()
+}
+
+// WirePID is the host's pid of the wire, 0 while none was needed: who accounts
+// for the testbed's own CPU time asks for it.
+func (s *Switch) WirePID() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.wire == nil {
+		return 0
+	}
+	return s.wire.Pid()
 }

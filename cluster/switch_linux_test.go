@@ -753,7 +753,7 @@ func (r *rig) stop(tb testing.TB) {
 
 func TestWireThatHangsIsEndedAndSaysSo(t *testing.T) {
 	r := newRig(t, 2)
-	r.patience = 300 * time.Millisecond
+	r.wireTimeout = 300 * time.Millisecond
 	r.impair(t, 0, 1, wire.Impairment{Delay: time.Millisecond})
 	r.stop(t)
 	select { // nobody asks it anything

@@ -112,8 +112,5 @@ func mappedFiles() []string {
 // SyncDisk makes everything on the node's disk durable, whatever faults are active. It is for
 // data that brownout itself put there.
 func (n *Node) SyncDisk(ctx context.Context) error {
-	if _, err := n.box.call(ctx, order{Verb: verbSync}); err != nil {
-		return fmt.Errorf("sync the disk of %s: %w", n.name, err)
-	}
-	return nil
+	return n.do(ctx, "sync the disk", request{Verb: verbSync})
 }

@@ -3,16 +3,14 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 )
 
-// A Command is a program for a node's box.
+// A Command is a program for a node's sandbox.
 type Command struct {
-	Argv []string // Argv[0] is a path inside the box; "/bin/brownout" is this binary
+	Argv []string // Argv[0] is a path inside the sandbox; "/bin/brownout" is this binary
 	Env  []string
-	// Files are written, relative to the box's root, before the program starts, owned by the node's user.
+	// Files are written, relative to the sandbox's root, before the program starts, owned by the node's user.
 	Files map[string][]byte
 }
 
@@ -102,14 +100,14 @@ type Installed interface {
 	Program() (path, version string)
 }
 
-// A Furnished target needs more in its nodes' boxes than the host's programs and libraries.
+// A Furnished target needs more in its nodes' sandboxes than the host's programs and libraries.
 type Furnished interface {
 	Furniture() Furniture
 }
 
 // Furniture is what a node sees of the host beside the usual; all of it read-only.
 type Furniture struct {
-	Show  []string // files and directories, absolute; seen in the box at the same path
+	Show  []string // files and directories, absolute; seen in the sandbox at the same path
 	Image string   // a directory whose content stands in for the host's programs, libraries and /etc; "" for the host's
 }
 
@@ -194,7 +192,7 @@ func ClientAddr(t Target, n *Node) string {
 	if !ok {
 		return ""
 	}
-	return net.JoinHostPort(n.IP4().String(), strconv.Itoa(s.ClientPort()))
+	return n.Addr(s.ClientPort())
 }
 
 // Serves reports whether a target's admin socket serves a path.

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -53,20 +54,12 @@ func newTrap(classes []faultfs.Op, syncfs func(tid int) syscall.Errno) *trap {
 	add(faultfs.Fsync, slices.Concat(seccomp.Syncs, seccomp.Syncfs))
 	add(faultfs.Write, seccomp.Writes)
 	add(faultfs.Read, seccomp.Reads)
-	add(faultfs.Open, keys(seccomp.Opens))
-	add(faultfs.Rename, keys(seccomp.Renames))
+	add(faultfs.Open, slices.Sorted(maps.Keys(seccomp.Opens)))
+	add(faultfs.Rename, slices.Sorted(maps.Keys(seccomp.Renames)))
 	change := make(chan struct{})
 	t.change.Store(&change)
 	_ = t.set(faultfs.Rules{}) // they are valid
 	return t
-}
-
-func keys[V any](m map[int]V) (ks []int) {
-	for k := range m {
-		ks = append(ks, k)
-	}
-	slices.Sort(ks)
-	return ks
 }
 
 func (t *trap) set(r faultfs.Rules) error {
@@ -86,7 +79,7 @@ func (t *trap) set(r faultfs.Rules) error {
 // install has this thread, and what it starts, trapped, and serves it until
 // all of them are gone.
 func (t *trap) install() error {
-	nrs := keys(t.calls)
+	nrs := slices.Sorted(maps.Keys(t.calls))
 	l, err := seccomp.Install(nrs)
 	if err != nil && len(t.classes) == 0 { // only a power loss needs it, and is refused then
 		t.missing = err
@@ -170,20 +163,17 @@ func (t *trap) wait(l *seccomp.Listener, id uint64, end time.Time, still func(*f
 // before. It matches [errors.ErrUnsupported] if the target was started without
 // a trap; see [Config.Trap].
 func (n *Node) SetTrap(ctx context.Context, r faultfs.Rules) error {
-	if len(n.box.c.cfg.Trap) == 0 {
+	if len(n.sandbox.c.cfg.Trap) == 0 {
 		return fmt.Errorf("trap calls of %s: %w", n.name, errNoTrap)
 	}
-	if _, err := n.box.call(ctx, order{Verb: verbTrap, Rules: &r}); err != nil {
-		return fmt.Errorf("trap calls of %s: %w", n.name, err)
-	}
-	return nil
+	return n.do(ctx, "trap calls", request{Verb: verbTrap, Rules: &r})
 }
 
 var errNoTrap = fmt.Errorf("the node was started without the seccomp filter that intercepts system calls, which cannot be added later: %w", syscall.ENOTSUP)
 
 // TrapStats returns what the node's own programs met of the rules of [Node.SetTrap].
 func (n *Node) TrapStats(ctx context.Context) (map[faultfs.Op]faultfs.Own, error) {
-	r, err := n.box.call(ctx, order{Verb: verbTrapped})
+	r, err := n.sandbox.call(ctx, request{Verb: verbTrapped})
 	if err != nil {
 		return nil, fmt.Errorf("ask what %s met of its trap: %w", n.name, err)
 	}
@@ -191,12 +181,12 @@ func (n *Node) TrapStats(ctx context.Context) (map[faultfs.Op]faultfs.Own, error
 }
 
 // Trapped returns the classes of operations that are trapped.
-func (n *Node) Trapped() []faultfs.Op { return n.box.c.cfg.Trap }
+func (n *Node) Trapped() []faultfs.Op { return n.sandbox.c.cfg.Trap }
 
-// StartBeside runs a program in the node's box as the target's user, with its
+// StartBeside runs a program in the node's sandbox as the target's user, with its
 // trap but outside its cgroup, and returns its pid there.
 func (n *Node) StartBeside(ctx context.Context, cmd Command) (pid int, err error) {
-	r, err := n.box.call(ctx, order{Verb: verbBeside, Run: &cmd})
+	r, err := n.sandbox.call(ctx, request{Verb: verbBeside, Run: &cmd})
 	if err != nil {
 		return 0, fmt.Errorf("start %s on %s: %w", strings.Join(cmd.Argv, " "), n.name, err)
 	}
@@ -205,6 +195,6 @@ func (n *Node) StartBeside(ctx context.Context, cmd Command) (pid int, err error
 
 // KillBeside kills a program that [Node.StartBeside] started.
 func (n *Node) KillBeside(ctx context.Context, pid int) error {
-	_, err := n.box.call(ctx, order{Verb: verbKill, PID: pid})
+	_, err := n.sandbox.call(ctx, request{Verb: verbKill, PID: pid})
 	return err
 }

@@ -365,8 +365,8 @@ func (r *rig) numbered(tb testing.TB, from, to, n int) (copies []int, way []time
 	}()
 	buf := make([]byte, 64)
 	for {
-		patience := 500 * time.Millisecond
-		in.SetReadDeadline(time.Now().Add(patience))
+		wireTimeout := 500 * time.Millisecond
+		in.SetReadDeadline(time.Now().Add(wireTimeout))
 		at, err := readStamped(in, buf)
 		if err != nil {
 			break

@@ -105,7 +105,7 @@ func TestAClusterThatLosesItsLeader(t *testing.T) {
 		Zero: clock.Raw() + int64(50*time.Millisecond), End: 6 * time.Second,
 	}
 	for _, n := range c.Nodes() {
-		spec.Endpoints = append(spec.Endpoints, workload.Endpoint{Node: n.Name(), Addr: hostPort(n.IP4(), clientPort)})
+		spec.Endpoints = append(spec.Endpoints, workload.Endpoint{Node: n.Name(), Addr: n.Addr(clientPort)})
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() {

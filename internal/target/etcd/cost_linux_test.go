@@ -154,7 +154,7 @@ func boxed(b *testing.B, ctx context.Context, name string, cfg cluster.Config) b
 		return netns.Dial(ctx, c.ClientNetNS(), network, addr)
 	}
 	for _, n := range c.Nodes() {
-		d.to.Endpoints = append(d.to.Endpoints, workload.Endpoint{Node: n.Name(), Addr: hostPort(n.IP4(), clientPort)})
+		d.to.Endpoints = append(d.to.Endpoints, workload.Endpoint{Node: n.Name(), Addr: n.Addr(clientPort)})
 	}
 	return d
 }

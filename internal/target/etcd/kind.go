@@ -48,7 +48,8 @@ func check(config map[string]string) (out []kind.Mistake) {
 	bad := func(setting, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: setting, Msg: fmt.Sprintf(format, a...)})
 	}
-	heartbeat, election := duration(config, "heartbeat"), duration(config, "election")
+	all := withDefaults(config)
+	heartbeat, election := kind.Duration(all, "heartbeat"), kind.Duration(all, "election")
 	if election < 5*heartbeat {
 		at := "election"
 		if config[at] == "" {
@@ -57,7 +58,7 @@ func check(config map[string]string) (out []kind.Mistake) {
 		bad(at, "election %s is less than 5 times heartbeat %s, which etcd refuses", quantity.Duration(election), quantity.Duration(heartbeat))
 	}
 	for _, name := range []string{"heartbeat", "election"} {
-		if d := duration(config, name); d%time.Millisecond != 0 {
+		if d := kind.Duration(all, name); d%time.Millisecond != 0 {
 			bad(name, "%s %s is not in whole milliseconds", name, quantity.Duration(d))
 		}
 	}
@@ -79,12 +80,7 @@ func check(config map[string]string) (out []kind.Mistake) {
 	return out
 }
 
-// duration is a setting that is a time, or its default.
-func duration(config map[string]string, name string) time.Duration {
-	return kind.Duration(withDefaults(config), name)
-}
-
-// withDefaults returns all settings that are in force.
+// withDefaults returns all active settings.
 func withDefaults(config map[string]string) map[string]string {
 	return kind.Kind{Settings: settings}.WithDefaults(config)
 }

@@ -2,9 +2,110 @@ package etcd
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"brownout/cluster"
 )
+
+// replaceWithin bounds the exchange of a member.
+const replaceWithin = 3 * time.Second
+
+// lostData reports whether a node that ran before has no data any more.
+func (t *Server) lostData(n *cluster.Node) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	before := t.started[n.Name()]
+	t.started[n.Name()] = true
+	if !before {
+		return false
+	}
+	_, err := os.Stat(filepath.Join(n.Data(), strings.TrimPrefix(data, "/data")))
+	return errors.Is(err, os.ErrNotExist)
+}
+
+// replace does what an operator does about a member whose disk is gone: the others forget it,
+// and take in a new one in its place. etcd itself refuses to start without the data, since the
+// member might break its promises. It returns the new cluster as --initial-cluster has it.
+func (t *Server) replace(n *cluster.Node) (members string, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), replaceWithin)
+	defer cancel()
+	err = errors.New("it has no other member")
+	for _, p := range n.Peers() {
+		if p == n {
+			continue
+		}
+		if members, err = t.replaceBy(ctx, p, n); err == nil {
+			return members, nil
+		}
+	}
+	return "", fmt.Errorf("replace %s: %w", n.Name(), err)
+}
+
+// replaceBy asks one of the other nodes.
+func (t *Server) replaceBy(ctx context.Context, by, n *cluster.Node) (string, error) {
+	c, err := t.conn(by)
+	if err != nil {
+		return "", err
+	}
+	members := pb.NewClusterClient(c.ClientConn)
+	list, err := members.MemberList(ctx, &pb.MemberListRequest{})
+	if err != nil {
+		return "", err
+	}
+	own := url(n.IP4(), peerPort)
+	for _, m := range list.GetMembers() {
+		if len(m.GetPeerURLs()) > 0 && m.GetPeerURLs()[0] == own {
+			if _, err := members.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: m.GetID()}); err != nil {
+				return "", err
+			}
+		}
+	}
+	added, err := members.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{own}})
+	if err != nil {
+		return "", err
+	}
+	t.known(ctx, n, added.GetMember().GetID())
+	var all []string
+	for _, m := range added.GetMembers() {
+		name := m.GetName()
+		if m.GetID() == added.GetMember().GetID() {
+			name = n.Name() // which it tells the others when it has started
+		}
+		all = append(all, name+"="+m.GetPeerURLs()[0])
+	}
+	return strings.Join(all, ","), nil
+}
+
+// known waits until the other nodes know a new member, as far as they answer: it asks one of them
+// who it is, and would take itself for the old one.
+func (t *Server) known(ctx context.Context, n *cluster.Node, id uint64) {
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for _, p := range n.Peers() {
+		for p != n {
+			c, err := t.conn(p)
+			if err != nil {
+				break
+			}
+			names, err := members(ctx, c)
+			if _, ok := names[id]; ok || err != nil {
+				break
+			}
+			select {
+			case <-ctx.Done():
+				return
+			case <-tick.C:
+			}
+		}
+	}
+}
 
 // members returns the names of a cluster's members by their numbers, as a node has them.
 func members(ctx context.Context, c *conn) (map[uint64]string, error) {

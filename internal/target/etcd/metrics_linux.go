@@ -18,8 +18,8 @@ type series struct {
 	scale float64 // from its unit to ours
 }
 
-// serieses are what is taken from /metrics, by their names there. etcd has them without labels.
-var serieses = map[string]series{
+// scraped are what is taken from /metrics, by their names there. etcd has them without labels.
+var scraped = map[string]series{
 	"etcd_disk_wal_fsync_duration_seconds_count":      {run.EtcdFsyncs, 1},
 	"etcd_disk_wal_fsync_duration_seconds_sum":        {run.EtcdFsyncTime, 1e9},
 	"etcd_disk_backend_commit_duration_seconds_count": {run.EtcdCommits, 1},
@@ -76,7 +76,7 @@ func (s *scraper) add(ctx context.Context, n *cluster.Node, v map[string]float64
 func numbers(text []byte, v map[string]float64) {
 	for line := range bytes.Lines(text) {
 		name, value, ok := bytes.Cut(bytes.TrimSpace(line), []byte(" "))
-		s, wanted := serieses[string(name)]
+		s, wanted := scraped[string(name)]
 		if !ok || !wanted {
 			continue
 		}

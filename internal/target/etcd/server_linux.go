@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -34,9 +33,7 @@ const data = "/data/etcd"
 
 // Server starts etcd on a cluster's nodes.
 type Server struct {
-	config  map[string]string // all settings in force
-	path    string            // of the program, on the host and in boxes
-	version string
+	kind.Installed
 	port    int // where it serves clients
 	metrics scraper
 
@@ -49,7 +46,7 @@ type Server struct {
 // Speaking answers for any program that speaks etcd's protocol on a port: who leads, and whether
 // it serves.
 func Speaking(port int) *Server {
-	return &Server{port: port, config: withDefaults(nil), conns: map[string]*conn{}, started: map[string]bool{}}
+	return &Server{port: port, conns: map[string]*conn{}, started: map[string]bool{}}
 }
 
 // Open is the target's [kind.Constructor].
@@ -58,15 +55,15 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 		return nil, err
 	}
 	t := Speaking(clientPort)
-	t.config = withDefaults(p.Config)
+	t.Config = withDefaults(p.Config)
 	var err error
-	if t.path, t.version, err = Recipe.Find(t.config["version"]); err != nil {
+	if t.Path, t.Version, err = Recipe.Find(t.Config["version"]); err != nil {
 		return nil, err
 	}
-	if tooOld(t.version) {
-		return nil, fmt.Errorf("%w: %s is etcd %s, and the oldest that can be tested is 3.5: brownout target build etcd", errors.ErrUnsupported, t.path, t.version)
+	if tooOld(t.Version) {
+		return nil, fmt.Errorf("%w: %s is etcd %s, and the oldest that can be tested is 3.5: brownout target build etcd", errors.ErrUnsupported, t.Path, t.Version)
 	}
-	t.config["version"] = t.version
+	t.Config["version"] = t.Version
 	return t, nil
 }
 
@@ -77,23 +74,12 @@ func tooOld(version string) bool {
 	return err == nil && (major < 3 || major == 3 && minor < 5)
 }
 
-// Program implements [cluster.Installed].
-func (t *Server) Program() (path, version string) { return t.path, t.version }
-
-// Furniture implements [cluster.Furnished]: a program that was built lies in a user's home.
-func (t *Server) Furniture() cluster.Furniture { return cluster.Furniture{Show: []string{t.path}} }
-
-// Settings implements [cluster.Configured].
-func (t *Server) Settings() (config, downstream map[string]string, err error) {
-	return t.config, nil, nil
-}
-
 // ClientPort implements [cluster.Server].
 func (t *Server) ClientPort() int { return t.port }
 
 // Protocol implements [cluster.Speaker].
 func (t *Server) Protocol() (name string, options map[string]string) {
-	return Kind.Name, map[string]string{optionReads: t.config[optionReads]}
+	return Kind.Name, map[string]string{optionReads: t.Config[optionReads]}
 }
 
 // Ping implements [cluster.Pinger]. Go's HTTP server answers this by itself, before any handler.
@@ -120,28 +106,19 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 		listen += "," + url(n.IP6(), clientPort)
 	}
 	argv := []string{
-		t.path, "--name=" + n.Name(), "--data-dir=" + data,
+		t.Path, "--name=" + n.Name(), "--data-dir=" + data,
 		"--listen-peer-urls=" + url(n.IP4(), peerPort), "--initial-advertise-peer-urls=" + url(n.IP4(), peerPort),
 		"--listen-client-urls=" + listen, "--advertise-client-urls=" + clients,
 		"--initial-cluster=" + members, "--initial-cluster-state=" + state,
 		"--strict-reconfig-check=false", // which has a member that lost its data wait until the others were connected for 5 s
-		"--heartbeat-interval=" + milliseconds(t.config, "heartbeat"), "--election-timeout=" + milliseconds(t.config, "election"),
-		"--snapshot-count=" + t.config["snapshot_count"], "--quota-backend-bytes=" + t.config["quota"],
+		"--heartbeat-interval=" + milliseconds(t.Config, "heartbeat"), "--election-timeout=" + milliseconds(t.Config, "election"),
+		"--snapshot-count=" + t.Config["snapshot_count"], "--quota-backend-bytes=" + t.Config["quota"],
 	}
-	procs, _ := strconv.Atoi(t.config["procs"]) // it was checked
-	if procs == 0 {
-		procs = max(1, (runtime.NumCPU()+len(all)-1)/len(all))
-	}
-	return cluster.Command{
-		Argv: append(argv, strings.Fields(t.config["flags"])...),
-		Env:  []string{"GOMAXPROCS=" + strconv.Itoa(procs)},
-	}
+	return cluster.Command{Argv: append(argv, strings.Fields(t.Config["flags"])...), Env: t.GoEnv(n)}
 }
 
-func url(a netip.Addr, port int) string { return "http://" + hostPort(a, port) }
-
-func hostPort(a netip.Addr, port int) string {
-	return net.JoinHostPort(a.String(), strconv.Itoa(port))
+func url(a netip.Addr, port int) string {
+	return "http://" + netip.AddrPortFrom(a, uint16(port)).String()
 }
 
 func milliseconds(config map[string]string, name string) string {
@@ -153,7 +130,7 @@ func milliseconds(config map[string]string, name string) string {
 func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
 	st, leader, err := t.ask(ctx, n)
 	if err != nil {
-		return cluster.Status{Node: n.Name(), Err: err}, err
+		return cluster.Status{}, err
 	}
 	return cluster.Status{
 		Node: n.Name(), Ready: leader != "", Role: role(st), Leader: leader, Term: st.GetRaftTerm(), Applied: st.GetRaftAppliedIndex(),
@@ -221,7 +198,7 @@ func (t *Server) conn(n *cluster.Node) (*conn, error) {
 	if c := t.conns[n.Name()]; c != nil {
 		return c, nil
 	}
-	c, err := newConn(hostPort(n.IP4(), t.port), func(ctx context.Context, _, addr string) (net.Conn, error) {
+	c, err := newConn(n.Addr(t.port), func(ctx context.Context, _, addr string) (net.Conn, error) {
 		return inside.Dial(ctx, n, addr)
 	}, handshake, grpc.WithIdleTimeout(idle))
 	if err == nil {

@@ -5,7 +5,6 @@ package inside
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -32,27 +31,6 @@ type HTTP struct {
 	clients map[string]*http.Client // by node
 }
 
-// Get returns the body of the answer to a request for url, whose host must be an address.
-func (h *HTTP) Get(ctx context.Context, n *cluster.Node, url string) ([]byte, error) {
-	return h.do(ctx, n, http.MethodGet, url, nil)
-}
-
-// JSON posts a question, or asks without one if it is nil, and decodes the answer.
-func (h *HTTP) JSON(ctx context.Context, n *cluster.Node, url string, question io.Reader, answer any) error {
-	method := http.MethodGet
-	if question != nil {
-		method = http.MethodPost
-	}
-	b, err := h.do(ctx, n, method, url, question)
-	if err != nil {
-		return err
-	}
-	if err := json.Unmarshal(b, answer); err != nil {
-		return fmt.Errorf("ask %s: %w", url, err)
-	}
-	return nil
-}
-
 // A StatusError is an answer that is not 200.
 type StatusError struct {
 	URL  string
@@ -67,10 +45,11 @@ func (e *StatusError) Error() string {
 // longest answer that is read.
 const longest = 16 << 20
 
-func (h *HTTP) do(ctx context.Context, n *cluster.Node, method, url string, body io.Reader) ([]byte, error) {
+// Get returns the response body for url, whose host must be an address.
+func (h *HTTP) Get(ctx context.Context, n *cluster.Node, url string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, Within)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, url, body)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
 	}

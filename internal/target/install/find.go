@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"brownout/internal/target/kind"
 )
 
 // DirEnv names the folder of built programs, in place of the one in the user's cache.
@@ -91,34 +93,19 @@ func (r Recipe) Find(version string) (path, found string, err error) {
 			others = append(others, found+" in "+path)
 		}
 	}
-	return "", "", &missingError{Name: r.Name, Version: version, Others: others, Why: err}
-}
-
-// A missingError is a program that this host does not have in the version that is wanted.
-type missingError struct {
-	Name, Version string   // Version is "" for any
-	Others        []string // versions that it has
-	Why           error    // that an installed one is of no use; nil if there is none
-}
-
-func (e *missingError) Error() string {
-	what, build := e.Name, e.Name
-	if e.Version != "" {
-		what += " " + e.Version
-		build += "@" + e.Version
+	what, build := r.Name, r.Name
+	if version != "" {
+		what, build = what+" "+version, build+"@"+version
 	}
-	msg := what + " is not on this host"
-	if len(e.Others) > 0 {
-		msg += ", which has " + strings.Join(e.Others, ", ")
+	what += " is not installed"
+	if len(others) > 0 {
+		what += "; found " + strings.Join(others, ", ")
 	}
-	if e.Why != nil && !errors.Is(e.Why, exec.ErrNotFound) {
-		msg += fmt.Sprintf(" (%v)", e.Why)
+	if err != nil && !errors.Is(err, exec.ErrNotFound) {
+		what += fmt.Sprintf(" (%v)", err)
 	}
-	return msg + ": brownout target build " + build
+	return "", "", kind.Missing("%s: brownout target build %s", what, build)
 }
-
-// Is makes every missingError match [errors.ErrUnsupported].
-func (e *missingError) Is(target error) bool { return target == errors.ErrUnsupported }
 
 // askWithin bounds the question to a program which version it is.
 const askWithin = 10 * time.Second
@@ -131,7 +118,7 @@ func (r Recipe) version(path string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), askWithin)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, path, "--version").CombinedOutput()
-	if v := told.FindString(string(out)); v != "" {
+	if v := versionInText.FindString(string(out)); v != "" {
 		return v, nil
 	}
 	if err != nil {
@@ -158,18 +145,8 @@ func runs(path string) error {
 		return nil
 	}
 	if want, ok := machines[runtime.GOARCH]; ok && f.Machine != want {
-		return &wrongMachineError{path, f.Machine}
+		return kind.Missing("%s is built for %v, but this host is %s: remove it and build it here",
+			path, f.Machine, runtime.GOARCH)
 	}
 	return nil
 }
-
-type wrongMachineError struct {
-	path    string
-	machine elf.Machine
-}
-
-func (e *wrongMachineError) Error() string {
-	return fmt.Sprintf("%s is a program for %v, and this host is %s: remove it and build it here", e.path, e.machine, runtime.GOARCH)
-}
-
-func (e *wrongMachineError) Is(target error) bool { return target == errors.ErrUnsupported }

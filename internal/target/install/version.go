@@ -11,8 +11,8 @@ import (
 // full is a whole version, as 3.6.17 or 3.8.0-alpha.0.
 var full = regexp.MustCompile(`^\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$`)
 
-// told finds a version in what a program prints.
-var told = regexp.MustCompile(`\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?`)
+// versionInText finds a version in what a program prints.
+var versionInText = regexp.MustCompile(`\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?`)
 
 // latest stands for the newest version that is known, or there.
 const latest = "latest"

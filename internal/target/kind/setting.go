@@ -2,6 +2,7 @@ package kind
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -82,12 +83,7 @@ func (s Setting) number(t string) (int64, error) {
 
 // Check says what is wrong with each of some settings.
 func Check(known []Setting, config map[string]string, of string) (out []Mistake) {
-	names := make([]string, 0, len(config))
-	for name := range config {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(config)) {
 		s, ok := named(known, name)
 		if !ok {
 			out = append(out, Mistake{Setting: name, Msg: fmt.Sprintf("unknown setting %q of %s", name, of)})

@@ -72,7 +72,7 @@ func newBed(t testing.TB, ctx context.Context, l plan.Load) *bed {
 		Spool: filepath.Join(b.dir, run.SpoolFile), History: filepath.Join(b.dir, run.HistoryFile),
 	}
 	for _, n := range b.cluster.Nodes() {
-		b.spec.Endpoints = append(b.spec.Endpoints, workload.Endpoint{Node: n.Name(), Addr: hostPort(n.IP4(), kvClientPort)})
+		b.spec.Endpoints = append(b.spec.Endpoints, workload.Endpoint{Node: n.Name(), Addr: n.Addr(kvClientPort)})
 	}
 	if b.load, err = workload.Start(ctx, "/proc/self/exe", b.cluster.ClientNetNS(), filepath.Join(b.dir, "load.log"), id); err != nil {
 		t.Fatal(err)

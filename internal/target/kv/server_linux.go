@@ -44,7 +44,6 @@ type Server struct {
 	config  map[string]any
 	through map[string]any // the nodes' settings of downstream; nil: they write through to nothing
 	mu      sync.Mutex
-	clients map[string]*http.Client   // by admin socket
 	askers  map[asked]*kvserver.Asker // of what is asked for many times a second
 	own     map[string]map[string]any // settings of single nodes, by their names; see Reset
 }
@@ -56,7 +55,7 @@ func Open(p plan.Target, _ string) (cluster.Target, error) { return New(p.Config
 // of kvserver's configuration (log, reads, heartbeat, ...). All that is wrong
 // with them is reported at once; what the cluster decides cannot be set.
 func New(settings map[string]string) (*Server, error) {
-	t := &Server{config: map[string]any{}, clients: map[string]*http.Client{}, askers: map[asked]*kvserver.Asker{}}
+	t := &Server{config: map[string]any{}, askers: map[asked]*kvserver.Asker{}}
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		value := settings[name]
@@ -210,13 +209,13 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 	}
 	var config []byte
 	var err error
-	switch c := n.Cache(); {
-	case n == c:
+	switch c := n.Cache(); c {
+	case n:
 		config, err = cacheJSON(peers[0])
-	case c != nil:
-		config, err = t.json(peers, n.Rank(), c.IP4())
+	case nil:
+		config, err = t.json(peers, n.Rank(), netip.Addr{}) // invalid as a downstream: kvserver reports it
 	default:
-		config, err = t.json(peers, n.Rank(), netip.Addr{}) // which no downstream has: kvserver says so
+		config, err = t.json(peers, n.Rank(), c.IP4())
 	}
 	if err != nil {
 		config = fmt.Appendf(nil, "%q", err) // cannot happen: it was encoded before; kvserver would say what it is
@@ -236,7 +235,7 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	defer cancel()
 	st, err := t.asker(n.Admin(), "status").Status(ctx)
 	if err != nil {
-		return cluster.Status{Node: n.Name(), Err: err}, err
+		return cluster.Status{}, err
 	}
 	// A leader serves once the barrier of its term is applied; a follower, once it knows a leader.
 	ready := func(g kvserver.GroupStatus) bool { return g.Leader != "" && (g.Role != "leader" || g.Readable) }
@@ -358,13 +357,16 @@ func (t *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest
 	return out, nil
 }
 
-// get asks an admin socket. Connections are kept: ten questions a second.
+// get makes an occasional request to an admin socket; frequent ones use an asker.
 func (t *Server) get(ctx context.Context, socket, path string, into any) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://kvserver"+path, nil)
 	if err != nil {
 		return err
 	}
-	resp, err := t.client(socket).Do(req)
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", socket)
+	}
+	resp, err := (&http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}).Do(req)
 	if err != nil {
 		return fmt.Errorf("ask %s%s: %w", socket, path, err)
 	}
@@ -376,22 +378,4 @@ func (t *Server) get(ctx context.Context, socket, path string, into any) error {
 		return fmt.Errorf("ask %s%s: %w", socket, path, err)
 	}
 	return nil
-}
-
-func (t *Server) client(socket string) *http.Client {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	c, ok := t.clients[socket]
-	if !ok {
-		c = &http.Client{Transport: &http.Transport{
-			MaxIdleConnsPerHost: 4,
-			IdleConnTimeout:     30 * time.Second,
-			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-				var d net.Dialer
-				return d.DialContext(ctx, "unix", socket)
-			},
-		}}
-		t.clients[socket] = c
-	}
-	return c
 }

@@ -17,6 +17,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/sys/netns"
+	"brownout/internal/target/kind"
 	"brownout/internal/undo"
 	"brownout/internal/workload"
 )
@@ -52,7 +53,7 @@ func TestWrongSettingsAreRefused(t *testing.T) {
 }
 
 func TestConfigurationNamesTheOthers(t *testing.T) {
-	s := &Server{config: map[string]string{setSync: always, setConf: "max_payload: 8MB"}}
+	s := &Server{Installed: kind.Installed{Config: map[string]string{setSync: always, setConf: "max_payload: 8MB"}}}
 	n := cluster.NewNode(t.TempDir(), 1, 3)
 	text := string(s.configuration(n))
 	for _, part := range []string{"server_name: n2\n", `sync_interval: "always"`, `["nats://10.77.0.1:6222", "nats://10.77.0.3:6222"]`, "max_payload: 8MB\n"} {

@@ -33,16 +33,16 @@ const account = "$G"
 // bucket does not exist, it is made.
 func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
 	if len(n.Peers()) == 1 { // which has no Raft
-		err := t.maker.make(ctx, n)
+		err := t.bucketCreator.make(ctx, n)
 		return cluster.Status{Node: n.Name(), Ready: true, Role: cluster.RoleLeader, Leader: n.Name()}, err
 	}
-	body, err := t.monitor.Get(ctx, n, "http://"+hostPort(n, monitorPort)+"/raftz?acc="+account)
+	body, err := t.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/raftz?acc="+account)
 	if err != nil {
 		return cluster.Status{}, err
 	}
 	g, err := bucketGroup(body)
 	if errors.Is(err, errNoBucket) {
-		err = errors.Join(err, t.maker.make(ctx, n))
+		err = errors.Join(err, t.bucketCreator.make(ctx, n))
 	}
 	if err != nil {
 		return cluster.Status{}, err
@@ -78,9 +78,9 @@ func (g group) status(node string) cluster.Status {
 	return st
 }
 
-// A maker makes the bucket, as programs do that use one: a cluster that lost it, too, has an
+// A bucketCreator makes the bucket, as programs do that use one: a cluster that lost it, too, has an
 // empty one afterwards.
-type maker struct {
+type bucketCreator struct {
 	mu   sync.Mutex
 	next time.Time // of the next try
 	made bool      // by a node without others
@@ -89,7 +89,7 @@ type maker struct {
 // makeEvery is the time between two tries: servers refuse until they have found each other.
 const makeEvery = 100 * time.Millisecond
 
-func (m *maker) make(ctx context.Context, n *cluster.Node) error {
+func (m *bucketCreator) make(ctx context.Context, n *cluster.Node) error {
 	if !m.mu.TryLock() {
 		return errors.New("it is being made")
 	}
@@ -107,7 +107,7 @@ func (m *maker) make(ctx context.Context, n *cluster.Node) error {
 	c := newConn("make")
 	defer c.Close()
 	c.Connect = func(ctx context.Context, _, addr string) (net.Conn, error) { return inside.Dial(ctx, n, addr) }
-	answer, _, err := c.request(ctx, hostPort(n, clientPort), deadline, apiCreate, "", streamConfig(len(n.Peers())))
+	answer, _, err := c.request(ctx, n.Addr(clientPort), deadline, apiCreate, "", streamConfig(len(n.Peers())))
 	if err != nil {
 		return fmt.Errorf("make it: %w", err)
 	}
@@ -129,13 +129,10 @@ func (m *maker) make(ctx context.Context, n *cluster.Node) error {
 
 // streamConfig is the stream of a bucket, as NATS' own libraries make it.
 func streamConfig(replicas int) []byte {
-	b, err := json.Marshal(map[string]any{
+	b, _ := json.Marshal(map[string]any{
 		"name": stream, "subjects": []string{keys + ">"}, "num_replicas": replicas, "storage": "file", "retention": "limits", "discard": "new",
 		"max_msgs_per_subject": 1, "max_msgs": -1, "max_bytes": -1, "max_consumers": -1, "max_msg_size": -1,
 		"duplicate_window": 2 * time.Minute, "allow_rollup_hdrs": true, "deny_delete": true, "allow_direct": true,
-	})
-	if err != nil {
-		panic(err) // strings and numbers can be encoded
-	}
+	}) // strings and numbers always encode
 	return b
 }

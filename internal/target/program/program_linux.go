@@ -7,7 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -40,7 +40,7 @@ type Target struct {
 	asking   sync.Map // by node: a channel that holds a value while its leader command runs
 
 	mu    sync.Mutex
-	roles map[string]told // by node
+	roles map[string]roleAnswer // by node
 }
 
 // Open is the target's [kind.Constructor].
@@ -53,7 +53,7 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Target{p: *p, roles: map[string]told{}}
+	t := &Target{p: *p, roles: map[string]roleAnswer{}}
 	if t.p.Image != "" {
 		t.p.Image = within(dir, t.p.Image)
 		if st, err := os.Stat(t.p.Image); err != nil || !st.IsDir() {
@@ -74,7 +74,7 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 		return nil, &kind.FieldError{Field: "client", Err: err}
 	}
 	if ping, ok := t.ping(); ok {
-		return &pinged{t, ping}, nil
+		return &pingable{t, ping}, nil
 	}
 	return t, nil
 }
@@ -163,10 +163,7 @@ func (t *Target) Protocol() (string, map[string]string) {
 	if t.client != Lines {
 		return t.client, map[string]string{client.OptionForeign: "true"}
 	}
-	argv, err := json.Marshal(t.p.Client)
-	if err != nil {
-		argv = nil // strings can be encoded
-	}
+	argv, _ := json.Marshal(t.p.Client) // strings always encode
 	return Lines, map[string]string{argvOption: string(argv)}
 }
 
@@ -218,10 +215,10 @@ func (t *Target) Command(n *cluster.Node) cluster.Command {
 			"BROWNOUT_DATA=/data", "BROWNOUT_PEERS=" + strings.Join(peers, " "),
 		},
 	}
-	for _, name := range sorted(t.p.Env) {
+	for _, name := range slices.Sorted(maps.Keys(t.p.Env)) {
 		c.Env = append(c.Env, name+"="+expand(t.p.Env[name], n))
 	}
-	for _, name := range sorted(t.p.Files) {
+	for _, name := range slices.Sorted(maps.Keys(t.p.Files)) {
 		c.Files[name] = []byte(expand(t.p.Files[name], n))
 	}
 	return c
@@ -239,8 +236,7 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 func (t *Target) status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
 	st := cluster.Status{Node: n.Name()}
 	if err := t.ready(ctx, n); err != nil {
-		t.remember(n.Name(), told{}) // it may come back in another role
-		st.Err = err
+		t.remember(n.Name(), roleAnswer{}) // it may come back in another role
 		return st, err
 	}
 	st.Ready = true
@@ -248,13 +244,13 @@ func (t *Target) status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	case t.p.Leader.HTTP != "":
 		text, err := t.askHTTP(ctx, n, t.p.Leader)
 		if err != nil {
-			return cluster.Status{Node: n.Name(), Err: err}, err
+			return cluster.Status{}, err
 		}
 		st.Role, st.Leader = roleOf(text, n.Rank(), places(n))
 	case t.p.Leader.Command != nil:
 		said := t.askCommand(ctx, n)
 		if said.err != nil {
-			return cluster.Status{Node: n.Name(), Err: said.err}, said.err
+			return cluster.Status{}, said.err
 		}
 		st.Role, st.Leader = said.role, said.leader
 	case t.etcd != nil:
@@ -267,7 +263,7 @@ func (t *Target) status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 
 // ready says why a node does not serve yet.
 func (t *Target) ready(ctx context.Context, n *cluster.Node) error {
-	conn, err := inside.Dial(ctx, n, net.JoinHostPort(n.IP4().String(), strconv.Itoa(t.p.Port)))
+	conn, err := inside.Dial(ctx, n, n.Addr(t.p.Port))
 	if err != nil {
 		return fmt.Errorf("port %d, where clients connect: %w%s", t.p.Port, err, t.ports.instead(n, t.p.Port))
 	}
@@ -291,7 +287,7 @@ func (t *Target) askHTTP(ctx context.Context, n *cluster.Node, q plan.Question) 
 	if err != nil {
 		return "", err
 	}
-	body, err := t.http.Get(ctx, n, "http://"+net.JoinHostPort(n.IP4().String(), strconv.Itoa(port))+path)
+	body, err := t.http.Get(ctx, n, "http://"+n.Addr(port)+path)
 	if err != nil {
 		return "", err
 	}
@@ -300,7 +296,7 @@ func (t *Target) askHTTP(ctx context.Context, n *cluster.Node, q plan.Question) 
 
 // redisRole asks a server of the Redis protocol for its role; "" if it has none.
 func (t *Target) redisRole(ctx context.Context, n *cluster.Node) (role, leader string) {
-	conn, err := inside.Dial(ctx, n, net.JoinHostPort(n.IP4().String(), strconv.Itoa(t.p.Port)))
+	conn, err := inside.Dial(ctx, n, n.Addr(t.p.Port))
 	if err != nil {
 		return "", ""
 	}
@@ -322,14 +318,14 @@ func (t *Target) redisRole(ctx context.Context, n *cluster.Node) (role, leader s
 	return cluster.RoleFollower, leader
 }
 
-// A pinged target is one whose nodes can be asked whether they answer.
-type pinged struct {
+// A pingable target is one whose nodes can be asked whether they answer.
+type pingable struct {
 	*Target
 	ask cluster.Ping
 }
 
 // Ping implements [cluster.Pinger].
-func (p *pinged) Ping() cluster.Ping { return p.ask }
+func (p *pingable) Ping() cluster.Ping { return p.ask }
 
 // ping is a question that a node answers at once: one of its protocol, or that for readiness.
 func (t *Target) ping() (cluster.Ping, bool) {

@@ -14,8 +14,8 @@ const (
 	commandRest       = 10                     // but at least so many times as long as it ran
 )
 
-// told is what a command said of a node's role, and when.
-type told struct {
+// A roleAnswer is what a command said of a node's role, and when.
+type roleAnswer struct {
 	role, leader string
 	at           time.Time
 	took         time.Duration
@@ -35,21 +35,21 @@ func (t *Target) LeaderOf(ctx context.Context, n *cluster.Node) (string, error) 
 }
 
 // askCommand runs the leader command on a node, one at a time, or reuses its latest answer.
-func (t *Target) askCommand(ctx context.Context, n *cluster.Node) told {
+func (t *Target) askCommand(ctx context.Context, n *cluster.Node) roleAnswer {
 	v, _ := t.asking.LoadOrStore(n.Name(), make(chan struct{}, 1))
 	turn := v.(chan struct{})
 	select {
 	case turn <- struct{}{}:
 		defer func() { <-turn }()
 	case <-ctx.Done():
-		return told{err: context.Cause(ctx)}
+		return roleAnswer{err: context.Cause(ctx)}
 	}
 	if last, ok := t.recent(n.Name()); ok {
 		return last
 	}
 	began := time.Now()
 	out, err := n.Run(ctx, expandAll(t.p.Leader.Command, n)...)
-	now := told{at: time.Now(), took: time.Since(began), err: err}
+	now := roleAnswer{at: time.Now(), took: time.Since(began), err: err}
 	if err == nil {
 		var text string
 		if text, now.err = fieldOf(out, t.p.Leader.Field); now.err == nil {
@@ -61,7 +61,7 @@ func (t *Target) askCommand(ctx context.Context, n *cluster.Node) told {
 }
 
 // recent returns a node's latest answer, and whether it may be reused.
-func (t *Target) recent(node string) (told, bool) {
+func (t *Target) recent(node string) (roleAnswer, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	within := min(max(commandLeaderless, commandRest*t.roles[node].took), commandEvery)
@@ -73,7 +73,7 @@ func (t *Target) recent(node string) (told, bool) {
 	return t.roles[node], time.Since(t.roles[node].at) < within
 }
 
-func (t *Target) remember(node string, answer told) {
+func (t *Target) remember(node string, answer roleAnswer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.roles[node] = answer

@@ -2,8 +2,6 @@ package redis
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"os/exec"
 	"regexp"
 	"strconv"
@@ -25,32 +23,26 @@ var flavours = map[string]flavour{
 	ValkeyKind.Name: {ValkeyKind, "valkey-server", 8, "apt-get install valkey-server"},
 }
 
-// A missingError is a program that this host cannot run.
-type missingError struct{ msg string }
-
-func (e *missingError) Error() string { return e.msg }
-func (e *missingError) Unwrap() error { return errors.ErrUnsupported }
-
 var versionForm = regexp.MustCompile(`\bv=((\d+)\.\S+)`)
 
 // find returns the program's path and version.
 func (f flavour) find() (path, version string, err error) {
 	path, err = exec.LookPath(f.program)
 	if err != nil {
-		return "", "", &missingError{fmt.Sprintf("%s is not installed: %s", f.program, f.install)}
+		return "", "", kind.Missing("%s is not installed: %s", f.program, f.install)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, path, "--version").Output()
 	if err != nil {
-		return "", "", &missingError{fmt.Sprintf("%s does not run on this host: %v", path, err)}
+		return "", "", kind.Missing("%s does not run on this host: %v", path, err)
 	}
 	m := versionForm.FindSubmatch(out)
 	if m == nil {
-		return "", "", &missingError{fmt.Sprintf("%s --version says %.80q: that is no version", path, out)}
+		return "", "", kind.Missing("%s --version says %.80q: that is no version", path, out)
 	}
 	if major, _ := strconv.Atoi(string(m[2])); major < f.least {
-		return "", "", &missingError{fmt.Sprintf("%s is version %s; brownout needs %d or later", path, m[1], f.least)}
+		return "", "", kind.Missing("%s is version %s; brownout needs %d or later", path, m[1], f.least)
 	}
 	return path, string(m[1]), nil
 }

@@ -6,8 +6,6 @@ import (
 	_ "embed"
 	"encoding/hex"
 	"fmt"
-	"maps"
-	"net"
 	"slices"
 	"strconv"
 	"time"
@@ -26,11 +24,8 @@ const (
 // Server runs a server and a sentinel on each node of a cluster. The first node is the primary
 // until the sentinels decide otherwise.
 type Server struct {
-	flavour flavour
-	path    string
-	version string
-	config  map[string]string // defaults included
-	asked   asker
+	kind.Installed
+	asked asker
 }
 
 // Open is the target's [kind.Constructor].
@@ -39,21 +34,8 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 	if err := f.kind.Validate(p.Config); err != nil {
 		return nil, err
 	}
-	t := &Server{flavour: f, config: f.kind.WithDefaults(p.Config)}
-	var err error
-	t.path, t.version, err = t.flavour.find()
-	return t, err
-}
-
-// Program implements [cluster.Installed].
-func (t *Server) Program() (path, version string) { return t.path, t.version }
-
-// Furniture implements [cluster.Furnished]: the program may be in a place of its own.
-func (t *Server) Furniture() cluster.Furniture { return cluster.Furniture{Show: []string{t.path}} }
-
-// Settings implements [cluster.Configured].
-func (t *Server) Settings() (config, downstream map[string]string, err error) {
-	return maps.Clone(t.config), nil, nil
+	path, version, err := f.find()
+	return &Server{Installed: kind.Installed{Path: path, Version: version, Config: f.kind.WithDefaults(p.Config)}}, err
 }
 
 // ClientPort implements [cluster.Server].
@@ -62,7 +44,7 @@ func (t *Server) ClientPort() int { return serverPort }
 // Protocol implements [cluster.Speaker].
 func (t *Server) Protocol() (name string, options map[string]string) {
 	return Protocol, map[string]string{
-		optSentinel: strconv.Itoa(sentinelPort), optWait: t.config[setWait], optWaitTime: t.config[setWaitTime], optReads: t.config[setReads],
+		optSentinel: strconv.Itoa(sentinelPort), optWait: t.Config[setWait], optWaitTime: t.Config[setWaitTime], optReads: t.Config[setReads],
 	}
 }
 
@@ -79,7 +61,7 @@ var start []byte
 // Command implements [cluster.Target].
 func (t *Server) Command(n *cluster.Node) cluster.Command {
 	return cluster.Command{
-		Argv: []string{"/bin/sh", "/run/start.sh", t.path},
+		Argv: []string{"/bin/sh", "/run/start.sh", t.Path},
 		Files: map[string][]byte{
 			"run/start.sh":            start,
 			"run/settings.conf":       t.settingsFile(),
@@ -99,16 +81,16 @@ func (t *Server) settingsFile() []byte {
 	line("protected-mode no")
 	line("dir /data")
 	line("appendonly yes")
-	line("appendfsync", t.config[setFsync])
+	line("appendfsync", t.Config[setFsync])
 	line(`save ""`)                    // the append-only file has it all
 	line("repl-diskless-sync-delay 0") // a replica need not wait for others to come
-	line("min-replicas-to-write", t.config[setReplicas])
+	line("min-replicas-to-write", t.Config[setReplicas])
 	line("min-replicas-max-lag", int(t.duration(setReplicaLag)/time.Second))
-	line(t.config[setConf])
+	line(t.Config[setConf])
 	return b.Bytes()
 }
 
-func (t *Server) duration(name string) time.Duration { return kind.Duration(t.config, name) }
+func (t *Server) duration(name string) time.Duration { return kind.Duration(t.Config, name) }
 
 // firstServer is the configuration file that a server finds at its very first start. Later
 // it says what the sentinels made of the server.
@@ -123,7 +105,7 @@ func firstServer(n *cluster.Node) []byte {
 // firstSentinel is the configuration file that a sentinel finds at its very first start. It
 // has what sentinels else learn of each other and of replicas in the first ten seconds: until
 // then there would be no failover. They get their limit for servers that are down later, see
-// [Server.impatient].
+// [Server.setDownAfterOnce].
 func (t *Server) firstSentinel(n *cluster.Node) []byte {
 	var b bytes.Buffer
 	line := func(words ...any) { fmt.Fprintln(&b, words...) }
@@ -160,8 +142,4 @@ func nodeAt(peers []*cluster.Node, host string) string {
 		return ""
 	}
 	return peers[i].Name()
-}
-
-func hostPort(n *cluster.Node, port int) string {
-	return net.JoinHostPort(n.IP4().String(), strconv.Itoa(port))
 }

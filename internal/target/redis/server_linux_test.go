@@ -53,9 +53,9 @@ func TestProgramThatCannotRunIsNamed(t *testing.T) {
 }
 
 func TestSettingsReachTheServer(t *testing.T) {
-	s := &Server{config: map[string]string{
+	s := &Server{Installed: kind.Installed{Config: map[string]string{
 		setFsync: "always", setReplicas: "1", setReplicaLag: "2s", setDownAfter: "300ms", setFailover: "3s", setConf: "hz 50\nmaxmemory 10mb",
-	}}
+	}}}
 	n := cluster.NewNode(t.TempDir(), 1, 3)
 	files := s.Command(n).Files
 	for file, lines := range map[string][]string{

@@ -34,7 +34,7 @@ func (a *asker) ask(ctx context.Context, n *cluster.Node, port int, commands ...
 		question = resp.AppendCommand(question, c...)
 	}
 	answers := make([]resp.Reply, len(commands))
-	_, err := conns.Ask(ctx, hostPort(n, port), deadline, question, func(in *bufio.Reader) (err error) {
+	_, err := conns.Ask(ctx, n.Addr(port), deadline, question, func(in *bufio.Reader) (err error) {
 		for i := range answers {
 			if answers[i], err = resp.Read(in); err != nil {
 				return err
@@ -76,16 +76,16 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	}
 	st, err := status(n, server[0], server[1], sentinel[0], sentinel[1])
 	if err == nil && st.Ready {
-		st.Ready, err = t.impatient(ctx, n, pairs(sentinel[1]))
+		st.Ready, err = t.setDownAfterOnce(ctx, n, pairs(sentinel[1]))
 	}
 	return st, err
 }
 
-// impatient gives a sentinel the limit after which it takes a server for down, as soon as the
+// setDownAfterOnce gives a sentinel the limit after which it takes a server for down, as soon as the
 // primary has answered it once, and reports whether it has that limit. A sentinel sends its first
 // question after a second and counts from its own start: with a short limit from the beginning,
 // it would have replaced a healthy primary.
-func (t *Server) impatient(ctx context.Context, n *cluster.Node, said map[string]string) (bool, error) {
+func (t *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, said map[string]string) (bool, error) {
 	limit := strconv.FormatInt(t.duration(setDownAfter).Milliseconds(), 10)
 	if said["down-after-milliseconds"] == limit {
 		return true, nil

@@ -1,7 +1,6 @@
 package zookeeper
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -9,6 +8,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"brownout/internal/target/kind"
 )
 
 // A program is a ZooKeeper of this host with the Java that runs it.
@@ -25,11 +26,7 @@ const leastJava = 17
 // packageJars is where Debian's packages have what is written in Java.
 const packageJars = "/usr/share/java"
 
-// A missingError is a program that this host lacks, or has too old.
-type missingError struct{ what, cure string }
-
-func (e *missingError) Error() string { return e.what + ": " + e.cure }
-func (e *missingError) Unwrap() error { return errors.ErrUnsupported }
+func missing(what, remedy string) error { return kind.Missing("%s: %s", what, remedy) }
 
 // find looks for a ZooKeeper in a directory, or for the host's package if that is "".
 func find(home string) (program, error) {
@@ -41,21 +38,21 @@ func find(home string) (program, error) {
 	dir, classes := packageJars, packageJars+"/zookeeper.jar:"+packageJars+"/slf4j-simple.jar"
 	if home != "" {
 		if !shown(home) {
-			return p, &missingError{"nodes do not see " + home, "move it below /opt"}
+			return p, missing("nodes do not see "+home, "move it below /opt")
 		}
 		dir, classes = filepath.Join(home, "lib"), filepath.Join(home, "lib", "*")
 	}
 	jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")) // the pattern is good
 	switch {
 	case len(jars) != 1 && home != "":
-		return p, &missingError{fmt.Sprintf("%s has %d files zookeeper-VERSION.jar, not one", dir, len(jars)), "name a directory as unpacked from Apache's archive, apache-zookeeper-VERSION-bin"}
+		return p, missing(fmt.Sprintf("%s has %d files zookeeper-VERSION.jar, not one", dir, len(jars)), "name a directory as unpacked from Apache's archive, apache-zookeeper-VERSION-bin")
 	case len(jars) == 0:
-		return p, &missingError{"ZooKeeper is not installed", "apt-get install zookeeper, or unpack Apache's archive below /opt and name it in target.config.home"}
+		return p, missing("ZooKeeper is not installed", "apt-get install zookeeper, or unpack Apache's archive below /opt and name it in target.config.home")
 	}
 	p.jar, p.classes = jars[len(jars)-1], classes
 	p.version = versionOf(p.jar)
 	if major, minor := numbers(p.version); major < 3 || major == 3 && minor < 8 {
-		return p, &missingError{"ZooKeeper " + p.version + " is too old", "brownout runs 3.8 and newer"}
+		return p, missing("ZooKeeper "+p.version+" is too old", "brownout runs 3.8 and newer")
 	}
 	return p, nil
 }
@@ -65,21 +62,21 @@ func findJava() (string, error) {
 	const install = "apt-get install default-jre-headless"
 	path, err := exec.LookPath("java")
 	if err != nil {
-		return "", &missingError{"ZooKeeper needs Java, which is not installed", install}
+		return "", missing("ZooKeeper needs Java, which is not installed", install)
 	}
 	if path, err = filepath.EvalSymlinks(path); err != nil {
 		return "", fmt.Errorf("find Java: %w", err)
 	}
 	if !shown(path) {
-		return "", &missingError{"nodes do not see " + path, "have a java below /usr or /opt first in the PATH"}
+		return "", missing("nodes do not see "+path, "have a java below /usr or /opt first in the PATH")
 	}
 	release, err := os.ReadFile(filepath.Join(filepath.Dir(path), "../release"))
 	if err != nil {
-		return "", &missingError{path + " does not say which version it is", install}
+		return "", missing(path+" does not say which version it is", install)
 	}
 	version := javaVersion(string(release))
 	if major, _ := numbers(version); major < leastJava {
-		return "", &missingError{fmt.Sprintf("Java %s is too old, %d is needed", version, leastJava), install}
+		return "", missing(fmt.Sprintf("Java %s is too old, %d is needed", version, leastJava), install)
 	}
 	return path, nil
 }

@@ -76,21 +76,9 @@ func check(config map[string]string) (out []kind.Mistake) {
 	return out
 }
 
-// value is a setting in its canonical form, or its default; "" if it is neither.
+// value returns a setting in its canonical form, or its default; "" if it has neither.
 func value(config map[string]string, name string) string {
-	i := slices.IndexFunc(settings, func(s kind.Setting) bool { return s.Name == name })
-	text := config[name]
-	if text == "" {
-		text = settings[i].Default
-	}
-	if text == "" {
-		return ""
-	}
-	v, err := settings[i].Canonical(text)
-	if err != nil { // said by kind.Check
-		return ""
-	}
-	return v
+	return kind.Kind{Settings: settings}.WithDefaults(config)[name]
 }
 
 // number is a setting that is a count or a size.

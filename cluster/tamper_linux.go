@@ -20,7 +20,7 @@ func (s *Switch) Intact(ctx context.Context, src, dst int) error {
 	}
 	s.mu.Lock()
 	from, to := s.ports[src], s.ports[dst]
-	imp := s.inOut[[2]int{src, dst}]
+	imp := s.active[[2]int{src, dst}]
 	netemAt := 0
 	if p := s.emu.pairs[[2]int{src, dst}]; p != nil && p.imp != (wire.Impairment{}) && !imp.Partition {
 		netemAt = p.index

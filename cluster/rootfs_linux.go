@@ -13,22 +13,22 @@ import (
 	"brownout/internal/sys/mount"
 )
 
-// Places inside a box that are the testbed's own. The target cannot look into private.
+// Places inside a sandbox that are the testbed's own. The target cannot look into private.
 const (
 	private   = "/.brownout"      // mode 0700
 	backing   = private + "/disk" // what /data is served from
 	hostEtc   = private + ".etc"  // the host's /etc, or the image's, read-only
 	brownout  = "/brownout"       // this binary; a Command calls it /bin/brownout, see program
-	rootBytes = 64 << 20          // of the box's root file system: /tmp, /run, /etc
+	rootBytes = 64 << 20          // of the sandbox's root file system: /tmp, /run, /etc
 )
 
-// hostTrees are seen read-only inside a box, so that any program of the host runs there.
+// hostTrees are seen read-only inside a sandbox, so that any program of the host runs there.
 var hostTrees = []string{"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/opt", "/nix"}
 
 // buildRoot gives this process, which is alone in a new mount namespace, a root
 // directory of its own, made of memory and read-only views of the host.
 // Nothing of it is seen outside, and it goes away with the namespace.
-func buildRoot(s *setup) error {
+func buildRoot(s *sandboxSpec) error {
 	r := s.Dir // an existing directory, covered in this namespace only
 	if s.Block != "" {
 		if err := mountBlock(s.Block, filepath.Join(r, "data")); err != nil {
@@ -88,7 +88,7 @@ func buildRoot(s *setup) error {
 
 // showPrograms shows the host's programs and libraries, or those of an image, and what else the
 // target needs.
-func showPrograms(r string, s *setup) error {
+func showPrograms(r string, s *sandboxSpec) error {
 	parts := hostTrees
 	if s.Image != "" {
 		entries, err := os.ReadDir(s.Image)
@@ -97,7 +97,7 @@ func showPrograms(r string, s *setup) error {
 		}
 		parts = nil
 		for _, e := range entries {
-			if _, err := os.Lstat(filepath.Join(r, e.Name())); err != nil { // what a box has of its own stays: /etc, /tmp, ...
+			if _, err := os.Lstat(filepath.Join(r, e.Name())); err != nil { // what a sandbox has of its own stays: /etc, /tmp, ...
 				parts = append(parts, e.Name())
 			}
 		}
@@ -115,7 +115,7 @@ func showPrograms(r string, s *setup) error {
 	return nil
 }
 
-func makeDirs(r string, s *setup) error {
+func makeDirs(r string, s *sandboxSpec) error {
 	for _, d := range []struct {
 		path string
 		mode os.FileMode
@@ -172,8 +172,8 @@ func detached(path string) (*os.File, error) {
 }
 
 // makeEtc fills /etc with links to the host's files, except for the few that
-// say who the box is and how it finds others.
-func makeEtc(r string, s *setup) error {
+// say who the sandbox is and how it finds others.
+func makeEtc(r string, s *sandboxSpec) error {
 	own := map[string]string{
 		"hostname":      s.Name + "\n",
 		"hosts":         s.Hosts,
@@ -220,7 +220,7 @@ func links(dev string) error {
 	return nil
 }
 
-// hosts is /etc/hosts of every box and of the client: all nodes by name.
+// hosts is /etc/hosts of every sandbox and of the client: all nodes by name.
 func hosts(nodes []*Node, client int) string {
 	return string(appendHost(HostsFile(nodes), ClientName, client))
 }

@@ -1,5 +1,9 @@
 package cluster
 
+import (
+	"slices"
+)
+
 // leaderOf says who leads by what all nodes said: who claims it in the highest
 // term, or else whom the nodes of the highest term believe to lead, unless that
 // one denies it. A deposed leader that does not know it yet, because it was cut
@@ -51,3 +55,27 @@ const (
 	RoleFollower  = "follower"
 	RoleCandidate = "candidate"
 )
+
+// A NotReadyError means that the target exited or did not become ready in time. The testbed did its part.
+type NotReadyError struct {
+	Node string // "" if every node is ready but they agree on no leader
+	Err  error
+
+	Auxiliary bool // Node is not a replica of the store; see [Group]
+}
+
+func (e *NotReadyError) Error() string { return e.Err.Error() }
+func (e *NotReadyError) Unwrap() error { return e.Err }
+
+// OnlyNotReady reports whether every error that err wraps or joins is a [NotReadyError].
+func OnlyNotReady(err error) bool {
+	switch e := err.(type) {
+	case *NotReadyError:
+		return true
+	case interface{ Unwrap() []error }:
+		return !slices.ContainsFunc(e.Unwrap(), func(err error) bool { return !OnlyNotReady(err) })
+	case interface{ Unwrap() error }:
+		return OnlyNotReady(e.Unwrap())
+	}
+	return false
+}

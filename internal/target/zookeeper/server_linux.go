@@ -79,13 +79,7 @@ func (t *Target) AdminPaths() []string { return adminPaths }
 
 // Settings implements [cluster.Configured].
 func (t *Target) Settings() (config, downstream map[string]string, err error) {
-	config = map[string]string{}
-	for _, s := range settings {
-		if v := value(t.config, s.Name); v != "" {
-			config[s.Name] = v
-		}
-	}
-	return config, nil, nil
+	return Kind.WithDefaults(t.config), nil, nil
 }
 
 // Files in a node's box.
@@ -191,7 +185,6 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	st := cluster.Status{Node: n.Name()}
 	text, err := ask(ctx, n, "srvr")
 	if err != nil {
-		st.Err = err
 		return st, err
 	}
 	s, err := parseServer(text)
@@ -200,7 +193,6 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 		return st, nil
 	}
 	if err != nil {
-		st.Err = err
 		return st, err
 	}
 	st.Term, st.Applied = s.zxid>>32, s.zxid
@@ -214,7 +206,6 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	}
 	st.Role = cluster.RoleFollower
 	if st.Leader, err = followed(n); err != nil {
-		st.Err = err
 		return st, err
 	}
 	st.Ready = st.Leader != ""

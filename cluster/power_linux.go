@@ -22,7 +22,7 @@ import (
 // Sockets with [netns.ProbeMark] are exempt. They belong to the probes of network faults,
 // which measure a link whether or not the machine at its end has power.
 func (n *Node) PowerOff() error {
-	b := &n.box
+	b := &n.sandbox
 	b.power.Lock()
 	defer b.power.Unlock()
 	if b.off {
@@ -38,7 +38,7 @@ func (n *Node) PowerOff() error {
 // PowerOn ends a [Node.PowerOff]. The node has forgotten the connections of its old
 // processes, so it answers their next segment with RST, as a rebooted machine does.
 func (n *Node) PowerOn() error {
-	b := &n.box
+	b := &n.sandbox
 	b.power.Lock()
 	defer b.power.Unlock()
 	if !b.off {
@@ -112,12 +112,12 @@ func (s *Switch) mute(index int, on bool) error {
 // only waits for a reply would never learn that the node has forgotten it.
 func (c *Cluster) DialNode(ctx context.Context, addr string) (net.Conn, error) {
 	to, _ := netip.ParseAddrPort(addr) // Dial reports a bad one
-	i := slices.IndexFunc(c.boxes, func(n *Node) bool { return to.Addr() == n.IP4() || to.Addr() == n.IP6() })
+	i := slices.IndexFunc(c.all, func(n *Node) bool { return to.Addr() == n.IP4() || to.Addr() == n.IP6() })
 	if i < 0 {
 		return netns.Dial(ctx, c.client, "tcp", addr)
 	}
 	for {
-		boot := c.boxes[i].box.untilReboot()
+		boot := c.all[i].sandbox.untilReboot()
 		attempt, cancel := context.WithCancel(ctx)
 		stop := context.AfterFunc(boot, cancel)
 		conn, err := netns.Dial(attempt, c.client, "tcp", addr)
@@ -144,7 +144,7 @@ func (c nodeConn) Close() error {
 }
 
 // untilReboot returns a context that ends when the node is next powered on.
-func (b *box) untilReboot() context.Context {
+func (b *sandbox) untilReboot() context.Context {
 	b.power.Lock()
 	defer b.power.Unlock()
 	if b.boot == nil {

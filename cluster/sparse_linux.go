@@ -10,10 +10,10 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// saveSpace gives back the space in which a node that is down has written nothing: its
+// punchHoles gives back the space in which a node that is down has written nothing: its
 // log is allocated in files of 64 MiB. They read as before. What fails stays as it is,
 // since a run that is kept may be larger than it need be.
-func saveSpace(data string) {
+func punchHoles(data string) {
 	_ = os.RemoveAll(filepath.Join(data, faultfs.Trash)) // what a loss of power would have brought back
 	_ = filepath.WalkDir(data, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -21,7 +22,7 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 	ready := make([]bool, len(c.nodes))
 	var last []Status // before ctx ended, after which no node seems to answer
 	for {
-		if err := c.brokenBy(); err != nil {
+		if err := c.failure(); err != nil {
 			return err
 		}
 		st := c.Statuses(ctx)
@@ -35,8 +36,8 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 			}
 		}
 		if agreed(st) {
-			c.saw(st)
-			for _, n := range c.boxes {
+			c.recordLeaders(st)
+			for _, n := range c.all {
 				if n.Serves() {
 					continue
 				}
@@ -48,25 +49,25 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 		}
 		for i, n := range c.nodes {
 			if errors.Is(st[i].Err, ErrNotRunning) {
-				return n.notReady(n.died())
+				return n.notReady(n.exitError())
 			}
 		}
 		// Questions cost the nodes CPU time, so a long wait asks less often.
 		tick.Reset(min(max(time.Since(began)/50, readyPoll), watchPoll))
 		select {
 		case <-ctx.Done():
-			return c.disagree(ctx, last)
+			return c.explainNotReady(ctx, last)
 		case <-tick.C:
 		}
 	}
 }
 
-// disagree says what keeps the cluster from being ready.
-func (c *Cluster) disagree(ctx context.Context, st []Status) error {
+// explainNotReady says what keeps the cluster from being ready.
+func (c *Cluster) explainNotReady(ctx context.Context, st []Status) error {
 	var views []string
 	for i, s := range st {
 		if s.Err != nil || !s.Ready {
-			return c.nodes[i].notReady(c.nodes[i].unready(ctx, s))
+			return c.nodes[i].notReady(c.nodes[i].notReadyCause(ctx, s))
 		}
 	}
 	shards := Shards(st)
@@ -140,7 +141,7 @@ func (c *Cluster) Watch(ctx context.Context) error {
 			i := slices.IndexFunc(c.nodes, func(n *Node) bool { return n.name == st.Node })
 			last[i] = st
 			if heard++; heard >= len(c.nodes) { // not before everybody had a chance to speak
-				c.saw(last)
+				c.recordLeaders(last)
 			}
 		}
 	}
@@ -153,7 +154,7 @@ type lead struct {
 }
 
 // saw records who leads and tells of changes.
-func (c *Cluster) saw(st []Status) {
+func (c *Cluster) recordLeaders(st []Status) {
 	c.mu.Lock()
 	shards := max(Shards(st), len(c.leaders)) // nobody may be there to say it
 	c.leaders = append(c.leaders, make([]lead, shards-len(c.leaders))...)
@@ -185,4 +186,106 @@ func (c *Cluster) Leaders() []string {
 		names[i] = l.node
 	}
 	return names
+}
+
+// readyPoll is the time between two questions to a target that is not ready.
+const readyPoll = 3 * time.Millisecond
+
+// WaitReady waits until the target says that it is ready. It fails at once, with
+// the end of the target's log, if the target ends.
+func (n *Node) WaitReady(ctx context.Context) error {
+	tick := time.NewTicker(readyPoll)
+	defer tick.Stop()
+	b := &n.sandbox
+	b.mu.Lock()
+	t := b.target
+	b.mu.Unlock()
+	if t == nil {
+		return n.notReady(fmt.Errorf("%s: %w", n.name, ErrNotRunning))
+	}
+	for {
+		st := n.status(ctx)
+		if st.Ready {
+			n.emit(run.Event{Type: run.NodeReady})
+			return nil
+		}
+		select {
+		case <-t.done:
+			return n.notReady(n.exitError())
+		case <-ctx.Done():
+			return n.notReady(n.notReadyCause(ctx, st))
+		case <-tick.C:
+		}
+	}
+}
+
+func (n *Node) notReady(err error) error { return &NotReadyError{n.name, err, !n.Serves()} }
+
+// exitError says that a target ended before it was ready.
+func (n *Node) exitError() error {
+	n.sandbox.mu.Lock()
+	defer n.sandbox.mu.Unlock()
+	if n.sandbox.last == nil {
+		return fmt.Errorf("%s: %w", n.name, ErrNotRunning)
+	}
+	cause := n.sandbox.last.cause
+	if why := n.lastError(n.sandbox.last); why != "" {
+		cause += ": " + why
+	}
+	return fmt.Errorf("%s ended before it was ready: %s%s", n.name, cause, n.quoteLog())
+}
+
+func (n *Node) notReadyCause(ctx context.Context, st Status) error {
+	why := "it says that it is not"
+	if st.Err != nil {
+		why = st.Err.Error()
+	}
+	cause := context.Cause(ctx)
+	if cause != nil && why == cause.Error() {
+		return fmt.Errorf("%s is not ready: %w%s", n.name, cause, n.quoteLog())
+	}
+	return fmt.Errorf("%s is not ready: %s: %w%s", n.name, why, cause, n.quoteLog())
+}
+
+func (n *Node) quoteLog() string {
+	tail := n.LogTail(20)
+	if tail == "" {
+		return "; it wrote nothing"
+	}
+	return "; the end of its log:\n" + tail
+}
+
+// statusWithin bounds the question to one node.
+const statusWithin = 500 * time.Millisecond
+
+var errNoAnswer = errors.New("it does not answer")
+
+// status asks the target. It returns in time even if the target's side does not.
+func (n *Node) status(ctx context.Context) Status {
+	if !n.Running() {
+		return Status{Node: n.name, Err: ErrNotRunning}
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, statusWithin, errNoAnswer)
+	defer cancel()
+	answer := make(chan Status, 1)
+	n.sandbox.c.background.Go(func() {
+		st, err := n.Target().Status(ctx, n)
+		if errors.Is(err, errors.ErrUnsupported) {
+			st, err = Status{Ready: n.Running()}, nil
+		}
+		if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded) {
+			err = errNoAnswer
+		}
+		if err != nil {
+			st = Status{Err: err}
+		}
+		st.Node = n.name
+		answer <- st
+	})
+	select {
+	case st := <-answer:
+		return st
+	case <-ctx.Done():
+		return Status{Node: n.name, Err: context.Cause(ctx)}
+	}
 }

@@ -1,24 +1,27 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"brownout/internal/faultfs"
 	"brownout/internal/sys/dm"
 )
 
-// What the supervisor and a box's init say to each other over a socket pair:
+// What the supervisor and a sandbox's init say to each other over a socket pair:
 // JSON objects, one after the other. Orders are answered in order, each by a
 // report of the same number; reports of number 0 are news.
 
 // An order asks init for one thing.
-type order struct {
+type request struct {
 	Seq    int            `json:"seq"`
 	Verb   verb           `json:"verb"`
-	Setup  *setup         `json:"setup,omitempty"`
+	Setup  *sandboxSpec   `json:"setup,omitempty"`
 	Run    *Command       `json:"run,omitempty"`
 	Signal syscall.Signal `json:"signal,omitempty"`
 	Offset time.Duration  `json:"offset_ns,omitempty"` // of the target's monotonic and boot time
@@ -32,7 +35,7 @@ type order struct {
 type verb string
 
 const (
-	verbSetup   verb = "setup"   // build the box; the first order
+	verbSetup   verb = "setup"   // build the sandbox; the first order
 	verbStart   verb = "start"   // run the target
 	verbSignal  verb = "signal"  // send the target a signal
 	verbRules   verb = "rules"   // put new rules for the disk in force
@@ -47,10 +50,10 @@ const (
 	verbLose    verb = "lose"    // lose it, and mount the disk again
 )
 
-// A setup says how a box is to be.
-type setup struct {
+// A setup says how a sandbox is to be.
+type sandboxSpec struct {
 	Name  string        `json:"name"`            // host name
-	Dir   string        `json:"dir"`             // of the node on the host, hidden below the box's root while it is built
+	Dir   string        `json:"dir"`             // of the node on the host, hidden below the sandbox's root while it is built
 	Disk  string        `json:"disk"`            // see Config
 	Hosts string        `json:"hosts"`           // content of /etc/hosts
 	UID   int           `json:"uid"`             // of the target; 0 if it cannot have its own
@@ -78,10 +81,10 @@ const (
 )
 
 // A report answers an order, or tells of something that happened.
-type report struct {
+type response struct {
 	Seq   int                        `json:"seq,omitempty"`
 	Error string                     `json:"error,omitempty"`
-	PID   int                        `json:"pid,omitempty"` // of the target, as the box sees it
+	PID   int                        `json:"pid,omitempty"` // of the target, as the sandbox sees it
 	Stats *faultfs.Stats             `json:"stats,omitempty"`
 	Own   map[faultfs.Op]faultfs.Own `json:"own,omitempty"`
 	Loss  *faultfs.Loss              `json:"loss,omitempty"`
@@ -92,7 +95,7 @@ type report struct {
 
 // An exit says how a target ended.
 type exit struct {
-	PID    int            `json:"pid"` // as the box sees it
+	PID    int            `json:"pid"` // as the sandbox sees it
 	Code   int            `json:"code"`
 	Signal syscall.Signal `json:"signal,omitempty"`
 	Core   bool           `json:"core,omitempty"`
@@ -109,18 +112,8 @@ func (e exit) String() string {
 	return fmt.Sprintf("exit code %d", e.Code)
 }
 
-var signalNames = map[syscall.Signal]string{
-	syscall.SIGABRT: "SIGABRT", syscall.SIGBUS: "SIGBUS", syscall.SIGFPE: "SIGFPE", syscall.SIGHUP: "SIGHUP",
-	syscall.SIGILL: "SIGILL", syscall.SIGINT: "SIGINT", syscall.SIGKILL: "SIGKILL", syscall.SIGPIPE: "SIGPIPE",
-	syscall.SIGQUIT: "SIGQUIT", syscall.SIGSEGV: "SIGSEGV", syscall.SIGSYS: "SIGSYS", syscall.SIGTERM: "SIGTERM",
-	syscall.SIGTRAP: "SIGTRAP", syscall.SIGXCPU: "SIGXCPU", syscall.SIGXFSZ: "SIGXFSZ",
-}
-
 func signalName(s syscall.Signal) string {
-	if n, ok := signalNames[s]; ok {
-		return n
-	}
-	return fmt.Sprintf("signal %d", int(s))
+	return cmp.Or(unix.SignalName(s), fmt.Sprintf("signal %d", int(s)))
 }
 
 // socketPair returns two connected stream sockets, both closed on exec. The

@@ -2,6 +2,7 @@ package program
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -30,10 +31,10 @@ func Check(p *plan.Program) (out []kind.Mistake) {
 	for _, a := range p.Command {
 		words("command", a)
 	}
-	for _, name := range sorted(p.Env) {
+	for _, name := range slices.Sorted(maps.Keys(p.Env)) {
 		words("env."+name, p.Env[name])
 	}
-	for _, name := range sorted(p.Files) {
+	for _, name := range slices.Sorted(maps.Keys(p.Files)) {
 		if strings.HasPrefix(strings.TrimPrefix(name, "/"), "data/") {
 			bad("files."+name, "write it below run/, as in run/store.conf", "/data is the program's own disk, which is slow on purpose in some runs")
 		}
@@ -60,15 +61,6 @@ func Check(p *plan.Program) (out []kind.Mistake) {
 	}
 	slices.SortFunc(out, func(a, b kind.Mistake) int { return strings.Compare(a.Setting, b.Setting) })
 	return out
-}
-
-func sorted(m map[string]string) []string {
-	var names []string
-	for name := range m {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
 }
 
 // address takes :8080/status apart.

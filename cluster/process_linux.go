@@ -1,0 +1,236 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"syscall"
+	"time"
+
+	"brownout/internal/run"
+	"brownout/internal/sys/proc"
+)
+
+// targetEnded handles the exit of the target's first process. The node counts as running
+// until its last process is gone.
+func (n *Node) targetEnded(e exit, cause string) {
+	b := &n.sandbox
+	b.mu.Lock()
+	t := b.target
+	if t == nil || t.exited {
+		b.mu.Unlock()
+		return
+	}
+	t.exited = true
+	expect := t.expect
+	b.mu.Unlock()
+	if e.Signal == syscall.SIGKILL {
+		if ooms, err := b.group.OOMKills(); err == nil && ooms > t.ooms {
+			cause += " " + run.OutOfMemory
+		}
+	}
+	// What it left running goes with it: a restart must not meet its own past.
+	n.killLeftovers()
+	b.mu.Lock()
+	t.exit, t.cause = e, cause
+	b.target, b.last = nil, t
+	b.mu.Unlock()
+	if !b.c.goingDown() {
+		d := run.ExitData{Expected: expect, Code: e.Code}
+		if e.Signal != 0 {
+			d.Signal = signalName(e.Signal)
+		}
+		text := cause
+		if !expect {
+			if why := n.lastError(t); why != "" {
+				text += ": " + why
+			}
+			if tail := n.LogTail(10); tail != "" {
+				text += "\n" + tail
+			}
+		}
+		n.emit(run.Event{Type: run.NodeExited, Text: text, Data: run.Pack(d)})
+	}
+	close(t.done)
+}
+
+// Running says whether the target runs. It may have hung, or be frozen.
+func (n *Node) Running() bool {
+	n.sandbox.mu.Lock()
+	defer n.sandbox.mu.Unlock()
+	return n.sandbox.target != nil
+}
+
+// Lives is how often the target was started so far.
+func (n *Node) Lives() int {
+	b := &n.sandbox
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.starts
+}
+
+// startGrace is how long a start is waited for after its context has ended.
+const startGrace = 5 * time.Second
+
+// Start runs the target and returns when its program was executed; see
+// [Node.WaitReady]. It is an error if it runs already. A node without power is powered on.
+func (n *Node) Start(ctx context.Context) error {
+	b := &n.sandbox
+	cmd := n.Target().Command(n)
+	t := &process{done: make(chan struct{})}
+	t.ooms, _ = b.group.OOMKills()
+	t.logs = n.logSizes()
+	b.mu.Lock()
+	if b.target != nil {
+		b.mu.Unlock()
+		return fmt.Errorf("start %s: it runs already", n.name)
+	}
+	b.target = t
+	b.starts++
+	offset := b.offset
+	b.mu.Unlock()
+	// The order cannot be taken back. Without its answer, the program would run and count as not running.
+	answer, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer cancel(nil)
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(startGrace, func() { cancel(context.Cause(ctx)) }) })()
+	var r response
+	err := n.PowerOn() // after the start was counted: a probe takes an earlier reply for a failed fault
+	if err == nil {
+		r, err = b.call(answer, request{Verb: verbStart, Run: &cmd, Offset: offset})
+	}
+	if err != nil {
+		b.mu.Lock()
+		if b.target == t {
+			b.target = nil
+		}
+		b.mu.Unlock()
+		return fmt.Errorf("start %s: %w", n.name, err)
+	}
+	for _, note := range r.Notes {
+		b.c.note("uid", note)
+	}
+	n.emit(run.Event{Type: run.NodeStarted})
+	return nil
+}
+
+// ShiftClocks has the target's next start see monotonic and boot time off by so
+// much, by a time namespace. What runs already cannot be shifted; 0 is no shift.
+func (n *Node) ShiftClocks(offset time.Duration) {
+	n.sandbox.mu.Lock()
+	defer n.sandbox.mu.Unlock()
+	n.sandbox.offset = offset
+}
+
+// Kill sends the target a signal that ends it, waits until its last process is gone, and
+// reports that end as expected. SIGKILL goes to all processes of the target at once.
+func (n *Node) Kill(ctx context.Context, sig syscall.Signal) error {
+	t, err := n.end(ctx, sig)
+	if err != nil {
+		return fmt.Errorf("kill %s: %w", n.name, err)
+	}
+	select {
+	case <-t.done:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("kill %s: it goes on after %s: %w", n.name, signalName(sig), context.Cause(ctx))
+	}
+}
+
+// ExpectEnd marks the end of the program that runs now as expected, whoever
+// brings it about, and returns a channel that is closed by that end.
+func (n *Node) ExpectEnd() (<-chan struct{}, error) {
+	b := &n.sandbox
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.target == nil {
+		return nil, fmt.Errorf("%s: %w", n.name, ErrNotRunning)
+	}
+	b.target.expect = true
+	return b.target.done, nil
+}
+
+// end sends a signal and marks the end that follows as expected.
+func (n *Node) end(ctx context.Context, sig syscall.Signal) (*process, error) {
+	b := &n.sandbox
+	b.mu.Lock()
+	t := b.target
+	if t != nil {
+		t.expect = true
+	}
+	b.mu.Unlock()
+	if t == nil {
+		return nil, ErrNotRunning
+	}
+	if sig == syscall.SIGKILL {
+		return t, b.group.Kill()
+	}
+	_, err := b.call(ctx, request{Verb: verbSignal, Signal: sig})
+	if err != nil && err.Error() == syscall.ESRCH.Error() { // its first process has just exited
+		err = nil
+	}
+	return t, err
+}
+
+// stopGrace is what a target has to end by itself.
+const stopGrace = 5 * time.Second
+
+// Stop is [Node.Terminate] with a grace period of 5 s.
+func (n *Node) Stop(ctx context.Context) error { return n.Terminate(ctx, stopGrace) }
+
+// Terminate ends the target with SIGTERM, and with SIGKILL if it takes longer than grace
+// or ctx ends. It is no error if the target does not run.
+func (n *Node) Terminate(ctx context.Context, grace time.Duration) error {
+	term, cancel := context.WithTimeout(ctx, grace)
+	defer cancel()
+	err := n.Kill(term, syscall.SIGTERM)
+	if err == nil || errors.Is(err, ErrNotRunning) {
+		return nil
+	}
+	kill, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopGrace)
+	defer cancel()
+	if err := n.Kill(kill, syscall.SIGKILL); err != nil && !errors.Is(err, ErrNotRunning) {
+		return err
+	}
+	return nil
+}
+
+// leftoverWithin bounds the wait for killed processes. One that is blocked on a hung disk
+// cannot exit before the disk is healed.
+const leftoverWithin = 3 * time.Second
+
+// killLeftovers kills the processes that outlived the target's first one, and waits until
+// init has reaped them. Until then they hold ports, locks and shared memory that the next
+// start needs.
+//
+// The cgroup cannot tell: it stops listing a process when the exit begins. But the
+// processes of a target whose first one is gone all descend from children of init.
+func (n *Node) killLeftovers() {
+	_ = n.sandbox.group.Kill()
+	tick := time.NewTicker(time.Millisecond)
+	defer tick.Stop()
+	for late := time.After(leftoverWithin); ; {
+		if pids, err := proc.Children(n.InitPid()); err != nil || !slices.ContainsFunc(pids, n.leftover) {
+			return
+		}
+		select {
+		case <-tick.C:
+		case <-late:
+			return
+		case <-n.sandbox.c.going:
+			return
+		}
+	}
+}
+
+// leftover reports whether a child of init is in the node's cgroup or is exiting. Cgroup v1
+// names no group for an exiting process, which has no command line any more.
+func (n *Node) leftover(pid int) bool {
+	groups, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
+	if bytes.Contains(groups, []byte("/"+n.sandbox.group.Name()+"\n")) {
+		return true
+	}
+	args, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+	return len(args) == 0
+}

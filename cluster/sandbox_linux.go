@@ -1,0 +1,349 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"brownout/internal/run"
+	"brownout/internal/sys/cgroup"
+	"brownout/internal/sys/proc"
+	"brownout/internal/undo"
+)
+
+// ErrNotRunning says that a node's target does not run.
+var ErrNotRunning = errors.New("does not run")
+
+// A sandbox is the supervisor's side of a node: its init process and what is known
+// of the target in it.
+type sandbox struct {
+	block *block // below the data; nil if they are in the host's file system
+	c     *Cluster
+	group *cgroup.Group
+	files []*os.File // logs, closed when the cluster goes down
+	netns *os.File
+	init  *exec.Cmd
+	gone  chan struct{} // closed when init has ended
+	ended error         // how; valid then
+	uid   int           // of the target; 0 if it has none of its own
+	conn  *os.File
+
+	remounts atomic.Int64 // see [Node.Remounts]
+
+	power  sync.Mutex      // guards the next three
+	off    bool            // see [Node.PowerOff]
+	boot   context.Context // see untilReboot
+	reboot context.CancelFunc
+
+	mu      sync.Mutex
+	seq     int
+	built   chan response // gets setup's
+	waiting map[int]chan response
+	target  *process // nil if it does not run
+	last    *process // the latest that ended
+	starts  int
+	offset  time.Duration // of the clocks of the next start
+}
+
+// A life of a node's program, from its start to its end.
+type process struct {
+	done   chan struct{} // closed when it has ended
+	exit   exit          // valid then
+	cause  string        // valid then
+	expect bool          // its end was asked for; guarded by sandbox.mu
+	exited bool          // its first process has exited; guarded by sandbox.mu
+	ooms   uint64        // kills for memory in the node's cgroup when it was started
+	logs   [2]int64      // sizes of its logs then
+}
+
+// uidBase is the first of the nodes' users: in a range that neither
+// distributions nor container managers give away (systemd.io/UIDS-GIDS).
+const uidBase = 1_900_000_000
+
+// makeDirs makes the node's directories and gives its disk to its user. On a
+// host that does not let us (a user namespace without that range), all nodes
+// run as root without capabilities.
+func (n *Node) makeDirs(uid int) error {
+	if err := os.MkdirAll(n.dir, 0o755); err != nil { // a run is read without root
+		return err
+	}
+	for name, mode := range map[string]os.FileMode{"data": 0o700, notesDir: 0o755} {
+		dir := filepath.Join(n.dir, name)
+		if err := os.Mkdir(dir, mode); err != nil && !errors.Is(err, os.ErrExist) {
+			return err
+		}
+		if err := os.Lchown(dir, uid, uid); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// notesDir is what a target leaves for the run beside its data, below the
+// node's directory and seen in the sandbox as /notes. No fault touches it.
+const notesDir = "notes"
+
+// clone starts the sandbox's init in namespaces of its own and gives it the orders
+// that it can follow without anybody else: to build the sandbox.
+func (n *Node) clone(s sandboxSpec) error {
+	b := &n.sandbox
+	b.uid = s.UID
+	ours, theirs, err := socketPair(n.name)
+	if err != nil {
+		return err
+	}
+	defer theirs.Close()
+	b.conn = ours
+	open := func(name string) (*os.File, error) {
+		f, err := os.OpenFile(filepath.Join(n.dir, name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+		if err == nil {
+			b.files = append(b.files, f)
+		}
+		return f, err
+	}
+	stdout, err1 := open("stdout.log")
+	stderr, err2 := open("stderr.log")
+	own, err3 := open("box.log")
+	if err := errors.Join(err1, err2, err3); err != nil {
+		return err
+	}
+	into, err := b.group.V2Dir()
+	if err != nil {
+		return err
+	}
+	joins, err := b.group.TasksFiles()
+	if err != nil {
+		return err
+	}
+	defer closeAll(append(joins, into)...)
+	s.Joins, s.Into = len(joins), into != nil
+	if into == nil { // its number must be taken
+		if into, err = os.Open(os.DevNull); err != nil {
+			return err
+		}
+		defer into.Close()
+	}
+	exe, err := detached(b.c.cfg.Exe)
+	if err != nil {
+		return err
+	}
+	defer exe.Close()
+	// It waits in the socket's buffer until init is there.
+	b.seq = 1
+	b.built = make(chan response, 1)
+	b.waiting[b.seq] = b.built
+	if err := b.send(request{Seq: b.seq, Verb: verbSetup, Setup: &s}); err != nil {
+		return err
+	}
+	b.init = exec.Command(b.c.cfg.Exe, "_init", n.name)
+	b.init.Env = []string{undo.RunEnv + "=" + b.c.owner.String()}
+	b.init.Dir = "/"
+	b.init.Stderr = own
+	b.init.ExtraFiles = append([]*os.File{theirs, stdout, stderr, exe, into}, joins...)
+	b.init.SysProcAttr = &syscall.SysProcAttr{
+		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC,
+		Pdeathsig:  syscall.SIGKILL,
+		Setsid:     true, // a Ctrl-C is for the supervisor, which ends its nodes in order
+	}
+	if err := b.c.parent.start(b.init); err != nil {
+		b.init = nil
+		return fmt.Errorf("start init in new namespaces: %w", err)
+	}
+	b.gone = make(chan struct{})
+	b.c.background.Go(func() {
+		n.listen() // until the socket's end, so that its last words were heard when it is gone
+		b.ended = b.init.Wait()
+		close(b.gone)
+		n.sandboxEnded()
+	})
+	b.netns, err = os.Open(fmt.Sprintf("/proc/%d/ns/net", b.init.Process.Pid))
+	return err
+}
+
+func closeAll(fs ...*os.File) {
+	for _, f := range fs {
+		if f != nil {
+			f.Close()
+		}
+	}
+}
+
+// send gives init an order that is not waited for, or whose reply listen routes.
+func (b *sandbox) send(o request) error {
+	if err := b.conn.SetWriteDeadline(time.Now().Add(5 * time.Second)); err != nil {
+		return err
+	}
+	return json.NewEncoder(b.conn).Encode(o)
+}
+
+// call gives init an order and waits for its report.
+func (b *sandbox) call(ctx context.Context, o request) (response, error) {
+	reply := make(chan response, 1)
+	b.mu.Lock()
+	b.seq++
+	o.Seq = b.seq
+	b.waiting[o.Seq] = reply
+	err := b.send(o)
+	b.mu.Unlock()
+	defer func() {
+		b.mu.Lock()
+		delete(b.waiting, o.Seq)
+		b.mu.Unlock()
+	}()
+	if err != nil {
+		return response{}, fmt.Errorf("%s: %w", o.Verb, err)
+	}
+	return b.await(ctx, o.Verb, reply)
+}
+
+// do sends init a request that has no result; what describes it in the error.
+func (n *Node) do(ctx context.Context, what string, o request) error {
+	if _, err := n.sandbox.call(ctx, o); err != nil {
+		return fmt.Errorf("%s of %s: %w", what, n.name, err)
+	}
+	return nil
+}
+
+// await waits for the report of an order that was given.
+func (b *sandbox) await(ctx context.Context, what verb, reply <-chan response) (response, error) {
+	select {
+	case r := <-reply:
+		if r.Error != "" {
+			return r, errors.New(r.Error)
+		}
+		return r, nil
+	case <-b.gone:
+		select {
+		case r := <-reply: // its last words
+			if r.Error != "" {
+				return r, errors.New(r.Error)
+			}
+		default:
+		}
+		return response{}, fmt.Errorf("%s: the box ended: %s", what, exitText(b.ended))
+	case <-ctx.Done():
+		return response{}, fmt.Errorf("%s: %w", what, context.Cause(ctx))
+	}
+}
+
+func exitText(err error) string {
+	if err == nil {
+		return "exit code 0"
+	}
+	return err.Error()
+}
+
+// listen routes init's reports until it ends.
+func (n *Node) listen() {
+	b := &n.sandbox
+	dec := json.NewDecoder(b.conn)
+	for {
+		var r response
+		if err := dec.Decode(&r); err != nil {
+			return
+		}
+		switch {
+		case r.Exit != nil:
+			// It waits for processes, which may wait for an order to init.
+			b.c.background.Go(func() { n.targetEnded(*r.Exit, r.Exit.String()) })
+		case r.Disk != "":
+			text := fmt.Sprintf("%s: its disk's server ended: %s", n.name, r.Disk)
+			n.emit(run.Event{Type: run.TestbedFailed, Text: text})
+			b.c.failed(errors.New(text)) // nobody needs to wait for it any more
+		default:
+			b.mu.Lock()
+			if reply, ok := b.waiting[r.Seq]; ok {
+				reply <- r
+				delete(b.waiting, r.Seq)
+			}
+			b.mu.Unlock()
+		}
+	}
+}
+
+// sandboxEnded is what happens when init is gone: by Down, or it is our failure.
+func (n *Node) sandboxEnded() {
+	b := &n.sandbox
+	if b.c.goingDown() {
+		n.targetEnded(exit{Signal: syscall.SIGKILL}, "the cluster went down")
+		return
+	}
+	text := fmt.Sprintf("%s: its init ended: %s", n.name, exitText(b.ended))
+	if tail := tailOf(filepath.Join(n.dir, "box.log"), 20); tail != "" {
+		text += "\n" + tail
+	}
+	n.emit(run.Event{Type: run.TestbedFailed, Text: text})
+	b.c.failed(errors.New(text))
+	n.targetEnded(exit{Signal: syscall.SIGKILL}, "its box ended")
+}
+
+func (n *Node) emit(e run.Event) {
+	e.Node = n.name
+	n.sandbox.c.emit(e)
+}
+
+// NetNS is the node's network namespace, open for the cluster's life.
+func (n *Node) NetNS() *os.File { return n.sandbox.netns }
+
+// InitPid is the host's pid of the sandbox's process 1. Its namespaces are the node's.
+func (n *Node) InitPid() int { return n.sandbox.init.Process.Pid }
+
+// Root is the sandbox's root directory as the host sees it.
+func (n *Node) Root() string { return fmt.Sprintf("/proc/%d/root", n.InitPid()) }
+
+// Data is the node's disk as the host sees it, through the node's filesystem:
+// what is done there takes as long as it takes the target.
+func (n *Node) Data() string { return n.Root() + "/data" }
+
+// Admin is the target's admin socket as the host sees it.
+func (n *Node) Admin() string { return n.Root() + "/run/admin.sock" }
+
+// Group is the cgroup of the target, and of nothing else.
+func (n *Node) Group() *cgroup.Group { return n.sandbox.group }
+
+// Pids returns the host's pids of the target's processes; none if it does not run.
+func (n *Node) Pids() ([]int, error) { return n.sandbox.group.Pids() }
+
+// A parentThread is an OS thread that lives as long as the cluster. All sandboxes
+// are its children, because the kernel sends a parent-death signal when the
+// thread that forked ends, not the process (prctl(2), PR_SET_PDEATHSIG).
+type parentThread struct {
+	calls chan func()
+	done  chan struct{}
+}
+
+func newParentThread() *parentThread {
+	p := &parentThread{calls: make(chan func()), done: make(chan struct{})}
+	go func() {
+		defer close(p.done)
+		runtime.LockOSThread() // never unlocked: nobody else's work may end this thread, and it ends with us
+		for f := range p.calls {
+			f()
+		}
+	}()
+	return p
+}
+
+func (p *parentThread) start(cmd *exec.Cmd) error {
+	err := make(chan error, 1)
+	p.calls <- func() {
+		proc.UsualSlack()
+		err <- cmd.Start()
+	}
+	return <-err
+}
+
+// end lets the thread go. Children that are left are killed by the kernel.
+func (p *parentThread) end() {
+	close(p.calls)
+	<-p.done
+}
