@@ -8,7 +8,7 @@ package clock
 
 import "time"
 
-// A Clock tells the time since the zero of a run. The zero value is not usable.
+// A Clock measures the time since a run's zero. The zero value is not usable.
 type Clock struct {
 	anchor time.Time     // carries a monotonic reading
 	offset time.Duration // run time at anchor

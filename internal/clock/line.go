@@ -10,8 +10,8 @@ import (
 // Never stands for a time that is not known yet, as while a phase is held.
 const Never time.Duration = 1 << 61
 
-// A Line says when the times of a plan are due on a clock. They are the same until a person
-// holds a phase: then its end, and all that comes later, is put off until they let it go on.
+// A Line maps plan times to clock times. They are equal until a user holds a phase: its end and everything after it are
+// then postponed until the release.
 type Line struct {
 	clock Clock
 
@@ -50,7 +50,7 @@ func (l *Line) at(t time.Duration) time.Duration {
 	return sum
 }
 
-// Now returns the time of the plan. It stands still at the end of a phase that is held.
+// Now returns the current plan time, which stops at the end of a held phase.
 func (l *Line) Now() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -71,7 +71,7 @@ func (l *Line) now() time.Duration {
 	return min(now, l.held)
 }
 
-// Hold puts off what the plan has from a time on, which must be to come, until [Line.Release].
+// Hold postpones the plan from a future time on, until [Line.Release].
 func (l *Line) Hold(from time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,7 +79,7 @@ func (l *Line) Hold(from time.Duration) {
 	l.changed()
 }
 
-// Release lets a plan that is held go on, and returns by how much later it is now.
+// Release resumes a held plan and returns the added delay.
 func (l *Line) Release() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -101,8 +101,8 @@ func (l *Line) changed() {
 	l.change = make(chan struct{})
 }
 
-// Wait returns true when something is due on the clock, or false if ctx ends before. It asks
-// again when that is whenever the line changes.
+// Wait blocks until a due time and returns true, or false if ctx ends first. It recomputes the due time whenever the
+// line changes.
 func (l *Line) Wait(ctx context.Context, due func() time.Duration) bool {
 	for {
 		l.mu.Lock()
@@ -124,8 +124,8 @@ func (l *Line) Wait(ctx context.Context, due func() time.Duration) bool {
 	}
 }
 
-// Until returns a context that ends when something is due on the clock, with the cause
-// [context.DeadlineExceeded]. Its deadline is what is known of that.
+// Until returns a context that ends at a due time, with the cause [context.DeadlineExceeded]. Its deadline is the due
+// time as currently known.
 func (l *Line) Until(ctx context.Context, due func() time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {

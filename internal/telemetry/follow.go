@@ -12,10 +12,9 @@ const (
 	lastWithin  = 100 * time.Millisecond // for f to take the last of them
 )
 
-// Follow returns a function that hands samples to f without ever waiting for it.
-// f is called in a goroutine of its own, for one sample at a time; it misses what
-// comes while too many wait. end is called once, after the last sample: it leaves f
-// a moment to take what still waits. At most one call of f goes on after that.
+// Follow returns a function that passes samples to f without blocking. f runs in its own goroutine, one sample at a
+// time, and misses samples while its queue is full. Call end once after the last sample: it gives f a moment to drain
+// the queue, and at most one call of f continues afterwards.
 func Follow(f func(run.Sample)) (tell func(run.Sample), end func()) {
 	waiting, done := make(chan run.Sample, mostWaiting), make(chan struct{})
 	var ended atomic.Bool

@@ -15,11 +15,10 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A Host tells what the machine does, and how much of it is not ours.
+// A Host measures the machine's activity, and the part of it that other programs cause.
 type Host struct {
-	Probe *Probe // beside the nodes; optional
-	// Testbed returns the part of the own CPU time that is not the nodes'; optional. Parts have a
-	// [run.CPUUse] with it.
+	Probe *Probe // optional disk and timer probe
+	// Testbed optionally returns brownout's own CPU time without the nodes'. Parts then include a [run.CPUUse].
 	Testbed func() time.Duration
 	own     func() time.Duration
 	mu      sync.Mutex
@@ -36,8 +35,7 @@ type reading struct {
 	at       time.Time
 }
 
-// NewHost begins to watch. own returns all CPU time that the testbed and its
-// nodes have used so far; see [CPUTime].
+// NewHost starts measuring. own returns the cumulative CPU time of brownout and its nodes; see [CPUTime].
 func NewHost(own func() time.Duration) (*Host, error) {
 	h := &Host{own: own}
 	r, _, err := h.read()
@@ -66,7 +64,7 @@ func (h *Host) read() (reading, proc.Host, error) {
 	return r, st, nil
 }
 
-// Source is the host's source.
+// Source returns the host's metrics as a source.
 func (h *Host) Source() Source {
 	return Source{Node: "host", Name: run.HostSource, Read: func(context.Context) (map[string]float64, error) {
 		r, st, err := h.read()
@@ -98,7 +96,7 @@ func (h *Host) Source() Source {
 	}}
 }
 
-// Noise returns what the host did beside us since [NewHost].
+// Noise returns the activity of other programs since [NewHost].
 func (h *Host) Noise() (run.Noise, error) {
 	r, _, err := h.read()
 	if err != nil {
@@ -151,8 +149,8 @@ func (r reading) useSince(first reading) *run.CPUUse {
 // ticks of 10 ms, so that shorter ones would be rough.
 const partEvery = 500 * time.Millisecond
 
-// Parts returns what the host did beside us in each short part of the time until
-// ctx ends. With the length of all, parts get longer, so that they stay some hundreds.
+// Parts returns the activity of other programs per short interval until ctx ends. Intervals grow with the total length,
+// so that there are at most a few hundred.
 func (h *Host) Parts(ctx context.Context, c clock.Clock, all time.Duration) (parts []run.HostPart, err error) {
 	tick := time.NewTicker(max(partEvery, all/500))
 	defer tick.Stop()
@@ -196,7 +194,7 @@ func loadAverage() (float64, bool) {
 	return one, err == nil
 }
 
-// CPUTime adds up the CPU time of processes that still are, this one by 0.
+// CPUTime returns the total CPU time of the processes that still exist; pid 0 is this process.
 func CPUTime(pids ...int) time.Duration {
 	var sum time.Duration
 	for _, pid := range pids {
@@ -210,9 +208,8 @@ func CPUTime(pids ...int) time.Duration {
 	return sum
 }
 
-// Noise watches the host for d: how long tasks waited for a CPU, what share of
-// the CPUs others used, and how long an fsync takes in dir. own, if given, tells
-// what of the CPU time is ours; without it, only this process's is.
+// Noise measures the host for d: CPU pressure, the CPU share of other programs, and fsync latency in dir. own returns
+// the CPU time to exclude; if it is nil, only this process is excluded.
 func Noise(ctx context.Context, dir string, d time.Duration, own ...func() time.Duration) (run.Noise, error) {
 	mine := func() time.Duration { return CPUTime(0) }
 	if len(own) > 0 {

@@ -20,16 +20,15 @@ const (
 	linkBudget = 100     // packets in a round: a thousand a second, about 1 % of a CPU
 )
 
-// A Box is where packets come from and go to.
+// A Box is an endpoint of link probes.
 type Box struct {
 	Name  string
 	NetNS *os.File
 	Addr  netip.Addr // IPv4
 }
 
-// Links sends a small packet from each box to every other, one way, ten times a
-// second. The packet holds the time, and the receiving kernel notes when it came:
-// neither the programs in the boxes nor how late we look have a part in it.
+// Links measures one-way delay between all endpoints, ten times a second. A probe carries its send time and the
+// receiving kernel timestamps it, so neither the nodes' programs nor a late reader affect the result.
 type Links struct {
 	boxes   []Box
 	sockets []*stamp.Socket
@@ -45,7 +44,7 @@ type link struct {
 	fresh         bool          // it came since the last sample
 }
 
-// OpenLinks opens a socket in each box.
+// OpenLinks opens a socket at each endpoint.
 func OpenLinks(boxes []Box) (l *Links, err error) {
 	l = &Links{boxes: boxes}
 	for i, b := range boxes {
@@ -72,8 +71,7 @@ func (l *Links) Close() error {
 	return errors.Join(errs...)
 }
 
-// Sources are one for each box. A [Sampler] reads them in their order: the first takes
-// in what came to all boxes, and sends anew.
+// Sources returns one source per endpoint. Read them in order: the first receives and sends all probes.
 func (l *Links) Sources() []Source {
 	var all []Source
 	for i, b := range l.boxes {

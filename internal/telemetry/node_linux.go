@@ -12,27 +12,27 @@ import (
 	"brownout/internal/sys/tcpdiag"
 )
 
-// A Node says where the numbers of a node are. Parts that are nil are left out.
+// A Node lists the origins of a node's metrics. Nil fields are skipped.
 type Node struct {
 	Name  string
 	Group interface {
 		StatBy(files *proc.Reader) (cgroup.Stat, error)
 		FrozenBy(files *proc.Reader) (bool, error)
 	}
-	Pids  func() ([]int, error) // of the target's processes
-	NetNS *os.File              // its connections are looked at
-	Peers map[netip.Addr]string // addresses of all nodes, by name: tells peers from clients
-	Admin Numbers               // of the target's program
-	Disk  DiskNumbers           // of the filesystem of ours below it; nil: there is none
-	// Device returns what the program's numbers say of its disk, where nothing else does; may be nil.
+	Pids  func() ([]int, error) // lists the target's processes
+	NetNS *os.File              // namespace for TCP statistics
+	Peers map[netip.Addr]string // node names by address, to distinguish peers from clients
+	Admin Numbers               // the target's own metrics
+	Disk  DiskNumbers           // slowfs metrics; nil without slowfs
+	// Device derives fsync metrics from the target's own, for nodes without slowfs; may be nil.
 	Device func(admin map[string]float64) map[string]float64
-	Extra  map[string]Numbers // more, by the source's name
+	Extra  map[string]Numbers // further sources, by name
 }
 
-// DiskNumbers returns what a node's disk did: our own account of it, and what the node met.
+// DiskNumbers returns slowfs' own metrics, and the fsync latency that the node saw.
 type DiskNumbers func(ctx context.Context) (disk, device map[string]float64, err error)
 
-// NodeSources returns the sources of a node. closing lets go of what they hold open.
+// NodeSources returns the sources of a node, and a function that closes their files.
 func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 	files := proc.NewReader()
 	closing = func() error { files.Close(); return nil }

@@ -9,12 +9,12 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// Now is what a host does at this moment. What the kernel does not tell is nil.
+// Now is the host's current load. Values that the kernel does not provide are nil.
 type Now struct {
 	CPUs           int      `json:"cpus"`
 	Load1          *float64 `json:"load1"`
-	ForeignCPU     float64  `json:"foreign_cpu"`  // shares of all CPU time, 0..1: used by others,
-	Steal          float64  `json:"steal"`        // and withheld by the hypervisor
+	ForeignCPU     float64  `json:"foreign_cpu"`  // share of all CPU time that other programs use, 0..1
+	Steal          float64  `json:"steal"`        // share of all CPU time that the hypervisor steals, 0..1
 	CPUPressure    *float64 `json:"cpu_pressure"` // shares of the time in which some task waited, 0..1
 	IOPressure     *float64 `json:"io_pressure"`
 	MemoryPressure *float64 `json:"memory_pressure"`
@@ -22,7 +22,7 @@ type Now struct {
 	Watched        int64    `json:"watched_ns"`
 }
 
-// Look watches the host for d, and how long an fsync takes in dir.
+// Look measures the host for d, and fsync latency in dir.
 func Look(ctx context.Context, dir string, d time.Duration) (Now, error) {
 	began, own := time.Now(), CPUTime(0)
 	before, err := proc.ReadHost()
@@ -61,7 +61,7 @@ func Look(ctx context.Context, dir string, d time.Duration) (Now, error) {
 }
 
 func (n Now) String() string {
-	words := []string{fmt.Sprintf("others use %.0f %% of %d CPUs", 100*n.ForeignCPU, n.CPUs), fmt.Sprintf("%.0f %% are stolen", 100*n.Steal)}
+	words := []string{fmt.Sprintf("other programs use %.0f %% of %d CPUs", 100*n.ForeignCPU, n.CPUs), fmt.Sprintf("%.0f %% steal time", 100*n.Steal)}
 	for _, p := range []struct {
 		what  string
 		share *float64

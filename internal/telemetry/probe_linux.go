@@ -13,8 +13,8 @@ import (
 // timerEvery is how often a timer wakes this process: when it has to look after the nodes anyway.
 const timerEvery = lookEvery
 
-// A Probe meets what the nodes meet of the host: it runs beside them, syncs a small
-// file on the same device and journal 20 times a second, and has a timer.
+// A Probe detects host stalls that also affect the nodes: it runs a timer, and syncs a small file on the same device
+// and journal 20 times a second.
 type Probe struct {
 	syncs *syncs
 	err   error // why there are none
@@ -33,8 +33,8 @@ func StartProbe(ctx context.Context, dir string) *Probe {
 	return p
 }
 
-// Stalls waits until ctx ends and returns when the disk stood still meanwhile, and the
-// longest wait. A sync that is still on then counts by how long it took so far.
+// Stalls waits until ctx ends and returns the disk stalls and the longest fsync in that time. A pending fsync counts
+// with its duration so far.
 func (p *Probe) Stalls(ctx context.Context) (Stalls, error) {
 	if p.err != nil {
 		return Stalls{}, p.err

@@ -20,7 +20,7 @@ const (
 	idleEvery  = 4  // rounds in which an idle thread is looked at once
 )
 
-// processes tell what those of a node did and do, in one walk for all sources.
+// processes reads the counters and thread states of a node's processes, in one pass for all sources.
 type processes struct {
 	list   func() ([]int, error)
 	frozen func() bool // whether they are; nil if nobody knows

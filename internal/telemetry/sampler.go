@@ -1,15 +1,10 @@
-// Package telemetry samples what the kernel, the nodes' programs and the disks
-// say while a run goes on: the measurements an engineer would have looked at.
+// Package telemetry samples metrics from the kernel, the nodes' programs and their disks.
 //
-// A [Source] is a function that returns named numbers of one node. One loop
-// reads all of them ten times a second; those that can block (a program that
-// is frozen does not answer) have goroutines of their own, so that a stalled
-// node never costs the samples of the others. Numbers are counters since some
-// start, or states; rates are made by whoever reads the file. [run.Metrics] has
-// the name of each.
+// A [Source] returns the metrics of one node. One loop reads all sources ten times a second. Sources that can block,
+// such as a frozen program, have their own goroutines, so a stalled node never delays the others' samples. Metrics are
+// cumulative counters or gauges; readers compute rates. [run.Metrics] lists the names.
 //
-// It knows no plan and no fault: what it writes must be as blind as an
-// operator's dashboard.
+// The package knows no plan and no fault: it records only what an operator's dashboard would show.
 package telemetry
 
 import (
@@ -26,27 +21,27 @@ import (
 	"brownout/internal/run"
 )
 
-// Numbers returns named numbers; it may block until ctx ends.
+// Numbers returns metrics by name; it may block until ctx ends.
 type Numbers func(ctx context.Context) (map[string]float64, error)
 
-// A Source is one origin of numbers on one node.
+// A Source is one origin of metrics on one node.
 type Source struct {
-	Node string // or "host", "client"
-	Name string // as [run.CgroupSource]
+	Node string // node name, "host" or "client"
+	Name string // source name, such as [run.CgroupSource]
 	Slow bool   // may block: read in a goroutine of its own
-	Skip int    // sample only every (Skip+1)th time: for those that cost more
+	Skip int    // ticks to skip between samples, for expensive sources
 	Read Numbers
 	Also []Part
 }
 
-// A Part is what the same reading tells of another source. Numbers is called after each
-// Read that went well; nil is nothing to tell.
+// A Part is a second source that is filled by the same read. Numbers is called after each successful Read and may
+// return nil.
 type Part struct {
-	Name    string // as [run.SchedSource]
+	Name    string // source name, such as [run.SchedSource]
 	Numbers func() map[string]float64
 }
 
-// Every is the usual distance of samples.
+// Every is the default sampling interval.
 const Every = 100 * time.Millisecond
 
 // askAfter is when in each period slow sources are asked: to answer is work for a node's
@@ -56,20 +51,18 @@ const askAfter = Every / 4
 // readWithin bounds one reading of a slow source.
 const readWithin = time.Second
 
-// A Sampler reads sources. Its zero value but for Clock is ready.
+// A Sampler reads sources periodically. Only Clock is required.
 type Sampler struct {
 	Clock clock.Clock
 	Every time.Duration // default [Every]
 
-	// Ticks makes a ticker that goes off a phase after each multiple of a period, by default
-	// one of package time, and without a phase.
+	// Ticks creates a ticker that fires phase after each multiple of a period. The default is a [time.Ticker], without
+	// phase.
 	Ticks func(every, phase time.Duration) (c <-chan time.Time, stop func())
 }
 
-// Run samples until ctx ends and returns nil, or the error of emit, which is
-// told every sample, from several goroutines but never two at once. A reading
-// that fails is no error of the run: its sample holds "failed", the number of
-// failures so far, so that a node that does not answer can be seen.
+// Run samples until ctx ends or emit fails. Calls of emit come from several goroutines but never overlap. A failed read
+// is not an error: its sample holds "failed", the number of failures so far, which shows an unresponsive node.
 func (s *Sampler) Run(ctx context.Context, sources []Source, emit func(run.Sample) error) error {
 	every := s.Every
 	if every <= 0 {
@@ -200,7 +193,7 @@ func Create(path string) (*Log, error) {
 	return &Log{f: f, w: bufio.NewWriterSize(f, 1<<16), flushed: time.Now()}, nil
 }
 
-// Write writes one sample; what is older than a second goes out to the file.
+// Write buffers one sample; the buffer is flushed every second.
 func (l *Log) Write(s run.Sample) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -216,7 +209,7 @@ func (l *Log) Write(s run.Sample) error {
 	return nil
 }
 
-// Close writes the rest.
+// Close flushes and closes the file.
 func (l *Log) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

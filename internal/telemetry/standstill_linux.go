@@ -23,14 +23,14 @@ const (
 	throttleLeast = 10 * time.Millisecond  // of a round's CPU time
 )
 
-// A Stander is a node that can be stopped from outside.
+// A Stander is a node to watch for stalls.
 type Stander struct {
 	Name  string
-	Group *cgroup.Group // of its processes
+	Group *cgroup.Group // cgroup of its processes
 	PID   int           // any process in its network namespace
 }
 
-// A stander is one while it is watched.
+// A stander is the state of one watched node.
 type stander struct {
 	Stander
 	pids      []int
@@ -44,10 +44,9 @@ type stander struct {
 	since     time.Duration
 }
 
-// Standstills watches nodes until ctx ends and tells of every time in which one
-// was stopped, frozen, out of its CPU quota, cut off or down, and with node "" of every
-// time in which the watch itself stood still. It asks the kernel alone: neither the
-// node nor a fault has a say. Who did it is for others to tell.
+// Standstills watches nodes until ctx ends and reports each interval in which one was stopped, frozen, throttled,
+// unreachable or down. Node "" means that the watcher itself stalled. It reads only the kernel's state, and does not
+// determine the cause.
 func Standstills(ctx context.Context, c clock.Clock, nodes []Stander, tell func(node string, d run.StoodData)) error {
 	all := make([]*stander, len(nodes))
 	for i, n := range nodes {

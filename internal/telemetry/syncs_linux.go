@@ -50,11 +50,11 @@ type Wait struct {
 	Took  time.Duration
 }
 
-// Stalls say how a disk stood still.
+// Stalls describes the stalls of a disk.
 type Stalls struct {
-	Share   float64 // of the time, 0..1
+	Share   float64 // share of the time stalled, 0..1
 	Longest time.Duration
-	Waits   []Wait // in which it stood still
+	Waits   []Wait // the fsyncs that stalled
 }
 
 // stood finds the waits that are far from usual.

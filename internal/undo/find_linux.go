@@ -22,13 +22,11 @@ var nativeEndian = binary.NativeEndian
 // helpers are the first arguments of our own helper processes.
 var helpers = []string{"_init", "_wire", "_load", "_spin", "_tenant", "_flood", "_reaper", "_up"}
 
-// Find returns what dead runs left on this host, in the order in which it is to
-// be reverted, without any journal: processes of ours whose owner is gone,
-// cgroups, mounts, loops and links that bear our names. Things of live runs are
-// left out, unless all is true.
+// Find returns the leftovers of dead runs in revert order, without a journal: orphaned helper processes, and cgroups,
+// mounts, loop devices and links with brownout's names. Resources of live runs are included only if all is true.
 //
-// Mounts, loops and links do not say whose they are, and no run makes any in
-// the host's namespaces on purpose: they are reported only while no run is alive.
+// Mounts, loop devices and links do not identify their run, and no run creates them in the host's namespaces on
+// purpose: they are reported only while no run is alive.
 func Find(ctx context.Context, all bool) ([]Record, error) {
 	found := []Record{}
 	live := false
@@ -111,8 +109,7 @@ func Find(ctx context.Context, all bool) ([]Record, error) {
 	return found, nil
 }
 
-// Sweep reverts what [Find] finds, past failures, and returns what it found
-// with how it stands.
+// Sweep reverts what [Find] finds, continuing after failures, and returns the records with their final state.
 func Sweep(ctx context.Context, all bool) ([]Record, error) {
 	found, err := Find(ctx, all)
 	errs := []error{err}

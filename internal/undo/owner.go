@@ -7,18 +7,16 @@ import (
 	"sync"
 )
 
-// RunEnv is set in the environment of every helper process of a run to the
-// name of its owner, so that orphans can be told.
+// RunEnv is the environment variable that holds the owner's name in every helper process, to identify orphans.
 const RunEnv = "BROWNOUT_RUN"
 
-// Prefix begins the name of everything of ours that lives in a place shared with others.
+// Prefix begins the name of every brownout resource in a namespace shared with other programs.
 const Prefix = "bo-"
 
-// An Owner is the process that holds a run. Its string is the name of the
-// run's cgroups: whether the run is alive can be told from the name alone, so
-// no state has to be kept outside the run's directory.
+// An Owner is the process that holds a run. Its string names the run's cgroups, so the name alone shows whether the run
+// is alive, and no state is kept outside the run directory.
 type Owner struct {
-	ID   string // of the run, [a-z0-9]+
+	ID   string // run id, [a-z0-9]+
 	PID  int
 	Born uint64 // start time in ticks since boot, see proc_pid_stat(5)
 }

@@ -12,7 +12,7 @@ func Self(id string) (Owner, error) {
 	return Owner{ID: id, PID: os.Getpid(), Born: born}, err
 }
 
-// Alive says whether the process that owns the run still lives. A zombie does not.
+// Alive reports whether the owning process still runs. A zombie does not.
 func (o Owner) Alive() bool {
 	born, ok := lives(o.PID)
 	return ok && born == o.Born

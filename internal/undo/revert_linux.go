@@ -21,8 +21,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// Revert undoes one record, whoever made it. What is gone already is
-// [os.ErrNotExist]; what exists but is not ours, an error and left alone.
+// Revert undoes one record from any run. It returns [os.ErrNotExist] if the resource is gone, and an error without
+// touching it if it is not brownout's.
 func Revert(r Record) error {
 	switch r.Kind {
 	case Cgroup:
@@ -48,7 +48,7 @@ const goneWithin = time.Second
 // what is in them.
 func revertCgroup(name string) error {
 	if _, ok := ParseOwner(name); !ok && name != cgroup.Leaf {
-		return fmt.Errorf("cgroup %q does not bear the name of a run", name)
+		return fmt.Errorf("cgroup %q is not named after a run", name)
 	}
 	host, err := cgroup.Discover()
 	if err != nil {
@@ -69,7 +69,7 @@ func revertCgroup(name string) error {
 	return g.Delete(ctx)
 }
 
-// InUse says whether this host has cgroups of that owner.
+// InUse reports whether this host has cgroups of the owner.
 func (o Owner) InUse() bool {
 	host, err := cgroup.Discover()
 	if err != nil {
@@ -99,7 +99,7 @@ func foreign(g *cgroup.Group) bool {
 func revertProcess(name string, want uint64) error {
 	pid, err := strconv.Atoi(name)
 	if err != nil || pid <= 1 {
-		return fmt.Errorf("%q is not the pid of a process of ours", name)
+		return fmt.Errorf("%q is not the pid of a brownout process", name)
 	}
 	p, err := proc.Open(pid) // keeps the pid from meaning another process between look and kill
 	if err != nil {
@@ -112,7 +112,7 @@ func revertProcess(name string, want uint64) error {
 	if err := p.Signal(syscall.SIGKILL); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(context.Background(), goneWithin, fmt.Errorf("killed, but still there after %v", goneWithin))
+	ctx, cancel := context.WithTimeoutCause(context.Background(), goneWithin, fmt.Errorf("still running %v after SIGKILL", goneWithin))
 	defer cancel()
 	if err := p.Wait(ctx); err != nil {
 		return context.Cause(ctx)
@@ -131,7 +131,7 @@ func revertMount(point string) error {
 		return os.ErrNotExist
 	}
 	if m := mounts()[i]; !m.ours() {
-		return fmt.Errorf("%s is a mount of %s (%s), not of ours", point, m.source, m.fstype)
+		return fmt.Errorf("%s is a mount of %s (%s), which brownout did not create", point, m.source, m.fstype)
 	}
 	return unix.Unmount(point, unix.MNT_DETACH)
 }
@@ -144,7 +144,7 @@ func revertLoop(dev string) error {
 		return os.ErrNotExist
 	}
 	if !strings.HasPrefix(filepath.Base(file), Prefix) {
-		return fmt.Errorf("%s is backed by %s, which is not ours", dev, file)
+		return fmt.Errorf("%s is backed by %s, which brownout did not create", dev, file)
 	}
 	f, err := os.OpenFile("/dev/"+name, os.O_RDWR, 0)
 	if err != nil {
@@ -161,7 +161,7 @@ func revertLoop(dev string) error {
 // What still uses it is dying; it goes with its last user.
 func revertMapped(name string) error {
 	if _, ok := mappedOwner(name); !ok {
-		return fmt.Errorf("dm device %q does not bear the name of a run", name)
+		return fmt.Errorf("dm device %q is not named after a run", name)
 	}
 	names, err := dm.List()
 	if err != nil {
@@ -191,7 +191,7 @@ func loopBacking(name string) (string, error) {
 // revertLink deletes an interface of this network namespace called bo-*.
 func revertLink(name string) error {
 	if !strings.HasPrefix(name, Prefix) {
-		return fmt.Errorf("link %q is not ours", name)
+		return fmt.Errorf("link %q was not created by brownout", name)
 	}
 	i, err := net.InterfaceByName(name)
 	if err != nil {
@@ -222,7 +222,7 @@ func deleteLink(index int) error {
 		return fmt.Errorf("delete link: %w", err)
 	}
 	if n < unix.SizeofNlMsghdr+4 || le.Uint16(answer[4:]) != unix.NLMSG_ERROR {
-		return errors.New("delete link: unexpected answer")
+		return errors.New("delete link: unexpected reply")
 	}
 	if errno := -int32(le.Uint32(answer[unix.SizeofNlMsghdr:])); errno != 0 {
 		return fmt.Errorf("delete link: %w", syscall.Errno(errno))

@@ -1,7 +1,7 @@
-// Package beat has tickers that go off together.
+// Package beat provides tickers that fire together.
 //
-// To wake a process that sleeps costs more than most of what it then does. With ten
-// tickers of package time it wakes for each of them, with these once for all.
+// Waking a sleeping process costs more than most of the work that follows. Ten tickers of package time wake it ten
+// times; these wake it once.
 package beat
 
 import (
@@ -10,10 +10,9 @@ import (
 	"time"
 )
 
-// A Ticker is like a [time.Ticker], but goes off at whole multiples of its period, and
-// a phase, on a time line that all tickers of the process share.
+// A Ticker is like a [time.Ticker], but fires at multiples of its period, plus a phase, on a process-wide time line.
 type Ticker struct {
-	C            <-chan time.Time // when it was due
+	C            <-chan time.Time // the scheduled time of each tick
 	c            chan time.Time
 	every, phase time.Duration
 	due          time.Duration // since zero
@@ -34,11 +33,10 @@ var (
 	next    alarm // nil while nobody waits for it
 )
 
-// New returns a ticker that goes off so long after each multiple of its period. Stop it
-// when it is not needed any more.
+// New returns a ticker that fires phase after each multiple of its period. Stop it when it is no longer needed.
 func New(every, phase time.Duration) *Ticker {
 	if every <= 0 {
-		panic("beat: a period that is not positive")
+		panic("beat: non-positive period")
 	}
 	mu.Lock()
 	defer mu.Unlock()
@@ -64,7 +62,7 @@ func (t *Ticker) Stop() {
 	}
 }
 
-// Ticks is New for callers that take a ticker of any kind.
+// Ticks is [New] as a channel and a stop function.
 func Ticks(every, phase time.Duration) (c <-chan time.Time, stop func()) {
 	t := New(every, phase)
 	return t.C, t.Stop
@@ -75,8 +73,8 @@ func (t *Ticker) from(now time.Duration) {
 	t.due = (now-t.phase+t.every)/t.every*t.every + t.phase
 }
 
-// Late returns the longest by which the ticker woke this process late since it was last
-// asked, whether or not anybody took the ticks. ok is false if it has not gone off.
+// Late returns the longest wake-up delay since the last call, whether or not the ticks were received. ok is false if
+// the ticker has not fired.
 func (t *Ticker) Late() (d time.Duration, ok bool) {
 	mu.Lock()
 	defer mu.Unlock()

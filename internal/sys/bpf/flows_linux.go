@@ -13,8 +13,7 @@ import (
 	"brownout/internal/sys/link"
 )
 
-// A Flow is one direction of a TCP connection. With both ports 0 it stands for
-// all that would begin one between the two addresses: packets with SYN.
+// A Flow is one direction of a TCP connection. With both ports 0, it matches all SYN packets between the addresses.
 type Flow struct{ Src, Dst netip.AddrPort }
 
 // Flows drops the packets of single TCP connections at the ports of a switch,
@@ -46,8 +45,7 @@ func LoadFlows() (_ *Flows, err error) {
 	return f, err
 }
 
-// Close lets go of everything. The program stays where it is attached, and
-// drops what it was told to.
+// Close releases the program and its map. Where the program is attached, it keeps dropping the flows that were cut.
 func (f *Flows) Close() {
 	if f.cut != nil {
 		f.cut.Close()
@@ -57,8 +55,7 @@ func (f *Flows) Close() {
 	}
 }
 
-// Attach runs the program on what comes in at the device index of c's
-// namespace, before the one that [Steering.AttachPort] put there.
+// Attach runs the program on the ingress of device index in c's namespace, before that of [Steering.AttachPort].
 func (f *Flows) Attach(c *link.Conn, index int) error {
 	if err := c.FirstProgram(index, f.prog.FD(), "bo_flow"); err != nil {
 		return explain(err)
@@ -66,7 +63,7 @@ func (f *Flows) Attach(c *link.Conn, index int) error {
 	return nil
 }
 
-// Detach takes the program away again.
+// Detach removes the program from a device.
 func (f *Flows) Detach(c *link.Conn, index int) error { return c.RemoveFirst(index) }
 
 // Cut drops the packets of a flow from now on.
@@ -85,8 +82,7 @@ func (f *Flows) Heal(flow Flow) error {
 	return nil
 }
 
-// Dropped returns how many packets of a flow were dropped since it was cut; ok
-// is false for one that is not.
+// Dropped returns the number of packets dropped since a flow was cut; ok is false if it is not cut.
 func (f *Flows) Dropped(flow Flow) (n uint64, ok bool) {
 	err := f.cut.Lookup(flowKey(flow), &n)
 	return n, err == nil

@@ -16,21 +16,21 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// MaxPorts is the number of ports of a switch. Port i has number i+1 in MAC
-// addresses and rules; 0 stands for groups and, among ports, for the wire.
+// MaxPorts is the number of switch ports. Port i is number i+1 in MAC addresses and rules; 0 stands for multicast and,
+// among ports, for the wire (the userspace link emulator).
 const MaxPorts = 63
 
 // MAC returns the address of port i: locally administered, 02 "bo" and the port's number.
 func MAC(i int) net.HardwareAddr { return net.HardwareAddr{0x02, 'b', 'o', 0, 0, byte(i + 1)} }
 
-// A Rule says what becomes of the frames of one directed pair.
+// A Rule is the action for the frames of one directed pair of ports.
 type Rule uint32
 
-// The rules. NB: the values are compared with in the programs below.
+// The rules. NB: the eBPF programs below compare against these values.
 const (
-	Pass Rule = iota // to the bridge
-	Drop             // nowhere, and the wire's leftovers neither
-	Wire             // to the TAP
+	Pass Rule = iota // forward to the bridge
+	Drop             // drop, also frames that the wire still holds
+	Wire             // redirect to the TAP
 )
 
 // To is the rule that sends a pair's frames out of a device of the switch's
@@ -44,7 +44,7 @@ func To(index int) Rule { return Rule(index) }
 type Counters struct {
 	Seen    uint64 // packets that came in at the source's port
 	Bytes   uint64
-	Dropped uint64 // packets that met Drop, at the port or coming back from the wire
+	Dropped uint64 // packets dropped at the port or on their return from the wire
 	Wired   uint64 // packets sent to the wire, or out of a device by To
 }
 
@@ -70,8 +70,7 @@ type Steering struct {
 	pair, out            *ebpf.Program
 }
 
-// Load loads the programs; nothing is attached yet. The error is
-// [errors.ErrUnsupported] where the kernel does not give us eBPF.
+// Load loads the programs without attaching them. The error is [errors.ErrUnsupported] if eBPF is unavailable.
 func Load() (*Steering, error) {
 	s, err := load()
 	if errors.Is(err, fs.ErrPermission) { // before 5.11, maps count as locked memory
@@ -131,7 +130,7 @@ func program(name string, code asm.Instructions) (*ebpf.Program, error) {
 	return p, nil
 }
 
-// Close lets go of everything; attached programs stay as long as their devices.
+// Close releases the programs and maps; attached programs live as long as their devices.
 func (s *Steering) Close() {
 	for _, m := range []*ebpf.Map{s.rules, s.counts, s.ports} {
 		if m != nil {
@@ -145,29 +144,27 @@ func (s *Steering) Close() {
 	}
 }
 
-// AttachPort runs the pair program on what comes in at the device index of c's
-// namespace, as port i.
+// AttachPort runs the pair program on the ingress of device index in c's namespace, as port i.
 func (s *Steering) AttachPort(c *link.Conn, i, index int) error {
 	if err := s.ports.Put(uint32(i+1), uint32(index)); err != nil {
-		return fmt.Errorf("note port %d: %w", i, err)
+		return fmt.Errorf("register port %d: %w", i, err)
 	}
 	return attach(c, index, s.pair, "bo_pair")
 }
 
-// AttachWire runs the out program on what comes in at the device index, and
-// makes it the way to the wire.
+// AttachWire runs the out program on the ingress of device index, and redirects [Wire] frames to that device.
 func (s *Steering) AttachWire(c *link.Conn, index int) error {
 	if err := s.AttachOut(c, index); err != nil {
 		return err
 	}
 	if err := s.ports.Put(uint32(wireSlot), uint32(index)); err != nil {
-		return fmt.Errorf("note wire: %w", err)
+		return fmt.Errorf("register wire: %w", err)
 	}
 	return nil
 }
 
-// AttachOut runs the out program on what comes in at the device index: frames
-// that a rule had leave by a device come back to their destination.
+// AttachOut runs the out program on the ingress of device index, so that frames redirected by [To] reach their
+// destination.
 func (s *Steering) AttachOut(c *link.Conn, index int) error {
 	return attach(c, index, s.out, "bo_out")
 }
@@ -338,8 +335,7 @@ func join(parts ...asm.Instructions) (all asm.Instructions) {
 	return all
 }
 
-// Probe does all that steering needs once, in a namespace of its own: nil,
-// [errors.ErrUnsupported] with what is missing, or the error of the probe itself.
+// Probe tries every step of steering in a private namespace. [errors.ErrUnsupported] names a missing feature.
 func Probe() error {
 	s, err := Load()
 	if err != nil {

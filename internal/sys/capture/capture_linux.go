@@ -13,15 +13,15 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// A Frame is one that passed a device.
+// A Frame is a captured Ethernet frame.
 type Frame struct {
 	At     time.Duration // CLOCK_REALTIME
-	Out    bool          // sent by the namespace; else it came in
-	Data   []byte        // to be copied
+	Out    bool          // sent by the namespace, not received
+	Data   []byte        // valid during the callback only
 	Length int
 }
 
-// A Socket hears what passes one device, in both directions.
+// A Socket captures the frames of one device, in both directions.
 type Socket struct {
 	fd   int
 	buf  []byte
@@ -64,7 +64,7 @@ func Open(ns *os.File, device string) (*Socket, error) {
 	return s, nil
 }
 
-// Read hands out all that was heard since. It does not wait.
+// Read passes on all frames captured since the last call. It does not block.
 func (s *Socket) Read(f func(Frame)) error {
 	for {
 		n, oobn, _, from, err := unix.Recvmsg(s.fd, s.buf, s.oob, unix.MSG_DONTWAIT|unix.MSG_TRUNC)
@@ -99,7 +99,7 @@ func stampOf(oob []byte) time.Duration {
 	return time.Duration(time.Now().UnixNano())
 }
 
-// Lost is how many frames found no room in the buffer.
+// Lost returns the number of frames dropped because the buffer was full.
 func (s *Socket) Lost() uint64 {
 	if st, err := unix.GetsockoptTpacketStats(s.fd, unix.SOL_PACKET, unix.PACKET_STATISTICS); err == nil {
 		s.lost += uint64(st.Drops) // the kernel starts anew when it is asked

@@ -17,9 +17,8 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// SetCPUQuota lets the group run for percent of one CPU, enforced in periods: it
-// stalls for the rest of each period in which it used its share up. See
-// [QuotaFor] for the limits and [Quota.Fair] for what they do not say.
+// SetCPUQuota limits the group to percent of one CPU per period; the group is throttled for the rest of a period once
+// its quota is used. See [QuotaFor] for the bounds and [Quota.Fair] for quotas that are valid but misleading.
 func (g *Group) SetCPUQuota(percent float64, period time.Duration) error {
 	q, err := QuotaFor(percent, period)
 	if err != nil {
@@ -56,7 +55,7 @@ func (g *Group) setQuota(q Quota) error {
 		return err
 	}
 	if got != q && (q.Quota >= 0 || got.Quota >= 0) {
-		return fmt.Errorf("set cpu quota of group %s to %v: the kernel made it %v", g.name, q, got)
+		return fmt.Errorf("set cpu quota of group %s to %v: read back %v", g.name, q, got)
 	}
 	return nil
 }
@@ -102,8 +101,7 @@ func (g *Group) setQuota1(dir string, q Quota) error {
 	return nil
 }
 
-// CPUQuota reads the limit in force on the group itself. Those of its parents
-// hold, too.
+// CPUQuota reads the group's own limit. The limits of its parents also apply.
 func (g *Group) CPUQuota() (Quota, error) {
 	dir, version, err := g.Dir("cpu")
 	if err != nil {
@@ -154,13 +152,12 @@ const (
 	MaxShares     = 262144
 )
 
-// SetCPUShares sets what the group weighs among its siblings when all of them
-// want the CPU, in v1's unit (1024 is what a group weighs by itself). On v2 it
-// is the nearest weight of 1 to 10000.
+// SetCPUShares sets the group's CPU weight among its siblings, in v1's unit (default 1024). On v2 it sets the nearest
+// weight from 1 to 10000.
 func (g *Group) SetCPUShares(shares int) error {
 	defer g.changing()()
 	if shares < MinShares || shares > MaxShares {
-		return fmt.Errorf("cpu shares of %d: the kernel takes %d to %d", shares, MinShares, MaxShares)
+		return fmt.Errorf("cpu shares of %d: the kernel accepts %d to %d", shares, MinShares, MaxShares)
 	}
 	dir, version, err := g.Dir("cpu")
 	if err != nil {
@@ -174,7 +171,7 @@ func (g *Group) SetCPUShares(shares int) error {
 		return fmt.Errorf("set cpu shares of group %s: %w", g.name, err)
 	}
 	if got, err := readInt(filepath.Join(dir, file)); err != nil || got != int64(shares) {
-		return fmt.Errorf("set cpu shares of group %s to %d: the kernel made it %d (%w)", g.name, shares, got, err)
+		return fmt.Errorf("set cpu shares of group %s to %d: read back %d (%w)", g.name, shares, got, err)
 	}
 	return nil
 }
@@ -193,9 +190,8 @@ func (g *Group) CPUShares() (int, error) {
 	return int(n) * DefaultShares / 100, err
 }
 
-// SetCPUBurst lets the group save up unused quota, at most so much, and spend it
-// later beyond its quota. The kernel takes no more than the quota itself
-// (Documentation/scheduler/sched-bwc.rst; Linux 5.14).
+// SetCPUBurst lets the group accumulate unused quota up to a limit and spend it later. The kernel accepts at most the
+// quota itself (Documentation/scheduler/sched-bwc.rst; Linux 5.14).
 func (g *Group) SetCPUBurst(burst time.Duration) error {
 	defer g.changing()()
 	dir, version, err := g.Dir("cpu")
@@ -215,7 +211,7 @@ func (g *Group) SetCPUBurst(burst time.Duration) error {
 		return fmt.Errorf("set cpu burst of group %s to %v: %w", g.name, burst, err)
 	}
 	if got, err := readInt(file); err != nil || got != burst.Microseconds() {
-		return fmt.Errorf("set cpu burst of group %s to %v: the kernel made it %d µs (%w)", g.name, burst, got, err)
+		return fmt.Errorf("set cpu burst of group %s to %v: read back %d µs (%w)", g.name, burst, got, err)
 	}
 	return nil
 }
@@ -228,7 +224,7 @@ func (g *Group) SetCPUs(list string) error {
 		return err
 	}
 	if err := write(filepath.Join(dir, "cpuset.cpus"), list); err != nil {
-		return fmt.Errorf("let group %s run on CPUs %s: %w", g.name, list, err)
+		return fmt.Errorf("pin group %s to CPUs %s: %w", g.name, list, err)
 	}
 	if version == 2 { // it takes any list, and what comes of it is another file
 		got, err := g.CPUs()
@@ -236,7 +232,7 @@ func (g *Group) SetCPUs(list string) error {
 			return err
 		}
 		if got != list {
-			return fmt.Errorf("let group %s run on CPUs %s: the kernel made it %s", g.name, list, got)
+			return fmt.Errorf("pin group %s to CPUs %s: read back %s", g.name, list, got)
 		}
 	}
 	return nil
@@ -266,7 +262,7 @@ func (g *Group) ClearCPUs() error {
 
 func (g *Group) anywhere(err error) error {
 	if err != nil {
-		return fmt.Errorf("let group %s run anywhere: %w", g.name, err)
+		return fmt.Errorf("unpin group %s: %w", g.name, err)
 	}
 	return nil
 }

@@ -1,25 +1,17 @@
-// Package cgroup makes named groups of processes, limits and freezes them, and
-// reads what they used, on hosts with cgroup v1, v2 or both at once.
+// Package cgroup creates, limits, freezes and measures cgroups on hosts with cgroup v1, v2 or both.
 //
-// A [Host] says where each controller lives: it is found out from
-// /proc/self/mountinfo and /proc/self/cgroup and checked with statfs, not
-// guessed from the look of /sys/fs/cgroup. Files can be made in a tmpfs over
-// /sys/fs/cgroup without any error and mean nothing, a controller can be in v1
-// while its neighbour is in v2, and a container sees its own group as the root.
+// A [Host] locates each controller from /proc/self/mountinfo and /proc/self/cgroup, and verifies it with statfs. The
+// layout of /sys/fs/cgroup proves nothing: writes to a tmpfs there succeed without effect, controllers can be split
+// between v1 and v2, and a container sees its own cgroup as the root.
 //
-// A [Group] is one name in every hierarchy that brownout uses, so that a
-// caller needs not know which controller is where. Its files are read back
-// after each write: the kernel rounds, clamps and inherits.
+// A [Group] is one name in every hierarchy that brownout uses, so callers need not know where a controller is. Every
+// write is read back, since the kernel rounds, clamps and inherits. A [Reader] only reads statistics.
 //
-// containerd/cgroups creates, sets and reads groups where it can. It does not
-// know of controllers in both versions at once, of hierarchies mounted in
-// unusual places, and of waiting until something is frozen or empty; that is
-// done here, where the code says so.
+// containerd/cgroups does the work where it can. This package adds controllers split between versions, unusual mount
+// points, and waiting until a group is frozen or empty.
 //
-// The package touches no group whose name does not begin with [Prefix], but for
-// one file: on v2, cgroup.subtree_control of the group that ours are made in. In a
-// container on a host with v2 alone it moves that group's processes to a group of
-// ours, [Leaf], while there are runs.
+// The package changes only cgroups whose names begin with [Prefix], and on v2 the cgroup.subtree_control of their
+// parent. In a container on a v2-only host, it moves that parent's processes to [Leaf] while runs are active.
 package cgroup
 
 // Prefix begins the name of every group that this package makes or removes.

@@ -13,20 +13,17 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// A Freezer is one version's way to stop all processes of a group.
+// A Freezer stops all processes of a group with the freezer of one cgroup version.
 type Freezer struct {
 	Version int // 2, or 1
 	file    string
 	g       *Group
 }
 
-// Freezer returns the freezer of a version, or an error matching
-// [errors.ErrUnsupported] that says why there is none.
+// Freezer returns the freezer of a version, or an error matching [errors.ErrUnsupported].
 //
-// The v2 freezer exists in every v2 hierarchy since Linux 5.2, whatever
-// controllers it has, so on hybrid hosts, too. Prefer it: a process that a v1
-// freezer holds ignores SIGKILL until it is thawed, so a testbed that is killed
-// meanwhile leaves it behind.
+// Every v2 hierarchy has a freezer since Linux 5.2, even on hybrid hosts. Prefer it: a process frozen by v1 ignores
+// SIGKILL until it is thawed, so it survives if brownout is killed meanwhile.
 func (g *Group) Freezer(version int) (*Freezer, error) {
 	switch version {
 	case 2:
@@ -49,9 +46,8 @@ func (g *Group) Freezer(version int) (*Freezer, error) {
 	return nil, fmt.Errorf("freezer of cgroup v%d: no such version", version)
 }
 
-// Freeze stops every process of the group and below it by the v2 freezer if
-// there is one, else by v1's, and returns when all stand still. On error
-// everybody runs again.
+// Freeze stops every process in and below the group, by v2 if available, and returns when all are frozen. On error it
+// thaws them.
 func (g *Group) Freeze(ctx context.Context) error {
 	f, err := g.freezer()
 	if err != nil {
@@ -60,8 +56,7 @@ func (g *Group) Freeze(ctx context.Context) error {
 	return f.Freeze(ctx)
 }
 
-// Thaw lets everybody run again and returns when they do. Thawing what is not
-// frozen is no error.
+// Thaw resumes all processes and returns when they run. Thawing a running group is not an error.
 func (g *Group) Thaw(ctx context.Context) error {
 	f, err := g.freezer()
 	if err != nil {
@@ -78,15 +73,13 @@ func (g *Group) freezer() (*Freezer, error) {
 	return f, err
 }
 
-// Freeze returns when all processes stand still; if that is not before ctx
-// ends, they are thawed again.
+// Freeze returns when all processes are frozen. If ctx ends first, it thaws them.
 func (f *Freezer) Freeze(ctx context.Context) error {
 	return f.FreezeOr(ctx, func() bool { return false })
 }
 
-// FreezeOr returns also, and leaves the freeze on, when enough says that who
-// does not stand still yet cannot run before it does: a task in
-// uninterruptible sleep freezes on its way out of the kernel.
+// FreezeOr is like Freeze, but also returns, leaving the freeze on, when enough reports that the remaining tasks cannot
+// run: a task in uninterruptible sleep freezes only when it leaves the kernel.
 func (f *Freezer) FreezeOr(ctx context.Context, enough func() bool) error {
 	err := f.set(ctx, true, enough)
 	if err != nil {
@@ -124,17 +117,16 @@ func (f *Freezer) set(ctx context.Context, frozen bool, enough func() bool) erro
 			return nil
 		}
 		if err := wait(ctx, pause); err != nil {
-			return fmt.Errorf("%s group %s: not yet, by cgroup v%d: %w", verb, f.g.name, f.Version, err)
+			return fmt.Errorf("%s group %s: incomplete (cgroup v%d): %w", verb, f.g.name, f.Version, err)
 		}
 	}
 }
 
-// Frozen says whether all processes of the group stand still, as the kernel
-// sees it: not what was asked for. On v1, a group that is freezing counts as
-// neither, so as not frozen; one that is frozen through its parent as frozen.
+// Frozen reports whether the kernel has frozen all processes of the group. On v1, FREEZING counts as not frozen, and a
+// group frozen through its parent counts as frozen.
 func (f *Freezer) Frozen() (bool, error) { return f.FrozenBy(nil) }
 
-// FrozenBy is [Freezer.Frozen] for callers that ask again and again.
+// FrozenBy is [Freezer.Frozen] for frequent polling: files keeps the file open.
 func (f *Freezer) FrozenBy(files *proc.Reader) (bool, error) {
 	if f.Version == 2 {
 		b, err := files.Read(filepath.Join(filepath.Dir(f.file), "cgroup.events"))

@@ -49,9 +49,8 @@ type dir struct {
 	lib  bool // containerd/cgroups does this one
 }
 
-// Create makes the group, its name being one of ours: "bo-<id>", or "bo-<id>/n1"
-// with its parents. A group that exists already is an error matching
-// [os.ErrExist]. On error nothing of the last element of name is left.
+// Create creates a group named "bo-<id>", or "bo-<id>/n1" with its parents. The error matches [os.ErrExist] if the
+// group exists. On error the last element of name is removed again.
 func (h *Host) Create(name string) (*Group, error) {
 	g, err := h.group(name)
 	if err != nil {
@@ -141,7 +140,7 @@ func (h *Host) group(name string) (*Group, error) {
 	if len(g.dirs) == 0 {
 		return nil, &unsupported.Error{
 			What: "cgroups",
-			Why:  "no hierarchy of v1 or v2 can be written to",
+			Why:  "no v1 or v2 hierarchy is writable",
 			Cure: "run as root; in a container: --privileged, or mount the cgroup file system read-write",
 		}
 	}
@@ -282,8 +281,8 @@ func (g *Group) createUnified(d dir) (err error) {
 		if !slices.Contains(got, c) {
 			return &unsupported.Error{
 				What: c + " controller",
-				Why:  fmt.Sprintf("%s was enabled for %s, which does not show it", c, d.path),
-				Cure: "see that nothing else manages " + d.h.dir + " (systemd: Delegate=yes)",
+				Why:  fmt.Sprintf("%s was enabled for %s, but is not listed there", c, d.path),
+				Cure: "make sure that nothing else manages " + d.h.dir + " (systemd: Delegate=yes)",
 			}
 		}
 	}
@@ -298,7 +297,7 @@ func enableError(parent string, err error) error {
 	case errors.Is(err, syscall.EBUSY):
 		return &unsupported.Error{
 			What: "cgroup v2 controllers",
-			Why:  fmt.Sprintf("processes live in %s itself, so it cannot hand controllers on (%v)", parent, err),
+			Why:  fmt.Sprintf("%s contains processes, so it cannot delegate controllers (%v)", parent, err),
 			Cure: "systemd-run -p Delegate=yes --scope …; or a container of its own",
 		}
 	case errors.Is(err, syscall.EOPNOTSUPP):
@@ -310,7 +309,7 @@ func enableError(parent string, err error) error {
 	case errors.Is(err, syscall.EROFS), errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM):
 		return &unsupported.Error{
 			What: "cgroup v2 controllers",
-			Why:  fmt.Sprintf("%s cannot be written to (%v)", parent, err),
+			Why:  fmt.Sprintf("%s is not writable (%v)", parent, err),
 			Cure: "run as root; in a container: --privileged, or mount the cgroup file system read-write",
 		}
 	}
@@ -342,7 +341,7 @@ func (g *Group) Paths() []string {
 	return ps
 }
 
-// Dir returns the group's directory of a controller, and the version it is of.
+// Dir returns the group's directory for a controller, and the cgroup version.
 func (g *Group) Dir(controller string) (path string, version int, err error) {
 	c, err := g.host.Controller(controller)
 	if err != nil {
@@ -439,8 +438,7 @@ func (g *Group) Pids() ([]int, error) {
 	return slices.Compact(all), nil
 }
 
-// PidsBy is [Group.Pids] for callers that ask again and again, of a group whose processes are in
-// all hierarchies alike. It looks at one.
+// PidsBy is [Group.Pids] for frequent polling. It reads one hierarchy, so all must hold the same processes.
 func (g *Group) PidsBy(files *proc.Reader) ([]int, error) {
 	dir := cmp.Or(g.v2(), g.dirs[0].path)
 	var st unix.Stat_t
@@ -546,10 +544,8 @@ func (g *Group) holds(pid int) (bool, error) {
 // DeleteWithin bounds [Group.Delete] when its context does not.
 const DeleteWithin = 5 * time.Second
 
-// Delete kills what is in the group and removes it with all groups below it.
-// Frozen processes are thawed first: those of a v1 freezer would not die. A
-// group that is gone is no error. What is left when ctx or [DeleteWithin] ends
-// is in the error.
+// Delete kills the group's processes and removes it with its descendants. It thaws them first, since processes frozen
+// by v1 ignore SIGKILL. A missing group is not an error. The error lists what remains when ctx or [DeleteWithin] ends.
 func (g *Group) Delete(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, DeleteWithin)
 	defer cancel()

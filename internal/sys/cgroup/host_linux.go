@@ -15,15 +15,14 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// A Host knows where the controllers of this host are. It does not change.
+// A Host records where this host's cgroup controllers are mounted. It is immutable.
 type Host struct {
 	mode Mode
 	hs   []hierarchy
 	k    kernel
 }
 
-// Discover looks where the controllers are. That there are none is no error;
-// that /proc cannot be read or parsed is.
+// Discover locates the controllers. A host without cgroups is not an error; an unreadable /proc is.
 func Discover() (*Host, error) {
 	mountinfo, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
@@ -90,12 +89,11 @@ func (thisKernel) controllers(dir string) ([]string, error) {
 	return strings.Fields(string(b)), err
 }
 
-// Mode says which versions are in use; "" if there are no cgroups.
+// Mode returns the cgroup versions in use; "" if there are none.
 func (h *Host) Mode() Mode { return h.mode }
 
-// Controllers lists what there is, as "cpu:v1", sorted; ":ro" is added to what
-// cannot be written to. A v2 hierarchy without any controller, which still
-// freezes, kills and counts pressure, is "unified:v2".
+// Controllers lists the controllers, sorted, as "cpu:v1", with ":ro" if read-only. A v2 hierarchy without controllers,
+// which can still freeze, kill and report pressure, is "unified:v2".
 func (h *Host) Controllers() []string {
 	var cs []string
 	for _, hi := range h.hs {
@@ -115,9 +113,8 @@ func (h *Host) Controllers() []string {
 	return cs
 }
 
-// Controller says where a controller can be used. If it cannot, the error says
-// why and what would help, and matches [errors.ErrUnsupported]. "blkio" is
-// called "io" on v2; either name finds either.
+// Controller locates a writable controller. Otherwise the error matches [errors.ErrUnsupported] and names a remedy.
+// "blkio" (v1) and "io" (v2) are synonyms.
 func (h *Host) Controller(name string) (Controller, error) {
 	alias := map[string]string{"blkio": "io", "io": "blkio"}[name]
 	for _, hi := range h.hs {
@@ -170,8 +167,7 @@ func (h *Host) v1(controller string) *hierarchy {
 	return nil
 }
 
-// Plan returns the directories that Create makes for name, so that they can be
-// written down before.
+// Plan returns the directories that Create would make for name, so that they can be journaled first.
 func (h *Host) Plan(name string) []string {
 	var dirs []string
 	for _, hi := range h.hs {
@@ -182,8 +178,7 @@ func (h *Host) Plan(name string) []string {
 	return dirs
 }
 
-// List returns the names of all groups of ours at the top of any hierarchy,
-// whoever made them.
+// List returns the names of all top-level brownout cgroups in any hierarchy, from any process.
 func (h *Host) List() ([]string, error) {
 	var names []string
 	var errs []error

@@ -61,10 +61,10 @@ func (g *Group) SetIOLimit(dev uint64, l IOLimit) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("limit what group %s asks of device %s: %w", g.name, name, err)
+		return fmt.Errorf("limit I/O of group %s on device %s: %w", g.name, name, err)
 	}
 	if got, err := g.IOLimit(dev); err != nil || got != l {
-		return errors.Join(err, fmt.Errorf("limit what group %s asks of device %s: the kernel made %+v of %+v", g.name, name, got, l))
+		return errors.Join(err, fmt.Errorf("limit I/O of group %s on device %s: read back %+v, requested %+v", g.name, name, got, l))
 	}
 	return nil
 }
@@ -198,7 +198,7 @@ func (g *Group) ioDir() (dir string, version int, err error) {
 		file = throttleFile(dir, 0)
 	}
 	if _, err := os.Stat(file); err != nil {
-		return "", 0, &unsupported.Error{What: "limits of block devices", Why: err.Error(), Cure: "a kernel with " + config}
+		return "", 0, &unsupported.Error{What: "block I/O limits", Why: err.Error(), Cure: "a kernel with " + config}
 	}
 	return dir, version, nil
 }

@@ -29,7 +29,7 @@ const Leaf = Prefix + "init"
 const moveWithin = 2 * time.Second
 
 // errShared keeps the leaf where it is, which does no harm.
-var errShared = errors.New("groups beside it, which brownout did not make, use controllers")
+var errShared = errors.New("sibling cgroups that brownout did not create use controllers")
 
 // lockTop keeps others from changing what is at the top of the v2 hierarchy until unlock is
 // called. At the root of the host, and on v1, there is nothing to keep in order: ok is false.
@@ -65,7 +65,7 @@ func (h *hierarchy) makeRoom() error {
 	if why := h.foreign(); why != "" {
 		return &unsupported.Error{
 			What: "cgroup v2 controllers",
-			Why:  fmt.Sprintf("processes are in %s itself, so it cannot hand controllers on, and %s", h.dir, why),
+			Why:  fmt.Sprintf("%s contains processes, so it cannot delegate controllers, and %s", h.dir, why),
 			Cure: "systemd-run -p Delegate=yes --scope …; or a container with a cgroup namespace of its own (--cgroupns=private)",
 		}
 	}
@@ -76,8 +76,8 @@ func (h *hierarchy) makeRoom() error {
 	if err := moveAll(h.dir, leaf); err != nil {
 		return errors.Join(&unsupported.Error{
 			What: "cgroup v2 controllers",
-			Why:  fmt.Sprintf("%s cannot hand controllers on while processes are in it: %v", h.dir, err),
-			Cure: "end them, or start brownout in a container of its own",
+			Why:  fmt.Sprintf("%s cannot delegate controllers while it contains processes: %v", h.dir, err),
+			Cure: "stop them, or start brownout in its own container",
 		}, h.restore())
 	}
 	return nil
@@ -152,7 +152,7 @@ func moveAll(from, to string) error {
 		for _, pid := range ps {
 			if pid == 0 {
 				// As are those that a container's runtime starts for "exec", for a moment.
-				stuck = errors.New("a process of another PID namespace is there")
+				stuck = errors.New("it contains a process of another PID namespace")
 				continue
 			}
 			if err := write(filepath.Join(to, "cgroup.procs"), strconv.Itoa(pid)); err != nil && !errors.Is(err, syscall.ESRCH) {
@@ -161,7 +161,7 @@ func moveAll(from, to string) error {
 		}
 		if stuck == nil { // but some may have been born meanwhile
 			if ctx.Err() != nil {
-				return fmt.Errorf("processes start others faster than they can be moved to %s", to)
+				return fmt.Errorf("processes fork faster than they can be moved to %s", to)
 			}
 			continue
 		}

@@ -84,7 +84,7 @@ func (g *Group) SetMemoryLimit(bytes int64) error {
 		return err
 	}
 	if page := int64(os.Getpagesize()); got/page != bytes/page {
-		return fmt.Errorf("limit memory of group %s to %d bytes: the kernel made it %d", g.name, bytes, got)
+		return fmt.Errorf("limit memory of group %s to %d bytes: read back %d", g.name, bytes, got)
 	}
 	return nil
 }
@@ -172,7 +172,7 @@ func (g *Group) SetMemoryHigh(bytes int64) error {
 		return err
 	}
 	if version == 1 {
-		return &unsupported.Error{What: "memory.high", Why: "cgroup v1 has none", Cure: "the OOM pause of v1"}
+		return &unsupported.Error{What: "memory.high", Why: "not available on cgroup v1", Cure: "use the OOM pause of v1"}
 	}
 	value := strconv.FormatInt(bytes, 10)
 	if bytes == NoLimit {

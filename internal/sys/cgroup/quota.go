@@ -49,12 +49,12 @@ func QuotaFor(percent float64, period time.Duration) (Quota, error) {
 		return Quota{}, fmt.Errorf("cpu quota of %v%%: not in 0..819200%%", percent)
 	}
 	if period < MinPeriod || period > MaxPeriod {
-		return Quota{}, fmt.Errorf("cpu quota period %v: the kernel takes %v to %v", period, MinPeriod, MaxPeriod)
+		return Quota{}, fmt.Errorf("cpu quota period %v: the kernel accepts %v to %v", period, MinPeriod, MaxPeriod)
 	}
 	period = period.Round(time.Microsecond)
 	quota := time.Duration(math.Round(float64(period.Microseconds())*percent/100)) * time.Microsecond
 	if quota < MinQuota {
-		return Quota{}, fmt.Errorf("cpu quota of %v%% of %v is %v: the kernel takes %v or more; with this period %.4g%% or more, or with %v%% a period of %v or more",
+		return Quota{}, fmt.Errorf("cpu quota of %v%% of %v is %v, below the kernel's minimum of %v; use %.4g%% or more with this period, or %v%% with a period of %v or more",
 			percent, period, quota, MinQuota, 100*float64(MinQuota)/float64(period), percent, minPeriod(percent, MinQuota))
 	}
 	return Quota{Quota: quota, Period: period}, nil

@@ -19,9 +19,8 @@ var settingFiles = map[string][]string{
 	},
 }
 
-// Settings returns the group's limits and weights of some controllers as the
-// kernel has them now, by file, and how often methods of this Group have changed
-// any. If they differ from what they were at the same count, it was somebody else.
+// Settings reads the limits and weights of some controllers, by file, and returns the number of changes made through
+// this Group. Values that differ at the same count were changed by another program.
 func (g *Group) Settings(controllers ...string) (now map[string]string, own int) {
 	g.change.Lock()
 	defer g.change.Unlock()
@@ -50,8 +49,8 @@ func (g *Group) changing() (changed func()) {
 	}
 }
 
-// Threads returns the threads that a v1 controller has in the group. There is
-// none such on v2, where threads stay with their process: then ok is false.
+// Threads returns the threads in the group of a v1 controller. ok is false on v2, where threads stay with their
+// process.
 func (g *Group) Threads(controller string) (tids []int, ok bool) {
 	dir := g.v1(controller)
 	if dir == "" {

@@ -13,34 +13,31 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A Stat is what a group and the groups below it used since they were made.
-// What a host does not count is zero, and Has says so.
+// A Stat is the cumulative usage of a group and its descendants. Counters that the host lacks are zero; see Has.
 type Stat struct {
-	Usage, User, System time.Duration // CPU time; User and System are estimates of the kernel's from ticks
-	Periods             uint64        // enforcement periods of the CPU quota in which somebody ran
-	Throttled           uint64        // of these, how many ended throttled
+	Usage, User, System time.Duration // CPU time; the kernel estimates User and System from ticks
+	Periods             uint64        // CPU quota periods in which a task ran
+	Throttled           uint64        // periods that ended throttled
 	ThrottledTime       time.Duration // summed over CPUs: divide by them and by the wall time
-	MemoryBytes         uint64        // now, page cache included
+	MemoryBytes         uint64        // current usage, page cache included
 	OOMKills            uint64
-	ReadBytes           uint64 // at the block layer. On v1, writes by others than the writer (writeback) are not counted
+	ReadBytes           uint64 // block-layer bytes; v1 does not count writeback
 	WriteBytes          uint64
 	ReadOps, WriteOps   uint64
 	CPU, IO, Memory     proc.Pressure // v2 only, also on hybrid hosts; needs psi=1
 	Has                 Has
 }
 
-// Has says which parts of a [Stat] were counted.
+// Has reports which parts of a [Stat] the host provides.
 type Has struct{ CPU, Throttling, Memory, IO, Pressure bool }
 
-// Stat reads the group's counters. A missing controller is no error, see [Has];
-// a group that is gone is.
+// Stat reads the group's counters. A missing controller is not an error (see [Has]); a missing group is.
 //
-// It reads a dozen small files itself, about 10 µs each: cgroup1's and cgroup2's
-// own Stat read every file of every controller, memory.numa_stat and per-CPU
-// tables included, which is too much for ten times a second and node.
+// It reads a dozen small files, about 10 µs each. The Stat methods of containerd/cgroups read every file of every
+// controller, which is too slow for ten samples per second and node.
 func (g *Group) Stat() (Stat, error) { return g.StatBy(nil) }
 
-// StatBy is [Group.Stat] for callers that ask again and again: files keeps them open.
+// StatBy is [Group.Stat] for frequent polling: files keeps the files open.
 func (g *Group) StatBy(files *proc.Reader) (Stat, error) {
 	var s Stat
 	if _, err := os.Lstat(g.dirs[0].path); err != nil {
@@ -99,7 +96,7 @@ func (g *Group) statCPU(files *proc.Reader, s *Stat) error {
 	return nil
 }
 
-// CPUUsage reads the group's CPU time alone, for who asks hundreds of times a second.
+// CPUUsage reads only the group's CPU time, cheaply enough for hundreds of calls per second.
 func (g *Group) CPUUsage() (time.Duration, error) {
 	if p := g.v1("cpuacct"); p != "" {
 		n, err := readInt(filepath.Join(p, "cpuacct.usage"))
@@ -113,10 +110,10 @@ func (g *Group) CPUUsage() (time.Duration, error) {
 	return time.Duration(kv["usage_usec"]) * time.Microsecond, err
 }
 
-// Throttling reads for how long the group was out of its CPU quota, summed over CPUs.
+// Throttling returns the group's total throttled time, summed over CPUs.
 func (g *Group) Throttling() (time.Duration, error) { return g.ThrottlingBy(nil) }
 
-// ThrottlingBy is [Group.Throttling] for callers that ask again and again.
+// ThrottlingBy is [Group.Throttling] for frequent polling.
 func (g *Group) ThrottlingBy(files *proc.Reader) (time.Duration, error) {
 	if p := g.v1("cpu"); p != "" {
 		kv, err := flat(files, filepath.Join(p, "cpu.stat"))
@@ -241,7 +238,7 @@ func (g *Group) statPressure(files *proc.Reader, s *Stat) error {
 	return nil
 }
 
-// OOMKills returns how many processes of the group the kernel killed for want of memory.
+// OOMKills returns the number of the group's processes that the OOM killer has killed.
 func (g *Group) OOMKills() (uint64, error) {
 	var s Stat
 	if err := g.statMemory(nil, &s); err != nil {

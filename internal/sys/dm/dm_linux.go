@@ -15,20 +15,20 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// A Table is what a device is made of: one target over all its sectors.
+// A Table is a device-mapper table with one target for all sectors.
 type Table struct {
-	Sectors uint64 // of 512 bytes
+	Sectors uint64 // size in 512-byte sectors
 	Target  string // linear, delay, flakey
 	Args    string
 }
 
-// A Device is one of the device mapper's.
+// A Device is a device-mapper device.
 type Device struct {
 	Name         string
 	Major, Minor uint32
 }
 
-// Path is where the kernel itself shows the device.
+// Path returns the device node that the kernel creates.
 func (d Device) Path() string { return fmt.Sprintf("/dev/dm-%d", d.Minor) }
 
 // Commands, flags and sizes of include/uapi/linux/dm-ioctl.h.
@@ -80,7 +80,7 @@ func ioctl(cmd uintptr, name string, flags uint32, payload []byte) (head, data [
 		return nil, nil, errno
 	}
 	if le.Uint32(b[28:])&flagFull != 0 {
-		return nil, nil, fmt.Errorf("an answer of more than %d bytes", bufferSize)
+		return nil, nil, fmt.Errorf("reply exceeds %d bytes", bufferSize)
 	}
 	start := min(le.Uint32(b[16:]), bufferSize)
 	return b[:headSize], b[start:], nil
@@ -103,8 +103,7 @@ func Create(name string, t Table) (Device, error) {
 	return d, nil
 }
 
-// Load gives the device a new table, at once and without losing what is under
-// way: a target that holds requests back lets them go before.
+// Load replaces the device's table without losing I/O: a target that delays requests releases them first.
 func (d Device) Load(t Table) error {
 	const specSize = 40
 	spec := make([]byte, (specSize+len(t.Args)+1+7)&^7)
@@ -125,7 +124,7 @@ func (d Device) Load(t Table) error {
 	return nil
 }
 
-// Table reads back what the device is made of.
+// Table reads the active table.
 func (d Device) Table() (Table, error) {
 	_, b, err := ioctl(cmdStatus, d.Name, flagStatusTable, nil)
 	if err != nil {
@@ -138,8 +137,7 @@ func (d Device) Table() (Table, error) {
 	return Table{Sectors: le.Uint64(b[8:]), Target: text(b[24:40]), Args: strings.TrimSpace(text(b[specSize:]))}, nil
 }
 
-// Remove removes the device, when its last user is gone. One that is gone
-// already is an error matching [os.ErrNotExist].
+// Remove removes the device once its last user has closed it. The error matches [os.ErrNotExist] if it is gone.
 func (d Device) Remove() error {
 	_, _, err := ioctl(cmdRemove, d.Name, flagDeferred, nil)
 	if errors.Is(err, unix.ENXIO) || errors.Is(err, unix.ENODEV) {
@@ -188,7 +186,7 @@ func text(b []byte) string {
 	return string(b)
 }
 
-// Probe says whether this kernel has targets; [errors.ErrUnsupported] names the first it lacks.
+// Probe checks that the kernel has the targets; [errors.ErrUnsupported] names the first missing one.
 func Probe(targets ...string) error {
 	_, b, err := ioctl(cmdVersions, "", 0, nil)
 	if err != nil {

@@ -1,4 +1,3 @@
-// Package dm makes block devices out of files and changes what they do: loop
-// devices, and on top of them the targets of the kernel's device mapper
-// (Documentation/admin-guide/device-mapper), by its ioctls.
+// Package dm creates loop devices and, on top of them, device-mapper devices, by ioctl
+// (Documentation/admin-guide/device-mapper).
 package dm

@@ -10,8 +10,7 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// A Loop is a block device whose content is a file. It goes away with its last
-// user; the Loop itself is one until it is closed.
+// A Loop is a loop device. It is detached when its last user closes it; an open Loop counts as a user.
 type Loop struct{ f *os.File }
 
 // Attach makes a file a block device.
@@ -54,7 +53,7 @@ func Attach(file string) (*Loop, error) {
 // Path of the device.
 func (l *Loop) Path() string { return l.f.Name() }
 
-// Source is a path to it in whatever mount namespace this process is.
+// Source returns a path to the device that is valid in any mount namespace of this process.
 func (l *Loop) Source() string { return fmt.Sprintf("/proc/self/fd/%d", l.f.Fd()) }
 
 // Close ends this use of the device.

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Namespace is a file below /proc/PID/ns, and its kind as setns(2) has it.
+// A Namespace is a file in /proc/PID/ns and its setns(2) type.
 type Namespace struct {
 	Path string
 	Kind int

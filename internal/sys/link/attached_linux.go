@@ -11,8 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Programs returns what looks at frames that come in at a device, in its order:
-// eBPF programs by their names, anything else by its kind.
+// Programs returns a device's ingress filters in order: eBPF programs by name, others by kind.
 func (c *Conn) Programs(index int) (names []string, err error) {
 	all, err := c.h.FilterList(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, netlink.HANDLE_MIN_INGRESS)
 	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT) { // there is no hook
@@ -32,7 +31,7 @@ func (c *Conn) Programs(index int) (names []string, err error) {
 	return names, nil
 }
 
-// Passes reports whether a device is up and has its other end.
+// Passes reports whether a device is up and has a carrier.
 func (c *Conn) Passes(index int) (bool, error) {
 	l, err := c.h.LinkByIndex(index)
 	if _, gone := errors.AsType[netlink.LinkNotFoundError](err); gone {
@@ -45,8 +44,7 @@ func (c *Conn) Passes(index int) (bool, error) {
 	return l.Attrs().RawFlags&running == running, nil
 }
 
-// Direct reports whether what is sent to an address leaves by a device, and
-// goes to nobody in between.
+// Direct reports whether the route to an address uses a device and no gateway.
 func (c *Conn) Direct(index int, to netip.Addr) (bool, error) {
 	routes, err := c.h.RouteGet(to.AsSlice())
 	if errors.Is(err, unix.ENETUNREACH) || errors.Is(err, unix.EHOSTUNREACH) {
@@ -58,7 +56,7 @@ func (c *Conn) Direct(index int, to netip.Addr) (bool, error) {
 	return len(routes) == 1 && routes[0].LinkIndex == index && len(routes[0].Gw) == 0 && routes[0].Via == nil, nil
 }
 
-// Queue returns the kind of a device's root queue.
+// Queue returns the kind of a device's root qdisc.
 func (c *Conn) Queue(index int) (string, error) {
 	all, err := c.h.QdiscList(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}})
 	if err != nil {

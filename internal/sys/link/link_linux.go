@@ -45,10 +45,10 @@ func (c *Conn) Bridge(name string, index, mtu int) error {
 // A Veth is a pair of devices: a port on a bridge of this namespace and its
 // peer in another.
 type Veth struct {
-	Name    string // of the port, in the namespace of the Conn
-	Index   int    // of the port, chosen by the caller
+	Name    string // port name, in the Conn's namespace
+	Index   int    // port's interface index, chosen by the caller
 	Bridge  int    // index of the bridge that the port joins
-	MTU     int    // of both
+	MTU     int    // MTU of both ends
 	Peer    string // name of the peer
 	PeerMAC net.HardwareAddr
 	PeerNS  *os.File // the peer's namespace
@@ -67,8 +67,7 @@ func (c *Conn) Veth(v Veth) error {
 	return nil
 }
 
-// Couple makes a pair of devices that are both in this namespace, up and
-// without addresses, and returns the index of the second.
+// Couple creates a veth pair within this namespace, up and without addresses, and returns the second end's index.
 func (c *Conn) Couple(name string, index, mtu int, second string) (int, error) {
 	l := netlink.NewVeth(attrs(name, index, mtu))
 	l.PeerName = second
@@ -87,7 +86,7 @@ func (c *Conn) Couple(name string, index, mtu int, second string) (int, error) {
 	return other, nil
 }
 
-// Segments returns how many packets a device takes as one.
+// Segments returns a device's maximum number of GSO segments.
 func (c *Conn) Segments(index int) (int, error) {
 	l, err := c.h.LinkByIndex(index)
 	if err != nil {
@@ -96,11 +95,10 @@ func (c *Conn) Segments(index int) (int, error) {
 	return int(l.Attrs().GSOMaxSegs), nil
 }
 
-// SetSegments limits that; with 1 the sender cuts super-packets itself,
-// also those of connections that exist.
+// SetSegments sets that maximum. With 1 the sender segments its packets itself, also on existing connections.
 func (c *Conn) SetSegments(index, most int) error {
 	if err := c.h.LinkSetGSOMaxSegs(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, most); err != nil {
-		return fmt.Errorf("let link %d take %d packets as one: %w", index, most, err)
+		return fmt.Errorf("set GSO segments of link %d to %d: %w", index, most, err)
 	}
 	return nil
 }
@@ -137,9 +135,8 @@ func (c *Conn) Up(index int) error {
 	return nil
 }
 
-// Running waits until a device that was brought up passes frames. A moment
-// after its peer came up it still drops them: the kernel lets it go by a work
-// queue, and a port joins its bridge's forwarding even later.
+// Running waits until a device that was brought up passes frames. It drops them for a moment after its peer comes up:
+// the kernel activates it from a work queue, and a bridge port starts forwarding even later.
 func (c *Conn) Running(ctx context.Context, index int) error {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
@@ -160,8 +157,7 @@ func (c *Conn) Running(ctx context.Context, index int) error {
 	}
 }
 
-// Local waits until the host takes in what is sent to its own address ip: for
-// IPv6 the kernel enters the route by a work queue, a moment after the address.
+// Local waits until the local route for ip exists: for IPv6 the kernel adds it asynchronously.
 func (c *Conn) Local(ctx context.Context, ip netip.Addr) error {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
@@ -217,7 +213,7 @@ func (c *Conn) Address(index int, p netip.Prefix) error {
 	return nil
 }
 
-// Neighbour makes a permanent entry, so that the address is never asked for.
+// Neighbour adds a permanent neighbour entry, so that no ARP or NDP request is sent.
 func (c *Conn) Neighbour(index int, ip netip.Addr, mac net.HardwareAddr) error {
 	err := c.h.NeighSet(&netlink.Neigh{LinkIndex: index, State: netlink.NUD_PERMANENT, IP: ip.AsSlice(), HardwareAddr: mac})
 	if err != nil {
@@ -275,17 +271,16 @@ func (c *Conn) Program(index, fd int, name string) error {
 	return c.program(index, fd, name, usualPriority)
 }
 
-// FirstProgram runs another one before it, which lets frames go on with
-// TC_ACT_UNSPEC, until RemoveFirst.
+// FirstProgram runs a second program before that of Program, until RemoveFirst. It passes frames with TC_ACT_UNSPEC.
 func (c *Conn) FirstProgram(index, fd int, name string) error {
 	return c.program(index, fd, name, firstPriority)
 }
 
-// RemoveFirst takes the FirstProgram away; that there is none is no error.
+// RemoveFirst detaches the FirstProgram, if any.
 func (c *Conn) RemoveFirst(index int) error {
 	err := c.h.FilterDel(&netlink.BpfFilter{FilterAttrs: ingress(index, firstPriority)})
 	if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ENODEV) && !errors.Is(err, unix.EINVAL) {
-		return fmt.Errorf("take the first program from ingress of link %d: %w", index, err)
+		return fmt.Errorf("detach the first program from ingress of link %d: %w", index, err)
 	}
 	return nil
 }
@@ -304,9 +299,8 @@ func ingress(index int, priority uint16) netlink.FilterAttrs {
 	}
 }
 
-// RouteCongestion has connections over a device to its own subnet use a
-// congestion control that the namespace may not make its default: the host
-// allows only some of them for that, but any for a route.
+// RouteCongestion sets the congestion control on the route to a device's subnet. The host restricts a namespace's
+// default to a few algorithms, but allows any on a route.
 func (c *Conn) RouteCongestion(index int, p netip.Prefix, congestion string) error {
 	r := &netlink.Route{
 		LinkIndex: index, Dst: &net.IPNet{IP: p.Masked().Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())},

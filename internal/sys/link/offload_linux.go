@@ -17,7 +17,7 @@ var offloads = map[string]uint32{
 	"tcp-segmentation-offload": 0x1e, "generic-segmentation-offload": 0x23, "generic-receive-offload": 0x2b,
 }
 
-// Offloads says which offloads of a device in ns are on.
+// Offloads reports which offloads are enabled on a device in ns.
 func Offloads(ns *os.File, device string) (map[string]bool, error) {
 	on := map[string]bool{}
 	err := netns.Do(ns, func() error {

@@ -12,8 +12,7 @@ import (
 // A Setting is a sysctl of a network namespace: a path below /proc/sys/net and its value.
 type Setting struct{ Path, Value string }
 
-// Sysctl makes settings inside ns, in order, up to the first error. It must
-// never be called with a namespace that is not ours.
+// Sysctl applies settings in ns, in order, up to the first error. ns must be a namespace that brownout created.
 func Sysctl(ns *os.File, settings ...Setting) error {
 	return netns.Do(ns, func() error {
 		for _, s := range settings {
@@ -42,8 +41,8 @@ func Congestion(ns *os.File, names ...string) (chosen string, err error) {
 	return chosen, err
 }
 
-// CongestionKnown says whether the kernel has a congestion control loaded: a
-// route takes any name, and connections then use the default.
+// CongestionKnown checks that the kernel has loaded a congestion control. A route accepts any name, and connections
+// then silently use the default.
 func CongestionKnown(ns *os.File, name string) error {
 	return netns.Do(ns, func() error {
 		b, err := os.ReadFile("/proc/sys/net/ipv4/tcp_available_congestion_control")

@@ -38,8 +38,7 @@ func Tap(ns *os.File, name string) (*os.File, error) {
 	return file, err
 }
 
-// ProbeTap says whether the host can make a TAP, without making one:
-// [errors.ErrUnsupported] if it cannot.
+// ProbeTap returns [errors.ErrUnsupported] if the host cannot create a TAP. It creates none.
 func ProbeTap() error {
 	fd, err := openTun()
 	if err == nil {

@@ -1,10 +1,7 @@
-// Package mount arranges what a process sees as its file system, inside a mount
-// namespace of its own: read-only views of the host, memory, /proc, a few
-// devices, and a root made of them.
+// Package mount builds a process's root file system in its own mount namespace: read-only views of the host, tmpfs,
+// /proc and a few devices.
 //
-// Everything here changes the calling process's mount namespace. It is for
-// processes that were born into a new one (CLONE_NEWNS) and begin with
-// [Private]; then nothing is seen outside, and all of it goes away with the
-// namespace's last process. The package does not make namespaces and undoes
-// nothing.
+// Every function changes the caller's mount namespace. Callers must be started with CLONE_NEWNS and call [Private]
+// first; the mounts are then invisible outside and vanish with the namespace. The package creates no namespaces and
+// undoes nothing.
 package mount

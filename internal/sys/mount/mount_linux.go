@@ -20,8 +20,7 @@ func Private() error {
 	return nil
 }
 
-// Bind shows from at to, with everything mounted below it. Both must exist and
-// be of the same sort.
+// Bind bind-mounts from at to, recursively. Both must exist, and be both files or both directories.
 func Bind(from, to string) error {
 	if err := unix.Mount(from, to, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 		return fmt.Errorf("bind %s to %s: %w", from, to, err)
@@ -46,10 +45,10 @@ func BindReadOnly(from, to string) error {
 	return nil
 }
 
-// Tmpfs mounts memory of at most size bytes at a directory, whose root gets mode.
+// Tmpfs mounts a tmpfs of at most size bytes, whose root gets mode.
 func Tmpfs(at string, size int64, mode os.FileMode) error {
 	if err := unix.Mount("brownout", at, "tmpfs", unix.MS_NOSUID, fmt.Sprintf("mode=%o,size=%d", mode.Perm(), size)); err != nil {
-		return fmt.Errorf("mount memory at %s: %w", at, err)
+		return fmt.Errorf("mount tmpfs at %s: %w", at, err)
 	}
 	return nil
 }
@@ -79,10 +78,9 @@ var known = []device{
 	{"fuse", 10, 229, 0o600},
 }
 
-// Devices makes the named devices in a directory on a file system without
-// nodev, for example [Tmpfs]: null, zero, full, random, urandom, tty, fuse. In
-// a container that may not make devices, those that it has are shown instead;
-// one that it does not have is an error matching [os.ErrNotExist].
+// Devices creates the named device nodes (null, zero, full, random, urandom, tty, fuse) in a directory on a file system
+// without nodev. A container that may not create them gets bind mounts of its own; the error matches [os.ErrNotExist]
+// if it lacks one.
 func Devices(dir string, names ...string) error {
 	for _, name := range names {
 		i := slices.IndexFunc(known, func(d device) bool { return d.name == name })
@@ -118,8 +116,8 @@ func bindDevice(from, to string) error {
 // is made instead. A directory that the host does not have is left out.
 func Tree(root, dir string) error { return Part("/", root, dir) }
 
-// Part does as [Tree] with a file or directory of another root, such as that of a
-// container's image.
+// Part bind-mounts path from the tree at from read-only below root. A symbolic link (such as /bin to usr/bin) is
+// recreated instead. A missing path is skipped.
 func Part(from, root, path string) error {
 	source, to := filepath.Join(from, path), filepath.Join(root, path)
 	st, err := os.Lstat(source)
@@ -142,8 +140,8 @@ func Part(from, root, path string) error {
 	return show(source, to, st)
 }
 
-// Show shows a file or directory of the host read-only below root, at the same path. A link is
-// followed. What is seen there already, as part of a [Tree], is left as it is.
+// Show bind-mounts a host file or directory read-only below root, at the same path, following links. A path that is
+// already visible there is left alone.
 func Show(root, path string) error {
 	to := filepath.Join(root, path)
 	if _, err := os.Lstat(to); err == nil {
@@ -170,8 +168,7 @@ func show(from, to string, st os.FileInfo) error {
 	return BindReadOnly(from, to)
 }
 
-// Pivot makes dir, which must be a mount point, the root of this namespace, and
-// lets go of the old root with all that is mounted in it.
+// Pivot makes dir, which must be a mount point, the root of this namespace, and detaches the old root.
 func Pivot(dir string) error {
 	// Both at one place: the old root is mounted over the new and taken off
 	// again, so no directory is needed to put it in; pivot_root(2).
@@ -182,7 +179,7 @@ func Pivot(dir string) error {
 		return fmt.Errorf("pivot to %s: %w", dir, err)
 	}
 	if err := unix.Unmount(".", unix.MNT_DETACH); err != nil {
-		return fmt.Errorf("leave the old root: %w", err)
+		return fmt.Errorf("detach the old root: %w", err)
 	}
 	return os.Chdir("/")
 }

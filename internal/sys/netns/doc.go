@@ -1,11 +1,8 @@
-// Package netns makes network namespaces that have no name, and opens sockets
-// in namespaces of others.
+// Package netns creates anonymous network namespaces and opens sockets in other namespaces.
 //
-// A namespace belongs to a thread, a socket to the namespace it was opened in.
-// So everything here borrows one operating system thread for a moment, enters,
-// does its work and leaves; what comes back (files, sockets, connections) can be
-// used from any goroutine. A namespace lives as long as a process, a socket or
-// an open file refers to it: closing the last file is its whole cleanup.
+// A namespace belongs to a thread, a socket to the namespace in which it was opened. Each function enters the namespace
+// briefly on one OS thread; the files and sockets that it returns work from any goroutine. A namespace lives as long as
+// a process, socket or open file refers to it, so closing the last file is all the cleanup.
 //
-// The package names nothing under /run/netns and mounts nothing.
+// The package creates nothing under /run/netns and mounts nothing.
 package netns

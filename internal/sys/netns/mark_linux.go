@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ProbeMark is the SO_MARK of sockets that measure a link, as opposed to sockets of the
-// machine at its end. Setting a mark takes CAP_NET_ADMIN, which no target has.
+// ProbeMark is the SO_MARK that distinguishes link probes from a node's own sockets. Setting a mark needs
+// CAP_NET_ADMIN, which no target has.
 const ProbeMark = 0x626f
 
 // MarkProbe gives a socket the [ProbeMark]. It is a Control function of package net.

@@ -35,9 +35,8 @@ func open(path string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-// Do runs f on a thread inside ns and returns its error. f must not start
-// goroutines that count on the namespace, and must not hand out the thread.
-// What it reads under /proc/sys/net and /proc/thread-self/net is of ns.
+// Do runs f on a thread inside ns and returns its error. Goroutines that f starts are outside ns. /proc/sys/net and
+// /proc/thread-self/net show ns.
 func Do(ns *os.File, f func() error) error {
 	return onThread(func() error {
 		err := setns(ns)

@@ -42,10 +42,10 @@ const (
 // A Packet is one frame at one interface.
 type Packet struct {
 	Interface int
-	At        time.Duration // since 1970
+	At        time.Duration // Unix time
 	Direction Direction
-	Data      []byte // as much as was captured
-	Length    int    // on the link
+	Data      []byte // captured bytes
+	Length    int    // original length in bytes
 }
 
 // A Writer writes one section.
@@ -90,7 +90,7 @@ func (w *Writer) Write(p Packet) error {
 	return w.block(packet, w.buf)
 }
 
-// Drops says at the end how many frames of an interface were missed.
+// Drops records the number of frames that an interface's capture missed.
 func (w *Writer) Drops(i int, at time.Duration, n uint64) error {
 	body := le32(nil, uint32(i), uint32(uint64(at)>>32), uint32(at))
 	body = option(body, isbDrop, binary.LittleEndian.AppendUint64(nil, n))

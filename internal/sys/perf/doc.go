@@ -1,4 +1,3 @@
-// Package perf has the kernel record the stacks of threads, those that run at
-// regular times and those that leave a CPU when they do: perf_event_open(2). The
-// threads need not know of it.
+// Package perf records thread stacks with perf_event_open(2): periodically for running threads, and when a thread
+// leaves a CPU. The threads need no instrumentation.
 package perf

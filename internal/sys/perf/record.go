@@ -2,7 +2,7 @@ package perf
 
 import "encoding/binary"
 
-// A Kind says what a record tells.
+// A Kind is the type of a record.
 type Kind uint8
 
 // Kinds of records.
@@ -12,16 +12,15 @@ const (
 	Lost                    // the buffer was full; N records are missing
 )
 
-// A Record is one thing that the kernel recorded.
+// A Record is one entry of the kernel's ring buffer.
 type Record struct {
 	Kind     Kind
 	PID, TID int
-	N        uint64 // how many such events it stands for; of Lost, how many are missing
-	Stack    Stack  // valid until the next record is asked for
+	N        uint64 // number of events that it represents; for Lost, of missing records
+	Stack    Stack  // valid until the next record is read
 }
 
-// A Stack is a chain of calls as the kernel writes it, the innermost first:
-// addresses, and before those of the kernel and those of the program a mark.
+// A Stack is a raw call chain, innermost first: addresses, with a marker before the kernel part and the user part.
 type Stack []byte
 
 // Marks in stacks, include/uapi/linux/perf_event.h: PERF_CONTEXT_*. All numbers

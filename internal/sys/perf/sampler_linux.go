@@ -16,23 +16,21 @@ import (
 
 // Options of a [Sampler].
 type Options struct {
-	Hz     int // how often each CPU is looked at
-	Leaves int // about how many times a second a thread is looked at that leaves a CPU, on each
-	Depth  int // of stacks; those that are deeper lose their outermost frames
-	Ring   int // bytes for each CPU's records, a power of two of pages
+	Hz     int // samples per second and CPU
+	Leaves int // approximate off-CPU samples per second and CPU
+	Depth  int // maximum stack depth; outer frames are dropped
+	Ring   int // ring buffer bytes per CPU, a power of two of pages
 }
 
-// A Sampler records. One goroutine may read it.
+// A Sampler records stacks. Only one goroutine may read it.
 type Sampler struct {
 	rings   []*ring
 	events  []int
 	running map[uint64]bool // identifiers of events that look at running threads
 }
 
-// Open starts to record what all programs of the host do. Events of single cgroups
-// exist, but have the kernel stop and start them with each change of thread, which
-// costs more than to ignore the other programs. An error that matches
-// [errors.ErrUnsupported] says what is missing.
+// Open starts host-wide sampling. Per-cgroup events would be stopped and restarted at each context switch, which costs
+// more than ignoring other programs. An error that matches [errors.ErrUnsupported] names what is missing.
 func Open(o Options) (_ *Sampler, err error) {
 	s := &Sampler{running: map[uint64]bool{}}
 	defer func() {
@@ -100,7 +98,7 @@ func (s *Sampler) open(a *unix.PerfEventAttr, cpu int) (fd int, id uint64, err e
 
 // refused says what would help against an error of perf_event_open.
 func refused(err error) error {
-	u := &unsupported.Error{What: "sampling of stacks", Why: "perf_event_open: " + err.Error()}
+	u := &unsupported.Error{What: "stack sampling", Why: "perf_event_open: " + err.Error()}
 	switch {
 	case errors.Is(err, unix.EACCES), errors.Is(err, unix.EPERM):
 		u.Cure = "run as root with CAP_PERFMON or CAP_SYS_ADMIN; in a container also --security-opt seccomp=unconfined"
@@ -138,8 +136,7 @@ func online() (cpus []int, err error) {
 	return cpus, nil
 }
 
-// Read calls f with all that was recorded since the last time, of one CPU after
-// the other.
+// Read calls f with each record since the last call, CPU by CPU.
 func (s *Sampler) Read(f func(Record)) {
 	for _, r := range s.rings {
 		r.read(func(b []byte) {

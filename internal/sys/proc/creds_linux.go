@@ -24,20 +24,16 @@ func SetParentDeathSignal(sig syscall.Signal, parent int) error {
 	return nil
 }
 
-// Drop takes all privileges from this thread for good, so that a program it
-// then executes has none and cannot get any: supplementary groups, gid and uid,
-// every capability (effective, permitted, inheritable, ambient, bounding) and
-// the right to gain some by exec (no_new_privs). uid 0 keeps the user but
-// not its powers.
+// Drop permanently removes this thread's privileges, so that a program that it executes has none and can gain none:
+// supplementary groups, gid, uid, all five capability sets, and privilege gain by exec (no_new_privs). uid 0 keeps the
+// user without its capabilities.
 //
-// It is for a stub that calls [syscall.Exec] next, from the same goroutine: the
-// thread stays locked to it, and the other threads of this process, which keep
-// their privileges, end with the exec. Done by raw system calls, since Go's
-// setuid would change all threads but leave the bounding set of the others.
+// The same goroutine must call [syscall.Exec] next: it stays locked to the thread, and the other, still privileged
+// threads end with the exec. Drop uses raw system calls, since Go's setuid changes all threads but not their bounding
+// sets.
 //
-// What this host does not allow is returned in notes: a container without
-// CAP_SETPCAP cannot drop from its bounding set. An error means that user or
-// group did not change.
+// notes lists the steps that the host refused, such as the bounding set without CAP_SETPCAP. An error means that the
+// user or group did not change.
 func Drop(uid, gid int) (notes []error, err error) {
 	runtime.LockOSThread() // never unlocked
 	if err := DropBounding(); err != nil {

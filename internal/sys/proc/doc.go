@@ -1,11 +1,6 @@
-// Package proc reads what the kernel says of processes and of the host's CPUs,
-// and does the few things to processes that Go's library does not: waiting on
-// and signalling by pidfd, and dropping privileges for good before an exec.
+// Package proc reads process and host statistics from /proc, waits for and signals processes by pidfd, and drops
+// privileges before an exec.
 //
-// Parsers are pure functions of a file's bytes, as proc(5) describes them; the
-// readers beside them only add the path. Counters are returned as the kernel
-// keeps them, since the start of the process or of the host: rates are made by
-// whoever samples.
-//
-// It does not cache, poll or follow anything.
+// Parsers are pure functions of a file's bytes (see proc(5)); readers only add the path. Counters are cumulative, as
+// the kernel keeps them: the caller computes rates.
 package proc

@@ -25,13 +25,13 @@ type Stat struct {
 	User    time.Duration // CPU time in user mode, field 14
 	System  time.Duration // CPU time in the kernel, field 15
 	Threads int
-	Start   uint64 // ticks since boot, field 22: tells one life of a pid from another
+	Start   uint64 // start time in ticks since boot, field 22: detects pid reuse
 	RSS     int64  // pages
-	CPU     int    // that it ran on last, field 39; -1 if the kernel does not say
+	CPU     int    // CPU that it last ran on, field 39; -1 if unknown
 }
 
-// ParseStat takes /proc/PID/stat apart. The second field stands in parentheses
-// and may hold parentheses and spaces itself, so its end is the last one.
+// ParseStat parses /proc/PID/stat. The second field is parenthesized and may itself contain parentheses and spaces, so
+// it ends at the last one.
 func ParseStat(b []byte) (Stat, error) {
 	open, end := bytes.IndexByte(b, '('), bytes.LastIndexByte(b, ')')
 	if open < 0 || end < open {
@@ -85,7 +85,7 @@ type IO struct {
 	CancelledWriteBytes   uint64 // dirtied, but truncated before it was written
 }
 
-// ParseIO takes /proc/PID/io apart. Lines it does not know are left alone.
+// ParseIO parses /proc/PID/io, ignoring unknown lines.
 func ParseIO(b []byte) (IO, error) {
 	var s IO
 	err := pairs(b, ":", func(key, value string, p *numbers) {
@@ -120,7 +120,7 @@ type SchedStat struct {
 	Slices uint64
 }
 
-// ParseSchedStat takes /proc/PID/schedstat apart.
+// ParseSchedStat parses /proc/PID/schedstat.
 func ParseSchedStat(b []byte) (SchedStat, error) {
 	f := strings.Fields(string(b))
 	if len(f) != 3 {
@@ -134,8 +134,7 @@ func ParseSchedStat(b []byte) (SchedStat, error) {
 	return s, nil
 }
 
-// ParseClockOffset takes /proc/PID/timens_offsets apart and returns what is
-// added to the monotonic clock.
+// ParseClockOffset parses /proc/PID/timens_offsets and returns the offset of the monotonic clock.
 func ParseClockOffset(b []byte) (time.Duration, error) {
 	for line := range strings.Lines(string(b)) {
 		f := strings.Fields(line)
@@ -170,7 +169,7 @@ type Status struct {
 	InvoluntarySwitches uint64
 }
 
-// ParseStatus takes /proc/PID/status apart. Lines it does not know are left alone.
+// ParseStatus parses /proc/PID/status, ignoring unknown lines.
 func ParseStatus(b []byte) (Status, error) {
 	var s Status
 	err := pairs(b, ":", func(key, value string, p *numbers) {
@@ -234,7 +233,7 @@ func ParseStatus(b []byte) (Status, error) {
 // A MemInfo is the part of /proc/meminfo that we use, in bytes.
 type MemInfo struct{ Total, Available, SwapTotal uint64 }
 
-// ParseMemInfo takes /proc/meminfo apart. Lines it does not know are left alone.
+// ParseMemInfo parses /proc/meminfo, ignoring unknown lines.
 func ParseMemInfo(b []byte) (MemInfo, error) {
 	var m MemInfo
 	err := pairs(b, ":", func(key, value string, p *numbers) {
@@ -257,15 +256,13 @@ func ParseMemInfo(b []byte) (MemInfo, error) {
 	return m, nil
 }
 
-// A CPU is the time of one CPU, or of all, since boot, by what it was spent on.
+// A CPU is the time that one CPU, or all, spent in each mode since boot.
 type CPU struct {
 	User, Nice, System, Idle, IOWait, IRQ, SoftIRQ, Steal time.Duration
 	Guest, GuestNice                                      time.Duration // contained in User and Nice
 }
 
-// Busy returns the time in which somebody ran on the CPU, as seen from this
-// host; steal, the time in which the hypervisor did not let it run, is not part
-// of it.
+// Busy returns the time in which the CPU ran tasks or interrupts. It excludes steal time.
 func (c CPU) Busy() time.Duration {
 	return c.User + c.Nice + c.System + c.IRQ + c.SoftIRQ
 }
@@ -273,8 +270,8 @@ func (c CPU) Busy() time.Duration {
 // Total returns all time that passed.
 func (c CPU) Total() time.Duration { return c.Busy() + c.Idle + c.IOWait + c.Steal }
 
-// Stolen is the share of the time wanted that the hypervisor withheld, 0..1. Of a host
-// that hardly wants any, a fifth of all time counts: the kernel counts in ticks.
+// Stolen returns steal time as a share of the demanded CPU time, 0..1. Demand counts as at least a fifth of the total,
+// since the kernel counts in ticks.
 func (c CPU) Stolen() float64 {
 	return float64(c.Steal) / float64(max(c.Busy()+c.Steal, c.Total()/5, 1))
 }
@@ -295,10 +292,10 @@ type Host struct {
 	Switches uint64
 	Forks    uint64
 	Running  uint64
-	Blocked  uint64 // on I/O
+	Blocked  uint64 // tasks blocked on I/O
 }
 
-// ParseHost takes /proc/stat apart. Lines it does not know are left alone.
+// ParseHost parses /proc/stat, ignoring unknown lines.
 func ParseHost(b []byte) (Host, error) {
 	h := Host{PerCPU: map[int]CPU{}}
 	seen := false
@@ -340,7 +337,7 @@ type Stall struct {
 	Total                time.Duration
 }
 
-// ParsePressure takes a pressure stall file apart. Older kernels have no full line for CPU.
+// ParsePressure parses a pressure stall file. Older kernels have no "full" line for CPU.
 func ParsePressure(b []byte) (Pressure, error) {
 	var s Pressure
 	seen := false
@@ -353,7 +350,7 @@ func ParsePressure(b []byte) (Pressure, error) {
 		}
 	})
 	if err == nil && !seen {
-		err = fmt.Errorf("no line of some")
+		err = fmt.Errorf("no \"some\" line")
 	}
 	if err != nil {
 		return Pressure{}, fmt.Errorf("parse pressure: %w", err)

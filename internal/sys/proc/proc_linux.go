@@ -27,8 +27,7 @@ func readBy[T any](r *Reader, parse func([]byte) (T, error), path string) (T, er
 	return parse(b)
 }
 
-// ReadFile reads a small file of the kernel's. [os.ReadFile] would also enter it
-// into the runtime's poller and take it out again, which is most of its time.
+// ReadFile reads a small kernel file. [os.ReadFile] spends most of its time registering the file with the poller.
 func ReadFile(path string) ([]byte, error) {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -70,7 +69,7 @@ func number(pid int) string { return strconv.Itoa(pid) }
 // [os.ErrNotExist] if there is none.
 func ReadStat(pid int) (Stat, error) { return read(ParseStat, file(pid, "stat")) }
 
-// State reads the state of a process alone, for who asks often; see [Stat].State.
+// State reads only the state of a process, for frequent polling; see [Stat].State.
 func State(pid int) (byte, error) { return read(parseState, file(pid, "stat")) }
 
 // ClockOffset reads /proc/PID/timens_offsets: by how much the process's
@@ -82,8 +81,7 @@ func ClockOffset(pid int) (time.Duration, error) {
 // ReadIO reads /proc/PID/io.
 func ReadIO(pid int) (IO, error) { return read(ParseIO, file(pid, "io")) }
 
-// ReadSchedStats adds up the schedstat of all threads that a process has now.
-// Threads that ended take their time with them, so the sum can shrink.
+// ReadSchedStats sums the schedstat of a process's current threads. The sum can decrease when threads exit.
 func ReadSchedStats(pid int) (SchedStat, error) {
 	tasks, err := os.ReadDir(file(pid, "task"))
 	if err != nil {
@@ -236,7 +234,7 @@ func childrenByParent(pid int) ([]int, error) {
 	return pids, nil
 }
 
-// A Pidfd holds on to one process: unlike its pid it never comes to mean another.
+// A Pidfd refers to one process. Unlike a pid, it is never reused.
 type Pidfd struct {
 	f   *os.File
 	pid int
@@ -269,7 +267,7 @@ func (p *Pidfd) Signal(sig syscall.Signal) error {
 	})
 }
 
-// Ended says whether the process has ended; a zombie has.
+// Ended reports whether the process has exited; a zombie has.
 func (p *Pidfd) Ended() bool {
 	ended := false
 	_ = p.control(func(fd int) error { ended = readable(fd); return nil })
@@ -302,7 +300,7 @@ func (p *Pidfd) Wait(ctx context.Context) error {
 	return nil
 }
 
-// Close lets go of the process.
+// Close closes the pidfd.
 func (p *Pidfd) Close() error { return p.f.Close() }
 
 func (p *Pidfd) control(f func(fd int) error) error {

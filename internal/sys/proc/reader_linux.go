@@ -8,9 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Reader reads small files of the kernel's again and again, and keeps them open
-// meanwhile: to find a file by its name and to open it takes longer than to read it.
-// One goroutine may use it. A nil one keeps nothing open.
+// A Reader polls small kernel files and keeps them open, since opening one takes longer than reading it. Only one
+// goroutine may use it. A nil Reader keeps nothing open.
 type Reader struct {
 	open map[string]int // descriptors
 	buf  []byte
@@ -90,8 +89,8 @@ func pread(fd int, b []byte, from int) (int, error) {
 // Stat is [ReadStat].
 func (r *Reader) Stat(pid int) (Stat, error) { return readBy(r, ParseStat, file(pid, "stat")) }
 
-// State is the state of a process' first thread, as in [Stat]. That stops and goes on
-// with all others, and the kernel has less to add up for it.
+// State returns the state of a process's first thread, as in [Stat]. That thread stops and continues with the others,
+// and its file is cheaper to read.
 func (r *Reader) State(pid int) (byte, error) {
 	return readBy(r, parseState, file(pid, "task/"+number(pid)+"/stat"))
 }

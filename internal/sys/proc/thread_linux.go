@@ -8,20 +8,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TimerSlack is what Linux gives to a thread: by how much its sleeps may be longer.
+// TimerSlack is Linux's default timer slack: the time by which a thread's sleep may overrun.
 const TimerSlack = 50 * time.Microsecond
 
-// UsualSlack gives the calling thread the usual timer slack. A process inherits that of the
-// thread which starts it, for all its threads, and some of ours have more or less for a
-// purpose of their own: with 5 ms a target answers three times as slowly.
+// UsualSlack resets the calling thread's timer slack to the default. A new process inherits the slack of the thread
+// that starts it, and some of our threads change theirs; with 5 ms a target's latency triples.
 func UsualSlack() {
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(TimerSlack), 0, 0, 0)
 }
 
-// OnSpareThread runs f on a thread that ends with it, so that what f does to
-// its thread for good (cgroups it joins, a time namespace for its children) stays
-// with nobody else. It is never the process's main thread, which cannot end, and has
-// the usual timer slack.
+// OnSpareThread runs f on a thread that exits afterwards, so that permanent changes to the thread (cgroups, a time
+// namespace for children) affect nothing else. It is never the main thread, and has the default timer slack.
 func OnSpareThread(f func()) {
 	done := make(chan struct{})
 	go func() {

@@ -38,8 +38,7 @@ func (c *Conn) request(verb, flags int, index int) *nl.NetlinkRequest {
 	return req
 }
 
-// Set makes n the root of what a device sends, or changes it in place: packets
-// that are held already keep their due times. It reads back.
+// Set makes n the device's root qdisc, or changes it in place, and reads it back. Queued packets keep their due times.
 func (c *Conn) Set(index int, n Netem) error {
 	opts, err := n.options()
 	if err != nil {
@@ -65,8 +64,7 @@ func (c *Conn) Set(index int, n Netem) error {
 	return nil
 }
 
-// Get reads what a device's root has; os.ErrNotExist if it is no netem. seeded
-// says whether this kernel draws by a seed.
+// Get reads a device's root qdisc, or returns os.ErrNotExist if it is not netem. seeded reports kernel seed support.
 func (c *Conn) Get(index int) (n Netem, seeded bool, err error) {
 	msgs, err := c.request(unix.RTM_GETQDISC, unix.NLM_F_DUMP, index).Execute(unix.NETLINK_ROUTE, unix.RTM_NEWQDISC)
 	if err != nil {
@@ -97,8 +95,7 @@ func (c *Conn) Get(index int) (n Netem, seeded bool, err error) {
 	return n, false, fmt.Errorf("read netem of link %d: %w", index, os.ErrNotExist)
 }
 
-// Probe says whether this kernel has sch_netem, and whether it draws by a seed.
-// It tries on the loopback of a namespace that nobody uses.
+// Probe checks for sch_netem on the loopback of a private namespace, and reports whether it supports a seed.
 func Probe(ns *os.File) (seeded bool, err error) {
 	c, err := At(ns)
 	if err != nil {

@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// A Netem is all that sch_netem does to what a device sends. The zero value
-// does nothing. A packet meets duplication, loss, corruption, then the rate's
-// queue and the delay.
+// A Netem is a sch_netem configuration. The zero value does nothing. Duplication, loss and corruption apply first, then
+// the rate limit and the delay.
 type Netem struct {
 	Delay, Jitter time.Duration
 	// Table is the distribution of the jitter: its quantile function at evenly
@@ -19,19 +18,19 @@ type Netem struct {
 
 	Loss      float64 // probabilities, 0..1
 	Duplicate float64
-	Reorder   float64 // that a packet skips the delay
-	Corrupt   float64 // that one bit flips
+	Reorder   float64 // probability that a packet skips the delay
+	Corrupt   float64 // probability that one bit flips
 	GE        *GE     // loss in bursts, in place of Loss
 
 	BytesPerSec uint64 // 0: no limit
-	Limit       uint32 // packets that are held at most; what finds no room is dropped
-	Seed        uint64 // of all chance, from Linux 6.7; older kernels ignore it
+	Limit       uint32 // queue limit in packets; the excess is dropped
+	Seed        uint64 // random seed, since Linux 6.7; older kernels ignore it
 }
 
 // GE is the Gilbert-Elliott model. NB: the kernel takes 1-LossBad ("h").
 type GE struct{ ToBad, ToGood, LossBad, LossGood float64 }
 
-// MaxTable is the number of points that the kernel takes.
+// MaxTable is the maximum number of points in a distribution table.
 const MaxTable = 16384
 
 // Attributes, include/uapi/linux/pkt_sched.h.
@@ -70,7 +69,7 @@ func (n Netem) options() ([]byte, error) {
 		return nil, errors.New("netem: negative delay or jitter")
 	}
 	if n.Reorder > 0 && n.BytesPerSec > 0 {
-		return nil, errors.New("netem: what skips the delay would skip the rate limit too")
+		return nil, errors.New("netem: reordered packets would bypass the rate limit")
 	}
 	sigma, table, err := n.table()
 	if err != nil {
@@ -109,7 +108,7 @@ func (n Netem) options() ([]byte, error) {
 		ge := u32(fraction(g.ToBad), fraction(g.ToGood), fraction(1-g.LossBad), fraction(g.LossGood))
 		inner := append(u32(uint32(lossGE)<<16|uint32(4+len(ge))), ge...) // length, then kind; little endian
 		if le.Uint16([]byte{1, 0}) != 1 {
-			return nil, errors.New("netem: not written for big endian machines")
+			return nil, errors.New("netem: big-endian machines are not supported")
 		}
 		attr(attrLoss|nested, inner)
 	}
@@ -132,7 +131,7 @@ func (n Netem) table() (time.Duration, []byte, error) {
 		}
 	}
 	if len(points) > MaxTable {
-		return 0, nil, fmt.Errorf("netem: a table of %d points; the kernel takes %d", len(points), MaxTable)
+		return 0, nil, fmt.Errorf("netem: table has %d points; the kernel accepts %d", len(points), MaxTable)
 	}
 	most := 0.0
 	for _, p := range points {
@@ -146,7 +145,7 @@ func (n Netem) table() (time.Duration, []byte, error) {
 	sigma := time.Duration(math.Round(float64(n.Jitter) * wider))
 	if sigma > math.MaxInt32 {
 		// The kernel computes with 32 bits of nanoseconds here.
-		return 0, nil, fmt.Errorf("netem: a jitter of %v is more than it can do (%v)", n.Jitter, time.Duration(math.MaxInt32/wider))
+		return 0, nil, fmt.Errorf("netem: jitter %v exceeds the maximum of %v", n.Jitter, time.Duration(math.MaxInt32/wider))
 	}
 	return sigma, out, nil
 }
@@ -199,7 +198,7 @@ func eachAttr(b []byte, f func(kind uint16, body []byte) error) error {
 	for len(b) >= 4 {
 		size := int(le.Uint16(b))
 		if size < 4 || size > len(b) {
-			return fmt.Errorf("netem: attribute of %d bytes in %d", size, len(b))
+			return fmt.Errorf("netem: attribute of %d bytes in a message of %d", size, len(b))
 		}
 		if err := f(le.Uint16(b[2:])&^nested, b[4:size]); err != nil {
 			return err
@@ -229,7 +228,7 @@ func (n Netem) same(got Netem) string {
 	if n.GE == nil {
 		check("loss", near(got.Loss, n.Loss) && got.GE == nil, n.Loss, got.Loss)
 	} else {
-		check("loss in bursts", got.GE != nil && near(got.GE.ToBad, n.GE.ToBad) && near(got.GE.ToGood, n.GE.ToGood) &&
+		check("burst loss", got.GE != nil && near(got.GE.ToBad, n.GE.ToBad) && near(got.GE.ToGood, n.GE.ToGood) &&
 			near(got.GE.LossBad, n.GE.LossBad) && near(got.GE.LossGood, n.GE.LossGood), n.GE, got.GE)
 	}
 	return bad

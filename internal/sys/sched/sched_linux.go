@@ -1,4 +1,4 @@
-// Package sched gives this process an advantage over others who want the CPU.
+// Package sched raises and lowers the CPU scheduling priority of processes.
 package sched
 
 import (
@@ -11,13 +11,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// RealTime gives all threads of this process, and those that they start, a
-// real-time priority (SCHED_FIFO, 1 to 99): nobody ordinary runs while they want
-// to. One that runs for limit without ever sleeping gets SIGXCPU again and again;
-// if kill is set, the kernel kills the process instead (RLIMIT_RTTIME).
+// RealTime gives all current and future threads of this process a SCHED_FIFO priority (1 to 99). A thread that runs for
+// limit without sleeping receives SIGXCPU repeatedly, or kills the process if kill is set (RLIMIT_RTTIME).
 //
-// It must be all threads: one that had to wait for an ordinary thread of its own
-// runtime stood still for up to 140 ms on a busy machine.
+// All threads need it: one that waited for a normal runtime thread stalled for up to 140 ms on a busy host.
 func RealTime(priority uint32, limit time.Duration, kill bool) error {
 	most := unix.Rlimit{Cur: uint64(limit.Microseconds()), Max: unix.RLIM_INFINITY}
 	if kill {
@@ -30,14 +27,12 @@ func RealTime(priority uint32, limit time.Duration, kill bool) error {
 	return threads("give real-time priority to", func(tid int) error { return unix.SchedSetAttr(tid, &fifo, 0) })
 }
 
-// Favour makes all threads of this process, and those that they start, ordinary
-// ones of a niceness (-20 to 19). Where the kernel groups threads by session
-// (sched(7), autogroup) that counts within the session only, whose own niceness
-// decides on the rest: it is set, too, if this process leads one.
+// Favour gives all current and future threads of this process normal scheduling and a nice value (-20 to 19). With
+// autogroups (sched(7)) that counts only within the session, so a session leader also sets the autogroup's value.
 func Favour(nice int32) error {
 	if sid, err := unix.Getsid(0); err == nil && sid == os.Getpid() {
 		if err := os.WriteFile("/proc/self/autogroup", strconv.AppendInt(nil, int64(nice), 10), 0); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("favour session: %w", err)
+			return fmt.Errorf("set nice value of the session: %w", err)
 		}
 	}
 	ordinary := unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: nice}
@@ -65,12 +60,11 @@ func threads(what string, f func(tid int) error) error {
 	return nil
 }
 
-// Ordinary makes a program that this process has just started an ordinary one of a niceness,
-// whatever priority it has inherited.
+// Ordinary gives a newly started child normal scheduling and a nice value, whatever priority it inherited.
 func Ordinary(pid int, nice int32) error {
 	ordinary := unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: nice}
 	if err := unix.SchedSetAttr(pid, &ordinary, 0); err != nil && !errors.Is(err, unix.ESRCH) {
-		return fmt.Errorf("make process %d an ordinary one: %w", pid, err)
+		return fmt.Errorf("reset scheduling of process %d: %w", pid, err)
 	}
 	return nil
 }

@@ -10,8 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Cost is how much longer a trapped call takes that nothing is done to: the
-// median of n, on a file in memory, on a thread that ends with it.
+// Cost returns the added latency of a trapped call that is continued at once: the median of n calls on a memfd.
 func Cost(n int) (cost time.Duration, err error) {
 	onThreadOfItsOwn(func() { cost, err = costHere(max(n, 1)) })
 	return cost, err
@@ -20,7 +19,7 @@ func Cost(n int) (cost time.Duration, err error) {
 func costHere(n int) (time.Duration, error) {
 	fd, err := unix.MemfdCreate("trap", unix.MFD_CLOEXEC)
 	if err != nil {
-		return 0, fmt.Errorf("make a file in memory: %w", err)
+		return 0, fmt.Errorf("create memfd: %w", err)
 	}
 	defer unix.Close(fd)
 	median := func() time.Duration {

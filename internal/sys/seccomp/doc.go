@@ -1,9 +1,6 @@
-// Package seccomp stops system calls of a program before they are done and lets
-// another process say what becomes of each (SECCOMP_RET_USER_NOTIF,
+// Package seccomp intercepts a program's system calls and lets another process decide each one (SECCOMP_RET_USER_NOTIF,
 // seccomp_unotify(2)).
 //
-// A filter belongs to a thread and all that it starts, and cannot be taken away
-// again. A [Listener] must be served for as long as any of them lives: a call
-// that nobody answers waits, and when the listener is closed it fails with
-// ENOSYS.
+// A filter applies to a thread and its descendants, and cannot be removed. Its [Listener] must be served while any of
+// them lives: an unanswered call blocks, and fails with ENOSYS once the listener is closed.
 package seccomp

@@ -64,14 +64,14 @@ func seccomp(op, flags uintptr, arg unsafe.Pointer) (uintptr, error) {
 	return r, nil
 }
 
-// Probe reports whether this kernel can do it.
+// Probe checks that the kernel supports seccomp user notification.
 func Probe() error {
 	action := uint32(retUserNotif)
 	no := func(why string) error {
 		return &unsupported.Error{What: "seccomp user notification", Why: why, Cure: "Linux 5.0 with CONFIG_SECCOMP_FILTER, outside of a sandbox that forbids seccomp(2)"}
 	}
 	if auditArch == 0 {
-		return no("not for " + runtime.GOARCH)
+		return no("not supported on " + runtime.GOARCH)
 	}
 	_, err := seccomp(getActionAvail, 0, unsafe.Pointer(&action))
 	switch {
@@ -117,9 +117,8 @@ func program(calls []int) []unix.SockFilter {
 	return append(p, unix.SockFilter{Code: ret, K: retAllow}, unix.SockFilter{Code: ret, K: retUserNotif})
 }
 
-// Serve hands every call to f until nobody is left who has the filter, or the
-// listener is closed while nothing waits. f answers by Continue or Fail, then or
-// later.
+// Serve passes every call to f until no filtered thread is left, or the listener is closed while idle. f answers with
+// Continue or Fail, at once or later.
 func (l *Listener) Serve(f func(Call)) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -147,10 +146,10 @@ func (l *Listener) Serve(f func(Call)) error {
 	}
 }
 
-// Continue lets a call be done.
+// Continue lets the kernel execute a call.
 func (l *Listener) Continue(id uint64) { l.send(response{id: id, flags: flagContinue}) }
 
-// Fail has it return an error in place of being done; with errno 0 it returns success.
+// Fail makes a call return errno without executing it; errno 0 returns success.
 func (l *Listener) Fail(id uint64, errno unix.Errno) {
 	l.send(response{id: id, errno: -int32(errno)})
 }
@@ -160,11 +159,11 @@ func (l *Listener) send(r response) {
 	_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(l.fd), notifSend, uintptr(unsafe.Pointer(&r)))
 }
 
-// Waits says whether the caller still does.
+// Waits reports whether the caller is still blocked in the call.
 func (l *Listener) Waits(id uint64) bool {
 	_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(l.fd), notifIDValid, uintptr(unsafe.Pointer(&id)))
 	return errno == 0
 }
 
-// Close is for when Serve has returned.
+// Close closes the listener. Call it after Serve has returned.
 func (l *Listener) Close() error { return os.NewSyscallError("close", unix.Close(l.fd)) }

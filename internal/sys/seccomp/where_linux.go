@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Path is where a system call has a path.
+// A Path gives the argument positions of a path in a system call.
 type Path struct{ arg, dir int }
 
 // Syncs, Writes and Reads begin with a file descriptor.
@@ -22,9 +22,8 @@ var (
 // Syncfs are the calls that sync whole file systems. sync(2) has no arguments, so no [Call.Where].
 var Syncfs = []int{unix.SYS_SYNCFS, unix.SYS_SYNC}
 
-// Where returns the path of the file that a call is about, as the caller sees
-// it; what is no file has another form, as "pipe:[7]". The caller may change its
-// memory at any time: for who is not to be fooled this is no protection.
+// Where returns the path of a call's file as the caller sees it, or a name such as "pipe:[7]". The caller can change
+// its memory at any time, so this is not a security boundary.
 func (c Call) Where() (string, error) {
 	p, ok := Opens[c.NR]
 	if !ok {

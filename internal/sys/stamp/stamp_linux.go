@@ -91,7 +91,7 @@ func (s *Socket) MarkProbe() error {
 	return unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_MARK, netns.ProbeMark)
 }
 
-// Addr is where datagrams for this socket go.
+// Addr returns the socket's local address.
 func (s *Socket) Addr() netip.AddrPort { return s.addr }
 
 // Close closes the socket. Nobody may use it then.
@@ -125,9 +125,8 @@ func (s *Socket) Send(to netip.AddrPort, datagrams [][]byte) (n int) {
 	return n
 }
 
-// SendSegments sends what b holds in datagrams of size bytes, as few system calls
-// and as close together as the kernel can (UDP_SEGMENT, Linux 4.18). It reports
-// whether the kernel can; what it then does not take is lost.
+// SendSegments sends b as datagrams of size bytes with UDP_SEGMENT (Linux 4.18), and reports whether the kernel
+// supports that. Datagrams that the kernel then rejects are lost.
 func (s *Socket) SendSegments(to netip.AddrPort, b []byte, size int) bool {
 	const (
 		segments = 44 // of Ethernet's size fill a packet; the kernel takes 64
@@ -154,8 +153,8 @@ func (s *Socket) SendSegments(to netip.AddrPort, b []byte, size int) bool {
 	return true
 }
 
-// Receive hands out all that has come in, each with the kernel's time stamp by
-// CLOCK_REALTIME, 0 without one. It does not wait. f must not keep the bytes.
+// Receive passes each queued datagram to f with its CLOCK_REALTIME timestamp, 0 if it has none. It does not block. f
+// must not keep the bytes.
 func (s *Socket) Receive(f func(datagram []byte, at time.Duration)) {
 	s.receiving.Lock()
 	defer s.receiving.Unlock()

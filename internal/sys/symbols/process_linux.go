@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// Unknown is the name of a function of which nothing is known.
+// Unknown is the name of a function without a symbol.
 const Unknown = "[unknown]"
 
-// A Finder names functions of processes and of the kernel. It reads each file
-// once, whoever runs it. One goroutine may use it.
+// A Finder resolves addresses in processes and in the kernel to function names. It reads each file once. Only one
+// goroutine may use it.
 type Finder struct {
 	kernel   table
 	binaries map[string]*binary // by device and inode; nil for those that cannot be read
@@ -63,7 +63,7 @@ type Process struct {
 // again is how long to believe that nothing was mapped or compiled since.
 const again = time.Second
 
-// Process returns a process by its number here.
+// Process returns the process with a pid in this PID namespace.
 func (f *Finder) Process(pid int) *Process {
 	p := &Process{f: f, dir: "/proc/" + strconv.Itoa(pid)}
 	p.exe, _ = os.Readlink(p.dir + "/exe")
@@ -78,14 +78,13 @@ func (p *Process) readMaps() {
 	p.read = time.Now()
 }
 
-// Replaced says whether the process runs another program by now, or has ended.
+// Replaced reports whether the process has executed another program or exited.
 func (p *Process) Replaced() bool {
 	exe, err := os.Readlink(p.dir + "/exe")
 	return err != nil || exe != p.exe
 }
 
-// Function names the function at an address: by the name of its file in brackets
-// if that has no symbols.
+// Function returns the function at an address, or the file's name in brackets if the file has no symbols.
 func (p *Process) Function(addr uint64) string {
 	m := p.mapping(addr)
 	if m == nil && time.Since(p.read) > again {

@@ -35,12 +35,11 @@ var (
 	settle func() // ends mend
 )
 
-// Relax lets the runtime's monitor thread, sysmon, sleep longer until restore is called.
-// After each goroutine that was long in a system call it looks every 20 µs for the next one,
-// 50 times and more. That took a third of the CPU time of a process that serves a file
-// system, since on a virtual machine each time that a thread wakes up costs some 30 µs.
+// Relax lets the runtime's sysmon thread sleep longer until restore is called. After each long system call, sysmon
+// polls every 20 µs, 50 times or more. A wake-up costs about 30 µs on a virtual machine, which took a third of a file
+// system server's CPU time.
 //
-// It does its best: where the kernel does not let it, all goes on as before.
+// Relax is best effort: if the kernel refuses, nothing changes.
 func Relax() (restore func()) {
 	change(+1)
 	return sync.OnceFunc(func() { change(-1) })

@@ -10,15 +10,15 @@ import (
 // A Conn is one established connection.
 type Conn struct {
 	Local, Remote netip.AddrPort
-	Cookie        uint64 // names the socket for as long as the host is up
+	Cookie        uint64 // socket id, unique until reboot
 	RTT           time.Duration
 	RTTVar        time.Duration
 	MinRTT        time.Duration
 	Unacked       uint32 // segments
 	Lost          uint32 // segments believed lost and not yet sent again
-	NotSent       uint32 // bytes written but not sent, for the window or the link
-	Retrans       uint32 // segments sent again, ever
-	BytesSent     uint64 // acknowledged
+	NotSent       uint32 // bytes written but not yet sent
+	Retrans       uint32 // total retransmitted segments
+	BytesSent     uint64 // acknowledged bytes
 	BytesReceived uint64
 	RecvQueue     uint32 // bytes that the program has not read
 	SendQueue     uint32 // bytes not acknowledged

@@ -15,7 +15,7 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// A Socket asks about one network namespace, from anywhere.
+// A Socket queries one network namespace, from any thread.
 type Socket struct {
 	mu  sync.Mutex
 	fd  int
@@ -45,7 +45,7 @@ func Open(ns *os.File) (*Socket, error) {
 	return s, netns.Do(ns, open)
 }
 
-// Close lets go of the socket, and of the namespace.
+// Close closes the socket and releases the namespace.
 func (s *Socket) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,7 +65,7 @@ func (s *Socket) Conns() ([]Conn, error) {
 	return s.list(1 << established)
 }
 
-// Listening returns the addresses at which programs wait for connections.
+// Listening returns the addresses of listening sockets.
 func (s *Socket) Listening() (addrs []netip.AddrPort, err error) {
 	const listen = 10 // TCP_LISTEN
 	s.mu.Lock()
@@ -114,7 +114,7 @@ func (s *Socket) dump(states uint32, f func(c Conn, hasInfo bool)) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("ask sock_diag: %w", err)
+		return fmt.Errorf("query sock_diag: %w", err)
 	}
 	return nil
 }
@@ -127,9 +127,8 @@ const (
 // reqSize is that of struct inet_diag_req_v2 (linux/inet_diag.h).
 const reqSize = 56
 
-// Destroy ends a connection as an administrator may: the other end gets a
-// reset, and the program on this end an error. One that is gone already is
-// [fs.ErrNotExist]; a kernel that cannot is [errors.ErrUnsupported].
+// Destroy aborts a connection, like ss -K: the peer gets a reset, the local program an error. It returns
+// [fs.ErrNotExist] if the connection is gone and [errors.ErrUnsupported] if the kernel lacks the feature.
 func (s *Socket) Destroy(c Conn) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -157,8 +156,7 @@ func (c *Conn) request(req []byte) {
 
 const sockDestroy = 21 // SOCK_DESTROY (linux/sock_diag.h), Linux 4.5
 
-// ProbeDestroy says whether the kernel destroys sockets: [errors.ErrUnsupported]
-// if it does not. It asks for one that cannot be there, in a namespace of its own.
+// ProbeDestroy returns [errors.ErrUnsupported] if the kernel cannot destroy sockets. It uses a private namespace.
 func ProbeDestroy() error {
 	ns, err := netns.New()
 	if err != nil {
@@ -214,7 +212,7 @@ func (s *Socket) ask(kind, flags uint16, req []byte, f func(body []byte) error) 
 				return nil
 			case kind == unix.NLMSG_ERROR:
 				if len(body) < 4 {
-					return errors.New("an error without a number")
+					return errors.New("error reply without an errno")
 				}
 				if errno := unix.Errno(-int32(n.Uint32(body))); errno != 0 {
 					return errno

@@ -14,10 +14,9 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// A Watch asks for the connections of one network namespace again and again. To list
-// them the kernel walks the host's whole table of connections, which takes a
-// millisecond; a connection that is known it finds at once. So the Watch lists them
-// only when their number has changed or one of them has ended, and now and then.
+// A Watch polls the connections of one network namespace. A listing walks the host's whole connection table, which
+// takes a millisecond, while a lookup is immediate. A Watch therefore lists only when the number of connections changes
+// or one ends, and periodically.
 type Watch struct {
 	s      *Socket
 	counts *os.File // the namespace's /proc/net/sockstat and sockstat6
@@ -73,7 +72,7 @@ func NewWatch(ns *os.File) (w *Watch, err error) {
 	return w, nil
 }
 
-// Close lets go of the namespace.
+// Close releases the namespace.
 func (w *Watch) Close() error {
 	var errs []error
 	for _, f := range []*os.File{w.counts, w.more} {

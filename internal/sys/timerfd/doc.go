@@ -1,7 +1,5 @@
-// Package timerfd waits for instants more exactly than the Go runtime's timers.
+// Package timerfd provides more precise sleeps than the Go runtime's timers.
 //
-// The runtime sleeps in epoll_wait, whose timeout is in milliseconds, so that
-// [time.Sleep] is late by up to one. A timerfd(2) has the kernel's
-// high-resolution timers behind it and wakes the same epoll: no thread is held
-// and no CPU time is spun away, and whoever waits runs some 50 µs late.
+// The runtime sleeps in epoll_wait, with millisecond resolution. A timerfd(2) uses high-resolution timers and wakes the
+// same epoll: it blocks no thread, does not spin, and fires about 50 µs late.
 package timerfd

@@ -25,7 +25,7 @@ func New() (*Timer, error) {
 	return &Timer{f: os.NewFile(uintptr(fd), "timerfd")}, nil
 }
 
-// Close lets go of the timer.
+// Close releases the timer.
 func (t *Timer) Close() error { return t.f.Close() }
 
 // Sleep waits until an instant, or until ctx ends and then returns its error.

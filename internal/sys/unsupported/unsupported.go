@@ -1,7 +1,6 @@
-// Package unsupported is the error by which kernel mechanisms say that this
-// host does not have them: what is missing, why, and what would help.
+// Package unsupported defines the error for a kernel feature that this host lacks: what, why, and the remedy.
 //
-// It is a leaf so that mechanisms and faults need not know each other.
+// It is a leaf so that mechanisms and faults need not import each other.
 package unsupported
 
 import (
@@ -12,8 +11,8 @@ import (
 // An Error matches [errors.ErrUnsupported].
 type Error struct {
 	What string // the mechanism, as in "TAP device"
-	Why  string // the fact that was found, as in "/dev/net/tun does not exist"
-	Cure string // what the user can do about it
+	Why  string // the cause, as in "/dev/net/tun does not exist"
+	Cure string // the remedy
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("%s: %s (%s)", e.What, e.Why, e.Cure) }

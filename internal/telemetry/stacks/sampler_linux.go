@@ -40,9 +40,8 @@ const (
 
 // A Sampler records the stacks of nodes.
 //
-// To have the kernel record each wait with its stack and its end costs a tenth of a
-// core for a node of thousands of changes a second. So it tells the stacks of some,
-// and we look at regular times what each thread waits for.
+// Recording every wait costs a tenth of a core at thousands of context switches per second. The kernel therefore
+// records only some, and the sampler polls periodically what each thread is waiting for.
 type Sampler struct {
 	perf   *perf.Sampler
 	clock  clock.Clock
@@ -75,8 +74,8 @@ type watched struct {
 	wchan, stack, call string
 }
 
-// Symbols reads the names of the kernel's functions and of those that the nodes run now. That takes
-// a tenth of a second of CPU time or more, so it is done before anything is measured.
+// Symbols loads the symbols of the kernel and of the nodes' current programs. That takes 0.1 s of CPU time or more, so
+// call it before measuring.
 func Symbols(nodes []Node) *symbols.Finder {
 	f := symbols.NewFinder()
 	for _, n := range nodes {
@@ -102,7 +101,7 @@ func Open(c clock.Clock, nodes []Node, names *symbols.Finder) (*Sampler, error) 
 	}, nil
 }
 
-// Run tells of each node once a second until ctx ends.
+// Run emits one sample per node and second until ctx ends.
 func (s *Sampler) Run(ctx context.Context, emit func(run.StackSample) error) error {
 	tick := beat.New(census, after)
 	defer tick.Stop()
@@ -330,7 +329,7 @@ func (s *Sampler) names(p *process, addrs perf.Stack) string {
 	return join(names)
 }
 
-// Check says whether this host lets stacks be sampled.
+// Check returns an error if this host does not allow stack sampling.
 func Check() error {
 	s, err := perf.Open(perf.Options{Hz: hz, Leaves: leaves, Depth: depth, Ring: os.Getpagesize()})
 	if err != nil {

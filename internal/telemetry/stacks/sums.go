@@ -1,7 +1,5 @@
-// Package stacks tells where the threads of each node spend their time, on CPUs
-// and waiting, as the kernel sees it: one [run.StackSample] a node and second.
-// The target does not have to help, only to keep frame pointers: Go does, C and
-// Java do if told to.
+// Package stacks profiles each node's threads, on and off CPU, from the kernel: one [run.StackSample] per node and
+// second. The target only needs frame pointers: Go keeps them, C and Java on request.
 package stacks
 
 import (

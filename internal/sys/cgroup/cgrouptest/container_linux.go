@@ -43,7 +43,7 @@ func Container(ctx context.Context, dir string, argv ...string) (*exec.Cmd, erro
 	return cmd, nil
 }
 
-// Main returns at once, unless [Container] started this process: then it becomes what that is to run.
+// Main returns at once, unless [Container] started this process: then it executes the requested command.
 func Main() {
 	if os.Args[0] != inside {
 		return
@@ -54,7 +54,7 @@ func Main() {
 
 func become(dir string, argv []string) error {
 	if len(argv) == 0 {
-		return errors.New("there is nothing to run")
+		return errors.New("no command given")
 	}
 	if err := os.WriteFile(filepath.Join(dir, "cgroup.procs"), []byte("0"), 0); err != nil {
 		return err
