@@ -11,8 +11,8 @@ func cleanCommand() *cobra.Command {
 		Args:  usageArgs(cobra.NoArgs),
 		RunE:  func(cmd *cobra.Command, _ []string) error { return clean(cmd.Context(), format, dry, all) },
 	}
-	cmd.Flags().StringVarP(&format, "output", "o", "text", "text or json")
+	cmd.Flags().StringVarP(&format, "output", "o", "text", "output format: text or json")
 	cmd.Flags().BoolVarP(&dry, "dry-run", "n", false, "only list what would be removed")
-	cmd.Flags().BoolVar(&all, "all", false, "also remove what belongs to runs that are still going on")
+	cmd.Flags().BoolVar(&all, "all", false, "also remove the resources of runs that are still active")
 	return cmd
 }

@@ -3,11 +3,11 @@ package main
 import (
 	"context"
 
-	"brownout/scenarios"
+	"brownout/internal/standing"
 )
 
 func down(ctx context.Context, name string) error {
-	r, err := scenarios.Connect(name)
+	r, err := standing.Connect(name)
 	if err != nil {
 		return &usageError{err}
 	}

@@ -4,14 +4,14 @@ import (
 	"context"
 	"fmt"
 
-	"brownout/scenarios"
+	"brownout/internal/standing"
 )
 
 func enter(ctx context.Context, name, node string, argv []string) error {
 	if err := needRoot("enter"); err != nil {
 		return err
 	}
-	r, err := scenarios.Connect(name)
+	r, err := standing.Connect(name)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -19,7 +19,7 @@ func enter(ctx context.Context, name, node string, argv []string) error {
 	if err != nil {
 		return err
 	}
-	code, err := scenarios.Enter(context.WithoutCancel(ctx), info, node, argv)
+	code, err := standing.Enter(context.WithoutCancel(ctx), info, node, argv)
 	if err != nil && code != 0 { // as shells do for a command that is not there
 		fmt.Fprintln(stderr, "brownout:", err)
 	}

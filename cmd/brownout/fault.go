@@ -7,7 +7,7 @@ func faultCommand() *cobra.Command {
 	var name, format string
 	add := &cobra.Command{
 		Use:   "add KIND NAME=VALUE...",
-		Short: "Apply a fault until it is removed, or for=TIME",
+		Short: "Inject a fault until it is removed, or for=TIME",
 		Example: `  brownout fault add net.delay from=leader to=followers add=5ms
   brownout fault add disk.delay on=n2 op=fsync add=20ms for=30s`,
 		Args: usageArgs(cobra.MinimumNArgs(1)),
@@ -16,10 +16,10 @@ func faultCommand() *cobra.Command {
 		},
 	}
 	ls := &cobra.Command{
-		Use: "ls", Short: "List the faults in force", Args: usageArgs(cobra.NoArgs),
+		Use: "ls", Short: "List the active faults", Args: usageArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return faultList(cmd.Context(), name, format) },
 	}
-	ls.Flags().StringVarP(&format, "output", "o", "text", "text or json")
+	ls.Flags().StringVarP(&format, "output", "o", "text", "output format: text or json")
 	rm := &cobra.Command{
 		Use: "rm ID", Short: "Heal a fault", Args: usageArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error { return faultRemove(cmd.Context(), name, args[0]) },

@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"strings"
 
+	"brownout/internal/report/text"
 	"brownout/internal/report/tui"
+	"brownout/internal/run"
+	"brownout/internal/standing"
 	"brownout/scenarios"
 )
 
 func faultAdd(ctx context.Context, name, kind string, words []string) error {
-	r, err := scenarios.Connect(name)
+	r, err := standing.Connect(name)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -35,7 +38,7 @@ func faultList(ctx context.Context, name, format string) error {
 	if err != nil {
 		return err
 	}
-	r, err := scenarios.Connect(name)
+	r, err := standing.Connect(name)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -47,14 +50,14 @@ func faultList(ctx context.Context, name, format string) error {
 		return o.print(list)
 	}
 	for _, f := range list {
-		fmt.Fprintf(o.out, "%-4s %-14s %-24s by %-9s %s  bit: %s %s\n", f.ID, f.Kind, strings.Join(f.Nodes, " "), f.Provider,
-			tui.Dose(f.Requested), f.Bit, f.Why)
+		fmt.Fprintf(o.out, "%-4s %-14s %-24s by %-9s %s  %s %s\n", f.ID, f.Kind, strings.Join(f.Nodes, " "), f.Provider,
+			tui.Dose(f.Requested), text.Effect(run.Bit(f.Bit)), f.Why)
 	}
 	return nil
 }
 
 func faultRemove(ctx context.Context, name, id string) error {
-	r, err := scenarios.Connect(name)
+	r, err := standing.Connect(name)
 	if err != nil {
 		return &usageError{err}
 	}

@@ -5,27 +5,27 @@ import (
 	"os"
 	"strings"
 
+	"brownout/internal/standing"
 	"brownout/internal/target"
-	"brownout/scenarios"
 )
 
 // attended reports whether somebody sits at a terminal who can end what we hold.
 func attended() bool { return isTerminal(os.Stdin) && os.Getenv("CI") == "" }
 
 // describeKept says what can be done with the nodes of a run that are kept.
-func describeKept(o *output, standing scenarios.Info) {
-	leader := standing.Nodes[0].Name
-	for _, n := range standing.Nodes {
+func describeKept(o *output, info standing.Info) {
+	leader := info.Nodes[0].Name
+	for _, n := range info.Nodes {
 		if n.Role == "leader" {
 			leader = n.Name
 		}
 	}
 	fmt.Fprintf(o.talk, `
-Kept       the nodes run on as they are, all faults healed; from another terminal:
+Kept       the nodes keep running, with all faults healed; from another terminal:
            brownout enter %s
            brownout enter client -- %s
            brownout down
-`, leader, tryOn(standing.Target, leader))
+`, leader, tryOn(info.Target, leader))
 }
 
 // tryOn is a command that shows a node as its clients see it.

@@ -17,22 +17,21 @@ type pcapOptions struct {
 func pcapCommand() *cobra.Command {
 	var opt pcapOptions
 	cmd := &cobra.Command{
-		Use:   "pcap PLACE-PLACE -o FILE",
+		Use:   "pcap NODE-NODE -o FILE",
 		Short: "Capture the packets between two nodes of a running cluster, at both ends (root)",
-		Long: `Capture the frames between two places (n1, n2, ..., client) of a running cluster.
-Frames are captured at both ends, and written to one pcapng file with an interface
-for each end, so that comparing the two shows delay and loss. The capture ends with
-Ctrl-C, or after the time of --for. Frames longer than the MTU are normal: the
-kernel splits them later (segmentation offload).`,
+		Long: `Capture the frames between two nodes (n1, n2, ..., client) of a running cluster.
+The pcapng file has one interface for each end of the link, so comparing the two
+shows delay and loss. The capture ends with Ctrl-C or after --for. Frames longer
+than the MTU are normal: the kernel splits them later (segmentation offload).`,
 		Example: "  brownout pcap n1-n2 -o x.pcapng --for 5s",
 		Args:    usageArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			a, b, ok := strings.Cut(args[0], "-")
 			if !ok || a == "" || b == "" {
-				return &usageError{fmt.Errorf("%q is not two places, as in n1-n2", args[0])}
+				return &usageError{fmt.Errorf("%q is not a pair of nodes, such as n1-n2", args[0])}
 			}
 			if opt.file == "" {
-				return &usageError{errors.New("-o names the file to write, as in -o x.pcapng")}
+				return &usageError{errors.New("-o is required, as in -o x.pcapng")}
 			}
 			if opt.length < 0 {
 				return &usageError{fmt.Errorf("--for %v is negative", opt.length)}
@@ -41,7 +40,7 @@ kernel splits them later (segmentation offload).`,
 		},
 	}
 	clusterFlag(cmd, &opt.cluster)
-	cmd.Flags().StringVarP(&opt.file, "output", "o", "", "file to write; - is standard output")
-	cmd.Flags().DurationVar(&opt.length, "for", 0, "how long; until Ctrl-C if absent")
+	cmd.Flags().StringVarP(&opt.file, "output", "o", "", "output file; - for stdout")
+	cmd.Flags().DurationVar(&opt.length, "for", 0, "duration of the capture (default: until Ctrl-C)")
 	return cmd
 }

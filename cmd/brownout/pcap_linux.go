@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"brownout/internal/escape"
-	"brownout/scenarios"
+	"brownout/internal/standing"
 )
 
 func pcap(ctx context.Context, a, b string, opt pcapOptions) (err error) {
@@ -31,10 +31,10 @@ func pcap(ctx context.Context, a, b string, opt pcapOptions) (err error) {
 		ctx, cancel = context.WithTimeout(ctx, opt.length)
 		defer cancel()
 	}
-	got, err := scenarios.Capture(ctx, info, a, b, buffered)
+	got, err := standing.Capture(ctx, info, a, b, buffered)
 	if err := errors.Join(err, buffered.Flush()); err != nil {
 		return whereError(err)
 	}
-	fmt.Fprintf(stderr, "%d frames, %d bytes; %d were missed\n", got.Frames, got.Bytes, got.Missed)
+	fmt.Fprintf(stderr, "%d frames, %d bytes captured; %d frames missed\n", got.Frames, got.Bytes, got.Missed)
 	return nil
 }

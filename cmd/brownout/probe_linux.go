@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"brownout/faults"
-	"brownout/scenarios"
+	"brownout/internal/standing"
 )
 
 func probePath(ctx context.Context, a, b string, opt probeOptions) error {
@@ -19,7 +19,7 @@ func probePath(ctx context.Context, a, b string, opt probeOptions) error {
 	if err != nil {
 		return err
 	}
-	paths, err := scenarios.Probe(ctx, info, a, b, faults.PathOptions{Ping: opt.length, Pace: opt.pace, Goodput: opt.goodput})
+	paths, err := standing.Probe(ctx, info, a, b, faults.PathOptions{Ping: opt.length, Pace: opt.pace, Goodput: opt.goodput})
 	if err != nil {
 		return whereError(err)
 	}
@@ -33,15 +33,15 @@ func probePath(ctx context.Context, a, b string, opt probeOptions) error {
 				p.From, p.To, short(p.Min), short(p.P50), short(p.P90), short(p.P99), short(p.Max), short(p.Deviation), p.Sent-p.Lost)
 		}
 		if p.Sent > 0 {
-			fmt.Fprintf(o.out, "%s to %s  lost %d of %d (%.3g %%), %d duplicated, %d overtaken, %d damaged\n",
+			fmt.Fprintf(o.out, "%s to %s  lost %d of %d (%.3g %%), %d duplicated, %d reordered, %d corrupted\n",
 				p.From, p.To, p.Lost, p.Sent, 100*float64(p.Lost)/float64(p.Sent), p.Duplicated, p.Overtaken, p.Damaged)
 		}
 		switch {
 		case opt.goodput <= 0:
 		case p.Unmeasured != "":
-			fmt.Fprintf(o.out, "%s to %s  goodput none: %s\n", p.From, p.To, p.Unmeasured)
+			fmt.Fprintf(o.out, "%s to %s  goodput not measured: %s\n", p.From, p.To, p.Unmeasured)
 		default:
-			fmt.Fprintf(o.out, "%s to %s  goodput %.4g Mbit/s over %s, %d segments sent again, round trip %s meanwhile (one TCP connection)\n",
+			fmt.Fprintf(o.out, "%s to %s  goodput %.4g Mbit/s over %s, %d retransmits, RTT under load %s (one TCP connection)\n",
 				p.From, p.To, p.Goodput/1e6, time.Duration(p.Measured).Round(time.Millisecond), p.Retrans, short(p.RTT))
 		}
 	}
@@ -49,20 +49,20 @@ func probePath(ctx context.Context, a, b string, opt probeOptions) error {
 }
 
 // running finds a running cluster.
-func running(ctx context.Context, name, what string) (scenarios.Info, error) {
+func running(ctx context.Context, name, what string) (standing.Info, error) {
 	if err := needRoot(what); err != nil {
-		return scenarios.Info{}, err
+		return standing.Info{}, err
 	}
-	r, err := scenarios.Connect(name)
+	r, err := standing.Connect(name)
 	if err != nil {
-		return scenarios.Info{}, &usageError{err}
+		return standing.Info{}, &usageError{err}
 	}
 	return r.Info(ctx)
 }
 
 // whereError makes a wrong name a mistake of the command line.
 func whereError(err error) error {
-	if where, ok := errors.AsType[*scenarios.NoPlaceError](err); ok {
+	if where, ok := errors.AsType[*standing.NoPlaceError](err); ok {
 		return &usageError{where}
 	}
 	return err

@@ -22,16 +22,16 @@ func upCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "up [FILE|NAME]",
 		Short: "Start a cluster and leave it running (root)",
-		Long: `Start the cluster of a scenario, or three nodes of kvserver, without a workload.
-The cluster runs in the background until "brownout down". While it is up:
+		Long: `Start the cluster of a scenario, or three kvserver nodes, without a workload.
+The cluster runs in the background until "brownout down".
 
-  brownout enter n1                             a shell on a node
-  brownout enter client -- redis-cli -h n1      a command from the clients' network
-  brownout fault add disk.delay on=n1 add=20ms   inject a fault
-  brownout diagnose --live                       what is slow now, and where
-
-For the last of them, brownout measures the nodes and sends 40 small requests a second
-to keys of its own, bo-probe-1 to bo-probe-4. --measure=false does without.`,
+For "brownout diagnose --live", brownout samples the nodes and sends 40 small requests
+per second to the keys bo-probe-1 to bo-probe-4. --measure=false turns both off.`,
+		Example: `  brownout up
+  brownout enter n1                              # a shell on a node
+  brownout enter client -- redis-cli -h n1       # a command in the clients' network
+  brownout fault add disk.delay on=n1 add=20ms   # inject a fault
+  brownout diagnose --live                       # current slowdowns and their causes`,
 		Args: usageArgs(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			file := ""
@@ -43,17 +43,17 @@ to keys of its own, bo-probe-1 to bo-probe-4. --measure=false does without.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVarP(&opt.output, "output", "o", "text", "text or json")
+	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
 	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes (default 3, or the scenario's)")
-	f.StringArrayVar(&opt.set, "set", nil, "override a field of the scenario: PATH=VALUE")
-	f.StringVar(&opt.out, "out", "", "directory for logs and data; default runs/ID")
+	f.StringArrayVar(&opt.set, "set", nil, "scenario field override, PATH=VALUE (repeatable)")
+	f.StringVar(&opt.out, "out", "", "directory for logs and data (default runs/ID)")
 	f.BoolVar(&opt.foreground, "foreground", false, "stay in the foreground until Ctrl-C")
-	f.DurationVar(&opt.wait, "wait", 30*time.Second, "how long the nodes may take to become ready")
-	f.BoolVar(&opt.measure, "measure", true, "measure the cluster and send it requests, for \"diagnose --live\"")
+	f.DurationVar(&opt.wait, "wait", 30*time.Second, "timeout for the nodes to become ready")
+	f.BoolVar(&opt.measure, "measure", true, "collect telemetry and send probe requests, for \"diagnose --live\"")
 	return cmd
 }
 
 // clusterFlag names one of several running clusters.
 func clusterFlag(cmd *cobra.Command, name *string) {
-	cmd.Flags().StringVarP(name, "cluster", "c", "", "run id of the cluster (needed only if several are up)")
+	cmd.Flags().StringVarP(name, "cluster", "c", "", "cluster id (required only if several are up)")
 }

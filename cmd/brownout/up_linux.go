@@ -10,7 +10,8 @@ import (
 
 	"brownout/internal/run"
 	"brownout/internal/runner"
-	"brownout/scenarios"
+	"brownout/internal/standing"
+	"brownout/internal/testbed"
 )
 
 func up(ctx context.Context, file string, opt upOptions) error {
@@ -36,11 +37,11 @@ func up(ctx context.Context, file string, opt upOptions) error {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
-	so := scenarios.StartOptions{Plan: l.plan, Dir: dir, Short: runner.ShortID(id), Exe: self, Wait: opt.wait, Blind: !opt.measure}
+	so := standing.StartOptions{Plan: l.plan, Dir: dir, Short: runner.ShortID(id), Exe: self, Wait: opt.wait, Blind: !opt.measure}
 	if opt.foreground {
-		return notUp(scenarios.ServeForeground(ctx, so, func() { _ = describeUp(ctx, o, so.Short) }), dir)
+		return notUp(standing.ServeForeground(ctx, so, func() { _ = describeUp(ctx, o, so.Short) }), dir)
 	}
-	if err := scenarios.StartServer(ctx, so); err != nil {
+	if err := standing.StartServer(ctx, so); err != nil {
 		return notUp(err, dir)
 	}
 	return describeUp(ctx, o, so.Short)
@@ -56,7 +57,7 @@ func notUp(err error, dir string) error {
 		_ = os.RemoveAll(dir) // the error says all that it holds
 		return err
 	}
-	_, refused := errors.AsType[*scenarios.DirError](err)
+	_, refused := errors.AsType[*testbed.DirError](err)
 	_, stopped := errors.AsType[*interrupted](err)
 	if refused || stopped {
 		return err
@@ -68,13 +69,13 @@ func notUp(err error, dir string) error {
 // runningClusters are the clusters that are up on this host.
 func runningClusters(ctx context.Context) []runRow {
 	rows := []runRow{}
-	ids, _ := scenarios.Running() // where that cannot be read, no cluster runs either
+	ids, _ := standing.Running() // where that cannot be read, no cluster runs either
 	for _, id := range ids {
-		row := runRow{Run: id, Scenario: upWord, Verdict: upWord, Why: "another user's"}
-		if r, err := scenarios.Connect(id); err == nil {
+		row := runRow{Run: id, Scenario: upWord, Verdict: upWord, Why: "belongs to another user"}
+		if r, err := standing.Connect(id); err == nil {
 			if info, err := r.Info(ctx); err == nil {
 				row.Run, row.Dir = filepath.Base(info.Dir), info.Dir
-				row.Why = fmt.Sprintf("cluster %s, %d nodes; brownout down -c %[1]s ends it", id, len(info.Nodes))
+				row.Why = fmt.Sprintf("cluster %s, %d nodes; brownout down -c %[1]s stops it", id, len(info.Nodes))
 			}
 		}
 		rows = append(rows, row)
@@ -84,7 +85,7 @@ func runningClusters(ctx context.Context) []runRow {
 
 // describeUp prints the nodes of a standing cluster and what to do with them.
 func describeUp(ctx context.Context, o *output, id string) error {
-	r, err := scenarios.Connect(id)
+	r, err := standing.Connect(id)
 	if err != nil {
 		return err
 	}
@@ -106,9 +107,9 @@ func describeUp(ctx context.Context, o *output, id string) error {
 		}
 	}
 	which := ""
-	if ids, err := scenarios.Running(); err == nil && len(ids) > 1 {
+	if ids, err := standing.Running(); err == nil && len(ids) > 1 {
 		which = " -c " + info.ID
-		fmt.Fprintf(o.talk, "\n%d clusters are up now (brownout ls): commands must name the one they mean.\n", len(ids))
+		fmt.Fprintf(o.talk, "\n%d clusters are up (brownout ls): select one with --cluster.\n", len(ids))
 	}
 	fmt.Fprintf(o.talk, `
 Cluster %s is up; logs and data in %s
@@ -121,7 +122,7 @@ Cluster %s is up; logs and data in %s
 }
 
 // leads says which of several shards a leader leads.
-func leads(n scenarios.NodeInfo) string {
+func leads(n standing.NodeInfo) string {
 	if n.Leads == nil {
 		return ""
 	}

@@ -17,9 +17,8 @@ import (
 	"brownout/kvserver"
 )
 
-// Helper runs one of a run's helper processes, which are this same program started again. Every
-// program that makes runs calls it before it looks at its command line. ok is false if argv
-// is nothing of that kind.
+// Helper runs one of a run's helper processes, which are this program executed again. Every program that starts runs
+// must call it before parsing its command line. ok is false if argv names no helper.
 func Helper(argv []string) (code int, ok bool) {
 	if len(argv) < 2 {
 		return 0, false

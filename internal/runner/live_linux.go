@@ -13,12 +13,12 @@ import (
 // replaced meanwhile.
 const Self = "/proc/self/exe"
 
-// NeedRoot says so before anything is touched.
+// NeedRoot returns an error unless this process runs as root.
 func NeedRoot(what string) error {
 	if os.Geteuid() == 0 {
 		return nil
 	}
-	return &faults.Unsupported{What: what, Why: "not running as root; namespaces, cgroups and links need it", Cure: "sudo brownout ..."}
+	return &faults.Unsupported{What: what, Why: "not running as root, which namespaces, cgroups and links require", Cure: "sudo brownout ..."}
 }
 
 // live runs the plan. What it saw is in the run's directory afterwards.

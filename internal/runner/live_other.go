@@ -9,12 +9,12 @@ import (
 	"runtime"
 )
 
-// ErrNeedsLinux is what everything that needs a cluster says elsewhere.
+// ErrNeedsLinux is the error of every operation that needs a cluster.
 var ErrNeedsLinux = fmt.Errorf("needs Linux, this is %s; check, show and ls work here: %w", runtime.GOOS, errors.ErrUnsupported)
 
 func (a *attempt) live(context.Context) error { return ErrNeedsLinux }
 
-// NeedRoot says that what is asked for cannot be had here, as root or not.
+// NeedRoot always returns [ErrNeedsLinux].
 func NeedRoot(string) error { return ErrNeedsLinux }
 
 // Helper runs a run's helper processes, of which there are none here.

@@ -16,8 +16,7 @@ import (
 	"brownout/internal/workload"
 )
 
-// Judge judges a recorded run again from its files, and writes nothing into its
-// directory. Of a run that was killed, what had been recorded is judged.
+// Judge judges a recorded run again, without writing to its directory. A killed run is judged on what it recorded.
 func Judge(ctx context.Context, dir string, bounds judge.Options) (run.Result, error) {
 	fsys, done, err := Record(dir)
 	if err != nil {
@@ -31,10 +30,8 @@ func Judge(ctx context.Context, dir string, bounds judge.Options) (run.Result, e
 	return res, nil
 }
 
-// Record returns the files of a run to judge. Those of a run that was killed
-// before it wrote its history, or could not write it, as on a full disk, have it made
-// of what the load generator had spooled, in a temporary place: what done removes.
-// The run stays as it is.
+// Record returns a run's files for judging. If the run was killed or could not write its history, the history is
+// rebuilt from the load generator's spool in a temporary directory, which done removes. The run is not changed.
 func Record(dir string) (fsys fs.FS, done func(), err error) {
 	fsys, done = os.DirFS(dir), func() {}
 	spool := filepath.Join(dir, run.SpoolFile)

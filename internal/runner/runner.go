@@ -1,9 +1,7 @@
-// Package runner makes a run of a plan from its start to its verdict: it runs the plan,
-// judges the run from its files, writes the reports beside them and returns the result
-// with its exit code.
+// Package runner takes a plan to its verdict: it runs the plan, judges the run directory, writes the reports and
+// returns the result with its exit code.
 //
-// It prints nothing and needs no terminal: a caller that shows progress passes functions
-// for it in Options. One process can make any number of runs, one after the other.
+// It prints nothing: callers pass progress callbacks in Options. One process can make any number of runs.
 package runner
 
 import (
@@ -30,44 +28,43 @@ import (
 
 // Exit codes of runs without a verdict; those of verdicts are in run.Verdict.
 const (
-	ExitUsage       = 2   // a mistake in what was asked, or a directory that cannot be used
-	ExitUnsupported = 5   // this host cannot do it
+	ExitUsage       = 2   // invalid input, or an unusable directory
+	ExitUnsupported = 5   // this host lacks a required feature
 	ExitInterrupted = 130 // the context ended, whatever the verdict
 )
 
 // Options of one run.
 type Options struct {
 	Plan     *plan.Plan
-	Source   []byte // of the scenario, kept with the run
-	Dir      string // of the run; made here, must not hold anything
-	ID       string // of the run, by NewID
-	Store    string // in which "latest" and ls find the run, also if Dir is elsewhere; "" for none
-	Watch    bool   // end the run with the first violation that is seen while it goes on
-	KeepData bool   // the nodes' data stay, also if the run passes
-	NoStacks bool   // the stacks of the nodes' threads are not sampled
+	Source   []byte // scenario text; stored with the run
+	Dir      string // run directory; must be empty or missing
+	ID       string // run id from NewID
+	Store    string // directory where "latest" and ls find the run, wherever Dir is; "" for none
+	Watch    bool   // stop at the first violation that the online checker finds
+	KeepData bool   // keep the nodes' data even if the run passes
+	NoStacks bool   // disable stack sampling
 
-	Pair        *session.Pair   // with the run that shares the host; may be nil
-	Checkpoints []time.Duration // when the nodes have to be well, or the run ends; may be nil
+	Pair        *session.Pair   // shared with the other run of a comparison; may be nil
+	Checkpoints []time.Duration // plan times at which the nodes must be healthy; may be nil
 
 	// Each of the following may be nil.
 
-	Locate    func(error, *plan.Plan, []byte) error // scenarios.Locate: adds the position in Source to a refusal
+	Locate    func(error, *plan.Plan, []byte) error // scenarios.Locate: adds file and line to errors
 	Event     func(run.Event)                       // each event as it happens
-	Sample    func(run.Sample)                      // each sample of telemetry, one at a time; misses some if it is slow
-	Status    func(workload.Progress)               // about twice a second
-	Heal      <-chan struct{}                       // each value heals the faults in force before their time: the run is inconclusive then
-	HoldPhase <-chan struct{}                       // each value has the phase that is on last until the next value: the run is inconclusive then
-	Ended     func()                                // the run is over, for good or for Hold; judging it comes next and may take minutes
-	Judged    func(run.Result) error                // after the reports were written; an error becomes that of the run
-	Warn      func(error)                           // what went wrong beside the verdict
+	Sample    func(run.Sample)                      // each telemetry sample, serially; a slow callback misses some
+	Status    func(workload.Progress)               // the load's progress, twice a second
+	Heal      <-chan struct{}                       // each value heals the active faults early (inconclusive)
+	HoldPhase <-chan struct{}                       // each value holds or releases the current phase (inconclusive)
+	Ended     func()                                // the live part is over; judging follows and may take minutes
+	Judged    func(run.Result) error                // the reports are written; an error fails the run
+	Warn      func(error)                           // errors that do not affect the verdict
 
-	// Hold is asked whether the nodes of a run that did not pass are to run on, so that
-	// people can look at them: until ctx ends or the cluster is taken down. The run was
-	// judged before, and is judged again after it, for what its nodes left behind.
+	// Hold is asked whether to keep the nodes of a run that did not pass, until ctx ends or the cluster is stopped. The
+	// run is judged before, and again afterwards for leftovers.
 	Hold func(standing.Info) bool
 }
 
-// An UnjudgedError is a run that was begun and left nothing to judge.
+// An UnjudgedError reports a run that started but left nothing to judge.
 type UnjudgedError struct {
 	Dir string
 	Err error
@@ -78,10 +75,9 @@ func (u *UnjudgedError) Error() string {
 }
 func (u *UnjudgedError) Unwrap() error { return u.Err }
 
-// Run runs a plan, judges it and returns what it came to, which always has an exit code.
-// The nodes' data of a run that passed are removed. The outcome's Err says why there is no
-// verdict: a run that was interrupted has the cause of ctx there, and its result as well.
-// The outcome's Number is left to the caller.
+// Run runs a plan, judges it and returns an outcome, which always has an exit code. The nodes' data are removed if the
+// run passes. Outcome.Err explains a missing verdict; an interrupted run has ctx's cause there, and a result too. The
+// caller sets Outcome.Number.
 func Run(ctx context.Context, o Options) text.Outcome {
 	a := &attempt{Options: o}
 	return a.outcome(ctx, a.live(ctx))
@@ -138,9 +134,9 @@ func (a *attempt) conclude(ctx context.Context, runErr error) (int, error) {
 			return 0, runErr
 		}
 		if _, err := os.Stat(a.Dir); errors.Is(err, os.ErrNotExist) {
-			runErr = errors.New("it was removed while the run went on")
+			runErr = errors.New("the directory was removed during the run")
 		}
-		return 0, &UnjudgedError{a.Dir, cmp.Or(runErr, errors.New("its manifest is another run's, or damaged"))}
+		return 0, &UnjudgedError{a.Dir, cmp.Or(runErr, errors.New("its manifest is damaged or belongs to another run"))}
 	}
 	if errors.Is(runErr, errors.ErrUnsupported) && !a.KeepData && idle(a.Dir) {
 		_ = os.RemoveAll(a.Dir) // no run took place: the error says all that it holds
@@ -246,13 +242,13 @@ func dropData(dir string) {
 	}
 }
 
-// NewID names a run of a scenario that begins now. No two runs have the same.
+// NewID returns a unique id for a run that starts now.
 func NewID(scenario string) string {
 	now := time.Now()
 	return run.NewID(now, scenario, suffix(now))
 }
 
-// ShortID is the end of a run's id, which names all that the run makes on the host.
+// ShortID returns the suffix of a run id that names the run's host resources.
 func ShortID(id string) string { return id[strings.LastIndex(id, "_")+1:] }
 
 // suffix tells two runs of one second apart, also those that go on at the same time.

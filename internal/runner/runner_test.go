@@ -84,8 +84,8 @@ func TestOutcome(t *testing.T) {
 		{name: "a directory that cannot be used", record: "pass", runErr: &testbed.DirError{Dir: "r", Err: full}, spoil: func(_ string, o *Options) {
 			o.ID = "another"
 		}, code: ExitUsage, err: "run directory r", data: true},
-		{name: "another run's manifest", record: "pass", spoil: func(_ string, o *Options) { o.ID = "another" }, code: 4, err: "its manifest is another run's", data: true},
-		{name: "a directory that was removed", record: "pass", spoil: func(dir string, _ *Options) { _ = os.RemoveAll(dir) }, code: 4, err: "it was removed"},
+		{name: "another run's manifest", record: "pass", spoil: func(_ string, o *Options) { o.ID = "another" }, code: 4, err: "belongs to another run", data: true},
+		{name: "a directory that was removed", record: "pass", spoil: func(dir string, _ *Options) { _ = os.RemoveAll(dir) }, code: 4, err: "was removed during the run"},
 		{name: "a damaged record", record: "pass", spoil: func(dir string, _ *Options) {
 			_ = os.WriteFile(filepath.Join(dir, run.PlanFile), []byte("{"), 0o644)
 		}, code: 4, err: "plan.json:1", data: true},

@@ -18,7 +18,7 @@ const (
 )
 
 // errNotBack ends a run whose nodes were not well at a checkpoint.
-var errNotBack = errors.New("the nodes had not come back at a checkpoint")
+var errNotBack = errors.New("the nodes had not recovered at a checkpoint")
 
 // passCheckpoints looks at the nodes at each of [Options.Checkpoints]. If they are not well, it calls
 // off the faults to come, which might cure or excuse that, and ends the run after some more load.

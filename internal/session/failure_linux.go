@@ -26,10 +26,10 @@ func (f *failure) add(node, state string) {
 	}
 }
 
-// byStore reports whether an error means only that nodes of the store are not ready. The cache is the testbed's.
+// byStore reports whether an error means only that nodes of the store are not ready. Auxiliary nodes are the testbed's.
 func byStore(err error) bool {
 	e, ok := errors.AsType[*cluster.NotReadyError](err)
-	return ok && e.Node != cluster.CacheName && cluster.OnlyNotReady(err)
+	return ok && !e.Auxiliary && cluster.OnlyNotReady(err)
 }
 
 // start brings the cluster up, and records a store that never becomes ready.
@@ -45,12 +45,18 @@ func (s *session) start(ctx context.Context, cfg cluster.Config) error {
 		if e.Node != "" {
 			f.add(e.Node, strings.TrimPrefix(e.Error(), e.Node+" "))
 		} else {
-			f.add(cluster.NodeName(0), "runs, but "+e.Error())
+			f.add(s.firstNode(), "runs, but "+e.Error())
 		}
 		measured(&f.FailureData)
 		s.recordFailure(f)
 	}
 	return err
+}
+
+// firstNode returns the first serving node, to which a failure of the store as a whole is attributed.
+func (s *session) firstNode() string {
+	nodes := cluster.NewNodes("", s.config.Groups)
+	return nodes[slices.IndexFunc(nodes, (*cluster.Node).Serves)].Name()
 }
 
 // markLogs notes where the nodes' logs stand just before each fault, until ctx ends.

@@ -12,7 +12,7 @@ import (
 
 func TestOnlyANodeThatIsNotReadyIsTheStoresFailure(t *testing.T) {
 	node := &cluster.NotReadyError{Node: "n1", Err: errors.New("n1 is not ready")}
-	cache := &cluster.NotReadyError{Node: cluster.CacheName, Err: errors.New("cache is not ready")}
+	cache := &cluster.NotReadyError{Node: cluster.CacheName, Auxiliary: true, Err: errors.New("cache is not ready")}
 	ours := errors.New("mount failed")
 	for err, want := range map[error]bool{
 		nil: false, ours: false, node: true, cache: false,

@@ -24,7 +24,7 @@ func (s *session) holdWhenAsked(ctx context.Context) error {
 		}
 		phase, end, err := s.holdPhase(ctx)
 		if err != nil {
-			s.note("the phase cannot be held: %v", err)
+			s.note("cannot hold the phase: %v", err)
 			continue
 		}
 		select {
@@ -44,11 +44,11 @@ func (s *session) holdPhase(ctx context.Context) (name string, end time.Duration
 	i := slices.IndexFunc(s.Plan.Phases, func(p plan.Phase) bool { return p.Start <= now && now < p.End })
 	switch {
 	case i < 0:
-		return "", 0, errors.New("none is on")
+		return "", 0, errors.New("no phase is running")
 	case s.Pair != nil:
-		return "", 0, errors.New("another run takes turns with this one")
+		return "", 0, errors.New("this run alternates with another in a comparison")
 	case len(s.Plan.Load.Thin) > 0:
-		return "", 0, errors.New("a fix of this scenario changes the load, at a time that is fixed")
+		return "", 0, errors.New("the scenario has a fix that changes the load at a set time")
 	}
 	if err := s.load.EndAt(ctx, clock.Never); err != nil {
 		return "", 0, err
@@ -68,9 +68,9 @@ func (s *session) releasePhase(ctx context.Context, name string, end time.Durati
 	if err := testbed.WriteFile(s.path(run.PlanFile), plan.Encode(s.lasted)); err != nil {
 		return err
 	}
-	e := run.Event{Type: run.PhaseReleased, Phase: name, Text: "it ends as planned"}
+	e := run.Event{Type: run.PhaseReleased, Phase: name, Text: "the phase ends as planned"}
 	if longer > 0 {
-		e.Text = "it lasted " + quantity.Time(int64(longer)) + " longer than planned"
+		e.Text = "the phase lasted " + quantity.Time(int64(longer)) + " longer than planned"
 	}
 	s.events.Emit(e)
 	if ctx.Err() != nil {

@@ -19,6 +19,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/sys/cgroup"
+	"brownout/internal/sys/proc"
 	systems "brownout/internal/target"
 	"brownout/internal/testbed"
 )
@@ -57,10 +58,10 @@ func host(dir string) run.Host {
 		h.Kernel = unix.ByteSliceToString(u.Release[:]) + " " + unix.ByteSliceToString(u.Version[:])
 	}
 	h.CPUModel = procField("/proc/cpuinfo", "model name")
-	if kb, err := strconv.ParseInt(strings.TrimSuffix(procField("/proc/meminfo", "MemTotal"), " kB"), 10, 64); err == nil {
-		h.MemoryBytes = kb << 10
+	if mem, err := proc.ReadMemInfo(); err == nil {
+		h.MemoryBytes = int64(mem.Total)
 	}
-	h.Clocksource = word("/sys/devices/system/clocksource/clocksource0/current_clocksource")
+	h.Clocksource = readTrimmed("/sys/devices/system/clocksource/clocksource0/current_clocksource")
 	if cg, err := cgroup.Discover(); err == nil {
 		h.CgroupMode = string(cg.Mode())
 		h.Controllers = cg.Controllers()
@@ -98,14 +99,14 @@ func sysctls() map[string]string {
 		"vm/swappiness", "net/core/rmem_max", "net/core/wmem_max", "net/ipv4/tcp_congestion_control",
 		"net/ipv4/tcp_rmem", "net/ipv4/tcp_wmem",
 	} {
-		if v := word("/proc/sys/" + name); v != "" {
+		if v := readTrimmed("/proc/sys/" + name); v != "" {
 			out[strings.ReplaceAll(name, "/", ".")] = v
 		}
 	}
 	return out
 }
 
-func word(path string) string {
+func readTrimmed(path string) string {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return ""
@@ -159,16 +160,16 @@ func targetOf(t plan.Target, running cluster.Target) (run.Target, error) {
 	return out, err
 }
 
-// number gives the run its number among those of its scenario in the same folder,
-// and writes its manifest. Runs that begin in one folder at the same time take
+// number gives the run its number among those of its scenario in the same directory,
+// and writes its manifest. Runs that begin in one directory at the same time take
 // turns, so that no two get the same number.
 func (s *session) number() error {
-	folder, err := os.Open(filepath.Dir(s.Dir))
+	parent, err := os.Open(filepath.Dir(s.Dir))
 	if err != nil {
 		return err
 	}
-	defer folder.Close()                           // which gives the lock back
-	_ = unix.Flock(int(folder.Fd()), unix.LOCK_EX) // a file system without locks: only runs of one moment could share a number
+	defer parent.Close()                           // which gives the lock back
+	_ = unix.Flock(int(parent.Fd()), unix.LOCK_EX) // a file system without locks: only runs of one moment could share a number
 	s.manifest.Number = run.Number(s.Dir, s.Plan.Scenario)
 	return testbed.WriteJSON(s.path(run.ManifestFile), s.manifest)
 }

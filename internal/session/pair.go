@@ -17,8 +17,8 @@ import (
 // be waiting when it comes.
 const startIn = 100 * time.Millisecond
 
-// A Pair has two runs share a host, so that their targets can be compared: both begin at
-// the same instant, and their loads take turns. Each is a whole run otherwise.
+// A Pair lets two runs share a host for a comparison: both start at the same instant, and their loads alternate in time
+// slices. Each is otherwise a complete run.
 type Pair struct {
 	ready [2]chan struct{} // closed when the first, or the second, is ready or has given up
 
@@ -31,10 +31,9 @@ type Pair struct {
 }
 
 // errAlone ends a run whose partner did not get ready.
-var errAlone = errors.New("the cluster to compare with did not get ready")
+var errAlone = errors.New("the other cluster of the comparison did not become ready")
 
-// NewPair changes the plans of two runs for [Options.Pair]: their loads take turns of
-// such a length.
+// NewPair changes two plans for [Options.Pair], so that their loads alternate in slices of the given length.
 func NewPair(first, second *plan.Plan, slice time.Duration) *Pair {
 	for i, p := range []*plan.Plan{first, second} {
 		p.Load.Turns = &plan.Turns{Slice: slice, Second: i == 1}

@@ -10,15 +10,26 @@ import (
 	"brownout/internal/run"
 )
 
+// replicas returns the serving nodes whose target can report a digest of its state.
+func (s *session) replicas() []*cluster.Node {
+	return slices.DeleteFunc(slices.Clone(s.cluster.Nodes()), func(n *cluster.Node) bool {
+		_, ok := n.Target().(cluster.Replicated)
+		return !ok
+	})
+}
+
+func digests(ctx context.Context, replica *cluster.Node) ([]cluster.Digest, error) {
+	return replica.Target().(cluster.Replicated).Digests(ctx, replica)
+}
+
 // compareUnderLoad reports whether two replicas differ. Their states are then recorded like those at
 // the end of a run.
 func (s *session) compareUnderLoad(ctx context.Context) (differ bool) {
-	t, ok := s.target.(cluster.Replicated)
-	if !ok {
+	nodes := s.replicas()
+	if len(nodes) == 0 {
 		return false
 	}
-	nodes := s.cluster.Nodes()
-	m := meetReplicas(ctx, t, nodes)
+	m := matchReplicas(ctx, nodes)
 	if m.equal() {
 		s.events.Emit(run.Event{Type: run.ReplicasEqual})
 	}
@@ -28,8 +39,8 @@ func (s *session) compareUnderLoad(ctx context.Context) (differ bool) {
 	return m.differ != nil
 }
 
-// meetReplicas asks all nodes at once for their digests, until it is known whether they are equal.
-func meetReplicas(ctx context.Context, t cluster.Replicated, nodes []*cluster.Node) *matcher {
+// matchReplicas asks all nodes at once for their digests, until it is known whether they are equal.
+func matchReplicas(ctx context.Context, nodes []*cluster.Node) *matcher {
 	ctx, cancel := context.WithTimeout(ctx, checkWithin)
 	defer cancel()
 	tick := time.NewTicker(checkEvery)
@@ -39,7 +50,7 @@ func meetReplicas(ctx context.Context, t cluster.Replicated, nodes []*cluster.No
 		answers := make([][]cluster.Digest, len(nodes))
 		var asked sync.WaitGroup
 		for i, n := range nodes {
-			asked.Go(func() { answers[i], _ = t.Digests(ctx, n) }) // a node without an answer is equal to none
+			asked.Go(func() { answers[i], _ = digests(ctx, n) }) // a node without an answer is equal to none
 		}
 		asked.Wait()
 		for i, shards := range answers {
@@ -60,13 +71,13 @@ func meetReplicas(ctx context.Context, t cluster.Replicated, nodes []*cluster.No
 // same time, so two are compared whenever they have told the same one.
 type matcher struct {
 	nodes  int
-	seen   []sighting
-	groups [][]int    // by shard and node: nodes with the same number were found equal
-	differ []sighting // the first two that did
+	seen   []observation
+	groups [][]int       // by shard and node: nodes with the same number were found equal
+	differ []observation // the first two that did
 }
 
-// A sighting is what a node told of a shard.
-type sighting struct {
+// A observation is what a node told of a shard.
+type observation struct {
 	node, shard int
 	cluster.Digest
 }
@@ -80,14 +91,14 @@ func (m *matcher) add(node int, shards []cluster.Digest) {
 			}
 			m.groups = append(m.groups, alone)
 		}
-		now := sighting{node, shard, d}
+		now := observation{node, shard, d}
 		for _, before := range m.seen {
 			switch {
 			case before.node == node || before.shard != shard || before.Applied != d.Applied:
 			case before.SHA256 == d.SHA256:
 				unite(m.groups[shard], before.node, node)
 			case m.differ == nil:
-				m.differ = []sighting{before, now}
+				m.differ = []observation{before, now}
 			}
 		}
 		m.seen = append(m.seen, now)
@@ -122,16 +133,12 @@ func stateEvent(node string, of cluster.Digest, shard, shards int) run.Event {
 // compareReplicas records the digest of every node's state, at the same log
 // index if the nodes get there in time. Nodes that did not settle are asked once.
 func (s *session) compareReplicas(ctx context.Context, settled bool) {
-	t, ok := s.target.(cluster.Replicated)
-	if !ok {
-		return
-	}
 	ctx, cancel := context.WithTimeout(ctx, boxWithin)
 	defer cancel()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		states, same := replicaStates(ctx, t, s.cluster.Nodes())
+		states, same := replicaStates(ctx, s.replicas())
 		if !same && settled && ctx.Err() == nil {
 			select {
 			case <-ctx.Done():
@@ -148,11 +155,11 @@ func (s *session) compareReplicas(ctx context.Context, settled bool) {
 
 // replicaStates asks the nodes for the digests of their shards. same says that
 // they all are at one index of their log.
-func replicaStates(ctx context.Context, t cluster.Replicated, nodes []*cluster.Node) (states []run.Event, same bool) {
+func replicaStates(ctx context.Context, nodes []*cluster.Node) (states []run.Event, same bool) {
 	same = true
 	var first []cluster.Digest
 	for _, n := range nodes {
-		shards, err := t.Digests(ctx, n)
+		shards, err := digests(ctx, n)
 		if err != nil {
 			states, same = append(states, run.Event{Type: run.ReplicaState, Node: n.Name(), Text: err.Error()}), false
 			continue

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,40 +25,38 @@ import (
 	"brownout/internal/telemetry"
 	"brownout/internal/testbed"
 	"brownout/internal/undo"
-	"brownout/internal/wire"
 	"brownout/internal/workload"
 )
 
 // Options of one run.
 type Options struct {
 	Plan   *plan.Plan
-	Source []byte // of the scenario, after --set; kept with the run
-	Dir    string // of the run; made here, must not hold anything
-	ID     string // of the run
-	Short  string // names what is made on the host, [a-z0-9]+; unique among live runs
-	Exe    string // this binary
+	Source []byte // scenario text after --set; stored with the run
+	Dir    string // run directory; must be empty or missing
+	ID     string // run id
+	Short  string // id in the names of host resources, [a-z0-9]+; unique among live runs
+	Exe    string // path of this binary
 	Argv   []string
 
-	Pair   *Pair                    // with the run that shares the host; may be nil
-	Watch  bool                     // end the run with the first violation that is seen while it goes on
-	Keep   func(standing.Info) bool // when all is recorded and the nodes still run: whether to hold them for people to look at; may be nil
-	Event  func(run.Event)          // each event as it happens; may be nil
-	Sample func(run.Sample)         // each sample of telemetry, one at a time; misses some if it is slow, which holds nothing up; may be nil
-	Status func(workload.Progress)  // about twice a second; may be nil
-	Heal   <-chan struct{}          // each value heals the faults in force before their time, which the record tells; may be nil
+	Pair   *Pair                    // shared with the other run of a comparison; may be nil
+	Watch  bool                     // stop at the first violation that the online checker finds
+	Keep   func(standing.Info) bool // asked at the end whether to keep the nodes running; may be nil
+	Event  func(run.Event)          // receives each event; may be nil
+	Sample func(run.Sample)         // receives telemetry serially, and misses samples if slow; may be nil
+	Status func(workload.Progress)  // receives the load's progress twice a second; may be nil
+	Heal   <-chan struct{}          // each value heals the active faults early, which is recorded; may be nil
 
 	// Locate adds the position in Source to an error about the target, a fault or a fix; may be nil.
 	Locate func(err error, p *plan.Plan, source []byte) error
 
-	// NoStacks leaves out the sampling of stacks of the nodes' threads.
+	// NoStacks disables stack sampling.
 	NoStacks bool
 
-	// HoldPhase has the phase that is on last until the next value, which the record tells;
-	// may be nil.
+	// Each value on HoldPhase extends the current phase until the next value, which is recorded; may be nil.
 	HoldPhase <-chan struct{}
 
-	// Checkpoints are times of the plan, in order, at which all nodes have to be ready, apply new
-	// writes and hold equal states. Each takes up to a second. The run ends after the first that fails.
+	// Checkpoints are ascending plan times at which all nodes must be ready, apply new writes and have equal state.
+	// Each takes up to a second. The run ends after the first that fails.
 	Checkpoints []time.Duration
 }
 
@@ -69,17 +68,20 @@ const (
 	boxWithin    = 5 * time.Second  // for our own processes to answer when nothing hurts any more
 )
 
-// Run makes one run of a plan: cluster up, load, faults, heal, final reads,
-// cluster down. When it returns, everything that it saw is in the run's
-// directory, also after an error and an interrupt; judging is somebody else's.
-//
-// Errors that are [errors.ErrUnsupported] mean that this host cannot do it.
+// Run runs a plan: cluster up, load, faults, heal, final reads, cluster down. On return, also after an error or an
+// interrupt, all observations are in the run directory. An error that matches [errors.ErrUnsupported] means that this
+// host cannot run the plan.
 func Run(ctx context.Context, o Options) (err error) {
 	defer sysmon.Relax()()
 	s := &session{Options: o}
-	if s.target, err = testbed.NewTarget(o.Plan); err != nil {
+	if s.config, err = testbed.Config(o.Plan); err != nil {
 		return &testbed.TargetError{Err: s.located(err)}
 	}
+	first := slices.IndexFunc(s.config.Groups, func(g cluster.Group) bool { return g.Serves })
+	if first < 0 {
+		return &testbed.TargetError{Err: errors.New("target: no node group serves clients")}
+	}
+	s.target = s.config.Groups[first].Target
 	if err := s.open(); err != nil {
 		return err
 	}
@@ -128,7 +130,8 @@ type session struct {
 	manifest run.Manifest
 	events   *testbed.EventLog
 	journal  *undo.Journal
-	target   cluster.Target
+	config   cluster.Config
+	target   cluster.Target // of the first serving group: clients speak its protocol
 	cluster  *cluster.Cluster
 	nemesis  *faults.Nemesis
 	load     *workload.Generator
@@ -209,7 +212,7 @@ func (s *session) setup(ctx context.Context) error {
 		}
 	}
 	began := time.Now()
-	cfg, disk := testbed.Config(s.Plan, s.target), s.disks()
+	cfg, disk := s.config, s.disks()
 	cfg.ID, cfg.Dir, cfg.Exe, cfg.Journal, cfg.Emit = s.Short, s.Dir, s.Exe, s.journal, s.events.Emit
 	cfg.Disk, cfg.Passthrough, cfg.Trap = disk.Disk, disk.Passthrough, disk.Trap
 	cfg.Block, cfg.Loop, cfg.Keep = disk.Block, disk.Loop, disk.Keep
@@ -238,7 +241,10 @@ func (s *session) setup(ctx context.Context) error {
 // says itself how long its fsyncs take does without, if the plan hurts no disk and nobody
 // can by hand, as on a cluster that is kept.
 func (s *session) disks() cluster.Disk {
-	_, says := s.target.(cluster.Syncing)
+	says := !slices.ContainsFunc(s.config.Groups, func(g cluster.Group) bool {
+		_, ok := g.Target.(cluster.Syncing)
+		return !ok
+	})
 	if d := s.Plan.Target.Disk; d == plan.DiskPlain || d == "" && says && s.Keep == nil && !s.Plan.HurtsDisks() {
 		return faults.NeedsOnPlain(s.Plan.Faults)
 	}
@@ -289,7 +295,7 @@ func (s *session) calibrate(ctx context.Context) error {
 	l := s.Plan.Load
 	s.rate = l.Rate
 	if l.OfMax == 0 {
-		return testbed.Wrap("make clients", s.load.Dial(ctx, s.spec()))
+		return testbed.Wrap("create clients", s.load.Dial(ctx, s.spec()))
 	}
 	s.note("calibrate  closed loop for %v", calibrateFor)
 	max, err := s.load.Calibrate(ctx, s.spec(), calibrateFor)
@@ -385,7 +391,7 @@ func (s *session) healWhenAsked(ctx context.Context) {
 }
 
 // errViolated ends a run that has shown what it was for.
-var errViolated = errors.New("a violation was seen")
+var errViolated = errors.New("stopped at the first violation")
 
 // runLoad offers the load until the plan's end and records how it went.
 func (s *session) runLoad(ctx context.Context) error {
@@ -424,144 +430,4 @@ func (s *session) awaitViolation(ctx context.Context) error {
 		})})
 		return errViolated
 	}
-}
-
-// close ends the run on every path, also after an interrupt: it heals, writes
-// what was recorded, takes the cluster down and reports what could not be undone.
-// Each step has a time of its own: one that hangs takes none from the next.
-func (s *session) close(ctx context.Context, cause error, interrupted bool) error {
-	ctx = context.WithoutCancel(ctx)
-	failed := func(err error) {
-		if err != nil && !interrupted && !errors.Is(err, errors.ErrUnsupported) && !byStore(err) {
-			s.events.Emit(run.Event{Type: run.TestbedFailed, Text: err.Error()})
-		}
-	}
-	failed(cause) // before what follows from it
-	var errs []error
-	step := func(what string, f func(context.Context) error) error {
-		ctx, cancel := context.WithTimeoutCause(ctx, testbed.StopTimeout, fmt.Errorf("not within %v", testbed.StopTimeout))
-		defer cancel()
-		err := testbed.Wrap(what, f(ctx))
-		errs = append(errs, err)
-		return err
-	}
-	if s.nemesis != nil {
-		failed(step("heal", func(ctx context.Context) error {
-			if err := s.nemesis.Close(ctx); !byStore(err) { // the verdict reports a node that did not come back
-				return err
-			}
-			return nil
-		}))
-	}
-	if s.load != nil {
-		failed(step("write history", s.load.Finish))
-	}
-	s.end(ctx, cause)
-	if s.cluster != nil {
-		_ = step("stop cluster", s.cluster.Down) // no fault of the run's; told by the caller, and in the journal
-	}
-	errs = append(errs, testbed.Wrap("clean up", s.journal.Unwind()), s.events.Close())
-	return errors.Join(errs...)
-}
-
-// end writes the last lines of the record, once. cause is why the run ended
-// early, or nil.
-func (s *session) end(ctx context.Context, cause error) {
-	if s.ended.Swap(true) {
-		return
-	}
-	if s.cluster != nil {
-		s.reportCache(ctx)
-		s.reportWire(ctx)
-	}
-	cause = errors.Join(s.cutShort, cause)
-	e := run.Event{Type: run.RunEnded}
-	if cause != nil {
-		e.Text = cause.Error()
-	}
-	s.events.Emit(e)
-	s.events.Seal()
-}
-
-// reportCache records how writing through to the cache went, if there is one.
-func (s *session) reportCache(ctx context.Context) {
-	t, ok := s.target.(cluster.Metered)
-	if !ok || s.Plan.Target.Downstream == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, boxWithin)
-	defer cancel()
-	var d run.CacheData
-	var waits, wait float64
-	for _, n := range s.cluster.Nodes() {
-		v, err := t.Metrics(ctx, n)
-		if err != nil { // it is down, and what it counted with it
-			continue
-		}
-		d.Writes += v[run.KVDownstreamWrites]
-		d.Failed += v[run.KVDownstreamFailed]
-		d.Dropped += v[run.KVDownstreamDropped]
-		d.Retried += v[run.KVDownstreamRetried]
-		d.Late += v[run.KVDownstreamLate]
-		d.WaitMax = max(d.WaitMax, v[run.MetricName(run.KVStepMax, run.KVStepDownstreamWait)])
-		waits += v[run.MetricName(run.KVStepCount, run.KVStepDownstreamWait)]
-		wait += v[run.MetricName(run.KVStepTime, run.KVStepDownstreamWait)]
-	}
-	d.WaitMean = wait / max(waits, 1)
-	s.events.Emit(run.Event{Type: run.CacheReport, Data: run.Pack(d)})
-}
-
-// reportWire records how late the wire was with the packets it held, what it
-// lost because it could not keep up, and what it did on each link.
-func (s *session) reportWire(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, boxWithin)
-	defer cancel()
-	sw := s.cluster.Switch()
-	st, ok, err := sw.WireStats(ctx, false)
-	if err != nil || !ok { // a wire that died was reported when it did
-		return
-	}
-	names := map[int]string{}
-	for _, p := range sw.Ports() {
-		names[p.Index] = p.Name
-	}
-	lost := st.Overruns + st.WriteErrors
-	links := map[string]wire.Counters{}
-	for _, p := range st.Pairs {
-		lost += p.Overflowed
-		if p.Seen > 0 {
-			links[names[p.Src]+">"+names[p.Dst]] = p.Counters
-		}
-	}
-	d := run.WireData{
-		LatenessP50: int64(st.Lateness.P50), LatenessP99: int64(st.Lateness.P99), LatenessMax: int64(st.Lateness.Max),
-		Frames: st.Lateness.N, Overruns: st.Overruns, Lost: lost, Scheduling: string(st.Sched), CPU: int64(st.CPU), Links: links,
-		StillLeast: int64(wire.StillLeast),
-	}
-	for _, w := range st.Still {
-		d.Still = append(d.Still, run.Still{Start: int64(w.Start) - s.clock.Zero(), End: int64(w.End) - s.clock.Zero()})
-	}
-	s.events.Emit(run.Event{Type: run.WireReport, Data: run.Pack(d)})
-}
-
-// keep closes the run's record while the nodes still run, so that it can be
-// judged, and then holds them as long as people want to look at them: what
-// happens meanwhile is theirs, and no part of the run. It returns when ctx ends
-// or somebody takes the cluster down.
-func (s *session) keep(ctx context.Context) error {
-	finish, cancel := context.WithTimeoutCause(ctx, testbed.StopTimeout, fmt.Errorf("not within %v", testbed.StopTimeout))
-	defer cancel()
-	if err := s.load.Finish(finish); err != nil {
-		return fmt.Errorf("write history: %w", err)
-	}
-	s.end(ctx, nil)
-	h := &standing.Server{ID: s.Short, Kind: s.Plan.Target.Kind, Dir: s.Dir, Cluster: s.cluster, Nemesis: s.nemesis}
-	l, err := h.Listen()
-	if err != nil {
-		return err
-	}
-	if !s.Keep(h.Info(ctx)) {
-		return l.Close()
-	}
-	return h.Hold(ctx, l)
 }

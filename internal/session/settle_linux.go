@@ -92,7 +92,7 @@ func patience(p *plan.Plan) time.Duration {
 // others, so that the final reads see what a client would see for good.
 func (s *session) quiesce(ctx context.Context) *failure {
 	wait, began := patience(s.Plan), time.Now()
-	ready, cancel := context.WithTimeoutCause(ctx, wait, fmt.Errorf("not within %v", wait))
+	ready, cancel := context.WithTimeoutCause(ctx, wait, fmt.Errorf("timeout after %v", wait))
 	defer cancel()
 	if err := s.cluster.WaitReady(ready); err != nil && !byStore(err) {
 		if ctx.Err() == nil {
@@ -127,7 +127,7 @@ func (s *session) confirm(ctx context.Context, stage run.Stage, req history.Requ
 		return nil, testbed.Wrap("probe the store", err)
 	}
 	f := &failure{run.FailureData{Stage: stage}}
-	f.add(cmp.Or(refusal.Node, cluster.NodeName(0)), fmt.Sprintf("serves no %s: %s", req.Kind, refusal.Error))
+	f.add(cmp.Or(refusal.Node, s.firstNode()), fmt.Sprintf("serves no %s: %s", req.Kind, refusal.Error))
 	return f, nil
 }
 
@@ -164,12 +164,12 @@ func applied(st []cluster.Status) string {
 // led says who leads, shard by shard.
 func led(leaders []string) string {
 	if len(leaders) == 1 && leaders[0] == "" {
-		return "none of which leads"
+		return "no leader"
 	}
 	if len(leaders) == 1 {
 		return "leader " + leaders[0]
 	}
-	return "leaders of its shards " + strings.Join(leaders, ", ")
+	return "shard leaders " + strings.Join(leaders, ", ")
 }
 
 // checkBoxes asks the init of every node for a sign of life. One that hangs
@@ -179,7 +179,7 @@ func (s *session) checkBoxes(ctx context.Context) error {
 	defer cancel()
 	for _, n := range s.cluster.Nodes() {
 		if _, err := n.DiskStats(ctx); err != nil && !errors.Is(err, errors.ErrUnsupported) {
-			return fmt.Errorf("the box of %s hangs: %w", n.Name(), err)
+			return fmt.Errorf("the sandbox of %s is not responding: %w", n.Name(), err)
 		}
 	}
 	return nil

@@ -151,7 +151,7 @@ func (s *session) watchHost(ctx context.Context, host *telemetry.Host, p plan.Ph
 // sampleStacks writes stack samples until ctx ends. On a host that forbids it, the run only lacks that file.
 func (s *session) sampleStacks(ctx context.Context) (err error) {
 	if s.NoStacks {
-		s.note("stacks     not recorded, as was asked")
+		s.note("stacks     not recorded (disabled)")
 		return nil
 	}
 	file, err := os.Create(s.path(run.StacksFile))
@@ -166,7 +166,7 @@ func (s *session) sampleStacks(ctx context.Context) (err error) {
 		s.note("stacks     not recorded: %v", err)
 		err = os.Remove(file.Name())
 	} else if lost > 0 {
-		s.note("stacks     %d records lost: the kernel wrote faster than they were read", lost)
+		s.note("stacks     %d records lost: the kernel's ring buffer overflowed", lost)
 	}
 	return errors.Join(err, file.Close())
 }

@@ -12,8 +12,7 @@ import (
 	"brownout/internal/target/kv"
 )
 
-// Ask sends one command to a running cluster, as its clients do and from their
-// namespace, and says which node answered.
+// Ask sends one kvserver command from the clients' namespace, and returns the answer and the node that gave it.
 func Ask(ctx context.Context, info Info, words []string) (a kv.Answer, node string, err error) {
 	ns, err := os.Open(info.Client)
 	if err != nil {

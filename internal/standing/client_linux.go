@@ -2,6 +2,7 @@ package standing
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,9 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"brownout/internal/plan"
+	"brownout/internal/sys/proc"
 )
 
 // socketPrefix begins the abstract socket names of running clusters.
@@ -64,7 +64,7 @@ func Connect(id string) (*Remote, error) {
 	case len(ids) == 0:
 		return nil, errors.New("no cluster is up on this host (sudo brownout up starts one)")
 	case len(hits) == 0:
-		return nil, fmt.Errorf("no cluster %q is up; these are: %s", id, strings.Join(ids, ", "))
+		return nil, fmt.Errorf("no cluster %q is up; running clusters: %s", id, strings.Join(ids, ", "))
 	}
 	return nil, fmt.Errorf("several clusters are up (%s): name one with --cluster", strings.Join(hits, ", "))
 }
@@ -95,7 +95,7 @@ func (r *Remote) call(ctx context.Context, req request) (reply, error) {
 	}
 	switch {
 	case rep.Unsupported:
-		return rep, cannot(rep.Error)
+		return rep, unsupportedError(rep.Error)
 	case rep.Error != "":
 		return rep, errors.New(rep.Error)
 	}
@@ -117,7 +117,7 @@ func (r *Remote) Add(ctx context.Context, f plan.Fault) (string, error) {
 	return rep.ID, err
 }
 
-// Faults lists the faults in force.
+// Faults lists the active faults.
 func (r *Remote) Faults(ctx context.Context) ([]FaultState, error) {
 	rep, err := r.call(ctx, request{Verb: "list"})
 	return rep.Faults, err
@@ -129,7 +129,7 @@ func (r *Remote) Remove(ctx context.Context, id string) error {
 	return err
 }
 
-// Diagnose asks what is slow in the cluster now.
+// Diagnose returns the cluster's current slowdowns.
 func (r *Remote) Diagnose(ctx context.Context, blackbox bool) (Now, error) {
 	rep, err := r.call(ctx, request{Verb: "diagnose", BlackBox: blackbox})
 	if err != nil || rep.Now == nil {
@@ -150,26 +150,19 @@ func (r *Remote) Down(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fd, err := unix.PidfdOpen(info.PID, 0) // before the request: the pid cannot be reused yet
+	server, err := proc.Open(info.PID) // before the request: the pid cannot be reused yet
 	if err != nil {
-		return fmt.Errorf("cluster %s: pidfd: %w", r.id, err)
+		return fmt.Errorf("cluster %s: %w", r.id, err)
 	}
-	defer unix.Close(fd)
+	defer server.Close()
 	if _, err := r.call(ctx, request{Verb: "down"}); err != nil {
 		return err
 	}
-	for end := time.Now().Add(callWithin); ; {
-		fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
-		n, err := unix.Poll(fds, 100)
-		switch {
-		case n > 0:
-			return nil
-		case err != nil && !errors.Is(err, unix.EINTR):
-			return fmt.Errorf("cluster %s: wait: %w", r.id, err)
-		case ctx.Err() != nil:
-			return context.Cause(ctx)
-		case time.Now().After(end):
-			return fmt.Errorf("cluster %s: its process %d is still running after %v; end it by kill -9 %[2]d, then run brownout clean", r.id, info.PID, callWithin)
-		}
+	const hangs = "cluster %s: process %d is still running after %v; run kill -9 %[2]d, then brownout clean"
+	ctx, cancel := context.WithTimeoutCause(ctx, callWithin, fmt.Errorf(hangs, r.id, info.PID, callWithin))
+	defer cancel()
+	if err := server.Wait(ctx); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
 	}
+	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"brownout/internal/sys/enter"
+	"brownout/internal/sys/mount"
 )
 
 // Enter runs argv (a shell if empty) inside the namespaces of a running
@@ -20,19 +21,11 @@ import (
 func Enter(ctx context.Context, info Info, node string, argv []string) (int, error) {
 	join := []enter.Namespace{{Path: info.Client, Kind: unix.CLONE_NEWNET}}
 	if node != "client" {
-		init := 0
-		for _, n := range info.Nodes {
-			if n.Name == node {
-				init = n.Init
-			}
+		n, err := info.node(node)
+		if err != nil {
+			return 0, err
 		}
-		if info.Cache != nil && node == info.Cache.Name {
-			init = info.Cache.Init
-		}
-		if init == 0 {
-			return 0, fmt.Errorf("cluster %s has no node %q", info.ID, node)
-		}
-		join = enter.Of(init)
+		join = enter.Of(n.Init)
 	}
 	if len(argv) == 0 {
 		argv = []string{"/bin/sh"}
@@ -62,13 +55,10 @@ func nameNodes(info Info) error {
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return fmt.Errorf("unshare mounts: %w", err)
 	}
-	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
-		return fmt.Errorf("make mounts private: %w", err)
+	if err := mount.Private(); err != nil {
+		return err
 	}
-	if err := unix.Mount(info.Hosts, "/etc/hosts", "", unix.MS_BIND, ""); err != nil {
-		return fmt.Errorf("bind %s: %w", info.Hosts, err)
-	}
-	return nil
+	return mount.Bind(info.Hosts, "/etc/hosts")
 }
 
 func runInside(ctx context.Context, node string, argv []string) (int, error) {

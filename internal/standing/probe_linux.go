@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/cluster"
@@ -19,41 +18,26 @@ import (
 
 // openPlace opens the network namespace of a running cluster's node, client or cache.
 func openPlace(info Info, name string) (faults.Place, error) {
-	path, index := info.Client, len(info.Nodes)
-	of := func(n NodeInfo) string { return fmt.Sprintf("/proc/%d/ns/net", n.Init) }
-	switch {
-	case name == cluster.ClientName:
-	case info.Cache != nil && name == info.Cache.Name:
-		path, index = of(*info.Cache), index+1 // its port is behind the client's
-	default:
-		index = slices.IndexFunc(info.Nodes, func(n NodeInfo) bool { return n.Name == name })
-		if index < 0 {
-			return faults.Place{}, &NoPlaceError{info, name}
+	path, index := info.Client, 0
+	at := func(n NodeInfo) bool { return n.IP4 == cluster.IP4(index).String() } // each switch port has its own address
+	if name != cluster.ClientName {
+		n, err := info.node(name)
+		if err != nil {
+			return faults.Place{}, err
 		}
-		path = of(info.Nodes[index])
+		path = fmt.Sprintf("/proc/%d/ns/net", n.Init)
+		for index < bpf.MaxPorts && !at(n) {
+			index++
+		}
+	}
+	for name == cluster.ClientName && slices.ContainsFunc(info.all(), at) {
+		index++ // the client has the first port that no node has
 	}
 	ns, err := os.Open(path)
 	if err != nil {
 		return faults.Place{}, fmt.Errorf("enter %s: %w", name, err)
 	}
 	return faults.Place{Index: index, NetNS: ns}, nil
-}
-
-// A NoPlaceError says that a running cluster has no node of that name.
-type NoPlaceError struct {
-	info Info
-	name string
-}
-
-func (e *NoPlaceError) Error() string {
-	var names []string
-	for _, n := range e.info.Nodes {
-		names = append(names, n.Name)
-	}
-	if e.info.Cache != nil {
-		names = append(names, e.info.Cache.Name)
-	}
-	return fmt.Sprintf("cluster %s has no node %q; it has %s and client", e.info.ID, e.name, strings.Join(names, ", "))
 }
 
 // pair opens two places.
@@ -78,7 +62,7 @@ func pair(info Info, a, b string) (faults.Places, func(), error) {
 	return at, done, nil
 }
 
-// Probe measures the links between two places of a running cluster.
+// Probe measures the links between two nodes of a running cluster; either may be the client.
 func Probe(ctx context.Context, info Info, a, b string, opt faults.PathOptions) ([]faults.Path, error) {
 	at, done, err := pair(info, a, b)
 	if err != nil {
@@ -96,12 +80,11 @@ type Captured struct {
 
 const captureTick = 5 * time.Millisecond
 
-// Capture writes the frames between two places of a running cluster to w, as
-// they leave one and come in at the other, until ctx ends: what the switch
-// delays, drops or changes shows in the difference.
+// Capture writes the frames between two nodes to w until ctx ends. It captures at both ends, so that the difference
+// shows what the switch delays, drops or changes.
 func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Captured, err error) {
 	if a == b {
-		return got, fmt.Errorf("capture between %s and itself: no link between them", a)
+		return got, fmt.Errorf("cannot capture between %s and itself: name two different nodes", a)
 	}
 	at, done, err := pair(info, a, b)
 	if err != nil {

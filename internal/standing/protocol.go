@@ -4,6 +4,9 @@ package standing
 
 import (
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"brownout/internal/plan"
@@ -32,46 +35,72 @@ type reply struct {
 	Now         *Now         `json:"now,omitempty"`
 }
 
-// Now says what is slow in a running cluster. Times count from when it was up.
+// Now is the live diagnosis of a running cluster. Times count from the cluster's start.
 type Now struct {
 	Up        time.Duration `json:"up_ns"`
-	Known     bool          `json:"known"` // it was measured for long enough to say
+	Known     bool          `json:"known"` // there is enough data for a baseline
 	Diagnosis run.Diagnosis `json:"diagnosis"`
 }
 
-// A cannot is an error of another process that said that this host cannot do
-// something; it matches [errors.ErrUnsupported].
-type cannot string
+// An unsupportedError is an error from the server that matches [errors.ErrUnsupported].
+type unsupportedError string
 
-func (c cannot) Error() string        { return string(c) }
-func (c cannot) Is(target error) bool { return target == errors.ErrUnsupported }
+func (c unsupportedError) Error() string        { return string(c) }
+func (c unsupportedError) Is(target error) bool { return target == errors.ErrUnsupported }
 
 // Info describes a running cluster.
 type Info struct {
 	ID     string     `json:"id"`
-	PID    int        `json:"pid"` // of the process that holds it
+	PID    int        `json:"pid"` // pid of the process that holds the cluster
 	Dir    string     `json:"dir"`
 	Client string     `json:"client_netns"` // path of the clients' network namespace
 	Hosts  string     `json:"hosts"`        // path of a hosts(5) file with the nodes' names
-	Target string     `json:"target"`       // its kind
-	Shards int        `json:"shards"`       // of the target
+	Target string     `json:"target"`       // target kind
+	Shards int        `json:"shards"`       // number of shards
 	Nodes  []NodeInfo `json:"nodes"`
-	Cache  *NodeInfo  `json:"cache,omitempty"` // beside them, if they write through to one
+	Cache  *NodeInfo  `json:"cache,omitempty"` // the downstream cache, if any
 }
 
-// NodeInfo describes one of its nodes.
+// all returns the nodes of all groups.
+func (i Info) all() []NodeInfo {
+	if i.Cache == nil {
+		return i.Nodes
+	}
+	return append(slices.Clip(i.Nodes), *i.Cache)
+}
+
+// node returns the node called name, or a [NoPlaceError].
+func (i Info) node(name string) (NodeInfo, error) {
+	var names []string
+	for _, n := range i.all() {
+		if n.Name == name {
+			return n, nil
+		}
+		names = append(names, n.Name)
+	}
+	msg := fmt.Sprintf("cluster %s has no node %q; it has %s and client", i.ID, name, strings.Join(names, ", "))
+	return NodeInfo{}, &NoPlaceError{msg}
+}
+
+// A NoPlaceError reports that a running cluster has no node of that name.
+type NoPlaceError struct{ msg string }
+
+func (e *NoPlaceError) Error() string { return e.msg }
+
+// NodeInfo describes one node of a running cluster.
 type NodeInfo struct {
 	Name   string `json:"name"`
+	Group  string `json:"group,omitempty"` // node group, if the cluster has several
 	IP4    string `json:"ip4"`
 	IP6    string `json:"ip6"`
 	Client string `json:"client_addr"`
-	Init   int    `json:"init_pid"`        // of the process whose namespaces are the node's
-	Role   string `json:"role"`            // of several shards, in shard 0
-	Term   uint64 `json:"term"`            // of that
-	Leads  []int  `json:"leads,omitempty"` // which shards it leads, where there are several
+	Init   int    `json:"init_pid"`        // pid whose namespaces are the node's
+	Role   string `json:"role"`            // role in shard 0
+	Term   uint64 `json:"term"`            // term of shard 0
+	Leads  []int  `json:"leads,omitempty"` // shards that it leads, if there are several
 }
 
-// FaultState is a fault in force on a running cluster.
+// FaultState is an active fault of a running cluster.
 type FaultState struct {
 	ID        string         `json:"id"`
 	Kind      string         `json:"kind"`

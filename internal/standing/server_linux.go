@@ -31,21 +31,17 @@ import (
 	"brownout/internal/undo"
 )
 
-// A standing cluster is one without a workload: `brownout up` starts it, a
-// process of its own holds it, and other commands steer it through a socket.
-
-// StartOptions of a standing cluster.
+// StartOptions are the options of a long-running cluster.
 type StartOptions struct {
-	Plan  *plan.Plan // only its target, network and seed count
+	Plan  *plan.Plan // only its target, network and seed are used
 	Dir   string
 	Short string
 	Exe   string
 	Wait  time.Duration
-	Blind bool // do not measure the cluster: [Remote.Diagnose] has nothing to say then
+	Blind bool // no telemetry or probe requests, and so no [Remote.Diagnose]
 }
 
-// StartServer starts a standing cluster in the background and returns when it
-// is ready, or has said why it cannot be.
+// StartServer starts a long-running cluster in the background and returns when it is ready or has failed.
 func StartServer(ctx context.Context, o StartOptions) error {
 	cmd, err := startServer(ctx, o)
 	if err != nil {
@@ -54,8 +50,7 @@ func StartServer(ctx context.Context, o StartOptions) error {
 	return cmd.Process.Release()
 }
 
-// ServeForeground holds a standing cluster until ctx ends or somebody takes it
-// down. It calls ready once.
+// ServeForeground holds a long-running cluster until ctx ends or it is stopped. It calls ready once.
 func ServeForeground(ctx context.Context, o StartOptions, ready func()) error {
 	cmd, err := startServer(ctx, o)
 	if err != nil {
@@ -87,14 +82,14 @@ func startServer(ctx context.Context, o StartOptions) (*exec.Cmd, error) {
 	var rep reply
 	if err := json.NewDecoder(bufio.NewReader(report)).Decode(&rep); err != nil {
 		_ = cmd.Wait()
-		return nil, errors.Join(fmt.Errorf("start cluster: its process ended before the cluster was ready; see %s", filepath.Join(o.Dir, "up.log")), context.Cause(ctx))
+		return nil, errors.Join(fmt.Errorf("start cluster: the server exited before the cluster was ready; see %s", filepath.Join(o.Dir, "up.log")), context.Cause(ctx))
 	}
 	if rep.Error == "" {
 		return cmd, nil
 	}
 	_ = cmd.Wait() // so that it is gone when we say that it failed
 	if rep.Unsupported {
-		return nil, cannot(rep.Error)
+		return nil, unsupportedError(rep.Error)
 	}
 	return nil, errors.New(rep.Error)
 }
@@ -123,12 +118,12 @@ func serverCommand(o StartOptions) (*exec.Cmd, *os.File, error) {
 	return cmd, r, nil
 }
 
-// ServeMain is the process that holds a standing cluster.
+// ServeMain is the main function of the process that holds a long-running cluster.
 func ServeMain(args []string) int {
 	fl := flag.NewFlagSet("_up", flag.ContinueOnError)
 	dir := fl.String("dir", "", "run directory")
 	id := fl.String("id", "", "short id")
-	wait := fl.Duration("wait", 30*time.Second, "bound of getting ready")
+	wait := fl.Duration("wait", 30*time.Second, "readiness timeout")
 	blind := fl.Bool("blind", false, "do not measure the cluster")
 	if err := fl.Parse(args); err != nil {
 		return 2
@@ -161,13 +156,12 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, 
 		return err
 	}
 	defer func() { err = errors.Join(err, journal.Unwind()) }()
-	target, err := testbed.NewTarget(p)
+	cfg, err := testbed.Config(p)
 	if err != nil {
 		return err
 	}
 	c := clock.At(clock.Raw())
 	events.Start(c)
-	cfg := testbed.Config(p, target)
 	cfg.ID, cfg.Dir, cfg.Exe, cfg.Journal, cfg.Emit, cfg.Ready = id, dir, "/proc/self/exe", journal, events.Emit, wait
 	cfg.Disk, cfg.Keep = cluster.DiskAny, &faultfs.Keep{Torn: true, Names: true} // any fault may be requested later
 	if p.Target.Disk == plan.DiskPlain {
@@ -214,7 +208,7 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, 
 // hostsFile names the nodes for people who enter the clients' namespace.
 const hostsFile = "hosts"
 
-// A Server answers requests to a standing cluster until it is told to end.
+// A Server answers the requests of other commands to a cluster.
 type Server struct {
 	ID, Dir string
 	Kind    string // target kind
@@ -224,7 +218,7 @@ type Server struct {
 	stop    context.CancelFunc
 }
 
-// Listen lets other commands find the cluster. They wait until hold answers.
+// Listen makes the cluster visible to other commands. Their requests wait until Hold is called.
 func (h *Server) Listen() (net.Listener, error) {
 	if err := testbed.WriteFile(filepath.Join(h.Dir, hostsFile), cluster.HostsFile(h.Cluster.Boxes())); err != nil {
 		return nil, err
@@ -236,7 +230,7 @@ func (h *Server) Listen() (net.Listener, error) {
 	return l, nil
 }
 
-// Hold returns when ctx ends or somebody takes the cluster down.
+// Hold serves requests until ctx ends or the cluster is stopped.
 func (h *Server) Hold(ctx context.Context, l net.Listener) error {
 	ctx, h.stop = context.WithCancel(ctx)
 	defer h.stop()
@@ -304,7 +298,7 @@ func (h *Server) do(ctx context.Context, req request) (reply, error) {
 		return reply{}, h.Nemesis.Remove(ctx, req.ID)
 	case "diagnose":
 		if h.watcher == nil {
-			return reply{}, errors.New("nothing measures this cluster: it was started with --measure=false, or kept after a run (brownout diagnose RUN tells of that)")
+			return reply{}, errors.New("this cluster is not monitored: it was started with --measure=false, or by a run (use brownout diagnose RUN)")
 		}
 		d, known, err := h.watcher.Diagnose(diagnose.Options{BlackBox: req.BlackBox})
 		return reply{Now: &Now{Up: h.watcher.Clock.Now(), Known: known, Diagnosis: d}}, err
@@ -330,11 +324,11 @@ func (h *Server) Info(ctx context.Context) Info {
 	for _, n := range h.Cluster.Boxes() {
 		st := status[n.Name()]
 		node := NodeInfo{
-			Name: n.Name(), IP4: n.IP4().String(), IP6: n.IP6().String(), Client: cluster.ClientAddr(h.Cluster.Target(), n),
-			Init: n.InitPid(), Role: st.Role, Term: st.Term,
+			Name: n.Name(), IP4: n.IP4().String(), IP6: n.IP6().String(), Client: cluster.ClientAddr(n.Target(), n),
+			Group: testbed.GroupOf(h.Cluster, n.Name()), Init: n.InitPid(), Role: st.Role, Term: st.Term,
 		}
-		if n.Name() == cluster.CacheName {
-			info.Cache = &node
+		if n == h.Cluster.Nodes()[0].Cache() {
+			info.Cache = &node // under a JSON key of its own
 			continue
 		}
 		for shard, one := range st.Shards {
@@ -350,7 +344,7 @@ func (h *Server) Info(ctx context.Context) Info {
 func peerUID(conn net.Conn) (uint32, error) {
 	uc, ok := conn.(*net.UnixConn)
 	if !ok {
-		return 0, errors.New("no Unix socket")
+		return 0, errors.New("not a Unix socket")
 	}
 	raw, err := uc.SyscallConn()
 	if err != nil {

@@ -13,9 +13,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// MakeDir creates a run's directory and proves that it can be written, before
-// anything is started. A directory that already holds something is refused:
-// a run's data is never overwritten.
+// MakeDir creates a run directory and verifies that it is writable. It refuses a directory that is not empty.
 func MakeDir(dir string, t plan.Target) (err error) {
 	entries, err := os.ReadDir(dir)
 	switch {
@@ -31,7 +29,7 @@ func MakeDir(dir string, t plan.Target) (err error) {
 	case err != nil:
 		return &DirError{dir, err}
 	case len(entries) > 0:
-		return &DirError{dir, errors.New("the directory is not empty, and a run never overwrites the data of another; name a new directory")}
+		return &DirError{dir, errors.New("the directory is not empty, and runs never overwrite data; choose a new directory")}
 	}
 	if err := probeSpace(dir, t); err != nil {
 		return &DirError{dir, err}
@@ -75,7 +73,7 @@ func probeSpace(dir string, t plan.Target) error {
 	return f.Sync()
 }
 
-// A DirError says why a run's directory cannot be used.
+// A DirError reports why a run directory cannot be used.
 type DirError struct {
 	Dir string
 	Err error
@@ -84,8 +82,7 @@ type DirError struct {
 func (e *DirError) Error() string { return fmt.Sprintf("run directory %s: %v", e.Dir, e.Err) }
 func (e *DirError) Unwrap() error { return e.Err }
 
-// WriteJSON writes one file whole: a reader sees the old or the new one, and
-// after a crash it is not torn.
+// WriteJSON writes v as indented JSON, atomically.
 func WriteJSON(path string, v any) error {
 	b, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {

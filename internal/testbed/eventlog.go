@@ -13,12 +13,10 @@ import (
 	"brownout/internal/run"
 )
 
-// An EventLog writes events.jsonl, each event as one write at once, so that a
-// killed run keeps what it knew, and passes it on to whoever watches.
+// An EventLog writes events.jsonl, one unbuffered write per event, so that a killed run keeps its events.
 //
-// The run's zero is the start of the warm-up, which is known only once the
-// cluster is up; events before it have negative times. They are held until
-// then, so that the file's times are of one line throughout.
+// The run's zero is the start of the warm-up, which is known only once the cluster is up. Earlier events are held until
+// then and get negative times.
 type EventLog struct {
 	mu      sync.Mutex
 	f       *os.File
@@ -61,7 +59,7 @@ func (l *EventLog) Emit(e run.Event) {
 	}
 }
 
-// Seal ends the record: what happens from now on is only told to whoever watches.
+// Seal ends the record: later events only go to the watch function.
 func (l *EventLog) Seal() {
 	l.Start(clock.At(clock.Raw())) // a run that never started still says why
 	l.mu.Lock()
@@ -109,7 +107,7 @@ func finite(values map[string]any) map[string]any {
 	return values
 }
 
-// Close flushes to disk and returns the first error of the log's life.
+// Close syncs the file and returns the log's first error.
 func (l *EventLog) Close() error {
 	l.Seal()
 	l.mu.Lock()

@@ -3,7 +3,6 @@ package testbed
 import (
 	"context"
 	"net/netip"
-	"slices"
 	"time"
 
 	"brownout/cluster"
@@ -15,18 +14,21 @@ import (
 
 // Subjects returns a cluster's nodes for package observe, after the clients' end of the links.
 func Subjects(c *cluster.Cluster) []observe.Subject {
-	all := []observe.Subject{{Name: cluster.ClientName, NetNS: c.ClientNetNS(), Addr: cluster.IP4(len(c.Nodes()))}}
+	client, _ := c.Index(cluster.ClientName)
+	all := []observe.Subject{{Name: cluster.ClientName, NetNS: c.ClientNetNS(), Addr: cluster.IP4(client)}}
 	for _, n := range c.Boxes() {
-		s := observe.Subject{Name: n.Name(), Cgroup: n.Group().Reader(), NetNS: n.NetNS(), Addr: n.IP4()}
-		if slices.Contains(c.Nodes(), n) {
+		s := observe.Subject{
+			Name: n.Name(), Group: GroupOf(c, n.Name()), Cgroup: n.Group().Reader(), NetNS: n.NetNS(), Addr: n.IP4(),
+		}
+		if n.Serves() {
 			s.Peer = []netip.Addr{n.IP4(), n.IP6()}
 		}
-		if m, ok := c.Target().(cluster.Metered); ok {
+		if m, ok := n.Target().(cluster.Metered); ok {
 			s.Metrics = func(ctx context.Context) (map[string]float64, error) { return m.Metrics(ctx, n) }
 		}
 		if n.Slowable() {
 			s.Disk = func(ctx context.Context) (disk, device map[string]float64, err error) { return readDisk(ctx, n) }
-		} else if t, ok := c.Target().(cluster.Syncing); ok {
+		} else if t, ok := n.Target().(cluster.Syncing); ok {
 			s.Device = func(metrics map[string]float64) map[string]float64 {
 				if n, ns, ok := t.Syncs(metrics); ok {
 					return map[string]float64{run.DeviceSyncs: n, run.DeviceSync: ns}
@@ -37,6 +39,14 @@ func Subjects(c *cluster.Cluster) []observe.Subject {
 		all = append(all, s)
 	}
 	return all
+}
+
+// GroupOf returns the group that a node's samples and events carry: "" if the cluster has one group, or no such node.
+func GroupOf(c *cluster.Cluster, node string) string {
+	if n, ok := c.Node(node); ok && len(n.Members(n.GroupName())) < len(c.Boxes()) {
+		return n.GroupName()
+	}
+	return ""
 }
 
 // readDisk returns slowfs' own metrics, and the fsync latency that the node saw. Device metrics omit reads
@@ -65,7 +75,7 @@ func diskNumbers(st faultfs.Stats) map[string]float64 {
 	return v
 }
 
-// HelpersCPU is the CPU time of the nodes' inits, which serve slowfs, and of the wire.
+// HelpersCPU returns the CPU time of the nodes' init processes, which serve slowfs, and of the link emulator.
 func HelpersCPU(c *cluster.Cluster) time.Duration {
 	var pids []int
 	for _, n := range c.Boxes() {

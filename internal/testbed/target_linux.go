@@ -13,20 +13,15 @@ import (
 	"brownout/internal/workload"
 )
 
-// NewTarget makes the target that a plan names.
-func NewTarget(p *plan.Plan) (cluster.Target, error) {
-	t := p.Target
-	target, err := systems.New(t, dirOf(p.File))
-	if err != nil {
-		return nil, err
+// Config returns the part of a cluster's configuration that the plan determines, with a target for each node group.
+func Config(p *plan.Plan) (cluster.Config, error) {
+	groups, err := systems.Groups(p.Target, dirOf(p.File))
+	for _, g := range groups {
+		if g.Serves && err == nil {
+			err = lacks(p.Target, g.Target)
+		}
 	}
-	if err := lacks(t, target); err != nil {
-		return nil, err
-	}
-	if c, ok := target.(cluster.Caching); ok && t.Downstream != nil {
-		return target, c.Through(t.Downstream)
-	}
-	return target, nil
+	return cluster.Config{Groups: groups, Seed: p.Seed, MTU: p.Network.MTU, Congestion: p.Network.Congestion}, err
 }
 
 // dirOf is where a scenario's file lies; paths in it count from there.
@@ -37,7 +32,7 @@ func dirOf(file string) string {
 	return filepath.Dir(file)
 }
 
-// Protocol says how clients speak to a target.
+// Protocol returns the client protocol of a target and its options.
 func Protocol(kind string, t cluster.Target) (protocol string, options map[string]string) {
 	if s, ok := t.(cluster.Speaker); ok {
 		return s.Protocol()
@@ -56,10 +51,10 @@ func lacks(t plan.Target, target cluster.Target) error {
 		field, what string
 		wanted, has bool
 	}{
-		{"workload", "a port for clients", true, serves},
+		{"workload", "a client port", true, serves},
 		{"target.config", "settings", len(t.Config) > 0, configured},
 		{"target.config.shards", "shards", t.Shards() > 1, sharded},
-		{"target.downstream", "a way to write through to a cache", t.Downstream != nil, caching},
+		{"target.downstream", "support for a downstream cache", t.Downstream != nil, caching},
 	} {
 		if f.wanted && !f.has {
 			errs = append(errs, fmt.Errorf("%s: the target %s lacks %s", f.field, t.Kind, f.what))
@@ -68,7 +63,7 @@ func lacks(t plan.Target, target cluster.Target) error {
 	return errors.Join(errs...)
 }
 
-// Shards is how many shards a target has.
+// Shards returns a target's number of shards.
 func Shards(t cluster.Target) int {
 	if s, ok := t.(cluster.Sharded); ok {
 		return s.Shards()
@@ -84,35 +79,27 @@ type roleSource interface {
 	LeaderOf(ctx context.Context, n *cluster.Node) (string, error)
 }
 
-// LeaderOf asks the nodes of a cluster for the leader on behalf of its clients. It is nil if
-// the clients ask by themselves, or if the target has no leader.
+// LeaderOf returns a function that looks up the leader on behalf of clients. It is nil if the clients can ask in their
+// own protocol, or if the target has no leader.
 func LeaderOf(c *cluster.Cluster) workload.LeaderOf {
 	source, ok := c.Target().(roleSource)
 	if !ok || !source.HasRoles() {
 		return nil
 	}
 	return func(ctx context.Context, node string) (string, error) {
-		for _, n := range c.Nodes() {
-			if n.Name() == node {
+		if n, ok := c.Node(node); ok {
+			if source, ok := n.Target().(roleSource); ok {
 				return source.LeaderOf(ctx, n)
 			}
 		}
-		return "", fmt.Errorf("no node %q", node)
+		return "", fmt.Errorf("no node %q with roles", node)
 	}
 }
 
 // Endpoints returns the addresses at which clients reach the nodes.
 func Endpoints(c *cluster.Cluster) (all []workload.Endpoint) {
 	for _, n := range c.Nodes() {
-		all = append(all, workload.Endpoint{Node: n.Name(), Addr: cluster.ClientAddr(c.Target(), n)})
+		all = append(all, workload.Endpoint{Node: n.Name(), Addr: cluster.ClientAddr(n.Target(), n)})
 	}
 	return all
-}
-
-// Config returns the part of a cluster's configuration that the plan determines.
-func Config(p *plan.Plan, t cluster.Target) cluster.Config {
-	return cluster.Config{
-		Nodes: p.Target.Nodes, Target: t, Cache: p.Target.Downstream != nil,
-		Seed: p.Seed, MTU: p.Network.MTU, Congestion: p.Network.Congestion,
-	}
 }

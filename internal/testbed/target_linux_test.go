@@ -12,18 +12,18 @@ func TestFieldsThatATargetCannotFollowAreRefused(t *testing.T) {
 	bare := struct{ cluster.Target }{}
 	err := lacks(plan.Target{Kind: "bare", Config: map[string]string{"shards": "3"}, Downstream: map[string]string{}}, bare)
 	for _, want := range []string{
-		"workload: the target bare lacks a port for clients", "target.config: ", "target.config.shards: ", "target.downstream: ",
+		"workload: the target bare lacks a client port", "target.config: ", "target.config.shards: ", "target.downstream: ",
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: says nothing of %q", err, want)
 		}
 	}
 	kv := plan.Target{Kind: "kvserver", Config: map[string]string{"shards": "3"}, Downstream: map[string]string{"retries": "1"}}
-	target, err := NewTarget(&plan.Plan{Target: kv})
+	cfg, err := Config(&plan.Plan{Target: kv})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n := Shards(target); n != kv.Shards() {
+	if n := Shards(cfg.Groups[0].Target); n != kv.Shards() {
 		t.Errorf("%d shards, the plan has %d", n, kv.Shards())
 	}
 }

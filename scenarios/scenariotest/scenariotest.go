@@ -26,20 +26,19 @@ import (
 	"brownout/scenarios"
 )
 
-// Result is all that was judged of a run, as its result.json has it: the Verdict, Why in a
-// sentence, the numbers of each phase, faults, expectations and the diagnosis.
+// Result is a run's result.json: the Verdict, its reason Why, per-phase metrics, faults, expectations and diagnosis.
 type Result = run.Result
 
 // Verdicts of a run.
 const (
 	Pass         = run.Pass
 	Fail         = run.Fail         // an expectation was missed
-	Violation    = run.Violation    // a promise of the store was broken
+	Violation    = run.Violation    // a guarantee of the store was violated
 	Inconclusive = run.Inconclusive // the run cannot answer the question
 )
 
-// Main runs the tests of a package. It must be what TestMain does: the nodes of a run and the
-// programs around them are the test's own program, started again.
+// Main runs a package's tests. TestMain must call it, since a run executes the test binary again for its nodes and
+// helper processes.
 func Main(m *testing.M) {
 	if code, ok := runner.Helper(os.Args); ok {
 		os.Exit(code)
@@ -51,12 +50,11 @@ func Main(m *testing.M) {
 // ready is set by Main.
 var ready bool
 
-// Run makes one run of a scenario, which is a file or the name of a built-in one, and returns what
-// came of it. Each of set changes a value of the scenario, as "seed=7" or "target.nodes=5".
+// Run runs a scenario, a file or a built-in name, and returns its result. Each of set overrides a field, as in "seed=7"
+// or "target.nodes=5".
 //
-// The test is skipped if this host cannot run the scenario, and fails if the scenario is wrong or
-// the run has no verdict. The run's directory, with report.html, is in the test's artifacts:
-// go test -artifacts keeps them.
+// The test is skipped if this host cannot run the scenario, and fails if the scenario is invalid or the run has no
+// verdict. The run directory, with report.html, is a test artifact: go test -artifacts keeps it.
 func Run(t testing.TB, scenario string, set ...string) Result {
 	t.Helper()
 	if !ready {

@@ -14,13 +14,10 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// An IOLimit is what a group's processes may ask of one block device in a
-// second, for each direction; 0 is no limit.
+// An IOLimit is a group's per-second I/O limit on one block device, per direction; 0 is no limit.
 //
-// It is for what they ask of the device themselves: direct reads and writes, and
-// what their own fsync writes back. On v1 what a thread of the kernel writes
-// back for them, the journal's commits included, is nobody's; on v2 it is theirs
-// if the file system can tell (ext4, btrfs, xfs).
+// It covers direct I/O and the writeback of the group's own fsyncs. On v1, writeback by kernel threads, journal commits
+// included, is not attributed; on v2 it is, if the file system supports that (ext4, btrfs, xfs).
 type IOLimit struct{ ReadBytes, WriteBytes, ReadOps, WriteOps int64 }
 
 // Names of an IOLimit's values, in order: v1's file and v2's key of each.
@@ -33,9 +30,8 @@ func (l IOLimit) values() [4]int64 {
 	return [4]int64{l.ReadBytes, l.WriteBytes, l.ReadOps, l.WriteOps}
 }
 
-// SetIOLimit puts limits of a device, which is named as by [unix.Stat_t].Rdev,
-// in force in place of those before, and reads them back. It matches
-// [errors.ErrUnsupported] where the controller is not there.
+// SetIOLimit replaces the limits of a device ([unix.Stat_t].Rdev) and reads them back. The error matches
+// [errors.ErrUnsupported] if the controller is missing.
 func (g *Group) SetIOLimit(dev uint64, l IOLimit) error {
 	defer g.changing()()
 	dir, version, err := g.ioDir()
@@ -121,13 +117,13 @@ func (g *Group) IOLimit(dev uint64) (IOLimit, error) {
 	return IOLimit{v[0], v[1], v[2], v[3]}, nil
 }
 
-// An IOAccount is where the kernel counts what a group has of devices.
+// An IOAccount names the files in which the kernel counts a group's block I/O.
 type IOAccount struct {
-	Ops, Bytes string // files; one and the same on v2
-	Asked      bool   // v1: what waits for its turn is counted already; v2: what had it
+	Ops, Bytes string // file paths; the same file on v2
+	Asked      bool   // queued requests are counted (v1), not only dispatched ones (v2)
 }
 
-// IOAccount finds the group's.
+// IOAccount locates the group's I/O counters.
 func (g *Group) IOAccount() (IOAccount, error) {
 	dir, version, err := g.ioDir()
 	if err != nil {
@@ -140,9 +136,8 @@ func (g *Group) IOAccount() (IOAccount, error) {
 	return IOAccount{filepath.Join(dir, "blkio.throttle.io_serviced"), filepath.Join(dir, "blkio.throttle.io_service_bytes"), true}, nil
 }
 
-// Account finds one number of a device in a file of an [IOAccount]: by the
-// word of v1 (Read, Write) or the key of v2 (rios, wbytes, ...); 0 if the device
-// is not in it.
+// Account returns one counter of a device from an [IOAccount] file, by its v1 word (Read, Write) or v2 key (rios,
+// wbytes, ...); 0 if the device is not listed.
 func Account(text string, dev uint64, word, key string) (int64, error) {
 	for line := range strings.Lines(text) {
 		fields := strings.Fields(line)

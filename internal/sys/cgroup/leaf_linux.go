@@ -17,12 +17,11 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// Leaf holds a container's own processes while there are runs.
+// Leaf is the cgroup that holds a container's own processes while runs are active.
 //
-// On v2 a group that hands controllers on to its children must hold no processes
-// itself, unless it is the root of the host. A container's processes are in the group
-// at the top of what it sees, and there ours are made. So they move to this leaf before
-// the first run's group is made, and back when the last one has been deleted.
+// On v2, only the host's root cgroup may both hold processes and delegate controllers. A container's processes are in
+// its top cgroup, where brownout creates its groups. They therefore move to Leaf before the first run's group is
+// created, and back after the last one is deleted.
 const Leaf = Prefix + "init"
 
 // moveWithin bounds the wait until a group is empty: its processes may start others while they are moved.

@@ -12,24 +12,23 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// A Memory is what a group holds and what its limits did to it.
+// A Memory is a group's memory usage and limit events.
 type Memory struct {
 	Usage    int64 // bytes, page cache included
-	Anon     int64 // that could go to swap only
-	File     int64 // page cache, which can be taken back
+	Anon     int64 // anonymous bytes, reclaimable only by swap
+	File     int64 // reclaimable page cache bytes
 	Hits     uint64
 	OOMKills uint64
-	UnderOOM bool // v1: somebody waits for memory right now
+	UnderOOM bool // v1: a task is waiting for memory now
 }
 
-// NoLimit is a memory limit that is none.
+// NoLimit means no memory limit.
 const NoLimit = int64(-1)
 
 // memory returns the directory of the memory controller.
 func (g *Group) memory() (dir string, version int, err error) { return g.Dir("memory") }
 
-// Memory reads what the group holds. Hits are the times that it ran into its
-// limit (v1 failcnt; v2 memory.events max and high).
+// Memory reads the group's usage. Hits counts how often it reached its limit (v1 failcnt; v2 max and high events).
 func (g *Group) Memory() (Memory, error) {
 	dir, version, err := g.memory()
 	if err != nil {
@@ -62,9 +61,8 @@ func (g *Group) Memory() (Memory, error) {
 	return m, err
 }
 
-// SetMemoryLimit lets the group hold no more than bytes, none of it in swap, or
-// as much as it can get with [NoLimit]. On v1 a limit that the kernel cannot
-// reclaim down to is refused with EBUSY; on v2 it kills.
+// SetMemoryLimit limits the group to bytes without swap, or lifts the limit with [NoLimit]. If the kernel cannot
+// reclaim enough, v1 returns EBUSY and v2 kills.
 func (g *Group) SetMemoryLimit(bytes int64) error {
 	defer g.changing()()
 	dir, version, err := g.memory()
@@ -120,7 +118,7 @@ func limit1(dir string, bytes int64) error {
 // unlimited is what v1 reads for no limit: the largest number of whole pages.
 const unlimited = int64(1) << 62
 
-// MemoryLimit reads the limit in force on the group itself, or [NoLimit].
+// MemoryLimit reads the group's own limit, or [NoLimit].
 func (g *Group) MemoryLimit() (int64, error) {
 	dir, version, err := g.memory()
 	if err != nil {
@@ -143,8 +141,7 @@ func (g *Group) MemoryLimit() (int64, error) {
 	return n, err
 }
 
-// SetOOMPause lets processes of the group that need memory beyond its limit wait
-// until there is some, instead of being killed. Only v1 can.
+// SetOOMPause makes processes at the memory limit wait instead of being killed. It needs v1.
 func (g *Group) SetOOMPause(on bool) error {
 	dir, version, err := g.memory()
 	if err != nil {
@@ -163,8 +160,7 @@ func (g *Group) SetOOMPause(on bool) error {
 	return nil
 }
 
-// SetMemoryHigh makes processes of the group sleep that take memory beyond
-// bytes. Only v2 can. [NoLimit] lets all go.
+// SetMemoryHigh throttles processes that allocate beyond bytes; [NoLimit] ends that. It needs v2.
 func (g *Group) SetMemoryHigh(bytes int64) error {
 	defer g.changing()()
 	dir, version, err := g.memory()

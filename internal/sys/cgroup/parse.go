@@ -20,11 +20,11 @@ const (
 	Hybrid Mode = "hybrid" // both: most often all controllers in v1 beside an empty v2
 )
 
-// A Controller is where one controller can be used.
+// A Controller is the location of one cgroup controller.
 type Controller struct {
 	Name     string
 	Version  int    // 1 or 2
-	Dir      string // our groups are made in it
+	Dir      string // directory in which brownout creates its groups
 	Writable bool
 }
 

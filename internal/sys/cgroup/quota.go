@@ -11,11 +11,10 @@ import (
 const (
 	MinPeriod = time.Millisecond
 	MaxPeriod = time.Second
-	MinQuota  = time.Millisecond // of CPU time a period
+	MinQuota  = time.Millisecond // CPU time per period
 
-	// FairQuota is the least quota a period that throttles evenly: one bandwidth
-	// slice. With less, a task overruns by up to a timer tick and repays it over
-	// several periods, in gaps far longer than the period.
+	// FairQuota is the smallest quota per period that throttles evenly: one bandwidth slice. With less, a task overruns
+	// by up to a timer tick and repays it over several periods, in stalls far longer than the period.
 	FairQuota = 5 * time.Millisecond
 
 	DefaultPeriod = 100 * time.Millisecond // the kernel's own
@@ -49,19 +48,18 @@ func QuotaFor(percent float64, period time.Duration) (Quota, error) {
 		return Quota{}, fmt.Errorf("cpu quota of %v%%: not in 0..819200%%", percent)
 	}
 	if period < MinPeriod || period > MaxPeriod {
-		return Quota{}, fmt.Errorf("cpu quota period %v: the kernel accepts %v to %v", period, MinPeriod, MaxPeriod)
+		return Quota{}, fmt.Errorf("cpu quota period %v: the kernel takes %v to %v", period, MinPeriod, MaxPeriod)
 	}
 	period = period.Round(time.Microsecond)
 	quota := time.Duration(math.Round(float64(period.Microseconds())*percent/100)) * time.Microsecond
 	if quota < MinQuota {
-		return Quota{}, fmt.Errorf("cpu quota of %v%% of %v is %v, below the kernel's minimum of %v; use %.4g%% or more with this period, or %v%% with a period of %v or more",
+		return Quota{}, fmt.Errorf("cpu quota of %v%% of %v is %v: the kernel takes %v or more; with this period %.4g%% or more, or with %v%% a period of %v or more",
 			percent, period, quota, MinQuota, 100*float64(MinQuota)/float64(period), percent, minPeriod(percent, MinQuota))
 	}
 	return Quota{Quota: quota, Period: period}, nil
 }
 
-// Fair says whether throttling by q comes in even portions; if not, why and
-// from what period on. See [FairQuota].
+// Fair checks that q throttles evenly; otherwise it explains why and names a period that does. See [FairQuota].
 func (q Quota) Fair() (bool, string) {
 	if q.Quota < 0 || q.Quota >= FairQuota {
 		return true, ""

@@ -111,11 +111,6 @@ func bindDevice(from, to string) error {
 	return Bind(from, to)
 }
 
-// Tree shows one of the host's top directories read-only below root, at the
-// same path. Where it is a link (as /bin to usr/bin is on most hosts) the link
-// is made instead. A directory that the host does not have is left out.
-func Tree(root, dir string) error { return Part("/", root, dir) }
-
 // Part bind-mounts path from the tree at from read-only below root. A symbolic link (such as /bin to usr/bin) is
 // recreated instead. A missing path is skipped.
 func Part(from, root, path string) error {

@@ -37,9 +37,9 @@ func box(dir string) error {
 		func() error { return Devices(filepath.Join(dir, "dev"), "null", "zero", "random", "urandom") },
 		func() error { return os.Mkdir(filepath.Join(dir, "proc"), 0o555) },
 		func() error { return Proc(filepath.Join(dir, "proc")) },
-		func() error { return Tree(dir, "/usr") },
-		func() error { return Tree(dir, "/bin") },
-		func() error { return Tree(dir, "/no/such/thing") },
+		func() error { return Part("/", dir, "/usr") },
+		func() error { return Part("/", dir, "/bin") },
+		func() error { return Part("/", dir, "/no/such/thing") },
 		func() error { return Pivot(dir) },
 	} {
 		if err := f(); err != nil {

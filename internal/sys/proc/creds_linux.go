@@ -10,20 +10,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SetParentDeathSignal makes the kernel send this thread's process sig when the
-// *thread* that started it ends: whoever starts a process with it must keep the
-// starting thread alive. parent is the pid that is expected; if it ended before
-// the call, sig would never come, and the error is ESRCH.
-func SetParentDeathSignal(sig syscall.Signal, parent int) error {
-	if err := unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(sig), 0, 0, 0); err != nil {
-		return fmt.Errorf("set parent death signal: %w", err)
-	}
-	if parent != 0 && unix.Getppid() != parent {
-		return fmt.Errorf("set parent death signal: parent %d is gone: %w", parent, syscall.ESRCH)
-	}
-	return nil
-}
-
 // Drop permanently removes this thread's privileges, so that a program that it executes has none and can gain none:
 // supplementary groups, gid, uid, all five capability sets, and privilege gain by exec (no_new_privs). uid 0 keeps the
 // user without its capabilities.

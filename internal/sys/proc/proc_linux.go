@@ -130,26 +130,6 @@ func Tasks(pid int) ([]Task, error) {
 	return out, err
 }
 
-// ThreadStates returns the states of all threads of a process, as in [Stat].State.
-func ThreadStates(pid int) ([]byte, error) {
-	tasks, err := os.ReadDir(file(pid, "task"))
-	if err != nil {
-		return nil, gone(err)
-	}
-	var states []byte
-	for _, t := range tasks {
-		s, err := read(ParseStat, file(pid, "task/"+t.Name()+"/stat"))
-		if errors.Is(err, os.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		states = append(states, s.State)
-	}
-	return states, nil
-}
-
 // Threads returns the numbers of all threads of a process.
 func Threads(pid int) ([]int, error) {
 	tasks, err := os.ReadDir(file(pid, "task"))

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -132,13 +131,3 @@ func TestDropLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestParentDeathSignal(t *testing.T) {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	if err := SetParentDeathSignal(syscall.SIGKILL, os.Getpid()); !errors.Is(err, syscall.ESRCH) {
-		t.Errorf("with a parent that is not ours = %v, want ESRCH", err)
-	}
-	if err := SetParentDeathSignal(0, os.Getppid()); err != nil {
-		t.Error(err)
-	}
-}

@@ -1,0 +1,135 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"brownout/internal/analysis/diagnose"
+	"brownout/internal/clock"
+	"brownout/internal/dev/needs"
+	"brownout/internal/history"
+	"brownout/internal/run"
+	"brownout/internal/sys/cgroup"
+	"brownout/internal/telemetry"
+)
+
+// spin starts a busy process that lives until the test ends.
+func spin(t *testing.T) int {
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", "while :; do :; done")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() })
+	return cmd.Process.Pid
+}
+
+func only(pid int) func() ([]int, error) { return func() ([]int, error) { return []int{pid}, nil } }
+
+// awaitGrowth samples one subject until a counter of a source has grown.
+func awaitGrowth(t *testing.T, s Subject, source, counter string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	host, err := telemetry.NewHost(func() time.Duration { return 0 })
+	if err != nil {
+		t.Fatal(err)
+	}
+	grown := errors.New("the counter has grown")
+	first := math.Inf(1)
+	sampler := telemetry.Sampler{Clock: clock.At(clock.Raw()), Every: 20 * time.Millisecond}
+	err = Sample(ctx, sampler, []Subject{s}, host, func(sm run.Sample) error {
+		if sm.Source == run.LinkSource {
+			t.Errorf("a subject without an address has link probes: %+v", sm)
+		}
+		if v, ok := sm.Values[counter]; ok && sm.Node == s.Name && sm.Source == source {
+			if first = min(first, v); v > first {
+				return grown
+			}
+		}
+		return nil
+	})
+	if !errors.Is(err, grown) {
+		t.Errorf("%s of %s did not grow from %v: %v", counter, source, first, err)
+	}
+}
+
+func TestAPlainProcessIsSampled(t *testing.T) {
+	awaitGrowth(t, Subject{Name: "busy", Pids: only(spin(t))}, run.SchedSource, run.SchedRun)
+}
+
+func TestAPlainProcessHasStacks(t *testing.T) {
+	needs.Host(t, needs.Root)
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	subjects := []Subject{{Name: "busy", Pids: only(spin(t))}}
+	var got run.StackSample
+	_, err := Stacks(ctx, clock.At(clock.Raw()), subjects, Symbols(subjects), func(s run.StackSample) error {
+		if got = s; len(s.On) > 0 {
+			cancel()
+		}
+		return nil
+	})
+	needs.Supported(t, err)
+	if got.Node != "busy" || len(got.On) == 0 {
+		t.Errorf("got %+v, want stacks of busy", got)
+	}
+}
+
+// The cgroup stands for one that another program created: its name is not brownout's.
+func TestAForeignCgroupIsSampled(t *testing.T) {
+	needs.Host(t, needs.Root)
+	host, err := cgroup.Discover()
+	if err != nil {
+		t.Fatal(err)
+	}
+	name := fmt.Sprintf("observe-test-%d", os.Getpid())
+	if _, err := host.Reader(name); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("reader of a missing cgroup: %v", err)
+	}
+	c, err := host.Controller("cpuacct")
+	if err != nil {
+		c, err = host.Controller("cpu")
+	}
+	needs.Supported(t, err)
+	dir := filepath.Join(c.Dir, name)
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.Remove(dir) })
+	if err := os.WriteFile(filepath.Join(dir, "cgroup.procs"), fmt.Append(nil, spin(t)), 0); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := host.Open(name); err == nil {
+		t.Error("a foreign cgroup was opened for writing")
+	}
+	reader, err := host.Reader(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	awaitGrowth(t, Subject{Name: "unit", Cgroup: reader}, run.CgroupSource, run.CgroupCPU)
+	awaitGrowth(t, Subject{Name: "unit", Cgroup: reader}, run.SchedSource, run.SchedRun) // of the cgroup's members
+}
+
+func TestAWatcherReportsWhyItStopped(t *testing.T) {
+	broken := errors.New("no connection")
+	w := &Watcher{
+		Clock: clock.At(clock.Raw()), OwnCPU: func() time.Duration { return 0 },
+		Clients: func(context.Context, func(history.Op)) error { return broken },
+	}
+	if _, known, err := w.Diagnose(diagnose.Options{}); known || err != nil {
+		t.Errorf("without samples: known %v, %v", known, err)
+	}
+	w.Run(t.Context())
+	if _, _, err := w.Diagnose(diagnose.Options{}); !errors.Is(err, broken) {
+		t.Errorf("got %v, want %v", err, broken)
+	}
+}

@@ -1,0 +1,156 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"brownout/cluster"
+	"brownout/internal/run"
+	"brownout/internal/standing"
+	"brownout/internal/testbed"
+	"brownout/internal/wire"
+)
+
+// close ends the run on every path, also after an interrupt: it heals, writes
+// what was recorded, takes the cluster down and reports what could not be undone.
+// Each step has a time of its own: one that hangs takes none from the next.
+func (s *session) close(ctx context.Context, cause error, interrupted bool) error {
+	ctx = context.WithoutCancel(ctx)
+	failed := func(err error) {
+		if err != nil && !interrupted && !errors.Is(err, errors.ErrUnsupported) && !byStore(err) {
+			s.events.Emit(run.Event{Type: run.TestbedFailed, Text: err.Error()})
+		}
+	}
+	failed(cause) // before what follows from it
+	var errs []error
+	step := func(what string, f func(context.Context) error) error {
+		ctx, cancel := context.WithTimeoutCause(ctx, testbed.StopTimeout, fmt.Errorf("timeout after %v", testbed.StopTimeout))
+		defer cancel()
+		err := testbed.Wrap(what, f(ctx))
+		errs = append(errs, err)
+		return err
+	}
+	if s.nemesis != nil {
+		failed(step("heal", func(ctx context.Context) error {
+			if err := s.nemesis.Close(ctx); !byStore(err) { // the verdict reports a node that did not come back
+				return err
+			}
+			return nil
+		}))
+	}
+	if s.load != nil {
+		failed(step("write history", s.load.Finish))
+	}
+	s.end(ctx, cause)
+	if s.cluster != nil {
+		_ = step("stop cluster", s.cluster.Down) // no fault of the run's; told by the caller, and in the journal
+	}
+	errs = append(errs, testbed.Wrap("clean up", s.journal.Unwind()), s.events.Close())
+	return errors.Join(errs...)
+}
+
+// end writes the last lines of the record, once. cause is why the run ended
+// early, or nil.
+func (s *session) end(ctx context.Context, cause error) {
+	if s.ended.Swap(true) {
+		return
+	}
+	if s.cluster != nil {
+		s.reportCache(ctx)
+		s.reportWire(ctx)
+	}
+	cause = errors.Join(s.cutShort, cause)
+	e := run.Event{Type: run.RunEnded}
+	if cause != nil {
+		e.Text = cause.Error()
+	}
+	s.events.Emit(e)
+	s.events.Seal()
+}
+
+// reportCache records how writing through to the cache went, if there is one.
+func (s *session) reportCache(ctx context.Context) {
+	if s.Plan.Target.Downstream == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, boxWithin)
+	defer cancel()
+	var d run.CacheData
+	var waits, wait float64
+	for _, n := range s.cluster.Nodes() {
+		t, ok := n.Target().(cluster.Metered)
+		if !ok {
+			return
+		}
+		v, err := t.Metrics(ctx, n)
+		if err != nil { // it is down, and what it counted with it
+			continue
+		}
+		d.Writes += v[run.KVDownstreamWrites]
+		d.Failed += v[run.KVDownstreamFailed]
+		d.Dropped += v[run.KVDownstreamDropped]
+		d.Retried += v[run.KVDownstreamRetried]
+		d.Late += v[run.KVDownstreamLate]
+		d.WaitMax = max(d.WaitMax, v[run.MetricName(run.KVStepMax, run.KVStepDownstreamWait)])
+		waits += v[run.MetricName(run.KVStepCount, run.KVStepDownstreamWait)]
+		wait += v[run.MetricName(run.KVStepTime, run.KVStepDownstreamWait)]
+	}
+	d.WaitMean = wait / max(waits, 1)
+	s.events.Emit(run.Event{Type: run.CacheReport, Data: run.Pack(d)})
+}
+
+// reportWire records how late the wire was with the packets it held, what it
+// lost because it could not keep up, and what it did on each link.
+func (s *session) reportWire(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, boxWithin)
+	defer cancel()
+	sw := s.cluster.Switch()
+	st, ok, err := sw.WireStats(ctx, false)
+	if err != nil || !ok { // a wire that died was reported when it did
+		return
+	}
+	names := map[int]string{}
+	for _, p := range sw.Ports() {
+		names[p.Index] = p.Name
+	}
+	lost := st.Overruns + st.WriteErrors
+	links := map[string]wire.Counters{}
+	for _, p := range st.Pairs {
+		lost += p.Overflowed
+		if p.Seen > 0 {
+			links[names[p.Src]+">"+names[p.Dst]] = p.Counters
+		}
+	}
+	d := run.WireData{
+		LatenessP50: int64(st.Lateness.P50), LatenessP99: int64(st.Lateness.P99), LatenessMax: int64(st.Lateness.Max),
+		Frames: st.Lateness.N, Overruns: st.Overruns, Lost: lost, Scheduling: string(st.Sched), CPU: int64(st.CPU), Links: links,
+		StillLeast: int64(wire.StillLeast),
+	}
+	for _, w := range st.Still {
+		d.Still = append(d.Still, run.Still{Start: int64(w.Start) - s.clock.Zero(), End: int64(w.End) - s.clock.Zero()})
+	}
+	s.events.Emit(run.Event{Type: run.WireReport, Data: run.Pack(d)})
+}
+
+// keep closes the run's record while the nodes still run, so that it can be
+// judged, and then holds them as long as people want to look at them: what
+// happens meanwhile is theirs, and no part of the run. It returns when ctx ends
+// or somebody takes the cluster down.
+func (s *session) keep(ctx context.Context) error {
+	finish, cancel := context.WithTimeoutCause(ctx, testbed.StopTimeout, fmt.Errorf("timeout after %v", testbed.StopTimeout))
+	defer cancel()
+	if err := s.load.Finish(finish); err != nil {
+		return fmt.Errorf("write history: %w", err)
+	}
+	s.end(ctx, nil)
+	h := &standing.Server{ID: s.Short, Kind: s.Plan.Target.Kind, Dir: s.Dir, Cluster: s.cluster, Nemesis: s.nemesis}
+	l, err := h.Listen()
+	if err != nil {
+		return err
+	}
+	if !s.Keep(h.Info(ctx)) {
+		return l.Close()
+	}
+	return h.Hold(ctx, l)
+}
