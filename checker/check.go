@@ -92,7 +92,7 @@ type Result struct {
 	Counts Counts
 }
 
-// Counts say how telling a history is.
+// Counts say how informative a history is.
 type Counts struct {
 	Reads   int // completed gets and cas, each of which constrains the order
 	Writes  int // acknowledged writes
@@ -182,6 +182,9 @@ func violation(ops []history.Op) error {
 		if ops[i].Return < ops[i].Call {
 			return &InvalidError{i, ops[i].ID, "it returned before it was called"}
 		}
+		if foreign(&ops[i]) {
+			return &InvalidError{i, ops[i].ID, fmt.Sprintf("%q is not a key-value operation; check the run directory instead", ops[i].Kind)}
+		}
 		seen[ops[i].ID] = i
 		order[i] = i
 	}
@@ -244,7 +247,7 @@ func (r *rules) keeps(i int) bool { return r.take(&r.ops[i]) }
 
 // take takes the next operation in.
 func (r *rules) take(o *history.Op) bool {
-	if o.ID < 0 || o.Client < 0 || o.Client > 16*r.n || o.Return < o.Call {
+	if o.ID < 0 || o.Client < 0 || o.Client > 16*r.n || o.Return < o.Call || foreign(o) {
 		return false
 	}
 	at, word, bit := o.ID/(64*page), o.ID/64%page, uint64(1)<<(o.ID%64)
@@ -276,6 +279,9 @@ func (r *rules) take(o *history.Op) bool {
 	r.last[o.Client] = before{o.Return, true, o.Outcome == history.Unknown}
 	return true
 }
+
+// foreign reports whether an operation belongs to another workload than key-value.
+func foreign(o *history.Op) bool { return o.Data != "" && !o.Kind.KeyValue() }
 
 // A keyed is the history of one key.
 type keyed struct {

@@ -144,14 +144,14 @@ func tellLost(x, r *op, p parse) LostWrite {
 	if p.based {
 		why = fmt.Sprintf("which begins with %s, written before it", show(&p.words[0]))
 	}
-	return LostWrite{x.ID, x.Key, fmt.Sprintf("%s: %s was acknowledged, but %s found %s, %s", x.Key, what(x), telling{}.who(r), show(r.Result), why)}
+	return LostWrite{x.ID, x.Key, fmt.Sprintf("%s: %s was acknowledged, but %s found %s, %s", x.Key, what(x), formatter{}.who(r), show(r.Result), why)}
 }
 
 func what(o *op) string {
 	if o.Value == nil {
-		return telling{}.who(o)
+		return formatter{}.who(o)
 	}
-	return show(o.Value) + " of " + telling{}.who(o)
+	return show(o.Value) + " of " + formatter{}.who(o)
 }
 
 // some names the first few of names.

@@ -6,53 +6,14 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"brownout/internal/history"
 )
 
-// A block is one version of a key: the state from the write that made it to
-// the next write. In any linearization it is one stretch of time, in which its
-// write comes first. first is the operation of the block with the earliest
-// return, last the one with the latest call; the version held from the one to
-// the other at least.
-//
-// (Zones of Gibbons and Korach 1997, Golab, Li and Shah 2011, with a version
-// named by its write instead of its value.)
-type block struct {
-	writer      *op // nil for the initial version
-	first, last *op // nil for the initial version that nobody observed
-	f, s        int64
-	ops         []*op       // all of them
-	next        []*op       // writes known to follow immediately
-	proof       map[*op]*op // of next, the read that shows it; a cas shows it itself
-}
-
-func (b *block) add(o *op) {
-	if o.ret < b.f || b.first == nil && b.f != math.MinInt64 {
-		b.f, b.first = o.ret, o
-	}
-	if o.Call > b.s || b.last == nil {
-		b.s, b.last = o.Call, o
-	}
-	b.ops = append(b.ops, o)
-}
-
-// after returns the operation of the block that was called first after t, other than not.
-func (b *block) after(t int64, not *op) *op {
-	var first *op
-	for _, o := range b.ops {
-		if o != not && o.Call > t && (first == nil || o.Call < first.Call) {
-			first = o
-		}
-	}
-	return first
-}
-
 // A finder looks for operations of one key that contradict each other. Every
 // rule is a proof; none needs a search.
 type finder struct {
-	telling
+	formatter
 	k      *keyed
 	ops    []op
 	w      *words
@@ -83,9 +44,9 @@ const maxTold = 200
 
 // explain returns the most telling conflict that follows from a rule, of those
 // the earliest. It tells what it has found when stop says that the time is over.
-func explain(k *keyed, ops []op, w *words, t telling, stop func() bool) (Conflict, bool) {
+func explain(k *keyed, ops []op, w *words, t formatter, stop func() bool) (Conflict, bool) {
 	w = w.apart()
-	f := &finder{telling: t, stop: stop, k: k, ops: ops, w: w, blocks: map[*op]*block{}, told: map[*op]int{}, gone: map[int64]bool{}}
+	f := &finder{formatter: t, stop: stop, k: k, ops: ops, w: w, blocks: map[*op]*block{}, told: map[*op]int{}, gone: map[int64]bool{}}
 	f.casAnswers()
 	if f.isLock && len(f.found) == 0 {
 		f.lock()
@@ -278,76 +239,6 @@ func (f *finder) version(found *string) *block {
 		return f.blocks[&f.ops[i]]
 	}
 	return nil
-}
-
-// build collects the versions, who observed them, and which follow each other.
-func (f *finder) build() {
-	add := func(b *block) {
-		f.blocks[b.writer] = b
-		f.order = append(f.order, b)
-	}
-	if !f.w.bare { // else absent is no single version
-		add(&block{f: math.MinInt64, s: math.MinInt64})
-	}
-	for i := range f.ops {
-		if o := &f.ops[i]; o.writes() && o.ret != never {
-			add(&block{writer: o, f: never, s: math.MinInt64})
-		}
-	}
-	parsed := map[string]bool{}
-	for i := range f.ops {
-		o := &f.ops[i]
-		if f.outOfTime() {
-			return
-		}
-		if o.observes() {
-			if b := f.version(o.Result); b != nil {
-				b.add(o)
-			}
-			f.adjacent(o, parsed)
-		}
-		if o.Kind == history.CAS && o.writes() && o.ret != never {
-			if b := f.version(o.Expect); b != nil {
-				b.next = append(b.next, o)
-			}
-		}
-	}
-	for _, b := range f.order { // after the observers, so that they are preferred as witnesses
-		if b.writer != nil {
-			b.add(b.writer)
-		}
-	}
-}
-
-// adjacent notes which append follows which version, from one value found.
-func (f *finder) adjacent(reader *op, done map[string]bool) {
-	found := reader.Result
-	if found == nil || len(f.w.elem) == 0 || done[*found] {
-		return
-	}
-	done[*found] = true
-	p := f.w.parse(found)
-	if p.ways != 1 {
-		return
-	}
-	at := f.blocks[nil]
-	for n, v := range p.words {
-		i, only := f.w.owner(v)
-		if !only {
-			return
-		}
-		o := &f.ops[i]
-		if (n > 0 || !p.based) && at != nil && !slices.Contains(at.next, o) {
-			at.next = append(at.next, o)
-			if at.proof == nil {
-				at.proof = map[*op]*op{}
-			}
-			at.proof[o] = reader
-		}
-		if at = f.blocks[o]; at == nil {
-			return
-		}
-	}
 }
 
 // places finds an append whose element is in two places, as different versions were there
@@ -733,115 +624,3 @@ func (f *finder) derivation(v string) (since int64, shown *op, ok bool) {
 }
 
 func equal(a, b *string) bool { return a == b || a != nil && b != nil && *a == *b }
-
-// A telling puts operations into words.
-type telling struct {
-	untimed bool // times are places in a file
-	names   Names
-	isLock  bool
-	clock   *clock // of the operations' times, if it is not the history's
-}
-
-// did names an operation and what it saw or wrote.
-func (t telling) did(o *op) string {
-	switch {
-	case o.observes():
-		return t.who(o) + ", which found " + t.saw(o.Result) + ","
-	case o.bare():
-		return t.who(o)
-	}
-	return t.who(o) + " of " + t.show(o.Value)
-}
-
-// who names an operation: "client 3's get (op 23, n2, 1.204 to 1.206 s)".
-func (t telling) who(o *op) string {
-	if o.Client < 0 {
-		return "the state at the start"
-	}
-	call, ret := t.clock.time(o.Call), t.clock.time(o.Return)
-	from, to := seconds(call), seconds(ret)+" s"
-	if t.untimed {
-		from, to = fmt.Sprintf("line %d", call), fmt.Sprint(ret)
-	}
-	if o.Outcome == history.Unknown {
-		to = "unknown"
-	}
-	node := ""
-	if o.Node != "" {
-		node = ", " + o.Node
-	}
-	name := fmt.Sprintf("client %d's %s", o.Client, o.Kind)
-	if t.names != nil {
-		name = t.names.Name(o.Op)
-	}
-	return fmt.Sprintf("%s (op %d%s, %s to %s)", name, o.ID, node, from, to)
-}
-
-func (t telling) sec(at int64) string {
-	at = t.clock.time(at)
-	if t.untimed {
-		return fmt.Sprintf("line %d", at)
-	}
-	return seconds(at) + " s"
-}
-
-// seconds prints a time; those of the first millisecond, where others' made-up times
-// are, in full.
-func seconds(ns int64) string {
-	if ns > -1e6 && ns < 1e6 {
-		return fmt.Sprintf("%.9f", float64(ns)/1e9)
-	}
-	return fmt.Sprintf("%.6f", float64(ns)/1e9)
-}
-
-// later says how much later something was.
-func (t telling) later(from, to int64) string {
-	ns := t.clock.time(to) - t.clock.time(from)
-	switch {
-	case ns == 0:
-		return "after"
-	case t.untimed && ns == 1:
-		return "at least 1 line after"
-	case t.untimed:
-		return fmt.Sprintf("at least %d lines after", ns)
-	}
-	return fmt.Sprintf("at least %s after", time.Duration(ns))
-}
-
-// show prints what was written, saw what was found, as the tool does that recorded it.
-func (t telling) show(v *string) string { return t.value(v, false) }
-
-func (t telling) saw(v *string) string { return t.value(v, true) }
-
-func (t telling) value(v *string, whole bool) string {
-	if n, ok := t.names.(Values); ok {
-		if s := n.Value(v, whole); s != "" {
-			return short(s)
-		}
-	}
-	return show(v)
-}
-
-// nothing is the state before anything was written.
-func (t telling) nothing() string {
-	if s := t.saw(nil); s != show(nil) {
-		return s
-	}
-	return "the absent key"
-}
-
-// show prints a value, shortened.
-func show(s *string) string {
-	if s == nil {
-		return "absent"
-	}
-	return fmt.Sprintf("%q", short(*s))
-}
-
-func short(v string) string {
-	const most = 40
-	if len(v) <= most {
-		return v
-	}
-	return strings.ToValidUTF8(v[:most/2], "") + "…" + strings.ToValidUTF8(v[len(v)-most/2:], "")
-}

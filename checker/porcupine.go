@@ -22,7 +22,7 @@ import (
 
 // A limit is the budget that all searches of a check share.
 type limit struct {
-	telling
+	formatter
 	ctx      context.Context
 	deadline time.Time
 	heap     uint64        // bytes of heap objects at the start
@@ -31,7 +31,7 @@ type limit struct {
 }
 
 func newLimit(ctx context.Context, opt Options) *limit {
-	l := &limit{telling: telling{untimed: opt.Untimed, names: opt.Names, isLock: opt.Lock}, ctx: ctx, explain: new(atomic.Int64), deadline: time.Now().Add(opt.Budget), heap: heapBytes(), room: sync.OnceValue(opt.memory)}
+	l := &limit{formatter: formatter{untimed: opt.Untimed, names: opt.Names, isLock: opt.Lock}, ctx: ctx, explain: new(atomic.Int64), deadline: time.Now().Add(opt.Budget), heap: heapBytes(), room: sync.OnceValue(opt.memory)}
 	l.explain.Store(int64(opt.Explain))
 	return l
 }
@@ -50,7 +50,7 @@ func (l *limit) spent() bool { return l.ctx.Err() != nil || time.Now().After(l.d
 // Looking at a key that is certainly illegal, or that turns out to be, counts for the former.
 func (l *limit) explained(k *keyed, ops []op, w *words, illegal bool) (Conflict, bool) {
 	start, left := time.Now(), time.Duration(l.explain.Load())
-	c, found := explain(k, ops, w, l.telling, func() bool { return l.spent() || time.Since(start) > left })
+	c, found := explain(k, ops, w, l.formatter, func() bool { return l.spent() || time.Since(start) > left })
 	if illegal || found {
 		l.explain.Add(-int64(time.Since(start)))
 	}

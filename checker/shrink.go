@@ -72,7 +72,7 @@ func (k *keyed) start(init *string) *string {
 	return nil
 }
 
-func (t telling) tell(o *op) string {
+func (t formatter) tell(o *op) string {
 	var b strings.Builder
 	b.WriteString(t.who(o))
 	if o.Kind == history.CAS {

@@ -188,8 +188,8 @@ func TestTellingOfOperations(t *testing.T) {
 		{with().add(history.Delete, 0, 1, none), ""},
 	} {
 		o := op{&tt.h.ops[0], never}
-		who := telling{}.who(&o)
-		if got := (telling{}).tell(&o); got != who+tt.want {
+		who := formatter{}.who(&o)
+		if got := (formatter{}).tell(&o); got != who+tt.want {
 			t.Errorf("told: %q, want %q", got, who+tt.want)
 		}
 	}

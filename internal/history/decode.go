@@ -42,12 +42,13 @@ const (
 	fNode
 	fPhase
 	fError
+	fData
 )
 
 // fieldNames is in the order of the bits.
 var fieldNames = []string{
 	"op", "client", "key", "kind", "value", "expect", "result", "swapped", "outcome",
-	"due_ns", "call_ns", "return_ns", "node", "phase", "error",
+	"due_ns", "call_ns", "return_ns", "node", "phase", "error", "data",
 }
 
 // fieldHeads are how the fields of a line begin that [AppendJSON] wrote.
@@ -177,6 +178,11 @@ func (d *decoder) field(op *Op, bit int) (err error) {
 	case fError:
 		w, err = d.token()
 		op.Error = d.text.shared(w)
+	case fData:
+		var data Data // decoding into op would move every operation to the heap
+		in := json.NewDecoder(strings.NewReader(d.in[d.pos:]))
+		err = in.Decode(&data)
+		op.Data, d.pos = data, d.pos+int(in.InputOffset())
 	}
 	return err
 }

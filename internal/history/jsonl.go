@@ -61,6 +61,9 @@ func AppendJSON(b []byte, op *Op) []byte {
 	if op.Error != "" {
 		b = appendString(append(b, `,"error":`...), op.Error)
 	}
+	if op.Data != "" {
+		b = append(append(b, `,"data":`...), op.Data...)
+	}
 	return append(b, '}')
 }
 

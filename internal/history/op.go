@@ -23,6 +23,9 @@ const (
 	Delete Kind = "delete" // writes the unique tombstone Value, or removes the key if Value is nil
 )
 
+// KeyValue reports whether k is one of the kinds above. Operations of other kinds have [Op.Data].
+func (k Kind) KeyValue() bool { return kindIndex(k) != literal }
+
 // An Op is one operation of one client. Times are ns since the run's zero.
 //
 // Values are unique over a key's whole life, so that every read names its
@@ -44,6 +47,7 @@ type Op struct {
 	Node    string // that answered, or was asked last
 	Phase   string // "final" for the reads after healing; else empty
 	Error   string // why it is not ok; for people only
+	Data    Data   `json:",omitempty"` // the workload's payload; see [Payload]
 }
 
 // Again is the difference between the numbers of two tries: the second retry of operation
@@ -57,6 +61,7 @@ type Request struct {
 	Key    string
 	Value  string // as put on the wire
 	Expect string
+	Data   Data `json:",omitempty"`
 }
 
 // A Reply is what a client learned. Found is nil for an absent key.
@@ -64,6 +69,7 @@ type Reply struct {
 	Outcome Outcome
 	Found   *string
 	Swapped bool
+	Data    Data
 	Node    string
 	Err     error // set when Outcome is not OK; why
 }

@@ -11,10 +11,10 @@ import (
 // damaged operation must never be judged: one without an outcome, taken for unknown, would let
 // a stale read pass.
 func (op *Op) check() error {
-	if err := op.words(); err != nil {
+	if err := op.checkEnums(); err != nil {
 		return err
 	}
-	if op.Value == nil && op.Kind != Get && op.Kind != Delete {
+	if op.Value == nil && (op.Kind == Put || op.Kind == CAS || op.Kind == Append) {
 		return fmt.Errorf("value: null, but a %s writes one", op.Kind)
 	}
 	if op.Client < 0 {
@@ -23,11 +23,9 @@ func (op *Op) check() error {
 	return op.times()
 }
 
-// words checks what may only be one of a few words.
-func (op *Op) words() error {
-	switch op.Kind {
-	case Get, Put, CAS, Append, Delete:
-	default:
+// checkEnums checks the fields that have a fixed set of values.
+func (op *Op) checkEnums() error {
+	if !op.Kind.KeyValue() && (op.Data == "" || op.Kind == "") {
 		return fmt.Errorf("kind %q is not get, put, cas, append or delete", op.Kind)
 	}
 	switch op.Outcome {
@@ -75,8 +73,8 @@ func (op *Op) trim() {
 
 // Fields that every line has, and those that any line may have.
 const (
-	always  = fOp | fClient | fKey | fKind | fOutcome | fDue | fCall | fReturn | fNode
-	atTimes = fPhase | fError
+	always   = fOp | fClient | fKey | fKind | fOutcome | fDue | fCall | fReturn | fNode
+	optional = fPhase | fError | fData
 )
 
 // validate says what a line lacks or has too much; seen are its fields.
@@ -84,16 +82,17 @@ func validate(op *Op, seen int) error {
 	if lacks := always &^ seen; lacks != 0 {
 		return missing(lacks)
 	}
-	if err := op.words(); err != nil {
+	if err := op.checkEnums(); err != nil {
 		return err
 	}
-	must, may := always, atTimes
+	must, may := always, optional
 	switch op.Kind {
 	case Put, Append:
 		must |= fValue
 	case CAS:
 		must |= fValue | fExpect
-	case Delete:
+	case Get:
+	default:
 		may |= fValue
 	}
 	if hasResult(op.Kind, op.Outcome) {

@@ -48,6 +48,7 @@ const (
 	oddValue     = 1 << 12 // not the value that goes with kind and number
 	hasExpect    = 1 << 13
 	hasFound     = 1 << 14
+	hasData      = 1 << 15
 	literal      = -1
 )
 
@@ -107,6 +108,7 @@ func (d *delta) append(b []byte, op *Op) []byte {
 	set(op.Value != nil && !isPlanned(*op.Value, op), oddValue)
 	set(op.Expect != nil, hasExpect)
 	set(op.Result != nil, hasFound)
+	set(op.Data != "", hasData)
 
 	b = binary.AppendUvarint(b, head)
 	if kind == literal {
@@ -145,6 +147,9 @@ func (d *delta) append(b []byte, op *Op) []byte {
 	}
 	if head&hasFound != 0 {
 		b = appendValue(b, *op.Result, op.ID)
+	}
+	if head&hasData != 0 {
+		b = appendText(b, string(op.Data))
 	}
 	return b
 }
@@ -393,6 +398,9 @@ func (r *spoolReader) next(op *Op) bool {
 	}
 	if head&hasFound != 0 {
 		op.Result = r.value(op.ID)
+	}
+	if head&hasData != 0 {
+		op.Data = Data(r.text())
 	}
 	return !r.bad
 }

@@ -31,7 +31,7 @@ const maxPiece = 32 << 10
 
 // room makes room for one more record.
 func (k *storedKey) room(op *Op) {
-	need := 100 + len(op.Node) + len(op.Phase) + len(op.Error) // varints, and texts
+	need := 100 + len(op.Node) + len(op.Phase) + len(op.Error) + len(op.Data) // varints, and texts
 	for _, v := range []*string{op.Value, op.Expect, op.Result} {
 		if v != nil {
 			need += 2 * len(*v)

@@ -50,6 +50,7 @@ type Event struct {
 	Type      EventType      `json:"type"`
 	Phase     string         `json:"phase,omitempty"`
 	Node      string         `json:"node,omitempty"`
+	Group     string         `json:"group,omitempty"` // Node's group, if the cluster declares several
 	Nodes     []string       `json:"nodes,omitempty"` // for links: "n1>n2"
 	Fault     string         `json:"fault,omitempty"`
 	Fix       string         `json:"fix,omitempty"`
@@ -85,9 +86,10 @@ const (
 // A Sample is one line of telemetry.jsonl: what one source said of one node at one time.
 type Sample struct {
 	T      int64              `json:"t_ns"`
-	Node   string             `json:"node"`   // or "host", "client"
-	Source string             `json:"source"` // as [CgroupSource]
-	Values map[string]float64 `json:"values"` // by the names in [Metrics]; counters are totals, not rates
+	Node   string             `json:"node"`            // or "host", "client"
+	Source string             `json:"source"`          // as [CgroupSource]
+	Group  string             `json:"group,omitempty"` // Node's group, if the cluster declares several
+	Values map[string]float64 `json:"values"`          // by the names in [Metrics]; counters are totals, not rates
 }
 
 // A StackSample is one line of stacks.jsonl: where the threads of a node were for a while,

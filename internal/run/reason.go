@@ -11,6 +11,7 @@ const (
 	NotLinearizable Reason = "not_linearizable"
 	WriteLost       Reason = "lost_write"
 	ReplicasDiffer  Reason = "replicas_differ"
+	CheckFailed     Reason = "check_failed" // a workload's own check
 
 	Hang         Reason = "hang"
 	Missed       Reason = "expectation_missed"
@@ -43,7 +44,7 @@ const (
 // Reasons returns all of them.
 func Reasons() []Reason {
 	return []Reason{
-		Held, NotLinearizable, WriteLost, ReplicasDiffer, Hang, Missed, NotRecovered, NeverReady,
+		Held, NotLinearizable, WriteLost, ReplicasDiffer, CheckFailed, Hang, Missed, NotRecovered, NeverReady,
 		WasInterrupted, ChangedByHand, TestbedBroken, NodeEnded, EndedEarly, TestbedLate, HostBusy, HostUnknown,
 		NodesStood, LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultNotMet, FaultNotHealed,
 		FixNotSeen, Unsteady, Undecided, NothingSeen, TooLittle, NotUnderstood,

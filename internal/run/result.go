@@ -16,9 +16,10 @@ type Result struct {
 	ExitCode      int           `json:"exit_code"`
 	Reason        Reason        `json:"reason,omitempty"` // the kind of Why; "" in results of before it was told
 	Why           string        `json:"why"`
-	Warnings      []string      `json:"warnings,omitempty"`     // sentences to be shown directly under the verdict
-	Guarantee     *Breach       `json:"guarantee,omitempty"`    // of a violation
-	FailedNodes   []FailedNode  `json:"failed_nodes,omitempty"` // the one that Why names first
+	Warnings      []string      `json:"warnings,omitempty"`      // sentences to be shown directly under the verdict
+	HiddenReason  Reason        `json:"hidden_reason,omitempty"` // the kind of Warnings[0], if that is a failure hidden by Reason
+	Guarantee     *Breach       `json:"guarantee,omitempty"`     // of a violation
+	FailedNodes   []FailedNode  `json:"failed_nodes,omitempty"`  // the one that Why names first
 	Target        Target        `json:"target"`
 	Phases        []Phase       `json:"phases"`
 	Faults        []Fault       `json:"faults"`
@@ -26,6 +27,7 @@ type Result struct {
 	Expectations  []Expectation `json:"expectations"`
 	Consistency   Consistency   `json:"consistency"`
 	Durability    Durability    `json:"durability"`
+	Checks        []Check       `json:"checks,omitempty"` // of a workload other than key-value
 	Replicas      Replicas      `json:"replicas"`
 	Progress      Progress      `json:"progress"`
 	Diagnosis     Diagnosis     `json:"diagnosis"`
@@ -137,6 +139,15 @@ type Expectation struct {
 	Unit     string   `json:"unit,omitempty"`   // x, %, ns, per_s, count
 	Reason   Reason   `json:"reason,omitempty"` // if it is inconclusive
 	Why      string   `json:"why"`
+}
+
+// A Check is the result of one of a workload's correctness checks.
+type Check struct {
+	Name    string  `json:"name"`
+	Verdict Verdict `json:"verdict"`          // pass, violation or inconclusive
+	Reason  Reason  `json:"reason,omitempty"` // unless it passed; the default is check_failed or undecided
+	Why     string  `json:"why"`              // a phrase that can stand alone as the run's reason
+	Ops     []int64 `json:"ops,omitempty"`    // ids of the operations that show a violation
 }
 
 // Consistency is the checker's answer.

@@ -15,6 +15,7 @@ type Value struct {
 	Node, Source string
 	Name         string
 	V            float64
+	Group        string
 }
 
 // EachValue passes every number in telemetry.jsonl on, in the file's order. It is several
@@ -27,18 +28,18 @@ func EachValue(fsys fs.FS, take func(Value)) error {
 	defer f.Close()
 	sc := bufio.NewScanner(f)
 	sc.Buffer(make([]byte, 64<<10), maxLine)
-	words := words{}
+	names := interned{}
 	var values []Value
 	for n := 1; sc.Scan(); n++ {
 		var ok bool
-		if values, ok = words.sample(sc.Bytes(), values[:0]); !ok { // not as we write it
+		if values, ok = names.sample(sc.Bytes(), values[:0]); !ok { // not as we write it
 			var s Sample
 			if err := decodeLine(sc.Bytes(), &s); err != nil {
 				return fmt.Errorf("%s:%d: %w", TelemetryFile, n, err)
 			}
 			values = values[:0]
 			for name, v := range s.Values {
-				values = append(values, Value{s.T, s.Node, s.Source, name, v})
+				values = append(values, Value{s.T, s.Node, s.Source, name, v, s.Group})
 			}
 		}
 		for _, v := range values {
@@ -51,10 +52,10 @@ func EachValue(fsys fs.FS, take func(Value)) error {
 	return nil
 }
 
-// words are names that were read before, so that each is allocated once.
-type words map[string]string
+// interned holds names that were read before, so that each is allocated once.
+type interned map[string]string
 
-func (w words) of(b []byte) string {
+func (w interned) of(b []byte) string {
 	s, ok := w[string(b)]
 	if !ok {
 		s = string(b)
@@ -65,7 +66,7 @@ func (w words) of(b []byte) string {
 
 // sample reads a line as [encoding/json] writes a sample; ok is false for any other form,
 // which may still be right.
-func (w words) sample(line []byte, out []Value) (values []Value, ok bool) {
+func (w interned) sample(line []byte, out []Value) (values []Value, ok bool) {
 	c := cursor{b: line, ok: true}
 	c.skip(`{"t_ns":`)
 	t := c.until(',')
@@ -73,12 +74,17 @@ func (w words) sample(line []byte, out []Value) (values []Value, ok bool) {
 	node := c.until('"')
 	c.skip(`,"source":"`)
 	source := c.until('"')
+	var group []byte
+	if rest, ok := bytes.CutPrefix(c.b, []byte(`,"group":"`)); ok {
+		c.b = rest
+		group = c.until('"')
+	}
 	c.skip(`,"values":{`)
 	at, err := strconv.ParseInt(string(t), 10, 64)
 	if !c.ok || err != nil {
 		return out, false
 	}
-	v := Value{T: at, Node: w.of(node), Source: w.of(source)}
+	v := Value{T: at, Node: w.of(node), Source: w.of(source), Group: w.of(group)}
 	for !c.end() {
 		c.skip(`"`)
 		v.Name = w.of(c.until('"'))

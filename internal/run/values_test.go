@@ -29,7 +29,7 @@ func TestEachValueAgreesWithSamples(t *testing.T) {
 		for s, err := range Samples(fsys) {
 			wantErr = err
 			for name, v := range s.Values {
-				want = append(want, Value{s.T, s.Node, s.Source, name, v})
+				want = append(want, Value{s.T, s.Node, s.Source, name, v, s.Group})
 			}
 		}
 		err := EachValue(fsys, func(v Value) { got = append(got, v) })

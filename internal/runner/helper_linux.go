@@ -8,10 +8,10 @@ import (
 	"os/signal"
 	"syscall"
 
-	"brownout/checker"
 	"brownout/cluster"
 	"brownout/faults"
 	"brownout/internal/standing"
+	"brownout/internal/target"
 	"brownout/internal/wire"
 	"brownout/internal/workload"
 	"brownout/kvserver"
@@ -32,8 +32,7 @@ func Helper(argv []string) (code int, ok bool) {
 	case "_wire":
 		return wire.Main(args), true
 	case "_load":
-		workload.NewChecker = func() workload.Checker { return checker.NewOnline() }
-		return workload.LoadMain(args), true
+		return workload.Serve(target.Dialer), true
 	case "_tenant":
 		return faults.TenantMain(args), true
 	case "_fileprobe":

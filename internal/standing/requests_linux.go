@@ -13,6 +13,7 @@ import (
 	"brownout/internal/clock"
 	"brownout/internal/history"
 	"brownout/internal/sys/netns"
+	"brownout/internal/target"
 	"brownout/internal/testbed"
 	"brownout/internal/workload"
 )
@@ -45,9 +46,13 @@ func (w prober) run(ctx context.Context, record func(history.Op)) error {
 		},
 	}
 	began := w.clock.Now()
+	dialer, err := target.Dialer(protocol)
+	if err != nil {
+		return err
+	}
 	g, ctx := errgroup.WithContext(ctx)
 	for i := range askers {
-		c, err := workload.Dial(ctx, protocol, to)
+		c, err := dialer.Dial(ctx, to)
 		if err != nil {
 			return err
 		}

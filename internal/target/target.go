@@ -158,11 +158,3 @@ var Kinds = func() (all []kind.Kind) {
 	}
 	return all
 }()
-
-func init() {
-	for _, d := range Defs {
-		if d.Dialer != nil {
-			workload.Register(cmp.Or(d.Protocol, d.Name), d.Dialer)
-		}
-	}
-}

@@ -53,7 +53,8 @@ func (l *load) work(ctx context.Context, slot int) {
 func (c *caller) prepare(row plan.Row) history.Request {
 	padding := c.spec.padding()
 	c.op = history.Op{ID: row.Op, Client: int(c.names[c.slot]), Key: row.Key, Kind: history.Kind(row.Kind)}
-	req := history.Request{Kind: c.op.Kind, Key: c.op.Key}
+	req := history.Request{Kind: c.op.Kind, Key: c.op.Key, Data: history.Data(row.Data)}
+	c.op.Data = history.Payload(req.Kind, req.Data, "")
 	if row.Value != "" {
 		c.value = row.Value
 		c.op.Value, req.Value = &c.value, padding.OnWire(c.op.Kind, c.value)
@@ -87,8 +88,7 @@ func (c *caller) again(ctx context.Context, row plan.Row) {
 			return
 		}
 		pause *= 2
-		row.Op += history.Again
-		row.Value = valueOf(history.Kind(row.Kind), row.Op)
+		row = c.stream.row(row.Op+history.Again, row.Kind, row.Key)
 		req := c.prepare(row)
 		c.send(req, due, c.clock.Now())
 	}

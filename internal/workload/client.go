@@ -57,6 +57,9 @@ type Dialer interface {
 	Dial(ctx context.Context, to Cluster) (Client, error)
 }
 
+// Dialers returns the dialer of a client protocol, or an error if there is none.
+type Dialers func(protocol string) (Dialer, error)
+
 // A Costly dialer's clients are programs of their own, or as heavy.
 type Costly interface {
 	// MostClients is how many are to be made beside those of the load; 0 for any number.

@@ -89,16 +89,18 @@ func (p *pool) finalReads(ctx context.Context, d Dialer, keys []string, within t
 }
 
 func (p *pool) readUntil(ctx context.Context, c Client, log *history.Log, key string) bool {
-	op := history.Op{ID: p.op.Add(1), Client: int(p.numbers.Add(1) - 1), Key: key, Kind: history.Get, Phase: "final"}
+	req := p.workload.Final(key)
+	op := history.Op{ID: p.op.Add(1), Client: int(p.numbers.Add(1) - 1), Key: key, Kind: req.Kind, Phase: "final"}
+	op.Data = history.Payload(req.Kind, req.Data, "")
 	var result string
 	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
 		op.Call = int64(p.clock.Now())
 		op.Due = op.Call
 		ask, cancel := context.WithTimeout(ctx, p.spec.Load.Timeout)
-		rep := c.Do(ask, history.Request{Kind: history.Get, Key: key})
+		rep := c.Do(ask, req)
 		cancel()
 		op.Return = int64(p.clock.Now())
-		p.fill(&op, rep, &result)
+		p.fill(&op, req, rep, &result)
 		if op.Outcome == history.OK {
 			op.Error = ""
 		}

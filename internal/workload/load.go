@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +15,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/stats"
+	"brownout/internal/workload/catalog"
 )
 
 // queueSize bounds the operations that wait for a free client. It is large
@@ -44,18 +44,19 @@ type item struct {
 // that the wait is not hidden; but a stalled target meets at most that many
 // operations at once.
 type pool struct {
-	spec    Spec
-	clock   clock.Clock
-	clients []Client
-	numbers atomic.Int64 // next client number
-	op      atomic.Int64 // highest operation number so far
-	end     atomic.Int64 // of the load that is offered, a time.Duration; 0: none is
-	over    atomic.Int64 // when it ended
-	rec     *history.Recorder
-	logs    []*history.Log
-	names   []int64 // client numbers, by slot
-	seen    seen
-	written written
+	spec     Spec
+	workload catalog.Workload
+	clock    clock.Clock
+	clients  []Client
+	numbers  atomic.Int64 // next client number
+	op       atomic.Int64 // highest operation number so far
+	end      atomic.Int64 // of the load that is offered, a time.Duration; 0: none is
+	over     atomic.Int64 // when it ended
+	rec      *history.Recorder
+	logs     []*history.Log
+	names    []int64 // client numbers, by slot
+	seen     seen
+	written  written
 }
 
 // seen is the value of each key that a client saw last. What a cas expects
@@ -75,7 +76,11 @@ func (s *seen) put(key string, value *string) { s.values.Store(key, value) }
 
 // newPool dials the clients of a load.
 func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*pool, error) {
-	p := &pool{spec: spec, clock: clock.At(spec.Zero), rec: rec, written: newWritten(spec.Load.Keys)}
+	w, err := catalog.Named(spec.Load.Kind)
+	if err != nil {
+		return nil, err
+	}
+	p := &pool{spec: spec, workload: w, clock: clock.At(spec.Zero), rec: rec, written: newWritten(spec.Load.Keys)}
 	for i := range spec.Load.Clients {
 		c, err := d.Dial(ctx, spec.cluster(spec.Load.Endpoints))
 		if err != nil {
@@ -133,8 +138,8 @@ func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) e
 	l := &load{pool: p, stream: NewStream(p.spec.Load, p.spec.Seed), queue: make(chan item, queueSize), sleep: sleep}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	if p.spec.Watch && NewChecker != nil {
-		l.watcher = &watcher{online: NewChecker(), tell: func(v Violation) {
+	if p.spec.Watch && p.workload.Online != nil {
+		l.watcher = &watcher{online: p.workload.Online(), tell: func(v Violation) {
 			stop()
 			if news != nil {
 				news(News{Violation: &v})
@@ -345,7 +350,7 @@ func (p *pool) raise(op int64) {
 // do sends one operation and records what came of it.
 func (l *load) do(slot int, op *history.Op, req history.Request, result *string) {
 	l.sent.Add(1)
-	if op.Kind != history.Get {
+	if !catalog.IsRead(op.Kind) {
 		l.written.add(op.Key)
 	}
 	n := l.inFlight.Add(1)
@@ -354,7 +359,7 @@ func (l *load) do(slot int, op *history.Op, req history.Request, result *string)
 	rep := l.ask(l.clients[slot], time.Duration(op.Call), req)
 	op.Return = int64(l.clock.Now())
 	l.inFlight.Add(-1)
-	l.fill(op, rep, result)
+	l.fill(op, req, rep, result)
 	switch op.Outcome {
 	case history.OK:
 		l.ok.Add(1)
@@ -380,7 +385,7 @@ func (p *pool) ask(c Client, call time.Duration, req history.Request) history.Re
 }
 
 // fill copies a reply into an operation.
-func (p *pool) fill(op *history.Op, rep history.Reply, result *string) {
+func (p *pool) fill(op *history.Op, req history.Request, rep history.Reply, result *string) {
 	op.Outcome, op.Node = rep.Outcome, rep.Node
 	switch op.Outcome {
 	case history.OK:
@@ -388,7 +393,7 @@ func (p *pool) fill(op *history.Op, rep history.Reply, result *string) {
 			*result = p.spec.padding().Short(*rep.Found)
 			op.Result = result
 		}
-		op.Swapped = rep.Swapped
+		op.Swapped, op.Data = rep.Swapped, history.Payload(op.Kind, req.Data, rep.Data)
 	case history.Fail, history.Unknown:
 	default: // a client that does not say what it knows knows nothing
 		op.Outcome = history.Unknown
@@ -484,7 +489,7 @@ func (p *pool) calibrate(ctx context.Context, d time.Duration) (float64, error) 
 				row := s.Next()
 				mu.Unlock()
 				kind := history.Kind(row.Kind)
-				req := history.Request{Kind: kind, Key: "cal" + row.Key[1:]}
+				req := history.Request{Kind: kind, Key: "cal" + row.Key[1:], Data: history.Data(row.Data)}
 				if row.Value != "" {
 					// A token of its own: a store that deduplicates must not know the load's values already.
 					req.Value = p.spec.padding().OnWire(kind, "c"+row.Value)
@@ -511,8 +516,7 @@ func (p *pool) calibrate(ctx context.Context, d time.Duration) (float64, error) 
 			rates = append(rates, float64(done[i].Load())*parts/d.Seconds())
 		}
 	}
-	slices.Sort(rates)
-	if m := rates[len(rates)/2]; m > 0 {
+	if m := stats.Median(rates); m > 0 {
 		return m, nil
 	}
 	err := ErrNoneSucceeded

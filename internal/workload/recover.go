@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/workload/catalog"
 )
 
 // lostReason explains an operation that only the plan knows of.
@@ -49,15 +50,18 @@ func (s Spec) lost(known spooled, last int64, until time.Duration) iter.Seq[hist
 				return
 			}
 			kind := history.Kind(row.Kind)
-			if kind == history.Get {
+			if catalog.IsRead(kind) {
 				continue
 			}
 			for try := known.next(row.Op); try <= s.Load.Retries; try++ {
-				id := row.Op + int64(try)*history.Again
-				value := valueOf(kind, id)
+				sent := stream.row(row.Op+int64(try)*history.Again, row.Kind, row.Key)
 				op := history.Op{
-					ID: id, Client: client, Key: row.Key, Kind: kind, Value: &value, Outcome: history.Unknown,
-					Due: int64(due), Call: int64(due), Return: max(int64(due), int64(until)), Error: lostReason,
+					ID: sent.Op, Client: client, Key: row.Key, Kind: kind, Outcome: history.Unknown,
+					Data: history.Payload(kind, history.Data(sent.Data), ""),
+					Due:  int64(due), Call: int64(due), Return: max(int64(due), int64(until)), Error: lostReason,
+				}
+				if sent.Value != "" {
+					op.Value = &sent.Value
 				}
 				if kind == history.CAS {
 					op.Kind, op.Error = history.Put, lostReason+"; it was a cas"

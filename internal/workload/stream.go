@@ -9,11 +9,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/seed"
+	"brownout/internal/workload/catalog"
 )
 
 // Bounds of what [Describe] keeps of a stream.
@@ -30,6 +32,10 @@ const MaxCompression = 100
 
 // Check says what is wrong with the part of a load that a [Stream] reads.
 func Check(l plan.Load) error {
+	w, err := catalog.Named(l.Kind)
+	if err != nil {
+		return fmt.Errorf("kind: %w", err)
+	}
 	var errs []error
 	if l.Keys < 1 || l.Keys > MaxKeys {
 		errs = append(errs, fmt.Errorf("keys: %d is not in 1..%d", l.Keys, MaxKeys))
@@ -51,10 +57,8 @@ func Check(l plan.Load) error {
 	}
 	var sum float64
 	for _, s := range l.Mix {
-		switch history.Kind(s.Kind) {
-		case history.Get, history.Put, history.CAS, history.Append, history.Delete:
-		default:
-			errs = append(errs, fmt.Errorf("mix: %q is not get, put, cas, append or delete", s.Kind))
+		if !slices.Contains(w.Ops, s.Kind) {
+			errs = append(errs, fmt.Errorf("mix: %q is not one of %s", s.Kind, strings.Join(w.Ops, ", ")))
 		}
 		if !(s.P >= 0 && s.P <= 1) {
 			errs = append(errs, fmt.Errorf("mix: share %v of %s is not in 0..1", s.P, s.Kind))
@@ -76,6 +80,7 @@ func Check(l plan.Load) error {
 // depend neither on the Go release nor on the processor.
 type Stream struct {
 	load     plan.Load
+	workload catalog.Workload
 	op       int64
 	gaps     int64     // since the start, in units of 1e-9 mean gaps; enough for 9e9 operations
 	kinds    []float64 // cumulative shares of the mix
@@ -96,6 +101,7 @@ func NewStream(l plan.Load, seedOf uint64) *Stream {
 		keys:     seed.Stream(seedOf, "keys"),
 		mix:      seed.Stream(seedOf, "mix"),
 	}
+	s.workload, _ = catalog.Named(l.Kind) // checked above
 	var sum float64
 	for _, share := range l.Mix {
 		sum += share.P
@@ -117,8 +123,7 @@ func NewStream(l plan.Load, seedOf uint64) *Stream {
 // share of the maximum, and 0 in a closed loop.
 func (s *Stream) Next() plan.Row {
 	s.op++
-	row := plan.Row{Op: s.op, Kind: s.kind(), Key: "k" + strconv.Itoa(s.key())}
-	row.Value = valueOf(history.Kind(row.Kind), s.op)
+	row := s.row(s.op, s.kind(), "k"+strconv.Itoa(s.key()))
 	switch {
 	case s.load.Closed:
 	case s.load.Rate > 0:
@@ -132,17 +137,10 @@ func (s *Stream) Next() plan.Row {
 	return row
 }
 
-// valueOf returns what an operation writes; "" if it only reads.
-func valueOf(kind history.Kind, op int64) string {
-	switch kind {
-	case history.Put, history.CAS:
-		return "v" + strconv.FormatInt(op, 10)
-	case history.Append:
-		return "+a" + strconv.FormatInt(op, 10)
-	case history.Delete:
-		return "x" + strconv.FormatInt(op, 10)
-	}
-	return ""
+// row returns an operation with the workload's payload, without its due time.
+func (s *Stream) row(id int64, kind, key string) plan.Row {
+	req := s.workload.Stream(id, history.Kind(kind), key)
+	return plan.Row{Op: id, Kind: kind, Key: key, Value: req.Value, Data: string(req.Data)}
 }
 
 // gap draws an exponential gap and returns the time of the arrival, in 1e-9 mean gaps.
@@ -205,7 +203,10 @@ func appendRow(b []byte, r plan.Row) []byte {
 	if r.Value != "" {
 		b = append(append(b, `","value":"`...), r.Value...)
 	}
-	return append(b, `"}`...)
+	if b = append(b, '"'); r.Data != "" {
+		b = strconv.AppendQuote(append(b, `,"data":`...), r.Data)
+	}
+	return append(b, '}')
 }
 
 // unit draws from (0, 1], a multiple of 2^-53.

@@ -6,17 +6,8 @@ import (
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/workload/catalog"
 )
-
-// A Checker looks at operations as they return, one at a time, and says when
-// they contradict each other.
-type Checker interface {
-	Add(op *history.Op) (text string, bad bool)
-}
-
-// NewChecker makes the checker of a load that is watched. The load generator's
-// process sets it; nil watches nothing.
-var NewChecker func() Checker
 
 // A Violation is a contradiction that was seen while the load went on. Times are
 // of the run.
@@ -31,7 +22,7 @@ type Violation struct {
 // contradicts the others.
 type watcher struct {
 	mu     sync.Mutex
-	online Checker
+	online catalog.OnlineChecker
 	tell   func(Violation)
 	told   bool
 	looked atomic.Int64 // operations

@@ -8,6 +8,7 @@ import (
 
 	"brownout/internal/clock"
 	"brownout/internal/history"
+	"brownout/internal/workload/catalog"
 )
 
 // A suspect checker objects to every operation from the nth on.
@@ -20,8 +21,6 @@ func (s *suspect) Add(*history.Op) (string, bool) {
 
 // TestAViolationEndsTheLoad at once: it is told of while an operation is still in flight.
 func TestAViolationEndsTheLoad(t *testing.T) {
-	NewChecker = func() Checker { return &suspect{n: 10} }
-	t.Cleanup(func() { NewChecker = nil })
 	synctest.Test(t, func(t *testing.T) {
 		const stuck = 700 * time.Millisecond
 		s := &store{before: func(n int, _ history.Request) (history.Reply, bool) {
@@ -35,6 +34,7 @@ func TestAViolationEndsTheLoad(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		p.workload.Online = func() catalog.OnlineChecker { return &suspect{n: 10} }
 		var told []Violation
 		var at time.Time
 		rep, err := p.run(t.Context(), sleepUntil, func(n News) {

@@ -14,6 +14,7 @@ import (
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/run/nodelog"
+	"brownout/internal/workload/catalog"
 )
 
 // Shares of the wait for a store beyond which the host may be why it did not start or recover. They are far above
@@ -140,7 +141,7 @@ func (rec *record) workedBefore(stage run.Stage, faults []run.Fault) bool {
 	switch stage {
 	case run.AtReads:
 		return slices.ContainsFunc(rec.all, func(o history.Op) bool {
-			return o.Kind == history.Get && o.Outcome == history.OK
+			return catalog.IsRead(o.Kind) && o.Outcome == history.OK
 		})
 	case run.AtWrites:
 		last := lastFault(faults, nil)
@@ -151,7 +152,7 @@ func (rec *record) workedBefore(stage run.Stage, faults []run.Fault) bool {
 }
 
 func acknowledged(o *history.Op) bool {
-	return o.Kind != history.Get && o.Outcome == history.OK && (o.Kind != history.CAS || o.Swapped)
+	return !catalog.IsRead(o.Kind) && o.Outcome == history.OK && (o.Kind != history.CAS || o.Swapped)
 }
 
 func (j *judgement) describeFailure(f *run.FailureData) finding {

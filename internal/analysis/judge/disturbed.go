@@ -383,7 +383,7 @@ func (j *judgement) as(p expectation, change func(*record)) run.Verdict {
 	if p.err == nil && p.Metric.Name == "time_to_recover" {
 		res.Faults = rec.faults(res.Phases)
 	}
-	e, _ := (&judgement{rec: &rec, res: &res, checked: j.checked}).evaluate(p)
+	e, _ := (&judgement{rec: &rec, res: &res}).evaluate(p)
 	return e.Verdict
 }
 

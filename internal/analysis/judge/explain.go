@@ -10,6 +10,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
+	"brownout/internal/workload/catalog"
 	"brownout/kvserver/slots"
 )
 
@@ -96,7 +97,7 @@ func (rec *record) splitBrain(c *checker.Conflict, shard int, byID map[int64]*hi
 	for i, a := range c.Ops {
 		for _, b := range c.Ops[:i] {
 			x, y := byID[a], byID[b]
-			if x == nil || y == nil || x.Node == y.Node || x.Outcome != history.OK || y.Outcome != history.OK || x.Kind == history.Get || y.Kind == history.Get {
+			if x == nil || y == nil || x.Node == y.Node || x.Outcome != history.OK || y.Outcome != history.OK || catalog.IsRead(x.Kind) || catalog.IsRead(y.Kind) {
 				continue
 			}
 			if x.Return > y.Return {

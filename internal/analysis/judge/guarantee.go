@@ -14,7 +14,7 @@ import (
 // anomalies, one that breaks a guarantee decides.
 func (j *judgement) breach() *run.Breach {
 	g := j.rec.manifest.Target.Guarantees
-	if g == nil {
+	if g == nil || j.res.Checks != nil { // targets declare guarantees for key-value operations only
 		return nil
 	}
 	var all []run.Breach

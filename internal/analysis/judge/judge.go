@@ -11,7 +11,6 @@
 package judge
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +18,6 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/checker"
@@ -28,7 +26,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
-	"brownout/kvserver/slots"
+	"brownout/internal/workload/catalog"
 )
 
 // Options bound the work of judging. The zero value is good for everybody.
@@ -45,6 +43,7 @@ func (o Options) checker() checker.Options {
 type record struct {
 	manifest run.Manifest
 	plan     plan.Plan
+	workload catalog.Workload
 	expected []expectation // the plan's
 	ops      []history.Op  // the workload's, without the final reads
 	all      []history.Op
@@ -67,19 +66,15 @@ func Judge(ctx context.Context, fsys fs.FS, opt Options) (run.Result, error) {
 	if err != nil {
 		return run.Result{}, err
 	}
-	consistency, err := checker.Check(ctx, rec.all, opt.checker())
+	report, err := rec.check(ctx, opt)
 	if err != nil {
 		return run.Result{}, fmt.Errorf("%s: %w", run.HistoryFile, lined(err))
-	}
-	durability, err := checker.DurabilityContext(ctx, rec.all)
-	if err != nil {
-		return run.Result{}, err
 	}
 	observed, err := diagnose.Read(fsys, rec.all)
 	if err != nil {
 		return run.Result{}, err
 	}
-	res := rec.result(ctx, consistency, durability, observed.Diagnose(diagnose.Options{}))
+	res := rec.result(ctx, report, observed.Diagnose(diagnose.Options{}))
 	return res, ctx.Err()
 }
 
@@ -124,7 +119,7 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 		if res.Counts.Writes == 0 {
 			ops = all()
 		}
-		if c.Why = nothingObserved(res, ops); c.Why != "" {
+		if c.Why = catalog.NothingObserved(res, ops); c.Why != "" {
 			c.Verdict = run.NotChecked
 		}
 	}
@@ -163,6 +158,9 @@ func read(fsys fs.FS) (*record, error) {
 	if rec.plan.Schema != plan.Schema {
 		return nil, fmt.Errorf("%s: schema %q, this program reads %q", run.PlanFile, rec.plan.Schema, plan.Schema)
 	}
+	if rec.workload, err = catalog.Named(rec.plan.Load.Kind); err != nil {
+		return nil, fmt.Errorf("%s: %w", run.PlanFile, err)
+	}
 	rec.expected = understood(rec.plan.Expect)
 	if rec.events, err = run.ReadEvents(fsys); err != nil {
 		return nil, missing(err)
@@ -177,7 +175,7 @@ func read(fsys fs.FS) (*record, error) {
 	if err != nil {
 		return nil, err
 	}
-	rec.ops = workload(rec.all)
+	rec.ops = withoutFinalReads(rec.all)
 	rec.residue = run.Residue(fsys)
 	rec.readFailure(fsys)
 	if err := rec.whole(len(rec.ops)); err != nil {
@@ -213,9 +211,9 @@ func (rec *record) whole(ops int) error {
 	return nil
 }
 
-// workload returns the operations without the final reads, which are the last
+// withoutFinalReads returns the operations without the final reads, which are the last
 // as runs record them: then nothing is copied.
-func workload(all []history.Op) []history.Op {
+func withoutFinalReads(all []history.Op) []history.Op {
 	final := func(o history.Op) bool { return o.Phase != "" }
 	n := slices.IndexFunc(all, final)
 	if n < 0 {
@@ -235,17 +233,15 @@ func missing(err error) error {
 	return err
 }
 
-func (rec *record) result(ctx context.Context, c checker.Result, d checker.DurabilityResult, why run.Diagnosis) run.Result {
+func (rec *record) result(ctx context.Context, report catalog.Report, why run.Diagnosis) run.Result {
 	res := run.Result{
 		Schema: run.ResultSchema, Run: rec.manifest.Run, Scenario: rec.plan.Scenario, Number: rec.manifest.Number, Seed: rec.plan.Seed,
-		Target:      rec.target(),
-		Phases:      rec.phases(),
-		Consistency: consistencyOf(c),
-		Durability:  durabilityOf(d),
-		Diagnosis:   why,
-		Cleanup:     run.Cleanup{Residue: rec.residue},
-		Wire:        rec.wire(),
-		Downstream:  rec.downstream(),
+		Target:     rec.target(),
+		Phases:     rec.phases(),
+		Diagnosis:  why,
+		Cleanup:    run.Cleanup{Residue: rec.residue},
+		Wire:       rec.wire(),
+		Downstream: rec.downstream(),
 	}
 	rec.dropped = rec.lostOps()
 	res.Load, res.Host = rec.load(res.Phases), rec.noise(res.Phases)
@@ -255,22 +251,17 @@ func (rec *record) result(ctx context.Context, c checker.Result, d checker.Durab
 	res.FailedNodes = rec.failed
 	res.Fixes = rec.fixes(res.Phases)
 	rec.overlap(res.Faults)
-	if c.Verdict == checker.Illegal {
-		res.Consistency.Levels = levels(ctx, rec.all, rec.readMode())
-	}
+	rec.addChecks(ctx, &res, report)
 	res.Progress = rec.progress(res.Faults)
 	res.Replicas = rec.replicas()
-	for i, v := range c.Conflicts[:len(res.Consistency.Violations)] {
-		rec.explain(&res.Consistency.Violations[i], &v, res.Faults)
-	}
 	for _, e := range rec.events {
 		res.Interrupted = res.Interrupted || e.Type == run.Interrupted
 	}
 	res.Stopped = rec.stopped()
 	res.LeaderChanges = len(rec.leaderChanges())
 	res.ClientErrors = rec.clientErrors()
-	rec.markUnchecked(&res, c)
-	j := judgement{rec: rec, res: &res, checked: c}
+	rec.markUnchecked(&res)
+	j := judgement{rec: rec, res: &res, checks: report.Checks}
 	j.decide()
 	return res
 }
@@ -304,138 +295,6 @@ func sortedEvents(events []run.Event) []run.Event {
 	out := slices.Clone(events)
 	slices.SortStableFunc(out, func(a, b run.Event) int { return int(min(max(a.T-b.T, -1), 1)) })
 	return out
-}
-
-func consistencyOf(c checker.Result) run.Consistency {
-	out := run.Consistency{
-		Model: c.Model, Verdict: string(c.Verdict), Engine: c.Engine, Ops: c.Ops, Keys: c.Keys, CPU: int64(c.CPU),
-		Why: c.Why, Violations: []run.Conflict{},
-		Counts: run.Counts{Reads: c.Counts.Reads, Writes: c.Counts.Writes, Unknown: c.Counts.Unknown, Failed: c.Counts.Failed},
-	}
-	if c.Counts.Writes > 0 {
-		out.Counts.ReadsPerWrite = float64(c.Counts.Reads) / float64(c.Counts.Writes)
-	}
-	if c.Ops > 0 {
-		out.Counts.UnknownShare = float64(c.Counts.Unknown) / float64(c.Ops)
-	}
-	if c.Verdict == checker.Illegal {
-		out.Why = fmt.Sprintf("%d of %d keys are not linearizable, %d conflicts", c.Illegal, c.Keys, c.Found)
-	}
-	for _, v := range c.Conflicts {
-		text := v.Text
-		if v.More > 0 {
-			text += fmt.Sprintf(" (and %d more conflicts on this key)", v.More)
-		}
-		c := run.Conflict{Key: v.Key, Label: v.Label, Ops: v.Ops, Text: text, At: v.At, Arrows: v.Arrows}
-		for i := range v.Core {
-			c.Core = append(c.Core, history.AppendJSON(nil, &v.Core[i]))
-		}
-		out.Violations = append(out.Violations, c)
-	}
-	return out
-}
-
-// levels says which weaker levels a history kept; none if ctx ended.
-func levels(ctx context.Context, ops []history.Op, mode func(*history.Op) string) (out []run.Level) {
-	of := func(g checker.Guarantee) run.Guarantee {
-		v := unknown
-		switch {
-		case g.Broken > 0:
-			v = "no"
-		case g.Checked > 0:
-			v = "ok"
-		}
-		return run.Guarantee{Verdict: v, Checked: g.Checked, Broken: g.Broken, First: g.First}
-	}
-	all, err := checker.LevelsContext(ctx, ops, mode)
-	if err != nil {
-		return nil
-	}
-	for _, l := range all {
-		out = append(out, run.Level{
-			Mode: l.Mode, Reads: l.Reads, Stale: l.Stale, StaleMax: l.StaleMax, StaleP99: l.StaleP99, VersionsMax: l.VersionsMax,
-			ReadYourWrites: of(l.ReadYourWrites), MonotonicReads: of(l.MonotonicReads),
-			MonotonicWrites: of(l.MonotonicWrites), WritesFollowReads: of(l.WritesFollowReads),
-		})
-	}
-	return out
-}
-
-// readMode names reads by how the target answers them, and by whom.
-func (rec *record) readMode() func(*history.Op) string {
-	reads := cmp.Or(rec.plan.Target.Config["reads"], rec.manifest.Target.Config["reads"])
-	if reads == "" && rec.plan.Target.Kind == "kvserver" {
-		reads = "readindex" // of runs that did not record it
-	}
-	by := func(who string) string { return strings.TrimSpace(reads + " by " + who) }
-	led := false
-	all := make([][]reign, rec.plan.Target.Shards())
-	for shard := range all {
-		all[shard] = rec.reigns(shard)
-		led = led || len(all[shard]) > 0
-	}
-	if !led {
-		return func(*history.Op) string { return by("any node") }
-	}
-	return func(o *history.Op) string {
-		reigns := all[slots.ShardOf(o.Key, len(all))]
-		n, _ := slices.BinarySearchFunc(reigns, o.Return+1, func(r reign, t int64) int { return cmp.Compare(r.from, t) })
-		if n > 0 && reigns[n-1].node == o.Node {
-			return by("the leader")
-		}
-		return by("others")
-	}
-}
-
-func durabilityOf(d checker.DurabilityResult) run.Durability {
-	out := run.Durability{Verdict: string(d.Verdict), Acknowledged: d.Acknowledged, Lost: []run.LostWrite{}, Why: d.Why}
-	for _, l := range d.Lost {
-		out.Lost = append(out.Lost, run.LostWrite{Op: l.Op, Key: l.Key, Text: l.Text})
-	}
-	return out
-}
-
-// lastRefusal is the error of the last write that has one, as the end of a sentence.
-func lastRefusal(ops []history.Op) string {
-	for _, op := range slices.Backward(ops) {
-		if op.Kind != history.Get && op.Error != "" {
-			return fmt.Sprintf("; the last write got: %.200s", headline(op.Error))
-		}
-	}
-	return ""
-}
-
-// nothingObserved says why an ok of this history would say nothing; empty if it says something.
-func nothingObserved(c checker.Result, ops []history.Op) string {
-	switch {
-	case c.Ops == 0:
-		return "nothing observed: the history is empty"
-	case c.Counts.Writes == 0 && !written(ops):
-		return fmt.Sprintf("nothing observed: none of %d operations was an acknowledged write, and no read found the value of another write%s", c.Ops, lastRefusal(ops))
-	case c.Counts.Reads == 0:
-		return fmt.Sprintf("nothing observed: none of %d operations was a completed read", c.Ops)
-	}
-	return ""
-}
-
-// written reports whether somebody found anything else than what was there at the start:
-// then a write whose outcome is unknown took effect.
-func written(ops []history.Op) bool {
-	var start *string
-	for i := range ops {
-		o := &ops[i]
-		if o.Client < 0 { // as readers of other tools' histories tell of the start
-			start = o.Value
-			continue
-		}
-		if o.Outcome != history.OK || o.Kind != history.Get && (o.Kind != history.CAS || o.Blind) {
-			continue
-		}
-		if (o.Result == nil) != (start == nil) || start != nil && *o.Result != *start {
-			return true
-		}
-	}
-	return false
 }
 
 func cloneOr(m map[string]any) map[string]any {

@@ -10,6 +10,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
+	"brownout/internal/workload/catalog"
 	"brownout/kvserver/slots"
 )
 
@@ -60,7 +61,7 @@ func (rec *record) writes() []shardWrites {
 	out := make([]shardWrites, rec.plan.Target.Shards())
 	for i := range rec.all {
 		o := &rec.all[i]
-		if o.Kind == history.Get {
+		if catalog.IsRead(o.Kind) {
 			continue
 		}
 		w := &out[slots.ShardOf(o.Key, len(out))]

@@ -10,6 +10,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
+	"brownout/internal/workload/catalog"
 )
 
 // fewWrites is the number of writes below which a share of them says nothing.
@@ -21,7 +22,7 @@ func (rec *record) refusedWrites() string {
 	var writes []history.Op
 	for i := range rec.ops {
 		// A cas that found another value was answered like a read.
-		if o := &rec.ops[i]; o.Kind != history.Get && !unsent(o) && (o.Outcome != history.OK || acknowledged(o)) {
+		if o := &rec.ops[i]; !catalog.IsRead(o.Kind) && !unsent(o) && (o.Outcome != history.OK || acknowledged(o)) {
 			writes = append(writes, *o)
 		}
 	}
@@ -69,7 +70,7 @@ func (rec *record) ranFull(w shardWrites, quiet span, p run.Progress) bool {
 	noRoom := 0
 	for i := range rec.ops {
 		o := &rec.ops[i]
-		if o.Kind != history.Get && o.Call >= p.Start && o.Call < p.End && full().MatchString(o.Error) {
+		if !catalog.IsRead(o.Kind) && o.Call >= p.Start && o.Call < p.End && full().MatchString(o.Error) {
 			noRoom++
 		}
 	}

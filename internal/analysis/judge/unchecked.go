@@ -6,10 +6,7 @@ import (
 )
 
 // markUnchecked replaces each "ok" that rests on no evidence.
-func (rec *record) markUnchecked(res *run.Result, c checker.Result) {
-	if why := nothingObserved(c, rec.all); c.Verdict == checker.OK && why != "" {
-		res.Consistency.Verdict, res.Consistency.Why = run.NotChecked, why
-	}
+func (rec *record) markUnchecked(res *run.Result) {
 	if d := &res.Durability; d.Verdict == string(checker.OK) && d.Acknowledged == 0 {
 		d.Verdict, d.Why = run.NotChecked, "no write was acknowledged"
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"brownout/checker"
 	"brownout/internal/analysis/expect"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
@@ -29,10 +28,10 @@ import (
 //     the history proves.
 //  4. pass.
 type judgement struct {
-	rec     *record
-	res     *run.Result
-	checked checker.Result
-	timed   bool // some expectation is about times or counts
+	rec    *record
+	res    *run.Result
+	checks []run.Check // of the workload
+	timed  bool        // some expectation is about times or counts
 }
 
 // A finding is a reason for a verdict, its kind and its words; the zero value is none.
@@ -67,7 +66,6 @@ func (j *judgement) decide() {
 	note(run.Inconclusive, doubt)
 	note(run.Inconclusive, j.stoodStill())
 	note(run.Inconclusive, j.undecided())
-	note(run.Inconclusive, finding{run.NothingSeen, nothingObserved(j.checked, j.rec.all)})
 	note(run.Inconclusive, finding{run.NothingSeen, j.unread()})
 	for i := range res.Faults {
 		note(run.Inconclusive, doseDoubt(&res.Faults[i]))
@@ -81,7 +79,7 @@ func (j *judgement) decide() {
 	}
 	// What a graver reason hides still belongs in the first lines.
 	if also := cmp.Or(j.crashed(), failed); also.why != "" && also != found {
-		res.Warnings = append(res.Warnings, oneLine(also.why))
+		res.Warnings, res.HiddenReason = append(res.Warnings, oneLine(also.why)), also.kind
 	}
 	if refused := j.rec.refusedWrites(); refused != "" {
 		res.Warnings = append(res.Warnings, oneLine(refused))
@@ -159,20 +157,12 @@ func ended(e run.Event) string {
 }
 
 func (j *judgement) violated() finding {
-	c, d := j.res.Consistency, j.res.Durability
-	much := "" // what is lost, beside the first conflict, which is about one key
-	if len(d.Lost) > 1 {
-		much = fmt.Sprintf(", %d of %d acknowledged writes lost", len(d.Lost), d.Acknowledged)
+	for _, c := range j.checks {
+		if c.Verdict == run.Violation {
+			return finding{c.Reason, c.Why}
+		}
 	}
-	switch {
-	case c.Verdict == string(checker.Illegal) && len(c.Violations) > 0:
-		v := c.Violations[0]
-		return finding{run.NotLinearizable, fmt.Sprintf("not linearizable%s: %s: %s", much, v.Label, v.Text)}
-	case c.Verdict == string(checker.Illegal):
-		return finding{run.NotLinearizable, "not linearizable: " + c.Why}
-	case d.Verdict == string(checker.Lost):
-		return finding{run.WriteLost, fmt.Sprintf("%d acknowledged writes lost: %s", len(d.Lost), d.Lost[0].Text)}
-	case j.res.Replicas.Verdict == diverged:
+	if j.res.Replicas.Verdict == diverged {
 		return finding{run.ReplicasDiffer, j.res.Replicas.Why}
 	}
 	return finding{}
@@ -188,18 +178,21 @@ func (j *judgement) missed(v run.Verdict) finding {
 	return finding{}
 }
 
-func (j *judgement) undecided() finding {
-	switch c, d := j.res.Consistency, j.res.Durability; {
-	case c.Verdict == string(checker.Unknown):
-		return finding{run.Undecided, "linearizability undecided: " + c.Why}
-	case d.Verdict == string(checker.Unknown):
-		why := "durability undecided: " + d.Why
-		if f := j.rec.bed.final; f != nil && f.Unread > 0 {
-			why += fmt.Sprintf("; %d of %d written keys did not answer within %s after the run", f.Unread, f.Keys, quantity.Time(f.Took))
+// undecided returns the first inconclusive check, preferring one that could not decide to one that saw nothing.
+func (j *judgement) undecided() (other finding) {
+	for _, c := range j.checks {
+		if c.Verdict != run.Inconclusive {
+			continue
 		}
-		return finding{run.Undecided, why}
+		if f := j.rec.bed.final; c.Name == "durable" && f != nil && f.Unread > 0 {
+			c.Why += fmt.Sprintf("; %d of %d written keys did not answer within %s after the run", f.Unread, f.Keys, quantity.Time(f.Took))
+		}
+		if c.Reason == run.Undecided {
+			return finding{c.Reason, c.Why}
+		}
+		other = cmp.Or(other, finding{c.Reason, c.Why})
 	}
-	return finding{}
+	return other
 }
 
 // unread says that nobody looked while the run went on, although it was to show
@@ -209,7 +202,7 @@ func (j *judgement) unread() string {
 		return o.Outcome == history.OK && (o.Kind == history.Get || o.Kind == history.CAS)
 	})
 	asked := slices.ContainsFunc(j.rec.expected, func(p expectation) bool { return p.err == nil && p.Check == expect.Linearizable })
-	if looked || !asked {
+	if looked || !asked || j.res.Checks != nil {
 		return ""
 	}
 	return fmt.Sprintf("nothing observed: none of the workload's %d operations was a completed read, and the final reads cannot say what was seen before", len(j.rec.ops))
@@ -254,9 +247,11 @@ func doseDoubt(f *run.Fault) finding {
 }
 
 func (j *judgement) passed() string {
-	res := j.res
-	return fmt.Sprintf("%d of %d expectations met, linearizable (%d operations, %d keys), %d acknowledged writes kept",
-		len(res.Expectations), len(res.Expectations), res.Consistency.Ops, res.Consistency.Keys, res.Durability.Acknowledged)
+	why := fmt.Sprintf("%d of %[1]d expectations met", len(j.res.Expectations))
+	for _, c := range j.checks {
+		why += ", " + c.Why
+	}
+	return why
 }
 
 // expectations evaluates every sentence, and weakens what cannot be known.
@@ -310,7 +305,7 @@ func (j *judgement) holdsByParts(p expectation, v run.Verdict) bool {
 		}
 		part := *j.res
 		part.Phases, part.Faults = phases, j.rec.faults(phases)
-		if e, _ := (&judgement{rec: j.rec, res: &part, checked: j.checked}).evaluate(p); e.Verdict != v {
+		if e, _ := (&judgement{rec: j.rec, res: &part}).evaluate(p); e.Verdict != v {
 			return false
 		}
 	}

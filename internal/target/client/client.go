@@ -47,6 +47,12 @@ type Spreader interface {
 	Spreads(req history.Request) bool
 }
 
+// An Extender is a [Caller] that implements operations beyond key-value.
+type Extender interface {
+	// Supports reports whether Call can send this operation.
+	Supports(kind history.Kind) bool
+}
+
 // An Attempt is what came of sending an operation once.
 type Attempt struct {
 	Result  Result
@@ -145,6 +151,9 @@ func (c *Client) Warm(ctx context.Context) error {
 // Do implements [workload.Client]. It tries again for as long as ctx allows,
 // but only while it is certain that no earlier attempt happened.
 func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
+	if e, ok := c.call.(Extender); !req.Kind.KeyValue() && (!ok || !e.Supports(req.Kind)) {
+		return failed(Refused, "", fmt.Errorf("this target's client does not support the operation %q", req.Kind))
+	}
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(10 * time.Second)

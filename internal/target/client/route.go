@@ -8,6 +8,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/workload"
+	"brownout/internal/workload/catalog"
 )
 
 // recheckEvery is how often the supervisor is asked for roles while all goes well: an unknown
@@ -57,7 +58,7 @@ func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req h
 // client it is known to have followers: writes then search for the leader, and reads follow them.
 func (c *Client) guess(shard int, req history.Request) string {
 	addr := c.leaders[shard]
-	if req.Kind == history.Get && len(c.leaders) == 1 && (addr == "" || addr != c.wrote) {
+	if catalog.IsRead(req.Kind) && len(c.leaders) == 1 && (addr == "" || addr != c.wrote) {
 		if named := c.shared.lastLeader(); named != "" {
 			return named
 		}
@@ -80,7 +81,7 @@ func (c *Client) learn(shard int, addr string, sent time.Time, req history.Reque
 	switch {
 	case a.Result == Answered:
 		c.leaders[shard] = addr
-		if d == nil && req.Kind != history.Get {
+		if d == nil && !catalog.IsRead(req.Kind) {
 			c.wrote = addr
 			c.shared.sawLeader(addr, false)
 		}

@@ -26,11 +26,10 @@ import (
 
 // TestMain lets the test's own program be the helpers that a cluster starts.
 func TestMain(m *testing.M) {
-	workload.Register(Kind.Name, NewDialer())
 	if len(os.Args) > 1 {
 		switch args := os.Args[2:]; os.Args[1] {
 		case "_load":
-			os.Exit(workload.LoadMain(args))
+			os.Exit(workload.Serve(func(string) (workload.Dialer, error) { return NewDialer(), nil }))
 		case "_init":
 			os.Exit(cluster.InitMain(args))
 		case "_reaper":

@@ -18,7 +18,7 @@ type Spec struct {
 	Rate      float64           `json:"rate_per_s"` // where the load is a share of the maximum: what that came to
 	Start     time.Duration     `json:"start_ns"`
 	End       time.Duration     `json:"end_ns"`
-	Target    string            `json:"target"`            // protocol, as in [Register]
+	Target    string            `json:"target"`            // protocol, see [Dialers]
 	Options   map[string]string `json:"options,omitempty"` // for its clients
 	Endpoints []Endpoint        `json:"endpoints"`
 	Shards    int               `json:"shards"`  // of the target; 0 means 1
@@ -57,9 +57,6 @@ func (s Spec) check() error {
 	if s.Spool == "" {
 		errs = append(errs, errors.New("spool: no path"))
 	}
-	if _, err := dialer(s.Target); err != nil {
-		errs = append(errs, err)
-	}
 	return errors.Join(errs...)
 }
 
@@ -70,19 +67,6 @@ func (s Spec) checkRun() error {
 		err = errors.Join(err, fmt.Errorf("rate: %v is not positive", s.Rate))
 	}
 	return err
-}
-
-var dialers = map[string]Dialer{}
-
-// Register makes d the dialer of a kind of target, for the load generator's own
-// process, which is told the kind by name. It is called from init functions.
-func Register(kind string, d Dialer) { dialers[kind] = d }
-
-func dialer(kind string) (Dialer, error) {
-	if d, ok := dialers[kind]; ok {
-		return d, nil
-	}
-	return nil, fmt.Errorf("target: no client for %q", kind)
 }
 
 // sleepUntil waits with the runtime's timers, which are late by up to a millisecond.

@@ -25,23 +25,25 @@ const Lines = "lines"
 // argvOption holds a client program's command, as JSON.
 const argvOption = "argv"
 
-// A question is a line that the client program reads.
-type question struct {
+// A request is a line that the client program reads.
+type request struct {
 	Op        history.Kind `json:"op"` // get, put, cas, append, delete
 	Key       string       `json:"key"`
 	Value     string       `json:"value,omitempty"`
 	Expect    string       `json:"expect,omitempty"` // of a cas
+	Data      history.Data `json:"data,omitempty"`
 	Node      string       `json:"node"`
 	Addr      string       `json:"addr"`
 	TimeoutMS int64        `json:"timeout_ms"`
 }
 
-// An answerLine is a line that it writes.
-type answerLine struct {
+// A response is a line that it writes.
+type response struct {
 	Outcome history.Outcome `json:"outcome"`
 	Result  *string         `json:"result"`  // what a get or a cas found; null for an absent key
 	Swapped bool            `json:"swapped"` // of a cas
-	Leader  string          `json:"leader"`  // of a fail: the node that serves writes
+	Data    history.Data    `json:"data"`
+	Leader  string          `json:"leader"` // of a fail: the node that serves writes
 	Error   string          `json:"error"`
 }
 
@@ -56,7 +58,7 @@ func NewDialer() *client.Dialer {
 			if to.Connect != nil {
 				return nil, errors.New("a client program runs only beside the load generator")
 			}
-			l := &lines{argv: argv, endpoints: to.Endpoints}
+			l := &execClient{argv: argv, endpoints: to.Endpoints}
 			return l, l.start() // at once: an interpreter takes its time
 		},
 		Most: mostPrograms,
@@ -66,22 +68,22 @@ func NewDialer() *client.Dialer {
 // mostPrograms bounds the clients of reads at a run's end.
 const mostPrograms = 8
 
-// A lines is one client program.
-type lines struct {
+// An execClient is one client program.
+type execClient struct {
 	argv      []string
 	endpoints []workload.Endpoint
 	cmd       *exec.Cmd // nil: it does not run
 	in        io.WriteCloser
 	out       chan []byte // lines; closed at its end
 	last      *lastLine   // of its standard error
-	greeted   bool        // it was sent its first question
-	owed      int         // answers to what it was asked
-	heard     time.Time   // when it last answered, or was started
+	greeted   bool        // it was sent its first request
+	pending   int         // answers to what it was asked
+	lastReply time.Time   // when it last answered, or was started
 }
 
 // start runs the client program. What it writes to its standard error is in the load
 // generator's log.
-func (l *lines) start() error {
+func (l *execClient) start() error {
 	cmd := exec.Command(l.argv[0], l.argv[1:]...)
 	cmd.Env = append(os.Environ(), "PYTHONUNBUFFERED=1")
 	l.last = &lastLine{}
@@ -108,24 +110,24 @@ func (l *lines) start() error {
 			answers <- append([]byte(nil), scan.Bytes()...)
 		}
 	}()
-	l.cmd, l.in, l.out, l.owed, l.greeted = cmd, in, answers, 0, false
+	l.cmd, l.in, l.out, l.pending, l.greeted = cmd, in, answers, 0, false
 	return nil
 }
 
-// hello sends a program its first question, unless it has had it.
-func (l *lines) hello(addr string) {
+// hello sends a program its first request, unless it has had it.
+func (l *execClient) hello(addr string) {
 	if l.greeted {
 		return
 	}
-	l.greeted, l.owed, l.heard = true, 1, time.Now()
+	l.greeted, l.pending, l.lastReply = true, 1, time.Now()
 	// A program that has ended already is told by what is read of it.
-	_ = l.send(question{
+	_ = l.send(request{
 		Op: history.Get, Key: helloKey, Node: l.node(addr), Addr: addr, TimeoutMS: warmWithin.Milliseconds(),
 	})
 }
 
 // node is the name of the node at an address.
-func (l *lines) node(addr string) string {
+func (l *execClient) node(addr string) string {
 	for _, e := range l.endpoints {
 		if e.Addr == addr {
 			return e.Node
@@ -142,16 +144,16 @@ const helloKey = "brownout-hello"
 const warmWithin = 20 * time.Second
 
 // Start implements [client.Starter]: it waits until the program has answered for the first time.
-func (l *lines) Start(ctx context.Context, addr string) error {
+func (l *execClient) Start(ctx context.Context, addr string) error {
 	l.hello(addr)
 	ctx, cancel := context.WithTimeout(ctx, warmWithin)
 	defer cancel()
 	select {
 	case line, ok := <-l.out:
 		if !ok {
-			return fmt.Errorf("the client program ended: %s", l.end(lastWords))
+			return fmt.Errorf("the client program ended: %s", l.end(exitGrace))
 		}
-		l.owed, l.heard = l.owed-1, time.Now()
+		l.pending, l.lastReply = l.pending-1, time.Now()
 		_, err := l.attempt(line, history.Request{Kind: history.Get})
 		return err
 	case <-ctx.Done():
@@ -159,7 +161,7 @@ func (l *lines) Start(ctx context.Context, addr string) error {
 	}
 }
 
-func (l *lines) send(q question) error {
+func (l *execClient) send(q request) error {
 	b, err := json.Marshal(q)
 	if err == nil {
 		_, err = l.in.Write(append(b, '\n'))
@@ -171,16 +173,16 @@ func (l *lines) send(q question) error {
 const longestLine = 8 << 20
 
 // Close implements [client.Caller].
-func (l *lines) Close() error {
+func (l *execClient) Close() error {
 	l.end(0)
 	return nil
 }
 
-// lastWords is how long a program that has closed its output may take to say why, and end.
-const lastWords = time.Second
+// exitGrace is how long a program that has closed its output may take to say why, and end.
+const exitGrace = time.Second
 
 // end says what became of the program, which is stopped if it has not ended by itself in time.
-func (l *lines) end(within time.Duration) string {
+func (l *execClient) end(within time.Duration) string {
 	if l.cmd == nil {
 		return ""
 	}
@@ -202,24 +204,27 @@ func (l *lines) end(within time.Duration) string {
 	return text
 }
 
+// Supports implements [client.Extender]: the program receives every operation.
+func (*execClient) Supports(history.Kind) bool { return true }
+
 // Call implements [client.Caller].
-func (l *lines) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
+func (l *execClient) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	if l.cmd == nil {
 		if err := l.start(); err != nil {
 			return client.Attempt{Result: client.Refused, Err: err}
 		}
 	}
 	l.hello(addr)
-	q := question{
-		Op: req.Kind, Key: req.Key, Value: req.Value, Expect: req.Expect, Node: l.node(addr), Addr: addr,
+	q := request{
+		Op: req.Kind, Key: req.Key, Value: req.Value, Expect: req.Expect, Data: req.Data, Node: l.node(addr), Addr: addr,
 		TimeoutMS: max(1, time.Until(deadline).Milliseconds()),
 	}
-	if l.owed > 0 && time.Since(l.heard) > hungAfter {
+	if l.pending > 0 && time.Since(l.lastReply) > hungAfter {
 		l.end(0)
 		return client.Attempt{Result: client.Never, Err: fmt.Errorf("the client program answered nothing for %v and is started again", hungAfter), Broken: true}
 	}
 	if err := l.send(q); err != nil {
-		return client.Attempt{Result: client.Maybe, Err: fmt.Errorf("the client program ended: %s", l.end(lastWords))}
+		return client.Attempt{Result: client.Maybe, Err: fmt.Errorf("the client program ended: %s", l.end(exitGrace))}
 	}
 	return l.read(ctx, deadline, req)
 }
@@ -227,19 +232,19 @@ func (l *lines) Call(ctx context.Context, addr string, deadline time.Time, req h
 // hungAfter is how long a client program may owe an answer before it is started again.
 const hungAfter = 15 * time.Second
 
-// read takes in the answer to the last question, past those that came too late.
-func (l *lines) read(ctx context.Context, deadline time.Time, req history.Request) client.Attempt {
+// read takes in the answer to the last request, past those that came too late.
+func (l *execClient) read(ctx context.Context, deadline time.Time, req history.Request) client.Attempt {
 	timer := time.NewTimer(time.Until(deadline))
 	defer timer.Stop()
-	l.owed++
+	l.pending++
 	for {
 		select {
 		case line, ok := <-l.out:
 			if !ok {
-				return client.Attempt{Result: client.Maybe, Err: fmt.Errorf("the client program ended: %s", l.end(lastWords))}
+				return client.Attempt{Result: client.Maybe, Err: fmt.Errorf("the client program ended: %s", l.end(exitGrace))}
 			}
-			l.owed, l.heard = l.owed-1, time.Now()
-			if l.owed > 0 {
+			l.pending, l.lastReply = l.pending-1, time.Now()
+			if l.pending > 0 {
 				continue
 			}
 			a, err := l.attempt(line, req)
@@ -256,8 +261,8 @@ func (l *lines) read(ctx context.Context, deadline time.Time, req history.Reques
 }
 
 // attempt is what an answer means.
-func (l *lines) attempt(line []byte, req history.Request) (client.Attempt, error) {
-	var a answerLine
+func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, error) {
+	var a response
 	if err := json.Unmarshal(line, &a); err != nil {
 		return client.Attempt{}, fmt.Errorf("the client program answered %.100q, which is no JSON object", line)
 	}
@@ -267,7 +272,13 @@ func (l *lines) attempt(line []byte, req history.Request) (client.Attempt, error
 	}
 	switch a.Outcome {
 	case history.OK:
-		return client.Attempt{Reply: history.Reply{Outcome: history.OK, Found: found(req, a), Swapped: a.Swapped}}, nil
+		rep := history.Reply{Outcome: history.OK, Swapped: a.Swapped}
+		if req.Kind == history.Get || req.Kind == history.CAS {
+			rep.Found = a.Result
+		} else if !req.Kind.KeyValue() {
+			rep.Data = a.Data
+		}
+		return client.Attempt{Reply: rep}, nil
 	case history.Unknown:
 		return client.Attempt{Result: client.Maybe, Err: why}, nil
 	case history.Fail:
@@ -279,14 +290,6 @@ func (l *lines) attempt(line []byte, req history.Request) (client.Attempt, error
 		return client.Attempt{Result: client.Never, Err: why}, nil
 	}
 	return client.Attempt{}, fmt.Errorf("the client program answered outcome %q; ok, fail and unknown are known", a.Outcome)
-}
-
-// found is what a read or a cas found; other operations find nothing.
-func found(req history.Request, a answerLine) *string {
-	if req.Kind == history.Get || req.Kind == history.CAS {
-		return a.Result
-	}
-	return nil
 }
 
 // A lastLine passes a program's standard error on and remembers the last line.

@@ -65,7 +65,15 @@ func TestWhatAClientProgramSays(t *testing.T) {
 	}
 }
 
-// TestAnAnswerThatComesLateIsNotTakenForTheNext: the second question's answer is the second line.
+func TestDataPassesThrough(t *testing.T) {
+	c := dialShell(t, `while read x; do echo '{"outcome":"ok","data": '"$x"'}'; done`)
+	got := c.Do(t.Context(), history.Request{Kind: "add", Key: "k", Data: `{"element":7}`})
+	if want := `{"op":"add","key":"k","data":{"element":7},`; !strings.HasPrefix(string(got.Data), want) {
+		t.Errorf("%+v, want the request echoed as %s…", got, want)
+	}
+}
+
+// TestAnAnswerThatComesLateIsNotTakenForTheNext: the second request's answer is the second line.
 func TestAnAnswerThatComesLateIsNotTakenForTheNext(t *testing.T) {
 	c := dialShell(t, `n=0; while read x; do n=$((n+1)); [ $n = 2 ] && sleep 0.3; echo '{"outcome":"ok","result":"'$n'"}'; done`)
 	if err := c.(workload.Warmer).Warm(t.Context()); err != nil {

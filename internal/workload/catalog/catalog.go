@@ -1,0 +1,98 @@
+// Package catalog is the table of workloads. A workload defines operations, their payloads and the checks of their
+// history. The load generator, the scenario parser and the judge all read this table.
+//
+// Latency, expectations, diagnosis and reports use only the envelope of an operation (id, client, key, kind, times,
+// outcome, node). Its payload belongs to the workload.
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/checker"
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// Default is the workload of a scenario or plan that names none.
+const Default = "kv"
+
+// Workloads has one row for each workload.
+var Workloads = []Workload{
+	keyValue,
+}
+
+// A Workload is one row of [Workloads].
+type Workload struct {
+	Name  string
+	Ops   []string // operation names, in the order of a plan's mix
+	Reads []string // the Ops that change nothing; a name means the same in every workload
+	// Stream returns the request of operation number id. The generator chooses kind, key and time. Stream must be a
+	// pure function, and what it writes must be unique to id: retries and crash recovery call it, too.
+	Stream func(id int64, kind history.Kind, key string) history.Request
+	// Final returns the request that reads a written key after all faults are healed.
+	Final func(key string) history.Request
+	// Check judges a whole history, final reads included. An error means that the history is malformed.
+	Check func(ctx context.Context, ops []history.Op, limits checker.Options) (Report, error)
+	// Online returns a checker that runs during the load; it may be nil.
+	Online func() OnlineChecker
+}
+
+// An OnlineChecker receives operations as they return and reports the first violation.
+type OnlineChecker interface {
+	Add(op *history.Op) (text string, bad bool)
+}
+
+// A Report is the result of a workload's checks.
+type Report struct {
+	Checks   []run.Check // the most important first
+	KeyValue *KeyValue   // details for consistency and durability in result.json; nil for other workloads
+}
+
+// Named returns the workload called name; "" means [Default].
+func Named(name string) (Workload, error) {
+	i := slices.IndexFunc(Workloads, func(w Workload) bool { return w.Name == cmp.Or(name, Default) })
+	if i < 0 {
+		return Workload{}, fmt.Errorf("unknown workload %q; want one of %s", name, strings.Join(Names(), ", "))
+	}
+	return Workloads[i], nil
+}
+
+// Names returns the names of all workloads.
+func Names() (names []string) {
+	for _, w := range Workloads {
+		names = append(names, w.Name)
+	}
+	return names
+}
+
+// Ops returns the operation names of all workloads, each once.
+func Ops() (ops []string) {
+	for _, w := range Workloads {
+		for _, op := range w.Ops {
+			if !slices.Contains(ops, op) {
+				ops = append(ops, op)
+			}
+		}
+	}
+	return ops
+}
+
+// IsRead reports whether an operation changes nothing in the store.
+func IsRead(kind history.Kind) bool {
+	for i := range Workloads {
+		if slices.Contains(Workloads[i].Reads, string(kind)) {
+			return true
+		}
+	}
+	return false
+}
+
+// Write returns a request of the workload's first writing operation, to probe whether a store accepts writes.
+func (w Workload) Write(key string) history.Request {
+	i := slices.IndexFunc(w.Ops, func(op string) bool { return !slices.Contains(w.Reads, op) })
+	return w.Stream(1, history.Kind(w.Ops[max(i, 0)]), key)
+}

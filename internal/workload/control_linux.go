@@ -1,0 +1,37 @@
+package workload
+
+import "time"
+
+// fdControl is the load generator's end of the socket pair to its supervisor.
+const fdControl = 3
+
+// A call is one line from the supervisor. The load generator answers each with
+// a reply of the same number, in any order.
+type call struct {
+	ID     int64         `json:"id"`
+	Verb   string        `json:"verb"` // dial, calibrate, run, end, stop, final, probe, finish, role
+	Spec   *Spec         `json:"spec,omitempty"`
+	Keys   []string      `json:"keys,omitempty"`
+	Within time.Duration `json:"within_ns,omitempty"`
+	End    time.Duration `json:"end_ns,omitempty"`
+	Probe  *Probe        `json:"probe,omitempty"`
+
+	Roles    bool        `json:"roles,omitempty"`    // the supervisor answers questions for the leader
+	Question int64       `json:"question,omitempty"` // of role: the question that Role answers
+	Role     *roleAnswer `json:"role,omitempty"`
+}
+
+// An answer is one line from the load generator; number 0 is news.
+type answer struct {
+	ID      int64   `json:"id"`
+	Error   string  `json:"error,omitempty"`
+	MaxPerS float64 `json:"max_per_s,omitempty"`
+	Report  *Report `json:"report,omitempty"`
+	Back    *Back   `json:"back,omitempty"`
+	News
+
+	Refusal *Refusal `json:"refusal,omitempty"` // of probe
+
+	RoleOf   string `json:"role_of,omitempty"` // the node that the supervisor shall ask for the leader
+	Question int64  `json:"question,omitempty"`
+}

@@ -1,0 +1,286 @@
+package workload
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"runtime/debug"
+	"sync"
+	"syscall"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/sys/sched"
+	"brownout/internal/sys/timerfd"
+)
+
+// How the load generator is scheduled; see keepTime.
+const (
+	priority  = 10 // real-time, less than the wire's
+	busyLimit = 500 * time.Millisecond
+	niceness  = -10
+)
+
+// Serve is the load generator's process, "brownout _load". It ends when its
+// supervisor closes the connection.
+func Serve(dialers Dialers) int {
+	debug.SetGCPercent(400) // a collection is lateness; the heap is small
+	warn(sched.Favour(niceness))
+	if err := syscall.SetNonblock(fdControl, true); err != nil {
+		fmt.Fprintln(os.Stderr, "load: this is a helper of brownout's, not a command:", err)
+		return 2
+	}
+	syscall.CloseOnExec(fdControl)
+	s := &service{conn: os.NewFile(fdControl, "supervisor"), dialers: dialers}
+	err := s.serve()
+	s.close()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "load:", err)
+		return 1
+	}
+	return 0
+}
+
+// warn logs an error that does not stop the load.
+func warn(err error) {
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "load (going on without):", err)
+	}
+}
+
+// keepTime gives this process a real-time priority until the end of an open loop:
+// its clients stand for machines of their own, which nodes and their neighbours do
+// not slow down, and what is sent late is no open loop. Where that is not allowed, or
+// a thread takes a whole CPU, it stays favoured among the ordinary. A closed loop has
+// nothing to be late for, and would interrupt nodes for each answer.
+func keepTime() (end func()) {
+	busy, over := make(chan os.Signal, 1), make(chan struct{})
+	signal.Notify(busy, syscall.SIGXCPU)
+	if err := sched.RealTime(priority, busyLimit, false); err != nil {
+		signal.Stop(busy)
+		warn(errors.Join(err, sched.Favour(niceness))) // some threads may have it
+		return func() {}
+	}
+	var watch sync.WaitGroup
+	watch.Go(func() {
+		select {
+		case <-busy:
+			warn(fmt.Errorf("real-time priority: a thread ran for %v without a rest", busyLimit))
+		case <-over:
+		}
+		warn(sched.Favour(niceness))
+	})
+	return func() {
+		close(over)
+		watch.Wait()
+		signal.Stop(busy)
+	}
+}
+
+// A service is the process's side of the conversation.
+type service struct {
+	conn    *os.File
+	dialers Dialers
+	outMu   sync.Mutex
+	jobs    sync.WaitGroup
+	roles   roleQuestions
+
+	mu    sync.Mutex // of what follows; the supervisor asks for one job at a time
+	busy  bool
+	stop  context.CancelFunc // of the job
+	pool  *pool
+	spool *os.File
+}
+
+func (s *service) send(a answer) {
+	b, err := json.Marshal(a)
+	if err != nil {
+		b = fmt.Appendf(nil, `{"id":%d,"error":%q}`, a.ID, err.Error())
+	}
+	s.outMu.Lock()
+	defer s.outMu.Unlock()
+	_, _ = s.conn.Write(append(b, '\n')) // a supervisor that has gone ends us through the reader
+}
+
+// serve answers calls until the supervisor hangs up.
+func (s *service) serve() error {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer s.jobs.Wait()
+	defer cancel()
+	in := json.NewDecoder(bufio.NewReader(s.conn))
+	for {
+		var c call
+		err := in.Decode(&c)
+		if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("read call: %w", err)
+		}
+		if c.Roles && c.Spec != nil {
+			c.Spec.leaderOf = s.leaderOf
+		}
+		if c.Role != nil {
+			s.roles.answer(c.Question, *c.Role)
+			s.send(answer{ID: c.ID})
+			continue
+		}
+		if c.Verb == "stop" {
+			s.mu.Lock()
+			if s.stop != nil {
+				s.stop()
+			}
+			s.mu.Unlock()
+			s.send(answer{ID: c.ID})
+			continue
+		}
+		if c.Verb == "end" {
+			a := answer{ID: c.ID}
+			if err := s.endAt(c.End); err != nil {
+				a.Error = err.Error()
+			}
+			s.send(a)
+			continue
+		}
+		if c.Verb == "finish" { // whatever goes on was given up
+			s.mu.Lock()
+			if s.stop != nil {
+				s.stop()
+			}
+			s.mu.Unlock()
+			s.jobs.Wait()
+		}
+		s.mu.Lock()
+		if s.busy {
+			s.mu.Unlock()
+			s.send(answer{ID: c.ID, Error: "load generator: " + c.Verb + " while it is busy"})
+			continue
+		}
+		job, stop := context.WithCancel(ctx)
+		s.busy, s.stop = true, stop
+		s.mu.Unlock()
+		s.jobs.Go(func() {
+			a := answer{ID: c.ID}
+			if err := s.do(job, c, &a); err != nil {
+				a.Error = c.Verb + ": " + err.Error()
+			}
+			s.mu.Lock()
+			s.busy, s.stop = false, nil
+			s.mu.Unlock()
+			stop()
+			s.send(a)
+		})
+	}
+}
+
+func (s *service) endAt(end time.Duration) error {
+	s.mu.Lock()
+	p := s.pool
+	s.mu.Unlock()
+	if p == nil {
+		return errors.New("no load is offered")
+	}
+	return p.endAt(end)
+}
+
+func (s *service) do(ctx context.Context, c call, a *answer) (err error) {
+	if c.Verb == "finish" {
+		return s.finish()
+	}
+	if c.Spec == nil {
+		return errors.New("no spec")
+	}
+	d, err := s.dialers(c.Spec.Target)
+	if err != nil {
+		return err
+	}
+	if err := s.open(ctx, d, *c.Spec); err != nil {
+		return err
+	}
+	switch c.Verb {
+	case "dial": // open has done it
+	case "calibrate":
+		a.MaxPerS, err = s.pool.calibrate(ctx, c.Within)
+	case "run":
+		if err := c.Spec.checkRun(); err != nil {
+			return err
+		}
+		timer, err := timerfd.New()
+		if err != nil {
+			return err
+		}
+		defer timer.Close()
+		if !c.Spec.Load.Closed {
+			defer keepTime()()
+		}
+		rep, err := s.pool.run(ctx, timer.Sleep, func(n News) { s.send(answer{News: n}) })
+		a.Report = &rep
+		return err
+	case "probe":
+		if c.Probe == nil {
+			return errors.New("no probe")
+		}
+		a.Refusal, err = c.Probe.send(ctx, d, *c.Spec)
+	case "final":
+		keys, began := c.Keys, time.Now()
+		if keys == nil {
+			keys = s.pool.written.keys()
+		}
+		a.Back = &Back{Keys: len(keys)}
+		a.Back.Missing, err = s.pool.finalReads(ctx, d, keys, c.Within)
+		a.Back.Took = time.Since(began)
+		return err
+	default:
+		err = errors.New("unknown verb")
+	}
+	return err
+}
+
+// open makes the clients and the spool once; later specs change the times and the rate.
+func (s *service) open(ctx context.Context, d Dialer, spec Spec) error {
+	if s.pool != nil {
+		s.pool.adopt(spec)
+		return nil
+	}
+	if err := spec.check(); err != nil {
+		return err
+	}
+	spool, err := os.OpenFile(spec.Spool, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	if err != nil {
+		return fmt.Errorf("open spool: %w", err)
+	}
+	p, err := newPool(ctx, spec, d, history.NewRecorder(spool))
+	if err != nil {
+		return errors.Join(err, spool.Close())
+	}
+	s.mu.Lock()
+	s.pool, s.spool = p, spool
+	s.mu.Unlock()
+	return nil
+}
+
+// finish makes the spool and the history whole and durable.
+func (s *service) finish() error {
+	if s.pool == nil {
+		return nil
+	}
+	if err := s.pool.rec.End(); err != nil {
+		return err
+	}
+	if err := s.spool.Sync(); err != nil {
+		return fmt.Errorf("sync spool: %w", err)
+	}
+	return finish(s.pool.spec)
+}
+
+func (s *service) close() {
+	if s.pool != nil {
+		s.pool.close()
+		_ = s.spool.Close() // synced by finish, or given up
+	}
+}

@@ -1,0 +1,185 @@
+package workload
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"brownout/checker"
+	"brownout/internal/analysis/judge"
+	"brownout/internal/clock"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/workload/catalog"
+)
+
+// set is a complete workload: clients add unique elements to sets, and the final read must find each acknowledged one.
+var set = catalog.Workload{
+	Name:  "set",
+	Ops:   []string{"add", "members"},
+	Reads: []string{"members"},
+	Stream: func(id int64, kind history.Kind, key string) history.Request {
+		req := history.Request{Kind: kind, Key: key}
+		if kind == "add" {
+			req.Data = history.Data(strconv.FormatInt(id, 10))
+		}
+		return req
+	},
+	Final: func(key string) history.Request { return history.Request{Kind: "members", Key: key} },
+	Check: checkSet,
+}
+
+func checkSet(_ context.Context, ops []history.Op, _ checker.Options) (catalog.Report, error) {
+	c := run.Check{Name: "complete", Verdict: run.Inconclusive, Why: "no add was acknowledged"}
+	final := map[string][]int64{}
+	for _, op := range slices.Backward(ops) {
+		var element int64
+		var members []int64
+		if err := op.Data.Decode(&element, &members); err != nil {
+			return catalog.Report{}, err
+		}
+		found, read := final[op.Key]
+		switch {
+		case op.Outcome != history.OK:
+		case op.Phase == "final":
+			final[op.Key] = members
+		case op.Kind != "add":
+		case !read:
+			c.Verdict, c.Why = run.Inconclusive, op.Key+" has no final read"
+			return catalog.Report{Checks: []run.Check{c}}, nil
+		case !slices.Contains(found, element):
+			c.Verdict, c.Why, c.Ops = run.Violation, fmt.Sprintf("%s lost element %d", op.Key, element), []int64{op.ID}
+			return catalog.Report{Checks: []run.Check{c}}, nil
+		default:
+			c.Verdict, c.Why = run.Pass, "no element lost"
+		}
+	}
+	return catalog.Report{Checks: []run.Check{c}}, nil
+}
+
+// A setStore is an in-memory store for the set workload, and its own client.
+type setStore struct {
+	mu     sync.Mutex
+	sets   map[string][]history.Data
+	adds   int
+	lose   int // the add that is acknowledged and dropped
+	lost   history.Data
+	refuse history.Kind
+}
+
+func (s *setStore) Dial(context.Context, Cluster) (Client, error) { return s, nil }
+func (s *setStore) Close() error                                  { return nil }
+
+func (s *setStore) Do(_ context.Context, req history.Request) history.Reply {
+	time.Sleep(3 * time.Millisecond)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	rep := history.Reply{Outcome: history.OK, Node: "n1"}
+	if req.Kind == s.refuse {
+		rep.Outcome, rep.Err = history.Fail, errors.New("refused")
+	} else if req.Kind == "members" {
+		text, _ := json.Marshal(s.sets[req.Key])
+		rep.Data = history.Data(text)
+	} else if s.adds++; s.adds == s.lose {
+		s.lost = req.Data
+	} else {
+		s.sets[req.Key] = append(s.sets[req.Key], req.Data)
+	}
+	return rep
+}
+
+// recordRun runs a plan's load against a store and writes the run directory.
+func recordRun(t *testing.T, dir string, pl plan.Plan, d Dialer) {
+	t.Helper()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	end := pl.Phases[0].End
+	spec := Spec{
+		Zero: clock.Raw() + int64(10*time.Millisecond), Load: pl.Load, Seed: pl.Seed, End: end,
+		Spool: filepath.Join(dir, run.SpoolFile), History: filepath.Join(dir, run.HistoryFile),
+	}
+	var spool bytes.Buffer
+	p, err := newPool(t.Context(), spec, d, history.NewRecorder(&spool))
+	must(err)
+	report, err := p.run(t.Context(), sleepUntil, nil)
+	must(err)
+	_, err = p.finalReads(t.Context(), d, p.written.keys(), time.Second)
+	must(errors.Join(err, p.rec.End(), os.WriteFile(spec.Spool, spool.Bytes(), 0o644), finish(spec)))
+	for name, lines := range map[string][]any{
+		run.PlanFile:     {pl},
+		run.ManifestFile: {run.Manifest{Schema: run.ManifestSchema}},
+		run.EventsFile: {
+			run.Event{Type: run.PhaseStarted, Phase: "baseline"},
+			run.Event{T: int64(end), Type: run.LoadEnded, Data: run.Pack(report)},
+			run.Event{T: int64(end), Type: run.RunEnded},
+		},
+	} {
+		var b bytes.Buffer
+		for _, line := range lines {
+			must(json.NewEncoder(&b).Encode(line))
+		}
+		must(os.WriteFile(filepath.Join(dir, name), b.Bytes(), 0o644))
+	}
+}
+
+func TestAWorkloadIsOneFileAndOneRow(t *testing.T) {
+	before := catalog.Workloads
+	catalog.Workloads = append(slices.Clone(before), set)
+	t.Cleanup(func() { catalog.Workloads = before })
+	pl := plan.Plan{
+		Schema: plan.Schema, Seed: 7, Target: plan.Target{Kind: "exec", Nodes: 1},
+		Phases: []plan.Phase{{Name: "baseline", End: 2 * time.Second}},
+		Load: plan.Load{
+			Kind: "set", Keys: 10, Dist: "uniform", Rate: 200, Clients: 8, Timeout: time.Second,
+			Mix: []plan.Share{{Kind: "add", P: 0.7}, {Kind: "members", P: 0.3}},
+		},
+	}
+	for _, tt := range []struct {
+		name    string
+		store   *setStore
+		verdict run.Verdict
+		reason  run.Reason
+	}{
+		{"correct", &setStore{}, run.Pass, run.Held},
+		{"loses an element", &setStore{lose: 50}, run.Violation, run.CheckFailed},
+		{"cannot be read", &setStore{refuse: "members"}, run.Inconclusive, run.Undecided},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			dir := t.TempDir()
+			tt.store.sets = map[string][]history.Data{}
+			synctest.Test(t, func(t *testing.T) { recordRun(t, dir, pl, tt.store) })
+			res, err := judge.Judge(t.Context(), os.DirFS(dir), judge.Options{})
+			if err != nil || res.Verdict != tt.verdict || res.Reason != tt.reason || len(res.Checks) != 1 {
+				t.Fatalf("%s (%s): %s; checks %+v, error %v", res.Verdict, res.Reason, res.Why, res.Checks, err)
+			}
+			if lost := string(tt.store.lost); lost != "" && !strings.HasSuffix(res.Why, "lost element "+lost) {
+				t.Errorf("why = %q, want element %s", res.Why, lost)
+			}
+			for _, op := range set.Ops {
+				if got := res.Phases[0].Ops[op].Response; got.N < 50 || got.P50 != int64(3*time.Millisecond) {
+					t.Errorf("latency of %s = %+v, want a p50 of 3 ms in simulated time", op, got)
+				}
+			}
+			ops, _, err := history.ReadFiles(os.DirFS(dir), run.HistoryFile, run.SpoolFile)
+			if _, kvErr := checker.Check(t.Context(), ops, checker.Options{}); err != nil || kvErr == nil {
+				t.Errorf("the key-value checker accepted a history of sets (reading it: %v)", err)
+			}
+		})
+	}
+}
