@@ -44,7 +44,7 @@ const (
 	maxForbidden    = 16 << 20
 )
 
-// An assignment is the question which writes made what operations found.
+// An assignment is the problem of matching each read to the write that it observed.
 type assignment struct {
 	piece piece
 	ops   []op // without refused swaps that did not say what they found; last, if the piece begins with a value, an invented write of it
@@ -223,7 +223,7 @@ func (a *assignment) answers(core map[int32]bool, without func(int32) bool) []in
 	return out
 }
 
-// makers know who can have made what was found.
+// makers index the writes that can have produced an observed value.
 type makers struct {
 	ops     []op
 	absent  bool               // the key was absent at the start

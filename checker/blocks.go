@@ -41,7 +41,7 @@ import (
 // tombstone, a value that is written twice or can be taken apart in two ways:
 // such keys are not for this engine.
 
-// A ruling is what the block engine says of a key.
+// A ruling is the block engine's result for one key.
 type ruling struct {
 	verdict Verdict // Unknown: not for this engine
 	why     string  // of Unknown and Illegal
@@ -65,8 +65,7 @@ type kept struct {
 	latest     int32 // reader with the latest call
 }
 
-// A fact is what the engine needs of an operation, close together: a history of
-// millions is many times what a processor's cache holds.
+// A fact packs the fields of an operation that the engine needs, for cache locality on histories of millions.
 type fact struct {
 	call, ret int64
 	wrote     int32 // version, if it writes

@@ -1,22 +1,16 @@
-// Package checker decides whether a recorded history is linearizable, and
-// whether acknowledged writes survived.
+// Package checker decides whether a recorded history is linearizable, and whether acknowledged writes survived.
 //
-// The idea: linearizability is local (Herlihy and Wing 1990), so a history is
-// split by key and each key is judged alone. Where values are unique, a read
-// names its write, and blocks of versions decide in O(n log n) (blocks.go). Where
-// they are not, unknown outcomes are dropped or bounded as far as that is exact
-// (prune.go), and long keys are cut where nothing is open and the state is forced
-// (cut.go). For what is left, the question is which write each read saw. Of a key
-// to which clients only append, the longest list says so (list.go); else blocks decide
-// for certain answers, and rule out others (assign.go, choice.go). They take turns with porcupine's search (porcupine.go), within a budget of time and memory.
-// Conflicts are told in words (explain.go).
+// Linearizability is local (Herlihy and Wing 1990), so each key is checked alone. With unique values, a read identifies
+// its write, and the block engine decides in O(n log n) (blocks.go). Otherwise, unknown outcomes are dropped or bounded
+// where that is exact (prune.go), and long keys are split where no operation is in flight and the state is known
+// (cut.go). What remains is to match reads to writes. For an append-only key the longest list gives the match
+// (list.go); for others the block engine tests candidate matches (assign.go, choice.go), alternating with porcupine's
+// search (porcupine.go) within a time and memory budget. explain.go describes conflicts.
 //
-// Tests hold both engines against each other on random histories: a linearization
-// found by blocks is replayed, a contradiction is searched by porcupine. When the
-// budget ends first the verdict is Unknown, with the reason; it is never a pass.
+// Tests cross-check both engines on random histories: a linearization found by blocks is replayed, and a contradiction
+// is searched by porcupine. If the budget runs out, the verdict is Unknown with a reason, never a pass.
 //
-// It does not judge operations on several keys, and imports nothing of ours
-// but the history.
+// Operations on several keys are not supported.
 package checker
 
 import (
@@ -36,7 +30,7 @@ import (
 // A Verdict is the checker's answer.
 type Verdict string
 
-// Answers. Unknown is not OK: the search ended before it was done.
+// Verdicts. Unknown is not OK: the search did not finish.
 const (
 	OK      Verdict = "ok"
 	Illegal Verdict = "illegal"
@@ -46,21 +40,20 @@ const (
 // Options bound a check. Zero values mean the default beside each field.
 type Options struct {
 	Budget  time.Duration // wall time of the search; 2 min
-	Memory  int64         // bytes that the search may add to the heap; half of what there is, at most 2 GiB
+	Memory  int64         // bytes that the search may add to the heap; half of the available memory, at most 2 GiB
 	Workers int           // keys searched at once; GOMAXPROCS
-	Keys    int           // bad keys that are explained; 20
-	Untimed bool          // times are places in a file, in words too
-	Names   Names         // how operations are called in words; as "client 3's put"
+	Keys    int           // violating keys to explain; 20
+	Untimed bool          // times are line numbers, and are printed as such
+	Names   Names         // names of operations in messages; like "client 3's put"
 	Lock    bool          // keys are locks, free at the start: swaps acquire and release them
-	Explain time.Duration // wall time for shrinking counterexamples without a known shape; 5 s
+	Explain time.Duration // wall time for shrinking counterexamples of no known pattern; 5 s
 }
 
-// Names call an operation as the tool does that recorded it.
+// Names returns an operation's name in the terms of the tool that recorded it.
 type Names interface{ Name(*Operation) string }
 
-// Values print values as that tool does. Names may do so, too. It is asked for what was written, which
-// may be an element, or for what the key held as a whole; nil is the key without a value. An empty
-// answer means the text in quotes.
+// Values is an optional extension of [Names] that prints values as that tool does. A value is either what was written,
+// which may be a list element, or a key's whole content; nil is an absent key. An empty result selects the quoted text.
 type Values interface {
 	Value(v *string, whole bool) string
 }
@@ -74,25 +67,25 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// A Result is what a check found.
+// A Result is the outcome of [Check].
 type Result struct {
 	Model   string // "kv"
 	Verdict Verdict
 	Engine  string // "blocks", or "porcupine" if it had to search some key
-	Ops     int    // of the history, all outcomes; the state at the start, if it is told as one, is none
+	Ops     int    // operations of all outcomes, without a synthetic initial write
 	Keys    int
 	CPU     time.Duration // the workers' busy time, summed
-	Why     string        // of Unknown
+	Why     string        // reason for Unknown
 
-	Illegal   int        // keys that are illegal; Conflicts explains the best of them
-	Conflicts []Conflict // the most telling first, then in the order of time
+	Illegal   int        // keys that are not linearizable; Conflicts explains the clearest
+	Conflicts []Conflict // the clearest first, then in time order
 	Found     int        // distinct conflicts counted on all bad keys
 
-	// What the history could show. An OK without reads says nothing.
+	// Counts show how much evidence the history holds. An OK without reads proves nothing.
 	Counts Counts
 }
 
-// Counts say how informative a history is.
+// Counts classify the operations of a history.
 type Counts struct {
 	Reads   int // completed gets and cas, each of which constrains the order
 	Writes  int // acknowledged writes
@@ -110,14 +103,14 @@ type Conflict struct {
 	Label string  // stale read, lost update, ...
 	Ops   []int64 // the operations that contradict each other, in the order of their calls
 	Text  string  // one or two sentences
-	At    int64   // ns since the run's start when it could be known
+	At    int64   // earliest time at which it was detectable, in ns since the run's start
 	More  int     // further conflicts on the same key
 
-	Arrows []string     // where two versions would each have to precede the other: why
-	Core   []history.Op // Ops, and who wrote what they found; in the order of their calls
+	Arrows []string     // the ordering constraints that form the cycle
+	Core   []history.Op // Ops and the writes that they read, in call order
 }
 
-// An InvalidError says that a history is not one: no verdict follows from it.
+// An InvalidError reports a malformed history, which gets no verdict.
 type InvalidError struct {
 	Index int // of the operation in the history, from 0
 	Op    int64
@@ -480,7 +473,7 @@ func (res *Result) count(h *history.Op) {
 	}
 }
 
-// An answer is what came of one key.
+// An answer is the result for one key.
 type answer struct {
 	verdict  Verdict
 	why      string

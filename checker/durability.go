@@ -19,7 +19,7 @@ type DurabilityResult struct {
 	Verdict      Verdict // OK, Lost or Unknown
 	Acknowledged int     // puts, swapped cas, appends and deletes that were acknowledged
 	Lost         []LostWrite
-	Why          string // of Unknown
+	Why          string // reason for Unknown
 }
 
 // A LostWrite is an acknowledged write that a final read cannot explain.
@@ -29,22 +29,19 @@ type LostWrite struct {
 	Text string
 }
 
-// Durability tells which acknowledged writes are certainly gone, by the reads
-// of phase "final". It has no false alarms; a write that was overwritten cannot
-// be missed, which is why appends show the most.
+// Durability returns the acknowledged writes that the reads of phase "final" prove lost. It has no false positives. The
+// loss of an overwritten write is invisible, so appends detect the most.
 //
-// The rule, for a final read r of a value that was made by a base write b and
-// the elements after it: an acknowledged write w that is none of them and
-// returned before r was called must have come before b in any order. If it was
-// called after b returned (or after the return of an operation that saw b), it
-// cannot have: it is lost. Where there is no base, the value grew from the
-// absent key: then w must precede a delete that left the key absent.
+// Let a final read r return a base write b followed by appended elements. An acknowledged write w that is none of these
+// and returned before r was called must precede b. If w was called after b returned (or after an operation that saw b
+// returned), it cannot: w is lost. Without a base, the value grew from the absent key, and w must precede a delete that
+// left the key absent.
 func Durability(ops []history.Op) DurabilityResult {
 	res, _ := DurabilityContext(context.Background(), ops) // it only fails if its context ends
 	return res
 }
 
-// DurabilityContext is [Durability], until ctx ends. Its error is ctx's.
+// DurabilityContext is [Durability] with cancellation. Its only error is ctx's.
 func DurabilityContext(ctx context.Context, ops []history.Op) (DurabilityResult, error) {
 	res := DurabilityResult{Verdict: OK}
 	var unread, unclear []string

@@ -9,32 +9,30 @@ import (
 	"brownout/internal/history"
 )
 
-// A Level is what reads of one mode (by the leader, by followers, ...) kept of
-// what is weaker than linearizability. It is a diagnosis of a history that is
-// not linearizable: of one that is, all of it holds.
+// A Level reports which consistency levels below linearizability the reads of one mode (from the leader, from
+// followers, ...) satisfied. A linearizable history satisfies all of them.
 //
-// Everything counted is certain: version a is older than b only if a was there
-// before b's write was called, and b is there only after its write, or a read of
-// it, has returned. So numbers are lower bounds.
+// Counts are lower bounds. Version a is older than b only if a was visible before b's write was called, and b is
+// visible only after its write, or a read of it, has returned.
 type Level struct {
 	Mode  string
 	Reads int
 
 	Stale       int   // reads of a version that had been overwritten before they were called
-	StaleMax    int64 // ns since then, at most
-	StaleP99    int64 // of all reads
-	VersionsMax int   // writes that a read missed, at most
+	StaleMax    int64 // greatest staleness, in ns
+	StaleP99    int64 // p99 staleness over all reads
+	VersionsMax int   // most writes that one read missed
 
-	ReadYourWrites    Guarantee // a client finds its own last write, or a newer one
-	MonotonicReads    Guarantee // and nothing older than what it found before
-	MonotonicWrites   Guarantee // whoever finds a client's write does not then find an earlier one of the same client
-	WritesFollowReads Guarantee // nor what that client had found before it wrote
+	ReadYourWrites    Guarantee // a client reads its own last write, or a newer one
+	MonotonicReads    Guarantee // a client never reads an older version than before
+	MonotonicWrites   Guarantee // a reader of a client's write does not then read an earlier write of that client
+	WritesFollowReads Guarantee // a reader of a write does not then read what its writer had read before
 }
 
-// A Guarantee counts how often it could be broken, and was.
+// A Guarantee counts how often a session guarantee was exercised and violated.
 type Guarantee struct {
 	Checked, Broken int
-	First           int64 // the operation that first broke it
+	First           int64 // id of the first operation that violated it
 }
 
 func (g *Guarantee) note(broken bool, id int64) {
@@ -60,14 +58,13 @@ func (v *version) olderThan(w *version) bool { return v.there < w.call }
 // maxMissed bounds how many writes are counted that one read missed.
 const maxMissed = 1000
 
-// Levels says which weaker levels hold, by read mode, in the order of their
-// names. mode may return "" for reads that are not to be judged.
+// Levels returns the weaker consistency levels of each read mode, sorted by mode. mode returns "" for reads to skip.
 func Levels(ops []history.Op, mode func(*history.Op) string) []Level {
 	levels, _ := LevelsContext(context.Background(), ops, mode) // it only fails if its context ends
 	return levels
 }
 
-// LevelsContext is [Levels], until ctx ends. Its error is ctx's.
+// LevelsContext is [Levels] with cancellation. Its only error is ctx's.
 func LevelsContext(ctx context.Context, ops []history.Op, mode func(*history.Op) string) ([]Level, error) {
 	levels := map[string]*Level{}
 	stale := map[string][]int64{}

@@ -30,9 +30,8 @@ func roomHere(root fs.FS) room {
 	return room{mostMemory, ""}
 }
 
-// LimitMemory has the garbage collector work harder when the process comes near to what it can get: else
-// its heap may grow to twice of what it holds, and be killed for that. It leaves a limit alone that the
-// environment sets.
+// LimitMemory sets the GC's soft memory limit near the available memory. Otherwise the heap can grow to twice its live
+// size and cause an OOM kill. A limit from the environment is kept.
 func LimitMemory() {
 	if r := freeHere(os.DirFS("/")); r.why != "" && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(r.bytes / 10 * 9)

@@ -9,13 +9,10 @@ import (
 	"brownout/internal/history"
 )
 
-// An Online looks for contradictions while a history is being recorded, with
-// bounded memory. What it finds is certain (two versions of a key of which each
-// would have to precede the other, as in finder.pairs; a cas whose answer
-// contradicts itself; an append that is there twice), as far as values are unique
-// and deletes write tombstones (a delete that is still open could explain an
-// absent key); what it does not find may still be there. Operations come in any
-// order, each when its outcome is known.
+// An Online finds violations while a history is being recorded, with bounded memory: two versions of a key that must
+// each precede the other, a self-contradictory cas reply, or a duplicated append. It can miss violations. It has no
+// false positives if values are unique and deletes write tombstones (a delete in flight could explain an absent key).
+// Operations arrive in any order, each when its outcome is known.
 //
 // It is not safe for concurrent use.
 type Online struct {
@@ -58,11 +55,10 @@ type onlineKey struct {
 	blurred bool     // absent is no single version any more
 }
 
-// NewOnline returns an Online that has seen nothing.
+// NewOnline returns an empty Online.
 func NewOnline() *Online { return &Online{keys: map[string]*onlineKey{}} }
 
-// Add takes the next operation. bad reports that the history is not
-// linearizable, and text why.
+// Add checks the next operation. bad reports that the history is not linearizable, and text explains why.
 func (c *Online) Add(o *history.Op) (text string, bad bool) {
 	if o.Outcome == history.Fail {
 		return "", false

@@ -9,9 +9,8 @@ import (
 
 // These names are for other modules, which cannot import brownout's packages below internal.
 
-// An Operation is one operation of one client, with what it was told: a history is a list of them, in
-// any order. A client has one operation at a time, and after one of unknown outcome it goes on
-// under a new number.
+// An Operation is one client request with its reply. A history is a list of them, in any order. A client has one
+// operation in flight at a time, and continues under a new number after an unknown outcome.
 type Operation = history.Op
 
 // A Kind is what an operation does to its key.

@@ -325,7 +325,7 @@ func searchInOrder(ops []op, before []int32, l *limit, until time.Time) Verdict 
 	return Illegal
 }
 
-// A Mark is something that happened beside the operations, for a picture.
+// A Mark is an event, such as a fault, to draw beside the operations.
 type Mark struct {
 	Row        string // marks of one row are drawn on one line
 	Start, End int64
@@ -335,9 +335,8 @@ type Mark struct {
 // drawWithin bounds the search that a picture is of: it may be exponential.
 const drawWithin = 300 * time.Millisecond
 
-// Visualize writes porcupine's picture of a few operations on one key, a page
-// of HTML. It is of porcupine's own search: the longest orders that work, as far
-// as they were found in a moment. Each client has a row, "client 3".
+// Visualize writes porcupine's HTML visualization of a few operations on one key. It shows the longest valid partial
+// orders that a brief search finds, with one row for each client.
 func Visualize(ops []history.Op, marks []Mark, to io.Writer) error {
 	return Draw(ops, marks, Labels{
 		Client:    func(client int) string { return fmt.Sprint("client ", client) },
@@ -346,14 +345,14 @@ func Visualize(ops []history.Op, marks []Mark, to io.Writer) error {
 	}, to)
 }
 
-// Labels are the words in a picture. They return plain text, never HTML.
+// Labels supply the text of a visualization. They return plain text, never HTML.
 type Labels struct {
 	Client    func(client int) string
 	Operation func(*Operation) string
 	State     func(value *string) string
 }
 
-// Draw is [Visualize] with other words.
+// Draw is [Visualize] with custom labels.
 func Draw(ops []history.Op, marks []Mark, label Labels, to io.Writer) error {
 	t := newTexts()
 	end := int64(math.MinInt64)

@@ -15,7 +15,7 @@ import (
 // and all who found its value: a write and the earliest return and latest call are all that it takes.
 // What is not that simple, or not right, is judged as all other keys are.
 
-// registers takes all operations of a history in, one after the other.
+// registers is a streaming checker for keys with only reads and unique writes.
 type registers struct {
 	keys []register // by their place in the store
 

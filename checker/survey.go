@@ -7,9 +7,8 @@ import (
 	"brownout/internal/history"
 )
 
-// A Survey takes a history in, one operation after the other, and checks it in a fraction of the
-// memory that [Check] needs: it keeps the operations in a [history.Store] and looks at one key
-// after the other.
+// A Survey checks a streamed history in a fraction of the memory that [Check] needs: it keeps the operations in a
+// [history.Store] and decodes one key at a time.
 type Survey struct {
 	store  history.Store
 	res    Result
@@ -19,14 +18,14 @@ type Survey struct {
 	registers *registers
 }
 
-// NewSurvey returns a survey of nothing yet.
+// NewSurvey returns an empty survey.
 func NewSurvey() *Survey {
 	r := newRules(nil)
 	r.n = page // as clients' numbers may be higher than the first operations'
 	return &Survey{res: Result{Model: "kv", Engine: "blocks", Verdict: OK}, rules: r, registers: newRegisters()}
 }
 
-// Add takes the next operation, of which it keeps nothing.
+// Add adds the next operation. It does not retain o.
 func (s *Survey) Add(o *history.Op) {
 	s.rules.n++
 	s.broken = s.broken || !s.rules.take(o)
@@ -34,7 +33,7 @@ func (s *Survey) Add(o *history.Op) {
 	s.registers.take(o, s.store.Add(o))
 }
 
-// All returns the operations in their order. They take some ten times the room of the survey.
+// All returns the operations in their order. They take about ten times the survey's memory.
 func (s *Survey) All() []history.Op { return s.store.All() }
 
 // Check decides as [Check] does whether the history is linearizable.

@@ -2,9 +2,8 @@ package checker
 
 import "slices"
 
-// Words are the values ever written to a key. They tell from a value that was
-// found by whom it was made: a base (of a put, cas or tombstone) followed by
-// appended elements.
+// words indexes the values written to a key. It parses an observed value into its writes: a base (put, cas or
+// tombstone) followed by appended elements.
 type words struct {
 	owners map[string][]int // op indices by value, all roles
 	base   map[string]bool

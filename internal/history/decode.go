@@ -18,8 +18,8 @@ func Decode(line []byte) (Op, error) {
 	return d.parse(string(line))
 }
 
-// DecodeCore parses an operation of a conflict in a result: one as [Decode] takes, or the state
-// at the start, which is told as a write of client -1, or a refused cas that does not say what it found.
+// DecodeCore parses an operation of a conflict in a result. Beyond [Decode], it accepts the initial state (a write of
+// client -1) and a rejected cas without the value that it found.
 func DecodeCore(line []byte) (Op, error) {
 	d := decoder{core: true}
 	return d.parse(string(line))

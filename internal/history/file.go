@@ -9,9 +9,8 @@ import (
 	"io/fs"
 )
 
-// ReadFiles reads a history from the first of the named files that is there, in
-// whichever of the two forms it is, and says from which. Errors name the file, and the line
-// where there are lines. They match [fs.ErrNotExist] if there is none.
+// ReadFiles reads a history, in either format, from the first of the named files that exists, and returns that name.
+// Errors name the file and, for JSON, the line. They match [fs.ErrNotExist] if no file exists.
 func ReadFiles(fsys fs.FS, names ...string) (ops []Op, from string, err error) {
 	var missing error
 	for _, name := range names {
@@ -43,8 +42,8 @@ func ReadFiles(fsys fs.FS, names ...string) (ops []Op, from string, err error) {
 	return nil, "", missing
 }
 
-// ReadAny reads a history of lines, or a spool, of so many bytes; 0 if that is not known. A
-// spool that was cut off is an error here: it is no whole history. Blank lines are none.
+// ReadAny reads a history as JSON lines or as a spool; pass 0 if the size is unknown. A truncated spool is an error.
+// Blank lines are skipped.
 func ReadAny(in *bufio.Reader, size int64) ([]Op, Places, error) {
 	head, err := in.Peek(len(spoolMagic))
 	if err != nil && err != io.EOF {
@@ -60,8 +59,7 @@ func ReadAny(in *bufio.Reader, size int64) ([]Op, Places, error) {
 	return p.ops(), nil, nil
 }
 
-// Each reads a history as [ReadAny] does, one operation after the other. take must keep nothing of
-// what it gets.
+// Each is a streaming [ReadAny]. take must not retain its argument.
 func Each(in *bufio.Reader, size int64, take func(*Op)) (Places, error) {
 	head, err := in.Peek(len(spoolMagic))
 	if err != nil && err != io.EOF {

@@ -19,7 +19,7 @@ const MaxLine = 16 << 20
 
 var errTooLong = fmt.Errorf("longer than %d MiB", MaxLine>>20)
 
-// A LineError says which line of a history is wrong, and how.
+// A LineError reports a malformed line of a history.
 type LineError struct {
 	Line int // from 1
 	Err  error
@@ -224,13 +224,13 @@ func eachOp(r io.Reader, lend bool, take func(*Op)) (Places, error) {
 	return places, nil
 }
 
-// Places tell the line of each operation of a file that may have blank lines.
+// Places map operations to line numbers in a file that may have blank lines.
 type Places []place
 
 // A place is how many blank lines there are before an operation and those after it.
 type place struct{ op, blank int }
 
-// Line returns that of operation i, from 0.
+// Line returns the line number of the operation with index i.
 func (p Places) Line(i int) int {
 	n, _ := slices.BinarySearchFunc(p, i+1, func(p place, i int) int { return cmp.Compare(p.op, i) })
 	if n == 0 {

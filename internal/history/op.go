@@ -1,4 +1,4 @@
-// Package history is the record of what clients asked and what they were told.
+// Package history records client requests and their replies, and reads and writes history files.
 package history
 
 // An Outcome says what a client knows about its operation.
@@ -28,8 +28,8 @@ func (k Kind) KeyValue() bool { return kindIndex(k) != literal }
 
 // An Op is one operation of one client. Times are ns since the run's zero.
 //
-// Values are unique over a key's whole life, so that every read names its
-// write. A client whose operation is unknown goes on under a new number.
+// Values are unique over a key's whole life, so that every read identifies its write. After an unknown outcome, a
+// client continues under a new number.
 type Op struct {
 	ID      int64
 	Client  int
@@ -39,23 +39,22 @@ type Op struct {
 	Expect  *string // cas; nil means absent
 	Result  *string // ok get and ok cas: the value found; nil means absent
 	Swapped bool    // ok cas
-	Blind   bool    // ok cas that did not swap and did not say what it found, only that it was not Expect; other tools' histories
+	Blind   bool    // ok cas that did not swap and did not return the value found; in other tools' histories
 	Outcome Outcome
-	Due     int64  // when it should have been sent; response time counts from here
-	Call    int64  // when it was sent; service time and linearizability count from here
-	Return  int64  // when the answer came, or when the client gave up
-	Node    string // that answered, or was asked last
+	Due     int64  // scheduled send time; latency counts from here
+	Call    int64  // actual send time; service time and linearizability count from here
+	Return  int64  // time of the reply or timeout
+	Node    string // the node that replied, or was tried last
 	Phase   string // "final" for the reads after healing; else empty
-	Error   string // why it is not ok; for people only
+	Error   string // error message, if the outcome is not ok
 	Data    Data   `json:",omitempty"` // the workload's payload; see [Payload]
 }
 
-// Again is the difference between the numbers of two tries: the second retry of operation
-// 17 is operation 2000000000017. Each try is an operation of its own, with a value of its own,
-// since the one before may still happen. All are due when the first was.
+// Again is the id offset between attempts: the second retry of operation 17 is operation 2000000000017. Each attempt
+// has its own value, since an earlier one may still take effect. All share the first one's due time.
 const Again = 1_000_000_000_000
 
-// A Request is what a client is asked to do.
+// A Request is an operation for a client to send.
 type Request struct {
 	Kind   Kind
 	Key    string
@@ -64,12 +63,12 @@ type Request struct {
 	Data   Data `json:",omitempty"`
 }
 
-// A Reply is what a client learned. Found is nil for an absent key.
+// A Reply is the result of a [Request]. Found is nil for an absent key.
 type Reply struct {
 	Outcome Outcome
 	Found   *string
 	Swapped bool
 	Data    Data
 	Node    string
-	Err     error // set when Outcome is not OK; why
+	Err     error // set if Outcome is not OK
 }

@@ -9,10 +9,9 @@ import (
 	"sync/atomic"
 )
 
-// A Recorder keeps what clients saw, at a cost that does not disturb what they
-// measure. Each client appends to its own [Log] without a lock; what is
-// complete goes out with the next [Recorder.Flush], so that a killed run keeps
-// all but its last instants, and memory holds only what was not yet flushed.
+// A Recorder records operations without disturbing their latency. Each client appends to its own [Log] without a lock.
+// [Recorder.Flush] writes the completed records, so a killed run loses only its last moments and memory holds only
+// unflushed records.
 type Recorder struct {
 	mu      sync.Mutex // of logs, and one flush at a time
 	w       io.Writer
@@ -57,7 +56,7 @@ func (r *Recorder) Log() *Log {
 	return l
 }
 
-// Add records op, of which it keeps nothing. Calls of one log must not go back in time.
+// Add records op and does not retain it. Call times in one log must not decrease.
 func (l *Log) Add(op *Op) {
 	l.scratch = l.delta.append(l.scratch[:0], op)
 	n := l.tail.n.Load()
@@ -70,8 +69,7 @@ func (l *Log) Add(op *Op) {
 	l.tail.n.Store(n + int64(len(l.scratch)))
 }
 
-// Flush writes what the logs hold. After an error, which it repeats for ever,
-// the spool is good up to its last whole block.
+// Flush writes the buffered records. An error is permanent; the spool is then valid up to its last whole block.
 func (r *Recorder) Flush() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -104,8 +102,8 @@ var endMark = func() []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }()
 
-// End writes what the logs hold and that it is all. Without it a spool was cut off,
-// even if its last block is whole: somebody may have seen what is not in it.
+// End flushes and writes the end marker. A spool without it counts as truncated, even if its last block is whole: a
+// read may have observed a write that is missing.
 func (r *Recorder) End() error {
 	if err := r.Flush(); err != nil {
 		return err

@@ -405,11 +405,11 @@ func (r *spoolReader) next(op *Op) bool {
 	return !r.bad
 }
 
-// IsSpool reports whether a file that begins so is a spool.
+// IsSpool reports whether head is the start of a spool (history.bin).
 func IsSpool(head []byte) bool { return bytes.HasPrefix(head, []byte(spoolMagic)) }
 
-// ErrTorn says that a spool was cut off, as it is when its writer was killed. What
-// comes before its last block is good, but may have seen what is missing.
+// ErrTorn reports a truncated spool, as after its writer was killed. The earlier blocks are valid, but their reads may
+// have observed missing writes.
 var ErrTorn = errors.New("the spool was cut off: it has no end; checking its run's directory takes what is missing for unknown")
 
 // A block is where some records of a log lie in a spool.
@@ -418,9 +418,8 @@ type block struct {
 	length int
 }
 
-// ReadSpool decodes a spool of size bytes and yields its operations in order of
-// their calls. Memory is that of the index, some 16 bytes a block. The error
-// [ErrTorn] comes last, after all that is good; any other error ends it at once.
+// ReadSpool decodes a spool of size bytes and yields its operations in call order. It keeps only an index in memory,
+// about 16 bytes a block. [ErrTorn] comes after all valid operations; any other error stops it at once.
 func ReadSpool(r io.ReaderAt, size int64) iter.Seq2[Op, error] {
 	return func(yield func(Op, error) bool) {
 		logs, torn := indexSpool(r, size)

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// A Store holds a history by key in some 20 bytes an operation, a tenth of what a slice of
-// operations takes: a check needs one key after the other, not all of them at once.
+// A Store holds a history by key in about 20 bytes an operation, a tenth of a slice of operations. The checker decodes
+// one key at a time.
 type Store struct {
 	n    int
 	at   map[string]int32 // place in keys
@@ -46,7 +46,7 @@ func (k *storedKey) room(op *Op) {
 	k.tail = make([]byte, 0, max(need, min(2*cap(k.tail), maxPiece)))
 }
 
-// Add takes the next operation in and returns the place of its key. It keeps nothing of op.
+// Add stores the next operation and returns the index of its key. It does not retain op.
 func (s *Store) Add(op *Op) (key int) {
 	i, ok := s.at[op.Key]
 	if !ok {
@@ -88,7 +88,7 @@ func (s *Store) Keys() int { return len(s.keys) }
 // Key returns the name of a key and how many operations it has.
 func (s *Store) Key(i int) (name string, ops int) { return s.keys[i].name, s.keys[i].n }
 
-// Place returns that of a key when its operations were added.
+// Place returns the index that key i had before [Store.Sort].
 func (s *Store) Place(i int) int { return s.keys[i].at }
 
 // Sort puts the keys into the order of their names. No operation may be added after it.

@@ -51,10 +51,8 @@ func (p Padding) OnWire(kind Kind, token string) string {
 	return p.Pad(token)
 }
 
-// Short is the inverse of [Padding.OnWire], and of a padded base followed
-// by any number of padded elements. A value that is not exactly what padding
-// its short form again would give is damaged, and must not look right: it is
-// returned whole, marked where it could be taken for a token.
+// Short is the inverse of [Padding.OnWire], also for a padded base followed by padded elements. A value that does not
+// match its own padding exactly is corrupt: it is returned whole, and marked if it could be mistaken for a token.
 func (p Padding) Short(raw string) string {
 	base, rest := raw, ""
 	if i := strings.IndexByte(raw, '+'); i >= 0 {

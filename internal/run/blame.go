@@ -1,13 +1,13 @@
 package run
 
-// NotChecked is the verdict of a part of a result that had nothing to check: [Consistency], [Durability],
-// [Replicas], [Progress] and [Load] have it, and so has the [Answer] of a diagnosis. It is never a pass.
+// NotChecked is the verdict of a [Consistency], [Durability], [Replicas], [Progress], [Load] or diagnosis [Answer] that
+// had nothing to check. It is never a pass.
 const NotChecked = "not_checked"
 
 // A FailedNode is a node that did not start, exited by itself, or did not recover after all faults were healed.
 type FailedNode struct {
 	Node       string   `json:"node"`
-	State      string   `json:"state"`                 // as "is not ready: it does not answer"
+	State      string   `json:"state"`                 // for example "is not ready: it does not answer"
 	FirstError string   `json:"first_error,omitempty"` // the line of its log that is most likely the cause
 	Log        string   `json:"log,omitempty"`         // the file with that line, relative to the run's directory
 	LogTail    []string `json:"log_tail,omitempty"`    // the last lines of its log
@@ -19,15 +19,15 @@ type Guarantees struct {
 	Durability  Claim `json:"durability"`  // no acknowledged write is lost
 }
 
-// A Claim says whether a store promises a property.
+// A Claim states whether a store guarantees a property.
 type Claim struct {
 	Promised Promised `json:"promised"`
 	Text     string   `json:"text"` // one sentence that names the store and the settings that decide it
-	// Except lists what voids the promise: kinds of fault or fix, their families, or [AnyExit].
+	// Except lists what voids the guarantee: fault or fix kinds, their families, or [AnyExit].
 	Except []string `json:"except,omitempty"`
 }
 
-// AnyExit in [Claim.Except] stands for the end of a node's process, whatever ended it.
+// AnyExit in [Claim.Except] stands for any exit of a node's process.
 const AnyExit = "exit"
 
 // Promised is the answer of a [Claim].
@@ -43,7 +43,7 @@ const (
 // A Breach compares a violation with what the store documents.
 type Breach struct {
 	Verdict string `json:"verdict"` // broken, not_promised, undeclared, unknown
-	Text    string `json:"text"`    // a whole sentence, to be shown under the verdict
+	Text    string `json:"text"`    // a full sentence, shown under the verdict
 }
 
 // Verdicts of a [Breach].
@@ -51,5 +51,5 @@ const (
 	GuaranteeBroken      = "broken"
 	GuaranteeNotPromised = "not_promised"
 	GuaranteeUndeclared  = string(Undeclared)
-	GuaranteeUnknown     = "unknown" // the history does not tell a promised property from one that is not
+	GuaranteeUnknown     = "unknown" // the history cannot distinguish a guaranteed property from one that is not
 )

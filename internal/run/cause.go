@@ -2,8 +2,8 @@ package run
 
 import "time"
 
-// A Cause says why a probe did not verify a fault or its removal, where the measured values alone do not. It is one of
-// the fault's measured values, and selects the advice. Older runs have none.
+// A Cause explains why a probe did not verify a fault or its removal. It is stored among the fault's measured values
+// and selects the advice. Older runs have none.
 type Cause string
 
 // Causes.

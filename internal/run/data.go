@@ -32,8 +32,7 @@ func Pack(v any) map[string]any {
 	return m
 }
 
-// Unpack reads the data of an event into the struct of its type. A field that the
-// struct does not know is an error, and so is a missing one that it needs.
+// Unpack decodes an event's data into the struct of its type. Unknown fields and missing required fields are errors.
 func Unpack[T any](e Event) (T, error) {
 	var v T
 	if want := reflect.TypeFor[T](); dataOf[e.Type] != want {

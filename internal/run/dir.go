@@ -1,6 +1,5 @@
-// Package run is the schema of a run's directory: the only thing that the live
-// half and the judging half of brownout share. Types and names, no behaviour
-// beyond reading and writing them.
+// Package run defines the files of a run directory, the only interface between the half of brownout that records a run
+// and the half that judges it. It holds types, names, readers and writers.
 package run
 
 // Names of the files in a run's directory. All paths are relative to it.
@@ -9,14 +8,14 @@ const (
 	ScenarioFile  = "scenario.yaml"
 	PlanFile      = "plan.json"
 	HistoryFile   = "history.jsonl"
-	SpoolFile     = "history.bin" // compact archive form of the history, written while the run goes on
+	SpoolFile     = "history.bin" // compact form of the history, written during the run
 	EventsFile    = "events.jsonl"
 	TelemetryFile = "telemetry.jsonl"
 	StacksFile    = "stacks.jsonl"
 	ResultFile    = "result.json"
 	JUnitFile     = "junit.xml"
 	SummaryFile   = "summary.md"
-	ViolationsDir = "violations" // of each conflict its operations, a timeline and porcupine's picture
+	ViolationsDir = "violations" // operations, timeline and porcupine visualization of each conflict
 	NodesDir      = "nodes"
 	CleanupFile   = "cleanup.json"
 )

@@ -1,43 +1,42 @@
 package run
 
-// An EventType says what happened.
+// An EventType names the kind of an [Event].
 type EventType string
 
-// Event types. Events are facts of the live half; the judging half reads them
-// and never asks anybody else.
+// Event types, each with the fields that it sets. Events are the judge's only source for what happened in a run.
 const (
 	PhaseStarted  EventType = "phase"          // Phase, T = its start
-	PhaseHeld     EventType = "phase.held"     // Phase: a person has it go on
-	PhaseReleased EventType = "phase.released" // Phase, Text: for how much longer it lasted than planned; its end in plan.json is later by that
+	PhaseHeld     EventType = "phase.held"     // Phase: the user extended it
+	PhaseReleased EventType = "phase.released" // Phase, Text: the extension; plan.json has the later end
 	LoadStarted   EventType = "load.started"   // Data: [LoadStartData]
 	LoadEnded     EventType = "load.ended"     // Data: [LoadData]
-	Violated      EventType = "violation"      // Text: found while the load went on, Data: [ViolatedData]; T = when the run began to stop
-	FaultFired    EventType = "fault.fired"    // Fault, Kind, Nodes, Provider, Requested: the selectors were resolved; T = when the injection began
+	Violated      EventType = "violation"      // Text: a violation found during the load, Data: [ViolatedData]; T = when the run began to stop
+	FaultFired    EventType = "fault.fired"    // Fault, Kind, Nodes, Provider, Requested; T = start of the injection
 	FaultMeasured EventType = "fault.measured" // Fault, Measured, Bit, Text = why, Data: [MeasureData]
 	FaultHealed   EventType = "fault.healed"   // Fault, Data: [HealData]; T = when its effect was gone
-	FaultVerified EventType = "fault.verified" // Fault, Healed yes/no, Measured, Text: the meter saw it gone
-	FaultFailed   EventType = "fault.failed"   // Fault, Text: could not be applied or healed
-	FaultChanged  EventType = "fault.changed"  // Fault, Data: [ChangeData], by the fault's profile; or Nodes: where it is since it followed its role
-	FaultRemoved  EventType = "fault.removed"  // Fault, Kind, Nodes: a person had it healed before its time
+	FaultVerified EventType = "fault.verified" // Fault, Healed, Measured, Text: the probe's check of the removal
+	FaultFailed   EventType = "fault.failed"   // Fault, Text: injection or healing failed
+	FaultChanged  EventType = "fault.changed"  // Fault, Data: [ChangeData] from its profile; or Nodes, after following its role
+	FaultRemoved  EventType = "fault.removed"  // Fault, Kind, Nodes: the user healed it early
 	RoleMoved     EventType = "fault.role"     // Fault, Text: the node no longer has the role that selected it
 	FixApplied    EventType = "fix.applied"    // Fix, Kind, Nodes, Fault if it changes one, Requested, Data: [FixData]; T = when it was done
-	FixMeasured   EventType = "fix.measured"   // Fix, Kind, Measured, Bit: whether it took hold, Text = why
+	FixMeasured   EventType = "fix.measured"   // Fix, Kind, Measured, Bit: whether it took effect, Text = why
 	LeaderChanged EventType = "leader"         // Node = new leader ("" for none), Data: [LeaderData]
 	NodeStarted   EventType = "node.started"   // Node
 	NodeReady     EventType = "node.ready"     // Node
 	NodeExited    EventType = "node.exited"    // Node, Text = cause, Data: [ExitData]
 	TestbedFailed EventType = "testbed.failed" // Text: a part of brownout itself failed (wire died, slowfs died, ...), or Kind is [Unsettled]
-	ReplicaState  EventType = "replica.state"  // Node, Data: [ReplicaData], after the nodes have settled, or of two that differ before; Text = why it is not known
-	ReplicasEqual EventType = "replicas.equal" // all were compared at a checkpoint
-	NodesNotBack  EventType = "nodes.not_back" // Text: not all were ready and went on at a checkpoint; no further fault begins
-	StoreFailed   EventType = "store.failed"   // Text, Data: [FailureData]: it did not start, or did not recover
-	NodeStood     EventType = "node.stood"     // Node ("" for all), Data: [StoodData]; whether a fault did it is judged later
+	ReplicaState  EventType = "replica.state"  // Node, Data: [ReplicaData], after the run or when two differ; Text = why it is unknown
+	ReplicasEqual EventType = "replicas.equal" // all replicas matched at a checkpoint
+	NodesNotBack  EventType = "nodes.not_back" // Text: nodes had not recovered at a checkpoint; no further fault starts
+	StoreFailed   EventType = "store.failed"   // Text, Data: [FailureData]: the store did not start or recover
+	NodeStood     EventType = "node.stood"     // Node ("" for all), Data: [StoodData]: a stall; the judge decides whether a fault caused it
 	FinalReads    EventType = "final.reads"    // Data: [FinalReadsData]
 	HostNoise     EventType = "host.noise"     // Data: [HostData]; Phase when it was measured
 	CacheReport   EventType = "cache.report"   // Data: [CacheData]
 	WireReport    EventType = "wire.report"    // Data: [WireData]
-	Interrupted   EventType = "interrupted"    // Text: by what
-	RunEnded      EventType = "run.ended"      // Text: "" or why early
+	Interrupted   EventType = "interrupted"    // Text: the cause
+	RunEnded      EventType = "run.ended"      // Text: "", or why the run ended early
 	Note          EventType = "note"           // Text
 )
 
@@ -64,46 +63,45 @@ type Event struct {
 	Data      map[string]any `json:"data,omitempty"` // written by [Pack], read by [Unpack]
 }
 
-// Bit says whether an independent probe saw a fault.
+// Bit records whether an independent probe verified that a fault took effect.
 type Bit string
 
-// Answers of a dose probe.
+// Values of [Bit].
 const (
 	BitYes        Bit = "yes"
 	BitNo         Bit = "no"
 	BitUnmeasured Bit = "unmeasured"
 )
 
-// Healed says whether the probe saw a fault gone after it was healed.
+// Healed records whether the probe verified that a fault was removed.
 type Healed string
 
-// Answers of a heal probe.
+// Values of [Healed].
 const (
 	HealedYes Healed = "yes"
 	HealedNo  Healed = "no"
 )
 
-// A Sample is one line of telemetry.jsonl: what one source said of one node at one time.
+// A Sample is one line of telemetry.jsonl: one source's metrics for one node at one time.
 type Sample struct {
 	T      int64              `json:"t_ns"`
-	Node   string             `json:"node"`            // or "host", "client"
-	Source string             `json:"source"`          // as [CgroupSource]
+	Node   string             `json:"node"`            // a node's name, "host" or "client"
+	Source string             `json:"source"`          // for example [CgroupSource]
 	Group  string             `json:"group,omitempty"` // Node's group, if the cluster declares several
 	Values map[string]float64 `json:"values"`          // by the names in [Metrics]; counters are totals, not rates
 }
 
-// A StackSample is one line of stacks.jsonl: where the threads of a node were for a while,
-// as the kernel saw it.
+// A StackSample is one line of stacks.jsonl: a node's on-CPU and off-CPU profile over one interval.
 type StackSample struct {
-	T    int64   `json:"t_ns"`   // the end of that while
-	For  int64   `json:"for_ns"` // its length
+	T    int64   `json:"t_ns"`   // end of the interval
+	For  int64   `json:"for_ns"` // length of the interval
 	Node string  `json:"node"`
 	On   []Stack `json:"on"`  // on a CPU, the longest first
 	Off  []Stack `json:"off"` // off the CPU, waiting for something other than a CPU
 }
 
-// A Stack is a chain of calls and the time that threads spent in it.
+// A Stack is a call stack and the time that threads spent in it.
 type Stack struct {
-	Frames string `json:"stack"` // names of functions from the outermost to the innermost, with ";" between them
+	Frames string `json:"stack"` // function names, outermost first, separated by ";"
 	NS     int64  `json:"ns"`    // summed over threads
 }

@@ -10,12 +10,12 @@ type FailureData struct {
 
 	// What else could explain it, each as a share of the wait.
 
-	ForeignCPU  float64  `json:"foreign_cpu"` // at the start, the nodes' own CPU time is in it
+	ForeignCPU  float64  `json:"foreign_cpu"` // at the first start, this includes the nodes' own CPU time
 	StolenCPU   float64  `json:"stolen_cpu"`
 	DiskStalled float64  `json:"disk_stalled"`
-	CPUWait     *float64 `json:"cpu_wait,omitempty"` // of the node whose threads waited longest for a CPU
+	CPUWait     *float64 `json:"cpu_wait,omitempty"` // run-queue wait of the node that waited longest
 	Stopped     float64  `json:"stopped"`            // a node was stopped, frozen, throttled or cut off
-	Unwatched   float64  `json:"unwatched"`          // brownout itself did not run
+	Unwatched   float64  `json:"unwatched"`          // brownout itself was stalled
 }
 
 // A Stage is the step that a store did not complete.

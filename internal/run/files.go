@@ -20,8 +20,8 @@ const maxLine = 4 << 20
 // maxDocument bounds the JSON documents of a run, in bytes.
 const maxDocument = 256 << 20
 
-// ReadJSON decodes the file called name into v. Unknown fields and anything
-// after the document are errors, which name the file and where they can the line.
+// ReadJSON decodes the file called name into v. Unknown fields and trailing data are errors, which name the file and,
+// if possible, the line.
 func ReadJSON(fsys fs.FS, name string, v any) error {
 	f, err := fsys.Open(name)
 	if err != nil {
@@ -88,7 +88,7 @@ func ReadResult(fsys fs.FS) (Result, error) {
 	return r, err
 }
 
-// WriteResult writes result.json into the directory dir: it appears whole or not at all.
+// WriteResult writes result.json into dir atomically.
 func WriteResult(dir string, r Result) error {
 	return WriteDocument(filepath.Join(dir, ResultFile), r)
 }
@@ -98,7 +98,7 @@ func WriteManifest(dir string, m Manifest) error {
 	return WriteDocument(filepath.Join(dir, ManifestFile), m)
 }
 
-// WriteDocument writes v as JSON to a file, which appears whole or not at all.
+// WriteDocument writes v as JSON to a file atomically.
 func WriteDocument(path string, v any) error {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
@@ -121,8 +121,7 @@ var eventTypes = []EventType{
 	Violated, FinalReads, HostNoise, CacheReport, WireReport, Interrupted, RunEnded, Note,
 }
 
-// ReadEvents reads events.jsonl, in the file's order. [Unpack] finds no fault with the
-// data of any of them.
+// ReadEvents reads events.jsonl in file order and validates each event's data with [Unpack].
 func ReadEvents(fsys fs.FS) ([]Event, error) {
 	var events []Event
 	for e, err := range readLines[Event](fsys, EventsFile) {
@@ -140,8 +139,7 @@ func ReadEvents(fsys fs.FS) ([]Event, error) {
 	return events, nil
 }
 
-// A Change is one line of cleanup.json, as far as judging cares: something that
-// the run made on the host, and how it stands.
+// A Change is one line of cleanup.json: a change that the run made to the host, and its state.
 type Change struct {
 	Kind  string `json:"kind"`
 	Name  string `json:"name"`
@@ -151,9 +149,8 @@ type Change struct {
 	Error string `json:"error,omitempty"`
 }
 
-// Residue says what a run is not known to have undone, by its journal. What a
-// killed run left may be gone by now; its own record cannot tell. A run without
-// a journal changed nothing.
+// Residue lists the changes that a run's journal does not record as undone. Those of a killed run may have been removed
+// since. A run without a journal changed nothing.
 func Residue(fsys fs.FS) []string {
 	left := []string{}
 	for c, err := range readLines[Change](fsys, CleanupFile) {

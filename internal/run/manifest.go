@@ -3,13 +3,13 @@ package run
 // ManifestSchema is the version of manifest.json.
 const ManifestSchema = "brownout.manifest/1"
 
-// A Manifest says under which conditions a run was made.
+// A Manifest records the environment and settings of a run.
 type Manifest struct {
 	Schema     string              `json:"schema"`
 	Run        string              `json:"run"`
 	Started    string              `json:"started"` // RFC 3339, wall clock
 	Scenario   string              `json:"scenario"`
-	Number     int                 `json:"number,omitempty"` // of the runs of this scenario that lie in one folder
+	Number     int                 `json:"number,omitempty"` // sequence number among this scenario's runs in one directory
 	Hash       string              `json:"scenario_hash"`
 	Seed       uint64              `json:"seed"`
 	Target     Target              `json:"target,omitzero"`
@@ -20,7 +20,7 @@ type Manifest struct {
 	Binaries   map[string]string   `json:"binaries"` // name → sha256
 	Host       Host                `json:"host"`
 	Network    Network             `json:"network"`
-	Providers  map[string]Provider `json:"providers"` // fault id → what was chosen and who was refused
+	Providers  map[string]Provider `json:"providers"` // fault id → chosen and rejected mechanisms
 	Sysctls    map[string]string   `json:"sysctls"`
 	Mechanisms map[string]string   `json:"mechanisms"` // what the cluster uses: cgroup mode, disk, uid, scheduling of the wire, ...
 }
@@ -36,7 +36,7 @@ type Host struct {
 	Clocksource string   `json:"clocksource"`
 	CgroupMode  string   `json:"cgroup_mode"` // v1, v2, hybrid
 	Controllers []string `json:"controllers"` // "cpu:v1", ...
-	Filesystem  string   `json:"filesystem"`  // of the run's directory
+	Filesystem  string   `json:"filesystem"`  // file system of the run directory
 }
 
 // Network describes the healthy links between nodes and clients.
@@ -47,7 +47,7 @@ type Network struct {
 	Rate       int64             `json:"rate_bits_per_s,omitempty"` // absent: not limited
 	Queue      int64             `json:"queue_bytes,omitempty"`
 	MTU        int               `json:"mtu"`
-	Congestion string            `json:"congestion"` // control of TCP in force
+	Congestion string            `json:"congestion"` // TCP congestion control in use
 	Offloads   map[string]bool   `json:"offloads"`
 	TCP        map[string]string `json:"tcp"` // settings of the nodes' namespaces, net.ipv4.*
 }

@@ -21,7 +21,7 @@ const (
 	DeviceSource  = "device"
 )
 
-// An Origin says who counted a number.
+// An Origin names the component that measured a metric.
 type Origin string
 
 // Origins of metrics.
@@ -30,21 +30,21 @@ const (
 	FromNode   Origin = "node"   // the kernel, for one node
 	FromTarget Origin = "target" // the node's own program
 	FromProbe  Origin = "probe"  // a probe that brownout runs beside the nodes, as an operator would run ping
-	// FromTestbed is brownout's own account. It tells what is injected from what is not, so
-	// that a diagnosis must never see it: see [Sample.Observed].
+	// FromTestbed marks brownout's internal metrics. They reveal what was injected, so a diagnosis must never see them;
+	// see [Sample.Observed].
 	FromTestbed Origin = "testbed"
 )
 
-// A MetricKind says how a number is to be read.
+// A MetricKind is counter or gauge.
 type MetricKind string
 
 // Kinds of metrics.
 const (
-	Counter MetricKind = "counter" // a total since some start: differences and rates count
-	Gauge   MetricKind = "gauge"   // a state at the sample's time
+	Counter MetricKind = "counter" // a cumulative total; use differences and rates
+	Gauge   MetricKind = "gauge"   // the value at the sample's time
 )
 
-// A Unit is what a metric is counted in.
+// A Unit is the unit of a metric.
 type Unit string
 
 // Units of metrics.
@@ -55,17 +55,17 @@ const (
 	Share       Unit = "share" // 0 to 1
 )
 
-// A Metric is a row of [Metrics]: one of the numbers in a [Sample].
+// A Metric is a row of [Metrics] and describes one value in a [Sample].
 type Metric struct {
 	Source string // Sample.Source
-	Name   string // key in Sample.Values; a part in braces stands for each of its words in [MetricParts]
+	Name   string // key in Sample.Values; a part in braces is a placeholder from [MetricParts]
 	Unit   Unit
 	Kind   MetricKind
 	Origin Origin
 	Doc    string
 }
 
-// ReadingsFailed is in samples of every source, and then alone.
+// ReadingsFailed can appear in a sample of any source, and is then its only value.
 const ReadingsFailed = "failed"
 
 // Names of metrics that several sources have.
@@ -126,7 +126,7 @@ const (
 	SchedCPUs    = "cpus"
 )
 
-// Names of the metrics of what a node's threads do.
+// Names of the metrics of a node's thread states.
 const (
 	Threads                = "threads"
 	ThreadsRunning         = "running"
@@ -140,7 +140,7 @@ const (
 	ThreadsStopped         = "stopped"
 )
 
-// Names of the metrics of links, and of a node's disk as the node meets it.
+// Names of the metrics of links, and of disk latency as the node sees it.
 const (
 	LinkTime    = "to_{box}_ns"
 	LinkSent    = "to_{box}_sent"
@@ -210,7 +210,7 @@ const (
 	KVStepDownstreamWait = "downstream_wait" // a {step}
 )
 
-// Names of etcd's metrics, beside those of kvserver that it has, too.
+// Names of etcd's metrics, besides those that it shares with kvserver.
 const (
 	EtcdFsyncs         = "log_fsyncs"
 	EtcdFsyncTime      = "log_fsync_ns"
@@ -226,8 +226,7 @@ const (
 	EtcdMemory         = "resident_bytes"
 )
 
-// Names of the metrics of ZooKeeper and its Java virtual machine. What it has in common with
-// kvserver has the names above.
+// Names of the metrics of ZooKeeper and its JVM, besides those that it shares with kvserver.
 const (
 	ZKRequests     = "requests"
 	ZKReceived     = "received_packets"
@@ -248,7 +247,7 @@ const (
 	ZKHeapAfter    = "gc_after_bytes"
 )
 
-// Names of the metrics of Redis and Valkey, beside those of kvserver that they have, too.
+// Names of the metrics of Redis and Valkey, besides those that they share with kvserver.
 const (
 	RedisMemory    = "used_memory_bytes"
 	RedisBlocked   = "clients_blocked"
@@ -275,14 +274,14 @@ const (
 	DiskOwnErrors = "{op}_own_errors"
 )
 
-// A MetricPart is a part of names that varies.
+// A MetricPart is a placeholder in metric names.
 type MetricPart struct {
-	Name  string   // in braces in names of metrics
-	Words []string // that it stands for; # is a number
+	Name  string   // written in braces in a metric's name
+	Words []string // possible values; # is a number
 	Doc   string
 }
 
-// MetricParts are all parts of names that vary.
+// MetricParts are all placeholders.
 var MetricParts = []MetricPart{
 	{"side", []string{"peer", "client"}, "connections with other nodes, and all others"},
 	{"node", []string{"n#"}, "the other node"},
@@ -301,7 +300,7 @@ var MetricParts = []MetricPart{
 
 const failedDoc = "readings that failed so far; a sample of a failed reading holds nothing else"
 
-// Metrics are all numbers that samples hold, source by source. docs/reference/telemetry.md is written from it.
+// Metrics lists the metrics by source. docs/reference/telemetry.md is generated from it.
 var Metrics = []Metric{
 	{HostSource, HostBusyTime, Nanoseconds, Counter, FromHost, "CPU time in use, of all CPUs"},
 	{HostSource, HostTotalTime, Nanoseconds, Counter, FromHost, "CPU time in all, idle time included"},
@@ -474,8 +473,7 @@ var Metrics = []Metric{
 	{DiskSource, ReadingsFailed, Count, Counter, FromTestbed, failedDoc},
 }
 
-// ZooKeeperMetrics are those that ZooKeeper and its Java virtual machine have beside the others
-// of [RuntimeSource].
+// ZooKeeperMetrics are the additional [RuntimeSource] metrics of ZooKeeper and its JVM.
 var ZooKeeperMetrics = []Metric{
 	{RuntimeSource, ZKRequests, Count, Gauge, FromTarget, "ZooKeeper: requests that are being worked on"},
 	{RuntimeSource, ZKReceived, Count, Counter, FromTarget, "ZooKeeper: packets received from clients"},
@@ -496,10 +494,10 @@ var ZooKeeperMetrics = []Metric{
 	{RuntimeSource, ZKHeapAfter, Bytes, Gauge, FromTarget, "Java: heap in use after it"},
 }
 
-// AllMetrics are [Metrics] and what some targets have beside them.
+// AllMetrics returns [Metrics] and the target-specific additions.
 func AllMetrics() []Metric { return slices.Concat(Metrics, ZooKeeperMetrics) }
 
-// MetricName puts word in the place of the part of a metric's name that varies.
+// MetricName replaces the placeholder in a metric's name with word.
 func MetricName(name, word string) string {
 	before, rest, _ := strings.Cut(name, "{")
 	_, after, _ := strings.Cut(rest, "}")
@@ -533,7 +531,7 @@ var metricIndex = sync.OnceValue(func() map[metricKey]Metric {
 	return index
 })
 
-// MetricNamed returns the row of a number in a sample.
+// MetricNamed returns the definition of a value in a sample.
 func MetricNamed(source, name string) (Metric, bool) {
 	index := metricIndex()
 	m, ok := index[metricKey{source, name}]
@@ -563,8 +561,8 @@ func anyNumber(name string) string {
 	return b.String()
 }
 
-// Observed returns what an operator could have seen of a sample, and a diagnosis may: all
-// but the testbed's own account. It may have no values left.
+// Observed returns the sample without brownout's internal metrics, which leaves what an operator could have seen. The
+// result may have no values.
 func (s Sample) Observed() Sample {
 	s.Values = maps.Clone(s.Values)
 	maps.DeleteFunc(s.Values, func(name string, _ float64) bool {

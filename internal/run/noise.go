@@ -1,9 +1,9 @@
 package run
 
-// CPUUse says where the time of the CPUs that the run may use went. Each field is a share, 0..1.
+// CPUUse breaks down the time of the CPUs available to the run. Each field is a fraction, 0..1.
 type CPUUse struct {
 	Testbed float64 `json:"testbed"` // brownout itself: supervisor, load generator, client programs, wire, slowfs
-	Stolen  float64 `json:"stolen"`  // by the hypervisor
+	Stolen  float64 `json:"stolen"`  // steal time
 	Idle    float64 `json:"idle"`
 }
 
@@ -15,6 +15,6 @@ type NoiseCause struct {
 	End    int64   `json:"end_ns"`
 	Share  float64 `json:"share"` // measured in the period, 0..1
 	Limit  float64 `json:"limit"`
-	// Expectation is the one that the noise made inconclusive; "" if the limit holds for a whole phase.
+	// Expectation is the expectation that the noise made inconclusive; "" if the limit applies to a whole phase.
 	Expectation string `json:"expectation,omitempty"`
 }

@@ -1,12 +1,11 @@
 package run
 
-// A Reason is the kind of reason that decided a verdict, in a word for programs; the
-// words stay as they are, and docs/reference/results.md explains each. Why has the sentence.
+// A Reason is a stable, machine-readable code for what decided a verdict. docs/reference/results.md explains each.
 type Reason string
 
-// Reasons, as the order of verdicts has them.
+// Reasons, grouped by verdict.
 const (
-	Held Reason = "held" // all that was asked
+	Held Reason = "held" // every check and expectation passed
 
 	NotLinearizable Reason = "not_linearizable"
 	WriteLost       Reason = "lost_write"
@@ -15,33 +14,33 @@ const (
 
 	Hang         Reason = "hang"
 	Missed       Reason = "expectation_missed"
-	NotRecovered Reason = "not_recovered" // the store, after all faults were healed
-	NeverReady   Reason = "never_ready"   // the store, at its first start
+	NotRecovered Reason = "not_recovered" // the store did not recover after all faults were healed
+	NeverReady   Reason = "never_ready"   // the store did not start
 
 	WasInterrupted  Reason = "interrupted"
-	ChangedByHand   Reason = "changed_by_hand" // a fault was healed before its time
-	TestbedBroken   Reason = "testbed_failed"  // a part of brownout
-	NodeEnded       Reason = "node_ended"      // unasked
+	ChangedByHand   Reason = "changed_by_hand" // the user healed a fault early or held a phase
+	TestbedBroken   Reason = "testbed_failed"  // a component of brownout failed
+	NodeEnded       Reason = "node_ended"      // a node exited unexpectedly
 	EndedEarly      Reason = "ended_early"
 	TestbedLate     Reason = "testbed_starved"
 	HostBusy        Reason = "host_busy"
-	HostUnknown     Reason = "host_unknown" // what others did on it was not measured
+	HostUnknown     Reason = "host_unknown" // host noise was not measured
 	NodesStood      Reason = "nodes_stood_still"
-	LoadNotSent     Reason = "load_not_sent" // as asked: clients were too few, or the target too slow
+	LoadNotSent     Reason = "load_not_sent" // too few clients, or the target too slow, for the requested rate
 	FaultNotFired   Reason = "fault_not_fired"
-	FaultNotSeen    Reason = "fault_not_seen" // by its probe: it did not bite
+	FaultNotSeen    Reason = "fault_not_seen" // the probe saw no effect
 	FaultUnmeasured Reason = "fault_not_measured"
-	FaultNotMet     Reason = "fault_not_met" // by any operation
+	FaultNotMet     Reason = "fault_not_met" // no operation overlapped the fault
 	FaultNotHealed  Reason = "fault_not_healed"
-	FixNotSeen      Reason = "fix_not_seen" // it did not take hold, or that was not measured
+	FixNotSeen      Reason = "fix_not_seen" // the fix had no effect, or was not measured
 	Unsteady        Reason = "baseline_unsteady"
-	Undecided       Reason = "undecided" // linearizability, or durability
+	Undecided       Reason = "undecided" // a check could not decide
 	NothingSeen     Reason = "nothing_observed"
-	TooLittle       Reason = "too_little_observed" // for what an expectation asks
-	NotUnderstood   Reason = "not_understood"      // an expectation of another version
+	TooLittle       Reason = "too_little_observed" // too little data for an expectation
+	NotUnderstood   Reason = "not_understood"      // an expectation from another version
 )
 
-// Reasons returns all of them.
+// Reasons returns all reasons.
 func Reasons() []Reason {
 	return []Reason{
 		Held, NotLinearizable, WriteLost, ReplicasDiffer, CheckFailed, Hang, Missed, NotRecovered, NeverReady,

@@ -5,21 +5,21 @@ import "encoding/json"
 // ResultSchema is the version of result.json.
 const ResultSchema = "brownout.result/1"
 
-// A Result is all that was judged of a run. Verdicts are words, never booleans.
+// A Result is the content of result.json. Verdicts are enumerated strings, never booleans.
 type Result struct {
 	Schema        string        `json:"schema"`
 	Run           string        `json:"run"`
 	Scenario      string        `json:"scenario"`
-	Number        int           `json:"number,omitempty"` // of the runs of this scenario that lie in one folder
+	Number        int           `json:"number,omitempty"` // sequence number among this scenario's runs in one directory
 	Seed          uint64        `json:"seed"`
 	Verdict       Verdict       `json:"verdict"`
 	ExitCode      int           `json:"exit_code"`
-	Reason        Reason        `json:"reason,omitempty"` // the kind of Why; "" in results of before it was told
+	Reason        Reason        `json:"reason,omitempty"` // code for Why; "" in older results
 	Why           string        `json:"why"`
-	Warnings      []string      `json:"warnings,omitempty"`      // sentences to be shown directly under the verdict
+	Warnings      []string      `json:"warnings,omitempty"`      // sentences shown directly under the verdict
 	HiddenReason  Reason        `json:"hidden_reason,omitempty"` // the kind of Warnings[0], if that is a failure hidden by Reason
-	Guarantee     *Breach       `json:"guarantee,omitempty"`     // of a violation
-	FailedNodes   []FailedNode  `json:"failed_nodes,omitempty"`  // the one that Why names first
+	Guarantee     *Breach       `json:"guarantee,omitempty"`     // set for a violation
+	FailedNodes   []FailedNode  `json:"failed_nodes,omitempty"`  // the node that Why names comes first
 	Target        Target        `json:"target"`
 	Phases        []Phase       `json:"phases"`
 	Faults        []Fault       `json:"faults"`
@@ -27,7 +27,7 @@ type Result struct {
 	Expectations  []Expectation `json:"expectations"`
 	Consistency   Consistency   `json:"consistency"`
 	Durability    Durability    `json:"durability"`
-	Checks        []Check       `json:"checks,omitempty"` // of a workload other than key-value
+	Checks        []Check       `json:"checks,omitempty"` // set for workloads other than key-value
 	Replicas      Replicas      `json:"replicas"`
 	Progress      Progress      `json:"progress"`
 	Diagnosis     Diagnosis     `json:"diagnosis"`
@@ -39,66 +39,63 @@ type Result struct {
 	LeaderChanges int           `json:"leader_changes"`
 	Cleanup       Cleanup       `json:"cleanup"`
 	Interrupted   bool          `json:"interrupted,omitempty"` // a fact, not a verdict
-	Stopped       *Stopped      `json:"stopped,omitempty"`     // before its time, by a violation
+	Stopped       *Stopped      `json:"stopped,omitempty"`     // set if a violation ended the run early
 }
 
-// Stopped says how soon a violation that was seen while the run went on ended it.
+// Stopped records how quickly a run was stopped after the online checker found a violation.
 type Stopped struct {
 	Why       string `json:"why"`
-	Op        int64  `json:"op"`               // with which it could be seen
-	Returned  int64  `json:"op_returned_ns"`   // that operation, by the history
-	Found     int64  `json:"found_after_ns"`   // from then on
-	StoppedIn int64  `json:"stopped_after_ns"` // no operation and no fault began any more
+	Op        int64  `json:"op"`               // id of the operation that revealed the violation
+	Returned  int64  `json:"op_returned_ns"`   // return time of that operation
+	Found     int64  `json:"found_after_ns"`   // delay from that return to the detection
+	StoppedIn int64  `json:"stopped_after_ns"` // delay from that return until no operation or fault started
 }
 
-// A ClientError is what clients were told of operations that failed, or of which it is not known
-// whether they were done.
+// A ClientError groups similar errors of operations that failed or have an unknown outcome.
 type ClientError struct {
 	Outcome string `json:"outcome"`
-	Text    string `json:"text"` // of the first; others may have other numbers
+	Text    string `json:"text"` // the first message; others may differ in their numbers
 	Count   int64  `json:"count"`
 }
 
-// Target is what ran.
+// Target describes the system under test.
 type Target struct {
 	Kind  string `json:"kind"`
 	Nodes int    `json:"nodes"`
 
-	// Config are the settings in force, those of the scenario and the defaults of
-	// all others; Downstream are those of the cache behind the target, if there is one.
-	// Runs made before they were recorded have the scenario's alone.
+	// Config holds the effective settings, defaults included; Downstream holds those of the cache behind the target, if
+	// any. Older runs have only the scenario's settings.
 	Config     map[string]string `json:"config,omitempty"`
 	Downstream map[string]string `json:"downstream,omitempty"`
 
-	// Program is the name of the program's file and Version what it says it is, of targets that
-	// are not brownout's own.
+	// Program is the executable's file name and Version its self-reported version, for targets other than kvserver.
 	Program string `json:"program,omitempty"`
 	Version string `json:"version,omitempty"`
 
 	Guarantees *Guarantees `json:"guarantees,omitempty"` // nil in runs that did not record them
 }
 
-// Phase holds the numbers of one interval of the run.
+// Phase holds the metrics of one interval of the run.
 type Phase struct {
 	Name  string         `json:"name"`
 	Start int64          `json:"start_ns"`
 	End   int64          `json:"end_ns"`
 	Ops   map[string]Ops `json:"ops"` // by kind of operation, and "all"
-	// Shards are those on the keys of each shard, where there are several.
+	// Shards has the same metrics for each shard, if there are several.
 	Shards []Ops `json:"shards,omitempty"`
 }
 
-// Ops counts and times the operations that were due in an interval.
+// Ops holds counts and latencies of the operations scheduled in an interval.
 type Ops struct {
 	OK       int64     `json:"ok"`
 	Fail     int64     `json:"fail"`
 	Unknown  int64     `json:"unknown"`
-	Rate     float64   `json:"rate_per_s"` // completed ok
-	Response Quantiles `json:"response"`   // from due to return; failed and unknown count with the time they took
-	Service  Quantiles `json:"service"`    // from call to return
+	Rate     float64   `json:"rate_per_s"` // successful completions per second
+	Response Quantiles `json:"response"`   // latency from due time to return, failed and unknown operations included
+	Service  Quantiles `json:"service"`    // service time, from call to return
 }
 
-// Quantiles of a merged histogram; never of other quantiles.
+// Quantiles are computed from a merged histogram, never from other quantiles.
 type Quantiles struct {
 	P50  int64 `json:"p50_ns"`
 	P90  int64 `json:"p90_ns"`
@@ -108,7 +105,7 @@ type Quantiles struct {
 	N    int64 `json:"n"`
 }
 
-// Fault is what was asked of one fault and what it did.
+// Fault records the requested and the measured effect of one fault.
 type Fault struct {
 	ID        string         `json:"id"`
 	Kind      string         `json:"kind"`
@@ -121,14 +118,14 @@ type Fault struct {
 	Start     int64          `json:"start_ns"`
 	End       int64          `json:"end_ns"`
 	Healed    Healed         `json:"healed"`
-	Recovery  int64          `json:"recovery_ns"`        // from heal until back in the baseline's band; -1 if never in this run
+	Recovery  int64          `json:"recovery_ns"`        // time from healing until metrics are back in the baseline's range; -1 if never
 	NotBack   bool           `json:"not_back,omitempty"` // the store did not recover after it; Recovery is -1 then
 	RoleMoved string         `json:"role_moved,omitempty"`
-	Overlap   int            `json:"operations"` // that were open while the fault was in force
-	Answered  int            `json:"answered"`   // of these, that completed before it was healed
+	Overlap   int            `json:"operations"` // operations in flight while the fault was active
+	Answered  int            `json:"answered"`   // those that completed before it was healed
 }
 
-// Expectation is the judgement of one sentence.
+// Expectation is the result of one expectation.
 type Expectation struct {
 	Text     string   `json:"text"`
 	File     string   `json:"file"`
@@ -137,7 +134,7 @@ type Expectation struct {
 	Observed *float64 `json:"observed,omitempty"`
 	Limit    *float64 `json:"limit,omitempty"`
 	Unit     string   `json:"unit,omitempty"`   // x, %, ns, per_s, count
-	Reason   Reason   `json:"reason,omitempty"` // if it is inconclusive
+	Reason   Reason   `json:"reason,omitempty"` // set if the verdict is inconclusive
 	Why      string   `json:"why"`
 }
 
@@ -150,37 +147,37 @@ type Check struct {
 	Ops     []int64 `json:"ops,omitempty"`    // ids of the operations that show a violation
 }
 
-// Consistency is the checker's answer.
+// Consistency is the result of the linearizability check.
 type Consistency struct {
-	File       string     `json:"file,omitempty"`    // of a history on its own
-	Format     string     `json:"format,omitempty"`  // of that file
-	Untimed    bool       `json:"untimed,omitempty"` // that file has no times: lines stand for them
+	File       string     `json:"file,omitempty"`    // path of a history checked on its own
+	Format     string     `json:"format,omitempty"`  // format of that file
+	Untimed    bool       `json:"untimed,omitempty"` // the file has no timestamps; line numbers stand in
 	Model      string     `json:"model"`
 	Verdict    string     `json:"verdict"` // ok, illegal, unknown, not_checked
 	Engine     string     `json:"engine"`  // porcupine, blocks
 	Ops        int        `json:"ops"`
 	Keys       int        `json:"keys"`
 	CPU        int64      `json:"cpu_ns"`
-	Why        string     `json:"why,omitempty"` // of unknown
+	Why        string     `json:"why,omitempty"` // reason for a verdict other than ok
 	Violations []Conflict `json:"violations"`
-	Levels     []Level    `json:"levels,omitempty"` // of a history that is not linearizable; else all of them hold
+	Levels     []Level    `json:"levels,omitempty"` // weaker levels; set only if not linearizable
 	Counts     Counts     `json:"counts"`
-	NilReads   int        `json:"nil_reads,omitempty"` // reads of nil that were left out, as in that format they tell nothing
-	OldReads   int        `json:"old_reads,omitempty"` // reads of old revisions that were left out
+	NilReads   int        `json:"nil_reads,omitempty"` // reads of nil that were ignored, as this format requires
+	OldReads   int        `json:"old_reads,omitempty"` // reads of old revisions that were ignored
 }
 
-// Counts say how telling a history is.
+// Counts show how much evidence a history holds.
 type Counts struct {
-	Reads         int     `json:"reads"`  // that completed
-	Writes        int     `json:"writes"` // that were acknowledged
+	Reads         int     `json:"reads"`  // completed reads
+	Writes        int     `json:"writes"` // acknowledged writes
 	Unknown       int     `json:"unknown"`
 	Failed        int     `json:"failed"`
 	ReadsPerWrite float64 `json:"reads_per_write"`
 	UnknownShare  float64 `json:"unknown_share"` // 0..1
 }
 
-// Level is what reads of one mode kept of what is weaker than linearizability.
-// All numbers are lower bounds.
+// Level reports which consistency levels below linearizability the reads of one mode satisfied. All numbers are lower
+// bounds.
 type Level struct {
 	Mode              string    `json:"mode"`
 	Reads             int       `json:"reads"`
@@ -194,12 +191,12 @@ type Level struct {
 	WritesFollowReads Guarantee `json:"writes_follow_reads"`
 }
 
-// Guarantee says whether a session guarantee held.
+// Guarantee reports whether a session guarantee held.
 type Guarantee struct {
-	Verdict string `json:"verdict"` // ok, no, unknown: it was never put to the test
+	Verdict string `json:"verdict"` // ok, no, or unknown if never exercised
 	Checked int    `json:"checked"`
 	Broken  int    `json:"broken"`
-	First   int64  `json:"first_op,omitempty"` // that broke it
+	First   int64  `json:"first_op,omitempty"` // id of the first operation that violated it
 }
 
 // Conflict explains one conflict on one key.
@@ -209,12 +206,12 @@ type Conflict struct {
 	Ops   []int64 `json:"ops"`
 	Text  string  `json:"text"`
 
-	At      int64             `json:"at_ns"`             // when it could be known
-	Untimed bool              `json:"untimed,omitempty"` // all times are lines of the file: it has none
+	At      int64             `json:"at_ns"`             // earliest time at which it was detectable
+	Untimed bool              `json:"untimed,omitempty"` // times are line numbers: the file has no timestamps
 	Arrows  []string          `json:"arrows,omitempty"`  // the steps of the contradiction, with raw times
-	Context []string          `json:"context,omitempty"` // faults in force then, and who led
+	Context []string          `json:"context,omitempty"` // active faults and leaders at that time
 	Again   string            `json:"again,omitempty"`   // the command that repeats the run
-	Core    []json.RawMessage `json:"core,omitempty"`    // Ops, and who wrote what they found, as in history.jsonl
+	Core    []json.RawMessage `json:"core,omitempty"`    // Ops and the writes that they read, as in history.jsonl
 }
 
 // Durability compares acknowledged writes with the final reads.
@@ -239,7 +236,7 @@ type Replicas struct {
 	States  []Replica `json:"states"`
 }
 
-// Replica is one node's state: its digest once the log was applied up to an index.
+// Replica is the digest of one node's state at an applied log index.
 type Replica struct {
 	Node    string `json:"node"`
 	Shard   int    `json:"shard,omitempty"`
@@ -247,59 +244,59 @@ type Replica struct {
 	SHA256  string `json:"sha256"`
 }
 
-// Progress says whether the target went on answering.
+// Progress reports whether the target kept acknowledging writes.
 type Progress struct {
-	Verdict string `json:"verdict"` // ok, stalled (a fault was in force), hang (none was), unknown, not_checked
+	Verdict string `json:"verdict"` // ok, stalled (a fault was active), hang (none was), unknown, not_checked
 	Why     string `json:"why,omitempty"`
-	Start   int64  `json:"start_ns"` // of the longest time without an acknowledged write while some were tried
+	Start   int64  `json:"start_ns"` // start of the longest period in which writes were sent and none acknowledged
 	End     int64  `json:"end_ns"`
-	Tried   int    `json:"tried"`           // writes that were called in it
-	Shard   int    `json:"shard,omitempty"` // whose keys they were of
+	Tried   int    `json:"tried"`           // writes sent in that period
+	Shard   int    `json:"shard,omitempty"` // shard of those writes
 }
 
-// Diagnosis says why clients had to wait, from what an operator could have seen: it knows
-// neither the plan nor the faults.
+// Diagnosis is the root-cause analysis of slowdowns. It uses only what an operator could have seen, not the plan or the
+// faults.
 type Diagnosis struct {
-	Answer   Answer     `json:"answer,omitempty"` // of the run as a whole; "" if no diagnosis was made
+	Answer   Answer     `json:"answer,omitempty"` // for the whole run; "" if no diagnosis was made
 	Text     string     `json:"text,omitempty"`   // one sentence
-	Suspects []Suspect  `json:"suspects"`         // of all slow times, in their order, and of each the strongest first
+	Suspects []Suspect  `json:"suspects"`         // by slowdown in time order, the strongest of each first
 	Slow     []SlowTime `json:"slow,omitempty"`
-	BlackBox bool       `json:"blackbox,omitempty"` // made without what the target says of itself
-	Missing  []string   `json:"missing,omitempty"`  // what it had to do without
+	BlackBox bool       `json:"blackbox,omitempty"` // made without the target's own metrics and traces
+	Missing  []string   `json:"missing,omitempty"`  // data sources that were unavailable
 }
 
-// An Answer is the kind of a diagnosis, a word for programs that stays the same.
+// An Answer is a stable, machine-readable code for the outcome of a diagnosis.
 type Answer string
 
 // Answers.
 const (
-	Named   Answer = "named"   // one culprit explains it
-	Several Answer = "several" // several at once do, each with its share
+	Named   Answer = "named"   // one root cause explains the slowdown
+	Several Answer = "several" // several causes explain it, each with its share
 	None    Answer = "none"    // clients were not slowed down
-	Hidden  Answer = "hidden"  // something is slow, but clients do not wait for it, as for one follower of three nodes
+	Hidden  Answer = "hidden"  // a node is slow without client impact, such as one follower of three nodes
 	Unclear Answer = "unclear" // clients were slowed down, and nothing that was observed explains it
 )
 
-// A SlowTime is a time in which clients were slowed down, or a node was and clients were not.
+// A SlowTime is a period in which clients, or only a node, were slowed down.
 type SlowTime struct {
 	Start    int64      `json:"start_ns"`
 	End      int64      `json:"end_ns"`
 	Answer   Answer     `json:"answer"`
 	Text     string     `json:"text"` // one sentence
-	Felt     []Felt     `json:"felt"` // what clients measured
+	Felt     []Felt     `json:"felt"` // client impact
 	Suspects []Suspect  `json:"suspects"`
 	RuledOut []RuledOut `json:"ruled_out,omitempty"`
 }
 
-// Felt is one number that clients measured, before and during a slow time.
+// Felt is one client-side metric before and during a slowdown.
 type Felt struct {
-	What   string  `json:"what"` // as "p50(put)", "throughput"
+	What   string  `json:"what"` // for example "p50(put)" or "throughput"
 	Before float64 `json:"before"`
 	Now    float64 `json:"now"`
 	Unit   string  `json:"unit"` // ns, per_s
 }
 
-// Suspect is one hypothesis about what was slow.
+// Suspect is one candidate root cause.
 type Suspect struct {
 	Culprit    string   `json:"culprit"` // one of [Culprits]
 	Node       string   `json:"node"`
@@ -307,82 +304,80 @@ type Suspect struct {
 	Confidence float64  `json:"confidence"` // 0..1
 	Onset      int64    `json:"onset_ns"`
 	End        int64    `json:"end_ns,omitempty"`
-	Share      *float64 `json:"share,omitempty"` // of the slowdown that it explains, 0..1; nil if that is not known
+	Share      *float64 `json:"share,omitempty"` // fraction of the slowdown that it explains, 0..1; nil if unknown
 	Evidence   []string `json:"evidence"`        // each signal as a sentence
 	Signals    []Signal `json:"signals,omitempty"`
 }
 
-// A Signal is a number that speaks for a suspect.
+// A Signal is a metric that supports a suspect.
 type Signal struct {
 	Name   string  `json:"signal"`
 	Node   string  `json:"node"`
 	Before float64 `json:"baseline"`
 	Now    float64 `json:"now"`
 	Unit   string  `json:"unit"` // ns, share, per_s, bytes, count
-	Why    string  `json:"why"`  // it points there
+	Why    string  `json:"why"`  // why it points to the suspect
 }
 
-// RuledOut is a culprit that it was not.
+// RuledOut is a root cause that the evidence excludes.
 type RuledOut struct {
 	Culprit string `json:"culprit"`
 	Because string `json:"because"`
 }
 
-// Load says whether the generator itself can be trusted.
+// Load reports whether the load generator delivered the requested load on time.
 type Load struct {
 	OfferedPerS float64   `json:"offered_per_s"`
-	MaxPerS     float64   `json:"max_per_s,omitempty"` // calibrated
+	MaxPerS     float64   `json:"max_per_s,omitempty"` // calibrated maximum throughput
 	Lateness    Quantiles `json:"lateness"`            // the generator's own delay, without waiting for a free client
-	Dropped     int64     `json:"dropped"`             // due operations that were never sent
-	Verdict     string    `json:"verdict"`             // ok, waited: no open loop in some phases, starved, not_checked
+	Dropped     int64     `json:"dropped"`             // scheduled operations that were never sent
+	Verdict     string    `json:"verdict"`             // ok, waited (all clients were busy in some phases), starved, not_checked
 	Why         string    `json:"why,omitempty"`
 	Waited      []Waited  `json:"waited,omitempty"`
 }
 
-// Waited is a phase in which an open loop was none: what was due was not sent then,
-// for want of a client that did not wait for an answer.
+// Waited is a phase in which an open loop became a closed one: all clients were busy, so requests were sent late.
 type Waited struct {
 	Phase     string  `json:"phase"`
-	DuePerS   float64 `json:"due_per_s"` // asked
+	DuePerS   float64 `json:"due_per_s"` // scheduled rate
 	SentPerS  float64 `json:"sent_per_s"`
-	Share     float64 `json:"share"`                // of the phase in which all clients waited, 0..1
-	NeverSent int64   `json:"never_sent,omitempty"` // of what was due
+	Share     float64 `json:"share"`                // fraction of the phase in which all clients were busy, 0..1
+	NeverSent int64   `json:"never_sent,omitempty"` // scheduled operations that were never sent
 }
 
-// Noise is what the host did beside the run.
+// Noise is interference from the host during the run.
 type Noise struct {
 	Noise       string  `json:"noise"` // quiet, noisy, unknown
 	CPUPressure float64 `json:"cpu_pressure"`
-	ForeignCPU  float64 `json:"foreign_cpu"` // share of all CPU time used by others during the run, 0..1
-	StolenCPU   float64 `json:"stolen_cpu"`  // share of the CPU time wanted that the hypervisor withheld, where no fault can be why, 0..1
+	ForeignCPU  float64 `json:"foreign_cpu"` // fraction of all CPU time used by other processes, 0..1
+	StolenCPU   float64 `json:"stolen_cpu"`  // steal as a fraction of demanded CPU time, in phases where no fault can cause it, 0..1
 	FsyncP50    int64   `json:"fsync_p50_ns"`
-	FsyncMax    int64   `json:"fsync_max_ns"` // where no fault can be why
-	DiskStalled float64 `json:"disk_stalled"` // share of the time there in which an fsync took far longer than usual, 0..1
+	FsyncMax    int64   `json:"fsync_max_ns"` // slowest fsync in phases where no fault can cause it
+	DiskStalled float64 `json:"disk_stalled"` // fraction of those phases in which an fsync took far longer than usual, 0..1
 	Why         string  `json:"why,omitempty"`
 
 	TestbedCPU float64     `json:"testbed_cpu,omitempty"` // brownout's own share of the CPU time in the worst phase
-	Cause      *NoiseCause `json:"cause,omitempty"`       // of noisy
+	Cause      *NoiseCause `json:"cause,omitempty"`       // set if the host was noisy
 }
 
-// Downstream says how writing through to the cache went, on all nodes together,
-// of each since its program started.
+// Downstream sums the write-through metrics of all nodes, each since its process started.
 type Downstream struct {
-	Writes   int64 `json:"writes"`       // done
-	Failed   int64 `json:"failed"`       // not done in time, or nobody knows
-	Dropped  int64 `json:"dropped"`      // of these, for want of room in the queue
+	Writes   int64 `json:"writes"`       // completed writes
+	Failed   int64 `json:"failed"`       // writes that failed or have an unknown outcome
+	Dropped  int64 `json:"dropped"`      // failed writes that found the queue full
 	Retried  int64 `json:"retried"`      // attempts after the first
-	Late     int64 `json:"late"`         // attempts that were given up at the end of their timeout
-	WaitMean int64 `json:"wait_mean_ns"` // from applied to done or failed
+	Late     int64 `json:"late"`         // attempts that timed out
+	WaitMean int64 `json:"wait_mean_ns"` // time from apply to completion or failure
 	WaitMax  int64 `json:"wait_max_ns"`
 }
 
-// Wire says how late the wire was with the packets it held.
+// Wire reports the scheduling delay of the link emulator.
 type Wire struct {
 	LatenessP50 int64  `json:"lateness_p50_ns"`
 	LatenessP99 int64  `json:"lateness_p99_ns"`
 	LatenessMax int64  `json:"lateness_max_ns"`
 	Frames      int64  `json:"frames"`
-	Lost        int64  `json:"lost,omitempty"`       // packets that it could not keep up with
+	Lost        int64  `json:"lost,omitempty"`       // packets dropped because the emulator was overloaded
 	Scheduling  string `json:"scheduling,omitempty"` // fifo, nice, other
 }
 

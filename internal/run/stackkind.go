@@ -2,11 +2,11 @@ package run
 
 import "strings"
 
-// What a thread does or waits for, as told by [StackKind].
+// Categories of stacks, as returned by [StackKind].
 const (
-	StackGC            = "gc"            // collects garbage, helps with it, or waits for it
-	StackSerialization = "serialization" // turns values into bytes or back
-	StackLock          = "lock"          // wants a lock that another thread holds
+	StackGC            = "gc"            // runs, assists or waits for the GC
+	StackSerialization = "serialization" // encodes or decodes
+	StackLock          = "lock"          // waits for a contended lock
 	StackFsync         = "fsync"         // makes written data durable
 	StackFile          = "file"          // reads, writes or opens files
 	StackNetwork       = "network"       // sends or receives
@@ -15,14 +15,11 @@ const (
 	StackOther         = "other"
 )
 
-// StackKind says in one word what a stack of a [StackSample] is about; on tells
-// whether the thread was on a CPU.
+// StackKind returns the category of a stack in a [StackSample]; on is true if the thread was on a CPU.
 //
-// The innermost function that is in the table decides: an encoder that writes to
-// a socket sends, and one that has to help the collector collects. Names that say
-// little, such as a wait on a condition, count only where no other does. A wait on
-// a futex of unknown purpose is a lock: of a program without symbols nothing else
-// would show one.
+// The innermost function in the table decides: an encoder that writes to a socket is network, one that assists the GC
+// is gc. Generic names, such as a condition wait, count only if nothing else matches. An unexplained futex wait is a
+// lock, since a stripped binary shows no other sign of one.
 func StackKind(frames string, on bool) string {
 	tiers := stacksOff
 	if on {

@@ -12,15 +12,14 @@ import (
 	"time"
 )
 
-// StoreDir is where runs live unless a command is told otherwise, below the
-// working directory.
+// StoreDir is the default directory for runs, relative to the working directory.
 const StoreDir = "runs"
 
 // latestLink is the symbolic link to the newest run of a store.
 const latestLink = "latest"
 
-// NewID names a run: sortable by time, with the scenario and a short suffix
-// that tells apart two runs of one second.
+// NewID returns a run id: a sortable timestamp, the scenario, and a short suffix that separates runs of the same
+// second.
 func NewID(now time.Time, scenario, suffix string) string {
 	return now.UTC().Format("2006-01-02T15-04-05") + "_" + scenario + "_" + suffix
 }
@@ -35,9 +34,8 @@ func MarkLatest(store, id string) error {
 	return os.Rename(tmp, filepath.Join(store, latestLink))
 }
 
-// Register makes the run called id, whose directory lies elsewhere, known to the
-// store: by a symbolic link with the run's id as its name. Links to runs that
-// were removed since are taken away. A run inside the store needs none.
+// Register adds a run whose directory is elsewhere to the store, as a symbolic link named by its id. It also removes
+// dangling links. A run inside the store needs no link.
 func Register(store, dir, id string) error {
 	store, err := filepath.Abs(store)
 	if err != nil {
@@ -87,8 +85,8 @@ func place(store, id string) string {
 	return filepath.Join(store, to)
 }
 
-// Number counts the runs of a scenario in one folder: the run in dir is the first (1),
-// or has the number after the highest that another one has.
+// Number returns the sequence number of the run in dir among its scenario's runs in the same parent directory: 1, or
+// one more than the highest.
 func Number(dir, scenario string) int {
 	folder, n := filepath.Dir(dir), 0
 	entries, _ := os.ReadDir(folder) // none that can be read: it is the first
@@ -103,8 +101,7 @@ func Number(dir, scenario string) int {
 	return n + 1
 }
 
-// List returns the ids of a store's runs, oldest first, also of those that are
-// registered and lie elsewhere. A store that does not exist holds no runs.
+// List returns the ids of a store's runs, registered ones included, oldest first. A missing store has no runs.
 func List(store string) ([]string, error) {
 	entries, err := os.ReadDir(store)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -125,7 +122,7 @@ func List(store string) ([]string, error) {
 
 func isRun(dir string) bool { return Is(os.DirFS(dir)) }
 
-// Is reports whether fsys is a run's directory, as far as its names tell.
+// Is reports whether fsys is a run directory, judging by file names.
 func Is(fsys fs.FS) bool {
 	for _, name := range []string{ManifestFile, ResultFile, HistoryFile} { // a standing cluster has a plan, and is no run
 		if _, err := fs.Stat(fsys, name); err == nil {

@@ -5,7 +5,7 @@ package run
 // nor be taken for 0; see [Unpack]. Their JSON names are those of events.jsonl.
 // Fields that may be missing are marked with omitempty or omitzero.
 
-// A Still is a time of the run, in ns, in which something stood still.
+// A Still is the interval of a stall, in ns of run time.
 type Still struct {
 	Start int64 `json:"start_ns"`
 	End   int64 `json:"end_ns"`
@@ -14,25 +14,24 @@ type Still struct {
 // LoadStartData is the data of a [LoadStarted] event.
 type LoadStartData struct {
 	RatePerS float64 `json:"rate_per_s"` // offered; 0 in a closed loop
-	MaxPerS  float64 `json:"max_per_s"`  // calibrated; 0 if it was not
+	MaxPerS  float64 `json:"max_per_s"`  // calibrated maximum; 0 if not calibrated
 	Clients  int     `json:"clients"`
-	Zero     int64   `json:"zero_monotonic_ns,omitempty"` // the host's monotonic clock at the run's zero,
-	ZeroTime string  `json:"zero_time,omitempty"`         // and the time of day, in RFC 3339
-	// ValueSize is what written values are padded to on their way, in bytes; 0 in older runs.
+	Zero     int64   `json:"zero_monotonic_ns,omitempty"` // the host's monotonic clock at the run's time zero
+	ZeroTime string  `json:"zero_time,omitempty"`         // wall-clock time at that instant, in RFC 3339
+	// ValueSize is the padded size of written values, in bytes; 0 in older runs.
 	ValueSize int `json:"value_bytes,omitempty"`
-	// Compression is that of the values' padding, as in the plan; 0 in older runs.
+	// Compression is the compression ratio of the padding; 0 in older runs.
 	Compression float64 `json:"value_compression,omitempty"`
 }
 
 // ViolatedData is the data of a [Violated] event.
 type ViolatedData struct {
-	Op       int64 `json:"op"` // with which it could be seen
+	Op       int64 `json:"op"` // id of the operation that revealed the violation
 	Returned int64 `json:"returned_ns"`
 	Found    int64 `json:"found_ns"`
 }
 
-// CacheData is the data of a [CacheReport] event: of all nodes together, of each
-// since its program started.
+// CacheData is the data of a [CacheReport] event: sums over all nodes, each since its process started.
 type CacheData struct {
 	Writes   float64 `json:"writes"`
 	Failed   float64 `json:"failed"`
@@ -46,7 +45,7 @@ type CacheData struct {
 // LeaderData is the data of a [LeaderChanged] event.
 type LeaderData struct {
 	Term  uint64 `json:"term"`
-	Shard *int   `json:"shard,omitempty"` // where there are several
+	Shard *int   `json:"shard,omitempty"` // set if there are several shards
 }
 
 // ExitData is the data of a [NodeExited] event.
@@ -56,8 +55,7 @@ type ExitData struct {
 	Signal   string `json:"signal,omitempty"`
 }
 
-// Crashed reports whether the program ended by its own doing: with an exit code, or by a signal
-// that a program brings on itself.
+// Crashed reports whether the process ended itself: with an exit code, or by a signal such as SIGSEGV or SIGABRT.
 func (d ExitData) Crashed() bool {
 	switch d.Signal {
 	case "", "SIGABRT", "SIGSEGV", "SIGBUS", "SIGILL", "SIGFPE", "SIGTRAP", "SIGSYS":
@@ -71,7 +69,7 @@ const OutOfMemory = "(out of memory)"
 
 // ChangeData is the data of a [FaultChanged] event.
 type ChangeData struct {
-	Severity *float64 `json:"severity,omitempty"` // 0..1 of the dose requested; nil: it is elsewhere, and as severe as before
+	Severity *float64 `json:"severity,omitempty"` // fraction of the requested intensity, 0..1; nil if the fault only moved
 }
 
 // HealData is the data of a [FaultHealed] event.
@@ -81,12 +79,12 @@ type HealData struct {
 
 // FixData is the data of a [FixApplied] event.
 type FixData struct {
-	Began int64 `json:"began_ns"` // when it was begun
+	Began int64 `json:"began_ns"` // start time of the fix
 }
 
 // MeasureData is the data of a [FaultMeasured] event.
 type MeasureData struct {
-	Final *bool `json:"final,omitempty"` // false: seen for the first time, and the reading that counts follows
+	Final *bool `json:"final,omitempty"` // false for the first sighting; the final measurement follows
 }
 
 // ReplicaData is the data of a [ReplicaState] event; it is empty if the state is
@@ -94,11 +92,10 @@ type MeasureData struct {
 type ReplicaData struct {
 	Applied uint64 `json:"applied,omitempty"`
 	SHA256  string `json:"sha256,omitempty"`
-	Shard   *int   `json:"shard,omitempty"` // where there are several
+	Shard   *int   `json:"shard,omitempty"` // set if there are several shards
 }
 
-// LoadData is the data of a [LoadEnded] event: how a load went, and whether the
-// generator itself kept time.
+// LoadData is the data of a [LoadEnded] event: operation counts and the generator's own scheduling delay.
 type LoadData struct {
 	Offered     int64   `json:"offered"`       // operations that were due (open loop) or begun (closed loop)
 	OfferedPerS float64 `json:"offered_per_s"` // by their due times
@@ -106,27 +103,24 @@ type LoadData struct {
 	OK          int64   `json:"ok"`
 	Fail        int64   `json:"fail"`
 	Unknown     int64   `json:"unknown"`
-	// Dropped operations were due while the queue to the clients was full. They
-	// are in no history: a run that dropped any did not offer the load it promised.
+	// Dropped counts operations that were due while the queue was full. They are not in the history, and the run did
+	// not offer the requested load.
 	Dropped int64 `json:"dropped"`
-	// Unsent operations still waited for a free client when the load had ended.
-	// The history holds them as failed: they certainly did not happen.
+	// Unsent counts operations that still waited for a client when the load ended. The history records them as failed.
 	Unsent int64 `json:"unsent"`
 	Lateness
 	MaxInFlight int64 `json:"max_in_flight"` // operations sent and unanswered
 	MaxQueued   int64 `json:"max_queued"`    // operations waiting for a free client
 	SpoolBytes  int64 `json:"spool_bytes"`
-	// Still are the times in which the generator itself stood still, in order; nil
-	// if it did not say.
+	// Still lists the generator's own stalls, in order; nil if not recorded.
 	Still []Still `json:"still,omitzero"`
-	// StillLeast is how short the shortest of them may be. Where it is 0, as in older
-	// runs, only long ones are there, and lateness is known of the whole run alone.
+	// StillLeast is the shortest stall that is recorded. In older runs it is 0: they have only long stalls, and
+	// lateness only for the whole run.
 	StillLeast int64 `json:"still_least_ns,omitempty"`
 }
 
-// Lateness is the load generator's own delay before an operation was sent: from
-// due to call if a client was free, else from due until it was queued. Waiting
-// for a free client is not in it; that is the target's slowness.
+// Lateness is the load generator's scheduling delay: from due time to call if a client was free, else until the
+// operation was queued. It excludes waiting for a free client, which the target causes.
 type Lateness struct {
 	P50  int64 `json:"lateness_p50_ns"`
 	P90  int64 `json:"lateness_p90_ns"`
@@ -136,8 +130,7 @@ type Lateness struct {
 	N    int64 `json:"lateness_n"`
 }
 
-// HostData is the data of a [HostNoise] event: what the host did beside the run in
-// one phase. A number that is nil was not measured.
+// HostData is the data of a [HostNoise] event: host noise in one phase. A nil field was not measured.
 type HostData struct {
 	CPUPressure *float64 `json:"cpu_pressure,omitempty"`
 	ForeignCPU  *float64 `json:"foreign_cpu,omitempty"`
@@ -146,13 +139,13 @@ type HostData struct {
 	FsyncMax    *int64   `json:"fsync_max_ns,omitempty"`
 	DiskStalled *float64 `json:"disk_stalled,omitempty"`
 
-	// Parts are the phase's CPU time in short parts, and DiskStill when an fsync
-	// took far longer than usual; nil in older runs.
+	// Parts split the phase's CPU use into short intervals, and DiskStill lists when an fsync took far longer than
+	// usual; both are nil in older runs.
 	Parts     []HostPart `json:"parts,omitempty"`
 	DiskStill []Still    `json:"disk_still,omitempty"`
 }
 
-// A HostPart is what happened to the host's CPU time in a short part of a phase.
+// A HostPart is the host's CPU use in a short interval of a phase.
 type HostPart struct {
 	Still
 	ForeignCPU float64 `json:"foreign_cpu"`
@@ -160,20 +153,20 @@ type HostPart struct {
 	Use        *CPUUse `json:"cpu_use,omitempty"` // nil in older runs
 }
 
-// WireData is the data of a [WireReport] event, but for the links' counters.
+// WireData is the data of a [WireReport] event.
 type WireData struct {
 	LatenessP50 int64  `json:"lateness_p50_ns"`
 	LatenessP99 int64  `json:"lateness_p99_ns"`
 	LatenessMax int64  `json:"lateness_max_ns"`
 	Frames      int64  `json:"frames"`
 	Overruns    uint64 `json:"overruns"`
-	Lost        uint64 `json:"lost"`                 // packets that it could not keep up with
+	Lost        uint64 `json:"lost"`                 // packets dropped because the emulator was overloaded
 	Scheduling  string `json:"scheduling,omitempty"` // fifo, nice, other
-	FIFO        bool   `json:"fifo,omitempty"`       // what older runs said instead
+	FIFO        bool   `json:"fifo,omitempty"`       // older runs have this in place of Scheduling
 	CPU         int64  `json:"cpu_ns"`
 	Links       any    `json:"links,omitempty"` // counters by "n1>n2"
-	// Still are the times in which packets were due and not delivered. Where
-	// StillLeast, the shortest that it keeps, is 0, as in older runs, it did not say.
+	// Still lists the stalls in which packets were due and not delivered. StillLeast is the shortest stall that is
+	// recorded; 0 in older runs, which recorded none.
 	Still      []Still `json:"still,omitempty"`
 	StillLeast int64   `json:"still_least_ns,omitempty"`
 }
@@ -184,23 +177,22 @@ type StoodData struct {
 	How Standstill `json:"how"`
 }
 
-// A Standstill says in what way a node, or the process that watches the nodes,
-// stood still.
+// A Standstill is the way in which a node, or the supervisor, was stalled.
 type Standstill string
 
-// Ways to stand still.
+// Kinds of stall.
 const (
 	NodeStopped     Standstill = "stopped"     // a signal or a debugger stopped its processes
 	NodeFrozen      Standstill = "frozen"      // its cgroup was frozen
 	NodeThrottled   Standstill = "throttled"   // its cgroup's CPU quota was used up
 	NodeUnreachable Standstill = "unreachable" // it had no route to the others: its address or its link was gone
 	NodeDown        Standstill = "down"        // it had no processes
-	NodesUnwatched  Standstill = "unwatched"   // the supervisor itself stood still: what nodes did is not known
+	NodesUnwatched  Standstill = "unwatched"   // the supervisor stalled, so the nodes' state is unknown
 )
 
 // FinalReadsData is the data of a [FinalReads] event.
 type FinalReadsData struct {
-	Keys   int64 `json:"keys"`   // that were written, and are to be read once more
-	Unread int64 `json:"unread"` // of these, that did not answer in time
+	Keys   int64 `json:"keys"`   // written keys to read back
+	Unread int64 `json:"unread"` // keys that could not be read in time
 	Took   int64 `json:"took_ns"`
 }

@@ -18,8 +18,8 @@ type Value struct {
 	Group        string
 }
 
-// EachValue passes every number in telemetry.jsonl on, in the file's order. It is several
-// times as fast as [Samples], and refuses the same lines.
+// EachValue calls take for every value in telemetry.jsonl, in file order. It is several times as fast as [Samples], and
+// rejects the same lines.
 func EachValue(fsys fs.FS, take func(Value)) error {
 	f, err := fsys.Open(TelemetryFile)
 	if err != nil {

@@ -1,10 +1,8 @@
-// Package stats turns latencies and completions into the few numbers that a
-// verdict rests on: quantiles, whether a baseline was steady, and how long a
-// system took to recover.
+// Package stats computes the statistics behind a verdict: quantiles, confidence intervals, baseline stability and
+// recovery time.
 //
-// Its one rule is that quantiles are taken of observations and never of other
-// quantiles: distributions are merged, then asked. It knows nothing of
-// operations and files; times are ns on any one clock.
+// Quantiles are always computed from observations or merged distributions, never from other quantiles. Times are ns on
+// any one clock.
 package stats
 
 import (
@@ -69,10 +67,10 @@ func (h *Hist) Merge(other *Hist) {
 	h.max = max(h.max, other.max)
 }
 
-// N is the number of values.
+// N returns the number of values.
 func (h *Hist) N() int64 { return h.n }
 
-// Max is the largest value, exactly; 0 if there is none.
+// Max returns the exact largest value, or 0 if there is none.
 func (h *Hist) Max() int64 { return h.max }
 
 // Quantile returns the smallest value that at least the share q of all values

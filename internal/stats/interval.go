@@ -6,8 +6,8 @@ import (
 	moremath "github.com/aclements/go-moremath/stats"
 )
 
-// A Mean describes repeated measurements of one quantity. Each must come from a run of
-// its own: the operations of one run are no repeats.
+// A Mean summarises repeated measurements of one quantity. Each must come from its own run: the operations of one run
+// are not independent.
 type Mean struct {
 	N    int
 	Mean float64
@@ -26,9 +26,8 @@ func NewMean(values []float64) Mean {
 	return m
 }
 
-// HalfWidth returns how far the interval in which the true mean lies with a confidence,
-// as 0.95, would reach to either side of the mean of n measurements with this spread, by
-// Student's t distribution. Fewer than 2 say nothing: it is infinite.
+// HalfWidth returns the half-width of the Student's t confidence interval for the mean of n measurements with this
+// standard deviation. It is infinite for fewer than 2.
 func (m Mean) HalfWidth(n int, confidence float64) float64 {
 	if n < 2 || m.N < 2 {
 		return math.Inf(1)
@@ -58,8 +57,8 @@ func NewGeometric(values []float64) Geometric {
 	return Geometric{m.N, math.Exp(m.Mean), m.SD}
 }
 
-// Interval returns the bounds between which the true mean lies with this
-// confidence, as 0.95. A single value has none: its interval is 0 to infinity.
+// Interval returns the confidence interval of the geometric mean, for a confidence such as 0.95. For a single value it
+// is 0 to infinity.
 func (g Geometric) Interval(confidence float64) (low, high float64) {
 	if g.N < 2 {
 		return 0, math.Inf(1)
@@ -68,9 +67,8 @@ func (g Geometric) Interval(confidence float64) (low, high float64) {
 	return g.Mean / factor, g.Mean * factor
 }
 
-// Needed returns how many measurements with this spread make an interval that
-// reaches from the mean no further than the factor 1+within, as 0.05 for 5 %.
-// It is at least 2, and no more than limit.
+// Needed returns the sample size at which the confidence interval stays within a factor of 1+within of the mean (0.05
+// for 5 %). It is between 2 and limit.
 func (g Geometric) Needed(confidence, within float64, limit int) int {
 	n := 2
 	for n < limit && g.logs().HalfWidth(n, confidence) > math.Log1p(within) {
@@ -81,7 +79,7 @@ func (g Geometric) Needed(confidence, within float64, limit int) int {
 
 func (g Geometric) logs() Mean { return Mean{g.N, math.Log(g.Mean), g.SD} }
 
-// StudentT returns the value that Student's t distribution stays below with probability p.
+// StudentT returns the p-quantile of Student's t distribution.
 func StudentT(freedom int, p float64) float64 {
 	return moremath.InvCDF(moremath.TDist{V: float64(freedom)})(p)
 }

@@ -11,8 +11,7 @@ import (
 // A Log writes distributions in the format that HdrHistogram's tools read.
 type Log struct{ out *hdr.HistogramLogWriter }
 
-// NewLog begins a log of what started at a time of day, which is zero if it is not known. The
-// comment is for people.
+// NewLog starts a log. started is the wall-clock start time, or zero if unknown; comment is free text.
 func NewLog(w io.Writer, started time.Time, comment string) (*Log, error) {
 	l := &Log{hdr.NewHistogramLogWriter(w)}
 	for _, write := range []func() error{
@@ -33,8 +32,8 @@ func NewLog(w io.Writer, started time.Time, comment string) (*Log, error) {
 	return l, nil
 }
 
-// Add writes what was recorded from start to end, which count from the log's start. The tag may
-// have neither spaces nor commas.
+// Add writes the histogram of the interval from start to end, relative to the log's start. The tag may have neither
+// spaces nor commas.
 func (l *Log) Add(tag string, start, end time.Duration, h *Hist) error {
 	h.spill()
 	h.hdr.SetTag(tag)

@@ -28,11 +28,9 @@ type band struct {
 	empty    bool // the baseline had no operations
 }
 
-// Recovery tells how long after heal the system was as in the baseline again:
-// from heal to the first instant from which, for at least a second, median and
-// p99 of response time of the operations due and the number of completions stay
-// within the band of the baseline's own windows. -1: not before end, or the
-// baseline is no base. The resolution is 100 ms. Samples may be in any order.
+// Recovery returns the time from heal until p50 latency, p99 latency and throughput stay for at least a second within
+// the range of the baseline's windows. It returns -1 if that does not happen before end or the baseline is unusable.
+// The resolution is 100 ms. Samples may be in any order.
 func Recovery(samples []Sample, baseStart, baseEnd, heal, end int64) int64 {
 	due := slices.Clone(samples)
 	slices.SortFunc(due, func(a, b Sample) int { return cmp.Compare(a.Due, b.Due) })

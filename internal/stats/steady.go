@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// A Sample is one operation as the tests of this package see it, in ns.
+// A Sample holds the times of one operation, in ns.
 type Sample struct {
 	Due     int64 // when it should have been sent
-	Done    int64 // when its answer came
-	Latency int64 // response time
+	Done    int64 // when the reply arrived
+	Latency int64 // measured from Due
 	OK      bool
 }
 
@@ -23,14 +23,11 @@ const (
 	minBuckets  = 4
 )
 
-// Steady tells whether the load that was due in [start, end) went evenly: whether
-// completions and median response time neither scatter nor drift. why is empty
-// if they do, and a sentence with the number that decided if they do not. Too few
-// operations or too short an interval is not steady: nothing is known.
+// Steady reports whether throughput and median latency of the load due in [start, end) neither vary nor drift. If they
+// do, why gives the deciding number. Too few operations or too short an interval is not steady.
 //
-// (Scatter in the sense of Georges, Buytaert and Eeckhout 2007: the coefficient
-// of variation over windows; here with the counting noise of random arrivals
-// taken off, and with a trend test beside it.)
+// Variation is the coefficient of variation over windows (Georges, Buytaert and Eeckhout 2007), less the counting noise
+// of random arrivals; a trend test finds drift.
 func Steady(samples []Sample, start, end int64) (ok bool, why string) {
 	width := min(max((end-start)/8, int64(250*time.Millisecond)), int64(time.Second))
 	n := int((end - start) / width)

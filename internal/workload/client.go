@@ -1,11 +1,9 @@
-// Package workload offers operations to a target and records what came of them.
+// Package workload is the load generator: it sends operations to a target and records their outcomes.
 //
-// What is offered is a pure function of a load and a seed ([Stream]). How it is
-// offered is open loop: operations are due by the clock, whatever the target
-// does, and response time counts from when they were due; so a stall is seen
-// by all operations that it held up, and not only by those that were in flight
-// (the "coordinated omission" of closed loops). The generator is a process of
-// its own, in the clients' network namespace.
+// The operations are a pure function of a load and a seed ([Stream]). The load is open loop: operations are scheduled
+// by the clock, whatever the target does, and latency counts from the scheduled time. That avoids coordinated omission:
+// a stall shows in every operation that it delayed. The generator is a separate process in the clients' network
+// namespace.
 //
 // It judges nothing and knows no faults.
 package workload
@@ -35,12 +33,12 @@ type Endpoint struct {
 	Addr string `json:"addr"` // host:port in the client's namespace
 }
 
-// A Cluster is what a client needs to know of one.
+// A Cluster tells a client how to reach the target.
 type Cluster struct {
 	Endpoints []Endpoint
 	Shards    int               // each with a leader of its own; 0 means 1
-	Prefer    string            // whom to ask: "leader", "any", "nearest" or a node's name
-	Options   map[string]string // what this target tells its clients, see cluster.Speaker
+	Prefer    string            // node to send to: "leader", "any", "nearest" or a node's name
+	Options   map[string]string // target-specific client options; see cluster.Speaker
 	// Connect opens connections, for clients outside of the clients' namespace; nil for those in it.
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)
 	// LeaderOf asks a node for the leader where the clients' protocol cannot; nil where it can.
@@ -49,7 +47,7 @@ type Cluster struct {
 	Final bool
 }
 
-// A LeaderOf returns the name of the node that a node takes for the leader, "" for none.
+// A LeaderOf returns the leader as one node reports it, or "" for none.
 type LeaderOf func(ctx context.Context, node string) (leader string, err error)
 
 // A Dialer makes clients.
@@ -60,9 +58,9 @@ type Dialer interface {
 // Dialers returns the dialer of a client protocol, or an error if there is none.
 type Dialers func(protocol string) (Dialer, error)
 
-// A Costly dialer's clients are programs of their own, or as heavy.
+// A Costly dialer's clients are expensive, such as separate processes.
 type Costly interface {
-	// MostClients is how many are to be made beside those of the load; 0 for any number.
+	// MostClients returns the limit on clients beyond those of the load; 0 for none.
 	MostClients() int
 }
 

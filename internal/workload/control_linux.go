@@ -5,8 +5,7 @@ import "time"
 // fdControl is the load generator's end of the socket pair to its supervisor.
 const fdControl = 3
 
-// A call is one line from the supervisor. The load generator answers each with
-// a reply of the same number, in any order.
+// A call is one request line from the supervisor. Each gets an answer with the same id, in any order.
 type call struct {
 	ID     int64         `json:"id"`
 	Verb   string        `json:"verb"` // dial, calibrate, run, end, stop, final, probe, finish, role
@@ -21,7 +20,7 @@ type call struct {
 	Role     *roleAnswer `json:"role,omitempty"`
 }
 
-// An answer is one line from the load generator; number 0 is news.
+// An answer is one line from the load generator; id 0 is an unsolicited update.
 type answer struct {
 	ID      int64   `json:"id"`
 	Error   string  `json:"error,omitempty"`

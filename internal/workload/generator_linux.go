@@ -20,7 +20,7 @@ import (
 	"brownout/internal/undo"
 )
 
-// A Generator is the load generator's process, seen from its supervisor.
+// A Generator is the supervisor's handle on the load generator process.
 type Generator struct {
 	conn     *os.File
 	logPath  string
@@ -42,9 +42,8 @@ type Generator struct {
 	leaderOf LeaderOf
 }
 
-// Start starts the load generator in a network namespace (nil: in our own). It
-// ends when we end, whatever the way. run is the run's short id, which marks the
-// process for those who look for leftovers; logPath takes what it says.
+// Start starts the load generator in a network namespace (nil: our own). The process dies with its parent. run is the
+// run's short id, which marks the process for cleanup; logPath receives its output.
 func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*Generator, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -148,7 +147,7 @@ func (g *Generator) read() {
 	}
 }
 
-// ErrGone says that the load generator's process ended before it answered.
+// ErrGone reports that the load generator exited before it answered.
 var ErrGone = errors.New("the load generator ended")
 
 // send writes a call; its answer comes through the channel, which is closed if none comes any more.
@@ -241,8 +240,7 @@ func (g *Generator) PID() int { return g.pid }
 // ProgramsCPU returns the CPU time that the clients' own processes have used so far.
 func (g *Generator) ProgramsCPU() time.Duration { return g.programs.CPUTime(g.pid) }
 
-// Dial makes the load's clients and returns when they are ready: what they need to start is no
-// response time of the target's.
+// Dial creates the load's clients and waits until they are ready, so that their start-up does not count as latency.
 func (g *Generator) Dial(ctx context.Context, s Spec) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, dialWithin, fmt.Errorf("the clients are not ready within %v", dialWithin))
 	defer cancel()
@@ -253,8 +251,8 @@ func (g *Generator) Dial(ctx context.Context, s Spec) error {
 // dialWithin bounds the start of all clients.
 const dialWithin = time.Minute
 
-// Calibrate runs the load as a closed loop for d, on keys of its own and
-// unrecorded, and returns the operations a second that the target sustains.
+// Calibrate runs the load as an unrecorded closed loop on separate keys for d, and returns the sustained operations per
+// second.
 func (g *Generator) Calibrate(ctx context.Context, s Spec, d time.Duration) (maxPerS float64, err error) {
 	// The bound is for a process that hangs.
 	late := d + 2*s.Load.Timeout + 30*time.Second
@@ -267,9 +265,8 @@ func (g *Generator) Calibrate(ctx context.Context, s Spec, d time.Duration) (max
 	return a.MaxPerS, err
 }
 
-// Run offers the load and returns when it has ended: by the plan, by Stop, by
-// ctx or by the process's death. What was sent until then was answered or given
-// up; the report is valid unless the process died.
+// Run runs the load until its planned end, Stop, the end of ctx or the death of the process. Every request sent has
+// then completed or timed out. The report is valid unless the process died.
 func (g *Generator) Run(ctx context.Context, s Spec) (Report, error) {
 	if err := s.checkRun(); err != nil {
 		return Report{}, fmt.Errorf("load: %w", err)
@@ -300,7 +297,7 @@ func (g *Generator) Run(ctx context.Context, s Spec) (Report, error) {
 // late is after how long a load has surely ended, also if it is only about to begin.
 func (s Spec) late() time.Duration { return s.End + 2*s.Load.Timeout + 30*time.Second }
 
-// EndAt moves the end of the load that is offered.
+// EndAt changes the end time of the running load.
 func (g *Generator) EndAt(ctx context.Context, end time.Duration) error {
 	if _, err := g.ask(ctx, call{Verb: "end", End: end}); err != nil {
 		return err
@@ -314,41 +311,39 @@ func (g *Generator) EndAt(ctx context.Context, end time.Duration) error {
 	return nil
 }
 
-// Progress returns the load's last second, renewed every half second while it runs.
+// Progress returns the metrics of the last second, updated every half second.
 func (g *Generator) Progress() Progress {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.progress
 }
 
-// Violated gives the first contradiction that a watched load shows, as soon as
-// it is seen; what is in flight then has not returned yet.
+// Violated delivers the first violation that the online checker finds, without waiting for requests in flight.
 func (g *Generator) Violated() <-chan Violation { return g.found }
 
-// Stop ends a run early. What is in flight gets its time.
+// Stop ends a run early. Requests in flight keep their timeout.
 func (g *Generator) Stop() {
 	if _, _, err := g.send(call{Verb: "stop"}); err != nil {
 		return // it ended by itself
 	}
 }
 
-// FinalReads reads keys until each has answered, linearizably, records the answers
-// as phase final, and returns the keys without one. Without keys, it reads all that
-// the load wrote. It takes at most within, and a little more for each key; what is
-// asked at the end of that time gets its own.
+// FinalReads reads each key linearizably until it succeeds, records the reads as phase final, and returns the keys that
+// stayed unread. Without keys, it reads all that the load wrote. It takes at most within, plus a little for each key
+// and one request timeout.
 func (g *Generator) FinalReads(ctx context.Context, s Spec, keys []string, within time.Duration) (missing []string, err error) {
 	r, err := g.ReadBack(ctx, s, keys, within)
 	return r.Missing, err
 }
 
-// A Back says how reading keys once more went.
+// A Back summarises the final reads.
 type Back struct {
-	Keys    int           `json:"keys"` // that were to be read
+	Keys    int           `json:"keys"` // number of keys to read
 	Missing []string      `json:"missing,omitempty"`
 	Took    time.Duration `json:"took_ns"`
 }
 
-// ReadBack is [Generator.FinalReads] that also says how many keys there were.
+// ReadBack is [Generator.FinalReads] that also returns the number of keys and the duration.
 func (g *Generator) ReadBack(ctx context.Context, s Spec, keys []string, within time.Duration) (Back, error) {
 	late := within + time.Duration(max(len(keys), s.Load.Keys))*finalEach + s.Load.Timeout + 5*time.Second
 	ctx, cancel := context.WithTimeoutCause(ctx, late, fmt.Errorf("the load generator did not end within %v", late))
@@ -360,9 +355,8 @@ func (g *Generator) ReadBack(ctx context.Context, s Spec, keys []string, within 
 	return *a.Back, err
 }
 
-// Finish writes the history and ends the process. Where the process has ended
-// already, the history is made of what the spool holds; see [Recover]. It may
-// be called twice.
+// Finish writes the history and ends the process. If the process has already exited, the history is recovered from the
+// spool; see [Recover]. It may be called twice.
 func (g *Generator) Finish(ctx context.Context) error {
 	g.mu.Lock()
 	if g.finished {

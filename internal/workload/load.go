@@ -38,11 +38,8 @@ type item struct {
 	idle   bool          // a client was free then
 }
 
-// A pool is the clients of a load. Their number is the scenario's choice, and
-// the one limit of the open loop: with all of them waiting for answers, due
-// operations wait too. Their response time counts from when they were due, so
-// that the wait is not hidden; but a stalled target meets at most that many
-// operations at once.
+// A pool holds the clients of a load. Their number is the only limit of the open loop: when all are busy, due
+// operations queue. Latency includes that wait, but a stalled target sees at most that many operations at once.
 type pool struct {
 	spec     Spec
 	workload catalog.Workload
@@ -462,7 +459,7 @@ func (l *load) report() Report {
 	return r
 }
 
-// ErrNoneSucceeded reports a calibration in which the target served next to nothing.
+// ErrNoneSucceeded reports a calibration in which almost no operation succeeded.
 var ErrNoneSucceeded = errors.New("most of the time no operation succeeded")
 
 // calibrate runs the load's mix as a closed loop on keys of its own for d and

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/history"
 )
 
-// A Probe is one request that a single client sends to the leader until it succeeds. It is in no history.
+// A Probe is one request that a single client sends to the leader until it succeeds. It is not recorded in the history.
 type Probe struct {
 	Request history.Request `json:"request"`
 	Within  time.Duration   `json:"within_ns"`

@@ -18,14 +18,10 @@ import (
 // lostReason explains an operation that only the plan knows of.
 const lostReason = "lost: the load generator ended before it recorded this operation"
 
-// Recover writes the history of a load whose generator ended without [finish]:
-// killed, or out of disk. The spool holds all but the operations that were in
-// flight and the last instants; but those may have reached the target, and what
-// they wrote may have been read. The stream is a pure function of the load and
-// the seed, so they are known: every planned operation that was due by then and
-// is not in the spool goes into the history as unknown. That is sound, since an
-// unknown operation may as well never have happened. A lost cas is recorded as
-// a put of its value, because what it expected is lost.
+// Recover writes the history of a load whose generator was killed or ran out of disk. The spool lacks the operations in
+// flight and the last moments, whose writes may have taken effect and been read. The stream is deterministic, so every
+// planned write that was due and is not in the spool is added with an unknown outcome. That is sound, since an unknown
+// operation may also never have happened. A lost cas is recorded as a put, because its expected value is lost.
 func Recover(s Spec) error {
 	return convert(s, s.lost)
 }

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/stats"
 )
 
-// A Report says how a load went, and whether the generator itself kept time.
+// A Report holds a load's operation counts and the generator's own scheduling delay.
 type Report = run.LoadData
 
 // Bounds of what a report keeps of the times in which the generator stood still.
@@ -19,10 +19,10 @@ const (
 	beat        = 10 * time.Millisecond  // how often the generator looks whether it still runs
 )
 
-// A Progress is the load of the last second, for people who watch.
+// A Progress holds the load's metrics of the last second, for live views.
 type Progress struct {
 	OKPerS   float64       `json:"ok_per_s"`
-	P50      time.Duration `json:"p50_ns"` // response times
+	P50      time.Duration `json:"p50_ns"` // latency
 	P99      time.Duration `json:"p99_ns"`
 	InFlight int64         `json:"in_flight"`
 	Queued   int64         `json:"queued"` // waiting for a free client
@@ -30,15 +30,15 @@ type Progress struct {
 	// Totals since the start of the load.
 
 	OK      int64 `json:"ok"`
-	Failed  int64 `json:"failed"`  // refused: they did not happen
-	Unknown int64 `json:"unknown"` // without an answer in time
-	Checked int64 `json:"checked"` // looked at for contradictions, if the load is watched
+	Failed  int64 `json:"failed"`  // certainly not applied
+	Unknown int64 `json:"unknown"` // timed out, or otherwise without a known outcome
+	Checked int64 `json:"checked"` // seen by the online checker
 }
 
-// News is what a load tells of while it goes on: one of them.
+// News is an update from a running load. Exactly one field is set.
 type News struct {
 	Progress  *Progress  `json:"progress,omitempty"`
-	Violation *Violation `json:"violation,omitempty"` // the first, which ends the load
+	Violation *Violation `json:"violation,omitempty"` // the first violation, which ends the load
 }
 
 // A meter keeps the response times of the current and the last half second.

@@ -82,7 +82,7 @@ func keepTime() (end func()) {
 	}
 }
 
-// A service is the process's side of the conversation.
+// A service handles the supervisor's calls in the load generator process.
 type service struct {
 	conn    *os.File
 	dialers Dialers

@@ -15,16 +15,16 @@ type Spec struct {
 	Zero      int64             `json:"zero"` // raw reading of CLOCK_MONOTONIC, ns
 	Load      plan.Load         `json:"load"`
 	Seed      uint64            `json:"seed"`
-	Rate      float64           `json:"rate_per_s"` // where the load is a share of the maximum: what that came to
+	Rate      float64           `json:"rate_per_s"` // the resolved rate, if the load is a fraction of the calibrated maximum
 	Start     time.Duration     `json:"start_ns"`
 	End       time.Duration     `json:"end_ns"`
 	Target    string            `json:"target"`            // protocol, see [Dialers]
-	Options   map[string]string `json:"options,omitempty"` // for its clients
+	Options   map[string]string `json:"options,omitempty"` // client options
 	Endpoints []Endpoint        `json:"endpoints"`
-	Shards    int               `json:"shards"`  // of the target; 0 means 1
+	Shards    int               `json:"shards"`  // number of shards; 0 means 1
 	Spool     string            `json:"spool"`   // path of history.bin
 	History   string            `json:"history"` // path of history.jsonl
-	Watch     bool              `json:"watch"`   // look for contradictions while the load goes on, and end it with the first
+	Watch     bool              `json:"watch"`   // run the online checker and stop at the first violation
 
 	leaderOf LeaderOf // see [Cluster.LeaderOf]; set in the load generator's process
 }

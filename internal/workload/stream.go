@@ -18,7 +18,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Bounds of what [Describe] keeps of a stream.
+// Numbers of operations that [Describe] lists and hashes.
 const (
 	DescribedRows = 2_000
 	HashedOps     = 100_000
@@ -30,7 +30,7 @@ const MaxKeys = 10_000_000
 // MaxCompression bounds the compression ratio of values.
 const MaxCompression = 100
 
-// Check says what is wrong with the part of a load that a [Stream] reads.
+// Check validates the fields of a load that a [Stream] reads.
 func Check(l plan.Load) error {
 	w, err := catalog.Named(l.Kind)
 	if err != nil {
@@ -71,13 +71,11 @@ func Check(l plan.Load) error {
 	return errors.Join(errs...)
 }
 
-// A Stream is the endless stream of operations of a load: a pure function of
-// the load and the seed. Arrivals are a Poisson process, so that a stall of the
-// target meets as many operations as it would have met from the outside world.
+// A Stream is the endless sequence of a load's operations, a pure function of the load and the seed. Arrivals are a
+// Poisson process, like independent outside requests.
 //
-// Every draw goes through helpers of our own over [rand/v2.PCG.Uint64], and
-// logarithms are computed here without fused operations: the bytes of a plan
-// depend neither on the Go release nor on the processor.
+// Random values come from our own helpers over [rand/v2.PCG.Uint64], and logarithms avoid fused operations, so the
+// bytes of a plan depend on neither the Go release nor the processor.
 type Stream struct {
 	load     plan.Load
 	workload catalog.Workload
@@ -90,7 +88,7 @@ type Stream struct {
 	mix      *rand.Rand
 }
 
-// NewStream returns the stream of l and seed. It panics if [Check] finds l wrong.
+// NewStream returns the stream of l and seed. It panics if [Check] rejects l.
 func NewStream(l plan.Load, seedOf uint64) *Stream {
 	if err := Check(l); err != nil {
 		panic(fmt.Sprintf("workload: stream of an unchecked load: %v", err))

@@ -9,12 +9,11 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// A Violation is a contradiction that was seen while the load went on. Times are
-// of the run.
+// A Violation is an anomaly that the online checker found. Times count from the run's zero.
 type Violation struct {
 	Text     string        `json:"text"`
-	Op       int64         `json:"op"`          // with which it could be seen
-	Returned time.Duration `json:"returned_ns"` // that operation
+	Op       int64         `json:"op"`          // id of the operation that revealed the violation
+	Returned time.Duration `json:"returned_ns"` // return time of that operation
 	Found    time.Duration `json:"found_ns"`
 }
 

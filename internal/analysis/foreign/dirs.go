@@ -13,8 +13,8 @@ import (
 // A Source is one history on disk.
 type Source struct {
 	Path    string   // a file, or the directory of an etcd report
-	Clients []string // of an etcd report: the files of its clients, which are judged together
-	Err     error    // why the test has no history that can be read
+	Clients []string // client files of an etcd report, which are checked together
+	Err     error    // why the test has no readable history
 }
 
 // jepsenFiles have the history of a Jepsen test; the first has the most.
@@ -28,9 +28,9 @@ const (
 	deepest  = 3 // levels below a directory: store/NAME/DATE, and one above
 )
 
-// Find returns the histories that path stands for, if path is what Jepsen or etcd's robustness tests
-// leave: a test's directory, a directory of such, or a client of an etcd report, which cannot be judged
-// without the others. For any other path it returns none. skip says which directories to leave out.
+// Find returns the histories at path, if it is output of Jepsen or etcd's robustness tests: a test directory, a
+// directory of those, or one client of an etcd report, which is checked with the others. For any other path it returns
+// none. skip selects directories to ignore.
 func Find(path string, skip func(dir string) bool) ([]Source, error) {
 	if client := clientDir(path); client != "" {
 		path = filepath.Join(client, "..")
@@ -120,8 +120,8 @@ func (f *finder) walk(dir string, depth int) error {
 	return nil
 }
 
-// ReadClient returns the text of an etcd report's client, unpacked and ending in one newline, so that the
-// clients' texts can follow each other.
+// ReadClient returns one client file of an etcd report, decompressed and ending in one newline, ready for
+// concatenation.
 func ReadClient(client string) ([]byte, error) {
 	f, err := os.Open(client)
 	if err != nil {

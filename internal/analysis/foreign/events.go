@@ -8,7 +8,7 @@ import (
 	"brownout/internal/history"
 )
 
-// An event is the beginning or the end of an operation.
+// An event is the invocation or the completion of an operation.
 type event struct {
 	line    int
 	time    *int64

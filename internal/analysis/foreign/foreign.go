@@ -1,9 +1,7 @@
 // Package foreign reads histories that other tools recorded.
 //
-// A format is a way to write events; what they mean is said once, in [About],
-// which the help of brownout check prints. All readers stream, and all say the
-// line of what they do not understand: a history that is guessed at can prove
-// anything.
+// [About] documents each format, and the help of brownout check prints it. All readers stream. They reject input that
+// they do not understand, with its line number, since a guessed history could give any verdict.
 package foreign
 
 import (
@@ -21,7 +19,7 @@ import (
 	"brownout/internal/history"
 )
 
-// A Format is a way to write a history.
+// A Format is a history file format.
 type Format string
 
 // Formats.
@@ -38,7 +36,7 @@ const (
 // Formats lists them.
 var Formats = []Format{Brownout, JepsenLog, KVLog, EDN, JepsenJSON, Etcd}
 
-// A Model is what the operations were done to.
+// A Model is the data type that the operations act on.
 type Model string
 
 // Models. All are checked as maps of strings: a register is a map of one key, a
@@ -53,7 +51,7 @@ const (
 // Models lists them.
 var Models = []Model{KV, CASRegister, AppendList, Mutex}
 
-// About says what each format's words mean; docs/guides/histories.md has an example of each.
+// About documents the formats and models; docs/guides/histories.md has an example of each format.
 const About = `Formats (--format; recognised by how a file begins; gzip and UTF-16 are unpacked):
 
   brownout    JSON objects, as those of history.jsonl, or a run's history.bin. ok:
@@ -97,24 +95,24 @@ Damaged files are not judged; the error names the line: an unknown word, a missi
 without a beginning, two open operations of one client, an answer that does not fit its request.
 In format brownout a client needs a new number after an operation with an unknown outcome.`
 
-// Options choose how to read. Zero values mean: found out from the file.
+// Options choose how to read a history. Zero values are detected from the file.
 type Options struct {
 	Format Format
 	Model  Model
-	Init   *string // the register's value at the start, as the format writes it; "nil" is none
+	Init   *string // the register's initial value, in the format's syntax; "nil" for none
 }
 
-// A History is what was read.
+// A History is a parsed history.
 type History struct {
 	Format  Format
 	Model   Model
 	Ops     []history.Op
-	Lines   []int // of each operation's beginning
+	Lines   []int // line of each operation's invocation
 	Untimed bool  // Call and Return are lines, not ns
 	Dropped int   // operations that constrain nothing, not in Ops
 
-	NilReads int // of Dropped: reads of nil, which --init nil makes count
-	OldReads int // of Dropped: reads of old revisions
+	NilReads int // dropped reads of nil, which count with --init nil
+	OldReads int // dropped reads of old revisions
 
 	guessed         bool             // Model
 	pairs           bool             // a list's operations are [key value]
@@ -133,7 +131,7 @@ func (h *History) Line(i int) int {
 	return h.places.Line(i)
 }
 
-// Name calls an operation as its file does.
+// Name returns an operation's name in the file's terms.
 func (h *History) Name(o *history.Op) string {
 	if name, ok := h.names[o.ID]; ok {
 		return name
@@ -149,17 +147,17 @@ func (h *History) Name(o *history.Op) string {
 	return w.Client(o.Client) + "'s " + w.Kind(o)
 }
 
-// Value prints one as its file does.
+// Value formats a value in the file's syntax.
 func (h *History) Value(v *string, whole bool) string { return h.words().Value(v, whole) }
 
 func (h *History) words() Words { return Words{h.Format, h.Model} }
 
-// Read reads a history. A [*history.LineError] says where it is wrong. A reader that knows its
-// Size, as a [bytes.Reader] does, spares it time.
+// Read reads a history. Malformed input returns a [*history.LineError]. It is faster if r has a Size method, as
+// [bytes.Reader] does.
 func Read(r io.Reader, opt Options) (History, error) { return Stream(r, opt, nil) }
 
-// Stream reads as [Read] does, but gives the operations of format brownout to take, one after the
-// other, in place of Ops: there may be many millions. take must keep nothing of what it gets.
+// Stream is [Read], but passes the operations of format brownout to take instead of collecting them in Ops: there may
+// be millions. take must not retain its argument.
 func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 	br, size, err := input(r)
 	if err != nil {
@@ -243,10 +241,10 @@ func list[T ~string](words []T) string {
 	return b.String()
 }
 
-// ParseModel takes a model's name.
+// ParseModel parses a model's name.
 func ParseModel(s string) (Model, error) { return parse(s, Models, "model") }
 
-// ParseFormat takes a format's name.
+// ParseFormat parses a format's name.
 func ParseFormat(s string) (Format, error) { return parse(s, Formats, "format") }
 
 func parse[T ~string](s string, all []T, what string) (T, error) {

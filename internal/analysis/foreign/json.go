@@ -9,9 +9,8 @@ import (
 	"brownout/internal/history"
 )
 
-// A flattener gives each object of JSON a line of its own, whether they are in a list, several on a
-// line, or printed over several lines. Each comes on the line on which it begins, with blank lines
-// after it for the others that it takes, so that errors tell the file's lines.
+// A flattener puts each JSON object on one line, whether the input is a list, has several objects on a line, or is
+// pretty-printed. It pads with blank lines so that errors keep the file's line numbers.
 type flattener struct {
 	br  *bufio.Reader
 	out []byte

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/history"
 )
 
-// Words are those of a format's files for what is done to a model. The zero value has brownout's.
+// Words name clients, operations and values as a format does for a model. The zero value uses brownout's names.
 type Words struct {
 	Format Format
 	Model  Model
@@ -19,7 +19,7 @@ var functions = map[history.Kind]string{history.Get: "read", history.Put: "write
 // ours reports whether operations have brownout's names, and values are texts.
 func (w Words) ours() bool { return w.Format != EDN && w.Format != JepsenJSON && w.Format != JepsenLog }
 
-// Client names one; a number below 0 stands for the state at the start.
+// Client returns a client's name; a negative number stands for the initial state.
 func (w Words) Client(n int) string {
 	switch {
 	case n < 0:
@@ -30,7 +30,7 @@ func (w Words) Client(n int) string {
 	return fmt.Sprint("process ", n)
 }
 
-// Kind names what an operation does.
+// Kind returns an operation's name.
 func (w Words) Kind(o *history.Op) string {
 	switch {
 	case w.ours():
@@ -43,8 +43,7 @@ func (w Words) Kind(o *history.Op) string {
 	return functions[o.Kind]
 }
 
-// Value prints what was written, or a key's value as a whole, where that makes a difference. It is
-// empty where values are texts, or nothing.
+// Value formats a written value, or a key's whole content. It returns "" if the default format applies.
 func (w Words) Value(v *string, whole bool) string {
 	switch {
 	case w.ours():

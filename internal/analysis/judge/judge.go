@@ -1,13 +1,10 @@
-// Package judge turns a run's files into its result.
+// Package judge computes a run's result from its files.
 //
-// [Judge] is a pure function of the files: no root, no clock, no other source.
-// It is the only place where checker, expectations and statistics meet, and it
-// decides in one order (see verdict.go): what the history proves counts more
-// than an expectation, and an expectation more than a doubt, except for the
-// doubt whether the testbed itself kept time. A run that the testbed starved
-// is inconclusive, whatever its latencies were.
+// [Judge] is a pure function of the files and needs no root. It combines the workload's checks, the expectations and
+// the noise guards in a fixed order (see verdict.go): a violation outranks a missed expectation, which outranks an
+// inconclusive result. The exception is a starved testbed, which makes latencies inconclusive whatever they were.
 //
-// It does not know how the run was made, and imports nothing of the live half.
+// It imports nothing of the code that records runs.
 package judge
 
 import (
@@ -29,17 +26,17 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Options bound the work of judging. The zero value is good for everybody.
+// Options limit the checker's resources. Zero values mean the default beside each field.
 type Options struct {
 	Budget time.Duration // wall time of the checker; 2 min
-	Memory int64         // bytes that the checker may take; half of what there is, at most 2 GiB
+	Memory int64         // bytes that the checker may use; half of the available memory, at most 2 GiB
 }
 
 func (o Options) checker() checker.Options {
 	return checker.Options{Budget: o.Budget, Memory: o.Memory}
 }
 
-// record is what the files of a run say.
+// A record is the parsed content of a run directory.
 type record struct {
 	manifest run.Manifest
 	plan     plan.Plan
@@ -58,9 +55,8 @@ type record struct {
 	never   neverSent    // how operations count that were never sent
 }
 
-// Judge judges the run whose directory is fsys. Its error names the file, and
-// where it can the line, that is missing or damaged; there is no verdict then.
-// The result is the same for the same files, but for cpu_ns.
+// Judge returns the result of the run in fsys. An error names the missing or corrupt file, with the line if possible;
+// there is no verdict then. The same files give the same result, except for cpu_ns.
 func Judge(ctx context.Context, fsys fs.FS, opt Options) (run.Result, error) {
 	rec, err := read(fsys)
 	if err != nil {
@@ -78,8 +74,7 @@ func Judge(ctx context.Context, fsys fs.FS, opt Options) (run.Result, error) {
 	return res, ctx.Err()
 }
 
-// History checks a history alone, in a format of any tool's. Its error is a
-// [*history.LineError] if the history is damaged or breaks the rules.
+// History checks a standalone history in any supported format. A malformed history returns a [*history.LineError].
 func History(ctx context.Context, r io.Reader, format foreign.Options, opt Options) (run.Consistency, error) {
 	survey := checker.NewSurvey()
 	h, err := foreign.Stream(r, format, survey.Add)
@@ -126,8 +121,7 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 	return c, ctx.Err()
 }
 
-// ConsistencyVerdict is the verdict of a history on its own: one that is ok but
-// shows nothing is inconclusive.
+// ConsistencyVerdict returns the verdict of a standalone history. One that is ok without evidence is inconclusive.
 func ConsistencyVerdict(c run.Consistency) run.Verdict {
 	switch {
 	case c.Verdict == string(checker.Illegal):
@@ -184,8 +178,7 @@ func read(fsys fs.FS) (*record, error) {
 	return &rec, nil
 }
 
-// Whole says whether a history of so many operations has lost some, if it lies in a run's
-// directory, fsys, and the run had counted them.
+// Whole returns an error if the run in fsys counted more operations than ops, the length of its history.
 func Whole(fsys fs.FS, ops int) error {
 	events, err := run.ReadEvents(fsys)
 	if err != nil {

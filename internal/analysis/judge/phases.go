@@ -121,9 +121,9 @@ func quantiles(h *stats.Hist) run.Quantiles {
 // allKinds is the name under which operations of every kind are counted together.
 const allKinds = "all"
 
-// Numbers counts and times the operations due in [start, end), by kind and
-// together, and where there are several, by shard. The rate is of those that completed in it, whenever they were due:
-// what was due in a standstill and done after it is no throughput of the standstill.
+// Numbers returns counts and latencies of the operations due in [start, end): by kind, in total, and by shard if there
+// are several. The rate counts completions in the interval, whenever they were due, so a backlog is not credited to the
+// stall that caused it.
 func Numbers(ops []history.Op, ofShards int, start, end int64) (kinds map[string]run.Ops, shards []run.Ops) {
 	tallies := map[string]*tally{allKinds: {}}
 	byShard := make([]tally, ofShards)

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A testbed is what the live half said of itself, of the host and of the nodes.
+// A testbed holds the recorded events about brownout itself, the host and the nodes.
 type testbed struct {
 	began    *run.LoadStartData
 	cache    *run.CacheData // nil: the target has none

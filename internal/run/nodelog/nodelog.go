@@ -28,7 +28,7 @@ type Mark = [len(files)]int64
 // A Log is the output of one node.
 type Log struct {
 	FS  fs.FS
-	Dir string // of the node, in FS
+	Dir string // the node's directory in FS
 }
 
 // Of returns the log of a node in a run's directory.
@@ -44,9 +44,9 @@ func (l Log) End() (m Mark) {
 	return m
 }
 
-// Failed describes a node that runs but does not work. The marks are where its log stood when each fault
-// began, in order; without any, all of the log counts. The gravest kind of error wins, and of those the first
-// one after the latest fault that has any.
+// Failed describes a node that runs but does not work. marks are the log positions at the start of each fault, in
+// order; without any, the whole log is searched. It picks the most severe kind of error, and of those the first after
+// the latest fault that has any.
 func (l Log) Failed(node, state string, marks []Mark) run.FailedNode {
 	if len(marks) == 0 {
 		marks = []Mark{{}}
@@ -76,8 +76,8 @@ func (l Log) Exited(node, state, reason string) run.FailedNode {
 	return l.describe(node, state, found)
 }
 
-// ExitReason returns the line in which a process that started at a mark said why it ended, or "". gaveUp means
-// that it exited with an error code, and was not killed.
+// ExitReason returns the log line that explains the exit of a process started at a mark, or "". gaveUp means that the
+// process exited with an error code and was not killed.
 func (l Log) ExitReason(started Mark, gaveUp bool) string {
 	const few = 100 // an earlier error is likely one that it survived
 	end := l.End()

@@ -1,4 +1,4 @@
-// Package runtest holds what writes a run's files against the tables in package run.
+// Package runtest checks the writers of a run's files against the tables in package run.
 package runtest
 
 import (
@@ -13,8 +13,7 @@ var (
 	owned  = regexp.MustCompile(`^\w+: `) // begins the meaning of numbers that one kind of target alone has
 )
 
-// Names fails a test if values, all that a source of samples can tell, has a name
-// that [run.Metrics] lacks, or lacks one that it has.
+// Names fails a test unless values, all metrics of one source, has exactly the names that [run.Metrics] lists.
 func Names(t testing.TB, source string, values map[string]float64) {
 	t.Helper()
 	written := map[string]bool{run.ReadingsFailed: true} // by the sampler, for every source

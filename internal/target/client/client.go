@@ -19,7 +19,7 @@ type Caller interface {
 	Close() error
 }
 
-// An Opener is a [Caller] that connects apart from sending.
+// An Opener is a [Caller] that can connect without sending an operation.
 type Opener interface {
 	// IsOpen reports whether there is a usable connection to a node.
 	IsOpen(addr string) bool
@@ -53,27 +53,27 @@ type Extender interface {
 	Supports(kind history.Kind) bool
 }
 
-// An Attempt is what came of sending an operation once.
+// An Attempt is the result of sending an operation once.
 type Attempt struct {
 	Result  Result
-	Reply   history.Reply // if it was answered; its node is filled in by the client
-	Err     error         // otherwise: why
-	To      string        // of Moved: the address of the node to ask instead, "" if it is not known
-	From    string        // the address that answered, if it is another than was asked for, as a replica's for a read
-	Broken  bool          // the node did not answer at all: better ask another one next
+	Reply   history.Reply // set if Answered; the client fills in its node
+	Err     error         // set for every other result
+	To      string        // for Moved: the address to try next, "" if unknown
+	From    string        // the address that replied, if not the requested one, as for a replica read
+	Broken  bool          // the node did not reply at all; try another next
 	Elected bool          // the answer shows that there was an election
 }
 
-// A Result says what an attempt means for its operation.
+// A Result classifies an attempt.
 type Result int
 
 // Results of an attempt.
 const (
 	Answered Result = iota
-	Never           // it did not happen and will not: it can be tried again
-	Moved           // the same, and another node serves it
-	Refused         // the same, and trying again is of no use
-	Maybe           // it may have happened, or may still
+	Never           // not applied and never will be; safe to retry
+	Moved           // like Never, and another node serves it
+	Refused         // like Never, but a retry is pointless
+	Maybe           // unknown outcome: it may have been applied, or may still be
 )
 
 // maxRedirects bounds how often one operation follows a redirect without a

@@ -14,15 +14,14 @@ const (
 	minDial   = 20 * time.Millisecond
 )
 
-// Conns are a client's connections, at most one to each address, for protocols in which each
-// question has one answer on the same connection.
+// Conns are a client's connections, at most one to each address, for request-response protocols.
 type Conns struct {
 	// Connect opens connections, for clients outside of the clients' namespace; nil for the usual way.
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Greet is called on each new connection; nil if there is nothing to say first.
+	// Greet performs the handshake on each new connection; nil for none.
 	Greet func(c *Conn) error
-	// Unasked reads what a server sent on an idle connection, and reports whether the connection
-	// is still usable; nil if servers send nothing unasked.
+	// Unasked reads unsolicited messages on an idle connection and reports whether it is still usable; nil if servers
+	// send none.
 	Unasked func(c *Conn) bool
 
 	open map[string]*Conn
@@ -46,7 +45,7 @@ func (cs *Conns) Close() error {
 	return errors.Join(errs...)
 }
 
-// Drop closes the connection to an address, whose answers can no longer be told apart.
+// Drop closes the connection to an address, whose replies can no longer be matched to requests.
 func (cs *Conns) Drop(addr string) {
 	if conn := cs.open[addr]; conn != nil {
 		_ = conn.Close()
@@ -54,8 +53,8 @@ func (cs *Conns) Drop(addr string) {
 	}
 }
 
-// Ask sends a question to an address and has read take in the answer. If it fails, the
-// connection is dropped unless [Await] timed out, and sent says whether any part of the question may have arrived.
+// Ask sends a request to an address and calls read for the reply. On failure the connection is dropped unless [Await]
+// timed out, and sent reports whether any part of the request may have arrived.
 func (cs *Conns) Ask(ctx context.Context, addr string, deadline time.Time, question []byte, read func(in *bufio.Reader) error) (sent bool, err error) {
 	conn, err := cs.to(ctx, addr, deadline)
 	if err != nil {
@@ -86,9 +85,8 @@ func (cs *Conns) Ask(ctx context.Context, addr string, deadline time.Time, quest
 	return true, nil
 }
 
-// Await waits for the first byte of a message. Readers call it if their protocol can skip the
-// answers to earlier questions. The connection then outlives a timeout, so that a slow node does
-// not get a handshake from every client on top of its load.
+// Await waits for the first byte of a message. Readers call it if their protocol can skip late replies. The connection
+// then survives a timeout, which spares a slow node a handshake from every client.
 func Await(in *bufio.Reader) error {
 	_, err := in.Peek(1)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -102,7 +100,7 @@ type lateError struct{ error }
 
 func (e lateError) Unwrap() error { return e.error }
 
-// A NoAnswerError is a question that was sent and not answered.
+// A NoAnswerError reports a request that was sent and got no reply.
 type NoAnswerError struct{ Err error }
 
 func (e *NoAnswerError) Error() string { return "no answer: " + e.Err.Error() }

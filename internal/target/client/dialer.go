@@ -23,10 +23,10 @@ type Dialer struct {
 	// Redirects reports whether followers serve no operation and name the leader instead; nil
 	// for a target whose followers do serve.
 	Redirects func(to workload.Cluster) bool
-	// Shard says to which of several groups of replicas a key belongs; nil where there is one.
+	// Shard returns the shard of a key; nil if there is only one.
 	Shard func(key string, shards int) int
 
-	// Most clients that reads at a run's end may use; 0 for any number.
+	// Most limits the clients of the final reads; 0 for no limit.
 	Most int
 
 	clients, leaderClients atomic.Int64
@@ -36,10 +36,9 @@ type Dialer struct {
 
 // Dial implements [workload.Dialer]. It connects to no node, except to find the nearest one.
 //
-// A client of "leader" sends operations only to a node that claims to lead, or that a redirect
-// names. It stays there while the connection lasts and the node serves. One of "any" stays with a
-// node of its own as long as that answers, one of a node's name for good, and both ask it first
-// every time, for it may have become the leader.
+// A "leader" client sends only to a node that claims to lead or that a redirect names, and stays while the connection
+// lasts and the node serves. An "any" client stays with its own node while that replies, and a client of a named node
+// stays forever. Both try their node first every time, since it may have become the leader.
 func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client, error) {
 	if len(to.Endpoints) == 0 {
 		return nil, errors.New("no endpoints")

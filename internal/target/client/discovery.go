@@ -26,9 +26,9 @@ var ErrNoRoles = errors.New("the server does not report roles")
 // An askFunc asks one node for the address of each shard's leader, "" where it names none.
 type askFunc func(ctx context.Context, node workload.Endpoint) ([]string, error)
 
-// A discovery finds leaders for all clients of a cluster. A node is a leader only by its own
-// word: followers go on naming a leader that is down, or that has come back as a follower.
-// Nodes are asked independently, so a silent one delays nothing.
+// A discovery finds leaders for all clients of a cluster. Only a node's own claim counts, since followers keep naming a
+// leader that is down or has rejoined as a follower. Nodes are polled independently, so an unresponsive one delays
+// nothing.
 type discovery struct {
 	ask askFunc
 	ctx context.Context // of all questions

@@ -12,7 +12,7 @@ import (
 // may overlap, so a node that is back is noticed within this time even if earlier ones hang.
 const redialEvery = 20 * time.Millisecond
 
-// A shared is what all clients of one cluster know together.
+// A shared holds the state common to all clients of one cluster.
 type shared struct {
 	users     int        // guarded by the dialer's mutex
 	discovery *discovery // nil if there is one node, or no way to ask for the leader

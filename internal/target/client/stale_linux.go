@@ -27,8 +27,8 @@ func stale(conn net.Conn) bool {
 	return gone || err != nil
 }
 
-// Retransmitting reports whether the peer has not acknowledged data that was sent to it. The kernel
-// of a slow or paused process does; a host without power or behind a partition does not.
+// Retransmitting reports whether the peer has not acknowledged data sent to it. The kernel of a slow or paused process
+// still acknowledges; a powered-off or partitioned host does not.
 func Retransmitting(conn net.Conn) bool {
 	sc, ok := conn.(syscall.Conn)
 	if !ok {

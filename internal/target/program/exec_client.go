@@ -18,8 +18,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// Lines is the protocol of clients that are programs of the user's: one JSON object a line on
-// standard input for each operation, one on standard output for each answer, in their order.
+// Lines is the protocol of user-supplied client programs: one JSON request a line on standard input, and one JSON reply
+// a line on standard output, in the same order.
 const Lines = "lines"
 
 // argvOption holds a client program's command, as JSON.
@@ -47,7 +47,7 @@ type response struct {
 	Error   string          `json:"error"`
 }
 
-// NewDialer makes clients that are programs of the user's, each with a process of its own.
+// NewDialer returns a dialer that starts one process of the user's client program for each client.
 func NewDialer() *client.Dialer {
 	return &client.Dialer{
 		New: func(to workload.Cluster) (client.Caller, error) {
