@@ -118,7 +118,7 @@ type InvalidError struct {
 }
 
 func (e *InvalidError) Error() string {
-	return fmt.Sprintf("history: operation %d (number %d from the start): %s", e.Op, e.Index+1, e.Why)
+	return fmt.Sprintf("history: operation %d (position %d): %s", e.Op, e.Index+1, e.Why)
 }
 
 // never is the return time of an operation whose outcome is unknown: it may
@@ -170,7 +170,7 @@ func violation(ops []history.Op) error {
 	order := make([]int, len(ops))
 	for i := range ops {
 		if j, dup := seen[ops[i].ID]; dup {
-			return &InvalidError{i, ops[i].ID, fmt.Sprintf("the number was used before, by the one on place %d", j+1)}
+			return &InvalidError{i, ops[i].ID, fmt.Sprintf("duplicate id, first used at position %d", j+1)}
 		}
 		if ops[i].Return < ops[i].Call {
 			return &InvalidError{i, ops[i].ID, "it returned before it was called"}
@@ -191,10 +191,10 @@ func violation(ops []history.Op) error {
 			continue
 		}
 		if a.Outcome == history.Unknown {
-			return &InvalidError{order[n], b.ID, fmt.Sprintf("client %d goes on although its operation %d is unknown (it needs a new number)", b.Client, a.ID)}
+			return &InvalidError{order[n], b.ID, fmt.Sprintf("client %d continues after its operation %d had an unknown outcome (it needs a new client number)", b.Client, a.ID)}
 		}
 		if b.Call < a.Return {
-			return &InvalidError{order[n], b.ID, fmt.Sprintf("client %d called it while its operation %d was open", b.Client, a.ID)}
+			return &InvalidError{order[n], b.ID, fmt.Sprintf("client %d called it while its operation %d was in flight", b.Client, a.ID)}
 		}
 	}
 	return nil
@@ -569,7 +569,7 @@ func judgeKey(k *keyed, limit *limit) answer {
 			return a
 		case Unknown:
 			a.verdict = Unknown
-			a.why = fmt.Sprintf("%s at %d operations, up to %d at once", why, len(p.ops), concurrency(p.ops))
+			a.why = fmt.Sprintf("%s at %d operations, up to %d concurrent", why, len(p.ops), concurrency(p.ops))
 			if limit.spent() {
 				return a
 			}

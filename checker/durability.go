@@ -93,7 +93,7 @@ func DurabilityContext(ctx context.Context, ops []history.Op) (DurabilityResult,
 		res.Why = fmt.Sprintf("no final read of %d keys with acknowledged writes: %s", len(unread), some(unread))
 	case len(unclear) > 0:
 		res.Verdict = Unknown
-		res.Why = fmt.Sprintf("the final value of %d keys does not tell which writes made it: %s", len(unclear), some(unclear))
+		res.Why = fmt.Sprintf("the final value of %d keys does not identify its writes: %s", len(unclear), some(unclear))
 	}
 	return res, nil
 }
@@ -139,7 +139,7 @@ func lostBy(r *op, ops []op, w *words) (lost []*op, p parse, clear bool) {
 func tellLost(x, r *op, p parse) LostWrite {
 	why := "although nothing could have removed it"
 	if p.based {
-		why = fmt.Sprintf("which begins with %s, written before it", show(&p.words[0]))
+		why = fmt.Sprintf("which starts with the earlier write %s", show(&p.words[0]))
 	}
 	return LostWrite{x.ID, x.Key, fmt.Sprintf("%s: %s was acknowledged, but %s found %s, %s", x.Key, what(x), formatter{}.who(r), show(r.Result), why)}
 }

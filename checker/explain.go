@@ -120,7 +120,7 @@ func (f *finder) strangers() {
 			continue
 		}
 		if o.Result == nil && start >= 0 && !f.w.bare {
-			f.conflict("phantom value", fmt.Sprintf("%s found %s, but the value at the start was %s, and no operation had replaced it", f.who(o), f.saw(nil), f.saw(f.ops[start].Value)), o.Return, o)
+			f.conflict("phantom value", fmt.Sprintf("%s found %s, but the initial value was %s, and no operation had replaced it", f.who(o), f.saw(nil), f.saw(f.ops[start].Value)), o.Return, o)
 			continue
 		}
 		p := f.w.parse(o.Result)
@@ -187,9 +187,9 @@ func (f *finder) aborted(o *op, p parse) {
 		if f.full() {
 			return
 		}
-		why := "reported as certainly not done"
+		why := "reported as failed"
 		if bad.completed() {
-			why = "answered not to have swapped"
+			why = "reported as not swapped"
 		}
 		f.conflict("aborted write observed", fmt.Sprintf("%s found %s, the value of %s, which was %s", f.who(o), f.show(bad.Value), f.who(bad), why), o.Return, o, bad)
 		return
@@ -262,7 +262,7 @@ func (f *finder) places() {
 			if p.ret > q.ret {
 				a, b, p, q = b, a, q, p
 			}
-			f.conflict("append in two places", fmt.Sprintf("%s took place once, but %s found %s, where it comes after %s, and %s found %s, where it comes after %s",
+			f.conflict("append in two places", fmt.Sprintf("%s ran once, but %s found %s, where it follows %s, and %s found %s, where it follows %s",
 				f.did(o), f.who(p), f.saw(p.Result), f.madeBy(a), f.who(q), f.saw(q.Result), f.madeBy(b)), max(p.ret, q.ret), o, p, q, a.writer, b.writer)
 			f.arrows(f.directly(a, o), f.directly(b, o))
 		}
@@ -343,7 +343,7 @@ func (f *finder) madeBy(b *block) string {
 		return fmt.Sprintf("the deletion by operation %d", b.writer.ID)
 	}
 	if b.writer.Client < 0 {
-		return fmt.Sprintf("%s, the value at the start", f.show(b.writer.Value))
+		return fmt.Sprintf("%s, the initial value", f.show(b.writer.Value))
 	}
 	return fmt.Sprintf("%s of operation %d", f.show(b.writer.Value), b.writer.ID)
 }
@@ -394,7 +394,7 @@ func (f *finder) pair(a, b *block) {
 		x = w // it is named in any case
 	}
 	since := f.before(a, x.Call)
-	f.late(a, b, z, fmt.Sprintf("%s was there before %s was called", f.held(a, since), f.did(x)), since, x)
+	f.late(a, b, z, fmt.Sprintf("%s was visible before %s was called", f.held(a, since), f.did(x)), since, x)
 }
 
 // before returns the operation that shows that b was there before t: the acknowledged write
@@ -460,12 +460,12 @@ func (f *finder) held(a *block, since *op) string {
 		return f.nothing()
 	}
 	if since.Client < 0 {
-		return "it was the value at the start, and so it"
+		return "that was the initial value, so it"
 	}
 	if since == a.writer {
-		return fmt.Sprintf("its write (op %d) had returned at %s, and so it", since.ID, f.sec(since.ret))
+		return fmt.Sprintf("the older value's write (op %d) had returned at %s, so that value", since.ID, f.sec(since.ret))
 	}
-	return fmt.Sprintf("it had been found by op %d, which returned at %s, and so it", since.ID, f.sec(since.ret))
+	return fmt.Sprintf("op %d had read the older value and returned at %s, so that value", since.ID, f.sec(since.ret))
 }
 
 // late tells of z, which observed version a although b had taken its place. Of several
@@ -527,7 +527,7 @@ func (f *finder) chains() {
 				continue
 			}
 			if z := a.after(b.f, o); z != nil && z != a.writer && !f.full() {
-				f.late(a, b, z, fmt.Sprintf("%s took effect directly after that version, which could not come back", f.who(o)), o, a.proof[o])
+				f.late(a, b, z, fmt.Sprintf("%s directly replaced that version, so it cannot reappear", f.who(o)), o, a.proof[o])
 			}
 		}
 	}
@@ -584,17 +584,17 @@ func (f *finder) missing() {
 			if f.lost(x, f.version(&v)) || x.completed() && f.after(p, x) {
 				label = lostLabel(x)
 			}
-			f.conflict(label, fmt.Sprintf("%s found %s, which lacks %s of %s, although that was done after the value's beginning and before the read",
+			f.conflict(label, fmt.Sprintf("%s found %s, which lacks %s of %s, although that write completed after the base value was written and before the read",
 				f.who(z), f.saw(z.Result), f.show(x.Value), f.who(x)), z.Return, z, x, begun, done)
-			beginning := "the value began with " + f.nothing()
+			beginning := "the base value is " + f.nothing()
 			if p.based {
-				beginning = fmt.Sprintf("the value began with %s, written by %s", f.show(&p.words[0]), f.sec(since))
+				beginning = fmt.Sprintf("the base value is %s, written no later than %s", f.show(&p.words[0]), f.sec(since))
 			}
 			before := "it"
 			if done != x {
 				before = fmt.Sprintf("operation %d, which found it,", done.ID)
 			}
-			f.arrows(fmt.Sprintf("operation %d after the value's beginning: %s, and operation %d was called at %s", x.ID, beginning, x.ID, f.sec(x.Call)),
+			f.arrows(fmt.Sprintf("operation %d after the base value: %s, and operation %d was called at %s", x.ID, beginning, x.ID, f.sec(x.Call)),
 				fmt.Sprintf("operation %d before operation %d: %s returned at %s, and the other was called at %s", x.ID, z.ID, before, f.sec(x.ret), f.sec(z.Call)))
 			break
 		}

@@ -47,18 +47,18 @@ func freeHere(root fs.FS) room {
 		}
 	}
 	if free, ok := field(read(root, "proc/meminfo"), "MemAvailable:"); ok {
-		less(free<<10, "the machine has free")
+		less(free<<10, "the free memory")
 	}
 	if most, ok := field(read(root, "proc/self/limits"), "Max address space"); ok {
 		pages, _ := field(read(root, "proc/self/statm"), "")
-		less(most-pages*int64(os.Getpagesize()), "the limit of its address space (ulimit -v) leaves")
+		less(most-pages*int64(os.Getpagesize()), "what the address space limit (ulimit -v) leaves")
 	}
 	for _, g := range memoryGroups(root) {
 		for dir := g.dir; ; dir = path.Dir(dir) {
 			if most, ok := field(read(root, path.Join(dir, g.limit)), ""); ok {
 				used, _ := field(read(root, path.Join(dir, g.usage)), "")
 				cached, _ := field(read(root, path.Join(dir, "memory.stat")), g.cached)
-				less(most-used+cached, "the memory limit of its control group leaves")
+				less(most-used+cached, "what the cgroup memory limit leaves")
 			}
 			if dir == g.top || len(dir) <= len(g.top) {
 				break
@@ -140,9 +140,9 @@ func (o Options) memory() room {
 }
 
 func (r room) String() string {
-	s := fmt.Sprintf("it may take %d MB", r.bytes>>20)
+	s := fmt.Sprintf("limit %d MB", r.bytes>>20)
 	if r.why != "" {
-		s += ", half of what " + r.why
+		s += ", half of " + r.why
 	}
 	return s
 }

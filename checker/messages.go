@@ -30,7 +30,7 @@ func (t formatter) did(o *op) string {
 // who names an operation: "client 3's get (op 23, n2, 1.204 to 1.206 s)".
 func (t formatter) who(o *op) string {
 	if o.Client < 0 {
-		return "the state at the start"
+		return "the initial state"
 	}
 	call, ret := t.clock.time(o.Call), t.clock.time(o.Return)
 	from, to := seconds(call), seconds(ret)+" s"

@@ -156,7 +156,7 @@ func (c *Online) note(k *onlineKey, o *history.Op, token string, ret int64) (str
 	if other == nil {
 		return "", false
 	}
-	return fmt.Sprintf("%s: %s and %s would each have to come before the other, as operation %d shows (%s by client %d)",
+	return fmt.Sprintf("%s: %s and %s must each precede the other, as operation %d shows (%s by client %d)",
 		o.Key, name(z), name(other), o.ID, o.Kind, o.Client), true
 }
 

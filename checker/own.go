@@ -246,7 +246,7 @@ func (l *limit) together(k *keyed, touches []touch) Conflict {
 			c.At = max(c.At, ops[i].Return)
 		}
 	}
-	c.Text = l.listed(k.key, k.start(nil), guilt{text: "some operations have the same time, but they contradict each other if each client's are taken in its order"}, ops)
+	c.Text = l.listed(k.key, k.start(nil), guilt{text: "some operations have equal timestamps, and they conflict if each client's order is kept"}, ops)
 	return c
 }
 

@@ -182,7 +182,7 @@ func (w *watch) stop() bool {
 	case w.limit.ctx.Err() != nil:
 		w.why = "interrupted"
 	case time.Now().After(w.until):
-		w.why = "out of time"
+		w.why = "time budget exceeded"
 	case w.entries*w.size > mayWaste && w.full():
 		w.why = fmt.Sprintf("out of memory (%v)", w.limit.room())
 	}
@@ -233,7 +233,7 @@ func searchUntil(p piece, l *limit, until time.Time) (Verdict, string) {
 	init := t.id(p.init)
 	w := &watch{limit: l, until: until, size: uint64(len(p.ops)/8 + 96)}
 	if l.ctx.Err() != nil || time.Now().After(until) {
-		return Unknown, "out of time"
+		return Unknown, "time budget exceeded"
 	}
 	model := porcupine.Model{
 		Init: func() any { return t.boxed[init] },
@@ -451,7 +451,7 @@ func describe(o *op) string {
 	case o.Outcome == history.Unknown:
 		b.WriteString(" (unknown)")
 	case o.Outcome == history.Fail:
-		b.WriteString(" (certainly not done)")
+		b.WriteString(" (failed)")
 	case o.Blind:
 		b.WriteString(" refused")
 	case o.observes():

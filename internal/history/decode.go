@@ -96,7 +96,7 @@ func (d *decoder) into(op *Op, line string) error {
 		}
 		bit := 1 << field
 		if seen&bit != 0 {
-			return fmt.Errorf("field %q twice", fieldNames[field])
+			return fmt.Errorf("duplicate field %q", fieldNames[field])
 		}
 		seen, next = seen|bit, field+1
 		if err := d.field(op, bit); err != nil {
@@ -235,7 +235,7 @@ func (d *decoder) want(c byte) error {
 
 func (d *decoder) unexpected(want string) error {
 	if d.pos >= len(d.in) {
-		return fmt.Errorf("column %d: want %s, the line ends", d.pos+1, want)
+		return fmt.Errorf("column %d: want %s, got the end of the line", d.pos+1, want)
 	}
 	return fmt.Errorf("column %d: want %s, got %q", d.pos+1, want, excerpt(d.in[d.pos:]))
 }
@@ -269,7 +269,7 @@ func (d *decoder) token() (string, error) {
 				return "", fmt.Errorf("column %d: %w", start, err)
 			}
 			if half(raw) {
-				return "", fmt.Errorf("column %d: half a character in a string", start+1)
+				return "", fmt.Errorf("column %d: unpaired surrogate in a string", start+1)
 			}
 			return s, nil
 		case c == '\\':

@@ -173,7 +173,7 @@ func Read(r io.Reader) iter.Seq2[Op, error] {
 // tornLine says of a last line that is not whole that it is.
 func tornLine(err error, text []byte, torn bool) error {
 	if torn && !bytes.HasSuffix(bytes.TrimSpace(text), []byte("}")) {
-		return fmt.Errorf("the file ends in the middle of it: %w", err)
+		return fmt.Errorf("the file is truncated in this line: %w", err)
 	}
 	return err
 }

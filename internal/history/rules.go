@@ -15,10 +15,10 @@ func (op *Op) check() error {
 		return err
 	}
 	if op.Value == nil && (op.Kind == Put || op.Kind == CAS || op.Kind == Append) {
-		return fmt.Errorf("value: null, but a %s writes one", op.Kind)
+		return fmt.Errorf("value: null, but a %s needs a value", op.Kind)
 	}
 	if op.Client < 0 {
-		return fmt.Errorf("client: %d is no client's number", op.Client)
+		return fmt.Errorf("client: %d is negative", op.Client)
 	}
 	return op.times()
 }
@@ -34,7 +34,7 @@ func (op *Op) checkEnums() error {
 		return fmt.Errorf("outcome %q is not ok, fail or unknown", op.Outcome)
 	}
 	if op.Phase != "" && op.Phase != final {
-		return fmt.Errorf("phase %q is not %q, the only one that is written", op.Phase, final)
+		return fmt.Errorf("phase %q is not %q, the only valid value", op.Phase, final)
 	}
 	return nil
 }
@@ -45,11 +45,11 @@ const final = "final"
 func (op *Op) times() error {
 	switch {
 	case op.Call < 0: // Due may be: an operation can be due before the start, and is called then
-		return fmt.Errorf("call_ns %d: times count from the start, which is 0", op.Call)
+		return fmt.Errorf("call_ns %d is negative", op.Call)
 	case op.Return < op.Call:
 		return fmt.Errorf("return_ns %d before call_ns %d", op.Return, op.Call)
 	case op.Return == math.MaxInt64 && op.Outcome == OK:
-		return errors.New("return_ns is never, and yet the outcome is ok")
+		return errors.New("return_ns means never, but the outcome is ok")
 	}
 	return nil
 }
@@ -105,11 +105,11 @@ func validate(op *Op, seen int) error {
 		return missing(lacks)
 	}
 	if more := said(op, seen) &^ (must | may); more != 0 {
-		return fmt.Errorf("field %q has no meaning for a %s %s", firstField(more), op.Outcome, op.Kind)
+		return fmt.Errorf("field %q is not allowed in a %s %s", firstField(more), op.Outcome, op.Kind)
 	}
 	// encoding/json has no way to say "absent" for an optional word but to leave it out.
 	if seen&fPhase != 0 && op.Phase == "" || seen&fError != 0 && op.Error == "" {
-		return errors.New("phase and error are left out when empty")
+		return errors.New("phase and error must be omitted when empty")
 	}
 	return op.check()
 }

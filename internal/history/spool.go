@@ -410,7 +410,7 @@ func IsSpool(head []byte) bool { return bytes.HasPrefix(head, []byte(spoolMagic)
 
 // ErrTorn reports a truncated spool, as after its writer was killed. The earlier blocks are valid, but their reads may
 // have observed missing writes.
-var ErrTorn = errors.New("the spool was cut off: it has no end; checking its run's directory takes what is missing for unknown")
+var ErrTorn = errors.New("the spool is truncated: it has no end marker; check its run directory, which treats missing operations as unknown")
 
 // A block is where some records of a log lie in a spool.
 type block struct {
@@ -559,7 +559,7 @@ func (l *logReader) advance() error {
 	}
 	l.op = Op{}
 	if l.more = l.next(&l.op); !l.more {
-		return errors.New("a spool block holds what is no record")
+		return errors.New("a spool block holds an invalid record")
 	}
 	l.op.trim()
 	if err := l.op.check(); err != nil {

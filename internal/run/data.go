@@ -36,7 +36,7 @@ func Pack(v any) map[string]any {
 func Unpack[T any](e Event) (T, error) {
 	var v T
 	if want := reflect.TypeFor[T](); dataOf[e.Type] != want {
-		return v, fmt.Errorf("data of an event %s are no %s", e.Type, want.Name())
+		return v, fmt.Errorf("data of a %s event cannot be read as %s", e.Type, want.Name())
 	}
 	if err := decodeData(e, &v); err != nil {
 		return v, fmt.Errorf("%s: event at %d ns: %w", EventsFile, e.T, err)
@@ -51,7 +51,7 @@ func checkData(e Event) error {
 	case ok:
 		return decodeData(e, reflect.New(t).Interface())
 	case len(e.Data) > 0:
-		return fmt.Errorf("data of %s: this program knows none", e.Type)
+		return fmt.Errorf("data of %s: this event type has no data", e.Type)
 	}
 	return nil
 }

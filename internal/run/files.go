@@ -41,7 +41,7 @@ func ReadJSON(fsys fs.FS, name string, v any) error {
 		return fmt.Errorf("%s:%d: %w", name, lineOf(b, dec.InputOffset(), err), plain(err))
 	}
 	if rest := bytes.TrimSpace(b[dec.InputOffset():]); len(rest) > 0 {
-		return fmt.Errorf("%s:%d: something after the document", name, lineOf(b, dec.InputOffset(), nil))
+		return fmt.Errorf("%s:%d: trailing data after the document", name, lineOf(b, dec.InputOffset(), nil))
 	}
 	return nil
 }
@@ -49,7 +49,7 @@ func ReadJSON(fsys fs.FS, name string, v any) error {
 // plain tells of a file that is cut off in words.
 func plain(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errors.New("the file is cut off")
+		return errors.New("the file is truncated")
 	}
 	return err
 }
@@ -129,7 +129,7 @@ func ReadEvents(fsys fs.FS) ([]Event, error) {
 			return nil, err
 		}
 		if !slices.Contains(eventTypes, e.Type) {
-			return nil, fmt.Errorf("%s:%d: unknown type of event %q", EventsFile, len(events)+1, e.Type)
+			return nil, fmt.Errorf("%s:%d: unknown event type %q", EventsFile, len(events)+1, e.Type)
 		}
 		if err := checkData(e); err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", EventsFile, len(events)+1, err)
@@ -161,7 +161,7 @@ func Residue(fsys fs.FS) []string {
 		case c.Error != "":
 			left = append(left, fmt.Sprintf("%s %s: %s", c.Kind, c.Name, c.Error))
 		default:
-			left = append(left, fmt.Sprintf("%s %s: not undone when the record stops; brownout clean removes it if it is still there", c.Kind, c.Name))
+			left = append(left, fmt.Sprintf("%s %s: not recorded as undone; brownout clean removes it if it still exists", c.Kind, c.Name))
 		}
 	}
 	return left
@@ -214,14 +214,14 @@ func decodeLine(line []byte, v any) error {
 		return cutLine(err)
 	}
 	if len(bytes.TrimSpace(line[dec.InputOffset():])) > 0 {
-		return errors.New("something after the object")
+		return errors.New("trailing data after the object")
 	}
 	return nil
 }
 
 func cutLine(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errors.New("the line is cut off")
+		return errors.New("the line is truncated")
 	}
 	return err
 }

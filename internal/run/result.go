@@ -336,7 +336,7 @@ type Load struct {
 	Waited      []Waited  `json:"waited,omitempty"`
 }
 
-// Waited is a phase in which an open loop became a closed one: all clients were busy, so requests were sent late.
+// "%s found %s, but the initial value was %s, and no operation had replaced it"
 type Waited struct {
 	Phase     string  `json:"phase"`
 	DuePerS   float64 `json:"due_per_s"` // scheduled rate

@@ -164,9 +164,9 @@ func Find(store, word string) (string, error) {
 		if dir, err := existing(word); err == nil {
 			return dir, nil
 		}
-		return "", fmt.Errorf("run %q: none of the %d in %s has this name (see brownout ls)", word, len(ids), store)
+		return "", fmt.Errorf("run %q: none of the %d runs in %s has this name (see brownout ls)", word, len(ids), store)
 	}
-	return "", fmt.Errorf("run %q: %d match: %s", word, len(hits), strings.Join(hits, ", "))
+	return "", fmt.Errorf("run %q: %d runs match: %s", word, len(hits), strings.Join(hits, ", "))
 }
 
 func nth(store string, ids []string, word string) (string, error) {
@@ -174,7 +174,7 @@ func nth(store string, ids []string, word string) (string, error) {
 	if n, ok := strings.CutPrefix(word, latestLink+"~"); ok {
 		var err error
 		if back, err = strconv.Atoi(n); err != nil || back < 0 {
-			return "", fmt.Errorf("run %q: %q is no count (want latest~1, latest~2, ...)", word, n)
+			return "", fmt.Errorf("run %q: %q is not a number (want latest~1, latest~2, ...)", word, n)
 		}
 	}
 	if back >= len(ids) {
@@ -189,7 +189,7 @@ func existing(path string) (string, error) {
 		return "", fmt.Errorf("run %q: %w", path, errors.Unwrap(err))
 	}
 	if st.IsDir() && !isRun(path) {
-		return "", fmt.Errorf("run %q: not a run's directory: it has none of %s, %s, %s", path, ManifestFile, ResultFile, HistoryFile)
+		return "", fmt.Errorf("run %q: not a run directory: it has none of %s, %s, %s", path, ManifestFile, ResultFile, HistoryFile)
 	}
 	return path, nil
 }

@@ -13,6 +13,7 @@ func TestEachValueAgreesWithSamples(t *testing.T) {
 	for _, line := range []string{
 		`{"t_ns":1200000000,"node":"n1","source":"sched","values":{"run_ns":81000000,"wait_ns":4.5e-3}}`,
 		`{"t_ns":5,"node":"n1","source":"sched","values":{}}`,
+		`{"t_ns":5,"node":"n1","source":"sched","group":"store","values":{"a":1}}`,
 		`{"node":"n1", "t_ns":7, "source":"tcp", "values":{"a":1}}`,
 		`{"t_ns":5,"node":"n\"1","source":"sched","values":{"a":-1}}`,
 		`{"t_ns":5,"node":"n1","source":"sched","values":null}`,

@@ -32,7 +32,7 @@ func Steady(samples []Sample, start, end int64) (ok bool, why string) {
 	width := min(max((end-start)/8, int64(250*time.Millisecond)), int64(time.Second))
 	n := int((end - start) / width)
 	if n < minBuckets {
-		return false, fmt.Sprintf("%v is too short to tell (at least %v)", time.Duration(end-start), time.Duration(minBuckets*width))
+		return false, fmt.Sprintf("%v is too short to assess (at least %v)", time.Duration(end-start), time.Duration(minBuckets*width))
 	}
 	counts, latencies := make([]float64, n), make([]Hist, n)
 	total := 0.0
@@ -50,7 +50,7 @@ func Steady(samples []Sample, start, end int64) (ok bool, why string) {
 	}
 	mean := total / float64(n)
 	if cv := excessCV(counts, mean); cv > maxRateCV {
-		return false, fmt.Sprintf("completions per %v scatter by %.0f %% (limit %.0f %%)", time.Duration(width), cv*100, maxRateCV*100)
+		return false, fmt.Sprintf("throughput per %v varies by %.0f %% (limit %.0f %%)", time.Duration(width), cv*100, maxRateCV*100)
 	}
 	medians := make([]float64, 0, n)
 	for i := range latencies {
@@ -60,13 +60,13 @@ func Steady(samples []Sample, start, end int64) (ok bool, why string) {
 	}
 	mmean, cv := meanCV(medians)
 	if cv > maxMedianCV {
-		return false, fmt.Sprintf("the median response time per %v scatters by %.0f %% (limit %.0f %%)", time.Duration(width), cv*100, maxMedianCV*100)
+		return false, fmt.Sprintf("median latency per %v varies by %.0f %% (limit %.0f %%)", time.Duration(width), cv*100, maxMedianCV*100)
 	}
 	if d := drift(medians); math.Abs(d) > maxDrift*mmean {
-		return false, fmt.Sprintf("the median response time drifts by %+.0f %% (limit %.0f %%)", d/mmean*100, maxDrift*100)
+		return false, fmt.Sprintf("median latency drifts by %+.0f %% (limit %.0f %%)", d/mmean*100, maxDrift*100)
 	}
 	if d := drift(counts); math.Abs(d) > maxDrift*mean+3*math.Sqrt(mean) {
-		return false, fmt.Sprintf("the rate of completions drifts by %+.0f %% (limit %.0f %%)", d/mean*100, maxDrift*100)
+		return false, fmt.Sprintf("throughput drifts by %+.0f %% (limit %.0f %%)", d/mean*100, maxDrift*100)
 	}
 	return true, ""
 }

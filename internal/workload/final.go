@@ -65,7 +65,7 @@ func (p *pool) finalReads(ctx context.Context, d Dialer, keys []string, within t
 		if err != nil {
 			cancel()
 			readers.Wait()
-			return nil, fmt.Errorf("make client for final reads: %w", err)
+			return nil, fmt.Errorf("create client for final reads: %w", err)
 		}
 		log := p.rec.Log()
 		readers.Go(func() {

@@ -148,7 +148,7 @@ func (g *Generator) read() {
 }
 
 // ErrGone reports that the load generator exited before it answered.
-var ErrGone = errors.New("the load generator ended")
+var ErrGone = errors.New("the load generator exited")
 
 // send writes a call; its answer comes through the channel, which is closed if none comes any more.
 func (g *Generator) send(c call) (int64, chan answer, error) {
@@ -162,13 +162,13 @@ func (g *Generator) send(c call) (int64, chan answer, error) {
 	c.ID, c.Roles = g.next, g.leaderOf != nil
 	b, err := json.Marshal(c)
 	if err != nil {
-		return 0, nil, fmt.Errorf("ask load generator: %w", err)
+		return 0, nil, fmt.Errorf("call load generator: %w", err)
 	}
 	g.waiting[c.ID] = ch
 	_ = g.conn.SetWriteDeadline(time.Now().Add(5 * time.Second)) // it reads at once or is stuck
 	if _, err := g.conn.Write(append(b, '\n')); err != nil {
 		delete(g.waiting, c.ID)
-		return 0, nil, fmt.Errorf("ask load generator: %w", errors.Join(g.gone(), err))
+		return 0, nil, fmt.Errorf("call load generator: %w", errors.Join(g.gone(), err))
 	}
 	return c.ID, ch, nil
 }
@@ -210,7 +210,7 @@ func (g *Generator) gone() error {
 	case <-t.C:
 		return ErrGone
 	}
-	how := "it exited"
+	how := "exit code 0"
 	if g.waitErr != nil {
 		how = g.waitErr.Error()
 	}
@@ -242,7 +242,7 @@ func (g *Generator) ProgramsCPU() time.Duration { return g.programs.CPUTime(g.pi
 
 // Dial creates the load's clients and waits until they are ready, so that their start-up does not count as latency.
 func (g *Generator) Dial(ctx context.Context, s Spec) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, dialWithin, fmt.Errorf("the clients are not ready within %v", dialWithin))
+	ctx, cancel := context.WithTimeoutCause(ctx, dialWithin, fmt.Errorf("the clients were not ready within %v", dialWithin))
 	defer cancel()
 	_, err := g.ask(ctx, call{Verb: "dial", Spec: &s})
 	return err
@@ -274,7 +274,7 @@ func (g *Generator) Run(ctx context.Context, s Spec) (Report, error) {
 	// The bound is for a process that hangs: a run ends by itself a little after its plan's end.
 	bound, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
-	limit := time.AfterFunc(s.late(), func() { cancel(errors.New("the load generator did not end by itself")) })
+	limit := time.AfterFunc(s.late(), func() { cancel(errors.New("the load generator did not stop at the end of the load")) })
 	defer limit.Stop()
 	id, ch, err := g.send(call{Verb: "run", Spec: &s})
 	if err != nil {
@@ -346,7 +346,7 @@ type Back struct {
 // ReadBack is [Generator.FinalReads] that also returns the number of keys and the duration.
 func (g *Generator) ReadBack(ctx context.Context, s Spec, keys []string, within time.Duration) (Back, error) {
 	late := within + time.Duration(max(len(keys), s.Load.Keys))*finalEach + s.Load.Timeout + 5*time.Second
-	ctx, cancel := context.WithTimeoutCause(ctx, late, fmt.Errorf("the load generator did not end within %v", late))
+	ctx, cancel := context.WithTimeoutCause(ctx, late, fmt.Errorf("the load generator did not finish the final reads within %v", late))
 	defer cancel()
 	a, err := g.ask(ctx, call{Verb: "final", Spec: &s, Keys: keys, Within: within})
 	if a.Back == nil {

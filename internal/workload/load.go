@@ -82,7 +82,7 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 		c, err := d.Dial(ctx, spec.cluster(spec.Load.Endpoints))
 		if err != nil {
 			p.close()
-			return nil, fmt.Errorf("make client %d: %w", i, err)
+			return nil, fmt.Errorf("create client %d: %w", i, err)
 		}
 		p.clients = append(p.clients, c)
 		p.logs = append(p.logs, rec.Log())
@@ -90,7 +90,7 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 	}
 	if err := warm(ctx, p.clients); err != nil {
 		p.close()
-		return nil, fmt.Errorf("make clients: %w", err)
+		return nil, fmt.Errorf("start clients: %w", err)
 	}
 	p.numbers.Store(int64(spec.Load.Clients))
 	return p, nil
@@ -232,7 +232,7 @@ func (p *pool) endAt(end time.Duration) error {
 			return nil
 		}
 	}
-	return errors.New("no load is offered")
+	return errors.New("no load is running")
 }
 
 // pace queues every operation when it is due, late ones at once, until the end.
@@ -460,7 +460,7 @@ func (l *load) report() Report {
 }
 
 // ErrNoneSucceeded reports a calibration in which almost no operation succeeded.
-var ErrNoneSucceeded = errors.New("most of the time no operation succeeded")
+var ErrNoneSucceeded = errors.New("no operation succeeded for most of the time")
 
 // calibrate runs the load's mix as a closed loop on keys of its own for d and
 // returns the operations a second that it sustains: the median over parts of

@@ -26,7 +26,7 @@ func (p Probe) send(ctx context.Context, d Dialer, s Spec) (*Refusal, error) {
 	to.Final = true
 	c, err := d.Dial(ctx, to)
 	if err != nil {
-		return nil, fmt.Errorf("make a client: %w", err)
+		return nil, fmt.Errorf("create client: %w", err)
 	}
 	defer c.Close()
 	tick := time.NewTicker(20 * time.Millisecond)

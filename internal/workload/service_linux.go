@@ -32,7 +32,7 @@ func Serve(dialers Dialers) int {
 	debug.SetGCPercent(400) // a collection is lateness; the heap is small
 	warn(sched.Favour(niceness))
 	if err := syscall.SetNonblock(fdControl, true); err != nil {
-		fmt.Fprintln(os.Stderr, "load: this is a helper of brownout's, not a command:", err)
+		fmt.Fprintln(os.Stderr, "load: this is an internal process of brownout, not a command:", err)
 		return 2
 	}
 	syscall.CloseOnExec(fdControl)
@@ -49,7 +49,7 @@ func Serve(dialers Dialers) int {
 // warn logs an error that does not stop the load.
 func warn(err error) {
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "load (going on without):", err)
+		fmt.Fprintln(os.Stderr, "load (warning):", err)
 	}
 }
 
@@ -70,7 +70,7 @@ func keepTime() (end func()) {
 	watch.Go(func() {
 		select {
 		case <-busy:
-			warn(fmt.Errorf("real-time priority: a thread ran for %v without a rest", busyLimit))
+			warn(fmt.Errorf("real-time priority dropped: a thread ran for %v without blocking", busyLimit))
 		case <-over:
 		}
 		warn(sched.Favour(niceness))
@@ -183,7 +183,7 @@ func (s *service) endAt(end time.Duration) error {
 	p := s.pool
 	s.mu.Unlock()
 	if p == nil {
-		return errors.New("no load is offered")
+		return errors.New("no load is running")
 	}
 	return p.endAt(end)
 }

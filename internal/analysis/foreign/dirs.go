@@ -114,7 +114,7 @@ func (f *finder) walk(dir string, depth int) error {
 		}
 	}
 	if path := file(dir, jepsenBinaries...); path != "" && len(f.found) == had {
-		err := fmt.Errorf("%s: only Jepsen reads this format: want %s beside it", path, list(jepsenFiles))
+		err := fmt.Errorf("%s: only Jepsen reads this format: want %s in the same directory", path, list(jepsenFiles))
 		f.found = append(f.found, Source{Path: path, Err: err})
 	}
 	return nil

@@ -177,7 +177,7 @@ func (r *ednReader) dict() (dict, error) {
 	for i := 0; i < len(items); i += 2 {
 		k := show(items[i])
 		if _, twice := d[k]; twice {
-			return nil, &history.LineError{Line: start, Err: fmt.Errorf("key %s twice", k)}
+			return nil, &history.LineError{Line: start, Err: fmt.Errorf("duplicate key %s", k)}
 		}
 		d[k] = items[i+1]
 	}
@@ -224,7 +224,7 @@ func (r *ednReader) escape(b []byte) ([]byte, error) {
 		return append(b, c), nil
 	}
 	if c != 'u' {
-		return nil, r.errorf(`\%c is no escape`, c)
+		return nil, r.errorf(`\%c is not a valid escape`, c)
 	}
 	n, err := r.hex()
 	if err != nil {
@@ -235,7 +235,7 @@ func (r *ednReader) escape(b []byte) ([]byte, error) {
 	}
 	// Half a character: alone it would read as the same one as all other halves.
 	if next, err := r.br.Peek(2); err != nil || string(next) != `\u` {
-		return nil, r.errorf(`\u%x is half a character`, n)
+		return nil, r.errorf(`\u%x is an unpaired surrogate`, n)
 	}
 	_, _ = r.br.Discard(2) // just peeked
 	low, err := r.hex()
@@ -244,7 +244,7 @@ func (r *ednReader) escape(b []byte) ([]byte, error) {
 	}
 	whole := utf16.DecodeRune(n, low)
 	if whole == utf8.RuneError {
-		return nil, r.errorf(`\u%x\u%x is no character`, n, low)
+		return nil, r.errorf(`\u%x\u%x is not a valid character`, n, low)
 	}
 	return utf8.AppendRune(b, whole), nil
 }
@@ -257,7 +257,7 @@ func (r *ednReader) hex() (rune, error) {
 	}
 	n, err := strconv.ParseUint(string(hex[:]), 16, 16)
 	if err != nil {
-		return 0, r.errorf(`\u%s is no escape`, hex)
+		return 0, r.errorf(`\u%s is not a valid escape`, hex)
 	}
 	return rune(n), nil
 }
@@ -293,7 +293,7 @@ func (r *ednReader) dispatch() (v any, skipped bool, err error) {
 			v, err = r.tagged()
 		}
 	default:
-		err = r.errorf("#%c means nothing", c)
+		err = r.errorf("#%c is not valid EDN", c)
 	}
 	return v, false, err
 }
@@ -322,7 +322,7 @@ func (r *ednReader) tagged() (any, error) {
 	defer func() { r.depth-- }()
 	v, err := r.inside()
 	if err == errClose {
-		err = r.errorf("a # before nothing")
+		err = r.errorf("a # without a value")
 	}
 	return v, err
 }
@@ -352,7 +352,7 @@ func (r *ednReader) word(c byte) (string, error) {
 			break
 		}
 		if b = append(b, c); len(b) > 1<<16 {
-			return "", r.errorf("a word longer than %d KiB", 1<<6)
+			return "", r.errorf("a token longer than %d KiB", 1<<6)
 		}
 	}
 	if !utf8.Valid(b) {
@@ -383,7 +383,7 @@ func (r *ednReader) atom(w string) (any, error) {
 	if c := w[0]; unicode.IsLetter(rune(c)) || strings.IndexByte("+-.*!_?$%&=<>/0123456789", c) >= 0 || c >= utf8.RuneSelf {
 		return symbol(w), nil
 	}
-	return nil, r.errorf("%q is no value", short([]byte(w)))
+	return nil, r.errorf("%q is not a value", short([]byte(w)))
 }
 
 // show prints a value as EDN, equal values alike.

@@ -73,7 +73,7 @@ func (r *ednReader) events(yield func(record) bool) error {
 			if c, _ := r.next(); c == end && end != 0 {
 				return rest(r)
 			}
-			return r.errorf("a closing bracket that nothing opened")
+			return r.errorf("unmatched closing bracket")
 		case err == io.EOF:
 			return r.torn()
 		case err != nil:
@@ -108,7 +108,7 @@ func ednEvent(h *History, line int, v any) (*event, error) {
 	e := &event{line: line}
 	d, ok := v.(dict)
 	if !ok {
-		return nil, e.errorf("%s is no event: want a map of :process, :type, :f and :value", show(v))
+		return nil, e.errorf("%s is not an event: want a map of :process, :type, :f and :value", show(v))
 	}
 	for _, k := range []string{":process", ":type", ":f"} {
 		if _, ok := d[k]; !ok {
@@ -164,12 +164,12 @@ func (e *event) operation(h *History, d dict) error {
 	if (h.Model == KV && h.Format != KVLog || h.pairs) && key == nil {
 		pair, ok := value.([]any)
 		if !ok || len(pair) != 2 || pair[0] == nil {
-			return e.errorf(":value %s: of model %s, want :key or [key value]", show(value), h.Model)
+			return e.errorf(":value %s: model %s needs :key or [key value]", show(value), h.Model)
 		}
 		key, value = pair[0], pair[1]
 	}
 	if key != nil && (h.Model == CASRegister || h.Model == Mutex) {
-		return e.errorf(":key %s: a %s is one and has none; --model kv reads registers by key", show(key), h.Model)
+		return e.errorf(":key %s: a %s has no keys; --model kv reads registers by key", show(key), h.Model)
 	}
 	if key != nil {
 		e.op.Key = plain(key, h.Format != KVLog)
@@ -177,7 +177,7 @@ func (e *event) operation(h *History, d dict) error {
 	if h.versions && value != nil {
 		pair, ok := value.([]any)
 		if !ok || len(pair) != 2 {
-			return e.errorf(":value %s: want [version value], as the first operation has it", show(value))
+			return e.errorf(":value %s: want [version value], as in the first operation", show(value))
 		}
 		if e.version, ok = pair[0].(int64); !ok && pair[0] != nil || e.version < 0 {
 			return e.errorf(":value %s: want [version value], with a number as the version", show(value))

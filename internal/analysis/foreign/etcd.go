@@ -133,9 +133,9 @@ func (e *etcdReader) complete() error {
 				case written:
 					continue
 				case alone:
-					why = "all of them are of one client: want the report's directory, with the files of all clients"
+					why = "all operations are from one client: want the report's directory, with the files of all clients"
 				case kv.ModRevision > 1 && kv.ModRevision <= start && start < math.MaxInt64:
-					why = "it is older than all of them: want the report of a database that was empty at the start"
+					why = "it predates all operations: want the report of a database that was empty at the start"
 				default:
 					continue
 				}

@@ -58,7 +58,7 @@ func (b *builder) begin(init *string) error {
 	default:
 		return nil
 	}
-	b.add(history.Op{Client: -1, Kind: history.Put, Value: &v, Outcome: history.OK, Call: -2, Return: -1, Error: "the state at the start"}, 0)
+	b.add(history.Op{Client: -1, Kind: history.Put, Value: &v, Outcome: history.OK, Call: -2, Return: -1, Error: "the initial state"}, 0)
 	return nil
 }
 
@@ -85,7 +85,7 @@ func (b *builder) take(e *event) error {
 	i, open := b.open[e.proc]
 	if e.typ == "invoke" {
 		if open {
-			return e.errorf("process %s begins a %s while its operation of line %d is open", e.proc, e.f, b.h.Lines[i])
+			return e.errorf("process %s invokes a %s while its operation of line %d is in flight", e.proc, e.f, b.h.Lines[i])
 		}
 		e.op.Client = b.clientOf(e.proc)
 		e.op.Outcome, e.op.Call, e.op.Return = history.Unknown, t, t
@@ -94,11 +94,11 @@ func (b *builder) take(e *event) error {
 		return nil
 	}
 	if !open {
-		return e.errorf("process %s ends a %s that it did not begin", e.proc, e.f)
+		return e.errorf("process %s completes a %s that it did not invoke", e.proc, e.f)
 	}
 	op := &b.h.Ops[i]
 	if b.f[e.proc] != e.f {
-		return e.errorf("process %s ends a %s, but its operation of line %d is a %s", e.proc, e.f, b.h.Lines[i], b.f[e.proc])
+		return e.errorf("process %s completes a %s, but its operation of line %d is a %s", e.proc, e.f, b.h.Lines[i], b.f[e.proc])
 	}
 	delete(b.open, e.proc)
 	op.Return = t
@@ -136,11 +136,11 @@ func (b *builder) take(e *event) error {
 // same says whether an end answers what was asked.
 func (e *event) same(op *history.Op, line int) error {
 	if op.Kind != e.op.Kind || op.Key != e.op.Key {
-		return e.errorf("process %s ends a %s of %q, but its operation of line %d is a %s of %q", e.proc, e.op.Kind, e.op.Key, line, op.Kind, op.Key)
+		return e.errorf("process %s completes a %s of %q, but its operation of line %d is a %s of %q", e.proc, e.op.Kind, e.op.Key, line, op.Kind, op.Key)
 	}
 	for _, v := range []struct{ asked, done *string }{{op.Value, e.op.Value}, {op.Expect, e.op.Expect}} {
 		if op.Kind != history.Get && (v.asked == nil) != (v.done == nil) || v.asked != nil && v.done != nil && *v.asked != *v.done {
-			return e.errorf("process %s ends a %s of %s, but that of line %d was of %s", e.proc, op.Kind, text(v.done), line, text(v.asked))
+			return e.errorf("process %s completes a %s of %s, but line %d invoked it with %s", e.proc, op.Kind, text(v.done), line, text(v.asked))
 		}
 	}
 	return nil
@@ -162,7 +162,7 @@ func (b *builder) at(e *event) (int64, error) {
 		b.decided, b.h.Untimed, b.lastAt = true, e.time == nil, e.line
 	}
 	if b.h.Untimed != (e.time == nil) {
-		return 0, e.errorf("some operations have a :time, others not (line %d)", b.lastAt)
+		return 0, e.errorf("only some operations have a :time (line %d)", b.lastAt)
 	}
 	said := int64(e.line)
 	if !b.h.Untimed {

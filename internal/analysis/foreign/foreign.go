@@ -52,7 +52,7 @@ const (
 var Models = []Model{KV, CASRegister, AppendList, Mutex}
 
 // About documents the formats and models; docs/guides/histories.md has an example of each format.
-const About = `Formats (--format; recognised by how a file begins; gzip and UTF-16 are unpacked):
+const About = `Formats (--format; detected from the start of the file; gzip and UTF-16 are decoded):
 
   brownout    JSON objects, as those of history.jsonl, or a run's history.bin. ok:
               completed; fail: certainly did not happen; unknown: may have taken effect,
@@ -64,7 +64,7 @@ const About = `Formats (--format; recognised by how a file begins; gzip and UTF-
               "result" that it found and "swapped", true or false.
   edn         history.edn of Jepsen and Knossos: maps of :process, :type, :f and :value, with
               or without [ ] around them. :ok completed; :fail certainly did not happen;
-              :info, or no end, is unknown.
+              :info, or no completion, is unknown.
   jepsen-json The same events as JSON objects, in a list or one on each line.
   jepsen-log  jepsen.log, a test's console, or history.txt. Lines without an operation are
               skipped. Text after the value is the error. A failed cas without an error
@@ -83,16 +83,16 @@ Models (--model; by default chosen by the first operations of the file):
                 is ignored; the result says how many there were. With --init nil the register
                 starts as nil, and such reads count; in logs this is always so. --init X starts as X.
   kv            The same by key, from :key or [key value]; starts absent, which reads as nil.
-                The values of both may be [version value]. :append joins a text to the key's.
+                The values of both may be [version value]. :append concatenates strings.
   append-list   :append :read, of one list or, as kv, by key; starts empty, which may read as nil.
   mutex         :acquire :release; starts free.
 
-Format brownout may be of model kv, cas-register or append-list, kv-log and etcd are kv.
+Format brownout has model kv, cas-register or append-list; kv-log and etcd are kv.
 Other workloads (list-append, rw-register, long-fork, bank, set, counter, queue, kafka, ...) are
-named and get no verdict.
+recognised but not checked.
 
-Damaged files are not judged; the error names the line: an unknown word, a missing field, an end
-without a beginning, two open operations of one client, an answer that does not fit its request.
+Malformed files get no verdict, and the error names the line: an unknown keyword, a missing field, a completion
+without an invocation, two concurrent operations of one client, or a reply that does not match its request.
 In format brownout a client needs a new number after an operation with an unknown outcome.`
 
 // Options choose how to read a history. Zero values are detected from the file.
@@ -222,7 +222,7 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 
 func only(h History, m Model) error {
 	if h.Model != m {
-		return fmt.Errorf("model %q: a %s is of model %s", h.Model, h.Format, m)
+		return fmt.Errorf("model %q: a %s has model %s", h.Model, h.Format, m)
 	}
 	return nil
 }
@@ -292,7 +292,7 @@ func detect(br *bufio.Reader) (Format, error) {
 		return Etcd, nil
 	case json && etcdWatchField().Match(head):
 		return "", errors.New("these are the watches of an etcd robustness report, which are not judged: " +
-			"name the report's directory")
+			"pass the report's directory")
 	case json:
 		return Brownout, nil
 	case bytes.IndexByte([]byte("{[("), line[0]) >= 0, line[0] == '#' && !bytes.HasPrefix(line, []byte("# ")):
@@ -305,7 +305,7 @@ func detect(br *bufio.Reader) (Format, error) {
 	}
 	return "", &history.LineError{
 		Line: number,
-		Err:  fmt.Errorf("%q begins no history: want %s", short(line), list(Formats)),
+		Err:  fmt.Errorf("%q is not the start of a known history format: want %s", short(line), list(Formats)),
 	}
 }
 
@@ -357,7 +357,7 @@ var kinds = map[Model]string{KV: "get put cas append delete", CASRegister: "get 
 func readBrownout(r *bufio.Reader, size int64, h *History, take func(*history.Op)) error {
 	may, ok := kinds[h.Model]
 	if !ok {
-		return fmt.Errorf("model %q: a history of format brownout is of model kv, cas-register or append-list", h.Model)
+		return fmt.Errorf("model %q: a history of format brownout has model kv, cas-register or append-list", h.Model)
 	}
 	n, odd, kind := 0, -1, history.Kind("")
 	look := func(op *history.Op) {
@@ -376,7 +376,7 @@ func readBrownout(r *bufio.Reader, size int64, h *History, take func(*history.Op
 		}
 	}
 	if err == nil && odd >= 0 {
-		err = &history.LineError{Line: h.Line(odd), Err: fmt.Errorf("kind %q is none of model %s: want %s", kind, h.Model, list(strings.Fields(may)))}
+		err = &history.LineError{Line: h.Line(odd), Err: fmt.Errorf("kind %q is not in model %s: want %s", kind, h.Model, list(strings.Fields(may)))}
 	}
 	return err
 }

@@ -32,7 +32,7 @@ func input(r io.Reader) (br *bufio.Reader, size int64, err error) {
 	}
 	for magic, by := range packers {
 		if begins(br, magic) {
-			return nil, 0, fmt.Errorf("the file is compressed by %s: unpack it first, or compress it by gzip", by)
+			return nil, 0, fmt.Errorf("the file is compressed with %s: decompress it first, or use gzip", by)
 		}
 	}
 	switch {

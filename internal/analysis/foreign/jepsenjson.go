@@ -29,7 +29,7 @@ func (r *ednReader) jsonAtom(w string) (any, error) {
 	f, err := strconv.ParseFloat(w, 64)
 	switch {
 	case err != nil || math.IsNaN(f) || math.IsInf(f, 0):
-		return nil, r.errorf("%q is no JSON value: want a number, a string, true, false or null", short([]byte(w)))
+		return nil, r.errorf("%q is not a JSON value: want a number, a string, true, false or null", short([]byte(w)))
 	case f == math.Trunc(f) && math.Abs(f) < 1<<53:
 		return int64(f), nil
 	}

@@ -54,7 +54,7 @@ func readLog(r io.Reader, yield func(record) bool) error {
 			continue
 		}
 		if ended > 0 {
-			err := fmt.Errorf("a second test begins, the first one was complete on line %d: want one test a file", ended)
+			err := fmt.Errorf("a second test begins after the first completed on line %d: want one test per file", ended)
 			return &history.LineError{Line: line.Number, Err: err}
 		}
 		if operations = true; !yield(record{line.Number, d}) {
@@ -62,8 +62,8 @@ func readLog(r io.Reader, yield func(record) bool) error {
 		}
 	}
 	if some && !operations {
-		return &history.LineError{Line: 1, Err: errors.New("no line of a Jepsen log has an operation " +
-			"(… jepsen.print: PROCESS :TYPE :FUNCTION VALUE): history.edn, which lies beside the log, has them all")}
+		return &history.LineError{Line: 1, Err: errors.New("this Jepsen log has no operations " +
+			"(… jepsen.print: PROCESS :TYPE :FUNCTION VALUE): use history.edn from the same directory")}
 	}
 	return nil
 }
@@ -135,7 +135,7 @@ func (form *logForm) operation(line string) (dict, error) {
 		return d, nil
 	}
 	if !strings.HasPrefix(f, ":") {
-		return nil, fmt.Errorf("%q is no line of a Jepsen log: want PROCESS :TYPE :FUNCTION VALUE", short([]byte(line)))
+		return nil, fmt.Errorf("%q is not a Jepsen log line: want PROCESS :TYPE :FUNCTION VALUE", short([]byte(line)))
 	}
 	d[":f"] = keyword(f)
 	return d, logValue(d, rest)
@@ -147,7 +147,7 @@ func logValue(d dict, text string) error {
 	v, err := r.value()
 	if done := d[":type"] == keyword(":ok") || d[":type"] == keyword(":invoke"); err != nil && err != io.EOF {
 		if done {
-			return fmt.Errorf("%s of %q, which is no value", d[":f"], short([]byte(text)))
+			return fmt.Errorf("%s of %q, which is not a value", d[":f"], short([]byte(text)))
 		}
 		d[":error"] = str(text)
 		return nil

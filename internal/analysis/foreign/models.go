@@ -28,7 +28,7 @@ func (e *event) function(h *History, f string, v any) error {
 
 func (e *event) mutex(f string, v any) error {
 	if _, many := v.([]any); many {
-		return e.errorf(":value %s: one of many locks? A mutex is one", show(v))
+		return e.errorf(":value %s: model mutex supports only one lock", show(v))
 	}
 	from, to := free, held
 	switch f {
@@ -36,7 +36,7 @@ func (e *event) mutex(f string, v any) error {
 	case ":release", ":unlock":
 		from, to = held, free
 	default:
-		return e.errorf(":f %s: of model mutex, want :acquire or :release", f)
+		return e.errorf(":f %s: model mutex needs :acquire or :release", f)
 	}
 	e.op.Kind, e.op.Expect, e.op.Value = history.CAS, &from, &to
 	return nil
@@ -46,9 +46,9 @@ func (e *event) mutex(f string, v any) error {
 func (e *event) register(h *History, f string, v any) error {
 	if h.guessed && holdsList(f, v) {
 		if h.Model == KV {
-			return e.errorf(":value %s: a list as a key's value? --model kv takes it for one", show(v))
+			return e.errorf(":value %s: the value is a list; use --model kv to treat it as one value", show(v))
 		}
-		return e.errorf(":value %s: a list as a register's value, one of many keys, or a list's elements? --model says which: cas-register, kv or append-list", show(v))
+		return e.errorf(":value %s is ambiguous (a register's value, a key and value, or a list's elements): choose --model cas-register, kv or append-list", show(v))
 	}
 	switch f {
 	case ":read", ":r", ":get":
@@ -67,7 +67,7 @@ func (e *event) register(h *History, f string, v any) error {
 		e.op.Kind, e.op.Expect, e.op.Value = history.CAS, printed(pair[0]), printed(pair[1])
 	case ":append":
 		if _, text := v.(str); !text || h.Model != KV {
-			return e.errorf(":f :append of %s: model kv joins texts, and a list is of model append-list", show(v))
+			return e.errorf(":f :append of %s: model kv concatenates strings; use model append-list for lists", show(v))
 		}
 		e.op.Kind, e.op.Value = history.Append, printed(v)
 	default:
@@ -152,7 +152,7 @@ func (e *event) kvLog(f string, v any) error {
 	case ":append":
 		e.op.Kind = history.Append
 	default:
-		return e.errorf(":f %s: of model kv, want :get, :put or :append", f)
+		return e.errorf(":f %s: model kv needs :get, :put or :append", f)
 	}
 	if !isText {
 		return e.errorf(":value %s: want a string", show(v))

@@ -23,7 +23,7 @@ func (w Words) ours() bool { return w.Format != EDN && w.Format != JepsenJSON &&
 func (w Words) Client(n int) string {
 	switch {
 	case n < 0:
-		return "at the start"
+		return "initial state"
 	case w.ours() && w.Format != KVLog:
 		return fmt.Sprint("client ", n)
 	}

@@ -65,7 +65,7 @@ var workloads = map[string]string{
 	"broadcast": "broadcast", "echo": "echo",
 }
 
-const elle = "transactions (:f %s) are not judged here; Elle does"
+const elle = "transactions (:f %s) are not supported; use Elle"
 
 // see takes the next event. It reports whether the workload has a name that no later event changes.
 func (w *workload) see(r record) bool {

@@ -30,7 +30,7 @@ func (rec *record) readFailure(fsys fs.FS) {
 		switch {
 		case e.Type == run.NodeExited && unexpected(e) && !rec.names(e.Node):
 			how, reason, _ := strings.Cut(headline(e.Text), ": ")
-			rec.failed = append(rec.failed, nodelog.Of(fsys, e.Node).Exited(e.Node, "ended by itself: "+how, reason))
+			rec.failed = append(rec.failed, nodelog.Of(fsys, e.Node).Exited(e.Node, "exited unexpectedly: "+how, reason))
 		case e.Type == run.TestbedFailed && e.Kind == run.Unsettled:
 			rec.bed.failure = rec.unsettled(fsys, e)
 		}
@@ -203,7 +203,7 @@ func starvedWait(f *run.FailureData) finding {
 	return cmp.Or(
 		during(run.NodesStood, "something other than a fault stopped or cut off a node", f.Stopped, maxWaitLost),
 		cpu,
-		during(run.HostBusy, "the hypervisor withheld the CPUs", f.StolenCPU, maxWaitLost),
+		during(run.HostBusy, "the hypervisor stole the CPUs", f.StolenCPU, maxWaitLost),
 		during(run.HostBusy, "the host's disk stalled", f.DiskStalled, maxWaitLost),
 		during(run.TestbedLate, "brownout itself stalled", f.Unwatched, maxWaitLost),
 	)

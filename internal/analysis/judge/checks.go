@@ -121,18 +121,18 @@ func (rec *record) readMode() func(*history.Op) string {
 	}
 	by := func(who string) string { return strings.TrimSpace(reads + " by " + who) }
 	led := false
-	all := make([][]reign, rec.plan.Target.Shards())
+	all := make([][]leaderTerm, rec.plan.Target.Shards())
 	for shard := range all {
-		all[shard] = rec.reigns(shard)
+		all[shard] = rec.leaderTerms(shard)
 		led = led || len(all[shard]) > 0
 	}
 	if !led {
 		return func(*history.Op) string { return by("any node") }
 	}
 	return func(o *history.Op) string {
-		reigns := all[slots.ShardOf(o.Key, len(all))]
-		n, _ := slices.BinarySearchFunc(reigns, o.Return+1, func(r reign, t int64) int { return cmp.Compare(r.from, t) })
-		if n > 0 && reigns[n-1].node == o.Node {
+		leaderTerms := all[slots.ShardOf(o.Key, len(all))]
+		n, _ := slices.BinarySearchFunc(leaderTerms, o.Return+1, func(r leaderTerm, t int64) int { return cmp.Compare(r.from, t) })
+		if n > 0 && leaderTerms[n-1].node == o.Node {
 			return by("the leader")
 		}
 		return by("others")

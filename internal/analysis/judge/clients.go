@@ -103,14 +103,14 @@ func (rec *record) waitedWhy(all []run.Waited, phases []run.Phase) string {
 	for _, w := range all {
 		p, _ := phase(phases, w.Phase)
 		spans = append(spans, span{p.Start, p.End})
-		text := fmt.Sprintf("in %s %.0f/s were due and %.0f/s were sent, as all %d clients waited for answers for %.0f %% of it", w.Phase, w.DuePerS, w.SentPerS, rec.plan.Load.Clients, w.Share*100)
+		text := fmt.Sprintf("in %s, %.0f/s were scheduled and %.0f/s were sent: all %d clients were busy for %.0f %% of the phase", w.Phase, w.DuePerS, w.SentPerS, rec.plan.Load.Clients, w.Share*100)
 		if w.NeverSent > 0 {
 			text += fmt.Sprintf(" (%d operations were never sent)", w.NeverSent)
 		}
 		where = append(where, text)
 	}
 	advice := rec.moreLoadAdvice(spans)
-	return strings.Join(where, "; ") + ". Response times count from when an operation was due and stay right; " +
+	return strings.Join(where, "; ") + ". Latency counts from the scheduled time and stays valid; " +
 		"throughput and service times are those of a closed loop. " + strings.ToUpper(advice[:1]) + advice[1:]
 }
 
@@ -171,11 +171,11 @@ func (j *judgement) fewClients(p expectation, v run.Verdict) string {
 			continue
 		}
 		if j.as(p, func(rec *record) { rec.crowd = j.rec.newCrowd(waiting, periods) }) != v {
-			what := "throughput is what so few clients get"
+			what := "the number of clients limited throughput"
 			if p.Metric.Service {
-				what = "service times are of fewer operations at a time than were due"
+				what = "service times were measured at a lower concurrency than requested"
 			}
-			return fmt.Sprintf("all %d clients waited for answers for %.0f %% of the time from %s to %s: %s; %s",
+			return fmt.Sprintf("all %d clients were busy for %.0f %% of the time from %s to %s: %s; %s",
 				j.rec.plan.Load.Clients, share*100, quantity.At(periods[0].start),
 				quantity.At(periods[len(periods)-1].end), what, j.rec.moreLoadAdvice(periods))
 		}

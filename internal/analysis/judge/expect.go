@@ -22,7 +22,7 @@ type expectation struct {
 	err error // if this program does not understand the sentence, as in a plan of another version
 }
 
-func understood(sentences []plan.Expectation) []expectation {
+func parseExpectations(sentences []plan.Expectation) []expectation {
 	out := make([]expectation, len(sentences))
 	for i, p := range sentences {
 		s, err := expect.Parse(p.Text)

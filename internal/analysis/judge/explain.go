@@ -34,7 +34,7 @@ func (rec *record) explain(out *run.Conflict, c *checker.Conflict, faults []run.
 		if f.Start == 0 && f.End == 0 || f.Start > to || f.End < from {
 			continue
 		}
-		out.Context = append(out.Context, fmt.Sprintf("%s %s on %s was in force from %s to %s", f.ID, f.Kind, strings.Join(f.Nodes, ", "), quantity.At(f.Start), quantity.At(f.End)))
+		out.Context = append(out.Context, fmt.Sprintf("%s %s on %s was active from %s to %s", f.ID, f.Kind, strings.Join(f.Nodes, ", "), quantity.At(f.Start), quantity.At(f.End)))
 	}
 	shard := 0
 	if len(c.Core) > 0 {
@@ -48,31 +48,31 @@ func (rec *record) explain(out *run.Conflict, c *checker.Conflict, faults []run.
 	out.Again = rec.again()
 }
 
-// A reign is the time from which a node led in a term.
-type reign struct {
+// A leaderTerm is the time from which a node led in a term.
+type leaderTerm struct {
 	node string
 	term int64
 	from int64
 }
 
-// reigns returns who led a shard, in the order of time.
-func (rec *record) reigns(shard int) []reign {
-	var out []reign
+// leaderTerms returns who led a shard, in the order of time.
+func (rec *record) leaderTerms(shard int) []leaderTerm {
+	var out []leaderTerm
 	for _, l := range rec.bed.leaders {
 		if l.node != "" && l.shard == shard {
-			out = append(out, reign{l.node, int64(l.term), l.at})
+			out = append(out, leaderTerm{l.node, int64(l.term), l.at})
 		}
 	}
 	return out
 }
 
 func (rec *record) leadersIn(shard int, from, to int64) (out []string) {
-	all := rec.reigns(shard)
+	all := rec.leaderTerms(shard)
 	for i, r := range all {
 		if r.from > to || i+1 < len(all) && all[i+1].from < from {
 			continue
 		}
-		out = append(out, fmt.Sprintf("%s led%s in term %d, as the nodes said since %s", r.node, rec.shardName(shard), r.term, quantity.At(r.from)))
+		out = append(out, fmt.Sprintf("%s led%s in term %d, as reported from %s", r.node, rec.shardName(shard), r.term, quantity.At(r.from)))
 	}
 	return out
 }
@@ -85,8 +85,8 @@ func (rec *record) splitBrain(c *checker.Conflict, shard int, byID map[int64]*hi
 	default:
 		return false
 	}
-	all := rec.reigns(shard)
-	led := func(node string, t int64) (r reign, ok bool) {
+	all := rec.leaderTerms(shard)
+	led := func(node string, t int64) (r leaderTerm, ok bool) {
 		for _, x := range all {
 			if x.node == node && x.from <= t {
 				r, ok = x, true

@@ -61,7 +61,7 @@ func (rec *record) followFix(f *run.Fix) {
 		}
 	}
 	if !seen {
-		f.Why = "the run ended before"
+		f.Why = "the run ended first"
 	}
 }
 
@@ -139,15 +139,15 @@ func (rec *record) thinned(f *run.Fix, until int64) {
 	first := int64(rec.plan.Load.Thin[0].At)
 	switch full, now := rec.countDue(0, first), rec.countDue(f.Done, until); {
 	case until <= f.Done || full < fewestP99 || now == 0:
-		f.Why = "too few operations to tell"
+		f.Why = "too few operations to verify it"
 	case rec.plan.Load.Closed:
 		clients, most := rec.clientsIn(f.Done+int64(rec.plan.Load.Timeout), until), max(1, int(share*float64(rec.plan.Load.Clients)))
 		f.Measured = map[string]any{"clients": clients}
-		took(clients <= most, "%d of %d clients went on", clients, rec.plan.Load.Clients)
+		took(clients <= most, "%d of %d clients stayed active", clients, rec.plan.Load.Clients)
 	default:
 		got := float64(now) / float64(until-f.Done) / (float64(full) / float64(first))
 		f.Measured = map[string]any{"percent": math.Round(1000*got) / 10}
-		took(got <= (1+share)/2, "%.0f %% of the full load was due", 100*got)
+		took(got <= (1+share)/2, "%.0f %% of the full load was scheduled", 100*got)
 	}
 }
 
@@ -177,8 +177,8 @@ func (rec *record) clientsIn(start, end int64) int {
 	return len(seen) - renamed
 }
 
-// fixDoubt says why a fix may not have been what was asked for.
-func fixDoubt(f *run.Fix) finding {
+// unverifiedFix says why a fix may not have been what was asked for.
+func unverifiedFix(f *run.Fix) finding {
 	name := f.ID + " " + f.Kind
 	if f.Why != "" {
 		name += ": " + f.Why
@@ -187,7 +187,7 @@ func fixDoubt(f *run.Fix) finding {
 	case run.BitYes:
 		return finding{}
 	case run.BitNo:
-		return finding{run.FixNotSeen, "a fix did not take hold: " + name}
+		return finding{run.FixNotSeen, "a fix had no effect: " + name}
 	}
-	return finding{run.FixNotSeen, "it was not seen whether a fix took hold: " + name}
+	return finding{run.FixNotSeen, "a fix could not be verified: " + name}
 }

@@ -71,7 +71,7 @@ func (j *judgement) ofMissing(g *run.Guarantees, v run.Conflict) run.Breach {
 	case !final:
 		return j.against(g.Consistency, v.At)
 	case j.rec.bed.failure != nil && j.rec.bed.failure.Stage != run.AtWrites:
-		return run.Breach{Verdict: run.GuaranteeUnknown, Text: "this may break a guarantee: " + g.Durability.Text +
+		return run.Breach{Verdict: run.GuaranteeUnknown, Text: "this may violate a guarantee: " + g.Durability.Text +
 			", but the nodes had not caught up, so the final reads may be stale"}
 	}
 	return writes
@@ -89,12 +89,12 @@ func (j *judgement) ofInvented(g *run.Guarantees, at int64) run.Breach {
 func (j *judgement) against(c run.Claim, at int64) run.Breach {
 	switch c.Promised {
 	case run.PromisedNo:
-		return run.Breach{Verdict: run.GuaranteeNotPromised, Text: "not promised by the store: " + c.Text}
+		return run.Breach{Verdict: run.GuaranteeNotPromised, Text: "not guaranteed by the store: " + c.Text}
 	case run.PromisedYes:
 		if by := j.rec.voided(c, at); by != "" {
-			return run.Breach{Verdict: run.GuaranteeNotPromised, Text: "not promised by the store after " + by}
+			return run.Breach{Verdict: run.GuaranteeNotPromised, Text: "not guaranteed by the store after " + by}
 		}
-		return run.Breach{Verdict: run.GuaranteeBroken, Text: "the store broke its guarantee: " + c.Text}
+		return run.Breach{Verdict: run.GuaranteeBroken, Text: "the store violated its guarantee: " + c.Text}
 	}
 	return run.Breach{Verdict: run.GuaranteeUndeclared, Text: "no guarantee declared: " + c.Text}
 }
@@ -114,7 +114,7 @@ func (rec *record) voided(c run.Claim, at int64) string {
 		case e.Kind == "disk.corrupt", e.Kind == "process.restart" && (data == "lost" || data == "older"):
 			return name + ": its guarantees assume that a disk returns what was synced to it"
 		case e.Type == run.FixApplied && e.Kind == "node.restart" && e.Requested["reads"] != nil:
-			return name + ": the guarantees are those of the settings before it"
+			return name + ": the guarantees apply to the earlier settings"
 		}
 	}
 	return ""

@@ -103,7 +103,7 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 		v := &c.Violations[i]
 		v.Untimed = h.Untimed
 		if h.Model == foreign.CASRegister && h.Format != foreign.Brownout && format.Init == nil && v.Label == "phantom value" {
-			v.Context = append(v.Context, "if that was the value at the start, set it by --init")
+			v.Context = append(v.Context, "if that was the initial value, set it with --init")
 		}
 	}
 	if res.Verdict == checker.Illegal && !h.Untimed {
@@ -155,7 +155,7 @@ func read(fsys fs.FS) (*record, error) {
 	if rec.workload, err = catalog.Named(rec.plan.Load.Kind); err != nil {
 		return nil, fmt.Errorf("%s: %w", run.PlanFile, err)
 	}
-	rec.expected = understood(rec.plan.Expect)
+	rec.expected = parseExpectations(rec.plan.Expect)
 	if rec.events, err = run.ReadEvents(fsys); err != nil {
 		return nil, missing(err)
 	}
@@ -221,7 +221,7 @@ func withoutFinalReads(all []history.Op) []history.Op {
 // missing says that a file which is not there makes the directory no whole run.
 func missing(err error) error {
 	if p, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s is missing: the run's directory is incomplete", p.Path)
+		return fmt.Errorf("%s is missing: the run directory is incomplete", p.Path)
 	}
 	return err
 }

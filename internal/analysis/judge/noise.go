@@ -38,7 +38,7 @@ func (n noise) used(when string) string {
 	}
 	switch n.Metric {
 	case stolenCPU:
-		return fmt.Sprintf("the hypervisor withheld %s of the CPU time that was wanted %s", percent, when)
+		return fmt.Sprintf("CPU steal was %s of the demanded CPU time %s", percent, when)
 	case testbedCPU:
 		return fmt.Sprintf("brownout itself used %s of the CPU time %s", percent, when)
 	}
@@ -58,7 +58,7 @@ func (n noise) mark(h *run.Noise) {
 	}
 	h.Noise, h.Why, h.Cause = noisy, n.why, &n.NoiseCause
 	if n.Expectation != "" {
-		h.Why += fmt.Sprintf(", which may have decided %q", n.Expectation)
+		h.Why += fmt.Sprintf(", which may have changed the result of %q", n.Expectation)
 	}
 }
 
@@ -91,7 +91,7 @@ func (rec *record) noise(phases []run.Phase) run.Noise {
 			keep(&foreign, foreignCPU, or0(h.ForeignCPU), maxForeignCPU)
 			keep(&testbed, testbedCPU, mean(rec.usages(h)).Testbed, maxTestbedCPU)
 		}
-		if rec.blameless(h.phase, burners) {
+		if rec.blameless(h.phase, cpuFaults) {
 			keep(&stolen, stolenCPU, or0(h.StolenCPU), maxStolenCPU)
 		}
 		if f := or0(h.FsyncP50); f > 0 && out.FsyncP50 == 0 {
@@ -144,7 +144,7 @@ func (rec *record) busy() finding {
 		var n noise
 		if f := or0(h.ForeignCPU); f > busyForeignCPU && counts(h.phase) {
 			n = newNoise(foreignCPU, h.phase, span{}, f, busyForeignCPU)
-		} else if f := or0(h.StolenCPU); f > busyStolenCPU && rec.blameless(h.phase, burners) {
+		} else if f := or0(h.StolenCPU); f > busyStolenCPU && rec.blameless(h.phase, cpuFaults) {
 			n = newNoise(stolenCPU, h.phase, span{}, f, busyStolenCPU)
 		} else {
 			continue
@@ -167,7 +167,7 @@ func (rec *record) crowded(spans []span) (noise, bool) {
 			}
 			all += d
 			foreign += d * p.ForeignCPU
-			if !rec.faulty("", p.Still, burners) {
+			if !rec.faulty("", p.Still, cpuFaults) {
 				stolen += d * p.StolenCPU
 			}
 		}

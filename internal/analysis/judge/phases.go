@@ -230,7 +230,7 @@ func (rec *record) follow(f *run.Fault) (fired, healed bool) {
 		case run.FaultVerified:
 			f.Healed = cmp.Or(e.Healed, run.HealedNo)
 			if f.Healed != run.HealedYes {
-				f.Why = join(f.Why, "not seen healed: "+e.Text)
+				f.Why = join(f.Why, "healing not verified: "+e.Text)
 				if c := run.CauseOf(e.Measured); c != "" && f.Bit == run.BitYes {
 					f.Measured = c.Mark(f.Measured)
 				}
@@ -241,7 +241,7 @@ func (rec *record) follow(f *run.Fault) (fired, healed bool) {
 			f.RoleMoved = join(f.RoleMoved, e.Text)
 		case run.FaultChanged:
 			if len(e.Nodes) > 0 {
-				f.RoleMoved = join(f.RoleMoved, "the fault followed to "+strings.Join(e.Nodes, ","))
+				f.RoleMoved = join(f.RoleMoved, "the fault moved to "+strings.Join(e.Nodes, ","))
 				f.Nodes = append(f.Nodes, slices.DeleteFunc(slices.Clone(e.Nodes), func(n string) bool { return slices.Contains(f.Nodes, n) })...)
 			}
 		}

@@ -48,20 +48,20 @@ func powerModel(faults []run.Fault) string {
 			names = fmt.Sprint(f.Measured["strict_only"])
 		}
 	}
-	const gap = "a gap against POSIX, not a loss on common file systems"
+	const gap = "a POSIX compliance gap, not data loss on common file systems"
 	switch {
 	case names != "" && !common:
-		return fmt.Sprintf("this needs names: synced, which took back %s; the default model loses nothing here: %s",
+		return fmt.Sprintf("this requires names: synced, which reverted %s; the default model loses nothing here: %s",
 			names, gap)
 	case names != "":
-		return fmt.Sprintf("only names: synced takes back %s: %s; the default model loses other unsynced changes, "+
-			"so repeat with names: ordered to see what is left of this finding", names, gap)
+		return fmt.Sprintf("only names: synced reverts %s: %s; the default model loses other unsynced changes, "+
+			"so rerun with names: ordered to see whether the finding remains", names, gap)
 	case unmeasured:
-		return "this may need names: synced: repeat with names: ordered, and if that passes, this is " + gap
+		return "this may require names: synced: rerun with names: ordered, and if that passes, this is " + gap
 	case strict:
-		return "this does not need names: synced: the default model loses the same, as common file systems can" + files
+		return "this does not require names: synced: the default model loses the same data, as common file systems can" + files
 	case measured && common:
-		return "the power loss took only what common file systems can lose (names: ordered)" + files
+		return "the power loss discarded only what common file systems can lose (names: ordered)" + files
 	}
 	return ""
 }

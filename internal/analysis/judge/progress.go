@@ -35,7 +35,7 @@ const (
 // and should have answered: that is a hang. Shards are looked at one by one, for
 // one may hang while the others go on.
 func (rec *record) progress(faults []run.Fault) run.Progress {
-	worst := run.Progress{Verdict: run.NotChecked, Why: "no write was tried"}
+	worst := run.Progress{Verdict: run.NotChecked, Why: "no write was attempted"}
 	severity := []string{progressOK, stalled, unknown, hang}
 	any := false
 	for shard, w := range rec.writes() {
@@ -89,11 +89,11 @@ func (rec *record) progressOf(w shardWrites, faults []run.Fault) run.Progress {
 		}
 		stood, starved := rec.stood(span{p.Start, p.End}), rec.starvedWrites(span{p.Start, p.End})
 		if silent-stood-starved < int64(hangAfter) {
-			excuse := "the load generator itself was stopped"
+			excuse := "the load generator itself stalled"
 			if starved > stood {
 				excuse = "the testbed starved the nodes of CPU time"
 			}
-			p.Verdict, p.Why = unknown, fmt.Sprintf("no write was acknowledged for %s from %s on, but %s for %s of that time",
+			p.Verdict, p.Why = unknown, fmt.Sprintf("no write was acknowledged for %s starting at %s, but %s for %s of that time",
 				quantity.Time(silent), quantity.At(p.Start), excuse, quantity.Time(max(stood, starved)))
 			if silent > excused.End-excused.Start {
 				excused = p
@@ -107,7 +107,7 @@ func (rec *record) progressOf(w shardWrites, faults []run.Fault) run.Progress {
 	switch {
 	case longest.End > longest.Start:
 		longest.Verdict = hang
-		longest.Why = fmt.Sprintf("hang: no write was acknowledged for %s from %s on, of %d tried, although no fault was in force and a quorum was there",
+		longest.Why = fmt.Sprintf("hang: no write was acknowledged for %s starting at %s (%d attempted), with no fault active and a quorum up",
 			quantity.Time(longest.End-longest.Start), quantity.At(longest.Start), longest.Tried)
 		return longest
 	case excused.End > excused.Start:
@@ -117,7 +117,7 @@ func (rec *record) progressOf(w shardWrites, faults []run.Fault) run.Progress {
 	longest.Verdict = progressOK
 	if longest.End-longest.Start >= int64(hangAfter) && longest.Tried >= hangTried || len(w.acks) == 0 {
 		longest.Verdict = stalled
-		longest.Why = fmt.Sprintf("no write was acknowledged for %s from %s on", quantity.Time(longest.End-longest.Start), quantity.At(longest.Start))
+		longest.Why = fmt.Sprintf("no write was acknowledged for %s starting at %s", quantity.Time(longest.End-longest.Start), quantity.At(longest.Start))
 	}
 	return longest
 }
@@ -178,7 +178,7 @@ func (rec *record) quiet(faults []run.Fault) []span {
 			busy = append(busy, span{f.Start, until})
 		}
 	}
-	for _, d := range rec.stoodNodes() {
+	for _, d := range rec.nodeStalls() {
 		if d.of == ofNodes {
 			busy = append(busy, d.span)
 		}
@@ -245,7 +245,7 @@ func (rec *record) replicas() run.Replicas {
 					of = " of" + of
 				}
 				out.Verdict = diverged
-				out.Why = fmt.Sprintf("replicas differ: %s and %s have both applied the log%s up to %d, but their states are not the same (sha256 %.12s… and %.12s…)",
+				out.Why = fmt.Sprintf("replicas differ: %s and %s both applied the log%s up to %d, but their states differ (sha256 %.12s… and %.12s…)",
 					b.Node, a.Node, of, a.Applied, b.SHA256, a.SHA256)
 				return out
 			}
@@ -254,9 +254,9 @@ func (rec *record) replicas() run.Replicas {
 	}
 	switch {
 	case len(missing) > 0:
-		out.Verdict, out.Why = unknown, "no digest of a state: "+strings.Join(missing, "; ")
+		out.Verdict, out.Why = unknown, "state digest unavailable: "+strings.Join(missing, "; ")
 	case compared < wanted:
-		out.Verdict, out.Why = unknown, "the nodes had not applied the log up to the same index when they were asked"
+		out.Verdict, out.Why = unknown, "the nodes were at different applied log indexes when their digests were read"
 	case len(out.States) == 0:
 		out.Verdict = unknown // nobody asked
 	}

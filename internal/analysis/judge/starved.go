@@ -44,7 +44,7 @@ func (rec *record) usages(h hostNoise) (out []usage) {
 			continue
 		}
 		u := usage{span{p.Start, p.End}, *p.Use, p.ForeignCPU}
-		if u.Stolen > 0 && rec.faulty("", p.Still, burners) {
+		if u.Stolen > 0 && rec.faulty("", p.Still, cpuFaults) {
 			u.Stolen = 0 // the fault may be why
 		}
 		out = append(out, u)
@@ -98,8 +98,8 @@ func spansOf(parts []usage) []span {
 	return united(all)
 }
 
-// overloadWords are in the errors that a lack of CPU time can cause: timeouts and elections.
-var overloadWords = []string{"timeout", "timed out", "deadline", "no answer", "leader", "too many requests"}
+// overloadErrors are in the errors that a lack of CPU time can cause: timeouts and elections.
+var overloadErrors = []string{"timeout", "timed out", "deadline", "no answer", "leader", "too many requests"}
 
 // starvedOp reports whether an operation may have failed because of starvation in spans. A store
 // that refuses an operation for a reason of its own is not excused.
@@ -113,7 +113,7 @@ func (rec *record) starvedOp(o *history.Op, spans []span) bool {
 	took, text := o.Return-o.Call, strings.ToLower(o.Error)
 	timedOut := o.Outcome == history.Unknown && 2*took >= int64(rec.plan.Load.Timeout)
 	return 2*within(spans, o.Call, o.Return+1) > took &&
-		(timedOut || slices.ContainsFunc(overloadWords, func(w string) bool { return strings.Contains(text, w) }))
+		(timedOut || slices.ContainsFunc(overloadErrors, func(w string) bool { return strings.Contains(text, w) }))
 }
 
 // starvedShare returns the share of the chosen operations in s that starvation may have failed.
@@ -187,7 +187,7 @@ func (j *judgement) starvedMiss(p expectation, v run.Verdict) (noise, bool) {
 	closed, periods := j.rec.plan.Load.Closed, own
 	if closed { // it saturates the CPUs in every period
 		periods = slices.Concat(own, base)
-	} else if !wantsQuick(p.Sentence) {
+	} else if !wantsFast(p.Sentence) {
 		periods = base
 	}
 	spans := united(periods)
@@ -242,7 +242,7 @@ func starvedNoise(parts []usage) noise {
 	m := mean(parts)
 	n := newNoise(testbedCPU, fromTo(m.span), m.span, m.taken(), maxTestbedCPU)
 	n.why = fmt.Sprintf("the CPUs were saturated for %s %s: brownout itself used %.0f %% of their time "+
-		"and the hypervisor withheld %.0f %% (limit %.0f %% together)",
+		"and CPU steal was %.0f %% (limit %.0f %% together)",
 		quantity.Time(within(spansOf(parts), m.start, m.end)), n.Period, m.Testbed*100, m.Stolen*100, maxTestbedCPU*100)
 	return n
 }

@@ -102,8 +102,8 @@ func (j *judgement) notSent(p expectation, v run.Verdict) string {
 	}
 	for _, how := range []neverSent{asSlowest, asDone} {
 		if j.as(p, func(rec *record) { rec.never = how }) != v {
-			return fmt.Sprintf("%d of the operations that were due then were never sent, "+
-				"as all clients waited for answers: %s", n, j.rec.moreLoadAdvice(united(spans)))
+			return fmt.Sprintf("%d operations scheduled in that period were never sent "+
+				"because all clients were busy: %s", n, j.rec.moreLoadAdvice(united(spans)))
 		}
 	}
 	return ""

@@ -64,14 +64,14 @@ func (j *judgement) decide() {
 	note(run.Fail, failed)
 	note(run.Fail, j.missed(run.Fail))
 	note(run.Inconclusive, doubt)
-	note(run.Inconclusive, j.stoodStill())
+	note(run.Inconclusive, j.generatorStall())
 	note(run.Inconclusive, j.undecided())
 	note(run.Inconclusive, finding{run.NothingSeen, j.unread()})
 	for i := range res.Faults {
-		note(run.Inconclusive, doseDoubt(&res.Faults[i]))
+		note(run.Inconclusive, unverifiedFault(&res.Faults[i]))
 	}
 	for i := range res.Fixes {
-		note(run.Inconclusive, fixDoubt(&res.Fixes[i]))
+		note(run.Inconclusive, unverifiedFix(&res.Fixes[i]))
 	}
 	note(run.Inconclusive, j.missed(run.Inconclusive))
 	if found.why == "" {
@@ -91,9 +91,9 @@ func (j *judgement) decide() {
 	res.Verdict, res.ExitCode, res.Reason, res.Why = verdict, verdict.ExitCode(), found.kind, oneLine(found.why)
 }
 
-// stoodStill says that writes were silent for so long that it would be a hang,
+// generatorStall says that writes were silent for so long that it would be a hang,
 // had not the load generator stood still; empty if there was no such time.
-func (j *judgement) stoodStill() finding {
+func (j *judgement) generatorStall() finding {
 	if p := j.res.Progress; p.Verdict == unknown && p.End > p.Start { // else nothing was tried
 		return finding{run.TestbedLate, p.Why}
 	}
@@ -116,10 +116,10 @@ func (j *judgement) broken() finding {
 		return finding{run.WasInterrupted, strings.TrimSuffix("interrupted: "+e.Text, ": ")}
 	}
 	if e, ok := j.rec.last(run.FaultRemoved); ok {
-		return finding{run.ChangedByHand, fmt.Sprintf("changed by hand: a person healed %s %s at %s, before its time", e.Fault, e.Kind, quantity.At(e.T))}
+		return finding{run.ChangedByHand, fmt.Sprintf("changed by hand: the user healed %s %s early, at %s", e.Fault, e.Kind, quantity.At(e.T))}
 	}
 	if e, ok := j.rec.last(run.PhaseHeld); ok {
-		return finding{run.ChangedByHand, fmt.Sprintf("changed by hand: a person held the phase %s at %s", e.Phase, quantity.At(e.T))}
+		return finding{run.ChangedByHand, fmt.Sprintf("changed by hand: the user held the phase %s at %s", e.Phase, quantity.At(e.T))}
 	}
 	if e := j.rec.bed.ended; e != nil && e.Type == run.TestbedFailed {
 		return finding{run.TestbedBroken, "the testbed failed: " + headline(e.Text)}
@@ -127,12 +127,12 @@ func (j *judgement) broken() finding {
 		return finding{run.NodeEnded, ended(*e)}
 	}
 	if e, ok := j.rec.last(run.RunEnded); !ok {
-		return finding{run.EndedEarly, "the run did not finish: its record stops in the middle"}
+		return finding{run.EndedEarly, "the run did not finish: its event log has no end"}
 	} else if e.Text != "" {
 		return finding{run.EndedEarly, "the run ended early: " + headline(e.Text)}
 	}
 	if lost := j.res.Wire.Lost; lost > 0 { // a fault that nobody asked for
-		return finding{run.TestbedLate, fmt.Sprintf("testbed starved: the wire could not keep up and lost %d packets", lost)}
+		return finding{run.TestbedLate, fmt.Sprintf("testbed starved: the link emulator was overloaded and dropped %d packets", lost)}
 	}
 	return finding{}
 }
@@ -153,7 +153,7 @@ func (j *judgement) crashed() finding {
 
 // ended says how a node's program ended that was not asked to.
 func ended(e run.Event) string {
-	return fmt.Sprintf("%s ended by itself at %s: %s; its log is in %s/%s/", e.Node, quantity.At(e.T), headline(e.Text), run.NodesDir, e.Node)
+	return fmt.Sprintf("%s exited unexpectedly at %s: %s; its log is in %s/%s/", e.Node, quantity.At(e.T), headline(e.Text), run.NodesDir, e.Node)
 }
 
 func (j *judgement) violated() finding {
@@ -185,7 +185,7 @@ func (j *judgement) undecided() (other finding) {
 			continue
 		}
 		if f := j.rec.bed.final; c.Name == "durable" && f != nil && f.Unread > 0 {
-			c.Why += fmt.Sprintf("; %d of %d written keys did not answer within %s after the run", f.Unread, f.Keys, quantity.Time(f.Took))
+			c.Why += fmt.Sprintf("; %d of %d written keys could not be read within %s after the run", f.Unread, f.Keys, quantity.Time(f.Took))
 		}
 		if c.Reason == run.Undecided {
 			return finding{c.Reason, c.Why}
@@ -205,7 +205,7 @@ func (j *judgement) unread() string {
 	if looked || !asked || j.res.Checks != nil {
 		return ""
 	}
-	return fmt.Sprintf("nothing observed: none of the workload's %d operations was a completed read, and the final reads cannot say what was seen before", len(j.rec.ops))
+	return fmt.Sprintf("nothing observed: none of the workload's %d operations was a completed read, and the final reads check only the end state", len(j.rec.ops))
 }
 
 // withFault adds to a doubt about the run which fault it made doubtful, or came from.
@@ -214,7 +214,7 @@ func (j *judgement) withFault(doubt finding) finding {
 		return doubt // who interrupts a run knows why its faults are not done
 	}
 	for i := range j.res.Faults {
-		if f := doseDoubt(&j.res.Faults[i]); f.why != "" {
+		if f := unverifiedFault(&j.res.Faults[i]); f.why != "" {
 			return finding{doubt.kind, doubt.why + "; " + f.why}
 		}
 	}
@@ -222,10 +222,10 @@ func (j *judgement) withFault(doubt finding) finding {
 }
 
 // neverFired is the reason of a fault of which nothing else is known.
-const neverFired = "it never fired"
+const neverFired = "it was never injected"
 
-// doseDoubt says why a fault may not have been what was asked for.
-func doseDoubt(f *run.Fault) finding {
+// unverifiedFault says why a fault may not have been what was asked for.
+func unverifiedFault(f *run.Fault) finding {
 	name := f.ID + " " + f.Kind
 	because := ""
 	if f.Why != "" && f.Why != neverFired {
@@ -233,15 +233,15 @@ func doseDoubt(f *run.Fault) finding {
 	}
 	switch {
 	case f.Provider == "" && f.End == 0 && f.Start == 0:
-		return finding{run.FaultNotFired, fmt.Sprintf("fault %s never fired%s", name, because)}
+		return finding{run.FaultNotFired, fmt.Sprintf("fault %s was never injected%s", name, because)}
 	case f.Bit == run.BitNo:
-		return finding{run.FaultNotSeen, fmt.Sprintf("fault %s did not bite%s", name, because)}
+		return finding{run.FaultNotSeen, fmt.Sprintf("fault %s had no measurable effect%s", name, because)}
 	case f.Bit != run.BitYes:
-		return finding{run.FaultUnmeasured, fmt.Sprintf("the dose of fault %s was not measured%s", name, because)}
+		return finding{run.FaultUnmeasured, fmt.Sprintf("fault %s could not be verified%s", name, because)}
 	case f.Overlap == 0:
-		return finding{run.FaultNotMet, fmt.Sprintf("no operation was open during fault %s, so its effect was not observed", name)}
+		return finding{run.FaultNotMet, fmt.Sprintf("no operation was in flight during fault %s, so its client impact is unknown", name)}
 	case f.Healed != run.HealedYes:
-		return finding{run.FaultNotHealed, fmt.Sprintf("fault %s was not seen healed%s", name, because)}
+		return finding{run.FaultNotHealed, fmt.Sprintf("fault %s was not verified as healed%s", name, because)}
 	}
 	return finding{}
 }
@@ -257,7 +257,7 @@ func (j *judgement) passed() string {
 // expectations evaluates every sentence, and weakens what cannot be known.
 func (j *judgement) expectations(doubt finding) {
 	unsteady := j.unsteady()
-	excuse := cmp.Or(doubt, j.stoodStill())
+	excuse := cmp.Or(doubt, j.generatorStall())
 	if !j.rec.bed.byPeriod() {
 		excuse = cmp.Or(excuse, j.rec.busy())
 	}
@@ -316,7 +316,7 @@ func (j *judgement) holdsByParts(p expectation, v run.Verdict) bool {
 func (j *judgement) unsteady() string {
 	b, ok := phase(j.res.Phases, "baseline")
 	if !ok {
-		return "there was none"
+		return "the run has no baseline phase"
 	}
 	_, why := stats.Steady(j.rec.samples(), j.rec.offered(b.Start), j.rec.offered(b.End))
 	return why

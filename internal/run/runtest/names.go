@@ -19,7 +19,7 @@ func Names(t testing.TB, source string, values map[string]float64) {
 	written := map[string]bool{run.ReadingsFailed: true} // by the sampler, for every source
 	for name := range values {
 		if _, ok := run.MetricNamed(source, name); !ok {
-			t.Errorf("%s tells %q, which run.Metrics does not have", source, name)
+			t.Errorf("%s reports %q, which is not in run.Metrics", source, name)
 		}
 		written[name] = true
 		written[number.ReplaceAllString(name, "#")] = true

@@ -53,10 +53,10 @@ func NewDialer() *client.Dialer {
 		New: func(to workload.Cluster) (client.Caller, error) {
 			var argv []string
 			if err := json.Unmarshal([]byte(to.Options[argvOption]), &argv); err != nil || len(argv) == 0 {
-				return nil, fmt.Errorf("the client program %q is no command", to.Options[argvOption])
+				return nil, fmt.Errorf("the client program %q is not a valid command", to.Options[argvOption])
 			}
 			if to.Connect != nil {
-				return nil, errors.New("a client program runs only beside the load generator")
+				return nil, errors.New("a client program can only run in the load generator")
 			}
 			l := &execClient{argv: argv, endpoints: to.Endpoints}
 			return l, l.start() // at once: an interpreter takes its time
@@ -151,13 +151,13 @@ func (l *execClient) Start(ctx context.Context, addr string) error {
 	select {
 	case line, ok := <-l.out:
 		if !ok {
-			return fmt.Errorf("the client program ended: %s", l.end(exitGrace))
+			return fmt.Errorf("the client program exited: %s", l.end(exitGrace))
 		}
 		l.pending, l.lastReply = l.pending-1, time.Now()
 		_, err := l.attempt(line, history.Request{Kind: history.Get})
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("the client program answered nothing within %v: it must write a line for each line that it reads, and flush it", warmWithin)
+		return fmt.Errorf("the client program did not reply within %v: it must write and flush one line for each line that it reads", warmWithin)
 	}
 }
 
@@ -221,10 +221,10 @@ func (l *execClient) Call(ctx context.Context, addr string, deadline time.Time, 
 	}
 	if l.pending > 0 && time.Since(l.lastReply) > hungAfter {
 		l.end(0)
-		return client.Attempt{Result: client.Never, Err: fmt.Errorf("the client program answered nothing for %v and is started again", hungAfter), Broken: true}
+		return client.Attempt{Result: client.Never, Err: fmt.Errorf("the client program did not reply for %v and is restarted", hungAfter), Broken: true}
 	}
 	if err := l.send(q); err != nil {
-		return client.Attempt{Result: client.Maybe, Err: fmt.Errorf("the client program ended: %s", l.end(exitGrace))}
+		return client.Attempt{Result: client.Maybe, Err: fmt.Errorf("the client program exited: %s", l.end(exitGrace))}
 	}
 	return l.read(ctx, deadline, req)
 }
@@ -241,7 +241,7 @@ func (l *execClient) read(ctx context.Context, deadline time.Time, req history.R
 		select {
 		case line, ok := <-l.out:
 			if !ok {
-				return client.Attempt{Result: client.Maybe, Err: fmt.Errorf("the client program ended: %s", l.end(exitGrace))}
+				return client.Attempt{Result: client.Maybe, Err: fmt.Errorf("the client program exited: %s", l.end(exitGrace))}
 			}
 			l.pending, l.lastReply = l.pending-1, time.Now()
 			if l.pending > 0 {
@@ -264,11 +264,11 @@ func (l *execClient) read(ctx context.Context, deadline time.Time, req history.R
 func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, error) {
 	var a response
 	if err := json.Unmarshal(line, &a); err != nil {
-		return client.Attempt{}, fmt.Errorf("the client program answered %.100q, which is no JSON object", line)
+		return client.Attempt{}, fmt.Errorf("the client program replied %.100q, which is not a JSON object", line)
 	}
 	why := errors.New(a.Error)
 	if a.Error == "" {
-		why = fmt.Errorf("the client program says %s, without an error", a.Outcome)
+		why = fmt.Errorf("the client program reported %s without an error message", a.Outcome)
 	}
 	switch a.Outcome {
 	case history.OK:
@@ -289,7 +289,7 @@ func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, 
 		}
 		return client.Attempt{Result: client.Never, Err: why}, nil
 	}
-	return client.Attempt{}, fmt.Errorf("the client program answered outcome %q; ok, fail and unknown are known", a.Outcome)
+	return client.Attempt{}, fmt.Errorf("the client program replied with outcome %q; want ok, fail or unknown", a.Outcome)
 }
 
 // A lastLine passes a program's standard error on and remembers the last line.

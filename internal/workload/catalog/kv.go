@@ -100,7 +100,7 @@ func lastRefusal(ops []history.Op) string {
 	for _, op := range slices.Backward(ops) {
 		if op.Kind != history.Get && op.Error != "" {
 			line, _, _ := strings.Cut(op.Error, "\n")
-			return fmt.Sprintf("; the last write got: %.200s", line)
+			return fmt.Sprintf("; the last write failed with: %.200s", line)
 		}
 	}
 	return ""

@@ -37,7 +37,7 @@ type disturbance struct {
 	cause run.NoiseCause // of those of the host
 }
 
-func standstillOf(of source, s run.Still, why string) disturbance {
+func stallOf(of source, s run.Still, why string) disturbance {
 	return disturbance{span: span{s.Start, s.End}, of: of, why: why}
 }
 
@@ -46,9 +46,9 @@ const slack = int64(300e6)
 
 // Families of faults that explain why a node stood still.
 var (
-	stoppers   = []string{"process", "memory", "power"}
-	throttlers = []string{"cpu", "memory", "neighbour"}
-	cutters    = []string{"net", "process", "power"}
+	stopFaults   = []string{"process", "memory", "power"}
+	throttleFaults = []string{"cpu", "memory", "neighbour"}
+	partitionFaults    = []string{"net", "process", "power"}
 )
 
 // disturbances returns what the testbed recorded of itself, the host and the nodes
@@ -57,20 +57,20 @@ func (rec *record) disturbances() []disturbance {
 	if !rec.bed.byPeriod() {
 		return nil
 	}
-	out := rec.stoodNodes()
+	out := rec.nodeStalls()
 	for _, s := range rec.bed.load.Still {
-		out = append(out, standstillOf(ofLoad, s, "the load generator stood still "+forAt(s)))
+		out = append(out, stallOf(ofLoad, s, "the load generator stalled "+forAt(s)))
 	}
 	if w := rec.bed.wire; w != nil {
 		for _, s := range w.Still {
-			out = append(out, standstillOf(ofWire, s, "the wire delivered nothing "+forAt(s)))
+			out = append(out, stallOf(ofWire, s, "the link emulator stalled "+forAt(s)))
 		}
 	}
 	out = append(out, rec.lostCPU()...)
 	for _, h := range rec.bed.hosts {
 		for _, s := range h.DiskStill {
 			if !rec.faulty("", s, writers) {
-				d := standstillOf(ofDisk, s, "the host's disk stood still "+forAt(s))
+				d := stallOf(ofDisk, s, "the host's disk stalled "+forAt(s))
 				d.cause = newNoise(diskStalled, fromTo(d.span), d.span, 1, 0).NoiseCause
 				out = append(out, d)
 			}
@@ -96,7 +96,7 @@ func (rec *record) lostCPU() (out []disturbance) {
 			switch {
 			case p.ForeignCPU > maxForeignCPU:
 				n = newNoise(foreignCPU, fromTo(s), s, p.ForeignCPU, maxForeignCPU)
-			case p.StolenCPU > maxStolenCPU && !rec.faulty("", p.Still, burners):
+			case p.StolenCPU > maxStolenCPU && !rec.faulty("", p.Still, cpuFaults):
 				n = newNoise(stolenCPU, fromTo(s), s, p.StolenCPU, maxStolenCPU)
 			default:
 				continue
@@ -119,9 +119,9 @@ func (rec *record) lostCPU() (out []disturbance) {
 	return out
 }
 
-// stoodNodes returns when nodes stood still for another reason than a fault, those
+// nodeStalls returns when nodes stood still for another reason than a fault, those
 // that did so together as one.
-func (rec *record) stoodNodes() (out []disturbance) {
+func (rec *record) nodeStalls() (out []disturbance) {
 	type group struct {
 		nodes []string
 		run.StoodData
@@ -132,14 +132,14 @@ func (rec *record) stoodNodes() (out []disturbance) {
 			continue // a program that ends by itself is judged as such
 		}
 		families := map[run.Standstill][]string{
-			run.NodeStopped: stoppers, run.NodeFrozen: stoppers, run.NodeThrottled: throttlers, run.NodeUnreachable: cutters, run.NodesUnwatched: burners,
+			run.NodeStopped: stopFaults, run.NodeFrozen: stopFaults, run.NodeThrottled: throttleFaults, run.NodeUnreachable: partitionFaults, run.NodesUnwatched: cpuFaults,
 		}[n.How]
 		if rec.faulty(n.node, n.Still, families) {
 			continue
 		}
 		if n.How == run.NodesUnwatched {
-			why := "brownout itself stood still " + forAt(n.Still) + " and did not see what happened to the nodes"
-			out = append(out, standstillOf(ofWatch, n.Still, why))
+			why := "brownout itself stalled " + forAt(n.Still) + " and could not monitor the nodes"
+			out = append(out, stallOf(ofWatch, n.Still, why))
 			continue
 		}
 		i := slices.IndexFunc(groups, func(g group) bool {
@@ -154,7 +154,7 @@ func (rec *record) stoodNodes() (out []disturbance) {
 	}
 	for _, g := range groups {
 		slices.Sort(g.nodes)
-		out = append(out, standstillOf(ofNodes, g.Still, fmt.Sprintf("%s %s %s, which no fault of the plan did",
+		out = append(out, stallOf(ofNodes, g.Still, fmt.Sprintf("%s %s %s, not by a planned fault",
 			list(g.nodes), standstill(g.How, len(g.nodes) > 1), forAt(g.Still))))
 	}
 	return out
@@ -167,9 +167,9 @@ func standstill(how run.Standstill, many bool) string {
 	}
 	switch how {
 	case run.NodeThrottled:
-		return be + " out of CPU time by a quota"
+		return be + " throttled by a CPU quota"
 	case run.NodeUnreachable:
-		return be + " without a route to the others"
+		return be + " unreachable"
 	}
 	return be + " " + string(how)
 }
@@ -367,7 +367,7 @@ func worst(ds []disturbance) disturbance {
 	for _, d := range ds {
 		sum += d.end - d.start
 	}
-	d.why += fmt.Sprintf(" (and %d shorter disturbances, %s in all)", len(ds)-1, quantity.Time(sum))
+	d.why += fmt.Sprintf(" (and %d shorter disturbances, %s in total)", len(ds)-1, quantity.Time(sum))
 	return d
 }
 
@@ -419,7 +419,7 @@ func (j *judgement) disturbed(p expectation, e *run.Expectation) bool {
 	d := j.shaken(p, e.Verdict)
 	if p.err == nil && d.why == "" && e.Verdict == run.Fail {
 		slow, base := expect.Periods(p.Sentence, j.numbersOf())
-		if !wantsQuick(p.Sentence) {
+		if !wantsFast(p.Sentence) {
 			slow = base
 		}
 		if n, ok := j.rec.crowded(united(slow)); ok {

@@ -77,7 +77,7 @@ func (rec *record) load(phases []run.Phase) run.Load {
 		out.Why = fmt.Sprintf("the load generator was late by %s at p99 (limit %s)", quantity.Time(int64(late)), quantity.Time(int64(limit)))
 	case !rec.bed.byPeriod() && total > 0 && float64(out.Dropped) > maxDropped*float64(total):
 		out.Verdict = loadStarved
-		out.Why = fmt.Sprintf("%d of %d due operations were never sent (limit %.1f %%)", out.Dropped, total, maxDropped*100)
+		out.Why = fmt.Sprintf("%d of %d scheduled operations were never sent (limit %.1f %%)", out.Dropped, total, maxDropped*100)
 	case len(out.Waited) > 0:
 		out.Verdict, out.Why = loadWaited, rec.waitedWhy(out.Waited, phases)
 	}
@@ -93,7 +93,7 @@ func (rec *record) stalled(p expectation) finding {
 	}
 	for _, h := range rec.bed.hosts {
 		if f := or0(h.DiskStalled); f > maxDiskStalled && rec.blameless(h.phase, writers) && slowed(p.Sentence, h.phase) {
-			return finding{run.HostBusy, fmt.Sprintf("the host's disk stood still for %.1f %% of the time %s (more than %.0f %%): an fsync beside the nodes took %s",
+			return finding{run.HostBusy, fmt.Sprintf("the host's disk stalled for %.1f %% of the time %s (more than %.0f %%): a probe fsync took %s",
 				f*100, during(h.phase), maxDiskStalled*100, quantity.Time(or0(h.FsyncMax)))}
 		}
 	}
@@ -102,7 +102,7 @@ func (rec *record) stalled(p expectation) finding {
 
 // slowed reports whether a comparison is harder to meet if all was slower in a phase.
 func slowed(s expect.Sentence, phase string) bool {
-	quick := wantsQuick(s)
+	quick := wantsFast(s)
 	switch {
 	case phase == "baseline" && s.NeedsBaseline(), phase == s.Reference():
 		return !quick
@@ -116,15 +116,15 @@ func slowed(s expect.Sentence, phase string) bool {
 	return phase == "fault"
 }
 
-// wantsQuick reports whether a comparison is harder to meet the slower its own period is.
-func wantsQuick(s expect.Sentence) bool {
+// wantsFast reports whether a comparison is harder to meet the slower its own period is.
+func wantsFast(s expect.Sentence) bool {
 	return strings.HasPrefix(s.Cmp, ">") == (s.Metric.Name == "throughput")
 }
 
 // Families of faults that may themselves be why a hypervisor withholds CPU time,
 // or why the host's disk stands still.
 var (
-	burners = []string{"cpu", "memory", "gc", "codec", "neighbour"}
+	cpuFaults = []string{"cpu", "memory", "gc", "codec", "neighbour"}
 	writers = []string{"cpu", "memory", "disk", "power", "process", "clock", "codec", "neighbour"}
 )
 
@@ -191,7 +191,7 @@ func (rec *record) unfit(res *run.Result) finding {
 	case res.Host.Noise == noisy:
 		return finding{run.HostBusy, "host too noisy: " + res.Host.Why}
 	case res.Wire.LatenessP99 > int64(maxWireLateness):
-		return finding{run.TestbedLate, fmt.Sprintf("testbed starved: the wire delivered packets %s late at p99 (limit %s)", quantity.Time(res.Wire.LatenessP99), quantity.Time(int64(maxWireLateness)))}
+		return finding{run.TestbedLate, fmt.Sprintf("testbed starved: the link emulator delivered packets %s late at p99 (limit %s)", quantity.Time(res.Wire.LatenessP99), quantity.Time(int64(maxWireLateness)))}
 	}
 	return finding{}
 }
