@@ -374,7 +374,7 @@ func TestABudgetThatEndsIsUnknownAndSaysWhy(t *testing.T) {
 	if res.Verdict == OK {
 		t.Errorf("Check = ok for a history that is not")
 	}
-	if res.Verdict == Unknown && !strings.Contains(res.Why, "out of time at 600 operations") {
+	if res.Verdict == Unknown && !strings.Contains(res.Why, "time budget exceeded at 600 operations") {
 		t.Errorf("Why = %q, want the reason and the size", res.Why)
 	}
 	if d := time.Since(start); d > 20*time.Second {

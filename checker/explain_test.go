@@ -308,7 +308,7 @@ var stories = []struct {
 		"the value of a swap that was refused", with().put("a", 0, 1).cas("z", "b", "a", 2, 3).get("b", 4, 5),
 		"aborted write observed",
 		[]int64{2, 3},
-		"which was answered not to have swapped",
+		"which was reported as not swapped",
 	},
 	{
 		"appends in two orders, of two reads", with().app("+1", 0, 9).app("+2", 0, 9).get("+1+2", 10, 11).get("+2+1", 12, 13),
@@ -323,7 +323,7 @@ var stories = []struct {
 		`client 3's get (op 3, n3, 0.041000 to 0.054000 s) found "ca", where it comes after "c" of operation 2, and client 4's get (op 4, n4, 0.050000 to 0.057000 s) found "a", where it comes after the absent key`,
 	},
 	{
-		"a write that is there, below an append that was there before", with().app("+2", 20, 40).get("+2", 21, 22).put("v1", 35, 45).get("v1+2", 50, 60),
+		"a write that is there, below an append that was visible before", with().app("+2", 20, 40).get("+2", 21, 22).put("v1", 35, 45).get("v1+2", 50, 60),
 		"append in two places",
 		[]int64{1, 2, 3, 4},
 		`of "+2" took place once`,
@@ -366,15 +366,15 @@ var stories = []struct {
 	},
 	{
 		"a value that only a search can tell to be old", with().put("a", 0, 1).put("b", 2, 3).cas("c", "a", "c", 4, 5).unknown().get("a", 6, 7),
-		"stale read", nil, `client 4's get (op 4, n4, 0.006000 to 0.007000 s) found "a", but the value can only have been "b": from absent, no order of these operations explains what was found`,
+		"stale read", nil, `client 4's get (op 4, n4, 0.006000 to 0.007000 s) found "a", but the only possible value was "b": from absent, no order of these operations explains their results`,
 	},
 	{
 		"a swap that only a search can tell to be late", with().put("a", 0, 1).put("b", 2, 3).cas("c", "a", "c", 4, 5).unknown().cas("a", "d", "a", 6, 7),
-		"lost update", nil, `found "a", but the value can only have been "b"`,
+		"lost update", nil, `found "a", but the only possible value was "b"`,
 	},
 	{
 		"a swap that was refused what it expected", with().put("a", 0, 1).put("a", 2, 3).blind("a", 4, 5),
-		"cas refused a match", nil, `was refused, but the value can only have been the one that it expected, "a"`,
+		"cas refused a match", nil, `was refused, but the value must have held the expected value, "a"`,
 	},
 }
 

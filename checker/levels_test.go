@@ -84,7 +84,7 @@ func TestLevels(t *testing.T) {
 			Level{Reads: 2, Stale: 1, StaleMax: 3e6, StaleP99: 3e6, VersionsMax: 1, MonotonicReads: broken(1, 1, 4), MonotonicWrites: broken(1, 1, 4)},
 		},
 		{
-			"what was there before any append",
+			"what was visible before any append",
 			with().get("-", 0, 1).by(2, "n").app("a", 2, 3).by(1, "n").get("-", 10, 11).by(2, "n"),
 			Level{Reads: 2, Stale: 1, StaleMax: 7e6, StaleP99: 7e6, VersionsMax: 1, MonotonicReads: held(1)},
 		},

@@ -21,11 +21,11 @@ func TestReadEvents(t *testing.T) {
 		{"two events", good, ""},
 		{"none", "", ""},
 		{"the last without newline", strings.TrimSuffix(good, "\n"), ""},
-		{"a torn line", good + `{"t_ns":8,"ty`, "events.jsonl:3: the line is cut off"},
-		{"a blank line", good + "\n", "events.jsonl:3: the line is cut off"},
+		{"a torn line", good + `{"t_ns":8,"ty`, "events.jsonl:3: the line is truncated"},
+		{"a blank line", good + "\n", "events.jsonl:3: the line is truncated"},
 		{"an unknown field", good + `{"t_ns":8,"type":"note","size":1}`, `events.jsonl:3: json: unknown field "size"`},
-		{"an unknown type", good + `{"t_ns":8,"type":"nothing"}`, `events.jsonl:3: unknown type of event "nothing"`},
-		{"two on a line", `{"t_ns":8,"type":"note"} {"t_ns":8,"type":"note"}`, "events.jsonl:1: something after the object"},
+		{"an unknown type", good + `{"t_ns":8,"type":"nothing"}`, `events.jsonl:3: unknown event type "nothing"`},
+		{"two on a line", `{"t_ns":8,"type":"note"} {"t_ns":8,"type":"note"}`, "events.jsonl:1: trailing data after the object"},
 		{"a line that is too long", `{"t_ns":8,"type":"note","text":"` + strings.Repeat("x", maxLine) + `"}`, "events.jsonl:1: bufio.Scanner: token too long"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -50,9 +50,9 @@ func TestReadJSONNamesFileAndLine(t *testing.T) {
 		{"wrong type", "{\"A\":1,\n\"B\":\"x\"}\n", "d.json:2: "},
 		{"unknown field", "{\"A\":1,\n\n\"C\":2}\n", `unknown field "C"`},
 		{"broken", "{\"A\":1,\n\"B\":}\n", "d.json:2: invalid character"},
-		{"cut off", "{\"A\":1,\n\"B\":2", "d.json:2: the file is cut off"},
-		{"empty", "", "d.json:1: the file is cut off"},
-		{"two", "{}\n{}", "d.json:1: something after the document"},
+		{"cut off", "{\"A\":1,\n\"B\":2", "d.json:2: the file is truncated"},
+		{"empty", "", "d.json:1: the file is truncated"},
+		{"two", "{}\n{}", "d.json:1: trailing data after the document"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var d doc
@@ -71,7 +71,7 @@ func TestSamplesAreReadOneByOne(t *testing.T) {
 		if n++; n == 2 && (err != nil || s.Values["a"] != 2) {
 			t.Errorf("second sample = %+v, %v", s, err)
 		}
-		if n == 3 && (err == nil || err.Error() != "telemetry.jsonl:3: the line is cut off") {
+		if n == 3 && (err == nil || err.Error() != "telemetry.jsonl:3: the line is truncated") {
 			t.Errorf("third sample: %v", err)
 		}
 	}

@@ -43,7 +43,7 @@ func TestFind(t *testing.T) {
 		{"the newest", "latest", ids[2], ""},
 		{"the one before", "latest~1", ids[1], ""},
 		{"too far back", "latest~3", "", "holds 3 runs"},
-		{"no count", "latest~x", "", "is no count"},
+		{"no count", "latest~x", "", "is not a number"},
 		{"a whole id", ids[0], ids[0], ""},
 		{"a prefix of the suffix", "bb", ids[1], ""},
 		{"a prefix that is not unique", "a", "", "2 match"},
@@ -51,8 +51,8 @@ func TestFind(t *testing.T) {
 		{"no word", "", "", "empty name"},
 		{"nothing", "zz", "", "none of the 3"},
 		{"a path", filepath.Join(store, ids[0]), ids[0], ""},
-		{"a path to something else", store, "", "not a run's directory"},
-		{"a standing cluster's directory", up, "", "not a run's directory"},
+		{"a path to something else", store, "", "not a run directory"},
+		{"a standing cluster's directory", up, "", "not a run directory"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := Find(store, tt.word)

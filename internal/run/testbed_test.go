@@ -52,7 +52,7 @@ func TestDataOfEventsThatAreNotWhole(t *testing.T) {
 			delete(d["parts"].([]any)[0].(map[string]any), "foreign_cpu")
 		}), "data of host.noise: foreign_cpu is missing"},
 		{"a measurement that was not made", HostNoise, nil, ""},
-		{"data of what has none", Note, map[string]any{"term": 3}, "data of note: this program knows none"},
+		{"data of what has none", Note, map[string]any{"term": 3}, "data of note: this event type has no data"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			line, err := json.Marshal(Event{Type: tt.of, Data: tt.data})

@@ -87,7 +87,7 @@ func (st *story) queued(clients int, took, from, to int64) {
 // TestWhatNoFaultDidDoesNotDecide holds what a testbed, a host and nodes did against
 // the times that an expectation is about.
 func TestWhatNoFaultDidDoesNotDecide(t *testing.T) {
-	const late = "; but the load generator stood still for 300ms at 6s"
+	const late = "; but the load generator stalled for 300ms at 6s"
 	for _, tt := range []struct {
 		name   string
 		expect string
@@ -112,15 +112,15 @@ func TestWhatNoFaultDidDoesNotDecide(t *testing.T) {
 			st.mild()
 			st.hold(6*s, 6300*ms)
 			st.event(run.WireReport).Data = run.Pack(run.WireData{StillLeast: 5 * ms, Still: []run.Still{{Start: 6 * s, End: 6300 * ms}}})
-		}, run.Inconclusive, "but the wire delivered nothing for 300ms at 6s"},
+		}, run.Inconclusive, "but the link emulator stalled for 300ms at 6s"},
 		{"all nodes were stopped", "p99(put) during disk.delay > 5x baseline", func(st *story) {
 			st.mild()
 			st.nodesStood(run.NodeStopped, 6*s, 6300*ms, "n3", "n1", "n2")
-		}, run.Inconclusive, "but n1, n2 and n3 were stopped for 300ms at 6s, which no fault of the plan did"},
+		}, run.Inconclusive, "but n1, n2 and n3 were stopped for 300ms at 6s, not by a planned fault"},
 		{"a node without an address", "p99(put) during disk.delay > 5x baseline", func(st *story) {
 			st.mild()
 			st.nodesStood(run.NodeUnreachable, 6*s, 6300*ms, "n2")
-		}, run.Inconclusive, "but n2 was without a route to the others for 300ms"},
+		}, run.Inconclusive, "but n2 was unreachable for 300ms"},
 		{"a node that its fault stopped", "p99(put) during process.pause > 5x baseline", func(st *story) {
 			st.mild()
 			st.plan.Faults[0].Kind = "process.pause"
@@ -160,10 +160,10 @@ func TestWhatNoFaultDidDoesNotDecide(t *testing.T) {
 			share := 0.4
 			st.hostIn("recovery", run.HostData{ForeignCPU: &share, Parts: []run.HostPart{{Still: run.Still{Start: 8100 * ms, End: 12 * s}, ForeignCPU: 0.4}}})
 		}, run.Pass, ""},
-		{"the host's disk stood still", "p99(put) in recovery < 10ms", func(st *story) {
+		{"the host's disk stalled", "p99(put) in recovery < 10ms", func(st *story) {
 			st.hold(9*s, 9100*ms)
 			st.hostIn("recovery", run.HostData{DiskStill: []run.Still{{Start: 9 * s, End: 9100 * ms}}})
-		}, run.Inconclusive, "but the host's disk stood still for 100ms at 9s"},
+		}, run.Inconclusive, "but the host's disk stalled for 100ms at 9s"},
 		{"a disk that stands still under a fault of disks", "p99(put) during disk.delay > 5x baseline", func(st *story) {
 			st.mild()
 			st.hold(6*s, 6300*ms)
@@ -172,7 +172,7 @@ func TestWhatNoFaultDidDoesNotDecide(t *testing.T) {
 		{"nobody could watch the nodes", "p99(put) during disk.delay > 5x baseline", func(st *story) {
 			st.mild()
 			st.nodesStood(run.NodesUnwatched, 6*s, 6300*ms, "")
-		}, run.Inconclusive, "but brownout itself stood still for 300ms at 6s"},
+		}, run.Inconclusive, "but brownout itself stalled for 300ms at 6s"},
 		{"a closed loop that stood still", "throughput during disk.delay > 95% of baseline", func(st *story) {
 			st.plan.Load.Closed = true
 			st.mild()
@@ -181,11 +181,11 @@ func TestWhatNoFaultDidDoesNotDecide(t *testing.T) {
 		}, run.Inconclusive, late},
 		{
 			"too few clients for the throughput", "throughput during disk.delay > 80% of baseline", func(st *story) { st.queued(4, 200*ms, 5*s, 8*s) }, run.Inconclusive,
-			"but all 4 clients waited for answers for",
+			"but all 4 clients were busy for",
 		},
 		{"too few clients, and yet enough throughput", "throughput during disk.delay > 20% of baseline", func(st *story) { st.queued(4, 200*ms, 5*s, 8*s) }, run.Pass, ""},
 		{"response times hold the wait for a client", "p99(put) during disk.delay > 5x baseline", func(st *story) { st.queued(4, 200*ms, 5*s, 8*s) }, run.Pass, ""},
-		{"service times do not", "service p99(put) during disk.delay < 300ms", func(st *story) { st.queued(4, 200*ms, 5*s, 8*s) }, run.Inconclusive, "service times are of fewer operations at a time than were due"},
+		{"service times do not", "service p99(put) during disk.delay < 300ms", func(st *story) { st.queued(4, 200*ms, 5*s, 8*s) }, run.Inconclusive, "service times were measured at a lower concurrency than requested"},
 		{"no client would have had an answer", "throughput during disk.delay < 20% of baseline", func(st *story) { st.queued(4, 3500*ms, 5*s, 8*s) }, run.Pass, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

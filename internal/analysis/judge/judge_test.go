@@ -230,12 +230,12 @@ var reasons = map[string]run.Reason{
 	"a part of the testbed died":                                       run.TestbedBroken,
 	"a node that nobody killed died":                                   run.NodeEnded,
 	"interrupted":                                                      run.WasInterrupted,
-	"a fault that a person healed":                                     run.ChangedByHand,
+	"a fault that the user healed":                                     run.ChangedByHand,
 	"a run that ended early":                                           run.EndedEarly,
-	"a fault that did not bite":                                        run.FaultNotSeen,
+	"a fault that had no measurable effect":                                        run.FaultNotSeen,
 	"a fault without a measurement":                                    run.FaultUnmeasured,
-	"a fault that never fired":                                         run.FaultNotFired,
-	"a fault that was not seen healed":                                 run.FaultNotHealed,
+	"a fault that was never injected":                                         run.FaultNotFired,
+	"a fault that was not verified as healed":                                 run.FaultNotHealed,
 	"no final read of a key":                                           run.Undecided,
 	"an empty history":                                                 run.NothingSeen,
 	"an unsteady baseline matters where something is compared with it": run.Unsteady,
@@ -272,7 +272,7 @@ func TestVerdict(t *testing.T) {
 		}, run.Violation, "not linearizable, 79 of 400 acknowledged writes lost: lost acknowledged write: k4: "},
 		{"a violation stands even if the testbed was starved", func(st *story) { starved(st); st.ops[420].Result = nil }, run.Violation, "not linearizable"},
 		{"a missed expectation of a starved testbed proves nothing", func(st *story) { starved(st); missed(st) }, run.Inconclusive, "testbed starved: the load generator was late by 15.1ms at p99 (limit 10ms)"},
-		{"dropped operations starve", func(st *story) { st.event(run.LoadEnded).Data["dropped"] = 20 }, run.Inconclusive, "testbed starved: 20 of 620 due operations were never sent"},
+		{"dropped operations starve", func(st *story) { st.event(run.LoadEnded).Data["dropped"] = 20 }, run.Inconclusive, "testbed starved: 20 of 620 scheduled operations were never sent"},
 		{"a noisy host", func(st *story) {
 			st.event(run.HostNoise).Data["foreign_cpu"] = 0.41
 			st.event(run.HostNoise).Phase = "baseline"
@@ -297,14 +297,14 @@ func TestVerdict(t *testing.T) {
 			st.event(run.HostNoise).Phase = "recovery"
 			missed(st)
 		}, run.Inconclusive, "p99(put) during disk.delay < 1x baseline: "},
-		{"more than the baseline's was wanted, in which the disk stood still", func(st *story) {
+		{"more than the baseline's was wanted, in which the disk stalled", func(st *story) {
 			stall(st, "baseline")
 			st.plan.Expect[2].Text = "p99(put) during disk.delay > 1000x baseline"
-		}, run.Inconclusive, "but the host's disk stood still for 4.0 % of the time in baseline (more than 1 %): an fsync beside the nodes took 118ms"},
+		}, run.Inconclusive, "but the host's disk stalled for 4.0 % of the time in baseline (more than 1 %): an fsync beside the nodes took 118ms"},
 		{"less was wanted, which such a baseline makes easier", func(st *story) { stall(st, "baseline"); missed(st) }, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
-		{"a missed expectation on a host whose CPUs are stolen", func(st *story) { steal(st, 0.2, "baseline"); missed(st) }, run.Inconclusive, "but the hypervisor withheld 20 % of the CPU time that was wanted in baseline (more than 15 %)"},
+		{"a missed expectation on a host whose CPUs are stolen", func(st *story) { steal(st, 0.2, "baseline"); missed(st) }, run.Inconclusive, "but CPU steal was 20 % of the CPU time that was wanted in baseline (more than 15 %)"},
 		{"met expectations on a host whose CPUs are stolen", func(st *story) { steal(st, 0.2, "baseline") }, run.Pass, "5 of 5 expectations met"},
-		{"a host whose CPUs are mostly stolen", func(st *story) { steal(st, 0.6, "recovery") }, run.Inconclusive, "host too noisy: the hypervisor withheld 60 % of the CPU time that was wanted in recovery (limit 50 %)"},
+		{"a host whose CPUs are mostly stolen", func(st *story) { steal(st, 0.6, "recovery") }, run.Inconclusive, "host too noisy: CPU steal was 60 % of the CPU time that was wanted in recovery (limit 50 %)"},
 		{"CPU time withheld from a fault that burns it", func(st *story) {
 			steal(st, 0.6, "fault")
 			st.plan.Faults[0].Kind, st.plan.Expect[2].Text = "cpu.contend", "p99(put) during cpu.contend < 1x baseline"
@@ -312,8 +312,8 @@ func TestVerdict(t *testing.T) {
 		{"a disk that stands still under a fault of disks", func(st *story) { stall(st, "fault"); missed(st) }, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
 		{"met expectations on a host whose disk stands still", func(st *story) { stall(st, "baseline") }, run.Pass, "5 of 5 expectations met"},
 		{"met expectations on a host that is busy", func(st *story) { st.event(run.HostNoise).Data["foreign_cpu"] = 0.2 }, run.Pass, "5 of 5 expectations met"},
-		{"a late wire", func(st *story) { st.event(run.WireReport).Data["lateness_p99_ns"] = 7e6 }, run.Inconclusive, "testbed starved: the wire delivered packets 7ms late at p99 (limit 5ms)"},
-		{"a wire that lost packets", func(st *story) { st.event(run.WireReport).Data["lost"] = 3.0 }, run.Inconclusive, "testbed starved: the wire could not keep up and lost 3 packets"},
+		{"a late wire", func(st *story) { st.event(run.WireReport).Data["lateness_p99_ns"] = 7e6 }, run.Inconclusive, "testbed starved: the link emulator delivered packets 7ms late at p99 (limit 5ms)"},
+		{"a wire that lost packets", func(st *story) { st.event(run.WireReport).Data["lost"] = 3.0 }, run.Inconclusive, "testbed starved: the link emulator was overloaded and dropped 3 packets"},
 		{"a part of the testbed died", func(st *story) { st.add(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "the wire exited"}) }, run.Inconclusive, "the testbed failed: the wire exited"},
 		{"a part of the testbed died, and said more than a line", func(st *story) {
 			st.add(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "n1 is not ready: it does not answer; the end of its log:\nline\nline"})
@@ -322,27 +322,27 @@ func TestVerdict(t *testing.T) {
 			st.add(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "exit code 2\npanic: boom", Data: run.Pack(run.ExitData{Code: 2})})
 			st.add(run.Event{T: 13 * s, Type: run.TestbedFailed, Text: "the nodes did not settle"})
 			missed(st)
-		}, run.Fail, "n2 ended by itself at 6s: exit code 2; its log is in nodes/n2/"},
+		}, run.Fail, "n2 exited unexpectedly at 6s: exit code 2; its log is in nodes/n2/"},
 		{"a node that something else killed died", func(st *story) {
 			st.add(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "killed by SIGKILL", Data: run.Pack(run.ExitData{Signal: "SIGKILL"})})
-		}, run.Inconclusive, "n2 ended by itself at 6s: killed by SIGKILL; its log is in nodes/n2/"},
+		}, run.Inconclusive, "n2 exited unexpectedly at 6s: killed by SIGKILL; its log is in nodes/n2/"},
 		{"a node that a fault killed died", func(st *story) {
 			st.add(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "killed by SIGKILL", Data: run.Pack(run.ExitData{Expected: true})})
 		}, run.Pass, "5 of 5"},
 		{"interrupted", func(st *story) { st.add(run.Event{T: 9 * s, Type: run.Interrupted, Text: "Ctrl-C"}); missed(st) }, run.Inconclusive, "interrupted: Ctrl-C"},
-		{"a fault that a person healed", func(st *story) {
+		{"a fault that the user healed", func(st *story) {
 			st.add(run.Event{T: 9 * s, Type: run.FaultRemoved, Fault: "f1", Kind: "disk.delay", Nodes: []string{"n3"}})
 			missed(st)
-		}, run.Inconclusive, "changed by hand: a person healed f1 disk.delay at 9s, before its time"},
+		}, run.Inconclusive, "changed by hand: the user healed f1 disk.delay at 9s, before its time"},
 		{"a run that never ended", func(st *story) { st.without(run.RunEnded) }, run.Inconclusive, "the run did not finish"},
 		{"a run that ended early", func(st *story) { st.event(run.RunEnded).Text = "no leader in 30s" }, run.Inconclusive, "the run ended early: no leader in 30s"},
-		{"a fault that did not bite", func(st *story) { st.event(run.FaultMeasured).Bit = run.BitNo }, run.Inconclusive, "fault f1 disk.delay did not bite"},
+		{"a fault that had no measurable effect", func(st *story) { st.event(run.FaultMeasured).Bit = run.BitNo }, run.Inconclusive, "fault f1 disk.delay had no measurable effect"},
 		{"a fault without a measurement", func(st *story) { st.without(run.FaultMeasured) }, run.Inconclusive, "the dose of fault f1 disk.delay was not measured"},
-		{"a fault that never fired", func(st *story) {
+		{"a fault that was never injected", func(st *story) {
 			st.plan.Faults = append(st.plan.Faults, plan.Fault{ID: "f2", Kind: "net.delay"})
-		}, run.Inconclusive, "fault f2 net.delay never fired"},
-		{"a fault that was not seen healed", func(st *story) { st.event(run.FaultVerified).Healed = run.HealedNo }, run.Inconclusive, "fault f1 disk.delay was not seen healed"},
-		{"a fault whose heal nobody looked at", func(st *story) { st.without(run.FaultVerified) }, run.Inconclusive, "fault f1 disk.delay was not seen healed"},
+		}, run.Inconclusive, "fault f2 net.delay was never injected"},
+		{"a fault that was not verified as healed", func(st *story) { st.event(run.FaultVerified).Healed = run.HealedNo }, run.Inconclusive, "fault f1 disk.delay was not verified as healed"},
+		{"a fault whose heal nobody looked at", func(st *story) { st.without(run.FaultVerified) }, run.Inconclusive, "fault f1 disk.delay was not verified as healed"},
 		{"no final read of a key", func(st *story) { st.ops = st.ops[:604] }, run.Inconclusive, "durability undecided: no final read of 1 keys with acknowledged writes: [k4]"},
 		{"a workload that reads nothing", func(st *story) {
 			for i := range st.ops {
@@ -358,7 +358,7 @@ func TestVerdict(t *testing.T) {
 				o.Outcome, o.Result, o.Swapped, o.Error = history.Fail, nil, false, "DENIED protected mode"
 			}
 			st.plan.Expect = nil
-		}, run.Inconclusive, "the last write got: DENIED protected mode"},
+		}, run.Inconclusive, "the last write failed with: DENIED protected mode"},
 		{"an empty history", func(st *story) { st.ops, st.plan.Expect = nil, nil }, run.Inconclusive, "nothing observed: the history is empty"},
 		{"no completed read", func(st *story) {
 			st.ops = slices.DeleteFunc(st.ops, func(o history.Op) bool { return o.Kind == history.Get })
@@ -386,7 +386,7 @@ func TestVerdict(t *testing.T) {
 			st := healthy()
 			tt.spoil(st)
 			res := judged(t, st.files(t))
-			if res.Verdict != tt.want || !strings.Contains(res.Why, tt.why) || strings.Contains(res.Why, "\n") || strings.Count(res.Why, "never fired") > 1 {
+			if res.Verdict != tt.want || !strings.Contains(res.Why, tt.why) || strings.Contains(res.Why, "\n") || strings.Count(res.Why, "was never injected") > 1 {
 				t.Errorf("verdict = %s: %s\nwant %s: %s", res.Verdict, res.Why, tt.want, tt.why)
 			}
 			if res.ExitCode != tt.want.ExitCode() {
@@ -553,13 +553,13 @@ func TestADamagedRunIsAnErrorThatNamesTheFile(t *testing.T) {
 		spoil func(fstest.MapFS)
 		want  string
 	}{
-		{"no plan", func(f fstest.MapFS) { delete(f, run.PlanFile) }, "plan.json is missing: the run's directory is incomplete"},
+		{"no plan", func(f fstest.MapFS) { delete(f, run.PlanFile) }, "plan.json is missing: the run directory is incomplete"},
 		{"no history", func(f fstest.MapFS) { delete(f, run.HistoryFile) }, "history.jsonl is missing"},
 		{"no events", func(f fstest.MapFS) { delete(f, run.EventsFile) }, "events.jsonl is missing"},
 		{"no manifest", func(f fstest.MapFS) { delete(f, run.ManifestFile) }, "manifest.json is missing"},
 		{"a torn history", func(f fstest.MapFS) {
 			f[run.HistoryFile].Data = f[run.HistoryFile].Data[:len(f[run.HistoryFile].Data)-20]
-		}, "history.jsonl:605: the file ends in the middle of it"},
+		}, "history.jsonl:605: the file is truncated in this line"},
 		{"a bad line", func(f fstest.MapFS) {
 			f[run.HistoryFile].Data = bytes.Replace(f[run.HistoryFile].Data, []byte(`{"op":3,`), []byte(`{"op":"3",`), 1)
 		}, "history.jsonl:3: op: "},
@@ -568,20 +568,20 @@ func TestADamagedRunIsAnErrorThatNamesTheFile(t *testing.T) {
 		}, "history.jsonl: line 4: operation 3: the number was used before"},
 		{"a torn event", func(f fstest.MapFS) {
 			f[run.EventsFile].Data = f[run.EventsFile].Data[:len(f[run.EventsFile].Data)-9]
-		}, "events.jsonl:14: the line is cut off"},
+		}, "events.jsonl:14: the line is truncated"},
 		{"an unknown event", func(f fstest.MapFS) {
 			f[run.EventsFile].Data = append(f[run.EventsFile].Data, `{"t_ns":1,"type":"party"}`...)
-		}, `events.jsonl:15: unknown type of event "party"`},
+		}, `events.jsonl:15: unknown event type "party"`},
 		{"an unknown field", func(f fstest.MapFS) {
 			f[run.EventsFile].Data = append(f[run.EventsFile].Data, `{"t_ns":1,"type":"note","colour":1}`...)
 		}, `events.jsonl:15: json: unknown field "colour"`},
 		{"a plan of another version", func(f fstest.MapFS) {
 			f[run.PlanFile].Data = bytes.Replace(f[run.PlanFile].Data, []byte(plan.Schema), []byte("brownout.plan/9"), 1)
 		}, `plan.json: schema "brownout.plan/9", this program reads "brownout.plan/1"`},
-		{"a plan cut off", func(f fstest.MapFS) { f[run.PlanFile].Data = f[run.PlanFile].Data[:200] }, "plan.json:11: the file is cut off"},
+		{"a plan cut off", func(f fstest.MapFS) { f[run.PlanFile].Data = f[run.PlanFile].Data[:200] }, "plan.json:11: the file is truncated"},
 		{"a manifest with something after it", func(f fstest.MapFS) {
 			f[run.ManifestFile].Data = append(f[run.ManifestFile].Data, '{')
-		}, "something after the document"},
+		}, "trailing data after the document"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			fsys := healthy().files(t)
@@ -619,7 +619,7 @@ func TestResidueIsWhatTheJournalDoesNotUndo(t *testing.T) {
 	want := []string{
 		"mount /x: device or resource busy",
 		"cgroup bo-b-1-2: not undone when the record stops; brownout clean removes it if it is still there",
-		"cleanup.json:4: the line is cut off",
+		"cleanup.json:4: the line is truncated",
 	}
 	if d := cmp.Diff(want, judged(t, fsys).Cleanup.Residue); d != "" {
 		t.Error(d)
@@ -669,7 +669,7 @@ func TestAConflictHasTheWordsOfItsFile(t *testing.T) {
 		{"nil, by key", did(1, "write", "[7 1]", "[7 1]") + did(2, "read", "[7 nil]", "[7 nil]"), "found nil "},
 		{"a list", did(1, "append", "1", "1") + did(1, "append", "2", "2") + did(2, "read", "nil", "[2 1]"), "found [2 1], where 2 of "},
 		{"an element", did(1, "append", "1", "1") + did(2, "read", "nil", "[1 1]"), "found 1 twice"},
-		{"a swap of what never was", did(1, "cas", "[nil 1]", "[nil 1]"), "found nil, but the value at the start was 0"},
+		{"a swap of what never was", did(1, "cas", "[nil 1]", "[nil 1]"), "found nil, but the initial value was 0"},
 		{"two swaps of one value", did(1, "write", "1", "1") + did(1, "write", "1", "1") + "{:process 1 :type :invoke :f :cas :value [1 2]}" + did(2, "cas", "[1 2]", "[1 2]") + "{:process 1 :type :ok :f :cas :value [1 2]}", "from 0, no order"},
 	} {
 		c, err := History(t.Context(), strings.NewReader(tt.in), foreign.Options{}, Options{})

@@ -31,37 +31,37 @@ func TestVerdictNamesThePowerModel(t *testing.T) {
 		{
 			"only the strict model lost something", run.Violation, run.WriteLost,
 			[]run.Fault{loss("synced", 1, 0)},
-			"; this needs names: synced, which took back n1:wal/log",
+			"; this requires names: synced, which reverted n1:wal/log",
 		},
 		{
 			"both models lost something", run.Fail, run.NodeEnded,
 			[]run.Fault{loss("synced", 1, 2)},
-			"; only names: synced takes back n1:wal/log: a gap against POSIX",
+			"; only names: synced reverts n1:wal/log: a gap against POSIX",
 		},
 		{
 			"another power loss took unsynced data", run.Violation, run.WriteLost,
 			[]run.Fault{loss("ordered", 0, 1), loss("synced", 1, 0)},
-			"; only names: synced takes back",
+			"; only names: synced reverts",
 		},
 		{
 			"the strict model took no more", run.Violation, run.WriteLost,
 			[]run.Fault{loss("synced", 0, 1)},
-			"; this does not need names: synced",
+			"; this does not require names: synced",
 		},
 		{
 			"the default model", run.Violation, run.WriteLost,
 			[]run.Fault{loss("ordered", 0, 1)},
-			"; the power loss took only what common file systems can lose (names: ordered); " +
+			"; the power loss discarded only what common file systems can lose (names: ordered); " +
 				"unsynced data was lost in n1:meta",
 		},
 		{
 			"strict, not measured", run.Violation, run.WriteLost,
 			[]run.Fault{unmeasured("synced")},
-			"; this may need names: synced: repeat",
+			"; this may require names: synced: rerun",
 		},
 		{"default, not measured", run.Violation, run.WriteLost, []run.Fault{unmeasured("ordered")}, ""},
 		{"nothing was lost", run.Violation, run.NotLinearizable, []run.Fault{loss("ordered", 0, 0)}, ""},
-		{"never fired", run.Violation, run.WriteLost, []run.Fault{unfired}, ""},
+		{"was never injected", run.Violation, run.WriteLost, []run.Fault{unfired}, ""},
 		{"a missed latency", run.Fail, run.Missed, []run.Fault{loss("synced", 1, 0)}, ""},
 		{"a pass", run.Pass, run.Held, []run.Fault{loss("synced", 1, 0)}, ""},
 	} {
@@ -74,7 +74,7 @@ func TestVerdictNamesThePowerModel(t *testing.T) {
 }
 
 func TestAGuaranteeBrokenUnderStrictNamesSaysSo(t *testing.T) {
-	broken := run.Breach{Verdict: run.GuaranteeBroken, Text: "the store broke its guarantee"}
+	broken := run.Breach{Verdict: run.GuaranteeBroken, Text: "the store violated its guarantee"}
 	for names, want := range map[float64]bool{0: false, 2: true} {
 		got := underStrictNames(broken, []run.Fault{{Kind: "power.loss", Measured: map[string]any{"strict_only_n": names}}})
 		if strings.Contains(got.Text, "POSIX") != want {
