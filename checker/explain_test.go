@@ -236,13 +236,13 @@ var stories = []struct {
 		"a read of what a swap replaced", with().put("a", 0, 9).cas("a", "b", "a", 1, 2).get("a", 3, 4).get("b", 5, 6),
 		"stale read",
 		[]int64{1, 2, 3},
-		"took effect directly after that version",
+		"directly replaced that version",
 	},
 	{
 		"a value that two wrote, after a third", with().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7).get("b", 8, 9),
 		"stale read",
 		[]int64{2, 3, 4},
-		`of "b" had been acknowledged; the 2 that had written "a" by then had all returned before that was called, the last of them, op 2, at 0.003000 s`,
+		`of "b" had been acknowledged; the 2 operations that had written "a" by then all returned before that operation was called, the last, op 2, at 0.003000 s`,
 	},
 	{
 		"and nobody finds the third", with().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7),
@@ -272,7 +272,7 @@ var stories = []struct {
 		"a value that two wrote, after a swap did not find it", with().put("a", 0, 1).put("a", 2, 3).put("b", 2, 20).blind("a", 5, 6).get("a", 7, 8),
 		"stale read",
 		[]int64{2, 4, 5},
-		`had been refused, as "a" was not there`,
+		`had been rejected because the value was not "a"`,
 	},
 	{
 		"a read before two writes", with().get("a", 0, 1).put("a", 2, 3).put("a", 4, 5),
@@ -320,13 +320,13 @@ var stories = []struct {
 		"an append after a put and before it", with().app("a", 28, 44).put("c", 31, 56).get("ca", 41, 54).get("a", 50, 57),
 		"append in two places",
 		[]int64{1, 2, 3, 4},
-		`client 3's get (op 3, n3, 0.041000 to 0.054000 s) found "ca", where it comes after "c" of operation 2, and client 4's get (op 4, n4, 0.050000 to 0.057000 s) found "a", where it comes after the absent key`,
+		`client 3's get (op 3, n3, 0.041000 to 0.054000 s) found "ca", where it follows "c" of operation 2, and client 4's get (op 4, n4, 0.050000 to 0.057000 s) found "a", where it follows the absent key`,
 	},
 	{
 		"a write that is there, below an append that was visible before", with().app("+2", 20, 40).get("+2", 21, 22).put("v1", 35, 45).get("v1+2", 50, 60),
 		"append in two places",
 		[]int64{1, 2, 3, 4},
-		`of "+2" took place once`,
+		`of "+2" ran once`,
 	},
 	{
 		"two swaps of a value that two wrote", with().put("a", 0, 1).put("a", 2, 3).cas("a", "b", "a", 4, 6).cas("a", "b", "a", 4, 7),
@@ -366,7 +366,7 @@ var stories = []struct {
 	},
 	{
 		"a value that only a search can tell to be old", with().put("a", 0, 1).put("b", 2, 3).cas("c", "a", "c", 4, 5).unknown().get("a", 6, 7),
-		"stale read", nil, `client 4's get (op 4, n4, 0.006000 to 0.007000 s) found "a", but the only possible value was "b": from absent, no order of these operations explains their results`,
+		"stale read", nil, `client 4's get (op 4, n4, 0.006000 to 0.007000 s) found "a", but the only possible value was "b": starting from absent, no order of these operations explains their results`,
 	},
 	{
 		"a swap that only a search can tell to be late", with().put("a", 0, 1).put("b", 2, 3).cas("c", "a", "c", 4, 5).unknown().cas("a", "d", "a", 6, 7),
@@ -374,7 +374,7 @@ var stories = []struct {
 	},
 	{
 		"a swap that was refused what it expected", with().put("a", 0, 1).put("a", 2, 3).blind("a", 4, 5),
-		"cas refused a match", nil, `was refused, but the value must have held the expected value, "a"`,
+		"cas refused a match", nil, `was rejected, but the key must have held the expected value, "a"`,
 	},
 }
 
@@ -490,7 +490,7 @@ func TestShrunkCountersexamplesAreSmallAndIllegal(t *testing.T) {
 		h.put("c", 3000+i, 3001+i)
 	}
 	res := check(t, h.ops, Options{})
-	if res.Verdict != Illegal || !strings.Contains(res.Conflicts[0].Text, "can only have been \"b\" or \"c\"") {
+	if res.Verdict != Illegal || !strings.Contains(res.Conflicts[0].Text, "only possible value was \"b\" or \"c\"") {
 		t.Fatalf("Check = %s %+v", res.Verdict, res.Conflicts)
 	}
 	if c := res.Conflicts[0]; c.At != 2001e6 || len(c.Ops) > 23 {
@@ -619,7 +619,7 @@ func TestPictureShowsWhatEachOperationDid(t *testing.T) {
 		`1: put@n1 "a" until 1000000`, `2: get found "a" until 3000000`, `3: cas@n3 "a"→"b" found "a" until 5000000`,
 		`4: put@n4 "c" (unknown) until 9900001`, // after all others
 		`5: get@n5 found "b" until 8000000`,
-		"and", `6: get@n6 (unknown)`, `7: put@n4 "c" (certainly not done)`, "net.delay",
+		"and", `6: get@n6 (unknown)`, `7: put@n4 "c" (failed)`, "net.delay",
 		"order", `"a"`, `"a"`, `"b"`, `"b"`, `"c"`,
 	}
 	if !slices.Equal(texts, want) {

@@ -25,7 +25,7 @@ func TestLocksAreToldByWhoHeldThem(t *testing.T) {
 			"two at once", begin().acquire(1, 0, 1).acquire(2, 2, 3),
 			"lock held twice",
 			[]int64{2, 3},
-			"client 2's cas (op 3, 0.002000 to 0.003000 s) got the lock although it was held: client 1's cas (op 2, 0.000000000 to 0.001000 s) had got it, and it had not been released since",
+			"client 2's cas (op 3, 0.002000 to 0.003000 s) acquired the lock although it was held: client 1's cas (op 2, 0.000000000 to 0.001000 s) had acquired it, with no release since",
 		},
 		{
 			"two at once, and a release after it", begin().acquire(1, 1, 3).acquire(2, 2, 4).release(1, 5, 6),
@@ -37,7 +37,7 @@ func TestLocksAreToldByWhoHeldThem(t *testing.T) {
 			"one more than there were releases", begin().acquire(1, 1, 7).acquire(4, 2, 4).acquire(2, 3, 8).release(4, 5, 6),
 			"lock held twice",
 			[]int64{2, 4},
-			"client 2's cas (op 4, 0.003000 to 0.008000 s) got the lock although it was held: client 1's cas",
+			"client 2's cas (op 4, 0.003000 to 0.008000 s) acquired the lock although it was held: client 1's cas",
 		},
 		{
 			"released by who may be late", begin().acquire(1, 0, 1).release(1, 2, 3).unknown().acquire(2, 4, 5).acquire(3, 6, 7),

@@ -105,7 +105,7 @@ func validate(op *Op, seen int) error {
 		return missing(lacks)
 	}
 	if more := said(op, seen) &^ (must | may); more != 0 {
-		return fmt.Errorf("field %q is not allowed in a %s %s", firstField(more), op.Outcome, op.Kind)
+		return fmt.Errorf("field %q is not allowed in a %s with outcome %s", firstField(more), op.Kind, op.Outcome)
 	}
 	// encoding/json has no way to say "absent" for an optional word but to leave it out.
 	if seen&fPhase != 0 && op.Phase == "" || seen&fError != 0 && op.Error == "" {

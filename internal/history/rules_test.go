@@ -36,7 +36,7 @@ func TestADamagedOperationIsRefusedInEitherForm(t *testing.T) {
 		{"no outcome", func(o *Op) { o.Outcome = "" }, `outcome "" is not`},
 		{"another outcome", func(o *Op) { o.Outcome = "info" }, `outcome "info" is not`},
 		{"another phase", func(o *Op) { o.Phase = "end" }, `phase "end" is not`},
-		{"no client", func(o *Op) { o.Client = -1 }, "no client's number"},
+		{"no client", func(o *Op) { o.Client = -1 }, "is negative"},
 		{"called before the start", func(o *Op) { o.Call = -1 }, "call_ns -1"},
 		{"returned before it was called", func(o *Op) { o.Return = 1 }, "return_ns 1 before call_ns 2"},
 		{"answered at the end of time", func(o *Op) { o.Return = math.MaxInt64 }, "never"},

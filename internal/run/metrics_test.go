@@ -17,16 +17,16 @@ const telemetryDoc = "../../docs/reference/telemetry.md"
 
 // sourceDocs say what the sources are, in the order of [Metrics].
 var sourceDocs = []struct{ source, doc string }{
-	{HostSource, "The machine, as node `host`, twice a second. `brownout` itself and the nodes are part of it."},
-	{CgroupSource, "The control group of a node's processes. What the host does not count is missing, never 0."},
-	{IOSource, "The processes of a node's target, added up. A process that ends takes its numbers with it."},
-	{SchedSource, "The threads of these processes, added up. Totals go on when a thread ends."},
-	{ThreadsSource, "What these threads do at that instant. Of a program with many threads some are looked at, and the\nnumbers scaled up."},
-	{DeviceSource, "The node's disk as the node meets it, as `iostat` would tell. Missing on a disk without brownout's file system."},
-	{LinkSource, "A small UDP packet goes one way from each node, the clients and the cache to every other, ten times a second\n(less often between more than ten). It carries the time at which it was sent, and the receiving kernel notes\nwhen it came, so that it tells of the link and not of the programs at its ends. The sample's node is the sender."},
-	{TCPSource, "A node's TCP connections, five times a second. Totals go on when a connection ends."},
-	{RuntimeSource, "What the node's program says of itself: kvserver and its Go runtime, or ZooKeeper and its Java. Totals begin at 0 when it is started again."},
-	{DiskSource, "The file system that brownout puts below a node for faults of its disk. Reads and writes are seen only\nin runs with a fault that needs them, so that even these totals tell what the plan holds."},
+	{HostSource, "The whole machine, as node `host`, twice a second. It includes `brownout` itself and the nodes."},
+	{CgroupSource, "The cgroup of a node's processes. A metric that the host does not provide is missing, never 0."},
+	{IOSource, "Sums over the target's processes on a node. The totals drop when a process exits."},
+	{SchedSource, "Sums over the threads of these processes. The totals include threads that have exited."},
+	{ThreadsSource, "Thread states at the time of the sample. For a process with many threads, a subset is sampled and the\ncounts are scaled up."},
+	{DeviceSource, "Disk latency as the node sees it, comparable to `iostat`. Missing on a disk without slowfs."},
+	{LinkSource, "One-way UDP probes between all nodes, the clients and the cache, ten times a second (less often with more\nthan ten endpoints). Each carries its send time and gets a kernel receive timestamp, so it measures the link and\nnot the processes at its ends. The sample's node is the sender."},
+	{TCPSource, "A node's TCP connections, five times a second. The totals include closed connections."},
+	{RuntimeSource, "The target's own metrics: kvserver and its Go runtime, etcd, Redis, or ZooKeeper and its JVM. Counters reset when the\nprocess restarts."},
+	{DiskSource, "slowfs, the file system that injects disk faults. Reads and writes are intercepted only in runs with a fault\nthat needs them, so even these totals reveal the plan."},
 }
 
 // telemetryPage writes docs/reference/telemetry.md.
@@ -36,8 +36,8 @@ func telemetryPage() []byte {
 
 <!-- Written by go test ./internal/run -update; change internal/run/metrics.go instead. -->
 
-` + "`telemetry.jsonl`" + ` in a run's directory has one sample a line: what one source said of one node at one time.
-Nodes are sampled ten times a second, unless it says otherwise below.
+` + "`telemetry.jsonl`" + ` in a run directory has one sample per line: one source's metrics for one node at one time.
+Nodes are sampled ten times a second, unless noted below.
 
 ` + "```json" + `
 {"t_ns":1200000000,"node":"n1","source":"sched","values":{"run_ns":81000000,"slices":912,"stopped":0,"wait_ns":4100000}}
@@ -45,35 +45,36 @@ Nodes are sampled ten times a second, unless it says otherwise below.
 
 | field | meaning |
 |---|---|
-| ` + "`t_ns`" + ` | when the answer came, in ns since the run's start |
-| ` + "`node`" + ` | the node's name, ` + "`cache`" + ` for the one downstream, ` + "`client`" + ` for where the clients are, or ` + "`host`" + ` |
+| ` + "`t_ns`" + ` | time of the reading, in ns since the run's start |
+| ` + "`node`" + ` | the node's name, ` + "`cache`" + ` for the downstream store, ` + "`client`" + ` for the clients' namespace, or ` + "`host`" + ` |
 | ` + "`source`" + ` | one of the headings below |
-| ` + "`values`" + ` | numbers by name |
+| ` + "`values`" + ` | metric values by name |
+| ` + "`group`" + ` | the node's group; only if the cluster declares several |
 
-A **counter** is a total since some start: only differences between samples mean something. A **gauge** is
-how things stood at that time. ` + "`from`" + ` says who counted:
+A **counter** is a cumulative total: use the differences between samples. A **gauge** is
+the value at that time. ` + "`from`" + ` names the origin:
 
 | from | |
 |---|---|
 | host | the kernel, for the whole machine |
 | node | the kernel, for one node |
-| target | the node's own program |
-| probe | a probe of brownout's beside the nodes, such as an operator would use |
-| **testbed** | brownout's own account, which tells what was injected from what was not. An operator would not have it, and a diagnosis must not use it |
+| target | the node's process |
+| probe | an external probe that brownout runs, as an operator could |
+| **testbed** | brownout's internal metrics, which reveal what was injected. An operator would not have them, and the diagnosis does not use them |
 
-If a source could not be read, as of a program that is frozen, its sample holds only ` + "`failed`" + `: how often that
-happened so far.
+If a source could not be read, for example because the process is frozen, its sample holds only ` + "`failed`" + `: the number of
+failed readings so far.
 
-A part of a name in braces stands for several words, in which # is a number:
+A part in braces is a placeholder; # is a number:
 
-| part | words | meaning |
+| placeholder | values | meaning |
 |---|---|---|
 `)
 	for _, p := range MetricParts {
 		fmt.Fprintf(&b, "| `{%s}` | `%s` | %s |\n", p.Name, strings.Join(p.Words, "`, `"), p.Doc)
 	}
 	for _, s := range sourceDocs {
-		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n| name | unit | | from | meaning |\n|---|---|---|---|---|\n", s.source, s.doc)
+		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n| name | unit | type | from | meaning |\n|---|---|---|---|---|\n", s.source, s.doc)
 		for _, m := range AllMetrics() {
 			if m.Source != s.source || m.Name == ReadingsFailed {
 				continue

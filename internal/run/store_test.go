@@ -46,7 +46,7 @@ func TestFind(t *testing.T) {
 		{"no count", "latest~x", "", "is not a number"},
 		{"a whole id", ids[0], ids[0], ""},
 		{"a prefix of the suffix", "bb", ids[1], ""},
-		{"a prefix that is not unique", "a", "", "2 match"},
+		{"a prefix that is not unique", "a", "", "2 runs match"},
 		{"a prefix of the time", ids[1][:19], ids[1], ""},
 		{"no word", "", "", "empty name"},
 		{"nothing", "zz", "", "none of the 3"},

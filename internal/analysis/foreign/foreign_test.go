@@ -191,31 +191,31 @@ func TestDamagedHistoriesAreErrorsWithTheirLine(t *testing.T) {
 		line     int
 		want     string
 	}{
-		{"an end without a beginning", done, 1, "did not begin"},
-		{"two open operations", invoke + invoke, 2, "while its operation of line 1 is open"},
-		{"two ends", invoke + done + done, 3, "did not begin"},
-		{"the answer to another question", invoke + strings.Replace(done, "1}", "2}", 1), 2, "of line 1 was of 1"},
+		{"an end without a beginning", done, 1, "did not invoke"},
+		{"two open operations", invoke + invoke, 2, "while its operation of line 1 is in flight"},
+		{"two ends", invoke + done + done, 3, "did not invoke"},
+		{"the answer to another question", invoke + strings.Replace(done, "1}", "2}", 1), 2, "line 1 invoked it with 1"},
 		{"the end of another function", invoke + strings.Replace(done, ":write", ":read", 1), 2, "is a :write"},
 		{"times at times", strings.Replace(invoke, "}", " :time 9}", 1) + done, 2, "have a :time"},
 		{"no time", strings.Replace(invoke, "}", ` :time "x"}`, 1), 1, ":time"},
-		{"a list, of whatever", wrote("1", "1") + wrote("1", "[]"), 8, "--model says which"},
-		{"writes to many keys, or of lists", wrote("[7 1]", "[7 1]"), 1, "--model says which"},
-		{"lists as values of many keys", wrote("[7 [1 2]]", "[7 [1 1]]"), 1, "a list as a key's value"},
+		{"a list, of whatever", wrote("1", "1") + wrote("1", "[]"), 8, "choose --model"},
+		{"writes to many keys, or of lists", wrote("[7 1]", "[7 1]"), 1, "choose --model"},
+		{"lists as values of many keys", wrote("[7 [1 2]]", "[7 [1 1]]"), 1, "the value is a list"},
 		{"a value without its version", wrote("[nil 1]", "1"), 4, "want [version value]"},
-		{"Elle's transactions", "{:process 1 :type :invoke :f :txn :value [[:r 5 nil] [:append 5 1]]}", 1, "not judged here; Elle does"},
-		{"Knossos' registers of many keys", "{:process 1 :type :invoke :f :read :value [[:read :x nil]]}", 1, "not judged here; Elle does"},
-		{"transactions in a log", logLines("0 :invoke :txn [[:r 5 nil]]"), 1, "not judged here; Elle does"},
+		{"Elle's transactions", "{:process 1 :type :invoke :f :txn :value [[:r 5 nil] [:append 5 1]]}", 1, "not supported; use Elle"},
+		{"Knossos' registers of many keys", "{:process 1 :type :invoke :f :read :value [[:read :x nil]]}", 1, "not supported; use Elle"},
+		{"transactions in a log", logLines("0 :invoke :txn [[:r 5 nil]]"), 1, "not supported; use Elle"},
 		{"what was added to a set has no order", strings.ReplaceAll(wrote("1", "[1]"), ":write", ":add"), 1, "want :read, :write or :cas"},
-		{"many locks", "{:process 1 :type :invoke :f :acquire :value [1 nil]}", 1, "one of many locks"},
-		{"a lock with a key", "{:process 1 :type :invoke :f :acquire :key 1}", 1, "a mutex is one"},
+		{"many locks", "{:process 1 :type :invoke :f :acquire :value [1 nil]}", 1, "only one lock"},
+		{"a lock with a key", "{:process 1 :type :invoke :f :acquire :key 1}", 1, "a mutex has no keys"},
 		{"a function of none", "{:process 1 :type :invoke :f :jump}", 1, ":jump"},
 		{"a type of none", "{:process 1 :type :later :f :read}", 1, ":later"},
 		{"no process", invoke + "{:type :invoke :f :read}", 2, ":process is missing"},
 		{"a process of another name", strings.ReplaceAll(invoke+done, ":process 1", ":process :a"), 1, "want a number, or :nemesis"},
 		{"a log's process of another name", logLines(":a :invoke :read nil"), 1, "want a number, or :nemesis"},
-		{"no map", invoke + "17", 2, "no event"},
+		{"no map", invoke + "17", 2, "not an event"},
 		{"an open map", invoke + "{:process 1 ", 2, "the middle of this event"},
-		{"half a character", wrote(`"\uD83D"`, "1"), 1, "half a character"},
+		{"half a character", wrote(`"\uD83D"`, "1"), 1, "unpaired surrogate"},
 		{"an open list", "[" + invoke, 2, "opened on line 1 is not closed"},
 		{"more after the list", "[" + invoke + "] {}", 2, "after the end"},
 		{"a wrong bracket", invoke + "{:process 1 ]", 2, "closes what line 2"},
@@ -223,17 +223,17 @@ func TestDamagedHistoriesAreErrorsWithTheirLine(t *testing.T) {
 		{"an open string", invoke + `{:process "`, 2, "middle of this event"},
 		{"too deep", invoke + strings.Repeat("[", 100), 2, "nested"},
 		{"a list in JSON", "\n[\n  {\"op\": 1}\n]", 3, "\"client\" is missing"},
-		{"an open list in JSON", "[\n" + jsonGet("v") + "\n", 2, "ends before its list does"},
+		{"an open list in JSON", "[\n" + jsonGet("v") + "\n", 2, "ends before the list is closed"},
 		{"JSON on several lines", "{\n  \"op\": 1\n}", 1, "\"client\" is missing"},
 		{"of no format", "hello\n", 1, "is not the start of a known history format"},
 		{"of no format, after blank lines", "\n\n; x\n<xml>\n", 4, "is not the start of a known history format"},
-		{"a log without operations", "INFO  jepsen.core - Starting\nwhat\n", 1, "history.edn, which lies beside the log"},
+		{"a log without operations", "INFO  jepsen.core - Starting\nwhat\n", 1, "use history.edn from the same directory"},
 		{"a log of two tests", logLines("0 :invoke :read nil") + "INFO jepsen.core - Run complete, writing\n" + logLines("0 :invoke :read nil"), 3, "a second test begins"},
-		{"a torn line of a log", logLines("0 :invoke :read nil", "0 :ok"), 2, "no line of a Jepsen log"},
-		{"a log's return without call", logLines("0 :invoke :read nil", "1 :ok :read 3"), 2, "did not begin"},
+		{"a torn line of a log", logLines("0 :invoke :read nil", "0 :ok"), 2, "not a Jepsen log line"},
+		{"a log's return without call", logLines("0 :invoke :read nil", "1 :ok :read 3"), 2, "did not invoke"},
 		{"a log's value", logLines("0 :invoke :write x"), 1, "want a number"},
 		{"brownout: back in time", `{"op":1,"client":1,"key":"k","kind":"get","result":"v","outcome":"ok","due_ns":1,"call_ns":3,"return_ns":2,"node":"n1"}` + "\n", 1, "before call_ns"},
-		{"brownout: torn", `{"op":1,"client":1,"key":"k","kind":"get"`, 1, "ends in the middle"},
+		{"brownout: torn", `{"op":1,"client":1,"key":"k","kind":"get"`, 1, "truncated in this line"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h, err := Read(strings.NewReader(tt.in), Options{})
@@ -383,7 +383,7 @@ func utf16Of(s string, order binary.AppendByteOrder) string {
 
 func TestWhatPackedAFileIsSaid(t *testing.T) {
 	_, err := Read(strings.NewReader("\x28\xb5\x2f\xfd\x04\x58"), Options{})
-	if err == nil || !strings.Contains(err.Error(), "compressed by zstd") {
+	if err == nil || !strings.Contains(err.Error(), "compressed with zstd") {
 		t.Errorf("Read of what zstd packed: %v", err)
 	}
 }

@@ -120,7 +120,7 @@ func TestWhatSurroundsTheEventsIsSkipped(t *testing.T) {
 		}
 	}
 	_, err := Read(strings.NewReader(written("json", stale)+`{"process":None}`), Options{})
-	if err == nil || !strings.HasPrefix(err.Error(), `line 7: "None" is no JSON value`) {
+	if err == nil || !strings.HasPrefix(err.Error(), `line 7: "None" is not a JSON value`) {
 		t.Errorf("Python's None: %v", err)
 	}
 }

@@ -300,11 +300,11 @@ func TestVerdict(t *testing.T) {
 		{"more than the baseline's was wanted, in which the disk stalled", func(st *story) {
 			stall(st, "baseline")
 			st.plan.Expect[2].Text = "p99(put) during disk.delay > 1000x baseline"
-		}, run.Inconclusive, "but the host's disk stalled for 4.0 % of the time in baseline (more than 1 %): an fsync beside the nodes took 118ms"},
+		}, run.Inconclusive, "but the host's disk stalled for 4.0 % of the time in baseline (more than 1 %): a probe fsync took 118ms"},
 		{"less was wanted, which such a baseline makes easier", func(st *story) { stall(st, "baseline"); missed(st) }, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
-		{"a missed expectation on a host whose CPUs are stolen", func(st *story) { steal(st, 0.2, "baseline"); missed(st) }, run.Inconclusive, "but CPU steal was 20 % of the CPU time that was wanted in baseline (more than 15 %)"},
+		{"a missed expectation on a host whose CPUs are stolen", func(st *story) { steal(st, 0.2, "baseline"); missed(st) }, run.Inconclusive, "but CPU steal was 20 % of the demanded CPU time in baseline (more than 15 %)"},
 		{"met expectations on a host whose CPUs are stolen", func(st *story) { steal(st, 0.2, "baseline") }, run.Pass, "5 of 5 expectations met"},
-		{"a host whose CPUs are mostly stolen", func(st *story) { steal(st, 0.6, "recovery") }, run.Inconclusive, "host too noisy: CPU steal was 60 % of the CPU time that was wanted in recovery (limit 50 %)"},
+		{"a host whose CPUs are mostly stolen", func(st *story) { steal(st, 0.6, "recovery") }, run.Inconclusive, "host too noisy: CPU steal was 60 % of the demanded CPU time in recovery (limit 50 %)"},
 		{"CPU time withheld from a fault that burns it", func(st *story) {
 			steal(st, 0.6, "fault")
 			st.plan.Faults[0].Kind, st.plan.Expect[2].Text = "cpu.contend", "p99(put) during cpu.contend < 1x baseline"
@@ -333,11 +333,11 @@ func TestVerdict(t *testing.T) {
 		{"a fault that the user healed", func(st *story) {
 			st.add(run.Event{T: 9 * s, Type: run.FaultRemoved, Fault: "f1", Kind: "disk.delay", Nodes: []string{"n3"}})
 			missed(st)
-		}, run.Inconclusive, "changed by hand: the user healed f1 disk.delay at 9s, before its time"},
+		}, run.Inconclusive, "changed by hand: the user healed f1 disk.delay early, at 9s"},
 		{"a run that never ended", func(st *story) { st.without(run.RunEnded) }, run.Inconclusive, "the run did not finish"},
 		{"a run that ended early", func(st *story) { st.event(run.RunEnded).Text = "no leader in 30s" }, run.Inconclusive, "the run ended early: no leader in 30s"},
 		{"a fault that had no measurable effect", func(st *story) { st.event(run.FaultMeasured).Bit = run.BitNo }, run.Inconclusive, "fault f1 disk.delay had no measurable effect"},
-		{"a fault without a measurement", func(st *story) { st.without(run.FaultMeasured) }, run.Inconclusive, "the dose of fault f1 disk.delay was not measured"},
+		{"a fault without a measurement", func(st *story) { st.without(run.FaultMeasured) }, run.Inconclusive, "fault f1 disk.delay could not be verified"},
 		{"a fault that was never injected", func(st *story) {
 			st.plan.Faults = append(st.plan.Faults, plan.Fault{ID: "f2", Kind: "net.delay"})
 		}, run.Inconclusive, "fault f2 net.delay was never injected"},
@@ -565,7 +565,7 @@ func TestADamagedRunIsAnErrorThatNamesTheFile(t *testing.T) {
 		}, "history.jsonl:3: op: "},
 		{"an operation twice", func(f fstest.MapFS) {
 			f[run.HistoryFile].Data = bytes.Replace(f[run.HistoryFile].Data, []byte(`{"op":4,`), []byte(`{"op":3,`), 1)
-		}, "history.jsonl: line 4: operation 3: the number was used before"},
+		}, "history.jsonl: line 4: operation 3: duplicate id"},
 		{"a torn event", func(f fstest.MapFS) {
 			f[run.EventsFile].Data = f[run.EventsFile].Data[:len(f[run.EventsFile].Data)-9]
 		}, "events.jsonl:14: the line is truncated"},
@@ -618,7 +618,7 @@ func TestResidueIsWhatTheJournalDoesNotUndo(t *testing.T) {
 {"kind":"cgr`)}
 	want := []string{
 		"mount /x: device or resource busy",
-		"cgroup bo-b-1-2: not undone when the record stops; brownout clean removes it if it is still there",
+		"cgroup bo-b-1-2: not recorded as undone; brownout clean removes it if it still exists",
 		"cleanup.json:4: the line is truncated",
 	}
 	if d := cmp.Diff(want, judged(t, fsys).Cleanup.Residue); d != "" {

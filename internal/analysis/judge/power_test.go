@@ -36,7 +36,7 @@ func TestVerdictNamesThePowerModel(t *testing.T) {
 		{
 			"both models lost something", run.Fail, run.NodeEnded,
 			[]run.Fault{loss("synced", 1, 2)},
-			"; only names: synced reverts n1:wal/log: a gap against POSIX",
+			"; only names: synced reverts n1:wal/log: a POSIX compliance gap",
 		},
 		{
 			"another power loss took unsynced data", run.Violation, run.WriteLost,

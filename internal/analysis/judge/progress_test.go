@@ -113,7 +113,7 @@ func TestProgressAndReplicas(t *testing.T) {
 				st.add(shardState("n1", float64(shard), 9, "aa"))
 				st.add(shardState("n2", float64(shard), 9, sum))
 			}
-		}, progressOK, diverged, run.Violation, "replicas differ: n1 and n2 have both applied the log of shard 1 up to 9"},
+		}, progressOK, diverged, run.Violation, "replicas differ: n1 and n2 both applied the log of shard 1 up to 9"},
 		{"states of different shards are not compared", func(st *story) {
 			sharded(st)
 			st.add(shardState("n1", 0, 9, "aa"))
