@@ -6,6 +6,7 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/target"
+	"brownout/internal/workload/catalog"
 )
 
 // Defaults of a fault's profile and of a sweep.
@@ -31,8 +32,17 @@ func (s Scenario) withDefaults() Scenario {
 	if w.Keys.Dist == "zipf" {
 		w.Keys.Zipf = cmp.Or(w.Keys.Zipf, 0.99)
 	}
+	if w.Kind == catalog.Default {
+		w.Kind = "" // as in plans from before there were other workloads
+	}
 	if len(w.Mix) == 0 {
-		w.Mix = []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}}
+		ops := []string{"get", "put"}
+		if row, _ := catalog.Named(w.Kind); w.Kind != "" {
+			ops = row.Ops
+		}
+		for _, op := range ops {
+			w.Mix = append(w.Mix, plan.Share{Kind: op, P: 1 / float64(len(ops))})
+		}
 	}
 	if w.Load.OfMax == 0 && !w.Load.Closed {
 		w.Load.Rate = cmp.Or(w.Load.Rate, 500)

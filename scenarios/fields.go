@@ -10,6 +10,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/workload"
+	"brownout/internal/workload/catalog"
 )
 
 // Version is the version of the scenario format.
@@ -28,9 +29,6 @@ const (
 	maxRate    = 1_000_000
 	longestRun = 24 * time.Hour
 )
-
-// The kinds of operation, in the order of a plan's mix.
-var opKinds = []string{"get", "put", "cas", "append", "delete"}
 
 // Patterns of the schema. The parsers of package quantity are the law; these
 // catch what an editor can.
@@ -145,8 +143,8 @@ func workloadSpec(w *Workload) *spec {
 	}}
 	load.leaf = &leaf{example: "closed", words: []string{"closed"}, set: func(string) error { l.Closed = true; return nil }}
 
-	mix := &spec{doc: "share of each operation; the shares must sum to 100% (default: half get, half put)"}
-	for _, k := range opKinds {
+	mix := &spec{doc: "share of each operation; the shares must sum to 100% (default for kv: half get, half put)"}
+	for _, k := range catalog.Ops() {
 		mix.fields = append(mix.fields, field{k, false, parsed("share of "+k, "50%", percentPattern, new(float64), func(t string) (float64, error) {
 			p, err := quantity.ParsePercent(t)
 			if err == nil {
@@ -156,6 +154,7 @@ func workloadSpec(w *Workload) *spec {
 		})})
 	}
 	return &spec{doc: "client workload", fields: []field{
+		{"kind", false, text("workload type (default "+catalog.Default+")", catalog.Default, &w.Kind, catalog.Names()...)},
 		{"keys", false, &spec{doc: "key space", fields: []field{
 			{"count", false, countSpec("number of keys (default 100)", "1000", &w.Keys.Count)},
 			{"dist", false, distSpec(&w.Keys)},

@@ -12,6 +12,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/selector"
 	"brownout/internal/workload"
+	"brownout/internal/workload/catalog"
 	"brownout/kvserver/slots"
 )
 
@@ -137,12 +138,13 @@ func (s *Scenario) load() plan.Load {
 	l := plan.Load{
 		Keys: int(w.Keys.Count), Dist: w.Keys.Dist, ValueSize: int(w.Value), Compression: cmp.Or(w.Compression, 1),
 		Closed: w.Load.Closed, Rate: w.Load.Rate, OfMax: w.Load.OfMax / 100, Clients: w.Load.Clients,
-		Endpoints: w.Endpoints, Timeout: w.Timeout, Retries: w.Retries, Backoff: w.Backoff,
+		Kind: w.Kind, Endpoints: w.Endpoints, Timeout: w.Timeout, Retries: w.Retries, Backoff: w.Backoff,
 	}
 	if l.Dist == "zipf" {
 		l.Zipf = w.Keys.Zipf
 	}
-	for _, kind := range opKinds {
+	row, _ := catalog.Named(w.Kind) // validated
+	for _, kind := range row.Ops {
 		if i := slices.IndexFunc(w.Mix, func(m plan.Share) bool { return m.Kind == kind && m.P > 0 }); i >= 0 {
 			l.Mix = append(l.Mix, w.Mix[i])
 		}

@@ -52,6 +52,7 @@ type Workload struct {
 	Backoff   time.Duration // delay before the first retry; default 20ms if Retries is set
 
 	Compression float64 `json:",omitempty"` // compression ratio of values; default 1 (random data)
+	Kind        string  `json:",omitempty"` // workload type; "" means kv
 }
 
 // Keys describes the key space.

@@ -14,6 +14,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/selector"
+	"brownout/internal/workload/catalog"
 )
 
 // A problem is a mistake in what a scenario means, at a path of it.
@@ -85,10 +86,14 @@ func (w *Workload) problems(nodes int) (out []problem) {
 	if w.Value < 1 || w.Value > maxValue {
 		add("value", "value size %dB is out of range (1B to %s)", w.Value, quantity.Size(maxValue))
 	}
+	kind, err := catalog.Named(w.Kind)
+	if err != nil {
+		return append(out, problemAt("workload.kind", err))
+	}
 	var sum float64
 	for i, m := range w.Mix {
-		if !slices.Contains(opKinds, m.Kind) || !(m.P >= 0 && m.P <= 1) {
-			add("mix", "invalid share %v of %q; expected shares from 0 to 1 of %s", m.P, m.Kind, strings.Join(opKinds, ", "))
+		if !slices.Contains(kind.Ops, m.Kind) || !(m.P >= 0 && m.P <= 1) {
+			add("mix", "invalid share %v of %q; expected shares from 0 to 1 of %s", m.P, m.Kind, strings.Join(kind.Ops, ", "))
 		} else if slices.ContainsFunc(w.Mix[:i], func(o plan.Share) bool { return o.Kind == m.Kind }) {
 			add("mix", "%s is listed twice", m.Kind)
 		}

@@ -260,7 +260,7 @@ func (p *parser) metric() (Metric, error) {
 		m.Fault = name
 		return m, err
 	}
-	op, err := p.argument(oneOf(ops), false, p.op)
+	op, err := p.argument(oneOf(ops()), false, p.op)
 	if err != nil {
 		return m, err
 	}
@@ -322,8 +322,8 @@ func (p *parser) argument(expected string, required bool, read func() (string, e
 
 func (p *parser) op() (string, error) {
 	w := p.take()
-	if !slices.Contains(ops, w.text) {
-		return "", p.wrong(w, oneOf(ops), ops...)
+	if !slices.Contains(ops(), w.text) {
+		return "", p.wrong(w, oneOf(ops()), ops()...)
 	}
 	return w.text, nil
 }

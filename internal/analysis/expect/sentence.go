@@ -14,6 +14,7 @@ import (
 
 	"brownout/internal/quantity"
 	"brownout/internal/run"
+	"brownout/internal/workload/catalog"
 )
 
 // A Check is the type of an expectation.
@@ -89,11 +90,13 @@ type Limit struct {
 var (
 	quantiles = []string{"p50", "p90", "p99", "p999", "max"}
 	counters  = []string{"throughput", "errors", "unknown", "fails"}
-	ops       = []string{"get", "put", "cas", "append", "delete", "all"}
 	phases    = []string{"warmup", "baseline", "fault", "fixed", "recovery", "run"}
 	compares  = []string{"<", "<=", ">", ">=", "=", "is"}
 	culprits  = slices.Clip(append(slices.Clone(run.Culprits), "none"))
 )
+
+// ops returns the operation names that a metric can select.
+func ops() []string { return append(catalog.Ops(), "all") }
 
 // Mean is the name of the metric for the arithmetic mean of latencies.
 const Mean = "mean"
