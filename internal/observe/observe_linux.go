@@ -47,9 +47,10 @@ func Sample(
 	sampler.Ticks = beat.Ticks
 	sources := []telemetry.Source{host.Source()}
 	sources[0].Skip = 4 // twice a second is enough for what the kernel counts in ticks
-	peers := map[netip.Addr]string{}
+	peers, groups := map[netip.Addr]string{}, map[string]string{}
 	var ends []telemetry.Box
 	for _, s := range subjects {
+		groups[s.Name] = s.Group
 		for _, addr := range s.Peer {
 			peers[addr] = s.Name
 		}
@@ -79,7 +80,10 @@ func Sample(
 		return err
 	}
 	defer func() { err = errors.Join(err, links.Close()) }()
-	return sampler.Run(ctx, append(sources, links.Sources()...), emit)
+	return sampler.Run(ctx, append(sources, links.Sources()...), func(sm run.Sample) error {
+		sm.Group = groups[sm.Node]
+		return emit(sm)
+	})
 }
 
 // Symbols loads the symbol tables of the subjects' programs, which is too slow to do while measuring.

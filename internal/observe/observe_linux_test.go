@@ -50,7 +50,7 @@ func awaitGrowth(t *testing.T, s Subject, source, counter string) {
 		if sm.Source == run.LinkSource {
 			t.Errorf("a subject without an address has link probes: %+v", sm)
 		}
-		if v, ok := sm.Values[counter]; ok && sm.Node == s.Name && sm.Source == source {
+		if v, ok := sm.Values[counter]; ok && sm.Node == s.Name && sm.Group == s.Group && sm.Source == source {
 			if first = min(first, v); v > first {
 				return grown
 			}
@@ -63,7 +63,7 @@ func awaitGrowth(t *testing.T, s Subject, source, counter string) {
 }
 
 func TestAPlainProcessIsSampled(t *testing.T) {
-	awaitGrowth(t, Subject{Name: "busy", Pids: only(spin(t))}, run.SchedSource, run.SchedRun)
+	awaitGrowth(t, Subject{Name: "busy", Group: "proxy", Pids: only(spin(t))}, run.SchedSource, run.SchedRun)
 }
 
 func TestAPlainProcessHasStacks(t *testing.T) {

@@ -188,6 +188,7 @@ func (s *session) open() error {
 	if s.events, err = testbed.NewEventLog(s.path(run.EventsFile), s.Event); err != nil {
 		return &testbed.DirError{Dir: s.Dir, Err: err}
 	}
+	s.events.Groups = testbed.Groups(cluster.NewNodes(s.Dir, s.config.Groups))
 	if s.journal, err = undo.Create(s.path(run.CleanupFile), undo.Revert); err != nil {
 		return &testbed.DirError{Dir: s.Dir, Err: err}
 	}

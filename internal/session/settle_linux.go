@@ -15,6 +15,7 @@ import (
 	systems "brownout/internal/target"
 	"brownout/internal/testbed"
 	"brownout/internal/workload"
+	"brownout/internal/workload/catalog"
 )
 
 // Bounds of the wait for a store to recover.
@@ -61,13 +62,13 @@ func (s *session) settle(ctx context.Context) error {
 	})})
 	// Nodes may report that they are ready and serve nothing. One client alone confirms it, since many at
 	// once can overload a correct store.
-	switch {
+	switch w, _ := catalog.Named(s.Plan.Load.Kind); {
 	case !settled || ctx.Err() != nil:
 	case len(back.Missing) > 0:
-		failed, err = s.confirm(ctx, run.AtReads, history.Request{Kind: history.Get, Key: back.Missing[0]})
+		failed, err = s.confirm(ctx, run.AtReads, w.Final(back.Missing[0]))
 		record(failed)
 	case s.unanswered && len(s.Plan.Faults) > 0 && back.Keys > 0:
-		failed, err = s.confirm(ctx, run.AtWrites, history.Request{Kind: history.Put, Key: probeKey, Value: "1"})
+		failed, err = s.confirm(ctx, run.AtWrites, w.Write(probeKey))
 		record(failed)
 	}
 	return cmp.Or(context.Cause(ctx), err)

@@ -160,6 +160,7 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, 
 	if err != nil {
 		return err
 	}
+	events.Groups = testbed.Groups(cluster.NewNodes(dir, cfg.Groups))
 	c := clock.At(clock.Raw())
 	events.Start(c)
 	cfg.ID, cfg.Dir, cfg.Exe, cfg.Journal, cfg.Emit, cfg.Ready = id, dir, "/proc/self/exe", journal, events.Emit, wait
@@ -315,7 +316,7 @@ func (h *Server) Info(ctx context.Context) Info {
 		ID: h.ID, PID: os.Getpid(), Dir: h.Dir, Target: h.Kind, Hosts: filepath.Join(h.Dir, hostsFile),
 		Client: fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), h.Cluster.ClientNetNS().Fd()),
 	}
-	status := map[string]cluster.Status{}
+	status, groups := map[string]cluster.Status{}, testbed.Groups(h.Cluster.Boxes())
 	all := h.Cluster.Statuses(ctx)
 	info.Shards = cluster.Shards(all)
 	for _, st := range all {
@@ -325,7 +326,7 @@ func (h *Server) Info(ctx context.Context) Info {
 		st := status[n.Name()]
 		node := NodeInfo{
 			Name: n.Name(), IP4: n.IP4().String(), IP6: n.IP6().String(), Client: cluster.ClientAddr(n.Target(), n),
-			Group: testbed.GroupOf(h.Cluster, n.Name()), Init: n.InitPid(), Role: st.Role, Term: st.Term,
+			Group: groups[n.Name()], Init: n.InitPid(), Role: st.Role, Term: st.Term,
 		}
 		if n == h.Cluster.Nodes()[0].Cache() {
 			info.Cache = &node // under a JSON key of its own

@@ -18,6 +18,9 @@ func appendSample(b []byte, s run.Sample) []byte {
 	b = appendString(b, s.Node)
 	b = append(b, `,"source":`...)
 	b = appendString(b, s.Source)
+	if s.Group != "" {
+		b = appendString(append(b, `,"group":`...), s.Group)
+	}
 	b = append(b, `,"values":{`...)
 	for i, name := range slices.Sorted(maps.Keys(s.Values)) {
 		if i > 0 {

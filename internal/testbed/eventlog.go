@@ -2,6 +2,7 @@ package testbed
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -18,6 +19,8 @@ import (
 // The run's zero is the start of the warm-up, which is known only once the cluster is up. Earlier events are held until
 // then and get negative times.
 type EventLog struct {
+	Groups map[string]string // node groups for the events, by node; set it before the first Emit
+
 	mu      sync.Mutex
 	f       *os.File
 	clock   clock.Clock
@@ -44,6 +47,7 @@ func NewEventLog(path string, watch func(run.Event)) (*EventLog, error) {
 func (l *EventLog) Emit(e run.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	e.Group = cmp.Or(e.Group, l.Groups[e.Node])
 	if !l.started {
 		l.watch(e)
 		e.T = clock.Raw()

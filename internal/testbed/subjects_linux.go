@@ -14,11 +14,12 @@ import (
 
 // Subjects returns a cluster's nodes for package observe, after the clients' end of the links.
 func Subjects(c *cluster.Cluster) []observe.Subject {
+	groups := Groups(c.Boxes())
 	client, _ := c.Index(cluster.ClientName)
 	all := []observe.Subject{{Name: cluster.ClientName, NetNS: c.ClientNetNS(), Addr: cluster.IP4(client)}}
 	for _, n := range c.Boxes() {
 		s := observe.Subject{
-			Name: n.Name(), Group: GroupOf(c, n.Name()), Cgroup: n.Group().Reader(), NetNS: n.NetNS(), Addr: n.IP4(),
+			Name: n.Name(), Group: groups[n.Name()], Cgroup: n.Group().Reader(), NetNS: n.NetNS(), Addr: n.IP4(),
 		}
 		if n.Serves() {
 			s.Peer = []netip.Addr{n.IP4(), n.IP6()}
@@ -41,12 +42,16 @@ func Subjects(c *cluster.Cluster) []observe.Subject {
 	return all
 }
 
-// GroupOf returns the group that a node's samples and events carry: "" if the cluster has one group, or no such node.
-func GroupOf(c *cluster.Cluster, node string) string {
-	if n, ok := c.Node(node); ok && len(n.Members(n.GroupName())) < len(c.Boxes()) {
-		return n.GroupName()
+// Groups maps node names to the group that their samples and events carry. It is nil for a single group.
+func Groups(all []*cluster.Node) map[string]string {
+	if len(all) == 0 || len(all[0].Members(all[0].GroupName())) == len(all) {
+		return nil
 	}
-	return ""
+	groups := map[string]string{}
+	for _, n := range all {
+		groups[n.Name()] = n.GroupName()
+	}
+	return groups
 }
 
 // readDisk returns slowfs' own metrics, and the fsync latency that the node saw. Device metrics omit reads

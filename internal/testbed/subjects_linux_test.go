@@ -1,8 +1,11 @@
 package testbed
 
 import (
+	"path/filepath"
+	"strings"
 	"testing"
 
+	"brownout/cluster"
 	"brownout/internal/faultfs"
 	"brownout/internal/run"
 	"brownout/internal/run/runtest"
@@ -14,4 +17,22 @@ func TestSamplesHoldWhatTheTableNames(t *testing.T) {
 		st.Ops[op] = faultfs.OpStats{}
 	}
 	runtest.Names(t, run.DiskSource, diskNumbers(st))
+}
+
+func TestEventsCarryTheGroupOnlyIfThereAreSeveral(t *testing.T) {
+	store, proxy := cluster.Group{Name: "store", Count: 2, Serves: true}, cluster.Group{Name: "proxy", Count: 1}
+	for want, groups := range map[string][]cluster.Group{",,": {store}, "store,proxy,": {store, proxy}} {
+		var got []string
+		l, err := NewEventLog(filepath.Join(t.TempDir(), run.EventsFile), func(e run.Event) { got = append(got, e.Group) })
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.Groups = Groups(cluster.NewNodes("", groups))
+		for _, node := range []string{"n2", "n3", ""} {
+			l.Emit(run.Event{Type: run.Note, Node: node})
+		}
+		if err := l.Close(); err != nil || strings.Join(got, ",") != want {
+			t.Errorf("groups %q, %v; want %q", got, err, want)
+		}
+	}
 }
