@@ -34,15 +34,15 @@ func rowsOf(names []string) (rows []fault.Mechanism[fault.Bench], err error) {
 	}
 	for _, name := range names {
 		if !slices.Contains(known, name) && !slices.ContainsFunc(table, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == name }) {
-			return nil, fmt.Errorf("calibrate %s: there is no such family or fault; families are %s", name, strings.Join(known, ", "))
+			return nil, fmt.Errorf("calibrate %s: unknown family or fault; the families are %s", name,
+				strings.Join(known, ", "))
 		}
 	}
 	return rows, nil
 }
 
-// Calibrate injects each kind of fault at several doses on a small cluster of
-// its own and says what was asked for and what was measured. Families are
-// "net", "disk", ... or whole kinds; none means all. exe is this binary.
+// Calibrate injects each kind of fault at several intensities on a small temporary cluster, and reports the requested
+// and measured values. Families are "net", "disk", ... or single kinds; none means all. exe is this binary.
 func Calibrate(ctx context.Context, exe string, families []string) (_ []fault.Row, err error) {
 	kinds, err := rowsOf(families)
 	if err != nil {
@@ -143,7 +143,7 @@ func sampleFor(p float64) float64 {
 }
 
 // errStays marks a fault that could not be healed: after it nothing can be measured.
-var errStays = errors.New("the fault stays")
+var errStays = errors.New("the fault was not healed")
 
 // doseWords is a dose that was not measured.
 func doseWords(d fault.Dose) string {
@@ -168,8 +168,7 @@ const (
 	quickStart = 7500 * time.Millisecond // after which no other is begun
 )
 
-// Quick injects some kinds at one dose each on a small cluster of its own, in
-// ten seconds or so, and says how exactly this host gives them now.
+// Quick is a ten-second [Calibrate]: it injects a few kinds of faults at one intensity each.
 func Quick(ctx context.Context, exe string) (_ []fault.Row, err error) {
 	began := time.Now()
 	b, down, err := throwAway(ctx, exe)
@@ -295,7 +294,7 @@ func leader(ctx context.Context, b *fault.Bench) (*cluster.Node, error) {
 			return b.Node(st.Node)
 		}
 	}
-	return nil, errors.New("no node leads")
+	return nil, errors.New("no node is the leader")
 }
 
 // calibrated puts a reading into a row.

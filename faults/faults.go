@@ -1,9 +1,8 @@
-// Package faults makes nodes and links of a cluster slow or broken, and proves that it did.
+// Package faults injects faults into the nodes and links of a cluster, and verifies that they took effect.
 //
-// A fault is a row of its family's table: its kind, the providers that can give it in order
-// of preference, and the meter that measures it without trusting them. The families are
-// packages below internal; [Nemesis] plays the faults of all of them, and knows none. This
-// package puts them together.
+// Each kind of fault is a row in its family's table: the providers that can inject it, in order of preference, and a
+// meter that measures it independently. The families are packages below internal. A [Nemesis] schedules faults without
+// knowing any family; this package connects the two.
 package faults
 
 import (
@@ -12,33 +11,33 @@ import (
 )
 
 type (
-	// A Dose is how much of a fault is asked for.
+	// A Dose is the requested intensity of a fault: its parameters.
 	Dose = fault.Dose
 	// A Link is a directed pair of endpoints.
 	Link = fault.Link
 	// A Site is where a fault is applied: nodes, or directed links between endpoints.
 	Site = fault.Site
-	// A Reading is one measurement of a dose.
+	// A Reading is one measurement of a fault.
 	Reading = fault.Reading
-	// A Provider is one mechanism that can give faults of one kind.
+	// A Provider is one mechanism that can inject faults of one kind.
 	Provider = fault.Provider
-	// An Injection is one fault in force.
+	// An Injection is an active fault.
 	Injection = fault.Injection
-	// A Meter measures a dose without trusting the provider that gave it.
+	// A Meter measures a fault independently of the provider that injected it.
 	Meter = fault.Meter
-	// An Answer is a meter's yes or no with its reason.
+	// An Answer is a meter's verdict with its evidence.
 	Answer = fault.Answer
-	// Unsupported says that this host cannot give a fault, why, and what would help.
+	// Unsupported is the error for a fault that this host cannot inject, with the reason and a remedy.
 	Unsupported = fault.Unsupported
 
-	// A Nemesis plays faults: it aims, injects, measures and heals each of them.
+	// A Nemesis runs faults: it selects their nodes, and injects, verifies and heals each of them.
 	Nemesis = nemesis.Nemesis
-	// A Refusal is a fault of a plan that has no provider, and why.
+	// A Refusal is the error for a planned fault that no provider can inject.
 	Refusal = nemesis.Refusal
-	// A State is a fault as it stands.
+	// A State is the current status of a fault.
 	State = nemesis.State
 
-	// A Row says of one kind of fault what this host can do, or how exactly it did it.
+	// A Row reports whether this host supports a kind of fault, or how accurately it injected it.
 	Row = fault.Row
 	// Names are a list that is never null in JSON.
 	Names = fault.Names
@@ -51,7 +50,7 @@ const (
 	RowUnavailable = fault.RowUnavailable
 )
 
-// Goals of a dose; see [fault.GoalPct].
+// Accuracy goals of calibration; see [fault.GoalPct].
 const (
 	GoalPct       = fault.GoalPct
 	GoalTime      = fault.GoalTime

@@ -18,42 +18,40 @@ import (
 )
 
 type (
-	// A Bed is where a [Nemesis] plays.
+	// A Bed is the cluster and the run on which a [Nemesis] injects faults.
 	Bed = fault.Bed
 
-	// A Place is one end of a path that is measured.
+	// A Place is an endpoint of a measured path.
 	Place = net.Place
-	// Places are the ends of paths by their names.
+	// Places are endpoints by name.
 	Places = net.Places
-	// A Path is what was measured of the way from one place to another.
+	// A Path holds the latency, loss and goodput measured from one endpoint to another.
 	Path = net.Path
-	// PathOptions say how a path is measured.
+	// PathOptions configure [ProbePath].
 	PathOptions = net.PathOptions
 )
 
-// NewNemesis returns a nemesis for a cluster that is up, with the healthy
-// state of its links in force. Faults added by hand end with ctx; [Nemesis.Close]
-// must be called in any case.
+// NewNemesis returns a nemesis for a running cluster and applies the baseline network profile. Faults from
+// [Nemesis.Add] end with ctx; the caller must still call [Nemesis.Close].
 func NewNemesis(ctx context.Context, bed Bed) (*Nemesis, error) {
 	b := fault.NewBench(bed, table).WithFixes(fix.All)
 	b.Played = true
 	if err := net.At(b).ApplyProfile(ctx); err != nil {
-		return nil, fmt.Errorf("apply the healthy links' profile: %w", err)
+		return nil, fmt.Errorf("apply the baseline network profile: %w", err)
 	}
 	return nemesis.New(ctx, b, bed.Clock, bed.Seed, bed.Emit, cpu.At(b).WatchDemand), nil
 }
 
-// ProbePath measures the links between two places, there and back.
+// ProbePath measures the links between two endpoints, in both directions.
 func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]Path, error) {
 	return net.ProbePath(ctx, at, a, b, opt)
 }
 
-// BlockFor says what block devices the nodes must have before they start, for
-// faults that name a provider which hurts those: see [cluster.Config].
+// BlockFor returns the block devices that the nodes must start with, for faults whose provider acts on a device; see
+// [cluster.Config].
 func BlockFor(fs []plan.Fault) string { return fault.DisksFor(table, fs, true).Block }
 
-// Needs says what disks the nodes must have before they start, for faults that are to be
-// played on them: see [cluster.Config].
+// Needs returns the disks that the nodes must start with to support these faults; see [cluster.Config].
 func Needs(fs []plan.Fault) cluster.Disk {
 	return disksFor(fs, !errors.Is(faultfs.Probe(), errors.ErrUnsupported))
 }
@@ -64,7 +62,7 @@ func disksFor(fs []plan.Fault, slowfs bool) cluster.Disk {
 	return d
 }
 
-// NeedsOnPlain is [Needs] for nodes whose data shall lie on the host's file system as it is.
+// NeedsOnPlain is [Needs] for nodes whose data is directly on the host's file system.
 func NeedsOnPlain(fs []plan.Fault) cluster.Disk {
 	d := disksFor(fs, false)
 	if d.Disk == cluster.DiskAny {
@@ -73,20 +71,20 @@ func NeedsOnPlain(fs []plan.Fault) cluster.Disk {
 	return d
 }
 
-// DiskCost says in words what the nodes pay, on this host and now, for disks
-// that can be hurt. It is "" where the targets have their disks to themselves.
+// DiskCost measures and describes the latency overhead of disk fault injection on this host. It returns "" if the nodes
+// use plain disks.
 func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) { return disk.DiskCost(ctx, c) }
 
 // Helper processes: this program, started again under another name.
 
-// SpinMain is "brownout _spin", which wants all the CPU time that it can get.
+// SpinMain is "brownout _spin", a busy loop that probes available CPU time.
 func SpinMain(args []string) int { return cpu.SpinMain(args) }
 
-// TenantMain is "brownout _tenant", which eats what it is told to.
+// TenantMain is "brownout _tenant", which generates CPU, memory, disk or network load.
 func TenantMain(args []string) int { return tenant.TenantMain(args) }
 
 // FileProbeMain is "brownout _fileprobe", which times operations on a disk.
 func FileProbeMain(args []string) int { return disk.FileProbeMain(args) }
 
-// FloodMain is the process that floods links.
+// FloodMain is "brownout _flood", which sends the traffic of net.flood.
 func FloodMain(args []string) int { return net.FloodMain(args) }

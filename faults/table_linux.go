@@ -32,9 +32,8 @@ func inOrder(rows []fault.Mechanism[fault.Bench]) []fault.Mechanism[fault.Bench]
 	return rows
 }
 
-// Survey says of every kind of fault what this host can do. It needs no
-// cluster; every probe really makes what its mechanism needs, where nobody sees
-// it, and takes it away again.
+// Survey reports for each kind of fault whether this host supports it. It needs no cluster: each provider's probe sets
+// up its mechanism in isolation and removes it again.
 func Survey(ctx context.Context) []fault.Row {
 	var rows []fault.Row
 	base := cluster.Probe(ctx)

@@ -1,9 +1,8 @@
-// Package faultstest is what every provider of a fault must pass: it probes,
-// bites, changes its dose, heals, heals twice, and leaves nothing.
+// Package faultstest is the conformance test for fault providers: a provider must pass its probe, take effect, change
+// its intensity, heal, heal a second time, and leave nothing behind.
 //
-// It believes no provider: a meter says whether the fault is there and whether
-// it is gone. It does not test meters; those see nothing bite in their own
-// tests (sabotage).
+// A meter, not the provider, decides whether the fault is active and whether it is gone. Meters are tested separately,
+// against providers that do nothing.
 package faultstest
 
 import (
@@ -14,16 +13,16 @@ import (
 	"brownout/faults"
 )
 
-// A Subject is a provider in a place where it can work.
+// A Subject is a provider under test, with a site where it works.
 type Subject struct {
 	Provider faults.Provider
 	Meter    func(faults.Site, faults.Dose) (faults.Meter, error)
 	Site     faults.Site
 	Dose     faults.Dose
-	Changed  faults.Dose   // in place of Dose while in force; nil if the fault cannot change
-	Nowhere  faults.Site   // where it cannot be injected
-	Hold     time.Duration // that the meter needs for a reading
-	Residue  func() string // what is left of it, "" for nothing
+	Changed  faults.Dose   // replaces Dose while the fault is active; nil if it cannot change
+	Nowhere  faults.Site   // site where injection must fail
+	Hold     time.Duration // time that the meter needs for a reading
+	Residue  func() string // describes leftovers after the heal; "" for none
 }
 
 // healWithin bounds a heal and the proof of it.
@@ -77,7 +76,7 @@ func Conform(t *testing.T, s Subject) {
 		heal(t, inj)
 	}
 	gone(ctx, t, first)
-	left(t, s, "an Inject that was interrupted")
+	left(t, s, "an interrupted Inject")
 }
 
 // tries is how often a meter is asked: the host may be busy or slow.
@@ -116,7 +115,7 @@ func bites(ctx context.Context, t *testing.T, s Subject, m faults.Meter, d fault
 			return
 		}
 		if try == tries-1 {
-			t.Errorf("%s %v: the meter says no: %s (%v)", what, d, answer.Why, err)
+			t.Errorf("%s %v: not verified: %s (%v)", what, d, answer.Why, err)
 		}
 	}
 }

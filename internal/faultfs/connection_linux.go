@@ -17,13 +17,10 @@ import (
 	"brownout/internal/sys/sysmon"
 )
 
-// A connection is the kernel's end of a mount: its requests, and the goroutines
-// that listen for them and answer. go-fuse's server could do that, but a
-// goroutine that blocks in a system call has Go's scheduler wake other threads,
-// on other CPUs, and an idle virtual CPU takes 50 µs and more to wake: an append
-// with its fdatasync took 1.5 times as long as on the files below, 1.3 times so.
-// One goroutine therefore listens without telling the scheduler, as long as
-// requests come one after the other.
+// A connection reads and answers the kernel's FUSE requests. It replaces go-fuse's server loop, in which a goroutine
+// that blocks in a system call makes Go's scheduler wake threads on other CPUs. An idle virtual CPU takes 50 µs or more
+// to wake: an append with fdatasync took 1.5 times as long as on the backing files, against 1.3 times now. While
+// requests arrive one at a time, a single goroutine therefore reads them without notifying the scheduler.
 type connection struct {
 	fd       int // does not block
 	protocol *fuse.ProtocolServer
@@ -59,7 +56,7 @@ func connect(fd int, s *fuse.Server, tree fuse.RawFileSystem, opt *fuse.MountOpt
 		return nil, fmt.Errorf("repeat the first request: %v", status)
 	}
 	if err := unix.SetNonblock(fd, true); err != nil {
-		return nil, fmt.Errorf("do not block on the connection: %w", err)
+		return nil, fmt.Errorf("set the connection non-blocking: %w", err)
 	}
 	return c, nil
 }

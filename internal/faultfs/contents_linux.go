@@ -66,7 +66,7 @@ func (j *journal) change(c change, f func() (int, error)) (int, error) {
 	j.tick()
 	u, err := j.file(c)
 	if err != nil {
-		return 0, fmt.Errorf("remember what was there: %w", err)
+		return 0, fmt.Errorf("journal the old contents: %w", err)
 	}
 	defer u.mu.Unlock()
 	if c.durable {

@@ -1,30 +1,20 @@
-// Package faultfs is slowfs: a file system that shows a directory as it is, but
-// slower. It serves a node's data directory, so that the node's disk can be
-// hurt without hurting anybody else's.
+// Package faultfs is slowfs, a FUSE file system that mirrors a directory and injects latency and errors. It serves one
+// node's data directory, so that disk faults affect no other node.
 //
-// What happens to an operation is decided by an [Engine] from [Rules], which is
-// pure: no clock, no files, its chance from a seed. The rest is a FUSE server
-// over the backing directory. It takes the kernel's requests
-// (connection_linux.go), has go-fuse read them, asks the engine, waits, does the
-// operation on the backing files (fs_linux.go) and counts both ([Stats]). Data,
-// durability and errors are those of the backing file system: fsync is fsync and
-// fdatasync is fdatasync there, also of directories.
+// An [Engine] decides from [Rules] what happens to each operation. It is pure: no clock, no files, seeded randomness.
+// The server reads the kernel's requests (connection_linux.go), has go-fuse decode them, asks the engine, waits,
+// performs the operation on the backing files (fs_linux.go, file_linux.go) and counts it ([Stats]). Data, durability
+// and errors are those of the backing file system: fsync and fdatasync are passed on, also for directories.
 //
-// The wait comes before the operation, so an fsync that is cut off by kill -9
-// has not happened. A wait that has begun goes on to its end when the rules
-// change, as a slow disk's would, unless the new rules say [Rules.Release]. It
-// ends at once when its caller is killed.
+// The wait precedes the operation, so an fsync interrupted by kill -9 has not happened. A wait continues when the rules
+// change, as on a slow disk, unless they set [Rules.Release]. It ends at once if its caller is killed.
 //
-// An armed server also journals what is not durable, so that it can lose power
-// (journal_linux.go).
+// An armed server also journals unsynced changes, to simulate a power loss (journal_linux.go).
 //
-// The server must not live in a process that uses files below the mount point.
-// When it dies, callers get ENOTCONN ("transport endpoint is not connected"): a
-// failure of the testbed, never a finding.
+// The server must not run in a process that uses files below the mount point. If it dies, callers get ENOTCONN
+// ("transport endpoint is not connected"), which is a failure of the testbed and never a finding.
 //
-// Limits: extended attributes, and advisory locks between mounts, are not
-// passed on (locks work within the mount; the kernel keeps them). O_DIRECT
-// bypasses the cache of the mount, but not that of the backing file system.
-// Reads that the kernel answers from its cache are not delayed, as they would
-// not be on a slow disk.
+// Limits: extended attributes, and advisory locks between mounts, are not passed on (the kernel handles locks within
+// the mount). O_DIRECT bypasses the mount's page cache, but not the backing file system's. Reads from the page cache
+// are not delayed, as on a real slow disk.
 package faultfs

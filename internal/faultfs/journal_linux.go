@@ -65,20 +65,20 @@ const (
 	mostNames   = 1 << 14   // changes that only the strict model would take back
 )
 
-// A Loss is what a power loss took.
+// A Loss summarises what a power loss discarded.
 type Loss struct {
-	Files       int    `json:"files"` // that had bytes or a size that were not durable
-	Bytes       uint64 `json:"bytes"` // taken back or cut off
-	Names       int    `json:"names"` // changes of names that were taken back
-	Torn        int    `json:"torn"`  // files whose last write was cut short
-	Own         int    `json:"own"`   // of all of these, those of the node's own programs
+	Files       int    `json:"files"` // files with unsynced bytes or size
+	Bytes       uint64 `json:"bytes"` // bytes rolled back or truncated
+	Names       int    `json:"names"` // name changes rolled back
+	Torn        int    `json:"torn"`  // files whose last write was torn
+	Own         int    `json:"own"`   // affected files and names of the node, without those of probes
 	WrittenBack uint64 `json:"written_back,omitempty"`
 
-	// Default is how many of the node's files and names the default model takes back.
+	// Default is the number of the node's files and names that the default model rolls back.
 	Default int `json:"default,omitempty"`
 	// Unsynced are the paths of the node's files that lost bytes.
 	Unsynced []string `json:"unsynced,omitempty"`
-	// StrictOnly are the paths that the strict model took back and the default model keeps.
+	// StrictOnly are the paths that the strict model rolled back and the default model keeps.
 	StrictOnly []string `json:"strict_only,omitempty"`
 }
 
@@ -91,7 +91,7 @@ func newJournal(root int, k Keep) (*journal, error) {
 		return nil, err
 	}
 	if err := unix.Mkdirat(root, Trash, 0o700); err != nil {
-		return nil, fmt.Errorf("make %s: %w", Trash, err)
+		return nil, fmt.Errorf("create %s: %w", Trash, err)
 	}
 	return j, nil
 }

@@ -1,7 +1,7 @@
 package faultfs
 
-// Keep says for which power losses a journal keeps what they need, beside the usual one.
+// Keep selects the extra kinds of power loss that a journal must support.
 type Keep struct {
-	Torn  bool // a part of the last write to each file may survive
-	Names bool // names may be lost whose directory was not synced
+	Torn  bool // a prefix of each file's last write may survive
+	Names bool // names in unsynced directories may be lost
 }

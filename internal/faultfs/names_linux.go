@@ -17,11 +17,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Trash is the directory, in the one below slowfs, that holds what was removed
-// or replaced and may have to come back.
+// Trash is the directory, in the backing directory, that keeps removed or replaced files for a rollback.
 const Trash = ".slowfs-undo"
 
-// A naming is a system call that changed names and is not durable. It survives whole or not at all.
+// A naming is an unsynced system call that changed names. It survives whole or not at all.
 type naming struct {
 	seq      uint64
 	at       time.Duration
@@ -313,7 +312,7 @@ func (j *journal) undo(series []*naming) error {
 			err = unix.Renameat(j.root, o.trash, dirs[last.dir], last.name)
 		}
 		if err != nil {
-			return fmt.Errorf("take back the change of %s: %w", last.path, err)
+			return fmt.Errorf("roll back the change of %s: %w", last.path, err)
 		}
 	}
 	return nil
@@ -346,7 +345,7 @@ func (j *journal) openDirs(series []*naming) (map[uint64]int, error) {
 		return err
 	})
 	if err == nil && len(missing) > 0 {
-		err = fmt.Errorf("%d were removed below slowfs", len(missing))
+		err = fmt.Errorf("%d were removed from the backing directory", len(missing))
 	}
 	return dirs, err
 }

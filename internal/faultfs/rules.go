@@ -26,52 +26,50 @@ const (
 	Open   Op = "open"   // open and create
 	Rename Op = "rename" //
 	Meta   Op = "meta"   // truncate, fallocate, unlink, mkdir, rmdir, link, symlink, chmod, chown
-	All    Op = "all"    // in rules: each class that is not named itself
+	All    Op = "all"    // in rules: every class without a rule of its own
 )
 
-// Ops are all classes but [All]. Looking up names and attributes and reading
-// directories belong to none: they come from memory on a slow disk, too.
+// Ops lists all classes except [All]. Lookups, stat and readdir are in none: they are cached on a slow disk, too.
 var Ops = []Op{Read, Write, Fsync, Open, Rename, Meta}
 
-// Rules say what happens to operations. The zero value does nothing.
+// Rules are the active faults of a disk. The zero value injects nothing.
 type Rules struct {
 	Seed    uint64         `json:"seed,omitempty"`
-	Delay   map[Op][]Delay `json:"delay,omitempty"` // several add up
-	Hang    []Op           `json:"hang,omitempty"`  // operations that do not go on while this is in force
+	Delay   map[Op][]Delay `json:"delay,omitempty"` // delays of one class add up
+	Hang    []Op           `json:"hang,omitempty"`  // classes that block while these rules are active
 	Limit   []Limit        `json:"limit,omitempty"`
 	Error   []Error        `json:"error,omitempty"`
 	Corrupt []Corrupt      `json:"corrupt,omitempty"`
 	Full    []Full         `json:"full,omitempty"`
-	Lie     bool           `json:"lie,omitempty"`     // fsync returns without having been done: to prove that a test of durability can fail
-	Release bool           `json:"release,omitempty"` // waits that have begun end now
+	Lie     bool           `json:"lie,omitempty"`     // fsync succeeds without syncing, which a durability test must catch
+	Release bool           `json:"release,omitempty"` // end all current waits
 }
 
-// A Limit is how much goes on in a second: an operation waits until those
-// before it would be over. One of Bytes and Ops is set.
+// A Limit caps throughput or IOPS by queueing operations. Exactly one of Bytes and Ops is set.
 type Limit struct {
-	ID    int     `json:"id"` // of the fault: its account outlives changes of others
+	ID    int     `json:"id"` // id of the fault, whose state survives changes to other faults
 	Op    Op      `json:"op"`
 	Bytes float64 `json:"bytes_per_s,omitempty"`
 	Ops   float64 `json:"ops_per_s,omitempty"`
 }
 
-// An Error is what operations return in place of being done.
+// An Error makes operations fail without being performed.
 type Error struct {
 	ID    int           `json:"id"`
 	Op    Op            `json:"op"`
 	Errno syscall.Errno `json:"errno"`
-	Share float64       `json:"share,omitempty"` // of the operations, 0..1;
-	After int64         `json:"after,omitempty"` // or, if Share is 0, all after so many
+	Share float64       `json:"share,omitempty"` // failure probability, 0..1
+	After int64         `json:"after,omitempty"` // if Share is 0, the number of successes before all operations fail
 }
 
-// Corrupt flips bits of what is read.
+// A Corrupt flips bits in the data that is read.
 type Corrupt struct {
 	ID    int     `json:"id"`
-	Share float64 `json:"share"` // of the reads, 0..1
-	Bits  int     `json:"bits"`  // in each such read
+	Share float64 `json:"share"` // probability that a read is corrupted, 0..1
+	Bits  int     `json:"bits"`  // bits flipped in each corrupted read
 }
 
-// Full lets files grow by so many bytes more, together.
+// A Full limits the total growth of all files.
 type Full struct {
 	ID   int   `json:"id"`
 	Free int64 `json:"free"`
@@ -80,7 +78,7 @@ type Full struct {
 // A Dist is a distribution of delays.
 type Dist string
 
-// Distributions. Delays below zero count as zero, those above [MaxDelay] as that.
+// Distributions. Delays are clamped to 0..[MaxDelay].
 const (
 	Constant Dist = "constant" // add
 	Uniform  Dist = "uniform"  // add ± jitter
@@ -94,21 +92,20 @@ type Delay struct {
 	Jitter time.Duration `json:"jitter_ns,omitempty"`
 	Dist   Dist          `json:"dist,omitempty"` // default: constant without jitter, uniform with it
 
-	// Trace is a recorded course in place of them, one operation after the other
-	// and over again.
+	// Trace, if set, replaces the other fields: one delay per operation, replayed in a loop.
 	Trace []time.Duration `json:"trace_ns,omitempty"`
 }
 
-// MaxDelay bounds every delay: nothing hangs for ever by a delay.
+// MaxDelay is the longest delay, so that no delay blocks forever.
 const MaxDelay = time.Minute
 
-// Validate returns everything that is wrong with r.
+// Validate returns all errors in r.
 func (r Rules) Validate() error {
 	var errs []error
 	bad := func(format string, a ...any) { errs = append(errs, fmt.Errorf(format, a...)) }
 	class := func(what string, op Op) {
 		if op != All && !slices.Contains(Ops, op) {
-			bad("%s %q: no such class of operations; there are %v and %s", what, op, Ops, All)
+			bad("%s %q: unknown operation class; use one of %v or %s", what, op, Ops, All)
 		}
 	}
 	for _, op := range slices.Sorted(maps.Keys(r.Delay)) {
@@ -125,23 +122,23 @@ func (r Rules) Validate() error {
 	for _, l := range r.Limit {
 		class("limit", l.Op)
 		if (l.Bytes > 0) == (l.Ops > 0) || !(l.Bytes >= 0 && l.Ops >= 0) {
-			bad("limit %s: %v bytes and %v operations per second; one of them is above 0", l.Op, l.Bytes, l.Ops)
+			bad("limit %s: %v bytes and %v operations per second; exactly one must be above 0", l.Op, l.Bytes, l.Ops)
 		}
 	}
 	for _, e := range r.Error {
 		class("error", e.Op)
 		if e.Errno == 0 || !(e.Share >= 0 && e.Share <= 1) || e.After < 0 {
-			bad("error %s: errno %d of a share of %v after %d", e.Op, e.Errno, e.Share, e.After)
+			bad("error %s: invalid errno %d, share %v or count %d", e.Op, e.Errno, e.Share, e.After)
 		}
 	}
 	for _, c := range r.Corrupt {
 		if !(c.Share >= 0 && c.Share <= 1) || c.Bits < 1 {
-			bad("corrupt: %d bits of a share of %v", c.Bits, c.Share)
+			bad("corrupt: invalid bit count %d or share %v", c.Bits, c.Share)
 		}
 	}
 	for _, f := range r.Full {
 		if f.Free < 0 {
-			bad("full: %d bytes are free", f.Free)
+			bad("full: invalid free space of %d bytes", f.Free)
 		}
 	}
 	return errors.Join(errs...)
@@ -151,7 +148,7 @@ func (d Delay) validate() error {
 	var errs []error
 	for _, t := range d.Trace {
 		if t < 0 || t > MaxDelay {
-			return fmt.Errorf("%v of its trace is not in 0s..%v", t, MaxDelay)
+			return fmt.Errorf("trace delay %v is not in 0s..%v", t, MaxDelay)
 		}
 	}
 	if d.Add < 0 || d.Add > MaxDelay {
@@ -163,27 +160,28 @@ func (d Delay) validate() error {
 	switch d.Dist {
 	case "", Constant, Uniform, Normal, Pareto:
 	default:
-		errs = append(errs, fmt.Errorf("distribution %q is none of %s, %s, %s, %s", d.Dist, Constant, Uniform, Normal, Pareto))
+		errs = append(errs, fmt.Errorf("distribution %q is not %s, %s, %s or %s", d.Dist, Constant, Uniform, Normal,
+			Pareto))
 	}
 	if d.Dist == Constant && d.Jitter != 0 {
-		errs = append(errs, fmt.Errorf("constant with a jitter of %v", d.Jitter))
+		errs = append(errs, fmt.Errorf("a constant delay cannot have a jitter of %v", d.Jitter))
 	}
 	return errors.Join(errs...)
 }
 
 // A Decision is what happens to one operation.
 type Decision struct {
-	Hang  bool          // as long as the engine in force says so
-	Until time.Duration // it waits for those before it, by the clock of now; 0 if not
-	Bound bool          // it would wait for those of the node's own programs alone
-	Delay time.Duration // before it
-	Errno syscall.Errno // in place of doing it
-	Lie   bool          // say it was done
-	Flip  []uint64      // bits of what was read, modulo its length
+	Hang  bool          // block for as long as the current rules require
+	Until time.Duration // time at which a limit releases it, on the caller's clock; 0 for no wait
+	Bound bool          // the node's own operations alone exceed the limit
+	Delay time.Duration // wait before the operation
+	Errno syscall.Errno // error to return instead of performing it
+	Lie   bool          // report success without performing it
+	Flip  []uint64      // offsets of bits to flip, modulo the length read
 }
 
-// An Engine decides by one set of rules. It is safe for concurrent use; the
-// n-th decision for a class depends on rules, what came before, and the clock.
+// An Engine applies one set of rules. It is safe for concurrent use. A decision depends only on the rules, the earlier
+// calls and the time.
 type Engine struct {
 	rules   Rules
 	classes [6]class // by index
@@ -229,8 +227,8 @@ type full struct {
 	left atomic.Int64
 }
 
-// NewEngine returns the engine of valid rules. Faults that were in force in the
-// engine before, which may be nil, go on where they are.
+// NewEngine returns an engine for valid rules. Faults that were active in the previous engine, which may be nil, keep
+// their state.
 func NewEngine(r Rules, before *Engine) (*Engine, error) {
 	if err := r.Validate(); err != nil {
 		return nil, err
@@ -319,13 +317,13 @@ func (o Op) covers(op Op) bool { return o == op || o == All }
 // Hangs reports whether operations of a class hang.
 func (e *Engine) Hangs(op Op) bool { return e.classes[index(op)].hang }
 
-// Touches reports whether anything is to happen to operations of a class.
+// Touches reports whether any rule applies to a class.
 func (e *Engine) Touches(op Op) bool {
 	c := &e.classes[index(op)]
 	return c.hang || c.delays != nil || e.busy
 }
 
-// Limited reports whether operations of a class wait for those before them.
+// Limited reports whether a limit applies to a class.
 func (e *Engine) Limited(op Op) bool {
 	return slices.ContainsFunc(e.rules.Limit, func(l Limit) bool { return l.Op.covers(op) })
 }
@@ -334,11 +332,11 @@ func (e *Engine) Limited(op Op) bool {
 type Call struct {
 	Op    Op
 	Bytes int
-	Own   bool // by the node's own programs, not by a probe
-	Part  bool // of one that has begun: it has had its delay, its turn and its luck
+	Own   bool // made by the node, not by a probe
+	Part  bool // continues a call whose delay, IOPS and errors are already decided
 }
 
-// Decide says what happens to the next operation of class op, of so many bytes.
+// Decide returns what happens to the next operation.
 func (e *Engine) Decide(op Op, bytes int, now time.Duration) Decision {
 	return e.decide(Call{Op: op, Bytes: bytes}, now)
 }
@@ -422,7 +420,7 @@ func (e *Engine) share(call Call, now time.Duration, d *Decision) {
 	}
 }
 
-// Take says whether files may grow by n bytes, and counts them if so.
+// Take reports whether files may grow by n bytes, and if so deducts them from the free space.
 func (e *Engine) Take(n int64) bool {
 	for i, x := range e.full {
 		if x.left.Add(-n) < 0 {
@@ -435,7 +433,7 @@ func (e *Engine) Take(n int64) bool {
 	return true
 }
 
-// Free is by how much files may grow yet; -1 if nothing bounds that.
+// Free returns the remaining free space in bytes, or -1 if it is unlimited.
 func (e *Engine) Free() int64 {
 	free := int64(-1)
 	for _, x := range e.full {
@@ -460,7 +458,7 @@ func flipped(data []byte, bits []uint64) []byte {
 	return data
 }
 
-// Quantile returns the delay that the share q of all such delays do not exceed.
+// Quantile returns the q-quantile of the delay's distribution.
 func (d Delay) Quantile(q float64) time.Duration {
 	if d.Trace != nil {
 		t := slices.Sorted(slices.Values(d.Trace))

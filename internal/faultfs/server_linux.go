@@ -30,8 +30,8 @@ type Options struct {
 	// fixed when a file is opened: rules for read and write do not reach files
 	// that are open that way; all other classes do.
 	Passthrough bool
-	Log         io.Writer     // complaints; default os.Stderr
-	CacheFor    time.Duration // of names and attributes in the kernel; default 1s
+	Log         io.Writer     // destination of warnings; default os.Stderr
+	CacheFor    time.Duration // lifetime of the kernel's name and attribute cache; default 1s
 }
 
 const maxWrite = 1 << 20 // bytes in one request; the kernel's limit
@@ -68,8 +68,8 @@ type Server struct {
 	passthrough      atomic.Int64
 }
 
-// Probe reports whether this process can mount: nil, or an error that says
-// what is missing; it matches [errors.ErrUnsupported] if this host cannot.
+// Probe returns nil if this process can mount slowfs. Otherwise the error names what is missing, and matches
+// [errors.ErrUnsupported] if the host lacks it.
 func Probe() error {
 	no := func(why, cure string) error {
 		return &unsupported.Error{What: "slowfs (FUSE)", Why: why, Cure: cure}
@@ -86,7 +86,7 @@ func Probe() error {
 	case errors.Is(err, os.ErrPermission): // EACCES by its mode, EPERM by the devices cgroup
 		return no(fmt.Sprintf("/dev/fuse cannot be opened (%v)", err), "run as root; in a container: --device /dev/fuse or --privileged")
 	case errors.Is(err, unix.ENODEV), errors.Is(err, unix.ENXIO):
-		return no("/dev/fuse has no driver behind it", "modprobe fuse")
+		return no("/dev/fuse has no driver", "modprobe fuse")
 	default:
 		return fmt.Errorf("probe FUSE: %w", err)
 	}
@@ -102,14 +102,11 @@ func Probe() error {
 	return nil
 }
 
-// Mount shows the directory backing at the directory mountpoint and serves it
-// until [Server.Unmount] or the end of the process, without rules at first. All
-// users may use it, with the rights that the backing files give them; what they
-// create is theirs. Both are looked at now: backing may be mounted over later,
-// also by this.
+// Mount serves the directory backing at mountpoint, initially without rules, until [Server.Unmount] or process exit.
+// All users may access it with the backing files' permissions, and own what they create. Both paths are resolved now,
+// so backing may be mounted over later, even by this mount.
 //
-// Mounting is done by mount(2) itself; no fusermount is needed. The caller has
-// to be in the mount namespace in which the mount shall be seen.
+// It calls mount(2) directly and needs no fusermount. The mount appears in the caller's mount namespace.
 func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	opt.CacheFor = cmp.Or(opt.CacheFor, time.Second)
 	if opt.Log == nil {
@@ -218,8 +215,7 @@ func (s *Server) nodeOptions() *fs.Options {
 	}
 }
 
-// SetRules puts r in force for all operations that begin from now on. On error
-// the old rules stay.
+// SetRules applies r to all operations that begin from now on. On error the old rules stay.
 func (s *Server) SetRules(r Rules) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -259,7 +255,7 @@ func (s *Server) forget() {
 	walk(s.tree.EmbeddedInode())
 }
 
-// Stats returns what the server did so far.
+// Stats returns the server's counters.
 func (s *Server) Stats() Stats {
 	st := Stats{
 		Ops:     make(map[Op]OpStats, len(Ops)),
@@ -277,8 +273,8 @@ func (s *Server) Stats() Stats {
 	return st
 }
 
-// Arm keeps from now on what is needed to lose what is not durable. What was there
-// before counts as durable. It costs every write of old bytes a read, see [journal].
+// Arm starts to journal unsynced changes; existing data counts as durable. Each overwrite then costs a read; see
+// [journal].
 func (s *Server) Arm(k Keep) error {
 	s.power.Lock()
 	defer s.power.Unlock()
@@ -290,7 +286,8 @@ func (s *Server) Arm(k Keep) error {
 		return nil
 	}
 	if n := s.passthrough.Load(); n > 0 {
-		return fmt.Errorf("arm slowfs: %d open files are written past slowfs (FUSE passthrough), so their writes cannot be undone", n)
+		return fmt.Errorf("arm slowfs: %d open files bypass slowfs (FUSE passthrough), "+
+			"so their writes cannot be undone", n)
 	}
 	root, err := unix.Openat(int(s.root.Fd()), ".", unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -330,11 +327,9 @@ func (s *Server) syncAll() (int, syscall.Errno) {
 
 var errPowerless = errors.New("slowfs has lost power")
 
-// Lose is a power loss: what is not durable is gone from the backing files, and
-// every operation from now on fails. If torn is not negative, all that was
-// written survives but the last write to each file, of which this share does;
-// names says that each name is lost whose directory was not synced.
-// The mount is taken away; a new one shows what is left.
+// Lose simulates a power loss: it rolls back unsynced changes in the backing files and fails all later operations. If
+// torn is not negative, everything survives except each file's last write, of which that share survives. If names is
+// set, names in unsynced directories are lost. It unmounts; a new mount shows what is left.
 func (s *Server) Lose(torn float64, names bool) (loss Loss, err error) {
 	s.power.Lock()
 	defer s.power.Unlock()
@@ -343,7 +338,7 @@ func (s *Server) Lose(torn float64, names bool) (loss Loss, err error) {
 	case s.off:
 		return loss, errPowerless
 	case j == nil:
-		return loss, errors.New("slowfs was not armed: it does not know what is not durable")
+		return loss, errors.New("slowfs was not armed: it has no journal of unsynced changes")
 	case torn >= 0 && !j.torn:
 		return loss, errors.New("slowfs was not armed for a torn write")
 	case names && !j.strict:
@@ -402,8 +397,8 @@ func (s *Server) Unmount() error {
 	return s.Wait()
 }
 
-// Wait returns when the server has ended: nil if by [Server.Unmount], else an
-// error, since somebody else unmounted it or aborted the connection.
+// Wait returns when the server has stopped: nil after [Server.Unmount], and an error if another process unmounted it or
+// aborted the connection.
 func (s *Server) Wait() error {
 	s.fuse.Wait()
 	s.root.Close()

@@ -8,55 +8,52 @@ import (
 	"time"
 )
 
-// Stats are what a server did since it was mounted, as seen by itself: a
-// server's own account is not the measurement of a dose.
+// Stats are a server's own counters since it was mounted. They do not replace a meter's independent measurement.
 type Stats struct {
 	Ops         map[Op]OpStats `json:"ops"`
 	Waiting     int64          `json:"waiting"`     // operations that are being delayed now
 	Killed      uint64         `json:"killed"`      // waits ended because the caller was killed
 	Released    uint64         `json:"released"`    // waits ended by Rules.Release
-	Passthrough int64          `json:"passthrough"` // open files whose reads and writes we do not see
+	Passthrough int64          `json:"passthrough"` // open files whose reads and writes bypass slowfs
 	Panics      uint64         `json:"panics"`      // handlers that failed; their callers got EIO
-	Unsynced    int            `json:"unsynced"`    // files of the node's own whose last write a torn write would cut
+	Unsynced    int            `json:"unsynced"`    // files of the node whose last write could be torn
 }
 
-// OpStats are the operations of one class.
+// OpStats are the counters of one operation class.
 type OpStats struct {
-	N          uint64        `json:"n"`      // while a fault touches the class, the parts of one call count once
-	Errors     uint64        `json:"errors"` // of the backing file system
-	Bytes      uint64        `json:"bytes"`  // read or written
+	N          uint64        `json:"n"`      // operations; during a fault, the parts of one call count once
+	Errors     uint64        `json:"errors"` // errors of the backing file system
+	Bytes      uint64        `json:"bytes"`  // bytes read or written
 	Delayed    uint64        `json:"delayed"`
-	Delay      time.Duration `json:"delay_ns"` // sum of the waits as they were, not as they were asked for
+	Delay      time.Duration `json:"delay_ns"` // total injected delay, as measured
 	MaxDelay   time.Duration `json:"max_delay_ns"`
-	Backing    time.Duration `json:"backing_ns"` // sum of the time in the backing file system
+	Backing    time.Duration `json:"backing_ns"` // total time in the backing file system
 	MaxBacking time.Duration `json:"max_backing_ns"`
 	Delays     Histogram     `json:"delays,omitempty"`
 	Backings   Histogram     `json:"backings,omitempty"`
 
 	Own     Own           `json:"own,omitzero"`
-	OwnTook time.Duration `json:"own_took_ns,omitzero"` // what the node's own programs waited for them, until now where they still do
+	OwnTook time.Duration `json:"own_took_ns,omitzero"` // total latency of the node's operations, pending ones too
 }
 
-// Own are those operations of a class that the node's own programs asked for: all
-// but those of probes, which work on files of names that begin with [Probing]. They
-// tell whether a fault was met by whom it is for.
+// Own counts the node's own operations of a class, which shows whether a fault affected the node. It leaves out the
+// operations of probes, whose file names begin with [Probing].
 type Own struct {
 	N       uint64 `json:"n"`
-	Held    uint64 `json:"held,omitempty"`     // by a hang or a delay
-	Bound   uint64 `json:"bound,omitempty"`    // by a limit, of which the node's programs alone had used up what was allowed
-	Failed  uint64 `json:"failed,omitempty"`   // for whatever reason
-	NoSpace uint64 `json:"no_space,omitempty"` // of these, by a full disk
-	Flipped uint64 `json:"flipped,omitempty"`  // reads that brought wrong bytes
+	Held    uint64 `json:"held,omitempty"`     // operations that hung or were delayed
+	Bound   uint64 `json:"bound,omitempty"`    // operations throttled by a limit that the node alone had reached
+	Failed  uint64 `json:"failed,omitempty"`   // operations that failed, for any reason
+	NoSpace uint64 `json:"no_space,omitempty"` // those that failed because the disk was full
+	Flipped uint64 `json:"flipped,omitempty"`  // corrupted reads
 }
 
-// Probing begins the names of all that probes have on a disk.
+// Probing is the prefix of the names of all probe files.
 const Probing = ".bo-probe"
 
-// A Histogram counts durations in buckets, each 1/8 of a power of two wide, in
-// ascending order; empty ones are left out.
+// A Histogram counts durations in ascending buckets, eight per power of two. Empty buckets are left out.
 type Histogram []Bucket
 
-// A Bucket counts what is less than Below and in no bucket before.
+// A Bucket counts the durations below Below that are in no earlier bucket.
 type Bucket struct {
 	Below time.Duration `json:"below_ns"`
 	N     uint64        `json:"n"`
@@ -77,8 +74,7 @@ func (h Histogram) Sub(earlier Histogram) Histogram {
 	return d
 }
 
-// Quantile returns the upper bound of the bucket that holds the q-quantile: at
-// most 1/8 too much. It is 0 for an empty histogram.
+// Quantile returns the upper bound of the q-quantile's bucket, at most 1/8 too high, or 0 for an empty histogram.
 func (h Histogram) Quantile(q float64) time.Duration {
 	var n uint64
 	for _, b := range h {
@@ -185,10 +181,10 @@ func (w *stopwatch) total(at time.Duration) time.Duration {
 	return w.sum + time.Duration(w.on)*at
 }
 
-// OwnCounts count what [Own] tells of, written by many.
+// OwnCounts accumulate [Own]. They are safe for concurrent use.
 type OwnCounts struct{ n, held, bound, failed, noSpace, flipped atomic.Uint64 }
 
-// Begin counts an operation about which was decided.
+// Begin counts an operation and the decision about it.
 func (c *OwnCounts) Begin(call Call, d Decision) {
 	if !call.Part {
 		c.n.Add(1)
@@ -201,7 +197,7 @@ func (c *OwnCounts) Begin(call Call, d Decision) {
 	}
 }
 
-// End counts how it ended.
+// End counts an operation's result.
 func (c *OwnCounts) End(d Decision, errno syscall.Errno) {
 	switch {
 	case errno == syscall.EINTR: // its caller was killed
@@ -215,7 +211,7 @@ func (c *OwnCounts) End(d Decision, errno syscall.Errno) {
 	}
 }
 
-// Stats returns what was counted.
+// Stats returns the current counts.
 func (c *OwnCounts) Stats() Own {
 	return Own{
 		N: c.n.Load(), Held: c.held.Load(), Bound: c.bound.Load(),

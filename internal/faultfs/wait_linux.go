@@ -14,9 +14,8 @@ import (
 )
 
 const (
-	// Tail is slept by the kernel's timer instead of Go's, which wakes up to
-	// 1.7 ms late (p99). It is short, since a goroutine in a system call keeps
-	// its P until the runtime takes it away, and others may need that.
+	// Tail is the final part of a wait, which uses the kernel's timer because Go's wakes up to 1.7 ms late (p99). It is
+	// short, since a goroutine in a system call keeps its P until the runtime takes it away.
 	Tail = 2 * time.Millisecond
 	// spin is how much of a delay is not slept at all: the kernel's timer wakes
 	// 50 µs late at the median, with the least slack.
@@ -100,7 +99,7 @@ func (w *waiter) until(end time.Time, still func(*Engine) bool) syscall.Errno {
 	return 0
 }
 
-// Precise returns at end, which is at most [Tail] away: it keeps its thread.
+// Precise blocks its thread until end, which must be at most [Tail] away.
 func Precise(end time.Time) {
 	// 1 ns instead of 50 µs of slack. It is the thread's, and stays; harmless.
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0)

@@ -10,8 +10,7 @@ import (
 // maxCPU is the highest number of a CPU that a list may hold.
 const maxCPU = 8191
 
-// ParseCPUs reads a list of CPUs as the kernel writes it, "0-2,4", in ascending
-// order.
+// ParseCPUs parses a CPU list in the kernel's format, such as "0-2,4", and returns the CPUs in ascending order.
 func ParseCPUs(list string) ([]int, error) {
 	var cpus []int
 	for part := range strings.SplitSeq(list, ",") {
@@ -35,7 +34,7 @@ func ParseCPUs(list string) ([]int, error) {
 	return slices.Compact(cpus), nil
 }
 
-// FormatCPUs writes what [ParseCPUs] reads.
+// FormatCPUs is the inverse of [ParseCPUs].
 func FormatCPUs(cpus []int) string {
 	var parts []string
 	for i := 0; i < len(cpus); {

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// MostDurations bounds a list: the injector takes it in one message.
+// MostDurations is the maximum length of a delay trace, which must fit into one message to the injector.
 const MostDurations = 10_000
 
-// ParseDurations reads a list of times, as in "5ms, 20ms, 1ms".
+// ParseDurations parses a list of durations, such as "5ms, 20ms, 1ms".
 func ParseDurations(list string) ([]time.Duration, error) {
 	if strings.TrimSpace(list) == "" {
 		return nil, errors.New("the trace is empty; write durations, as in 5ms, 20ms")
@@ -21,11 +21,11 @@ func ParseDurations(list string) ([]time.Duration, error) {
 		d, err := time.ParseDuration(strings.TrimSpace(word))
 		switch {
 		case err != nil:
-			return nil, fmt.Errorf("time %d: %q is not a duration, as in 5ms", len(out)+1, strings.TrimSpace(word))
+			return nil, fmt.Errorf("delay %d: %q is not a duration, as in 5ms", len(out)+1, strings.TrimSpace(word))
 		case d < 0:
-			return nil, fmt.Errorf("time %d: %s is negative", len(out)+1, d)
+			return nil, fmt.Errorf("delay %d: %s is negative", len(out)+1, d)
 		case len(out) == MostDurations:
-			return nil, fmt.Errorf("more than %d times", MostDurations)
+			return nil, fmt.Errorf("more than %d delays", MostDurations)
 		}
 		out = append(out, d)
 	}
@@ -45,11 +45,11 @@ var traceOptions = []Param{
 	},
 	{
 		Name: "decimal", Type: Word, With: []string{"trace"}, Words: []string{"point", "comma"},
-		Doc: "decimal mark of the trace file, if its numbers do not show it",
+		Doc: "decimal separator of the trace file, if it is ambiguous",
 	},
 	{
 		Name: "trace_name", Type: Text, With: []string{"trace"},
-		Doc: "name of the trace in output; if absent, the name of its file and what was read from it",
+		Doc: "name of the trace in output; default: the file name and what was read from it",
 	},
 }
 

@@ -6,104 +6,108 @@ import (
 	"time"
 )
 
-// A Fix is one entry of the timeline's fixes: what an operator would do while the
-// system is slow.
+// A Fix is one entry of timeline.fixes: a mitigation that an operator would apply while the system is slow.
 type Fix struct {
 	ID     string            `json:"id"` // fix1, fix2, ... in the file's order
 	Kind   string            `json:"kind"`
 	At     time.Duration     `json:"at_ns"`
 	On     string            `json:"on,omitempty"`    // selector; resolved when the fix is applied
-	Fault  string            `json:"fault,omitempty"` // that it changes: f1, f2, ...
+	Fault  string            `json:"fault,omitempty"` // id of the fault that the fix changes: f1, f2, ...
 	Params Params            `json:"params"`
-	Config map[string]string `json:"config,omitempty"` // settings of the target, in its own words
-	Line   int               `json:"line"`             // in the scenario file
+	Config map[string]string `json:"config,omitempty"` // target-specific settings
+	Line   int               `json:"line"`             // line in the scenario file
 }
 
-// A FixKind is a fix that a scenario can name. Package faults has what applies it, but
-// for those that the nemesis and the load generator apply themselves.
+// A FixKind describes a fix that a scenario can name. Package faults implements it, unless the nemesis or the load
+// generator does.
 type FixKind struct {
 	Name      string
 	Doc       string
-	Mechanism string // how it is done; for the docs
-	Probe     string // how it is seen whether it took hold; for the docs
-	Example   string // its words; for the docs
-	Changes   Change // the fault that it needs
-	On        string // the nodes that are meant if none are named; "" if it is for no nodes
-	Config    bool   // takes settings of the target
-	Asks      string // request that the target's nodes must serve on their admin socket
+	Mechanism string // how it is implemented; for the docs
+	Probe     string // how it is verified; for the docs
+	Example   string // example parameters; for the docs
+	Changes   Change // its effect on an active fault
+	On        string // default node selector; "" if the fix takes no nodes
+	Config    bool   // whether it accepts target settings
+	Asks      string // path that the target's admin socket must serve
 	Params    []Param
-	AnyOf     []string // of its words at least one is to be given
+	AnyOf     []string // parameters of which at least one is required
 }
 
-// A Change says what a fix does to a fault in force.
+// A Change is the effect of a fix on an active fault.
 type Change string
 
 // Changes.
 const (
-	NoFault    Change = ""      // it leaves all of them alone
-	EndsFault  Change = "ends"  // one of any kind
-	LimitFault Change = "limit" // one that is a limit, see [LimitOf], gets another value
+	NoFault    Change = ""      // changes no fault
+	EndsFault  Change = "ends"  // heals a fault of any kind
+	LimitFault Change = "limit" // raises a fault's limit; see [LimitOf]
 )
 
-// FixKinds is the vocabulary of fixes. Parser, schema and docs are loops over it.
+// FixKinds lists all fixes. The parser, the schema and the docs are derived from it.
 var FixKinds = []FixKind{
 	{
-		Name: "limit.raise", Doc: "give a limit more: CPU quota, bandwidth, bytes or operations of a disk, memory",
-		Mechanism: "the mechanism of the fault gets the new value while it is in force",
-		Probe:     "the fault's own probe, which must get more than the old limit allowed, or the new limit read back from the kernel",
+		Name: "limit.raise", Doc: "raise a limit: CPU quota, bandwidth, disk throughput, IOPS or memory",
+		Mechanism: "the active fault is updated to the new value",
+		Probe:     "the fault's probe, which must exceed the old limit, or the new limit as read back from the kernel",
 		Example:   "{fault: f1, to: 200%}", Changes: LimitFault, Params: []Param{
-			{Name: "to", Type: Limit, Required: true, Doc: "the new value, written as the fault has it: 200%, 100Mbit/s, 50MiB/s, 5k, 512MiB"},
+			{Name: "to", Type: Limit, Required: true, Doc: "the new limit, in the fault's own unit: 200%, 100Mbit/s, 50MiB/s, 5k, 512MiB"},
 		},
 	},
 	{
-		Name: "fault.heal", Doc: "end a fault before its time: move the noisy neighbour away, repair the link, replace the disk",
-		Mechanism: "the fault is healed as at its end",
-		Probe:     "the fault's own probe, which must see it gone",
+		Name: "fault.heal", Doc: "heal a fault early, as by moving a noisy neighbour, " +
+			"repairing a link or replacing a disk",
+		Mechanism: "the fault is healed as at its planned end",
+		Probe:     "the fault's probe, which must confirm that the fault is gone",
 		Example:   "{fault: f1}", Changes: EndsFault,
 	},
 	{
-		Name: "leader.move", Asks: "/transfer", Doc: "hand the leadership from a node to another, of each shard that it leads",
-		Mechanism: "the target's own transfer of leadership",
-		Probe:     "what all nodes say of who leads afterwards",
+		Name: "leader.move", Asks: "/transfer", Doc: "transfer the leadership of every shard that a node leads to " +
+			"another node",
+		Mechanism: "the target's own leadership transfer",
+		Probe:     "the leader that all nodes report afterwards",
 		Example:   "{on: leader, to: n2}", On: "leader", Params: []Param{
-			{Name: "to", Type: Selector, Doc: "the new leader; if absent, the follower with the most complete log"},
+			{Name: "to", Type: Selector, Doc: "the new leader; default: the follower with the most complete log"},
 		},
 	},
 	{
-		Name: "node.restart", Asks: "/collector", Doc: "restart nodes with other settings, one after the other and leaders last, after they have handed over",
-		Mechanism: "SIGTERM, and a start with the same data and the new settings, which the node keeps until the end of the run",
-		Probe:     "the settings that each node tells when it is ready again",
+		Name: "node.restart", Asks: "/collector", Doc: "rolling restart with new settings; leaders go last, " +
+			"after a leadership transfer",
+		Mechanism: "SIGTERM, then a start with the same data and the new settings, which last until the run ends",
+		Probe:     "the settings that each node reports once it is ready",
 		Example:   "{on: all, config: {lock: lockfree-read}}", On: "all", Config: true, Params: []Param{gogc, memory},
 		AnyOf: []string{"config", "gogc", "memory"},
 	},
 	{
-		Name: "codec.set", Asks: "/codec", Doc: "have nodes encode log entries with another codec, without a restart",
-		Mechanism: "faults codec.switch on these nodes are healed, and from the next log entry on the target encodes with the codec",
-		Probe:     "the codec that each node tells",
+		Name: "codec.set", Asks: "/codec", Doc: "switch the codec of log entries, without a restart",
+		Mechanism: "codec.switch faults on these nodes are healed, and the target uses the codec for new log entries",
+		Probe:     "the codec that each node reports",
 		Example:   "{codec: binary}", On: "all", Params: []Param{
 			{Name: "codec", Type: Word, Required: true, Words: []string{"binary", "protobuf", "json", "xml", "gob", "msgpack", "avro"}, Doc: "codec of new entries; the nodes can read all of them"},
 		},
 	},
 	{
-		Name: "collector.set", Asks: "/collector", Doc: "give the garbage collector of nodes other settings, without a restart",
+		Name: "collector.set", Asks: "/collector", Doc: "change the nodes' GC settings, without a restart",
 		Mechanism: "the target sets GOGC and GOMEMLIMIT of its own runtime",
-		Probe:     "the settings that each node's runtime tells",
+		Probe:     "the settings that each node's runtime reports",
 		Example:   "{on: leader, gogc: 400}", On: "all", Params: []Param{gogc, memory}, AnyOf: []string{"gogc", "memory"},
 	},
 	{
-		Name: "load.thin", Doc: "offer less load from then on",
+		Name: "load.thin", Doc: "shed load for the rest of the run",
 		Mechanism: "the load generator sends at a lower rate; in a closed loop, some clients stop",
-		Probe:     "the operations that were due afterwards, by the history",
+		Probe:     "the request rate in the history after the fix",
 		Example:   "{to: 50%}", Params: []Param{
-			{Name: "to", Type: Percent, Required: true, Min: "1%", Max: "99%", Doc: "share of the scenario's load that is left"},
+			{Name: "to", Type: Percent, Required: true, Min: "1%", Max: "99%", Doc: "share of the scenario's load that remains"},
 		},
 	},
 }
 
 // Settings of a Go program's collector.
 var (
-	gogc   = Param{Name: "gogc", Type: Count, Min: "1", Max: "10k", Doc: "GOGC: the percentage by which the heap may grow before the next collection"}
-	memory = Param{Name: "memory", Type: ByteSize, Min: "1MiB", Max: "64TiB", Doc: "GOMEMLIMIT: the memory above which the collector runs more often"}
+	gogc = Param{Name: "gogc", Type: Count, Min: "1", Max: "10k", Doc: "GOGC: the heap growth, in percent, " +
+		"that triggers the next GC cycle"}
+	memory = Param{Name: "memory", Type: ByteSize, Min: "1MiB", Max: "64TiB", Doc: "GOMEMLIMIT: " +
+		"the memory use above which the GC runs more often"}
 )
 
 // FixNamed returns the kind of fix called name.
@@ -118,7 +122,7 @@ func FixNamed(name string) (FixKind, bool) {
 // limits are the parameters of faults that a fix can raise.
 var limits = map[string]string{"cpu.quota": "percent", "net.rate": "limit", "disk.rate": "limit", "disk.iops": "limit", "memory.limit": "limit"}
 
-// LimitOf returns the parameter of a kind of fault that is its limit; false if it is none.
+// LimitOf returns the parameter that holds the limit of a kind of fault, and whether the kind has one.
 func LimitOf(kind string) (Param, bool) {
 	k, _ := KindNamed(kind)
 	i := slices.IndexFunc(k.Params, func(p Param) bool { return p.Name == limits[kind] })
@@ -128,7 +132,7 @@ func LimitOf(kind string) (Param, bool) {
 	return k.Params[i], true
 }
 
-// Limits are the kinds of faults that are limits, in their order.
+// Limits returns the kinds of faults that set a limit, in the order of [Kinds].
 func Limits() (names []string) {
 	for _, k := range Kinds {
 		if _, ok := limits[k.Name]; ok {
@@ -138,23 +142,24 @@ func Limits() (names []string) {
 	return names
 }
 
-// Thin says which share of a load is offered from a time on.
+// A Thin reduces the offered load from a time on.
 type Thin struct {
 	At time.Duration `json:"at_ns"`
-	To float64       `json:"to"` // 0..1 of the whole load
+	To float64       `json:"to"` // remaining share of the load, 0..1
 }
 
-// FixesMarkdown is the table of all fixes, for docs/reference/scenario.md.
+// FixesMarkdown returns the tables of fixes for docs/reference/scenario.md.
 func FixesMarkdown() string {
 	var b strings.Builder
-	b.WriteString("| fix | does | seen by |\n|---|---|---|\n")
+	b.WriteString("| fix | effect | verified by |\n|---|---|---|\n")
 	for _, k := range FixKinds {
 		b.WriteString("| `" + k.Name + ": " + k.Example + "` | " + k.Doc + " | " + k.Probe + " |\n")
 	}
-	b.WriteString("\n| word | of | means |\n|---|---|---|\n")
-	b.WriteString("| `fault` | `limit.raise`, `fault.heal` | the fault's number in the file, as `f1`; it must be in force then |\n")
-	b.WriteString("| `on` | " + strings.Join(fixesWith(func(k FixKind) bool { return k.On != "" }), ", ") + " | nodes, as for faults |\n")
-	b.WriteString("| `config` | `node.restart` | settings of the target as in `target.config`, but for `log` and `shards` |\n")
+	b.WriteString("\n| parameter | fixes | meaning |\n|---|---|---|\n")
+	b.WriteString("| `fault` | `limit.raise`, `fault.heal` | id of an active fault, such as `f1` |\n")
+	b.WriteString("| `on` | " + strings.Join(fixesWith(func(k FixKind) bool { return k.On != "" }), ", ") +
+		" | node selector, as for faults |\n")
+	b.WriteString("| `config` | `node.restart` | settings as in `target.config`, except `log` and `shards` |\n")
 	seen := map[string]bool{}
 	for _, k := range FixKinds {
 		for _, p := range k.Params {

@@ -2,7 +2,7 @@ package plan
 
 import "slices"
 
-// A Type says how a parameter is written in a scenario and stored in [Params].
+// A Type determines how a parameter is written in a scenario and stored in [Params].
 type Type string
 
 // Parameter types. A stored key is the parameter's name plus the type's suffix.
@@ -21,18 +21,18 @@ const (
 
 	Durations Type = "durations" // "5ms, 20ms" → name, string; see [ParseDurations]
 
-	// Limit is for a fix only: it is written and stored as the limit of its fault, see [LimitOf].
+	// Limit is only for fixes. It has the type of the limit that the fix raises; see [LimitOf].
 	Limit Type = "limit"
 )
 
-// Worse says in which direction of a parameter a fault gets worse. A [Profile]
-// scales every parameter that has one.
+// Worse is the direction in which a parameter makes a fault more severe. A [Profile] scales every parameter that has
+// one.
 type Worse string
 
 // Directions.
 const (
 	Higher Worse = "higher" // severity 50% halves it
-	Lower  Worse = "lower"  // severity 50% doubles it: a limit
+	Lower  Worse = "lower"  // severity 50% doubles it, as for a limit
 )
 
 // A Param is one parameter of a fault kind.
@@ -41,45 +41,44 @@ type Param struct {
 	Type     Type
 	Required bool
 	Default  string   // as written in a scenario; "" for none
-	Words    []string // of a Word; nil means any
+	Words    []string // allowed values of a Word; nil means any
 	Min, Max string   // inclusive bounds as written; "" for none
-	With     []string // it is only for a fault that has one of these, too
-	Needs    string   // a fault that has it must have that, too
-	Unless   string   // another way to say it: where that is given, this has no default
-	Worse    Worse    // which way the fault gets worse, if its profile scales this
+	With     []string // parameters of which one must be set with this one
+	Needs    string   // parameter that must be set with this one
+	Unless   string   // alternative parameter; if that is set, this one has no default
+	Worse    Worse    // direction in which a profile scales it; "" if none does
 	Doc      string
 }
 
-// Where says which selectors a kind takes.
+// Where is the set of selectors that a kind of fault accepts.
 type Where string
 
-// Places of a fault.
+// Sets of selectors.
 const (
 	OnNodes Where = "on"      // on: SELECTOR
 	Links   Where = "from,to" // from: SELECTOR, to: SELECTOR
 	Cut     Where = "cut"     // from/to, or split: "n1 | n2,n3"
 )
 
-// A Kind is a fault that a scenario can name: its vocabulary, without mechanism.
-// The mechanisms are in package faults, whose table has one row for each Kind.
+// A Kind describes a fault that a scenario can name: its parameters and documentation. Package faults has the
+// implementation, in one table row for each Kind.
 type Kind struct {
 	Name      string
 	Doc       string
-	Providers []string // the words of `provider`, in order of preference; package faults has what they stand for
-	Mechanism string   // how it is done; for the docs
-	Probe     string   // how its dose is measured, independently of that; for the docs
-	Met       string   // when a node runs into it, if it may not; for the docs
-	Asks      string   // request that the target's nodes must serve on their admin socket, for faults that only the program itself can give
-	Instead   string   // what has nearly the same effect on programs that do not
+	Providers []string // values of `provider`, in order of preference
+	Mechanism string   // how it is implemented; for the docs
+	Probe     string   // how it is verified, independently of the mechanism; for the docs
+	Met       string   // condition under which it affects a node, if any; for the docs
+	Asks      string   // path that the admin socket must serve, if the target injects the fault itself
+	Instead   string   // closest alternative for targets that do not serve Asks
 	Where     Where
 	Params    []Param
 	Instant   bool     // needs no `for`
-	OneOf     []string // parameters of which exactly one is to be given
-	AnyOf     []string // of which at least one is
+	OneOf     []string // parameters of which exactly one is required
+	AnyOf     []string // parameters of which at least one is required
 }
 
-// Kinds is the vocabulary of faults. Parser, schema, docs and doctor are loops over it.
-// Each family has a file of its own.
+// Kinds lists all faults, one file per family. The parser, the schema, the docs and doctor are derived from it.
 var Kinds = withTraceOptions(slices.Concat(
 	netKinds, netTCPKinds, cpuKinds, diskKinds, memoryKinds, processKinds, clockKinds, serverKinds, neighbourKinds,
 ))
@@ -94,9 +93,8 @@ func KindNamed(name string) (Kind, bool) {
 	return Kind{}, false
 }
 
-// Providers are the mechanisms of each kind, in order of preference: the words
-// of `provider`. Package faults has them; here are only their names, so that a
-// file with another one is refused on any system. A test there compares.
+// Providers maps each kind to the values of `provider`, in order of preference, so that scenarios can be validated on
+// any OS. A test in package faults compares them with the implementations.
 var Providers = func() map[string][]string {
 	all := map[string][]string{}
 	for _, k := range Kinds {

@@ -1,19 +1,22 @@
 package plan
 
 const (
-	slowfs   = "slowfs, a FUSE file system over the node's data, mounted in the node's mount namespace"
-	orTrap   = "; or `provider: seccomp`, which intercepts the target's system calls, for targets that run without slowfs"
-	orDelay  = "; or `provider: dm-delay`, the device mapper below a file system that only this node uses: for fsync or read, in whole milliseconds. Its delays are too long by up to one tick of the kernel, or by up to an eighth if they are longer than 63 ticks"
+	slowfs  = "slowfs, a FUSE file system over the node's data, mounted in the node's mount namespace"
+	orTrap  = "; or `provider: seccomp`, which intercepts the target's system calls, for targets that run without slowfs"
+	orDelay = "; or `provider: dm-delay`, the device mapper below a dedicated file system: for fsync or read, " +
+		"in whole milliseconds. Its delays overshoot by up to one kernel tick, or by up to an eighth above 63 ticks"
 	orFlakey = "; or `provider: dm-flakey`, the device mapper: all writes to the node's device fail with EIO, which fsync returns"
-	orBlock  = "; or `provider: io.max` (cgroup v2) or `blkio.throttle` (v1), for op: read or op: write, if the node has an ext4 of its own on a loop device. These limit the I/O that the node's processes themselves request of the device, in steps of a tenth of a second. On v1 that is direct I/O and what an fsync writes back, not what the kernel writes back later"
-	perCall  = ". With slowfs and seccomp, each read or write call of a program counts as one operation, however many requests the kernel splits it into. For mmap and io_uring, and with all other providers, each request counts"
-	silent   = ". The node sends nothing from before the kill until it is restarted: no FIN, no RST, " +
+	orBlock  = "; or `provider: io.max` (cgroup v2) or `blkio.throttle` (v1), for op: read or op: write, on a " +
+		"dedicated ext4 on a loop device. These limit the I/O that the node's processes submit to the device, " +
+		"in steps of 100 ms. On v1 that covers direct I/O and writeback by fsync, but not background writeback"
+	perCall = ". With slowfs and seccomp, each read or write call of a program counts as one operation, however many requests the kernel splits it into. For mmap and io_uring, and with all other providers, each request counts"
+	silent  = ". The node sends nothing from before the kill until it is restarted: no FIN, no RST, " +
 		"no reply to a new connection. Afterwards it resets its old connections, as a rebooted machine does"
 	silenceProbe = "; connection attempts from the clients' namespace, which must get no reply while the node is down" +
 		"; and the time until the node has a new process"
-	restartDoc = "time from the end of the node's last process until the node is started again; " +
-		"if absent, it is started when the fault ends"
-	diskProbe = "on a small file beside the node's data, from outside the node's program"
+	restartDoc = "downtime, from the exit of the node's last process to the restart; " +
+		"default: until the fault ends"
+	diskProbe = "on a small file in the node's data directory, from a separate process"
 )
 
 // Classes of file operations.
@@ -22,50 +25,53 @@ var diskOps = []string{"fsync", "write", "read", "open", "rename", "all"}
 // diskKinds are the faults of storage.
 var diskKinds = []Kind{
 	{
-		Name: "disk.delay", Doc: "make a node's file operations slow",
+		Name: "disk.delay", Doc: "add latency to a node's file operations",
 		Providers: []string{"fuse", "seccomp", "dm-delay"},
 		Mechanism: slowfs + orTrap + orDelay + perCall,
 		Probe:     "the same operation " + diskProbe,
-		Met:       "the node's program does such an operation during the fault",
+		Met:       "the target performs such an operation during the fault",
 		Where:     OnNodes, OneOf: []string{"add", "trace"}, Params: []Param{
-			{Name: "op", Type: Word, Default: "fsync", Words: diskOps, Doc: "class of operation; fsync includes fdatasync"},
-			{Name: "add", Type: Duration, Min: "100us", Max: "60s", Worse: Higher, Doc: "delay added to each operation"},
-			{Name: "jitter", With: []string{"add"}, Type: Duration, Max: "60s", Worse: Higher, Doc: "how much delays vary around add, see dist"},
+			{Name: "op", Type: Word, Default: "fsync", Words: diskOps, Doc: "operation class; fsync includes fdatasync"},
+			{Name: "add", Type: Duration, Min: "100us", Max: "60s", Worse: Higher, Doc: "latency added to each operation"},
+			{Name: "jitter", With: []string{"add"}, Type: Duration, Max: "60s", Worse: Higher, Doc: "variation of the delay around add; see dist"},
 			{Name: "dist", With: []string{"jitter"}, Type: Word, Default: "uniform", Words: []string{"uniform", "normal", "pareto"}, Doc: "distribution of the jitter. uniform: add ± jitter; normal: jitter is the standard deviation; pareto: a heavy tail that only adds, 0.6 times jitter at the median and twice on average"},
-			{Name: "trace", Type: Durations, Min: "100us", Max: "60s", Doc: "recorded delays in place of add, one for each operation, repeated from the start when they run out; @FILE reads them from a file"},
+			{Name: "trace", Type: Durations, Min: "100us", Max: "60s", Doc: "recorded delays instead of add, one per operation, replayed in a loop; @FILE reads them from a file"},
 		},
 	},
 	{
 		Name: "disk.hang", Doc: "make a node's file operations hang",
 		Providers: []string{"fuse", "seccomp"},
 		Mechanism: slowfs + orTrap + perCall,
-		Probe:     "an operation " + diskProbe + ", which must not return, while an operation of another class, or one on the underlying disk, must",
-		Met:       "the node's program does such an operation during the fault",
-		Where:     OnNodes, Params: []Param{
-			{Name: "op", Type: Word, Default: "fsync", Words: diskOps, Doc: "class of operation; fsync includes fdatasync"},
-			{Name: "each", Type: Duration, Min: "10ms", Max: "60s", Doc: "how long each operation hangs; if absent, until the fault ends"},
+		Probe: "an operation " + diskProbe +
+			", which must block, while an operation of another class, or one on the underlying disk, must return",
+		Met:   "the target performs such an operation during the fault",
+		Where: OnNodes, Params: []Param{
+			{Name: "op", Type: Word, Default: "fsync", Words: diskOps, Doc: "operation class; fsync includes fdatasync"},
+			{Name: "each", Type: Duration, Min: "10ms", Max: "60s", Doc: "duration of each hang; default: until the fault ends"},
 		},
 	},
 	{
-		Name: "disk.rate", Doc: "limit the bytes that a node reads and writes per second",
+		Name: "disk.rate", Doc: "limit a node's disk throughput",
 		Providers: []string{"fuse", "io.max", "blkio.throttle"},
-		Mechanism: slowfs + ": each operation waits for as long as the operations before it take at the limit" + orBlock,
-		Probe:     "trains of operations " + diskProbe + ", which give bytes per second; with io.max and blkio.throttle the probe runs in the node's cgroup and bypasses the cache",
-		Met:       "the node's program itself reaches the limit (with slowfs)",
-		Where:     OnNodes, Params: []Param{
+		Mechanism: slowfs + ": operations queue and are released at the limit" + orBlock,
+		Probe: "bursts of operations " + diskProbe +
+			"; with io.max and blkio.throttle the probe runs in the node's cgroup and bypasses the page cache",
+		Met:   "the target itself reaches the limit (with slowfs)",
+		Where: OnNodes, Params: []Param{
 			{Name: "limit", Type: ByteRate, Required: true, Min: "4KiB/s", Max: "1GiB/s", Worse: Lower, Doc: "bytes per second"},
 			{Name: "op", Type: Word, Default: "all", Words: []string{"read", "write", "all"}, Doc: "operations that count; all: reads and writes share one limit"},
 		},
 	},
 	{
-		Name: "disk.iops", Doc: "limit a node's file operations per second",
+		Name: "disk.iops", Doc: "limit a node's IOPS",
 		Providers: []string{"fuse", "io.max", "blkio.throttle"},
-		Mechanism: slowfs + ": each operation waits for as long as the operations before it take at the limit" + orBlock + perCall,
-		Probe:     "trains of operations " + diskProbe + ", which give operations per second; with io.max and blkio.throttle the probe runs in the node's cgroup and bypasses the cache",
-		Met:       "the node's program itself reaches the limit (with slowfs)",
-		Where:     OnNodes, Params: []Param{
+		Mechanism: slowfs + ": operations queue and are released at the limit" + orBlock + perCall,
+		Probe: "bursts of operations " + diskProbe +
+			"; with io.max and blkio.throttle the probe runs in the node's cgroup and bypasses the page cache",
+		Met:   "the target itself reaches the limit (with slowfs)",
+		Where: OnNodes, Params: []Param{
 			{Name: "limit", Type: Count, Required: true, Min: "1", Max: "10k", Worse: Lower, Doc: "operations per second"},
-			{Name: "op", Type: Word, Default: "all", Words: []string{"fsync", "write", "read", "all"}, Doc: "class of operation that counts; all: all classes share one limit"},
+			{Name: "op", Type: Word, Default: "all", Words: []string{"fsync", "write", "read", "all"}, Doc: "operation class that counts; all: all classes share one limit"},
 		},
 	},
 	{
@@ -73,31 +79,33 @@ var diskKinds = []Kind{
 		Providers: []string{"fuse", "seccomp", "dm-flakey"},
 		Mechanism: slowfs + orTrap + "; the failed operation has no effect" + orFlakey + perCall + ". A program that reads a file through mmap, as the library for kvserver's log does, gets SIGBUS instead of an error when a read fails (op: read or all), and crashes",
 		Probe:     "the share of operations that fail with this error, " + diskProbe,
-		Met:       "an operation of the node's program fails",
+		Met:       "an operation of the target fails",
 		Where:     OnNodes, OneOf: []string{"percent", "after"}, Params: []Param{
-			{Name: "op", Type: Word, Default: "fsync", Words: diskOps, Doc: "class of operation; fsync includes fdatasync"},
+			{Name: "op", Type: Word, Default: "fsync", Words: diskOps, Doc: "operation class; fsync includes fdatasync"},
 			{Name: "errno", Type: Word, Default: "EIO", Words: []string{"EIO", "ENOSPC", "EROFS"}, Doc: "error that the operations return"},
 			{Name: "percent", Type: Percent, Min: "1%", Max: "100%", Worse: Higher, Doc: "probability that an operation fails"},
 			{Name: "after", Type: Count, Min: "0", Max: "1M", Doc: "number of operations that succeed before all later ones fail; the probe's operations count, too"},
 		},
 	},
 	{
-		Name: "disk.full", Doc: "fill a node's disk: operations that make a file longer fail with ENOSPC",
+		Name: "disk.full", Doc: "fill a node's disk: operations that grow a file fail with ENOSPC",
 		Providers: []string{"fuse"},
 		Mechanism: slowfs,
-		Probe:     "appends to a small file beside the node's data, from outside the node's program; and the free space that statfs reports",
-		Met:       "the node's program needs new space. kvserver allocates each file of its log, of `target.config.segment_bytes`, when it begins the file, so it needs new space only when one is full",
-		Where:     OnNodes, Params: []Param{
-			{Name: "free", Type: ByteSize, Default: "0B", Max: "1TiB", Doc: "space that is left to write; the probe's bytes count, too"},
+		Probe:     "appends to a small file in the node's data directory, and the free space that statfs reports",
+		Met: "the target allocates new space. kvserver preallocates each log segment " +
+			"(`target.config.segment_bytes`), so it needs new space only when a segment is full",
+		Where: OnNodes, Params: []Param{
+			{Name: "free", Type: ByteSize, Default: "0B", Max: "1TiB", Doc: "remaining free space; the probe's bytes count, too"},
 		},
 	},
 	{
-		Name: "disk.torn", Doc: "fail the power in the middle of a write: only a prefix of each file's last write survives, if that write was not fsynced; earlier writes survive whole",
+		Name: "disk.torn", Doc: "tear a write by a power failure: only a prefix of each file's last write survives, " +
+			"unless it was fsynced; earlier writes survive whole",
 		Providers: []string{"fuse"},
 		Mechanism: slowfs + ", which journals unsynced writes as for power.loss; the node is killed and its disk is " +
 			"mounted again. All file names survive. A write that a later truncation cut into is not torn" + silent,
-		Probe: "a file of known content beside the node's data, read back afterwards" + silenceProbe,
-		Met:   "the node's program has written data that it has not fsynced",
+		Probe: "a canary file in the node's data directory, read back afterwards" + silenceProbe,
+		Met:   "the target has written data that it has not fsynced",
 		Where: OnNodes, Instant: true, Params: []Param{
 			{Name: "prefix", Type: Percent, Default: "50%", Min: "0%", Max: "99%", Doc: "share of the last write that survives, in whole sectors of 512 bytes"},
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},
@@ -106,12 +114,12 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.corrupt", Doc: "flip bits in the data that a node reads; the data on the disk stays intact",
 		Providers: []string{"fuse"},
-		Mechanism: slowfs + "; the kernel's cache of the node's files is dropped, so that the node reads them from the disk again",
-		Probe:     "a file of known content beside the node's data, read again and again, bypassing the cache",
-		Met:       "the node's program reads from its disk. kvserver does so when it starts: add a process.restart",
+		Mechanism: slowfs + "; the page cache of the node's files is dropped, so that the node reads them again",
+		Probe:     "repeated uncached reads of a canary file in the node's data directory",
+		Met:       "the target reads from its disk. kvserver does so when it starts: add a process.restart",
 		Where:     OnNodes, Params: []Param{
-			{Name: "percent", Type: Percent, Required: true, Min: "1%", Max: "100%", Worse: Higher, Doc: "probability that a read from the disk is damaged"},
-			{Name: "bits", Type: Count, Default: "1", Min: "1", Max: "1k", Doc: "number of bits flipped in each damaged read, at random places"},
+			{Name: "percent", Type: Percent, Required: true, Min: "1%", Max: "100%", Worse: Higher, Doc: "probability that a disk read is corrupted"},
+			{Name: "bits", Type: Count, Default: "1", Min: "1", Max: "1k", Doc: "bits flipped in each corrupted read, at random offsets"},
 		},
 	},
 	{
@@ -139,9 +147,10 @@ var diskKinds = []Kind{
 			"synced. A rename survives whole or not at all, with the earlier changes that it builds on. " +
 			"This is all that POSIX guarantees: a loss that needs it is a gap against POSIX, not a loss on common " +
 			"file systems. The verdict says which it is, from the measured values `strict_only_n` (names that only " +
-			"this model took) and `default_lost_n` (files and names that `ordered` takes, too)",
-		Probe: "files beside the node's data, whose fsyncs save nothing of the node's: fsynced bytes must be there " +
-			"afterwards, and others must not (with ext4 they may be, if the kernel wrote them back by itself)" +
+			"this model lost) and `default_lost_n` (files and names that `ordered` loses, too)",
+		Probe: "canary files in the node's data directory, whose fsyncs save nothing of the node's: " +
+			"fsynced bytes must survive, " +
+			"and others must not (with ext4 they may, after background writeback)" +
 			silenceProbe,
 		Where: OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},
@@ -151,14 +160,16 @@ var diskKinds = []Kind{
 		},
 	},
 	{
-		Name: "disk.contend", Doc: "run a neighbour that writes and fsyncs on the device of the node's disk",
+		Name: "disk.contend", Doc: "run a noisy neighbour that writes and fsyncs on the node's disk device",
 		Providers: []string{"tenant"},
-		Mechanism: "a helper process in a cgroup of its own, with its own files on the file system that holds the node's data",
-		Probe:     "the bytes that the neighbour wrote, as the kernel counts them; and the latency of fsync on that device before and during the fault",
-		Where:     OnNodes, Params: []Param{
-			{Name: "rate", Type: Count, Required: true, Min: "1", Max: "100k", Worse: Higher, Doc: "writes with fsync per second, or as many as the device can do"},
+		Mechanism: "a load process in a separate cgroup, " +
+			"with its own files on the file system that holds the node's data",
+		Probe: "the bytes that the kernel counts for the neighbour, " +
+			"and fsync latency on that device before and during the fault",
+		Where: OnNodes, Params: []Param{
+			{Name: "rate", Type: Count, Required: true, Min: "1", Max: "100k", Worse: Higher, Doc: "fsynced writes per second, up to the device's capacity"},
 			{Name: "size", Type: ByteSize, Default: "64KiB", Min: "4KiB", Max: "16MiB", Doc: "size of each write"},
-			{Name: "workers", Type: Count, Default: "4", Min: "1", Max: "64", Doc: "number of writes at the same time"},
+			{Name: "workers", Type: Count, Default: "4", Min: "1", Max: "64", Doc: "number of concurrent writes"},
 		},
 	},
 }

@@ -5,12 +5,11 @@ import (
 	"time"
 )
 
-// A Refusal says why a provider cannot give what a fault asks for, although its
-// kind allows it.
+// A Refusal explains why a provider does not support a parameter value that is valid for its kind of fault.
 type Refusal struct {
-	Param string // whose value it is
+	Param string // name of the unsupported parameter
 	Why   string
-	Cure  string // what to write: alternatives with ", or " between them
+	Cure  string // remedy: alternative settings, separated by ", or "
 }
 
 // A limitation is a value that a provider cannot take.
@@ -39,12 +38,12 @@ var limitations = map[string]map[string][]limitation{
 	}},
 	"disk.error": {"dm-flakey": {
 		{Refusal{"op", "other operations may be served by the kernel's cache and never reach the device", "op: fsync, or provider: fuse"}, notIn("op", "", "fsync")},
-		{Refusal{"errno", "a failing device gives EIO only", "errno: EIO, or provider: fuse"}, notIn("errno", "", "EIO")},
+		{Refusal{"errno", "a failing device returns only EIO", "errno: EIO, or provider: fuse"}, notIn("errno", "", "EIO")},
 		{Refusal{"percent", "dm-flakey fails all writes or none", "percent: 100%, or provider: fuse"}, func(p Params) bool { return p.Float("percent") != 100 }},
 	}},
 	"cpu.quota": {"freezer2": {
 		{
-			Refusal{"burst", "a freezer cannot save up unused CPU time", "no burst, or no provider"},
+			Refusal{"burst", "a freezer cannot accumulate unused CPU time", "no burst, or no provider"},
 			func(p Params) bool { return p.Duration("burst") > 0 },
 		},
 		{
@@ -60,25 +59,23 @@ var limitations = map[string]map[string][]limitation{
 	}},
 	"net.delay": {"netem": {
 		{Refusal{"trace", "netem draws random delays and cannot replay recorded ones", otherNet}, func(p Params) bool { return p.Has("trace") }},
-		{Refusal{"order", "with netem, packets overtake each other when their delay varies", "order: free, or provider: wire"}, func(p Params) bool { return p.String("order") == "keep" && p.Duration("jitter") > 0 }},
-		{Refusal{"corr", "netem's correlated delays vary less than asked for (Jurgelionis et al., ICCCN 2011)", otherNet}, func(p Params) bool { return p.Float("corr") > 0 }},
+		{Refusal{"order", "netem reorders packets when their delay varies", "order: free, or provider: wire"}, func(p Params) bool { return p.String("order") == "keep" && p.Duration("jitter") > 0 }},
+		{Refusal{"corr", "netem's correlated delays vary less than requested (Jurgelionis et al., ICCCN 2011)", otherNet}, func(p Params) bool { return p.Float("corr") > 0 }},
 	}},
 	"net.loss": {"netem": {
-		{Refusal{"every", "netem loses packets at random and does not count them", otherNet}, func(p Params) bool { return p.Float("every") > 0 }},
-		{Refusal{"first", "netem loses packets at random and does not count them", otherNet}, func(p Params) bool { return p.Float("first") > 0 }},
+		{Refusal{"every", "netem drops packets at random and does not count them", otherNet}, func(p Params) bool { return p.Float("every") > 0 }},
+		{Refusal{"first", "netem drops packets at random and does not count them", otherNet}, func(p Params) bool { return p.Float("first") > 0 }},
 	}},
 }
 
-// FreezerPeriod is the shortest enforcement period of a quota that a freezer gives.
+// FreezerPeriod is the shortest period of a CPU quota that a freezer can enforce.
 const FreezerPeriod = 4 * time.Millisecond
 
-// HighSleep is how long memory.high makes a process that exceeds it by far sleep at a
-// time (MEMCG_MAX_HIGH_DELAY_JIFFIES in the kernel's mm/memcontrol.c). Only death
-// ends it sooner.
+// HighSleep is the length of each sleep of a process that is far above memory.high (MEMCG_MAX_HIGH_DELAY_JIFFIES in the
+// kernel's mm/memcontrol.c). Only a fatal signal ends it sooner.
 const HighSleep = 2 * time.Second
 
-// HighStall reports whether memory.high can give a stall of this length, or one that
-// is longer by less than a meter would notice.
+// HighStall reports whether memory.high can cause a stall of this length, within the meter's tolerance.
 func HighStall(length time.Duration) bool {
 	over := (HighSleep - length%HighSleep) % HighSleep
 	return over <= max(length*15/100, 20*time.Millisecond)
@@ -92,7 +89,10 @@ const (
 // A device has a limit for each direction, and knows nothing of other operations.
 var (
 	deviceLimits = []limitation{{
-		Refusal{"op", "a device has one limit for reads and one for writes, none for both together or for other operations", "op: read, or op: write, or provider: fuse"},
+		Refusal{
+			"op", "a block device has separate read and write limits, and none for other operations",
+			"op: read, or op: write, or provider: fuse",
+		},
 		func(p Params) bool { return p.String("op") != "read" && p.String("op") != "write" },
 	}}
 	// io.max refuses 1.
@@ -102,7 +102,7 @@ var (
 	}, func(p Params) bool { return p.Float("limit") < 2 }}}
 )
 
-// Cannot says why a provider cannot give what a fault of a kind asks for; nil if it can.
+// Cannot returns why a provider does not support these parameters, or nil if it does.
 func Cannot(kind, provider string, p Params) *Refusal {
 	for _, l := range limitations[kind][provider] {
 		if l.holds(p) {

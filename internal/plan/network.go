@@ -2,10 +2,10 @@ package plan
 
 import "time"
 
-// Network is the healthy state of every link; the zero value is the bare bridge.
-// Faults come on top of it, and a baseline is measured with it.
+// Network is the fault-free state of every link; the zero value is the bare bridge. It applies during the baseline, and
+// faults add to it.
 type Network struct {
-	Profile    string        `json:"profile,omitempty"`  // of Profiles, which gives what is not said
+	Profile    string        `json:"profile,omitempty"`  // name in NetworkProfiles; supplies defaults
 	Delay      time.Duration `json:"delay_ns,omitempty"` // one way, added on every directed pair
 	Jitter     time.Duration `json:"jitter_ns,omitempty"`
 	Rate       int64         `json:"rate_bits_per_s,omitempty"`
@@ -14,14 +14,13 @@ type Network struct {
 	MTU        int           `json:"mtu,omitempty"`        // default 1500
 }
 
-// A NetworkProfile is a kind of healthy network that has a name.
+// A NetworkProfile is a named preset for [Network].
 type NetworkProfile struct {
 	Name, Doc, Source string
 	Delay, Jitter     time.Duration // one way
 }
 
-// NetworkProfiles are those that a scenario can name. Half of a published median
-// round trip is the delay of one way.
+// NetworkProfiles are the presets that a scenario can name. Each one-way delay is half of a published median RTT.
 var NetworkProfiles = []NetworkProfile{
 	{
 		Name: "lan", Doc: "nodes in one data centre", Delay: 120 * time.Microsecond,
@@ -37,7 +36,7 @@ var NetworkProfiles = []NetworkProfile{
 	},
 }
 
-// WithProfile returns n with what it does not say taken from its profile.
+// WithProfile returns n with unset fields filled in from its profile.
 func (n Network) WithProfile() Network {
 	for _, p := range NetworkProfiles {
 		if p.Name == n.Profile {

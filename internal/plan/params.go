@@ -6,9 +6,8 @@ import (
 	"time"
 )
 
-// Params are a fault's dose: names with their unit, as "add_ns", "percent",
-// "limit_bits_per_s", "op". Values are numbers, strings or booleans, so that a
-// plan, an event and a result hold the very same words.
+// Params are a fault's parameters, keyed by name and unit: "add_ns", "percent", "limit_bits_per_s", "op". Values are
+// numbers, strings or booleans, so that plans, events and results store them identically.
 type Params map[string]any
 
 // Duration returns the parameter name+"_ns", or 0.
@@ -29,7 +28,7 @@ func (p Params) Float(name string) float64 {
 	return 0
 }
 
-// String returns a word, or "".
+// String returns a string, or "".
 func (p Params) String(name string) string { s, _ := p[name].(string); return s }
 
 // Bool returns a flag, or false.

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// PutOff returns a plan in which what comes from a time on comes later, the end of a phase
-// or a fault at that time too.
+// PutOff returns a copy of the plan in which every time at or after from, including ends of phases and faults, is
+// postponed.
 func (p *Plan) PutOff(from, by time.Duration) *Plan {
 	out := *p
 	move := func(times ...*time.Duration) {

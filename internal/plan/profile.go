@@ -6,25 +6,25 @@ import (
 	"time"
 )
 
-// A Profile is how severe a fault is over its time: 1 is its dose as written, 0
-// is healthy. One of Ramp, Step, Sine, Flap and Trace is set.
+// A Profile is a fault's severity over time: 1 is the fault as written, 0 is no fault. Exactly one of Ramp, Step, Sine,
+// Flap and Trace is set.
 type Profile struct {
-	Ramp  time.Duration `json:"ramp_ns,omitempty"`  // rise from nothing to the full dose in this time, and stay there
-	Step  int           `json:"step,omitempty"`     // so many equal steps up to the full dose,
-	Every time.Duration `json:"every_ns,omitempty"` // each of this length
-	Sine  time.Duration `json:"sine_ns,omitempty"`  // go from nothing to the full dose and back, once in this time
-	Flap  time.Duration `json:"flap_ns,omitempty"`  // alternate between the full dose and nothing, once in this time,
-	Duty  float64       `json:"duty,omitempty"`     // on for this share of it, 0..1
-	Trace []Point       `json:"trace,omitempty"`    // a recorded course; the last point lasts
+	Ramp  time.Duration `json:"ramp_ns,omitempty"`  // time to rise from 0 to 1; severity then stays at 1
+	Step  int           `json:"step,omitempty"`     // number of equal steps up to 1
+	Every time.Duration `json:"every_ns,omitempty"` // length of each step
+	Sine  time.Duration `json:"sine_ns,omitempty"`  // period of a wave from 0 to 1 and back
+	Flap  time.Duration `json:"flap_ns,omitempty"`  // period of alternating between 1 and 0
+	Duty  float64       `json:"duty,omitempty"`     // share of the Flap period at 1, 0..1
+	Trace []Point       `json:"trace,omitempty"`    // recorded severities; the last one persists
 }
 
-// A Point of a trace: so severe from this time on, counted from the fault's start.
+// A Point of a trace sets the severity from a time on, counted from the fault's start.
 type Point struct {
 	At       time.Duration `json:"at_ns"`
 	Severity float64       `json:"severity"`
 }
 
-// String writes a profile as a scenario does, without braces.
+// String formats a profile in scenario syntax, without braces.
 func (p *Profile) String() string {
 	switch {
 	case p.Ramp > 0:
@@ -43,8 +43,7 @@ func (p *Profile) String() string {
 // levels, half a sine too.
 const grain = 20
 
-// At returns the severity at a time from the fault's start, and when it is to
-// be asked again; 0 says never.
+// At returns the severity at a time since the fault's start, and the time of the next change, or 0 if there is none.
 func (p *Profile) At(t time.Duration) (severity float64, until time.Duration) {
 	switch {
 	case p == nil:
@@ -76,8 +75,7 @@ func (p *Profile) At(t time.Duration) (severity float64, until time.Duration) {
 	return severity, 0
 }
 
-// Steady returns until when the severity stays what it is at a time, or most if that
-// is sooner.
+// Steady returns the time until which the severity stays constant, but no later than most.
 func (p *Profile) Steady(t, most time.Duration) time.Duration {
 	severity, until := p.At(t)
 	for until > 0 && until < most {
@@ -98,7 +96,7 @@ func climb(t, level time.Duration, levels int) (float64, time.Duration) {
 	return float64(i) / float64(levels), time.Duration(i) * level
 }
 
-// Peak is the highest severity, at which the dose is measured.
+// Peak returns the highest severity, at which the fault is measured.
 func (p *Profile) Peak() float64 {
 	if p == nil || p.Trace == nil {
 		return 1
@@ -110,8 +108,7 @@ func (p *Profile) Peak() float64 {
 	return peak
 }
 
-// OnOff reports whether the profile knows only nothing and the full dose, which
-// any fault can give.
+// OnOff reports whether the profile uses only severities 0 and 1, which every kind of fault supports.
 func (p *Profile) OnOff() bool {
 	for _, point := range p.Trace {
 		if point.Severity != 0 && point.Severity != 1 {
@@ -121,7 +118,7 @@ func (p *Profile) OnOff() bool {
 	return p.Flap > 0 || p.Trace != nil
 }
 
-// Scales reports whether a fault of this kind has degrees.
+// Scales reports whether a profile can scale a parameter of this kind.
 func (k Kind) Scales() bool {
 	for _, p := range k.Params {
 		if p.Worse != "" {
@@ -131,7 +128,7 @@ func (k Kind) Scales() bool {
 	return false
 }
 
-// At returns the dose d at a severity above 0.
+// At returns the parameters d scaled to a severity above 0.
 func (k Kind) At(d Params, severity float64) Params {
 	if severity == 1 {
 		return d
@@ -155,7 +152,7 @@ func (k Kind) At(d Params, severity float64) Params {
 	return out
 }
 
-// Key is the name under which [Params] hold a parameter: with its unit.
+// Key returns the parameter's key in [Params]: its name and its unit.
 func (p Param) Key() string {
 	switch p.Type {
 	case Duration:

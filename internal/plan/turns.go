@@ -2,9 +2,8 @@ package plan
 
 import "time"
 
-// Turns are when a load is offered that shares the host with another one: in slices
-// of equal length, of which the first and the fourth of every four are the first
-// load's and the others the second's. So a drift of the host meets both alike.
+// Turns are the time slices of a load that shares the host with another one. Equal slices alternate in the order ABBA,
+// so that a drift of the host affects both loads alike.
 type Turns struct {
 	Slice  time.Duration `json:"slice_ns"`
 	Second bool          `json:"second,omitempty"`
@@ -24,13 +23,13 @@ func (t Turns) Has(at time.Duration) bool {
 	return n == own[0] || n == own[1]
 }
 
-// When returns the time since the load's start at which it has been offered for so long.
+// When converts time spent in the load's own slices to time since its start.
 func (t Turns) When(offered time.Duration) time.Duration {
 	n := offered / t.Slice
 	return (4*(n/2)+t.own()[n%2])*t.Slice + offered%t.Slice
 }
 
-// Offered returns for how long the load has been offered at a time since its start.
+// Offered converts time since the load's start to time spent in its own slices.
 func (t Turns) Offered(at time.Duration) time.Duration {
 	at = max(at, 0)
 	sum := at / (4 * t.Slice) * 2 * t.Slice

@@ -12,13 +12,13 @@ import (
 	"time"
 )
 
-// Why requests fail once the wire's process has ended.
+// Errors of requests after the wire's process has exited.
 var (
-	ErrDead = errors.New("wire is dead")
-	ErrHung = fmt.Errorf("%w: it hung and was ended", ErrDead) // by us: it gave no answer
+	ErrDead = errors.New("the link emulator has exited")
+	ErrHung = fmt.Errorf("%w: it hung and was killed", ErrDead) // we killed it because it did not reply
 )
 
-// A Client commands a wire process. It is safe for concurrent use.
+// A Client controls a wire process. It is safe for concurrent use.
 type Client struct {
 	turn     chan struct{} // one request at a time; holds a token while nobody has it
 	conn     net.Conn
@@ -38,8 +38,8 @@ type Client struct {
 // microseconds; a host that is starved for so long has spoilt the run anyway.
 const patience = 5 * time.Second
 
-// Set tells the impairment of a directed pair of ports from now on; the zero
-// Impairment clears it. See [Engine.Set] for what happens to frames on their way.
+// Set changes the impairment of a directed pair of ports; the zero Impairment clears it. See [Engine.Set] for frames in
+// flight.
 func (c *Client) Set(ctx context.Context, src, dst int, imp Impairment) error {
 	if src < 0 || src >= MaxPorts || dst < 0 || dst >= MaxPorts {
 		return fmt.Errorf("set %d to %d: port is not in 0..%d", src, dst, MaxPorts-1)
@@ -51,14 +51,14 @@ func (c *Client) Set(ctx context.Context, src, dst int, imp Impairment) error {
 	return err
 }
 
-// Stats reads the wire's account of itself; reset starts its spreads anew.
+// Stats reads the wire's metrics; reset clears its latency distributions.
 func (c *Client) Stats(ctx context.Context, reset bool) (Stats, error) {
 	r, err := c.do(ctx, request{Op: opStats, Reset: reset})
 	if err != nil {
 		return Stats{}, err
 	}
 	if r.Stats == nil {
-		return Stats{}, errors.New("stats: wire sent none")
+		return Stats{}, errors.New("stats: empty reply from the link emulator")
 	}
 	return *r.Stats, nil
 }
@@ -69,10 +69,10 @@ func (c *Client) Ping(ctx context.Context) error {
 	return err
 }
 
-// Done is closed when the wire's process has ended, for whatever reason.
+// Done returns a channel that is closed when the wire's process has exited.
 func (c *Client) Done() <-chan struct{} { return c.done }
 
-// Err returns why the wire has ended, or nil while it lives.
+// Err returns why the wire has exited, or nil while it runs.
 func (c *Client) Err() error {
 	select {
 	case <-c.done:
@@ -82,13 +82,13 @@ func (c *Client) Err() error {
 	}
 }
 
-// Pid is the host's pid of the wire's process.
+// Pid returns the host pid of the wire's process.
 func (c *Client) Pid() int { return c.pid }
 
-// Kill ends the wire's process without waiting, as an accident would.
+// Kill kills the wire's process without waiting, to simulate a crash.
 func (c *Client) Kill() { c.stop() }
 
-// Close ends the wire's process and waits for its end. Frames on their way are lost.
+// Close stops the wire's process and waits for its exit. Frames in flight are lost.
 func (c *Client) Close() error {
 	c.stop()
 	<-c.done
@@ -152,7 +152,7 @@ func (c *Client) exchange(q request) (r reply, err error) {
 	if err != nil {
 		if errors.Is(err, os.ErrDeadlineExceeded) && c.Err() == nil {
 			c.mu.Lock()
-			c.hung = fmt.Errorf("%w: no answer to %s in %v", ErrHung, q.Op, c.patience)
+			c.hung = fmt.Errorf("%w: no reply to %s in %v", ErrHung, q.Op, c.patience)
 			c.mu.Unlock()
 		}
 		c.stop()
@@ -160,7 +160,7 @@ func (c *Client) exchange(q request) (r reply, err error) {
 		return r, c.err
 	}
 	if r.Error != "" {
-		return r, fmt.Errorf("wire says: %s", r.Error)
+		return r, fmt.Errorf("link emulator: %s", r.Error)
 	}
 	return r, nil
 }

@@ -1,11 +1,8 @@
-// Package wire emulates links: it holds frames back, drops, duplicates,
-// reorders and corrupts them, and limits their rate.
+// Package wire is a userspace link emulator: it delays, drops, duplicates, reorders, corrupts and rate-limits frames.
 //
-// [Engine] is pure: it has no clock, no goroutine and no socket. The caller says
-// what time it is, so every statistic is tested in virtual time, without root.
-// [Main] is the process around it: one real-time thread that moves real frames
-// through a TAP. [Client] talks to that process.
+// [Engine] is pure: it has no clock, goroutine or socket. The caller supplies the time, so its statistics are tested in
+// virtual time, without root. [Main] is the process around it: one real-time thread that moves frames through a TAP
+// device. [Client] controls that process.
 //
-// Which frames come here, and that frames of a dead wire go nowhere instead of
-// past it, is the business of package cluster's switch.
+// The switch in package cluster decides which frames go through the wire, and drops them if the wire has exited.
 package wire

@@ -13,31 +13,31 @@ import (
 // whole counts once in all of them.
 type Counters struct {
 	Seen         uint64 `json:"seen"`
-	Delayed      uint64 `json:"delayed"`       // held back at all
-	Dropped      uint64 `json:"dropped"`       // by partition or loss
-	QueueDropped uint64 `json:"queue_dropped"` // no room before the rate limit
-	Overflowed   uint64 `json:"overflowed"`    // no room in the wire: the emulation is at its limit
+	Delayed      uint64 `json:"delayed"`       // packets with any delay
+	Dropped      uint64 `json:"dropped"`       // packets dropped by partition or loss
+	QueueDropped uint64 `json:"queue_dropped"` // packets dropped by a rate limit's full queue
+	Overflowed   uint64 `json:"overflowed"`    // packets dropped because the emulator's buffer was full
 	Duplicated   uint64 `json:"duplicated"`
 	Reordered    uint64 `json:"reordered"`
 	Corrupted    uint64 `json:"corrupted"`
-	Unsplit      uint64 `json:"unsplit"` // super-packets of an unknown kind that met a fault as if they were one packet
-	Bytes        uint64 `json:"bytes"`   // of packets that were seen, as on a network without offloads
+	Unsplit      uint64 `json:"unsplit"` // super-packets of an unknown kind, impaired as one packet
+	Bytes        uint64 `json:"bytes"`   // bytes seen, counted as without offloads
 }
 
-// A Frame is on its way out. Its Data goes back to the engine by [Engine.Free].
+// A Frame is an outgoing frame. The caller returns its Data with [Engine.Free].
 type Frame struct {
 	Due      time.Duration
 	Arrival  time.Duration
 	Src, Dst int
 	Data     []byte
-	Held     bool // was due later than it arrived
+	Held     bool // whether the frame was delayed
 
 	left time.Duration // the rate's queue
 	seq  uint64
 }
 
-// An Engine decides when, and whether, each frame of each directed pair of ports
-// leaves. Times are those of any one clock. It is not safe for concurrent use.
+// An Engine decides whether and when each frame between two ports is forwarded. All times must come from one clock. It
+// is not safe for concurrent use.
 type Engine struct {
 	seed  uint64
 	pairs [MaxPorts * MaxPorts]*pair
@@ -65,9 +65,8 @@ type pair struct {
 	Counters
 }
 
-// New returns an engine without impairments that holds at most limit bytes of
-// frames. Each pair draws from a stream of its own: traffic on one never
-// changes the fate of packets on another.
+// New returns an engine without impairments that buffers at most limit bytes. Each pair has its own random stream, so
+// traffic on one never changes what happens to packets on another.
 func New(seed uint64, limit int64) *Engine {
 	return &Engine{seed: seed, limit: limit, tmp: make([]byte, maxFrame)}
 }
@@ -80,14 +79,12 @@ func (e *Engine) pair(src, dst int) *pair {
 	return *p
 }
 
-// Set changes the impairment of a pair for frames that arrive from now on.
-//
-// Frames that are held keep their order, and the fate that was drawn for them:
+// Set changes the impairment of a pair for frames that arrive from now on. Frames in flight keep their order and their
+// random outcome, except that:
 //
 //   - a partition drops them;
-//   - those that wait before a rate leave by the new one, or at once if there is none;
-//   - without jitter, none is held longer than a frame that arrives now: a
-//     delay that becomes shorter lets them out earlier, one that ends at once.
+//   - those queued at a rate limit leave at the new rate, or at once if there is none;
+//   - without jitter, none is delayed longer than a new frame, so a shorter delay releases them earlier.
 func (e *Engine) Set(src, dst int, imp Impairment, now time.Duration) {
 	p := e.pair(src, dst)
 	if imp.LossEvery != p.imp.LossEvery {
@@ -160,14 +157,13 @@ func (e *Engine) remove(src, dst int) (n int) {
 // Counters returns the counters of a pair.
 func (e *Engine) Counters(src, dst int) Counters { return e.pair(src, dst).Counters }
 
-// MinHold returns the shortest time for which any frame of an impaired pair is
-// held from now on; 0 if there is no such pair.
+// MinHold returns the shortest delay that any impaired pair applies from now on, or 0 if no pair is impaired.
 func (e *Engine) MinHold() time.Duration { return e.minHold }
 
-// Held returns how many frames are on their way.
+// Held returns the number of frames in flight.
 func (e *Engine) Held() int { return len(e.held) }
 
-// Push takes a frame of a pair that came in at arrival. It owns b, which came from Alloc.
+// Push adds a frame that arrived at arrival. It takes ownership of b, which must come from Alloc.
 func (e *Engine) Push(src, dst int, b []byte, arrival time.Duration) {
 	p := e.pair(src, dst)
 	if p.imp.Partition {
@@ -357,7 +353,7 @@ func (e *Engine) Pop(now time.Duration) (Frame, bool) {
 // Alloc returns a buffer for a frame of n bytes.
 func (e *Engine) Alloc(n int) []byte { return e.pool.get(n) }
 
-// Free takes a buffer back.
+// Free releases a buffer.
 func (e *Engine) Free(b []byte) { e.pool.put(b) }
 
 const (

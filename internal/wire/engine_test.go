@@ -520,7 +520,7 @@ func TestValidateNamesAllThatIsWrong(t *testing.T) {
 	want := "impairment: loss: NaN is not in 0..1\n" +
 		"delay: -1ns is not in 0..1h0m0s\n" +
 		"jitter: 2h0m0s is not in 0..1h0m0s\n" +
-		`dist: "gauss" is none of uniform, normal, pareto`
+		`dist: "gauss" is not uniform, normal or pareto`
 	if err == nil || err.Error() != want {
 		t.Errorf("err = %v\nwant  %s", err, want)
 	}

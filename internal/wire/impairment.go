@@ -10,12 +10,11 @@ import (
 	"time"
 )
 
-// MaxPorts is the number of ports that a wire knows: 0..62.
+// MaxPorts is the number of ports of a wire: 0..62.
 const MaxPorts = 63
 
-// An Impairment is all that is wrong with one directed link. The zero value is
-// a healthy link. A frame meets, in this order: partition, loss, duplication,
-// the rate's queue, delay with jitter, reordering, corruption.
+// An Impairment is the combined faults of one directed link; the zero value is a healthy link. They apply in this
+// order: partition, loss, duplication, rate limit, delay with jitter, reordering, corruption.
 type Impairment struct {
 	Delay  time.Duration `json:"delay_ns,omitzero"`
 	Jitter time.Duration `json:"jitter_ns,omitzero"` // spread of the delay, see Dist
@@ -23,46 +22,42 @@ type Impairment struct {
 	// Corr is the correlation of one frame's jitter with the next one's, 0..1:
 	// a first-order autoregressive normal process, mapped onto Dist.
 	Corr    float64 `json:"corr,omitzero"`
-	Ordered bool    `json:"ordered,omitzero"` // jitter never reorders: a frame waits for those before it
+	Ordered bool    `json:"ordered,omitzero"` // jitter never reorders frames
 
-	// Trace is recorded delays in place of drawn ones, in ns with commas between:
-	// the packets take one after the other, over and over. Delay comes on top.
+	// Trace is a comma-separated list of delays in ns, one per packet, replayed in a loop and added to Delay.
 	Trace string `json:"trace,omitzero"`
 
 	Loss      float64 `json:"loss,omitzero"`       // probability of losing a packet, 0..1
-	LossEvery int64   `json:"loss_every,omitzero"` // every so many-th packet is lost, from the next on
-	LossFirst int64   `json:"loss_first,omitzero"` // the next so many packets are lost
-	GE        GE      `json:"ge,omitzero"`         // loss in bursts, besides Loss
+	LossEvery int64   `json:"loss_every,omitzero"` // every Nth packet is lost, counted from the next
+	LossFirst int64   `json:"loss_first,omitzero"` // the next N packets are lost
+	GE        GE      `json:"ge,omitzero"`         // bursty loss, in addition to Loss
 	Duplicate float64 `json:"duplicate,omitzero"`
-	Reorder   float64 `json:"reorder,omitzero"` // probability that a packet skips Ahead of the delay; needs one
+	Reorder   float64 `json:"reorder,omitzero"` // probability that a packet skips Ahead of its delay; needs a delay
 	Corrupt   float64 `json:"corrupt,omitzero"` // probability that one bit of a packet flips; checksums catch it
 
-	Ahead time.Duration `json:"ahead_ns,omitzero"` // how far a reordered packet gets; default the whole delay
+	Ahead time.Duration `json:"ahead_ns,omitzero"` // delay that a reordered packet skips; default: all of it
 
 	// RateBitsPerSec limits Ethernet frames, counted from the MAC header to the
 	// end of the payload: no preamble, checksum or gap, as tc(8) counts.
 	RateBitsPerSec int64 `json:"rate_bits_per_s,omitzero"`
-	// QueueBytes is the room before the rate limit; what finds no room is
-	// dropped. Default: 100 ms at the rate, at least 24 KiB.
+	// QueueBytes is the size of the rate limit's tail-drop queue. Default: 100 ms at the rate, at least 24 KiB.
 	QueueBytes int64 `json:"queue_bytes,omitzero"`
 
-	Partition bool `json:"partition,omitzero"` // nothing passes
+	Partition bool `json:"partition,omitzero"` // drop all frames
 }
 
 // A Dist is the distribution of jitter.
 type Dist string
 
-// Distributions. A delay that would be negative is none at all, so a jitter
-// that is large against the delay raises the mean.
+// Distributions. A negative delay counts as 0, so a jitter that is large relative to the delay raises the mean.
 const (
 	Uniform Dist = "uniform" // Delay ± Jitter; the default
 	Normal  Dist = "normal"  // mean Delay, standard deviation Jitter
 	Pareto  Dist = "pareto"  // shape 3, mean Delay, standard deviation Jitter: a heavy tail to the right
 )
 
-// GE is the Gilbert-Elliott model: a link that is in a good or a bad state and
-// changes it, perhaps, before each packet. The zero value is no model. The mean
-// loss is [GE.Mean]. (E. O. Elliott, Bell System Technical Journal 42, 1963.)
+// GE is the Gilbert-Elliott loss model: a link is in a good or a bad state, and may switch before each packet. The zero
+// value loses nothing. (E. O. Elliott, Bell System Technical Journal 42, 1963.)
 type GE struct {
 	ToBad    float64 `json:"to_bad,omitzero"`    // p: probability of good to bad
 	ToGood   float64 `json:"to_good,omitzero"`   // r: probability of bad to good
@@ -70,7 +65,7 @@ type GE struct {
 	LossGood float64 `json:"loss_good,omitzero"` // 1-k: probability of losing a packet while good
 }
 
-// Mean is the share of packets lost in the long run.
+// Mean returns the long-run loss rate.
 func (g GE) Mean() float64 {
 	if g.ToBad+g.ToGood == 0 {
 		return g.LossGood
@@ -107,7 +102,7 @@ func (i Impairment) ahead() time.Duration {
 	return math.MaxInt64 / 2
 }
 
-// Skipped is the most of its delay that a packet which overtakes others skips.
+// Skipped returns the largest delay that a reordered packet skips.
 func (i Impairment) Skipped() time.Duration { return i.ahead() }
 
 // Recorded returns the delays of a valid Trace, nil without one.
@@ -119,7 +114,7 @@ func (i Impairment) Recorded() []time.Duration {
 // mostTrace bounds a trace: the whole impairment is one control message.
 const mostTrace = 10_000
 
-// MakeTrace is the Trace of recorded delays.
+// MakeTrace encodes delays for [Impairment.Trace].
 func MakeTrace(delays []time.Duration) string {
 	var b []byte
 	for i, d := range delays {
@@ -154,7 +149,7 @@ func (i Impairment) queue() int64 {
 	return max(24<<10, i.RateBitsPerSec/80)
 }
 
-// Validate returns everything that is wrong with i at once.
+// Validate returns all errors in i.
 func (i Impairment) Validate() error {
 	var errs []error
 	for _, p := range []struct {
@@ -185,7 +180,7 @@ func (i Impairment) Validate() error {
 	switch i.Dist {
 	case "", Uniform, Normal, Pareto:
 	default:
-		errs = append(errs, fmt.Errorf("dist: %q is none of %s, %s, %s", i.Dist, Uniform, Normal, Pareto))
+		errs = append(errs, fmt.Errorf("dist: %q is not %s, %s or %s", i.Dist, Uniform, Normal, Pareto))
 	}
 	if i.LossEvery < 0 || i.LossFirst < 0 {
 		errs = append(errs, fmt.Errorf("loss: every %d and first %d packets", i.LossEvery, i.LossFirst))
@@ -213,22 +208,19 @@ func (i Impairment) Validate() error {
 	return nil
 }
 
-// Compose returns what several faults on one link amount to:
+// Compose combines several faults on one link:
 //
-//   - partition dominates everything;
-//   - delays add; jitters add as independent deviations do (root of the sum of
-//     squares), with the distribution and correlation of the largest;
+//   - a partition overrides everything;
+//   - delays add; jitters add in quadrature, with the distribution and correlation of the largest;
 //   - losses, duplications, reorderings and corruptions are independent: 1-(1-a)(1-b);
-//   - what overtakes skips the delay of its own fault, the longest of several, and no other;
-//   - of several Gilbert-Elliott models the one with the highest mean is kept
-//     and the others enter as plain loss of their mean;
-//   - of several traces the first is kept, and other delays come on top;
-//   - of losses of every nth packet the most frequent wins, of the first n the most;
+//   - a reordered packet skips only the delay of its own fault, or the longest of several such delays;
+//   - the Gilbert-Elliott model with the highest mean is kept, and the others add their mean as plain loss;
+//   - the first trace is kept, and other delays add to it;
+//   - the smallest LossEvery and the largest LossFirst win;
 //   - the lowest rate wins, with its queue;
-//   - packets keep their order if each of the jitters and traces keeps it: of
-//     links in a row, one that lets packets overtake is enough.
+//   - packets stay in order only if every jitter and trace keeps them in order.
 //
-// The order of the arguments does not matter, except that the first of equals wins.
+// The order of the arguments only breaks ties.
 func Compose(faults ...Impairment) Impairment {
 	var all Impairment
 	either := func(a, b float64) float64 { return a + b - a*b }

@@ -71,7 +71,7 @@ func Main(args []string) int {
 
 func serve(args []string) error {
 	fs := flag.NewFlagSet("_wire", flag.ContinueOnError)
-	seed := fs.Uint64("seed", 0, "of all that is random")
+	seed := fs.Uint64("seed", 0, "random seed")
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func serve(args []string) error {
 	}
 }
 
-// A loop moves frames. All but the mailbox belongs to the thread of run.
+// A loop forwards frames. Only the thread of run uses its fields, except for the mailbox.
 type loop struct {
 	engine      *Engine
 	clock       clock.Clock
@@ -193,7 +193,7 @@ func (l *loop) talk(conn net.Conn) error {
 		case opSet, opStats, opPing:
 			l.asked <- q
 			if _, err := unix.Write(l.bell, one); err != nil {
-				return fmt.Errorf("ring: %w", err)
+				return fmt.Errorf("wake the forwarding loop: %w", err)
 			}
 			r = <-l.answered
 		default:

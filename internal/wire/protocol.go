@@ -31,49 +31,45 @@ type reply struct {
 	Stats *Stats `json:"stats,omitempty"`
 }
 
-// Stats is what a wire says of itself. Counts are since its start, the two
-// spreads since the last reset.
+// Stats are a wire's own metrics. Counters cover its lifetime; the two distributions, the time since the last reset.
 type Stats struct {
-	// Lateness is how long after their due time held frames had been written to
-	// the TAP: the error of the emulation, measured by itself.
+	// Lateness is the time from when a delayed frame was due until it was written to the TAP: the emulation's error.
 	Lateness Spread `json:"lateness"`
-	// Transit is the same for frames that were not held, since they came in at
-	// the switch: what going through the wire costs.
+	// Transit is the time from the switch to the TAP for undelayed frames: the wire's overhead.
 	Transit Spread `json:"transit"`
 
 	Sched   Sched         `json:"sched"`
-	CPU     time.Duration `json:"cpu_ns"`    // of the whole process
-	Uptime  time.Duration `json:"uptime_ns"` // of the whole process
-	Spun    time.Duration `json:"spun_ns"`   // of the CPU time, spent waiting for a due time
+	CPU     time.Duration `json:"cpu_ns"`    // CPU time of the process
+	Uptime  time.Duration `json:"uptime_ns"` // CPU time of the process
+	Spun    time.Duration `json:"spun_ns"`   // part of CPU spent busy-waiting
 	Wakeups uint64        `json:"wakeups"`
-	Yields  uint64        `json:"yields"` // rests that were taken only so as not to keep a core for too long
+	Yields  uint64        `json:"yields"` // sleeps taken only to avoid monopolising a core
 	Reads   uint64        `json:"reads"`
-	Writes  uint64        `json:"writes"` // frames
-	Trains  uint64        `json:"trains"` // writes to the TAP that took more than one
+	Writes  uint64        `json:"writes"` // frames written
+	Trains  uint64        `json:"trains"` // TAP writes with more than one frame
 	// Strays are frames without a mark; WriteErrors are frames that the TAP refused.
 	Strays      uint64 `json:"strays"`
 	WriteErrors uint64 `json:"write_errors"`
-	Held        int    `json:"held"` // frames on their way now
-	// Still are the times, by the host's monotonic clock, in which frames were due
-	// and the wire did not move them for [StillLeast] or longer. Beyond a bound the
-	// last one grows.
+	Held        int    `json:"held"` // frames in flight
+	// Still lists stalls of [StillLeast] or longer, by the host's monotonic clock. When the list is full, the last
+	// stall is extended.
 	Still []Still `json:"still,omitempty"`
 	// Overruns are frames that the wire was too slow to read. The supervisor fills it in.
 	Overruns uint64 `json:"overruns"`
 
-	Pairs []PairStats `json:"pairs,omitempty"` // of pairs that were ever impaired or seen
+	Pairs []PairStats `json:"pairs,omitempty"` // every pair that was ever impaired or seen
 }
 
-// StillLeast is how long frames must wait beyond their time for a [Still].
+// StillLeast is the shortest stall that is recorded as a [Still].
 const StillLeast = 5 * time.Millisecond
 
-// A Still is a time in which the wire stood still.
+// A Still is a stall: a time range in which frames were due and the wire did not forward them.
 type Still struct {
 	Start time.Duration `json:"start_ns"`
 	End   time.Duration `json:"end_ns"`
 }
 
-// PairStats is what a wire did to one directed pair.
+// PairStats are the counters of one directed pair.
 type PairStats struct {
 	Src        int        `json:"src"`
 	Dst        int        `json:"dst"`
@@ -81,7 +77,7 @@ type PairStats struct {
 	Counters
 }
 
-// A Spread is a distribution in few numbers.
+// A Spread summarises a latency distribution.
 type Spread struct {
 	N   int64         `json:"n"`
 	P50 time.Duration `json:"p50_ns"`
@@ -101,12 +97,12 @@ func spreadOf(h *hdrhistogram.Histogram) Spread {
 	}
 }
 
-// Sched is how the system schedules the wire.
+// Sched is the scheduling class of the wire's thread.
 type Sched string
 
-// Schedulings from best to worst.
+// Scheduling classes, from best to worst.
 const (
 	SchedFIFO   Sched = "fifo"   // real-time
-	SchedNice   Sched = "nice"   // most favoured of the ordinary
+	SchedNice   Sched = "nice"   // highest non-real-time priority
 	SchedNormal Sched = "normal" // no privilege: expect late frames
 )

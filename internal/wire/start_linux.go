@@ -20,15 +20,15 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A Process says how to start a wire.
+// A Process configures how a wire is started.
 type Process struct {
-	Exe  string   // a program whose main calls [Main] when Args[0] says so
-	Args []string // before ours; by custom "_wire"
-	Env  []string // all of it
-	Tap  *os.File // stays open with the caller, so that it outlives the wire
-	Seed uint64   // of all that is random
+	Exe  string   // a program that calls [Main] when given Args
+	Args []string // leading arguments, usually "_wire"
+	Env  []string // the complete environment
+	Tap  *os.File // TAP device; the caller keeps it open beyond the wire's exit
+	Seed uint64   // random seed
 
-	Patience time.Duration // with an answer, before the process counts as hung; default 5 s
+	Patience time.Duration // reply timeout, after which the wire counts as hung; default 5 s
 }
 
 // Start starts a wire process and returns when it answers. The process dies
@@ -77,13 +77,13 @@ func Start(ctx context.Context, p Process) (*Client, error) {
 	}()
 	if err := <-started; err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("start wire: %w", err)
+		return nil, fmt.Errorf("start the link emulator: %w", err)
 	}
 	c.pid = cmd.Process.Pid
 	c.stop = sync.OnceFunc(func() { cmd.Process.Kill() })
 	if err := c.Ping(ctx); err != nil {
 		c.Close()
-		return nil, fmt.Errorf("start wire: %w", err)
+		return nil, fmt.Errorf("start the link emulator: %w", err)
 	}
 	return c, nil
 }

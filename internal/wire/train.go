@@ -19,8 +19,8 @@ const (
 	maxTrainBytes = 60 << 10 // an IP packet has 64 KiB at most
 )
 
-// PopTrain appends to run the next frame that is due at now, if there is one, and
-// those behind it that can travel with it, at most so many in all.
+// PopTrain appends to run the next frame that is due at now, and following frames that can be written with it, up to a
+// maximum count.
 func (e *Engine) PopTrain(run []Frame, now time.Duration, most int) []Frame {
 	f, ok := e.Pop(now)
 	if !ok {

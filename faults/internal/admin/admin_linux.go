@@ -1,5 +1,4 @@
-// Package admin asks the target itself for faults, and again whenever it was started
-// anew.
+// Package admin requests faults through a target's admin socket, and requests them again after a restart.
 package admin
 
 import (
@@ -19,14 +18,13 @@ import (
 	"brownout/cluster"
 )
 
-// An Client talks to the admin socket of a node's program. Every call is a
-// connection of its own: the program behind the path may have been restarted.
+// A Client calls a node's admin socket. Every call opens a new connection, since the node may have restarted.
 type Client struct{ http http.Client }
 
-// ErrNoSocket says that the program has no admin socket.
+// ErrNoSocket means that the node has no admin socket.
 var ErrNoSocket = errors.New("no admin socket")
 
-// A StatusError is an answer that is no success.
+// A StatusError is an HTTP reply other than 200 OK.
 type StatusError struct {
 	Code int
 	text string
@@ -48,8 +46,7 @@ func Of(n *cluster.Node) *Client {
 	}}}
 }
 
-// Call sends in as JSON, unless nil, and decodes the answer into out, unless
-// nil; a *string takes it as it is.
+// Call sends in as JSON and decodes the reply into out; either may be nil. A *string receives the raw reply.
 func (a *Client) Call(ctx context.Context, method, path string, in, out any) error {
 	var body io.Reader
 	if in != nil {
@@ -87,8 +84,8 @@ func (a *Client) Call(ctx context.Context, method, path string, in, out any) err
 	}
 }
 
-// A GCAccount is what a Go runtime says of its collector's pauses.
-type GCAccount struct {
+// GCStats are the GC cycles and pauses that a Go runtime reports.
+type GCStats struct {
 	Cycles int64
 	pauses []gcPause // of the last 256 cycles, latest first
 }
@@ -99,18 +96,18 @@ type gcPause struct {
 	length time.Duration
 }
 
-// GCAccount reads runtime.MemStats, which the standard net/http/pprof prints
-// below a heap profile: the runtime's own figures, not the program's.
-func (a *Client) GCAccount(ctx context.Context) (GCAccount, error) {
+// GCStats reads runtime.MemStats from the heap profile of net/http/pprof, so the numbers are the runtime's and not the
+// target's.
+func (a *Client) GCStats(ctx context.Context) (GCStats, error) {
 	var text string
 	if err := a.Call(ctx, http.MethodGet, "/debug/pprof/heap?debug=1", nil, &text); err != nil {
-		return GCAccount{}, err
+		return GCStats{}, err
 	}
-	return parseGCAccount(text)
+	return parseGCStats(text)
 }
 
-func parseGCAccount(text string) (GCAccount, error) {
-	var acc GCAccount
+func parseGCStats(text string) (GCStats, error) {
+	var acc GCStats
 	var ends, lengths []int64
 	found := 0
 	for line := range strings.Lines(text) {
@@ -130,12 +127,12 @@ func parseGCAccount(text string) (GCAccount, error) {
 			continue
 		}
 		if err != nil {
-			return GCAccount{}, fmt.Errorf("parse %s: %w", name, err)
+			return GCStats{}, fmt.Errorf("parse %s: %w", name, err)
 		}
 		found++
 	}
 	if found != 3 || len(ends) == 0 || len(ends) != len(lengths) {
-		return GCAccount{}, errors.New("parse heap profile: no account of GC pauses")
+		return GCStats{}, errors.New("parse heap profile: no GC pause statistics")
 	}
 	n := int64(len(lengths)) // a ring; cycle i (from 1) is at (i-1) mod n
 	for i := acc.Cycles; i > max(0, acc.Cycles-n); i-- {
@@ -157,8 +154,8 @@ func parseInts(s string) ([]int64, error) {
 	return out, nil
 }
 
-// Since returns the pauses of at least least of the cycles after an earlier account.
-func (a GCAccount) Since(before GCAccount, least time.Duration) (out []time.Duration) {
+// Since returns the pauses after an earlier reading that were least or longer.
+func (a GCStats) Since(before GCStats, least time.Duration) (out []time.Duration) {
 	fresh := a.Cycles - before.Cycles
 	if fresh < 0 { // another process
 		fresh = a.Cycles

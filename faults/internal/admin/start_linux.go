@@ -19,7 +19,7 @@ const (
 	TellPoll     = 2 * time.Millisecond
 )
 
-// Launch starts a node's program and has it do what faults in force ask of it.
+// Launch starts a node and requests its active faults again.
 func Launch(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
 	if err := n.Start(ctx); err != nil {
 		return err
@@ -30,7 +30,7 @@ func Launch(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
 	return nil
 }
 
-// LivesOf is how often the programs of nodes were started so far.
+// LivesOf returns how often each node has been started.
 func LivesOf(nodes []*cluster.Node) []int {
 	out := make([]int, len(nodes))
 	for i, n := range nodes {
@@ -39,8 +39,8 @@ func LivesOf(nodes []*cluster.Node) []int {
 	return out
 }
 
-// Tell asks a node's program for something. One that was started just now is
-// waited for; one that does not run is asked when it is started, see launch.
+// Tell posts a request to a node's admin socket and waits for a node that is still starting. A node that is down gets
+// the request when it starts; see [Launch].
 func Tell(ctx context.Context, b *fault.Bench, node, path string, ask any) error {
 	n, err := b.Node(node)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// Signed is a dose's time, negative if it goes back.
+// Signed returns the requested clock offset, which is negative for direction: back.
 func Signed(d fault.Dose) time.Duration {
 	if d.String("direction") == "back" {
 		return -d.Duration("add")
@@ -30,7 +30,8 @@ func Signed(d fault.Dose) time.Duration {
 // probeOffset lets a child live in a time namespace and compares its uptime with ours.
 func (b *Bench) probeOffset(ctx context.Context) error {
 	no := func(err error) error {
-		return &fault.Unsupported{What: "clock.offset by time namespaces", Why: err.Error(), Cure: "Linux 5.6 or later with CONFIG_TIME_NS, as root"}
+		return &fault.Unsupported{What: "clock.offset by time namespaces", Why: err.Error(), Cure: "use Linux 5.6 or " +
+			"later with CONFIG_TIME_NS, and run as root"}
 	}
 	var err error
 	proc.OnSpareThread(func() {
@@ -50,7 +51,8 @@ func (b *Bench) probeOffset(ctx context.Context) error {
 		if errors.Is(e, unix.EINVAL) {
 			// A Go program starts others by vfork. Before commit 2b5f9dad32ed ("fs/exec:
 			// switch timens when a task gets a new mm") no child of a vfork could enter.
-			err = &fault.Unsupported{What: "clock.offset by time namespaces", Why: "on this kernel a process started by vfork, as the nodes are, cannot enter a time namespace", Cure: "Linux 6.3 or later"}
+			err = &fault.Unsupported{What: "clock.offset by time namespaces", Why: "on this kernel a process started " +
+				"by vfork, as the nodes are, cannot enter a time namespace", Cure: "use Linux 6.3 or later"}
 			return
 		}
 		if e != nil {
@@ -59,7 +61,7 @@ func (b *Bench) probeOffset(ctx context.Context) error {
 		}
 		theirs, e := strconv.ParseInt(strings.TrimSpace(string(out)), 10, 64)
 		if off := (theirs - fault.Monotonic()) / int64(time.Second); e != nil || off < shift-5 || off > shift+5 {
-			err = no(fmt.Errorf("a child's clock is off by %ds instead of %ds (%v)", off, shift, e))
+			err = no(fmt.Errorf("a child's clock offset is %ds instead of %ds (%v)", off, shift, e))
 		}
 	})
 	return err
@@ -72,10 +74,11 @@ func (b *Bench) injectOffset(ctx context.Context, site fault.Site, d fault.Dose)
 func offsetOf(d fault.Dose) (time.Duration, error) {
 	off := Signed(d)
 	if up := time.Duration(fault.Monotonic()); off < -up {
-		return 0, fmt.Errorf("clocks set back by %v: at most %v is possible, the uptime of this host", -off, up.Round(time.Second))
+		return 0, fmt.Errorf("cannot set clocks back by %v: the maximum is this host's uptime, %v", -off,
+			up.Round(time.Second))
 	}
 	if off == 0 {
-		return 0, errors.New("clocks off by nothing")
+		return 0, errors.New("the clock offset is 0")
 	}
 	return off, nil
 }
@@ -87,11 +90,13 @@ func (b *Bench) setClock(ctx context.Context, n *cluster.Node, asked []time.Dura
 		sum += off
 	}
 	if least := -time.Duration(fault.Monotonic()); sum < least { // each may be possible, and all together not
-		return fmt.Errorf("clocks of %s set back by %v in all: at most %v is possible, the uptime of this host", n.Name(), -sum, -least)
+		return fmt.Errorf("cannot set the clocks of %s back by %v in total: the maximum is this host's uptime, %v",
+			n.Name(), -sum, -least)
 	}
 	n.ShiftClocks(sum)
 	processes := process.At(b.Bench)
-	down, err := processes.Downs.Inject(ctx, []string{n.Name()}, nil, func(fault.Dose) (syscall.Signal, error) { return syscall.SIGKILL, nil })
+	down, err := processes.Downs.Inject(ctx, []string{n.Name()}, nil,
+		func(fault.Dose) (syscall.Signal, error) { return syscall.SIGKILL, nil })
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-// Package clock has the faults of clocks that any program meets, and their meters.
+// Package clock implements clock.offset, which works for any target, and its meter.
 package clock
 
 import (
@@ -7,7 +7,7 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// A Bench is the place of the faults of clocks.
+// A Bench holds the state of clock faults on one cluster.
 type Bench struct {
 	*fault.Bench
 	clocks fault.Ledger[string, time.Duration]
@@ -21,7 +21,7 @@ func newBench(at *fault.Bench) *Bench {
 	return b
 }
 
-// Faults are the faults of clocks.
+// Faults is the table of clock faults.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "clock.offset", Meter: meterOffset,

@@ -15,26 +15,28 @@ import (
 	"brownout/kvserver"
 )
 
-// A Look is by how much a clock was found off, and how well that is known.
-type Look struct {
+// A Sample is one measurement of a clock's offset.
+type Sample struct {
 	When time.Time
 	Off  time.Duration
-	Err  time.Duration // half of the round trip
+	Err  time.Duration // uncertainty: half of the round trip
 }
 
-// Looks are how often a clock is read; the quickest answer tells most.
-const Looks = 15
+// Samples is the number of times that [Read] reads a clock.
+const Samples = 15
 
-// Read asks for a clock several times and returns by how much it is ahead of ours.
-func Read(ctx context.Context, ours func() int64, theirs func(context.Context) (int64, error)) (best Look, err error) {
-	for i := range Looks {
+// Read returns a remote clock's offset from ours, from the sample with the shortest round trip.
+func Read(ctx context.Context, ours func() int64, theirs func(context.Context) (int64, error)) (Sample, error) {
+	var best Sample
+	for i := range Samples {
 		before, at := ours(), time.Now()
 		got, err := theirs(ctx)
 		after := ours()
 		if err != nil {
 			return best, err
 		}
-		l := Look{at, time.Duration(got - (before + (after-before)/2)), time.Duration(after-before)/2 + time.Microsecond}
+		l := Sample{at, time.Duration(got - (before + (after-before)/2)), time.Duration(after-before)/2 +
+			time.Microsecond}
 		if i == 0 || l.Err < best.Err {
 			best = l
 		}
@@ -54,10 +56,10 @@ func meterOffset(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return &offsetMeter{b: b, nodes: nodes}, err
 }
 
-func (m *offsetMeter) look(ctx context.Context, n *cluster.Node) (mono, boot Look, err error) {
-	if !m.reports() {
+func (m *offsetMeter) look(ctx context.Context, n *cluster.Node) (mono, boot Sample, err error) {
+	if !reports(n) {
 		off, err := kernelOffset(n)
-		return Look{When: time.Now(), Off: off}, Look{When: time.Now(), Off: off}, err
+		return Sample{When: time.Now(), Off: off}, Sample{When: time.Now(), Off: off}, err
 	}
 	read := func(which func(kvserver.Clocks) int64) func(context.Context) (int64, error) {
 		return func(ctx context.Context) (int64, error) {
@@ -73,8 +75,8 @@ func (m *offsetMeter) look(ctx context.Context, n *cluster.Node) (mono, boot Loo
 	return
 }
 
-// reports is true if the target reports its clocks.
-func (m *offsetMeter) reports() bool { return cluster.Serves(m.b.Cluster.Target(), "/clock") }
+// reports reports whether a node's target reports its clocks.
+func reports(n *cluster.Node) bool { return cluster.Serves(n.Target(), "/clock") }
 
 // kernelOffset returns by how much the kernel shifts the clocks of a node's processes, which must all agree.
 func kernelOffset(n *cluster.Node) (time.Duration, error) {
@@ -111,7 +113,7 @@ func (m *offsetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 
 const (
 	Share = 0.05
-	Least = 2 * time.Millisecond // beyond what a round trip leaves open
+	Least = 2 * time.Millisecond // tolerance on top of a sample's uncertainty
 )
 
 func (m *offsetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -123,22 +125,23 @@ func (m *offsetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	for _, n := range m.nodes {
 		mono, boot, err := m.look(ctx, n)
 		if err != nil {
-			return fault.Reading{}, fault.Answer{}, fmt.Errorf("ask %s for its clocks: %w", n.Name(), err)
+			return fault.Reading{}, fault.Answer{}, fmt.Errorf("read the clocks of %s: %w", n.Name(), err)
 		}
 		all = append(all, mono.Off)
-		for what, l := range map[string]Look{"monotonic": mono, "boot": boot} {
+		for what, l := range map[string]Sample{"monotonic": mono, "boot": boot} {
 			if !fault.Within(l.Off, want, 0, l.Err+Least) {
-				bad = append(bad, fmt.Sprintf("%s: its %s time is off by %s, tolerance %s", n.Name(), what, fault.Short(l.Off), fault.Short(l.Err+Least)))
+				bad = append(bad, fmt.Sprintf("%s: %s clock offset %s, tolerance %s", n.Name(), what,
+					fault.Short(l.Off), fault.Short(l.Err+Least)))
 			}
 		}
 	}
 	got := slices.Sorted(slices.Values(all))[len(all)/2]
-	n, by := len(all)*Looks, "read by the nodes' programs"
-	if !m.reports() {
-		n, by = len(all), "reported by the kernel for the nodes' processes"
+	n, by := len(all)*Samples, "read by the target"
+	if !reports(m.nodes[0]) {
+		n, by = len(all), "reported by the kernel"
 	}
 	values := map[string]any{"off_ns": int64(got), "n": n}
-	why := fmt.Sprintf("requested: clocks off by %s; measured: %s, %s (n=%d)", want, fault.Short(got), by, n)
+	why := fmt.Sprintf("clock offset %s (requested %s); %s, n=%d", fault.Short(got), want, by, n)
 	slices.Sort(bad)
 	return fault.Judge(values, why, bad)
 }
@@ -150,10 +153,11 @@ func (m *offsetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, 
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		if !fault.Within(mono.Off, 0, 0, mono.Err+Least) && !m.b.clocks.Still(n.Name(), m.others[n.Name()]) {
-			return fault.No(map[string]any{"off_ns": int64(mono.Off)}, "%s: its clock is off by %s", n.Name(), fault.Short(mono.Off))
+			return fault.No(map[string]any{"off_ns": int64(mono.Off)}, "%s: clock offset is still %s", n.Name(),
+				fault.Short(mono.Off))
 		}
 	}
-	return fault.Yes(map[string]any{"off_ns": int64(0)}, "the programs read the host's clocks")
+	return fault.Yes(map[string]any{"off_ns": int64(0)}, "no clock offset")
 }
 
 func (m *offsetMeter) Close() error { return nil }
@@ -172,7 +176,7 @@ func (m *offsetMeter) Undone(_ context.Context, d fault.Dose) string {
 			}
 			off, err := proc.ClockOffset(pid)
 			if err == nil && off != want {
-				return fmt.Sprintf("the kernel shifts the clocks of %s's process %d by %s, not by %s", n.Name(), pid, off, want)
+				return fmt.Sprintf("%s: process %d has clock offset %s (requested %s)", n.Name(), pid, off, want)
 			}
 		}
 	}

@@ -35,7 +35,7 @@ func printPin(r *fault.Row, d, v fault.Dose) {
 
 // keepBusy has clients ping a node as fast as they can until stop is called.
 func keepBusy(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
-	target, ok := b.Cluster.Target().(cluster.Pinger)
+	target, ok := n.Target().(cluster.Pinger)
 	if !ok {
 		return func() {} // it stays idle, as below
 	}

@@ -48,7 +48,7 @@ func stealOf(d fault.Dose) (burning, error) {
 		w.burst = 10 * time.Millisecond
 	}
 	if w.percent <= 0 || w.percent > 95 {
-		return w, fmt.Errorf("steal of %v%%: 1%% to 95%%", w.percent)
+		return w, fmt.Errorf("steal of %v%% is out of range: use 1%% to 95%%", w.percent)
 	}
 	// A long wish at a small share would take a longer period than the kernel has.
 	if most := time.Duration(w.percent / 100 * float64(cgroup.MaxPeriod)); w.burst > most {
@@ -93,7 +93,8 @@ func (f *contendFault) Inject(ctx context.Context, site fault.Site, d fault.Dose
 			err = errors.Join(err, inj.Heal(context.WithoutCancel(ctx)))
 		}
 	}()
-	if inj.lift, err = f.b.weights.Inject(ctx, []string{""}, nil, func(fault.Dose) (bool, error) { return true, nil }); err != nil {
+	if inj.lift, err = f.b.weights.Inject(ctx, []string{""}, nil,
+		func(fault.Dose) (bool, error) { return true, nil }); err != nil {
 		return nil, err
 	}
 	for _, n := range site.Nodes {
@@ -131,7 +132,7 @@ func (b *Bench) burn(list string, w burning) (_ *burners, err error) {
 		return nil, err
 	}
 	f := &burners{b: b, cpus: len(cpus)}
-	if f.group, err = tenant.BystandersAt(b.Bench).NewGroup(b.Bench, list); err != nil {
+	if f.group, err = tenant.LoadGroupsAt(b.Bench).NewGroup(b.Bench, list); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -152,7 +153,7 @@ func (b *Bench) burn(list string, w burning) (_ *burners, err error) {
 	if threads == 0 {
 		threads = len(cpus)
 	}
-	if f.t, err = tenant.StartTenant(b.Bench, f.group, tenant.Appetite{Burn: threads}, nil); err != nil {
+	if f.t, err = tenant.StartTenant(b.Bench, f.group, tenant.Load{Burn: threads}, nil); err != nil {
 		return nil, err
 	}
 	if !bind {
@@ -181,7 +182,7 @@ func (f *burners) burning() error {
 			return nil
 		}
 		if time.Since(begun) > burnWithin {
-			return fmt.Errorf("burners had %v of CPU time in %v", now-from, burnWithin)
+			return fmt.Errorf("the burners got only %v of CPU time in %v", now-from, burnWithin)
 		}
 		fault.Sleep(context.Background(), time.Millisecond)
 	}
@@ -210,7 +211,7 @@ func (f *burners) end(ctx context.Context) error {
 	if f.t != nil {
 		f.t.End()
 	}
-	return errors.Join(err, tenant.BystandersAt(f.b.Bench).Delete(ctx, f.group))
+	return errors.Join(err, tenant.LoadGroupsAt(f.b.Bench).Delete(ctx, f.group))
 }
 
 // A contendInjection is burners beside nodes.
@@ -234,7 +235,8 @@ func (f *contendInjection) Set(_ context.Context, d fault.Dose) error {
 	defer f.mu.Unlock()
 	for _, b := range f.burners {
 		if w.threads != b.w.threads && w.threads > 0 {
-			return fmt.Errorf("%d burners: there are %d, and their number cannot change while the fault lasts", w.threads, b.w.threads)
+			return fmt.Errorf("cannot change to %d burners: the number, %d, is fixed while the fault is active",
+				w.threads, b.w.threads)
 		}
 		if err := b.set(w); err != nil {
 			return err

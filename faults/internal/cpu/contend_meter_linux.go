@@ -27,11 +27,11 @@ const (
 	stealShare = 0.2
 )
 
-// A contendMeter has a process spin in each node's cgroup, as the node would if it
-// wanted all, and says what it no longer gets. None of it may be throttling.
+// A contendMeter runs a busy loop in each node's cgroup and measures the CPU time that it loses. None of the loss may
+// come from throttling.
 //
-// Where weights decide, the other nodes have theirs, too. So there it is what
-// the run's cgroup used beside its nodes that is compared with what the node got.
+// With cpu.contend the other nodes compete by weight, too, so the meter compares the node's usage with that of the
+// run's cgroup without its nodes.
 type contendMeter struct {
 	b      *Bench
 	nodes  []*cluster.Node
@@ -46,16 +46,16 @@ type contendMeter struct {
 	since []counted
 	waits []SchedWait
 
-	earlier int          // tenants of other faults that there had been then
-	idle    []float64    // what the run used beside its nodes before, in percent of a CPU, as others has it
-	watched []otherUsage // of Undone, when it looked last
-	verdict string       // and what it found
-	called  time.Time    // when it was asked last
-	grip    membership.Grip
-	pinned  map[string]int // by node: how many other faults had pinned it before
+	earlier     int          // tenants of other faults that there had been then
+	idle        []float64    // what the run used beside its nodes before, in percent of a CPU, as others has it
+	watched     []otherUsage // of Undone, when it looked last
+	verdict     string       // and what it found
+	called      time.Time    // when it was asked last
+	confinement membership.Confinement
+	pinned      map[string]int // by node: how many other faults had pinned it before
 }
 
-// A SchedWait is how long a node's threads had waited to run, at a time.
+// A SchedWait is the cumulative run-queue wait of a node's threads at one time.
 type SchedWait struct {
 	When time.Time
 	Wait time.Duration
@@ -65,7 +65,8 @@ func meterSteal(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	if _, err := stealOf(d); err != nil {
 		return nil, err
 	}
-	return newContendMeter(b, site, d, false, func(d fault.Dose, _ *cluster.Node, _ int) (float64, error) { return d.Float("percent"), nil })
+	return newContendMeter(b, site, d, false,
+		func(d fault.Dose, _ *cluster.Node, _ int) (float64, error) { return d.Float("percent"), nil })
 }
 
 // stealPeriod is the time in which a steal takes its share once; 0 of what is none.
@@ -100,7 +101,9 @@ func meterContend(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) 
 	})
 }
 
-func newContendMeter(b *Bench, site fault.Site, d fault.Dose, ratio bool, expect func(fault.Dose, *cluster.Node, int) (float64, error)) (fault.Meter, error) {
+func newContendMeter(
+	b *Bench, site fault.Site, d fault.Dose, ratio bool, expect func(fault.Dose, *cluster.Node, int) (float64, error),
+) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
@@ -132,7 +135,7 @@ func (m *contendMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	for _, n := range m.nodes {
 		m.pinned[n.Name()] = m.b.pins.Asks(n.Name())
 	}
-	m.earlier = tenant.BystandersAt(m.b.Bench).Count()
+	m.earlier = tenant.LoadGroupsAt(m.b.Bench).Count()
 	was, err := m.shares()
 	if err != nil {
 		return fault.Reading{}, err
@@ -195,7 +198,7 @@ func (m *contendMeter) shares() ([]otherUsage, error) {
 // had before, that take no CPU time, or only of CPUs on which this node is not.
 func (m *contendMeter) others(n *cluster.Node) (time.Duration, error) {
 	sum, err := m.b.Cluster.Group().CPUUsage()
-	sum -= tenant.BystandersAt(m.b.Bench).Used(m.cpus[n.Name()], m.earlier)
+	sum -= tenant.LoadGroupsAt(m.b.Bench).Used(m.cpus[n.Name()], m.earlier)
 	for _, o := range m.b.Cluster.Boxes() {
 		used, e := o.Group().CPUUsage()
 		sum, err = sum-used, cmp.Or(err, e)
@@ -228,7 +231,7 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 				m.spins, m.taken, m.ours = nil, nil, nil
 				if ctx.Err() != nil {
 					return fault.TooShort(2*time.Duration(len(m.nodes))*max(takeLength, length),
-						"the probe did not end")
+						"the probe did not finish")
 				}
 				return fault.Reading{}, fault.Answer{}, err
 			}
@@ -280,13 +283,15 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 			off = min(off, 0)
 		}
 		if math.Abs(off) > tol {
-			bad = append(bad, fmt.Sprintf("%s: %.1f %% of a CPU were taken from a spinning process, not %.4g %%, tolerance %.1f", n.Name(), taken, asked, tol))
+			bad = append(bad, fmt.Sprintf("%s: a busy loop lost %.1f%% of a CPU (requested %.4g%%, tolerance %.1f)",
+				n.Name(), taken, asked, tol))
 		} else if !m.ratio && math.Abs(m.ours[i]-asked) > tol {
-			bad = append(bad, fmt.Sprintf("%s: others of this host took it: what the run has beside its nodes used %.1f %% of a CPU", n.Name(), m.ours[i]))
+			bad = append(bad, fmt.Sprintf("%s: other processes on the host took the CPU time: "+
+				"the burners used %.1f%% of a CPU", n.Name(), m.ours[i]))
 		}
 	}
 	if throttled > 0 {
-		bad = append(bad, fmt.Sprintf("%d periods were throttled: that is a quota", throttled))
+		bad = append(bad, fmt.Sprintf("%d periods were throttled, which indicates a quota", throttled))
 	}
 	values := fault.Reading{Values: map[string]any{
 		"percent": fault.Round1(got), "asked_percent": fault.Round1(want), "node_wait_percent": fault.Round1(max(waited, 0)), "throttled_periods": int64(throttled), "n": len(m.spins),
@@ -294,13 +299,13 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 	if !m.ratio {
 		values.Values["missing_percent"] = fault.Round1(missing)
 	}
-	why := fmt.Sprintf("%.4g %% of a CPU to be taken from a spinning process, %.1f %% were (it got %.1f %% before); the node's own threads waited %.1f %% of the time, none was throttled",
-		want, got, m.base, max(waited, 0))
+	why := fmt.Sprintf("%.1f%% of a CPU taken (requested %.4g%%); a busy loop got %.1f%% at baseline; "+
+		"the node's run-queue wait was %.1f%%", got, want, m.base, max(waited, 0))
 	if !m.ratio {
-		why += fmt.Sprintf("; %.1f %% were missing to it", missing)
+		why += fmt.Sprintf("; the busy loop lost %.1f%%", missing)
 	}
 	if stolen >= 1 {
-		why += fmt.Sprintf("; the hypervisor withheld %.0f %% of each CPU besides", stolen)
+		why += fmt.Sprintf("; hypervisor steal was another %.0f%%", stolen)
 	}
 	if bad != nil {
 		m.spins, m.taken, m.ours = nil, nil, nil // to be looked at again
@@ -320,13 +325,14 @@ func (m *contendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 		got := look.percent + look.stolen
 		values.Values["percent"] = fault.Round1(got)
 		if least := min(m.base, 100) * 0.9; got < least {
-			return fault.No(values.Values, "%s: a spinning process got %.1f %% of a CPU, less than the %.1f %% before", n.Name(), got, m.base)
+			return fault.No(values.Values, "%s: a busy loop got only %.1f%% of a CPU (baseline %.1f%%)", n.Name(), got,
+				m.base)
 		}
 		if cpus, err := AllowedCPUs(n); err == nil && cpus != tenant.FormatCPUs(tenant.UsableCPUs()) && !m.b.pins.Still(n.Name(), m.pinned[n.Name()]) {
-			return fault.No(values.Values, "%s may run on CPUs %s only", n.Name(), cpus)
+			return fault.No(values.Values, "%s is still pinned to CPUs %s", n.Name(), cpus)
 		}
 	}
-	return fault.Yes(values.Values, "a spinning process got %v %% of a CPU, %.1f %% before", values.Values["percent"], m.base)
+	return fault.Yes(values.Values, "a busy loop got %v%% of a CPU (baseline %.1f%%)", values.Values["percent"], m.base)
 }
 
 func (m *contendMeter) Close() error { return nil }
@@ -345,7 +351,7 @@ const (
 // Undone looks whether the nodes are where the burners are, weigh what they did,
 // and whether the run still uses, beside its nodes, a quarter of what is to be taken.
 func (m *contendMeter) Undone(_ context.Context, d fault.Dose) string {
-	if why := m.grip.Lost(m.nodes, "cpu", "cpuset"); why != "" {
+	if why := m.confinement.Lost(m.nodes, "cpu", "cpuset"); why != "" {
 		return why
 	}
 	now, err := m.shares()
@@ -359,7 +365,7 @@ func (m *contendMeter) Undone(_ context.Context, d fault.Dose) string {
 	was, called := m.watched, m.called
 	m.called = now[0].when
 	switch {
-	case was == nil || m.called.Sub(called) > fault.TakeGap: // not asked for a while: it was not in force
+	case was == nil || m.called.Sub(called) > fault.WatchGap: // not asked for a while: it was not in force
 		m.watched, m.verdict = now, ""
 		return ""
 	case m.called.Sub(was[0].when) < look:
@@ -373,7 +379,8 @@ func (m *contendMeter) Undone(_ context.Context, d fault.Dose) string {
 			return ""
 		}
 		if used := (now[i].since(was[i]) - m.idle[i]) / float64(cpus); used < asked/4 {
-			m.verdict = fmt.Sprintf("%s: burners used %.1f %% of a CPU, not %.4g %%", n.Name(), max(used, 0), asked)
+			m.verdict = fmt.Sprintf("%s: the burners used %.1f%% of a CPU (requested %.4g%%)", n.Name(), max(used, 0),
+				asked)
 		}
 	}
 	return m.verdict

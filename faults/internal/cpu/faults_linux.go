@@ -1,4 +1,4 @@
-// Package cpu has the faults of processor time and their meters.
+// Package cpu implements CPU faults (quota, contention, steal, pinning) and their meters.
 package cpu
 
 import (
@@ -7,7 +7,7 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// A Bench is the place of the faults of processor time.
+// A Bench holds the state of CPU faults on one cluster.
 type Bench struct {
 	*fault.Bench
 	quotas  fault.Ledger[string, quota]
@@ -27,7 +27,7 @@ func newBench(at *fault.Bench) *Bench {
 	return b
 }
 
-// Faults are the faults of processor time.
+// Faults is the table of CPU faults.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "cpu.quota", Meter: meterQuota,

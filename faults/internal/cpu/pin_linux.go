@@ -61,7 +61,8 @@ func newPin(how string) func(*Bench) fault.Provider {
 
 func (f *pinFault) Probe(context.Context) error {
 	if n := Usable(); n < 2 {
-		return &fault.Unsupported{What: "cpu.pin", Why: "this host has one CPU", Cure: "a host with more"}
+		return &fault.Unsupported{What: "cpu.pin", Why: "this host has one CPU", Cure: "use a host with at least two " +
+			"CPUs"}
 	}
 	if f.how == "affinity" {
 		return nil // whoever can start a node can move its threads
@@ -86,7 +87,7 @@ func (f *pinFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (f
 func (f *pinFault) ask(d fault.Dose) (pin, error) {
 	cpus, err := cpuList(d.String("cpus"))
 	if err == nil && !leavesOut(tenant.FormatCPUs(cpus)) {
-		err = fmt.Errorf("cpus %s: these are all CPUs of the host; leave at least one out", d.String("cpus"))
+		err = fmt.Errorf("cpus %s: the list has all of the host's CPUs; leave at least one out", d.String("cpus"))
 	}
 	return pin{tenant.FormatCPUs(cpus), f.how}, err
 }

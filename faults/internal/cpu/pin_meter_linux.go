@@ -22,7 +22,7 @@ type pinMeter struct {
 	b     *Bench
 	nodes []*cluster.Node
 
-	grip membership.Grip // of Undone
+	confinement membership.Confinement // of Undone
 }
 
 func meterPin(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -52,7 +52,7 @@ func (m *pinMeter) look(ctx context.Context, n *cluster.Node, length time.Durati
 	if err != nil {
 		return l, err
 	}
-	t, err := tenant.StartTenant(m.b.Bench, g, tenant.Appetite{Burn: Usable()}, nil)
+	t, err := tenant.StartTenant(m.b.Bench, g, tenant.Load{Burn: Usable()}, nil)
 	if err != nil {
 		return l, err
 	}
@@ -101,9 +101,8 @@ func whereabouts(pids []int, on map[int]int) error {
 	return nil
 }
 
-// AllowedCPUs is where the first thread of a node may run, as the kernel says of
-// the thread. Probes and tenants may be in the node's cgroup, too; what was started
-// by its init is its own.
+// AllowedCPUs returns the CPU affinity of a node's first thread. It considers only children of the node's init, since
+// probes and load processes may be in the same cgroup.
 func AllowedCPUs(n *cluster.Node) (string, error) {
 	pids, err := n.Pids()
 	for _, pid := range pids {
@@ -132,7 +131,8 @@ func joinCPUs(pid int, n *cluster.Node) error {
 
 func (m *pinMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	l, err := m.look(ctx, m.nodes[0], pinSpin/3)
-	return fault.Reading{Values: map[string]any{"cpus": tenant.FormatCPUs(slices.Sorted(maps.Keys(l.spinner))), "percent": fault.Round1(l.percent)}}, err
+	cpus := tenant.FormatCPUs(slices.Sorted(maps.Keys(l.spinner)))
+	return fault.Reading{Values: map[string]any{"cpus": cpus, "percent": fault.Round1(l.percent)}}, err
 }
 
 func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -158,21 +158,23 @@ func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 				seen = append(seen, c)
 				n += times
 				if !slices.Contains(want, c) {
-					bad = append(bad, fmt.Sprintf("%s: a thread was seen on CPU %d %d times", node.Name(), c, times))
+					bad = append(bad, fmt.Sprintf("%s: threads ran on CPU %d in %d samples", node.Name(), c, times))
 				}
 			}
 		}
 		if most := 100*float64(len(want)) + 5; l.percent > most {
-			bad = append(bad, fmt.Sprintf("%s: its group got %.1f %% of a CPU, more than %d CPUs have", node.Name(), l.percent, len(want)))
+			bad = append(bad, fmt.Sprintf("%s: its cgroup used %.1f%% of a CPU, more than %d CPUs provide", node.Name(),
+				l.percent, len(want)))
 		}
 		if len(l.spinner) == 0 {
-			bad = append(bad, node.Name()+": no spinning thread was seen running")
+			bad = append(bad, node.Name()+": the probe's threads never ran")
 		}
 		values["percent"] = fault.Round1(l.percent)
 	}
 	slices.Sort(seen)
 	values["cpus"], values["n"] = tenant.FormatCPUs(slices.Compact(seen)), n
-	why := fmt.Sprintf("CPUs %s asked; running threads were seen on %s (n=%d), and got %v %% of a CPU", tenant.FormatCPUs(want), values["cpus"], n, values["percent"])
+	why := fmt.Sprintf("threads ran on CPUs %s (requested %s); n=%d, CPU usage %v%%", values["cpus"],
+		tenant.FormatCPUs(want), n, values["percent"])
 	return fault.Judge(values, why, bad)
 }
 
@@ -187,13 +189,13 @@ func (m *pinMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, err
 		}
 		values["cpus"] = tenant.FormatCPUs(slices.Sorted(maps.Keys(l.spinner)))
 		if values["cpus"] != tenant.FormatCPUs(all) {
-			return fault.No(values, "%s: spinning threads were seen on CPUs %s only", node.Name(), values["cpus"])
+			return fault.No(values, "%s: the probe's threads ran only on CPUs %s", node.Name(), values["cpus"])
 		}
 		if cpus, err := AllowedCPUs(node); err != nil || cpus != tenant.FormatCPUs(all) {
-			return fault.No(values, "%s may run on CPUs %s only (%v)", node.Name(), cpus, err)
+			return fault.No(values, "%s is still pinned to CPUs %s (%v)", node.Name(), cpus, err)
 		}
 	}
-	return fault.Yes(values, "spinning threads were seen on CPUs %s", values["cpus"])
+	return fault.Yes(values, "the probe's threads ran on CPUs %s", values["cpus"])
 }
 
 func (m *pinMeter) Close() error { return nil }
@@ -204,7 +206,7 @@ func (m *pinMeter) Undone(_ context.Context, d fault.Dose) string {
 	if err != nil {
 		return ""
 	}
-	if why := m.grip.Insiders.Escaped(m.nodes, "cpuset"); why != "" {
+	if why := m.confinement.Members.Escaped(m.nodes, "cpuset"); why != "" {
 		return why
 	}
 	for _, n := range m.nodes {

@@ -33,7 +33,7 @@ func (q quota) of(node string) (quota, error) {
 	if q.demand > 0 {
 		used, ok := q.used[node]
 		if !ok {
-			return q, fmt.Errorf("of_demand: the CPU time that %s used in the baseline was not measured", node)
+			return q, fmt.Errorf("of_demand: the baseline CPU usage of %s was not measured", node)
 		}
 		q.percent, q.demand, q.used = used*q.demand/100, 0, nil
 		if _, err := cgroup.QuotaFor(q.percent, q.period); err != nil {
@@ -52,14 +52,14 @@ func quotaOf(d fault.Dose, used map[string]float64) (quota, error) {
 		q.period = cgroup.DefaultPeriod
 	}
 	if (q.percent > 0) == (q.demand > 0) {
-		return q, errors.New("cpu.quota: give either percent or of_demand")
+		return q, errors.New("cpu.quota: set either percent or of_demand")
 	}
 	if q.demand > 0 {
 		return q, nil // known for each node only
 	}
 	c, err := cgroup.QuotaFor(q.percent, q.period)
 	if err == nil && q.burst > c.Quota {
-		err = fmt.Errorf("burst of %v: at most %v is possible, the quota of one period", q.burst, c.Quota)
+		err = fmt.Errorf("burst of %v exceeds the quota of one period, %v", q.burst, c.Quota)
 	}
 	return q, err
 }
@@ -67,7 +67,8 @@ func quotaOf(d fault.Dose, used map[string]float64) (quota, error) {
 func (b *Bench) probeQuota(version int) error {
 	return tenant.ProbeController(b.Bench, "cpu.quota", "cpu", version, func(g *cgroup.Group) error {
 		if err := g.SetCPUQuota(50, 100*time.Millisecond); err != nil {
-			return &fault.Unsupported{What: "cpu.quota", Why: err.Error(), Cure: "a kernel with CONFIG_CFS_BANDWIDTH"}
+			return &fault.Unsupported{What: "cpu.quota", Why: err.Error(), Cure: "use a kernel with " +
+				"CONFIG_CFS_BANDWIDTH"}
 		}
 		return g.ClearCPUQuota()
 	})
@@ -135,7 +136,7 @@ const (
 	demandMarks = 4096 // some 13 minutes; a baseline longer ago than that is not known
 )
 
-// watch notes what the nodes use until ctx ends.
+// WatchDemand samples the nodes' CPU usage until ctx ends, for quotas with of_demand.
 func (b *Bench) WatchDemand(ctx context.Context) {
 	for ctx.Err() == nil {
 		m := usageMark{time.Now(), map[string]time.Duration{}}
@@ -180,7 +181,8 @@ func (b *Bench) demandOf(_ context.Context, nodes []string, d fault.Dose) (map[s
 		last = m
 	}
 	if first == nil || last.when.Sub(first.when) < demandLeast {
-		return nil, errors.New("of_demand: the nodes' CPU time was measured for too short a time; use a baseline of 1s or more")
+		return nil, errors.New("of_demand: the baseline is too short to measure CPU usage; " +
+			"use a baseline of 1s or more")
 	}
 	used := map[string]float64{}
 	if b.demand.last == nil {
@@ -248,7 +250,7 @@ func (f *freezerQuota) Inject(ctx context.Context, site fault.Site, d fault.Dose
 	return r, nil
 }
 
-// A regulation holds nodes to a quota by freezing them.
+// A regulation enforces a CPU quota by freezing nodes.
 type regulation struct {
 	f      *freezerQuota
 	nodes  []*cluster.Node
@@ -347,7 +349,7 @@ func (r *regulation) regulate(ctx context.Context, n *cluster.Node) {
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		r.fail(fmt.Errorf("hold %s to a quota: %w", n.Name(), err))
+		r.fail(fmt.Errorf("enforce the CPU quota of %s: %w", n.Name(), err))
 	}
 }
 

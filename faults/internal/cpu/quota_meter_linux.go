@@ -26,13 +26,11 @@ const (
 	busyPeriods = 10
 )
 
-// A quotaMeter asks two questions: whether a process that wants everything gets
-// just the quota, and whether the node itself was held back by it. A quota that
-// the node never reached did nothing to it.
+// A quotaMeter checks that a busy loop gets exactly the quota, and that the node itself was throttled. A quota that the
+// node never reached had no effect.
 //
-// The first is asked by a process of ours in the node's cgroup, right after the
-// injection and for at most half a second; the node shares its quota with it
-// for as long. The second is nr_throttled, outside of that time.
+// The busy loop runs in the node's cgroup and shares its quota, for at most half a second after the injection. The
+// node's throttling is nr_throttled outside that time.
 type quotaMeter struct {
 	b      *Bench
 	nodes  []*cluster.Node
@@ -48,7 +46,7 @@ type quotaMeter struct {
 
 	// Of Undone.
 	byController bool // a quota was read back
-	grip         membership.Grip
+	confinement  membership.Confinement
 	draws        map[string]draw // by node
 }
 
@@ -78,7 +76,7 @@ func meterQuota(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 func count(n *cluster.Node) (counted, error) {
 	st, err := n.Group().Stat()
 	if err == nil && !st.Has.CPU {
-		err = fmt.Errorf("%s: its CPU time is not counted", n.Name())
+		err = fmt.Errorf("%s: its cgroup has no CPU accounting", n.Name())
 	}
 	return counted{time.Now(), st.Usage, st.Periods, st.Throttled, st.ThrottledTime}, err
 }
@@ -142,7 +140,7 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		}
 		if len(m.spins) < len(m.nodes) {
 			m.spins = nil
-			return fault.TooShort(m.timeToSpin(), "the probe did not end")
+			return fault.TooShort(m.timeToSpin(), "the probe did not finish")
 		}
 	}
 	frozen := m.lookFrozen(ctx)
@@ -213,16 +211,16 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 		switch {
 		case busy && math.Abs(best-asked) <= tol:
 		case s.percent > asked+tol:
-			found.Wrong("%s: a spinning process got %.1f %% of a CPU, more than %.4g %%, tolerance %.1f", n.Name(),
+			found.Wrong("%s: a busy loop got %.1f%% of a CPU, above the quota of %.4g%% (tolerance %.1f)", n.Name(),
 				s.percent, asked, tol)
 		case s.percent < asked-tol && s.throttled == 0 && nodeThrottled == 0:
-			found.NoEffect(run.NotReached, "%s: this host gave a spinning process only %.1f %% of a CPU, "+
-				"so a quota of %.4g %% had no effect", n.Name(), s.percent, asked)
+			found.NoEffect(run.NotReached, "%s: this host gave a busy loop only %.1f%% of a CPU, "+
+				"so a quota of %.4g%% had no effect", n.Name(), s.percent, asked)
 		case s.percent < asked-tol:
-			found.Wrong("%s: a spinning process got %.1f %% of a CPU, less than %.4g %%, tolerance %.1f", n.Name(),
+			found.Wrong("%s: a busy loop got %.1f%% of a CPU, below the quota of %.4g%% (tolerance %.1f)", n.Name(),
 				s.percent, asked, tol)
 		case nodeThrottled == 0:
-			found.NoEffect(run.NotReached, "%s: a quota of %.4g %% had no effect: the node used only %.1f %%",
+			found.NoEffect(run.NotReached, "%s: a quota of %.4g%% had no effect: the node used only %.1f%%",
 				n.Name(), asked, share)
 		}
 	}
@@ -230,10 +228,10 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 		"percent": fault.Round1(got), "asked_percent": fault.Round1(want), "node_percent": fault.Round1(used), "n": int(looked / m.period),
 		"throttled_periods": int64(throttled), "periods": int64(periods), "throttled_ns": int64(stalled),
 	}}
-	why := fmt.Sprintf("%.4g %% of a CPU asked, %.1f %% got by a process that wants all (n=%d periods of %s); the node itself was throttled in %d of %d periods and got %.1f %%",
-		want, got, int(looked/m.period), m.period, throttled, periods, used)
+	why := fmt.Sprintf("CPU limited to %.1f%% (requested %.4g%%); n=%d periods of %s; the node was throttled in %d "+
+		"of %d periods and used %.1f%%", got, want, int(looked/m.period), m.period, throttled, periods, used)
 	if m.dose.Has("of_demand") {
-		why = fmt.Sprintf("%.4g %% of the demand in the baseline: ", m.dose.Float("of_demand")) + why
+		why = fmt.Sprintf("%.4g%% of baseline CPU usage: ", m.dose.Float("of_demand")) + why
 	}
 	if !found.None() {
 		m.spins, m.since, m.last = nil, nil, nil // to be looked at again
@@ -269,20 +267,21 @@ func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		case why != "":
 			return fault.No(values, "%s: %s", n.Name(), why)
 		case look.throttled > 0:
-			return fault.No(values, "%s: a spinning process is throttled in %d of %d periods", n.Name(), look.throttled, look.periods)
+			return fault.No(values, "%s: a busy loop is still throttled in %d of %d periods", n.Name(), look.throttled,
+				look.periods)
 		case err == nil && now.Quota >= 0 && now.Percent() <= most:
-			return fault.No(values, "the kernel still grants %s's cgroup only %s", n.Name(), now)
+			return fault.No(values, "%s's cgroup still has a CPU quota of %s", n.Name(), now)
 		case (err != nil || !m.kernelQuota) && look.percent <= most:
-			return fault.CannotTell(run.ProbeStarved, values, "%s: a spinning process got %.1f %% of a CPU, "+
-				"which the quota allows as well", n.Name(), look.percent)
+			return fault.CannotTell(run.ProbeStarved, values, "%s: a busy loop got %.1f%% of a CPU, "+
+				"which is within the quota", n.Name(), look.percent)
 		}
 	}
-	return fault.Yes(values, "a spinning process got %.1f %% and was not throttled", values["percent"])
+	return fault.Yes(values, "a busy loop got %.1f%% of a CPU and was not throttled", values["percent"])
 }
 
 func (m *quotaMeter) Close() error { return nil }
 
-// Stopped says by which freezer a node is frozen, "" if by none.
+// Stopped describes the freezer that has frozen a node, or returns "".
 func Stopped(n *cluster.Node) string {
 	for _, v := range []int{2, 1} {
 		f, err := n.Group().Freezer(v)
@@ -290,7 +289,7 @@ func Stopped(n *cluster.Node) string {
 			continue
 		}
 		if is, _ := f.Frozen(); is {
-			return fmt.Sprintf("it is frozen by cgroup v%d", v)
+			return fmt.Sprintf("still frozen by cgroup v%d", v)
 		}
 	}
 	return ""
@@ -303,7 +302,7 @@ func (m *quotaMeter) Undone(_ context.Context, d fault.Dose) string {
 	if err != nil {
 		return ""
 	}
-	if why := m.grip.Insiders.Escaped(m.nodes, "cpu"); why != "" {
+	if why := m.confinement.Members.Escaped(m.nodes, "cpu"); why != "" {
 		return why
 	}
 	for _, n := range m.nodes {
@@ -324,10 +323,10 @@ func (m *quotaMeter) Undone(_ context.Context, d fault.Dose) string {
 			continue
 		}
 		if now.Percent() > own.percent*(1+quotaShare) {
-			return fmt.Sprintf("the kernel grants %s's cgroup %s, not %.4g %%", n.Name(), now, own.percent)
+			return fmt.Sprintf("%s's CPU quota is now: %s (requested %.4g%%)", n.Name(), now, own.percent)
 		}
 	}
-	return m.grip.Lost(m.nodes, "cpu")
+	return m.confinement.Lost(m.nodes, "cpu")
 }
 
 // overdrawLook is over how long what a node uses is compared with a freezer's
@@ -343,12 +342,13 @@ func (m *quotaMeter) overdrawn(n *cluster.Node, own quota) string {
 	now := time.Now()
 	w, ok := m.draws[n.Name()]
 	switch took := now.Sub(w.from); {
-	case !ok || now.Sub(w.called) > fault.TakeGap: // not asked for a while: it was not in force
+	case !ok || now.Sub(w.called) > fault.WatchGap: // not asked for a while: it was not in force
 		w = draw{from: now, used: used}
 	case took >= max(overdrawLook, 10*own.period):
 		share, why := 100*float64(used-w.used)/float64(took), ""
 		if share > own.percent+2*quotaTolerance(own.percent) {
-			why = fmt.Sprintf("%s used %.1f %% of a CPU in %s, not %.4g %%", n.Name(), share, fault.Short(took), own.percent)
+			why = fmt.Sprintf("%s used %.1f%% of a CPU over %s (quota %.4g%%)", n.Name(), share, fault.Short(took),
+				own.percent)
 		}
 		w = draw{from: now, used: used, why: why}
 	}
@@ -409,9 +409,10 @@ func (m *quotaMeter) Raised(ctx context.Context, d fault.Dose) (fault.Reading, f
 			least = got
 		}
 		if got < wanted {
-			return fault.No(map[string]any{"percent": fault.Round1(got)}, "%s gets %.4g %% of a CPU, not %.4g %%", n.Name(), got, own.percent)
+			return fault.No(map[string]any{"percent": fault.Round1(got)}, "%s gets %.4g%% of a CPU (requested %.4g%%)",
+				n.Name(), got, own.percent)
 		}
 	}
 	values := map[string]any{"percent": fault.Round1(least), "throttled_periods": int64(throttled), "periods": int64(periods)}
-	return fault.Yes(values, "%.4g %% of a CPU granted; throttled in %d of %d periods since", least, throttled, periods)
+	return fault.Yes(values, "CPU quota is now %.4g%%; throttled in %d of %d periods since", least, throttled, periods)
 }

@@ -21,15 +21,13 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// SpinMain is "brownout _spin": a process that wants all the CPU time that it
-// can get. It says when it is ready, begins when it reads a line from its standard
-// input and ends by itself after -for, at the latest when its parent dies. With
-// -wait it wants nothing.
+// SpinMain is "brownout _spin", a busy loop. It reports that it is ready, starts when it reads a line from stdin, and
+// exits after -for or with its parent. With -wait it idles.
 func SpinMain(args []string) int {
 	fs := flag.NewFlagSet("_spin", flag.ContinueOnError)
-	length := fs.Duration("for", 400*time.Millisecond, "how long to spin; at most 10s")
-	threads := fs.Int("threads", 1, "how many at once")
-	wait := fs.Bool("wait", false, "do nothing until the input ends")
+	length := fs.Duration("for", 400*time.Millisecond, "duration of the busy loop; at most 10s")
+	threads := fs.Int("threads", 1, "number of threads")
+	wait := fs.Bool("wait", false, "idle until stdin is closed")
 	uptime := fs.Bool("uptime", false, "only print CLOCK_MONOTONIC in nanoseconds")
 	if err := fs.Parse(args); err != nil {
 		return 2
@@ -140,7 +138,10 @@ const spinSlack = 50 * time.Millisecond
 // begin of each period. If what others used is to be compared with it, their
 // clock is beside, and the look begins when the spinner has spun for settle; it is
 // shorter, down to a half, if the spinner took long to begin.
-func spin(ctx context.Context, exe string, n *cluster.Node, threads int, length time.Duration, beside func() (time.Duration, error), settle time.Duration) (look spinSample, err error) {
+func spin(
+	ctx context.Context, exe string, n *cluster.Node, threads int, length time.Duration,
+	beside func() (time.Duration, error), settle time.Duration,
+) (look spinSample, err error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	s, err := startSpin(exe, n, threads, settle+length+time.Second)
@@ -163,7 +164,7 @@ func spin(ctx context.Context, exe string, n *cluster.Node, threads int, length 
 	read := func() (a at, err error) {
 		st, err := n.Group().Stat()
 		if err == nil && !st.Has.CPU {
-			err = errors.New("the group's CPU time is not counted")
+			err = errors.New("the cgroup has no CPU accounting")
 		}
 		a = at{when: time.Now(), usage: st.Usage, periods: st.Periods, throttled: st.Throttled}
 		if err == nil && beside != nil {
@@ -242,9 +243,8 @@ func stolen(cpus []int) (sum time.Duration) {
 	return sum
 }
 
-// SpinThreads is how many threads are sure to want more than percent of a CPU
-// on a host that others use as well, and no more: each of them overruns the
-// quota by up to a timer tick in each period, and the group repays it later.
+// SpinThreads returns the fewest threads that demand more than percent of a CPU on a shared host. More would hurt
+// accuracy: each overruns the quota by up to a timer tick per period, which the cgroup repays later.
 func SpinThreads(percent float64) int {
 	return min(int(percent/60)+1, Usable())
 }

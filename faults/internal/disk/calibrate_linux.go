@@ -31,17 +31,20 @@ func torn(ps ...float64) (out []fault.Dose) {
 }
 
 func printHang(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = "no "+d.String("op")+" returns", fmt.Sprintf("%.0f returned, one on for %s", v.Float("returned"), fault.Short(v.Duration("on")))
+	r.Requested, r.MeasuredP50 = d.String("op")+": blocked", fmt.Sprintf("%.0f returned, blocked for %s",
+		v.Float("returned"), fault.Short(v.Duration("on")))
 	r.ErrorPct = 100 * v.Float("returned")
 }
 
 func printFull(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = fmt.Sprintf("ENOSPC after %.0f bytes", d.Float("free_bytes")), fmt.Sprintf("%.4g%% ENOSPC from then on", v.Float("percent"))
+	r.Requested, r.MeasuredP50 = fmt.Sprintf("ENOSPC after %.0f bytes",
+		d.Float("free_bytes")), fmt.Sprintf("%.4g%% ENOSPC afterwards", v.Float("percent"))
 	r.ErrorPct = fault.Off(v.Float("percent"), 100)
 }
 
 func printPowerLoss(r *fault.Row, _, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = "only what was fsynced", fmt.Sprintf("%.0f fsynced lost, %.0f others kept", v.Float("synced_lost_bytes"), v.Float("unsynced_kept_bytes"))
+	r.Requested, r.MeasuredP50 = "only fsynced data survives", fmt.Sprintf("%.0f B fsynced lost, %.0f B unsynced kept",
+		v.Float("synced_lost_bytes"), v.Float("unsynced_kept_bytes"))
 	r.ErrorPct = 100 * (v.Float("synced_lost_bytes") + v.Float("unsynced_kept_bytes"))
 }
 

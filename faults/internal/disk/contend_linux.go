@@ -64,7 +64,7 @@ func (c *contendInjection) Set(ctx context.Context, d fault.Dose) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.group == nil {
-		if c.group, err = tenant.BystandersAt(c.b.Bench).NewGroup(c.b.Bench, ""); err != nil {
+		if c.group, err = tenant.LoadGroupsAt(c.b.Bench).NewGroup(c.b.Bench, ""); err != nil {
 			return err
 		}
 	}
@@ -78,7 +78,8 @@ func (c *contendInjection) Set(ctx context.Context, d fault.Dose) (err error) {
 		}
 	}()
 	for _, n := range nodes {
-		a := tenant.Appetite{Fsyncs: max(int64(d.Float("rate")), 1), Block: int64(d.Float("size_bytes")), Many: int(d.Float("workers"))}
+		a := tenant.Load{Fsyncs: max(int64(d.Float("rate")),
+			1), Block: int64(d.Float("size_bytes")), Many: int(d.Float("workers"))}
 		if a.Block == 0 {
 			a.Block = 64 << 10
 		}
@@ -115,7 +116,7 @@ func (c *contendInjection) drop(ctx context.Context) error {
 	if c.group == nil {
 		return nil
 	}
-	err := tenant.BystandersAt(c.b.Bench).Delete(ctx, c.group)
+	err := tenant.LoadGroupsAt(c.b.Bench).Delete(ctx, c.group)
 	if err == nil {
 		c.group = nil
 	}
@@ -157,8 +158,7 @@ func (h *hammers) of(node string) []int {
 	return append([]int(nil), h.pids[node]...)
 }
 
-// A diskContendMeter asks the kernel how much the hammers wrote, and takes the time
-// of fsyncs of its own on the same device.
+// A diskContendMeter reads how much the load processes wrote, and measures fsync latency on the same device.
 type diskContendMeter struct {
 	b       *Bench
 	nodes   []*cluster.Node
@@ -197,7 +197,8 @@ func (m *diskContendMeter) Baseline(ctx context.Context) (fault.Reading, error) 
 		m.base = append(m.base, stats.Quantile(took, 0.5))
 		all = append(all, took...)
 	}
-	return fault.Reading{Values: map[string]any{"fsync_p50_ns": int64(stats.Quantile(all, 0.5)), "fsync_p99_ns": int64(stats.Quantile(all, 0.99)), "n": len(all)}}, nil
+	return fault.Reading{Values: map[string]any{"fsync_p50_ns": int64(stats.Quantile(all,
+		0.5)), "fsync_p99_ns": int64(stats.Quantile(all, 0.99)), "n": len(all)}}, nil
 }
 
 const contendTolerance = 0.1
@@ -240,16 +241,18 @@ func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 	}
 	base := stats.Quantile(m.base, 1)
 	values := fault.Reading{Values: map[string]any{
-		"per_s": rate, "bytes_per_s": rate * m.block, "fsync_p50_ns": int64(stats.Quantile(all, 0.5)), "fsync_p99_ns": int64(stats.Quantile(all, 0.99)),
+		"per_s": rate, "bytes_per_s": rate * m.block, "fsync_p50_ns": int64(stats.Quantile(all,
+			0.5)), "fsync_p99_ns": int64(stats.Quantile(all, 0.99)),
 		"before_fsync_p50_ns": int64(base), "n": len(all),
 	}}
-	why := fmt.Sprintf("%.4g writes of %.0f KiB a second asked, %.4g by the kernel's account; an fsync on that device takes %s (p50, p99 %s, n=%d), before it %s",
-		m.rate, m.block/1024, rate, fault.Short(stats.Quantile(all, 0.5)), fault.Short(stats.Quantile(all, 0.99)), len(all), fault.Short(base))
+	why := fmt.Sprintf("%.4g writes/s (requested %.4g) of %.0f KiB; fsync p50 %s (baseline %s), p99 %s, n=%d", rate,
+		m.rate, m.block/1024, fault.Short(stats.Quantile(all, 0.5)), fault.Short(base),
+		fault.Short(stats.Quantile(all, 0.99)), len(all))
 	switch {
 	case pids == 0:
-		return values, fault.Answer{Why: why + ": the neighbour has no process that writes"}, nil
+		return values, fault.Answer{Why: why + ": the load process is not running"}, nil
 	case math.Abs(rate-m.rate) > contendTolerance*m.rate+2/m.looked.Seconds(): // and what the ends of the look cut off
-		return values, fault.Answer{Why: why + fmt.Sprintf(": tolerance %.0f %%", 100*contendTolerance)}, nil
+		return values, fault.Answer{Why: why + fmt.Sprintf(": tolerance %.0f%%", 100*contendTolerance)}, nil
 	case len(all) < diskSamples:
 		var found fault.Findings
 		found.TooFew(fault.LongEnough(m.looked, float64(len(all)), diskSamples), "too few fsyncs")
@@ -260,12 +263,13 @@ func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 
 func (m *diskContendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	if _, pids, err := m.account(); err != nil || pids > 0 {
-		return fault.No(nil, "%d processes write on (%v)", pids, err)
+		return fault.No(nil, "%d load processes are still writing (%v)", pids, err)
 	}
 	r, answer, err := m.probers.healthy(ctx, 1)
 	base := stats.Quantile(m.base, 1)
 	if p50 := time.Duration(process.AsInt(r.Values["p50_ns"])); err == nil && answer.Yes && p50 > max(3*base, base+2*time.Millisecond) {
-		answer = fault.Answer{Why: fmt.Sprintf("an fsync on that device takes %s, before the fault %s", fault.Short(p50), fault.Short(base))}
+		answer = fault.Answer{Why: fmt.Sprintf("fsync latency is still %s (baseline %s)", fault.Short(p50),
+			fault.Short(base))}
 	}
 	return r, answer, err
 }

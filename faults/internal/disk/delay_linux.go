@@ -30,12 +30,9 @@ const (
 	diskLookGap = 100 * time.Millisecond // between two calls of Measure that count as one look, at most
 )
 
-// A diskMeter uses files on the node's own disk, through its own file system,
-// and takes the time. It judges by the fastest tenth of the operations: a delay
-// shifts them all, while what a busy host does to some of them only ever adds.
-// It disturbs that disk with up to 20 small writes and as
-// many fsyncs a second, and with five times as many for the third of a second
-// before the fault.
+// A diskMeter times file operations on the node's own file system. It judges by p10: a delay shifts all latencies,
+// while host noise only raises some. It adds up to 20 small writes and fsyncs per second, and five times as many during
+// its baseline of a third of a second.
 type diskMeter struct {
 	op      faultfs.Op
 	delay   faultfs.Delay
@@ -91,9 +88,9 @@ func (m *diskMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 
 func (m *diskMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
-	s := fault.SleepWell(false)
+	s := fault.StartWakeupProbe(false)
 	<-ctx.Done()
-	m.late = append(m.late, s.Wake()...)
+	m.late = append(m.late, s.Stop()...)
 	m.looks.Extend(from, time.Now(), min(diskLookGap, m.delay.Quantile(0.5)/4))
 	var all, floors []time.Duration
 	var found fault.Findings
@@ -112,13 +109,13 @@ func (m *diskMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		m.replayed(i, took).judge(&found, i, took, on)
 	}
 	if len(all) == 0 {
-		return found.Answer(map[string]any{"n": 0}, fmt.Sprintf("%s added to %s requested", m.asked(), m.op))
+		return found.Answer(map[string]any{"n": 0},
+			fmt.Sprintf("%s latency not measured (requested %s)", named(m.op), m.asked()))
 	}
 	p50, p99, p10 := stats.Quantile(all, 0.5), stats.Quantile(all, 0.99), slices.Min(floors)
 	values := map[string]any{"p50_ns": int64(p50), "p99_ns": int64(p99), "p10_ns": int64(p10), "n": len(all)}
-	return found.Answer(values, fmt.Sprintf("%s added to %s asked, %s measured by a probe on the node's disk "+
-		"(p50, fastest tenth %s, p99 %s, n=%d, beyond a baseline of %s)",
-		m.asked(), m.op, fault.Short(p50), fault.Short(p10), fault.Short(p99), len(all),
+	return found.Answer(values, fmt.Sprintf("%s %s (requested %s); p10 %s, p99 %s, n=%d, baseline %s",
+		named(m.op), fault.Signed(p50), m.asked(), fault.Signed(p10), fault.Signed(p99), len(all),
 		fault.Short(slices.Max(m.base))))
 }
 
@@ -166,7 +163,8 @@ func (m *diskMeter) judge(found *fault.Findings, i int, took []time.Duration, on
 	got, tol := stats.Quantile(took, diskFloor)-m.floor[i], m.tolerance(i)+m.spread(diskFloor, n)
 	switch {
 	case n == 0 && on > 2*m.delay.Quantile(1)+time.Second:
-		found.Wrong("%s: a probe's %s is on for %s, none has ended", p.node, named(p.op), fault.Short(on))
+		found.Wrong("%s: the probe's %s has been blocked for %s, and none completed", p.node, named(p.op),
+			fault.Short(on))
 	case n > 0 && n < diskSamples && m.showsAlone(i, slices.Min(took)): // a busy host only adds to the others
 	case n < diskSamples:
 		each := max(m.delay.Quantile(0.9), stats.Quantile(took, 1), on) + diskPace
@@ -176,7 +174,7 @@ func (m *diskMeter) judge(found *fault.Findings, i int, took []time.Duration, on
 		found.TooFew(max((diskSamples+1)*each, 2*m.looks.Length()),
 			"%s: only %d probes in %s", p.node, n, fault.Short(m.looks.Length()))
 	case (got - m.add).Abs() > tol:
-		found.Wrong("%s: the fastest tenth is slower by %s, tolerance %s (n=%d)",
+		found.Wrong("%s: added latency is %s at p10 (tolerance %s, n=%d)",
 			p.node, fault.Short(got), fault.Short(tol), n)
 	case m.varies():
 		for _, why := range m.judgeSpread(i, took) {
@@ -192,7 +190,7 @@ func (m *diskMeter) judge(found *fault.Findings, i int, took []time.Duration, on
 // a third, so that half of a delay is never taken for the whole.
 func (m *diskMeter) tolerance(i int) time.Duration {
 	own, most := max(diskLeast, m.floor[i]/2, m.scatter[i]), m.delay.Quantile(0.9)
-	late := 2 * fault.BeyondUsual(m.late)(0.5)
+	late := 2 * fault.WakeupJitter(m.late)(0.5)
 	return max(fault.Tolerance(m.add, diskShare, 0), min(own, most/2), min(late, most/3))
 }
 
@@ -207,10 +205,11 @@ func (m *diskMeter) judgeSpread(i int, took []time.Duration) (bad []string) {
 		got, want := stats.Quantile(took, q)-m.base[i], m.delay.Quantile(q)
 		tol := max(fault.Tolerance(want, diskShare, 0), own) + m.spread(q, len(took))
 		if got > want { // a busy host wakes the file system and the probe late, and never early
-			tol += 2 * fault.TwiceLate(m.late)(q)
+			tol += 2 * fault.DoubleWakeupJitter(m.late)(q)
 		}
 		if (got - want).Abs() > tol {
-			bad = append(bad, fmt.Sprintf("%s: the %.0fth percentile is slower by %s, not %s, tolerance %s (n=%d)", m.probers[i].node, 100*q, fault.Short(got), fault.Short(want), fault.Short(tol), len(took)))
+			bad = append(bad, fmt.Sprintf("%s: added latency at p%.0f is %s (requested %s, tolerance %s, n=%d)",
+				m.probers[i].node, 100*q, fault.Short(got), fault.Short(want), fault.Short(tol), len(took)))
 		}
 	}
 	var sum, want time.Duration
@@ -221,7 +220,8 @@ func (m *diskMeter) judgeSpread(i int, took []time.Duration) (bad []string) {
 		want += m.delay.Quantile((float64(q) + 0.5) / 10)
 	}
 	if mean := sum / time.Duration(len(took)); mean < want/10/2 {
-		bad = append(bad, fmt.Sprintf("%s: slower by %s on average, not half of %s (n=%d)", m.probers[i].node, fault.Short(mean), fault.Short(want/10), len(took)))
+		bad = append(bad, fmt.Sprintf("%s: mean added latency is %s, less than half of the requested %s (n=%d)",
+			m.probers[i].node, fault.Short(mean), fault.Short(want/10), len(took)))
 	}
 	return bad
 }
@@ -240,11 +240,12 @@ func (m *diskMeter) spread(q float64, n int) time.Duration {
 func (m *diskMeter) asked() string {
 	switch {
 	case m.delay.Trace != nil:
-		return fmt.Sprintf("a trace of %d delays (a tenth up to %s, half up to %s)", len(m.delay.Trace), fault.Short(m.add), fault.Short(m.delay.Quantile(0.5)))
+		return fmt.Sprintf("a trace of %d delays, p10 %s, p50 %s", len(m.delay.Trace), fault.Short(m.add),
+			fault.Short(m.delay.Quantile(0.5)))
 	case m.delay.Jitter > 0:
-		return fmt.Sprintf("%s ± %s %s", fault.Short(m.delay.Add), fault.Short(m.delay.Jitter), m.delay.Dist)
+		return fmt.Sprintf("+%s ± %s %s", fault.Short(m.delay.Add), fault.Short(m.delay.Jitter), m.delay.Dist)
 	}
-	return fault.Short(m.add)
+	return fault.Signed(m.add)
 }
 
 func (m *diskMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -261,13 +262,16 @@ func (m *diskMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		most := healedBelow(m.floor[i], m.add)
 		values := fault.Reading{Values: map[string]any{"p10_ns": int64(got - m.floor[i]), "n": len(took)}}
 		if len(took) == 0 {
-			return fault.No(values.Values, "%s: no %s of a probe ended (one is on for %s)", p.node, named(p.op), fault.Short(on))
+			return fault.No(values.Values, "%s: no probe %s completed (one has been blocked for %s)", p.node,
+				named(p.op), fault.Short(on))
 		}
 		if got > most {
-			return fault.No(values.Values, "%s: %s takes %s (fastest tenth, n=%d), more than %s", p.node, named(p.op), fault.Short(got), len(took), fault.Short(most))
+			return fault.No(values.Values, "%s: %s latency is still %s (p10, n=%d), above %s", p.node, named(p.op),
+				fault.Short(got), len(took), fault.Short(most))
 		}
 		if i == len(m.probers)-1 {
-			return fault.Yes(values.Values, "%s takes %s (fastest tenth, n=%d), %s before the fault", named(p.op), fault.Short(got), len(took), fault.Short(m.floor[i]))
+			return fault.Yes(values.Values, "%s latency %s (p10, n=%d, baseline %s)", named(p.op), fault.Short(got),
+				len(took), fault.Short(m.floor[i]))
 		}
 	}
 	return fault.Reading{}, fault.Answer{}, errors.New("no probes")

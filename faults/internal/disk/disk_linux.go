@@ -28,7 +28,7 @@ func diskDelayOf(d fault.Dose) (faultfs.Delay, error) {
 		delay = faultfs.Delay{Trace: trace}
 	}
 	if delay.Add <= 0 && delay.Trace == nil {
-		return delay, fmt.Errorf("disk.delay of %v: nothing to add", delay.Add)
+		return delay, fmt.Errorf("disk.delay of %v: the delay must be above 0", delay.Add)
 	}
 	return delay, nil
 }
@@ -64,10 +64,10 @@ func diskFault(kind string, id int, d fault.Dose) (r faultfs.Rules, err error) {
 	case "disk.error":
 		errno, ok := errnos[d.String("errno")]
 		if !ok {
-			return r, fmt.Errorf("%s: %q is none of EIO, ENOSPC, EROFS", kind, d.String("errno"))
+			return r, fmt.Errorf("%s: errno %q is not EIO, ENOSPC or EROFS", kind, d.String("errno"))
 		}
 		if d.Has("percent") == d.Has("after") {
-			return r, fmt.Errorf("%s: one of percent and after is needed", kind)
+			return r, fmt.Errorf("%s: set either percent or after", kind)
 		}
 		r.Error = []faultfs.Error{{ID: id, Op: op, Errno: errno, Share: d.Float("percent") / 100, After: int64(d.Float("after"))}}
 	case "disk.full":
@@ -150,7 +150,7 @@ func (f *trapFault) Probe(ctx context.Context) error {
 		if len(n.Trapped()) == 0 {
 			return &fault.Unsupported{
 				What: f.kind + " by seccomp", Why: "the nodes were started without the seccomp filter that intercepts their system calls",
-				Cure: "write provider: seccomp in the scenario; the filter must be there when the nodes start",
+				Cure: "write provider: seccomp in the scenario; the filter is installed when the nodes start",
 			}
 		}
 	}
@@ -166,7 +166,8 @@ func (f *trapFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 		}
 		for _, n := range nodes {
 			if op := diskOp(d); !slices.Contains(n.Trapped(), op) && !slices.Contains(n.Trapped(), faultfs.All) {
-				return faultfs.Rules{}, fmt.Errorf("%s: the trap of %s is for %v, not %s", f.kind, n.Name(), n.Trapped(), op)
+				return faultfs.Rules{}, fmt.Errorf("%s: the seccomp filter of %s intercepts %v, not %s", f.kind,
+					n.Name(), n.Trapped(), op)
 			}
 		}
 		return diskFault(f.kind, id, d)

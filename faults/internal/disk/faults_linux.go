@@ -1,5 +1,4 @@
-// Package disk has the faults of storage, given below, above or beside the file system
-// of a node, and their meters.
+// Package disk implements storage faults (through slowfs, seccomp, block devices or cgroups) and their meters.
 package disk
 
 import (
@@ -13,7 +12,7 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// A Bench is the place of the faults of storage.
+// A Bench holds the state of storage faults on one cluster.
 type Bench struct {
 	*fault.Bench
 	disks     fault.Ledger[string, faultfs.Rules]
@@ -43,7 +42,7 @@ var (
 	onLoop   = fault.Need{Disk: cluster.DiskPlain, Loop: true}
 )
 
-// Faults are the faults of storage.
+// Faults is the table of storage faults.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "disk.delay", Meter: onDisk("disk.delay", meterDisk),
@@ -87,7 +86,8 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("seccomp", newTrap("disk.error")).On(trapped),
 			fault.By("dm-flakey", newBlockFault("dm-flakey", blockErrorOf)).On(fault.Need{Disk: cluster.DiskSlowFS, Block: blockKinds["dm-flakey"]}),
 		},
-		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: diskErrors(5, 10, 25, 50, 100), Share: shareOfOperations, Print: fault.PrintPercent},
+		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: diskErrors(5, 10, 25, 50,
+			100), Share: shareOfOperations, Print: fault.PrintPercent},
 	},
 	{
 		Kind: "disk.full", Data: true, Meter: onDisk("disk.full", meterFull),
@@ -102,7 +102,8 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "disk.corrupt", Data: true, Meter: onDisk("disk.corrupt", meterBitFlips),
 		Sources: []fault.Source[Bench]{fault.By("fuse", newSlowDisk("disk.corrupt")).On(onSlowFS)},
-		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Percents(5, 10, 25, 50, 100), Share: shareOfOperations, Print: fault.PrintPercent},
+		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Percents(5, 10, 25, 50,
+			100), Share: shareOfOperations, Print: fault.PrintPercent},
 	},
 	{
 		Kind: "power.loss", Lacks: fault.LacksPing, Data: true, Meter: meterPower,

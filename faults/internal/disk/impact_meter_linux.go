@@ -91,9 +91,10 @@ func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 			cause = run.NotReached
 		}
 		if hits == 0 {
-			spared = append(spared, n.Name()+" did not meet it: "+unmet(m.kind, m.op, ops, now[n.Name()].did(m.before[n.Name()])))
+			spared = append(spared, n.Name()+" was not affected: "+unmet(m.kind, m.op, ops,
+				now[n.Name()].did(m.before[n.Name()])))
 		}
-		words = append(words, fmt.Sprintf("%s itself met it %d times", n.Name(), hits))
+		words = append(words, fmt.Sprintf("%s: %d operations affected", n.Name(), hits))
 	}
 	if r.Values == nil {
 		r.Values = map[string]any{}
@@ -106,7 +107,8 @@ func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 		answer.Why += "; " + strings.Join(words, ", ")
 	default:
 		r.Values = cause.Mark(r.Values)
-		answer = fault.Answer{Why: fmt.Sprintf("the fault is in force (%s), but %s", answer.Why, strings.Join(spared, "; "))}
+		answer = fault.Answer{Why: fmt.Sprintf("the fault was active (%s), but %s", answer.Why,
+			strings.Join(spared, "; "))}
 	}
 	return r, answer, nil
 }
@@ -167,7 +169,7 @@ func unmet(kind string, op faultfs.Op, ops uint64, did []string) string {
 			return p.Name == "op" && slices.Contains(p.Words, class)
 		})
 	})
-	itself := fmt.Sprintf("it did %s itself", howMany(int(ops), op))
+	itself := fmt.Sprintf("it performed %s", howMany(int(ops), op))
 	switch {
 	case kind == "disk.full":
 		return "the node wrote nothing, or only into space that it had allocated before; send it more writes, " +
@@ -175,13 +177,14 @@ func unmet(kind string, op faultfs.Op, ops uint64, did []string) string {
 	case kind == "disk.corrupt" && ops == 0:
 		return "the node read nothing from its disk, perhaps because it keeps all data in memory; add a process.restart during the fault, which makes it read"
 	case ops == 0 && len(did) > 0 && op != faultfs.All:
-		return fmt.Sprintf("the node's program did no %s during the fault; it did other operations (op: %s), and it opens, reads and renames files when it starts (process.restart)", named(op), strings.Join(did, ", "))
+		return fmt.Sprintf("the target performed no %s during the fault, only other operations (op: %s); it opens, "+
+			"reads and renames files when it starts (process.restart)", named(op), strings.Join(did, ", "))
 	case ops == 0:
-		return "the node's program did no such operation during the fault; send it writes, or let the fault last longer"
+		return "the target performed no such operation during the fault; send it writes, or make the fault longer"
 	case kind == "disk.rate" || kind == "disk.iops":
-		return itself + ", less than the limit; set a lower limit, or send the node more requests"
+		return itself + ", which is below the limit; set a lower limit, or send the node more requests"
 	}
-	return itself + ", and the fault affected none of them; let the fault last longer, or raise its percentage"
+	return itself + ", and the fault affected none of them; make the fault longer, or raise its percentage"
 }
 
 // meeting has a fault's meter ask whether the nodes met it, where they have to run

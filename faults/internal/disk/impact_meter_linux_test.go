@@ -20,7 +20,7 @@ func TestUnmetSaysWhatToDo(t *testing.T) {
 		{"disk.corrupt", faultfs.Read, "process.restart"},
 		{"disk.error", faultfs.Rename, "op: write, fsync"},
 		{"disk.hang", faultfs.Open, "op: write, fsync"},
-		{"disk.error", faultfs.Fsync, "it did 2 fsyncs itself"},
+		{"disk.error", faultfs.Fsync, "it performed 2 fsyncs"},
 		{"disk.iops", faultfs.All, "a lower limit"},
 	} {
 		ops, hits := now.since(before, tt.kind, tt.op, false)

@@ -60,12 +60,13 @@ func meterIOPS(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	if b.ownDisks(site) {
 		return newThrottleMeter(b, site, &throttleMeter{diskLimit: l, size: 1}, throttlePage)
 	}
-	return newLimitMeter(b, site, &limitMeter{diskLimit: l, each: 1}, 64, int(min(max(l.limit*limitTrain.Seconds(), 3), 200)))
+	return newLimitMeter(b, site, &limitMeter{diskLimit: l, each: 1}, 64,
+		int(min(max(l.limit*limitTrain.Seconds(), 3), 200)))
 }
 
 func newLimitMeter(b *Bench, site fault.Site, m *limitMeter, size, train int) (_ fault.Meter, err error) {
 	if m.limit <= 0 {
-		return nil, fmt.Errorf("a limit of %v %s/s", m.limit, m.unit)
+		return nil, fmt.Errorf("invalid limit of %v %s/s", m.limit, m.unit)
 	}
 	if m.nodes, err = b.Nodes(site.Nodes); err != nil {
 		return nil, err
@@ -152,7 +153,8 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		if len(rs) == 0 {
 			// A train takes longer beside the node's own operations, and the first may have begun too early to count.
 			found.TooFew(max(3*m.trainTime(p)+limitRest, 2*m.looks.Length()),
-				"%s: no train of %d operations has ended (one is on for %s)", p.node, p.train, fault.Short(on))
+				"%s: no burst of %d operations completed (one has been running for %s)", p.node, p.train,
+				fault.Short(on))
 			continue
 		}
 		if len(rs) >= limitEnough {
@@ -168,16 +170,17 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 			shown = together
 		}
 		typical = min(typical, shown)
-		words = append(words, fmt.Sprintf("%s: %s by the best tenth of %d trains, at most %s, half %s", p.node, m.print(best), len(rs), m.print(most), m.print(rs[len(rs)/2])))
+		words = append(words, fmt.Sprintf("%s: %s at p90 of %d bursts, max %s, p50 %s", p.node, m.print(best), len(rs),
+			m.print(most), m.print(rs[len(rs)/2])))
 		switch {
 		case most > m.limit*(1+limitTolerance) && best > m.limit*(1+limitTolerance):
-			found.Wrong("%s got %s, more than the limit of %s, tolerance %.0f %%", p.node, m.print(best),
+			found.Wrong("%s got %s, above the limit of %s (tolerance %.0f%%)", p.node, m.print(best),
 				m.print(m.limit), 100*limitTolerance)
 		case best >= m.limit*(1-limitTolerance):
 		case math.Abs(together/m.limit-1) <= limitTolerance:
-			words = append(words, fmt.Sprintf("with the node's, %s by the file system's own count", m.print(together)))
+			words = append(words, fmt.Sprintf("%s including the node's I/O", m.print(together)))
 		default:
-			found.Wrong("%s got %s, less than the limit of %s, and with the node's the file system counts %s", p.node,
+			found.Wrong("%s got %s, below the limit of %s, and %s including the node's I/O", p.node,
 				m.print(best), m.print(m.limit), m.print(together))
 		}
 	}
@@ -186,14 +189,23 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		values[m.unit+"_per_s"] = typical
 	}
 	m.judgeBase(&found)
-	words = slices.Concat([]string{"limit " + m.print(m.limit)}, words, []string{"before it " + m.print(m.base)})
-	return found.Answer(values, strings.Join(words, "; "))
+	return found.Answer(values, m.summary(typical, words))
+}
+
+// summary returns the evidence for a measured rate, which is infinite if there is none.
+func (m *diskLimit) summary(rate float64, details []string) string {
+	measured := "rate not measured"
+	if !math.IsInf(rate, 1) && !math.IsNaN(rate) {
+		measured = "limited to " + m.print(rate)
+	}
+	head := fmt.Sprintf("%s (requested %s); baseline %s", measured, m.print(m.limit), m.print(m.base))
+	return strings.Join(slices.Concat([]string{head}, details), "; ")
 }
 
 // judgeBase records a limit that the disk does not reach even without the fault.
 func (m *diskLimit) judgeBase(found *fault.Findings) {
 	if m.base < m.limit*(1+limitTolerance) {
-		found.NoEffect(run.NotReached, "without the fault it was %s, hardly more than the limit of %s: "+
+		found.NoEffect(run.NotReached, "the baseline rate of %s is not clearly above the limit of %s: "+
 			"the limit has no effect", m.print(m.base), m.print(m.limit))
 	}
 }
@@ -231,7 +243,7 @@ func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		if len(rs) == 0 {
-			return fault.No(nil, "%s: no train has ended (one is on for %s)", p.node, fault.Short(on))
+			return fault.No(nil, "%s: no probe burst completed (one has been running for %s)", p.node, fault.Short(on))
 		}
 		least = min(least, rs[len(rs)-1])
 	}
@@ -283,7 +295,9 @@ func (m *throttleMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading
 }
 
 // waitFor looks at the disks until each gives more than enough, or ctx ends.
-func (m *diskLimit) waitFor(ctx context.Context, enough float64, rate func(*diskProber, fault.Spans) (float64, error)) (fault.Reading, fault.Answer, error) {
+func (m *diskLimit) waitFor(
+	ctx context.Context, enough float64, rate func(*diskProber, fault.Spans) (float64, error),
+) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	for {
 		more := fault.Sleep(ctx, raisedTurn)
@@ -298,7 +312,7 @@ func (m *diskLimit) waitFor(ctx context.Context, enough float64, rate func(*disk
 			}
 		}
 		r := fault.Reading{Values: map[string]any{m.unit + "_per_s": least}}
-		why := fmt.Sprintf("%s, and the old limit was %s", m.print(least), m.print(m.limit))
+		why := fmt.Sprintf("rate %s (old limit %s)", m.print(least), m.print(m.limit))
 		if least > enough || !more {
 			return r, fault.Answer{Yes: least > enough, Why: why}, nil
 		}

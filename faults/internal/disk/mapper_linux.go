@@ -38,13 +38,13 @@ func (f *blockFault) Probe(context.Context) error {
 		case blockKinds[f.provider]:
 		case "":
 			return &fault.Unsupported{
-				What: f.provider, Why: "the nodes' data is on the host's file system, not on block devices of their own",
+				What: f.provider, Why: "the nodes' data is on the host's file system, not on dedicated block devices",
 				Cure: "name the provider in a scenario: its nodes then get block devices",
 			}
 		default:
 			return &fault.Unsupported{
-				What: f.provider, Why: "the nodes' devices hold " + n.Block() + ", for another fault",
-				Cure: "one scenario for each of " + blockProviders,
+				What: f.provider, Why: "the nodes' devices are set up with " + n.Block() + ", for another fault",
+				Cure: "use a separate scenario for each of " + blockProviders,
 			}
 		}
 	}
@@ -89,7 +89,8 @@ func (b *Bench) setBlock(_ context.Context, n *cluster.Node, asked []cluster.Blo
 		all.FailWrites = all.FailWrites || a.FailWrites
 	}
 	if all.FailWrites && all.Read+all.Flush > 0 {
-		return &fault.Unsupported{What: "disk.error by dm-flakey", Why: "a device either fails or is slow, and " + n.Name() + "'s is slow", Cure: "faults one after the other"}
+		return &fault.Unsupported{What: "disk.error by dm-flakey", Why: "a device cannot fail and be slow at once, " +
+			"and the device of " + n.Name() + " is slow", Cure: "schedule the faults one after the other"}
 	}
 	return n.SetBlock(all)
 }

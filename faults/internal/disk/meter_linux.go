@@ -84,18 +84,21 @@ func (m *hangMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		least = min(least, on)
 		switch {
 		case len(took) > 0:
-			bad = append(bad, fmt.Sprintf("%s: %s of a probe returned", p.node, howMany(len(took), p.op)))
+			bad = append(bad, fmt.Sprintf("%s: %s of the probe returned", p.node, howMany(len(took), p.op)))
 		case on < now.Sub(from)/2:
-			bad = append(bad, fmt.Sprintf("%s: a probe's %s is on for %s only", p.node, named(p.op), fault.Short(on)))
+			bad = append(bad, fmt.Sprintf("%s: the probe's %s was blocked for only %s", p.node, named(p.op),
+				fault.Short(on)))
 		}
 		beside, on, err := m.free[i].look(m.looks)
 		others += len(beside)
 		if err != nil || len(beside) == 0 {
-			bad = append(bad, fmt.Sprintf("%s: %s beside it does not return either (on for %s, %v)", p.node, m.free[i].op, fault.Short(on), err))
+			bad = append(bad, fmt.Sprintf("%s: the control %s is blocked, too (for %s, %v)", p.node, m.free[i].op,
+				fault.Short(on), err))
 		}
 	}
 	values := fault.Reading{Values: map[string]any{"on_ns": int64(least), "returned": ended, "others_n": others}}
-	why := fmt.Sprintf("a probe's %s has not returned for %s, while %s did", named(m.stuck[0].op), fault.Short(least), howMany(others, m.free[0].op))
+	why := fmt.Sprintf("%s blocked for %s; %s of the control probe completed", named(m.stuck[0].op), fault.Short(least),
+		howMany(others, m.free[0].op))
 	if bad != nil {
 		return values, fault.Answer{Why: strings.Join(bad, "; ")}, nil
 	}
@@ -121,7 +124,8 @@ func (ps diskProbers) healthy(ctx context.Context, least int) (fault.Reading, fa
 			}
 			r := fault.Reading{Values: map[string]any{"n": len(seen)}}
 			if len(seen) == 0 {
-				return fault.No(r.Values, "%s: no %s of a probe returned (one is on for %s)", p.node, named(p.op),
+				return fault.No(r.Values, "%s: no probe %s completed (one has been blocked for %s)", p.node,
+					named(p.op),
 					fault.Short(on))
 			}
 			for _, x := range seen {
@@ -135,11 +139,12 @@ func (ps diskProbers) healthy(ctx context.Context, least int) (fault.Reading, fa
 		p50 := stats.Quantile(all, 0.5)
 		values := map[string]any{"p50_ns": int64(p50), "n": len(all)}
 		if fewest >= least {
-			return fault.Yes(values, "all %s of a probe were well, half within %s", howMany(len(all), ps[0].op),
+			return fault.Yes(values, "all %s of the probe succeeded, p50 %s", howMany(len(all), ps[0].op),
 				fault.Short(p50))
 		}
 		if !more {
-			return fault.CannotTell(run.ProbeStarved, values, "it needs %s and saw %d", howMany(least, ps[0].op),
+			return fault.CannotTell(run.ProbeStarved, values, "the probe needs %s and completed %d",
+				howMany(least, ps[0].op),
 				fewest)
 		}
 	}
@@ -183,7 +188,7 @@ func meterDiskErrors(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, erro
 	if !ok {
 		want = syscall.EIO
 	}
-	m := &diskShareMeter{want: d.Float("percent") / 100, what: "fail with " + unix.ErrnoName(want)}
+	m := &diskShareMeter{want: d.Float("percent") / 100, what: "failed with " + unix.ErrnoName(want)}
 	if d.Has("after") {
 		m.want, m.after = 1, true
 	}
@@ -204,13 +209,14 @@ func failsWith(want syscall.Errno) func(_, _ []byte, err error) any {
 }
 
 func meterFull(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	m := &diskShareMeter{want: 1, after: true, what: "fail with ENOSPC"}
+	m := &diskShareMeter{want: 1, after: true, what: "failed with ENOSPC"}
 	return m.with(b, site, grow, failsWith(syscall.ENOSPC))
 }
 
 func meterBitFlips(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	flips := max(int(d.Float("bits")), 1)
-	m := &diskShareMeter{want: d.Float("percent") / 100, what: fmt.Sprintf("bring bytes with %s flipped", howMany(flips, "bit"))}
+	m := &diskShareMeter{want: d.Float("percent") / 100, what: fmt.Sprintf("returned data with %s flipped",
+		howMany(flips, "bit"))}
 	return m.with(b, site, faultfs.Read, func(data, written []byte, err error) any {
 		if err != nil {
 			return wrong{err.Error()}
@@ -257,7 +263,7 @@ func (m *diskShareMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		seen, _, _ := p.probes(w)
 		for _, x := range seen {
 			if x.note != nil {
-				return fault.Reading{}, fmt.Errorf("%s: %s of a probe without the fault: %v", p.node, named(p.op), x.note)
+				return fault.Reading{}, fmt.Errorf("%s: a probe %s failed at baseline: %v", p.node, named(p.op), x.note)
 			}
 		}
 		n += len(seen)
@@ -292,7 +298,7 @@ func (m *diskShareMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 			case nil:
 			case wrong:
 				wrongs++
-				found.Wrong("%s: %s of a probe: %s", p.node, named(p.op), w.why)
+				found.Wrong("%s: unexpected result of a probe %s: %s", p.node, named(p.op), w.why)
 			default:
 				hit++
 			}
@@ -300,12 +306,13 @@ func (m *diskShareMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 		hits, n = hits+hit, n+len(seen)
 		if want := m.enough(); len(seen) < shareSamples || hit == 0 && len(seen) < want {
 			found.TooFew(fault.LongEnough(m.looks.Length(), float64(len(seen)), float64(want)),
-				"%s: only %d operations seen (one is on for %s)", p.node, len(seen), fault.Short(on))
+				"%s: only %d operations completed (one has been running for %s)", p.node, len(seen), fault.Short(on))
 		} else if m.judge(hit, len(seen)) == "" && m.mayBeHalf(hit, len(seen)) {
-			found.TooFew(3*m.looks.Length(), "%s: %d of only %d operations, which half of the share gives as well",
+			found.TooFew(3*m.looks.Length(),
+				"%s: %d of %d operations affected, too few to distinguish from half the requested rate",
 				p.node, hit, len(seen))
 		} else if why := m.judge(hit, len(seen)); why != "" {
-			found.Wrong("%s: %s (one is on for %s)", p.node, why, fault.Short(on))
+			found.Wrong("%s: %s (one operation has been running for %s)", p.node, why, fault.Short(on))
 		}
 	}
 	values := fault.Reading{Values: map[string]any{"n": n, "hits": hits, "others": wrongs}}
@@ -337,7 +344,7 @@ func (m *diskShareMeter) enough() int {
 
 // found says which share of a probe's operations was not well.
 func (m *diskShareMeter) found(share float64, n int, op faultfs.Op) string {
-	return fmt.Sprintf("%.4g %% asked, %.4g %% of %s of a probe %s", 100*m.want, 100*share, howMany(n, op), m.what)
+	return fmt.Sprintf("%.4g%% of %s %s (requested %.4g%%)", 100*share, howMany(n, op), m.what, 100*m.want)
 }
 
 // judge says why hits of n are not the share asked for, "" if they are: within
@@ -347,9 +354,9 @@ func (m *diskShareMeter) judge(hits, n int) string {
 	tol := max(0.05*m.want, 3.5*math.Sqrt(m.want*(1-m.want)/float64(n)))
 	switch {
 	case hits == 0:
-		return fmt.Sprintf("none of %d", n)
+		return fmt.Sprintf("none of %d operations affected", n)
 	case math.Abs(got-m.want) > tol:
-		return fmt.Sprintf("%.4g %% of %d, tolerance %.3g %%", 100*got, n, 100*tol)
+		return fmt.Sprintf("%.4g%% of %d operations affected, tolerance %.3g%%", 100*got, n, 100*tol)
 	}
 	return ""
 }

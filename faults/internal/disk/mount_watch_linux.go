@@ -42,16 +42,16 @@ func (m *mountMeter) Undone(ctx context.Context, d fault.Dose) string {
 		}
 		what, below := mountedAt("/data", string(b))
 		if below != "" { // since before the fault, perhaps: nothing of ours is there
-			return fmt.Sprintf("%s's disk is not all of its data: there is %s", n.Name(), below)
+			return fmt.Sprintf("part of %s's data is on another mount: %s", n.Name(), below)
 		}
 		now := mounted{what, own}
 		if was, ok := m.was[n.Name()]; !ok || own != was.own {
 			m.was[n.Name()] = now
 		} else if now != was {
-			return fmt.Sprintf("%s's disk is %s now, not %s", n.Name(), now.what, was.what)
+			return fmt.Sprintf("the mount of %s's data changed to %s from %s", n.Name(), now.what, was.what)
 		}
 	}
-	if m, ok := m.Meter.(fault.Stander); ok {
+	if m, ok := m.Meter.(fault.UndoDetector); ok {
 		return m.Undone(ctx, d)
 	}
 	return ""

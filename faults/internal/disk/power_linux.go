@@ -62,8 +62,9 @@ func (f *powerLoss) probeOwn() error {
 	for _, n := range f.b.Cluster.Nodes() {
 		if !n.OwnDisk() {
 			return &fault.Unsupported{
-				What: "power.loss by ext4", Why: "the nodes' disks are not file systems of their own",
-				Cure: "write provider: ext4 in a scenario whose other faults do not need slowfs; the nodes then start with file systems of their own",
+				What: "power.loss by ext4", Why: "the nodes have no dedicated file systems",
+				Cure: "write provider: ext4 in a scenario whose other faults do not need slowfs; " +
+					"the nodes then get dedicated file systems",
 			}
 		}
 	}
@@ -194,8 +195,8 @@ type powerMeter struct {
 	canaries []*canary
 }
 
-// A canary is on one node's disk. It must make nothing of the node's durable: it syncs no
-// directory, and only overwrites, which commits no file system's journal.
+// A canary is a pair of files of known content on a node's disk. It must not make the node's data durable, so it syncs
+// no directory and only overwrites, which commits no file system journal.
 type canary struct {
 	n          *cluster.Node
 	log, block string // paths; the log is a ring
@@ -268,11 +269,11 @@ func (w *canary) start() error {
 	w.base = w.version(0)
 	log, err := overwrite(w.log, make([]byte, cluster.ProbeFileBytes), 0)
 	if err != nil {
-		return fmt.Errorf("make a witness on %s's disk: %w", w.n.Name(), err)
+		return fmt.Errorf("create a canary file on %s's disk: %w", w.n.Name(), err)
 	}
 	block, err := overwrite(w.block, w.base, 0)
 	if err != nil {
-		return errors.Join(fmt.Errorf("make a witness on %s's disk: %w", w.n.Name(), err), log.Close())
+		return errors.Join(fmt.Errorf("create a canary file on %s's disk: %w", w.n.Name(), err), log.Close())
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	w.stop, w.done = cancel, make(chan struct{})
@@ -413,7 +414,7 @@ func (m *powerMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		err := w.failed
 		w.mu.Unlock()
 		if err != nil {
-			return fault.Reading{}, fmt.Errorf("write to a witness on %s's disk: %w", w.n.Name(), err)
+			return fault.Reading{}, fmt.Errorf("write a canary file on %s's disk: %w", w.n.Name(), err)
 		}
 	}
 	return fault.Reading{Values: map[string]any{"synced_n": n}}, ctx.Err()
@@ -446,14 +447,14 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	if m.torn && m.B.Played {
 		bad = append(bad, spared...)
 	}
-	why := fmt.Sprintf("all %.0f synced bytes of the witnesses are there, and ", v.Float("synced_bytes"))
+	why := fmt.Sprintf("canary files kept all %.0f fsynced bytes and ", v.Float("synced_bytes"))
 	switch {
 	case m.torn:
-		why += fmt.Sprintf("of the last write %.4g %%", v.Float("percent"))
+		why += fmt.Sprintf("%.4g%% of the last write", v.Float("percent"))
 	case m.canaries[0].n.OwnDisk(): // ext4 does not report what the nodes lost
-		why += fmt.Sprintf("%.0f of the others", v.Float("unsynced_kept_bytes"))
+		why += fmt.Sprintf("%.0f unsynced bytes", v.Float("unsynced_kept_bytes"))
 	default:
-		why += fmt.Sprintf("%.0f of the others; the nodes themselves lost something of %d files or names",
+		why += fmt.Sprintf("%.0f unsynced bytes; the nodes lost changes to %d files or names",
 			v.Float("unsynced_kept_bytes"), all.Own)
 	}
 	if len(all.Unsynced) > 0 {
@@ -508,7 +509,7 @@ func (m *powerMeter) look() (fault.Reading, []string, error) {
 		<-w.done
 		r, err := w.look(m.share)
 		if err != nil {
-			return fault.Reading{}, nil, fmt.Errorf("read the witness on %s's disk: %w", w.n.Name(), err)
+			return fault.Reading{}, nil, fmt.Errorf("read a canary file on %s's disk: %w", w.n.Name(), err)
 		}
 		all.synced, all.lost, all.kept = all.synced+r.synced, all.lost+r.lost, all.kept+r.kept
 		all.prefix, all.cut = r.prefix, r.cut
@@ -518,18 +519,20 @@ func (m *powerMeter) look() (fault.Reading, []string, error) {
 		w.mu.Unlock()
 		switch {
 		case failed == nil:
-			bad = append(bad, fmt.Sprintf("%s: its disk took writes all the time", name))
+			bad = append(bad, fmt.Sprintf("%s: its disk never stopped accepting writes", name))
 		case r.lost > 0:
-			bad = append(bad, fmt.Sprintf("%s: %d bytes that were synced are lost", name, r.lost))
+			bad = append(bad, fmt.Sprintf("%s: %d fsynced bytes were lost", name, r.lost))
 		case m.torn && !r.torn:
-			bad = append(bad, fmt.Sprintf("%s: the last write is not cut", name))
+			bad = append(bad, fmt.Sprintf("%s: the last write was not torn", name))
 		case m.torn && r.prefix != r.cut:
-			bad = append(bad, fmt.Sprintf("%s: %d bytes of the last write are there, not %d", name, r.prefix, r.cut))
+			bad = append(bad, fmt.Sprintf("%s: %d bytes of the last write survived (requested %d)", name, r.prefix,
+				r.cut))
 		case !m.torn && r.kept > 0 && !w.n.OwnDisk(): // a kernel writes back when it likes, slowfs does not
-			bad = append(bad, fmt.Sprintf("%s: %d bytes that were not synced are there", name, r.kept))
+			bad = append(bad, fmt.Sprintf("%s: %d unsynced bytes survived", name, r.kept))
 		}
 	}
-	values := map[string]any{"synced_bytes": all.synced*canaryRecord + canaryBlock*int64(len(m.canaries)), "synced_lost_bytes": all.lost}
+	values := map[string]any{"synced_bytes": all.synced*canaryRecord +
+		canaryBlock*int64(len(m.canaries)), "synced_lost_bytes": all.lost}
 	if m.torn {
 		values["percent"] = 100 * float64(all.prefix) / canaryBlock
 		values["asked_percent"] = 100 * math.Floor(m.share*canaryBlock/sector) * sector / canaryBlock
@@ -548,7 +551,7 @@ func (m *powerMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	}
 	var bad []string
 	if lost := fault.Dose(reading.Values).Float("synced_lost_bytes"); lost > 0 {
-		bad = append(bad, fmt.Sprintf("%.0f bytes that were synced are lost", lost))
+		bad = append(bad, fmt.Sprintf("%.0f fsynced bytes were lost", lost))
 	}
 	ready := map[string]bool{}
 	for _, st := range m.B.Cluster.Statuses(ctx) {
@@ -563,13 +566,14 @@ func (m *powerMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 			err = f.Close()
 		}
 		if err != nil {
-			bad = append(bad, fmt.Sprintf("%s: write again: %v", w.n.Name(), err))
+			bad = append(bad, fmt.Sprintf("%s: write after the restart: %v", w.n.Name(), err))
 		}
 	}
 	if bad != nil {
 		return reading, fault.Answer{Why: strings.Join(bad, "; ")}, nil
 	}
-	return reading, fault.Answer{Yes: true, Why: "the nodes are ready, all synced bytes of the witnesses are there, and their disks take writes"}, nil
+	return reading, fault.Answer{Yes: true, Why: "the nodes are ready, their disks accept writes, " +
+		"and no fsynced canary data was lost"}, nil
 }
 
 func (m *powerMeter) Close() error {

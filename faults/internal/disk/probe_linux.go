@@ -20,8 +20,7 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// A diskProber does one operation again and again on a thread of its own: the
-// thread waits in the kernel for as long as the operation takes.
+// A diskProber repeats one file operation on a dedicated thread, which blocks for as long as the operation takes.
 type diskProber struct {
 	node   string
 	path   string // of the probe's file; never looked at by the node
@@ -154,7 +153,7 @@ func (p *diskProber) run(ctx context.Context) error {
 	}
 	defer func() { unix.Close(fd) }()
 	defer p.remove()
-	p.block = tenant.Filling(p.size)
+	p.block = tenant.RandomBytes(p.size)
 	if p.direct {
 		if fd, err = p.reopen(fd); err != nil {
 			return err
@@ -266,7 +265,7 @@ func chilled(fd, size int) (cold func() error, end func(), err error) {
 				return nil
 			}
 		}
-		return errors.New("the kernel does not drop the file from its cache")
+		return errors.New("the kernel does not evict the file from the page cache")
 	}
 	return cold, func() { _ = unix.Munmap(seen) }, nil
 }
@@ -287,7 +286,7 @@ func (p *diskProber) reopen(fd int) (int, error) {
 	p.block = aligned // for as long as the process
 	again, err := unix.Open(p.path, unix.O_RDWR|unix.O_DIRECT|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return -1, fmt.Errorf("open probe on %s's disk past the cache: %w", p.node, err)
+		return -1, fmt.Errorf("open probe on %s's disk with O_DIRECT: %w", p.node, err)
 	}
 	return again, nil
 }
@@ -410,7 +409,8 @@ func (ps diskProbers) baseline(ctx context.Context) (fault.Spans, error) {
 			return nil, err
 		}
 		if len(took) == 0 {
-			return nil, fmt.Errorf("no %s of a probe on %s's disk ended in %s (one is on for %s)", p.op, p.node, fault.Short(diskBase), fault.Short(on))
+			return nil, fmt.Errorf("no probe %s on %s's disk completed in %s (one has been blocked for %s)", p.op,
+				p.node, fault.Short(diskBase), fault.Short(on))
 		}
 	}
 	return w, ctx.Err()

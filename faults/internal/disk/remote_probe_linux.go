@@ -31,23 +31,23 @@ const (
 	fileEventBytes = 24
 )
 
-// FileProbeMain is "brownout _fileprobe": a prober of a disk as a process of
-// its own, for faults that meet processes and not disks. It ends with its box.
+// FileProbeMain is "brownout _fileprobe": a disk probe in a separate process, for faults that apply to processes
+// (seccomp, cgroups) instead of a file system. It exits with its sandbox.
 func FileProbeMain(args []string) int {
 	fs := flag.NewFlagSet("_fileprobe", flag.ContinueOnError)
-	op := fs.String("op", "fsync", "class of operation")
-	file := fs.String("file", "", "to work on")
-	out := fs.String("out", "", "to write down what happened")
-	pace := fs.Duration("pace", diskFast, "between two operations")
-	bare := fs.Bool("bare", false, "nothing between the operations")
+	op := fs.String("op", "fsync", "operation class")
+	file := fs.String("file", "", "file to operate on")
+	out := fs.String("out", "", "file for the event log")
+	pace := fs.Duration("pace", diskFast, "pause between operations")
+	bare := fs.Bool("bare", false, "no preparatory I/O between operations")
 	size := fs.Int("size", 64, "bytes of each operation")
-	busy := fs.Duration("busy", 0, "work so long without a pause, past the kernel's cache, and then rest")
-	counts := fs.String("account", "", "file of the cgroup's account, to be written down meanwhile")
-	dev := fs.Uint64("device", 0, "whose line in it")
+	busy := fs.Duration("busy", 0, "duration of each burst of direct I/O")
+	counts := fs.String("account", "", "the cgroup's I/O statistics file")
+	dev := fs.Uint64("device", 0, "device number in the statistics file")
 	bytes := fs.Bool("bytes", false, "count bytes, not operations")
-	asked := fs.Bool("asked", false, "the account counts what is asked for, not what is had")
-	told := fs.Bool("told", false, "begin when a line comes in")
-	rest := fs.Duration("rest", 0, "so long")
+	asked := fs.Bool("asked", false, "the statistics count submitted I/O, not completed I/O")
+	told := fs.Bool("told", false, "wait for a line on stdin before starting")
+	rest := fs.Duration("rest", 0, "pause between bursts")
 	if err := fs.Parse(args); err != nil {
 		return 2
 	}
@@ -82,8 +82,8 @@ func FileProbeMain(args []string) int {
 	return 0
 }
 
-// A remote has a prober's work done by a helper inside the node's box, which
-// has the target's trap; or by one in the node's cgroup.
+// A remote runs a disk probe in a helper process: in the node's sandbox, under the target's seccomp filter, or in the
+// node's cgroup.
 type remote struct {
 	n      *cluster.Node
 	name   string

@@ -44,7 +44,7 @@ func (f *throttleFault) Probe(context.Context) error {
 		for _, n := range f.b.Cluster.Nodes() {
 			if !n.OwnDisk() {
 				return &fault.Unsupported{
-					What: f.kind + " by " + f.provider, Why: "the nodes' data is not on block devices of their own",
+					What: f.kind + " by " + f.provider, Why: "the nodes' data is not on dedicated block devices",
 					Cure: "name the provider in a scenario whose other faults do not need slowfs: its nodes then get block devices",
 				}
 			}
@@ -70,7 +70,7 @@ func tryThrottle(g *cgroup.Group) (err error) {
 	defer loop.Close()
 	var st unix.Stat_t
 	if err := unix.Stat(loop.Path(), &st); err != nil {
-		return fmt.Errorf("look at %s: %w", loop.Path(), err)
+		return fmt.Errorf("stat %s: %w", loop.Path(), err)
 	}
 	return errors.Join(g.SetIOLimit(st.Rdev, cgroup.IOLimit{WriteBytes: 1 << 20}), g.SetIOLimit(st.Rdev, cgroup.IOLimit{}))
 }
@@ -88,7 +88,7 @@ func (f *throttleFault) limitOf(d fault.Dose) (l cgroup.IOLimit, err error) {
 	}
 	switch {
 	case f.kind == "disk.rate" && bytes < 4096:
-		return l, fmt.Errorf("limit of %d bytes/s: 4KiB/s or more", bytes)
+		return l, fmt.Errorf("limit of %d bytes/s is too low: use 4KiB/s or more", bytes)
 	case f.kind == "disk.rate" && op == faultfs.Read:
 		l.ReadBytes = bytes
 	case f.kind == "disk.rate":
@@ -122,7 +122,7 @@ func (b *Bench) setThrottle(_ context.Context, n *cluster.Node, asked []cgroup.I
 	return n.Group().SetIOLimit(dev, all)
 }
 
-// DeviceOf is the block device below a node's data.
+// DeviceOf returns the number of the block device that holds a node's data.
 func DeviceOf(n *cluster.Node) (uint64, error) {
 	var st unix.Stat_t
 	if err := unix.Stat(n.Data(), &st); err != nil {

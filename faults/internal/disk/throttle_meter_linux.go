@@ -6,7 +6,6 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/faults/internal/fault"
@@ -24,9 +23,9 @@ import (
 // as allowed together.
 type throttleMeter struct {
 	diskLimit
-	busy time.Duration
-	size float64         // of one operation, in unit
-	grip membership.Grip // of Undone
+	busy        time.Duration
+	size        float64                // of one operation, in unit
+	confinement membership.Confinement // of Undone
 }
 
 // The probe's turns, and what counts as a wait of the kernel's.
@@ -44,7 +43,7 @@ const (
 
 func newThrottleMeter(b *Bench, site fault.Site, m *throttleMeter, size int) (fault.Meter, error) {
 	if m.limit <= 0 {
-		return nil, fmt.Errorf("a limit of %v %s/s", m.limit, m.unit)
+		return nil, fmt.Errorf("invalid limit of %v %s/s", m.limit, m.unit)
 	}
 	if m.op != faultfs.Read && m.op != faultfs.Write {
 		return nil, fmt.Errorf("a device has no limit for %s operations", m.op)
@@ -89,7 +88,7 @@ func (m *throttleMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		}
 		rs := m.rates(seen)
 		if rs == nil {
-			return fault.Reading{}, fmt.Errorf("%s: only %d operations of the probe ended", p.node, len(seen))
+			return fault.Reading{}, fmt.Errorf("%s: only %d probe operations completed", p.node, len(seen))
 		}
 		m.base = min(m.base, m.size*slices.Max(rs))
 	}
@@ -139,7 +138,8 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 		n += len(seen)
 		if len(rs) == 0 {
 			found.TooFew(max(2*(throttleRest+1)*m.busy, 2*m.looks.Length()),
-				"%s: only %d operations of the probe ended (one is on for %s)", p.node, len(seen), fault.Short(on))
+				"%s: only %d probe operations completed (one has been running for %s)", p.node, len(seen),
+				fault.Short(on))
 			continue
 		}
 		slices.Sort(rs)
@@ -148,17 +148,17 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 		got := m.size * rs[(len(rs)-1)/2]
 		all := m.counted(p)
 		shown := got
-		words = append(words, fmt.Sprintf("%s: %s by %d operations of a process in its cgroup", p.node, m.print(got), len(seen)))
+		words = append(words, fmt.Sprintf("%s: %s over %d probe operations", p.node, m.print(got), len(seen)))
 		switch {
 		case got > m.limit*(1+throttleTolerance):
-			found.Wrong("%s got %s, more than the limit of %s, tolerance %.0f %%", p.node, m.print(got),
+			found.Wrong("%s got %s, above the limit of %s (tolerance %.0f%%)", p.node, m.print(got),
 				m.print(m.limit), 100*throttleTolerance)
 		case got >= m.limit*(1-throttleTolerance):
 		case math.Abs(all/m.limit-1) <= throttleTolerance+throttleDepth*m.size/(m.limit*m.busy.Seconds()): // each may be counted in the next lump
 			shown = all
-			words = append(words, fmt.Sprintf("with the node's, %s by the cgroup's account", m.print(all)))
+			words = append(words, fmt.Sprintf("%s including the node's I/O", m.print(all)))
 		default:
-			found.Wrong("%s got %s, less than the limit of %s, and with the node's the cgroup's account is %s", p.node,
+			found.Wrong("%s got %s, below the limit of %s, and %s including the node's I/O", p.node,
 				m.print(got), m.print(m.limit), m.print(all))
 		}
 		typical = min(typical, shown)
@@ -168,8 +168,7 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 		values.Values[m.unit+"_per_s"] = typical
 	}
 	m.judgeBase(&found)
-	words = slices.Concat([]string{"limit " + m.print(m.limit)}, words, []string{"before it " + m.print(m.base)})
-	return found.Answer(values.Values, strings.Join(words, "; "))
+	return found.Answer(values.Values, m.summary(typical, words))
 }
 
 func (m *throttleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -215,4 +214,6 @@ func (m *throttleMeter) counted(p *diskProber) float64 {
 }
 
 // Undone looks whether the kernel still has the limits of the nodes' devices.
-func (m *throttleMeter) Undone(context.Context, fault.Dose) string { return m.grip.Lost(m.nodes, "io") }
+func (m *throttleMeter) Undone(context.Context, fault.Dose) string {
+	return m.confinement.Lost(m.nodes, "io")
+}

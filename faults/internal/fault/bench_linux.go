@@ -17,32 +17,30 @@ import (
 	"brownout/internal/run"
 )
 
-// A Bed is where a [nemesis.Nemesis] plays.
+// A Bed is the cluster and the run on which a nemesis injects faults.
 type Bed struct {
 	Cluster *cluster.Cluster
-	Clock   clock.Clock     // the run's time line: when faults are due, and the time of events; see [nemesis.Nemesis.Start]
-	Seed    uint64          // of the draws of selectors
-	Emit    func(run.Event) // told what happens, from one goroutine at a time
-	Network plan.Network    // healthy links; in force from the start
+	Clock   clock.Clock     // the run's clock, for schedules and event times
+	Seed    uint64          // seed of random selectors
+	Emit    func(run.Event) // receives events, from one goroutine at a time
+	Network plan.Network    // fault-free state of the links, applied from the start
 	Exe     string          // this binary, for helper processes; default /proc/self/exe
 
-	// Baseline is the phase whose demand a quota may be a share of; without it,
-	// what was used lately.
+	// Baseline is the phase whose CPU usage of_demand refers to. Without it, recent usage counts.
 	Baseline plan.Phase
 }
 
-// A Bench is where providers and meters work: the cluster, and what each family of
-// faults keeps there.
+// A Bench is the environment of providers and meters: the cluster, and the state of each fault family.
 type Bench struct {
 	Bed
 	rows  []Mechanism[Bench]
 	fixes []Fix
 
 	kept    sync.Map                   // by type: what families keep; see keep
-	Started atomic.Pointer[clock.Line] // of the run's plan
-	Ups     atomic.Int64               // nanoseconds in which programs that were started were waited for
-	Played  bool                       // by a nemesis: faults are for the nodes, not for a probe
-	Idle    bool                       // nobody else is on the cluster: meters may send as much as they like
+	Started atomic.Pointer[clock.Line] // time line of the run's plan
+	Ups     atomic.Int64               // total time spent waiting for restarted nodes, in nanoseconds
+	Played  bool                       // a nemesis runs the faults, so they must affect the nodes themselves
+	Idle    bool                       // the cluster has no load, so meters may probe at any rate
 
 	mu     sync.Mutex
 	remind []func(context.Context, string) error // see onStart
@@ -55,8 +53,8 @@ func NewBench(bed Bed, rows []Mechanism[Bench]) *Bench {
 	return &Bench{Bed: bed, rows: rows}
 }
 
-// Keep returns what a family of faults keeps at a place, made when it is first asked for.
-// At no place, a nil bench, providers can be probed only.
+// Keep returns a fault family's state on a bench, and creates it on first use. With a nil bench, the family's providers
+// can only be probed.
 func Keep[T any](b *Bench, create func(*Bench) *T) *T {
 	if b == nil {
 		return create(nil)
@@ -65,8 +63,7 @@ func Keep[T any](b *Bench, create func(*Bench) *T) *T {
 	return once.(func() any)().(*T)
 }
 
-// OnStart has f called whenever a node's program was started: what a fault asked of the
-// program before is asked of the next one.
+// OnStart registers f to be called after every start of a node, so that faults survive restarts.
 func (b *Bench) OnStart(f func(ctx context.Context, node string) error) {
 	if b == nil {
 		return
@@ -76,11 +73,11 @@ func (b *Bench) OnStart(f func(ctx context.Context, node string) error) {
 	b.remind = append(b.remind, f)
 }
 
-// Start learns the run's time line.
+// Start sets the run's time line.
 func (b *Bench) Start(l *clock.Line) { b.Started.Store(l) }
 
-// HasStarted tells a new program of a node what faults ask of it. One that does not hear
-// of it does not do it, as the fault's own meter sees.
+// HasStarted calls the [Bench.OnStart] functions for a node. It ignores errors: the fault's meter detects a fault that
+// was not applied again.
 func (b *Bench) HasStarted(ctx context.Context, node string) {
 	b.mu.Lock()
 	remind := slices.Clone(b.remind)
@@ -90,7 +87,8 @@ func (b *Bench) HasStarted(ctx context.Context, node string) {
 	}
 }
 
-func (b *Bench) Statuses(ctx context.Context) []cluster.Status { return b.Cluster.Statuses(ctx) }
+// Statuses returns the status of the nodes of all groups.
+func (b *Bench) Statuses(ctx context.Context) []cluster.Status { return b.Cluster.AllStatuses(ctx) }
 
 func (b *Bench) Candidates(kind string) []Candidate {
 	for _, m := range b.rows {
@@ -110,8 +108,8 @@ func (b *Bench) Meter(kind string, site Site, d Dose) (Meter, error) {
 	return nil, fmt.Errorf("no meter for %s", kind)
 }
 
-// LooksFor is for how long the meter of a kind looks to be sure of a dose: as long as
-// calibration takes, and longer for a dose that a probe feels only after a time of its own.
+// LooksFor returns how long the meter of a kind needs to verify a dose: its calibration time, plus twice the dose's own
+// delay or period.
 func (b *Bench) LooksFor(kind string, d Dose) time.Duration {
 	each := d.Duration("period")
 	if !strings.HasPrefix(kind, "clock.") {
@@ -132,7 +130,7 @@ func (b *Bench) Node(name string) (*cluster.Node, error) {
 	return n, nil
 }
 
-// WaitReady waits for a program that was started, and counts the time.
+// WaitReady waits until a started node is ready, and adds the time to Ups.
 func (b *Bench) WaitReady(ctx context.Context, n *cluster.Node) error {
 	begun := time.Now()
 	defer func() { b.Ups.Add(int64(time.Since(begun))) }()
@@ -156,7 +154,7 @@ func (b *Bench) Nodes(names []string) ([]*cluster.Node, error) {
 func (b *Bench) Endpoint(name string) (index int, ns *os.File, err error) {
 	index, ok := b.Cluster.Index(name)
 	if !ok {
-		return 0, nil, fmt.Errorf("no place %q on the switch", name)
+		return 0, nil, fmt.Errorf("no endpoint %q on the switch", name)
 	}
 	if name == cluster.ClientName {
 		return index, b.Cluster.ClientNetNS(), nil

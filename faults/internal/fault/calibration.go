@@ -9,28 +9,28 @@ import (
 	"time"
 )
 
-// A Row says of one kind of fault what this host can do, or how exactly it did
-// it. `brownout doctor` and `brownout calibrate` print rows.
+// A Row reports whether this host supports a kind of fault, or how accurately it injected it. `brownout doctor` and
+// `brownout calibrate` print rows.
 type Row struct {
 	Kind        string  `json:"kind"`
 	Provider    string  `json:"provider"`
 	Requested   string  `json:"requested"`
 	MeasuredP50 string  `json:"measured_p50"`
 	MeasuredP99 string  `json:"measured_p99"`
-	Sigma       string  `json:"sigma"` // of what was measured; of a share, its standard error
+	Sigma       string  `json:"sigma"` // standard deviation; for a share, its standard error
 	N           int     `json:"n"`
 	ErrorPct    float64 `json:"error_pct"`
-	SigmaPct    float64 `json:"sigma_pct"` // of a share that was counted: the standard error of ErrorPct
-	ErrorNS     int64   `json:"error_ns"`  // of a time
-	InjectNS    int64   `json:"inject_ns"` // how long it took to put in force,
-	HealNS      int64   `json:"heal_ns"`   // and to take away; in both, the target's own start:
+	SigmaPct    float64 `json:"sigma_pct"` // standard error of ErrorPct, for a share
+	ErrorNS     int64   `json:"error_ns"`  // absolute error, for a duration
+	InjectNS    int64   `json:"inject_ns"` // time to inject, including InjectUpNS
+	HealNS      int64   `json:"heal_ns"`   // time to heal, including HealUpNS
 	InjectUpNS  int64   `json:"inject_up_ns"`
 	HealUpNS    int64   `json:"heal_up_ns"`
-	StolenPct   float64 `json:"stolen_pct"` // of the CPU time wanted meanwhile: withheld by the hypervisor
+	StolenPct   float64 `json:"stolen_pct"` // hypervisor steal, in percent of the CPU demand
 	Verdict     string  `json:"verdict"`    // ok, off, unavailable
 	Why         string  `json:"why"`
 	Cure        string  `json:"cure"`
-	Others      Names   `json:"other_providers"` // that work here as well
+	Others      Names   `json:"other_providers"` // other providers that work on this host
 }
 
 // Names are a list that is never null in JSON.
@@ -44,9 +44,8 @@ func (n Names) MarshalJSON() ([]byte, error) {
 	return json.Marshal([]string(n))
 }
 
-// Goals of a dose: its error, of a time also in absolute terms, of pauses others;
-// and how long it may take to put it in force, or to take it away, besides what
-// the target itself takes from the birth of its process until it is ready.
+// Accuracy goals of calibration: the relative error and, for durations, an absolute one (pauses have their own); and
+// the time to inject or heal, not counting the target's own startup.
 const (
 	GoalPct       = 5.0
 	GoalTime      = 200 * time.Microsecond
@@ -55,8 +54,7 @@ const (
 	GoalChange    = 50 * time.Millisecond
 )
 
-// CalmPct is the share of the CPU time wanted beyond which a hypervisor that
-// withholds it makes a row worth another try.
+// CalmPct is the hypervisor steal, in percent of the CPU demand, above which calibration repeats a row.
 const CalmPct = 10.0
 
 // goal is what the dose of a row may be off by.
@@ -78,8 +76,7 @@ func (r Row) hit() bool {
 	return math.Abs(r.ErrorPct) <= pct || r.ErrorNS != 0 && time.Duration(r.ErrorNS).Abs() <= least
 }
 
-// Unshown says why a measured row shows neither that the dose is as exact as it
-// is to be nor that it is not, "" if it shows one of them.
+// Unshown returns why a row has too few samples to decide whether it meets the accuracy goal, or "".
 func (r Row) Unshown() string {
 	pct, _ := r.goal()
 	if r.Verdict == RowUnavailable || r.chance() == 0 || !r.hit() && math.Abs(r.ErrorPct)-r.chance() > pct {
@@ -88,10 +85,10 @@ func (r Row) Unshown() string {
 	if r.hit() && r.chance() <= pct*1.02 { // the sample is as large as it was asked for, give or take
 		return ""
 	}
-	return fmt.Sprintf("%+.1f %% off, to which chance adds up to ±%.1f %% in a sample of %d", r.ErrorPct, r.chance(), r.N)
+	return fmt.Sprintf("error %+.1f%%, with a 95%% confidence interval of ±%.1f%% (n=%d)", r.ErrorPct, r.chance(), r.N)
 }
 
-// Missed says in what a measured row misses the goals, "" if in nothing.
+// Missed describes the goals that a row misses, or returns "".
 func (r Row) Missed() string {
 	var out []string
 	late := func(what string, ns int64) {
@@ -103,9 +100,9 @@ func (r Row) Missed() string {
 	case r.Verdict == RowUnavailable:
 		return ""
 	case !r.hit() && r.Unshown() == "":
-		out = append(out, fmt.Sprintf("dose off by %+.1f %%", r.ErrorPct))
+		out = append(out, fmt.Sprintf("error %+.1f%%", r.ErrorPct))
 	case r.Verdict == RowOff:
-		out = append(out, "the meter says no")
+		out = append(out, "not verified")
 	}
 	late("injection", r.InjectNS-r.InjectUpNS)
 	late("heal", r.HealNS-r.HealUpNS)
@@ -119,10 +116,10 @@ const (
 	RowUnavailable = "unavailable" // no provider works here
 )
 
-// Off is by how many percent one number is off another.
+// Off returns the relative error of got, in percent.
 func Off(got, want float64) float64 { return 100 * (got - want) / want }
 
-// Time prints a fault that takes so long.
+// Time fills in a row for a fault whose dose is a duration.
 func (r *Row) Time(d, v Dose) {
 	want := cmp.Or(d.Duration("add"), d.Duration("length"))
 	r.Requested, r.MeasuredP50 = Short(want), Short(v.Duration("p50"))
@@ -154,7 +151,7 @@ var (
 	PrintPercent  = Prints("percent", "percent", Unit("%", 1))
 )
 
-// Times are doses of a time.
+// Times returns a dose for each value of a duration parameter, in milliseconds.
 func Times(name string, millis ...int64) (out []Dose) {
 	for _, ms := range millis {
 		d := Dose{name + "_ns": ms * int64(time.Millisecond)}
@@ -166,7 +163,7 @@ func Times(name string, millis ...int64) (out []Dose) {
 	return out
 }
 
-// Percents are doses of a share.
+// Percents returns a dose for each percentage.
 func Percents(ps ...float64) (out []Dose) {
 	for _, p := range ps {
 		out = append(out, Dose{"percent": p})

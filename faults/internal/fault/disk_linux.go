@@ -8,18 +8,16 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Need is what a source needs the nodes' disks to be. They are made before the nodes
-// start; see [cluster.Config].
+// A Need is the disk setup that a provider requires before the nodes start; see [cluster.Config].
 type Need struct {
 	Disk  string // [cluster.DiskSlowFS] or [cluster.DiskPlain]; "" if any will do
-	Block string // the file system on block devices of the nodes' own
-	Loop  bool   // file systems of the nodes' own on loop devices
-	Trap  bool   // traps at the nodes' calls of the class that the dose names
+	Block string // file system on a dedicated block device for each node
+	Loop  bool   // a dedicated file system on a loop device for each node
+	Trap  bool   // a seccomp filter for the fault's operation class
 }
 
-// DisksFor returns the disks that the nodes must have for faults. slowfs says that this
-// host can serve our file system; without it, and beside file systems of the nodes' own,
-// faults that name no provider are given by traps, as far as traps can.
+// DisksFor returns the disks that the nodes need for these faults. slowfs is whether this host supports it. Without
+// slowfs, or with dedicated file systems, faults that name no provider use seccomp where they can.
 func DisksFor(rows []Mechanism[Bench], fs []plan.Fault, slowfs bool) cluster.Disk {
 	traps := !slowfs || slices.ContainsFunc(fs, func(f plan.Fault) bool { return needOf(rows, f, false).Loop })
 	d := cluster.Disk{Disk: cluster.DiskAny, Passthrough: true}

@@ -1,6 +1,5 @@
-// Package fault has what all families of faults share: what a provider, an injection
-// and a meter are, the ledger of what is asked for at a place, the bench at which they
-// work, and the arithmetic of readings. It knows no family.
+// Package fault defines what all fault families share: the provider, injection and meter interfaces, the ledger that
+// combines concurrent faults, the bench, and helpers for measurements. It imports no family.
 package fault
 
 import (
@@ -12,7 +11,7 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// A Dose is how much of a fault is asked for; see [plan.Kinds] for the names.
+// A Dose is the requested intensity of a fault: its parameters, as named in [plan.Kinds].
 type Dose = plan.Params
 
 // A Link is a directed pair of endpoints.
@@ -24,39 +23,35 @@ type Site struct {
 	Links []Link
 }
 
-// A Reading is one measurement of a dose.
+// A Reading is one measurement of a fault.
 type Reading struct {
-	// Values are named with their unit as doses are: p50_ns, n, percent, bits_per_s, ...
-	// They are written to the run as they are.
+	// Values are keyed by name and unit, as doses are: p50_ns, n, percent, bits_per_s, ... The run stores them
+	// unchanged.
 	Values map[string]any
 }
 
-// A Provider is one mechanism that can give faults of one kind.
+// A Provider is one mechanism that can inject faults of one kind.
 type Provider interface {
-	// Probe reports whether this host can do it: nil if it can, an error that
-	// is [errors.ErrUnsupported] if it cannot, any other error if the probe
-	// itself failed and nothing is known.
+	// Probe returns nil if this host supports the provider, an error that matches [errors.ErrUnsupported] if it does
+	// not, and any other error if the check itself failed.
 	Probe(ctx context.Context) error
 
 	// Inject applies d at site. On error, nothing stays applied.
 	Inject(ctx context.Context, site Site, d Dose) (Injection, error)
 }
 
-// A Bounded provider knows doses that this host cannot give, whoever is hit.
+// A Bounded provider can reject a dose in advance, whichever nodes are selected.
 type Bounded interface {
-	// Bound returns why d cannot be given; nil if it can.
+	// Bound returns why this host cannot inject d, or nil.
 	Bound(d Dose) error
 }
 
-// A Preparer has something to do as soon as it is known that a dose will be asked for.
+// A Preparer is a provider that needs setup as soon as a dose is planned.
 type Preparer interface {
 	Prepare(ctx context.Context, d Dose) error
 }
 
-// An Injection is one fault in force.
-//
-// One that comes to an end by itself (a single pause) may have a method
-// Done() <-chan struct{} that says when; such a fault needs no end of its own.
+// An Injection is an active fault. One that ends by itself, such as a single pause, also implements [Finite].
 type Injection interface {
 	// Set changes the dose in place. Ramps and flapping are repeated Sets.
 	Set(ctx context.Context, d Dose) error
@@ -69,55 +64,50 @@ type Injection interface {
 // A Finite injection ends by itself.
 type Finite interface{ Done() <-chan struct{} }
 
-// An Ended injection may be over long before it is healed: a single pause or a restart in a
-// fault with a longer "for".
+// An Ended injection may be over long before it is healed, such as a single pause in a fault with a longer "for".
 type Ended interface {
 	// EndedAt returns when the effect was gone, or zero if it lasted until the heal. It is
 	// called after a Heal that succeeded.
 	EndedAt() time.Time
 }
 
-// A Meter measures a dose without trusting the provider that gave it. One
-// meter lives as long as its fault: it reads before the injection (its own
-// baseline), during it, and after the heal.
+// A Meter measures a fault independently of its provider. Each fault has its own meter, which takes readings before the
+// injection (its baseline), during the fault, and after the heal.
 type Meter interface {
 	// Baseline takes the reading that the others are compared with.
 	Baseline(ctx context.Context) (Reading, error)
 
-	// Measure observes until ctx ends or enough was seen, whichever is first,
-	// and says whether the fault bit: whether what was observed beyond the
-	// baseline is the dose within the meter's tolerance, and why. It may be
-	// called again while the fault holds; all that it saw then counts together.
-	// The end of ctx is no error.
+	// Measure observes until ctx ends or it has enough samples, and reports whether the change from the baseline
+	// matches the dose within the meter's tolerance. Repeated calls during one fault accumulate their samples. The end
+	// of ctx is not an error.
 	Measure(ctx context.Context, d Dose) (Reading, Answer, error)
 
-	// Healed observes shortly and says whether the fault is gone.
+	// Healed observes briefly and reports whether the fault is gone.
 	Healed(ctx context.Context) (Reading, Answer, error)
 
 	Close() error
 }
 
-// A Firing meter is told right before its fault is injected: what its baseline saw may
-// have changed since, by another fault.
+// A Firing meter is notified just before the injection, since another fault may have outdated its baseline.
 type Firing interface{ Fires() }
 
-// An Answer is a meter's yes or no with its reason.
+// An Answer is a meter's verdict with its evidence.
 type Answer struct {
 	Yes bool
 	Why string
 }
 
-// Unsupported says that this host cannot give a fault, why, and what would
-// help. It matches [errors.ErrUnsupported].
+// Unsupported is the error for a fault that this host cannot inject, with the reason and a remedy. It matches
+// [errors.ErrUnsupported].
 type Unsupported = unsupported.Error
 
-// A Candidate is a provider under its name in the table.
+// A Candidate is a provider with its name.
 type Candidate struct {
 	Name string
 	Provider
 }
 
-// Cannot is an [*Unsupported] if a provider cannot give a dose; see [plan.Cannot].
+// Cannot returns an [*Unsupported] if a provider does not support a dose; see [plan.Cannot].
 func Cannot(kind, provider string, d Dose) error {
 	if r := plan.Cannot(kind, provider, d); r != nil {
 		return &Unsupported{What: kind + " by " + provider, Why: r.Why, Cure: r.Cure}
@@ -136,15 +126,13 @@ func (s Site) Names() []string {
 	return names
 }
 
-// Touches reports whether the site has to do with a node, as itself or as an
-// end of a link.
+// Touches reports whether a node is in the site, or is an end of one of its links.
 func (s Site) Touches(node string) bool {
 	return slices.Contains(s.Nodes, node) ||
 		slices.ContainsFunc(s.Links, func(l Link) bool { return l.From == node || l.To == node })
 }
 
-// AppendLinks adds all links from a to b that are not there yet, none from a
-// node to itself.
+// AppendLinks appends all links from a to b, except duplicates and links from a node to itself.
 func AppendLinks(links []Link, a, b []string) []Link {
 	for _, from := range a {
 		for _, to := range b {
@@ -156,9 +144,9 @@ func AppendLinks(links []Link, a, b []string) []Link {
 	return links
 }
 
-// A Gauge is the meter of a limit that can be raised while it is in force.
-type Gauge interface {
-	// Raised observes until ctx ends, or enough was seen, whether more gets through than the
-	// limit allowed at first, now that it is that of d.
+// A Raisable meter can verify that an active limit was raised.
+type Raisable interface {
+	// Raised reports whether throughput exceeds the original limit, now that the limit is d. It observes until ctx ends
+	// or it has enough samples.
 	Raised(ctx context.Context, d Dose) (Reading, Answer, error)
 }

@@ -9,8 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// Findings collect what keeps a meter from verifying a fault. They separate evidence against the fault from a lack of
-// evidence: only the first is a no.
+// Findings collect the reasons why a meter cannot verify a fault. They separate evidence against the fault, which means
+// no, from a lack of evidence, which means unknown.
 type Findings struct {
 	against, lacking finding
 	needs            time.Duration
@@ -35,7 +35,7 @@ func (f *Findings) Wrong(format string, args ...any) { f.against.add("", format,
 // NoEffect records that the fault had no effect, for a known cause.
 func (f *Findings) NoEffect(c run.Cause, format string, args ...any) { f.against.add(c, format, args) }
 
-// Unknown records that the probe cannot tell, for a cause that a longer fault does not remove.
+// Unknown records that the measurement is inconclusive, for a cause that a longer fault does not remove.
 func (f *Findings) Unknown(c run.Cause, format string, args ...any) { f.lacking.add(c, format, args) }
 
 // TooFew records that the probe has too few samples, and how long the fault has to last for enough of them.
@@ -91,10 +91,10 @@ func Judge(values map[string]any, summary string, deviations []string) (Reading,
 func CannotTell(c run.Cause, values map[string]any, format string, args ...any) (Reading, Answer, error) {
 	var f Findings
 	f.Unknown(c, format, args...)
-	return f.Answer(values, "the probe cannot tell")
+	return f.Answer(values, "the measurement is inconclusive")
 }
 
-// TooShort returns the results of a meter whose fault has to last for needs before it can tell.
+// TooShort returns the results of a meter that could verify the fault only if it lasted for needs.
 func TooShort(needs time.Duration, format string, args ...any) (Reading, Answer, error) {
 	var f Findings
 	f.TooFew(needs, format, args...)

@@ -8,21 +8,21 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Fix is all that is known of a kind of fix but its words, which are [plan.FixKinds].
+// A Fix implements one of [plan.FixKinds].
 type Fix struct {
 	Kind string
 
-	// Lacks says what the target must have for it and has not, "" if nothing is missing.
+	// Lacks names the capability that the fix needs and the target lacks, or returns "".
 	Lacks func(cluster.Target) string
 
-	// Apply applies it to nodes. What it changed goes with the cluster.
+	// Apply applies the fix to nodes. The change lasts as long as the cluster.
 	Apply func(ctx context.Context, b *Bench, nodes []*cluster.Node, f plan.Fix) error
 
-	// Look says whether it took hold, by what the nodes say and not by what was asked of them.
+	// Look verifies the fix from the state that the nodes report.
 	Look func(ctx context.Context, b *Bench, nodes []*cluster.Node, f plan.Fix) (Reading, Answer, error)
 }
 
-// WithFixes has the bench apply fixes.
+// WithFixes sets the fixes that the bench can apply.
 func (b *Bench) WithFixes(fixes []Fix) *Bench {
 	b.fixes = fixes
 	return b
@@ -37,13 +37,13 @@ func (b *Bench) fix(kind string) (Fix, bool) {
 	return Fix{}, false
 }
 
-// MissingFix is an [*Unsupported] if the target has not what a kind of fix needs of it.
+// MissingFix returns an [*Unsupported] if the target lacks a capability that a kind of fix needs.
 func (b *Bench) MissingFix(kind string) error {
 	f, ok := b.fix(kind)
 	if !ok || f.Lacks == nil {
 		return nil
 	}
-	if what := f.Lacks(b.Cluster.Target()); what != "" {
+	if what := b.Lacking(f.Lacks); what != "" {
 		return &Unsupported{What: kind, Why: "the target lacks " + what, Cure: "target: kvserver, which has it"}
 	}
 	return nil
@@ -62,7 +62,7 @@ func (b *Bench) ApplyFix(ctx context.Context, f plan.Fix, names []string) error 
 	return fix.Apply(ctx, b, nodes, f)
 }
 
-// LookAtFix says whether a fix that was applied took hold.
+// LookAtFix verifies that an applied fix took effect.
 func (b *Bench) LookAtFix(ctx context.Context, f plan.Fix, names []string) (Reading, Answer, error) {
 	fix, _ := b.fix(f.Kind)
 	nodes, err := b.Nodes(names)

@@ -7,12 +7,10 @@ import (
 	"time"
 )
 
-// A Ledger lets several faults be in force at one place. It holds what each
-// of them asks for and applies what they are together: healing one leaves the
-// others, and nothing is ever read back from the kernel and subtracted.
+// A Ledger combines concurrent faults on the same place (a node or a link). It stores each fault's request and applies
+// their combination, so healing one leaves the others, and no state is ever read back from the kernel.
 type Ledger[K comparable, V any] struct {
-	// Apply puts in force at one place what is asked for there, oldest first:
-	// all of it together. With nothing asked for, the place is to be healthy.
+	// Apply applies the combination of all requests for a place, oldest first. No requests means no fault.
 	Apply ApplyFunc[K, V]
 
 	mu      sync.Mutex
@@ -24,7 +22,7 @@ type Ledger[K comparable, V any] struct {
 // ApplyFunc is the type of [Ledger.Apply].
 type ApplyFunc[K, V any] = func(context.Context, K, []V) error
 
-// ApplyWithin bounds one change. It takes a millisecond where all is well.
+// ApplyWithin is the timeout of one change, which normally takes a millisecond.
 const ApplyWithin = 5 * time.Second
 
 const ledgerPoll = 2 * time.Millisecond
@@ -34,7 +32,7 @@ type entry[V any] struct {
 	v  V
 }
 
-// ID returns a new number under which a fault asks for things.
+// ID returns a new id for a fault's requests.
 func (l *Ledger[K, V]) ID() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,7 +101,7 @@ func (l *Ledger[K, V]) remove(ctx context.Context, id int, places []K) error {
 	return first
 }
 
-// Again puts in force what is asked for at a place, where something else undid it.
+// Again reapplies the requests for a place, for example after a restart.
 func (l *Ledger[K, V]) Again(ctx context.Context, k K) error {
 	for !l.mu.TryLock() { // another place may be slow to change
 		if !Sleep(ctx, ledgerPoll) {
@@ -117,7 +115,7 @@ func (l *Ledger[K, V]) Again(ctx context.Context, k K) error {
 	return l.put(ctx, k)
 }
 
-// Renew puts in force what places are to be, also those for which nothing is asked.
+// Renew applies the current state of places, including those without requests.
 func (l *Ledger[K, V]) Renew(ctx context.Context, places []K) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -129,21 +127,21 @@ func (l *Ledger[K, V]) Renew(ctx context.Context, places []K) error {
 	return nil
 }
 
-// Asked reports whether something is asked for at a place.
+// Asked reports whether a place has an active fault.
 func (l *Ledger[K, V]) Asked(k K) bool { return l.Asks(k) > 0 }
 
-// Asks is how many faults ask for something at a place.
+// Asks returns the number of active faults on a place.
 func (l *Ledger[K, V]) Asks(k K) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.entries[k])
 }
 
-// Still reports whether a place is as other faults want it, which asked for so many
-// things before one that is healed by now: then it need not be healthy.
+// Still reports whether a place has active faults, but no more than before a fault that is now healed. Such a place is
+// not expected to be healthy.
 func (l *Ledger[K, V]) Still(k K, before int) bool { n := l.Asks(k); return n > 0 && n <= before }
 
-// Alone reports whether one fault at most asks for something at a place.
+// Alone reports whether a place has at most one active fault.
 func (l *Ledger[K, V]) Alone(k K) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -169,7 +167,7 @@ func (l *Ledger[K, V]) put(ctx context.Context, k K) error {
 	return nil
 }
 
-// Timeline is what was asked for at a place so far.
+// Timeline returns the history of requests for a place.
 func (l *Ledger[K, V]) Timeline(k K) Timeline[V] {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -188,7 +186,7 @@ type post[K comparable, V any] struct {
 	value  func(Dose) (V, error)
 }
 
-// Inject posts d and returns it as an Injection.
+// Inject applies value(d) to places and returns the request as an Injection.
 func (l *Ledger[K, V]) Inject(ctx context.Context, places []K, d Dose, value func(Dose) (V, error)) (Injection, error) {
 	p := l.Post(places, value)
 	if err := p.Set(ctx, d); err != nil {
@@ -197,7 +195,7 @@ func (l *Ledger[K, V]) Inject(ctx context.Context, places []K, d Dose, value fun
 	return p, nil
 }
 
-// Post is an entry that asks for nothing before it is set.
+// Post returns an Injection that requests nothing until its Set is called.
 func (l *Ledger[K, V]) Post(places []K, value func(Dose) (V, error)) *post[K, V] {
 	return &post[K, V]{l: l, id: l.ID(), places: places, value: value}
 }

@@ -6,25 +6,25 @@ import (
 	"time"
 )
 
-// Bounds of a fault's life that its mechanism and its meter keep as well.
+// Timeouts and intervals that the nemesis, providers and meters share.
 const (
-	BaseWithin    = 5 * time.Second       // for a meter's baseline
-	HealWithin    = 30 * time.Second      // to take it away
-	VerifyWithin  = 15 * time.Second      // to see that it is gone: Redis takes back a node that led after some 10 s
-	RelapseWithin = 5 * time.Second       // in which a fault could come again
-	StandEvery    = 50 * time.Millisecond // between two calls of [Stander.Undone]
-	TakeGap       = 3 * StandEvery        // beyond which it was not called: the fault was not in force
+	BaseWithin    = 5 * time.Second       // timeout of a meter's baseline
+	HealWithin    = 30 * time.Second      // timeout of a heal
+	VerifyWithin  = 15 * time.Second      // timeout to verify a heal; a former Redis leader rejoins after 10 s
+	RelapseWithin = 5 * time.Second       // longest wait for a periodic fault to recur
+	WatchEvery    = 50 * time.Millisecond // interval between calls of [UndoDetector.Undone]
+	WatchGap      = 3 * WatchEvery        // a longer gap between those calls means that the fault was inactive
 )
 
-// An OverError ends a meter: it will never see more.
-type OverError struct{ error }
+// A FinalError means that a meter cannot take further readings.
+type FinalError struct{ error }
 
-// Final makes an error one that ends a meter.
-func Final(err error) error { return &OverError{err} }
+// Final wraps err in a [FinalError].
+func Final(err error) error { return &FinalError{err} }
 
-func (e *OverError) Unwrap() error { return e.error }
+func (e *FinalError) Unwrap() error { return e.error }
 
-// Sleep waits, or returns false if ctx ends before.
+// Sleep waits for d, and returns false if ctx ends first.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil
@@ -39,22 +39,18 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// A Stander is a meter that can tell at any moment whether its fault is still in
-// force, by what the kernel says of the place. Meters that look for the dose
-// once, since their probe disturbs the node, have it: what is undone after that
-// must not pass. An injection has it that needs processes of its own: they may end,
-// or get less than they did.
-type Stander interface {
-	// Undone says why the fault is no longer in force with the dose d, "" if it
-	// is or if that is not known. It is called by one goroutine, beside Measure and
-	// the injection's methods.
+// An UndoDetector checks at any time, from kernel state, whether a fault is still active. Meters implement it if their
+// probe is too intrusive to repeat, so that a fault undone later does not pass. Injections implement it if they depend
+// on helper processes, which may exit or be starved.
+type UndoDetector interface {
+	// Undone returns why the fault is no longer active at dose d, or "" if it is or that is unknown. One goroutine
+	// calls it, concurrently with Measure and the injection's methods.
 	Undone(ctx context.Context, d Dose) string
 }
 
-// A Patient is the meter of a fault that comes again and again: one look after the
-// heal may be between two turns.
-type Patient interface {
-	// Relapse observes for a turn, or until ctx ends, and says what came again; "" for nothing.
+// A Recurring meter measures a periodic fault, for which one check after the heal may fall between occurrences.
+type Recurring interface {
+	// Relapse observes for one period, or until ctx ends, and describes a recurrence, or returns "".
 	Relapse(ctx context.Context) string
 }
 

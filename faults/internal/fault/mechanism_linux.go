@@ -9,32 +9,29 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Mechanism is all that is known of a kind of fault but its words, which are
-// [plan.Kinds]: what gives it, what measures it, and how it is calibrated. B is the
-// place at which its family of faults works.
+// A Mechanism implements one of [plan.Kinds]: its providers, its meter and its calibration. B is the type of its
+// family's bench.
 type Mechanism[B any] struct {
 	Kind    string
 	Meter   func(*B, Site, Dose) (Meter, error)
-	Sources []Source[B] // in order of preference
+	Sources []Source[B] // providers, in order of preference
 	Trial   Trial[B]
 
-	// Lacks says what the target must have for it and has not, "" if nothing is missing.
-	// Without it, any target will do.
+	// Lacks names the capability that the fault needs and the target lacks, or returns "". If nil, any target works.
 	Lacks func(cluster.Target) string
 
-	// Data says that the nodes' reads and writes must go through our file system for it,
-	// whatever its op; see [cluster.Disk].
+	// Data is whether reads and writes must go through slowfs regardless of op; see [cluster.Disk].
 	Data bool
 }
 
-// A Source makes one provider of a kind. It is also called with nil, to be probed only.
+// A Source creates one provider. New is also called without a cluster, for a provider that is only probed.
 type Source[B any] struct {
 	Name  string
 	New   func(*B) Provider
 	Needs Need
 }
 
-// By names a provider.
+// By returns a source with a name and a constructor.
 func By[B any](name string, create func(*B) Provider) Source[B] {
 	return Source[B]{Name: name, New: create}
 }
@@ -89,39 +86,37 @@ func (f *funcs[B]) Bound(d Dose) error {
 	return f.bound(d)
 }
 
-// On says what disks a source needs.
+// On returns s with its disk requirements set.
 func (s Source[B]) On(n Need) Source[B] {
 	s.Needs = n
 	return s
 }
 
-// A Trial is how a kind of fault is calibrated.
+// A Trial describes how a kind of fault is calibrated.
 type Trial[B any] struct {
 	Doses []Dose
-	Hold  time.Duration // for which each is in force
+	Hold  time.Duration // duration of each dose
 
-	// Other is the trial of a provider that can give other doses only.
+	// Other replaces the trial for providers that support only other doses.
 	Other map[string]Trial[B]
 
-	// Share is asked for by faults that hit a share of something: it is counted until
-	// chance is small enough.
+	// Share is set for probabilistic faults, which are sampled until the standard error is small enough.
 	Share func(Dose) (share, stretch, perSecond float64)
 
-	// Links are those on which a dose is tried; without it, it is tried on a node.
+	// Links returns the links on which a dose is tried. If nil, it is tried on a node.
 	Links func(nodes []string, d Dose) []Link
 
-	// Leader has it tried on the node that leads.
+	// Leader is whether the dose is tried on the leader.
 	Leader bool
 
-	// Busy makes a node want what the fault withholds, until stop is called.
+	// Busy creates demand on a node for the resource that the fault limits, until stop is called.
 	Busy func(context.Context, *B, *cluster.Node) (stop func())
 
-	// Print puts what was asked for and measured into a row; see [Row.time] for the default.
+	// Print writes the requested and measured values into a row. The default is [Row.Time].
 	Print func(r *Row, asked, measured Dose)
 }
 
-// Everywhere turns the mechanisms of one family, which work at a place of their own, into
-// such as work at any.
+// Everywhere converts a family's mechanisms to mechanisms on the common [Bench]; at returns the family's bench.
 func Everywhere[B any](at func(*Bench) *B, rows []Mechanism[B]) (out []Mechanism[Bench]) {
 	for _, m := range rows {
 		general := Mechanism[Bench]{Kind: m.Kind, Trial: m.Trial.everywhere(at), Lacks: m.Lacks, Data: m.Data}
@@ -153,7 +148,7 @@ func (t Trial[B]) everywhere(at func(*Bench) *B) Trial[Bench] {
 	return general
 }
 
-// CandidatesOf are the providers of a kind at a place.
+// CandidatesOf creates the providers of a mechanism on a bench.
 func CandidatesOf(m Mechanism[Bench], b *Bench) (out []Candidate) {
 	for _, s := range m.Sources {
 		out = append(out, Candidate{s.Name, s.New(b)})

@@ -5,12 +5,13 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"brownout/internal/stats"
 )
 
-// Spans are the times during which a meter looked.
+// Spans are the time ranges in which a meter observed.
 type Spans []span
 
 type span struct{ From, To time.Time }
@@ -27,7 +28,7 @@ func (s Spans) Hold(from, to time.Time) bool {
 	return false
 }
 
-// Past leaves the beginning of the first span out.
+// Past returns the spans without the first d of the first one.
 func (s Spans) Past(d time.Duration) Spans {
 	if len(s) == 0 {
 		return nil
@@ -37,7 +38,7 @@ func (s Spans) Past(d time.Duration) Spans {
 	return late
 }
 
-// And leaves what lies in both.
+// And returns the intersection of two sets of spans.
 func (s Spans) And(o Spans) (both Spans) {
 	for _, a := range s {
 		for _, b := range o {
@@ -49,7 +50,7 @@ func (s Spans) And(o Spans) (both Spans) {
 	return both
 }
 
-// Length is the time looked at in all.
+// Length returns the total length of the spans.
 func (s Spans) Length() (sum time.Duration) {
 	for _, w := range s {
 		sum += w.To.Sub(w.From)
@@ -57,8 +58,7 @@ func (s Spans) Length() (sum time.Duration) {
 	return sum
 }
 
-// Within reports whether got is want to within a share of it or an absolute
-// tolerance, whichever is larger.
+// Within reports whether got is within a relative or an absolute tolerance of want, whichever is larger.
 func Within(got, want time.Duration, share float64, least time.Duration) bool {
 	return (got - want).Abs() <= Tolerance(want, share, least)
 }
@@ -67,7 +67,7 @@ func Tolerance(want time.Duration, share float64, least time.Duration) time.Dura
 	return max(time.Duration(share*float64(want)), least)
 }
 
-// Nearest is the q-quantile by nearest rank of what is sorted and not empty.
+// Nearest returns the nearest-rank q-quantile of a sorted, non-empty slice.
 func Nearest[T any](sorted []T, q float64) T {
 	return sorted[stats.Rank(q, len(sorted))]
 }
@@ -86,7 +86,7 @@ func Deviation(ds []time.Duration) time.Duration {
 	return time.Duration(math.Sqrt(sum / float64(len(ds)-1)))
 }
 
-// Short prints a time with three digits or so.
+// Short formats a duration with three or four digits.
 func Short(d time.Duration) string {
 	switch abs := d.Abs(); {
 	case abs >= 10*time.Second:
@@ -102,7 +102,7 @@ func Short(d time.Duration) string {
 	}
 }
 
-// Rate prints bits per second.
+// Rate formats bits per second.
 func Rate(bits float64) string {
 	for _, u := range []struct {
 		at   float64
@@ -115,17 +115,16 @@ func Rate(bits float64) string {
 	return fmt.Sprintf("%.4g bit/s", bits)
 }
 
-// A PauseLook is what was seen of the pauses of one node.
-type PauseLook struct {
+// PauseGaps are the gaps between one node's ping replies.
+type PauseGaps struct {
 	Node  string
-	Gaps  []time.Duration // between answers, longest first, that may be pauses
-	Usual time.Duration   // gap between answers before the fault
+	Gaps  []time.Duration // gaps that may be pauses
+	Usual time.Duration   // typical gap at baseline
 }
 
-// Pauses are the gaps that were at least half as long as asked for, less what
-// is usual, longest first. There can be no more than were begun in the time
-// looked at; what else is as long is the host's noise.
-func (l PauseLook) Pauses(length, every, looked time.Duration) (out []time.Duration) {
+// Pauses returns the gaps, minus the typical gap, that are at least half the requested length, longest first. It
+// returns no more than were scheduled in the observed time; any others are host noise.
+func (l PauseGaps) Pauses(length, every, looked time.Duration) (out []time.Duration) {
 	most := 1
 	if every > 0 {
 		most += int(looked / every)
@@ -140,50 +139,47 @@ func (l PauseLook) Pauses(length, every, looked time.Duration) (out []time.Durat
 	return out
 }
 
-// An UnsureError is a meter's answer that is neither yes nor no: there was too
-// little to see, or other faults hide it.
+// An UnsureError is an inconclusive measurement: the meter had too few samples, or other faults masked the fault.
 type UnsureError struct{ Why string }
 
 func (e *UnsureError) Error() string { return e.Why }
 
 func Round1(x float64) float64 { return math.Round(10*x) / 10 }
 
-// Sigma is the standard error of a share of n that p has.
+// Sigma returns the standard error of a proportion p in n samples.
 func Sigma(p float64, n int) float64 { return math.Sqrt(p * (1 - p) / float64(max(n, 1))) }
 
-// An Asking is a time in which Undone is called again and again: while a fault is in force.
-type Asking struct{ from, latest time.Time }
+// A WatchPeriod tracks an unbroken series of calls of [UndoDetector.Undone], during which the fault was active.
+type WatchPeriod struct{ from, latest time.Time }
 
-// Since returns when it began, at a call of now.
-func (a *Asking) Since(now time.Time) time.Time {
-	if now.Sub(a.latest) > TakeGap { // not asked for a while: it was not in force
+// Since records a call at now and returns when the series began.
+func (a *WatchPeriod) Since(now time.Time) time.Time {
+	if now.Sub(a.latest) > WatchGap { // not asked for a while: it was not in force
 		a.from = now
 	}
 	a.latest = now
 	return a.from
 }
 
-// PauseSlack is how much later than due a pause may come: who makes it has to
-// get a CPU first.
+// PauseSlack is how late a periodic pause may be, since its injector has to be scheduled first.
 const PauseSlack = time.Second
 
-// A Law is the distribution of a delay, by its quantiles.
-type Law func(q float64) time.Duration
+// A Distribution is the quantile function of a delay.
+type Distribution func(q float64) time.Duration
 
-// HeavyTailed draws a length around a median.
+// HeavyTailed draws a duration from a truncated Pareto distribution with this median.
 func HeavyTailed(rng *rand.Rand, median time.Duration) time.Duration {
 	u := 1 - rng.Float64() // never 0
 	return time.Duration(float64(median) * min(math.Pow(2*u, -1/ParetoShape), ParetoCut))
 }
 
-// Pareto's shape and cut of pauses: with 1.5 the mean is finite and the variance
-// is not, as it is said of collectors' pauses.
+// Parameters of [HeavyTailed]. With shape 1.5 the mean is finite and the variance is not, as is said of GC pauses.
 const (
 	ParetoShape = 1.5
-	ParetoCut   = 20 // times the median
+	ParetoCut   = 20 // maximum, as a multiple of the median
 )
 
-// within counts the times in w.
+// Count returns how many of the times lie in the spans.
 func (w Spans) Count(times []time.Time) (n int) {
 	for _, t := range times {
 		if w.Hold(t, t) {
@@ -192,3 +188,6 @@ func (w Spans) Count(times []time.Time) (n int) {
 	}
 	return n
 }
+
+// Signed is [Short] with a sign, for a difference from the baseline.
+func Signed(d time.Duration) string { return strings.Replace("+"+Short(d), "+-", "-", 1) }

@@ -1,16 +1,20 @@
 package fault
 
-import "brownout/cluster"
+import (
+	"slices"
 
-// LacksPing is for kinds of faults whose meters ask nodes whether they answer.
+	"brownout/cluster"
+)
+
+// LacksPing is the [Mechanism.Lacks] of faults whose meter pings the nodes.
 func LacksPing(t cluster.Target) string {
 	if _, ok := t.(cluster.Pinger); !ok {
-		return "a way to ask its nodes whether they answer, by which this is measured"
+		return "a health check, which the probe needs"
 	}
 	return ""
 }
 
-// LacksPath is for kinds that need the target's admin socket to serve a path.
+// LacksPath returns the [Mechanism.Lacks] of faults that need a path on the target's admin socket.
 func LacksPath(path string) func(cluster.Target) string {
 	return func(t cluster.Target) string {
 		if !cluster.Serves(t, path) {
@@ -20,13 +24,22 @@ func LacksPath(path string) func(cluster.Target) string {
 	}
 }
 
-// Missing is an [*Unsupported] if the target has not what a kind of fault needs of it.
+// Lacking returns the capability that every node's target lacks, or "" if some node has it. Selectors are not resolved
+// yet, so the provider or the meter reports a selected node that lacks it.
+func (b *Bench) Lacking(lacks func(cluster.Target) string) string {
+	if slices.ContainsFunc(b.Cluster.Boxes(), func(n *cluster.Node) bool { return lacks(n.Target()) == "" }) {
+		return ""
+	}
+	return lacks(b.Cluster.Target())
+}
+
+// Missing returns an [*Unsupported] if the target lacks a capability that a kind of fault needs.
 func (b *Bench) Missing(kind string) error {
 	for _, m := range b.rows {
 		if m.Kind != kind || m.Lacks == nil {
 			continue
 		}
-		if what := m.Lacks(b.Cluster.Target()); what != "" {
+		if what := b.Lacking(m.Lacks); what != "" {
 			cure := "target: kvserver, which has it"
 			if what == LacksPing(nil) {
 				cure = "set target.ready.http (as in :8080/health), which the probe then requests"
@@ -37,5 +50,5 @@ func (b *Bench) Missing(kind string) error {
 	return nil
 }
 
-// ClientAddr is where clients reach a node.
-func (b *Bench) ClientAddr(n *cluster.Node) string { return cluster.ClientAddr(b.Cluster.Target(), n) }
+// ClientAddr returns the address at which clients reach a node.
+func (b *Bench) ClientAddr(n *cluster.Node) string { return cluster.ClientAddr(n.Target(), n) }

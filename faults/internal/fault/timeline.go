@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// A Timeline is what faults asked for at one place, change by change. Meters ask it
-// for what was in force when they looked: at their end that may be gone, or new.
+// A Timeline is the history of fault requests for one place. Meters use it to learn which faults were active while they
+// observed.
 type Timeline[V any] struct {
 	Changes []Change[V] // oldest first; they do not overlap
 	known   time.Time   // older changes are forgotten; zero if all are there
 }
 
-// A Change is what was asked for at a place from some time on.
+// A Change is one update of the requests for a place.
 type Change[V any] struct {
-	Begun, Done time.Time // while it was made
+	Begun, Done time.Time // start and end of the update
 	Asked       []V
 }
 
@@ -33,14 +33,14 @@ func (t *Timeline[V]) add(c Change[V]) {
 // copy returns a timeline that later changes of this one do not touch.
 func (t *Timeline[V]) copy() Timeline[V] { return Timeline[V]{slices.Clone(t.Changes), t.known} }
 
-// A Stretch is a time in which what was asked for at a place was the same.
+// A Stretch is a time range in which the requests for a place were constant.
 type Stretch[V any] struct {
 	From, To time.Time
 	Asked    []V // oldest first; none if the place was healthy
 }
 
-// Between returns the stretches of a time, oldest first. What was in force while a
-// change was made is not known, so that the time it took belongs to none.
+// Between returns the stretches in a time range, oldest first. They leave out the time of each update, during which the
+// state is unknown.
 func (t Timeline[V]) Between(from, to time.Time) (out []Stretch[V]) {
 	at := Stretch[V]{From: Latest(from, t.known)}
 	add := func(end time.Time) {
@@ -59,7 +59,7 @@ func (t Timeline[V]) Between(from, to time.Time) (out []Stretch[V]) {
 	return out
 }
 
-// At returns what was asked for at an instant, and while a change was made what it changed.
+// At returns the requests at an instant; during an update, the previous ones.
 func (t Timeline[V]) At(when time.Time) []V {
 	for _, c := range slices.Backward(t.Changes) {
 		if !c.Done.After(when) {
@@ -69,8 +69,7 @@ func (t Timeline[V]) At(when time.Time) []V {
 	return nil
 }
 
-// Together returns the stretches in which neither of two mechanisms that act on one
-// place was changed, with what was asked of both.
+// Together intersects the stretches of two mechanisms on one place and combines their requests.
 func Together[V any](a, b []Stretch[V]) (out []Stretch[V]) {
 	for len(a) > 0 && len(b) > 0 {
 		s := Stretch[V]{Latest(a[0].From, b[0].From), Earliest(a[0].To, b[0].To), slices.Concat(a[0].Asked, b[0].Asked)}
@@ -86,7 +85,7 @@ func Together[V any](a, b []Stretch[V]) (out []Stretch[V]) {
 	return out
 }
 
-// Longest returns the longest of some stretches, the first of those that are as long.
+// Longest returns the longest stretch; in a tie, the first.
 func Longest[V any](all []Stretch[V]) (s Stretch[V], ok bool) {
 	for _, x := range all {
 		if !ok || x.To.Sub(x.From) > s.To.Sub(s.From) {

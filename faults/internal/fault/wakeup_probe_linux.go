@@ -11,10 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A sleeper sleeps again and again and notes how late this host wakes it. Whatever
-// holds something back for a time is late by as much, so that no meter may take that
-// for the mechanism's fault. It knows nothing of any mechanism.
-type sleeper struct {
+// A wakeupProbe sleeps repeatedly and records the host's wake-up latency. Every injected delay is late by as much, so
+// meters allow for it. It is independent of all providers.
+type wakeupProbe struct {
 	mu   sync.Mutex
 	late []time.Duration
 	stop chan struct{}
@@ -27,10 +26,9 @@ const (
 	sleeperKeep  = 1 << 12
 )
 
-// SleepWell starts a sleeper, with real-time priority if it is to be compared with
-// who has that.
-func SleepWell(realtime bool) *sleeper {
-	s := &sleeper{stop: make(chan struct{})}
+// StartWakeupProbe starts a probe. realtime is whether the thread that it stands for has real-time priority.
+func StartWakeupProbe(realtime bool) *wakeupProbe {
+	s := &wakeupProbe{stop: make(chan struct{})}
 	s.wg.Go(func() {
 		runtime.LockOSThread() // for good: the thread ends with its priority
 		if realtime {
@@ -61,16 +59,15 @@ func SleepWell(realtime bool) *sleeper {
 	return s
 }
 
-// Wake ends it and returns how late it was, each time.
-func (s *sleeper) Wake() []time.Duration {
+// Stop ends the probe and returns its wake-up latencies.
+func (s *wakeupProbe) Stop() []time.Duration {
 	close(s.stop)
 	s.wg.Wait()
 	return s.late
 }
 
-// BeyondUsual is the distribution of what a busy host adds to sleeps: what it
-// always adds is in every baseline.
-func BeyondUsual(late []time.Duration) Law {
+// WakeupJitter returns the distribution of wake-up latency above its p10, which every baseline includes.
+func WakeupJitter(late []time.Duration) Distribution {
 	const usual, least = 0.1, 20
 	sorted := slices.Sorted(slices.Values(late))
 	return func(q float64) time.Duration {
@@ -81,9 +78,8 @@ func BeyondUsual(late []time.Duration) Law {
 	}
 }
 
-// TwiceLate is beyondUsual for what waits for two who have to be woken: one who takes
-// it, and one who lets it go.
-func TwiceLate(late []time.Duration) Law {
-	once := BeyondUsual(late)
+// DoubleWakeupJitter is [WakeupJitter] for a path with two wake-ups: one to receive and one to release.
+func DoubleWakeupJitter(late []time.Duration) Distribution {
+	once := WakeupJitter(late)
 	return func(q float64) time.Duration { return once(math.Sqrt(q)) }
 }

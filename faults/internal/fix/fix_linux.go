@@ -1,6 +1,5 @@
-// Package fix has what an operator would do for a slow cluster: move leaders, restart nodes
-// with other settings, and change what can be changed while they run. Fixes that change a
-// fault in force are the nemesis' own.
+// Package fix implements an operator's mitigations: leadership transfers, rolling restarts and runtime settings. The
+// nemesis itself implements the fixes that change an active fault.
 package fix
 
 import (
@@ -20,7 +19,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// All are the fixes of nodes.
+// All is the table of fixes that act on nodes.
 var All = []fault.Fix{
 	{Kind: "leader.move", Lacks: fault.LacksPath("/transfer"), Apply: moveLeader, Look: leadsNot},
 	{Kind: "node.restart", Lacks: lacksSettings, Apply: restart, Look: hasSettings},
@@ -30,7 +29,7 @@ var All = []fault.Fix{
 
 func lacksSettings(t cluster.Target) string {
 	if _, ok := t.(cluster.Resettable); !ok {
-		return "settings that can differ from node to node"
+		return "per-node settings"
 	}
 	return fault.LacksPath("/collector")(t)
 }
@@ -57,12 +56,12 @@ func led(st []cluster.Status, node string) (shards []int) {
 
 // moveLeader transfers every shard that the nodes lead.
 func moveLeader(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, moveAll, fmt.Errorf("not within %v", moveAll))
+	ctx, cancel := context.WithTimeoutCause(ctx, moveAll, fmt.Errorf("timed out after %v", moveAll))
 	defer cancel()
 	for _, n := range nodes {
 		shards := led(b.Statuses(ctx), n.Name())
 		if len(shards) == 0 {
-			return fmt.Errorf("%s leads nothing that could be handed over", n.Name())
+			return fmt.Errorf("%s is not the leader of any shard", n.Name())
 		}
 		if err := handOver(ctx, b, n, shards, f.Params.String("to")); err != nil {
 			return err
@@ -92,7 +91,7 @@ func handOver(ctx context.Context, b *fault.Bench, from *cluster.Node, shards []
 			return nil
 		}
 		if !fault.Sleep(ctx, poll) {
-			return fmt.Errorf("hand over from %s: %w", from.Name(), errors.Join(context.Cause(ctx), last))
+			return fmt.Errorf("transfer the leadership from %s: %w", from.Name(), errors.Join(context.Cause(ctx), last))
 		}
 	}
 }
@@ -101,7 +100,7 @@ func handOver(ctx context.Context, b *fault.Bench, from *cluster.Node, shards []
 func transfer(ctx context.Context, b *fault.Bench, leader string, shard int, to string) error {
 	n, ok := b.Cluster.Node(leader)
 	if !ok {
-		return fmt.Errorf("the leader %s is no node of the cluster", leader)
+		return fmt.Errorf("the leader %s is not a node of the cluster", leader)
 	}
 	ctx, cancel := context.WithTimeout(ctx, moveEach)
 	defer cancel()
@@ -129,12 +128,12 @@ func leadsNot(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan
 		stays := slices.IndexFunc(nodes, func(n *cluster.Node) bool { return slices.Contains(leaders, n.Name()) })
 		switch {
 		case missing == 0 && stays < 0:
-			return r, fault.Answer{Yes: true, Why: words + " leads now"}, nil
+			return r, fault.Answer{Yes: true, Why: words + " is now the leader"}, nil
 		case fault.Sleep(ctx, poll):
 		case stays >= 0:
-			return r, fault.Answer{Why: nodes[stays].Name() + " still leads"}, nil
+			return r, fault.Answer{Why: nodes[stays].Name() + " is still the leader"}, nil
 		default:
-			return r, fault.Answer{Why: "nobody leads"}, nil
+			return r, fault.Answer{Why: "there is no leader"}, nil
 		}
 	}
 }
@@ -154,15 +153,15 @@ func restart(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.
 
 func restartOne(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix) error {
 	if !n.Running() {
-		return errors.New("its program does not run")
+		return errors.New("the node is not running")
 	}
-	if t, ok := b.Cluster.Target().(cluster.Resettable); ok && len(f.Config) > 0 {
-		if _, err := t.Reset(n, f.Config); err != nil {
+	if len(f.Config) > 0 {
+		if _, err := reset(n, f.Config); err != nil {
 			return err
 		}
 	}
 	keep(b, n, f)
-	if len(n.Peers()) > 1 && cluster.Serves(b.Cluster.Target(), "/transfer") {
+	if len(n.Peers()) > 1 && cluster.Serves(n.Target(), "/transfer") {
 		// One that cannot hand over is restarted all the same: the others elect another.
 		over, cancel := context.WithTimeout(ctx, moveEach)
 		_ = handOver(over, b, n, led(b.Statuses(over), n.Name()), "")
@@ -185,7 +184,8 @@ func restartOne(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix
 
 // hasSettings asks restarted nodes for their settings.
 func hasSettings(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Reading, fault.Answer, error) {
-	r, answer := fault.Reading{Values: map[string]any{}}, fault.Answer{Yes: true, Why: "all restarted nodes have the settings"}
+	r, answer := fault.Reading{Values: map[string]any{}}, fault.Answer{Yes: true, Why: "all restarted nodes report " +
+		"the new settings"}
 	if f.Params.Has("gogc") || f.Params.Has("memory_bytes") {
 		var err error
 		if r, answer, err = hasCollector(ctx, b, nodes, f); err != nil || !answer.Yes {
@@ -200,34 +200,42 @@ func hasSettings(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f p
 	return r, answer, err
 }
 
+// reset changes the settings that a node's next start uses, and returns them in the form that the node reports.
+func reset(n *cluster.Node, settings map[string]string) (map[string]string, error) {
+	t, ok := n.Target().(cluster.Resettable)
+	if !ok {
+		return nil, fmt.Errorf("the target of %s has no per-node settings", n.Name())
+	}
+	return t.Reset(n, settings)
+}
+
 // inForce compares nodes' settings with those asked for.
 func inForce(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, asked map[string]string) (fault.Reading, fault.Answer, error) {
-	t := b.Cluster.Target().(cluster.Resettable) // else it was refused
 	values := map[string]any{}
 	for _, n := range nodes {
-		wanted, err := t.Reset(n, asked)
+		wanted, err := reset(n, asked)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		have, err := t.InForce(ctx, n)
+		have, err := n.Target().(cluster.Resettable).InForce(ctx, n)
 		if err != nil {
-			return fault.Reading{}, fault.Answer{}, fmt.Errorf("ask %s for its settings: %w", n.Name(), err)
+			return fault.Reading{}, fault.Answer{}, fmt.Errorf("read the settings of %s: %w", n.Name(), err)
 		}
 		for _, name := range slices.Sorted(maps.Keys(asked)) {
 			values[name] = have[name]
 			if have[name] != wanted[name] {
-				return fault.No(values, "%s has %s: %s, not %s", n.Name(), name, have[name], wanted[name])
+				return fault.No(values, "%s has %s: %s (requested %s)", n.Name(), name, have[name], wanted[name])
 			}
 		}
 	}
-	return fault.Yes(values, "all nodes meant have the settings")
+	return fault.Yes(values, "all selected nodes report the new settings")
 }
 
 // setCodec has nodes encode otherwise, also after a restart.
 func setCodec(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) error {
 	codec := f.Params.String("codec")
 	for _, n := range nodes {
-		if _, err := b.Cluster.Target().(cluster.Resettable).Reset(n, map[string]string{"codec": codec}); err != nil {
+		if _, err := reset(n, map[string]string{"codec": codec}); err != nil {
 			return err
 		}
 		if err := admin.Tell(ctx, b, n.Name(), "/codec", map[string]any{"codec": codec}); err != nil {
@@ -292,7 +300,7 @@ func setCollector(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f 
 	for _, n := range nodes {
 		keep(b, n, f)
 		if err := admin.Tell(ctx, b, n.Name(), "/collector", collectorOf(f)); err != nil {
-			return fmt.Errorf("set the collector of %s: %w", n.Name(), err)
+			return fmt.Errorf("change the GC settings of %s: %w", n.Name(), err)
 		}
 	}
 	return nil
@@ -305,7 +313,7 @@ func hasCollector(ctx context.Context, _ *fault.Bench, nodes []*cluster.Node, f 
 		var have collector
 		err := admin.Of(n).Call(ctx, http.MethodGet, "/collector", nil, &have)
 		if err != nil {
-			return fault.Reading{}, fault.Answer{}, fmt.Errorf("ask %s for its collector: %w", n.Name(), err)
+			return fault.Reading{}, fault.Answer{}, fmt.Errorf("read the GC settings of %s: %w", n.Name(), err)
 		}
 		if want.GOGC > 0 {
 			values["gogc"] = have.GOGC
@@ -314,8 +322,9 @@ func hasCollector(ctx context.Context, _ *fault.Bench, nodes []*cluster.Node, f 
 			values["memory_bytes"] = have.Memory
 		}
 		if want.GOGC > 0 && have.GOGC != want.GOGC || want.Memory > 0 && have.Memory != want.Memory {
-			return fault.No(values, "%s's runtime has GOGC %d and a memory limit of %d bytes", n.Name(), have.GOGC, have.Memory)
+			return fault.No(values, "%s's runtime has GOGC %d and a memory limit of %d bytes", n.Name(), have.GOGC,
+				have.Memory)
 		}
 	}
-	return fault.Yes(values, "the runtimes of all nodes meant have the settings")
+	return fault.Yes(values, "all selected nodes report the new GC settings")
 }

@@ -1,5 +1,4 @@
-// Package membership looks whether processes are still in the cgroups of their nodes,
-// with the limits that were set there.
+// Package membership detects processes that left their node's cgroups, and cgroup settings that others changed.
 package membership
 
 import (
@@ -14,16 +13,15 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A Grip is what holds nodes in their cgroups: who is in them, and what limits and
-// weighs them there. Somebody else may loosen it.
-type Grip struct {
-	Insiders Insiders
+// A Confinement tracks both the members and the settings of nodes' cgroups.
+type Confinement struct {
+	Members  Members
 	settings Settings
 }
 
-// Lost says how nodes are no longer held by some controllers as they were, "" if they are.
-func (g *Grip) Lost(nodes []*cluster.Node, controllers ...string) string {
-	if why := g.Insiders.Escaped(nodes, controllers...); why != "" {
+// Lost describes an outside change to the nodes' membership or settings in some controllers, or returns "".
+func (g *Confinement) Lost(nodes []*cluster.Node, controllers ...string) string {
+	if why := g.Members.Escaped(nodes, controllers...); why != "" {
 		return why
 	}
 	for _, n := range nodes {
@@ -34,9 +32,8 @@ func (g *Grip) Lost(nodes []*cluster.Node, controllers ...string) string {
 	return ""
 }
 
-// Settings are what cgroups had when they were looked at first, or after the last
-// change of our own. What somebody else did to one is told from then on, also when
-// it was undone again.
+// Settings remember the values of cgroup files as first read, or as we last wrote them. An outside change is reported
+// from then on, even if it was reverted.
 type Settings struct {
 	was map[*cgroup.Group]setting
 	why string
@@ -47,8 +44,7 @@ type setting struct {
 	own   int
 }
 
-// Altered says which setting of a group, or of those that it is in, is not of our
-// making, "" if all are.
+// Altered describes an outside change to the settings of a cgroup or its ancestors, or returns "".
 func (s *Settings) Altered(g *cgroup.Group, controllers ...string) string {
 	for ; g != nil && s.why == ""; g = g.Parent() {
 		s.look(g, controllers)
@@ -73,27 +69,25 @@ func (s *Settings) look(g *cgroup.Group, controllers []string) {
 	}
 }
 
-// Insiders are the processes that were seen in nodes' cgroups. A limit that
-// nobody touches holds nobody who has left.
-type Insiders map[int]insider // by pid
+// Members are the processes that were seen in nodes' cgroups. A process that leaves escapes their limits.
+type Members map[int]member // by pid
 
-type insider struct {
+type member struct {
 	node  *cluster.Node
 	start uint64
 	in    map[string]bool // lines of its /proc/PID/cgroup that name the node's
 }
 
-// Escaped says which of the nodes' processes is no longer in a cgroup of the
-// node in which it was, or which of its threads is not in that of a controller.
-func (in *Insiders) Escaped(nodes []*cluster.Node, controllers ...string) string {
+// Escaped describes a process or thread that has left its node's cgroup, or returns "".
+func (in *Members) Escaped(nodes []*cluster.Node, controllers ...string) string {
 	if *in == nil {
-		*in = Insiders{}
+		*in = Members{}
 	}
 	for _, n := range nodes {
 		pids, _ := n.Pids()
 		for _, pid := range pids {
 			if start, err := proc.StartTime(pid); err == nil && (*in)[pid].start != start {
-				(*in)[pid] = insider{n, start, map[string]bool{}}
+				(*in)[pid] = member{n, start, map[string]bool{}}
 			}
 		}
 	}

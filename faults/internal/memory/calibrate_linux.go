@@ -18,14 +18,14 @@ func sizes(name string, mib ...int64) (out []fault.Dose) {
 
 // What a node must want for faults that are felt only by those who want more.
 
-// KeepHungry has a node's cgroup want page cache without end, until stop is called.
+// KeepHungry reads a large file in a node's cgroup until stop is called.
 func KeepHungry(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	const size = 256 << 20
 	f, err := tenant.ScratchFile(b.Bench, n, size)
 	if err != nil {
 		return func() {} // nobody is hungry, and the meter says that the limit never bound
 	}
-	t, err := tenant.StartTenant(b.Bench, n.Group(), tenant.Appetite{Churn: size, Pace: size}, nil, f)
+	t, err := tenant.StartTenant(b.Bench, n.Group(), tenant.Load{Churn: size, Pace: size}, nil, f)
 	if err != nil || t.Begin() != nil {
 		f.Close()
 		return func() {}
@@ -39,9 +39,8 @@ func KeepHungry(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	}
 }
 
-// KeepGrowing has a node need new memory all the time, until stop is called: its
-// runtime is told to hold as little as it can, so that it gives memory back and
-// takes it anew.
+// KeepGrowing makes a node allocate memory continuously until stop is called: a low GOMEMLIMIT makes its runtime
+// release memory and fault it in again.
 func KeepGrowing(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	d := fault.Dose{"heap_bytes": int64(4 << 20), "gogc": int64(50), "alloc_bytes_per_s": int64(64 << 20), "limit_bytes": int64(1 << 20)}
 	storm, err := server.At(b.Bench).Storms.Inject(ctx, []string{n.Name()}, d, server.StormOf)

@@ -1,4 +1,4 @@
-// Package memory has the faults of memory and their meters.
+// Package memory implements memory faults (limit, pressure, OOM kill, stall) and their meters.
 package memory
 
 import (
@@ -7,7 +7,7 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// A Bench is the place of the faults of memory.
+// A Bench holds the state of memory faults on one cluster.
 type Bench struct {
 	*fault.Bench
 	memory fault.Ledger[string, memoryRequest]
@@ -21,7 +21,7 @@ func newBench(at *fault.Bench) *Bench {
 	return b
 }
 
-// Faults are the faults of memory.
+// Faults is the table of memory faults.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "memory.limit", Meter: meterLimit,
@@ -39,7 +39,8 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "memory.oom", Lacks: fault.LacksPing, Meter: meterOOM,
 		Sources: fault.ViaCgroup(probeLimit("memory.oom"), (*Bench).injectOOM, nil),
-		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750, 1000), Print: fault.PrintDowntime},
+		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750,
+			1000), Print: fault.PrintDowntime},
 	},
 	{
 		Kind: "memory.stall", Lacks: fault.LacksPing, Meter: meterStall,

@@ -36,7 +36,8 @@ type memoryRequest struct {
 func (b *Bench) probeMemoryOf(kind string, version int, try func(*cgroup.Group) error) error {
 	return tenant.ProbeController(b.Bench, kind, "memory", version, func(g *cgroup.Group) error {
 		if err := try(g); err != nil {
-			return &fault.Unsupported{What: kind, Why: err.Error(), Cure: "a kernel with CONFIG_MEMCG, booted without cgroup_disable=memory"}
+			return &fault.Unsupported{What: kind, Why: err.Error(), Cure: "use a kernel with CONFIG_MEMCG, " +
+				"booted without cgroup_disable=memory"}
 		}
 		return nil
 	})
@@ -93,7 +94,8 @@ func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, asked []memoryRe
 			return err
 		}
 		if least := held(m) + limitSlack; low < least {
-			return fmt.Errorf("limit of %d MiB: %s holds %.1f MiB besides page cache, so use %d MiB or more; a lower limit would kill the node (use memory.oom for that)",
+			return fmt.Errorf("limit of %d MiB: %s uses %.1f MiB without page cache, so use %d MiB or more; "+
+				"a lower limit would kill the node (use memory.oom for that)",
 				low>>20, n.Name(), float64(held(m))/(1<<20), least>>20+1)
 		}
 	}
@@ -194,7 +196,8 @@ func limitOf(d fault.Dose) (memoryRequest, error) {
 		return memoryRequest{}, err
 	}
 	if limit <= 0 || limit > int64(m.Total) {
-		return memoryRequest{}, fmt.Errorf("limit of %d MiB: this host has %d MiB of memory, so a higher limit would have no effect", limit>>20, m.Total>>20)
+		return memoryRequest{}, fmt.Errorf("limit of %d MiB: this host has %d MiB of memory, "+
+			"so a higher limit would have no effect", limit>>20, m.Total>>20)
 	}
 	return memoryRequest{limit: limit}, nil
 }
@@ -240,7 +243,7 @@ func (b *Bench) injectPressure(ctx context.Context, site fault.Site, d fault.Dos
 	return p, nil
 }
 
-// A pressure is neighbours in nodes' cgroups that dirty pages.
+// A pressure is an active memory.pressure: a process in each node's cgroup that dirties pages.
 type pressure struct {
 	b      *Bench
 	nodes  []*cluster.Node
@@ -265,7 +268,8 @@ func (p *pressure) feed(d fault.Dose) error {
 			return err
 		}
 		p.files = append(p.files, file)
-		t, err := tenant.StartTenant(p.b.Bench, n.Group(), tenant.Appetite{Churn: size, Dirty: true, Pace: int64(d.Float("rate_bytes_per_s"))}, nil, file)
+		t, err := tenant.StartTenant(p.b.Bench, n.Group(),
+			tenant.Load{Churn: size, Dirty: true, Pace: int64(d.Float("rate_bytes_per_s"))}, nil, file)
 		if err != nil {
 			return err
 		}
@@ -341,7 +345,8 @@ func (b *Bench) injectOOM(ctx context.Context, site fault.Site, d fault.Dose) (f
 		return nil, err
 	}
 	// Until it is healed no other fault starts them.
-	dead, err := process.At(b.Bench).Downs.Inject(ctx, site.Nodes, fault.Dose{}, func(fault.Dose) (syscall.Signal, error) { return process.DyingAnyway, nil })
+	dead, err := process.At(b.Bench).Downs.Inject(ctx, site.Nodes, fault.Dose{},
+		func(fault.Dose) (syscall.Signal, error) { return process.DyingAnyway, nil })
 	if err != nil {
 		return nil, err
 	}
@@ -350,7 +355,7 @@ func (b *Bench) injectOOM(ctx context.Context, site fault.Site, d fault.Dose) (f
 	for i, n := range nodes {
 		all.Go(func() {
 			if died[i], errs[i] = b.starve(context.WithoutCancel(ctx), n); errs[i] != nil {
-				errs[i] = fmt.Errorf("let %s run out of memory: %w", n.Name(), errs[i])
+				errs[i] = fmt.Errorf("OOM-kill %s: %w", n.Name(), errs[i])
 			}
 		})
 	}
@@ -365,7 +370,8 @@ func (b *Bench) injectOOM(ctx context.Context, site fault.Site, d fault.Dose) (f
 		return nil, err
 	}
 	// Dead they are; from here on it is a kill like any other.
-	return process.At(b.Bench).ComeBack(ctx, site.Nodes, dead, slices.MaxFunc(died, time.Time.Compare), d.Duration("restart")), nil
+	return process.At(b.Bench).ComeBack(ctx, site.Nodes, dead, slices.MaxFunc(died, time.Time.Compare),
+		d.Duration("restart")), nil
 }
 
 // starve limits a node to what it holds and has a process in its cgroup ask for
@@ -380,7 +386,7 @@ func (b *Bench) starve(ctx context.Context, n *cluster.Node) (died time.Time, er
 	if err != nil {
 		return died, err
 	}
-	t, err := tenant.StartTenant(b.Bench, g, tenant.Appetite{Grab: oomGrab, Remain: true}, nil)
+	t, err := tenant.StartTenant(b.Bench, g, tenant.Load{Grab: oomGrab, Remain: true}, nil)
 	if err != nil {
 		return died, err
 	}
@@ -399,7 +405,8 @@ func (b *Bench) starve(ctx context.Context, n *cluster.Node) (died time.Time, er
 	if err != nil {
 		return died, err
 	}
-	hold, err := b.memory.Inject(ctx, []string{n.Name()}, nil, func(fault.Dose) (memoryRequest, error) { return memoryRequest{kill: true}, nil })
+	hold, err := b.memory.Inject(ctx, []string{n.Name()}, nil,
+		func(fault.Dose) (memoryRequest, error) { return memoryRequest{kill: true}, nil })
 	if err != nil {
 		return died, err
 	}

@@ -30,7 +30,7 @@ type memoryMeter struct {
 	before []memorySample
 	others map[string]int // by node: how many other faults limited its memory before
 
-	insiders membership.Insiders // of Undone
+	members membership.Members // of Undone
 }
 
 // A memorySample is what is known of a group's memory at a time.
@@ -109,7 +109,7 @@ func (m *limitMeter) fill(ctx context.Context, n *cluster.Node, size int64) (pea
 		return 0, err
 	}
 	defer f.Close()
-	t, err := tenant.StartTenant(m.b.Bench, n.Group(), tenant.Appetite{Churn: size}, nil, f)
+	t, err := tenant.StartTenant(m.b.Bench, n.Group(), tenant.Load{Churn: size}, nil, f)
 	if err != nil {
 		return 0, err
 	}
@@ -140,7 +140,8 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			if err != nil {
 				m.peaks = nil
 				if ctx.Err() != nil {
-					return fault.TooShort(2*time.Duration(len(m.nodes))*fillMost, "the group was not full yet")
+					return fault.TooShort(2*time.Duration(len(m.nodes))*fillMost,
+						"the probe had not filled the cgroup yet")
 				}
 				return fault.Reading{}, fault.Answer{}, err
 			}
@@ -162,8 +163,9 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		}
 		peak, hits := max(m.peaks[i], now.Usage), now.Hits-m.since[i].Hits
 		values["bytes"], values["used_bytes"], values["hits"] = peak, now.Usage, int64(hits)
-		whys = append(whys, fmt.Sprintf("%s: a limit of %.1f MiB asked; a process that fills the group with page cache got it to %.1f MiB; the node held %.1f MiB before and runs into the limit %d times",
-			n.Name(), float64(m.limit)/(1<<20), float64(peak)/(1<<20), float64(m.before[i].Usage)/(1<<20), hits))
+		whys = append(whys, fmt.Sprintf("%s: memory peaked at %.1f MiB (requested limit %.1f MiB); baseline usage "+
+			"%.1f MiB; the node hit the limit %d times", n.Name(), float64(peak)/(1<<20), float64(m.limit)/(1<<20),
+			float64(m.before[i].Usage)/(1<<20), hits))
 		switch tol := limitTolerance(m.limit); {
 		case peak > m.limit+tol || peak < m.limit-tol:
 			found.Wrong("%s: tolerance %.1f MiB", n.Name(), float64(tol)/(1<<20))
@@ -171,7 +173,7 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			found.NoEffect(run.NotReached, "%s: the node itself never reached the limit", n.Name())
 		}
 		if now.OOMKills > m.before[i].OOMKills {
-			whys = append(whys, fmt.Sprintf("%s: the kernel killed %d processes for memory", n.Name(), now.OOMKills-m.before[i].OOMKills))
+			whys = append(whys, fmt.Sprintf("%s: %d OOM kills", n.Name(), now.OOMKills-m.before[i].OOMKills))
 		}
 	}
 	return found.Answer(values, strings.Join(whys, "; "))
@@ -187,10 +189,10 @@ func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		}
 		values["bytes"] = peak
 		if peak <= m.limit+limitTolerance(m.limit) {
-			return fault.No(values, "%s: its group holds %.1f MiB at most", n.Name(), float64(peak)/(1<<20))
+			return fault.No(values, "%s: memory still peaks at %.1f MiB", n.Name(), float64(peak)/(1<<20))
 		}
 	}
-	return fault.Yes(values, "a process filled the group with page cache beyond the limit")
+	return fault.Yes(values, "the probe filled the cgroup with page cache beyond the old limit")
 }
 
 // A pressureMeter counts how often nodes ran into their limits, how long
@@ -255,13 +257,14 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 		got := float64(m.rooms[i].most)
 		values["hits_per_s"], values["stalled_percent"], values["bytes"], values["n"] = fault.Round1(rate), fault.Round1(stalled), int64(got), int(m.rooms[i].n)
 		values["oom_kills"] = int64(now.OOMKills - m.before[i].OOMKills)
-		whys = append(whys, fmt.Sprintf("%s: %.1f MiB of room asked, the kernel could reclaim %.1f MiB of pages at most (n=%d); the cgroup reached its limit %.0f times a second, and its processes waited for memory for %.1f %% of the time",
-			n.Name(), room/(1<<20), got/(1<<20), m.rooms[i].n, rate, stalled))
+		whys = append(whys, fmt.Sprintf("%s: headroom %.1f MiB (requested %.1f MiB); n=%d, %.0f limit hits/s, "+
+			"stalled on memory %.1f%% of the time", n.Name(), got/(1<<20), room/(1<<20), m.rooms[i].n, rate, stalled))
 		if rate < pressureHits {
-			bad = append(bad, n.Name()+": that is no pressure")
+			bad = append(bad, n.Name()+": too few limit hits for memory pressure")
 		}
 		if tol := max(pressureShare*room, 2*limitLeast); got > room+tol || got < room-tol {
-			bad = append(bad, fmt.Sprintf("%s: the room differs from what was asked for by more than the tolerance of %.1f MiB", n.Name(), tol/(1<<20)))
+			bad = append(bad, fmt.Sprintf("%s: the headroom is outside the tolerance of %.1f MiB", n.Name(),
+				tol/(1<<20)))
 		}
 	}
 	return fault.Judge(values, strings.Join(whys, "; "), bad)
@@ -285,7 +288,8 @@ func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		if b.Hits != a.Hits || limit != cgroup.NoLimit && !m.b.memory.Still(n.Name(), m.others[n.Name()]) {
-			return fault.No(values, "%s: its cgroup still has a limit of %d bytes, reached %d times in %s", n.Name(), limit, b.Hits-a.Hits, fault.Short(b.when.Sub(a.when)))
+			return fault.No(values, "%s: its cgroup still has a limit of %d bytes, reached %d times in %s", n.Name(),
+				limit, b.Hits-a.Hits, fault.Short(b.when.Sub(a.when)))
 		}
 	}
 	return fault.Yes(values, "no node's cgroup reaches a memory limit")
@@ -334,25 +338,26 @@ func (m *oomMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 		}
 		sum += int64(k - m.kills[i])
 		if k == m.kills[i] && a.Yes {
-			a = fault.Answer{Why: n.Name() + " died, but the kernel did not kill it for lack of memory"}
+			a = fault.Answer{Why: n.Name() + " exited, but was not OOM-killed"}
 		}
 	}
 	r.Values["oom_kills"] = sum
 	if a.Yes {
-		a.Why += fmt.Sprintf("; the kernel counts %d out-of-memory kills in their cgroups", sum)
+		a.Why += fmt.Sprintf("; the kernel counts %d OOM kills", sum)
 	}
 	return r, a, nil
 }
 
 // Undone reads the limit back from the kernel.
 func (m *limitMeter) Undone(_ context.Context, d fault.Dose) string {
-	if why := m.insiders.Escaped(m.nodes); why != "" {
+	if why := m.members.Escaped(m.nodes); why != "" {
 		return why
 	}
 	for _, n := range m.nodes {
 		now, err := n.Group().MemoryLimit()
 		if want := int64(d.Float("limit_bytes")); err == nil && (now == cgroup.NoLimit || now > want) {
-			return fmt.Sprintf("%s's cgroup may hold %s, not %.1f MiB", n.Name(), bytesOf(now), float64(want)/(1<<20))
+			return fmt.Sprintf("%s's memory limit is %s (requested %.1f MiB)", n.Name(), bytesOf(now),
+				float64(want)/(1<<20))
 		}
 		if why := m.settings.Altered(n.Group(), "memory"); why != "" { // to less
 			return why
@@ -363,12 +368,12 @@ func (m *limitMeter) Undone(_ context.Context, d fault.Dose) string {
 
 // Undone looks whether there is a limit at all: what it is follows the node.
 func (m *pressureMeter) Undone(context.Context, fault.Dose) string {
-	if why := m.insiders.Escaped(m.nodes); why != "" {
+	if why := m.members.Escaped(m.nodes); why != "" {
 		return why
 	}
 	for _, n := range m.nodes {
 		if now, err := n.Group().MemoryLimit(); err == nil && now == cgroup.NoLimit {
-			return n.Name() + "'s cgroup has no limit"
+			return n.Name() + "'s cgroup has no memory limit"
 		}
 	}
 	return ""
@@ -376,7 +381,7 @@ func (m *pressureMeter) Undone(context.Context, fault.Dose) string {
 
 func bytesOf(limit int64) string {
 	if limit == cgroup.NoLimit {
-		return "what it wants"
+		return "unlimited"
 	}
 	return fmt.Sprintf("%.1f MiB", float64(limit)/(1<<20))
 }
@@ -392,8 +397,8 @@ func (m *limitMeter) Raised(_ context.Context, d fault.Dose) (fault.Reading, fau
 		}
 		values["bytes"] = now
 		if now != cgroup.NoLimit && now < want-limitTolerance(want) {
-			return fault.No(values, "%s's cgroup may hold %s only", n.Name(), bytesOf(now))
+			return fault.No(values, "%s's memory limit is only %s", n.Name(), bytesOf(now))
 		}
 	}
-	return fault.Yes(values, "each cgroup may hold %s", bytesOf(want))
+	return fault.Yes(values, "the memory limit is now %s", bytesOf(want))
 }

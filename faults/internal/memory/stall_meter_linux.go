@@ -17,8 +17,7 @@ import (
 	"brownout/internal/stats"
 )
 
-// A stallMeter has a process in each node's cgroup that needs new memory all
-// the time, and pings the nodes from outside.
+// A stallMeter runs a process in each node's cgroup that allocates memory continuously, and pings the nodes.
 type stallMeter struct {
 	b     *Bench
 	names []string
@@ -30,7 +29,7 @@ type stallMeter struct {
 	begun  time.Time
 	idle   bool // in the latest look some node never needed memory, and nothing else was wrong
 
-	asked fault.Asking // of Undone
+	asked fault.WatchPeriod // of Undone
 }
 
 // A stallProbe is a process that takes memory, and what it had to wait.
@@ -48,7 +47,7 @@ func meterStall(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 }
 
 func (b *Bench) startStallProbe(n *cluster.Node) (*stallProbe, error) {
-	t, err := tenant.StartTenant(b.Bench, n.Group(), tenant.Appetite{Probe: true}, nil)
+	t, err := tenant.StartTenant(b.Bench, n.Group(), tenant.Load{Probe: true}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -166,22 +165,25 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		}
 		values["ping_gap_max_ns"], values["hits"] = int64(longest), int64(now.Hits-m.before[i].Hits)
 		if !m.probes[i].t.Alive() {
-			whys = append(whys, fmt.Sprintf("%s: %s asked", n.Name(), fault.Short(m.length)))
-			bad = append(bad, n.Name()+": the process that measures the stalls has ended")
+			whys = append(whys, fmt.Sprintf("%s: stalls not measured (requested %s)", n.Name(), fault.Short(m.length)))
+			bad = append(bad, n.Name()+": the probe process exited")
 			continue
 		}
 		got := stats.Quantile(gaps, 0.5)
-		whys = append(whys, fmt.Sprintf("%s: %s asked, a process that needs memory waited %s (p50, n=%d); the node itself did not answer pings for %s at most", n.Name(), fault.Short(m.length), fault.Short(got), len(gaps), fault.Short(longest)))
+		whys = append(whys, fmt.Sprintf("%s: allocations stalled for %s (requested %s); p50, n=%d; the node's "+
+			"longest ping gap was %s", n.Name(), fault.Short(got), fault.Short(m.length), len(gaps),
+			fault.Short(longest)))
 		early, late := fault.Tolerance(m.length, ping.PauseEarlyShare, ping.PauseEarlyLeast), fault.Tolerance(m.length, ping.PauseLateShare, ping.PauseLateLeast)
 		switch {
 		case len(gaps) == 0 || got < m.length-early || got > m.length+late:
 			bad = append(bad, fmt.Sprintf("%s: tolerance -%s +%s", n.Name(), fault.Short(early), fault.Short(late)))
 		case longest < m.length/4:
 			idle++
-			bad = append(bad, n.Name()+": the node itself never waited: it needed no new memory")
+			bad = append(bad, n.Name()+": the node never stalled, because it allocated no memory")
 		}
 	}
-	values["p50_ns"], values["max_ns"], values["n"] = int64(stats.Quantile(all, 0.5)), int64(stats.Quantile(all, 1)), len(all)
+	values["p50_ns"], values["max_ns"], values["n"] = int64(stats.Quantile(all, 0.5)), int64(stats.Quantile(all,
+		1)), len(all)
 	why := strings.Join(whys, "; ")
 	if m.idle = idle > 0 && idle == len(bad); m.idle {
 		values = run.NotCalled.Mark(values)
@@ -234,7 +236,8 @@ func (m *stallMeter) Undone(context.Context, fault.Dose) string {
 			from = last
 		}
 		if since := now.Sub(from); since > m.every+m.length+fault.PauseSlack && m.probes[i].t.Alive() {
-			return fmt.Sprintf("no process in %s's cgroup has waited for memory for %s, a stall every %s was asked", n.Name(), fault.Short(since), fault.Short(m.every))
+			return fmt.Sprintf("no allocation stall in %s's cgroup for %s (requested every %s)", n.Name(),
+				fault.Short(since), fault.Short(m.every))
 		}
 	}
 	return ""

@@ -1,5 +1,4 @@
-// Package neighbour has the tenants that share the host with the nodes, and their
-// meters.
+// Package neighbour implements neighbour.noisy, load processes that share the host with the nodes, and its meter.
 package neighbour
 
 import (
@@ -10,7 +9,7 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// A Bench is the place of the faults of tenants beside the nodes.
+// A Bench holds the noisy neighbours of one cluster.
 type Bench struct {
 	*fault.Bench
 	noisy neighbours
@@ -20,7 +19,7 @@ func At(b *fault.Bench) *Bench {
 	return fault.Keep(b, func(b *fault.Bench) *Bench { return &Bench{Bench: b} })
 }
 
-// Faults are the faults of tenants beside the nodes.
+// Faults is the table of noisy-neighbour faults.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "neighbour.noisy", Lacks: fault.LacksPing, Meter: meterNeighbour,

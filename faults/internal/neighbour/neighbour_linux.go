@@ -44,19 +44,21 @@ type loadRequest struct {
 }
 
 func loadOf(d fault.Dose) (loadRequest, error) {
-	w := loadRequest{d.Float("cpu"), int64(d.Float("disk_bytes_per_s")), int64(d.Float("net_bits_per_s")), int64(d.Float("memory_bytes"))}
+	of := func(key string) int64 { return int64(d.Float(key)) }
+	w := loadRequest{d.Float("cpu"), of("disk_bytes_per_s"), of("net_bits_per_s"), of("memory_bytes")}
 	if w == (loadRequest{}) {
-		return w, errors.New("neighbour.noisy: give at least one of cpu, disk, net and memory")
+		return w, errors.New("neighbour.noisy: set at least one of cpu, disk, net and memory")
 	}
 	if most := 100 * float64(cpu.Usable()); w.cpu > most {
-		return w, fmt.Errorf("cpu of %v%%: this host has %v%%", w.cpu, most)
+		return w, fmt.Errorf("cpu of %v%% exceeds this host's %v%%", w.cpu, most)
 	}
 	m, err := proc.ReadMemInfo()
 	if err != nil {
 		return w, err
 	}
 	if most := int64(m.Available / 2); w.memory > most {
-		return w, fmt.Errorf("memory of %d MiB: at most %d MiB is possible, half of this host's available memory", w.memory>>20, most>>20)
+		return w, fmt.Errorf("memory of %d MiB: the maximum is %d MiB, half of this host's available memory",
+			w.memory>>20, most>>20)
 	}
 	return w, nil
 }
@@ -73,7 +75,7 @@ func (b *Bench) inject(ctx context.Context, site fault.Site, d fault.Dose) (faul
 	return n, nil
 }
 
-// A neighbour is a tenant in force.
+// A neighbour is an active neighbour.noisy.
 type neighbour struct {
 	b     *Bench
 	nodes []*cluster.Node
@@ -118,13 +120,13 @@ func (n *neighbour) move(ctx context.Context, w loadRequest) (err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if w.cpu > 0 {
-		if n.burner, err = tenant.BystandersAt(n.b.Bench).NewGroup(n.b.Bench, ""); err != nil {
+		if n.burner, err = tenant.LoadGroupsAt(n.b.Bench).NewGroup(n.b.Bench, ""); err != nil {
 			return err
 		}
 		if err := n.burner.SetCPUQuota(w.cpu, neighbourPeriod); err != nil {
 			return err
 		}
-		t, err := tenant.StartTenant(n.b.Bench, n.burner, tenant.Appetite{Burn: cpu.SpinThreads(w.cpu)}, nil)
+		t, err := tenant.StartTenant(n.b.Bench, n.burner, tenant.Load{Burn: cpu.SpinThreads(w.cpu)}, nil)
 		if err != nil {
 			return err
 		}
@@ -139,7 +141,7 @@ func (n *neighbour) move(ctx context.Context, w loadRequest) (err error) {
 		if n.store, err = n.bounded(w.memory + neighbourFile); err != nil {
 			return err
 		}
-		t, err := tenant.StartTenant(n.b.Bench, n.store, tenant.Appetite{Hold: w.memory}, nil)
+		t, err := tenant.StartTenant(n.b.Bench, n.store, tenant.Load{Hold: w.memory}, nil)
 		if err != nil {
 			return err
 		}
@@ -149,7 +151,8 @@ func (n *neighbour) move(ctx context.Context, w loadRequest) (err error) {
 		if n.file, err = tenant.ScratchFile(n.b.Bench, n.nodes[0], neighbourFile); err != nil {
 			return err
 		}
-		if n.disk, err = tenant.StartTenant(n.b.Bench, n.eater, tenant.Appetite{Churn: neighbourFile, Dirty: true, Sync: true, Pace: w.disk}, nil, n.file); err != nil {
+		if n.disk, err = tenant.StartTenant(n.b.Bench, n.eater,
+			tenant.Load{Churn: neighbourFile, Dirty: true, Sync: true, Pace: w.disk}, nil, n.file); err != nil {
 			return err
 		}
 	}
@@ -159,7 +162,7 @@ func (n *neighbour) move(ctx context.Context, w loadRequest) (err error) {
 		}
 		for _, node := range n.nodes {
 			to := net.JoinHostPort(node.IP4().String(), strconv.Itoa(discardPort))
-			t, err := tenant.StartTenant(n.b.Bench, n.eater, tenant.Appetite{UDP: to, Bits: w.bits}, n.ns)
+			t, err := tenant.StartTenant(n.b.Bench, n.eater, tenant.Load{UDP: to, Bits: w.bits}, n.ns)
 			if err != nil {
 				return err
 			}
@@ -176,7 +179,7 @@ func (n *neighbour) move(ctx context.Context, w loadRequest) (err error) {
 
 // bounded makes a group that can take nobody's memory beyond what it may hold.
 func (n *neighbour) bounded(bytes int64) (*cgroup.Group, error) {
-	g, err := tenant.BystandersAt(n.b.Bench).NewGroup(n.b.Bench, "")
+	g, err := tenant.LoadGroupsAt(n.b.Bench).NewGroup(n.b.Bench, "")
 	if err != nil {
 		return nil, err
 	}
@@ -238,7 +241,7 @@ func (n *neighbour) Heal(ctx context.Context) error {
 			continue
 		}
 		wg.Go(func() {
-			if failed[i] = tenant.BystandersAt(n.b.Bench).Delete(ctx, *g); failed[i] == nil {
+			if failed[i] = tenant.LoadGroupsAt(n.b.Bench).Delete(ctx, *g); failed[i] == nil {
 				*g = nil
 			}
 		})
@@ -411,9 +414,9 @@ func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	}
 	switch {
 	case m.first == nil:
-		return fault.No(map[string]any{}, "there is no tenant")
+		return fault.No(map[string]any{}, "the neighbour is not running")
 	case last == nil: // this host was so busy that the fault was healed before we looked
-		return fault.Reading{}, fault.Answer{}, errors.New("too late to measure: the neighbour's processes have ended")
+		return fault.Reading{}, fault.Answer{}, errors.New("too late to measure: the neighbour's processes have exited")
 	}
 	now, err := waitsOf(m.Nodes)
 	if err != nil {
@@ -427,7 +430,7 @@ func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 			return
 		}
 		values[key] = fault.Round1(got)
-		whys = append(whys, fmt.Sprintf("%s %.4g%s asked, %.4g%s had", what, want/scale, unit, got/scale, unit))
+		whys = append(whys, fmt.Sprintf("%s %.4g%s (requested %.4g%s)", what, got/scale, unit, want/scale, unit))
 		if tol := max(share*want, least); math.Abs(got-want) > tol {
 			bad = append(bad, fmt.Sprintf("%s: tolerance %.3g%s", what, tol/scale, unit))
 		}
@@ -436,13 +439,14 @@ func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	compare("memory", "memory_bytes", float64(w.memory), float64(last.memory), 0.1, 4<<20, " MiB", 1<<20)
 	compare("disk", "bytes_per_s", float64(w.disk), float64(last.disk-m.first.disk)/took, 0.2, 1<<20, " MiB/s", 1<<20)
 	compare("net", "bits_per_s", float64(w.bits), 8*float64(last.packets-m.first.packets)/took/float64(len(m.Nodes)), 0.1, 1e5, " Mbit/s", 1e6)
-	why := "the tenant: " + strings.Join(whys, ", ") + fmt.Sprintf("; the node's threads waited %.1f %% of the time to run", waited(m.from, now))
+	why := "the neighbour used " + strings.Join(whys, ", ") +
+		fmt.Sprintf("; the node's run-queue wait was %.1f%%", waited(m.from, now))
 	return fault.Judge(values, why, bad)
 }
 
 func (m *neighbourMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	if m.b.noisy.of(m.Nodes) != nil {
-		return fault.No(map[string]any{}, "the neighbour's processes are still there")
+		return fault.No(map[string]any{}, "the neighbour's processes are still running")
 	}
 	return m.Alive(ctx, 25*ping.KillPing)
 }

@@ -28,7 +28,7 @@ type fixes interface {
 	LookAtFix(ctx context.Context, f plan.Fix, nodes []string) (fault.Reading, fault.Answer, error)
 }
 
-// PrepareFixes returns a [*Refusal] for each fix that this target cannot have.
+// PrepareFixes returns a [*Refusal] for each fix that the target does not support.
 func (n *Nemesis) PrepareFixes(fs []plan.Fix) error {
 	at, ok := n.at.(fixes)
 	var errs []error
@@ -42,8 +42,8 @@ func (n *Nemesis) PrepareFixes(fs []plan.Fix) error {
 	return errors.Join(errs...)
 }
 
-// PlayFixes applies fixes when they are due, one after the other, and says of each whether
-// it took hold. One that cannot be applied is an event, and the others go on.
+// PlayFixes applies and verifies each fix when it is due, one at a time. A failed fix is recorded as an event and does
+// not stop the others.
 func (n *Nemesis) PlayFixes(ctx context.Context, fs []plan.Fix) {
 	fs = slices.Clone(fs)
 	slices.SortStableFunc(fs, func(a, b plan.Fix) int { return int(min(max(a.At-b.At, -1), 1)) })
@@ -64,7 +64,7 @@ type fixing struct {
 
 func (n *Nemesis) fix(ctx context.Context, f plan.Fix) {
 	x := &fixing{Fix: f, began: n.now()}
-	apply, cancel := context.WithTimeoutCause(ctx, fixWithin, fmt.Errorf("not within %v", fixWithin))
+	apply, cancel := context.WithTimeoutCause(ctx, fixWithin, fmt.Errorf("timed out after %v", fixWithin))
 	look, err := n.apply(apply, x)
 	cancel()
 	if err == nil {
@@ -126,7 +126,7 @@ func (n *Nemesis) apply(ctx context.Context, x *fixing) (lookAtFix, error) {
 	}
 	at, ok := n.at.(fixes)
 	if !ok {
-		return nil, errors.New("this place has no fixes")
+		return nil, errors.New("this cluster does not support fixes")
 	}
 	if err := n.pick(ctx, x); err != nil {
 		return nil, err
@@ -228,7 +228,7 @@ func (n *Nemesis) lifeOf(x *fixing) (*faultRun, *held, error) {
 	defer n.mu.Unlock()
 	i := slices.IndexFunc(n.lives, func(l *faultRun) bool { return l.ID == x.Fault && l.active })
 	if i < 0 {
-		return nil, nil, fmt.Errorf("%s is not in force", x.Fault)
+		return nil, nil, fmt.Errorf("%s is not active", x.Fault)
 	}
 	x.nodes = n.lives[i].site.Names()
 	return n.lives[i], n.lives[i].held, nil
@@ -241,7 +241,7 @@ func (n *Nemesis) raise(ctx context.Context, x *fixing) (lookAtFix, error) {
 		return nil, err
 	}
 	if h == nil {
-		return nil, fmt.Errorf("%s cannot be changed while it is in force", x.Fault)
+		return nil, fmt.Errorf("%s cannot be changed while it is active", x.Fault)
 	}
 	n.hush(ctx, func(o *faultRun) bool { return o == l }, true)
 	dose := l.Params.Clone()
@@ -257,7 +257,7 @@ func (n *Nemesis) raise(ctx context.Context, x *fixing) (lookAtFix, error) {
 	l.changing.Lock()
 	defer l.changing.Unlock()
 	if !n.holds(l, h) {
-		return nil, fmt.Errorf("%s is healed by now", x.Fault)
+		return nil, fmt.Errorf("%s is already healed", x.Fault)
 	}
 	if err := h.inj.Set(ctx, dose); err != nil {
 		return nil, err
@@ -266,7 +266,7 @@ func (n *Nemesis) raise(ctx context.Context, x *fixing) (lookAtFix, error) {
 		l.changing.Lock()
 		defer l.changing.Unlock()
 		if !n.holds(l, h) {
-			return fault.Reading{}, fault.Answer{}, errors.New("the fault ended before its meter looked")
+			return fault.Reading{}, fault.Answer{}, errors.New("the fault ended before the fix was measured")
 		}
 		m := h.meter
 		for {
@@ -276,9 +276,9 @@ func (n *Nemesis) raise(ctx context.Context, x *fixing) (lookAtFix, error) {
 			}
 			m = w.About()
 		}
-		g, ok := m.(fault.Gauge)
+		g, ok := m.(fault.Raisable)
 		if !ok {
-			return fault.Reading{}, fault.Answer{}, errors.New("its meter cannot look at a limit that was raised")
+			return fault.Reading{}, fault.Answer{}, errors.New("the fault's probe cannot verify a raised limit")
 		}
 		ctx, cancel := context.WithTimeout(ctx, seeFix)
 		defer cancel()

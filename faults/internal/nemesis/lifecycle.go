@@ -123,7 +123,7 @@ func (n *Nemesis) aim(ctx context.Context, l *faultRun, due, until moment) (*aim
 		}
 		a.meter, err = n.at.Meter(l.Kind, a.site, l.dose)
 		if err != nil {
-			a.why = "no meter: " + err.Error()
+			a.why = "no probe: " + err.Error()
 		} else {
 			base, cancel := context.WithTimeout(ctx, fault.BaseWithin)
 			a.beside = n.disturbing(l, a.site)
@@ -163,7 +163,7 @@ func (n *Nemesis) resolve(ctx context.Context, l *faultRun, until moment) (*aim,
 			return &aim{site: site, seats: seats(l.Fault, site, st)}, nil
 		}
 		if n.clock.Now() > until() {
-			return nil, fmt.Errorf("aim %s: %w", aimedAt(l.Fault), err)
+			return nil, fmt.Errorf("select %s: %w", aimedAt(l.Fault), err)
 		}
 		if !fault.Sleep(ctx, rolePoll/4) {
 			return nil, ctx.Err()
@@ -253,7 +253,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *aim, inj fault.
 		seen.bit, seen.why, seen.undone = run.BitNo, why+"; before that: "+seen.why, true
 		seen.values = run.Undone.Mark(maps.Clone(seen.values))
 	} else if wrong {
-		seen.bit, seen.why = run.BitNo, told+"; meanwhile: "+seen.why
+		seen.bit, seen.why = run.BitNo, told+"; measured: "+seen.why
 		if l.late > (l.End-l.Start)/2 { // the injection itself takes that long, as a restart does
 			seen.values = run.MarkTooShort(maps.Clone(seen.values), 3*l.late)
 		} else {
@@ -339,7 +339,8 @@ func comesBack(f plan.Fault) bool {
 // tooLate says that a fault was ready to begin only when it was to be over: to find the
 // nodes and to measure them without it took too long.
 func tooLate(late, length time.Duration) error {
-	return fmt.Errorf("%w: began %s late, never in force: it was to last %s", errNotApplied, fault.Short(late), fault.Short(length))
+	return fmt.Errorf("%w: it was ready %s late, after its planned duration of %s", errNotApplied, fault.Short(late),
+		fault.Short(length))
 }
 
 // mistimed says that a fault of some length began much later than it was to, or ended
@@ -351,9 +352,11 @@ func mistimed(length, begun, ended time.Duration) (why string, wrong bool) {
 	case length <= 0:
 		return "", false
 	case begun > most:
-		return fmt.Sprintf("it began %s late and was in force for %s, %s asked", fault.Short(begun), fault.Short(lasted), fault.Short(length)), lasted < length/2 || ended > most
+		return fmt.Sprintf("started %s late and was active for %s (requested %s)", fault.Short(begun),
+			fault.Short(lasted), fault.Short(length)), lasted < length/2 || ended > most
 	case ended > most:
-		return fmt.Sprintf("it was in force for %s, %s asked: this process could not end it in time", fault.Short(lasted), fault.Short(length)), true
+		return fmt.Sprintf("active for %s (requested %s): brownout could not heal it in time", fault.Short(lasted),
+			fault.Short(length)), true
 	}
 	return "", false
 }

@@ -170,9 +170,10 @@ func (n *Nemesis) vouched(l *faultRun) {
 	e := l.proof
 	e.Type, e.Fault, e.Kind, e.T = run.FaultVerified, l.ID, l.Kind, n.now()
 	if l.proofOf == "" {
-		e.Measured, e.Healed, e.Text = nil, run.HealedNo, "not looked at: "+l.successor.ID+" came at the same place before that was possible, and was not seen gone either"
+		e.Measured, e.Healed, e.Text = nil, run.HealedNo, "not checked: "+l.successor.ID+" followed too soon on the "+
+			"same nodes or links, and its heal was not verified either"
 	} else {
-		e.Text = "looked at after " + l.proofOf + ", the last that came at this place: " + e.Text
+		e.Text = "checked after " + l.proofOf + ", the last fault on the same nodes or links: " + e.Text
 	}
 	n.emit(e)
 }

@@ -93,7 +93,7 @@ func TestOneMeterServesFaultsThatComeAgain(t *testing.T) {
 				if lasts && (baselines != 1 || slices.Contains(s.log, "the baseline is not healthy")) {
 					t.Errorf("%d baselines: %q", baselines, s.log)
 				}
-				if text := tape.text(run.FaultVerified); lasts && !strings.Contains(text, "looked at after f5") {
+				if text := tape.text(run.FaultVerified); lasts && !strings.Contains(text, "checked after f5") {
 					t.Errorf("the proof of the first: %q", text)
 				}
 			})

@@ -1,5 +1,5 @@
-// Package nemesis plays faults: it chooses a provider, aims, takes a baseline, injects,
-// measures, heals and looks whether the fault is gone. It knows no family of faults.
+// Package nemesis runs the life cycle of faults: it chooses a provider, selects the nodes, takes a baseline, injects,
+// measures, heals and verifies the heal. It imports no fault family.
 package nemesis
 
 import (
@@ -46,9 +46,8 @@ type mechanisms interface {
 	Meter(kind string, site fault.Site, d fault.Dose) (fault.Meter, error)
 }
 
-// A Nemesis plays faults: it aims each at whoever its selectors mean when it
-// fires, injects, measures, heals it in any case, and looks whether it is gone.
-// It is safe for concurrent use.
+// A Nemesis runs faults. It resolves each fault's selectors when the fault is due, injects and measures it, always
+// heals it, and verifies the heal. It is safe for concurrent use.
 type Nemesis struct {
 	at    mechanisms
 	clock clock.Clock
@@ -75,11 +74,11 @@ type chosen struct {
 	report run.Provider
 }
 
-// A State is a fault as it stands.
+// A State is the current status of a fault.
 type State struct {
 	ID        string
 	Kind      string
-	Nodes     []string // or links, as "n1>n2"; none before it fired
+	Nodes     []string // nodes, or links as "n1>n2"; nil before the injection
 	Provider  string
 	Requested map[string]any
 	Measured  map[string]any
@@ -87,7 +86,7 @@ type State struct {
 	Why       string
 }
 
-// A faultRun is one fault from its planned start to the proof that it is gone.
+// A faultRun is the state of one fault, from its planned start until its heal is verified.
 type faultRun struct {
 	plan.Fault
 	by      fault.Candidate
@@ -120,7 +119,7 @@ type faultRun struct {
 	failure  error
 }
 
-// New returns a nemesis. Watchers run beside it until it is closed.
+// New returns a nemesis. The watchers run in the background until it is closed.
 func New(ctx context.Context, at mechanisms, c clock.Clock, seed uint64, emit func(run.Event), watchers ...func(context.Context)) *Nemesis {
 	n := &Nemesis{
 		at: at, clock: c, line: clock.NewLine(c), seed: seed, out: emit,
@@ -133,9 +132,8 @@ func New(ctx context.Context, at mechanisms, c clock.Clock, seed uint64, emit fu
 	return n
 }
 
-// Start sets the run's time line, which is known only when all is ready: the
-// healthy links' profile is in force while a load is calibrated, before it.
-// It must be called before [Nemesis.Play] and [Nemesis.Add].
+// Start sets the run's clock, which begins only after setup and load calibration. It must be called before
+// [Nemesis.Play] and [Nemesis.Add].
 func (n *Nemesis) Start(c clock.Clock) {
 	n.clock, n.line = c, clock.NewLine(c)
 	if at, ok := n.at.(interface{ Start(*clock.Line) }); ok {
@@ -143,7 +141,7 @@ func (n *Nemesis) Start(c clock.Clock) {
 	}
 }
 
-// Line says when what is planned is due. A phase that is held on it keeps its faults.
+// Line returns the time line that maps planned times to the clock. Holding a phase on it extends its faults.
 func (n *Nemesis) Line() *clock.Line { return n.line }
 
 func (n *Nemesis) emit(e run.Event) {
@@ -152,9 +150,8 @@ func (n *Nemesis) emit(e run.Event) {
 	n.out(e)
 }
 
-// Play plays a timeline and returns when every fault of it is healed, also when
-// ctx ends before its time. A fault that cannot be applied is an event, and the
-// others go on.
+// Play runs a timeline and returns when all its faults are healed, even if ctx ends early. A fault that cannot be
+// injected is recorded as an event and does not stop the others.
 func (n *Nemesis) Play(ctx context.Context, fs []plan.Fault) error {
 	if _, err := n.Prepare(ctx, fs); err != nil {
 		return err
@@ -196,8 +193,8 @@ var (
 	errClosed  = errors.New("all faults are healed")
 )
 
-// Add applies a fault now and returns its id when it is in force. It lasts for
-// its planned length, or until it is removed or the nemesis closed.
+// Add injects a fault now and returns its id once it is active. The fault lasts for its planned length, or until it is
+// removed or the nemesis is closed.
 func (n *Nemesis) Add(ctx context.Context, f plan.Fault) (string, error) {
 	length := f.End - f.Start
 	n.mu.Lock()
@@ -227,7 +224,7 @@ func (n *Nemesis) Add(ctx context.Context, f plan.Fault) (string, error) {
 	return l.ID, l.failure
 }
 
-// List tells of the faults in force or about to be, oldest first.
+// List returns the active and pending faults, oldest first.
 func (n *Nemesis) List() []State {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -240,7 +237,7 @@ func (n *Nemesis) List() []State {
 	return out
 }
 
-// Remove heals a fault before its time and returns when it is gone.
+// Remove heals a fault early and returns when it is gone.
 func (n *Nemesis) Remove(ctx context.Context, id string) error {
 	n.mu.Lock()
 	i := slices.IndexFunc(n.lives, func(l *faultRun) bool { return l.ID == id })
@@ -250,7 +247,7 @@ func (n *Nemesis) Remove(ctx context.Context, id string) error {
 			ids = append(ids, l.ID)
 		}
 		n.mu.Unlock()
-		return fmt.Errorf("no fault %q in force (%s)", id, cmp.Or(strings.Join(ids, ", "), "none is"))
+		return fmt.Errorf("no active fault %q (active: %s)", id, cmp.Or(strings.Join(ids, ", "), "none"))
 	}
 	l := n.lives[i]
 	n.mu.Unlock()
@@ -265,8 +262,7 @@ func (n *Nemesis) Remove(ctx context.Context, id string) error {
 	return l.failure
 }
 
-// HealNow has all faults in force healed before their time, as a person asked. Each is
-// looked at afterwards as if its time had been over; those that are still to come stay planned.
+// HealNow heals all active faults early, at a user's request, and verifies each heal. Pending faults stay planned.
 func (n *Nemesis) HealNow() {
 	var now []State
 	n.mu.Lock()
@@ -282,8 +278,7 @@ func (n *Nemesis) HealNow() {
 	}
 }
 
-// Close heals every fault and returns what could not be healed. It waits for
-// that until ctx ends.
+// Close heals every fault, waiting until ctx ends, and returns the errors of failed heals.
 func (n *Nemesis) Close(ctx context.Context) error {
 	n.stop()
 	n.mu.Lock()

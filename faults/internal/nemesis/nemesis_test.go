@@ -403,7 +403,7 @@ func TestOverlappingFaultsAreMeasuredBesideEachOther(t *testing.T) {
 				why = e.Text
 			}
 		}
-		if !strings.Contains(why, "beyond f1 disk.delay") {
+		if !strings.Contains(why, "on top of f1 disk.delay") {
 			t.Errorf("why of f2 = %q", why)
 		}
 	})
@@ -439,7 +439,7 @@ func TestFaultsThatEndAcrossEachOtherAreVerified(t *testing.T) {
 			if !strings.HasPrefix(gone, "yes: looked") || bit != run.BitYes {
 				t.Errorf("%s: bit %s, gone %q", id, bit, gone)
 			}
-			if id == "f2" && !strings.Contains(gone, "changed between baseline (f1 disk.delay) and reading (none)") {
+			if id == "f2" && !strings.Contains(gone, "changed between the baseline (f1 disk.delay) and the measurement (none)") {
 				t.Errorf("%s does not say that its baseline was another: %q", id, gone)
 			}
 		}
@@ -463,7 +463,7 @@ func TestAFaultRemovedByHandDoesNotWaitForOthers(t *testing.T) {
 		if err := n.Remove(t.Context(), ids[0]); err != nil || time.Since(began) > 3*time.Second {
 			t.Errorf("removed after %v: %v", time.Since(began), err)
 		}
-		if last := tape.events[len(tape.events)-1]; last.Type != run.FaultVerified || !strings.Contains(last.Text, "in force here ("+ids[1]) {
+		if last := tape.events[len(tape.events)-1]; last.Type != run.FaultVerified || !strings.Contains(last.Text, "still active here ("+ids[1]) {
 			t.Errorf("last event %+v", last)
 		}
 		if err := n.Close(t.Context()); err != nil {
@@ -579,12 +579,12 @@ func TestMistimed(t *testing.T) {
 		wrong                bool
 	}{
 		{s1, 50 * ms, 50 * ms, "", false},
-		{3 * s1, 0, 740 * ms, "it was in force for 3.74s, 3s asked: this process could not end it in time", true},
+		{3 * s1, 0, 740 * ms, "active for 3.74s (requested 3s): brownout could not heal it in time", true},
 		{10 * s1, 0, 740 * ms, "", false},
 		{0, 0, s1, "", false}, // it has no length, as a kill has none
-		{3 * s1, s1, 0, "it began 1s late and was in force for 2s, 3s asked", false},
-		{3 * s1, 2 * s1, 0, "it began 2s late and was in force for 1s, 3s asked", true},
-		{3 * s1, s1, s1, "it began 1s late and was in force for 3s, 3s asked", true},
+		{3 * s1, s1, 0, "started 1s late and was active for 2s (requested 3s)", false},
+		{3 * s1, 2 * s1, 0, "started 2s late and was active for 1s (requested 3s)", true},
+		{3 * s1, s1, s1, "started 1s late and was active for 3s (requested 3s)", true},
 	} {
 		if got, wrong := mistimed(tt.length, tt.begun, tt.ended); got != tt.want || wrong != tt.wrong {
 			t.Errorf("%v, begun %v and ended %v late: %q, %v; want %q, %v", tt.length, tt.begun, tt.ended, got, wrong, tt.want, tt.wrong)
@@ -602,7 +602,7 @@ func TestAFaultThatIsReadyAfterItsEndNeverBegins(t *testing.T) {
 			t.Error(err)
 		}
 		same(t, "actions", s.log, []string{"baseline n4"})
-		if got := tape.text(run.FaultFailed); !strings.Contains(got, "never in force") || !strings.Contains(got, "1.3") {
+		if got := tape.text(run.FaultFailed); !strings.Contains(got, "after its planned duration") || !strings.Contains(got, "1.3") {
 			t.Errorf("failed event = %q", got)
 		}
 	})
@@ -645,7 +645,7 @@ func TestAFaultTooShortForItsProbeIsToldWithItsLine(t *testing.T) {
 				t.Error(err)
 			}
 			text, unmeasured := tape.text(run.FaultMeasured), slices.ContainsFunc(tape.events, func(e run.Event) bool { return e.Bit == run.BitUnmeasured })
-			if short := strings.HasPrefix(text, "line 9: the fault is too short for it"); short != tt.short || unmeasured != tt.short {
+			if short := strings.HasPrefix(text, "line 9: the fault is too short to verify"); short != tt.short || unmeasured != tt.short {
 				t.Errorf("%s for %v with %d probes: unmeasured %v, %q", tt.kind, tt.length, tt.n, unmeasured, text)
 			}
 		})

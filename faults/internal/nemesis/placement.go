@@ -35,7 +35,7 @@ func resolve(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site, err
 	case kind.Where == plan.OnNodes:
 		site.Nodes, err = pick(selector.Parse(f.On))
 		if err == nil && slices.Contains(site.Nodes, cluster.ClientName) {
-			err = errors.New("on: client: the client is no node")
+			err = errors.New("on: client: the client is not a node")
 		}
 	case f.Split != "" || f.Params.Has("isolate"):
 		site.Links, err = splitLinks(f, pick)
@@ -144,7 +144,7 @@ func halves(bridge selector.Selector, pick picker, rng *rand.Rand) (string, erro
 	}
 	left := slices.DeleteFunc(slices.Clone(all), func(n string) bool { return slices.Contains(between, n) })
 	if len(left) < 2 {
-		return "", fmt.Errorf("bridge %q leaves %d nodes, which are no two groups", bridge.Text, len(left))
+		return "", fmt.Errorf("bridge %q leaves %d nodes, too few for two groups", bridge.Text, len(left))
 	}
 	var one []string
 	for range len(left) / 2 {
@@ -265,8 +265,8 @@ type roleHolder struct {
 // roleShards are the shards whose roles a fault's selectors name.
 func roleShards(f plan.Fault) (shards []int) {
 	for _, w := range selectorWords(f) {
-		if w.Kind == selector.Role && !slices.Contains(shards, w.Shard) {
-			shards = append(shards, w.Shard)
+		if shard := max(w.Shard, 0); w.Kind == selector.Role && !slices.Contains(shards, shard) { // -1: of a group
+			shards = append(shards, shard)
 		}
 	}
 	return shards
@@ -301,13 +301,15 @@ func moved(was []roleHolder, st []cluster.Status) string {
 		}
 		of := ""
 		if several {
-			of = fmt.Sprintf(" shard %d", w.shard)
+			of = fmt.Sprintf(" of shard %d", w.shard)
 		}
 		switch {
 		case w.role == "leader" && lead != "" && lead != w.node:
-			words = append(words, fmt.Sprintf("%s no longer leads%s: %s does since term %d", w.node, of, lead, term))
+			words = append(words, fmt.Sprintf("%s is no longer the leader%s: %s is, since term %d", w.node, of, lead,
+				term))
 		case w.role != "leader" && lead == w.node:
-			words = append(words, fmt.Sprintf("%s was %s and leads%s now, since term %d", w.node, w.role, of, term))
+			words = append(words, fmt.Sprintf("%s was %s and is now the leader%s, since term %d", w.node, w.role, of,
+				term))
 		}
 	}
 	return strings.Join(words, "; ")

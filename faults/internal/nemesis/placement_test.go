@@ -98,10 +98,10 @@ func TestResolve(t *testing.T) {
 			"n1>client n2>client n3>client n4>client n5>client",
 		},
 		{"and nowhere else", plan.Fault{Kind: "net.partition", Params: plan.Params{"isolate": "all"}}, "!no node is left"},
-		{"a bridge between nobody", plan.Fault{Kind: "net.partition", Params: plan.Params{"bridge": "n1,n2,n3,n4"}}, "!no two groups"},
+		{"a bridge between nobody", plan.Fault{Kind: "net.partition", Params: plan.Params{"bridge": "n1,n2,n3,n4"}}, "!too few for two groups"},
 		{"one group is no split", plan.Fault{Kind: "net.partition", Split: "n1,n2"}, "!one group"},
 		{"a group of nobody is an error", plan.Fault{Kind: "net.partition", Split: "all | n2"}, "!no node is left"},
-		{"the client has no disk", plan.Fault{Kind: "disk.delay", On: "client"}, "!no node"},
+		{"the client has no disk", plan.Fault{Kind: "disk.delay", On: "client"}, "!not a node"},
 		{"from a node to itself is no link", plan.Fault{Kind: "net.delay", From: "n1", To: "n1"}, "!matches no node"},
 		{"an unknown kind is an error", plan.Fault{Kind: "net.magic"}, "!unknown kind"},
 	} {
@@ -201,11 +201,11 @@ func TestMoved(t *testing.T) {
 		{"a leader that cannot be asked may still lead", func(st []cluster.Status) { st[1].Err = errors.New("no answer") }, ""},
 		{
 			"another leads in a later term", func(st []cluster.Status) { st[0].Role, st[0].Term = "leader", 8 },
-			"n2 no longer leads: n1 does since term 8",
+			"n2 is no longer the leader: n1 is, since term 8",
 		},
 		{
 			"the follower leads now", func(st []cluster.Status) { st[2].Role, st[2].Term = "leader", 9 },
-			"n2 no longer leads: n3 does since term 9; n3 was follower and leads now, since term 9",
+			"n2 is no longer the leader: n3 is, since term 9; n3 was follower and is now the leader, since term 9",
 		},
 		{"an old leader that does not know yet changes nothing", func(st []cluster.Status) { st[0].Role, st[0].Term = "leader", 6 }, ""},
 	} {
@@ -244,7 +244,7 @@ func TestMovedInAShard(t *testing.T) {
 		t.Errorf("moved = %q after a change in another shard", got)
 	}
 	st[0].Shards[1] = cluster.ShardStatus{Role: "leader", Leader: "n1", Term: 4}
-	if got, want := moved(was, st), "n4 no longer leads shard 1: n1 does since term 4"; got != want {
+	if got, want := moved(was, st), "n4 is no longer the leader of shard 1: n1 is, since term 4"; got != want {
 		t.Errorf("moved = %q, want %q", got, want)
 	}
 }

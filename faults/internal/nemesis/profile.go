@@ -11,9 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A profiled is an injection whose severity follows a profile from the fault's
-// start. It is healthy at severity 0: the mechanism is taken away then, and
-// applied anew after.
+// A profiled is an injection whose severity follows a profile. At severity 0 the fault is healed, and afterwards it is
+// injected again.
 type profiled struct {
 	n    *Nemesis
 	l    *faultRun
@@ -36,7 +35,7 @@ func (n *Nemesis) inject(ctx context.Context, l *faultRun, site fault.Site) (fau
 	}
 	kind, ok := plan.KindNamed(l.Kind)
 	if !ok {
-		return nil, fmt.Errorf("no kind %s", l.Kind)
+		return nil, fmt.Errorf("unknown kind of fault %s", l.Kind)
 	}
 	c := &profiled{n: n, l: l, site: site, kind: kind, done: make(chan struct{}), change: make(chan struct{})}
 	severity, until := l.Profile.At(max(n.line.Now()-l.Start, 0))
@@ -117,7 +116,7 @@ func (n *Nemesis) changed(l *faultRun, severity float64, at int64) {
 
 // Set is not for a course: its profile alone decides.
 func (c *profiled) Set(context.Context, fault.Dose) error {
-	return fmt.Errorf("a fault with a profile cannot be set")
+	return fmt.Errorf("a fault with a profile cannot be changed")
 }
 
 func (c *profiled) Heal(ctx context.Context) error {
@@ -191,8 +190,8 @@ func (t *turns) judge(seen *look) {
 	switch {
 	case t.still > t.away && seen.bit == run.BitYes:
 		seen.bit = run.BitNo
-		seen.why += fmt.Sprintf("; but between its turns it was still there, %d of %d times: %s", t.still, t.still+t.away, t.why)
+		seen.why += fmt.Sprintf("; but it was still active in %d of %d off periods: %s", t.still, t.still+t.away, t.why)
 	case t.still+t.away > 0:
-		seen.why += fmt.Sprintf("; away between its turns %d of %d times", t.away, t.away+t.still)
+		seen.why += fmt.Sprintf("; inactive in %d of %d off periods", t.away, t.away+t.still)
 	}
 }

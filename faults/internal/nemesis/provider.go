@@ -16,10 +16,9 @@ import (
 // takes more than some milliseconds on a healthy host.
 const probeWithin = 5 * time.Second
 
-// Choose returns the first candidate, in order of preference, whose probe
-// passes, and why those before it were refused. A pin leaves one candidate. If
-// none is left, the error is an [*Unsupported] with all reasons, unless nothing
-// is known of any of them.
+// Choose returns the first candidate whose probe passes, and why each earlier one was rejected. A pin restricts the
+// choice to one provider. If none passes, the error is an [*Unsupported] with all reasons, unless every probe failed
+// for an unknown cause.
 func Choose(ctx context.Context, kind, pin string, cands []fault.Candidate) (fault.Candidate, map[string]string, error) {
 	if pin != "" {
 		var names []string
@@ -32,7 +31,7 @@ func Choose(ctx context.Context, kind, pin string, cands []fault.Candidate) (fau
 		}
 		if pinned == nil {
 			return fault.Candidate{}, nil, &fault.Unsupported{
-				What: kind + " by " + pin, Why: "there is no such provider",
+				What: kind + " by " + pin, Why: "unknown provider",
 				Cure: "provider: " + strings.Join(names, " or "),
 			}
 		}
@@ -74,7 +73,8 @@ func bound(kind, provider string, p fault.Provider, d fault.Dose) error {
 		return nil
 	}
 	if err := b.Bound(d); err != nil {
-		return &fault.Unsupported{What: kind + " by " + provider, Why: err.Error(), Cure: "a dose that this host can give"}
+		return &fault.Unsupported{What: kind + " by " +
+			provider, Why: err.Error(), Cure: "request a value that this host supports"}
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func joinCures(cures []string) string {
 	return strings.Join(once, ", or ")
 }
 
-// Survey says which candidate would be chosen for a kind, and which others work.
+// Survey reports which candidate would be chosen for a kind, and which others work.
 func Survey(ctx context.Context, kind string, cands []fault.Candidate) fault.Row {
 	row := fault.Row{Kind: kind, Verdict: fault.RowUnavailable}
 	var refused []string
@@ -125,18 +125,17 @@ func Survey(ctx context.Context, kind string, cands []fault.Candidate) fault.Row
 	return row
 }
 
-// A Refusal is a fault of a plan that has no provider, or a fix that the target cannot
-// have, and why.
+// A Refusal is the error for a planned fault without a provider, or a fix that the target does not support.
 type Refusal struct {
-	Fault string // its id
+	Fault string // id of the fault or fix
 	Err   error
 }
 
 func (r *Refusal) Error() string { return r.Fault + ": " + r.Err.Error() }
 func (r *Refusal) Unwrap() error { return r.Err }
 
-// Prepare chooses a provider for each fault. Its error joins a [*Refusal] for each
-// that this host cannot give; it then matches [errors.ErrUnsupported].
+// Prepare chooses a provider for each fault. Its error joins a [*Refusal] for each fault that this host cannot inject,
+// and then matches [errors.ErrUnsupported].
 func (n *Nemesis) Prepare(ctx context.Context, fs []plan.Fault) (map[string]run.Provider, error) {
 	report := map[string]run.Provider{}
 	var errs []error

@@ -260,11 +260,12 @@ func tally(all []round, every, length time.Duration) *look {
 	}
 	asked := max(1+int((length-1)/every), 1)
 	seen.values = map[string]any{"n": len(all), "asked": asked, "nodes": strings.Join(hit(all), ",")}
-	seen.why = fmt.Sprintf("%d of %d rounds, every %s asked", len(all), asked, fault.Short(every))
+	seen.why = fmt.Sprintf("%d of %d rounds (requested every %s)", len(all), asked, fault.Short(every))
 	if between != nil {
 		seen.values["every_ns"] = int64(stats.Quantile(between, 0.5))
 		seen.values["every_min_ns"], seen.values["every_max_ns"] = int64(slices.Min(between)), int64(slices.Max(between))
-		seen.why += fmt.Sprintf(", %s measured from start to start (%s to %s)", fault.Short(stats.Quantile(between, 0.5)), fault.Short(slices.Min(between)), fault.Short(slices.Max(between)))
+		seen.why += fmt.Sprintf(", measured interval %s (%s to %s)", fault.Short(stats.Quantile(between, 0.5)),
+			fault.Short(slices.Min(between)), fault.Short(slices.Max(between)))
 	}
 	if lengths != nil {
 		seen.values["p50_ns"] = int64(stats.Quantile(lengths, 0.5))
@@ -272,19 +273,20 @@ func tally(all []round, every, length time.Duration) *look {
 	seen.why += ", on " + strings.Join(hit(all), ", ")
 	if spared > 0 {
 		seen.values["spared"] = spared
-		seen.why += fmt.Sprintf("; %d did not reach a node that did nothing to meet it", spared)
+		seen.why += fmt.Sprintf("; %d hit a node that did nothing that the fault affects", spared)
 	}
 	if missed > len(all)/10 || spared == len(all) {
 		seen.bit = run.BitNo
-		seen.why += fmt.Sprintf("; %d did not bite: %s", missed+spared, strings.Join(bad, "; "))
+		seen.why += fmt.Sprintf("; %d not verified: %s", missed+spared, strings.Join(bad, "; "))
 	}
 	if off > len(between)/10 {
 		seen.bit = run.BitNo
-		seen.why += fmt.Sprintf("; %d of %d intervals did not hold: no node had the role when a round was due, or the one before took too long", off, len(between))
+		seen.why += fmt.Sprintf("; %d of %d intervals were off: no node had the role when a round was due, "+
+			"or the previous round took too long", off, len(between))
 	}
 	if len(all) < asked-max(asked/10, 1) {
 		seen.bit = run.BitNo
-		seen.why += "; the others did not come"
+		seen.why += "; the other rounds did not run"
 	}
 	if i := slices.IndexFunc(all, func(r round) bool { return r.seen.bit == run.BitYes }); seen.bit == run.BitYes && i >= 0 {
 		seen.why += fmt.Sprintf("; round %d: %s", i+1, all[i].seen.why)

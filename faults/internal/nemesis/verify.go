@@ -106,7 +106,8 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *aim, c *profiled)
 			// A "no" without a cause is evidence, and stays.
 			seen.values, seen.bit, seen.why = r.Values, run.BitUnmeasured, unsure.Why+note
 		case err != nil && !isUnsure && seen.bit == run.BitYes && time.Since(good) >= firstLook: // it may have been undone meanwhile
-			seen.bit, seen.why = run.BitUnmeasured, fmt.Sprintf("not seen for its last %s: %v; before that: %s", fault.Short(time.Since(good)), err, seen.why)
+			seen.bit, seen.why = run.BitUnmeasured, fmt.Sprintf("not measured for its last %s: %v; before that: %s",
+				fault.Short(time.Since(good)), err, seen.why)
 		case err != nil && seen.values != nil: // what was seen before still counts
 		case err != nil:
 			seen.why = err.Error() + note
@@ -150,13 +151,13 @@ func beside(kind string, base, now []string) string {
 		if now == nil {
 			return ""
 		}
-		return "; beyond " + strings.Join(now, ", ") + ", in force before it"
+		return "; on top of " + strings.Join(now, ", ") + ", already active at baseline"
 	}
 	if accounted(kind, base, now) {
-		return fmt.Sprintf("; in force beside it: %s, at the baseline: %s; their part is taken off",
+		return fmt.Sprintf("; other active faults: %s (at baseline: %s); their effect is subtracted",
 			cmp.Or(strings.Join(now, ", "), "none"), cmp.Or(strings.Join(base, ", "), "none"))
 	}
-	return fmt.Sprintf("; NB: other faults of this place changed between baseline (%s) and reading (%s)",
+	return fmt.Sprintf("; note: other active faults changed between the baseline (%s) and the measurement (%s)",
 		cmp.Or(strings.Join(base, ", "), "none"), cmp.Or(strings.Join(now, ", "), "none"))
 }
 
@@ -209,7 +210,9 @@ func (n *Nemesis) disturbingLocked(l *faultRun, site fault.Site) (ids []string) 
 
 // undisturbed waits until the faults that disturb l are just these, and
 // returns a context that ends when they no longer are.
-func (n *Nemesis) undisturbed(ctx context.Context, l *faultRun, site fault.Site, others []string) (context.Context, context.CancelFunc) {
+func (n *Nemesis) undisturbed(
+	ctx context.Context, l *faultRun, site fault.Site, others []string,
+) (context.Context, context.CancelFunc) {
 	are := func(now []string) bool { return slices.Equal(now, others) }
 	n.await(ctx, l, site, are)
 	ctx, cancel := context.WithCancel(ctx)
@@ -289,7 +292,7 @@ func (n *Nemesis) verify(ctx context.Context, l *faultRun, a *aim) {
 	}
 	others := n.await(patience, l, a.site, known)
 	if ctx.Err() == nil && !known(others) {
-		e.T, e.Text = n.now(), "not looked at: other faults are in force here ("+strings.Join(others, ", ")+")"
+		e.T, e.Text = n.now(), "not checked: other faults are still active here ("+strings.Join(others, ", ")+")"
 		e.Measured = run.Overlapped.Mark(nil)
 		return
 	}
@@ -310,7 +313,7 @@ func (n *Nemesis) verify(ctx context.Context, l *faultRun, a *aim) {
 	for {
 		same, stop := n.undisturbed(look, l, a.site, n.disturbing(l, a.site))
 		r, answer, err := a.meter.Healed(look)
-		_, over := errors.AsType[*fault.OverError](err)
+		_, over := errors.AsType[*fault.FinalError](err)
 		changed := same.Err() != nil && look.Err() == nil
 		if stop(); changed && !over && (err != nil || !answer.Yes) && ctx.Err() == nil {
 			cancel()
@@ -374,7 +377,8 @@ func (n *Nemesis) tooShort(l *faultRun, a *aim, seen *look) string {
 	if l.Line > 0 {
 		line = fmt.Sprintf("line %d: ", l.Line)
 	}
-	return fmt.Sprintf("%sthe fault is too short for it: measured for %s, and its probe needs %s", line, fault.Short(seen.took), fault.Short(need))
+	return fmt.Sprintf("%sthe fault is too short to verify: measured for %s, and its probe needs %s", line,
+		fault.Short(seen.took), fault.Short(need))
 }
 
 // gradual reports whether faults of a kind take effect little by little, so that also many

@@ -18,9 +18,9 @@ const (
 // "" if it was not.
 func (n *Nemesis) stand(ctx context.Context, l *faultRun, a *aim, inj fault.Injection) func() string {
 	c, _ := inj.(*profiled)
-	var who []fault.Stander
+	var who []fault.UndoDetector
 	for _, x := range []any{a.meter, inj} {
-		if s, ok := x.(fault.Stander); ok {
+		if s, ok := x.(fault.UndoDetector); ok {
 			who = append(who, s)
 		}
 	}
@@ -32,7 +32,7 @@ func (n *Nemesis) stand(ctx context.Context, l *faultRun, a *aim, inj fault.Inje
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for gone := 0; fault.Sleep(ctx, fault.StandEvery); {
+		for gone := 0; fault.Sleep(ctx, fault.WatchEvery); {
 			dose := l.Params
 			if c != nil {
 				var ok bool
@@ -54,7 +54,7 @@ func (n *Nemesis) stand(ctx context.Context, l *faultRun, a *aim, inj fault.Inje
 				continue
 			}
 			if gone++; gone == standTwice {
-				text := fmt.Sprintf("undone %s after it began, by another program: %s", fault.Short(now-began), why)
+				text := fmt.Sprintf("undone by another program %s after it began: %s", fault.Short(now-began), why)
 				said.Store(&text)
 				return
 			}
@@ -73,7 +73,7 @@ func (n *Nemesis) stand(ctx context.Context, l *faultRun, a *aim, inj fault.Inje
 func (c *profiled) Undone(ctx context.Context, d fault.Dose) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s, ok := c.inj.(fault.Stander); ok {
+	if s, ok := c.inj.(fault.UndoDetector); ok {
 		return s.Undone(ctx, d)
 	}
 	return ""
@@ -83,7 +83,7 @@ func (c *profiled) Undone(ctx context.Context, d fault.Dose) string {
 // no other that it would see as well begins or ends. A turn that is not seen whole
 // says what the one before did.
 func (n *Nemesis) relapse(ctx context.Context, l *faultRun, a *aim, others []string, before string) string {
-	m, ok := a.meter.(fault.Patient)
+	m, ok := a.meter.(fault.Recurring)
 	if !ok {
 		return ""
 	}

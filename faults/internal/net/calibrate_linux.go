@@ -80,7 +80,7 @@ func shareOfLoss(d fault.Dose) (share, stretch, perSecond float64) {
 
 func printDelay(r *fault.Row, d, v fault.Dose) {
 	own, _ := delayOf(d) // it was injected
-	want := lawOf(own)(0.5)
+	want := distributionOf(own)(0.5)
 	r.Requested = fault.Short(d.Duration("add"))
 	if d.Duration("jitter") > 0 {
 		r.Requested += " ± " + fault.Short(d.Duration("jitter")) + " " + d.String("dist")
@@ -129,11 +129,12 @@ func printResets(r *fault.Row, d, v fault.Dose) {
 }
 
 func printHalfOpen(r *fault.Row, d, v fault.Dose) {
-	r.Requested = "silent, new ones " + d.String("new")
+	r.Requested = "blackholed, new connections " + d.String("new")
 	if d.Bool("one_way") {
 		r.Requested += ", one way"
 	}
-	r.MeasuredP50 = fmt.Sprintf("%.0f of %.0f silent, %.0f of %.0f new", v.Float("silent"), v.Float("n"), v.Float("connects"), v.Float("connects_n"))
+	r.MeasuredP50 = fmt.Sprintf("%.0f of %.0f blackholed, %.0f of %.0f new", v.Float("silent"), v.Float("n"),
+		v.Float("connects"), v.Float("connects_n"))
 	r.ErrorPct = fault.Off(v.Float("silent"), v.Float("n"))
 }
 

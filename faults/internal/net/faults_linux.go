@@ -1,5 +1,4 @@
-// Package net has the faults of the network: what a link does to packets, what becomes
-// of connections, and their meters.
+// Package net implements network faults, on packets and on TCP connections, and their meters.
 package net
 
 import (
@@ -9,7 +8,7 @@ import (
 	"brownout/internal/wire"
 )
 
-// A Bench is the place of the faults of the network.
+// A Bench holds the state of network faults on one cluster.
 type Bench struct {
 	*fault.Bench
 	links  fault.Ledger[fault.Link, wire.Impairment]
@@ -27,7 +26,7 @@ func newBench(at *fault.Bench) *Bench {
 	return b
 }
 
-// Faults are the faults of the network.
+// Faults is the table of network faults.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "net.reset", Meter: meterReset,

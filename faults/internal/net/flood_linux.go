@@ -64,7 +64,7 @@ func (x *flooding) start(ctx context.Context, d fault.Dose) (err error) {
 	limit, udp := d.Float("limit_bits_per_s"), d.Float("udp")/100
 	p := floodPlan{Links: len(x.links), Flows: max(int(d.Float("flows")), 0), UDP: limit * udp}
 	if limit <= 0 {
-		return fmt.Errorf("flood of %v bit/s: nothing to send", limit)
+		return fmt.Errorf("flood of %v bit/s: the rate must be above 0", limit)
 	}
 	if udp >= 1 || p.Flows == 0 {
 		p.Flows, p.UDP = 0, limit
@@ -190,12 +190,11 @@ func (x *flooding) Heal(ctx context.Context) error {
 	return nil
 }
 
-// FloodMain is the process that floods: it sends and receives on the sockets it
-// was given until its standard input ends.
+// FloodMain is "brownout _flood". It sends and receives on its inherited sockets until stdin is closed.
 func FloodMain(args []string) int {
 	var p floodPlan
 	if len(args) != 1 || json.Unmarshal([]byte(args[0]), &p) != nil {
-		fmt.Fprintln(os.Stderr, "flood: no plan")
+		fmt.Fprintln(os.Stderr, "flood: missing plan argument")
 		return 2
 	}
 	conns := make([]net.Conn, p.Links*(2+2*p.Flows))

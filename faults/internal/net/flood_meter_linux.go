@@ -107,7 +107,7 @@ func (m *floodMeter) train(ctx context.Context, i int) (float64, error) {
 		}
 	}
 	if got == nil {
-		return 0, errors.New("no train of probes arrived before the flood")
+		return 0, errors.New("no probe train arrived at baseline")
 	}
 	return stats.Quantile(got, 0.5), ctx.Err()
 }
@@ -117,7 +117,7 @@ func (m *floodMeter) came() (bits []float64, err error) {
 	for _, p := range m.receive {
 		n, err := received(p.ns)
 		if err != nil {
-			return nil, fmt.Errorf("count what came in at %s: %w", p.name, err)
+			return nil, fmt.Errorf("read the receive counters of %s: %w", p.name, err)
 		}
 		bits = append(bits, 8*float64(n))
 	}
@@ -183,7 +183,8 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		}
 		goodput, asked = goodput+extra, asked+want
 		if extra < (1-floodShare)*want {
-			bad = append(bad, fmt.Sprintf("%s got %s of flood, wanted %s", p.name, fault.Rate(extra), fault.Rate(want)))
+			bad = append(bad, fmt.Sprintf("%s received %s of flood traffic (expected %s)", p.name, fault.Rate(extra),
+				fault.Rate(want)))
 		}
 	}
 	var late []time.Duration
@@ -196,14 +197,18 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	}
 	values := map[string]any{
 		"bits_per_s": goodput, "asked_bits_per_s": asked, "sent_bits_per_s": m.sum.sent / seconds, "capacity_bits_per_s": capacity,
-		"p50_ns": int64(stats.Quantile(late, 0.5)), "p99_ns": int64(stats.Quantile(late, 0.99)), "lost_percent": 100 * gone.of(), "n": gone.n,
+		"p50_ns": int64(stats.Quantile(late, 0.5)), "p99_ns": int64(stats.Quantile(late,
+			0.99)), "lost_percent": 100 * gone.of(), "n": gone.n,
 	}
-	why := fmt.Sprintf("%s of flood came in, %s asked, on links of %s; probes are slower by %s (p50, p99 %s) and %d of %d lost%s",
-		fault.Rate(goodput), fault.Rate(limit*float64(len(m.links))), fault.Rate(capacity), fault.Short(stats.Quantile(late, 0.5)), fault.Short(stats.Quantile(late, 0.99)), gone.k, gone.n, m.tcp.measured(values))
+	why := fmt.Sprintf("flood %s (requested %s); link capacity %s; probe latency %s (p50), %s (p99), "+
+		"%d of %d probes lost%s",
+		fault.Rate(goodput), fault.Rate(limit*float64(len(m.links))), fault.Rate(capacity),
+		fault.Signed(stats.Quantile(late, 0.5)), fault.Signed(stats.Quantile(late, 0.99)), gone.k, gone.n,
+		m.tcp.measured(values))
 	if each < limit {
 		taken := 100 * goodput / (each * float64(len(m.links)))
 		values["taken_percent"] = taken
-		why += fmt.Sprintf("; %.0f %% of what the links carry is taken", taken)
+		why += fmt.Sprintf("; the flood uses %.0f%% of the capacity", taken)
 	}
 	return fault.Judge(values, why, bad)
 }
@@ -225,7 +230,7 @@ func (m *floodMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	for i, p := range m.receive {
 		// A target that is let go may send more than before for a while.
 		if got, was := (after[i]-before[i])/time.Since(from).Seconds(), m.sum.came[i]/max(m.sum.took.Seconds(), 1e-3); got > max(was, 2*m.load[i])/2+1e6 {
-			return fault.No(r.Values, "%s still gets %s", p.name, fault.Rate(got))
+			return fault.No(r.Values, "%s still receives %s", p.name, fault.Rate(got))
 		}
 	}
 	return r, answer, nil

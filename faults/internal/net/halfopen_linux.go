@@ -29,7 +29,7 @@ type portFlow struct {
 // own ledger entry, so that two such faults compose.
 func (b *Bench) injectHalfOpen(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	if len(site.Links) == 0 {
-		return nil, errors.New("no links whose connections could be cut")
+		return nil, errors.New("no links whose connections could be blackholed")
 	}
 	flows, err := b.flowsOf(site.Links, d)
 	if err != nil {
@@ -85,8 +85,7 @@ func (b *Bench) setFlow(ctx context.Context, f portFlow, asked []bool) error {
 	return b.Cluster.Switch().CutFlow(ctx, f.port, f.Flow)
 }
 
-// A halfOpenMeter has connections that were open before, looks whether they are
-// silent without an end, and tries to make new ones.
+// A halfOpenMeter checks that connections opened before the fault carry no data and stay open, and tries new ones.
 type halfOpenMeter struct {
 	linkMeter
 	dose  fault.Dose
@@ -189,11 +188,12 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 		there, back := m.looks.Past(under).Count(c.there), m.looks.Past(under).Count(c.back)
 		switch {
 		case there > halfLate:
-			bad = append(bad, fmt.Sprintf("%s: %d bytes came through on its old connection", c.link, there))
+			bad = append(bad, fmt.Sprintf("%s: an established connection still delivered %d bytes", c.link, there))
 		case back > halfLate && !d.Bool("one_way"):
-			bad = append(bad, fmt.Sprintf("%s: %d bytes came back on its old connection", c.link, back))
+			bad = append(bad, fmt.Sprintf("%s: an established connection still returned %d bytes", c.link, back))
 		case len(c.ends) > 0:
-			bad = append(bad, fmt.Sprintf("%s: an end of its old connection was told: %v here, %v there", c.link, c.ends[0].near, c.ends[0].far))
+			bad = append(bad, fmt.Sprintf("%s: an established connection was closed: %v locally, %v remotely", c.link,
+				c.ends[0].near, c.ends[0].far))
 		default:
 			silent++
 		}
@@ -213,11 +213,11 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	drop := d.String("new") == "drop"
 	switch {
 	case tried == 0:
-		bad = append(bad, fmt.Sprintf("no attempt to connect in %s", fault.Short(m.looks.Length())))
+		bad = append(bad, fmt.Sprintf("no connection attempt in %s", fault.Short(m.looks.Length())))
 	case drop && made > 0:
-		bad = append(bad, fmt.Sprintf("%d of %d attempts to connect succeeded", made, tried))
+		bad = append(bad, fmt.Sprintf("%d of %d connection attempts succeeded", made, tried))
 	case !drop && float64(made) < halfPasses*float64(tried):
-		bad = append(bad, fmt.Sprintf("only %d of %d attempts to connect succeeded", made, tried))
+		bad = append(bad, fmt.Sprintf("only %d of %d connection attempts succeeded", made, tried))
 	}
 	var udp share
 	for i := range m.probes.links {
@@ -225,15 +225,16 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 		udp.k, udp.n = udp.k+s.k, udp.n+s.n
 	}
 	if udp.n > 0 && udp.of() < halfPasses {
-		bad = append(bad, fmt.Sprintf("only %d of %d UDP probes passed: that is no half-open connection", udp.k, udp.n))
+		bad = append(bad, fmt.Sprintf("only %d of %d UDP probes arrived, so more than TCP is affected", udp.k, udp.n))
 	}
 	left := len(m.tcp.surviving(m.tcp.conns()))
 	values := map[string]any{
-		"silent": silent, "n": len(m.old.canaries), "connects": made, "connects_n": tried, "udp_passed": udp.k, "udp_n": udp.n,
-		"tcp_conns": len(m.tcp.base), "tcp_open": left,
+		"silent": silent, "n": len(m.old.canaries), "connects": made, "connects_n": tried,
+		"udp_passed": udp.k, "udp_n": udp.n, "tcp_conns": len(m.tcp.base), "tcp_open": left,
 	}
-	why := fmt.Sprintf("%d of %d connections of the meter's own are silent and open; %d of %d new ones were made, %d of %d UDP probes passed; of %d real ones that were established, %d are not closed yet",
-		silent, len(m.old.canaries), made, tried, udp.k, udp.n, len(m.tcp.base), left)
+	why := fmt.Sprintf("%d of %d probe connections are half-open; %d of %d new connections succeeded, %d of %d UDP "+
+		"probes arrived; %d of the target's %d connections are still open", silent, len(m.old.canaries), made, tried,
+		udp.k, udp.n, left, len(m.tcp.base))
 	return fault.Judge(values, why, bad)
 }
 
@@ -254,10 +255,12 @@ func (m *halfOpenMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 			_, err = f.near.Read(buf)
 		}
 		if err != nil {
-			return fault.No(map[string]any{"n": len(m.fresh)}, "%s: a connection that was cut carries nothing: %v", f.c.link, err)
+			return fault.No(map[string]any{"n": len(m.fresh)}, "%s: a blackholed connection still carries no data: %v",
+				f.c.link, err)
 		}
 	}
-	return fault.Reading{Values: map[string]any{"n": len(m.fresh)}}, fault.Answer{Yes: true, Why: fmt.Sprintf("all %d connections that were cut and untouched since carry data again", len(m.fresh))}, ctx.Err()
+	why := fmt.Sprintf("all %d blackholed probe connections carry data again", len(m.fresh))
+	return fault.Reading{Values: map[string]any{"n": len(m.fresh)}}, fault.Answer{Yes: true, Why: why}, ctx.Err()
 }
 
 func (m *halfOpenMeter) Close() error {

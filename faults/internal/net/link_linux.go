@@ -45,7 +45,7 @@ func delayOf(d fault.Dose) (wire.Impairment, error) {
 		imp.Trace = wire.MakeTrace(trace)
 	}
 	if imp.Delay <= 0 && imp.Jitter <= 0 && imp.Trace == "" {
-		return imp, fmt.Errorf("net.delay of %v: nothing to add", imp.Delay)
+		return imp, fmt.Errorf("net.delay of %v: the delay must be above 0", imp.Delay)
 	}
 	return imp, imp.Validate()
 }
@@ -56,7 +56,7 @@ func rateOf(d fault.Dose) (wire.Impairment, error) {
 		imp.QueueBytes = max(int64(t.Seconds()*float64(imp.RateBitsPerSec)/8), 3000)
 	}
 	if imp.RateBitsPerSec <= 0 {
-		return imp, fmt.Errorf("net.rate of %d bit/s: not a rate", imp.RateBitsPerSec)
+		return imp, fmt.Errorf("net.rate of %d bit/s: the rate must be above 0", imp.RateBitsPerSec)
 	}
 	return imp, imp.Validate()
 }
@@ -87,7 +87,7 @@ func (b *Bench) impair(ctx context.Context, l fault.Link, imps []wire.Impairment
 		return err
 	}
 	if got := b.Cluster.Switch().Impairment(from, to); got != imp {
-		return fmt.Errorf("impair %s>%s: the switch has %+v in force, not %+v", l.From, l.To, got, imp)
+		return fmt.Errorf("impair %s>%s: the switch applied %+v, not %+v", l.From, l.To, got, imp)
 	}
 	return nil
 }
@@ -99,7 +99,7 @@ func healthyLink(n plan.Network) wire.Impairment {
 	}
 }
 
-// ApplyProfile makes all links what a healthy link of this run is.
+// ApplyProfile applies the baseline network profile to all links.
 func (b *Bench) ApplyProfile(ctx context.Context) error {
 	if healthyLink(b.Network) == (wire.Impairment{}) {
 		return nil

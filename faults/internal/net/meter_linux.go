@@ -16,9 +16,8 @@ import (
 	"brownout/internal/wire"
 )
 
-// A linkMeter is what the meters of links have in common: it sends probes on
-// every link of the site, and on links that the fault must leave alone, from the
-// baseline to the end.
+// A linkMeter is the common part of network meters. From the baseline on, it sends UDP probes on the fault's links and
+// on control links that must stay unaffected.
 type linkMeter struct {
 	b      *Bench
 	links  []fault.Link                              // of the fault
@@ -38,17 +37,17 @@ type linkMeter struct {
 	keep   int          // as well; 0 for the default
 	paths  []fault.Link // that the fault needs, for Undone
 	next   int          // of them
-	laws   map[wire.Impairment]fault.Law
+	laws   map[wire.Impairment]fault.Distribution
 }
 
-// law is lawOf, which may take a while, remembered.
-func (m *linkMeter) law(imp wire.Impairment) fault.Law {
+// law is distributionOf, which may take a while, remembered.
+func (m *linkMeter) law(imp wire.Impairment) fault.Distribution {
 	l, ok := m.laws[imp]
 	if !ok {
 		if m.laws == nil {
-			m.laws = map[wire.Impairment]fault.Law{}
+			m.laws = map[wire.Impairment]fault.Distribution{}
 		}
-		l = lawOf(imp)
+		l = distributionOf(imp)
 		m.laws[imp] = l
 	}
 	return l
@@ -162,9 +161,9 @@ func (m *linkMeter) Undone(ctx context.Context, _ fault.Dose) string {
 // links. What was seen in other company counts no more.
 func (m *linkMeter) watch(ctx context.Context, d fault.Dose) {
 	from := time.Now()
-	s := fault.SleepWell(true) // as the wire
+	s := fault.StartWakeupProbe(true) // as the wire
 	<-ctx.Done()
-	late := s.Wake()
+	late := s.Stop()
 	to := time.Now().Add(-probeSkip)
 	if !m.sure && m.base != nil {
 		m.settle()
@@ -224,7 +223,7 @@ func (m *linkMeter) own(i int, ds []time.Duration) []time.Duration {
 }
 
 // wanted is the distribution that they shall have.
-func (m *linkMeter) wanted(i int) fault.Law {
+func (m *linkMeter) wanted(i int) fault.Distribution {
 	all, others := m.law(m.with[i].all), m.law(m.with[i].now)(0.5)
 	return func(q float64) time.Duration { return all(q) - others }
 }
@@ -277,7 +276,10 @@ func inRow(imp wire.Impairment) float64 {
 // delays lies where the law has it up to 3.5 standard errors of its rank, which
 // correlation from one packet to the next makes larger; least comes on top, and
 // what a busy host adds, which never makes a packet faster.
-func fits(want fault.Law, got []time.Duration, corr float64, ordered bool, share float64, least time.Duration, host fault.Law) (string, bool) {
+func fits(
+	want fault.Distribution, got []time.Duration, corr float64, ordered bool, share float64, least time.Duration,
+	host fault.Distribution,
+) (string, bool) {
 	got = slices.Sorted(slices.Values(got))
 	qs := []float64{0.5, 0.25, 0.75}
 	if want(0.9)-want(0.1) > least { // it has a shape, whose upper end the host's own noise blurs
@@ -292,7 +294,8 @@ func fits(want fault.Law, got []time.Duration, corr float64, ordered bool, share
 			hi = want(1) + tol + host(q)
 		}
 		if x := fault.Nearest(got, q); x < lo || x > hi {
-			return fmt.Sprintf("p%.0f %s, wanted %s (%s to %s)", 100*q, fault.Short(x), fault.Short(want(q)), fault.Short(max(lo, 0)), fault.Short(hi)), false
+			return fmt.Sprintf("p%.0f %s, expected %s (%s to %s)", 100*q, fault.Short(x), fault.Short(want(q)),
+				fault.Short(max(lo, 0)), fault.Short(hi)), false
 		}
 	}
 	return "", true
@@ -331,7 +334,7 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	var bad []string
 	few := &fault.Findings{}
 	var gone share
-	hidden, host := 0, fault.TwiceLate(m.late)
+	hidden, host := 0, fault.DoubleWakeupJitter(m.late)
 	for i, l := range m.links {
 		with := m.with[i]
 		if with.hidden() {
@@ -345,15 +348,16 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		sum = append(sum, extra...)
 		switch {
 		case len(m.base[i]) == 0:
-			bad = append(bad, fmt.Sprintf("%s: no probe arrived before the fault", l))
+			bad = append(bad, fmt.Sprintf("%s: no probe arrived at baseline", l))
 		case len(seen) < delayProbes:
 			each := m.law(with.all)(0.999) + arriveBy
-			few.TooFew(each+time.Second, "%s: only %d probes in %s, of which each needs %s to arrive",
+			few.TooFew(each+time.Second, "%s: only %d probes in %s, and each needs %s to arrive",
 				l, len(seen), fault.Short(max(m.looks.Length(), 0)), fault.Short(each))
 		case len(extra) < delayProbes:
 			bad = append(bad, fmt.Sprintf("%s: %d of %d probes arrived in %s", l, len(extra), len(seen), fault.Short(m.looks.Length())))
 		case m.vanish(i, lost):
-			bad = append(bad, fmt.Sprintf("%s: %d of %d probes are lost, although no loss was asked for", l, lost.k, lost.n))
+			bad = append(bad, fmt.Sprintf("%s: %d of %d probes were lost, although no loss was requested", l, lost.k,
+				lost.n))
 		default:
 			if why, ok := fits(m.wanted(i), extra, inRow(with.all), with.all.Ordered, delayShare, delayLeast+m.noise(i), host); !ok {
 				bad = append(bad, fmt.Sprintf("%s: %s (n=%d)", l, why, len(extra)))
@@ -362,7 +366,8 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	}
 	back := m.leftAlone(&bad)
 	values := map[string]any{
-		"p50_ns": int64(stats.Quantile(sum, 0.5)), "p99_ns": int64(stats.Quantile(sum, 0.99)), "max_ns": int64(stats.Quantile(sum, 1)),
+		"p50_ns": int64(stats.Quantile(sum, 0.5)), "p99_ns": int64(stats.Quantile(sum,
+			0.99)), "max_ns": int64(stats.Quantile(sum, 1)),
 		"sd_ns": int64(fault.Deviation(sum)), "n": len(sum),
 	}
 	if gone.k > 0 {
@@ -371,16 +376,18 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	if m.others != nil {
 		values["reverse_p50_ns"] = int64(back)
 	}
-	why := fmt.Sprintf("%s asked one way, %s measured by UDP probes (p50, p99 %s, sd %s, n=%d, %d links)%s",
-		fault.Short(m.law(own)(0.5)), fault.Short(stats.Quantile(sum, 0.5)), fault.Short(stats.Quantile(sum, 0.99)), fault.Short(fault.Deviation(sum)), len(sum), len(m.links)-hidden, m.tcp.measured(values))
+	why := fmt.Sprintf("one-way latency %s (requested +%s); p99 %s, sd %s, n=%d on %d links%s",
+		fault.Signed(stats.Quantile(sum, 0.5)), fault.Short(m.law(own)(0.5)), fault.Signed(stats.Quantile(sum, 0.99)),
+		fault.Short(fault.Deviation(sum)), len(sum), len(m.links)-hidden, m.tcp.measured(values))
 	if own.Ordered {
-		why += "; order: keep, so packets wait for slower ones before them"
+		why += "; order: keep, so packets queue behind slower ones"
 	}
 	if m.others != nil && bad == nil {
-		why += fmt.Sprintf("; %s in the other direction", fault.Short(back))
+		why += fmt.Sprintf("; reverse direction %s", fault.Signed(back))
 	}
 	if bad != nil {
-		bad[len(bad)-1] += fmt.Sprintf("; tolerance %.0f %% or %s, with the host's own noise", 100*delayShare, fault.Short(delayLeast))
+		bad[len(bad)-1] += fmt.Sprintf("; tolerance %.0f%% or %s, plus host noise", 100*delayShare,
+			fault.Short(delayLeast))
 	}
 	return settled(values, why, bad, m.alsoHidden(few, hidden))
 }
@@ -388,7 +395,7 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 // alsoHidden adds to what was too little to tell that other faults cut all links.
 func (m *linkMeter) alsoHidden(few *fault.Findings, hidden int) *fault.Findings {
 	if hidden == len(m.links) {
-		few.Unknown(run.Overlapped, "another fault cuts all of its links, where nothing else can be seen")
+		few.Unknown(run.Overlapped, "another fault partitions all of its links and masks it")
 	}
 	return few
 }
@@ -416,7 +423,7 @@ func (m *linkMeter) leftAlone(bad *[]string) time.Duration {
 		extra := beyond(delays(m.untouched(i, arriveBy)), m.host(i)+healthy)
 		sum = append(sum, extra...)
 		if got := stats.Quantile(extra, 0.5); len(extra) >= delayProbes && got > otherMost+m.noise(i) {
-			*bad = append(*bad, fmt.Sprintf("%s, which was to be left alone, is slower by %s", l, fault.Short(got)))
+			*bad = append(*bad, fmt.Sprintf("%s should be unaffected, but has %s more latency", l, fault.Short(got)))
 		}
 	}
 	return stats.Quantile(sum, 0.5)
@@ -466,7 +473,8 @@ func (m *linkMeter) healed(ctx context.Context, most time.Duration) (fault.Readi
 		}
 		if pass < 2 && ctx.Err() == nil {
 			return fault.CannotTell(run.Overlapped, map[string]any{"n": len(extra)},
-				"%s: other faults cut it or change it too often: of %.0f probes %.0f could tell", l, sent, pass)
+				"%s: other faults partition it or change it too often: of %.0f probes only %.0f were usable", l, sent,
+				pass)
 		}
 		sum = append(sum, extra...)
 		values := fault.Reading{Values: map[string]any{"p50_ns": int64(stats.Quantile(extra, 0.5)), "n": len(extra)}}
@@ -475,10 +483,12 @@ func (m *linkMeter) healed(ctx context.Context, most time.Duration) (fault.Readi
 		case float64(len(extra))*2 <= pass:
 			return fault.No(values.Values, "%s: %d of %.0f probes arrived", l, len(extra), sent)
 		case got > tol:
-			return fault.No(values.Values, "%s: still slower than before by %s (p50, n=%d), more than %s", l, fault.Short(got), len(extra), fault.Short(tol))
+			return fault.No(values.Values, "%s: latency is still %s above baseline (p50, n=%d, tolerance %s)", l,
+				fault.Short(got), len(extra), fault.Short(tol))
 		}
 	}
-	return fault.Yes(map[string]any{"p50_ns": int64(stats.Quantile(sum, 0.5)), "n": len(sum)}, "as before: %s beyond the baseline (p50, n=%d)", fault.Short(stats.Quantile(sum, 0.5)), len(sum))
+	return fault.Yes(map[string]any{"p50_ns": int64(stats.Quantile(sum, 0.5)), "n": len(sum)},
+		"latency %s over baseline (p50, n=%d)", fault.Signed(stats.Quantile(sum, 0.5)), len(sum))
 }
 
 // A partitionMeter looks whether nothing passes where it is cut, and everything
@@ -522,7 +532,8 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 			came := len(delays(seen))
 			pass, passN = pass+came, passN+len(seen)
 			if lost := len(seen) - came; lost > delayProbes && float64(came) < passes*float64(len(seen)) {
-				bad = append(bad, fmt.Sprintf("%s, which was to pass, lost %d of %d", l, len(seen)-came, len(seen)))
+				bad = append(bad, fmt.Sprintf("%s should be unaffected, but lost %d of %d probes", l, len(seen)-came,
+					len(seen)))
 			}
 			continue
 		}
@@ -535,7 +546,7 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 		case m.with[i].hidden() || m.with[i].then.Partition:
 			hidden++
 		case len(m.base[i]) == 0:
-			bad = append(bad, fmt.Sprintf("%s: nothing arrived before the fault either", l))
+			bad = append(bad, fmt.Sprintf("%s: no probe arrived at baseline either", l))
 		case len(seen) < 3:
 			few.TooFew(fault.LongEnough(m.looks.Length(), float64(len(seen)), delayProbes)+patience,
 				"%s: only %d probes in %s", l, len(seen), fault.Short(max(m.looks.Length(), 0)))
@@ -544,7 +555,7 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	values := map[string]any{
 		"lost_percent": 100 * float64(n-through) / float64(max(n, 1)), "n": n, "links": len(m.links), "passed": pass, "passed_n": passN,
 	}
-	why := fmt.Sprintf("%d of %d probes lost on %d links that are cut; %d of %d arrived on the others%s",
+	why := fmt.Sprintf("%d of %d probes lost on %d partitioned links; %d of %d arrived on the others%s",
 		n-through, n, len(m.links), pass, passN, m.tcp.measured(values))
 	return settled(values, why, bad, m.alsoHidden(few, hidden))
 }

@@ -64,13 +64,13 @@ func TestLawIsWhatTheWireDraws(t *testing.T) {
 		for _, jitter := range []time.Duration{4 * testTick, 15 * testTick} { // the normal one is cut off at zero
 			t.Run(fmt.Sprint(dist, " ", jitter), func(t *testing.T) {
 				got := drawn(t, wire.Impairment{Delay: add, Jitter: jitter, Dist: dist}, 2000)
-				dose := func(add, jitter time.Duration, dist wire.Dist) fault.Law {
-					return lawOf(wire.Impairment{Delay: add, Jitter: jitter, Dist: dist})
+				dose := func(add, jitter time.Duration, dist wire.Dist) fault.Distribution {
+					return distributionOf(wire.Impairment{Delay: add, Jitter: jitter, Dist: dist})
 				}
 				if why, ok := fits(dose(add, jitter, dist), got, 0, false, delayShare, delayLeast, calm); !ok {
 					t.Error(why)
 				}
-				for name, wrong := range map[string]fault.Law{
+				for name, wrong := range map[string]fault.Distribution{
 					"no jitter":   dose(add, 0, dist),
 					"half of it":  dose(add, jitter/2, dist),
 					"twice of it": dose(add, 2*jitter, dist),
@@ -96,15 +96,15 @@ func TestLawIsWhatTheWireDraws(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		asked time.Duration
-		host  fault.Law
+		host  fault.Distribution
 		want  bool
 	}{{add, busy, true}, {add, calm, false}, {add - 3*testTick, busy, false}, {add + 3*testTick, busy, false}} {
-		if why, ok := fits(lawOf(wire.Impairment{Delay: tt.asked}), blurred, 0, false, delayShare, delayLeast, tt.host); ok != tt.want {
+		if why, ok := fits(distributionOf(wire.Impairment{Delay: tt.asked}), blurred, 0, false, delayShare, delayLeast, tt.host); ok != tt.want {
 			t.Errorf("%v of a busy host, %v asked: %v, want %v; %s", add, tt.asked, ok, tt.want, why)
 		}
 	}
 	uniform := drawn(t, wire.Impairment{Delay: add, Jitter: 15 * testTick}, 2000)
-	if _, ok := fits(lawOf(wire.Impairment{Delay: add, Jitter: 8700 * time.Microsecond, Dist: wire.Normal}), uniform, 0, false, delayShare, delayLeast, calm); ok {
+	if _, ok := fits(distributionOf(wire.Impairment{Delay: add, Jitter: 8700 * time.Microsecond, Dist: wire.Normal}), uniform, 0, false, delayShare, delayLeast, calm); ok {
 		t.Error("a uniform distribution is taken for a normal one of the same deviation")
 	}
 }
@@ -231,12 +231,12 @@ func TestLawOfWhatIsMixed(t *testing.T) {
 		"overtaking on a distant link": wire.Compose(wire.Impairment{Delay: 20 * testTick, Reorder: 0.3}, wire.Impairment{Delay: 33 * testTick, Jitter: testTick}),
 	} {
 		got := drawn(t, imp, 3000)
-		if why, ok := fits(lawOf(imp), got, 0, false, delayShare, delayLeast, calm); !ok {
+		if why, ok := fits(distributionOf(imp), got, 0, false, delayShare, delayLeast, calm); !ok {
 			t.Errorf("%s: %s", name, why)
 		}
 		off := imp
 		off.Delay += 3 * testTick
-		if _, ok := fits(lawOf(off), got, 0, false, 0.01, delayLeast, calm); ok {
+		if _, ok := fits(distributionOf(off), got, 0, false, 0.01, delayLeast, calm); ok {
 			t.Errorf("%s: 3 ms more are taken for it", name)
 		}
 	}

@@ -48,7 +48,7 @@ func (b *Bench) emulate(ctx context.Context, l fault.Link, imps []wire.Impairmen
 		return err
 	}
 	if got := b.Cluster.Switch().Emulated(from, to); got != imp {
-		return fmt.Errorf("emulate %s>%s: the switch has %+v in force, not %+v", l.From, l.To, got, imp)
+		return fmt.Errorf("emulate %s>%s: the switch applied %+v, not %+v", l.From, l.To, got, imp)
 	}
 	return nil
 }

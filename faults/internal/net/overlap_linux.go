@@ -100,11 +100,11 @@ func (b *Bench) slowness(l fault.Link) time.Duration {
 	now := time.Now()
 	_, _, asked := b.steady(l, now, now)
 	with, _ := b.beside(asked, wire.Impairment{})
-	return lawOf(with)(0.999)
+	return distributionOf(with)(0.999)
 }
 
-// lawOf returns the distribution of the delay of a link.
-func lawOf(imp wire.Impairment) fault.Law {
+// distributionOf returns the distribution of the delay of a link.
+func distributionOf(imp wire.Impairment) fault.Distribution {
 	spread := func(q float64) time.Duration { // around the mean
 		q = min(max(q, 1e-6), 1-1e-6)
 		var of float64 // in units of jitter

@@ -12,53 +12,53 @@ import (
 	"brownout/internal/stats"
 )
 
-// A Place is an end of links: a node or the client.
+// A Place is an endpoint of links: a node or the client.
 type Place struct {
 	Index int      // port on the switch
-	NetNS *os.File // where it is
+	NetNS *os.File // network namespace
 }
 
-// Places are those of one cluster, by name.
+// Places are a cluster's endpoints by name.
 type Places map[string]Place
 
 func (p Places) Endpoint(name string) (int, *os.File, error) {
 	at, ok := p[name]
 	if !ok {
-		return 0, nil, fmt.Errorf("no place %q on the switch", name)
+		return 0, nil, fmt.Errorf("no endpoint %q on the switch", name)
 	}
 	return at.Index, at.NetNS, nil
 }
 
-// A Path is what probes say of one directed link.
+// A Path holds the latency, loss and goodput measured on one directed link.
 type Path struct {
 	From       string  `json:"from"`
 	To         string  `json:"to"`
 	Sent       int     `json:"sent"`
 	Lost       int     `json:"lost"`
 	Duplicated int     `json:"duplicated"`
-	Overtaken  int     `json:"overtaken"` // arrived after one that was sent later
-	Damaged    int     `json:"damaged"`   // arrived, and no checksum caught it
+	Overtaken  int     `json:"overtaken"` // probes that arrived out of order
+	Damaged    int     `json:"damaged"`   // corrupted probes that no checksum caught
 	Min        int64   `json:"min_ns"`
 	P50        int64   `json:"p50_ns"`
 	P90        int64   `json:"p90_ns"`
 	P99        int64   `json:"p99_ns"`
 	Max        int64   `json:"max_ns"`
 	Deviation  int64   `json:"sd_ns"`
-	Goodput    float64 `json:"goodput_bits_per_s,omitempty"` // of one TCP connection
-	Unmeasured string  `json:"goodput_why,omitempty"`        // why there is none
+	Goodput    float64 `json:"goodput_bits_per_s,omitempty"` // goodput of one TCP connection
+	Unmeasured string  `json:"goodput_why,omitempty"`        // why goodput was not measured
 	Measured   int64   `json:"goodput_over_ns,omitempty"`
-	Retrans    int     `json:"goodput_retrans,omitempty"` // segments sent again for it
-	RTT        int64   `json:"goodput_rtt_ns,omitempty"`  // round trip that it saw, with its own queue
+	Retrans    int     `json:"goodput_retrans,omitempty"` // retransmits of that connection
+	RTT        int64   `json:"goodput_rtt_ns,omitempty"`  // its RTT, including its own queueing
 }
 
-// PathOptions say how long to look. A time of 0 means not at all.
+// PathOptions configure [ProbePath]. A duration of 0 skips that measurement.
 type PathOptions struct {
-	Ping    time.Duration // one-way probes in both directions at once
-	Pace    int           // probes a second; default 200
-	Goodput time.Duration // one TCP connection as fast as it goes, one direction after the other
+	Ping    time.Duration // duration of the one-way probes, in both directions at once
+	Pace    int           // probes per second; default 200
+	Goodput time.Duration // duration of a bulk TCP transfer, in each direction in turn
 }
 
-// ProbePath measures the links between two places, there and back.
+// ProbePath measures the links between two endpoints, in both directions.
 func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]Path, error) {
 	if a == b {
 		return nil, fmt.Errorf("probe %s to itself: no link between them", a)
@@ -203,7 +203,7 @@ func (x *Path) stream(ctx context.Context, at endpoints, l fault.Link, length ti
 	}
 	took := last.Sub(first)
 	if took <= 0 {
-		return fmt.Errorf("a connection was made, but hardly any data came in within %s", fault.Short(length))
+		return fmt.Errorf("connected, but almost no data arrived within %s", fault.Short(length))
 	}
 	x.Goodput, x.Measured = 8*float64(bytes)/took.Seconds(), int64(took)
 	return nil

@@ -126,7 +126,7 @@ func (m *rateMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		}
 	}
 	if n == 0 {
-		return fault.Reading{}, errors.New("no train of probes arrived")
+		return fault.Reading{}, errors.New("no probe train arrived")
 	}
 	values := map[string]any{"bits_per_s": m.before, "n": n}
 	m.tcp.baseline(values)
@@ -308,7 +308,7 @@ func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	var all, sds []float64
 	hidden, n := 0, 0
 	if m.before < m.limit*(1+2*rateShare) {
-		few.Unknown(run.NotReached, "without the fault, trains come in at %s, hardly more than its limit",
+		few.Unknown(run.NotReached, "the baseline bandwidth of %s is not clearly above the limit",
 			fault.Rate(m.before))
 	}
 	for i, l := range m.links {
@@ -321,22 +321,25 @@ func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		all, sds = append(all, got.bits), append(sds, got.sd)
 		switch other := m.with[i].now.RateBitsPerSec; {
 		case other > 0 && float64(other) <= m.limit:
-			few.Unknown(run.Overlapped, "%s: it is limited to %s otherwise, so that no other limit shows",
+			few.Unknown(run.Overlapped, "%s: another limit of %s masks this one",
 				l, fault.Rate(float64(other)))
 		case got.n < rateTrains:
 			few.TooFew(max(m.timeForTrains(queueOf(d)), 2*m.looks.Length()),
-				"%s: %d trains arrived in %s, too few to tell", l, got.n, fault.Short(max(m.looks.Length(), 0)))
+				"%s: only %d probe trains arrived in %s", l, got.n, fault.Short(max(m.looks.Length(), 0)))
 		case got.off > rateVague:
 			few.TooFew(fault.LongEnough(m.looks.Length(), 1, math.Pow(got.off/rateVague, 2)),
-				"%s: packets overtake each other, and %d trains are too few to tell the rate to %.0f %%",
+				"%s: packets are reordered, and %d probe trains are too few to measure the rate within %.0f%%",
 				l, got.n, 100*rateVague)
 		case got.bits > m.limit*(1+got.off) || got.bits < m.limit*(1-got.off):
-			bad = append(bad, fmt.Sprintf("%s: %s (p50, n=%d), tolerance %.2g %%", l, fault.Rate(got.bits), got.n, 100*got.off))
+			bad = append(bad, fmt.Sprintf("%s: %s (p50, n=%d), tolerance %.2g%%", l, fault.Rate(got.bits), got.n,
+				100*got.off))
 		}
 	}
-	values := map[string]any{"bits_per_s": stats.Quantile(all, 0.5), "sd_bits_per_s": stats.Quantile(sds, 0.5), "n": n, "packets": m.count, "probe_bytes": bytes}
-	why := fmt.Sprintf("%s asked, %s measured by the dispersion of %d trains of %d packets (sd %s, %d bytes sent in all)%s",
-		fault.Rate(m.limit), fault.Rate(stats.Quantile(all, 0.5)), n, m.count, fault.Rate(stats.Quantile(sds, 0.5)), bytes, m.tcp.measured(values))
+	values := map[string]any{"bits_per_s": stats.Quantile(all, 0.5), "sd_bits_per_s": stats.Quantile(sds,
+		0.5), "n": n, "packets": m.count, "probe_bytes": bytes}
+	why := fmt.Sprintf("bandwidth %s (requested %s); %d probe trains of %d packets, sd %s, %d bytes sent%s",
+		fault.Rate(stats.Quantile(all, 0.5)), fault.Rate(m.limit), n, m.count, fault.Rate(stats.Quantile(sds, 0.5)),
+		bytes, m.tcp.measured(values))
 	return settled(values, why, bad, m.alsoHidden(few, hidden))
 }
 
@@ -371,13 +374,15 @@ func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		need := min(2*m.limit, (m.before+m.limit)/2)
 		if other := m.with[i].all; got.n == 0 && !end.Equal(to) || other.Partition || other.RateBitsPerSec > 0 && float64(other.RateBitsPerSec) < need {
 			return fault.CannotTell(run.Overlapped, map[string]any{"n": got.n},
-				"%s: other faults are on it, so that its own rate does not show", l)
+				"%s: other faults mask its bandwidth", l)
 		}
 		if got.bits < need || got.n == 0 {
-			return fault.No(map[string]any{"bits_per_s": got.bits, "n": got.n}, "%s: %s, less than %s (n=%d)", l, fault.Rate(got.bits), fault.Rate(need), got.n)
+			return fault.No(map[string]any{"bits_per_s": got.bits, "n": got.n},
+				"%s: bandwidth %s, expected at least %s (n=%d)", l, fault.Rate(got.bits), fault.Rate(need), got.n)
 		}
 	}
-	return fault.Yes(map[string]any{"bits_per_s": stats.Quantile(all, 0.5), "n": n}, "%s by trains, limit was %s (n=%d)", fault.Rate(stats.Quantile(all, 0.5)), fault.Rate(m.limit), n)
+	return fault.Yes(map[string]any{"bits_per_s": stats.Quantile(all, 0.5), "n": n},
+		"bandwidth %s (the limit was %s, n=%d)", fault.Rate(stats.Quantile(all, 0.5)), fault.Rate(m.limit), n)
 }
 
 // Again has the rate measured anew.
@@ -398,13 +403,15 @@ func (m *rateMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fa
 				least = got.bits
 			}
 			if got.n < rateTrains || got.bits <= m.limit*(1+2*rateShare) {
-				slow = fmt.Sprintf("%s: %s by %d trains, and the old limit was %s", l, fault.Rate(got.bits), got.n, fault.Rate(m.limit))
+				slow = fmt.Sprintf("%s: bandwidth %s over %d probe trains (old limit %s)", l, fault.Rate(got.bits),
+					got.n, fault.Rate(m.limit))
 			}
 		}
 		r := fault.Reading{Values: map[string]any{"bits_per_s": least, "n": n}}
 		switch {
 		case slow == "":
-			return fault.Yes(r.Values, "%s by %d trains, and the old limit was %s", fault.Rate(least), n, fault.Rate(m.limit))
+			return fault.Yes(r.Values, "bandwidth %s over %d probe trains (old limit %s)", fault.Rate(least), n,
+				fault.Rate(m.limit))
 		case !more:
 			return r, fault.Answer{Why: slow}, nil
 		}

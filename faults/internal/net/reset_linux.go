@@ -92,7 +92,7 @@ func (r *resetting) Heal(ctx context.Context) error {
 	case <-r.done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("end resets: %w", ctx.Err())
+		return fmt.Errorf("stop the resets: %w", ctx.Err())
 	}
 }
 
@@ -150,7 +150,8 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 				continue
 			}
 			polite++
-			bad = append(bad, fmt.Sprintf("%s: a connection ended, but not by a reset: %v here, %v there", c.link, e.near, e.far))
+			bad = append(bad, fmt.Sprintf("%s: a connection closed without a reset: %v locally, %v remotely", c.link,
+				e.near, e.far))
 		}
 		if last := len(c.ends) - 1; last > 0 {
 			turn = c.ends[last].at.Sub(c.ends[0].at) / time.Duration(last)
@@ -161,18 +162,22 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			fewest = n
 		}
 		if n == 0 {
-			bad = append(bad, fmt.Sprintf("%s: its connection was not reset", c.link))
+			bad = append(bad, fmt.Sprintf("%s: the probe connection was not reset", c.link))
 		}
 	}
 	if want := int(m.looks.Length()/max(m.every, 1)) * 2 / 3; m.every > 0 && fewest < want {
-		bad = append(bad, fmt.Sprintf("%d resets of some connection in %s, wanted one every %s", fewest, fault.Short(m.looks.Length()), fault.Short(m.every)))
+		bad = append(bad, fmt.Sprintf("a probe connection had only %d resets in %s (requested every %s)", fewest,
+			fault.Short(m.looks.Length()), fault.Short(m.every)))
 	}
 	left := len(m.tcp.surviving(m.tcp.conns()))
 	if left > 0 {
-		bad = append(bad, fmt.Sprintf("%d of %d real connections that there were before are still there", left, len(m.tcp.base)))
+		bad = append(bad, fmt.Sprintf("%d of the target's %d connections survived", left, len(m.tcp.base)))
 	}
-	values := map[string]any{"resets": resets, "looked_ns": int64(m.looks.Length()), "every_ns": int64(turn), "n": len(m.conns.canaries), "tcp_conns": len(m.tcp.base), "tcp_gone": len(m.tcp.base) - left}
-	why := fmt.Sprintf("%d resets seen by the far ends of %d connections of the meter's own; %d of %d real ones are gone",
+	values := map[string]any{
+		"resets": resets, "looked_ns": int64(m.looks.Length()), "every_ns": int64(turn),
+		"n": len(m.conns.canaries), "tcp_conns": len(m.tcp.base), "tcp_gone": len(m.tcp.base) - left,
+	}
+	why := fmt.Sprintf("%d resets on %d probe connections; %d of the target's %d connections were closed",
 		resets, len(m.conns.canaries), len(m.tcp.base)-left, len(m.tcp.base))
 	return fault.Judge(values, why, bad)
 }
@@ -202,7 +207,7 @@ func (m *resetMeter) Relapse(ctx context.Context) string {
 		again := len(c.ends) > 0 && c.ends[len(c.ends)-1].at.After(from)
 		c.mu.Unlock()
 		if again {
-			return fmt.Sprintf("%s: its connection was reset after the heal", c.link)
+			return fmt.Sprintf("%s: the probe connection was reset after the heal", c.link)
 		}
 	}
 	return ""
@@ -224,11 +229,11 @@ func (m *resetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		}
 		c.mu.Unlock()
 		if came == 0 {
-			return fault.No(map[string]any{"n": n}, "%s: its connection does not hold", c.link)
+			return fault.No(map[string]any{"n": n}, "%s: the probe connection does not stay up", c.link)
 		}
 		n += came
 	}
-	return fault.Yes(map[string]any{"n": n}, "new connections hold (%d bytes came back)", n)
+	return fault.Yes(map[string]any{"n": n}, "new connections stay up (%d bytes echoed)", n)
 }
 
 func (m *resetMeter) Close() error {

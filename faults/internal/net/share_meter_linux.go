@@ -52,7 +52,7 @@ var (
 		}
 		return s
 	}, twinnedBy}
-	kindAhead = shareKind{"overtaking", overtaking, func(imp wire.Impairment) float64 { return overtakes(imp.Reorder) }}
+	kindAhead = shareKind{"reordered", overtaking, func(imp wire.Impairment) float64 { return overtakes(imp.Reorder) }}
 )
 
 // overtaking counts probes that arrived before one of the same burst that was
@@ -129,7 +129,7 @@ func (m *shareMeter) asks(d fault.Dose) (want, stretch float64, err error) {
 	m.did = imp
 	want = max(lostBy(imp), imp.Duplicate, imp.Reorder)
 	if !(want > 0 && want <= 1) {
-		return 0, 0, fmt.Errorf("a share of %v of the packets cannot be measured", want)
+		return 0, 0, fmt.Errorf("a packet share of %v cannot be measured", want)
 	}
 	return want, burstiness(imp), nil
 }
@@ -197,11 +197,13 @@ func (e expectation) nearer(got float64) bool {
 func (e expectation) doubt(s share, word string) (bad, few string) {
 	switch {
 	case float64(s.n)*(e.with-e.without) < shareCount:
-		return "", fmt.Sprintf("%d probes are too few to see %.3g %% of them", s.n, 100*(e.with-e.without))
+		return "", fmt.Sprintf("%d probes are too few to detect a rate of %.3g%%", s.n, 100*(e.with-e.without))
 	case e.without > 0 && !e.tells():
-		return "", fmt.Sprintf("%d probes are too few to tell %.3g %% from the %.3g %% without this fault", s.n, 100*e.with, 100*e.without)
+		return "", fmt.Sprintf("%d probes are too few to distinguish %.3g%% from the %.3g%% without this fault", s.n,
+			100*e.with, 100*e.without)
 	case !e.nearer(s.of()):
-		return fmt.Sprintf("%d of %d %s (%.3g %%), wanted %.3g %%, and %.3g %% without this fault", s.k, s.n, word, 100*s.of(), 100*e.with, 100*e.without), ""
+		return fmt.Sprintf("%d of %d %s (%.3g%%), expected %.3g%% with this fault and %.3g%% without", s.k, s.n, word,
+			100*s.of(), 100*e.with, 100*e.without), ""
 	}
 	return "", ""
 }
@@ -226,7 +228,7 @@ func (m *shareMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		}
 		seen := m.look(i)
 		if s := shareOf(seen, func(p *datagram) bool { return p.damaged }); s.k > 0 {
-			bad = append(bad, fmt.Sprintf("%s: %d probes arrived damaged, and no checksum told", l, s.k))
+			bad = append(bad, fmt.Sprintf("%s: %d probes arrived corrupted, undetected by checksums", l, s.k))
 		}
 		s := m.kind.of(seen)
 		e := m.expect(i, s.n)
@@ -238,14 +240,15 @@ func (m *shareMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		against, _ := e.doubt(s, m.kind.word) // all links together tell more
 		switch {
 		case len(m.base[i]) == 0:
-			bad = append(bad, fmt.Sprintf("%s: no probe arrived before the fault", l))
+			bad = append(bad, fmt.Sprintf("%s: no probe arrived at baseline", l))
 		case m.kind.word == kindAhead.word && scrambled(m.with[i].now):
-			few.Unknown(run.Overlapped, "%s: the jitter of another fault lets packets overtake anyway", l)
+			few.Unknown(run.Overlapped, "%s: the jitter of another fault reorders packets, too", l)
 		case float64(s.n)*e.with < shareCount/float64(len(m.links)):
-			few.TooFew(m.timeFor(i, e, s.n*len(m.links)), "%s: %d probes in %s are too few to see %.3g %% of them",
+			few.TooFew(m.timeFor(i, e, s.n*len(m.links)), "%s: %d probes in %s are too few to detect a rate of %.3g%%",
 				l, s.n, fault.Short(max(m.looks.Length(), 0)), 100*e.with)
 		case math.Abs(s.of()-e.with) > tol:
-			bad = append(bad, fmt.Sprintf("%s: %d of %d %s (%.3g %%), wanted %.3g %%, tolerance %.2g", l, s.k, s.n, m.kind.word, 100*s.of(), 100*e.with, 100*tol))
+			bad = append(bad, fmt.Sprintf("%s: %d of %d %s (%.3g%%), expected %.3g%%, tolerance %.2g", l, s.k, s.n,
+				m.kind.word, 100*s.of(), 100*e.with, 100*tol))
 		case against != "" && m.damage == nil:
 			bad = append(bad, fmt.Sprintf("%s: %s", l, against))
 		}
@@ -265,8 +268,9 @@ func (m *shareMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		"percent": 100 * all.of(), "hits": all.k, "n": all.n, "expected_percent": 100 * want, "sigma_percent": 100 * sd,
 		"off_sigmas": (all.of() - want) / max(sd, 1e-9), "p50_ns": int64(stats.Quantile(way, 0.5)),
 	}
-	why := fmt.Sprintf("%.4g %% asked, %d of %d probes %s (%.4g %%, %.3g %% expected, sigma %.2g, %d links)%s",
-		100*asked, all.k, all.n, m.kind.word, 100*all.of(), 100*want, 100*sd, len(m.links)-hidden, m.tcp.measured(values))
+	why := fmt.Sprintf("%.4g%% of probes %s (requested %.4g%%); %d of %d, expected %.3g%%, sigma %.2g, %d links%s",
+		100*all.of(), m.kind.word, 100*asked, all.k, all.n, 100*want, 100*sd, len(m.links)-hidden,
+		m.tcp.measured(values))
 	if m.damage != nil {
 		m.damage.judge(damaged, values, &bad)
 	}
@@ -305,7 +309,7 @@ func (m *shareMeter) elsewhere(asked float64, bad *[]string) {
 		i := len(m.links) + j
 		s := m.kind.of(m.untouched(i, m.patience(i)))
 		if base := m.before[i].of(); s.of() > base+asked/2 && s.k >= shareCount {
-			*bad = append(*bad, fmt.Sprintf("%s, which was to be left alone: %d of %d %s", l, s.k, s.n, m.kind.word))
+			*bad = append(*bad, fmt.Sprintf("%s should be unaffected: %d of %d probes %s", l, s.k, s.n, m.kind.word))
 		}
 	}
 }
@@ -339,7 +343,8 @@ func (m *shareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	}
 	values := fault.Reading{Values: map[string]any{"percent": 100 * all.of(), "n": all.n}}
 	if all.n == 0 && ctx.Err() == nil {
-		return fault.CannotTell(run.Overlapped, values.Values, "other faults cut its links or change them too often")
+		return fault.CannotTell(run.Overlapped, values.Values,
+			"other faults partition its links or change them too often")
 	}
 	// Without a hit, a look that got far fewer probes than planned proves nothing.
 	planned := min(shareCount, (with-without)*m.rate*links*to.Sub(from).Seconds()/4)
@@ -365,7 +370,7 @@ func MeterReorder(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) 
 	return newShareMeter(b, site, kindAhead, reorderOf, d)
 }
 
-// MeterCorrupt measures damage as loss, and looks that it is checksums who do it.
+// MeterCorrupt measures corruption as loss, and checks that checksum errors explain it.
 func MeterCorrupt(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m, err := newShareMeter(b, site, kindLost, corruptOf, d)
 	if err != nil {
@@ -375,7 +380,7 @@ func MeterCorrupt(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) 
 	return m, nil
 }
 
-// MeterLoss measures loss by its mean.
+// MeterLoss measures the mean loss rate.
 func MeterLoss(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	imp, err := lossOf(d)
 	if err != nil {
@@ -413,7 +418,7 @@ func (m *firstMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	few := &fault.Findings{}
 	for i, l := range m.links {
 		if lostBy(m.with[i].now) > 0 || m.with[i].hidden() {
-			few.Unknown(run.Overlapped, "%s: another fault loses packets as well", l)
+			few.Unknown(run.Overlapped, "%s: another fault drops packets, too", l)
 			continue
 		}
 		seen := m.probes.look(i, w, arriveBy+2*stats.Quantile(m.base[i], 1))
@@ -428,13 +433,14 @@ func (m *firstMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		case lost == 0:
 			bad = append(bad, fmt.Sprintf("%s: none of %d probes lost", l, len(seen)))
 		case lost > m.first:
-			bad = append(bad, fmt.Sprintf("%s: %d probes lost of the first %d packets", l, lost, m.first))
+			bad = append(bad, fmt.Sprintf("%s: %d probes lost, more than the requested %d packets", l, lost, m.first))
 		case len(seen)-1-last < lost && len(seen) > 2*m.first:
-			bad = append(bad, fmt.Sprintf("%s: probe %d of %d is still lost", l, last+1, len(seen)))
+			bad = append(bad, fmt.Sprintf("%s: losses continue up to probe %d of %d", l, last+1, len(seen)))
 		}
 	}
 	values := map[string]any{"hits": all.k, "n": all.n}
-	return settled(values, fmt.Sprintf("the first %d packets asked, %d of %d probes lost (%d links)", m.first, all.k, all.n, len(m.links)), bad, few)
+	return settled(values, fmt.Sprintf("%d of %d probes lost (requested the first %d packets); %d links", all.k, all.n,
+		m.first, len(m.links)), bad, few)
 }
 
 func (m *firstMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -482,7 +488,7 @@ func (d *damage) count() (sum int64, err error) {
 	for _, p := range d.at {
 		n, err := checksumErrors(p.ns)
 		if err != nil {
-			return 0, fmt.Errorf("count what %s threw away: %w", p.name, err)
+			return 0, fmt.Errorf("read the checksum errors of %s: %w", p.name, err)
 		}
 		sum += n
 	}
@@ -500,7 +506,8 @@ func (d *damage) judge(asked float64, values map[string]any, bad *[]string) {
 	caught := now - d.before
 	values["checksum_errors"] = caught
 	if float64(caught)*2 < asked {
-		*bad = append(*bad, fmt.Sprintf("%.0f probes should be damaged, but checksums caught only %d frames", asked, caught))
+		*bad = append(*bad, fmt.Sprintf("expected %.0f corrupted probes, but counted only %d checksum errors", asked,
+			caught))
 	}
 }
 

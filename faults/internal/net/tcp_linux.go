@@ -111,7 +111,8 @@ func (w *tcpWatch) measured(values map[string]any) string {
 	}
 	rtt := stats.Quantile(rtts(cs), 0.5)
 	values["tcp_rtt_ns"], values["tcp_conns"], values["tcp_retrans"] = int64(rtt), len(cs), int(again)
-	return fmt.Sprintf("; %d real connections: round trip %s (%s before), %d segments sent again", len(cs), fault.Short(rtt), fault.Short(w.rtt), again)
+	return fmt.Sprintf("; %d TCP connections of the target: RTT %s (baseline %s), %d retransmits", len(cs),
+		fault.Short(rtt), fault.Short(w.rtt), again)
 }
 
 // surviving returns those of all that were established at the baseline.

@@ -15,9 +15,8 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// A canary is a TCP connection of a meter's own on a link, from inside the very
-// namespaces: what becomes of it becomes of the real ones. It carries a byte
-// now and then, which the far end sends back.
+// A canary is a probe TCP connection between a link's namespaces, which a fault affects as it does the target's. It
+// sends a byte periodically, and the far end echoes it.
 type canary struct {
 	link   fault.Link
 	ns     *os.File // of the near end

@@ -36,8 +36,7 @@ const (
 	mtu     = 1500
 )
 
-// A prober sends probes on links and keeps what became of them. One socket at
-// each end serves all its links.
+// A prober sends UDP probes on links and records their arrival. Each endpoint has one socket for all its links.
 type prober struct {
 	links []fault.Link
 	ends  map[string]*stamp.Socket

@@ -1,4 +1,4 @@
-// Package ping asks nodes again and again whether they answer, and keeps the gaps.
+// Package ping polls nodes with their health check and records the gaps between replies.
 package ping
 
 import (
@@ -20,10 +20,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// A pinger asks a node's program for a sign of life, from the clients' place
-// on the network, on the clients' port (see [cluster.Pinger]), again as
-// soon as the last was answered and a pause has passed. What it keeps are the
-// gaps between answers: a program that stands still answers nobody.
+// A pinger sends a node one health check after another from the clients' namespace; see [cluster.Pinger]. It records
+// the gaps between replies, which show when the node stalled.
 type pinger struct {
 	c     *cluster.Cluster
 	addr  string
@@ -83,8 +81,8 @@ func (p *pinger) run(ctx context.Context) {
 	}
 }
 
-// DialWithin bounds one attempt: a packet that is lost on the way to a node
-// that is just coming up is sent again by the kernel only after a second.
+// DialWithin is the timeout of one connection attempt. The kernel would retransmit a SYN that a starting node missed
+// only after a second.
 const DialWithin = 200 * time.Millisecond
 
 func (p *pinger) dial(ctx context.Context) (net.Conn, error) {
@@ -177,7 +175,7 @@ func (p *pinger) Settled(ctx context.Context, end time.Time) {
 	}
 }
 
-// Pingers are one for each node of a site.
+// Pingers ping each node of a site.
 type Pingers struct {
 	Nodes []*cluster.Node
 	Ps    []*pinger
@@ -186,17 +184,17 @@ type Pingers struct {
 // pingBase is how long the usual gap is looked at.
 const pingBase = 350 * time.Millisecond
 
-// Start pings all nodes, and returns when it knows what is usual.
+// Start starts to ping the nodes and returns once it has measured the typical gap between replies.
 func (g *Pingers) Start(ctx context.Context, b *fault.Bench, names []string, every, least time.Duration) error {
-	target, ok := b.Cluster.Target().(cluster.Pinger)
-	if !ok {
-		return errors.New("the target does not say how to ask whether it answers")
-	}
 	var err error
 	if g.Nodes, err = b.Nodes(names); err != nil {
 		return err
 	}
 	for _, n := range g.Nodes {
+		target, ok := n.Target().(cluster.Pinger)
+		if !ok {
+			return fmt.Errorf("%s has no health check", n.Name())
+		}
 		addr, ask := b.ClientAddr(n), target.Ping()
 		if ask.Port != 0 {
 			addr = net.JoinHostPort(n.IP4().String(), strconv.Itoa(ask.Port))
@@ -222,7 +220,7 @@ func (g *Pingers) Stop() {
 	g.Ps = nil
 }
 
-// Silent returns when the first gap of at least least between a node's answers began.
+// Silent returns the start of the first gap after since that was least or longer.
 func (g *Pingers) Silent(since time.Time, least time.Duration) (at time.Time, ok bool) {
 	for _, p := range g.Ps {
 		gaps, _, _ := p.State(since)
@@ -235,8 +233,7 @@ func (g *Pingers) Silent(since time.Time, least time.Duration) (at time.Time, ok
 	return at, ok
 }
 
-// Again waits for as long as it takes from one pause to the next, and says whether
-// there was one of nearly this length.
+// Again waits for one period of a recurring pause and describes a gap of about this length, or returns "".
 func (g *Pingers) Again(ctx context.Context, length, every time.Duration) string {
 	if every <= 0 {
 		return ""
@@ -256,7 +253,7 @@ func (g *Pingers) Again(ctx context.Context, length, every time.Duration) string
 	return ""
 }
 
-// Alive looks whether all nodes answer pings again, without gaps of limit.
+// Alive checks that all nodes answer pings, without a gap longer than limit.
 func (g *Pingers) Alive(ctx context.Context, limit time.Duration) (fault.Reading, fault.Answer, error) {
 	since := time.Now()
 	fault.Sleep(ctx, HealedPause)
@@ -267,7 +264,8 @@ func (g *Pingers) Alive(ctx context.Context, limit time.Duration) (fault.Reading
 		gaps, _, last := p.State(since)
 		longest := now.Sub(last)
 		if !last.After(since) { // limit may be longer than this look
-			return fault.No(map[string]any{"max_ns": int64(longest)}, "%s did not answer pings for %s", g.Nodes[i].Name(), fault.Short(longest))
+			return fault.No(map[string]any{"max_ns": int64(longest)}, "%s did not answer pings for %s",
+				g.Nodes[i].Name(), fault.Short(longest))
 		}
 		for _, x := range gaps {
 			if x.From.After(since) {
@@ -280,19 +278,20 @@ func (g *Pingers) Alive(ctx context.Context, limit time.Duration) (fault.Reading
 	}
 	values := fault.Reading{Values: map[string]any{"max_ns": int64(worst)}}
 	if worst > limit {
-		return fault.No(values.Values, "%s did not answer pings for %s, more than %s", node, fault.Short(worst), fault.Short(limit))
+		return fault.No(values.Values, "%s did not answer pings for %s (tolerance %s)", node, fault.Short(worst),
+			fault.Short(limit))
 	}
-	return fault.Yes(values.Values, "all answer pings, longest gap %s in %s", fault.Short(worst), fault.Short(now.Sub(since)))
+	return fault.Yes(values.Values, "all nodes answer pings, longest gap %s in %s", fault.Short(worst),
+		fault.Short(now.Sub(since)))
 }
 
-// Tolerances of pauses. One that is too short is not what was asked for. On a
-// busy host one may get longer: who is to end it has to get a CPU first, and who
-// is paused has to catch up.
+// Tolerances of pause lengths. They are wider upwards: on a busy host, the thread that ends a pause has to be scheduled
+// first, and the paused node has to catch up.
 const (
 	PauseEarlyShare = 0.05
 	PauseEarlyLeast = 10 * time.Millisecond
 	PauseLateShare  = 0.15
 	PauseLateLeast  = 20 * time.Millisecond
-	HealedPause     = 200 * time.Millisecond // looked at after the heal
+	HealedPause     = 200 * time.Millisecond // observation time after a heal
 	KillPing        = 2 * time.Millisecond
 )

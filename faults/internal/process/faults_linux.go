@@ -1,5 +1,4 @@
-// Package process has the faults of processes, which stop, end and start them, and
-// their meters.
+// Package process implements faults that pause, kill and restart processes, and their meters.
 package process
 
 import (
@@ -11,10 +10,10 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// A Bench is the place of the faults of processes.
+// A Bench holds the state of process faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	Frozen map[string]*fault.Ledger[string, bool] // by provider; what is asked for is always true
+	Frozen map[string]*fault.Ledger[string, bool] // active freezes by provider; each request is true
 	Downs  Downs
 	stuck  sync.Map // by node: the threads that its latest freeze did not reach, in words
 }
@@ -32,7 +31,7 @@ func newBench(at *fault.Bench) *Bench {
 	return b
 }
 
-// Faults are the faults of processes.
+// Faults is the table of process faults.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "process.pause", Lacks: fault.LacksPing, Meter: meterPause,
@@ -46,12 +45,14 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "process.kill", Lacks: fault.LacksPing, Meter: MeterKill,
 		Sources: []fault.Source[Bench]{fault.By("signal", newKill(syscall.SIGKILL))},
-		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750, 1000), Print: fault.PrintDowntime},
+		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750,
+			1000), Print: fault.PrintDowntime},
 	},
 	{
 		Kind: "process.term", Lacks: fault.LacksPing, Meter: meterTerm,
 		Sources: []fault.Source[Bench]{fault.By("signal", newKill(syscall.SIGTERM))},
-		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750, 1000), Print: fault.PrintDowntime},
+		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750,
+			1000), Print: fault.PrintDowntime},
 	},
 	{
 		Kind: "process.restart", Lacks: fault.LacksPing, Meter: meterRestart,

@@ -160,8 +160,8 @@ func (r restarting) EndedAt() (last time.Time) {
 	return last
 }
 
-// WaitBack waits until a node that a fault has let go is ready. Another fault may have
-// it down by then, or kill it while it is waited for: then it is up to that one.
+// WaitBack waits until a restarted node is ready. It returns nil if another fault has taken the node down, since that
+// fault will restart it.
 func (b *Bench) WaitBack(ctx context.Context, n *cluster.Node) error {
 	for {
 		lives := n.Lives()

@@ -29,11 +29,8 @@ const (
 	accountTries, accountPause = 5, 40 * time.Millisecond
 )
 
-// A pauseMeter watches programs stand still: from outside by pings, and from
-// inside by the Go runtime's account of its collector. A frozen process must
-// not show in that account, a stop-the-world must.
-//
-// It disturbs each node with 200 to 1000 PINGs a second.
+// A pauseMeter measures pauses by pings and by the Go runtime's GC statistics. A stop-the-world pause must appear in
+// the statistics, and a freeze must not. It sends each node 200 to 1000 pings per second.
 type pauseMeter struct {
 	b      *Bench
 	nodes  []string
@@ -44,10 +41,10 @@ type pauseMeter struct {
 	drawn  []time.Duration
 
 	ping.Pingers
-	before []admin.GCAccount // of each node; nil where it has none
-	begun  time.Time         // baseline ended
+	before []admin.GCStats // of each node; nil where it has none
+	begun  time.Time       // baseline ended
 
-	asked fault.Asking // of Undone
+	asked fault.WatchPeriod // of Undone
 }
 
 func meterPause(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -69,12 +66,12 @@ func (m *pauseMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		m.Stop()
 		return fault.Reading{}, err
 	}
-	m.before = make([]admin.GCAccount, len(m.Pingers.Nodes))
+	m.before = make([]admin.GCStats, len(m.Pingers.Nodes))
 	for i, n := range m.Pingers.Nodes {
-		acc, err := AccountOf(ctx, m.b.Bench, n)
+		acc, err := GCStatsOf(ctx, n)
 		if err != nil && m.gc {
 			m.Stop()
-			return fault.Reading{}, fmt.Errorf("read %s's account of GC pauses: %w", n.Name(), err)
+			return fault.Reading{}, fmt.Errorf("read the GC pause statistics of %s: %w", n.Name(), err)
 		}
 		m.before[i] = acc
 	}
@@ -83,12 +80,12 @@ func (m *pauseMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: map[string]any{"gap_p50_ns": int64(usual)}}, nil
 }
 
-// AccountOf asks a node's Go runtime for its account of the collector, if it has one.
-func AccountOf(ctx context.Context, b *fault.Bench, n *cluster.Node) (admin.GCAccount, error) {
-	if !cluster.Serves(b.Cluster.Target(), accountPath) {
-		return admin.GCAccount{}, admin.ErrNoSocket
+// GCStatsOf reads the GC statistics of a node's Go runtime, or returns [admin.ErrNoSocket] if the target has none.
+func GCStatsOf(ctx context.Context, n *cluster.Node) (admin.GCStats, error) {
+	if !cluster.Serves(n.Target(), accountPath) {
+		return admin.GCStats{}, admin.ErrNoSocket
 	}
-	return admin.Of(n).GCAccount(ctx)
+	return admin.Of(n).GCStats(ctx)
 }
 
 // want is the q-quantile of the first n pauses that were asked for.
@@ -113,14 +110,14 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	accounts := 0 // that could be read
 	for i, n := range m.Pingers.Nodes {
 		m.Ps[i].Settled(ctx, end)
-		acc, err := AccountOf(ctx, m.b.Bench, n)
+		acc, err := GCStatsOf(ctx, n)
 		end := end
 		if _, _, last := m.Ps[i].State(m.begun); err == nil && last.Before(end) { // it stood still until it was asked just now
 			end = time.Now()
 			m.Ps[i].Settled(ctx, end)
 		}
 		gaps, usual, last := m.Ps[i].State(m.begun)
-		look := fault.PauseLook{Node: n.Name(), Usual: usual}
+		look := fault.PauseGaps{Node: n.Name(), Usual: usual}
 		for _, g := range gaps {
 			look.Gaps = append(look.Gaps, g.To.Sub(g.From))
 		}
@@ -134,7 +131,7 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 			if !m.gc || len(inside) >= len(outside) || try == accountTries || !fault.Sleep(ctx, accountPause) {
 				break
 			}
-			acc, err = AccountOf(ctx, m.b.Bench, n)
+			acc, err = GCStatsOf(ctx, n)
 		}
 		if err == nil {
 			accounts++
@@ -146,7 +143,8 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		}
 	}
 	values := map[string]any{
-		"p50_ns": int64(stats.Quantile(all, 0.5)), "max_ns": int64(stats.Quantile(all, 1)), "n": len(all), "runtime_n": len(own),
+		"p50_ns": int64(stats.Quantile(all, 0.5)), "max_ns": int64(stats.Quantile(all,
+			1)), "n": len(all), "runtime_n": len(own),
 	}
 	if len(own) > 0 {
 		values["runtime_p50_ns"] = int64(stats.Quantile(own, 0.5))
@@ -154,20 +152,23 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	if bad != nil {
 		return fault.Reading{Values: values}, fault.Answer{Why: strings.Join(bad, "; ")}, nil
 	}
-	why := fmt.Sprintf("%s asked, %s measured by pings from outside (p50, n=%d)", fault.Short(m.want(0.5, len(all))), fault.Short(stats.Quantile(all, 0.5)), len(all))
+	why := fmt.Sprintf("paused for %s (requested %s); p50 of %d ping gaps", fault.Short(stats.Quantile(all, 0.5)),
+		fault.Short(m.want(0.5, len(all))), len(all))
 	if m.draw != nil {
-		why = fmt.Sprintf("heavy-tailed: %s at most asked, %s measured; p50 ", fault.Short(m.want(1, len(all))), fault.Short(stats.Quantile(all, 1))) + why
+		why += fmt.Sprintf("; longest %s (requested %s)",
+			fault.Short(stats.Quantile(all, 1)), fault.Short(m.want(1, len(all))))
 		values["asked_p50_ns"], values["asked_max_ns"] = int64(m.want(0.5, len(all))), int64(m.want(1, len(all)))
 	}
 	if m.gc {
-		why += fmt.Sprintf(", %s by the runtime's own account (p50, n=%d)", fault.Short(stats.Quantile(own, 0.5)), len(own))
+		why += fmt.Sprintf("; the runtime reports GC pauses of %s (p50, n=%d)", fault.Short(stats.Quantile(own, 0.5)),
+			len(own))
 	} else {
 		if accounts > 0 {
-			why += ", none of it in the runtime's account"
+			why += "; the runtime reports no such GC pause"
 		}
 		for _, n := range m.Pingers.Nodes {
 			if stuck, _ := m.b.stuck.Load(n.Name()); stuck != nil && stuck != "" {
-				why += fmt.Sprintf("; beside it the freeze waits for %s, which runs nothing before it is frozen", stuck)
+				why += fmt.Sprintf("; the freeze is pending for %s, which runs no user code until then", stuck)
 			}
 		}
 	}
@@ -177,9 +178,9 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 // judge says why what was seen of one node is not the pause that was asked for, "" if it is.
 func (m *pauseMeter) judge(outside, inside []time.Duration, noAccount error, silent, usual time.Duration) string {
 	if len(outside) == 0 {
-		why := fmt.Sprintf("%s asked, no gap between pings of half of that", fault.Short(m.length))
+		why := fmt.Sprintf("no ping gap of at least half the requested %s", fault.Short(m.length))
 		if silent >= m.length/2 {
-			why += fmt.Sprintf(" has ended yet (silent for %s)", fault.Short(silent))
+			why += fmt.Sprintf(" has ended yet (no reply for %s)", fault.Short(silent))
 		}
 		return why
 	}
@@ -190,7 +191,8 @@ func (m *pauseMeter) judge(outside, inside []time.Duration, noAccount error, sil
 			late = max(late, gcLate)
 		}
 		if got < want-early || got > want+late {
-			return fmt.Sprintf("%s asked, %s measured by pings (%s, n=%d), tolerance -%s +%s", fault.Short(want), fault.Short(got), quantileName(q), len(outside), fault.Short(early), fault.Short(late))
+			return fmt.Sprintf("paused for %s (requested %s); %s of %d ping gaps, tolerance -%s +%s", fault.Short(got),
+				fault.Short(want), quantileName(q), len(outside), fault.Short(early), fault.Short(late))
 		}
 	}
 	if why := m.shortened(outside, inside, usual); why != "" {
@@ -198,19 +200,23 @@ func (m *pauseMeter) judge(outside, inside []time.Duration, noAccount error, sil
 	}
 	switch {
 	case !m.gc && len(inside) > 0:
-		return fmt.Sprintf("the runtime reports %d GC pauses of up to %s: not a mere freeze", len(inside), fault.Short(slices.Max(inside)))
+		return fmt.Sprintf("the runtime reports %d GC pauses of up to %s, so this was not only a freeze", len(inside),
+			fault.Short(slices.Max(inside)))
 	case !m.gc:
 		return ""
 	case noAccount != nil:
-		return fmt.Sprintf("the runtime's account cannot be read: %v", noAccount)
+		return fmt.Sprintf("cannot read the runtime's GC statistics: %v", noAccount)
 	case len(inside) == 0:
-		return fmt.Sprintf("pings stopped for %s, but the runtime reports no GC pause of half of %s", fault.Short(stats.Quantile(outside, 0.5)), fault.Short(m.length))
+		return fmt.Sprintf("pings stopped for %s, but the runtime reports no GC pause of at least half of %s",
+			fault.Short(stats.Quantile(outside, 0.5)), fault.Short(m.length))
 	}
 	for _, q := range m.quantiles() {
 		got, want := stats.Quantile(inside, q), m.want(q, len(inside))
 		early, late := fault.Tolerance(want, gcOwnShare, gcOwnLeast), fault.Tolerance(want, ping.PauseLateShare, ping.PauseLateLeast)
 		if got < want-early || got > want+late {
-			return fmt.Sprintf("%s asked, the runtime reports %s (%s, n=%d), tolerance -%s +%s", fault.Short(want), fault.Short(got), quantileName(q), len(inside), fault.Short(early), fault.Short(late))
+			return fmt.Sprintf("the runtime reports GC pauses of %s (requested %s); %s, n=%d, tolerance -%s +%s",
+				fault.Short(got), fault.Short(want), quantileName(q), len(inside), fault.Short(early),
+				fault.Short(late))
 		}
 	}
 	return ""
@@ -243,7 +249,8 @@ func (m *pauseMeter) shortened(outside, inside []time.Duration, usual time.Durat
 	if m.draw != nil || known || few(n, len(outside)) {
 		return ""
 	}
-	return fmt.Sprintf("%s asked, %d of %d pauses were shorter than %s", fault.Short(m.length), n, len(outside), fault.Short(least))
+	return fmt.Sprintf("%d of %d pauses were shorter than %s (requested %s)", n, len(outside), fault.Short(least),
+		fault.Short(m.length))
 }
 
 // quantiles are those that are compared: of a heavy tail also its end.
@@ -271,7 +278,7 @@ func (m *pauseMeter) Relapse(ctx context.Context) string { return m.Again(ctx, m
 
 func (m *pauseMeter) Close() error { m.Stop(); return nil }
 
-// A KillMeter looks whether processes really died, and others took their place.
+// A KillMeter verifies that the nodes' processes exited and that new ones replaced them.
 type KillMeter struct {
 	B       *Bench
 	names   []string
@@ -324,8 +331,7 @@ func (m *KillMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: map[string]any{"n": len(m.old)}}, nil
 }
 
-// Fires has the meter look at the processes that there are when the fault fires: since
-// its baseline another fault may have killed those, or have the node down.
+// Fires switches the meter to the nodes' current processes, which another fault may have killed since the baseline.
 func (m *KillMeter) Fires() {
 	if m.cancel == nil {
 		return
@@ -425,22 +431,24 @@ func (m *KillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 			continue
 		}
 		if silent := time.Since(m.lastOf(i)); !over && silent < without-10*ping.KillPing {
-			alive = append(alive, fmt.Sprintf("%s: another program has started the node: it answered pings %s after its end", m.Pingers.Nodes[i].Name(), fault.Short(without-silent)))
+			alive = append(alive, fmt.Sprintf("%s: another program restarted the node: "+
+				"it answered pings %s after its exit", m.Pingers.Nodes[i].Name(), fault.Short(without-silent)))
 		}
 		if longest < 10*ping.KillPing {
-			alive = append(alive, fmt.Sprintf("%s: answered pings all the time", m.Pingers.Nodes[i].Name()))
+			alive = append(alive, fmt.Sprintf("%s: never stopped answering pings", m.Pingers.Nodes[i].Name()))
 		}
 		// A downtime that lasts says nothing yet of how long it will be.
 		early, late := fault.Tolerance(m.restart, downEarlyShare, downEarlyLeast), fault.Tolerance(m.restart, downLateShare, downLateLeast)
 		early += m.downs[i].uncertainty()
 		if m.restart > 0 && (over && without < m.restart-early || without > m.restart+late) {
-			alive = append(alive, fmt.Sprintf("%s: without a process for %s, %s asked, tolerance -%s +%s",
+			alive = append(alive, fmt.Sprintf("%s: down for %s (requested %s), tolerance -%s +%s",
 				m.Pingers.Nodes[i].Name(), fault.Short(without), fault.Short(m.restart), fault.Short(early), fault.Short(late)))
 		}
 	}
-	values := fault.Reading{Values: map[string]any{"n": len(killed), "down_ns": int64(stats.Quantile(down, 1)), "silent_ns": int64(stats.Quantile(silent, 1)), "processes": len(m.old)}}
-	why := fmt.Sprintf("%d processes of %d nodes ended (seen by pidfd), ", len(m.old), len(killed)) +
-		fmt.Sprintf("no new process for %s, no answer to pings for %s so far",
+	values := fault.Reading{Values: map[string]any{"n": len(killed), "down_ns": int64(stats.Quantile(down,
+		1)), "silent_ns": int64(stats.Quantile(silent, 1)), "processes": len(m.old)}}
+	why := fmt.Sprintf("%d processes of %d nodes exited; ", len(m.old), len(killed)) +
+		fmt.Sprintf("down for %s, no ping reply for %s so far",
 			fault.Short(stats.Quantile(down, 1)), fault.Short(stats.Quantile(silent, 1)))
 	if m.grace > 0 {
 		why += m.shutdown(values.Values)
@@ -496,7 +504,7 @@ func (m *KillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		}
 		for _, st := range m.B.Cluster.Statuses(ctx) {
 			if st.Node == n.Name() && !st.Ready {
-				says := "it says that it is not"
+				says := "it reports that it is not"
 				if st.Err != nil {
 					says = st.Err.Error()
 				}
@@ -520,7 +528,7 @@ func (m *KillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 	if why != nil {
 		answer = fault.Answer{Why: strings.Join(why, "; ")}
 	} else if answer.Yes {
-		answer.Why = fmt.Sprintf("new processes are ready; none for %s, no answer to pings for %s in all; %s",
+		answer.Why = fmt.Sprintf("new processes are ready; down for %s, no ping reply for %s; %s",
 			fault.Short(time.Duration(AsInt(reading.Values["down_ns"]))), fault.Short(time.Duration(AsInt(reading.Values["silent_ns"]))), answer.Why)
 	}
 	return reading, answer, err
@@ -556,7 +564,8 @@ func (m *pauseMeter) Undone(context.Context, fault.Dose) string {
 			}
 		}
 		if since := now.Sub(from); since > m.every+fault.PauseSlack {
-			return fmt.Sprintf("%s did not pause for %s, every %s was asked", n.Name(), fault.Short(since), fault.Short(m.every))
+			return fmt.Sprintf("%s did not pause for %s (requested every %s)", n.Name(), fault.Short(since),
+				fault.Short(m.every))
 		}
 	}
 	return ""

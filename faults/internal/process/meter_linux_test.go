@@ -12,7 +12,7 @@ import (
 
 func TestPausesAreNoMoreThanWereMade(t *testing.T) {
 	const s = time.Millisecond
-	l := fault.PauseLook{Gaps: []time.Duration{30 * s, 103 * s, 55 * s, 101 * s, 104 * s}, Usual: 2 * s}
+	l := fault.PauseGaps{Gaps: []time.Duration{30 * s, 103 * s, 55 * s, 101 * s, 104 * s}, Usual: 2 * s}
 	for _, tt := range []struct {
 		name          string
 		every, looked time.Duration

@@ -77,7 +77,8 @@ func probeStop(ctx context.Context) error {
 	}
 	defer func() { in.Close(); _ = cmd.Process.Kill(); _ = cmd.Wait() }()
 	if err := setStopped(ctx, []int{cmd.Process.Pid}, true, func() bool { return false }); err != nil {
-		return &fault.Unsupported{What: "process.pause by SIGSTOP", Why: err.Error(), Cure: "run outside of the sandbox that forbids kill(2)"}
+		return &fault.Unsupported{What: "process.pause by SIGSTOP", Why: err.Error(), Cure: "run outside the sandbox " +
+			"that forbids kill(2)"}
 	}
 	return nil
 }
@@ -90,7 +91,7 @@ func (f *pauseFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) 
 	return StartPulses(ctx, d, nil, f.b.PauseLengths(site.Nodes), hold.Heal, hold.Pulse)
 }
 
-// Paused reports whether a fault stops a node now and then.
+// Paused reports whether a fault has frozen a node.
 func (b *Bench) Paused(node string) bool {
 	return slices.ContainsFunc(pauseNames, func(how string) bool { return b.Frozen[how].Asked(node) })
 }
@@ -170,23 +171,21 @@ func setStopped(ctx context.Context, pids []int, stopped bool, enough func() boo
 	return errors.Join(errs...)
 }
 
-// Pulses are pauses that come once or again and again.
+// Pulses are an active fault that causes one pause or periodic pauses.
 type Pulses struct {
 	cancel context.CancelFunc
 	end    func(context.Context) error // of a pause that would not end; nil if there is nothing to do
 	done   chan struct{}               // closed when no pause is on, nor will be
 	ended  time.Time                   // of the last pause; valid then
-	May    func(fault.Dose) error      // whether a dose can be given; nil: any
+	May    func(fault.Dose) error      // validates a dose; nil accepts any
 
 	mu   sync.Mutex
 	Dose fault.Dose
 }
 
-// StartPulses plays pulse, which calls begun when its pause is on, and returns
-// when it is over. What keeps the first from beginning is returned; one that
-// fails later is one pause less, which the meter sees.
-// may says what is wrong with a dose, if it is not nil; lengths gives the length
-// of each pause from its dose.
+// StartPulses calls pulse for each pause; pulse calls begun when the pause starts and returns when it ends. An error of
+// the first pulse is returned, and a later one is left for the meter to detect. may, if not nil, validates a dose.
+// lengths returns the length of the next pause.
 func StartPulses(ctx context.Context, d fault.Dose, may func(fault.Dose) error, lengths func(fault.Dose) time.Duration, end func(context.Context) error, pulse func(ctx context.Context, d fault.Dose, begun func()) error) (fault.Injection, error) {
 	p := &Pulses{end: end, done: make(chan struct{}), May: may}
 	if err := p.Set(ctx, d); err != nil {
@@ -235,7 +234,7 @@ func StartPulses(ctx context.Context, d fault.Dose, may func(fault.Dose) error, 
 // Set changes length and every from the next pause on.
 func (p *Pulses) Set(_ context.Context, d fault.Dose) error {
 	if d.Duration("length") <= 0 {
-		return fmt.Errorf("pause of %v: no length", d.Duration("length"))
+		return fmt.Errorf("pause of %v: the length must be above 0", d.Duration("length"))
 	}
 	if p.May != nil {
 		if err := p.May(d); err != nil {
@@ -248,7 +247,7 @@ func (p *Pulses) Set(_ context.Context, d fault.Dose) error {
 	return nil
 }
 
-// Heal ends the pause that is on, if it can be ended, and waits for its end.
+// Heal ends the current pause, if it can be interrupted, and waits for its end.
 func (p *Pulses) Heal(ctx context.Context) error {
 	p.cancel()
 	select {
@@ -270,8 +269,8 @@ func (p onePulse) Done() <-chan struct{} { return p.done }
 // EndedAt is when the pause ended.
 func (p onePulse) EndedAt() time.Time { return p.ended }
 
-// PauseLengths draws the lengths of the pauses of some nodes: always the same
-// ones in a run of the same seed, so that a meter knows them, too.
+// PauseLengths returns a generator of pause lengths. It depends only on the seed and the nodes, so that the meter can
+// reproduce the lengths.
 func (b *Bench) PauseLengths(nodes []string) func(fault.Dose) time.Duration {
 	rng := seed.Stream(b.Seed, "pauses/"+strings.Join(nodes, ","))
 	return func(d fault.Dose) time.Duration {

@@ -65,7 +65,7 @@ func (b *Bench) injectRestart(ctx context.Context, site fault.Site, d fault.Dose
 	return r, nil
 }
 
-// Restarts are nodes that are restarted one after the other.
+// A restarts is an active process.restart, which restarts nodes one at a time.
 type restarts struct {
 	b      *Bench
 	nodes  []*cluster.Node
@@ -101,7 +101,7 @@ func (r *restarts) restart(ctx context.Context, n *cluster.Node) (err error) {
 		}
 	case dataOlder:
 		if err := copyTree(r.copies[n.Name()], n.Data()); err != nil {
-			return fmt.Errorf("put older data in its place: %w", err)
+			return fmt.Errorf("restore the older data: %w", err)
 		}
 	}
 	if r.data == dataLost || r.data == dataOlder { // a later power loss must not undo the change
@@ -226,7 +226,7 @@ func copyEntry(from, to string) error {
 	}
 	st, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {
-		return fmt.Errorf("copy %s: no owner known", from)
+		return fmt.Errorf("copy %s: unknown owner", from)
 	}
 	switch {
 	case info.IsDir():
@@ -340,7 +340,7 @@ func (b *Bench) injectCrashloop(ctx context.Context, site fault.Site, d fault.Do
 		return nil, err
 	}
 	if d.Duration("every") <= 0 {
-		return nil, errors.New("crash loop without a time between crashes")
+		return nil, errors.New("process.crashloop: every must be above 0")
 	}
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	l := &crashloop{b: b, nodes: nodes, every: d.Duration("every"), cancel: cancel}
@@ -400,7 +400,7 @@ func (l *crashloop) run(ctx context.Context, n *cluster.Node) {
 
 func (l *crashloop) Set(_ context.Context, d fault.Dose) error {
 	if d.Duration("every") <= 0 {
-		return errors.New("crash loop without a time between crashes")
+		return errors.New("process.crashloop: every must be above 0")
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -75,7 +75,7 @@ func (m *restartMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 	if why != "" {
 		return r, fault.Answer{Why: why}, nil
 	}
-	a.Why += "; the data are " + m.data
+	a.Why += "; data: " + m.data
 	return r, a, nil
 }
 
@@ -93,9 +93,10 @@ func (m *restartMeter) wrongData() (string, error) {
 		}
 		switch {
 		case there[markBefore] != (m.data != dataLost):
-			bad = append(bad, fmt.Sprintf("%s: what was written before the restart is there: %t; asked were data that are %s", n.Name(), there[markBefore], m.data))
+			bad = append(bad, fmt.Sprintf("%s: data from before the restart present: %t (requested data: %s)", n.Name(),
+				there[markBefore], m.data))
 		case m.data == dataOlder && there[markAfter]:
-			bad = append(bad, n.Name()+": what was written after the copy was taken is still there")
+			bad = append(bad, n.Name()+": data written after the copy is still present")
 		}
 	}
 	return strings.Join(bad, "; "), nil
@@ -223,7 +224,8 @@ func (m *crashMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	every, looked := d.Duration("every"), time.Since(m.begun)
 	most := 1 + int(looked/every) // of a node: the first is at once
 	values := fault.Reading{Values: map[string]any{"n": got, "asked": len(m.crashes) * most, "every_ns": int64(looked)}}
-	why := fmt.Sprintf("%d of at most %d processes ended in %s, one each %s asked", got, len(m.crashes)*most, fault.Short(looked), fault.Short(every))
+	why := fmt.Sprintf("%d crashes of at most %d in %s (requested every %s)", got, len(m.crashes)*most,
+		fault.Short(looked), fault.Short(every))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	end := time.Now()
@@ -241,7 +243,7 @@ func (m *crashMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		}
 		least := leastCrashes(end.Sub(begun)-c.none, every)
 		if c.ended < least || c.ended > most {
-			bad = append(bad, fmt.Sprintf("%s: %d ended, %d to %d wanted", c.node.Name(), c.ended, least, most))
+			bad = append(bad, fmt.Sprintf("%s: %d crashes, expected %d to %d", c.node.Name(), c.ended, least, most))
 		}
 	}
 	if between != nil {
@@ -261,7 +263,7 @@ func (m *crashMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	before := m.look()
 	r, a, err := m.Alive(ctx, 25*ping.KillPing)
 	if more := m.look() - before; a.Yes && more > 0 {
-		a = fault.Answer{Why: fmt.Sprintf("%d more processes ended", more)}
+		a = fault.Answer{Why: fmt.Sprintf("%d more crashes", more)}
 	}
 	return r, a, err
 }
@@ -273,7 +275,7 @@ func (m *crashMeter) Relapse(ctx context.Context) string {
 		return ""
 	}
 	if more := m.look() - before; more > 0 {
-		return fmt.Sprintf("%d more processes ended after the heal", more)
+		return fmt.Sprintf("%d more crashes after the heal", more)
 	}
 	return ""
 }

@@ -12,7 +12,7 @@ import (
 
 func (b *Bench) injectCodec(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	if r, _ := codecOf(d); r == (kvserver.CodecRequest{}) {
-		return nil, errors.New("codec.switch: give at least one of codec, bloat and fields")
+		return nil, errors.New("codec.switch: set at least one of codec, bloat and fields")
 	}
 	return b.codecs.Inject(ctx, site.Nodes, d, codecOf)
 }
@@ -40,7 +40,7 @@ func (b *Bench) setCodec(ctx context.Context, node string, asked []kvserver.Code
 		all.BloatBytes, all.Fields = all.BloatBytes+r.BloatBytes, all.Fields+r.Fields
 	}
 	if err := admin.Tell(ctx, b.Bench, node, "/fault/codec", all); err != nil {
-		return fmt.Errorf("ask %s to encode otherwise: %w", node, err)
+		return fmt.Errorf("switch the codec of %s: %w", node, err)
 	}
 	return nil
 }

@@ -100,7 +100,8 @@ func (m *codecMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) 
 	for _, c := range m.nodes {
 		values["bytes"], values["n"] = c.saw.perCommand(c.saw.bytes), c.saw.commands
 		if c.saw.same() {
-			return fault.Reading{}, fmt.Errorf("%s encodes as asked for already: %s, %d bytes a command", c.Name(), c.saw.codec, c.saw.perCommand(c.saw.bytes))
+			return fault.Reading{}, fmt.Errorf("%s already uses the requested encoding: %s, %d bytes per command",
+				c.Name(), c.saw.codec, c.saw.perCommand(c.saw.bytes))
 		}
 	}
 	return fault.Reading{Values: values}, nil
@@ -110,7 +111,7 @@ func (m *codecMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) 
 func codecAccount(ctx context.Context, n *cluster.Node) (kvserver.Codec, error) {
 	var got kvserver.Metrics
 	if err := admin.Of(n).Call(ctx, http.MethodGet, "/metrics", nil, &got); err != nil {
-		return kvserver.Codec{}, fmt.Errorf("ask %s how it encodes: %w", n.Name(), err)
+		return kvserver.Codec{}, fmt.Errorf("read the codec metrics of %s: %w", n.Name(), err)
 	}
 	return got.Codec, nil
 }
@@ -134,7 +135,8 @@ func (m *codecMeter) watch(ctx context.Context, least, most time.Duration) error
 				return err
 			}
 			if c.saw.entries < codecLeast {
-				few = fmt.Sprintf("%d entries came into %s's log in %v", c.saw.entries, c.Name(), time.Since(begun).Round(time.Millisecond))
+				few = fmt.Sprintf("only %d entries were appended to %s's log in %v", c.saw.entries, c.Name(),
+					time.Since(begun).Round(time.Millisecond))
 			}
 		}
 		if few == "" {
@@ -247,13 +249,13 @@ func (c *codecNode) judge(now kvserver.Codec, values map[string]any) (why, bad s
 	encode, decode := perCommand(now.Encode, c.before.Encode), perCommand(now.Decode, c.before.Decode)
 	values["bytes"], values["asked_bytes"], values["usual_bytes"], values["n"] = got, want, usual, s.commands
 	values["encode_ns"], values["decode_ns"] = int64(encode), int64(decode)
-	why = fmt.Sprintf("%d bytes a command in its log (%s, n=%d in %d entries looked at), which would take %d as configured; by its own account it encodes a command in %s and decodes it in %s",
-		got, s.codec, s.commands, s.entries, usual, fault.Short(encode), fault.Short(decode))
+	why = fmt.Sprintf("%d bytes per command in %s (baseline %d); n=%d in %d log entries; the target reports %s to "+
+		"encode and %s to decode", got, s.codec, usual, s.commands, s.entries, fault.Short(encode), fault.Short(decode))
 	switch {
 	case s.entries < codecLeast:
-		bad = fmt.Sprintf("%d entries came into its log", s.entries)
+		bad = fmt.Sprintf("only %d entries were appended to its log", s.entries)
 	case float64(s.asked) < codecShare*float64(s.entries):
-		bad = fmt.Sprintf("%d bytes a command asked for, %d of %d entries have that form", want, s.asked, s.entries)
+		bad = fmt.Sprintf("%d of %d entries have the requested %d bytes per command", s.asked, s.entries, want)
 	}
 	return why, bad
 }
@@ -274,11 +276,12 @@ func (m *codecMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	for _, c := range m.nodes {
 		values["bytes"], values["n"] = c.saw.perCommand(c.saw.bytes), c.saw.commands
 		if c.saw.own < c.saw.entries-1 { // one may have been on its way
-			return fault.No(values, "%s: %d of %d entries are as configured, %d bytes a command",
+			return fault.No(values, "%s: only %d of %d entries use the configured encoding; %d bytes per command",
 				c.Name(), c.saw.own, c.saw.entries, c.saw.perCommand(c.saw.bytes))
 		}
 	}
-	return fault.Yes(values, "entries are as configured, %d bytes a command (n=%d)", values["bytes"], values["n"])
+	return fault.Yes(values, "entries use the configured encoding, %d bytes per command (n=%d)", values["bytes"],
+		values["n"])
 }
 
 func (m *codecMeter) Close() error {

@@ -1,5 +1,4 @@
-// Package server has the faults that only the target itself can give: its locks, its
-// codec, its collector and its idea of the time.
+// Package server implements the faults that the target injects itself, in its locks, codec, GC and wall clock.
 package server
 
 import (
@@ -12,7 +11,7 @@ import (
 	"brownout/kvserver"
 )
 
-// A Bench is the place of the faults of what only the target itself can do.
+// A Bench holds the state of target-injected faults on one cluster.
 type Bench struct {
 	*fault.Bench
 	locks  fault.Ledger[string, kvserver.LockRequest]
@@ -42,7 +41,7 @@ func agent(kind string, inject fault.InjectFunc[Bench], bound fault.Check) []fau
 	return []fault.Source[Bench]{fault.Via("agent", probe, inject, bound)}
 }
 
-// Faults are the faults of what only the target itself can do.
+// Faults is the table of target-injected faults.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "lock.hold", Meter: meterHold,

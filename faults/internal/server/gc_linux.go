@@ -25,17 +25,20 @@ func (b *Bench) probeAdmin(ctx context.Context, kind string) error {
 	no := func(why string) error {
 		return &fault.Unsupported{What: kind + " by agent", Why: why, Cure: "target: kvserver; " + words.Instead}
 	}
-	if !cluster.Serves(b.Cluster.Target(), words.Asks) {
-		return no("the target has no admin socket that could be asked for it")
+	if b.Lacking(fault.LacksPath(words.Asks)) != "" {
+		return no("the target has no admin socket that serves this fault")
 	}
-	for _, n := range b.Cluster.Nodes() {
+	for _, n := range b.Cluster.Boxes() {
+		if !cluster.Serves(n.Target(), words.Asks) {
+			continue
+		}
 		err := admin.Of(n).Call(ctx, http.MethodGet, "/metrics", nil, nil)
 		var status *admin.StatusError
 		switch {
 		case errors.As(err, &status) && status.Code == http.StatusNotFound, errors.Is(err, admin.ErrNoSocket):
-			return no(n.Name() + "'s program has no admin socket to which the request could be sent")
+			return no(n.Name() + " has no admin socket")
 		case err == nil:
-			return nil // one that answers is enough: all run the same program
+			return nil // one node that answers is enough
 		}
 	}
 	return errors.New("no node answers on its admin socket")
@@ -53,30 +56,31 @@ func (b *Bench) injectGCPause(ctx context.Context, site fault.Site, d fault.Dose
 	}
 	for i, c := range clients { // so that what cannot work is an error now
 		if err := c.Call(ctx, http.MethodGet, "/status", nil, nil); err != nil {
-			return nil, fmt.Errorf("ask %s: %w", nodes[i].Name(), err)
+			return nil, fmt.Errorf("read the status of %s: %w", nodes[i].Name(), err)
 		}
 	}
-	return process.StartPulses(ctx, d, nil, process.At(b.Bench).PauseLengths(site.Nodes), nil, func(ctx context.Context, d fault.Dose, begun func()) error {
-		length := d.Duration("length")
-		// It cannot be cut short: the world of who should hear of it has stopped.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), length+10*time.Second)
-		defer cancel()
-		// What is refused is refused at once.
-		defer time.AfterFunc(min(length/2, 5*time.Millisecond), begun).Stop()
-		errs := make([]error, len(clients))
-		var wg sync.WaitGroup
-		for i, c := range clients {
-			wg.Go(func() {
-				ask := map[string]int64{"length_ns": int64(length)}
-				path := fmt.Sprintf("/fault/gcpause?timeout=%v", length+5*time.Second)
-				if err := c.Call(ctx, http.MethodPost, path, ask, nil); err != nil {
-					errs[i] = fmt.Errorf("stop the world of %s: %w", nodes[i].Name(), err)
-				}
-			})
-		}
-		wg.Wait()
-		return errors.Join(errs...)
-	})
+	return process.StartPulses(ctx, d, nil, process.At(b.Bench).PauseLengths(site.Nodes), nil,
+		func(ctx context.Context, d fault.Dose, begun func()) error {
+			length := d.Duration("length")
+			// It cannot be cut short: the world of who should hear of it has stopped.
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), length+10*time.Second)
+			defer cancel()
+			// What is refused is refused at once.
+			defer time.AfterFunc(min(length/2, 5*time.Millisecond), begun).Stop()
+			errs := make([]error, len(clients))
+			var wg sync.WaitGroup
+			for i, c := range clients {
+				wg.Go(func() {
+					ask := map[string]int64{"length_ns": int64(length)}
+					path := fmt.Sprintf("/fault/gcpause?timeout=%v", length+5*time.Second)
+					if err := c.Call(ctx, http.MethodPost, path, ask, nil); err != nil {
+						errs[i] = fmt.Errorf("request a GC pause on %s: %w", nodes[i].Name(), err)
+					}
+				})
+			}
+			wg.Wait()
+			return errors.Join(errs...)
+		})
 }
 
 func meterGCPause(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {

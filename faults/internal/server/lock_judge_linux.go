@@ -55,12 +55,14 @@ func (j holdJudge) judge(was, is lockSample, values map[string]any) (why, bad st
 		outside := stats.Quantile(side.is, q) - stats.Quantile(side.was, q)
 		inside := mean(side.now) - mean(side.before)
 		values["p50_ns"], values["hold_ns"], values["n"], values["turns"] = int64(outside), int64(inside), len(side.is), side.now.Count
-		whys = append(whys, fmt.Sprintf("a %s takes %s longer (p%g, n=%d), a turn of it holds the lock %s longer by the target's account (mean, n=%d)",
-			side.requests, fault.Short(outside), 100*q, len(side.is), fault.Short(inside), side.now.Count))
+		whys = append(whys, fmt.Sprintf("%s latency %s (p%g, n=%d), mean lock hold time %s (requested +%s, n=%d)",
+			side.requests, fault.Signed(outside), 100*q, len(side.is), fault.Signed(inside),
+			fault.Short(time.Duration(float64(j.ask.AddNS)*j.ask.Share/100)), side.now.Count))
 		busy := float64(side.now.SumNS) / float64(is.looked*time.Duration(max(is.locks.Shards, 1)))
 		saturated := is.looked > 0 && busy > lockBusy && outside > waitMost*time.Duration(j.ask.AddNS)
 		if saturated {
-			whys = append(whys, fmt.Sprintf("the lock is saturated: it is held %.0f %% of the time, and each request waits for those before it", 100*min(busy, 1)))
+			whys = append(whys, fmt.Sprintf("the lock is saturated: it is held %.0f%% of the time, "+
+				"and requests queue for it", 100*min(busy, 1)))
 		}
 		if b := j.compare(outside, inside, len(side.is), saturated); b != "" {
 			bads = append(bads, side.requests+"s: "+b)
@@ -78,11 +80,13 @@ func (j holdJudge) compare(outside, inside time.Duration, n int, saturated bool)
 	early, late := fault.Tolerance(want, holdEarlyShare, holdEarlyLeast), fault.Tolerance(want, holdLateShare, holdLateLeast)
 	switch {
 	case n == 0:
-		return fmt.Sprintf("%s asked, and no request came to an end", fault.Short(add))
+		return fmt.Sprintf("no request completed (requested +%s)", fault.Short(add))
 	case outside < add-wait || outside > most && !saturated:
-		return fmt.Sprintf("%s asked, a client waits for %s, want %s to %s", fault.Short(add), fault.Short(outside), fault.Short(add-wait), fault.Short(most))
+		return fmt.Sprintf("latency %s (requested +%s), expected %s to %s", fault.Signed(outside), fault.Short(add),
+			fault.Short(add-wait), fault.Short(most))
 	case inside < want-early || inside > want+late:
-		return fmt.Sprintf("%s asked (mean), the target's account says %s, tolerance -%s +%s", fault.Short(want), fault.Short(inside), fault.Short(early), fault.Short(late))
+		return fmt.Sprintf("mean hold time %s (requested +%s), tolerance -%s +%s", fault.Signed(inside),
+			fault.Short(want), fault.Short(early), fault.Short(late))
 	}
 	return ""
 }
@@ -100,10 +104,11 @@ func (j holdJudge) healed(was, is lockSample) string {
 		outside = max(outside, stats.Quantile(is.reads, 0.5)-stats.Quantile(was.reads, 0.5))
 	}
 	if want := time.Duration(float64(add) * j.ask.Share / 100); inside > max(want/2, holdLateLeast/10) {
-		return fmt.Sprintf("locks are still held for %s longer", fault.Short(inside))
+		return fmt.Sprintf("lock hold time is still %s above baseline", fault.Short(inside))
 	}
 	if outside > limit {
-		return fmt.Sprintf("requests still take %s longer, more than %s", fault.Short(outside), fault.Short(limit))
+		return fmt.Sprintf("request latency is still %s above baseline (tolerance %s)", fault.Short(outside),
+			fault.Short(limit))
 	}
 	return ""
 }
@@ -155,10 +160,12 @@ func (j convoyJudge) judge(was, is lockSample, values map[string]any) (why, bad 
 	got := stats.Quantile(held, 0.5) + j.missed(usual, want)
 	// All that applying waited for, by round: the tasks keep it out for so long at most.
 	inside := time.Duration(is.locks.ApplyWait.SumNS-mean(was.locks.ApplyWait).Nanoseconds()*is.locks.ApplyWait.Count) / time.Duration(rounds)
-	values["asked_ns"], values["p50_ns"], values["max_ns"], values["n"] = int64(want), int64(got), int64(stats.Quantile(held, 1)), len(held)
+	values["asked_ns"], values["p50_ns"] = int64(want), int64(got)
+	values["max_ns"], values["n"] = int64(stats.Quantile(held, 1)), len(held)
 	values["wait_ns"], values["read_max_ns"] = int64(inside), int64(stats.Quantile(is.reads, 1))
-	why = fmt.Sprintf("%d writes waited, for %s (p50, with what was over when they came) of %s in each of %d periods; applying waited for locks for %s in a period, by the target's account",
-		len(held), fault.Short(got), fault.Short(want), rounds, fault.Short(inside))
+	why = fmt.Sprintf("writes blocked for %s (requested %s); p50 estimated from %d writes in %d periods; the target "+
+		"reports an apply lock wait of %s per period", fault.Short(got), fault.Short(want), len(held), rounds,
+		fault.Short(inside))
 	early, late := fault.Tolerance(want, convoyEarlyShare, convoyEarlyLeast), fault.Tolerance(want, convoyLateShare, convoyLateLeast)
 	// The probe's own writes meet nearly all of a long convoy. On a busy host a client's
 	// time has others' waits in it, which the account has not: it knows half a dose.
@@ -174,11 +181,14 @@ func (j convoyJudge) judge(was, is lockSample, values map[string]any) (why, bad 
 	}
 	switch {
 	case len(held) < j.least(usual, want, rounds):
-		bad = fmt.Sprintf("%d writes waited for half of %s or more, in %d periods", len(held), fault.Short(want), rounds)
+		bad = fmt.Sprintf("only %d writes were blocked for at least half of %s in %d periods", len(held),
+			fault.Short(want), rounds)
 	case got < want-early || got > want+late:
-		bad = fmt.Sprintf("%s asked, a client waits for %s, tolerance -%s +%s", fault.Short(want), fault.Short(got), fault.Short(early), fault.Short(late))
+		bad = fmt.Sprintf("writes blocked for %s (requested %s), tolerance -%s +%s", fault.Short(got),
+			fault.Short(want), fault.Short(early), fault.Short(late))
 	case inside < least:
-		bad = fmt.Sprintf("%s asked, applying waited for locks for %s in a period by the target's account", fault.Short(want), fault.Short(inside))
+		bad = fmt.Sprintf("the target reports an apply lock wait of %s per period (requested %s)", fault.Short(inside),
+			fault.Short(want))
 	}
 	return why, bad
 }
@@ -210,7 +220,8 @@ func (j convoyJudge) healed(was, is lockSample) string {
 	held := j.held(is.writes, usual, want, rounds)
 	inside := time.Duration(is.locks.ApplyWait.SumNS) / time.Duration(rounds)
 	if inside > max(want/8, convoyGone) { // a probe's few writes may come between convoys
-		return fmt.Sprintf("%d writes still waited for %s, applying %s in a period for locks", len(held), fault.Short(stats.Quantile(held, 0.5)), fault.Short(inside))
+		return fmt.Sprintf("%d writes were still blocked for %s; apply lock wait %s per period", len(held),
+			fault.Short(stats.Quantile(held, 0.5)), fault.Short(inside))
 	}
 	return ""
 }

@@ -27,7 +27,8 @@ func holdOf(d fault.Dose) (kvserver.LockRequest, error) {
 		h.Share = d.Float("share")
 	}
 	if h.AddNS <= 0 || h.Share <= 0 || h.Share > 100 {
-		return kvserver.LockRequest{}, errors.New("lock.hold: add must be more than 0s, and share above 0% and at most 100%")
+		return kvserver.LockRequest{}, errors.New("lock.hold: add must be above 0s, " +
+			"and share above 0% and at most 100%")
 	}
 	return kvserver.LockRequest{Holds: []kvserver.LockHold{h}}, nil
 }
@@ -37,7 +38,8 @@ func convoyOf(d fault.Dose) (kvserver.LockRequest, error) {
 		HoldNS: int64(d.Duration("hold")), PeriodNS: int64(d.Duration("period")), Contenders: int64(d.Float("contenders")), Busy: d.Bool("busy"),
 	}
 	if c.HoldNS <= 0 || c.PeriodNS <= 0 || c.Contenders < 0 || 10*c.HoldNS*(1+c.Contenders) > 9*c.PeriodNS {
-		return kvserver.LockRequest{}, fmt.Errorf("lock.convoy: %d tasks with the lock for %v each, every %v: the time must be more than 0s, and together at most 90%% of the period",
+		return kvserver.LockRequest{}, fmt.Errorf("lock.convoy: %d tasks that hold the lock for %v each, every %v: "+
+			"the total must be above 0s and at most 90%% of the period",
 			1+c.Contenders, d.Duration("hold"), d.Duration("period"))
 	}
 	return kvserver.LockRequest{Convoys: []kvserver.LockConvoy{c}}, nil
@@ -50,7 +52,7 @@ func (b *Bench) setLocks(ctx context.Context, node string, asked []kvserver.Lock
 		all.Holds, all.Convoys = append(all.Holds, r.Holds...), append(all.Convoys, r.Convoys...)
 	}
 	if err := admin.Tell(ctx, b.Bench, node, "/fault/lock", all); err != nil {
-		return fmt.Errorf("ask %s to hold its lock: %w", node, err)
+		return fmt.Errorf("request a lock fault on %s: %w", node, err)
 	}
 	return nil
 }

@@ -17,12 +17,8 @@ import (
 	"brownout/kvserver"
 )
 
-// A lockMeter looks at locks from both sides: what one client's requests take
-// (outside), and what the target's turns waited for locks and held them, by its
-// own account (inside). Requests may be slow for many reasons, and an account may
-// say anything: only both together are a lock that is held.
-//
-// It disturbs each node with some requests: see [pauses].
+// A lockMeter measures lock contention by a probe client's latency and by the target's lock metrics. Both must agree:
+// latency has many causes, and metrics can be wrong. For the load that it adds, see [pauses].
 type lockMeter struct {
 	b     *Bench
 	names []string
@@ -36,7 +32,7 @@ type lockMeter struct {
 	begun  time.Time
 	lives  []int // of the nodes' programs then
 
-	asked fault.Asking // of Undone
+	asked fault.WatchPeriod // of Undone
 }
 
 // A lockSample is what was seen of a node in some time.
@@ -92,12 +88,14 @@ func (m *lockMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
 		return fault.Reading{}, err
 	}
 	w, r := m.before[0].writes, m.before[0].reads
-	return fault.Reading{Values: map[string]any{"write_p50_ns": int64(stats.Quantile(w, 0.5)), "read_p50_ns": int64(stats.Quantile(r, 0.5)), "n": len(w)}}, nil
+	return fault.Reading{Values: map[string]any{"write_p50_ns": int64(stats.Quantile(w,
+		0.5)), "read_p50_ns": int64(stats.Quantile(r, 0.5)), "n": len(w)}}, nil
 }
 
 // enough reports whether what is usual is known of all nodes.
 func (m *lockMeter) enough() bool {
-	return !slices.ContainsFunc(m.before, func(l lockSample) bool { return min(len(l.reads), len(l.writes)) < lockLeast })
+	return !slices.ContainsFunc(m.before,
+		func(l lockSample) bool { return min(len(l.reads), len(l.writes)) < lockLeast })
 }
 
 // locks asks all nodes for their accounts.
@@ -107,7 +105,7 @@ func (m *lockMeter) locks(ctx context.Context) (at time.Time, all []kvserver.Loc
 		var got kvserver.Metrics
 		err := admin.Of(n).Call(ctx, http.MethodGet, "/metrics", nil, &got)
 		if err != nil {
-			return at, nil, fmt.Errorf("ask %s what it waited for locks: %w", n.Name(), err)
+			return at, nil, fmt.Errorf("read the lock metrics of %s: %w", n.Name(), err)
 		}
 		all = append(all, got.Locks)
 	}
@@ -166,7 +164,7 @@ func (m *lockMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	if !slices.Equal(admin.LivesOf(m.nodes), m.lives) {
-		return fault.Reading{}, fault.Answer{}, errors.New("a node was started again while its locks were looked at")
+		return fault.Reading{}, fault.Answer{}, errors.New("a node restarted during the lock measurement")
 	}
 	values := map[string]any{}
 	var whys, bad []string
@@ -210,9 +208,10 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 	}
 	values := map[string]any{}
 	for i, n := range m.nodes {
-		values["write_p50_ns"], values["hold_ns"], values["wait_ns"] = int64(stats.Quantile(all[i].writes, 0.5)), int64(mean(all[i].locks.ApplyHold)), int64(mean(all[i].locks.ApplyWait))
+		values["write_p50_ns"], values["hold_ns"], values["wait_ns"] = int64(stats.Quantile(all[i].writes,
+			0.5)), int64(mean(all[i].locks.ApplyHold)), int64(mean(all[i].locks.ApplyWait))
 		values["n"] = len(all[i].writes)
-		bad := "no write or no read came through"
+		bad := "no write or no read completed"
 		if len(all[i].writes) > 0 && len(all[i].reads) > 0 {
 			bad = m.judge.healed(m.before[i], all[i])
 		}
@@ -221,9 +220,10 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		}
 	}
 	if few {
-		return fault.CannotTell(run.ProbeStarved, values, "fewer than %d writes or reads came through", lockLeast)
+		return fault.CannotTell(run.ProbeStarved, values, "fewer than %d writes or reads completed", lockLeast)
 	}
-	return fault.Yes(values, "requests are as quick as before, locks held for %s (mean)", fault.Short(time.Duration(values["hold_ns"].(int64))))
+	return fault.Yes(values, "request latency is back at baseline; mean lock hold time %s",
+		fault.Short(time.Duration(values["hold_ns"].(int64))))
 }
 
 func (m *lockMeter) Close() error {
@@ -254,7 +254,8 @@ func (m *lockMeter) Undone(context.Context, fault.Dose) string {
 		want, usual := j.length(m.before[i].locks), stats.Quantile(m.before[i].writes, 0.5)
 		writes, _ := p.took(&p.writes, from, now)
 		if len(writes) >= lockLeast && len(j.held(writes, usual, want, 1)) == 0 {
-			return fmt.Sprintf("%s: none of %d writes waited in %s", m.nodes[i].Name(), len(writes), fault.Short(patience))
+			return fmt.Sprintf("%s: none of %d writes was blocked in %s", m.nodes[i].Name(), len(writes),
+				fault.Short(patience))
 		}
 	}
 	return ""

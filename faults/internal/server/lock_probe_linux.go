@@ -19,10 +19,8 @@ import (
 	"brownout/kvserver/kvload"
 )
 
-// A lockProbe is a client of one node who writes, and reads that node's own
-// state, one request at a time, from the clients' place on the network. A write
-// takes until the leader has answered or, if that is another node, until it can be
-// read at this one: what keeps this node from applying, or from reading, is felt.
+// A lockProbe is a sequential client that writes to the leader and reads one node's local state. A write counts as
+// complete once that node can serve it, so the probe sees whatever blocks that node's applies or reads.
 type lockProbe struct {
 	c      *cluster.Cluster
 	node   string   // its clients' address
@@ -189,7 +187,7 @@ func (p *lockProbe) leader(ctx context.Context) (*line, error) {
 			addr = f[2]
 		}
 	}
-	return nil, fmt.Errorf("find the node that takes writes: %w", err)
+	return nil, fmt.Errorf("find the node that accepts writes: %w", err)
 }
 
 func (p *lockProbe) begin(s *series) {
@@ -265,7 +263,7 @@ func (l *line) do(words ...string) (string, error) {
 	head = strings.TrimSpace(head)
 	switch {
 	case head == "":
-		return "", errors.New("an empty answer")
+		return "", errors.New("empty reply")
 	case head[0] == '-':
 		return "", errors.New(head[1:])
 	case head[0] != '$' || head == "$-1":
@@ -273,7 +271,7 @@ func (l *line) do(words ...string) (string, error) {
 	}
 	n, err := strconv.Atoi(head[1:])
 	if err != nil || n < 0 || n > 1<<10 {
-		return "", fmt.Errorf("answer %.20q is not of a probe's", head)
+		return "", fmt.Errorf("unexpected reply %.20q", head)
 	}
 	text := make([]byte, n+2)
 	if _, err := io.ReadFull(l.in, text); err != nil {

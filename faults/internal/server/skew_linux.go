@@ -21,9 +21,9 @@ func skewOf(d fault.Dose) (kvserver.ClockRequest, error) {
 	r := kvserver.ClockRequest{OffsetNS: int64(clock.Signed(d)), Rate: rate}
 	switch {
 	case (r.OffsetNS == 0) == (r.Rate == 0):
-		return r, errors.New("clock.skew: give either add or rate")
+		return r, errors.New("clock.skew: set either add or rate")
 	case r.Rate <= -1:
-		return r, fmt.Errorf("a clock that loses %v%%: use less than 100%%, at which the clock would stand still", d.Float("rate"))
+		return r, fmt.Errorf("a drift of -%v%% would stop or reverse the clock: use less than 100%%", d.Float("rate"))
 	}
 	return r, nil
 }

@@ -21,11 +21,11 @@ import (
 type skewMeter struct {
 	b     *Bench
 	nodes []*cluster.Node
-	base  []clock.Look
-	first []clock.Look  // in force
-	last  time.Time     // until when it was looked at since then
-	seen  fault.Reading // by the latest look,
-	said  fault.Answer  // and what that says
+	base  []clock.Sample
+	first []clock.Sample // in force
+	last  time.Time      // until when it was looked at since then
+	seen  fault.Reading  // by the latest look,
+	said  fault.Answer   // and what that says
 }
 
 func meterSkew(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -37,14 +37,14 @@ func meterSkew(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 }
 
 // look asks the TIME command.
-func (m *skewMeter) look(ctx context.Context, i int) (clock.Look, error) {
+func (m *skewMeter) look(ctx context.Context, i int) (clock.Sample, error) {
 	addr := m.b.ClientAddr(m.nodes[i])
 	c, err := m.b.Cluster.DialNode(ctx, addr)
 	for errors.Is(err, syscall.ECONNREFUSED) && fault.Sleep(ctx, admin.TellPoll) { // another fault may have killed it, and it comes back
 		c, err = m.b.Cluster.DialNode(ctx, addr)
 	}
 	if err != nil {
-		return clock.Look{}, err
+		return clock.Sample{}, err
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
@@ -58,12 +58,12 @@ func (m *skewMeter) look(ctx context.Context, i int) (clock.Look, error) {
 }
 
 // all asks every node.
-func (m *skewMeter) all(ctx context.Context) ([]clock.Look, error) {
-	looks := make([]clock.Look, len(m.nodes))
+func (m *skewMeter) all(ctx context.Context) ([]clock.Sample, error) {
+	looks := make([]clock.Sample, len(m.nodes))
 	for i, n := range m.nodes {
 		var err error
 		if looks[i], err = m.look(ctx, i); err != nil {
-			return nil, fmt.Errorf("ask %s for the time: %w", n.Name(), err)
+			return nil, fmt.Errorf("read the time of %s: %w", n.Name(), err)
 		}
 	}
 	return looks, nil
@@ -85,7 +85,7 @@ func parseTime(in *bufio.Reader) (int64, error) {
 	sec, err1 := strconv.ParseInt(fields[2], 10, 64)
 	usec, err2 := strconv.ParseInt(fields[4], 10, 64)
 	if fields[0] != "*2" || err1 != nil || err2 != nil || usec < 0 || usec >= 1e6 {
-		return 0, fmt.Errorf("TIME: %q is no time", fields)
+		return 0, fmt.Errorf("TIME: malformed reply %q", fields)
 	}
 	return sec*1e9 + usec*1e3, nil
 }
@@ -113,7 +113,7 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	if m.first == nil || began.Sub(m.last) > fault.StandEvery { // not asked for a while: it was not in force
+	if m.first == nil || began.Sub(m.last) > fault.WatchEvery { // not asked for a while: it was not in force
 		m.first = now
 	}
 	// The last look is to be over with the time that there is: the fault ends then. If
@@ -127,17 +127,18 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	}
 	<-ctx.Done() // who returns before has seen enough, and is asked no more
 	if ask.Rate != 0 && !now[0].When.After(m.first[0].When) {
-		return fault.TooShort(2*time.Second, "a rate needs two looks")
+		return fault.TooShort(2*time.Second, "a drift needs two samples")
 	}
 	m.last = time.Now()
-	values := map[string]any{"n": clock.Looks * len(m.nodes)}
+	values := map[string]any{"n": clock.Samples * len(m.nodes)}
 	var bad, whys []string
 	for i, n := range m.nodes {
 		l := now[i]
 		if ask.Rate == 0 {
 			got, want := l.Off-m.base[i].Off, time.Duration(ask.OffsetNS)
 			values["off_ns"] = int64(got)
-			whys = append(whys, fmt.Sprintf("%s: a clock off by %s asked, TIME is off by %s (n=%d)", n.Name(), want, fault.Short(got), clock.Looks))
+			whys = append(whys, fmt.Sprintf("%s: clock offset %s (requested %s); n=%d TIME replies", n.Name(),
+				fault.Short(got), want, clock.Samples))
 			if tol := l.Err + m.base[i].Err + clock.Least; !fault.Within(got, want, 0, tol) {
 				bad = append(bad, fmt.Sprintf("%s: tolerance %s", n.Name(), fault.Short(tol)))
 			}
@@ -146,10 +147,11 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		took := l.When.Sub(m.first[i].When)
 		got := 100 * float64(l.Off-m.first[i].Off) / float64(max(took, 1))
 		values["percent"] = got
-		whys = append(whys, fmt.Sprintf("%s: a clock that gains %+.4g %% asked, TIME gains %+.4g %% over %s", n.Name(), 100*ask.Rate, got, fault.Short(took)))
+		whys = append(whys, fmt.Sprintf("%s: clock drift %+.4g%% (requested %+.4g%%) over %s", n.Name(), got,
+			100*ask.Rate, fault.Short(took)))
 		known := 100 * float64(l.Err+m.first[i].Err) / float64(max(took, 1))
 		if tol := max(100*clock.Share*math.Abs(ask.Rate), ratePoints, known); math.Abs(got-100*ask.Rate) > tol {
-			bad = append(bad, fmt.Sprintf("%s: tolerance %.3g points", n.Name(), tol))
+			bad = append(bad, fmt.Sprintf("%s: tolerance %.3g percentage points", n.Name(), tol))
 		}
 	}
 	why := strings.Join(whys, "; ")
@@ -169,10 +171,11 @@ func (m *skewMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		}
 		values["off_ns"] = int64(l.Off)
 		if tol := l.Err + m.base[i].Err + clock.Least; !fault.Within(l.Off, m.base[i].Off, 0, tol) {
-			return fault.No(values, "%s: TIME is off by %s, tolerance %s", n.Name(), fault.Short(l.Off), fault.Short(tol))
+			return fault.No(values, "%s: clock offset is still %s, tolerance %s", n.Name(), fault.Short(l.Off),
+				fault.Short(tol))
 		}
 	}
-	return fault.Yes(values, "TIME is the host's time")
+	return fault.Yes(values, "no clock offset")
 }
 
 func (m *skewMeter) Close() error { return nil }

@@ -27,14 +27,16 @@ func StormOf(d fault.Dose) (kvserver.StormRequest, error) {
 		AllocPerS: int64(d.Float("alloc_bytes_per_s")), LimitBytes: int64(d.Float("limit_bytes")),
 	}
 	if req.HeapBytes <= 0 || req.GOGC <= 0 {
-		return req, fmt.Errorf("storm of %d bytes at GOGC %d: both must be more than 0", req.HeapBytes, req.GOGC)
+		return req, fmt.Errorf("gc.storm with a heap of %d bytes and GOGC %d: both must be above 0", req.HeapBytes,
+			req.GOGC)
 	}
 	m, err := proc.ReadMemInfo()
 	if err != nil {
 		return req, err
 	}
 	if most := int64(m.Available / 2); req.HeapBytes > most {
-		return req, fmt.Errorf("heap of %d MiB: at most %d MiB is possible, half of this host's available memory", req.HeapBytes>>20, most>>20)
+		return req, fmt.Errorf("heap of %d MiB: the maximum is %d MiB, half of this host's available memory",
+			req.HeapBytes>>20, most>>20)
 	}
 	return req, nil
 }
@@ -50,13 +52,12 @@ func (b *Bench) setStorm(ctx context.Context, node string, asked []kvserver.Stor
 		last = asked[len(asked)-1]
 	}
 	if err := admin.Tell(ctx, b.Bench, node, "/fault/gcstorm", last); err != nil {
-		return fmt.Errorf("ask %s for a storm: %w", node, err)
+		return fmt.Errorf("request a GC storm on %s: %w", node, err)
 	}
 	return nil
 }
 
-// A stormMeter looks at a storm from the kernel's side (resident memory), the
-// runtime's (cycles) and a client's (pings).
+// A stormMeter measures a GC storm by the kernel's RSS, the runtime's GC cycles and the gaps between pings.
 type stormMeter struct {
 	b     *Bench
 	names []string
@@ -84,16 +85,16 @@ func meterStorm(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return &stormMeter{b: b, names: site.Nodes, ask: ask}, err
 }
 
-func lookAtStorm(ctx context.Context, b *fault.Bench, n *cluster.Node) (stormSample, error) {
+func lookAtStorm(ctx context.Context, n *cluster.Node) (stormSample, error) {
 	l := stormSample{when: time.Now()}
-	acc, err := process.AccountOf(ctx, b, n)
+	acc, err := process.GCStatsOf(ctx, n)
 	if err != nil {
-		return l, fmt.Errorf("read %s's account of its collector: %w", n.Name(), err)
+		return l, fmt.Errorf("read the GC statistics of %s: %w", n.Name(), err)
 	}
 	l.cycles = acc.Cycles
 	var m kvserver.Metrics
 	if err := admin.Of(n).Call(ctx, http.MethodGet, "/metrics", nil, &m); err != nil {
-		return l, fmt.Errorf("read what %s's collector follows: %w", n.Name(), err)
+		return l, fmt.Errorf("read the scannable heap of %s: %w", n.Name(), err)
 	}
 	l.follow, l.gogc = int64(m.Runtime.ScanBytes), m.Runtime.GOGC
 	if l.used, err = n.Group().CPUUsage(); err != nil {
@@ -122,7 +123,7 @@ func (m *stormMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {
-		l, err := lookAtStorm(ctx, m.b.Bench, n)
+		l, err := lookAtStorm(ctx, n)
 		if err != nil {
 			m.Close()
 			return fault.Reading{}, err
@@ -151,7 +152,7 @@ func (m *stormMeter) look(ctx context.Context) ([]stormSample, error) {
 	all, errs := make([]stormSample, len(m.Nodes)), make([]error, len(m.Nodes))
 	var wg sync.WaitGroup
 	for i, n := range m.Nodes {
-		wg.Go(func() { all[i], errs[i] = lookAtStorm(ctx, m.b.Bench, n) })
+		wg.Go(func() { all[i], errs[i] = lookAtStorm(ctx, n) })
 	}
 	wg.Wait()
 	return all, errors.Join(errs...)
@@ -189,23 +190,25 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		values["resident_bytes"] = int64(grown)
 		values["heap_bytes"], values["cycles_per_s"], values["n"] = int64(follow), fault.Round1(cycles), int(now.cycles-was.cycles)
 		values["cpu_percent"], values["gap_max_ns"], values["gap_p50_ns"] = fault.Round1(cpu), int64(worst), int64(usual)
-		whys = append(whys, fmt.Sprintf("%s: %.0f MiB of ballast asked, the collector follows %.1f MiB more, resident memory grew by %.0f MiB; the runtime counts %.1f collections a second (n=%d), the node used %.0f %% of a CPU, longest gap between pings %s",
-			n.Name(), heap/(1<<20), follow/(1<<20), grown/(1<<20), cycles, now.cycles-was.cycles, cpu, fault.Short(worst)))
+		whys = append(whys, fmt.Sprintf("%s: scannable heap %+.1f MiB (requested +%.0f MiB); RSS %+.0f MiB, %.1f GC "+
+			"cycles/s (n=%d), CPU %.0f%%, longest ping gap %s", n.Name(), follow/(1<<20), heap/(1<<20), grown/(1<<20),
+			cycles, now.cycles-was.cycles, cpu, fault.Short(worst)))
 		// What the node itself makes between two collections is followed in the next.
 		own := d.Float("gogc") / 100 * heap
 		if off := follow - heap; off < -max(ballastShare*heap, ballastLeast) || off > max(ballastShare*heap, ballastLeast)+own || grown < (1-ballastShare)*heap {
-			bad = append(bad, n.Name()+": that is not the ballast")
+			bad = append(bad, n.Name()+": the heap growth does not match the requested ballast")
 			if grown < (1-ballastShare)*heap && float64(now.rss-m.last[i].rss) > ballastShare*grown { // it still grows
 				values = run.MarkTooShort(values, fault.LongEnough(now.when.Sub(m.begun), max(grown, heap/10), 2*heap))
 			}
 		}
 		if now.gogc != uint64(d.Float("gogc")) {
-			bad = append(bad, fmt.Sprintf("%s: GOGC is %d, not %v", n.Name(), now.gogc, d.Float("gogc")))
+			bad = append(bad, fmt.Sprintf("%s: GOGC is %d (requested %v)", n.Name(), now.gogc, d.Float("gogc")))
 		}
 		// A storm that has ended must not live on in the mean.
 		lately := float64(now.cycles-m.last[i].cycles) / now.when.Sub(m.last[i].when).Seconds()
 		if m.last[i] = now; min(cycles, lately) < stormRate {
-			bad = append(bad, fmt.Sprintf("%s: %.1f collections a second, lately %.1f, are no storm", n.Name(), cycles, lately))
+			bad = append(bad, fmt.Sprintf("%s: too few GC cycles for a storm: %.1f/s overall, %.1f/s recently",
+				n.Name(), cycles, lately))
 		}
 	}
 	return fault.Judge(values, strings.Join(whys, "; "), bad)
@@ -214,7 +217,7 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	var from []stormSample
 	for _, n := range m.Nodes {
-		l, err := lookAtStorm(ctx, m.b.Bench, n)
+		l, err := lookAtStorm(ctx, n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
@@ -225,7 +228,7 @@ func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		return r, a, err
 	}
 	for i, n := range m.Nodes {
-		now, err := lookAtStorm(ctx, m.b.Bench, n)
+		now, err := lookAtStorm(ctx, n)
 		if err != nil {
 			return r, fault.Answer{}, err
 		}
@@ -236,7 +239,7 @@ func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		}
 		if !known {
 			return fault.CannotTell(run.ProbeStarved, r.Values,
-				"%s: the storm's GOGC is the node's own, and the collector had not reached its ballast", n.Name())
+				"%s: the requested GOGC equals the node's own, and the GC had not scanned the ballast yet", n.Name())
 		}
 	}
 	return r, a, nil
@@ -248,9 +251,10 @@ func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 func stormLeft(ask kvserver.StormRequest, before, during, from, now stormSample) (still string, known bool) {
 	switch {
 	case now.cycles-from.cycles > 3:
-		return fmt.Sprintf("%d collections in %s", now.cycles-from.cycles, fault.Short(now.when.Sub(from.when))), true
+		return fmt.Sprintf("still %d GC cycles in %s", now.cycles-from.cycles,
+			fault.Short(now.when.Sub(from.when))), true
 	case now.rss-before.rss > rssSlack:
-		return fmt.Sprintf("resident memory is %d MiB more than before", (now.rss-before.rss)>>20), true
+		return fmt.Sprintf("RSS is still %d MiB above baseline", (now.rss-before.rss)>>20), true
 	case now.gogc != uint64(ask.GOGC):
 		return "", true
 	case before.gogc != now.gogc:
@@ -258,7 +262,7 @@ func stormLeft(ask kvserver.StormRequest, before, during, from, now stormSample)
 	case during.follow-before.follow < ask.HeapBytes/2:
 		return "", false
 	case during.follow-now.follow < ask.HeapBytes/2:
-		return fmt.Sprintf("the collector still scans %d MiB more than before", (now.follow-before.follow)>>20), true
+		return fmt.Sprintf("the scannable heap is still %d MiB above baseline", (now.follow-before.follow)>>20), true
 	}
 	return "", true
 }
@@ -284,7 +288,8 @@ func (m *stormMeter) Undone(_ context.Context, d fault.Dose) string {
 		case more >= (1-ballastShare)*heap:
 			m.grown[n.Name()] = life
 		case m.grown[n.Name()] == life && more < heap/2:
-			return fmt.Sprintf("%s has %.1f MiB more in memory than before, not %.0f MiB", n.Name(), more/(1<<20), heap/(1<<20))
+			return fmt.Sprintf("%s's RSS is %.1f MiB above baseline (requested %.0f MiB)", n.Name(), more/(1<<20),
+				heap/(1<<20))
 		}
 	}
 	return ""

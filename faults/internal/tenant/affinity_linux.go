@@ -18,7 +18,7 @@ var (
 	FormatCPUs = plan.FormatCPUs
 )
 
-// UsableCPUs are the CPUs that this process may use.
+// UsableCPUs returns the CPUs that this process may use.
 func UsableCPUs() []int {
 	var set unix.CPUSet
 	var cpus []int
@@ -35,7 +35,7 @@ func UsableCPUs() []int {
 	return cpus
 }
 
-// SetAffinity binds all threads of a node.
+// SetAffinity pins all threads of a node to CPUs.
 func SetAffinity(n *cluster.Node, cpus []int) error {
 	pids, err := n.Pids()
 	if err != nil {
@@ -43,14 +43,13 @@ func SetAffinity(n *cluster.Node, cpus []int) error {
 	}
 	for _, pid := range pids {
 		if err := PinProcess(pid, cpus); err != nil {
-			return fmt.Errorf("bind %s to CPUs %s: %w", n.Name(), FormatCPUs(cpus), err)
+			return fmt.Errorf("pin %s to CPUs %s: %w", n.Name(), FormatCPUs(cpus), err)
 		}
 	}
 	return nil
 }
 
-// PinProcess binds all threads of a process, and those that they start
-// meanwhile: a new thread has the affinity of who started it.
+// PinProcess pins all threads of a process to CPUs, including threads that start meanwhile.
 func PinProcess(pid int, cpus []int) error {
 	var set unix.CPUSet
 	for _, c := range cpus {
@@ -79,8 +78,7 @@ func PinProcess(pid int, cpus []int) error {
 	return nil
 }
 
-// StrayCPUs are those of a thread of a node's that may run elsewhere than on some
-// CPUs, "" if there is none.
+// StrayCPUs returns the affinity of a node's thread that may run outside want, or "" if there is none.
 func StrayCPUs(n *cluster.Node, want []int) string {
 	pids, _ := n.Pids() // it may have no process just now
 	for _, pid := range pids {
@@ -97,14 +95,14 @@ func StrayCPUs(n *cluster.Node, want []int) string {
 	return ""
 }
 
-// InBox says whether a process in a node's cgroup is the node's own.
+// InBox reports whether a process is in a node's PID namespace, unlike probes, which only share its cgroup.
 func InBox(n *cluster.Node, pid int) bool {
 	own, err1 := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", n.InitPid()))
 	its, err2 := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid))
 	return err1 == nil && err2 == nil && own == its
 }
 
-// Affinity is on which of our CPUs a thread may run.
+// Affinity returns those of [UsableCPUs] on which a thread may run.
 func Affinity(tid int) (cpus []int, err error) {
 	var set unix.CPUSet
 	if err := unix.SchedGetaffinity(tid, &set); err != nil {

@@ -14,9 +14,8 @@ import (
 
 var Probes atomic.Int64
 
-// WithProbeGroup makes a cgroup of no processes for a probe and takes it away. It is
-// below the run's, whose reaper removes it if this process is killed; without
-// a run it has a name by which brownout clean knows it.
+// WithProbeGroup calls f with a temporary empty cgroup. The cgroup is a child of the run's, which the reaper removes if
+// this process is killed; without a run, it has a name that brownout clean recognises.
 func WithProbeGroup(b *fault.Bench, h *cgroup.Host, f func(*cgroup.Group) error) error {
 	id := "probe" + strconv.FormatInt(Probes.Add(1), 10)
 	var g *cgroup.Group

@@ -1,4 +1,4 @@
-// Package tenant starts helper processes in cgroups of their own, and looks after them.
+// Package tenant starts and supervises helper processes that generate load in cgroups.
 package tenant
 
 import (
@@ -30,25 +30,25 @@ import (
 	"brownout/internal/undo"
 )
 
-// An Appetite is what a tenant wants of the host. Zero values want nothing.
-type Appetite struct {
-	Burn   int    // threads that want all the CPU time that they can get
-	Hold   int64  // bytes of memory, touched again and again
-	Grab   int64  // bytes of memory, touched once and kept, as fast as it can
-	Churn  int64  // bytes of a file that are read or written again and again, at most so many a second if pace is set
-	Dirty  bool   // churn writes
-	Sync   bool   // and makes each MiB durable
-	Pace   int64  // bytes a second of churn; 0 is as fast as it can
-	Fsyncs int64  // writes with fsync a second, to the file
-	Block  int64  // bytes of each
-	Many   int    // that many of them at a time
-	UDP    string // where datagrams go
-	Bits   int64  // of them a second
-	Probe  bool   // take new memory all the time, and say when that had to wait
-	Remain bool   // die last of all when memory runs out, instead of first
+// A Load is the resource usage that a tenant generates. The zero value is idle.
+type Load struct {
+	Burn   int    // number of busy threads
+	Hold   int64  // bytes of memory to touch repeatedly
+	Grab   int64  // bytes of memory to touch once, as fast as possible, and keep
+	Churn  int64  // bytes of the file to read or write in a loop
+	Dirty  bool   // whether Churn writes
+	Sync   bool   // whether Churn fsyncs after each MiB
+	Pace   int64  // rate of Churn in bytes per second; 0 is unlimited
+	Fsyncs int64  // fsynced writes per second to the file
+	Block  int64  // bytes of each fsynced write
+	Many   int    // number of concurrent fsynced writes
+	UDP    string // destination of UDP datagrams
+	Bits   int64  // UDP rate in bits per second
+	Probe  bool   // allocate continuously and report stalls
+	Remain bool   // do not volunteer as the OOM killer's first victim
 }
 
-func (a Appetite) args() []string {
+func (a Load) args() []string {
 	return []string{
 		"_tenant", "-burn", strconv.Itoa(a.Burn), "-hold", strconv.FormatInt(a.Hold, 10), "-grab", strconv.FormatInt(a.Grab, 10),
 		"-churn", strconv.FormatInt(a.Churn, 10), "-dirty=" + strconv.FormatBool(a.Dirty), "-sync=" + strconv.FormatBool(a.Sync),
@@ -57,26 +57,25 @@ func (a Appetite) args() []string {
 	}
 }
 
-// TenantMain is "brownout _tenant": a process that eats what it is told to. It
-// begins when it reads a line from its standard input, and ends with that input
-// or with its parent. File 3 is the one that it churns.
+// TenantMain is "brownout _tenant", which generates a [Load]. It starts when it reads a line from stdin, and exits when
+// stdin is closed or its parent dies. Its file is fd 3.
 func TenantMain(args []string) int {
-	var a Appetite
+	var a Load
 	fs := flag.NewFlagSet("_tenant", flag.ContinueOnError)
-	fs.IntVar(&a.Burn, "burn", 0, "threads that spin")
+	fs.IntVar(&a.Burn, "burn", 0, "number of busy threads")
 	fs.Int64Var(&a.Hold, "hold", 0, "bytes of memory to hold")
-	fs.Int64Var(&a.Grab, "grab", 0, "bytes of memory to take at once")
-	fs.Int64Var(&a.Churn, "churn", 0, "bytes of file 3 to go through")
-	fs.BoolVar(&a.Dirty, "dirty", false, "churn writes")
-	fs.BoolVar(&a.Sync, "sync", false, "churn makes durable")
-	fs.Int64Var(&a.Pace, "pace", 0, "bytes a second of churn")
-	fs.Int64Var(&a.Fsyncs, "fsyncs", 0, "writes with fsync a second, to file 3")
-	fs.Int64Var(&a.Block, "block", 4096, "bytes of each")
-	fs.IntVar(&a.Many, "many", 1, "of them at a time")
-	fs.StringVar(&a.UDP, "udp", "", "address that datagrams go to")
-	fs.Int64Var(&a.Bits, "bits", 0, "bits a second of datagrams")
-	fs.BoolVar(&a.Probe, "probe", false, "report how long new memory had to be waited for")
-	fs.BoolVar(&a.Remain, "remain", false, "be no preferred victim when memory runs out")
+	fs.Int64Var(&a.Grab, "grab", 0, "bytes of memory to allocate at once")
+	fs.Int64Var(&a.Churn, "churn", 0, "bytes of fd 3 to read or write in a loop")
+	fs.BoolVar(&a.Dirty, "dirty", false, "write instead of read")
+	fs.BoolVar(&a.Sync, "sync", false, "fsync after each MiB")
+	fs.Int64Var(&a.Pace, "pace", 0, "churn rate in bytes per second")
+	fs.Int64Var(&a.Fsyncs, "fsyncs", 0, "fsynced writes per second to fd 3")
+	fs.Int64Var(&a.Block, "block", 4096, "size of each fsynced write")
+	fs.IntVar(&a.Many, "many", 1, "number of concurrent fsynced writes")
+	fs.StringVar(&a.UDP, "udp", "", "destination of UDP datagrams")
+	fs.Int64Var(&a.Bits, "bits", 0, "UDP rate in bits per second")
+	fs.BoolVar(&a.Probe, "probe", false, "report allocation stalls")
+	fs.BoolVar(&a.Remain, "remain", false, "do not raise oom_score_adj")
 	if err := fs.Parse(args); err != nil {
 		return 2
 	}
@@ -178,7 +177,7 @@ func grabMemory(size int64) error {
 const churnStep = 256 << 10
 
 // churnFile goes through a file from its begin to its end for ever.
-func churnFile(f *os.File, a Appetite) error {
+func churnFile(f *os.File, a Load) error {
 	buf := make([]byte, churnStep)
 	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM) // no reading ahead beyond what is asked for
 	began, done := time.Now(), int64(0)
@@ -238,8 +237,7 @@ func sendDatagrams(to string, bits int64) error {
 	}
 }
 
-// A MemoryGap is a time in which new memory was waited for, as a tenant tells
-// of it: by CLOCK_MONOTONIC, in nanoseconds.
+// A MemoryGap is an allocation stall that a tenant reports, in nanoseconds of CLOCK_MONOTONIC.
 type MemoryGap struct{ From, To int64 }
 
 const (
@@ -319,20 +317,20 @@ func clockOf(ts *unix.Timespec) int64 {
 type Tenant struct {
 	cmd  *exec.Cmd
 	in   io.WriteCloser
-	Out  io.ReadCloser // what it says
+	Out  io.ReadCloser // the process's stdout
 	done chan struct{} // closed when it has ended
 	err  error         // how; valid then
 
 	Helper Helper
 }
 
-// StartTenant starts a process of an appetite in a group, and in a network
-// namespace unless ns is nil. It waits for begin.
-func StartTenant(b *fault.Bench, g *cgroup.Group, a Appetite, ns *os.File, files ...*os.File) (*Tenant, error) {
+// StartTenant starts a load process in a cgroup and, unless ns is nil, in a network namespace. The process idles until
+// [Tenant.Begin].
+func StartTenant(b *fault.Bench, g *cgroup.Group, a Load, ns *os.File, files ...*os.File) (*Tenant, error) {
 	return StartHelper(b, g, a.args(), ns, files...)
 }
 
-// StartHelper starts this program again in a cgroup. It waits for begin.
+// StartHelper is [StartTenant] for any subcommand of this binary.
 func StartHelper(b *fault.Bench, g *cgroup.Group, args []string, ns *os.File, files ...*os.File) (*Tenant, error) {
 	t := &Tenant{cmd: exec.Command(b.Exe, args...), done: make(chan struct{})}
 	t.cmd.Env = []string{undo.RunEnv + "=" + b.Cluster.Owner().String()}
@@ -374,7 +372,7 @@ func StartHelper(b *fault.Bench, g *cgroup.Group, args []string, ns *os.File, fi
 	}()
 	if err := <-begun; err != nil {
 		r.Close()
-		return nil, fmt.Errorf("start tenant: %w", err)
+		return nil, fmt.Errorf("start helper process: %w", err)
 	}
 	if err := g.Add(t.cmd.Process.Pid); err != nil {
 		t.End()
@@ -388,7 +386,7 @@ func (t *Tenant) Pid() int { return t.cmd.Process.Pid }
 
 func (t *Tenant) Begin() error {
 	if _, err := t.in.Write([]byte("\n")); err != nil {
-		return fmt.Errorf("let tenant begin: %w", err)
+		return fmt.Errorf("signal helper process to start: %w", err)
 	}
 	return nil
 }
@@ -397,7 +395,7 @@ func (t *Tenant) Begin() error {
 // frozen does not end before its cgroup is deleted, which thaws it.
 const endWithin = 2 * time.Second
 
-// End kills it and returns when it is gone, or is left to its cgroup's end.
+// End kills the process and waits for its exit. After a timeout, it leaves the process to the removal of its cgroup.
 func (t *Tenant) End() {
 	t.in.Close()
 	_ = t.cmd.Process.Kill() // it may have ended
@@ -408,7 +406,7 @@ func (t *Tenant) End() {
 	t.Out.Close()
 }
 
-// Alive says whether it still runs.
+// Alive reports whether the process is running.
 func (t *Tenant) Alive() bool {
 	select {
 	case <-t.done:
@@ -418,16 +416,16 @@ func (t *Tenant) Alive() bool {
 	}
 }
 
-// bystanders are the groups of tenants of which a meter of who takes a node's CPU
+// loadGroups are the groups of tenants of which a meter of who takes a node's CPU
 // time leaves some out: those that are not there to take any, though they use some,
 // those that do so on CPUs on which the node is not, and those that did before.
-type bystanders struct {
+type loadGroups struct {
 	mu     sync.Mutex
 	groups []*tenancy // also of those that are gone: what they used stays in the run's sum
 }
 
-func BystandersAt(b *fault.Bench) *bystanders {
-	return fault.Keep(b, func(*fault.Bench) *bystanders { return &bystanders{} })
+func LoadGroupsAt(b *fault.Bench) *loadGroups {
+	return fault.Keep(b, func(*fault.Bench) *loadGroups { return &loadGroups{} })
 }
 
 // A tenancy is the time of one group.
@@ -438,7 +436,7 @@ type tenancy struct {
 }
 
 // NewGroup makes the group of a tenant that takes time of some CPUs, or of none.
-func (s *bystanders) NewGroup(b *fault.Bench, takes string) (*cgroup.Group, error) {
+func (s *loadGroups) NewGroup(b *fault.Bench, takes string) (*cgroup.Group, error) {
 	g, err := b.Cluster.Group().Child("t" + strconv.FormatInt(Probes.Add(1), 10)) // removed with the run's, in any case
 	if err != nil {
 		return nil, err
@@ -450,7 +448,7 @@ func (s *bystanders) NewGroup(b *fault.Bench, takes string) (*cgroup.Group, erro
 }
 
 // Delete ends it, and everybody in it.
-func (s *bystanders) Delete(ctx context.Context, g *cgroup.Group) error {
+func (s *loadGroups) Delete(ctx context.Context, g *cgroup.Group) error {
 	s.mu.Lock()
 	i := slices.IndexFunc(s.groups, func(t *tenancy) bool { return t.group == g })
 	if i >= 0 {
@@ -470,7 +468,7 @@ func (s *bystanders) Delete(ctx context.Context, g *cgroup.Group) error {
 }
 
 // Count is how many there have been.
-func (s *bystanders) Count() int {
+func (s *loadGroups) Count() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.groups)
@@ -478,12 +476,13 @@ func (s *bystanders) Count() int {
 
 // Used is the CPU time, ever, of the first so many, and of all others that take none
 // of some CPUs.
-func (s *bystanders) Used(cpus []int, first int) (sum time.Duration) {
+func (s *loadGroups) Used(cpus []int, first int) (sum time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, t := range s.groups {
 		takes, err := ParseCPUs(t.takes)
-		if i >= first && t.takes != "" && (err != nil || slices.ContainsFunc(takes, func(c int) bool { return slices.Contains(cpus, c) })) {
+		if i >= first && t.takes != "" &&
+			(err != nil || slices.ContainsFunc(takes, func(c int) bool { return slices.Contains(cpus, c) })) {
 			continue
 		}
 		used := t.used
@@ -495,16 +494,16 @@ func (s *bystanders) Used(cpus []int, first int) (sum time.Duration) {
 	return sum
 }
 
-// ScratchFile makes a file without a name on the disk that the nodes are on. It
-// holds nothing, and reads as zeroes up to size.
+// ScratchFile creates an unlinked sparse file of this size on the file system that holds the nodes' data.
 func ScratchFile(b *fault.Bench, n *cluster.Node, size int64) (*os.File, error) {
 	dir := filepath.Dir(n.Dir())
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
-		return nil, fmt.Errorf("look at %s: %w", dir, err)
+		return nil, fmt.Errorf("stat %s: %w", dir, err)
 	}
 	if st.Type == unix.TMPFS_MAGIC || st.Type == unix.RAMFS_MAGIC {
-		return nil, &fault.Unsupported{What: "a file whose pages can be taken back", Why: "the run's directory is in memory itself", Cure: "--out on a disk"}
+		return nil, &fault.Unsupported{What: "a disk-backed scratch file", Why: "the run directory is on a memory " +
+			"file system", Cure: "use --out with a directory on a disk"}
 	}
 	f, err := os.CreateTemp(dir, "churn-")
 	if err != nil {
@@ -517,7 +516,7 @@ func ScratchFile(b *fault.Bench, n *cluster.Node, size int64) (*os.File, error) 
 	return f, nil
 }
 
-// Several processes may be ended at once.
+// EndAll ends tenants concurrently.
 func EndAll(ts []*Tenant) {
 	var wg sync.WaitGroup
 	for _, t := range ts {
@@ -526,7 +525,7 @@ func EndAll(ts []*Tenant) {
 	wg.Wait()
 }
 
-// A Helper is a process of ours that gives a fault from a cgroup of its own.
+// A Helper monitors a process that causes a fault from its own cgroup.
 type Helper struct {
 	pid  int
 	done <-chan struct{} // closed when it has ended
@@ -538,15 +537,15 @@ func NewHelper(pid int, done <-chan struct{}) Helper {
 	return Helper{pid, done, string(home)}
 }
 
-// Idle says why a helper does nothing, or not where it was asked to, "" if it may.
+// Idle describes a helper that has exited, is stopped or has left its cgroup, or returns "".
 func (h Helper) Idle() string {
 	select {
 	case <-h.done:
-		return fmt.Sprintf("process %d, which gives it, has ended", h.pid)
+		return fmt.Sprintf("helper process %d has exited", h.pid)
 	default:
 	}
 	if st, err := proc.ReadStat(h.pid); err == nil && (st.State == 'T' || st.State == 't') {
-		return fmt.Sprintf("process %d, which gives it, is stopped", h.pid)
+		return fmt.Sprintf("helper process %d is stopped", h.pid)
 	}
 	tids, _ := proc.Threads(h.pid)
 	for _, tid := range tids {
@@ -555,7 +554,7 @@ func (h Helper) Idle() string {
 			continue
 		}
 		if st, err := proc.ReadStat(tid); err == nil && !Ended(st) {
-			return fmt.Sprintf("thread %d of process %d, which gives it, has left its cgroup", tid, h.pid)
+			return fmt.Sprintf("thread %d of helper process %d has left its cgroup", tid, h.pid)
 		}
 	}
 	return ""
@@ -572,14 +571,14 @@ func Idle(ts []*Tenant) string {
 
 // hammerFile writes and fsyncs at a rate, as far as the device can. What it
 // could not is not made up for.
-func hammerFile(f *os.File, a Appetite) error {
+func hammerFile(f *os.File, a Load) error {
 	var turn atomic.Int64
 	began := time.Now()
 	failed := make(chan error, a.Many)
 	places := max(hammerSpan/a.Block, 1)
 	for range a.Many {
 		go func() {
-			buf := Filling(int(a.Block))
+			buf := RandomBytes(int(a.Block))
 			for {
 				i := turn.Add(1)
 				due := began.Add(time.Duration(float64(i) / float64(a.Fsyncs) * 1e9))
@@ -604,8 +603,8 @@ func hammerFile(f *os.File, a Appetite) error {
 // A hammered file is written in turns at so many places.
 const hammerSpan = 16 << 20
 
-// Filling are bytes that no two files of a probe have in common by chance.
-func Filling(n int) []byte {
+// RandomBytes returns n pseudo-random bytes that differ on every call.
+func RandomBytes(n int) []byte {
 	b := make([]byte, n)
 	x := uint64(Probes.Add(1)) * 0x9E3779B97F4A7C15
 	for i := range b {
