@@ -193,7 +193,7 @@ func (s *server) transfer(ctx context.Context, in json.RawMessage) (any, error) 
 			return done, g.transferTo(ctx, []Peer{p})
 		}
 	}
-	return nil, fmt.Errorf("%w: no peer is called %q", errBadRequest, req.To)
+	return nil, fmt.Errorf("%w: unknown peer %q", errBadRequest, req.To)
 }
 
 func (s *server) snapshot(ctx context.Context, _ json.RawMessage) (any, error) {

@@ -58,9 +58,8 @@ func (s *server) answer(server context.Context) http.HandlerFunc {
 	}
 }
 
-// An Asker asks a node's admin socket the same again and again, for little CPU time on
-// either side. It connects when it has to, and hangs up when it was not asked for a while.
-// Questions are asked one after the other.
+// An Asker polls a node's admin socket with little CPU cost on either side. It connects on demand, disconnects when
+// idle, and sends one request at a time.
 type Asker struct {
 	socket string
 	mu     sync.Mutex
@@ -71,15 +70,15 @@ type Asker struct {
 
 const askIdle = 30 * time.Second
 
-// NewAsker returns an Asker of the node with this admin socket.
+// NewAsker returns an Asker for the node with this admin socket.
 func NewAsker(socket string) *Asker { return &Asker{socket: socket} }
 
-// Status is what GET /status answers.
+// Status returns the response to GET /status.
 func (a *Asker) Status(ctx context.Context) (st Status, err error) {
 	return st, a.ask(ctx, askStatus, &st)
 }
 
-// Metrics is what GET /metrics answers.
+// Metrics returns the response to GET /metrics.
 func (a *Asker) Metrics(ctx context.Context) (m Metrics, err error) {
 	return m, a.ask(ctx, askMetrics, &m)
 }

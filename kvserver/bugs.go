@@ -49,9 +49,9 @@ func (c Config) checkBug() error {
 	case c.Bug == "" || c.Bug == noBug:
 		return nil
 	case !slices.Contains(Bugs, c.Bug):
-		return fmt.Errorf("bug: %q is none of %s", c.Bug, strings.Join(Bugs, ", "))
+		return fmt.Errorf("bug: %q is not one of %s", c.Bug, strings.Join(Bugs, ", "))
 	case !c.AllowBugs:
-		return fmt.Errorf("bug: %s is a planted bug, which allow_bugs must allow", c.Bug)
+		return fmt.Errorf("bug: %s is a planted bug and requires allow_bugs", c.Bug)
 	}
 	return nil
 }

@@ -42,7 +42,9 @@ func redisLibraries(t *testing.T) (all []redisLibrary) {
 		})
 	}
 	program := filepath.Join(t.TempDir(), "clients")
-	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", program, ".")
+	// The libraries are mostly generated code, and optimizing it takes most of a cold build.
+	build := exec.CommandContext(t.Context(), "go", "build",
+		"-gcflags=github.com/redis/...=-N -l -dwarf=false", "-ldflags=-s -w", "-o", program, ".")
 	build.Dir = "clients"
 	if out, err := build.CombinedOutput(); err != nil {
 		missing("go-redis and rueidis", fmt.Sprintf("cd kvserver/clients && go mod download (%v: %.200s)", err, strings.ReplaceAll(string(out), "\n", " ")))
@@ -79,6 +81,7 @@ func TestRedisLibraries(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds programs, and waits for elections")
 	}
+	t.Parallel()
 	libraries := redisLibraries(t)
 	if len(libraries) == 0 {
 		t.Skip("this host has no library for Redis")

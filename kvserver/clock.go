@@ -46,11 +46,10 @@ const (
 	maxDrift  = 10.0
 )
 
-// ClockRequest sets a node's wall clock: off by so much, and gaining so much
-// from now on. Nothing makes it right again.
+// ClockRequest sets the offset and drift of a node's wall clock. The zero value restores the clock.
 type ClockRequest struct {
 	OffsetNS int64   `json:"offset_ns"`
-	Rate     float64 `json:"rate"` // 0.1 gains a tenth of the time that passes; more than -1
+	Rate     float64 `json:"rate"` // drift: 0.1 runs 10 % fast; must be above -1
 }
 
 func (c *wallClock) serve(_ context.Context, in json.RawMessage) (any, error) {
@@ -75,7 +74,7 @@ func (c *wallClock) serve(_ context.Context, in json.RawMessage) (any, error) {
 	return done, nil
 }
 
-// Clocks are what the clocks of a node's process show.
+// Clocks holds the clock readings of a node's process.
 type Clocks struct {
 	WallNS      int64 `json:"wall_ns"`
 	MonotonicNS int64 `json:"monotonic_ns"` // CLOCK_MONOTONIC; 0 where there is none

@@ -56,7 +56,7 @@ func codecNames() (names []string) {
 func codecCalled(name string) (*codec, error) {
 	i := slices.IndexFunc(codecs[:], func(c codec) bool { return c.name == name })
 	if i < 0 {
-		return nil, fmt.Errorf("%q is none of %s", name, strings.Join(codecNames(), ", "))
+		return nil, fmt.Errorf("%q is not one of %s", name, strings.Join(codecNames(), ", "))
 	}
 	return &codecs[i], nil
 }

@@ -7,12 +7,11 @@ import (
 	"fmt"
 )
 
-// CodecRequest changes how a node encodes from the next entry on; {} makes it
-// encode as configured.
+// CodecRequest changes a node's encoding from the next entry on; the zero value restores the configured one.
 type CodecRequest struct {
-	Codec      string `json:"codec,omitempty"`       // none: the configured one
-	BloatBytes int    `json:"bloat_bytes,omitempty"` // more in each command
-	Fields     int    `json:"fields,omitempty"`      // the same
+	Codec      string `json:"codec,omitempty"`       // codec name; empty for the configured one
+	BloatBytes int    `json:"bloat_bytes,omitempty"` // extra padding per command
+	Fields     int    `json:"fields,omitempty"`      // extra unused fields per command
 }
 
 // change puts r in force.

@@ -58,7 +58,7 @@ func (f *entryForm) ops(ops []op) ([]op, error) {
 		c := &f.Commands[i]
 		o := op{args: c.Args}
 		if len(c.Once) > 1 {
-			return nil, errors.New("a command of two sessions")
+			return nil, errors.New("command has two sessions")
 		}
 		if len(c.Once) == 1 {
 			o.session, o.seq = present(c.Once[0].Session), uint64(c.Once[0].Seq)
@@ -114,7 +114,7 @@ func decodeGob(b []byte, ops []op) ([]op, error) {
 		return nil, err
 	}
 	if r.Len() > 0 {
-		return nil, fmt.Errorf("entry has %d bytes too many", r.Len())
+		return nil, fmt.Errorf("entry has %d trailing bytes", r.Len())
 	}
 	return f.ops(ops)
 }
@@ -134,7 +134,7 @@ func decodeMsgpack(b []byte, ops []op) ([]op, error) {
 		return nil, err
 	}
 	if left := len(b) - d.NumBytesRead(); left > 0 {
-		return nil, fmt.Errorf("entry has %d bytes too many", left)
+		return nil, fmt.Errorf("entry has %d trailing bytes", left)
 	}
 	return f.ops(ops)
 }
@@ -186,7 +186,7 @@ func decodeAvro(b []byte, ops []op) (_ []op, err error) {
 		return nil, r.Error
 	}
 	if r.Peek(); !errors.Is(r.Error, io.EOF) {
-		return nil, errors.New("entry has bytes too many")
+		return nil, errors.New("entry has trailing bytes")
 	}
 	return f.ops(ops)
 }
@@ -246,7 +246,7 @@ func decodeXML(b []byte, ops []op) ([]op, error) {
 		return nil, err
 	}
 	if left := int64(len(b)) - d.InputOffset(); left > 0 {
-		return nil, fmt.Errorf("entry has %d bytes too many", left)
+		return nil, fmt.Errorf("entry has %d trailing bytes", left)
 	}
 	for i := range e.Commands {
 		c := &e.Commands[i]

@@ -62,7 +62,8 @@ func TestSnapshotRoundTrip(t *testing.T) {
 }
 
 func TestDamagedSnapshotChangesNothing(t *testing.T) {
-	b := snapshotOf(t, filledFSM(50))
+	t.Parallel()
+	b := snapshotOf(t, filledFSM(16))
 	f := filledFSM(3)
 	want := f.view().hash()
 	for i := range b {

@@ -150,14 +150,14 @@ func TestEntriesThatCannotBeReadSayWhy(t *testing.T) {
 	for _, tt := range []struct {
 		name, entry, want string
 	}{
-		{"nothing", "", "cut short"},
+		{"nothing", "", "truncated"},
 		{"an unknown codec", "\xc8rest", "codec 200 is unknown: this version knows 1 (binary) to 7 (avro)"},
 		{"codec 0", "\x00", "codec 0 is unknown"},
 		{"text that ends early", "\x03{\"commands\":[", "json: unexpected end"},
 		{"a command nobody knows", `` + "\x03" + `{"commands":[{"command":"flushall","args":[]}]}`, `command "flushall" with 0 arguments is unknown`},
 		{"arguments that do not fit", `` + "\x03" + `{"commands":[{"command":"set","args":["aw=="]}]}`, `command "set" with 1 arguments is unknown`},
 		{"an empty kind", "\x04<entry><command></command></entry>", `command "" with 0 arguments`},
-		{"two documents", "\x04<entry></entry><entry></entry>", "bytes too many"},
+		{"two documents", "\x04<entry></entry><entry></entry>", "trailing bytes"},
 		{"a kind beyond the last", "\x02\x0a\x03\x08\x90\x02", "command kind 272"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -208,6 +208,10 @@ func TestDamagedEntriesAreReadInBounds(t *testing.T) {
 // TestACodecIsANodesOwn runs nodes with different codecs, hands leadership round,
 // restarts all of them with yet others, and looks for everything in everybody.
 func TestACodecIsANodesOwn(t *testing.T) {
+	if testing.Short() {
+		t.Skip("restarts nodes and transfers leadership")
+	}
+	t.Parallel()
 	next := 0
 	k := startCluster(t, 3, func(c *Config) {
 		c.Codec, c.CodecBloat, c.CodecFields = codecs[next].name, 10*next, next
@@ -267,6 +271,7 @@ func TestACodecIsANodesOwn(t *testing.T) {
 }
 
 func TestBatchesOfFatCommandsStayInBounds(t *testing.T) {
+	t.Parallel()
 	k := startCluster(t, 1, func(c *Config) {
 		c.Codec, c.CodecBloat, c.MaxBatchBytes = "json", 64<<10, 256<<10
 	}, nil)
@@ -424,6 +429,7 @@ func TestACodecIsSwitchedLive(t *testing.T) {
 
 // TestLogTailSeesEveryEntryOnce follows a log over many segments and snapshots.
 func TestLogTailSeesEveryEntryOnce(t *testing.T) {
+	t.Parallel()
 	k := startCluster(t, 1, func(c *Config) { c.SegmentBytes = 1 << 20 }, nil)
 	c := k.dial(0)
 	tail := TailLog(k.conf[0].Dir)

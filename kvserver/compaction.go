@@ -20,7 +20,7 @@ func (g *group) boundLog(ctx context.Context) error {
 		case <-g.store.logs.Grown:
 		}
 		if err := g.shortenLog(ctx); err != nil && ctx.Err() == nil {
-			g.log.Warn("shorten log", "error", err) // the next growth is the next attempt
+			g.log.Warn("compact log", "error", err) // the next growth is the next attempt
 		}
 	}
 }

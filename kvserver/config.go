@@ -21,17 +21,17 @@ import (
 type Config struct {
 	ID     string `json:"id"`     // this node's name, as in peers
 	Dir    string `json:"dir"`    // the node's data directory, private to it; created if absent
-	Client string `json:"client"` // address for clients (Redis protocol): host:port, or several separated by commas; other nodes name the first to clients
+	Client string `json:"client"` // listen address for clients (Redis protocol): host:port, or several separated by commas; redirects use the first
 	Raft   string `json:"raft"`   // address for the other nodes (Raft): host:port
 	Admin  string `json:"admin"`  // path of the admin Unix socket (at most about 100 bytes); "" for none
 	Peers  []Peer `json:"peers"`  // all nodes, this one included; must not change after the cluster's first start
 
-	Log   string `json:"log,omitempty"`   // storage of the Raft log: "wal" (default), "bolt", or "memory", which is lost when the node ends
-	Reads string `json:"reads,omitempty"` // how reads are answered: "readindex" (default), "lease", "local"
-	Lock  string `json:"lock,omitempty"`  // lock that protects the state, see LOCKS.md: "rw" (default), "global", "sharded", "lockfree-read"
+	Log   string `json:"log,omitempty"`   // storage of the Raft log: "wal" (default), "bolt", or "memory", which is lost when the process exits
+	Reads string `json:"reads,omitempty"` // read mode: "readindex" (default), "lease", "local"
+	Lock  string `json:"lock,omitempty"`  // lock that protects the state: "rw" (default), "global", "sharded", "lockfree-read"
 	Kick  bool   `json:"kick,omitempty"`  // start an election at once on the node's very first start; with several shards, for this node's share of them
 
-	Codec       string `json:"codec,omitempty"`        // codec of log entries, see CODECS.md: "binary" (default), "protobuf", "json", "xml", "gob", "msgpack", "avro"; every node can read all of them
+	Codec       string `json:"codec,omitempty"`        // codec of log entries: "binary" (default), "protobuf", "json", "xml", "gob", "msgpack", "avro"; every node can read all of them
 	CodecBloat  int    `json:"codec_bloat,omitempty"`  // bytes of padding added to each command in the log; default none
 	CodecFields int    `json:"codec_fields,omitempty"` // unused named fields added to each command in the log; default none
 
@@ -44,7 +44,7 @@ type Config struct {
 	MutexProfile int      `json:"mutex_profile,omitempty"` // /debug/pprof/mutex samples one in this many waits for a lock; default none
 	BlockProfile Duration `json:"block_profile,omitempty"` // /debug/pprof/block samples one event for each such time spent blocked; default none
 
-	Procs int `json:"procs,omitempty"` // threads that run Go code at once (GOMAXPROCS); default: the host's CPUs divided by the number of peers
+	Procs int `json:"procs,omitempty"` // GOMAXPROCS; default: the host's CPUs divided by the number of peers
 
 	LeaderWrite string `json:"leader_write,omitempty"` // when a leader writes its own log: in "parallel" with sending to its followers (default), or "first"
 
@@ -52,17 +52,17 @@ type Config struct {
 	Election      Duration `json:"election,omitempty"`       // how long a candidate waits for votes before it starts a new election; default: heartbeat
 	Lease         Duration `json:"lease,omitempty"`          // a leader that has not reached a quorum for this long steps down; default: half of heartbeat
 	CommitTimeout Duration `json:"commit_timeout,omitempty"` // how often an idle leader sends the commit index to its followers; default 50ms
-	RPCTimeout    Duration `json:"rpc_timeout,omitempty"`    // time limit for one message between nodes and its answer; default 10s
+	RPCTimeout    Duration `json:"rpc_timeout,omitempty"`    // timeout of one RPC between nodes; default 10s
 	PeerTimeout   Duration `json:"peer_timeout,omitempty"`   // a connection between nodes is closed if bytes stay unacknowledged for this long; default: twice election
-	Timeout       Duration `json:"timeout,omitempty"`        // time limit for one client command; default 5s
+	Timeout       Duration `json:"timeout,omitempty"`        // timeout of one client command; default 5s
 
 	SnapshotThreshold uint64   `json:"snapshot_threshold,omitempty"` // number of log entries after which a new snapshot is made; default 8192
 	SnapshotInterval  Duration `json:"snapshot_interval,omitempty"`  // how often the node checks whether a snapshot is due; default 30s
 	TrailingLogs      uint64   `json:"trailing_logs,omitempty"`      // number of log entries kept after a snapshot; default 4096
 
-	SnapshotBytes int `json:"snapshot_bytes,omitempty"` // bytes of log after which a new snapshot is made, too, and which are kept after it, unless the state is larger; default 64 MiB divided among the shards
+	SnapshotBytes int `json:"snapshot_bytes,omitempty"` // log size in bytes that also triggers a snapshot, and that is kept after it; the state's size if that is larger; default 64 MiB divided among the shards
 
-	// Of each shard:
+	// Limits per shard:
 	MaxBatch      int `json:"max_batch,omitempty"`       // largest number of commands in one log entry; default 4096
 	MaxBatchBytes int `json:"max_batch_bytes,omitempty"` // largest size of a log entry in bytes, unless a single command is larger; default 256 KiB
 	MaxQueue      int `json:"max_queue,omitempty"`       // largest number of waiting writes; further ones are refused; default 65536
@@ -74,18 +74,18 @@ type Config struct {
 
 	Downstream *Downstream `json:"downstream,omitempty"` // a cache to which the leader also writes each key (write-through); none if absent
 
-	Stages    string `json:"stages,omitempty"`     // file to which the node writes when each request reached each stage, for brownout trace; none if empty
+	Stages    string `json:"stages,omitempty"`     // file for the trace records that brownout trace reads; none if empty
 	Bug       string `json:"bug,omitempty"`        // a planted bug that brownout should find; needs allow_bugs
 	AllowBugs bool   `json:"allow_bugs,omitempty"` // allows planted bugs (see bug)
 
-	LogLevel string `json:"log_level,omitempty"` // least severe messages that are logged: "trace", "debug", "info" (default), "warn", "error", or "off"
+	LogLevel string `json:"log_level,omitempty"` // minimum log level: "trace", "debug", "info" (default), "warn", "error", or "off"
 }
 
 // A Peer is one node of the cluster as the others see it.
 type Peer struct {
 	ID     string `json:"id"`     // the node's name
 	Raft   string `json:"raft"`   // host:port of its Raft transport
-	Client string `json:"client"` // host:port that other nodes name to clients
+	Client string `json:"client"` // host:port to which other nodes redirect clients
 }
 
 // A Duration is a time.Duration that is written as a string, as in "1.5s".
@@ -104,8 +104,7 @@ func (d *Duration) UnmarshalText(b []byte) error {
 	return err
 }
 
-// ParseConfig reads a Config from JSON and fills in the defaults. Everything
-// that is wrong is reported at once, unknown fields included.
+// ParseConfig parses a JSON Config and fills in defaults. It reports all errors at once, including unknown fields.
 func ParseConfig(data []byte) (Config, error) {
 	var c Config
 	fields := map[string]json.RawMessage{}
@@ -114,7 +113,7 @@ func ParseConfig(data []byte) (Config, error) {
 		return c, fmt.Errorf("parse configuration: %w", err)
 	}
 	if _, err := dec.Token(); err != io.EOF {
-		return c, errors.New("parse configuration: something follows the closing brace")
+		return c, errors.New("parse configuration: unexpected data after the closing brace")
 	}
 	var errs []error
 	for _, name := range sortedKeys(fields) {
@@ -192,7 +191,7 @@ func (c Config) check() error {
 		bad("id: missing")
 	}
 	if c.Dir == "" && c.Log != "memory" {
-		bad("dir: missing (only log: memory needs none)")
+		bad("dir: missing (required unless log is memory)")
 	}
 	for _, a := range c.clientAddrs() {
 		if _, _, err := net.SplitHostPort(a); err != nil {
@@ -203,14 +202,14 @@ func (c Config) check() error {
 		bad("raft: %w", err)
 	}
 	if !slices.Contains([]string{"wal", "bolt", "memory"}, c.Log) {
-		bad("log: %q is none of wal, bolt, memory", c.Log)
+		bad("log: %q is not one of wal, bolt, memory", c.Log)
 	}
 	if !slices.Contains([]string{"readindex", "lease", "local"}, c.Reads) {
-		bad("reads: %q is none of readindex, lease, local", c.Reads)
+		bad("reads: %q is not one of readindex, lease, local", c.Reads)
 	}
 	switch {
 	case !slices.Contains(lockModes, c.Lock):
-		bad("lock: %q is none of %s", c.Lock, strings.Join(lockModes, ", "))
+		bad("lock: %q is not one of %s", c.Lock, strings.Join(lockModes, ", "))
 	case c.Lock != lockSharded && c.LockShards != 0:
 		bad("lock_shards: lock is %s, and only %s has shards", c.Lock, lockSharded)
 	case c.Lock == lockSharded && (c.LockShards < 1 || c.LockShards > parts):
@@ -220,10 +219,10 @@ func (c Config) check() error {
 		bad("codec: %w", err)
 	}
 	if !slices.Contains([]string{"parallel", "first"}, c.LeaderWrite) {
-		bad("leader_write: %q is none of parallel, first", c.LeaderWrite)
+		bad("leader_write: %q is not one of parallel, first", c.LeaderWrite)
 	}
 	if hclog.LevelFromString(c.LogLevel) == hclog.NoLevel {
-		bad("log_level: %q is none of trace, debug, info, warn, error, off", c.LogLevel)
+		bad("log_level: %q is not one of trace, debug, info, warn, error, off", c.LogLevel)
 	}
 	if err := c.checkBug(); err != nil {
 		errs = append(errs, err)
@@ -240,7 +239,7 @@ func (c Config) checkPeers() (errs []error) {
 	seen := map[string]bool{}
 	for i, p := range c.Peers {
 		if p.ID == "" || p.Raft == "" || p.Client == "" {
-			errs = append(errs, fmt.Errorf("peers[%d]: id, raft and client are all needed", i))
+			errs = append(errs, fmt.Errorf("peers[%d]: id, raft and client are required", i))
 		}
 		for _, v := range []string{"id " + p.ID, "raft " + p.Raft} {
 			if seen[v] {

@@ -26,7 +26,7 @@ func TestABugMustBeAllowed(t *testing.T) {
 		{"none", false, ""},
 		{"double-apply", true, ""},
 		{"double-apply", false, "allow_bugs"},
-		{"typo", true, "none of"},
+		{"typo", true, "not one of"},
 	} {
 		err := Config{Bug: tt.bug, AllowBugs: tt.allow}.checkBug()
 		if (err != nil) != (tt.want != "") || err != nil && !strings.Contains(err.Error(), tt.want) {
@@ -118,7 +118,7 @@ func TestLockModesAreChecked(t *testing.T) {
 		{"sharded", 257, "lock_shards: 257 is not in 1..256"},
 		{"sharded", -1, "lock_shards: -1 is not in 1..256"},
 		{"rw", 4, "only sharded has shards"},
-		{"spin", 0, `lock: "spin" is none of global, rw, sharded, lockfree-read`},
+		{"spin", 0, `lock: "spin" is not one of global, rw, sharded, lockfree-read`},
 	} {
 		c, err := ParseConfig([]byte(goodConfig))
 		if err != nil {
@@ -145,7 +145,7 @@ func TestCodecsAreChecked(t *testing.T) {
 	}{
 		{"", 0, 0, ""},
 		{"avro", maxBloat, maxFields, ""},
-		{"yaml", 0, 0, `codec: "yaml" is none of binary, protobuf, json, xml, gob, msgpack, avro`},
+		{"yaml", 0, 0, `codec: "yaml" is not one of binary, protobuf, json, xml, gob, msgpack, avro`},
 		{"json", maxBloat + 1, 0, "codec_bloat: 1048577 is not in 0..1048576"},
 		{"json", 0, -1, "codec_fields: -1 is not in 0..1000"},
 	} {
@@ -173,6 +173,10 @@ func TestNodesShareCPUs(t *testing.T) {
 
 // TestANodeTakesItsShare: a program that is a node, and one that is told how much to take.
 func TestANodeTakesItsShare(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
 	const told = 3
 	for want, tune := range map[int]func(*Config){
 		share(runtime.NumCPU(), 3): nil,

@@ -37,7 +37,7 @@ func (c Config) checkLayout() error {
 	}
 	found, err := os.ReadDir(c.Dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("look at data directory: %w", err)
+		return fmt.Errorf("read data directory: %w", err)
 	}
 	for _, e := range found {
 		was := strings.TrimPrefix(e.Name(), shardsDir)
@@ -48,7 +48,7 @@ func (c Config) checkLayout() error {
 			continue
 		}
 		if was != strconv.Itoa(c.Shards) {
-			return fmt.Errorf("shards: configured are %d, but %s was started with %s", c.Shards, c.Dir, was)
+			return fmt.Errorf("shards: configured as %d, but %s was created with %s", c.Shards, c.Dir, was)
 		}
 	}
 	return nil

@@ -15,22 +15,19 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// Downstream is a cache, a server of the Redis protocol, that the node that leads
-// writes through to: what a write has made of its keys goes there once it is
-// committed and applied, before (sync) or after (async) its client has the answer.
+// Downstream configures a write-through cache that speaks the Redis protocol. The leader writes a key's new value to it
+// after applying the write, and before (sync) or after (async) replying to the client.
 //
-// It is no part of the replicated state: replicas apply alike whatever the cache
-// does, and Raft does not wait for it. The next entries are proposed meanwhile,
-// what they change goes there together, in the order of the log and in one pipeline
-// at a time. Keys are set to their values, so that trying again does no harm. A leader
-// that is deposed in the middle may write after its successor has: a cache, not a copy.
+// The cache is not part of the replicated state, and Raft does not wait for it. Updates are batched in log order, one
+// pipeline at a time, and set whole values, so retries are idempotent. A deposed leader may write after its successor,
+// so the cache can be stale.
 type Downstream struct {
 	Addr    string   `json:"addr"`               // host:port
-	Timeout Duration `json:"timeout,omitempty"`  // time limit for one attempt, connecting included; default 200ms
+	Timeout Duration `json:"timeout,omitempty"`  // timeout of one attempt, including the connect; default 200ms
 	Retries int      `json:"retries,omitempty"`  // attempts after the first; default none
-	Backoff Duration `json:"backoff,omitempty"`  // pause before the second attempt, then twice as long each time; default 20ms
-	OnError string   `json:"on_error,omitempty"` // answer to the client if all attempts fail: "fail" (default): -UNKNOWN downstream ...; "ignore": success
-	Mode    string   `json:"mode,omitempty"`     // "sync" (default): the answer waits for the cache; "async": it does not, and errors are ignored
+	Backoff Duration `json:"backoff,omitempty"`  // delay before the first retry, doubled each time; default 20ms
+	OnError string   `json:"on_error,omitempty"` // reply to the client if all attempts fail: "fail" (default): -UNKNOWN downstream ...; "ignore": success
+	Mode    string   `json:"mode,omitempty"`     // "sync" (default): the reply waits for the cache; "async": it does not, and errors are ignored
 }
 
 func (d Downstream) withDefaults() Downstream {
@@ -58,10 +55,10 @@ func (d Downstream) check() (errs []error) {
 		bad("backoff: %s is negative", d.Backoff)
 	}
 	if d.OnError != "fail" && d.OnError != "ignore" {
-		bad("on_error: %q is none of fail, ignore", d.OnError)
+		bad("on_error: %q is not one of fail, ignore", d.OnError)
 	}
 	if d.Mode != "sync" && d.Mode != "async" {
-		bad("mode: %q is none of sync, async", d.Mode)
+		bad("mode: %q is not one of sync, async", d.Mode)
 	}
 	return errs
 }
@@ -72,7 +69,7 @@ type downMeter struct {
 	took, wait                             histogram
 }
 
-// A through is what one group writes through.
+// A through is one group's write-through queue.
 type through struct {
 	Downstream
 	most  int           // commands that may wait

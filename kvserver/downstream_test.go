@@ -232,8 +232,8 @@ func TestDownstreamIsChecked(t *testing.T) {
 		{`{"addr":"10.0.0.9:1","timeout":"1us"}`, "downstream.timeout"},
 		{`{"addr":"10.0.0.9:1","retries":-1}`, "downstream.retries"},
 		{`{"addr":"10.0.0.9:1","backoff":"-1s"}`, "downstream.backoff"},
-		{`{"addr":"10.0.0.9:1","on_error":"panic"}`, `"panic" is none of fail, ignore`},
-		{`{"addr":"10.0.0.9:1","mode":"later"}`, `"later" is none of sync, async`},
+		{`{"addr":"10.0.0.9:1","on_error":"panic"}`, `"panic" is not one of fail, ignore`},
+		{`{"addr":"10.0.0.9:1","mode":"later"}`, `"later" is not one of sync, async`},
 		{`{"addr":"10.0.0.9:1","tiemout":"1s"}`, `unknown field "tiemout"`},
 	} {
 		c, err := ParseConfig([]byte(strings.Replace(goodConfig, "{", `{"downstream":`+tt.d+",", 1)))

@@ -172,7 +172,7 @@ func decodeCommands(b []byte, ops []op) ([]op, error) {
 	case r.Short:
 		return nil, binfmt.ErrShort
 	case len(r.Rest) > 0:
-		return nil, fmt.Errorf("entry has %d bytes too many", len(r.Rest))
+		return nil, fmt.Errorf("entry has %d trailing bytes", len(r.Rest))
 	}
 	return ops, nil
 }

@@ -13,11 +13,9 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// A front serves the Redis protocol. Every connection has a reader, which
-// parses commands, answers reads, starts writes and goes on reading, and a
-// writer, which answers those when they are done. A connection shared by many
-// clients would else carry one batch of writes at a time. Reads are quicker:
-// what comes in while one batch of them is under way makes the next.
+// A front serves the Redis protocol. Each connection has a reader goroutine, which parses commands, serves reads and
+// starts writes, and a writer goroutine, which replies to finished writes. So a shared connection can have several
+// batches of writes in flight. Reads that arrive during one batch form the next.
 type front struct {
 	c      Config
 	table  table

@@ -256,7 +256,7 @@ func query(from glance, o *op) result {
 	case opDBSize:
 		return number(from.size())
 	}
-	panic(fmt.Sprintf("kvserver: command kind %d has no meaning", o.kind))
+	panic(fmt.Sprintf("kvserver: unknown command kind %d", o.kind))
 }
 
 // read answers reads from the state as it is here and now, and says how long it

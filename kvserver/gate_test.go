@@ -125,6 +125,7 @@ func steady(c *Config) {
 // while answers to messages which it sent before are still on their way. When
 // they arrive, Raft's own VerifyLeader takes them for a proof of leadership.
 func TestReadIsNotServedByAnOldHeartbeat(t *testing.T) {
+	t.Parallel()
 	g := gates{}
 	k := startCluster(t, 3, steady, g.under)
 	old := k.leader()
@@ -221,6 +222,7 @@ func isError(reply string, words ...string) bool {
 
 // TestOutcomes follows writes into all the ways in which they can go wrong.
 func TestOutcomes(t *testing.T) {
+	t.Parallel()
 	g := gates{}
 	k := startCluster(t, 3, func(c *Config) {
 		c.Log = "memory"
@@ -253,6 +255,7 @@ func TestOutcomes(t *testing.T) {
 
 // TestExpiredWrites holds a leader's entry until the client's patience is over.
 func TestExpiredWrites(t *testing.T) {
+	t.Parallel()
 	g := gates{}
 	k := startCluster(t, 3, steady, g.under)
 	lead := k.leader()

@@ -20,12 +20,12 @@ type gcStorm struct {
 	limit   int64
 }
 
-// StormRequest asks for one; a heap of 0 ends it.
+// StormRequest starts a GC storm; a heap size of 0 ends it.
 type StormRequest struct {
 	HeapBytes  int64 `json:"heap_bytes"`
 	GOGC       int64 `json:"gogc"`
 	AllocPerS  int64 `json:"alloc_bytes_per_s"`
-	LimitBytes int64 `json:"limit_bytes"` // GOMEMLIMIT; 0 leaves it
+	LimitBytes int64 `json:"limit_bytes"` // GOMEMLIMIT; 0 keeps the current limit
 }
 
 const maxBallast = 64 << 30
@@ -37,7 +37,7 @@ func (g *gcStorm) serve(_ context.Context, in json.RawMessage) (any, error) {
 	}
 	if req.HeapBytes < 0 || req.HeapBytes > maxBallast || req.AllocPerS < 0 || req.LimitBytes < 0 ||
 		req.HeapBytes > 0 && (req.GOGC < 1 || req.GOGC > 10_000) {
-		return nil, fmt.Errorf("%w: heap_bytes must be in 0..%d, gogc in 1..10000, the others not negative", errBadRequest, int64(maxBallast))
+		return nil, fmt.Errorf("%w: heap_bytes must be in 0..%d, gogc in 1..10000, and the other fields not negative", errBadRequest, int64(maxBallast))
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -16,8 +16,7 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// A group is one Raft group as this node has it: a log, a state machine, and
-// what brings writes and reads to them.
+// A group is this node's member of one Raft group: log, state machine, and the write and read paths.
 type group struct {
 	c     Config // the node's, but for Dir, which is the group's
 	index int    // the shard, from 0
@@ -107,7 +106,7 @@ func (g *group) startRaft() error {
 	}
 	old, err := raft.HasExistingState(g.store.logs, g.store.stable, g.store.snaps)
 	if err != nil {
-		return fmt.Errorf("look for existing state: %w", err)
+		return fmt.Errorf("check for existing state: %w", err)
 	}
 	if g.fresh = !old; g.fresh {
 		if err := raft.BootstrapCluster(conf, g.store.logs, g.store.stable, g.store.snaps, g.trans, peers); err != nil {
@@ -175,7 +174,7 @@ func (g *group) checkMembers(want raft.Configuration) error {
 	slices.SortFunc(got, byID)
 	slices.SortFunc(want.Servers, byID)
 	if !slices.Equal(got, want.Servers) {
-		return fmt.Errorf("peers: configured are %v, but this cluster was started with %v", want.Servers, got)
+		return fmt.Errorf("peers: configured as %v, but this cluster was created with %v", want.Servers, got)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func bucketTop(i int) int64 {
 	return int64(uint64(i%8+9)<<e - 1)
 }
 
-// A Latency summarizes durations; quantiles are exact within an eighth.
+// A Latency summarizes durations; quantiles are accurate to within 12.5 %.
 type Latency struct {
 	Count  int64 `json:"count"`
 	SumNS  int64 `json:"sum_ns"`

@@ -104,7 +104,7 @@ func (g *group) handOver(ctx context.Context, term uint64, p Peer) error {
 		select {
 		case err := <-sent:
 			if err != nil {
-				return fmt.Errorf("ask %s to stand for election: %w", p.ID, err)
+				return fmt.Errorf("ask %s to start an election: %w", p.ID, err)
 			}
 		case <-ctx.Done():
 			return fmt.Errorf("wait for the election of %s: %w", p.ID, context.Cause(ctx))

@@ -10,26 +10,23 @@ import (
 	"time"
 )
 
-// LockRequest is all that a node's locks are to suffer; {} makes them healthy.
+// LockRequest lists all active lock faults of a node; the zero value heals them.
 type LockRequest struct {
 	Holds   []LockHold   `json:"holds,omitempty"`
 	Convoys []LockConvoy `json:"convoys,omitempty"`
 }
 
-// LockHold has turns hold their locks longer, as slow code under a lock would: once
-// in each turn (a run of entries that is applied, or of reads that are answered),
-// when it has the lock; in mode sharded, those of its first command.
+// LockHold extends lock hold times, as slow code under a lock would, once per critical section (a batch of applied
+// entries or of reads). In mode sharded it holds the locks of the batch's first command.
 type LockHold struct {
 	AddNS int64   `json:"add_ns"`
 	Which string  `json:"which"` // apply, read, both
-	Share float64 `json:"share"` // of the turns, in percent, evenly
-	Busy  bool    `json:"busy"`  // computing, else asleep as one who waits for a disk
+	Share float64 `json:"share"` // percentage of critical sections, evenly spread
+	Busy  bool    `json:"busy"`  // whether to spin instead of sleeping
 }
 
-// LockConvoy has 1 + Contenders tasks come for the lock together once in each
-// period, and each keep it for so long, as background tasks that scan the state
-// would. In mode sharded each goes from lock to lock and is as long at all of them
-// together; in mode lockfree-read they keep out only who applies.
+// LockConvoy makes 1 + Contenders tasks contend for the lock once per period, like background scans of the state. In
+// mode sharded each task's hold time is split over all locks; in mode lockfree-read only applying is blocked.
 type LockConvoy struct {
 	HoldNS     int64 `json:"hold_ns"`
 	PeriodNS   int64 `json:"period_ns"`
@@ -50,7 +47,7 @@ func (r LockRequest) check(mode string) error {
 		case h.AddNS <= 0 || h.AddNS > int64(maxLockTime):
 			return fmt.Errorf("%w: add_ns must be in 1..%d", errBadRequest, int64(maxLockTime))
 		case h.Which != "apply" && h.Which != "read" && h.Which != "both":
-			return fmt.Errorf("%w: which is %q, none of apply, read, both", errBadRequest, h.Which)
+			return fmt.Errorf("%w: which: %q is not one of apply, read, both", errBadRequest, h.Which)
 		case !(h.Share > 0 && h.Share <= 100):
 			return fmt.Errorf("%w: share must be above 0 and at most 100", errBadRequest)
 		case mode == lockFree && h.Which != "apply":

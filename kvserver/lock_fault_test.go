@@ -58,7 +58,11 @@ func TestHeldLocksCostWhatWasAsked(t *testing.T) {
 				if got := quickest(c, 3, "SET", "k", "v"); (got >= add) != tt.write {
 					t.Errorf("a write took %v", got)
 				}
-				if got := quickest(c, 20, "GET", "k"); (got >= add) != tt.read {
+				reads := 20 // one of them must be fast despite noise
+				if tt.read {
+					reads = 3
+				}
+				if got := quickest(c, reads, "GET", "k"); (got >= add) != tt.read {
 					t.Errorf("a read took %v", got)
 				}
 				var m Metrics
@@ -161,7 +165,7 @@ func TestLockRequestsAreChecked(t *testing.T) {
 	}{
 		{LockRequest{Holds: []LockHold{{AddNS: 0, Which: "apply", Share: 100}}}, "add_ns"},
 		{LockRequest{Holds: []LockHold{{AddNS: 1 << 50, Which: "apply", Share: 100}}}, "add_ns"},
-		{LockRequest{Holds: []LockHold{{AddNS: ms, Which: "all", Share: 100}}}, "none of apply, read, both"},
+		{LockRequest{Holds: []LockHold{{AddNS: ms, Which: "all", Share: 100}}}, "not one of apply, read, both"},
 		{LockRequest{Holds: []LockHold{{AddNS: ms, Which: "read", Share: 0}}}, "share"},
 		{LockRequest{Convoys: []LockConvoy{{HoldNS: ms}}}, "period_ns"},
 		{LockRequest{Convoys: []LockConvoy{{HoldNS: ms, PeriodNS: 10 * ms, Contenders: -1}}}, "contenders"},

@@ -75,7 +75,7 @@ func (w *lockWatch) run(ctx context.Context, node string, log hclog.Logger) erro
 		}
 		last = time.Now()
 		if err := w.dump(node, d); err != nil {
-			log.Warn("write goroutines down", "error", err)
+			log.Warn("dump goroutines", "error", err)
 		}
 	}
 }
@@ -100,11 +100,10 @@ func (w *lockWatch) dump(node string, waited time.Duration) error {
 	return nil
 }
 
-// ProfileRequest sets how much of contention the runtime writes down, for
-// /debug/pprof/mutex and /debug/pprof/block.
+// ProfileRequest sets the sampling rates of /debug/pprof/mutex and /debug/pprof/block.
 type ProfileRequest struct {
-	MutexFraction int   `json:"mutex_fraction"` // one in so many events of contention; 0: none
-	BlockNS       int64 `json:"block_ns"`       // one event for so much time spent blocked; 0: none
+	MutexFraction int   `json:"mutex_fraction"` // samples one in this many contention events; 0 disables it
+	BlockNS       int64 `json:"block_ns"`       // blocked time per sample; 0 disables it
 }
 
 func (r ProfileRequest) set() {

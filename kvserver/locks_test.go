@@ -41,6 +41,7 @@ func entryOf(index uint64, ops ...op) *raft.Log {
 // TestLockModesAgree has state machines of all modes do the same, with many keys
 // and few, deletes, sessions and snapshots on the way: they must end in one state.
 func TestLockModesAgree(t *testing.T) {
+	t.Parallel()
 	rng := rand.New(rand.NewPCG(3, 9))
 	key := func() string { return "k" + strconv.Itoa(rng.IntN(700)) }
 	var entries []*raft.Log

@@ -10,22 +10,20 @@ import (
 	"brownout/kvserver/internal/logstore"
 )
 
-// A LogTail reads what nodes with log: wal append to their logs, from the files
-// alone, while nodes write them. It needs nothing of the nodes.
+// A LogTail follows the WAL files of a running node, without contacting the node.
 type LogTail struct {
 	dir  string
 	read map[string]int64 // by file: up to here, the end of a commit
 }
 
-// TailLog follows all logs below a node's data directory, from their very start.
+// TailLog follows all logs below a node's data directory from their start.
 func TailLog(dir string) *LogTail { return &LogTail{dir, map[string]int64{}} }
 
-// ErrNoLog says that there is no file of a wal.
-var ErrNoLog = errors.New("no wal")
+// ErrNoLog reports that there is no WAL file.
+var ErrNoLog = errors.New("no WAL")
 
-// Next calls each for every entry of commands that was appended since the last
-// call. Entries may appear twice if a node wrote them twice, as followers do
-// whose leader was replaced. An entry is valid until each returns.
+// Next calls each for every command entry appended since the last call; the entry is valid until each returns. An entry
+// may appear twice if a follower rewrote it after a leader change.
 func (t *LogTail) Next(each func(entry []byte)) error {
 	var files []string
 	err := filepath.WalkDir(t.dir, func(path string, e fs.DirEntry, err error) error {
@@ -39,7 +37,7 @@ func (t *LogTail) Next(each func(entry []byte)) error {
 	})
 	switch {
 	case err != nil:
-		return fmt.Errorf("look for a wal: %w", err)
+		return fmt.Errorf("find WAL files: %w", err)
 	case files == nil:
 		return fmt.Errorf("%s: %w", t.dir, ErrNoLog)
 	}
@@ -53,7 +51,7 @@ func (t *LogTail) Next(each func(entry []byte)) error {
 	return nil
 }
 
-// An EntryForm is what one can see of an entry.
+// An EntryForm describes an entry's encoding and size.
 type EntryForm struct {
 	Codec           string
 	Commands, Bytes int
@@ -71,7 +69,7 @@ func ReadEntry(entry []byte) (EntryForm, error) {
 	return EntryForm{c.name, len(ops), len(entry), ops}, err
 }
 
-// As returns the bytes that the commands of the entry take in another form.
+// As returns the entry's size in bytes in another encoding.
 func (e EntryForm) As(codec string, bloat, fields int) (int, error) {
 	c, err := newCoding(codec, bloat, fields)
 	if err != nil {

@@ -9,85 +9,84 @@ import (
 	"time"
 )
 
-// Metrics is the answer to GET /metrics. Counters run from the process' start.
+// Metrics is the response to GET /metrics. Counters start at 0 with the process.
 type Metrics struct {
-	AtNS     int64 `json:"at_ns"` // CLOCK_REALTIME, Unix
+	AtNS     int64 `json:"at_ns"` // Unix time (CLOCK_REALTIME)
 	UptimeNS int64 `json:"uptime_ns"`
 
 	Clients  int64  `json:"clients"`
-	Commands uint64 `json:"commands"` // received from clients
-	Failures uint64 `json:"failures"` // answered with an error
+	Commands uint64 `json:"commands"` // commands received from clients
+	Failures uint64 `json:"failures"` // commands that returned an error
 
-	Entries       uint64  `json:"entries"`        // proposed here and committed
-	EntryCommands uint64  `json:"entry_commands"` // commands in them
+	Entries       uint64  `json:"entries"`        // entries proposed by this node and committed
+	EntryCommands uint64  `json:"entry_commands"` // commands in those entries
 	Queued        int     `json:"queued"`         // writes waiting
-	Commit        Latency `json:"commit"`         // an entry, from proposing to applied
+	Commit        Latency `json:"commit"`         // latency of an entry, from proposal to apply
 
-	Store        Latency `json:"store"` // writing entries to the log, fsync included
+	Store        Latency `json:"store"` // latency of log appends, including fsync
 	StoreEntries uint64  `json:"store_entries"`
 	StoreBytes   uint64  `json:"store_bytes"`
 
 	ReadsConfirmed uint64  `json:"reads_confirmed"`
-	ReadRounds     uint64  `json:"read_rounds"` // heartbeats sent for them
-	ReadWait       Latency `json:"read_wait"`   // a read, from arrival to confirmation
+	ReadRounds     uint64  `json:"read_rounds"` // heartbeats sent to confirm reads
+	ReadWait       Latency `json:"read_wait"`   // latency of a read, from arrival to confirmation
 
 	PeerRPCs   uint64  `json:"peer_rpcs"` // heartbeats and unpipelined entries
 	PeerFailed uint64  `json:"peer_failed"`
 	PeerRTT    Latency `json:"peer_rtt"`
 	SentAhead  uint64  `json:"sent_ahead"`  // messages with entries sent before they were in the leader's own log
-	AheadAsked uint64  `json:"ahead_asked"` // of these, those whose answers were of use
+	AheadAsked uint64  `json:"ahead_asked"` // those messages whose responses Raft used
 
 	Codec Codec `json:"codec"`
 	Locks Locks `json:"locks"`
 
 	Downstream *DownstreamMetrics `json:"downstream,omitempty"`
 
-	Raft    map[string]string `json:"raft"`             // of shard 0; the others' are in Shards
-	Shards  []ShardMetrics    `json:"shards,omitempty"` // if there are several; the sums are above
+	Raft    map[string]string `json:"raft"`             // Raft statistics of shard 0; see Shards for the others
+	Shards  []ShardMetrics    `json:"shards,omitempty"` // metrics per shard, if there are several; the fields above are sums
 	Runtime Runtime           `json:"runtime"`
 }
 
-// DownstreamMetrics counts commands that went, or were to go, downstream.
+// DownstreamMetrics counts the commands for the write-through cache.
 type DownstreamMetrics struct {
-	Queued  int     `json:"queued"`  // they wait, or are under way
-	Writes  uint64  `json:"writes"`  // done
-	Failed  uint64  `json:"failed"`  // not done, or nobody knows
-	Dropped uint64  `json:"dropped"` // of these, for want of room in the queue
-	Retried uint64  `json:"retried"` // attempts after the first, of many commands each
-	Late    uint64  `json:"late"`    // attempts that were given up at the end of their timeout
-	Took    Latency `json:"took"`    // an attempt
-	Wait    Latency `json:"wait"`    // what one entry changed, from applied to done or failed
+	Queued  int     `json:"queued"`  // commands queued or in flight
+	Writes  uint64  `json:"writes"`  // commands completed
+	Failed  uint64  `json:"failed"`  // commands that failed or have an unknown outcome
+	Dropped uint64  `json:"dropped"` // failed commands that were dropped because the queue was full
+	Retried uint64  `json:"retried"` // retries, each of a batch of commands
+	Late    uint64  `json:"late"`    // attempts that timed out
+	Took    Latency `json:"took"`    // latency of one attempt
+	Wait    Latency `json:"wait"`    // latency from applying an entry until its cache update ended
 }
 
-// Locks says what a node's locks cost. A turn is a run of entries that is
-// applied, or of reads that are answered. Of reads, only some are timed, and
-// counted for all; in mode lockfree-read they take no lock.
+// Locks holds lock wait and hold times per critical section (a batch of applied entries or of reads). Reads are sampled
+// and scaled up; in mode lockfree-read they take no lock.
 type Locks struct {
 	Mode      string  `json:"mode"`
 	Shards    int     `json:"shards,omitempty"`
-	ApplyWait Latency `json:"apply_wait"` // of a turn of applying, for locks
-	ApplyHold Latency `json:"apply_hold"` // the rest of it
+	ApplyWait Latency `json:"apply_wait"` // lock wait time when applying
+	ApplyHold Latency `json:"apply_hold"` // lock hold time when applying
 	ReadWait  Latency `json:"read_wait"`
 	ReadHold  Latency `json:"read_hold"`
 }
 
-// Codec says what coding entries costs. Encoding is a leader's, decoding everybody's.
+// Codec holds the cost of serializing entries. The leader encodes, and every node decodes.
 type Codec struct {
-	Name       string `json:"name"`        // in force for what is proposed here
-	BloatBytes int    `json:"bloat_bytes"` // of padding in each command
-	Fields     int    `json:"fields"`      // that it carries in vain
+	Name       string `json:"name"`        // active codec for this node's proposals
+	BloatBytes int    `json:"bloat_bytes"` // padding per command
+	Fields     int    `json:"fields"`      // unused fields per command
 	Encode     Coding `json:"encode"`
 	Decode     Coding `json:"decode"`
 }
 
-// Coding sums up entries that were encoded, or decoded.
+// Coding summarizes encoded or decoded entries.
 type Coding struct {
-	Entry    Latency `json:"entry"` // one event for each entry
+	Entry    Latency `json:"entry"` // latency per entry
 	Commands uint64  `json:"commands"`
-	Bytes    uint64  `json:"bytes"` // of encoded entries
+	Bytes    uint64  `json:"bytes"` // size of the encoded entries
 }
 
-// ShardMetrics are those of one shard, with the meaning they have in Metrics.
+// ShardMetrics holds the [Metrics] of one shard.
 type ShardMetrics struct {
 	Entries       uint64            `json:"entries"`
 	EntryCommands uint64            `json:"entry_commands"`
@@ -98,30 +97,30 @@ type ShardMetrics struct {
 	Raft          map[string]string `json:"raft"`
 }
 
-// Runtime is what the Go runtime says of itself (runtime/metrics).
+// Runtime holds the Go runtime's metrics (runtime/metrics).
 type Runtime struct {
-	Procs        int      `json:"procs"` // threads that may run Go code at once: GOMAXPROCS
+	Procs        int      `json:"procs"` // GOMAXPROCS
 	Goroutines   uint64   `json:"goroutines"`
 	HeapBytes    uint64   `json:"heap_bytes"` // live objects and unswept garbage
-	LiveBytes    uint64   `json:"live_bytes"` // what the last collection found alive, with all that was made while it marked
-	ScanBytes    uint64   `json:"scan_bytes"` // what the last collection followed for pointers, and such memory made since
+	LiveBytes    uint64   `json:"live_bytes"` // live heap at the last GC, including allocations during marking
+	ScanBytes    uint64   `json:"scan_bytes"` // heap scanned for pointers by the last GC, plus such memory allocated since
 	TotalBytes   uint64   `json:"total_bytes"`
 	GCCycles     uint64   `json:"gc_cycles"`
 	MutexWaitNS  int64    `json:"mutex_wait_ns"`
-	GCPauses     RuntimeH `json:"gc_pauses"`     // stop-the-world for the collector
-	OtherPauses  RuntimeH `json:"other_pauses"`  // and for anything else
-	SchedLatency RuntimeH `json:"sched_latency"` // goroutines, from runnable to running
+	GCPauses     RuntimeH `json:"gc_pauses"`     // stop-the-world pauses for GC
+	OtherPauses  RuntimeH `json:"other_pauses"`  // other stop-the-world pauses
+	SchedLatency RuntimeH `json:"sched_latency"` // time from runnable to running
 	GCCPUNS      int64    `json:"gc_cpu_ns"`
-	GCAssistNS   int64    `json:"gc_assist_ns"` // of this, what goroutines did that allocated meanwhile
-	AllocBytes   uint64   `json:"alloc_bytes"`  // ever allocated on the heap
+	GCAssistNS   int64    `json:"gc_assist_ns"` // part of the GC's CPU time spent in mutator assists
+	AllocBytes   uint64   `json:"alloc_bytes"`  // cumulative heap allocations
 	Runnable     uint64   `json:"runnable"`     // goroutines that wait for a CPU
 	GOGC         uint64   `json:"gogc"`
 }
 
-// A RuntimeH is a histogram of the runtime's. Quantiles are upper ends of buckets.
+// A RuntimeH summarizes a runtime histogram. Quantiles are upper bucket bounds.
 type RuntimeH struct {
 	Count uint64 `json:"count"`
-	SumNS int64  `json:"sum_ns"` // from the middles of buckets
+	SumNS int64  `json:"sum_ns"` // estimated from bucket midpoints
 	P50NS int64  `json:"p50_ns"`
 	P99NS int64  `json:"p99_ns"`
 	MaxNS int64  `json:"max_ns"`

@@ -13,8 +13,7 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// A call carries the commands of a run through the proposer or the confirmer
-// and is answered as a whole. It is used again and again.
+// A call carries a batch of commands through the proposer or the confirmer. It completes as a whole and is reused.
 type call struct {
 	ops    []op
 	shards []uint8 // of each
@@ -83,9 +82,8 @@ func (s slot) pass(r result, at passage) {
 	}
 }
 
-// A proposer turns the writes of all connections into Raft entries: whatever
-// waits when the last entry is done makes the next one. One entry is in flight
-// at a time; with more, entries get smaller and the sum slower.
+// A proposer batches the writes of all connections into Raft entries: writes that queue up during one entry form the
+// next. Only one entry is in flight, since more make batches smaller and lower the throughput.
 type proposer struct {
 	raft     *raft.Raft
 	limits   Config

@@ -53,17 +53,16 @@ import (
 // the term before the role, so a leader's role between two equal terms belongs to
 // that term.
 //
-// A node's term never decreases because only Raft's main loop ever sets it, for
-// which [besideLoop] sees: the library's own way past the main loop could set it back.
-// What is accepted beside the main loop is accepted in the term it says, which is
-// all that (2) needs.
+// A node's term never decreases because only Raft's main loop ever sets it: the transport does not use the
+// library's heartbeat handler, which could set it back. The transport's own fast path accepts a heartbeat only in the
+// term that it names, which is all that (2) needs.
 //
 // # Lease
 //
 // In mode "lease" a read is served at once if a quorum has accepted a message
 // sent within the last Config.Lease: a follower whose main loop has taken it
 // neither votes for another nor stands for election until Heartbeat ≥ Lease after
-// it, nor does it after a restart (see abstention). This assumes
+// it, nor does it after a restart (see voteEmbargo in package transport). This assumes
 //
 //   - that the nodes' clocks run at the same rate. A clock that is told to be wrong
 //     (see wallClock) does to leases what wall clocks do;

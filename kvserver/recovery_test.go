@@ -13,6 +13,10 @@ import (
 // load, again and again, and looks for every write that was acknowledged. A
 // killed leader's followers may have entries that were not in its own log.
 func TestKillLosesNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("restarts processes and waits for elections")
+	}
+	t.Parallel()
 	for _, tt := range []struct {
 		log    string
 		leader bool // only it is killed
@@ -106,17 +110,21 @@ func (k *testCluster) writeUntilKilled(round int, d time.Duration, leader bool) 
 }
 
 func TestLaggingFollowerGetsASnapshot(t *testing.T) {
+	if testing.Short() {
+		t.Skip("writes megabytes with fsync")
+	}
+	t.Parallel()
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run("log "+log, func(t *testing.T) {
 			// The wal forgets whole segments only, so the entries must fill some.
 			k := startCluster(t, 3, func(c *Config) { c.Log, c.TrailingLogs, c.SegmentBytes = log, 10, 1<<20 }, nil)
-			padding := strings.Repeat("x", 20_000)
+			padding := strings.Repeat("x", 40_000)
 			lead := k.leader()
 			behind := (lead + 1) % 3
 			k.stop(behind)
 			c := k.dial(lead)
 			c.must("(integer) 0", "SESSION", "s")
-			for i := range 200 {
+			for i := range 100 {
 				c.must("OK", "SET", fmt.Sprint("k", i%50), fmt.Sprint(i, " ", padding))
 			}
 			c.must("(integer) 1", "ONCE", "s", "1", "APPEND", "once", "x")
@@ -144,12 +152,13 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 			c = k.dial(behind)
 			c.must("(integer) 1", "ONCE", "s", "1", "APPEND", "once", "x")
 			c.must(`"x"`, "GET", "once")
-			c.must(fmt.Sprintf("%q", "199 "+padding), "GET", "k49")
+			c.must(fmt.Sprintf("%q", "99 "+padding), "GET", "k49")
 		})
 	}
 }
 
 func TestRestartKeepsEverything(t *testing.T) {
+	t.Parallel()
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run("log "+log, func(t *testing.T) {
 			k := startCluster(t, 3, func(c *Config) { c.Log, c.Heartbeat = log, Duration(200*time.Millisecond) }, nil)

@@ -18,7 +18,7 @@ type step struct {
 	bytes int    // of its arguments
 }
 
-// A spec is one word of the protocol.
+// A spec describes one command of the protocol.
 type spec struct {
 	name    string
 	arity   int // Redis' convention: arguments with the name; negative means at least

@@ -28,10 +28,8 @@ type protocolError string
 
 func (e protocolError) Error() string { return "Protocol error: " + string(e) }
 
-// A respReader reads commands: arrays of bulk strings, or lines of words.
-//
-// What next returns points into the reader's chunk and stays as it is until the
-// next fill, or, after pin, for ever: then the reader goes on in a new chunk.
+// A respReader reads commands: arrays of bulk strings, or inline commands. The result of next points into the reader's
+// buffer and is valid until the next fill, or permanently after pin.
 type respReader struct {
 	r      io.Reader
 	buf    []byte // read and not yet given up

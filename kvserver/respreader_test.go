@@ -31,6 +31,7 @@ func readAll(r *respReader) (commands []string, err error) {
 }
 
 func TestReadCommands(t *testing.T) {
+	t.Parallel()
 	long := strings.Repeat("x", maxLine+2)
 	for _, tt := range []struct {
 		name, in string

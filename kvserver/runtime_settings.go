@@ -49,10 +49,9 @@ func (s *codecState) set(codec string) error {
 	return s.apply()
 }
 
-// A Collector is how the garbage collector is set. In a request, 0 leaves a setting as
-// it is.
+// A Collector holds the GC settings. In a request, 0 leaves a setting unchanged.
 type Collector struct {
-	GOGC        int64 `json:"gogc"`         // -1: off
+	GOGC        int64 `json:"gogc"`         // GOGC; -1 disables the GC
 	MemoryBytes int64 `json:"memory_bytes"` // GOMEMLIMIT
 }
 

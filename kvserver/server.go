@@ -28,8 +28,8 @@ func Main(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	fs.SetOutput(stderr)
 	path := fs.String("config", "", "JSON configuration `file`")
 	check := fs.Bool("check", false, "only check the configuration")
-	bug := fs.String("bug", "", "plant a `bug`, of "+strings.Join(Bugs, ", "))
-	allow := fs.Bool("allow-bugs", false, "this is an experiment about bugs")
+	bug := fs.String("bug", "", "plant a `bug`: one of "+strings.Join(Bugs, ", "))
+	allow := fs.Bool("allow-bugs", false, "allow planted bugs")
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
@@ -57,8 +57,7 @@ func Main(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	return Run(ctx, c, stderr)
 }
 
-// Run serves as one node until ctx ends or something it cannot do without
-// fails, and logs to logTo. When it returns, everything is closed.
+// Run serves as one node until ctx ends or a fatal error occurs. It logs to logTo and closes everything it opened.
 func Run(ctx context.Context, c Config, logTo io.Writer) error {
 	c, err := c.withDefaults()
 	if err != nil {
@@ -71,7 +70,7 @@ func Run(ctx context.Context, c Config, logTo io.Writer) error {
 	return s.run(ctx)
 }
 
-// A server is one node: a front for clients, and behind it the groups.
+// A server is one node: a client front end and its Raft groups.
 type server struct {
 	c       Config
 	log     hclog.Logger
@@ -173,7 +172,7 @@ func (s *server) listen() error {
 		return fmt.Errorf("remove old admin socket: %w", err)
 	}
 	if err := os.MkdirAll(filepath.Dir(s.c.Admin), 0o755); err != nil {
-		return fmt.Errorf("make directory of admin socket: %w", err)
+		return fmt.Errorf("create directory of admin socket: %w", err)
 	}
 	ln, err := net.Listen("unix", s.c.Admin)
 	if err != nil {

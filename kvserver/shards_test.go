@@ -70,6 +70,7 @@ func keyOf(shard, shards, i int) string {
 }
 
 func TestShards(t *testing.T) {
+	t.Parallel()
 	const shards = 4
 	k := startSharded(t, 3, shards, nil)
 	var at [shards]int
@@ -184,6 +185,10 @@ func TestShards(t *testing.T) {
 
 // TestShardsGoOn stops a node: its shards find other leaders, and the others' leaders stay.
 func TestShardsGoOn(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for elections")
+	}
+	t.Parallel()
 	const shards = 4
 	k := startSharded(t, 3, shards, func(c *Config) {
 		c.Heartbeat, c.SnapshotThreshold, c.SnapshotInterval, c.TrailingLogs = Duration(2*time.Second), 50, Duration(50*time.Millisecond), 10
@@ -204,7 +209,7 @@ func TestShardsGoOn(t *testing.T) {
 			for i := range 40 {
 				c.must("OK", "SET", keyOf(shard, shards, i), value)
 			}
-			for range 100 { // enough for a snapshot
+			for range 15 { // with the 40 above, enough for a snapshot
 				c.must("(integer) 1", "DEL", keyOf(shard, shards, 0))
 				c.must("OK", "SET", keyOf(shard, shards, 0), value)
 			}
@@ -289,6 +294,7 @@ func TestShardsDoNotWaitForEachOther(t *testing.T) {
 }
 
 func TestShardCountIsForLife(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct{ before, after int }{{1, 2}, {2, 1}, {3, 4}} {
 		conf := testConfigs(t, 1, func(c *Config) { c.Shards = tt.before })[0]
 		run := func(shards int) error {
@@ -309,7 +315,7 @@ func TestShardCountIsForLife(t *testing.T) {
 		if err := run(tt.before); err != nil {
 			t.Fatal(err)
 		}
-		if err := run(tt.after); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("shards: configured are %d, but", tt.after)) {
+		if err := run(tt.after); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("shards: configured as %d, but", tt.after)) {
 			t.Errorf("start with %d shards after %d = %v, want a refusal", tt.after, tt.before, err)
 		}
 		if err := run(tt.before); err != nil {
@@ -325,6 +331,10 @@ func TestShardCountIsForLife(t *testing.T) {
 
 // TestShardsWithoutLeader: a client that were not told of a shard would have to ask again to find it.
 func TestShardsWithoutLeader(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for election timeouts")
+	}
+	t.Parallel()
 	for _, shards := range []int{1, 2} {
 		k := startSharded(t, 3, shards, func(c *Config) { c.Log = "memory" })
 		k.stop(0)

@@ -109,7 +109,7 @@ func (f *fsm) load(from io.Reader) error {
 		return fmt.Errorf("checksum is %x, want %08x", got, want)
 	}
 	if _, err := r.r.ReadByte(); err != io.EOF {
-		return errors.New("something follows the checksum")
+		return errors.New("unexpected data after the checksum")
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (r *streamReader) take(n int) []byte {
 		return b
 	}
 	if _, err := io.ReadFull(r.r, b); err != nil {
-		r.err = fmt.Errorf("snapshot is cut short: %w", err)
+		r.err = fmt.Errorf("snapshot is truncated: %w", err)
 	}
 	r.sum.Write(b)
 	return b
@@ -148,7 +148,7 @@ func (r *streamReader) uvarint() uint64 {
 	}
 	v, err := binary.ReadUvarint(r)
 	if err != nil {
-		r.err = fmt.Errorf("snapshot is cut short: %w", err)
+		r.err = fmt.Errorf("snapshot is truncated: %w", err)
 	}
 	return v
 }
@@ -165,7 +165,7 @@ func (r *streamReader) varint() int64 {
 func (r *streamReader) bytes(most int) []byte {
 	n := r.uvarint()
 	if n > uint64(most) {
-		r.err = errors.Join(r.err, fmt.Errorf("snapshot holds a string of %d bytes, at most %d are possible", n, most))
+		r.err = errors.Join(r.err, fmt.Errorf("snapshot holds a string of %d bytes; the maximum is %d", n, most))
 		return nil
 	}
 	return r.take(int(n))

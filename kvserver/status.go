@@ -13,35 +13,34 @@ import (
 	"brownout/kvserver/slots"
 )
 
-// A Status is the answer to GET /status. Where there are several shards, what
-// it says of one is said of shard 0, but Keys, Won and Lost are sums.
+// A Status is the response to GET /status. With several shards it describes shard 0, but Keys, Won and Lost are sums.
 type Status struct {
 	ID string `json:"id"`
 	GroupStatus
-	Shards     []ShardStatus `json:"shards,omitempty"` // if there are several
+	Shards     []ShardStatus `json:"shards,omitempty"` // status per shard, if there are several
 	Log        string        `json:"log"`
 	Reads      string        `json:"reads"`
 	Lock       string        `json:"lock"`
-	LockShards int           `json:"lock_shards,omitempty"` // of mode sharded
+	LockShards int           `json:"lock_shards,omitempty"` // number of locks in mode sharded
 	Peers      []Peer        `json:"peers"`
 	UptimeNS   int64         `json:"uptime_ns"`
 	Go         string        `json:"go"`
 }
 
-// A GroupStatus is what a node says of one Raft group.
+// A GroupStatus is a node's view of one Raft group.
 type GroupStatus struct {
 	Role         string `json:"role"` // leader, follower, candidate, shutdown
 	Term         uint64 `json:"term"`
-	Leader       string `json:"leader"`        // id, "" if none is known
-	LeaderClient string `json:"leader_client"` // where clients reach it
-	Readable     bool   `json:"readable"`      // leader, and the barrier of its term is applied
+	Leader       string `json:"leader"`        // the leader's id; "" if unknown
+	LeaderClient string `json:"leader_client"` // the leader's client address
+	Readable     bool   `json:"readable"`      // whether this node leads and has applied its term's barrier
 	Commit       uint64 `json:"commit"`
-	Applied      uint64 `json:"applied"` // of Raft; entries of commands and of Raft itself
+	Applied      uint64 `json:"applied"` // Raft's applied index, which includes Raft's own entries
 	LastIndex    uint64 `json:"last_index"`
 	Snapshot     uint64 `json:"snapshot"` // index of the last snapshot
 	Keys         int    `json:"keys"`
 	Won          int    `json:"won"`  // how often this process became leader
-	Lost         int    `json:"lost"` // and ceased to be
+	Lost         int    `json:"lost"` // how often it lost leadership
 }
 
 // A ShardStatus is a GroupStatus with the shard's slots.
@@ -88,15 +87,14 @@ func (g *group) status() GroupStatus {
 	return st
 }
 
-// A StateHash is the answer to GET /statehash: equal on replicas that applied
-// the same commands.
+// A StateHash is the response to GET /statehash. It is equal on replicas that applied the same commands.
 type StateHash struct {
-	Applied uint64      `json:"applied"` // last entry that holds commands; of several shards, the sum
-	SHA256  string      `json:"sha256"`  // of the state; of several shards, of their digests
+	Applied uint64      `json:"applied"` // index of the last command entry, summed over shards
+	SHA256  string      `json:"sha256"`  // digest of the state, or of the shards' digests
 	Shards  []ShardHash `json:"shards,omitempty"`
 }
 
-// A ShardHash is the state of one of several shards.
+// A ShardHash is the digest of one of several shards.
 type ShardHash struct {
 	Applied uint64 `json:"applied"`
 	SHA256  string `json:"sha256"`

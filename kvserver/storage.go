@@ -49,8 +49,7 @@ func openStorage(c Config, log hclog.Logger, notes *stages.Recorder, between fun
 	return s, nil
 }
 
-// A meteredLog measures what storing entries costs: encoding, writing and,
-// where the store is durable, waiting for the disk.
+// A meteredLog measures the latency of log appends: encoding, write and fsync.
 type meteredLog struct {
 	raft.LogStore
 	before         func([]*raft.Log) // if not nil, gets what is about to be stored

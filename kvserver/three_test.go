@@ -6,6 +6,7 @@ import (
 )
 
 func TestThreeNodes(t *testing.T) {
+	t.Parallel()
 	for _, log := range []string{"wal", "bolt", "memory"} {
 		t.Run("writes are replicated with log "+log, func(t *testing.T) {
 			k := startCluster(t, 3, func(c *Config) { c.Log = log }, nil)

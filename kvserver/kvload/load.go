@@ -1,8 +1,5 @@
-// Package kvload drives a server of the Redis protocol as hard as it can with
-// little CPU of its own, since both often share a machine. Its clients are a
-// closed loop: each sends its next command when it has the reply to the last.
-// That measures the most that a server can do, and says little about how long
-// clients of the world would wait; for that there is internal/workload.
+// Package kvload is a closed-loop load generator for the Redis protocol that uses little CPU. It measures maximum
+// throughput; for latency under an open-loop load, use internal/workload.
 package kvload
 
 import (
@@ -18,25 +15,25 @@ import (
 	"time"
 )
 
-// A Spec says what to do.
+// A Spec describes a load.
 type Spec struct {
-	Conns   []net.Conn                       // the clients are spread over them; a connection carries the commands of its clients as a pipeline
-	Clients int                              // at least one on each connection
+	Conns   []net.Conn                       // connections; each pipelines the commands of its clients
+	Clients int                              // number of clients; at least one per connection
 	Command func(buf []byte, i int64) []byte // appends command i to buf
-	Want    string                           // how every reply must begin, as in "+OK" or "$256"; if empty, with anything but an error
-	Count   int64                            // commands; 0: until Warm and Time have gone by
-	Warm    time.Duration                    // not counted
+	Want    string                           // required prefix of every reply, such as "+OK"; if empty, any reply but an error
+	Count   int64                            // number of commands; 0 runs for Warm plus Time
+	Warm    time.Duration                    // warm-up time, which is not measured
 	Time    time.Duration
 }
 
-// A Result is what came of it.
+// A Result holds a load's measurements.
 type Result struct {
 	Ops     int64
 	Elapsed time.Duration
 	took    []time.Duration // ascending
 }
 
-// PerSecond is the throughput.
+// PerSecond returns the throughput.
 func (r Result) PerSecond() float64 { return float64(r.Ops) / r.Elapsed.Seconds() }
 
 // Quantile returns a latency, with q in 0..1.
@@ -47,7 +44,7 @@ func (r Result) Quantile(q float64) time.Duration {
 	return r.took[int(q*float64(len(r.took)-1))]
 }
 
-// NewResult is for loads that are made otherwise.
+// NewResult returns the Result of a load that [Run] did not generate.
 func NewResult(elapsed time.Duration, took ...[]time.Duration) Result {
 	all := slices.Concat(took...)
 	slices.Sort(all)
@@ -74,7 +71,7 @@ func Close(conns []net.Conn) {
 	}
 }
 
-// Append appends a command in the protocol's form.
+// Append appends a command in RESP encoding.
 func Append(b []byte, words ...string) []byte {
 	b = append(strconv.AppendInt(append(b, '*'), int64(len(words)), 10), "\r\n"...)
 	for _, w := range words {

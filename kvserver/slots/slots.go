@@ -1,25 +1,20 @@
-// Package slots says which shard a key belongs to. It is arithmetic alone, for
-// whoever has to know that of a cluster: the nodes, their clients, and those who
-// judge what became of a key.
+// Package slots maps keys to shards, for nodes, clients and checkers alike.
 //
-// Keys belong to slots as in Redis Cluster, and slots to shards: each shard, a
-// Raft group of its own, has one range of them. So a client of Redis Cluster
-// finds its way with CLUSTER SLOTS and -MOVED, and keys with the same {tag} are
-// together.
+// Keys map to slots as in Redis Cluster, and each shard (a Raft group) owns one range of slots. So Redis Cluster
+// clients can route by CLUSTER SLOTS and -MOVED, and keys with the same {tag} share a shard.
 package slots
 
 import (
 	"sync"
 )
 
-// Count is the number of slots, MaxShards that of shards.
+// Count is the number of slots, and MaxShards the maximum number of shards.
 const (
 	Count     = 16384
 	MaxShards = 64
 )
 
-// Of is Redis' key hash slot (cluster.c keyHashSlot): of what is between the
-// first brace and the next closing one, if that is anything.
+// Of returns a key's Redis hash slot (cluster.c keyHashSlot). A non-empty {tag} is hashed instead of the key.
 func Of[K []byte | string](key K) int {
 	t := tag(key)
 	table := crcTable()
@@ -64,10 +59,10 @@ var crcTable = sync.OnceValue(func() *[256]uint16 {
 	return &t
 })
 
-// Shard returns the shard of a slot, of so many shards.
+// Shard returns the shard that owns a slot.
 func Shard(slot, shards int) int { return slot * shards / Count }
 
-// ShardOf returns the shard of a key, of so many; of one or fewer it is shard 0.
+// ShardOf returns the shard that owns a key; it is 0 with fewer than two shards.
 func ShardOf[K []byte | string](key K, shards int) int {
 	if shards <= 1 {
 		return 0

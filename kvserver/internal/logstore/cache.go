@@ -7,13 +7,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A Cache keeps the newest entries in memory, for followers, and knows how many
-// bytes the log has. Both are bounded in bytes: an entry can have 8 MiB or 50 bytes.
+// A Cache keeps the newest entries in memory, bounded by count and bytes, and tracks the log's size in bytes.
 type Cache struct {
 	raft.LogStore
 	maxEntries, maxBytes int
 	every                uint64        // bytes between two looks at the log's size
-	Grown                chan struct{} // gets something when there is cause for one
+	Grown                chan struct{} // signals that the log's size should be checked
 
 	mu     sync.RWMutex
 	newest []*raft.Log // consecutive
@@ -140,7 +139,7 @@ func (c *Cache) DeleteRange(from, to uint64) error {
 	return c.LogStore.DeleteRange(from, to)
 }
 
-// BytesAfter returns how many bytes the log has behind an entry, as far as is known.
+// BytesAfter returns the known size of the log after entry i.
 func (c *Cache) BytesAfter(i uint64) uint64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -154,7 +153,7 @@ func (c *Cache) BytesAfter(i uint64) uint64 {
 	return c.total[n-1] - c.total[i-c.first]
 }
 
-// IndexWithin returns the first entry behind which the log has no more than so many bytes; the last one at most.
+// IndexWithin returns the first index after which the log has at most this size.
 func (c *Cache) IndexWithin(bytes uint64) uint64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

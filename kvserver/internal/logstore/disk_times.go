@@ -7,9 +7,8 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// DiskTimes are when the write and the sync of one StoreLogs happened. The wal
-// does both in the goroutine that stores; its rotation of files, in another
-// one, may blur one reading in thousands.
+// DiskTimes holds the write and fsync times of one StoreLogs. Segment rotation runs in another goroutine and may
+// distort one reading in thousands.
 type DiskTimes struct {
 	mu                     sync.Mutex
 	written, asked, synced time.Time
@@ -22,7 +21,7 @@ func (d *DiskTimes) Reset() {
 	d.written, d.asked, d.synced = time.Time{}, time.Time{}, time.Time{}
 }
 
-// Note puts the times into a record of a Store.
+// Note copies the times into a trace record.
 func (d *DiskTimes) Note(rec *stages.Record, r *stages.Recorder) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A Store store keeps entries and votes in files.
+// A Store keeps log entries and votes on disk.
 type Store interface {
 	raft.LogStore
 	raft.StableStore

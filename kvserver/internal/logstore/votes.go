@@ -7,20 +7,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A VoteStore keeps a node's term and vote through crashes and sick disks.
+// A VoteStore keeps a node's term and vote safe across crashes and disk errors.
 //
-// The library writes the term of a vote first and then for whom it was
-// (raft@v1.8.0 raft.go:2153). A process that is killed in between leaves the new term
-// beside the candidate of an older one, who would then be voted for without a look at
-// his log. So the term is written last: a vote without it is none.
+// The library writes a vote's term before its candidate (raft@v1.8.0 raft.go:2153). A crash in between pairs the new
+// term with an old candidate, which would get the vote without a log check. So the term is written last.
 //
-// If the node's own term cannot be written, the library panics (raft.go:2166). A
-// running node waits instead until its disk is well again: it has said nothing yet
-// in the new term.
+// The library panics if it cannot write the current term (raft.go:2166). A running node retries instead, which is safe
+// because it has sent nothing in the new term yet.
 type VoteStore struct {
 	raft.StableStore
 	term  *uint64       // of the vote that is about to be written; used by Raft's main loop alone
-	Retry atomic.Bool   // for the disk
+	Retry atomic.Bool   // whether to retry failed writes of the term
 	ended chan struct{} // closed when the node ends, which then need not wait
 }
 
@@ -29,7 +26,7 @@ func NewVoteStore(s raft.StableStore) *VoteStore {
 	return &VoteStore{StableStore: s, ended: make(chan struct{})}
 }
 
-// Shutdown lets a node go that waits for its disk. It votes for none from now on.
+// Shutdown aborts retries. The node grants no more votes.
 func (s *VoteStore) Shutdown() { close(s.ended) }
 
 const (

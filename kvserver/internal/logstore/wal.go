@@ -14,17 +14,13 @@ import (
 	"github.com/hashicorp/raft-wal/fs"
 )
 
-// A walLog is a WAL that goes on after anything that failed.
+// A walLog is a WAL that recovers from any failed operation.
 //
-// The library's WAL does not. After an append that failed, it writes to the same
-// place again (raft-wal@v0.4.1 segment/writer.go:271), though what reached the disk is
-// unknown, and after a failed fsync the kernel may hold pages that it calls clean and
-// that are not on the disk (fsync(2); Rebello et al., "Can Applications Recover from
-// fsync Failures?", ATC '20). After a file that could not be made, it believes in
-// files other than those it has noted (wal.go:278), and never makes that one. So
-// whenever something has failed, the next write begins with opening the log again
-// from its files, and entries that are in doubt are not appended to: a new file takes
-// their place ([segments.replace]). Until then the log is read as it was.
+// The library's WAL does not. It rewrites the same offset after a failed append (raft-wal@v0.4.1
+// segment/writer.go:271), although after a failed fsync the kernel may mark unwritten pages clean (fsync(2); Rebello et
+// al., "Can Applications Recover from fsync Failures?", ATC '20). After failing to create a segment, its state
+// disagrees with its metadata (wal.go:278). So after any failure, the next write reopens the log from its files and
+// continues in a new segment ([segments.replace]). Until then, reads see the old log.
 type walLog struct {
 	files *segments
 	log   hclog.Logger
@@ -132,13 +128,13 @@ func (w *walLog) restore(from uint64, logs []*raft.Log) error {
 		return fmt.Errorf("entry %d cannot follow entry %d", logs[0].Index, from-1)
 	}
 	if time.Now().Before(w.next) {
-		return fmt.Errorf("log not repaired since something failed: %w", w.why)
+		return fmt.Errorf("log is not yet repaired after a failure: %w", w.why)
 	}
 	if w.why = w.reopen(from, logs); w.why != nil {
 		w.broken, w.next = true, time.Now().Add(repairPause)
 		return fmt.Errorf("repair log: %w", w.why)
 	}
-	w.log.Info("log goes on in a new file", "from", from)
+	w.log.Info("log continues in a new segment", "from", from)
 	return nil
 }
 

@@ -46,6 +46,7 @@ func afterKill(t *testing.T, dir string) Store {
 // after it, before it is done or when it is. The log must be as it was before, take
 // the same change when the disk is well, and never lose what was there.
 func TestALogIsAsBeforeOrAsAfter(t *testing.T) {
+	t.Parallel()
 	old := terms{1, 1, 1, 1, 1, 1, 1, 1, 1, 1}
 	large := logsOf(11, 13, 2)
 	for _, l := range large {
@@ -121,6 +122,10 @@ func TestALogIsAsBeforeOrAsAfter(t *testing.T) {
 // TestPowerLossAmidAWrite cuts every write of an append to its first sectors, also
 // of one that fills a file: what was synced before can be read, and the log goes on.
 func TestPowerLossAmidAWrite(t *testing.T) {
+	if testing.Short() {
+		t.Skip("reopens the log once per lost sector")
+	}
+	t.Parallel()
 	const synced = 3000 // their index takes 24 sectors
 	for name, size := range map[string]int{"of some sectors": 2000, "that fills the file": 1000 << 10} {
 		t.Run(name, func(t *testing.T) {

@@ -25,7 +25,7 @@ const (
 	frameCommit = 3
 )
 
-// ReadSegment reads whole commits from an offset on, and returns where the last one ends.
+// ReadSegment calls each for the commands of all complete commits after an offset, and returns the new offset.
 func ReadSegment(name string, from int64, each func([]byte)) (end int64, err error) {
 	f, err := os.Open(name)
 	if err != nil {

@@ -36,7 +36,7 @@ func (s *segments) close() error { return s.meta.BoltMetaDB.Close() }
 // open opens the log as it is noted.
 func (s *segments) open() (*wal.WAL, error) {
 	if err := s.finishRotation(); err != nil {
-		return nil, fmt.Errorf("begin a new file after a full one: %w", err)
+		return nil, fmt.Errorf("rotate a full segment: %w", err)
 	}
 	return wal.Open(s.dir, wal.WithLogger(s.log), wal.WithSegmentSize(s.size), wal.WithMetaStore(s.meta), wal.WithSegmentFiler(s))
 }

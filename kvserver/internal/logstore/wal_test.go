@@ -48,6 +48,7 @@ func logsOf(from, to, term uint64) (logs []*raft.Log) {
 // appended before is kept, what failed is gone, and the log takes what comes in
 // its place, in this process and in the next.
 func TestALogGoesOnAfterAFailedAppend(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name string
 		kept uint64 // entries before

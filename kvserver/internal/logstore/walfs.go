@@ -64,7 +64,7 @@ func (w walFS) Create(dir, name string, size uint64) (types.WritableFile, error)
 	}
 	path := filepath.Join(dir, name)
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("remove what is left of a segment: %w", err)
+		return nil, fmt.Errorf("remove a leftover segment: %w", err)
 	}
 	f, err := w.FS.Create(dir, name, size)
 	if err != nil {
@@ -90,7 +90,7 @@ func (w walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	}
 	size, err := w.endAtCommit(file)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("cut off what follows the last commit: %w", err), file.Close())
+		return nil, errors.Join(fmt.Errorf("truncate after the last commit: %w", err), file.Close())
 	}
 	return &walFile{walFS: w, File: file, dir: dir, size: size}, nil
 }
@@ -133,7 +133,7 @@ func (w walFS) endAtCommit(f *os.File) (size int64, err error) {
 	return size, nil
 }
 
-// A walFile is one segment. The wal writes it from front to back.
+// A walFile is one segment, which the WAL writes sequentially.
 type walFile struct {
 	*os.File
 	walFS  walFS

@@ -14,8 +14,7 @@ var acceptErrors = []syscall.Errno{
 	syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.ECONNABORTED, syscall.EPROTO, syscall.EINTR,
 }
 
-// Accept waits for the next connection until ctx ends. A host that is short of
-// something costs time, not the listener.
+// Accept waits for the next connection until ctx ends. It retries after transient errors such as EMFILE.
 func Accept(ctx context.Context, ln net.Listener) (net.Conn, error) {
 	const first, most = 5 * time.Millisecond, 500 * time.Millisecond
 	for pause := first; ; pause = min(2*pause, most) {
@@ -32,7 +31,7 @@ func Accept(ctx context.Context, ln net.Listener) (net.Conn, error) {
 	}
 }
 
-// A RetryListener is one for servers that accept by themselves.
+// A RetryListener is a listener that uses [Accept].
 type RetryListener struct {
 	net.Listener
 	Ctx context.Context

@@ -37,7 +37,7 @@ const (
 
 var errFrame = errors.New("malformed message")
 
-// newRequest and newAnswer make what a message of a kind is read into.
+// newRequest returns an empty request of a kind, or nil.
 func newRequest(kind byte) any {
 	switch kind {
 	case kindAppend:
@@ -50,22 +50,6 @@ func newRequest(kind byte) any {
 		return new(raft.TimeoutNowRequest)
 	case kindSnapshot:
 		return new(raft.InstallSnapshotRequest)
-	}
-	return nil
-}
-
-func newAnswer(kind byte) any {
-	switch kind {
-	case kindAppend:
-		return new(raft.AppendEntriesResponse)
-	case kindVote:
-		return new(raft.RequestVoteResponse)
-	case kindPreVote:
-		return new(raft.RequestPreVoteResponse)
-	case kindTimeout:
-		return new(raft.TimeoutNowResponse)
-	case kindSnapshot:
-		return new(raft.InstallSnapshotResponse)
 	}
 	return nil
 }
@@ -166,7 +150,7 @@ func (c *coder) fields(m any) {
 		num(c, &m.Term)
 		c.flag(&m.Success)
 	default:
-		panic(fmt.Sprintf("kvserver: no message between nodes: %T", m))
+		panic(fmt.Sprintf("transport: unknown message type %T", m))
 	}
 }
 

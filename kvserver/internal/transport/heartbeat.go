@@ -43,7 +43,7 @@ func newHeartbeatFastPath(c Config) *heartbeatFastPath {
 	return &heartbeatFastPath{every: c.Heartbeat / 20, wait: c.Lease / 4}
 }
 
-// Attach lets heartbeats to r be answered beside its main loop.
+// Attach enables the fast path, which answers heartbeats outside r's main loop.
 func (l *Group) Attach(r *raft.Raft) { l.fastPath.raft.Store(r) }
 
 // unchanged answers a heartbeat if it changes nothing, else it returns nil.
@@ -64,7 +64,7 @@ func (b *heartbeatFastPath) unchanged(a *raft.AppendEntriesRequest) *raft.Append
 	}
 }
 
-// BeginsLease reports whether the main loop of the node that gave this answer knows of it.
+// BeginsLease reports whether a response came from the follower's main loop, so that it may start a lease.
 func BeginsLease(resp *raft.AppendEntriesResponse) bool { return resp.Success && !resp.NoRetryBackoff }
 
 // heartbeat answers a heartbeat.

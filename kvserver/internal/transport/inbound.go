@@ -225,7 +225,7 @@ func (in *inbound) send(f frame, resp raft.RPCResponse) error {
 	}
 	m := resp.Response
 	if m == nil && text == "" {
-		return errors.New("no answer to a request")
+		return errors.New("empty response to a request")
 	}
 	f.kind |= answerBit
 	in.out = appendFrame(in.out[:0], f, text, m)

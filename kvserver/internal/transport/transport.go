@@ -18,15 +18,11 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// A Mux connects a node with its peers, for all of its groups: each has a
-// [Group], and their messages share the connections. Which way a message
-// goes: [lane] to a peer, [inbound] from one, [pipeline] for a leader's entries;
-// how it is written: see peerMagic.
+// A Mux multiplexes a node's Raft groups over shared connections to its peers. See [lane] for outbound messages,
+// [inbound] for incoming ones, [pipeline] for a leader's entries, and peerMagic for the encoding.
 //
-// A peer whose kernel acknowledges nothing for the given patience is given up,
-// so that after a partition the nodes do not wait for the end of TCP's
-// exponential backoff. A slow link is not affected: there, bytes are
-// acknowledged, if slowly.
+// A connection is closed if its bytes stay unacknowledged for Config.PeerTimeout, so that nodes do not wait for TCP's
+// exponential backoff after a partition. A slow link still acknowledges bytes and is not affected.
 type Mux struct {
 	addr     string // told to peers, unresolved as it was configured
 	ln       net.Listener
@@ -47,7 +43,7 @@ type Mux struct {
 	lanes map[raft.ServerAddress]*[2]*lane
 }
 
-// A Group is the link of one group.
+// A Group is the [raft.Transport] of one group.
 type Group struct {
 	*Mux
 	group    uint8
@@ -106,8 +102,7 @@ func Listen(c Config, log hclog.Logger, notes *stages.Recorder) (*Mux, error) {
 	return l, nil
 }
 
-// Close implements [raft.WithClose]. It also ends the messages under way, those
-// of the other groups too: the groups of a node end together.
+// Close implements [raft.WithClose]. It aborts the in-flight messages of all groups.
 func (l *Mux) Close() error {
 	l.end()
 	l.wg.Wait()

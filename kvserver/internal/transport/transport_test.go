@@ -356,3 +356,19 @@ func eventually(t *testing.T, what string, holds func() bool) {
 		}
 	}
 }
+
+func newAnswer(kind byte) any {
+	switch kind {
+	case kindAppend:
+		return new(raft.AppendEntriesResponse)
+	case kindVote:
+		return new(raft.RequestVoteResponse)
+	case kindPreVote:
+		return new(raft.RequestPreVoteResponse)
+	case kindTimeout:
+		return new(raft.TimeoutNowResponse)
+	case kindSnapshot:
+		return new(raft.InstallSnapshotResponse)
+	}
+	return nil
+}

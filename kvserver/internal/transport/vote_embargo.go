@@ -26,7 +26,7 @@ func newVoteEmbargo(c Config) *voteEmbargo {
 	return &voteEmbargo{until: time.Now().Add(c.Lease), known: make(chan struct{})}
 }
 
-// SetFirstStart says whether the group has run on this node before. Until then, candidates wait.
+// SetFirstStart sets whether the group runs on this node for the first time. Vote requests wait for this call.
 func (l *Group) SetFirstStart(fresh bool) {
 	if a := l.embargo; a != nil {
 		if fresh {
