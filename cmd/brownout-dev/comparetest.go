@@ -30,7 +30,7 @@ type trialOptions struct {
 func comparetestCommand() *cobra.Command {
 	var opt trialOptions
 	cmd := &cobra.Command{
-		Use: "comparetest [SCENARIO]", Short: "Make many pairs of runs, and count what comparisons of them find (root)",
+		Use: "comparetest [SCENARIO]", Short: "Run many pairs and measure the error rate of comparisons (root)",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opt.Version = version
@@ -46,8 +46,8 @@ func comparetestCommand() *cobra.Command {
 	f.StringVar(&opt.Within, "within", "10%", "as for brownout compare")
 	f.StringVar(&opt.Risk, "risk", "0.2%", "as for brownout compare")
 	f.DurationVar(&opt.Slice, "slice", 500*time.Millisecond, "as for brownout compare")
-	f.IntVar(&opt.times, "times", 0, "how many pairs there are to be in the log: those that are missing are made")
-	f.StringVar(&opt.log, "log", "out/comparetest.jsonl", "where the pairs' figures are kept; their runs are not")
+	f.IntVar(&opt.times, "times", 0, "number of pairs that the log should hold; missing ones are run")
+	f.StringVar(&opt.log, "log", "out/comparetest.jsonl", "file that keeps the pairs' metrics; their runs are deleted")
 	return cmd
 }
 

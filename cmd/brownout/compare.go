@@ -30,15 +30,15 @@ type compareOptions struct {
 func compareCommand() *cobra.Command {
 	var opt compareOptions
 	cmd := &cobra.Command{
-		Use:   "compare --a PATH=VALUE --b PATH=VALUE [SCENARIO] | compare RUN RUN | compare FOLDER",
-		Short: "Say whether two targets differ, and how sure that is (root for a scenario)",
-		Long: `Compare two targets, a and b, with a scenario, by default ` + scenarios.Steady + `, which hurts nothing. Pairs of runs
-are made, one with each target, that share this host and take turns with their loads. There are three answers: the difference with
-its interval, that there is none larger than so much, or that more pairs would be needed to tell.
-One comparison in 500 gives a false alarm (--risk).
+		Use:   "compare --a PATH=VALUE --b PATH=VALUE [SCENARIO] | compare RUN RUN | compare DIR",
+		Short: "Compare two configurations or runs, with confidence intervals (root for a scenario)",
+		Long: `Compare two targets, a and b, on a scenario (default: ` + scenarios.Steady + `, which has no faults). The two runs of
+a pair share this host and alternate their load. For each metric the result is a change with its
+confidence interval, no significant difference, or inconclusive. One comparison in 500 gives a
+false result (--risk).
 
-Two finished runs are shown beside each other; they are one pair, which decides nothing.
-A folder is that of a comparison, which is shown again.`,
+With two stored runs, show them side by side; one pair cannot show significance.
+With the directory of a comparison, show it again.`,
 		Example: `  brownout compare --a target.config.codec=json --b target.config.codec=binary
   brownout compare --b target.config.log=bolt --gate 'p50(put) during f1 < +10%' --for 5m quickstart
   brownout compare latest~1 latest`,
@@ -75,20 +75,20 @@ A folder is that of a comparison, which is shown again.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&opt.A, "a", nil, "what is different in a: PATH=VALUE, as for run --set; may be repeated")
-	f.StringArrayVar(&opt.B, "b", nil, "what is different in b")
-	f.StringArrayVar(&opt.Gates, "gate", nil, "limit of a change from a to b, e.g. 'p50(put) during f1 < +10%'; may be repeated")
-	f.DurationVar(&opt.limit, "for", 3*time.Minute, "how long to go on at most; it ends sooner if it can tell")
-	f.IntVar(&opt.Pairs, "pairs", 0, "how many pairs of runs to make at most, instead of --for")
-	f.StringVar(&opt.Within, "within", "10%", "differences below it do not matter; for questions without a gate")
-	f.StringVar(&opt.Risk, "risk", "0.2%", "how many comparisons may give a false answer")
-	f.DurationVar(&opt.Slice, "slice", 500*time.Millisecond, "length of a turn")
-	f.StringArrayVar(&opt.Set, "set", nil, "override a field for both: PATH=VALUE")
-	f.StringVar(&opt.target, "target", "", "kind of target, overrides target.kind")
-	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes, overrides target.nodes")
-	f.Uint64Var(&opt.seed, "seed", 0, "seed of the first pair's plan; the others have the next ones")
-	f.StringVar(&opt.out, "out", "", "folder of the runs; default runs/ID")
-	f.StringVarP(&opt.output, "output", "o", "text", "text or json")
+	f.StringArrayVar(&opt.A, "a", nil, "override for target a: PATH=VALUE, as for run --set; repeatable")
+	f.StringArrayVar(&opt.B, "b", nil, "override for target b: PATH=VALUE; repeatable")
+	f.StringArrayVar(&opt.Gates, "gate", nil, "limit on the change from a to b, such as 'p50(put) during f1 < +10%'; repeatable")
+	f.DurationVar(&opt.limit, "for", 3*time.Minute, "time limit; the comparison ends early once it is conclusive")
+	f.IntVar(&opt.Pairs, "pairs", 0, "maximum number of pairs of runs, instead of --for")
+	f.StringVar(&opt.Within, "within", "10%", "largest change that counts as no difference, for metrics without a gate")
+	f.StringVar(&opt.Risk, "risk", "0.2%", "allowed error rate of a comparison")
+	f.DurationVar(&opt.Slice, "slice", 500*time.Millisecond, "length of the time slices in which a and b alternate")
+	f.StringArrayVar(&opt.Set, "set", nil, "override for both targets: PATH=VALUE")
+	f.StringVar(&opt.target, "target", "", "target kind; overrides target.kind")
+	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
+	f.Uint64Var(&opt.seed, "seed", 0, "seed of the first pair; each later pair adds 1")
+	f.StringVar(&opt.out, "out", "", "output directory (default runs/ID)")
+	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
 	return cmd
 }
 
@@ -114,7 +114,7 @@ func compareTargets(ctx context.Context, o *output, scenario string, opt compare
 	fmt.Fprintln(o.talk)
 	said := o.comparison(e)
 	if !o.json {
-		fmt.Fprintf(o.out, "\nRuns       %s\nAgain      brownout compare %s   (no root)\n", folder, folder)
+		fmt.Fprintf(o.out, "\nRuns       %s\nShow       brownout compare %s   (no root)\n", folder, folder)
 	}
 	return cmp.Or(err, said)
 }
@@ -133,7 +133,7 @@ func (opt compareOptions) compare(ctx context.Context, talk io.Writer, scenario 
 	}
 	folder = cmp.Or(opt.out, filepath.Join(run.StoreDir, runner.NewID("compare-"+e.Scenario)))
 	if _, err := os.Stat(filepath.Join(folder, compare.File)); err == nil {
-		return nil, "", &usageError{fmt.Errorf("--out %s: it holds another comparison", folder)}
+		return nil, "", &usageError{fmt.Errorf("--out %s: the directory already holds a comparison", folder)}
 	}
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return nil, "", &usageError{err}
@@ -155,7 +155,7 @@ func (opt compareOptions) compare(ctx context.Context, talk io.Writer, scenario 
 		if e.Looks == nil {
 			e.Plan(max(2, int(opt.limit/took))) // those to come take as long
 		}
-		fmt.Fprintf(talk, "%7.1fs  pair %d of %d at most  %s\n", took.Seconds(), len(e.Pairs), e.Looks[len(e.Looks)-1].Pairs, e.Latest())
+		fmt.Fprintf(talk, "%7.1fs  pair %d of at most %d  %s\n", took.Seconds(), len(e.Pairs), e.Looks[len(e.Looks)-1].Pairs, e.Latest())
 		if err := e.Write(folder); err != nil {
 			return e, folder, err
 		}

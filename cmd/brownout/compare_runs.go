@@ -14,7 +14,7 @@ import (
 // compareRuns shows two finished runs beside each other.
 func compareRuns(ctx context.Context, o *output, words []string, opt compareOptions) error {
 	if len(opt.A)+len(opt.B)+len(opt.Gates) > 0 {
-		return &usageError{errors.New("two finished runs are one pair, which decides nothing: --gate, --a and --b take one SCENARIO, of which pairs of runs are made")}
+		return &usageError{errors.New("two stored runs are one pair, which cannot show significance: --gate, --a and --b need a SCENARIO")}
 	}
 	checking.Store(true)
 	defer checking.Store(false)

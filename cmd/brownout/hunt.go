@@ -37,20 +37,19 @@ func huntCommand() *cobra.Command {
 	var opt huntOptions
 	cmd := &cobra.Command{
 		Use:   "hunt [FILE|NAME]",
-		Short: "Look for plans of faults that break a store's promises, and shrink them (root)",
-		Long: `Play plans of overlapping faults that are drawn by chance, many on one cluster with quiet
-times in between, until the store breaks a promise. Then repeat the plan to learn how often it
-fails, and make it smaller as long as it still does. What is left is a scenario file.
+		Short: "Inject random faults until a guarantee is violated, then shrink the plan (root)",
+		Long: `Inject random plans of overlapping faults, with recovery time between plans, until the store
+violates a guarantee. Then reproduce the failure, measure its rate, and shrink the plan to a
+minimal scenario file. The scenario supplies the target and the workload; its timeline and
+expectations are ignored. A finding that involves a power loss with names: synced is repeated
+with the default model, to show whether it is only a POSIX compliance gap.
 
-The target and the load are those of the scenario; its timeline and expectations are not used.
-
-A finding with a power loss under names: synced is repeated with the default model. The result
-says whether it is only a gap against POSIX.
-
-The exit code is 3 if a guarantee was violated, 1 if a node did not come back after faults on a
-minority, 4 if the hunt could not go on, and 0 otherwise.`,
-		Example: "  sudo brownout hunt --for 30m\n  sudo brownout hunt --for 5m --set target.config.bug=dirty-read --set target.config.allow_bugs=true\n  sudo brownout hunt my-store.yaml --for 8h --collect",
-		Args:    usageArgs(cobra.MaximumNArgs(1)),
+Exit code: 3 if a guarantee was violated, 1 if a node did not recover from faults on a minority,
+4 if the hunt could not continue, 0 otherwise.`,
+		Example: `  sudo brownout hunt --for 30m
+  sudo brownout hunt --for 5m --set target.config.bug=dirty-read --set target.config.allow_bugs=true
+  sudo brownout hunt my-store.yaml --for 8h --collect`,
+		Args: usageArgs(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !cmd.Flags().Changed("seed") {
 				opt.seed = uint64(time.Now().UnixNano()) % 1e6
@@ -59,15 +58,15 @@ minority, 4 if the hunt could not go on, and 0 otherwise.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVarP(&opt.output, "output", "o", "text", "text or json (what was found)")
-	f.DurationVar(&opt.For, "for", 30*time.Minute, "how long to look; repeating and shrinking come on top")
-	f.Uint64Var(&opt.seed, "seed", 0, "of what is drawn (default: another one each time)")
-	f.StringArrayVar(&opt.set, "set", nil, "override a field of the scenario: PATH=VALUE")
-	f.StringVar(&opt.target, "target", "", "kind of target, overrides target.kind")
-	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes, overrides target.nodes")
-	f.StringVar(&opt.Dir, "out", "", "directory of what is found; default hunts/TIME")
-	f.BoolVar(&opt.Collect, "collect", false, "go on after a broken promise, and collect all that differ")
-	f.DurationVar(&opt.Shrink, "shrink", 10*time.Minute, "time limit for shrinking a plan; 0: do not shrink")
+	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
+	f.DurationVar(&opt.For, "for", 30*time.Minute, "time limit of the search, not counting reproducing and shrinking")
+	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: random)")
+	f.StringArrayVar(&opt.set, "set", nil, "override a scenario field: PATH=VALUE")
+	f.StringVar(&opt.target, "target", "", "target kind; overrides target.kind")
+	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
+	f.StringVar(&opt.Dir, "out", "", "output directory (default hunts/TIME)")
+	f.BoolVar(&opt.Collect, "collect", false, "continue after a violation and report each distinct one")
+	f.DurationVar(&opt.Shrink, "shrink", 10*time.Minute, "time limit for shrinking a plan; 0 disables shrinking")
 	f.BoolVar(&opt.noStrictNames, "no-strict-names", false,
 		"inject power losses with the default model only, never with names: synced")
 	usual := hunt.MinRecover.String()
@@ -77,9 +76,9 @@ minority, 4 if the hunt could not go on, and 0 otherwise.`,
 		}
 	}
 	f.DurationVar(&opt.recover, "recover", 0, "recovery timeout after each plan (default "+usual+")")
-	f.IntVar(&opt.Tries, "tries", 10, "runs of the smallest plan that its rate is measured with")
-	f.IntVar(&opt.Jobs, "jobs", 3, "runs at a time while a plan is repeated and made smaller")
-	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the scenario of the first run and stop")
+	f.IntVar(&opt.Tries, "tries", 10, "number of runs that measure the failure rate of the minimal plan")
+	f.IntVar(&opt.Jobs, "jobs", 3, "number of parallel runs while reproducing and shrinking")
+	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the scenario of the first run and exit")
 	return cmd
 }
 
@@ -102,7 +101,7 @@ func runHunt(ctx context.Context, file string, opt huntOptions) error {
 	if err := os.MkdirAll(h.Dir, 0o755); err != nil {
 		return &usageError{err}
 	}
-	fmt.Fprintf(o.talk, "seed %d, %d combinations of fault, node and moment, in %s\n", opt.seed, len(h.Generator.Cells()), h.Dir)
+	fmt.Fprintf(o.talk, "seed %d, %d combinations of fault, node role and cluster state, output in %s\n", opt.seed, len(h.Generator.Cells()), h.Dir)
 	r, stopped := h.Run(ctx)
 	_ = os.Remove(h.Dir) // if nothing is in it
 	if r.Runs == 0 && errors.Is(stopped, errors.ErrUnsupported) {
@@ -173,7 +172,7 @@ func newHunter(ctx context.Context, o *output, file string, opt huntOptions) (*h
 	})
 	h.Generator.NoStrictNames = opt.noStrictNames
 	if len(h.Generator.Cells()) == 0 {
-		return nil, fmt.Errorf("this host can give this target no fault; brownout doctor says what is missing: %w", errors.ErrUnsupported)
+		return nil, fmt.Errorf("this host supports no fault for this target; run brownout doctor to see what is missing: %w", errors.ErrUnsupported)
 	}
 	return h, nil
 }
@@ -199,7 +198,8 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 	if err != nil {
 		return run.Result{}, err
 	}
-	opt := runner.Options{Plan: p, Source: source, Dir: r.Dir, ID: runner.NewID(p.Scenario), Watch: true, Checkpoints: r.Checkpoints}
+	opt := runner.Options{Plan: p, Source: source, Locate: scenarios.Locate, Dir: r.Dir, ID: runner.NewID(p.Scenario)}
+	opt.Watch, opt.Checkpoints = true, r.Checkpoints
 	live := newProgress(b.o, r.Label)
 	if r.Label != "" {
 		opt.Status, opt.Ended = live.load, live.done
@@ -216,7 +216,7 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 	switch res := done.Result; {
 	case res.Verdict == run.Pass, res.Verdict == run.Violation:
 	case full, diskFull(r.Dir): // a store that ends or hangs then has broken no promise
-		return res, fmt.Errorf("the disk of %s is full; make room, or choose another with --out", r.Dir)
+		return res, fmt.Errorf("the disk of %s is full; free some space, or choose another directory with --out", r.Dir)
 	case unjudged:
 		return run.Result{Why: done.Err.Error()}, nil
 	case ctx.Err() == nil:

@@ -19,20 +19,18 @@ func mergeCommand() *cobra.Command {
 	var opt mergeOptions
 	cmd := &cobra.Command{
 		Use:   "merge DIR...",
-		Short: "Put the parts of a sweep together that several machines have made",
-		Long: `Put the parts of a sweep together that several machines have made.
-
-A DIR is that of a part, or a folder of such. Parts of another sweep or of another
-version are left out, and it is said why. Several hosts can be put together only where
-figures are relative to a baseline of the same host.`,
+		Short: "Merge the shards of a sweep that ran on several machines",
+		Long: `Merge the shards of a sweep that ran on several machines. DIR is a shard or a directory of shards.
+Shards of another sweep or version are skipped with a warning. Results from different hosts can
+be merged only if the metrics are relative to each host's baseline.`,
 		Example: "  brownout merge sweeps/disk-* --out sweeps/disk",
 		Args:    usageArgs(cobra.MinimumNArgs(1)),
 		RunE:    func(_ *cobra.Command, args []string) error { return mergeSweeps(args, opt) },
 	}
 	f := cmd.Flags()
-	f.StringVarP(&opt.output, "output", "o", "text", "text or json (what was found)")
-	f.StringVar(&opt.out, "out", "", "directory of the result")
-	f.BoolVar(&opt.relative, "relative", false, "take the figure relative to the baseline of each run")
+	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
+	f.StringVar(&opt.out, "out", "", "output directory (required)")
+	f.BoolVar(&opt.relative, "relative", false, "report the metric relative to each run's baseline")
 	return cmd
 }
 
@@ -42,7 +40,7 @@ func mergeSweeps(dirs []string, opt mergeOptions) error {
 		return err
 	}
 	if opt.out == "" {
-		return &usageError{errors.New("--out is missing: the directory of the result")}
+		return &usageError{errors.New("--out is missing: name the output directory")}
 	}
 	d, trials, notes, err := sweep.Merge(dirs)
 	if err != nil {

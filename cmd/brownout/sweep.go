@@ -34,25 +34,24 @@ func sweepCommand() *cobra.Command {
 	var opt sweepOptions
 	cmd := &cobra.Command{
 		Use:   "sweep FILE",
-		Short: "Run a scenario with fields that vary, and draw curves with their intervals (root)",
-		Long: `Run a scenario some of whose fields take several values, as often as it takes to know a
-figure well enough, and write one table, one page and a figure for each curve.
+		Short: "Run a scenario over a range of parameter values and plot a metric (root)",
+		Long: `Run a scenario over a range of parameter values, repeat each setting until its confidence
+interval is narrow enough, and write a table, an HTML page and a chart for each metric.
+Run the same command again to resume an interrupted sweep.
 
-A sweep that was stopped or killed goes on where it was when it is started again. The
-exit code is 0 if every setting was measured, 3 if a run found a violation, and 4 if a
-setting has no run that counts.`,
+Exit code: 3 if a run found a violation, 4 if a setting has no valid trial, 0 otherwise.`,
 		Example: "  brownout sweep disk.yaml --dry-run\n  sudo brownout sweep disk.yaml\n  sudo brownout sweep disk.yaml --shard 2/4",
 		Args:    usageArgs(cobra.ExactArgs(1)),
 		RunE:    func(cmd *cobra.Command, args []string) error { return runSweep(cmd.Context(), args[0], opt) },
 	}
 	f := cmd.Flags()
-	f.StringVarP(&opt.output, "output", "o", "text", "text or json (what was found)")
-	f.StringVar(&opt.out, "out", "", "directory of the sweep; default sweeps/NAME")
+	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
+	f.StringVar(&opt.out, "out", "", "output directory (default sweeps/NAME)")
 	f.StringArrayVar(&opt.set, "set", nil, "override a field that does not vary: PATH=VALUE")
-	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the runs to come and how long they take, and stop")
-	f.IntVar(&opt.maxRuns, "max-runs", 1000, "refuse a sweep that may need more runs")
-	f.BoolVar(&opt.busy, "busy-host", false, "count runs also while other programs take more than 30 % of the host's CPUs")
-	f.StringVar(&opt.shard, "shard", "", "run only this part, as in 2/4; default: what the engine says that started it (Kubernetes, Slurm, GitLab, GitHub)")
+	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the planned runs and their estimated duration, and exit")
+	f.IntVar(&opt.maxRuns, "max-runs", 1000, "maximum number of runs; a larger sweep is rejected")
+	f.BoolVar(&opt.busy, "busy-host", false, "keep trials during which other processes used more than 30 % of the host's CPUs")
+	f.StringVar(&opt.shard, "shard", "", "shard to run, such as 2/4 (default: from the job scheduler's environment)")
 	return cmd
 }
 
@@ -108,7 +107,7 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	}, version)
 	if err != nil {
 		if len(trials) > 0 {
-			fmt.Fprintf(o.talk, "%d visits are in %s; the same command goes on from there\n", len(trials), dir)
+			fmt.Fprintf(o.talk, "%d trials are saved in %s; run the same command to resume\n", len(trials), dir)
 		}
 		return err
 	}
@@ -121,7 +120,7 @@ func sweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Job, dir 
 	live := newProgress(o, j.Name)
 	began := time.Now()
 	done := runner.Run(ctx, runner.Options{
-		Plan: j.Plan, Source: j.Source, Dir: dir, ID: runner.NewID(j.Plan.Scenario),
+		Plan: j.Plan, Source: j.Source, Locate: scenarios.Locate, Dir: dir, ID: runner.NewID(j.Plan.Scenario),
 		Status: live.load, Ended: live.done, Warn: func(err error) { fmt.Fprintln(o.talk, "brownout:", err) },
 	})
 	if _, unjudged := errors.AsType[*runner.UnjudgedError](done.Err); done.Err != nil && !unjudged {
@@ -148,7 +147,7 @@ func concludeSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string)
 			return err
 		}
 	} else {
-		fmt.Fprintf(o.out, "%s: %s, %d of %d visits count\n", r.Name, r.Metric, r.Counted, r.Trials)
+		fmt.Fprintf(o.out, "%s: %s, %d of %d trials valid\n", r.Name, r.Metric, r.Counted, r.Trials)
 		for _, m := range r.Settings {
 			fmt.Fprintf(o.out, "  %-44s %9s  %s\n", escape.Line(m.Setting), sweep.Format(m.Mean, r.Unit),
 				strings.TrimSpace(m.Interval(r.Unit)+"  "+m.Failures()))
@@ -157,7 +156,7 @@ func concludeSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string)
 			fmt.Fprintf(o.out, "%s\n", escape.Line(z))
 		}
 		for _, l := range r.LeftOut {
-			fmt.Fprintf(o.out, "left out %d: %s\n", l.N, escape.Line(l.Why))
+			fmt.Fprintf(o.out, "excluded %d: %s\n", l.N, escape.Line(l.Why))
 		}
 		fmt.Fprintf(o.out, "\nPage       %s\nTable      %s\n", filepath.Join(dir, sweeppage.File), filepath.Join(dir, "runs.parquet"))
 	}
@@ -167,7 +166,7 @@ func concludeSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string)
 		fmt.Fprintf(o.talk, "brownout: the store violated a guarantee: brownout show %s\n", escape.Line(first.Dir()))
 		return &silent{run.Violation.ExitCode()}
 	case len(r.Missing) > 0:
-		fmt.Fprintf(o.talk, "brownout: no run counts of: %s\n", escape.Line(strings.Join(r.Missing, "; ")))
+		fmt.Fprintf(o.talk, "brownout: no valid trial for: %s\n", escape.Line(strings.Join(r.Missing, "; ")))
 		return &silent{run.Inconclusive.ExitCode()}
 	}
 	return nil

@@ -9,8 +9,7 @@ import (
 	"brownout/internal/stats"
 )
 
-// A Look is a number of pairs at which an experiment may end, and the chance of a
-// false alarm that is spent on it.
+// A Look is an interim analysis: a number of pairs at which an experiment may stop, and its share of the error rate.
 type Look struct {
 	Pairs int     `json:"pairs"`
 	Risk  float64 `json:"risk"`
@@ -20,11 +19,9 @@ type Look struct {
 // enormous for fewer.
 const fewestPairs = 4
 
-// Looks plans an experiment of so many pairs at most. Who looks after each pair and ends
-// when the answer pleases finds a difference in the end, where there is none. So it is
-// fixed before when to look: at the end, at half of the pairs, at a quarter and so on.
-// Half of the risk is for the last look, the rest is shared by the others; together
-// they are false no more often than risk, whatever the looks have in common.
+// Looks plans the interim analyses of an experiment in advance, since stopping at will inflates false positives: at the
+// maximum number of pairs, at half of it, at a quarter, and so on. The last look gets half of risk and the others share
+// the rest, so that the total error rate is at most risk (Bonferroni).
 func Looks(pairs int, risk float64) []Look {
 	looks := []Look{{pairs, risk}}
 	for n := (pairs + 1) / 2; n >= fewestPairs && n < looks[0].Pairs; n = (n + 1) / 2 {
@@ -39,35 +36,34 @@ func Looks(pairs int, risk float64) []Look {
 	return looks
 }
 
-// A Finding is what pairs say about a question.
+// A Finding is the conclusion about one question.
 type Finding string
 
-// Findings. A question with a limit has Kept and Passed, others More, Less and Same;
-// Unclear is for both.
+// Findings. A gate is Kept or Broken, any other question is More, Less or Same; both can be Unclear.
 const (
 	More    Finding = "more"
 	Less    Finding = "less"
-	Same    Finding = "same"    // no difference that matters
-	Kept    Finding = "kept"    // the limit
-	Broken  Finding = "broken"  // the limit
-	Unclear Finding = "unclear" // more pairs would tell
+	Same    Finding = "same"    // equivalent within the margin
+	Kept    Finding = "kept"    // the gate passed
+	Broken  Finding = "broken"  // the gate passed
+	Unclear Finding = "unclear" // inconclusive
 )
 
-// An Answer is what pairs say about a question so far. Changes are from a to b, in percent
-// of a; for questions about shares of operations, in percentage points.
+// An Answer is the current estimate for a question. Changes are from a to b, in percent of a, or in percentage points
+// for error rates.
 type Answer struct {
 	Question string   `json:"question"`
 	Finding  Finding  `json:"finding"`
-	A        string   `json:"a,omitempty"` // the middle one of a's values, and of b's
+	A        string   `json:"a,omitempty"` // medians of a and b, formatted
 	B        string   `json:"b,omitempty"`
 	Change   *float64 `json:"change_pct,omitempty"`
-	Low      *float64 `json:"low_pct,omitempty"` // of the interval in which the true change lies
+	Low      *float64 `json:"low_pct,omitempty"` // bounds of the change's confidence interval
 	High     *float64 `json:"high_pct,omitempty"`
-	Risk     float64  `json:"risk"`                 // that it does not
-	Pairs    int      `json:"pairs"`                // that could be used
-	Needed   int      `json:"more_pairs,omitempty"` // that would probably tell, if it is unclear
-	Why      string   `json:"why,omitempty"`        // of pairs that could not be used
-	Withheld string   `json:"withheld,omitempty"`   // why failures leave it unclear, whatever the interval is
+	Risk     float64  `json:"risk"`                 // 1 minus the confidence level
+	Pairs    int      `json:"pairs"`                // number of usable pairs
+	Needed   int      `json:"more_pairs,omitempty"` // estimated further pairs needed, if Unclear
+	Why      string   `json:"why,omitempty"`        // why some pairs were unusable
+	Withheld string   `json:"withheld,omitempty"`   // why failed operations make it Unclear despite the interval
 }
 
 // mostNeeded bounds what is told of further pairs.
@@ -107,7 +103,7 @@ func estimate(q expect.Question, a, b []expect.Figure, risk, within float64) Ans
 	if m.N == 0 {
 		return out
 	}
-	out.A, out.B = q.Show(median(as)), q.Show(median(bs))
+	out.A, out.B = q.Show(stats.Median(as)), q.Show(stats.Median(bs))
 	percent := func(v float64) *float64 {
 		if v = scale.percent(v); math.IsInf(v, 0) {
 			return nil
@@ -151,11 +147,6 @@ func estimate(q expect.Question, a, b []expect.Figure, risk, within float64) Ans
 		out.Needed = 1 + more
 	}
 	return out
-}
-
-func median(values []float64) float64 {
-	sorted := slices.Sorted(slices.Values(values))
-	return sorted[len(sorted)/2]
 }
 
 // A scale is how a change is measured where intervals are made.

@@ -58,13 +58,13 @@ func TestAnswers(t *testing.T) {
 		{"slower", put, []float64{1.2, 1.22, 1.18, 1.21, 1.19}, More, "+20 % from a to b (+17 % to +23 %)"},
 		{"faster", put, []float64{0.8, 0.81, 0.79, 0.8, 0.8}, Less, "-20 % from a to b (-21 % to -19 %)"},
 		{"alike", put, []float64{1.01, 0.99, 1, 1.02, 0.98}, Same, "no difference larger than 3.3 %"},
-		{"scattered", put, []float64{1.5, 0.8, 1.3, 0.9, 1.1}, Unclear, "more pairs would"},
-		{"one pair", put, []float64{3}, Unclear, "cannot tell from one pair"},
-		{"no pair", put, nil, Unclear, "cannot tell"},
-		{"gate held", gate("p50(put) < +10%"), []float64{1.01, 0.99, 1, 1.02, 0.98}, Kept, "held: -0.0 %"},
-		{"gate missed", gate("p50(put) < +10%"), []float64{1.2, 1.22, 1.18, 1.21, 1.19}, Broken, "missed: +20 %"},
-		{"gate of a rate", gate("throughput > -10%"), []float64{0.8, 0.81, 0.79, 0.8, 0.8}, Broken, "missed: -20 %"},
-		{"at the limit", gate("p50(put) < +10%"), []float64{1.1, 1.12, 1.08, 1.1, 1.1}, Unclear, "it is at the limit"},
+		{"scattered", put, []float64{1.5, 0.8, 1.3, 0.9, 1.1}, Unclear, "more pairs"},
+		{"one pair", put, []float64{3}, Unclear, "one pair gives no confidence interval"},
+		{"no pair", put, nil, Unclear, "inconclusive"},
+		{"gate held", gate("p50(put) < +10%"), []float64{1.01, 0.99, 1, 1.02, 0.98}, Kept, "passed: -0.0 %"},
+		{"gate missed", gate("p50(put) < +10%"), []float64{1.2, 1.22, 1.18, 1.21, 1.19}, Broken, "failed: +20 %"},
+		{"gate of a rate", gate("throughput > -10%"), []float64{0.8, 0.81, 0.79, 0.8, 0.8}, Broken, "failed: -20 %"},
+		{"at the limit", gate("p50(put) < +10%"), []float64{1.1, 1.12, 1.08, 1.1, 1.1}, Unclear, "too close to the limit"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			a, b := values(tt.ratios...)

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/run"
 )
 
-// File is where a comparison is kept, in the folder of its runs.
+// File is the name of a stored comparison in the directory of its runs.
 const File = "compare.json"
 
 // Schema is the version of that file.
@@ -24,14 +24,14 @@ const Schema = "brownout.comparison/1"
 type Experiment struct {
 	Schema   string   `json:"schema"`
 	Scenario string   `json:"scenario"`
-	A        []string `json:"a"` // what was set for each
+	A        []string `json:"a"` // overrides of a and b
 	B        []string `json:"b"`
-	Risk     float64  `json:"risk"`       // of any false answer
-	Within   float64  `json:"within_pct"` // differences below it do not matter
-	Looks    []Look   `json:"looks"`      // the last is the end
+	Risk     float64  `json:"risk"`       // allowed probability of any false answer
+	Within   float64  `json:"within_pct"` // equivalence margin
+	Looks    []Look   `json:"looks"`      // interim analyses; the last one ends the experiment
 	Pairs    []Pair   `json:"pairs"`
 	Answers  []Answer `json:"answers"`
-	Details  []Answer `json:"details"` // each at 95 %, without a claim for all of them together
+	Details  []Answer `json:"details"` // other metrics at 95 %, not corrected for multiple comparisons
 
 	Verdict  run.Verdict `json:"verdict"`
 	ExitCode int         `json:"exit_code"`
@@ -41,22 +41,22 @@ type Experiment struct {
 	faults             bool // the plan has some
 }
 
-// A Pair is two runs that took turns.
+// A Pair is two concurrent runs whose loads alternate.
 type Pair struct {
-	First string `json:"first"` // a or b: whose load began
+	First string `json:"first"` // the side whose load started: a or b
 	A     Arm    `json:"a"`
 	B     Arm    `json:"b"`
 }
 
-// An Arm is one of these runs.
+// An Arm is one run of a pair.
 type Arm struct {
-	Dir     string          `json:"dir"` // in the experiment's
+	Dir     string          `json:"dir"` // relative to the experiment's directory
 	Verdict run.Verdict     `json:"verdict"`
 	Why     string          `json:"why"`
-	Figures []expect.Figure `json:"figures"` // for the answers, then for the details
+	Figures []expect.Figure `json:"figures"` // values for the answers, then for the details
 }
 
-// New begins an experiment about gates, or without any about what is usual for a plan.
+// New starts an experiment on gates, or on the plan's default questions if there are none.
 func New(p *plan.Plan, gates []expect.Question, risk, within float64) *Experiment {
 	usual, details := Questions(p)
 	if len(gates) > 0 {
@@ -77,7 +77,7 @@ func New(p *plan.Plan, gates []expect.Question, risk, within float64) *Experimen
 // frequent is the share of a load from which on a kind of operation is asked about.
 const frequent = 0.2
 
-// Questions returns what is worth asking about a plan, and what is shown beside it.
+// Questions returns a plan's default questions and its secondary metrics.
 func Questions(p *plan.Plan) (asked, details []expect.Question) {
 	for _, phase := range p.Phases {
 		during := expect.Period{Place: expect.InPhase, Name: phase.Name}
@@ -108,7 +108,7 @@ func Questions(p *plan.Plan) (asked, details []expect.Question) {
 	return asked, details
 }
 
-// CheckGate says what a plan lacks for a question.
+// CheckGate returns an error if the plan lacks the phase or fault that q names.
 func CheckGate(p *plan.Plan, q expect.Question) error {
 	var has []string
 	for _, phase := range p.Phases {
@@ -126,18 +126,17 @@ func CheckGate(p *plan.Plan, q expect.Question) error {
 	return nil
 }
 
-// Measure reads what a run that was judged says about the experiment's questions.
+// Measure sets arm.Figures from the judged run in dir.
 func (e *Experiment) Measure(dir string, arm *Arm) error {
 	figures, err := Figures(os.DirFS(dir), slices.Concat(e.questions, e.details))
 	arm.Figures = figures
 	return err
 }
 
-// Plan fixes how many pairs there will be at most, and with it when to look.
+// Plan sets the maximum number of pairs and the interim analyses.
 func (e *Experiment) Plan(pairs int) { e.Looks = Looks(pairs, e.Risk/float64(len(e.questions))) }
 
-// Look answers what can be answered by now, and reports whether that is all. An answer
-// that was found at an earlier look stays.
+// Look runs an interim analysis if one is due, and reports whether the experiment is done. Earlier findings stay.
 func (e *Experiment) Look() (done bool) {
 	n := slices.IndexFunc(e.Looks, func(l Look) bool { return l.Pairs == len(e.Pairs) })
 	if n < 0 {
@@ -147,7 +146,7 @@ func (e *Experiment) Look() (done bool) {
 	return n == len(e.Looks)-1 || !slices.ContainsFunc(e.Answers, func(a Answer) bool { return a.Finding == Unclear })
 }
 
-// End answers with what there is, if the experiment could not go on to its last look.
+// End computes the final answers and the verdict, even if the last look was not reached.
 func (e *Experiment) End() {
 	if len(e.Looks) == 0 {
 		e.Plan(max(1, len(e.Pairs)))
@@ -196,7 +195,7 @@ func (e *Experiment) figures(i int) (a, b []expect.Figure) {
 // conclude says what the answers come to. A pair in which a target broke its promises
 // counts more than how fast it was.
 func (e *Experiment) conclude() {
-	const alike = "no difference that matters"
+	const alike = "no significant difference"
 	verdict, why := run.Pass, alike
 	note := func(v run.Verdict, text string) {
 		if run.Worst(verdict, v) != verdict {
@@ -215,7 +214,7 @@ func (e *Experiment) conclude() {
 			}
 		case Kept:
 			if verdict == run.Pass {
-				why = "every gate held"
+				why = "all gates passed"
 			}
 		}
 	}
@@ -237,33 +236,33 @@ func (e *Experiment) conclude() {
 	e.Verdict, e.ExitCode, e.Why = verdict, verdict.ExitCode(), why
 }
 
-// Write keeps the experiment in a folder.
+// Write stores the experiment in a directory.
 func (e *Experiment) Write(folder string) error {
 	return run.WriteDocument(filepath.Join(folder, File), e)
 }
 
-// Read reads an experiment that was kept. It cannot go on.
+// Read loads a stored experiment, which cannot be resumed.
 func Read(fsys fs.FS) (*Experiment, error) {
 	e := new(Experiment)
 	err := run.ReadJSON(fsys, File, e)
 	if err == nil && e.Schema != Schema {
-		err = fmt.Errorf("%s: schema %q, this program reads %q", File, e.Schema, Schema)
+		err = fmt.Errorf("%s: schema %q, but this version reads %q", File, e.Schema, Schema)
 	}
 	return e, err
 }
 
-// CheckPlans says whether runs of two plans can take turns.
+// CheckPlans returns an error if runs of the two plans cannot alternate their load.
 func CheckPlans(a, b *plan.Plan) error {
 	switch {
 	case !slices.Equal(a.Phases, b.Phases):
-		return errors.New("a and b have phases of different lengths: change the timeline for both, by --set")
+		return errors.New("a and b have phases of different lengths: change the timeline for both with --set")
 	case a.Load.Closed != b.Load.Closed:
-		return errors.New("one of a and b has a closed loop and the other has none: change workload.load for both, by --set")
+		return errors.New("only one of a and b has a closed-loop load: change workload.load for both with --set")
 	}
 	return nil
 }
 
-// Latest shows the newest pair in a line.
+// Latest returns a one-line summary of the newest pair.
 func (e *Experiment) Latest() string {
 	p := e.Pairs[len(e.Pairs)-1]
 	var parts []string

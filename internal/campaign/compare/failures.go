@@ -3,7 +3,6 @@ package compare
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/plan"
@@ -69,7 +68,7 @@ func (e *Experiment) failsMore(side string) (why string) {
 		}
 		if m := stats.NewMean(more); m.Mean > worst && clearly(more, e.tolerance(q)) {
 			worst = m.Mean
-			why = fmt.Sprintf("%s fails more operations: %s are %s in a and %s in b", side, q,
+			why = fmt.Sprintf("%s has a higher error rate: %s are %s in a and %s in b", side, q,
 				q.Show(stats.NewMean(as).Mean), q.Show(stats.NewMean(bs).Mean))
 		}
 	}
@@ -118,7 +117,7 @@ func (e *Experiment) mostlyFailed(q expect.Question) string {
 	as, bs := e.errorShares(i)
 	for i, shares := range [][]float64{as, bs} {
 		if share := stats.NewMean(shares).Mean; share > most {
-			return fmt.Sprintf("%s are %s %% in %c, so the latency is that of failures",
+			return fmt.Sprintf("%s are %s %% in %c, so the latency mostly measures failed operations",
 				errors, quantity.Digits(share), 'a'+i)
 		}
 	}
@@ -146,8 +145,7 @@ func (a *Answer) withhold(why string) { a.Finding, a.Withheld, a.Needed = Unclea
 // stalled reports whether a run lacks a figure because its target completed nothing, or far less than
 // the target of the other run. Such a pair says much about the target, so it must not be left out.
 func stalled(f, other expect.Figure) bool {
-	return strings.HasPrefix(f.Problem, "no operation completed") ||
-		strings.HasPrefix(f.Problem, "only ") && other.Problem == "" && 2*f.N < other.N
+	return f.Idle || f.TooFew && other.Problem == "" && 2*f.N < other.N
 }
 
 // idle returns the throughput of a run that completed nothing beside one that did: that of half an
@@ -187,8 +185,8 @@ func (s stalls) limit(q expect.Question, out *Answer) {
 	decided := out.Finding != Same && out.Finding != Unclear
 	switch {
 	case s.b > 0 && (!decided || !bWorse || out.Finding == Kept):
-		out.withhold(fmt.Sprintf("b completed nothing or next to nothing in %d of %d pairs", s.b, s.pairs))
+		out.withhold(fmt.Sprintf("b completed almost no operations in %d of %d pairs", s.b, s.pairs))
 	case s.a > 0 && (!decided || bWorse):
-		out.withhold(fmt.Sprintf("a completed nothing or next to nothing in %d of %d pairs", s.a, s.pairs))
+		out.withhold(fmt.Sprintf("a completed almost no operations in %d of %d pairs", s.a, s.pairs))
 	}
 }

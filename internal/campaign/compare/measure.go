@@ -1,12 +1,8 @@
-// Package compare says whether two targets differ, from pairs of runs.
+// Package compare estimates the difference between two targets from the files of paired runs.
 //
-// The two runs of a pair share a host and take turns with their loads, so that what
-// else the host does meets both alike. Still, two clusters of the same program differ
-// by some percent for as long as they live. So a pair gives one ratio, whatever the
-// number of its operations, and only the spread of several pairs says what a ratio
-// is worth.
-//
-// It judges from files and numbers alone, and knows nothing of how runs are made.
+// The runs of a pair share a host and alternate their load, so that host noise affects both equally. Two clusters of
+// the same program still differ by a few percent for their whole life. So each pair is one sample, however many
+// operations it has, and the confidence interval comes from the variation between pairs.
 package compare
 
 import (
@@ -25,7 +21,7 @@ import (
 // may still be under way.
 const settle = 50 * time.Millisecond
 
-// Figures returns what the run in fsys, which has been judged, answers to questions.
+// Figures returns the value of each question's metric in the judged run in fsys.
 func Figures(fsys fs.FS, questions []expect.Question) ([]expect.Figure, error) {
 	res, err := run.ReadResult(fsys)
 	if err != nil {

@@ -19,39 +19,38 @@ import (
 	"brownout/internal/stats"
 )
 
-// A StoredRun run is one that is compared with another after both ended.
+// A StoredRun is a finished run, loaded for a comparison.
 type StoredRun struct {
 	Dir      string       `json:"dir"`
 	Verdict  run.Verdict  `json:"verdict"`
 	Why      string       `json:"why"`
-	Missing  []string     `json:"missing,omitempty"` // files without which something cannot be said
+	Missing  []string     `json:"missing,omitempty"` // information lost with missing or damaged files
 	Manifest run.Manifest `json:"-"`
 	Plan     plan.Plan    `json:"-"`
 	Result   run.Result   `json:"-"`
 }
 
-// LoadRun reads a run whose result is known. What else is damaged or missing is noted.
+// LoadRun reads the manifest and plan of a run with a known result, and records what is missing.
 func LoadRun(dir string, res run.Result) StoredRun {
 	f := StoredRun{Dir: dir, Verdict: res.Verdict, Why: res.Why, Result: res}
 	fsys := os.DirFS(dir)
 	var err error
 	if f.Manifest, err = run.ReadManifest(fsys); err != nil {
-		f.Missing = append(f.Missing, "its host and versions: "+err.Error())
+		f.Missing = append(f.Missing, "host and versions: "+err.Error())
 	}
 	if err := run.ReadJSON(fsys, run.PlanFile, &f.Plan); err != nil {
-		f.Missing = append(f.Missing, "its plan: "+err.Error())
+		f.Missing = append(f.Missing, "plan: "+err.Error())
 	}
 	return f
 }
 
-// RunComparison finished runs beside each other. They are one pair, which decides nothing: Usual
-// says how much repeated runs of one target differ.
+// A RunComparison shows two stored runs side by side. One pair cannot show significance.
 type RunComparison struct {
 	A       StoredRun    `json:"a"`
 	B       StoredRun    `json:"b"`
-	Differs []Difference `json:"differs"` // what was not the same for both
+	Differs []Difference `json:"differs"` // settings that differ
 	Rows    []Row        `json:"rows"`
-	Repeats int          `json:"repeats"` // runs that Usual is from; 0: from brownout's own tests
+	Repeats int          `json:"repeats"` // number of runs behind Row.Usual; 0 for built-in estimates
 }
 
 // A Difference is a setting that two runs do not share.
@@ -61,15 +60,15 @@ type Difference struct {
 	B    string `json:"b"`
 }
 
-// A Row compares one number. Times are in ns.
+// A Row compares one metric. Times are in ns.
 type Row struct {
 	Phase string   `json:"phase"`
 	Op    string   `json:"op"`
 	Name  string   `json:"name"` // p50, p90, p99, throughput; errors, in percent, if there were any
-	A     *float64 `json:"a"`    // nil: the run has none
+	A     *float64 `json:"a"`    // nil if the run has no value
 	B     *float64 `json:"b"`
-	Ratio *float64 `json:"ratio,omitempty"` // of b to a
-	Usual float64  `json:"usual"`           // two runs of one target differ by less than this factor in two of three cases
+	Ratio *float64 `json:"ratio,omitempty"` // b divided by a
+	Usual float64  `json:"usual"`           // run-to-run variation: the factor that covers two of three repeats
 }
 
 // spreads are the standard deviations of the logarithms of each number over ten runs of
@@ -104,7 +103,7 @@ func errorRow(a, b run.Result, phase, kind string) (Row, bool) {
 	return row, row.A != nil || row.B != nil
 }
 
-// Runs compares two finished runs. repeats are further runs of either.
+// Runs compares two stored runs. repeats holds the results of repeated runs of each.
 func Runs(a, b StoredRun, repeats [][]run.Result) RunComparison {
 	out := RunComparison{A: a, B: b, Differs: differences(a, b), Rows: []Row{}}
 	for _, group := range repeats {
@@ -178,8 +177,7 @@ func spread(groups [][]run.Result, value func(run.Result) *float64, usual float6
 	return math.Sqrt(squares / float64(freedom))
 }
 
-// Repeats returns the results of runs in the folder of f that had the same scenario, target
-// and version, f's own among them.
+// Repeats returns the results of all runs in f's parent directory with f's scenario, target and version.
 func Repeats(f StoredRun) (out []run.Result) {
 	if f.Manifest.Hash == "" {
 		return nil
@@ -256,24 +254,24 @@ func flatten(all map[string]string, path string, v any) {
 // mostDiffering bounds how many differing settings are printed.
 const mostDiffering = 15
 
-// Text prints two runs for people.
+// Text prints the comparison as text.
 func (t RunComparison) Text(w io.Writer) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for i, f := range []StoredRun{t.A, t.B} {
 		fmt.Fprintf(table, "%c  %s  %s: %s\n", 'a'+i, escape.Line(f.Dir), f.Verdict, escape.Line(f.Why))
 		for _, m := range f.Missing {
-			fmt.Fprintf(table, "   cannot be shown: %s\n", escape.Line(m))
+			fmt.Fprintf(table, "   unavailable: %s\n", escape.Line(m))
 		}
 	}
 	if t.A.Result.Scenario != t.B.Result.Scenario {
-		fmt.Fprintf(table, "\nThese are different scenarios, %s and %s: what differs below may be their doing.\n", t.A.Result.Scenario, t.B.Result.Scenario)
+		fmt.Fprintf(table, "\nThe runs have different scenarios, %s and %s, which may explain the differences.\n", t.A.Result.Scenario, t.B.Result.Scenario)
 	}
 	if len(t.Differs) > 0 {
-		fmt.Fprint(table, "\nnot the same\ta\tb\n")
+		fmt.Fprint(table, "\ndiffering setting\ta\tb\n")
 	}
 	for i, d := range t.Differs {
 		if i == mostDiffering {
-			fmt.Fprintf(table, "and %d more; -o json has all\n", len(t.Differs)-i)
+			fmt.Fprintf(table, "and %d more (see -o json)\n", len(t.Differs)-i)
 			break
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\n", escape.Line(d.Path), orNone(d.A), orNone(d.B))
@@ -295,9 +293,9 @@ func (t RunComparison) Text(w io.Writer) error {
 	}
 	from := "brownout's own tests on quiet hosts"
 	if t.Repeats > 0 {
-		from = fmt.Sprintf("the %d repeated runs beside them", t.Repeats)
+		from = fmt.Sprintf("%d repeated runs in the same directory", t.Repeats)
 	}
-	fmt.Fprintf(table, "\nTwo runs of the same target differ as much as \"usual\" in two of three cases (from %s).\nOne pair decides nothing: brownout compare --a ... --b ... SCENARIO does.\n", from)
+	fmt.Fprintf(table, "\n\"usual\" is the run-to-run variation: it covers two of three repeats (from %s).\nOne pair cannot show significance; use brownout compare --a ... --b ... SCENARIO.\n", from)
 	return table.Flush()
 }
 

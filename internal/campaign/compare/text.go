@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Text says an answer in words.
+// Text returns the answer as a phrase.
 func (a Answer) Text() string {
 	switch a.Finding {
 	case More, Less:
@@ -20,23 +20,23 @@ func (a Answer) Text() string {
 	case Same:
 		return fmt.Sprintf("no difference larger than %.2g %%", max(-*a.Low, *a.High))
 	case Kept:
-		return fmt.Sprintf("held: %s (%s)", signed(a.Change), a.interval())
+		return fmt.Sprintf("passed: %s (%s)", signed(a.Change), a.interval())
 	case Broken:
-		return fmt.Sprintf("missed: %s (%s)", signed(a.Change), a.interval())
+		return fmt.Sprintf("failed: %s (%s)", signed(a.Change), a.interval())
 	}
 	switch {
 	case a.Withheld != "":
-		return "cannot tell: " + a.Withheld
+		return "inconclusive: " + a.Withheld
 	case a.Pairs == 0:
-		return "cannot tell: " + a.Why
+		return "inconclusive: " + a.Why
 	case a.Low == nil || a.High == nil:
-		return "cannot tell from one pair"
+		return "inconclusive: one pair gives no confidence interval"
 	case a.Needed == 1:
-		return fmt.Sprintf("cannot tell (%s); about one more pair would", a.interval())
+		return fmt.Sprintf("inconclusive (%s); needs about 1 more pair", a.interval())
 	case a.Needed == 0:
-		return fmt.Sprintf("cannot tell (%s), and a thousand more pairs would not: it is at the limit", a.interval())
+		return fmt.Sprintf("inconclusive (%s); too close to the limit for 1000 more pairs to decide", a.interval())
 	}
-	return fmt.Sprintf("cannot tell (%s); about %d more pairs would", a.interval(), a.Needed)
+	return fmt.Sprintf("inconclusive (%s); needs about %d more pairs", a.interval(), a.Needed)
 }
 
 func (a Answer) interval() string { return signed(a.Low) + " to " + signed(a.High) }
@@ -53,7 +53,7 @@ func signed(v *float64) string {
 	return fmt.Sprintf("%+.0f %%", *v)
 }
 
-// Text prints an experiment for people.
+// Text prints an experiment as text.
 func Text(w io.Writer, e *Experiment) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(table, "%s\t%s\n\n", strings.ToUpper(string(e.Verdict)), escape.Line(e.Why))
@@ -61,8 +61,8 @@ func Text(w io.Writer, e *Experiment) error {
 	for _, a := range e.Answers {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", a.Question, a.A, a.B, escape.Line(a.Text()))
 	}
-	fmt.Fprintf(table, "\n%d pairs of runs; all of these intervals hold together in %g of 100 comparisons\n", len(e.Pairs), 100-100*e.Risk)
-	fmt.Fprintln(table, "\nBeside it, each in 95 of 100 comparisons:")
+	fmt.Fprintf(table, "\n%d pairs of runs; joint confidence level %g %%\n", len(e.Pairs), 100-100*e.Risk)
+	fmt.Fprintln(table, "\nOther metrics (95 % confidence intervals):")
 	for _, a := range e.Details {
 		switch {
 		case a.Withheld != "" || a.Pairs == 0:
@@ -82,7 +82,7 @@ func Text(w io.Writer, e *Experiment) error {
 	}
 	odd = slices.DeleteFunc(odd, func(a Arm) bool { return a.Verdict == run.Pass })
 	if len(odd) > 0 {
-		fmt.Fprintf(w, "\n%d of %d runs are no pass by themselves:\n", len(odd), 2*len(e.Pairs))
+		fmt.Fprintf(w, "\n%d of %d runs did not pass on their own:\n", len(odd), 2*len(e.Pairs))
 	}
 	for i, a := range odd {
 		if i == 5 {
@@ -96,7 +96,7 @@ func Text(w io.Writer, e *Experiment) error {
 
 func of(set []string) string {
 	if len(set) == 0 {
-		return "the scenario as it is"
+		return "the unchanged scenario"
 	}
 	return escape.Line(strings.Join(set, ", "))
 }

@@ -10,23 +10,22 @@ import (
 	"brownout/internal/target"
 )
 
-// A Setting is a field of the scenario, or several that belong together: each PATH=VALUE, as
-// --set takes it.
+// A Setting is a group of PATH=VALUE overrides that shrinking keeps or removes together.
 type Setting []string
 
-// A Case is what one run plays, as far as it can be made smaller. All else is the scenario's.
+// A Case holds the parts of a run that shrinking can reduce. The scenario supplies the rest.
 type Case struct {
 	Settings []Setting
 	Nodes    int
-	Rate     int // operations per second; 0: as the scenario has it
+	Rate     int // operations per second; 0 keeps the scenario's rate
 	Faults   []Fault
 	Before   time.Duration // load before the first fault
 	After    time.Duration // load after the last one
-	Recover  time.Duration // that the store has to come back after a plan; at least [MinRecover]
+	Recover  time.Duration // recovery timeout after a plan; at least [MinRecover]
 }
 
 const (
-	// MinRecover is the shortest silence that the judge of a run calls a hang.
+	// MinRecover is the shortest outage that the judge reports as a hang.
 	MinRecover = 5 * time.Second
 	// checkTime is the time for a look at the nodes, between their recovery and the next plan.
 	checkTime = 1500 * time.Millisecond
@@ -36,7 +35,7 @@ const (
 	before = 2 * time.Second
 )
 
-// DefaultRecover returns the time that a kind of target has to come back, unless the user gives one.
+// DefaultRecover returns the default recovery timeout of a target kind.
 func DefaultRecover(kind string) time.Duration {
 	d, _ := target.Lookup(kind)
 	return max(d.RecoverWithin, MinRecover)
@@ -48,7 +47,7 @@ func (c Case) recoveryTimeout() time.Duration { return max(c.Recover, MinRecover
 // quiet is the time without faults after each plan.
 func (c Case) quiet() time.Duration { return c.recoveryTimeout() + checkTime }
 
-// A Session is one run that plays plans in turn on a standing cluster.
+// A Session is one run that injects several plans in sequence.
 type Session struct {
 	Case
 	Plans   []Plan
@@ -56,8 +55,7 @@ type Session struct {
 	leaders []string        // at these times, once it was played
 }
 
-// NewSession lays plans out, each after a quiet time, in a case with the settings, nodes, rate and
-// time to recover of like.
+// NewSession schedules plans with a fault-free period after each. like supplies the other fields of the case.
 func NewSession(like Case, plans []Plan) Session {
 	s := Session{Case: Case{Settings: like.Settings, Nodes: like.Nodes, Rate: like.Rate, Before: before, After: like.quiet(), Recover: like.Recover}, Plans: plans}
 	at := time.Duration(0)
@@ -72,7 +70,7 @@ func NewSession(like Case, plans []Plan) Session {
 	return s
 }
 
-// Until returns the plans that had begun at a time of the run.
+// Until returns the plans that had started at a time of the run, in ns.
 func (s Session) Until(at int64) []Plan {
 	n := 0
 	for n < len(s.starts) && int64(s.starts[n]) <= at {
@@ -98,7 +96,7 @@ func (s Session) checkpoints() (at []time.Duration) {
 	return at
 }
 
-// Length is how long the load lasts.
+// Length returns the duration of the load.
 func (c Case) Length() time.Duration {
 	end := time.Duration(0)
 	for _, f := range c.Faults {
@@ -107,7 +105,7 @@ func (c Case) Length() time.Duration {
 	return c.Before + end + c.After
 }
 
-// Set returns the case as overrides of a scenario, beside the user's own.
+// Set returns the case as scenario overrides, merged with the user's own.
 func (c Case) Set(own []string) []string {
 	var out []string
 	for _, s := range c.Settings {

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A Tally is what a hunt has played so far.
+// A Tally holds a hunt's coverage so far.
 type Tally struct {
 	Plans    int
 	Compared int      // plans after which all replicas were found equal
@@ -20,15 +20,15 @@ type Tally struct {
 	Moments  []Met
 }
 
-// Met says how many plans were to hit a moment, and how many did.
+// Met counts the plans that targeted a moment (a cluster state) and those that reached it.
 type Met struct {
 	Moment string `json:"moment"`
 	Plans  int    `json:"plans"`
 	Met    int    `json:"met"`
-	Known  bool   `json:"known"` // whether anything tells; else Met is 0
+	Known  bool   `json:"known"` // whether the moment can be observed; if not, Met is 0
 }
 
-// NewTally returns an empty one.
+// NewTally returns an empty tally.
 func NewTally() *Tally {
 	t := &Tally{Played: Coverage{}, Reached: Coverage{}}
 	for _, m := range moments {
@@ -37,8 +37,7 @@ func NewTally() *Tally {
 	return t
 }
 
-// Never returns the cells in which no plan met its moment. If nothing tells whether a moment was
-// met, it is enough that a plan was played.
+// Never returns the cells in which no plan reached its moment or, if that cannot be observed, no plan ran.
 func (t *Tally) Never(of []Cell) []Cell {
 	return slices.DeleteFunc(slices.Clone(of), func(c Cell) bool {
 		known := slices.ContainsFunc(t.Moments, func(m Met) bool { return m.Moment == c.Moment && m.Known })
@@ -46,7 +45,7 @@ func (t *Tally) Never(of []Cell) []Cell {
 	})
 }
 
-// Add counts what a run has played, by its events and the logs of its nodes.
+// Add counts a run's plans from its events and node logs.
 func (t *Tally) Add(s Session, fsys fs.FS) error {
 	events, err := run.ReadEvents(fsys)
 	if err != nil {

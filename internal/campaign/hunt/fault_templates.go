@@ -92,17 +92,17 @@ func momentNamed(name string) moment {
 	return moment{name: name}
 }
 
-// A Fault is one entry of a timeline, as a scenario has it.
+// A Fault is one entry of a scenario's timeline.
 type Fault struct {
 	At     time.Duration `json:"at_ns"`
 	For    time.Duration `json:"for_ns"`
 	Kind   string        `json:"kind"`
-	Params string        `json:"words"` // its parameters; {for} stands for For
+	Params string        `json:"words"` // parameters in YAML; {for} is a placeholder for For
 }
 
 const lengthPlaceholder = "{for}"
 
-// String returns the fault as a scenario has it.
+// String returns the fault in scenario syntax.
 func (f Fault) String() string {
 	length := quantity.Duration(f.For)
 	ends := fmt.Sprintf("for: %s, ", length)
@@ -155,7 +155,7 @@ func (d sampler) between(low, high string) string {
 	from, errA := quantity.ParseDuration(low)
 	to, errB := quantity.ParseDuration(high)
 	if errA != nil || errB != nil {
-		panic(fmt.Sprintf("hunt: %s..%s is no range", low, high)) // a test draws from all ways
+		panic(fmt.Sprintf("hunt: invalid range %s..%s", low, high)) // a test draws from all ways
 	}
 	return quantity.Duration(d.time(from, to))
 }

@@ -1,11 +1,9 @@
-// Package hunt makes plans of faults that nobody thought of, and the smallest one of a plan that
-// breaks a store's promise.
+// Package hunt generates random fault plans and shrinks those that violate a guarantee.
 //
-//	Drawer ─plans─► Session ─Bed.Play─► Outcome ─► Tally, Report
-//	                                       └─broken─► Reproduce ─► Shrink ─► Confirm ─► Curve ─► scenario file
+//	Generator ─plans─► Session ─Testbed.Run─► Outcome ─► Tally, Report
+//	                                             └─violation─► Reproduce ─► Shrink ─► Confirm ─► Curve ─► scenario file
 //
-// What is played follows from a seed, from what was played before, and from whether a plan fails.
-// Nothing here needs root: the command passes the [Testbed] that makes runs.
+// The plans depend only on the seed, the coverage so far and the outcomes. The caller passes the [Testbed].
 package hunt
 
 import (
@@ -18,25 +16,23 @@ import (
 	"brownout/internal/target"
 )
 
-// A Cell is what a plan combines: a family of faults, whom it hurts, and what the store is busy
-// with then.
+// A Cell is one coverage unit: a fault family, the target node's role, and the cluster state at injection.
 type Cell struct {
 	Family string `json:"family"`
 	Role   string `json:"role"`
 	Moment string `json:"moment"`
 }
 
-// Coverage is how often each combination was played.
+// Coverage counts the plans of each cell.
 type Coverage map[Cell]int
 
-// A Plan is some faults that are in force together or one shortly after the other.
+// A Plan is a group of faults that overlap or follow each other closely.
 type Plan struct {
 	Cell   Cell
-	Faults []Fault // their times count from the plan's start
-	Main   int     // the one of them that Cell names
+	Faults []Fault // times are relative to the plan's start
+	Main   int     // index of the fault that Cell describes
 
-	// Survivable says that no more than a minority of the nodes is hurt at once. The store must
-	// answer again soon after it. After others it must only have lost and mixed up nothing.
+	// Survivable is set if the faults affect only a minority at a time, so that liveness is required too.
 	Survivable bool
 }
 
@@ -47,12 +43,12 @@ func (p Plan) length() (end time.Duration) {
 	return end
 }
 
-// A Generator draws plans for a target.
+// A Generator generates random plans for a target.
 type Generator struct {
 	Seed  uint64
 	Nodes int
 
-	// NoStrictNames gives every power loss the default model. All other draws stay the same.
+	// NoStrictNames gives every power loss the default model, without changing other random choices.
 	NoStrictNames bool
 
 	templates []template
@@ -61,8 +57,7 @@ type Generator struct {
 	can       func(Fault) bool
 }
 
-// NewGenerator returns one that leaves out the faults, roles and moments that host or target cannot have,
-// by an example of each.
+// NewGenerator returns a generator of the faults, roles and moments for which can accepts an example.
 func NewGenerator(seed uint64, nodes int, can func(Fault) bool) *Generator {
 	d := &Generator{Seed: seed, Nodes: nodes, roles: []string{named, all}, can: can}
 	r := sampler{rand.New(rand.NewPCG(seed, 0))}
@@ -85,7 +80,7 @@ func NewGenerator(seed uint64, nodes int, can func(Fault) bool) *Generator {
 	return d
 }
 
-// Cells returns all combinations that can be drawn.
+// Cells returns all cells that the generator can produce.
 func (d *Generator) Cells() (out []Cell) {
 	var families []string
 	for _, w := range d.templates {
@@ -103,11 +98,9 @@ func (d *Generator) Cells() (out []Cell) {
 	return out
 }
 
-// Draw returns the plans of a run. The same seed, number of the run and coverage give the same
-// ones. What was played seldom is drawn most. No plan aims at a moment that is out of reach.
-//
-// The last two plans cut the power of all nodes. Whatever was acknowledged on a cluster has to be there
-// after the first, and what a recovery gets wrong often shows only in the next one.
+// Draw returns the plans of a run, deterministic in seed, run and coverage. It prefers rarely covered cells and skips
+// moments that are out of reach. The last two plans cut the power of all nodes: acknowledged writes must survive the
+// first, and a faulty recovery often shows only in the second.
 func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) []Plan {
 	r := sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d", run))}
 	cells := slices.DeleteFunc(d.Cells(), func(c Cell) bool { return slices.Contains(outOfReach, c.Moment) })

@@ -14,43 +14,42 @@ import (
 	"brownout/internal/run"
 )
 
-// A Testbed plays cases.
+// A Testbed runs cases.
 type Testbed interface {
-	// Source returns the scenario of a case with more overrides, or why there can be none.
+	// Source returns the scenario of a case with more overrides.
 	Source(c Case, more ...string) ([]byte, error)
-	// Run makes a run. One that left nothing to judge has only Why; an error ends the hunt.
-	// Several may go on at once.
+	// Run is safe for concurrent use. A result without a verdict has only Why; an error ends the hunt.
 	Run(ctx context.Context, r Round) (run.Result, error)
 }
 
-// A Round is one run that a hunt asks for.
+// A Round is one run that a hunt requests.
 type Round struct {
 	Case
 	Seed        uint64
 	Dir         string
-	Label       string          // of its progress; "" to show none
-	Again       bool            // it repeats what was found
-	Checkpoints []time.Duration // when the store has to be back, with equal replicas
+	Label       string          // label of the progress line; "" hides it
+	Again       bool            // whether the run reproduces a finding
+	Checkpoints []time.Duration // times at which the store must have recovered, with equal replicas
 }
 
-// Options say how long a hunt goes on.
+// Options holds a hunt's limits and output directory.
 type Options struct {
-	Dir     string        // of what is found
-	For     time.Duration // without repeating and shrinking
-	Collect bool          // go on after a broken promise
-	Shrink  time.Duration // for each finding; 0: it is not shrunk
-	Tries   int           // runs that a rate is measured with
-	Jobs    int           // runs at a time while a plan is repeated and made smaller
+	Dir     string        // output directory
+	For     time.Duration // time limit, not counting reproducing and shrinking
+	Collect bool          // whether to continue after a violation
+	Shrink  time.Duration // time limit for shrinking each finding; 0 disables shrinking
+	Tries   int           // number of runs that measure a failure rate
+	Jobs    int           // number of parallel runs while reproducing and shrinking
 }
 
-// A Hunter looks for plans that break a promise.
+// A Hunter searches for plans that violate a guarantee.
 type Hunter struct {
 	Options
 	Testbed   Testbed
 	Generator *Generator
-	Like      Case   // has the nodes, the rate and the time to recover of all runs
-	From      string // the folder of the scenario, which its paths count from
-	Vary      string // the kind of target, if its settings take turns; see [Variant]
+	Like      Case   // node count, rate and recovery timeout of all runs
+	From      string // the scenario's directory, the base of its relative paths
+	Vary      string // target kind, if its settings vary between runs; see [Variant]
 	Log       func(after time.Duration, line string)
 
 	began  time.Time
@@ -66,10 +65,10 @@ const (
 )
 
 func errUnjudged(why string) error {
-	return fmt.Errorf("%d runs in a row could not be judged; the last: %s", maxUnjudged, why)
+	return fmt.Errorf("%d consecutive runs were inconclusive; the last: %s", maxUnjudged, why)
 }
 
-// First returns what the first run plays.
+// First returns the case of the first run.
 func (h *Hunter) First() Case { return h.session(0, h.For, Coverage{}).Case }
 
 // session draws the plans of a run that has so much time.
@@ -86,8 +85,7 @@ func (h *Hunter) session(number int, left time.Duration, played Coverage) Sessio
 	return s
 }
 
-// Run plays plans until the time is over or a promise is broken. The report holds after an error,
-// too, which says why the hunt could not go on.
+// Run injects plans until the time limit or a violation. The report is valid even after an error.
 func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	h.began, h.tally = time.Now(), NewTally()
 	h.report = Report{Seed: h.Generator.Seed, Found: []Finding{}, Stuck: []Stuck{}, Unjudged: []Unjudged{}}
@@ -151,7 +149,7 @@ func (h *Hunter) take(ctx context.Context, s Session, r Round, o played) error {
 	h.report.Runs++
 	if !o.known() {
 		h.report.Unjudged = append(h.report.Unjudged, Unjudged{Run: r.Dir, Why: o.Why})
-		h.logf("%s: not known whether it kept its promises: %s; kept in %s", r.Label, o.Why, r.Dir)
+		h.logf("%s: inconclusive: %s; saved in %s", r.Label, o.Why, r.Dir)
 		return nil
 	}
 	s.Plans = s.Until(o.At) // the store was broken for those that followed
@@ -163,9 +161,9 @@ func (h *Hunter) take(ctx context.Context, s Session, r Round, o played) error {
 	switch {
 	case o.Kept:
 		h.sum()
-		h.logf("%s: %d plans, %d in all, kept all promises; %s", r.Label, len(s.Plans), h.tally.Plans, h.report.progress())
+		h.logf("%s: no violation in %d plans (%d in total); %s", r.Label, len(s.Plans), h.tally.Plans, h.report.progress())
 		if o.EndedEarly != "" {
-			h.logf("%s: no more plans on this cluster: %s", r.Label, o.EndedEarly)
+			h.logf("%s: ended early: %s", r.Label, o.EndedEarly)
 		}
 		return os.RemoveAll(r.Dir)
 	case o.Stuck, o.Broken == Liveness && !survivable:
@@ -177,9 +175,9 @@ func (h *Hunter) take(ctx context.Context, s Session, r Round, o played) error {
 // stuck writes the last plan of a store that did not come back as a scenario.
 func (h *Hunter) stuck(s Session, st Stuck, seed uint64) (err error) {
 	name := fmt.Sprintf("stuck-%d", len(h.report.Stuck)+1)
-	st.File, err = h.write(s.last(1), name, seed, "The last plan of a hunt before the store did not come back. It was not repeated.")
+	st.File, err = h.write(s.last(1), name, seed, "The last plan of a hunt before the store failed to recover. It was not reproduced.")
 	h.report.Stuck = append(h.report.Stuck, st)
-	h.logf("the store did not come back: %s; its logs are in %s, the plan in %s; going on with a new cluster",
+	h.logf("the store did not recover: %s; logs: %s, plan: %s; continuing with a new cluster",
 		st.Why, filepath.Join(st.Run, run.NodesDir), cmp.Or(st.File, st.Run))
 	return err
 }
@@ -187,7 +185,7 @@ func (h *Hunter) stuck(s Session, st Stuck, seed uint64) (err error) {
 // recordFinding takes down a broken promise. If no finding is like it, it is repeated and made smaller.
 func (h *Hunter) recordFinding(ctx context.Context, s Session, f Finding) error {
 	f.After, f.Plans = int64(time.Since(h.began)), h.tally.Plans
-	h.logf("found after %d plans: %s; kept in %s", f.Plans, f.Why, f.Run)
+	h.logf("violation after %d plans: %s; saved in %s", f.Plans, f.Why, f.Run)
 	// A finding that needs the strict model does not stand for one of its kind without that model.
 	strict := slices.ContainsFunc(s.last(len(s.Plans)).Faults, Fault.strict)
 	if slices.ContainsFunc(h.report.Found, func(o Finding) bool { return o.Kind == f.Kind && (strict || !o.needsStrict()) }) {

@@ -55,9 +55,9 @@ func TestHunter(t *testing.T) {
 	}{
 		{
 			"a sound store", func(Round) (run.Result, []run.Event, error) { return sound, nil, nil },
-			run.Pass, 6, "hunt.json", "no broken promise",
+			run.Pass, 6, "hunt.json", "no violation",
 		},
-		{"a store that loses writes", forgetful, run.Violation, 1, "found-1.svg found-1.yaml hunt.json run-1", "1 fault is left"},
+		{"a store that loses writes", forgetful, run.Violation, 1, "found-1.svg found-1.yaml hunt.json run-1", "shrunk to 1 fault"},
 		{
 			"a failure that does not come again", func(r Round) (run.Result, []run.Event, error) {
 				if r.Again {
@@ -65,7 +65,7 @@ func TestHunter(t *testing.T) {
 				}
 				return lost, nil, nil
 			},
-			run.Violation, 1, "hunt.json run-1", "too seldom",
+			run.Violation, 1, "hunt.json run-1", "was not shrunk",
 		},
 		{
 			"tries that cannot be judged", func(r Round) (run.Result, []run.Event, error) {
@@ -74,7 +74,7 @@ func TestHunter(t *testing.T) {
 				}
 				return forgetful(r)
 			},
-			run.Violation, 1, "found-1.yaml hunt.json run-1", "its rate was not measured",
+			run.Violation, 1, "found-1.yaml hunt.json run-1", "failure rate not measured",
 		},
 		{
 			"a store that never comes back", func(Round) (run.Result, []run.Event, error) {

@@ -12,28 +12,28 @@ import (
 	"brownout/internal/run"
 )
 
-// A Property is what a store can break.
+// A Property is a class of guarantees that a store can violate.
 type Property string
 
-// Promises.
+// Properties.
 const (
-	Safety   Property = "safety"   // what clients saw is linearizable, no acknowledged write is lost, replicas are equal
-	Liveness Property = "liveness" // it answers, and all nodes catch up, when nothing hurts it any more
-	Uptime   Property = "uptime"   // its program does not end by itself
+	Safety   Property = "safety"   // the history is linearizable, no acknowledged write is lost, replicas are equal
+	Liveness Property = "liveness" // the store responds and all nodes catch up after the faults end
+	Uptime   Property = "uptime"   // no process crashes
 )
 
-// An Outcome is what a run means for a hunt. With none of Kept, Broken and Stuck it is not known.
+// An Outcome is a hunt's view of a run. It is unknown if none of Kept, Broken and Stuck is set.
 type Outcome struct {
 	Kept   bool
 	Broken Property
-	Stuck  bool   // the store, or a node of it, did not come back
-	Kind   string // of what was broken, in a few words
+	Stuck  bool   // whether the store or a node did not recover
+	Kind   string // short name of the violation
 	Why    string
-	At     int64 // the time of the run at which it was seen
+	At     int64 // time of the run at which it was observed, in ns
 
-	Guarantee run.Breach // what the store documents about a broken Safety
+	Guarantee run.Breach // the store's documented guarantee, for a Safety violation
 
-	EndedEarly string // why no more plans were played in a run that kept its promises
+	EndedEarly string // why a run without a violation stopped injecting plans
 }
 
 func (o Outcome) known() bool { return o.Kept || o.Stuck || o.Broken != "" }
@@ -41,8 +41,7 @@ func (o Outcome) known() bool { return o.Kept || o.Stuck || o.Broken != "" }
 // atEnd is the time of what shows only when a run is over.
 const atEnd = math.MaxInt64
 
-// OutcomeOf reads the result and the events of a run of the case. Whether a fault was as strong as
-// asked does not matter here.
+// OutcomeOf classifies a run of the case. It ignores whether the faults reached their requested intensity.
 func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	silence := time.Duration(res.Progress.End - res.Progress.Start)
 	if res.Reason == run.Hang && silence < c.Recover {
@@ -86,7 +85,7 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	case excused, res.Reason == run.NeverReady:
 	case wentDown >= 0:
 		gone := events[wentDown]
-		o.Stuck, o.At, o.Why = true, gone.T, fmt.Sprintf("%s went down at %s and was never ready again", gone.Node, quantity.At(gone.T))
+		o.Stuck, o.At, o.Why = true, gone.T, fmt.Sprintf("%s went down at %s and never became ready again", gone.Node, quantity.At(gone.T))
 	case res.Reason == run.NotRecovered:
 		o.Broken, o.Kind = Liveness, "node stays behind"
 	case res.Progress.Verdict == "stalled" && silence > longestStall:
@@ -97,11 +96,11 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	}
 	if late := when(func(e run.Event) bool { return e.Type == run.NodesNotBack }); late < o.At { // no plan followed
 		if o.At = late; o.Kept && o.EndedEarly == "" {
-			o.EndedEarly = fmt.Sprintf("the nodes were not back after %s; if that is usual for this store, give it more with --recover", quantity.Duration(c.recoveryTimeout()))
+			o.EndedEarly = fmt.Sprintf("the nodes did not recover within %s; if that is normal for this store, raise --recover", quantity.Duration(c.recoveryTimeout()))
 		}
 	}
 	if taken := takenByOthers(events, o.At, c.quiet()); (o.Broken == Liveness || o.Stuck) && taken > maxForeignCPU {
-		return Outcome{At: o.At, Why: fmt.Sprintf("other programs used %.0f %% of the host's CPU time, which may be why: %s", 100*taken, o.Why)}
+		return Outcome{At: o.At, Why: fmt.Sprintf("other processes used %.0f %% of the host's CPU time, which may be the cause: %s", 100*taken, o.Why)}
 	}
 	return o
 }
@@ -119,12 +118,11 @@ func withoutHang(res run.Result, events []run.Event) run.Result {
 			if d, err := run.Unpack[run.ExitData](e); err == nil && d.Crashed() {
 				res.Verdict = run.Fail
 			}
-			res.Reason, res.Why = run.NodeEnded, fmt.Sprintf("%s ended by itself at %s: %s", e.Node, quantity.At(e.T), Headline(e.Text))
+			res.Reason, res.Why = run.NodeEnded, fmt.Sprintf("%s exited unexpectedly at %s: %s", e.Node, quantity.At(e.T), Headline(e.Text))
 			return res
 		}
 	}
-	// The judge moves a failure to recover that another reason hides to the front of the warnings.
-	if len(res.Warnings) > 0 && strings.HasPrefix(res.Warnings[0], "the store did not recover") {
+	if res.HiddenReason == run.NotRecovered {
 		res.Verdict, res.Reason, res.Why = run.Fail, run.NotRecovered, res.Warnings[0]
 	}
 	return res

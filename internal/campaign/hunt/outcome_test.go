@@ -52,7 +52,7 @@ func TestOutcome(t *testing.T) {
 		{"a node that ran out of memory by itself", sound, []run.Event{killed, end}, Outcome{Stuck: true, At: 3 * second}},
 		{"the same, with pressure on another node", sound, []run.Event{elsewhere, killed, end}, Outcome{Stuck: true, At: 3 * second}},
 		{"the same, with pressure in an earlier plan", sound, []run.Event{longAgo, killed, end}, Outcome{Stuck: true, At: 3 * second}},
-		{"nodes that came back late", sound, []run.Event{{T: 4, Type: run.NodesNotBack}, end}, Outcome{Kept: true, At: 4, EndedEarly: "the nodes were not back after 5s; if that is usual for this store, give it more with --recover"}},
+		{"nodes that came back late", sound, []run.Event{{T: 4, Type: run.NodesNotBack}, end}, Outcome{Kept: true, At: 4, EndedEarly: "the nodes did not recover within 5s; if that is normal for this store, raise --recover"}},
 		{"a node that never caught up", behind, []run.Event{{T: 4, Type: run.NodesNotBack}, unsettled, end}, Outcome{Broken: Liveness, At: 4}},
 		{"the same, excused by the judge", sound, []run.Event{unsettled, end}, Outcome{At: atEnd}},
 		{"a store that never started", run.Result{Verdict: run.Fail, Reason: run.NeverReady}, nil, Outcome{At: atEnd}},
@@ -82,7 +82,7 @@ func TestTimeToRecover(t *testing.T) {
 		res := sound
 		res.Verdict, res.Reason, res.Progress = run.Fail, run.Hang, run.Progress{Verdict: "hang", End: tt.silence}
 		if slices.ContainsFunc(tt.events, storeFailed) {
-			res.Warnings = []string{"the store did not recover within 15s after f1 process.kill was healed"}
+			res.HiddenReason, res.Warnings = run.NotRecovered, []string{"any wording"}
 		}
 		got := c.OutcomeOf(res, tt.events)
 		if got.Kind, got.Why = "", ""; got != tt.want {

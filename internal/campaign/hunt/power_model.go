@@ -25,7 +25,7 @@ type ModelCheck struct {
 	Ordered Count  `json:"ordered"`
 }
 
-// A Count is how many runs failed.
+// A Count is a number of failed runs out of a total.
 type Count struct {
 	Failed int `json:"failed"`
 	Tries  int `json:"tries"`
@@ -36,11 +36,11 @@ func (m *ModelCheck) String() string {
 		m.Synced.Failed, m.Synced.Tries, strictNames, m.Ordered.Failed, m.Ordered.Tries, defaultNames)
 	switch m.Needs {
 	case "synced":
-		return "a gap against POSIX, not a loss on ext4, xfs or btrfs: " + counts + "; --no-strict-names leaves that model out"
+		return "a POSIX compliance gap, not data loss on ext4, xfs or btrfs: " + counts + "; --no-strict-names disables that model"
 	case "ordered":
-		return "the default power-loss model shows it too: " + counts
+		return "also reproduces with the default power-loss model: " + counts
 	}
-	return "not known whether it needs the strict power-loss model: " + counts
+	return "unknown whether it requires the strict power-loss model: " + counts
 }
 
 func (f Fault) strict() bool { return strings.Contains(f.Params, strictNames) }
@@ -90,7 +90,7 @@ func (h *Hunter) checkModelOfRun(ctx context.Context, s Session, f *Finding) err
 	if !slices.ContainsFunc(c.Faults, Fault.strict) {
 		return nil
 	}
-	h.logf("repeating it with both power-loss models")
+	h.logf("reproducing with both power-loss models")
 	fails := h.fails(ctx, f, max(h.Jobs, 1), &tries)
 	strict, err := Measure(c, triesEach, fails)
 	if err == nil {

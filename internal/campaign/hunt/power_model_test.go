@@ -20,9 +20,9 @@ func TestAFindingIsRepeatedWithTheDefaultModel(t *testing.T) {
 		needs    string // "" for no finding
 		text     string
 	}{
-		{"a directory that is never synced", Fault.strict, false, "synced", "a gap against POSIX"},
-		{"a log that is never synced", afterAll, false, "ordered", "shows it too"},
-		{"the strict model left out", Fault.strict, true, "", "no broken promise"},
+		{"a directory that is never synced", Fault.strict, false, "synced", "a POSIX compliance gap"},
+		{"a log that is never synced", afterAll, false, "ordered", "also reproduces"},
+		{"the strict model left out", Fault.strict, true, "", "no violation"},
 	} {
 		for _, shrink := range []time.Duration{0, 10 * time.Minute} {
 			t.Run(fmt.Sprint(tt.name, ", shrink ", shrink), func(t *testing.T) {

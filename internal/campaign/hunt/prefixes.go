@@ -1,18 +1,17 @@
 package hunt
 
-// A Step is a plan that is cut after one of its faults, and how often it then fails.
+// A Step is the failure rate of a prefix of a plan.
 type Step struct {
-	Last   string `json:"last"` // the kind of the last fault that is left; "" for the load alone
+	Last   string `json:"last"` // kind of the prefix's last fault; "" for no fault
 	Failed int    `json:"failed"`
 	Tries  int    `json:"tries"`
 }
 
-// Ratio returns how often the step fails.
+// Ratio returns the step's failure rate.
 func (s Step) Ratio() Rate { return Rate{Hits: s.Failed, N: s.Tries} }
 
-// Curve cuts a case after each of its faults, in the order of their time, and measures how often
-// it then fails. What is measured of the whole case is its last step. After an error it returns the
-// steps so far, with the error.
+// Curve measures the failure rate of each prefix of a case's faults; whole is the rate of the last one. After an error
+// it also returns the steps so far.
 func Curve(c Case, whole Rate, tries int, fails Fails) (steps []Step, err error) {
 	faults := c.inOrder()
 	last := ""

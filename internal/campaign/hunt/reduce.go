@@ -20,7 +20,7 @@ const (
 )
 
 // errShrunkEnough ends the time that [Options.Shrink] gives.
-var errShrunkEnough = errors.New("the time for shrinking is over")
+var errShrunkEnough = errors.New("shrinking timed out")
 
 // reduce repeats what was found, and writes the smallest scenario that still shows it. After an
 // error that is the smallest so far.
@@ -37,14 +37,14 @@ func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
 		if err != nil && !errors.Is(err, errShrunkEnough) {
 			return err
 		}
-		f.Shrunk = fmt.Sprintf("it did not fail again in %d tries: too seldom to make the plan smaller; the run's record has all that is known", tries)
+		f.Shrunk = fmt.Sprintf("not reproduced in %d attempts, so the plan was not shrunk; see the saved run", tries)
 		h.logf("%s", f.Shrunk)
 		if slices.ContainsFunc(c.Faults, Fault.strict) {
 			f.Model = &ModelCheck{Needs: "unknown", Synced: Count{Tries: rate.N}}
 		}
 		return nil
 	}
-	h.logf("it fails again, in %s; making it smaller", rate)
+	h.logf("reproduced in %s; shrinking", rate)
 	all, err := Shrink(c, Still(rate, timed))
 	cutShort := errors.Is(err, errShrunkEnough)
 	c, rate = all[len(all)-1], Rate{}
@@ -52,10 +52,10 @@ func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
 		c, rate, err = Confirm(all, h.Tries, alone)
 	}
 	f.Failed, f.Tries = rate.Hits, rate.N
-	left := []string{"no fault is", "1 fault is", fmt.Sprint(len(c.Faults), " faults are")}[min(len(c.Faults), 2)]
-	f.Shrunk = fmt.Sprintf("%s left after %d tries", left, tries)
+	left := []string{"no faults", "1 fault", fmt.Sprint(len(c.Faults), " faults")}[min(len(c.Faults), 2)]
+	f.Shrunk = fmt.Sprintf("shrunk to %s in %d attempts", left, tries)
 	if cutShort {
-		f.Shrunk += "; a longer --shrink may make the plan smaller"
+		f.Shrunk += "; a longer --shrink may reduce it further"
 	}
 	if err == nil {
 		f.Model, err = checkModel(c, rate, h.fails(ctx, f, jobs, &tries))
@@ -79,7 +79,7 @@ func (h *Hunter) fails(ctx context.Context, f *Finding, jobs int, tries *int) Fa
 			if _, err := h.Testbed.Source(c); err != nil {
 				return false, nil // some settings need others
 			}
-			if pending, err = h.try(ctx, c, f, jobs, fmt.Sprint("try ", *tries+1)); err != nil {
+			if pending, err = h.try(ctx, c, f, jobs, fmt.Sprint("attempt ", *tries+1)); err != nil {
 				return false, err
 			}
 			of, *tries = c.Set(nil), *tries+jobs

@@ -8,8 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-// AsPlayed returns the session as far as it had come at a time of its run, with the node that led when
-// each plan began.
+// AsPlayed returns the session up to a time of its run, with the leader at the start of each plan.
 func (s Session) AsPlayed(events []run.Event, until int64) Session {
 	s.Plans = slices.Clone(s.Until(until))
 	s.leaders = make([]string, len(s.Plans))
@@ -43,9 +42,9 @@ func (s Session) last(n int) Case {
 	return c
 }
 
-// Suspects returns what may be the cause of a failure that was seen after the last plan, from the
-// quickest on: the load alone, the last plan, the last two, the last one twice (it may do the damage that it
-// then shows), the last one after all earlier restarts, all with little time between them, all as they were.
+// Suspects returns candidate reproductions of a failure after the last plan, fastest first: the load alone, the last
+// plan, the last two, the last one twice (it may expose its own damage), the last one after all earlier restarts, all
+// plans with short gaps, and all plans unchanged.
 func (s Session) Suspects() (out []Case) {
 	n := len(s.Plans)
 	for i := range min(n, 2) + 1 {

@@ -18,34 +18,34 @@ import (
 // ReportFile is the name of the report in a hunt's directory.
 const ReportFile = "hunt.json"
 
-// A Report is what a hunt has played and found.
+// A Report holds a hunt's coverage and findings.
 type Report struct {
 	Seed     uint64     `json:"seed"`
-	Took     int64      `json:"took_ns"` // without repeating and shrinking
+	Took     int64      `json:"took_ns"` // time limit, not counting reproducing and shrinking
 	Runs     int        `json:"runs"`
-	Plans    int        `json:"plans"`    // of the runs that could be judged
+	Plans    int        `json:"plans"`    // plans in runs with a verdict
 	Compared int        `json:"compared"` // plans after which all replicas were found equal
 	Found    []Finding  `json:"found"`
 	Stuck    []Stuck    `json:"stuck"`
 	Unjudged []Unjudged `json:"unjudged"`
 	Moments  []Met      `json:"moments"`
 	Cells    int        `json:"combinations"`
-	Never    []Cell     `json:"never"` // combinations that were not played, or missed their moment
+	Never    []Cell     `json:"never"` // cells that were not run or missed their moment
 	Stopped  string     `json:"stopped,omitempty"`
 }
 
-// A Finding is a broken promise, and the smallest plan that still breaks it.
+// A Finding is a violation and the minimal plan that reproduces it.
 type Finding struct {
 	Property Property `json:"promise"`
 	Kind     string   `json:"kind"` // stale read, hang, ...
 	Why      string   `json:"why"`
-	After    int64    `json:"after_ns"` // from the start of the hunt
-	Plans    int      `json:"plans"`    // that were played before
-	Run      string   `json:"run"`      // its directory
+	After    int64    `json:"after_ns"` // time since the start of the hunt
+	Plans    int      `json:"plans"`    // number of plans run until then
+	Run      string   `json:"run"`      // the run's directory
 	File     string   `json:"file,omitempty"`
-	Failed   int      `json:"failed"` // of Tries of the file's scenario
+	Failed   int      `json:"failed"` // failed runs of File, out of Tries
 	Tries    int      `json:"tries"`
-	Shrunk   string   `json:"shrunk"` // how that went
+	Shrunk   string   `json:"shrunk"` // summary of the shrinking
 	Curve    []Step   `json:"curve,omitempty"`
 
 	Guarantee run.Breach  `json:"guarantee,omitzero"` // whether the store documents what was violated
@@ -58,27 +58,26 @@ func (f *Finding) rate() Rate { return Rate{Hits: f.Failed, N: f.Tries} }
 
 func (f *Finding) howOften() string {
 	if f.Tries == 0 {
-		return "its rate was not measured"
+		return "failure rate not measured"
 	}
 	return fmt.Sprint("fails in ", f.rate())
 }
 
-// Stuck is a run in which the store, or a node of it, did not come back after a plan.
+// Stuck is a run in which the store or a node did not recover after a plan.
 type Stuck struct {
 	Run        string `json:"run"`
 	Why        string `json:"why"`
 	File       string `json:"file,omitempty"` // the plan as a scenario
-	Survivable bool   `json:"survivable"`     // it hurt no more than a minority at once
+	Survivable bool   `json:"survivable"`     // see [Plan.Survivable]
 }
 
-// Unjudged is a run that shows neither that the promises were kept nor that one was broken.
+// Unjudged is an inconclusive run.
 type Unjudged struct {
 	Run string `json:"run"`
 	Why string `json:"why"`
 }
 
-// Verdict is that of the whole hunt. It passes only if some cluster kept all promises, and all came
-// back from what they have to survive.
+// Verdict returns a pass only if some run had no violation and the store recovered from every survivable plan.
 func (r Report) Verdict() run.Verdict {
 	switch {
 	case len(r.Found) > 0:
@@ -97,19 +96,22 @@ func (r Report) progress() string {
 	var missed []string
 	for _, m := range r.Moments {
 		if m.Met == 0 {
-			missed = append(missed, m.Moment)
+			missed = append(missed, stateName(m.Moment))
 		}
 	}
 	if missed != nil {
-		text += "; not seen yet: " + strings.Join(missed, ", ")
+		text += "; not reached yet: " + strings.Join(missed, ", ")
 	}
 	return text
 }
 
+// stateName returns the printed name of a moment.
+func stateName(moment string) string { return strings.Replace(moment, "calm", "steady state", 1) }
+
 // maxNever is how many combinations that were never reached the text names.
 const maxNever = 5
 
-// WriteText prints the report for people.
+// WriteText prints the report as text.
 func (r Report) WriteText(w io.Writer) {
 	line := func(head, format string, a ...any) {
 		fmt.Fprintf(w, "%-10s %s\n", head, escape.Line(fmt.Sprintf(format, a...)))
@@ -117,37 +119,37 @@ func (r Report) WriteText(w io.Writer) {
 	first := func(i int, head string) string { return []string{head, ""}[min(i, 1)] }
 	seconds := func(ns int64) string { return quantity.Duration(time.Duration(ns).Round(time.Second)) }
 
-	line("Played", "%d plans on %d clusters in %s, %.0f an hour", r.Plans, r.Runs, seconds(r.Took), float64(r.Plans)/time.Duration(r.Took).Hours())
+	line("Tested", "%d plans on %d clusters in %s (%.0f per hour)", r.Plans, r.Runs, seconds(r.Took), float64(r.Plans)/time.Duration(r.Took).Hours())
 	if r.Compared > 0 {
-		line("", "all replicas were compared after %d of them", r.Compared)
+		line("", "replicas were compared after %d of them", r.Compared)
 	}
-	line("Covered", "%d of %d combinations of fault, node and moment", r.Cells-len(r.Never), r.Cells)
+	line("Coverage", "%d of %d combinations of fault, node role and cluster state", r.Cells-len(r.Never), r.Cells)
 	for _, m := range r.Moments {
 		switch {
 		case m.Plans == 0:
-			line("", "%-17s not played", m.Moment)
+			line("", "%-17s not run", stateName(m.Moment))
 		case !m.Known:
-			line("", "%-17s %d plans; not known whether they met it", m.Moment, m.Plans)
+			line("", "%-17s %d plans; unknown whether they reached it", stateName(m.Moment), m.Plans)
 		default:
-			line("", "%-17s met by %d of %d plans", m.Moment, m.Met, m.Plans)
+			line("", "%-17s reached by %d of %d plans", stateName(m.Moment), m.Met, m.Plans)
 		}
 	}
 	if len(r.Never) <= maxNever {
 		for i, c := range r.Never {
-			line(first(i, "Never"), "%s, %s, %s", c.Family, c.Role, c.Moment)
+			line(first(i, "Missed"), "%s, %s, %s", c.Family, c.Role, stateName(c.Moment))
 		}
 	} else if r.Runs > 0 {
-		line("Never", "%d combinations, listed in %s", len(r.Never), ReportFile)
+		line("Missed", "%d combinations, listed in %s", len(r.Never), ReportFile)
 	}
 	for i, u := range r.Unjudged {
-		line(first(i, "Not judged"), "%s: %s", u.Run, u.Why)
+		line(first(i, "No verdict"), "%s: %s", u.Run, u.Why)
 	}
 	for _, s := range r.Stuck {
 		line("Stuck", "%s", s.Why)
-		line("", "logs in %s, the plan in %s", filepath.Join(s.Run, run.NodesDir), cmp.Or(s.File, s.Run))
+		line("", "logs: %s, plan: %s", filepath.Join(s.Run, run.NodesDir), cmp.Or(s.File, s.Run))
 	}
 	if len(r.Found) == 0 {
-		line("Found", "no broken promise")
+		line("Found", "no violation")
 	}
 	for i, f := range r.Found {
 		line(fmt.Sprint("Found ", i+1), "%s", f.Why)
@@ -165,7 +167,7 @@ func (r Report) WriteText(w io.Writer) {
 			line(first(i, "Cut after"), "%-20s fails in %s", cmp.Or(s.Last, "no fault"), s.Ratio())
 		}
 		if f.File != "" {
-			line("Again", "brownout run %s   (%s)", f.File, f.howOften())
+			line("Reproduce", "brownout run %s   (%s)", f.File, f.howOften())
 		}
 	}
 }
@@ -173,7 +175,7 @@ func (r Report) WriteText(w io.Writer) {
 // curveOf draws how often a plan fails that is cut after each of its faults.
 func curveOf(f *Finding) plot.Chart {
 	c := plot.Chart{
-		Title: f.Kind + ": which fault matters", X: "last fault that is played", Y: "runs that fail",
+		Title: f.Kind + ": failure rate by last injected fault", X: "Last injected fault", Y: "Failed runs (%)",
 		ShowY: func(v float64) string { return fmt.Sprintf("%.0f %%", 100*v) },
 		Lines: make([]plot.Line, 1),
 	}

@@ -11,8 +11,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-// File returns a scenario file that people can read of source, which is a scenario with the
-// overrides of the case. The comment has one line or more.
+// File formats source, a scenario with the case's overrides, as a readable file that starts with comment.
 func (c Case) File(source []byte, comment string) []byte {
 	var out bytes.Buffer
 	for line := range strings.Lines(comment) {

@@ -10,19 +10,17 @@ import (
 	"brownout/internal/stats"
 )
 
-// Fails tries a case once and says whether it broke the promise that is looked for. An error
-// ends all trying.
+// Fails runs a case once and reports whether it reproduces the violation. An error aborts the caller.
 type Fails func(Case) (bool, error)
 
-// A Rate is how often a case failed, of how many tries.
+// A Rate is a case's number of failures out of its attempts.
 type Rate = stats.Ratio
 
 // rounds is how often all suspects get their tries before a failure counts as too rare.
 const rounds = 4
 
-// Reproduce returns the first of the cases that fails again, and how often it did. Cases come from
-// the smallest to the one that was seen to fail, and each gets so many tries in turn, for several
-// rounds. If none fails, the rate has no hits.
+// Reproduce returns the first case that fails again, and its rate, which has no hits if none fails. Cases are ordered
+// smallest first; each gets tries attempts per round.
 func Reproduce(cases []Case, tries int, fails Fails) (c Case, r Rate, err error) {
 	for round := range rounds {
 		for _, c = range cases {
@@ -35,7 +33,7 @@ func Reproduce(cases []Case, tries int, fails Fails) (c Case, r Rate, err error)
 	return c, r, nil
 }
 
-// Measure returns how often a case fails, of so many tries or of those before an error.
+// Measure returns a case's failure rate over tries attempts, or over those before an error.
 func Measure(c Case, tries int, fails Fails) (r Rate, err error) {
 	for range tries {
 		hit, err := fails(c)
@@ -56,9 +54,8 @@ const (
 	most = 30
 )
 
-// Still returns a test whether a smaller case fails about as often as one that fails at this
-// rate. It tries as often as the answer takes: Wald's sequential test of the rate against a
-// quarter of it.
+// Still returns a test of whether a smaller case fails about as often as rate. It is Wald's sequential test of rate
+// against a quarter of it.
 func Still(rate Rate, fails Fails) Fails {
 	high := max(float64(rate.Hits)/(float64(rate.N)+0.5), 0.1) // a few tries prove neither 0 nor 1
 	low := high / drop
@@ -83,8 +80,7 @@ func Still(rate Rate, fails Fails) Fails {
 	}
 }
 
-// Shrink makes a case smaller as long as still holds, and returns it with all that it became: the last is the
-// smallest. After an error it returns those so far, with the error.
+// Shrink reduces a case while still holds, and returns every accepted step, smallest last, even after an error.
 func Shrink(c Case, still Fails) ([]Case, error) {
 	all := []Case{c}
 	var failed error
@@ -162,8 +158,8 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 	return all, failed
 }
 
-// Confirm measures how often the last of some cases fails. If it never does, steps to it were decided wrongly, and
-// it goes back by half of them, up to the first.
+// Confirm measures the failure rate of the last case. If it never fails, an earlier step was wrongly accepted, so
+// Confirm retries at half the index, down to the first case.
 func Confirm(cases []Case, tries int, fails Fails) (c Case, r Rate, err error) {
 	for i := len(cases) - 1; ; i /= 2 {
 		c = cases[i]
@@ -173,14 +169,14 @@ func Confirm(cases []Case, tries int, fails Fails) (c Case, r Rate, err error) {
 	}
 }
 
-// Comment says in a scenario file what it shows and how often, also when it is cut after a fault.
+// Comment returns the header comment of a finding's scenario file, with its failure rates.
 func Comment(what string, r Rate, cut []Step) string {
-	text := fmt.Sprintf("Found by brownout hunt: %s\n\nIt was seen in %s of its runs.", what, r)
+	text := fmt.Sprintf("Found by brownout hunt: %s\n\nFailure rate: %s.", what, r)
 	if r.N == 0 {
-		text = fmt.Sprintf("Found by brownout hunt: %s\n\nThe hunt ended before its rate was measured.", what)
+		text = fmt.Sprintf("Found by brownout hunt: %s\n\nThe hunt ended before it measured the failure rate.", what)
 	}
 	for _, s := range cut[:max(0, len(cut)-1)] {
-		text += fmt.Sprintf("\nCut after %s: in %d of %d.", cmp.Or(s.Last, "no fault at all"), s.Failed, s.Tries)
+		text += fmt.Sprintf("\nCut after %s: fails in %d of %d.", cmp.Or(s.Last, "no fault"), s.Failed, s.Tries)
 	}
 	return text
 }

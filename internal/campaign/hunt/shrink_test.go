@@ -138,7 +138,7 @@ func TestFileIsTheScenario(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("the file is another scenario:\n%s\n%s", diff, file)
 	}
-	if lines := strings.Count(string(file), "\n"); lines > 30 || !strings.HasPrefix(string(file), "# Found by brownout hunt: stale read\n#\n# It was seen in 90.0 % (9 of 10") {
+	if lines := strings.Count(string(file), "\n"); lines > 30 || !strings.HasPrefix(string(file), "# Found by brownout hunt: stale read\n#\n# Failure rate: 90.0 % (9 of 10") {
 		t.Errorf("%d lines:\n%s", lines, file)
 	}
 }
@@ -162,8 +162,8 @@ func TestFaultsMoveTogether(t *testing.T) {
 }
 
 func TestAFoundScenarioFindsItsProgram(t *testing.T) {
-	got := moved([]byte(`{command: ./file.go --data ./absent, client: [go, "../hunt/case.go"]}`), ".", "hunts/1")
-	if want := `{command: ../../file.go --data ./absent, client: [go, "../../case.go"]}`; string(got) != want {
+	got := moved([]byte(`{command: ./replay.go --data ./absent, client: [go, "../hunt/case.go"]}`), ".", "hunts/1")
+	if want := `{command: ../../replay.go --data ./absent, client: [go, "../../case.go"]}`; string(got) != want {
 		t.Errorf("%s\nwant %s", got, want)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"brownout/internal/quantity"
 	"brownout/internal/report/text"
 	"brownout/internal/runner"
+	"brownout/internal/session"
 	"brownout/scenarios"
 )
 
@@ -43,7 +44,7 @@ func (opt Options) arms(scenario string, pair int) (arms [2]runner.Options, err 
 		if err != nil {
 			return arms, setBy(err, set, [...]string{"--a", "--b"}[i])
 		}
-		arms[i].Source = source
+		arms[i].Source, arms[i].Locate = source, scenarios.Locate
 	}
 	if a, b := arms[0].Plan, arms[1].Plan; a.HurtsDisks() != b.HurtsDisks() { // else one might do without the file system that the other needs
 		a.Target.Disk, b.Target.Disk = cmp.Or(a.Target.Disk, plan.DiskSlowFS), cmp.Or(b.Target.Disk, plan.DiskSlowFS)
@@ -75,11 +76,11 @@ func (opt Options) Experiment(scenario string) (*compare.Experiment, error) {
 	}
 	within, err := quantity.ParsePercent(opt.Within)
 	if err != nil || within <= 0 {
-		return nil, fmt.Errorf("--within %q: want a share above 0, as in 10%%", opt.Within)
+		return nil, fmt.Errorf("--within %q: want a percentage above 0, such as 10%%", opt.Within)
 	}
 	risk, err := quantity.ParsePercent(opt.Risk)
 	if err != nil || risk <= 0 || risk >= 50 {
-		return nil, fmt.Errorf("--risk %q: want a share between 0 and 50%%, as in 0.2%%", opt.Risk)
+		return nil, fmt.Errorf("--risk %q: want a percentage between 0 and 50%%, such as 0.2%%", opt.Risk)
 	}
 	if opt.Pairs < 0 {
 		return nil, errors.New("--pairs must be above 0")
@@ -104,7 +105,7 @@ func (opt Options) Experiment(scenario string) (*compare.Experiment, error) {
 	return e, nil
 }
 
-// Run makes one run with each target. They change places with every pair.
+// Run runs the next pair. The side that starts alternates between pairs.
 func (opt Options) Run(ctx context.Context, progress io.Writer, e *compare.Experiment, scenario, dir string) (compare.Pair, error) {
 	arms, err := opt.arms(scenario, len(e.Pairs))
 	if err != nil {
@@ -112,7 +113,7 @@ func (opt Options) Run(ctx context.Context, progress io.Writer, e *compare.Exper
 	}
 	first := len(e.Pairs) % 2
 	out := compare.Pair{First: [...]string{"a", "b"}[first]}
-	together := scenarios.NewPair(arms[first].Plan, arms[1-first].Plan, opt.Slice)
+	together := session.NewPair(arms[first].Plan, arms[1-first].Plan, opt.Slice)
 	var ran [2]text.Outcome
 	var runs sync.WaitGroup
 	for i, arm := range arms {

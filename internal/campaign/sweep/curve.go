@@ -7,19 +7,19 @@ import (
 	"brownout/internal/stats"
 )
 
-// A Point is a figure at one setting, over all visits that count.
+// A Point summarizes a metric over the valid trials of one setting.
 type Point struct {
 	Setting
-	Dose      float64 // 0 if no factor is a number
+	Dose      float64 // value of the numeric factor; 0 if there is none
 	N         int
-	Mid       float64 // geometric mean; of counts the mean
-	Low, High float64 // its 95 % interval; of counts the least and the greatest
+	Mid       float64 // geometric mean, or arithmetic mean for counts
+	Low, High float64 // 95 % confidence interval, or the range for counts
 
 	values []float64 // of its visits
 	sd     float64   // of their logarithms
 }
 
-// A Curve is what becomes of figures as the dose changes, all else being equal.
+// A Curve is a group of settings that differ only in the dose, the numeric factor on the x axis.
 type Curve struct {
 	Setting // with "" for the dose
 	Doses   []Setting
@@ -33,8 +33,11 @@ const (
 // pointOf returns the figure's point at a setting.
 func pointOf(f Metric, s Setting, trials []Trial) Point {
 	var values []float64
-	for _, v := range trials {
-		if x, ok := f.Of(v); ok && v.Excluded == "" && v.equal(s) {
+	for i := range trials {
+		if trials[i].Excluded != "" || !trials[i].equal(s) {
+			continue
+		}
+		if x, ok := f.Of(trials[i]); ok {
 			values = append(values, x)
 		}
 	}
@@ -63,7 +66,7 @@ func (p Point) with(f Metric, values []float64) Point {
 	return p
 }
 
-// Points returns a curve's points for a figure, by their dose.
+// Points returns a curve's points for a metric, ordered by dose.
 func (d *Design) Points(c Curve, f Metric, trials []Trial) (out []Point) {
 	for _, s := range c.Doses {
 		p := pointOf(f, s, trials)
@@ -78,7 +81,7 @@ func (d *Design) Points(c Curve, f Metric, trials []Trial) (out []Point) {
 	return out
 }
 
-// Curves returns the curves of all settings that were visited or are to be.
+// Curves returns the curves of all planned and tested settings.
 func (d *Design) Curves(trials []Trial) []Curve {
 	out := d.curves()
 	for _, v := range trials {

@@ -13,7 +13,7 @@ import (
 	"brownout/scenarios"
 )
 
-// Label names a setting: the factors' values, each with the end of its path.
+// Label returns a setting's short name: each factor's field and value.
 func (d *Design) Label(s Setting) string {
 	var out []string
 	for i, l := range s.Levels {
@@ -25,7 +25,7 @@ func (d *Design) Label(s Setting) string {
 		out = append([]string{"no fault"}, out...)
 	}
 	if s.Way != "" {
-		out = append(out, "on the way "+s.Way)
+		out = append(out, "ramp "+s.Way)
 	}
 	return strings.Join(out, ", ")
 }
@@ -57,11 +57,11 @@ func inFault(path string) string {
 	return path
 }
 
-// Estimate says how many runs are to come and how long they take.
+// Estimate describes the remaining runs and their duration.
 func (d *Design) Estimate(done []Trial) string {
 	least, most := d.Runs(done)
 	if most == 0 {
-		return fmt.Sprintf("%s: all of its %d runs are done", d.Sweep.Name, len(done))
+		return fmt.Sprintf("%s: all %d runs are done", d.Sweep.Name, len(done))
 	}
 	each := float64(d.each(done))
 	what, times := "runs", fmt.Sprintf("%d", least)
@@ -71,19 +71,19 @@ func (d *Design) Estimate(done []Trial) string {
 	}
 	switch {
 	case d.Sweep.Standing:
-		what = "visits on standing clusters"
+		what = "trials on long-running clusters"
 	case d.Sweep.Stairs > 0:
-		what = "steps of load"
+		what = "load steps"
 	}
-	text := fmt.Sprintf("%s: %s %s to come, about %s", d.Sweep.Name, times, what, long)
+	text := fmt.Sprintf("%s: %s %s remaining, about %s", d.Sweep.Name, times, what, long)
 	if d.Sweep.Search {
-		text += ", and more at the doses that the search comes to"
+		text += ", plus runs at the values that the search selects"
 	}
 	if d.Shard.Of > 1 {
-		text += fmt.Sprintf("; this is part %s", d.Shard)
+		text += fmt.Sprintf("; shard %s", d.Shard)
 	}
 	if len(done) > 0 {
-		text += fmt.Sprintf("; %d are done", len(done))
+		text += fmt.Sprintf("; %d done", len(done))
 	}
 	return text
 }
@@ -120,13 +120,13 @@ func (d *Design) Describe(w io.Writer, done []Trial) error {
 		fmt.Fprintf(&b, "%s: %s\n", f.Path, escape.Line(strings.Join(f.Shown(), ", ")))
 	}
 	s := d.Sweep
-	fmt.Fprintf(&b, "%d settings and %d without fault in each block; each runs %s times", len(d.settings), len(d.controls), d.Repeats())
+	fmt.Fprintf(&b, "%d settings and %d fault-free controls in each block; each runs %s times", len(d.settings), len(d.controls), d.Repeats())
 	if d.Within > 0 {
-		fmt.Fprintf(&b, ", until %s is known to ±%s", d.Metric, quantity.Percent(d.Within*100))
+		fmt.Fprintf(&b, ", until the confidence interval of %s is within ±%s", d.Metric, quantity.Percent(d.Within*100))
 	}
-	fmt.Fprintf(&b, "\nan inconclusive run is done again, at most %d times for a setting\n", s.Retries)
+	fmt.Fprintf(&b, "\nan inconclusive run is retried, at most %d times per setting\n", s.Retries)
 	for _, l := range d.Limits {
-		fmt.Fprintf(&b, "looked for: the dose from which on %s\n", l.Text)
+		fmt.Fprintf(&b, "threshold to find: %s\n", l.Text)
 	}
 	next := d.Next(done)
 	if len(next) > 0 {
@@ -139,19 +139,19 @@ func (d *Design) Describe(w io.Writer, done []Trial) error {
 	return err
 }
 
-// An Outline is what [Design.Describe] prints, for programs.
+// An Outline is the JSON form of [Design.Describe].
 type Outline struct {
 	Name      string   `json:"name"`
 	Settings  int      `json:"settings"`
 	Controls  int      `json:"controls"`
 	Least     int      `json:"runs_least"`
 	Most      int      `json:"runs_most"`
-	Each      int64    `json:"run_ns"` // estimated
+	Each      int64    `json:"run_ns"` // estimated duration of a trial
 	Shard     Shard    `json:"shard,omitzero"`
 	NextBlock []string `json:"next_block"`
 }
 
-// Outline says what is to come after some visits.
+// Outline returns the work that remains after the trials in done.
 func (d *Design) Outline(done []Trial) Outline {
 	o := Outline{Name: d.Sweep.Name, Settings: len(d.settings), Controls: len(d.controls), Each: int64(d.each(done)), Shard: d.Shard, NextBlock: []string{}}
 	o.Least, o.Most = d.Runs(done)
@@ -161,15 +161,15 @@ func (d *Design) Outline(done []Trial) Outline {
 	return o
 }
 
-// Line says what a visit came to: the figure, and those that limits are about.
+// Line returns a trial's progress line, with the main metric and those of the limits.
 func (d *Design) Line(v Trial) string {
 	text := fmt.Sprintf("block %-3d %-40s", v.Block+1, d.Label(v.Setting))
 	if v.Excluded != "" {
-		return text + "  does not count: " + v.Excluded
+		return text + "  excluded: " + v.Excluded
 	}
 	value, ok := d.Metric.Of(v)
 	if !ok {
-		return text + "  without " + d.Metric.String()
+		return text + "  no value for " + d.Metric.String()
 	}
 	text = fmt.Sprintf("%s  %s %s", text, d.Metric, Format(value, d.Metric.Unit()))
 	shown := map[string]bool{d.Metric.String(): true}
@@ -185,7 +185,7 @@ func (d *Design) Line(v Trial) string {
 	return text
 }
 
-// Format prints a value of a figure.
+// Format formats a value of a metric with its unit.
 func Format(v float64, unit string) string {
 	switch unit {
 	case "ns":

@@ -16,20 +16,20 @@ import (
 type Setting struct {
 	Levels  []string `json:"levels"`
 	Control bool     `json:"control,omitempty"`
-	Way     string   `json:"way,omitempty"` // of stairs: up or down
+	Way     string   `json:"way,omitempty"` // direction of a load ramp (stairs): up or down
 }
 
 func (s Setting) equal(o Setting) bool {
 	return s.Control == o.Control && s.Way == o.Way && slices.Equal(s.Levels, o.Levels)
 }
 
-// A Design says which settings run, in which order, how often and until when.
+// A Design decides which settings run, in which order and how often.
 type Design struct {
 	Sweep  *scenarios.Sweep
-	Metric Metric  // that is to be known
-	Within float64 // how exactly, as a share; 0: the runs are counted, not judged
+	Metric Metric  // main metric
+	Within float64 // target relative half-width of its confidence interval; 0 for a fixed number of runs
 	Limits []Limit
-	Dose   int // the factor whose levels are numbers, over which curves are drawn; -1: none
+	Dose   int // index of the numeric factor on the x axis; -1 if there is none
 	Shard  Shard
 
 	settings []Setting
@@ -41,8 +41,7 @@ type Design struct {
 // faultsPath is where a scenario has its faults.
 const faultsPath = "timeline.faults"
 
-// New makes the design of a sweep of which at most so many runs are allowed. Its errors have the
-// place in the file.
+// New returns the design of a sweep of at most allowed runs. Its errors carry file positions.
 func New(s *scenarios.Sweep, shard Shard, allowed int) (*Design, error) {
 	d := &Design{Sweep: s, Dose: -1, Shard: shard}
 	for i, f := range s.Factors {
@@ -64,10 +63,10 @@ func New(s *scenarios.Sweep, shard Shard, allowed int) (*Design, error) {
 		d.Metric.Relative = true
 	}
 	if s.Search && (d.Dose < 0 || len(d.Limits) == 0) {
-		return nil, s.TooMuch("search needs a field with numbers, and limits to look for", "as in limits: [throughput < 90% of baseline]")
+		return nil, s.TooMuch("search needs a numeric field and at least one limit", "for example, limits: [throughput < 90% of baseline]")
 	}
 	if s.Search && shard.Of > len(d.curves()) {
-		return nil, s.TooMuch(fmt.Sprintf("a search cannot be split into %d parts: each dose follows from those before it, and there are %d curves", shard.Of, len(d.curves())), "")
+		return nil, s.TooMuch(fmt.Sprintf("a search cannot be split into %d shards: each curve is searched sequentially, and there are %d curves", shard.Of, len(d.curves())), "")
 	}
 	if err := d.checkStairs(); err != nil {
 		return nil, err
@@ -75,7 +74,7 @@ func New(s *scenarios.Sweep, shard Shard, allowed int) (*Design, error) {
 	return d, d.checkStanding()
 }
 
-// Repeats says how often a setting runs. Only a figure that is to be known, or a search, asks for more than the least.
+// Repeats returns the range of repetitions per setting. It is a single number without until or search.
 func (d *Design) Repeats() scenarios.Repeats {
 	r := d.Sweep.Repeats
 	if d.Within == 0 && !d.Sweep.Search {
@@ -94,11 +93,11 @@ func (d *Design) expand(allowed int) error {
 			return err
 		}
 		limit := fmt.Sprintf("%d runs", allowed)
-		hint := "list fewer values, say repeats: 3, or allow more with --max-runs"
+		hint := "list fewer values, set repeats: 3, or raise --max-runs"
 		if count > scenarios.MaxSettings {
-			limit, hint = fmt.Sprintf("at most %d settings", scenarios.MaxSettings), "list fewer values"
+			limit, hint = fmt.Sprintf("%d settings", scenarios.MaxSettings), "list fewer values"
 		}
-		return s.TooMuch(fmt.Sprintf("%s settings, each up to %d times, are %s runs and %s; %s are allowed", many(count),
+		return s.TooMuch(fmt.Sprintf("%s settings, each repeated up to %d times, need %s runs and %s; the limit is %s", many(count),
 			d.Repeats().Most, many(runs), FormatDuration(runs*float64(sc.Timeline.Length()+overhead)), limit), hint)
 	}
 	if rows == nil {
@@ -162,11 +161,8 @@ func (d *Design) whole(s Setting) []string {
 	return out
 }
 
-// Next returns what is to run now, in this order, once the visits of done are made: what is
-// missing of the present block. It is empty when the sweep is complete.
-//
-// A block has each setting that is not known well enough yet, and the controls, in an order
-// drawn by the seed: a host that drifts slows all of them alike.
+// Next returns the missing trials of the current block, in order, or none if the sweep is complete. A block has the
+// controls and every setting that needs more trials, in seeded random order, so that drift affects all equally.
 func (d *Design) Next(done []Trial) []Trial {
 	first, step := max(0, d.Shard.I-1), max(1, d.Shard.Of)
 	if d.Sweep.Search {
@@ -267,7 +263,7 @@ func (d *Design) known(s Setting, trials []Trial) bool {
 	return math.Log(p.High/p.Low)/2/math.Sqrt(float64(max(1, d.Shard.Of))) <= math.Log1p(d.Within)
 }
 
-// Runs returns how many visits are to come at least and at most.
+// Runs returns the minimum and maximum number of remaining trials.
 func (d *Design) Runs(done []Trial) (least, most int) {
 	count := func(repeats int) (n int) {
 		for _, s := range append(slices.Clone(d.settings), d.controls...) {

@@ -18,14 +18,14 @@ import (
 	"brownout/scenarios"
 )
 
-// A Job is one run: what it does, and which visits it is for.
+// A Job is one run and the trials that it measures.
 type Job struct {
-	Name   string // of its directory
+	Name   string // name of the run's directory
 	Plan   *plan.Plan
 	Source []byte
 	Trials []Trial
 
-	Busy bool // what other programs take of the host's CPUs does not matter
+	Busy bool // whether to keep trials despite CPU use by other processes
 
 	turns []turn // of a standing cluster: one for each visit
 }
@@ -45,7 +45,7 @@ const (
 	longestTurn = 10 * time.Minute
 )
 
-// Job makes a run of the first of these visits, or on a standing cluster of as many as fit.
+// Job returns a run of the first trial or, on a long-running cluster, of as many as fit.
 func (d *Design) Job(next []Trial, version string) (Job, error) {
 	if d.Sweep.Stairs > 0 {
 		return d.stairs(next, version)
@@ -117,14 +117,14 @@ func withoutFaults(sc *scenarios.Scenario, seed uint64, version string) (*plan.P
 // checkStanding says what cannot vary on a cluster that stands.
 func (d *Design) checkStanding() error {
 	if r := d.Sweep.Rest; r != 0 && (!d.Sweep.Standing || r < leastRest) {
-		return d.Sweep.TooMuch(fmt.Sprintf("rest: %s is for standing: true, and at least %s", quantity.Duration(r), quantity.Duration(leastRest)), "as in rest: 2s")
+		return d.Sweep.TooMuch(fmt.Sprintf("rest: %s needs standing: true and must be at least %s", quantity.Duration(r), quantity.Duration(leastRest)), "for example, rest: 2s")
 	}
 	if !d.Sweep.Standing {
 		return nil
 	}
 	for i, in := range d.inFault {
 		if !in {
-			return d.Sweep.TooMuch("standing: "+d.Sweep.Factors[i].Path+" cannot change while a cluster stands", "only fields of faults can; leave out standing: true")
+			return d.Sweep.TooMuch("standing: "+d.Sweep.Factors[i].Path+" cannot change on a running cluster", "vary only fields of faults, or remove standing: true")
 		}
 	}
 	for _, s := range d.settings {
@@ -134,11 +134,11 @@ func (d *Design) checkStanding() error {
 		}
 		for _, f := range sc.Timeline.Faults {
 			if f.For == 0 {
-				return d.Sweep.TooMuch("standing: "+f.Kind+" has no end that is given, and changes the cluster for those that follow", "say for: 5s, or leave out standing: true")
+				return d.Sweep.TooMuch("standing: "+f.Kind+" has no duration, so it would affect later trials", "set for: 5s, or remove standing: true")
 			}
 		}
 		if len(sc.Timeline.Fixes) > 0 {
-			return d.Sweep.TooMuch("standing: a fix changes the cluster for all that follow", "leave out the fixes, or standing: true")
+			return d.Sweep.TooMuch("standing: a fix would affect all later trials", "remove the fixes or standing: true")
 		}
 	}
 	return nil
@@ -201,8 +201,7 @@ func (d *Design) standing(next []Trial, version string) (Job, error) {
 	return j, err
 }
 
-// Measure returns the visits of a run that was made, with their numbers. fsys is its directory;
-// unjudged says why it has no result.
+// Measure returns the trials of the finished run in fsys. unjudged is why the run has no result, or nil.
 func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Duration) ([]Trial, error) {
 	out := slices.Clone(j.Trials)
 	for i := range out {
@@ -265,7 +264,7 @@ func unverified(f run.Fault) string {
 	if f.Bit == run.BitYes {
 		return ""
 	}
-	return fmt.Sprintf("%s was not seen to be as asked: %s (bit: %s)", f.Kind, f.Why, f.Bit)
+	return fmt.Sprintf("%s was not verified: %s (verified: %s)", f.Kind, f.Why, f.Bit)
 }
 
 // maxForeign is the share of the host's CPU time that others may take while a figure is measured.
@@ -283,7 +282,7 @@ func (j Job) hostBusy(v *Trial, others turns.Others) string {
 	if v.Foreign <= maxForeign || j.Busy {
 		return ""
 	}
-	return fmt.Sprintf("other programs used %.0f %% of the host's CPU time in %s (limit %.0f %%)", 100*v.Foreign, when, 100*maxForeign)
+	return fmt.Sprintf("other processes used %.0f %% of the host's CPU time in the %s phase (limit %.0f %%)", 100*v.Foreign, when, 100*maxForeign)
 }
 
 // Reasons for which a run on a standing cluster is inconclusive though most of its visits are not.
@@ -328,7 +327,7 @@ func (j Job) measureTurns(fsys fs.FS, res run.Result, events []run.Event, others
 	usual := stats.Median(baseline)
 	for i := range trials {
 		if trials[i].Excluded == "" && baseline[i] > restless*usual {
-			trials[i].Excluded = fmt.Sprintf("the cluster was not as usual before: the calm was %.1f times slower than between other visits", baseline[i]/usual)
+			trials[i].Excluded = fmt.Sprintf("unstable baseline: its latency was %.1f times that of the other trials", baseline[i]/usual)
 		}
 	}
 	return nil
@@ -359,7 +358,7 @@ func (t turn) activeSpan(res run.Result) (start, end int64, why string) {
 	for i, id := range t.faults {
 		k := slices.IndexFunc(res.Faults, func(f run.Fault) bool { return f.ID == id })
 		if k < 0 || res.Faults[k].End <= res.Faults[k].Start {
-			return start, end, "a fault was never in force: " + id
+			return start, end, "a fault was never active: " + id
 		}
 		f := res.Faults[k]
 		why = cmp.Or(unverified(f), why)

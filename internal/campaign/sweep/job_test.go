@@ -81,7 +81,7 @@ func TestRunsThatOnlyReadCount(t *testing.T) {
 		want   string
 	}{
 		{"reads alone", ops(10, 10), run.BitYes, ""},
-		{"its fault did not bite", ops(10, 10), run.BitNo, "net.delay was not seen"},
+		{"its fault did not bite", ops(10, 10), run.BitNo, "net.delay was not verified"},
 		{"no read was answered", ops(0, 10), run.BitYes, "nothing observed"},
 		{"all writes were refused", ops(10, 20), run.BitYes, "nothing observed"},
 	} {

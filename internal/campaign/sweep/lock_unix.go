@@ -17,7 +17,7 @@ func lockDir(dir string) (*os.File, error) {
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		f.Close()
-		return nil, fmt.Errorf("%s: another sweep is running there", dir)
+		return nil, fmt.Errorf("%s: another sweep is running in this directory", dir)
 	}
 	return f, nil
 }

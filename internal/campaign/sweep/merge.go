@@ -13,8 +13,7 @@ import (
 	"brownout/internal/stats"
 )
 
-// Merge reads the parts of one sweep that were made in several directories, or lie in folders of
-// these. notes say what was left out, and why, and what is missing.
+// Merge reads a sweep's shards from dirs or their subdirectories. notes lists skipped and missing shards.
 func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error) {
 	found, err := parts(dirs)
 	if err != nil {
@@ -32,10 +31,10 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 		shard := states[i].Shard
 		why := states[i].apart(wanted)
 		if other, twice := read[shard]; why == "" && twice {
-			why = fmt.Sprintf("part %s was read from %s already", shard, other)
+			why = fmt.Sprintf("shard %s was already read from %s", shard, other)
 		}
 		if why != "" {
-			notes = append(notes, fmt.Sprintf("left out %s: %s", dir, why))
+			notes = append(notes, fmt.Sprintf("skipped %s: %s", dir, why))
 			continue
 		}
 		own, _, err := Load(dir)
@@ -48,7 +47,7 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 			return nil, nil, nil, err
 		}
 		if left := len(own.Next(some)); left > 0 {
-			notes = append(notes, fmt.Sprintf("%s is not complete: brownout sweep goes on with it", dir))
+			notes = append(notes, fmt.Sprintf("%s is incomplete; brownout sweep resumes it", dir))
 		}
 		for rest := some; len(rest) > 0; { // older versions did not charge failures
 			n := 1
@@ -56,7 +55,7 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 				n++
 			}
 			if err := chargeFailures(os.DirFS(rest[0].dir), rest[:n]); err != nil {
-				notes = append(notes, fmt.Sprintf("%s: failures keep their measured latency: %v", rest[0].dir, err))
+				notes = append(notes, fmt.Sprintf("%s: failed operations keep their measured latency: %v", rest[0].dir, err))
 			}
 			rest = rest[n:]
 		}
@@ -64,7 +63,7 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 	}
 	for i := range d.Shard.Of {
 		if _, ok := read[Shard{i + 1, d.Shard.Of}]; !ok {
-			notes = append(notes, fmt.Sprintf("part %d of %d is missing", i+1, d.Shard.Of))
+			notes = append(notes, fmt.Sprintf("shard %d of %d is missing", i+1, d.Shard.Of))
 		}
 	}
 	d.Shard = Shard{}
@@ -78,7 +77,7 @@ func (s State) apart(o State) string {
 	if why := s.differs(o); why != "" || max(1, s.Shard.Of) == of {
 		return why
 	}
-	return fmt.Sprintf("it is part %s, and the others are of %d", s.Shard, of)
+	return fmt.Sprintf("it is shard %s, but the others belong to a split into %d", s.Shard, of)
 }
 
 // commonest returns the first of the parts that most others belong to.
@@ -113,7 +112,7 @@ func parts(dirs []string) (found []string, err error) {
 			return nil, err
 		}
 		if len(below) == 0 {
-			return nil, fmt.Errorf("%s: no sweep: it has no %s, nor has a folder in it", dir, StateFile)
+			return nil, fmt.Errorf("%s: not a sweep: no %s in it or in its subdirectories", dir, StateFile)
 		}
 		for _, file := range below {
 			found = append(found, filepath.Dir(file))
@@ -122,8 +121,7 @@ func parts(dirs []string) (found []string, err error) {
 	return found, nil
 }
 
-// RunDirs returns the directories of the runs in the table of a sweep, or of the sweeps in a folder.
-// It returns none for any other directory.
+// RunDirs returns the run directories of the sweep in dir or of the sweeps below it, or none if there is no sweep.
 func RunDirs(dir string) (runs []string, err error) {
 	found, _ := parts([]string{dir}) // the error says that there is no sweep
 	for _, part := range found {
@@ -143,8 +141,8 @@ func RunDirs(dir string) (runs []string, err error) {
 	return runs, nil
 }
 
-// Mixed says why figures of several hosts cannot be put together; nil if they can. how says by
-// how much the hosts differ, in the figure without faults; it is empty if there is one.
+// Mixed returns an error if trials from several hosts cannot be merged. how describes the hosts' baselines, and is
+// empty for a single host.
 func (d *Design) Mixed(trials []Trial) (how string, err error) {
 	var hosts []string
 	for _, v := range trials {
@@ -178,8 +176,8 @@ func (d *Design) Mixed(trials []Trial) (how string, err error) {
 	how = fmt.Sprintf("%d hosts; %s is %s", len(hosts), baseline, strings.Join(each, ", "))
 	for _, f := range append([]Metric{d.Metric}, metricsOf(d.Limits)...) {
 		if !f.Relative && !f.counts() {
-			return how, fmt.Errorf("%s cannot be put together from several hosts, only its ratio to the baseline of the same host: %s; "+
-				"merge the directories of one host, or say --relative", f, how)
+			return how, fmt.Errorf("%s cannot be merged across hosts, only its ratio to each host's baseline: %s; "+
+				"merge the directories of one host, or use --relative", f, how)
 		}
 	}
 	return how, nil

@@ -48,7 +48,7 @@ func TestMerge(t *testing.T) {
 	}{
 		{"one host", absolute, "a", 1, "", ""},
 		{"ratios of two hosts", relative, "b", 3, "", "2 hosts; p50(put) in baseline is "},
-		{"figures of two hosts", absolute, "b", 3, "only its ratio to the baseline", "times the first)"},
+		{"figures of two hosts", absolute, "b", 3, "only its ratio to each host's baseline", "times the first)"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -60,7 +60,7 @@ func TestMerge(t *testing.T) {
 			if err != nil || len(trials) != 16 {
 				t.Fatalf("%d visits, %v; want 16", len(trials), err)
 			}
-			if all := strings.Join(notes, "\n"); len(notes) != 2 || !strings.Contains(all, "part 2/2 was read from") || !strings.Contains(all, "its file or what --set changed was another") {
+			if all := strings.Join(notes, "\n"); len(notes) != 2 || !strings.Contains(all, "shard 2/2 was already read from") || !strings.Contains(all, "its file or its --set overrides differ") {
 				t.Errorf("notes:\n%s", all)
 			}
 			how, err := d.Mixed(trials)
@@ -75,10 +75,10 @@ func TestMergeSaysWhatIsMissing(t *testing.T) {
 	dir := t.TempDir()
 	part(t, dir, "1", doses, Shard{1, 3}, "a", 1)
 	part(t, dir, "3", doses, Shard{3, 3}, "a", 1)
-	if _, _, notes, err := Merge([]string{filepath.Join(dir, "1"), filepath.Join(dir, "3")}); err != nil || strings.Join(notes, "") != "part 2 of 3 is missing" {
+	if _, _, notes, err := Merge([]string{filepath.Join(dir, "1"), filepath.Join(dir, "3")}); err != nil || strings.Join(notes, "") != "shard 2 of 3 is missing" {
 		t.Errorf("%q, %v", notes, err)
 	}
-	if _, _, _, err := Merge([]string{t.TempDir()}); err == nil || !strings.Contains(err.Error(), "no sweep") {
+	if _, _, _, err := Merge([]string{t.TempDir()}); err == nil || !strings.Contains(err.Error(), "not a sweep") {
 		t.Errorf("an empty folder: %v", err)
 	}
 }
@@ -91,7 +91,7 @@ func TestMergeGoesByMostParts(t *testing.T) {
 	part(t, dir, "3", doses, Shard{1, 2}, "a", 1)
 	part(t, dir, "4", doses, Shard{2, 2}, "a", 1)
 	_, _, notes, err := Merge([]string{dir})
-	want := "left out 1: its file or what --set changed was another\nleft out 2: it is part 1/3, and the others are of 2"
+	want := "skipped 1: its file or its --set overrides differ\nskipped 2: it is shard 1/3, but the others belong to a split into 2"
 	if got := strings.ReplaceAll(strings.Join(notes, "\n"), dir+"/", ""); err != nil || got != want {
 		t.Errorf("%v\n%s\nwant\n%s", err, got, want)
 	}

@@ -12,11 +12,11 @@ import (
 	"brownout/scenarios"
 )
 
-// A Metric is a number of a visit: of the time of its faults, or of its baseline if it has none.
+// A Metric is a value measured in a trial's fault phase, or in its baseline if it has no fault.
 type Metric struct {
 	expect.Metric
 	Period   expect.Period
-	Relative bool // to the visit's own baseline, which is another time of the same nodes on the same host
+	Relative bool // whether it is divided by the trial's own baseline
 }
 
 func (f Metric) String() string {
@@ -27,7 +27,7 @@ func (f Metric) String() string {
 	return text
 }
 
-// Unit is that of the figure's values: ns, per_s, count, or x for a ratio.
+// Unit returns ns, per_s, count, or x for a ratio.
 func (f Metric) Unit() string {
 	switch {
 	case f.Relative:
@@ -45,7 +45,7 @@ func (f Metric) counts() bool {
 	return slices.Contains([]string{"errors", "unknown", "fails", "leader_changes"}, f.Name)
 }
 
-// Of returns the figure of a visit; false if the visit does not have it.
+// Of returns the metric's value in a trial, and whether the trial has it.
 func (f Metric) Of(v Trial) (float64, bool) {
 	if f.Name == "leader_changes" {
 		return float64(v.LeaderChanges), true
@@ -101,8 +101,7 @@ func (f Metric) in(v Trial, p run.Phase) (float64, bool) {
 	return 0, false
 }
 
-// A Limit is a sentence whose figure is compared with a value: the dose from which on it holds
-// is the begin of a danger zone.
+// A Limit is a condition on a metric. Its threshold is the dose at which it becomes true.
 type Limit struct {
 	Text   string
 	Metric Metric
@@ -135,7 +134,7 @@ func (d *Design) parseGoals() (err error) {
 	for _, w := range d.Sweep.Limits {
 		l, err := readLimit(w.Text)
 		if err != nil {
-			return d.Sweep.Mistake(w, err.Error(), "as in throughput < 90% of baseline, leader_changes > 0 or unknown > 0")
+			return d.Sweep.Mistake(w, err.Error(), "for example, throughput < 90% of baseline, leader_changes > 0 or unknown > 0")
 		}
 		d.Limits = append(d.Limits, l)
 	}
@@ -157,7 +156,7 @@ func (d *Design) checkOperations() error {
 	words := append([]scenarios.Words{d.Sweep.Until}, d.Sweep.Limits...)
 	for i, f := range append([]Metric{d.Metric}, metricsOf(d.Limits)...) {
 		if !sent[f.Op] {
-			return d.Sweep.Mistake(words[i], "the workload has no "+f.Op, "name a kind of operation that workload.mix has")
+			return d.Sweep.Mistake(words[i], "the workload has no "+f.Op, "name an operation from workload.mix")
 		}
 	}
 	return nil
@@ -169,13 +168,13 @@ func readUntil(s *scenarios.Sweep) (f Metric, within float64, err error) {
 	if text == "" {
 		return Metric{Metric: expect.Metric{Name: "p50", Op: "all"}}, 0, nil
 	}
-	const example = "as in p50(put) ±5%, or p50(put) / baseline ±5%"
+	const example = "for example, p50(put) ±5% or p50(put) / baseline ±5%"
 	what, share, ok := strings.Cut(strings.Replace(text, "+-", "±", 1), "±")
 	if !ok {
-		return f, 0, s.Mistake(s.Until, "until does not say how exactly the figure is to be known", example)
+		return f, 0, s.Mistake(s.Until, "until needs the width of the confidence interval", example)
 	}
 	if within, err = quantity.ParsePercent(strings.TrimSpace(share)); err == nil && within == 0 {
-		err = fmt.Errorf("no number of runs makes an interval of %s", share)
+		err = fmt.Errorf("a confidence interval of ±%s cannot be reached", share)
 	}
 	if err != nil {
 		return f, 0, s.Mistake(s.Until, err.Error(), example)
@@ -208,11 +207,11 @@ func readLimit(text string) (l Limit, err error) {
 		l.Value = float64(s.Limit.Time)
 	case expect.Ratio:
 		if s.Reference() != "baseline" {
-			return l, fmt.Errorf("a limit of a sweep is compared with the baseline, not with %s", s.Reference())
+			return l, fmt.Errorf("a sweep's limit must be relative to the baseline, not to %s", s.Reference())
 		}
 		l.Metric.Relative, l.Value = true, s.Limit.Ratio.Factor()
 	case expect.Percent:
-		return l, fmt.Errorf("a limit of a sweep counts operations, as in %s > 0", s.Metric.Name)
+		return l, fmt.Errorf("a sweep's limit must be a count of operations, such as %s > 0", s.Metric.Name)
 	default:
 		l.Value = s.Limit.Value
 	}
@@ -223,11 +222,11 @@ func readLimit(text string) (l Limit, err error) {
 func metricOf(s expect.Sentence) (Metric, error) {
 	switch {
 	case s.Check != expect.Compare:
-		return Metric{}, fmt.Errorf("%s is no figure", s)
+		return Metric{}, fmt.Errorf("%s is not a metric", s)
 	case s.Metric.Name == "time_to_recover" || s.Metric.Shard != "":
-		return Metric{}, fmt.Errorf("%s is not known of every run of a sweep", s.Metric)
+		return Metric{}, fmt.Errorf("%s is not available for every run of a sweep", s.Metric)
 	case s.Period.Place == expect.DuringFault, s.Period.Name == "run":
-		return Metric{}, fmt.Errorf("a sweep has figures by phase: leave out during %s", s.Period.Name)
+		return Metric{}, fmt.Errorf("a sweep measures metrics by phase: remove during %s", s.Period.Name)
 	}
 	return Metric{Metric: s.Metric, Period: s.Period}, nil
 }

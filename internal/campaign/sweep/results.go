@@ -15,7 +15,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Results are what a sweep found.
+// Results summarizes a sweep.
 type Results struct {
 	Schema     string     `json:"schema"`
 	Name       string     `json:"name"`
@@ -23,33 +23,33 @@ type Results struct {
 	Trials     int        `json:"visits"`
 	Counted    int        `json:"counted"`
 	LeftOut    []LeftOut  `json:"left_out"`
-	Violations []string   `json:"violations"` // runs in which the store broke a promise
-	Missing    []string   `json:"missing"`    // settings without a run that counts
+	Violations []string   `json:"violations"` // runs in which the store violated a guarantee
+	Missing    []string   `json:"missing"`    // settings without a valid trial
 	Metric     string     `json:"figure"`
 	Unit       string     `json:"unit"`
-	Doses      string     `json:"dose,omitempty"` // the field that curves are drawn over
+	Doses      string     `json:"dose,omitempty"` // path of the field on the x axis
 	DoseUnit   string     `json:"dose_unit,omitempty"`
 	Settings   []Measured `json:"settings"`
 	Zones      []Zone     `json:"zones"`
 }
 
-// LeftOut says how many visits do not count for one kind of reason.
+// LeftOut counts the trials that were excluded for one kind of reason.
 type LeftOut struct {
-	Why string `json:"why"` // of the first
+	Why string `json:"why"` // reason of the first such trial
 	N   int    `json:"n"`
 }
 
-// Measured is the figure at one setting.
+// Measured is the main metric at one setting.
 type Measured struct {
 	Setting string  `json:"setting"`
 	N       int     `json:"n"`
 	Mean    float64 `json:"mean"`
-	Low     float64 `json:"low,omitempty"` // 95 % interval, of two runs and more
+	Low     float64 `json:"low,omitempty"` // 95 % confidence interval; needs two trials
 	High    float64 `json:"high,omitempty"`
 	Failed  float64 `json:"failed_pct,omitempty"` // operations that failed or have an unknown outcome
 }
 
-// Interval prints it with the number of visits.
+// Interval formats the confidence interval and the number of trials.
 func (m Measured) Interval(unit string) string {
 	if m.N < 2 {
 		return "(n=1)"
@@ -57,7 +57,7 @@ func (m Measured) Interval(unit string) string {
 	return fmt.Sprintf("(%s to %s, n=%d)", Format(m.Low, unit), Format(m.High, unit), m.N)
 }
 
-// Failures prints the share of operations that did not succeed; empty if all did.
+// Failures formats the error rate, or returns "" if it is 0.
 func (m Measured) Failures() string {
 	if m.Failed == 0 {
 		return ""
@@ -65,13 +65,13 @@ func (m Measured) Failures() string {
 	return quantity.Digits(m.Failed) + " % errors"
 }
 
-// A Zone is the dose from which on a limit holds, on one curve.
+// A Zone is the threshold of one limit on one curve.
 type Zone struct {
 	Curve string `json:"curve,omitempty"`
 	Crossing
 }
 
-// Results sums up visits.
+// Results summarizes trials.
 func (d *Design) Results(trials []Trial, dir string) Results {
 	r := Results{
 		Schema: Schema, Name: d.Sweep.Name, Dir: dir, Trials: len(trials), Metric: d.Metric.String(), Unit: d.Metric.Unit(),
@@ -150,7 +150,7 @@ func (d *Design) crossing(l Limit, points []Point) Crossing {
 	return c
 }
 
-// Narrow says how to narrow a zone's range; empty if that is not possible or not needed.
+// Narrow returns a hint on narrowing a threshold's range, or "" if that is impossible or unnecessary.
 func (d *Design) Narrow(z Zone) string {
 	if !z.Between || d.Sweep.Search {
 		return ""
@@ -164,8 +164,7 @@ func (d *Design) Narrow(z Zone) string {
 	return "add search: true to narrow the range"
 }
 
-// Metrics are those that are drawn: the one that is to be known, those of the limits, and what
-// clients notice first.
+// Metrics returns the metrics to plot: the main one, those of the limits, throughput, p50 and p99.
 func (d *Design) Metrics() (out []Metric) {
 	all := append([]Metric{d.Metric}, metricsOf(d.Limits)...)
 	for _, name := range []string{"throughput", "p50", "p99"} {
@@ -179,7 +178,7 @@ func (d *Design) Metrics() (out []Metric) {
 	return out
 }
 
-// FormatDose prints a value of the factor that curves are drawn over.
+// FormatDose formats a value of the factor on the x axis.
 func (d *Design) FormatDose(v float64) string { return d.scale.print(v) }
 
 // inOrder returns a curve's settings by their dose.

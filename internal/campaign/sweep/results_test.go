@@ -139,7 +139,7 @@ func TestAHugeSweepIsRefusedWithItsSize(t *testing.T) {
 	list := "[" + strings.Join(values, ", ") + "]\n"
 	// Values after the first are not read: most of these node counts would be errors.
 	_, err := varying(t, "vary:\n  seed: "+list+"  target.nodes: "+list+"  workload.keys.count: "+list, 1<<62)
-	if err == nil || !strings.Contains(err.Error(), "2000000000 runs and ") || !strings.Contains(err.Error(), " years; at most") {
+	if err == nil || !strings.Contains(err.Error(), "2000000000 runs and ") || !strings.Contains(err.Error(), " years; the limit is") {
 		t.Errorf("%v", err)
 	}
 	if got := FormatDuration(1e300); got != "more than 10^15 years" {

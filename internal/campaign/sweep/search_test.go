@@ -40,6 +40,7 @@ func TestSearchFindsTheDoses(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
+	t.Parallel()
 	const seeds = 25
 	for _, tt := range []struct {
 		name, doses, repeats string
@@ -52,26 +53,30 @@ func TestSearchFindsTheDoses(t *testing.T) {
 	} {
 		d := design(t, "vary:\n  timeline.faults[0].disk.delay.add: ["+tt.doses+"]\nsearch: true\nrepeats: "+tt.repeats+"\n"+zone)
 		for name, slowdown := range slowdowns {
-			var near, held, runs int
-			for tt.seed = range uint64(seeds) {
-				done := tt.of(slowdown, d).play(t, d)
-				runs += len(done)
-				for i, z := range d.Results(done, "").Zones {
-					crosses := func(a, b float64) bool {
-						return d.Limits[i].holds(1/slowdown(a/1e6)) != d.Limits[i].holds(1/slowdown(b/1e6))
-					}
-					if z.Found && crosses(z.Dose/1.1, z.Dose/0.9) {
-						near++
-					}
-					if z.Found && crosses(z.Low, z.High) {
-						held++
+			t.Run(tt.name+", "+name, func(t *testing.T) {
+				t.Parallel()
+				w := tt.world
+				var near, held, runs int
+				for w.seed = range uint64(seeds) {
+					done := w.of(slowdown, d).play(t, d)
+					runs += len(done)
+					for i, z := range d.Results(done, "").Zones {
+						crosses := func(a, b float64) bool {
+							return d.Limits[i].holds(1/slowdown(a/1e6)) != d.Limits[i].holds(1/slowdown(b/1e6))
+						}
+						if z.Found && crosses(z.Dose/1.1, z.Dose/0.9) {
+							near++
+						}
+						if z.Found && crosses(z.Low, z.High) {
+							held++
+						}
 					}
 				}
-			}
-			t.Logf("%s, %s: of %d doses, %d are within 10 %% and %d in their interval; %d runs a search", tt.name, name, 2*seeds, near, held, runs/seeds)
-			if near < 2*seeds*9/10 || held < 2*seeds*8/10 || runs/seeds > tt.grid/8 {
-				t.Errorf("%s, %s: want 90 %% within 10 %%, 80 %% in their interval, by %d runs", tt.name, name, tt.grid/8)
-			}
+				t.Logf("%s, %s: of %d doses, %d are within 10 %% and %d in their interval; %d runs a search", tt.name, name, 2*seeds, near, held, runs/seeds)
+				if near < 2*seeds*9/10 || held < 2*seeds*8/10 || runs/seeds > tt.grid/8 {
+					t.Errorf("%s, %s: want 90 %% within 10 %%, 80 %% in their interval, by %d runs", tt.name, name, tt.grid/8)
+				}
+			})
 		}
 	}
 }

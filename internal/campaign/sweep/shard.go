@@ -6,11 +6,10 @@ import (
 	"strings"
 )
 
-// A Shard is one of several parts of a sweep, each on a machine of its own. The zero value is
-// all of it. It has whole blocks, since only what ran on one host can be compared; of a search
-// it has whole curves.
+// A Shard is the part of a sweep that one machine runs; the zero value is the whole sweep. It has whole blocks (in a
+// search, whole curves), since only trials on one host are comparable.
 type Shard struct {
-	I  int `json:"i,omitempty"` // from 1
+	I  int `json:"i,omitempty"` // index, from 1
 	Of int `json:"of,omitempty"`
 }
 
@@ -32,7 +31,7 @@ var engines = []struct {
 	{index: "BROWNOUT_SHARD_INDEX", count: "BROWNOUT_SHARDS"},                                      // any other
 }
 
-// ShardOf reads "2/4", or without it what the engine says that started this program.
+// ShardOf parses "2/4" or, if text is empty, reads the job scheduler's environment.
 func ShardOf(text string, env func(string) string) (Shard, error) {
 	if text != "" {
 		i, of, _ := strings.Cut(text, "/")
@@ -44,7 +43,7 @@ func ShardOf(text string, env func(string) string) (Shard, error) {
 			continue
 		}
 		if of == "" {
-			return Shard{}, fmt.Errorf("%s=%s, but %s is not set: set it to the number of parts, or say --shard 1/1 for all of the sweep", e.index, i, e.count)
+			return Shard{}, fmt.Errorf("%s=%s, but %s is not set: set it to the number of shards, "+"or use --shard 1/1 to run the whole sweep", e.index, i, e.count)
 		}
 		first := e.first
 		if e.least != "" {
@@ -60,7 +59,7 @@ func shardOf(said, index, count string, first int) (Shard, error) {
 	of, e2 := strconv.Atoi(count)
 	i += 1 - first
 	if e1 != nil || e2 != nil || i < 1 || i > of {
-		return Shard{}, fmt.Errorf("%s: want a part from 1 to their number, as in 2/4", said)
+		return Shard{}, fmt.Errorf("%s: want a shard from 1 to the number of shards, such as 2/4", said)
 	}
 	if of == 1 {
 		return Shard{}, nil

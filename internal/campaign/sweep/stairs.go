@@ -32,11 +32,11 @@ func (d *Design) checkStairs() error {
 	}
 	switch {
 	case d.Dose < 0 || s.Factors[d.Dose].Path != loadPath || d.scale.Unit != "per_s":
-		return s.TooMuch("stairs climb the loads of "+loadPath+", which has to be the first field with numbers", "as in "+loadPath+": [500/s, 1000/s, 2000/s]")
+		return s.TooMuch("stairs step through "+loadPath+", which must be the first numeric field", "for example, "+loadPath+": [500/s, 1000/s, 2000/s]")
 	case s.Search || s.Standing || len(d.controls) > 0:
-		return s.TooMuch("stairs have neither faults, search nor standing", "leave these out")
+		return s.TooMuch("stairs cannot be combined with faults, search or standing", "remove them")
 	case s.Stairs <= 2*startStep:
-		return s.TooMuch("stairs: a step has to be longer than 2s", "as in stairs: 5s")
+		return s.TooMuch("stairs: a step must be longer than 2s", "for example, stairs: 5s")
 	}
 	var both []Setting
 	for _, one := range d.settings {

@@ -17,7 +17,7 @@ import (
 	"brownout/scenarios"
 )
 
-// Names in a sweep's directory, and of the file beside each result that makes a run count.
+// File names in a sweep's directory. TrialsFile, in a run's directory, marks the run as finished.
 const (
 	StateFile  = "sweep.json"
 	SourceFile = "sweep.yaml"
@@ -28,13 +28,13 @@ const (
 // Schema is the version of sweep.json and of visits.json.
 const Schema = "brownout.sweep/1"
 
-// A State says which sweep a directory is of.
+// A State identifies the sweep that a directory belongs to.
 type State struct {
 	Schema  string   `json:"schema"`
 	Name    string   `json:"name"`
-	Hash    string   `json:"sweep_hash"` // of the file and of what the command line set
+	Hash    string   `json:"sweep_hash"` // hash of the file and its overrides
 	Set     []string `json:"set,omitempty"`
-	Version string   `json:"version"` // of brownout
+	Version string   `json:"version"` // brownout's version
 	Shard   Shard    `json:"shard,omitzero"`
 }
 
@@ -45,8 +45,7 @@ type Store struct {
 	lock  *os.File
 }
 
-// Open returns the directory of a sweep to add runs to, which it makes if it is not there. What
-// another sweep has begun is left alone.
+// Open creates or resumes a sweep's directory and locks it. It refuses the directory of another sweep.
 func Open(dir string, want State, source []byte) (*Store, error) {
 	want.Schema = Schema
 	if err := os.MkdirAll(filepath.Join(dir, RunsDir), 0o755); err != nil {
@@ -73,7 +72,7 @@ func Open(dir string, want State, source []byte) (*Store, error) {
 	return s, nil
 }
 
-// Close lets others open the directory.
+// Close releases the directory's lock.
 func (s *Store) Close() { _ = s.lock.Close() }
 
 // differs says why the runs of two parts do not belong together; empty if they do.
@@ -82,11 +81,11 @@ func (s State) differs(o State) string {
 	case s.Name != o.Name:
 		return fmt.Sprintf("it is %s, not %s", s.Name, o.Name)
 	case s.Hash != o.Hash:
-		return "its file or what --set changed was another"
+		return "its file or its --set overrides differ"
 	case s.Version != o.Version:
-		return fmt.Sprintf("it was made by brownout %s, not %s", s.Version, o.Version)
+		return fmt.Sprintf("it was run by brownout %s, not %s", s.Version, o.Version)
 	case s.Shard != o.Shard:
-		return fmt.Sprintf("it is part %s, not %s", s.Shard, o.Shard)
+		return fmt.Sprintf("it is shard %s, not %s", s.Shard, o.Shard)
 	}
 	return ""
 }
@@ -98,7 +97,7 @@ func readState(dir string) (s State, err error) {
 	return s, err
 }
 
-// Trials returns all that was measured. A run without its visits was killed.
+// Trials returns all stored trials. It skips runs that were killed before they stored theirs.
 func Trials(dir string) (all []Trial, err error) {
 	entries, err := os.ReadDir(filepath.Join(dir, RunsDir))
 	if err != nil {
@@ -124,11 +123,10 @@ func Trials(dir string) (all []Trial, err error) {
 	return all, nil
 }
 
-// A Runner makes the run of a job in a directory and measures it. An error ends the sweep.
+// A Runner runs a job in a directory and measures it. An error ends the sweep.
 type Runner func(ctx context.Context, j Job, dir string) ([]Trial, error)
 
-// Run makes the runs that are missing, one after the other, until the design has enough. Each
-// counts from the moment at which its visits are written.
+// Run executes the missing runs in sequence. A run is complete once its trials are written.
 func (s *Store) Run(ctx context.Context, d *Design, make Runner, version string) ([]Trial, error) {
 	for {
 		done, err := Trials(s.Dir)
@@ -189,7 +187,7 @@ func replace(path string, b []byte) error {
 	return os.Rename(tmp, path)
 }
 
-// Load reads the design of a directory again.
+// Load reads the design of a stored sweep.
 func Load(dir string) (*Design, State, error) {
 	st, err := readState(dir)
 	if err != nil {

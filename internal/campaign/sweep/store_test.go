@@ -134,9 +134,9 @@ func TestADirectoryIsOfOneSweep(t *testing.T) {
 	}{
 		{func(*State) {}, ""},
 		{func(s *State) { s.Name = "b" }, "it is a, not b"},
-		{func(s *State) { s.Hash = "2" }, "its file or what --set changed was another"},
-		{func(s *State) { s.Version = "v2" }, "made by brownout v1, not v2"},
-		{func(s *State) { s.Shard = Shard{2, 3} }, "it is part 1/1, not 2/3"},
+		{func(s *State) { s.Hash = "2" }, "its file or its --set overrides differ"},
+		{func(s *State) { s.Version = "v2" }, "run by brownout v1, not v2"},
+		{func(s *State) { s.Shard = Shard{2, 3} }, "it is shard 1/1, not 2/3"},
 	} {
 		want := state
 		tt.change(&want)

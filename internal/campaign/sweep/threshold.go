@@ -5,23 +5,22 @@ import (
 	"slices"
 )
 
-// A Crossing is the dose at which a limit's sentence begins or ends to hold.
+// A Crossing is a threshold: the dose at which a limit starts or stops holding.
 type Crossing struct {
 	Limit  string    `json:"limit"`
 	Found  bool      `json:"found"`
-	Always bool      `json:"always,omitempty"` // it holds at the least dose already
-	UpTo   bool      `json:"up_to,omitempty"`  // it holds below the dose, as for a quota; else above
+	Always bool      `json:"always,omitempty"` // whether the limit holds even at the lowest dose
+	UpTo   bool      `json:"up_to,omitempty"`  // whether the limit holds below the dose, as for a quota
 	Dose   float64   `json:"dose,omitempty"`
 	Low    float64   `json:"dose_low,omitempty"`
 	High   float64   `json:"dose_high,omitempty"`
-	Sure   bool      `json:"sure,omitempty"`       // the dose's interval ends within the doses that were run
-	Back   []float64 `json:"turns_back,omitempty"` // doses further in the zone at which it does not hold
-	Runs   int       `json:"runs"`                 // of this curve
+	Sure   bool      `json:"sure,omitempty"`       // whether the confidence interval lies within the tested doses
+	Back   []float64 `json:"turns_back,omitempty"` // doses beyond the threshold at which the limit does not hold
+	Runs   int       `json:"runs"`                 // number of trials on the curve
 
-	Outliers int `json:"outliers,omitempty"` // of these runs, which the dose is not read from
+	Outliers int `json:"outliers,omitempty"` // number of those trials excluded as outliers
 
-	// Between says that the tested values give only a range: Low and High are the two beside the limit,
-	// and Dose is a guess between them.
+	// Between is set if only a range is known: Low and High are adjacent tested values and Dose is a guess.
 	Between bool `json:"between,omitempty"`
 
 	doubted []Point // those with outliers
@@ -30,7 +29,7 @@ type Crossing struct {
 	reach   float64 // else see [line.reach]
 }
 
-// Cross finds where a curve crosses a limit. Its points are in the order of their doses.
+// Cross finds where a curve crosses a limit. points must be ordered by dose.
 func Cross(l Limit, points []Point) Crossing {
 	kept, doubted := withoutOutliers(l.Metric, points)
 	if !l.Metric.counts() {

@@ -8,30 +8,30 @@ import (
 	"brownout/internal/run"
 )
 
-// A Trial is the time that a cluster spent at one setting.
+// A Trial is one measurement of one setting: a run, or part of a run on a long-running cluster.
 type Trial struct {
 	Setting
-	Block int    `json:"block"`          // from 0
-	Try   int    `json:"try"`            // from 1, of this setting in this block
-	Run   string `json:"run,omitempty"`  // its directory, below that of the sweep
-	Host  string `json:"host,omitempty"` // the machine, by a word that no other has
+	Block int    `json:"block"`          // block index, from 0
+	Try   int    `json:"try"`            // attempt at this setting in this block, from 1
+	Run   string `json:"run,omitempty"`  // name of the run's directory
+	Host  string `json:"host,omitempty"` // unique id of the machine
 
-	Excluded      string      `json:"unfit,omitempty"` // why its numbers do not count; empty if they do
+	Excluded      string      `json:"unfit,omitempty"` // why the trial is invalid; empty if it is valid
 	Verdict       run.Verdict `json:"verdict"`
 	Phases        []run.Phase `json:"phases"`
-	Foreign       float64     `json:"foreign_cpu"` // share of the host's CPU time that others took in the baseline or the fault, whichever is more, 0..1
+	Foreign       float64     `json:"foreign_cpu"` // host CPU share of other processes, 0..1: the maximum of baseline and fault
 	LeaderChanges int         `json:"leader_changes"`
-	Took          int64       `json:"took_ns"` // with all that is around it
+	Took          int64       `json:"took_ns"` // duration, including setup and judging
 
 	Offered map[string]float64 `json:"offered_per_s,omitempty"` // see [offered]
 
-	// Charged has, by phase and kind, the numbers of phases with failures; see [chargeFailures].
+	// Charged holds, by phase and operation, statistics that count failures as timeouts; see [chargeFailures].
 	Charged map[string]map[string]run.Ops `json:"failures_as_timeouts,omitempty"`
 
 	dir string // of its run
 }
 
-// Dir is the directory of the run, once it was read from there.
+// Dir returns the run's directory, if the trial was read from disk.
 func (v Trial) Dir() string { return v.dir }
 
 func (v Trial) phase(name string) (run.Phase, bool) {
@@ -58,7 +58,7 @@ func (v Trial) suspects(all []run.Suspect) (own []run.Suspect) {
 // reads, the judgement.
 const overhead = 10 * time.Second
 
-// FormatDuration prints a time that need not be exact.
+// FormatDuration formats an approximate duration.
 func FormatDuration(ns float64) string {
 	const day, year = 24 * time.Hour, 365 * 24 * time.Hour
 	in := func(unit time.Duration) float64 { return ns / float64(unit) } // a Duration ends at 292 years

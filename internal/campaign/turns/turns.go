@@ -1,5 +1,5 @@
-// Package turns has the times of runs that play many faults in turn on one standing cluster:
-// each begins when nothing is left of the one before, after a calm time to compare it with.
+// Package turns schedules a sequence of faults on one long-running cluster. Each fault starts after the previous one
+// has settled and a baseline period has passed.
 package turns
 
 import (
@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// Calm is the time without faults before each turn.
+	// Calm is the fault-free period before each fault.
 	Calm = 4200 * time.Millisecond
-	// Stretch is the part of it that a turn is compared with, up to its start.
+	// Stretch is the last part of Calm, which serves as the fault's baseline.
 	Stretch = 4 * time.Second
 )
 
@@ -18,7 +18,7 @@ const (
 // pages, a large heap, a node that catches up.
 var lasting = []string{"net.rate", "cpu.quota", "disk.", "gc.storm", "codec.switch", "memory.", "process.kill"}
 
-// Settle returns how long after a fault of a kind nothing is left of it.
+// Settle returns how long the effects of a fault kind may last after it ends.
 func Settle(kind string) time.Duration {
 	for _, l := range lasting {
 		if strings.HasPrefix(kind, l) {
@@ -28,7 +28,7 @@ func Settle(kind string) time.Duration {
 	return 2 * time.Second
 }
 
-// Next returns when a turn may begin after one that ends at end.
+// Next returns the earliest start of a fault after faults of these kinds that end at end.
 func Next(end time.Duration, kinds ...string) time.Duration {
 	settle := time.Duration(0)
 	for _, k := range kinds {

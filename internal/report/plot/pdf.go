@@ -10,7 +10,7 @@ import (
 	"golang.org/x/image/font/gofont/goregular"
 )
 
-// PDF writes the chart as a page of its size, for a paper. The same chart gives the same bytes.
+// PDF writes the chart as a one-page PDF. The output is deterministic.
 func (c Chart) PDF(w io.Writer) error {
 	const px = 0.75 // in points
 	f := fpdf.NewCustom(&fpdf.InitType{UnitStr: "pt", Size: fpdf.SizeType{Wd: width * px, Ht: height * px}})

@@ -9,19 +9,19 @@ import (
 // Colours are Okabe and Ito's, as those of a run's report.
 var colours = []string{"#0072b2", "#d55e00", "#009e73", "#b5568f", "#a87400", "#3d9bd1", "#6b6b6b", "#8a5a2b", "#7a68c4"}
 
-// A Chart is one figure over the xs, a line for each curve.
+// A Chart is a line chart.
 type Chart struct {
 	Title  string
-	X, Y   string // what the axes show
+	X, Y   string // axis labels
 	ShowX  func(float64) string
 	ShowY  func(float64) string
 	Lines  []Line
 	Zones  []Zone
 	Limits []float64
-	Names  []string // of settings that are no numbers: points are at 1, 2, ... and not joined
+	Names  []string // categories of a non-numeric x axis: points are at 1, 2, ... and not joined
 }
 
-// A Line is a curve with its intervals.
+// A Line is a named series of points.
 type Line struct {
 	Name   string
 	Points []Point
@@ -30,7 +30,7 @@ type Line struct {
 // A Point is a value with its interval from Low to High. Both are 0 if it has none.
 type Point struct{ X, Y, Low, High float64 }
 
-// A Zone is shaded from its dose on, or up to it.
+// A Zone is a shaded area above the threshold X, or below it with UpTo. Low and High bound the threshold.
 type Zone struct {
 	X, Low, High float64
 	Text         string

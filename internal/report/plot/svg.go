@@ -7,7 +7,7 @@ import (
 	"brownout/internal/escape"
 )
 
-// SVG draws the chart. It needs no style from outside.
+// SVG returns the chart as a self-contained SVG element.
 func (c Chart) SVG() string {
 	var b svg
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%d" height="%d" font-family="Helvetica, Arial, sans-serif" role="img"><title>%s</title>`+"\n",

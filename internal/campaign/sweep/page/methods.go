@@ -22,8 +22,7 @@ func round(v float64) float64 {
 	return short
 }
 
-// Methods writes the paragraph of a paper that says how the figures were measured, from the
-// manifests of the runs.
+// Methods returns a methods paragraph for a paper, generated from the runs' manifests.
 func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, error) {
 	var hosts, targets []string
 	var first run.Manifest
@@ -49,9 +48,9 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 		}
 	}
 	slices.Sort(targets)
-	what := "each in a cluster of its own"
+	what := "each on a new cluster"
 	if d.Sweep.Standing {
-		what = "in turn on standing clusters, each compared with the time without faults before it"
+		what = "in sequence on long-running clusters, each compared with the fault-free period before it"
 	}
 	s := d.Sweep
 	var b strings.Builder
@@ -60,10 +59,10 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 	for _, f := range s.Factors {
 		factors = append(factors, fmt.Sprintf("%s (%s)", f.Path, strings.Join(f.Shown(), ", ")))
 	}
-	fmt.Fprintf(&b, "We varied %s. The settings were visited in blocks, %s, in an order drawn anew for each block, together with controls without faults. ", strings.Join(factors, " and "), what)
-	fmt.Fprintf(&b, "%d of %d visits count. ", r.Counted, r.Trials)
+	fmt.Fprintf(&b, "We varied %s. Trials ran in randomized blocks with fault-free controls, %s. ", strings.Join(factors, " and "), what)
+	fmt.Fprintf(&b, "%d of %d trials were valid. ", r.Counted, r.Trials)
 	for _, l := range r.LeftOut {
-		fmt.Fprintf(&b, "Left out: %d, as “%s”. ", l.N, l.Why)
+		fmt.Fprintf(&b, "We excluded %d for the reason “%s”. ", l.N, l.Why)
 	}
 	most := 0.0
 	for _, v := range trials {
@@ -71,26 +70,26 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 			most = max(most, v.Foreign)
 		}
 	}
-	fmt.Fprintf(&b, "While those that count were measured, other programs took up to %.0f %% of the host's CPU time. ", 100*most)
-	fmt.Fprintf(&b, "Figures are geometric means over visits with 95 %% intervals by Student's t on logarithms (n = %s). ", counts(r))
+	fmt.Fprintf(&b, "During valid trials, other processes used up to %.0f %% of the host's CPU time. ", 100*most)
+	fmt.Fprintf(&b, "Values are geometric means with 95 %% confidence intervals (Student's t on logarithms, n = %s). ", counts(r))
 	if slices.ContainsFunc(r.Settings, func(m sweep.Measured) bool { return m.Failed > 0 }) {
-		b.WriteString("An operation that did not succeed counts with a latency of at least the clients' timeout. ")
+		b.WriteString("A failed operation counts with a latency of at least the client timeout. ")
 	}
 	if d.Within > 0 {
-		fmt.Fprintf(&b, "A setting was repeated until the interval of %s was within ±%s, or %d times; since the intervals decided when to stop, they hold the true value somewhat less often than 95 %%. ", d.Metric, quantity.Percent(d.Within*100), s.Repeats.Most)
+		fmt.Fprintf(&b, "Each setting was repeated until the confidence interval of %s was within ±%s, or %d times; "+"with this stopping rule, the intervals' coverage is somewhat below 95 %%. ", d.Metric, quantity.Percent(d.Within*100), s.Repeats.Most)
 	}
 	if s.Search {
-		b.WriteString("Doses were chosen by a search: it narrowed the range around each limit, then repeated doses on both sides of it. ")
+		b.WriteString("A search chose the values: it narrowed the range around each limit, " + "then repeated values on both sides. ")
 	}
 	if len(r.Zones) > 0 {
-		b.WriteString("The dose of a limit is where a weighted least-squares line through the visits near it " +
-			"meets the limit, with Fieller's 95 % interval, widened to at least ±2.5 %; " +
-			"where the figure leaps, is a count, or no value near the limit was tested, " +
-			"we report the range between the two tested values beside it. ")
+		b.WriteString("A threshold is where a weighted least-squares line through the nearby trials " +
+			"meets the limit, with Fieller's 95 % confidence interval, widened to at least ±2.5 %; " +
+			"if the metric jumps or is a count, or no value near the limit was tested, " +
+			"we report the range between the two adjacent tested values. ")
 	}
 	for _, z := range r.Zones {
 		if z.Outliers > 0 {
-			fmt.Fprintf(&b, "For “%s”, a Hampel filter left out %d of %d visits. ", strings.TrimPrefix(z.Curve+": "+z.Limit, ": "), z.Outliers, z.Runs)
+			fmt.Fprintf(&b, "For “%s”, a Hampel filter excluded %d of %d trials. ", strings.TrimPrefix(z.Curve+": "+z.Limit, ": "), z.Outliers, z.Runs)
 		}
 	}
 	return strings.TrimSpace(b.String()), nil

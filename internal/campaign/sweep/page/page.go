@@ -1,5 +1,4 @@
-// Package page shows what a sweep found: one page, a figure of each number as SVG, and a
-// paragraph on how it was measured.
+// Package page renders a sweep's results: an HTML page, a chart for each metric, and a methods paragraph.
 package page
 
 import (
@@ -30,7 +29,7 @@ var files embed.FS
 
 var page = template.Must(template.New("page.html").Funcs(template.FuncMap{"show": sweep.Format}).ParseFS(files, "page.html"))
 
-// Write writes the page, the figures and the methods of visits into a directory.
+// Write writes the page, the charts and the methods paragraph into dir.
 func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 	results := d.Results(trials, dir)
 	methods, err := Methods(d, trials, results)
@@ -63,7 +62,7 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 	}
 	var b strings.Builder
 	if err := page.Execute(&b, map[string]any{"Results": results, "Charts": drawn, "Methods": methods, "Zones": Zones(d, results), "Runs": runs(dir, d, trials)}); err != nil {
-		return fmt.Errorf("make %s: %w", File, err)
+		return fmt.Errorf("render %s: %w", File, err)
 	}
 	return os.WriteFile(filepath.Join(dir, File), []byte(b.String()), 0o644)
 }
@@ -123,7 +122,7 @@ func between(d *sweep.Design, z sweep.Zone) string {
 	return fmt.Sprintf("between %s and %s", d.FormatDose(z.Low), d.FormatDose(z.High))
 }
 
-// Zones says in words from which dose on each limit holds.
+// Zones returns a sentence about each threshold.
 func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 	for _, z := range r.Zones {
 		text := z.Limit
@@ -136,25 +135,25 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 		case z.Between:
 			text += " begins " + between(d, z)
 		case z.Found:
-			side := "from " + d.FormatDose(round(z.Dose)) + " on"
+			side := "from " + d.FormatDose(round(z.Dose))
 			if z.UpTo {
 				side = "up to " + d.FormatDose(round(z.Dose))
 			}
-			text += fmt.Sprintf(" %s (%s to %s)", side, d.FormatDose(round(z.Low)), d.FormatDose(round(z.High)))
+			text += fmt.Sprintf(" %s (95 %% CI %s to %s)", side, d.FormatDose(round(z.Low)), d.FormatDose(round(z.High)))
 		case z.Always:
-			text += " at the least dose already"
+			text += " even at the lowest value"
 		default:
-			text += " at no dose"
+			text += " at no tested value"
 		}
 		if z.Found && !z.Sure {
-			text += ", not surely: the figure is not known well enough beside it"
+			text += ", uncertain: the metric is too noisy near the threshold"
 		}
 		if len(z.Back) > 0 {
-			text += fmt.Sprintf("; the curve turns back: no more at %s", d.FormatDose(z.Back[0]))
+			text += fmt.Sprintf("; not monotonic: it no longer holds at %s", d.FormatDose(z.Back[0]))
 		}
 		text += fmt.Sprintf("; %d runs", z.Runs)
 		if z.Outliers > 0 {
-			text += fmt.Sprintf(", %d of them left out as far from the others", z.Outliers)
+			text += fmt.Sprintf(", %d excluded as outliers", z.Outliers)
 		}
 		if hint := d.Narrow(z); hint != "" {
 			text += "; " + hint

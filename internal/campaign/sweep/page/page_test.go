@@ -63,7 +63,7 @@ func TestPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"on leader: p50 &gt; 3x baseline begins between 1ms and 10ms; 9 runs; add search: true", "on one follower: p50 &gt; 3x baseline at no dose", "a &lt;busy&gt; host", "20 of 21 visits count"} {
+	for _, want := range []string{"on leader: p50 &gt; 3x baseline begins between 1ms and 10ms; 9 runs; add search: true", "on one follower: p50 &gt; 3x baseline at no tested value", "a &lt;busy&gt; host", "20 of 21 trials valid"} {
 		if !strings.Contains(string(b), want) {
 			t.Errorf("the page has no %q", want)
 		}
