@@ -1,7 +1,6 @@
 package checker
 
 import (
-	"bufio"
 	"io"
 
 	"brownout/internal/history"
@@ -38,6 +37,5 @@ const (
 // ReadHistory reads a history as brownout records it: a JSON object per line, or history.bin.
 // Its error names the line.
 func ReadHistory(r io.Reader) ([]Operation, error) {
-	ops, _, err := history.ReadAny(bufio.NewReader(r), 0)
-	return ops, err
+	return history.ReadAll(r)
 }

@@ -151,7 +151,7 @@ func (d *decoder) field(op *Op, bit int) (err error) {
 		op.Key = d.text.shared(w)
 	case fKind:
 		w, err = d.token()
-		op.Kind = kindOf(w)
+		op.Kind = intern(spoolKinds[:], w)
 	case fValue:
 		op.Value, err = d.nullable()
 	case fExpect:
@@ -162,7 +162,7 @@ func (d *decoder) field(op *Op, bit int) (err error) {
 		op.Swapped, err = d.bool()
 	case fOutcome:
 		w, err = d.token()
-		op.Outcome = outcomeOf(w)
+		op.Outcome = intern(spoolOutcomes[:], w)
 	case fDue:
 		op.Due, err = d.int()
 	case fCall:
@@ -187,22 +187,12 @@ func (d *decoder) field(op *Op, bit int) (err error) {
 	return err
 }
 
-func kindOf(w string) Kind {
-	for _, k := range spoolKinds {
-		if string(k) == w {
-			return k
-		}
+// intern returns the constant that equals w, or a copy of w.
+func intern[T ~string](known []T, w string) T {
+	if i := slices.Index(known, T(w)); i >= 0 {
+		return known[i]
 	}
-	return Kind(strings.Clone(w))
-}
-
-func outcomeOf(w string) Outcome {
-	for _, o := range spoolOutcomes {
-		if string(o) == w {
-			return o
-		}
-	}
-	return Outcome(strings.Clone(w))
+	return T(strings.Clone(w))
 }
 
 func (d *decoder) space() {

@@ -42,31 +42,40 @@ func ReadFiles(fsys fs.FS, names ...string) (ops []Op, from string, err error) {
 	return nil, "", missing
 }
 
+// ReadAll reads a history in either format.
+func ReadAll(r io.Reader) ([]Op, error) {
+	ops, _, err := ReadAny(bufio.NewReader(r), 0)
+	return ops, err
+}
+
 // ReadAny reads a history as JSON lines or as a spool; pass 0 if the size is unknown. A truncated spool is an error.
 // Blank lines are skipped.
 func ReadAny(in *bufio.Reader, size int64) ([]Op, Places, error) {
-	head, err := in.Peek(len(spoolMagic))
-	if err != nil && err != io.EOF {
-		return nil, nil, err
-	}
-	if !IsSpool(head) {
-		return readPlaces(in, operations(in, size))
-	}
 	var p pile
-	if err := eachSpooled(in, size, p.add); err != nil {
+	if head, err := in.Peek(len(spoolMagic)); err != nil && err != io.EOF {
+		return nil, nil, err
+	} else if !IsSpool(head) {
+		p.layers = [][]Op{make([]Op, 0, operations(in, size))}
+	}
+	places, err := each(in, size, false, p.add)
+	if err != nil {
 		return nil, nil, err
 	}
-	return p.ops(), nil, nil
+	return p.ops(), places, nil
 }
 
 // Each is a streaming [ReadAny]. take must not retain its argument.
 func Each(in *bufio.Reader, size int64, take func(*Op)) (Places, error) {
+	return each(in, size, true, take)
+}
+
+func each(in *bufio.Reader, size int64, lend bool, take func(*Op)) (Places, error) {
 	head, err := in.Peek(len(spoolMagic))
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
 	if !IsSpool(head) {
-		return eachOp(in, true, take)
+		return eachOp(in, lend, take)
 	}
 	return nil, eachSpooled(in, size, take)
 }

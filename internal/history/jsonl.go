@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +14,7 @@ import (
 	"unicode/utf8"
 )
 
-// MaxLine is the longest line that [Read] takes, in bytes. A longer one is an
+// MaxLine is the longest line that readers accept, in bytes. A longer one is an
 // error, so that a damaged file cannot take the reader's memory.
 const MaxLine = 16 << 20
 
@@ -77,56 +78,18 @@ func appendNullable(b []byte, s *string) []byte {
 	return appendString(b, *s)
 }
 
-// appendString quotes s as an encoder of encoding/json without HTML escaping does.
+// appendString quotes s as encoding/json does without HTML escaping, and faster if s is plain ASCII.
 func appendString(b []byte, s string) []byte {
-	b = append(b, '"')
-	start := 0
-	for i := 0; i < len(s); {
-		if c := s[i]; c < utf8.RuneSelf {
-			if c >= ' ' && c != '"' && c != '\\' {
-				i++
-				continue
-			}
-			b = append(b, s[start:i]...)
-			b = appendEscape(b, c)
-			i++
-			start = i
-			continue
+	for i := range len(s) {
+		if c := s[i]; c < ' ' || c >= utf8.RuneSelf || c == '"' || c == '\\' {
+			out := bytes.NewBuffer(b)
+			enc := json.NewEncoder(out)
+			enc.SetEscapeHTML(false)
+			_ = enc.Encode(s) // every string can be encoded
+			return out.Bytes()[:out.Len()-1]
 		}
-		r, size := utf8.DecodeRuneInString(s[i:])
-		switch {
-		case r == utf8.RuneError && size == 1:
-			b = append(append(b, s[start:i]...), `\ufffd`...)
-		case r == '\u2028' || r == '\u2029':
-			b = append(append(b, s[start:i]...), `\u202`...)
-			b = append(b, "0123456789abcdef"[r&0xf])
-		default:
-			i += size
-			continue
-		}
-		i += size
-		start = i
 	}
-	return append(append(b, s[start:]...), '"')
-}
-
-func appendEscape(b []byte, c byte) []byte {
-	switch c {
-	case '"', '\\':
-		return append(b, '\\', c)
-	case '\b':
-		return append(b, '\\', 'b')
-	case '\f':
-		return append(b, '\\', 'f')
-	case '\n':
-		return append(b, '\\', 'n')
-	case '\r':
-		return append(b, '\\', 'r')
-	case '\t':
-		return append(b, '\\', 't')
-	}
-	const hex = "0123456789abcdef"
-	return append(b, '\\', 'u', '0', '0', hex[c>>4], hex[c&0xf])
+	return append(append(append(b, '"'), s...), '"')
 }
 
 // A Writer writes history.jsonl through a buffer.
@@ -148,56 +111,12 @@ func (w *Writer) Write(op *Op) error {
 // Flush writes what is buffered.
 func (w *Writer) Flush() error { return w.w.Flush() }
 
-// Read decodes a history line by line and stops at the first error, which is a
-// [*LineError] unless reading itself failed. Blank lines are errors too.
-func Read(r io.Reader) iter.Seq2[Op, error] {
-	return func(yield func(Op, error) bool) {
-		var d decoder
-		for line, err := range Lines(r) {
-			if err != nil {
-				yield(Op{}, err)
-				return
-			}
-			op, err := d.parse(string(line.Text))
-			if err != nil {
-				yield(Op{}, &LineError{line.Number, tornLine(err, line.Text, line.Torn)})
-				return
-			}
-			if !yield(op, nil) {
-				return
-			}
-		}
-	}
-}
-
 // tornLine says of a last line that is not whole that it is.
 func tornLine(err error, text []byte, torn bool) error {
 	if torn && !bytes.HasSuffix(bytes.TrimSpace(text), []byte("}")) {
 		return fmt.Errorf("the file is truncated in this line: %w", err)
 	}
 	return err
-}
-
-// ReadAll decodes a whole history.
-func ReadAll(r io.Reader) ([]Op, error) {
-	var p pile
-	for op, err := range Read(r) {
-		if err != nil {
-			return nil, err
-		}
-		p.add(&op)
-	}
-	return p.ops(), nil
-}
-
-// readPlaces has room for so many operations from the start, and passes over blank lines.
-func readPlaces(r io.Reader, room int) ([]Op, Places, error) {
-	p := pile{layers: [][]Op{make([]Op, 0, room)}}
-	places, err := eachOp(r, false, p.add)
-	if err != nil {
-		return nil, nil, err
-	}
-	return p.ops(), places, nil
 }
 
 // eachOp decodes a whole history and says where its blank lines are. Texts that are lent are only

@@ -1,12 +1,14 @@
 package history
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -132,10 +134,10 @@ func TestDecodeRefuses(t *testing.T) {
 		{"a missing time", change(`"call_ns":2,`, ``), `field "call_ns" is missing`},
 		{"a missing node", change(`,"node":"n1"`, ``), `field "node" is missing`},
 		{"an ok get without result", change(`"result":null,`, ``), `field "result" is missing`},
-		{"a result of an unknown get", strings.Replace(change(`"ok"`, `"unknown"`), `"result":null`, `"result":"v"`, 1), `field "result" is not allowed in a unknown get`},
-		{"a get with a value", change(`"op":1`, `"op":1,"value":"x"`), `field "value" has no meaning`},
-		{"swapped on a get", change(`"op":1`, `"op":1,"swapped":true`), `field "swapped" has no meaning`},
-		{"swapped on a cas that is unknown", `{"op":1,"client":2,"key":"k","kind":"cas","value":"a","expect":null,"swapped":true,"outcome":"unknown","due_ns":1,"call_ns":2,"return_ns":3,"node":"n1"}`, `field "swapped" has no meaning`},
+		{"a result of an unknown get", strings.Replace(change(`"ok"`, `"unknown"`), `"result":null`, `"result":"v"`, 1), `field "result" is not allowed in a get with outcome unknown`},
+		{"a get with a value", change(`"op":1`, `"op":1,"value":"x"`), `field "value" is not allowed`},
+		{"swapped on a get", change(`"op":1`, `"op":1,"swapped":true`), `field "swapped" is not allowed`},
+		{"swapped on a cas that is unknown", `{"op":1,"client":2,"key":"k","kind":"cas","value":"a","expect":null,"swapped":true,"outcome":"unknown","due_ns":1,"call_ns":2,"return_ns":3,"node":"n1"}`, `field "swapped" is not allowed`},
 		{"a put without value", `{"op":1,"client":2,"key":"k","kind":"put","outcome":"ok","due_ns":1,"call_ns":2,"return_ns":3,"node":"n1"}`, `field "value" is missing`},
 		{"a put of null", `{"op":1,"client":2,"key":"k","kind":"put","value":null,"outcome":"ok","due_ns":1,"call_ns":2,"return_ns":3,"node":"n1"}`, `value: null`},
 		{"an ok cas without swapped", `{"op":1,"client":2,"key":"k","kind":"cas","value":"a","expect":null,"result":null,"outcome":"ok","due_ns":1,"call_ns":2,"return_ns":3,"node":"n1"}`, `field "swapped" is missing`},
@@ -203,17 +205,12 @@ func TestReadNamesTheLine(t *testing.T) {
 		{"a torn last line", good + good + good[:30], 2, "line 3: the file is truncated in this line"},
 		{"a bad last line without newline", good + "{}", 1, `line 2: field "op" is missing`},
 		{"a bad line in the middle", good + "{}\n" + good, 1, `line 2: field "op" is missing`},
-		{"a blank line", good + "\n" + good, 1, "line 2: "},
+		{"a blank line", good + "\n" + good + "{}", 2, "line 4: "},
 		{"a line without end", good + strings.Repeat("x", MaxLine+1<<20), 1, "line 2: longer than 16 MiB"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			n := 0
-			var got error
-			for _, err := range Read(strings.NewReader(tt.in)) {
-				if got = err; err == nil {
-					n++
-				}
-			}
+			_, got := Each(bufio.NewReader(strings.NewReader(tt.in)), 0, func(*Op) { n++ })
 			if n != tt.n || (got == nil) != (tt.want == "") || got != nil && !strings.HasPrefix(got.Error(), tt.want) {
 				t.Errorf("read %d operations, %v; want %d, %q", n, got, tt.n, tt.want)
 			}
@@ -288,5 +285,13 @@ func BenchmarkRead(b *testing.B) {
 		if _, err := ReadAll(bytes.NewReader(in)); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+func TestARunsHistoryHasNoBlankLines(t *testing.T) {
+	line := string(AppendJSON(nil, &Op{Key: "k", Kind: Get, Outcome: OK}))
+	_, _, err := ReadFiles(fstest.MapFS{"h": {Data: []byte(line + "\n\n" + line)}}, "h")
+	if err == nil || err.Error() != "h:2: a blank line" {
+		t.Errorf("ReadFiles: %v", err)
 	}
 }

@@ -24,7 +24,7 @@ const (
 )
 
 // KeyValue reports whether k is one of the kinds above. Operations of other kinds have [Op.Data].
-func (k Kind) KeyValue() bool { return kindIndex(k) != literal }
+func (k Kind) KeyValue() bool { return k == Get || k == Put || k == CAS || k == Append || k == Delete }
 
 // An Op is one operation of one client. Times are ns since the run's zero.
 //

@@ -81,7 +81,7 @@ type delta struct {
 
 // append encodes op. Kinds and outcomes outside of the tables are kept as text.
 func (d *delta) append(b []byte, op *Op) []byte {
-	kind, outcome := kindIndex(op.Kind), outcomeIndex(op.Outcome)
+	kind, outcome := slices.Index(spoolKinds[:], op.Kind), slices.Index(spoolOutcomes[:], op.Outcome)
 	head := uint64(0)
 	if kind == literal {
 		head |= kindBits
@@ -152,34 +152,6 @@ func (d *delta) append(b []byte, op *Op) []byte {
 		b = appendText(b, string(op.Data))
 	}
 	return b
-}
-
-func kindIndex(k Kind) int {
-	switch k {
-	case Get:
-		return 0
-	case Put:
-		return 1
-	case CAS:
-		return 2
-	case Append:
-		return 3
-	case Delete:
-		return 4
-	}
-	return literal
-}
-
-func outcomeIndex(o Outcome) int {
-	switch o {
-	case OK:
-		return 0
-	case Fail:
-		return 1
-	case Unknown:
-		return 2
-	}
-	return literal
 }
 
 // isPlanned says whether a value is the token of its operation.

@@ -2,6 +2,7 @@ package stats
 
 import (
 	"math"
+	"sync"
 
 	moremath "github.com/aclements/go-moremath/stats"
 )
@@ -81,5 +82,14 @@ func (g Geometric) logs() Mean { return Mean{g.N, math.Log(g.Mean), g.SD} }
 
 // StudentT returns the p-quantile of Student's t distribution.
 func StudentT(freedom int, p float64) float64 {
-	return moremath.InvCDF(moremath.TDist{V: float64(freedom)})(p)
+	key := [2]float64{float64(freedom), p}
+	t, ok := studentTs.Load(key)
+	if !ok {
+		t = moremath.InvCDF(moremath.TDist{V: float64(freedom)})(p)
+		studentTs.Store(key, t)
+	}
+	return t.(float64)
 }
+
+// studentTs caches [StudentT], whose bisection is slow.
+var studentTs sync.Map

@@ -108,11 +108,6 @@ func (p *pool) readUntil(ctx context.Context, c Client, log *history.Log, key st
 			log.Add(&op)
 			return op.Outcome == history.OK
 		}
-		t := time.NewTimer(pause)
-		select {
-		case <-ctx.Done():
-		case <-t.C:
-		}
-		t.Stop()
+		_ = sleepUntil(ctx, time.Now().Add(pause)) // the next read records the end of ctx
 	}
 }

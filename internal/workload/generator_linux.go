@@ -200,6 +200,13 @@ func (g *Generator) ask(ctx context.Context, c call) (answer, error) {
 	return g.await(ctx, id, ch)
 }
 
+// askWithin bounds a call, in case the process hangs.
+func (g *Generator) askWithin(ctx context.Context, d time.Duration, c call) (answer, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, d, fmt.Errorf("the load generator did not answer within %v", d))
+	defer cancel()
+	return g.ask(ctx, c)
+}
+
 // gone says how the process ended, with the end of its log. It waits a moment
 // for that end, since the connection breaks before the process is reaped.
 func (g *Generator) gone() error {
@@ -254,11 +261,8 @@ const dialWithin = time.Minute
 // Calibrate runs the load as an unrecorded closed loop on separate keys for d, and returns the sustained operations per
 // second.
 func (g *Generator) Calibrate(ctx context.Context, s Spec, d time.Duration) (maxPerS float64, err error) {
-	// The bound is for a process that hangs.
 	late := d + 2*s.Load.Timeout + 30*time.Second
-	ctx, cancel := context.WithTimeoutCause(ctx, late, fmt.Errorf("the load generator did not answer within %v", late))
-	defer cancel()
-	a, err := g.ask(ctx, call{Verb: "calibrate", Spec: &s, Within: d})
+	a, err := g.askWithin(ctx, late, call{Verb: "calibrate", Spec: &s, Within: d})
 	if before, after, ok := strings.Cut(a.Error, ErrNoneSucceeded.Error()); ok { // errors arrive as text
 		err = fmt.Errorf("%s%w%s", before, ErrNoneSucceeded, after)
 	}
@@ -323,9 +327,7 @@ func (g *Generator) Violated() <-chan Violation { return g.found }
 
 // Stop ends a run early. Requests in flight keep their timeout.
 func (g *Generator) Stop() {
-	if _, _, err := g.send(call{Verb: "stop"}); err != nil {
-		return // it ended by itself
-	}
+	_, _, _ = g.send(call{Verb: "stop"}) // an error means that it has exited
 }
 
 // FinalReads reads each key linearizably until it succeeds, records the reads as phase final, and returns the keys that
@@ -346,9 +348,7 @@ type Back struct {
 // ReadBack is [Generator.FinalReads] that also returns the number of keys and the duration.
 func (g *Generator) ReadBack(ctx context.Context, s Spec, keys []string, within time.Duration) (Back, error) {
 	late := within + time.Duration(max(len(keys), s.Load.Keys))*finalEach + s.Load.Timeout + 5*time.Second
-	ctx, cancel := context.WithTimeoutCause(ctx, late, fmt.Errorf("the load generator did not finish the final reads within %v", late))
-	defer cancel()
-	a, err := g.ask(ctx, call{Verb: "final", Spec: &s, Keys: keys, Within: within})
+	a, err := g.askWithin(ctx, late, call{Verb: "final", Spec: &s, Keys: keys, Within: within})
 	if a.Back == nil {
 		return Back{}, err
 	}
@@ -400,8 +400,6 @@ func (g *Generator) Done() <-chan struct{} { return g.done }
 // Probe sends a probe from the load generator's process. It returns nil if the store served it.
 func (g *Generator) Probe(ctx context.Context, s Spec, p Probe) (*Refusal, error) {
 	late := 2*p.Within + s.Load.Timeout + 5*time.Second
-	ctx, cancel := context.WithTimeoutCause(ctx, late, fmt.Errorf("the load generator did not answer within %v", late))
-	defer cancel()
-	a, err := g.ask(ctx, call{Verb: "probe", Spec: &s, Probe: &p})
+	a, err := g.askWithin(ctx, late, call{Verb: "probe", Spec: &s, Probe: &p})
 	return a.Refusal, err
 }

@@ -103,10 +103,11 @@ func convert(s Spec, missing func(known spooled, last int64, until time.Duration
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, out.Close(), os.Remove(tmp))
+			_ = out.Close() // it may be closed already
+			err = errors.Join(err, os.Remove(tmp))
 		}
 	}()
-	w := history.NewWriter(out)
+	w := history.NewWriter(out) // its errors are sticky, and Flush returns them
 	extra, more := next()
 	for op, err := range history.ReadSpool(in, st.Size()) {
 		if errors.Is(err, history.ErrTorn) && missing != nil {
@@ -115,30 +116,18 @@ func convert(s Spec, missing func(known spooled, last int64, until time.Duration
 		if err != nil {
 			return fmt.Errorf("read spool: %w", err)
 		}
-		for ; more && cmp.Compare(extra.Call, op.Call) <= 0; extra, more = next() {
-			if err := w.Write(&extra); err != nil {
-				return fmt.Errorf("write history: %w", err)
-			}
+		for ; more && extra.Call <= op.Call; extra, more = next() {
+			_ = w.Write(&extra)
 		}
-		if err := w.Write(&op); err != nil {
-			return fmt.Errorf("write history: %w", err)
-		}
+		_ = w.Write(&op)
 	}
 	for ; more; extra, more = next() {
-		if err := w.Write(&extra); err != nil {
-			return fmt.Errorf("write history: %w", err)
-		}
+		_ = w.Write(&extra)
 	}
-	if err := w.Flush(); err != nil {
-		return fmt.Errorf("write history: %w", err)
+	if err = cmp.Or(w.Flush(), out.Sync(), out.Close()); err == nil {
+		err = os.Rename(tmp, s.History)
 	}
-	if err := out.Sync(); err != nil {
-		return fmt.Errorf("sync history: %w", err)
-	}
-	if err := out.Close(); err != nil {
-		return fmt.Errorf("write history: %w", err)
-	}
-	if err := os.Rename(tmp, s.History); err != nil {
+	if err != nil {
 		return fmt.Errorf("write history: %w", err)
 	}
 	return nil

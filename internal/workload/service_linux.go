@@ -90,9 +90,8 @@ type service struct {
 	jobs    sync.WaitGroup
 	roles   roleQuestions
 
-	mu    sync.Mutex // of what follows; the supervisor asks for one job at a time
-	busy  bool
-	stop  context.CancelFunc // of the job
+	mu    sync.Mutex         // of what follows; the supervisor asks for one job at a time
+	stop  context.CancelFunc // cancels the running job; nil if there is none
 	pool  *pool
 	spool *os.File
 }
@@ -125,44 +124,22 @@ func (s *service) serve() error {
 		if c.Roles && c.Spec != nil {
 			c.Spec.leaderOf = s.leaderOf
 		}
-		if c.Role != nil {
-			s.roles.answer(c.Question, *c.Role)
-			s.send(answer{ID: c.ID})
-			continue
-		}
-		if c.Verb == "stop" {
-			s.mu.Lock()
-			if s.stop != nil {
-				s.stop()
-			}
-			s.mu.Unlock()
-			s.send(answer{ID: c.ID})
-			continue
-		}
-		if c.Verb == "end" {
-			a := answer{ID: c.ID}
-			if err := s.endAt(c.End); err != nil {
-				a.Error = err.Error()
-			}
+		if a, ok := s.control(c); ok {
 			s.send(a)
 			continue
 		}
-		if c.Verb == "finish" { // whatever goes on was given up
-			s.mu.Lock()
-			if s.stop != nil {
-				s.stop()
-			}
-			s.mu.Unlock()
+		if c.Verb == "finish" { // the supervisor has given up on the running job
+			s.stopJob()
 			s.jobs.Wait()
 		}
 		s.mu.Lock()
-		if s.busy {
+		if s.stop != nil {
 			s.mu.Unlock()
 			s.send(answer{ID: c.ID, Error: "load generator: " + c.Verb + " while it is busy"})
 			continue
 		}
 		job, stop := context.WithCancel(ctx)
-		s.busy, s.stop = true, stop
+		s.stop = stop
 		s.mu.Unlock()
 		s.jobs.Go(func() {
 			a := answer{ID: c.ID}
@@ -170,11 +147,37 @@ func (s *service) serve() error {
 				a.Error = c.Verb + ": " + err.Error()
 			}
 			s.mu.Lock()
-			s.busy, s.stop = false, nil
+			s.stop = nil
 			s.mu.Unlock()
 			stop()
 			s.send(a)
 		})
+	}
+}
+
+// control answers the calls that are allowed while a job runs.
+func (s *service) control(c call) (a answer, ok bool) {
+	a.ID = c.ID
+	switch {
+	case c.Role != nil:
+		s.roles.answer(c.Question, *c.Role)
+	case c.Verb == "stop":
+		s.stopJob()
+	case c.Verb == "end":
+		if err := s.endAt(c.End); err != nil {
+			a.Error = err.Error()
+		}
+	default:
+		return a, false
+	}
+	return a, true
+}
+
+func (s *service) stopJob() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stop != nil {
+		s.stop()
 	}
 }
 

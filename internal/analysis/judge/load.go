@@ -125,7 +125,7 @@ func wantsFast(s expect.Sentence) bool {
 // or why the host's disk stands still.
 var (
 	cpuFaults = []string{"cpu", "memory", "gc", "codec", "neighbour"}
-	writers = []string{"cpu", "memory", "disk", "power", "process", "clock", "codec", "neighbour"}
+	writers   = []string{"cpu", "memory", "disk", "power", "process", "clock", "codec", "neighbour"}
 )
 
 // blameless reports whether something is judged of a phase, and no fault of one
@@ -141,8 +141,7 @@ func (rec *record) blameless(phase string, families []string) bool {
 func counts(phase string) bool { return phase != "before" && phase != "warmup" }
 
 func during(phase string) string {
-	switch phase {
-	case "":
+	if phase == "" {
 		return "during the run"
 	}
 	return "in " + phase

@@ -82,7 +82,7 @@ func (rec *record) writes() []shardWrites {
 func (rec *record) progressOf(w shardWrites, faults []run.Fault) run.Progress {
 	longest, excused := run.Progress{}, run.Progress{}
 	for _, quiet := range rec.quiet(faults) {
-		p := rec.standstill(w, quiet)
+		p := longestSilence(w, quiet)
 		silent := p.End - p.Start
 		if silent < int64(hangAfter) || p.Tried < hangTried || rec.ranFull(w, quiet, p) {
 			continue
@@ -113,7 +113,7 @@ func (rec *record) progressOf(w shardWrites, faults []run.Fault) run.Progress {
 	case excused.End > excused.Start:
 		return excused
 	}
-	longest = rec.standstill(w, span{w.calls[0], max(rec.end(), w.calls[0])})
+	longest = longestSilence(w, span{w.calls[0], max(rec.end(), w.calls[0])})
 	longest.Verdict = progressOK
 	if longest.End-longest.Start >= int64(hangAfter) && longest.Tried >= hangTried || len(w.acks) == 0 {
 		longest.Verdict = stalled
@@ -141,9 +141,9 @@ func (rec *record) stood(s span) (sum int64) {
 
 type span struct{ start, end int64 }
 
-// standstill returns the longest time within s from a write's call, or an
+// longestSilence returns the longest time within s from a write's call, or an
 // acknowledgement, to the next acknowledgement or the end of s.
-func (rec *record) standstill(w shardWrites, s span) run.Progress {
+func longestSilence(w shardWrites, s span) run.Progress {
 	calls, acks := w.calls, w.acks
 	var best run.Progress
 	take := func(start, end int64) {

@@ -83,12 +83,7 @@ func Ops() (ops []string) {
 
 // IsRead reports whether an operation changes nothing in the store.
 func IsRead(kind history.Kind) bool {
-	for i := range Workloads {
-		if slices.Contains(Workloads[i].Reads, string(kind)) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(Workloads, func(w Workload) bool { return slices.Contains(w.Reads, string(kind)) })
 }
 
 // Write returns a request of the workload's first writing operation, to probe whether a store accepts writes.
