@@ -1,19 +1,26 @@
-# Everything a developer or a user of brownout types. `make help` explains.
+# `make help` lists the targets.
 GO      ?= go
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 BIN      = bin/brownout
+DEV      = bin/brownout-dev
 PREFIX  ?= /usr/local
 export CGO_ENABLED = 0
+# These flags cut compile time by a third: no debug information, one thread for each package, and less GC in the
+# compiler. For a debugger, build with plain `go build ./cmd/brownout`.
+export GOFLAGS := -trimpath '-gcflags=all=-dwarf=false -c=1' '-toolexec=env GOGC=400' $(GOFLAGS)
 # sudo often hides the usual place of Go.
 export PATH := $(PATH):/usr/local/go/bin
 
-.PHONY: help build install package demo test unit race vmtest bench bench-kv bugs blindtest comparetest slurmtest lessons mutants fuzz container lint fmt ci clean
+.PHONY: help build dev install package demo test unit race vmtest bench bench-kv bugs blindtest comparetest slurmtest lessons mutants fuzz container installtest lint fmt ci clean
 
 help: ## this text
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):[^#]*## /\1\t/' | expand -t 10
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):[^#]*## /\1\t/' | expand -t 13
 
 build: ## build bin/brownout, one static binary
-	@$(GO) build -ldflags "-X main.version=$(VERSION)" -o $(BIN) ./cmd/brownout
+	@GO="$(GO)" .ci/build $(BIN) ./cmd/brownout "$(VERSION)"
+
+dev: ## build bin/brownout-dev, the developers' tools
+	@GO="$(GO)" .ci/build $(DEV) ./cmd/brownout-dev "$(VERSION)"
 
 install: build ## the binary, manual pages and completions below PREFIX (default /usr/local; DESTDIR for packagers)
 	@install -D -m 755 $(BIN) "$(DESTDIR)$(PREFIX)/bin/brownout"
@@ -26,44 +33,45 @@ install: build ## the binary, manual pages and completions below PREFIX (default
 package: ## .deb, .rpm and .tar.gz in dist/
 	@GO="$(GO)" .ci/package
 
-demo: build ## build what it needs, run the guided scenario, print the verdict (root)
+demo: build ## build, run the quickstart scenario and print the verdict (root)
 	@$(BIN) demo
 
-test: ## all tests; as root also those that need the kernel, without root it says what it skipped
+test: ## all tests; without root, kernel tests are skipped and listed
 	@GO="$(GO)" .ci/test
 
-unit: ## the quick part, without root and kernel
+unit: ## the quick tests, without root
 	@$(GO) test -short ./...
 
-race: ## the quick part under the race detector (needs a C compiler)
+race: ## the quick tests of concurrent packages under the race detector (needs a C compiler)
 	@GO="$(GO)" CGO_ENABLED=1 BROWNOUT_REQUIRE= .ci/test -race
 
 vmtest: ## tests on a stock kernel in QEMU: netem, device mapper, cgroup v2 alone (apt; root the first time)
 	@GO="$(GO)" .ci/vmtest $(VMTEST)
 
-bench: build ## benchmarks: ratios within one run, then goals beside what was measured (root)
+bench: build ## benchmarks as ratios within one run, then a table of goals and measurements (root)
 	@GO="$(GO)" .ci/bench
 
-bench-kv: build ## the key-value server beside etcd (built from the module proxy) and Redis, if it is installed (root)
-	@cd internal/dev/bench && $(GO) build -mod=mod -trimpath -o ../../../bin/kvbench .
+bench-kv: build ## benchmark kvserver against etcd (built from the module proxy) and Redis, if installed (root)
+	@cp internal/dev/bench/go.mod bin/kvbench.mod && cp internal/dev/bench/go.sum bin/kvbench.sum # the build updates copies
+	@$(GO) -C internal/dev/bench build -mod=mod -modfile=../../../bin/kvbench.mod -o ../../../bin/kvbench .
 	@bin/kvbench -brownout $(BIN) $(KVBENCH)
 
-bugs: ## what the gate only samples: every planted bug (BUGRUNS runs without it), every fault undone, 50 kills (root, 20 min)
+bugs: ## the full versions of sampled tests: every planted bug (BUGRUNS runs without it), every fault undone, 50 kills (root, 20 min)
 	@BROWNOUT_BUGS=$(or $(BUGRUNS),1) $(GO) test ./cmd/brownout -run 'TestPlantedBugs|TestNoFaultThatIsUndonePasses|TestKilledAtAnyInstant' -count=1 -v -timeout 5h
 
-blindtest: build ## how often a diagnosis is right: CASES (250) faults that are drawn anew, or by SEED; PAIRS=1 for two at once; TARGET=etcd,redis for other stores; AGAIN="DIR…" scores recorded runs (root, 1 h)
-	@$(BIN) _blindtest $(if $(CASES),--cases $(CASES)) $(if $(PAIRS),--pairs $(PAIRS)) $(if $(SEED),--seed $(SEED)) $(if $(TARGET),--target $(TARGET)) $(if $(AGAIN),--again $(AGAIN))
+blindtest: dev ## accuracy of the diagnosis on CASES (250) random faults, from SEED; PAIRS=1: two at once; TARGET=etcd,redis: other stores; AGAIN="DIR…": score recorded runs (root, 1 h)
+	@$(DEV) blindtest $(if $(CASES),--cases $(CASES)) $(if $(PAIRS),--pairs $(PAIRS)) $(if $(SEED),--seed $(SEED)) $(if $(TARGET),--target $(TARGET)) $(if $(AGAIN),--again $(AGAIN))
 
-comparetest: build ## how often compare is right: TIMES (1200) pairs of a target with itself (root, 1.5 h)
-	@$(BIN) _comparetest --times $(or $(TIMES),1200) --set timeline.baseline=2s
+comparetest: dev ## error rate of compare on TIMES (1200) pairs of a target with itself (root, 1.5 h)
+	@$(DEV) comparetest --times $(or $(TIMES),1200) --set timeline.baseline=2s
 
-slurmtest: ## a sweep as an array of Slurm's, on two workers on this host (root, Debian's munge, slurmctld, slurmd, slurm-client; 2 min)
+slurmtest: ## a sweep as a Slurm job array on two local workers (root, Debian's munge, slurmctld, slurmd, slurm-client; 2 min)
 	@BROWNOUT_SLURM=1 $(GO) test ./cmd/brownout -run TestSlurm -v -count=1
 
-lessons: build ## play each lesson, or LESSONS="lesson-disk-leader …", and write docs/concepts/culprits.md with its figures (root, 6 min)
-	@dir=runs/lessons-$$(date +%s); $(BIN) run $(or $(LESSONS),$$($(BIN) list | grep -o '^lesson-[a-z-]*')) --out $$dir; $(BIN) _lessons $$dir
+lessons: build dev ## run each lesson, or LESSONS="lesson-disk-leader …", and update docs/concepts/culprits.md (root, 6 min)
+	@dir=runs/lessons-$$(date +%s); $(BIN) run $(or $(LESSONS),$$($(BIN) list | grep -o '^lesson-[a-z-]*')) --out $$dir; $(DEV) lessons $$dir
 
-mutants: ## change the checker in one place after the other: a test must notice each (half an hour)
+mutants: ## mutation test of the checker (30 min)
 	@BROWNOUT_MUTANTS=1 $(GO) test ./checker -run TestMutantsAreKilled -v -count=1 -timeout 5h
 
 fuzz: ## every fuzz target for FUZZTIME each (default 20s), and a million random histories
@@ -72,18 +80,20 @@ fuzz: ## every fuzz target for FUZZTIME each (default 20s), and a million random
 container: build ## the demo in a privileged container, exit 5 with the reason in others (root, podman)
 	@.ci/container
 
+installtest: ## the README's install command, from a local git URL into an empty directory
+	@.ci/install
+
 lint: ## gofumpt, go vet, staticcheck, tidy modules, other systems still compile
 	@GO="$(GO)" .ci/lint
 
-fmt: ## format all files as lint wants them
+fmt: ## format all files
 	@$(GO) tool gofumpt -w $$(git ls-files '*.go')
 
-ci: ## what .ci/run calls: lint, the README's test command, the race detector, containers and a virtual machine
-	@$(MAKE) --no-print-directory lint
-	@$(MAKE) --no-print-directory test
-	@$(MAKE) --no-print-directory race
-	@$(MAKE) --no-print-directory container
-	@$(MAKE) --no-print-directory vmtest VMTEST=-runs=false
+ci: ## what .ci/run calls: lint, tests, the race detector, the install, containers and a virtual machine
+	@for step in lint test race installtest container 'vmtest VMTEST=-runs=false'; do \
+		start=$$(date +%s); $(MAKE) --no-print-directory $$step || exit; \
+		echo "=== ci: make $$step took $$(($$(date +%s) - start)) s ==="; \
+	done
 
-clean: ## remove what was built; `brownout clean` is for what a dead run left on the host
+clean: ## remove build output; `brownout clean` removes what a killed run left on the host
 	@rm -rf bin dist

@@ -1,4 +1,3 @@
-// Package archtest holds the rules of the code's shape as tests: who may import
-// whom, which package owns which dependency, and what no file may do. Each rule
-// carries its reason, which is what a failing build prints. It has no code.
+// Package archtest tests the architecture: allowed imports, the owner of each dependency, and forbidden constructs. A
+// failing rule prints its reason. The package has only tests.
 package archtest

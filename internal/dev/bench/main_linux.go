@@ -1,13 +1,9 @@
-// Command kvbench compares brownout's key-value server with etcd and Redis, on
-// the same machine in the same minutes. It is a module of its own, so that
-// nobody who builds brownout downloads etcd.
+// Command kvbench compares kvserver with etcd and Redis on one host. It is a separate module, so that building brownout
+// does not download etcd.
 //
-// Three nodes of each replicated system run in network namespaces of their own
-// behind one switch, as brownout's clusters do, with a namespace for the
-// clients. All systems are up all the time, and only one is driven at a time:
-// every round goes through all of them, and what is reported are medians of
-// the ratios within a round, with their extremes. Absolute numbers belong to
-// the host and to the hour.
+// Each replicated system runs three nodes in network namespaces behind one switch, with a namespace for the clients.
+// All systems stay up, and one is under load at a time. Every round measures all systems; the report has the median and
+// range of the ratios within a round. Absolute numbers hold only for that host and time.
 package main
 
 import (
@@ -175,7 +171,7 @@ func bench(ctx context.Context) (err error) {
 	return m.report()
 }
 
-// A meter drives the systems and keeps what comes of it.
+// A meter loads the systems and collects the measurements.
 type meter struct {
 	systems    []system
 	dir        string

@@ -249,7 +249,7 @@ func (e *etcd) clients(ctx context.Context, n int) (all []*clientv3.Client, err 
 		}
 	}
 	if at == "" {
-		return nil, errors.New("nobody leads")
+		return nil, errors.New("no leader")
 	}
 	for range n {
 		c, err := e.client(at)

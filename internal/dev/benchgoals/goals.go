@@ -21,7 +21,7 @@ func disk() (all []goal) {
 			goal{"disk delay of " + d + ", error p50", "Accuracy/" + d, "error-p50-us", atMost, 300, ""},
 			goal{"disk delay of " + d + ", error p99", "Accuracy/" + d, "error-p99-us", atMost, 1500, ""})
 	}
-	return append(all, goal{"a trapped call that nothing is done to, p50", "Trap", "trap-p50-ns", atMost, 20_000, ""})
+	return append(all, goal{"a trapped call without a fault, p50", "Trap", "trap-p50-ns", atMost, 20_000, ""})
 }
 
 // checking are the goals of the checker, in CPU time of one core.
@@ -59,8 +59,8 @@ func network() (all []goal) {
 	}
 	for _, share := range []string{"loss-5%", "gilbert-elliott-9.1%", "duplicate-2%", "reorder-25%"} {
 		all = append(all,
-			goal{share + ", off what was asked", "Shares/" + share, "off-sigmas", atMost, 3, ""},
-			goal{share + ", packets with another fate by the same seed", "Shares/" + share, "differ-by-seed", atMost, 0, ""})
+			goal{share + ", deviation from the request", "Shares/" + share, "off-sigmas", atMost, 3, ""},
+			goal{share + ", packets treated differently under the same seed", "Shares/" + share, "differ-by-seed", atMost, 0, ""})
 	}
 	for _, mbit := range []int{1, 10, 100} {
 		all = append(all, goal{fmt.Sprintf("rate of %d Mbit/s, UDP", mbit), fmt.Sprintf("UDPRate/%dMbit", mbit), "error-%", within, 1, ""})

@@ -1,8 +1,6 @@
-// Command benchgoals reads what `go test -bench` prints, passes it on, and ends
-// with a table: what this project wants to reach beside what was measured. A
-// goal that is missed fails nothing, because the host and its other users have
-// their part in every number; where the benchmark measured that part too, the
-// table shows it.
+// Command benchgoals passes the output of `go test -bench` through and appends a table of goals and measured values. A
+// missed goal is no failure, because host noise affects every number. The table shows the host's own share where the
+// benchmark measured it.
 package main
 
 import (

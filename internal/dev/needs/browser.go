@@ -6,8 +6,7 @@ import (
 	"path/filepath"
 )
 
-// Browser is what tests of pages need: a Chromium, Node.js, and the library that drives it, which
-// is installed in the folder web.
+// Browser is the need for Chromium, Node.js and the browser driver that is installed in the directory web.
 func Browser(web string) Need {
 	return Need{Name: "browser", Check: func() string {
 		if _, err := exec.LookPath("chromium"); err != nil {

@@ -1,7 +1,5 @@
-// Command testgate runs tests and judges them as hosts of CI demand, which share
-// their CPUs with strangers: what a stolen CPU or a stalled disk can break is tried
-// again, alone, and what was never judged on a host that others kept busy is told
-// apart from what passed and from what failed.
+// Command testgate runs tests on CI hosts that share their CPUs with other tenants. It retries failed tests one at a
+// time, and distinguishes tests that only ever failed on a busy host from those that passed or failed.
 //
 //	testgate PACKAGES        run the tests of packages
 //	testgate -race PACKAGES  run their short tests under the race detector
@@ -20,6 +18,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -55,27 +54,41 @@ func main() {
 		}
 		return
 	}
-	flags := []string{"-p", "1"} // packages share two noisy resources, cores and disk
+	flags := []string{"test", "-count=1", "-vet=off", "-timeout", "20m", "-json"} // make lint runs vet
 	if *race {
-		flags = []string{"-race", "-short"}
+		flags = append(flags, "-race", "-short")
 	}
-	run := func(out io.Writer, args ...string) (summary, error) { return goTest(out, slices.Concat(flags, args)) }
-	os.Exit(judge(os.Stdout, run, os.Getenv("BROWNOUT_REQUIRE") != "", flag.Args()...))
+	packages, err := listTested(flag.Args())
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "testgate:", err)
+		os.Exit(exitFailed)
+	}
+	run := func(out io.Writer, calls ...[]string) (summary, error) { return goTest(out, flags, calls) }
+	os.Exit(judge(os.Stdout, run, os.Getenv("BROWNOUT_REQUIRE") != "", schedule(packages, *race)...))
 }
 
-// goTest runs go test and summarizes its output.
-func goTest(out io.Writer, args []string) (summary, error) {
-	cmd := exec.Command(cmp.Or(os.Getenv("GO"), "go"), append([]string{"test", "-count=1", "-timeout", "20m", "-json"}, args...)...)
+func goCommand(args []string) *exec.Cmd {
+	cmd := exec.Command(cmp.Or(os.Getenv("GO"), "go"), args...)
 	cmd.Stderr = os.Stderr
-	stream, err := cmd.StdoutPipe()
-	if err != nil {
-		return summary{}, err
-	}
-	if err := cmd.Start(); err != nil {
-		return summary{}, err
-	}
+	return cmd
+}
+
+// goTest runs go once for each of the calls, in order, and summarizes all their output.
+func goTest(out io.Writer, flags []string, calls [][]string) (summary, error) {
+	stream, w := io.Pipe()
+	defer stream.Close()
+	var failed atomic.Bool
+	go func() {
+		defer w.Close()
+		for _, args := range calls {
+			cmd := goCommand(slices.Concat(flags, args))
+			if cmd.Stdout = w; cmd.Run() != nil {
+				failed.Store(true)
+			}
+		}
+	}()
 	sum, err := summarize(stream, out)
-	if ended := cmd.Wait(); ended != nil && len(sum.failures) == 0 {
+	if failed.Load() && len(sum.failures) == 0 {
 		sum.crashed = true // go itself, or a build
 	}
 	return sum, err
@@ -83,19 +96,19 @@ func goTest(out io.Writer, args []string) (summary, error) {
 
 // judge runs the tests, retries those that failed, and returns the exit code. With required,
 // every test has to pass once.
-func judge(out io.Writer, run func(io.Writer, ...string) (summary, error), required bool, packages ...string) int {
-	sum, err := run(out, packages...)
+func judge(out io.Writer, run func(io.Writer, ...[]string) (summary, error), required bool, calls ...[]string) int {
+	sum, err := run(out, calls...)
 	if err != nil {
 		fmt.Fprintln(out, "testgate:", err)
 		return exitFailed
 	}
-	calm := 0 // failures that the host cannot be blamed for
+	unexplained := 0 // failures that the host cannot be blamed for
 	for _, f := range sum.failures {
 		if f.stolen < busy {
-			calm++
+			unexplained++
 		}
 	}
-	if sum.crashed || calm > few || sum.passed+sum.failed == 0 {
+	if sum.crashed || unexplained > few || sum.passed+sum.failed == 0 {
 		return exitFailed
 	}
 	var flaky, unjudged []string
@@ -115,7 +128,7 @@ func judge(out io.Writer, run func(io.Writer, ...string) (summary, error), requi
 				break
 			}
 			fmt.Fprintf(out, "\n=== tried again, alone: %s %s ===\n", f.pkg, f.test)
-			again, err := run(out, "-run", pattern(f.test), f.pkg)
+			again, err := run(out, []string{"-run", pattern(f.test), f.pkg})
 			if err != nil || again.crashed {
 				return exitFailed
 			}
@@ -129,15 +142,15 @@ func judge(out io.Writer, run func(io.Writer, ...string) (summary, error), requi
 			f.stolen = again.failures[0].stolen
 		}
 	}
-	tell(out, "FLAKY: failed first, passed when tried again alone; see above why", flaky)
-	tell(out, "NOT JUDGED: this host's CPUs were busy with others each time", unjudged)
+	printList(out, "FLAKY: failed first, passed when tried again alone; see above why", flaky)
+	printList(out, "NOT JUDGED: this host's CPUs were busy with others each time", unjudged)
 	if len(unjudged) > few || required && len(unjudged) > 0 {
 		return exitNotJudged
 	}
 	return exitPassed
 }
 
-func tell(out io.Writer, what string, tests []string) {
+func printList(out io.Writer, what string, tests []string) {
 	if tests != nil {
 		fmt.Fprintf(out, "\n=== %s ===\n%s\n", what, strings.Join(tests, "\n"))
 	}

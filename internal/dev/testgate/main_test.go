@@ -47,14 +47,14 @@ func TestJudge(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			var out strings.Builder
 			runs := tt.runs
-			got := judge(&out, func(_ io.Writer, args ...string) (summary, error) {
+			got := judge(&out, func(_ io.Writer, args ...[]string) (summary, error) {
 				if len(runs) == 0 {
 					return summary{}, fmt.Errorf("one run too many, of %v", args)
 				}
 				r := runs[0]
 				runs = runs[1:]
 				return r, nil
-			}, false, "./...")
+			}, false, []string{"./..."})
 			if got != tt.want || len(runs) > 0 || !strings.Contains(out.String(), tt.says) {
 				t.Errorf("exit code %v, want %v; %d runs left; says\n%s, want %q", got, tt.want, len(runs), out.String(), tt.says)
 			}
@@ -74,13 +74,13 @@ func TestARequiredTestHasToPassOnce(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
-				run := func(io.Writer, ...string) (summary, error) {
+				run := func(io.Writer, ...[]string) (summary, error) {
 					if time.Sleep(time.Minute); time.Since(began) > tt.quietAfter {
 						return summary{passed: 1}, nil
 					}
 					return summary{failed: 1, failures: []failure{{"p", "TestA", 50}}}, nil
 				}
-				if got := judge(io.Discard, run, true, "./..."); got != tt.want {
+				if got := judge(io.Discard, run, true, []string{"./..."}); got != tt.want {
 					t.Errorf("exit code %d, want %d", got, tt.want)
 				}
 			})
