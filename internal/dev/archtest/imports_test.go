@@ -14,15 +14,16 @@ import (
 const module = "brownout"
 
 // judging is the half that reads a run's files and nothing else.
-var judging = []string{
-	"checker", "internal/campaign/compare", "internal/analysis/diagnose", "internal/escape", "internal/analysis/expect", "internal/report/export", "internal/analysis/foreign", "internal/history", "internal/analysis/judge", "internal/run/nodelog", "internal/report/html", "internal/plan", "internal/quantity",
-	"internal/report/text", "internal/run", "internal/selector", "internal/report/serve", "internal/stats",
-}
+var judging = names(`checker internal/analysis internal/campaign/compare internal/escape internal/history internal/plan
+	internal/quantity internal/report/export internal/report/html internal/report/otlp internal/report/plot
+	internal/report/serve internal/report/text internal/run internal/selector internal/stats internal/workload/catalog`)
+
+// engine is the part of the live half that executes plans.
+var engine = names("internal/observe internal/session internal/standing internal/testbed")
 
 // live is the half that needs Linux and root.
-var live = []string{
-	"cluster", "faults", "kvserver", "scenarios", "internal/faultfs", "internal/sys", "internal/target", "internal/telemetry", "internal/undo", "internal/wire",
-}
+var live = append(names(`cluster faults kvserver scenarios internal/faultfs internal/sys internal/target
+	internal/telemetry internal/undo internal/wire`), engine...)
 
 // A rule forbids packages to depend on others, directly or through others. A
 // name stands for itself and everything below it.
@@ -46,6 +47,10 @@ var forbidden = []rule{
 	{names("faults"), names("scenarios internal/analysis/judge internal/report/text checker"), "a fault neither knows the scenario nor judges"},
 	{live, names("internal/analysis/judge internal/report/text"), "the live half records; internal/runner, which sits on both halves, has the record judged and reported"},
 	{names("internal/report/tui"), names("cluster faults scenarios charm.land/bubbletea"), "what people see of a run comes as events and samples, and is tested as text"},
+	{append(names("internal/runner"), engine...), names("scenarios"), "a plan flows one way: scenarios, runner, session"},
+	{names("internal/observe"), names("cluster faults internal/target internal/plan"), "observation works on any process"},
+	{names("internal/report internal/analysis"), names("internal/campaign"), "campaigns are made of runs, not the reverse"},
+	{names("cmd/brownout"), names("internal/dev"), "developer tools are in cmd/brownout-dev"},
 	{names("internal/sys"), names("cluster faults internal/run internal/wire internal/faultfs"), "kernel mechanisms know none of our nouns"},
 	{names("internal checker cluster faults kvserver scenarios"), names("cmd"), "commands sit on top"},
 }
@@ -63,18 +68,11 @@ var allowed = map[[2]string]string{
 	// Which of the target's shards a key belongs to is arithmetic that the target,
 	// its clients and its judges must do alike.
 	{"internal/analysis/judge", "kvserver/slots"}: "arithmetic",
-	// The nodes' notes of stages: a diagnosis and an export read them through internal/analysis/trace. Package
-	// stages has the recorder, too, whose clock is in files for Linux alone.
-	{"internal/analysis/diagnose", "kvserver/stages"}:       "format of the nodes' notes",
-	{"internal/report/export", "kvserver/stages"}:           "format of the nodes' notes",
-	{"internal/analysis/judge", "kvserver/stages"}:          "format of the nodes' notes",
-	{"internal/report/html", "kvserver/stages"}:             "format of the nodes' notes",
-	{"internal/report/serve", "kvserver/stages"}:            "format of the nodes' notes",
-	{"internal/analysis/diagnose", "golang.org/x/sys/unix"}: "clock of the recorder in kvserver/stages",
-	{"internal/report/export", "golang.org/x/sys/unix"}:     "clock of the recorder in kvserver/stages",
-	{"internal/analysis/judge", "golang.org/x/sys/unix"}:    "clock of the recorder in kvserver/stages",
-	{"internal/report/html", "golang.org/x/sys/unix"}:       "clock of the recorder in kvserver/stages",
-	{"internal/report/serve", "golang.org/x/sys/unix"}:      "clock of the recorder in kvserver/stages",
+	// The format of kvserver's trace records, without the recorder.
+	{"internal/analysis", "kvserver/stages/stagefile"}: "a file format",
+	{"internal/report", "kvserver/stages/stagefile"}:   "a file format",
+	// A fault probes kvserver with its client, and clients know the table of workloads.
+	{"faults", "checker"}: "the table of workloads holds their checks",
 }
 
 // owners are the packages that may import a dependency: one each, so that it
@@ -95,7 +93,6 @@ var owners = []struct {
 	{"charm.land/bubbletea", names("cmd"), "only commands have a terminal"},
 	{"charm.land/lipgloss", names("internal/report/tui"), "the live view's text is made in one place"},
 	{"github.com/goccy/go-yaml", names("scenarios"), "YAML is the scenario's form and nobody else's"},
-	{"github.com/invopop/jsonschema", names("scenarios cmd"), "the schema is the scenario's"},
 	{"github.com/hashicorp/raft", names("kvserver"), "the target is the only one that knows Raft"},
 	{"github.com/hashicorp/raft-wal", names("kvserver"), "the target is the only one that knows Raft"},
 	{"go.etcd.io/bbolt", names("kvserver"), "the target's log store"},
@@ -108,6 +105,7 @@ var owners = []struct {
 	{"github.com/HdrHistogram/hdrhistogram-go", names("internal/stats internal/wire"), "distributions are in internal/stats; the wire keeps its own so that it stays one file's worth of process"},
 	{"github.com/ianlancetaylor/demangle", names("internal/sys/symbols"), "functions get their names in internal/sys/symbols"},
 	{"github.com/aclements/go-moremath", names("internal/stats"), "distributions are in internal/stats"},
+	{"codeberg.org/go-pdf/fpdf", names("internal/report/plot"), "charts are drawn in one place"},
 	{"github.com/google/go-cmp", nil, "for tests only"},
 	{"github.com/charmbracelet/x/ansi", nil, "for tests only"},
 	{"github.com/rogpeppe/go-internal", nil, "for tests only"},
@@ -141,9 +139,7 @@ func packages(t *testing.T, goos string) []pkg {
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		if p.ImportPath != module+"/internal/deps" {
-			all = append(all, p)
-		}
+		all = append(all, p)
 	}
 }
 
@@ -209,8 +205,8 @@ func TestEveryDependencyHasOneOwner(t *testing.T) {
 	}
 }
 
-// TestTheRulesBite keeps the matching honest.
-func TestTheRulesBite(t *testing.T) {
+// TestNameMatching tests how rules match import paths.
+func TestNameMatching(t *testing.T) {
 	for _, tt := range []struct {
 		path  string
 		names []string
@@ -229,5 +225,13 @@ func TestTheRulesBite(t *testing.T) {
 	}
 	if !excused("brownout/cluster", "brownout/internal/wire") || excused("brownout/checker", "brownout/internal/wire") {
 		t.Error("exceptions do not match as meant")
+	}
+}
+
+// TestInternalShowsTheArchitecture keeps the listing of internal/ short enough to read.
+func TestInternalShowsTheArchitecture(t *testing.T) {
+	entries, err := os.ReadDir("../..")
+	if err != nil || len(entries) > 26 {
+		t.Errorf("internal/ has %d entries (%v), want at most 26: put a new package below its layer", len(entries), err)
 	}
 }

@@ -50,10 +50,10 @@ func check(name string, src []byte) []string {
 		if path == "testing" && !strings.HasSuffix(dir, "test") && !strings.HasSuffix(dir, "internal/dev/needs") {
 			say(imp.Pos(), "imports testing: product code must not carry flags and hooks of tests")
 		}
-		if slices.ContainsFunc(kernelImports, func(k string) bool { return strings.HasPrefix(path, k) }) && !kernelFile(name) && !strings.Contains(dir, "internal/deps") {
+		if slices.ContainsFunc(kernelImports, func(k string) bool { return strings.HasPrefix(path, k) }) && !kernelFile(name) {
 			say(imp.Pos(), "imports %s: files that touch the kernel end in _linux.go (or _unix.go)", path)
 		}
-		if path == "github.com/anishathalye/porcupine" && !strings.Contains(dir, "internal/deps") && filepath.Base(name) != "porcupine.go" {
+		if path == "github.com/anishathalye/porcupine" && filepath.Base(name) != "porcupine.go" {
 			say(imp.Pos(), "imports porcupine outside porcupine.go")
 		}
 	}
@@ -165,7 +165,7 @@ func TestSourceRules(t *testing.T) {
 	}
 }
 
-func TestSourceRulesBite(t *testing.T) {
+func TestSourceRulesMatch(t *testing.T) {
 	for _, tt := range []struct{ name, file, src, want string }{
 		{"a global draw", "a.go", "package a\nimport \"math/rand/v2\"\nvar x = rand.IntN(3)", "draws from a global source"},
 		{"a global draw under another name", "a.go", "package a\nimport r \"math/rand\"\nvar x = r.Float64()", "draws from a global source"},
