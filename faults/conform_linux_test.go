@@ -58,7 +58,7 @@ func TestMain(m *testing.M) {
 		}
 	}
 	// Tests that run side by side mostly wait, each with a cluster of its own.
-	if err := flag.Set("test.parallel", "3"); err != nil {
+	if err := flag.Set("test.parallel", "5"); err != nil {
 		panic(err)
 	}
 	os.Exit(m.Run())
@@ -282,6 +282,7 @@ func TestCPUFaultsConform(t *testing.T) {
 // where they do not disturb each other. A host that is too busy to give a dose
 // makes the answer no, rightly; so it may try again.
 func TestNemesisPlaysOnARealCluster(t *testing.T) {
+	t.Parallel()
 	const tries = 3
 	for try := 1; ; try++ {
 		doubts := playAll(t)

@@ -117,6 +117,7 @@ func TestDiskMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 
 // TestOwnDiskConforms: a power loss by the shutdown of a node's own file system.
 func TestOwnDiskConforms(t *testing.T) {
+	t.Parallel()
 	needs.Supported(t, cluster.ProbeLoop())
 	c := upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Disk, cfg.Loop = cluster.DiskPlain, true })
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -376,6 +377,7 @@ func TestDosesOutOfRangeAreRefused(t *testing.T) {
 // TestAFaultOfADiskOutlivesAPowerLoss: the disk is mounted again by us, with the
 // fault in force, which is not somebody else who undid it.
 func TestAFaultOfADiskOutlivesAPowerLoss(t *testing.T) {
+	t.Parallel()
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Nodes: []string{"n1"}}

@@ -46,6 +46,7 @@ func upForking(t *testing.T, onTerm ...string) *cluster.Cluster {
 
 // TestTermIsActiveFromTheSignal: three nodes exit at once, late and never.
 func TestTermIsActiveFromTheSignal(t *testing.T) {
+	t.Parallel()
 	const grace, restart = 900 * time.Millisecond, 300 * time.Millisecond
 	c := upForking(t, "exit", "sleep 0.5; exit", "")
 	var mu sync.Mutex
@@ -76,6 +77,7 @@ func TestTermIsActiveFromTheSignal(t *testing.T) {
 }
 
 func TestCrashLoopCountsCrashesNotProcesses(t *testing.T) {
+	t.Parallel()
 	c := upForking(t, "exit")
 	loop := plan.Fault{ID: "f1", Kind: "process.crashloop", On: "n1", Start: time.Second, End: 2 * time.Second}
 	loop.Params = plan.Params{"every_ns": 400 * ms}
@@ -141,6 +143,7 @@ func TestOnlyAPowerLossIsSilent(t *testing.T) {
 }
 
 func TestProbeHearsANodeThatShouldBeSilent(t *testing.T) {
+	t.Parallel()
 	c := up(t, 1)
 	bench, site := faults.NewBench(faults.Bed{Cluster: c}), faults.Site{Nodes: []string{"n1"}}
 	p := bench.Source("power.loss", "fuse")
@@ -174,6 +177,7 @@ func TestProbeHearsANodeThatShouldBeSilent(t *testing.T) {
 }
 
 func TestLinkFaultIsMeasuredAcrossAPowerLoss(t *testing.T) {
+	t.Parallel()
 	const s = time.Second
 	c := up(t, 2)
 	doubts := play(t, c, []plan.Fault{

@@ -13,6 +13,7 @@ import (
 // TestShareMetersSeeWhatTheWireDoes has the switch impair a link behind the
 // meters' back, as asked and otherwise.
 func TestShareMetersSeeWhatTheWireDoes(t *testing.T) {
+	t.Parallel()
 	c := up(t, 2)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Links: []faults.Link{{From: "n1", To: "n2"}}}

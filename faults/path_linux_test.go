@@ -10,6 +10,7 @@ import (
 )
 
 func TestProbePathSeesOneDirection(t *testing.T) {
+	t.Parallel()
 	c := up(t, 2)
 	needs.Supported(t, c.Switch().Prepare(t.Context()))
 	n1, _ := c.Node("n1")

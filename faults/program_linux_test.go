@@ -82,6 +82,7 @@ func TestWhatAProgramIsAskedOutlivesIt(t *testing.T) {
 
 // TestAProgramThatIsBackAtOnceWasAway, though it is not ready when its meter looks.
 func TestAProgramThatIsBackAtOnceWasAway(t *testing.T) {
+	t.Parallel()
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, kind := range []string{"process.term", "process.kill"} {
@@ -94,6 +95,7 @@ func TestAProgramThatIsBackAtOnceWasAway(t *testing.T) {
 
 // TestAClockThatIsFastByTurnsIsMeasuredInEach: what passes between them is not gained.
 func TestAClockThatIsFastByTurnsIsMeasuredInEach(t *testing.T) {
+	t.Parallel()
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"rate": 20.0}

@@ -64,6 +64,7 @@ func TestSystemMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 // TestACrashLoopThatSparesANodeIsSeen: in a few turns two nodes crash nearly as often
 // as three should.
 func TestACrashLoopThatSparesANodeIsSeen(t *testing.T) {
+	t.Parallel()
 	bench := faults.NewBench(faults.Bed{Cluster: up(t, 3)})
 	all, dose := []string{"n1", "n2", "n3"}, faults.Dose{"every_ns": 600 * ms}
 	m, err := bench.Meter("process.crashloop", faults.Site{Nodes: all}, dose)

@@ -68,6 +68,7 @@ func TestAPauseBesideAHungDisk(t *testing.T) {
 // TestAPauseThatOutlastsALook: who looks while a node stands still has its answer when
 // it goes on, and that is when the pause has been seen.
 func TestAPauseThatOutlastsALook(t *testing.T) {
+	t.Parallel()
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"length_ns": 800 * ms}

@@ -58,6 +58,7 @@ func okMain() int {
 
 // TestAnyTargetCanBeHurt: what needs more than the target has is refused, and says so.
 func TestAnyTargetCanBeHurt(t *testing.T) {
+	t.Parallel()
 	c := upWith(t, 3, nil, func(cfg *cluster.Config) { cfg.Target = okTarget{} })
 	n, err := faults.NewNemesis(t.Context(), faults.Bed{Cluster: c, Clock: clock.At(clock.Raw()), Emit: func(run.Event) {}})
 	if err != nil {

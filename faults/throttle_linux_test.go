@@ -20,6 +20,7 @@ var hasLoop = needs.Need{Name: "loop", Probe: func() error { return cluster.Prob
 var throttles = map[int]string{1: "blkio.throttle", 2: "io.max"}
 
 func TestBlockThrottleConforms(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root, hasLoop)
 	h, err := cgroup.Discover()
 	if err != nil {

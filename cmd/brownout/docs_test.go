@@ -1,16 +1,15 @@
 package main
 
 import (
-	"encoding/xml"
 	"fmt"
+	"io/fs"
 	"os"
-	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
-
-	"github.com/goccy/go-yaml"
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/campaign/sweep"
@@ -59,7 +58,7 @@ func TestDocsShowCommandsThatExist(t *testing.T) {
 		t.Fatal(err)
 	}
 	calls := 0
-	for _, doc := range append(docs, "../../README.md") {
+	for _, doc := range append(docs, "../../README.md", "../../docs/README.md") {
 		doc = strings.TrimPrefix(doc, "../../")
 		fenced := false
 		for i, line := range strings.Split(page(t, doc), "\n") {
@@ -209,103 +208,38 @@ func TestDocsOperationIsOne(t *testing.T) {
 	}
 }
 
-// standIn is brownout as far as a job of docs/guides/ci.md sees it: it leaves reports and ends with
-// a code.
-const standIn = `#!/bin/sh
-[ "$1" = test ] || exit 0
-for last; do :; done
-mkdir -p "$last" && echo '<testsuites/>' > "$last/junit.xml"
-exit "$(cat code)"
-`
+var (
+	link    = regexp.MustCompile(`\]\(([^):#]*)(?:#([^)]*))?\)`)
+	heading = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	notSlug = regexp.MustCompile(`[^\pL\pN_ -]`)
+)
 
-// sudo is sudo as far as those jobs need it.
-const sudo = `#!/bin/sh
-[ "$1" = -E ] && shift
-exec "$@"
-`
-
-// TestDocsJobsDoAsTheySay runs the steps of docs/guides/ci.md's jobs with a stand-in for brownout.
-func TestDocsJobsDoAsTheySay(t *testing.T) {
-	var github struct {
-		Jobs map[string]struct {
-			Steps []struct {
-				If, Run string
-			}
+// TestDocsLinksResolve follows every relative link and anchor, and requires every page to be in the index.
+func TestDocsLinksResolve(t *testing.T) {
+	docs := os.DirFS("../..")
+	pages, _ := fs.Glob(docs, "docs/*/*.md")
+	for _, name := range pages {
+		if !strings.Contains(page(t, "docs/README.md"), "("+strings.TrimPrefix(name, "docs/")+")") {
+			t.Errorf("docs/README.md does not list %s", name)
 		}
 	}
-	type job struct {
-		Script       []string
-		AllowFailure struct {
-			Codes int `yaml:"exit_codes"`
-		} `yaml:"allow_failure"`
-		Artifacts struct {
-			Paths   []string
-			Reports struct{ JUnit string }
-		}
-	}
-	var gitlab map[string]job
-	jobs := examples(t, "docs/guides/ci.md", "yaml")
-	if len(jobs) != 2 {
-		t.Fatalf("%d jobs", len(jobs))
-	}
-	if err := yaml.Unmarshal([]byte(jobs[0]), &github); err != nil {
-		t.Fatal(err)
-	}
-	if err := yaml.Unmarshal([]byte(jobs[1]), &gitlab); err != nil {
-		t.Fatal(err)
-	}
-	// start makes a directory and returns what runs a script there and says how it ended.
-	start := func(t *testing.T, code int) (dir string, shell func(script string) int) {
-		dir = t.TempDir()
-		for file, text := range map[string]string{
-			"bin/brownout": standIn, "path/make": "#!/bin/sh\n", "path/sudo": sudo, "code": fmt.Sprintln(code),
-		} {
-			file = filepath.Join(dir, file)
-			if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-				t.Fatal(err)
+	pages = append(pages, "README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "docs/README.md", "docs/glossary.md")
+	for _, name := range pages {
+		for _, m := range link.FindAllStringSubmatch(block.ReplaceAllString(page(t, name), ""), -1) {
+			file := name
+			if m[1] != "" {
+				file = path.Join(path.Dir(name), m[1])
 			}
-			if err := os.WriteFile(file, []byte(text), 0o755); err != nil {
-				t.Fatal(err)
-			}
-		}
-		return dir, func(script string) int {
-			cmd := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c", script)
-			cmd.Dir = dir
-			cmd.Env = append(os.Environ(), "PATH="+filepath.Join(dir, "path")+":"+os.Getenv("PATH"), fmt.Sprint("USER=", os.Getuid()))
-			if out, err := cmd.CombinedOutput(); err != nil && cmd.ProcessState == nil {
-				t.Fatalf("%v\n%s", err, out)
-			}
-			return cmd.ProcessState.ExitCode()
-		}
-	}
-	for ends, want := range map[int]int{0: 0, 1: 1, 3: 1, 4: 0, 5: 1} {
-		_, shell := start(t, ends)
-		code := 0
-		for _, step := range github.Jobs["brownout"].Steps {
-			if step.Run == "" || code != 0 && step.If != "always()" {
+			if _, err := fs.Stat(docs, file); err != nil {
+				t.Errorf("%s links to %s, which does not exist", name, file)
 				continue
 			}
-			switch got := shell(step.Run); {
-			case step.If == "always()" && got != 0:
-				t.Errorf("GitHub, runs that end with %d: exit %d of\n%s", ends, got, step.Run)
-			case got != 0:
-				code = got
+			anchor := func(h []string) bool {
+				return strings.ReplaceAll(notSlug.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-") == m[2]
+			}
+			if m[2] != "" && !slices.ContainsFunc(heading.FindAllStringSubmatch(page(t, file), -1), anchor) {
+				t.Errorf("%s links to #%s, which %s lacks", name, m[2], file)
 			}
 		}
-		if code != want {
-			t.Errorf("GitHub, runs that end with %d: exit %d, want %d", ends, code, want)
-		}
-	}
-	j := gitlab["brownout"]
-	for _, want := range []int{0, 4} {
-		dir, shell := start(t, want)
-		got := shell(strings.Join(j.Script, "\n"))
-		report, err := os.ReadFile(filepath.Join(dir, j.Artifacts.Reports.JUnit))
-		if err != nil || xml.Unmarshal(report, new(struct{})) != nil || got != want {
-			t.Errorf("GitLab, a run that ends with %d: exit %d, report %q, %v", want, got, report, err)
-		}
-	}
-	if j.AllowFailure.Codes != 4 {
-		t.Errorf("GitLab lets exit %d pass, want 4", j.AllowFailure.Codes)
 	}
 }

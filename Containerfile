@@ -1,0 +1,13 @@
+# An image with brownout, for CI. docs/guides/ci.md lists what the container needs.
+#   docker build -t brownout -f Containerfile .
+#   docker run --rm --privileged -v "$PWD:/work" brownout brownout test ./scenarios/...
+FROM golang:1.26 AS build
+WORKDIR /src
+COPY . .
+RUN make install DESTDIR=/out
+
+# brownout needs no package. Debian provides a shell for CI scripts, and apt for the store under test.
+FROM debian:12-slim
+COPY --from=build /out/ /
+WORKDIR /work
+CMD ["brownout", "--help"]

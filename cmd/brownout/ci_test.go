@@ -1,0 +1,143 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/goccy/go-yaml"
+)
+
+// fakeTools stand in for the programs that a CI job calls. The fake brownout logs its arguments, writes a
+// report into the directory in its last argument, and exits with the code in the file "code".
+var fakeTools = map[string]string{
+	"brownout": `echo "$@" >>calls; [ "$1" = test ] || exit 0
+for last; do :; done
+mkdir -p "$last" && echo '<testsuites/>' >"$last/junit.xml"; exit "$(cat code)"`,
+	"sudo": `[ "$1" != -E ] || shift; exec "$@"`,
+	"make": "", "git": "", "install": "",
+}
+
+// A fakeRunner is the working directory of a CI job in which brownout exits with a given code.
+type fakeRunner struct {
+	t   *testing.T
+	dir string
+}
+
+func newFakeRunner(t *testing.T, code int) fakeRunner {
+	r := fakeRunner{t, t.TempDir()}
+	files := map[string]string{"code": fmt.Sprintln(code)}
+	for name, script := range fakeTools {
+		files[name] = "#!/bin/sh\n" + script + "\n"
+	}
+	for name, content := range files {
+		if err := os.WriteFile(filepath.Join(r.dir, name), []byte(content), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return r
+}
+
+// run runs a script and returns its exit code.
+func (r fakeRunner) run(script string, env ...string) int {
+	cmd := exec.CommandContext(r.t.Context(), "bash", "-e", "-o", "pipefail", "-c", script)
+	cmd.Dir = r.dir
+	cmd.Env = append(os.Environ(), append(env, "PATH="+r.dir+":"+os.Getenv("PATH"), "GITHUB_OUTPUT=outputs")...)
+	if out, err := cmd.CombinedOutput(); cmd.ProcessState == nil {
+		r.t.Fatalf("%v\n%s", err, out)
+	}
+	return cmd.ProcessState.ExitCode()
+}
+
+func (r fakeRunner) read(name string) string {
+	b, err := os.ReadFile(filepath.Join(r.dir, name))
+	if err != nil {
+		r.t.Error(err)
+	}
+	return string(b)
+}
+
+// checkCalls fails the test if the job passed a command or flag that brownout lacks.
+func (r fakeRunner) checkCalls() {
+	for call := range strings.Lines(r.read("calls")) {
+		if err := exists(strings.Fields(call)); err != nil {
+			r.t.Errorf("brownout %s: %v", call, err)
+		}
+	}
+}
+
+func unmarshalYAML(t *testing.T, text string, v any) {
+	t.Helper()
+	if err := yaml.Unmarshal([]byte(text), v); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestGitHubAction runs the shell steps of action.yml with the inputs of the example in docs/guides/ci.md.
+func TestGitHubAction(t *testing.T) {
+	type step struct {
+		Run       string
+		Env, With map[string]string
+	}
+	var action struct {
+		Inputs map[string]struct{ Default string }
+		Runs   struct{ Steps []step }
+	}
+	var workflow struct {
+		Jobs map[string]struct{ Steps []step }
+	}
+	unmarshalYAML(t, page(t, "action.yml"), &action)
+	unmarshalYAML(t, examples(t, "docs/guides/ci.md", "yaml")[0], &workflow)
+	example := workflow.Jobs["brownout"].Steps[1].With
+	for name := range example {
+		if _, ok := action.Inputs[name]; !ok {
+			t.Errorf("the example sets %q, which is no input of the action", name)
+		}
+	}
+	input := regexp.MustCompile(`^\$\{\{ inputs\.(\w+) }}$`)
+	for _, tt := range []struct {
+		code         int
+		inconclusive string
+		want         int
+	}{{0, "", 0}, {1, "warn", 1}, {3, "warn", 3}, {4, "", 4}, {4, "warn", 0}, {5, "warn", 5}} {
+		r, with, got := newFakeRunner(t, tt.code), maps.Clone(example), 0
+		with["inconclusive"] = tt.inconclusive
+		for _, s := range action.Runs.Steps {
+			var env []string
+			for name, value := range s.Env {
+				in := input.FindStringSubmatch(value)[1]
+				env = append(env, name+"="+cmp.Or(with[in], action.Inputs[in].Default))
+			}
+			if s.Run != "" && got == 0 {
+				got = r.run(s.Run, env...)
+			}
+		}
+		if outputs := r.read("outputs"); got != tt.want || outputs != fmt.Sprintf("exit-code=%d\n", tt.code) {
+			t.Errorf("%+v: the job exits %d with outputs %q", tt, got, outputs)
+		}
+		r.checkCalls()
+	}
+}
+
+// TestGitLabJob runs the script of the example in docs/guides/ci.md.
+func TestGitLabJob(t *testing.T) {
+	var jobs map[string]struct {
+		Script    []string
+		Artifacts struct{ Reports struct{ JUnit string } }
+	}
+	unmarshalYAML(t, examples(t, "docs/guides/ci.md", "yaml")[1], &jobs)
+	job := jobs["brownout"]
+	for _, code := range []int{0, 1, 4} {
+		r := newFakeRunner(t, code)
+		if got := r.run(strings.Join(job.Script, "\n")); got != code || r.read(job.Artifacts.Reports.JUnit) == "" {
+			t.Errorf("brownout exits %d: the job exits %d, or has no report", code, got)
+		}
+		r.checkCalls()
+	}
+}
