@@ -82,7 +82,7 @@ func TestAQuotaIsAShareOfDemand(t *testing.T) {
 	site := faults.Site{Nodes: []string{"n1"}}
 	dose := faults.Dose{"of_demand": 50.0, "period_ns": 50 * ms}
 	p := supported(t, bench, "cpu.quota", "cgroup2 cgroup1")
-	if _, err := p.Inject(t.Context(), site, dose); err == nil || !strings.Contains(err.Error(), "too short a time") {
+	if _, err := p.Inject(t.Context(), site, dose); err == nil || !strings.Contains(err.Error(), "too short to measure CPU usage") {
 		t.Errorf("with nothing known: %v", err)
 	}
 	busy(t, c, "n1")
@@ -121,7 +121,7 @@ func TestDosesThatCannotBeGivenAreRefusedWithTheirRange(t *testing.T) {
 		want            string
 	}{
 		{"cpu.quota", "cgroup2 cgroup1", faults.Dose{"percent": 5.0, "period_ns": 10 * ms}, "1ms or more"},
-		{"cpu.quota", "cgroup2 cgroup1", faults.Dose{"percent": 20.0, "period_ns": 100 * ms, "burst_ns": 30 * ms}, "at most 20ms"},
+		{"cpu.quota", "cgroup2 cgroup1", faults.Dose{"percent": 20.0, "period_ns": 100 * ms, "burst_ns": 30 * ms}, "quota of one period, 20ms"},
 		{"cpu.quota", "cgroup2 cgroup1", faults.Dose{}, "either percent or of_demand"},
 		{"cpu.quota", "freezer2", faults.Dose{"percent": 60.0, "period_ns": 2 * ms}, "period: 4ms"},
 		{"cpu.steal", "cgroup2 cgroup1", faults.Dose{"percent": 5.0, "burst_ns": 100 * ms}, "1ms to 50ms"},
@@ -131,17 +131,17 @@ func TestDosesThatCannotBeGivenAreRefusedWithTheirRange(t *testing.T) {
 		{"memory.limit", "cgroup2 cgroup1", faults.Dose{"limit_bytes": int64(1) << 20}, "or more"},
 		{"memory.pressure", "cgroup2 cgroup1", faults.Dose{"limit_bytes": int64(4096)}, "1MiB or more"},
 		{"memory.pressure", "cgroup2 cgroup1", faults.Dose{"limit_bytes": int64(1) << 50}, "this host has"},
-		{"memory.stall", "cgroup1 cgroup2", faults.Dose{}, "no length"},
+		{"memory.stall", "cgroup1 cgroup2", faults.Dose{}, "the length must be above 0"},
 		{"gc.storm", "agent", faults.Dose{"heap_bytes": int64(1) << 50, "gogc": int64(10)}, "half of this host's available memory"},
-		{"process.crashloop", "signal", faults.Dose{}, "without a time"},
-		{"lock.hold", "agent", faults.Dose{}, "more than 0s"},
+		{"process.crashloop", "signal", faults.Dose{}, "every must be above 0"},
+		{"lock.hold", "agent", faults.Dose{}, "above 0s"},
 		{"lock.convoy", "agent", faults.Dose{"hold_ns": 30 * ms, "period_ns": 100 * ms, "contenders": int64(3)}, "at most 90%"},
 		{"codec.switch", "agent", faults.Dose{}, "one of codec, bloat and fields"},
-		{"clock.offset", "timens", faults.Dose{"add_ns": int64(1) << 60, "direction": "back"}, "the uptime of this host"},
+		{"clock.offset", "timens", faults.Dose{"add_ns": int64(1) << 60, "direction": "back"}, "this host's uptime"},
 		{"clock.skew", "agent", faults.Dose{"rate": 100.0, "direction": "back"}, "less than 100%"},
 		{"clock.skew", "agent", faults.Dose{}, "either add or rate"},
 		{"neighbour.noisy", "cgroup2 cgroup1", faults.Dose{}, "at least one of"},
-		{"neighbour.noisy", "cgroup2 cgroup1", faults.Dose{"cpu": 1e6}, "this host has"},
+		{"neighbour.noisy", "cgroup2 cgroup1", faults.Dose{"cpu": 1e6}, "exceeds this host's"},
 		{"neighbour.noisy", "cgroup2 cgroup1", faults.Dose{"memory_bytes": int64(1) << 50}, "half of this host's available memory"},
 	} {
 		t.Run(tt.kind, func(t *testing.T) {

@@ -34,15 +34,15 @@ var diskDoses = []struct {
 	{"disk.hang", faults.Dose{"op": "fsync"}, nil, "returned"},
 	{"disk.hang", faults.Dose{"op": "all"}, nil, "returned"},
 	{"disk.hang", faults.Dose{"op": "write", "each_ns": 50 * ms}, nil, "tolerance"},
-	{"disk.rate", faults.Dose{"op": "write", "limit_bytes_per_s": int64(1 << 20)}, nil, "more than the limit"},
-	{"disk.iops", faults.Dose{"op": "all", "limit": int64(100)}, nil, "more than the limit"},
+	{"disk.rate", faults.Dose{"op": "write", "limit_bytes_per_s": int64(1 << 20)}, nil, "above the limit"},
+	{"disk.iops", faults.Dose{"op": "all", "limit": int64(100)}, nil, "above the limit"},
 	{"disk.error", faults.Dose{"op": "fsync", "errno": "EIO", "percent": 20.0}, nil, "none of"},
 	{"disk.error", faults.Dose{"op": "open", "errno": "EROFS", "after": int64(3)}, nil, "none of"},
 	{"disk.full", faults.Dose{"free_bytes": int64(8192)}, nil, "none of"},
 	{"disk.torn", faults.Dose{"prefix": 50.0, "restart_ns": 100 * ms}, nil, "still alive"},
 	{"disk.corrupt", faults.Dose{"percent": 30.0, "bits": int64(3)}, nil, "none of"},
 	{"power.loss", faults.Dose{"restart_ns": 100 * ms}, nil, "still alive"},
-	{"disk.contend", faults.Dose{"rate": int64(100), "size_bytes": int64(16 << 10), "workers": int64(2)}, nil, "no process that writes"},
+	{"disk.contend", faults.Dose{"rate": int64(100), "size_bytes": int64(16 << 10), "workers": int64(2)}, nil, "the load process is not running"},
 }
 
 func TestDiskProvidersConform(t *testing.T) {
@@ -353,15 +353,15 @@ func TestDosesOutOfRangeAreRefused(t *testing.T) {
 		dose faults.Dose
 		want string
 	}{
-		{"disk.delay", faults.Dose{"op": "fsync"}, "nothing to add"},
+		{"disk.delay", faults.Dose{"op": "fsync"}, "the delay must be above 0"},
 		{"disk.delay", faults.Dose{"op": "fsync", "add_ns": 61_000 * ms}, "0s..1m0s"},
 		{"disk.delay", faults.Dose{"op": "fsync", "trace": "5ms, 2h"}, "0s..1m0s"},
-		{"disk.delay", faults.Dose{"op": "seek", "add_ns": 5 * ms}, "no such class"},
+		{"disk.delay", faults.Dose{"op": "seek", "add_ns": 5 * ms}, "unknown operation class"},
 		{"disk.rate", faults.Dose{"op": "all", "limit_bytes_per_s": int64(0)}, "above 0"},
 		{"disk.iops", faults.Dose{"op": "all", "limit": int64(-1)}, "above 0"},
-		{"disk.error", faults.Dose{"op": "fsync", "errno": "EPERM", "percent": 5.0}, "none of EIO"},
-		{"disk.error", faults.Dose{"op": "fsync", "errno": "EIO"}, "one of percent and after"},
-		{"disk.error", faults.Dose{"op": "fsync", "errno": "EIO", "percent": 120.0}, "share of 1.2"},
+		{"disk.error", faults.Dose{"op": "fsync", "errno": "EPERM", "percent": 5.0}, "is not EIO"},
+		{"disk.error", faults.Dose{"op": "fsync", "errno": "EIO"}, "either percent or after"},
+		{"disk.error", faults.Dose{"op": "fsync", "errno": "EIO", "percent": 120.0}, "share 1.2"},
 		{"disk.full", faults.Dose{"free_bytes": int64(-5)}, "-5 bytes"},
 	} {
 		inj, err := bench.Source(tt.kind, "fuse").Inject(t.Context(), faults.Site{Nodes: []string{"n1"}}, tt.dose)

@@ -29,11 +29,11 @@ func TestMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 		{"net.loss", faults.Dose{"percent": 20.0}, "lost"},
 		{"net.loss", faults.Dose{"first": int64(50)}, "none of"},
 		{"net.duplicate", faults.Dose{"percent": 20.0}, "duplicated"},
-		{"net.reorder", faults.Dose{"percent": 20.0, "add_ns": 5 * ms}, "overtaking"},
+		{"net.reorder", faults.Dose{"percent": 20.0, "add_ns": 5 * ms}, "reordered"},
 		{"net.corrupt", faults.Dose{"percent": 20.0}, "lost"},
 		{"net.reset", faults.Dose{"every_ns": 200 * ms}, "not reset"},
-		{"net.halfopen", faults.Dose{"new": "pass"}, "came through"},
-		{"net.flood", faults.Dose{"limit_bits_per_s": int64(20e6)}, "of flood, wanted"},
+		{"net.halfopen", faults.Dose{"new": "pass"}, "still delivered"},
+		{"net.flood", faults.Dose{"limit_bits_per_s": int64(20e6)}, "of flood traffic (expected"},
 		{"process.kill", faults.Dose{}, "still alive"},
 	} {
 		t.Run(tt.kind, func(t *testing.T) {
@@ -59,10 +59,10 @@ func TestAWrongMechanismIsSeen(t *testing.T) {
 		want                 string
 	}{
 		{"a frozen process", "process.pause", "freezer2", "gc.pause", pause, "no GC pause"},
-		{"a stopped world", "gc.pause", "agent", "process.pause", pause, "not a mere freeze"},
-		{"a slow network", "net.delay", "wire", "lock.hold", faults.Dose{"add_ns": 20 * ms}, "the target's account says"},
-		{"too short a downtime", "process.restart", "signal", "process.kill", faults.Dose{"down_ns": 100 * ms, "restart_ns": 500 * ms}, "without a process for"},
-		{"pauses", "process.pause", "freezer2", "lock.convoy", faults.Dose{"length_ns": 40 * ms, "every_ns": 100 * ms, "hold_ns": 40 * ms, "period_ns": 100 * ms}, "by the target's account"},
+		{"a stopped world", "gc.pause", "agent", "process.pause", pause, "not only a freeze"},
+		{"a slow network", "net.delay", "wire", "lock.hold", faults.Dose{"add_ns": 20 * ms}, "mean hold time"},
+		{"too short a downtime", "process.restart", "signal", "process.kill", faults.Dose{"down_ns": 100 * ms, "restart_ns": 500 * ms}, ": down for"},
+		{"pauses", "process.pause", "freezer2", "lock.convoy", faults.Dose{"length_ns": 40 * ms, "every_ns": 100 * ms, "hold_ns": 40 * ms, "period_ns": 100 * ms}, "apply lock wait"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if raced && tt.kind == "gc.pause" {

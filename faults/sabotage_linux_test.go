@@ -45,7 +45,7 @@ func TestSystemMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 		dose faults.Dose
 		want string // part of the reason
 	}{
-		{"cpu.pin", faults.Dose{"cpus": "0"}, "was seen on CPU 1"},
+		{"cpu.pin", faults.Dose{"cpus": "0"}, "ran on CPU 1 in"},
 		{"memory.limit", faults.Dose{"limit_bytes": int64(64 << 20)}, "tolerance"},
 		{"memory.oom", faults.Dose{}, "still alive"},
 		{"memory.stall", faults.Dose{"length_ns": 200 * ms}, "tolerance"},
@@ -85,7 +85,7 @@ func TestACrashLoopThatSparesANodeIsSeen(t *testing.T) {
 	if err := errors.Join(err, inj.Heal(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	if answer.Yes || !strings.Contains(answer.Why, "n3: 0 ended") {
+	if answer.Yes || !strings.Contains(answer.Why, "n3: 0 crashes") {
 		t.Errorf("Measure = %v, %q", answer.Yes, answer.Why)
 	}
 }

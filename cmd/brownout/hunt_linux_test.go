@@ -43,6 +43,7 @@ func TestHuntFindsAPlantedBug(t *testing.T) {
 // TestALeaderEndsOnSIGTERMUnderLoad plays a plan that a hunt found, with a slow disk that gives reads the
 // time to arrive while the leader stops.
 func TestALeaderEndsOnSIGTERMUnderLoad(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	stdout, stderr, _ := brownoutIn(t, t.TempDir(), "run", scenarios.Hunted, "-o", "json", "--set", "workload.load.clients=128", "--set", "timeline={baseline: 1s, recovery: 2s, faults: ["+
 		"{at: 0s, for: 2s, disk.delay: {on: followers, op: fsync, add: 50ms}}, {at: 1s, process.term: {on: leader, restart: 420ms}}]}")

@@ -24,6 +24,7 @@ const stopWithin = 100 * time.Millisecond
 
 // TestAViolationStopsTheRun and, without a terminal, its nodes with it.
 func TestAViolationStopsTheRun(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
 	stdout, stderr, code := brownoutIn(t, dir, "run", "bug-stale-follower-read", "--out", "r", "-o", "json", "--keep", "--no-stacks")
@@ -44,7 +45,7 @@ func TestAViolationStopsTheRun(t *testing.T) {
 	if !strings.Contains(stderr, "no terminal") {
 		t.Errorf("nothing is said of --keep without a terminal:\n%s", stderr)
 	}
-	if _, err := os.Stat(filepath.Join(dir, "r", run.StacksFile)); !os.IsNotExist(err) || !strings.Contains(stderr, "not recorded, as was asked") {
+	if _, err := os.Stat(filepath.Join(dir, "r", run.StacksFile)); !os.IsNotExist(err) || !strings.Contains(stderr, "not recorded (disabled)") {
 		t.Errorf("with --no-stacks: %s: %v\n%s", run.StacksFile, err, stderr)
 	}
 }

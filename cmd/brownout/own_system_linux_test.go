@@ -19,6 +19,7 @@ var saved = regexp.MustCompile("(?ms)`([a-z.]+)`:\n\n```\\w+\n(.*?)^```$")
 // TestYourOwnSystemLiterally does what docs/guides/your-own-system.md tells in its first part, from an
 // empty folder: the first run finds that writes are lost, and after the repair there is none.
 func TestYourOwnSystemLiterally(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root, needs.Program("go"), needs.Program("python3"))
 	const doc = "docs/guides/your-own-system.md"
 	dir := t.TempDir()

@@ -41,6 +41,7 @@ timeline:
 `
 
 func TestAStoreThatGivesUpHasFailed(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root, needs.File("/dev/fuse"), needs.Program("redis-server"))
 	dir := t.TempDir()
 	for name, text := range map[string]string{"node.sh": givesUp, "scenario.yaml": givesUpScenario} {

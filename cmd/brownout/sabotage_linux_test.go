@@ -80,16 +80,16 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 		do    func(prey) error
 		why   string // a regular expression of the reason
 	}{
-		{"network: no filters", "net.delay: {from: n1, to: n2, add: 30ms}", "", mid, prey.unfilter, "did not bite.* wanted 30ms"},
-		{"network: no partition", "net.partition: {isolate: n3}", "", mid, prey.unfilter, "did not bite.* probes arrived"},
+		{"network: no filters", "net.delay: {from: n1, to: n2, add: 30ms}", "", mid, prey.unfilter, "had no measurable effect.* expected 30ms"},
+		{"network: no partition", "net.partition: {isolate: n3}", "", mid, prey.unfilter, "had no measurable effect.* probes arrived"},
 		// When it passed nearly all of its time: its probes alone would let it pass.
 		{"network: no filters at the end", "net.delay: {from: n1, to: n2, add: 30ms}", "4s", late, prey.unfilter, "undone .*port of n1 are none, not bo_pair"},
 		{"network: no limit at the end", "net.rate: {from: n1, to: n2, limit: 10Mbit/s}", "4s", late, prey.unfilter, "undone .*port of n1 are none, not bo_pair"},
 		{"network: one direction of two", "net.halfopen: {from: n1, to: n2}", "4s", bites, func(p prey) error { return p.unfilterAt("bo-port1") }, "undone .*port of n2 are none, not bo_flow"},
 		{"network: no wire", "net.loss: {from: n1, to: n2, percent: 20%}", "", mid, func(p prey) error { return p.kill("_wire") }, "the testbed failed: the wire ended.*fault f1 net.loss"},
-		{"cpu: no quota", "cpu.quota: {on: n1, percent: 5%, period: 50ms}", "", mid, func(p prey) error { return p.either("cpu.cfs_quota_us", "-1", "cpu.max", "max") }, "undone .*grants n1's cgroup no limit"},
-		{"cpu: thawed", "cpu.quota: {on: n1, percent: 5%, period: 50ms, provider: freezer2}", "6s", mid, prey.thaw, "undone .*n1 used|did not bite.*more than 5 %"},
-		{"cpu: no burners", "cpu.steal: {on: n1, percent: 40%}", "", mid, func(p prey) error { return p.kill("_tenant") }, "did not bite"},
+		{"cpu: no quota", "cpu.quota: {on: n1, percent: 5%, period: 50ms}", "", mid, func(p prey) error { return p.either("cpu.cfs_quota_us", "-1", "cpu.max", "max") }, "undone .*n1's CPU quota is now: no limit"},
+		{"cpu: thawed", "cpu.quota: {on: n1, percent: 5%, period: 50ms, provider: freezer2}", "6s", mid, prey.thaw, "undone .*n1 used|had no measurable effect.*above the quota of 5%"},
+		{"cpu: no burners", "cpu.steal: {on: n1, percent: 40%}", "", mid, func(p prey) error { return p.kill("_tenant") }, "had no measurable effect"},
 		{"cpu: half of the burners' quota", "cpu.steal: {on: n1, percent: 60%}", "4s", bites, prey.halve, `undone .*cpu\.(cfs_quota_us|max) of cgroup`},
 		{"cpu: burners out of their quota", "cpu.steal: {on: n1, percent: 50%}", "4s", bites, prey.release, "undone .*has left its cgroup"},
 		{"cpu: frozen burners", "cpu.steal: {on: n1, percent: 50%}", "4s", bites, prey.freeze, "undone .*burners used"},
@@ -101,33 +101,36 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 			}
 			return p.put("cpuset.cpus", string(bytes.TrimSpace(all)))
 		}, "undone .*n1 may run on CPUs"},
-		{"disk: not slow", "disk.delay: {on: n1, op: open, add: 20ms}", "", mid, prey.uncover, "undone .*n1's disk is "},
-		{"disk: a tmpfs over it", "disk.delay: {on: n1, op: open, add: 20ms}", "4s", bites, func(p prey) error { return p.cover("/data") }, "undone .*n1's disk is tmpfs"},
-		{"disk: a tmpfs for the log, before", "disk.delay: {on: n1, op: fsync, add: 5ms}", "", before, func(p prey) error { return p.cover("/data/wal") }, "undone .*there is tmpfs .* at /data/wal"},
+		{"disk: not slow", "disk.delay: {on: n1, op: open, add: 20ms}", "", mid, prey.uncover, "undone .*n1's data changed to "},
+		{"disk: a tmpfs over it", "disk.delay: {on: n1, op: open, add: 20ms}", "4s", bites, func(p prey) error { return p.cover("/data") }, "undone .*n1's data changed to tmpfs"},
+		{"disk: a tmpfs for the log, before", "disk.delay: {on: n1, op: fsync, add: 5ms}", "", before, func(p prey) error { return p.cover("/data/wal") }, "undone .*another mount: tmpfs .* at /data/wal"},
 		{"disk: its file system aborted", "disk.delay: {on: n1, op: fsync, add: 5ms}", "4s", bites, prey.abort, "fault f1"},
-		{"disk: no neighbour", "disk.contend: {on: n1, rate: 100}", "4s", bites, func(p prey) error { return p.kill("_tenant") }, "undone .*which gives it, has ended"},
-		{"memory: no limit", "memory.limit: {on: n1, limit: 38MiB}", "5s", bites, func(p prey) error { return p.either("memory.limit_in_bytes", "-1", "memory.max", "max") }, "undone .*may hold what it wants"},
+		{"disk: no neighbour", "disk.contend: {on: n1, rate: 100}", "4s", bites, func(p prey) error { return p.kill("_tenant") }, "undone .*helper process [0-9]+ has exited"},
+		{"memory: no limit", "memory.limit: {on: n1, limit: 38MiB}", "5s", bites, func(p prey) error { return p.either("memory.limit_in_bytes", "-1", "memory.max", "max") }, "undone .*memory limit is unlimited"},
 		{"memory: out of the limit's cgroup", "memory.limit: {on: n1, limit: 38MiB}", "5s", bites, prey.free, "undone .*has left n1's cgroup"},
 		{"memory: a lower limit", "memory.limit: {on: n1, limit: 38MiB}", "5s", bites, func(p prey) error { return p.either("memory.limit_in_bytes", "28M", "memory.max", "28M") }, "undone .*memory"},
-		{"memory: no pressure", "memory.pressure: {on: n1, limit: 16MiB}", "5s", bites, func(p prey) error { return p.signal("_tenant", unix.SIGSTOP) }, "undone .*which gives it, is stopped"},
-		{"stalls: no more", "memory.stall: {on: n1, length: 200ms, every: 500ms}", "5s", bites, prey.slacken, "undone .*has waited for memory"},
-		{"pause: thawed", "process.pause: {on: n1, length: 2s}", "", soon, func(p prey) error { return p.put("cgroup.freeze", "0") }, "did not bite: n1: 2s asked, no gap between pings of half of that"},
-		{"gc: no more pauses", "gc.pause: {on: n1, length: 50ms, every: 200ms}", "5s", bites, prey.deafen, "undone .*n1 did not pause for|did not bite.*no admin socket"},
-		{"gc: no more ballast", "gc.storm: {on: n1, heap: 32MiB}", "5s", bites, func(p prey) error { return p.tell("/fault/gcstorm", "{}") }, "undone .*more in memory than before"},
+		{"memory: no pressure", "memory.pressure: {on: n1, limit: 16MiB}", "5s", bites, func(p prey) error { return p.signal("_tenant", unix.SIGSTOP) }, "undone .*helper process [0-9]+ is stopped"},
+		{"stalls: no more", "memory.stall: {on: n1, length: 200ms, every: 500ms}", "5s", bites, prey.slacken, "undone .*no allocation stall in"},
+		{"pause: thawed", "process.pause: {on: n1, length: 2s}", "", soon, func(p prey) error { return p.put("cgroup.freeze", "0") }, "had no measurable effect: n1: no ping gap of at least half the requested 2s"},
+		{"gc: no more pauses", "gc.pause: {on: n1, length: 50ms, every: 200ms}", "5s", bites, prey.deafen, "undone .*n1 did not pause for|had no measurable effect.*no admin socket"},
+		{"gc: no more ballast", "gc.storm: {on: n1, heap: 32MiB}", "5s", bites, func(p prey) error { return p.tell("/fault/gcstorm", "{}") }, "undone .*RSS is .* above baseline"},
 		{"process: does not die", "process.kill: {on: n1}", "", before, func(p prey) error {
 			time.AfterFunc(4*time.Second, func() { _ = p.put("freezer.state", "THAWED") })
 			return p.put("freezer.state", "FROZEN")
-		}, "did not bite|was not measured|was not seen healed|no operation was open"},
-		{"power: started too early", "power.loss: {on: n1}", "4s", before, func(p prey) error { return p.revive(func(int) error { return nil }) }, "another program has started the node"},
-		{"clock: right again", "clock.skew: {on: n1, add: 5s}", "", mid, func(p prey) error { return p.tell("/fault/clock", "{}") }, "did not bite.*TIME is off"},
-		{"clock: started without an offset", "clock.offset: {on: n1, add: 1h}", "6s", mid, prey.respawn, "n1 ended by itself.*fault f1 .*undone .*by 0s, not by 1h"},
-		{"neighbour: moved out", "neighbour.noisy: {on: n1, cpu: 40%}", "", mid, func(p prey) error { return p.kill("_tenant") }, "did not bite.*the tenant"},
-		{"server: lock let go", "lock.hold: {on: n1, add: 20ms}", "", mid, func(p prey) error { return p.tell("/fault/lock", "{}") }, "did not bite"},
+		}, "had no measurable effect|could not be verified|was not verified as healed|no operation was in flight"},
+		{"power: started too early", "power.loss: {on: n1}", "4s", before, func(p prey) error { return p.revive(func(int) error { return nil }) }, "another program restarted the node"},
+		{"clock: right again", "clock.skew: {on: n1, add: 5s}", "", mid, func(p prey) error { return p.tell("/fault/clock", "{}") }, "had no measurable effect.*clock offset .*requested"},
+		{"clock: started without an offset", "clock.offset: {on: n1, add: 1h}", "6s", mid, prey.respawn, "n1 exited unexpectedly.*fault f1 .*undone .*clock offset 0s .requested 1h"},
+		{"neighbour: moved out", "neighbour.noisy: {on: n1, cpu: 40%}", "", mid, func(p prey) error { return p.kill("_tenant") }, "had no measurable effect.*the neighbour"},
+		{"server: lock let go", "lock.hold: {on: n1, add: 20ms}", "", mid, func(p prey) error { return p.tell("/fault/lock", "{}") }, "had no measurable effect"},
 	} {
 		if os.Getenv("BROWNOUT_BUGS") == "" && !slices.Contains(stand, tt.name) {
 			continue
 		}
 		t.Run(tt.name, func(t *testing.T) {
+			if os.Getenv("BROWNOUT_BUGS") == "" { // the sampled cases barely use the CPUs
+				t.Parallel()
+			}
 			value, rate := "64B", 60
 			if strings.HasPrefix(tt.name, "memory") { // its log has to fill the node's page cache, and not its heap
 				value, rate = "64KiB", 200
@@ -159,15 +162,16 @@ func TestNoWireThatCannotKeepUpPasses(t *testing.T) {
 		// Lateness matters where it can turn an expectation: here all writes wait for the wire.
 		{"stopped for 200 ms", "net.delay: {from: leader, to: followers, add: 30ms}", "expect:\n  - p99 during net.delay < 120ms\n", func(p prey) error {
 			return p.stall(func() error { time.Sleep(200 * time.Millisecond); return nil })
-		}, 100 * time.Millisecond, `the wire delivered nothing for 2`},
+		}, 100 * time.Millisecond, `the link emulator stalled for 2`},
 		{"offered more than its queue has room for", fault, "expect:\n", func(p prey) error {
 			return p.stall(func() error { return p.flood(target, 30_000) })
-		}, 0, `testbed starved: the wire could not keep up and lost \d+ packets`},
+		}, 0, `testbed starved: the link emulator was overloaded and dropped \d+ packets`},
 		{"killed while another pair is cut", fault + "}\n    - {at: 1s, for: 2500ms, net.partition: {from: n2, to: n3}", "expect:\n", func(p prey) error {
 			return p.kill("_wire")
 		}, 0, "the testbed failed: the wire ended"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
 			scenario := strings.Replace(fmt.Sprintf(sabotaged, "64B", 60, "2500ms", tt.fault), "expect:\n", tt.expect, 1)
 			res := sabotage(t, scenario, soon, tt.do)
 			if !regexp.MustCompile(tt.why).MatchString(res.Why) {
