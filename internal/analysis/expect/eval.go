@@ -154,7 +154,7 @@ func (e *evaluation) afterwards() bool {
 }
 
 func because(why string) string {
-	if why == "" || why == "it never fired" {
+	if why == "" || why == "it was never injected" {
 		return ""
 	}
 	return ": " + why
