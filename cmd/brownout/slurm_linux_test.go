@@ -140,7 +140,7 @@ func TestSlurm(t *testing.T) {
 	answer(func(out string) bool { return out == "" }, "squeue", "-h", "-j", job)
 
 	out, err := program("brownout", "merge", "results", "--out", "all").CombinedOutput()
-	if err != nil || !strings.Contains(string(out), "12 of 12 visits count") {
+	if err != nil || !strings.Contains(string(out), "12 of 12 trials valid") {
 		logs, _ := filepath.Glob(path("job/slurm-*.out"))
 		for _, name := range logs {
 			b, _ := os.ReadFile(name)
