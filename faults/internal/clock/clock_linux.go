@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -14,9 +16,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"brownout/cluster"
+	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/process"
+	"brownout/faults/internal/tenant"
 	"brownout/internal/sys/proc"
+	"brownout/kvserver"
 )
 
 // Signed returns the requested clock offset, which is negative for direction: back.
@@ -104,4 +109,172 @@ func (b *Bench) setClock(ctx context.Context, n *cluster.Node, asked []time.Dura
 		return err
 	}
 	return processes.WaitBack(ctx, n)
+}
+
+// A Sample is one measurement of a clock's offset.
+type Sample struct {
+	When time.Time
+	Off  time.Duration
+	Err  time.Duration // uncertainty: half of the round trip
+}
+
+// Samples is the number of times that [Read] reads a clock.
+const Samples = 15
+
+// Read returns a remote clock's offset from ours, from the sample with the shortest round trip.
+func Read(ctx context.Context, ours func() int64, theirs func(context.Context) (int64, error)) (Sample, error) {
+	var best Sample
+	for i := range Samples {
+		before, at := ours(), time.Now()
+		got, err := theirs(ctx)
+		after := ours()
+		if err != nil {
+			return best, err
+		}
+		l := Sample{at, time.Duration(got - (before + (after-before)/2)), time.Duration(after-before)/2 +
+			time.Microsecond}
+		if i == 0 || l.Err < best.Err {
+			best = l
+		}
+	}
+	return best, nil
+}
+
+// An offsetMeter asks nodes what their monotonic clocks show. For a target that cannot be asked, it asks the kernel.
+type offsetMeter struct {
+	b      *Bench
+	nodes  []*cluster.Node
+	others map[string]int // by node: how many other faults had set its clocks before
+}
+
+func meterOffset(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	nodes, err := b.Nodes(site.Nodes)
+	return &offsetMeter{b: b, nodes: nodes}, err
+}
+
+func (m *offsetMeter) look(ctx context.Context, n *cluster.Node) (mono, boot Sample, err error) {
+	if !reports(n) {
+		off, err := kernelOffset(n)
+		return Sample{When: time.Now(), Off: off}, Sample{When: time.Now(), Off: off}, err
+	}
+	read := func(which func(kvserver.Clocks) int64) func(context.Context) (int64, error) {
+		return func(ctx context.Context) (int64, error) {
+			var c kvserver.Clocks
+			err := admin.Of(n).Call(ctx, http.MethodGet, "/clock", nil, &c)
+			return which(c), err
+		}
+	}
+	if mono, err = Read(ctx, fault.Monotonic, read(func(c kvserver.Clocks) int64 { return c.MonotonicNS })); err != nil {
+		return
+	}
+	boot, err = Read(ctx, fault.Boottime, read(func(c kvserver.Clocks) int64 { return c.BoottimeNS }))
+	return
+}
+
+// reports reports whether a node's target reports its clocks.
+func reports(n *cluster.Node) bool { return cluster.Serves(n.Target(), "/clock") }
+
+// kernelOffset returns by how much the kernel shifts the clocks of a node's processes, which must all agree.
+func kernelOffset(n *cluster.Node) (time.Duration, error) {
+	pids, err := n.Pids()
+	if err != nil {
+		return 0, err
+	}
+	var offsets []time.Duration
+	for _, pid := range pids {
+		if !tenant.InBox(n, pid) { // a probe of another fault
+			continue
+		}
+		if off, err := proc.ClockOffset(pid); err == nil { // else the process has exited
+			offsets = append(offsets, off)
+		}
+	}
+	slices.Sort(offsets)
+	if offsets = slices.Compact(offsets); len(offsets) == 0 {
+		return 0, fmt.Errorf("%s has no process", n.Name())
+	} else if len(offsets) > 1 {
+		return 0, fmt.Errorf("the processes of %s have different clock offsets: %v", n.Name(), offsets)
+	}
+	return offsets[0], nil
+}
+
+func (m *offsetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+	m.others = map[string]int{}
+	for _, n := range m.nodes {
+		m.others[n.Name()] = m.b.clocks.Asks(n.Name())
+	}
+	mono, _, err := m.look(ctx, m.nodes[0])
+	return fault.Reading{Values: map[string]any{"off_ns": int64(mono.Off)}}, err
+}
+
+const (
+	Share = 0.05
+	Least = 2 * time.Millisecond // tolerance on top of a sample's uncertainty
+)
+
+func (m *offsetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.VerifyWithin)
+	defer cancel()
+	want := Signed(d)
+	var all []time.Duration
+	var bad []string
+	for _, n := range m.nodes {
+		mono, boot, err := m.look(ctx, n)
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, fmt.Errorf("read the clocks of %s: %w", n.Name(), err)
+		}
+		all = append(all, mono.Off)
+		for what, l := range map[string]Sample{"monotonic": mono, "boot": boot} {
+			if !fault.Within(l.Off, want, 0, l.Err+Least) {
+				bad = append(bad, fmt.Sprintf("%s: %s clock offset %s, tolerance %s", n.Name(), what,
+					fault.Short(l.Off), fault.Short(l.Err+Least)))
+			}
+		}
+	}
+	got := slices.Sorted(slices.Values(all))[len(all)/2]
+	n, by := len(all)*Samples, "read by the target"
+	if !reports(m.nodes[0]) {
+		n, by = len(all), "reported by the kernel"
+	}
+	values := map[string]any{"off_ns": int64(got), "n": n}
+	why := fmt.Sprintf("clock offset %s (requested %s); %s, n=%d", fault.Short(got), want, by, n)
+	slices.Sort(bad)
+	return fault.Judge(values, why, bad)
+}
+
+func (m *offsetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	for _, n := range m.nodes {
+		mono, _, err := m.look(ctx, n)
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		if !fault.Within(mono.Off, 0, 0, mono.Err+Least) && !m.b.clocks.Still(n.Name(), m.others[n.Name()]) {
+			return fault.No(map[string]any{"off_ns": int64(mono.Off)}, "%s: clock offset is still %s", n.Name(),
+				fault.Short(mono.Off))
+		}
+	}
+	return fault.Yes(map[string]any{"off_ns": int64(0)}, "no clock offset")
+}
+
+func (m *offsetMeter) Close() error { return nil }
+
+// Undone asks the kernel by how much the clocks of nodes' programs are off.
+func (m *offsetMeter) Undone(_ context.Context, d fault.Dose) string {
+	want := Signed(d)
+	for _, n := range m.nodes {
+		pids, err := n.Pids()
+		if err != nil || !m.b.clocks.Alone(n.Name()) {
+			continue
+		}
+		for _, pid := range pids { // none if it is down just now
+			if !tenant.InBox(n, pid) { // a probe of another fault
+				continue
+			}
+			off, err := proc.ClockOffset(pid)
+			if err == nil && off != want {
+				return fmt.Sprintf("%s: process %d has clock offset %s (requested %s)", n.Name(), pid, off, want)
+			}
+		}
+	}
+	return ""
 }

@@ -251,8 +251,7 @@ func (m *diskMeter) asked() string {
 func (m *diskMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	fault.Sleep(ctx, diskBase)
-	var w fault.Spans
-	w.Add(from, time.Now())
+	w := fault.Spans{{From: from, To: time.Now()}}
 	for i, p := range m.probers {
 		took, on, err := p.look(w)
 		if err != nil {

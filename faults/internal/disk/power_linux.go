@@ -183,7 +183,7 @@ func (f *powerLoss) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 	return process.At(f.b.Bench).ComeBack(ctx, site.Nodes, dead, died, d.Duration("restart")), nil
 }
 
-// A powerMeter is a killMeter that also has witnesses on the nodes' disks, written
+// A powerMeter is a killMeter that also has canaries on the nodes' disks, written
 // until the power goes: a log of records, each synced, none of which may be missing;
 // and blocks written again and again over synced ones, never synced themselves, of
 // which nothing may be left. With a torn write, the last of the blocks must be there
@@ -264,7 +264,7 @@ func (w *canary) version(i int64) []byte {
 	return b
 }
 
-// start makes the witness durable and goes on writing to it.
+// start makes the canary durable and goes on writing to it.
 func (w *canary) start() error {
 	w.base = w.version(0)
 	log, err := overwrite(w.log, make([]byte, cluster.ProbeFileBytes), 0)
@@ -340,7 +340,7 @@ func writeSynced(f *os.File, b []byte, off int64) error {
 	}
 }
 
-// A remnant is what is left of a witness.
+// A remnant is what is left of a canary.
 type remnant struct {
 	lost   int64 // bytes that were synced
 	kept   int64 // bytes that were not
@@ -500,7 +500,7 @@ func (m *powerMeter) lost() (all faultfs.Loss, spared []string) {
 	return all, spared
 }
 
-// look reads what is left of all witnesses and says what should not be so.
+// look reads what is left of all canaries and says what should not be so.
 func (m *powerMeter) look() (fault.Reading, []string, error) {
 	var bad []string
 	var all remnant

@@ -85,6 +85,7 @@ type Meter interface {
 	// Healed observes briefly and reports whether the fault is gone.
 	Healed(ctx context.Context) (Reading, Answer, error)
 
+	// Close releases the meter's probes. It must be called even if Baseline fails.
 	Close() error
 }
 

@@ -142,11 +142,7 @@ func (l *Ledger[K, V]) Asks(k K) int {
 func (l *Ledger[K, V]) Still(k K, before int) bool { n := l.Asks(k); return n > 0 && n <= before }
 
 // Alone reports whether a place has at most one active fault.
-func (l *Ledger[K, V]) Alone(k K) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.entries[k]) <= 1
-}
+func (l *Ledger[K, V]) Alone(k K) bool { return l.Asks(k) <= 1 }
 
 func (l *Ledger[K, V]) put(ctx context.Context, k K) error {
 	vs := make([]V, len(l.entries[k]))

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -115,28 +116,16 @@ func Rate(bits float64) string {
 	return fmt.Sprintf("%.4g bit/s", bits)
 }
 
-// PauseGaps are the gaps between one node's ping replies.
-type PauseGaps struct {
-	Node  string
-	Gaps  []time.Duration // gaps that may be pauses
-	Usual time.Duration   // typical gap at baseline
-}
-
-// Pauses returns the gaps, minus the typical gap, that are at least half the requested length, longest first. It
-// returns no more than were scheduled in the observed time; any others are host noise.
-func (l PauseGaps) Pauses(length, every, looked time.Duration) (out []time.Duration) {
-	most := 1
-	if every > 0 {
-		most += int(looked / every)
-	}
-	gaps := slices.Clone(l.Gaps)
-	slices.SortFunc(gaps, func(a, b time.Duration) int { return int(b - a) })
-	for _, g := range gaps {
-		if g-l.Usual >= length/2 && len(out) < most {
-			out = append(out, g-l.Usual)
+// Stalls returns the waits, minus the usual wait, that are at least half the requested length, longest first. It
+// returns no more than most, the number that was scheduled: any others are host noise.
+func Stalls(waits []time.Duration, usual, length time.Duration, most int) (out []time.Duration) {
+	for _, w := range waits {
+		if w-usual >= length/2 {
+			out = append(out, w-usual)
 		}
 	}
-	return out
+	slices.SortFunc(out, func(a, b time.Duration) int { return cmp.Compare(b, a) })
+	return out[:min(len(out), most)]
 }
 
 // An UnsureError is an inconclusive measurement: the meter had too few samples, or other faults masked the fault.

@@ -317,7 +317,6 @@ func (m *oomMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	for _, n := range m.Pingers.Nodes {
 		k, err := n.Group().OOMKills()
 		if err != nil {
-			m.Close()
 			return r, err
 		}
 		m.kills = append(m.kills, k)

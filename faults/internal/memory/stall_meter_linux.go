@@ -112,7 +112,6 @@ func (p *stallProbe) waited(ctx context.Context, from int64, least time.Duration
 func (m *stallMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	every := min(max(m.length/50, time.Millisecond), 5*time.Millisecond)
 	if err := m.Start(ctx, m.b.Bench, m.names, every, max(m.length/4, 2*every)); err != nil {
-		m.Close()
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {
@@ -125,7 +124,6 @@ func (m *stallMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 			m.probes = append(m.probes, p)
 		}
 		if err != nil {
-			m.Close()
 			return fault.Reading{}, err
 		}
 		m.before = append(m.before, l)
@@ -154,11 +152,7 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		all = append(all, gaps...)
 		m.Ps[i].Settled(context.WithoutCancel(ctx), end)
 		pings, usual, last := m.Ps[i].State(m.begun)
-		var longest time.Duration
-		for _, g := range pings {
-			longest = max(longest, g.To.Sub(g.From)-usual)
-		}
-		longest = max(longest, end.Sub(last)-usual)
+		longest := max(0, ping.Longest(pings)-usual, end.Sub(last)-usual)
 		now, err := lookAtMemory(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err

@@ -38,8 +38,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 })
 
-// noisyRow says what was asked of a neighbour and what it had; of several
-// appetites, the one that is furthest off.
+// printNoisy prints each requested resource. The error is that of the resource that is furthest off.
 func printNoisy(r *fault.Row, d, v fault.Dose) {
 	for _, x := range []struct {
 		name      string

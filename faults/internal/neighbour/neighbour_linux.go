@@ -324,12 +324,10 @@ func (m *neighbourMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		return fault.Reading{}, err
 	}
 	if err := m.Start(ctx, m.b.Bench, m.names, ping.KillPing, 10*ping.KillPing); err != nil {
-		m.Close()
 		return fault.Reading{}, err
 	}
 	after, err := waitsOf(nodes)
 	if err != nil {
-		m.Close()
 		return fault.Reading{}, err
 	}
 	return fault.Reading{Values: map[string]any{"node_wait_percent": fault.Round1(waited(before, after))}}, nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -162,8 +163,8 @@ func (n *Nemesis) pick(ctx context.Context, x *fixing) error {
 	}
 }
 
-// A held fault can be changed where it is in force.
-type held struct {
+// A handle lets a fix change an active fault.
+type handle struct {
 	inj            fault.Injection
 	meter          fault.Meter
 	hush, unguard  context.CancelFunc // they end the measuring, and the watch for a fault that was undone
@@ -172,8 +173,8 @@ type held struct {
 }
 
 // handle lets a fault in force be changed until ctx ends.
-func (n *Nemesis) handle(ctx context.Context, l *faultRun, a *aim, inj fault.Injection) *held {
-	h := &held{inj: inj, meter: a.meter, hushed: make(chan struct{})}
+func (n *Nemesis) handle(ctx context.Context, l *faultRun, a *placement, inj fault.Injection) *handle {
+	h := &handle{inj: inj, meter: a.meter, hushed: make(chan struct{})}
 	h.measure, h.hush = context.WithCancel(ctx)
 	h.stand, h.unguard = context.WithCancel(ctx)
 	n.mu.Lock()
@@ -200,7 +201,7 @@ func (n *Nemesis) release(l *faultRun) {
 // changed, it is not looked either whether they stand.
 func (n *Nemesis) hush(ctx context.Context, which func(*faultRun) bool, changed bool) {
 	n.mu.Lock()
-	var all []*held
+	var all []*handle
 	for _, l := range n.lives {
 		if l.held != nil && (which == nil || which(l)) {
 			all = append(all, l.held)
@@ -223,7 +224,7 @@ func (n *Nemesis) hush(ctx context.Context, which func(*faultRun) bool, changed 
 }
 
 // lifeOf returns the fault of a fix, which must be in force, and notes where that is.
-func (n *Nemesis) lifeOf(x *fixing) (*faultRun, *held, error) {
+func (n *Nemesis) lifeOf(x *fixing) (*faultRun, *handle, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	i := slices.IndexFunc(n.lives, func(l *faultRun) bool { return l.ID == x.Fault && l.active })
@@ -251,9 +252,7 @@ func (n *Nemesis) raise(ctx context.Context, x *fixing) (lookAtFix, error) {
 			delete(dose, p.Key())
 		}
 	}
-	for name, v := range x.Params {
-		dose[name] = v
-	}
+	maps.Copy(dose, x.Params)
 	l.changing.Lock()
 	defer l.changing.Unlock()
 	if !n.holds(l, h) {
@@ -292,7 +291,7 @@ func (n *Nemesis) raise(ctx context.Context, x *fixing) (lookAtFix, error) {
 	}, nil
 }
 
-func (n *Nemesis) holds(l *faultRun, h *held) bool {
+func (n *Nemesis) holds(l *faultRun, h *handle) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return l.held == h

@@ -94,9 +94,8 @@ func (n *Nemesis) fail(l *faultRun, err error) {
 	n.emit(run.Event{Type: run.FaultFailed, Fault: l.ID, Kind: l.Kind, Provider: l.by.Name, Text: err.Error()})
 }
 
-// An aim is where a fault is to be applied, with a meter that has seen the
-// place healthy.
-type aim struct {
+// A placement is the site of a fault, with a meter that has taken its baseline there.
+type placement struct {
 	site  fault.Site
 	seats []roleHolder
 	meter fault.Meter // nil if it cannot be measured
@@ -105,7 +104,7 @@ type aim struct {
 	beside []string
 }
 
-func (a *aim) close() {
+func (a *placement) close() {
 	if a != nil && a.meter != nil {
 		a.meter.Close() // a meter only observes: what its end may say changes nothing
 	}
@@ -115,7 +114,7 @@ func (a *aim) close() {
 // due, and resolves again: a fault hits whoever has the role then. If that is
 // somebody else, all but the wait is done again. Selectors that mean nobody are asked
 // again until a time.
-func (n *Nemesis) aim(ctx context.Context, l *faultRun, due, until moment) (*aim, error) {
+func (n *Nemesis) aim(ctx context.Context, l *faultRun, due, until moment) (*placement, error) {
 	for try := 1; ; try++ {
 		a, err := n.resolve(ctx, l, until)
 		if err != nil {
@@ -151,7 +150,7 @@ func (n *Nemesis) aim(ctx context.Context, l *faultRun, due, until moment) (*aim
 
 // resolve asks the nodes and applies the selectors, until a time if they mean
 // nobody: an election may be on.
-func (n *Nemesis) resolve(ctx context.Context, l *faultRun, until moment) (*aim, error) {
+func (n *Nemesis) resolve(ctx context.Context, l *faultRun, until moment) (*placement, error) {
 	for {
 		st := n.at.Statuses(ctx)
 		if ctx.Err() != nil {
@@ -160,7 +159,7 @@ func (n *Nemesis) resolve(ctx context.Context, l *faultRun, until moment) (*aim,
 		// The same fresh stream each time: the same roles mean the same nodes.
 		site, err := resolve(l.Fault, st, seed.Stream(n.seed, "fault/"+l.ID))
 		if err == nil {
-			return &aim{site: site, seats: seats(l.Fault, site, st)}, nil
+			return &placement{site: site, seats: seats(l.Fault, site, st)}, nil
 		}
 		if n.clock.Now() > until() {
 			return nil, fmt.Errorf("select %s: %w", aimedAt(l.Fault), err)
@@ -172,7 +171,7 @@ func (n *Nemesis) resolve(ctx context.Context, l *faultRun, until moment) (*aim,
 }
 
 // hold has a fault in force from now to its end, and heals it whatever happens.
-func (n *Nemesis) hold(ctx context.Context, l *faultRun, a *aim) {
+func (n *Nemesis) hold(ctx context.Context, l *faultRun, a *placement) {
 	if !l.endless && !endsItself(l.Fault) && n.clock.Now() >= n.line.At(l.End) && ctx.Err() == nil {
 		a.close()
 		n.fail(l, tooLate(n.clock.Now()-n.line.At(l.Start), l.End-l.Start))
@@ -207,13 +206,13 @@ func (n *Nemesis) hold(ctx context.Context, l *faultRun, a *aim) {
 	}
 }
 
-// stint has a fault in force at one place, heals it, and proves both. It
+// runAtSite has a fault in force at one place, heals it, and proves both. It
 // returns the next place if the fault follows a role that has moved.
-func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *aim, inj fault.Injection) (next *aim) {
+func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj fault.Injection) (next *placement) {
 	defer a.close()
 	over, end := n.until(ctx, l, inj)
 	defer end()
-	looks := make(chan *look, 1)
+	looks := make(chan *observation, 1)
 	c, _ := inj.(*profiled)
 	h := n.handle(over, l, a, inj)
 	go func() { looks <- n.measure(h.measure, l, a, c); close(h.hushed) }()
@@ -224,7 +223,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *aim, inj fault.
 
 	// To heal comes first: past every cancellation, and without waiting for a
 	// meter that is late.
-	var seen *look
+	var seen *observation
 	select {
 	case seen = <-looks:
 	case <-time.After(grace):

@@ -17,13 +17,13 @@ import (
 // a meter needs to see the place healthy: after one, and before the next. Then one meter
 // serves them all: its baseline is from before the first, and it looks after the last.
 
-// A reusableMeter meter can serve one fault after another, if they are the same and at one place.
+// A reusableMeter can measure consecutive identical faults on one site.
 type reusableMeter interface {
 	// Again forgets what was seen of the fault before, but not the baseline.
 	Again()
 }
 
-// heirs returns which fault takes over the meter of which, by their indexes: the next one
+// successors returns which fault takes over the meter of which, by their indexes: the next one
 // that is the same, at the same place, and begins too soon for a baseline of its own.
 func successors(fs []plan.Fault) map[int]int {
 	out := map[int]int{}
@@ -86,22 +86,22 @@ func mayDisturb(f, g plan.Fault) bool {
 	return disturbs(f.Kind, somewhere, g.Kind, somewhere)
 }
 
-// A handover is the meter that a fault leaves to its heir.
+// A handover is the meter that a fault leaves to its successor.
 type handover struct {
-	offer chan *aim // closed if there is none
-	taken chan bool // the heir's answer
-	none  func()    // closes offer, once
+	offer chan *placement // closed if there is none
+	taken chan bool       // the successor's answer
+	none  func()          // closes offer, once
 }
 
 func newHandover() *handover {
-	g := &handover{offer: make(chan *aim), taken: make(chan bool)}
+	g := &handover{offer: make(chan *placement), taken: make(chan bool)}
 	g.none = sync.OnceFunc(func() { close(g.offer) })
 	return g
 }
 
 // inherit waits for the meter of the fault before. It returns nil if there is none, or
 // if selectors mean another place by now.
-func (n *Nemesis) inherit(ctx context.Context, l *faultRun) *aim {
+func (n *Nemesis) inherit(ctx context.Context, l *faultRun) *placement {
 	if l.handover == nil {
 		return nil
 	}
@@ -126,8 +126,8 @@ func (n *Nemesis) inherit(ctx context.Context, l *faultRun) *aim {
 	}
 }
 
-// leave gives the meter of a healed fault to its heir, and reports whether that took it.
-func (l *faultRun) leave(ctx context.Context, a *aim) bool {
+// leave gives the meter of a healed fault to its successor, and reports whether that took it.
+func (l *faultRun) leave(ctx context.Context, a *placement) bool {
 	if _, ok := serves(a.meter); !ok || l.successor == nil {
 		return false
 	}
@@ -135,7 +135,7 @@ func (l *faultRun) leave(ctx context.Context, a *aim) bool {
 	select {
 	case l.successor.handover.offer <- &all:
 		if <-l.successor.handover.taken {
-			a.meter = nil // it is the heir's to close
+			a.meter = nil // it is the successor's to close
 			return true
 		}
 	case <-l.successor.done:

@@ -95,7 +95,7 @@ type faultRun struct {
 	late    time.Duration // from its planned start until its first injection returned
 	turned  time.Duration // when it began at its present place; its turns count from then
 	cancel  context.CancelCauseFunc
-	seen    *look         // of the longest stint; of the goroutine that plays it
+	seen    *observation  // of the longest stint; of the goroutine that plays it
 	told    bool          // that it bites, while it does; of the goroutine that measures it
 	fired   chan struct{} // closed when it is in force, or never will be
 	done    chan struct{} // closed when it is gone
@@ -104,15 +104,15 @@ type faultRun struct {
 	from      time.Duration // when it is aimed at
 	changing  sync.Mutex    // held by a fix that changes it in force; see fixes.go
 
-	successor *faultRun // takes over its meter; see heirs
-	handover  *handover // of the fault whose heir it is
+	successor *faultRun // takes over its meter; see successors
+	handover  *handover // of the fault whose successor it is
 
 	// Guarded by Nemesis.mu.
 	proof    run.Event // that it is gone, or not,
 	proofOf  string    // and after which fault that was seen
 	active   bool
 	healed   bool    // for good: it is only looked at now
-	held     *held   // nil: it cannot be changed now
+	held     *handle // nil: it cannot be changed now
 	severity float64 // of a profile
 	site     fault.Site
 	state    State

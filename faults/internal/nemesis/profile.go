@@ -114,7 +114,7 @@ func (n *Nemesis) changed(l *faultRun, severity float64, at int64) {
 	n.emit(run.Event{T: at, Type: run.FaultChanged, Fault: l.ID, Kind: l.Kind, Data: data})
 }
 
-// Set is not for a course: its profile alone decides.
+// Set fails: only the profile changes the severity.
 func (c *profiled) Set(context.Context, fault.Dose) error {
 	return fmt.Errorf("a fault with a profile cannot be changed")
 }
@@ -186,7 +186,7 @@ func (t *turns) look(ctx context.Context, m fault.Meter) {
 }
 
 // judge corrects a look by what was seen between a flapping fault's turns.
-func (t *turns) judge(seen *look) {
+func (t *turns) judge(seen *observation) {
 	switch {
 	case t.still > t.away && seen.bit == run.BitYes:
 		seen.bit = run.BitNo

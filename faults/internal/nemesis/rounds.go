@@ -27,7 +27,7 @@ const aimTakes = 500 * time.Millisecond
 
 // inRounds reports whether a fault is played in rounds: between two there has to be time
 // to aim anew. One with a profile is not, since its severity follows a clock of its own.
-// What comes more often stays at one place until the role moves, see [life.turn].
+// What comes more often stays at one place until the role moves, see [faultRun.turn].
 func inRounds(f plan.Fault) bool {
 	kind, ok := plan.KindNamed(f.Kind)
 	busy := f.Params.Duration("length")
@@ -68,7 +68,7 @@ type round struct {
 	shown  time.Duration // when the meter saw it first, or begun
 	ended  time.Duration
 	nodes  []string
-	seen   *look
+	seen   *observation
 	cut    bool // the end of the fault came before its own
 	spared bool // the node did nothing meanwhile that the fault reaches
 }
@@ -87,7 +87,7 @@ func (n *Nemesis) rounds(ctx context.Context, l *faultRun) {
 		end = at(clock.Never)
 	}
 	var all []round
-	var last *aim
+	var last *placement
 	defer func() { last.close() }()
 	aimed := func(due moment) moment { return func() time.Duration { return due() - lead } }
 	for due := n.planned(l.Start); due() < end() && n.sleepUntil(ctx, aimed(due)); due = at(all[len(all)-1].begun + every) {
@@ -140,7 +140,7 @@ func (n *Nemesis) rounds(ctx context.Context, l *faultRun) {
 }
 
 // round plays one, and heals it.
-func (n *Nemesis) round(ctx context.Context, l *faultRun, a *aim, before []round) (r round, err error) {
+func (n *Nemesis) round(ctx context.Context, l *faultRun, a *placement, before []round) (r round, err error) {
 	r = round{begun: n.clock.Now(), nodes: a.site.Names()}
 	r.shown = r.begun
 	n.active(l, a.site, true)
@@ -154,7 +154,7 @@ func (n *Nemesis) round(ctx context.Context, l *faultRun, a *aim, before []round
 	case err != nil && (before == nil || ctx.Err() != nil):
 		return r, fmt.Errorf("%w: %w", errNotApplied, err)
 	case err != nil:
-		r.seen = &look{bit: run.BitNo, why: err.Error()}
+		r.seen = &observation{bit: run.BitNo, why: err.Error()}
 		return r, nil
 	case before != nil && !slices.Equal(before[len(before)-1].nodes, r.nodes):
 		n.emit(run.Event{
@@ -226,8 +226,8 @@ const (
 // tally sums up rounds, which came in a time: whether each bit, and whether they came as
 // often as asked. A busy host may lose a tenth. A pause that was drawn longer than the
 // interval puts off the next.
-func tally(all []round, every, length time.Duration) *look {
-	seen := &look{bit: run.BitYes}
+func tally(all []round, every, length time.Duration) *observation {
+	seen := &observation{bit: run.BitYes}
 	var bad []string
 	var between, lengths []time.Duration
 	missed, spared, off := 0, 0, 0

@@ -102,7 +102,7 @@ func TestWhatComesOftenWaitsForItsTurnWhereTheRoleWent(t *testing.T) {
 func TestTallyOfRounds(t *testing.T) {
 	rounds := func(every time.Duration, bits string) (all []round) {
 		for i, b := range bits {
-			r := round{shown: time.Duration(i) * every, nodes: []string{fmt.Sprintf("n%d", i%2+1)}, seen: &look{bit: run.BitYes, why: "as asked"}}
+			r := round{shown: time.Duration(i) * every, nodes: []string{fmt.Sprintf("n%d", i%2+1)}, seen: &observation{bit: run.BitYes, why: "as asked"}}
 			r.cut, r.spared = b == 'c', b == 's'
 			if b != 'y' && b != 'c' {
 				r.seen.bit = run.BitNo

@@ -14,8 +14,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A look is what a meter saw of a fault.
-type look struct {
+// An observation is a meter's result for a fault.
+type observation struct {
 	values map[string]any
 	bit    run.Bit
 	why    string
@@ -26,8 +26,8 @@ type look struct {
 
 // outweighs says which of two stints of a fault tells more: one without the fault, if
 // that is sure, and else the longer one.
-func (s *look) outweighs(o *look) bool {
-	without := func(l *look) bool { return l.bit == run.BitNo && (l.undone || l.took >= firstLook) }
+func (s *observation) outweighs(o *observation) bool {
+	without := func(l *observation) bool { return l.bit == run.BitNo && (l.undone || l.took >= firstLook) }
 	if without(s) != without(o) {
 		return without(s)
 	}
@@ -40,9 +40,9 @@ const margin = 10 * time.Millisecond
 // measure lets the meter look while the fault is in force and the other faults
 // that it would see as well are as they were when it began. A fault that follows
 // a course is measured at its peak, and looked for between its turns.
-func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *aim, c *profiled) *look {
+func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *profiled) *observation {
 	began := n.clock.Now()
-	seen := &look{bit: run.BitUnmeasured, why: a.why}
+	seen := &observation{bit: run.BitUnmeasured, why: a.why}
 	defer func() { seen.at = n.clock.Now(); seen.took = seen.at - began }()
 	if a.meter == nil {
 		n.see(l, seen)
@@ -139,7 +139,7 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *aim, c *profiled)
 }
 
 // see keeps a reading for List.
-func (n *Nemesis) see(l *faultRun, seen *look) {
+func (n *Nemesis) see(l *faultRun, seen *observation) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	l.state.Measured, l.state.Bit, l.state.Why = maps.Clone(seen.values), seen.bit, seen.why
@@ -244,7 +244,7 @@ func (n *Nemesis) await(ctx context.Context, l *faultRun, site fault.Site, wante
 // watchRole looks whether the nodes that were chosen for their role still have
 // it, and says so once. If the fault follows its role, it ends the stint then
 // and returns true.
-func (n *Nemesis) watchRole(ctx context.Context, l *faultRun, a *aim, end context.CancelFunc) bool {
+func (n *Nemesis) watchRole(ctx context.Context, l *faultRun, a *placement, end context.CancelFunc) bool {
 	if a.seats == nil {
 		return false
 	}
@@ -269,7 +269,7 @@ func (n *Nemesis) watchRole(ctx context.Context, l *faultRun, a *aim, end contex
 // Other faults that it would see too are waited for, but for those that its
 // baseline saw: they may be there, or gone by now. A look during which one of them came
 // or went says only that the place was healthy, never that it was not.
-func (n *Nemesis) verify(ctx context.Context, l *faultRun, a *aim) {
+func (n *Nemesis) verify(ctx context.Context, l *faultRun, a *placement) {
 	e := run.Event{Type: run.FaultVerified, Fault: l.ID, Kind: l.Kind, Healed: run.HealedNo}
 	defer func() {
 		if e.T != 0 {
@@ -360,7 +360,7 @@ type slowMeters interface {
 // tooShort says that a fault ended long before its meter could be sure, "" if the meter had
 // time enough or saw it. What the meter found in too short a time is no proof that the fault
 // did not bite.
-func (n *Nemesis) tooShort(l *faultRun, a *aim, seen *look) string {
+func (n *Nemesis) tooShort(l *faultRun, a *placement, seen *observation) string {
 	at, ok := n.at.(slowMeters)
 	if !ok || a.meter == nil || l.endless || l.Profile != nil || endsItself(l.Fault) || seen.bit == run.BitYes || len(n.disturbing(l, a.site)) > 0 {
 		return ""

@@ -16,7 +16,7 @@ const (
 // stand watches a fault from its injection until ctx ends. The function that it
 // returns waits for the last look and says when and why the fault was undone,
 // "" if it was not.
-func (n *Nemesis) stand(ctx context.Context, l *faultRun, a *aim, inj fault.Injection) func() string {
+func (n *Nemesis) stand(ctx context.Context, l *faultRun, a *placement, inj fault.Injection) func() string {
 	c, _ := inj.(*profiled)
 	var who []fault.UndoDetector
 	for _, x := range []any{a.meter, inj} {
@@ -82,7 +82,7 @@ func (c *profiled) Undone(ctx context.Context, d fault.Dose) string {
 // relapse lets a meter look for a turn whether a healed fault comes again, as long as
 // no other that it would see as well begins or ends. A turn that is not seen whole
 // says what the one before did.
-func (n *Nemesis) relapse(ctx context.Context, l *faultRun, a *aim, others []string, before string) string {
+func (n *Nemesis) relapse(ctx context.Context, l *faultRun, a *placement, others []string, before string) string {
 	m, ok := a.meter.(fault.Recurring)
 	if !ok {
 		return ""

@@ -2,6 +2,7 @@
 package net
 
 import (
+	"fmt"
 	"time"
 
 	"brownout/faults/internal/fault"
@@ -97,3 +98,140 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: partitionDoses, Links: trialLinks, Print: printPartition},
 	},
 })
+
+// Doses of the network's calibration.
+var (
+	delayDoses = append(fault.Times("add", 1, 5, 10, 50, 100),
+		fault.Dose{"add_ns": int64(20 * time.Millisecond), "jitter_ns": int64(5 * time.Millisecond), "dist": "uniform"},
+		fault.Dose{"add_ns": int64(20 * time.Millisecond), "jitter_ns": int64(5 * time.Millisecond), "dist": "normal"},
+		fault.Dose{"add_ns": int64(20 * time.Millisecond), "jitter_ns": int64(5 * time.Millisecond), "dist": "pareto"})
+	lossDoses = []fault.Dose{
+		{"percent": 1.0},
+		{"percent": 5.0},
+		{"percent": 10.0},
+		{"percent": 30.0},
+		{"percent": 5.0, "burst": int64(4)},
+		{"to_bad": 5.0, "to_good": 50.0},
+		{"every": int64(10)},
+		{"first": int64(500)},
+	}
+	partitionDoses = []fault.Dose{{"shape": "one way"}, {"shape": "pair"}, {"shape": "node"}, {"shape": "all"}}
+	halfOpenDoses  = []fault.Dose{{"new": "pass"}, {"new": "pass", "one_way": true}, {"new": "drop"}, {"new": "drop", "one_way": true}}
+	floodDoses     = []fault.Dose{flood(10e6, 20), flood(50e6, 20), flood(100e6, 20), flood(50e6, 0), flood(50e6, 100)}
+)
+
+func flood(bits int64, udp float64) fault.Dose {
+	return fault.Dose{"limit_bits_per_s": bits, "flows": int64(4), "udp": udp}
+}
+
+func reorders(shares ...float64) (out []fault.Dose) {
+	for _, p := range shares {
+		out = append(out, fault.Dose{"percent": p, "add_ns": int64(5 * time.Millisecond)})
+	}
+	return out
+}
+
+func rates(bits ...int64) (out []fault.Dose) {
+	for _, b := range bits {
+		// Room for trains that last long enough to be timed.
+		out = append(out, fault.Dose{"limit_bits_per_s": b, "queue_bytes": max(int64(256<<10), b/8/100)})
+	}
+	return out
+}
+
+// trialLinks are the links on which a dose of the network is calibrated:
+// one, unless a partition is to have a shape.
+func trialLinks(names []string, d fault.Dose) []fault.Link {
+	first, last := names[:1], names[len(names)-1:]
+	switch d.String("shape") {
+	case "pair":
+		return fault.AppendLinks(fault.AppendLinks(nil, first, last), last, first)
+	case "node":
+		return fault.AppendLinks(fault.AppendLinks(nil, names, last), last, names)
+	case "all":
+		return fault.AppendLinks(nil, names, names)
+	}
+	return fault.AppendLinks(nil, first, last)
+}
+
+const shareSure = 0.85 // of the probes asked for that are sure to come on a host of two CPUs
+
+func shareOfPackets(d fault.Dose) (share, stretch, perSecond float64) {
+	return d.Float("percent") / 100, 1, shareIdle * shareSure
+}
+
+func shareOfLoss(d fault.Dose) (share, stretch, perSecond float64) {
+	m := shareMeter{kind: kindLost}
+	m.ask = lossOf
+	share, stretch, err := m.asks(d)
+	if d.Has("every") || err != nil {
+		return 0, 0, 0
+	}
+	return share, stretch, shareIdle * shareSure
+}
+
+func printDelay(r *fault.Row, d, v fault.Dose) {
+	own, _ := delayOf(d) // it was injected
+	want := distributionOf(own)(0.5)
+	r.Requested = fault.Short(d.Duration("add"))
+	if d.Duration("jitter") > 0 {
+		r.Requested += " ± " + fault.Short(d.Duration("jitter")) + " " + d.String("dist")
+	}
+	r.MeasuredP50, r.MeasuredP99 = fault.Short(v.Duration("p50")), fault.Short(v.Duration("p99"))
+	if sd := v.Duration("sd"); sd > 0 {
+		r.Sigma = fault.Short(sd)
+	}
+	r.ErrorPct, r.ErrorNS = fault.Off(v.Float("p50_ns"), float64(want)), int64(v.Duration("p50")-want)
+}
+
+func printRate(r *fault.Row, d, v fault.Dose) {
+	r.Compare(d.Float("limit_bits_per_s"), v.Float("bits_per_s"), fault.Rate)
+	if sd := v.Float("sd_bits_per_s"); sd > 0 {
+		r.Sigma = fault.Rate(sd)
+	}
+}
+
+func printShare(r *fault.Row, d, v fault.Dose) {
+	if d.Float("first") > 0 {
+		r.Requested, r.MeasuredP50 = fmt.Sprintf("first %.0f packets", d.Float("first")), fmt.Sprintf("%.0f probes lost", v.Float("hits"))
+		return // of which the link's own traffic had the others
+	}
+	percent := func(name string) string { return fmt.Sprintf("%.4g%%", v.Float(name)) }
+	r.Requested, r.MeasuredP50, r.Sigma = percent("expected_percent"), percent("percent"), percent("sigma_percent")
+	switch {
+	case d.Float("burst") > 0:
+		r.Requested += fmt.Sprintf(" in bursts of %.0f", d.Float("burst"))
+	case d.Float("to_bad") > 0:
+		r.Requested += fmt.Sprintf(" (p %.3g%%, r %.3g%%)", d.Float("to_bad"), d.Float("to_good"))
+	case d.Float("every") > 0:
+		r.Requested += fmt.Sprintf(" (every %.0fth)", d.Float("every"))
+	}
+	r.ErrorPct = fault.Off(v.Float("percent"), v.Float("expected_percent"))
+}
+
+func printPartition(r *fault.Row, d, v fault.Dose) {
+	r.Requested = fmt.Sprintf("100%% lost, %s (%.0f links)", d.String("shape"), v.Float("links"))
+	r.MeasuredP50 = fmt.Sprintf("%.4g%% lost, %.0f of %.0f others passed", v.Float("lost_percent"), v.Float("passed"), v.Float("passed_n"))
+	r.ErrorPct = fault.Off(v.Float("lost_percent"), 100)
+}
+
+func printResets(r *fault.Row, d, v fault.Dose) {
+	r.Requested, r.MeasuredP50 = "every "+fault.Short(d.Duration("every")), fmt.Sprintf("every %s, %.0f resets", fault.Short(v.Duration("every")), v.Float("resets"))
+	r.ErrorPct = fault.Off(v.Float("every_ns"), d.Float("every_ns"))
+}
+
+func printHalfOpen(r *fault.Row, d, v fault.Dose) {
+	r.Requested = "blackholed, new connections " + d.String("new")
+	if d.Bool("one_way") {
+		r.Requested += ", one way"
+	}
+	r.MeasuredP50 = fmt.Sprintf("%.0f of %.0f blackholed, %.0f of %.0f new", v.Float("silent"), v.Float("n"),
+		v.Float("connects"), v.Float("connects_n"))
+	r.ErrorPct = fault.Off(v.Float("silent"), v.Float("n"))
+}
+
+func printFlood(r *fault.Row, d, v fault.Dose) {
+	r.Requested = fmt.Sprintf("%s, %.0f%% UDP", fault.Rate(d.Float("limit_bits_per_s")), d.Float("udp"))
+	r.MeasuredP50 = fault.Rate(v.Float("bits_per_s"))
+	r.ErrorPct = fault.Off(v.Float("bits_per_s"), v.Float("asked_bits_per_s"))
+}

@@ -110,8 +110,7 @@ func (m *linkMeter) settle() {
 		if last := now.Add(-patience); end.After(last) {
 			end, m.sure = last, false
 		}
-		var w fault.Spans
-		w.Add(start, end)
+		w := fault.Spans{{From: start, To: end}}
 		seen := m.probes.look(i, w, 0)
 		m.base = append(m.base, delays(seen))
 		m.before = append(m.before, shareOf(seen, (*datagram).lost))

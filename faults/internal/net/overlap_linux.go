@@ -44,7 +44,7 @@ type overlapPeriod struct {
 	free bool            // there was no other fault
 }
 
-// spells are those of a time on link i of the probes. What is sent right before a
+// periods are those of a time on link i of the probes. What is sent right before a
 // change is left out, since that meets it, and what is sent behind packets that a
 // fault still holds when it is gone.
 func (m *linkMeter) periods(i int, from, to time.Time) (out []overlapPeriod) {

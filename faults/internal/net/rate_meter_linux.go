@@ -112,8 +112,7 @@ func (m *rateMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if !fault.Sleep(ctx, netBase/4) {
 		return fault.Reading{}, ctx.Err()
 	}
-	var w fault.Spans
-	w.Add(m.began, time.Now())
+	w := fault.Spans{{From: m.began, To: time.Now()}}
 	n := 0
 	for i, l := range m.links {
 		_, _, asked := m.b.steady(l, m.began, time.Now())

@@ -216,8 +216,7 @@ func (m *resetMeter) Relapse(ctx context.Context) string {
 func (m *resetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	fault.Sleep(ctx, max(netHeal, min(2*m.every, time.Second)))
-	var w fault.Spans
-	w.Add(from, time.Now())
+	w := fault.Spans{{From: from, To: time.Now()}}
 	n := 0
 	for _, c := range m.conns.canaries {
 		c.mu.Lock()

@@ -411,8 +411,7 @@ func (m *firstMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 
 func (m *firstMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	m.watch(ctx, d)
-	var w fault.Spans
-	w.Add(m.from, time.Now().Add(-probeSkip))
+	w := fault.Spans{{From: m.from, To: time.Now().Add(-probeSkip)}}
 	var all share
 	var bad []string
 	few := &fault.Findings{}

@@ -44,6 +44,17 @@ type gap struct {
 	From, To time.Time
 }
 
+// Lengths returns the length of each gap.
+func Lengths(gaps []gap) (out []time.Duration) {
+	for _, g := range gaps {
+		out = append(out, g.To.Sub(g.From))
+	}
+	return out
+}
+
+// Longest returns the length of the longest gap, or 0.
+func Longest(gaps []gap) time.Duration { return stats.Quantile(Lengths(gaps), 1) }
+
 // maxGaps bounds the memory of a pinger; later gaps push out earlier ones.
 const maxGaps = 1 << 14
 

@@ -63,14 +63,12 @@ func NewPauseMeter(b *Bench, site fault.Site, d fault.Dose, gc bool) (fault.Mete
 func (m *pauseMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	every := min(max(m.length/50, time.Millisecond), 5*time.Millisecond)
 	if err := m.Start(ctx, m.b.Bench, m.nodes, every, max(m.length/4, 2*every)); err != nil {
-		m.Stop()
 		return fault.Reading{}, err
 	}
 	m.before = make([]admin.GCStats, len(m.Pingers.Nodes))
 	for i, n := range m.Pingers.Nodes {
 		acc, err := GCStatsOf(ctx, n)
 		if err != nil && m.gc {
-			m.Stop()
 			return fault.Reading{}, fmt.Errorf("read the GC pause statistics of %s: %w", n.Name(), err)
 		}
 		m.before[i] = acc
@@ -117,11 +115,7 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 			m.Ps[i].Settled(ctx, end)
 		}
 		gaps, usual, last := m.Ps[i].State(m.begun)
-		look := fault.PauseGaps{Node: n.Name(), Usual: usual}
-		for _, g := range gaps {
-			look.Gaps = append(look.Gaps, g.To.Sub(g.From))
-		}
-		outside := look.Pauses(m.length, m.every, end.Sub(m.begun))
+		outside := m.pauses(ping.Lengths(gaps), usual, end.Sub(m.begun))
 		all = append(all, outside...)
 		var inside []time.Duration
 		for try := 0; err == nil; try++ {
@@ -173,6 +167,15 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		}
 	}
 	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
+}
+
+// pauses returns the gaps that count as pauses, of those observed over a time.
+func (m *pauseMeter) pauses(gaps []time.Duration, usual, observed time.Duration) []time.Duration {
+	most := 1
+	if m.every > 0 {
+		most += int(observed / m.every)
+	}
+	return fault.Stalls(gaps, usual, m.length, most)
 }
 
 // judge says why what was seen of one node is not the pause that was asked for, "" if it is.
@@ -321,11 +324,9 @@ const (
 
 func (m *KillMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if err := m.Start(ctx, m.B.Bench, m.names, ping.KillPing, 10*ping.KillPing); err != nil {
-		m.Close()
 		return fault.Reading{}, err
 	}
 	if err := m.watch(); err != nil {
-		m.Close()
 		return fault.Reading{}, err
 	}
 	return fault.Reading{Values: map[string]any{"n": len(m.old)}}, nil
@@ -390,12 +391,8 @@ func (m *KillMeter) unwatch() error {
 
 // silence is the longest time, up to an end, in which a node did not answer.
 func (m *KillMeter) silence(i int, end time.Time) time.Duration {
-	longest := end.Sub(m.lastOf(i))
-	gaps, _, _ := m.Ps[i].State(m.begun)
-	for _, g := range gaps {
-		longest = max(longest, g.To.Sub(g.From))
-	}
-	return longest
+	gaps, _, last := m.Ps[i].State(m.begun)
+	return max(end.Sub(last), ping.Longest(gaps))
 }
 
 func (m *KillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -512,10 +509,7 @@ func (m *KillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 			}
 		}
 		gaps, _, _ := m.Ps[i].State(m.begun)
-		var silent time.Duration
-		for _, g := range gaps {
-			silent = max(silent, g.To.Sub(g.From))
-		}
+		silent := ping.Longest(gaps)
 		without, _ := m.downs[i].down()
 		reading.Values["down_ns"] = max(AsInt(reading.Values["down_ns"]), int64(without))
 		reading.Values["silent_ns"] = max(AsInt(reading.Values["silent_ns"]), int64(silent))

@@ -12,7 +12,7 @@ import (
 
 func TestPausesAreNoMoreThanWereMade(t *testing.T) {
 	const s = time.Millisecond
-	l := fault.PauseGaps{Gaps: []time.Duration{30 * s, 103 * s, 55 * s, 101 * s, 104 * s}, Usual: 2 * s}
+	gaps := []time.Duration{30 * s, 103 * s, 55 * s, 101 * s, 104 * s}
 	for _, tt := range []struct {
 		name          string
 		every, looked time.Duration
@@ -23,7 +23,8 @@ func TestPausesAreNoMoreThanWereMade(t *testing.T) {
 		{"what is shorter than half is noise", 10 * s, time.Second, []time.Duration{102 * s, 101 * s, 99 * s, 53 * s}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := l.Pauses(100*s, tt.every, tt.looked); !slices.Equal(got, tt.want) {
+			m := &pauseMeter{length: 100 * s, every: tt.every}
+			if got := m.pauses(gaps, 2*s, tt.looked); !slices.Equal(got, tt.want) {
 				t.Errorf("pauses = %v, want %v", got, tt.want)
 			}
 		})

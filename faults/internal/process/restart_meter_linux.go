@@ -150,7 +150,6 @@ const crashPoll = 5 * time.Millisecond
 
 func (m *crashMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if err := m.Start(ctx, m.b.Bench, m.names, ping.KillPing, 10*ping.KillPing); err != nil {
-		m.Close()
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Pingers.Nodes {
@@ -159,7 +158,6 @@ func (m *crashMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	m.look()
 	for _, c := range m.crashes {
 		if c.main == nil {
-			m.Close()
 			return fault.Reading{}, fmt.Errorf("%s has no process", c.node.Name())
 		}
 	}

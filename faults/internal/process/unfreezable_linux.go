@@ -11,7 +11,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// Stuck tasks are threads of a node that a freeze does not reach, since they are
+// stuckTasks are threads of a node that a freeze does not reach, since they are
 // in uninterruptible sleep: behind a disk that hangs, for example. They run
 // nothing before they have been frozen, so that the node stands still without
 // them, although the kernel does not call it frozen.

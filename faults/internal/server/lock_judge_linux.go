@@ -2,7 +2,6 @@ package server
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -156,7 +155,7 @@ func (j convoyJudge) judge(was, is lockSample, values map[string]any) (why, bad 
 	want := j.length(is.locks)
 	rounds := int(is.looked/time.Duration(j.ask.PeriodNS)) + 1
 	usual := stats.Quantile(was.writes, 0.5)
-	held := j.held(is.writes, usual, want, rounds)
+	held := fault.Stalls(is.writes, usual, want, rounds)
 	got := stats.Quantile(held, 0.5) + j.missed(usual, want)
 	// All that applying waited for, by round: the tasks keep it out for so long at most.
 	inside := time.Duration(is.locks.ApplyWait.SumNS-mean(was.locks.ApplyWait).Nanoseconds()*is.locks.ApplyWait.Count) / time.Duration(rounds)
@@ -200,24 +199,12 @@ func (j convoyJudge) missed(usual, want time.Duration) time.Duration {
 	return min(usual+j.pause(), want/2) / 2
 }
 
-// held are the requests that waited for half of the tasks or more, longest
-// first, less what is usual: one for each round at most.
-func (j convoyJudge) held(writes []time.Duration, usual, want time.Duration, rounds int) (out []time.Duration) {
-	for _, w := range writes {
-		if w-usual >= want/2 {
-			out = append(out, w-usual)
-		}
-	}
-	slices.SortFunc(out, func(a, b time.Duration) int { return int(b - a) })
-	return out[:min(len(out), rounds)]
-}
-
 func (j convoyJudge) round() time.Duration { return time.Duration(j.ask.PeriodNS) }
 
 func (j convoyJudge) healed(was, is lockSample) string {
 	want, usual := j.length(is.locks), stats.Quantile(was.writes, 0.5)
 	rounds := int(is.looked/time.Duration(j.ask.PeriodNS)) + 1
-	held := j.held(is.writes, usual, want, rounds)
+	held := fault.Stalls(is.writes, usual, want, rounds)
 	inside := time.Duration(is.locks.ApplyWait.SumNS) / time.Duration(rounds)
 	if inside > max(want/8, convoyGone) { // a probe's few writes may come between convoys
 		return fmt.Sprintf("%d writes were still blocked for %s; apply lock wait %s per period", len(held),

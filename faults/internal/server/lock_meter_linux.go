@@ -84,7 +84,6 @@ func (m *lockMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
 		}
 	}
 	if err != nil {
-		m.Close()
 		return fault.Reading{}, err
 	}
 	w, r := m.before[0].writes, m.before[0].reads
@@ -253,7 +252,7 @@ func (m *lockMeter) Undone(context.Context, fault.Dose) string {
 	for i, p := range m.probes {
 		want, usual := j.length(m.before[i].locks), stats.Quantile(m.before[i].writes, 0.5)
 		writes, _ := p.took(&p.writes, from, now)
-		if len(writes) >= lockLeast && len(j.held(writes, usual, want, 1)) == 0 {
+		if len(writes) >= lockLeast && len(fault.Stalls(writes, usual, want, 1)) == 0 {
 			return fmt.Sprintf("%s: none of %d writes was blocked in %s", m.nodes[i].Name(), len(writes),
 				fault.Short(patience))
 		}

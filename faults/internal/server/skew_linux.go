@@ -1,9 +1,14 @@
 package server
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"syscall"
 	"time"
 
 	"brownout/cluster"
@@ -65,3 +70,166 @@ func (b *Bench) setSkew(ctx context.Context, n *cluster.Node, asked []kvserver.C
 	b.drifts[n.Name()] = d
 	return nil
 }
+
+// A skewMeter asks nodes for the time as a client does.
+type skewMeter struct {
+	b     *Bench
+	nodes []*cluster.Node
+	base  []clock.Sample
+	first []clock.Sample // in force
+	last  time.Time      // until when it was looked at since then
+	seen  fault.Reading  // by the latest look,
+	said  fault.Answer   // and what that says
+}
+
+func meterSkew(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	if _, err := skewOf(d); err != nil {
+		return nil, err
+	}
+	nodes, err := b.Nodes(site.Nodes)
+	return &skewMeter{b: b, nodes: nodes}, err
+}
+
+// look asks the TIME command.
+func (m *skewMeter) look(ctx context.Context, i int) (clock.Sample, error) {
+	addr := m.b.ClientAddr(m.nodes[i])
+	c, err := m.b.Cluster.DialNode(ctx, addr)
+	for errors.Is(err, syscall.ECONNREFUSED) && fault.Sleep(ctx, admin.TellPoll) { // another fault may have killed it, and it comes back
+		c, err = m.b.Cluster.DialNode(ctx, addr)
+	}
+	if err != nil {
+		return clock.Sample{}, err
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	in := bufio.NewReader(c)
+	return clock.Read(ctx, func() int64 { return time.Now().UnixNano() }, func(context.Context) (int64, error) {
+		if _, err := c.Write([]byte("*1\r\n$4\r\nTIME\r\n")); err != nil {
+			return 0, err
+		}
+		return parseTime(in)
+	})
+}
+
+// all asks every node.
+func (m *skewMeter) all(ctx context.Context) ([]clock.Sample, error) {
+	looks := make([]clock.Sample, len(m.nodes))
+	for i, n := range m.nodes {
+		var err error
+		if looks[i], err = m.look(ctx, i); err != nil {
+			return nil, fmt.Errorf("read the time of %s: %w", n.Name(), err)
+		}
+	}
+	return looks, nil
+}
+
+// parseTime reads the answer to TIME: two strings, seconds and microseconds.
+func parseTime(in *bufio.Reader) (int64, error) {
+	var fields []string
+	for range 5 {
+		line, err := in.ReadString('\n')
+		if err != nil {
+			return 0, err
+		}
+		if line = strings.TrimRight(line, "\r\n"); strings.HasPrefix(line, "-") {
+			return 0, fmt.Errorf("TIME: %s", line[1:])
+		}
+		fields = append(fields, line)
+	}
+	sec, err1 := strconv.ParseInt(fields[2], 10, 64)
+	usec, err2 := strconv.ParseInt(fields[4], 10, 64)
+	if fields[0] != "*2" || err1 != nil || err2 != nil || usec < 0 || usec >= 1e6 {
+		return 0, fmt.Errorf("TIME: malformed reply %q", fields)
+	}
+	return sec*1e9 + usec*1e3, nil
+}
+
+func (m *skewMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+	var err error
+	if m.base, err = m.all(ctx); err != nil {
+		return fault.Reading{}, err
+	}
+	return fault.Reading{Values: map[string]any{"off_ns": int64(m.base[0].Off)}}, nil
+}
+
+const ratePoints = 0.05 // percentage points that are neither here nor there
+
+func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	ask, err := skewOf(d)
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+	if ctx.Err() != nil && m.said.Yes { // another fault of this clock left no time for one more look
+		return m.seen, m.said, nil
+	}
+	began := time.Now()
+	now, err := m.all(ctx)
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+	if m.first == nil || began.Sub(m.last) > fault.WatchEvery { // not asked for a while: it was not in force
+		m.first = now
+	}
+	// The last look is to be over with the time that there is: the fault ends then. If
+	// that is cut short, by another fault of this clock, the look before it counts.
+	if end, ok := ctx.Deadline(); ok && fault.Sleep(ctx, time.Until(end)-3*time.Since(began)) {
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+		if now, err = m.all(last); err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+	}
+	<-ctx.Done() // who returns before has seen enough, and is asked no more
+	if ask.Rate != 0 && !now[0].When.After(m.first[0].When) {
+		return fault.TooShort(2*time.Second, "a drift needs two samples")
+	}
+	m.last = time.Now()
+	values := map[string]any{"n": clock.Samples * len(m.nodes)}
+	var bad, whys []string
+	for i, n := range m.nodes {
+		l := now[i]
+		if ask.Rate == 0 {
+			got, want := l.Off-m.base[i].Off, time.Duration(ask.OffsetNS)
+			values["off_ns"] = int64(got)
+			whys = append(whys, fmt.Sprintf("%s: clock offset %s (requested %s); n=%d TIME replies", n.Name(),
+				fault.Short(got), want, clock.Samples))
+			if tol := l.Err + m.base[i].Err + clock.Least; !fault.Within(got, want, 0, tol) {
+				bad = append(bad, fmt.Sprintf("%s: tolerance %s", n.Name(), fault.Short(tol)))
+			}
+			continue
+		}
+		took := l.When.Sub(m.first[i].When)
+		got := 100 * float64(l.Off-m.first[i].Off) / float64(max(took, 1))
+		values["percent"] = got
+		whys = append(whys, fmt.Sprintf("%s: clock drift %+.4g%% (requested %+.4g%%) over %s", n.Name(), got,
+			100*ask.Rate, fault.Short(took)))
+		known := 100 * float64(l.Err+m.first[i].Err) / float64(max(took, 1))
+		if tol := max(100*clock.Share*math.Abs(ask.Rate), ratePoints, known); math.Abs(got-100*ask.Rate) > tol {
+			bad = append(bad, fmt.Sprintf("%s: tolerance %.3g percentage points", n.Name(), tol))
+		}
+	}
+	why := strings.Join(whys, "; ")
+	if bad != nil {
+		why += ": " + strings.Join(bad, "; ")
+	}
+	m.seen, m.said = fault.Reading{Values: values}, fault.Answer{Yes: bad == nil, Why: why}
+	return m.seen, m.said, nil
+}
+
+func (m *skewMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	values := map[string]any{}
+	for i, n := range m.nodes {
+		l, err := m.look(ctx, i)
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		values["off_ns"] = int64(l.Off)
+		if tol := l.Err + m.base[i].Err + clock.Least; !fault.Within(l.Off, m.base[i].Off, 0, tol) {
+			return fault.No(values, "%s: clock offset is still %s, tolerance %s", n.Name(), fault.Short(l.Off),
+				fault.Short(tol))
+		}
+	}
+	return fault.Yes(values, "no clock offset")
+}
+
+func (m *skewMeter) Close() error { return nil }

@@ -119,13 +119,11 @@ func resident(n *cluster.Node) (sum int64, err error) {
 
 func (m *stormMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if err := m.Start(ctx, m.b.Bench, m.names, ping.KillPing, 10*ping.KillPing); err != nil {
-		m.Close()
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {
 		l, err := lookAtStorm(ctx, n)
 		if err != nil {
-			m.Close()
 			return fault.Reading{}, err
 		}
 		m.before = append(m.before, l)
@@ -183,10 +181,7 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		cycles := float64(now.cycles-was.cycles) / took
 		cpu := 100 * (now.used - was.used).Seconds() / took
 		gaps, usual, _ := m.Ps[i].State(m.begun)
-		var worst time.Duration
-		for _, g := range gaps {
-			worst = max(worst, g.To.Sub(g.From))
-		}
+		worst := ping.Longest(gaps)
 		values["resident_bytes"] = int64(grown)
 		values["heap_bytes"], values["cycles_per_s"], values["n"] = int64(follow), fault.Round1(cycles), int(now.cycles-was.cycles)
 		values["cpu_percent"], values["gap_max_ns"], values["gap_p50_ns"] = fault.Round1(cpu), int64(worst), int64(usual)
