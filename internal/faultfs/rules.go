@@ -41,7 +41,7 @@ type Rules struct {
 	Error   []Error        `json:"error,omitempty"`
 	Corrupt []Corrupt      `json:"corrupt,omitempty"`
 	Full    []Full         `json:"full,omitempty"`
-	Lie     bool           `json:"lie,omitempty"`     // fsync succeeds without syncing, which a durability test must catch
+	Lie     bool           `json:"lie,omitempty"`     // fsync only pretends to sync, which durability tests must catch
 	Release bool           `json:"release,omitempty"` // end all current waits
 }
 

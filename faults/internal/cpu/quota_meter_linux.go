@@ -228,7 +228,7 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 		"percent": fault.Round1(got), "asked_percent": fault.Round1(want), "node_percent": fault.Round1(used), "n": int(looked / m.period),
 		"throttled_periods": int64(throttled), "periods": int64(periods), "throttled_ns": int64(stalled),
 	}}
-	why := fmt.Sprintf("CPU limited to %.1f%% (requested %.4g%%); n=%d periods of %s; the node was throttled in %d "+
+	why := fmt.Sprintf("CPU usage %.1f%% (requested quota %.4g%%); n=%d periods of %s; the node was throttled in %d "+
 		"of %d periods and used %.1f%%", got, want, int(looked/m.period), m.period, throttled, periods, used)
 	if m.dose.Has("of_demand") {
 		why = fmt.Sprintf("%.4g%% of baseline CPU usage: ", m.dose.Float("of_demand")) + why

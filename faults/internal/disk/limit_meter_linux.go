@@ -196,9 +196,9 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 func (m *diskLimit) summary(rate float64, details []string) string {
 	measured := "rate not measured"
 	if !math.IsInf(rate, 1) && !math.IsNaN(rate) {
-		measured = "limited to " + m.print(rate)
+		measured = "rate " + m.print(rate)
 	}
-	head := fmt.Sprintf("%s (requested %s); baseline %s", measured, m.print(m.limit), m.print(m.base))
+	head := fmt.Sprintf("%s (requested limit %s); baseline %s", measured, m.print(m.limit), m.print(m.base))
 	return strings.Join(slices.Concat([]string{head}, details), "; ")
 }
 
@@ -217,7 +217,7 @@ func (m *limitMeter) trainTime(p *diskProber) time.Duration {
 
 func (m *diskLimit) print(v float64) string {
 	if m.unit == "ops" {
-		return fmt.Sprintf("%.4g ops/s", v)
+		return fault.Unit(" ops/s", 1)(v)
 	}
 	return bytesPerSecond(v)
 }

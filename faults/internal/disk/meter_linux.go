@@ -158,13 +158,8 @@ func named(op faultfs.Op) string {
 	return string(op)
 }
 
-// howMany are so many of them.
-func howMany(n int, op faultfs.Op) string {
-	if n == 1 {
-		return "1 " + named(op)
-	}
-	return fmt.Sprintf("%d %ss", n, named(op))
-}
+// howMany formats a count of operations.
+func howMany(n int, op faultfs.Op) string { return fault.Plural(n, named(op)) }
 
 // A diskShareMeter counts operations that are not well.
 type diskShareMeter struct {
@@ -216,7 +211,7 @@ func meterFull(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 func meterBitFlips(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	flips := max(int(d.Float("bits")), 1)
 	m := &diskShareMeter{want: d.Float("percent") / 100, what: fmt.Sprintf("returned data with %s flipped",
-		howMany(flips, "bit"))}
+		fault.Plural(flips, "bit"))}
 	return m.with(b, site, faultfs.Read, func(data, written []byte, err error) any {
 		if err != nil {
 			return wrong{err.Error()}
@@ -230,9 +225,9 @@ func meterBitFlips(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 		}
 		// One that is flipped twice is not flipped.
 		if n > flips || (flips-n)%2 != 0 {
-			return wrong{howMany(n, "bit") + " flipped"}
+			return wrong{fault.Plural(n, "bit") + " flipped"}
 		}
-		return howMany(n, "bit") + " flipped"
+		return fault.Plural(n, "bit") + " flipped"
 	})
 }
 

@@ -375,9 +375,10 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	if m.others != nil {
 		values["reverse_p50_ns"] = int64(back)
 	}
-	why := fmt.Sprintf("one-way latency %s (requested +%s); p99 %s, sd %s, n=%d on %d links%s",
+	why := fmt.Sprintf("one-way latency %s (requested +%s); p99 %s, sd %s, n=%d on %s%s",
 		fault.Signed(stats.Quantile(sum, 0.5)), fault.Short(m.law(own)(0.5)), fault.Signed(stats.Quantile(sum, 0.99)),
-		fault.Short(fault.Deviation(sum)), len(sum), len(m.links)-hidden, m.tcp.measured(values))
+		fault.Short(fault.Deviation(sum)), len(sum),
+		fault.Plural(len(m.links)-hidden, "link"), m.tcp.measured(values))
 	if own.Ordered {
 		why += "; order: keep, so packets queue behind slower ones"
 	}
@@ -554,8 +555,8 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	values := map[string]any{
 		"lost_percent": 100 * float64(n-through) / float64(max(n, 1)), "n": n, "links": len(m.links), "passed": pass, "passed_n": passN,
 	}
-	why := fmt.Sprintf("%d of %d probes lost on %d partitioned links; %d of %d arrived on the others%s",
-		n-through, n, len(m.links), pass, passN, m.tcp.measured(values))
+	why := fmt.Sprintf("%d of %d probes lost on %s; %d of %d arrived on the others%s",
+		n-through, n, fault.Plural(len(m.links), "partitioned link"), pass, passN, m.tcp.measured(values))
 	return settled(values, why, bad, m.alsoHidden(few, hidden))
 }
 

@@ -177,8 +177,9 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		"resets": resets, "looked_ns": int64(m.looks.Length()), "every_ns": int64(turn),
 		"n": len(m.conns.canaries), "tcp_conns": len(m.tcp.base), "tcp_gone": len(m.tcp.base) - left,
 	}
-	why := fmt.Sprintf("%d resets on %d probe connections; %d of the target's %d connections were closed",
-		resets, len(m.conns.canaries), len(m.tcp.base)-left, len(m.tcp.base))
+	why := fmt.Sprintf("%s on %s; %d of the target's %d connections were closed",
+		fault.Plural(resets, "reset"), fault.Plural(len(m.conns.canaries), "probe connection"), len(m.tcp.base)-left,
+		len(m.tcp.base))
 	return fault.Judge(values, why, bad)
 }
 

@@ -268,8 +268,8 @@ func (m *shareMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		"percent": 100 * all.of(), "hits": all.k, "n": all.n, "expected_percent": 100 * want, "sigma_percent": 100 * sd,
 		"off_sigmas": (all.of() - want) / max(sd, 1e-9), "p50_ns": int64(stats.Quantile(way, 0.5)),
 	}
-	why := fmt.Sprintf("%.4g%% of probes %s (requested %.4g%%); %d of %d, expected %.3g%%, sigma %.2g, %d links%s",
-		100*all.of(), m.kind.word, 100*asked, all.k, all.n, 100*want, 100*sd, len(m.links)-hidden,
+	why := fmt.Sprintf("%.4g%% of probes %s (requested %.4g%%); %d of %d, expected %.3g%%, sigma %.2g, %s%s",
+		100*all.of(), m.kind.word, 100*asked, all.k, all.n, 100*want, 100*sd, fault.Plural(len(m.links)-hidden, "link"),
 		m.tcp.measured(values))
 	if m.damage != nil {
 		m.damage.judge(damaged, values, &bad)
@@ -438,8 +438,8 @@ func (m *firstMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		}
 	}
 	values := map[string]any{"hits": all.k, "n": all.n}
-	return settled(values, fmt.Sprintf("%d of %d probes lost (requested the first %d packets); %d links", all.k, all.n,
-		m.first, len(m.links)), bad, few)
+	return settled(values, fmt.Sprintf("%d of %d probes lost (requested the first %d packets); %s", all.k, all.n,
+		m.first, fault.Plural(len(m.links), "link")), bad, few)
 }
 
 func (m *firstMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {

@@ -444,7 +444,7 @@ func (m *KillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	}
 	values := fault.Reading{Values: map[string]any{"n": len(killed), "down_ns": int64(stats.Quantile(down,
 		1)), "silent_ns": int64(stats.Quantile(silent, 1)), "processes": len(m.old)}}
-	why := fmt.Sprintf("%d processes of %d nodes exited; ", len(m.old), len(killed)) +
+	why := fmt.Sprintf("%s of %s exited; ", fault.Plural(len(m.old), "process"), fault.Plural(len(killed), "node")) +
 		fmt.Sprintf("down for %s, no ping reply for %s so far",
 			fault.Short(stats.Quantile(down, 1)), fault.Short(stats.Quantile(silent, 1)))
 	if m.grace > 0 {
