@@ -6,8 +6,7 @@ import (
 	"os"
 )
 
-// IP4 returns the IPv4 address of port i of the switch. The network exists only
-// inside namespaces of ours, so it cannot clash with the host's.
+// IP4 returns the IPv4 address of switch port i. The network is private to our namespaces.
 func IP4(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 77, 0, byte(i + 1)}) }
 
 // IP6 returns the IPv6 address of port i of the switch.
@@ -24,9 +23,8 @@ func HasIP6() bool {
 	return err == nil
 }
 
-// HostsFile names each node's addresses in the form of hosts(5). Whatever is named
-// must be listened on: programs connect to the first address, often the one of IPv6,
-// and lose a round trip, or give up, if nothing answers there.
+// HostsFile returns a hosts(5) file for nodes. A target must listen on every address in it: programs connect to the
+// first one, often IPv6, and lose a round trip or give up if it refuses.
 func HostsFile(nodes []*Node) []byte {
 	b := []byte("127.0.0.1 localhost\n::1 localhost ip6-localhost\n")
 	for _, n := range nodes {

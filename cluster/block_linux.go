@@ -32,15 +32,13 @@ const (
 	blockSectors = blockBytes / 512
 )
 
-// A BlockFault is what a node's block device does to requests. The zero value
-// is a healthy device.
+// A BlockFault is a fault of a node's block device. The zero value is a healthy device.
 type BlockFault struct {
-	Read, Flush time.Duration // added to each read, to each flush of its cache; whole milliseconds
-	FailWrites  bool          // every write and flush fails; then nothing is delayed
+	Read, Flush time.Duration // latency added to each read and each cache flush; whole milliseconds
+	FailWrites  bool          // fail every write and flush; overrides the delays
 }
 
-// ProbeBlock says whether nodes can have block devices here which can do what
-// targets of the device mapper do.
+// ProbeBlock returns an error unless nodes can have block devices with these device-mapper targets.
 func ProbeBlock(targets ...string) error {
 	if err := dm.Probe(append(targets, "linear")...); err != nil {
 		return err
@@ -55,7 +53,7 @@ func mkfs() (string, error) {
 			return path, nil
 		}
 	}
-	return "", &unsupported.Error{What: "block devices of nodes", Why: "there is no mkfs.ext4", Cure: "install e2fsprogs"}
+	return "", &unsupported.Error{What: "block devices of nodes", Why: "mkfs.ext4 is not installed", Cure: "install e2fsprogs"}
 }
 
 // makeExt4 creates a sparse file that holds an ext4 file system.
@@ -129,13 +127,12 @@ func (b *block) table(f BlockFault) dm.Table {
 }
 
 var errNoBlock = &unsupported.Error{
-	What: "block device faults", Why: "the nodes' data is on the host's file system, not on block devices of their own",
-	Cure: "name the provider in the scenario: its nodes then get block devices",
+	What: "block device faults", Why: "the nodes' data is on the host's file system, not on block devices",
+	Cure: "set the provider in the scenario, so that the nodes get block devices",
 }
 
-// SetBlock puts a fault of the node's block device in force in place of the one
-// before, and reads back; the zero BlockFault heals it. It is
-// [errors.ErrUnsupported] for nodes without one, see [Config].
+// SetBlock replaces the active fault of the node's block device and verifies it; the zero BlockFault heals. It returns
+// [errors.ErrUnsupported] without [Config.Block].
 func (n *Node) SetBlock(f BlockFault) error {
 	if n.sandbox.block == nil {
 		return fmt.Errorf("%s: %w", n.name, errNoBlock)
@@ -151,8 +148,7 @@ func (n *Node) SetBlock(f BlockFault) error {
 	return err
 }
 
-// BlockTarget says what the node's device is made of, as the kernel has it; ""
-// for nodes without one.
+// BlockTarget returns the device-mapper target of the node's block device, or "" if it has none.
 func (n *Node) BlockTarget() (string, error) {
 	if n.sandbox.block == nil {
 		return "", nil
@@ -161,8 +157,7 @@ func (n *Node) BlockTarget() (string, error) {
 	return t.Target, err
 }
 
-// Block says what file system the node's data are in on a device of its own, ""
-// if they are on none.
+// Block returns the file system on the node's block device, or "" if it has none.
 func (n *Node) Block() string {
 	if n.sandbox.block == nil {
 		return ""

@@ -22,7 +22,7 @@ import (
 	"brownout/internal/undo"
 )
 
-// A Cluster is a set of nodes that are up, from [Up] to [Cluster.Down].
+// A Cluster is a set of running nodes, from [Up] to [Cluster.Down].
 type Cluster struct {
 	cfg    Config
 	owner  undo.Owner
@@ -56,9 +56,8 @@ type stage struct {
 	took time.Duration
 }
 
-// Up brings a cluster up and returns when all nodes are ready and agree on a
-// leader. On error, everything is undone; the error names the node and the
-// cause and carries the end of its log.
+// Up starts a cluster and returns when all nodes are ready and agree on a leader. On error it undoes everything; the
+// error has the node, the cause and the tail of its log.
 func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	cfg, err = cfg.withDefaults()
 	if err != nil {
@@ -89,7 +88,7 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 		return nil, err
 	}
 	if c.owner.InUse() { // before the journal and the reaper learn a name that is another's
-		return nil, fmt.Errorf("this process holds a cluster of the run id %s already", cfg.ID)
+		return nil, fmt.Errorf("this process already has a cluster with run id %s", cfg.ID)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, cfg.Ready, fmt.Errorf("not within %v", cfg.Ready))
 	defer cancel()
@@ -311,12 +310,10 @@ func (c *Cluster) Target() Target { return c.nodes[0].Target() }
 // Nodes returns the serving nodes in order.
 func (c *Cluster) Nodes() []*Node { return c.nodes }
 
-// Group is the run's cgroup, around those of the nodes. Who needs others on
-// this host makes them below it: they go away with it, also after a kill -9.
+// Group returns the run's cgroup, the parent of the nodes'. Its children are removed with it, even after kill -9.
 func (c *Cluster) Group() *cgroup.Group { return c.groups }
 
-// Owner names the run on this host; helper processes get it in their
-// environment as [undo.RunEnv], so that they can be told from others' when they are orphans.
+// Owner identifies the run on this host. Helper processes carry it in [undo.RunEnv], so that orphans can be found.
 func (c *Cluster) Owner() undo.Owner { return c.owner }
 
 // Boxes returns the nodes of all groups in order, auxiliary ones included.
@@ -332,7 +329,7 @@ func (c *Cluster) Node(name string) (*Node, bool) {
 	return nil, false
 }
 
-// Index returns the port on the switch of a node or of [ClientName].
+// Index returns the switch port of a node or of [ClientName].
 func (c *Cluster) Index(name string) (int, bool) {
 	if name == ClientName {
 		return numbered(c.cfg.Groups), true
@@ -344,7 +341,7 @@ func (c *Cluster) Index(name string) (int, bool) {
 	return n.index, true
 }
 
-// Mechanisms says by what means the cluster was made on this host, for the manifest.
+// Mechanisms returns the host mechanisms that the cluster uses, for the manifest.
 func (c *Cluster) Mechanisms() map[string]string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -358,8 +355,8 @@ func (c *Cluster) note(what, how string) {
 	c.mech[what] = how
 }
 
-// Statuses asks all nodes at once what they are, and waits at most half a
-// second. They are in the nodes' order; a node that cannot be asked has Err.
+// Statuses queries the serving nodes concurrently, for at most 500 ms. The result is in node order; a failed query sets
+// Err.
 func (c *Cluster) Statuses(ctx context.Context) []Status {
 	sts := make([]Status, len(c.nodes))
 	var wg sync.WaitGroup
@@ -417,9 +414,8 @@ func (c *Cluster) goingDown() bool {
 // downWithin bounds a Down whose caller did not.
 const downWithin = 10 * time.Second
 
-// Down kills the nodes and takes away all that [Up] made on the host, past
-// failures. What stays are files in the run's directory. A second Down returns
-// what the first did.
+// Down kills the nodes and removes all that [Up] created, except the run directory. It continues past errors and is
+// idempotent.
 func (c *Cluster) Down(ctx context.Context) error {
 	c.down.Do(func() { c.downErr = c.takeDown(ctx) })
 	return c.downErr
@@ -445,7 +441,7 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 		select {
 		case <-n.sandbox.gone:
 		case <-ctx.Done():
-			errs = append(errs, fmt.Errorf("end %s: its init does not end: %w", n.name, context.Cause(ctx)))
+			errs = append(errs, fmt.Errorf("stop %s: its init process does not exit: %w", n.name, context.Cause(ctx)))
 		}
 	}
 	errs = append(errs, c.closeSwitch())
@@ -469,7 +465,7 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 	select {
 	case <-idle:
 	case <-ctx.Done():
-		errs = append(errs, fmt.Errorf("end the cluster's work: %w", context.Cause(ctx)))
+		errs = append(errs, fmt.Errorf("stop the cluster's background tasks: %w", context.Cause(ctx)))
 	}
 	return errors.Join(errs...)
 }

@@ -14,13 +14,12 @@ import (
 	"brownout/internal/undo"
 )
 
-// MaxNodes bounds a cluster: one host, one bridge, one election.
+// MaxNodes is the largest number of nodes in a cluster.
 const MaxNodes = 25
 
-// A Config says what to bring up. The zero value of an optional field means
-// the default written beside it.
+// A Config describes a cluster. The zero value of an optional field selects its default.
 type Config struct {
-	ID  string // short run id, [a-z0-9]{1,32}; part of the name of everything that is made
+	ID  string // short run id, [a-z0-9]{1,32}; part of the name of every created resource
 	Dir string // absolute run directory; nodes live in Dir/nodes/n1/{data/,stdout.log,stderr.log}
 	// Groups are started in order: a group's programs are executed after all of the groups before it.
 	Groups []Group
@@ -28,33 +27,30 @@ type Config struct {
 	Target Target // the program on them
 	Cache  bool   // shorthand for a second, auxiliary group of one node called cache, which also runs Target
 
-	Exe  string // this binary, for helpers and as /bin/brownout on the nodes; default /proc/self/exe
-	Disk string // slowfs: /data through our own filesystem, so that disks can be hurt (default); plain: without; any: slowfs if this host has it
-	// Passthrough lets reads and writes of slowfs go to the backing files
-	// directly, where the kernel can: nearly the speed of a plain disk, but rules
-	// for reads and writes do not reach files that are open.
+	Exe  string // path of this binary, /bin/brownout on the nodes; default /proc/self/exe
+	Disk string // backing of /data: slowfs (default), which supports disk faults; plain; any: slowfs if available
+	// Passthrough sends slowfs reads and writes directly to the backing files where the kernel can. It is nearly as
+	// fast as a plain disk, but read and write rules then miss files that are already open.
 	Passthrough bool
-	Trap        []faultfs.Op // classes of the targets' own file operations that can be hurt on any disk; see [Node.SetTrap]
-	// Block puts each node's data on a block device of its own with this file
-	// system, so that the device can be hurt; slowfs may be on top. See [Node.SetBlock].
+	Trap        []faultfs.Op // file operations to intercept with seccomp, on any disk; see [Node.SetTrap]
+	// Block is the file system of a per-node block device, for [Node.SetBlock]; slowfs may be on top of it.
 	Block string
-	Loop  bool // nodes' data is on an ext4 of their own on a loop device, to be shut down; Disk is plain
-	// Keep has slowfs journal unsynced changes from before the target's first start, so that a
-	// power loss can take what a node wrote while it started. Without it, see [Node.KeepForLoss].
+	Loop  bool // give each node an ext4 on a loop device, for [Node.ShutdownDisk]; Disk must be plain
+	// Keep makes slowfs track unsynced changes from the first start on, so that a power loss can drop what a node wrote
+	// during startup. Otherwise see [Node.KeepForLoss].
 	Keep *faultfs.Keep
 
-	Journal    *undo.Journal   // every change to the host is journaled before it is made
-	Emit       func(run.Event) // told what happens, from several goroutines but never two at once; default: nobody
-	Seed       uint64          // of what is random in the network's impairments
-	MTU        int             // of all links; default 1500
-	Congestion string          // TCP's congestion control on all links; default cubic, or reno where the kernel lacks it
-	Ready      time.Duration   // for all nodes to be ready and agree on a leader; default 30s
+	Journal    *undo.Journal   // undo journal; records every change to the host before it is made
+	Emit       func(run.Event) // optional event callback; called from several goroutines, never concurrently
+	Seed       uint64          // random seed of network impairments
+	MTU        int             // MTU of all links; default 1500
+	Congestion string          // TCP congestion control; default cubic, or reno if the kernel lacks it
+	Ready      time.Duration   // timeout for all nodes to be ready and agree on a leader; default 30s
 
 	noUsers bool // for tests: as on a host that has no spare users
 }
 
-// A Disk is the part of a [Config] that decides which faults a node's disk can be given.
-// It is made before the nodes start; see there for the fields.
+// A Disk holds the fields of [Config] that decide, before the nodes start, which disk faults are possible.
 type Disk struct {
 	Disk        string
 	Passthrough bool
@@ -64,17 +60,17 @@ type Disk struct {
 	Keep        *faultfs.Keep
 }
 
-// Disks of a node.
+// Values of [Config.Disk].
 const (
 	DiskSlowFS = "slowfs"
 	DiskPlain  = "plain"
 	DiskAny    = "any"
 )
 
-// File systems on block devices of nodes.
+// Values of [Config.Block].
 const (
 	BlockExt4 = "ext4"                 // every fsync flushes the device's cache, once
-	BlockBare = "ext4 without journal" // survives writes that fail: an aborted journal stays read-only
+	BlockBare = "ext4 without journal" // survives failed writes, after which a journal would stay read-only
 )
 
 var validID = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9]{1,32}$`) })
@@ -99,13 +95,13 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	c.Disk = cmp.Or(c.Disk, DiskSlowFS)
 	if c.Disk != DiskSlowFS && c.Disk != DiskPlain && c.Disk != DiskAny {
-		errs = append(errs, fmt.Errorf("disk: %q is none of %s, %s, %s", c.Disk, DiskSlowFS, DiskPlain, DiskAny))
+		errs = append(errs, fmt.Errorf("disk: %q is not one of %s, %s, %s", c.Disk, DiskSlowFS, DiskPlain, DiskAny))
 	}
 	if c.Block != "" && c.Block != BlockExt4 && c.Block != BlockBare {
-		errs = append(errs, fmt.Errorf("block: %q is none of %s, %s", c.Block, BlockExt4, BlockBare))
+		errs = append(errs, fmt.Errorf("block: %q is not one of %s, %s", c.Block, BlockExt4, BlockBare))
 	}
 	if c.Loop && (c.Disk != DiskPlain || c.Block != "") {
-		errs = append(errs, fmt.Errorf("loop: disk is %s and block %q, not %s and none", c.Disk, c.Block, DiskPlain))
+		errs = append(errs, fmt.Errorf("loop: disk is %s and block is %q; want %s and no block", c.Disk, c.Block, DiskPlain))
 	}
 	if c.Ready < 0 {
 		errs = append(errs, fmt.Errorf("ready: %v is negative", c.Ready))

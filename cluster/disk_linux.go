@@ -10,7 +10,7 @@ import (
 )
 
 // errPlain says that a node's disk cannot be hurt.
-var errPlain = fmt.Errorf("the disk is %s, without a file system of ours: %w", DiskPlain, errors.ErrUnsupported)
+var errPlain = fmt.Errorf("the disk is %s, not slowfs: %w", DiskPlain, errors.ErrUnsupported)
 
 // A disk is what serves /data of a sandbox, in init: slowfs, or nothing.
 type disk struct {
@@ -97,12 +97,10 @@ func (d *disk) stats() (*faultfs.Stats, error) {
 	return &st, nil
 }
 
-// Slowable reports whether a file system of ours lies below the node's data: it counts what the
-// disk does, and [Node.SetDisk] can slow it down.
+// Slowable reports whether the node's data is on slowfs, which [Node.SetDisk] and [Node.DiskStats] need.
 func (n *Node) Slowable() bool { return n.sandbox.c.cfg.Disk != DiskPlain }
 
-// SetDisk puts rules in force for all operations on the node's disk that begin
-// from now on, in place of those before; the zero Rules heal it. It matches
+// SetDisk replaces the fault rules for new operations on the node's disk; the zero Rules heal it. It returns
 // [errors.ErrUnsupported] on a plain disk.
 func (n *Node) SetDisk(ctx context.Context, r faultfs.Rules) error {
 	if n.sandbox.c.cfg.Disk == DiskPlain {
@@ -111,8 +109,7 @@ func (n *Node) SetDisk(ctx context.Context, r faultfs.Rules) error {
 	return n.do(ctx, "set disk", request{Verb: verbRules, Rules: &r})
 }
 
-// DiskStats returns what the node's disk did since it was mounted. It matches
-// [errors.ErrUnsupported] on a plain disk.
+// DiskStats returns the disk's statistics since it was mounted, or [errors.ErrUnsupported] on a plain disk.
 func (n *Node) DiskStats(ctx context.Context) (faultfs.Stats, error) {
 	return n.diskStats(ctx, request{Verb: verbStats})
 }
@@ -133,10 +130,9 @@ func (n *Node) diskStats(ctx context.Context, o request) (faultfs.Stats, error) 
 	return *r.Stats, nil
 }
 
-// ArmDisk has the node's disk keep from now on what a power loss would take;
-// torn says that it may take a part of a write. Files must not be open by
-// passthrough. It also ends the provisioning that [Config.Keep] begins, so it is to be called
-// when the cluster is ready; see [faultfs.Server.Provision].
+// ArmDisk starts tracking the unsynced data that a power loss drops; torn allows partial writes. No file may be open
+// with passthrough. Call it once the cluster is ready: it ends the provisioning phase of [Config.Keep] (see
+// [faultfs.Server.Provision]).
 func (n *Node) ArmDisk(ctx context.Context, torn bool) error {
 	return n.KeepForLoss(ctx, faultfs.Keep{Torn: torn})
 }
@@ -153,19 +149,16 @@ func (n *Node) KeepForLoss(ctx context.Context, k faultfs.Keep) error {
 	return n.do(ctx, "arm disk", o)
 }
 
-// Remounts changes whenever the node's disk is mounted again by [Node.LoseDisk]
-// or [Node.ShutdownDisk]; it is odd while that is under way.
+// Remounts returns a counter that [Node.LoseDisk] and [Node.ShutdownDisk] advance; it is odd during a remount.
 func (n *Node) Remounts() int64 { return n.sandbox.remounts.Load() }
 
-// LoseDisk takes everything from the node's disk that is not durable, as a
-// power loss does, and mounts it again; a share torn that is not negative
-// leaves all but the end of each file's last write. The disk is armed, and the
-// target does not run. Files on it that others have open are lost to them.
+// LoseDisk drops all unsynced data, as a power loss does, and remounts the disk, which invalidates open files. If torn
+// >= 0, that fraction of each file's last write survives. The disk must be armed and the target stopped.
 func (n *Node) LoseDisk(ctx context.Context, torn float64) (faultfs.Loss, error) {
 	return n.lose(ctx, request{Verb: verbLose, Torn: share(torn)})
 }
 
-// LoseNames is [Node.LoseDisk] that also takes every name whose directory was not synced.
+// LoseNames is [Node.LoseDisk] that also drops every directory entry whose directory was not synced.
 func (n *Node) LoseNames(ctx context.Context) (faultfs.Loss, error) {
 	return n.lose(ctx, request{Verb: verbLose, Names: true})
 }

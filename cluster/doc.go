@@ -1,21 +1,13 @@
-// Package cluster launches the nodes of a target on one host: each a process in
-// its own network, PID, mount, UTS and IPC namespaces and cgroup, on one private
-// switch, with a private disk. It knows nothing of faults and of what runs on
-// the nodes beyond [Target].
+// Package cluster runs the nodes of a target on one host, each with its own network, PID, mount, UTS and IPC
+// namespaces, cgroup and disk, on one private switch. Nodes come in groups ([Group]), each with its own [Target]. The
+// package knows nothing of faults.
 //
-// A node is a sandbox: an init process of ours ([InitMain]) that was cloned into
-// new namespaces, builds a root directory out of memory and read-only views of
-// the host, serves the node's disk, starts the target as a user of its own
-// without any privileges, and reaps. It obeys its supervisor, the process that
-// called [Up], over a socket pair. The target, and nothing else, is in the
-// node's cgroup, so limits and freezers hit the target alone.
+// A node's sandbox has an init process ([InitMain]) that builds a root directory from tmpfs and read-only views of the
+// host, serves the node's disk, starts the target as an unprivileged user, and reaps. It takes requests from the
+// supervisor, the caller of [Up], over a socket pair. Only the target is in the node's cgroup, so limits and freezers
+// affect nothing else.
 //
-// Nothing of a cluster outlives its supervisor but empty cgroups: namespaces
-// are held by processes and open files only, mounts are inside mount
-// namespaces, init dies with the thread that started it and takes its PID
-// namespace along. The cgroups are removed by a small process that waits for
-// the supervisor's end ([ReaperMain]), or by "brownout clean". There are no
-// files outside the run's directory.
-//
-// [Select] turns the words of a selector into nodes; it is pure.
+// Only empty cgroups outlive the supervisor: namespaces are held by processes and open files, mounts are inside mount
+// namespaces, and init dies with its parent thread. [ReaperMain] or "brownout clean" removes the cgroups. No file is
+// created outside the run directory.
 package cluster

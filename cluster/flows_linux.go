@@ -8,8 +8,7 @@ import (
 	"brownout/internal/sys/bpf"
 )
 
-// A Flow is one direction of a TCP connection, or, with both ports 0, the
-// beginning of any between two addresses.
+// A Flow is one direction of a TCP connection or, with both ports 0, any new connection between two addresses.
 type Flow = bpf.Flow
 
 // droppedFlows are the flows that a switch drops, whatever their links let pass.
@@ -20,8 +19,7 @@ type droppedFlows struct {
 	cut   map[Flow]int // port at which it is dropped
 }
 
-// CutFlow drops what port src sends of a flow. The program that does it is on a
-// port only while it has flows to drop.
+// CutFlow drops the packets of a flow that port src sends. The eBPF filter is attached only while it is needed.
 func (s *Switch) CutFlow(ctx context.Context, src int, f Flow) error {
 	if s.steer == nil {
 		return s.steerErr
@@ -55,7 +53,7 @@ func (s *Switch) CutFlow(ctx context.Context, src int, f Flow) error {
 	return nil
 }
 
-// HealFlow lets a flow pass again; one that was not cut is no error.
+// HealFlow undoes [Switch.CutFlow]. A flow that was not cut is not an error.
 func (s *Switch) HealFlow(f Flow) error {
 	c := &s.flows
 	c.mu.Lock()

@@ -19,9 +19,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// InitMain is process 1 of a sandbox ("brownout _init"): it builds the sandbox around
-// itself, serves its disk, starts the target when told to, and reaps. It ends
-// with its supervisor, and everything in the sandbox ends with it.
+// InitMain is PID 1 of a sandbox ("brownout _init"): it builds the sandbox, serves its disk, starts the target on
+// request, and reaps. It exits with its supervisor, which kills everything in the sandbox.
 func InitMain(args []string) int {
 	if len(args) > 0 && args[0] == fsyncFlag {
 		return fsyncMain(args[1:])
@@ -31,7 +30,7 @@ func InitMain(args []string) int {
 	// target would inherit that.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	if err := closeOnExec(); err != nil {
-		fmt.Fprintln(os.Stderr, "init: keep files from the target:", err)
+		fmt.Fprintln(os.Stderr, "init: set close-on-exec:", err)
 		return 1
 	}
 	in := initProcess{conn: os.NewFile(fdControl, "control")}
@@ -94,7 +93,7 @@ func (in *initProcess) run() error {
 			}
 			rep.Seq = o.Seq
 			if err := in.out.Encode(rep); err != nil {
-				return fmt.Errorf("report: %w", err)
+				return fmt.Errorf("send response: %w", err)
 			}
 			if o.Verb == verbSetup {
 				if err != nil {
@@ -109,13 +108,13 @@ func (in *initProcess) run() error {
 		case err := <-lost:
 			lost = nil
 			if err := in.out.Encode(response{Disk: fmt.Sprint(err)}); err != nil {
-				return fmt.Errorf("report: %w", err)
+				return fmt.Errorf("send response: %w", err)
 			}
 		case err := <-ended:
 			if errors.Is(err, io.EOF) {
 				return nil // the supervisor is gone
 			}
-			return fmt.Errorf("read orders: %w", err)
+			return fmt.Errorf("read requests: %w", err)
 		}
 	}
 }
@@ -130,7 +129,7 @@ func (in *initProcess) handle(o request) (response, error) {
 			in.trap = newTrap(s.Trap, nil)
 		}
 		if err := buildRoot(in.setup); err != nil {
-			return response{}, fmt.Errorf("build box: %w", err)
+			return response{}, fmt.Errorf("build sandbox: %w", err)
 		}
 		if in.setup.Disk == DiskSlowFS {
 			if err := in.disk.mount(backing, "/data", in.setup.Pass); err != nil {
@@ -143,7 +142,7 @@ func (in *initProcess) handle(o request) (response, error) {
 		return response{}, nil
 	case verbStart:
 		if in.target != 0 {
-			return response{}, errors.New("it runs already")
+			return response{}, errors.New("already running")
 		}
 		pid, notes, err := in.start(*o.Run, o.Offset, false)
 		in.target = pid
@@ -185,7 +184,7 @@ func (in *initProcess) handle(o request) (response, error) {
 		case in.setup.loop == nil:
 			return response{}, errPlain
 		case in.target != 0:
-			return response{}, errors.New("its target runs")
+			return response{}, errors.New("the target is still running")
 		}
 		return response{}, shutdown(in.setup.loop, in.setup.UID)
 	case verbSync:
@@ -203,7 +202,7 @@ func (in *initProcess) handle(o request) (response, error) {
 		return response{}, in.disk.arm(faultfs.Keep{Torn: o.Torn != nil, Names: o.Names}, false)
 	case verbLose:
 		if in.target != 0 {
-			return response{}, errors.New("its target runs")
+			return response{}, errors.New("the target is still running")
 		}
 		loss, err := in.disk.lose(o.Torn, o.Names)
 		return response{Loss: &loss}, err
@@ -217,7 +216,7 @@ func (in *initProcess) handle(o request) (response, error) {
 		}
 		return response{Stats: st}, err
 	}
-	return response{}, fmt.Errorf("unknown order %q", o.Verb)
+	return response{}, fmt.Errorf("unknown request %q", o.Verb)
 }
 
 // reap waits for every child that ended, orphans of the target included.
@@ -242,7 +241,7 @@ func (in *initProcess) reap() error {
 			e.Code = ws.ExitStatus()
 		}
 		if err := in.out.Encode(response{Exit: &e}); err != nil {
-			return fmt.Errorf("report: %w", err)
+			return fmt.Errorf("send response: %w", err)
 		}
 	}
 }
@@ -397,7 +396,7 @@ func environ(env []string) []string {
 func writeFile(name string, content []byte, uid int, slow bool) error {
 	p := filepath.Join("/", name)
 	if slow && strings.HasPrefix(p, "/data/") {
-		return fmt.Errorf("write %s: /data is the target's own; a command's files belong elsewhere, for example in /run", name)
+		return fmt.Errorf("write %s: /data is reserved for the target; put generated files in /run", name)
 	}
 	dir := filepath.Dir(p)
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {

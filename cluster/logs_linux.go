@@ -18,8 +18,7 @@ func (n *Node) lastError(t *process) string {
 	return n.log().ExitReason(t.logs, t.exit.Signal == 0 && t.exit.Code != 0)
 }
 
-// LogTail returns the last lines of what the target wrote to its standard
-// error, or to its standard output if that is empty.
+// LogTail returns the last lines of the target's stderr, or of its stdout if stderr is empty.
 func (n *Node) LogTail(lines int) string {
 	if t := tailOf(filepath.Join(n.dir, "stderr.log"), lines); t != "" {
 		return t

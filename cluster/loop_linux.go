@@ -23,7 +23,7 @@ const (
 	loopBytes = 1 << 30 // sparse
 )
 
-// ProbeLoop reports whether nodes can have file systems of their own.
+// ProbeLoop returns an error unless the host supports [Config.Loop].
 func ProbeLoop() error {
 	no := func(why, cure string) error {
 		return &unsupported.Error{What: "an ext4 on a loop device", Why: why, Cure: cure}
@@ -120,17 +120,16 @@ func shutdown(dev *dm.Loop, uid int) error {
 	return mountLoop(dev, "/", uid)
 }
 
-// ShutdownDisk takes from the node's own file system what is not on its device,
-// as a power loss does, and mounts it again. The target does not run. It matches
-// [errors.ErrUnsupported] without [Config.Loop].
+// ShutdownDisk drops what the node's ext4 has not written to its device, as a power loss does, and remounts it. The
+// target must be stopped. It returns [errors.ErrUnsupported] without [Config.Loop].
 func (n *Node) ShutdownDisk(ctx context.Context) error {
 	if !n.sandbox.c.cfg.Loop {
-		return fmt.Errorf("shut down the disk of %s: it is not its own: %w", n.name, errors.ErrUnsupported)
+		return fmt.Errorf("shut down the disk of %s: it is not on a loop device: %w", n.name, errors.ErrUnsupported)
 	}
 	n.sandbox.remounts.Add(1)
 	defer n.sandbox.remounts.Add(1)
 	return n.do(ctx, "shut down the disk", request{Verb: verbShut})
 }
 
-// OwnDisk says whether the node's disk is a file system of its own.
+// OwnDisk reports whether the node has its own file system; see [Config.Loop].
 func (n *Node) OwnDisk() bool { return n.sandbox.c.cfg.Loop }

@@ -53,11 +53,10 @@ func (c *Cluster) closeSwitch() error {
 	return err
 }
 
-// Switch is what joins the nodes and the client.
+// Switch returns the switch that connects the nodes and the client.
 func (c *Cluster) Switch() *Switch { return c.sw }
 
-// ClientNetNS is the network namespace of the load generator, on the switch as
-// [ClientName], open for the cluster's life.
+// ClientNetNS returns the load generator's network namespace, which is open for the cluster's lifetime.
 func (c *Cluster) ClientNetNS() *os.File { return c.client }
 
 // tcpSettings are the settings of a node's namespace that change how TCP meets
@@ -67,8 +66,7 @@ var tcpSettings = []string{
 	"tcp_slow_start_after_idle", "tcp_retries2", "tcp_keepalive_time", "tcp_early_retrans", "tcp_recovery",
 }
 
-// Network says what the links between nodes are, as the kernel has them: they
-// are the same at all ports. What cannot be read is absent.
+// Network returns the kernel's link and TCP settings, which are equal on all ports. Unreadable ones are omitted.
 func (c *Cluster) Network() run.Network {
 	n := run.Network{MTU: c.sw.cfg.MTU, TCP: map[string]string{}}
 	for _, p := range c.sw.Ports() {

@@ -54,8 +54,7 @@ func (e *emulator) close() {
 	}
 }
 
-// ProbeNetem says whether this host can impair links by the kernel's own
-// emulator, and whether that draws its chance by a seed.
+// ProbeNetem returns an error unless the host has netem, and reports whether netem accepts a random seed.
 func ProbeNetem(ctx context.Context) (seeded bool, err error) {
 	if err := ProbeSwitch(ctx); err != nil {
 		return false, err
@@ -68,14 +67,12 @@ func ProbeNetem(ctx context.Context) (seeded bool, err error) {
 	return qdisc.Probe(ns)
 }
 
-// Emulate puts imp on what goes from port src to port dst by netem, in place of
-// what Emulate put there before. A partition by [Switch.Impair] has
-// precedence; anything else by the wire cannot be on the same pair.
+// Emulate replaces the netem impairment from port src to port dst. A partition by [Switch.Impair] takes precedence; a
+// pair cannot use netem and the wire at once. It returns [errors.ErrUnsupported] for what netem cannot do exactly; see
+// [Emulable].
 //
-// What netem cannot do exactly is [errors.ErrUnsupported], see [Emulable].
-// While any pair of src has more than a constant delay, src sends no
-// super-packets, for netem would give all of one the same fate. What a pair
-// holds when it is healed still arrives when it is due.
+// While any pair of src has more than a constant delay, GSO is off for src, because netem treats a GSO packet as one.
+// Packets that are queued when a pair heals still arrive on schedule.
 func (s *Switch) Emulate(ctx context.Context, src, dst int, imp wire.Impairment) error {
 	err := Emulable(imp)
 	if err == nil {
@@ -87,7 +84,7 @@ func (s *Switch) Emulate(ctx context.Context, src, dst int, imp wire.Impairment)
 	return context.Cause(ctx)
 }
 
-// Emulable says what of an impairment netem cannot do as the wire does it.
+// Emulable returns an error if netem cannot apply imp as exactly as the wire does.
 func Emulable(imp wire.Impairment) error {
 	if err := imp.Validate(); err != nil {
 		return err
@@ -96,16 +93,16 @@ func Emulable(imp wire.Impairment) error {
 		is  bool
 		why string
 	}{
-		{imp.Partition, "partitions are the switch's own"},
+		{imp.Partition, "partitions are applied by the switch"},
 		{imp.Trace != "", "netem draws random delays and cannot replay recorded ones"},
-		{imp.LossEvery > 0 || imp.LossFirst > 0, "it loses by chance and does not count"},
-		{imp.Ordered && imp.Jitter > 0, "with netem, packets overtake each other when their delay varies"},
-		{imp.Corr > 0, "netem's correlated delays vary less than asked for (Jurgelionis et al., ICCCN 2011)"},
-		{imp.Duplicate > 0 && (imp.Loss > 0 || imp.GE != wire.GE{}), "netem decides on loss and duplication together: a packet that is chosen for both arrives once"},
-		{imp.Reorder > 0 && imp.RateBitsPerSec > 0, "what overtakes would pass its rate limit by"},
-		{imp.Ahead > 0, "what overtakes skips all of its delay"},
-		{imp.Reorder > 0 && imp.Jitter > 0, "with jitter packets overtake anyway"},
-		{imp.Jitter > 0 && imp.RateBitsPerSec > 0, "with a rate limit, netem's delay varies less than asked for"},
+		{imp.LossEvery > 0 || imp.LossFirst > 0, "netem drops packets at random, not by count"},
+		{imp.Ordered && imp.Jitter > 0, "netem reorders packets when their delay varies"},
+		{imp.Corr > 0, "netem's correlated delays vary less than requested (Jurgelionis et al., ICCCN 2011)"},
+		{imp.Duplicate > 0 && (imp.Loss > 0 || imp.GE != wire.GE{}), "with netem, a packet chosen for both loss and duplication arrives once"},
+		{imp.Reorder > 0 && imp.RateBitsPerSec > 0, "reordered packets would bypass netem's rate limit"},
+		{imp.Ahead > 0, "netem's reordered packets skip the whole delay"},
+		{imp.Reorder > 0 && imp.Jitter > 0, "netem's jitter already reorders packets"},
+		{imp.Jitter > 0 && imp.RateBitsPerSec > 0, "with a rate limit, netem's delay varies less than requested"},
 	} {
 		if c.is {
 			return &unsupported.Error{What: "netem", Why: c.why, Cure: "provider: wire"}
@@ -116,7 +113,7 @@ func Emulable(imp wire.Impairment) error {
 
 func (s *Switch) emulate(src, dst int, imp wire.Impairment) (err error) {
 	if src < 0 || src >= MaxPorts || dst < 0 || dst >= MaxPorts || src == dst {
-		return fmt.Errorf("not two ports of 0..%d", MaxPorts-1)
+		return fmt.Errorf("want two different ports in 0..%d", MaxPorts-1)
 	}
 	if s.steer == nil {
 		return s.steerErr
@@ -161,7 +158,7 @@ func (s *Switch) emulate(src, dst int, imp wire.Impairment) (err error) {
 	return s.steer.Set(src, dst, s.emu.rule(pair))
 }
 
-// Emulated returns what [Switch.Emulate] has in force from port src to port dst.
+// Emulated returns the active netem impairment from port src to port dst.
 func (s *Switch) Emulated(src, dst int) wire.Impairment {
 	s.mu.Lock()
 	defer s.mu.Unlock()

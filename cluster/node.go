@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// ClientName is the name of the load generator's own place on the switch.
+// ClientName is the name of the load generator's switch port.
 const ClientName = "client"
 
 // A Node is a program in a sandbox: namespaces, a cgroup, a disk and an address. Its accessors return
@@ -42,7 +42,7 @@ func (n *Node) Members(name string) []*Node {
 	return slices.DeleteFunc(slices.Clone(n.all), func(o *Node) bool { return o.group.Name != name })
 }
 
-// Name is n1, n2, ... It is also the node's host name, known to all nodes and to the client.
+// Name returns the node's host name, such as n1, which all nodes and the client can resolve.
 func (n *Node) Name() string { return n.name }
 
 // Index is the node's switch port: 0 for n1. The client follows the numbered nodes, then those with a hostname.
@@ -72,7 +72,6 @@ func (n *Node) IP6() netip.Addr { return IP6(n.index) }
 // Addr returns the node's IPv4 address with a port.
 func (n *Node) Addr(port int) string { return netip.AddrPortFrom(n.IP4(), uint16(port)).String() }
 
-// Dir is the node's directory on the host: its logs and, below data, the
-// backing of its disk. Whoever writes to data from the host goes round the
-// node's filesystem; see [Node.Data].
+// Dir returns the node's directory on the host, with its logs and, in data, its disk's backing files. Writes there
+// bypass the node's file system; see [Node.Data].
 func (n *Node) Dir() string { return n.dir }

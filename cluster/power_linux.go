@@ -46,7 +46,7 @@ func (n *Node) PowerOn() error {
 	}
 	err := n.dropOrphans() // first: the kernel sends RST for each
 	if errors.Is(err, errors.ErrUnsupported) {
-		b.c.note("power", "closed sockets of a node outlive its power loss: "+err.Error())
+		b.c.note("power", "a node's closing sockets survive its power loss: "+err.Error())
 		err = nil
 	}
 	if err == nil {

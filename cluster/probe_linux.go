@@ -27,9 +27,8 @@ var capabilities = []struct {
 	{unix.CAP_SETGID, "SETGID"},
 }
 
-// Probe says whether this host can hold a cluster at all: it makes and removes
-// a cgroup and looks at our privileges. The error is [errors.ErrUnsupported] if
-// it cannot; what single faults need beyond that is their providers' to say.
+// Probe checks privileges and cgroups, and returns [errors.ErrUnsupported] if this host cannot run a cluster. Fault
+// providers probe their own requirements.
 func Probe(ctx context.Context) error {
 	if err := privileged(); err != nil {
 		return err

@@ -56,14 +56,14 @@ func (n *Node) targetEnded(e exit, cause string) {
 	close(t.done)
 }
 
-// Running says whether the target runs. It may have hung, or be frozen.
+// Running reports whether the target's process exists. It may be hung or frozen.
 func (n *Node) Running() bool {
 	n.sandbox.mu.Lock()
 	defer n.sandbox.mu.Unlock()
 	return n.sandbox.target != nil
 }
 
-// Lives is how often the target was started so far.
+// Lives returns how many times the target has been started.
 func (n *Node) Lives() int {
 	b := &n.sandbox
 	b.mu.Lock()
@@ -74,8 +74,8 @@ func (n *Node) Lives() int {
 // startGrace is how long a start is waited for after its context has ended.
 const startGrace = 5 * time.Second
 
-// Start runs the target and returns when its program was executed; see
-// [Node.WaitReady]. It is an error if it runs already. A node without power is powered on.
+// Start powers the node on and executes the target, without waiting for readiness (see [Node.WaitReady]). It fails if
+// the target is already running.
 func (n *Node) Start(ctx context.Context) error {
 	b := &n.sandbox
 	cmd := n.Target().Command(n)
@@ -85,7 +85,7 @@ func (n *Node) Start(ctx context.Context) error {
 	b.mu.Lock()
 	if b.target != nil {
 		b.mu.Unlock()
-		return fmt.Errorf("start %s: it runs already", n.name)
+		return fmt.Errorf("start %s: already running", n.name)
 	}
 	b.target = t
 	b.starts++
@@ -115,16 +115,15 @@ func (n *Node) Start(ctx context.Context) error {
 	return nil
 }
 
-// ShiftClocks has the target's next start see monotonic and boot time off by so
-// much, by a time namespace. What runs already cannot be shifted; 0 is no shift.
+// ShiftClocks offsets the monotonic and boot clocks from the target's next start on, using a time namespace.
 func (n *Node) ShiftClocks(offset time.Duration) {
 	n.sandbox.mu.Lock()
 	defer n.sandbox.mu.Unlock()
 	n.sandbox.offset = offset
 }
 
-// Kill sends the target a signal that ends it, waits until its last process is gone, and
-// reports that end as expected. SIGKILL goes to all processes of the target at once.
+// Kill sends a fatal signal, waits until the target's last process is gone, and records the exit as expected. SIGKILL
+// goes to all of its processes at once.
 func (n *Node) Kill(ctx context.Context, sig syscall.Signal) error {
 	t, err := n.end(ctx, sig)
 	if err != nil {
@@ -134,12 +133,12 @@ func (n *Node) Kill(ctx context.Context, sig syscall.Signal) error {
 	case <-t.done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("kill %s: it goes on after %s: %w", n.name, signalName(sig), context.Cause(ctx))
+		return fmt.Errorf("kill %s: still running after %s: %w", n.name, signalName(sig), context.Cause(ctx))
 	}
 }
 
-// ExpectEnd marks the end of the program that runs now as expected, whoever
-// brings it about, and returns a channel that is closed by that end.
+// ExpectEnd marks the running process's exit as expected, whatever its cause, and returns a channel that the exit
+// closes.
 func (n *Node) ExpectEnd() (<-chan struct{}, error) {
 	b := &n.sandbox
 	b.mu.Lock()
@@ -179,8 +178,7 @@ const stopGrace = 5 * time.Second
 // Stop is [Node.Terminate] with a grace period of 5 s.
 func (n *Node) Stop(ctx context.Context) error { return n.Terminate(ctx, stopGrace) }
 
-// Terminate ends the target with SIGTERM, and with SIGKILL if it takes longer than grace
-// or ctx ends. It is no error if the target does not run.
+// Terminate sends SIGTERM, then SIGKILL after grace or when ctx ends. A stopped target is not an error.
 func (n *Node) Terminate(ctx context.Context, grace time.Duration) error {
 	term, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()

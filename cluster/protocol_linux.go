@@ -17,7 +17,7 @@ import (
 // JSON objects, one after the other. Orders are answered in order, each by a
 // report of the same number; reports of number 0 are news.
 
-// An order asks init for one thing.
+// A request is a command from the supervisor to init.
 type request struct {
 	Seq    int            `json:"seq"`
 	Verb   verb           `json:"verb"`
@@ -50,7 +50,7 @@ const (
 	verbLose    verb = "lose"    // lose it, and mount the disk again
 )
 
-// A setup says how a sandbox is to be.
+// A sandboxSpec describes the sandbox that init builds.
 type sandboxSpec struct {
 	Name  string        `json:"name"`            // host name
 	Dir   string        `json:"dir"`             // of the node on the host, hidden below the sandbox's root while it is built
@@ -80,7 +80,7 @@ const (
 	fdJoin   // first of the tasks files of the target's v1 cgroups
 )
 
-// A report answers an order, or tells of something that happened.
+// A response answers a request, or notifies the supervisor of an event.
 type response struct {
 	Seq   int                        `json:"seq,omitempty"`
 	Error string                     `json:"error,omitempty"`

@@ -56,7 +56,7 @@ const (
 	RoleCandidate = "candidate"
 )
 
-// A NotReadyError means that the target exited or did not become ready in time. The testbed did its part.
+// A NotReadyError means that the target, not the testbed, failed: it exited or did not become ready in time.
 type NotReadyError struct {
 	Node string // "" if every node is ready but they agree on no leader
 	Err  error

@@ -13,8 +13,8 @@ import (
 	"brownout/internal/sys/beat"
 )
 
-// WaitReady waits until all nodes are ready and agree on a leader. It fails at
-// once if a node's target has ended, and names who is not ready otherwise.
+// WaitReady waits until all nodes are ready and the serving ones agree on a leader. It fails at once if a target has
+// exited; the error names the node.
 func (c *Cluster) WaitReady(ctx context.Context) error {
 	tick := time.NewTicker(readyPoll)
 	defer tick.Stop()
@@ -84,7 +84,7 @@ func (c *Cluster) explainNotReady(ctx context.Context, st []Status) error {
 			views = append(views, view)
 		}
 	}
-	err := fmt.Errorf("the nodes agree on no leader: %w: %s", context.Cause(ctx), strings.Join(views, ", "))
+	err := fmt.Errorf("the nodes do not agree on a leader: %w: %s", context.Cause(ctx), strings.Join(views, ", "))
 	return &NotReadyError{Err: err}
 }
 
@@ -95,10 +95,8 @@ const (
 	watchAfter = watchPoll / 4
 )
 
-// Watch asks every node for its role ten times a second until ctx
-// ends, and emits an event for every change of leader or term. Nodes are asked
-// independently: one that hangs does not hide what the others say. Watch also
-// ends with the cluster.
+// Watch polls each serving node's role ten times a second, independently so that a hung node hides no other, and emits
+// an event for each change of leader or term. It returns when ctx ends or the cluster goes down.
 func (c *Cluster) Watch(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -176,8 +174,7 @@ func (c *Cluster) recordLeaders(st []Status) {
 	}
 }
 
-// Leaders are each shard's leader as last seen by [Cluster.WaitReady] or
-// [Cluster.Watch], "" for none. A target without shards has one.
+// Leaders returns each shard's leader ("" for none) as last seen by [Cluster.WaitReady] or [Cluster.Watch].
 func (c *Cluster) Leaders() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -191,8 +188,7 @@ func (c *Cluster) Leaders() []string {
 // readyPoll is the time between two questions to a target that is not ready.
 const readyPoll = 3 * time.Millisecond
 
-// WaitReady waits until the target says that it is ready. It fails at once, with
-// the end of the target's log, if the target ends.
+// WaitReady waits until the target reports ready. If the target exits, it fails at once with the tail of its log.
 func (n *Node) WaitReady(ctx context.Context) error {
 	tick := time.NewTicker(readyPoll)
 	defer tick.Stop()
@@ -232,11 +228,11 @@ func (n *Node) exitError() error {
 	if why := n.lastError(n.sandbox.last); why != "" {
 		cause += ": " + why
 	}
-	return fmt.Errorf("%s ended before it was ready: %s%s", n.name, cause, n.quoteLog())
+	return fmt.Errorf("%s exited before it was ready: %s%s", n.name, cause, n.quoteLog())
 }
 
 func (n *Node) notReadyCause(ctx context.Context, st Status) error {
-	why := "it says that it is not"
+	why := "it reports not ready"
 	if st.Err != nil {
 		why = st.Err.Error()
 	}
@@ -250,7 +246,7 @@ func (n *Node) notReadyCause(ctx context.Context, st Status) error {
 func (n *Node) quoteLog() string {
 	tail := n.LogTail(20)
 	if tail == "" {
-		return "; it wrote nothing"
+		return "; its log is empty"
 	}
 	return "; the end of its log:\n" + tail
 }
@@ -258,7 +254,7 @@ func (n *Node) quoteLog() string {
 // statusWithin bounds the question to one node.
 const statusWithin = 500 * time.Millisecond
 
-var errNoAnswer = errors.New("it does not answer")
+var errNoAnswer = errors.New("no response")
 
 // status asks the target. It returns in time even if the target's side does not.
 func (n *Node) status(ctx context.Context) Status {

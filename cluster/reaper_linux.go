@@ -58,8 +58,7 @@ func (r *reaper) end(ctx context.Context) error {
 	}
 }
 
-// ReaperMain is "brownout _reaper NAME": it waits for the end of its
-// supervisor and removes the cgroups called NAME, with all that is in them.
+// ReaperMain is "brownout _reaper NAME": when its supervisor exits, it kills and removes the cgroups called NAME.
 func ReaperMain(args []string) int {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	if len(args) != 1 {

@@ -109,7 +109,7 @@ func showPrograms(r string, s *sandboxSpec) error {
 	}
 	for _, p := range s.Show {
 		if err := mount.Show(r, p); err != nil {
-			return fmt.Errorf("show %s: %w", p, err)
+			return fmt.Errorf("mount %s: %w", p, err)
 		}
 	}
 	return nil
@@ -152,7 +152,7 @@ func attachSelf(at string) error {
 		return err
 	}
 	if err := unix.MoveMount(fdExe, "", unix.AT_FDCWD, at, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
-		return fmt.Errorf("show this binary: %w", err)
+		return fmt.Errorf("mount this binary: %w", err)
 	}
 	return unix.Close(fdExe)
 }

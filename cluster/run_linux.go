@@ -11,8 +11,8 @@ import (
 	"brownout/internal/sys/enter"
 )
 
-// Run runs a short command in the node's sandbox, as the target's user and outside its cgroup, and
-// returns what it writes to its standard output. Its error has the end of its standard error.
+// Run runs a short command in the node's sandbox, as the target's user but outside its cgroup, and returns its stdout.
+// An error includes the last line of stderr.
 func (n *Node) Run(ctx context.Context, argv ...string) ([]byte, error) {
 	var out []byte
 	err := enter.Do(enter.Of(n.InitPid()), func() error {

@@ -20,11 +20,10 @@ import (
 	"brownout/internal/undo"
 )
 
-// ErrNotRunning says that a node's target does not run.
-var ErrNotRunning = errors.New("does not run")
+// ErrNotRunning means that a node's target is not running.
+var ErrNotRunning = errors.New("not running")
 
-// A sandbox is the supervisor's side of a node: its init process and what is known
-// of the target in it.
+// A sandbox is the supervisor's view of a node: its init process and the state of its target.
 type sandbox struct {
 	block *block // below the data; nil if they are in the host's file system
 	c     *Cluster
@@ -229,7 +228,7 @@ func (b *sandbox) await(ctx context.Context, what verb, reply <-chan response) (
 			}
 		default:
 		}
-		return response{}, fmt.Errorf("%s: the box ended: %s", what, exitText(b.ended))
+		return response{}, fmt.Errorf("%s: the sandbox exited: %s", what, exitText(b.ended))
 	case <-ctx.Done():
 		return response{}, fmt.Errorf("%s: %w", what, context.Cause(ctx))
 	}
@@ -256,7 +255,7 @@ func (n *Node) listen() {
 			// It waits for processes, which may wait for an order to init.
 			b.c.background.Go(func() { n.targetEnded(*r.Exit, r.Exit.String()) })
 		case r.Disk != "":
-			text := fmt.Sprintf("%s: its disk's server ended: %s", n.name, r.Disk)
+			text := fmt.Sprintf("%s: its slowfs server exited: %s", n.name, r.Disk)
 			n.emit(run.Event{Type: run.TestbedFailed, Text: text})
 			b.c.failed(errors.New(text)) // nobody needs to wait for it any more
 		default:
@@ -277,13 +276,13 @@ func (n *Node) sandboxEnded() {
 		n.targetEnded(exit{Signal: syscall.SIGKILL}, "the cluster went down")
 		return
 	}
-	text := fmt.Sprintf("%s: its init ended: %s", n.name, exitText(b.ended))
+	text := fmt.Sprintf("%s: its init process exited: %s", n.name, exitText(b.ended))
 	if tail := tailOf(filepath.Join(n.dir, "box.log"), 20); tail != "" {
 		text += "\n" + tail
 	}
 	n.emit(run.Event{Type: run.TestbedFailed, Text: text})
 	b.c.failed(errors.New(text))
-	n.targetEnded(exit{Signal: syscall.SIGKILL}, "its box ended")
+	n.targetEnded(exit{Signal: syscall.SIGKILL}, "its sandbox exited")
 }
 
 func (n *Node) emit(e run.Event) {
@@ -291,26 +290,25 @@ func (n *Node) emit(e run.Event) {
 	n.sandbox.c.emit(e)
 }
 
-// NetNS is the node's network namespace, open for the cluster's life.
+// NetNS returns the node's network namespace, which is open for the cluster's lifetime.
 func (n *Node) NetNS() *os.File { return n.sandbox.netns }
 
-// InitPid is the host's pid of the sandbox's process 1. Its namespaces are the node's.
+// InitPid returns the host PID of the sandbox's init process, whose namespaces are the node's.
 func (n *Node) InitPid() int { return n.sandbox.init.Process.Pid }
 
-// Root is the sandbox's root directory as the host sees it.
+// Root returns the host path of the sandbox's root directory.
 func (n *Node) Root() string { return fmt.Sprintf("/proc/%d/root", n.InitPid()) }
 
-// Data is the node's disk as the host sees it, through the node's filesystem:
-// what is done there takes as long as it takes the target.
+// Data returns the host path of the node's disk, through the node's file system: disk faults apply to it.
 func (n *Node) Data() string { return n.Root() + "/data" }
 
-// Admin is the target's admin socket as the host sees it.
+// Admin returns the host path of the target's admin socket.
 func (n *Node) Admin() string { return n.Root() + "/run/admin.sock" }
 
-// Group is the cgroup of the target, and of nothing else.
+// Group returns the cgroup that holds the target's processes and no others.
 func (n *Node) Group() *cgroup.Group { return n.sandbox.group }
 
-// Pids returns the host's pids of the target's processes; none if it does not run.
+// Pids returns the host PIDs of the target's processes.
 func (n *Node) Pids() ([]int, error) { return n.sandbox.group.Pids() }
 
 // A parentThread is an OS thread that lives as long as the cluster. All sandboxes

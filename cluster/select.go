@@ -9,7 +9,7 @@ import (
 	"brownout/internal/selector"
 )
 
-// SelectorWords are the words of a selector, for error messages and documentation.
+// SelectorWords lists the terms of a selector, for error messages and documentation.
 const SelectorWords = "n1 (or n1,n2), all, leader, follower, one follower, followers, all but leader (each with of shard 1), minority, majority, client, cache"
 
 // Select resolves a selector against the nodes' current statuses. It returns distinct names in the statuses' order.
@@ -52,7 +52,7 @@ func SelectParsed(s selector.Selector, st []Status, rng *rand.Rand) ([]string, e
 	return slices.Compact(names), nil
 }
 
-// SplitShard takes "of shard N" from the end of a selector's word; without it, it is shard 0.
+// SplitShard splits the suffix "of shard N" from a selector term; the default is shard 0.
 func SplitShard(word string) (role string, shard int, given bool) {
 	if w := selector.Parse(word).Words[0]; w.Of != "" && w.Shard >= 0 {
 		return w.Name, w.Shard, true
@@ -62,7 +62,7 @@ func SplitShard(word string) (role string, shard int, given bool) {
 
 func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) {
 	if w.Of != "" && w.Shard >= 0 && w.Kind != selector.Role {
-		return nil, fmt.Errorf("%s has no shard; a role has, as in leader of shard 1", w.Name)
+		return nil, fmt.Errorf("%s cannot take a shard; only roles can, as in leader of shard 1", w.Name)
 	}
 	if named := nodesOf(st, func(s Status) bool { return w.Text != "" && (s.Node == w.Text || s.Group == w.Text) }); named != nil {
 		return named, nil
@@ -86,7 +86,7 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 		return everyone, nil
 	case selector.Leader, selector.AllButLeader:
 		if leader == "" {
-			return nil, fmt.Errorf("no node leads: %s", seen(st))
+			return nil, fmt.Errorf("no leader: %s", seen(st))
 		}
 		if name == selector.Leader {
 			return []string{leader}, nil
@@ -94,7 +94,7 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 		return others, nil
 	case selector.Follower, selector.OneFollower, selector.Followers:
 		if len(followers) == 0 {
-			return nil, fmt.Errorf("no node follows: %s", seen(st))
+			return nil, fmt.Errorf("no follower: %s", seen(st))
 		}
 		if name == selector.Followers {
 			return followers, nil
@@ -107,7 +107,7 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 	case selector.Client, selector.Cache:
 		return []string{name}, nil
 	}
-	return nil, fmt.Errorf("%q is neither a node (%s) nor a word of: %s", w.Text, strings.Join(everyone, " "), SelectorWords)
+	return nil, fmt.Errorf("%q is not a node (%s), a group or one of: %s", w.Text, strings.Join(everyone, " "), SelectorWords)
 }
 
 func nodesOf(st []Status, keep func(Status) bool) (names []string) {
@@ -142,7 +142,7 @@ func seen(st []Status) string {
 	for i, s := range st {
 		switch {
 		case s.Err != nil:
-			words[i] = fmt.Sprintf("%s could not be asked (%v)", s.Node, s.Err)
+			words[i] = fmt.Sprintf("%s did not respond (%v)", s.Node, s.Err)
 		case s.Role == "":
 			words[i] = s.Node + " has no role"
 		default:

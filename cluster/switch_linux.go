@@ -23,38 +23,32 @@ import (
 // MaxPorts is the number of ports of a [Switch]: 0..62.
 const MaxPorts = bpf.MaxPorts
 
-// A SwitchConfig says how to make a switch. The zero value of an optional field
-// means the default written beside it.
+// A SwitchConfig describes a switch. The zero value of an optional field selects its default.
 type SwitchConfig struct {
 	Run  string // owner that helper processes carry in their environment; optional
 	Exe  string // this binary, to be started as "_wire"; default /proc/self/exe
-	Seed uint64 // of what is random in impairments
-	MTU  int    // of all links; default 1500
-	// Congestion is TCP's congestion control between tenants; default cubic, or
-	// reno where the kernel lacks it.
+	Seed uint64 // random seed of impairments
+	MTU  int    // MTU of all links; default 1500
+	// Congestion is the TCP congestion control; default cubic, or reno if the kernel lacks it.
 	Congestion string
 }
 
-// A Port is one place on a switch, as its tenant sees it.
+// A Port is a switch port as seen from the network namespace that is plugged into it.
 type Port struct {
 	Index      int
-	Name       string // of the tenant
+	Name       string // name of the node
 	MAC        net.HardwareAddr
 	IP4, IP6   netip.Addr
-	Congestion string // TCP congestion control in force between tenants
+	Congestion string // active TCP congestion control
 }
 
-// A Switch joins network namespaces: a bridge in a namespace of its own, a veth
-// pair to each tenant, and a program on each port that can send the frames of
-// any directed pair nowhere or through a wire. Nothing of it shows on the host,
-// and all of it dies with the process that holds it.
+// A Switch connects network namespaces: a bridge in its own namespace, a veth pair per port, and an eBPF program on
+// each port that can drop the frames of a directed pair or send them through the wire, the userspace link emulator. It
+// is invisible on the host and dies with its process.
 //
-// Frames to groups (broadcast, multicast: ARP, neighbour discovery) go nowhere:
-// all tenants know each other by permanent neighbours. So a partition is
-// complete, and no fault on a pair is ever felt as a fault of name resolution.
-//
-// Without eBPF the switch is a plain bridge: it carries everything, and
-// [Switch.Impair] says what is missing.
+// Broadcast and multicast frames are dropped; ports have permanent neighbour entries for each other. A partition is
+// therefore complete, and no fault shows up as an ARP failure. Without eBPF the switch is a plain bridge, and
+// [Switch.Impair] returns what is missing.
 type Switch struct {
 	cfg  SwitchConfig
 	ns   *os.File
@@ -140,9 +134,8 @@ func NewSwitch(ctx context.Context, cfg SwitchConfig) (s *Switch, err error) {
 	return s, nil
 }
 
-// Plug joins a namespace to the switch as port index. When it returns, the
-// tenant has loopback and an eth0 that is up with both addresses, and can talk
-// to every port that was plugged before. The namespace must have no eth0 yet.
+// Plug connects a namespace, which must have no eth0 yet, to port index. On return, its loopback and eth0 are up with
+// both addresses, and it can reach every earlier port.
 func (s *Switch) Plug(ctx context.Context, index int, name string, tenant *os.File) (Port, error) {
 	p, err := s.plug(ctx, index, name, tenant)
 	if err != nil {
@@ -180,7 +173,7 @@ func (s *Switch) take(p *port) error {
 	return nil
 }
 
-// Unplug takes a port away, and what was asked for on its links.
+// Unplug removes a port and the impairments of its links.
 func (s *Switch) Unplug(ctx context.Context, index int) error {
 	s.mu.Lock()
 	p := s.ports[index]
@@ -310,20 +303,15 @@ func (s *Switch) addNeighbour(p, q *port) error {
 	return p.conn.Neighbour(p.eth0, q.IP6, q.MAC)
 }
 
-// Impair puts imp on what goes from port src to port dst, in place of what was
-// there; the zero Impairment makes the pair healthy again. Several faults on one
-// pair are the caller's to merge, see [wire.Compose].
+// Impair replaces the impairment from port src to port dst; the zero Impairment heals. The caller merges several faults
+// on one pair with [wire.Compose].
 //
-// A partition acts at once, also on frames that the wire holds, and needs no
-// wire. Anything else takes the pair through the wire, which is started now
-// unless [Switch.Prepare] did. When it returns without error, every frame sent
-// from then on meets the new impairment. Healing works without a living wire; a
-// frame sent while it is under way, for some 0.1 ms, may still go through the
-// wire and be overtaken by one that goes past it.
+// A partition acts at once, also on frames queued in the wire, and needs no wire. Anything else routes the pair through
+// the wire, which is started if [Switch.Prepare] has not done so, and applies to every frame sent after Impair returns.
+// Healing works without the wire; for about 0.1 ms a frame may still take the wire and be overtaken.
 //
-// The error is [errors.ErrUnsupported] where the host cannot do it and
-// [wire.ErrDead] when the wire has ended: pairs that were impaired through it
-// then carry nothing until they are healed.
+// The error is [errors.ErrUnsupported] if the host cannot do it, and [wire.ErrDead] if the wire has exited: pairs
+// routed through it then carry nothing until they are healed.
 func (s *Switch) Impair(ctx context.Context, src, dst int, imp wire.Impairment) error {
 	if err := s.impair(ctx, src, dst, imp); err != nil {
 		return fmt.Errorf("impair %d to %d: %w", src, dst, err)
@@ -333,7 +321,7 @@ func (s *Switch) Impair(ctx context.Context, src, dst int, imp wire.Impairment) 
 
 func (s *Switch) impair(ctx context.Context, src, dst int, imp wire.Impairment) error {
 	if src < 0 || src >= MaxPorts || dst < 0 || dst >= MaxPorts || src == dst {
-		return fmt.Errorf("not two ports of 0..%d", MaxPorts-1)
+		return fmt.Errorf("want two different ports in 0..%d", MaxPorts-1)
 	}
 	if err := imp.Validate(); err != nil {
 		return err
@@ -396,16 +384,15 @@ func (s *Switch) rewire(ctx context.Context, pair [2]int, imp wire.Impairment) {
 	}
 }
 
-// Impairment returns what is in force from port src to port dst.
+// Impairment returns the active impairment from port src to port dst.
 func (s *Switch) Impairment(src, dst int) wire.Impairment {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.active[[2]int{src, dst}]
 }
 
-// Prepare starts the wire, so that the first Impair is as fast as the others.
-// It may be called often; a wire that has ended is not started again, because
-// what it held is lost and the run with it.
+// Prepare starts the wire, so that the first Impair is as fast as later ones. It is idempotent. A wire that has exited
+// is not restarted: its queued frames are lost, which invalidates the run.
 func (s *Switch) Prepare(ctx context.Context) error {
 	if s.steer == nil {
 		return s.steerErr
@@ -477,11 +464,10 @@ func (s *Switch) monitorWire(w *wire.Client) {
 	}
 }
 
-// WireDone is closed when the wire has ended before the switch was closed: from
-// then on, pairs that are impaired through it carry nothing.
+// WireDone is closed if the wire exits before the switch is closed. Pairs routed through it then carry nothing.
 func (s *Switch) WireDone() <-chan struct{} { return s.dead }
 
-// WireErr returns why the wire has ended, or nil.
+// WireErr returns why the wire exited, or nil.
 func (s *Switch) WireErr() error {
 	select {
 	case <-s.dead:
@@ -491,8 +477,7 @@ func (s *Switch) WireErr() error {
 	}
 }
 
-// WireStats returns the wire's account of itself since it was last asked with
-// reset; ok is false if no wire was ever needed.
+// WireStats returns the wire's statistics since the last reset; ok is false if it was never started.
 func (s *Switch) WireStats(ctx context.Context, reset bool) (st wire.Stats, ok bool, err error) {
 	s.mu.Lock()
 	w := s.wire
@@ -507,7 +492,7 @@ func (s *Switch) WireStats(ctx context.Context, reset bool) (st wire.Stats, ok b
 	return st, true, err
 }
 
-// Counters returns what the switch counted from port src to port dst since it was made.
+// Counters returns the cumulative frame counters from port src to port dst.
 func (s *Switch) Counters(src, dst int) (bpf.Counters, error) {
 	if src < 0 || src >= MaxPorts || dst < 0 || dst >= MaxPorts {
 		return bpf.Counters{}, fmt.Errorf("counters of %d to %d: not ports of 0..%d", src, dst, MaxPorts-1)
@@ -530,11 +515,10 @@ func (s *Switch) Ports() []Port {
 	return all
 }
 
-// NetNS is the switch's own namespace, where one can listen on its ports.
+// NetNS returns the switch's own namespace, where its ports can be captured.
 func (s *Switch) NetNS() *os.File { return s.ns }
 
-// Close ends the wire and lets the switch go; the system takes its devices away
-// when the tenants are gone too. Closing twice is no error.
+// Close stops the wire and releases the switch, whose devices go with the last namespace. It is idempotent.
 func (s *Switch) Close() error { return s.close() }
 
 func (s *Switch) closeAll() error {
@@ -568,8 +552,7 @@ func (s *Switch) closeAll() error {
 	return errors.Join(errs...)
 }
 
-// ProbeSwitch says whether this host can cut links: net.partition needs no more.
-// The error is [errors.ErrUnsupported] if it cannot.
+// ProbeSwitch returns [errors.ErrUnsupported] if this host cannot cut links, which is all that net.partition needs.
 func ProbeSwitch(ctx context.Context) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
@@ -577,9 +560,7 @@ func ProbeSwitch(ctx context.Context) error {
 	return bpf.Probe()
 }
 
-// ProbeWire says whether this host can hold frames back, which net.delay,
-// net.rate and all other impairments need. The error is
-// [errors.ErrUnsupported] if it cannot.
+// ProbeWire returns [errors.ErrUnsupported] if this host cannot run the wire, which all other impairments need.
 func ProbeWire(ctx context.Context) error {
 	if err := ProbeSwitch(ctx); err != nil {
 		return err
@@ -587,8 +568,7 @@ func ProbeWire(ctx context.Context) error {
 	return link.ProbeTap()
 }
 
-// WirePID is the host's pid of the wire, 0 while none was needed: who accounts
-// for the testbed's own CPU time asks for it.
+// WirePID returns the wire's host PID, for CPU accounting, or 0 if it was never started.
 func (s *Switch) WirePID() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,10 +10,8 @@ import (
 	"brownout/internal/wire"
 )
 
-// Intact looks whether all is still in its place that takes frames from port src
-// to port dst, and does to them what was asked for. Nothing of ours takes any of
-// it away, so that the error, which is a [*TamperedError], says what somebody
-// else on this host did. While the switch itself is being changed, it may be wrong.
+// Intact verifies the links, routes and eBPF programs from port src to port dst. A [*TamperedError] means that another
+// process on this host changed them. The result may be wrong while the switch itself is being changed.
 func (s *Switch) Intact(ctx context.Context, src, dst int) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
@@ -45,7 +43,7 @@ func (s *Switch) Intact(ctx context.Context, src, dst int) error {
 		return err
 	}
 	if !direct {
-		return bad("%s has another way to %s than the switch", from.Name, to.Name)
+		return bad("the route from %s to %s bypasses the switch", from.Name, to.Name)
 	}
 	want := []string{"bo_pair"}
 	s.flows.mu.Lock()
@@ -62,7 +60,7 @@ func (s *Switch) Intact(ctx context.Context, src, dst int) error {
 	if netemAt != 0 {
 		kind, err := s.conn.Queue(netemAt)
 		if err == nil && kind != "netem" {
-			err = bad("netem is gone from the link of %s to %s", from.Name, to.Name)
+			err = bad("netem was removed from the link %s to %s", from.Name, to.Name)
 		}
 		return err
 	}
@@ -78,15 +76,15 @@ func (s *Switch) steered(index int, where string, want []string) error {
 	if got == nil {
 		got = []string{"none"}
 	}
-	return &TamperedError{fmt.Sprintf("the programs at %s are %s, not %s", where, strings.Join(got, ", "), strings.Join(want, ", "))}
+	return &TamperedError{fmt.Sprintf("the eBPF programs on %s are %s, not %s", where, strings.Join(got, ", "), strings.Join(want, ", "))}
 }
 
-// A TamperedError says what somebody else changed in a switch.
+// A TamperedError describes an outside change to a switch.
 type TamperedError struct{ what string }
 
 func (e *TamperedError) Error() string { return e.what }
 
-// Tampered returns the words of a [TamperedError], "" for any other error and none.
+// Tampered returns the message of a [TamperedError], or "" for any other error.
 func Tampered(err error) string {
 	if t, ok := errors.AsType[*TamperedError](err); ok {
 		return t.what

@@ -77,7 +77,7 @@ func TestIntactSeesWhatOthersChange(t *testing.T) {
 		}, "the link of n2 is down"},
 		{"another way", wire.Impairment{Delay: time.Millisecond}, func(_ *rig, _, tenant *netlink.Handle) error {
 			return tenant.RouteAdd(&netlink.Route{Dst: netlink.NewIPNet(IP4(1).AsSlice()), Gw: IP4(2).AsSlice()})
-		}, "n1 has another way to n2"},
+		}, "from n1 to n2 bypasses"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r := newRig(t, 3)

@@ -10,34 +10,33 @@ import (
 type Command struct {
 	Argv []string // Argv[0] is a path inside the sandbox; "/bin/brownout" is this binary
 	Env  []string
-	// Files are written, relative to the sandbox's root, before the program starts, owned by the node's user.
+	// Files are written before each start, owned by the node's user. Keys are paths relative to the sandbox's root.
 	Files map[string][]byte
 }
 
-// A Status is what a node says of itself at one instant.
+// A Status is the state that a node reports at one instant.
 type Status struct {
 	Node    string
-	Ready   bool   // serves, or knows who does
-	Role    string // leader, follower, candidate; "" where the target has no such notion
-	Leader  string // node it believes to lead; "" for none
+	Ready   bool   // the node serves requests, or knows which node does
+	Role    string // leader, follower or candidate; "" if the target has no roles
+	Leader  string // the node it regards as leader; "" for none
 	Term    uint64
 	Applied uint64
-	// Shards are what it says of each Raft group, where the target has several;
-	// what is above is then shard 0's, but Ready, which is all of theirs.
+	// Shards has one entry per Raft group, if there are several. Ready then covers all; the rest is shard 0's.
 	Shards []ShardStatus
-	Err    error // could not be asked
+	Err    error // why the query failed
 
 	Group     string // name of its [Group]; set by the cluster
 	Auxiliary bool   // its group does not serve; see [Cluster.AllStatuses]
 }
 
-// A ShardStatus is what a node says of one Raft group; see [Status].
+// A ShardStatus is a node's state in one Raft group; see [Status].
 type ShardStatus struct {
 	Role, Leader  string
 	Term, Applied uint64
 }
 
-// Shard returns the status of one shard, as that of a node which has no other.
+// Shard returns the status of shard i, as if it were the node's only one.
 func (s Status) Shard(i int) Status {
 	if i < len(s.Shards) {
 		one := s.Shards[i]
@@ -49,7 +48,7 @@ func (s Status) Shard(i int) Status {
 	return s
 }
 
-// Shard returns what all nodes say of one shard.
+// Shard returns every node's status of shard i.
 func Shard(st []Status, i int) []Status {
 	out := make([]Status, len(st))
 	for n, s := range st {
@@ -58,7 +57,7 @@ func Shard(st []Status, i int) []Status {
 	return out
 }
 
-// Shards is how many shards there are, as far as the nodes say: at least one.
+// Shards returns the largest number of shards that a node reports, at least 1.
 func Shards(st []Status) int {
 	n := 1
 	for _, s := range st {
@@ -67,126 +66,119 @@ func Shards(st []Status) int {
 	return n
 }
 
-// A Target is what a cluster needs to know of the program on its nodes. The
-// client half belongs to package workload, its consumer.
+// A Target starts and queries the program on a node. Its client side is a workload.Dialer.
 type Target interface {
-	// Command returns what to run on n. It is asked again for every start.
+	// Command returns the command for n. It is called before every start.
 	Command(n *Node) Command
-	// Status asks n for its state. [errors.ErrUnsupported] means that the
-	// target has no such notion; n then counts as ready while it lives.
+	// Status queries n. With [errors.ErrUnsupported], n counts as ready while it runs.
 	Status(ctx context.Context, n *Node) (Status, error)
 }
 
 // What follows are abilities that a target may have beside [Target]'s. A fault or a field
 // of a scenario that needs one is refused for a target without it, and says what is missing.
 
-// A Server has clients.
+// A Server is a target that accepts client connections.
 type Server interface {
-	// ClientPort is where its nodes listen for them, by TCP.
+	// ClientPort returns the TCP port for clients.
 	ClientPort() int
 }
 
-// A Speaker says which protocol its clients speak, where that is not named like the target or
-// can be had in several ways.
+// A Speaker is a Server whose client protocol has options, or is not named after the target.
 type Speaker interface {
 	Server
-	// Protocol returns the name by which package workload knows it, and what its clients are told.
+	// Protocol returns the name of the protocol's dialer and the options for its clients.
 	Protocol() (name string, options map[string]string)
 }
 
 // An Installed target runs a program of this host.
 type Installed interface {
-	// Program returns its path on the host and which version it says it is, "" if it does not.
+	// Program returns the program's host path and its version, "" if unknown.
 	Program() (path, version string)
 }
 
-// A Furnished target needs more in its nodes' sandboxes than the host's programs and libraries.
+// A Furnished target needs mounts in its sandboxes beyond the host's programs and libraries.
 type Furnished interface {
 	Furniture() Furniture
 }
 
-// Furniture is what a node sees of the host beside the usual; all of it read-only.
+// Furniture lists a sandbox's extra read-only mounts.
 type Furniture struct {
-	Show  []string // files and directories, absolute; seen in the sandbox at the same path
-	Image string   // a directory whose content stands in for the host's programs, libraries and /etc; "" for the host's
+	Show  []string // absolute paths of host files and directories, mounted at the same path
+	Image string   // root directory that replaces the host's programs, libraries and /etc; optional
 }
 
-// A Pinger can be asked whether it answers: faults that stop a node are measured by it.
+// A Pinger has a liveness request, which verifies faults that stop a node.
 type Pinger interface {
 	Server
 	Ping() Ping
 }
 
-// A Ping is a question that every node answers at once while it runs, whatever its role.
+// A Ping is a request that every running node answers at once, whatever its role.
 type Ping struct {
-	Port    int      // where it is asked; 0 for the clients'
-	Request string   // sent on a connection of a client, again and again
-	Answers []string // what the line that answers it begins with: one of these; nil for any answer of HTTP
+	Port    int      // TCP port; 0 for the client port
+	Request string   // bytes to send, repeatedly on one connection
+	Answers []string // accepted prefixes of the reply line; nil accepts any HTTP response
 }
 
-// An Administered target serves requests of ours by HTTP on its admin socket, see
-// [Node.Admin]: some faults are given by the node's program itself, or measured by what it says.
+// An Administered target serves HTTP on [Node.Admin], to inject or verify faults inside its own process.
 type Administered interface {
-	// AdminPaths are those that it serves as kvserver does: /fault/lock, /clock, ...
+	// AdminPaths returns the endpoints that it implements as kvserver does: /fault/lock, /clock, ...
 	AdminPaths() []string
 }
 
-// A Metered target counts what it does.
+// A Metered target exports metrics.
 type Metered interface {
 	// Metrics returns a node's counters by their names in [run.Metrics].
 	Metrics(ctx context.Context, n *Node) (map[string]float64, error)
 }
 
-// A Syncing target says itself how long it waits for its disk.
+// A Syncing target reports its own fsync latency.
 type Syncing interface {
 	Metered
-	// Syncs returns how many fsyncs some metrics of its count, and how many ns they took; false
-	// if these do not say.
+	// Syncs extracts the fsync count and total time in ns from metrics; ok is false if they are absent.
 	Syncs(metrics map[string]float64) (n, ns float64, ok bool)
 }
 
 // A Configured target has settings.
 type Configured interface {
-	// Settings returns those in force on every node, defaults included, and those by which
-	// nodes write through to the cache, nil if they do not.
+	// Settings returns the active settings, defaults included, and those for the cache, nil without one.
 	Settings() (config, downstream map[string]string, err error)
 }
 
-// A Resettable target can start a node with other settings than the others.
+// A Resettable target can restart a single node with different settings.
 type Resettable interface {
 	Configured
-	// Reset gives n some settings from its program's next start on, and returns them as
-	// InForce will tell them.
+	// Reset overrides settings from n's next start on, and returns them as InForce will report them.
 	Reset(n *Node, settings map[string]string) (map[string]string, error)
-	// InForce asks n's program for its settings.
+	// InForce queries n's active settings.
 	InForce(ctx context.Context, n *Node) (map[string]string, error)
 }
 
 // A Caching target can write through to the cluster's cache.
 type Caching interface {
-	// Through has it do so. It is called before the target is started.
+	// Through enables write-through with these settings. It is called before the first start.
 	Through(settings map[string]string) error
 }
 
 // A Sharded target splits its keys among several groups of replicas.
 type Sharded interface {
-	// Shards is how many there are, at least one.
+	// Shards returns the number of shards, at least 1.
 	Shards() int
 }
 
-// A Replicated target can be asked whether its replicas are equal.
+// A Replicated target can hash its state, so that replicas can be compared.
 type Replicated interface {
-	// Digests returns one of the state of each shard that n has.
+	// Digests returns one digest for each of n's shards.
 	Digests(ctx context.Context, n *Node) ([]Digest, error)
 }
 
 // A Digest is equal on replicas that have applied the same entries of their log.
 type Digest struct {
-	Applied uint64 // the last of them
+	Applied uint64 // index of the last applied entry
 	SHA256  string
 }
 
-// ClientAddr is where clients reach a target on n, "" if it is no [Server].
+// ClientAddr returns the client address of t on n, or "" if t is not a [Server].
 func ClientAddr(t Target, n *Node) string {
 	s, ok := t.(Server)
 	if !ok {

@@ -14,10 +14,9 @@ import (
 	"brownout/internal/sys/seccomp"
 )
 
-// A trap stops the target's own file operations, in init, by the rules that a
-// slowfs has: for targets that are to use their disk itself. It cannot be taken
-// away while the target runs; without rules each trapped call costs some
-// microseconds. A trap also serves syncfs(2) and sync(2), on disks that can lose power.
+// A trap intercepts the target's file system calls with seccomp and applies slowfs rules to them, on any disk. It
+// cannot be removed while the target runs; without rules a trapped call costs a few microseconds. It also serves
+// syncfs(2) and sync(2) on disks that can lose power.
 type trap struct {
 	classes []faultfs.Op
 	calls   map[int]faultfs.Op
@@ -64,7 +63,7 @@ func newTrap(classes []faultfs.Op, syncfs func(tid int) syscall.Errno) *trap {
 
 func (t *trap) set(r faultfs.Rules) error {
 	if len(r.Limit)+len(r.Corrupt)+len(r.Full) > 0 {
-		return fmt.Errorf("a trap gives delays, hangs and errors only")
+		return fmt.Errorf("seccomp supports only delays, hangs and errors")
 	}
 	e, err := faultfs.NewEngine(r, t.engine.Load())
 	if err != nil {
@@ -159,9 +158,7 @@ func (t *trap) wait(l *seccomp.Listener, id uint64, end time.Time, still func(*f
 	faultfs.Precise(end)
 }
 
-// SetTrap puts rules in force for the target's own calls, in place of those
-// before. It matches [errors.ErrUnsupported] if the target was started without
-// a trap; see [Config.Trap].
+// SetTrap replaces the fault rules for intercepted calls. It returns [errors.ErrUnsupported] without [Config.Trap].
 func (n *Node) SetTrap(ctx context.Context, r faultfs.Rules) error {
 	if len(n.sandbox.c.cfg.Trap) == 0 {
 		return fmt.Errorf("trap calls of %s: %w", n.name, errNoTrap)
@@ -169,13 +166,13 @@ func (n *Node) SetTrap(ctx context.Context, r faultfs.Rules) error {
 	return n.do(ctx, "trap calls", request{Verb: verbTrap, Rules: &r})
 }
 
-var errNoTrap = fmt.Errorf("the node was started without the seccomp filter that intercepts system calls, which cannot be added later: %w", syscall.ENOTSUP)
+var errNoTrap = fmt.Errorf("the node was started without the seccomp filter, which cannot be added later: %w", syscall.ENOTSUP)
 
-// TrapStats returns what the node's own programs met of the rules of [Node.SetTrap].
+// TrapStats returns how many of the node's own calls the rules of [Node.SetTrap] affected.
 func (n *Node) TrapStats(ctx context.Context) (map[faultfs.Op]faultfs.Own, error) {
 	r, err := n.sandbox.call(ctx, request{Verb: verbTrapped})
 	if err != nil {
-		return nil, fmt.Errorf("ask what %s met of its trap: %w", n.name, err)
+		return nil, fmt.Errorf("read the seccomp statistics of %s: %w", n.name, err)
 	}
 	return r.Own, nil
 }
@@ -183,8 +180,8 @@ func (n *Node) TrapStats(ctx context.Context) (map[faultfs.Op]faultfs.Own, error
 // Trapped returns the classes of operations that are trapped.
 func (n *Node) Trapped() []faultfs.Op { return n.sandbox.c.cfg.Trap }
 
-// StartBeside runs a program in the node's sandbox as the target's user, with its
-// trap but outside its cgroup, and returns its pid there.
+// StartBeside starts a program in the sandbox, as the target's user and with its trap but outside its cgroup. It
+// returns the PID inside the sandbox.
 func (n *Node) StartBeside(ctx context.Context, cmd Command) (pid int, err error) {
 	r, err := n.sandbox.call(ctx, request{Verb: verbBeside, Run: &cmd})
 	if err != nil {

@@ -1,7 +1,5 @@
-// Package plan is a scenario resolved with a seed: what shall happen, and when.
-//
-// The types are plain JSON without behaviour. Same scenario, seed and version
-// give the same bytes; nothing in here depends on the host.
+// Package plan defines a scenario resolved with a seed: what a run will do, and when. The types are plain JSON. The
+// same scenario, seed and version give the same bytes on any host.
 package plan
 
 import (
@@ -14,17 +12,16 @@ import (
 // Schema is the version of plan.json.
 const Schema = "brownout.plan/1"
 
-// A Plan is everything that a run will do. Times count from the run's zero,
-// which is the start of the warm-up, unless a field says otherwise.
+// A Plan is everything that a run will do. Times are relative to the start of the warm-up unless noted.
 type Plan struct {
 	Schema      string        `json:"schema"`
 	Scenario    string        `json:"scenario"`
 	Description string        `json:"description,omitempty"`
 	Tags        []string      `json:"tags,omitempty"`
 	File        string        `json:"file"`          // as the user named it; "builtin:NAME" for embedded ones
-	SHA256      string        `json:"scenario_hash"` // of the scenario file's bytes after --set
+	SHA256      string        `json:"scenario_hash"` // hash of the scenario file after --set
 	Seed        uint64        `json:"seed"`
-	Version     string        `json:"version"` // of brownout
+	Version     string        `json:"version"` // brownout's version
 	Target      Target        `json:"target"`
 	Network     Network       `json:"network"`
 	Load        Load          `json:"load"`
@@ -35,17 +32,16 @@ type Plan struct {
 	Ops         Ops           `json:"ops"`
 }
 
-// Target is what runs on the nodes.
+// Target describes the system under test.
 type Target struct {
-	Kind   string            `json:"kind"` // kvserver
+	Kind   string            `json:"kind"` // name of the target, such as kvserver
 	Nodes  int               `json:"nodes"`
-	Config map[string]string `json:"config,omitempty"` // the target's own words: log, reads, ...
+	Config map[string]string `json:"config,omitempty"` // target-specific settings: log, reads, ...
 
-	// Downstream are the settings by which nodes write through to a cache, which
-	// has a box beside them; nil: there is none.
+	// Downstream holds the settings for write-through to a cache node; nil means no cache.
 	Downstream map[string]string `json:"downstream,omitzero"`
 
-	Program *Program `json:"program,omitempty"` // of kind exec
+	Program *Program `json:"program,omitempty"` // only for kind exec
 
 	Disk string `json:"disk,omitempty"` // [DiskSlowFS] or [DiskPlain]; "" leaves the choice to the run
 
@@ -78,45 +74,45 @@ func (t Target) NodeGroups() []Group {
 	return groups
 }
 
-// HurtsDisks reports whether a fault is one of disks.
+// HurtsDisks reports whether the plan has a disk fault or a power loss.
 func (p *Plan) HurtsDisks() bool {
 	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return strings.HasPrefix(f.Kind, "disk.") || f.Kind == "power.loss" })
 }
 
-// What the nodes' data lie on.
+// Values of [Target.Disk].
 const (
-	DiskSlowFS = "slowfs" // brownout's file system, which most faults of disks need
-	DiskPlain  = "plain"  // the host's as it is
+	DiskSlowFS = "slowfs" // brownout's FUSE file system, which most disk faults need
+	DiskPlain  = "plain"  // the host's file system
 )
 
-// A Program is any program as a scenario describes it. Its command, environment and files hold
-// placeholders, see docs/guides/your-own-system.md; its paths count from the scenario's folder.
+// A Program is the program of an exec target. Its command, environment and files may hold placeholders (see
+// docs/guides/your-own-system.md). Relative paths are resolved against the scenario's directory.
 type Program struct {
 	Command []string          `json:"command"`
 	Env     map[string]string `json:"env,omitempty"`
-	Files   map[string]string `json:"files,omitempty"` // contents, by path in the node's box
-	Port    int               `json:"port"`            // where it listens for clients
-	Client  []string          `json:"client"`          // a protocol that brownout speaks, or a command of the user's
-	Ready   Question          `json:"ready,omitzero"`  // how a node is asked whether it is ready; by default, whether it accepts clients
-	Leader  Question          `json:"leader,omitzero"` // how a node is asked who leads; by default, as its protocol has it
-	Show    []string          `json:"show,omitempty"`  // further files and folders of the host that it needs
-	Image   string            `json:"image,omitempty"` // folder of a container image's root that stands in for the host's programs
+	Files   map[string]string `json:"files,omitempty"` // file contents by path in the sandbox
+	Port    int               `json:"port"`            // TCP port for clients
+	Client  []string          `json:"client"`          // a built-in protocol, or the command of a client program
+	Ready   Question          `json:"ready,omitzero"`  // readiness probe; default: Port accepts connections
+	Leader  Question          `json:"leader,omitzero"` // leader query; default: that of the protocol
+	Show    []string          `json:"show,omitempty"`  // extra host files and directories to mount
+	Image   string            `json:"image,omitempty"` // root directory of an unpacked container image
 
 	// Guarantees are those that the scenario declares: consistency, durability.
 	Guarantees map[string]string `json:"guarantees,omitempty"`
 }
 
-// A Question is asked of a node: by HTTP, or by a command in its box.
+// A Question is a probe of a node: an HTTP request, or a command in its sandbox.
 type Question struct {
 	HTTP    string   `json:"http,omitempty"`  // :PORT/PATH
-	Field   string   `json:"field,omitempty"` // of the JSON answer, as in status.leader; "" for all of it
+	Field   string   `json:"field,omitempty"` // path in the JSON response, such as status.leader; "" for all
 	Command []string `json:"command,omitempty"`
 }
 
-// Asked reports whether there is a question.
+// Asked reports whether the probe is set.
 func (q Question) Asked() bool { return q.HTTP != "" || q.Command != nil }
 
-// Shards is how many Raft groups the target has: 1 unless its configuration says more.
+// Shards returns the number of Raft groups: the setting shards, or 1.
 func (t Target) Shards() int {
 	n, err := strconv.Atoi(t.Config["shards"])
 	if err != nil || n < 1 {
@@ -135,14 +131,14 @@ type Load struct {
 	Mix       []Share       `json:"mix"` // sums to 1
 	Closed    bool          `json:"closed,omitempty"`
 	Rate      float64       `json:"rate_per_s,omitempty"`  // open loop, absolute
-	OfMax     float64       `json:"rate_of_max,omitempty"` // open loop, share of the calibrated maximum, 0..1
+	OfMax     float64       `json:"rate_of_max,omitempty"` // open loop, fraction of the calibrated maximum, 0..1
 	Clients   int           `json:"clients"`               // connections (open loop) or concurrent callers (closed loop)
 	Endpoints string        `json:"endpoints"`             // leader, any, nearest, or a node's name
-	Timeout   time.Duration `json:"timeout_ns"`            // of one operation, from its call
-	Retries   int           `json:"retries,omitempty"`     // of one that did not succeed
-	Backoff   time.Duration `json:"backoff_ns,omitempty"`  // before the first of them; doubles with each further one
-	Thin      []Thin        `json:"thin,omitempty"`        // by fixes, in order
-	Turns     *Turns        `json:"turns,omitempty"`       // with another load on this host; nil: it is offered all the time
+	Timeout   time.Duration `json:"timeout_ns"`            // timeout of one operation, from its call
+	Retries   int           `json:"retries,omitempty"`     // retries of a failed operation
+	Backoff   time.Duration `json:"backoff_ns,omitempty"`  // delay before the first retry; doubles after each
+	Thin      []Thin        `json:"thin,omitempty"`        // load reductions by fixes, in order
+	Turns     *Turns        `json:"turns,omitempty"`       // time slices shared with another load; nil for a continuous load
 
 	// Compression is the ratio by which a value's padding compresses, 1 for none. Plans without it pad
 	// with one repeated character.
@@ -174,22 +170,21 @@ type Fault struct {
 	Split    string        `json:"split,omitempty"` // "n1 | n2,n3"
 	Plane    string        `json:"plane,omitempty"` // peer, client, both
 	Follow   string        `json:"follow,omitempty"`
-	Provider string        `json:"provider,omitempty"` // pins one; empty means chosen by probing
-	Profile  *Profile      `json:"profile,omitempty"`  // nil: the full dose all the time
+	Provider string        `json:"provider,omitempty"` // pinned provider; empty means chosen by probing
+	Profile  *Profile      `json:"profile,omitempty"`  // intensity over time; nil for constant
 	Params   Params        `json:"params"`
 	Line     int           `json:"line"` // in the scenario file
 }
 
-// Expectation is one sentence of expect, kept as text; package expect parses it.
+// Expectation is one entry of expect, as text; package expect parses it.
 type Expectation struct {
 	Text string `json:"text"`
 	Line int    `json:"line"`
 	Col  int    `json:"col"`
 }
 
-// Ops describes the operation stream. The stream is a pure function of Load
-// and Seed, without end; Rows is its beginning, SHA256 covers the first Hashed
-// operations (one JSON row a line), so that two plans can be compared.
+// Ops describes the operation stream, an endless pure function of Load and Seed. Rows is its beginning. SHA256 covers
+// the first Hashed operations (one JSON row per line), so that two plans can be compared.
 type Ops struct {
 	Unit   string `json:"unit"` // "ns", or "gaps": due times in units of the mean gap, where the rate comes from calibration
 	Hashed int    `json:"hashed"`

@@ -10,9 +10,9 @@ import (
 	"brownout/internal/nearest"
 )
 
-// A Cluster is what selectors are held against.
+// A Cluster describes the cluster that selectors are validated against.
 type Cluster struct {
-	Nodes, Shards int      // Nodes counts the serving ones
+	Nodes, Shards int      // numbers of serving nodes and of shards
 	Auxiliary     int      // numbered nodes that do not serve
 	Groups        []string // names of node groups
 	Cache         bool     // shorthand for a group called cache
@@ -25,7 +25,7 @@ func ValidGroup(name string) bool {
 	return groupName.MatchString(name) && (parseWord(name).Kind == Unknown || name == Cache)
 }
 
-// An Error is what is wrong with a selector. All errors of this package are of this type.
+// An Error describes an invalid selector. All errors of this package have this type.
 type Error struct {
 	Msg  string
 	Hint string // what was probably meant; may be empty
@@ -43,8 +43,7 @@ func (e *Error) hint(format string, a ...any) *Error {
 // everywhere are the words that every selector takes.
 var everywhere = []string{Leader, Follower, Followers, OneFollower, All, AllButLeader, Minority, Majority}
 
-// Check says what is wrong with a selector in a cluster. The words [Client],
-// [EveryPair] and [Others] are known only where they are given as also.
+// Check validates a selector. [Client], [EveryPair] and [Others] are accepted only if listed in also.
 func (s Selector) Check(in Cluster, also ...string) error {
 	known := slices.Concat(everywhere, also, in.Groups)
 	if in.Cache {
@@ -76,7 +75,7 @@ func (w Word) check(in Cluster, known []string) error {
 	case slices.Contains(in.Groups, w.Text):
 		return nil
 	case w.Text == Cache && !in.Cache:
-		return wrong("there is no cache: the nodes write through to nothing").hint("target.downstream makes one")
+		return wrong("there is no cache in this cluster").hint("add one with target.downstream")
 	case w.Kind == Unknown || !slices.Contains(known, w.Name):
 		hint := nearest.Hint(strings.ToLower(w.Text), append(known, "n1", "n2", "n3"))
 		if hint == "" {
@@ -108,8 +107,7 @@ func needs(name string) int {
 	return 1
 }
 
-// CheckNode says that there is no n9 in the cluster. What is no node's name is
-// none of its business.
+// CheckNode returns an error if name has the form n9 and the cluster has no such node.
 func (in Cluster) CheckNode(name string) error {
 	last := in.Nodes + in.Auxiliary
 	if i, ok := Number(name); ok && (i < 1 || i > last) {
@@ -118,7 +116,7 @@ func (in Cluster) CheckNode(name string) error {
 	return nil
 }
 
-// CheckShard says that the cluster has no shard of this number.
+// CheckShard returns an error if the cluster has no shard with this number.
 func (in Cluster) CheckShard(number string) error {
 	if i, err := strconv.Atoi(number); err == nil && i >= 0 && i < in.Shards {
 		return nil
@@ -127,14 +125,14 @@ func (in Cluster) CheckShard(number string) error {
 	if in.Shards > 1 {
 		return err.hint("shard 0 to shard %d", in.Shards-1)
 	}
-	return err.hint("target.config.shards makes more")
+	return err.hint("add shards with target.config.shards")
 }
 
-// Check says what is wrong with the groups of a split.
+// Check validates the sides of a split.
 func (s Split) Check(in Cluster) error {
 	last := len(s.Groups) - 1
 	if last < 1 {
-		return wrong("split %q has one group", s.Text).hint("write two or more with | between, as in n1 | n2,n3")
+		return wrong("split %q has one group", s.Text).hint("separate two or more groups with |, as in n1 | n2,n3")
 	}
 	if s.Groups[last].Is(Others) && least(Split{Groups: s.Groups[:last]}.Words(), in.Nodes) >= in.Nodes {
 		return wrong("split %q leaves no node for others in a cluster of %s", s.Text, count(in.Nodes, "node"))

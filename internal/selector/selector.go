@@ -1,8 +1,5 @@
-// Package selector reads the words that say which nodes a fault is for, such as
-// "leader of shard 1", "n1,n2" or "minority | majority".
-//
-// It knows the words only. Which nodes they mean is decided when the fault fires,
-// by cluster.Select: roles move.
+// Package selector parses and validates node selectors, such as "leader of shard 1", "n1,n2" or "minority | majority".
+// Roles move, so cluster.Select resolves them to nodes only when a fault is injected.
 package selector
 
 import (
@@ -11,31 +8,31 @@ import (
 	"strings"
 )
 
-// Words of selectors besides the names of nodes.
+// Selector terms other than the names of nodes and groups.
 const (
 	Leader       = "leader"
-	Follower     = "follower" // one of them, drawn
+	Follower     = "follower" // a random follower
 	OneFollower  = "one follower"
 	Followers    = "followers"
 	AllButLeader = "all but leader"
 	Minority     = "minority"
 	Majority     = "majority"
 	All          = "all"
-	Client       = "client"     // the load generator's place; of links only
-	Cache        = "cache"      // what nodes write through to, where they do
-	EveryPair    = "every pair" // from or to
+	Client       = "client"     // the load generator; only in network faults
+	Cache        = "cache"      // the group that target.downstream adds
+	EveryPair    = "every pair" // only in from and to
 	Others       = "others"     // the last group of a split
 )
 
-// A Kind says how the nodes that a word means are found.
+// A Kind says how a term resolves to nodes. A group's name is Unknown until it is checked against a cluster.
 type Kind int
 
-// Kinds of words.
+// Kinds of terms.
 const (
 	Unknown Kind = iota
-	Node         // by their name: n3
-	Role         // by what they do in a shard when the fault fires: leader
-	Drawn        // by chance: minority
+	Node         // by name: n3
+	Role         // by role at injection time: leader
+	Drawn        // at random: minority
 	Fixed        // always the same: all, client
 )
 
@@ -45,30 +42,29 @@ var kinds = map[string]Kind{
 	All: Fixed, Client: Fixed, Cache: Fixed, EveryPair: Fixed, Others: Fixed,
 }
 
-// A Word is one part of a selector. Words are comparable.
+// A Word is one term of a selector. Words are comparable.
 type Word struct {
 	Text  string // with single spaces: "leader of shard 1"
 	Kind  Kind
-	Name  string // what stands before "of": "leader", "n3"
-	Of    string // what stands behind it: "shard 1", "key k7"; "" if nothing does
-	Shard int    // 1 of "shard 1", 0 without any; -1 if Of is no shard's number
+	Name  string // the part before "of": "leader", "n3"
+	Of    string // the part after "of": "shard 1", "key k7", a group's name, or ""
+	Shard int    // 1 for "shard 1"; 0 if Of is empty; -1 if Of is not a shard
 	Key   string // k7 of "key k7"
 }
 
-// A Selector is a list of words, which mean all their nodes together.
+// A Selector is a list of terms; it selects the union of their nodes.
 type Selector struct {
 	Text  string // as it was written
 	Words []Word
 }
 
-// A Split is a list of groups of nodes that are cut from each other.
+// A Split lists the sides of a network partition.
 type Split struct {
 	Text   string // as it was written
 	Groups []Selector
 }
 
-// Parse reads a selector: words with commas between them. Every text has its words;
-// [Selector.Check] says what is wrong with them, which depends on the cluster.
+// Parse parses comma-separated terms. It never fails; [Selector.Check] validates the result.
 func Parse(text string) Selector {
 	s := Selector{Text: text}
 	for _, w := range strings.Split(text, ",") {
@@ -77,7 +73,7 @@ func Parse(text string) Selector {
 	return s
 }
 
-// ParseSplit reads groups of nodes: selectors with | between them.
+// ParseSplit parses selectors that are separated by |.
 func ParseSplit(text string) Split {
 	s := Split{Text: text}
 	for _, g := range strings.Split(text, "|") {
@@ -111,7 +107,7 @@ func parseWord(text string) Word {
 	return w
 }
 
-// Number returns 3 for n3; ok is false for what is no node's name.
+// Number returns 3 for n3; ok is false if name does not have that form.
 func Number(name string) (i int, ok bool) {
 	digits, ok := strings.CutPrefix(name, "n")
 	if !ok || digits == "" || len(digits) > 4 || digits[0] == '0' && digits != "0" {
@@ -134,8 +130,7 @@ func (s Selector) Has(name string) bool {
 // Is reports whether the selector is this word alone.
 func (s Selector) Is(word string) bool { return len(s.Words) == 1 && s.Words[0].Text == word }
 
-// Without returns the selector without a word and without empty ones, and whether
-// it had the word.
+// Without returns the selector without word and without empty terms, and reports whether it had word.
 func (s Selector) Without(word string) (rest Selector, had bool) {
 	var texts []string
 	for _, w := range s.Words {
@@ -159,9 +154,7 @@ func (s Split) Words() (out []Word) {
 	return out
 }
 
-// Sole returns the word for the only one whom a selector can mean, whoever has which
-// role; it has no text if there may be several. Two selectors that can only mean
-// the same one have the same word.
+// Sole returns the canonical term for a selector that always selects exactly one node, or else the zero Word.
 func (s Selector) Sole(nodes int) Word {
 	if len(s.Words) != 1 {
 		return Word{}
@@ -214,11 +207,10 @@ func least(words []Word, nodes int) int {
 	return max(len(named), most)
 }
 
-// Least is how many nodes the selector means at least, in a cluster of so many.
+// Least returns the minimum number of nodes that s selects in a cluster of the given size.
 func (s Selector) Least(nodes int) int { return least(s.Words, nodes) }
 
-// InShards returns the text of a selector or a split with the keys of "leader of key
-// k7" replaced by their shards. All else stays as it was written.
+// InShards rewrites each "of key k7" in a selector or split to the key's shard, and keeps all other text.
 func InShards(text string, shardOf func(key string) int) string {
 	groups := strings.Split(text, "|")
 	for i, g := range groups {

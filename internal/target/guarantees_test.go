@@ -54,7 +54,9 @@ func TestGuarantees(t *testing.T) {
 		}
 		tried[tt.kind] = true
 	}
-	if len(tried) != len(Defs) {
-		t.Errorf("guarantees of %d kinds were tried, of %d", len(tried), len(Defs))
+	for _, d := range Defs {
+		if d.Guarantees != nil && !tried[d.Name] {
+			t.Errorf("the guarantees of %s are not tested", d.Name)
+		}
 	}
 }

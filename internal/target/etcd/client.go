@@ -21,7 +21,7 @@ import (
 // optionReads tells clients how to read: the setting reads.
 const optionReads = "reads"
 
-// NewDialer makes clients of etcd. Its nodes redirect no client, but pass requests on to the leader.
+// NewDialer returns the dialer for etcd. Its nodes forward requests to the leader instead of redirecting clients.
 func NewDialer() *client.Dialer {
 	return &client.Dialer{New: func(to workload.Cluster) (client.Caller, error) {
 		stale := to.Options[optionReads] == serializable
@@ -169,7 +169,7 @@ func (c *caller) do(ctx context.Context, kv pb.KVClient, req history.Request) (h
 		h, err := add(ctx, kv, req.Key, req.Value)
 		return reply, h, err
 	}
-	return reply, nil, fmt.Errorf("etcd has no %s", req.Kind)
+	return reply, nil, fmt.Errorf("etcd does not support %s", req.Kind)
 }
 
 // add puts a text behind a key's value: it reads, and writes if the key was not written since.

@@ -12,12 +12,12 @@ import (
 // guarantees follows etcd's "API guarantees". They hold at every endpoint.
 func guarantees(config map[string]string, _ int) run.Guarantees {
 	g := run.Guarantees{
-		Consistency: kind.Promised("etcd promises linearizable reads and writes"),
-		Durability:  kind.Promised("etcd promises that every completed write is durable and in one order"),
+		Consistency: kind.Promised("etcd guarantees linearizable reads and writes"),
+		Durability:  kind.Promised("etcd guarantees that completed writes are durable and totally ordered"),
 	}
 	if config["reads"] == serializable {
 		g.Consistency = kind.NotPromised("etcd documents that serializable reads may be stale; " +
-			"reads: linearizable are not")
+			"reads: linearizable prevents this")
 	}
 	if slices.ContainsFunc(strings.Fields(config["flags"]), func(flag string) bool {
 		return flag == "--unsafe-no-fsync" || flag == "--unsafe-no-fsync=true"

@@ -12,7 +12,7 @@ import (
 
 // Kind is etcd.
 var Kind = kind.Kind{
-	Name: "etcd", Client: "etcdctl --endpoints NODE:2379 endpoint status", Doc: "etcd 3.5 to 3.7, built by brownout target build etcd or installed on the host",
+	Name: "etcd", Client: "etcdctl --endpoints NODE:2379 endpoint status", Doc: "etcd 3.5 to 3.7, installed or built with brownout target build etcd",
 	Settings: settings, Check: check, Guarantees: guarantees, Failover: failover,
 }
 
@@ -25,14 +25,14 @@ const linearizable, serializable = "linearizable", "serializable"
 
 // settings are those of an experiment; flags has the rest. The defaults are etcd's, but for procs.
 var settings = []kind.Setting{
-	{Name: "version", Form: kind.Text, Default: "latest", Doc: "version, or a part of one, as 3.6; latest: the newest that was built, else the one that is installed"},
-	{Name: "reads", Form: kind.Word, Words: []string{linearizable, serializable}, Default: linearizable, Doc: "how clients read; serializable reads are answered by any node from what it has, and may be stale"},
-	{Name: "heartbeat", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(10 * time.Second), Default: "100ms", Doc: "how often the leader sends heartbeats, in whole milliseconds"},
-	{Name: "election", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(50 * time.Second), Default: "1s", Doc: "how long a follower waits for its leader before it starts an election, in whole milliseconds; at least 5 times heartbeat"},
-	{Name: "snapshot_count", Least: 1, Most: 1 << 40, Default: "10000", Doc: "number of log entries after which a new snapshot is made; etcd 3.5 has 100000 by itself"},
-	{Name: "quota", Form: kind.Bytes, Least: 1 << 16, Most: 1 << 40, Default: "2GiB", Doc: "size of the database above which writes are refused"},
-	{Name: "procs", Least: 0, Most: 1 << 10, Default: "0", Doc: "GOMAXPROCS of each node: threads that run Go code at once; 0 divides the host's CPUs among the nodes"},
-	{Name: "flags", Form: kind.Text, Doc: "more of etcd's flags, as on its command line: --max-txn-ops=256 --unsafe-no-fsync"},
+	{Name: "version", Form: kind.Text, Default: "latest", Doc: "version or prefix, such as 3.6; latest: the newest built one, else the installed one"},
+	{Name: "reads", Form: kind.Word, Words: []string{linearizable, serializable}, Default: linearizable, Doc: "read consistency; serializable reads are served from any node's local state and may be stale"},
+	{Name: "heartbeat", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(10 * time.Second), Default: "100ms", Doc: "heartbeat interval, in whole milliseconds"},
+	{Name: "election", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(50 * time.Second), Default: "1s", Doc: "election timeout, in whole milliseconds; at least 5 times heartbeat"},
+	{Name: "snapshot_count", Least: 1, Most: 1 << 40, Default: "10000", Doc: "log entries between snapshots; etcd 3.5's own default is 100000"},
+	{Name: "quota", Form: kind.Bytes, Least: 1 << 16, Most: 1 << 40, Default: "2GiB", Doc: "database size above which writes are rejected"},
+	{Name: "procs", Least: 0, Most: 1 << 10, Default: "0", Doc: "GOMAXPROCS of each node; 0 divides the host's CPUs among the nodes"},
+	{Name: "flags", Form: kind.Text, Doc: "extra etcd flags, such as --max-txn-ops=256 --unsafe-no-fsync"},
 }
 
 // decided are the flags that are the cluster's to decide, or settings.
@@ -65,16 +65,16 @@ func check(config map[string]string) (out []kind.Mistake) {
 	for i, word := range strings.Fields(config["flags"]) {
 		flag, dashed := strings.CutPrefix(word, "--")
 		if !dashed && i == 0 {
-			bad("flags", "%q is no flag: want --NAME=VALUE", word)
+			bad("flags", "%q is not a flag: want --NAME=VALUE", word)
 		}
 		name, _, _ := strings.Cut(flag, "=")
 		instead, taken := decided[name]
 		switch {
 		case !dashed || !taken:
 		case instead == "":
-			bad("flags", "--%s is the cluster's to decide", name)
+			bad("flags", "--%s is set by brownout", name)
 		default:
-			bad("flags", "--%s is the setting %s", name, instead)
+			bad("flags", "--%s: use the setting %s instead", name, instead)
 		}
 	}
 	return out

@@ -36,7 +36,7 @@ func (t *Server) lostData(n *cluster.Node) bool {
 func (t *Server) replace(n *cluster.Node) (members string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), replaceWithin)
 	defer cancel()
-	err = errors.New("it has no other member")
+	err = errors.New("the cluster has no other member")
 	for _, p := range n.Peers() {
 		if p == n {
 			continue

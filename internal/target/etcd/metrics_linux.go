@@ -86,7 +86,7 @@ func numbers(text []byte, v map[string]float64) {
 	}
 }
 
-// Metrics implements [cluster.Metered]: Raft's state every time, and all others once a second.
+// Metrics implements [cluster.Metered]. Raft's state is read on every call, the rest once a second.
 func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float64, error) {
 	st, _, err := t.ask(ctx, n)
 	if err != nil {
@@ -101,7 +101,7 @@ func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float
 	return v, t.metrics.add(ctx, n, v)
 }
 
-// Syncs implements [cluster.Syncing] by those of the log, for which writes wait.
+// Syncs implements [cluster.Syncing] with the WAL's fsyncs, which writes wait for.
 func (t *Server) Syncs(metrics map[string]float64) (n, ns float64, ok bool) {
 	n, ok = metrics[run.EtcdFsyncs]
 	return n, metrics[run.EtcdFsyncTime], ok

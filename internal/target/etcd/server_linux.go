@@ -43,8 +43,7 @@ type Server struct {
 	started map[string]bool   // nodes that ran before
 }
 
-// Speaking answers for any program that speaks etcd's protocol on a port: who leads, and whether
-// it serves.
+// Speaking returns a Server that only queries the status of a program that speaks etcd's protocol on port.
 func Speaking(port int) *Server {
 	return &Server{port: port, conns: map[string]*conn{}, started: map[string]bool{}}
 }
@@ -61,7 +60,7 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 		return nil, err
 	}
 	if tooOld(t.Version) {
-		return nil, fmt.Errorf("%w: %s is etcd %s, and the oldest that can be tested is 3.5: brownout target build etcd", errors.ErrUnsupported, t.Path, t.Version)
+		return nil, fmt.Errorf("%w: %s is etcd %s, but 3.5 or later is required: brownout target build etcd", errors.ErrUnsupported, t.Path, t.Version)
 	}
 	t.Config["version"] = t.Version
 	return t, nil
@@ -87,8 +86,8 @@ func (t *Server) Ping() cluster.Ping {
 	return cluster.Ping{Request: "OPTIONS * HTTP/1.1\r\nHost: etcd\r\n\r\n", Answers: []string{"HTTP/1.1 200"}}
 }
 
-// Command implements [cluster.Target]. From the second start on, etcd goes by its data and not
-// by the flags about the initial cluster, unless the data are gone.
+// Command implements [cluster.Target]. After the first start etcd ignores the initial-cluster flags, unless its data is
+// gone.
 func (t *Server) Command(n *cluster.Node) cluster.Command {
 	var all []string
 	for _, p := range n.Peers() {
@@ -125,8 +124,7 @@ func milliseconds(config map[string]string, name string) string {
 	return strconv.FormatInt(kind.Duration(config, name).Milliseconds(), 10)
 }
 
-// Status implements [cluster.Target]. etcd answers clients once it is a member of a cluster that
-// had a leader.
+// Status implements [cluster.Target]. etcd responds only after its cluster has had a leader.
 func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
 	st, leader, err := t.ask(ctx, n)
 	if err != nil {

@@ -1,6 +1,4 @@
-// Package inside asks the program on a node from within the node's own network namespace, so
-// that no fault of its links is in the way. It is how targets without an admin socket tell
-// their state.
+// Package inside queries a node from within its own network namespace, so that network faults do not interfere.
 package inside
 
 import (
@@ -16,7 +14,7 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// Within bounds a question to a node that may be frozen.
+// Within is the timeout of a query; the node may be frozen.
 const Within = 500 * time.Millisecond
 
 // Dial opens a connection to an address in the node's own namespace.
@@ -24,14 +22,13 @@ func Dial(ctx context.Context, n *cluster.Node, addr string) (net.Conn, error) {
 	return netns.Dial(ctx, n.NetNS(), "tcp", addr)
 }
 
-// HTTP asks nodes by HTTP. Connections are kept, since nodes are asked many times a second. Its
-// zero value is ready for use, by several goroutines.
+// HTTP is a client with keep-alive connections to each node. The zero value is ready for concurrent use.
 type HTTP struct {
 	mu      sync.Mutex
 	clients map[string]*http.Client // by node
 }
 
-// A StatusError is an answer that is not 200.
+// A StatusError is a response other than 200.
 type StatusError struct {
 	URL  string
 	Code int
@@ -39,7 +36,7 @@ type StatusError struct {
 }
 
 func (e *StatusError) Error() string {
-	return fmt.Sprintf("ask %s: %d %s: %.200s", e.URL, e.Code, http.StatusText(e.Code), e.Text)
+	return fmt.Sprintf("GET %s: %d %s: %.200s", e.URL, e.Code, http.StatusText(e.Code), e.Text)
 }
 
 // longest answer that is read.
@@ -60,7 +57,7 @@ func (h *HTTP) Get(ctx context.Context, n *cluster.Node, url string) ([]byte, er
 	defer resp.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(resp.Body, longest))
 	if err != nil {
-		return nil, fmt.Errorf("ask %s: %w", url, err)
+		return nil, fmt.Errorf("GET %s: %w", url, err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, &StatusError{url, resp.StatusCode, string(b)}

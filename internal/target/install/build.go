@@ -14,9 +14,8 @@ import (
 	"time"
 )
 
-// Build makes the program called name in a version, or a part of one, with this host's Go and
-// from Go's module proxy, and puts it into [Dir]. What was built before is not built again. talk
-// is told what takes long.
+// Build compiles a version, or version prefix, from the Go module proxy into [Dir], unless it is already there.
+// Progress messages go to talk.
 func (r Recipe) Build(ctx context.Context, version string, talk io.Writer) (Program, error) {
 	name := r.Name
 	version, err := r.resolve(version)

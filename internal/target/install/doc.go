@@ -1,4 +1,3 @@
-// Package install finds the programs of targets on this host, and builds those that are to be
-// had as Go modules. What it builds is kept in a folder of the user's cache, a file for each
-// version; see [Dir]. Nothing is ever built or downloaded unasked.
+// Package install finds targets' programs on this host, and builds those that are Go modules into [Dir]. It builds and
+// downloads only on request.
 package install

@@ -17,17 +17,17 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// DirEnv names the folder of built programs, in place of the one in the user's cache.
+// DirEnv is the environment variable that overrides [Dir].
 const DirEnv = "BROWNOUT_TARGETS"
 
-// Dir is the folder in which built programs are kept.
+// Dir returns the directory of built programs, by default in the user's cache.
 func Dir() (string, error) {
 	if dir := os.Getenv(DirEnv); dir != "" {
 		return filepath.Abs(dir)
 	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return "", fmt.Errorf("find the folder for targets: %w (or set %s)", err, DirEnv)
+		return "", fmt.Errorf("find the directory for built targets: %w (or set %s)", err, DirEnv)
 	}
 	return filepath.Join(cache, "brownout", "targets"), nil
 }
@@ -48,7 +48,7 @@ func dirs() (all []string) {
 	return all
 }
 
-// A Program is one that was built.
+// A Program is a binary that [Recipe.Build] produced.
 type Program struct {
 	Name    string `json:"name"`
 	Version string `json:"version"`
@@ -70,9 +70,8 @@ func Built(name string) (all []Program) {
 	return all
 }
 
-// Find returns the program called name in a version: the newest that was built, else the one
-// that is installed on this host. version may be a part of one, as 3.6, or "" for any. Without
-// such a program the error matches [errors.ErrUnsupported] and says which command builds it.
+// Find returns the newest built program that matches version (a prefix such as 3.6, or "" for any), or else the
+// installed one. If there is none, the error matches [errors.ErrUnsupported] and names the build command.
 func (r Recipe) Find(version string) (path, found string, err error) {
 	if version == latest {
 		version = ""

@@ -2,16 +2,16 @@ package kind
 
 import "brownout/internal/run"
 
-// PowerCuts are the faults that lose what a node has not synced.
+// PowerCuts are the faults that drop unsynced data.
 var PowerCuts = []string{"power.loss", "disk.torn"}
 
-// Promised is a property that a store documents, except after some faults.
+// Promised returns a documented guarantee that holds except after the given faults.
 func Promised(text string, except ...string) run.Claim {
 	return run.Claim{Promised: run.PromisedYes, Text: text, Except: except}
 }
 
-// NotPromised is a property that a store's documentation denies.
+// NotPromised returns a property that the store's documentation disclaims.
 func NotPromised(text string) run.Claim { return run.Claim{Promised: run.PromisedNo, Text: text} }
 
-// Undeclared is a property of which brownout does not know whether the store promises it.
+// Undeclared returns a property for which the store's guarantee is unknown.
 func Undeclared(text string) run.Claim { return run.Claim{Promised: run.Undeclared, Text: text} }

@@ -1,6 +1,5 @@
-// Package kind describes what a scenario may ask of each target: its settings, and what its
-// nodes can do beside serving clients. Parser, schema and docs read these tables on any
-// system; package target has how each one is run.
+// Package kind describes a target's settings and capabilities. The scenario parser, the schema and the docs read these
+// tables on any operating system.
 package kind
 
 import (
@@ -15,28 +14,25 @@ import (
 	"brownout/internal/run"
 )
 
-// A Kind is a system that can run on a cluster's nodes.
+// A Kind is the static description of a target.
 type Kind struct {
 	Name     string
-	Doc      string    // what it is, in one line
-	Client   string    // a command that a person would try on a node, whose name stands for NODE; "" for none
+	Doc      string    // one-line description
+	Client   string    // example client command, with NODE for the node's name; optional
 	Settings []Setting // fields of target.config
 
-	// Check says what is wrong with settings together; nil if each can be had with any other.
+	// Check validates the combination of settings; it may be nil.
 	Check func(config map[string]string) []Mistake
-	// Cache are the fields of target.downstream; nil if nodes cannot write through to a cache.
+	// Cache lists the fields of target.downstream; nil if the target cannot write through to a cache.
 	Cache []Setting
-	// Admin are the requests that its nodes serve on their admin socket, see
-	// cluster.Administered: some faults and fixes need one.
+	// Admin lists the endpoints of its admin socket, which some faults and fixes need; see [cluster.Administered].
 	Admin []string
-	// Fixed are settings that a restart cannot change, where a fix may restart nodes with
-	// others; nil if it may not.
+	// Fixed lists the settings that a restart cannot change; nil if a fix cannot change any setting.
 	Fixed []string
 
-	// Guarantees returns what the store documents for its settings, defaults included, on so many nodes; nil if
-	// a scenario has to declare that.
+	// Guarantees returns the documented guarantees for full settings; nil if the scenario must declare them.
 	Guarantees func(config map[string]string, nodes int) run.Guarantees
-	// Failover returns how long the store's own timeouts may delay its recovery; nil if no setting changes that.
+	// Failover returns how long the store's own timeouts may delay its recovery; nil if no setting affects that.
 	Failover func(config map[string]string) time.Duration
 }
 
@@ -45,8 +41,12 @@ type Constructor func(t plan.Target, dir string) (cluster.Target, error)
 
 // Validate returns all errors in config, of single settings and of their combination.
 func (k Kind) Validate(config map[string]string) error {
+	mistakes := Check(k.Settings, config, k.Name)
+	if k.Check != nil {
+		mistakes = append(mistakes, k.Check(config)...)
+	}
 	var errs []error
-	for _, m := range append(Check(k.Settings, config, k.Name), k.Check(config)...) {
+	for _, m := range mistakes {
 		errs = append(errs, fmt.Errorf("target.config.%s: %s", m.Setting, m.Msg))
 	}
 	return errors.Join(errs...)
@@ -68,8 +68,7 @@ func (k Kind) WithDefaults(config map[string]string) map[string]string {
 	return all
 }
 
-// A FieldError is a field below target: that this host cannot follow, such as a program that is
-// not there.
+// A FieldError is a field of target that this host cannot satisfy, such as a missing program.
 type FieldError struct {
 	Field string
 	Err   error
@@ -78,7 +77,7 @@ type FieldError struct {
 func (e *FieldError) Error() string { return "target." + e.Field + ": " + e.Err.Error() }
 func (e *FieldError) Unwrap() error { return e.Err }
 
-// A Mistake is what is wrong with a setting.
+// A Mistake is a validation error in a setting.
 type Mistake struct {
 	Setting   string
 	Msg, Hint string

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A Form says how a setting is written.
+// A Form is the type of a setting's value.
 type Form int
 
 // Forms of settings.
@@ -29,26 +29,26 @@ type Setting struct {
 	Name, Doc   string
 	Form        Form
 	Words       []string
-	Least, Most int64 // of a count, bytes, or ns of a time; both 0: any
+	Least, Most int64 // bounds of a count, size in bytes or duration in ns; both 0: none
 	Default     string
 }
 
-// An Error is a value that a setting cannot have, with what would be right.
+// An Error is an invalid value of a setting, with a hint.
 type Error struct{ Msg, Hint string }
 
 func (e *Error) Error() string { return e.Msg }
 
-// Canonical returns a setting's value as targets read it: a size is its bytes.
+// Canonical returns a value in the form that targets read; a size becomes a number of bytes.
 func (s Setting) Canonical(t string) (string, error) {
 	switch s.Form {
 	case Word:
 		if !slices.Contains(s.Words, t) {
-			return "", &Error{fmt.Sprintf("%q is none of %s", t, strings.Join(s.Words, ", ")), nearest.Hint(strings.ToLower(t), s.Words)}
+			return "", &Error{fmt.Sprintf("%q is not one of %s", t, strings.Join(s.Words, ", ")), nearest.Hint(strings.ToLower(t), s.Words)}
 		}
 		return t, nil
 	case Text:
 		if strings.TrimSpace(t) == "" {
-			return "", &Error{"the text is empty", "leave " + s.Name + " out"}
+			return "", &Error{"the value is empty", "leave " + s.Name + " out"}
 		}
 		return t, nil
 	case Time:
@@ -81,7 +81,7 @@ func (s Setting) number(t string) (int64, error) {
 	return quantity.ParseCount(t)
 }
 
-// Check says what is wrong with each of some settings.
+// Check validates each setting of config on its own; of names the target.
 func Check(known []Setting, config map[string]string, of string) (out []Mistake) {
 	for _, name := range slices.Sorted(maps.Keys(config)) {
 		s, ok := named(known, name)
@@ -100,7 +100,7 @@ func Check(known []Setting, config map[string]string, of string) (out []Mistake)
 	return out
 }
 
-// Duration is a setting that is a time; 0 if it is absent or none.
+// Duration returns a setting as a duration, or 0 if it is absent or invalid.
 func Duration(config map[string]string, name string) time.Duration {
 	v, err := quantity.ParseDuration(config[name])
 	if err != nil {

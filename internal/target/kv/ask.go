@@ -14,20 +14,19 @@ import (
 	"brownout/internal/target/resp"
 )
 
-// An Answer is what a kvserver said to one command.
+// An Answer is kvserver's reply to one command.
 type Answer struct {
 	Text         string // as redis-cli prints it
-	Error        bool   // it is an error
-	Addr         string // that answered
-	Call, Return int64  // when it was sent and answered; the host's monotonic clock, ns
+	Error        bool   // the reply is an error
+	Addr         string // address of the node that replied
+	Call, Return int64  // send and receive times on the host's monotonic clock, ns
 }
 
-// Ask sends one command about words[1], a key, to whichever node serves that key. Who
-// that is, and the connection, is found before the clock starts, with a command that
-// changes nothing: what is timed is the way of a client that knows its cluster.
+// Ask sends one command to the node that serves its key, words[1]. It first finds that node and connects with a
+// read-only command, so the timing is that of a client that already knows the cluster.
 func Ask(ctx context.Context, dial func(ctx context.Context, addr string) (net.Conn, error), addrs []string, words []string) (Answer, error) {
 	if len(words) < 2 {
-		return Answer{}, errors.New("ask: no command about a key")
+		return Answer{}, errors.New("the command has no key")
 	}
 	var errs []error
 	for _, addr := range addrs {
@@ -43,7 +42,7 @@ func Ask(ctx context.Context, dial func(ctx context.Context, addr string) (net.C
 			addr = next
 		}
 	}
-	return Answer{}, fmt.Errorf("ask: nobody serves %s: %w", words[1], errors.Join(errs...))
+	return Answer{}, fmt.Errorf("no node serves %s: %w", words[1], errors.Join(errs...))
 }
 
 // askAt asks one node. It returns where else to ask if that node does not serve the key.

@@ -18,7 +18,7 @@ import (
 	"brownout/kvserver/slots"
 )
 
-// NewDialer makes clients of kvserver, whose nodes redirect them to the leader of a key's shard.
+// NewDialer returns the dialer for kvserver, whose nodes redirect clients to the leader of a key's shard.
 func NewDialer() *client.Dialer {
 	return &client.Dialer{
 		New: func(to workload.Cluster) (client.Caller, error) {
@@ -153,7 +153,7 @@ func decode(req history.Request, r resp.Reply) (history.Reply, error) {
 		rep.Swapped = r.List[0].N == 1
 		found(r.List[1])
 	default:
-		return rep, fmt.Errorf("an answer of kind %q to a %s", r.Kind, req.Kind)
+		return rep, fmt.Errorf("unexpected reply of type %q to %s", r.Kind, req.Kind)
 	}
 	return rep, nil
 }

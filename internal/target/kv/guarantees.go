@@ -10,13 +10,13 @@ import (
 // guarantees hold at every endpoint, and also with a planted bug: that is what makes it a bug.
 func guarantees(config map[string]string, _ int) run.Guarantees {
 	g := run.Guarantees{
-		Consistency: kind.Promised("kvserver with reads: readindex promises linearizable reads and writes"),
-		Durability:  kind.Promised("kvserver promises that every acknowledged write is durable and in one order"),
+		Consistency: kind.Promised("kvserver with reads: readindex guarantees linearizable reads and writes"),
+		Durability:  kind.Promised("kvserver guarantees that acknowledged writes are durable and totally ordered"),
 	}
 	switch config["reads"] {
 	case "lease":
 		g.Consistency = kind.Promised("kvserver with reads: lease is linearizable while clocks run at the same rate, "+
-			"the leader is not paused and no node is made leader by force",
+			"the leader is not paused and no leadership transfer is forced",
 			"clock", "process.pause", "gc.pause", "memory.stall", "leader.move")
 	case "local":
 		g.Consistency = kind.NotPromised("kvserver with reads: local may return stale reads; reads: readindex does not")

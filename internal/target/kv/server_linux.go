@@ -36,10 +36,8 @@ const (
 	kvStages     = kvNotes + "/stages.bin"
 )
 
-// Server starts kvserver on a cluster's nodes. The first node stands for
-// election at once on its very first start, so that a cluster has a leader
-// without waiting for an election timeout; of several shards, each node stands
-// for those that are its own.
+// Server starts kvserver on a cluster's nodes. To avoid waiting for an election timeout, the first node calls an
+// election on its first start; with several shards, each node does so for its own.
 type Server struct {
 	config  map[string]any
 	through map[string]any // the nodes' settings of downstream; nil: they write through to nothing
@@ -51,16 +49,14 @@ type Server struct {
 // Open is the target's [kind.Constructor].
 func Open(p plan.Target, _ string) (cluster.Target, error) { return New(p.Config) }
 
-// New returns the target with a scenario's settings, which are fields
-// of kvserver's configuration (log, reads, heartbeat, ...). All that is wrong
-// with them is reported at once; what the cluster decides cannot be set.
+// New returns the target for settings, which are fields of kvserver's configuration. It reports all errors at once.
 func New(settings map[string]string) (*Server, error) {
 	t := &Server{config: map[string]any{}, askers: map[asked]*kvserver.Asker{}}
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		value := settings[name]
 		if slices.Contains(decided, name) {
-			errs = append(errs, fmt.Errorf("%s: is the cluster's to decide", name))
+			errs = append(errs, fmt.Errorf("%s: is set by brownout", name))
 			continue
 		}
 		t.config[name] = typed(value)
@@ -72,13 +68,12 @@ func New(settings map[string]string) (*Server, error) {
 	return t, nil
 }
 
-// Through has the nodes write through to the cluster's cache, with the settings
-// of kvserver's downstream but for its address. The cache is a kvserver of its own.
+// Through implements [cluster.Caching]. The cache is a single kvserver.
 func (t *Server) Through(settings map[string]string) error {
 	t.through = map[string]any{}
 	for name, value := range settings {
 		if name == "addr" {
-			return errors.New("target.downstream: addr: is the cluster's to decide")
+			return errors.New("target.downstream: addr: is set by brownout")
 		}
 		t.through[name] = typed(value)
 	}
@@ -187,7 +182,7 @@ func (t *Server) Protocol() (name string, options map[string]string) {
 	return Kind.Name, options
 }
 
-// Ping implements [cluster.Pinger]. An error is an answer, too.
+// Ping implements [cluster.Pinger]. An error reply counts as alive.
 func (t *Server) Ping() cluster.Ping {
 	return cluster.Ping{Request: "*1\r\n$4\r\nPING\r\n", Answers: []string{"+", "-"}}
 }
@@ -247,8 +242,7 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	return out, nil
 }
 
-// Metrics implements [cluster.Metered]: the runtime's counters and its own, by their names in
-// [run.Metrics].
+// Metrics implements [cluster.Metered] with the Go runtime's counters and kvserver's own.
 func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float64, error) {
 	return t.metrics(ctx, n.Admin())
 }
@@ -368,14 +362,14 @@ func (t *Server) get(ctx context.Context, socket, path string, into any) error {
 	}
 	resp, err := (&http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}).Do(req)
 	if err != nil {
-		return fmt.Errorf("ask %s%s: %w", socket, path, err)
+		return fmt.Errorf("GET %s%s: %w", socket, path, err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("ask %s%s: %s", socket, path, resp.Status)
+		return fmt.Errorf("GET %s%s: %s", socket, path, resp.Status)
 	}
 	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(into); err != nil {
-		return fmt.Errorf("ask %s%s: %w", socket, path, err)
+		return fmt.Errorf("GET %s%s: %w", socket, path, err)
 	}
 	return nil
 }

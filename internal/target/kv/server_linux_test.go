@@ -84,7 +84,7 @@ func TestDownstreamIsTheClustersCache(t *testing.T) {
 		settings map[string]string
 		want     string
 	}{
-		{map[string]string{"addr": "10.0.0.1:1"}, "is the cluster's to decide"},
+		{map[string]string{"addr": "10.0.0.1:1"}, "is set by brownout"},
 		{map[string]string{"mode": "later"}, "none of sync, async"},
 		{map[string]string{"colour": "red"}, `unknown field "colour"`},
 	} {
@@ -99,7 +99,7 @@ func TestWrongSettingsAreNamedAllAtOnce(t *testing.T) {
 	if err == nil {
 		t.Fatal("no error")
 	}
-	for _, word := range []string{"peers: is the cluster's", `log: "wall"`, "speed", "heartbeat"} {
+	for _, word := range []string{"peers: is set by brownout", `log: "wall"`, "speed", "heartbeat"} {
 		if !strings.Contains(err.Error(), word) {
 			t.Errorf("error does not name %q: %v", word, err)
 		}

@@ -14,9 +14,7 @@ import (
 // decided are the fields of kvserver's configuration that the cluster sets.
 var decided = []string{"id", "dir", "client", "raft", "admin", "peers", "kick", "stages", "dumps", "downstream"}
 
-// Settings returns the settings in force on every node, defaults included: of
-// kvserver, and of how it writes through to the cache (nil if it does not). What
-// the cluster decides for each node, such as addresses, is not among them.
+// Settings implements [cluster.Configured]. Per-node fields that the cluster sets, such as addresses, are omitted.
 func (t *Server) Settings() (config, downstream map[string]string, err error) {
 	b, err := t.example()
 	if err != nil {

@@ -40,8 +40,7 @@ const (
 // clients counts those of this process: each has an inbox of its own.
 var clients atomic.Int64
 
-// NewDialer makes clients of the bucket. A client can be connected to any node: that one passes
-// its requests on to the bucket's leader.
+// NewDialer returns the dialer for the bucket. Any node forwards requests to the bucket's leader.
 func NewDialer() *client.Dialer {
 	return &client.Dialer{New: func(to workload.Cluster) (client.Caller, error) { return newCaller(to), nil }}
 }
@@ -234,7 +233,7 @@ func (c *caller) put(at place, key, header, value string) (a client.Attempt, cha
 	return client.Attempt{Reply: history.Reply{Outcome: history.OK}}, false
 }
 
-var errNobody = errors.New("nobody leads the bucket")
+var errNobody = errors.New("the bucket has no leader")
 
 // unanswered is what a request without an answer means.
 func unanswered(sent bool, err error) client.Attempt {

@@ -39,7 +39,7 @@ const noResponders = 503
 // maxMessage bounds what is read.
 const maxMessage = 64 << 20
 
-var errProtocol = errors.New("not the protocol of NATS")
+var errProtocol = errors.New("not the NATS protocol")
 
 func newConn(inbox string) *conn {
 	c := &conn{inbox: "_INBOX." + inbox + "."}

@@ -11,19 +11,19 @@ import (
 // no quorum and holds no lease, so a leader that is cut off answers until it notices.
 func guarantees(config map[string]string, _ int) run.Guarantees {
 	g := run.Guarantees{
-		Consistency: kind.NotPromised("NATS promises linearizable writes but not linearizable reads, " +
-			"also not at its leader: a leader that is cut off still answers them"),
-		Durability: kind.Promised("NATS with sync_interval: always promises linearizable, durable writes"),
+		Consistency: kind.NotPromised("NATS guarantees linearizable writes but not linearizable reads, " +
+			"even from the leader: a partitioned leader still serves them"),
+		Durability: kind.Promised("NATS with sync_interval: always guarantees linearizable, durable writes"),
 	}
 	if config[setReads] == fromAny {
-		g.Consistency = kind.NotPromised("NATS promises linearizable writes but not linearizable reads: " +
+		g.Consistency = kind.NotPromised("NATS guarantees linearizable writes but not linearizable reads: " +
 			"any replica answers a direct get")
 	}
 	switch {
 	case strings.Contains(config[setConf], setSync):
-		g.Durability = kind.Undeclared("conf sets sync_interval, which decides what NATS promises of writes")
+		g.Durability = kind.Undeclared("conf sets sync_interval, which determines NATS's durability guarantee")
 	case config[setSync] != always:
-		g.Durability = kind.Promised("NATS promises linearizable writes, but without sync_interval: always "+
+		g.Durability = kind.Promised("NATS guarantees linearizable writes, but without sync_interval: always "+
 			"it may lose acknowledged ones when even one node loses power", kind.PowerCuts...)
 	}
 	return g

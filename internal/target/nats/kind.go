@@ -41,11 +41,11 @@ const (
 )
 
 var settings = []kind.Setting{
-	{Name: setVersion, Form: kind.Text, Default: "latest", Doc: "version, or a part of one, as 2.15; latest: the newest that was built, else the one that is installed"},
-	{Name: setSync, Form: kind.Text, Default: "2m", Doc: "how often a server syncs what it has written to its disk: a time, or always, which is before a write is acknowledged"},
-	{Name: setReads, Form: kind.Word, Words: []string{fromLeader, fromAny}, Default: fromLeader, Doc: "what answers reads: the bucket's leader, or any replica (direct get). Both may be stale; the leader's only while it is cut off"},
-	{Name: setProcs, Least: 0, Most: 1 << 10, Default: "0", Doc: "GOMAXPROCS of each node: threads that run Go code at once; 0 divides the host's CPUs among the nodes"},
-	{Name: setConf, Form: kind.Text, Doc: "further lines for the servers' configuration file"},
+	{Name: setVersion, Form: kind.Text, Default: "latest", Doc: "version or prefix, such as 2.15; latest: the newest built one, else the installed one"},
+	{Name: setSync, Form: kind.Text, Default: "2m", Doc: "fsync interval, or always to fsync before each acknowledgement"},
+	{Name: setReads, Form: kind.Word, Words: []string{fromLeader, fromAny}, Default: fromLeader, Doc: "who serves reads: the bucket's leader, or any replica (direct get). Both may be stale; the leader only while it is partitioned"},
+	{Name: setProcs, Least: 0, Most: 1 << 10, Default: "0", Doc: "GOMAXPROCS of each node; 0 divides the host's CPUs among the nodes"},
+	{Name: setConf, Form: kind.Text, Doc: "extra lines for the server configuration file"},
 }
 
 // check says what is wrong with settings together.
@@ -55,7 +55,7 @@ func check(config map[string]string) []kind.Mistake {
 		return nil
 	}
 	if d, err := quantity.ParseDuration(text); err != nil || d < time.Millisecond {
-		return []kind.Mistake{{Setting: setSync, Msg: `"` + text + `" is neither always nor a time of at least 1ms`, Hint: "write always, or 10s"}}
+		return []kind.Mistake{{Setting: setSync, Msg: `"` + text + `" is neither always nor a duration of at least 1ms`, Hint: "write always, or 10s"}}
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 	}
 	t := &Server{Installed: kind.Installed{Config: Kind.WithDefaults(p.Config)}}
 	if p.Nodes > mostReplicas {
-		return nil, fmt.Errorf("target.nodes: %d nodes; a bucket of NATS has at most %d replicas", p.Nodes, mostReplicas)
+		return nil, fmt.Errorf("target.nodes: %d nodes; a NATS bucket has at most %d replicas", p.Nodes, mostReplicas)
 	}
 	var err error
 	t.Path, t.Version, err = Recipe.Find(t.Config[setVersion])

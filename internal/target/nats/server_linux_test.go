@@ -42,7 +42,7 @@ func TestWrongSettingsAreRefused(t *testing.T) {
 		nodes  int
 		want   string
 	}{
-		{map[string]string{"sync_interval": "often"}, 3, "neither always nor a time"},
+		{map[string]string{"sync_interval": "often"}, 3, "neither always nor a duration"},
 		{map[string]string{"reads": "nearest"}, 3, "reads"},
 		{nil, 7, "at most 5 replicas"},
 	} {

@@ -29,8 +29,7 @@ type group struct {
 // account is the one of clients that name none.
 const account = "$G"
 
-// Status implements [cluster.Target]: the bucket's own Raft group says who leads it. Where the
-// bucket does not exist, it is made.
+// Status implements [cluster.Target] with the state of the bucket's Raft group. It creates a missing bucket.
 func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
 	if len(n.Peers()) == 1 { // which has no Raft
 		err := t.bucketCreator.make(ctx, n)
@@ -56,7 +55,7 @@ var errNoBucket = errors.New("the server runs no Raft group for the bucket")
 func bucketGroup(body []byte) (group, error) {
 	var accounts map[string]map[string]group
 	if err := json.Unmarshal(body, &accounts); err != nil {
-		return group{}, fmt.Errorf("ask for the state of Raft: %w", err)
+		return group{}, fmt.Errorf("query Raft state: %w", err)
 	}
 	for name, g := range accounts[account] {
 		if strings.HasPrefix(name, "S-") {
@@ -91,14 +90,14 @@ const makeEvery = 100 * time.Millisecond
 
 func (m *bucketCreator) make(ctx context.Context, n *cluster.Node) error {
 	if !m.mu.TryLock() {
-		return errors.New("it is being made")
+		return errors.New("the bucket is being created")
 	}
 	defer m.mu.Unlock()
 	if m.made {
 		return nil
 	}
 	if time.Now().Before(m.next) {
-		return errors.New("it could not be made yet")
+		return errors.New("the bucket could not be created yet")
 	}
 	defer func() { m.next = time.Now().Add(makeEvery) }()
 	ctx, cancel := context.WithTimeout(ctx, inside.Within)
@@ -109,19 +108,19 @@ func (m *bucketCreator) make(ctx context.Context, n *cluster.Node) error {
 	c.Connect = func(ctx context.Context, _, addr string) (net.Conn, error) { return inside.Dial(ctx, n, addr) }
 	answer, _, err := c.request(ctx, n.Addr(clientPort), deadline, apiCreate, "", streamConfig(len(n.Peers())))
 	if err != nil {
-		return fmt.Errorf("make it: %w", err)
+		return fmt.Errorf("create the bucket: %w", err)
 	}
 	if answer.status == noResponders {
-		return errors.New("make it: nobody answers")
+		return errors.New("create the bucket: no responders")
 	}
 	var said struct {
 		Error *apiError `json:"error"`
 	}
 	if err := json.Unmarshal(answer.data, &said); err != nil {
-		return fmt.Errorf("make it: %w", err)
+		return fmt.Errorf("create the bucket: %w", err)
 	}
 	if said.Error != nil {
-		return fmt.Errorf("make it: %w", said.Error)
+		return fmt.Errorf("create the bucket: %w", said.Error)
 	}
 	m.made = len(n.Peers()) == 1
 	return nil

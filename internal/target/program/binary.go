@@ -20,8 +20,7 @@ var machines = map[string][]elf.Machine{
 	"s390x": {elf.EM_S390}, "loong64": {elf.EM_LOONGARCH}, "386": {elf.EM_386}, "arm": {elf.EM_ARM},
 }
 
-// Inspect says why a file of this host cannot be run on a node, and which other files it needs:
-// the program of a script, and shared libraries.
+// Inspect returns the interpreter and shared libraries that a host program needs, or why a node cannot run it.
 func Inspect(path string) (needs []string, err error) {
 	st, err := os.Stat(path)
 	switch {
@@ -32,7 +31,7 @@ func Inspect(path string) (needs []string, err error) {
 	case st.IsDir():
 		return nil, fmt.Errorf("%s is a directory", path)
 	case st.Mode()&0o005 != 0o005:
-		return nil, fmt.Errorf("%s cannot be run by all users, and nodes have users of their own: chmod a+rx %[1]s", path)
+		return nil, fmt.Errorf("%s is not executable by all users, and each node has its own user: chmod a+rx %[1]s", path)
 	}
 	f, err := os.Open(path)
 	if err != nil {

@@ -19,6 +19,6 @@ const niceness = -10
 // one that computed for long would stop the nodes.
 func ordinary(pid int) {
 	if err := sched.Ordinary(pid, niceness); err != nil {
-		fmt.Fprintln(os.Stderr, "load (going on without):", err)
+		fmt.Fprintln(os.Stderr, "load: cannot reset the client's priority:", err)
 	}
 }

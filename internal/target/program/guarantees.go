@@ -9,11 +9,11 @@ import (
 var Declarable = []kind.Setting{
 	{
 		Name: "consistency", Form: kind.Word, Words: []string{"linearizable", "stale_reads"},
-		Doc: "what the program promises of reads. linearizable: each returns the latest write; stale_reads: it may not",
+		Doc: "read guarantee. linearizable: every read returns the latest write; stale_reads: reads may be stale",
 	},
 	{
 		Name: "durability", Form: kind.Word, Words: []string{"always", "unless_power_loss", "none"},
-		Doc: "when the program promises to keep acknowledged writes",
+		Doc: "when acknowledged writes are guaranteed to survive",
 	},
 }
 
@@ -21,7 +21,7 @@ var Declarable = []kind.Setting{
 func Guarantees(declared map[string]string) run.Guarantees {
 	const (
 		says = "the scenario declares that the program "
-		add  = "the scenario does not say what the program promises; add target.guarantees: "
+		add  = "the scenario declares no guarantee for the program; add target.guarantees: "
 	)
 	g := run.Guarantees{
 		Consistency: kind.Undeclared(add + "{consistency: linearizable} or {consistency: stale_reads}"),
@@ -30,7 +30,7 @@ func Guarantees(declared map[string]string) run.Guarantees {
 	switch declared["consistency"] {
 	case "linearizable":
 		g.Consistency = kind.Promised(says + "is linearizable")
-		g.Durability = kind.Promised(says + "is linearizable, so that it loses no acknowledged write")
+		g.Durability = kind.Promised(says + "is linearizable, which rules out lost writes")
 	case "stale_reads":
 		g.Consistency = kind.NotPromised(says + "may return stale reads")
 	}

@@ -44,5 +44,5 @@ func inImage(image, name, path string) (inside, file string, err error) {
 		}
 		return inside, file, nil
 	}
-	return "", "", fmt.Errorf("the image %s has no %s%s; write ./%s for a file beside the scenario", image, name, where, filepath.Base(name))
+	return "", "", fmt.Errorf("the image %s has no %s%s; write ./%s for a file next to the scenario", image, name, where, filepath.Base(name))
 }

@@ -56,7 +56,7 @@ func fieldOf(text []byte, field string) (string, error) {
 	}
 	var v any
 	if err := json.Unmarshal(text, &v); err != nil {
-		return "", fmt.Errorf("%.100q is no JSON: %w", text, err)
+		return "", fmt.Errorf("%.100q is not JSON: %w", text, err)
 	}
 	for name := range strings.SplitSeq(field, ".") {
 		object, ok := v.(map[string]any)

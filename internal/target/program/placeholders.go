@@ -13,7 +13,7 @@ import (
 	"brownout/internal/nearest"
 )
 
-// A Place is what placeholders know of a node.
+// A Place holds a node's values for placeholders.
 type Place struct {
 	Name   string
 	Number int // from 1
@@ -77,14 +77,14 @@ func value(word, format string, me int, nodes []Place) (string, error) {
 			return v, nil
 		}
 		if slices.Contains(formats, word) {
-			return "", fmt.Errorf("{%s} needs to know how to write each node, as in {%[1]s <ip>:7000}", word)
+			return "", fmt.Errorf("{%s} needs a format for each node, as in {%[1]s <ip>:7000}", word)
 		}
 		all := slices.Concat(words, formats)
 		hint := nearest.Hint(word, all)
 		if hint == "" {
-			hint = "there are " + strings.Join(all, ", ")
+			hint = "want one of " + strings.Join(all, ", ")
 		}
-		return "", fmt.Errorf("unknown placeholder {%s}: %s; write {{%[1]s}} for the text itself", word, hint)
+		return "", fmt.Errorf("unknown placeholder {%s}: %s; write {{%[1]s}} for the literal text", word, hint)
 	}
 	if !slices.Contains(formats, word) {
 		return "{" + word + " " + format + "}", nil // of another language
@@ -98,7 +98,7 @@ func value(word, format string, me int, nodes []Place) (string, error) {
 		parts = append(parts, inFormat().ReplaceAllStringFunc(format, func(m string) string {
 			v, ok := fact(m[1:len(m)-1], n)
 			if !ok {
-				failed = fmt.Errorf("{%s %s}: %s is none of <name>, <number>, <ip>", word, format, m)
+				failed = fmt.Errorf("{%s %s}: %s is not one of <name>, <number>, <ip>", word, format, m)
 			}
 			return v
 		}))
@@ -126,8 +126,7 @@ func fact(word string, n Place) (string, bool) {
 	return "", false
 }
 
-// Split cuts a command written as one text into its words, as a shell does: quotes keep spaces
-// together, and so do the braces of a placeholder. Nothing else has a meaning.
+// Split splits a command line at spaces, except inside quotes and placeholders. There is no other shell syntax.
 func Split(text string) ([]string, error) {
 	var out []string
 	var word []rune
@@ -159,7 +158,7 @@ func Split(text string) ([]string, error) {
 		}
 	}
 	if open != 0 {
-		return nil, fmt.Errorf("a %c has no end in %q", open, text)
+		return nil, fmt.Errorf("unclosed %c in %q", open, text)
 	}
 	if begun {
 		out = append(out, string(word))

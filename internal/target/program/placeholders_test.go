@@ -26,7 +26,7 @@ func TestExpand(t *testing.T) {
 		{"{nmae}", "", "name"},
 		{"{node}", "", "there are name"},
 		{"{peers}", "", "as in {peers <ip>:7000}"},
-		{"{peers <host>:1}", "", "<host> is none of"},
+		{"{peers <host>:1}", "", "<host> is not one of"},
 	} {
 		got, err := Expand(tt.in, 1, three)
 		switch {

@@ -50,11 +50,11 @@ func elsewhere(addrs []netip.AddrPort, port int) string {
 	}
 	slices.SortFunc(addrs, netip.AddrPort.Compare)
 	var words []string
-	cure := "set target.port to the one for clients"
+	cure := "set target.port to its client port"
 	for _, a := range slices.Compact(addrs) {
 		words = append(words, a.String())
 		if int(a.Port()) == port {
-			cure = "have it listen on {ip} or 0.0.0.0"
+			cure = "make it listen on {ip} or 0.0.0.0"
 		}
 	}
 	return fmt.Sprintf(" (the program listens on %s: %s)", strings.Join(words, ", "), cure)

@@ -26,7 +26,7 @@ import (
 	"brownout/internal/target/resp"
 )
 
-// A Target is any program, as its scenario describes it.
+// A Target runs the program that a scenario describes.
 type Target struct {
 	p      plan.Program // with the host's absolute paths
 	file   string       // of the program, on this host
@@ -57,7 +57,7 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 	if t.p.Image != "" {
 		t.p.Image = within(dir, t.p.Image)
 		if st, err := os.Stat(t.p.Image); err != nil || !st.IsDir() {
-			return nil, &kind.FieldError{Field: "image", Err: fmt.Errorf("%s is no folder; docker export CONTAINER | tar -x -C FOLDER makes one", t.p.Image)}
+			return nil, &kind.FieldError{Field: "image", Err: fmt.Errorf("%s is not a directory; create one with docker export CONTAINER | tar -x -C DIR", t.p.Image)}
 		}
 	}
 	for _, path := range p.Show {
@@ -105,13 +105,13 @@ func (t *Target) bring(dir string, command []string) ([]string, error) {
 					argv[i] = a // not ours to judge: a path in the box, or no path at all
 					continue
 				}
-				return nil, fmt.Errorf("%s: no such file; paths count from the scenario's folder, %s", a, dir)
+				return nil, fmt.Errorf("%s: no such file; paths are relative to the scenario's directory, %s", a, dir)
 			}
 			t.show = append(t.show, argv[i])
 		case i == 0:
 			path, err := exec.LookPath(a)
 			if err != nil {
-				return nil, fmt.Errorf("%w; write ./%s for a file beside the scenario", err, a)
+				return nil, fmt.Errorf("%w; write ./%s for a file next to the scenario", err, a)
 			}
 			if argv[0], err = filepath.Abs(path); err != nil {
 				return nil, err
@@ -142,14 +142,14 @@ func (t *Target) clients(dir string) error {
 	for i, a := range argv {
 		if p := within(dir, a); (i == 0 && strings.Contains(a, "/")) || strings.HasPrefix(a, "./") || strings.HasPrefix(a, "../") {
 			if _, err := os.Stat(p); err != nil {
-				return fmt.Errorf("%s: no such file; paths count from the scenario's folder, %s", a, dir)
+				return fmt.Errorf("%s: no such file; paths are relative to the scenario's directory, %s", a, dir)
 			}
 			argv[i] = p
 		}
 	}
 	path, err := exec.LookPath(argv[0])
 	if err != nil {
-		return fmt.Errorf("%w; it is %s, or a program that speaks to the nodes", err, strings.Join(Protocols, ", "))
+		return fmt.Errorf("%w; want %s, or a client program", err, strings.Join(Protocols, ", "))
 	}
 	if argv[0], err = filepath.Abs(path); err != nil {
 		return err
@@ -265,7 +265,7 @@ func (t *Target) status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 func (t *Target) ready(ctx context.Context, n *cluster.Node) error {
 	conn, err := inside.Dial(ctx, n, n.Addr(t.p.Port))
 	if err != nil {
-		return fmt.Errorf("port %d, where clients connect: %w%s", t.p.Port, err, t.ports.instead(n, t.p.Port))
+		return fmt.Errorf("client port %d: %w%s", t.p.Port, err, t.ports.instead(n, t.p.Port))
 	}
 	conn.Close()
 	switch {

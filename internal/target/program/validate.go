@@ -15,7 +15,7 @@ import (
 // example is where placeholders are tried before there is a cluster.
 var example = []Place{{"n1", 1, netip.AddrFrom4([4]byte{10, 77, 0, 1})}, {"n2", 2, netip.AddrFrom4([4]byte{10, 77, 0, 2})}}
 
-// Check says what is wrong with a program's description; a mistake's Setting is a field of target.
+// Check validates a program's description. Each Mistake's Setting is a field of target.
 func Check(p *plan.Program) (out []kind.Mistake) {
 	bad := func(field, hint, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: field, Msg: fmt.Sprintf(format, a...), Hint: hint})
@@ -36,15 +36,15 @@ func Check(p *plan.Program) (out []kind.Mistake) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Files)) {
 		if strings.HasPrefix(strings.TrimPrefix(name, "/"), "data/") {
-			bad("files."+name, "write it below run/, as in run/store.conf", "/data is the program's own disk, which is slow on purpose in some runs")
+			bad("files."+name, "put it under run/, as in run/store.conf", "/data is reserved for the program's own data, where disk faults apply")
 		}
 		words("files."+name, p.Files[name])
 	}
 	if p.Port == 0 {
-		bad("port", "write port: 7000", "target exec does not say on which port its nodes listen for clients")
+		bad("port", "write port: 7000", "target exec has no client port")
 	}
 	if len(p.Client) == 0 {
-		bad("client", "write client: redis, or a command that speaks to it", "target exec does not say how clients speak to it")
+		bad("client", "write client: redis, or the command of a client program", "target exec has no client protocol")
 	}
 	for field, q := range map[string]plan.Question{"ready": p.Ready, "leader": p.Leader} {
 		if q.HTTP != "" {
@@ -53,7 +53,7 @@ func Check(p *plan.Program) (out []kind.Mistake) {
 			}
 		}
 		if q.HTTP != "" && q.Command != nil {
-			bad(field, "write one of them", "%s is asked by http and by a command", field)
+			bad(field, "remove one of them", "%s has both http and command", field)
 		}
 		for _, a := range q.Command {
 			words(field+".command", a)
@@ -69,7 +69,7 @@ func address(text string) (port int, path string, err error) {
 	digits, path, _ := strings.Cut(rest, "/")
 	port, err = strconv.Atoi(digits)
 	if !ok || err != nil || port < 1 || port > 65535 {
-		return 0, "", fmt.Errorf("%q is no port and path", text)
+		return 0, "", fmt.Errorf("%q is not of the form :PORT/PATH", text)
 	}
 	return port, "/" + path, nil
 }

@@ -16,7 +16,7 @@ import (
 	"brownout/internal/workload"
 )
 
-// Protocol is the name by which the load generator knows clients of the Redis protocol.
+// Protocol is the name of the Redis protocol's dialer.
 const Protocol = "redis"
 
 // What a target tells its clients, see cluster.Speaker. Without any of it they need no more
@@ -31,7 +31,7 @@ const (
 // groupName is what sentinels call the servers that they watch.
 const groupName = "brownout"
 
-// NewDialer makes clients of servers that speak the Redis protocol.
+// NewDialer returns the dialer for servers that speak the Redis protocol.
 func NewDialer() *client.Dialer { return &client.Dialer{New: newCaller} }
 
 // A caller sends operations to servers.
@@ -153,9 +153,9 @@ func (c *caller) replicated(acks resp.Reply) error {
 	want, _ := strconv.ParseInt(c.wait, 10, 64)
 	switch {
 	case acks.Kind != ':':
-		return fmt.Errorf("done on the primary alone: WAIT: %s", acks.Text)
+		return fmt.Errorf("applied on the primary only: WAIT: %s", acks.Text)
 	case acks.N < want:
-		return fmt.Errorf("done on the primary, but only %d of %d replicas had it within %v", acks.N, want, c.waitTime)
+		return fmt.Errorf("applied on the primary, but only %d of %d replicas had it within %v", acks.N, want, c.waitTime)
 	}
 	return nil
 }
@@ -170,7 +170,7 @@ func (c *caller) failed(ctx context.Context, addr string, deadline time.Time, re
 	}
 	a.Result, a.To = outcome(r.Text)
 	if req.Kind == history.CAS && unknownCommand(r.Text) {
-		a.Err = errors.New("compare-and-set is not possible: the server does not know EVAL; leave cas out of workload.mix")
+		a.Err = errors.New("compare-and-set is not possible: the server does not support EVAL; remove cas from workload.mix")
 	}
 	if a.Result == client.Moved && a.To == "" {
 		a.To = c.whoLeads(ctx, addr, deadline)
@@ -234,9 +234,9 @@ func (c *caller) askSentinel(ctx context.Context, addr string, deadline time.Tim
 	c.sentinels.Drop(at) // it is seldom asked
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("ask sentinel who leads: %w", err)
+		return "", fmt.Errorf("query Sentinel for the primary: %w", err)
 	case len(r.List) != 2:
-		return "", fmt.Errorf("ask sentinel who leads: %s", r)
+		return "", fmt.Errorf("query Sentinel for the primary: %s", r)
 	}
 	return net.JoinHostPort(r.List[0].Text, r.List[1].Text), nil
 }
@@ -287,7 +287,7 @@ func decode(req history.Request, r resp.Reply) (history.Reply, error) {
 		rep.Swapped = r.List[0].N == 1
 		found(r.List[1])
 	default:
-		return rep, fmt.Errorf("an answer of kind %q to a %s", r.Kind, req.Kind)
+		return rep, fmt.Errorf("unexpected reply of type %q to %s", r.Kind, req.Kind)
 	}
 	return rep, nil
 }

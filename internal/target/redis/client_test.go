@@ -160,7 +160,7 @@ func TestServerWithoutScriptsSaysThatCASIsNotPossible(t *testing.T) {
 			t.Errorf("%s: %+v", req.Kind, rep)
 		}
 	}
-	if rep := do(t, c, time.Second, cas); rep.Outcome != history.Fail || !strings.Contains(rep.Err.Error(), "leave cas out") {
+	if rep := do(t, c, time.Second, cas); rep.Outcome != history.Fail || !strings.Contains(rep.Err.Error(), "remove cas") {
 		t.Errorf("cas: %+v", rep)
 	}
 }

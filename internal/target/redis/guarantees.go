@@ -20,10 +20,10 @@ func guarantees(store string) func(map[string]string, int) run.Guarantees {
 	return func(config map[string]string, nodes int) run.Guarantees {
 		if nodes > 1 {
 			return run.Guarantees{
-				Consistency: kind.NotPromised(store + " with replicas does not promise linearizable reads, " +
-					"at the primary or with WAIT either"),
-				Durability: kind.NotPromised(store + " replicates asynchronously and does not promise to keep " +
-					"acknowledged writes in a failover, with WAIT either"),
+				Consistency: kind.NotPromised(store + " with replicas does not guarantee linearizable reads, " +
+					"even from the primary or with WAIT"),
+				Durability: kind.NotPromised(store + " replicates asynchronously and may lose " +
+					"acknowledged writes in a failover, even with WAIT"),
 			}
 		}
 		g := run.Guarantees{Consistency: kind.Promised("one " + store + " server runs commands one at a time")}

@@ -39,7 +39,7 @@ func (f flavour) find() (path, version string, err error) {
 	}
 	m := versionForm.FindSubmatch(out)
 	if m == nil {
-		return "", "", kind.Missing("%s --version says %.80q: that is no version", path, out)
+		return "", "", kind.Missing("%s --version printed no version: %.80q", path, out)
 	}
 	if major, _ := strconv.Atoi(string(m[2])); major < f.least {
 		return "", "", kind.Missing("%s is version %s; brownout needs %d or later", path, m[1], f.least)

@@ -21,8 +21,7 @@ const (
 	sentinelPort = 26379
 )
 
-// Server runs a server and a sentinel on each node of a cluster. The first node is the primary
-// until the sentinels decide otherwise.
+// Server runs a server and a Sentinel on each node. The first node is the initial primary.
 type Server struct {
 	kind.Installed
 	asked asker
@@ -48,7 +47,7 @@ func (t *Server) Protocol() (name string, options map[string]string) {
 	}
 }
 
-// Ping implements [cluster.Pinger]. An error is an answer, too: a server that loads its data gives one.
+// Ping implements [cluster.Pinger]. An error reply, such as LOADING, counts as alive.
 func (t *Server) Ping() cluster.Ping {
 	return cluster.Ping{Request: "*1\r\n$4\r\nPING\r\n", Answers: []string{"+", "-"}}
 }
@@ -95,7 +94,7 @@ func (t *Server) duration(name string) time.Duration { return kind.Duration(t.Co
 // firstServer is the configuration file that a server finds at its very first start. Later
 // it says what the sentinels made of the server.
 func firstServer(n *cluster.Node) []byte {
-	text := "# Written anew by the server when a sentinel changes its role.\n"
+	text := "# Rewritten by the server when Sentinel changes its role.\n"
 	if n.Rank() > 0 {
 		text += fmt.Sprintf("replicaof %s %d\n", n.Peers()[0].IP4(), serverPort)
 	}

@@ -44,7 +44,7 @@ func TestProgramThatCannotRunIsNamed(t *testing.T) {
 	}{
 		{flavour{program: "redis-server-of-nobody", install: "apt-get install it"}, "redis-server-of-nobody is not installed: apt-get install it"},
 		{flavour{program: "false"}, "does not run on this host"},
-		{flavour{program: "true"}, "that is no version"},
+		{flavour{program: "true"}, "printed no version"},
 	} {
 		if _, _, err := tt.f.find(); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %q", tt.f.program, err, tt.want)

@@ -72,7 +72,7 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	}
 	sentinel, err := t.asked.ask(ctx, n, sentinelPort, []string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName}, []string{"SENTINEL", "MASTER", groupName})
 	if err != nil {
-		return cluster.Status{}, fmt.Errorf("its sentinel: %w", err)
+		return cluster.Status{}, fmt.Errorf("Sentinel: %w", err)
 	}
 	st, err := status(n, server[0], server[1], sentinel[0], sentinel[1])
 	if err == nil && st.Ready {
@@ -113,7 +113,7 @@ func status(n *cluster.Node, ping, role, leader, details resp.Reply) (cluster.St
 	}
 	epoch, err := strconv.ParseUint(pairs(details)["config-epoch"], 10, 64)
 	if err != nil || len(leader.List) != 2 {
-		return cluster.Status{}, fmt.Errorf("its sentinel says %.100s, %.100s", leader, details)
+		return cluster.Status{}, fmt.Errorf("unexpected Sentinel replies %.100s, %.100s", leader, details)
 	}
 	st := cluster.Status{Node: n.Name(), Leader: nodeAt(n.Peers(), leader.List[0].Text), Term: epoch}
 	switch l := role.List; {
@@ -128,7 +128,7 @@ func status(n *cluster.Node, ping, role, leader, details resp.Reply) (cluster.St
 		st.Role = cluster.RoleFollower
 		st.Ready = l[3].Text == "connected" && nodeAt(n.Peers(), l[1].Text) == st.Leader
 	default:
-		return cluster.Status{}, fmt.Errorf("its role is %.100s", role)
+		return cluster.Status{}, fmt.Errorf("unexpected ROLE reply %.100s", role)
 	}
 	return st, nil
 }

@@ -38,10 +38,10 @@ func AppendCommand(b []byte, args ...string) []byte {
 	return b
 }
 
-// ErrProtocol says that the other side speaks something else.
+// ErrProtocol means that the peer does not speak RESP.
 var ErrProtocol = errors.New("not the Redis protocol")
 
-// Read reads one reply. After an error the stream is of no use any more.
+// Read reads one reply. After an error the stream is unusable.
 func Read(in *bufio.Reader) (Reply, error) { return read(in, 0) }
 
 func read(in *bufio.Reader, depth int) (Reply, error) {
@@ -113,7 +113,7 @@ func unexpected(err error) error {
 	return err
 }
 
-// String writes a reply as redis-cli does.
+// String formats a reply as redis-cli does.
 func (r Reply) String() string {
 	switch {
 	case r.Null:

@@ -19,9 +19,8 @@ const parent = "/brownout"
 // optionReads tells clients how to read.
 const optionReads = "reads"
 
-// NewDialer makes clients of ZooKeeper. Its nodes serve all clients alike and send what changes
-// something to their leader themselves, so that a client which prefers the leader has to look
-// for it.
+// NewDialer returns the dialer for ZooKeeper. Its nodes forward writes instead of redirecting clients, so a client that
+// prefers the leader has to discover it.
 func NewDialer() *client.Dialer {
 	return &client.Dialer{
 		New: func(to workload.Cluster) (client.Caller, error) {
@@ -417,7 +416,7 @@ func (c *caller) answer(in *bufio.Reader, xid int32) (message, code, error) {
 		case m.err != nil:
 			return m, 0, m.err
 		case got < 1 || got > xid:
-			return m, 0, fmt.Errorf("an answer to request %d, not %d", got, xid)
+			return m, 0, fmt.Errorf("reply to request %d, want %d", got, xid)
 		}
 		if c.session.seen = max(c.session.seen, seen); got == xid {
 			return m, code, nil

@@ -26,16 +26,16 @@ func askWord(ctx context.Context, connect func(ctx context.Context, network, add
 	}
 	conn, err := connect(ctx, "tcp", addr)
 	if err != nil {
-		return "", fmt.Errorf("ask %s for %s: %w", addr, word, err)
+		return "", fmt.Errorf("query %s with %s: %w", addr, word, err)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
 	if _, err := io.WriteString(conn, word); err != nil {
-		return "", fmt.Errorf("ask %s for %s: %w", addr, word, err)
+		return "", fmt.Errorf("query %s with %s: %w", addr, word, err)
 	}
 	b, err := io.ReadAll(io.LimitReader(conn, longestWords))
 	if err != nil && len(b) == 0 {
-		return "", fmt.Errorf("ask %s for %s: %w", addr, word, err)
+		return "", fmt.Errorf("query %s with %s: %w", addr, word, err)
 	}
 	return string(b), nil
 }
@@ -54,7 +54,7 @@ type server struct {
 func (s server) leads() bool { return s.mode == "leader" || s.mode == "standalone" }
 
 // errNotServing is a node that looks for a leader, or catches up with it.
-var errNotServing = errors.New("it does not serve requests now")
+var errNotServing = errors.New("not currently serving requests")
 
 // parseServer reads the answer to srvr.
 func parseServer(text string) (s server, err error) {
@@ -66,7 +66,7 @@ func parseServer(text string) (s server, err error) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
 		number := func(to *float64) {
 			if *to, err = strconv.ParseFloat(value, 64); err != nil {
-				err = fmt.Errorf("%s: %q is no number", name, value)
+				err = fmt.Errorf("%s: %q is not a number", name, value)
 			}
 		}
 		switch name {
@@ -95,11 +95,11 @@ func parseServer(text string) (s server, err error) {
 			number(&s.znodes)
 		}
 		if err != nil {
-			return server{}, fmt.Errorf("read what the node says of itself: %w", err)
+			return server{}, fmt.Errorf("parse srvr output: %w", err)
 		}
 	}
 	if s.mode == "" || zxid == "" {
-		return server{}, fmt.Errorf("read what the node says of itself: no Mode and Zxid in %.100q; is srvr in 4lw.commands.whitelist?", text)
+		return server{}, fmt.Errorf("parse srvr output: no Mode and Zxid in %.100q; is srvr in 4lw.commands.whitelist?", text)
 	}
 	return s, nil
 }

@@ -13,16 +13,16 @@ var noSync = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`f
 
 // guarantees follows "Consistency Guarantees" in ZooKeeper Internals.
 func guarantees(config map[string]string, nodes int) run.Guarantees {
-	g := run.Guarantees{Durability: kind.Promised("ZooKeeper promises linearizable, durable writes")}
+	g := run.Guarantees{Durability: kind.Promised("ZooKeeper guarantees linearizable, durable writes")}
 	switch {
 	case nodes == 1:
-		g.Consistency = kind.Promised("one ZooKeeper server answers reads from the state that it writes")
+		g.Consistency = kind.Promised("a single ZooKeeper server serves reads from its latest state")
 	case config["reads"] == readsLocal:
-		g.Consistency = kind.NotPromised("ZooKeeper promises linearizable writes, " +
+		g.Consistency = kind.NotPromised("ZooKeeper guarantees linearizable writes, " +
 			"but each server answers reads from its own state, which may be stale")
 	default:
-		g.Consistency = kind.NotPromised("ZooKeeper promises linearizable writes but not linearizable reads, " +
-			"also not after sync, which asks no quorum")
+		g.Consistency = kind.NotPromised("ZooKeeper guarantees linearizable writes but not linearizable reads, " +
+			"even after sync, which does not contact a quorum")
 	}
 	if noSync().MatchString(config["zoo_cfg"] + "\n" + config["jvm"]) {
 		g.Durability = kind.Promised("ZooKeeper with forceSync=no may lose writes when a node loses power",

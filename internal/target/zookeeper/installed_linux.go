@@ -38,21 +38,21 @@ func find(home string) (program, error) {
 	dir, classes := packageJars, packageJars+"/zookeeper.jar:"+packageJars+"/slf4j-simple.jar"
 	if home != "" {
 		if !shown(home) {
-			return p, missing("nodes do not see "+home, "move it below /opt")
+			return p, missing("nodes cannot access "+home, "move it under /opt")
 		}
 		dir, classes = filepath.Join(home, "lib"), filepath.Join(home, "lib", "*")
 	}
 	jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")) // the pattern is good
 	switch {
 	case len(jars) != 1 && home != "":
-		return p, missing(fmt.Sprintf("%s has %d files zookeeper-VERSION.jar, not one", dir, len(jars)), "name a directory as unpacked from Apache's archive, apache-zookeeper-VERSION-bin")
+		return p, missing(fmt.Sprintf("%s has %d files zookeeper-VERSION.jar, not one", dir, len(jars)), "set home to an unpacked apache-zookeeper-VERSION-bin archive")
 	case len(jars) == 0:
-		return p, missing("ZooKeeper is not installed", "apt-get install zookeeper, or unpack Apache's archive below /opt and name it in target.config.home")
+		return p, missing("ZooKeeper is not installed", "apt-get install zookeeper, or unpack Apache's archive under /opt and set target.config.home")
 	}
 	p.jar, p.classes = jars[len(jars)-1], classes
 	p.version = versionOf(p.jar)
 	if major, minor := numbers(p.version); major < 3 || major == 3 && minor < 8 {
-		return p, missing("ZooKeeper "+p.version+" is too old", "brownout runs 3.8 and newer")
+		return p, missing("ZooKeeper "+p.version+" is too old", "3.8 or later is required")
 	}
 	return p, nil
 }
@@ -68,11 +68,11 @@ func findJava() (string, error) {
 		return "", fmt.Errorf("find Java: %w", err)
 	}
 	if !shown(path) {
-		return "", missing("nodes do not see "+path, "have a java below /usr or /opt first in the PATH")
+		return "", missing("nodes cannot access "+path, "put a java under /usr or /opt first in the PATH")
 	}
 	release, err := os.ReadFile(filepath.Join(filepath.Dir(path), "../release"))
 	if err != nil {
-		return "", missing(path+" does not say which version it is", install)
+		return "", missing(path+" has no release file with its version", install)
 	}
 	version := javaVersion(string(release))
 	if major, _ := numbers(version); major < leastJava {

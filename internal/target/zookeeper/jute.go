@@ -54,7 +54,7 @@ func (f *frame) end() []byte {
 const longestFrame = 16 << 20
 
 // errShort is an answer that ends too early.
-var errShort = errors.New("a message ends too early")
+var errShort = errors.New("truncated message")
 
 // A message is one that is being read. After an error, all that is read is 0.
 type message struct {
@@ -69,7 +69,7 @@ func readMessage(in *bufio.Reader) (message, error) {
 	}
 	n := binary.BigEndian.Uint32(head[:])
 	if n > longestFrame {
-		return message{}, fmt.Errorf("a message of %d bytes, more than %d: that is not ZooKeeper", n, longestFrame)
+		return message{}, fmt.Errorf("message of %d bytes exceeds %d: the peer is not ZooKeeper", n, longestFrame)
 	}
 	b := make([]byte, n)
 	_, err := io.ReadFull(in, b)

@@ -1,5 +1,4 @@
-// Package zookeeper runs an ensemble of Apache ZooKeeper on a cluster's nodes: a store in Java,
-// whose garbage collector pauses are real. The ZooKeeper and the Java are the host's.
+// Package zookeeper runs an Apache ZooKeeper ensemble with the host's ZooKeeper and JVM, whose GC pauses are real.
 package zookeeper
 
 import (
@@ -15,7 +14,7 @@ import (
 
 // Kind is Apache ZooKeeper.
 var Kind = kind.Kind{
-	Name: "zookeeper", Doc: "Apache ZooKeeper, with its Java virtual machine and a collector of your choice",
+	Name: "zookeeper", Doc: "Apache ZooKeeper on the JVM, with a choice of garbage collector",
 	Settings: settings, Check: check, Admin: adminPaths, Guarantees: guarantees, Failover: failover,
 }
 
@@ -29,17 +28,17 @@ const (
 )
 
 var settings = []kind.Setting{
-	{Name: "gc", Form: kind.Word, Words: []string{"serial", "g1", "zgc"}, Default: "g1", Doc: "garbage collector. serial stops the program for all that it does, g1 for most of it, zgc for almost nothing"},
-	{Name: "heap", Form: kind.Bytes, Least: 32 << 20, Most: 1 << 40, Default: "256MiB", Doc: "size of each node's heap"},
-	{Name: "reads", Form: kind.Word, Words: []string{readsSync, readsLocal}, Default: readsSync, Doc: "how clients read. sync: after a sync, which has the node catch up with its leader first; local: what the node has, which may be stale"},
-	{Name: "tick_time", Form: kind.Time, Least: int64(10 * time.Millisecond), Most: int64(time.Minute), Default: "200ms", Doc: "ZooKeeper's unit of time; nodes send each other a sign of life every half of it"},
-	{Name: "sync_limit", Least: 2, Most: 10000, Default: "5", Doc: "number of ticks without an answer after which a follower and its leader give each other up"},
-	{Name: "snap_count", Least: 2, Most: 1 << 30, Default: "100k", Doc: "number of transactions after which a node writes a snapshot, at the latest"},
-	{Name: "garbage", Form: kind.Text, Default: "0B/s", Doc: "garbage that each node makes beside its work, as 200MiB/s; see also the fault gc.storm"},
-	{Name: "garbage_kept", Form: kind.Bytes, Least: 0, Most: 1 << 40, Default: "0B", Doc: "how much of it is in use at any time: what a collector has to copy or to follow. At most half of the heap"},
-	{Name: "zoo_cfg", Form: kind.Text, Doc: "further lines of zoo.cfg"},
-	{Name: "jvm", Form: kind.Text, Doc: "further options of java, separated by spaces"},
-	{Name: "home", Form: kind.Text, Doc: "directory of another ZooKeeper, as unpacked from Apache's archive, below /opt or /usr; the host's package if absent"},
+	{Name: "gc", Form: kind.Word, Words: []string{"serial", "g1", "zgc"}, Default: "g1", Doc: "garbage collector. serial stops the world for all of its work, g1 for most, zgc for almost none"},
+	{Name: "heap", Form: kind.Bytes, Least: 32 << 20, Most: 1 << 40, Default: "256MiB", Doc: "heap size of each node"},
+	{Name: "reads", Form: kind.Word, Words: []string{readsSync, readsLocal}, Default: readsSync, Doc: "read mode. sync: the node first catches up with the leader; local: from the node's own state, which may be stale"},
+	{Name: "tick_time", Form: kind.Time, Least: int64(10 * time.Millisecond), Most: int64(time.Minute), Default: "200ms", Doc: "ZooKeeper's tickTime; heartbeats are sent every half tick"},
+	{Name: "sync_limit", Least: 2, Most: 10000, Default: "5", Doc: "ticks without a reply after which a follower and its leader disconnect"},
+	{Name: "snap_count", Least: 2, Most: 1 << 30, Default: "100k", Doc: "maximum number of transactions between snapshots"},
+	{Name: "garbage", Form: kind.Text, Default: "0B/s", Doc: "extra allocation rate of each node, such as 200MiB/s; see also the fault gc.storm"},
+	{Name: "garbage_kept", Form: kind.Bytes, Least: 0, Most: 1 << 40, Default: "0B", Doc: "live part of that garbage, which the GC has to copy or mark; at most half of the heap"},
+	{Name: "zoo_cfg", Form: kind.Text, Doc: "extra lines for zoo.cfg"},
+	{Name: "jvm", Form: kind.Text, Doc: "extra java options, separated by spaces"},
+	{Name: "home", Form: kind.Text, Doc: "directory of an unpacked Apache archive under /opt or /usr; default: the host's package"},
 }
 
 // decided are the fields of zoo.cfg that the cluster decides, or that other settings are for.
@@ -57,10 +56,10 @@ func check(config map[string]string) (out []kind.Mistake) {
 	}
 	heap, kept := number(config, "heap"), number(config, "garbage_kept")
 	if kept > heap/2 {
-		bad("garbage_kept", "a larger heap", "%s is more than half of the heap of %s", quantity.Size(kept), quantity.Size(heap))
+		bad("garbage_kept", "increase heap", "%s is more than half of the heap of %s", quantity.Size(kept), quantity.Size(heap))
 	}
 	if kept > 0 && garbage(config) == 0 {
-		bad("garbage_kept", "write garbage: 50MiB/s, too", "there is no garbage of which anything could be kept")
+		bad("garbage_kept", "add garbage: 50MiB/s", "garbage_kept has no effect without garbage")
 	}
 	for line := range strings.Lines(config["zoo_cfg"]) {
 		name, _, ok := strings.Cut(strings.TrimSpace(line), "=")
@@ -68,9 +67,9 @@ func check(config map[string]string) (out []kind.Mistake) {
 		switch {
 		case name == "" || strings.HasPrefix(name, "#"):
 		case !ok:
-			bad("zoo_cfg", "write NAME=VALUE", "%q is no line of zoo.cfg", name)
+			bad("zoo_cfg", "write NAME=VALUE", "%q is not a valid zoo.cfg line", name)
 		case slices.Contains(decided, name) || strings.HasPrefix(name, "server."):
-			bad("zoo_cfg", "", "%s is decided by the cluster, or has a setting of its own", name)
+			bad("zoo_cfg", "", "%s is set by brownout, or has its own setting", name)
 		}
 	}
 	return out

@@ -23,7 +23,7 @@ type watched struct {
 	life
 }
 
-// A life is that of one process: all totals begin anew with the next.
+// A life holds the counters of one process; they restart with the next.
 type life struct {
 	number int
 	log    gcLog

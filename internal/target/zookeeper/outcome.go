@@ -29,14 +29,14 @@ var errorCodes = map[code]struct {
 	-8:                 {"bad arguments", client.Refused},
 	codeNoNode:         {"no such znode", client.Never},
 	-102:               {"not authorized", client.Refused},
-	codeBadVersion:     {"another version", client.Never},
+	codeBadVersion:     {"version mismatch", client.Never},
 	codeNodeExists:     {"the znode exists", client.Never},
 	codeSessionExpired: {"the session expired", client.Never},
 	-114:               {"invalid access list", client.Refused},
 	-115:               {"authentication failed", client.Refused},
-	-119:               {"the node serves only reads now", client.Never},
+	-119:               {"the node is read-only", client.Never},
 	-125:               {"a quota is exceeded", client.Refused},
-	-127:               {"the node is overloaded and threw the request away", client.Never},
+	-127:               {"the node is overloaded and dropped the request", client.Never},
 }
 
 // A codeError is an error that a node answered.
@@ -46,7 +46,7 @@ func (e codeError) Error() string {
 	if known, ok := errorCodes[code(e)]; ok {
 		return fmt.Sprintf("%s (%d)", known.text, int32(e))
 	}
-	return fmt.Sprintf("error %d of ZooKeeper", int32(e))
+	return fmt.Sprintf("ZooKeeper error %d", int32(e))
 }
 
 // resultOf says what an error means for a request that changes something.

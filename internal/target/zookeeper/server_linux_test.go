@@ -67,7 +67,7 @@ func TestAnotherZooKeeper(t *testing.T) {
 	needs.Host(t, installed)
 	for _, tt := range []struct{ home, jar, want string }{
 		{"/opt/no such directory", "", "has 0 files"},
-		{t.TempDir(), "zookeeper-3.9.3.jar", "nodes do not see"},
+		{t.TempDir(), "zookeeper-3.9.3.jar", "nodes cannot access"},
 	} {
 		if tt.jar != "" {
 			if err := errors.Join(os.Mkdir(filepath.Join(tt.home, "lib"), 0o755), os.WriteFile(filepath.Join(tt.home, "lib", tt.jar), nil, 0o644)); err != nil {

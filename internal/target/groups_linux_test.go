@@ -1,0 +1,44 @@
+package target
+
+import (
+	"strings"
+	"testing"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+)
+
+func TestGroupsGetTheirOwnTargets(t *testing.T) {
+	proxy := &plan.Program{Command: []string{"sh", "{name}", "{peers <ip>}"}, Port: 80, Client: []string{"redis"}}
+	groups, err := Groups(plan.Target{
+		Kind: "kvserver", Nodes: 3, Config: map[string]string{"log": "bolt"}, Downstream: map[string]string{},
+		Groups: []plan.Group{
+			{Name: "disk", Count: 2, Serves: true},
+			{Name: "proxy", Count: 1, Program: proxy},
+			{Name: "volatile", Count: 1, Config: map[string]string{"log": "memory"}, Serves: true},
+		},
+	}, ".")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := map[string][]string{
+		"n1":    {`"log": "bolt"`, "10.77.0.4:7000", `"addr": "10.77.0.6:6379"`},
+		"n2":    {`"id": "n2"`},
+		"n3":    {"/sh n3 10.77.0.3"},
+		"n4":    {`"log": "memory"`, `"raft": "10.77.0.4:7000"`, "10.77.0.1:7000"},
+		"cache": {`"id": "cache"`},
+	}
+	for _, n := range cluster.NewNodes("/run", groups) {
+		c := n.Target().Command(n)
+		text := strings.Join(c.Argv, " ") + string(c.Files["run/kv.json"])
+		for _, part := range want[n.Name()] {
+			if !strings.Contains(text, part) {
+				t.Errorf("%s lacks %s: %s", n.Name(), part, text)
+			}
+		}
+		delete(want, n.Name())
+	}
+	if len(want) > 0 {
+		t.Errorf("missing nodes: %v", want)
+	}
+}
