@@ -12,7 +12,7 @@ import (
 // errPlain says that a node's disk cannot be hurt.
 var errPlain = fmt.Errorf("the disk is %s, not slowfs: %w", DiskPlain, errors.ErrUnsupported)
 
-// A disk is what serves /data of a sandbox, in init: slowfs, or nothing.
+// A disk is init's slowfs server for /data. The supervisor sends no rules, arm or stats requests for a plain disk.
 type disk struct {
 	server      atomic.Pointer[faultfs.Server] // nil for nothing; the trap reads it, too
 	backing, at string
@@ -43,9 +43,6 @@ func (d *disk) again() error {
 }
 
 func (d *disk) arm(k faultfs.Keep, provisioning bool) error {
-	if d.server.Load() == nil {
-		return errPlain
-	}
 	d.server.Load().Provision(provisioning)
 	d.keep.Torn, d.keep.Names = d.keep.Torn || k.Torn, d.keep.Names || k.Names
 	return d.server.Load().Arm(d.keep)
@@ -71,30 +68,13 @@ func (d *disk) lose(torn *float64, names bool) (faultfs.Loss, error) {
 	return loss, errors.Join(d.server.Load().SetRules(d.rules), d.server.Load().Arm(d.keep))
 }
 
-// lost gets an error if the server ends.
-func (d *disk) lost() <-chan error { return d.ended }
-
 func (d *disk) setRules(r *faultfs.Rules) error {
-	if d.server.Load() == nil {
-		return errPlain
-	}
-	if r == nil {
-		r = new(faultfs.Rules)
-	}
 	err := d.server.Load().SetRules(*r)
 	if err == nil {
 		d.rules = *r
 		d.rules.Release = false
 	}
 	return err
-}
-
-func (d *disk) stats() (*faultfs.Stats, error) {
-	if d.server.Load() == nil {
-		return nil, errPlain
-	}
-	st := d.server.Load().Stats()
-	return &st, nil
 }
 
 // Slowable reports whether the node's data is on slowfs, which [Node.SetDisk] and [Node.DiskStats] need.

@@ -99,7 +99,7 @@ func (in *initProcess) run() error {
 				if err != nil {
 					return err // there is no sandbox to be in
 				}
-				lost = in.disk.lost()
+				lost = in.disk.ended
 			}
 		case <-children:
 			if err := in.reap(); err != nil {
@@ -155,9 +155,6 @@ func (in *initProcess) handle(o request) (response, error) {
 	case verbRules:
 		return response{}, in.disk.setRules(o.Rules)
 	case verbTrap:
-		if len(in.setup.Trap) == 0 {
-			return response{}, errNoTrap
-		}
 		return response{}, in.trap.set(*o.Rules)
 	case verbTrapped:
 		if len(in.setup.Trap) == 0 {
@@ -207,14 +204,14 @@ func (in *initProcess) handle(o request) (response, error) {
 		loss, err := in.disk.lose(o.Torn, o.Names)
 		return response{Loss: &loss}, err
 	case verbStats:
-		st, err := in.disk.stats()
-		if err == nil && o.Brief {
+		st := in.disk.server.Load().Stats()
+		if o.Brief {
 			for op, one := range st.Ops {
 				one.Delays, one.Backings = nil, nil
 				st.Ops[op] = one
 			}
 		}
-		return response{Stats: st}, err
+		return response{Stats: &st}, nil
 	}
 	return response{}, fmt.Errorf("unknown request %q", o.Verb)
 }

@@ -74,7 +74,7 @@ func TestSelect(t *testing.T) {
 		{"all but a shard's leader", "all but leader of shard 1", threeShards(), "n1 n2 n4 n5"},
 		{"the one shard of who has no others", "leader of shard 0", five(), "n2"},
 		{"a shard that is not there", "leader of shard 3", threeShards(), "error: no leader: n1 did not respond (it has no shard 3)"},
-		{"a shard of who has no role", "minority of shard 1", threeShards(), "error: minority has no shard"},
+		{"a shard of who has no role", "minority of shard 1", threeShards(), "error: minority cannot take a shard"},
 		{"a word that does not exist", "leaders", five(), `error: "leaders" is not a node`},
 		{"nothing", "", five(), `error: "" is not a node`},
 	} {

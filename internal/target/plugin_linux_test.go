@@ -110,13 +110,10 @@ func (c *memoCaller) Call(ctx context.Context, addr string, deadline time.Time, 
 		b, err := in.ReadBytes('\n')
 		return errors.Join(err, json.Unmarshal(b, &reply.Found))
 	})
-	switch {
-	case err == nil:
-		return client.Attempt{Result: client.Answered, Reply: reply}
-	case sent:
-		return client.Attempt{Result: client.Maybe, Err: err, Broken: true}
+	if err != nil {
+		return client.NoReply(sent, err)
 	}
-	return client.Attempt{Result: client.Never, Err: err, Broken: true}
+	return client.Attempt{Result: client.Answered, Reply: reply}
 }
 
 const memoScenario = `version: 1

@@ -150,11 +150,3 @@ func Guarantees(t plan.Target) *run.Guarantees {
 	}
 	return new(program.Guarantees(declared))
 }
-
-// Kinds are the kinds of [Defs].
-var Kinds = func() (all []kind.Kind) {
-	for _, d := range Defs {
-		all = append(all, d.Kind)
-	}
-	return all
-}()

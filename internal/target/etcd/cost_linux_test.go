@@ -25,6 +25,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/netns"
+	"brownout/internal/target/targettest"
 	"brownout/internal/telemetry"
 	"brownout/internal/workload"
 )
@@ -137,7 +138,7 @@ func boxed(b *testing.B, ctx context.Context, name string, cfg cluster.Config) b
 	b.Helper()
 	began := time.Now()
 	cfg.ID = fmt.Sprint(name, os.Getpid())
-	c, _, _ := up(b, ctx, nil, cfg)
+	c, _ := up(b, cfg)
 	b.Logf("%s: up in %v", name, time.Since(began).Round(time.Millisecond))
 	d := bed{name: name, cpu: func() time.Duration {
 		st, err := c.Group().Stat()
@@ -150,12 +151,7 @@ func boxed(b *testing.B, ctx context.Context, name string, cfg cluster.Config) b
 		}
 		return st.Usage + telemetry.CPUTime(inits...)
 	}}
-	d.to.Connect = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		return netns.Dial(ctx, c.ClientNetNS(), network, addr)
-	}
-	for _, n := range c.Nodes() {
-		d.to.Endpoints = append(d.to.Endpoints, workload.Endpoint{Node: n.Name(), Addr: n.Addr(clientPort)})
-	}
+	d.to.Connect, d.to.Endpoints = targettest.Clients(c).Connect, targettest.Clients(c).Endpoints
 	return d
 }
 

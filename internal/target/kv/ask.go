@@ -34,8 +34,7 @@ func Ask(ctx context.Context, dial func(ctx context.Context, addr string) (net.C
 			a, next, err := askAt(ctx, dial, addr, addrs, words)
 			if err == nil && next == "" {
 				return a, nil
-			}
-			if err != nil {
+			} else if err != nil {
 				errs = append(errs, err)
 				break
 			}

@@ -1,10 +1,8 @@
 package kv
 
 import (
-	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"strconv"
@@ -44,14 +42,7 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 	if c.local {
 		ask, answers = slices.Concat(info, ask, info), []*resp.Reply{&before, &list, &after}
 	}
-	_, err := c.Ask(ctx, addr, deadline, ask, func(in *bufio.Reader) (err error) {
-		for _, a := range answers {
-			if *a, err = resp.Read(in); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	_, err := c.Ask(ctx, addr, deadline, ask, resp.Into(answers...))
 	switch {
 	case err != nil:
 		return nil, err
@@ -87,19 +78,13 @@ type caller struct {
 
 // Call implements [client.Caller].
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
-	c.out = appendRequest(c.out[:0], req)
+	c.out = resp.AppendRequest(c.out[:0], req, "CAS")
 	var r resp.Reply
-	sent, err := c.Ask(ctx, addr, deadline, c.out, func(in *bufio.Reader) (err error) {
-		r, err = resp.Read(in)
-		return err
-	})
-	switch {
-	case err != nil && sent:
-		return client.Attempt{Result: client.Maybe, Err: err, Broken: true}
-	case err != nil:
-		return client.Attempt{Result: client.Never, Err: err, Broken: true}
+	sent, err := c.Ask(ctx, addr, deadline, c.out, resp.Into(&r))
+	if err != nil {
+		return client.NoReply(sent, err)
 	}
-	rep, err := decode(req, r)
+	rep, err := resp.Decode(req, r)
 	if err == nil {
 		return client.Attempt{Reply: rep}
 	}
@@ -111,51 +96,6 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		a.To = f[2]
 	}
 	return a
-}
-
-// appendRequest encodes an operation.
-func appendRequest(b []byte, req history.Request) []byte {
-	switch req.Kind {
-	case history.Put:
-		return resp.AppendCommand(b, "SET", req.Key, req.Value)
-	case history.CAS:
-		return resp.AppendCommand(b, "CAS", req.Key, req.Expect, req.Value)
-	case history.Append:
-		return resp.AppendCommand(b, "APPEND", req.Key, req.Value)
-	case history.Delete:
-		if req.Value != "" { // a tombstone is a value like others, so that reads can name the delete they saw
-			return resp.AppendCommand(b, "SET", req.Key, req.Value)
-		}
-		return resp.AppendCommand(b, "DEL", req.Key)
-	}
-	return resp.AppendCommand(b, "GET", req.Key)
-}
-
-// decode turns an answer into what it says, or into an error if it is not an
-// answer to that question.
-func decode(req history.Request, r resp.Reply) (history.Reply, error) {
-	rep := history.Reply{Outcome: history.OK}
-	found := func(r resp.Reply) {
-		if !r.Null {
-			rep.Found = &r.Text
-		}
-	}
-	switch {
-	case r.Kind == '-':
-		return rep, errors.New(r.Text)
-	case req.Kind == history.Get && r.Kind == '$':
-		found(r)
-	case req.Kind == history.Put && r.Kind == '+' && r.Text == "OK":
-	case req.Kind == history.Append && r.Kind == ':':
-	case req.Kind == history.Delete && req.Value != "" && r.Kind == '+' && r.Text == "OK":
-	case req.Kind == history.Delete && req.Value == "" && r.Kind == ':':
-	case req.Kind == history.CAS && r.Kind == '*' && len(r.List) == 2 && r.List[0].Kind == ':' && r.List[1].Kind == '$':
-		rep.Swapped = r.List[0].N == 1
-		found(r.List[1])
-	default:
-		return rep, fmt.Errorf("unexpected reply of type %q to %s", r.Kind, req.Kind)
-	}
-	return rep, nil
 }
 
 // errorOf says what an answer that is none means for its operation; see

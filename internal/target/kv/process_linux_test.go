@@ -13,39 +13,26 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"brownout/cluster"
 	"brownout/internal/clock"
 	"brownout/internal/dev/needs"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/sys/netns"
-	"brownout/internal/wire"
+	"brownout/internal/target/targettest"
 	"brownout/internal/workload"
 	"brownout/kvserver"
 )
 
-// TestMain lets the test binary be started again as all helpers of a cluster,
-// as its target and as the load generator.
+// TestMain also lets the test binary run as kvserver.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 {
-		switch args := os.Args[2:]; os.Args[1] {
-		case "_load":
-			os.Exit(workload.Serve(func(string) (workload.Dialer, error) { return NewDialer(), nil }))
-		case "_init":
-			os.Exit(cluster.InitMain(args))
-		case "_reaper":
-			os.Exit(cluster.ReaperMain(args))
-		case "_wire":
-			os.Exit(wire.Main(args))
-		case "kvserver":
-			if err := kvserver.Main(context.Background(), args, os.Stdout, os.Stderr); err != nil {
-				fmt.Fprintln(os.Stderr, err)
-				os.Exit(1)
-			}
-			os.Exit(0)
+	if len(os.Args) > 1 && os.Args[1] == "kvserver" {
+		if err := kvserver.Main(context.Background(), os.Args[2:], os.Stdout, os.Stderr); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
 		}
+		os.Exit(0)
 	}
-	os.Exit(m.Run())
+	targettest.Main(m, NewDialer())
 }
 
 var testLoad = plan.Load{

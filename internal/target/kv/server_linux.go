@@ -13,11 +13,11 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"time"
 
 	"brownout/cluster"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/target/inside"
 	"brownout/kvserver"
 )
 
@@ -51,7 +51,7 @@ func Open(p plan.Target, _ string) (cluster.Target, error) { return New(p.Config
 
 // New returns the target for settings, which are fields of kvserver's configuration. It reports all errors at once.
 func New(settings map[string]string) (*Server, error) {
-	t := &Server{config: map[string]any{}, askers: map[asked]*kvserver.Asker{}}
+	t := &Server{config: map[string]any{}, own: map[string]map[string]any{}, askers: map[asked]*kvserver.Asker{}}
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		value := settings[name]
@@ -131,9 +131,7 @@ func (p peer) listens() string {
 	return hostPort(p.addr, kvClientPort) + "," + hostPort(p.ip6, kvClientPort)
 }
 
-func hostPort(a netip.Addr, port int) string {
-	return net.JoinHostPort(a.String(), strconv.Itoa(port))
-}
+func hostPort(a netip.Addr, port int) string { return netip.AddrPortFrom(a, uint16(port)).String() }
 
 // json is the configuration of peer me; cache is where they write through to.
 func (t *Server) json(peers []peer, me int, cache netip.Addr) ([]byte, error) {
@@ -221,12 +219,9 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 	}
 }
 
-// askWithin bounds a question to a node that may be frozen.
-const askWithin = 500 * time.Millisecond
-
 // Status implements [cluster.Target].
 func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := context.WithTimeout(ctx, inside.Within)
 	defer cancel()
 	st, err := t.asker(n.Admin(), "status").Status(ctx)
 	if err != nil {
@@ -248,7 +243,7 @@ func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float
 }
 
 func (t *Server) metrics(ctx context.Context, admin string) (map[string]float64, error) {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := context.WithTimeout(ctx, inside.Within)
 	defer cancel()
 	m, err := t.asker(admin, "metrics").Metrics(ctx)
 	if err != nil {
@@ -335,7 +330,7 @@ func raftNumbers(v map[string]float64, group string, stats map[string]string) {
 
 // Digests implements [cluster.Replicated].
 func (t *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*askWithin)
+	ctx, cancel := context.WithTimeout(ctx, 10*inside.Within)
 	defer cancel()
 	var st kvserver.StateHash
 	if err := t.get(ctx, n.Admin(), "/statehash", &st); err != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"brownout/cluster"
+	"brownout/internal/target/inside"
 	"brownout/kvserver"
 )
 
@@ -37,15 +38,10 @@ func (t *Server) Settings() (config, downstream map[string]string, err error) {
 func (t *Server) Reset(n *cluster.Node, settings map[string]string) (map[string]string, error) {
 	t.mu.Lock()
 	before := t.own[n.Name()]
-	now := maps.Clone(before)
-	if now == nil {
-		now = map[string]any{}
-	}
+	now := map[string]any{}
+	maps.Copy(now, before)
 	for name, value := range settings {
 		now[name] = typed(value)
-	}
-	if t.own == nil {
-		t.own = map[string]map[string]any{}
 	}
 	t.own[n.Name()] = now
 	t.mu.Unlock()
@@ -71,7 +67,7 @@ func (t *Server) wanted(n *cluster.Node) (map[string]string, error) {
 
 // InForce implements [cluster.Resettable].
 func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := context.WithTimeout(ctx, inside.Within)
 	defer cancel()
 	var c kvserver.Config
 	if err := t.get(ctx, n.Admin(), "/settings", &c); err != nil {

@@ -163,7 +163,7 @@ func (c *caller) get(at place, key string, direct bool) (e entry, failed *client
 	}
 	m, sent, err := c.request(at.ctx, at.addr, at.deadline, subject, "", question)
 	if err != nil {
-		a := unanswered(sent, err)
+		a := client.NoReply(sent, err)
 		return e, &a
 	}
 	if m.status == noResponders {
@@ -211,7 +211,7 @@ func (c *caller) get(at place, key string, direct bool) (e entry, failed *client
 func (c *caller) put(at place, key, header, value string) (a client.Attempt, changed bool) {
 	m, sent, err := c.request(at.ctx, at.addr, at.deadline, keys+key, header, []byte(value))
 	if err != nil {
-		return unanswered(sent, err), false
+		return client.NoReply(sent, err), false
 	}
 	if m.status == noResponders {
 		return client.Attempt{Result: client.Never, Err: errNobody}, false
@@ -234,12 +234,3 @@ func (c *caller) put(at place, key, header, value string) (a client.Attempt, cha
 }
 
 var errNobody = errors.New("the bucket has no leader")
-
-// unanswered is what a request without an answer means.
-func unanswered(sent bool, err error) client.Attempt {
-	a := client.Attempt{Result: client.Never, Err: err, Broken: true}
-	if sent {
-		a.Result = client.Maybe
-	}
-	return a
-}

@@ -3,7 +3,9 @@ package nats
 import (
 	"testing"
 
-	"brownout/internal/target/kind/kindtest"
+	"brownout/internal/target/targettest"
 )
 
-func TestSettingsAreDocumented(t *testing.T) { kindtest.Settings(t, "../../../docs/targets/nats.md", Kind) }
+func TestSettingsAreDocumented(t *testing.T) {
+	targettest.Settings(t, "../../../docs/targets/nats.md", Kind)
+}

@@ -3,9 +3,6 @@ package nats
 import (
 	"context"
 	"fmt"
-	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -15,11 +12,8 @@ import (
 	"brownout/internal/dev/needs"
 	"brownout/internal/history"
 	"brownout/internal/plan"
-	"brownout/internal/run"
-	"brownout/internal/sys/netns"
 	"brownout/internal/target/kind"
-	"brownout/internal/undo"
-	"brownout/internal/workload"
+	"brownout/internal/target/targettest"
 )
 
 var _ interface {
@@ -97,13 +91,8 @@ func TestClientsOfARealCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := up(t, ctx, target)
-	to := workload.Cluster{Prefer: "leader", Connect: func(ctx context.Context, network, addr string) (net.Conn, error) {
-		return netns.Dial(ctx, c.ClientNetNS(), network, addr)
-	}}
-	for _, n := range c.Nodes() {
-		to.Endpoints = append(to.Endpoints, workload.Endpoint{Node: n.Name(), Addr: cluster.ClientAddr(target, n)})
-	}
+	c := targettest.Up(t, target, cluster.Config{})
+	to := targettest.Clients(c)
 	client := dial(t, to)
 	want := func(req history.Request, found *string, swapped bool) {
 		t.Helper()
@@ -150,26 +139,4 @@ func TestClientsOfARealCluster(t *testing.T) {
 	}
 }
 
-func up(t *testing.T, ctx context.Context, target cluster.Target) *cluster.Cluster {
-	t.Helper()
-	dir := t.TempDir()
-	journal, err := undo.Create(filepath.Join(dir, run.CleanupFile), undo.Revert)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, err := cluster.Up(ctx, cluster.Config{ID: fmt.Sprintf("tn%d", os.Getpid()), Dir: dir, Nodes: 3, Target: target, Journal: journal})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		down, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-		defer cancel()
-		if err := c.Down(down); err != nil {
-			t.Error(err)
-		}
-		if err := journal.Unwind(); err != nil {
-			t.Error(err)
-		}
-	})
-	return c
-}
+func TestMain(m *testing.M) { targettest.Main(m, NewDialer()) }

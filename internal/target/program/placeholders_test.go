@@ -24,7 +24,7 @@ func TestExpand(t *testing.T) {
 		{"echo ${name} $NAME; awk '{print $1}'; f() { x; }", "echo ${name} $NAME; awk '{print $1}'; f() { x; }", ""},
 		{"{{name}} and {{other}}", "{name} and {other}", ""},
 		{"{nmae}", "", "name"},
-		{"{node}", "", "there are name"},
+		{"{node}", "", "want one of name"},
 		{"{peers}", "", "as in {peers <ip>:7000}"},
 		{"{peers <host>:1}", "", "<host> is not one of"},
 	} {

@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -118,25 +117,19 @@ func (c *caller) read(ctx context.Context, primary string, deadline time.Time, r
 
 // send sends one operation to one server.
 func (c *caller) send(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
-	c.out = appendRequest(c.out[:0], req)
+	c.out = resp.AppendRequest(c.out[:0], req, "EVAL", swap, "1")
 	waits := c.wait != "" && req.Kind != history.Get
+	var r, acks resp.Reply
+	replies := []*resp.Reply{&r}
 	if waits {
+		replies = append(replies, &acks)
 		c.out = resp.AppendCommand(c.out, "WAIT", c.wait, strconv.FormatInt(max(1, c.waitTime.Milliseconds()), 10))
 	}
-	var r, acks resp.Reply
-	sent, err := c.conns.Ask(ctx, addr, deadline, c.out, func(in *bufio.Reader) (err error) {
-		if r, err = resp.Read(in); err == nil && waits {
-			acks, err = resp.Read(in)
-		}
-		return err
-	})
-	switch {
-	case err != nil && sent:
-		return client.Attempt{Result: client.Maybe, Err: err, Broken: true}
-	case err != nil:
-		return client.Attempt{Result: client.Never, Err: err, Broken: true}
+	sent, err := c.conns.Ask(ctx, addr, deadline, c.out, resp.Into(replies...))
+	if err != nil {
+		return client.NoReply(sent, err)
 	}
-	rep, err := decode(req, r)
+	rep, err := resp.Decode(req, r)
 	if err != nil {
 		return c.failed(ctx, addr, deadline, req, r, err)
 	}
@@ -202,10 +195,7 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 // askRole asks a server for its primary's address, which may be its own.
 func (c *caller) askRole(ctx context.Context, addr string, deadline time.Time) (string, error) {
 	var r resp.Reply
-	_, err := c.conns.Ask(ctx, addr, deadline, resp.AppendCommand(nil, "ROLE"), func(in *bufio.Reader) (err error) {
-		r, err = resp.Read(in)
-		return err
-	})
+	_, err := c.conns.Ask(ctx, addr, deadline, resp.AppendCommand(nil, "ROLE"), resp.Into(&r))
 	switch {
 	case err != nil:
 		return "", err
@@ -227,10 +217,7 @@ func (c *caller) askSentinel(ctx context.Context, addr string, deadline time.Tim
 	}
 	at := net.JoinHostPort(host, c.port)
 	var r resp.Reply
-	_, err = c.sentinels.Ask(ctx, at, deadline, resp.AppendCommand(nil, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName), func(in *bufio.Reader) (err error) {
-		r, err = resp.Read(in)
-		return err
-	})
+	_, err = c.sentinels.Ask(ctx, at, deadline, resp.AppendCommand(nil, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName), resp.Into(&r))
 	c.sentinels.Drop(at) // it is seldom asked
 	switch {
 	case err != nil:
@@ -248,46 +235,3 @@ local found = redis.call('GET', KEYS[1])
 if found ~= ARGV[1] then return {0, found} end
 redis.call('SET', KEYS[1], ARGV[2])
 return {1, found}`
-
-// appendRequest encodes an operation.
-func appendRequest(b []byte, req history.Request) []byte {
-	switch req.Kind {
-	case history.Put:
-		return resp.AppendCommand(b, "SET", req.Key, req.Value)
-	case history.CAS:
-		return resp.AppendCommand(b, "EVAL", swap, "1", req.Key, req.Expect, req.Value)
-	case history.Append:
-		return resp.AppendCommand(b, "APPEND", req.Key, req.Value)
-	case history.Delete:
-		if req.Value != "" { // a tombstone is a value like others, so that reads can name the delete they saw
-			return resp.AppendCommand(b, "SET", req.Key, req.Value)
-		}
-		return resp.AppendCommand(b, "DEL", req.Key)
-	}
-	return resp.AppendCommand(b, "GET", req.Key)
-}
-
-// decode turns an answer into what it says, or into an error if it is not an answer to that question.
-func decode(req history.Request, r resp.Reply) (history.Reply, error) {
-	rep := history.Reply{Outcome: history.OK}
-	found := func(r resp.Reply) {
-		if !r.Null {
-			rep.Found = &r.Text
-		}
-	}
-	set := req.Kind == history.Put || req.Kind == history.Delete && req.Value != ""
-	switch {
-	case r.Kind == '-':
-		return rep, errors.New(r.Text)
-	case req.Kind == history.Get && r.Kind == '$':
-		found(r)
-	case set && r.Kind == '+' && r.Text == "OK":
-	case (req.Kind == history.Append || req.Kind == history.Delete && !set) && r.Kind == ':':
-	case req.Kind == history.CAS && slices.EqualFunc(r.List, []byte(":$"), func(r resp.Reply, kind byte) bool { return r.Kind == kind }):
-		rep.Swapped = r.List[0].N == 1
-		found(r.List[1])
-	default:
-		return rep, fmt.Errorf("unexpected reply of type %q to %s", r.Kind, req.Kind)
-	}
-	return rep, nil
-}

@@ -2,10 +2,6 @@ package redis
 
 import (
 	"context"
-	"fmt"
-	"net"
-	"os"
-	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
@@ -14,11 +10,8 @@ import (
 	"brownout/internal/dev/needs"
 	"brownout/internal/history"
 	"brownout/internal/plan"
-	"brownout/internal/run"
-	"brownout/internal/sys/netns"
 	"brownout/internal/target/kind"
-	"brownout/internal/undo"
-	"brownout/internal/workload"
+	"brownout/internal/target/targettest"
 )
 
 // TestClientsFollowAFailover kills the primary, goes on writing, and has the old one come back
@@ -33,14 +26,8 @@ func TestClientsFollowAFailover(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c := up(t, ctx, target)
-			to := workload.Cluster{Prefer: "leader", Connect: func(ctx context.Context, network, addr string) (net.Conn, error) {
-				return netns.Dial(ctx, c.ClientNetNS(), network, addr)
-			}}
-			_, to.Options = target.(*Server).Protocol()
-			for _, n := range c.Nodes() {
-				to.Endpoints = append(to.Endpoints, workload.Endpoint{Node: n.Name(), Addr: cluster.ClientAddr(target, n)})
-			}
+			c := targettest.Up(t, target, cluster.Config{})
+			to := targettest.Clients(c)
 			client := dial(t, to)
 			if rep := do(t, client, 5*time.Second, put); rep.Outcome != history.OK || rep.Node != "n1" {
 				t.Fatalf("first write: %+v", rep)
@@ -83,26 +70,4 @@ func until(t *testing.T, ctx context.Context, what string, is func() bool) {
 	}
 }
 
-func up(t *testing.T, ctx context.Context, target cluster.Target) *cluster.Cluster {
-	t.Helper()
-	dir := t.TempDir()
-	journal, err := undo.Create(filepath.Join(dir, run.CleanupFile), undo.Revert)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, err := cluster.Up(ctx, cluster.Config{ID: fmt.Sprintf("tr%d", os.Getpid()), Dir: dir, Nodes: 3, Target: target, Journal: journal})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		down, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-		defer cancel()
-		if err := c.Down(down); err != nil {
-			t.Error(err)
-		}
-		if err := journal.Unwind(); err != nil {
-			t.Error(err)
-		}
-	})
-	return c
-}
+func TestMain(m *testing.M) { targettest.Main(m, NewDialer()) }

@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -30,18 +29,11 @@ func (a *asker) ask(ctx context.Context, n *cluster.Node, port int, commands ...
 	conns := a.take(n)
 	defer a.give(n, conns)
 	var question []byte
-	for _, c := range commands {
-		question = resp.AppendCommand(question, c...)
+	answers, into := make([]resp.Reply, len(commands)), []*resp.Reply{}
+	for i, c := range commands {
+		question, into = resp.AppendCommand(question, c...), append(into, &answers[i])
 	}
-	answers := make([]resp.Reply, len(commands))
-	_, err := conns.Ask(ctx, n.Addr(port), deadline, question, func(in *bufio.Reader) (err error) {
-		for i := range answers {
-			if answers[i], err = resp.Read(in); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	_, err := conns.Ask(ctx, n.Addr(port), deadline, question, resp.Into(into...))
 	return answers, err
 }
 

@@ -10,6 +10,8 @@ import (
 	"io"
 	"strconv"
 	"strings"
+
+	"brownout/internal/history"
 )
 
 // Bounds of a reply.
@@ -135,4 +137,53 @@ func (r Reply) String() string {
 		return "(empty array)"
 	}
 	return strings.Join(lines, "\n")
+}
+
+// Into returns a function that reads one reply into each of its arguments.
+func Into(replies ...*Reply) func(*bufio.Reader) error {
+	return func(in *bufio.Reader) (err error) {
+		for i := 0; i < len(replies) && err == nil; i++ {
+			*replies[i], err = Read(in)
+		}
+		return err
+	}
+}
+
+// AppendRequest encodes an operation. cas is the start of the server's compare-and-set command.
+func AppendRequest(b []byte, req history.Request, cas ...string) []byte {
+	switch req.Kind {
+	case history.Put:
+		return AppendCommand(b, "SET", req.Key, req.Value)
+	case history.CAS:
+		return AppendCommand(b, append(cas, req.Key, req.Expect, req.Value)...)
+	case history.Append:
+		return AppendCommand(b, "APPEND", req.Key, req.Value)
+	case history.Delete:
+		if req.Value != "" { // a tombstone is a value like others, so that reads can name the delete they saw
+			return AppendCommand(b, "SET", req.Key, req.Value)
+		}
+		return AppendCommand(b, "DEL", req.Key)
+	}
+	return AppendCommand(b, "GET", req.Key)
+}
+
+// Decode returns the result of req, or an error if r is an error or does not fit req.
+func Decode(req history.Request, r Reply) (history.Reply, error) {
+	rep := history.Reply{Outcome: history.OK}
+	set := req.Kind == history.Put || req.Kind == history.Delete && req.Value != ""
+	switch {
+	case r.Kind == '-':
+		return rep, errors.New(r.Text)
+	case req.Kind == history.Get && r.Kind == '$':
+	case set && r.Kind == '+' && r.Text == "OK":
+	case (req.Kind == history.Append || req.Kind == history.Delete && !set) && r.Kind == ':':
+	case req.Kind == history.CAS && len(r.List) == 2 && r.List[0].Kind == ':' && r.List[1].Kind == '$':
+		rep.Swapped, r = r.List[0].N == 1, r.List[1]
+	default:
+		return rep, fmt.Errorf("unexpected reply of type %q to %s", r.Kind, req.Kind)
+	}
+	if r.Kind == '$' && !r.Null {
+		rep.Found = &r.Text
+	}
+	return rep, nil
 }

@@ -16,8 +16,8 @@ func TestSettingsThatDoNotGoTogether(t *testing.T) {
 		{map[string]string{"garbage": "1MiB/s", "heap": "67108864", "garbage_kept": "67108864"}, "garbage_kept: 64MiB is more than half"},
 		{map[string]string{"garbage_kept": "1048576"}, "garbage_kept: garbage_kept has no effect"},
 		{map[string]string{"zoo_cfg": "# mine\n\njute.maxbuffer = 4000000\n"}, ""},
-		{map[string]string{"zoo_cfg": "dataDir=/tmp"}, "zoo_cfg: dataDir is decided"},
-		{map[string]string{"zoo_cfg": "server.4=n4:1:2"}, "zoo_cfg: server.4 is decided"},
+		{map[string]string{"zoo_cfg": "dataDir=/tmp"}, "zoo_cfg: dataDir is set by brownout"},
+		{map[string]string{"zoo_cfg": "server.4=n4:1:2"}, "zoo_cfg: server.4 is set by brownout"},
 		{map[string]string{"zoo_cfg": "fast"}, `zoo_cfg: "fast" is not a valid`},
 	} {
 		var all []string

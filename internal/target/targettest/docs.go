@@ -1,5 +1,5 @@
-// Package kindtest keeps what pages for users say of targets equal to the tables in their code.
-package kindtest
+// Package targettest has the tests that every target shares: its documented settings, and a failover under load.
+package targettest
 
 import (
 	"bytes"
@@ -24,9 +24,7 @@ const (
 func Settings(t *testing.T, page string, k kind.Kind) {
 	t.Helper()
 	was, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	before, rest, ok := bytes.Cut(was, []byte(begin))
 	_, after, closed := bytes.Cut(rest, []byte(end))
 	if !ok || !closed {
@@ -39,16 +37,20 @@ func Settings(t *testing.T, page string, k kind.Kind) {
 	if !*update {
 		t.Fatalf("%s differs from kind.go: go test -update", page)
 	}
-	if err := os.WriteFile(page, now, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(page, now, 0o644))
 }
 
 func table(settings []kind.Setting) string {
 	var b strings.Builder
-	b.WriteString("| setting | default | |\n|---|---|---|\n")
+	b.WriteString("| setting | default | meaning |\n|---|---|---|\n")
 	for _, s := range settings {
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", s.Name, s.Default, s.Doc)
 	}
 	return b.String()
+}
+
+func must(tb testing.TB, err error) {
+	if tb.Helper(); err != nil {
+		tb.Fatal(err)
+	}
 }

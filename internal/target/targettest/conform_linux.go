@@ -1,0 +1,111 @@
+package targettest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"brownout/checker"
+	"brownout/cluster"
+	"brownout/internal/clock"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/sys/netns"
+	"brownout/internal/undo"
+	"brownout/internal/workload"
+)
+
+// Main is a target's TestMain. It lets the test binary run as a cluster's helpers and as the load generator.
+func Main(m *testing.M, d workload.Dialer) {
+	switch args := append(os.Args, ""); args[1] {
+	case "_load":
+		os.Exit(workload.Serve(func(string) (workload.Dialer, error) { return d, nil }))
+	case "_init":
+		os.Exit(cluster.InitMain(os.Args[2:]))
+	case "_reaper":
+		os.Exit(cluster.ReaperMain(os.Args[2:]))
+	}
+	os.Exit(m.Run())
+}
+
+// Up runs three nodes of target until the test ends. cfg may set further fields.
+func Up(tb testing.TB, target cluster.Target, cfg cluster.Config) *cluster.Cluster {
+	tb.Helper()
+	cfg.ID, cfg.Dir, cfg.Nodes, cfg.Target = fmt.Sprint("t", clock.Raw()), tb.TempDir(), 3, target
+	var err error
+	cfg.Journal, err = undo.Create(filepath.Join(cfg.Dir, run.CleanupFile), undo.Revert)
+	must(tb, err)
+	c, err := cluster.Up(tb.Context(), cfg)
+	must(tb, err)
+	tb.Cleanup(func() { must(tb, errors.Join(c.Down(context.Background()), cfg.Journal.Unwind())) })
+	return c
+}
+
+// Clients returns what a client in the test's own process needs to reach c's leader.
+func Clients(c *cluster.Cluster) (to workload.Cluster) {
+	to.Prefer, to.Connect = "leader", func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return netns.Dial(ctx, c.ClientNetNS(), network, addr)
+	}
+	if s, ok := c.Target().(cluster.Speaker); ok {
+		_, to.Options = s.Protocol()
+	}
+	for _, n := range c.Nodes() {
+		to.Endpoints = append(to.Endpoints, workload.Endpoint{Node: n.Name(), Addr: cluster.ClientAddr(n.Target(), n)})
+	}
+	return to
+}
+
+// Conform runs every operation against c while its leader is killed and restarted. The cluster must recover,
+// the history must be linearizable, and the replicas of a [cluster.Replicated] target must be equal.
+func Conform(t *testing.T, c *cluster.Cluster) {
+	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
+	defer cancel()
+	dir, to, keys := t.TempDir(), Clients(c), []string{"k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7"}
+	load, err := workload.Start(ctx, "/proc/self/exe", c.ClientNetNS(), filepath.Join(dir, "load.log"), "conform")
+	must(t, err)
+	t.Cleanup(func() { _ = load.Finish(context.Background()) })
+	spec := workload.Spec{
+		Load: plan.Load{Keys: len(keys), Dist: "uniform", ValueSize: 64, Rate: 100, Clients: 8, Endpoints: to.Prefer},
+		Zero: clock.Raw() + int64(50*time.Millisecond), End: 5 * time.Second, Endpoints: to.Endpoints, Options: to.Options,
+		Spool: filepath.Join(dir, run.SpoolFile), History: filepath.Join(dir, run.HistoryFile),
+	}
+	for _, op := range []string{"get", "put", "cas", "append", "delete"} {
+		spec.Load.Mix, spec.Load.Timeout = append(spec.Load.Mix, plan.Share{Kind: op, P: 0.2}), time.Second
+	}
+	leader, _ := c.Node(c.Leaders()[0])
+	restarted := make(chan error, 1)
+	time.AfterFunc(2*time.Second, func() { restarted <- errors.Join(leader.Kill(ctx, syscall.SIGKILL), leader.Start(ctx)) })
+	rep, err := load.Run(ctx, spec)
+	must(t, errors.Join(err, <-restarted, c.WaitReady(ctx)))
+	missing, err := load.FinalReads(ctx, spec, keys, 20*time.Second)
+	must(t, errors.Join(err, load.Finish(ctx)))
+	if rep.OK < rep.Offered/4 || rep.Dropped > 0 || len(missing) > 0 {
+		t.Errorf("load: %+v; unreadable keys: %v", rep, missing)
+	}
+	f, err := os.Open(spec.History)
+	must(t, err)
+	defer f.Close()
+	ops, err := history.ReadAll(f)
+	must(t, err)
+	if res, err := checker.Check(ctx, ops, checker.Options{}); res.Verdict != checker.OK || res.Counts.Reads == 0 {
+		t.Errorf("history: %s, %v, %+v", res.Verdict, err, res)
+	}
+	r, ok := c.Target().(cluster.Replicated)
+	for i := 1; ok && i < len(c.Nodes()); {
+		a, err1 := r.Digests(ctx, c.Nodes()[0])
+		b, err2 := r.Digests(ctx, c.Nodes()[i])
+		if must(t, errors.Join(err1, err2)); slices.Equal(a, b) {
+			i++
+		} else if a[0].Applied == b[0].Applied { // otherwise one is still catching up
+			t.Fatalf("replicas differ: %v, %v", a, b)
+		}
+	}
+}
