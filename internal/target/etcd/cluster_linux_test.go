@@ -16,7 +16,7 @@ import (
 	"brownout/internal/target/targettest"
 )
 
-func TestMain(m *testing.M) { targettest.Main(m, NewDialer()) }
+func TestMain(m *testing.M) { targettest.Main(m, Kind.Name, NewDialer()) }
 
 // up starts three nodes.
 func up(tb testing.TB, cfg cluster.Config) (*cluster.Cluster, *Server) {
@@ -43,6 +43,7 @@ func leaderOf(t *testing.T, ctx context.Context, c *cluster.Cluster) *cluster.No
 
 // A leader is killed under load. What clients saw must be linearizable, and all replicas equal.
 func TestAClusterThatLosesItsLeader(t *testing.T) {
+	t.Parallel()
 	c, target := up(t, cluster.Config{})
 	targettest.Conform(t, c)
 	for _, n := range c.Nodes() {
@@ -60,6 +61,7 @@ func TestAClusterThatLosesItsLeader(t *testing.T) {
 
 // A follower whose disk is gone comes back as a new member, and gets all that the others have.
 func TestANodeThatLostItsData(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
 	c, target := up(t, cluster.Config{})

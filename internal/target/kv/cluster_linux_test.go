@@ -57,6 +57,7 @@ func sources(t testing.TB, c *cluster.Cluster) []telemetry.Source {
 
 // A failover on real nodes, watched by telemetry.
 func TestLoadOnARealClusterThatLosesItsLeader(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	target, err := New(map[string]string{"log_level": "error"})
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 // TestEveryLockModeIsLinearizable has clients at work on three nodes of each
 // mode, with snapshots on the way, and judges their history.
 func TestEveryLockModeIsLinearizable(t *testing.T) {
+	t.Parallel()
 	for i, mode := range []string{"global", "rw", "sharded", "lockfree-read"} {
 		t.Run(mode, func(t *testing.T) {
 			net := fmt.Sprintf("127.%d.%d", 32+os.Getpid()%32, 1+i)

@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	targettest.Main(m, NewDialer())
+	targettest.Main(m, Kind.Name, NewDialer())
 }
 
 var testLoad = plan.Load{

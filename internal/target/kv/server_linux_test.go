@@ -85,7 +85,7 @@ func TestDownstreamIsTheClustersCache(t *testing.T) {
 		want     string
 	}{
 		{map[string]string{"addr": "10.0.0.1:1"}, "is set by brownout"},
-		{map[string]string{"mode": "later"}, "none of sync, async"},
+		{map[string]string{"mode": "later"}, "not one of sync, async"},
 		{map[string]string{"colour": "red"}, `unknown field "colour"`},
 	} {
 		if err := kv.Through(tt.settings); err == nil || !strings.Contains(err.Error(), tt.want) {

@@ -139,4 +139,4 @@ func TestClientsOfARealCluster(t *testing.T) {
 	}
 }
 
-func TestMain(m *testing.M) { targettest.Main(m, NewDialer()) }
+func TestMain(m *testing.M) { targettest.Main(m, Kind.Name, NewDialer()) }

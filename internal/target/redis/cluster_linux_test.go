@@ -70,4 +70,4 @@ func until(t *testing.T, ctx context.Context, what string, is func() bool) {
 	}
 }
 
-func TestMain(m *testing.M) { targettest.Main(m, NewDialer()) }
+func TestMain(m *testing.M) { targettest.Main(m, Kind.Name, NewDialer()) }

@@ -24,10 +24,15 @@ import (
 )
 
 // Main is a target's TestMain. It lets the test binary run as a cluster's helpers and as the load generator.
-func Main(m *testing.M, d workload.Dialer) {
+func Main(m *testing.M, protocol string, d workload.Dialer) {
 	switch args := append(os.Args, ""); args[1] {
 	case "_load":
-		os.Exit(workload.Serve(func(string) (workload.Dialer, error) { return d, nil }))
+		os.Exit(workload.Serve(func(name string) (workload.Dialer, error) {
+			if name != protocol {
+				return nil, fmt.Errorf("no client for %q", name)
+			}
+			return d, nil
+		}))
 	case "_init":
 		os.Exit(cluster.InitMain(os.Args[2:]))
 	case "_reaper":
@@ -49,14 +54,12 @@ func Up(tb testing.TB, target cluster.Target, cfg cluster.Config) *cluster.Clust
 	return c
 }
 
-// Clients returns what a client in the test's own process needs to reach c's leader.
+// Clients returns what a client in the test's own process needs to reach the leader of a [cluster.Speaker].
 func Clients(c *cluster.Cluster) (to workload.Cluster) {
 	to.Prefer, to.Connect = "leader", func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return netns.Dial(ctx, c.ClientNetNS(), network, addr)
 	}
-	if s, ok := c.Target().(cluster.Speaker); ok {
-		_, to.Options = s.Protocol()
-	}
+	_, to.Options = c.Target().(cluster.Speaker).Protocol()
 	for _, n := range c.Nodes() {
 		to.Endpoints = append(to.Endpoints, workload.Endpoint{Node: n.Name(), Addr: cluster.ClientAddr(n.Target(), n)})
 	}
@@ -77,6 +80,7 @@ func Conform(t *testing.T, c *cluster.Cluster) {
 		Zero: clock.Raw() + int64(50*time.Millisecond), End: 5 * time.Second, Endpoints: to.Endpoints, Options: to.Options,
 		Spool: filepath.Join(dir, run.SpoolFile), History: filepath.Join(dir, run.HistoryFile),
 	}
+	spec.Target, _ = c.Target().(cluster.Speaker).Protocol()
 	for _, op := range []string{"get", "put", "cas", "append", "delete"} {
 		spec.Load.Mix, spec.Load.Timeout = append(spec.Load.Mix, plan.Share{Kind: op, P: 0.2}), time.Second
 	}

@@ -113,6 +113,7 @@ func TestSamplesHoldWhatTheTableNames(t *testing.T) {
 
 // TestGarbageIsCompiledFromItsSource: with the same compiler it has the same bytes.
 func TestGarbageIsCompiledFromItsSource(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Need{Name: "javac", Check: func() string {
 		if out, _ := exec.Command("javac", "-version").CombinedOutput(); !strings.HasPrefix(string(out), "javac 17.") {
 			return "no javac 17: apt-get install openjdk-17-jdk-headless"
