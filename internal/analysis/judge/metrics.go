@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"iter"
 	"math"
 	"slices"
 	"strconv"
@@ -16,7 +17,8 @@ import (
 // from the operations themselves.
 func (j *judgement) numbersOf() expect.Numbers {
 	n := expect.Numbers{
-		Quantile: j.rec.quantile, Count: j.rec.count, Completed: j.rec.completed, Length: j.rec.length, LeaderChanges: j.rec.changesIn,
+		Quantile: j.rec.quantile, Mean: j.rec.mean, Count: j.rec.count, Completed: j.rec.completed,
+		Length: j.rec.length, LeaderChanges: j.rec.changesIn,
 		Phases: j.res.Phases, Fixes: j.res.Fixes, Consistency: j.res.Consistency, Durability: j.res.Durability, Diagnosis: j.res.Diagnosis,
 	}
 	faults := slices.Clone(j.res.Faults)
@@ -47,24 +49,47 @@ func (rec *record) of(ops expect.Ops) func(o *history.Op) bool {
 	}
 }
 
+// latencies yields the latency, or the service time, of the selected operations that were due in spans.
+// math.MaxInt64 stands for one that was never sent.
+func (rec *record) latencies(ops expect.Ops, service bool, spans []expect.Span) iter.Seq[int64] {
+	return func(yield func(int64) bool) {
+		of := rec.of(ops)
+		for o := range rec.due() {
+			if !of(o) || !in(spans, o.Due) {
+				continue
+			}
+			from := o.Due
+			if service {
+				from = rec.crowd.sentFrom(o, rec.lens.called(o))
+			}
+			ns := max(rec.lens.returned(o)-from, 0)
+			if rec.never == asSlowest && unsent(o) {
+				ns = math.MaxInt64
+			}
+			if !yield(ns) {
+				return
+			}
+		}
+	}
+}
+
 func (rec *record) quantile(ops expect.Ops, service bool, q float64, spans []expect.Span) (ns, n int64) {
 	var h stats.Hist
-	of := rec.of(ops)
-	for o := range rec.due() {
-		if !of(o) || !in(spans, o.Due) {
-			continue
-		}
-		from := o.Due
-		if service {
-			from = rec.crowd.sentFrom(o, rec.lens.called(o))
-		}
-		if rec.never == asSlowest && unsent(o) {
-			h.Record(math.MaxInt64)
-			continue
-		}
-		h.Record(rec.lens.returned(o) - from)
+	for v := range rec.latencies(ops, service, spans) {
+		h.Record(v)
 	}
 	return h.Quantile(q), h.N()
+}
+
+func (rec *record) mean(ops expect.Ops, service bool, spans []expect.Span) (ns, n int64) {
+	sum, endless := 0.0, false
+	for v := range rec.latencies(ops, service, spans) {
+		sum, n, endless = sum+float64(v), n+1, endless || v == math.MaxInt64
+	}
+	if endless {
+		return math.MaxInt64, n
+	}
+	return int64(math.Round(sum / float64(max(n, 1)))), n
 }
 
 func (rec *record) count(ops expect.Ops, spans []expect.Span) expect.Counts {

@@ -1,0 +1,38 @@
+package judge
+
+import (
+	"math"
+	"testing"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/history"
+)
+
+func TestMeanLatency(t *testing.T) {
+	rec := &record{
+		ops: []history.Op{
+			{Kind: history.Put, Due: 0, Call: 2, Return: 10},
+			{Kind: history.Put, Due: 10, Call: 14, Return: 40},
+			{Kind: history.Get, Due: 20, Call: 20, Return: 22},
+			{Kind: history.Put, Due: 100, Call: 100, Return: 900}, // after the period
+		},
+		dropped: []history.Op{{Due: 50, Call: 50, Return: 50}},
+	}
+	for _, tt := range []struct {
+		kind    string
+		service bool
+		never   neverSent
+		ns, n   int64
+	}{
+		{"put", false, asRecorded, 20, 2},
+		{"put", true, asRecorded, 17, 2},
+		{"all", false, asRecorded, 14, 3},
+		{"cas", false, asRecorded, 0, 0},
+		{"put", false, asSlowest, math.MaxInt64, 3},
+	} {
+		ns, n := rec.with(tt.never).mean(expect.Ops{Kind: tt.kind}, tt.service, []expect.Span{{End: 100}})
+		if ns != tt.ns || n != tt.n {
+			t.Errorf("%+v: mean %d of %d operations", tt, ns, n)
+		}
+	}
+}
