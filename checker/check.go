@@ -176,7 +176,10 @@ func violation(ops []history.Op) error {
 			return &InvalidError{i, ops[i].ID, "it returned before it was called"}
 		}
 		if foreign(&ops[i]) {
-			return &InvalidError{i, ops[i].ID, fmt.Sprintf("%q is not a key-value operation; check the run directory instead", ops[i].Kind)}
+			return &InvalidError{
+				i, ops[i].ID,
+				fmt.Sprintf("%q is not a key-value operation; check the run directory instead", ops[i].Kind),
+			}
 		}
 		seen[ops[i].ID] = i
 		order[i] = i
@@ -191,10 +194,14 @@ func violation(ops []history.Op) error {
 			continue
 		}
 		if a.Outcome == history.Unknown {
-			return &InvalidError{order[n], b.ID, fmt.Sprintf("client %d continues after its operation %d had an unknown outcome (it needs a new client number)", b.Client, a.ID)}
+			return &InvalidError{order[n], b.ID, fmt.Sprintf("client %d continues after its operation %d had an "+
+				"unknown outcome (it needs a new client number)", b.Client, a.ID)}
 		}
 		if b.Call < a.Return {
-			return &InvalidError{order[n], b.ID, fmt.Sprintf("client %d called it while its operation %d was in flight", b.Client, a.ID)}
+			return &InvalidError{
+				order[n], b.ID,
+				fmt.Sprintf("client %d called it while its operation %d was in flight", b.Client, a.ID),
+			}
 		}
 	}
 	return nil

@@ -93,7 +93,8 @@ func DurabilityContext(ctx context.Context, ops []history.Op) (DurabilityResult,
 		res.Why = fmt.Sprintf("no final read of %d keys with acknowledged writes: %s", len(unread), some(unread))
 	case len(unclear) > 0:
 		res.Verdict = Unknown
-		res.Why = fmt.Sprintf("the final value of %d keys does not identify its writes: %s", len(unclear), some(unclear))
+		res.Why = fmt.Sprintf("the final value of %d keys does not identify its writes: %s", len(unclear),
+			some(unclear))
 	}
 	return res, nil
 }
@@ -141,7 +142,8 @@ func tellLost(x, r *op, p parse) LostWrite {
 	if p.based {
 		why = fmt.Sprintf("which starts with the earlier write %s", show(&p.words[0]))
 	}
-	return LostWrite{x.ID, x.Key, fmt.Sprintf("%s: %s was acknowledged, but %s found %s, %s", x.Key, what(x), formatter{}.who(r), show(r.Result), why)}
+	return LostWrite{x.ID, x.Key, fmt.Sprintf("%s: %s was acknowledged, but %s found %s, %s", x.Key, what(x),
+		formatter{}.who(r), show(r.Result), why)}
 }
 
 func what(o *op) string {

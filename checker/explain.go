@@ -46,7 +46,10 @@ const maxTold = 200
 // the earliest. It tells what it has found when stop says that the time is over.
 func explain(k *keyed, ops []op, w *words, t formatter, stop func() bool) (Conflict, bool) {
 	w = w.apart()
-	f := &finder{formatter: t, stop: stop, k: k, ops: ops, w: w, blocks: map[*op]*block{}, told: map[*op]int{}, gone: map[int64]bool{}}
+	f := &finder{
+		formatter: t, stop: stop, k: k, ops: ops, w: w, blocks: map[*op]*block{}, told: map[*op]int{},
+		gone: map[int64]bool{},
+	}
 	f.casAnswers()
 	if f.isLock && len(f.found) == 0 {
 		f.lock()
@@ -120,7 +123,8 @@ func (f *finder) strangers() {
 			continue
 		}
 		if o.Result == nil && start >= 0 && !f.w.bare {
-			f.conflict("phantom value", fmt.Sprintf("%s found %s, but the initial value was %s, and no operation had replaced it", f.who(o), f.saw(nil), f.saw(f.ops[start].Value)), o.Return, o)
+			f.conflict("phantom value", fmt.Sprintf("%s found %s, but the initial value was %s, "+
+				"and no operation had replaced it", f.who(o), f.saw(nil), f.saw(f.ops[start].Value)), o.Return, o)
 			continue
 		}
 		p := f.w.parse(o.Result)
@@ -262,8 +266,9 @@ func (f *finder) places() {
 			if p.ret > q.ret {
 				a, b, p, q = b, a, q, p
 			}
-			f.conflict("append in two places", fmt.Sprintf("%s ran once, but %s found %s, where it follows %s, and %s found %s, where it follows %s",
-				f.did(o), f.who(p), f.saw(p.Result), f.madeBy(a), f.who(q), f.saw(q.Result), f.madeBy(b)), max(p.ret, q.ret), o, p, q, a.writer, b.writer)
+			f.conflict("append in two places",
+				fmt.Sprintf("%s ran once, but %s found %s, where it follows %s, and %s found %s, where it follows %s",
+					f.did(o), f.who(p), f.saw(p.Result), f.madeBy(a), f.who(q), f.saw(q.Result), f.madeBy(b)), max(p.ret, q.ret), o, p, q, a.writer, b.writer)
 			f.arrows(f.directly(a, o), f.directly(b, o))
 		}
 	}
@@ -463,7 +468,8 @@ func (f *finder) held(a *block, since *op) string {
 		return "that was the initial value, so it"
 	}
 	if since == a.writer {
-		return fmt.Sprintf("the older value's write (op %d) had returned at %s, so that value", since.ID, f.sec(since.ret))
+		return fmt.Sprintf("the older value's write (op %d) had returned at %s, so that value", since.ID,
+			f.sec(since.ret))
 	}
 	return fmt.Sprintf("op %d had read the older value and returned at %s, so that value", since.ID, f.sec(since.ret))
 }
@@ -527,7 +533,8 @@ func (f *finder) chains() {
 				continue
 			}
 			if z := a.after(b.f, o); z != nil && z != a.writer && !f.full() {
-				f.late(a, b, z, fmt.Sprintf("%s directly replaced that version, so it cannot reappear", f.who(o)), o, a.proof[o])
+				f.late(a, b, z, fmt.Sprintf("%s directly replaced that version, so it cannot reappear", f.who(o)), o,
+					a.proof[o])
 			}
 		}
 	}
@@ -584,17 +591,20 @@ func (f *finder) missing() {
 			if f.lost(x, f.version(&v)) || x.completed() && f.after(p, x) {
 				label = lostLabel(x)
 			}
-			f.conflict(label, fmt.Sprintf("%s found %s, which lacks %s of %s, although that write completed after the base value was written and before the read",
+			f.conflict(label, fmt.Sprintf("%s found %s, which lacks %s of %s, "+
+				"although that write completed after the base value was written and before the read",
 				f.who(z), f.saw(z.Result), f.show(x.Value), f.who(x)), z.Return, z, x, begun, done)
 			beginning := "the base value is " + f.nothing()
 			if p.based {
-				beginning = fmt.Sprintf("the base value is %s, written no later than %s", f.show(&p.words[0]), f.sec(since))
+				beginning = fmt.Sprintf("the base value is %s, written no later than %s", f.show(&p.words[0]),
+					f.sec(since))
 			}
 			before := "it"
 			if done != x {
 				before = fmt.Sprintf("operation %d, which found it,", done.ID)
 			}
-			f.arrows(fmt.Sprintf("operation %d after the base value: %s, and operation %d was called at %s", x.ID, beginning, x.ID, f.sec(x.Call)),
+			f.arrows(fmt.Sprintf("operation %d after the base value: %s, and operation %d was called at %s", x.ID,
+				beginning, x.ID, f.sec(x.Call)),
 				fmt.Sprintf("operation %d before operation %d: %s returned at %s, and the other was called at %s", x.ID, z.ID, before, f.sec(x.ret), f.sec(z.Call)))
 			break
 		}

@@ -75,9 +75,13 @@ func (l *limit) blame(init *string, ops []op, i int, stop time.Time) (g guilt, g
 	}
 	only := strings.Join(names, " or ")
 	if z.Blind {
-		return guilt{"cas refused a match", fmt.Sprintf("%s was rejected, but the key must have held the expected value, %s", l.who(z), only)}, true
+		return guilt{
+			"cas refused a match",
+			fmt.Sprintf("%s was rejected, but the key must have held the expected value, %s", l.who(z), only),
+		}, true
 	}
-	g = guilt{"not linearizable", fmt.Sprintf("%s found %s, but the only possible value was %s", l.who(z), l.saw(z.Result), only)}
+	g = guilt{"not linearizable", fmt.Sprintf("%s found %s, but the only possible value was %s", l.who(z),
+		l.saw(z.Result), only)}
 	switch {
 	case read(z.Result, math.MinInt64) != OK:
 	case z.writes():
@@ -148,5 +152,6 @@ func (l *limit) listed(key string, init *string, g guilt, ops []op) string {
 	if g.text != "" {
 		key += g.text + ": "
 	}
-	return key + fmt.Sprintf("starting from %s, no order of these operations explains their results: %s", l.saw(init), strings.Join(lines, "; "))
+	return key + fmt.Sprintf("starting from %s, no order of these operations explains their results: %s", l.saw(init),
+		strings.Join(lines, "; "))
 }

@@ -55,7 +55,8 @@ func (f *finder) lock() {
 			for _, h := range holders {
 				who = append(who, f.who(h))
 			}
-			f.conflict("lock held twice", fmt.Sprintf("%s acquired the lock although it was held: %s had acquired it, with no release since", f.who(z), strings.Join(who, " and ")), z.ret, append(holders, z)...)
+			f.conflict("lock held twice", fmt.Sprintf("%s acquired the lock although it was held: %s had acquired it, "+
+				"with no release since", f.who(z), strings.Join(who, " and ")), z.ret, append(holders, z)...)
 			return
 		case has[false] > may[true]:
 			f.conflict("release of a free lock", fmt.Sprintf("%s succeeded although the lock was free: it had been released as often as acquired", f.who(z)), z.ret, slices.Clone(done[:n+1])...)

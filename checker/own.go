@@ -246,7 +246,8 @@ func (l *limit) together(k *keyed, touches []touch) Conflict {
 			c.At = max(c.At, ops[i].Return)
 		}
 	}
-	c.Text = l.listed(k.key, k.start(nil), guilt{text: "some operations have equal timestamps, and they conflict if each client's order is kept"}, ops)
+	c.Text = l.listed(k.key, k.start(nil),
+		guilt{text: "some operations have equal timestamps, and they conflict if each client's order is kept"}, ops)
 	return c
 }
 

@@ -31,7 +31,11 @@ type limit struct {
 }
 
 func newLimit(ctx context.Context, opt Options) *limit {
-	l := &limit{formatter: formatter{untimed: opt.Untimed, names: opt.Names, isLock: opt.Lock}, ctx: ctx, explain: new(atomic.Int64), deadline: time.Now().Add(opt.Budget), heap: heapBytes(), room: sync.OnceValue(opt.memory)}
+	l := &limit{
+		formatter: formatter{untimed: opt.Untimed, names: opt.Names, isLock: opt.Lock}, ctx: ctx,
+		explain: new(atomic.Int64), deadline: time.Now().Add(opt.Budget), heap: heapBytes(),
+		room: sync.OnceValue(opt.memory),
+	}
 	l.explain.Store(int64(opt.Explain))
 	return l
 }

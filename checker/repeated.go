@@ -148,7 +148,8 @@ func (f *finder) over(z, since, b *op, n int) {
 	label, what := labelBackwards, fmt.Sprintf("%s had found %s", f.who(b), f.saw(left(b)))
 	switch {
 	case b.Blind:
-		label, what = labelStale, fmt.Sprintf("%s had been rejected because the value was not %s", f.who(b), f.show(b.Expect))
+		label, what = labelStale, fmt.Sprintf("%s had been rejected because the value was not %s", f.who(b),
+			f.show(b.Expect))
 	case b.writes():
 		label, what = labelStale, f.did(b)+" had been acknowledged"
 		if f.neverSeen(&block{writer: b, f: b.ret}, z) {
@@ -165,9 +166,11 @@ func (f *finder) over(z, since, b *op, n int) {
 	before := fmt.Sprintf("no operation had %s by then", past)
 	switch {
 	case n == 1:
-		before = fmt.Sprintf("only op %d had %s by then, and it returned at %s, before that operation was called", since.ID, past, f.sec(since.ret))
+		before = fmt.Sprintf("only op %d had %s by then, and it returned at %s, before that operation was called",
+			since.ID, past, f.sec(since.ret))
 	case n > 1:
-		before = fmt.Sprintf("the %d operations that had %s by then all returned before that operation was called, the last, op %d, at %s", n, past, since.ID, f.sec(since.ret))
+		before = fmt.Sprintf("the %d operations that had %s by then all returned before that operation was called, "+
+			"the last, op %d, at %s", n, past, since.ID, f.sec(since.ret))
 	}
 	f.conflict(label, fmt.Sprintf("%s found %s %s %s; %s", f.who(z), f.saw(z.Result), f.later(b.ret, z.Call), what, before), z.Return, z, since, b)
 	f.arrows(fmt.Sprintf("an operation that %s before operation %d: %s", wrote, b.ID, before),

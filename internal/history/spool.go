@@ -382,7 +382,8 @@ func IsSpool(head []byte) bool { return bytes.HasPrefix(head, []byte(spoolMagic)
 
 // ErrTorn reports a truncated spool, as after its writer was killed. The earlier blocks are valid, but their reads may
 // have observed missing writes.
-var ErrTorn = errors.New("the spool is truncated: it has no end marker; check its run directory, which treats missing operations as unknown")
+var ErrTorn = errors.New("the spool is truncated: it has no end marker; check its run directory, " +
+	"which treats missing operations as unknown")
 
 // A block is where some records of a log lie in a spool.
 type block struct {

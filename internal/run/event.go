@@ -10,13 +10,13 @@ const (
 	PhaseReleased EventType = "phase.released" // Phase, Text: the extension; plan.json has the later end
 	LoadStarted   EventType = "load.started"   // Data: [LoadStartData]
 	LoadEnded     EventType = "load.ended"     // Data: [LoadData]
-	Violated      EventType = "violation"      // Text: a violation found during the load, Data: [ViolatedData]; T = when the run began to stop
+	Violated      EventType = "violation"      // Text, Data: [ViolatedData]; T = when the run began to stop
 	FaultFired    EventType = "fault.fired"    // Fault, Kind, Nodes, Provider, Requested; T = start of the injection
 	FaultMeasured EventType = "fault.measured" // Fault, Measured, Bit, Text = why, Data: [MeasureData]
 	FaultHealed   EventType = "fault.healed"   // Fault, Data: [HealData]; T = when its effect was gone
 	FaultVerified EventType = "fault.verified" // Fault, Healed, Measured, Text: the probe's check of the removal
 	FaultFailed   EventType = "fault.failed"   // Fault, Text: injection or healing failed
-	FaultChanged  EventType = "fault.changed"  // Fault, Data: [ChangeData] from its profile; or Nodes, after following its role
+	FaultChanged  EventType = "fault.changed"  // Fault, Data: [ChangeData]; or Nodes, after following its role
 	FaultRemoved  EventType = "fault.removed"  // Fault, Kind, Nodes: the user healed it early
 	RoleMoved     EventType = "fault.role"     // Fault, Text: the node no longer has the role that selected it
 	FixApplied    EventType = "fix.applied"    // Fix, Kind, Nodes, Fault if it changes one, Requested, Data: [FixData]; T = when it was done
@@ -26,11 +26,11 @@ const (
 	NodeReady     EventType = "node.ready"     // Node
 	NodeExited    EventType = "node.exited"    // Node, Text = cause, Data: [ExitData]
 	TestbedFailed EventType = "testbed.failed" // Text: a part of brownout itself failed (wire died, slowfs died, ...), or Kind is [Unsettled]
-	ReplicaState  EventType = "replica.state"  // Node, Data: [ReplicaData], after the run or when two differ; Text = why it is unknown
+	ReplicaState  EventType = "replica.state"  // Node, Data: [ReplicaData]; Text = why it is unknown
 	ReplicasEqual EventType = "replicas.equal" // all replicas matched at a checkpoint
 	NodesNotBack  EventType = "nodes.not_back" // Text: nodes had not recovered at a checkpoint; no further fault starts
 	StoreFailed   EventType = "store.failed"   // Text, Data: [FailureData]: the store did not start or recover
-	NodeStood     EventType = "node.stood"     // Node ("" for all), Data: [StoodData]: a stall; the judge decides whether a fault caused it
+	NodeStood     EventType = "node.stood"     // Node ("" for all), Data: [StoodData]: a stall, by a fault or not
 	FinalReads    EventType = "final.reads"    // Data: [FinalReadsData]
 	HostNoise     EventType = "host.noise"     // Data: [HostData]; Phase when it was measured
 	CacheReport   EventType = "cache.report"   // Data: [CacheData]

@@ -161,7 +161,8 @@ func Residue(fsys fs.FS) []string {
 		case c.Error != "":
 			left = append(left, fmt.Sprintf("%s %s: %s", c.Kind, c.Name, c.Error))
 		default:
-			left = append(left, fmt.Sprintf("%s %s: not recorded as undone; brownout clean removes it if it still exists", c.Kind, c.Name))
+			left = append(left, fmt.Sprintf("%s %s: not recorded as undone; "+
+				"brownout clean removes it if it still exists", c.Kind, c.Name))
 		}
 	}
 	return left

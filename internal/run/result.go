@@ -17,7 +17,7 @@ type Result struct {
 	Reason        Reason        `json:"reason,omitempty"` // code for Why; "" in older results
 	Why           string        `json:"why"`
 	Warnings      []string      `json:"warnings,omitempty"`      // sentences shown directly under the verdict
-	HiddenReason  Reason        `json:"hidden_reason,omitempty"` // the kind of Warnings[0], if that is a failure hidden by Reason
+	HiddenReason  Reason        `json:"hidden_reason,omitempty"` // code of a failure in Warnings[0]
 	Guarantee     *Breach       `json:"guarantee,omitempty"`     // set for a violation
 	FailedNodes   []FailedNode  `json:"failed_nodes,omitempty"`  // the node that Why names comes first
 	Target        Target        `json:"target"`
@@ -118,7 +118,7 @@ type Fault struct {
 	Start     int64          `json:"start_ns"`
 	End       int64          `json:"end_ns"`
 	Healed    Healed         `json:"healed"`
-	Recovery  int64          `json:"recovery_ns"`        // time from healing until metrics are back in the baseline's range; -1 if never
+	Recovery  int64          `json:"recovery_ns"`        // time from healing back to baseline; -1 if never
 	NotBack   bool           `json:"not_back,omitempty"` // the store did not recover after it; Recovery is -1 then
 	RoleMoved string         `json:"role_moved,omitempty"`
 	Overlap   int            `json:"operations"` // operations in flight while the fault was active
@@ -331,7 +331,7 @@ type Load struct {
 	MaxPerS     float64   `json:"max_per_s,omitempty"` // calibrated maximum throughput
 	Lateness    Quantiles `json:"lateness"`            // the generator's own delay, without waiting for a free client
 	Dropped     int64     `json:"dropped"`             // scheduled operations that were never sent
-	Verdict     string    `json:"verdict"`             // ok, waited (all clients were busy in some phases), starved, not_checked
+	Verdict     string    `json:"verdict"`             // ok, waited (all clients were busy), starved, not_checked
 	Why         string    `json:"why,omitempty"`
 	Waited      []Waited  `json:"waited,omitempty"`
 }
@@ -350,10 +350,10 @@ type Noise struct {
 	Noise       string  `json:"noise"` // quiet, noisy, unknown
 	CPUPressure float64 `json:"cpu_pressure"`
 	ForeignCPU  float64 `json:"foreign_cpu"` // fraction of all CPU time used by other processes, 0..1
-	StolenCPU   float64 `json:"stolen_cpu"`  // steal as a fraction of demanded CPU time, in phases where no fault can cause it, 0..1
+	StolenCPU   float64 `json:"stolen_cpu"`  // steal per demanded CPU time, where no fault can cause it, 0..1
 	FsyncP50    int64   `json:"fsync_p50_ns"`
 	FsyncMax    int64   `json:"fsync_max_ns"` // slowest fsync in phases where no fault can cause it
-	DiskStalled float64 `json:"disk_stalled"` // fraction of those phases in which an fsync took far longer than usual, 0..1
+	DiskStalled float64 `json:"disk_stalled"` // fraction of that time in which an fsync stalled, 0..1
 	Why         string  `json:"why,omitempty"`
 
 	TestbedCPU float64     `json:"testbed_cpu,omitempty"` // brownout's own share of the CPU time in the worst phase

@@ -164,7 +164,8 @@ func Find(store, word string) (string, error) {
 		if dir, err := existing(word); err == nil {
 			return dir, nil
 		}
-		return "", fmt.Errorf("run %q: none of the %d runs in %s has this name (see brownout ls)", word, len(ids), store)
+		return "", fmt.Errorf("run %q: none of the %d runs in %s has this name (see brownout ls)", word, len(ids),
+			store)
 	}
 	return "", fmt.Errorf("run %q: %d runs match: %s", word, len(hits), strings.Join(hits, ", "))
 }
@@ -189,7 +190,8 @@ func existing(path string) (string, error) {
 		return "", fmt.Errorf("run %q: %w", path, errors.Unwrap(err))
 	}
 	if st.IsDir() && !isRun(path) {
-		return "", fmt.Errorf("run %q: not a run directory: it has none of %s, %s, %s", path, ManifestFile, ResultFile, HistoryFile)
+		return "", fmt.Errorf("run %q: not a run directory: it has none of %s, %s, %s", path, ManifestFile,
+			ResultFile, HistoryFile)
 	}
 	return path, nil
 }

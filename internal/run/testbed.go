@@ -69,7 +69,7 @@ const OutOfMemory = "(out of memory)"
 
 // ChangeData is the data of a [FaultChanged] event.
 type ChangeData struct {
-	Severity *float64 `json:"severity,omitempty"` // fraction of the requested intensity, 0..1; nil if the fault only moved
+	Severity *float64 `json:"severity,omitempty"` // 0..1 of the requested intensity; nil if the fault only moved
 }
 
 // HealData is the data of a [FaultHealed] event.

@@ -13,7 +13,7 @@ func Quantile[T Number](values []T, q float64) T {
 	return slices.Sorted(slices.Values(values))[Rank(q, len(values))]
 }
 
-// Median returns the middle value, the mean of the two middle values, or 0 if there are none. It does not reorder values.
+// Median returns the middle value or the mean of the middle two, or 0 if there are none. It does not reorder values.
 func Median[T Number](values []T) T {
 	if len(values) == 0 {
 		return 0

@@ -32,7 +32,8 @@ func Steady(samples []Sample, start, end int64) (ok bool, why string) {
 	width := min(max((end-start)/8, int64(250*time.Millisecond)), int64(time.Second))
 	n := int((end - start) / width)
 	if n < minBuckets {
-		return false, fmt.Sprintf("%v is too short to assess (at least %v)", time.Duration(end-start), time.Duration(minBuckets*width))
+		return false, fmt.Sprintf("%v is too short to assess (at least %v)", time.Duration(end-start),
+			time.Duration(minBuckets*width))
 	}
 	counts, latencies := make([]float64, n), make([]Hist, n)
 	total := 0.0
@@ -50,7 +51,8 @@ func Steady(samples []Sample, start, end int64) (ok bool, why string) {
 	}
 	mean := total / float64(n)
 	if cv := excessCV(counts, mean); cv > maxRateCV {
-		return false, fmt.Sprintf("throughput per %v varies by %.0f %% (limit %.0f %%)", time.Duration(width), cv*100, maxRateCV*100)
+		return false, fmt.Sprintf("throughput per %v varies by %.0f %% (limit %.0f %%)", time.Duration(width), cv*100,
+			maxRateCV*100)
 	}
 	medians := make([]float64, 0, n)
 	for i := range latencies {
@@ -60,7 +62,8 @@ func Steady(samples []Sample, start, end int64) (ok bool, why string) {
 	}
 	mmean, cv := meanCV(medians)
 	if cv > maxMedianCV {
-		return false, fmt.Sprintf("median latency per %v varies by %.0f %% (limit %.0f %%)", time.Duration(width), cv*100, maxMedianCV*100)
+		return false, fmt.Sprintf("median latency per %v varies by %.0f %% (limit %.0f %%)", time.Duration(width),
+			cv*100, maxMedianCV*100)
 	}
 	if d := drift(medians); math.Abs(d) > maxDrift*mmean {
 		return false, fmt.Sprintf("median latency drifts by %+.0f %% (limit %.0f %%)", d/mmean*100, maxDrift*100)

@@ -249,7 +249,8 @@ func (g *Generator) ProgramsCPU() time.Duration { return g.programs.CPUTime(g.pi
 
 // Dial creates the load's clients and waits until they are ready, so that their start-up does not count as latency.
 func (g *Generator) Dial(ctx context.Context, s Spec) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, dialWithin, fmt.Errorf("the clients were not ready within %v", dialWithin))
+	ctx, cancel := context.WithTimeoutCause(ctx, dialWithin,
+		fmt.Errorf("the clients were not ready within %v", dialWithin))
 	defer cancel()
 	_, err := g.ask(ctx, call{Verb: "dial", Spec: &s})
 	return err
@@ -278,7 +279,8 @@ func (g *Generator) Run(ctx context.Context, s Spec) (Report, error) {
 	// The bound is for a process that hangs: a run ends by itself a little after its plan's end.
 	bound, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
-	limit := time.AfterFunc(s.late(), func() { cancel(errors.New("the load generator did not stop at the end of the load")) })
+	limit := time.AfterFunc(s.late(),
+		func() { cancel(errors.New("the load generator did not stop at the end of the load")) })
 	defer limit.Stop()
 	id, ch, err := g.send(call{Verb: "run", Spec: &s})
 	if err != nil {

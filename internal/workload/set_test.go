@@ -121,12 +121,14 @@ func recordRun(t *testing.T, dir string, pl plan.Plan, d Dialer) {
 	must(err)
 	_, err = p.finalReads(t.Context(), d, p.written.keys(), time.Second)
 	must(errors.Join(err, p.rec.End(), os.WriteFile(spec.Spool, spool.Bytes(), 0o644), finish(spec)))
+	quiet := run.HostData{ForeignCPU: new(0.0), StolenCPU: new(0.0)}
 	for name, lines := range map[string][]any{
 		run.PlanFile:     {pl},
 		run.ManifestFile: {run.Manifest{Schema: run.ManifestSchema}},
 		run.EventsFile: {
 			run.Event{Type: run.PhaseStarted, Phase: "baseline"},
 			run.Event{T: int64(end), Type: run.LoadEnded, Data: run.Pack(report)},
+			run.Event{T: int64(end), Type: run.HostNoise, Phase: "baseline", Data: run.Pack(quiet)},
 			run.Event{T: int64(end), Type: run.RunEnded},
 		},
 	} {
@@ -145,6 +147,7 @@ func TestAWorkloadIsOneFileAndOneRow(t *testing.T) {
 	pl := plan.Plan{
 		Schema: plan.Schema, Seed: 7, Target: plan.Target{Kind: "exec", Nodes: 1},
 		Phases: []plan.Phase{{Name: "baseline", End: 2 * time.Second}},
+		Expect: []plan.Expectation{{Text: "p50(add) in baseline < 4ms"}},
 		Load: plan.Load{
 			Kind: "set", Keys: 10, Dist: "uniform", Rate: 200, Clients: 8, Timeout: time.Second,
 			Mix: []plan.Share{{Kind: "add", P: 0.7}, {Kind: "members", P: 0.3}},

@@ -15,7 +15,7 @@ type Spec struct {
 	Zero      int64             `json:"zero"` // raw reading of CLOCK_MONOTONIC, ns
 	Load      plan.Load         `json:"load"`
 	Seed      uint64            `json:"seed"`
-	Rate      float64           `json:"rate_per_s"` // the resolved rate, if the load is a fraction of the calibrated maximum
+	Rate      float64           `json:"rate_per_s"` // resolved from a fraction of the calibrated maximum
 	Start     time.Duration     `json:"start_ns"`
 	End       time.Duration     `json:"end_ns"`
 	Target    string            `json:"target"`            // protocol, see [Dialers]

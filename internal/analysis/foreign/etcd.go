@@ -133,7 +133,8 @@ func (e *etcdReader) complete() error {
 				case written:
 					continue
 				case alone:
-					why = "all operations are from one client: want the report's directory, with the files of all clients"
+					why = "all operations are from one client: want the report's directory, " +
+						"with the files of all clients"
 				case kv.ModRevision > 1 && kv.ModRevision <= start && start < math.MaxInt64:
 					why = "it predates all operations: want the report of a database that was empty at the start"
 				default:

@@ -58,7 +58,10 @@ func (b *builder) begin(init *string) error {
 	default:
 		return nil
 	}
-	b.add(history.Op{Client: -1, Kind: history.Put, Value: &v, Outcome: history.OK, Call: -2, Return: -1, Error: "the initial state"}, 0)
+	b.add(history.Op{
+		Client: -1, Kind: history.Put, Value: &v, Outcome: history.OK, Call: -2, Return: -1,
+		Error: "the initial state",
+	}, 0)
 	return nil
 }
 
@@ -85,7 +88,8 @@ func (b *builder) take(e *event) error {
 	i, open := b.open[e.proc]
 	if e.typ == "invoke" {
 		if open {
-			return e.errorf("process %s invokes a %s while its operation of line %d is in flight", e.proc, e.f, b.h.Lines[i])
+			return e.errorf("process %s invokes a %s while its operation of line %d is in flight", e.proc, e.f,
+				b.h.Lines[i])
 		}
 		e.op.Client = b.clientOf(e.proc)
 		e.op.Outcome, e.op.Call, e.op.Return = history.Unknown, t, t
@@ -98,7 +102,8 @@ func (b *builder) take(e *event) error {
 	}
 	op := &b.h.Ops[i]
 	if b.f[e.proc] != e.f {
-		return e.errorf("process %s completes a %s, but its operation of line %d is a %s", e.proc, e.f, b.h.Lines[i], b.f[e.proc])
+		return e.errorf("process %s completes a %s, but its operation of line %d is a %s", e.proc, e.f, b.h.Lines[i],
+			b.f[e.proc])
 	}
 	delete(b.open, e.proc)
 	op.Return = t
@@ -136,11 +141,13 @@ func (b *builder) take(e *event) error {
 // same says whether an end answers what was asked.
 func (e *event) same(op *history.Op, line int) error {
 	if op.Kind != e.op.Kind || op.Key != e.op.Key {
-		return e.errorf("process %s completes a %s of %q, but its operation of line %d is a %s of %q", e.proc, e.op.Kind, e.op.Key, line, op.Kind, op.Key)
+		return e.errorf("process %s completes a %s of %q, but its operation of line %d is a %s of %q", e.proc,
+			e.op.Kind, e.op.Key, line, op.Kind, op.Key)
 	}
 	for _, v := range []struct{ asked, done *string }{{op.Value, e.op.Value}, {op.Expect, e.op.Expect}} {
 		if op.Kind != history.Get && (v.asked == nil) != (v.done == nil) || v.asked != nil && v.done != nil && *v.asked != *v.done {
-			return e.errorf("process %s completes a %s of %s, but line %d invoked it with %s", e.proc, op.Kind, text(v.done), line, text(v.asked))
+			return e.errorf("process %s completes a %s of %s, but line %d invoked it with %s", e.proc, op.Kind,
+				text(v.done), line, text(v.asked))
 		}
 	}
 	return nil

@@ -376,7 +376,10 @@ func readBrownout(r *bufio.Reader, size int64, h *History, take func(*history.Op
 		}
 	}
 	if err == nil && odd >= 0 {
-		err = &history.LineError{Line: h.Line(odd), Err: fmt.Errorf("kind %q is not in model %s: want %s", kind, h.Model, list(strings.Fields(may)))}
+		err = &history.LineError{
+			Line: h.Line(odd),
+			Err:  fmt.Errorf("kind %q is not in model %s: want %s", kind, h.Model, list(strings.Fields(may))),
+		}
 	}
 	return err
 }

@@ -54,7 +54,8 @@ func readLog(r io.Reader, yield func(record) bool) error {
 			continue
 		}
 		if ended > 0 {
-			err := fmt.Errorf("a second test begins after the first completed on line %d: want one test per file", ended)
+			err := fmt.Errorf("a second test begins after the first completed on line %d: want one test per file",
+				ended)
 			return &history.LineError{Line: line.Number, Err: err}
 		}
 		if operations = true; !yield(record{line.Number, d}) {

@@ -43,7 +43,10 @@ func (f *flattener) Read(b []byte) (int, error) {
 			c, err := f.br.ReadByte()
 			if err != nil {
 				if f.err = err; err == io.EOF && f.list && f.depth == 0 {
-					f.err = &history.LineError{Line: max(f.lines, 1), Err: errors.New("the file ends before the list is closed")}
+					f.err = &history.LineError{
+						Line: max(f.lines, 1),
+						Err:  errors.New("the file ends before the list is closed"),
+					}
 				}
 				break
 			}

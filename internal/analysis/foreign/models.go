@@ -48,7 +48,8 @@ func (e *event) register(h *History, f string, v any) error {
 		if h.Model == KV {
 			return e.errorf(":value %s: the value is a list; use --model kv to treat it as one value", show(v))
 		}
-		return e.errorf(":value %s is ambiguous (a register's value, a key and value, or a list's elements): choose --model cas-register, kv or append-list", show(v))
+		return e.errorf(":value %s is ambiguous (a register's value, a key and value, or a list's elements): "+
+			"choose --model cas-register, kv or append-list", show(v))
 	}
 	switch f {
 	case ":read", ":r", ":get":

@@ -30,7 +30,8 @@ func (rec *record) readFailure(fsys fs.FS) {
 		switch {
 		case e.Type == run.NodeExited && unexpected(e) && !rec.names(e.Node):
 			how, reason, _ := strings.Cut(headline(e.Text), ": ")
-			rec.failed = append(rec.failed, nodelog.Of(fsys, e.Node).Exited(e.Node, "exited unexpectedly: "+how, reason))
+			rec.failed = append(rec.failed,
+				nodelog.Of(fsys, e.Node).Exited(e.Node, "exited unexpectedly: "+how, reason))
 		case e.Type == run.TestbedFailed && e.Kind == run.Unsettled:
 			rec.bed.failure = rec.unsettled(fsys, e)
 		}

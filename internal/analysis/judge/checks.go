@@ -19,7 +19,10 @@ func (rec *record) check(ctx context.Context, opt Options) (catalog.Report, erro
 	w := rec.workload
 	for i := range rec.all {
 		if o := &rec.all[i]; !slices.Contains(w.Ops, string(o.Kind)) {
-			return catalog.Report{}, &history.LineError{Line: i + 1, Err: fmt.Errorf("workload %s has no operation %q", w.Name, o.Kind)}
+			return catalog.Report{}, &history.LineError{
+				Line: i + 1,
+				Err:  fmt.Errorf("workload %s has no operation %q", w.Name, o.Kind),
+			}
 		}
 	}
 	report, err := w.Check(ctx, rec.all, opt.checker())
@@ -45,7 +48,10 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, report catalo
 	if report.KeyValue == nil {
 		why := fmt.Sprintf("workload %s has its own checks", rec.workload.Name)
 		res.Checks = report.Checks
-		res.Consistency = run.Consistency{Verdict: run.NotChecked, Why: why, Ops: len(rec.all), Violations: []run.Conflict{}}
+		res.Consistency = run.Consistency{
+			Verdict: run.NotChecked, Why: why, Ops: len(rec.all),
+			Violations: []run.Conflict{},
+		}
 		res.Durability = run.Durability{Verdict: run.NotChecked, Why: why, Lost: []run.LostWrite{}}
 		return
 	}
@@ -66,7 +72,10 @@ func consistencyOf(c checker.Result) run.Consistency {
 	out := run.Consistency{
 		Model: c.Model, Verdict: string(c.Verdict), Engine: c.Engine, Ops: c.Ops, Keys: c.Keys, CPU: int64(c.CPU),
 		Why: c.Why, Violations: []run.Conflict{},
-		Counts: run.Counts{Reads: c.Counts.Reads, Writes: c.Counts.Writes, Unknown: c.Counts.Unknown, Failed: c.Counts.Failed},
+		Counts: run.Counts{
+			Reads: c.Counts.Reads, Writes: c.Counts.Writes, Unknown: c.Counts.Unknown,
+			Failed: c.Counts.Failed,
+		},
 	}
 	if c.Counts.Writes > 0 {
 		out.Counts.ReadsPerWrite = float64(c.Counts.Reads) / float64(c.Counts.Writes)
@@ -78,7 +87,10 @@ func consistencyOf(c checker.Result) run.Consistency {
 		out.Why = fmt.Sprintf("%d of %d keys are not linearizable, %d conflicts", c.Illegal, c.Keys, c.Found)
 	}
 	for _, v := range c.Conflicts {
-		c := run.Conflict{Key: v.Key, Label: v.Label, Ops: v.Ops, Text: catalog.ConflictText(v), At: v.At, Arrows: v.Arrows}
+		c := run.Conflict{
+			Key: v.Key, Label: v.Label, Ops: v.Ops, Text: catalog.ConflictText(v), At: v.At,
+			Arrows: v.Arrows,
+		}
 		for i := range v.Core {
 			c.Core = append(c.Core, history.AppendJSON(nil, &v.Core[i]))
 		}
@@ -105,7 +117,8 @@ func levels(ctx context.Context, ops []history.Op, mode func(*history.Op) string
 	}
 	for _, l := range all {
 		out = append(out, run.Level{
-			Mode: l.Mode, Reads: l.Reads, Stale: l.Stale, StaleMax: l.StaleMax, StaleP99: l.StaleP99, VersionsMax: l.VersionsMax,
+			Mode: l.Mode, Reads: l.Reads, Stale: l.Stale, StaleMax: l.StaleMax, StaleP99: l.StaleP99,
+			VersionsMax:    l.VersionsMax,
 			ReadYourWrites: of(l.ReadYourWrites), MonotonicReads: of(l.MonotonicReads),
 			MonotonicWrites: of(l.MonotonicWrites), WritesFollowReads: of(l.WritesFollowReads),
 		})
@@ -131,7 +144,8 @@ func (rec *record) readMode() func(*history.Op) string {
 	}
 	return func(o *history.Op) string {
 		leaderTerms := all[slots.ShardOf(o.Key, len(all))]
-		n, _ := slices.BinarySearchFunc(leaderTerms, o.Return+1, func(r leaderTerm, t int64) int { return cmp.Compare(r.from, t) })
+		n, _ := slices.BinarySearchFunc(leaderTerms, o.Return+1,
+			func(r leaderTerm, t int64) int { return cmp.Compare(r.from, t) })
 		if n > 0 && leaderTerms[n-1].node == o.Node {
 			return by("the leader")
 		}

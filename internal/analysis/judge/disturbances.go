@@ -46,9 +46,9 @@ const slack = int64(300e6)
 
 // Families of faults that explain why a node stood still.
 var (
-	stopFaults   = []string{"process", "memory", "power"}
-	throttleFaults = []string{"cpu", "memory", "neighbour"}
-	partitionFaults    = []string{"net", "process", "power"}
+	stopFaults      = []string{"process", "memory", "power"}
+	throttleFaults  = []string{"cpu", "memory", "neighbour"}
+	partitionFaults = []string{"net", "process", "power"}
 )
 
 // disturbances returns what the testbed recorded of itself, the host and the nodes
@@ -132,7 +132,8 @@ func (rec *record) nodeStalls() (out []disturbance) {
 			continue // a program that ends by itself is judged as such
 		}
 		families := map[run.Standstill][]string{
-			run.NodeStopped: stopFaults, run.NodeFrozen: stopFaults, run.NodeThrottled: throttleFaults, run.NodeUnreachable: partitionFaults, run.NodesUnwatched: cpuFaults,
+			run.NodeStopped: stopFaults, run.NodeFrozen: stopFaults, run.NodeThrottled: throttleFaults,
+			run.NodeUnreachable: partitionFaults, run.NodesUnwatched: cpuFaults,
 		}[n.How]
 		if rec.faulty(n.node, n.Still, families) {
 			continue

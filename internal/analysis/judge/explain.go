@@ -34,7 +34,8 @@ func (rec *record) explain(out *run.Conflict, c *checker.Conflict, faults []run.
 		if f.Start == 0 && f.End == 0 || f.Start > to || f.End < from {
 			continue
 		}
-		out.Context = append(out.Context, fmt.Sprintf("%s %s on %s was active from %s to %s", f.ID, f.Kind, strings.Join(f.Nodes, ", "), quantity.At(f.Start), quantity.At(f.End)))
+		out.Context = append(out.Context, fmt.Sprintf("%s %s on %s was active from %s to %s", f.ID, f.Kind,
+			strings.Join(f.Nodes, ", "), quantity.At(f.Start), quantity.At(f.End)))
 	}
 	shard := 0
 	if len(c.Core) > 0 {
@@ -72,7 +73,8 @@ func (rec *record) leadersIn(shard int, from, to int64) (out []string) {
 		if r.from > to || i+1 < len(all) && all[i+1].from < from {
 			continue
 		}
-		out = append(out, fmt.Sprintf("%s led%s in term %d, as reported from %s", r.node, rec.shardName(shard), r.term, quantity.At(r.from)))
+		out = append(out, fmt.Sprintf("%s led%s in term %d, as reported from %s", r.node, rec.shardName(shard),
+			r.term, quantity.At(r.from)))
 	}
 	return out
 }
@@ -97,7 +99,8 @@ func (rec *record) splitBrain(c *checker.Conflict, shard int, byID map[int64]*hi
 	for i, a := range c.Ops {
 		for _, b := range c.Ops[:i] {
 			x, y := byID[a], byID[b]
-			if x == nil || y == nil || x.Node == y.Node || x.Outcome != history.OK || y.Outcome != history.OK || catalog.IsRead(x.Kind) || catalog.IsRead(y.Kind) {
+			if x == nil || y == nil || x.Node == y.Node || x.Outcome != history.OK || y.Outcome != history.OK ||
+				catalog.IsRead(x.Kind) || catalog.IsRead(y.Kind) {
 				continue
 			}
 			if x.Return > y.Return {

@@ -77,7 +77,8 @@ func (rec *record) load(phases []run.Phase) run.Load {
 		out.Why = fmt.Sprintf("the load generator was late by %s at p99 (limit %s)", quantity.Time(int64(late)), quantity.Time(int64(limit)))
 	case !rec.bed.byPeriod() && total > 0 && float64(out.Dropped) > maxDropped*float64(total):
 		out.Verdict = loadStarved
-		out.Why = fmt.Sprintf("%d of %d scheduled operations were never sent (limit %.1f %%)", out.Dropped, total, maxDropped*100)
+		out.Why = fmt.Sprintf("%d of %d scheduled operations were never sent (limit %.1f %%)", out.Dropped, total,
+			maxDropped*100)
 	case len(out.Waited) > 0:
 		out.Verdict, out.Why = loadWaited, rec.waitedWhy(out.Waited, phases)
 	}
@@ -93,7 +94,8 @@ func (rec *record) stalled(p expectation) finding {
 	}
 	for _, h := range rec.bed.hosts {
 		if f := or0(h.DiskStalled); f > maxDiskStalled && rec.blameless(h.phase, writers) && slowed(p.Sentence, h.phase) {
-			return finding{run.HostBusy, fmt.Sprintf("the host's disk stalled for %.1f %% of the time %s (more than %.0f %%): a probe fsync took %s",
+			return finding{run.HostBusy, fmt.Sprintf("the host's disk stalled for %.1f %% of the time %s (more than "+
+				"%.0f %%): a probe fsync took %s",
 				f*100, during(h.phase), maxDiskStalled*100, quantity.Time(or0(h.FsyncMax)))}
 		}
 	}
@@ -190,7 +192,8 @@ func (rec *record) unfit(res *run.Result) finding {
 	case res.Host.Noise == noisy:
 		return finding{run.HostBusy, "host too noisy: " + res.Host.Why}
 	case res.Wire.LatenessP99 > int64(maxWireLateness):
-		return finding{run.TestbedLate, fmt.Sprintf("testbed starved: the link emulator delivered packets %s late at p99 (limit %s)", quantity.Time(res.Wire.LatenessP99), quantity.Time(int64(maxWireLateness)))}
+		return finding{run.TestbedLate, fmt.Sprintf("testbed starved: "+
+			"the link emulator delivered packets %s late at p99 (limit %s)", quantity.Time(res.Wire.LatenessP99), quantity.Time(int64(maxWireLateness)))}
 	}
 	return finding{}
 }

@@ -160,7 +160,8 @@ func (rec *record) changesIn(shard string, spans []expect.Span) int {
 	n := 0
 	for _, c := range rec.leaderChanges() {
 		byFault := func() bool {
-			return rec.faulty("", run.Still{Start: c.at - int64(hangAfter), End: c.at}, slices.Concat(stopFaults, partitionFaults))
+			return rec.faulty("", run.Still{Start: c.at - int64(hangAfter), End: c.at},
+				slices.Concat(stopFaults, partitionFaults))
 		}
 		if in(spans, c.at) && !rec.lens.moved(c.at, byFault) && (shard == "" || shard == c.shard) {
 			n++

@@ -59,7 +59,8 @@ func powerModel(faults []run.Fault) string {
 	case unmeasured:
 		return "this may require names: synced: rerun with names: ordered, and if that passes, this is " + gap
 	case strict:
-		return "this does not require names: synced: the default model loses the same data, as common file systems can" + files
+		return "this does not require names: synced: the default model loses the same data, " +
+			"as common file systems can" + files
 	case measured && common:
 		return "the power loss discarded only what common file systems can lose (names: ordered)" + files
 	}

@@ -93,7 +93,8 @@ func (rec *record) progressOf(w shardWrites, faults []run.Fault) run.Progress {
 			if starved > stood {
 				excuse = "the testbed starved the nodes of CPU time"
 			}
-			p.Verdict, p.Why = unknown, fmt.Sprintf("no write was acknowledged for %s starting at %s, but %s for %s of that time",
+			p.Verdict, p.Why = unknown, fmt.Sprintf("no write was acknowledged for %s starting at %s, "+
+				"but %s for %s of that time",
 				quantity.Time(silent), quantity.At(p.Start), excuse, quantity.Time(max(stood, starved)))
 			if silent > excused.End-excused.Start {
 				excused = p
@@ -107,7 +108,8 @@ func (rec *record) progressOf(w shardWrites, faults []run.Fault) run.Progress {
 	switch {
 	case longest.End > longest.Start:
 		longest.Verdict = hang
-		longest.Why = fmt.Sprintf("hang: no write was acknowledged for %s starting at %s (%d attempted), with no fault active and a quorum up",
+		longest.Why = fmt.Sprintf("hang: no write was acknowledged for %s starting at %s (%d attempted), "+
+			"with no fault active and a quorum up",
 			quantity.Time(longest.End-longest.Start), quantity.At(longest.Start), longest.Tried)
 		return longest
 	case excused.End > excused.Start:
@@ -117,7 +119,8 @@ func (rec *record) progressOf(w shardWrites, faults []run.Fault) run.Progress {
 	longest.Verdict = progressOK
 	if longest.End-longest.Start >= int64(hangAfter) && longest.Tried >= hangTried || len(w.acks) == 0 {
 		longest.Verdict = stalled
-		longest.Why = fmt.Sprintf("no write was acknowledged for %s starting at %s", quantity.Time(longest.End-longest.Start), quantity.At(longest.Start))
+		longest.Why = fmt.Sprintf("no write was acknowledged for %s starting at %s",
+			quantity.Time(longest.End-longest.Start), quantity.At(longest.Start))
 	}
 	return longest
 }
@@ -245,7 +248,8 @@ func (rec *record) replicas() run.Replicas {
 					of = " of" + of
 				}
 				out.Verdict = diverged
-				out.Why = fmt.Sprintf("replicas differ: %s and %s both applied the log%s up to %d, but their states differ (sha256 %.12s… and %.12s…)",
+				out.Why = fmt.Sprintf("replicas differ: %s and %s both applied the log%s up to %d, "+
+					"but their states differ (sha256 %.12s… and %.12s…)",
 					b.Node, a.Node, of, a.Applied, b.SHA256, a.SHA256)
 				return out
 			}

@@ -116,10 +116,16 @@ func (j *judgement) broken() finding {
 		return finding{run.WasInterrupted, strings.TrimSuffix("interrupted: "+e.Text, ": ")}
 	}
 	if e, ok := j.rec.last(run.FaultRemoved); ok {
-		return finding{run.ChangedByHand, fmt.Sprintf("changed by hand: the user healed %s %s early, at %s", e.Fault, e.Kind, quantity.At(e.T))}
+		return finding{
+			run.ChangedByHand,
+			fmt.Sprintf("changed by hand: the user healed %s %s early, at %s", e.Fault, e.Kind, quantity.At(e.T)),
+		}
 	}
 	if e, ok := j.rec.last(run.PhaseHeld); ok {
-		return finding{run.ChangedByHand, fmt.Sprintf("changed by hand: the user held the phase %s at %s", e.Phase, quantity.At(e.T))}
+		return finding{
+			run.ChangedByHand,
+			fmt.Sprintf("changed by hand: the user held the phase %s at %s", e.Phase, quantity.At(e.T)),
+		}
 	}
 	if e := j.rec.bed.ended; e != nil && e.Type == run.TestbedFailed {
 		return finding{run.TestbedBroken, "the testbed failed: " + headline(e.Text)}
@@ -132,7 +138,10 @@ func (j *judgement) broken() finding {
 		return finding{run.EndedEarly, "the run ended early: " + headline(e.Text)}
 	}
 	if lost := j.res.Wire.Lost; lost > 0 { // a fault that nobody asked for
-		return finding{run.TestbedLate, fmt.Sprintf("testbed starved: the link emulator was overloaded and dropped %d packets", lost)}
+		return finding{
+			run.TestbedLate,
+			fmt.Sprintf("testbed starved: the link emulator was overloaded and dropped %d packets", lost),
+		}
 	}
 	return finding{}
 }
@@ -153,7 +162,8 @@ func (j *judgement) crashed() finding {
 
 // ended says how a node's program ended that was not asked to.
 func ended(e run.Event) string {
-	return fmt.Sprintf("%s exited unexpectedly at %s: %s; its log is in %s/%s/", e.Node, quantity.At(e.T), headline(e.Text), run.NodesDir, e.Node)
+	return fmt.Sprintf("%s exited unexpectedly at %s: %s; its log is in %s/%s/", e.Node, quantity.At(e.T),
+		headline(e.Text), run.NodesDir, e.Node)
 }
 
 func (j *judgement) violated() finding {
@@ -185,7 +195,8 @@ func (j *judgement) undecided() (other finding) {
 			continue
 		}
 		if f := j.rec.bed.final; c.Name == "durable" && f != nil && f.Unread > 0 {
-			c.Why += fmt.Sprintf("; %d of %d written keys could not be read within %s after the run", f.Unread, f.Keys, quantity.Time(f.Took))
+			c.Why += fmt.Sprintf("; %d of %d written keys could not be read within %s after the run", f.Unread,
+				f.Keys, quantity.Time(f.Took))
 		}
 		if c.Reason == run.Undecided {
 			return finding{c.Reason, c.Why}
@@ -205,7 +216,8 @@ func (j *judgement) unread() string {
 	if looked || !asked || j.res.Checks != nil {
 		return ""
 	}
-	return fmt.Sprintf("nothing observed: none of the workload's %d operations was a completed read, and the final reads check only the end state", len(j.rec.ops))
+	return fmt.Sprintf("nothing observed: none of the workload's %d operations was a completed read, "+
+		"and the final reads check only the end state", len(j.rec.ops))
 }
 
 // withFault adds to a doubt about the run which fault it made doubtful, or came from.
@@ -239,7 +251,10 @@ func unverifiedFault(f *run.Fault) finding {
 	case f.Bit != run.BitYes:
 		return finding{run.FaultUnmeasured, fmt.Sprintf("fault %s could not be verified%s", name, because)}
 	case f.Overlap == 0:
-		return finding{run.FaultNotMet, fmt.Sprintf("no operation was in flight during fault %s, so its client impact is unknown", name)}
+		return finding{
+			run.FaultNotMet,
+			fmt.Sprintf("no operation was in flight during fault %s, so its client impact is unknown", name),
+		}
 	case f.Healed != run.HealedYes:
 		return finding{run.FaultNotHealed, fmt.Sprintf("fault %s was not verified as healed%s", name, because)}
 	}

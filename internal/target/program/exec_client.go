@@ -157,7 +157,8 @@ func (l *execClient) Start(ctx context.Context, addr string) error {
 		_, err := l.attempt(line, history.Request{Kind: history.Get})
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("the client program did not reply within %v: it must write and flush one line for each line that it reads", warmWithin)
+		return fmt.Errorf("the client program did not reply within %v: "+
+			"it must write and flush one line for each line that it reads", warmWithin)
 	}
 }
 
@@ -216,12 +217,16 @@ func (l *execClient) Call(ctx context.Context, addr string, deadline time.Time, 
 	}
 	l.hello(addr)
 	q := request{
-		Op: req.Kind, Key: req.Key, Value: req.Value, Expect: req.Expect, Data: req.Data, Node: l.node(addr), Addr: addr,
+		Op: req.Kind, Key: req.Key, Value: req.Value, Expect: req.Expect, Data: req.Data, Node: l.node(addr),
+		Addr:      addr,
 		TimeoutMS: max(1, time.Until(deadline).Milliseconds()),
 	}
 	if l.pending > 0 && time.Since(l.lastReply) > hungAfter {
 		l.end(0)
-		return client.Attempt{Result: client.Never, Err: fmt.Errorf("the client program did not reply for %v and is restarted", hungAfter), Broken: true}
+		return client.Attempt{
+			Result: client.Never,
+			Err:    fmt.Errorf("the client program did not reply for %v and is restarted", hungAfter), Broken: true,
+		}
 	}
 	if err := l.send(q); err != nil {
 		return client.Attempt{Result: client.Maybe, Err: fmt.Errorf("the client program exited: %s", l.end(exitGrace))}
@@ -241,7 +246,10 @@ func (l *execClient) read(ctx context.Context, deadline time.Time, req history.R
 		select {
 		case line, ok := <-l.out:
 			if !ok {
-				return client.Attempt{Result: client.Maybe, Err: fmt.Errorf("the client program exited: %s", l.end(exitGrace))}
+				return client.Attempt{
+					Result: client.Maybe,
+					Err:    fmt.Errorf("the client program exited: %s", l.end(exitGrace)),
+				}
 			}
 			l.pending, l.lastReply = l.pending-1, time.Now()
 			if l.pending > 0 {
@@ -289,7 +297,8 @@ func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, 
 		}
 		return client.Attempt{Result: client.Never, Err: why}, nil
 	}
-	return client.Attempt{}, fmt.Errorf("the client program replied with outcome %q; want ok, fail or unknown", a.Outcome)
+	return client.Attempt{}, fmt.Errorf("the client program replied with outcome %q; want ok, fail or unknown",
+		a.Outcome)
 }
 
 // A lastLine passes a program's standard error on and remembers the last line.

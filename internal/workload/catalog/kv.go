@@ -76,7 +76,10 @@ func linearizable(c checker.Result, d checker.DurabilityResult, ops []history.Op
 }
 
 func durable(d checker.DurabilityResult) run.Check {
-	out := run.Check{Name: "durable", Verdict: run.Pass, Why: fmt.Sprintf("%d acknowledged writes kept", d.Acknowledged)}
+	out := run.Check{
+		Name: "durable", Verdict: run.Pass,
+		Why: fmt.Sprintf("%d acknowledged writes kept", d.Acknowledged),
+	}
 	switch d.Verdict {
 	case checker.Lost:
 		out.Verdict, out.Reason, out.Ops = run.Violation, run.WriteLost, []int64{d.Lost[0].Op}
@@ -112,7 +115,8 @@ func NothingObserved(c checker.Result, ops []history.Op) string {
 	case c.Ops == 0:
 		return "nothing observed: the history is empty"
 	case c.Counts.Writes == 0 && !written(ops):
-		return fmt.Sprintf("nothing observed: none of %d operations was an acknowledged write, and no read found the value of another write%s", c.Ops, lastRefusal(ops))
+		return fmt.Sprintf("nothing observed: none of %d operations was an acknowledged write, "+
+			"and no read found the value of another write%s", c.Ops, lastRefusal(ops))
 	case c.Counts.Reads == 0:
 		return fmt.Sprintf("nothing observed: none of %d operations was a completed read", c.Ops)
 	}
