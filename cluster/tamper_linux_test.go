@@ -71,7 +71,7 @@ func TestIntactSeesWhatOthersChange(t *testing.T) {
 		}, "other, bo_pair"},
 		{"the program of the wire", wire.Impairment{Delay: time.Millisecond}, func(r *rig, inside, _ *netlink.Handle) error {
 			return inside.QdiscDel(clsact(r.tapIndex))
-		}, "at the wire are none"},
+		}, "on the wire are none"},
 		{"a link that is down", wire.Impairment{Delay: time.Millisecond}, func(_ *rig, inside, _ *netlink.Handle) error {
 			return inside.LinkSetDown(port(1))
 		}, "the link of n2 is down"},
