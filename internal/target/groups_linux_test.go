@@ -42,3 +42,15 @@ func TestGroupsGetTheirOwnTargets(t *testing.T) {
 		t.Errorf("missing nodes: %v", want)
 	}
 }
+
+func TestExecRunsThisBinaryWithoutThePath(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	p := &plan.Program{Command: []string{"brownout", "kvserver"}, Port: 80, Client: []string{"redis"}}
+	target, err := New(plan.Target{Kind: "exec", Program: p}, ".")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if argv := target.Command(cluster.NewNode("/run", 0, 1)).Argv; strings.Join(argv, " ") != "brownout kvserver" {
+		t.Errorf("the command is %q", argv)
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"unicode"
 
+	"brownout/cluster"
 	"brownout/internal/nearest"
 )
 
@@ -164,4 +165,29 @@ func Split(text string) ([]string, error) {
 		out = append(out, string(word))
 	}
 	return out, nil
+}
+
+func places(n *cluster.Node) (all []Place) {
+	for _, p := range n.Peers() {
+		all = append(all, Place{p.Name(), p.Index() + 1, p.IP4()})
+	}
+	return all
+}
+
+// expand replaces placeholders, which were checked with the scenario.
+func expand(text string, n *cluster.Node) string {
+	out, err := Expand(text, n.Rank(), places(n))
+	if err != nil {
+		return text
+	}
+	return out
+}
+
+// ExpandAll replaces the placeholders in each argument with the values of n.
+func ExpandAll(words []string, n *cluster.Node) []string {
+	out := make([]string, len(words))
+	for i, w := range words {
+		out[i] = expand(w, n)
+	}
+	return out
 }

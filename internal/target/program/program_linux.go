@@ -86,6 +86,9 @@ func within(dir, path string) string {
 	return filepath.Join(dir, path)
 }
 
+// self is the command for this binary, which every sandbox has.
+const self = "brownout"
+
 // bring finds the files of the host that a command names, so that nodes see them, and returns
 // the command with their absolute paths.
 func (t *Target) bring(dir string, command []string) ([]string, error) {
@@ -93,6 +96,8 @@ func (t *Target) bring(dir string, command []string) ([]string, error) {
 	for i, a := range argv {
 		relative := strings.HasPrefix(a, "./") || strings.HasPrefix(a, "../")
 		switch {
+		case i == 0 && a == self:
+			t.file, _ = os.Executable() // only for the manifest
 		case i == 0 && t.p.Image != "" && (filepath.IsAbs(a) || !strings.Contains(a, "/")):
 			var err error
 			if argv[0], t.file, err = inImage(t.p.Image, a, t.p.Env["PATH"]); err != nil {
@@ -120,7 +125,7 @@ func (t *Target) bring(dir string, command []string) ([]string, error) {
 		}
 	}
 	t.file = cmp.Or(t.file, argv[0])
-	if t.p.Image != "" {
+	if t.p.Image != "" || argv[0] == self {
 		return argv, nil
 	}
 	needs, err := Inspect(argv[0])
@@ -178,30 +183,6 @@ func (t *Target) Program() (path, version string) { return t.file, "" }
 // ClientPort implements [cluster.Server].
 func (t *Target) ClientPort() int { return t.p.Port }
 
-func places(n *cluster.Node) (all []Place) {
-	for _, p := range n.Peers() {
-		all = append(all, Place{p.Name(), p.Index() + 1, p.IP4()})
-	}
-	return all
-}
-
-// expand replaces placeholders, which were checked with the scenario.
-func expand(text string, n *cluster.Node) string {
-	out, err := Expand(text, n.Rank(), places(n))
-	if err != nil {
-		return text
-	}
-	return out
-}
-
-func expandAll(words []string, n *cluster.Node) []string {
-	out := make([]string, len(words))
-	for i, w := range words {
-		out[i] = expand(w, n)
-	}
-	return out
-}
-
 // Command implements [cluster.Target]. Scripts find the placeholders in their environment, too.
 func (t *Target) Command(n *cluster.Node) cluster.Command {
 	var peers []string
@@ -209,7 +190,7 @@ func (t *Target) Command(n *cluster.Node) cluster.Command {
 		peers = append(peers, p.Name+"="+p.IP.String())
 	}
 	c := cluster.Command{
-		Argv: expandAll(t.p.Command, n), Files: map[string][]byte{},
+		Argv: ExpandAll(t.p.Command, n), Files: map[string][]byte{},
 		Env: []string{
 			"BROWNOUT_NAME=" + n.Name(), "BROWNOUT_NUMBER=" + strconv.Itoa(n.Index()+1), "BROWNOUT_IP=" + n.IP4().String(),
 			"BROWNOUT_DATA=/data", "BROWNOUT_PEERS=" + strings.Join(peers, " "),
@@ -276,7 +257,7 @@ func (t *Target) ready(ctx context.Context, n *cluster.Node) error {
 		}
 		return err
 	case t.p.Ready.Command != nil:
-		_, err := n.Run(ctx, expandAll(t.p.Ready.Command, n)...)
+		_, err := n.Run(ctx, ExpandAll(t.p.Ready.Command, n)...)
 		return err
 	}
 	return nil

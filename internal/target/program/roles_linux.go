@@ -48,7 +48,7 @@ func (t *Target) askCommand(ctx context.Context, n *cluster.Node) roleAnswer {
 		return last
 	}
 	began := time.Now()
-	out, err := n.Run(ctx, expandAll(t.p.Leader.Command, n)...)
+	out, err := n.Run(ctx, ExpandAll(t.p.Leader.Command, n)...)
 	now := roleAnswer{at: time.Now(), took: time.Since(began), err: err}
 	if err == nil {
 		var text string
