@@ -27,7 +27,7 @@ func Markdown(w io.Writer) error {
 		}
 		for _, name := range Providers[k.Name] {
 			for _, l := range limitations[k.Name][name] {
-				fmt.Fprintf(&b, "- **Not supported by `%s`** (`%s`): %s; %s.\n", name, l.Param, l.Why, l.Cure)
+				fmt.Fprintf(&b, "- **Not supported by `%s`** (`%s`): %s. Use %s.\n", name, l.Param, l.Why, l.Cure)
 			}
 		}
 		if k.Instant {

@@ -293,3 +293,24 @@ func TestEveryPairIsEveryPairOfItsPlane(t *testing.T) {
 		}
 	}
 }
+
+func TestSelectorsNameGroups(t *testing.T) {
+	st := []cluster.Status{
+		{Node: "n1", Group: "store", Role: cluster.RoleFollower, Leader: "n2", Term: 3},
+		{Node: "n2", Group: "store", Role: cluster.RoleLeader, Leader: "n2", Term: 3},
+		{Node: "proxy1", Group: "proxy", Auxiliary: true},
+	}
+	for on, want := range map[string]struct {
+		nodes string
+		roles int
+	}{"proxy": {"proxy1", 0}, "all": {"n1 n2", 0}, "leader of store": {"n2", 1}} {
+		f := plan.Fault{Kind: "cpu.quota", On: on}
+		site, err := resolve(f, st, seed.Stream(1, "fault"))
+		if got := strings.Join(site.Nodes, " "); err != nil || got != want.nodes {
+			t.Errorf("on: %s selects %q, %v; want %q", on, got, err, want.nodes)
+		}
+		if got := seats(f, site, st); len(got) != want.roles {
+			t.Errorf("on: %s watches the roles %v, want %d", on, got, want.roles)
+		}
+	}
+}
