@@ -1,13 +1,43 @@
 // Package nearest suggests corrections for misspelled words, from candidates that the caller supplies.
 package nearest
 
+import (
+	"slices"
+	"strings"
+)
+
 // longest is the length beyond which a word is not compared: it is no typo.
 const longest = 64
 
-// Word returns the candidate that differs least from word, or "" if none is
-// near: at most a third of its letters may be inserted, dropped, replaced or
-// swapped with their neighbour (Damerau 1964, restricted), and never all.
+// synonyms maps words that other tools use to ours. They take precedence over spelling: set is closer to get than to
+// put, but means put.
+var synonyms = map[string]string{
+	"set": "put", "write": "put", "writes": "put", "update": "put", "insert": "put", "read": "get", "reads": "get",
+	"del": "delete", "remove": "delete", "compare_and_set": "cas", "compare_and_swap": "cas",
+	"duration": "for", "start": "at", "after": "at", "replicas": "nodes", "concurrency": "clients",
+	"latency": "delay", "slow": "delay", "drop": "loss", "bandwidth": "rate", "crash": "kill", "freeze": "pause",
+}
+
+// meant returns the candidates that word or its synonym names, in whole or after the dot: kill names process.kill.
+func meant(word string, candidates []string) (out []string) {
+	family, name, dotted := strings.Cut(word, ".")
+	for _, c := range candidates {
+		_, short, _ := strings.Cut(c, ".")
+		names := func(s string) bool { return s != "" && (s == c || s == short) }
+		if names(word) || names(synonyms[word]) || dotted && c == family+"."+synonyms[name] {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// Word returns the candidate that word stands for, or else the one that differs least from it, or "" if none is
+// near: at most a third of its letters may be inserted, dropped, replaced or swapped with their neighbour (Damerau
+// 1964, restricted), and never all.
 func Word(word string, candidates []string) string {
+	if all := meant(word, candidates); all != nil {
+		return all[0]
+	}
 	best, least := "", len(word)
 	for _, c := range candidates {
 		if len(c) > longest || len(word) > longest {
@@ -21,8 +51,11 @@ func Word(word string, candidates []string) string {
 	return best
 }
 
-// Hint returns `did you mean "WORD"?`, or "" if no candidate is near.
+// Hint returns `did you mean "WORD"?`, or "" if no candidate is near. It names all candidates that word stands for.
 func Hint(word string, candidates []string) string {
+	if all := slices.Compact(meant(word, candidates)); all != nil {
+		return `did you mean "` + strings.Join(all, `" or "`) + `"?`
+	}
 	if w := Word(word, candidates); w != "" {
 		return `did you mean "` + w + `"?`
 	}

@@ -1,49 +1,25 @@
 package quantity
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
-	"math"
-	"strconv"
+	"math/big"
+	"slices"
 	"strings"
+	"time"
 )
 
-// The first unit is the base; printing uses the largest that divides.
-var (
-	sizes     = []unit{{"B", 1}, {"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40}}
-	decimals  = []unit{{"kB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"TB", 1e12}}
-	bitRates  = []unit{{"bit/s", 1}, {"kbit/s", 1e3}, {"Mbit/s", 1e6}, {"Gbit/s", 1e9}, {"Tbit/s", 1e12}}
-	byteRates = []unit{{"B/s", 1}, {"KiB/s", 1 << 10}, {"MiB/s", 1 << 20}, {"GiB/s", 1 << 30}}
-	counts    = []unit{{"", 1}, {"k", 1e3}, {"M", 1e6}}
-)
+var counts = []unit{{"", 1}, {"k", 1e3}, {"M", 1e6}}
 
-// ParseSize parses a number of bytes: "256B", "64KiB", "1MiB", also "64kB" (64000).
-func ParseSize(s string) (int64, error) {
-	return amount(s, "size", "256B", append(sizes[:len(sizes):len(sizes)], decimals...))
-}
-
-// Size prints a number of bytes as [ParseSize] reads it.
-func Size(v int64) string { return format(v, sizes) }
-
-// ParseBitRate parses bits per second: "10Mbit/s", "8kbit/s".
-func ParseBitRate(s string) (int64, error) { return amount(s, "bit rate", "10Mbit/s", bitRates) }
-
-// BitRate prints bits per second as [ParseBitRate] reads them.
-func BitRate(v int64) string { return format(v, bitRates) }
-
-// ParseByteRate parses bytes per second: "1MiB/s".
-func ParseByteRate(s string) (int64, error) { return amount(s, "byte rate", "1MiB/s", byteRates) }
-
-// ByteRate prints bytes per second as [ParseByteRate] reads them.
-func ByteRate(v int64) string { return format(v, byteRates) }
-
-// ParseCount parses a number of things: "128", "10k", "1M".
+// ParseCount parses a number of things: "128", "10k", "1M", "1_000", "1e3".
 func ParseCount(s string) (int64, error) {
 	num, name, err := split(s, "count", "10k")
 	if err != nil {
 		return 0, err
 	}
 	for _, u := range counts {
-		if u.name == name {
+		if strings.EqualFold(u.name, name) {
 			return whole(num, u, "count")
 		}
 	}
@@ -59,29 +35,55 @@ func ParsePercent(s string) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if name == "" {
-		return 0, fmt.Errorf("%s has no unit; write %s%%", num, num)
-	}
-	if name != "%" {
+	switch name = folded(name); {
+	case name == "%" || name == "percent" || name == "pct" || name == "" && isZero(num):
+		return float(scaled(num, 1))
+	case name != "":
 		return 0, fmt.Errorf("%q is not a percentage; write it as 30%%", s)
 	}
-	return float(num)
+	e := noUnit(num, "%")
+	if v, _ := scaled(num, 100).Float64(); v <= 100 { // it may be a fraction
+		e.Choices = slices.Insert(e.Choices, 0, Percent(v))
+	}
+	return 0, e
 }
 
 // Percent prints 30 as "30%".
 func Percent(v float64) string { return plain(v) + "%" }
 
-// float returns the number that is nearest to a decimal; every float64 has a
-// shortest decimal that leads back to it, and plain prints that.
-func float(num string) (float64, error) {
-	v, err := strconv.ParseFloat(num, 64)
-	if err != nil || math.IsInf(v, 0) {
-		return 0, fmt.Errorf("%s is out of range", num)
+// AsCPUPercent converts millicores or CPUs, such as "500m" or "1.5 cores", to a percentage of one CPU. It returns any
+// other text unchanged.
+func AsCPUPercent(s string) string {
+	num, name, err := split(s, "", "")
+	if err != nil {
+		return s
 	}
-	return v, nil
+	r := scaled(num, 100)
+	switch strings.TrimSuffix(folded(name), "s") {
+	case "cpu", "vcpu", "core":
+	case "m", "mcpu", "millicore", "millicpu":
+		if strings.EqualFold(name, "ms") {
+			return s
+		}
+		r.Quo(r, big.NewRat(1000, 1))
+	default:
+		return s
+	}
+	v, _ := r.Float64()
+	return Percent(v)
 }
 
-func plain(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+// ParseFactor parses "3x" as 3.
+func ParseFactor(s string) (float64, error) {
+	num, name, err := split(s, "ratio", "3x")
+	if err != nil {
+		return 0, err
+	}
+	if !slices.Contains([]string{"x", "×", "*", "times"}, folded(name)) {
+		return 0, fmt.Errorf("%q is not a ratio; write it as 3x", s)
+	}
+	return float(scaled(num, 1))
+}
 
 // A Rate is an offered load: operations per second, or a share of the calibrated maximum throughput.
 type Rate struct {
@@ -89,12 +91,22 @@ type Rate struct {
 	OfMax float64 // percent of the maximum; 0 if PerS applies
 }
 
-// ParseRate parses "2000/s", "2k/s" or "50% of max".
+var (
+	ofMax    = pattern(`^(?i)(.*?)\s*of\s+(?:the\s+)?max(?:imum)?\s*$`)
+	rateUnit = pattern(`^([km]?)(?:i?ops|(?:ops?|operations?|reqs?|requests?|quer(?:y|ies)|[rqt])?(?:/|per|p)([a-z]+))$`)
+)
+
+// ParseRate parses "2000/s", "2k/s", "300 op/s", "300rps", "600/min" or "50% of max".
 func ParseRate(s string) (Rate, error) {
-	if share, ok := strings.CutSuffix(s, " of max"); ok {
-		v, err := ParsePercent(share)
+	if m := ofMax().FindStringSubmatch(s); m != nil {
+		v, err := ParsePercent(m[1])
 		if err == nil && v == 0 {
 			err = fmt.Errorf("%s sends no requests", s)
+		}
+		if e, ok := errors.AsType[*UnitError](err); ok {
+			for i := range e.Choices {
+				e.Choices[i] += " of max"
+			}
 		}
 		return Rate{OfMax: v}, err
 	}
@@ -102,15 +114,19 @@ func ParseRate(s string) (Rate, error) {
 	if err != nil {
 		return Rate{}, err
 	}
+	if m := rateUnit().FindStringSubmatch(folded(name)); m != nil {
+		if per, i := durationUnit(cmp.Or(m[2], "s")); i >= 0 {
+			r := scaled(num, prefixes[m[1]].size)
+			v, err := float(r.Mul(r, big.NewRat(int64(time.Second), per.size)))
+			return Rate{PerS: v}, err
+		}
+	}
 	switch name {
-	case "/s":
-		v, err := float(num)
-		return Rate{PerS: v}, err
-	case "k/s":
-		v, err := whole(num, counts[1], "rate")
-		return Rate{PerS: float64(v)}, err
-	case "":
-		return Rate{}, fmt.Errorf("%s has no unit; write %s/s, or %s%% of max", num, num, num)
+	case "", "k", "K":
+		if isZero(num) {
+			return Rate{}, nil
+		}
+		return Rate{}, noUnit(num+name, "/s")
 	case "%":
 		return Rate{}, fmt.Errorf("%s has no reference; write %s of max", s, s)
 	}
@@ -141,27 +157,19 @@ func (r Ratio) Factor() float64 {
 	return r.Value
 }
 
+var ofBaseline = pattern(`^(?i)(.*?)\s*(?:of\s+)?(?:the\s+)?baseline\s*$`)
+
 // ParseRatio parses "3x baseline" ("3x the baseline", "3 x baseline") or "80% of baseline".
 func ParseRatio(s string) (Ratio, error) {
-	head, ok := strings.CutSuffix(s, "baseline")
-	if !ok {
-		return Ratio{}, fmt.Errorf("%q is not a ratio; write it as 3x baseline or 80%% of baseline", s)
+	if m := ofBaseline().FindStringSubmatch(s); m != nil {
+		if v, err := ParseFactor(cmp.Or(m[1], "1x")); err == nil {
+			return Ratio{Value: v}, nil
+		}
+		if v, err := ParsePercent(m[1]); err == nil {
+			return Ratio{v, true}, nil
+		}
 	}
-	head = strings.TrimSuffix(head, " ")
-	head = strings.TrimSuffix(head, " the")
-	if share, ok := strings.CutSuffix(head, " of"); ok {
-		v, err := ParsePercent(share)
-		return Ratio{v, true}, err
-	}
-	num, name, err := split(head, "ratio", "3x baseline")
-	if err != nil {
-		return Ratio{}, err
-	}
-	if name != "x" {
-		return Ratio{}, fmt.Errorf("%q is not a ratio; write it as 3x baseline or 80%% of baseline", s)
-	}
-	v, err := float(num)
-	return Ratio{Value: v}, err
+	return Ratio{}, fmt.Errorf("%q is not a ratio; write it as 3x baseline or 80%% of baseline", s)
 }
 
 func (r Ratio) String() string {

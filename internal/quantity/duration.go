@@ -1,7 +1,10 @@
 package quantity
 
 import (
+	"errors"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -13,35 +16,45 @@ var durations = []unit{
 	{"s", int64(time.Second)},
 	{"m", int64(time.Minute)},
 	{"h", int64(time.Hour)},
+	{"d", int64(24 * time.Hour)},
 }
 
-// ParseDuration parses a time that is not negative: "20ms", "1m30s", "200us"
-// (or µs), "1.5s". Several parts go from the larger unit to the smaller.
+// durationNames are the other names of each of durations. All may end in a plural s.
+var durationNames = [][]string{
+	{"nsec", "nanosecond"},
+	{"usec", "microsecond"},
+	{"msec", "milli", "millisecond"},
+	{"sec", "second"},
+	{"min", "minute"},
+	{"hr", "hour"},
+	{"day"},
+}
+
+// ParseDuration parses a duration that is not negative: "20ms", "1m30s", "200us" (or µs), ".5s", "2 min", "0". Several
+// parts go from the larger unit to the smaller.
 func ParseDuration(s string) (time.Duration, error) {
-	const example = "20ms"
-	rest := strings.NewReplacer("µ", "u", "μ", "u").Replace(s)
-	if rest == "0" {
-		return 0, fmt.Errorf("0 has no unit; write 0s")
-	}
 	var sum int64
 	least := len(durations)
-	for {
-		num, after, err := split(rest, "duration", example)
+	for rest := s; ; {
+		num, after, err := split(rest, "duration", "20ms")
 		if err != nil {
 			return 0, err
 		}
-		name := strings.TrimRight(after, "0123456789. ")
-		if i := strings.IndexAny(after, "0123456789."); i >= 0 {
-			name = strings.TrimSpace(after[:i])
-		}
-		if name == "" {
-			return 0, fmt.Errorf("%s has no unit; write %sms", s, s)
-		}
-		u, i := unitNamed(name)
-		if i < 0 {
+		end := strings.IndexAny(after+"0", "0123456789.")
+		name, first := strings.TrimSpace(after[:end]), least == len(durations)
+		u, i := durationUnit(name)
+		switch {
+		case after == "" && first && isZero(num):
+			return 0, nil
+		case after == "" && first:
+			return 0, noUnit(num, "ms", "s")
+		case after == "":
+			return 0, noUnit(s, durations[max(least-1, 0)].name)
+		case after == "M" && first:
+			return 0, ambiguous(s, num+"m for minutes", "a number of days for months, such as 30d")
+		case i < 0:
 			return 0, fmt.Errorf("%q is not a duration: unknown unit %q, want one of %s", s, name, names(durations))
-		}
-		if i >= least {
+		case i >= least:
 			return 0, fmt.Errorf("%q is not a duration: %s after a smaller unit or itself", s, name)
 		}
 		v, err := whole(num, u, "duration")
@@ -51,20 +64,34 @@ func ParseDuration(s string) (time.Duration, error) {
 		if sum += v; sum < 0 {
 			return 0, fmt.Errorf("%s is too large for a duration", s)
 		}
-		least = i
-		if rest = strings.TrimPrefix(after, name); rest == "" {
+		if least, rest = i, after[end:]; rest == "" {
 			return time.Duration(sum), nil
 		}
 	}
 }
 
-func unitNamed(name string) (unit, int) {
+// durationUnit returns the unit called name and its index in durations, or -1.
+func durationUnit(name string) (unit, int) {
+	name = strings.NewReplacer("µ", "u", "μ", "u").Replace(strings.ToLower(name))
 	for i, u := range durations {
-		if u.name == name {
+		if u.name == name || slices.Contains(durationNames[i], strings.TrimSuffix(name, "s")) {
 			return u, i
 		}
 	}
 	return unit{}, -1
+}
+
+// Near adapts the choices for a duration to a field whose values are usually about typical. In a field of several
+// seconds, 4 can only mean 4s, while 500 may still mean 500ms.
+func (e *UnitError) Near(typical time.Duration) {
+	v, err := strconv.ParseFloat(e.Number, 64)
+	switch {
+	case err != nil || v >= 200 || !slices.Contains(e.Choices, e.Number+"s"):
+	case typical > time.Second:
+		e.Choices = []string{e.Number + "s"}
+	case typical == time.Second && v < 20:
+		slices.Reverse(e.Choices)
+	}
 }
 
 // Duration prints d, which must not be negative, as [ParseDuration] reads it:
@@ -106,14 +133,19 @@ func decimal(v, per int64) string {
 // A Spread is a duration with a deviation, "5ms ± 1ms".
 type Spread struct{ Mean, Dev time.Duration }
 
-// ParseSpread parses "5ms", "5ms ± 1ms" or "5ms +- 1ms".
+// ParseSpread parses "5ms", "5ms ± 1ms", "5ms +- 1ms" or "5ms +/- 1ms".
 func ParseSpread(s string) (Spread, error) {
-	mean, dev, found := strings.Cut(strings.Replace(s, "+-", "±", 1), "±")
-	m, err := ParseDuration(strings.TrimSuffix(mean, " "))
+	mean, dev, found := strings.Cut(strings.NewReplacer("+-", "±", "+/-", "±").Replace(s), "±")
+	m, err := ParseDuration(mean)
 	if err != nil || !found {
 		return Spread{Mean: m}, err
 	}
-	d, err := ParseDuration(strings.TrimPrefix(dev, " "))
+	d, err := ParseDuration(dev)
+	if e, ok := errors.AsType[*UnitError](err); ok { // a choice must be a whole value
+		for i, c := range e.Choices {
+			e.Choices[i] = Duration(m) + " ± " + c
+		}
+	}
 	return Spread{m, d}, err
 }
 

@@ -1,14 +1,19 @@
-// Package quantity parses and prints quantities with units: "20ms", "5ms ± 1ms", "64KiB", "10Mbit/s", "0.5%", "2000/s",
-// "50% of max", "3x baseline".
+// Package quantity parses and prints quantities with units: "20ms", "5ms ± 1ms", "64KiB", "10Mbit/s", "0.5%",
+// "2000/s", "50% of max", "3x baseline".
 //
-// Parsing never rounds, and a printed value parses back to the same value. A number without a unit is an error, never a
-// guess. Range checks are the caller's job.
+// The parsers accept every common spelling that has one meaning, in any letter case. Text with two meanings, such as a
+// number other than 0 without a unit, is an error that names both. Parsing never rounds a whole number of base units,
+// and a printed value parses back to the same value. Range checks are the caller's job.
 package quantity
 
 import (
 	"fmt"
 	"math/big"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
+	"sync"
 )
 
 // longest is the length of the longest text that is looked at.
@@ -20,67 +25,84 @@ type unit struct {
 	size int64
 }
 
-// number splits s into a plain decimal number and what follows it.
-func number(s string) (num, rest string) {
-	i := 0
-	for i < len(s) && (s[i] >= '0' && s[i] <= '9' || s[i] == '.') {
-		i++
-	}
-	return s[:i], s[i:]
+// A UnitError reports a number without a unit.
+type UnitError struct {
+	Number  string
+	Choices []string // the number with each plausible unit, the most likely first
 }
 
-// rat returns the value of a decimal number such as 12 or 0.5.
-func rat(num string) (*big.Rat, bool) {
-	whole, frac, dot := strings.Cut(num, ".")
-	if whole == "" || dot && (frac == "" || strings.Contains(frac, ".")) {
-		return nil, false
-	}
-	return new(big.Rat).SetString(num)
+func (e *UnitError) Error() string {
+	last := len(e.Choices) - 1
+	return e.Number + " has no unit; write " +
+		strings.TrimPrefix(strings.Join(e.Choices[:last], ", ")+" or "+e.Choices[last], " or ")
 }
 
-// amount parses NUMBER UNIT, with at most one space between, as a whole number
-// of base units. what names the quantity, example one that is written well.
-func amount(s, what, example string, units []unit) (int64, error) {
-	num, name, err := split(s, what, example)
-	if err != nil {
-		return 0, err
+// Keep removes the choices that are not valid, unless none is.
+func (e *UnitError) Keep(valid func(choice string) bool) {
+	if kept := slices.DeleteFunc(slices.Clone(e.Choices), func(c string) bool { return !valid(c) }); len(kept) > 0 {
+		e.Choices = kept
 	}
-	if name == "" {
-		return 0, fmt.Errorf("%s has no unit; write %s", num, withUnit(num, example))
-	}
+}
+
+func noUnit(num string, units ...string) *UnitError {
+	e := &UnitError{Number: num}
 	for _, u := range units {
-		if u.name == name {
-			return whole(num, u, what)
-		}
+		e.Choices = append(e.Choices, num+u)
 	}
-	return 0, fmt.Errorf("%q is not a %s: unknown unit %q, want one of %s", s, what, name, names(units))
+	return e
 }
 
-// split parses NUMBER and returns it with the word that follows.
-func split(s, what, example string) (num, name string, err error) {
+func ambiguous(text, one, other string) error {
+	return fmt.Errorf("%s is ambiguous; write %s or %s", text, one, other)
+}
+
+// pattern compiles a regular expression on first use.
+func pattern(expr string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
+}
+
+var (
+	leadingNumber = pattern(`^\+?((?:[0-9]+(?:[_,][0-9]+)*\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]{1,2})?)([^.]|$)`)
+	thousands     = pattern(`^[1-9][0-9]{0,2}(,[0-9]{3})+(\.[0-9]*)?$`)
+)
+
+// split returns the number at the start of s, in a form that strconv reads, and the text after it without outer
+// spaces. what names the quantity in errors, and example is a valid one.
+func split(s, what, example string) (num, rest string, err error) {
 	if len(s) > longest {
 		return "", "", fmt.Errorf("%q... is not a %s: %d characters", s[:20], what, len(s))
 	}
+	s = strings.TrimSpace(s)
 	if strings.HasPrefix(s, "-") {
 		return "", "", fmt.Errorf("%s is negative", s)
 	}
-	num, name = number(s)
-	if _, ok := rat(num); !ok {
+	if m := leadingNumber().FindStringSubmatchIndex(s); m != nil {
+		num, rest = strings.ReplaceAll(s[m[2]:m[3]], "_", ""), strings.TrimSpace(s[m[3]:])
+	}
+	grouped, decimal := strings.ReplaceAll(num, ",", ""), strings.Replace(num, ",", ".", 1)
+	_, notDecimal := strconv.ParseFloat(decimal, 64)
+	switch isGrouped := thousands().MatchString(num); {
+	case isGrouped && notDecimal == nil:
+		return "", "", ambiguous(s, grouped+rest, strings.TrimSuffix(strings.TrimRight(decimal, "0"), ".")+rest)
+	case isGrouped:
+		return grouped, rest, nil
+	case notDecimal != nil || strings.ContainsAny(rest[:min(1, len(rest))], "0123456789,_"):
 		return "", "", fmt.Errorf("%q is not a %s; write it as %s", s, what, example)
 	}
-	if len(name) > 1 && name[0] == ' ' {
-		name = name[1:]
-	}
-	return num, name, nil
+	return decimal, rest, nil
 }
+
+// scaled returns num, which split has returned, times size.
+func scaled(num string, size int64) *big.Rat {
+	r, _ := new(big.Rat).SetString(num)
+	return r.Mul(r, new(big.Rat).SetInt64(size))
+}
+
+func isZero(num string) bool { return scaled(num, 1).Sign() == 0 }
 
 // whole returns num units as a whole number of base units.
 func whole(num string, u unit, what string) (int64, error) {
-	r, ok := rat(num)
-	if !ok {
-		return 0, fmt.Errorf("%q is not a number", num)
-	}
-	r.Mul(r, new(big.Rat).SetInt64(u.size))
+	r := scaled(num, u.size)
 	if !r.IsInt() {
 		return 0, fmt.Errorf("%s%s is below the resolution of a %s", num, u.name, what)
 	}
@@ -90,11 +112,19 @@ func whole(num string, u unit, what string) (int64, error) {
 	return r.Num().Int64(), nil
 }
 
-// withUnit puts the unit of example behind num, for a suggestion.
-func withUnit(num, example string) string {
-	_, rest := number(example)
-	return num + rest
+// float returns the float64 that is nearest to r, if plain prints it short enough to be parsed again.
+func float(r *big.Rat) (float64, error) {
+	v, _ := r.Float64()
+	if len(plain(v))+len("/s") > longest {
+		return 0, fmt.Errorf("%g is out of range", v)
+	}
+	return v, nil
 }
+
+func plain(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+
+// folded returns s in lower case without spaces.
+func folded(s string) string { return strings.Join(strings.Fields(strings.ToLower(s)), "") }
 
 func names(units []unit) string {
 	words := make([]string, len(units))

@@ -27,19 +27,26 @@ func TestParseDuration(t *testing.T) {
 		{in: "1m0.25s", want: 60250 * time.Millisecond, prints: "1m0.25s"},
 		{in: "0s", want: 0, prints: "0s"},
 		{in: "20", err: "20 has no unit; write 20ms"},
-		{in: "0", err: "0 has no unit; write 0s"},
+		{in: "0", prints: "0s"},
+		{in: "1 MIN 30 secs", want: 90 * time.Second, prints: "1m30s"},
+		{in: "2\u00a0s", want: 2 * time.Second, prints: "2s"},
+		{in: "0,5s", want: time.Second / 2, prints: "500ms"},
+		{in: "1d", want: 24 * time.Hour, prints: "24h"},
+		{in: "1,500s", err: "write 1500s or 1.5s"},
+		{in: "1M", err: "ambiguous"},
+		{in: "1s0", err: "no unit"},
 		{in: "-5ms", err: "-5ms is negative"},
 		{in: "", err: "is not a duration; write it as 20ms"},
 		{in: "ms", err: "is not a duration; write it as 20ms"},
 		{in: "20mss", err: `unknown unit "mss"`},
-		{in: "20 minutes", err: `unknown unit "minutes"`},
+		{in: "20 minutes", want: 20 * time.Minute, prints: "20m"},
 		{in: "1s1h", err: "after a smaller unit"},
 		{in: "1s1s", err: "after a smaller unit"},
-		{in: "1m30", err: "1m30 has no unit"},
+		{in: "1m30", err: "1m30 has no unit; write 1m30s"},
 		{in: "0.5ns", err: "below the resolution of a duration"},
-		{in: "1e3ms", err: `unknown unit "e"`},
-		{in: ".5s", err: "is not a duration"},
-		{in: "5.s", err: "is not a duration"},
+		{in: "1e3ms", want: time.Second, prints: "1s"},
+		{in: ".5s", want: time.Second / 2, prints: "500ms"},
+		{in: "5.s", want: 5 * time.Second, prints: "5s"},
 		{in: "1.2.3s", err: "is not a duration"},
 		{in: "3000000h", err: "too large for a duration"},
 		{in: "2562047h47m16.9s", err: "too large for a duration"},
@@ -107,7 +114,14 @@ func TestAmounts(t *testing.T) {
 		{"size", "64kB", "64000B", ""},
 		{"size", "0B", "0B", ""},
 		{"size", "256", "", "256 has no unit; write 256B"},
-		{"size", "64KB", "", `unknown unit "KB"`},
+		{"size", "64KB", "64000B", ""},
+		{"size", "512Mi", "512MiB", ""},
+		{"size", "1G", "1000000000B", ""},
+		{"size", "2 kib", "2KiB", ""},
+		{"size", "1,000,000 bytes", "1000000B", ""},
+		{"size", "8bit", "", "not a size in bytes"},
+		{"size", "1MB/s", "", "not a size in bytes"},
+		{"size", "1XB", "", `unknown unit "XB"`},
 		{"size", "0.3B", "", "below the resolution"},
 		{"size", "99999999TiB", "", "too large"},
 		{"count", "10k", "10k", ""},
@@ -120,7 +134,19 @@ func TestAmounts(t *testing.T) {
 		{"bit rate", "10Mbit/s", "10Mbit/s", ""},
 		{"bit rate", "1Gbit/s", "1Gbit/s", ""},
 		{"bit rate", "8000bit/s", "8kbit/s", ""},
-		{"bit rate", "10Mbps", "", `unknown unit "Mbps"`},
+		{"bit rate", "10Mbps", "10Mbit/s", ""},
+		{"bit rate", "100mbit", "100Mbit/s", ""},
+		{"bit rate", "100 Mb/sec", "100Mbit/s", ""},
+		{"bit rate", "100MBPS", "", "write 100Mbit/s or 100MB/s"},
+		{"byte rate", "10mb/s", "10000000B/s", ""},
+		{"byte rate", "10Mbps", "", "write 10MB/s or 10Mbit/s"},
+		{"percent", "0.07", "", "write 7% or 0.07%"},
+		{"rate", "300 ops/sec", "300/s", ""},
+		{"rate", "300 QPS", "300/s", ""},
+		{"rate", "300 requests per second", "300/s", ""},
+		{"rate", "120rpm", "2/s", ""},
+		{"rate", "300ms", "", "is not a rate"},
+		{"ratio", "2 × Baseline", "2x baseline", ""},
 		{"bit rate", "10", "", "10 has no unit; write 10Mbit/s"},
 		{"byte rate", "1MiB/s", "1MiB/s", ""},
 		{"byte rate", "10 MiB/s", "10MiB/s", ""},
@@ -162,10 +188,33 @@ func TestAmounts(t *testing.T) {
 	}
 }
 
+func TestRespelling(t *testing.T) {
+	for _, tt := range []struct {
+		respell  func(string) string
+		in, want string
+	}{
+		{AsCPUPercent, "500m", "50%"},
+		{AsCPUPercent, "2 vCPUs", "200%"},
+		{AsCPUPercent, "500ms", "500ms"},
+		{AsBitRate, "10MB/s", "80Mbit/s"},
+		{AsBitRate, "100mb/s", "100mb/s"},
+		{AsBitRate, "100MB/S", "100MB/S"},
+		{AsByteRate, "8bit/s", "1B/s"},
+		{AsByteRate, "10Mb/s", "10Mb/s"},
+		{AsByteRate, "10mib/s", "10MiB/s"},
+		{AsSize, "512m", "512MB"},
+		{AsSize, "512", "512"},
+	} {
+		if got := tt.respell(tt.in); got != tt.want {
+			t.Errorf("%s becomes %s, want %s", tt.in, got, tt.want)
+		}
+	}
+}
+
 // FuzzLaws: whatever a parser accepts prints to text that parses to the same
 // value, and prints the same again.
 func FuzzLaws(f *testing.F) {
-	for _, s := range []string{"20ms", "1m30s", "5ms ± 1ms", "64KiB", "10k", "10Mbit/s", "1MiB/s", "0.5%", "50% of max", "3x baseline", "80% of baseline", "0.000000001s"} {
+	for _, s := range []string{"20ms", "1m30s", "5ms ± 1ms", "64KiB", "10k", "10Mbit/s", "1MiB/s", "0.5%", "50% of max", "3x baseline", "80% of baseline", "0.000000001s", "1,5e3 kbps", "1_000 req/min", ".5 Secs"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {

@@ -1,0 +1,136 @@
+package quantity
+
+import (
+	"fmt"
+	"math"
+	"strings"
+)
+
+// The first unit is the base; printing uses the largest that divides.
+var (
+	sizes     = []unit{{"B", 1}, {"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40}}
+	bitRates  = []unit{{"bit/s", 1}, {"kbit/s", 1e3}, {"Mbit/s", 1e6}, {"Gbit/s", 1e9}, {"Tbit/s", 1e12}}
+	byteRates = []unit{{"B/s", 1}, {"KiB/s", 1 << 10}, {"MiB/s", 1 << 20}, {"GiB/s", 1 << 30}}
+)
+
+// prefixes are decimal without an i and binary with one, as in SI and Kubernetes.
+var prefixes = map[string]unit{
+	"": {"", 1}, "k": {"k", 1e3}, "m": {"M", 1e6}, "g": {"G", 1e9}, "t": {"T", 1e12},
+	"ki": {"Ki", 1 << 10}, "mi": {"Mi", 1 << 20}, "gi": {"Gi", 1 << 30}, "ti": {"Ti", 1 << 40},
+}
+
+// dataUnit matches a prefix, bits or bytes, and "per second"; each may be missing.
+var dataUnit = pattern(`^(?i)([kmgt]i?)?(bits?|bytes?|b)?\s*(ps|/\s*s(?:ec(?:ond)?)?)?$`)
+
+// A data is an amount or a rate of bits or bytes.
+type data struct {
+	num     string
+	prefix  unit
+	base    string // as written: "", b, B, or a word
+	written string // the whole unit
+	rate    bool
+}
+
+func parseData(s, what, example string) (data, error) {
+	num, name, err := split(s, what, example)
+	if err != nil {
+		return data{}, err
+	}
+	m := dataUnit().FindStringSubmatch(name)
+	if m == nil || prefixes[strings.ToLower(m[1])].size == 0 {
+		return data{}, fmt.Errorf("%q is not a %s: unknown unit %q; write it as %s", s, what, name, example)
+	}
+	return data{num, prefixes[strings.ToLower(m[1])], m[2], name, m[3] != ""}, nil
+}
+
+// is reports whether the unit is spelled out as word, which is bit or byte.
+func (d data) is(word string) bool { return strings.HasPrefix(strings.ToLower(d.base), word) }
+
+func (d data) in(base string) string { return d.num + d.prefix.name + base }
+
+func (d data) value(what string) (int64, error) {
+	return whole(d.num, unit{d.written, d.prefix.size}, what)
+}
+
+// ParseSize parses a number of bytes: "256B", "64KiB", "512Mi", or decimal "64kB", "1KB", "1G".
+func ParseSize(s string) (int64, error) {
+	d, err := parseData(s, "size", "256B, 64KiB or 1MB")
+	switch {
+	case err != nil:
+		return 0, err
+	case d.written == "" && !isZero(d.num):
+		return 0, noUnit(d.num, "B", "KiB", "MiB", "GiB")
+	case d.rate || d.is("bit"):
+		return 0, fmt.Errorf("%q is not a size in bytes; write it as 256B, 64KiB or 1MB", s)
+	}
+	return d.value("size")
+}
+
+// Size prints a number of bytes as [ParseSize] reads it.
+func Size(v int64) string { return format(v, sizes) }
+
+// ParseBitRate parses bits per second: "10Mbit/s", "1Gbps", "100mbit", "100Mb/s".
+func ParseBitRate(s string) (int64, error) {
+	d, err := parseData(s, "bit rate", "10Mbit/s")
+	switch {
+	case err != nil || d.written == "" && isZero(d.num):
+		return 0, err
+	case d.written == "":
+		return 0, noUnit(d.num, "Mbit/s", "kbit/s", "Gbit/s")
+	case d.is("bit") || d.base == "b" && d.rate:
+		return d.value("bit rate")
+	}
+	return 0, ambiguous(s, d.in("bit/s"), d.in("B/s"))
+}
+
+// BitRate prints bits per second as [ParseBitRate] reads them.
+func BitRate(v int64) string { return format(v, bitRates) }
+
+// ParseByteRate parses bytes per second: "1MiB/s", "10MB/s", "10mb/s". Mb/s, in mixed case, is ambiguous.
+func ParseByteRate(s string) (int64, error) {
+	d, err := parseData(s, "byte rate", "1MiB/s")
+	switch {
+	case err != nil || d.written == "" && isZero(d.num):
+		return 0, err
+	case d.written == "":
+		return 0, noUnit(d.num, "MiB/s", "KiB/s", "B/s")
+	case d.rate && (d.is("byte") || d.base == "B" || d.base == "b" && d.written == strings.ToLower(d.written)):
+		return d.value("byte rate")
+	}
+	return 0, ambiguous(s, d.in("B/s"), d.in("bit/s"))
+}
+
+// ByteRate prints bytes per second as [ParseByteRate] reads them.
+func ByteRate(v int64) string { return format(v, byteRates) }
+
+// AsBitRate converts a rate that is clearly in bytes, such as 10MB/s, to bits. It returns any other text unchanged.
+func AsBitRate(s string) string {
+	d, _ := parseData(s, "", "")
+	clear := d.is("byte") || d.base == "B" && (d.written != strings.ToUpper(d.written) || len(d.prefix.name) == 2)
+	if v, err := ParseByteRate(s); err == nil && clear && v <= math.MaxInt64/8 {
+		return BitRate(8 * v)
+	}
+	return s
+}
+
+// AsByteRate respells a rate in bytes or in spelled-out bits so that it cannot be taken for a bit rate. It returns any
+// other text unchanged.
+func AsByteRate(s string) string {
+	d, _ := parseData(s, "", "")
+	if v, err := ParseBitRate(s); err == nil && d.is("bit") && v%8 == 0 {
+		return ByteRate(v / 8)
+	}
+	if _, err := ParseByteRate(s); err == nil && d.base == "b" {
+		return d.in("B/s")
+	}
+	return s
+}
+
+// AsSize respells a size without a B, such as 512m, so that it cannot be taken for a count or a duration. It returns
+// any other text unchanged.
+func AsSize(s string) string {
+	if d, err := parseData(s, "", ""); err == nil && d.written != "" && d.base == "" && !d.rate {
+		return d.in("B")
+	}
+	return s
+}
