@@ -230,8 +230,8 @@ func (e *evaluation) compare() {
 		e.unclear(run.TooLittle, "the run has no such period (%s)", words)
 		return
 	}
-	switch _, isQuantile := e.s.Metric.Quantile(); {
-	case isQuantile:
+	switch {
+	case e.s.Metric.isLatency():
 		e.measured(e.latency(spans, words))
 	case e.s.Metric.Name == "throughput":
 		e.measured(e.throughput(spans, words))
@@ -258,13 +258,12 @@ type figure struct {
 	problem string
 }
 
-// latency takes a quantile over spans.
+// latency measures a percentile or the mean over spans.
 func (e *evaluation) latency(spans []Span, words string) (f, base figure) {
 	m := e.s.Metric
-	q, _ := m.Quantile()
 	take := func(spans []Span, words string) figure {
-		v, n := e.n.Quantile(m.ops(), m.Service, q, spans)
-		if need := needed(q); n < need {
+		v, n := e.n.latency(m, spans)
+		if need := m.needed(1); n < need {
 			return figure{problem: fmt.Sprintf("only %s %s; %s needs %d", plural(float64(n), opWord(m.Op)+"operation")+m.ofShard(), words, m.Name, need)}
 		}
 		return figure{v: float64(v), show: fmt.Sprintf("%s %s (n=%d)", quantity.Time(v), words, n)}
@@ -278,12 +277,25 @@ func (e *evaluation) latency(spans []Span, words string) (f, base figure) {
 	return f, base
 }
 
-// needed is how many values a quantile needs to be more than the largest value.
-func needed(q float64) int64 {
-	if q == 1 {
+// needed returns how many operations a latency metric needs: for a percentile, enough to have beyond of them in its
+// shorter tail.
+func (m Metric) needed(beyond float64) int64 {
+	q, ok := m.Quantile()
+	if !ok || q == 1 {
 		return fewest
 	}
-	return max(fewest, int64(math.Round(1/(1-q))))
+	return max(fewest, int64(math.Round(beyond/min(q, 1-q))))
+}
+
+// latency returns a latency metric over spans and the number of operations. Without [Numbers.Mean], a mean has none.
+func (n Numbers) latency(m Metric, spans []Span) (ns, count int64) {
+	if q, ok := m.Quantile(); ok {
+		return n.Quantile(m.ops(), m.Service, q, spans)
+	}
+	if n.Mean == nil {
+		return 0, 0
+	}
+	return n.Mean(m.ops(), m.Service, spans)
 }
 
 func opWord(op string) string {

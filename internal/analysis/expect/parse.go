@@ -1,10 +1,12 @@
 package expect
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -46,7 +48,7 @@ func Parse(text string) (Sentence, error) {
 
 // A word is a token and where it stands, in characters.
 type word struct {
-	text       string
+	text       string // in lower case
 	start, end int
 }
 
@@ -68,7 +70,7 @@ func (p *parser) scan() error {
 	for i := 0; i < len(runes); {
 		start := i
 		switch r := runes[i]; {
-		case r == ' ':
+		case unicode.IsSpace(r):
 			i++
 			continue
 		case unicode.IsControl(r):
@@ -80,13 +82,17 @@ func (p *parser) scan() error {
 				i++
 			}
 		default:
-			for i < len(runes) && !strings.ContainsRune(" (),", runes[i]) && !isCompare(runes[i]) && !unicode.IsControl(runes[i]) {
+			for i < len(runes) && !endsWord(runes[i]) {
 				i++
 			}
 		}
-		p.words = append(p.words, word{string(runes[start:i]), start, i})
+		p.words = append(p.words, word{strings.ToLower(string(runes[start:i])), start, i})
 	}
 	return nil
+}
+
+func endsWord(r rune) bool {
+	return strings.ContainsRune("(),", r) || isCompare(r) || unicode.IsControl(r) || unicode.IsSpace(r)
 }
 
 func isCompare(r rune) bool { return strings.ContainsRune("<>=!≤≥", r) }
@@ -120,7 +126,11 @@ func (p *parser) wrong(w word, expected string, known ...string) error {
 		return e
 	}
 	e.Msg = fmt.Sprintf("unexpected %q; expected %s", w.text, expected)
-	e.Hint = nearest.Hint(strings.ToLower(w.text), known)
+	if digits := strings.TrimPrefix(w.text, "p"); slices.Contains(known, "p99") && strings.Trim(digits, "0123456789.") == "" {
+		e.Hint = "a percentile is above p0 and at most p100" // the nearest spelling would be another percentile
+		return e
+	}
+	e.Hint = nearest.Hint(w.text, known)
 	return e
 }
 
@@ -130,7 +140,7 @@ func (p *parser) invalid(from, to word, msg string) error {
 }
 
 func (p *parser) sentence() (Sentence, error) {
-	starts := slices.Concat([]string{"linearizable", "no acknowledged write is lost", "diagnosis", "leader_changes", "time_to_recover", "service", "response"}, quantiles, counters)
+	starts := slices.Concat([]string{"linearizable", "no acknowledged write is lost", "diagnosis", "leader_changes", "time_to_recover", "service", "response"}, latencies, counters)
 	first := p.peek()
 	var s Sentence
 	var err error
@@ -144,7 +154,7 @@ func (p *parser) sentence() (Sentence, error) {
 		s, err = p.diagnosis()
 	case first.text == "":
 		return s, p.wrong(first, oneOf(starts))
-	case slices.Contains(starts, first.text):
+	case slices.Contains(starts, first.text) || Metric{Name: canonical(first.text)}.isLatency():
 		s, err = p.compare()
 	default:
 		return s, p.wrong(first, oneOf(starts), starts...)
@@ -248,11 +258,10 @@ func (p *parser) metric() (Metric, error) {
 	timed := p.accept("service", "response")
 	m.Service = timed && clock.text == "service"
 	w := p.take()
-	m.Name = w.text
-	_, isQuantile := m.Quantile()
+	m.Name = canonical(w.text)
 	switch {
-	case timed && !isQuantile:
-		return m, p.wrong(w, oneOf(quantiles), quantiles...)
+	case timed && !m.isLatency():
+		return m, p.wrong(w, oneOf(latencies), latencies...)
 	case m.Name == "leader_changes":
 		return m, p.of(&m, true)
 	case m.Name == "time_to_recover":
@@ -268,7 +277,7 @@ func (p *parser) metric() (Metric, error) {
 	if op != "" {
 		m.Op = op
 	}
-	return m, p.of(&m, timed || !isQuantile)
+	return m, p.of(&m, timed || !m.isLatency())
 }
 
 // of reads what narrows a metric: a shard, and where the clock is not told yet,
@@ -286,7 +295,7 @@ func (p *parser) of(m *Metric, timed bool) error {
 		case w.text == "shard":
 			return p.invalid(w, w, "the shard is given twice")
 		case timed && (w.text == "service" || w.text == "response"):
-			if _, isQuantile := m.Quantile(); isQuantile {
+			if m.isLatency() {
 				return p.invalid(w, w, "service or response is given twice")
 			}
 			return p.wrong(w, "a shard, as in of shard 1", "shard")
@@ -397,26 +406,29 @@ func (p *parser) limit(m Metric) (Limit, error) {
 		words = append(words, w.text)
 		last = p.take()
 	}
-	text := strings.Join(words, " ")
+	text := strings.Join(strings.Fields(p.textFrom(from)), " ")
 	wrong := func(msg string) (Limit, error) { return Limit{}, p.invalid(from, last, msg) }
 	for _, f := range m.forms() {
 		l, err := parseLimit(f, text)
 		if err == nil {
 			return l, nil
 		}
+		if e, ok := errors.AsType[*quantity.UnitError](err); ok && m.Name == "time_to_recover" {
+			e.Near(5 * time.Second)
+		}
 		if len(m.forms()) == 1 {
 			return wrong(fmt.Sprintf("%v; expected %s", err, example(m)))
 		}
 	}
 	switch {
-	case strings.HasSuffix(text, "baseline"):
+	case strings.HasSuffix(last.text, "baseline"):
 		if _, err := quantity.ParseRatio(text); err != nil {
 			return wrong(err.Error())
 		}
 		return wrong(fmt.Sprintf("%s is not compared with the baseline; expected %s", m.Name, example(m)))
 	case len(words) == 1 && (strings.HasSuffix(text, "%") || strings.HasSuffix(text, "x")):
 		if slices.Contains(m.forms(), Ratio) {
-			return wrong(fmt.Sprintf("%s of what? write %s", text, ofBaseline(text)))
+			return wrong(fmt.Sprintf("%s has no reference; write %s", text, ofBaseline(text)))
 		}
 	}
 	if slices.Contains(m.forms(), Time) {
@@ -447,7 +459,7 @@ func parseLimit(f Form, text string) (l Limit, err error) {
 	case Time:
 		l.Time, err = quantity.ParseDuration(text)
 	case Ratio:
-		if head, ok := strings.CutSuffix(text, " fault"); ok {
+		if head, ok := strings.CutSuffix(strings.ToLower(text), " fault"); ok {
 			l.Of, text = "fault", head+" baseline"
 		}
 		l.Ratio, err = quantity.ParseRatio(text)

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"brownout/internal/run"
 )
 
 func TestParse(t *testing.T) {
@@ -60,11 +62,53 @@ func TestParse(t *testing.T) {
 	}
 }
 
+func TestSpellingsOfMetrics(t *testing.T) {
+	for in, want := range map[string]string{
+		"P95(PUT) During F1 < 3X Baseline": "p95(put) during f1 < 3x baseline",
+		"median < 1 sec":                   "p50 < 1s",
+		"p99.9 < 5ms":                      "p999 < 5ms",
+		"p9999 < 5ms":                      "p99.99 < 5ms",
+		"p100 < 5ms":                       "max < 5ms",
+		"service avg(get) < 0,5 Fault":     "",
+		"service avg(get) < 0.5x Fault":    "service mean(get) < 0.5x fault",
+		"throughput > 300 op/s":            "throughput > 300/s",
+	} {
+		if s, err := Parse(in); (err == nil) != (want != "") || err == nil && s.String() != want {
+			t.Errorf("Parse(%q) = %s, %v; want %s", in, s, err, want)
+		}
+	}
+	if q, err := ParseGate("Median(put) < + 10 %"); err != nil || q.String() != "p50(put) < +10%" {
+		t.Errorf("ParseGate = %s, %v", q, err)
+	}
+}
+
+func TestAnyPercentileAndTheMeanAreEvaluated(t *testing.T) {
+	n := Numbers{
+		Phases:   []run.Phase{{Name: "baseline", End: 1e9}},
+		Quantile: func(_ Ops, _ bool, q float64, _ []Span) (int64, int64) { return int64(q * 1e6), 1000 },
+		Mean:     func(Ops, bool, []Span) (int64, int64) { return 7e6, 1000 },
+	}
+	for text, want := range map[string]run.Verdict{
+		"p95 in baseline <= 950us": run.Pass, "p95 in baseline < 950us": run.Fail, "p99.99 in baseline < 1s": run.Inconclusive,
+		"p0.01 in baseline < 1s": run.Inconclusive, "mean in baseline < 8ms": run.Pass, "mean in baseline < 6ms": run.Fail,
+	} {
+		s, err := Parse(text)
+		if got := Eval(s, n); err != nil || got.Verdict != want {
+			t.Errorf("%s: %s, %s, %v; want %s", text, got.Verdict, got.Why, err, want)
+		}
+	}
+	gate, _ := ParseGate("mean in baseline < +5%")
+	if f := gate.Measure(n); f.Value != 7e6 {
+		t.Errorf("%s measures %+v", gate, f)
+	}
+}
+
 func TestMistakesPointAtTheWord(t *testing.T) {
 	for _, tt := range []struct{ in, at, msg, hint string }{
 		{"p99(put) durign disk.delay < 3x baseline", "durign", "expected during, in or", "during"},
 		{"p99(putt) < 5ms", "putt", "expected get, put", "put"},
-		{"p98 < 5ms", "p98", "expected linearizable", "p"},
+		{"p0 < 5ms", "p0", "expected linearizable", "above p0"},
+		{"time_to_recover(f1) < 5", "5", "write 5s;", ""},
 		{"linearisable", "linearisable", "expected", "linearizable"},
 		{"linearizable please", "please", "the end of the expectation", ""},
 		{"no acknowledged write is last", "last", `expected "lost"`, "lost"},
@@ -72,9 +116,9 @@ func TestMistakesPointAtTheWord(t *testing.T) {
 		{"p99 in recovry < 5ms", "recovry", "a phase", "recovery"},
 		{"p99 in disk.delay < 5ms", "disk.delay", "a phase", ""},
 		{"p99 < 5", "5", "5 has no unit; write 5ms", ""},
-		{"p99 < 5 minutes", "5 minutes", "unknown unit", ""},
-		{"p99 < 3x", "3x", "3x of what? write 3x baseline", ""},
-		{"throughput > 80%", "80%", "80% of what? write 80% of baseline", ""},
+		{"p99 < 5 moons", "5 moons", "unknown unit", ""},
+		{"p99 < 3x", "3x", "3x has no reference; write 3x baseline", ""},
+		{"throughput > 80%", "80%", "80% has no reference; write 80% of baseline", ""},
 		{"p99 < 80%", "80%", "80% of baseline", ""},
 		{"p99 < 3xx baseline", "3xx baseline", "is not a ratio", ""},
 		{"errors < 3x baseline", "3x baseline", "not compared with the baseline", ""},
@@ -122,7 +166,7 @@ func FuzzParse(f *testing.F) {
 	for _, s := range []string{
 		"linearizable", "no acknowledged write is lost", "p99(put) during disk.delay < 3x baseline", "errors = 0",
 		"throughput in recovery > 80% of baseline", "time_to_recover(f1) < 5s", "diagnosis during f1 is disk@n2", "service p999 < 5ms",
-		"leader_changes in run <= 1", "p99(put) durign ü < 5",
+		"P99.95 < .5 Sec", "leader_changes in run <= 1", "p99(put) durign ü < 5",
 	} {
 		f.Add(s)
 	}

@@ -21,7 +21,7 @@ type Question struct {
 // TrimmedMean is the mean latency without the slowest 5 %.
 const TrimmedMean = "trimmed_mean"
 
-var measurable = append(slices.Clone(quantiles[:4]), TrimmedMean, "throughput", "errors", "unknown", "fails")
+var measurable = slices.Concat(latencies[:len(latencies)-1], []string{TrimmedMean}, counters) // without max
 
 // ParseGate reads a question with a limit. Its errors are all [*Error].
 func ParseGate(text string) (Question, error) {
@@ -29,7 +29,9 @@ func ParseGate(text string) (Question, error) {
 	if err := p.scan(); err != nil {
 		return Question{}, err
 	}
-	if w := p.peek(); !slices.Contains(measurable, w.text) && w.text != "service" && w.text != "response" {
+	w := p.peek()
+	if !slices.Contains(measurable, w.text) && w.text != "service" && w.text != "response" &&
+		!(Metric{Name: canonical(w.text)}).isLatency() {
 		return Question{}, p.wrong(w, oneOf(measurable), measurable...)
 	}
 	var q Question
@@ -49,7 +51,11 @@ func ParseGate(text string) (Question, error) {
 	} else {
 		return Question{}, p.wrong(w, "< or >")
 	}
-	w := p.take()
+	w = p.take()
+	for p.peek().text == "%" || (w.text == "+" || w.text == "-") && p.peek().text != "" { // + 10 %
+		next := p.take()
+		w.text, w.end = w.text+next.text, next.end
+	}
 	number, percent := strings.CutSuffix(w.text, "%")
 	v, err := strconv.ParseFloat(number, 64)
 	if !percent || err != nil || !strings.ContainsAny(number[:1], "+-") || v <= -100 || v > 1e6 {
@@ -123,9 +129,9 @@ func (q Question) Measure(n Numbers) Figure {
 	}
 	var v, count int64
 	need := int64(fewest)
-	if share, ok := q.Metric.Quantile(); ok {
-		v, count = n.Quantile(ops, q.Metric.Service, share, spans)
-		need = max(need, int64(steady/(1-share)+0.5))
+	if q.Metric.isLatency() {
+		v, count = n.latency(q.Metric, spans)
+		need = q.Metric.needed(steady)
 	} else {
 		v, count = n.Trimmed(ops, spans)
 	}

@@ -7,9 +7,12 @@ package expect
 
 import (
 	"cmp"
+	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"brownout/internal/quantity"
@@ -42,7 +45,7 @@ type Sentence struct {
 
 // A Metric names a measurement of a run.
 type Metric struct {
-	Name    string // p50, p90, p99, p999, max, throughput, errors, unknown, fails, leader_changes, time_to_recover
+	Name    string // p95, mean, max, throughput, errors, unknown, fails, leader_changes, time_to_recover
 	Op      string // get, put, ..., all; "" where it has no meaning
 	Service bool   // latency counts from the send time instead of the due time
 	Shard   string // only operations on keys of this shard, or its leaders; "" for all
@@ -88,7 +91,7 @@ type Limit struct {
 
 // Words that sentences are made of.
 var (
-	quantiles = []string{"p50", "p90", "p99", "p999", "max"}
+	latencies = []string{"p50", "p95", "p99", "p99.9", "median", Mean, "max"} // and any other percentile
 	counters  = []string{"throughput", "errors", "unknown", "fails"}
 	phases    = []string{"warmup", "baseline", "fault", "fixed", "recovery", "run"}
 	compares  = []string{"<", "<=", ">", ">=", "=", "is"}
@@ -103,8 +106,41 @@ const Mean = "mean"
 
 // Quantile returns the metric's quantile, from 0 to 1; ok is false if the metric is not a percentile or max.
 func (m Metric) Quantile() (q float64, ok bool) {
-	q, ok = map[string]float64{"p50": 0.5, "p90": 0.9, "p99": 0.99, "p999": 0.999, "max": 1}[m.Name]
-	return q, ok
+	if m.Name == "max" {
+		return 1, true
+	}
+	digits := percentileName().FindStringSubmatch(m.Name)
+	if digits == nil {
+		return 0, false
+	}
+	q, _ = strconv.ParseFloat(cmp.Or(digits[1], "99."+digits[2])+"e-2", 64)
+	return q, q > 0 && q <= 1
+}
+
+// percentileName matches p95 and p99.9, or p999 with the point left out.
+var percentileName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^p(?:((?:[0-9]{1,2}|100)(?:\.[0-9]{1,6})?)|99([0-9]{1,6}))$`)
+})
+
+// isLatency reports whether the metric is a statistic of latencies.
+func (m Metric) isLatency() bool {
+	_, ok := m.Quantile()
+	return ok || m.Name == Mean
+}
+
+// canonical returns the one name of a metric that has several: p50 for median, p999 for p99.9, max for p100.
+func canonical(name string) string {
+	name = cmp.Or(map[string]string{"median": "p50", "med": "p50", "avg": Mean, "average": Mean}[name], name)
+	switch q, ok := (Metric{Name: name}).Quantile(); {
+	case !ok:
+		return name
+	case q == 1:
+		return "max"
+	case q == 0.999:
+		return "p999"
+	default:
+		return "p" + number(math.Round(q*1e8)/1e6)
+	}
 }
 
 // forms returns how the limit of a metric can be written.
