@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"embed"
 	"io/fs"
 	"path/filepath"
@@ -14,8 +15,9 @@ var library embed.FS
 // An Entry is one built-in scenario.
 type Entry struct {
 	Name    string   `json:"name"`
-	Summary string   `json:"summary"` // one-line description
-	Kinds   []string `json:"kinds"`   // distinct fault kinds in the timeline
+	Summary string   `json:"summary"`        // one-line description
+	Kinds   []string `json:"kinds"`          // distinct fault kinds in the timeline
+	Tags    []string `json:"tags,omitempty"` // its own, its target kind and its fault families
 }
 
 // Folders of scenarios that belong together: bug-NAME is in bugs/NAME.yaml.
@@ -58,7 +60,11 @@ func entries(names []string) []Entry {
 		src, _ := Get(name)
 		e := Entry{Name: name, Summary: summary(string(src)), Kinds: []string{}}
 		if s, err := Parse(src, "builtin:"+name); err == nil { // a test parses them all
+			e.Summary, e.Tags = cmp.Or(s.Description, e.Summary), append(s.Tags, s.Target.Kind)
 			for _, f := range s.Timeline.Faults {
+				if family, _, _ := strings.Cut(f.Kind, "."); !slices.Contains(e.Tags, family) {
+					e.Tags = append(e.Tags, family)
+				}
 				if !slices.Contains(e.Kinds, f.Kind) {
 					e.Kinds = append(e.Kinds, f.Kind)
 				}

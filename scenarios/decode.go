@@ -2,12 +2,14 @@ package scenarios
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	"brownout/internal/nearest"
+	"brownout/internal/quantity"
 )
 
 // A spec describes the allowed content at one path of a scenario: fields, list items or a scalar. The decoder, the
@@ -27,7 +29,9 @@ type spec struct {
 	free   func(key string) *spec // of a mapping whose keys are the user's
 	or     []*spec                // other forms, where it is not known yet which one is meant: for the schema
 
-	checked bool // of a required field: the check of the whole reports its absence, with a remedy that fits the target
+	unchecked bool // the schema accepts any value
+	anyCase   bool // of a mapping: its fields may be in any letter case
+	checked   bool // of a required field: the check of the whole reports its absence, with a remedy that fits the target
 }
 
 // A field is a named member of a mapping.
@@ -47,6 +51,9 @@ type leaf struct {
 	least   int64    // of an integer
 	most    int64
 	set     func(text string) error
+
+	respell    func(text string) string // rewrites other spellings for set; may be nil
+	separators []string                 // if the value may be a list: what joins its items, and those of inner lists
 }
 
 func (s *spec) field(name string) *field {
@@ -140,6 +147,10 @@ func (d *decoder) decode(n *node, s *spec, path string) {
 	if s.begin != nil {
 		s.begin(n)
 	}
+	text, isText := n.text, n.kind == scalar
+	if s.leaf != nil {
+		text, isText = joined(n, s.leaf.separators)
+	}
 	switch {
 	case n.kind == null:
 		d.fail(path, n.at, 1, last(path)+" is empty", "write "+s.expected())
@@ -154,8 +165,8 @@ func (d *decoder) decode(n *node, s *spec, path string) {
 		}
 	case n.kind == list && s.item != nil:
 		d.list(n, s, path)
-	case n.kind == scalar && s.leaf != nil:
-		if msg, hint := s.leaf.read(n.text); msg != "" {
+	case isText && s.leaf != nil:
+		if msg, hint := s.leaf.read(text); msg != "" {
 			d.fail(path, n.at, n.width(), msg, hint)
 		}
 	default:
@@ -164,12 +175,6 @@ func (d *decoder) decode(n *node, s *spec, path string) {
 			hint = "quote text that starts with {"
 		} else if n.kind == mapping && s.leaf != nil && len(n.keys) == 1 {
 			hint = "quote text that contains a colon"
-		} else if n.kind == list && s.leaf != nil {
-			var texts []string
-			for _, item := range n.items {
-				texts = append(texts, item.text)
-			}
-			hint = "write " + strconv.Quote(strings.Join(texts, ","))
 		}
 		d.fail(path, n.at, n.width(), fmt.Sprintf("%s is %s; expected %s", last(path), n.kind, s.expected()), hint)
 	}
@@ -208,10 +213,20 @@ func last(path string) string {
 
 // read sets the leaf, or says what is wrong with text.
 func (l *leaf) read(text string) (msg, hint string) {
-	if len(l.words) > 0 && !slices.Contains(l.words, text) {
-		return fmt.Sprintf("%q is not one of %s", text, strings.Join(l.words, ", ")), nearest.Hint(strings.ToLower(text), l.words)
+	if l.respell != nil {
+		text = l.respell(text)
+	}
+	if word, ok := enumerated(text, l.words); ok {
+		text = word
+	} else if len(l.words) > 0 {
+		msg := fmt.Sprintf("%q is not one of %s", text, strings.Join(l.words, ", "))
+		return msg, nearest.Hint(strings.ToLower(text), l.words)
 	}
 	if err := l.set(text); err != nil {
+		if e, ok := errors.AsType[*quantity.UnitError](err); ok {
+			typical, _ := quantity.ParseDuration(l.example)
+			e.Near(typical)
+		}
 		if h, ok := err.(*hinted); ok {
 			return h.msg, h.hint
 		}
@@ -238,9 +253,10 @@ func (d *decoder) mapping(n *node, s *spec, path string) {
 		f := s.field(e.key)
 		if f == nil {
 			if i > 0 && n.flow && e.value.kind == null && n.keys[i-1].value.kind == scalar { // {on: n1,n2}
-				was := n.keys[i-1]
-				d.fail(join(path, e.key), e.at, len([]rune(e.key)), fmt.Sprintf("an unquoted comma ends the value before %q", e.key),
-					fmt.Sprintf("write %s: %q", was.key, was.value.text+","+e.key))
+				if was := n.keys[i-1]; !splitNumber(was, e) {
+					d.fail(join(path, e.key), e.at, len([]rune(e.key)), fmt.Sprintf("an unquoted comma ends the value before %q", e.key),
+						fmt.Sprintf("write %s: %q", was.key, was.value.text+","+e.key))
+				}
 				continue
 			}
 			d.unknown(n, e, s, path)
@@ -258,6 +274,11 @@ func (d *decoder) mapping(n *node, s *spec, path string) {
 		if e.value.kind == null { // point at the key, the value is not there
 			e.value = &node{kind: null, at: e.at}
 		}
+		if n.flow && i+1 < len(n.keys) && splitNumber(e, n.keys[i+1]) { // {rate: 1,000/s}: the first half would mislead
+			whole := *e.value
+			whole.text += "," + n.keys[i+1].key
+			whole.raw, e.value = whole.text, &whole
+		}
 		d.decode(e.value, f.spec, join(path, e.key))
 	}
 	for _, f := range s.fields {
@@ -269,6 +290,13 @@ func (d *decoder) mapping(n *node, s *spec, path string) {
 	if len(s.oneOf) > 0 && !slices.ContainsFunc(s.oneOf, func(o string) bool { _, ok := seen[o]; return ok }) && !d.bad(path) {
 		d.fail(path, n.at, n.width(), "no "+s.noun+" in this entry", "add one of "+strings.Join(s.oneOf, ", "))
 	}
+}
+
+// splitNumber reports whether two entries of a flow mapping are one number with a comma in it, and no space.
+func splitNumber(e, next entry) bool {
+	_, err := strconv.ParseUint(e.value.raw, 10, 64)
+	return err == nil && next.value.kind == null && strings.IndexAny(next.key, "0123456789") == 0 &&
+		next.at == place{e.value.at.line, e.value.at.col + len(e.value.raw) + 1}
 }
 
 // within returns the field of n that a key belongs into which stands beside it;

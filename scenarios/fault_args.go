@@ -19,6 +19,7 @@ const handFault = time.Hour
 // "profile.flap=2s". It validates them as a scenario would for a cluster with the given nodes, shards and cache.
 // Without "for", End equals Start: the fault lasts until it is removed, or ends by itself if its kind is instant.
 func ParseFault(kind string, words []string, nodes, shards int, cache bool) (plan.Fault, error) {
+	kind = strings.ToLower(kind)
 	if _, ok := plan.KindNamed(kind); !ok {
 		err := fmt.Errorf("unknown fault %q", kind)
 		if hint := nearest.Hint(kind, kindNames()); hint != "" {

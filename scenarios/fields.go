@@ -3,6 +3,7 @@ package scenarios
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,29 +23,13 @@ const (
 	maxFaults  = 100
 	maxFixes   = 20
 	maxExpect  = 200
+	maxTags    = 50
 	maxClients = 10_000
 	maxRetries = 10
 	maxKeys    = 1_000_000
 	maxValue   = 1 << 20
 	maxRate    = 1_000_000
 	longestRun = 24 * time.Hour
-)
-
-// Patterns of the schema. The parsers of package quantity are the law; these
-// catch what an editor can.
-const (
-	numberPattern   = `[0-9]+(\.[0-9]+)?`
-	durationPattern = `^(` + numberPattern + ` ?(h|m|s|ms|us|µs|ns))+$`
-	sizePattern     = `^` + numberPattern + ` ?(B|[KMGT]iB|[kMGT]B)$`
-	bitRatePattern  = `^` + numberPattern + ` ?[kMGT]?bit/s$`
-	percentPattern  = `^` + numberPattern + ` ?%$`
-	ratioPattern    = `^` + numberPattern + ` ?x$`
-	byteRatePattern = `^` + numberPattern + ` ?([KMG]i)?B/s$`
-	cpusPattern     = `^[0-9]+(-[0-9]+)?(,[0-9]+(-[0-9]+)?)*$`
-	ratePattern     = `^(` + numberPattern + ` ?k?/s|` + numberPattern + ` ?% of max)$`
-	countPattern    = `^` + numberPattern + ` ?[kM]?$`
-	limitPattern    = `^` + numberPattern + ` ?(%|[kMGT]?bit/s|([KMG]i)?B/s|B|[KMGT]iB|[kMGT]B|[kM])?$`
-	spreadPattern   = `^(` + numberPattern + ` ?(h|m|s|ms|us|µs|ns))+( ?(±|\+-) ?(` + numberPattern + ` ?(h|m|s|ms|us|µs|ns))+)?$`
 )
 
 // text is a leaf that is stored as it is.
@@ -58,6 +43,12 @@ func text(doc, example string, v *string, words ...string) *spec {
 	}}}
 }
 
+// lowered makes a leaf accept any letter case.
+func lowered(sp *spec) *spec {
+	sp.leaf.respell = strings.ToLower
+	return sp
+}
+
 // parsed is a leaf that one of package quantity's parsers reads.
 func parsed[T any](doc, example, pattern string, v *T, parse func(string) (T, error)) *spec {
 	return &spec{doc: doc, leaf: &leaf{example: example, pattern: pattern, set: func(s string) error {
@@ -69,14 +60,24 @@ func parsed[T any](doc, example, pattern string, v *T, parse func(string) (T, er
 	}}}
 }
 
+func size(doc, example string, v *int64, parse func(string) (int64, error)) *spec {
+	sp := parsed(doc, example, sizePattern, v, parse)
+	sp.leaf.respell = quantity.AsSize
+	return sp
+}
+
 func duration(doc, example string, v *time.Duration) *spec {
 	return parsed(doc, example, durationPattern, v, quantity.ParseDuration)
 }
 
 // integer is a leaf for a whole number from least to most. format names a value in the range error, as in "%d nodes".
 func integer(doc, example, format string, least, most int64, set func(int)) *spec {
-	return &spec{doc: doc, leaf: &leaf{example: example, integer: true, least: least, most: most, set: func(s string) error {
+	l := &leaf{example: example, integer: true, pattern: countPattern, least: least, most: most}
+	l.set = func(s string) error {
 		v, err := strconv.ParseInt(s, 10, 64)
+		if err != nil {
+			v, err = quantity.ParseCount(s)
+		}
 		switch {
 		case err != nil:
 			return fmt.Errorf("%q is not an integer, such as %s", s, example)
@@ -85,7 +86,8 @@ func integer(doc, example, format string, least, most int64, set func(int)) *spe
 		}
 		set(int(v))
 		return nil
-	}}}
+	}
+	return &spec{doc: doc, leaf: l}
 }
 
 // scenarioSpec is the whole format. Decoding root with it fills s.
@@ -93,6 +95,13 @@ func scenarioSpec(s *Scenario) *spec {
 	return &spec{doc: "A brownout scenario: which faults to inject, when, and what must hold.", absent: sweepFields(), fields: []field{
 		{"version", true, versionSpec()},
 		{"name", true, text("scenario name, used in run directories and reports", "slow-leader-disk", &s.Name)},
+		{"extends", false, &spec{doc: "scenario to inherit from: a file, relative to this one, or a built-in name", leaf: &leaf{
+			example: "quickstart", set: func(string) error { // open has removed the file's own
+				return &hinted{"extends cannot be overridden", "write extends: ${BASE:-base.yaml} in the file"}
+			},
+		}}},
+		{"description", false, text("what the scenario tests, shown in reports", "A slow disk on the leader", &s.Description)},
+		{"tags", false, tagsSpec(&s.Tags)},
 		{"target", false, targetSpec(&s.Target)},
 		{"network", false, networkSpec(&s.Network)},
 		{"workload", false, workloadSpec(&s.Workload)},
@@ -105,7 +114,7 @@ func scenarioSpec(s *Scenario) *spec {
 			return sp
 		}}},
 		{"seed", false, &spec{doc: "random seed (default 0)", leaf: &leaf{example: "42", integer: true, most: 1<<63 - 1, set: func(t string) error {
-			v, err := strconv.ParseUint(t, 10, 64)
+			v, err := strconv.ParseUint(strings.ReplaceAll(t, "_", ""), 10, 64)
 			if err != nil {
 				return fmt.Errorf("%q is not an integer from 0 to 18446744073709551615", t)
 			}
@@ -113,6 +122,19 @@ func scenarioSpec(s *Scenario) *spec {
 			return nil
 		}}}},
 	}}
+}
+
+func tagsSpec(tags *[]string) *spec {
+	tag := &leaf{example: "disk", set: func(t string) error {
+		for name := range strings.SplitSeq(t, ",") {
+			if name = strings.TrimSpace(name); !slices.Contains(*tags, name) {
+				*tags = append(*tags, name)
+			}
+		}
+		return nil
+	}}
+	item := func(int) *spec { return &spec{doc: "a label", leaf: tag} }
+	return &spec{doc: "labels of the scenario, shown in reports", leaf: tag, item: item, most: maxTags}
 }
 
 func versionSpec() *spec {
@@ -143,10 +165,13 @@ func workloadSpec(w *Workload) *spec {
 	}}
 	load.leaf = &leaf{example: "closed", words: []string{"closed"}, set: func(string) error { l.Closed = true; return nil }}
 
-	mix := &spec{doc: "share of each operation; the shares must sum to 100% (default for kv: half get, half put)"}
+	mix := &spec{anyCase: true, doc: "share of each operation; the shares must sum to 100% (default for kv: half get, half put)"}
 	for _, k := range catalog.Ops() {
 		mix.fields = append(mix.fields, field{k, false, parsed("share of "+k, "50%", percentPattern, new(float64), func(t string) (float64, error) {
 			p, err := quantity.ParsePercent(t)
+			if e, ok := errors.AsType[*quantity.UnitError](err); ok && strings.Contains(e.Number, ".") {
+				e.Choices = e.Choices[:1] // in a mix, 0.5 is a fraction
+			}
 			if err == nil {
 				w.Mix = append(w.Mix, plan.Share{Kind: k, P: p / 100})
 			}
@@ -159,7 +184,7 @@ func workloadSpec(w *Workload) *spec {
 			{"count", false, countSpec("number of keys (default 100)", "1000", &w.Keys.Count)},
 			{"dist", false, distSpec(&w.Keys)},
 		}}},
-		{"value", false, parsed("size of a written value (default 256B)", "256B", sizePattern, &w.Value, func(t string) (int64, error) {
+		{"value", false, size("size of a written value (default 256B)", "256B", &w.Value, func(t string) (int64, error) {
 			v, err := quantity.ParseSize(t)
 			if err == nil && (v < 1 || v > maxValue) {
 				err = fmt.Errorf("value size %s is out of range (1B to %s)", t, quantity.Size(maxValue))
@@ -170,7 +195,7 @@ func workloadSpec(w *Workload) *spec {
 			ratioPattern, &w.Compression, parseCompression)},
 		{"mix", false, mix},
 		{"load", false, load},
-		{"endpoints", false, text("request routing: leader (default), any, nearest, or a node name", "leader", &w.Endpoints)},
+		{"endpoints", false, lowered(text("request routing: leader (default), any, nearest, or a node name", "leader", &w.Endpoints))},
 		{"timeout", false, parsed("timeout per operation (default 1s)", "1s", durationPattern, &w.Timeout, func(t string) (time.Duration, error) {
 			v, err := quantity.ParseDuration(t)
 			if err == nil && v == 0 {
@@ -185,9 +210,8 @@ func workloadSpec(w *Workload) *spec {
 }
 
 func parseCompression(t string) (float64, error) {
-	number, ok := strings.CutSuffix(t, "x")
-	v, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	if !ok || err != nil || !(v >= 1 && v <= workload.MaxCompression) {
+	v, err := quantity.ParseFactor(t)
+	if err != nil || !(v >= 1 && v <= workload.MaxCompression) {
 		return 0, fmt.Errorf("%q is not a ratio from 1x (incompressible) to %dx, such as 3x", t, workload.MaxCompression)
 	}
 	return v, nil
@@ -207,12 +231,12 @@ func countSpec(doc, example string, v *int64) *spec {
 
 func distSpec(k *Keys) *spec {
 	return &spec{doc: "key distribution: uniform (default), sequential, or zipf with an exponent", leaf: &leaf{
-		example: "zipf 0.99", pattern: `^(uniform|sequential|zipf( ` + numberPattern + `)?)$`,
+		example: "zipf 0.99", pattern: distPattern, respell: strings.ToLower,
 		set: func(t string) error {
-			name, exp, _ := strings.Cut(t, " ")
+			name, exp, _ := strings.Cut(strings.Join(strings.Fields(t), " "), " ")
 			switch {
-			case name == "zipf":
-				k.Dist, k.Zipf = name, 0.99
+			case name == "zipf" || name == "zipfian":
+				k.Dist, k.Zipf = "zipf", 0.99
 				if exp == "" {
 					return nil
 				}

@@ -1,8 +1,10 @@
 package scenarios
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
@@ -41,13 +43,13 @@ func kindSpec(k plan.Kind, f *Fault) *spec {
 	add := func(name string, required bool, s *spec) { sp.fields = append(sp.fields, field{name, required, s}) }
 	switch k.Where {
 	case plan.OnNodes:
-		add("on", true, text("nodes: n1,n2, leader, one follower, followers, all but leader, minority, majority, all; a role may be of shard 1 or of key k7", "leader", &f.On))
+		add("on", true, selectorSpec("nodes: n1,n2, leader, one follower, followers, all but leader, minority, majority, all; a role may be of shard 1 or of key k7", "leader", &f.On))
 		sp.field("on").spec.checked = true
 	default:
-		add("from", false, text("senders: a node selector, client, or every pair", "leader", &f.From))
-		add("to", false, text("receivers: a node selector, or client", "followers", &f.To))
+		add("from", false, selectorSpec("senders: a node selector, client, or every pair", "leader", &f.From))
+		add("to", false, selectorSpec("receivers: a node selector, or client", "followers", &f.To))
 		if k.Where == plan.Cut {
-			add("split", false, text("groups of nodes that cannot reach each other; a node in no group reaches all", "n1 | n2,n3", &f.Split))
+			add("split", false, selectorSpec("groups of nodes that cannot reach each other; a node in no group reaches all", "n1 | n2,n3", &f.Split, " | "))
 		}
 		add("plane", false, text("affected traffic: peer (between nodes, the default), client, or both", "peer", &f.Plane, "peer", "client", "both"))
 	}
@@ -155,6 +157,10 @@ func paramExample(p plan.Param) string {
 	switch {
 	case p.Default != "":
 		return p.Default
+	case p.Name == "restart":
+		return "3s"
+	case p.Type == plan.Duration && (p.Name == "every" || p.Name == "down"):
+		return "1s"
 	case p.Type == plan.Duration:
 		return "20ms"
 	case p.Type == plan.Percent:
@@ -203,6 +209,17 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 	if spread {
 		sp.leaf.pattern = spreadPattern
 	}
+	sp.leaf.respell = func(t string) string { return respellParam(k.Name, p, t) }
+	switch name := join(k.Name, p.Name); {
+	case slices.Contains(cpuParams, name):
+		sp.leaf.pattern = cpuPattern
+	case slices.Contains(rateParams, name):
+		sp.leaf.pattern = countPattern + "|" + ratePattern
+	case p.Type == plan.Selector || p.Type == plan.CPUs:
+		sp.leaf.separators = []string{","}
+	case p.Type == plan.Durations:
+		sp.leaf.separators = []string{", "}
+	}
 	// A number without a unit is a number in YAML; its bounds are the schema's, too.
 	sp.leaf.integer = p.Type == plan.Text || p.Type == plan.Count || p.Type == plan.CPUs || p.Type == plan.Limit
 	sp.leaf.least, sp.leaf.most = 0, 1<<53
@@ -227,6 +244,15 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 			return fmt.Errorf("%s sets the jitter a second time", t)
 		}
 		v, err := parseParam(p, t)
+		if e, ok := errors.AsType[*quantity.UnitError](err); ok {
+			if n, _ := strconv.ParseFloat(e.Number, 64); n > 1 && n <= 16 && slices.Contains(cpuParams, join(k.Name, p.Name)) {
+				e.Choices = append(e.Choices, e.Number+" cores")
+			}
+			e.Keep(func(c string) bool {
+				v, err := parseParam(p, sp.leaf.respell(c))
+				return err == nil && outside(p, v) == nil
+			})
+		}
 		if err != nil {
 			return err
 		}

@@ -28,9 +28,9 @@ func networkSpec(n *plan.Network) *spec {
 		{"delay", false, duration("one-way latency of every link", "200us", &n.Delay)},
 		{"jitter", false, duration("variation of the delay; packets are never reordered", "20us", &n.Jitter)},
 		{"limit", false, parsed("bandwidth limit of every link", "100Mbit/s", bitRatePattern, &n.Rate, quantity.ParseBitRate)},
-		{"queue", false, parsed("size of the queue before the rate limit; further packets are dropped", "256KiB", sizePattern, &n.Queue, quantity.ParseSize)},
+		{"queue", false, size("size of the queue before the rate limit; further packets are dropped", "256KiB", &n.Queue, quantity.ParseSize)},
 		{"congestion", false, &spec{doc: "TCP congestion control on every link (default cubic)", leaf: &leaf{
-			example: "cubic", pattern: congestionPattern, set: func(t string) error {
+			example: "cubic", pattern: congestionPattern, respell: strings.ToLower, set: func(t string) error {
 				if !validCongestion().MatchString(t) {
 					return fmt.Errorf("%q is not the name of a congestion control algorithm, such as cubic", t)
 				}
@@ -41,11 +41,12 @@ func networkSpec(n *plan.Network) *spec {
 		{"mtu", false, integer("maximum packet size in bytes (default 1500)", "1500",
 			"MTU %d", leastMTU, mostMTU, func(v int) { n.MTU = v })},
 	}
+	sp.field("limit").spec.leaf.respell = quantity.AsBitRate
 	return sp
 }
 
 const (
-	congestionPattern   = `^[a-z0-9_-]{1,15}$`
+	congestionPattern   = `^[A-Za-z0-9_-]{1,15}$`
 	leastMTU, mostMTU   = 1280, 9000
 	leastRate, mostRate = 8_000, 100_000_000_000
 	leastQueue          = 3000

@@ -3,7 +3,9 @@ package scenarios
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"brownout/internal/plan"
@@ -35,9 +37,9 @@ func profileSpec(profile **plan.Profile) *spec {
 		{"ramp", false, turn("time to rise linearly from zero to full intensity, which then holds", "5s", &p.Ramp)},
 		{"step", false, integer("number of equal steps up to full intensity; requires every", "5",
 			"%d steps", 2, mostSteps, func(v int) { p.Step = v })},
-		{"every", false, turn("length of a step", "2s", &p.Every)},
+		{"every", false, turn("length of a step", "1s", &p.Every)},
 		{"sine", false, turn("period of a sine wave between zero and full intensity", "4s", &p.Sine)},
-		{"flap", false, turn("period of an on/off cycle", "2s", &p.Flap)},
+		{"flap", false, turn("period of an on/off cycle", "1s", &p.Flap)},
 		{"duty", false, parsed("share of each flap period at full intensity (default 50%)", "50%", percentPattern, &p.Duty, func(t string) (float64, error) {
 			v, err := quantity.ParsePercent(t)
 			if err == nil && !(v > 0 && v < 100) {
@@ -47,21 +49,25 @@ func profileSpec(profile **plan.Profile) *spec {
 		})},
 		{"trace", false, parsed("intensity curve: TIME SEVERITY, TIME SEVERITY, ... from the fault's start; the last value holds", "0s 10%, 2s 100%, 4s 0%", "", &p.Trace, parseTrace)},
 	}
+	sp.field("trace").spec.leaf.separators = []string{", ", " "}
 	return sp
 }
+
+// tracePoint splits TIME SEVERITY before its last number; both may have spaces.
+var tracePoint = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*(\S.*)\s([-+0-9.].*)$`) })
 
 func parseTrace(text string) ([]plan.Point, error) {
 	var out []plan.Point
 	for i, item := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == '\n' }) {
-		at, severity, ok := strings.Cut(strings.TrimSpace(item), " ")
-		if !ok {
+		m := tracePoint().FindStringSubmatch(item)
+		if m == nil {
 			return nil, fmt.Errorf("point %d: %q is not TIME SEVERITY, such as 2s 50%%", i+1, strings.TrimSpace(item))
 		}
-		t, err := quantity.ParseDuration(at)
+		t, err := quantity.ParseDuration(m[1])
 		if err != nil {
 			return nil, fmt.Errorf("point %d: %w", i+1, err)
 		}
-		v, err := quantity.ParsePercent(strings.TrimSpace(severity))
+		v, err := quantity.ParsePercent(m[2])
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("point %d: %w", i+1, err)

@@ -36,7 +36,7 @@ func targetSpec(t *Target) *spec {
 	sp.begin = func(n *node) {
 		name := target.Default
 		if e := n.entry("kind"); e != nil {
-			name = e.value.text
+			name = strings.ToLower(e.value.text)
 		}
 		if k, ok := target.Named(name); ok {
 			config.doc, config.fields = "settings of "+k.Name, settingFields(k.Settings, store)
@@ -49,7 +49,7 @@ func targetSpec(t *Target) *spec {
 }
 
 func targetKindSpec(v *string) *spec {
-	sp := text("target kind: "+strings.Join(target.Names(), ", "), target.Default, v)
+	sp := lowered(text("target kind: "+strings.Join(target.Names(), ", "), target.Default, v))
 	sp.leaf.set = func(t string) error { *v = t; return validateTarget(t) }
 	return sp
 }

@@ -34,7 +34,8 @@ func (f *Fault) readTrace(p plan.Param) error {
 			return err
 		}
 	case o == delaytrace.Options{}:
-		return outside(p, text)
+		f.Params[p.Name] = respellDurations(text)
+		return outside(p, f.Params[p.Name])
 	default:
 		name = p.Name
 	}

@@ -44,10 +44,10 @@ func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 	sp.begin = func(*node) { f.Kind, f.Params = k.Name, plan.Params{} }
 	add := func(name string, required bool, s *spec) { sp.fields = append(sp.fields, field{name, required, s}) }
 	if k.Changes != plan.NoFault {
-		add("fault", true, text("id of the fault to change: f1 is the first in the file", "f1", &f.Fault))
+		add("fault", true, lowered(text("id of the fault to change: f1 is the first in the file", "f1", &f.Fault)))
 	}
 	if k.On != "" {
-		add("on", false, text("node selector (default "+k.On+")", k.On, &f.On))
+		add("on", false, selectorSpec("node selector (default "+k.On+")", k.On, &f.On))
 	}
 	for _, p := range k.Params {
 		add(p.Name, p.Required, paramSpec(plan.Kind{}, p, &f.Params))
@@ -196,7 +196,7 @@ func (s *Scenario) validateFixed(f *Fix, k plan.FixKind) (out []problem) {
 	case fault.Profile != nil:
 		return bad("fault", "", "%s has a profile, so its limit is not constant", f.Fault)
 	}
-	to, err := parseParam(limit, f.Params.String("to"))
+	to, err := parseParam(limit, respellParam(fault.Kind, limit, f.Params.String("to")))
 	if err == nil {
 		err = outside(limit, to)
 	}
@@ -245,8 +245,9 @@ func (s *Scenario) resolveFix(f Fix, baselineEnd time.Duration) plan.Fix {
 	r := plan.Fix{Kind: f.Kind, At: baselineEnd + f.At, On: on, Fault: f.Fault, Params: plan.Params{}, Config: f.Config, Line: f.Line}
 	maps.Copy(r.Params, f.Params)
 	if k.Changes == plan.LimitFault {
-		limit, _ := plan.LimitOf(s.faultNamed(f.Fault).Kind)
-		to, err := parseParam(limit, f.Params.String("to"))
+		kind := s.faultNamed(f.Fault).Kind
+		limit, _ := plan.LimitOf(kind)
+		to, err := parseParam(limit, respellParam(kind, limit, f.Params.String("to")))
 		if err != nil {
 			panic(errors.Join(errors.New("scenarios: limit of a checked fix"), err))
 		}

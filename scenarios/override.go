@@ -3,6 +3,7 @@ package scenarios
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -38,7 +39,7 @@ func (doc *document) override(text string) error {
 	if !ok || path == "" {
 		return &hinted{"expected PATH=VALUE", "for example workload.load.rate=500/s"}
 	}
-	path = strings.TrimSpace(path)
+	path = foldPath(path)
 	t, err := doc.locate(path)
 	if err != nil {
 		return err
@@ -46,6 +47,14 @@ func (doc *document) override(text string) error {
 	yaml, err := asYAML(value)
 	if err != nil {
 		return err
+	}
+	if doc.composed {
+		if err := t.graft(yaml); err != nil {
+			return fmt.Errorf("%s is not valid here: %v", value, err)
+		}
+		foldOperations(doc.root)
+		doc.set = append(doc.set, override{path, text})
+		return nil
 	}
 	before := *doc
 	if err := doc.splice(t, yaml); err != nil {
@@ -63,11 +72,43 @@ func (doc *document) override(text string) error {
 	return nil
 }
 
+// foldPath returns an override's path as the tree has it.
+func foldPath(path string) string {
+	if path = strings.TrimSpace(path); strings.HasPrefix(path, "workload.mix.") {
+		return strings.ToLower(path)
+	}
+	return path
+}
+
+// graft puts a value into the tree. It has the position of what it replaces or is added to.
+func (t spot) graft(yaml string) error {
+	n, err := parseYAML(yaml)
+	if err != nil {
+		return err
+	}
+	for _, key := range slices.Backward(t.rest) {
+		n = &node{kind: mapping, keys: []entry{{key: key, value: n}}}
+	}
+	n.eachNode(func(n *node) {
+		n.at, n.raw, n.flow = t.node.at, "", false
+		for i := range n.keys {
+			n.keys[i].at = t.node.at
+		}
+	})
+	if len(t.rest) == 0 {
+		*t.node = *n
+	} else {
+		t.node.keys = append(t.node.keys, n.keys...)
+	}
+	return nil
+}
+
 // A spot is where an override goes.
 type spot struct {
 	node  *node    // to be replaced, or the mapping that lacks the rest
 	entry *entry   // that holds node, if it is in a mapping
 	rest  []string // fields that are missing below node
+	spec  *spec    // of the value
 }
 
 // locate follows a path through format and file.
@@ -115,6 +156,7 @@ func (doc *document) locate(path string) (spot, error) {
 		}
 		sp, done, rest = f.spec, path[:len(path)-len(after)], strings.TrimPrefix(after, ".")
 	}
+	t.spec = sp
 	return t, nil
 }
 
@@ -194,39 +236,6 @@ func paths(sp *spec, at string) (out []string) {
 		out = append(append(out, p), paths(f.spec, p)...)
 	}
 	return out
-}
-
-// entry returns the mapping's entry for a key, or nil.
-func (n *node) entry(key string) *entry {
-	for i := range n.keys {
-		if n.keys[i].key == key {
-			return &n.keys[i]
-		}
-	}
-	return nil
-}
-
-// find returns the node at a path, or nil.
-func (n *node) find(path string) *node {
-	for path != "" && n != nil {
-		if strings.HasPrefix(path, "[") {
-			i, after, err := index(path, "")
-			if err != nil || i >= len(n.items) {
-				return nil
-			}
-			n, path = n.items[i], strings.TrimPrefix(after, ".")
-			continue
-		}
-		var next *node
-		for _, e := range n.keys {
-			if after, ok := strings.CutPrefix(path, e.key); ok && (after == "" || after[0] == '.' || after[0] == '[') {
-				next, path = e.value, strings.TrimPrefix(after, ".")
-				break
-			}
-		}
-		n = next
-	}
-	return n
 }
 
 // plain matches text that means itself anywhere in YAML.

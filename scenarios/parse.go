@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -16,28 +17,56 @@ import (
 )
 
 // Load reads the scenario file or built-in scenario named arg and applies the overrides in set, each PATH=VALUE. It
-// also returns the source with the overrides applied, which parses to the same scenario. All validation errors are
-// returned as one [Errors].
+// also returns a source that parses to the same scenario by itself: with the overrides applied, and flattened if the
+// file extends another or uses variables. All validation errors are returned as one [Errors].
 func Load(arg string, set []string) (*Scenario, []byte, error) {
-	src, ok := Get(arg)
-	if ok {
-		return parse(src, "builtin:"+arg, set)
+	src, name, err := readScenario(arg)
+	if err != nil {
+		return nil, nil, err
 	}
-	src, err := readFile(arg)
-	if errors.Is(err, os.ErrNotExist) && arg == filepath.Base(arg) && filepath.Ext(arg) == "" {
-		hint := nearest.Hint(arg, names())
-		if hint == "" {
-			hint = "brownout list shows the built-in scenarios"
+	return parse(src, name, set)
+}
+
+// LoadCluster is [Load] for a long-running cluster, whose file needs no timeline, name or version. If arg is empty, it
+// loads the defaults.
+func LoadCluster(arg string, set []string) (*Scenario, []byte, error) {
+	src, name := []byte("version: 1\nname: cluster\n"), ""
+	if arg != "" {
+		var err error
+		if src, name, err = readScenario(arg); err != nil {
+			return nil, nil, err
 		}
-		return nil, nil, &Error{File: arg, Msg: "no such file or built-in scenario", Hint: hint}
+	}
+	doc, errs := open(src, name)
+	if errs != nil {
+		return nil, nil, errs
+	}
+	var missing []string
+	for _, field := range []string{"version=1", "name=cluster", "timeline={baseline: 1s}"} {
+		if key, _, _ := strings.Cut(field, "="); doc.root.kind == mapping && doc.root.entry(key) == nil {
+			missing = append(missing, field)
+		}
+	}
+	return doc.load(src, append(missing, set...))
+}
+
+// readScenario returns the source of a built-in scenario or a file, and its name in errors.
+func readScenario(arg string) (src []byte, name string, err error) {
+	if src, ok := Get(arg); ok {
+		return src, "builtin:" + arg, nil
+	}
+	src, err = readFile(arg)
+	if errors.Is(err, os.ErrNotExist) && arg == filepath.Base(arg) && filepath.Ext(arg) == "" {
+		hint := cmp.Or(nearest.Hint(arg, names()), "brownout list shows the built-in scenarios")
+		return nil, "", &Error{File: arg, Msg: "no such file or built-in scenario", Hint: hint}
 	}
 	if e, ok := errors.AsType[*Error](err); ok {
-		return nil, nil, Errors{e}
+		return nil, "", Errors{e}
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("read scenario: %w", err)
+		return nil, "", fmt.Errorf("read scenario: %w", err)
 	}
-	return parse(src, arg, set)
+	return src, arg, nil
 }
 
 // readFile reads a file of any kind, but never more than a scenario can be.
@@ -69,21 +98,11 @@ func Parse(src []byte, name string) (*Scenario, error) {
 }
 
 func parse(src []byte, name string, set []string) (*Scenario, []byte, error) {
-	doc := &document{name: name, text: normalize(src)}
-	if err := doc.read(); err != nil {
-		return nil, nil, Errors{doc.yamlMistake(err)}
-	}
-	errs := doc.apply(set)
-	if len(doc.set) > 0 {
-		src = []byte(doc.text)
-	}
-	s, more := doc.scenario()
-	if errs = append(errs, more...); len(errs) > 0 {
+	doc, errs := open(src, name)
+	if errs != nil {
 		return nil, nil, errs
 	}
-	sum := sha256.Sum256(src)
-	s.File, s.Hash = name, hex.EncodeToString(sum[:])
-	return s, src, nil
+	return doc.load(src, set)
 }
 
 // A document is a scenario's text and its tree, with the overrides so far.
@@ -93,17 +112,53 @@ type document struct {
 	root     *node
 	set      []override // applied
 	inserted []int      // lines that overrides added; the user's file does not have them
+
+	composed    bool // the tree differs from the text, so overrides change the tree
+	external    bool // the tree depends on another file or on the environment
+	parents     []parent
+	extendsLine int
 }
 
 func (doc *document) read() (err error) {
-	doc.root, err = parseYAML(doc.text)
+	if doc.root, err = parseYAML(doc.text); err == nil {
+		foldOperations(doc.root)
+	}
 	return err
+}
+
+// load applies overrides and returns the scenario and its source. original is the file as it was read.
+func (doc *document) load(original []byte, set []string) (*Scenario, []byte, error) {
+	errs := doc.apply(set)
+	src := doc.source(original)
+	if doc.composed && errs == nil {
+		if _, err := parseYAML(string(src)); err != nil { // together, the files may exceed the limits of one
+			errs = Errors{{File: doc.name, Line: 1, Col: 1, Msg: "after expansion, " + err.(*yamlError).msg}}
+		}
+	}
+	s, more := doc.scenario()
+	if errs = append(errs, more...); len(errs) > 0 {
+		return nil, nil, errs
+	}
+	sum := sha256.Sum256(src)
+	s.File, s.Hash = doc.name, hex.EncodeToString(sum[:])
+	return s, src, nil
+}
+
+// clone returns a copy that overrides can change.
+func (doc *document) clone() *document {
+	out := *doc
+	out.root, out.set, out.inserted = doc.root.clone(), slices.Clone(doc.set), slices.Clone(doc.inserted)
+	return &out
 }
 
 func (doc *document) lines() []string { return strings.Split(doc.text, "\n") }
 
-// shown returns the user's number of a line, 0 for one that an override added.
+// shown returns the user's number of a line, 0 for one that an override added. An inherited line counts as
+// the line of extends.
 func (doc *document) shown(line int) int {
+	if from, _ := doc.origin(line); from != doc {
+		return doc.extendsLine
+	}
 	if slices.Contains(doc.inserted, line) {
 		return 0
 	}
@@ -121,7 +176,23 @@ func (doc *document) yamlMistake(err error) *Error {
 	if !errors.As(err, &y) {
 		y = &yamlError{at: place{1, 1}, msg: err.Error()}
 	}
-	return doc.place(&Error{Line: y.at.line, Col: y.at.col, Width: 1, Msg: y.msg, Hint: y.hint})
+	e, lines := &Error{Line: y.at.line, Col: y.at.col, Width: 1, Msg: y.msg, Hint: y.hint}, doc.lines()
+	for _, line := range []int{e.Line, e.Line - 1, e.Line + 1} { // the parser may stumble a line away from the cause
+		if line < 1 || line > len(lines) {
+			continue
+		}
+		if col, _ := lookalikeIn(lines[line-1]); col > 0 {
+			e.Line, e.Col, e.Hint = line, col, ""
+			break
+		}
+	}
+	return doc.place(e)
+}
+
+// errorAt returns err with the position of n.
+func (doc *document) errorAt(n *node, err error) *Error {
+	p := problemAt("", err)
+	return doc.place(&Error{Line: n.at.line, Col: n.at.col, Width: n.width(), Msg: p.msg, Hint: p.hint})
 }
 
 // place gives an error whose Line and Col count in the text its file and its
@@ -133,9 +204,16 @@ func (doc *document) place(e *Error) *Error {
 			return &Error{File: "--set " + o.text, Path: e.Path, Msg: e.Msg, Hint: e.Hint}
 		}
 	}
-	if e.Line > 0 {
-		e.Excerpt = excerpt(doc.lines(), doc.shown, e.Line, e.Col, e.Width)
-		e.Line = doc.shown(e.Line)
+	if e.Line == 0 {
+		return e
+	}
+	from, line := doc.origin(e.Line)
+	lines := from.lines()
+	e.File, e.Line, e.Excerpt = from.name, from.shown(line), excerpt(lines, from.shown, line, e.Col, e.Width)
+	if line <= len(lines) {
+		if _, hint := lookalikeIn(lines[line-1]); hint != "" {
+			e.Hint = strings.TrimSuffix(hint+"; "+e.Hint, "; ")
+		}
 	}
 	return e
 }
@@ -185,6 +263,9 @@ func (doc *document) scenario() (*Scenario, Errors) {
 			return a.Line - b.Line
 		}
 		return a.Col - b.Col
+	})
+	d.errs = slices.CompactFunc(d.errs, func(a, b *Error) bool { // an anchored value is decoded once for each alias
+		return doc.composed && a.Line == b.Line && a.Col == b.Col && a.Msg == b.Msg
 	})
 	for i, e := range d.errs {
 		d.errs[i] = doc.place(e)

@@ -167,7 +167,7 @@ var mistakes = []struct{ old, new, at, msg, hint string }{
 	{"load: {rate: 100/s}", "load: {rate: 100/s}\n  value: 256", "256", "256 has no unit; write 256B", ""},
 	{"load: {rate: 100/s}", "load: {rate: 100/s}\n  value: 2MiB", "2MiB", "1B to 1MiB", ""},
 	{"warmup: 1s", "warmup: -1s", "-1s", "-1s is negative", ""},
-	{"warmup: 1s", "warmup: 20", "20", "20 has no unit; write 20ms", ""},
+	{"warmup: 1s", "warmup: 20", "20", "20 has no unit; write 20s", ""},
 	{"warmup: 1s", "warmup: 25h", "25h", "more than 24h", ""},
 	{"at: 0s, ", "", "{for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}", "has no at", "write at: 5s"},
 	{"for: 3s, ", "", "{at: 0s, disk.delay: {on: leader, op: fsync, add: 20ms}}", "for is missing", "write for: 10s"},
@@ -234,7 +234,7 @@ var mistakes = []struct{ old, new, at, msg, hint string }{
 	{"for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}", "process.kill: {on: leader}", "{on: leader}", "no restart time is set", "restart: 3s"},
 	{"for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}", "gc.pause: {on: leader, length: 1s, every: 2s}", "{at: 0s, gc.pause: {on: leader, length: 1s, every: 2s}}", "for is missing", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "gc.pause: {on: leader, length: 2s, every: 1s}", "1s", "would never end", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.rate: {from: n1, limit: 10Mbps}", "10Mbps", "unknown unit", ""},
+	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.rate: {from: n1, limit: 10Mpbs}", "10Mpbs", "unknown unit", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: n1, percent: 1%, period: 10ms}", "1%", "the kernel takes 1ms or more", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: n1, percent: 10%, burst: 50ms}", "50ms", "maximum of 10ms, the quota of one period", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: n1, percent: 10%, burst: 5ms, provider: freezer2}", "5ms", "a freezer cannot accumulate", "no burst"},
@@ -243,7 +243,7 @@ var mistakes = []struct{ old, new, at, msg, hint string }{
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, add: 1500us, provider: dm-delay}", "1500us", "whole milliseconds", "provider: fuse"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.error: {on: leader, percent: 50%, provider: dm-flakey}", "50%", "all writes or none", "100%"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.loss: {from: n1, to: n2, every: 4, provider: netem}", "4, provider", "drops packets at random", "wire"},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {from: n1, to: n2, add: 10ms, jitter: 2ms, order: keep, provider: netem}", "keep", "overtake", "wire"},
+	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {from: n1, to: n2, add: 10ms, jitter: 2ms, order: keep, provider: netem}", "keep", "reorders packets", "wire"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: n1, percent: 0.5%}", "0.5%", "less than 1%", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, add: 5ms, jitter: 6ms}", "6ms", "more than add", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, add: 5ms, dist: normal}", "normal", "without jitter", ""},
@@ -266,7 +266,7 @@ var mistakes = []struct{ old, new, at, msg, hint string }{
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "lock.convoy: {on: leader, hold: 30ms, contenders: 3}", "30ms", "more than 90%", "hold: 22.5ms"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "codec.switch: {on: leader, fields: 0}", "{on: leader, fields: 0}", "changes nothing", "codec: json"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: n1,n2, percent: 10%}", "n2", "comma ends the value", `on: "n1,n2"`},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: [n1, n2], percent: 10%}", "[n1, n2]", "on is a list", `"n1,n2"`},
+	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: [n1, n9], percent: 10%}", "[n1, n9]", "there is no n9", "n1 to n3"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "process.pause: {on: leader, length: 1s, every: 3s}", "3s}", "before a second round", "no every"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.reset: {from: leader, every: 10s}", "10s", "before a second round", "no every"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {from: leader, add: 2900ms}", "2900ms", "the fault is too short to verify: packets take 2.9s and the fault ends after 3s", "for: 5s"},
@@ -287,7 +287,7 @@ var mistakes = []struct{ old, new, at, msg, hint string }{
 	{"baseline: 2s", "baseline: 0s", "p99(put) during f1 < 3x baseline", "compares with the baseline", ""},
 	{"expect:", "expect: {}", "", "", ""},
 	{"expect:\n  - linearizable", "seed: -1\nexpect:\n  - linearizable", "-1", "not an integer", ""},
-	{"target: {kind: kvserver, nodes: 3}", "target: &a {kind: kvserver}", "&", "anchors, aliases and merge keys", ""},
+	{"target: {kind: kvserver, nodes: 3}", "target: *a", "*", "unknown anchor", "define &a"},
 	{"name: small", "name: !!str small", "!!str", "tags and directives", ""},
 	{"  warmup: 1s", "\twarmup: 1s", "\t", "a tab in the indentation", "spaces"},
 	{"name: small", "name: sm\x00all", "\x00", "control character 0x00", ""},
@@ -395,7 +395,7 @@ func TestAllMistakesAreToldAtOnce(t *testing.T) {
      5 |   keys: {count: 10}
 >    6 |   load: {rat: 100/s}
                   ^^^
-many.yaml:11:66  20 has no unit; write 20ms
+many.yaml:11:66  20 has no unit; write 20ms or 20s
     10 |   faults:
 >   11 |     - {at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20}}
                                                                           ^^
@@ -403,7 +403,7 @@ many.yaml:12:3  unknown field "recovry" — did you mean "recovery"?
     11 |     - {at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20}}
 >   12 |   recovry: 1s
            ^^^^^^^
-many.yaml:14:5  unexpected "linearisable"; expected linearizable, no acknowledged write is lost, diagnosis, leader_changes, time_to_recover, service, response, p50, p90, p99, p999, max, throughput, errors, unknown or fails — did you mean "linearizable"?
+many.yaml:14:5  unexpected "linearisable"; expected linearizable, no acknowledged write is lost, diagnosis, leader_changes, time_to_recover, service, response, p50, p95, p99, p99.9, median, mean, max, throughput, errors, unknown or fails — did you mean "linearizable"?
     13 | expect:
 >   14 |   - linearisable
              ^^^^^^^^^^^^`
@@ -483,7 +483,6 @@ func TestFilesThatAreNoScenarios(t *testing.T) {
 		{"deep brackets", "a: " + strings.Repeat("[", 5000), "nested deeper"},
 		{"deep dashes", strings.Repeat("- ", 5000) + "a", "nested deeper"},
 		{"deep indentation", deepIndent(200), "nested deeper"},
-		{"an alias bomb", "a: &a [x,x]\nb: &b [*a,*a]\nc: [*b,*b]\n", "anchors"},
 		{"too large", strings.Repeat("# xxxxxxxxxxxxxx\n", 80_000), "bytes; the limit is"},
 		{"too many words", strings.Repeat("a: b\n", 30_000), "the file is too large"},
 		{"open quote", `name: "x`, ""},

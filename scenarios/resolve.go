@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"brownout/internal/plan"
@@ -34,7 +35,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	}
 	p := &plan.Plan{
 		Schema: plan.Schema, Scenario: full.Name, File: full.File, SHA256: full.Hash,
-		Seed: seed, Version: version,
+		Seed: seed, Version: version, Description: strings.TrimSpace(full.Description), Tags: full.Tags,
 		Target:  plan.Target{Kind: full.Target.Kind, Nodes: full.Target.Nodes, Config: full.Target.Config, Downstream: full.Target.Downstream, Program: full.Target.Program, Disk: full.Target.Disk},
 		Network: full.Network, Load: full.load(),
 		Faults: []plan.Fault{}, Expect: []plan.Expectation{},

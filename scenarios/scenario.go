@@ -17,6 +17,9 @@ type Scenario struct {
 	Expect   []Expectation
 	Seed     uint64 // random seed; default 0
 
+	Description string   `json:",omitempty"` // what the scenario tests
+	Tags        []string `json:",omitempty"` // labels, shown with the description
+
 	File string // file name as given, builtin:NAME, or empty for a literal
 	Hash string // SHA-256 of the source; if empty, Resolve hashes the literal
 }

@@ -1,21 +1,74 @@
 package scenarios
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
+	"strings"
+	"unicode"
 )
 
 // schemaID names the schema; nothing is fetched from it.
 const schemaID = "https://brownout.invalid/schema/scenario-1.json"
 
-// Schema returns the JSON schema (draft 2020-12) of scenario files, for
-// editors. It is made from the tables that the parser reads. What it accepts
-// may still be refused by the parser, which also knows how fields depend on
-// each other; what it refuses, the parser refuses, but for numbers and flags in quotes.
+// Patterns of the schema, in lower case: it gets them in any case. They accept all that package quantity does, and
+// catch what an editor can.
+const (
+	numberPattern   = `\s*\+?[0-9.][0-9_,.]*(e[+-]?[0-9]+)?\s*`
+	zeroPattern     = `^\s*[0.]+\s*$`
+	timeUnitPattern = `([nuµμm]?s(ecs?)?|(nano|micro|milli)?seconds?|millis?|m(in(ute)?s?)?|h((ou)?rs?)?|d(ays?)?)`
+	timePattern     = `(` + numberPattern + timeUnitPattern + `\s*)+`
+	sharePattern    = numberPattern + `(%|percent|pct)\s*`
+	perSecond       = `\s*(ps|/\s*s(ec(ond)?)?)`
+
+	durationPattern = `^` + timePattern + `$|` + zeroPattern
+	spreadPattern   = `^(` + timePattern + `|0\s*)((±|\+/?-)(` + timePattern + `|\s*0))?$`
+	sizePattern     = `^` + numberPattern + `(([kmgt]i?)?b(ytes?)?|[kmgt]i?)\s*$|` + zeroPattern
+	bitRatePattern  = `^` + numberPattern + `([kmgt]i?)?(bits?(` + perSecond + `)?|b(ytes?)?` + perSecond + `)\s*$|` + zeroPattern
+	byteRatePattern = bitRatePattern
+	percentPattern  = `^` + sharePattern + `$|` + zeroPattern
+	cpuPattern      = `^` + numberPattern + `(%|percent|pct|m|(m|v|milli)?(cpu|core)s?)\s*$`
+	ratioPattern    = `^` + numberPattern + `(x|×|\*|times)\s*$`
+	ratePattern     = `^` + sharePattern + `of\s+(the\s+)?max(imum)?\s*$|^` + numberPattern + `\D*(ops|(/|per|p)\s*` + timeUnitPattern + `)\s*$`
+	countPattern    = `^` + numberPattern + `(k|m)?\s*$`
+	limitPattern    = `^` + numberPattern + `\D*$`
+	cpusPattern     = `^[0-9]+(-[0-9]+)?(, ?[0-9]+(-[0-9]+)?)*$`
+	distPattern     = `^(uniform|sequential|zipf(ian)?(\s` + numberPattern + `)?)$`
+	repeatsPattern  = `^\s*[0-9]+\s*((to|-|–|\.\.)\s*[0-9]+\s*)?$`
+	variablePattern = `\$\{`
+)
+
+// patternNames are the keys in $defs of the patterns that many fields share.
+var patternNames = map[string]string{
+	durationPattern: "duration", spreadPattern: "spread", sizePattern: "size", bitRatePattern: "bandwidth",
+	percentPattern: "percent", countPattern: "count", variablePattern: "variable",
+}
+
+// Schema returns the JSON schema (draft 2020-12) of scenario and sweep files, for editors. It is generated from the
+// tables that the parser reads. The parser may reject a file that the schema accepts, because it also knows how fields
+// depend on each other.
 func Schema() ([]byte, error) {
-	s := schemaOf(scenarioSpec(new(Scenario)))
+	whole, sweep := scenarioSpec(new(Scenario)), sweepSpec(new(Sweep))
+	needsVary := object{}
+	for _, f := range sweep.fields {
+		f.spec.doc = "sweep: " + f.spec.doc
+		whole.fields = append(whole.fields, field{f.name, false, f.spec})
+		needsVary[f.name] = object{"anyOf": []any{requires("vary"), requires("extends")}}
+	}
+	s := schemaOf(whole, true)
+	s["type"] = "object"
+	s["if"], s["else"] = requires("extends"), object{"required": s["required"]}
+	delete(s, "required")
+	s["dependentSchemas"] = needsVary
+	s["patternProperties"] = object{"^x-": object{"description": "ignored: a place to define YAML anchors"}}
+	defs := object{}
+	for pattern, name := range patternNames {
+		defs[name] = object{"type": "string", "pattern": anyCase(pattern)}
+	}
+	s["$defs"] = defs
 	s["$schema"] = "https://json-schema.org/draft/2020-12/schema"
 	s["$id"] = schemaID
 	s["title"] = "brownout scenario"
@@ -29,51 +82,64 @@ func Schema() ([]byte, error) {
 // object is a JSON object.
 type object = map[string]any
 
-func schemaOf(s *spec) object {
+func requires(name string) object { return object{"required": []string{name}} }
+
+// schemaOf returns the schema of s. A value that is inherited field by field may be null, which removes it.
+func schemaOf(s *spec, inherited bool) object {
 	var forms []any
+	if s.unchecked {
+		return object{"description": s.doc}
+	}
 	if s.leaf != nil {
-		forms = append(forms, s.leaf.forms()...)
+		forms = s.leaf.forms()
 	}
 	if len(s.fields) > 0 {
-		forms = append(forms, s.mappingSchema())
+		forms = append(forms, s.mappingSchema(inherited))
 	}
 	if s.free != nil {
-		forms = append(forms, object{"type": "object", "additionalProperties": schemaOf(s.free(""))})
+		forms = append(forms, object{"type": "object", "additionalProperties": schemaOf(s.free(""), inherited)})
 	}
 	for _, other := range s.or {
-		forms = append(forms, schemaOf(other))
+		forms = append(forms, schemaOf(other, false))
 	}
 	if s.item != nil {
-		forms = append(forms, object{"type": "array", "items": schemaOf(s.item(0)), "maxItems": s.most})
+		forms = append(forms, object{"type": "array", "items": schemaOf(s.item(0), false), "maxItems": s.most})
 	}
-	out := object{}
-	if len(forms) == 1 {
-		out = forms[0].(object)
-	} else {
-		out["anyOf"] = forms
+	out := forms[0].(object)
+	switch {
+	case len(forms) > 1 && inherited:
+		out = object{"anyOf": append(forms, object{"type": "null"})}
+	case len(forms) > 1:
+		out = object{"anyOf": forms}
+	case inherited:
+		out["type"] = []any{out["type"], "null"}
 	}
-	if s.doc != "" {
-		out["description"] = s.doc
-	}
+	out["description"] = s.doc
 	return out
 }
 
-func (s *spec) mappingSchema() object {
-	properties, required := object{}, []string{}
+func (s *spec) mappingSchema(inherited bool) object {
+	properties, patterns, required := object{}, object{}, []string{}
 	for _, f := range s.fields {
-		properties[f.name] = schemaOf(f.spec)
+		properties[f.name] = schemaOf(f.spec, inherited)
+		if s.anyCase {
+			patterns[anyCase("^"+f.name+"$")] = properties[f.name]
+		}
 		if f.required {
 			required = append(required, f.name)
 		}
 	}
 	out := object{"type": "object", "properties": properties, "additionalProperties": false}
+	if s.anyCase {
+		out["patternProperties"] = patterns
+	}
 	if len(required) > 0 {
 		out["required"] = required
 	}
 	if either := slices.Concat(s.oneOf, s.choice); len(either) > 0 {
 		var one []any
 		for _, name := range either {
-			one = append(one, object{"required": []string{name}})
+			one = append(one, requires(name))
 		}
 		out["oneOf"] = one
 	}
@@ -82,26 +148,70 @@ func (s *spec) mappingSchema() object {
 
 // forms are the ways in which a value may be written.
 func (l *leaf) forms() (out []any) {
-	if l.flag {
-		return []any{object{"type": "boolean"}}
-	}
-	if l.integer {
-		number := object{"type": "integer", "minimum": l.least, "maximum": l.most}
+	switch {
+	case len(l.words) > 0:
+		out = l.wordForms()
+	case l.integer:
+		number := object{"type": "number", "minimum": l.least, "maximum": l.most}
 		if v, err := strconv.ParseInt(l.example, 10, 64); err == nil {
 			number["examples"] = []int64{v}
 		}
-		out = append(out, number)
-		if l.pattern == "" {
-			return out
+		out = []any{number, matching(cmp.Or(l.pattern, countPattern), l.example)}
+	case l.pattern == "":
+		out = []any{object{"type": []string{"string", "number", "boolean"}, "examples": []string{l.example}}}
+	default:
+		out = []any{matching(l.pattern, l.example)}
+		if strings.HasSuffix(l.pattern, zeroPattern) || l.pattern == spreadPattern {
+			out = append(out, object{"type": "number", "minimum": 0, "maximum": 0})
 		}
 	}
-	text := object{"type": "string", "examples": []string{l.example}}
-	if len(l.words) > 0 {
-		text["enum"] = l.words
-		delete(text, "examples")
+	if l.separators != nil {
+		out = append(out, object{"type": "array", "minItems": 1})
 	}
-	if l.pattern != "" {
-		text["pattern"] = l.pattern
+	return append(out, object{"$ref": "#/$defs/variable"})
+}
+
+// wordForms lists the words for an editor to complete, and accepts their other spellings.
+func (l *leaf) wordForms() []any {
+	out := []any{object{"type": "string", "enum": l.words}}
+	if l.flag {
+		out = nil
 	}
-	return append(out, text)
+	var spellings []string
+	for _, w := range slices.Concat(l.words, booleans[0], booleans[1]) {
+		if _, ok := enumerated(w, l.words); ok {
+			spellings = append(spellings, regexp.QuoteMeta(strings.ToLower(w)))
+		}
+	}
+	if len(spellings) > len(l.words) {
+		out = append(out, object{"type": "boolean"})
+	}
+	return append(out, object{"type": "string", "pattern": anyCase("^(" + strings.Join(spellings, "|") + ")$")})
+}
+
+func matching(pattern, example string) object {
+	if name, ok := patternNames[pattern]; ok {
+		return object{"$ref": "#/$defs/" + name, "examples": []string{example}}
+	}
+	return object{"type": "string", "pattern": anyCase(pattern), "examples": []string{example}}
+}
+
+// anyCase makes the lower-case letters of a pattern match both cases, since JSON Schema has no flag for it. A class
+// with a range of letters must list both cases itself.
+func anyCase(pattern string) string {
+	var b strings.Builder
+	inClass := false
+	for i, r := range pattern {
+		escaped := i > 0 && pattern[i-1] == '\\'
+		switch {
+		case r < 'a' || r > 'z' || escaped || inClass && (pattern[i-1] == '-' || pattern[i+1] == '-'):
+			b.WriteRune(r)
+			inClass = (inClass || r == '[' && !escaped) && r != ']'
+		case inClass:
+			b.WriteString(string([]rune{r, unicode.ToUpper(r)}))
+		default:
+			b.WriteString(string([]rune{'[', r, unicode.ToUpper(r), ']'}))
+		}
+	}
+	return b.String()
 }

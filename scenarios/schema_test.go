@@ -3,9 +3,9 @@ package scenarios
 import (
 	"encoding/json"
 	"fmt"
-	"math/big"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -35,7 +35,7 @@ func TestSchemaAcceptsWhatTheParserAccepts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if why := invalid(s, n, ""); why != "" {
+		if why := invalid(s, s, n, ""); why != "" {
 			t.Errorf("%s: %s", name, why)
 		}
 	}
@@ -56,7 +56,7 @@ func TestSchemaRefusesTypos(t *testing.T) {
 		if strings.Contains(m.new, "endpoints") || strings.Contains(m.msg, "closed load") { // rules beyond the schema
 			form = false
 		}
-		why := invalid(s, n, "")
+		why := invalid(s, s, n, "")
 		if form && why == "" {
 			t.Errorf("%q for %q is accepted", m.new, m.old)
 		}
@@ -69,52 +69,24 @@ func TestSchemaRefusesTypos(t *testing.T) {
 	}
 }
 
-// invalid says why n is not valid by the part of JSON Schema that Schema uses.
-func invalid(s object, n *node, path string) string {
-	if forms, ok := s["anyOf"].([]any); ok {
-		var why []string
-		for _, f := range forms {
-			w := invalid(f.(object), n, path)
-			if w == "" {
-				return ""
-			}
-			why = append(why, w)
-		}
-		return strings.Join(why, ", and ")
+// invalid says why n is not valid by s, a part of root. It knows the part of JSON Schema that Schema uses.
+func invalid(root, s object, n *node, path string) string {
+	valid := func(s any) bool { return invalid(root, s.(object), n, path) == "" }
+	if ref, ok := s["$ref"].(string); ok {
+		s = root["$defs"].(object)[strings.TrimPrefix(ref, "#/$defs/")].(object)
 	}
-	switch s["type"] {
-	case "object":
-		return invalidObject(s, n, path)
-	case "array":
-		if n.kind != list || float64(len(n.items)) > s["maxItems"].(float64) {
-			return path + " is no list, or too long"
-		}
-		for i, item := range n.items {
-			if why := invalid(s["items"].(object), item, fmt.Sprintf("%s[%d]", path, i)); why != "" {
-				return why
-			}
-		}
-		return ""
-	case "boolean":
-		if n.kind != scalar || n.raw != "true" && n.raw != "false" {
-			return path + " is no flag"
-		}
-		return ""
-	case "integer":
-		v, ok := new(big.Float).SetString(n.text)
-		if n.kind != scalar || !ok || n.raw != n.text || v.Cmp(big.NewFloat(s["minimum"].(float64))) < 0 || v.Cmp(big.NewFloat(s["maximum"].(float64))) > 0 {
-			return path + " is no such integer"
-		}
-		return ""
-	case "string":
-		return invalidString(s, n, path)
+	if forms, ok := s["anyOf"].([]any); ok && !slices.ContainsFunc(forms, valid) {
+		return path + " has none of its forms; the first: " + invalid(root, forms[0].(object), n, path)
 	}
-	return fmt.Sprintf("%s: schema without type: %v", path, s)
-}
-
-func invalidString(s object, n *node, path string) string {
-	if _, isNumber := new(big.Float).SetString(n.raw); n.kind != scalar || isNumber || n.raw == "true" || n.raw == "false" {
-		return path + " is no string"
+	if cond, ok := s["if"]; ok && !valid(cond) && !valid(s["else"]) {
+		return path + " lacks a field"
+	}
+	is, number := jsonType(n)
+	if types, _ := s["type"].([]any); s["type"] != nil && s["type"] != is && !slices.Contains(types, any(is)) {
+		return fmt.Sprintf("%s is %s, not %v", path, is, s["type"])
+	}
+	if least, ok := s["minimum"].(float64); ok && (number < least || number > s["maximum"].(float64)) {
+		return path + " is out of range"
 	}
 	if p, ok := s["pattern"].(string); ok && !regexp.MustCompile(p).MatchString(n.text) {
 		return fmt.Sprintf("%s: %q does not match %s", path, n.text, p)
@@ -122,20 +94,59 @@ func invalidString(s object, n *node, path string) string {
 	if words, ok := s["enum"].([]any); ok && !slices.Contains(words, any(n.text)) {
 		return fmt.Sprintf("%s: %q is not one of %v", path, n.text, words)
 	}
-	return ""
+	if items, ok := s["items"].(object); ok {
+		if float64(len(n.items)) > s["maxItems"].(float64) {
+			return path + " is too long"
+		}
+		for i, item := range n.items {
+			if why := invalid(root, items, item, fmt.Sprintf("%s[%d]", path, i)); why != "" {
+				return why
+			}
+		}
+	}
+	if n.kind != mapping {
+		return ""
+	}
+	if one, ok := s["oneOf"].([]any); ok && len(slices.DeleteFunc(slices.Clone(one), valid)) != len(one)-1 {
+		return fmt.Sprintf("%s has not exactly one of %v", path, one)
+	}
+	return invalidFields(root, s, n, path)
 }
 
-func invalidObject(s object, n *node, path string) string {
-	if n.kind != mapping {
-		return path + " is no mapping"
+func jsonType(n *node) (string, float64) {
+	v, err := strconv.ParseFloat(n.raw, 64)
+	switch {
+	case n.kind != scalar:
+		return map[nodeKind]string{mapping: "object", list: "array", null: "null"}[n.kind], 0
+	case err == nil:
+		return "number", v
+	case strings.EqualFold(n.raw, "true") || strings.EqualFold(n.raw, "false"):
+		return "boolean", 0
 	}
-	properties := s["properties"].(object)
+	return "string", 0
+}
+
+func invalidFields(root, s object, n *node, path string) string {
+	properties, _ := s["properties"].(object)
+	patterns, _ := s["patternProperties"].(object)
+	dependent, _ := s["dependentSchemas"].(object)
 	for _, e := range n.keys {
-		p, ok := properties[e.key].(object)
-		if !ok {
+		p, limited := s["additionalProperties"]
+		if !limited {
+			p = object{}
+		}
+		for pattern, matched := range patterns {
+			if regexp.MustCompile(pattern).MatchString(e.key) {
+				p = matched
+			}
+		}
+		if named, ok := properties[e.key]; ok {
+			p = named
+		}
+		if d, ok := dependent[e.key].(object); p == false || ok && invalid(root, d, n, path) != "" {
 			return path + " may not have " + e.key
 		}
-		if why := invalid(p, e.value, join(path, e.key)); why != "" {
+		if why := invalid(root, p.(object), e.value, join(path, e.key)); why != "" {
 			return why
 		}
 	}
@@ -143,17 +154,6 @@ func invalidObject(s object, n *node, path string) string {
 	for _, r := range required {
 		if n.entry(r.(string)) == nil {
 			return path + " has no " + r.(string)
-		}
-	}
-	if one, ok := s["oneOf"].([]any); ok {
-		found := 0
-		for _, o := range one {
-			if n.entry(o.(object)["required"].([]any)[0].(string)) != nil {
-				found++
-			}
-		}
-		if found != 1 {
-			return fmt.Sprintf("%s has %d of %v", path, found, one)
 		}
 	}
 	return ""
@@ -175,11 +175,11 @@ func TestEveryFieldIsExplained(t *testing.T) {
 		if s.item != nil {
 			walk(s.item(0), path+"[]")
 		}
-		if s.leaf != nil && len(s.leaf.words) == 0 {
+		if s.leaf != nil && len(s.leaf.words) == 0 && path != "extends" {
 			if msg, _ := s.leaf.read(s.leaf.example); msg != "" {
 				t.Errorf("%s: the example %q is refused: %s", path, s.leaf.example, msg)
 			}
-			if p := s.leaf.pattern; p != "" && !regexp.MustCompile(p).MatchString(s.leaf.example) {
+			if p := s.leaf.pattern; p != "" && !regexp.MustCompile(anyCase(p)).MatchString(s.leaf.example) {
 				t.Errorf("%s: the example %q does not match the schema's %s", path, s.leaf.example, p)
 			}
 		}

@@ -16,8 +16,8 @@ import (
 type Sweep struct {
 	Name     string
 	File     string
-	Hash     string // sha256 of the file's bytes
-	Source   []byte
+	Hash     string // SHA-256 of the overrides and Source
+	Source   []byte // the file, flattened if it extends another or uses variables
 	Seed     uint64
 	Factors  []Factor
 	Listed   [][]string // explicit settings, each with one value per factor; nil: every combination
@@ -31,7 +31,7 @@ type Sweep struct {
 	Stairs   time.Duration // length of each load step, if one run steps through all loads, up and down
 
 	whole *document // the file
-	text  string    // of the scenario alone, with the file's line numbers
+	base  *document // the scenario alone, with the file's line numbers
 	vary  *node
 }
 
@@ -112,10 +112,11 @@ func LoadSweepUpTo(file string, set []string, settings int) (*Sweep, error) {
 }
 
 func parseSweep(src []byte, name string, set []string, settings int) (*Sweep, error) {
-	whole := &document{name: name, text: normalize(src)}
-	if err := whole.read(); err != nil {
-		return nil, Errors{whole.yamlMistake(err)}
+	whole, errs := open(src, name)
+	if errs != nil {
+		return nil, errs
 	}
+	whole.composed = whole.composed || whole.root.flow // its fields have no lines of their own to remove
 	s := &Sweep{File: name, Repeats: Repeats{defaultLeast, defaultMost}, Retries: defaultRetries, whole: whole}
 	if errs := s.decode(); len(errs) > 0 {
 		return nil, errs
@@ -123,8 +124,8 @@ func parseSweep(src []byte, name string, set []string, settings int) (*Sweep, er
 	if errs := s.override(set); len(errs) > 0 {
 		return nil, errs
 	}
-	s.Source = src
-	sum := sha256.Sum256(append([]byte(strings.Join(set, "\n")), src...))
+	s.Source = whole.source(src)
+	sum := sha256.Sum256(append([]byte(strings.Join(set, "\n")), s.Source...))
 	s.Hash = hex.EncodeToString(sum[:])
 	return s, s.validateLevels(s.Settings() <= float64(settings))
 }
@@ -132,26 +133,13 @@ func parseSweep(src []byte, name string, set []string, settings int) (*Sweep, er
 // decode reads the sweep's own fields and leaves the rest to be read as a scenario.
 func (s *Sweep) decode() Errors {
 	root := s.whole.root
-	if root.kind != mapping || root.flow {
-		return Errors{s.mistake(root, "a sweep file must be a block mapping, with one field per line", "")}
+	if root.kind != mapping {
+		return Errors{s.mistake(root, "a sweep file must be a mapping of fields", "")}
 	}
 	sp := sweepSpec(s)
 	own, d := &node{kind: mapping, at: root.at}, &decoder{marks: map[string]mark{}}
-	lines := s.whole.lines()
-	for i, e := range root.keys {
-		if sp.field(e.key) == nil {
-			continue
-		}
-		own.keys = append(own.keys, e)
-		end := len(lines)
-		if i+1 < len(root.keys) {
-			end = root.keys[i+1].at.line - 1
-		}
-		for line := e.at.line; line <= end; line++ {
-			lines[line-1] = ""
-		}
-	}
-	s.text = strings.Join(lines, "\n")
+	own.keys = slices.DeleteFunc(slices.Clone(root.keys), func(e entry) bool { return sp.field(e.key) == nil })
+	s.base = s.whole.without(own)
 	d.decode(own, sp, "")
 	for i, e := range d.errs {
 		d.errs[i] = s.whole.place(e)
@@ -159,7 +147,34 @@ func (s *Sweep) decode() Errors {
 	if len(d.errs) > 0 {
 		return d.errs
 	}
+	if s.base == nil {
+		return Errors{s.mistake(root, "the file has sweep fields but no scenario", "add extends: FILE, or a scenario's fields")}
+	}
 	return s.readVary()
+}
+
+// without returns the document without the top-level fields that own has; nil if that leaves nothing.
+func (doc *document) without(own *node) *document {
+	out, keys := doc.clone(), doc.root.keys
+	out.root.keys = slices.DeleteFunc(out.root.keys, func(e entry) bool { return own.entry(e.key) != nil })
+	if len(out.root.keys) == 0 {
+		return nil
+	}
+	if out.external = true; doc.composed { // the file is no source of the scenario alone
+		return out
+	}
+	lines := doc.lines()
+	for i, e := range keys {
+		end := len(lines)
+		if i+1 < len(keys) {
+			end = keys[i+1].at.line - 1
+		}
+		if own.entry(e.key) != nil {
+			clear(lines[e.at.line-1 : end])
+		}
+	}
+	out.text = strings.Join(lines, "\n")
+	return out
 }
 
 // sweepSpec is what a sweep has beside the fields of a scenario.
@@ -169,14 +184,14 @@ func sweepSpec(s *Sweep) *spec {
 		sp.begin = func(n *node) { to.node = n }
 		return sp
 	}
-	value := anything(&spec{doc: "a value of a field, or a list of them"})
+	value := anything(&spec{doc: "a value of a field, or a list of them", unchecked: true})
 	return &spec{doc: "a sweep: a scenario with fields that vary", fields: []field{
 		{"vary", true, &spec{
 			doc: "field paths, each with a list of values; or a list of explicit settings", begin: func(n *node) { s.vary = n },
 			free: func(string) *spec { return value }, item: func(int) *spec { return value }, most: maxLevels,
 		}},
 		{"until", false, sentence("metric and the confidence interval at which to stop repeating", "p50(put) ±5%", &s.Until)},
-		{"repeats", false, &spec{doc: "runs per setting: a number or a range (default 3 to 10)", leaf: &leaf{example: "3 to 10", set: func(t string) (err error) {
+		{"repeats", false, &spec{doc: "runs per setting: a number or a range (default 3 to 10)", leaf: &leaf{example: "3 to 10", integer: true, least: 1, most: maxRepeats, pattern: repeatsPattern, set: func(t string) (err error) {
 			s.Repeats, err = parseRepeats(t)
 			return err
 		}}}},
@@ -189,7 +204,7 @@ func sweepSpec(s *Sweep) *spec {
 		{"search", false, yesNo("search between the listed values for each threshold", func(v bool) { s.Search = v })},
 		{"stairs", false, duration("step through the values of workload.load.rate in one run, up and down, with steps of this length", "5s", &s.Stairs)},
 		{"standing", false, yesNo("run several settings in turn on one long-running cluster", func(v bool) { s.Standing = v })},
-		{"rest", false, duration("fault-free gap between two trials on a long-running cluster", "2s", &s.Rest)},
+		{"rest", false, duration("fault-free gap between two trials on a long-running cluster", "1s", &s.Rest)},
 	}}
 }
 
@@ -202,7 +217,7 @@ func anything(sp *spec) *spec {
 }
 
 func parseRepeats(t string) (r Repeats, err error) {
-	least, most, ranged := strings.Cut(t, " to ")
+	least, most, ranged := strings.Cut(strings.NewReplacer("to", "-", "..", "-", "–", "-").Replace(strings.ToLower(t)), "-")
 	if !ranged {
 		most = least
 	}
@@ -238,7 +253,7 @@ func (s *Sweep) readVary() (errs Errors) {
 			default:
 				for _, n := range e.value.items {
 					if !f.add(s, n) {
-						errs = append(errs, s.mistake(n, s.textOf(n)+" is listed twice", ""))
+						errs = append(errs, s.mistake(n, s.textOf(f.Path, n)+" is listed twice", ""))
 					}
 				}
 			}
@@ -256,7 +271,7 @@ func (s *Sweep) readVary() (errs Errors) {
 		setting := make([]string, len(s.Factors))
 		for i, f := range s.Factors {
 			if e := row.entry(f.Path); e != nil {
-				setting[i] = s.textOf(e.value)
+				setting[i] = s.textOf(f.Path, e.value)
 				continue
 			}
 			setting[i] = AsWritten
@@ -277,7 +292,7 @@ func (s *Sweep) readVary() (errs Errors) {
 
 // add appends a level; false if it is there already.
 func (f *Factor) add(s *Sweep, n *node) bool {
-	text := s.textOf(n)
+	text := s.textOf(f.Path, n)
 	if slices.Contains(f.Levels, text) {
 		return false
 	}
@@ -285,10 +300,17 @@ func (f *Factor) add(s *Sweep, n *node) bool {
 	return true
 }
 
-// textOf is a value as an override takes it.
-func (s *Sweep) textOf(n *node) string {
-	if n.flow {
+// textOf returns a value of the field at path as an override takes it. A unit is respelled if it could be taken for
+// another without the field: 500m is a share of a CPU, a size or a duration.
+func (s *Sweep) textOf(path string, n *node) string {
+	switch {
+	case n.flow && n.end.line == n.at.line && !s.whole.composed:
 		return s.whole.text[s.whole.offset(n.at) : s.whole.offset(n.end)+1]
+	case n.kind == mapping || n.kind == list:
+		return n.inline()
+	}
+	if t, err := s.base.locate(foldPath(path)); err == nil && t.spec.leaf != nil && t.spec.leaf.respell != nil {
+		return t.spec.leaf.respell(n.text)
 	}
 	return n.text
 }
@@ -304,12 +326,8 @@ func (s *Sweep) override(set []string) (errs Errors) {
 	if errs != nil {
 		return errs
 	}
-	doc := &document{name: s.File, text: s.text}
-	if err := doc.read(); err != nil {
-		return Errors{s.mistake(s.whole.root, "the file has sweep fields but no scenario", "a scenario starts with version: 1")}
-	}
 	for _, f := range s.Factors {
-		if _, err := doc.locate(f.Path); err != nil {
+		if _, err := s.base.locate(foldPath(f.Path)); err != nil {
 			e := &Error{Path: f.Path, Line: f.at.line, Col: f.at.col, Width: utf8.RuneCountInString(f.Path), Msg: err.Error()}
 			if h, ok := err.(*hinted); ok {
 				e.Msg, e.Hint = h.msg, h.hint
@@ -317,9 +335,7 @@ func (s *Sweep) override(set []string) (errs Errors) {
 			errs = append(errs, s.whole.place(e))
 		}
 	}
-	errs = append(errs, doc.apply(set)...)
-	s.text = doc.text
-	return errs
+	return append(errs, s.base.apply(set)...)
 }
 
 // validateLevels reads the scenario with each value once, so that each wrong one is reported; unless all is
@@ -379,7 +395,7 @@ func (s *Sweep) Scenario(setting []string) (*Scenario, []byte, error) {
 			given = append(given, set[i])
 		}
 	}
-	sc, src, err := parse([]byte(s.text), s.File, given)
+	sc, src, err := s.base.clone().load(nil, given)
 	if err == nil {
 		return sc, src, nil
 	}

@@ -1,8 +1,12 @@
 package scenarios
 
 import (
+	"math"
 	"slices"
+	"strings"
+	"time"
 
+	"brownout/internal/quantity"
 	"brownout/internal/target"
 	"brownout/internal/target/kind"
 )
@@ -26,10 +30,13 @@ func settingSpec(s kind.Setting, store func(string)) *spec {
 	case kind.Time:
 		l.pattern = durationPattern
 	case kind.Bytes:
-		l.pattern = sizePattern
+		l.pattern, l.respell, l.integer, l.most = sizePattern, quantity.AsSize, true, math.MaxInt64
 	case kind.Count:
 		l.integer, l.least, l.most, l.pattern = true, s.Least, s.Most, countPattern
 	case kind.Text:
+		if _, err := time.ParseDuration(s.Default); err == nil { // a duration that the target reads itself, or a word
+			l.respell = func(t string) string { return strings.ToLower(respellDurations(t)) }
+		}
 	}
 	doc := s.Doc
 	if s.Default != "" {

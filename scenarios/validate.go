@@ -44,6 +44,9 @@ func (s *Scenario) validate() (out []problem) {
 	if !validName().MatchString(s.Name) {
 		out = append(out, problem{path: "name", msg: fmt.Sprintf("invalid name %q; use at most 64 of a-z, 0-9, ., _ and -", s.Name), hint: "it is used in directory and file names"})
 	}
+	if slices.Contains(s.Tags, "") {
+		out = append(out, problem{path: "tags", msg: "a tag is empty"})
+	}
 	out = append(out, s.Target.problems()...)
 	out = append(out, s.abilities()...)
 	out = append(out, s.validatePlain()...)

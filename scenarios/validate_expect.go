@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"brownout/internal/analysis/expect"
@@ -19,7 +20,7 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 	}
 	var out []problem
 	within := func(word, msg, hint string, needs ...string) {
-		at, width := strings.Index(text, word), len(word)
+		at, width := strings.Index(strings.Map(asciiLower, text), word), len(word)
 		if word == "" || at < 0 {
 			at, width = 0, 0
 		}
@@ -66,6 +67,14 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 		within(sentence.At, err.Error(), "", "target.nodes")
 	}
 	return out
+}
+
+// asciiLower folds only ASCII letters, which keeps byte offsets.
+func asciiLower(r rune) rune {
+	if r < utf8.RuneSelf {
+		return unicode.ToLower(r)
+	}
+	return r
 }
 
 // periodsHint names the periods of a timeline without faults that an expectation can be about.

@@ -2,8 +2,12 @@ package scenarios
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -12,6 +16,8 @@ import (
 	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
+
+	"brownout/internal/nearest"
 )
 
 // Bounds of a scenario file. The YAML library needs time that grows with the
@@ -20,55 +26,8 @@ const (
 	maxBytes  = 1 << 20
 	maxTokens = 20_000
 	maxDepth  = 32
+	maxCopied = 4000 // values that all aliases of a file expand to
 )
-
-// A nodeKind says what a node is.
-type nodeKind int
-
-const (
-	scalar nodeKind = iota
-	mapping
-	list
-	null
-)
-
-func (k nodeKind) String() string {
-	return [...]string{"a value", "a mapping", "a list", "nothing"}[k]
-}
-
-// A place is a line and a column, both from 1, the column in characters.
-type place struct{ line, col int }
-
-// A node is a YAML value with its position, restricted to the subset that scenarios use.
-type node struct {
-	kind  nodeKind
-	at    place
-	text  string  // of a scalar
-	raw   string  // of a scalar, as the file has it; "" if it goes over several lines
-	flow  bool    // of a mapping or list: written with brackets
-	end   place   // of a flow mapping or list: its closing bracket
-	items []*node // of a list
-	keys  []entry // of a mapping
-}
-
-// An entry is a key with its value.
-type entry struct {
-	key   string
-	at    place
-	colon place
-	value *node
-}
-
-// width is how many characters of its line a node's error should underline.
-func (n *node) width() int {
-	switch {
-	case n.kind == scalar && n.raw != "":
-		return utf8.RuneCountInString(n.raw)
-	case n.flow && n.end.line == n.at.line:
-		return n.end.col - n.at.col + 1
-	}
-	return 1
-}
 
 // normalize returns the text of a file with \n line ends and without a byte
 // order mark.
@@ -95,7 +54,8 @@ func parseYAML(text string) (n *node, err error) {
 	if err := validateText(text); err != nil {
 		return nil, err
 	}
-	tokens := lexer.Tokenize(text)
+	masked, unmask := maskReferences(text)
+	tokens := lexer.Tokenize(masked)
 	if err := validateTokens(tokens); err != nil {
 		return nil, err
 	}
@@ -109,7 +69,8 @@ func parseYAML(text string) (n *node, err error) {
 	if len(file.Docs) == 0 || file.Docs[0].Body == nil || file.Docs[0].Body.Type() == ast.CommentType {
 		return nil, &yamlError{at: place{1, 1}, msg: "the file is empty", hint: "a scenario starts with version: 1"}
 	}
-	return convert(file.Docs[0].Body, 0)
+	c := &converter{unmask: unmask, anchors: map[string]*node{}}
+	return c.convert(file.Docs[0].Body, 0)
 }
 
 // validateText refuses what is no text before anything else looks at it.
@@ -160,8 +121,6 @@ func validateTokens(tokens token.Tokens) error {
 			return &yamlError{at: placeOf(t), msg: fmt.Sprintf("nested deeper than %d levels", maxDepth)}
 		}
 		switch t.Type {
-		case token.AnchorType, token.AliasType, token.MergeKeyType:
-			return &yamlError{at: placeOf(t), msg: "anchors, aliases and merge keys are not used in scenarios", hint: "write it out"}
 		case token.TagType, token.DirectiveType:
 			return &yamlError{at: placeOf(t), msg: "YAML tags and directives are not supported"}
 		}
@@ -183,27 +142,41 @@ func syntaxError(err error) error {
 		if strings.Contains(y.GetMessage(), "mapping value is not allowed") { // which the library tells of the line before, too
 			hint = "check the indentation of this line and the next, and quote text that contains a colon"
 		}
-		return &yamlError{at: placeOf(y.GetToken()), msg: y.GetMessage(), hint: hint}
+		return &yamlError{at: placeOf(y.GetToken()), msg: unmasker.Replace(y.GetMessage()), hint: hint}
 	}
 	return &yamlError{at: place{1, 1}, msg: err.Error()}
 }
 
-// convert turns the library's tree into ours.
-func convert(a ast.Node, depth int) (*node, error) {
+// A converter turns the library's tree into ours, with a copy of the anchored value for each alias.
+type converter struct {
+	unmask        func(string) string
+	anchors       map[string]*node
+	copied, bytes int // by all aliases so far
+}
+
+func (c *converter) convert(a ast.Node, depth int) (*node, error) {
 	if depth > maxDepth {
 		return nil, &yamlError{at: placeOf(a.GetToken()), msg: fmt.Sprintf("nested deeper than %d levels", maxDepth)}
 	}
 	n := &node{at: placeOf(a.GetToken())}
 	switch a := a.(type) {
 	case *ast.MappingNode:
-		return n, n.fillMapping(a, depth)
+		return n, c.fillMapping(n, a, depth)
+	case *ast.AnchorNode:
+		n, err := c.convert(a.Value, depth)
+		if err == nil {
+			c.anchors[a.Name.GetToken().Value], n.aliased = n, true
+		}
+		return n, err
+	case *ast.AliasNode:
+		return c.alias(a.Value.GetToken().Value, n.at, depth)
 	case *ast.SequenceNode:
 		n.kind, n.flow = list, a.IsFlowStyle
 		if n.at = placeOf(a.Start); a.End != nil {
 			n.end = placeOf(a.End)
 		}
 		for _, v := range a.Values {
-			item, err := convert(v, depth+1)
+			item, err := c.convert(v, depth+1)
 			if err != nil {
 				return nil, err
 			}
@@ -215,7 +188,7 @@ func convert(a ast.Node, depth int) (*node, error) {
 		return n, nil
 	case *ast.LiteralNode:
 		n.at = placeOf(a.Start)
-		n.text = a.Value.Value
+		n.text = c.unmask(a.Value.Value)
 		return n, nil
 	case ast.ScalarNode:
 		t := a.GetToken()
@@ -226,12 +199,36 @@ func convert(a ast.Node, depth int) (*node, error) {
 		if s, ok := a.(*ast.StringNode); ok {
 			n.text = s.Value
 		}
+		n.text, n.raw = c.unmask(n.text), c.unmask(n.raw)
 		return n, nil
 	}
 	return nil, &yamlError{at: n.at, msg: fmt.Sprintf("%s is not supported in scenarios", strings.ToLower(a.Type().String()))}
 }
 
-func (n *node) fillMapping(a *ast.MappingNode, depth int) error {
+// alias returns a copy of an anchored value. The copy has the alias's position; what is inside it keeps the anchor's.
+func (c *converter) alias(name string, at place, depth int) (*node, error) {
+	anchored, ok := c.anchors[name]
+	if !ok {
+		hint := cmp.Or(nearest.Hint(name, slices.Sorted(maps.Keys(c.anchors))),
+			"define &"+name+" earlier in this file, outside the value that uses it")
+		return nil, &yamlError{at: at, msg: "unknown anchor " + strconv.Quote(name), hint: hint}
+	}
+	anchored.eachNode(func(n *node) {
+		c.copied, c.bytes = c.copied+1, c.bytes+len(n.text)
+		for _, e := range n.keys {
+			c.bytes += len(e.key)
+		}
+	})
+	if c.copied > maxCopied || c.bytes > maxBytes || depth+anchored.height() > maxDepth {
+		msg := fmt.Sprintf("aliases expand to more than %d values, %d bytes or %d levels", maxCopied, maxBytes, maxDepth)
+		return nil, &yamlError{at: at, msg: msg}
+	}
+	n := anchored.clone()
+	n.at, n.raw, n.flow = at, "*"+name, false
+	return n, nil
+}
+
+func (c *converter) fillMapping(n *node, a *ast.MappingNode, depth int) error {
 	n.kind, n.flow = mapping, a.IsFlowStyle
 	if a.IsFlowStyle && a.Start != nil {
 		n.at = placeOf(a.Start)
@@ -239,20 +236,34 @@ func (n *node) fillMapping(a *ast.MappingNode, depth int) error {
 	if a.End != nil {
 		n.end = placeOf(a.End)
 	}
+	var merged []*node
 	for i, v := range a.Values {
 		key, ok := v.Key.(ast.ScalarNode)
-		if !ok {
+		if t := v.Key.Type(); !ok || t == ast.AnchorType || t == ast.AliasType {
 			return &yamlError{at: placeOf(v.GetToken()), msg: "a key must be a plain word"}
 		}
-		value, err := convert(v.Value, depth+1)
+		value, err := c.convert(v.Value, depth+1)
 		if err != nil {
 			return err
 		}
-		e := entry{key: key.GetToken().Value, at: placeOf(key.GetToken()), colon: placeOf(v.Start), value: value}
+		e := entry{key: c.unmask(key.GetToken().Value), at: placeOf(key.GetToken()), colon: placeOf(v.Start), value: value}
 		if i == 0 && !n.flow {
 			n.at = e.at
 		}
-		n.keys = append(n.keys, e)
+		switch {
+		case v.Key.Type() != ast.MergeKeyType:
+			n.keys = append(n.keys, e)
+		case value.kind == list:
+			merged, n.aliased = append(merged, value.items...), true
+		default:
+			merged, n.aliased = append(merged, value), true
+		}
+	}
+	for _, m := range merged { // a mapping's own keys win, then those of the earlier merge
+		if m.kind != mapping {
+			return &yamlError{at: m.at, msg: "<< merges mappings, and this is " + m.kind.String()}
+		}
+		n.keys = append(n.keys, slices.DeleteFunc(slices.Clone(m.keys), func(e entry) bool { return n.entry(e.key) != nil })...)
 	}
 	return nil
 }

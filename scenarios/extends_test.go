@@ -1,0 +1,231 @@
+package scenarios
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// inDir writes files, given as name and content in turn, and makes their directory the working one.
+func inDir(t *testing.T, files ...string) {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	for pair := range slices.Chunk(files, 2) {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(pair[0]), 0o755), os.WriteFile(pair[0], []byte(pair[1]), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func edited(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(small) }
+
+const smallFault = "{at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}"
+
+// TestComposedFiles: each file means what the one that is written out does, the schema accepts it, and its source
+// means the same in another directory and environment.
+func TestComposedFiles(t *testing.T) {
+	schema := schema(t)
+	const exec = "{kind: exec, command: %s, port: 1, client: redis, env: {A: '${RATE}'}, show: [%s]}"
+	for _, tt := range []struct {
+		name, src, want string
+		set             []string
+	}{
+		{name: "scalar alias", src: edited("warmup: 1s", "warmup: &t 1s", "recovery: 1s", "recovery: *t"), want: small},
+		{
+			name: "merge keys",
+			src: "x-d: &d {on: leader, op: fsync, add: 1ms}\nx-f: &f\n  at: 0s\n  for: 3s\n" +
+				edited(smallFault, "<<: [*f, {for: 9s}]\n      disk.delay: {<<: *d, add: 20ms}"),
+			want: small,
+		},
+		{
+			name: "an override changes one copy", src: edited(smallFault, "&f "+smallFault+"\n    - *f"),
+			set:  []string{"timeline.faults[0].disk.delay.add=5ms", "network.delay=1ms"},
+			want: edited(smallFault, strings.Replace(smallFault, "20ms", "5ms", 1)+"\n    - "+smallFault) + "network: {delay: 1ms}",
+		},
+		{
+			name: "variables",
+			src:  edited("100/s", "${RATE}/s", "nodes: 3", "nodes: ${EMPTY:-3}", "2s", "${UNSET-2s}", "3x", "${UNSET:-3}x") + "description: $${RATE} ${ODD}",
+			want: edited("100/s", "7/s") + `description: "$${RATE} a: {b, $${RATE}"`,
+		},
+		{name: "extends", src: "extends: lib/small.yaml", want: small},
+		{
+			name: "two levels", src: "extends: ${UNSET:-lib/middle.yaml}\nname: child\nexpect: null\ntimeline: {warmup: 5s}\nworkload: {load: closed}",
+			want: strings.Split(edited("small", "child", "warmup: 1s", "warmup: 5s", "{rate: 100/s}", "closed\n  mix: {get: 100%}"), "expect")[0] + "network: wan",
+		},
+		{
+			name: "shorthands and the mix", src: "extends: lib/middle.yaml\nnetwork: {mtu: 9000}\nworkload: {mix: {put: 100%}}",
+			want: edited("{rate: 100/s}", "{rate: 100/s}\n  mix: {put: 100%}") + "network: {profile: wan, mtu: 9000}\ndescription: d",
+		},
+		{
+			name: "a parent's paths", src: "extends: lib/exec.yaml",
+			want: edited("{kind: kvserver, nodes: 3}", fmt.Sprintf(exec, "./lib/store ./lib/d.txt ./none", "./lib/d.txt"),
+				"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.delay: {from: n1, trace: "5ms, 7ms", trace_name: d.txt}`),
+		},
+		{
+			name: "another kind of target", src: "extends: lib/exec.yaml\ntarget: {kind: kvserver}\ntimeline: {faults: [" + smallFault + "]}",
+			want: small,
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Setenv("RATE", "7")
+			t.Setenv("EMPTY", "")
+			t.Setenv("ODD", "a: {b, ${RATE}")
+			inDir(t, "x.yaml", tt.src, "lib/small.yaml", small, "lib/d.txt", "5ms\n7ms\n",
+				"lib/middle.yaml", "extends: small.yaml\ndescription: d\nnetwork: wan\nworkload: {mix: {get: 100%}}",
+				"lib/exec.yaml", "extends: small.yaml\ntarget: "+fmt.Sprintf(exec, "./store ./d.txt ./none", "d.txt")+
+					"\ntimeline: {faults: [{at: 0s, for: 3s, net.delay: {from: n1, trace: '@d.txt'}}]}")
+			got, src, err := Load("x.yaml", tt.set)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Setenv("RATE", "8")
+			t.Chdir(t.TempDir())
+			for _, text := range []string{tt.want, string(src)} {
+				want, err := Parse([]byte(text), "x.yaml")
+				if err != nil {
+					t.Fatal(err)
+				}
+				if diff := cmp.Diff(meaning(want), meaning(got)); diff != "" {
+					t.Errorf("%s\n%s", text, diff)
+				}
+			}
+			n, _ := parseYAML(tt.src)
+			if why := invalid(schema, schema, n, ""); why != "" {
+				t.Errorf("the schema refuses it: %s", why)
+			}
+		})
+	}
+}
+
+func TestErrorsInComposedFiles(t *testing.T) {
+	bomb := "x-0: &a0 [x, x, x, x]\n"
+	for i := range 12 {
+		bomb += fmt.Sprintf("x-%d: &a%[1]d [*a%d, *a%[2]d, *a%[2]d, *a%[2]d]\n", i+1, i)
+	}
+	for _, tt := range [][2]string{
+		{"extends: lib/wrong.yaml", "lib/wrong.yaml:3:22  4 has no unit; write 4s\n     2 | name: wrong\n>    3 | timeline: {baseline: 4}"},
+		{"extends: lib/broken.yaml", "lib/broken.yaml:2:"},
+		{"extends: lib/small.yaml\nseed: x", "x.yaml:2:7  "},
+		{"extends: lib/small.yaml\ntarget: {nodes: 1}\ntimeline: {faults: []}", "lib/small.yaml:15:21  there is no f1"},
+		{"extends: lib/small.yaml\nseed: 1\nseed: 2", "x.yaml:3:1  duplicate field seed"},
+		{"extends: lib/back.yaml", "lib/back.yaml:1:10  extends forms a cycle: x.yaml → lib/back.yaml → x.yaml"},
+		{"extends: quickstrat", `x.yaml:1:10  no such file or built-in scenario: quickstrat — did you mean "quickstart"?`},
+		{"extends: lib", "x.yaml:1:10  lib is not a regular file"},
+		{"extends: [a, b]", "x.yaml:1:1  extends takes one"},
+		{edited("100/s", "${UNSET}"), "x.yaml:6:16  the environment variable UNSET is not set"},
+		{edited("2s", "${UNSET:?the baseline}"), "x.yaml:9:13  the environment variable UNSET is not set — the baseline"},
+		{edited("2s", "${1}"), "x.yaml:9:13  invalid variable reference"},
+		{edited("nodes: 3", "nodes: ${UNSET:-3}, disk: x"), "x.yaml:3:52  "},
+		{edited("recovery: 1s", "recovery: *t"), `x.yaml:12:13  unknown anchor "t"`},
+		{"x-a: &a [*a]\n" + small, `x.yaml:1:10  unknown anchor "a"`},
+		{"x-a: &a soon\n" + edited("recovery: 1s", "recovery: *a"), `x.yaml:13:13  "soon" is not a duration`},
+		{"x-a: &a {count: many}\n" + edited("{count: 10}", "*a"), `x.yaml:1:17  "many" is not a count`},
+		{"x-a: &a 1\n" + edited("{count: 10}", "{<<: *a}"), "x.yaml:6:14  << merges mappings"},
+		{bomb + small, "aliases expand to more than"},
+	} {
+		inDir(t, "x.yaml", tt[0], "lib/small.yaml", small, "lib/back.yaml", "extends: ../x.yaml", "lib/broken.yaml", "a: 1\nb: 'x",
+			"lib/wrong.yaml", "extends: small.yaml\nname: wrong\ntimeline: {baseline: 4}")
+		if _, _, err := Load("x.yaml", nil); err == nil || !strings.Contains(filepath.ToSlash(err.Error()), tt[1]) {
+			t.Errorf("%.80q: %v\nwant %s", tt[0], err, tt[1])
+		}
+	}
+}
+
+func TestInheritedEntriesHaveTheLineOfExtends(t *testing.T) {
+	s, err := Parse([]byte("name: mine\nextends: quickstart\nexpect: [linearizable]\ntags: [a]"), "x.yaml")
+	if err != nil || s.Timeline.Faults[1].Line != 2 || s.Expect[0].Line != 3 || s.Tags[0] != "a" {
+		t.Errorf("Parse = %+v, %v", s, err)
+	}
+}
+
+func TestVariablesLeaveTextOfTheTargetAlone(t *testing.T) {
+	t.Setenv("X", "1")
+	src := edited("{kind: kvserver, nodes: 3}", "{kind: redis, config: {conf: 'a ${X} $${Y'}}", "on: leader", "on: 'leader of key ${X}'")
+	s, stored, err := parse([]byte(src), "x.yaml", nil)
+	if err != nil || s.Target.Config["conf"] != "a ${X} $${Y" || s.Timeline.Faults[0].On != "leader of key ${X}" || string(stored) != src {
+		t.Errorf("parse = %+v, %v", s, err)
+	}
+}
+
+func TestASweepThatExtendsAScenario(t *testing.T) {
+	const vary = "vary:\n  workload.value: [1k, '${UNSET:-2Ki}']\n  timeline.faults[0].disk.delay.on: [Leader, [n1, n2]]\nstanding: TRUE\nrepeats: 2-4\n"
+	inDir(t, "small.yaml", small, "sweep.yaml", "extends: small.yaml\n"+vary, "wrong.yaml", "extends: small.yaml\nvary: {seed: [1, x]}")
+	first, err := LoadSweep("sweep.yaml", []string{"seed=5"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := LoadSweep("wrong.yaml", nil); err == nil || !strings.HasPrefix(err.Error(), "wrong.yaml:2:18  ") {
+		t.Errorf("LoadSweep = %v", err)
+	}
+	inDir(t, "stored.yaml", string(first.Source))
+	again, err := LoadSweep("stored.yaml", []string{"seed=5"})
+	if err != nil || again.Hash != first.Hash {
+		t.Fatalf("the stored sweep: %v\n%s", err, first.Source)
+	}
+	for _, s := range []*Sweep{first, again} {
+		levels := slices.Concat(s.Factors[0].Levels, s.Factors[1].Levels)
+		if !slices.Equal(levels, []string{"1kB", "2KiB", "leader", "[n1, n2]"}) || !s.Standing || s.Repeats != (Repeats{2, 4}) {
+			t.Errorf("levels %q of %+v", levels, s)
+		}
+		sc, _, err := s.Scenario([]string{"2KiB", "[n1, n2]"})
+		if err != nil || sc.Workload.Value != 2048 || sc.Timeline.Faults[0].On != "n1,n2" || sc.Seed != 5 {
+			t.Errorf("Scenario = %+v, %v", sc, err)
+		}
+	}
+	s := schema(t)
+	for src, valid := range map[string]bool{small + vary: true, small + "repeats: 3": false, small + vary + "search: maybe": false} {
+		if n, _ := parseYAML(src); (invalid(s, s, n, "") == "") != valid {
+			t.Errorf("the schema says %q of\n%s", invalid(s, s, n, ""), src)
+		}
+	}
+}
+
+func TestAClusterNeedsNoTimeline(t *testing.T) {
+	inDir(t, "x.yaml", "target: {nodes: 5}")
+	if _, _, err := Load("x.yaml", nil); err == nil {
+		t.Error("Load accepts a file without a timeline")
+	}
+	for file, set := range map[string][]string{"x.yaml": nil, "": {"target.nodes=5"}} {
+		s, src, err := LoadCluster(file, set)
+		if err != nil || s.Target.Nodes != 5 {
+			t.Fatalf("LoadCluster(%q) = %+v, %v", file, s, err)
+		}
+		if _, err := Parse(src, file); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// FuzzFlatten: whatever parses means the same as its flattened source, and every error has a position.
+func FuzzFlatten(f *testing.F) {
+	f.Add("extends: quickstart\nname: x\ntimeline: {baseline: ${UNSET:-1min}}\ndescription: \"$${a} \\t\\\"\"\ntags: [null1, 'no']")
+	f.Add("x-d: &d {on: [n1, n2], add: .5s}\n" + edited("{on: leader, op: fsync, add: 20ms}", "{<<: *d}"))
+	f.Add("extends: steady\ntarget: {kind: exec, command: 'a ${B} -c', port: 1, client: redis, files: {'run/a b': \"x\\ny\"}}")
+	f.Fuzz(func(t *testing.T, src string) {
+		doc, errs := open([]byte(src), "x.yaml")
+		if errs == nil {
+			doc.composed, doc.external = true, true
+			s, flat, err := doc.load(nil, nil)
+			if errs, _ = err.(Errors); err == nil {
+				again, err := Parse(flat, "x.yaml")
+				if err != nil {
+					t.Fatalf("%v\n%s", err, flat)
+				}
+				if diff := cmp.Diff(meaning(s), meaning(again)); diff != "" {
+					t.Fatalf("%s\n%s", flat, diff)
+				}
+			}
+		}
+		for _, e := range errs {
+			if e.Line < 1 || e.Col < 1 || e.File == "" {
+				t.Fatalf("%#v", e)
+			}
+		}
+	})
+}

@@ -1,0 +1,155 @@
+package scenarios
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/workload/catalog"
+)
+
+// booleans are the spellings of true and false, as in YAML 1.1.
+var booleans = [2][]string{{"true", "yes", "on"}, {"false", "no", "off"}}
+
+// enumerated returns the one of words that text spells, in any letter case and with any name of a boolean.
+func enumerated(text string, words []string) (string, bool) {
+	spellings := []string{strings.ToLower(strings.TrimSpace(text))}
+	for _, same := range booleans {
+		if slices.Contains(same, spellings[0]) {
+			spellings = append(spellings, same...)
+		}
+	}
+	for _, s := range spellings {
+		if i := slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, s) }); i >= 0 {
+			return words[i], true
+		}
+	}
+	return "", false
+}
+
+// keyInSelector matches the only part of a selector whose letter case matters, or else any one character.
+var keyInSelector = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?is)(\sof\s+key\s)([^,|]*)|.`) })
+
+// foldSelector returns a selector in lower case, except for the names of keys, and without the brackets of a list.
+func foldSelector(text string) string {
+	if inner, ok := strings.CutPrefix(text, "["); ok && strings.HasSuffix(inner, "]") { // on=[n1,n2] of fault add
+		text = strings.TrimSuffix(inner, "]")
+	}
+	var b strings.Builder
+	for _, m := range keyInSelector().FindAllStringSubmatch(text, -1) {
+		b.WriteString(strings.ToLower(cmp.Or(m[1], m[0])) + m[2])
+	}
+	return b.String()
+}
+
+// selectorSpec is a node selector: text, or a list of its parts. separators join the list and the lists inside it.
+func selectorSpec(doc, example string, v *string, separators ...string) *spec {
+	sp := text(doc, example, v)
+	sp.leaf.respell, sp.leaf.separators = foldSelector, append(separators, ",")
+	return sp
+}
+
+// joined returns the text that a list stands for; false if the list is empty or its items cannot be joined.
+func joined(n *node, separators []string) (string, bool) {
+	if n.kind != list || len(separators) == 0 {
+		return n.text, n.kind == scalar
+	}
+	var parts []string
+	for _, item := range n.items {
+		part, ok := joined(item, separators[1:])
+		if !ok {
+			return "", false
+		}
+		parts = append(parts, part)
+	}
+	return strings.Join(parts, separators[0]), parts != nil
+}
+
+// Parameters with more spellings than their type has, as KIND.NAME.
+var (
+	cpuParams  = []string{"cpu.quota.percent", "neighbour.noisy.cpu"} // 100% is one CPU, so 500m is 50%
+	rateParams = []string{"disk.iops.limit", "disk.contend.rate"}     // counts per second
+)
+
+// respellParam returns the value of a parameter of a fault kind in the unit of the parameter's type.
+func respellParam(kind string, p plan.Param, t string) string {
+	switch name := join(kind, p.Name); {
+	case slices.Contains(cpuParams, name):
+		return quantity.AsCPUPercent(t)
+	case slices.Contains(rateParams, name):
+		if r, err := quantity.ParseRate(t); err == nil && r.OfMax == 0 {
+			return strconv.FormatFloat(r.PerS, 'f', -1, 64)
+		}
+	case p.Type == plan.BitRate:
+		return quantity.AsBitRate(t)
+	case p.Type == plan.ByteRate:
+		return quantity.AsByteRate(t)
+	case p.Type == plan.ByteSize:
+		return quantity.AsSize(t)
+	case p.Type == plan.Selector:
+		return foldSelector(t)
+	case p.Type == plan.CPUs:
+		return strings.Trim(strings.ReplaceAll(t, ", ", ","), "[]")
+	}
+	return t
+}
+
+// respellDurations rewrites each duration of a comma-separated list that Go's time package would not read.
+func respellDurations(list string) string {
+	words := strings.Split(list, ",")
+	for i, w := range words {
+		if _, err := time.ParseDuration(strings.TrimSpace(w)); err != nil {
+			if d, err := quantity.ParseDuration(w); err == nil {
+				words[i] = quantity.Duration(d)
+			}
+		}
+	}
+	return strings.Join(words, ",")
+}
+
+// foldOperations puts the operation names of workload.mix in lower case, so that overrides find them.
+func foldOperations(root *node) {
+	if mix := root.find("workload.mix"); mix != nil {
+		for i, e := range mix.keys {
+			if op, ok := enumerated(e.key, catalog.Ops()); ok {
+				mix.keys[i].key = op
+			}
+		}
+	}
+}
+
+// lookalikes are characters that word processors and web pages put in place of ASCII.
+var lookalikes = map[rune]struct{ name, instead string }{
+	'\u00a0': {"a no-break space", "a plain space"}, '\u202f': {"a narrow no-break space", "a plain space"},
+	'\u2018': {"a curly quote", "'"}, '\u2019': {"a curly quote", "'"},
+	'\u201c': {"a curly quote", `"`}, '\u201d': {"a curly quote", `"`}, '\u201e': {"a curly quote", `"`},
+	'\u2010': {"a Unicode hyphen", "-"}, '\u2011': {"a no-break hyphen", "-"}, '\u2212': {"a minus sign", "-"},
+	'\u2013': {"an en dash", "-"}, '\u2014': {"an em dash", "-"},
+	'\uff1a': {"a fullwidth colon", ":"}, '\uff0c': {"a fullwidth comma", ","},
+}
+
+// lookalikeIn returns the column of the first invisible or lookalike character before a line's comment, and a hint
+// that names it; 0 if there is none.
+func lookalikeIn(line string) (col int, hint string) {
+	line, _, _ = strings.Cut(" "+line, " #")
+	for col, r := range []rune(line) {
+		like, ok := lookalikes[r]
+		switch {
+		case ok:
+			return col, fmt.Sprintf("column %d has %s (%U); replace it with %s", col, like.name, r, like.instead)
+		case r != ' ' && unicode.Is(unicode.Zs, r):
+			return col, fmt.Sprintf("column %d has a Unicode space (%U); replace it with a plain space", col, r)
+		case unicode.Is(unicode.Cf, r):
+			return col, fmt.Sprintf("column %d has an invisible character (%U); delete it", col, r)
+		}
+	}
+	return 0, ""
+}
