@@ -32,6 +32,12 @@ func (o *Observed) report(s *suspect, share float64) run.Suspect {
 	})
 	for _, t := range tracks {
 		now, ok := t.read1(o, s.span)
+		// The first and last window of a slowdown are partly outside it, where the many fast calls dilute a mean.
+		if inner := (span{s.from + lookFor, s.to - lookFor}); t.unit == "ns" && inner.length() >= lookEvery {
+			if v, known := t.read1(o, inner); known && v > now {
+				now = v
+			}
+		}
 		before := t.before(o, s.from)
 		if !ok || math.IsNaN(now+before) || math.IsInf(now, 0) {
 			continue

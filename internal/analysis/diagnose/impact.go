@@ -9,6 +9,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/stats"
+	"brownout/internal/workload/catalog"
 )
 
 // leastFelt is the smallest change that counts as one: 30 % more time, or as much less throughput.
@@ -94,7 +95,7 @@ type measured struct {
 }
 
 func class(k history.Kind) int {
-	if k == history.Get {
+	if catalog.IsRead(k) {
 		return 0
 	}
 	return 1

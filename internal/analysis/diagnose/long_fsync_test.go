@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"math"
 	"testing"
 )
 
@@ -37,5 +38,15 @@ func TestSlowFsyncsAreNotTheBaseline(t *testing.T) {
 	}
 	if usual := tracks[0].usual(nil)[0]; usual > 2e6 {
 		t.Errorf("an fsync usually takes %.0f ns, want 1e6", usual)
+	}
+}
+
+// The slowdown's last window reaches past the fault, where fsyncs are four times as frequent.
+func TestEvidenceIsNotDilutedByTheEdgesOfASlowdown(t *testing.T) {
+	t.Parallel()
+	w := world{grow: map[string]float64{"n1 device.fsync_ns": 1e9, "n1 device.fsync_count": 50}, slow: 30e6}
+	d := w.observed().Diagnose(Options{})
+	if len(d.Suspects) != 1 || math.Abs(d.Suspects[0].Signals[0].Now-20e6) > 0.1e6 {
+		t.Errorf("want one suspect with an fsync latency of 20ms: %+v", d.Suspects)
 	}
 }

@@ -165,14 +165,18 @@ func (g *growth) evidence(s *suspect) (sig run.Signal, text string) {
 		return g.passedBy(s)
 	}
 	st := g.stages[i]
-	which, one := "typical", "a typical request's"
+	which := "typical"
 	if g.late {
-		which, one = "the slowest", "a tail request's"
+		which = "the slowest"
 	}
-	sig = run.Signal{Name: "added wait in " + st.Stage, Node: st.Node, Now: st.NS, Unit: "ns", Why: "increase of " + one + " wait for this stage, including queueing"}
+	stage := trace.Label(st.Stage)
+	sig = run.Signal{
+		Name: "wait for " + stage, Node: st.Node, Before: st.Calm, Now: st.Calm + st.NS, Unit: "ns",
+		Why: fmt.Sprintf("time that %s %s waited for this stage, including queueing behind earlier requests", which, g.class),
+	}
 	longer, there := quantity.Time(int64(g.ns)), quantity.Time(int64(st.NS))
 	return sig, fmt.Sprintf("%s: %s %s took %s longer, with %s more waiting for %q (queueing included)",
-		st.Node, which, g.class, longer, there, st.Stage)
+		st.Node, which, g.class, longer, there, stage)
 }
 
 // fewestEntries of the log are needed to say how often a node completed a quorum.

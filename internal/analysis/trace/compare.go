@@ -48,6 +48,7 @@ type NodeGrowth struct {
 	Stage string
 	Node  string
 	NS    float64
+	Calm  float64 // mean duration in the baseline interval, in ns
 	Sure  float64 // the increase over all nodes, in standard errors
 }
 
@@ -290,7 +291,7 @@ func (m nodeMeans) over(calm nodeMeans, c Class) ClassGrowth {
 	}
 	unseen := 0.0
 	for p, ns := range grown {
-		g.Stages = append(g.Stages, NodeGrowth{p.stage, p.node, ns, m.sure(calm, p.stage)})
+		g.Stages = append(g.Stages, NodeGrowth{p.stage, p.node, ns, calm.parts[p], m.sure(calm, p.stage)})
 		if p.stage == Unseen {
 			unseen += ns
 		}

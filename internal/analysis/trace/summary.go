@@ -8,6 +8,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/run"
+	"brownout/internal/workload/catalog"
 	"brownout/kvserver/stages/stagefile"
 )
 
@@ -22,7 +23,7 @@ const (
 
 // ClassOf returns the class of a kind of operation.
 func ClassOf(k history.Kind) Class {
-	if k == history.Get {
+	if catalog.IsRead(k) {
 		return Reads
 	}
 	return Writes

@@ -11,6 +11,16 @@ import (
 	"brownout/internal/quantity"
 )
 
+var labels = strings.NewReplacer(
+	"waits in the client", "client queue", "hand over", "dispatch", "raft takes it", "raft queue",
+	"to the senders", "replication queue", "answer queue", "response queue", "answer", "acknowledge", "wake", "wake-up",
+	"network there", "network out", Unseen, "not recorded", WaitsForCPU, "run-queue wait", Throttled, "CPU throttled",
+	Collecting, "GC pause", WaitsForGo, "Go scheduler wait",
+)
+
+// Label returns a stage's name for display. JSON, OTLP, Perfetto and exported tables have the name itself.
+func Label(stage string) string { return labels.Replace(stage) }
+
 // barWidth is the width of a waterfall's bars, in characters.
 const barWidth = 40
 
@@ -118,7 +128,7 @@ func (n *Notes) narrate(s *Story) (out []string) {
 	}
 	say("The response was sent after %s and reached the client %s later.", d(took("answer queue")+took("encode and send")), d(took("network to the client")))
 	most := slices.MaxFunc(s.Stages, func(a, b Stage) int { return int(a.Length() - b.Length()) })
-	say("Longest stage: %s (%.0f %%) in %s on %s.", d(most.Length()), 100*float64(most.Length())/float64(max(s.response(), 1)), most.Name, most.Node)
+	say("Longest stage: %s (%.0f %%) in %s on %s.", d(most.Length()), 100*float64(most.Length())/float64(max(s.response(), 1)), Label(most.Name), most.Node)
 	if u := s.Unexplained(); u > 0 {
 		say("%s is not covered by any trace record.", d(u))
 	}
@@ -170,7 +180,7 @@ func (n *Notes) narrateEntry(s *Story, say func(string, ...any), took func(strin
 		}
 		whole := c.Stages[k-1].End - c.Stages[0].Start
 		most := slices.MaxFunc(c.Stages, func(a, b Stage) int { return int(a.Length() - b.Length()) })
-		words := fmt.Sprintf("%s stored and acknowledged it within %s (%s in %s)", c.Node, d(whole), d(most.Length()), most.Name)
+		words := fmt.Sprintf("%s stored and acknowledged it within %s (%s in %s)", c.Node, d(whole), d(most.Length()), Label(most.Name))
 		if c.Quorum {
 			voters = append(voters, c.Node)
 			say("%s.", words)
@@ -193,13 +203,13 @@ func (n *Notes) narrateEntry(s *Story, say func(string, ...any), took func(strin
 func waterfall(b *bytes.Buffer, stages []Stage, from, to int64) {
 	name := 0
 	for _, s := range stages {
-		name = max(name, len(s.Name))
+		name = max(name, len(Label(s.Name)))
 	}
 	scale := float64(barWidth) / float64(max(to-from, 1))
 	for _, s := range stages {
 		begin := min(int(float64(s.Start-from)*scale), barWidth-1)
 		length := max(int(float64(s.End-from)*scale+0.5)-begin, 1)
-		fmt.Fprintf(b, "  %-6s  %-*s  %9s  |%s%s%s|\n", s.Node, name, s.Name, quantity.Time(s.Length()),
+		fmt.Fprintf(b, "  %-6s  %-*s  %9s  |%s%s%s|\n", s.Node, name, Label(s.Name), quantity.Time(s.Length()),
 			strings.Repeat(" ", begin), strings.Repeat("#", min(length, barWidth-begin)), strings.Repeat(" ", max(barWidth-begin-length, 0)))
 	}
 }
@@ -226,13 +236,13 @@ func SummaryText(w io.Writer, all []Summary) error {
 			}
 		}
 		slices.SortStableFunc(names, func(a, b string) int { return place(a) - place(b) })
-		fmt.Fprintf(&b, "%-26s", "typical "+string(c))
+		fmt.Fprintf(&b, "%-28s", "typical "+string(c))
 		for _, s := range cols {
 			fmt.Fprintf(&b, "  %20s", strings.TrimPrefix(s.Phase, "fault "))
 		}
 		b.WriteString("\n")
 		for _, name := range names {
-			fmt.Fprintf(&b, "%-26s", name)
+			fmt.Fprintf(&b, "%-28s", Label(name))
 			for _, s := range cols {
 				text := "-"
 				if i := slices.IndexFunc(s.Stages, func(m Mean) bool { return m.Stage == name }); i >= 0 {
@@ -242,15 +252,15 @@ func SummaryText(w io.Writer, all []Summary) error {
 			}
 			b.WriteString("\n")
 		}
-		fmt.Fprintf(&b, "%-26s", "latency (median)")
+		fmt.Fprintf(&b, "%-28s", "latency (median)")
 		for _, s := range cols {
 			fmt.Fprintf(&b, "  %20s", quantity.Time(int64(s.Response)))
 		}
-		fmt.Fprintf(&b, "\n%-26s", "explained")
+		fmt.Fprintf(&b, "\n%-28s", "explained")
 		for _, s := range cols {
 			fmt.Fprintf(&b, "  %20s", fmt.Sprintf("%.1f %%", 100*s.Explained))
 		}
-		fmt.Fprintf(&b, "\n%-26s", "traced of successful")
+		fmt.Fprintf(&b, "\n%-28s", "traced of successful")
 		for _, s := range cols {
 			fmt.Fprintf(&b, "  %20s", fmt.Sprintf("%d of %d", s.N, s.Of))
 		}
@@ -262,7 +272,7 @@ func SummaryText(w io.Writer, all []Summary) error {
 		}
 		for _, s := range cols {
 			if s.Increase != nil {
-				fmt.Fprintf(&b, "%s\n", s.words())
+				fmt.Fprintf(&b, "%s\n", s.increase(cols))
 				if s.Increase.Shared != "" {
 					fmt.Fprintf(&b, "  %s\n", s.Increase.Shared)
 				}
@@ -270,14 +280,22 @@ func SummaryText(w io.Writer, all []Summary) error {
 		}
 		b.WriteString("\n")
 	}
+	if len(all) > 0 {
+		b.WriteString("A stage counts only where it was on the critical path: a mean can be below the time of one call.\n\n")
+	}
 	_, err := w.Write(b.Bytes())
 	return err
 }
 
-// words tells where an increase comes from: the stages that make up most of it.
-func (s Summary) words() string {
-	const most, enough = 3, 0.9
+// increase lists the stages that make up most of the increase over the baseline among all. It separates a stage's own
+// increase, which the table shows, from the time that requests queued behind that stage.
+func (s Summary) increase(all []Summary) string {
+	const most, enough, visible = 3, 0.9, 0.05
 	inc := s.Increase
+	var before Summary
+	if i := slices.IndexFunc(all, func(s Summary) bool { return s.Phase == baseline }); i >= 0 {
+		before = all[i]
+	}
 	var parts []string
 	sum := 0.0
 	for _, m := range inc.Stages {
@@ -285,8 +303,22 @@ func (s Summary) words() string {
 			break
 		}
 		sum += m.NS
-		parts = append(parts, fmt.Sprintf("%s +%s", m.Stage, quantity.Time(int64(m.NS))))
+		own := min(max(s.mean(m.Stage)-before.mean(m.Stage), 0), m.NS)
+		if queued := m.NS - own; queued > visible*m.NS {
+			parts = append(parts, fmt.Sprintf("%s +%s and +%s queueing behind it",
+				Label(m.Stage), quantity.Time(int64(own)), quantity.Time(int64(queued))))
+		} else {
+			parts = append(parts, fmt.Sprintf("%s +%s", Label(m.Stage), quantity.Time(int64(m.NS))))
+		}
 	}
-	return fmt.Sprintf("%s: +%s over the baseline, %.1f %% explained; waits including queueing: %s", strings.TrimPrefix(s.Phase, "fault "),
+	return fmt.Sprintf("%s: +%s over the baseline, %.1f %% explained: %s", strings.TrimPrefix(s.Phase, "fault "),
 		quantity.Time(int64(inc.NS)), 100*inc.Explained, strings.Join(parts, ", "))
+}
+
+// mean returns a stage's mean duration in ns, or 0 if requests did not pass it.
+func (s Summary) mean(stage string) float64 {
+	if i := slices.IndexFunc(s.Stages, func(m Mean) bool { return m.Stage == stage }); i >= 0 {
+		return s.Stages[i].NS
+	}
+	return 0
 }

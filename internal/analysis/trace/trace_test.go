@@ -449,3 +449,18 @@ func TestAllDisksAtOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestAnIncreaseSeparatesAStageFromItsQueue(t *testing.T) {
+	const fsync = "leader's log: fsync"
+	all := []Summary{
+		{Class: Writes, Phase: baseline, Stages: []Mean{{fsync, 0.5e6}}},
+		{
+			Class: Writes, Phase: "fault f2 disk.delay", Stages: []Mean{{"proposal queue", 10e6}, {fsync, 20.5e6}},
+			Increase: &Increase{NS: 30e6, Explained: 1, Stages: []Mean{{fsync, 30e6}}},
+		},
+	}
+	var b bytes.Buffer
+	if err := SummaryText(&b, all); err != nil || !strings.Contains(b.String(), fsync+" +20ms and +10ms queueing behind it") {
+		t.Errorf("%v:\n%s", err, b.String())
+	}
+}
