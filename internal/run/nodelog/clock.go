@@ -1,0 +1,138 @@
+package nodelog
+
+import (
+	"math"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A Clock converts the timestamps of one log file to run time. It reads only a timestamp at the start of a line or in
+// a time field, and only one that lies within the run; every other line has no time.
+type Clock struct {
+	Zero     time.Time     // wall-clock time at the run's zero
+	From, To time.Duration // the run's extent, relative to Zero
+
+	offset time.Duration // UTC offset of the timestamps without a zone
+	zoned  bool          // whether offset is known
+}
+
+var (
+	// stampOf matches a timestamp after an optional process id and log level. Its groups are the date, the time of day
+	// and the zone. The dates are those of RFC 3339 and Go's log package, Redis, syslog and glog.
+	stampOf = pattern(`^(?:\[\d+\] |\d+:[MSCX] )?(?:\[?(?i:` + levelWords + `)\]?:? +)?\[?` +
+		`(\d{4}[-/]\d\d[-/]\d\d[T ]|\d\d? [A-Z][a-z]{2} \d{4} |[A-Z][a-z]{2} [ \d]\d |[IWEF]\d{4} )?` +
+		`(\d\d:\d\d:\d\d(?:[.,]\d{1,9})?)( ?(?:Z|UTC|[-+]\d\d:?\d\d)\b)?`)
+	epochOf     = pattern(`^(\d{10}(?:\.\d+)?|\d{13})\b`)
+	timeFields  = []string{`"ts":`, `"time":`, `"timestamp":`, `"@timestamp":`}
+	dateLayouts = []string{"2006-01-02", "2006/01/02", "2 Jan 2006", "Jan _2", "0102"}
+)
+
+// Time returns the run time of a line and whether it has one. coarse means that its timestamp has whole seconds.
+// Lines must be passed in order: the first timestamp without a zone fixes the file's UTC offset.
+func (c *Clock) Time(line string) (t time.Duration, coarse, ok bool) {
+	text, field := timeField(line)
+	if c.Zero.IsZero() {
+		return 0, false, false
+	}
+	if m := epochOf().FindString(text[:min(len(text), 24)]); field && m != "" {
+		v, _ := strconv.ParseFloat(m, 64) // m is a number
+		if v > 1e12 {
+			v /= 1e3
+		}
+		t = time.UnixMicro(int64(math.Round(v * 1e6))).Sub(c.Zero)
+		return t, len(m) == 10, c.within(t)
+	}
+	m := stampOf().FindStringSubmatch(text[:min(len(text), 64)])
+	if m == nil {
+		return 0, false, false
+	}
+	date, clock, zone := strings.TrimRight(strings.TrimLeft(m[1], "IWE"), "T "), m[2], strings.TrimSpace(m[3])
+	if len(date) == len("F0102") {
+		date = date[1:]
+	}
+	coarse = len(clock) == len("15:04:05")
+	switch {
+	case zone != "":
+		t, ok = c.resolve(date, clock, utcOffset(zone))
+		return t, coarse, ok
+	case c.zoned:
+		t, ok = c.resolve(date, clock, c.offset)
+		return t, coarse, ok
+	}
+	// Try UTC, then the only other zone that puts the timestamp inside the run.
+	if t, ok = c.resolve(date, clock, 0); ok {
+		c.zoned = true
+		return t, coarse, true
+	}
+	var fits []time.Duration
+	for offset := -12 * time.Hour; offset <= 14*time.Hour; offset += 15 * time.Minute {
+		if at, fit := c.resolve(date, clock, offset); fit && (fits == nil || at != t) {
+			t, fits = at, append(fits, offset)
+		}
+	}
+	if len(fits) != 1 {
+		return 0, false, false
+	}
+	c.offset, c.zoned = fits[0], true
+	return t, coarse, true
+}
+
+func (c *Clock) within(t time.Duration) bool { return c.From <= t && t <= c.To }
+
+// resolve returns the only time inside the run that has a time of day and, if there is one, a date.
+func (c *Clock) resolve(date, clock string, offset time.Duration) (t time.Duration, ok bool) {
+	day, err := time.Parse("15:04:05", clock)
+	if err != nil {
+		return 0, false
+	}
+	const whole = 24 * time.Hour
+	first := c.Zero.Add(c.From + offset).UTC()
+	sinceMidnight := day.Sub(time.Date(0, 1, 1, 0, 0, 0, 0, time.UTC))
+	for local := first.Truncate(whole).Add(sinceMidnight); ; local = local.Add(whole) {
+		at := local.Sub(c.Zero) - offset
+		if at > c.To {
+			return t, ok
+		}
+		if at >= c.From && (date == "" || isDate(date, local)) {
+			if ok {
+				return 0, false
+			}
+			t, ok = at, true
+		}
+	}
+}
+
+func isDate(date string, t time.Time) bool {
+	for _, layout := range dateLayouts {
+		if t.Format(layout) == date || layout[0] == '2' && "0"+t.Format(layout) == date {
+			return true
+		}
+	}
+	return false
+}
+
+// utcOffset parses Z, UTC, +hh:mm or +hhmm.
+func utcOffset(zone string) time.Duration {
+	n, _ := strconv.Atoi(strings.ReplaceAll(zone, ":", "")) // 0 for Z and UTC
+	return time.Duration(n/100)*time.Hour + time.Duration(n%100)*time.Minute
+}
+
+// timeField returns the text from the value of a JSON or logfmt line's time field on, or else the whole line.
+func timeField(line string) (text string, found bool) {
+	if strings.HasPrefix(line, "{") {
+		for _, name := range timeFields {
+			if before, value, ok := strings.Cut(line, name); ok && !strings.Contains(before[1:], "{") {
+				return strings.TrimLeft(value, ` "`), true
+			}
+		}
+	}
+	text = line
+	if strings.HasPrefix(line, "level=") {
+		_, text, _ = strings.Cut(line, " ")
+	}
+	if name, value, ok := strings.Cut(text, "="); ok && (name == "time" || name == "ts" || name == "t") {
+		return strings.TrimPrefix(value, `"`), true
+	}
+	return line, false
+}

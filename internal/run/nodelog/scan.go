@@ -1,0 +1,79 @@
+package nodelog
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"io/fs"
+	"path"
+	"strings"
+)
+
+// maxScanned is how many bytes of a line [Log.Scan] passes on.
+const maxScanned = 32 << 10
+
+// An Entry is one line of a log file.
+type Entry struct {
+	Number int    // line number, from 1
+	Text   string // untrusted text, without the line break
+}
+
+// Files returns the paths of the node's log files, which need not exist.
+func (l Log) Files() []string {
+	return []string{path.Join(l.Dir, files[0]), path.Join(l.Dir, files[1])}
+}
+
+// Scan calls each for every line of a file that is not blank, in constant memory. Very long lines are truncated.
+func Scan(fsys fs.FS, name string, each func(Entry)) error {
+	f, err := fsys.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	in := bufio.NewReaderSize(f, maxScanned)
+	for number := 1; ; number++ {
+		b, err := in.ReadSlice('\n')
+		if text := strings.TrimRight(string(b), " \t\r\n"); text != "" {
+			each(Entry{number, text})
+		}
+		for errors.Is(err, bufio.ErrBufferFull) {
+			_, err = in.ReadSlice('\n')
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// A Severity classifies a line for display.
+type Severity int
+
+// Severities, in rising order.
+const (
+	Info Severity = iota
+	Warning
+	Error
+	Fatal // a crash, a broken disk, damaged data or an exhausted resource
+)
+
+// Severity classifies the line by its log level and its words. It is too slow to call for each of a million lines.
+func (e Entry) Severity() Severity {
+	return [...]Severity{
+		harmless: Info, chatter: Warning, remark: Warning, warning: Warning, failure: Error, cause: Fatal, fatal: Fatal,
+	}[rankOf(e.Text)]
+}
+
+// Is reports whether the entry is the line that a result quotes as a failed node's first error.
+func (e Entry) Is(firstError string) bool {
+	// The quote of a JSON line is decoded, so only its first word is sure to be in the raw text.
+	word := firstError[:strings.IndexAny(firstError+" ", " :\"\\<>&")]
+	if firstError == "" || !strings.Contains(e.Text, word) {
+		return false
+	}
+	shown := line{text: e.Text}.shown()
+	thrown, more := strings.CutPrefix(firstError, strings.TrimSuffix(shown, ":")+": ")
+	return shown == firstError || more && exception().MatchString(thrown)
+}
