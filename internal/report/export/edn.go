@@ -3,6 +3,7 @@ package export
 import (
 	"bufio"
 	"cmp"
+	"fmt"
 	"io"
 	"slices"
 	"strconv"
@@ -33,6 +34,9 @@ func ednHistory(w io.Writer, r Run) (int, error) {
 // found another value is :fail there, without the value. And an append joins texts, for which
 // Knossos has no model.
 func writeEDN(w io.Writer, ops []history.Op) (int, error) {
+	if i := slices.IndexFunc(ops, func(op history.Op) bool { return functions[op.Kind] == "" }); i >= 0 {
+		return 0, fmt.Errorf("this format has only key-value operations, not %q: use parquet or csv", ops[i].Kind)
+	}
 	ends := make([]end, 0, 2*len(ops))
 	for i := range ops {
 		ends = append(ends, end{&ops[i], ops[i].Call, false}, end{&ops[i], ops[i].Return, true})

@@ -39,7 +39,7 @@ type operationRow struct {
 	Op       int64   `parquet:"op,delta" doc:"number of the operation"`
 	Client   int64   `parquet:"client" doc:"number of the client; it changes after an operation whose outcome is unknown"`
 	Node     string  `parquet:"node,dict" doc:"node that responded, or was tried last"`
-	Kind     string  `parquet:"kind,dict" doc:"get, put, cas, append or delete"`
+	Kind     string  `parquet:"kind,dict" doc:"name of the operation, such as get or put"`
 	Key      string  `parquet:"key,dict" doc:"key"`
 	Value    *string `parquet:"value" doc:"value written, as in history.jsonl"`
 	Expect   *string `parquet:"expect" doc:"value that a cas expected"`
