@@ -172,7 +172,7 @@ func (g *growth) evidence(s *suspect) (sig run.Signal, text string) {
 	stage := trace.Label(st.Stage)
 	sig = run.Signal{
 		Name: "wait for " + stage, Node: st.Node, Before: st.Calm, Now: st.Calm + st.NS, Unit: "ns",
-		Why: fmt.Sprintf("time that %s %s waited for this stage, including queueing behind earlier requests", which, g.class),
+		Why: fmt.Sprintf("time that %s %s waited for this stage, including queueing", which, g.class),
 	}
 	longer, there := quantity.Time(int64(g.ns)), quantity.Time(int64(st.NS))
 	return sig, fmt.Sprintf("%s: %s %s took %s longer, with %s more waiting for %q (queueing included)",

@@ -128,7 +128,8 @@ func (n *Notes) narrate(s *Story) (out []string) {
 	}
 	say("The response was sent after %s and reached the client %s later.", d(took("answer queue")+took("encode and send")), d(took("network to the client")))
 	most := slices.MaxFunc(s.Stages, func(a, b Stage) int { return int(a.Length() - b.Length()) })
-	say("Longest stage: %s (%.0f %%) in %s on %s.", d(most.Length()), 100*float64(most.Length())/float64(max(s.response(), 1)), Label(most.Name), most.Node)
+	say("Longest stage: %s (%.0f %%) in %s on %s.",
+		d(most.Length()), 100*float64(most.Length())/float64(max(s.response(), 1)), Label(most.Name), most.Node)
 	if u := s.Unexplained(); u > 0 {
 		say("%s is not covered by any trace record.", d(u))
 	}
@@ -180,7 +181,8 @@ func (n *Notes) narrateEntry(s *Story, say func(string, ...any), took func(strin
 		}
 		whole := c.Stages[k-1].End - c.Stages[0].Start
 		most := slices.MaxFunc(c.Stages, func(a, b Stage) int { return int(a.Length() - b.Length()) })
-		words := fmt.Sprintf("%s stored and acknowledged it within %s (%s in %s)", c.Node, d(whole), d(most.Length()), Label(most.Name))
+		words := fmt.Sprintf("%s stored and acknowledged it within %s (%s in %s)",
+			c.Node, d(whole), d(most.Length()), Label(most.Name))
 		if c.Quorum {
 			voters = append(voters, c.Node)
 			say("%s.", words)
@@ -281,7 +283,7 @@ func SummaryText(w io.Writer, all []Summary) error {
 		b.WriteString("\n")
 	}
 	if len(all) > 0 {
-		b.WriteString("A stage counts only where it was on the critical path: a mean can be below the time of one call.\n\n")
+		b.WriteString("A stage counts only on the critical path, so its mean can be shorter than one call.\n\n")
 	}
 	_, err := w.Write(b.Bytes())
 	return err

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/fstest"
 
@@ -21,6 +22,7 @@ func TestPagesInABrowser(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a browser")
 	}
+	t.Parallel()
 	needs.Host(t, needs.Browser("web"))
 	chromium, err := exec.LookPath("chromium")
 	if err != nil {
@@ -32,6 +34,10 @@ func TestPagesInABrowser(t *testing.T) {
 		files := recorded(t, name)
 		measure(t, files)
 		spoil(t, files)
+		withLogs(t, files)
+		if name == "fail" {
+			crowd(t, files)
+		}
 		r, err := read(files)
 		if err != nil {
 			t.Fatal(err)
@@ -84,7 +90,46 @@ func spoil(t *testing.T, files fstest.MapFS) {
 		t.Fatal(err)
 	}
 	files[run.ResultFile].Data = b
+	files[run.PlanFile] = &fstest.MapFile{Data: fmt.Appendf(nil, `{"description":%q,"tags":[%[1]q]}`, markup)}
 	files[run.ScenarioFile] = &fstest.MapFile{Data: []byte("name: " + markup)}
+}
+
+// withLogs gives each of three nodes a log with markup, long lines and lines without a time.
+func withLogs(t *testing.T, files fstest.MapFS) {
+	t.Helper()
+	dated(t, files)
+	for _, node := range []string{"n1", "n2", "n3"} {
+		text := stamped(0, markup) + strings.Repeat("w", 900) + "\n" + stamped(2e9, "[ERROR] "+markup)
+		if node == "n2" {
+			text += stamped(3e9, "a needle")
+		}
+		files["nodes/"+node+"/stderr.log"] = &fstest.MapFile{Data: []byte(text)}
+	}
+}
+
+// crowd adds what makes labels collide: 25 nodes; short, simultaneous and late faults; equal limits; many elections.
+func crowd(t *testing.T, files fstest.MapFS) {
+	t.Helper()
+	r, err := run.ReadResult(files)
+	if err != nil {
+		t.Fatal(err)
+	}
+	end := r.Phases[len(r.Phases)-1].End
+	for i := range int64(25) {
+		node := fmt.Sprint("n", i+1)
+		f := run.Fault{ID: fmt.Sprint("f", i+10), Kind: "net.delay", Nodes: []string{node, node + ">n1", "n2>" + node}}
+		f.Start = []int64{end / 2, end - 2e6, end / 30 * i}[i%3]
+		f.End = f.Start + 1e6 + i%2*1e9
+		r.Faults = append(r.Faults, f)
+		r.Expectations = append(r.Expectations, run.Expectation{
+			Text: fmt.Sprintf("p99(put) during %s < 20ms", f.ID), Line: int(i + 1), Verdict: run.Fail,
+		})
+		addEvents(t, files, run.Event{T: -1, Type: run.NodeStarted, Node: node})
+		if i < 4 {
+			addEvents(t, files, run.Event{T: end/2 + i*1e6, Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{})})
+		}
+	}
+	withResult(t, files, r)
 }
 
 // measure writes telemetry of three nodes, one of which has a slow disk for a while.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -29,6 +30,7 @@ type Band struct {
 	Start float64 `json:"start"`
 	End   float64 `json:"end"`
 	Text  string  `json:"text"`
+	Short string  `json:"short,omitempty"` // label where space is short: the fault's id
 }
 
 // A Mark is a labelled point in time.
@@ -57,9 +59,9 @@ type Chart struct {
 // A Line is one series of a chart.
 type Line struct {
 	Text   string  `json:"text"`
-	Values Numbers `json:"values"` // NaN for missing values
-	Colour int     `json:"colour"` // index into the page's palette
-	Thin   bool    `json:"thin,omitempty"`
+	Values Numbers `json:"values"`         // NaN for missing values
+	Colour int     `json:"colour"`         // index into the page's palette
+	Dash   int     `json:"dash,omitempty"` // 0 for solid; distinguishes lines of one colour
 }
 
 // A Limit is the threshold of an expectation over the interval to which it applies.
@@ -103,88 +105,90 @@ func seconds(ns int64) float64 { return math.Round(float64(ns)/1e6) / 1e3 }
 
 // A curve is a line of response times that an expectation can be about.
 type curve struct {
-	quantile string // p50, p90, p99, p999, max
+	quantile string // a percentile such as p99, or max or mean
 	kind     string // of operation, or all
 }
-
-var shares = map[string]float64{"p50": 0.5, "p90": 0.9, "p99": 0.99, "p999": 0.999, "max": 1}
 
 // String returns the curve's name as expectations spell it.
 func (c curve) String() string { return strings.TrimSuffix(c.quantile+"("+c.kind+")", "(all)") }
 
 // mostCurves is how many lines of response times can be told apart in one chart.
-const mostCurves = 5
+const mostCurves = 6
 
-// clientCharts are those of what clients met: response times, throughput and errors.
+// clientCharts returns the charts of client metrics: latency, throughput, errors and the heat map.
 func clientCharts(r run.Result, t *timeline) []Chart {
-	limits := limitsOf(r)
+	limits, kinds := limitsOf(r, t), slices.Clone(t.kinds)
 	var curves []curve
 	for _, l := range limits {
 		if l.curve != (curve{}) && !slices.Contains(curves, l.curve) && len(curves) < mostCurves {
 			curves = append(curves, l.curve)
 		}
+		if k := history.Kind(cmp.Or(l.curve.kind, l.rate)); k != "" && !slices.Contains(kinds, k) {
+			kinds = append(kinds, k)
+		}
 	}
 	if len(curves) == 0 {
 		curves = []curve{{"p50", "all"}, {"p99", "all"}}
 	}
-	x := t.middles()
+	x, colours := t.middles(), operationColours(kinds)
 	response := Chart{ID: "response", Unit: "ns", Over: "time", Log: true, Names: true, X: x}
-	for i, c := range curves {
-		response.Lines = append(response.Lines, Line{Text: c.String(), Colour: i, Values: t.quantiles(c)})
+	drawn := map[string]int{}
+	for _, c := range curves {
+		line := Line{Text: c.String(), Colour: colours[c.kind], Dash: drawn[c.kind], Values: t.quantiles(c)}
+		response.Lines = append(response.Lines, line)
+		drawn[c.kind]++
 	}
+	done := func(c *tally) int64 { return c.done }
 	rate := Chart{ID: "throughput", Unit: "per_s", Over: "time", X: x, Lines: []Line{
-		{Text: "successful", Colour: 0, Values: t.each("all", func(c *tally) float64 { return float64(c.done) / t.seconds() })},
-		{Text: "requested", Colour: 1, Thin: true, Values: t.each("all", func(c *tally) float64 { return float64(c.due) / t.seconds() })},
+		{Text: "successful", Colour: ink, Values: t.rate("all", done)},
+		{Text: "requested", Colour: slate, Dash: 1, Values: t.rate("all", func(c *tally) int64 { return c.due })},
 	}}
 	errors := Chart{ID: "errors", Unit: "per_s", Over: "time", X: x, Top: 1, Lines: []Line{
-		{Text: "failed", Colour: 0, Values: t.each("all", func(c *tally) float64 { return float64(c.fail) / t.seconds() })},
-		{Text: "unknown outcome (timeout)", Colour: 1, Values: t.each("all", func(c *tally) float64 { return float64(c.unknown) / t.seconds() })},
+		{Text: "failed", Colour: brown, Values: t.rate("all", func(c *tally) int64 { return c.fail })},
+		{Text: "unknown outcome", Colour: purple, Values: t.rate("all", func(c *tally) int64 { return c.unknown })},
 	}}
 	for _, l := range limits {
-		if k := slices.Index(curves, l.curve); k >= 0 {
-			l.Colour = k
-			response.Limits = append(response.Limits, l.Limit)
-		} else if l.rate != "" {
-			l.Colour = rate.lineOf(l.rate, t)
+		switch l.Colour = colours[cmp.Or(l.curve.kind, l.rate, "all")]; {
+		case l.rate != "":
 			rate.Limits = append(rate.Limits, l.Limit)
-		} else if l.Value == 0 {
+			if !slices.ContainsFunc(rate.Lines, func(line Line) bool { return line.Colour == l.Colour }) {
+				rate.Lines = append(rate.Lines, Line{Text: l.rate, Colour: l.Colour, Values: t.rate(l.rate, done)})
+			}
+		case slices.Contains(curves, l.curve) || l.curve == curve{}:
 			response.Limits = append(response.Limits, l.Limit)
 		}
 	}
 	heat := Chart{ID: "heat", Unit: "ns", Over: "time", Log: true, X: x, Heat: t.heat()}
-	for i, kind := range []string{"put", "get"} {
-		heat.Lines = append(heat.Lines, Line{Text: curve{"p50", kind}.String(), Colour: 1 + i, Values: t.quantiles(curve{"p50", kind})})
+	for _, kind := range slices.Sorted(slices.Values(t.kinds)) {
+		c := curve{"p50", string(kind)}
+		heat.Lines = append(heat.Lines, Line{Text: c.String(), Colour: colours[c.kind], Values: t.quantiles(c)})
 	}
 	return []Chart{response, rate, errors, heat}
 }
 
-// lineOf returns the colour of a kind's throughput, which is drawn if a limit is about it.
-func (c *Chart) lineOf(kind string, t *timeline) int {
-	if kind == "all" {
-		return 0
-	}
-	text := "successful " + kind
-	if i := slices.IndexFunc(c.Lines, func(l Line) bool { return l.Text == text }); i >= 0 {
-		return c.Lines[i].Colour
-	}
-	c.Lines = append(c.Lines, Line{Text: text, Colour: len(c.Lines), Values: t.each(kind, func(c *tally) float64 { return float64(c.done) / t.seconds() })})
-	return len(c.Lines) - 1
+// rate returns a count of each slice per second.
+func (t *timeline) rate(kind string, count func(*tally) int64) Numbers {
+	return t.each(kind, func(c *tally) float64 { return float64(count(c)) / t.seconds() })
 }
 
 func (t *timeline) seconds() float64 { return float64(t.width) / 1e9 }
 
 func (t *timeline) quantiles(c curve) Numbers {
-	return t.each(c.kind, func(s *tally) float64 { return s.quantile(shares[c.quantile]) })
+	q, ok := expect.Metric{Name: c.quantile}.Quantile()
+	if !ok {
+		return t.each(c.kind, func(s *tally) float64 { return float64(s.total) / float64(s.due) }) // NaN without any
+	}
+	return t.each(c.kind, func(s *tally) float64 { return s.quantile(q) })
 }
 
 // each takes a number of every slice, for one kind of operation.
 func (t *timeline) each(kind string, number func(*tally) float64) Numbers {
 	out := make(Numbers, len(t.slices))
 	for i := range t.slices {
-		for k, known := range kinds {
-			if string(known) == kind {
-				out[i] = number(&t.slices[i][k])
-			}
+		if k := slices.Index(t.kinds, history.Kind(kind)) + 1; k > 0 || kind == string(all) {
+			out[i] = number(&t.slices[i][k])
+		} else {
+			out[i] = number(&tally{})
 		}
 	}
 	return out
@@ -199,11 +203,8 @@ type bound struct {
 
 // limitsOf returns the limits that can be drawn over the run's time. Those in relation to
 // another phase are in the units of that phase's number.
-func limitsOf(r run.Result) (out []bound) {
-	n := expect.Numbers{Phases: r.Phases}
-	for _, f := range r.Faults {
-		n.Faults = append(n.Faults, expect.Fault{Fault: f, Fired: f.End > f.Start})
-	}
+func limitsOf(r run.Result, t *timeline) (out []bound) {
+	n := numbersOf(r)
 	for _, e := range r.Expectations {
 		s, err := expect.Parse(e.Text)
 		if err != nil || s.Check != expect.Compare || s.Metric.Shard != "" || s.Metric.Service {
@@ -211,7 +212,7 @@ func limitsOf(r run.Result) (out []bound) {
 		}
 		kind := cmp.Or(s.Metric.Op, "all")
 		b := bound{Limit: Limit{Verdict: string(e.Verdict)}}
-		_, timed := shares[s.Metric.Name]
+		_, timed := s.Metric.Quantile()
 		switch {
 		case s.Metric.Name == "time_to_recover":
 			for _, f := range n.Faults {
@@ -222,14 +223,14 @@ func limitsOf(r run.Result) (out []bound) {
 				}
 			}
 			continue
-		case timed:
+		case timed || s.Metric.Name == expect.Mean:
 			b.curve = curve{s.Metric.Name, kind}
 		case s.Metric.Name == "throughput":
 			b.rate = kind
 		default:
 			continue
 		}
-		value, ok := limitValue(s, r.Phases)
+		value, ok := limitValue(s, r.Phases, t)
 		if !ok {
 			continue
 		}
@@ -248,6 +249,15 @@ func limitsOf(r run.Result) (out []bound) {
 	return out
 }
 
+// numbersOf returns what is needed to find the periods of a result's expectations.
+func numbersOf(r run.Result) expect.Numbers {
+	n := expect.Numbers{Phases: r.Phases}
+	for _, f := range r.Faults {
+		n.Faults = append(n.Faults, expect.Fault{Fault: f, Fired: f.End > f.Start})
+	}
+	return n
+}
+
 // lineNumber is where the expectation stands in its file.
 func lineNumber(e run.Expectation) string {
 	if e.Line == 0 {
@@ -257,7 +267,7 @@ func lineNumber(e run.Expectation) string {
 }
 
 // limitValue is a limit in ns or operations a second.
-func limitValue(s expect.Sentence, phases []run.Phase) (float64, bool) {
+func limitValue(s expect.Sentence, phases []run.Phase, t *timeline) (float64, bool) {
 	switch s.Limit.Form {
 	case expect.Time:
 		return float64(s.Limit.Time), true
@@ -274,6 +284,10 @@ func limitValue(s expect.Sentence, phases []run.Phase) (float64, bool) {
 	ops, ok := phases[i].Ops[cmp.Or(s.Metric.Op, "all")]
 	q := ops.Response
 	of := map[string]float64{"p50": float64(q.P50), "p90": float64(q.P90), "p99": float64(q.P99), "p999": float64(q.P999), "max": float64(q.Max), "throughput": ops.Rate}
-	value := of[s.Metric.Name] * s.Limit.Ratio.Factor()
+	value, stored := of[s.Metric.Name]
+	if !stored { // a result has only the usual percentiles
+		value = t.over(phases[i]).quantiles(curve{s.Metric.Name, cmp.Or(s.Metric.Op, "all")})[0]
+	}
+	value *= s.Limit.Ratio.Factor()
 	return value, ok && value > 0
 }

@@ -3,6 +3,7 @@ package html
 import (
 	"encoding/json"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,6 +22,11 @@ func TestLimitsAreDrawnWhereTheyCount(t *testing.T) {
 		},
 		Faults: []run.Fault{{ID: "f1", Kind: "disk.delay", Start: 6e9, End: 8e9}},
 	}
+	line := newTimeline()
+	for due := int64(0); due < 12e9; due += 1e7 {
+		line.add(&history.Op{Kind: history.Put, Due: due, Return: due + 2e6*(1+due/5e9)})
+	}
+	line.finish()
 	for _, tt := range []struct {
 		text       string
 		start, end float64
@@ -39,7 +45,7 @@ func TestLimitsAreDrawnWhereTheyCount(t *testing.T) {
 		{"of another version", 0, 0, 0, ""},
 	} {
 		r.Expectations = []run.Expectation{{Text: tt.text, Line: 7}}
-		got := limitsOf(r)
+		got := limitsOf(r, line)
 		if tt.shown == "" {
 			if len(got) > 0 {
 				t.Errorf("%s: %+v", tt.text, got)
@@ -78,5 +84,35 @@ func TestOutages(t *testing.T) {
 	}
 	if got := seldom.outages(); len(got) > 0 {
 		t.Errorf("two operations a second leave pauses, and no outages: %+v", got)
+	}
+}
+
+func TestAnOperationHasOneColourInEveryChart(t *testing.T) {
+	kinds := []history.Kind{"get", "put", "cas", "scan", "incr", "watch", "txn"}
+	line := newTimeline()
+	for i := range int64(7000) {
+		line.add(&history.Op{Kind: kinds[i%7], Due: i * 1e6, Return: i*1e6 + 5e5, Outcome: history.OK})
+	}
+	line.finish()
+	r := run.Result{Phases: []run.Phase{{Name: "baseline", End: 7e9}}}
+	for _, text := range []string{"p99(get) in baseline < 9ms", "p50(put) in baseline < 9ms", "p99(put) in baseline < 9ms", "throughput(put) in baseline > 9/s"} {
+		r.Expectations = append(r.Expectations, run.Expectation{Text: text})
+	}
+	colours, owners, seen := map[history.Kind]int{}, map[int]history.Kind{}, 0
+	for _, c := range clientCharts(r, line) {
+		for _, l := range c.Lines {
+			i := slices.IndexFunc(kinds, func(k history.Kind) bool { return strings.Contains(l.Text, string(k)) })
+			if i < 0 {
+				continue
+			}
+			if colour, ok := colours[kinds[i]]; ok && colour != l.Colour || !ok && owners[l.Colour] != "" {
+				t.Errorf("%s: %s has the colour %d; so far: %v", c.ID, l.Text, l.Colour, colours)
+			}
+			colours[kinds[i]], owners[l.Colour] = l.Colour, kinds[i]
+			seen++
+		}
+	}
+	if len(colours) != len(kinds) || seen != len(kinds)+4 {
+		t.Errorf("%d lines of the operations %v", seen, colours)
 	}
 }

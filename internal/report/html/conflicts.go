@@ -75,6 +75,7 @@ func (c *Conflict) draw(v run.Conflict, ops []history.Op, faults []run.Fault) {
 		}
 		b := Bar{Text: told(o), Note: quantity.Time(end - o.Call), From: percent(max(o.Call-from, 0), whole), Class: "other"}
 		b.Wide = max(min(percent(end-max(o.Call, from), whole), 100-b.From), 0.6)
+		b.From = min(b.From, 100-b.Wide)
 		if slices.Contains(v.Ops, o.ID) {
 			b.Class = "conflict"
 		}
@@ -89,7 +90,7 @@ func (c *Conflict) draw(v run.Conflict, ops []history.Op, faults []run.Fault) {
 	for _, f := range faults {
 		if f.End > f.Start && f.Start <= to && f.End >= from {
 			at := percent(max(f.Start-from, 0), whole)
-			c.Bands = append(c.Bands, Shade{at, percent(min(f.End, to)-max(f.Start, from), whole), f.Kind + " " + strings.Join(f.Nodes, ", ")})
+			c.Bands = append(c.Bands, Shade{at, percent(min(f.End, to)-max(f.Start, from), whole), faultLabel(f)})
 		}
 	}
 }

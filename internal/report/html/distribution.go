@@ -5,6 +5,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/run"
+	"brownout/internal/workload/catalog"
 )
 
 // A distribution holds the latencies of each phase, for reads and for writes.
@@ -23,7 +24,7 @@ func (s *distribution) add(op *history.Op) {
 			continue
 		}
 		t := &s.of[2*i]
-		if op.Kind != history.Get {
+		if !catalog.IsRead(op.Kind) {
 			t = &s.of[2*i+1]
 		}
 		t.time(max(op.Return-op.Due, 0))
@@ -61,7 +62,8 @@ func (s *distribution) charts() (out []Chart) {
 					values[at] = t.quantile(1 - math.Pow(10, -x))
 				}
 			}
-			c.Lines = append(c.Lines, Line{Text: p.Name, Values: values, Colour: len(c.Lines)})
+			colour := seriesColours[len(c.Lines)%len(seriesColours)]
+			c.Lines = append(c.Lines, Line{Text: p.Name, Values: values, Colour: colour})
 		}
 		if len(c.Lines) > 0 {
 			out = append(out, c)
@@ -85,7 +87,7 @@ func (t *timeline) heat() *Heat {
 	const each = 1 << rowBits / heatRows
 	low, high := rowCount, 0
 	for i := range t.slices {
-		for row, n := range t.slices[i][len(kinds)-1].rows {
+		for row, n := range t.slices[i][0].rows {
 			if n > 0 {
 				low, high = min(low, row/each), max(high, row/each)
 			}
@@ -100,7 +102,7 @@ func (t *timeline) heat() *Heat {
 	}
 	for i := range t.slices {
 		column := make([]int, high-low+1)
-		for row, n := range t.slices[i][len(kinds)-1].rows {
+		for row, n := range t.slices[i][0].rows {
 			if n > 0 {
 				column[row/each-low] += int(n)
 			}

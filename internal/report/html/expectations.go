@@ -2,11 +2,11 @@ package html
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"io"
 	"io/fs"
 	"math"
-	"slices"
 	"strings"
 
 	"brownout/internal/analysis/expect"
@@ -18,7 +18,7 @@ import (
 // guarantees explain the history checks.
 var guarantees = map[string]string{
 	string(expect.Linearizable): "all responses fit one order of operations, as with a single copy of the data",
-	string(expect.Durable):      "no acknowledged write was lost",
+	string(expect.Durable):      "checked against the final reads",
 }
 
 // An expected is an expectation with a picture of its value beside its limit.
@@ -72,10 +72,11 @@ func newFaultView(f run.Fault) faultView {
 	b := faultView{Fault: f}
 	switch i := strings.IndexAny(f.Why, "(;"); {
 	case !text.Injected(f):
-		b.Dose = allOf(strings.TrimSpace("requested "+dose(f.Requested)), "not injected", f.Why)
+		b.Dose = allOf(strings.TrimSpace("requested "+text.Params(f.Requested)), "not injected", f.Why)
 		return b
 	case f.Why == "":
-		b.Dose = fmt.Sprintf("requested %s; measured %s", cmp.Or(dose(f.Requested), f.Kind), cmp.Or(dose(f.Measured), "nothing"))
+		b.Dose = fmt.Sprintf("requested %s; measured %s",
+			cmp.Or(text.Params(f.Requested), f.Kind), cmp.Or(text.Params(f.Measured), "nothing"))
 	case i > 0:
 		b.Dose, b.Rest = strings.TrimSpace(f.Why[:i]), f.Why
 	default:
@@ -94,29 +95,34 @@ func newFaultView(f run.Fault) faultView {
 	return b
 }
 
-// dose prints the fields of a dose, whose names tell their units.
-func dose(fields map[string]any) string {
-	var out []string
-	for name, v := range fields {
-		out = append(out, quantity.Field(name, v))
-	}
-	slices.Sort(out)
-	return strings.Join(out, ", ")
-}
-
 // repaired says what each fix did for the clients.
 func repaired(r run.Result) (out []Fact) {
 	for _, f := range r.Fixes {
-		text := "never applied"
+		when := "never applied"
 		if f.Done > 0 {
-			text = "at " + quantity.At(f.Done)
+			when = "at " + quantity.At(f.Done)
 		}
 		if f.Regained != nil {
-			text += fmt.Sprintf("; recovered %s %% of the regression (%s)", quantity.Digits(100**f.Regained), f.Lost)
+			when += fmt.Sprintf("; recovered %s %% of the regression (%s)", quantity.Digits(100**f.Regained), f.Lost)
 		}
-		out = append(out, Fact{mark(f.TookHold), strings.TrimSpace(f.Kind + " " + strings.Join(f.Nodes, ", ")), allOf(text, f.Why)})
+		name := strings.TrimSpace(f.ID + " " + f.Kind + " " + placeOf(f.Nodes))
+		out = append(out, Fact{mark(f.TookHold), name, allOf(when, f.Why)})
 	}
 	return out
+}
+
+// about is a scenario's description and tags.
+type about struct {
+	Description string   `json:"description"`
+	Tags        []string `json:"tags"`
+}
+
+// readAbout reads them from the plan. A run without a readable plan has none.
+func readAbout(fsys fs.FS) (a about) {
+	if b, err := fs.ReadFile(fsys, run.PlanFile); err != nil || json.Unmarshal(b, &a) != nil {
+		return about{}
+	}
+	return about{clip(a.Description, 2000), a.Tags[:min(len(a.Tags), 50)]}
 }
 
 // maxScenario is how much of a scenario the page shows, in bytes.

@@ -32,7 +32,7 @@ func TestHeadline(t *testing.T) {
 }
 
 func TestEveryReasonHasWords(t *testing.T) {
-	others := []run.Reason{run.Held, run.NotLinearizable, run.WriteLost, run.ReplicasDiffer, run.Hang, run.Missed, run.NotRecovered, run.NeverReady}
+	others := []run.Reason{run.Held, run.NotLinearizable, run.WriteLost, run.ReplicasDiffer, run.Hang, run.Missed, run.NotRecovered, run.NeverReady, run.CheckFailed}
 	if got, want := len(reasonTexts)+len(others), len(run.Reasons()); got != want {
 		t.Errorf("%d reasons have words here, and there are %d", got, want)
 	}

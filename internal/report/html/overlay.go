@@ -57,7 +57,7 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 		name := letter(i)
 		for _, f := range a.result.Faults {
 			if f.End > f.Start {
-				data.addFault(Band{seconds(f.Start - a.zero), seconds(f.End - a.zero), strings.TrimSpace(f.Kind + " " + strings.Join(f.Nodes, ", "))}, name)
+				data.addFault(Band{seconds(f.Start - a.zero), seconds(f.End - a.zero), faultLabel(f), f.ID}, name)
 			}
 		}
 		for _, m := range a.marks() {
@@ -83,12 +83,12 @@ func (c *Charts) addFault(b Band, of string) {
 		names, text, _ := strings.Cut(c.Faults[i].Text, ": ")
 		if text == b.Text && math.Abs(c.Faults[i].Start-b.Start) < same && math.Abs(c.Faults[i].End-b.End) < same {
 			if !strings.HasSuffix(names, of) {
-				c.Faults[i].Text = names + ", " + of + ": " + text
+				c.Faults[i].Text, c.Faults[i].Short = names+", "+of+": "+text, names+", "+of+": "+b.Short
 			}
 			return
 		}
 	}
-	b.Text = of + ": " + b.Text
+	b.Text, b.Short = of+": "+b.Text, of+": "+b.Short
 	c.Faults = append(c.Faults, b)
 }
 
@@ -142,7 +142,7 @@ func besideCharts(all []*aligned, before int64) []Chart {
 	}
 	for i, a := range all {
 		t := a.line
-		done := t.each("all", func(c *tally) float64 { return float64(c.done) / t.seconds() })
+		done := t.rate("all", func(c *tally) int64 { return c.done })
 		for k := range done { // a slice that the run fills in part would look like a collapse
 			if at := int64(k)*t.width - before + a.zero; at < 0 || at+t.width > a.end {
 				done[k] = math.NaN()

@@ -25,7 +25,7 @@ import (
 const File = "report.html"
 
 //go:embed web/page.html web/page.css web/uplot
-//go:embed web/units.js web/colours.js web/marks.js web/chart.js web/main.js
+//go:embed web/units.js web/colours.js web/labels.js web/marks.js web/chart.js web/logs.js web/main.js
 //go:embed web/runs.html web/runs.css web/runs.js
 var web embed.FS
 
@@ -39,7 +39,7 @@ func Web() fs.FS {
 }
 
 // modules are the page's program, in an order in which each uses only those before it.
-var modules = []string{"units.js", "colours.js", "marks.js", "chart.js", "main.js"}
+var modules = []string{"units.js", "colours.js", "labels.js", "marks.js", "chart.js", "logs.js", "main.js"}
 
 // Write renders the report of the run in dir and writes it to path atomically.
 func Write(dir, path string) error {
@@ -86,12 +86,23 @@ func render(v *view, charts Charts) ([]byte, error) {
 	v.Style = element("style", style)
 	v.Program = element("script", library) + element("script", program)
 	v.Policy = fmt.Sprintf("default-src 'none'; base-uri 'none'; form-action 'none'; style-src %s; script-src %s %s", hash(style), hash(library), hash(program))
-	var b bytes.Buffer
-	if err := page.Execute(&b, v); err != nil {
-		return nil, fmt.Errorf("make %s: %w", File, err)
+	for budget := logBudget / 2; ; budget /= 2 {
+		var b bytes.Buffer
+		if err := page.Execute(&b, v); err != nil {
+			return nil, fmt.Errorf("render %s: %w", File, err)
+		}
+		out := escape.Visible(b.String()) // the template escapes markup, but not control characters
+		if len(out) < maxSize || v.Logs == nil || budget < logBudget/16 {
+			return []byte(out), nil
+		}
+		charted := v.Logs.Charted
+		v.Logs = v.logs.view(v.Result, budget)
+		v.Logs.Charted = charted
 	}
-	return []byte(escape.Visible(b.String())), nil // the template escapes markup, but not control characters
 }
+
+// maxSize is the size in bytes above which a page gives up log lines.
+const maxSize = 950_000
 
 var page = template.Must(template.New("page.html").Funcs(funcs).ParseFS(web, "web/page.html"))
 

@@ -146,10 +146,7 @@ func (r *record) failedNodes() (nodes []run.FailedNode) {
 		return r.result.FailedNodes
 	}
 	for _, e := range r.events {
-		if e.Type != run.NodeExited || slices.ContainsFunc(nodes, func(n run.FailedNode) bool { return n.Node == e.Node }) {
-			continue
-		}
-		if d, err := run.Unpack[run.ExitData](e); err == nil && !d.Expected {
+		if crashed(e) && !slices.ContainsFunc(nodes, func(n run.FailedNode) bool { return n.Node == e.Node }) {
 			lines := strings.Split(e.Text, "\n")
 			nodes = append(nodes, run.FailedNode{Node: e.Node, State: "exited: " + lines[0], LogTail: lines[1:]})
 		}

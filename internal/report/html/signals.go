@@ -1,7 +1,6 @@
 package html
 
 import (
-	"cmp"
 	"fmt"
 	"io/fs"
 	"math"
@@ -105,7 +104,7 @@ func readTracks(fsys fs.FS, end int64) (*tracks, error) {
 			t.nodes = append(t.nodes, k.node)
 		}
 	}
-	slices.SortFunc(t.nodes, func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), strings.Compare(a, b)) })
+	slices.SortFunc(t.nodes, naturally)
 	return t, err
 }
 
@@ -151,7 +150,8 @@ func (t *tracks) rows() (rows []Row, charts []Chart, quiet, unknown []string) {
 			}
 			id := fmt.Sprintf("node-%s-%s", s.id, node)
 			row.Cells = append(row.Cells, Cell{id, node})
-			of = append(of, Chart{ID: id, Unit: s.unit, Over: "time", Small: true, X: x, Lines: []Line{{Text: s.title, Values: values}}})
+			lines := []Line{{Text: s.title, Colour: ink, Values: values}}
+			of = append(of, Chart{ID: id, Unit: s.unit, Over: "time", Small: true, X: x, Lines: lines})
 		}
 		switch {
 		case !known:

@@ -11,7 +11,6 @@ import (
 
 	"brownout/internal/analysis/trace"
 	"brownout/internal/quantity"
-	"brownout/internal/run"
 )
 
 // A category groups the stages of package trace for the charts.
@@ -66,17 +65,21 @@ type Bar struct {
 
 // A journeys holds what the nodes noted of requests.
 type journeys struct {
-	charts []Chart
-	told   []Journey
-	legend []category // of the charts
+	charts  []Chart
+	told    []Journey
+	legend  []category // of the charts
+	omitted int        // periods without a waterfall
 }
+
+// maxJourneys is how many periods get a waterfall.
+const maxJourneys = 25
 
 // stageSlices is how many columns the charts of stages have at most.
 const stageSlices = 80
 
 // readJourneys reads where requests spent their time, of a fair sample. A target that notes
 // nothing has none.
-func readJourneys(fsys fs.FS, end int64, phases []run.Phase) (*journeys, error) {
+func readJourneys(fsys fs.FS, end int64, periods []period) (*journeys, error) {
 	out := &journeys{}
 	notes, err := trace.Read(fsys, trace.Pick{Op: -1}, false)
 	if errors.Is(err, trace.ErrNoNotes) {
@@ -95,22 +98,28 @@ func readJourneys(fsys fs.FS, end int64, phases []run.Phase) (*journeys, error) 
 			out.legend = append(out.legend, s)
 		}
 	}
-	titles := map[string]string{"baseline": "Typical write in the baseline", "fault": "Typical write in the fault phase"}
-	for _, p := range phases {
-		var writes []*trace.Story // the slowest first
-		for _, s := range stories {
-			if trace.ClassOf(s.Op.Kind) == trace.Writes && !s.Slow && p.Start <= s.Op.Due && s.Op.Due < p.End {
-				writes = append(writes, s)
-			}
-		}
-		if title := titles[p.Name]; title != "" && len(writes) > 0 {
-			out.told = append(out.told, journey(title, writes[len(writes)/2]))
-		}
+	for _, p := range periods[:min(len(periods), maxJourneys)] {
+		out.told = append(out.told, typical(p, stories))
 	}
+	out.omitted = max(len(periods)-maxJourneys, 0)
 	for _, slowest := range notes.Select(trace.Pick{Op: -1, Slowest: 1}) {
 		out.told = append(out.told, journey("Slowest request", slowest))
 	}
 	return out, nil
+}
+
+// typical returns the waterfall of a period's median write, or of its median read if it has no traced write. The
+// stories are sorted by latency.
+func typical(p period, stories []*trace.Story) Journey {
+	for _, class := range []trace.Class{trace.Writes, trace.Reads} {
+		in := slices.DeleteFunc(slices.Clone(stories), func(s *trace.Story) bool {
+			return s.Slow || !p.has(&s.Op) || trace.ClassOf(s.Op.Kind) != class
+		})
+		if len(in) > 0 {
+			return journey("Typical "+strings.TrimSuffix(string(class), "s")+" during "+p.name, in[len(in)/2])
+		}
+	}
+	return Journey{Title: "Typical request during " + p.name, What: "No request of the traced sample succeeded."}
 }
 
 // stageCharts says for each slice of time where typical requests spent theirs: the mean of the
@@ -188,7 +197,7 @@ func journey(title string, s *trace.Story) Journey {
 	}
 	for _, p := range parts {
 		at := categoryOf(p.Name)
-		b := Bar{Text: p.Name, Note: quantity.Time(p.Length()), Class: fmt.Sprint("station", at)}
+		b := Bar{Text: trace.Label(p.Name), Note: quantity.Time(p.Length()), Class: fmt.Sprint("station", at)}
 		if p.Node != "" && !strings.Contains(p.Name, p.Node) {
 			b.Text += ", " + p.Node
 		}

@@ -2,10 +2,13 @@ package html
 
 import (
 	"math"
+	"strings"
 	"testing"
 
 	"brownout/internal/analysis/trace"
 	"brownout/internal/history"
+	"brownout/internal/run"
+	"brownout/internal/stats"
 )
 
 // someStories are writes of 10 ms, half of it on the leader's disk, and reads of 1 ms, for 5 s.
@@ -49,7 +52,7 @@ func TestStagesAddUpToTheResponseTime(t *testing.T) {
 
 func TestAJourneyPutsShortStepsTogether(t *testing.T) {
 	j := journey("", someStories()[0])
-	want := []string{"network to n1, client", "2 short stages", "leader's log: fsync, n1", "follower: waits for a CPU, n2"}
+	want := []string{"network to n1, client", "2 short stages", "leader's log: fsync, n1", "follower: run-queue wait, n2"}
 	if len(j.Steps) != len(want) {
 		t.Fatalf("%+v", j.Steps)
 	}
@@ -57,5 +60,31 @@ func TestAJourneyPutsShortStepsTogether(t *testing.T) {
 		if s.Text != want[i] || s.From < 0 || s.From+s.Wide > 100.5 {
 			t.Errorf("step %d: %+v, want %s", i, s, want[i])
 		}
+	}
+}
+
+func TestEachFaultHasItsTypicalRequest(t *testing.T) {
+	periods, _ := periodsOf(run.Result{Faults: []run.Fault{
+		{ID: "f1", Kind: "disk.delay", Nodes: []string{"n3"}, Start: 1e9, End: 2e9},
+		{ID: "f2", Kind: "disk.delay", Nodes: []string{"n1"}, Start: 3e9, End: 4e9},
+		{ID: "f3", Kind: "net.partition", Start: 8e9, End: 9e9},
+		{ID: "f4", Kind: "never.injected"},
+	}})
+	medians := periodLatencies{periods, map[periodKind]*stats.Hist{}}
+	for _, s := range someStories() {
+		medians.add(&s.Op)
+	}
+	table := medians.table([]history.Kind{history.Get, history.Put})
+	for i, want := range []string{
+		"Typical write during f1 disk.delay on n3: put of key k1, due at 1.5",
+		"Typical write during f2 disk.delay on n1: put of key k1, due at 3.5",
+		"Typical request during f3 net.partition: No request",
+	} {
+		if j := typical(periods[i], someStories()); !strings.HasPrefix(j.Title+": "+j.What, want) {
+			t.Errorf("%s: %s, want %s", j.Title, j.What, want)
+		}
+	}
+	if len(table) != 4 || strings.Join(table[2], "|") != "f2 disk.delay on n1|1ms|10ms" || table[3][1] != "–" {
+		t.Errorf("medians %q", table)
 	}
 }

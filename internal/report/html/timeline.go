@@ -3,22 +3,25 @@ package html
 import (
 	"math"
 	"math/bits"
+	"slices"
 
 	"brownout/internal/history"
+	"brownout/internal/run"
 )
 
-// Kinds of operation as the page counts them; all comes last.
-var kinds = []history.Kind{history.Get, history.Put, history.CAS, history.Append, history.Delete, all}
-
+// all stands for every kind of operation.
 const all history.Kind = "all"
 
-func kindIndex(k history.Kind) int {
-	for i, known := range kinds {
-		if k == known {
-			return i
-		}
+// maxKinds is how many kinds of operation are counted separately; further ones count only in the total.
+const maxKinds = 16
+
+// index returns the place of a kind's tally in a slice; 0 is that of all.
+func (t *timeline) index(k history.Kind) int {
+	i := slices.Index(t.kinds, k)
+	if i < 0 && len(t.kinds) < maxKinds && k != all {
+		i, t.kinds = len(t.kinds), append(t.kinds, k)
 	}
-	return -1
+	return i + 1
 }
 
 // Bounds of the slices that a run is cut into, and of what is drawn.
@@ -36,17 +39,18 @@ const (
 type timeline struct {
 	width  int64
 	slices []slice
+	kinds  []history.Kind // in order of appearance
 }
 
 // A slice is what was due, and what was done, in a part of the run.
-type slice [6]tally
+type slice [1 + maxKinds]tally
 
 // A tally is of one kind of operation.
 type tally struct {
 	due           int64
 	done          int64 // that came back ok within the slice, whenever they were due
 	fail, unknown int64
-	max           int64
+	max, total    int64    // of the latencies
 	rows          []uint32 // response times, see [rowOf]
 }
 
@@ -65,10 +69,7 @@ func (t *timeline) at(ns int64) *slice {
 }
 
 func (t *timeline) add(op *history.Op) {
-	k := kindIndex(op.Kind)
-	if k < 0 {
-		return
-	}
+	k := t.index(op.Kind)
 	due := &t.at(op.Due)[k]
 	due.time(max(op.Return-op.Due, 0))
 	switch op.Outcome {
@@ -84,7 +85,7 @@ func (t *timeline) add(op *history.Op) {
 // time counts an operation that took so long.
 func (c *tally) time(ns int64) {
 	c.due++
-	c.max = max(c.max, ns)
+	c.max, c.total = max(c.max, ns), c.total+ns
 	if c.rows == nil {
 		c.rows = make([]uint32, rowCount)
 	}
@@ -113,7 +114,7 @@ func (c *tally) merge(o *tally) {
 	c.done += o.done
 	c.fail += o.fail
 	c.unknown += o.unknown
-	c.max = max(c.max, o.max)
+	c.max, c.total = max(c.max, o.max), c.total+o.total
 	switch {
 	case c.rows == nil:
 		c.rows = o.rows
@@ -141,12 +142,31 @@ func (t *timeline) finish() {
 // sum adds up the kinds of operations.
 func (t *timeline) sum() {
 	for i := range t.slices {
-		sum := &t.slices[i][len(kinds)-1]
-		sum.rows = make([]uint32, rowCount)
-		for k := range kinds[:len(kinds)-1] {
-			sum.merge(&t.slices[i][k])
+		sum := &t.slices[i][0]
+		if sum.rows == nil {
+			sum.rows = make([]uint32, rowCount)
+		}
+		for k := range t.kinds {
+			sum.merge(&t.slices[i][k+1])
 		}
 	}
+}
+
+// over returns a timeline with one slice: the sum of those that lie within a phase.
+func (t *timeline) over(p run.Phase) *timeline {
+	var sum slice
+	for i := range t.slices {
+		if start := int64(i) * t.width; start < p.Start || start+t.width > p.End {
+			continue
+		}
+		for k := range 1 + len(t.kinds) {
+			if sum[k].rows == nil {
+				sum[k].rows = make([]uint32, rowCount)
+			}
+			sum[k].merge(&t.slices[i][k])
+		}
+	}
+	return &timeline{width: p.End - p.Start, slices: []slice{sum}, kinds: t.kinds}
 }
 
 // middles are the times in the middle of each slice, in s.

@@ -1,6 +1,7 @@
 package html
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"testing"
@@ -33,7 +34,7 @@ func TestTimelineKeepsEveryOperation(t *testing.T) {
 		for i := range int64(n) {
 			took := 1000 + i*i%9_000_000
 			times = append(times, took)
-			op := history.Op{Kind: kinds[i%5], Due: i * length / n, Outcome: history.OK}
+			op := history.Op{Kind: history.Kind(fmt.Sprint("op", i%(maxKinds+3))), Due: i * length / n, Outcome: history.OK}
 			op.Return = op.Due + took
 			if i%100 == 0 {
 				op.Outcome = history.Unknown
@@ -46,7 +47,7 @@ func TestTimelineKeepsEveryOperation(t *testing.T) {
 		}
 		var sum tally
 		for i := range line.slices {
-			sum.merge(&line.slices[i][len(kinds)-1])
+			sum.merge(&line.slices[i][0])
 		}
 		if sum.due != n || sum.unknown != n/100 || sum.done != n-n/100 {
 			t.Errorf("%d ns: %d due, %d unknown, %d done", length, sum.due, sum.unknown, sum.done)

@@ -80,28 +80,3 @@ func limits(m run.Manifest, r run.Result) []string {
 	}
 	return out
 }
-
-// terms says who led when, in words.
-func (r *record) terms() (out []string) {
-	last := map[int]string{} // by shard; another term of the same node is no news
-	for _, e := range r.events {
-		if e.Type != run.LeaderChanged || e.Node == "" {
-			continue
-		}
-		text := e.Node + " from the start"
-		if e.T > 0 {
-			text = e.Node + " from " + quantity.At(e.T)
-		}
-		shard := 0
-		if d, err := run.Unpack[run.LeaderData](e); err == nil && d.Shard != nil {
-			shard = *d.Shard
-			text += fmt.Sprintf(" (shard %d)", shard)
-		}
-		if last[shard] == e.Node {
-			continue
-		}
-		last[shard] = e.Node
-		out = append(out, text)
-	}
-	return out[:min(len(out), 12)]
-}

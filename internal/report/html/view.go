@@ -12,6 +12,8 @@ import (
 	"brownout/internal/quantity"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
+	"brownout/internal/stats"
+	"brownout/internal/workload/catalog"
 )
 
 // A view is the data of the page template.
@@ -42,7 +44,6 @@ type view struct {
 	Rows      []Row
 	Quiet     []string
 	Unknown   []string
-	Leaders   []string
 	Stages    []string
 	Legend    []category
 	Journeys  []Journey
@@ -50,6 +51,55 @@ type view struct {
 	Limits    []string
 	File      string // the scenario's
 	Repaired  []Fact
+
+	About    about
+	Diagrams []diagram
+	Medians  [][]string // latency by fault and operation, under a header row
+	Errors   bool       // some operation failed or has an unknown outcome
+	Events   []eventRow
+	Logs     *logView
+	Omitted  struct{ Diagrams, Medians, Journeys, Events int }
+	logs     *logs
+}
+
+// A section is an entry of the page's navigation.
+type section struct{ ID, Title string }
+
+// Sections returns the sections that have something to show, in page order.
+func (v *view) Sections() (out []section) {
+	add := func(id, title string, shown bool) {
+		if shown {
+			out = append(out, section{id, title})
+		}
+	}
+	add("first", "Overview", v.Charted || len(v.Expected)+len(v.Broken)+len(v.Repaired) > 0)
+	add("topology", "Topology", len(v.Diagrams) > 0)
+	add("diagnosis", "Diagnosis", len(v.Diagnosis.Slow) > 0)
+	add("stages", "Requests", len(v.Stages)+len(v.Medians) > 0)
+	add("times", "Distribution", v.Charted || v.Measured)
+	add("outages", "Availability", v.Errors || len(v.Outages)+len(v.ClientErrors) > 0)
+	add("nodes", "Node metrics", len(v.Rows) > 0)
+	add("events", "Events", len(v.Events) > 0)
+	add("logs", "Logs", v.Logs != nil)
+	add("answers", "Correctness", true)
+	add("trust", "Validity", true)
+	return out
+}
+
+// Has reports whether the page has a section.
+func (v *view) Has(id string) bool {
+	return slices.ContainsFunc(v.Sections(), func(s section) bool { return s.ID == id })
+}
+
+// During names the faults that were active for a good part of a slowdown, for its heading.
+func (v *view) During(t run.SlowTime) string {
+	var ids []string
+	for _, f := range v.Faults {
+		if common := min(f.End, t.End) - max(f.Start, t.Start); 2*common > min(f.End-f.Start, t.End-t.Start) && common > 0 {
+			ids = append(ids, f.ID)
+		}
+	}
+	return strings.Join(ids, ", ")
 }
 
 // funcs are the template's functions.
@@ -65,7 +115,10 @@ var funcs = template.FuncMap{
 	"length":   func(f run.Fault) string { return quantity.Time(f.End - f.Start) },
 	"value":    func(v *float64, unit string) string { return text.Quantity(*v, unit) },
 	"quantity": signalWords,
-	"percent":  func(v float64) string { return quantity.Digits(100*v) + " %" },
+	"least":    func(a, b int) int { return min(a, b) },
+	"place":    placeOf,
+	"effect":   text.Effect,
+	"increase": func(s run.Signal) bool { return s.Before == 0 && strings.HasPrefix(s.Name, "stage ") }, // in older results
 }
 
 // signalWords prints a number of the diagnosis.
@@ -112,12 +165,16 @@ type clients struct {
 	line          *timeline
 	distribution  *distribution
 	reads, writes availability
+	medians       periodLatencies
+	errors        bool
 }
 
 func (c *clients) add(op *history.Op) {
 	c.line.add(op)
 	c.distribution.add(op)
-	if op.Kind == history.Get {
+	c.medians.add(op)
+	c.errors = c.errors || op.Outcome != history.OK
+	if catalog.IsRead(op.Kind) {
 		c.reads.add(op)
 	} else {
 		c.writes.add(op)
@@ -130,7 +187,7 @@ func (r *record) view() (*view, Charts) {
 	res.FailedNodes = r.failedNodes()
 	v := &view{
 		Result: res, Manifest: r.manifest, Started: started(r.manifest), Headline: headline(res), Cause: cause(res.Verdict, res.Diagnosis), Next: text.Next(res),
-		Repaired: repaired(res), Trust: trust(res), Limits: limits(r.manifest, res), Leaders: r.terms(),
+		Repaired: repaired(res), Trust: trust(res), Limits: limits(r.manifest, res),
 		Notes: text.Notes(res), Measured: text.Measured(res),
 	}
 	v.Worst, v.Others = worstOf(res.Diagnosis.Slow, res.Diagnosis.Text)
@@ -144,6 +201,8 @@ func (r *record) view() (*view, Charts) {
 		v.Broken = append(v.Broken, newFaultView(f))
 	}
 	c := clients{line: newTimeline(), distribution: newDistribution(res.Phases), reads: availability{what: "read"}, writes: availability{what: "write"}}
+	c.medians.of = map[periodKind]*stats.Hist{}
+	c.medians.periods, v.Omitted.Medians = periodsOf(res)
 	end := int64(0)
 	for _, p := range res.Phases {
 		end = max(end, p.End)
@@ -163,7 +222,12 @@ func (r *record) view() (*view, Charts) {
 			}
 			return err
 		}},
-		&part{lacks: "the latency breakdown", make: func() (err error) { ways, err = readJourneys(r.fsys, end, res.Phases); return err }},
+		&part{lacks: "the latency breakdown", make: func() (err error) {
+			ways, err = readJourneys(r.fsys, end, c.medians.periods)
+			return err
+		}},
+		&part{lacks: "some or all logs", make: func() (err error) { v.logs, err = r.readLogs(res, end); return err }},
+		&part{lacks: "the topology", make: func() error { v.Diagrams, v.Omitted.Diagrams = r.diagrams(); return nil }},
 		&part{lacks: "the timeline of the violation", make: func() (err error) { v.Conflicts, err = conflicts(res); return err }},
 	)
 	c.line.finish()
@@ -172,11 +236,11 @@ func (r *record) view() (*view, Charts) {
 	data := Charts{End: seconds(end), Phases: []Band{}, Faults: []Band{}, Marks: append([]Mark{}, r.marks()...), Charts: clientCharts(res, c.line)} // no list is null
 	data.Marks = slices.DeleteFunc(data.Marks, func(m Mark) bool { return m.At > data.End })
 	for _, p := range res.Phases {
-		data.Phases = append(data.Phases, Band{seconds(p.Start), seconds(p.End), p.Name})
+		data.Phases = append(data.Phases, Band{Start: seconds(p.Start), End: seconds(p.End), Text: p.Name})
 	}
 	for _, f := range res.Faults {
 		if f.End > f.Start {
-			data.Faults = append(data.Faults, Band{seconds(f.Start), seconds(f.End), strings.TrimSpace(f.Kind + " " + strings.Join(f.Nodes, ", "))})
+			data.Faults = append(data.Faults, Band{seconds(f.Start), seconds(f.End), faultLabel(f), f.ID})
 		}
 	}
 	for _, chart := range c.distribution.charts() {
@@ -189,10 +253,19 @@ func (r *record) view() (*view, Charts) {
 		data.Charts = append(data.Charts, charts...)
 	}
 	if ways != nil {
-		v.Legend, v.Journeys = ways.legend, ways.told
+		v.Legend, v.Journeys, v.Omitted.Journeys = ways.legend, ways.told, ways.omitted
 		for _, chart := range ways.charts {
 			v.Stages = append(v.Stages, chart.ID)
 			data.Charts = append(data.Charts, chart)
+		}
+	}
+	v.About, v.Errors = readAbout(r.fsys), c.errors
+	v.Medians = c.medians.table(slices.Sorted(slices.Values(c.line.kinds)))
+	v.Events, v.Omitted.Events = eventRows(r.events)
+	if v.logs != nil {
+		v.logs.events = slices.DeleteFunc(slices.Clone(v.Events), func(e eventRow) bool { return e.rank > milestone })
+		if v.Logs = v.logs.view(res, logBudget); v.Logs != nil && v.Logs.Timed && end >= v.logs.width {
+			v.Logs.Charted, data.Charts = true, append(data.Charts, v.logs.chart())
 		}
 	}
 	if text, err := readScenario(r.fsys); err == nil {

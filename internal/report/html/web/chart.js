@@ -1,6 +1,7 @@
 // Draws one chart of the page's data with uPlot, and makes it usable by keyboard.
 import { lineColour, colour } from "./colours.js";
-import { drawFaults, drawHeat, drawLimits, drawMarks, nameFaults } from "./marks.js";
+import { labelLimits, labelTimes } from "./labels.js";
+import { drawFaults, drawHeat, drawLimits, drawMarks } from "./marks.js";
 import { clock, show } from "./units.js";
 
 /** @typedef {import("./data.js").Data} Data */
@@ -8,6 +9,40 @@ import { clock, show } from "./units.js";
 
 /** All charts over time share one cursor. */
 const together = uPlot.sync("time");
+
+/** Dash patterns, which distinguish lines of one colour, and the nearest CSS border style for the legend. */
+const dashes = [[], [2, 3], [6, 2, 2, 2], [4, 4], [1, 5], [8, 2]];
+const borders = ["solid", "dotted", "dashed"];
+
+/**
+ * Moves the cursor of all charts over time.
+ * @param {number} t in seconds
+ */
+export function pointAt(t) {
+	for (const p of together.plots) p.setCursor({ left: p.valToPos(t, "x"), top: 10 });
+}
+
+/**
+ * Announces that the reader picked a time.
+ * @param {number} t in seconds
+ */
+const pickTime = (t) => document.dispatchEvent(new CustomEvent("picktime", { detail: t }));
+
+/**
+ * Returns the values that are far enough apart on an axis for their labels.
+ * @param {number[]} values in rising order
+ * @param {(v: number) => number} position in pixels
+ * @param {number} space in pixels
+ * @returns {number[]}
+ */
+function spaced(values, position, space) {
+	let last = Infinity;
+	return values.filter((v) => {
+		const free = Math.abs(position(v) - last) >= space;
+		if (free) last = position(v);
+		return free;
+	});
+}
 
 /**
  * Lines of a stack lie on the sum of those before them.
@@ -74,10 +109,17 @@ function axes(chart) {
 	const common = { font, stroke: colour("soft"), grid: { stroke: colour("grid"), width: 1 }, ticks: { stroke: colour("grid"), width: 1 } };
 	/** @type {uPlot.Axis} */
 	const x = { ...common, size: 26, space: 60, values: (_u, at) => at.map((v) => (chart.over === "time" ? clock(v) : shareName(v))) };
-	if (chart.over === "share") x.splits = () => chart.x.filter((v) => Number.isInteger(v)).concat(Math.log10(2));
+	if (chart.over === "share") {
+		const nines = [Math.log10(2), ...chart.x.filter((v) => v > 0 && Number.isInteger(v))];
+		const perNine = (/** @type {uPlot} */ u) => (u.width - 70) / (chart.x.at(-1) || 1);
+		x.splits = (u) => spaced(nines, (v) => v * perNine(u), 20 + 6 * nines.length);
+	}
 	/** @type {uPlot.Axis} */
 	const y = { ...common, size: 58, space: chart.small ? 22 : 28, values: (_u, at) => at.map((v) => (v === null ? "" : show(v, chart.unit))) };
-	if (chart.log) y.splits = (_u, _i, low, high) => ticks(low, high);
+	if (chart.log) {
+		y.splits = (u, _i, low, high) => spaced(ticks(low, high), (v) => ((u.height - 34) * Math.log(v)) / Math.log(high / low), 15);
+		y.filter = (_u, splits) => splits;
+	}
 	return [x, y];
 }
 
@@ -104,16 +146,15 @@ function realGaps(u, _line, _first, _last, gaps) {
  */
 function listen(u, chart, at) {
 	const timed = chart.over === "time";
-	/** @param {number} x */
-	const point = (x) => {
-		for (const p of timed ? together.plots : [u]) p.setCursor({ left: p.valToPos(x, "x"), top: 10 });
-	};
+	const point = timed ? pointAt : (/** @type {number} */ x) => u.setCursor({ left: u.valToPos(x, "x"), top: 10 });
+	if (timed) u.over.addEventListener("click", (e) => pickTime(u.posToVal(e.clientX - u.over.getBoundingClientRect().left, "x")));
 	at.tabIndex = 0;
 	at.onkeydown = (e) => {
 		const last = u.data[0].length - 1;
 		const now = u.cursor.idx ?? (e.key === "ArrowLeft" ? last + 1 : -1);
 		/** @type {Record<string, number>} */
 		const next = { ArrowLeft: now - 1, ArrowRight: now + 1, Home: 0, End: last, PageUp: now - 10, PageDown: now + 10 };
+		if (e.key === "Enter" && timed && now >= 0) pickTime(u.data[0][now]);
 		if (!(e.key in next)) return;
 		e.preventDefault();
 		const i = Math.min(Math.max(next[e.key], 0), last);
@@ -135,12 +176,15 @@ export function draw(data, chart, at) {
 	const timed = chart.over === "time";
 	const size = () => ({ width: Math.max(at.clientWidth, 80), height: Number(at.dataset.height ?? 200) });
 	const values = heights(chart);
+	const [lane, spill] = ["lane", "spill"].map((className) => Object.assign(document.createElement("div"), { className }));
+	at.append(lane);
+	const label = () => timed && !chart.small && labelTimes(lane, data, chart.names === true);
 	/** @type {uPlot.Options} */
 	const options = {
 		...size(),
 		padding: [8, 12, 0, 0],
-		cursor: { drag: { x: false, y: false }, sync: timed ? { key: together.key, setSeries: false } : undefined, points: { size: 6 } },
-		legend: { show: !chart.small },
+		cursor: { drag: { x: false, y: false, click: () => {} }, sync: timed ? { key: together.key, setSeries: false } : undefined, points: { size: 6 } },
+		legend: { show: !chart.small, markers: { dash: (_u, i) => borders[Math.min(chart.lines[i - 1]?.dash ?? 0, 2)] } },
 		scales: { x: { time: false, range: timed ? [data.start, data.end] : undefined }, y: vertical(chart) },
 		axes: axes(chart),
 		series: [
@@ -148,9 +192,9 @@ export function draw(data, chart, at) {
 			...chart.lines.map((line, i) => ({
 				label: line.text,
 				stroke: lineColour(line.colour),
-				width: chart.stack ? 0 : line.thin ? 1 : 2,
+				width: chart.stack ? 0 : line.dash ? 1.5 : 2,
 				gaps: realGaps,
-				dash: line.thin ? [3, 3] : undefined,
+				dash: dashes[(line.dash ?? 0) % dashes.length].map((length) => length * devicePixelRatio),
 				fill: chart.stack ? lineColour(line.colour) : undefined,
 				points: { show: values[i].filter((v) => v !== null).length < 40, size: 4 },
 				/** @type {uPlot.Series.Value} */
@@ -159,7 +203,7 @@ export function draw(data, chart, at) {
 		],
 		hooks: {
 			drawClear: [(u) => timed && drawFaults(u, data), (u) => chart.heat && drawHeat(u, chart.heat)],
-			draw: [(u) => chart.names && nameFaults(u, data), (u) => timed && drawMarks(u, data, chart.names === true), (u) => drawLimits(u, chart)],
+			draw: [(u) => timed && drawMarks(u, data), (u) => drawLimits(u, chart), (u) => labelLimits(u, chart, spill)],
 			setCursor: [
 				(u) => {
 					const out = at.parentElement?.querySelector(".now");
@@ -177,10 +221,17 @@ export function draw(data, chart, at) {
 	}
 	const u = new uPlot(options, series, at);
 	listen(u, chart, at);
-	const resized = new ResizeObserver(() => u.setSize(size()));
+	at.append(spill);
+	label();
+	const resized = new ResizeObserver(() => {
+		if (size().width === u.width) return;
+		u.setSize(size());
+		requestAnimationFrame(label); // it changes the observed height
+	});
 	resized.observe(at);
 	return () => {
 		resized.disconnect();
 		u.destroy();
+		at.replaceChildren();
 	};
 }

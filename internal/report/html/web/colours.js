@@ -9,12 +9,12 @@ export function colour(name) {
 }
 
 /**
- * The colour of a line by its place.
+ * Returns a colour of the palette. Beyond its end, hues are spaced by the golden angle.
  * @param {number} i
  * @returns {string}
  */
 export function lineColour(i) {
-	return colour(`line${i % 11}`);
+	return colour(`line${i}`) || `hsl(${Math.round(i * 137.5) % 360} 70% ${colour("generated")})`;
 }
 
 /**

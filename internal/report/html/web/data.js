@@ -2,9 +2,9 @@
 // type checker alone and is no part of the page.
 
 /**
- * @typedef {{start: number, end: number, text: string}} Band a time in which something was so
+ * @typedef {{start: number, end: number, text: string, short?: string}} Band a phase or a fault
  * @typedef {{at: number, text: string, kind: string}} Mark an instant at which something happened
- * @typedef {{text: string, values: (number | null)[], colour: number, thin?: boolean}} Line
+ * @typedef {{text: string, values: (number | null)[], colour: number, dash?: number}} Line
  * @typedef {{start: number, end: number, value: number, text: string, verdict: string, colour: number}} Limit
  */
 

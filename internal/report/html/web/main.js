@@ -1,5 +1,6 @@
 // Reads the page's data and draws each chart when it is scrolled to.
 import { draw } from "./chart.js";
+import { showLogAt, startLists } from "./logs.js";
 
 /** @typedef {import("./data.js").Data} Data */
 
@@ -40,6 +41,7 @@ function start(data) {
 			show(at);
 		}
 	};
+	for (const at of [...waiting.keys()].slice(0, 1)) show(at); // the main chart, also below the fold
 	/** @type {Promise<void>} */
 	const first = new Promise((done) => {
 		/** @param {IntersectionObserverEntry[]} entries */
@@ -62,6 +64,7 @@ function start(data) {
 		delete document.documentElement.dataset.theme;
 		again();
 	});
+	showLogAt(data.faults[0]?.start);
 	document.documentElement.dataset.ready = "yes";
 	return first;
 }
@@ -85,5 +88,6 @@ function holdLoad() {
 /** Waits until the words are on the screen: reading them must not wait for the charts. */
 const painted = () => new Promise((done) => requestAnimationFrame(() => setTimeout(done)));
 
+startLists();
 const loaded = holdLoad();
 painted().then(read).then(start).finally(loaded);

@@ -40,3 +40,50 @@ export async function fits(page, width, say) {
 	const wide = await page.evaluate(() => document.documentElement.scrollWidth);
 	if (wide > width) say(`it is ${wide} pixels wide`);
 }
+
+/**
+ * Makes every canvas remember the boxes of the text on it. Call it before the page loads.
+ * @param {Page} page
+ */
+export const recordText = (page) =>
+	page.addInitScript(() => {
+		const pen = CanvasRenderingContext2D.prototype;
+		const { fillText, clearRect } = pen;
+		pen.clearRect = function (...args) {
+			this.canvas.dataset.texts = "[]";
+			clearRect.apply(this, args);
+		};
+		pen.fillText = function (text, x, y) {
+			const m = this.measureText(text);
+			const box = { text, left: x - m.actualBoundingBoxLeft, right: x + m.actualBoundingBoxRight, top: y - m.actualBoundingBoxAscent, bottom: y + m.actualBoundingBoxDescent };
+			this.canvas.dataset.texts = JSON.stringify([...JSON.parse(this.canvas.dataset.texts ?? "[]"), box]);
+			fillText.call(this, text, x, y);
+		};
+	});
+
+/**
+ * Returns the labels of charts and diagrams that overlap another or leave their figure, and the lists that scroll
+ * sideways. It needs recordText.
+ * @param {Page} page
+ */
+export const collisions = (page) =>
+	page.evaluate(() => {
+		/** @type {string[]} */
+		const out = [];
+		for (const figure of document.querySelectorAll(".chart, figure")) {
+			const boxes = [...figure.querySelectorAll(".label, svg text")].map((at) => ({ text: at.textContent, ...at.getBoundingClientRect().toJSON() }));
+			const canvas = figure.querySelector("canvas");
+			const { x = 0, y = 0 } = canvas?.getBoundingClientRect() ?? {};
+			for (const t of JSON.parse(canvas?.dataset.texts ?? "[]")) boxes.push({ text: t.text, left: x + t.left, right: x + t.right, top: y + t.top, bottom: y + t.bottom });
+			const name = figure.id || figure.querySelector("b")?.textContent;
+			boxes.forEach((a, i) => {
+				if (a.left < 0 || a.right > innerWidth) out.push(`${name}: "${a.text}" leaves the page`);
+				const b = boxes.slice(0, i).find((b) => a.left < b.right - 0.5 && b.left < a.right - 0.5 && a.top < b.bottom - 0.5 && b.top < a.bottom - 0.5);
+				if (b) out.push(`${name}: "${a.text}" overlaps "${b.text}"`);
+			});
+		}
+		for (const at of document.querySelectorAll(".rows, nav, pre")) {
+			if (at.scrollWidth > at.clientWidth + 1) out.push(`${at.closest("section")?.id} scrolls sideways`);
+		}
+		return out;
+	});

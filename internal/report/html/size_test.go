@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"brownout/internal/history"
 	"brownout/internal/run"
@@ -65,6 +66,41 @@ func operation(i int64) history.Op {
 }
 
 const operations = int64(1_000_000)
+
+// TestAMillionOperationsStayUnderOneMegabyte has many nodes too, with large logs that grow fivefold when escaped.
+func TestAMillionOperationsStayUnderOneMegabyte(t *testing.T) {
+	t.Parallel()
+	files := recorded(t, "fail")
+	delete(files, run.HistoryFile)
+	path := filepath.Join(t.TempDir(), run.SpoolFile)
+	if err := million(path, true); err != nil {
+		t.Fatal(err)
+	}
+	spool, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files[run.SpoolFile] = &fstest.MapFile{Data: spool}
+	dated(t, files)
+	crowd(t, files)
+	var log []byte
+	for i := range int64(600) {
+		log = append(log, stamped(i*5e6, strings.Repeat("<\x01+", 300))...)
+		addEvents(t, files, run.Event{T: i, Type: run.Note, Text: strings.Repeat("<", 400)})
+	}
+	for i := range 25 {
+		files[fmt.Sprintf("nodes/n%d/stderr.log", i+1)] = &fstest.MapFile{Data: log}
+	}
+	page, err := Make(files)
+	if err != nil || len(page) >= 1e6 {
+		t.Errorf("the page has %d bytes, %v", len(page), err)
+	}
+	for _, want := range []string{"of 15000 lines are shown", "less important events are left out", "<b>n25</b> <i>stderr"} {
+		if !strings.Contains(string(page), want) {
+			t.Errorf("the page lacks %q", want)
+		}
+	}
+}
 
 func million(path string, spool bool) error {
 	f, err := os.Create(path)

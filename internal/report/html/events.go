@@ -1,0 +1,181 @@
+package html
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"brownout/internal/quantity"
+	"brownout/internal/report/text"
+	"brownout/internal/run"
+)
+
+// Bounds of the list of events.
+const (
+	maxEvents     = 300
+	maxEventBytes = 300
+)
+
+// An eventRow is an entry of the list of events.
+type eventRow struct {
+	Time, At     string // run time as text, and in seconds for the script
+	What, Detail string
+	Class        string
+	t            int64
+	rank         eventRank
+}
+
+// An eventRank orders events when there are too many; lower ones are kept first.
+type eventRank int
+
+const (
+	alarm eventRank = iota
+	milestone
+	routine
+	hidden // measurements that other sections show
+)
+
+// eventLabels have the label and rank of each type of event. Other types are listed under their own names.
+var eventLabels = map[run.EventType]struct {
+	label string
+	rank  eventRank
+}{
+	run.Violated:      {"violation", alarm},
+	run.StoreFailed:   {"store failed", alarm},
+	run.TestbedFailed: {"brownout failed", alarm},
+	run.NodesNotBack:  {"nodes did not recover", alarm},
+	run.Interrupted:   {"interrupted", alarm},
+	run.FaultFailed:   {"failed", alarm},
+	run.PhaseStarted:  {"phase started", milestone},
+	run.FaultFired:    {"injected", milestone},
+	run.FaultHealed:   {"healed", milestone},
+	run.FaultRemoved:  {"removed manually", milestone},
+	run.FixApplied:    {"applied", milestone},
+	run.LeaderChanged: {"is leader", milestone},
+	run.NodeExited:    {"exited", milestone},
+	run.PhaseHeld:     {"phase held", routine},
+	run.PhaseReleased: {"phase released", routine},
+	run.LoadStarted:   {"load started", routine},
+	run.LoadEnded:     {"load ended", routine},
+	run.FaultMeasured: {"measured", routine},
+	run.FaultVerified: {"heal checked", routine},
+	run.FaultChanged:  {"moved", routine},
+	run.RoleMoved:     {"role moved", routine},
+	run.FixMeasured:   {"measured", routine},
+	run.NodeStarted:   {"started", routine},
+	run.NodeReady:     {"ready", routine},
+	run.NodeStood:     {"stalled", routine},
+	run.FinalReads:    {"final reads done", routine},
+	run.RunEnded:      {"run ended", routine},
+	run.Note:          {"note", routine},
+	run.HostNoise:     {"", hidden},
+	run.ReplicaState:  {"", hidden},
+	run.ReplicasEqual: {"", hidden},
+	run.CacheReport:   {"", hidden},
+	run.WireReport:    {"", hidden},
+}
+
+// eventRows returns the events in time order, and how many were left out to bound the list.
+func eventRows(events []run.Event) (rows []eventRow, omitted int) {
+	for _, e := range events {
+		if row := newEventRow(e); row.rank != hidden {
+			rows = append(rows, row)
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b eventRow) int { return cmp.Compare(a.rank, b.rank) })
+	omitted = max(len(rows)-maxEvents, 0)
+	rows = rows[:len(rows)-omitted]
+	slices.SortStableFunc(rows, func(a, b eventRow) int { return cmp.Compare(a.t, b.t) })
+	return rows, omitted
+}
+
+func newEventRow(e run.Event) eventRow {
+	kind, known := eventLabels[e.Type]
+	if !known {
+		kind.label, kind.rank = string(e.Type), routine
+	}
+	subject, detail := cmp.Or(e.Fix, e.Fault, e.Node, e.Phase), e.Text
+	switch e.Type {
+	case run.FaultFired, run.FixApplied:
+		detail = allOf(strings.TrimSpace(e.Kind+" "+placeOf(e.Nodes)), text.Params(e.Requested))
+		if !strings.Contains(detail, e.Text) { // the selector, such as "on leader"
+			detail += " (" + e.Text + ")"
+		}
+	case run.FaultMeasured, run.FixMeasured:
+		kind.label = text.Effect(e.Bit)
+		if d, err := run.Unpack[run.MeasureData](e); err == nil && d.Final != nil && !*d.Final {
+			kind.rank = hidden // the final reading follows
+		}
+	case run.FaultVerified:
+		detail = allOf(text.Heal(e.Healed), e.Text)
+	case run.FaultChanged:
+		if detail = placeOf(e.Nodes); detail == "" {
+			kind.rank = hidden // a step of its profile
+		}
+	case run.LeaderChanged:
+		if e.Node == "" {
+			kind.label = "no leader"
+		}
+		if d, err := run.Unpack[run.LeaderData](e); err == nil && d.Shard != nil {
+			detail = fmt.Sprintf("shard %d, term %d", *d.Shard, d.Term)
+		} else if err == nil && d.Term > 0 {
+			detail = fmt.Sprintf("term %d", d.Term)
+		}
+	case run.NodeStood:
+		if d, err := run.Unpack[run.StoodData](e); err == nil {
+			detail = fmt.Sprintf("%s for %s from %s", d.How, quantity.Time(d.End-d.Start), quantity.At(d.Start))
+		}
+	case run.NodeExited:
+		if detail, _, _ = strings.Cut(e.Text, "\n"); crashed(e) {
+			kind.label, kind.rank = "exited unexpectedly", alarm
+		}
+	}
+	return eventRow{
+		Time: runTime(e.T), At: fmt.Sprint(seconds(e.T)), t: e.T, rank: kind.rank,
+		What: clip(strings.TrimSpace(subject+" "+kind.label), maxEventBytes), Detail: clip(detail, maxEventBytes),
+		Class: []string{"error", "milestone", "info", ""}[kind.rank],
+	}
+}
+
+// crashed reports whether an event is the exit of a node that neither a fault nor brownout ended.
+func crashed(e run.Event) bool {
+	if e.Type != run.NodeExited {
+		return false
+	}
+	d, err := run.Unpack[run.ExitData](e)
+	return err == nil && !d.Expected
+}
+
+// runTime formats a time of the run for a column.
+func runTime(ns int64) string { return fmt.Sprintf("%.3fs", seconds(ns)) }
+
+// clip returns a copy of s, truncated to about n bytes at a character boundary.
+func clip(s string, n int) string {
+	if len(s) <= n {
+		return s
+	}
+	for back := 0; back < utf8.UTFMax-1 && !utf8.RuneStart(s[n]); back++ {
+		n--
+	}
+	return s[:n] + "…"
+}
+
+// placeOf names the nodes or links of a fault, or counts them if they are many.
+func placeOf(nodes []string) string {
+	switch {
+	case len(nodes) == 0:
+		return ""
+	case len(nodes) <= 4:
+		return "on " + strings.ReplaceAll(strings.Join(nodes, ", "), ">", "→")
+	case strings.Contains(nodes[0], ">"):
+		return fmt.Sprintf("on %d links", len(nodes))
+	}
+	return fmt.Sprintf("on %d nodes", len(nodes))
+}
+
+// faultLabel names a fault by the id that expectations use, its kind and its place.
+func faultLabel(f run.Fault) string {
+	return strings.TrimSpace(f.ID + " " + f.Kind + " " + placeOf(f.Nodes))
+}

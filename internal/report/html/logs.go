@@ -1,0 +1,345 @@
+package html
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"html/template"
+	"math"
+	"math/bits"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/escape"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+	"brownout/internal/run/nodelog"
+)
+
+// Bounds of the log section.
+const (
+	logBudget   = 400_000 // bytes of HTML for the list of lines
+	rowOverhead = 110     // bytes of markup for a line
+	maxExcerpts = 4
+	maxAnchors  = 60         // faults around which lines are kept
+	excerptSpan = int64(3e9) // how far from a failure's time the lines of its excerpt may be, in ns
+	logSlices   = 120
+	logSlack    = 5 * time.Second // how far a timestamp may lie outside the recorded events
+)
+
+// logs holds the candidate lines of all nodes.
+type logs struct {
+	files    []*logFile
+	failures []failure
+	events   []eventRow // to show between the lines
+	width    int64      // of a time slice
+	dated    bool       // whether the run recorded its wall-clock start
+}
+
+// A failure is a point in time that explains the verdict.
+type failure struct {
+	title string
+	at    int64
+	node  string // whose log matters; "" for all
+}
+
+// A logView is the log section of the page.
+type logView struct {
+	Excerpts     []excerpt
+	Rows         []logRow
+	Files        []logFileView
+	Nodes        []string
+	Shown, Total int
+	Timed        bool // some line has a run time
+	Dated        bool // the run recorded its wall-clock start
+	Charted      bool // the log rate is drawn
+}
+
+// An excerpt is the lines around a failure.
+type excerpt struct {
+	Title string
+	Rows  []logRow
+}
+
+// A logRow is a log line, or an event between the lines.
+type logRow struct {
+	Time  string // run time as text; "" without a timestamp
+	At    string // run time in seconds, for the script
+	Node  string // "" for an event
+	Place string // file and line number
+	Text  string
+	Class string
+}
+
+// A logFileView reports how much of a file is shown.
+type logFileView struct {
+	Name                  string
+	Shown, Total, Untimed int
+}
+
+// readLogs scans the logs of all nodes. On an error it returns what could be read.
+func (r *record) readLogs(res run.Result, end int64) (*logs, error) {
+	out := &logs{failures: r.failures(res), width: max(end/logSlices, 1e8)}
+	clock := r.logClock(end)
+	out.dated = !clock.Zero.IsZero()
+	var anchors []anchor
+	for _, f := range out.failures {
+		anchors = append(anchors, anchor{f.at, atFailure})
+	}
+	for _, f := range res.Faults[:min(len(res.Faults), maxAnchors)] {
+		if f.End > f.Start {
+			anchors = append(anchors, anchor{f.Start, atFault}, anchor{f.End, atFault})
+		}
+	}
+	slices.SortFunc(anchors, func(a, b anchor) int { return cmp.Compare(a.at, b.at) })
+	var errs []error
+	for _, node := range r.nodes() {
+		for _, name := range nodelog.Of(r.fsys, node).Files() {
+			f := &logFile{node: node, name: name, perSlice: make([]int, end/out.width)}
+			s := logScanner{logFile: f, clock: clock, anchors: anchors, width: out.width}
+			for _, failed := range res.FailedNodes {
+				if failed.Node == node {
+					s.firstError = failed.FirstError
+				}
+			}
+			errs = append(errs, s.scan(r.fsys))
+			if f.total > 0 {
+				out.files = append(out.files, f)
+			}
+		}
+	}
+	return out, errors.Join(errs...)
+}
+
+// logClock returns the clock for the nodes' logs. Its Zero is unset if the run did not record it.
+func (r *record) logClock(end int64) nodelog.Clock {
+	var c nodelog.Clock
+	first := int64(0)
+	for _, e := range r.events {
+		first, end = min(first, e.T), max(end, e.T)
+		if e.Type != run.LoadStarted {
+			continue
+		}
+		if d, err := run.Unpack[run.LoadStartData](e); err == nil {
+			c.Zero, _ = time.Parse(time.RFC3339Nano, d.ZeroTime) // older runs have none
+		}
+	}
+	c.From, c.To = time.Duration(first)-logSlack, time.Duration(end)+logSlack
+	return c
+}
+
+// failures returns the times that explain a verdict other than pass, the most important first.
+func (r *record) failures(res run.Result) (out []failure) {
+	if res.Verdict == run.Pass {
+		return nil
+	}
+	if v := res.Consistency.Violations; len(v) > 0 {
+		out = append(out, failure{title: "the violation", at: v[0].At})
+	}
+	for _, e := range r.events {
+		switch {
+		case e.Type == run.Violated && len(out) == 0:
+			out = append(out, failure{title: "the violation", at: e.T})
+		case e.Type == run.StoreFailed:
+			out = append(out, failure{title: "the failure of the store", at: e.T})
+		case crashed(e):
+			out = append(out, failure{title: "the exit of " + e.Node, at: e.T, node: e.Node})
+		}
+	}
+	for _, e := range res.Expectations {
+		s, err := expect.Parse(e.Text)
+		if err != nil || e.Verdict != run.Fail || s.Check != expect.Compare {
+			continue
+		}
+		if own, _ := expect.Periods(s, numbersOf(res)); len(own) > 0 {
+			out = append(out, failure{title: "the start of the period of “" + e.Text + "”", at: own[0].Start})
+			break
+		}
+	}
+	return out[:min(len(out), maxExcerpts)]
+}
+
+// view returns the log section with about budget bytes of lines, or nil if no node logged anything.
+func (l *logs) view(res run.Result, budget int) *logView {
+	if l == nil || len(l.files) == 0 {
+		return nil
+	}
+	v := &logView{Excerpts: l.excerpts(res), Dated: l.dated}
+	lines, shown := l.within(budget), map[*logFile]int{}
+	for _, line := range lines {
+		shown[line.file]++
+	}
+	for _, f := range l.files {
+		v.Files = append(v.Files, logFileView{f.name, shown[f], f.total, f.total - f.timed})
+		v.Shown, v.Total, v.Timed = v.Shown+shown[f], v.Total+f.total, v.Timed || f.timed > 0
+		if !slices.Contains(v.Nodes, f.node) {
+			v.Nodes = append(v.Nodes, f.node)
+		}
+	}
+	events := l.events
+	flush := func(until int64) {
+		for ; v.Timed && len(events) > 0 && events[0].t <= until; events = events[1:] {
+			e := events[0]
+			v.Rows = append(v.Rows, logRow{Time: e.Time, At: e.At, Text: e.What, Class: "event"})
+		}
+	}
+	for _, line := range l.merged(lines) {
+		flush(line.order)
+		v.Rows = append(v.Rows, line.row())
+	}
+	flush(math.MaxInt64)
+	return v
+}
+
+// within returns the most important lines that fit a budget. The files take turns, so that one noisy node cannot
+// crowd out the others, and a sample stays spread over the whole file when it is cut short.
+func (l *logs) within(budget int) (out []logLine) {
+	type candidate struct {
+		logLine
+		turn int
+	}
+	var all []candidate
+	for _, f := range l.files {
+		var turns [sampled + 1]int
+		for _, line := range f.lines() {
+			turn := turns[line.priority]
+			turns[line.priority]++
+			if line.priority == sampled {
+				turn = int(bits.Reverse16(uint16(turn)))
+			}
+			all = append(all, candidate{line, turn})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(a.priority, b.priority), cmp.Compare(a.turn, b.turn))
+	})
+	for _, c := range all {
+		text := escape.Visible(template.HTMLEscapeString(c.Text))
+		if budget -= rowOverhead + len(text) + 4*strings.Count(text, "+"); budget < 0 { // templates escape + too
+			break
+		}
+		out = append(out, c.logLine)
+	}
+	return out
+}
+
+// merged sorts lines by time and keeps the order within each file. Files without timestamps come last.
+func (l *logs) merged(lines []logLine) []logLine {
+	slices.SortFunc(lines, func(a, b logLine) int {
+		byFile := cmp.Compare(slices.Index(l.files, a.file), slices.Index(l.files, b.file))
+		return cmp.Or(byFile, cmp.Compare(a.Number, b.Number))
+	})
+	for i := range lines {
+		line := &lines[i]
+		switch line.order = line.at; {
+		case line.file.timed == 0:
+			line.order = math.MaxInt64
+		case i > 0 && lines[i-1].file == line.file:
+			line.order = max(line.at, lines[i-1].order)
+		}
+	}
+	slices.SortStableFunc(lines, func(a, b logLine) int { return cmp.Compare(a.order, b.order) })
+	return lines
+}
+
+// excerpts returns the lines around each failure: first around the errors of failed nodes, then around the times that
+// explain the verdict.
+func (l *logs) excerpts(res run.Result) (out []excerpt) {
+	covered := map[string]bool{}
+	for _, f := range l.files {
+		number, title := f.culprit, "Around the error of "+f.node
+		if number == 0 && res.Verdict != run.Pass && len(res.FailedNodes) == 0 {
+			number, title = f.fatal, "Around the first serious error of "+f.node
+		}
+		lines := f.lines()
+		i := slices.IndexFunc(lines, func(line logLine) bool { return line.Number == number })
+		if i < 0 {
+			continue
+		}
+		e := excerpt{Title: title}
+		for _, line := range lines[max(i-contextLines, 0):min(i+contextLines+1, len(lines))] {
+			row := line.row()
+			if line.Number == number {
+				row.Class += " culprit"
+			}
+			e.Rows = append(e.Rows, row)
+		}
+		out, covered[f.node] = append(out, e), true
+	}
+	for _, at := range l.failures {
+		if e := l.aroundTime(at); !covered[at.node] && len(e.Rows) > 0 {
+			out = append(out, e)
+		}
+	}
+	return out[:min(len(out), maxExcerpts)]
+}
+
+// aroundTime returns the lines nearest in time to a failure, with a marker at that time.
+func (l *logs) aroundTime(at failure) excerpt {
+	distance := func(line logLine) int64 { return max(line.at-at.at, at.at-line.at) }
+	var near []logLine
+	for _, f := range l.files {
+		for _, line := range f.lines() {
+			if f.timed > 0 && (at.node == "" || at.node == f.node) && distance(line) <= excerptSpan {
+				near = append(near, line)
+			}
+		}
+	}
+	slices.SortStableFunc(near, func(a, b logLine) int { return cmp.Compare(distance(a), distance(b)) })
+	e := excerpt{Title: fmt.Sprintf("Around %s, at %s", at.title, quantity.At(at.at))}
+	before := 0
+	for _, line := range l.merged(near[:min(len(near), 2*contextLines)]) {
+		if e.Rows = append(e.Rows, line.row()); line.at <= at.at {
+			before = len(e.Rows)
+		}
+	}
+	if len(e.Rows) > 0 {
+		marker := logRow{Time: runTime(at.at), At: fmt.Sprint(seconds(at.at)), Text: at.title, Class: "event culprit"}
+		e.Rows = slices.Insert(e.Rows, before, marker)
+	}
+	return e
+}
+
+func (l logLine) row() logRow {
+	row := logRow{
+		Node: l.file.node, Text: l.Text, Class: []string{"info", "warning", "error", "error"}[l.Severity()],
+		Place: fmt.Sprintf("%s:%d", strings.TrimSuffix(path.Base(l.file.name), ".log"), l.Number),
+	}
+	if l.timed {
+		row.Time, row.At = runTime(l.at), fmt.Sprint(seconds(l.at))
+	}
+	if l.timed && l.coarse {
+		row.Time = fmt.Sprintf("≈%.0fs", seconds(l.at))
+	}
+	return row
+}
+
+// chart returns the rate of all log lines over time, shown or not: for each node if there are few.
+func (l *logs) chart() Chart {
+	c := Chart{ID: "log-rate", Unit: "per_s", Over: "time", Top: 1}
+	nodes := map[string]bool{}
+	for _, f := range l.files {
+		nodes[f.node] = true
+	}
+	each := len(nodes) <= len(seriesColours)
+	for _, f := range l.files {
+		name := "all nodes"
+		if each {
+			name = f.node
+		}
+		i := slices.IndexFunc(c.Lines, func(l Line) bool { return l.Text == name })
+		if i < 0 {
+			i = len(c.Lines)
+			c.Lines = append(c.Lines, Line{Text: name, Colour: seriesColours[i], Values: make(Numbers, len(f.perSlice))})
+		}
+		c.X = c.X[:0]
+		for k, n := range f.perSlice {
+			c.X = append(c.X, seconds(int64(k)*l.width+l.width/2))
+			c.Lines[i].Values[k] += float64(n) / (float64(l.width) / 1e9)
+		}
+	}
+	return c
+}

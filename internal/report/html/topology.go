@@ -1,0 +1,279 @@
+package html
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"math"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// Bounds and sizes of the diagrams; lengths are in SVG units.
+const (
+	maxDiagrams = 12  // of single faults
+	maxMeshes   = 900 // links in all those diagrams together
+	maxDrawn    = 40  // nodes
+	maxName     = 12  // characters of a label
+	charWidth   = 7.4 // of the diagrams' monospace font, rounded up
+	boxHeight   = 34
+	tagHeight   = 15
+	clientNode  = "client"
+)
+
+// A diagram shows the nodes in a ring, the links between them and some faults.
+type diagram struct {
+	Title, Note   string
+	Width, Height float64
+	Mesh          string // SVG path of all links
+	Links         []faultyLink
+	Boxes         []nodeBox
+	Tags          []box // fault ids on links
+}
+
+// A box is a label with its centre and size.
+type box struct {
+	X, Y, W, H float64
+	Text       string
+}
+
+// A nodeBox is a node with the ids of its faults.
+type nodeBox struct {
+	box
+	Name, Faults, Class string
+}
+
+// A faultyLink is a link with faults in one or both directions.
+type faultyLink struct {
+	Path     string
+	Both     bool
+	from, to int
+	ids      []string
+}
+
+// Left returns the x of the box's left edge.
+func (b box) Left() float64 { return round1(b.X - b.W/2) }
+
+// Top returns the y of the box's top edge.
+func (b box) Top() float64 { return round1(b.Y - b.H/2) }
+
+func (b box) overlaps(o box, gap float64) bool {
+	return math.Abs(b.X-o.X) < (b.W+o.W)/2+gap && math.Abs(b.Y-o.Y) < (b.H+o.H)/2+gap
+}
+
+// edge returns the point just outside the box on the line from its centre to that of another.
+func (b box) edge(o box) (x, y float64) {
+	dx, dy := o.X-b.X, o.Y-b.Y
+	share := min((b.W/2+2)/math.Abs(dx), (b.H/2+2)/math.Abs(dy))
+	return b.X + share*dx, b.Y + share*dy
+}
+
+func round1(v float64) float64 { return math.Round(10*v) / 10 }
+
+func textWidth(s string) float64 { return charWidth*float64(utf8.RuneCountInString(s)) + 6 }
+
+// nodes returns the names of the run's nodes in natural order.
+func (r *record) nodes() (names []string) {
+	for _, e := range r.events {
+		if e.Type == run.NodeStarted && fs.ValidPath(e.Node) {
+			names = append(names, e.Node)
+		}
+	}
+	dirs, _ := fs.ReadDir(r.fsys, run.NodesDir) // a run may have been copied without them
+	for _, d := range dirs {
+		if d.IsDir() {
+			names = append(names, d.Name())
+		}
+	}
+	if len(names) == 0 {
+		for i := range min(r.result.Target.Nodes, maxDrawn) {
+			names = append(names, fmt.Sprint("n", i+1))
+		}
+	}
+	slices.SortFunc(names, naturally)
+	return slices.Compact(names)
+}
+
+// naturally orders names by their prefix and then by their number: n2 before n10.
+func naturally(a, b string) int {
+	prefix := func(s string) string { return strings.TrimRight(s, "0123456789") }
+	return cmp.Or(strings.Compare(prefix(a), prefix(b)), cmp.Compare(len(a), len(b)), strings.Compare(a, b))
+}
+
+// diagrams returns an overview with all faults and, if there are several, a diagram for each, as far as they fit.
+func (r *record) diagrams() (out []diagram, omitted int) {
+	names := r.nodes()
+	if len(names) == 0 {
+		return nil, 0
+	}
+	names = append([]string{clientNode}, names...)
+	var faults []run.Fault
+	for _, f := range r.result.Faults {
+		if f.End <= f.Start {
+			continue
+		}
+		for _, e := range r.events {
+			if e.Type == run.FaultChanged && e.Fault == f.ID { // it followed its role to other nodes
+				f.Nodes = slices.Concat(f.Nodes, e.Nodes)
+			}
+		}
+		for _, place := range f.Nodes {
+			for name := range strings.SplitSeq(place, ">") {
+				if !slices.Contains(names, name) {
+					names = append(names, name)
+				}
+			}
+		}
+		faults = append(faults, f)
+	}
+	all := draw(names[:min(len(names), maxDrawn)], faults, r.leadersAt(0))
+	all.Title = "All faults"
+	if len(faults) == 0 {
+		all.Title = "No fault was injected"
+	}
+	if len(names) > maxDrawn {
+		all.Note, names = fmt.Sprintf("%d more nodes are left out", len(names)-maxDrawn), names[:maxDrawn]
+	}
+	for _, f := range faults[:min(len(faults), maxDiagrams, max(2*maxMeshes/(len(names)*len(names)), 1))] {
+		d := draw(names, []run.Fault{f}, r.leadersAt(f.Start))
+		d.Title, d.Note = faultLabel(f), quantity.At(f.Start)+" to "+quantity.At(f.End)
+		out = append(out, d)
+	}
+	if len(faults) == 1 && all.Note == "" {
+		return out, 0
+	}
+	return append([]diagram{all}, out...), len(faults) - len(out)
+}
+
+// leadersAt returns the leader of each shard at a time.
+func (r *record) leadersAt(t int64) map[int]string {
+	leaders := map[int]string{}
+	for _, e := range r.events {
+		if e.Type != run.LeaderChanged || e.T > t {
+			continue
+		}
+		if d, err := run.Unpack[run.LeaderData](e); err == nil && d.Shard != nil {
+			leaders[*d.Shard] = e.Node
+		} else {
+			leaders[0] = e.Node
+		}
+	}
+	return leaders
+}
+
+func draw(names []string, faults []run.Fault, leaders map[int]string) diagram {
+	var d diagram
+	onNode := make([][]string, len(names))
+	for _, f := range faults {
+		for _, place := range f.Nodes {
+			from, to, isLink := strings.Cut(place, ">")
+			switch i, j := slices.Index(names, from), slices.Index(names, to); {
+			case i >= 0 && !isLink && !slices.Contains(onNode[i], f.ID):
+				onNode[i] = append(onNode[i], f.ID)
+			case i >= 0 && isLink && j >= 0 && i != j:
+				d.addLink(i, j, f.ID)
+			}
+		}
+	}
+	for i, name := range names {
+		b := nodeBox{Name: name, Faults: idsLabel(onNode[i]), Class: "node"}
+		if b.Text = name; utf8.RuneCountInString(name) > maxName { // the number at its end distinguishes it
+			runes := []rune(name)
+			b.Text = string(runes[:maxName-4]) + "…" + string(runes[len(runes)-3:])
+		}
+		for _, leader := range leaders {
+			if leader == name && !strings.HasPrefix(b.Text, "★") {
+				b.Text = "★" + b.Text
+			}
+		}
+		if name == clientNode {
+			b.Class = "client"
+		}
+		if b.Faults != "" {
+			b.Class += " faulty"
+		}
+		b.W, b.H = math.Ceil(max(textWidth(b.Text)+4, textWidth(b.Faults), boxHeight)), boxHeight
+		d.Boxes = append(d.Boxes, b)
+	}
+	d.arrange()
+	d.connect()
+	return d
+}
+
+func (d *diagram) addLink(from, to int, id string) {
+	i := slices.IndexFunc(d.Links, func(l faultyLink) bool {
+		return l.from == from && l.to == to || l.from == to && l.to == from
+	})
+	if i < 0 {
+		i, d.Links = len(d.Links), append(d.Links, faultyLink{from: from, to: to})
+	}
+	l := &d.Links[i]
+	if l.Both = l.Both || l.from != from; !slices.Contains(l.ids, id) {
+		l.ids = append(l.ids, id)
+	}
+}
+
+// idsLabel lists up to two fault ids, or else the first and the number of the others.
+func idsLabel(ids []string) string {
+	if len(ids) > 2 {
+		return fmt.Sprintf("%s +%d", ids[0], len(ids)-1)
+	}
+	return strings.Join(ids, " ")
+}
+
+// arrange puts the boxes on the smallest ring on which none overlap, with the first on the left.
+func (d *diagram) arrange() {
+	for radius, crowded := 78.0, true; crowded; radius *= 1.03 {
+		crowded = false
+		for i := range d.Boxes {
+			sin, cos := math.Sincos(2 * math.Pi * float64(i) / float64(len(d.Boxes)))
+			b := &d.Boxes[i]
+			b.X, b.Y = math.Round(-radius*cos), math.Round(-radius*sin)
+			crowded = crowded || slices.ContainsFunc(d.Boxes[:i], func(o nodeBox) bool { return b.overlaps(o.box, 4) })
+		}
+	}
+	left, top := 0.0, 0.0
+	for _, b := range d.Boxes {
+		left, top = min(left, b.Left()-2), min(top, b.Top()-2)
+	}
+	for i := range d.Boxes {
+		b := &d.Boxes[i]
+		b.X, b.Y = math.Ceil(b.X-left), math.Ceil(b.Y-top)
+		d.Width, d.Height = max(d.Width, math.Ceil(b.X+b.W/2+2)), max(d.Height, math.Ceil(b.Y+b.H/2+2))
+	}
+}
+
+// connect draws the links, and labels each faulty one where its label overlaps no other.
+func (d *diagram) connect() {
+	var mesh strings.Builder
+	var taken []box
+	for i, a := range d.Boxes {
+		taken = append(taken, a.box)
+		for _, b := range d.Boxes[:i] {
+			fmt.Fprintf(&mesh, "M%g %gL%g %g", a.X, a.Y, b.X, b.Y)
+		}
+	}
+	d.Mesh = mesh.String()
+	labelled := map[string]int{}
+	for i := range d.Links {
+		l := &d.Links[i]
+		from, to := d.Boxes[l.from].box, d.Boxes[l.to].box
+		x1, y1 := from.edge(to)
+		x2, y2 := to.edge(from)
+		l.Path = fmt.Sprintf("M%.0f %.0fL%.0f %.0f", x1, y1, x2, y2)
+		text := idsLabel(l.ids)
+		for _, along := range []float64{0.5, 0.32, 0.68} {
+			x, y := math.Round(x1+along*(x2-x1)), math.Round(y1+along*(y2-y1))
+			tag := box{x, y, math.Ceil(textWidth(text)), tagHeight, text}
+			if labelled[text] < 6 && !slices.ContainsFunc(taken, func(o box) bool { return tag.overlaps(o, 1) }) {
+				taken, d.Tags = append(taken, tag), append(d.Tags, tag)
+				labelled[text]++
+				break
+			}
+		}
+	}
+}

@@ -1,0 +1,80 @@
+// Makes the lists of events and log lines searchable, and ties them to the charts' time axis.
+import { pointAt } from "./chart.js";
+
+/**
+ * Returns the run time of the row that an event is in.
+ * @param {Event} e
+ * @returns {number} in seconds; NaN if the row has none
+ */
+function timeOfRow(e) {
+	const row = e.target instanceof Element ? e.target.closest("li") : null;
+	return Number(row?.dataset.at ?? Number.NaN);
+}
+
+/**
+ * Scrolls a list so that a row is in its middle.
+ * @param {HTMLElement} list
+ * @param {HTMLElement} row
+ */
+function centre(list, row) {
+	list.scrollTop = row.offsetTop - list.clientHeight / 2;
+}
+
+/**
+ * Marks the first visible row at or after a time, or else the last one with a time.
+ * @param {HTMLElement} list
+ * @param {number} t
+ */
+function goTo(list, t) {
+	const timed = [...list.querySelectorAll("li")].filter((row) => !row.hidden && row.dataset.at);
+	const row = timed.find((row) => Number(row.dataset.at) >= t) ?? timed.at(-1);
+	list.querySelector(".here")?.classList.remove("here");
+	if (!row) return;
+	row.classList.add("here");
+	centre(list, row);
+}
+
+/**
+ * Shows the lines that contain all words of the search. Events stay, to show where in the run the lines are.
+ * @param {HTMLElement} list
+ */
+function filterLines(list) {
+	const field = (/** @type {string} */ id) => /** @type {HTMLInputElement} */ (document.getElementById(id));
+	const words = field("log-text").value.toLowerCase().split(/\s+/);
+	const node = field("log-node").value;
+	const severe = field("log-severe").checked;
+	const lines = [...list.querySelectorAll("li")].filter((row) => !row.classList.contains("event"));
+	for (const row of lines) {
+		const text = row.querySelector("span")?.textContent?.toLowerCase() ?? "";
+		const otherNode = node !== "" && row.querySelector("b")?.textContent !== node;
+		row.hidden = otherNode || (severe && row.classList.contains("info")) || !words.every((word) => text.includes(word));
+	}
+	field("log-count").textContent = `${lines.filter((row) => !row.hidden).length} of ${lines.length} lines match`;
+}
+
+/**
+ * Scrolls the log to a time, past what the nodes logged while they started.
+ * @param {number | undefined} t
+ */
+export function showLogAt(t) {
+	const list = document.getElementById("log-lines");
+	if (list && t !== undefined) goTo(list, t);
+}
+
+export function startLists() {
+	for (const list of document.querySelectorAll("ol")) {
+		if (!list.classList.contains("rows")) continue;
+		list.addEventListener("mouseover", (e) => Number.isNaN(timeOfRow(e)) || pointAt(timeOfRow(e)));
+		const culprit = list.querySelector(".culprit");
+		if (culprit instanceof HTMLElement) centre(list, culprit);
+	}
+	const list = document.getElementById("log-lines");
+	if (!list) return;
+	document.getElementById("log-filters")?.addEventListener("input", () => filterLines(list));
+	document.addEventListener("picktime", (e) => e instanceof CustomEvent && goTo(list, e.detail));
+	document.querySelector("#events ol")?.addEventListener("click", (e) => {
+		if (Number.isNaN(timeOfRow(e)) || !list.querySelector("[data-at]") || getSelection()?.toString()) return;
+		goTo(list, timeOfRow(e));
+		list.scrollIntoView({ block: "end" });
+	});
+}
