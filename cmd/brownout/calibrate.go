@@ -11,7 +11,8 @@ func calibrateCommand() *cobra.Command {
 requested and the measured values. One fault family takes up to four minutes,
 all of them about ten. "brownout doctor" is a ten-second version. -o md prints
 the page docs/measurements/calibration.md.`,
-		RunE: func(cmd *cobra.Command, args []string) error { return calibrate(cmd.Context(), args, format) },
+		Example: "  sudo brownout calibrate disk net\n  sudo brownout calibrate all -o md",
+		RunE:    func(cmd *cobra.Command, args []string) error { return calibrate(cmd.Context(), args, format) },
 	}
 	cmd.Flags().StringVarP(&format, "output", "o", "text", "output format: text, json or md")
 	return cmd

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"io"
@@ -28,7 +30,8 @@ type checkOptions struct {
 	format, model string
 	init          string
 	explain       string          // directory for pictures
-	history       foreign.Options // of the three above
+	history       foreign.Options // from format, model and init
+	details       bool
 }
 
 func checkCommand() *cobra.Command {
@@ -53,6 +56,9 @@ return values that were never written.
 Exit codes for histories: 0 linearizable; 3 not linearizable; 4 undecided, or
 nothing to check; 2 not a history, a damaged history or an unsupported workload.
 With several files, the precedence is 2, 3, 4, 0.`,
+		Example: `  brownout check latest
+  brownout check store/latest/history.edn --explain conflicts
+  brownout check - < history.jsonl`,
 		Args: usageArgs(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
@@ -70,6 +76,7 @@ With several files, the precedence is 2, 3, 4, 0.`,
 	}
 	f := cmd.Flags()
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json (the consistency object)")
+	detailsFlag(cmd, &opt.details)
 	f.DurationVar(&opt.budget.Budget, "budget", 0, "time limit for checking each run or history (default 2m)")
 	f.StringVar(&opt.format, "format", "",
 		"history format: brownout, edn, jepsen-json, jepsen-log, kv-log or etcd (default: detected)")
@@ -86,30 +93,67 @@ func check(ctx context.Context, args []string, opt checkOptions) error {
 	if err != nil {
 		return err
 	}
+	o.term.Details = opt.details
 	checking.Store(true)
 	checker.LimitMemory()
 	var sources []foreign.Source
 	for _, arg := range args {
 		sources = append(sources, sourcesOf(arg, opt.history.Format)...)
 	}
-	codes := make([]int, 0, len(sources))
+	var all []checkResult
 	pictures := opt.explain
 	for i, src := range sources {
 		if pictures != "" && len(sources) > 1 { // each has its own
 			opt.explain = filepath.Join(pictures, fmt.Sprintf("%d-%s", i+1, filepath.Base(src.Path)))
 		}
-		code, err := promptly(ctx, grace, func() (int, error) { return checkSource(ctx, o, src, opt) })
+		one, err := promptly(ctx, grace, func() (checkResult, error) { return checkSource(ctx, o, src, opt) })
 		if cause := context.Cause(ctx); cause != nil {
 			return cause
 		}
 		if err != nil {
 			fmt.Fprintln(o.talk, "brownout:", err)
-			code = exitUsage
+			one = checkResult{code: exitUsage}
 		}
-		codes = append(codes, code)
+		one.name = src.Path
+		all = append(all, one)
 	}
-	if code := worstCode(codes...); code != 0 {
-		return &silent{code}
+	return concludeChecks(o, all)
+}
+
+// A checkResult is the outcome of checking one run or history.
+type checkResult struct {
+	name, reason string
+	code         int  // exit code of this check alone
+	printed      bool // its verdict was printed
+}
+
+// concludeChecks prints the overall verdict, unless it is already the last output, and returns the exit code.
+func concludeChecks(o *output, all []checkResult) error {
+	worst := all[0]
+	for _, one := range all {
+		if worstCode(worst.code, one.code) != worst.code {
+			worst = one
+		}
+	}
+	verdict, subject, reason := "error", worst.name, cmp.Or(worst.reason, "cannot be read")
+	for _, v := range []run.Verdict{run.Pass, run.Fail, run.Violation, run.Inconclusive} {
+		if v.ExitCode() == worst.code {
+			verdict = string(v)
+		}
+	}
+	if len(all) > 1 {
+		subject, reason = fmt.Sprint(len(all), " inputs"), worst.name+": "+reason
+		if worst.code == 0 {
+			reason = "every check passed"
+		}
+	}
+	if !o.json && worst.code != exitUsage && (len(all) > 1 || !worst.printed) {
+		_ = o.term.Conclusion(o.out, verdict, subject, worst.code, reason) // stdout remembers its errors
+	} else if len(all) > 1 && worst.code == exitUsage {
+		_ = text.Terminal{}.Conclusion(o.talk, verdict, subject, worst.code, reason)
+	}
+	if worst.code != 0 {
+		return &silent{worst.code}
 	}
 	return nil
 }
@@ -118,9 +162,9 @@ func check(ctx context.Context, args []string, opt checkOptions) error {
 const grace = 300 * time.Millisecond
 
 // promptly does not wait for a check that was interrupted, such as one that sorts ten million operations.
-func promptly(ctx context.Context, grace time.Duration, do func() (int, error)) (code int, err error) {
+func promptly[T any](ctx context.Context, grace time.Duration, do func() (T, error)) (none T, err error) {
 	done := make(chan struct{})
-	var late int
+	var late T
 	var failed error
 	go func() {
 		defer close(done)
@@ -135,7 +179,7 @@ func promptly(ctx context.Context, grace time.Duration, do func() (int, error)) 
 	case <-done:
 		return late, failed
 	case <-time.After(grace):
-		return 0, context.Cause(ctx)
+		return none, context.Cause(ctx)
 	}
 }
 
@@ -153,34 +197,34 @@ func sourcesOf(arg string, format foreign.Format) []foreign.Source {
 	return found
 }
 
-func checkSource(ctx context.Context, o *output, src foreign.Source, opt checkOptions) (int, error) {
+func checkSource(ctx context.Context, o *output, src foreign.Source, opt checkOptions) (checkResult, error) {
 	switch {
 	case src.Err != nil:
-		return 0, src.Err
+		return checkResult{}, src.Err
 	case src.Clients == nil:
 		return checkOne(ctx, o, src.Path, opt)
 	}
 	r, locate, err := src.JoinClients()
 	if err != nil {
-		return 0, err
+		return checkResult{}, err
 	}
 	opt.history.Format = foreign.Etcd
 	c, err := judge.History(ctx, r, opt.history, opt.budget)
 	if err != nil {
-		return 0, located(locate(err))
+		return checkResult{}, located(locate(err))
 	}
 	return concludeHistory(o, src.Path, c, opt)
 }
 
 // checkOne judges the standard input, a file or a run.
-func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (int, error) {
+func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (checkResult, error) {
 	if arg == "-" {
 		return checkHistory(ctx, o, os.Stdin, "stdin", opt)
 	}
 	if st, err := os.Stat(arg); err == nil && !st.IsDir() {
 		f, err := os.Open(arg)
 		if err != nil {
-			return 0, err
+			return checkResult{}, err
 		}
 		defer f.Close()
 		return checkHistory(ctx, o, f, arg, opt)
@@ -191,23 +235,24 @@ func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (int
 			"(client-N/operations.json)", err)
 	}
 	if err != nil {
-		return 0, err
+		return checkResult{}, err
 	}
 	if opt.history != (foreign.Options{}) {
-		return 0, fmt.Errorf("%s is a run: --format, --model and --init apply only to history files", arg)
+		return checkResult{}, fmt.Errorf("%s is a run: --format, --model and --init apply only to history files", arg)
 	}
 	res, err := runner.Judge(ctx, dir, opt.budget)
 	if err != nil {
-		return 0, err
+		return checkResult{}, err
 	}
 	explain(o, opt, res.Consistency, res.Faults)
+	one := checkResult{reason: res.Why, code: res.ExitCode, printed: true}
 	if o.json {
-		return res.ExitCode, o.print(res.Consistency)
+		return one, o.print(res.Consistency)
 	}
-	return res.ExitCode, text.Text(o.out, res, o.colour)
+	return one, o.result(res, dir)
 }
 
-func checkHistory(ctx context.Context, o *output, f *os.File, path string, opt checkOptions) (int, error) {
+func checkHistory(ctx context.Context, o *output, f *os.File, path string, opt checkOptions) (checkResult, error) {
 	r := newReadProgress(o, f, path)
 	c, err := judge.History(ctx, r, opt.history, opt.budget)
 	r.done()
@@ -215,24 +260,24 @@ func checkHistory(ctx context.Context, o *output, f *os.File, path string, opt c
 		err = judge.Whole(os.DirFS(filepath.Dir(path)), c.Ops)
 	}
 	if err != nil {
-		return 0, located(path, err)
+		return checkResult{}, located(path, err)
 	}
 	return concludeHistory(o, path, c, opt)
 }
 
-// concludeHistory prints the verdict of a history and returns its exit code.
-func concludeHistory(o *output, path string, c run.Consistency, opt checkOptions) (int, error) {
-	code := judge.ConsistencyVerdict(c).ExitCode()
+// concludeHistory prints the check of a history.
+func concludeHistory(o *output, path string, c run.Consistency, opt checkOptions) (checkResult, error) {
+	one := checkResult{reason: text.HistoryReason(c), code: judge.ConsistencyVerdict(c).ExitCode()}
 	c.File = path
 	explain(o, opt, c, nil)
 	if o.json {
-		return code, o.print(c)
+		return one, o.print(c)
 	}
-	err := text.Consistency(o.out, path, c, o.colour)
-	if err == nil && code == 0 && c.Format == string(foreign.Etcd) {
-		_, err = fmt.Fprintln(o.out, "       checked key by key; not checked: revisions, watches, atomicity across keys")
+	err := o.term.History(o.out, path, c)
+	if err == nil && one.code == 0 && c.Format == string(foreign.Etcd) {
+		_, err = fmt.Fprintln(o.out, "      checked key by key; not checked: revisions, watches, atomicity across keys")
 	}
-	return code, err
+	return one, err
 }
 
 // explain writes pictures of what is wrong, if they are wanted. The verdict stands without them.

@@ -2,7 +2,7 @@ package main
 
 import (
 	"context"
-	"errors"
+	_ "embed"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -32,11 +32,9 @@ func demo(ctx context.Context, opt runOptions) error {
 	if !opt.dryRun {
 		fmt.Fprint(o.talk, demoIntro)
 	}
-	err = runScenarios(ctx, []string{"quickstart"}, opt)
-	if s, judged := errors.AsType[*silent](err); !opt.dryRun && (err == nil || judged && s.code != exitUnsupported) {
-		fmt.Fprint(o.talk, demoNext)
-	}
-	return err
+	opt.epilogue = "Try next   " + commandLine("init") + "    write your own scenario\n" +
+		"           " + commandLine("list") + "    list the built-in scenarios\n"
+	return runScenarios(ctx, []string{"quickstart"}, opt)
 }
 
 const demoIntro = `This run starts a three-node Raft key-value store under constant load. It adds
@@ -44,10 +42,4 @@ const demoIntro = `This run starts a three-node Raft key-value store under const
 f1 should have almost no client impact: two of three disks can commit a write.
 f2 should slow every write: in this store, each commit needs the leader's disk.
 
-`
-
-const demoNext = `
-Next       brownout list                         list the other scenarios
-           sudo brownout doctor                  show which faults this host can inject
-           sudo brownout up                      start a cluster to inject faults manually
 `

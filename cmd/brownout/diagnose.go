@@ -1,6 +1,7 @@
 package main
 
 import (
+	_ "embed"
 	"errors"
 	"fmt"
 	"os"
@@ -9,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"brownout/internal/analysis/diagnose"
-	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 )
@@ -82,7 +82,7 @@ periods since the cluster started.`,
 			if o.json {
 				return o.print(d)
 			}
-			return text.Diagnosis(o.out, d)
+			return o.term.Diagnosis(o.out, d)
 		},
 	}
 	f := cmd.Flags()

@@ -15,8 +15,9 @@ alternatives. For an unavailable fault it prints the reason and the remedy.
 As a self-test, doctor injects and measures one fault per mechanism in a small
 temporary cluster, which takes ten seconds. ~ marks a fault that was measured
 outside its tolerance. "brownout calibrate" measures all faults.`,
-		Args: usageArgs(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error { return doctor(cmd.Context(), format, measure) },
+		Example: "  sudo brownout doctor\n  brownout doctor --measure=false -o json",
+		Args:    usageArgs(cobra.NoArgs),
+		RunE:    func(cmd *cobra.Command, _ []string) error { return doctor(cmd.Context(), format, measure) },
 	}
 	cmd.Flags().BoolVar(&measure, "measure", true, "run the self-test; --measure=false only checks availability")
 	cmd.Flags().StringVarP(&format, "output", "o", "text", "output format: text or json")

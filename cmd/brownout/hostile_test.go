@@ -129,7 +129,7 @@ func TestHostileTextStaysTextInEveryFormat(t *testing.T) {
 	}
 
 	var b bytes.Buffer
-	o := &output{out: escape.NewWriter(&b), talk: escape.NewWriter(&b), colour: true}
+	o := &output{out: escape.NewWriter(&b), talk: escape.NewWriter(&b), term: text.Terminal{Colour: true, Width: 40}}
 	if err := o.result(res, dir); err != nil || !strings.Contains(b.String(), "\x1b[31m") {
 		t.Errorf("the result has lost its own colours, %v:\n%s", err, &b)
 	}

@@ -3,7 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
+	_ "embed"
 	"fmt"
 	"os"
 	"os/signal"
@@ -94,10 +94,7 @@ func learn(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play, opt
 		if !o.json {
 			return nil
 		}
-		if err := o.print(res); !errors.Is(err, syscall.EPIPE) {
-			return err
-		}
-		return nil
+		return unlessClosed(o.print(res))
 	}
 	one := runner.Run(ctx, r)
 	if one.Err != nil {

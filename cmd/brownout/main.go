@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"os"
@@ -36,6 +37,7 @@ func main() {
 func start(args []string) int {
 	ctx, stop := interruptible()
 	defer stop()
+	cobra.EnableCommandSorting = false // help lists commands in the order of use
 	root := rootCommand()
 	root.SetArgs(goFlags(root, args))
 	err := root.ExecuteContext(ctx)
@@ -102,16 +104,12 @@ func (i *interrupted) Error() string { return i.sig.String() }
 func rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "brownout",
-		Short:         "Inject faults into a replicated store, check its guarantees and diagnose slowdowns",
+		Short:         "Inject faults into a replicated store, check guarantees, diagnose slowdowns",
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Version:       version,
 	}
-	root.AddCommand(
-		doctorCommand(), demoCommand(), learnCommand(), runCommand(), testCommand(), compareCommand(), listCommand(),
-		upCommand(), downCommand(), enterCommand(), probeCommand(), pcapCommand(), faultCommand(), cleanCommand(), calibrateCommand(), targetCommand(),
-		checkCommand(), diagnoseCommand(), traceCommand(), reportCommand(), exportCommand(), mergeCommand(), sweepCommand(), huntCommand(), showCommand(), lsCommand(), serveCommand(), schemaCommand(), manCommand(), versionCommand(),
-	)
+	addCommands(root)
 	root.InitDefaultCompletionCmd()
 	for _, group := range root.Commands() { // else an unknown subcommand is a success with help
 		if group.HasSubCommands() && group.RunE == nil {

@@ -19,3 +19,12 @@ func foreground(terminal *os.File) bool {
 }
 
 func needRoot(what string) error { return runner.NeedRoot(what) }
+
+// terminalWidth returns the number of columns of a terminal, or 0 if it is unknown.
+func terminalWidth(terminal *os.File) int {
+	size, err := unix.IoctlGetWinsize(int(terminal.Fd()), unix.TIOCGWINSZ)
+	if err != nil {
+		return 0
+	}
+	return int(size.Col)
+}

@@ -12,6 +12,8 @@ import (
 // errNeedsLinux is what every command of the live half says elsewhere.
 var errNeedsLinux = runner.ErrNeedsLinux
 
+func terminalWidth(*os.File) int { return 0 }
+
 func foreground(*os.File) bool { return false } // no run to watch
 
 func up(context.Context, string, upOptions) error                   { return errNeedsLinux }

@@ -19,6 +19,7 @@ func manCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			root := cmd.Root()
 			root.DisableAutoGenTag = true // the same version gives the same pages
+			root.Long = root.Short + ".\n\n```\n" + exitCodesHelp + "\n```"
 			head := &doc.GenManHeader{Section: "1", Source: "brownout " + version}
 			if dir != "" {
 				if len(args) > 0 {

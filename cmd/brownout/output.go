@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	_ "embed"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -12,15 +13,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"brownout/internal/escape"
+	"brownout/internal/report/text"
 )
 
 // An output is where a command prints: results go to out, progress and errors to talk.
 type output struct {
 	out, talk io.Writer
 	json      bool
-	colour    bool
-	tty       bool // talk can be redrawn
-	screen    bool // a run may have the whole terminal while it goes on
+	term      text.Terminal // how results are printed to out
+	tty       bool          // talk can be redrawn
+	screen    bool          // a run may have the whole terminal while it goes on
 }
 
 // newOutput parses the value of --output, and detects terminal and colour support.
@@ -34,7 +36,9 @@ func newOutput(format string) (*output, error) {
 		return nil, &usageError{fmt.Errorf("--output %q: want text or json", format)}
 	}
 	dumb := os.Getenv("TERM") == "dumb" || os.Getenv("CI") != ""
-	o.colour = isTerminal(os.Stdout) && os.Getenv("NO_COLOR") == "" && !dumb
+	if isTerminal(os.Stdout) && !dumb {
+		o.term = text.Terminal{Colour: os.Getenv("NO_COLOR") == "", Width: terminalWidth(os.Stdout)}
+	}
 	o.tty = isTerminal(os.Stderr) && !dumb
 	return o, nil
 }

@@ -40,13 +40,13 @@ func TestRecordedHistoriesOfOthers(t *testing.T) {
 	o := &output{out: &seen, talk: &seen}
 	for name, code := range want {
 		got, err := checkOne(t.Context(), o, filepath.Join(dir, "test_data", filepath.FromSlash(name)), checkOptions{budget: judge.Options{}})
-		if err != nil || got != code {
-			t.Errorf("check %s = %d, %v; want %d", name, got, err, code)
+		if err != nil || got.code != code {
+			t.Errorf("check %s = %d, %v; want %d", name, got.code, err, code)
 		}
 	}
 	// One is empty: nothing follows from it.
-	if got, err := checkOne(t.Context(), o, filepath.Join(dir, "test_data", "jepsen", "etcd_095.log"), checkOptions{}); err != nil || got != 4 {
-		t.Errorf("check of an empty history = %d, %v; want 4", got, err)
+	if got, err := checkOne(t.Context(), o, filepath.Join(dir, "test_data", "jepsen", "etcd_095.log"), checkOptions{}); err != nil || got.code != 4 {
+		t.Errorf("check of an empty history = %d, %v; want 4", got.code, err)
 	}
 }
 

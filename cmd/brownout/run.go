@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"os"
@@ -13,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"brownout/internal/plan"
-	htmlpage "brownout/internal/report/html"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/runner"
@@ -39,11 +39,15 @@ type runOptions struct {
 	screen   bool // the whole terminal may show the run
 
 	onViolation string // stop or continue
+	outputSet   bool
+	details     bool
+	epilogue    string // printed before the verdict of a run that completed
 }
 
 // given records whether the flags for which zero is a valid value were set.
 func (opt *runOptions) given(cmd *cobra.Command) {
 	opt.seedSet = cmd.Flags().Changed("seed")
+	opt.outputSet = cmd.Flags().Changed("output")
 	opt.nodesSet = cmd.Flags().Changed("nodes")
 }
 
@@ -52,7 +56,17 @@ func runCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run FILE|NAME...",
 		Short: "Run scenario files or built-in scenarios (root)",
-		Args:  usageArgs(cobra.MinimumNArgs(1)),
+		Long: `Run scenarios: start the cluster, send the load, inject and verify the faults,
+check the results and print the verdict. NAME is a built-in scenario (see
+"brownout list"); "brownout init" writes a FILE to start from.
+
+Each run is recorded in runs/ID, with report.html, result.json and junit.xml.
+Results go to stdout, progress and errors to stderr.`,
+		Example: `  brownout run scenario.yaml --dry-run
+  sudo brownout run scenario.yaml
+  sudo brownout run quickstart --target etcd --set workload.load.rate=200/s
+  sudo brownout run kill-leader --repeat 5 --vary-seed`,
+		Args: usageArgs(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opt.given(cmd)
 			opt.screen = !opt.plain
@@ -71,7 +85,8 @@ func runFlags(cmd *cobra.Command, opt *runOptions) {
 	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: the scenario's)")
 	f.StringVar(&opt.out, "out", "", "run directory, or the parent directory of several runs (default: runs/ID)")
 	overrideFlags(cmd, opt)
-	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the plan without running it (no root)")
+	detailsFlag(cmd, &opt.details)
+	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the plan and exit (no root): as text on a terminal or with -o text, else as JSON")
 	f.IntVar(&opt.repeat, "repeat", 1, "number of runs per scenario")
 	f.BoolVar(&opt.varySeed, "vary-seed", false, "with --repeat: increment the seed for each run")
 	f.StringVar(&opt.onViolation, "on-violation", "stop", "action on a violation detected during the run: stop or continue")
@@ -126,6 +141,7 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 	if err != nil {
 		return err
 	}
+	o.term.Details = opt.details
 	if opt.plain {
 		o.tty = false
 	}
@@ -146,12 +162,7 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 		if !opt.varySeed {
 			all = all[:len(args)]
 		}
-		for _, l := range all {
-			if _, err := o.out.Write(plan.Encode(l.plan)); err != nil {
-				return err
-			}
-		}
-		return nil
+		return dryRun(o, all, opt.outputSet)
 	}
 	if opt.keep && !attended() {
 		fmt.Fprintln(o.talk, "brownout: --keep: no terminal, so the nodes stop with the run; their data is kept")
@@ -169,14 +180,37 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 	}
 	done, missing := runAll(ctx, all, opt, len(all) > 1, begin, func(one *text.Outcome) action {
 		if one.Err != nil {
-			exitCode(one.Err) // says why
+			exitCode(one.Err) // prints the error
+		}
+		if res := one.Result; res.Schema != "" {
+			if one.Code != exitInterrupted && one.Code != exitUnsupported {
+				fmt.Fprint(o.talk, opt.epilogue)
+			}
+			res.ExitCode = one.Code
+			_ = o.verdict(res) // stdout remembers its errors
 		}
 		return proceed
 	})
+	err = conclusion(done, missing)
 	if len(all) > 1 {
-		tally(o, done, missing, opt.out)
+		tally(o, done, missing, opt.out, exitCode(err))
 	}
-	return conclusion(done, missing)
+	return err
+}
+
+// tally writes the combined reports of several runs to dir if it is set, and prints the overall verdict.
+// missing is the number of runs that were not started.
+func tally(o *output, done []text.Outcome, missing int, dir string, code int) {
+	if dir != "" {
+		if err := text.Folder(dir, done); err != nil {
+			fmt.Fprintln(o.talk, "brownout: write the combined reports:", err)
+		}
+	}
+	w, term := o.out, o.term
+	if o.json {
+		w, term = o.talk, text.Terminal{} // stdout has only each run's result
+	}
+	_ = term.Overall(w, done, missing, code) // stdout remembers its errors
 }
 
 // A job is one of the runs that a command starts.
@@ -264,28 +298,6 @@ func loadAll(args []string, opt runOptions) ([]loaded, error) {
 	return all, nil
 }
 
-// tally prints the outcomes of several runs, and writes their combined reports to folder if it is set.
-// missing is the number of runs that were not started.
-func tally(o *output, done []text.Outcome, missing int, folder string) {
-	w := o.out
-	if o.json {
-		w = o.talk // what is printed for machines is each run's result
-	}
-	fmt.Fprintln(w)
-	if err := text.Tally(w, done); err != nil && !errors.Is(err, syscall.EPIPE) {
-		fmt.Fprintln(o.talk, "brownout:", err)
-	}
-	if missing > 0 {
-		fmt.Fprintf(o.talk, "%d more runs were not started\n", missing)
-	}
-	if folder == "" {
-		return
-	}
-	if err := text.Folder(folder, done); err != nil {
-		fmt.Fprintln(o.talk, "brownout: write the combined reports:", err)
-	}
-}
-
 // runDir names the nth run of a scenario and its directory.
 func runDir(p *plan.Plan, opt runOptions, several bool, n int) (dir, id string) {
 	id = runner.NewID(p.Scenario)
@@ -299,10 +311,11 @@ func runDir(p *plan.Plan, opt runOptions, several bool, n int) (dir, id string) 
 }
 
 // runnerOptions returns the options of one run, with functions that print its progress,
-// its result, and how to look at its nodes if they are kept. label names the run where
+// its findings, and how to look at its nodes if they are kept. label names the run where
 // there are several.
 func runnerOptions(o *output, l loaded, dir, id, label string, keep bool) runner.Options {
-	lines, printed := newProgress(o, label), false
+	lines := newProgress(o, label)
+	var printed *run.Result
 	opt := runner.Options{
 		Plan: l.plan, Source: l.source, Dir: dir, ID: id, Store: run.StoreDir, Watch: l.watch, KeepData: keep, NoStacks: l.noStacks,
 		Event: lines.event, Status: lines.load, Locate: scenarios.Locate,
@@ -311,17 +324,14 @@ func runnerOptions(o *output, l loaded, dir, id, label string, keep bool) runner
 			lines.done()
 		},
 		Judged: func(res run.Result) error {
-			if printed { // before its nodes were held
+			if printed != nil { // before its nodes were held
 				for _, left := range res.Cleanup.Residue {
 					fmt.Fprintln(o.talk, "brownout: cleanup not confirmed:", left)
 				}
 				return nil
 			}
-			printed = true
-			if err := o.result(res, dir); !errors.Is(err, syscall.EPIPE) { // whoever does not listen may still want the exit code
-				return err
-			}
-			return nil
+			printed = &res
+			return unlessClosed(o.findings(res, dir))
 		},
 		Warn: func(err error) { fmt.Fprintln(o.talk, "brownout:", quoteLog(err.Error())) },
 	}
@@ -332,20 +342,11 @@ func runnerOptions(o *output, l loaded, dir, id, label string, keep bool) runner
 		opt.Hold = func(info standing.Info) bool {
 			keeping.Store(true)
 			describeKept(o, info)
+			if printed != nil {
+				_ = o.verdict(*printed) // stdout remembers its errors
+			}
 			return true
 		}
 	}
 	return opt
-}
-
-// result prints a run's result.
-func (o *output) result(res run.Result, dir string) error {
-	if o.json {
-		return o.print(res)
-	}
-	if err := text.Text(o.out, res, o.colour); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(o.out, "\nRun        %s\nReport     %s\nRe-check   brownout check %s   (no root)\n", dir, filepath.Join(dir, htmlpage.File), dir)
-	return err
 }

@@ -12,7 +12,7 @@ import (
 func schemaCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "schema",
-		Short: "Print the JSON schema of scenario files, for editors",
+		Short: "Print the JSON schema of scenario and sweep files",
 		Args:  usageArgs(cobra.NoArgs),
 		RunE: func(*cobra.Command, []string) error {
 			b, err := scenarios.Schema()

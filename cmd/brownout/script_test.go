@@ -1,6 +1,7 @@
 package main
 
 import (
+	"flag"
 	"os"
 	"testing"
 
@@ -15,6 +16,7 @@ func TestMain(m *testing.M) {
 	if code, ok := runner.Helper(os.Args); ok {
 		os.Exit(code)
 	}
+	_ = flag.Set("test.parallel", "4") // end-to-end tests mostly wait
 	testscript.Main(m, map[string]func(){"brownout": main})
 }
 

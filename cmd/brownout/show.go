@@ -2,37 +2,45 @@ package main
 
 import (
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
 
-	"brownout/internal/report/text"
 	"brownout/internal/run"
+	"brownout/scenarios"
 )
 
 func showCommand() *cobra.Command {
+	var details bool
 	cmd := &cobra.Command{
-		Use:   "show RUN",
+		Use:   "show [RUN]",
 		Short: "Print the stored result of a run",
-		Args:  usageArgs(cobra.ExactArgs(1)),
+		Long: `Print the stored result of a run. RUN is "latest" (the default), "latest~1", a
+run id or a prefix of one, or a run directory. If RUN is the name of a built-in
+scenario and of no run, show prints that scenario.`,
+		Example: "  brownout show\n  brownout show latest~1 --details\n  brownout show latest -o json",
+		Args:    usageArgs(cobra.MaximumNArgs(1)),
 	}
+	detailsFlag(cmd, &details)
 	return withOutput(cmd, "(the full result)", func(_ context.Context, o *output, args []string) error {
-		dir, err := run.Find(run.StoreDir, args[0])
-		if err != nil {
+		name := append(args, "latest")[0]
+		dir, err := run.Find(run.StoreDir, name)
+		if _, builtin := scenarios.Get(name); err != nil && builtin {
+			return printBuiltin(o, name)
+		} else if err != nil {
 			return &usageError{err}
 		}
 		res, err := run.ReadResult(os.DirFS(dir))
+		if errors.Is(err, os.ErrNotExist) {
+			err = fmt.Errorf("%s has no result; compute it with: brownout check %s", dir, name)
+		}
 		if err != nil {
-			if errors.Is(err, os.ErrNotExist) {
-				err = fmt.Errorf("%s has no result; compute it with: brownout check %s", dir, args[0])
-			}
 			return &usageError{err}
 		}
-		if o.json {
-			return o.print(res)
-		}
-		return text.Text(o.out, res, o.colour)
+		o.term.Details = details
+		return o.result(res, dir)
 	})
 }

@@ -215,6 +215,7 @@ func (t *tester) begin(now job) runner.Options {
 		t.place, t.retried = now.place, 0
 	}
 	opt := runnerOptions(t.o, now.loaded, now.dir, now.id, now.plan.Scenario, false)
+	t.o.term.Details = t.opt.verbose
 	if !t.opt.verbose {
 		opt.Event = nil
 		if !t.o.json {

@@ -114,6 +114,7 @@ func exist(file string) bool {
 var (
 	versionLine  = regexp.MustCompile(`(?m)^version\s*:`)
 	scenarioLine = regexp.MustCompile(`(?m)^(timeline|workload|expect)\s*:`)
+	extendsLine  = regexp.MustCompile(`(?m)^extends\s*:.*\.ya?ml\b`)
 	sweepLine    = regexp.MustCompile(`(?m)^vary:`)
 )
 
@@ -132,5 +133,6 @@ func looksLikeScenario(file string) (bool, error) {
 		return false, err
 	}
 	text, err := io.ReadAll(io.LimitReader(f, 1<<20))
-	return versionLine.Match(text) && scenarioLine.Match(text) && !sweepLine.Match(text), err
+	own := versionLine.Match(text) && scenarioLine.Match(text)
+	return (own || extendsLine.Match(text)) && !sweepLine.Match(text), err
 }

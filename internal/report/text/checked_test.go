@@ -76,15 +76,18 @@ func TestCheckedKeepsWhatWasChecked(t *testing.T) {
 	}
 }
 
-func TestNotesAreInTheFirstLines(t *testing.T) {
+func TestNotesAreNextToTheVerdict(t *testing.T) {
 	r := passed()
 	r.Warnings, r.Guarantee = []string{"the store refused most writes"}, &run.Breach{Text: "reads can be stale"}
 	for format, text := range rendered(t, r) {
-		if format == "text" || format == "md" {
+		switch format {
+		case "text":
+			_, text, _ = strings.Cut(text, "\nPASS ")
+		case "md":
 			text, _, _ = strings.Cut(text, "Expectations")
 		}
 		if !strings.Contains(text, r.Warnings[0]) || !strings.Contains(text, r.Guarantee.Text) {
-			t.Errorf("%s does not start with the warning and the guarantee:\n%s", format, text)
+			t.Errorf("%s has no warning and guarantee next to the verdict:\n%s", format, text)
 		}
 	}
 }

@@ -32,8 +32,8 @@ func Why(d run.Diagnosis) string {
 }
 
 // Diagnosis prints a diagnosis with its evidence for a terminal.
-func Diagnosis(w io.Writer, d run.Diagnosis) error {
-	b := terminal(false)
+func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
+	b := t.printer()
 	if len(d.Slow) == 0 {
 		b.printf("%s\n", cmp.Or(Why(d), d.Text))
 	}

@@ -17,7 +17,7 @@ func fixes(b *printer, r run.Result) {
 	for _, f := range r.Fixes {
 		b.printf("  %s  %s\n", b.marked(string(f.TookHold), f.ID), Fixed(r, f))
 		if f.TookHold != run.BitYes && f.Why != "" {
-			b.printf("       %s\n", f.Why)
+			b.printf("      %s\n", f.Why)
 		}
 	}
 }

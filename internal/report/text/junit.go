@@ -114,6 +114,9 @@ func suiteOf(r run.Result) suite {
 		lost = append(lost, l.Text)
 	}
 	add("history: no acknowledged write is lost", verdictOf(r.Durability.Verdict), r.Durability.Verdict, r.Durability.Why, strings.Join(lost, "\n"))
+	for _, c := range r.Checks {
+		add("history: "+c.Name, c.Verdict, string(c.Verdict), c.Why, "")
+	}
 	for _, f := range r.Faults {
 		v, message := run.Inconclusive, fmt.Sprintf("%s, %s. %s", Effect(f.Bit), Heal(f.Healed), f.Why)
 		switch {

@@ -89,19 +89,27 @@ func Count(all []Outcome) string {
 
 // Tally prints the number of runs per verdict and a line for each run.
 func Tally(w io.Writer, all []Outcome) error {
-	b := terminal(false)
+	b := Terminal{}.printer()
 	b.printf("%s\n", Count(all))
+	outcomeLines(b, all)
+	return b.show(w)
+}
+
+func outcomeLines(b *printer, all []Outcome) {
+	width := 0
+	for _, o := range all {
+		width = max(width, len(o.Dir))
+	}
 	for _, o := range all {
 		why := o.Reason()
 		if o.Again {
 			why = "(retried) " + why
 		}
-		b.printf("  %-12s  %-24s  seed %-6d  %s\n", o.word(), o.Dir, o.Seed, why)
+		b.printf("  %-12s  %-*s  seed %-6d  %s\n", o.word(), width, o.Dir, o.Seed, why)
 		for _, note := range Notes(o.Result) {
 			b.printf("  %-12s  %s\n", "", note)
 		}
 	}
-	return b.show(w)
 }
 
 // JUnitOfAll writes one JUnit file for several runs, as [JUnit] does for one. It omits retried runs.

@@ -92,8 +92,8 @@ func TestTally(t *testing.T) {
 	}
 	for _, want := range []string{
 		"4 runs: 1 fail, 1 inconclusive, 1 unsupported, 1 pass",
-		"fail          runs/b                    seed 2       " + missed.Why,
-		"unsupported   runs/c                    seed 3       disk.delay",
+		"fail          runs/b  seed 2       " + missed.Why,
+		"unsupported   runs/c  seed 3       disk.delay",
 	} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("no %q in\n%s", want, b.String())

@@ -2,6 +2,7 @@ package text
 
 import (
 	"bytes"
+	_ "embed"
 	"fmt"
 	"io"
 	"reflect"
@@ -15,10 +16,8 @@ import (
 type printer struct {
 	bytes.Buffer
 	escape func(string) string
-	colour bool
+	Terminal
 }
-
-func terminal(colour bool) *printer { return &printer{escape: escape.Line, colour: colour} }
 
 func markdown() *printer { return &printer{escape: escape.Markdown} }
 
@@ -36,8 +35,28 @@ func (p *printer) printf(format string, args ...any) {
 	fmt.Fprintf(&p.Buffer, format, safe...)
 }
 
+// labelWidth is the width of the label column of [printer.field].
+const labelWidth = 11
+
+// field writes a line with a label, which may be empty to continue the previous field.
+func (p *printer) field(label, format string, args ...any) {
+	start := p.Len()
+	p.printf("%-*s"+format, append([]any{labelWidth, label}, args...)...)
+	line := Wrap(p.String()[start:], p.Width, labelWidth+2)
+	p.Truncate(start)
+	p.WriteString(line + "\n")
+}
+
+// list writes a field with one line per item.
+func (p *printer) list(label string, items []string) {
+	for _, item := range items {
+		p.field(label, "%s", item)
+		label = ""
+	}
+}
+
 func (p *printer) paint(code string, text escaped) escaped {
-	if !p.colour {
+	if !p.Colour {
 		return text
 	}
 	return "\x1b[" + escaped(code) + "m" + text + "\x1b[0m"
@@ -67,7 +86,11 @@ func (p *printer) marked(verdict, text string) escaped {
 
 // show writes the report to a terminal. Every ESC in it starts one of the printer's own colours.
 func (p *printer) show(w io.Writer) error {
-	parts := strings.Split(p.String(), "\x1b")
+	lines := strings.Split(p.String(), "\n")
+	for i, line := range lines {
+		lines[i] = Wrap(line, p.Width, len(line)-len(strings.TrimLeft(line, " "))+2)
+	}
+	parts := strings.Split(strings.Join(lines, "\n"), "\x1b")
 	for i := range parts {
 		parts[i] = escape.Terminal(parts[i])
 	}

@@ -3,6 +3,7 @@ package text
 import (
 	"bytes"
 	"encoding/xml"
+	"errors"
 	"flag"
 	"io"
 	"io/fs"
@@ -86,8 +87,11 @@ var results = map[string]run.Result{
 
 func TestReports(t *testing.T) {
 	forms := map[string]func(io.Writer, fs.FS, run.Result) error{
-		"txt":    func(w io.Writer, _ fs.FS, r run.Result) error { return Text(w, r, false) },
-		"md":     Summary,
+		"txt": func(w io.Writer, _ fs.FS, r run.Result) error { return Text(w, r, false) },
+		"md":  Summary,
+		"short": func(w io.Writer, _ fs.FS, r run.Result) error {
+			return errors.Join(Terminal{Width: 80}.Findings(w, r), Terminal{Width: 80}.Verdict(w, r))
+		},
 		"xml":    JUnit,
 		"colour": func(w io.Writer, _ fs.FS, r run.Result) error { return Text(w, r, true) },
 	}

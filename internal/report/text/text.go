@@ -6,47 +6,17 @@ package text
 
 import (
 	"cmp"
+	_ "embed"
 	"fmt"
-	"io"
 	"maps"
-	"path"
+	"math"
 	"slices"
 	"strings"
 	"time"
 
-	"brownout/internal/escape"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
-
-// Text prints a result for a terminal: the verdict and its reason, the checks, the measurements and the remedy.
-func Text(w io.Writer, r run.Result, colour bool) error {
-	r = Checked(r)
-	b := terminal(colour)
-	verdict := b.paint("1", b.verdict(string(r.Verdict), strings.ToUpper(string(r.Verdict))))
-	b.printf("%s  %s  (exit %d)  %s\n  %s\n", verdict, r.Scenario, r.ExitCode, target(r), r.Why)
-	for _, note := range Notes(r) {
-		b.printf("  %s\n", b.paint("33", escaped(escape.Line(note))))
-	}
-	if why := Why(r.Diagnosis); why != "" {
-		b.printf("  diagnosis: %s\n", why)
-	}
-	if st := r.Stopped; st != nil {
-		b.printf("  %s (use --on-violation continue to finish the run)\n", stopped(st))
-	}
-	failedNodes(b, r.FailedNodes)
-	expectations(b, r)
-	history(b, r)
-	faults(b, r)
-	fixes(b, r)
-	phases(b, r)
-	clientErrors(b, r.ClientErrors)
-	trust(b, r)
-	if next := Next(r); next != "" {
-		b.printf("\nNext  %s\n", next)
-	}
-	return b.show(w)
-}
 
 func stopped(st *run.Stopped) string {
 	return fmt.Sprintf("stopped %s, %s after operation %d revealed the violation",
@@ -54,38 +24,35 @@ func stopped(st *run.Stopped) string {
 }
 
 func target(r run.Result) string {
-	nodes, name := "nodes", r.Target.Kind
-	if r.Target.Nodes == 1 {
-		nodes = "node"
-	}
+	name := r.Target.Kind
 	if name == "exec" && r.Target.Program != "" {
 		name = r.Target.Program
 	}
-	if r.Target.Version != "" {
-		name += " " + r.Target.Version
-	}
-	return fmt.Sprintf("%d %s of %s, seed %d", r.Target.Nodes, nodes, name, r.Seed)
+	return fmt.Sprintf("%s of %s, seed %d", counted(r.Target.Nodes, "node"), joined(" ", name, r.Target.Version), r.Seed)
 }
 
 func expectations(b *printer, r run.Result) {
 	if len(r.Expectations) == 0 {
 		return
 	}
-	met := 0
-	wide := 0
+	met, wide := 0, 0
 	for _, e := range r.Expectations {
-		wide = max(wide, min(len(e.Text), 60))
+		wide = max(wide, min(len(e.Text), 48))
 		if e.Verdict == run.Pass {
 			met++
 		}
 	}
 	b.printf("\nExpectations  %d of %d met\n", met, len(r.Expectations))
 	for _, e := range r.Expectations {
-		mark := b.marked(string(e.Verdict), fmt.Sprintf("%-12s", e.Verdict))
-		b.printf("  %s  %-*s  %s\n",
-			mark, wide, e.Text, strings.TrimSpace(fmt.Sprintf("%-24s %s", Observed(e), Where(e))))
-		if e.Verdict != run.Pass && e.Why != "" {
-			b.printf("       %s\n", e.Why)
+		observed := Observed(e)
+		if b.Details && e.Verdict == run.Pass {
+			observed = fmt.Sprintf("%-24s %s", observed, Where(e))
+		}
+		line := strings.TrimRight(fmt.Sprintf("%-*s  %s", wide, e.Text, observed), " ")
+		b.printf("  %s %s\n", b.verdict(string(e.Verdict), Mark(string(e.Verdict))), line)
+		if e.Verdict != run.Pass {
+			b.printf("      %s%s%s\n",
+				b.verdict(string(e.Verdict), string(e.Verdict)), labelled(" at ", Where(e)), labelled(": ", e.Why))
 		}
 	}
 }
@@ -136,10 +103,10 @@ func history(b *printer, r run.Result) {
 	b.printf("  %s  %s\n", b.check("durable", d.Verdict), durabilityWords(d))
 	for i, l := range d.Lost {
 		if i == shown {
-			b.printf("       and %d more\n", len(d.Lost)-shown)
+			b.printf("      and %d more\n", len(d.Lost)-shown)
 			break
 		}
-		b.printf("       lost: %s\n", l.Text)
+		b.printf("      lost: %s\n", l.Text)
 	}
 	for _, c := range otherChecks(r) {
 		b.printf("  %s  %s\n", b.check(c.what, c.verdict), c.why)
@@ -148,10 +115,14 @@ func history(b *printer, r run.Result) {
 
 type check struct{ what, verdict, why string }
 
-// otherChecks returns the checks of replicas and progress that have something to report.
+// otherChecks returns the checks of replicas and progress that have something to report, and the workload's own.
 func otherChecks(r run.Result) []check {
 	all := []check{{"replicas", r.Replicas.Verdict, r.Replicas.Why}, {"progress", r.Progress.Verdict, r.Progress.Why}}
-	return slices.DeleteFunc(all, func(c check) bool { return c.why == "" })
+	all = slices.DeleteFunc(all, func(c check) bool { return c.why == "" })
+	for _, c := range r.Checks {
+		all = append(all, check{c.Name, string(c.Verdict), c.Why})
+	}
+	return all
 }
 
 // details joins the numbers of a check and its reason. A check that was not made has no numbers.
@@ -173,28 +144,30 @@ func durabilityWords(d run.Durability) string {
 const shown = 5
 
 func consistency(b *printer, c run.Consistency) {
-	numbers := fmt.Sprintf("%d operations, %d keys, model %s, engine %s, %s CPU time",
-		c.Ops, c.Keys, c.Model, c.Engine, Duration(c.CPU))
+	numbers := fmt.Sprintf("%d operations, %d keys", c.Ops, c.Keys)
+	if b.Details {
+		numbers += fmt.Sprintf(", model %s, engine %s, %s CPU time", c.Model, c.Engine, Duration(c.CPU))
+	}
 	b.printf("  %s  %s\n", b.check("linearizable", c.Verdict), details(c.Verdict, numbers, c.Why))
-	if n := c.Counts; n.Reads+n.Writes+n.Unknown > 0 {
-		b.printf("       %d reads, %d acknowledged writes, %d with unknown outcome (%.2g %%)\n",
+	if n := c.Counts; n.Unknown > 0 || b.Details && n.Reads+n.Writes > 0 {
+		b.printf("      %d reads, %d acknowledged writes, %d with unknown outcome (%.2g %%)\n",
 			n.Reads, n.Writes, n.Unknown, n.UnknownShare*100)
 	}
 	if c.NilReads > 0 {
-		b.printf("       ignored: %d reads of nil, which constrain nothing in Knossos' histories; "+
+		b.printf("      ignored: %d reads of nil, which constrain nothing in Knossos' histories; "+
 			"--init nil includes them\n", c.NilReads)
 	}
 	if c.OldReads > 0 {
-		b.printf("       ignored: %d reads of old revisions\n", c.OldReads)
+		b.printf("      ignored: %d reads of old revisions\n", c.OldReads)
 	}
 	for i, v := range c.Violations {
 		if i == shown {
-			b.printf("       and %d more\n", len(c.Violations)-shown)
+			b.printf("      and %d more\n", len(c.Violations)-shown)
 			break
 		}
-		b.printf("       %s: %s\n", v.Label, v.Text)
+		b.printf("      %s: %s\n", v.Label, v.Text)
 		for _, line := range v.Context {
-			b.printf("         %s\n", line)
+			b.printf("        %s\n", line)
 		}
 	}
 	levels(b, c.Levels)
@@ -202,7 +175,7 @@ func consistency(b *printer, c run.Consistency) {
 
 func levels(b *printer, all []run.Level) {
 	for _, l := range all {
-		b.printf("       %d reads (%s): %d stale", l.Reads, l.Mode, l.Stale)
+		b.printf("      %d reads (%s): %d stale", l.Reads, l.Mode, l.Stale)
 		if l.Stale > 0 {
 			b.printf(", by up to %s and %d versions", Duration(l.StaleMax), l.VersionsMax)
 		}
@@ -220,14 +193,6 @@ func levels(b *printer, all []run.Level) {
 		}
 		b.WriteByte('\n')
 	}
-}
-
-// Consistency prints the check of a standalone history file.
-func Consistency(w io.Writer, name string, c run.Consistency, colour bool) error {
-	b := terminal(colour)
-	b.printf("%s\n", path.Clean(name))
-	consistency(b, checkedHistory(c))
-	return b.show(w)
 }
 
 // failedNodes prints each node that failed, and the end of the first one's log.
@@ -258,24 +223,24 @@ func faults(b *printer, r run.Result) {
 	b.WriteString("\nFaults\n")
 	for _, f := range r.Faults {
 		if !Injected(f) {
-			b.printf("  %s %s  not injected\n       requested %s; %s\n", f.ID, f.Kind, params(f.Requested), f.Why)
+			b.printf("  %s %s  not injected\n      requested %s; %s\n", f.ID, f.Kind, params(f.Requested), f.Why)
 			continue
 		}
-		b.printf("  %s %s  %s", f.ID, f.Kind, strings.Join(f.Nodes, ","))
-		if f.Provider != "" {
-			b.printf("  by %s, %s for %s", f.Provider, clock(f.Start), Duration(f.End-f.Start))
-		}
-		b.printf("\n       requested %s; measured %s\n", params(f.Requested), params(f.Measured))
-		b.printf("       %s  %s  recovery time: %s\n",
+		b.printf("  %s %s%s %s for %s%s\n", f.ID, f.Kind, labelled(" on ", strings.Join(f.Nodes, ", ")),
+			clock(f.Start), Duration(f.End-f.Start), labelled(": ", Params(f.Requested)))
+		b.printf("      %s  %s  recovery time: %s\n",
 			b.marked(string(f.Bit), Effect(f.Bit)), b.marked(string(f.Healed), Heal(f.Healed)), recovery(f))
-		if f.Overlap > 0 && f.Answered == 0 {
-			b.printf("       none of the %d operations in flight completed while the fault was active\n", f.Overlap)
+		if f.Why != "" {
+			b.printf("      %s\n", f.Why)
 		}
-		if f.Why != "" && (f.Bit != run.BitYes || f.Healed != run.HealedYes) {
-			b.printf("       %s\n", f.Why)
+		if b.Details || f.Why == "" {
+			b.printf("      measured %s%s\n", params(f.Measured), labelled("; provider ", f.Provider))
+		}
+		if f.Overlap > 0 && f.Answered == 0 {
+			b.printf("      none of the %d operations in flight completed while the fault was active\n", f.Overlap)
 		}
 		if f.RoleMoved != "" {
-			b.printf("       role moved: %s\n", f.RoleMoved)
+			b.printf("      role moved: %s\n", f.RoleMoved)
 		}
 	}
 }
@@ -328,29 +293,35 @@ func rowsOf(p run.Phase) (rows []row) {
 	return rows
 }
 
+// phases prints the latency of each phase: of all operations together, or with details by operation and shard.
 func phases(b *printer, r run.Result) {
 	if !Measured(r) {
 		return
 	}
-	b.printf("\n%-10s %-7s %9s %9s %9s %9s %9s %8s %8s\n",
-		"Phase", "op", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
+	const format = "%-19s %7v %8s %8s %8s %8v %6v %7v\n"
+	b.printf("\n"+format, "Latency", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
 	for _, p := range r.Phases {
 		for _, row := range rowsOf(p) {
-			o := row.Ops
-			if o.Response.N == 0 && row.name != "all" {
+			name, q := "  "+p.Name, row.Response
+			switch {
+			case b.Details && (q.N > 0 || row.name == "all"):
+				name = fmt.Sprintf("%-10s %s", name, row.name)
+			case row.name != "all" || p.Name == "warmup" && len(r.Phases) > 1:
 				continue
 			}
-			b.printf("%-10s %-7s %9.0f %9s %9s %9s %9d %8d %8d\n", p.Name, row.name, o.Rate,
-				Duration(o.Response.P50), Duration(o.Response.P99), Duration(o.Response.Max), o.Response.N, o.Fail, o.Unknown)
+			b.printf(format, name, int64(math.Round(row.Rate)), Duration(q.P50), Duration(q.P99), Duration(q.Max), q.N,
+				row.Fail, row.Unknown)
 		}
 	}
-	b.WriteString("(latency is measured from when an operation was due, and includes failed and unknown operations)\n")
+	if b.Details {
+		b.WriteString("  (from when an operation was due; includes failed and unknown operations)\n")
+	}
 }
 
 // clientErrors prints the most frequent client errors.
 func clientErrors(b *printer, all []run.ClientError) {
 	for _, e := range all {
-		b.printf("Client error, %d times: %s (%s)\n", e.Count, shorten(e.Text, 200), e.Outcome)
+		b.printf("  client error, %d times: %s (%s)\n", e.Count, shorten(e.Text, 200), e.Outcome)
 	}
 }
 
@@ -393,33 +364,37 @@ func hostWords(h run.Noise) string {
 	return words
 }
 
-func trust(b *printer, r run.Result) {
+// testbed prints the health of the load generator, the host and the link emulator; without details, only problems.
+func testbed(b *printer, r run.Result) {
+	start := b.Len()
 	b.WriteString("\nTestbed\n")
-	l, h := r.Load, r.Host
+	empty := b.Len()
 	line := func(what, verdict, numbers, why string) {
-		if verdict != run.NotChecked && why != "" {
-			b.printf("  %s  %s\n       %s\n", b.check(what, verdict), numbers, why)
-			return
+		switch {
+		case verdict != run.NotChecked && why != "":
+			b.printf("  %s  %s\n      %s\n", b.check(what, verdict), numbers, why)
+		case b.Details || Mark(verdict) != "✓":
+			b.printf("  %s  %s\n", b.check(what, verdict), details(verdict, numbers, why))
 		}
-		b.printf("  %s  %s\n", b.check(what, verdict), details(verdict, numbers, why))
 	}
-	line("load", l.Verdict, loadWords(l), l.Why)
-	line("host", h.Noise, hostWords(h), h.Why)
-	if r.Wire.Frames > 0 {
-		mark := " "
-		if r.Wire.LatenessMax > lateFlag.Nanoseconds() {
-			mark = "!"
-		}
-		b.printf("  %s link emulator (wire): %s\n", mark, wireWords(r.Wire))
+	line("load", r.Load.Verdict, loadWords(r.Load), r.Load.Why)
+	line("host", r.Host.Noise, hostWords(r.Host), r.Host.Why)
+	if r.Wire.LatenessMax > lateFlag.Nanoseconds() || r.Wire.Lost > 0 {
+		b.printf("  ! link emulator (wire): %s\n", wireWords(r.Wire))
+	} else if r.Wire.Frames > 0 && b.Details {
+		b.printf("    link emulator (wire): %s\n", wireWords(r.Wire))
 	}
 	if r.Downstream != nil {
 		b.printf("    cache: %s\n", downstreamWords(*r.Downstream))
 	}
-	if Measured(r) {
+	if Measured(r) && (b.Details || r.LeaderChanges > 0) {
 		b.printf("    leader changes: %d\n", r.LeaderChanges)
 	}
 	for _, left := range r.Cleanup.Residue {
 		b.printf("    cleanup not confirmed: %s\n", left)
+	}
+	if b.Len() == empty {
+		b.Truncate(start)
 	}
 }
 

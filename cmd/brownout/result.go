@@ -1,0 +1,94 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"brownout/internal/escape"
+	htmlpage "brownout/internal/report/html"
+	"brownout/internal/report/text"
+	"brownout/internal/run"
+)
+
+// detailsFlag adds --details to a command that prints results.
+func detailsFlag(cmd *cobra.Command, details *bool) {
+	cmd.Flags().BoolVar(details, "details", false,
+		"print latency per phase and operation, raw fault measurements and testbed health")
+}
+
+// result prints a run's result, ending with the verdict.
+func (o *output) result(res run.Result, dir string) error {
+	if err := o.findings(res, dir); err != nil {
+		return err
+	}
+	return o.verdict(res)
+}
+
+// findings prints all of a result except its verdict, and where to find more. With -o json it prints the result.
+func (o *output) findings(res run.Result, dir string) error {
+	if o.json {
+		return o.print(res)
+	}
+	if err := o.term.Findings(o.out, res); err != nil {
+		return err
+	}
+	more := ""
+	if page := filepath.Join(dir, htmlpage.File); isFile(page) {
+		more = fmt.Sprintf("Report     %s\n           open it in a browser, or run: %s\n",
+			escape.Line(page), escape.Line(serveLine(dir)))
+	} else {
+		more = "Report     create it with: " + escape.Line(commandLine("report", dir)) + "\n"
+	}
+	if !o.term.Details && isFile(filepath.Join(dir, run.ResultFile)) {
+		more += "Details    " + escape.Line(commandLine("show", "--details", dir)) + "\n"
+	}
+	_, err := fmt.Fprint(o.out, more)
+	return err
+}
+
+// serveLine returns the command that serves the directory that contains a run.
+func serveLine(dir string) string {
+	if parent := filepath.Dir(dir); parent != run.StoreDir {
+		return commandLine("serve", parent)
+	}
+	return commandLine("serve")
+}
+
+// verdict prints a result's verdict and reason, unless the output is JSON.
+func (o *output) verdict(res run.Result) error {
+	if o.json {
+		return nil
+	}
+	return o.term.Verdict(o.out, res)
+}
+
+// unlessClosed drops the error of a closed pipe: a caller that stopped reading may still want the exit code.
+func unlessClosed(err error) error {
+	if errors.Is(err, syscall.EPIPE) {
+		return nil
+	}
+	return err
+}
+
+// commandLine returns a brownout command for the user to copy. It names this program as the user did.
+func commandLine(args ...string) string {
+	return text.ShellWords(append([]string{os.Args[0]}, args...)...)
+}
+
+// asRoot is [commandLine] for a command that needs root.
+func asRoot(args ...string) string {
+	if os.Geteuid() == 0 && os.Getenv("SUDO_USER") == "" {
+		return commandLine(args...)
+	}
+	return "sudo " + commandLine(args...)
+}
+
+func isFile(name string) bool {
+	st, err := os.Stat(name)
+	return err == nil && !st.IsDir()
+}

@@ -1,0 +1,188 @@
+package text
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+)
+
+// A Command is the command line of one node, with its placeholders expanded.
+type Command struct {
+	Node string
+	Argv []string
+}
+
+// Plan prints a plan for a person: the cluster, each node's command, the load, the timeline and the expectations.
+func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
+	b := t.printer()
+	b.field("Scenario", "%s (%s), seed %d", p.Scenario, p.File, p.Seed)
+	if p.Description != "" {
+		b.field("", "%s", shorten(p.Description, 200))
+	}
+	if len(p.Tags) > 0 {
+		b.field("", "tags: %s", strings.Join(p.Tags, ", "))
+	}
+	planCluster(b, p)
+	b.list("Commands", commandLines(commands))
+	b.list("Load", loadLines(p.Load))
+	var phases []string
+	var total time.Duration
+	for _, ph := range p.Phases {
+		if total = ph.End; ph.End > ph.Start {
+			phases = append(phases, ph.Name+" "+quantity.Duration(ph.End-ph.Start))
+		}
+	}
+	b.field("Phases", "%s", strings.Join(phases, " → "))
+	var faults, fixes, expect []string
+	for _, f := range p.Faults {
+		faults = append(faults, plannedFault(f))
+	}
+	for _, f := range p.Fixes {
+		fixes = append(fixes, joined(": ", fmt.Sprintf("%s  at %s  %s", f.ID, quantity.Duration(f.At),
+			joined(" ", f.Kind, f.Fault, labelled("on ", f.On))), joined(", ", Params(f.Params), settings(f.Config))))
+	}
+	for _, e := range p.Expect {
+		expect = append(expect, e.Text)
+	}
+	if faults == nil {
+		faults = []string{"none"}
+	}
+	if expect == nil {
+		expect = []string{"only the checks that every run makes"}
+	}
+	b.list("Faults", faults)
+	b.list("Fixes", fixes)
+	b.list("Expect", expect)
+	b.field("Duration", "%s, plus cluster start and checks", quantity.Duration(total))
+	return b.show(w)
+}
+
+func planCluster(b *printer, p *plan.Plan) {
+	t := p.Target
+	b.field("Cluster", "%s of %s%s", counted(t.Nodes, "node"), t.Kind, labelled("; ", settings(t.Config)))
+	for _, g := range t.Groups {
+		b.field("", "group %s: %s%s", g.Name, counted(g.Count, "node"), labelled("; ", settings(g.Config)))
+	}
+	if t.Downstream != nil {
+		b.field("", "write-through cache%s", labelled(": ", settings(t.Downstream)))
+	}
+	n := p.Network.WithProfile()
+	if network := joined(", ", n.Profile,
+		nonZero("delay ", n.Delay, quantity.Duration), nonZero("jitter ", n.Jitter, quantity.Duration),
+		nonZero("rate ", n.Rate, quantity.BitRate), nonZero("queue ", n.Queue, quantity.Size),
+		labelled("congestion control ", n.Congestion), nonZero("MTU ", int64(n.MTU), quantity.Count),
+	); network != "" {
+		b.field("Network", "%s", network)
+	}
+}
+
+// commandLines returns one line per distinct command, with the nodes that run it.
+func commandLines(commands []Command) (lines []string) {
+	var order []string
+	nodes := map[string][]string{}
+	for _, c := range commands {
+		line := ShellWords(c.Argv...)
+		if nodes[line] == nil {
+			order = append(order, line)
+		}
+		nodes[line] = append(nodes[line], c.Node)
+	}
+	for _, line := range order {
+		lines = append(lines, strings.Join(nodes[line], ", ")+": "+line)
+	}
+	return lines
+}
+
+var shellSafe = regexp.MustCompile(`^[\pL\pN_@%+=:,./-]+$`)
+
+// ShellWords joins arguments into a command line, quoted for a POSIX shell.
+func ShellWords(argv ...string) string {
+	words := slices.Clone(argv)
+	for i, a := range words {
+		if !shellSafe.MatchString(a) {
+			words[i] = "'" + strings.ReplaceAll(a, "'", `'\''`) + "'"
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+func loadLines(l plan.Load) []string {
+	rate := "open loop at " + quantity.PerSecond(l.Rate)
+	switch {
+	case l.Closed:
+		rate = "closed loop"
+	case l.OfMax > 0:
+		rate = "open loop at " + quantity.Digits(100*l.OfMax) + "% of the measured maximum"
+	}
+	var mix []string
+	for _, s := range l.Mix {
+		mix = append(mix, s.Kind+" "+quantity.Digits(100*s.P)+"%")
+	}
+	return []string{
+		joined(", ", labelled("workload ", l.Kind), rate, counted(l.Clients, "client"), "endpoints "+l.Endpoints,
+			"timeout "+quantity.Duration(l.Timeout), nonZero("retries ", int64(l.Retries), quantity.Count)),
+		fmt.Sprintf("%s; %s (%s), %s values",
+			strings.Join(mix, ", "), counted(l.Keys, "key"), l.Dist, quantity.Size(int64(l.ValueSize))),
+	}
+}
+
+func plannedFault(f plan.Fault) string {
+	when := "at " + quantity.Duration(f.Start)
+	if f.End > f.Start {
+		when += " for " + quantity.Duration(f.End-f.Start)
+	}
+	profile := ""
+	if f.Profile != nil {
+		profile = f.Profile.String()
+	}
+	what := joined(" ", f.Kind, labelled("on ", f.On), labelled("from ", f.From), labelled("to ", f.To),
+		labelled("split ", f.Split))
+	return joined(": ", f.ID+"  "+when+"  "+what, joined(", ", Params(f.Params), profile,
+		labelled("plane ", f.Plane), labelled("follow ", f.Follow), labelled("provider ", f.Provider)))
+}
+
+// settings formats a target's configuration as "log=wal, reads=lease".
+func settings(config map[string]string) string {
+	var all []string
+	for _, k := range slices.Sorted(maps.Keys(config)) {
+		all = append(all, k+"="+cmp.Or(shorten(config[k], 60), `""`))
+	}
+	return strings.Join(all, ", ")
+}
+
+// joined joins the parts that are not empty.
+func joined(sep string, parts ...string) string {
+	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), sep)
+}
+
+// labelled returns label+value, or "" if value is empty.
+func labelled(label, value string) string {
+	if value == "" {
+		return ""
+	}
+	return label + value
+}
+
+// nonZero returns label and the formatted value, or "" if the value is 0.
+func nonZero[T ~int64](label string, v T, format func(T) string) string {
+	if v == 0 {
+		return ""
+	}
+	return label + format(v)
+}
+
+// counted returns "1 node" or "3 nodes".
+func counted(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}

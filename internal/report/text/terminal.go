@@ -1,0 +1,131 @@
+package text
+
+import (
+	"cmp"
+	"io"
+	"path"
+	"slices"
+	"strings"
+
+	"brownout/internal/escape"
+	"brownout/internal/run"
+)
+
+// A Terminal prints results and plans as text. The zero value prints the short form without colour or wrapping.
+type Terminal struct {
+	Colour  bool
+	Details bool // print every phase and operation, the raw measurements and the testbed's health
+	Width   int  // columns at which lines wrap; 0 for no wrapping
+}
+
+func (t Terminal) printer() *printer { return &printer{escape: escape.Line, Terminal: t} }
+
+// Text prints a result in full, ending with its verdict.
+func Text(w io.Writer, r run.Result, colour bool) error {
+	t := Terminal{Colour: colour, Details: true}
+	return cmp.Or(t.Findings(w, r), t.Verdict(w, r))
+}
+
+// Findings prints all of a result except its verdict: faults, latency, checks, diagnosis and remedy.
+func (t Terminal) Findings(w io.Writer, r run.Result) error {
+	r = Checked(r)
+	b := t.printer()
+	faults(b, r)
+	fixes(b, r)
+	phases(b, r)
+	clientErrors(b, r.ClientErrors)
+	testbed(b, r)
+	history(b, r)
+	expectations(b, r)
+	failedNodes(b, r.FailedNodes)
+	b.WriteByte('\n')
+	if why := Why(r.Diagnosis); why != "" {
+		b.field("Diagnosis", "%s", why)
+	}
+	if st := r.Stopped; st != nil {
+		b.field("Run", "%s (use --on-violation continue to finish the run)", stopped(st))
+	}
+	next, command, _ := strings.Cut(Next(r), ". Reproduce with: ")
+	if next != "" {
+		b.field("Next", "%s", next)
+	}
+	if err := b.show(w); err != nil || command == "" {
+		return err
+	}
+	b = Terminal{}.printer() // not wrapped, so that it can be copied
+	if strings.HasPrefix(command, "--") {
+		command = "run the same scenario with " + command
+	}
+	b.field("Reproduce", "%s", command)
+	return b.show(w)
+}
+
+// Verdict prints a result's verdict, its notes and its reason. Commands print it last.
+func (t Terminal) Verdict(w io.Writer, r run.Result) error {
+	b := t.printer()
+	b.headline(string(r.Verdict), r.Scenario, r.ExitCode, target(r))
+	for _, note := range Notes(r) {
+		b.printf("  %s\n", b.paint("33", escaped(escape.Line(note))))
+	}
+	b.printf("  %s\n", r.Why)
+	return b.show(w)
+}
+
+// History prints the check of a standalone history file.
+func (t Terminal) History(w io.Writer, name string, c run.Consistency) error {
+	b := t.printer()
+	b.Details = true
+	b.printf("%s\n", path.Clean(name))
+	consistency(b, checkedHistory(c))
+	return b.show(w)
+}
+
+// HistoryReason returns the one-line reason for the verdict of a standalone history.
+func HistoryReason(c run.Consistency) string {
+	switch c = checkedHistory(c); {
+	case len(c.Violations) > 0:
+		return "not linearizable: " + c.Violations[0].Label + labelled(" on ", c.Violations[0].Key)
+	case c.Verdict == "ok":
+		return "linearizable (" + counted(c.Ops, "operation") + ", " + counted(c.Keys, "key") + ")"
+	}
+	return cmp.Or(c.Why, c.Verdict)
+}
+
+// Conclusion prints the overall verdict of a command with its exit code, and the reason that decided it.
+func (t Terminal) Conclusion(w io.Writer, verdict, subject string, code int, reason string) error {
+	b := t.printer()
+	b.headline(verdict, subject, code, "")
+	b.printf("  %s\n", reason)
+	return b.show(w)
+}
+
+// Overall prints a line for each of several runs, then their overall verdict with the reason of the worst run.
+// missing is the number of runs that were not started; code is the command's exit code.
+func (t Terminal) Overall(w io.Writer, all []Outcome, missing, code int) error {
+	b := t.printer()
+	b.WriteString("\nRuns\n")
+	outcomeLines(b, all)
+	if err := b.show(w); err != nil {
+		return err
+	}
+	worst := slices.MinFunc(all, func(x, y Outcome) int {
+		return slices.Index(order, x.word()) - slices.Index(order, y.word())
+	})
+	verdict, subject, reason := worst.word(), Count(all), worst.Scenario+": "+worst.Reason()
+	if verdict == string(run.Pass) {
+		reason = "every run passed"
+	}
+	if missing > 0 {
+		subject += "; " + counted(missing, "run") + " not started"
+	}
+	if verdict == string(run.Pass) && code != 0 {
+		verdict, reason = string(run.Inconclusive), "the command did not complete"
+	}
+	return t.Conclusion(w, verdict, subject, code, reason)
+}
+
+// headline writes the first line of a verdict.
+func (p *printer) headline(verdict, subject string, code int, about string) {
+	word := p.paint("1", p.verdict(verdict, strings.ToUpper(verdict)))
+	p.printf("\n%s  %s  (exit %d)%s\n", word, subject, code, labelled("  ", about))
+}

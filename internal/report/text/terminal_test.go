@@ -1,0 +1,105 @@
+package text
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+func TestTheVerdictAndItsReasonComeLast(t *testing.T) {
+	for name, r := range results {
+		text := rendered(t, r)["text"]
+		last := text[strings.LastIndex(text, "\n\n")+2:]
+		if !strings.HasPrefix(last, strings.ToUpper(string(r.Verdict))+"  ") || !strings.HasSuffix(last, r.Why+"\n") {
+			t.Errorf("%s ends with:\n%s", name, last)
+		}
+	}
+}
+
+func TestOverallEndsWithTheWorstRun(t *testing.T) {
+	pass, fail := Outcome{Scenario: "a", Result: passed()}, Outcome{Scenario: "b", Result: results["fail"]}
+	for _, tt := range []struct {
+		all           []Outcome
+		missing, code int
+		want          string
+	}{
+		{[]Outcome{pass, pass}, 0, 0, "PASS  2 runs: 2 pass  (exit 0)\n  every run passed\n"},
+		{[]Outcome{fail, pass}, 0, 1, "FAIL  2 runs: 1 fail, 1 pass  (exit 1)\n  b: " + fail.Result.Why + "\n"},
+		{[]Outcome{pass}, 2, 4, "INCONCLUSIVE  1 run: 1 pass; 2 runs not started  (exit 4)\n  the command did not complete\n"},
+		{[]Outcome{pass, {Scenario: "c", Err: errors.ErrUnsupported}}, 0, 5, "(exit 5)\n  c: unsupported operation\n"},
+	} {
+		var b strings.Builder
+		if err := (Terminal{}).Overall(&b, tt.all, tt.missing, tt.code); err != nil || !strings.HasSuffix(b.String(), tt.want) {
+			t.Errorf("got %v:\n%s\nwant the end:\n%s", err, &b, tt.want)
+		}
+	}
+}
+
+func TestAWorkloadsOwnChecksAreInEveryFormat(t *testing.T) {
+	r := passed()
+	r.Checks = []run.Check{{Name: "set", Verdict: run.Violation, Why: "element 7 is missing"}}
+	for format, text := range rendered(t, r) {
+		if format != "github" && !strings.Contains(text, "element 7 is missing") {
+			t.Errorf("%s lacks the check:\n%s", format, text)
+		}
+	}
+}
+
+func TestWrap(t *testing.T) {
+	for _, tt := range []struct {
+		line  string
+		width int
+		want  string
+	}{
+		{"a  b c", 0, "a  b c"},
+		{"ab  cd ef", 6, "ab  cd\n  ef"},
+		{"  a-long-word x", 6, "  a-long-word\n  x"},
+		{"\x1b[32m✓ ok\x1b[0m µs", 7, "\x1b[32m✓ ok\x1b[0m µs"},
+		{"abc def", 1, "abc def"},
+	} {
+		if got := Wrap(tt.line, tt.width, 2); got != tt.want {
+			t.Errorf("Wrap(%q, %d) = %q, want %q", tt.line, tt.width, got, tt.want)
+		}
+	}
+}
+
+func TestPlan(t *testing.T) {
+	const s = time.Second
+	p := &plan.Plan{
+		Scenario: "a", File: "a.yaml", Seed: 7,
+		Target:  plan.Target{Kind: "exec", Nodes: 3},
+		Network: plan.Network{Delay: time.Millisecond},
+		Load: plan.Load{
+			OfMax: 0.5, Clients: 1, Endpoints: "any", Timeout: s, Keys: 10, Dist: "zipf", ValueSize: 64,
+			Mix: []plan.Share{{Kind: "put", P: 1}},
+		},
+		Phases: []plan.Phase{{Name: "warmup"}, {Name: "baseline", End: 2 * s}, {Name: "fault", Start: 2 * s, End: 5 * s}},
+		Faults: []plan.Fault{{
+			ID: "f1", Kind: "net.delay", Start: 2 * s, End: 5 * s, From: "leader", Params: plan.Params{"add_ns": 5e6},
+		}},
+		Fixes:  []plan.Fix{{ID: "fix1", Kind: "fault.heal", At: 4 * s, Fault: "f1"}},
+		Expect: []plan.Expectation{{Text: "linearizable"}},
+	}
+	var b strings.Builder
+	err := Terminal{}.Plan(&b, p, []Command{{"n1", []string{"db", "it's"}}, {"n2", []string{"db"}}, {"n3", []string{"db"}}})
+	const want = `Scenario   a (a.yaml), seed 7
+Cluster    3 nodes of exec
+Network    delay 1ms
+Commands   n1: db 'it'\''s'
+           n2, n3: db
+Load       open loop at 50% of the measured maximum, 1 client, endpoints any, timeout 1s
+           put 100%; 10 keys (zipf), 64B values
+Phases     baseline 2s → fault 3s
+Faults     f1  at 2s for 3s  net.delay from leader: add 5ms
+Fixes      fix1  at 4s  fault.heal f1
+Expect     linearizable
+Duration   5s, plus cluster start and checks
+`
+	if err != nil || b.String() != want {
+		t.Errorf("got %v:\n%s\nwant:\n%s", err, &b, want)
+	}
+}

@@ -1,0 +1,41 @@
+package text
+
+import (
+	"strings"
+	"unicode/utf8"
+)
+
+// Wrap breaks a line at spaces so that it fits in width columns, and indents the continuation lines. It leaves a
+// word that is too long intact, and does not count colour codes. A width of 0 disables wrapping.
+func Wrap(line string, width, indent int) string {
+	if width <= indent || columns(line) <= width {
+		return line
+	}
+	var b strings.Builder
+	used := 0
+	for line != "" {
+		rest := strings.TrimLeft(line, " ")
+		gap := line[:len(line)-len(rest)]
+		word, _, _ := strings.Cut(rest, " ")
+		line = rest[len(word):]
+		if word != "" && used > indent && used+len(gap)+columns(word) > width {
+			b.WriteByte('\n')
+			gap, used = strings.Repeat(" ", indent), 0
+		}
+		b.WriteString(gap + word)
+		used += len(gap) + columns(word)
+	}
+	return b.String()
+}
+
+// columns returns the number of characters in s outside colour codes.
+func columns(s string) (n int) {
+	for {
+		visible, code, found := strings.Cut(s, "\x1b[")
+		n += utf8.RuneCountInString(visible)
+		if !found {
+			return n
+		}
+		_, s, _ = strings.Cut(code, "m")
+	}
+}
