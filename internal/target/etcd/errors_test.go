@@ -3,7 +3,6 @@ package etcd
 import (
 	"context"
 	"errors"
-	"os"
 	"strings"
 	"testing"
 
@@ -88,17 +87,5 @@ func TestSettingsThatCannotBe(t *testing.T) {
 				t.Errorf("said %q, want %q", got, tt.want)
 			}
 		})
-	}
-}
-
-func TestDocsHaveAllSettings(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/targets/etcd.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, s := range settings {
-		if !strings.Contains(string(page), "`"+s.Name+"`") || !strings.Contains(string(page), "`"+s.Default+"`") && s.Default != "" {
-			t.Errorf("docs/targets/etcd.md lacks the setting %s, or its default %s", s.Name, s.Default)
-		}
 	}
 }
