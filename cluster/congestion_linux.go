@@ -16,7 +16,7 @@ const (
 	kernelCongestion = "reno" // that every kernel has
 )
 
-// setCongestion sets a port's TCP congestion control and returns what is in force.
+// setCongestion sets a port's TCP congestion control and returns what is active.
 //
 // A namespace may make its default only what the host allows to everybody
 // (net.ipv4.tcp_allowed_congestion_control), and that may lack cubic. A route

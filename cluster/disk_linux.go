@@ -17,7 +17,7 @@ type disk struct {
 	server      atomic.Pointer[faultfs.Server] // nil for nothing; the trap reads it, too
 	backing, at string
 	passthrough bool
-	rules       faultfs.Rules // in force
+	rules       faultfs.Rules // active
 	keep        faultfs.Keep  // what it is armed for
 	ended       chan error
 }
@@ -49,7 +49,7 @@ func (d *disk) arm(k faultfs.Keep, provisioning bool) error {
 }
 
 // lose is a power loss: what is left is mounted again, with the rules that were
-// in force, and armed again.
+// active, and armed again.
 func (d *disk) lose(torn *float64, names bool) (faultfs.Loss, error) {
 	if d.server.Load() == nil {
 		return faultfs.Loss{}, errPlain

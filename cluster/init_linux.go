@@ -65,7 +65,7 @@ type initProcess struct {
 	target int // pid, 0 if it does not run
 }
 
-// run obeys orders until the supervisor is gone.
+// run handles requests until the supervisor is gone.
 func (in *initProcess) run() error {
 	in.out = json.NewEncoder(in.conn)
 	children := make(chan os.Signal, 1)

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// A furnished target runs a program of a user's folder.
+// A furnished target runs a program of a user's directory.
 type furnished struct {
 	testTarget
 	furniture Furniture
@@ -19,7 +19,7 @@ type furnished struct {
 
 func (f furnished) Furniture() Furniture { return f.furniture }
 
-// TestNodesSeeWhatTheirTargetNeeds: a folder of the host is there, read-only and at its place,
+// TestNodesSeeWhatTheirTargetNeeds: a directory of the host is there, read-only and at its place,
 // and an image stands in for the host's programs.
 func TestNodesSeeWhatTheirTargetNeeds(t *testing.T) {
 	needs.Host(t, needs.Root)

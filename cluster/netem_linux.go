@@ -27,7 +27,7 @@ type emulator struct {
 
 type emulated struct {
 	index int             // of the device with netem
-	imp   wire.Impairment // in force
+	imp   wire.Impairment // active
 }
 
 var errTwoProviders = errors.New("the pair is impaired by netem and by the wire at once; give both faults the same provider")

@@ -91,7 +91,7 @@ func (n *Node) Start(ctx context.Context) error {
 	b.starts++
 	offset := b.offset
 	b.mu.Unlock()
-	// The order cannot be taken back. Without its answer, the program would run and count as not running.
+	// The request cannot be taken back. Without its answer, the program would run and count as not running.
 	answer, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(startGrace, func() { cancel(context.Cause(ctx)) }) })()

@@ -14,8 +14,8 @@ import (
 )
 
 // What the supervisor and a sandbox's init say to each other over a socket pair:
-// JSON objects, one after the other. Orders are answered in order, each by a
-// report of the same number; reports of number 0 are news.
+// JSON objects, one after the other. Requests are answered in order, each by a
+// response with the same number; number 0 is a notification.
 
 // A request is a command from the supervisor to init.
 type request struct {
@@ -38,9 +38,9 @@ const (
 	verbSetup   verb = "setup"   // build the sandbox; the first order
 	verbStart   verb = "start"   // run the target
 	verbSignal  verb = "signal"  // send the target a signal
-	verbRules   verb = "rules"   // put new rules for the disk in force
+	verbRules   verb = "rules"   // put new rules for the disk active
 	verbStats   verb = "stats"   // of the disk
-	verbTrap    verb = "trap"    // put new rules for the target's own calls in force
+	verbTrap    verb = "trap"    // put new rules for the target's own calls active
 	verbTrapped verb = "trapped" // what those met of them
 	verbBeside  verb = "beside"  // run another program
 	verbKill    verb = "kill"    // end it
@@ -88,8 +88,8 @@ type response struct {
 	Stats *faultfs.Stats             `json:"stats,omitempty"`
 	Own   map[faultfs.Op]faultfs.Own `json:"own,omitempty"`
 	Loss  *faultfs.Loss              `json:"loss,omitempty"`
-	Exit  *exit                      `json:"exit,omitempty"`  // news: the target ended
-	Disk  string                     `json:"disk,omitempty"`  // news: the disk's server ended, and why
+	Exit  *exit                      `json:"exit,omitempty"`  // notification: the target ended
+	Disk  string                     `json:"disk,omitempty"`  // notification: the disk's server ended, and why
 	Notes []string                   `json:"notes,omitempty"` // of setup: what could not be had
 }
 

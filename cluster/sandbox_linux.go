@@ -53,7 +53,7 @@ type sandbox struct {
 	offset  time.Duration // of the clocks of the next start
 }
 
-// A life of a node's program, from its start to its end.
+// A process is one execution of a node's program.
 type process struct {
 	done   chan struct{} // closed when it has ended
 	exit   exit          // valid then
@@ -91,7 +91,7 @@ func (n *Node) makeDirs(uid int) error {
 // node's directory and seen in the sandbox as /notes. No fault touches it.
 const notesDir = "notes"
 
-// clone starts the sandbox's init in namespaces of its own and gives it the orders
+// clone starts the sandbox's init in namespaces of its own and gives it the requests
 // that it can follow without anybody else: to build the sandbox.
 func (n *Node) clone(s sandboxSpec) error {
 	b := &n.sandbox
@@ -176,7 +176,7 @@ func closeAll(fs ...*os.File) {
 	}
 }
 
-// send gives init an order that is not waited for, or whose reply listen routes.
+// send gives init a request that is not waited for, or whose reply listen routes.
 func (b *sandbox) send(o request) error {
 	if err := b.conn.SetWriteDeadline(time.Now().Add(5 * time.Second)); err != nil {
 		return err
@@ -184,7 +184,7 @@ func (b *sandbox) send(o request) error {
 	return json.NewEncoder(b.conn).Encode(o)
 }
 
-// call gives init an order and waits for its report.
+// call gives init a request and waits for its response.
 func (b *sandbox) call(ctx context.Context, o request) (response, error) {
 	reply := make(chan response, 1)
 	b.mu.Lock()
@@ -212,7 +212,7 @@ func (n *Node) do(ctx context.Context, what string, o request) error {
 	return nil
 }
 
-// await waits for the report of an order that was given.
+// await waits for the response to a request that was given.
 func (b *sandbox) await(ctx context.Context, what verb, reply <-chan response) (response, error) {
 	select {
 	case r := <-reply:
@@ -241,7 +241,7 @@ func exitText(err error) string {
 	return err.Error()
 }
 
-// listen routes init's reports until it ends.
+// listen routes init's responses until it ends.
 func (n *Node) listen() {
 	b := &n.sandbox
 	dec := json.NewDecoder(b.conn)
@@ -252,7 +252,7 @@ func (n *Node) listen() {
 		}
 		switch {
 		case r.Exit != nil:
-			// It waits for processes, which may wait for an order to init.
+			// It waits for processes, which may wait for a request to init.
 			b.c.background.Go(func() { n.targetEnded(*r.Exit, r.Exit.String()) })
 		case r.Disk != "":
 			text := fmt.Sprintf("%s: its slowfs server exited: %s", n.name, r.Disk)

@@ -62,7 +62,7 @@ type Switch struct {
 	mu     sync.Mutex // guards the fields below and the order of changes of one pair
 	emu    emulator
 	ports  map[int]*port
-	active map[[2]int]wire.Impairment // what is in force; healthy pairs are not in it
+	active map[[2]int]wire.Impairment // what is active; healthy pairs are not in it
 	wired  map[[2]int]bool            // pairs of which the wire knows
 
 	wireOnce    sync.Once

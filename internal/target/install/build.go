@@ -67,7 +67,7 @@ func findGo() (string, error) {
 	return "", fmt.Errorf("%w: building a target needs Go, which is neither on the PATH nor in /usr/local/go", errors.ErrUnsupported)
 }
 
-// A goTool is the go command in the folder of a module.
+// A goTool is the go command in the directory of a module.
 type goTool struct{ path, dir string }
 
 func (g goTool) run(ctx context.Context, args ...string) error {

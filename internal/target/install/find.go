@@ -32,8 +32,8 @@ func Dir() (string, error) {
 	return filepath.Join(cache, "brownout", "targets"), nil
 }
 
-// dirs are the folders in which built programs are looked for. A program is built by a user and
-// run by root: with sudo, the user's folder counts, too.
+// dirs are the directories in which built programs are looked for. A program is built by a user and
+// run by root: with sudo, the user's directory counts, too.
 func dirs() (all []string) {
 	if dir, err := Dir(); err == nil {
 		all = append(all, dir)

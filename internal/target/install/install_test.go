@@ -50,7 +50,7 @@ func TestResolveSaysWhatIsKnown(t *testing.T) {
 	}
 }
 
-// shelf makes a folder of built programs, and leaves nothing on the PATH.
+// shelf makes a directory of built programs, and leaves nothing on the PATH.
 func shelf(t *testing.T, files ...string) string {
 	t.Helper()
 	dir := t.TempDir()

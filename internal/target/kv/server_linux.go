@@ -27,7 +27,7 @@ const (
 	kvRaftPort   = 7000
 )
 
-// Paths inside a node's box.
+// Paths inside a node's sandbox.
 const (
 	kvConfigFile = "run/kv.json"
 	kvAdmin      = "/run/admin.sock"

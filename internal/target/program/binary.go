@@ -140,7 +140,7 @@ func follow(path string, file *elf.File, seen map[string]bool, needs *[]string) 
 	return "", nil
 }
 
-// systemDirs are where the loader looks: the usual folders, and those of ld.so.conf.
+// systemDirs are where the loader looks: the usual directories, and those of ld.so.conf.
 func systemDirs() []string {
 	dirs := []string{"/lib", "/usr/lib", "/lib64", "/usr/lib64"}
 	files, _ := filepath.Glob("/etc/ld.so.conf.d/*.conf") // the pattern is right

@@ -21,7 +21,7 @@ var Declarable = []kind.Setting{
 func Guarantees(declared map[string]string) run.Guarantees {
 	const (
 		says = "the scenario declares that the program "
-		add  = "the scenario declares no guarantee for the program; add target.guarantees: "
+		add  = "to declare what the program guarantees, add target.guarantees: "
 	)
 	g := run.Guarantees{
 		Consistency: kind.Undeclared(add + "{consistency: linearizable} or {consistency: stale_reads}"),

@@ -12,7 +12,7 @@ import (
 	"brownout/cluster"
 )
 
-// inImage finds a program in an image's folder as a node would: a bare name by the PATH, and links as if the folder were
+// inImage finds a program in an image's directory as a node would: a bare name by the PATH, and links as if the directory were
 // the root. It returns the program's path for the node, and the file's on this host.
 func inImage(image, name, path string) (inside, file string, err error) {
 	root, err := os.Open(image)

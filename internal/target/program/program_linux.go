@@ -107,7 +107,7 @@ func (t *Target) bring(dir string, command []string) ([]string, error) {
 			argv[i] = within(dir, a)
 			if _, err := os.Stat(argv[i]); err != nil {
 				if i > 0 {
-					argv[i] = a // not ours to judge: a path in the box, or no path at all
+					argv[i] = a // not ours to judge: a path in the sandbox, or no path at all
 					continue
 				}
 				return nil, fmt.Errorf("%s: no such file; paths are relative to the scenario's directory, %s", a, dir)

@@ -160,7 +160,7 @@ func (o *op) do(req history.Request) (rep history.Reply, err error) {
 		if req.Value != "" { // a tombstone is a value like others, so that reads can name the delete they saw
 			return rep, o.put(&req.Value)
 		}
-		// The znode stays, without data: one that is made anew would begin with version 0, and
+		// The znode stays, without data: one that is made again would begin with version 0, and
 		// a change that expects an old version could mistake it for the old one.
 		if code, err := o.set(nil, anyVersion); err != nil || code == codeNoNode {
 			return rep, err

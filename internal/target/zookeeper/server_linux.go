@@ -82,7 +82,7 @@ func (t *Target) Settings() (config, downstream map[string]string, err error) {
 	return Kind.WithDefaults(t.config), nil, nil
 }
 
-// Files in a node's box.
+// Files in a node's sandbox.
 const (
 	configFile = "run/zoo.cfg"
 	classFile  = "run/java/Garbage.class"
@@ -146,7 +146,7 @@ func (t *Target) options(life int) []string {
 // joinWithin bounds how long a node that starts may take to follow a leader and to catch up.
 const joinWithin = 10 * time.Second
 
-// zooConfig is zoo.cfg. The last of several lines with one name is in force.
+// zooConfig is zoo.cfg. The last of several lines with one name is active.
 func (t *Target) zooConfig(peers []*cluster.Node) []byte {
 	tick, _ := quantity.ParseDuration(value(t.config, "tick_time")) // canonical
 	var b strings.Builder
