@@ -1,0 +1,52 @@
+package plan
+
+// A Container is a service of a compose file, resolved against its image. The [Program] has its command and
+// environment. Relative host paths are resolved against the scenario's directory.
+type Container struct {
+	Service string `json:"service"`
+	Image   string `json:"image"`    // as the compose file names it
+	ImageID string `json:"image_id"` // digest of the image's configuration
+	Archive string `json:"archive"`  // docker save archive or OCI layout that has the image
+
+	User     string   `json:"user,omitempty"`      // USER or USER:GROUP, by name or number; "" is root
+	GroupAdd []string `json:"group_add,omitempty"` // supplementary groups
+	Dir      string   `json:"working_dir,omitempty"`
+
+	Hostname   string   `json:"hostname,omitempty"`    // "" for the node's name
+	Aliases    []string `json:"aliases,omitempty"`     // further names that resolve to the service's nodes
+	ExtraHosts []string `json:"extra_hosts,omitempty"` // lines of its /etc/hosts: "ADDRESS NAME"
+
+	Mounts   []Mount `json:"mounts,omitempty"` // parents first
+	ReadOnly bool    `json:"read_only,omitempty"`
+	ShmBytes int64   `json:"shm_bytes,omitempty"`
+
+	CPUs        float64             `json:"cpus,omitempty"`
+	MemoryBytes int64               `json:"memory_bytes,omitempty"`
+	Pids        int64               `json:"pids,omitempty"`
+	Ulimits     map[string][2]int64 `json:"ulimits,omitempty"` // soft and hard, by name; -1 is unlimited
+
+	Restart     string `json:"restart,omitempty"` // "", on-failure or always
+	MaxRestarts int    `json:"max_restarts,omitempty"`
+	StopSignal  string `json:"stop_signal,omitempty"`
+}
+
+// A Mount is a volume, bind mount, tmpfs or file of a [Container].
+type Mount struct {
+	Kind     string `json:"kind"`
+	Target   string `json:"target"`           // absolute path in the container
+	Source   string `json:"source,omitempty"` // a volume's name, or a host path
+	ReadOnly bool   `json:"read_only,omitempty"`
+	NoCopy   bool   `json:"no_copy,omitempty"` // a volume starts empty, not with the image's files
+	Bytes    int64  `json:"bytes,omitempty"`   // size of a tmpfs
+	Content  string `json:"content,omitempty"` // of a file without Source
+	Mode     uint32 `json:"mode,omitempty"`    // of a file
+}
+
+// Values of [Mount.Kind].
+const (
+	MountVolume = "volume" // a directory on the node's disk
+	MountShared = "shared" // a volume of several nodes
+	MountBind   = "bind"
+	MountTmpfs  = "tmpfs"
+	MountFile   = "file" // a secret or config
+)
