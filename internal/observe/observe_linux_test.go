@@ -73,7 +73,8 @@ func TestAPlainProcessHasStacks(t *testing.T) {
 	subjects := []Subject{{Name: "busy", Pids: only(spin(t))}}
 	var got run.StackSample
 	_, err := Stacks(ctx, clock.At(clock.Raw()), subjects, Symbols(subjects), func(s run.StackSample) error {
-		if got = s; len(s.On) > 0 {
+		if len(s.On) > 0 {
+			got = s
 			cancel()
 		}
 		return nil
