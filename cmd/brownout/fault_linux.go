@@ -50,8 +50,9 @@ func faultList(ctx context.Context, name, format string) error {
 		return o.print(list)
 	}
 	for _, f := range list {
-		fmt.Fprintf(o.out, "%-4s %-14s %-24s by %-9s %s  %s %s\n", f.ID, f.Kind, strings.Join(f.Nodes, " "), f.Provider,
-			tui.Dose(f.Requested), text.Effect(run.Bit(f.Bit)), f.Why)
+		effect := strings.TrimSuffix(text.Effect(run.Bit(f.Bit))+": "+f.Why, ": ")
+		fmt.Fprintf(o.out, "%-4s %-14s %-24s by %-9s %s  %s\n", f.ID, f.Kind, strings.Join(f.Nodes, " "), f.Provider,
+			tui.Dose(f.Requested), effect)
 	}
 	return nil
 }
