@@ -9,7 +9,10 @@ func enterCommand() *cobra.Command {
 		Short: "Run a shell or a command inside a node's namespaces (root)",
 		Long: `Run a shell or a command inside a node's namespaces. NODE is n1, n2, ... or
 "client", the network namespace from which clients talk to the cluster.
-The command's exit code is passed on.`,
+The command's exit code is passed on.
+
+It works on a cluster from "brownout up" and, from another terminal, during a run.
+The run records the visit, and its end kills the commands on its nodes.`,
 		Example: "  brownout enter client -- redis-cli -h n1 set k v\n  brownout enter n2 -- ss -ti",
 		Args:    usageArgs(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -11,13 +11,13 @@ func enter(ctx context.Context, name, node string, argv []string) error {
 	if err := needRoot("enter"); err != nil {
 		return err
 	}
-	r, err := standing.Connect(name)
-	if err != nil {
-		return &usageError{err}
-	}
-	info, err := r.Info(ctx)
+	info, inRun, err := standing.Locate(ctx, name, node)
 	if err != nil {
 		return err
+	}
+	if inRun {
+		fmt.Fprintf(stderr, "brownout: run %s is in progress; writes to its keys or heavy commands change its result\n",
+			info.ID)
 	}
 	code, err := standing.Enter(context.WithoutCancel(ctx), info, node, argv)
 	if err != nil && code != 0 { // as shells do for a command that is not there

@@ -145,8 +145,9 @@ type session struct {
 	cutShort error            // what the target did that ended it before its time
 	ended    atomic.Bool      // the record is closed
 
-	marks      map[string][]nodelog.Mark // by node: where its log stood when each fault was due
-	unanswered bool                      // some operations of the load did not succeed
+	stopAdmitting func()                    // ends [session.admit]; may be nil
+	marks         map[string][]nodelog.Mark // by node: where its log stood when each fault was due
+	unanswered    bool                      // some operations of the load did not succeed
 }
 
 func (s *session) path(name string) string { return filepath.Join(s.Dir, name) }
@@ -220,6 +221,7 @@ func (s *session) setup(ctx context.Context) error {
 	if err := s.start(ctx, cfg); err != nil {
 		return fmt.Errorf("start cluster: %w", err)
 	}
+	s.admit(ctx)
 	if err := s.arm(ctx); err != nil {
 		return err
 	}
@@ -236,6 +238,21 @@ func (s *session) setup(ctx context.Context) error {
 		return err
 	}
 	return s.calibrate(ctx)
+}
+
+// admit lets users enter the nodes until the record is closed. The run does not depend on it.
+func (s *session) admit(ctx context.Context) {
+	var err error
+	s.stopAdmitting, err = s.server().Admit(ctx, func(node string) {
+		s.note("enter      a user entered %s; commands there can affect the result", node)
+	})
+	if err != nil {
+		s.note("enter      not available during this run: %v", err)
+	}
+}
+
+func (s *session) server() *standing.Server {
+	return &standing.Server{ID: s.Short, Kind: s.Plan.Target.Kind, Dir: s.Dir, Cluster: s.cluster, Nemesis: s.nemesis}
 }
 
 // disks returns those that the nodes have. Our file system costs a target time, so one that

@@ -7,7 +7,6 @@ import (
 
 	"brownout/cluster"
 	"brownout/internal/run"
-	"brownout/internal/standing"
 	"brownout/internal/testbed"
 	"brownout/internal/wire"
 )
@@ -55,6 +54,9 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 func (s *session) end(ctx context.Context, cause error) {
 	if s.ended.Swap(true) {
 		return
+	}
+	if s.stopAdmitting != nil {
+		s.stopAdmitting()
 	}
 	if s.cluster != nil {
 		s.reportCache(ctx)
@@ -144,7 +146,7 @@ func (s *session) keep(ctx context.Context) error {
 		return fmt.Errorf("write history: %w", err)
 	}
 	s.end(ctx, nil)
-	h := &standing.Server{ID: s.Short, Kind: s.Plan.Target.Kind, Dir: s.Dir, Cluster: s.cluster, Nemesis: s.nemesis}
+	h := s.server()
 	l, err := h.Listen()
 	if err != nil {
 		return err

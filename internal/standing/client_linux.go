@@ -21,7 +21,10 @@ import (
 const socketPrefix = "@bo-up-"
 
 // Running lists the ids of the clusters that are up on this host.
-func Running() ([]string, error) {
+func Running() ([]string, error) { return listening(socketPrefix) }
+
+// listening returns the ids in the names of the listening sockets that begin with prefix.
+func listening(prefix string) ([]string, error) {
 	b, err := os.ReadFile("/proc/net/unix")
 	if err != nil {
 		return nil, err
@@ -35,7 +38,7 @@ func Running() ([]string, error) {
 		}
 		// Connected ends carry the name too: only the listener has the flag.
 		const acceptCon = "00010000"
-		if id, ok := strings.CutPrefix(f[len(f)-1], socketPrefix); ok && f[3] == acceptCon && !seen[id] {
+		if id, ok := strings.CutPrefix(f[len(f)-1], prefix); ok && f[3] == acceptCon && !seen[id] {
 			seen[id] = true
 			ids = append(ids, id)
 		}
@@ -44,7 +47,7 @@ func Running() ([]string, error) {
 }
 
 // A Remote is a running cluster, seen from another process.
-type Remote struct{ id string }
+type Remote struct{ id, socket string }
 
 // Connect finds the running cluster called id, or the only one if id is "".
 func Connect(id string) (*Remote, error) {
@@ -52,21 +55,22 @@ func Connect(id string) (*Remote, error) {
 	if err != nil {
 		return nil, err
 	}
-	var hits []string
-	for _, have := range ids {
-		if strings.HasPrefix(have, id) {
-			hits = append(hits, have)
-		}
-	}
+	hits := matching(ids, id)
 	switch {
 	case len(hits) == 1:
-		return &Remote{hits[0]}, nil
+		return &Remote{hits[0], socketPrefix + hits[0]}, nil
 	case len(ids) == 0:
 		return nil, errors.New("no cluster is up on this host (sudo brownout up starts one)")
 	case len(hits) == 0:
 		return nil, fmt.Errorf("no cluster %q is up; running clusters: %s", id, strings.Join(ids, ", "))
 	}
 	return nil, fmt.Errorf("several clusters are up (%s): name one with --cluster", strings.Join(hits, ", "))
+}
+
+// matching returns the ids that begin with name. A whole run id, as "brownout ls" prints it, stands for its suffix.
+func matching(ids []string, name string) []string {
+	name = name[strings.LastIndex(name, "_")+1:]
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !strings.HasPrefix(id, name) })
 }
 
 // callWithin bounds a request; adding a fault waits for its baseline reading.
@@ -76,7 +80,7 @@ func (r *Remote) call(ctx context.Context, req request) (reply, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, callWithin, fmt.Errorf("no answer within %v", callWithin))
 	defer cancel()
 	var d net.Dialer
-	conn, err := d.DialContext(ctx, "unix", socketPrefix+r.id)
+	conn, err := d.DialContext(ctx, "unix", r.socket)
 	if err != nil {
 		return reply{}, fmt.Errorf("cluster %s: %w", r.id, err)
 	}

@@ -19,7 +19,7 @@ import (
 
 // A request asks a running cluster for one thing.
 type request struct {
-	Verb     string      `json:"verb"` // info, add, list, remove, diagnose, down
+	Verb     string      `json:"verb"` // info, add, list, remove, diagnose, down; of a run: enter
 	Fault    *plan.Fault `json:"fault,omitempty"`
 	ID       string      `json:"id,omitempty"`
 	BlackBox bool        `json:"blackbox,omitempty"`

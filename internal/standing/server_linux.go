@@ -1,18 +1,14 @@
 package standing
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
-	"os/signal"
 	"path/filepath"
-	"syscall"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -21,190 +17,9 @@ import (
 	"brownout/cluster"
 	"brownout/faults"
 	"brownout/internal/analysis/diagnose"
-	"brownout/internal/clock"
-	"brownout/internal/faultfs"
 	"brownout/internal/observe"
-	"brownout/internal/plan"
-	"brownout/internal/run"
-	"brownout/internal/telemetry"
 	"brownout/internal/testbed"
-	"brownout/internal/undo"
 )
-
-// StartOptions are the options of a long-running cluster.
-type StartOptions struct {
-	Plan  *plan.Plan // only its target, network and seed are used
-	Dir   string
-	Short string
-	Exe   string
-	Wait  time.Duration
-	Blind bool // no telemetry or probe requests, and so no [Remote.Diagnose]
-}
-
-// StartServer starts a long-running cluster in the background and returns when it is ready or has failed.
-func StartServer(ctx context.Context, o StartOptions) error {
-	cmd, err := startServer(ctx, o)
-	if err != nil {
-		return err
-	}
-	return cmd.Process.Release()
-}
-
-// ServeForeground holds a long-running cluster until ctx ends or it is stopped. It calls ready once.
-func ServeForeground(ctx context.Context, o StartOptions, ready func()) error {
-	cmd, err := startServer(ctx, o)
-	if err != nil {
-		return err
-	}
-	ready()
-	stop := context.AfterFunc(ctx, func() { _ = cmd.Process.Signal(syscall.SIGTERM) })
-	defer stop()
-	return cmd.Wait()
-}
-
-func startServer(ctx context.Context, o StartOptions) (*exec.Cmd, error) {
-	cmd, report, err := serverCommand(o)
-	if err != nil {
-		return nil, err
-	}
-	defer report.Close()
-	// A session of its own: closing the terminal must not take the cluster down
-	// half-way, and Ctrl-C is for whoever started it.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err := cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start cluster: %w", err)
-	}
-	for _, f := range cmd.ExtraFiles {
-		f.Close()
-	}
-	stop := context.AfterFunc(ctx, func() { _ = cmd.Process.Signal(syscall.SIGTERM) })
-	defer stop()
-	var rep reply
-	if err := json.NewDecoder(bufio.NewReader(report)).Decode(&rep); err != nil {
-		_ = cmd.Wait()
-		return nil, errors.Join(fmt.Errorf("start cluster: the server exited before the cluster was ready; see %s", filepath.Join(o.Dir, "up.log")), context.Cause(ctx))
-	}
-	if rep.Error == "" {
-		return cmd, nil
-	}
-	_ = cmd.Wait() // so that it is gone when we say that it failed
-	if rep.Unsupported {
-		return nil, unsupportedError(rep.Error)
-	}
-	return nil, errors.New(rep.Error)
-}
-
-// serverCommand prepares the process that holds a standing cluster. It reads
-// its plan from the run's directory and reports once on the returned pipe.
-func serverCommand(o StartOptions) (*exec.Cmd, *os.File, error) {
-	if err := testbed.MakeDir(o.Dir, o.Plan.Target); err != nil {
-		return nil, nil, err
-	}
-	if err := testbed.WriteFile(filepath.Join(o.Dir, run.PlanFile), plan.Encode(o.Plan)); err != nil {
-		return nil, nil, &testbed.DirError{Dir: o.Dir, Err: err}
-	}
-	log, err := os.OpenFile(filepath.Join(o.Dir, "up.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
-	if err != nil {
-		return nil, nil, &testbed.DirError{Dir: o.Dir, Err: err}
-	}
-	defer log.Close()
-	r, w, err := os.Pipe()
-	if err != nil {
-		return nil, nil, err
-	}
-	cmd := exec.Command(o.Exe, "_up", "-dir", o.Dir, "-id", o.Short, "-wait", o.Wait.String(), fmt.Sprintf("-blind=%t", o.Blind))
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.ExtraFiles = []*os.File{w}
-	return cmd, r, nil
-}
-
-// ServeMain is the main function of the process that holds a long-running cluster.
-func ServeMain(args []string) int {
-	fl := flag.NewFlagSet("_up", flag.ContinueOnError)
-	dir := fl.String("dir", "", "run directory")
-	id := fl.String("id", "", "short id")
-	wait := fl.Duration("wait", 30*time.Second, "readiness timeout")
-	blind := fl.Bool("blind", false, "do not measure the cluster")
-	if err := fl.Parse(args); err != nil {
-		return 2
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	ready := os.NewFile(3, "ready")
-	unix.CloseOnExec(3)
-	if err := serve(ctx, *dir, *id, *wait, *blind, ready); err != nil {
-		// Too late for the pipe if it was ready before: then only the log has it.
-		_ = json.NewEncoder(ready).Encode(reply{Error: err.Error(), Unsupported: errors.Is(err, errors.ErrUnsupported)})
-		fmt.Fprintln(os.Stderr, "brownout:", err)
-		return 1
-	}
-	return 0
-}
-
-func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, ready *os.File) (err error) {
-	p := new(plan.Plan)
-	if err := run.ReadJSON(os.DirFS(dir), run.PlanFile, p); err != nil {
-		return err
-	}
-	events, err := testbed.NewEventLog(filepath.Join(dir, run.EventsFile), nil)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, events.Close()) }()
-	journal, err := undo.Create(filepath.Join(dir, run.CleanupFile), undo.Revert)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, journal.Unwind()) }()
-	cfg, err := testbed.Config(p)
-	if err != nil {
-		return err
-	}
-	events.Groups = testbed.Groups(cluster.NewNodes(dir, cfg.Groups))
-	c := clock.At(clock.Raw())
-	events.Start(c)
-	cfg.ID, cfg.Dir, cfg.Exe, cfg.Journal, cfg.Emit, cfg.Ready = id, dir, "/proc/self/exe", journal, events.Emit, wait
-	cfg.Disk, cfg.Keep = cluster.DiskAny, &faultfs.Keep{Torn: true, Names: true} // any fault may be requested later
-	if p.Target.Disk == plan.DiskPlain {
-		cfg.Disk = cluster.DiskPlain
-	}
-	cl, err := cluster.Up(ctx, cfg)
-	if err != nil {
-		return fmt.Errorf("start cluster: %w", err)
-	}
-	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), testbed.StopTimeout)
-		defer cancel()
-		err = errors.Join(err, cl.Down(ctx))
-	}()
-	for _, n := range cl.Nodes() {
-		_ = n.ArmDisk(ctx, true) // ends provisioning; a disk that cannot lose power says so when a fault asks
-	}
-	nemesis, err := faults.NewNemesis(ctx, faults.Bed{
-		Cluster: cl, Clock: c, Seed: p.Seed, Emit: events.Emit, Network: p.Network, Exe: "/proc/self/exe",
-	})
-	if err != nil {
-		return err
-	}
-	h := &Server{ID: id, Kind: p.Target.Kind, Dir: dir, Cluster: cl, Nemesis: nemesis}
-	if !blind {
-		h.watcher = &observe.Watcher{
-			Subjects: testbed.Subjects(cl), Clock: c, Clients: prober{cl, p.Target.Kind, c}.run,
-			OwnCPU: func() time.Duration { return telemetry.CPUTime(0) + testbed.UsedCPU(cl) },
-			Leader: func() string { return cl.Leaders()[0] },
-		}
-	}
-	l, err := h.Listen()
-	if err != nil {
-		return err
-	}
-	if err := json.NewEncoder(ready).Encode(reply{ID: id}); err != nil {
-		l.Close()
-		return err
-	}
-	ready.Close()
-	return h.Hold(ctx, l)
-}
 
 // hostsFile names the nodes for people who enter the clients' namespace.
 const hostsFile = "hosts"
@@ -221,7 +36,7 @@ type Server struct {
 
 // Listen makes the cluster visible to other commands. Their requests wait until Hold is called.
 func (h *Server) Listen() (net.Listener, error) {
-	if err := testbed.WriteFile(filepath.Join(h.Dir, hostsFile), cluster.HostsFile(h.Cluster.Boxes())); err != nil {
+	if err := h.writeHosts(); err != nil {
 		return nil, err
 	}
 	l, err := net.Listen("unix", socketPrefix+h.ID)
@@ -229,6 +44,10 @@ func (h *Server) Listen() (net.Listener, error) {
 		return nil, fmt.Errorf("listen: %w", err)
 	}
 	return l, nil
+}
+
+func (h *Server) writeHosts() error {
+	return testbed.WriteFile(filepath.Join(h.Dir, hostsFile), cluster.HostsFile(h.Cluster.Boxes()))
 }
 
 // Hold serves requests until ctx ends or the cluster is stopped.
@@ -245,26 +64,34 @@ func (h *Server) Hold(ctx context.Context, l net.Listener) error {
 		h.Nemesis.Close(context.WithoutCancel(ctx))
 		return l.Close()
 	})
-	g.Go(func() error {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				if ctx.Err() != nil {
-					return nil
-				}
-				return fmt.Errorf("accept: %w", err)
-			}
-			g.Go(func() error { h.answer(ctx, conn); return nil })
-		}
-	})
+	g.Go(func() error { return accept(ctx, l, h.do) })
 	return g.Wait()
+}
+
+// A handler answers one request.
+type handler func(context.Context, request) (reply, error)
+
+// accept answers requests until l is closed after the end of ctx, and waits for those in progress.
+func accept(ctx context.Context, l net.Listener, do handler) error {
+	var answers sync.WaitGroup
+	defer answers.Wait()
+	for {
+		conn, err := l.Accept()
+		if ctx.Err() != nil && err != nil {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("accept: %w", err)
+		}
+		answers.Go(func() { answer(ctx, conn, do) })
+	}
 }
 
 // answer serves one connection. Abstract sockets have no permissions, so the
 // peer must be root or whoever runs the cluster.
-func (h *Server) answer(ctx context.Context, conn net.Conn) {
+func answer(ctx context.Context, conn net.Conn, do handler) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(callWithin))
+	defer context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Now()) })() // an idle peer delays no shutdown
 	rep := reply{}
 	if uid, err := peerUID(conn); err != nil || uid != 0 && int(uid) != os.Geteuid() {
 		rep.Error = "not permitted: the cluster belongs to another user"
@@ -275,7 +102,7 @@ func (h *Server) answer(ctx context.Context, conn net.Conn) {
 	if err := json.NewDecoder(conn).Decode(&req); err != nil {
 		return
 	}
-	rep, err := h.do(ctx, req)
+	rep, err := do(ctx, req)
 	if err != nil {
 		rep.Error, rep.Unsupported = err.Error(), errors.Is(err, errors.ErrUnsupported)
 	}
@@ -299,7 +126,8 @@ func (h *Server) do(ctx context.Context, req request) (reply, error) {
 		return reply{}, h.Nemesis.Remove(ctx, req.ID)
 	case "diagnose":
 		if h.watcher == nil {
-			return reply{}, errors.New("this cluster is not monitored: it was started with --measure=false, or by a run (use brownout diagnose RUN)")
+			return reply{}, errors.New("this cluster is not monitored: it was started with --measure=false, " +
+				"or kept after a run (use brownout diagnose RUN)")
 		}
 		d, known, err := h.watcher.Diagnose(diagnose.Options{BlackBox: req.BlackBox})
 		return reply{Now: &Now{Up: h.watcher.Clock.Now(), Known: known, Diagnosis: d}}, err
@@ -311,13 +139,15 @@ func (h *Server) do(ctx context.Context, req request) (reply, error) {
 }
 
 // Info describes the cluster and the current roles of its nodes.
-func (h *Server) Info(ctx context.Context) Info {
+func (h *Server) Info(ctx context.Context) Info { return h.describe(h.Cluster.Statuses(ctx)) }
+
+// describe returns the cluster's Info with the roles in all, which may be empty.
+func (h *Server) describe(all []cluster.Status) Info {
 	info := Info{
 		ID: h.ID, PID: os.Getpid(), Dir: h.Dir, Target: h.Kind, Hosts: filepath.Join(h.Dir, hostsFile),
 		Client: fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), h.Cluster.ClientNetNS().Fd()),
 	}
 	status, groups := map[string]cluster.Status{}, testbed.Groups(h.Cluster.Boxes())
-	all := h.Cluster.Statuses(ctx)
 	info.Shards = cluster.Shards(all)
 	for _, st := range all {
 		status[st.Node] = st

@@ -1,0 +1,204 @@
+package standing
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/cluster"
+	"brownout/faults"
+	"brownout/internal/clock"
+	"brownout/internal/faultfs"
+	"brownout/internal/observe"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/telemetry"
+	"brownout/internal/testbed"
+	"brownout/internal/undo"
+)
+
+// StartOptions are the options of a long-running cluster.
+type StartOptions struct {
+	Plan  *plan.Plan // only its target, network and seed are used
+	Dir   string
+	Short string
+	Exe   string
+	Wait  time.Duration
+	Blind bool // no telemetry or probe requests, and so no [Remote.Diagnose]
+}
+
+// StartServer starts a long-running cluster in the background and returns when it is ready or has failed.
+func StartServer(ctx context.Context, o StartOptions) error {
+	cmd, err := startServer(ctx, o)
+	if err != nil {
+		return err
+	}
+	return cmd.Process.Release()
+}
+
+// ServeForeground holds a long-running cluster until ctx ends or it is stopped. It calls ready once.
+func ServeForeground(ctx context.Context, o StartOptions, ready func()) error {
+	cmd, err := startServer(ctx, o)
+	if err != nil {
+		return err
+	}
+	ready()
+	stop := context.AfterFunc(ctx, func() { _ = cmd.Process.Signal(syscall.SIGTERM) })
+	defer stop()
+	return cmd.Wait()
+}
+
+func startServer(ctx context.Context, o StartOptions) (*exec.Cmd, error) {
+	cmd, report, err := serverCommand(o)
+	if err != nil {
+		return nil, err
+	}
+	defer report.Close()
+	// A session of its own: closing the terminal must not take the cluster down
+	// half-way, and Ctrl-C is for whoever started it.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := cmd.Start(); err != nil {
+		return nil, fmt.Errorf("start cluster: %w", err)
+	}
+	for _, f := range cmd.ExtraFiles {
+		f.Close()
+	}
+	stop := context.AfterFunc(ctx, func() { _ = cmd.Process.Signal(syscall.SIGTERM) })
+	defer stop()
+	var rep reply
+	if err := json.NewDecoder(bufio.NewReader(report)).Decode(&rep); err != nil {
+		_ = cmd.Wait()
+		return nil, errors.Join(fmt.Errorf("start cluster: the server exited before the cluster was ready; see %s", filepath.Join(o.Dir, "up.log")), context.Cause(ctx))
+	}
+	if rep.Error == "" {
+		return cmd, nil
+	}
+	_ = cmd.Wait() // so that it is gone when we say that it failed
+	if rep.Unsupported {
+		return nil, unsupportedError(rep.Error)
+	}
+	return nil, errors.New(rep.Error)
+}
+
+// serverCommand prepares the process that holds a standing cluster. It reads
+// its plan from the run's directory and reports once on the returned pipe.
+func serverCommand(o StartOptions) (*exec.Cmd, *os.File, error) {
+	if err := testbed.MakeDir(o.Dir, o.Plan.Target); err != nil {
+		return nil, nil, err
+	}
+	if err := testbed.WriteFile(filepath.Join(o.Dir, run.PlanFile), plan.Encode(o.Plan)); err != nil {
+		return nil, nil, &testbed.DirError{Dir: o.Dir, Err: err}
+	}
+	log, err := os.OpenFile(filepath.Join(o.Dir, "up.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
+	if err != nil {
+		return nil, nil, &testbed.DirError{Dir: o.Dir, Err: err}
+	}
+	defer log.Close()
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, nil, err
+	}
+	cmd := exec.Command(o.Exe, "_up", "-dir", o.Dir, "-id", o.Short, "-wait", o.Wait.String(), fmt.Sprintf("-blind=%t", o.Blind))
+	cmd.Stdout, cmd.Stderr = log, log
+	cmd.ExtraFiles = []*os.File{w}
+	return cmd, r, nil
+}
+
+// ServeMain is the main function of the process that holds a long-running cluster.
+func ServeMain(args []string) int {
+	fl := flag.NewFlagSet("_up", flag.ContinueOnError)
+	dir := fl.String("dir", "", "run directory")
+	id := fl.String("id", "", "short id")
+	wait := fl.Duration("wait", 30*time.Second, "readiness timeout")
+	blind := fl.Bool("blind", false, "do not measure the cluster")
+	if err := fl.Parse(args); err != nil {
+		return 2
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	ready := os.NewFile(3, "ready")
+	unix.CloseOnExec(3)
+	if err := serve(ctx, *dir, *id, *wait, *blind, ready); err != nil {
+		// Too late for the pipe if it was ready before: then only the log has it.
+		_ = json.NewEncoder(ready).Encode(reply{Error: err.Error(), Unsupported: errors.Is(err, errors.ErrUnsupported)})
+		fmt.Fprintln(os.Stderr, "brownout:", err)
+		return 1
+	}
+	return 0
+}
+
+func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, ready *os.File) (err error) {
+	p := new(plan.Plan)
+	if err := run.ReadJSON(os.DirFS(dir), run.PlanFile, p); err != nil {
+		return err
+	}
+	events, err := testbed.NewEventLog(filepath.Join(dir, run.EventsFile), nil)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, events.Close()) }()
+	journal, err := undo.Create(filepath.Join(dir, run.CleanupFile), undo.Revert)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, journal.Unwind()) }()
+	cfg, err := testbed.Config(p)
+	if err != nil {
+		return err
+	}
+	events.Groups = testbed.Groups(cluster.NewNodes(dir, cfg.Groups))
+	c := clock.At(clock.Raw())
+	events.Start(c)
+	cfg.ID, cfg.Dir, cfg.Exe, cfg.Journal, cfg.Emit, cfg.Ready = id, dir, "/proc/self/exe", journal, events.Emit, wait
+	cfg.Disk, cfg.Keep = cluster.DiskAny, &faultfs.Keep{Torn: true, Names: true} // any fault may be requested later
+	if p.Target.Disk == plan.DiskPlain {
+		cfg.Disk = cluster.DiskPlain
+	}
+	cl, err := cluster.Up(ctx, cfg)
+	if err != nil {
+		return fmt.Errorf("start cluster: %w", err)
+	}
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), testbed.StopTimeout)
+		defer cancel()
+		err = errors.Join(err, cl.Down(ctx))
+	}()
+	for _, n := range cl.Nodes() {
+		_ = n.ArmDisk(ctx, true) // ends provisioning; a disk that cannot lose power says so when a fault asks
+	}
+	nemesis, err := faults.NewNemesis(ctx, faults.Bed{
+		Cluster: cl, Clock: c, Seed: p.Seed, Emit: events.Emit, Network: p.Network, Exe: "/proc/self/exe",
+	})
+	if err != nil {
+		return err
+	}
+	h := &Server{ID: id, Kind: p.Target.Kind, Dir: dir, Cluster: cl, Nemesis: nemesis}
+	if !blind {
+		h.watcher = &observe.Watcher{
+			Subjects: testbed.Subjects(cl), Clock: c, Clients: prober{cl, p.Target.Kind, c}.run,
+			OwnCPU: func() time.Duration { return telemetry.CPUTime(0) + testbed.UsedCPU(cl) },
+			Leader: func() string { return cl.Leaders()[0] },
+		}
+	}
+	l, err := h.Listen()
+	if err != nil {
+		return err
+	}
+	if err := json.NewEncoder(ready).Encode(reply{ID: id}); err != nil {
+		l.Close()
+		return err
+	}
+	ready.Close()
+	return h.Hold(ctx, l)
+}
