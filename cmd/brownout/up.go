@@ -1,13 +1,17 @@
 package main
 
 import (
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"brownout/internal/target"
 )
 
 type upOptions struct {
 	output     string
+	target     string
 	nodes      int
 	nodesSet   bool
 	set        []string
@@ -23,11 +27,13 @@ func upCommand() *cobra.Command {
 		Use:   "up [FILE|NAME]",
 		Short: "Start a cluster and leave it running (root)",
 		Long: `Start the cluster of a scenario, or three kvserver nodes, without a workload.
+The file needs no timeline: only its target, network and seed are used.
 The cluster runs in the background until "brownout down".
 
 For "brownout diagnose --live", brownout samples the nodes and sends 40 small requests
 per second to the keys bo-probe-1 to bo-probe-4. --measure=false turns both off.`,
 		Example: `  brownout up
+  brownout up --target etcd --nodes 5
   brownout enter n1                              # a shell on a node
   brownout enter client -- redis-cli -h n1       # a command in the clients' network
   brownout fault add disk.delay on=n1 add=20ms   # inject a fault
@@ -44,6 +50,8 @@ per second to the keys bo-probe-1 to bo-probe-4. --measure=false turns both off.
 	}
 	f := cmd.Flags()
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
+	f.StringVar(&opt.target, "target", "", "target kind: "+strings.Join(target.Names(), ", ")+
+		" (default: the scenario's, or kvserver)")
 	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes (default 3, or the scenario's)")
 	f.StringArrayVar(&opt.set, "set", nil, "scenario field override, PATH=VALUE (repeatable)")
 	f.StringVar(&opt.out, "out", "", "directory for logs and data (default runs/ID)")

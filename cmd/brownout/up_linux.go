@@ -8,10 +8,12 @@ import (
 	"path/filepath"
 	"strings"
 
+	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/internal/standing"
 	"brownout/internal/testbed"
+	"brownout/scenarios"
 )
 
 func up(ctx context.Context, file string, opt upOptions) error {
@@ -22,12 +24,9 @@ func up(ctx context.Context, file string, opt upOptions) error {
 	if err := needRoot("up"); err != nil {
 		return err
 	}
-	if file == "" {
-		file = "quickstart"
-	}
-	l, err := load(file, runOptions{set: opt.set, nodes: opt.nodes, nodesSet: opt.nodesSet}, 0)
+	p, err := clusterPlan(file, opt)
 	if err != nil {
-		return err
+		return &usageError{err}
 	}
 	id := runner.NewID("up")
 	dir := opt.out
@@ -37,7 +36,9 @@ func up(ctx context.Context, file string, opt upOptions) error {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
-	so := standing.StartOptions{Plan: l.plan, Dir: dir, Short: runner.ShortID(id), Exe: self, Wait: opt.wait, Blind: !opt.measure}
+	so := standing.StartOptions{
+		Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: self, Wait: opt.wait, Blind: !opt.measure,
+	}
 	if opt.foreground {
 		return notUp(standing.ServeForeground(ctx, so, func() { _ = describeUp(ctx, o, so.Short) }), dir)
 	}
@@ -47,8 +48,23 @@ func up(ctx context.Context, file string, opt upOptions) error {
 	return describeUp(ctx, o, so.Short)
 }
 
-// notUp says why a cluster is not up. Neither the command line nor the host is
-// to blame where a node did not start: nothing is known.
+// clusterPlan resolves the cluster of a scenario, or the default one if file is "", with the flags' overrides.
+func clusterPlan(file string, opt upOptions) (*plan.Plan, error) {
+	set := opt.set
+	if opt.target != "" {
+		set = append(set, "target.kind="+opt.target)
+	}
+	if opt.nodesSet {
+		set = append(set, fmt.Sprintf("target.nodes=%d", opt.nodes))
+	}
+	sc, _, err := scenarios.LoadCluster(file, set)
+	if err != nil {
+		return nil, err
+	}
+	return scenarios.Resolve(sc, sc.Seed, version)
+}
+
+// notUp reports why a cluster did not start. A node that fails is inconclusive, not a usage or host error.
 func notUp(err error, dir string) error {
 	if err == nil {
 		return nil

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestClusterPlan(t *testing.T) {
+	_, bare := writeScenario(t, "version: 1\nname: bare\ntarget: {nodes: 5}\n")
+	for _, tt := range []struct {
+		file string
+		opt  upOptions
+		want string
+	}{
+		{"", upOptions{}, "3 kvserver"},
+		{"", upOptions{target: "etcd", nodes: 1, nodesSet: true}, "1 etcd"},
+		{"", upOptions{target: "etdc"}, "etcd"},
+		{bare, upOptions{}, "5 kvserver"},
+		{bare, upOptions{target: "nats"}, "5 nats"},
+		{"quickstart", upOptions{set: []string{"target.nodes=7"}}, "7 kvserver"},
+	} {
+		p, err := clusterPlan(tt.file, tt.opt)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(p.Target.Nodes, " ", p.Target.Kind)
+		}
+		if !strings.Contains(got, tt.want) {
+			t.Errorf("%q %+v: got %s, want %s", tt.file, tt.opt, got, tt.want)
+		}
+	}
+}
