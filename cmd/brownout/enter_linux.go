@@ -11,7 +11,7 @@ func enter(ctx context.Context, name, node string, argv []string) error {
 	if err := needRoot("enter"); err != nil {
 		return err
 	}
-	info, inRun, err := standing.Locate(ctx, name, node)
+	info, inRun, err := standing.Find(ctx, name, node)
 	if err != nil {
 		return err
 	}

@@ -41,7 +41,8 @@ func probePath(ctx context.Context, a, b string, opt probeOptions) error {
 		case p.Unmeasured != "":
 			fmt.Fprintf(o.out, "%s to %s  goodput not measured: %s\n", p.From, p.To, p.Unmeasured)
 		default:
-			fmt.Fprintf(o.out, "%s to %s  goodput %.4g Mbit/s over %s, %d retransmits, RTT under load %s (one TCP connection)\n",
+			fmt.Fprintf(o.out,
+				"%s to %s  goodput %.4g Mbit/s over %s, %d retransmits, RTT under load %s (one TCP connection)\n",
 				p.From, p.To, p.Goodput/1e6, time.Duration(p.Measured).Round(time.Millisecond), p.Retrans, short(p.RTT))
 		}
 	}

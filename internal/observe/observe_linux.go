@@ -42,7 +42,8 @@ func (s Subject) pids(files *proc.Reader) func() ([]int, error) {
 
 // Sample emits telemetry of the subjects and the host until ctx ends.
 func Sample(
-	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, host *telemetry.Host, emit func(run.Sample) error,
+	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, host *telemetry.Host,
+	emit func(run.Sample) error,
 ) (err error) {
 	sampler.Ticks = beat.Ticks
 	sources := []telemetry.Source{host.Source()}
@@ -60,7 +61,8 @@ func Sample(
 		files := proc.NewReader()
 		defer files.Close()
 		n := telemetry.Node{
-			Name: s.Name, Pids: s.pids(files), NetNS: s.NetNS, Peers: peers, Admin: s.Metrics, Disk: s.Disk, Device: s.Device,
+			Name: s.Name, Pids: s.pids(files), NetNS: s.NetNS, Peers: peers,
+			Admin: s.Metrics, Disk: s.Disk, Device: s.Device,
 		}
 		if n.Pids == nil {
 			continue // only an endpoint of link probes

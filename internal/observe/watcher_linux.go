@@ -18,7 +18,7 @@ import (
 
 const (
 	sampleEvery = 200 * time.Millisecond // half the rate of a run, since a watcher is always on
-	// A watcher also diagnoses unasked: it must notice a slowdown before that fills its memory and becomes the baseline.
+	// A watcher also diagnoses periodically, so that a slowdown is noticed before it becomes the baseline.
 	diagnoseEvery = 2 * time.Second
 )
 
@@ -50,7 +50,8 @@ func (w *Watcher) Run(ctx context.Context) {
 		if err != nil {
 			return err
 		}
-		return Sample(ctx, telemetry.Sampler{Clock: w.Clock, Every: sampleEvery}, w.Subjects, host, collect(w, &w.samples))
+		sampler := telemetry.Sampler{Clock: w.Clock, Every: sampleEvery}
+		return Sample(ctx, sampler, w.Subjects, host, collect(w, &w.samples))
 	})
 	g.Go(func() error {
 		_, err := Stacks(ctx, w.Clock, w.Subjects, Symbols(w.Subjects), collect(w, &w.stacks))

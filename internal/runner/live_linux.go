@@ -18,7 +18,9 @@ func NeedRoot(what string) error {
 	if os.Geteuid() == 0 {
 		return nil
 	}
-	return &faults.Unsupported{What: what, Why: "not running as root, which namespaces, cgroups and links require", Cure: "sudo brownout ..."}
+	return &faults.Unsupported{
+		What: what, Why: "not running as root, which namespaces, cgroups and links require", Cure: "sudo brownout ...",
+	}
 }
 
 // live runs the plan. What it saw is in the run's directory afterwards.
@@ -27,9 +29,9 @@ func (a *attempt) live(ctx context.Context) error {
 		return err
 	}
 	o := session.Options{
-		Plan: a.Plan, Source: a.Source, Dir: a.Dir, ID: a.ID, Short: ShortID(a.ID), Exe: Self, Argv: os.Args, Pair: a.Pair,
-		Watch: a.Watch, Event: a.Event, Sample: a.Sample, Status: a.Status, Heal: a.Heal, HoldPhase: a.HoldPhase, Checkpoints: a.Checkpoints,
-		NoStacks: a.NoStacks, Locate: a.Locate,
+		Plan: a.Plan, Source: a.Source, Dir: a.Dir, ID: a.ID, Short: ShortID(a.ID), Exe: Self, Argv: os.Args,
+		Pair: a.Pair, Watch: a.Watch, Event: a.Event, Sample: a.Sample, Status: a.Status, Heal: a.Heal,
+		HoldPhase: a.HoldPhase, Checkpoints: a.Checkpoints, NoStacks: a.NoStacks, Locate: a.Locate,
 	}
 	if a.Hold != nil {
 		o.Keep = func(info standing.Info) bool { return a.hold(ctx, info) }

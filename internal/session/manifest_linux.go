@@ -169,7 +169,7 @@ func (s *session) number() error {
 		return err
 	}
 	defer parent.Close()                           // which gives the lock back
-	_ = unix.Flock(int(parent.Fd()), unix.LOCK_EX) // a file system without locks: only runs of one moment could share a number
+	_ = unix.Flock(int(parent.Fd()), unix.LOCK_EX) // without locks, simultaneous runs could share a number
 	s.manifest.Number = run.Number(s.Dir, s.Plan.Scenario)
 	return testbed.WriteJSON(s.path(run.ManifestFile), s.manifest)
 }

@@ -273,7 +273,8 @@ func (s *session) disks() cluster.Disk {
 // fault and records both.
 func (s *session) arm(ctx context.Context) (err error) {
 	s.nemesis, err = faults.NewNemesis(ctx, faults.Bed{
-		Cluster: s.cluster, Seed: s.Plan.Seed, Emit: s.events.Emit, Network: s.Plan.Network, Exe: s.Exe, Baseline: s.baseline(),
+		Cluster: s.cluster, Seed: s.Plan.Seed, Emit: s.events.Emit, Network: s.Plan.Network, Exe: s.Exe,
+		Baseline: s.baseline(),
 	})
 	if err != nil {
 		return err

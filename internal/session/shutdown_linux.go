@@ -11,6 +11,8 @@ import (
 	"brownout/internal/wire"
 )
 
+var errStopTimeout = fmt.Errorf("timeout after %v", testbed.StopTimeout)
+
 // close ends the run on every path, also after an interrupt: it heals, writes
 // what was recorded, takes the cluster down and reports what could not be undone.
 // Each step has a time of its own: one that hangs takes none from the next.
@@ -24,7 +26,7 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 	failed(cause) // before what follows from it
 	var errs []error
 	step := func(what string, f func(context.Context) error) error {
-		ctx, cancel := context.WithTimeoutCause(ctx, testbed.StopTimeout, fmt.Errorf("timeout after %v", testbed.StopTimeout))
+		ctx, cancel := context.WithTimeoutCause(ctx, testbed.StopTimeout, errStopTimeout)
 		defer cancel()
 		err := testbed.Wrap(what, f(ctx))
 		errs = append(errs, err)
@@ -140,7 +142,7 @@ func (s *session) reportWire(ctx context.Context) {
 // happens meanwhile is theirs, and no part of the run. It returns when ctx ends
 // or somebody takes the cluster down.
 func (s *session) keep(ctx context.Context) error {
-	finish, cancel := context.WithTimeoutCause(ctx, testbed.StopTimeout, fmt.Errorf("timeout after %v", testbed.StopTimeout))
+	finish, cancel := context.WithTimeoutCause(ctx, testbed.StopTimeout, errStopTimeout)
 	defer cancel()
 	if err := s.load.Finish(finish); err != nil {
 		return fmt.Errorf("write history: %w", err)

@@ -39,9 +39,9 @@ func (h *Server) Admit(ctx context.Context, entered func(node string)) (stop fun
 	return func() { cancel(); l.Close(); serving.Wait() }, nil
 }
 
-// Locate finds the cluster in which a user wants to enter node: a long-running cluster if one matches id,
+// Find returns the cluster in which a user wants to enter node: a long-running cluster if one matches id,
 // else a run in progress, which records the visit.
-func Locate(ctx context.Context, id, node string) (info Info, inRun bool, err error) {
+func Find(ctx context.Context, id, node string) (info Info, inRun bool, err error) {
 	clusters, err := Running()
 	if err != nil {
 		return Info{}, false, err

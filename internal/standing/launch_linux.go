@@ -79,7 +79,9 @@ func startServer(ctx context.Context, o StartOptions) (*exec.Cmd, error) {
 	var rep reply
 	if err := json.NewDecoder(bufio.NewReader(report)).Decode(&rep); err != nil {
 		_ = cmd.Wait()
-		return nil, errors.Join(fmt.Errorf("start cluster: the server exited before the cluster was ready; see %s", filepath.Join(o.Dir, "up.log")), context.Cause(ctx))
+		log := filepath.Join(o.Dir, "up.log")
+		err := fmt.Errorf("start cluster: the server exited before the cluster was ready; see %s", log)
+		return nil, errors.Join(err, context.Cause(ctx))
 	}
 	if rep.Error == "" {
 		return cmd, nil

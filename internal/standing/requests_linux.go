@@ -39,8 +39,8 @@ type prober struct {
 func (w prober) run(ctx context.Context, record func(history.Op)) error {
 	protocol, options := testbed.Protocol(w.kind, w.cluster.Target())
 	to := workload.Cluster{
-		Endpoints: testbed.Endpoints(w.cluster), Shards: testbed.Shards(w.cluster.Target()), LeaderOf: testbed.LeaderOf(w.cluster),
-		Prefer: "leader", Options: options,
+		Endpoints: testbed.Endpoints(w.cluster), Shards: testbed.Shards(w.cluster.Target()),
+		LeaderOf: testbed.LeaderOf(w.cluster), Prefer: "leader", Options: options,
 		Connect: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return netns.Dial(ctx, w.cluster.ClientNetNS(), network, addr)
 		},
@@ -67,7 +67,7 @@ func (w prober) run(ctx context.Context, record func(history.Op)) error {
 
 // askAs sends one client's share of the requests. They are due by the clock, however long the
 // others take, and response times count from then.
-func (w prober) askAs(ctx context.Context, c workload.Client, client int, began time.Duration, record func(history.Op)) {
+func (w prober) askAs(ctx context.Context, c workload.Client, client int, began time.Duration, emit func(history.Op)) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for n := client; ; n += askers {
@@ -90,10 +90,13 @@ func (w prober) askAs(ctx context.Context, c workload.Client, client int, began 
 		call := w.clock.Now()
 		rep := c.Do(bounded, req)
 		cancel()
-		op := history.Op{Client: client, Kind: req.Kind, Key: req.Key, Outcome: rep.Outcome, Due: int64(due), Call: int64(call), Return: int64(w.clock.Now())}
+		op := history.Op{
+			Client: client, Kind: req.Kind, Key: req.Key, Outcome: rep.Outcome,
+			Due: int64(due), Call: int64(call), Return: int64(w.clock.Now()),
+		}
 		if ctx.Err() != nil {
 			return
 		}
-		record(op)
+		emit(op)
 	}
 }

@@ -29,7 +29,7 @@ func MakeDir(dir string, t plan.Target) (err error) {
 	case err != nil:
 		return &DirError{dir, err}
 	case len(entries) > 0:
-		return &DirError{dir, errors.New("the directory is not empty, and runs never overwrite data; choose a new directory")}
+		return &DirError{dir, errors.New("the directory is not empty, and runs never overwrite data; choose another")}
 	}
 	if err := probeSpace(dir, t); err != nil {
 		return &DirError{dir, err}

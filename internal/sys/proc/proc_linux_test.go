@@ -130,4 +130,3 @@ func TestDropLeavesNothing(t *testing.T) {
 		}
 	}
 }
-
