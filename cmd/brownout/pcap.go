@@ -18,7 +18,7 @@ func pcapCommand() *cobra.Command {
 	var opt pcapOptions
 	cmd := &cobra.Command{
 		Use:   "pcap NODE-NODE -o FILE",
-		Short: "Capture the packets between two nodes of a running cluster, at both ends (root)",
+		Short: "Capture the packets between two nodes (root)",
 		Long: `Capture the frames between two nodes (n1, n2, ..., client) of a running cluster.
 The pcapng file has one interface for each end of the link, so comparing the two
 shows delay and loss. The capture ends with Ctrl-C or after --for. Frames longer

@@ -18,7 +18,7 @@ func probeCommand() *cobra.Command {
 	var opt probeOptions
 	cmd := &cobra.Command{
 		Use:   "probe NODE NODE",
-		Short: "Measure the link between two nodes of a running cluster, in both directions (root)",
+		Short: "Measure the link between two nodes (root)",
 		Long: `Measure the link between two nodes of a running cluster, in both directions.
 NODE is n1, n2, ..., client, or cache if the cluster has one.
 
