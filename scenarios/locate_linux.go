@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"brownout/faults"
 	"brownout/internal/plan"
@@ -50,7 +51,7 @@ func (doc *document) refusedField(field *kind.FieldError, err error) error {
 		path = "target.rootfs"
 	}
 	n := doc.root.find(path)
-	if n == nil {
+	if n == nil || strings.HasPrefix(doc.text, flattenedHeader) {
 		return err
 	}
 	return doc.place(&Error{Path: path, Line: n.at.line, Col: n.at.col, Width: n.width(), Msg: field.Err.Error(), Err: field.Err})
@@ -66,6 +67,9 @@ func (doc *document) asks(path, name string, line int) *Error {
 	kind := n.entry(name)
 	if kind == nil {
 		return nil
+	}
+	if strings.HasPrefix(doc.text, flattenedHeader) { // only the line is known of the user's file
+		return &Error{File: doc.name, Path: join(path, name), Line: line, Col: 1, Width: 1}
 	}
 	added := n.at.line - line
 	shown := func(at int) int { return at - added }

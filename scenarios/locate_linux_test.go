@@ -2,6 +2,8 @@ package scenarios
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -60,5 +62,26 @@ timeline:
 	}
 	if got := Locate(refused, p, nil); got.Error() != refused.Error() {
 		t.Errorf("without a file: %v", got)
+	}
+}
+
+func TestARefusalInAFlattenedFileHasTheUsersLine(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "x.yaml")
+	src := "version: 1\nextends: quickstart\nname: x\nexpect: [linearizable]\ntimeline:\n  faults:\n" +
+		"    - {at: 0s, for: 3s, memory.limit: {on: leader, limit: 1TiB}}\n"
+	if err := os.WriteFile(file, []byte(src), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	s, text, err := Load(file, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := Resolve(s, 1, "v0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := Locate(&faults.Refusal{Fault: "f1", Err: errors.ErrUnsupported}, p, text).Error()
+	if !strings.HasPrefix(got, file+":7:1 ") || strings.Contains(got, "\n") {
+		t.Errorf("got %q, want line 7 and no excerpt", got)
 	}
 }
