@@ -53,7 +53,10 @@ func mkfs() (string, error) {
 			return path, nil
 		}
 	}
-	return "", &unsupported.Error{What: "block devices of nodes", Why: "mkfs.ext4 is not installed", Cure: "install e2fsprogs"}
+	return "", &unsupported.Error{
+		What: "block devices of nodes", Why: "mkfs.ext4 is not installed",
+		Cure: "install e2fsprogs",
+	}
 }
 
 // makeExt4 creates a sparse file that holds an ext4 file system.
@@ -69,7 +72,8 @@ func makeExt4(ctx context.Context, file string, size int64, options ...string) e
 	if err := errors.Join(f.Truncate(size), f.Close()); err != nil {
 		return err
 	}
-	if out, err := exec.CommandContext(ctx, program, append(options, "-q", "-F", file)...).CombinedOutput(); err != nil {
+	if out,
+		err := exec.CommandContext(ctx, program, append(options, "-q", "-F", file)...).CombinedOutput(); err != nil {
 		return fmt.Errorf("%s %s: %w: %s", program, file, err, strings.TrimSpace(string(out)))
 	}
 	return nil

@@ -101,7 +101,8 @@ func (c Config) withDefaults() (Config, error) {
 		errs = append(errs, fmt.Errorf("block: %q is not one of %s, %s", c.Block, BlockExt4, BlockBare))
 	}
 	if c.Loop && (c.Disk != DiskPlain || c.Block != "") {
-		errs = append(errs, fmt.Errorf("loop: disk is %s and block is %q; want %s and no block", c.Disk, c.Block, DiskPlain))
+		errs = append(errs,
+			fmt.Errorf("loop: disk is %s and block is %q; want %s and no block", c.Disk, c.Block, DiskPlain))
 	}
 	if c.Ready < 0 {
 		errs = append(errs, fmt.Errorf("ready: %v is negative", c.Ready))

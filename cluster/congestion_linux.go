@@ -43,7 +43,10 @@ func (s *Switch) setCongestion(p *port, tenant *os.File) (string, error) {
 	case err == nil:
 		return want, nil
 	case s.cfg.Congestion != "":
-		return "", &unsupported.Error{What: "congestion control " + want, Why: err.Error(), Cure: "modprobe tcp_" + want + ", or choose one from sysctl net.ipv4.tcp_available_congestion_control"}
+		return "", &unsupported.Error{
+			What: "congestion control " + want, Why: err.Error(),
+			Cure: "modprobe tcp_" + want + ", or choose one from sysctl net.ipv4.tcp_available_congestion_control",
+		}
 	}
 	return link.Congestion(tenant, kernelCongestion)
 }

@@ -98,7 +98,10 @@ func Emulable(imp wire.Impairment) error {
 		{imp.LossEvery > 0 || imp.LossFirst > 0, "netem drops packets at random, not by count"},
 		{imp.Ordered && imp.Jitter > 0, "netem reorders packets when their delay varies"},
 		{imp.Corr > 0, "netem's correlated delays vary less than requested (Jurgelionis et al., ICCCN 2011)"},
-		{imp.Duplicate > 0 && (imp.Loss > 0 || imp.GE != wire.GE{}), "with netem, a packet chosen for both loss and duplication arrives once"},
+		{
+			imp.Duplicate > 0 && (imp.Loss > 0 || imp.GE != wire.GE{}),
+			"with netem, a packet chosen for both loss and duplication arrives once",
+		},
 		{imp.Reorder > 0 && imp.RateBitsPerSec > 0, "reordered packets would bypass netem's rate limit"},
 		{imp.Ahead > 0, "netem's reordered packets skip the whole delay"},
 		{imp.Reorder > 0 && imp.Jitter > 0, "netem's jitter already reorders packets"},

@@ -149,9 +149,10 @@ func (n *Node) clone(s sandboxSpec) error {
 	b.init.Stderr = own
 	b.init.ExtraFiles = append([]*os.File{theirs, stdout, stderr, exe, into}, joins...)
 	b.init.SysProcAttr = &syscall.SysProcAttr{
-		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC,
-		Pdeathsig:  syscall.SIGKILL,
-		Setsid:     true, // a Ctrl-C is for the supervisor, which ends its nodes in order
+		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS |
+			syscall.CLONE_NEWIPC,
+		Pdeathsig: syscall.SIGKILL,
+		Setsid:    true, // a Ctrl-C is for the supervisor, which ends its nodes in order
 	}
 	if err := b.c.parent.start(b.init); err != nil {
 		b.init = nil

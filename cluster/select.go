@@ -64,7 +64,8 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 	if w.Of != "" && w.Shard >= 0 && w.Kind != selector.Role {
 		return nil, fmt.Errorf("%s cannot take a shard; only roles can, as in leader of shard 1", w.Name)
 	}
-	if named := nodesOf(st, func(s Status) bool { return w.Text != "" && (s.Node == w.Text || s.Group == w.Text) }); named != nil {
+	named := nodesOf(st, func(s Status) bool { return s.Node == w.Text || s.Group == w.Text })
+	if named != nil && w.Text != "" {
 		return named, nil
 	}
 	st = slices.DeleteFunc(Shard(st, max(w.Shard, 0)), func(s Status) bool { return s.Auxiliary })
@@ -107,7 +108,8 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 	case selector.Client, selector.Cache:
 		return []string{name}, nil
 	}
-	return nil, fmt.Errorf("%q is not a node (%s), a group or one of: %s", w.Text, strings.Join(everyone, " "), SelectorWords)
+	return nil, fmt.Errorf("%q is not a node (%s), a group or one of: %s", w.Text, strings.Join(everyone, " "),
+		SelectorWords)
 }
 
 func nodesOf(st []Status, keep func(Status) bool) (names []string) {

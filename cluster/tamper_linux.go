@@ -76,7 +76,8 @@ func (s *Switch) steered(index int, where string, want []string) error {
 	if got == nil {
 		got = []string{"none"}
 	}
-	return &TamperedError{fmt.Sprintf("the eBPF programs on %s are %s, not %s", where, strings.Join(got, ", "), strings.Join(want, ", "))}
+	return &TamperedError{fmt.Sprintf("the eBPF programs on %s are %s, not %s", where, strings.Join(got, ", "),
+		strings.Join(want, ", "))}
 }
 
 // A TamperedError describes an outside change to a switch.

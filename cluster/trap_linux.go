@@ -166,7 +166,8 @@ func (n *Node) SetTrap(ctx context.Context, r faultfs.Rules) error {
 	return n.do(ctx, "trap calls", request{Verb: verbTrap, Rules: &r})
 }
 
-var errNoTrap = fmt.Errorf("the node was started without the seccomp filter, which cannot be added later: %w", syscall.ENOTSUP)
+var errNoTrap = fmt.Errorf("the node was started without the seccomp filter, which cannot be added later: %w",
+	syscall.ENOTSUP)
 
 // TrapStats returns how many of the node's own calls the rules of [Node.SetTrap] affected.
 func (n *Node) TrapStats(ctx context.Context) (map[faultfs.Op]faultfs.Own, error) {

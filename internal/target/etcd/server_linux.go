@@ -60,7 +60,8 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 		return nil, err
 	}
 	if tooOld(t.Version) {
-		return nil, fmt.Errorf("%w: %s is etcd %s, but 3.5 or later is required: brownout target build etcd", errors.ErrUnsupported, t.Path, t.Version)
+		return nil, fmt.Errorf("%w: %s is etcd %s, but 3.5 or later is required: brownout target build etcd",
+			errors.ErrUnsupported, t.Path, t.Version)
 	}
 	t.Config["version"] = t.Version
 	return t, nil
@@ -110,7 +111,8 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 		"--listen-client-urls=" + listen, "--advertise-client-urls=" + clients,
 		"--initial-cluster=" + members, "--initial-cluster-state=" + state,
 		"--strict-reconfig-check=false", // which has a member that lost its data wait until the others were connected for 5 s
-		"--heartbeat-interval=" + milliseconds(t.Config, "heartbeat"), "--election-timeout=" + milliseconds(t.Config, "election"),
+		"--heartbeat-interval=" + milliseconds(t.Config, "heartbeat"),
+		"--election-timeout=" + milliseconds(t.Config, "election"),
 		"--snapshot-count=" + t.Config["snapshot_count"], "--quota-backend-bytes=" + t.Config["quota"],
 	}
 	return cluster.Command{Argv: append(argv, strings.Fields(t.Config["flags"])...), Env: t.GoEnv(n)}

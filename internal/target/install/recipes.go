@@ -21,5 +21,6 @@ func (r Recipe) resolve(version string) (string, error) {
 	if v := newest(r.Known, version); v != "" {
 		return v, nil
 	}
-	return "", fmt.Errorf("%s %s: want a full version, such as %s, or a prefix of one of %s", r.Name, version, r.Known[len(r.Known)-1], strings.Join(r.Known, ", "))
+	return "", fmt.Errorf("%s %s: want a full version, such as %s, or a prefix of one of %s", r.Name, version,
+		r.Known[len(r.Known)-1], strings.Join(r.Known, ", "))
 }

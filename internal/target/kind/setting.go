@@ -43,7 +43,10 @@ func (s Setting) Canonical(t string) (string, error) {
 	switch s.Form {
 	case Word:
 		if !slices.Contains(s.Words, t) {
-			return "", &Error{fmt.Sprintf("%q is not one of %s", t, strings.Join(s.Words, ", ")), nearest.Hint(strings.ToLower(t), s.Words)}
+			return "", &Error{
+				fmt.Sprintf("%q is not one of %s", t, strings.Join(s.Words, ", ")),
+				nearest.Hint(strings.ToLower(t), s.Words),
+			}
 		}
 		return t, nil
 	case Text:

@@ -100,10 +100,12 @@ func Variants(run int) (out [][]string, unreachable []string) {
 	out = [][]string{{set + "reads=" + []string{"readindex", "lease"}[run%2]}}
 	switch run % 3 { // snapshots that cover nearly the whole log, frequent ones, or rare ones
 	case 0:
-		out = append(out, []string{set + "snapshot_threshold=32", set + "snapshot_interval=50ms", set + "trailing_logs=1"})
+		out = append(out,
+			[]string{set + "snapshot_threshold=32", set + "snapshot_interval=50ms", set + "trailing_logs=1"})
 		unreachable = []string{"snapshot install"} // a wal still serves deleted entries from its newest file
 	case 1:
-		out = append(out, []string{set + "snapshot_threshold=16", set + "snapshot_interval=20ms", set + "trailing_logs=64"})
+		out = append(out,
+			[]string{set + "snapshot_threshold=16", set + "snapshot_interval=20ms", set + "trailing_logs=64"})
 		out = append(out, []string{set + "log=bolt"})
 	default:
 		unreachable = []string{"snapshot install", "log truncation"}

@@ -55,7 +55,10 @@ func check(config map[string]string) []kind.Mistake {
 		return nil
 	}
 	if d, err := quantity.ParseDuration(text); err != nil || d < time.Millisecond {
-		return []kind.Mistake{{Setting: setSync, Msg: `"` + text + `" is neither always nor a duration of at least 1ms`, Hint: "write always, or 10s"}}
+		return []kind.Mistake{{
+			Setting: setSync, Msg: `"` + text + `" is neither always nor a duration of at least 1ms`,
+			Hint: "write always, or 10s",
+		}}
 	}
 	return nil
 }

@@ -31,7 +31,8 @@ func Inspect(path string) (needs []string, err error) {
 	case st.IsDir():
 		return nil, fmt.Errorf("%s is a directory", path)
 	case st.Mode()&0o005 != 0o005:
-		return nil, fmt.Errorf("%s is not executable by all users, and each node has its own user: chmod a+rx %[1]s", path)
+		return nil, fmt.Errorf("%s is not executable by all users, and each node has its own user: chmod a+rx %[1]s",
+			path)
 	}
 	f, err := os.Open(path)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"brownout/cluster"
 )
 
-// inImage finds a program in an image's directory as a node would: a bare name by the PATH, and links as if the directory were
+// inImage finds a program in an image as a node would: a bare name by the PATH, and links as if the image were
 // the root. It returns the program's path for the node, and the file's on this host.
 func inImage(image, name, path string) (inside, file string, err error) {
 	root, err := os.Open(image)
@@ -44,5 +44,6 @@ func inImage(image, name, path string) (inside, file string, err error) {
 		}
 		return inside, file, nil
 	}
-	return "", "", fmt.Errorf("the image %s has no %s%s; write ./%s for a file next to the scenario", image, name, where, filepath.Base(name))
+	return "", "", fmt.Errorf("the image %s has no %s%s; write ./%s for a file next to the scenario", image, name,
+		where, filepath.Base(name))
 }

@@ -57,7 +57,11 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 	if t.p.Image != "" {
 		t.p.Image = within(dir, t.p.Image)
 		if st, err := os.Stat(t.p.Image); err != nil || !st.IsDir() {
-			return nil, &kind.FieldError{Field: "image", Err: fmt.Errorf("%s is not a directory; create one with docker export CONTAINER | tar -x -C DIR", t.p.Image)}
+			return nil, &kind.FieldError{
+				Field: "image",
+				Err: fmt.Errorf("%s is not a directory; create one with docker export CONTAINER | tar -x -C DIR",
+					t.p.Image),
+			}
 		}
 	}
 	for _, path := range p.Show {

@@ -36,7 +36,8 @@ func Check(p *plan.Program) (out []kind.Mistake) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Files)) {
 		if strings.HasPrefix(strings.TrimPrefix(name, "/"), "data/") {
-			bad("files."+name, "put it under run/, as in run/store.conf", "/data is reserved for the program's own data, where disk faults apply")
+			bad("files."+name, "put it under run/, as in run/store.conf",
+				"/data is reserved for the program's own data, where disk faults apply")
 		}
 		words("files."+name, p.Files[name])
 	}

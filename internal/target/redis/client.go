@@ -148,7 +148,8 @@ func (c *caller) replicated(acks resp.Reply) error {
 	case acks.Kind != ':':
 		return fmt.Errorf("applied on the primary only: WAIT: %s", acks.Text)
 	case acks.N < want:
-		return fmt.Errorf("applied on the primary, but only %d of %d replicas had it within %v", acks.N, want, c.waitTime)
+		return fmt.Errorf("applied on the primary, but only %d of %d replicas had it within %v", acks.N, want,
+			c.waitTime)
 	}
 	return nil
 }
@@ -217,7 +218,8 @@ func (c *caller) askSentinel(ctx context.Context, addr string, deadline time.Tim
 	}
 	at := net.JoinHostPort(host, c.port)
 	var r resp.Reply
-	_, err = c.sentinels.Ask(ctx, at, deadline, resp.AppendCommand(nil, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName), resp.Into(&r))
+	_, err = c.sentinels.Ask(ctx, at, deadline,
+		resp.AppendCommand(nil, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName), resp.Into(&r))
 	c.sentinels.Drop(at) // it is seldom asked
 	switch {
 	case err != nil:

@@ -63,7 +63,8 @@ func check(config map[string]string) (out []kind.Mistake) {
 		}
 	}
 	if d := kind.Duration(config, setReplicaLag); d%time.Second != 0 {
-		out = append(out, kind.Mistake{Setting: setReplicaLag, Msg: fmt.Sprintf("%s: must be whole seconds", config[setReplicaLag])})
+		out = append(out,
+			kind.Mistake{Setting: setReplicaLag, Msg: fmt.Sprintf("%s: must be whole seconds", config[setReplicaLag])})
 	}
 	return out
 }

@@ -43,7 +43,8 @@ func (t *Server) ClientPort() int { return serverPort }
 // Protocol implements [cluster.Speaker].
 func (t *Server) Protocol() (name string, options map[string]string) {
 	return Protocol, map[string]string{
-		optSentinel: strconv.Itoa(sentinelPort), optWait: t.Config[setWait], optWaitTime: t.Config[setWaitTime], optReads: t.Config[setReads],
+		optSentinel: strconv.Itoa(sentinelPort), optWait: t.Config[setWait], optWaitTime: t.Config[setWaitTime],
+		optReads: t.Config[setReads],
 	}
 }
 

@@ -77,8 +77,9 @@ func Conform(t *testing.T, c *cluster.Cluster) {
 	t.Cleanup(func() { _ = load.Finish(context.Background()) })
 	spec := workload.Spec{
 		Load: plan.Load{Keys: len(keys), Dist: "uniform", ValueSize: 64, Rate: 100, Clients: 8, Endpoints: to.Prefer},
-		Zero: clock.Raw() + int64(50*time.Millisecond), End: 5 * time.Second, Endpoints: to.Endpoints, Options: to.Options,
-		Spool: filepath.Join(dir, run.SpoolFile), History: filepath.Join(dir, run.HistoryFile),
+		Zero: clock.Raw() + int64(50*time.Millisecond), End: 5 * time.Second, Endpoints: to.Endpoints,
+		Options: to.Options,
+		Spool:   filepath.Join(dir, run.SpoolFile), History: filepath.Join(dir, run.HistoryFile),
 	}
 	spec.Target, _ = c.Target().(cluster.Speaker).Protocol()
 	for _, op := range []string{"get", "put", "cas", "append", "delete"} {
@@ -86,7 +87,9 @@ func Conform(t *testing.T, c *cluster.Cluster) {
 	}
 	leader, _ := c.Node(c.Leaders()[0])
 	restarted := make(chan error, 1)
-	time.AfterFunc(2*time.Second, func() { restarted <- errors.Join(leader.Kill(ctx, syscall.SIGKILL), leader.Start(ctx)) })
+	time.AfterFunc(2*time.Second, func() {
+		restarted <- errors.Join(leader.Kill(ctx, syscall.SIGKILL), leader.Start(ctx))
+	})
 	rep, err := load.Run(ctx, spec)
 	must(t, errors.Join(err, <-restarted, c.WaitReady(ctx)))
 	missing, err := load.FinalReads(ctx, spec, keys, 20*time.Second)

@@ -99,7 +99,8 @@ func parseServer(text string) (s server, err error) {
 		}
 	}
 	if s.mode == "" || zxid == "" {
-		return server{}, fmt.Errorf("parse srvr output: no Mode and Zxid in %.100q; is srvr in 4lw.commands.whitelist?", text)
+		return server{}, fmt.Errorf("parse srvr output: no Mode and Zxid in %.100q; is srvr in 4lw.commands.whitelist?",
+			text)
 	}
 	return s, nil
 }

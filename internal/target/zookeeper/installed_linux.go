@@ -45,9 +45,11 @@ func find(home string) (program, error) {
 	jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")) // the pattern is good
 	switch {
 	case len(jars) != 1 && home != "":
-		return p, missing(fmt.Sprintf("%s has %d files zookeeper-VERSION.jar, not one", dir, len(jars)), "set home to an unpacked apache-zookeeper-VERSION-bin archive")
+		return p, missing(fmt.Sprintf("%s has %d files zookeeper-VERSION.jar, not one", dir, len(jars)),
+			"set home to an unpacked apache-zookeeper-VERSION-bin archive")
 	case len(jars) == 0:
-		return p, missing("ZooKeeper is not installed", "apt-get install zookeeper, or unpack Apache's archive under /opt and set target.config.home")
+		return p, missing("ZooKeeper is not installed",
+			"apt-get install zookeeper, or unpack Apache's archive under /opt and set target.config.home")
 	}
 	p.jar, p.classes = jars[len(jars)-1], classes
 	p.version = versionOf(p.jar)

@@ -56,7 +56,8 @@ func check(config map[string]string) (out []kind.Mistake) {
 	}
 	heap, kept := number(config, "heap"), number(config, "garbage_kept")
 	if kept > heap/2 {
-		bad("garbage_kept", "increase heap", "%s is more than half of the heap of %s", quantity.Size(kept), quantity.Size(heap))
+		bad("garbage_kept", "increase heap", "%s is more than half of the heap of %s", quantity.Size(kept),
+			quantity.Size(heap))
 	}
 	if kept > 0 && garbage(config) == 0 {
 		bad("garbage_kept", "add garbage: 50MiB/s", "garbage_kept has no effect without garbage")
