@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"strings"
 )
 
 // IP4 returns the IPv4 address of switch port i. The network is private to our namespaces.
@@ -23,20 +24,20 @@ func HasIP6() bool {
 	return err == nil
 }
 
-// HostsFile returns a hosts(5) file for nodes. A target must listen on every address in it: programs connect to the
-// first one, often IPv6, and lose a round trip or give up if it refuses.
+// HostsFile returns a hosts(5) file for nodes. Names resolve to IPv4 only: resolvers sort IPv6 first, and many servers
+// do not listen there. The IPv6 address of n1 is called ip6-n1.
 func HostsFile(nodes []*Node) []byte {
-	b := []byte("127.0.0.1 localhost\n::1 localhost ip6-localhost\n")
+	b := []byte("127.0.0.1 localhost\n::1 ip6-localhost ip6-loopback\n")
 	for _, n := range nodes {
-		b = appendHost(b, n.name, n.index)
+		b = appendHost(b, n.index, n.hostNames()...)
 	}
 	return b
 }
 
-func appendHost(b []byte, name string, index int) []byte {
-	b = fmt.Appendf(b, "%s %s\n", IP4(index), name)
+func appendHost(b []byte, index int, names ...string) []byte {
+	b = fmt.Appendf(b, "%s %s\n", IP4(index), strings.Join(names, " "))
 	if HasIP6() {
-		b = fmt.Appendf(b, "%s %s\n", IP6(index), name)
+		b = fmt.Appendf(b, "%s ip6-%s\n", IP6(index), names[0])
 	}
 	return b
 }

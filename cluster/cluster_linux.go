@@ -8,10 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -139,7 +137,7 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 		switchErr = c.makeSwitch(ctx)
 		return switchErr
 	})
-	uid, err := c.makeDirs()
+	err = c.makeDirs()
 	for _, n := range c.all {
 		if err == nil && c.cfg.Loop {
 			err = makeExt4(ctx, filepath.Join(n.dir, loopImage), loopBytes, "-E", "nodiscard", "-J", "size=16")
@@ -162,22 +160,12 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 	names := hosts(c.all, numbered(c.cfg.Groups))
 	started := make([]chan struct{}, len(c.all))
 	for i, n := range c.all {
-		var furniture Furniture
-		if f, ok := n.Target().(Furnished); ok {
-			furniture = f.Furniture()
-		}
 		started[i] = make(chan struct{})
 		before := started[:slices.Index(c.all, n.Members(n.GroupName())[0])]
 		if ctx.Err() != nil {
 			return nil // whoever failed says why
 		}
-		s := sandboxSpec{
-			Name: n.name, Dir: n.dir, Disk: c.cfg.Disk, Pass: c.cfg.Passthrough, Trap: c.cfg.Trap, Loop: c.cfg.Loop,
-			Keep: c.cfg.Keep, Hosts: names, Show: furniture.Show, Image: furniture.Image,
-		}
-		if uid != 0 {
-			s.UID = uid + i
-		}
+		s := c.sandboxSpec(n, names)
 		if c.cfg.Block != "" {
 			if err := c.makeBlock(whole, n, s.UID); err != nil {
 				return fmt.Errorf("make block device of %s: %w", n.name, err)
@@ -240,68 +228,6 @@ func (c *Cluster) stageTimer() func(stage string) {
 		c.stages = append(c.stages, stage{name, now.Sub(last)})
 		last = now
 	}
-}
-
-// makeDirs makes the nodes' directories and returns the first of their users,
-// 0 if they cannot have any of their own.
-func (c *Cluster) makeDirs() (uid int, err error) {
-	uid = uidBase
-	c.note("uid", fmt.Sprintf("own, from %d", uidBase))
-	for i, n := range c.all {
-		err := n.makeDirs(uid + i)
-		if c.cfg.noUsers {
-			err = syscall.EPERM
-		}
-		if errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EPERM) {
-			c.note("uid", fmt.Sprintf("root without capabilities (%v)", err))
-			for _, n := range c.all {
-				if err := n.makeDirs(0); err != nil {
-					return 0, err
-				}
-			}
-			return 0, nil
-		}
-		if err != nil {
-			return 0, err
-		}
-	}
-	return uid, nil
-}
-
-// makeCgroups makes the cgroups of the run and of its nodes.
-func (c *Cluster) makeCgroups() (err error) {
-	host, err := cgroup.Discover()
-	if err != nil {
-		return err
-	}
-	c.note("cgroup", string(host.Mode()))
-	if c.groups, err = host.Create(c.owner.String()); err != nil {
-		return err
-	}
-	if err := setCPUWeight(c.groups, len(c.all)); err != nil {
-		c.note("cpu weight", err.Error()) // nodes come short on a busy host, which the host's noise tells
-	}
-	for _, n := range c.all {
-		n.sandbox = sandbox{c: c, waiting: map[int]chan response{}}
-		if n.sandbox.group, err = c.groups.Child(n.name); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// setCPUWeight lets the run's group weigh as much as its nodes would on their own:
-// otherwise all of them together had the share of one process of the host.
-func setCPUWeight(g *cgroup.Group, nodes int) error {
-	dir, version, err := g.Dir("cpu")
-	if err != nil {
-		return err
-	}
-	file, each := "cpu.shares", 1024 // of v1: a group's default
-	if version == 2 {
-		file, each = "cpu.weight", 100
-	}
-	return os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(each*nodes)), 0)
 }
 
 // Target returns the program of the first serving group. For a particular node, use [Node.Target].
@@ -408,86 +334,5 @@ func (c *Cluster) goingDown() bool {
 		return true
 	default:
 		return false
-	}
-}
-
-// downWithin bounds a Down whose caller did not.
-const downWithin = 10 * time.Second
-
-// Down kills the nodes and removes all that [Up] created, except the run directory. It continues past errors and is
-// idempotent.
-func (c *Cluster) Down(ctx context.Context) error {
-	c.down.Do(func() { c.downErr = c.takeDown(ctx) })
-	return c.downErr
-}
-
-func (c *Cluster) takeDown(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, downWithin)
-	defer cancel()
-	c.goOnce.Do(func() { close(c.going) })
-	var errs []error
-	for _, n := range c.all {
-		n.sandbox.thaw(ctx)
-	}
-	for _, n := range c.all {
-		if n.sandbox.init != nil {
-			_ = n.sandbox.init.Process.Kill() // with init dies all that is in its PID namespace
-		}
-	}
-	for _, n := range c.all {
-		if n.sandbox.init == nil {
-			continue
-		}
-		select {
-		case <-n.sandbox.gone:
-		case <-ctx.Done():
-			errs = append(errs, fmt.Errorf("stop %s: its init process does not exit: %w", n.name, context.Cause(ctx)))
-		}
-	}
-	errs = append(errs, c.closeSwitch())
-	for _, n := range c.all {
-		if n.sandbox.init != nil {
-			n.sandbox.conn.Close()
-		}
-		closeAll(append(n.sandbox.files, n.sandbox.netns)...)
-		dropIfEmpty(n.dir + "/box.log")
-		punchHoles(filepath.Join(n.dir, "data"))
-	}
-	errs = append(errs, c.cfg.Journal.UnwindTo(c.mark))
-	if c.parent != nil {
-		c.parent.end()
-	}
-	if c.reaper != nil {
-		errs = append(errs, c.reaper.end(ctx))
-	}
-	idle := make(chan struct{})
-	go func() { c.background.Wait(); close(idle) }()
-	select {
-	case <-idle:
-	case <-ctx.Done():
-		errs = append(errs, fmt.Errorf("stop the cluster's background tasks: %w", context.Cause(ctx)))
-	}
-	return errors.Join(errs...)
-}
-
-// thaw lets a node's processes run again, whoever stopped them: what a v1
-// freezer holds does not die. That there is no freezer, or nothing to thaw, is fine.
-func (b *sandbox) thaw(ctx context.Context) {
-	if b.group == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	for _, version := range []int{1, 2} {
-		if f, err := b.group.Freezer(version); err == nil {
-			_ = f.Thaw(ctx)
-		}
-	}
-}
-
-// dropIfEmpty removes the log of an init that had nothing to say.
-func dropIfEmpty(path string) {
-	if st, err := os.Stat(path); err == nil && st.Size() == 0 {
-		_ = os.Remove(path)
 	}
 }

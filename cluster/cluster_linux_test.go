@@ -93,7 +93,7 @@ func TestEachNodeHasAWorldOfItsOwn(t *testing.T) {
 		if !in.UsrIsReadOnly {
 			t.Errorf("%s may write to the host's /usr", n.Name())
 		}
-		for _, line := range []string{"10.77.0.1 n1\n", "fd77::3 n3\n", "10.77.0.4 client\n"} {
+		for _, line := range []string{"10.77.0.1 n1\n", "fd77::3 ip6-n3\n", "10.77.0.4 client\n"} {
 			if !strings.Contains(in.Hosts, line) {
 				t.Errorf("%s: /etc/hosts lacks %q: %q", n.Name(), line, in.Hosts)
 			}

@@ -373,9 +373,6 @@ func program(name string) (string, error) {
 	return "", fmt.Errorf("find %s in %s: %w", name, SearchPath, os.ErrNotExist)
 }
 
-// SearchPath is the PATH of a node's programs.
-const SearchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-
 // environ adds what every program expects.
 func environ(env []string) []string {
 	env = slices.Clone(env)

@@ -63,6 +63,14 @@ func (n *Node) Running() bool {
 	return n.sandbox.target != nil
 }
 
+// Completed reports whether a [Command.OneShot] target has exited with code 0.
+func (n *Node) Completed() bool {
+	b := &n.sandbox
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.target == nil && b.last != nil && b.last.completed()
+}
+
 // Lives returns how many times the target has been started.
 func (n *Node) Lives() int {
 	b := &n.sandbox
@@ -79,7 +87,7 @@ const startGrace = 5 * time.Second
 func (n *Node) Start(ctx context.Context) error {
 	b := &n.sandbox
 	cmd := n.Target().Command(n)
-	t := &process{done: make(chan struct{})}
+	t := &process{cmd: cmd, done: make(chan struct{})}
 	t.ooms, _ = b.group.OOMKills()
 	t.logs = n.logSizes()
 	b.mu.Lock()

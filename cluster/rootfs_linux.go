@@ -222,5 +222,5 @@ func links(dev string) error {
 
 // hosts is /etc/hosts of every sandbox and of the client: all nodes by name.
 func hosts(nodes []*Node, client int) string {
-	return string(appendHost(HostsFile(nodes), ClientName, client))
+	return string(appendHost(HostsFile(nodes), client, ClientName))
 }

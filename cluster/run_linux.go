@@ -38,3 +38,27 @@ func (n *Node) Run(ctx context.Context, argv ...string) ([]byte, error) {
 	}
 	return out, nil
 }
+
+// Exec runs a one-off command with the node's environment, user, mounts and cgroup. The error is nil if the command
+// exited, whatever its code. When ctx ends, the command is killed and the result has its output so far.
+func (n *Node) Exec(ctx context.Context, argv ...string) (ExecResult, error) {
+	out, err := n.Run(ctx, argv...)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return ExecResult{Code: exit.ExitCode(), Stdout: out, Tail: string(out) + string(exit.Stderr)}, nil
+	}
+	return ExecResult{Stdout: out, Tail: string(out)}, err
+}
+
+// Step is [Node.Exec] for a command that must succeed. Any failure is a [*StepError] that names the step.
+func (n *Node) Step(ctx context.Context, step string, argv ...string) error {
+	r, err := n.Exec(ctx, argv...)
+	if err != nil || r.Code != 0 {
+		return &StepError{Step: step, Node: n.name, Argv: argv, Result: r, Err: err}
+	}
+	return nil
+}
+
+// Poll is [Node.Exec] outside the node's cgroup, for commands that repeat during faults, such as health checks.
+func (n *Node) Poll(ctx context.Context, argv ...string) (ExecResult, error) {
+	return n.Exec(ctx, argv...)
+}

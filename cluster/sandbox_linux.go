@@ -55,6 +55,7 @@ type sandbox struct {
 
 // A process is one execution of a node's program.
 type process struct {
+	cmd    Command
 	done   chan struct{} // closed when it has ended
 	exit   exit          // valid then
 	cause  string        // valid then
@@ -64,6 +65,8 @@ type process struct {
 	logs   [2]int64      // sizes of its logs then
 }
 
+func (t *process) completed() bool { return t.cmd.OneShot && t.exit.Code == 0 && t.exit.Signal == 0 }
+
 // uidBase is the first of the nodes' users: in a range that neither
 // distributions nor container managers give away (systemd.io/UIDS-GIDS).
 const uidBase = 1_900_000_000
@@ -72,6 +75,7 @@ const uidBase = 1_900_000_000
 // host that does not let us (a user namespace without that range), all nodes
 // run as root without capabilities.
 func (n *Node) makeDirs(uid int) error {
+	n.sandbox.uid = uid
 	if err := os.MkdirAll(n.dir, 0o755); err != nil { // a run is read without root
 		return err
 	}
@@ -95,7 +99,6 @@ const notesDir = "notes"
 // that it can follow without anybody else: to build the sandbox.
 func (n *Node) clone(s sandboxSpec) error {
 	b := &n.sandbox
-	b.uid = s.UID
 	ours, theirs, err := socketPair(n.name)
 	if err != nil {
 		return err

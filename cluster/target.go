@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"syscall"
 )
 
 // A Command is a program for a node's sandbox.
@@ -12,6 +13,13 @@ type Command struct {
 	Env  []string
 	// Files are written before each start, owned by the node's user. Keys are paths relative to the sandbox's root.
 	Files map[string][]byte
+	// Init runs before Argv whenever the node's disk is empty, with the same Env and Files. What it writes is durable.
+	Init []string
+
+	Restart     RestartPolicy
+	MaxRestarts int            // limit of consecutive restarts by the policy; 0 is no limit
+	OneShot     bool           // exit code 0 is expected; see [Node.Completed]
+	StopSignal  syscall.Signal // of [Node.Terminate]; default SIGTERM
 }
 
 // A Status is the state that a node reports at one instant.
@@ -101,10 +109,18 @@ type Furnished interface {
 	Furniture() Furniture
 }
 
-// Furniture lists a sandbox's extra read-only mounts.
+// Furniture describes a target's sandboxes: mounts, names and limits.
 type Furniture struct {
 	Show  []string // absolute paths of host files and directories, mounted at the same path
 	Image string   // root directory that replaces the host's programs, libraries and /etc; optional
+
+	Container *Container // runs the target in an image, in place of Show and Image; optional
+
+	TmpBytes, ShmBytes int64    // sizes of /tmp and /dev/shm; default [DefaultTmpBytes] and [DefaultShmBytes]
+	Hostname           string   // what uname reports; default: the node's name
+	Aliases            []string // more names of the nodes, for all nodes and the clients
+	ExtraHosts         []string // more lines of these nodes' /etc/hosts, as in "10.0.0.1 db"
+	Limits             Limits
 }
 
 // A Pinger has a liveness request, which verifies faults that stop a node.

@@ -1,0 +1,108 @@
+package cluster
+
+import (
+	"io/fs"
+	"slices"
+)
+
+// A container's user or group N is ContainerIDBase+N on the host, for N below ContainerIDs. Distributions and
+// container managers leave this range unused (systemd.io/UIDS-GIDS).
+const (
+	ContainerIDBase = 1_900_100_000
+	ContainerIDs    = 65536
+)
+
+// A Container runs a node's commands in an image, inside a user namespace. Its writable layer survives restarts.
+// Disk faults act on its volumes only.
+//
+// [Command.Env] is the whole environment, and a bare Argv[0] is looked up in its PATH. [Command.Files] is not
+// supported; use [MountFile].
+type Container struct {
+	// Root is the unpacked image, with owners shifted by [ContainerIDBase]. Nodes share it and never change it.
+	Root     string
+	UID, GID int // inside the container
+	Groups   []int
+	Dir      string // working directory, created if missing; default /
+	Mounts   []Mount
+	ReadOnly bool                // the root file system is read-only
+	Ulimits  map[string][2]int64 // soft and hard limit by name, such as nofile; -1 is unlimited
+}
+
+// A Mount is a file or directory that covers a path of a [Container].
+type Mount struct {
+	Kind     MountKind
+	Target   string // absolute path in the container
+	Source   string
+	ReadOnly bool
+	NoCopy   bool        // a new volume does not get the image's content
+	Bytes    int64       // size of a tmpfs; default [DefaultTmpBytes]
+	Content  []byte      // of a file
+	Mode     fs.FileMode // of a file, default 0444, or of a tmpfs, default 1777
+}
+
+// A MountKind says what backs a [Mount].
+type MountKind string
+
+// Values of [Mount.Kind].
+const (
+	// MountVolume is a directory on the node's disk, named by Source. A new volume gets the content, owner and mode
+	// of the image's Target.
+	MountVolume MountKind = "volume"
+	// MountBind is a private copy of the host's file or directory Source. A writable directory is on the node's disk.
+	// A missing Source is an empty directory of the container's user.
+	MountBind MountKind = "bind"
+	// MountShared is a volume of all nodes that name the same Source. No fault acts on it.
+	MountShared MountKind = "shared"
+	MountTmpfs  MountKind = "tmpfs"
+	MountFile   MountKind = "file"
+)
+
+// Limits are a node's resource limits without faults; 0 is no limit. A fault can only lower them.
+type Limits struct {
+	CPUs        float64
+	MemoryBytes int64
+	Pids        int64
+}
+
+// Default sizes of a node's /tmp and /dev/shm. Only pages in use take memory.
+const (
+	DefaultTmpBytes = 1 << 30
+	DefaultShmBytes = 1 << 30
+)
+
+// SearchPath is the PATH of a node's programs.
+const SearchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+// NodeUser is the name of the user that runs a host's program, on every node.
+const NodeUser = "brownout"
+
+// A RestartPolicy says after which exits a node starts again by itself. It never applies to an exit that a fault or
+// the testbed caused.
+type RestartPolicy string
+
+// Values of [Command.Restart]. The zero value never restarts.
+const (
+	RestartOnFailure RestartPolicy = "on-failure"
+	RestartAlways    RestartPolicy = "always"
+)
+
+// furniture returns what the node's target requests of its sandbox; ok is false if the target is not [Furnished].
+func (n *Node) furniture() (f Furniture, ok bool) {
+	t, ok := n.Target().(Furnished)
+	if ok {
+		f = t.Furniture()
+	}
+	return f, ok
+}
+
+// hostNames returns the names that resolve to the node.
+func (n *Node) hostNames() []string {
+	f, _ := n.furniture()
+	var names []string
+	for _, name := range append([]string{n.name, f.Hostname}, f.Aliases...) {
+		if name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,91 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+// downWithin bounds a Down whose caller did not.
+const downWithin = 10 * time.Second
+
+// Down kills the nodes and removes all that [Up] created, except the run directory. It continues past errors and is
+// idempotent.
+func (c *Cluster) Down(ctx context.Context) error {
+	c.down.Do(func() { c.downErr = c.takeDown(ctx) })
+	return c.downErr
+}
+
+func (c *Cluster) takeDown(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, downWithin)
+	defer cancel()
+	c.goOnce.Do(func() { close(c.going) })
+	var errs []error
+	for _, n := range c.all {
+		n.sandbox.thaw(ctx)
+	}
+	for _, n := range c.all {
+		if n.sandbox.init != nil {
+			_ = n.sandbox.init.Process.Kill() // with init dies all that is in its PID namespace
+		}
+	}
+	for _, n := range c.all {
+		if n.sandbox.init == nil {
+			continue
+		}
+		select {
+		case <-n.sandbox.gone:
+		case <-ctx.Done():
+			errs = append(errs, fmt.Errorf("stop %s: its init process does not exit: %w", n.name, context.Cause(ctx)))
+		}
+	}
+	errs = append(errs, c.closeSwitch())
+	for _, n := range c.all {
+		if n.sandbox.init != nil {
+			n.sandbox.conn.Close()
+		}
+		closeAll(append(n.sandbox.files, n.sandbox.netns)...)
+		dropIfEmpty(n.dir + "/box.log")
+		punchHoles(filepath.Join(n.dir, "data"))
+	}
+	errs = append(errs, c.cfg.Journal.UnwindTo(c.mark))
+	if c.parent != nil {
+		c.parent.end()
+	}
+	if c.reaper != nil {
+		errs = append(errs, c.reaper.end(ctx))
+	}
+	idle := make(chan struct{})
+	go func() { c.background.Wait(); close(idle) }()
+	select {
+	case <-idle:
+	case <-ctx.Done():
+		errs = append(errs, fmt.Errorf("stop the cluster's background tasks: %w", context.Cause(ctx)))
+	}
+	return errors.Join(errs...)
+}
+
+// thaw lets a node's processes run again, whoever stopped them: what a v1
+// freezer holds does not die. That there is no freezer, or nothing to thaw, is fine.
+func (b *sandbox) thaw(ctx context.Context) {
+	if b.group == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for _, version := range []int{1, 2} {
+		if f, err := b.group.Freezer(version); err == nil {
+			_ = f.Thaw(ctx)
+		}
+	}
+}
+
+// dropIfEmpty removes the log of an init that had nothing to say.
+func dropIfEmpty(path string) {
+	if st, err := os.Stat(path); err == nil && st.Size() == 0 {
+		_ = os.Remove(path)
+	}
+}

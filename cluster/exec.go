@@ -1,0 +1,37 @@
+package cluster
+
+import (
+	"fmt"
+	"strings"
+)
+
+// An ExecResult is the outcome of a one-off command in a node; see [Node.Exec].
+type ExecResult struct {
+	Code   int    // exit code; 128 plus the number of a fatal signal; -1 if the command did not finish
+	Stdout []byte // the first MiB
+	Tail   string // the last 20 lines of stdout and stderr together
+}
+
+// A StepError reports a one-off command that failed or did not finish.
+type StepError struct {
+	Step   string // such as init or setup[0]
+	Node   string
+	Argv   []string
+	Result ExecResult
+	Err    error // why the command has no exit code; nil if it has one
+}
+
+func (e *StepError) Error() string {
+	cause := fmt.Sprintf("exit code %d", e.Result.Code)
+	if e.Err != nil {
+		cause = e.Err.Error()
+	}
+	output := "; it printed nothing"
+	if e.Result.Tail != "" {
+		output = "; the end of its output:\n" + e.Result.Tail
+	}
+	command := strings.Join(strings.Fields(strings.Join(e.Argv, " ")), " ")
+	return fmt.Sprintf("%s failed on %s: %s (%.100s)%s", e.Step, e.Node, cause, command, output)
+}
+
+func (e *StepError) Unwrap() error { return e.Err }

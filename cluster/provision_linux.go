@@ -1,0 +1,82 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"syscall"
+
+	"brownout/internal/sys/cgroup"
+)
+
+// sandboxSpec describes n's sandbox; hosts is the cluster's hosts file.
+func (c *Cluster) sandboxSpec(n *Node, hosts string) sandboxSpec {
+	f, _ := n.furniture()
+	return sandboxSpec{
+		Name: n.name, Dir: n.dir, Disk: c.cfg.Disk, Pass: c.cfg.Passthrough, Trap: c.cfg.Trap, Loop: c.cfg.Loop,
+		Keep: c.cfg.Keep, Hosts: hosts, Show: f.Show, Image: f.Image, UID: n.sandbox.uid,
+	}
+}
+
+// makeDirs gives each node a user and makes its directories. On a host without spare users, all nodes run as root
+// without capabilities.
+func (c *Cluster) makeDirs() error {
+	c.note("uid", fmt.Sprintf("own, from %d", uidBase))
+	for i, n := range c.all {
+		err := n.makeDirs(uidBase + i)
+		if c.cfg.noUsers {
+			err = syscall.EPERM
+		}
+		if errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EPERM) {
+			c.note("uid", fmt.Sprintf("root without capabilities (%v)", err))
+			for _, n := range c.all {
+				if err := n.makeDirs(0); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// makeCgroups makes the cgroups of the run and of its nodes.
+func (c *Cluster) makeCgroups() (err error) {
+	host, err := cgroup.Discover()
+	if err != nil {
+		return err
+	}
+	c.note("cgroup", string(host.Mode()))
+	if c.groups, err = host.Create(c.owner.String()); err != nil {
+		return err
+	}
+	if err := setCPUWeight(c.groups, len(c.all)); err != nil {
+		c.note("cpu weight", err.Error()) // nodes come short on a busy host, which the host's noise tells
+	}
+	for _, n := range c.all {
+		n.sandbox.c, n.sandbox.waiting = c, map[int]chan response{}
+		if n.sandbox.group, err = c.groups.Child(n.name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// setCPUWeight lets the run's group weigh as much as its nodes would on their own:
+// otherwise all of them together had the share of one process of the host.
+func setCPUWeight(g *cgroup.Group, nodes int) error {
+	dir, version, err := g.Dir("cpu")
+	if err != nil {
+		return err
+	}
+	file, each := "cpu.shares", 1024 // of v1: a group's default
+	if version == 2 {
+		file, each = "cpu.weight", 100
+	}
+	return os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(each*nodes)), 0)
+}

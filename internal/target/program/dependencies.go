@@ -1,0 +1,139 @@
+package program
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"brownout/cluster"
+)
+
+// Dependencies returns the host's files that a node needs for the programs that texts name: interpreters, shared
+// libraries and installation prefixes, also of the programs that scripts call. texts are command arguments, shell
+// code, environment values or paths. path has the directories to append to the nodes' PATH, for programs that are
+// named without a directory and that only the caller's PATH has.
+//
+// The search reads scripts and never runs them, so it misses a path that a script computes.
+func Dependencies(texts ...string) (show, path []string) {
+	d := dependencies{seen: map[string]bool{}}
+	for _, text := range texts {
+		d.scan(text, "")
+	}
+	slices.Sort(d.show)
+	return slices.Compact(d.show), d.path
+}
+
+type dependencies struct {
+	show, path []string
+	seen       map[string]bool // words and files
+}
+
+// maxScript is the number of bytes of a script that are searched.
+const maxScript = 256 << 10
+
+// scan adds the programs that the words of text name. dir is the directory of the script that text is, or "".
+func (d *dependencies) scan(text, dir string) {
+	separator := func(r rune) bool { return strings.ContainsRune(" \t\r\n\"'`;:=|&<>(){},", r) }
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); strings.HasPrefix(line, "#") && !strings.HasPrefix(line, "#!") {
+			continue
+		}
+		for word := range strings.FieldsFuncSeq(line, separator) {
+			variable, rest, hasSlash := strings.Cut(strings.TrimPrefix(word, "-/"), "/")
+			switch {
+			case strings.HasPrefix(word, "-/"): // ${VAR:-/default}
+				d.add(word[1:])
+			case !hasSlash:
+				d.lookUp(word)
+			case variable == "":
+				d.add(word)
+			}
+			if hasSlash && dir != "" && (variable == "" || variable[0] == '$') { // $(dirname $0)/server, $HERE/server
+				d.add(filepath.Join(dir, rest))
+			}
+		}
+	}
+}
+
+// lookUp adds the program that the caller's PATH has for name, unless the nodes' PATH has one.
+func (d *dependencies) lookUp(name string) {
+	if d.seen[name] {
+		return
+	}
+	d.seen[name] = true
+	file, err := exec.LookPath(name)
+	if err != nil || !filepath.IsAbs(file) {
+		return
+	}
+	for _, dir := range filepath.SplitList(cluster.SearchPath) {
+		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
+			return
+		}
+	}
+	if !slices.Contains(d.path, filepath.Dir(file)) {
+		d.path = append(d.path, filepath.Dir(file))
+	}
+	d.add(file)
+}
+
+// add adds path if it is a program, a directory of programs or an installation prefix. Other files may be the
+// user's data, which only show: reveals.
+func (d *dependencies) add(path string) {
+	path = filepath.Clean(path)
+	if d.seen[path] {
+		return
+	}
+	d.seen[path] = true
+	st, err := os.Stat(path)
+	switch {
+	case err != nil:
+	case st.IsDir() && isPrefix(path):
+		d.show = append(d.show, path)
+	case st.IsDir() && isBin(path):
+		d.show = append(d.show, path)
+		d.add(filepath.Dir(path))
+	case st.Mode().IsRegular() && st.Mode()&0o111 != 0:
+		d.addProgram(path)
+	}
+}
+
+func (d *dependencies) addProgram(path string) {
+	needs, err := Inspect(path)
+	if err != nil && len(needs) == 0 {
+		return
+	}
+	d.show = append(append(d.show, path), needs...)
+	if dir := filepath.Dir(path); isBin(dir) {
+		d.add(filepath.Dir(dir))
+	}
+	if real, err := filepath.EvalSymlinks(path); err == nil {
+		d.add(real)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	if text, _ := io.ReadAll(io.LimitReader(f, maxScript)); bytes.HasPrefix(text, []byte("#!")) {
+		d.scan(string(text[2:]), filepath.Dir(path))
+	}
+}
+
+func isBin(dir string) bool { return filepath.Base(dir) == "bin" || filepath.Base(dir) == "sbin" }
+
+// isPrefix reports whether dir is where one product or environment is installed: it has programs and their libraries,
+// as a conda environment, a virtualenv, a JDK and most release archives do. A home directory is not a prefix.
+func isPrefix(dir string) bool {
+	has := func(names ...string) bool {
+		return slices.ContainsFunc(names, func(name string) bool {
+			_, err := os.Stat(filepath.Join(dir, name))
+			return err == nil
+		})
+	}
+	return filepath.Dir(dir) != "/" && filepath.Dir(dir) != "/home" && !has(".ssh", ".profile") &&
+		filepath.Base(dir) != ".local" && has("bin", "sbin") && has("lib", "lib64", "libs", "libexec", "conda-meta")
+}
