@@ -3,9 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
-	_ "embed"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -39,6 +39,9 @@ func listCommand() *cobra.Command {
 		const nameWidth = 29
 		for _, s := range all {
 			line := fmt.Sprintf("%-*s  %s", nameWidth, s.Name, s.Summary)
+			if len(s.Tags) > 0 {
+				line += "  [" + strings.Join(s.Tags, ", ") + "]"
+			}
 			fmt.Fprintln(o.out, text.Wrap(line, o.term.Width, nameWidth+2))
 		}
 		return nil

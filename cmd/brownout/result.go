@@ -18,7 +18,7 @@ import (
 // detailsFlag adds --details to a command that prints results.
 func detailsFlag(cmd *cobra.Command, details *bool) {
 	cmd.Flags().BoolVar(details, "details", false,
-		"print latency per phase and operation, raw fault measurements and testbed health")
+		"print full output: latency per phase and operation, raw fault measurements, testbed health")
 }
 
 // result prints a run's result, ending with the verdict.

@@ -4,8 +4,11 @@ import (
 	_ "embed"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"brownout/internal/plan"
+	"brownout/internal/report/text"
+	"brownout/internal/target"
 )
 
 // dryRun prints plans: as text on a terminal or if the format was set to text, otherwise as JSON.
@@ -20,8 +23,15 @@ func dryRun(o *output, all []loaded, formatSet bool) error {
 		if i > 0 {
 			fmt.Fprintln(o.out)
 		}
-		if err := o.term.Plan(o.out, l.plan, nil); err != nil {
+		var commands []text.Command
+		for _, n := range target.Commands(l.plan.Target, filepath.Dir(l.plan.File)) {
+			commands = append(commands, text.Command{Node: n.Node, Argv: n.Argv})
+		}
+		if err := o.term.Plan(o.out, l.plan, commands); err != nil {
 			return err
+		}
+		if err := target.Installed(l.plan.Target.Kind); err != nil {
+			fmt.Fprintln(o.talk, "brownout: warning:", err)
 		}
 	}
 	return nil

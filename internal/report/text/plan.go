@@ -31,7 +31,8 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 		b.field("", "tags: %s", strings.Join(p.Tags, ", "))
 	}
 	planCluster(b, p)
-	b.list("Commands", commandLines(commands))
+	own := p.Target.Program != nil || len(p.Target.Groups) > 0 // the user's commands are never shortened
+	b.list("Commands", commandLines(commands, t.Details || own))
 	b.list("Load", loadLines(p.Load))
 	var phases []string
 	var total time.Duration
@@ -84,8 +85,10 @@ func planCluster(b *printer, p *plan.Plan) {
 	}
 }
 
-// commandLines returns one line per distinct command, with the nodes that run it.
-func commandLines(commands []Command) (lines []string) {
+// commandLines returns one line per distinct command, with the nodes that run it. Unless full is set, it
+// shortens long commands.
+func commandLines(commands []Command, full bool) (lines []string) {
+	const maxLen = 115
 	var order []string
 	nodes := map[string][]string{}
 	for _, c := range commands {
@@ -95,8 +98,16 @@ func commandLines(commands []Command) (lines []string) {
 		}
 		nodes[line] = append(nodes[line], c.Node)
 	}
+	shortened := false
 	for _, line := range order {
-		lines = append(lines, strings.Join(nodes[line], ", ")+": "+line)
+		on := strings.Join(nodes[line], ", ")
+		if !full && len(line) > maxLen {
+			line, shortened = line[:strings.LastIndex(line[:maxLen], " ")+1]+"…", true
+		}
+		lines = append(lines, on+": "+line)
+	}
+	if shortened {
+		lines = append(lines, "(--details prints the full commands)")
 	}
 	return lines
 }

@@ -103,3 +103,13 @@ Duration   5s, plus cluster start and checks
 		t.Errorf("got %v:\n%s\nwant:\n%s", err, &b, want)
 	}
 }
+
+func TestLongCommandsAreShortenedUnlessFull(t *testing.T) {
+	long := []Command{{"n1", strings.Fields(strings.Repeat("--flag ", 40) + "end")}}
+	if got := commandLines(long, false); len(got) != 2 || !strings.HasSuffix(got[0], "--flag …") {
+		t.Errorf("shortened: %q", got)
+	}
+	if got := commandLines(long, true); len(got) != 1 || !strings.HasSuffix(got[0], " end") {
+		t.Errorf("full: %q", got)
+	}
+}

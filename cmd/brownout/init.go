@@ -1,0 +1,209 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	_ "embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"text/template"
+
+	"github.com/spf13/cobra"
+
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
+	"brownout/internal/report/text"
+	"brownout/internal/run"
+	"brownout/internal/target"
+	"brownout/internal/target/program"
+	"brownout/scenarios"
+)
+
+// schemaFile is the JSON schema that init writes next to a scenario, for editors.
+const schemaFile = "brownout.schema.json"
+
+//go:embed init.yaml.tmpl
+var initTemplate string
+
+type initOptions struct {
+	target, from string
+	force        bool
+}
+
+func initCommand() *cobra.Command {
+	var opt initOptions
+	cmd := &cobra.Command{
+		Use:   "init [FILE]",
+		Short: "Write a commented scenario to start from",
+		Long: `Write a commented scenario that runs as it is. FILE defaults to scenario.yaml;
+"-" prints the scenario instead. This needs no root.
+
+init also writes ` + schemaFile + ` next to FILE. The scenario's first line
+refers to it, so editors with YAML support complete and validate its fields.`,
+		Example: `  brownout init
+  brownout init etcd.yaml --target etcd
+  brownout init mine.yaml --target exec      # your own program
+  brownout init --from partition-leader      # copy a built-in scenario`,
+		Args: usageArgs(cobra.MaximumNArgs(1)),
+		RunE: func(_ *cobra.Command, args []string) error {
+			return initScenario(append(args, "scenario.yaml")[0], opt)
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&opt.target, "target", "", "target `kind`: "+strings.Join(target.Names(), ", ")+
+		" (default: "+target.Default+", or that of --from)")
+	f.StringVar(&opt.from, "from", "", "`name` of a built-in scenario to copy; see brownout list")
+	f.BoolVar(&opt.force, "force", false, "overwrite existing files")
+	return cmd
+}
+
+func initScenario(file string, opt initOptions) error {
+	source, kind, err := opt.source(file)
+	if err != nil {
+		return &usageError{err}
+	}
+	if file == "-" {
+		_, err := stdout.Write(source)
+		return err
+	}
+	if file == "" || filepath.Base(file) == schemaFile {
+		return &usageError{fmt.Errorf("init %q: want the name of a scenario file, such as scenario.yaml", file)}
+	}
+	schema, err := scenarios.Schema()
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		return err
+	}
+	header := "# yaml-language-server: $schema=./" + schemaFile + "\n"
+	if err := create(file, append([]byte(header), source...), opt.force); err != nil {
+		return err
+	}
+	schemaPath := filepath.Join(filepath.Dir(file), schemaFile)
+	if err := create(schemaPath, schema, opt.force); err == nil {
+		fmt.Fprintf(stdout, "Wrote %s, and %s for your editor.\n", file, schemaPath)
+	} else if !errors.Is(err, fs.ErrExist) {
+		return err
+	} else if fmt.Fprintf(stdout, "Wrote %s.\n", file); !hasContent(schemaPath, schema) {
+		fmt.Fprintf(stdout, "Kept %s, which differs from this version's; to update it: %s > %s\n",
+			schemaPath, commandLine("schema"), text.ShellWords(schemaPath))
+	}
+	if err := target.Installed(kind); err != nil {
+		fmt.Fprintf(stdout, "\nInstall    %v\n", err)
+	}
+	file = asScenarioFile(file)
+	fmt.Fprintf(stdout, "\nPreview    %s\nRun        %s\n", commandLine("run", file, "--dry-run"), asRoot("run", file))
+	return nil
+}
+
+// source returns the text of the new scenario and its target kind.
+func (opt initOptions) source(file string) (source []byte, kind string, err error) {
+	def, ok := target.Lookup(cmp.Or(opt.target, target.Default))
+	if !ok {
+		hint := cmp.Or(nearest.Hint(opt.target, target.Names()), "want "+strings.Join(target.Names(), ", "))
+		return nil, "", fmt.Errorf("--target %q: %s", opt.target, hint)
+	}
+	if opt.from == "" {
+		source, err = starter(file, def)
+		return source, def.Name, err
+	}
+	if _, err = builtinSource(opt.from); err != nil {
+		return nil, "", fmt.Errorf("--from: %w", err)
+	}
+	var set []string
+	if opt.target != "" {
+		set = []string{"target.kind=" + opt.target}
+	}
+	sc, source, err := scenarios.Load(opt.from, set)
+	if err == nil {
+		_, err = scenarios.Resolve(sc, sc.Seed, version)
+	}
+	if err != nil {
+		return nil, "", fmt.Errorf("%s does not run on %s; choose another scenario, or remove --from:\n%w",
+			opt.from, def.Name, err)
+	}
+	return source, cmp.Or(sc.Target.Kind, target.Default), nil
+}
+
+// starter returns the commented example scenario for a target.
+func starter(file string, def target.Def) ([]byte, error) {
+	data := struct {
+		File, Name, Kind, Kinds string
+		Exec                    bool
+		Config                  map[string]string
+		Guarantees              []string
+	}{
+		File: "FILE", Name: scenarioName(file), Kind: def.Name, Kinds: strings.Join(target.Names(), ", "),
+		Exec: def.Name == program.Kind.Name, Config: def.DurableConfig,
+	}
+	if base := asScenarioFile(filepath.Base(file)); file != "-" && text.ShellWords(base) == base {
+		data.File = base
+	}
+	g := target.Guarantees(plan.Target{Kind: def.Name, Nodes: 3, Config: def.DurableConfig})
+	for _, c := range []struct {
+		expectation string
+		run.Claim
+	}{{"linearizable", g.Consistency}, {"no acknowledged write is lost", g.Durability}} {
+		line := "- " + c.expectation
+		if c.Promised == run.PromisedNo {
+			line = fmt.Sprintf("%-32s # %s does not guarantee this", line, def.Name)
+		}
+		data.Guarantees = append(data.Guarantees, line)
+	}
+	t, err := template.New("init").Parse(initTemplate)
+	if err != nil {
+		return nil, err
+	}
+	var b bytes.Buffer
+	err = t.Execute(&b, data)
+	return b.Bytes(), err
+}
+
+var nameWords = regexp.MustCompile(`[a-z0-9]+`)
+
+// scenarioName derives a valid scenario name from a file name.
+func scenarioName(file string) string {
+	const fallback = "my-scenario"
+	stem := strings.TrimSuffix(filepath.Base(file), filepath.Ext(file))
+	name := strings.Join(nameWords.FindAllString(strings.ToLower(stem), -1), "-")
+	if _, err := scenarios.Parse([]byte("version: 1\nname: "+name+"\ntimeline: {baseline: 5s}\n"), file); err != nil {
+		return fallback
+	}
+	return name
+}
+
+// asScenarioFile returns a path that "brownout run" cannot take for a built-in scenario or a flag.
+func asScenarioFile(file string) string {
+	if _, builtin := scenarios.Get(file); builtin || strings.HasPrefix(file, "-") {
+		return "./" + file
+	}
+	return file
+}
+
+// create writes a new file. Without force, an existing file is an error that matches [fs.ErrExist].
+func create(name string, content []byte, force bool) error {
+	mode := os.O_EXCL
+	if force {
+		mode = os.O_TRUNC
+	}
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|mode, 0o644)
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("%s: %w; choose another name, or overwrite it with --force", name, fs.ErrExist)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	return errors.Join(err, f.Close())
+}
+
+func hasContent(name string, content []byte) bool {
+	b, err := os.ReadFile(name)
+	return err == nil && bytes.Equal(bytes.TrimSpace(b), bytes.TrimSpace(content))
+}

@@ -1,0 +1,41 @@
+package main
+
+import (
+	"regexp"
+	"testing"
+
+	"brownout/internal/target"
+	"brownout/scenarios"
+)
+
+// The starter of every target is valid as it is, and with its commented suggestions enabled.
+func TestStartersAreValid(t *testing.T) {
+	suggestion := regexp.MustCompile(`(?m)^( +)# (- |ready:|leader:)`)
+	for _, def := range target.Defs {
+		source, err := starter("a.yaml", def)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, text := range [][]byte{source, suggestion.ReplaceAll(source, []byte("$1$2"))} {
+			sc, err := scenarios.Parse(text, "a.yaml")
+			if err == nil {
+				_, err = scenarios.Resolve(sc, sc.Seed, version)
+			}
+			if err != nil {
+				t.Errorf("%s: %v", def.Name, err)
+			} else if sc.Target.Kind != def.Name {
+				t.Errorf("%s: the starter runs %s", def.Name, sc.Target.Kind)
+			}
+		}
+	}
+}
+
+func TestScenarioName(t *testing.T) {
+	for file, want := range map[string]string{
+		"dir/Slow_Disk.yaml": "slow-disk", "-": "my-scenario", "日本.yaml": "my-scenario", "a.b.yml": "a-b",
+	} {
+		if got := scenarioName(file); got != want {
+			t.Errorf("%s: %q, want %q", file, got, want)
+		}
+	}
+}
