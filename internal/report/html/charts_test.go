@@ -39,6 +39,8 @@ func TestLimitsAreDrawnWhereTheyCount(t *testing.T) {
 		{"throughput(put) during f1 > 50/s", 6, 8, 50, "throughput(put) > 50/s (line 7)"},
 		{"time_to_recover(disk.delay) < 3s", 8, 11, 0, "recovery deadline (line 7)"},
 		{"p99 during disk.delay < 2x baseline", 6, 8, 8e6, "p99 < 8ms (line 7)"},
+		{"p95(put) during f1 < 3x baseline", 6, 8, 6e6, "p95(put) < 6ms (line 7)"},
+		{"mean during f1 < 3x baseline", 6, 8, 6e6, "mean < 6ms (line 7)"},
 		{"p99(cas) during disk.delay < 2x baseline", 0, 0, 0, ""}, // the baseline had none
 		{"errors = 0", 0, 0, 0, ""},
 		{"linearizable", 0, 0, 0, ""},

@@ -164,15 +164,23 @@ func clip(s string, n int) string {
 
 // placeOf names the nodes or links of a fault, or counts them if they are many.
 func placeOf(nodes []string) string {
-	switch {
-	case len(nodes) == 0:
+	if len(nodes) == 0 {
 		return ""
-	case len(nodes) <= 4:
-		return "on " + strings.ReplaceAll(strings.Join(nodes, ", "), ">", "→")
-	case strings.Contains(nodes[0], ">"):
-		return fmt.Sprintf("on %d links", len(nodes))
 	}
-	return fmt.Sprintf("on %d nodes", len(nodes))
+	from, to, links := strings.Cut(nodes[0], ">")
+	switch {
+	case len(nodes) <= 2 || len(nodes) <= 4 && !links:
+		return "on " + strings.ReplaceAll(strings.Join(nodes, ", "), ">", "→")
+	case !links:
+		return fmt.Sprintf("on %d nodes", len(nodes))
+	}
+	for _, node := range []string{from, to} {
+		elsewhere := func(link string) bool { return !slices.Contains(strings.Split(link, ">"), node) }
+		if !slices.ContainsFunc(nodes, elsewhere) {
+			return fmt.Sprintf("on %d links of %s", len(nodes), node)
+		}
+	}
+	return fmt.Sprintf("on %d links", len(nodes))
 }
 
 // faultLabel names a fault by the id that expectations use, its kind and its place.

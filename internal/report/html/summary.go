@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"strings"
 	"time"
 
 	"brownout/internal/report/text"
@@ -88,7 +89,7 @@ func targetWords(t run.Target) string {
 	if name == "" {
 		return ""
 	}
-	if t.Version != "" {
+	if !strings.Contains(name, t.Version) {
 		name += " " + t.Version
 	}
 	return fmt.Sprintf("%d × %s", t.Nodes, name)

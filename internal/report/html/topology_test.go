@@ -3,6 +3,7 @@ package html
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"brownout/internal/run"
@@ -44,5 +45,20 @@ func TestADiagramShowsDirectionsAndTheLeader(t *testing.T) {
 	}
 	if d.Boxes[2].Text != "★n2" || d.Boxes[1].Faults != "" || d.Boxes[3].Faults != "f2" {
 		t.Errorf("nodes %+v", d.Boxes)
+	}
+}
+
+func TestPlaceOf(t *testing.T) {
+	for nodes, want := range map[string]string{
+		"":                        "",
+		"n1 n2 n3":                "on n1, n2, n3",
+		"n1 n2 n3 n4 n5":          "on 5 nodes",
+		"n1>n2":                   "on n1→n2",
+		"n1>n3 n3>n1 n2>n3 n3>n2": "on 4 links of n3",
+		"n1>n2 n2>n3 n3>n1":       "on 3 links",
+	} {
+		if got := placeOf(strings.Fields(nodes)); got != want {
+			t.Errorf("%s: %q, want %q", nodes, got, want)
+		}
 	}
 }

@@ -116,6 +116,7 @@ var funcs = template.FuncMap{
 	"value":    func(v *float64, unit string) string { return text.Quantity(*v, unit) },
 	"quantity": signalWords,
 	"least":    func(a, b int) int { return min(a, b) },
+	"target":   targetWords,
 	"place":    placeOf,
 	"effect":   text.Effect,
 	"increase": func(s run.Signal) bool { return s.Before == 0 && strings.HasPrefix(s.Name, "stage ") }, // in older results

@@ -111,7 +111,7 @@ function axes(chart) {
 	const x = { ...common, size: 26, space: 60, values: (_u, at) => at.map((v) => (chart.over === "time" ? clock(v) : shareName(v))) };
 	if (chart.over === "share") {
 		const nines = [Math.log10(2), ...chart.x.filter((v) => v > 0 && Number.isInteger(v))];
-		const perNine = (/** @type {uPlot} */ u) => (u.width - 70) / (chart.x.at(-1) || 1);
+		const perNine = (/** @type {uPlot} */ u) => (u.width - 76) / (chart.x.at(-1) || 1);
 		x.splits = (u) => spaced(nines, (v) => v * perNine(u), 20 + 6 * nines.length);
 	}
 	/** @type {uPlot.Axis} */
@@ -182,7 +182,7 @@ export function draw(data, chart, at) {
 	/** @type {uPlot.Options} */
 	const options = {
 		...size(),
-		padding: [8, 12, 0, 0],
+		padding: [8, 18, 0, 0],
 		cursor: { drag: { x: false, y: false, click: () => {} }, sync: timed ? { key: together.key, setSeries: false } : undefined, points: { size: 6 } },
 		legend: { show: !chart.small, markers: { dash: (_u, i) => borders[Math.min(chart.lines[i - 1]?.dash ?? 0, 2)] } },
 		scales: { x: { time: false, range: timed ? [data.start, data.end] : undefined }, y: vertical(chart) },
