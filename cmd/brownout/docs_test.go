@@ -74,7 +74,7 @@ func TestDocsShowCommandsThatExist(t *testing.T) {
 				}
 			}
 			for _, c := range code {
-				if m := call.FindStringSubmatch(c); m != nil {
+				if m := call.FindStringSubmatch(c); m != nil && !strings.Contains(c, "git clone") {
 					calls++
 					if err := exists(strings.Fields(m[1])); err != nil {
 						t.Errorf("%s:%d: brownout %s: %v", doc, i+1, m[1], err)

@@ -83,7 +83,7 @@ func TestKeepHoldsTheNodes(t *testing.T) {
 	for lines.Scan() {
 	}
 	_ = cmd.Wait()
-	if code := cmd.ProcessState.ExitCode(); code != run.Violation.ExitCode() || !strings.HasPrefix(out.String(), "VIOLATION") {
+	if code := cmd.ProcessState.ExitCode(); code != run.Violation.ExitCode() || !strings.Contains(out.String(), "\nVIOLATION  ") {
 		t.Errorf("exit %d\n%s", code, out.String())
 	}
 	res, err := run.ReadResult(os.DirFS(filepath.Join(dir, "r")))

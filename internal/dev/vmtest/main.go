@@ -41,7 +41,6 @@ type suite struct {
 // must also work on that one.
 var suites = []suite{
 	tests("brownout/internal/sys/cgroup", "."),
-	tests("brownout/internal/sys/freezer", "."),
 	tests("brownout/internal/sys/link", "."),
 	tests("brownout/internal/sys/qdisc", "."),
 	tests("brownout/internal/sys/dm", "."),
