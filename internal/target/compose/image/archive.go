@@ -1,0 +1,218 @@
+package image
+
+import (
+	"archive/tar"
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"syscall"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
+
+	"brownout/internal/quantity"
+)
+
+// Bounds on an archive's structure.
+const (
+	maxDocument = 4 << 20 // bytes of a manifest or configuration
+	maxMembers  = 100_000 // files in an archive
+	maxLinks    = 40      // symbolic links in one path
+	maxName     = 4096    // bytes of a path
+)
+
+// An archive gives access to the files of a directory or of a tar file.
+type archive struct {
+	dir     *os.Root // nil for a tar file
+	file    *os.File
+	members map[string]member
+}
+
+// A member is a file within a tar file, or a link to another member.
+type member struct {
+	offset, size int64
+	link         string
+}
+
+// openArchive opens a directory or a tar file. A compressed file is expanded into an unlinked file in tmp, up to limit
+// bytes; with documentsOnly, members that are too large to be manifests are left out.
+func openArchive(name, tmp string, limit int64, documentsOnly bool) (*archive, error) {
+	st, err := os.Stat(name)
+	if err != nil {
+		return nil, err
+	}
+	if st.IsDir() {
+		dir, err := os.OpenRoot(name)
+		return &archive{dir: dir}, err
+	}
+	if !st.Mode().IsRegular() {
+		return nil, errors.New("not a file or directory")
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	a := &archive{file: f, members: map[string]member{}}
+	plain, compressed, err := decompress(io.NewSectionReader(f, 0, st.Size()))
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	defer plain.Close()
+	if compressed {
+		defer f.Close()
+		if a.file, err = os.CreateTemp(tmp, "bo-archive-*"+partial); err != nil {
+			return nil, err
+		}
+		if err = os.Remove(a.file.Name()); err == nil || errors.Is(err, fs.ErrNotExist) {
+			err = a.index(tar.NewReader(&bounded{r: plain, budget: newBudget(limit)}), true, documentsOnly)
+		}
+	} else {
+		err = a.index(tar.NewReader(f), false, false)
+	}
+	if err != nil {
+		return nil, errors.Join(err, a.Close())
+	}
+	return a, nil
+}
+
+// index records where each member is in a.file. With spool, it first appends the member to that file.
+func (a *archive) index(r *tar.Reader, spool, documentsOnly bool) error {
+	for range maxMembers {
+		h, err := r.Next()
+		if err == io.EOF {
+			return nil
+		}
+		if errors.Is(err, tar.ErrHeader) || errors.Is(err, io.ErrUnexpectedEOF) {
+			return fmt.Errorf("not a complete tar file: %w", err)
+		}
+		if err != nil {
+			return err
+		}
+		if len(h.Name) > maxName || len(h.Linkname) > maxName {
+			return fmt.Errorf("a path has more than %d bytes", maxName)
+		}
+		name := path.Clean("/" + h.Name)
+		switch {
+		case h.Typeflag == tar.TypeSymlink: // docker save links layers that several images share
+			a.members[name] = member{link: path.Join(path.Dir(name), h.Linkname)}
+		case h.Typeflag == tar.TypeLink:
+			a.members[name] = member{link: path.Clean("/" + h.Linkname)}
+		case h.Typeflag == tar.TypeReg && !(documentsOnly && h.Size > maxDocument):
+			offset, err := a.file.Seek(0, io.SeekCurrent)
+			if err == nil && spool {
+				_, err = io.Copy(a.file, r)
+			}
+			if err != nil {
+				return err
+			}
+			a.members[name] = member{offset: offset, size: h.Size}
+		}
+	}
+	return fmt.Errorf("more than %d files", maxMembers)
+}
+
+func (a *archive) Close() error {
+	if a.dir != nil {
+		return a.dir.Close()
+	}
+	return a.file.Close()
+}
+
+// open returns a regular file of the archive.
+func (a *archive) open(name string) (io.ReadCloser, error) {
+	at := path.Clean("/" + name)
+	if a.dir != nil {
+		return openRegular(a.dir, "."+at)
+	}
+	for range maxLinks {
+		m, ok := a.members[at]
+		if !ok {
+			break
+		}
+		if at = m.link; at == "" {
+			return io.NopCloser(io.NewSectionReader(a.file, m.offset, m.size)), nil
+		}
+	}
+	return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
+}
+
+// document returns the content of a small file.
+func (a *archive) document(name string) ([]byte, error) {
+	r, err := a.open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	return readDocument(r, name)
+}
+
+func readDocument(r io.Reader, name string) ([]byte, error) {
+	b, err := io.ReadAll(io.LimitReader(r, maxDocument+1))
+	if len(b) > maxDocument {
+		return nil, fmt.Errorf("%s has more than %d bytes", name, maxDocument)
+	}
+	return b, err
+}
+
+// openRegular opens a file below dir. It refuses a FIFO, which would block, and a device.
+func openRegular(dir *os.Root, name string) (io.ReadCloser, error) {
+	if st, err := dir.Stat(name); err != nil {
+		return nil, err
+	} else if !st.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is not a regular file", name)
+	}
+	return dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+}
+
+// decompress returns the content of r, which may be compressed with gzip or zstd.
+func decompress(r io.Reader) (plain io.ReadCloser, compressed bool, err error) {
+	buffered := bufio.NewReaderSize(r, 64<<10)
+	magic, _ := buffered.Peek(4) // a read error recurs on the next read
+	switch {
+	case bytes.HasPrefix(magic, []byte{0x1f, 0x8b}):
+		plain, err = gzip.NewReader(buffered)
+		return plain, true, err
+	case bytes.Equal(magic, []byte{0x28, 0xb5, 0x2f, 0xfd}):
+		z, err := zstd.NewReader(buffered, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(128<<20))
+		if err != nil {
+			return nil, true, err
+		}
+		return z.IOReadCloser(), true, nil
+	case bytes.Equal(magic, []byte("\xfd7zX")), bytes.HasPrefix(magic, []byte("BZh")):
+		return nil, true, errors.New("compressed with xz or bzip2; decompress it, or use gzip or zstd")
+	}
+	return io.NopCloser(buffered), false, nil
+}
+
+// A budget is a number of bytes that may still be read or written.
+type budget struct{ left, limit int64 }
+
+func newBudget(limit int64) *budget { return &budget{limit, limit} }
+
+func (b *budget) spend(n int64) error {
+	if n > b.left {
+		return fmt.Errorf("the content exceeds the limit of %s, which is at most half of the free disk space; "+
+			"free some space or raise %s", quantity.Size(b.limit>>10<<10), LimitEnv)
+	}
+	b.left -= n
+	return nil
+}
+
+// A bounded reader fails when its budget is spent.
+type bounded struct {
+	r      io.Reader
+	budget *budget
+}
+
+func (b *bounded) Read(p []byte) (int, error) {
+	n, err := b.r.Read(p)
+	if over := b.budget.spend(int64(n)); over != nil {
+		return 0, over
+	}
+	return n, err
+}

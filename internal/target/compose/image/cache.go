@@ -1,0 +1,218 @@
+package image
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/internal/quantity"
+)
+
+// Environment variables that configure the [Cache].
+const (
+	DirEnv   = "BROWNOUT_IMAGES"
+	LimitEnv = "BROWNOUT_IMAGE_LIMIT"
+)
+
+const (
+	defaultLimit = 16 << 30
+	partial      = ".partial" // suffix of whatever is still being written
+)
+
+// A Cache is a directory of unpacked images, each under its ID, and of the listings of archives.
+type Cache struct {
+	Dir   string // "" if the user has none; listings then are not cached
+	Limit int64  // bytes of one image or archive, uncompressed
+}
+
+// DefaultCache returns the cache that the environment selects, by default in the user's cache directory.
+func DefaultCache() (c Cache, err error) {
+	c.Limit = defaultLimit
+	if text := os.Getenv(LimitEnv); text != "" {
+		if c.Limit, err = quantity.ParseSize(text); err != nil {
+			return c, fmt.Errorf("%s: %w", LimitEnv, err)
+		}
+	}
+	if dir := os.Getenv(DirEnv); dir != "" {
+		c.Dir, err = filepath.Abs(dir)
+	} else if dir, err := os.UserCacheDir(); err == nil {
+		c.Dir = filepath.Join(dir, "brownout", "images")
+	}
+	return c, err
+}
+
+// List returns the images in an archive or layout. It reads an unchanged archive only once.
+func (c Cache) List(source string) ([]Image, error) {
+	var images []Image
+	listing := c.listing(source)
+	if b, err := os.ReadFile(listing); err != nil || json.Unmarshal(b, &images) != nil {
+		a, err := openArchive(source, "", c.Limit, true)
+		if err != nil {
+			return nil, err
+		}
+		defer a.Close()
+		base, _, _ := strings.Cut(filepath.Base(source), ".")
+		if images, err = list(a, base); err != nil {
+			return nil, err
+		}
+		// The listing is optional, and a torn one does not parse.
+		if b, err := json.Marshal(images); err == nil && listing != "" && os.MkdirAll(c.Dir, 0o700) == nil {
+			_ = os.WriteFile(listing, b, 0o600)
+		}
+	}
+	for i := range images {
+		images[i].Source = source
+	}
+	return images, nil
+}
+
+// listing returns the cache file for this version of an archive; "" for a directory, which is cheap to list.
+func (c Cache) listing(source string) string {
+	var st unix.Stat_t
+	if c.Dir == "" || unix.Stat(source, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
+		return ""
+	}
+	version := sha256.Sum256(fmt.Append(nil, filepath.Base(source), st.Dev, st.Ino, st.Size, st.Mtim, st.Ctim))
+	return filepath.Join(c.Dir, hex.EncodeToString(version[:16])+".json")
+}
+
+// Unpack returns the root directory of the image with this ID, and unpacks it from source unless it is cached.
+// As root, it gives each file the image's owner plus idBase.
+func (c Cache) Unpack(source, id string, idBase int) (string, error) {
+	sum, err := hex.DecodeString(strings.TrimPrefix(id, "sha256:"))
+	if err != nil || len(sum) != sha256.Size {
+		return "", fmt.Errorf("%q is not an image ID", id)
+	}
+	if c.Dir == "" {
+		return "", fmt.Errorf("no cache directory for images; set %s", DirEnv)
+	}
+	dir := filepath.Join(c.Dir, fmt.Sprintf("%x-%d-%d", sum, os.Geteuid(), idBase)) // both decide the owners
+	root := filepath.Join(dir, "rootfs")
+	if _, err := os.Stat(root); err == nil {
+		return root, nil
+	}
+	images, err := c.List(source)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", source, err)
+	}
+	i := slices.IndexFunc(images, func(i Image) bool { return i.ID == id })
+	if i < 0 {
+		return "", fmt.Errorf("%s no longer has image %s", source, id)
+	}
+	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
+		return "", err
+	}
+	lock, err := c.lock(unix.LOCK_EX)
+	if err != nil {
+		return "", err
+	}
+	defer lock.Close()
+	if _, err := os.Stat(root); err == nil { // another process was first
+		return root, nil
+	}
+	if _, err := c.removePartial(); err != nil {
+		return "", err
+	}
+	if err = c.extract(images[i], dir+partial, idBase); err == nil {
+		err = errors.Join(flush(lock), os.RemoveAll(dir))
+	}
+	if err == nil {
+		err = os.Rename(dir+partial, dir)
+	}
+	if err != nil {
+		return "", errors.Join(fmt.Errorf("unpack %s: %w", source, err), os.RemoveAll(dir+partial))
+	}
+	return root, nil
+}
+
+// Clean removes what a killed process left half unpacked, and returns the paths. It leaves a busy cache alone.
+func (c Cache) Clean() ([]string, error) {
+	lock, err := c.lock(unix.LOCK_EX | unix.LOCK_NB)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.EWOULDBLOCK) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer lock.Close()
+	return c.removePartial()
+}
+
+// lock locks the cache's directory until the file is closed or the process dies.
+func (c Cache) lock(how int) (*os.File, error) {
+	f, err := os.Open(c.Dir)
+	if err != nil {
+		return nil, err
+	}
+	for err = unix.EINTR; err == unix.EINTR; {
+		err = unix.Flock(int(f.Fd()), how)
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("lock %s: %w", c.Dir, err), f.Close())
+	}
+	return f, nil
+}
+
+// removePartial removes unfinished images. The caller holds the lock.
+func (c Cache) removePartial() (removed []string, err error) {
+	entries, err := os.ReadDir(c.Dir)
+	for _, e := range entries {
+		id, _, _ := strings.Cut(e.Name(), "-")
+		if strings.HasSuffix(e.Name(), partial) && (len(id) == 2*sha256.Size || id == "bo") {
+			removed = append(removed, filepath.Join(c.Dir, e.Name()))
+			err = errors.Join(err, os.RemoveAll(removed[len(removed)-1]))
+		}
+	}
+	return removed, err
+}
+
+// extract applies all layers to dir/rootfs. Other users cannot enter dir.
+func (c Cache) extract(img Image, dir string, idBase int) error {
+	var disk unix.Statfs_t
+	if err := unix.Statfs(c.Dir, &disk); err != nil {
+		return err
+	}
+	limit := min(c.Limit, int64(disk.Bavail)*int64(disk.Bsize)/2)
+	a, err := openArchive(img.Source, c.Dir, limit, false)
+	if err != nil {
+		return err
+	}
+	defer a.Close()
+	rootfs := filepath.Join(dir, "rootfs")
+	if err := errors.Join(os.Mkdir(dir, 0o700), os.Mkdir(rootfs, 0o755)); err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(rootfs)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	x := newExtractor(root, limit, idBase)
+	if err := x.attributes(".", implied); err != nil {
+		return err
+	}
+	for _, l := range img.Layers {
+		r, err := a.open(l.File)
+		if err != nil {
+			return err
+		}
+		digest, err := x.layer(r)
+		r.Close()
+		if err != nil {
+			return fmt.Errorf("layer %s: %w", l.File, err)
+		}
+		if err := verify("layer "+l.File, digest, l.DiffID); err != nil {
+			return err
+		}
+	}
+	return nil
+}

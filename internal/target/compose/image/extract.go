@@ -1,0 +1,287 @@
+package image
+
+import (
+	"archive/tar"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+const (
+	maxEntries = 2_000_000 // files of an image, in all layers
+	maxDepth   = 128       // directories in a path
+	maxID      = 65535     // largest user and group id that a node maps
+	nobody     = 65534
+	entryCost  = 4096 // bytes charged for each file, directory and link
+
+	whiteout = ".wh."         // prefix of an entry that deletes a file of a lower layer
+	opaque   = ".wh..wh..opq" // entry that empties its directory of the lower layers' files
+)
+
+// implied describes a directory that no layer lists.
+var implied = &tar.Header{Typeflag: tar.TypeDir, Mode: 0o755}
+
+// An extractor applies layers to a directory. Every operation goes through an [os.Root].
+type extractor struct {
+	root          *os.Root
+	idBase        int  // added to every owner
+	owners        bool // set owners, which needs root
+	read, written *budget
+	entries       int
+	fresh         map[string]bool // paths that the current layer wrote, and their parents
+	skipped       map[string]bool // devices and FIFOs, to which hard links may refer
+}
+
+func newExtractor(root *os.Root, limit int64, idBase int) *extractor {
+	return &extractor{
+		root: root, idBase: idBase, owners: os.Geteuid() == 0, read: newBudget(limit), written: newBudget(limit),
+		skipped: map[string]bool{},
+	}
+}
+
+// layer applies one layer and returns the digest of its uncompressed bytes.
+func (x *extractor) layer(r io.Reader) (digest string, err error) {
+	plain, _, err := decompress(r)
+	if err != nil {
+		return "", err
+	}
+	defer plain.Close()
+	sum := sha256.New()
+	in := io.TeeReader(&bounded{r: plain, budget: x.read}, sum)
+	x.fresh = map[string]bool{}
+	for files := tar.NewReader(in); ; {
+		h, err := files.Next()
+		if err == io.EOF {
+			break
+		}
+		if err != nil {
+			return "", err
+		}
+		if x.entries += 1 + len(h.Name)/256; x.entries > maxEntries { // long names cost memory
+			return "", fmt.Errorf("more than %d files", maxEntries)
+		}
+		if err := x.entry(h, files); err != nil {
+			return "", fmt.Errorf("%.200q: %w", h.Name, err)
+		}
+	}
+	if _, err := io.Copy(io.Discard, in); err != nil { // padding counts for the digest
+		return "", err
+	}
+	return fmt.Sprintf("sha256:%x", sum.Sum(nil)), nil
+}
+
+func (x *extractor) entry(h *tar.Header, content io.Reader) error {
+	if h.Typeflag == tar.TypeXGlobalHeader {
+		return nil
+	}
+	name, err := x.locate(h.Name)
+	if err != nil {
+		return err
+	}
+	dir, base := path.Dir(name), path.Base(name)
+	if name == "." && h.Typeflag != tar.TypeDir {
+		return errors.New("the root is not a directory")
+	}
+	if gone, ok := strings.CutPrefix(base, whiteout); ok {
+		if base == opaque {
+			return x.hideBelow(dir)
+		}
+		if gone == "" || gone == "." || gone == ".." {
+			return errors.New("invalid whiteout")
+		}
+		return x.hide(path.Join(dir, gone))
+	}
+	if err := x.parents(dir); err != nil {
+		return err
+	}
+	x.fresh[name] = true
+	old, err := x.root.Lstat(name)
+	if err == nil && old.IsDir() && h.Typeflag == tar.TypeDir {
+		return x.attributes(name, h)
+	}
+	if err == nil {
+		err = x.root.RemoveAll(name)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return x.create(name, h, content)
+}
+
+// create makes an entry at a path that does not exist.
+func (x *extractor) create(name string, h *tar.Header, content io.Reader) (err error) {
+	if err := x.written.spend(entryCost); err != nil {
+		return err
+	}
+	delete(x.skipped, name)
+	switch h.Typeflag {
+	case tar.TypeDir:
+		err = x.root.Mkdir(name, 0o700)
+	case tar.TypeReg, tar.TypeGNUSparse:
+		err = x.file(name, h.Size, content)
+	case tar.TypeSymlink: // the target is only ever resolved within the root: here by resolve, on a node by the kernel
+		err = x.root.Symlink(h.Linkname, name)
+	case tar.TypeLink:
+		to, err := x.locate(h.Linkname)
+		if err != nil || x.skipped[to] {
+			return err
+		}
+		return x.root.Link(to, name)
+	default:
+		x.skipped[name] = true
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return x.attributes(name, h)
+}
+
+func (x *extractor) file(name string, size int64, content io.Reader) error {
+	if err := x.written.spend(size); err != nil {
+		return err
+	}
+	f, err := x.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(f, content)
+	return errors.Join(err, f.Close())
+}
+
+// attributes sets owner, mode and time. Files lose setuid and setgid.
+func (x *extractor) attributes(name string, h *tar.Header) error {
+	if x.owners {
+		if err := x.root.Lchown(name, x.idBase+mapped(h.Uid), x.idBase+mapped(h.Gid)); err != nil {
+			return err
+		}
+	}
+	mode := h.FileInfo().Mode()
+	switch h.Typeflag {
+	case tar.TypeSymlink:
+		return nil
+	case tar.TypeDir:
+		if !x.owners {
+			mode |= 0o700 // only root writes into a read-only directory
+		}
+		return x.root.Chmod(name, mode&(fs.ModePerm|fs.ModeSticky|fs.ModeSetgid))
+	}
+	return errors.Join(x.root.Chtimes(name, h.ModTime, h.ModTime), x.root.Chmod(name, mode.Perm()))
+}
+
+func mapped(id int) int {
+	if id < 0 || id > maxID {
+		return nobody
+	}
+	return id
+}
+
+// parents creates the directories that a layer implies without listing them.
+func (x *extractor) parents(dir string) error {
+	if st, err := x.root.Lstat(dir); err == nil && st.IsDir() {
+		for ; !x.fresh[dir]; dir = path.Dir(dir) {
+			x.fresh[dir] = true
+		}
+		return nil
+	}
+	if err := x.parents(path.Dir(dir)); err != nil {
+		return err
+	}
+	x.fresh[dir] = true
+	return x.create(dir, implied, nil)
+}
+
+// hide removes what lower layers have at a path. Entries of the current layer stay, whatever their order.
+func (x *extractor) hide(name string) error {
+	if x.fresh[name] {
+		return x.hideBelow(name)
+	}
+	if err := x.root.RemoveAll(name); !absent(err) {
+		return err
+	}
+	return nil
+}
+
+func (x *extractor) hideBelow(dir string) error {
+	if st, err := x.root.Lstat(dir); err != nil || !st.IsDir() {
+		return nil
+	}
+	f, err := x.root.Open(dir)
+	if err != nil {
+		return err
+	}
+	children, err := f.Readdirnames(-1)
+	f.Close()
+	for _, c := range children {
+		err = errors.Join(err, x.hide(path.Join(dir, c)))
+	}
+	return err
+}
+
+// locate returns the path of an entry with the links among its parents resolved.
+func (x *extractor) locate(name string) (string, error) {
+	if len(name) > maxName {
+		return "", fmt.Errorf("the path has more than %d bytes", maxName)
+	}
+	name = path.Clean(strings.TrimLeft(name, "/"))
+	if name == ".." || strings.HasPrefix(name, "../") {
+		return "", errors.New("the path leaves the image's root")
+	}
+	dir, err := resolve(x.root, path.Dir(name))
+	return path.Join(dir, path.Base(name)), err
+}
+
+// resolve follows the symbolic links in a path as if root were the root directory. The path need not exist.
+func resolve(root *os.Root, name string) (string, error) {
+	done, rest := "/", strings.Split(name, "/")
+	for links := 0; len(rest) > 0; {
+		next := path.Join(done, rest[0]) // ".." stops at the root
+		if rest = rest[1:]; len(next) > maxName || strings.Count(next, "/") > maxDepth {
+			return "", syscall.ENAMETOOLONG
+		}
+		to, err := root.Readlink("." + next)
+		if errors.Is(err, syscall.EINVAL) || absent(err) {
+			done = next
+			continue
+		}
+		if err != nil {
+			return "", err
+		}
+		if links++; links > maxLinks {
+			return "", syscall.ELOOP
+		}
+		if path.IsAbs(to) {
+			done = "/"
+		}
+		rest = slices.Concat(strings.Split(to, "/"), rest)
+	}
+	return path.Clean("." + done), nil
+}
+
+func absent(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) }
+
+// ReadFile returns a small file of the unpacked image in dir. Links are resolved within the image.
+func ReadFile(dir, name string) ([]byte, error) {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	at, err := resolve(root, name)
+	if err != nil {
+		return nil, err
+	}
+	f, err := openRegular(root, at)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return readDocument(f, name)
+}

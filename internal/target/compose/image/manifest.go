@@ -1,0 +1,179 @@
+package image
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+)
+
+// Bounds on the manifests of one archive.
+const (
+	maxDocuments = 64 << 20 // bytes of all documents read
+	maxManifests = 2000
+	maxLayers    = 256
+)
+
+// Annotations that name an image in an OCI index.
+const (
+	fullName = "io.containerd.image.name"
+	refName  = "org.opencontainers.image.ref.name" // a full name, or only a tag
+)
+
+// A lister collects the images of one archive.
+type lister struct {
+	*archive
+	base      string // the archive's file name without extensions: the repository of images without one
+	images    []Image
+	manifests int
+	bytes     int
+}
+
+// list returns the images of an OCI layout or a docker save archive. Since Docker 25, an archive is both.
+func list(a *archive, base string) ([]Image, error) {
+	l := &lister{archive: a, base: base}
+	var index v1.IndexManifest
+	_, noIndex := l.decode("index.json", &index)
+	if noIndex != nil && !errors.Is(noIndex, fs.ErrNotExist) {
+		return nil, noIndex
+	}
+	for _, d := range index.Manifests {
+		if err := l.descend(d, l.names(d), nil); err != nil {
+			return nil, err
+		}
+	}
+	var saved []struct {
+		Config           string
+		RepoTags, Layers []string
+	}
+	_, err := l.decode("manifest.json", &saved)
+	if errors.Is(err, fs.ErrNotExist) && noIndex != nil {
+		return nil, errors.New("neither manifest.json nor index.json found; create the archive with docker save, " +
+			"not docker export")
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, m := range saved {
+		if err := l.add(m.Config, "", m.Layers, m.RepoTags, nil); err != nil {
+			return nil, err
+		}
+	}
+	return l.images, nil
+}
+
+// names returns the tags of an entry of index.json.
+func (l *lister) names(d v1.Descriptor) []string {
+	ref := d.Annotations[refName]
+	switch {
+	case d.Annotations[fullName] != "":
+		return []string{d.Annotations[fullName]}
+	case ref == "":
+		return []string{l.base}
+	case strings.ContainsAny(ref, ":/"):
+		return []string{ref}
+	}
+	return []string{l.base + ":" + ref, ref}
+}
+
+// descend adds the images below a descriptor. Absent blobs are no error: an archive holds only the pulled platforms.
+func (l *lister) descend(d v1.Descriptor, names, digests []string) error {
+	if l.manifests++; l.manifests > maxManifests {
+		return fmt.Errorf("more than %d manifests", maxManifests)
+	}
+	if d.Platform != nil && d.Platform.OS == "unknown" { // an attestation
+		return nil
+	}
+	var doc struct {
+		Manifests, Layers []v1.Descriptor
+		Config            v1.Descriptor
+	}
+	digest, err := l.decode(blob(d), &doc)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		err = verify(blob(d), digest, d.Digest.String())
+	}
+	if err != nil {
+		return err
+	}
+	digests = append(slices.Clip(digests), digest)
+	for _, child := range doc.Manifests {
+		if err := l.descend(child, names, digests); err != nil {
+			return err
+		}
+	}
+	if kind := doc.Config.MediaType; doc.Config.Digest.Hex == "" || kind != "" && !kind.IsConfig() {
+		return nil // an index, a signature or another artifact
+	}
+	var layers []string
+	for _, layer := range doc.Layers {
+		layers = append(layers, blob(layer))
+	}
+	if err := l.add(blob(doc.Config), doc.Config.Digest.String(), layers, names, digests); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// add records an image. want is the digest of its configuration, if known.
+func (l *lister) add(config, want string, layers, names, digests []string) error {
+	var file struct { // not v1.ConfigFile: some builders write dates that it rejects
+		OS, Architecture string
+		Config           v1.Config
+		RootFS           v1.RootFS
+	}
+	id, err := l.decode(config, &file)
+	if err == nil && want != "" {
+		err = verify(config, id, want)
+	}
+	if err != nil {
+		return err
+	}
+	if len(layers) != len(file.RootFS.DiffIDs) || len(layers) > maxLayers {
+		return fmt.Errorf("%s lists %d layers and its manifest %d; want equal numbers, at most %d",
+			config, len(file.RootFS.DiffIDs), len(layers), maxLayers)
+	}
+	if i := slices.IndexFunc(l.images, func(i Image) bool { return i.ID == id }); i >= 0 {
+		l.images[i].Names = slices.Concat(l.images[i].Names, names)
+		l.images[i].Digests = slices.Concat(l.images[i].Digests, digests)
+		return nil
+	}
+	img := Image{ID: id, Names: names, Digests: digests, Platform: file.OS + "/" + file.Architecture, Config: file.Config}
+	for i, name := range layers {
+		img.Layers = append(img.Layers, Layer{File: name, DiffID: file.RootFS.DiffIDs[i].String()})
+	}
+	l.images = append(l.images, img)
+	return nil
+}
+
+// decode parses a JSON document and returns its digest.
+func (l *lister) decode(name string, into any) (digest string, err error) {
+	b, err := l.document(name)
+	if err != nil {
+		return "", err
+	}
+	if l.bytes += len(b); l.bytes > maxDocuments {
+		return "", fmt.Errorf("manifests of more than %d bytes", maxDocuments)
+	}
+	if err := json.Unmarshal(b, into); err != nil {
+		return "", fmt.Errorf("%s: %w", name, err)
+	}
+	return fmt.Sprintf("sha256:%x", sha256.Sum256(b)), nil
+}
+
+func blob(d v1.Descriptor) string { return path.Join("blobs", d.Digest.Algorithm, d.Digest.Hex) }
+
+func verify(name, got, want string) error {
+	if got != want {
+		return fmt.Errorf("%s has digest %s, want %s; the archive is damaged, save it again", name, got, want)
+	}
+	return nil
+}
