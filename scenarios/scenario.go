@@ -35,6 +35,12 @@ type Target struct {
 	Program *plan.Program // for kind exec: the command and its client protocol
 
 	Disk string // file system of the data: slowfs or plain; "" chooses by target and faults
+
+	// Groups replace Nodes, which becomes the number of serving nodes. A group's Program is complete: unlike in a
+	// file, it inherits no field. A group without one runs the target's.
+	Groups       []plan.Group  `json:",omitempty"`
+	Setup        []plan.Step   `json:",omitempty"` // commands that run once, when all nodes are ready
+	StartTimeout time.Duration `json:",omitempty"` // timeout for init, readiness and setup; default 30s
 }
 
 // What the nodes' data lie on.

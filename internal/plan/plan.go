@@ -47,6 +47,16 @@ type Target struct {
 
 	// Groups are the node groups in start order; Nodes is then the number of serving nodes. See [Target.NodeGroups].
 	Groups []Group `json:"groups,omitempty"`
+
+	Setup        []Step        `json:"setup,omitempty"`
+	StartTimeout time.Duration `json:"start_timeout_ns,omitempty"` // for init, readiness and setup; 0 for the default
+}
+
+// A Step is a command that runs once, when all nodes are ready.
+type Step struct {
+	On      string   `json:"on,omitempty"` // selector; "" for the first serving node
+	Command []string `json:"command"`
+	Retry   bool     `json:"retry,omitempty"` // repeat it until it succeeds
 }
 
 // A Group is a set of nodes that run the same program; see cluster.Group.
@@ -56,8 +66,26 @@ type Group struct {
 	Program  *Program          `json:"program,omitempty"`  // replaces the target's kind and program
 	Config   map[string]string `json:"config,omitempty"`   // overrides settings of the target
 	Serves   bool              `json:"serves"`             // clients, quorum selectors and replica checks count its nodes
-	Hostname string            `json:"hostname,omitempty"` // name of its only node; "" for n1, n2, ...
+	Hostname string            `json:"hostname,omitempty"` // node name, with -1, -2, ... if Count > 1; "" for n1, n2, ...
+
+	Kind         string        `json:"kind,omitempty"` // replaces the target's kind and settings; not if it serves
+	After        []After       `json:"after,omitempty"`
+	Job          bool          `json:"job,omitempty"`              // its nodes are ready when they have exited with 0
+	StartTimeout time.Duration `json:"start_timeout_ns,omitempty"` // from its start, in addition to the target's
 }
+
+// An After delays a group's start until all nodes of another group have reached a state.
+type After struct {
+	Group string `json:"group"`
+	Until string `json:"until,omitempty"` // default [UntilReady]
+}
+
+// Values of [After.Until].
+const (
+	UntilStarted   = "started"
+	UntilReady     = "ready"
+	UntilCompleted = "completed" // of a job
+)
 
 // Names of the groups that a target's Nodes and Downstream are shorthand for.
 const StoreGroup, CacheGroup = "store", "cache"
@@ -100,17 +128,33 @@ type Program struct {
 
 	// Guarantees are those that the scenario declares: consistency, durability.
 	Guarantees map[string]string `json:"guarantees,omitempty"`
+
+	Init     []string `json:"init,omitempty"`      // runs before Command whenever the node's disk is empty
+	TmpBytes int64    `json:"tmp_bytes,omitempty"` // size of /tmp; 0 for the default
+	ShmBytes int64    `json:"shm_bytes,omitempty"` // size of /dev/shm
+
+	// Container is set for a service of a compose file. Command and Env then have no placeholders.
+	Container *Container `json:"container,omitempty"`
 }
 
-// A Question is a probe of a node: an HTTP request, or a command in its sandbox.
+// A Question is a probe of a node. At most one of HTTP, Command, TCP, Log and Node is set.
 type Question struct {
 	HTTP    string   `json:"http,omitempty"`  // :PORT/PATH
 	Field   string   `json:"field,omitempty"` // path in the JSON response, such as status.leader; "" for all
 	Command []string `json:"command,omitempty"`
+	Match   string   `json:"match,omitempty"` // regular expression for the response; its first group is the answer
+	TCP     int      `json:"tcp,omitempty"`   // readiness: a port that accepts connections
+	Log     string   `json:"log,omitempty"`   // readiness: regular expression for a line of the process's output
+	Node    string   `json:"node,omitempty"`  // leader: the fixed primary, a node or a group of one
+
+	Timeout  time.Duration `json:"timeout_ns,omitempty"`  // of one run of Command; 0 for the default
+	Interval time.Duration `json:"interval_ns,omitempty"` // between two runs; 0 adapts to how long one takes
 }
 
 // Asked reports whether the probe is set.
-func (q Question) Asked() bool { return q.HTTP != "" || q.Command != nil }
+func (q Question) Asked() bool {
+	return q.HTTP != "" || q.Command != nil || q.TCP != 0 || q.Log != "" || q.Node != ""
+}
 
 // Shards returns the number of Raft groups: the setting shards, or 1.
 func (t Target) Shards() int {

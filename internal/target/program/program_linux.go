@@ -45,6 +45,18 @@ type Target struct {
 
 // Open is the target's [kind.Constructor].
 func Open(spec plan.Target, dir string) (cluster.Target, error) {
+	t, err := New(spec, dir)
+	if err != nil {
+		return nil, err
+	}
+	if ping, ok := t.ping(); ok {
+		return &pingable{t, ping}, nil
+	}
+	return t, nil
+}
+
+// New is [Open] for a target that embeds the result, which has no liveness request.
+func New(spec plan.Target, dir string) (*Target, error) {
 	p := spec.Program
 	if p == nil {
 		return nil, errors.New("target exec: no program")
@@ -76,9 +88,6 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 	}
 	if err := t.clients(dir); err != nil {
 		return nil, &kind.FieldError{Field: "client", Err: err}
-	}
-	if ping, ok := t.ping(); ok {
-		return &pingable{t, ping}, nil
 	}
 	return t, nil
 }
