@@ -26,7 +26,7 @@ func TestBuiltInScenariosAreSound(t *testing.T) {
 		if s.Name != e.Name || s.File != "builtin:"+e.Name || e.Summary == "" || len(e.Summary) > 100 || len(e.Kinds) == 0 {
 			t.Errorf("%s: name %q, file %q, summary %q, kinds %v", e.Name, s.Name, s.File, e.Summary, e.Kinds)
 		}
-		p, err := Resolve(s, s.Seed, "v0")
+		p, err := resolve(s, s.Seed, "v0", noOps)
 		if err != nil {
 			t.Errorf("%s: %v", e.Name, err)
 			continue

@@ -254,7 +254,8 @@ func (d *decoder) mapping(n *node, s *spec, path string) {
 		if f == nil {
 			if i > 0 && n.flow && e.value.kind == null && n.keys[i-1].value.kind == scalar { // {on: n1,n2}
 				if was := n.keys[i-1]; !splitNumber(was, e) {
-					d.fail(join(path, e.key), e.at, len([]rune(e.key)), fmt.Sprintf("an unquoted comma ends the value before %q", e.key),
+					d.fail(join(path, e.key), e.at, len([]rune(e.key)),
+						fmt.Sprintf("an unquoted comma ends the value before %q", e.key),
 						fmt.Sprintf("write %s: %q", was.key, was.value.text+","+e.key))
 				}
 				continue

@@ -97,6 +97,10 @@ func readParent(written string, chain []string) (name string, src []byte, err er
 		name = filepath.Join(filepath.Dir(chain[len(chain)-1]), name)
 	}
 	info, err := os.Stat(name)
+	same := func(file string) bool {
+		other, err := os.Stat(file)
+		return err == nil && os.SameFile(other, info)
+	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return "", nil, &hinted{
@@ -107,7 +111,7 @@ func readParent(written string, chain []string) (name string, src []byte, err er
 		return "", nil, err
 	case !info.Mode().IsRegular():
 		return "", nil, fmt.Errorf("%s is not a regular file", name)
-	case slices.ContainsFunc(chain, func(f string) bool { seen, err := os.Stat(f); return err == nil && os.SameFile(seen, info) }):
+	case slices.ContainsFunc(chain, same):
 		return "", nil, fmt.Errorf("extends forms a cycle: %s → %s", strings.Join(chain, " → "), name)
 	case len(chain) > maxExtends:
 		return "", nil, fmt.Errorf("more than %d levels of extends", maxExtends)
@@ -128,7 +132,9 @@ func merge(base, child *node, path string) *node {
 		return child
 	}
 	out := *child
-	out.keys = slices.DeleteFunc(slices.Clone(base.keys), func(e entry) bool { return superseded(base, child, path, e.key) })
+	out.keys = slices.DeleteFunc(slices.Clone(base.keys), func(e entry) bool {
+		return superseded(base, child, path, e.key)
+	})
 	for i, e := range child.keys {
 		at := slices.IndexFunc(out.keys, func(o entry) bool { return o.key == e.key })
 		switch {
@@ -173,7 +179,8 @@ func superseded(base, child *node, path, key string) bool {
 		kind := value(child, "kind")
 		return key != "nodes" && key != "disk" && kind != "" && kind != cmp.Or(value(base, "kind"), target.Default)
 	case "workload.load":
-		return key == "closed" && value(child, "rate") != "" || key == "rate" && slices.Contains(booleans[0], value(child, "closed"))
+		return key == "closed" && value(child, "rate") != "" ||
+			key == "rate" && slices.Contains(booleans[0], value(child, "closed"))
 	}
 	return false
 }

@@ -69,7 +69,7 @@ func ParseFault(kind string, words []string, nodes, shards int, cache bool) (pla
 	if err != nil {
 		return plan.Fault{}, byHand(kind, err)
 	}
-	p, err := Resolve(s, 0, "")
+	p, err := resolve(s, 0, "", noOps)
 	if err != nil {
 		return plan.Fault{}, byHand(kind, err)
 	}

@@ -95,12 +95,12 @@ func scenarioSpec(s *Scenario) *spec {
 	return &spec{doc: "A brownout scenario: which faults to inject, when, and what must hold.", absent: sweepFields(), fields: []field{
 		{"version", true, versionSpec()},
 		{"name", true, text("scenario name, used in run directories and reports", "slow-leader-disk", &s.Name)},
-		{"extends", false, &spec{doc: "scenario to inherit from: a file, relative to this one, or a built-in name", leaf: &leaf{
+		{"extends", false, &spec{doc: "parent scenario: a built-in name, or a path from this file", leaf: &leaf{
 			example: "quickstart", set: func(string) error { // open has removed the file's own
 				return &hinted{"extends cannot be overridden", "write extends: ${BASE:-base.yaml} in the file"}
 			},
 		}}},
-		{"description", false, text("what the scenario tests, shown in reports", "A slow disk on the leader", &s.Description)},
+		{"description", false, text("what the scenario tests, shown in reports", "A slow disk", &s.Description)},
 		{"tags", false, tagsSpec(&s.Tags)},
 		{"target", false, targetSpec(&s.Target)},
 		{"network", false, networkSpec(&s.Network)},
@@ -165,7 +165,7 @@ func workloadSpec(w *Workload) *spec {
 	}}
 	load.leaf = &leaf{example: "closed", words: []string{"closed"}, set: func(string) error { l.Closed = true; return nil }}
 
-	mix := &spec{anyCase: true, doc: "share of each operation; the shares must sum to 100% (default for kv: half get, half put)"}
+	mix := &spec{anyCase: true, doc: "share of each operation, 100% in total (default for kv: half get, half put)"}
 	for _, k := range catalog.Ops() {
 		mix.fields = append(mix.fields, field{k, false, parsed("share of "+k, "50%", percentPattern, new(float64), func(t string) (float64, error) {
 			p, err := quantity.ParsePercent(t)
@@ -195,7 +195,8 @@ func workloadSpec(w *Workload) *spec {
 			ratioPattern, &w.Compression, parseCompression)},
 		{"mix", false, mix},
 		{"load", false, load},
-		{"endpoints", false, lowered(text("request routing: leader (default), any, nearest, or a node name", "leader", &w.Endpoints))},
+		{"endpoints", false, lowered(text("request routing: leader (default), any, nearest, or a node name",
+			"leader", &w.Endpoints))},
 		{"timeout", false, parsed("timeout per operation (default 1s)", "1s", durationPattern, &w.Timeout, func(t string) (time.Duration, error) {
 			v, err := quantity.ParseDuration(t)
 			if err == nil && v == 0 {

@@ -43,13 +43,15 @@ func kindSpec(k plan.Kind, f *Fault) *spec {
 	add := func(name string, required bool, s *spec) { sp.fields = append(sp.fields, field{name, required, s}) }
 	switch k.Where {
 	case plan.OnNodes:
-		add("on", true, selectorSpec("nodes: n1,n2, leader, one follower, followers, all but leader, minority, majority, all; a role may be of shard 1 or of key k7", "leader", &f.On))
+		add("on", true, selectorSpec("nodes: n1,n2, leader, one follower, followers, all but leader, minority, majority, "+
+			"all; a role may be of shard 1 or of key k7", "leader", &f.On))
 		sp.field("on").spec.checked = true
 	default:
 		add("from", false, selectorSpec("senders: a node selector, client, or every pair", "leader", &f.From))
 		add("to", false, selectorSpec("receivers: a node selector, or client", "followers", &f.To))
 		if k.Where == plan.Cut {
-			add("split", false, selectorSpec("groups of nodes that cannot reach each other; a node in no group reaches all", "n1 | n2,n3", &f.Split, " | "))
+			add("split", false, selectorSpec("groups of nodes that cannot reach each other; a node in no group reaches all",
+				"n1 | n2,n3", &f.Split, " | "))
 		}
 		add("plane", false, text("affected traffic: peer (between nodes, the default), client, or both", "peer", &f.Plane, "peer", "client", "both"))
 	}
@@ -245,7 +247,8 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 		}
 		v, err := parseParam(p, t)
 		if e, ok := errors.AsType[*quantity.UnitError](err); ok {
-			if n, _ := strconv.ParseFloat(e.Number, 64); n > 1 && n <= 16 && slices.Contains(cpuParams, join(k.Name, p.Name)) {
+			n, _ := strconv.ParseFloat(e.Number, 64)
+			if n > 1 && n <= 16 && slices.Contains(cpuParams, join(k.Name, p.Name)) {
 				e.Choices = append(e.Choices, e.Number+" cores")
 			}
 			e.Keep(func(c string) bool {

@@ -28,7 +28,8 @@ func networkSpec(n *plan.Network) *spec {
 		{"delay", false, duration("one-way latency of every link", "200us", &n.Delay)},
 		{"jitter", false, duration("variation of the delay; packets are never reordered", "20us", &n.Jitter)},
 		{"limit", false, parsed("bandwidth limit of every link", "100Mbit/s", bitRatePattern, &n.Rate, quantity.ParseBitRate)},
-		{"queue", false, size("size of the queue before the rate limit; further packets are dropped", "256KiB", &n.Queue, quantity.ParseSize)},
+		{"queue", false, size("size of the queue before the rate limit; further packets are dropped",
+			"256KiB", &n.Queue, quantity.ParseSize)},
 		{"congestion", false, &spec{doc: "TCP congestion control on every link (default cubic)", leaf: &leaf{
 			example: "cubic", pattern: congestionPattern, respell: strings.ToLower, set: func(t string) error {
 				if !validCongestion().MatchString(t) {

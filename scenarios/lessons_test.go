@@ -21,7 +21,7 @@ func TestLessonsShowACulpritAndItsFix(t *testing.T) {
 		if s.Name != e.Name || e.Summary == "" || len(e.Summary) > 100 {
 			t.Errorf("%s: name %q, summary %q", e.Name, s.Name, e.Summary)
 		}
-		p, err := Resolve(s, s.Seed, "v0")
+		p, err := resolve(s, s.Seed, "v0", noOps)
 		if err != nil {
 			t.Errorf("%s: %v", e.Name, err)
 			continue

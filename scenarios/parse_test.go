@@ -438,7 +438,7 @@ func TestMessagesAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct{ old, new, want string }{
-		{"name: small", "name: " + strings.Repeat("x", 900_000), "want a-z"},
+		{"name: small", "name: " + strings.Repeat("x", 900_000), "at most 64 of a-z"},
 		{"on: leader", "on: " + strings.Repeat("ü", 400_000), "want n1, n2"},
 		{"  warmup", "  " + strings.Repeat("x", 900_000), "valid fields:"},
 		{"add: 20ms", "trace: '@" + noise + "'", "is not a duration"},

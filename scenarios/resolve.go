@@ -24,6 +24,9 @@ func Resolve(s *Scenario, seed uint64, version string) (*plan.Plan, error) {
 	return resolve(s, seed, version, workload.Describe)
 }
 
+// noOps stands in for workload.Describe, which is slow, where the operations of a plan are not needed.
+func noOps(plan.Load, uint64) plan.Ops { return plan.Ops{} }
+
 func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, uint64) plan.Ops) (*plan.Plan, error) {
 	full := s.withDefaults()
 	var errs Errors

@@ -170,7 +170,7 @@ func TestDefaultsOfFaultsAreInThePlan(t *testing.T) {
 		if k.Name == "codec.switch" {
 			f.Params["codec"] = "json" // by default it changes nothing, which is refused
 		}
-		p, err := Resolve(&Scenario{Name: "x", Timeline: Timeline{Faults: []Fault{f}}}, 1, "v0")
+		p, err := resolve(&Scenario{Name: "x", Timeline: Timeline{Faults: []Fault{f}}}, 1, "v0", noOps)
 		if err != nil {
 			t.Errorf("%s: %v", k.Name, err)
 			continue
@@ -219,7 +219,7 @@ func TestLiteralsAreCheckedAsFilesAre(t *testing.T) {
 		{"nodes", func(s *Scenario) { s.Target.Nodes = 99 }, "target.nodes: 99 nodes"},
 		{"config", func(s *Scenario) { s.Target.Config = map[string]string{"x": "y"} }, "target.config.x: unknown setting"},
 		{"config value", func(s *Scenario) { s.Target.Config = map[string]string{"log": "y"} }, "target.config.log:"},
-		{"lock shards without their lock", func(s *Scenario) { s.Target.Config = map[string]string{"lock_shards": "4"} }, "target.config.lock_shards: lock_shards are locks of lock: sharded"},
+		{"lock shards without their lock", func(s *Scenario) { s.Target.Config = map[string]string{"lock_shards": "4"} }, "target.config.lock_shards: lock_shards requires lock: sharded"},
 		{"downstream", func(s *Scenario) { s.Target.Downstream = map[string]string{"x": "y"} }, "target.downstream.x: unknown setting"},
 		{"downstream value", func(s *Scenario) { s.Target.Downstream = map[string]string{"mode": "later"} }, "target.downstream.mode:"},
 		{"a cache that is not there", func(s *Scenario) {

@@ -27,12 +27,14 @@ const (
 	durationPattern = `^` + timePattern + `$|` + zeroPattern
 	spreadPattern   = `^(` + timePattern + `|0\s*)((±|\+/?-)(` + timePattern + `|\s*0))?$`
 	sizePattern     = `^` + numberPattern + `(([kmgt]i?)?b(ytes?)?|[kmgt]i?)\s*$|` + zeroPattern
-	bitRatePattern  = `^` + numberPattern + `([kmgt]i?)?(bits?(` + perSecond + `)?|b(ytes?)?` + perSecond + `)\s*$|` + zeroPattern
+	bitRatePattern  = `^` + numberPattern + `([kmgt]i?)?(bits?(` + perSecond + `)?|b(ytes?)?` + perSecond +
+		`)\s*$|` + zeroPattern
 	byteRatePattern = bitRatePattern
 	percentPattern  = `^` + sharePattern + `$|` + zeroPattern
 	cpuPattern      = `^` + numberPattern + `(%|percent|pct|m|(m|v|milli)?(cpu|core)s?)\s*$`
 	ratioPattern    = `^` + numberPattern + `(x|×|\*|times)\s*$`
-	ratePattern     = `^` + sharePattern + `of\s+(the\s+)?max(imum)?\s*$|^` + numberPattern + `\D*(ops|(/|per|p)\s*` + timeUnitPattern + `)\s*$`
+	ratePattern     = `^` + sharePattern + `of\s+(the\s+)?max(imum)?\s*$|^` +
+		numberPattern + `\D*(ops|(/|per|p)\s*` + timeUnitPattern + `)\s*$`
 	countPattern    = `^` + numberPattern + `(k|m)?\s*$`
 	limitPattern    = `^` + numberPattern + `\D*$`
 	cpusPattern     = `^[0-9]+(-[0-9]+)?(, ?[0-9]+(-[0-9]+)?)*$`

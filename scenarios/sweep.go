@@ -148,7 +148,7 @@ func (s *Sweep) decode() Errors {
 		return d.errs
 	}
 	if s.base == nil {
-		return Errors{s.mistake(root, "the file has sweep fields but no scenario", "add extends: FILE, or a scenario's fields")}
+		return Errors{s.mistake(root, "the file has sweep fields but no scenario", "add extends: FILE")}
 	}
 	return s.readVary()
 }
@@ -191,10 +191,13 @@ func sweepSpec(s *Sweep) *spec {
 			free: func(string) *spec { return value }, item: func(int) *spec { return value }, most: maxLevels,
 		}},
 		{"until", false, sentence("metric and the confidence interval at which to stop repeating", "p50(put) ±5%", &s.Until)},
-		{"repeats", false, &spec{doc: "runs per setting: a number or a range (default 3 to 10)", leaf: &leaf{example: "3 to 10", integer: true, least: 1, most: maxRepeats, pattern: repeatsPattern, set: func(t string) (err error) {
-			s.Repeats, err = parseRepeats(t)
-			return err
-		}}}},
+		{"repeats", false, &spec{doc: "runs per setting: a number or a range (default 3 to 10)", leaf: &leaf{
+			example: "3 to 10", integer: true, least: 1, most: maxRepeats, pattern: repeatsPattern,
+			set: func(t string) (err error) {
+				s.Repeats, err = parseRepeats(t)
+				return err
+			},
+		}}},
 		{"retries", false, integer("retries of an inconclusive run (default 2)", "2",
 			"%d retries", 0, maxRepeats, func(v int) { s.Retries = v })},
 		{"limits", false, &spec{doc: "thresholds in the syntax of expect; the sweep reports the intensity that crosses each", most: maxExpect, item: func(int) *spec {
@@ -217,7 +220,8 @@ func anything(sp *spec) *spec {
 }
 
 func parseRepeats(t string) (r Repeats, err error) {
-	least, most, ranged := strings.Cut(strings.NewReplacer("to", "-", "..", "-", "–", "-").Replace(strings.ToLower(t)), "-")
+	dashed := strings.NewReplacer("to", "-", "..", "-", "–", "-").Replace(strings.ToLower(t))
+	least, most, ranged := strings.Cut(dashed, "-")
 	if !ranged {
 		most = least
 	}

@@ -62,7 +62,8 @@ func verbatim(path, value string) bool {
 			}
 		}
 	}
-	return strings.HasSuffix(path, ".column") || strings.HasSuffix(path, ".trace_name") || keyReference().MatchString(value)
+	return strings.HasSuffix(path, ".column") || strings.HasSuffix(path, ".trace_name") ||
+		keyReference().MatchString(value)
 }
 
 // keyReference matches a selector that names a key with ${ in it.

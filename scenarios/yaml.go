@@ -246,7 +246,8 @@ func (c *converter) fillMapping(n *node, a *ast.MappingNode, depth int) error {
 		if err != nil {
 			return err
 		}
-		e := entry{key: c.unmask(key.GetToken().Value), at: placeOf(key.GetToken()), colon: placeOf(v.Start), value: value}
+		name := key.GetToken()
+		e := entry{key: c.unmask(name.Value), at: placeOf(name), colon: placeOf(v.Start), value: value}
 		if i == 0 && !n.flow {
 			n.at = e.at
 		}
@@ -263,7 +264,8 @@ func (c *converter) fillMapping(n *node, a *ast.MappingNode, depth int) error {
 		if m.kind != mapping {
 			return &yamlError{at: m.at, msg: "<< merges mappings, and this is " + m.kind.String()}
 		}
-		n.keys = append(n.keys, slices.DeleteFunc(slices.Clone(m.keys), func(e entry) bool { return n.entry(e.key) != nil })...)
+		added := slices.DeleteFunc(slices.Clone(m.keys), func(e entry) bool { return n.entry(e.key) != nil })
+		n.keys = append(n.keys, added...)
 	}
 	return nil
 }

@@ -126,7 +126,8 @@ func (p *parser) wrong(w word, expected string, known ...string) error {
 		return e
 	}
 	e.Msg = fmt.Sprintf("unexpected %q; expected %s", w.text, expected)
-	if digits := strings.TrimPrefix(w.text, "p"); slices.Contains(known, "p99") && strings.Trim(digits, "0123456789.") == "" {
+	digits := strings.TrimPrefix(w.text, "p")
+	if slices.Contains(known, "p99") && strings.Trim(digits, "0123456789.") == "" {
 		e.Hint = "a percentile is above p0 and at most p100" // the nearest spelling would be another percentile
 		return e
 	}
@@ -140,7 +141,10 @@ func (p *parser) invalid(from, to word, msg string) error {
 }
 
 func (p *parser) sentence() (Sentence, error) {
-	starts := slices.Concat([]string{"linearizable", "no acknowledged write is lost", "diagnosis", "leader_changes", "time_to_recover", "service", "response"}, latencies, counters)
+	starts := slices.Concat([]string{
+		"linearizable", "no acknowledged write is lost", "diagnosis", "leader_changes", "time_to_recover",
+		"service", "response",
+	}, latencies, counters)
 	first := p.peek()
 	var s Sentence
 	var err error
