@@ -19,6 +19,7 @@ import (
 // An output is where a command prints: results go to out, progress and errors to talk.
 type output struct {
 	out, talk io.Writer
+	talkWidth int // columns at which progress lines wrap; 0 for no wrapping
 	json      bool
 	term      text.Terminal // how results are printed to out
 	tty       bool          // talk can be redrawn
@@ -39,7 +40,9 @@ func newOutput(format string) (*output, error) {
 	if isTerminal(os.Stdout) && !dumb {
 		o.term = text.Terminal{Colour: os.Getenv("NO_COLOR") == "", Width: terminalWidth(os.Stdout)}
 	}
-	o.tty = isTerminal(os.Stderr) && !dumb
+	if o.tty = isTerminal(os.Stderr) && !dumb; o.tty {
+		o.talkWidth = terminalWidth(os.Stderr)
+	}
 	return o, nil
 }
 

@@ -2,10 +2,13 @@ package main
 
 import (
 	"bytes"
+	_ "embed"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
+	"brownout/internal/report/text"
 	"brownout/internal/report/tui"
 	"brownout/internal/run"
 	"brownout/internal/workload"
@@ -33,8 +36,8 @@ func newProgress(o *output, label string) *progress {
 
 // event prints what is worth a line.
 func (p *progress) event(e run.Event) {
-	text := tui.Line(e)
-	if text == "" {
+	line := tui.Line(e)
+	if line == "" {
 		return
 	}
 	p.mu.Lock()
@@ -44,7 +47,11 @@ func (p *progress) event(e run.Event) {
 	if p.holding {
 		w = &p.held
 	}
-	fmt.Fprintf(w, "%7.1fs  %s%s\n", time.Since(p.began).Seconds(), p.label, quoteLog(text))
+	line = fmt.Sprintf("%7.1fs  %s%s", time.Since(p.began).Seconds(), p.label, quoteLog(line))
+	if !strings.Contains(line, "\n") { // a quoted log stays as it is
+		line = text.Wrap(line, p.o.talkWidth, 14)
+	}
+	fmt.Fprintln(w, line)
 }
 
 // hold keeps lines back while something else has the terminal, until release.
