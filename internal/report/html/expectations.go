@@ -70,7 +70,11 @@ type faultView struct {
 
 func newFaultView(f run.Fault) faultView {
 	b := faultView{Fault: f}
-	switch i := strings.IndexAny(f.Why, "(;"); {
+	i := strings.IndexAny(f.Why, "(;") // the evidence begins there, or after the requested intensity
+	if i > 0 && strings.HasPrefix(f.Why[i:], "(requested") {
+		i += strings.Index(f.Why[i:], ")") + 1
+	}
+	switch {
 	case !text.Injected(f):
 		b.Dose = allOf(strings.TrimSpace("requested "+text.Params(f.Requested)), "not injected", f.Why)
 		return b

@@ -126,7 +126,7 @@ export function labelLimits(u, chart, spill) {
 		const x = u.valToPos(deadline ? l.end : l.start, "x");
 		const left = Math.max(deadline && x + 4 + width > room ? x - 4 - width : Math.min(x + 4, room - width), 0);
 		const y = deadline ? 0 : u.valToPos(l.value, "y");
-		const tops = deadline ? [0, 1, 2, 3].map((row) => row * (labelHeight + 1)) : [y - labelHeight - 2, y + 2];
+		const tops = deadline ? [0, 1, 2, 3].map((row) => row * (labelHeight + 1)) : [y - labelHeight - 2, y + 2, y + labelHeight + 3];
 		/** @param {number} top */
 		const free = (top) => taken.every((t) => Math.abs(t.top - top) > labelHeight || left > t.left + t.width + labelGap || t.left > left + width + labelGap);
 		const top = tops.toSorted((a, b) => covered(u, left, a, width) - covered(u, left, b, width)).find((top) => top >= 0 && top + labelHeight <= height && free(top));
