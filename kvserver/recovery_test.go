@@ -16,7 +16,6 @@ func TestKillLosesNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts processes and waits for elections")
 	}
-	t.Parallel()
 	for _, tt := range []struct {
 		log    string
 		leader bool // only it is killed
@@ -34,7 +33,8 @@ func TestKillLosesNothing(t *testing.T) {
 			})
 			rng := rand.New(rand.NewPCG(1, 2))
 			acked := map[string]string{}
-			for round := range 4 {
+			round := 0
+			for ; round < 4 || len(acked) < 100 && round < 16; round++ { // a busy host acknowledges few writes
 				for key, value := range k.writeUntilKilled(round, time.Duration(50+rng.IntN(200))*time.Millisecond, tt.leader) {
 					acked[key] = value
 				}
@@ -51,7 +51,7 @@ func TestKillLosesNothing(t *testing.T) {
 			if len(acked) < 100 {
 				t.Errorf("only %d writes were acknowledged: the test has not tried hard", len(acked))
 			}
-			t.Logf("%d acknowledged writes survived 4 kills", len(acked))
+			t.Logf("%d acknowledged writes survived %d kills", len(acked), round)
 		})
 	}
 }
