@@ -62,7 +62,7 @@ func (opt trialOptions) run(ctx context.Context, scenario string) error {
 		e.End()
 		fmt.Fprintf(stdout, "all %d pairs\n", len(logged))
 		for _, a := range e.Answers {
-			fmt.Fprintf(stdout, "  %s: %s\n", a.Question, a.Text())
+			fmt.Fprintf(stdout, "  %s: %s\n", a.Question, a.Text(e.Within))
 		}
 	}
 	sizes := []int{4, 8, 16}

@@ -25,26 +25,32 @@ type compareOptions struct {
 	nodes               int
 	seed                uint64
 	limit               time.Duration
+	github              bool
 }
 
 func compareCommand() *cobra.Command {
 	var opt compareOptions
 	cmd := &cobra.Command{
 		Use:   "compare --a PATH=VALUE --b PATH=VALUE [SCENARIO] | compare RUN RUN | compare DIR",
-		Short: "Compare two configurations or runs, with confidence intervals (root for a scenario)",
+		Short: "Compare two configurations (root) or stored runs for regressions",
 		Long: `Compare two targets, a and b, on a scenario (default: ` + scenarios.Steady + `, which has no faults). The two runs of
 a pair share this host and alternate their load. For each metric the result is a change with its
 confidence interval, no significant difference, or inconclusive. One comparison in 500 gives a
 false result (--risk).
 
 With two stored runs, show them side by side; one pair cannot show significance.
-With the directory of a comparison, show it again.`,
+With the directory of a comparison, show it again.
+
+Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is inconclusive, 0 otherwise.`,
 		Example: `  brownout compare --a target.config.codec=json --b target.config.codec=binary
   brownout compare --b target.config.log=bolt --gate 'p50(put) during f1 < +10%' --for 5m quickstart
   brownout compare latest~1 latest`,
 		Args: usageArgs(cobra.MaximumNArgs(2)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opt.Version = version
+			if !cmd.Flags().Changed("github") {
+				opt.github = os.Getenv("GITHUB_ACTIONS") == "true"
+			}
 			if cmd.Flags().Changed("seed") {
 				opt.Seed = &opt.seed
 			}
@@ -58,18 +64,21 @@ With the directory of a comparison, show it again.`,
 			if err != nil {
 				return err
 			}
+			if err := checkCompareOut(opt.out, args); err != nil {
+				return &usageError{err}
+			}
 			switch len(args) {
 			case 0:
 				args = []string{scenarios.Steady}
 			case 2:
 				return compareRuns(cmd.Context(), o, args, opt)
 			}
-			if _, err := os.Stat(filepath.Join(args[0], compare.File)); err == nil {
+			if isComparison(args[0]) {
 				e, err := compare.Read(os.DirFS(args[0]))
 				if err != nil {
 					return &usageError{fmt.Errorf("%s: %w", args[0], err)}
 				}
-				return o.comparison(e)
+				return opt.showExperiment(o, e, args[0])
 			}
 			return compareTargets(cmd.Context(), o, args[0], opt)
 		},
@@ -87,41 +96,83 @@ With the directory of a comparison, show it again.`,
 	f.StringVar(&opt.target, "target", "", "target kind; overrides target.kind")
 	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
 	f.Uint64Var(&opt.seed, "seed", 0, "seed of the first pair; each later pair adds 1")
-	f.StringVar(&opt.out, "out", "", "output directory (default runs/ID)")
+	f.StringVar(&opt.out, "out", "", "directory for the runs, compare.html and junit.xml (default: below runs)")
+	f.BoolVar(&opt.github, "github", false,
+		"write GitHub annotations and a step summary (default: on in GitHub Actions)")
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
 	return cmd
 }
 
-// comparison prints a comparison and carries its exit code.
-func (o *output) comparison(e *compare.Experiment) error {
-	err := error(nil)
-	if o.json {
-		err = o.print(e)
-	} else {
-		err = compare.Text(o.out, e)
+// checkCompareOut rejects an output directory whose files a comparison would overwrite.
+func checkCompareOut(out string, args []string) error {
+	if out == "" || len(args) == 1 && filepath.Clean(args[0]) == filepath.Clean(out) && isComparison(out) {
+		return nil
 	}
-	if err == nil && e.ExitCode != 0 {
-		err = &judged{e.Verdict}
+	switch {
+	case isComparison(out):
+		return fmt.Errorf("--out %s: the directory already holds a comparison; choose another one", out)
+	case run.Is(os.DirFS(out)):
+		return fmt.Errorf("--out %s: the directory holds a run; choose another one", out)
 	}
-	return err
+	return nil
+}
+
+func isComparison(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, compare.File))
+	return err == nil
 }
 
 func compareTargets(ctx context.Context, o *output, scenario string, opt compareOptions) error {
-	e, folder, err := opt.compare(ctx, o.talk, scenario)
+	e, dir, err := opt.compare(ctx, o.talk, scenario)
 	if e == nil || len(e.Pairs) == 0 {
 		return err
 	}
 	fmt.Fprintln(o.talk)
-	said := o.comparison(e)
-	if !o.json {
-		fmt.Fprintf(o.out, "\nRuns       %s\nShow       brownout compare %s   (no root)\n", folder, folder)
-	}
-	return cmp.Or(err, said)
+	return cmp.Or(err, opt.showExperiment(o, e, dir))
 }
 
-// compare makes pairs of runs until they tell, or until the time is over. The experiment is
-// in its folder, also if it ended early with an error.
-func (opt compareOptions) compare(ctx context.Context, talk io.Writer, scenario string) (e *compare.Experiment, folder string, err error) {
+// showExperiment reports the comparison that is stored in dir, and returns its verdict as an error.
+func (opt compareOptions) showExperiment(o *output, e *compare.Experiment, dir string) error {
+	if err := opt.show(o, e, e.Report(dir), dir); err != nil || e.ExitCode == 0 {
+		return err
+	}
+	return &judged{e.Verdict}
+}
+
+// show prints a report, or doc as JSON, and writes its files into --out or dir. Stored results can be read without
+// root, so it is only a warning if dir is not writable.
+func (opt compareOptions) show(o *output, doc any, r *compare.Report, dir string) error {
+	dir = cmp.Or(opt.out, dir)
+	footer := []string{
+		"Page       " + filepath.Join(dir, compare.PageFile),
+		"JUnit      " + filepath.Join(dir, compare.JUnitFile),
+	}
+	written := r.WriteFiles(dir)
+	if written != nil {
+		footer = nil
+		if opt.out == "" {
+			fmt.Fprintf(o.talk, "brownout: page and JUnit XML not written: %v; choose a directory with --out\n", written)
+			written = nil
+		}
+	}
+	if opt.github {
+		annotations := o.out
+		if o.json {
+			annotations = o.talk
+		}
+		written = errors.Join(written, r.GitHub(annotations))
+		if file := os.Getenv("GITHUB_STEP_SUMMARY"); file != "" {
+			written = errors.Join(written, writeFile(file, os.O_APPEND, r.StepSummary))
+		}
+	}
+	if o.json {
+		return errors.Join(o.print(doc), written)
+	}
+	return errors.Join(r.Text(o.out, footer...), written)
+}
+
+// compare runs pairs until the result is conclusive or the time is up. It stores the experiment even after an error.
+func (opt compareOptions) compare(ctx context.Context, talk io.Writer, scenario string) (e *compare.Experiment, dir string, err error) {
 	if opt.limit <= 0 {
 		return nil, "", &usageError{errors.New("--for must be above 0")}
 	}
@@ -131,24 +182,21 @@ func (opt compareOptions) compare(ctx context.Context, talk io.Writer, scenario 
 	if err := runner.NeedRoot("compare"); err != nil {
 		return nil, "", err
 	}
-	folder = cmp.Or(opt.out, filepath.Join(run.StoreDir, runner.NewID("compare-"+e.Scenario)))
-	if _, err := os.Stat(filepath.Join(folder, compare.File)); err == nil {
-		return nil, "", &usageError{fmt.Errorf("--out %s: the directory already holds a comparison", folder)}
-	}
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+	dir = cmp.Or(opt.out, filepath.Join(run.StoreDir, runner.NewID("compare-"+e.Scenario)))
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, "", &usageError{err}
 	}
 	defer func() {
 		if len(e.Pairs) > 0 {
 			e.End()
-			err = errors.Join(err, e.Write(folder))
+			err = errors.Join(err, e.Write(dir))
 		}
 	}()
 	began := time.Now()
 	for done := false; !done; {
-		p, err := opt.Run(ctx, talk, e, scenario, folder)
+		p, err := opt.Run(ctx, talk, e, scenario, dir)
 		if err != nil {
-			return e, folder, err
+			return e, dir, err
 		}
 		e.Pairs = append(e.Pairs, p)
 		took := time.Since(began)
@@ -156,12 +204,12 @@ func (opt compareOptions) compare(ctx context.Context, talk io.Writer, scenario 
 			e.Plan(max(2, int(opt.limit/took))) // those to come take as long
 		}
 		fmt.Fprintf(talk, "%7.1fs  pair %d of at most %d  %s\n", took.Seconds(), len(e.Pairs), e.Looks[len(e.Looks)-1].Pairs, e.Latest())
-		if err := e.Write(folder); err != nil {
-			return e, folder, err
+		if err := e.Write(dir); err != nil {
+			return e, dir, err
 		}
 		violated := p.A.Verdict == run.Violation || p.B.Verdict == run.Violation
 		nothing := len(e.Pairs) == 1 && e.Latest() == "" // the next would end alike
 		done = e.Look() || violated || nothing || opt.Pairs == 0 && took > opt.limit
 	}
-	return e, folder, nil
+	return e, dir, nil
 }

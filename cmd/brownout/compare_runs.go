@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 
 	"brownout/internal/analysis/judge"
 	"brownout/internal/campaign/compare"
@@ -11,7 +12,7 @@ import (
 	"brownout/internal/runner"
 )
 
-// compareRuns shows two finished runs beside each other.
+// compareRuns shows two stored runs side by side.
 func compareRuns(ctx context.Context, o *output, words []string, opt compareOptions) error {
 	if len(opt.A)+len(opt.B)+len(opt.Gates) > 0 {
 		return &usageError{errors.New("two stored runs are one pair, which cannot show significance: --gate, --a and --b need a SCENARIO")}
@@ -38,8 +39,6 @@ func compareRuns(ctx context.Context, o *output, words []string, opt compareOpti
 		repeats = append(repeats, compare.Repeats(both[1]))
 	}
 	two := compare.Runs(both[0], both[1], repeats)
-	if o.json {
-		return o.print(two)
-	}
-	return two.Text(o.out)
+	name := "compare-" + filepath.Base(both[0].Dir) + "-vs-" + filepath.Base(both[1].Dir)
+	return opt.show(o, two, two.Report(), filepath.Join(run.StoreDir, name))
 }

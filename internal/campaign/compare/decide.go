@@ -64,6 +64,10 @@ type Answer struct {
 	Needed   int      `json:"more_pairs,omitempty"` // estimated further pairs needed, if Unclear
 	Why      string   `json:"why,omitempty"`        // why some pairs were unusable
 	Withheld string   `json:"withheld,omitempty"`   // why failed operations make it Unclear despite the interval
+
+	Unit     Unit     `json:"unit,omitempty"`
+	SummaryA *Summary `json:"a_summary,omitempty"` // nil without a usable pair
+	SummaryB *Summary `json:"b_summary,omitempty"`
 }
 
 // mostNeeded bounds what is told of further pairs.
@@ -84,7 +88,7 @@ func decide(q expect.Question, a, b []expect.Figure, risk, within float64) Answe
 
 // estimate answers a question by the pairs that have both figures.
 func estimate(q expect.Question, a, b []expect.Figure, risk, within float64) Answer {
-	out := Answer{Question: q.String(), Finding: Unclear, Risk: risk}
+	out := Answer{Question: q.String(), Finding: Unclear, Risk: risk, Unit: unitOf(q.Metric.Name)}
 	scale := ratios
 	if q.Counts() {
 		scale = shares
@@ -104,6 +108,7 @@ func estimate(q expect.Question, a, b []expect.Figure, risk, within float64) Ans
 		return out
 	}
 	out.A, out.B = q.Show(stats.Median(as)), q.Show(stats.Median(bs))
+	out.SummaryA, out.SummaryB = out.Unit.summarize(as), out.Unit.summarize(bs)
 	percent := func(v float64) *float64 {
 		if v = scale.percent(v); math.IsInf(v, 0) {
 			return nil

@@ -196,21 +196,21 @@ func (e *Experiment) figures(i int) (a, b []expect.Figure) {
 // counts more than how fast it was.
 func (e *Experiment) conclude() {
 	const alike = "no significant difference"
-	verdict, why := run.Pass, alike
+	verdict, why, regressed := run.Pass, alike, false
 	note := func(v run.Verdict, text string) {
 		if run.Worst(verdict, v) != verdict {
 			verdict, why = v, text
 		}
 	}
 	for _, a := range e.Answers {
-		switch text := a.Question + ": " + a.Text(); a.Finding {
+		switch text := a.Question + ": " + a.Text(e.Within); a.Finding {
 		case Broken:
 			note(run.Fail, text)
 		case Unclear:
 			note(run.Inconclusive, text)
 		case More, Less:
-			if verdict == run.Pass {
-				why = text
+			if verdict == run.Pass && !regressed { // an improvement must not hide a regression
+				why, regressed = text, a.direction() == regression
 			}
 		case Kept:
 			if verdict == run.Pass {
@@ -247,6 +247,9 @@ func Read(fsys fs.FS) (*Experiment, error) {
 	err := run.ReadJSON(fsys, File, e)
 	if err == nil && e.Schema != Schema {
 		err = fmt.Errorf("%s: schema %q, but this version reads %q", File, e.Schema, Schema)
+	}
+	if err == nil {
+		e.restoreSummaries()
 	}
 	return e, err
 }

@@ -99,7 +99,7 @@ func TestATargetDoesNotWinByFailing(t *testing.T) {
 		{"both refuse a few", refusing(0.05), refusing(0.05), []string{puts}, run.Pass, "all gates passed"},
 		{"both refuse all", refusing(1), refusing(1), []string{puts}, run.Inconclusive, "the latency mostly measures failed operations"},
 		{"b refuses fewer", refusing(0.2), healthy, []string{puts}, run.Pass, "all gates passed"},
-		{"b always hangs", healthy, hanging(1), []string{rate}, run.Fail, "failed: -100 %"},
+		{"b always hangs", healthy, hanging(1), []string{rate}, run.Fail, "gate failed (-100.0%"},
 		{"b hangs in every second pair", healthy, hanging(2), []string{rate}, run.Inconclusive, "in 4 of 8 pairs"},
 		{"and the gate is about latency", healthy, hanging(2), []string{puts}, run.Inconclusive, "in 4 of 8 pairs"},
 		{"both hang in the same pairs", hanging(2), hanging(2), []string{rate}, run.Inconclusive, "in 4 of 8 pairs"},

@@ -37,8 +37,8 @@ func Figures(fsys fs.FS, questions []expect.Question) ([]expect.Figure, error) {
 	}
 	r := record{p.Load.Turns, p.Load.Timeout, slices.DeleteFunc(ops, func(o history.Op) bool { return o.Phase != "" })}
 	n := expect.Numbers{
-		Quantile: r.quantile, Trimmed: r.trimmed, Count: r.count, Completed: r.completed, Length: r.length,
-		Phases: res.Phases, Fixes: res.Fixes,
+		Quantile: r.quantile, Mean: r.mean, Trimmed: r.trimmed, Count: r.count, Completed: r.completed,
+		Length: r.length, Phases: res.Phases, Fixes: res.Fixes,
 	}
 	for _, f := range res.Faults {
 		n.Faults = append(n.Faults, expect.Fault{Fault: f, Fired: f.Provider != "" || f.End > 0})
@@ -96,6 +96,18 @@ func (r record) quantile(ops expect.Ops, service bool, q float64, spans []expect
 		}
 	})
 	return h.Quantile(q), h.N()
+}
+
+func (r record) mean(ops expect.Ops, service bool, spans []expect.Span) (ns, n int64) {
+	sum := 0.0
+	r.each(ops, spans, due, func(o *history.Op) {
+		start := o.Due
+		if service {
+			start = o.Call
+		}
+		sum, n = sum+float64(r.end(o)-start), n+1
+	})
+	return int64(sum / float64(max(n, 1))), n
 }
 
 func (r record) trimmed(ops expect.Ops, spans []expect.Span) (ns, n int64) {

@@ -3,18 +3,14 @@ package compare
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
-	"brownout/internal/escape"
 	"brownout/internal/plan"
-	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
@@ -249,71 +245,4 @@ func flatten(all map[string]string, path string, v any) {
 		}
 	}
 	walk(path, tree)
-}
-
-// mostDiffering bounds how many differing settings are printed.
-const mostDiffering = 15
-
-// Text prints the comparison as text.
-func (t RunComparison) Text(w io.Writer) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	for i, f := range []StoredRun{t.A, t.B} {
-		fmt.Fprintf(table, "%c  %s  %s: %s\n", 'a'+i, escape.Line(f.Dir), f.Verdict, escape.Line(f.Why))
-		for _, m := range f.Missing {
-			fmt.Fprintf(table, "   unavailable: %s\n", escape.Line(m))
-		}
-	}
-	if t.A.Result.Scenario != t.B.Result.Scenario {
-		fmt.Fprintf(table, "\nThe runs have different scenarios, %s and %s, which may explain the differences.\n", t.A.Result.Scenario, t.B.Result.Scenario)
-	}
-	if len(t.Differs) > 0 {
-		fmt.Fprint(table, "\ndiffering setting\ta\tb\n")
-	}
-	for i, d := range t.Differs {
-		if i == mostDiffering {
-			fmt.Fprintf(table, "and %d more (see -o json)\n", len(t.Differs)-i)
-			break
-		}
-		fmt.Fprintf(table, "%s\t%s\t%s\n", escape.Line(d.Path), orNone(d.A), orNone(d.B))
-	}
-	fmt.Fprint(table, "\n\ta\tb\tb / a\tusual\n")
-	for _, r := range t.Rows {
-		if r.A == nil && r.B == nil {
-			continue
-		}
-		ratio := "-"
-		if r.Ratio != nil {
-			ratio = fmt.Sprintf("%.2f", *r.Ratio)
-		}
-		usual := "-"
-		if r.Usual > 0 {
-			usual = fmt.Sprintf("%.2f to %.2f", 1/r.Usual, r.Usual)
-		}
-		fmt.Fprintf(table, "%s %s %s\t%s\t%s\t%s\t%s\n", r.Phase, r.Op, r.Name, r.show(r.A), r.show(r.B), ratio, usual)
-	}
-	from := "brownout's own tests on quiet hosts"
-	if t.Repeats > 0 {
-		from = fmt.Sprintf("%d repeated runs in the same directory", t.Repeats)
-	}
-	fmt.Fprintf(table, "\n\"usual\" is the run-to-run variation: it covers two of three repeats (from %s).\nOne pair cannot show significance; use brownout compare --a ... --b ... SCENARIO.\n", from)
-	return table.Flush()
-}
-
-func orNone(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return escape.Line(s)
-}
-
-func (r Row) show(v *float64) string {
-	switch {
-	case v == nil:
-		return "-"
-	case r.Name == "errors":
-		return quantity.Digits(*v) + " %"
-	case r.Name == "throughput":
-		return quantity.Digits(*v) + "/s"
-	}
-	return quantity.Time(int64(*v))
 }

@@ -1,102 +1,75 @@
 package compare
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
+	"unicode/utf8"
 
 	"brownout/internal/escape"
-	"brownout/internal/run"
 )
 
-// Text returns the answer as a phrase.
-func (a Answer) Text() string {
-	switch a.Finding {
-	case More, Less:
-		return fmt.Sprintf("%s from a to b (%s)", signed(a.Change), a.interval())
-	case Same:
-		return fmt.Sprintf("no difference larger than %.2g %%", max(-*a.Low, *a.High))
-	case Kept:
-		return fmt.Sprintf("passed: %s (%s)", signed(a.Change), a.interval())
-	case Broken:
-		return fmt.Sprintf("failed: %s (%s)", signed(a.Change), a.interval())
+// Text prints the report for a terminal. The lines of footer come just before the verdict, which is last.
+func (r *Report) Text(w io.Writer, footer ...string) error {
+	var b strings.Builder
+	fmt.Fprintf(&b, "a: %s\nb: %s\n", escape.Line(r.sides[0]), escape.Line(r.sides[1]))
+	tables := slices.Clone(r.tables)
+	if r.verdict != "" {
+		slices.Reverse(tables) // the main table stays on the screen
 	}
-	switch {
-	case a.Withheld != "":
-		return "inconclusive: " + a.Withheld
-	case a.Pairs == 0:
-		return "inconclusive: " + a.Why
-	case a.Low == nil || a.High == nil:
-		return "inconclusive: one pair gives no confidence interval"
-	case a.Needed == 1:
-		return fmt.Sprintf("inconclusive (%s); needs about 1 more pair", a.interval())
-	case a.Needed == 0:
-		return fmt.Sprintf("inconclusive (%s); too close to the limit for 1000 more pairs to decide", a.interval())
-	}
-	return fmt.Sprintf("inconclusive (%s); needs about %d more pairs", a.interval(), a.Needed)
-}
-
-func (a Answer) interval() string { return signed(a.Low) + " to " + signed(a.High) }
-
-func signed(v *float64) string {
-	switch {
-	case v == nil:
-		return "?"
-	case *v > 1000:
-		return "more than +1000 %"
-	case *v > -10 && *v < 10:
-		return fmt.Sprintf("%+.1f %%", *v)
-	}
-	return fmt.Sprintf("%+.0f %%", *v)
-}
-
-// Text prints an experiment as text.
-func Text(w io.Writer, e *Experiment) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(table, "%s\t%s\n\n", strings.ToUpper(string(e.Verdict)), escape.Line(e.Why))
-	fmt.Fprintf(table, "a  %s\nb  %s\n\n", of(e.A), of(e.B))
-	for _, a := range e.Answers {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", a.Question, a.A, a.B, escape.Line(a.Text()))
-	}
-	fmt.Fprintf(table, "\n%d pairs of runs; joint confidence level %g %%\n", len(e.Pairs), 100-100*e.Risk)
-	fmt.Fprintln(table, "\nOther metrics (95 % confidence intervals):")
-	for _, a := range e.Details {
-		switch {
-		case a.Withheld != "" || a.Pairs == 0:
-			fmt.Fprintf(table, "%s\t-\t-\t%s\n", a.Question, escape.Line(cmp.Or(a.Withheld, a.Why)))
-		case a.Low != nil:
-			fmt.Fprintf(table, "%s\t%s\t%s\t%s (%s)\n", a.Question, a.A, a.B, signed(a.Change), a.interval())
-		default:
-			fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", a.Question, a.A, a.B, signed(a.Change))
+	for _, t := range tables {
+		if len(t.Rows) > 0 {
+			t.text(&b)
 		}
 	}
-	if err := table.Flush(); err != nil {
-		return err
-	}
-	var odd []Arm
-	for _, p := range e.Pairs {
-		odd = append(odd, p.A, p.B)
-	}
-	odd = slices.DeleteFunc(odd, func(a Arm) bool { return a.Verdict == run.Pass })
-	if len(odd) > 0 {
-		fmt.Fprintf(w, "\n%d of %d runs did not pass on their own:\n", len(odd), 2*len(e.Pairs))
-	}
-	for i, a := range odd {
-		if i == 5 {
-			fmt.Fprintf(w, "  and %d more\n", len(odd)-i)
-			break
+	for _, lines := range [][]string{r.notes, footer, {r.conclusion()}} {
+		if len(lines) > 0 {
+			b.WriteString("\n")
 		}
-		fmt.Fprintf(w, "  %s  %s: %s\n", escape.Line(a.Dir), a.Verdict, escape.Line(a.Why))
+		for _, line := range lines {
+			fmt.Fprintln(&b, escape.Line(line))
+		}
 	}
-	return nil
+	_, err := io.WriteString(w, b.String())
+	return err
 }
 
-func of(set []string) string {
-	if len(set) == 0 {
-		return "the unchanged scenario"
+func (r *Report) conclusion() string {
+	return strings.TrimSpace(strings.ToUpper(string(r.verdict)) + "  " + r.why)
+}
+
+// text prints the table with its numbers aligned to the right.
+func (t table) text(b *strings.Builder) {
+	lines := [][]string{slices.Clone(t.Columns)}
+	for _, r := range t.Rows {
+		lines = append(lines, slices.Clone(r.Cells))
 	}
-	return escape.Line(strings.Join(set, ", "))
+	widths := make([]int, len(t.Columns))
+	for _, cells := range lines {
+		for i := range cells {
+			cells[i] = escape.Line(cells[i])
+			widths[i] = max(widths[i], utf8.RuneCountInString(cells[i]))
+		}
+	}
+	for i := range widths {
+		if !t.Numeric(i) {
+			widths[i] = -widths[i]
+		}
+	}
+	fmt.Fprintf(b, "\n%s\n", t.Title)
+	for _, cells := range lines {
+		for i := range cells {
+			cells[i] = fmt.Sprintf("%*s", widths[i], cells[i])
+		}
+		fmt.Fprintln(b, strings.TrimRight(strings.Join(cells, "  "), " "))
+	}
+	if t.Legend != "" {
+		fmt.Fprintln(b, t.Legend)
+	}
+}
+
+// Numeric reports whether a column holds numbers: all between the first and the last one of a table of metrics.
+func (t table) Numeric(column int) bool {
+	return t.Columns[0] == "metric" && column > 0 && column < len(t.Columns)-1
 }

@@ -1,0 +1,136 @@
+package compare
+
+import (
+	"encoding/xml"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"brownout/internal/escape"
+	"brownout/internal/run"
+)
+
+// JUnit writes one test case for each answer and one for the verdict. As for a run, a failed gate is a failure and an
+// inconclusive answer is an error. The metrics of two stored runs are skipped cases.
+func (r *Report) JUnit(w io.Writer) error {
+	type outcome struct {
+		XMLName xml.Name
+		Message string `xml:"message,attr"`
+	}
+	type testCase struct {
+		Class   string `xml:"classname,attr"`
+		Name    string `xml:"name,attr"`
+		Outcome *outcome
+		Out     string `xml:"system-out"`
+	}
+	var all struct {
+		XMLName xml.Name `xml:"testsuites"`
+		Suite   struct {
+			Name     string     `xml:"name,attr"`
+			Tests    int        `xml:"tests,attr"`
+			Failures int        `xml:"failures,attr"`
+			Errors   int        `xml:"errors,attr"`
+			Skipped  int        `xml:"skipped,attr"`
+			Cases    []testCase `xml:"testcase"`
+		} `xml:"testsuite"`
+	}
+	s, seen := &all.Suite, map[string]int{}
+	s.Name, s.Tests = "brownout.compare."+escape.Line(r.name), len(r.checks)
+	for _, c := range r.checks {
+		one := testCase{Class: s.Name, Name: escape.Line(c.name), Out: escape.Visible(c.text)}
+		if seen[c.name]++; seen[c.name] > 1 { // CI systems keep only one of two cases with the same name
+			one.Name += fmt.Sprintf(" (%d)", seen[c.name])
+		}
+		mark := func(element string, count *int) {
+			one.Outcome = &outcome{xml.Name{Local: element}, one.Out}
+			*count++
+		}
+		switch c.verdict {
+		case run.Pass:
+		case run.NotChecked:
+			mark("skipped", &s.Skipped)
+		case run.Inconclusive:
+			mark("error", &s.Errors)
+		default:
+			mark("failure", &s.Failures)
+		}
+		s.Cases = append(s.Cases, one)
+	}
+	b, err := xml.MarshalIndent(all, "", "  ")
+	if err == nil {
+		_, err = fmt.Fprintf(w, "%s%s\n", xml.Header, b)
+	}
+	return err
+}
+
+// GitHub writes GitHub Actions annotations: errors for failed gates and violations, warnings for inconclusive answers
+// and for regressions without a gate.
+func (r *Report) GitHub(w io.Writer) error {
+	var b strings.Builder
+	for _, c := range r.checks {
+		command, text := "warning", c.name+": "+c.text
+		switch {
+		case c.name == "verdict" && slices.ContainsFunc(r.checks, c.repeats):
+			continue
+		case c.verdict == run.Fail, c.verdict == run.Violation:
+			command = "error"
+		case c.verdict != run.Inconclusive && !c.warn:
+			continue
+		}
+		title := escape.GitHubProperty("brownout compare: " + r.name)
+		fmt.Fprintf(&b, "::%s title=%s::%s\n", command, title, escape.GitHub(text))
+	}
+	_, err := io.WriteString(escape.Raw(w), b.String())
+	return err
+}
+
+// maxSummary is the size above which GitHub drops a step summary.
+const maxSummary = 1 << 20
+
+// StepSummary writes the report as Markdown for a GitHub Actions step summary that already has before bytes.
+// It leaves out the tables, or everything, if they do not fit.
+func (r *Report) StepSummary(w io.Writer, before int64) error {
+	var b strings.Builder
+	md := escape.Markdown
+	fmt.Fprintf(&b, "## brownout compare: %s\n\n**%s**\n\n- a: %s\n- b: %s\n\n",
+		md(r.name), md(r.conclusion()), md(r.sides[0]), md(r.sides[1]))
+	head := b.Len()
+	line := func(cells []string) {
+		for _, c := range cells {
+			fmt.Fprintf(&b, "| %s ", md(c))
+		}
+		b.WriteString("|\n")
+	}
+	for _, t := range r.tables {
+		if len(t.Rows) == 0 {
+			continue
+		}
+		fmt.Fprintf(&b, "### %s\n\n", t.Title)
+		line(t.Columns)
+		for i := range t.Columns {
+			b.WriteString(map[bool]string{false: "|---", true: "|--:"}[t.Numeric(i)])
+		}
+		b.WriteString("|\n")
+		for _, row := range t.Rows {
+			line(row.Cells)
+		}
+		fmt.Fprintf(&b, "\n%s\n\n", md(t.Legend))
+	}
+	for _, note := range r.notes {
+		fmt.Fprintf(&b, "- %s\n", md(note))
+	}
+	b.WriteString("\n")
+	for _, n := range []int{b.Len(), head} {
+		if before+int64(n) <= maxSummary {
+			_, err := io.WriteString(w, b.String()[:n])
+			return err
+		}
+	}
+	return nil
+}
+
+// repeats reports whether the verdict c only restates an answer, which has its own annotation.
+func (c check) repeats(answer check) bool {
+	return answer.verdict == c.verdict && c.text == answer.name+": "+answer.text
+}

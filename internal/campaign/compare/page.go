@@ -1,0 +1,73 @@
+package compare
+
+import (
+	"bytes"
+	_ "embed"
+	"errors"
+	"html/template"
+	"io"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"brownout/internal/escape"
+)
+
+// Names of the reports in a comparison's directory.
+const (
+	PageFile  = "compare.html"
+	JUnitFile = "junit.xml"
+)
+
+//go:embed page.html
+var pageSource string
+
+var pageTemplate = sync.OnceValue(func() *template.Template {
+	funcs := template.FuncMap{"visible": escape.Visible, "link": link}
+	return template.Must(template.New(PageFile).Funcs(funcs).Parse(pageSource))
+})
+
+// link returns the relative URL of a run's report from a page in dir, or "" if the run has none.
+func link(dir, runDir string) string {
+	from, errFrom := filepath.Abs(dir)
+	to, errTo := filepath.Abs(filepath.Join(runDir, "report.html"))
+	rel, errRel := filepath.Rel(from, to)
+	if _, err := os.Stat(to); runDir == "" || errors.Join(errFrom, errTo, errRel, err) != nil {
+		return ""
+	}
+	return (&url.URL{Path: "./" + filepath.ToSlash(rel)}).String()
+}
+
+// HTML writes a self-contained page without scripts. Its links are relative to dir.
+func (r *Report) HTML(w io.Writer, dir string) error {
+	tables := slices.Concat(r.tables, []table{r.runs})
+	if r.verdict == "" {
+		tables[0], tables[1] = tables[1], tables[0] // metrics first
+	}
+	return pageTemplate().Execute(w, map[string]any{
+		"Name": r.name, "Verdict": string(r.verdict), "Class": classOf(r.verdict), "Why": r.why, "Sides": r.sides,
+		"Notes": r.notes, "Tables": tables, "Dir": dir,
+	})
+}
+
+// WriteFiles writes [PageFile] and [JUnitFile] into dir, which it creates if necessary.
+func (r *Report) WriteFiles(dir string) error {
+	var page, junit bytes.Buffer
+	if err := errors.Join(r.HTML(&page, dir), r.JUnit(&junit), os.MkdirAll(dir, 0o755)); err != nil {
+		return err
+	}
+	if err := replaceFile(filepath.Join(dir, PageFile), page.Bytes()); err != nil {
+		return err
+	}
+	return replaceFile(filepath.Join(dir, JUnitFile), junit.Bytes())
+}
+
+// replaceFile removes a file before it writes it: in a directory from elsewhere, the name may be a symbolic link.
+func replaceFile(path string, b []byte) error {
+	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return os.WriteFile(path, b, 0o644)
+}

@@ -1,0 +1,254 @@
+package compare
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"brownout/internal/run"
+)
+
+// A Report is a comparison prepared for printing. All output formats show the same cells.
+type Report struct {
+	name    string
+	verdict run.Verdict // empty for two stored runs, which decide nothing
+	why     string
+	sides   [2]string
+	notes   []string
+	tables  []table
+	checks  []check
+	runs    table // one row for each pair; on the page only
+}
+
+// A table has a title, column headings and a legend.
+type table struct {
+	Title   string
+	Columns []string
+	Rows    []row
+	Legend  string
+}
+
+type row struct {
+	Cells []string
+	Class string         // good, bad, unsure or empty: the color of the last cell
+	Bar   *bar           // nil without a confidence interval
+	Dirs  map[int]string // directories of the runs that cells link to, by column
+}
+
+// A bar places a change and its confidence interval on an axis from 0 to 100, with no change at 50.
+type bar struct{ Low, Mid, High float64 }
+
+// A check is one test case for CI systems.
+type check struct {
+	name, text string
+	verdict    run.Verdict // run.NotChecked if it decides nothing
+	warn       bool        // whether it deserves an annotation although it does not fail
+}
+
+// Report prepares the experiment, which is stored in dir, for printing.
+func (e *Experiment) Report(dir string) *Report {
+	r := &Report{name: e.Scenario, verdict: e.Verdict, why: e.Why}
+	for i, set := range [][]string{e.A, e.B} {
+		r.sides[i] = cmp.Or(strings.Join(set, ", "), "the unchanged scenario")
+	}
+	main := table{Title: "Result", Columns: []string{"metric", "a", "b", "b vs a", "CI", "n", "result"}}
+	main.Legend = "a, b: geometric mean ± standard deviation between runs (error rates: arithmetic mean). " +
+		"n: pairs of runs.\n~: no significant difference. CI: confidence interval of the change; " +
+		"all of them hold together with " + confidence(e.Risk) + " confidence."
+	for _, a := range e.Answers {
+		main.Rows = append(main.Rows, a.row(a.result(e.Within)))
+		c := check{name: a.Question, text: a.Text(e.Within), verdict: run.Pass, warn: a.direction() == regression}
+		switch a.Finding {
+		case Broken:
+			c.verdict = run.Fail
+		case Unclear:
+			c.verdict = run.Inconclusive
+		case Kept:
+			c.warn = false // the gate allows it
+		}
+		r.checks = append(r.checks, c)
+		if a.Pairs > 0 && a.Why != "" {
+			r.notes = append(r.notes, fmt.Sprintf("%s excludes some pairs: %s", a.Question, a.Why))
+		}
+	}
+	other := table{Title: "Other metrics", Columns: slices.Clone(main.Columns)}
+	other.Columns[4] = "95% CI"
+	const uncorrected = "These intervals are not corrected for multiple comparisons."
+	other.Legend = uncorrected
+	for _, a := range e.Details {
+		if a.Unit == Percent && a.SummaryA != nil && a.SummaryB != nil && a.SummaryA.Mean+a.SummaryB.Mean == 0 {
+			other.Legend = uncorrected + "\nError rates that are 0 on both sides are not shown."
+			continue
+		}
+		result := a.direction()
+		if a.Withheld != "" || a.Pairs == 0 {
+			result = a.doubt()
+		}
+		other.Rows = append(other.Rows, a.row(result))
+	}
+	r.tables = []table{main, other}
+	r.checks = append(r.checks, check{name: "verdict", text: e.Why, verdict: e.Verdict})
+	r.addPairs(e, dir)
+	return r
+}
+
+func (a Answer) row(result string) row {
+	change := "~"
+	if a.significant() || a.SummaryA == nil {
+		change = a.change()
+	}
+	r := row{Cells: []string{
+		a.Question, a.Unit.spread(a.SummaryA, a.Pairs), a.Unit.spread(a.SummaryB, a.Pairs),
+		change, a.interval(), strconv.Itoa(a.Pairs), result,
+	}}
+	switch {
+	case a.Finding == Kept, a.Finding != Broken && a.direction() == improvement:
+		r.Class = "good"
+	case a.Finding == Broken, a.direction() == regression:
+		r.Class = "bad"
+	case a.Finding == Unclear:
+		r.Class = "unsure"
+	}
+	if a.Low != nil && a.Change != nil {
+		// The scale is compressed, so that a change of 2 % and one of 200 % are both visible.
+		at := func(v float64) float64 { return 50 + 48*math.Atan(v/25)/(math.Pi/2) }
+		r.Bar = &bar{at(*a.Low), at(*a.Change), 98}
+		if a.High != nil {
+			r.Bar.High = at(*a.High)
+		}
+	}
+	return r
+}
+
+// maxListed is how many runs without a pass, or differing settings, the summary names.
+const maxListed = 5
+
+// addPairs adds each run's values, and a note about the runs that did not pass.
+func (r *Report) addPairs(e *Experiment, dir string) {
+	r.runs = table{Title: "Runs", Columns: []string{"run"}}
+	for _, a := range e.Answers {
+		r.runs.Columns = append(r.runs.Columns, a.Question)
+	}
+	r.runs.Columns = append(r.runs.Columns, "verdict")
+	failed := 0
+	for _, p := range e.Pairs {
+		for _, arm := range []Arm{p.A, p.B} {
+			one := row{Cells: []string{arm.Dir}, Dirs: map[int]string{0: filepath.Join(dir, arm.Dir)}}
+			for i, a := range e.Answers {
+				value := "-"
+				if i < len(arm.Figures) && arm.Figures[i].Problem == "" {
+					value = a.Unit.format(arm.Figures[i].Value)
+				}
+				one.Cells = append(one.Cells, value)
+			}
+			verdict := string(arm.Verdict)
+			if arm.Verdict != run.Pass {
+				verdict, one.Class = verdict+": "+arm.Why, classOf(arm.Verdict)
+				if failed++; failed <= maxListed {
+					r.notes = append(r.notes, "run "+arm.Dir+": "+verdict)
+				}
+			}
+			one.Cells = append(one.Cells, verdict)
+			r.runs.Rows = append(r.runs.Rows, one)
+		}
+	}
+	if failed > maxListed {
+		r.notes = append(r.notes, fmt.Sprintf("in total, %d of %d runs did not pass", failed, 2*len(e.Pairs)))
+	}
+}
+
+func classOf(v run.Verdict) string {
+	switch v {
+	case run.Pass:
+		return "good"
+	case run.Fail, run.Violation:
+		return "bad"
+	}
+	return "unsure"
+}
+
+// maxDifferences bounds how many differing settings are printed.
+const maxDifferences = 15
+
+// Report prepares the two runs for printing.
+func (t RunComparison) Report() *Report {
+	r := &Report{
+		name: t.A.Result.Scenario, runs: table{Title: "Runs", Columns: []string{"side", "run", "verdict"}},
+		why: "One pair cannot show significance; use brownout compare --a ... --b ... SCENARIO.",
+	}
+	for i, f := range []StoredRun{t.A, t.B} {
+		side, verdict := string(rune('a'+i)), fmt.Sprintf("%s: %s", f.Verdict, f.Why)
+		r.sides[i] = f.Dir + "  " + verdict
+		r.runs.Rows = append(r.runs.Rows, row{
+			Cells: []string{side, f.Dir, verdict}, Class: classOf(f.Verdict), Dirs: map[int]string{1: f.Dir},
+		})
+		for _, m := range f.Missing {
+			r.notes = append(r.notes, side+": unavailable: "+m)
+		}
+		if f.Verdict != run.Pass {
+			r.checks = append(r.checks, check{name: "run " + side, text: verdict, verdict: run.NotChecked, warn: true})
+		}
+	}
+	if a, b := t.A.Result.Scenario, t.B.Result.Scenario; a != b {
+		r.name = a + " and " + b
+		r.notes = append(r.notes, "the runs have different scenarios, "+r.name+", which may explain the differences")
+	}
+	settings := table{Title: "Settings that differ", Columns: []string{"setting", "a", "b"}}
+	for _, d := range t.Differs[:min(len(t.Differs), maxDifferences)] {
+		settings.Rows = append(settings.Rows, row{Cells: []string{d.Path, cmp.Or(d.A, "-"), cmp.Or(d.B, "-")}})
+	}
+	if more := len(t.Differs) - maxDifferences; more > 0 {
+		settings.Legend = fmt.Sprintf("%d more differ; -o json has all.", more)
+	}
+	source := "built-in estimates for a quiet host"
+	if t.Repeats > 0 {
+		source = fmt.Sprintf("%d repeated runs in the same directory", t.Repeats)
+	}
+	metrics := table{Title: "Metrics", Columns: []string{"metric", "a", "b", "b vs a", "noise", "n", "result"}}
+	metrics.Legend = "noise: the change between two runs of one target in two of three cases, from " + source +
+		".\n~: within that range. Neither result is a significance test."
+	for _, m := range t.Rows {
+		if m.A == nil && m.B == nil {
+			continue
+		}
+		cells := t.cells(m)
+		metrics.Rows = append(metrics.Rows, row{Cells: cells})
+		text := fmt.Sprintf("a %s, b %s, change %s; one pair cannot show significance", cells[1], cells[2], cells[3])
+		r.checks = append(r.checks, check{name: cells[0], text: text, verdict: run.NotChecked})
+	}
+	r.tables = []table{settings, metrics}
+	return r
+}
+
+// cells returns a row of the table of metrics.
+func (t RunComparison) cells(m Row) []string {
+	u := unitOf(m.Name)
+	cells := []string{fmt.Sprintf("%s(%s) in %s", m.Name, m.Op, m.Phase), "-", "-", "-", "-", "1", ""}
+	values := [2]*float64{m.A, m.B}
+	for i, res := range []run.Result{t.A.Result, t.B.Result} {
+		ran := func(o run.Ops) float64 { return float64(o.OK) }
+		if values[i] == nil && u == Percent && number(res, m.Phase, m.Op, ran) != nil {
+			values[i] = new(float64) // a Row has no value for 0
+		}
+		if values[i] != nil {
+			cells[1+i] = u.format(*values[i])
+		}
+	}
+	if values[0] != nil && values[1] != nil {
+		cells[3] = u.signed(u.change(*values[0], *values[1]))
+	}
+	if m.Usual > 0 && m.Ratio != nil {
+		cells[4], cells[6] = "["+u.signed(100/m.Usual-100)+", "+u.signed(100*m.Usual-100)+"]", "~"
+		if max(*m.Ratio, 1 / *m.Ratio) > m.Usual {
+			cells[6] = "possible " + regression
+			if (*m.Ratio > 1) == (u == PerSecond) {
+				cells[6] = "possible " + improvement
+			}
+		}
+	}
+	return cells
+}

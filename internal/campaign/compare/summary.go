@@ -1,0 +1,239 @@
+package compare
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/stats"
+)
+
+// A Unit is the unit of a metric's values.
+type Unit string
+
+// Units.
+const (
+	Nanoseconds Unit = "ns"
+	PerSecond   Unit = "per_s"
+	Percent     Unit = "percent" // an error rate, which may be 0: its changes are differences, not ratios
+)
+
+func unitOf(metric string) Unit {
+	switch {
+	case metric == "throughput":
+		return PerSecond
+	case expect.Question{Metric: expect.Metric{Name: metric}}.Counts():
+		return Percent
+	}
+	return Nanoseconds
+}
+
+// A Summary describes one side's values over the usable pairs. The change of an [Answer] is the change between the
+// means of its two summaries.
+type Summary struct {
+	Mean float64 `json:"mean"`   // geometric mean; arithmetic mean for error rates
+	SD   float64 `json:"sd_pct"` // standard deviation between runs, in percent; in points for error rates
+}
+
+func (u Unit) summarize(values []float64) *Summary {
+	if u == Percent {
+		m := stats.NewMean(values)
+		return &Summary{m.Mean, m.SD}
+	}
+	g := stats.NewGeometric(values)
+	return &Summary{g.Mean, 100 * math.Expm1(g.SD)}
+}
+
+// round returns a value as it is printed: four significant digits, or two decimals of an error rate.
+func (u Unit) round(v float64) float64 {
+	if u == Percent {
+		return math.Round(100*v) / 100
+	}
+	v, _ = strconv.ParseFloat(strconv.FormatFloat(v, 'e', 3, 64), 64)
+	return v
+}
+
+// format prints a value with its unit.
+func (u Unit) format(v float64) string {
+	v = u.round(v)
+	if u == Percent {
+		return fmt.Sprintf("%.2f%%", v)
+	}
+	name := "/s"
+	if u == Nanoseconds {
+		i := 0
+		for ; i < 3 && v >= 1000; i++ {
+			v /= 1000
+		}
+		name = [...]string{"ns", "µs", "ms", "s"}[i]
+	}
+	decimals := 3
+	if v > 0 {
+		decimals = max(0, 3-int(math.Floor(math.Log10(v)+1e-9)))
+	}
+	return strconv.FormatFloat(v, 'f', decimals, 64) + name
+}
+
+// change returns the change from a to b between their printed values, so that a reader can recompute it.
+func (u Unit) change(a, b float64) float64 {
+	if a, b = u.round(a), u.round(b); u == Percent {
+		return b - a
+	}
+	return 100 * (b/a - 1)
+}
+
+// signed prints a change.
+func (u Unit) signed(v float64) string {
+	layout := "%+.1f%%"
+	switch {
+	case u == Percent:
+		layout = "%+.2fpp"
+	case v >= 1000:
+		layout = "%+.0f%%"
+	}
+	if text := fmt.Sprintf(layout, v); strings.ContainsAny(text, "123456789") {
+		return text
+	}
+	return fmt.Sprintf(layout, 0.0) // not -0.0
+}
+
+// bound prints an end of a confidence interval, which is enormous with few pairs. nil is infinite.
+func (u Unit) bound(v *float64) string {
+	if v == nil || *v > 9999 {
+		return ">+9999%"
+	}
+	return u.signed(*v)
+}
+
+// spread prints a summary of n runs.
+func (u Unit) spread(s *Summary, n int) string {
+	switch {
+	case s == nil:
+		return "-"
+	case n < 2:
+		return u.format(s.Mean)
+	case u == Percent:
+		return fmt.Sprintf("%s ± %.2fpp", u.format(s.Mean), s.SD)
+	}
+	return fmt.Sprintf("%s ± %.0f%%", u.format(s.Mean), s.SD)
+}
+
+// confidence prints the confidence level of an error rate, rounded down.
+func confidence(risk float64) string {
+	scale := math.Pow(10, max(0, math.Ceil(-math.Log10(100*risk)))+1)
+	return strconv.FormatFloat(math.Floor((100-100*risk)*scale+1e-6)/scale, 'f', -1, 64) + "%"
+}
+
+// Directions of a significant change.
+const (
+	regression  = "regression"
+	improvement = "improvement"
+)
+
+// significant reports whether the confidence interval excludes 0.
+func (a Answer) significant() bool {
+	return a.Low != nil && *a.Low > 0 || a.High != nil && *a.High < 0
+}
+
+// direction returns regression or improvement, or "" without a significant change that can be trusted.
+func (a Answer) direction() string {
+	switch {
+	case !a.significant() || a.Withheld != "":
+		return ""
+	case (a.Low != nil && *a.Low > 0) == (a.Unit == PerSecond):
+		return improvement
+	}
+	return regression
+}
+
+func (a Answer) change() string {
+	if a.SummaryA == nil || a.SummaryB == nil {
+		return "-"
+	}
+	return a.Unit.signed(a.Unit.change(a.SummaryA.Mean, a.SummaryB.Mean))
+}
+
+func (a Answer) interval() string {
+	if a.Low == nil {
+		return "-"
+	}
+	return "[" + a.Unit.bound(a.Low) + ", " + a.Unit.bound(a.High) + "]"
+}
+
+// result returns the answer's conclusion in a few words. within is the equivalence margin.
+func (a Answer) result(within float64) string {
+	text := "inconclusive: " + a.doubt()
+	switch a.Finding {
+	case More, Less:
+		return a.direction()
+	case Same:
+		return "equivalent within ±" + strings.TrimPrefix(strings.Replace(a.Unit.signed(within), ".0%", "%", 1), "+")
+	case Kept:
+		text = "gate passed"
+	case Broken:
+		text = "gate failed"
+	}
+	return strings.TrimPrefix(a.direction()+", "+text, ", ")
+}
+
+// doubt explains an inconclusive answer.
+func (a Answer) doubt() string {
+	switch {
+	case a.Withheld != "":
+		return a.Withheld
+	case a.Pairs == 0:
+		return a.Why
+	case a.Low == nil:
+		return "one pair gives no confidence interval"
+	case a.Needed == 0:
+		return fmt.Sprintf("too close to the limit for %d more pairs to decide", mostNeeded)
+	case a.Needed == 1:
+		return "needs about 1 more pair"
+	}
+	return fmt.Sprintf("needs about %d more pairs", a.Needed)
+}
+
+// Text returns the answer as a phrase. within is the equivalence margin.
+func (a Answer) Text(within float64) string {
+	if a.Low == nil || a.Withheld != "" {
+		return a.result(within)
+	}
+	return fmt.Sprintf("%s (%s, %s CI %s)", a.result(within), a.change(), confidence(a.Risk), a.interval())
+}
+
+// restoreSummaries computes the summaries of a stored experiment whose version did not write them.
+func (e *Experiment) restoreSummaries() {
+	for i := range len(e.Answers) + len(e.Details) {
+		out := e.answerAt(i)
+		q, err := expect.ParseGate(out.Question)
+		if err != nil {
+			q, err = expect.ParseGate(out.Question + " < +0%")
+		}
+		if err != nil || out.Unit != "" {
+			continue
+		}
+		out.Unit = unitOf(q.Metric.Name)
+		a, b := e.figures(i)
+		for _, side := range [][]expect.Figure{a, b} {
+			for k, f := range side { // those versions had only these fixed texts for it
+				side[k].Idle = strings.HasPrefix(f.Problem, "no operation completed")
+			}
+		}
+		for n := max(out.Pairs, 1); n <= len(a); n++ { // an early look used only the first pairs
+			if again := decide(q, a[:n], b[:n], 0.05, e.Within); again.Pairs == out.Pairs {
+				out.SummaryA, out.SummaryB = again.SummaryA, again.SummaryB
+				break
+			}
+		}
+	}
+}
+
+// answerAt returns the answer that belongs to index i of [Arm.Figures].
+func (e *Experiment) answerAt(i int) *Answer {
+	if i < len(e.Answers) {
+		return &e.Answers[i]
+	}
+	return &e.Details[i-len(e.Answers)]
+}
