@@ -37,7 +37,7 @@ func huntCommand() *cobra.Command {
 	var opt huntOptions
 	cmd := &cobra.Command{
 		Use:   "hunt [FILE|NAME]",
-		Short: "Inject random faults until a guarantee is violated, then shrink the plan (root)",
+		Short: "Search for violations with random faults, then shrink (root)",
 		Long: `Inject random plans of overlapping faults, with recovery time between plans, until the store
 violates a guarantee. Then reproduce the failure, measure its rate, and shrink the plan to a
 minimal scenario file. The scenario supplies the target and the workload; its timeline and

@@ -34,7 +34,7 @@ func sweepCommand() *cobra.Command {
 	var opt sweepOptions
 	cmd := &cobra.Command{
 		Use:   "sweep FILE",
-		Short: "Run a scenario over a range of parameter values and plot a metric (root)",
+		Short: "Run a scenario over a parameter range and plot a metric (root)",
 		Long: `Run a scenario over a range of parameter values, repeat each setting until its confidence
 interval is narrow enough, and write a table, an HTML page and a chart for each metric.
 Run the same command again to resume an interrupted sweep.
@@ -148,8 +148,12 @@ func concludeSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string)
 		}
 	} else {
 		fmt.Fprintf(o.out, "%s: %s, %d of %d trials valid\n", r.Name, r.Metric, r.Counted, r.Trials)
+		width := 0
 		for _, m := range r.Settings {
-			fmt.Fprintf(o.out, "  %-44s %9s  %s\n", escape.Line(m.Setting), sweep.Format(m.Mean, r.Unit),
+			width = max(width, len(m.Setting))
+		}
+		for _, m := range r.Settings {
+			fmt.Fprintf(o.out, "  %-*s %9s  %s\n", width, escape.Line(m.Setting), sweep.Format(m.Mean, r.Unit),
 				strings.TrimSpace(m.Interval(r.Unit)+"  "+m.Failures()))
 		}
 		for _, z := range sweeppage.Zones(d, r) {

@@ -176,15 +176,13 @@ func (r Report) WriteText(w io.Writer) {
 func curveOf(f *Finding) plot.Chart {
 	c := plot.Chart{
 		Title: f.Kind + ": failure rate by last injected fault", X: "Last injected fault", Y: "Failed runs (%)",
-		ShowY: func(v float64) string { return fmt.Sprintf("%.0f %%", 100*v) },
 		Lines: make([]plot.Line, 1),
 	}
 	for i, s := range f.Curve {
-		p := plot.Point{X: float64(i + 1), Y: float64(s.Failed) / float64(s.Tries)}
-		p.Low, p.High = s.Ratio().Interval(0.95)
+		low, high := s.Ratio().Interval(0.95)
+		p := plot.Point{X: float64(i + 1), Y: 100 * float64(s.Failed) / float64(s.Tries), Low: 100 * low, High: 100 * high}
 		c.Names = append(c.Names, cmp.Or(s.Last, "none"))
 		c.Lines[0].Points = append(c.Lines[0].Points, p)
 	}
-	c.ShowX = func(v float64) string { return c.Names[int(v)-1] }
 	return c
 }

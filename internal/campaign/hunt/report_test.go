@@ -8,7 +8,7 @@ import (
 func TestCurveOfFaultsIsDrawn(t *testing.T) {
 	f := &Finding{Kind: "stale read", Curve: []Step{{Tries: 10}, {Last: "net.partition", Failed: 3, Tries: 10}, {Last: "process.kill", Failed: 10, Tries: 10}}}
 	svg := curveOf(f).SVG()
-	for _, want := range []string{"stale read", ">none<", ">net.partition<", ">process.kill<", ">100 %<"} {
+	for _, want := range []string{"stale read", ">none<", ">net.partition<", ">process.kill<", ">100<"} {
 		if !strings.Contains(svg, want) {
 			t.Errorf("the drawing lacks %s:\n%s", want, svg)
 		}

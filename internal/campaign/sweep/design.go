@@ -36,6 +36,8 @@ type Design struct {
 	controls []Setting
 	inFault  []bool // of each factor: it is a field of a fault
 	scale    scale  // of the dose
+
+	operations map[int]string // see [Design.operation]
 }
 
 // faultsPath is where a scenario has its faults.
@@ -43,7 +45,7 @@ const faultsPath = "timeline.faults"
 
 // New returns the design of a sweep of at most allowed runs. Its errors carry file positions.
 func New(s *scenarios.Sweep, shard Shard, allowed int) (*Design, error) {
-	d := &Design{Sweep: s, Dose: -1, Shard: shard}
+	d := &Design{Sweep: s, Dose: -1, Shard: shard, operations: map[int]string{}}
 	for i, f := range s.Factors {
 		d.inFault = append(d.inFault, strings.HasPrefix(f.Path, faultsPath))
 		if sc, ok := scaleOf(f.Levels); ok && d.Dose < 0 {
@@ -118,6 +120,7 @@ func (d *Design) expand(allowed int) error {
 			return err
 		}
 		d.settings = append(d.settings, Setting{Levels: row})
+		d.noteOperations(sc)
 		if len(sc.Timeline.Faults) == 0 {
 			continue
 		}

@@ -22,19 +22,9 @@ func chargeFailures(fsys fs.FS, trials []Trial) error {
 	if !slices.ContainsFunc(trials, open) {
 		return nil
 	}
-	var p plan.Plan
-	if err := run.ReadJSON(fsys, run.PlanFile, &p); err != nil {
-		return err
-	}
-	ops, _, err := history.ReadFiles(fsys, run.HistoryFile, run.SpoolFile)
+	ops, err := chargedOps(fsys)
 	if err != nil {
 		return err
-	}
-	ops = slices.DeleteFunc(ops, func(o history.Op) bool { return o.Phase != "" })
-	for i := range ops {
-		if o := &ops[i]; o.Outcome != history.OK {
-			o.Return = max(o.Return, o.Call+int64(p.Load.Timeout))
-		}
 	}
 	for i, v := range trials {
 		if !open(v) {
@@ -79,4 +69,23 @@ func failedShare(f Metric, s Setting, trials []Trial) float64 {
 		}
 	}
 	return 100 * float64(bad) / float64(max(1, all))
+}
+
+// chargedOps returns the operations of a run's load, with each failure lasting at least the timeout.
+func chargedOps(fsys fs.FS) ([]history.Op, error) {
+	var p plan.Plan
+	if err := run.ReadJSON(fsys, run.PlanFile, &p); err != nil {
+		return nil, err
+	}
+	ops, _, err := history.ReadFiles(fsys, run.HistoryFile, run.SpoolFile)
+	if err != nil {
+		return nil, err
+	}
+	ops = slices.DeleteFunc(ops, func(o history.Op) bool { return o.Phase != "" })
+	for i := range ops {
+		if o := &ops[i]; o.Outcome != history.OK {
+			o.Return = max(o.Return, o.Call+int64(p.Load.Timeout))
+		}
+	}
+	return ops, nil
 }

@@ -2,6 +2,7 @@ package sweep
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"slices"
@@ -27,7 +28,8 @@ type Job struct {
 
 	Busy bool // whether to keep trials despite CPU use by other processes
 
-	turns []turn // of a standing cluster: one for each visit
+	latencies []Metric // see [Design.customLatencies]
+	turns     []turn   // of a standing cluster: one for each visit
 }
 
 // A turn is the time of one visit on a standing cluster.
@@ -47,6 +49,12 @@ const (
 
 // Job returns a run of the first trial or, on a long-running cluster, of as many as fit.
 func (d *Design) Job(next []Trial, version string) (Job, error) {
+	j, err := d.plan(next, version)
+	j.latencies = d.customLatencies()
+	return j, err
+}
+
+func (d *Design) plan(next []Trial, version string) (Job, error) {
 	if d.Sweep.Stairs > 0 {
 		return d.stairs(next, version)
 	}
@@ -229,7 +237,7 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 	} else if err := j.measureTurns(fsys, res, events, others, out); err != nil {
 		return nil, err
 	}
-	return out, chargeFailures(fsys, out)
+	return out, errors.Join(chargeFailures(fsys, out), measureLatencies(fsys, out, j.latencies))
 }
 
 // unfit says why the numbers of a run cannot be used; empty if they can. A store that fails an

@@ -98,7 +98,11 @@ func (f Metric) in(v Trial, p run.Phase) (float64, bool) {
 	case "errors":
 		return float64(o.Unknown + o.Fail), ok
 	}
-	return 0, false
+	if timed && q.N == 0 { // a closed loop that hung for the whole phase
+		return float64(q.Max), true
+	}
+	ns, ok := v.Latencies[latencyKey(f.Metric, p.Name)]
+	return ns, ok
 }
 
 // A Limit is a condition on a metric. Its threshold is the dose at which it becomes true.
@@ -169,7 +173,7 @@ func readUntil(s *scenarios.Sweep) (f Metric, within float64, err error) {
 		return Metric{Metric: expect.Metric{Name: "p50", Op: "all"}}, 0, nil
 	}
 	const example = "for example, p50(put) ±5% or p50(put) / baseline ±5%"
-	what, share, ok := strings.Cut(strings.Replace(text, "+-", "±", 1), "±")
+	what, share, ok := strings.Cut(strings.NewReplacer("+/-", "±", "+-", "±").Replace(text), "±")
 	if !ok {
 		return f, 0, s.Mistake(s.Until, "until needs the width of the confidence interval", example)
 	}
@@ -179,7 +183,10 @@ func readUntil(s *scenarios.Sweep) (f Metric, within float64, err error) {
 	if err != nil {
 		return f, 0, s.Mistake(s.Until, err.Error(), example)
 	}
-	what, relative := strings.CutSuffix(strings.TrimSpace(what), "/ baseline")
+	metric, divisor, relative := strings.Cut(what, "/")
+	if relative = relative && strings.EqualFold(strings.TrimSpace(divisor), "baseline"); relative {
+		what = metric
+	}
 	// A sentence about a figure begins with it, whatever follows.
 	sentence, err := expect.Parse(strings.TrimSpace(what) + " < 1x baseline")
 	if err == nil {

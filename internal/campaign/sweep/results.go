@@ -42,6 +42,7 @@ type LeftOut struct {
 // Measured is the main metric at one setting.
 type Measured struct {
 	Setting string  `json:"setting"`
+	Legend  string  `json:"-"` // readable form of Setting
 	N       int     `json:"n"`
 	Mean    float64 `json:"mean"`
 	Low     float64 `json:"low,omitempty"` // 95 % confidence interval; needs two trials
@@ -67,7 +68,8 @@ func (m Measured) Failures() string {
 
 // A Zone is the threshold of one limit on one curve.
 type Zone struct {
-	Curve string `json:"curve,omitempty"`
+	Curve  string `json:"curve,omitempty"`
+	Legend string `json:"-"` // readable form of Curve
 	Crossing
 }
 
@@ -102,7 +104,8 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 			r.Missing = append(r.Missing, d.Label(s))
 			return
 		}
-		m := Measured{Setting: d.Label(s), N: p.N, Mean: p.Mid, Failed: failedShare(d.Metric, s, trials)}
+		m := Measured{Setting: d.Label(s), Legend: d.Legend(s), N: p.N, Mean: p.Mid}
+		m.Failed = failedShare(d.Metric, s, trials)
 		if p.N > 1 {
 			m.Low, m.High = p.Low, p.High
 		}
@@ -114,7 +117,7 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 		}
 		for _, l := range d.Limits {
 			if points := d.Points(c, l.Metric, trials); d.Dose >= 0 && len(points) > 0 {
-				r.Zones = append(r.Zones, Zone{d.Label(c.Setting), d.crossing(l, points)})
+				r.Zones = append(r.Zones, Zone{d.Label(c.Setting), d.Legend(c.Setting), d.crossing(l, points)})
 			}
 		}
 	}

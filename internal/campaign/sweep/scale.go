@@ -3,6 +3,7 @@ package sweep
 import (
 	"math"
 	"strconv"
+	"sync"
 
 	"brownout/internal/quantity"
 )
@@ -16,7 +17,7 @@ type scale struct {
 
 // scales are the kinds of numbers that a scenario has.
 var scales = []scale{
-	{"", func(s string) (float64, error) { return strconv.ParseFloat(s, 64) }, func(v float64) string { return strconv.FormatInt(int64(math.Round(v)), 10) }},
+	{"", parseNumber, func(v float64) string { return strconv.FormatInt(int64(math.Round(v)), 10) }},
 	number("ns", quantity.ParseDuration, quantity.Duration),
 	number("bytes", quantity.ParseSize, quantity.Size),
 	number("bits_per_s", quantity.ParseBitRate, quantity.BitRate),
@@ -24,6 +25,14 @@ var scales = []scale{
 	number("percent", quantity.ParsePercent, quantity.Percent),
 	{"per_s", func(s string) (float64, error) { r, err := quantity.ParseRate(s); return r.PerS, err }, quantity.PerSecond},
 	{"percent_of_max", func(s string) (float64, error) { r, err := quantity.ParseRate(s); return r.OfMax, err }, func(v float64) string { return quantity.Rate{OfMax: v}.String() }},
+}
+
+// parseNumber reads a plain number, or a count such as 10k.
+func parseNumber(s string) (float64, error) {
+	if n, err := quantity.ParseCount(s); err == nil {
+		return float64(n), nil
+	}
+	return strconv.ParseFloat(s, 64)
 }
 
 func number[T ~int64 | ~float64](unit string, parse func(string) (T, error), print func(T) string) scale {
@@ -39,10 +48,26 @@ func scaleOf(levels []string) (scale, bool) {
 			fits = fits && err == nil && v > 0
 		}
 		if fits {
+			sc.parse = cached(sc.parse)
 			return sc, true
 		}
 	}
 	return scale{}, false
+}
+
+// cached remembers the results of parse: a search reads the same levels again for every block.
+func cached(parse func(string) (float64, error)) func(string) (float64, error) {
+	var known sync.Map
+	return func(level string) (float64, error) {
+		if v, ok := known.Load(level); ok {
+			return v.(float64), nil
+		}
+		v, err := parse(level)
+		if err == nil {
+			known.Store(level, v)
+		}
+		return v, err
+	}
 }
 
 // round writes a value with three digits.

@@ -24,6 +24,7 @@ func TestAKilledSweepEndsWithTheSameTable(t *testing.T) {
 		sweepSlowly(t, dir)
 		return
 	}
+	t.Parallel()
 	whole, killed := t.TempDir(), t.TempDir()
 	for _, dir := range []string{whole, killed} {
 		if err := os.WriteFile(filepath.Join(dir, "file.yaml"), []byte(base+doses+"repeats: 4\nuntil: p50(put) ±5%\n"), 0o644); err != nil {

@@ -28,6 +28,9 @@ type Trial struct {
 	// Charged holds, by phase and operation, statistics that count failures as timeouts; see [chargeFailures].
 	Charged map[string]map[string]run.Ops `json:"failures_as_timeouts,omitempty"`
 
+	// Latencies holds the metrics that Phases lacks, such as "p95(put) in fault"; see [measureLatencies].
+	Latencies map[string]float64 `json:"latencies_ns,omitempty"`
+
 	dir string // of its run
 }
 

@@ -13,7 +13,8 @@ import (
 // PDF writes the chart as a one-page PDF. The output is deterministic.
 func (c Chart) PDF(w io.Writer) error {
 	const px = 0.75 // in points
-	f := fpdf.NewCustom(&fpdf.InitType{UnitStr: "pt", Size: fpdf.SizeType{Wd: width * px, Ht: height * px}})
+	l := c.layout()
+	f := fpdf.NewCustom(&fpdf.InitType{UnitStr: "pt", Size: fpdf.SizeType{Wd: l.width * px, Ht: l.height * px}})
 	f.SetAutoPageBreak(false, 0)
 	f.SetCatalogSort(true)
 	f.SetCreationDate(time.Unix(0, 0))
@@ -25,7 +26,7 @@ func (c Chart) PDF(w io.Writer) error {
 	f.AddPage()
 	f.TransformBegin()
 	f.TransformScale(100*px, 100*px, 0, 0)
-	c.draw(pdf{f})
+	l.draw(pdf{f})
 	f.TransformEnd()
 	return f.Output(w)
 }

@@ -10,9 +10,10 @@ import (
 // SVG returns the chart as a self-contained SVG element.
 func (c Chart) SVG() string {
 	var b svg
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%d" height="%d" font-family="Helvetica, Arial, sans-serif" role="img"><title>%s</title>`+"\n",
-		width, height, width, height, escape.HTML(c.Title))
-	c.draw(&b)
+	l := c.layout()
+	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %.0f" width="%.0f" height="%.0f" font-family="Helvetica, Arial, sans-serif" role="img"><title>%s</title>`+"\n",
+		l.width, l.height, l.width, l.height, escape.HTML(c.Title))
+	l.draw(&b)
 	b.WriteString("</svg>\n")
 	return b.String()
 }

@@ -56,8 +56,8 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 	var b strings.Builder
 	fmt.Fprintf(&b, "We ran %s with brownout %s (sweep %s, seed %d) on %s. ", strings.Join(targets, " and "), first.Version, s.Name, s.Seed, strings.Join(hosts, " and on "))
 	var factors []string
-	for _, f := range s.Factors {
-		factors = append(factors, fmt.Sprintf("%s (%s)", f.Path, strings.Join(f.Shown(), ", ")))
+	for i, f := range s.Factors {
+		factors = append(factors, fmt.Sprintf("%s (%s = %s)", d.FactorName(i), f.Path, strings.Join(f.Shown(), ", ")))
 	}
 	fmt.Fprintf(&b, "We varied %s. Trials ran in randomized blocks with fault-free controls, %s. ", strings.Join(factors, " and "), what)
 	fmt.Fprintf(&b, "%d of %d trials were valid. ", r.Counted, r.Trials)

@@ -14,7 +14,6 @@ import (
 
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/escape"
-	"brownout/internal/report/plot"
 )
 
 // Names in a sweep's directory.
@@ -39,14 +38,16 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 	if err := os.MkdirAll(filepath.Join(dir, FiguresDir), 0o755); err != nil {
 		return err
 	}
-	var drawn []template.HTML
+	var drawn [][2]template.HTML
 	for _, f := range d.Metrics() {
-		chart, ok := chartOf(d, f, trials, results.Zones)
+		chart, ok := chartOf(d, f, trials, results)
 		if !ok {
 			continue
 		}
 		svg := chart.SVG()
-		drawn = append(drawn, template.HTML(svg))
+		narrow := chart // for phones, where scaling the wide one down would make its text too small
+		narrow.Width = 360
+		drawn = append(drawn, [2]template.HTML{template.HTML(svg), template.HTML(narrow.SVG())})
 		var pdf bytes.Buffer
 		if err := chart.PDF(&pdf); err != nil {
 			return fmt.Errorf("draw %s: %w", f, err)
@@ -61,7 +62,15 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 		return err
 	}
 	var b strings.Builder
-	if err := page.Execute(&b, map[string]any{"Results": results, "Charts": drawn, "Methods": methods, "Zones": Zones(d, results), "Runs": runs(dir, d, trials)}); err != nil {
+	title := sweep.Capitalize(d.Metric.Title())
+	if d.Metric.Relative {
+		title += ", relative to baseline"
+	}
+	data := map[string]any{
+		"Results": results, "Metric": title, "Charts": drawn, "Methods": methods, "Zones": Zones(d, results),
+		"Runs": runs(dir, d, trials),
+	}
+	if err := page.Execute(&b, data); err != nil {
 		return fmt.Errorf("render %s: %w", File, err)
 	}
 	return os.WriteFile(filepath.Join(dir, File), []byte(b.String()), 0o644)
@@ -70,52 +79,6 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 // fileName keeps of a figure's name what every system takes in a file's.
 func fileName(name string) string {
 	return strings.Join(strings.FieldsFunc(name, func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') }), "-")
-}
-
-func chartOf(d *sweep.Design, f sweep.Metric, trials []sweep.Trial, zones []sweep.Zone) (plot.Chart, bool) {
-	c := plot.Chart{Title: f.String(), Y: f.String(), ShowX: d.FormatDose, ShowY: func(v float64) string { return sweep.Format(v, f.Unit()) }}
-	n := 0
-	for _, curve := range d.Curves(trials) {
-		l := plot.Line{Name: d.Label(curve.Setting)}
-		for _, p := range d.Points(curve, f, trials) {
-			if d.Dose < 0 {
-				c.Names = append(c.Names, l.Name)
-				p.Dose, l.Name = float64(len(c.Names)), ""
-			}
-			if p.N < 2 {
-				p.Low, p.High = 0, 0
-			}
-			l.Points = append(l.Points, plot.Point{X: p.Dose, Y: p.Mid, Low: p.Low, High: p.High})
-		}
-		n += len(l.Points)
-		c.Lines = append(c.Lines, l)
-	}
-	if d.Dose >= 0 {
-		c.X = d.Sweep.Factors[d.Dose].Path
-	} else {
-		c.ShowX = func(v float64) string { return c.Names[int(v)-1] }
-	}
-	for _, limit := range d.Limits {
-		if limit.Metric != f {
-			continue
-		}
-		if !slices.Contains(c.Limits, limit.Value) {
-			c.Limits = append(c.Limits, limit.Value)
-		}
-		for _, z := range zones {
-			if z.Limit == limit.Text && z.Found {
-				where := d.FormatDose(round(z.Dose))
-				if z.Between {
-					where = between(d, z)
-				}
-				label := strings.TrimSpace(z.Curve + " " + where)
-				c.Zones = append(c.Zones, plot.Zone{
-					X: z.Dose, Low: z.Low, High: z.High, Text: label, UpTo: z.UpTo, Between: z.Between,
-				})
-			}
-		}
-	}
-	return c, n > 0
 }
 
 func between(d *sweep.Design, z sweep.Zone) string {
@@ -127,7 +90,7 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 	for _, z := range r.Zones {
 		text := z.Limit
 		if z.Curve != "" {
-			text = z.Curve + ": " + text
+			text += " (" + z.Legend + ")"
 		}
 		switch {
 		case z.Between && z.UpTo:
@@ -135,15 +98,15 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 		case z.Between:
 			text += " begins " + between(d, z)
 		case z.Found:
-			side := "from " + d.FormatDose(round(z.Dose))
+			side := "holds from " + d.FormatDose(round(z.Dose))
 			if z.UpTo {
-				side = "up to " + d.FormatDose(round(z.Dose))
+				side = "holds up to " + d.FormatDose(round(z.Dose))
 			}
 			text += fmt.Sprintf(" %s (95 %% CI %s to %s)", side, d.FormatDose(round(z.Low)), d.FormatDose(round(z.High)))
 		case z.Always:
-			text += " even at the lowest value"
+			text += " holds even at the lowest value"
 		default:
-			text += " at no tested value"
+			text += " holds at no tested value"
 		}
 		if z.Found && !z.Sure {
 			text += ", uncertain: the metric is too noisy near the threshold"
@@ -151,7 +114,7 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 		if len(z.Back) > 0 {
 			text += fmt.Sprintf("; not monotonic: it no longer holds at %s", d.FormatDose(z.Back[0]))
 		}
-		text += fmt.Sprintf("; %d runs", z.Runs)
+		text += fmt.Sprintf("; n=%d", z.Runs)
 		if z.Outliers > 0 {
 			text += fmt.Sprintf(", %d excluded as outliers", z.Outliers)
 		}
@@ -163,15 +126,15 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 	return out
 }
 
-// A row of the page is one visit.
+// A row of the page is one trial.
 type row struct {
 	sweep.Trial
-	Words, Link, Value string
+	Legend, Link, Value string
 }
 
 func runs(dir string, d *sweep.Design, trials []sweep.Trial) (out []row) {
 	for _, v := range trials {
-		r := row{Trial: v, Words: d.Label(v.Setting)}
+		r := row{Trial: v, Legend: d.Legend(v.Setting)}
 		if value, ok := d.Metric.Of(v); ok {
 			r.Value = sweep.Format(value, d.Metric.Unit())
 		}

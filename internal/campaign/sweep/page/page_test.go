@@ -4,13 +4,17 @@ import (
 	"bytes"
 	"encoding/xml"
 	"errors"
+	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"brownout/internal/campaign/sweep"
+	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/scenarios"
 )
@@ -28,8 +32,9 @@ limits: [p50 > 3x baseline, leader_changes > 0]
 repeats: 3
 `
 
-// TestPage draws what three blocks came to in which the delay of a leader is felt.
-func TestPage(t *testing.T) {
+// written returns the directory of a finished sweep in which only the delay of a leader affects clients.
+func written(t *testing.T, file string) string {
+	t.Helper()
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "sweep.yaml"), []byte(file), 0o644); err != nil {
 		t.Fatal(err)
@@ -45,8 +50,8 @@ func TestPage(t *testing.T) {
 	var trials []sweep.Trial
 	for next := d.Next(nil); len(next) > 0; next = d.Next(trials) {
 		for _, v := range next {
-			times := map[string]float64{"1ms": 1.5, "10ms": 6, "100ms": 40}[v.Levels[0]]
-			if v.Control || v.Levels[1] != "leader" {
+			times := max(1.5, map[string]float64{"10ms": 6, "100ms": 40}[v.Levels[0]])
+			if v.Control || slices.Contains(v.Levels, "one follower") {
 				times = 1
 			}
 			for name, p50 := range map[string]float64{"baseline": 1e6, "fault": 1e6 * times * (1 + 0.05*float64(v.Block))} {
@@ -59,11 +64,21 @@ func TestPage(t *testing.T) {
 	if err := Write(dir, d, trials); err != nil {
 		t.Fatal(err)
 	}
+	return dir
+}
+
+func TestPage(t *testing.T) {
+	dir := written(t, file)
 	b, err := os.ReadFile(filepath.Join(dir, File))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"on leader: p50 &gt; 3x baseline begins between 1ms and 10ms; 9 runs; add search: true", "on one follower: p50 &gt; 3x baseline at no tested value", "a &lt;busy&gt; host", "20 of 21 trials valid"} {
+	for _, want := range []string{
+		"p50 &gt; 3x baseline (Fault location: leader) begins between 1ms and 10ms; n=9; add search: true",
+		"p50 &gt; 3x baseline (Fault location: one follower) holds at no tested value", "a &lt;busy&gt; host", "20 of 21 trials valid",
+		">Added fsync latency (ms)</text>", ">p99 latency (× baseline)</text>", ">Fault location: one follower</text>",
+		">100</text>", // a tick in ms
+	} {
 		if !strings.Contains(string(b), want) {
 			t.Errorf("the page has no %q", want)
 		}
@@ -88,5 +103,33 @@ func TestPage(t *testing.T) {
 		if !errors.Is(err, io.EOF) {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+func TestPagesInABrowser(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a browser")
+	}
+	const web = "../../../report/html/web"
+	needs.Host(t, needs.Browser(web))
+	chromium, _ := exec.LookPath("chromium")
+	scenario, _, _ := strings.Cut(file, "vary:")
+	args := []string{web + "/test/static.js", chromium}
+	for i, text := range []string{file, scenario + `vary:
+  timeline.faults[0]:
+    - '{at: 0s, for: 4s, cpu.quota: {on: one follower, percent: 5%}}'
+    - '{at: 0s, for: 4s, cpu.contend: {on: one follower, burners: 2, weight: 1600}}'
+    - '{at: 0s, for: 4s, disk.rate: {on: one follower, op: write, limit: 128KiB/s}}'
+    - '{at: 0s, for: 4s, net.delay: {from: one follower, add: 40ms, plane: both}}'
+repeats: 2
+`} {
+		dir := written(t, text)
+		args = append(args, filepath.Join(dir, fmt.Sprint("sweep", i, ".html")))
+		if err := os.Rename(filepath.Join(dir, File), args[len(args)-1]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if out, err := exec.CommandContext(t.Context(), "node", args...).CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
 	}
 }

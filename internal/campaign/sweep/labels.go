@@ -1,0 +1,217 @@
+package sweep
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"brownout/internal/analysis/expect"
+	"brownout/scenarios"
+)
+
+// Readable names are derived from a field's path by rule. These tables hold only the exceptions.
+var (
+	// fieldNames has the scenario fields, and the parameters of fault kinds, whose own words would mislead.
+	fieldNames = map[string]string{
+		"workload.load.rate": "offered load", "workload.value": "value size", "workload.keys.count": "number of keys",
+		"workload.load.clients": "number of clients", "workload.timeout": "client timeout",
+		"workload.retries": "client retries", "target.nodes": "number of nodes", "target.kind": "target",
+		"network.delay": "base network latency", "network.limit": "link bandwidth",
+
+		"disk.delay.add": "added {op} latency", "net.delay.add": "added network latency",
+		"lock.hold.add": "added lock hold time", "net.loss.percent": "packet loss", "net.rate.limit": "bandwidth limit",
+		"disk.rate.limit": "{op} bandwidth limit", "disk.iops.limit": "{op} IOPS limit",
+		"disk.error.percent": "{op} error rate", "disk.hang.each": "{op} hang time",
+		"memory.pressure.limit": "memory headroom",
+	}
+	// terms expands the abbreviations and short words in paths. A word that adds nothing to a unit is dropped.
+	terms = map[string]string{
+		"net": "network", "cpu": "CPU", "cpus": "CPUs", "gc": "GC", "gogc": "GOGC", "iops": "IOPS", "rpc": "RPC",
+		"udp": "UDP", "oom": "OOM", "op": "operation", "dist": "distribution", "corr": "correlation",
+		"alloc": "allocation rate", "every": "interval", "for": "duration", "at": "start time",
+		"restart": "restart delay", "add": "", "percent": "", "config": "", "params": "",
+	}
+	// selectorNames has the parameters that choose nodes, in any fault kind.
+	selectorNames = map[string]string{"on": "fault location", "from": "fault source", "to": "fault destination"}
+
+	faultField = regexp.MustCompile(`^timeline\.(faults|fixes)(?:\[(\d+)\])?\.?(.*)$`)
+	faultTimes = regexp.MustCompile(`\b(at|for): *[^,}]+,?`)
+)
+
+// humanize joins the words of a path, without repeating one.
+func humanize(path string) string {
+	var out []string
+	for _, word := range strings.FieldsFunc(path, func(r rune) bool { return strings.ContainsRune("._[]", r) }) {
+		if term, ok := terms[word]; ok {
+			word = term
+		}
+		if word != "" && !slices.Contains(out, word) {
+			out = append(out, word)
+		}
+	}
+	return strings.Join(out, " ")
+}
+
+// FactorName returns a readable name of a factor in lower case, such as "added fsync latency".
+func (d *Design) FactorName(factor int) string {
+	name, id := d.fieldName(d.Sweep.Factors[factor].Path)
+	for i, f := range d.Sweep.Factors {
+		if other, _ := d.fieldName(f.Path); i != factor && other == name {
+			return name + " of " + id
+		}
+	}
+	return name
+}
+
+// fieldName returns a field's readable name, and what distinguishes it from another field of that name.
+func (d *Design) fieldName(path string) (name, id string) {
+	m := faultField.FindStringSubmatch(path)
+	if m == nil {
+		section, rest, _ := strings.Cut(path, ".")
+		switch {
+		case section == "timeline" && rest != "":
+			return humanize(rest + ".for"), section
+		case section == "target" && rest != "" && rest != "config":
+			return cmp.Or(fieldNames[path], humanize(rest)), section
+		}
+		return cmp.Or(fieldNames[path], humanize(path)), section
+	}
+	index, _ := strconv.Atoi(m[2])
+	noun, field := map[string]string{"faults": "fault", "fixes": "fix"}[m[1]], m[3]
+	id = fmt.Sprintf("%s %d", noun, index+1)
+	words := strings.Split(field, ".")
+	switch selector, isSelector := selectorNames[words[len(words)-1]]; {
+	case noun == "fault" && isSelector:
+		return selector, id
+	case noun == "fault" && fieldNames[field] != "":
+		return strings.Replace(fieldNames[field], "{op}", d.operation(index), 1), id
+	case len(words) < 3: // the entry itself, or a field of every kind
+		return humanize(noun + "." + field), id
+	}
+	return humanize(field), id
+}
+
+// operation returns the class of file operation that a fault affects in all settings, or else "disk".
+func (d *Design) operation(fault int) string {
+	if op, ok := d.operations[fault]; ok && op != "all" {
+		return cmp.Or(op, "disk")
+	}
+	return "disk"
+}
+
+// noteOperations records a setting's classes of file operation for [Design.operation].
+func (d *Design) noteOperations(sc *scenarios.Scenario) {
+	for i, f := range sc.Timeline.Faults {
+		op, _ := f.Params["op"].(string)
+		if other, seen := d.operations[i]; seen && other != op {
+			op = ""
+		}
+		d.operations[i] = op
+	}
+}
+
+// Legend returns a readable name of a setting or a curve, such as "Fault location: leader, target: etcd".
+func (d *Design) Legend(s Setting) string {
+	var out []string
+	if s.Control {
+		out = append(out, "no fault")
+	}
+	for i, level := range s.Levels {
+		if level != "" && level != scenarios.AsWritten {
+			out = append(out, d.FactorName(i)+": "+levelName(level))
+		}
+	}
+	if s.Way != "" {
+		out = append(out, "ramp "+s.Way)
+	}
+	return Capitalize(strings.Join(out, ", "))
+}
+
+// levelName returns a level without YAML's punctuation, and a whole fault without its times.
+func levelName(level string) string {
+	if !strings.HasPrefix(level, "{") && !strings.HasPrefix(level, "[") {
+		return level
+	}
+	plain := strings.NewReplacer("{", "", "}", "", "[", "", "]", "", ": ", " ")
+	return strings.Join(strings.Fields(plain.Replace(faultTimes.ReplaceAllString(level, ""))), " ")
+}
+
+// Categories returns the name of the x axis of a sweep without a numeric factor, and a function that names a setting
+// on it.
+func (d *Design) Categories() (axis string, name func(Setting) string) {
+	if len(d.Sweep.Factors) != 1 {
+		return "setting", func(s Setting) string { return cmp.Or(d.Legend(s), "As in the scenario") }
+	}
+	return d.FactorName(0), func(s Setting) string {
+		return levelName(scenarios.Factor{Levels: s.Levels}.Shown()[0])
+	}
+}
+
+// Title returns a readable name of the metric without its unit, such as "p99 latency of put".
+func (f Metric) Title() string {
+	latency := " latency"
+	if f.Service {
+		latency = " service time"
+	}
+	name := map[string]string{
+		"throughput": "throughput", "errors": "errors", "unknown": "unknown outcomes", "fails": "failures",
+		"leader_changes": "leader changes", "p999": "p99.9" + latency, "max": "maximum" + latency,
+		expect.Mean: "mean" + latency,
+	}[f.Name]
+	name = cmp.Or(name, f.Name+latency)
+	if f.kind() != "all" {
+		name += " of " + f.Op
+	}
+	if f.Period.Name != "" {
+		name += " in " + f.Period.Name
+	}
+	return name
+}
+
+var percentile = regexp.MustCompile(`^p\d`)
+
+// Capitalize returns a name for the start of a label. A percentile keeps its lower case.
+func Capitalize(name string) string {
+	if name == "" || name[0] < 'a' || name[0] > 'z' || percentile.MatchString(name) {
+		return name
+	}
+	return strings.ToUpper(name[:1]) + name[1:]
+}
+
+type displayUnit struct {
+	name string
+	size float64
+}
+
+// displayUnits lists, for each unit of a metric or a factor, the units of an axis in ascending order.
+var displayUnits = map[string][]displayUnit{
+	"ns":             {{"µs", 1e3}, {"ms", 1e6}, {"s", 1e9}},
+	"bytes":          {{"bytes", 1}, {"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}},
+	"bytes_per_s":    {{"bytes/s", 1}, {"KiB/s", 1 << 10}, {"MiB/s", 1 << 20}, {"GiB/s", 1 << 30}},
+	"bits_per_s":     {{"bit/s", 1}, {"kbit/s", 1e3}, {"Mbit/s", 1e6}, {"Gbit/s", 1e9}},
+	"per_s":          {{"ops/s", 1}},
+	"percent":        {{"%", 1}},
+	"percent_of_max": {{"% of maximum", 1}},
+	"x":              {{"× baseline", 1}},
+	"count":          {{"count", 1}},
+}
+
+// AxisLabel returns the label of an axis with values from low to high in a unit, and the size of the unit that the
+// label names. It chooses the largest unit that does not exceed the middle of the range on a logarithmic scale.
+func AxisLabel(name, unit string, low, high float64) (label string, size float64) {
+	units := displayUnits[unit]
+	if units == nil {
+		return Capitalize(name), 1
+	}
+	best := units[0]
+	for _, u := range units {
+		if u.size <= math.Sqrt(max(low, high/1e4)*high) {
+			best = u
+		}
+	}
+	return Capitalize(name) + " (" + best.name + ")", best.size
+}

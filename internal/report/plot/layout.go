@@ -1,0 +1,215 @@
+package plot
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// Sizes in px.
+const (
+	margin     = 12
+	lineHeight = 15
+	fontSize   = 12
+	letter     = 6.8 // generous mean width of a letter, so that text fits in any sans-serif font
+)
+
+// A layout is a chart with its text wrapped and its axes placed. From the top, it has the title, the plot, the
+// x axis and the legend.
+type layout struct {
+	Chart
+	width, height float64
+	x, y          axis
+	title, yLabel []string
+	ticks         []float64  // of the x axis
+	names         [][]string // wrapped labels of ticks
+	upright       bool       // whether those are rotated
+	xLabel        []string
+	xLabelAt      float64
+	legend        []legendEntry
+}
+
+type legendEntry struct {
+	lines  []string
+	colour string
+	zone   bool
+	y      float64
+}
+
+func length(s string) float64 { return letter * float64(utf8.RuneCountInString(s)) }
+
+// wrap breaks text into at most limit lines of a width, and ends it with an ellipsis if more would be needed.
+func wrap(text string, width float64, limit int) (lines []string) {
+	n := max(int(width/letter), 2)
+	for rest := []rune(strings.Join(strings.Fields(text), " ")); len(rest) > 0; {
+		end := min(n, len(rest))
+		if end < len(rest) && len(lines) == limit-1 {
+			return append(lines, string(rest[:n-1])+"…")
+		}
+		for i := end; end < len(rest) && i > 0; i-- {
+			if rest[i] == ' ' {
+				end = i
+				break
+			}
+		}
+		lines, rest = append(lines, string(rest[:end])), []rune(strings.TrimSpace(string(rest[end:])))
+	}
+	return lines
+}
+
+// tick prints a round value.
+func tick(v float64) string {
+	v, _ = strconv.ParseFloat(strconv.FormatFloat(v, 'g', 6, 64), 64)
+	if a := math.Abs(v); a != 0 && (a < 1e-4 || a >= 1e7) {
+		return strconv.FormatFloat(v, 'g', -1, 64)
+	}
+	return strconv.FormatFloat(v, 'f', -1, 64)
+}
+
+func (c Chart) layout() *layout {
+	l := &layout{Chart: c, width: cmp.Or(c.Width, 720)}
+	var xs []float64
+	ys := slices.Clone(c.Limits)
+	for _, line := range c.Lines {
+		for _, p := range line.Points {
+			xs, ys = append(xs, p.X), append(ys, p.Y)
+			if p.High > 0 {
+				ys = append(ys, p.Low, p.High)
+			}
+		}
+	}
+	l.title = wrap(c.Title, (l.width-2*margin)/1.2, 3) // it is larger and bold
+	top, tall := margin+17*float64(len(l.title))+8, min(310, 0.65*l.width)
+	l.y, l.yLabel = newAxis(ys, top+tall, top), wrap(c.Y, tall, 3)
+	left := 0.0
+	for _, v := range l.y.ticks() {
+		left = max(left, length(tick(v)))
+	}
+	left += margin + lineHeight*float64(len(l.yLabel)) + 8
+	l.x = newAxis(xs, left, l.width-margin-8)
+	l.xLabelAt = l.y.from + l.placeTicks() + lineHeight + 8
+	l.xLabel = wrap(c.X, l.x.to-l.x.from, 2)
+	l.height = l.xLabelAt + lineHeight*float64(len(l.xLabel)-1) + 4
+	add := func(text, colour string, zone bool) {
+		if text != "" {
+			e := legendEntry{wrap(text, l.width-2*margin-24, 3), colour, zone, l.height + lineHeight + 2}
+			l.legend, l.height = append(l.legend, e), l.height+lineHeight*float64(len(e.lines))+2
+		}
+	}
+	for i, line := range c.Lines {
+		add(line.Name, colours[i%len(colours)], false)
+	}
+	for _, z := range c.Zones {
+		add(z.Text, warn, true)
+	}
+	l.height = math.Ceil(l.height + margin)
+	return l
+}
+
+// placeTicks chooses ticks of the x axis whose labels do not overlap, and returns the height of the labels.
+func (l *layout) placeTicks() float64 {
+	if l.Names == nil {
+		free := math.Inf(-1)
+		for _, v := range l.x.ticks() {
+			half := length(tick(v)) / 2
+			if at := l.x.at(v); at-half >= free && at+half <= l.width && (!l.WholeX || v == math.Trunc(v)) {
+				l.ticks, l.names, free = append(l.ticks, v), append(l.names, []string{tick(v)}), at+half+4
+			}
+		}
+		return lineHeight
+	}
+	l.x.log, l.x.min, l.x.max = false, 0.5, float64(len(l.Names))+0.5
+	slot, height := (l.x.to-l.x.from)/float64(len(l.Names)), 0.0
+	l.upright = slices.ContainsFunc(l.Names, func(name string) bool {
+		return slices.ContainsFunc(strings.Fields(name), func(word string) bool { return length(word) > slot-4 })
+	})
+	for i, name := range l.Names {
+		lines := wrap(name, slot-4, 6)
+		height = max(height, lineHeight*float64(len(lines)))
+		if l.upright {
+			lines = wrap(name, 170, max(1, int(slot/lineHeight)))
+			for _, line := range lines {
+				height = max(height, length(line)+4)
+			}
+		}
+		l.ticks, l.names = append(l.ticks, float64(i+1)), append(l.names, lines)
+	}
+	return height
+}
+
+// draw draws the chart on a canvas of its size.
+func (l *layout) draw(on canvas) {
+	left, right, bottom, top := l.x.from, l.x.to, l.y.from, l.y.to
+	across := func(y float64, s stroke) { on.line([][2]float64{{left, y}, {right, y}}, s) }
+	down := func(x float64, s stroke) { on.line([][2]float64{{x, top}, {x, bottom}}, s) }
+	// write draws lines of text below each other, or from left to right if they are rotated.
+	write := func(x, y float64, lines []string, a anchor, upwards bool) {
+		for _, line := range lines {
+			on.text(x, y, line, style{colour: ink, size: fontSize, anchor: a, upwards: upwards})
+			if upwards {
+				x += lineHeight
+			} else {
+				y += lineHeight
+			}
+		}
+	}
+	on.rect(0, 0, l.width, l.height, "#ffffff", 1)
+	for i, line := range l.title {
+		on.text(margin, margin+12+17*float64(i), line, style{colour: ink, size: 14, bold: true, anchor: start})
+	}
+	for _, z := range l.Zones {
+		low, high := l.x.at(z.Low), l.x.at(z.High)
+		from, to := high, right
+		if z.UpTo {
+			from, to = left, low
+		}
+		on.rect(low, top, max(0, high-low), bottom-top, shade, 0.06)
+		on.rect(from, top, max(0, to-from), bottom-top, shade, 0.12)
+	}
+	for i, v := range l.ticks {
+		down(l.x.at(v), stroke{colour: grid, width: 1})
+		if lines := l.names[i]; l.upright {
+			write(l.x.at(v)+4-lineHeight*float64(len(lines)-1)/2, bottom+6, lines, end, true)
+		} else {
+			write(l.x.at(v), bottom+16, lines, middle, false)
+		}
+	}
+	for _, v := range l.y.ticks() {
+		if l.WholeY && v != math.Trunc(v) {
+			continue
+		}
+		across(l.y.at(v), stroke{colour: grid, width: 1})
+		write(left-6, l.y.at(v)+4, []string{tick(v)}, end, false)
+	}
+	for _, v := range l.Limits {
+		across(l.y.at(v), stroke{colour: ink, width: 1, dashed: true})
+	}
+	for _, z := range l.Zones {
+		marks := []float64{z.X}
+		if z.Between {
+			marks = []float64{z.Low, z.High}
+		}
+		for _, v := range marks {
+			down(l.x.at(v), stroke{colour: warn, width: 1})
+		}
+	}
+	for i, line := range l.Lines {
+		line.draw(on, l.x, l.y, colours[i%len(colours)], l.Names == nil)
+	}
+	on.line([][2]float64{{left, top}, {left, bottom}, {right, bottom}}, stroke{colour: "#57606a", width: 1})
+	write((left+right)/2, l.xLabelAt, l.xLabel, middle, false)
+	write(margin+8, (top+bottom)/2, l.yLabel, middle, true)
+	for _, e := range l.legend {
+		if e.zone {
+			on.rect(margin, e.y-10, 18, 12, shade, 0.2)
+			on.line([][2]float64{{margin, e.y - 10}, {margin, e.y + 2}}, stroke{colour: e.colour, width: 1})
+		} else {
+			on.line([][2]float64{{margin, e.y - 4}, {margin + 18, e.y - 4}}, stroke{colour: e.colour, width: 1.6})
+			on.dot(margin+9, e.y-4, e.colour)
+		}
+		write(margin+24, e.y, e.lines, start, false)
+	}
+}
