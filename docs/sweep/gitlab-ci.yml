@@ -1,11 +1,11 @@
-# The runners have privileged = true, and each a machine of its own.
+# Each runner needs privileged = true and a machine of its own. Set BROWNOUT_URL to brownout's git URL.
 sweep:
   image: golang:1.26
   parallel: 4
   timeout: 3h
   script:
-    - make build
-    - ./bin/brownout sweep sweep.yaml --out "results/$CI_NODE_INDEX"
+    - git clone --depth 1 "$BROWNOUT_URL" /tmp/brownout && make -C /tmp/brownout install
+    - brownout sweep sweep.yaml --out "results/$CI_NODE_INDEX"
   artifacts:
     when: always
     paths: [results]
@@ -14,7 +14,7 @@ merge:
   image: golang:1.26
   needs: [sweep]
   script:
-    - make build
-    - ./bin/brownout merge results --out all
+    - git clone --depth 1 "$BROWNOUT_URL" /tmp/brownout && make -C /tmp/brownout install
+    - brownout merge results --out all
   artifacts:
     paths: [all]

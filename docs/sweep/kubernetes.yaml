@@ -1,4 +1,4 @@
-# Four parts of a sweep, each on a machine of its own:
+# Four shards of a sweep, each on its own machine:
 #   kubectl create configmap brownout-sweep --from-file=sweep.yaml
 #   kubectl apply -f kubernetes.yaml
 #   brownout merge results --out all
@@ -10,11 +10,11 @@ spec:
   completionMode: Indexed
   completions: 4
   parallelism: 4
-  backoffLimit: 8 # a pod that was evicted goes on where it was
+  backoffLimit: 8 # an evicted pod resumes its shard
   template:
     spec:
       restartPolicy: Never
-      affinity: # two parts on one machine would slow each other down
+      affinity: # two shards on one machine would slow each other down
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - labelSelector:
@@ -22,7 +22,7 @@ spec:
               topologyKey: kubernetes.io/hostname
       containers:
         - name: brownout
-          image: registry.example.org/brownout:latest # any image that has the binary
+          image: registry.example.org/brownout:latest # built from brownout's Containerfile
           command: [brownout, sweep, /sweep/sweep.yaml, --out, /results/$(JOB_COMPLETION_INDEX)]
           env:
             - {name: BROWNOUT_SHARDS, value: "4"} # as completions

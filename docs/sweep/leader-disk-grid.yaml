@@ -1,4 +1,4 @@
-# The curve of which leader-disk.yaml finds two doses: 20 doses, each 10 times.
+# The full curve on which leader-disk.yaml finds two thresholds: 20 delays, 10 trials each.
 version: 1
 name: leader-disk-grid
 workload:

@@ -1,5 +1,5 @@
-# From which delay of the leader's disk on does the store lose 10 % and half of its throughput?
-# Other places: --set timeline.faults[0].disk.delay.on=followers, or majority, or all.
+# At which fsync delay on the leader does throughput drop by 10 % and by 50 %?
+# For other nodes: --set timeline.faults[0].disk.delay.on=followers, or majority, or all.
 version: 1
 name: leader-disk
 workload:

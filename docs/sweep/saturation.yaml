@@ -1,4 +1,4 @@
-# Does the store come back by itself when the load does, with clients that give up and with those that try again?
+# Does the store recover when the load drops again, with and without client retries?
 version: 1
 name: saturation
 network: {limit: 20Mbit/s}

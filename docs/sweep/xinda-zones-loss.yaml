@@ -1,9 +1,9 @@
-# From which loss of one node's packets on does etcd serve 10 % fewer reads, and half as many?
-# Xinda (NSDI'25, Table 2) has danger zones for this. docs/measurements/reproduced.md has what came out.
+# At which packet loss at one node does etcd's read throughput drop by 10 % and by 50 %?
+# Xinda (NSDI'25, Table 2) reports danger zones for this. docs/measurements/reproduced.md has the results.
 version: 1
 name: xinda-zones-loss
 target: {kind: etcd, nodes: 3}
-network: {delay: 50us}     # so that packets take the same way before a fault as during it
+network: {delay: 50us}     # packets pass through the link emulator in the baseline too
 workload:
   keys: {count: 1000}
   value: 1KiB

@@ -1,4 +1,4 @@
-# The whole curve of which zones.yaml finds two doses: steps of 10 %, each visited 4 times.
+# The full curve on which zones.yaml finds two thresholds: steps of 10 %, 4 trials each.
 version: 1
 name: zones-grid
 workload:

@@ -1,4 +1,4 @@
-# From which delay of the leader's disk on does the store serve 10 % less than it is asked for, and half?
+# At which fsync delay on the leader does throughput fall 10 % and 50 % below the offered load?
 version: 1
 name: zones
 workload:
