@@ -91,8 +91,8 @@ type Counts struct {
 	Writes  int // acknowledged writes
 	Unknown int // operations without a known outcome
 	Failed  int
-	Pruned  int // unknown writes that nobody observed, dropped
-	Bounded int // unknown writes that somebody observed, bounded by that read
+	Pruned  int // writes with an unknown outcome that no read observed; dropped
+	Bounded int // writes with an unknown outcome that a read observed; bounded by that read
 	Pieces  int // pieces that were searched
 	Longest int // operations in the largest piece
 }

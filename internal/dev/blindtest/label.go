@@ -154,7 +154,7 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 		}
 		switch {
 		case t.Start == 0 || t.End == 0:
-			no = append(no, fmt.Sprintf("%s %s: %s", f.ID, f.Kind, "was not in force"))
+			no = append(no, fmt.Sprintf("%s %s: %s", f.ID, f.Kind, "was not active"))
 			if t.Start > 0 { // until the end, by all that is known
 				t.End, t.Culprit = int64(p.Phases[len(p.Phases)-1].End), ""
 				out = append(out, t)

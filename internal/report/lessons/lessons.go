@@ -44,7 +44,7 @@ func Get(name string) (Lesson, Play, bool) {
 	return Lesson{}, Play{}, false
 }
 
-// Names returns the names of all plays.
+// Names returns the names of all lessons.
 func Names() (names []string) {
 	for _, l := range All {
 		for _, p := range l.Plays {
