@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"brownout/internal/sys/dm"
-	"brownout/internal/sys/mount"
 	"brownout/internal/sys/unsupported"
 	"brownout/internal/undo"
 )
@@ -109,9 +108,6 @@ func (c *Cluster) makeBlock(ctx context.Context, n *Node, uid int) error {
 
 // mountBlock shows the device's file system at dir, in this mount namespace.
 func mountBlock(device, dir string) error {
-	if err := mount.Private(); err != nil {
-		return err
-	}
 	if err := unix.Mount(device, dir, "ext4", unix.MS_NOSUID|unix.MS_NODEV, ""); err != nil {
 		return fmt.Errorf("mount %s: %w", device, err)
 	}

@@ -124,8 +124,9 @@ func TestEachNodeHasAWorldOfItsOwn(t *testing.T) {
 			}
 		}
 	}
-	if got, err := ask(ctx, c.Nodes()[0], "dial 1.1.1.1:53"); err != nil || !strings.Contains(got, "unreachable") {
-		t.Errorf("n1 reaches the world: %q, %v", got, err)
+	routes, err := c.Nodes()[0].Run(ctx, "tail", "-n+2", "/proc/net/route")
+	if f := strings.Fields(string(routes)); err != nil || len(f) != 11 || f[1] == "00000000" {
+		t.Errorf("n1 has routes beyond the switch: %q, %v", routes, err)
 	}
 	conn, err := netns.Dial(ctx, c.ClientNetNS(), "tcp", c.Nodes()[2].IP4().String()+":7000")
 	if err != nil {

@@ -24,6 +24,9 @@ import (
 	"brownout/internal/undo"
 )
 
+// imageEnv names an image, for a supervisor whose clusters have a container.
+const imageEnv = "TEST_IMAGE"
+
 // supervisorMain brings clusters up and down below a directory until it is killed.
 func supervisorMain(args []string) int {
 	dir, disk := args[0], args[1]
@@ -51,7 +54,14 @@ func supervise(dir, disk string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	c, err := Up(ctx, Config{ID: "crash", Dir: dir, Nodes: 3, Target: testTarget{}, Journal: j, Disk: disk})
+	app := shellTarget{main: "echo x > /layer; echo x > /vol/x; exec sleep 1000", furniture: Furniture{Container: &Container{
+		Root: os.Getenv(imageEnv), Mounts: []Mount{{Kind: MountVolume, Source: "vol", Target: "/vol"}},
+	}}}
+	groups := []Group{{Name: "store", Count: 2, Target: testTarget{}, Serves: true}, {Name: "app", Count: 1, Target: app}}
+	if os.Getenv(imageEnv) == "" {
+		groups[1].Target = testTarget{}
+	}
+	c, err := Up(ctx, Config{ID: "crash", Dir: dir, Groups: groups, Journal: j, Disk: disk})
 	if err != nil {
 		return err
 	}
@@ -192,6 +202,9 @@ func hostView() []string {
 
 func TestKilledSupervisorLeavesNothing(t *testing.T) {
 	needs.Host(t, needs.Root)
+	if probeContainers() == nil {
+		t.Setenv(imageEnv, testImage(t))
+	}
 	before := hostView()
 	v := startVictim(t, DiskSlowFS)
 	v.expect(t, "begin")

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync/atomic"
 
 	"brownout/internal/faultfs"
@@ -16,11 +18,23 @@ var errPlain = fmt.Errorf("the disk is %s, not slowfs: %w", DiskPlain, errors.Er
 type disk struct {
 	server      atomic.Pointer[faultfs.Server] // nil for nothing; the trap reads it, too
 	backing, at string
+	paths       diskPaths
 	passthrough bool
 	rules       faultfs.Rules // active
 	keep        faultfs.Keep  // what it is armed for
 	ended       chan error
 }
+
+// diskPaths are the directories in which the target sees the node's disk.
+type diskPaths []string
+
+// hold reports whether a path of the target is on the disk.
+func (d diskPaths) hold(path string) bool {
+	return slices.ContainsFunc(d, func(dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") })
+}
+
+// isProbe reports whether path is a probe's file. Probes see the disk at /data, also beside a container.
+func isProbe(path string) bool { return strings.HasPrefix(path, "/data/"+faultfs.Probing) }
 
 // mount shows the directory backing at another one.
 func (d *disk) mount(backing, at string, passthrough bool) (err error) {

@@ -49,6 +49,9 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 		}
 		closeAll(append(n.sandbox.files, n.sandbox.netns)...)
 		dropIfEmpty(n.dir + "/box.log")
+		if n.sandbox.container != nil {
+			errs = append(errs, os.RemoveAll(filepath.Join(n.dir, layerDir)))
+		}
 		punchHoles(filepath.Join(n.dir, "data"))
 	}
 	errs = append(errs, c.cfg.Journal.UnwindTo(c.mark))

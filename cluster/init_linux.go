@@ -7,25 +7,27 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"path/filepath"
-	"slices"
-	"strings"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"brownout/internal/faultfs"
-	"brownout/internal/sys/proc"
 )
 
 // InitMain is PID 1 of a sandbox ("brownout _init"): it builds the sandbox, serves its disk, starts the target on
 // request, and reaps. It exits with its supervisor, which kills everything in the sandbox.
 func InitMain(args []string) int {
-	if len(args) > 0 && args[0] == fsyncFlag {
-		return fsyncMain(args[1:])
-	}
 	unix.Umask(0o022)
+	if len(args) > 0 {
+		switch args[0] {
+		case fsyncFlag:
+			return fsyncMain(args[1:])
+		case launchFlag:
+			return launchMain()
+		case enterFlag:
+			return enterMain(args[1:])
+		}
+	}
 	// Ends come from the supervisor, or from its end. Not signal.Ignore: the
 	// target would inherit that.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
@@ -46,7 +48,7 @@ func InitMain(args []string) int {
 func closeOnExec() error {
 	err := unix.CloseRange(fdControl, ^uint(0), unix.CLOSE_RANGE_CLOEXEC)
 	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EINVAL) { // before Linux 5.11
-		for fd := fdControl; fd < fdJoin+32; fd++ {
+		for fd := fdControl; fd < fdJoin+64; fd++ {
 			unix.CloseOnExec(fd)
 		}
 		return nil
@@ -62,7 +64,10 @@ type initProcess struct {
 	disk   disk
 	trap   *trap // of the target's calls; nil if it has none
 	beside map[int]bool
-	target int // pid, 0 if it does not run
+	jobs   map[int]*job // by pid
+	target int          // pid, 0 if it does not run
+
+	stdout, stderr *drain // of a foreign target
 }
 
 // run handles requests until the supervisor is gone.
@@ -88,7 +93,9 @@ func (in *initProcess) run() error {
 		select {
 		case o := <-requests:
 			rep, err := in.handle(o)
-			if err != nil {
+			if errors.Is(err, errDeferred) {
+				continue
+			} else if err != nil {
 				rep.Error = err.Error()
 			}
 			rep.Seq = o.Seq
@@ -122,31 +129,22 @@ func (in *initProcess) run() error {
 func (in *initProcess) handle(o request) (response, error) {
 	switch o.Verb {
 	case verbSetup:
-		in.setup, in.beside = o.Setup, map[int]bool{}
-		if s := o.Setup; s.Disk == DiskSlowFS || s.Loop {
-			in.trap = newTrap(s.Trap, in.disk.syncfs)
-		} else if len(s.Trap) > 0 {
-			in.trap = newTrap(s.Trap, nil)
-		}
-		if err := buildRoot(in.setup); err != nil {
-			return response{}, fmt.Errorf("build sandbox: %w", err)
-		}
-		if in.setup.Disk == DiskSlowFS {
-			if err := in.disk.mount(backing, "/data", in.setup.Pass); err != nil {
-				return response{}, fmt.Errorf("mount disk: %w", err)
-			}
-			if k := in.setup.Keep; k != nil {
-				return response{}, in.disk.arm(*k, true)
-			}
-		}
-		return response{}, nil
+		return response{}, in.build(o.Setup)
 	case verbStart:
 		if in.target != 0 {
 			return response{}, errors.New("already running")
 		}
-		pid, notes, err := in.start(*o.Run, o.Offset, false)
+		stdout, stderr := uintptr(fdStdout), uintptr(fdStderr)
+		if in.stdout != nil {
+			stdout, stderr = in.stdout.in.Fd(), in.stderr.in.Fd()
+		}
+		pid, notes, err := in.start(o, stdout, stderr)
 		in.target = pid
-		return response{PID: pid, Notes: notes}, err
+		return response{PID: pid, Notes: notes, Layer: in.setup.layer}, err
+	case verbExec, verbPoll:
+		return response{}, in.startJob(o)
+	case verbCancel:
+		return response{Result: in.cancelJob(o.Job)}, nil
 	case verbSignal:
 		if in.target == 0 {
 			return response{}, syscall.ESRCH
@@ -166,7 +164,7 @@ func (in *initProcess) handle(o request) (response, error) {
 		}
 		return response{Own: own}, nil
 	case verbBeside:
-		pid, notes, err := in.start(*o.Run, 0, true)
+		pid, notes, err := in.start(o, fdStdout, fdStderr)
 		if err == nil {
 			in.beside[pid] = true
 		}
@@ -182,6 +180,9 @@ func (in *initProcess) handle(o request) (response, error) {
 			return response{}, errPlain
 		case in.target != 0:
 			return response{}, errors.New("the target is still running")
+		}
+		if err := in.endJobs(); err != nil {
+			return response{}, err
 		}
 		return response{}, shutdown(in.setup.loop, in.setup.UID)
 	case verbSync:
@@ -216,196 +217,67 @@ func (in *initProcess) handle(o request) (response, error) {
 	return response{}, fmt.Errorf("unknown request %q", o.Verb)
 }
 
+// build makes the sandbox and mounts its disk.
+func (in *initProcess) build(s *sandboxSpec) error {
+	in.setup, in.beside, in.jobs = s, map[int]bool{}, map[int]*job{}
+	in.disk.paths = diskPaths{"/data"}
+	if s.Container != nil {
+		in.disk.paths = s.Container.diskPaths()
+	}
+	if s.Disk == DiskSlowFS || s.Loop {
+		in.trap = newTrap(s.Trap, in.disk.paths, in.disk.syncfs)
+	} else if len(s.Trap) > 0 {
+		in.trap = newTrap(s.Trap, in.disk.paths, nil)
+	}
+	if err := buildRoot(s); err != nil {
+		return fmt.Errorf("build sandbox: %w", err)
+	}
+	if s.Foreign {
+		relaxLimits()
+		var err1, err2 error
+		in.stdout, err1 = newDrain(os.NewFile(fdStdout, "stdout.log"))
+		in.stderr, err2 = newDrain(os.NewFile(fdStderr, "stderr.log"))
+		if err := errors.Join(err1, err2); err != nil {
+			return fmt.Errorf("build sandbox: %w", err)
+		}
+	}
+	if s.Disk != DiskSlowFS {
+		return nil
+	}
+	if err := in.disk.mount(backing, "/data", s.Pass); err != nil {
+		return fmt.Errorf("mount disk: %w", err)
+	}
+	if s.Keep != nil {
+		return in.disk.arm(*s.Keep, true)
+	}
+	return nil
+}
+
 // reap waits for every child that ended, orphans of the target included.
 func (in *initProcess) reap() error {
 	for {
 		var ws syscall.WaitStatus
 		pid, err := syscall.Wait4(-1, &ws, syscall.WNOHANG, nil)
-		switch {
+		var news response
+		switch e, j := exitOf(pid, ws), in.jobs[pid]; {
 		case errors.Is(err, syscall.EINTR):
 			continue
 		case err != nil || pid == 0:
 			return nil
-		case pid != in.target:
+		case j != nil:
+			delete(in.jobs, pid)
+			news = response{Seq: j.seq, Result: j.result(e.status())}
+		case pid == in.target:
+			in.target = 0
+			in.stdout.flush() // the supervisor looks for the cause in the logs
+			in.stderr.flush()
+			news = response{Exit: &e}
+		default:
 			delete(in.beside, pid)
 			continue
 		}
-		in.target = 0
-		e := exit{PID: pid}
-		if ws.Signaled() {
-			e.Signal, e.Core = ws.Signal(), ws.CoreDump()
-		} else {
-			e.Code = ws.ExitStatus()
-		}
-		if err := in.out.Encode(response{Exit: &e}); err != nil {
+		if err := in.out.Encode(news); err != nil {
 			return fmt.Errorf("send response: %w", err)
 		}
 	}
-}
-
-// start runs the target as the node's user in the node's cgroups, or another
-// program beside it outside of them, and returns its pid as the sandbox sees it.
-func (in *initProcess) start(c Command, offset time.Duration, beside bool) (pid int, notes []string, err error) {
-	if len(c.Argv) == 0 {
-		return 0, nil, errors.New("no program given")
-	}
-	uid := in.setup.UID
-	for name, content := range c.Files {
-		if err := writeFile(name, content, uid, in.setup.Disk == DiskSlowFS); err != nil {
-			return 0, nil, err
-		}
-	}
-	path, err := program(c.Argv[0])
-	if err != nil {
-		return 0, nil, err
-	}
-	null, err := os.Open("/dev/null")
-	if err != nil {
-		return 0, nil, err
-	}
-	defer null.Close()
-	attr := &syscall.ProcAttr{
-		// Not /data: the child goes there before its exec, while a thread of ours
-		// waits for it without giving way to the goroutines that serve the disk.
-		Dir:   "/",
-		Env:   environ(c.Env),
-		Files: []uintptr{null.Fd(), fdStdout, fdStderr},
-		Sys:   &syscall.SysProcAttr{Setsid: true},
-	}
-	if uid != 0 {
-		attr.Sys.Credential = &syscall.Credential{Uid: uint32(uid), Gid: uint32(uid)}
-	}
-	joins := in.setup.Joins
-	if beside {
-		joins = 0
-	}
-	if in.setup.Into && !beside {
-		attr.Sys.UseCgroupFD, attr.Sys.CgroupFD = true, fdCgroup
-	}
-	proc.OnSpareThread(func() {
-		if err = shiftClocks(offset); err == nil {
-			pid, notes, err = spawn(path, c.Argv, attr, joins, in.trap)
-		}
-	})
-	if err != nil {
-		return 0, nil, fmt.Errorf("execute %s: %w", c.Argv[0], err)
-	}
-	return pid, notes, nil
-}
-
-// shiftClocks puts the children of this thread into a time namespace whose
-// monotonic and boot time are off (time_namespaces(7)). The offsets are set
-// through the thread's own directory: /proc/self is the main thread's.
-func shiftClocks(offset time.Duration) error {
-	if offset == 0 {
-		return nil
-	}
-	if err := unix.Unshare(unix.CLONE_NEWTIME); err != nil {
-		return fmt.Errorf("make a time namespace: %w", err)
-	}
-	sec, nsec := int64(offset/time.Second), int64(offset%time.Second)
-	if nsec < 0 {
-		sec, nsec = sec-1, nsec+int64(time.Second)
-	}
-	text := fmt.Sprintf("monotonic %d %d\nboottime %d %d\n", sec, nsec, sec, nsec)
-	if err := os.WriteFile(fmt.Sprintf("/proc/%d/timens_offsets", unix.Gettid()), []byte(text), 0); err != nil {
-		return fmt.Errorf("shift clocks by %v: %w", offset, err)
-	}
-	return nil
-}
-
-// spawn gives this thread what the target shall have and forks it off. The
-// thread must not be used for anything else afterwards.
-//
-// What is inherited from a thread instead of set in a stub saves a program
-// start for every node. A thread joins v1 cgroups by itself through their
-// tasks files (60 µs for seven hierarchies); the v2 cgroup it cannot, there the
-// child is cloned into (clone3 with CLONE_INTO_CGROUP).
-func spawn(path string, argv []string, attr *syscall.ProcAttr, joins int, trap *trap) (pid int, notes []string, err error) {
-	for i := range joins {
-		if _, err := syscall.Write(fdJoin+i, []byte("0")); err != nil {
-			return 0, nil, fmt.Errorf("join cgroup: %w", err)
-		}
-	}
-	if attr.Sys.Credential == nil { // root, but without its powers
-		missing, err := proc.Drop(0, 0)
-		for _, m := range missing {
-			notes = append(notes, m.Error())
-		}
-		if err != nil {
-			return 0, notes, err
-		}
-	} else {
-		if err := proc.DropBounding(); err != nil {
-			notes = append(notes, err.Error())
-		}
-		if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
-			return 0, nil, fmt.Errorf("set no_new_privs: %w", err)
-		}
-	}
-	if trap != nil {
-		if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
-			return 0, notes, fmt.Errorf("set no_new_privs: %w", err)
-		}
-		if err := trap.install(); err != nil {
-			return 0, notes, err
-		}
-	}
-	pid, err = syscall.ForkExec(path, argv, attr)
-	return pid, notes, err
-}
-
-// program finds what a Command names. "/bin/brownout" is this binary: /bin
-// itself belongs to the host, read-only, and cannot show it.
-func program(name string) (string, error) {
-	if name == "/bin/brownout" || name == "brownout" {
-		return brownout, nil
-	}
-	if strings.Contains(name, "/") {
-		return name, nil
-	}
-	for _, dir := range strings.Split(SearchPath, ":") {
-		p := filepath.Join(dir, name)
-		if st, err := os.Stat(p); err == nil && st.Mode().IsRegular() && st.Mode()&0o111 != 0 {
-			return p, nil
-		}
-	}
-	return "", fmt.Errorf("find %s in %s: %w", name, SearchPath, os.ErrNotExist)
-}
-
-// environ adds what every program expects.
-func environ(env []string) []string {
-	env = slices.Clone(env)
-	for _, kv := range []string{"PATH=" + SearchPath, "HOME=/data", "LANG=C.UTF-8", "TMPDIR=/tmp"} {
-		name, _, _ := strings.Cut(kv, "=")
-		if !slices.ContainsFunc(env, func(e string) bool { return strings.HasPrefix(e, name+"=") }) {
-			env = append(env, kv)
-		}
-	}
-	return env
-}
-
-// writeFile writes one of a command's files. Where init serves /data itself, it
-// must not use it, and must not change what backs it behind the kernel's cache.
-func writeFile(name string, content []byte, uid int, slow bool) error {
-	p := filepath.Join("/", name)
-	if slow && strings.HasPrefix(p, "/data/") {
-		return fmt.Errorf("write %s: /data is reserved for the target; put generated files in /run", name)
-	}
-	dir := filepath.Dir(p)
-	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
-		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return fmt.Errorf("write %s: %w", name, err)
-		}
-		if err := os.Lchown(dir, uid, uid); err != nil {
-			return fmt.Errorf("write %s: %w", name, err)
-		}
-	}
-	if err := os.WriteFile(p, content, 0o640); err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
-	}
-	if err := os.Lchown(p, uid, uid); err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
-	}
-	return nil
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,39 +25,59 @@ func (n *Node) targetEnded(e exit, cause string) {
 		return
 	}
 	t.exited = true
-	expect := t.expect
+	expect, oomsBefore := t.expect, t.ooms
 	b.mu.Unlock()
 	if e.Signal == syscall.SIGKILL {
-		if ooms, err := b.group.OOMKills(); err == nil && ooms > t.ooms {
+		if ooms, err := b.group.OOMKills(); err == nil && ooms > oomsBefore {
 			cause += " " + run.OutOfMemory
 		}
 	}
 	// What it left running goes with it: a restart must not meet its own past.
 	n.killLeftovers()
 	b.mu.Lock()
-	t.exit, t.cause = e, cause
-	b.target, b.last = nil, t
-	b.mu.Unlock()
-	if !b.c.goingDown() {
-		d := run.ExitData{Expected: expect, Code: e.Code}
-		if e.Signal != 0 {
-			d.Signal = signalName(e.Signal)
-		}
-		text := cause
-		if !expect {
-			if why := n.lastError(t); why != "" {
-				text += ": " + why
-			}
-			if tail := n.LogTail(10); tail != "" {
-				text += "\n" + tail
-			}
-		}
-		n.emit(run.Event{Type: run.NodeExited, Text: text, Data: run.Pack(d)})
+	t.exit, t.cause, b.last = e, cause, t
+	wait, again := t.backoff(e, time.Since(t.began))
+	again = again && !expect && !b.c.goingDown()
+	if !again {
+		b.target = nil
 	}
+	b.mu.Unlock()
+	if again {
+		cause += " (its restart policy starts it again)"
+	}
+	if !b.c.goingDown() {
+		// Services that start together crash until those that they need are up.
+		n.emitExit(t, cause, expect || t.completed() || again && !b.up.Load())
+	}
+	if again && n.restart(t, wait) {
+		return
+	}
+	b.mu.Lock()
+	if b.target == t {
+		b.target = nil
+	}
+	b.mu.Unlock()
 	close(t.done)
 }
 
-// Running reports whether the target's process exists. It may be hung or frozen.
+func (n *Node) emitExit(t *process, text string, expected bool) {
+	d := run.ExitData{Expected: expected, Code: t.exit.Code}
+	if t.exit.Signal != 0 {
+		d.Signal = signalName(t.exit.Signal)
+	}
+	if !expected {
+		if why := n.lastError(t); why != "" {
+			text += ": " + why
+		}
+		if tail := n.LogTail(10); tail != "" {
+			text += "\n" + tail
+		}
+	}
+	n.emit(run.Event{Type: run.NodeExited, Text: text, Data: run.Pack(d)})
+}
+
+// Running reports whether the target's process exists. It may be hung or frozen. A node also counts as running
+// during its [Command.Init] and while its [RestartPolicy] backs off.
 func (n *Node) Running() bool {
 	n.sandbox.mu.Lock()
 	defer n.sandbox.mu.Unlock()
@@ -82,12 +103,11 @@ func (n *Node) Lives() int {
 // startGrace is how long a start is waited for after its context has ended.
 const startGrace = 5 * time.Second
 
-// Start powers the node on and executes the target, without waiting for readiness (see [Node.WaitReady]). It fails if
-// the target is already running.
+// Start powers the node on, runs [Command.Init] if it is due, and executes the target, without waiting for readiness
+// (see [Node.WaitReady]). It fails if the target is already running.
 func (n *Node) Start(ctx context.Context) error {
 	b := &n.sandbox
-	cmd := n.Target().Command(n)
-	t := &process{cmd: cmd, done: make(chan struct{})}
+	t := &process{cmd: n.Target().Command(n), done: make(chan struct{}), ending: make(chan struct{})}
 	t.ooms, _ = b.group.OOMKills()
 	t.logs = n.logSizes()
 	b.mu.Lock()
@@ -97,30 +117,63 @@ func (n *Node) Start(ctx context.Context) error {
 	}
 	b.target = t
 	b.starts++
+	b.mu.Unlock()
+	err := n.PowerOn() // after the start was counted: a probe takes an earlier reply for a failed fault
+	if err == nil {
+		err = n.prepareDisk(ctx, t.cmd)
+	}
+	if err == nil {
+		err = n.execute(ctx, t)
+	}
+	if err == nil {
+		return nil
+	}
+	n.abandon(t)
+	if _, failed := errors.AsType[*StepError](err); !failed {
+		return fmt.Errorf("start %s: %w", n.name, err)
+	} else if t.isEnding() { // a fault killed the init step, and its heal starts the node again
+		return nil
+	}
+	return err
+}
+
+// execute has init start t's command.
+func (n *Node) execute(ctx context.Context, t *process) error {
+	b := &n.sandbox
+	b.mu.Lock()
+	t.began = time.Now()
 	offset := b.offset
 	b.mu.Unlock()
 	// The request cannot be taken back. Without its answer, the program would run and count as not running.
 	answer, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(startGrace, func() { cancel(context.Cause(ctx)) }) })()
-	var r response
-	err := n.PowerOn() // after the start was counted: a probe takes an earlier reply for a failed fault
-	if err == nil {
-		r, err = b.call(answer, request{Verb: verbStart, Run: &cmd, Offset: offset})
-	}
+	r, err := b.call(answer, request{Verb: verbStart, Run: &t.cmd, Offset: offset})
 	if err != nil {
-		b.mu.Lock()
-		if b.target == t {
-			b.target = nil
-		}
-		b.mu.Unlock()
-		return fmt.Errorf("start %s: %w", n.name, err)
+		return err
 	}
 	for _, note := range r.Notes {
 		b.c.note("uid", note)
 	}
+	if r.Layer != "" {
+		b.c.note("container root", r.Layer)
+	}
 	n.emit(run.Event{Type: run.NodeStarted})
+	if t.isEnding() { // the signal may have come before the process existed
+		return b.group.Kill()
+	}
 	return nil
+}
+
+// abandon ends a process whose command could not be executed.
+func (n *Node) abandon(t *process) {
+	b := &n.sandbox
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.target == t && !t.exited {
+		b.target, t.exited = nil, true
+		close(t.done)
+	}
 }
 
 // ShiftClocks offsets the monotonic and boot clocks from the target's next start on, using a time namespace.
@@ -131,7 +184,7 @@ func (n *Node) ShiftClocks(offset time.Duration) {
 }
 
 // Kill sends a fatal signal, waits until the target's last process is gone, and records the exit as expected. SIGKILL
-// goes to all of its processes at once.
+// goes to all of its processes at once. SIGTERM stands for [Command.StopSignal].
 func (n *Node) Kill(ctx context.Context, sig syscall.Signal) error {
 	t, err := n.end(ctx, sig)
 	if err != nil {
@@ -165,6 +218,9 @@ func (n *Node) end(ctx context.Context, sig syscall.Signal) (*process, error) {
 	t := b.target
 	if t != nil {
 		t.expect = true
+		if !t.isEnding() {
+			close(t.ending)
+		}
 	}
 	b.mu.Unlock()
 	if t == nil {
@@ -172,6 +228,9 @@ func (n *Node) end(ctx context.Context, sig syscall.Signal) (*process, error) {
 	}
 	if sig == syscall.SIGKILL {
 		return t, b.group.Kill()
+	}
+	if sig == syscall.SIGTERM {
+		sig = cmp.Or(t.cmd.StopSignal, sig)
 	}
 	_, err := b.call(ctx, request{Verb: verbSignal, Signal: sig})
 	if err != nil && err.Error() == syscall.ESRCH.Error() { // its first process has just exited

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"brownout/internal/faultfs"
+	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/dm"
 )
 
@@ -27,6 +28,7 @@ type request struct {
 	Offset time.Duration  `json:"offset_ns,omitempty"` // of the target's monotonic and boot time
 	Rules  *faultfs.Rules `json:"rules,omitempty"`
 	PID    int            `json:"pid,omitempty"`
+	Job    int64          `json:"job,omitempty"`   // id of a one-off command
 	Torn   *float64       `json:"torn,omitempty"`  // of lose: share of last writes that survives; of arm: whether there is one
 	Brief  bool           `json:"brief,omitempty"` // of stats: without histograms
 	Names  bool           `json:"names,omitempty"` // of lose and arm: whether names go whose directory was not synced
@@ -44,6 +46,9 @@ const (
 	verbTrapped verb = "trapped" // what those met of them
 	verbBeside  verb = "beside"  // run another program
 	verbKill    verb = "kill"    // end it
+	verbExec    verb = "exec"    // run a one-off command in the cgroup; answered when it exits
+	verbPoll    verb = "poll"    // the same outside the cgroup
+	verbCancel  verb = "cancel"  // kill a one-off command
 	verbShut    verb = "shut"    // lose what is not on the disk's own device
 	verbArm     verb = "arm"     // keep what the disk would lose with power
 	verbSync    verb = "sync"    // make everything on the disk durable
@@ -67,7 +72,17 @@ type sandboxSpec struct {
 	Joins int           `json:"joins"`           // number of inherited files of v1 hierarchies, from fdJoin on
 	Into  bool          `json:"into"`            // whether fdCgroup is inherited
 
-	loop *dm.Loop // device of its disk; init's own
+	Procs int `json:"procs"` // number of inherited cgroup.procs files, after the tasks files
+
+	Hostname  string         `json:"hostname"`
+	TmpBytes  int64          `json:"tmp_bytes"`
+	ShmBytes  int64          `json:"shm_bytes"`
+	Foreign   bool           `json:"foreign,omitempty"` // the target is not this binary, and needs more of a machine
+	Cgroups   []cgroup.View  `json:"cgroups,omitempty"` // to show in /sys/fs/cgroup
+	Container *containerSpec `json:"container,omitempty"`
+
+	layer string   // how the container's writable layer is stored; init's own
+	loop  *dm.Loop // device of its disk; init's own
 }
 
 // Files that init inherits.
@@ -82,15 +97,17 @@ const (
 
 // A response answers a request, or notifies the supervisor of an event.
 type response struct {
-	Seq   int                        `json:"seq,omitempty"`
-	Error string                     `json:"error,omitempty"`
-	PID   int                        `json:"pid,omitempty"` // of the target, as the sandbox sees it
-	Stats *faultfs.Stats             `json:"stats,omitempty"`
-	Own   map[faultfs.Op]faultfs.Own `json:"own,omitempty"`
-	Loss  *faultfs.Loss              `json:"loss,omitempty"`
-	Exit  *exit                      `json:"exit,omitempty"`  // notification: the target ended
-	Disk  string                     `json:"disk,omitempty"`  // notification: the disk's server ended, and why
-	Notes []string                   `json:"notes,omitempty"` // of setup: what could not be had
+	Seq    int                        `json:"seq,omitempty"`
+	Error  string                     `json:"error,omitempty"`
+	PID    int                        `json:"pid,omitempty"` // of the target, as the sandbox sees it
+	Stats  *faultfs.Stats             `json:"stats,omitempty"`
+	Own    map[faultfs.Op]faultfs.Own `json:"own,omitempty"`
+	Loss   *faultfs.Loss              `json:"loss,omitempty"`
+	Result *ExecResult                `json:"result,omitempty"`
+	Layer  string                     `json:"layer,omitempty"` // of start: how a container's writable layer is stored
+	Exit   *exit                      `json:"exit,omitempty"`  // notification: the target ended
+	Disk   string                     `json:"disk,omitempty"`  // notification: the disk's server ended, and why
+	Notes  []string                   `json:"notes,omitempty"` // of setup: what could not be had
 }
 
 // An exit says how a target ended.
@@ -99,6 +116,21 @@ type exit struct {
 	Code   int            `json:"code"`
 	Signal syscall.Signal `json:"signal,omitempty"`
 	Core   bool           `json:"core,omitempty"`
+}
+
+func exitOf(pid int, ws syscall.WaitStatus) exit {
+	if ws.Signaled() {
+		return exit{PID: pid, Signal: ws.Signal(), Core: ws.CoreDump()}
+	}
+	return exit{PID: pid, Code: ws.ExitStatus()}
+}
+
+// status is the exit code as a shell reports it.
+func (e exit) status() int {
+	if e.Signal != 0 {
+		return 128 + int(e.Signal)
+	}
+	return e.Code
 }
 
 // String is the cause in words.

@@ -1,11 +1,13 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"syscall"
 
 	"brownout/internal/sys/cgroup"
@@ -13,19 +15,66 @@ import (
 
 // sandboxSpec describes n's sandbox; hosts is the cluster's hosts file.
 func (c *Cluster) sandboxSpec(n *Node, hosts string) sandboxSpec {
-	f, _ := n.furniture()
-	return sandboxSpec{
+	f, foreign := n.furniture()
+	s := sandboxSpec{
 		Name: n.name, Dir: n.dir, Disk: c.cfg.Disk, Pass: c.cfg.Passthrough, Trap: c.cfg.Trap, Loop: c.cfg.Loop,
-		Keep: c.cfg.Keep, Hosts: hosts, Show: f.Show, Image: f.Image, UID: n.sandbox.uid,
+		Keep: c.cfg.Keep, Hosts: extraHosts(f) + hosts, Show: f.Show, Image: f.Image, UID: n.sandbox.uid,
+		Hostname: cmp.Or(f.Hostname, n.name), Foreign: foreign, Container: n.sandbox.container,
+		TmpBytes: cmp.Or(f.TmpBytes, DefaultTmpBytes), ShmBytes: cmp.Or(f.ShmBytes, DefaultShmBytes),
 	}
+	if foreign { // kvserver's runtime must not adapt to a fault's CPU quota
+		s.Cgroups = n.sandbox.group.Views()
+	}
+	return s
+}
+
+func extraHosts(f Furniture) (lines string) {
+	for _, line := range f.ExtraHosts {
+		lines += line + "\n"
+	}
+	return lines
+}
+
+// makeContainers validates the nodes' containers and creates their shared volumes.
+func (c *Cluster) makeContainers() error {
+	probe := sync.OnceValue(probeContainers)
+	for _, n := range c.all {
+		f, _ := n.furniture()
+		if f.Container == nil {
+			continue
+		}
+		if c.cfg.noUsers {
+			return noUserNamespaces(syscall.EPERM)
+		}
+		if err := probe(); err != nil {
+			return err
+		}
+		names := extraHosts(f) + hosts(c.all, numbered(c.cfg.Groups))
+		spec, err := newContainerSpec(f, cmp.Or(f.Hostname, n.name), names, c.cfg.Dir)
+		if err == nil {
+			err = spec.makeShared()
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", n.name, err)
+		}
+		n.sandbox.container = spec
+	}
+	return nil
 }
 
 // makeDirs gives each node a user and makes its directories. On a host without spare users, all nodes run as root
 // without capabilities.
 func (c *Cluster) makeDirs() error {
+	if err := c.makeContainers(); err != nil {
+		return err
+	}
 	c.note("uid", fmt.Sprintf("own, from %d", uidBase))
 	for i, n := range c.all {
-		err := n.makeDirs(uidBase + i)
+		uid := uidBase + i
+		if n.sandbox.container != nil {
+			uid = ContainerIDBase
+		}
+		err := n.makeDirs(uid)
 		if c.cfg.noUsers {
 			err = syscall.EPERM
 		}
@@ -62,6 +111,10 @@ func (c *Cluster) makeCgroups() (err error) {
 		n.sandbox.c, n.sandbox.waiting = c, map[int]chan response{}
 		if n.sandbox.group, err = c.groups.Child(n.name); err != nil {
 			return err
+		}
+		f, _ := n.furniture()
+		if err := n.sandbox.group.SetBaseline(cgroup.Baseline(f.Limits)); err != nil {
+			return fmt.Errorf("limits of %s: %w", n.name, err)
 		}
 	}
 	return nil

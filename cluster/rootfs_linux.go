@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -19,7 +20,7 @@ const (
 	backing   = private + "/disk" // what /data is served from
 	hostEtc   = private + ".etc"  // the host's /etc, or the image's, read-only
 	brownout  = "/brownout"       // this binary; a Command calls it /bin/brownout, see program
-	rootBytes = 64 << 20          // of the sandbox's root file system: /tmp, /run, /etc
+	rootBytes = 64 << 20          // of the sandbox's root file system: /run, /etc
 )
 
 // hostTrees are seen read-only inside a sandbox, so that any program of the host runs there.
@@ -30,6 +31,20 @@ var hostTrees = []string{"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/
 // Nothing of it is seen outside, and it goes away with the namespace.
 func buildRoot(s *sandboxSpec) error {
 	r := s.Dir // an existing directory, covered in this namespace only
+	if err := mount.Private(); err != nil {
+		return err
+	}
+	var layer *os.File
+	if s.Container != nil {
+		var err error
+		if s.layer, err = s.Container.build(filepath.Join(r, layerDir)); err == nil {
+			layer, err = mount.Clone(filepath.Join(r, layerDir))
+		}
+		if err != nil {
+			return err
+		}
+		defer layer.Close()
+	}
 	if s.Block != "" {
 		if err := mountBlock(s.Block, filepath.Join(r, "data")); err != nil {
 			return err
@@ -58,13 +73,23 @@ func buildRoot(s *sandboxSpec) error {
 	}
 	at := func(p string) string { return filepath.Join(r, p) }
 	for _, step := range []func() error{
-		mount.Private,
 		func() error { return mount.Tmpfs(r, rootBytes, 0o755) },
 		func() error { return makeDirs(r, s) },
+		func() error { return mountScratch(r, s) },
+		func() error { return mountSys(r, s) },
 		func() error { return showPrograms(r, s) },
+		func() error {
+			if layer != nil {
+				return mount.Attach(layer, at(containerDir))
+			} else if s.Foreign {
+				makeServiceDirs(r, s)
+			}
+			return nil
+		},
 		func() error { return makeEtc(r, s) },
 		func() error { return mount.Devices(at("dev"), devices...) },
 		func() error { return links(at("dev")) },
+		func() error { return mountTerminals(at("dev")) },
 		func() error { return mount.Proc(at("proc")) },
 		func() error { return attachSelf(at(brownout)) },
 		func() error {
@@ -76,7 +101,7 @@ func buildRoot(s *sandboxSpec) error {
 		func() error {
 			return mount.Bind(fmt.Sprintf("/proc/self/fd/%d", notes.Fd()), at(notesDir))
 		},
-		func() error { return unix.Sethostname([]byte(s.Name)) },
+		func() error { return unix.Sethostname([]byte(s.Hostname)) },
 		func() error { return mount.Pivot(r) },
 	} {
 		if err := step(); err != nil {
@@ -107,7 +132,7 @@ func showPrograms(r string, s *sandboxSpec) error {
 			return err
 		}
 	}
-	for _, p := range s.Show {
+	for _, p := range slices.Sorted(slices.Values(s.Show)) { // a directory before what is in it
 		if err := mount.Show(r, p); err != nil {
 			return fmt.Errorf("mount %s: %w", p, err)
 		}
@@ -126,18 +151,14 @@ func makeDirs(r string, s *sandboxSpec) error {
 		{hostEtc, 0o755, 0},
 		{"etc", 0o755, 0},
 		{"dev", 0o755, 0},
-		{"dev/shm", 0o777 | os.ModeSticky, 0},
 		{"proc", 0o555, 0},
-		{"tmp", 0o777 | os.ModeSticky, 0},
-		{"var", 0o755, 0},
-		{"var/tmp", 0o777 | os.ModeSticky, 0},
+		{"sys", 0o555, 0},
 		{"run", 0o755, s.UID}, // admin socket
 		{"data", 0o700, s.UID},
 		{notesDir, 0o755, s.UID},
 		{"root", 0o711, 0}, // programs of users may lie below it
 	} {
-		p := filepath.Join(r, d.path)
-		if err := errors.Join(os.Mkdir(p, 0o700), os.Chmod(p, d.mode), os.Lchown(p, d.uid, d.uid)); err != nil {
+		if err := makeOwned(filepath.Join(r, d.path), d.mode, d.uid, d.uid); err != nil {
 			return err
 		}
 	}
@@ -174,14 +195,7 @@ func detached(path string) (*os.File, error) {
 // makeEtc fills /etc with links to the host's files, except for the few that
 // say who the sandbox is and how it finds others.
 func makeEtc(r string, s *sandboxSpec) error {
-	own := map[string]string{
-		"hostname":      s.Name + "\n",
-		"hosts":         s.Hosts,
-		"resolv.conf":   "",               // nobody to ask: names are in hosts
-		"nsswitch.conf": "hosts: files\n", // so that an unknown name is an error at once
-		"passwd":        fmt.Sprintf("root:x:0:0:root:/root:/bin/sh\n%s:x:%d:%d:node:/data:/bin/sh\n", s.Name, s.UID, s.UID),
-		"group":         fmt.Sprintf("root:x:0:\n%s:x:%d:\n", s.Name, s.UID),
-	}
+	own := identity(s)
 	etc := filepath.Join(r, "etc")
 	for name, content := range own {
 		if err := os.WriteFile(filepath.Join(etc, name), []byte(content), 0o644); err != nil {

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -36,7 +37,12 @@ type sandbox struct {
 	uid   int           // of the target; 0 if it has none of its own
 	conn  *os.File
 
+	container  *containerSpec // nil for a program of the host
+	unprepared bool           // the last prepareDisk did not finish; only one Start runs at a time
+
 	remounts atomic.Int64 // see [Node.Remounts]
+	jobs     atomic.Int64 // id of the last one-off command
+	up       atomic.Bool  // see markUp
 
 	power  sync.Mutex      // guards the next three
 	off    bool            // see [Node.PowerOff]
@@ -53,16 +59,31 @@ type sandbox struct {
 	offset  time.Duration // of the clocks of the next start
 }
 
-// A process is one execution of a node's program.
+// A process is a node's program from a [Node.Start] to its end, restarts by its [RestartPolicy] included.
 type process struct {
 	cmd    Command
 	done   chan struct{} // closed when it has ended
-	exit   exit          // valid then
-	cause  string        // valid then
-	expect bool          // its end was asked for; guarded by sandbox.mu
-	exited bool          // its first process has exited; guarded by sandbox.mu
-	ooms   uint64        // kills for memory in the node's cgroup when it was started
-	logs   [2]int64      // sizes of its logs then
+	ending chan struct{} // closed when a signal is to end it
+
+	// These change only with sandbox.mu held.
+	exit     exit   // the latest
+	cause    string // of exit
+	expect   bool   // its end was requested
+	exited   bool   // its first process has exited
+	began    time.Time
+	ooms     uint64   // OOM kills in the node's cgroup when it was started
+	logs     [2]int64 // sizes of its logs then
+	restarts int      // consecutive ones, by its policy
+}
+
+// isEnding reports whether a signal was sent to end the process.
+func (t *process) isEnding() bool {
+	select {
+	case <-t.ending:
+		return true
+	default:
+		return false
+	}
 }
 
 func (t *process) completed() bool { return t.cmd.OneShot && t.exit.Code == 0 && t.exit.Signal == 0 }
@@ -127,7 +148,12 @@ func (n *Node) clone(s sandboxSpec) error {
 		return err
 	}
 	defer closeAll(append(joins, into)...)
-	s.Joins, s.Into = len(joins), into != nil
+	procs, err := b.group.ProcsFiles()
+	if err != nil {
+		return err
+	}
+	defer closeAll(procs...)
+	s.Joins, s.Procs, s.Into = len(joins), len(procs), into != nil
 	if into == nil { // its number must be taken
 		if into, err = os.Open(os.DevNull); err != nil {
 			return err
@@ -150,7 +176,7 @@ func (n *Node) clone(s sandboxSpec) error {
 	b.init.Env = []string{undo.RunEnv + "=" + b.c.owner.String()}
 	b.init.Dir = "/"
 	b.init.Stderr = own
-	b.init.ExtraFiles = append([]*os.File{theirs, stdout, stderr, exe, into}, joins...)
+	b.init.ExtraFiles = slices.Concat([]*os.File{theirs, stdout, stderr, exe, into}, joins, procs)
 	b.init.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS |
 			syscall.CLONE_NEWIPC,
@@ -300,7 +326,7 @@ func (n *Node) NetNS() *os.File { return n.sandbox.netns }
 // InitPid returns the host PID of the sandbox's init process, whose namespaces are the node's.
 func (n *Node) InitPid() int { return n.sandbox.init.Process.Pid }
 
-// Root returns the host path of the sandbox's root directory.
+// Root returns the host path of the sandbox's root directory. A [Container] has a different root below it.
 func (n *Node) Root() string { return fmt.Sprintf("/proc/%d/root", n.InitPid()) }
 
 // Data returns the host path of the node's disk, through the node's file system: disk faults apply to it.

@@ -11,8 +11,6 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-
-	"brownout/internal/faultfs"
 )
 
 // The kernel does not tell a FUSE server of syncfs(2) and sync(2), and sync(2) would flush the disks
@@ -24,7 +22,7 @@ func (d *disk) syncfs(tid int) syscall.Errno {
 	if s == nil {
 		return errnoOf(syncOwn("/"))
 	}
-	flushed := flushMappings()
+	flushed := flushMappings(d.paths)
 	if errno := s.Syncfs(tid); errno != 0 {
 		return errno
 	}
@@ -44,8 +42,8 @@ const fsyncFlag = "--fsync"
 // flushMappings fsyncs the files of slowfs that are mapped shared: their dirty pages are still in
 // the kernel. A helper process does it. If init were killed while it waited for its own file
 // system, it could never exit.
-func flushMappings() syscall.Errno {
-	files := mappedFiles()
+func flushMappings(disk diskPaths) syscall.Errno {
+	files := mappedFiles(disk)
 	if len(files) == 0 {
 		return 0
 	}
@@ -85,8 +83,8 @@ func fsyncMain(files []string) int {
 	return 0
 }
 
-// mappedFiles returns a path for each file below /data that a process of the node has mapped shared.
-func mappedFiles() []string {
+// mappedFiles returns a path for each file on the disk that a process of the node has mapped shared.
+func mappedFiles(disk diskPaths) []string {
 	byInode := map[string]string{}
 	lists, _ := filepath.Glob("/proc/[0-9]*/maps")
 	for _, list := range lists {
@@ -98,11 +96,11 @@ func mappedFiles() []string {
 				continue
 			}
 			switch path := strings.TrimSpace(f[5]); {
-			case !strings.HasPrefix(path, "/data/"), strings.HasPrefix(path, "/data/"+faultfs.Probing):
+			case !disk.hold(path), isProbe(path):
 			case strings.HasSuffix(path, " (deleted)"): // it may have another link
 				byInode[f[4]] = filepath.Join(filepath.Dir(list), "map_files", f[0])
-			default:
-				byInode[f[4]] = path
+			default: // a container has a root of its own
+				byInode[f[4]] = filepath.Join(filepath.Dir(list), "root", path)
 			}
 		}
 	}

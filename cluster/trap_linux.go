@@ -19,6 +19,7 @@ import (
 // syncfs(2) and sync(2) on disks that can lose power.
 type trap struct {
 	classes []faultfs.Op
+	disk    diskPaths
 	calls   map[int]faultfs.Op
 	epoch   time.Time
 	engine  atomic.Pointer[faultfs.Engine]
@@ -30,9 +31,9 @@ type trap struct {
 
 // newTrap returns the trap for classes of operations; All is all that can be
 // trapped.
-func newTrap(classes []faultfs.Op, syncfs func(tid int) syscall.Errno) *trap {
+func newTrap(classes []faultfs.Op, disk diskPaths, syncfs func(tid int) syscall.Errno) *trap {
 	t := &trap{
-		classes: classes, syncfs: syncfs, epoch: time.Now(),
+		classes: classes, disk: disk, syncfs: syncfs, epoch: time.Now(),
 		calls: map[int]faultfs.Op{}, own: map[faultfs.Op]*faultfs.OwnCounts{},
 	}
 	if syncfs != nil {
@@ -105,15 +106,12 @@ func (t *trap) decide(l *seccomp.Listener, c seccomp.Call) {
 	go func() {
 		// What is not on the disk is nobody's business: sockets, pipes, logs.
 		where, err := c.Where()
-		if c.NR == syscall.SYS_SYNC {
-			where, err = "/data", nil
-		}
-		if err != nil || where != "/data" && !strings.HasPrefix(where, "/data/") {
+		if c.NR != syscall.SYS_SYNC && (err != nil || !t.disk.hold(where) && !isProbe(where)) {
 			l.Continue(c.ID)
 			return
 		}
 		d := e.Decide(op, 0, time.Since(t.epoch))
-		if !strings.HasPrefix(where, "/data/"+faultfs.Probing) {
+		if c.NR == syscall.SYS_SYNC || !isProbe(where) {
 			t.own[op].Begin(faultfs.Call{}, d)
 			defer t.own[op].End(d, d.Errno)
 		}

@@ -240,11 +240,17 @@ func (d *dir) Fsyncdir(ctx context.Context, flags uint32) syscall.Errno {
 	return d.n.sync(ctx, ofNode(d.n.below("")), false, func() syscall.Errno { return d.dirStream.Fsyncdir(ctx, flags) })
 }
 
-// Readdirent leaves out what only the journal needs.
+// Readdirent omits the journal's directory. It omits the probes' files for all users but root, because programs such
+// as initdb require an empty directory.
 func (d *dir) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.Errno) {
-	e, errno := d.dirStream.Readdirent(ctx)
-	if errno == 0 && e != nil && e.Name == Trash && d.n.IsRoot() {
-		return d.dirStream.Readdirent(ctx)
+	caller, _ := fuse.FromContext(ctx)
+	for {
+		e, errno := d.dirStream.Readdirent(ctx)
+		if errno != 0 || e == nil || !d.n.IsRoot() {
+			return e, errno
+		}
+		if e.Name != Trash && (ofNode(e.Name) || caller == nil || caller.Uid == 0) {
+			return e, 0
+		}
 	}
-	return e, errno
 }

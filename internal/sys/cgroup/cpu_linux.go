@@ -27,7 +27,7 @@ func (g *Group) SetCPUQuota(percent float64, period time.Duration) error {
 	return g.setQuota(q)
 }
 
-// ClearCPUQuota lifts the limit. The period stays.
+// ClearCPUQuota returns to the [Baseline]. Without one it lifts the limit, and the period stays.
 func (g *Group) ClearCPUQuota() error {
 	q, err := g.CPUQuota()
 	if err != nil {
@@ -38,6 +38,9 @@ func (g *Group) ClearCPUQuota() error {
 
 func (g *Group) setQuota(q Quota) error {
 	defer g.changing()()
+	if g.baseQuota.Percent() < q.Percent() {
+		q = g.baseQuota
+	}
 	dir, version, err := g.Dir("cpu")
 	if err != nil {
 		return err

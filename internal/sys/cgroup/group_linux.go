@@ -40,6 +40,9 @@ type Group struct {
 
 	change  sync.Mutex // held while a setting is changed
 	changes int
+
+	baseQuota  Quota // see SetBaseline; zero without one
+	baseMemory int64
 }
 
 // A dir is the group in one hierarchy.

@@ -62,9 +62,12 @@ func (g *Group) Memory() (Memory, error) {
 }
 
 // SetMemoryLimit limits the group to bytes without swap, or lifts the limit with [NoLimit]. If the kernel cannot
-// reclaim enough, v1 returns EBUSY and v2 kills.
+// reclaim enough, v1 returns EBUSY and v2 kills. The limit never exceeds the [Baseline].
 func (g *Group) SetMemoryLimit(bytes int64) error {
 	defer g.changing()()
+	if g.baseMemory > 0 && (bytes == NoLimit || bytes > g.baseMemory) {
+		bytes = g.baseMemory
+	}
 	dir, version, err := g.memory()
 	if err != nil {
 		return err

@@ -149,6 +149,12 @@ func Show(root, path string) error {
 	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 		return err
 	}
+	// A program finds its libraries beside its real path, so a link to a file stays a link.
+	if link, err := os.Lstat(path); err == nil && link.Mode()&os.ModeSymlink != 0 && !st.IsDir() {
+		if real, err := filepath.EvalSymlinks(path); err == nil {
+			return errors.Join(Show(root, real), os.Symlink(real, to))
+		}
+	}
 	return show(path, to, st)
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"syscall"
 	"unsafe"
 
@@ -62,10 +63,13 @@ func Drop(uid, gid int) (notes []error, err error) {
 	return notes, nil
 }
 
-// DropBounding empties the calling thread's capability bounding set, so that no
-// file and no change of user gives its children any.
-func DropBounding() error {
+// DropBounding removes all capabilities but keep from the calling thread's bounding set, so that no
+// file and no change of user gives them to its children.
+func DropBounding(keep ...uintptr) error {
 	for c := uintptr(0); c < 64; c++ {
+		if slices.Contains(keep, c) {
+			continue
+		}
 		err := unix.Prctl(unix.PR_CAPBSET_DROP, c, 0, 0, 0)
 		if errors.Is(err, unix.EINVAL) {
 			return nil // past the last one

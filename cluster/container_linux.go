@@ -1,0 +1,239 @@
+package cluster
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/internal/sys/mount"
+	"brownout/internal/sys/unsupported"
+)
+
+// A container node has the same sandbox as any other, so init and the probes find /data, /run and this binary in
+// the usual places. The container is assembled from containerDir for each command; see [containerSpec.enter].
+const (
+	layerDir      = "layer"      // in the node's directory: the writable layer and the copies of bind mounts
+	containerDir  = "/container" // layerDir in the sandbox
+	containerRoot = containerDir + "/root"
+	sharedDir     = "shared" // in the run directory
+
+	memoryLayerBytes = 4 << 30 // size of a writable layer on tmpfs
+)
+
+// A containerSpec is a [Container] with all of its mounts located.
+type containerSpec struct {
+	Container
+	Mounts []mountSpec // parents first
+}
+
+// A mountSpec is a [Mount] with the path of its content in the sandbox. It has no Kind if the sandbox provides that.
+type mountSpec struct {
+	Mount
+	From string
+}
+
+// onDisk reports whether the mount is on the node's disk.
+func (m mountSpec) onDisk() bool { return strings.HasPrefix(m.From, "/data/") }
+
+// probeContainers returns an unsupported error unless this host can create a container's user namespace.
+func probeContainers() error {
+	// The exec fails with ENOENT only if every step before it succeeded.
+	_, err := syscall.ForkExec("", []string{""}, &syscall.ProcAttr{Sys: inUserNamespace(&syscall.SysProcAttr{})})
+	if errors.Is(err, syscall.ENOENT) {
+		return nil
+	}
+	return noUserNamespaces(err)
+}
+
+func noUserNamespaces(err error) error {
+	return &unsupported.Error{
+		What: "containers", Why: fmt.Sprintf("cannot create a user namespace with ids from %d: %v", ContainerIDBase, err),
+		Cure: "sysctl -w user.max_user_namespaces=16384; in a container: --privileged, and not rootless",
+	}
+}
+
+// newContainerSpec validates c and adds the mounts that every container has. hosts is its /etc/hosts.
+func newContainerSpec(f Furniture, hostname, hosts, runDir string) (*containerSpec, error) {
+	c := &containerSpec{Container: *f.Container}
+	c.Dir, c.Container.Mounts = filepath.Join("/", c.Dir), nil
+	if st, err := os.Stat(c.Root); err != nil || !st.IsDir() || !filepath.IsAbs(c.Root) {
+		return nil, fmt.Errorf("image %q is not the absolute path of a directory", c.Root)
+	}
+	for _, id := range append([]int{c.UID, c.GID}, c.Groups...) {
+		if id < 0 || id >= ContainerIDs {
+			return nil, fmt.Errorf("user or group %d is not in 0..%d", id, ContainerIDs-1)
+		}
+	}
+	for name := range c.Ulimits {
+		if _, ok := rlimits[name]; !ok {
+			return nil, fmt.Errorf("ulimit %q does not exist; see setrlimit(2)", name)
+		}
+	}
+	for _, dir := range []string{"/proc", "/sys", "/dev"} {
+		c.Mounts = append(c.Mounts, mountSpec{Mount{Target: dir}, dir})
+	}
+	file := func(path, content string) Mount {
+		return Mount{Kind: MountFile, Target: path, Content: []byte(content), Mode: 0o644}
+	}
+	mounts := append([]Mount{
+		{Kind: MountTmpfs, Target: "/dev/shm", Bytes: cmp.Or(f.ShmBytes, DefaultShmBytes)},
+		file("/etc/hostname", hostname+"\n"), file("/etc/hosts", hosts), file("/etc/resolv.conf", ""),
+	}, f.Container.Mounts...)
+	for i, m := range mounts {
+		if m.Target = filepath.Clean(m.Target); !filepath.IsAbs(m.Target) || m.Target == "/" {
+			return nil, fmt.Errorf("mount at %q: the target must be an absolute path below /", m.Target)
+		}
+		spec, err := locate(m, fmt.Sprintf("%s/mount-%d", containerDir, i), runDir)
+		if err != nil {
+			return nil, fmt.Errorf("mount at %s: %w", m.Target, err)
+		}
+		c.Mounts = append(c.Mounts, spec)
+	}
+	slices.SortStableFunc(c.Mounts, func(a, b mountSpec) int {
+		return strings.Count(a.Target, "/") - strings.Count(b.Target, "/")
+	})
+	return c, nil
+}
+
+// locate decides where a mount's content is: on the node's disk, or else at inLayer.
+func locate(m Mount, inLayer, runDir string) (mountSpec, error) {
+	switch m.Kind {
+	case MountTmpfs, MountFile:
+	case MountVolume, MountShared:
+		if m.Source != filepath.Base(m.Source) || strings.HasPrefix(m.Source, ".") || m.Source == "/" {
+			return mountSpec{}, fmt.Errorf("%q is not a volume name", m.Source)
+		}
+		if m.Kind == MountVolume {
+			return mountSpec{m, "/data/" + m.Source}, nil
+		}
+		m.Source = filepath.Join(runDir, sharedDir, m.Source)
+	case MountBind:
+		st, err := os.Stat(m.Source)
+		switch {
+		case !filepath.IsAbs(m.Source):
+			return mountSpec{}, fmt.Errorf("source %q is not an absolute path", m.Source)
+		case err != nil && !errors.Is(err, fs.ErrNotExist):
+			return mountSpec{}, err
+		case err == nil && !st.IsDir() && !st.Mode().IsRegular():
+			return mountSpec{}, fmt.Errorf("%s is a socket or a device, and a node gets only copies of files; "+
+				"remove the mount", m.Source)
+		case !m.ReadOnly && (err != nil || st.IsDir()):
+			sum := sha256.Sum256([]byte(m.Source))
+			return mountSpec{m, fmt.Sprintf("/data/bind-%.40s-%x", filepath.Base(m.Source), sum[:4])}, nil
+		}
+	default:
+		return mountSpec{}, fmt.Errorf("unknown kind %q", m.Kind)
+	}
+	return mountSpec{m, inLayer}, nil
+}
+
+// diskPaths returns where the container sees the node's disk.
+func (c *containerSpec) diskPaths() (paths diskPaths) {
+	for _, m := range c.Mounts {
+		if m.onDisk() {
+			paths = append(paths, m.Target, resolveIn(c.Root, m.Target))
+		}
+	}
+	return paths
+}
+
+// build fills the directory layer, in init's mount namespace. It returns how the writable layer is stored.
+func (c *containerSpec) build(layer string) (how string, err error) {
+	if err := makeOwned(layer, 0o700, ContainerIDBase, ContainerIDBase); err != nil {
+		return "", err
+	}
+	if how, err = c.mountRoot(layer); err != nil {
+		return "", err
+	}
+	for _, m := range c.Mounts {
+		name, inLayer := strings.CutPrefix(m.From, containerDir)
+		if !inLayer {
+			continue
+		}
+		switch at := layer + name; m.Kind {
+		case MountTmpfs:
+			err = os.Mkdir(at, 0o700)
+			if err == nil {
+				err = m.mountTmpfs(at)
+			}
+		case MountFile:
+			err = errors.Join(os.WriteFile(at, m.Content, 0o600), os.Chmod(at, cmp.Or(m.Mode.Perm(), 0o444)),
+				os.Chown(at, ContainerIDBase+c.UID, ContainerIDBase+c.GID))
+		case MountShared:
+			err = errors.Join(os.Mkdir(at, 0o700), mount.Bind(m.Source, at))
+		default:
+			err = c.fill(m, at)
+		}
+		if err != nil {
+			return "", fmt.Errorf("mount at %s: %w", m.Target, err)
+		}
+	}
+	for name, limit := range c.Ulimits { // only the host's root can raise a hard limit
+		var now syscall.Rlimit
+		if syscall.Getrlimit(rlimits[name], &now) == nil && now.Max < uint64(limit[1]) {
+			now.Max = uint64(limit[1])
+			_ = syscall.Setrlimit(rlimits[name], &now) // if the host refuses, its hard limit applies
+		}
+	}
+	return how, nil
+}
+
+// mountRoot makes layer/root a writable view of the image. Overlayfs refuses some file systems for the upper
+// directory, itself among them; the layer is then in memory. Without overlayfs the image is copied.
+func (c *containerSpec) mountRoot(layer string) (how string, err error) {
+	root, memory := filepath.Join(layer, "root"), filepath.Join(layer, "memory")
+	if err := errors.Join(os.Mkdir(root, 0o700), os.Mkdir(memory, 0o700)); err != nil {
+		return "", err
+	}
+	overlay := func(dir string) error {
+		upper, work := filepath.Join(dir, "upper"), filepath.Join(dir, "work")
+		if err := errors.Join(makeOwned(upper, 0o755, ContainerIDBase, ContainerIDBase), os.Mkdir(work, 0o700)); err != nil {
+			return err
+		}
+		return mount.Overlay(c.Root, upper, work, root)
+	}
+	if err = overlay(layer); err == nil {
+		return "overlay", nil
+	}
+	if mount.Tmpfs(memory, memoryLayerBytes, 0o700) == nil && overlay(memory) == nil {
+		return fmt.Sprintf("overlay in memory (%v)", err), nil
+	}
+	how = fmt.Sprintf("copy of the image (%v)", err)
+	if err := os.Remove(root); err != nil {
+		return "", err
+	}
+	return how, (&copier{}).copy(c.Root, root)
+}
+
+func (m mountSpec) mountTmpfs(at string) error {
+	if err := mount.Tmpfs(at, cmp.Or(m.Bytes, DefaultTmpBytes), 0o700); err != nil {
+		return err
+	}
+	mode := cmp.Or(m.Mode, 0o777|fs.ModeSticky)
+	if mode&0o1000 != 0 { // written as in chmod(1)
+		mode |= fs.ModeSticky
+	}
+	return errors.Join(os.Chown(at, ContainerIDBase, ContainerIDBase), os.Chmod(at, mode))
+}
+
+// emptyTmpfs gives the container new tmpfs mounts, as Docker does at each start.
+func (c *containerSpec) emptyTmpfs() error {
+	for _, m := range c.Mounts {
+		if m.Kind != MountTmpfs {
+			continue
+		}
+		if err := errors.Join(unix.Unmount(m.From, unix.MNT_DETACH), m.mountTmpfs(m.From)); err != nil {
+			return fmt.Errorf("empty the tmpfs at %s: %w", m.Target, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,299 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/internal/dev/needs"
+	"brownout/internal/faultfs"
+	"brownout/internal/run"
+	"brownout/internal/sys/cgroup"
+	"brownout/internal/sys/enter"
+	"brownout/internal/sys/mount"
+	"brownout/internal/sys/proc"
+)
+
+// A shellTarget is a target that runs shell code. It is ready once the shell code ready succeeds.
+type shellTarget struct {
+	main, ready string
+	cmd         Command
+	furniture   Furniture
+}
+
+func (s shellTarget) Furniture() Furniture { return s.furniture }
+
+func (s shellTarget) Command(*Node) Command {
+	s.cmd.Argv, s.cmd.Env = []string{"sh", "-ec", s.main}, []string{"PATH=/bin:/usr/bin", "COLOR=blue"}
+	return s.cmd
+}
+
+func (s shellTarget) Status(ctx context.Context, n *Node) (Status, error) {
+	if s.ready == "" {
+		return Status{}, errors.ErrUnsupported
+	}
+	_, err := n.Run(ctx, "sh", "-c", s.ready)
+	return Status{Ready: err == nil}, err
+}
+
+// testImage builds an image from a few programs of the host. /var/lib/db has a file of user 999.
+func testImage(t *testing.T) string {
+	t.Helper()
+	needs.Host(t, needs.Root, needs.Program("setpriv"), needs.Program("ldd"))
+	root := filepath.Join(t.TempDir(), "odd, name:1")
+	const build = `mkdir -p "$0"; cd "$0"; mkdir -p bin etc run var/lib/db; ln -s /run var/run
+		for p in sh cat chmod chown id ls setpriv sleep stat sync; do cp "$(which $p)" bin; done
+		cp --parents $(ldd bin/* | grep -o '/[^ :]* (' | tr -d '(' | sort -u) .
+		echo seed > var/lib/db/seed; ln -s seed var/lib/db/link
+		chown -hR $1:$1 .; chown -hR $2:$2 var/lib/db; chmod 750 var/lib/db`
+	cmd := exec.Command("sh", "-ec", build, root, fmt.Sprint(ContainerIDBase), fmt.Sprint(ContainerIDBase+999))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("build the image: %v: %s", err, out)
+	}
+	return root
+}
+
+// wantOutput runs shell code in a node and compares its output, with all white space as single blanks.
+func wantOutput(t *testing.T, n *Node, code, want string) {
+	t.Helper()
+	r, err := n.Exec(t.Context(), "sh", "-c", code)
+	if got := strings.Join(strings.Fields(string(r.Stdout)), " "); err != nil || got != want {
+		t.Errorf("%s: %s: got %q (%v), want %q; output:\n%s", n.Name(), code, got, err, want, r.Tail)
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// listing describes every file below dir.
+func listing(dir string) (text string) {
+	_ = filepath.Walk(dir, func(path string, st fs.FileInfo, err error) error {
+		if err == nil {
+			text += fmt.Sprintln(path, st.Mode(), st.Size(), st.ModTime(), st.Sys().(*syscall.Stat_t).Uid)
+		}
+		return err
+	})
+	return text
+}
+
+func TestContainer(t *testing.T) {
+	t.Parallel()
+	image, files := testImage(t), t.TempDir()
+	needs.Supported(t, probeContainers())
+	must(t, os.WriteFile(filepath.Join(files, "secret"), []byte("key\n"), 0o600))
+	before := listing(image) + listing(files)
+	target := shellTarget{
+		main: `chown -R 999:999 /data; echo life >> /lives
+			exec setpriv --reuid 999 --regid 999 --clear-groups sh -c \
+				'echo up > /dev/stderr; id -u > /var/run/t/ready; exec sleep 1000'`,
+		ready: "test -s /run/t/ready",
+		furniture: Furniture{
+			Hostname: "db.example", Aliases: []string{"db"}, Limits: Limits{CPUs: 1.5, MemoryBytes: 256 << 20, Pids: 200},
+			Container: &Container{Root: image, Dir: "/work", Ulimits: map[string][2]int64{"nofile": {500, 600}}, Mounts: []Mount{
+				{Kind: MountFile, Target: "/var/lib/db/conf/a", Content: []byte("a=1\n"), ReadOnly: true},
+				{Kind: MountVolume, Source: "db", Target: "/var/lib/db"},
+				{Kind: MountVolume, Source: "empty", Target: "/data"},
+				{Kind: MountShared, Source: "both", Target: "/shared"},
+				{Kind: MountTmpfs, Target: "/var/run/t"},
+				{Kind: MountBind, Source: files, Target: "/ro", ReadOnly: true},
+				{Kind: MountBind, Source: files, Target: "/rw"},
+			}},
+		},
+	}
+	cfg, _ := testConfig(t, 2, target)
+	cfg.Keep = &faultfs.Keep{Names: true}
+	c := up(t, cfg)
+	n, other, ctx := c.Nodes()[0], c.Nodes()[1], t.Context()
+	must(t, n.KeepForLoss(ctx, *cfg.Keep))
+
+	for _, step := range [][2]string{
+		{"id -u; pwd; echo $COLOR $HOME; cat /run/t/ready; ulimit -Sn; ulimit -Hn", "0 /work blue 999 500 600"},
+		{"cat /proc/sys/kernel/hostname /proc/sys/net/ipv4/ip_unprivileged_port_start", "db.example 0"},
+		{"while read l; do case $l in 10.77.0.2*) echo $l; esac; done < /etc/hosts", "10.77.0.2 n2 db.example db"},
+		{"stat -c '%u %a' /var/lib/db /var/lib/db/seed; cat /var/lib/db/link /var/lib/db/conf/a", "999 750 999 644 seed a=1"},
+		{"cat /ro/secret; echo x > /ro/secret || echo refused; echo new > /rw/secret; cat /rw/secret", "key refused new"},
+		{"echo mine > /bin/mine; echo ours > /shared/f; ls -A /data; ls /sys/class/net/eth0/mtu", "/sys/class/net/eth0/mtu"},
+		{"cd /data; echo kept > kept; chown 7:8 kept; chmod 604 kept; sync kept .; echo lost > lost", ""},
+		{"cd /var/lib/db; echo kept > kept; sync -f .; echo lost >> kept; echo x > /run/t/gone", ""},
+	} {
+		wantOutput(t, n, step[0], step[1])
+	}
+	wantOutput(t, other, "cat /shared/f /rw/secret; ls /bin/mine", "ours key")
+	pids, err := n.Pids()
+	must(t, err)
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pids[0]))
+	if len(pids) != 1 || !strings.Contains(string(status), fmt.Sprint("Uid:\t", ContainerIDBase+999)) {
+		t.Errorf("the cgroup has %v, want one process of the container's user 999:\n%s", pids, status)
+	}
+	if got := n.LogTail(1); got != "up" {
+		t.Errorf("the log ends with %q, want what user 999 wrote to /dev/stderr", got)
+	}
+	err = enter.Do(enter.Of(n.InitPid()), func() error {
+		argv := Entered([]string{"sh", "-c", "test $COLOR$PWD = blue/work && exit 7"})
+		return exec.Command(argv[0], argv[1:]...).Run()
+	})
+	if fmt.Sprint(err) != "exit status 7" {
+		t.Errorf("enter the container: %v, want exit status 7", err)
+	}
+
+	g := n.Group()
+	must(t, errors.Join(g.SetCPUQuota(50, time.Second/10), g.SetMemoryLimit(1<<30), g.ClearCPUQuota()))
+	quota, _ := g.CPUQuota()
+	must(t, g.SetMemoryLimit(cgroup.NoLimit))
+	if limit, _ := g.MemoryLimit(); quota.Percent() != 150 || limit != 256<<20 {
+		t.Errorf("after a heal the limits are %v and %d bytes, want the container's", quota, limit)
+	}
+	wantOutput(t, n, "cd /sys/fs/cgroup; cat pids.max pids/pids.max", "200")
+
+	restart := func(between func() error) {
+		t.Helper()
+		must(t, n.Kill(ctx, syscall.SIGKILL))
+		must(t, between())
+		must(t, n.Start(ctx))
+		must(t, n.WaitReady(ctx))
+	}
+	wantOutput(t, n, "echo lost > /data/later", "")
+	restart(func() error { _, err := n.LoseNames(ctx); return err })
+	wantOutput(t, n, "cat /lives /bin/mine /var/lib/db/kept /var/lib/db/seed; ls /data /run/t; stat -c %a /data/kept",
+		"life life mine kept seed /data: kept lost /run/t: ready 604")
+	restart(func() error { return os.RemoveAll(n.Data() + "/db") })
+	wantOutput(t, n, "ls /var/lib/db", "conf link seed")
+
+	down(t, c)
+	if after := listing(image) + listing(files); after != before {
+		t.Errorf("the image and the bind mount's source were\n%s\nand are\n%s", before, after)
+	}
+	if _, err := os.Stat(filepath.Join(n.Dir(), layerDir)); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the writable layer is left: %v", err)
+	}
+}
+
+func TestContainerOnALoopDevice(t *testing.T) {
+	t.Parallel()
+	image := testImage(t)
+	needs.Supported(t, errors.Join(probeContainers(), ProbeLoop()))
+	cfg, _ := testConfig(t, 1, shellTarget{main: "exec sleep 1000", furniture: Furniture{Container: &Container{
+		Root: image, UID: 999, GID: 999, Groups: []int{5}, ReadOnly: true,
+		Mounts: []Mount{{Kind: MountVolume, Source: "db", Target: "/var/lib/db"}},
+	}}})
+	cfg.Disk, cfg.Loop = DiskPlain, true
+	n, ctx := up(t, cfg).Nodes()[0], t.Context()
+	wantOutput(t, n, "id -G; cd /var/lib/db; echo kept > kept; sync kept .; echo lost >> kept", "999 5")
+	wantOutput(t, n, "while read _ at _ o _; do [ $at != / ] || echo ${o%%,*}; done < /proc/mounts", "ro")
+	polled := make(chan struct{})
+	go func() { defer close(polled); _, _ = n.Poll(ctx, "sh", "-c", ": > /dev/shm/polling; sleep 1000") }()
+	wantOutput(t, n, "until [ -e /dev/shm/polling ]; do sleep 0.01; done", "")
+	must(t, n.Kill(ctx, syscall.SIGKILL))
+	must(t, n.ShutdownDisk(ctx))
+	<-polled
+	wantOutput(t, n, "cat /var/lib/db/seed /var/lib/db/kept", "seed kept")
+}
+
+// TestContainerRootFallsBack: overlayfs refuses an upper directory on overlayfs, and a lower one that is two deep.
+func TestContainerRootFallsBack(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	dir := t.TempDir()
+	at := func(name string) string {
+		_ = os.Mkdir(filepath.Join(dir, name), 0o755)
+		return filepath.Join(dir, name)
+	}
+	var noOverlay error
+	proc.OnSpareThread(func() {
+		if noOverlay = unix.Unshare(unix.CLONE_NEWNS); noOverlay == nil {
+			noOverlay = mount.Private()
+		}
+		if noOverlay != nil {
+			return
+		}
+		noOverlay = errors.Join(mount.Tmpfs(dir, 1<<20, 0o755),
+			os.WriteFile(at("image")+"/f", []byte("x"), 0o644),
+			mount.Overlay(at("image"), at("u1"), at("w1"), at("one")), mount.Overlay(at("one"), at("u2"), at("w2"), at("two")))
+		if noOverlay != nil {
+			return
+		}
+		for _, tt := range []struct{ image, layer, want string }{
+			{"image", "one/layer", "overlay in memory"}, {"two", "layer", "copy of the image"},
+		} {
+			how, err := (&containerSpec{Container: Container{Root: at(tt.image)}}).mountRoot(at(tt.layer))
+			file := filepath.Join(dir, tt.layer, "root/f")
+			text, _ := os.ReadFile(file)
+			err = errors.Join(err, os.WriteFile(file, []byte("changed"), 0))
+			if original, _ := os.ReadFile(at(tt.image) + "/f"); err != nil || !strings.HasPrefix(how, tt.want) ||
+				string(text)+string(original) != "xx" {
+				t.Errorf("%s: got %q, %v, with %q and %q in the image", tt.want, how, err, text, original)
+			}
+		}
+	})
+	if noOverlay != nil {
+		needs.Supported(t, errors.Join(noOverlay, errors.ErrUnsupported))
+	}
+}
+
+func TestContainerErrors(t *testing.T) {
+	t.Parallel()
+	image := testImage(t)
+	needs.Supported(t, probeContainers())
+	for want, c := range map[string]Container{
+		"is not a volume name":             {Mounts: []Mount{{Kind: MountVolume, Source: "../x", Target: "/x"}}},
+		"must be an absolute path":         {Mounts: []Mount{{Kind: MountTmpfs, Target: "/x/.."}}},
+		"is a socket or a device":          {Mounts: []Mount{{Kind: MountBind, Source: os.DevNull, Target: "/x"}}},
+		"70000 is not in 0..65535":         {UID: 70000},
+		`ulimit "files" does not exist`:    {Ulimits: map[string][2]int64{"files": {}}},
+		"is a directory, and the source":   {Mounts: []Mount{{Kind: MountFile, Target: "/etc"}}},
+		"exit code 127: brownout: error: ": {Mounts: []Mount{{Kind: MountTmpfs, Target: "/bin"}}},
+		"user.max_user_namespaces":         {},
+	} {
+		c.Root = image
+		cfg, _ := testConfig(t, 1, shellTarget{main: "sleep 1000", ready: "false", furniture: Furniture{Container: &c}})
+		cfg.noUsers = strings.HasPrefix(want, "user.")
+		_, err := Up(t.Context(), cfg)
+		if !strings.Contains(fmt.Sprint(err), want) || errors.Is(err, errors.ErrUnsupported) != cfg.noUsers {
+			t.Errorf("got %v, want an error with %q", err, want)
+		}
+	}
+}
+
+func TestResolveIn(t *testing.T) {
+	root := t.TempDir()
+	for name, to := range map[string]string{"abs": "/a/b", "up": "../../..", "rel": "abs/c", "loop": "loop"} {
+		must(t, os.Symlink(to, filepath.Join(root, name)))
+	}
+	for path, want := range map[string]string{
+		"/x/y": "/x/y", "/abs/x": "/a/b/x", "/up/etc": "/etc", "/rel/../d": "/a/b/d", "/../up/abs": "/a/b",
+		"/loop/x": "/" + strings.Repeat("loop", 64),
+	} {
+		if got := resolveIn(root, path); got != want {
+			t.Errorf("resolveIn(%q) = %q, want %q", path, got, want)
+		}
+	}
+}
+
+func TestCopierSkipsRunsAndIsBounded(t *testing.T) {
+	needs.Host(t, needs.Root)
+	from := t.TempDir()
+	to := filepath.Join(from, "runs/1/nodes/copy")
+	must(t, errors.Join(os.MkdirAll(filepath.Dir(to), 0o755), os.WriteFile(from+"/runs/1/"+run.PlanFile, nil, 0o644)))
+	must(t, (&copier{bounded: true}).copy(from, to))
+	if entries, err := os.ReadDir(to + "/runs/1"); err != nil || len(entries) > 0 {
+		t.Errorf("the copy of a run has %v, %v", entries, err)
+	}
+	must(t, errors.Join(os.WriteFile(from+"/big", nil, 0o644), os.Truncate(from+"/big", maxBindBytes)))
+	if err := (&copier{bounded: true}).copy(from, to+"2"); !strings.Contains(fmt.Sprint(err), "exceeds 2 GiB") {
+		t.Errorf("copy a large tree: %v", err)
+	}
+}

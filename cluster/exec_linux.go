@@ -1,0 +1,144 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"syscall"
+	"time"
+)
+
+// Exec runs a one-off command with the node's environment, user, mounts and cgroup. The error is nil if the command
+// exited, whatever its code. When ctx ends, the command is killed and the result has its output so far.
+func (n *Node) Exec(ctx context.Context, argv ...string) (ExecResult, error) {
+	return n.exec(ctx, verbExec, argv)
+}
+
+// Poll is [Node.Exec] outside the node's cgroup, for commands that repeat during faults, such as health checks.
+func (n *Node) Poll(ctx context.Context, argv ...string) (ExecResult, error) {
+	return n.exec(ctx, verbPoll, argv)
+}
+
+// Step is [Node.Exec] for a command that must succeed. Any failure is a [*StepError] that names the step.
+func (n *Node) Step(ctx context.Context, step string, argv ...string) error {
+	r, err := n.Exec(ctx, argv...)
+	if err != nil || r.Code != 0 {
+		return &StepError{Step: step, Node: n.name, Argv: argv, Result: r, Err: err}
+	}
+	return nil
+}
+
+// Run is [Node.Poll] for a command that must succeed, and returns its stdout. An error includes the last line of
+// its output.
+func (n *Node) Run(ctx context.Context, argv ...string) ([]byte, error) {
+	r, err := n.Poll(ctx, argv...)
+	switch {
+	case err == nil && r.Code == 0:
+		return r.Stdout, nil
+	case err == nil && r.Tail == "":
+		err = fmt.Errorf("exit status %d", r.Code)
+	case err == nil:
+		err = fmt.Errorf("exit status %d: %s", r.Code, lastLines(r.Tail, 1))
+	}
+	return r.Stdout, fmt.Errorf("run %s on %s: %w", argv[0], n.name, err)
+}
+
+// cancelWithin bounds the request that kills a one-off command.
+const cancelWithin = time.Second
+
+// exec runs argv in the environment of the latest start.
+func (n *Node) exec(ctx context.Context, v verb, argv []string) (ExecResult, error) {
+	b := &n.sandbox
+	b.mu.Lock()
+	t := cmp.Or(b.target, b.last)
+	b.mu.Unlock()
+	if t != nil {
+		return n.runJob(ctx, v, Command{Argv: argv, Env: t.cmd.Env})
+	}
+	cmd := n.Target().Command(n)
+	cmd.Argv = argv
+	return n.runJob(ctx, v, cmd)
+}
+
+func (n *Node) runJob(ctx context.Context, v verb, cmd Command) (ExecResult, error) {
+	b := &n.sandbox
+	id := b.jobs.Add(1)
+	r, err := b.call(ctx, request{Verb: v, Run: &cmd, Job: id})
+	if err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+		late, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelWithin)
+		defer cancel()
+		r, _ = b.call(late, request{Verb: verbCancel, Job: id}) // without a response, there is no output to show
+	}
+	if r.Result == nil {
+		return ExecResult{Code: -1}, err
+	}
+	return *r.Result, err
+}
+
+// A job is a one-off command, as init sees it.
+type job struct {
+	id             int64
+	seq            int // of the request that its exit answers
+	output         jobOutput
+	stdout, stderr *drain
+}
+
+// errDeferred means that a request is answered later.
+var errDeferred = errors.New("deferred")
+
+// startJob starts a one-off command. reap answers the request.
+func (in *initProcess) startJob(o request) error {
+	j := &job{id: o.Job, seq: o.Seq}
+	var err error
+	if j.stdout, err = newDrain(jobStream{&j.output, true}); err != nil {
+		return err
+	}
+	defer j.stdout.in.Close()
+	if j.stderr, err = newDrain(jobStream{&j.output, false}); err != nil {
+		return err
+	}
+	defer j.stderr.in.Close()
+	pid, _, err := in.start(o, j.stdout.in.Fd(), j.stderr.in.Fd())
+	if err != nil {
+		return err
+	}
+	in.jobs[pid] = j
+	return errDeferred
+}
+
+func (j *job) result(code int) *ExecResult {
+	j.stdout.flush()
+	j.stderr.flush()
+	return j.output.result(code)
+}
+
+// cancelJob kills a job with its process group, and returns its output so far; nil if it has exited.
+func (in *initProcess) cancelJob(id int64) *ExecResult {
+	for pid, j := range in.jobs {
+		if j.id == id {
+			_ = syscall.Kill(-pid, syscall.SIGKILL) // it may be exiting
+			return j.result(-1)
+		}
+	}
+	return nil
+}
+
+// endJobs kills all jobs and waits briefly for them. A container's job would keep a disk mounted that has lost power.
+func (in *initProcess) endJobs() error {
+	var groups []int
+	for pid := range in.jobs {
+		groups = append(groups, -pid)
+	}
+	late := time.Now().Add(cancelWithin)
+	for _, group := range groups {
+		for syscall.Kill(group, syscall.SIGKILL) == nil && time.Now().Before(late) {
+			<-time.After(time.Millisecond)
+			if err := in.reap(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,154 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"brownout/internal/dev/needs"
+	"brownout/internal/faultfs"
+	"brownout/internal/run"
+)
+
+func TestANodeLooksLikeAMachine(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	cfg, _ := testConfig(t, 2, shellTarget{main: "exec sleep 1000", furniture: Furniture{TmpBytes: 8 << 20}})
+	n := up(t, cfg).Nodes()[1]
+	must(t, os.WriteFile(n.Data()+"/"+faultfs.Probing+"-1", nil, 0o600))
+	for _, step := range [][2]string{
+		{"test -s /sys/devices/system/cpu/possible && cat /sys/class/net/eth0/mtu", "1500"},
+		{"grep -E '^[^ ]+ /sys[^ ]* [^ ]+ rw' /proc/mounts", ""},
+		{"id -un; id -u n2; echo $USER ~; wc -c < /etc/machine-id", fmt.Sprint("brownout ", uidBase+1, " brownout /data 33")},
+		{"for h in localhost n1; do getent ahosts $h | cut -d' ' -f1 | uniq; done", "127.0.0.1 10.77.0.1"},
+		{"for d in /tmp /dev/shm; do echo $(($(stat -fc '%b*%S' $d) >> 20)); done", "8 1024"},
+		{"touch /var/run/pid /var/log/log /var/tmp/t && ls /run/pid; ls -A /data", "/run/pid"},
+	} {
+		wantOutput(t, n, step[0], step[1])
+	}
+}
+
+func TestOneOffCommands(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	cfg, _ := testConfig(t, 1, shellTarget{main: "exec sleep 1000", cmd: Command{
+		Files: map[string][]byte{"run/conf": []byte("conf\n")},
+		Init:  []string{"sh", "-ec", "cat /run/conf >> /tmp/inits; echo $COLOR >> /data/f; ls /tmp/fail && exit 3; true"},
+	}})
+	cfg.Keep = &faultfs.Keep{Names: true}
+	n, ctx := up(t, cfg).Nodes()[0], t.Context()
+	restart := func(between func() error) error {
+		must(t, n.Stop(ctx))
+		must(t, between())
+		return n.Start(ctx)
+	}
+	must(t, restart(func() error { _, err := n.LoseNames(ctx); return err }))
+	wantOutput(t, n, "cat /tmp/inits /data/f; touch /tmp/fail", "conf blue")
+	err := restart(func() error { return os.Remove(n.Data() + "/f") })
+	if want := "init failed on n1: exit code 3"; !OnlyNotReady(err) || !strings.HasPrefix(err.Error(), want) ||
+		!strings.HasSuffix(err.Error(), "\n/tmp/fail") {
+		t.Errorf("got %v, want %s and its output", err, want)
+	}
+	must(t, restart(func() error { return os.Remove(n.Root() + "/tmp/fail") }))
+	wantOutput(t, n, "cat /tmp/inits /data/f", "conf conf conf blue")
+
+	inGroup := []string{"grep", "-q", "/" + n.Group().Name() + "$", "/proc/self/cgroup"}
+	inside, _ := n.Exec(ctx, inGroup...)
+	if outside, _ := n.Poll(ctx, inGroup...); inside.Code != 0 || outside.Code != 1 {
+		t.Errorf("grep for the node's cgroup: Exec %+v, Poll %+v", inside, outside)
+	}
+	r, err := n.Exec(ctx, "sh", "-c", "sleep 1000 & seq 300000; kill -USR1 $$")
+	if err != nil || r.Code != 128+int(syscall.SIGUSR1) || len(r.Stdout) != maxStdout ||
+		!strings.HasPrefix(r.Tail, "299981\n") {
+		t.Errorf("got code %d, %d bytes, tail %q, %v", r.Code, len(r.Stdout), r.Tail, err)
+	}
+	if r, err := n.Exec(ctx, "no-such-program"); err != nil || r.Code != 127 || !strings.Contains(r.Tail, "/usr/bin") {
+		t.Errorf("a missing program: %+v, %v", r, err)
+	}
+
+	late, cancel := context.WithCancel(ctx)
+	go func() {
+		defer cancel()
+		_, _ = n.Poll(ctx, "sh", "-c", "until [ -e /tmp/waits ]; do sleep 0.01; done")
+	}()
+	err = n.Step(late, "setup[0]", "sh", "-c", "echo waiting; touch /tmp/waits; sleep 1000")
+	if !errors.Is(err, context.Canceled) || !strings.HasSuffix(err.Error(), "output:\nwaiting") {
+		t.Errorf("a step that does not finish: %v", err)
+	}
+
+	// A command in a paused node waits, and init keeps serving.
+	freezer, err := n.Group().Freezer(1)
+	if err != nil {
+		freezer, err = n.Group().Freezer(2)
+	}
+	needs.Supported(t, err)
+	must(t, freezer.Freeze(ctx))
+	brief, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+	defer cancel()
+	if r, err := n.Exec(brief, "true"); err == nil || r.Code != -1 {
+		t.Errorf("a command ran in a paused node: %+v", r)
+	}
+	if _, err := n.Run(ctx, "cat", "/data/f"); err != nil {
+		t.Errorf("poll a paused node: %v", err)
+	}
+}
+
+func TestRestartPolicy(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	cfg, ev := testConfig(t, 0, nil)
+	cfg.Groups = []Group{{Name: "store", Count: 1, Serves: true, Target: shellTarget{
+		main: `echo >> /tmp/lives; [ $(wc -l < /tmp/lives) -gt 1 ]; trap 'exit 9' INT
+			touch /tmp/ready; until rm /tmp/crash 2> /dev/null; do sleep 0.01; done; rm /tmp/ready; exit 5`,
+		ready: "test -e /tmp/ready", cmd: Command{Restart: RestartOnFailure, StopSignal: syscall.SIGINT},
+	}}}
+	c := up(t, cfg)
+	n, ctx := c.Nodes()[0], t.Context()
+	c.markUp()
+	wantOutput(t, n, "touch /tmp/crash", "")
+	for n.Lives() < 3 && n.Running() {
+		<-time.After(5 * time.Millisecond)
+	}
+	must(t, n.WaitReady(ctx))
+	must(t, n.Stop(ctx))
+	down(t, c)
+	var got []run.ExitData
+	for _, e := range ev.of(run.NodeExited) {
+		d, err := run.Unpack[run.ExitData](e)
+		must(t, err)
+		got = append(got, d)
+	}
+	want := []run.ExitData{{Expected: true, Code: 1}, {Code: 5}, {Expected: true, Code: 9}}
+	if !slices.Equal(got, want) || n.Lives() != 3 {
+		t.Errorf("got exits %+v and %d starts, want %+v and 3", got, n.Lives(), want)
+	}
+}
+
+func TestBackoff(t *testing.T) {
+	const never = time.Duration(0)
+	for _, tt := range []struct {
+		cmd          Command
+		restarts     int
+		exit         exit
+		uptime, want time.Duration
+	}{
+		{Command{}, 0, exit{Code: 1}, 0, never},
+		{Command{Restart: RestartOnFailure}, 0, exit{}, 0, never},
+		{Command{Restart: RestartOnFailure}, 2, exit{Signal: syscall.SIGSEGV}, 0, 4 * firstBackoff},
+		{Command{Restart: RestartOnFailure, MaxRestarts: 2}, 2, exit{Code: 1}, 0, never},
+		{Command{Restart: RestartAlways}, 99, exit{}, 0, maxBackoff},
+		{Command{Restart: RestartAlways}, 99, exit{}, stableAfter, firstBackoff},
+		{Command{Restart: RestartAlways, OneShot: true}, 0, exit{}, 0, never},
+	} {
+		p := process{cmd: tt.cmd, restarts: tt.restarts}
+		if got, ok := p.backoff(tt.exit, tt.uptime); got != tt.want || ok != (tt.want != never) {
+			t.Errorf("%+v: got %v, %t", tt, got, ok)
+		}
+	}
+}

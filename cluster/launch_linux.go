@@ -1,0 +1,222 @@
+package cluster
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/internal/sys/mount"
+	"brownout/internal/sys/proc"
+)
+
+// Flags of "brownout _init" for its helper processes.
+const (
+	launchFlag = "--launch" // see launchMain
+	enterFlag  = "--enter"  // see enterMain
+)
+
+// lastLaunch holds the launch of a container's latest start, for enterMain.
+const lastLaunch = private + "/launch.json"
+
+// A launch tells the launcher which command to execute.
+//
+// The launcher does the steps of a start that can block, so that init never does: it uses the node's disk, which init
+// serves, and it runs in the node's cgroup, which a fault may have frozen. It waits for its launch, so init can move
+// it into the cgroup first. It keeps its PID when it executes the command.
+type launch struct {
+	Argv, Env []string
+	Container *containerSpec
+}
+
+var launcherArgv = []string{"brownout", "_init", launchFlag}
+
+// launchMain reads a launch from file 3 and executes it. Its exit codes are a shell's.
+func launchMain() int {
+	runtime.LockOSThread() // the bounding set belongs to a thread
+	pipe := os.NewFile(3, "launch")
+	var l launch
+	err := errors.Join(json.NewDecoder(pipe).Decode(&l), pipe.Close())
+	if err == nil && l.Container != nil {
+		err = l.Container.enter()
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "brownout: error:", err)
+		return 126
+	}
+	path, err := l.program()
+	if err == nil {
+		err = syscall.Exec(path, l.Argv, l.Env)
+	}
+	if errors.Is(err, os.ErrNotExist) {
+		if _, there := os.Stat(path); there == nil {
+			err = errors.New("its interpreter or ELF loader does not exist")
+		}
+		fmt.Fprintf(os.Stderr, "brownout: error: execute %s: %v\n", l.Argv[0], err)
+		return 127
+	}
+	fmt.Fprintf(os.Stderr, "brownout: error: execute %s: %v\n", l.Argv[0], err)
+	return 126
+}
+
+func (l launch) searchPath() string {
+	for _, kv := range l.Env {
+		if path, ok := strings.CutPrefix(kv, "PATH="); ok {
+			return path
+		}
+	}
+	return SearchPath
+}
+
+// program returns the file to execute. Outside a container, /bin/brownout is this binary: /bin belongs to the host
+// and cannot show it.
+func (l launch) program() (string, error) {
+	name, path := l.Argv[0], l.searchPath()
+	if l.Container == nil && (name == "/bin/brownout" || name == "brownout") {
+		return brownout, nil
+	}
+	if strings.Contains(name, "/") {
+		return name, nil
+	}
+	for _, dir := range filepath.SplitList(path) {
+		p := filepath.Join(dir, name)
+		if st, err := os.Stat(p); err == nil && st.Mode().IsRegular() && st.Mode()&0o111 != 0 {
+			return p, nil
+		}
+	}
+	return "", fmt.Errorf("find %s in %s: %w", name, path, os.ErrNotExist)
+}
+
+// inUserNamespace makes a new process the root of a container's user namespace, with mounts of its own.
+func inUserNamespace(attr *syscall.SysProcAttr) *syscall.SysProcAttr {
+	ids := []syscall.SysProcIDMap{{ContainerID: 0, HostID: ContainerIDBase, Size: ContainerIDs}}
+	attr.Cloneflags = syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS
+	attr.UidMappings, attr.GidMappings, attr.GidMappingsEnableSetgroups = ids, ids, true
+	attr.Credential = &syscall.Credential{}
+	return attr
+}
+
+// containerCaps are the capabilities of a container's root, in its user namespace. Docker also grants MKNOD and
+// NET_RAW, which have no effect there.
+var containerCaps = []uintptr{
+	unix.CAP_CHOWN, unix.CAP_DAC_OVERRIDE, unix.CAP_FOWNER, unix.CAP_FSETID, unix.CAP_KILL, unix.CAP_SETGID,
+	unix.CAP_SETUID, unix.CAP_SETPCAP, unix.CAP_NET_BIND_SERVICE, unix.CAP_SYS_CHROOT, unix.CAP_AUDIT_WRITE,
+	unix.CAP_SETFCAP,
+}
+
+// enter turns the launcher into a process of the container. The mounts exist in the launcher's own namespace only,
+// so none of them outlives the command or pins a disk that loses power.
+func (c *containerSpec) enter() error {
+	trees := make([]*os.File, len(c.Mounts))
+	for i, m := range c.Mounts {
+		var err error
+		if trees[i], err = mount.Clone(m.From); err != nil {
+			return fmt.Errorf("mount %s: %w", m.Target, err)
+		}
+	}
+	// An inherited mount is locked, and a locked mount cannot become the root.
+	if err := mount.Bind(containerRoot, containerRoot); err != nil {
+		return err
+	}
+	if err := mount.Pivot(containerRoot); err != nil {
+		return err
+	}
+	for i, m := range c.Mounts { // from here on, no link in the image can lead out of it
+		at := resolveIn("/", m.Target)
+		err := mount.Attach(trees[i], at)
+		if err == nil && m.ReadOnly {
+			err = mount.ReadOnly(at)
+		}
+		if err != nil {
+			return fmt.Errorf("mount %s: %w", m.Target, err)
+		}
+	}
+	if err := errors.Join(os.MkdirAll(resolveIn("/", c.Dir), 0o755), os.Chdir(c.Dir)); err != nil {
+		return fmt.Errorf("working directory: %w", err)
+	}
+	if c.ReadOnly {
+		if err := mount.ReadOnly("/"); err != nil {
+			return err
+		}
+	}
+	for name, limit := range c.Ulimits {
+		if err := syscall.Setrlimit(rlimits[name], allowedLimit(rlimits[name], limit)); err != nil {
+			return fmt.Errorf("set ulimit %s: %w", name, err)
+		}
+	}
+	if err := proc.DropBounding(containerCaps...); err != nil {
+		return err
+	}
+	err := errors.Join(syscall.Setgroups(append([]int{c.GID}, c.Groups...)), syscall.Setgid(c.GID), syscall.Setuid(c.UID))
+	if err != nil {
+		return fmt.Errorf("become user %d:%d: %w", c.UID, c.GID, err)
+	}
+	return nil
+}
+
+var rlimits = map[string]int{
+	"as": unix.RLIMIT_AS, "core": unix.RLIMIT_CORE, "cpu": unix.RLIMIT_CPU, "data": unix.RLIMIT_DATA,
+	"fsize": unix.RLIMIT_FSIZE, "locks": unix.RLIMIT_LOCKS, "memlock": unix.RLIMIT_MEMLOCK,
+	"msgqueue": unix.RLIMIT_MSGQUEUE, "nice": unix.RLIMIT_NICE, "nofile": unix.RLIMIT_NOFILE,
+	"nproc": unix.RLIMIT_NPROC, "rss": unix.RLIMIT_RSS, "rtprio": unix.RLIMIT_RTPRIO, "rttime": unix.RLIMIT_RTTIME,
+	"sigpending": unix.RLIMIT_SIGPENDING, "stack": unix.RLIMIT_STACK,
+}
+
+// allowedLimit lowers a soft and a hard limit to this process's hard limit; -1 is the highest of all.
+func allowedLimit(resource int, limit [2]int64) *syscall.Rlimit {
+	var now syscall.Rlimit
+	_ = syscall.Getrlimit(resource, &now) // the resource is valid
+	hard := min(uint64(limit[1]), now.Max)
+	return &syscall.Rlimit{Cur: min(uint64(limit[0]), hard), Max: hard}
+}
+
+// Entered returns the command that runs argv as a node's own programs run: in its container, if it has one. The
+// calling thread must be in the node's namespaces.
+func Entered(argv []string) []string {
+	if _, err := os.Stat(lastLaunch); err != nil {
+		return argv
+	}
+	return slices.Concat([]string{brownout, "_init", enterFlag}, argv)
+}
+
+// enterMain runs argv in the container with the target's environment and user, and returns its exit code.
+func enterMain(argv []string) int {
+	signal.Notify(make(chan os.Signal, 1), os.Interrupt, syscall.SIGQUIT) // the terminal sends them to the command, too
+	var l launch
+	text, err := os.ReadFile(lastLaunch)
+	if err == nil {
+		err = json.Unmarshal(text, &l)
+	}
+	r, w, pipeErr := os.Pipe()
+	if err = errors.Join(err, pipeErr); err == nil {
+		l.Argv, l.Env = argv, append(l.Env, "TERM="+os.Getenv("TERM"), "BROWNOUT_NODE="+os.Getenv("BROWNOUT_NODE"))
+		go l.send(w)
+		err = (&exec.Cmd{
+			Path: brownout, Args: launcherArgv, Env: []string{}, ExtraFiles: []*os.File{r},
+			Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, SysProcAttr: inUserNamespace(&syscall.SysProcAttr{}),
+		}).Run()
+	}
+	if ended, ok := errors.AsType[*exec.ExitError](err); ok {
+		return exitOf(0, ended.Sys().(syscall.WaitStatus)).status()
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "brownout: enter the container:", err)
+		return 126
+	}
+	return 0
+}
+
+// send writes the launch to a launcher. It blocks while the pipe is full.
+func (l launch) send(pipe *os.File) {
+	_ = json.NewEncoder(pipe).Encode(l) // if the launcher was killed, its exit is reported
+	pipe.Close()
+}

@@ -1,0 +1,119 @@
+package cluster
+
+import (
+	"errors"
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"syscall"
+)
+
+// A drain is a pipe for a program's output, which init copies to a writer. Unlike a log file, a pipe can be opened
+// again as /dev/stdout by any user, and is not truncated by that.
+type drain struct {
+	in  *os.File // the program's end
+	out *os.File
+	raw syscall.RawConn
+
+	mu  sync.Mutex // guards to and buf
+	to  io.Writer
+	buf [16 << 10]byte
+}
+
+// newDrain copies to w until every holder of the pipe, the caller included, has closed it.
+func newDrain(w io.Writer) (*drain, error) {
+	out, in, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	d := &drain{in: in, out: out, to: w}
+	d.raw, err = out.SyscallConn()
+	if err = errors.Join(err, in.Chmod(0o666)); err != nil {
+		closeAll(in, out)
+		return nil, err
+	}
+	go func() {
+		for ended := false; !ended; {
+			// Read waits for the pipe after a false, so that must mean that the pipe is empty.
+			err := d.raw.Read(func(fd uintptr) bool {
+				n, err := d.copyOnce(fd)
+				ended = n == 0 && err == nil
+				return !errors.Is(err, syscall.EAGAIN)
+			})
+			ended = ended || err != nil
+		}
+		out.Close()
+	}()
+	return d, nil
+}
+
+func (d *drain) copyOnce(fd uintptr) (int, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	n, err := syscall.Read(int(fd), d.buf[:])
+	if n > 0 {
+		_, _ = d.to.Write(d.buf[:n]) // a full disk must not stop the program
+	}
+	return n, err
+}
+
+// flush returns when all that was written before has been copied. A nil drain has nothing to flush.
+func (d *drain) flush() {
+	if d == nil {
+		return
+	}
+	const largestPipe = 1 << 20 // bounds the loop while another process keeps writing
+
+	_ = d.raw.Control(func(fd uintptr) { // fails only after the last byte
+		for left := largestPipe; left > 0; {
+			n, _ := d.copyOnce(fd)
+			if n <= 0 {
+				return
+			}
+			left -= n
+		}
+	})
+}
+
+// Bounds of an [ExecResult].
+const (
+	maxStdout = 1 << 20
+	maxTail   = 16 << 10
+	tailLines = 20
+)
+
+// A jobOutput keeps the output of a one-off command.
+type jobOutput struct {
+	mu     sync.Mutex
+	stdout []byte
+	tail   []byte
+}
+
+// A jobStream is one stream of a jobOutput.
+type jobStream struct {
+	*jobOutput
+	isStdout bool
+}
+
+func (w jobStream) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.isStdout {
+		w.stdout = append(w.stdout, p[:min(len(p), maxStdout-len(w.stdout))]...)
+	}
+	w.tail = append(w.tail, p...)
+	w.tail = w.tail[max(0, len(w.tail)-maxTail):]
+	return len(p), nil
+}
+
+func (c *jobOutput) result(code int) *ExecResult {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return &ExecResult{Code: code, Stdout: c.stdout, Tail: lastLines(string(c.tail), tailLines)}
+}
+
+func lastLines(text string, n int) string {
+	all := strings.Split(strings.TrimRight(text, "\n"), "\n")
+	return strings.Join(all[max(0, len(all)-n):], "\n")
+}

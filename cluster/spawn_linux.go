@@ -1,0 +1,224 @@
+package cluster
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/internal/sys/proc"
+)
+
+// start runs the command of a request as the node's user, and returns its pid as the sandbox sees it. The verb
+// decides the rest:
+//
+//	        cgroup  trap  container
+//	start   yes     yes   yes
+//	exec    yes     yes   yes
+//	poll    no      no    yes
+//	beside  no      yes   no
+func (in *initProcess) start(o request, stdout, stderr uintptr) (pid int, notes []string, err error) {
+	s := in.setup
+	l, err := in.launchOf(o)
+	if err != nil {
+		return 0, nil, err
+	}
+	null, err := os.Open("/dev/null")
+	if err != nil {
+		return 0, nil, err
+	}
+	defer null.Close()
+	attr := &syscall.ProcAttr{
+		// Not /data: the child goes there before its exec, while a thread of ours
+		// waits for it without giving way to the goroutines that serve the disk.
+		Dir:   "/",
+		Files: []uintptr{null.Fd(), stdout, stderr},
+		Sys:   &syscall.SysProcAttr{Setsid: true},
+	}
+	if l.Container != nil {
+		inUserNamespace(attr.Sys)
+	} else if s.UID != 0 {
+		attr.Sys.Credential = &syscall.Credential{Uid: uint32(s.UID), Gid: uint32(s.UID)}
+	}
+	trap, joins := in.trap, 0
+	if o.Verb == verbPoll {
+		trap = nil
+	}
+	path, argv := brownout, launcherArgv
+	launched := l.Container != nil || o.Verb == verbExec || mayUseDisk(l)
+	if launched {
+		r, w, err := os.Pipe()
+		if err != nil {
+			return 0, nil, err
+		}
+		defer r.Close()
+		defer func() { go l.send(w) }() // after the launcher has joined the cgroup
+		attr.Files = append(attr.Files, r.Fd())
+	} else {
+		argv, attr.Env = l.Argv, l.Env
+		if path, err = l.program(); err != nil {
+			return 0, nil, err
+		}
+		if o.Verb == verbStart {
+			joins, attr.Sys.UseCgroupFD, attr.Sys.CgroupFD = s.Joins, s.Into, fdCgroup
+		}
+	}
+	proc.OnSpareThread(func() {
+		if err = shiftClocks(o.Offset); err == nil {
+			pid, notes, err = spawn(path, argv, attr, joins, trap)
+		}
+	})
+	if err == nil && launched && (o.Verb == verbExec || o.Verb == verbStart) {
+		err = in.joinCgroup(pid)
+	}
+	if err != nil {
+		return 0, nil, fmt.Errorf("execute %s: %w", l.Argv[0], err)
+	}
+	return pid, notes, nil
+}
+
+// mayUseDisk reports whether finding or executing a program may use the disk that init serves.
+func mayUseDisk(l launch) bool {
+	return slices.ContainsFunc(append(filepath.SplitList(l.searchPath()), l.Argv[0]), diskPaths{"/data"}.hold)
+}
+
+// launchOf writes the files that a request's command needs, and returns what to execute.
+func (in *initProcess) launchOf(o request) (launch, error) {
+	s, c := in.setup, o.Run
+	if len(c.Argv) == 0 {
+		return launch{}, errors.New("no program given")
+	}
+	if s.Container == nil || o.Verb == verbBeside {
+		for name, content := range c.Files {
+			if err := writeFile(name, content, s.UID, s.Disk == DiskSlowFS); err != nil {
+				return launch{}, err
+			}
+		}
+		return launch{Argv: c.Argv, Env: environ(c.Env)}, nil
+	}
+	l := launch{Argv: c.Argv, Env: c.Env, Container: s.Container}
+	if o.Verb != verbStart {
+		return l, nil
+	}
+	text, err := json.Marshal(l)
+	return l, errors.Join(err, os.WriteFile(lastLaunch, text, 0o600), s.Container.emptyTmpfs())
+}
+
+// joinCgroup moves a launcher into the node's cgroup, or kills it.
+func (in *initProcess) joinCgroup(pid int) error {
+	for i := range in.setup.Procs {
+		if _, err := syscall.Write(fdJoin+in.setup.Joins+i, []byte(strconv.Itoa(pid))); err != nil {
+			return errors.Join(fmt.Errorf("join cgroup: %w", err), syscall.Kill(pid, syscall.SIGKILL))
+		}
+	}
+	return nil
+}
+
+// shiftClocks puts the children of this thread into a time namespace whose
+// monotonic and boot time are off (time_namespaces(7)). The offsets are set
+// through the thread's own directory: /proc/self is the main thread's.
+func shiftClocks(offset time.Duration) error {
+	if offset == 0 {
+		return nil
+	}
+	if err := unix.Unshare(unix.CLONE_NEWTIME); err != nil {
+		return fmt.Errorf("make a time namespace: %w", err)
+	}
+	sec, nsec := int64(offset/time.Second), int64(offset%time.Second)
+	if nsec < 0 {
+		sec, nsec = sec-1, nsec+int64(time.Second)
+	}
+	text := fmt.Sprintf("monotonic %d %d\nboottime %d %d\n", sec, nsec, sec, nsec)
+	if err := os.WriteFile(fmt.Sprintf("/proc/%d/timens_offsets", unix.Gettid()), []byte(text), 0); err != nil {
+		return fmt.Errorf("shift clocks by %v: %w", offset, err)
+	}
+	return nil
+}
+
+// spawn gives this thread what the target shall have and forks it off. The
+// thread must not be used for anything else afterwards.
+//
+// What is inherited from a thread instead of set in a stub saves a program
+// start for every node. A thread joins v1 cgroups by itself through their
+// tasks files (60 µs for seven hierarchies); the v2 cgroup it cannot, there the
+// child is cloned into (clone3 with CLONE_INTO_CGROUP).
+func spawn(path string, argv []string, attr *syscall.ProcAttr, joins int, trap *trap) (pid int, notes []string, err error) {
+	for i := range joins {
+		if _, err := syscall.Write(fdJoin+i, []byte("0")); err != nil {
+			return 0, nil, fmt.Errorf("join cgroup: %w", err)
+		}
+	}
+	if attr.Sys.Credential == nil { // root, but without its powers
+		missing, err := proc.Drop(0, 0)
+		for _, m := range missing {
+			notes = append(notes, m.Error())
+		}
+		if err != nil {
+			return 0, notes, err
+		}
+	} else {
+		if err := proc.DropBounding(); err != nil {
+			notes = append(notes, err.Error())
+		}
+		if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
+			return 0, nil, fmt.Errorf("set no_new_privs: %w", err)
+		}
+	}
+	if trap != nil {
+		if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
+			return 0, notes, fmt.Errorf("set no_new_privs: %w", err)
+		}
+		if err := trap.install(); err != nil {
+			return 0, notes, err
+		}
+	}
+	pid, err = syscall.ForkExec(path, argv, attr)
+	return pid, notes, err
+}
+
+// environ adds what every program expects.
+func environ(env []string) []string {
+	env = slices.Clone(env)
+	for _, kv := range []string{
+		"PATH=" + SearchPath, "HOME=/data", "USER=" + NodeUser, "LOGNAME=" + NodeUser, "LANG=C.UTF-8", "TMPDIR=/tmp",
+	} {
+		name, _, _ := strings.Cut(kv, "=")
+		if !slices.ContainsFunc(env, func(e string) bool { return strings.HasPrefix(e, name+"=") }) {
+			env = append(env, kv)
+		}
+	}
+	return env
+}
+
+// writeFile writes one of a command's files. Where init serves /data itself, it
+// must not use it, and must not change what backs it behind the kernel's cache.
+func writeFile(name string, content []byte, uid int, slow bool) error {
+	p := filepath.Join("/", name)
+	if slow && strings.HasPrefix(p, "/data/") {
+		return fmt.Errorf("write %s: /data is reserved for the target; put generated files in /run", name)
+	}
+	dir := filepath.Dir(p)
+	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			return fmt.Errorf("write %s: %w", name, err)
+		}
+		if err := os.Lchown(dir, uid, uid); err != nil {
+			return fmt.Errorf("write %s: %w", name, err)
+		}
+	}
+	if err := os.WriteFile(p, content, 0o640); err != nil {
+		return fmt.Errorf("write %s: %w", name, err)
+	}
+	if err := os.Lchown(p, uid, uid); err != nil {
+		return fmt.Errorf("write %s: %w", name, err)
+	}
+	return nil
+}

@@ -1,0 +1,231 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"brownout/internal/faultfs"
+	"brownout/internal/run"
+)
+
+// prepareDisk makes the node's disk ready for cmd: it creates missing volumes, and runs [Command.Init] if the disk is
+// empty. The result is durable. A preparation that did not finish is discarded at the next start.
+func (n *Node) prepareDisk(ctx context.Context, cmd Command) error {
+	b := &n.sandbox
+	if len(cmd.Init) == 0 && b.container == nil {
+		return nil
+	}
+	entries, err := os.ReadDir(n.Data())
+	if err != nil {
+		return err
+	}
+	empty := true
+	for _, e := range entries {
+		switch {
+		case strings.HasPrefix(e.Name(), faultfs.Probing):
+		case b.unprepared:
+			err = errors.Join(err, os.RemoveAll(filepath.Join(n.Data(), e.Name())))
+		default:
+			empty = false
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("remove what an unfinished init left: %w", err)
+	}
+	b.unprepared = empty
+	changed, err := n.makeVolumes()
+	if err == nil && empty && len(cmd.Init) > 0 {
+		changed = true
+		cmd.Argv = cmd.Init
+		if r, cause := n.runJob(ctx, verbExec, cmd); cause != nil || r.Code != 0 {
+			err = n.notReady(&StepError{Step: "init", Node: n.name, Argv: cmd.Init, Result: r, Err: cause})
+		}
+		n.killLeftovers()
+	}
+	if err == nil && changed {
+		err = n.SyncDisk(ctx)
+	}
+	b.unprepared = b.unprepared && err != nil
+	return err
+}
+
+// makeVolumes creates the container's missing volumes on the node's disk, and reports whether there were any.
+func (n *Node) makeVolumes() (changed bool, err error) {
+	c := n.sandbox.container
+	if c == nil {
+		return false, nil
+	}
+	for _, m := range c.Mounts {
+		if !m.onDisk() {
+			continue
+		}
+		at := n.Root() + m.From
+		if _, err := os.Lstat(at); !errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		changed = true
+		if err := c.fill(m, at); err != nil {
+			return true, errors.Join(fmt.Errorf("create the volume at %s: %w", m.Target, err), os.RemoveAll(at))
+		}
+	}
+	return changed, nil
+}
+
+// makeShared creates the container's shared volumes that no other node has created.
+func (c *containerSpec) makeShared() error {
+	for _, m := range c.Mounts {
+		if _, err := os.Lstat(m.Source); m.Kind != MountShared || err == nil {
+			continue
+		}
+		if err := errors.Join(os.MkdirAll(filepath.Dir(m.Source), 0o700), c.fill(m, m.Source)); err != nil {
+			return fmt.Errorf("create the shared volume at %s: %w", m.Target, err)
+		}
+	}
+	return nil
+}
+
+// fill creates the path to with a mount's first content: a copy of the host's files, or of the image's.
+func (c *containerSpec) fill(m mountSpec, to string) error {
+	from, cp := filepath.Join(c.Root, resolveIn(c.Root, m.Target)), copier{}
+	if m.Kind == MountBind {
+		from, _ = filepath.EvalSymlinks(m.Source) // "" if it is missing
+		cp.bounded = true
+	}
+	if st, err := os.Lstat(from); err != nil || m.Kind != MountBind && (m.NoCopy || !st.IsDir()) {
+		return makeOwned(to, 0o755, ContainerIDBase+c.UID, ContainerIDBase+c.GID)
+	}
+	return cp.copy(from, to)
+}
+
+// makeOwned creates a directory, whatever the umask.
+func makeOwned(dir string, mode fs.FileMode, uid, gid int) error {
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+	return errors.Join(os.Lchown(dir, uid, gid), os.Chmod(dir, mode))
+}
+
+// Bounds of a bind mount's copy.
+const (
+	maxBindBytes = 2 << 30
+	maxBindFiles = 200_000
+)
+
+// A copier copies directories, files and links for a container. It follows no link, and it skips sockets, devices and
+// run directories: the source of a bind mount often contains the run that the copy is in.
+type copier struct {
+	bounded      bool
+	files, bytes int64
+}
+
+func (c *copier) copy(from, to string) error {
+	st, err := os.Lstat(from)
+	if err != nil {
+		return err
+	}
+	c.files, c.bytes = c.files+1, c.bytes+st.Size()
+	if c.bounded && (c.files > maxBindFiles || c.bytes > maxBindBytes) {
+		return fmt.Errorf("each node gets a copy of a bind mount, and this one exceeds %d GiB or %d files at %s; "+
+			"mount a smaller directory, or put the files into the image", maxBindBytes>>30, maxBindFiles, from)
+	}
+	mode := st.Mode().Perm()
+	switch st.Mode().Type() {
+	case fs.ModeDir:
+		mode |= st.Mode() & (fs.ModeSticky | fs.ModeSetgid)
+		err = c.copyDir(from, to)
+	case 0:
+		err = copyFile(from, to)
+	case fs.ModeSymlink:
+		var link string
+		if link, err = os.Readlink(from); err == nil {
+			err = os.Symlink(link, to)
+		}
+	default:
+		return nil
+	}
+	if owner := st.Sys().(*syscall.Stat_t); err == nil {
+		err = os.Lchown(to, hostID(owner.Uid), hostID(owner.Gid))
+	}
+	if err != nil || st.Mode().Type() == fs.ModeSymlink {
+		return err
+	}
+	return errors.Join(os.Chmod(to, mode), os.Chtimes(to, time.Time{}, st.ModTime()))
+}
+
+func (c *copier) copyDir(from, to string) error {
+	if err := os.Mkdir(to, 0o700); err != nil {
+		return err
+	}
+	if isRun(from) {
+		return nil
+	}
+	entries, err := os.ReadDir(from)
+	for _, e := range entries {
+		if err := c.copy(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+func isRun(dir string) bool {
+	has := func(name string) bool { _, err := os.Lstat(filepath.Join(dir, name)); return err == nil }
+	return has("nodes") && (has(run.CleanupFile) || has(run.PlanFile))
+}
+
+func copyFile(from, to string) error {
+	in, err := os.OpenFile(from, os.O_RDONLY|syscall.O_NOFOLLOW, 0)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(out, in)
+	return errors.Join(err, out.Close())
+}
+
+// hostID returns the host's id for a file's owner, so that a container sees the owner that it would see in Docker.
+func hostID(id uint32) int {
+	const nobody = 65534
+	switch {
+	case id < ContainerIDs:
+		return ContainerIDBase + int(id)
+	case id >= ContainerIDBase && id < ContainerIDBase+ContainerIDs: // from an image
+		return int(id)
+	}
+	return ContainerIDBase + nobody
+}
+
+// resolveIn follows the links in path as if root were /, and returns an absolute path without links. The path need
+// not exist. A loop of links resolves to a name that is too long to exist.
+func resolveIn(root, path string) string {
+	const maxLinks = 40
+	done, rest := "/", strings.Split(path, "/")
+	for links := 0; len(rest) > 0; {
+		next := filepath.Join(done, rest[0])
+		rest = rest[1:]
+		link, err := os.Readlink(filepath.Join(root, next))
+		if err != nil || next == "/" {
+			done = next
+			continue
+		}
+		if links++; links > maxLinks {
+			return "/" + strings.Repeat("loop", 64)
+		}
+		if rest = append(strings.Split(link, "/"), rest...); filepath.IsAbs(link) {
+			done = "/"
+		}
+	}
+	return done
+}

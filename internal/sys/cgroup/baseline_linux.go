@@ -1,0 +1,65 @@
+package cgroup
+
+import (
+	"fmt"
+	"path/filepath"
+	"strconv"
+)
+
+// A Baseline holds a group's permanent limits; 0 is no limit.
+type Baseline struct {
+	CPUs        float64
+	MemoryBytes int64
+	Pids        int64
+}
+
+// SetBaseline applies limits that later calls on g can lower but not raise: lifting a CPU quota or a memory limit
+// returns to them. Call it before g is shared.
+func (g *Group) SetBaseline(b Baseline) error {
+	if b.CPUs > 0 {
+		q, err := QuotaFor(100*b.CPUs, DefaultPeriod)
+		if err == nil {
+			err = g.setQuota(q)
+		}
+		if err != nil {
+			return err
+		}
+		g.baseQuota = q
+	}
+	if b.MemoryBytes > 0 {
+		if err := g.SetMemoryLimit(b.MemoryBytes); err != nil {
+			return err
+		}
+		g.baseMemory = b.MemoryBytes
+	}
+	if b.Pids > 0 {
+		dir, _, err := g.Dir("pids")
+		if err == nil {
+			err = write(filepath.Join(dir, "pids.max"), strconv.FormatInt(b.Pids, 10))
+		}
+		if err != nil {
+			return fmt.Errorf("limit group %s to %d tasks: %w", g.name, b.Pids, err)
+		}
+	}
+	return nil
+}
+
+// A View is a group's directory in one hierarchy.
+type View struct {
+	Path        string
+	Controllers []string // of a v1 hierarchy; nil on v2
+}
+
+// Views returns the directories in which a program finds the group's limits: those of the v1 controllers, or else
+// the one of v2.
+func (g *Group) Views() (views []View) {
+	for _, d := range g.dirs {
+		if d.h.version == 1 && len(d.h.controllers) > 0 {
+			views = append(views, View{d.path, d.h.controllers})
+		}
+	}
+	if views == nil && g.v2() != "" {
+		return []View{{Path: g.v2()}}
+	}
+	return views
+}

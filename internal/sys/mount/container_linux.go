@@ -1,0 +1,84 @@
+package mount
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+)
+
+// Overlay mounts a writable view of lower at a directory. Changes go to upper; work is an empty directory on the same
+// file system. They are never synced where the kernel allows that, since the unmount would sync all of that file
+// system.
+func Overlay(lower, upper, work, at string) error {
+	var fds []any
+	for _, dir := range []string{lower, upper, work} { // by descriptor: a path may contain a comma or a colon
+		f, err := os.OpenFile(dir, unix.O_PATH|unix.O_DIRECTORY, 0)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		fds = append(fds, f.Fd())
+	}
+	options := fmt.Sprintf("lowerdir=/proc/self/fd/%d,upperdir=/proc/self/fd/%d,workdir=/proc/self/fd/%d", fds...)
+	err := unix.Mount("overlay", at, "overlay", unix.MS_NOSUID|unix.MS_NODEV, options+",volatile")
+	if errors.Is(err, unix.EINVAL) { // before Linux 5.10
+		err = unix.Mount("overlay", at, "overlay", unix.MS_NOSUID|unix.MS_NODEV, options)
+	}
+	if err != nil {
+		return fmt.Errorf("mount overlayfs: %w", err)
+	}
+	// Overlayfs falls back to read-only if it cannot use its work directory.
+	if err := unix.Access(at, unix.W_OK); err != nil {
+		return errors.Join(fmt.Errorf("write to overlayfs: %w", err), unix.Unmount(at, unix.MNT_DETACH))
+	}
+	return nil
+}
+
+// Clone returns a recursive bind mount of path that is not attached anywhere; see [Attach].
+func Clone(path string) (*os.File, error) {
+	fd, err := unix.OpenTree(unix.AT_FDCWD, path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_RECURSIVE)
+	if err != nil {
+		return nil, fmt.Errorf("clone the mount of %s: %w", path, err)
+	}
+	return os.NewFile(uintptr(fd), path), nil
+}
+
+// Attach mounts a tree of [Clone] at a path, which it creates if needed.
+func Attach(tree *os.File, at string) error {
+	st, err := tree.Stat()
+	if err != nil {
+		return err
+	}
+	switch point, missing := os.Stat(at); {
+	case missing == nil && point.IsDir() && !st.IsDir():
+		err = fmt.Errorf("%s is a directory, and the source is a file", at)
+	case missing == nil && !point.IsDir() && st.IsDir():
+		err = fmt.Errorf("%s is a file, and the source is a directory or missing", at)
+	case missing != nil && st.IsDir():
+		err = os.MkdirAll(at, 0o755)
+	case missing != nil:
+		err = errors.Join(os.MkdirAll(filepath.Dir(at), 0o755), os.WriteFile(at, nil, 0o644))
+	}
+	if err != nil {
+		return err
+	}
+	return os.NewSyscallError("move_mount",
+		unix.MoveMount(int(tree.Fd()), "", unix.AT_FDCWD, at, unix.MOVE_MOUNT_F_EMPTY_PATH))
+}
+
+// ReadOnly makes one mount read-only. It keeps the flags that a user namespace may not clear.
+func ReadOnly(at string) error {
+	var st unix.Statfs_t
+	err := unix.Statfs(at, &st)
+	if err == nil {
+		kept := uintptr(st.Flags) & (unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC)
+		err = unix.Mount("", at, "", unix.MS_BIND|unix.MS_REMOUNT|unix.MS_RDONLY|kept, "")
+	}
+	if err != nil {
+		return fmt.Errorf("make %s read-only: %w", at, err)
+	}
+	return nil
+}
