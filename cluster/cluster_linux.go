@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -55,7 +54,7 @@ type stage struct {
 }
 
 // Up starts a cluster and returns when all nodes are ready and agree on a leader. On error it undoes everything; the
-// error has the node, the cause and the tail of its log.
+// error has the node, the cause and the tail of its log. A failed init or setup step is a [*StepError].
 func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	cfg, err = cfg.withDefaults()
 	if err != nil {
@@ -88,7 +87,11 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	if c.owner.InUse() { // before the journal and the reaper learn a name that is another's
 		return nil, fmt.Errorf("this process already has a cluster with run id %s", cfg.ID)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, cfg.Ready, fmt.Errorf("not within %v", cfg.Ready))
+	limit := cfg.Ready
+	for _, g := range cfg.Groups {
+		limit += g.StartTimeout
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, startTimeout(limit))
 	defer cancel()
 	defer func() {
 		if err == nil {
@@ -99,13 +102,17 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 		err = errors.Join(err, c.Down(down))
 	}()
 	if err := c.build(ctx); err != nil {
-		return nil, err
+		return nil, blameStep(err)
 	}
 	lap := c.stageTimer()
+	if err := c.setup(ctx); err != nil {
+		return nil, err
+	}
 	if err := c.WaitReady(ctx); err != nil {
 		return nil, err
 	}
 	lap("ready")
+	c.markUp()
 	return c, nil
 }
 
@@ -158,10 +165,11 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 	}
 	lap("cgroups")
 	names := hosts(c.all, numbered(c.cfg.Groups))
-	started := make([]chan struct{}, len(c.all))
-	for i, n := range c.all {
-		started[i] = make(chan struct{})
-		before := started[:slices.Index(c.all, n.Members(n.GroupName())[0])]
+	started := map[*Node]chan struct{}{}
+	for _, n := range c.all {
+		started[n] = make(chan struct{})
+	}
+	for _, n := range c.all {
 		if ctx.Err() != nil {
 			return nil // whoever failed says why
 		}
@@ -180,19 +188,15 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 			if switchErr != nil {
 				return switchErr
 			}
-			err := c.join(ctx, n, before)
-			if err == nil {
-				close(started[i])
-			}
-			return err
+			return c.join(ctx, n, started)
 		})
 	}
 	lap("clone")
 	return nil
 }
 
-// join plugs a sandbox into the switch, waits until it is built, and starts its target after earlier groups.
-func (c *Cluster) join(ctx context.Context, n *Node, before []chan struct{}) error {
+// join plugs a sandbox into the switch, waits until it is built, and starts its target in its turn.
+func (c *Cluster) join(ctx context.Context, n *Node, started map[*Node]chan struct{}) error {
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -210,14 +214,7 @@ func (c *Cluster) join(ctx context.Context, n *Node, before []chan struct{}) err
 			return fmt.Errorf("%s: %w", n.name, err)
 		}
 	}
-	for _, started := range before {
-		select {
-		case <-started:
-		case <-ctx.Done():
-			return nil // whoever failed says why
-		}
-	}
-	return n.Start(ctx)
+	return c.startInTurn(ctx, n, started)
 }
 
 // stageTimer returns a function that notes how long the stage took that ends now.
@@ -296,7 +293,10 @@ func (c *Cluster) Statuses(ctx context.Context) []Status {
 // AllStatuses returns [Cluster.Statuses] followed by the auxiliary nodes, which are named but not queried.
 // With it, [Select] can resolve the name of any group.
 func (c *Cluster) AllStatuses(ctx context.Context) []Status {
-	sts := c.Statuses(ctx)
+	return append(c.Statuses(ctx), c.auxiliaryStatuses()...)
+}
+
+func (c *Cluster) auxiliaryStatuses() (sts []Status) {
 	for _, n := range c.all {
 		if !n.Serves() {
 			sts = append(sts, Status{Node: n.name, Group: n.GroupName(), Auxiliary: true, Ready: n.Running()})

@@ -21,8 +21,10 @@ const MaxNodes = 25
 type Config struct {
 	ID  string // short run id, [a-z0-9]{1,32}; part of the name of every created resource
 	Dir string // absolute run directory; nodes live in Dir/nodes/n1/{data/,stdout.log,stderr.log}
-	// Groups are started in order: a group's programs are executed after all of the groups before it.
+	// Groups are started in order: a group's programs are executed after those of the groups before it, unless
+	// [Group.After] says otherwise.
 	Groups []Group
+	Setup  []Step // run in order when all nodes are ready, before the wait for a leader
 	Nodes  int    // shorthand in place of Groups, with Target: one serving group of 1..25 nodes
 	Target Target // the program on them
 	Cache  bool   // shorthand for a second, auxiliary group of one node called cache, which also runs Target
@@ -45,9 +47,17 @@ type Config struct {
 	Seed       uint64          // random seed of network impairments
 	MTU        int             // MTU of all links; default 1500
 	Congestion string          // TCP congestion control; default cubic, or reno if the kernel lacks it
-	Ready      time.Duration   // timeout for all nodes to be ready and agree on a leader; default 30s
+	Ready      time.Duration   // timeout for init, readiness, setup and the choice of a leader; default 30s
 
 	noUsers bool // for tests: as on a host that has no spare users
+}
+
+// A Step is a command that [Up] runs once, on each selected node in turn.
+type Step struct {
+	Name  string
+	On    string // selector, see [Select]; default: the first serving node
+	Argv  func(*Node) []string
+	Retry bool // repeat it until it succeeds or [Config.Ready] has passed
 }
 
 // A Disk holds the fields of [Config] that decide, before the nodes start, which disk faults are possible.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"brownout/internal/plan"
 	"brownout/internal/selector"
@@ -18,8 +19,33 @@ type Group struct {
 	Target Target
 	// Serves is true for replicas of the store: clients, role and quorum selectors and replica checks
 	// count only these. Other nodes, such as a proxy or a cache, are auxiliary.
-	Serves   bool
-	Hostname string // name of the group's only node; "" numbers its nodes, n1, n2, ... across all groups
+	Serves bool
+	// Hostname names the group's only node; several are called NAME-1, NAME-2, ... Without it, nodes are numbered
+	// across all groups: n1, n2, ...
+	Hostname string
+
+	After        []After       // groups to wait for, in place of the order of [Config.Groups]
+	Job          bool          // its nodes are ready when they have exited with code 0; see [Command.OneShot]
+	StartTimeout time.Duration // optional timeout from a node's start to its readiness; extends [Config.Ready]
+}
+
+// An After delays a group's start until all nodes of another group are started, or by default ready.
+type After = plan.After
+
+// dependencies returns what g waits for. Without After, those are the starts of the earlier groups that have none.
+func dependencies(groups []Group, g Group) (all []After) {
+	if len(g.After) > 0 {
+		return g.After
+	}
+	for _, earlier := range groups {
+		if earlier.Name == g.Name {
+			break
+		}
+		if len(earlier.After) == 0 {
+			all = append(all, After{Group: earlier.Name, Until: plan.UntilStarted})
+		}
+	}
+	return all
 }
 
 // CacheName is the name of the group, and of its only node, that [Config.Cache] adds.
@@ -46,11 +72,21 @@ func validateGroups(groups []Group) (errs []error) {
 		}
 		if g.Count < 1 || g.Count > MaxNodes {
 			errs = append(errs, fmt.Errorf("nodes: %d is not in 1..%d (group %s)", g.Count, MaxNodes, g.Name))
-		} else if g.Hostname != "" && g.Count > 1 {
-			errs = append(errs, fmt.Errorf("hostname: group %s has more than one node", g.Name))
+		}
+		for _, after := range g.After {
+			if !slices.ContainsFunc(groups, func(o Group) bool { return o.Name == after.Group && o.Name != g.Name }) {
+				errs = append(errs, fmt.Errorf("after: group %s waits for %q, which is no other group", g.Name, after.Group))
+			}
 		}
 		if g.Target == nil {
 			errs = append(errs, fmt.Errorf("target: missing (group %s)", g.Name))
+		}
+	}
+	for i, g := range groups {
+		for k := range min(g.Count, MaxNodes) {
+			if name := g.nodeName(k); g.Hostname != "" && owner[name] != 0 && owner[name] != i+1 {
+				errs = append(errs, fmt.Errorf("groups: name %q is used twice", name))
+			}
 		}
 	}
 	if !slices.ContainsFunc(groups, func(g Group) bool { return g.Serves }) {
@@ -60,6 +96,14 @@ func validateGroups(groups []Group) (errs []error) {
 		errs = append(errs, fmt.Errorf("groups: more than %d nodes in total", MaxNodes))
 	}
 	return errs
+}
+
+// nodeName returns the name of node k, from 0, of a group that has a Hostname.
+func (g Group) nodeName(k int) string {
+	if g.Count == 1 {
+		return g.Hostname
+	}
+	return fmt.Sprintf("%s-%d", g.Hostname, k+1)
 }
 
 // numbered returns the number of nodes that are called n1, n2, ... It is also the client's switch port.
@@ -76,13 +120,13 @@ func numbered(groups []Group) (n int) {
 func NewNodes(dir string, groups []Group) (all []*Node) {
 	number, port := 0, numbered(groups)
 	for _, g := range groups {
-		for range g.Count {
+		for k := range g.Count {
 			n := &Node{name: NodeName(number), index: number, group: g}
 			if g.Hostname == "" {
 				number++
 			} else {
 				port++
-				n.name, n.index = g.Hostname, port
+				n.name, n.index = g.nodeName(k), port
 			}
 			n.dir = filepath.Join(dir, "nodes", n.name)
 			all = append(all, n)
@@ -93,6 +137,9 @@ func NewNodes(dir string, groups []Group) (all []*Node) {
 	}
 	return all
 }
+
+// All returns the nodes of all groups in order, n included.
+func (n *Node) All() []*Node { return n.all }
 
 // NewCache adds a cache to nodes made by [NewNode], as [Config.Cache] does, and returns it.
 func NewCache(dir string, nodes []*Node) *Node {

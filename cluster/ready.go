@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"slices"
 )
 
@@ -40,13 +41,28 @@ func denies(st []Status, node string, term uint64) bool {
 func agreed(st []Status) bool {
 	for shard := range Shards(st) {
 		all := Shard(st, shard)
+		naming := slices.DeleteFunc(slices.Clone(all), func(s Status) bool { return s.RoleOnly })
 		for _, s := range all {
-			if s.Err != nil || !s.Ready || s.Leader != all[0].Leader || s.Role != "" && s.Leader == "" {
+			switch {
+			case s.Err != nil || !s.Ready:
+				return false
+			case !s.RoleOnly && (s.Leader != naming[0].Leader || s.Role != "" && s.Leader == ""):
+				return false
+			case s.RoleOnly && s.Role != "" && !slices.ContainsFunc(all, leads):
 				return false
 			}
 		}
 	}
 	return true
+}
+
+func leads(s Status) bool { return s.Role == RoleLeader }
+
+// A Prober is a target whose readiness can be checked apart from its role, which may depend on a setup step. Its
+// [Target.Status] may reuse a passed check.
+type Prober interface {
+	// Ready returns nil if n has just passed its readiness probe.
+	Ready(ctx context.Context, n *Node) error
 }
 
 // Roles of a node.

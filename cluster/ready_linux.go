@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,14 +17,33 @@ import (
 // WaitReady waits until all nodes are ready and the serving ones agree on a leader. It fails at once if a target has
 // exited; the error names the node.
 func (c *Cluster) WaitReady(ctx context.Context) error {
-	tick := time.NewTicker(readyPoll)
-	defer tick.Stop()
+	st, err := c.waitAgreed(ctx, func(n *Node) { n.emit(run.Event{Type: run.NodeReady}) })
+	if err != nil {
+		return err
+	}
+	c.recordLeaders(st)
+	for _, n := range c.all {
+		if _, probes := n.Target().(Prober); n.Serves() && !probes {
+			continue
+		}
+		if err := n.waitFor(ctx, n.readiness); err != nil {
+			return err
+		}
+		if !n.Serves() {
+			n.emit(run.Event{Type: run.NodeReady})
+		}
+	}
+	return nil
+}
+
+// waitAgreed waits until the serving nodes are ready and agree on a leader. It calls onReady once for each.
+func (c *Cluster) waitAgreed(ctx context.Context, onReady func(*Node)) ([]Status, error) {
 	began := time.Now()
 	ready := make([]bool, len(c.nodes))
 	var last []Status // before ctx ended, after which no node seems to answer
 	for {
 		if err := c.failure(); err != nil {
-			return err
+			return nil, err
 		}
 		st := c.Statuses(ctx)
 		if last == nil || ctx.Err() == nil {
@@ -32,34 +52,30 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 		for i, n := range c.nodes {
 			if st[i].Ready && !ready[i] {
 				ready[i] = true
-				n.emit(run.Event{Type: run.NodeReady})
+				onReady(n)
 			}
 		}
 		if agreed(st) {
-			c.recordLeaders(st)
-			for _, n := range c.all {
-				if n.Serves() {
-					continue
-				}
-				if err := n.WaitReady(ctx); err != nil {
-					return err
-				}
-			}
-			return nil
+			return st, nil
 		}
 		for i, n := range c.nodes {
 			if errors.Is(st[i].Err, ErrNotRunning) {
-				return n.notReady(n.exitError())
+				return nil, n.notReady(n.exitError())
+			} else if cannotRun(st[i].Err) {
+				return nil, st[i].Err
 			}
 		}
-		// Questions cost the nodes CPU time, so a long wait asks less often.
-		tick.Reset(min(max(time.Since(began)/50, readyPoll), watchPoll))
 		select {
 		case <-ctx.Done():
-			return c.explainNotReady(ctx, last)
-		case <-tick.C:
+			return nil, c.explainNotReady(ctx, last)
+		case <-time.After(pollAfter(began)):
 		}
 	}
+}
+
+// pollAfter returns the pause between two queries. They cost the nodes CPU time, so a long wait sends fewer.
+func pollAfter(began time.Time) time.Duration {
+	return min(max(time.Since(began)/50, readyPoll), watchPoll)
 }
 
 // explainNotReady says what keeps the cluster from being ready.
@@ -78,6 +94,9 @@ func (c *Cluster) explainNotReady(ctx context.Context, st []Status) error {
 				who = "nobody"
 			}
 			view := fmt.Sprintf("%s follows %s in term %d", s.Node, who, s.Term)
+			if s.RoleOnly {
+				view = s.Node + " does not report that it leads"
+			}
 			if shards > 1 {
 				view += fmt.Sprintf(" of shard %d", shard)
 			}
@@ -190,29 +209,50 @@ const readyPoll = 3 * time.Millisecond
 
 // WaitReady waits until the target reports ready. If the target exits, it fails at once with the tail of its log.
 func (n *Node) WaitReady(ctx context.Context) error {
-	tick := time.NewTicker(readyPoll)
-	defer tick.Stop()
-	b := &n.sandbox
-	b.mu.Lock()
-	t := b.target
-	b.mu.Unlock()
-	if t == nil {
-		return n.notReady(fmt.Errorf("%s: %w", n.name, ErrNotRunning))
+	ask := n.status
+	if !n.Serves() {
+		ask = n.readiness
 	}
-	for {
-		st := n.status(ctx)
-		if st.Ready {
-			n.emit(run.Event{Type: run.NodeReady})
+	err := n.waitFor(ctx, ask)
+	if err == nil {
+		n.emit(run.Event{Type: run.NodeReady})
+	}
+	return err
+}
+
+// waitFor polls ask until the node is ready.
+func (n *Node) waitFor(ctx context.Context, ask func(context.Context) Status) error {
+	var last Status // before ctx ended
+	for began := time.Now(); ; {
+		running := n.Running()
+		st := ask(ctx)
+		if ctx.Err() == nil || last.Node == "" {
+			last = st
+		}
+		switch {
+		case st.Ready:
 			return nil
+		case !running:
+			return n.notReady(n.exitError())
+		case cannotRun(st.Err):
+			return st.Err
 		}
 		select {
-		case <-t.done:
-			return n.notReady(n.exitError())
 		case <-ctx.Done():
-			return n.notReady(n.notReadyCause(ctx, st))
-		case <-tick.C:
+			return n.notReady(n.notReadyCause(ctx, last))
+		case <-time.After(pollAfter(began)):
 		}
 	}
+}
+
+// LogStart returns the offsets in stderr.log and stdout.log at which the output of the running process begins.
+func (n *Node) LogStart() (stderr, stdout int64) {
+	n.sandbox.mu.Lock()
+	defer n.sandbox.mu.Unlock()
+	if t := cmp.Or(n.sandbox.target, n.sandbox.last); t != nil {
+		return t.logs[0], t.logs[1]
+	}
+	return 0, 0
 }
 
 func (n *Node) notReady(err error) error { return &NotReadyError{n.name, err, !n.Serves()} }
@@ -237,6 +277,9 @@ func (n *Node) notReadyCause(ctx context.Context, st Status) error {
 		why = st.Err.Error()
 	}
 	cause := context.Cause(ctx)
+	if _, ok := errors.AsType[*StepError](st.Err); ok { // its text ends with lines of output
+		return fmt.Errorf("%s is not ready: %w: %s\n%s has a process%s", n.name, cause, why, n.name, n.quoteLog())
+	}
 	if cause != nil && why == cause.Error() {
 		return fmt.Errorf("%s is not ready: %w%s", n.name, cause, n.quoteLog())
 	}
@@ -256,8 +299,27 @@ const statusWithin = 500 * time.Millisecond
 
 var errNoAnswer = errors.New("no response")
 
-// status asks the target. It returns in time even if the target's side does not.
-func (n *Node) status(ctx context.Context) Status {
+// status queries the target.
+func (n *Node) status(ctx context.Context) Status { return n.query(ctx, n.Target().Status) }
+
+// readiness is like status, but does not depend on the node's role if the target can tell the two apart.
+func (n *Node) readiness(ctx context.Context) Status {
+	p, probes := n.Target().(Prober)
+	switch {
+	case n.group.Job && n.Completed():
+		return Status{Node: n.name, Ready: true}
+	case n.group.Job:
+		return Status{Node: n.name, Err: errors.New("the job has not completed")}
+	case !probes:
+		return n.status(ctx)
+	}
+	return n.query(ctx, func(ctx context.Context, n *Node) (Status, error) {
+		return Status{Ready: true}, p.Ready(ctx, n)
+	})
+}
+
+// query returns in time even if ask does not.
+func (n *Node) query(ctx context.Context, ask func(context.Context, *Node) (Status, error)) Status {
 	if !n.Running() {
 		return Status{Node: n.name, Err: ErrNotRunning}
 	}
@@ -265,7 +327,7 @@ func (n *Node) status(ctx context.Context) Status {
 	defer cancel()
 	answer := make(chan Status, 1)
 	n.sandbox.c.background.Go(func() {
-		st, err := n.Target().Status(ctx, n)
+		st, err := ask(ctx, n)
 		if errors.Is(err, errors.ErrUnsupported) {
 			st, err = Status{Ready: n.Running()}, nil
 		}

@@ -33,6 +33,8 @@ type Status struct {
 	// Shards has one entry per Raft group, if there are several. Ready then covers all; the rest is shard 0's.
 	Shards []ShardStatus
 	Err    error // why the query failed
+	// RoleOnly is true if the node need not name its leader: one other node that claims to lead is enough.
+	RoleOnly bool
 
 	Group     string // name of its [Group]; set by the cluster
 	Auxiliary bool   // its group does not serve; see [Cluster.AllStatuses]

@@ -22,6 +22,7 @@ func (s Scenario) withDefaults() Scenario {
 	s.Network = s.Network.WithProfile()
 	s.Target.Kind = cmp.Or(s.Target.Kind, target.Default)
 	s.Target.Nodes = cmp.Or(s.Target.Nodes, 3)
+	s.Target = s.Target.withGroups()
 	w := &s.Workload
 	w.Keys.Count = cmp.Or(w.Keys.Count, 100)
 	w.Keys.Dist = cmp.Or(w.Keys.Dist, "uniform")

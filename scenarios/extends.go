@@ -123,12 +123,18 @@ func readParent(written string, chain []string) (name string, src []byte, err er
 // replaced are the mappings whose fields make sense only together, so that a child's replaces its parent's.
 var replaced = []string{"workload.mix", "target.ready", "target.leader", "vary"}
 
+// scripts are the commands whose text may use shell syntax, and the probes.
+var scripts = []string{
+	"target.init", "target.setup", "target.setup.command",
+	"target.ready.command", "target.ready.shell", "target.leader.command", "target.leader.shell",
+}
+
 // merge returns child with the fields of base that it lacks. Mappings merge; lists and scalars replace; null removes.
 func merge(base, child *node, path string) *node {
 	if child.kind == mapping || path == "workload.load" {
 		base, child = longForm(base, path), longForm(child, path)
 	}
-	if base.kind != mapping || child.kind != mapping || slices.Contains(replaced, path) {
+	if base.kind != mapping || child.kind != mapping || slices.Contains(replaced, ungrouped(path)) {
 		return child
 	}
 	out := *child
@@ -209,7 +215,8 @@ func (doc *document) rebase() {
 			}
 			return file
 		}
-		path = strings.TrimPrefix(path, "vary.")
+		whole := strings.TrimPrefix(path, "vary.")
+		path = ungrouped(whole)
 		switch file, ok := strings.CutPrefix(n.text, "@"); {
 		case ok && strings.HasSuffix(path, ".trace") && !filepath.IsAbs(file):
 			n.text = "@" + filepath.Join(dir, file)
@@ -217,7 +224,9 @@ func (doc *document) rebase() {
 		case path == "target.image" || path == "target.rootfs" || path == "target.show":
 			n.text = moved(n.text)
 		case path == "target.command" || path == "target.client":
-			rebaseCommand(n, doc.root.find(path), dir, moved)
+			rebaseCommand(n, doc.root.find(whole), dir, moved)
+		case slices.Contains(scripts, path):
+			n.text = program.ReplacePaths(n.text, dir, moved)
 		}
 	})
 }

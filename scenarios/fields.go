@@ -195,7 +195,7 @@ func workloadSpec(w *Workload) *spec {
 			ratioPattern, &w.Compression, parseCompression)},
 		{"mix", false, mix},
 		{"load", false, load},
-		{"endpoints", false, lowered(text("request routing: leader (default), any, nearest, or a node name",
+		{"endpoints", false, lowered(text("request routing: leader (default), any, nearest, a node, a group, or client",
 			"leader", &w.Endpoints))},
 		{"timeout", false, parsed("timeout per operation (default 1s)", "1s", durationPattern, &w.Timeout, func(t string) (time.Duration, error) {
 			v, err := quantity.ParseDuration(t)

@@ -1,38 +1,67 @@
 package scenarios
 
 import (
+	"fmt"
 	"strings"
 
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/target/program"
 )
 
+// program returns the target's program, which the first of its fields creates.
+func (t *Target) program() *plan.Program {
+	if t.Program == nil {
+		t.Program = &plan.Program{}
+	}
+	return t.Program
+}
+
 // programFields describe a program of the user's, for kind: exec.
 func programFields(t *Target) []field {
-	p := func() *plan.Program {
-		if t.Program == nil {
-			t.Program = &plan.Program{}
-		}
-		return t.Program
-	}
+	p := t.program
 	image := &leaf{example: "./rootfs", set: func(v string) error { p().Image = v; return nil }}
 	return []field{
-		{"command", false, commandSpec("exec: command line of each node, with placeholders like {name}, {ip}, {data} and {peers <ip>:7000}", "./mystore --listen {ip}:7000", func() *[]string { return &p().Command })},
+		{"command", false, commandSpec(
+			"exec: command line of each node, with placeholders like {name}, {ip}, {data} and {peers <ip>:7000}",
+			"./mystore --listen {ip}:7000", func() *[]string { return &p().Command })},
+		{"init", false, scriptSpec("exec: command that runs first whenever the node's disk is empty",
+			"initdb -D {data}", func() *[]string { return &p().Init })},
 		{"port", false, integer("exec: client port of each node", "7000",
 			"port %d", 1, 65535, func(v int) { p().Port = v })},
-		{"client", false, commandSpec("exec: client protocol: "+strings.Join(program.Protocols, ", ")+", or a command that reads operations and writes responses", "redis", func() *[]string { return &p().Client })},
+		{"client", false, commandSpec("exec: client protocol: "+strings.Join(program.Protocols, ", ")+
+			", or a command that reads operations and writes responses",
+			"redis", func() *[]string { return &p().Client })},
 		{"env", false, namedTexts("exec: environment variables", func() *map[string]string { return &p().Env })},
-		{"files", false, namedTexts("exec: files to create in each node's sandbox, by path; may contain placeholders", func() *map[string]string { return &p().Files })},
-		{"ready", false, questionSpec("exec: readiness probe (default: a TCP connection to the port)", func() *plan.Question { return &p().Ready })},
-		{"leader", false, questionSpec("exec: leader query; returns leader, true or primary on the leader, else the leader's name or address", func() *plan.Question { return &p().Leader })},
+		{"files", false, namedTexts("exec: files to create in each node's sandbox, by path; may contain placeholders",
+			func() *map[string]string { return &p().Files })},
+		{"ready", false, readySpec(func() *plan.Question { return &p().Ready })},
+		{"leader", false, leaderSpec(func() *plan.Question { return &p().Leader })},
 		{"guarantees", false, guaranteesSpec(p)},
-		{"show", false, listOfTexts("exec: additional host files and directories to mount read-only", "./certificates", func() *[]string { return &p().Show })},
-		{"image", false, &spec{doc: "exec: directory with an unpacked container image, used as the root file system", leaf: image}},
+		{"show", false, listOfTexts("exec: additional host files and directories to mount read-only", "./certificates",
+			func() *[]string { return &p().Show })},
+		{"image", false, &spec{
+			doc: "exec: directory with an unpacked container image, used as the root file system", leaf: image,
+		}},
 		{"rootfs", false, &spec{doc: "exec: alias of image", leaf: image}},
+		{"tmp_size", false, memorySpec("exec: size of /tmp (default 1GiB)", func(v int64) { p().TmpBytes = v })},
+		{"shm_size", false, memorySpec("exec: size of /dev/shm (default 1GiB)", func(v int64) { p().ShmBytes = v })},
 	}
 }
 
-// guaranteesSpec is what the scenario declares that its program promises.
+// memorySpec is the size of a file system in memory.
+func memorySpec(doc string, set func(int64)) *spec {
+	return size(doc, "256MiB", new(int64), func(t string) (int64, error) {
+		v, err := quantity.ParseSize(t)
+		if err == nil && v < 1<<20 {
+			err = fmt.Errorf("%s is less than 1MiB", t)
+		}
+		set(v)
+		return v, err
+	})
+}
+
+// guaranteesSpec is what the scenario declares that its program guarantees.
 func guaranteesSpec(p func() *plan.Program) *spec {
 	return &spec{
 		doc: "exec: guarantees that the program claims; a violation reports whether it breaks one",
@@ -55,10 +84,21 @@ func commandSpec(doc, example string, at func() *[]string) *spec {
 	return sp
 }
 
+// scriptSpec is a command whose text may use shell syntax.
+func scriptSpec(doc, example string, at func() *[]string) *spec {
+	sp := commandSpec(doc+"; as a string it may use shell syntax", example, at)
+	sp.leaf.set = func(t string) (err error) {
+		*at(), err = program.Script(t)
+		return err
+	}
+	return sp
+}
+
+// listOfTexts is a list that replaces an inherited one.
 func listOfTexts(doc, example string, at func() *[]string) *spec {
-	return &spec{doc: doc, most: 1000, item: func(i int) *spec {
+	return &spec{doc: doc, most: 1000, begin: func(*node) { *at() = nil }, item: func(int) *spec {
 		return &spec{doc: "list item", leaf: &leaf{example: example, set: func(t string) error {
-			*at() = append((*at())[:i:i], t)
+			*at() = append(*at(), t)
 			return nil
 		}}}
 	}}
@@ -76,10 +116,47 @@ func namedTexts(doc string, at func() *map[string]string) *spec {
 	}}
 }
 
+func readySpec(at func() *plan.Question) *spec {
+	sp := questionSpec("exec: readiness probe (default: a TCP connection to the port)", at)
+	sp.fields = append(sp.fields,
+		field{"tcp", false, integer("port that accepts connections once the node is ready", "8080",
+			"port %d", 1, 65535, func(v int) { at().TCP = v })},
+		field{"log", false, textAt("regular expression for a line that the process prints once it is ready",
+			"ready to accept connections", func() *string { return &at().Log })},
+	)
+	return sp
+}
+
+func leaderSpec(at func() *plan.Question) *spec {
+	sp := questionSpec("exec: a fixed primary (a node, or a group of one), or a query that returns leader, true or "+
+		"primary on the leader, or the leader's name or address", at)
+	sp.leaf = textAt("", "n1", func() *string { return &at().Node }).leaf
+	return sp
+}
+
+// questionSpec is a probe, which replaces an inherited one as a whole.
 func questionSpec(doc string, at func() *plan.Question) *spec {
-	return &spec{doc: doc, fields: []field{
-		{"http", false, &spec{doc: "port and path of a GET request to the node", leaf: &leaf{example: ":8080/status", set: func(t string) error { at().HTTP = t; return nil }}}},
-		{"field", false, &spec{doc: "field of the JSON response, such as raft.state (default: the whole response)", leaf: &leaf{example: "role", set: func(t string) error { at().Field = t; return nil }}}},
-		{"command", false, commandSpec("command to run in the node's sandbox", "mystore-cli status", func() *[]string { return &at().Command })},
-	}}
+	var q plan.Question
+	command := func() *[]string { return &at().Command }
+	return &spec{
+		doc: doc, begin: func(*node) { *at() = plan.Question{} },
+		end: func() (string, error) { at().Timeout, at().Interval = q.Timeout, q.Interval; return "", nil },
+		fields: []field{
+			{"http", false, textAt("port and path of a GET request to the node", ":8080/status",
+				func() *string { return &at().HTTP })},
+			{"field", false, textAt("field of the JSON response, such as raft.state (default: the whole response)",
+				"role", func() *string { return &at().Field })},
+			{"command", false, commandSpec("command to run in the node's sandbox", "mystore-cli status", command)},
+			{"shell", false, scriptSpec("in place of command", "mystore-cli status | head -1", command)},
+			{"match", false, textAt("regular expression for the response; its first group, if any, is the answer",
+				`role:(\w+)`, func() *string { return &at().Match })},
+			{"timeout", false, timeoutSpec("timeout of one run of the command (default 10s)", &q.Timeout)},
+			{"interval", false, timeoutSpec("pause between two runs (default: by the command's run time)", &q.Interval)},
+		},
+	}
+}
+
+// textAt is a text whose destination exists only once it is set.
+func textAt(doc, example string, at func() *string) *spec {
+	return &spec{doc: doc, leaf: &leaf{example: example, set: func(t string) error { *at() = t; return nil }}}
 }

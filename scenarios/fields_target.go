@@ -33,7 +33,13 @@ func targetSpec(t *Target) *spec {
 		{"disk", false, text("file system of the data: slowfs, which most disk faults need, or plain, the host's, which is faster (default: chosen by target and faults)", diskSlowFS, &t.Disk, diskSlowFS, diskPlain)},
 	}}
 	sp.fields = append(sp.fields, programFields(t)...)
+	sp.fields = append(sp.fields,
+		field{"groups", false, groupsSpec()},
+		field{"setup", false, setupSpec(&t.Setup)},
+		field{"start_timeout", false, timeoutSpec("timeout for init, readiness and setup (default 30s)", &t.StartTimeout)},
+	)
 	sp.begin = func(n *node) {
+		sp.end = func() (string, error) { return t.readGroups(n) }
 		name := target.Default
 		if e := n.entry("kind"); e != nil {
 			name = strings.ToLower(e.value.text)

@@ -46,11 +46,16 @@ func Locate(err error, p *plan.Plan, source []byte) error {
 
 // refusedField locates a target field that this host cannot satisfy. It returns err if the file lacks the field.
 func (doc *document) refusedField(field *kind.FieldError, err error) error {
-	path := "target." + field.Field
-	if field.Field == "image" && doc.root.find(path) == nil {
-		path = "target.rootfs"
+	var path string
+	var n *node
+	alias := strings.NewReplacer("image", "rootfs", ".command", ".shell").Replace(field.Field)
+	for _, in := range []string{"target.groups." + field.Group + ".", "target."} {
+		for _, name := range []string{field.Field, alias} {
+			if n == nil {
+				path, n = in+name, doc.root.find(in+name)
+			}
+		}
 	}
-	n := doc.root.find(path)
 	if n == nil || strings.HasPrefix(doc.text, flattenedHeader) {
 		return err
 	}

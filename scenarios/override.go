@@ -176,7 +176,10 @@ func otherFault(n *node, asked string) string {
 // match returns the field that a path begins with and what follows it. Names
 // may hold dots, as disk.delay does.
 func (s *spec) match(path string) (*field, string) {
-	if s.free != nil { // a name of the user's, which may hold dots
+	if s.free != nil { // a name of the user's, which may hold dots unless it has fields
+		if i := strings.IndexByte(path, '.'); i > 0 && len(s.free("").fields) > 0 {
+			return &field{path[:i], false, s.free(path[:i])}, path[i:]
+		}
 		return &field{path, false, s.free(path)}, ""
 	}
 	for i := range s.fields {

@@ -47,6 +47,7 @@ func LoadCluster(arg string, set []string) (*Scenario, []byte, error) {
 			missing = append(missing, field)
 		}
 	}
+	doc.clusterOnly = true
 	return doc.load(src, append(missing, set...))
 }
 
@@ -115,6 +116,7 @@ type document struct {
 
 	composed    bool // the tree differs from the text, so overrides change the tree
 	external    bool // the tree depends on another file or on the environment
+	clusterOnly bool // see [LoadCluster]
 	parents     []parent
 	extendsLine int
 }
@@ -242,7 +244,7 @@ func (doc *document) besideIt() {
 
 // scenario decodes and checks the tree.
 func (doc *document) scenario() (*Scenario, Errors) {
-	s := &Scenario{}
+	s := &Scenario{ClusterOnly: doc.clusterOnly}
 	doc.besideIt()
 	d := &decoder{marks: map[string]mark{}}
 	d.decode(doc.root, scenarioSpec(s), "")

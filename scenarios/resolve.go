@@ -39,7 +39,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	p := &plan.Plan{
 		Schema: plan.Schema, Scenario: full.Name, File: full.File, SHA256: full.Hash,
 		Seed: seed, Version: version, Description: strings.TrimSpace(full.Description), Tags: full.Tags,
-		Target:  plan.Target{Kind: full.Target.Kind, Nodes: full.Target.Nodes, Config: full.Target.Config, Downstream: full.Target.Downstream, Program: full.Target.Program, Disk: full.Target.Disk},
+		Target:  full.Target.planned(),
 		Network: full.Network, Load: full.load(),
 		Faults: []plan.Fault{}, Expect: []plan.Expectation{},
 	}

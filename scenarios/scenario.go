@@ -22,6 +22,8 @@ type Scenario struct {
 
 	File string // file name as given, builtin:NAME, or empty for a literal
 	Hash string // SHA-256 of the source; if empty, Resolve hashes the literal
+
+	ClusterOnly bool `json:",omitempty"` // no load will run, so the target needs no client; set by [LoadCluster]
 }
 
 // Target is the system under test.
@@ -55,7 +57,7 @@ type Workload struct {
 	Value     int64         // size of a written value in bytes; default 256
 	Mix       []plan.Share  // shares that sum to 1; default half gets, half puts
 	Load      Offer         // default 500 operations per second
-	Endpoints string        // request routing: leader (default), any, nearest, or a node name
+	Endpoints string        // request routing: leader (default), any, nearest, a node, a group, or client
 	Timeout   time.Duration // timeout per operation; default 1s
 	Retries   int           // retries of a failed operation; default 0
 	Backoff   time.Duration // delay before the first retry; default 20ms if Retries is set

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/selector"
@@ -51,7 +50,8 @@ func (s *Scenario) validate() (out []problem) {
 	out = append(out, s.abilities()...)
 	out = append(out, s.validatePlain()...)
 	out = append(out, networkProblems(s.Network)...)
-	out = append(out, s.Workload.problems(s.Target.Nodes)...)
+	out = append(out, s.Workload.problems()...)
+	out = append(out, s.validateEntry()...)
 	out = append(out, s.Timeline.problems(s.Target.extent())...)
 	for i, f := range s.Timeline.Faults {
 		for _, p := range f.validateSettings(s.Target.Config) {
@@ -76,7 +76,7 @@ func validateTimes(path string, d, most time.Duration) []problem {
 	return nil
 }
 
-func (w *Workload) problems(nodes int) (out []problem) {
+func (w *Workload) problems() (out []problem) {
 	add := func(path, format string, a ...any) {
 		out = append(out, problem{path: "workload." + path, msg: fmt.Sprintf(format, a...)})
 	}
@@ -122,13 +122,6 @@ func (w *Workload) problems(nodes int) (out []problem) {
 	}
 	if l.Clients < 1 || l.Clients > maxClients {
 		add("load.clients", "%d clients is out of range (1 to %d)", l.Clients, maxClients)
-	}
-	if words := []string{"leader", "any", "nearest"}; !slices.Contains(words, w.Endpoints) {
-		if _, ok := selector.Number(w.Endpoints); !ok {
-			out = append(out, problem{path: "workload.endpoints", msg: fmt.Sprintf("%q is not one of %s, n1", w.Endpoints, strings.Join(words, ", ")), hint: nearest.Hint(strings.ToLower(w.Endpoints), words)})
-		} else if err := (selector.Cluster{Nodes: nodes}).CheckNode(w.Endpoints); err != nil {
-			out = append(out, problem{path: "workload.endpoints", msg: err.Error(), needs: []string{"target.nodes"}})
-		}
 	}
 	if w.Timeout < time.Millisecond || w.Timeout > 10*time.Minute {
 		add("timeout", "%v is out of range (1ms to 10m)", w.Timeout)

@@ -119,7 +119,7 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is no link from %s to itself", from.Name)})
 	}
 	beside := func(w selector.Word) bool { return w.Name == selector.Client || w.Name == selector.Cache }
-	if in.Nodes == 1 && !beside(from) && !beside(to) && (f.Plane == "" || f.Plane == "peer") && out == nil {
+	if in.Nodes == 1 && len(in.Groups) < 2 && !beside(from) && !beside(to) && (f.Plane == "" || f.Plane == "peer") && out == nil {
 		out = append(out, problem{path: "", msg: "a single node has no peer links", hint: "use plane: client, or more nodes", needs: []string{"target.nodes"}})
 	}
 	return out
@@ -156,7 +156,7 @@ func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (
 	case withClient:
 		groups = 0
 	}
-	if out == nil && in.Nodes-selector.Parse(words).Least(in.Nodes) < groups {
+	if out == nil && len(in.Groups) < 2 && in.Nodes-selector.Parse(words).Least(in.Nodes) < groups {
 		out = append(out, problem{path: shape, msg: fmt.Sprintf("%s: %s of %d nodes does not leave two groups", shape, words, in.Nodes), hint: "increase target.nodes", needs: []string{"target.nodes"}})
 	}
 	if f.Split != "" {

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,6 +28,7 @@ func (t *Target) problems() (out []problem) {
 	}
 	out = append(out, validateConfig(k, t.Config)...)
 	out = append(out, t.validateProgram()...)
+	out = append(out, t.validateGroups()...)
 	if t.Downstream != nil && k.Cache == nil {
 		return append(out, problem{path: "target.downstream", msg: k.Name + " cannot write through to a cache", needs: []string{"target.kind"}})
 	}
@@ -36,11 +38,11 @@ func (t *Target) problems() (out []problem) {
 // validateProgram checks what describes a program of the user's, and that nothing else has such words.
 func (t *Target) validateProgram() []problem {
 	if t.Kind == program.Kind.Name {
-		p := t.Program
-		if p == nil {
-			p = &plan.Program{}
+		if len(t.Groups) > 0 {
+			return nil // see validateGroups
 		}
-		return problemsOf("target.", program.Check(p))
+		planned := plan.Target{Nodes: max(t.Nodes, 1), Program: t.Program}
+		return problemsOf("target.", program.Check(cmp.Or(t.Program, &plan.Program{}), 0, program.Planned(planned)))
 	}
 	if t.Program == nil {
 		return nil
@@ -88,8 +90,10 @@ func (s *Scenario) abilities() (out []problem) {
 
 // leaderless reports whether nobody can be asked which node leads.
 func (t *Target) leaderless() bool {
-	p := t.Program
-	return p != nil && !p.Leader.Asked() && !(len(p.Client) == 1 && slices.Contains(program.Protocols, p.Client[0]))
+	all := t.programs()
+	return len(all) > 0 && !slices.ContainsFunc(all, func(p *plan.Program) bool {
+		return p.Leader.Asked() || len(p.Client) == 1 && slices.Contains(program.Protocols, p.Client[0])
+	})
 }
 
 // answersPings reports whether a probe has a request that the target's nodes answer at once.
@@ -108,10 +112,3 @@ func roleIn(words string) string {
 	}
 	return ""
 }
-
-// extent is what selectors are held against; inExtent are the fields that decide it.
-func (t Target) extent() selector.Cluster {
-	return selector.Cluster{Nodes: t.Nodes, Shards: plan.Target{Config: t.Config}.Shards(), Cache: t.Downstream != nil}
-}
-
-var inExtent = []string{"target.nodes", "target.config.shards", "target.downstream"}

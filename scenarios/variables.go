@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -49,9 +50,15 @@ func expand(text string) (string, error) {
 // verbatim reports whether ${ is ordinary text in a value, because it may be meant for a shell or for the target.
 // path has no list indexes.
 func verbatim(path, value string) bool {
-	path = strings.TrimPrefix(path, "vary.")
+	path = ungrouped(strings.TrimPrefix(path, "vary."))
+	if path == "target.setup" || strings.HasPrefix(path, "target.setup") && strings.HasSuffix(path, ".command") {
+		return true
+	}
 	for _, f := range programFields(new(Target)) {
-		if top := "target." + f.name; (path == top || under(path, top)) && f.name != "port" && f.name != "guarantees" {
+		if top := "target." + f.name; path == top || under(path, top) {
+			if slices.Contains([]string{"port", "guarantees", "tmp_size", "shm_size"}, f.name) {
+				break
+			}
 			return true
 		}
 	}

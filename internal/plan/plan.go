@@ -3,6 +3,8 @@
 package plan
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -101,6 +103,27 @@ func (t Target) NodeGroups() []Group {
 	}
 	return groups
 }
+
+// Of returns the kind, program and settings that the nodes of g run.
+func (t Target) Of(g Group) Target {
+	of := Target{Kind: t.Kind, Nodes: t.Nodes, Program: cmp.Or(g.Program, t.Program), Config: map[string]string{}}
+	switch {
+	case g.Kind != "" && g.Kind != t.Kind:
+		of.Kind, of.Program = g.Kind, g.Program
+	case g.Program != nil && g.Program.Container == nil && t.Kind != ExecKind:
+		of.Kind = ExecKind
+	default:
+		maps.Copy(of.Config, t.Config)
+	}
+	maps.Copy(of.Config, g.Config)
+	if !g.Serves {
+		of.Nodes = g.Count
+	}
+	return of
+}
+
+// ExecKind is the kind of target that runs a [Program].
+const ExecKind = "exec"
 
 // HurtsDisks reports whether the plan has a disk fault or a power loss.
 func (p *Plan) HurtsDisks() bool {

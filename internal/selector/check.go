@@ -15,10 +15,12 @@ type Cluster struct {
 	Nodes, Shards int      // numbers of serving nodes and of shards
 	Auxiliary     int      // numbered nodes that do not serve
 	Groups        []string // names of node groups
+	Names         []string // nodes that have a name in place of a number
+	Unnumbered    int      // serving nodes among them
 	Cache         bool     // shorthand for a group called cache
 }
 
-var groupName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,31}$`)
+var groupName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,62}$`)
 
 // ValidGroup reports whether name can name a node group: it must not be a node's name or another selector.
 func ValidGroup(name string) bool {
@@ -45,7 +47,7 @@ var everywhere = []string{Leader, Follower, Followers, OneFollower, All, AllButL
 
 // Check validates a selector. [Client], [EveryPair] and [Others] are accepted only if listed in also.
 func (s Selector) Check(in Cluster, also ...string) error {
-	known := slices.Concat(everywhere, also, in.Groups)
+	known := slices.Concat(everywhere, also, in.Groups, in.Names)
 	if in.Cache {
 		known = append(known, Cache)
 	}
@@ -72,7 +74,7 @@ func (w Word) check(in Cluster, known []string) error {
 	switch {
 	case w.Kind == Node:
 		return in.CheckNode(w.Name)
-	case slices.Contains(in.Groups, w.Text):
+	case slices.Contains(in.Groups, w.Text) || slices.Contains(in.Names, w.Text):
 		return nil
 	case w.Text == Cache && !in.Cache:
 		return wrong("there is no cache in this cluster").hint("add one with target.downstream")
@@ -88,6 +90,9 @@ func (w Word) check(in Cluster, known []string) error {
 			return err
 		}
 	} else if w.Of != "" && w.Key == "" && !slices.Contains(in.Groups, w.Of) {
+		if len(in.Groups) > 0 {
+			return wrong("%q is not a shard, key or group", w.Of).hint("groups: %s", strings.Join(in.Groups, ", "))
+		}
 		return wrong("%q is neither a shard nor a key", w.Of).hint("write leader of shard 0, or leader of key k7")
 	}
 	if in.Nodes < needs(w.Name) {
@@ -109,8 +114,11 @@ func needs(name string) int {
 
 // CheckNode returns an error if name has the form n9 and the cluster has no such node.
 func (in Cluster) CheckNode(name string) error {
-	last := in.Nodes + in.Auxiliary
+	last := in.Nodes + in.Auxiliary - in.Unnumbered
 	if i, ok := Number(name); ok && (i < 1 || i > last) {
+		if last == 0 {
+			return wrong("there is no %s: the nodes have names", name).hint("use %s", strings.Join(in.Names, ", "))
+		}
 		return wrong("there is no %s: the cluster has %s", name, count(last, "node")).hint("n1 to n%d", last)
 	}
 	return nil

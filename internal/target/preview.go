@@ -1,8 +1,8 @@
 package target
 
 import (
-	"cmp"
 	"errors"
+	"strconv"
 
 	"brownout/cluster"
 	"brownout/internal/plan"
@@ -14,25 +14,35 @@ type NodeCommand struct {
 	Node, Group string
 	Addr        string // client address; only the IP address if the port is unknown
 	Argv        []string
+	Init        []string // runs first if the disk is empty; may be nil
 }
 
 // Commands returns each node's expanded command without starting anything. It needs neither root nor Linux: if
 // a built-in target cannot run on this host, its command is just its name. dir is the scenario's directory.
 func Commands(t plan.Target, dir string) (out []NodeCommand) {
-	programs := map[string]*plan.Program{}
-	groups, err := Groups(t, dir)
-	for _, g := range t.NodeGroups() {
-		programs[g.Name] = cmp.Or(g.Program, t.Program)
-		if err != nil {
-			groups = append(groups, cluster.Group{Name: g.Name, Count: g.Count, Serves: g.Serves, Hostname: g.Hostname})
-		}
+	places := program.Planned(t)
+	var nodes []*cluster.Node
+	if groups, err := Groups(t, dir); err == nil {
+		nodes = cluster.NewNodes(".", groups)
+		places = program.Places(nodes[0])
 	}
-	for _, n := range cluster.NewNodes(".", groups) {
-		c := NodeCommand{Node: n.Name(), Group: n.GroupName(), Addr: n.IP4().String(), Argv: []string{t.Kind}}
-		if p := programs[c.Group]; p != nil {
-			c.Addr, c.Argv = n.Addr(p.Port), program.ExpandAll(p.Command, n)
-		} else if n.Target() != nil {
-			c.Addr, c.Argv = cmp.Or(cluster.ClientAddr(n.Target(), n), c.Addr), n.Target().Command(n).Argv
+	specs := map[string]plan.Target{}
+	for _, g := range t.NodeGroups() {
+		specs[g.Name] = t.Of(g)
+	}
+	for i, at := range places {
+		spec := specs[at.Group]
+		c := NodeCommand{Node: at.Name, Group: at.Group, Addr: at.IP.String(), Argv: []string{spec.Kind}}
+		if at.Port != 0 {
+			c.Addr += ":" + strconv.Itoa(at.Port)
+		}
+		switch p := spec.Program; {
+		case p != nil && p.Container != nil:
+			c.Argv = p.Command
+		case p != nil:
+			c.Argv, c.Init = program.ExpandFor(p.Command, i, places), program.ExpandFor(p.Init, i, places)
+		case nodes != nil:
+			c.Argv = nodes[i].Target().Command(nodes[i]).Argv
 		}
 		out = append(out, c)
 	}

@@ -4,8 +4,8 @@ package target
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -93,24 +93,21 @@ func New(t plan.Target, dir string) (cluster.Target, error) {
 // Groups returns the node groups of a plan's target, each with its own [cluster.Target].
 func Groups(t plan.Target, dir string) (groups []cluster.Group, err error) {
 	for _, g := range t.NodeGroups() {
-		spec := plan.Target{Kind: t.Kind, Nodes: t.Nodes, Program: t.Program, Config: map[string]string{}}
-		if g.Program != nil {
-			spec.Kind, spec.Program = program.Kind.Name, g.Program
-		}
-		if !g.Serves {
-			spec.Nodes = g.Count
-		}
-		maps.Copy(spec.Config, t.Config)
-		maps.Copy(spec.Config, g.Config)
+		spec := t.Of(g)
+		spec.Setup = stepsOn(t, g)
 		made, err := New(spec, dir)
 		if c, ok := made.(cluster.Caching); ok && err == nil && g.Serves && t.Downstream != nil {
 			err = c.Through(t.Downstream)
+		}
+		if field, ok := errors.AsType[*kind.FieldError](err); ok && g.Program != nil {
+			field.Group = g.Name
 		}
 		if err != nil {
 			return nil, err
 		}
 		groups = append(groups, cluster.Group{
 			Name: g.Name, Count: g.Count, Target: made, Serves: g.Serves, Hostname: g.Hostname,
+			After: g.After, Job: g.Job, StartTimeout: g.StartTimeout,
 		})
 	}
 	return groups, nil
@@ -145,8 +142,10 @@ func Guarantees(t plan.Target) *run.Guarantees {
 		return new(k.Guarantees(k.WithDefaults(t.Config), t.Nodes))
 	}
 	var declared map[string]string
-	if t.Program != nil {
-		declared = t.Program.Guarantees
+	for _, g := range t.NodeGroups() {
+		if p := t.Of(g).Program; p != nil && g.Serves && declared == nil {
+			declared = p.Guarantees
+		}
 	}
 	return new(program.Guarantees(declared))
 }

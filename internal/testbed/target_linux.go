@@ -16,12 +16,17 @@ import (
 // Config returns the part of a cluster's configuration that the plan determines, with a target for each node group.
 func Config(p *plan.Plan) (cluster.Config, error) {
 	groups, err := systems.Groups(p.Target, dirOf(p.File))
-	for _, g := range groups {
+	for i, g := range groups {
 		if g.Serves && err == nil {
-			err = lacks(p.Target, g.Target)
+			of := p.Target.Of(p.Target.NodeGroups()[i])
+			of.Downstream = p.Target.Downstream
+			err = lacks(of, g.Target)
 		}
 	}
-	return cluster.Config{Groups: groups, Seed: p.Seed, MTU: p.Network.MTU, Congestion: p.Network.Congestion}, err
+	return cluster.Config{
+		Groups: groups, Setup: systems.Setup(p.Target), Ready: p.Target.StartTimeout,
+		Seed: p.Seed, MTU: p.Network.MTU, Congestion: p.Network.Congestion,
+	}, err
 }
 
 // dirOf is where a scenario's file lies; paths in it count from there.

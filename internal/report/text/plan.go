@@ -18,6 +18,7 @@ import (
 type Command struct {
 	Node string
 	Argv []string
+	Init []string // runs first if the disk is empty
 }
 
 // Plan prints a plan for a person: the cluster, each node's command, the load, the timeline and the expectations.
@@ -33,6 +34,7 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 	planCluster(b, p)
 	own := p.Target.Program != nil || len(p.Target.Groups) > 0 // the user's commands are never shortened
 	b.list("Commands", commandLines(commands, t.Details || own))
+	planSteps(b, p.Target, commands)
 	b.list("Load", loadLines(p.Load))
 	var phases []string
 	var total time.Duration
@@ -69,9 +71,7 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 func planCluster(b *printer, p *plan.Plan) {
 	t := p.Target
 	b.field("Cluster", "%s of %s%s", counted(t.Nodes, "node"), t.Kind, labelled("; ", settings(t.Config)))
-	for _, g := range t.Groups {
-		b.field("", "group %s: %s%s", g.Name, counted(g.Count, "node"), labelled("; ", settings(g.Config)))
-	}
+	planGroups(b, t)
 	if t.Downstream != nil {
 		b.field("", "write-through cache%s", labelled(": ", settings(t.Downstream)))
 	}

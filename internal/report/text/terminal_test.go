@@ -85,7 +85,7 @@ func TestPlan(t *testing.T) {
 		Expect: []plan.Expectation{{Text: "linearizable"}},
 	}
 	var b strings.Builder
-	err := Terminal{}.Plan(&b, p, []Command{{"n1", []string{"db", "it's"}}, {"n2", []string{"db"}}, {"n3", []string{"db"}}})
+	err := Terminal{}.Plan(&b, p, []Command{{Node: "n1", Argv: []string{"db", "it's"}}, {Node: "n2", Argv: []string{"db"}}, {Node: "n3", Argv: []string{"db"}}})
 	const want = `Scenario   a (a.yaml), seed 7
 Cluster    3 nodes of exec
 Network    delay 1ms
@@ -105,7 +105,7 @@ Duration   5s, plus cluster start and checks
 }
 
 func TestLongCommandsAreShortenedUnlessFull(t *testing.T) {
-	long := []Command{{"n1", strings.Fields(strings.Repeat("--flag ", 40) + "end")}}
+	long := []Command{{Node: "n1", Argv: strings.Fields(strings.Repeat("--flag ", 40) + "end")}}
 	if got := commandLines(long, false); len(got) != 2 || !strings.HasSuffix(got[0], "--flag …") {
 		t.Errorf("shortened: %q", got)
 	}

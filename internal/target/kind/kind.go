@@ -72,6 +72,7 @@ func (k Kind) WithDefaults(config map[string]string) map[string]string {
 type FieldError struct {
 	Field string
 	Err   error
+	Group string // the group whose program has the field, its own or inherited; may be empty
 }
 
 func (e *FieldError) Error() string { return "target." + e.Field + ": " + e.Err.Error() }

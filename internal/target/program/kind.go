@@ -3,11 +3,12 @@
 package program
 
 import (
+	"brownout/internal/plan"
 	"brownout/internal/target/kind"
 )
 
 // Kind is the exec target.
-var Kind = kind.Kind{Name: "exec", Doc: "any program: target.command starts it on each node"}
+var Kind = kind.Kind{Name: plan.ExecKind, Doc: "any program: target.command starts it on each node"}
 
 // Protocols are the built-in client protocols of exec.
 var Protocols = []string{"redis", "etcd"}

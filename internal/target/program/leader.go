@@ -3,31 +3,54 @@ package program
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"brownout/cluster"
+	"brownout/internal/plan"
 )
 
-// leads are the words by which a node says that it leads itself.
-var leads = []string{"leader", "master", "primary", "leading", "active", "true", "yes"}
+// leads are the words by which a node reports that it leads.
+var leads = []string{"leader", "master", "primary", "leading", "active", "true", "t", "yes"}
 
-// roleOf reads what a node says of who leads: a word like leader or follower of itself, or the
-// name, number or address of the node that it follows.
+// roleOf reads the answer of nodes[me] to the leader query: a role, or the name, number or address of the leader.
 func roleOf(answer string, me int, nodes []Place) (role, leader string) {
-	text := strings.ToLower(strings.TrimSpace(answer))
-	if slices.Contains(leads, text) {
-		return cluster.RoleLeader, nodes[me].Name
+	text := strings.Trim(strings.ToLower(strings.TrimSpace(answer)), `"`)
+	named := func(name string) bool { return mentions(text, strings.ToLower(name)) }
+	at := slices.IndexFunc(nodes, func(n Place) bool {
+		return !n.Auxiliary && (text == fmt.Sprint(n.Number) || named(n.IP.String()) || named(n.Name))
+	})
+	if at < 0 {
+		at = slices.IndexFunc(nodes, func(n Place) bool { return !n.Auxiliary && slices.ContainsFunc(n.Aliases, named) })
 	}
-	for i, n := range nodes {
-		if text == strings.ToLower(n.Name) || text == fmt.Sprint(n.Number) || mentions(text, n.IP.String()) || mentions(text, strings.ToLower(n.Name)) {
-			if i == me {
-				return cluster.RoleLeader, n.Name
-			}
-			return cluster.RoleFollower, n.Name
-		}
+	switch {
+	case at == me || slices.Contains(leads, text):
+		return cluster.RoleLeader, nodes[me].Name
+	case at >= 0:
+		return cluster.RoleFollower, nodes[at].Name
 	}
 	return cluster.RoleFollower, ""
+}
+
+// extract returns the part of a response that a probe's field and match select. An expression without a group gives
+// "true". ok is false if the expression does not match.
+func extract(response []byte, q plan.Question) (text string, ok bool, err error) {
+	if text, err = fieldOf(response, q.Field); err != nil || q.Match == "" {
+		return text, true, err
+	}
+	re, err := regexp.Compile("(?m)" + q.Match)
+	if err != nil {
+		return "", false, err
+	}
+	switch m := re.FindStringSubmatch(text); len(m) {
+	case 0:
+		return "", false, nil
+	case 1:
+		return "true", true, nil
+	default:
+		return m[1], true, nil
+	}
 }
 
 // mentions reports whether a text holds a word as a whole: 10.77.0.1 is no part of 10.77.0.12.

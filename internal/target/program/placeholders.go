@@ -1,6 +1,7 @@
 package program
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"regexp"
@@ -12,36 +13,43 @@ import (
 
 	"brownout/cluster"
 	"brownout/internal/nearest"
+	"brownout/internal/plan"
+	"brownout/internal/selector"
 )
 
 // A Place holds a node's values for placeholders.
 type Place struct {
-	Name   string
-	Number int // from 1
-	IP     netip.Addr
+	Name      string
+	Number    int // from 1
+	IP        netip.Addr
+	Group     string
+	Port      int // for clients; 0 if it has none
+	Auxiliary bool
+	Aliases   []string
 }
 
 // words are the placeholders without a format, those with one are in formats.
 var (
-	words   = []string{"name", "number", "ip", "data"}
+	words   = []string{"name", "number", "ip", "port", "addr", "group", "data"}
 	formats = []string{"peers", "others", "lines"}
 )
 
-// placeholder is {name}, or {peers <ip>:7000}. A $ before it makes it a variable of a shell's,
-// and a second brace the text itself.
+// placeholder is {name}, {primary.ip} or {peers <ip>:7000}. A $ before it makes it a shell variable, and a second brace
+// the text itself.
 var placeholder = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`\$?\{?\{([a-z_]+)( [^{}]*)?\}\}?`)
+	return regexp.MustCompile(`\$?\{?\{(?:[a-z][a-z0-9_-]*\.)?[a-z_]+( [^{}]*)?\}\}?`)
 })
 
 // inFormat is what stands for a node in a format.
 var inFormat = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`<([a-z]+)>`) })
 
-// Expand replaces the placeholders of a text for one of the nodes.
+// Expand replaces the placeholders of a text for nodes[me], or for a command outside the nodes if me is -1.
 //
 //	{name} n2   {number} 2   {ip} 10.77.0.2   {data} /data
-//	{peers <name>=http://<ip>:2380}    all nodes, with commas between them
+//	{peers <name>=http://<ip>:2380}    all replicas, or for another node its group, with commas between them
 //	{others <ip>:7000}                 the same without this node
-//	{lines server.<number>=<ip>:2888}  all nodes, a line each
+//	{lines server.<number>=<ip>:2888}  the same as peers, a line each
+//	{primary.ip}, {standby.peers <ip>} of a group, a node or all (the replicas); a single value is the first node's
 //
 // {{name}} is the text {name}. What is no placeholder stays as it is: files may be JSON, or
 // scripts.
@@ -52,6 +60,9 @@ func Expand(text string, me int, nodes []Place) (string, error) {
 			return m
 		}
 		if strings.HasPrefix(m, "{{") && strings.HasSuffix(m, "}}") {
+			if word, _, _ := strings.Cut(m[2:len(m)-2], " "); foreign(word, nodes) {
+				return m
+			}
 			return m[1 : len(m)-1]
 		}
 		begin, end := "", ""
@@ -71,60 +82,103 @@ func Expand(text string, me int, nodes []Place) (string, error) {
 	return out, failed
 }
 
-// value is what a placeholder stands for.
-func value(word, format string, me int, nodes []Place) (string, error) {
-	if format == "" {
-		if v, ok := fact(word, nodes[me]); ok {
-			return v, nil
-		}
-		if slices.Contains(formats, word) {
-			return "", fmt.Errorf("{%s} needs a format for each node, as in {%[1]s <ip>:7000}", word)
-		}
-		all := slices.Concat(words, formats)
-		hint := nearest.Hint(word, all)
-		if hint == "" {
-			hint = "want one of " + strings.Join(all, ", ")
-		}
-		return "", fmt.Errorf("unknown placeholder {%s}: %s; write {{%[1]s}} for the literal text", word, hint)
-	}
-	if !slices.Contains(formats, word) {
-		return "{" + word + " " + format + "}", nil // of another language
-	}
-	var parts []string
-	for i, n := range nodes {
-		if word == "others" && i == me {
-			continue
-		}
-		var failed error
-		parts = append(parts, inFormat().ReplaceAllStringFunc(format, func(m string) string {
-			v, ok := fact(m[1:len(m)-1], n)
-			if !ok {
-				failed = fmt.Errorf("{%s %s}: %s is not one of <name>, <number>, <ip>", word, format, m)
-			}
-			return v
-		}))
-		if failed != nil {
-			return "", failed
-		}
-	}
-	if word == "lines" {
-		return strings.Join(parts, "\n"), nil
-	}
-	return strings.Join(parts, ","), nil
+// scope returns the nodes that the prefix of a placeholder names.
+func scope(name string, nodes []Place) []Place {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n Place) bool {
+		return n.Group != name && n.Name != name && (name != selector.All || n.Auxiliary)
+	})
 }
 
-func fact(word string, n Place) (string, bool) {
+// foreign reports whether a word with a dot belongs to another language, as {log.dir} does.
+func foreign(word string, nodes []Place) bool {
+	prefix, word, dotted := strings.Cut(word, ".")
+	switch {
+	case !dotted:
+		return false
+	case !slices.Contains(words, word) && !slices.Contains(formats, word):
+		return !grouped(nodes) || len(scope(prefix, nodes)) == 0
+	}
+	return !grouped(nodes) && len(scope(prefix, nodes)) == 0
+}
+
+func grouped(nodes []Place) bool {
+	return slices.ContainsFunc(nodes, func(n Place) bool { return n.Group != "" && n.Group != plan.StoreGroup })
+}
+
+// value returns what a placeholder stands for.
+func value(whole, format string, me int, nodes []Place) (string, error) {
+	literal := "{" + strings.TrimSpace(whole+" "+format) + "}"
+	prefix, word, dotted := strings.Cut(whole, ".")
+	if !dotted {
+		prefix, word = selector.All, whole
+		if me >= 0 && nodes[me].Auxiliary {
+			prefix = nodes[me].Group
+		}
+	}
+	among, listed := scope(prefix, nodes), slices.Contains(formats, word)
+	unknown := func(name string, known []string) error {
+		hint := cmp.Or(nearest.Hint(name, known), "want one of "+strings.Join(known, ", "))
+		return fmt.Errorf("unknown placeholder %s: %s; write {%[1]s} for the literal text", literal, hint)
+	}
+	switch {
+	case foreign(whole, nodes), format != "" && !listed:
+		return literal, nil
+	case len(among) == 0:
+		var groups []string
+		for _, n := range nodes {
+			groups = append(groups, n.Group)
+		}
+		return "", unknown(prefix, slices.Compact(groups))
+	case listed && format == "":
+		return "", fmt.Errorf("{%s} needs a format for each node, as in {%[1]s <ip>:7000}", whole)
+	case listed:
+		if word == "others" && me >= 0 {
+			among = slices.DeleteFunc(among, func(n Place) bool { return n.Name == nodes[me].Name })
+		}
+		return list(word, format, among)
+	case !slices.Contains(words, word):
+		return "", unknown(word, slices.Concat(words, formats))
+	case dotted:
+		return fact(word, among[0]), nil
+	case me < 0:
+		return "", fmt.Errorf("%s has no value outside a node; name one, as in {%s.%s}", literal, among[0].Name, word)
+	}
+	return fact(word, nodes[me]), nil
+}
+
+// list formats each node for one of formats.
+func list(word, format string, nodes []Place) (text string, err error) {
+	var parts []string
+	for _, n := range nodes {
+		parts = append(parts, inFormat().ReplaceAllStringFunc(format, func(m string) string {
+			if !slices.Contains(words, m[1:len(m)-1]) {
+				err = fmt.Errorf("{%s %s}: %s is not one of <%s>", word, format, m, strings.Join(words, ">, <"))
+			}
+			return fact(m[1:len(m)-1], n)
+		}))
+	}
+	if word == "lines" {
+		return strings.Join(parts, "\n"), err
+	}
+	return strings.Join(parts, ","), err
+}
+
+func fact(word string, n Place) string {
 	switch word {
 	case "name":
-		return n.Name, true
+		return n.Name
 	case "number":
-		return strconv.Itoa(n.Number), true
+		return strconv.Itoa(n.Number)
 	case "ip":
-		return n.IP.String(), true
-	case "data":
-		return "/data", true
+		return n.IP.String()
+	case "port":
+		return strconv.Itoa(n.Port)
+	case "addr":
+		return netip.AddrPortFrom(n.IP, uint16(n.Port)).String()
+	case "group":
+		return n.Group
 	}
-	return "", false
+	return "/data"
 }
 
 // Split splits a command line at spaces, except inside quotes and placeholders. There is no other shell syntax.
@@ -167,27 +221,59 @@ func Split(text string) ([]string, error) {
 	return out, nil
 }
 
-func places(n *cluster.Node) (all []Place) {
-	for _, p := range n.Peers() {
-		all = append(all, Place{p.Name(), p.Index() + 1, p.IP4()})
+// Places returns the values of all nodes in n's cluster.
+func Places(n *cluster.Node) (all []Place) {
+	for _, o := range n.All() {
+		p := placeOf(o)
+		if s, ok := o.Target().(cluster.Server); ok {
+			p.Port = s.ClientPort()
+		}
+		if t, ok := o.Target().(cluster.Furnished); ok {
+			f := t.Furniture()
+			p.Aliases = append([]string{cmp.Or(f.Hostname, p.Name)}, f.Aliases...)
+		}
+		all = append(all, p)
 	}
 	return all
 }
 
-// expand replaces placeholders, which were checked with the scenario.
-func expand(text string, n *cluster.Node) string {
-	out, err := Expand(text, n.Rank(), places(n))
-	if err != nil {
-		return text
+// Planned returns the values of the nodes that t will have. The ports of built-in targets are 0.
+func Planned(t plan.Target) (all []Place) {
+	var groups []cluster.Group
+	ports := map[string]int{}
+	for _, g := range t.NodeGroups() {
+		count := min(g.Count, cluster.MaxNodes) // t may be invalid
+		groups = append(groups, cluster.Group{Name: g.Name, Count: count, Serves: g.Serves, Hostname: g.Hostname})
+		if p := t.Of(g).Program; p != nil {
+			ports[g.Name] = p.Port
+		}
+	}
+	for _, n := range cluster.NewNodes(".", groups) {
+		p := placeOf(n)
+		p.Port = ports[p.Group]
+		all = append(all, p)
+	}
+	return all
+}
+
+func placeOf(n *cluster.Node) Place {
+	return Place{Name: n.Name(), Number: n.Index() + 1, IP: n.IP4(), Group: n.GroupName(), Auxiliary: !n.Serves()}
+}
+
+// ExpandFor replaces the placeholders in each argument. An argument with an invalid one stays as it is.
+func ExpandFor(argv []string, me int, nodes []Place) []string {
+	out := slices.Clone(argv)
+	for i, a := range argv {
+		if text, err := Expand(a, me, nodes); err == nil {
+			out[i] = text
+		}
 	}
 	return out
 }
 
 // ExpandAll replaces the placeholders in each argument with the values of n.
-func ExpandAll(words []string, n *cluster.Node) []string {
-	out := make([]string, len(words))
-	for i, w := range words {
-		out[i] = expand(w, n)
-	}
-	return out
+func ExpandAll(argv []string, n *cluster.Node) []string {
+	return ExpandFor(argv, slices.Index(n.All(), n), Places(n))
 }
+
+func expand(text string, n *cluster.Node) string { return ExpandAll([]string{text}, n)[0] }

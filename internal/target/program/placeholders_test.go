@@ -9,7 +9,9 @@ import (
 )
 
 var three = []Place{
-	{"n1", 1, netip.MustParseAddr("10.77.0.1")}, {"n2", 2, netip.MustParseAddr("10.77.0.2")}, {"n3", 3, netip.MustParseAddr("10.77.0.3")},
+	{Name: "n1", Number: 1, IP: netip.MustParseAddr("10.77.0.1")},
+	{Name: "n2", Number: 2, IP: netip.MustParseAddr("10.77.0.2")},
+	{Name: "n3", Number: 3, IP: netip.MustParseAddr("10.77.0.3")},
 }
 
 func TestExpand(t *testing.T) {

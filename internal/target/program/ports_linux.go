@@ -19,6 +19,8 @@ type ports struct {
 	said map[string]hint // by node
 }
 
+const hintEvery = 500 * time.Millisecond
+
 type hint struct {
 	text string
 	at   time.Time
@@ -28,7 +30,7 @@ type hint struct {
 func (p *ports) instead(n *cluster.Node, port int) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if h := p.said[n.Name()]; time.Since(h.at) < commandEvery {
+	if h := p.said[n.Name()]; time.Since(h.at) < hintEvery {
 		return h.text
 	}
 	var addrs []netip.AddrPort

@@ -1,26 +1,98 @@
 package program
 
 import (
+	"bufio"
 	"context"
+	"slices"
+	"strings"
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/target/inside"
+	"brownout/internal/target/resp"
 )
 
-// How long the answer of a leader command is reused: each run is a new process.
-const (
-	commandEvery      = 500 * time.Millisecond
-	commandLeaderless = 100 * time.Millisecond // while no node claims to lead, and clients wait,
-	commandRest       = 10                     // but at least so many times as long as it ran
-)
-
-// A roleAnswer is what a command said of a node's role, and when.
-type roleAnswer struct {
-	role, leader string
-	at           time.Time
-	took         time.Duration
-	err          error
+// Status implements [cluster.Target].
+func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status, err error) {
+	defer func() { t.polls.setLeads(n, st.Role == cluster.RoleLeader) }()
+	if err := t.ready(ctx, n, false); err != nil {
+		return cluster.Status{Node: n.Name()}, err
+	}
+	st = cluster.Status{Node: n.Name(), Ready: true}
+	q, a := t.p.Leader, Answer{Probe: leaderProbe}
+	places, me := Places(n), slices.Index(n.All(), n)
+	var response []byte
+	switch {
+	case !n.Serves():
+		return st, nil
+	case q.Node != "":
+		a.Asked, response = "fixed by the scenario", []byte(q.Node)
+		if primary := scope(q.Node, places); len(primary) > 0 {
+			st.Role, st.Leader = cluster.RoleFollower, primary[0].Name
+		}
+		if st.Leader == n.Name() {
+			st.Role = cluster.RoleLeader
+		}
+	case q.HTTP != "":
+		a.Asked, response, a.Err = t.get(ctx, n, q)
+	case q.Command != nil:
+		s := t.polls.run(ctx, n, leaderProbe, q, func(s sample) time.Duration { return t.leaderInterval(n, s) },
+			func(sample) bool { return true })
+		a.Asked, response, a.Err = strings.Join(ExpandAll(q.Command, n), " "), s.out, s.err
+	case t.etcd != nil:
+		a.Asked = "etcd's status call"
+		st, a.Err = t.etcd.Status(ctx, n)
+		response = []byte(st.Leader)
+	case t.client == "redis":
+		if a.Asked, response = "ROLE", t.redisRole(ctx, n); response != nil {
+			st.Role, st.Leader = roleOf(string(response), me, places)
+		}
+	default:
+		st.RoleOnly = true
+		return st, nil
+	}
+	if a.Err == nil && (q.HTTP != "" || q.Command != nil) {
+		var text string
+		text, _, a.Err = extract(response, q)
+		st.Role, st.Leader = roleOf(text, me, places)
+		st.RoleOnly = st.Leader == ""
+	}
+	if a.Raw, a.Reading = string(response), reading(st); a.Err == nil || ctx.Err() == nil {
+		t.polls.record(n, a)
+	}
+	if a.Err != nil {
+		return cluster.Status{}, a.Err
+	}
+	if st.Role != "" {
+		t.hasRoles.Store(true)
+	}
+	return st, nil
 }
+
+func reading(st cluster.Status) string {
+	switch {
+	case st.Role == "":
+		return "no role"
+	case st.Role == cluster.RoleFollower && st.Leader != "":
+		return "follower of " + st.Leader
+	}
+	return st.Role
+}
+
+// leaderInterval returns the pause after a run of the leader command. It is short only while no node leads.
+func (t *Target) leaderInterval(n *cluster.Node, s sample) time.Duration {
+	if t.p.Leader.Interval > 0 {
+		return t.p.Leader.Interval
+	}
+	for _, peer := range n.Peers() {
+		if o, ok := peer.Target().(interface{ hasLeader() bool }); ok && o.hasLeader() && s.err == nil {
+			return steady.after(s.took)
+		}
+	}
+	return waiting.after(s.took)
+}
+
+func (t *Target) hasLeader() bool { return t.polls.hasLeader() }
 
 // HasRoles reports whether a node has ever reported a role.
 func (t *Target) HasRoles() bool { return t.hasRoles.Load() }
@@ -34,47 +106,25 @@ func (t *Target) LeaderOf(ctx context.Context, n *cluster.Node) (string, error) 
 	return st.Leader, err
 }
 
-// askCommand runs the leader command on a node, one at a time, or reuses its latest answer.
-func (t *Target) askCommand(ctx context.Context, n *cluster.Node) roleAnswer {
-	v, _ := t.asking.LoadOrStore(n.Name(), make(chan struct{}, 1))
-	turn := v.(chan struct{})
-	select {
-	case turn <- struct{}{}:
-		defer func() { <-turn }()
-	case <-ctx.Done():
-		return roleAnswer{err: context.Cause(ctx)}
+// redisRole returns "master" or the master's address, from the ROLE command; nil if the server has no roles.
+func (t *Target) redisRole(ctx context.Context, n *cluster.Node) []byte {
+	conn, err := inside.Dial(ctx, n, n.Addr(t.p.Port))
+	if err != nil {
+		return nil
 	}
-	if last, ok := t.recent(n.Name()); ok {
-		return last
+	defer conn.Close()
+	if end, ok := ctx.Deadline(); ok {
+		_ = conn.SetDeadline(end) // a closed connection fails below
 	}
-	began := time.Now()
-	out, err := n.Run(ctx, ExpandAll(t.p.Leader.Command, n)...)
-	now := roleAnswer{at: time.Now(), took: time.Since(began), err: err}
-	if err == nil {
-		var text string
-		if text, now.err = fieldOf(out, t.p.Leader.Field); now.err == nil {
-			now.role, now.leader = roleOf(text, n.Rank(), places(n))
-		}
+	if _, err := conn.Write(resp.AppendCommand(nil, "ROLE")); err != nil {
+		return nil
 	}
-	t.remember(n.Name(), now)
-	return now
-}
-
-// recent returns a node's latest answer, and whether it may be reused.
-func (t *Target) recent(node string) (roleAnswer, bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	within := min(max(commandLeaderless, commandRest*t.roles[node].took), commandEvery)
-	for _, r := range t.roles {
-		if r.role == cluster.RoleLeader && time.Since(r.at) < 2*commandEvery {
-			within = commandEvery
-		}
+	r, err := resp.Read(bufio.NewReader(conn))
+	if err != nil || r.Kind != '*' || len(r.List) < 2 {
+		return nil
 	}
-	return t.roles[node], time.Since(t.roles[node].at) < within
-}
-
-func (t *Target) remember(node string, answer roleAnswer) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.roles[node] = answer
+	if r.List[0].Text == "master" {
+		return []byte("master")
+	}
+	return []byte(r.List[1].Text)
 }

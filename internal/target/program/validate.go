@@ -1,9 +1,10 @@
 package program
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
-	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,25 +13,23 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// example is where placeholders are tried before there is a cluster.
-var example = []Place{{"n1", 1, netip.AddrFrom4([4]byte{10, 77, 0, 1})}, {"n2", 2, netip.AddrFrom4([4]byte{10, 77, 0, 2})}}
-
-// Check validates a program's description. Each Mistake's Setting is a field of target.
-func Check(p *plan.Program) (out []kind.Mistake) {
+// Check validates the program of nodes[me]. Each Mistake's Setting is a field of target.
+func Check(p *plan.Program, me int, nodes []Place) (out []kind.Mistake) {
 	bad := func(field, hint, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: field, Msg: fmt.Sprintf(format, a...), Hint: hint})
 	}
-	words := func(field, text string) {
-		if _, err := Expand(text, 0, example); err != nil {
-			bad(field, "", "%v", err)
+	words := func(field string, texts ...string) {
+		for _, text := range texts {
+			if _, err := Expand(text, me, nodes); err != nil {
+				bad(field, "", "%v", err)
+			}
 		}
 	}
 	if len(p.Command) == 0 {
 		bad("command", "write command: ./mystore --listen {ip}:7000 --data {data}", "target exec has no command")
 	}
-	for _, a := range p.Command {
-		words("command", a)
-	}
+	words("command", p.Command...)
+	words("init", p.Init...)
 	for _, name := range slices.Sorted(maps.Keys(p.Env)) {
 		words("env."+name, p.Env[name])
 	}
@@ -41,11 +40,8 @@ func Check(p *plan.Program) (out []kind.Mistake) {
 		}
 		words("files."+name, p.Files[name])
 	}
-	if p.Port == 0 {
+	if p.Port == 0 && !nodes[me].Auxiliary {
 		bad("port", "write port: 7000", "target exec has no client port")
-	}
-	if len(p.Client) == 0 {
-		bad("client", "write client: redis, or the command of a client program", "target exec has no client protocol")
 	}
 	for field, q := range map[string]plan.Question{"ready": p.Ready, "leader": p.Leader} {
 		if q.HTTP != "" {
@@ -53,14 +49,43 @@ func Check(p *plan.Program) (out []kind.Mistake) {
 				bad(field+".http", "write http: :8080/status", "%v", err)
 			}
 		}
-		if q.HTTP != "" && q.Command != nil {
-			bad(field, "remove one of them", "%s has both http and command", field)
+		var forms []string
+		for name, set := range map[string]bool{
+			"http": q.HTTP != "", "command": q.Command != nil, "tcp": q.TCP != 0, "log": q.Log != "",
+		} {
+			if set {
+				forms = append(forms, name)
+			}
 		}
-		for _, a := range q.Command {
-			words(field+".command", a)
+		slices.SortFunc(forms, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
+		if len(forms) > 1 {
+			bad(field, "remove one of them", "%s has both %s and %s", field, forms[0], forms[1])
+		}
+		if q.Match != "" && q.HTTP == "" && q.Command == nil {
+			bad(field+".match", "add http or command", "%s has no response to match", field)
+		}
+		if q.Timeout+q.Interval != 0 && q.Command == nil {
+			bad(field, "remove them", "timeout and interval apply only to a command")
+		}
+		for name, expr := range map[string]string{"log": q.Log, "match": q.Match} {
+			if _, err := regexp.Compile(expr); err != nil {
+				bad(field+"."+name, "", "%v", err)
+			}
+		}
+		words(field+".command", q.Command...)
+	}
+	if name := p.Leader.Node; name != "" {
+		switch named := scope(name, nodes); {
+		case len(named) == 0:
+			hint := "name a node, as in leader: " + nodes[0].Name + ", or query the nodes: leader: {command: ...}"
+			bad("leader", hint, "%q is neither a node nor a group", name)
+		case len(named) > 1:
+			bad("leader", "write leader: "+named[0].Name, "%s has %d nodes; a fixed primary is one", name, len(named))
+		case named[0].Auxiliary:
+			bad("leader", "to send clients there, write workload.endpoints: "+name, "%s is not a replica", name)
 		}
 	}
-	slices.SortFunc(out, func(a, b kind.Mistake) int { return strings.Compare(a.Setting, b.Setting) })
+	slices.SortStableFunc(out, func(a, b kind.Mistake) int { return strings.Compare(a.Setting, b.Setting) })
 	return out
 }
 

@@ -1,0 +1,133 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/selector"
+)
+
+// startInTurn starts n once its group's dependencies hold. started has a channel for each node that its start closes.
+func (c *Cluster) startInTurn(ctx context.Context, n *Node, started map[*Node]chan struct{}) error {
+	for _, after := range dependencies(c.cfg.Groups, n.group) {
+		for _, other := range n.Members(after.Group) {
+			select {
+			case <-started[other]:
+			case <-ctx.Done():
+				return nil // the node that failed reports the cause
+			}
+			if after.Until == plan.UntilStarted {
+				continue
+			}
+			if err := other.waitFor(ctx, other.readiness); err != nil {
+				return err
+			}
+		}
+	}
+	limit := n.group.StartTimeout
+	if limit > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, limit, startTimeout(limit))
+		defer cancel()
+	}
+	if err := n.Start(ctx); err != nil {
+		return err
+	}
+	close(started[n])
+	if limit > 0 {
+		return n.waitFor(ctx, n.readiness)
+	}
+	return nil
+}
+
+func startTimeout(limit time.Duration) error { return fmt.Errorf("not within %v", limit) }
+
+// setup runs the setup steps. It does not wait for a leader first, since a step may be what forms the cluster.
+func (c *Cluster) setup(ctx context.Context) error {
+	if len(c.cfg.Setup) == 0 {
+		return nil
+	}
+	for _, n := range c.all {
+		if err := n.waitFor(ctx, n.readiness); err != nil {
+			return err
+		}
+	}
+	rng := rand.New(rand.NewPCG(c.cfg.Seed, 0))
+	for _, step := range c.cfg.Setup {
+		names, err := c.stepNodes(ctx, step.On, rng)
+		if err != nil {
+			return fmt.Errorf("%s: %w", step.Name, err)
+		}
+		for _, name := range names {
+			n, ok := c.Node(name)
+			if !ok {
+				return fmt.Errorf("%s: %s is not a node", step.Name, name)
+			}
+			if err := n.runStep(ctx, step); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// stepNodes resolves a step's selector. For a role, it waits until there is a leader.
+func (c *Cluster) stepNodes(ctx context.Context, on string, rng *rand.Rand) ([]string, error) {
+	if on == "" {
+		return []string{c.nodes[0].name}, nil
+	}
+	s := selector.Parse(on)
+	if slices.ContainsFunc(s.Words, func(w selector.Word) bool { return w.Kind == selector.Role }) {
+		st, err := c.waitAgreed(ctx, func(*Node) {})
+		if err != nil {
+			return nil, err
+		}
+		return SelectParsed(s, append(st, c.auxiliaryStatuses()...), rng)
+	}
+	return SelectParsed(s, c.AllStatuses(ctx), rng)
+}
+
+// stepRetry is the pause before a failed step runs again.
+const stepRetry = 500 * time.Millisecond
+
+func (n *Node) runStep(ctx context.Context, step Step) error {
+	began, argv := time.Now(), step.Argv(n)
+	err := n.Step(ctx, step.Name, argv...)
+	for err != nil && step.Retry && !cannotRun(err) {
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
+		case <-time.After(stepRetry):
+		}
+		if again := n.Step(ctx, step.Name, argv...); again == nil || ctx.Err() == nil {
+			err = again
+		}
+	}
+	if err != nil {
+		return err
+	}
+	n.emit(run.Event{Type: run.StepDone, Kind: step.Name, Text: fmt.Sprintf("%-10s on %s in %v: %.100s", step.Name,
+		n.name, time.Since(began).Round(time.Millisecond), strings.Join(strings.Fields(strings.Join(argv, " ")), " "))})
+	return nil
+}
+
+// cannotRun reports whether err is of a command that is missing or not executable, which no retry changes.
+func cannotRun(err error) bool {
+	e, ok := errors.AsType[*StepError](err)
+	return ok && (e.Result.Code == 126 || e.Result.Code == 127)
+}
+
+// blameStep returns the error of a failed init without the [NotReadyError] around it: the target has not run yet.
+func blameStep(err error) error {
+	if e, ok := errors.AsType[*StepError](err); ok && e.Step == "init" {
+		return e
+	}
+	return err
+}

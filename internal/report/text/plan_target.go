@@ -1,0 +1,80 @@
+package text
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+)
+
+// planGroups prints each node group with its probes, and the start timeout.
+func planGroups(b *printer, t plan.Target) {
+	number := 0
+	for _, g := range t.Groups {
+		nodes := counted(g.Count, "node")
+		if g.Hostname == "" {
+			if nodes = fmt.Sprintf("n%d", number+1); g.Count > 1 {
+				nodes += fmt.Sprintf(" to n%d", number+g.Count)
+			}
+			number += g.Count
+		}
+		var after []string
+		for _, a := range g.After {
+			after = append(after, a.Group+" is "+cmp.Or(a.Until, plan.UntilReady))
+		}
+		role := ""
+		if !g.Serves {
+			role = "not a replica"
+		}
+		b.field("", "group %s: %s", g.Name, joined("; ", nodes, g.Kind, role,
+			labelled("after ", strings.Join(after, " and ")), nonZero("start timeout ", g.StartTimeout, quantity.Duration),
+			settings(g.Config), programFacts(t.Of(g).Program, g.Serves)))
+	}
+	if len(t.Groups) == 0 && t.Program != nil {
+		b.field("", "%s", programFacts(t.Program, true))
+	}
+	if t.StartTimeout > 0 {
+		b.field("", "start timeout %s", quantity.Duration(t.StartTimeout))
+	}
+}
+
+func programFacts(p *plan.Program, replica bool) string {
+	if p == nil {
+		return ""
+	}
+	leader := ""
+	if replica {
+		leader = labelled("leader: ", probeText(p.Leader))
+	}
+	return joined("; ", nonZero("port ", int64(p.Port), func(v int64) string { return fmt.Sprint(v) }),
+		labelled("ready: ", probeText(p.Ready)), leader,
+		nonZero("/tmp ", p.TmpBytes, quantity.Size), nonZero("/dev/shm ", p.ShmBytes, quantity.Size))
+}
+
+func probeText(q plan.Question) string {
+	return joined(", ", q.Node, labelled("GET ", q.HTTP), ShellWords(q.Command...), labelled("log line ", q.Log),
+		nonZero("TCP port ", int64(q.TCP), func(v int64) string { return fmt.Sprint(v) }),
+		labelled("field ", q.Field), labelled("match ", q.Match))
+}
+
+// planSteps prints the nodes' init commands and the setup steps.
+func planSteps(b *printer, t plan.Target, commands []Command) {
+	var inits []Command
+	for _, c := range commands {
+		if len(c.Init) > 0 {
+			inits = append(inits, Command{Node: c.Node, Argv: c.Init})
+		}
+	}
+	b.list("Init", commandLines(inits, true))
+	var steps []string
+	for _, s := range t.Setup {
+		line := cmp.Or(s.On, "first replica") + ": " + ShellWords(s.Command...)
+		if s.Retry {
+			line += " (until it succeeds)"
+		}
+		steps = append(steps, line)
+	}
+	b.list("Setup", steps)
+}

@@ -1,0 +1,131 @@
+package program
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"brownout/internal/plan"
+	"brownout/internal/target/kind"
+)
+
+// self is the command for this binary, which every sandbox has.
+const self = "brownout"
+
+// bringAll resolves all commands of the program, and the setup steps that may run on its nodes, against this host.
+func (t *Target) bringAll(dir string, setup []plan.Step) (err error) {
+	var dirs []string
+	for _, d := range filepath.SplitList(Path(t.p.Env)) {
+		if t.p.Image == "" && relative(d) {
+			d = within(dir, d)
+		}
+		dirs = append(dirs, d)
+	}
+	t.path = strings.Join(dirs, ":")
+	texts := slices.Concat(t.show, []string{t.path}, slices.Sorted(maps.Values(t.p.Env)))
+	bring := func(field string, argv *[]string) {
+		if err != nil || len(*argv) == 0 {
+			return
+		}
+		found, file, e := t.bring(dir, *argv, field == "command")
+		if e != nil {
+			err = &kind.FieldError{Field: field, Err: e}
+		}
+		*argv, t.file, texts = found, cmp.Or(t.file, file), append(texts, found...)
+	}
+	bring("command", &t.p.Command)
+	bring("init", &t.p.Init)
+	bring("ready.command", &t.p.Ready.Command)
+	bring("leader.command", &t.p.Leader.Command)
+	for i, s := range setup {
+		key := fmt.Sprintf("%q", s.Command)
+		bring(fmt.Sprintf("setup[%d]", i), &s.Command)
+		t.steps[key] = s.Command
+	}
+	if t.p.Image == "" {
+		show, path := Dependencies(texts...)
+		t.show, t.path = append(t.show, show...), strings.Join(append(dirs, path...), ":")
+	}
+	slices.Sort(t.show)
+	t.show = slices.Compact(t.show)
+	return err
+}
+
+func (t *Target) step(argv []string) []string {
+	if found, ok := t.steps[fmt.Sprintf("%q", argv)]; ok {
+		return found
+	}
+	return argv
+}
+
+func relative(path string) bool {
+	return strings.HasPrefix(path, "./") || strings.HasPrefix(path, "../")
+}
+
+// bring mounts the host's files that a command names. It returns the command with their absolute paths, and the host's
+// path of its program. Only the node's main program must exist before the node does, if its path is absolute.
+func (t *Target) bring(dir string, command []string, main bool) (argv []string, file string, err error) {
+	argv = slices.Clone(command)
+	for i, a := range argv[1:] {
+		if _, err := os.Stat(within(dir, a)); err == nil && relative(a) { // else it may be a path in the sandbox
+			argv[i+1] = within(dir, a)
+			t.show = append(t.show, argv[i+1])
+		}
+	}
+	if !main && isScript(argv) {
+		argv[2] = ReplacePaths(argv[2], dir, func(path string) string {
+			t.show = append(t.show, within(dir, path))
+			return within(dir, path)
+		})
+	}
+	name := argv[0]
+	_, missing := os.Stat(name)
+	switch {
+	case name == self:
+		file, _ = os.Executable() // only for the manifest
+		return argv, file, nil
+	case !main && (strings.Contains(name, "{") || filepath.IsAbs(name) && (missing != nil || t.p.Image != "")):
+		return argv, "", nil
+	case t.p.Image != "" && (filepath.IsAbs(name) || !strings.Contains(name, "/")):
+		argv[0], file, err = inImage(t.p.Image, name, t.path)
+		return argv, file, err
+	case strings.Contains(name, "/"):
+		argv[0] = within(dir, name)
+		if _, err := os.Stat(argv[0]); err != nil {
+			return nil, "", fmt.Errorf("%s: no such file; paths are relative to the scenario's directory, %s", name, dir)
+		}
+	default:
+		if argv[0], err = t.lookPath(name); err != nil {
+			return nil, "", fmt.Errorf("%w; add its directory with env: {PATH: DIR}, or write ./%s for a file next to "+
+				"the scenario", err, name)
+		}
+	}
+	t.show = append(t.show, argv[0])
+	if t.p.Image != "" {
+		return argv, argv[0], nil
+	}
+	needs, err := Inspect(argv[0])
+	t.show = append(t.show, needs...)
+	return argv, argv[0], err
+}
+
+// lookPath finds a program by the scenario's PATH if it sets one, then by the caller's, then by the nodes' default.
+func (t *Target) lookPath(name string) (string, error) {
+	onHost, err := exec.LookPath(name)
+	if err != nil || t.p.Env["PATH"] != "" {
+		for _, dir := range filepath.SplitList(t.path) {
+			if path, err := exec.LookPath(filepath.Join(dir, name)); err == nil && filepath.IsAbs(path) {
+				return path, nil
+			}
+		}
+	}
+	if err != nil {
+		return "", err
+	}
+	return filepath.Abs(onHost)
+}

@@ -1,0 +1,148 @@
+package program
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+	"brownout/internal/target/inside"
+)
+
+// Names of the probes.
+const readyProbe, leaderProbe = "ready", "leader"
+
+// Ready implements [cluster.Prober].
+func (t *Target) Ready(ctx context.Context, n *cluster.Node) error { return t.ready(ctx, n, true) }
+
+// ready returns why a node is not ready. Unless fresh is set, a command that has passed does not run again for the same
+// process, so that it adds no load during the timeline.
+func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
+	q, a := t.p.Ready, Answer{Probe: readyProbe, Asked: "the process runs", Reading: "ready"}
+	connect := func(what string, port int) {
+		a.Asked = "connect to " + n.Addr(port)
+		if conn, err := inside.Dial(ctx, n, n.Addr(port)); err != nil {
+			a.Err = fmt.Errorf("%s %d: %w%s", what, port, err, t.ports.instead(n, port))
+		} else {
+			conn.Close()
+		}
+	}
+	if t.p.Port != 0 && q.TCP == 0 && (n.Serves() || !q.Asked()) {
+		connect("client port", t.p.Port)
+	}
+	var response []byte
+	switch {
+	case a.Err != nil:
+	case q.TCP != 0:
+		connect("ready.tcp port", q.TCP)
+	case q.Log != "":
+		a.Asked = "search the log for " + q.Log
+		response, a.Err = t.logged(n, q.Log)
+	case q.HTTP != "":
+		a.Asked, response, a.Err = t.get(ctx, n, q)
+		if e, ok := errors.AsType[*inside.StatusError](a.Err); ok && e.Code < 500 && q.Match == "" {
+			a.Reading, a.Err = fmt.Sprintf("ready (status %d is below 500)", e.Code), nil
+		} else if a.Err == nil {
+			a.Err = matches(response, q)
+		}
+	case q.Command != nil:
+		passed := func(s sample) bool { return s.err == nil && (q.Match == "" || matches(s.out, q) == nil) }
+		s := t.polls.run(ctx, n, readyProbe, q, func(s sample) time.Duration {
+			switch {
+			case passed(s) && !fresh:
+				return math.MaxInt64
+			case passed(s):
+				return time.Second + s.took
+			case q.Interval > 0:
+				return q.Interval
+			}
+			return waiting.after(s.took)
+		}, func(s sample) bool { return !passed(s) })
+		a.Asked, response, a.Err = strings.Join(ExpandAll(q.Command, n), " "), s.out, s.err
+		if a.Err == nil && !passed(s) {
+			a.Err = matches(response, q)
+		}
+	}
+	if a.Raw = string(response); a.Err == nil || ctx.Err() == nil {
+		t.polls.record(n, a)
+	}
+	return a.Err
+}
+
+// matches returns an error if a response lacks q's field or does not match its expression.
+func matches(response []byte, q plan.Question) error {
+	_, ok, err := extract(response, q)
+	if err == nil && !ok {
+		return fmt.Errorf("the ready probe's response %.200q does not match %s", response, q.Match)
+	}
+	return err
+}
+
+// get sends q's HTTP request.
+func (t *Target) get(ctx context.Context, n *cluster.Node, q plan.Question) (asked string, body []byte, err error) {
+	port, path, err := address(q.HTTP)
+	if err != nil {
+		return "", nil, err
+	}
+	url := "http://" + n.Addr(port) + path
+	body, err = t.http.Get(ctx, n, url)
+	if e, ok := errors.AsType[*inside.StatusError](err); ok {
+		body = []byte(e.Text)
+	}
+	return "GET " + url, body, err
+}
+
+// logged returns the first line of the running process's output that matches expr.
+func (t *Target) logged(n *cluster.Node, expr string) ([]byte, error) {
+	t.polls.mu.Lock()
+	defer t.polls.mu.Unlock()
+	return t.polls.of(n, readyProbe).scanned.search(n.Dir(), expr)
+}
+
+// A logScan searches stderr.log and stdout.log, and reads each line once.
+type logScan struct {
+	offsets [2]int64
+	found   []byte
+}
+
+// scanBytes bounds one read of a log, and so the length of a line.
+const scanBytes = 1 << 20
+
+func (s *logScan) search(dir, expr string) ([]byte, error) {
+	if s.found != nil {
+		return s.found, nil
+	}
+	re, err := regexp.Compile(expr)
+	if err != nil {
+		return nil, err
+	}
+	for i, name := range []string{"stderr.log", "stdout.log"} {
+		f, err := os.Open(filepath.Join(dir, name))
+		if err != nil {
+			return nil, err
+		}
+		text, err := io.ReadAll(io.NewSectionReader(f, s.offsets[i], scanBytes))
+		if err := errors.Join(err, f.Close()); err != nil {
+			return nil, err
+		}
+		for line := range bytes.Lines(text) {
+			if re.Match(bytes.TrimRight(line, "\r\n")) {
+				s.found = bytes.Clone(line)
+				return s.found, nil
+			}
+			if line[len(line)-1] == '\n' || len(line) == scanBytes {
+				s.offsets[i] += int64(len(line))
+			}
+		}
+	}
+	return nil, fmt.Errorf("no line of its output matches ready.log %s", expr)
+}

@@ -1,0 +1,99 @@
+package program
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"brownout/cluster"
+)
+
+// shell runs a script and stops at the first command that fails.
+var shell = []string{"/bin/sh", "-ec"}
+
+// shellWords begin a command that only a shell can run.
+var shellWords = strings.Fields("! . : { case cd eval exec exit export for if set ulimit umask unset until while")
+
+// Script returns the command for a text in shell syntax. A text that is only words and quotes is split instead, so
+// that it needs no shell in the node.
+func Script(text string) ([]string, error) {
+	text = strings.TrimSpace(text)
+	if needsShell(text) {
+		return append(slices.Clone(shell), text), nil
+	}
+	return Split(text)
+}
+
+func needsShell(text string) bool {
+	text = placeholder().ReplaceAllStringFunc(text, func(m string) string {
+		if m[0] == '$' {
+			return m
+		}
+		return "x"
+	})
+	if first := strings.Fields(text + " x")[0]; slices.Contains(shellWords, first) ||
+		strings.Contains(first, "=") && !strings.Contains(first[:strings.Index(first, "=")], "/") {
+		return true
+	}
+	quote := rune(0)
+	for _, r := range text {
+		switch {
+		case quote != 0 && r == quote:
+			quote = 0
+		case quote == '\'':
+		case strings.ContainsRune("$`\\", r):
+			return true
+		case quote != 0:
+		case r == '"' || r == '\'':
+			quote = r
+		case strings.ContainsRune("|&;<>()*?~#\n", r):
+			return true
+		}
+	}
+	return false
+}
+
+func isScript(argv []string) bool { return len(argv) == 3 && slices.Equal(argv[:2], shell) }
+
+// scriptPath matches a relative path in a script, with the character before it.
+var scriptPath = regexp.MustCompile(`(^|[\s<=(;&|@"'])\.\.?/[^\s;&|<>()'"]+`)
+
+// ReplacePaths applies replace to each path in a script that begins with ./ or ../ and exists in dir.
+func ReplacePaths(script, dir string, replace func(path string) string) string {
+	var out strings.Builder
+	done := 0
+	for _, m := range scriptPath.FindAllStringSubmatchIndex(script, -1) {
+		path := script[m[3]:m[1]]
+		if _, err := os.Stat(filepath.Join(dir, path)); err != nil {
+			continue
+		}
+		path = replace(path)
+		if _, unclosed := Split(script[:m[3]]); unclosed == nil && strings.ContainsAny(path, " '\"$`\\|&;<>()*?[#") {
+			path = "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+		}
+		out.WriteString(script[done:m[3]] + path)
+		done = m[1]
+	}
+	return out.String() + script[done:]
+}
+
+// Path returns the PATH of a node: the directories of env's PATH, then the default ones.
+func Path(env map[string]string) string {
+	var dirs []string
+	for _, dir := range filepath.SplitList(env["PATH"] + ":" + cluster.SearchPath) {
+		if dir != "" && dir != "$PATH" && dir != "${PATH}" && !slices.Contains(dirs, dir) {
+			dirs = append(dirs, dir)
+		}
+	}
+	return strings.Join(dirs, ":")
+}
+
+// StepArgv returns a command for n, with its placeholders expanded and, for a setup step, the host's paths.
+func StepArgv(n *cluster.Node, argv []string) []string {
+	if t, ok := n.Target().(interface{ step([]string) []string }); ok {
+		argv = t.step(argv)
+	}
+	return ExpandAll(argv, n)
+}

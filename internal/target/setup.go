@@ -1,0 +1,42 @@
+package target
+
+import (
+	"fmt"
+	"slices"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+	"brownout/internal/selector"
+	"brownout/internal/target/program"
+)
+
+// Setup returns the setup steps of a plan's target.
+func Setup(t plan.Target) (steps []cluster.Step) {
+	for i, s := range t.Setup {
+		steps = append(steps, cluster.Step{
+			Name: fmt.Sprintf("setup[%d]", i), On: s.On, Retry: s.Retry,
+			Argv: func(n *cluster.Node) []string { return program.StepArgv(n, s.Command) },
+		})
+	}
+	return steps
+}
+
+// stepsOn returns t's setup steps. Those that cannot run on g have no command, so that g need not have their programs.
+func stepsOn(t plan.Target, g plan.Group) []plan.Step {
+	steps, places := slices.Clone(t.Setup), program.Planned(t)
+	first := slices.IndexFunc(places, func(p program.Place) bool { return !p.Auxiliary })
+	selects := func(w selector.Word) bool {
+		switch w.Kind {
+		case selector.Role, selector.Drawn, selector.Fixed:
+			return g.Serves || w.Text == g.Name
+		}
+		return w.Text == g.Name || w.Text == "" && first >= 0 && places[first].Group == g.Name ||
+			slices.ContainsFunc(places, func(p program.Place) bool { return p.Name == w.Text && p.Group == g.Name })
+	}
+	for i, s := range steps {
+		if !slices.ContainsFunc(selector.Parse(s.On).Words, selects) {
+			steps[i].Command = nil
+		}
+	}
+	return steps
+}

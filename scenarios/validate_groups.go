@@ -1,0 +1,231 @@
+package scenarios
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
+	"brownout/internal/selector"
+	"brownout/internal/target"
+	"brownout/internal/target/kind"
+	"brownout/internal/target/program"
+)
+
+// routings are the values of workload.endpoints other than nodes and groups.
+var routings = []string{"leader", "any", "nearest", selector.Client}
+
+// validateGroups checks the groups, their programs and the setup steps.
+func (t *Target) validateGroups() (out []problem) {
+	planned, total := t.planned(), 0
+	places := program.Planned(planned)
+	for i, g := range t.Groups {
+		bad := func(field, hint, format string, a ...any) {
+			path := strings.TrimSuffix("target.groups."+g.Name+"."+field, ".")
+			out = append(out, problem{path: path, msg: fmt.Sprintf(format, a...), hint: hint})
+		}
+		total += g.Count
+		switch of := planned.Of(g); {
+		case !selector.ValidGroup(g.Name) || slices.Contains(routings, g.Name):
+			bad("", "use a-z, 0-9, _ and -, and no node name or selector such as n1, leader or client",
+				"%q cannot name a group", g.Name)
+		case t.groupIndex(g.Name) < i || g.Name == plan.CacheGroup && t.Downstream != nil:
+			bad("", "rename one of them", "there are two groups called %s", g.Name)
+		case g.Count < 1 || g.Count > maxNodes:
+			bad("nodes", "", "%d nodes is out of range (1 to %d)", g.Count, maxNodes)
+		case g.Serves && of.Kind != t.Kind:
+			bad("", "add replica: false, or write target.kind: "+of.Kind,
+				"the replicas run %s, so the group %s cannot run %s", t.Kind, g.Name, of.Kind)
+		case g.Program != nil && g.Program.Container != nil:
+		case g.Program != nil && of.Kind != plan.ExecKind:
+			bad("kind", "remove kind", "%s is started by brownout; command, port and client are for kind: exec", of.Kind)
+		default:
+			out = append(out, t.validateGroup(g, of, places)...)
+		}
+		for _, after := range g.After {
+			if t.groupIndex(after.Group) < 0 {
+				names := t.extent().Groups
+				bad("after", cmp.Or(nearest.Hint(after.Group, names), "groups: "+strings.Join(names, ", ")),
+					"there is no group %q", after.Group)
+			}
+		}
+		if cycle := t.cycle([]string{g.Name}, map[string]bool{}); cycle != nil && slices.Min(cycle) == g.Name {
+			bad("after", "remove one dependency", "after forms a cycle: %s", strings.Join(cycle, " → "))
+		}
+	}
+	if total > maxNodes {
+		msg := fmt.Sprintf("the groups have %d nodes; the limit is %d", total, maxNodes)
+		out = append(out, problem{path: "target.groups", msg: msg})
+	}
+	if len(t.Groups) > 0 && !slices.ContainsFunc(t.Groups, func(g plan.Group) bool { return g.Serves }) {
+		out = append(out, problem{path: "target.groups", msg: "no group is a replica", hint: "remove one replica: false"})
+	}
+	out = slices.Concat(out, t.validateSetup(places), validateTimes("target.start_timeout", t.StartTimeout, longestRun))
+	seen := map[string]bool{} // groups inherit the same mistakes
+	return slices.DeleteFunc(out, func(p problem) bool {
+		defer func() { seen[p.path+p.msg] = true }()
+		return seen[p.path+p.msg]
+	})
+}
+
+// validateGroup checks what a group's nodes run. An inherited mistake is reported at the target's field.
+func (t *Target) validateGroup(g plan.Group, of plan.Target, places []program.Place) (out []problem) {
+	path := "target.groups." + g.Name + "."
+	if k, ok := target.Named(of.Kind); !ok {
+		return []problem{problemAt(path+"kind", validateTarget(of.Kind))}
+	} else if len(g.Config) > 0 {
+		for _, p := range validateConfig(k, of.Config) {
+			p.path = path + strings.TrimPrefix(p.path, "target.")
+			out = append(out, p)
+		}
+	}
+	if of.Kind != plan.ExecKind {
+		return out
+	}
+	me := slices.IndexFunc(places, func(p program.Place) bool { return p.Group == g.Name })
+	p, base := cmp.Or(of.Program, &plan.Program{}), cmp.Or(t.Program, &plan.Program{})
+	missing, inherited := program.Check(&plan.Program{}, me, places), program.Check(base, me, places)
+	for _, m := range program.Check(p, me, places) {
+		at := problemsOf(path, []kind.Mistake{m})[0]
+		if at.needs = []string{"target." + m.Setting}; slices.Contains(missing, m) {
+			at.msg = strings.Replace(at.msg, "target exec", "the group "+g.Name, 1)
+		} else if slices.Contains(inherited, m) {
+			at.path = "target." + m.Setting
+		}
+		out = append(out, at)
+	}
+	if g.Serves && !slices.Equal(p.Client, t.programs()[0].Client) {
+		out = append(out, problem{path: path + "client", msg: "replicas differ in client", hint: "set target.client"})
+	}
+	return out
+}
+
+func (t *Target) validateSetup(places []program.Place) (out []problem) {
+	for i, step := range t.Setup {
+		path := fmt.Sprintf("target.setup[%d]", i)
+		if len(step.Command) == 0 {
+			out = append(out, problem{path: path + ".command", msg: "the step has no command"})
+		}
+		for _, a := range step.Command {
+			if _, err := program.Expand(a, 0, places); len(places) > 0 && err != nil {
+				out = append(out, problemAt(path+".command", err, inExtent...))
+			}
+		}
+		on := selector.Parse(step.On)
+		if err := on.Check(t.extent()); step.On != "" && err != nil {
+			out = append(out, problemAt(path+".on", err, inExtent...))
+		} else if w := roleIn(step.On); w != "" && t.leaderless() {
+			out = append(out, problem{
+				path: path + ".on", msg: w + ": brownout cannot determine this program's leader",
+				hint: "select a node or a group, or set target.leader", needs: []string{"target.leader"},
+			})
+		}
+	}
+	return out
+}
+
+func (t *Target) groupIndex(name string) int {
+	return slices.IndexFunc(t.Groups, func(g plan.Group) bool { return g.Name == name })
+}
+
+// cycle extends a chain of groups along after, and returns it if it leads back to the first.
+func (t *Target) cycle(chain []string, seen map[string]bool) []string {
+	i := t.groupIndex(chain[len(chain)-1])
+	if i < 0 || seen[t.Groups[i].Name] {
+		return nil
+	}
+	seen[t.Groups[i].Name] = true
+	for _, after := range t.Groups[i].After {
+		longer := append(slices.Clone(chain), after.Group)
+		if after.Group == chain[0] {
+			return longer
+		} else if found := t.cycle(longer, seen); found != nil {
+			return found
+		}
+	}
+	return nil
+}
+
+// programs returns the program of each group of replicas; none for a built-in target.
+func (t *Target) programs() (all []*plan.Program) {
+	planned := t.planned()
+	for _, g := range planned.NodeGroups() {
+		if of := planned.Of(g); g.Serves && (of.Program != nil || of.Kind == plan.ExecKind) {
+			all = append(all, cmp.Or(of.Program, &plan.Program{}))
+		}
+	}
+	return all
+}
+
+// needsClient reports whether brownout generates the load itself.
+func (s *Scenario) needsClient() bool { return !s.ClusterOnly }
+
+// validateEntry checks that clients can reach the nodes that workload.endpoints names.
+func (s *Scenario) validateEntry() []problem {
+	t, endpoints := &s.Target, s.Workload.Endpoints
+	planned, in := t.planned(), t.extent()
+	at := func(hint, format string, a ...any) []problem {
+		return []problem{{path: "workload.endpoints", msg: fmt.Sprintf(format, a...), hint: hint, needs: inExtent}}
+	}
+	places := program.Planned(planned)
+	entry := slices.IndexFunc(places, func(p program.Place) bool { return p.Name == endpoints || p.Group == endpoints })
+	if slices.Contains(routings, endpoints) {
+		entry = slices.IndexFunc(places, func(p program.Place) bool { return !p.Auxiliary })
+	} else if err := in.CheckNode(endpoints); err != nil {
+		return at("", "%v", err)
+	} else if entry < 0 || len(t.Groups) == 0 && !strings.HasPrefix(endpoints, "n") {
+		known := slices.Concat(routings[:3], in.Groups, in.Names)
+		return at(nearest.Hint(endpoints, known), "%q is not one of %s, n1", endpoints, strings.Join(known, ", "))
+	}
+	if entry < 0 {
+		return nil // there are no replicas
+	}
+	groups := planned.NodeGroups()
+	of := planned.Of(groups[slices.IndexFunc(groups, func(g plan.Group) bool { return g.Name == places[entry].Group })])
+	p := cmp.Or(of.Program, &plan.Program{})
+	builtIn := of.Program == nil && of.Kind != plan.ExecKind
+	switch {
+	case !builtIn && places[entry].Auxiliary && p.Port == 0:
+		return at("set its port", "%s has no client port", endpoints)
+	case !s.needsClient():
+	case !builtIn && len(p.Client) == 0:
+		return []problem{{
+			path: "target.client", msg: "target " + of.Kind + " has no client protocol",
+			hint: "write client: redis, or the command of a client program; or run a load tool with workload.command",
+		}}
+	case endpoints == selector.Client && (builtIn || len(p.Client) == 1 && slices.Contains(program.Protocols, p.Client[0])):
+		return at("use leader, any, nearest, a node or a group", "endpoints: client needs a client program")
+	}
+	return nil
+}
+
+// extent returns the cluster that selectors are validated against.
+func (t Target) extent() selector.Cluster {
+	in := selector.Cluster{Nodes: t.Nodes, Shards: plan.Target{Config: t.Config}.Shards(), Cache: t.Downstream != nil}
+	if len(t.Groups) == 0 {
+		return in
+	}
+	groups := map[string]bool{}
+	for _, p := range program.Planned(plan.Target{Groups: t.Groups}) {
+		groups[p.Group] = true
+		switch _, numbered := selector.Number(p.Name); {
+		case numbered && p.Auxiliary:
+			in.Auxiliary++
+		case !numbered && !p.Auxiliary:
+			in.Unnumbered++
+			fallthrough
+		case !numbered:
+			if p.Name != p.Group {
+				in.Names = append(in.Names, p.Name)
+			}
+		}
+	}
+	in.Groups = slices.Sorted(maps.Keys(groups))
+	return in
+}
+
+// inExtent are the fields that decide a target's extent.
+var inExtent = []string{"target.nodes", "target.groups", "target.config.shards", "target.downstream"}
