@@ -87,31 +87,27 @@ func libraries(path string, f *os.File) ([]string, error) {
 		needs = append(needs, loader)
 	}
 	seen := map[string]bool{}
-	missing, err := follow(path, file, seen, &needs)
+	real, err := filepath.EvalSymlinks(path) // the loader's $ORIGIN
+	if err != nil {
+		return nil, err
+	}
+	missing, err := follow(real, file, nil, seen, &needs)
 	if err == nil && missing != "" {
 		err = fmt.Errorf("%s needs the library %s, which this host does not have; ldd %[1]s shows all", path, missing)
 	}
 	return needs, err
 }
 
-// follow finds the libraries that a file needs, and those that they need; missing is one that
-// is not there.
-func follow(path string, file *elf.File, seen map[string]bool, needs *[]string) (missing string, err error) {
+// follow finds the libraries that a file needs, and those that they need; missing is one that is not there. rpath
+// has the DT_RPATH directories of the files that load this one; see ld.so(8).
+func follow(path string, file *elf.File, rpath []string, seen map[string]bool, needs *[]string,
+) (missing string, err error) {
 	names, err := file.ImportedLibraries()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)
 	}
-	var dirs []string
-	for _, tag := range []elf.DynTag{elf.DT_RUNPATH, elf.DT_RPATH} {
-		values, _ := file.DynString(tag) // a program without the tag has none
-		for _, v := range values {
-			for dir := range strings.SplitSeq(v, ":") {
-				dir = strings.NewReplacer("${ORIGIN}", filepath.Dir(path), "$ORIGIN", filepath.Dir(path)).Replace(dir)
-				dirs = append(dirs, cmp.Or(dir, "."))
-			}
-		}
-	}
-	dirs = append(dirs, systemDirs()...)
+	rpath = append(searchDirs(path, file, elf.DT_RPATH), rpath...)
+	dirs := slices.Concat(searchDirs(path, file, elf.DT_RUNPATH), rpath, systemDirs())
 	for _, name := range names {
 		if seen[name] {
 			continue
@@ -129,16 +125,30 @@ func follow(path string, file *elf.File, seen map[string]bool, needs *[]string) 
 			}
 		}
 		if lib == nil {
-			return name, nil
+			missing = cmp.Or(missing, name)
+			continue
 		}
 		*needs = append(*needs, found)
-		missing, err := follow(found, lib, seen, needs)
+		below, err := follow(found, lib, rpath, seen, needs)
 		lib.Close()
-		if err != nil || missing != "" {
-			return missing, err
+		if err != nil {
+			return "", err
+		}
+		missing = cmp.Or(missing, below)
+	}
+	return missing, nil
+}
+
+// searchDirs returns the directories in a file's DT_RPATH or DT_RUNPATH.
+func searchDirs(path string, file *elf.File, tag elf.DynTag) (dirs []string) {
+	origin := strings.NewReplacer("${ORIGIN}", filepath.Dir(path), "$ORIGIN", filepath.Dir(path))
+	values, _ := file.DynString(tag) // a file without the tag has none
+	for _, v := range values {
+		for dir := range strings.SplitSeq(v, ":") {
+			dirs = append(dirs, cmp.Or(origin.Replace(dir), "."))
 		}
 	}
-	return "", nil
+	return dirs
 }
 
 // systemDirs are where the loader looks: the usual directories, and those of ld.so.conf.

@@ -43,9 +43,9 @@ func (d *dependencies) scan(text, dir string) {
 			continue
 		}
 		for word := range strings.FieldsFuncSeq(line, separator) {
-			variable, rest, hasSlash := strings.Cut(strings.TrimPrefix(word, "-/"), "/")
+			variable, rest, hasSlash := strings.Cut(word, "/")
 			switch {
-			case strings.HasPrefix(word, "-/"): // ${VAR:-/default}
+			case variable == "-": // ${VAR:-/default}
 				d.add(word[1:])
 			case !hasSlash:
 				d.lookUp(word)
@@ -80,11 +80,12 @@ func (d *dependencies) lookUp(name string) {
 	d.add(file)
 }
 
-// add adds path if it is a program, a directory of programs or an installation prefix. Other files may be the
-// user's data, which only show: reveals.
+// add adds path if it is a program, a library, a directory of either, or an installation prefix. Other files may be
+// the user's data, which only show: reveals.
 func (d *dependencies) add(path string) {
-	path = filepath.Clean(path)
-	if d.seen[path] {
+	path = filepath.Clean(strings.TrimSuffix(path, "/*")) // a Java class path
+	top, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	if d.seen[path] || slices.Contains([]string{"data", "dev", "proc", "sys"}, top) { // nodes have their own
 		return
 	}
 	d.seen[path] = true
@@ -96,6 +97,9 @@ func (d *dependencies) add(path string) {
 	case st.IsDir() && isBin(path):
 		d.show = append(d.show, path)
 		d.add(filepath.Dir(path))
+	case st.IsDir() && strings.HasPrefix(filepath.Base(path), "lib") && hasLibraries(path),
+		st.Mode().IsRegular() && isLibrary(path):
+		d.show = append(d.show, path)
 	case st.Mode().IsRegular() && st.Mode()&0o111 != 0:
 		d.addProgram(path)
 	}
@@ -123,6 +127,15 @@ func (d *dependencies) addProgram(path string) {
 	}
 }
 
+func isLibrary(name string) bool {
+	return filepath.Ext(name) == ".jar" || strings.Contains(filepath.Base(name)+".", ".so.")
+}
+
+func hasLibraries(dir string) bool {
+	entries, _ := os.ReadDir(dir) // a directory that cannot be read has none
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return isLibrary(e.Name()) })
+}
+
 func isBin(dir string) bool { return filepath.Base(dir) == "bin" || filepath.Base(dir) == "sbin" }
 
 // isPrefix reports whether dir is where one product or environment is installed: it has programs and their libraries,
@@ -134,6 +147,6 @@ func isPrefix(dir string) bool {
 			return err == nil
 		})
 	}
-	return filepath.Dir(dir) != "/" && filepath.Dir(dir) != "/home" && !has(".ssh", ".profile") &&
+	return dir != "/" && dir != "/root" && filepath.Dir(dir) != "/home" && !has(".ssh", ".profile") &&
 		filepath.Base(dir) != ".local" && has("bin", "sbin") && has("lib", "lib64", "libs", "libexec", "conda-meta")
 }
