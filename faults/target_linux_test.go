@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -16,10 +18,11 @@ import (
 	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/sys/proc"
 )
 
-// An okTarget is all that a target needs for faults which any program can be given: it
-// answers "ok". It has no roles, no settings and no admin socket.
+// An okTarget is a TCP server that does not help with its verification: it has no health check,
+// no roles, no settings and no admin socket.
 type okTarget struct{}
 
 const okPort = 7007
@@ -34,8 +37,15 @@ func (okTarget) Status(context.Context, *cluster.Node) (cluster.Status, error) {
 
 func (okTarget) ClientPort() int { return okPort }
 
-func (okTarget) Ping() cluster.Ping {
-	return cluster.Ping{Request: "how are you?\n", Answers: []string{"ok"}}
+// An idleTarget is three processes without a port that only sleep.
+type idleTarget struct{}
+
+func (idleTarget) Command(*cluster.Node) cluster.Command {
+	return cluster.Command{Argv: []string{"/bin/sh", "-c", "sleep 600 & sleep 600 & wait"}}
+}
+
+func (idleTarget) Status(context.Context, *cluster.Node) (cluster.Status, error) {
+	return cluster.Status{}, errors.ErrUnsupported
 }
 
 // okMain is the program on its nodes.
@@ -59,13 +69,13 @@ func okMain() int {
 // TestAnyTargetCanBeHurt: what needs more than the target has is refused, and says so.
 func TestAnyTargetCanBeHurt(t *testing.T) {
 	t.Parallel()
-	c := upWith(t, 3, nil, func(cfg *cluster.Config) { cfg.Target = okTarget{} })
+	c := upWith(t, 5, nil, func(cfg *cluster.Config) { cfg.Target = okTarget{} })
 	n, err := faults.NewNemesis(t.Context(), faults.Bed{Cluster: c, Clock: clock.At(clock.Raw()), Emit: func(run.Event) {}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for kind, missing := range map[string]string{
-		"gc.pause":  "the target has no admin socket",
+		"gc.storm":  "the target has no admin socket",
 		"lock.hold": "the target has no admin socket",
 	} {
 		_, err := n.Prepare(t.Context(), []plan.Fault{{ID: kind, Kind: kind, On: "n1", Params: plan.Params{"add_ns": ms, "length_ns": ms}}})
@@ -81,6 +91,8 @@ func TestAnyTargetCanBeHurt(t *testing.T) {
 		{ID: "f1", Kind: "process.pause", On: "n1", Start: at, End: end, Params: plan.Params{"length_ns": 200 * ms, "every_ns": 500 * ms}},
 		{ID: "f2", Kind: "process.kill", On: "n2", Start: at, End: end, Params: plan.Params{"restart_ns": 300 * ms}},
 		{ID: "f3", Kind: "net.delay", From: "client", To: "n3", Start: at, End: end, Params: plan.Params{"add_ns": 20 * ms}},
+		{ID: "f4", Kind: "gc.pause", On: "n4", Start: at, End: end, Params: plan.Params{"length_ns": 200 * ms}},
+		{ID: "f5", Kind: "process.crashloop", On: "n5", Start: at, End: end, Params: plan.Params{"every_ns": 300 * ms}},
 	}) {
 		t.Error(doubt)
 	}
@@ -92,4 +104,69 @@ func TestAnyTargetCanBeHurt(t *testing.T) {
 			t.Error(doubt)
 		}
 	})
+}
+
+// An idle program looks much like a frozen one, and a program without a port like a dead one.
+func TestAnIdleProgramWithoutAPortIsVerified(t *testing.T) {
+	t.Parallel()
+	c := upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target = idleTarget{} })
+	bench, site := faults.NewBench(faults.Bed{Cluster: c}), faults.Site{Nodes: []string{"n1"}}
+	pause := faults.Dose{"length_ns": 200 * ms}
+	notFooled(t, bench, "process.pause", site, pause, 300*time.Millisecond, "no full stop")
+	notFooled(t, bench, "process.kill", site, faults.Dose{}, 100*time.Millisecond, "still alive")
+
+	// The fault reaches one of the node's processes.
+	for _, half := range []struct {
+		kind   string
+		signal syscall.Signal
+	}{{"process.pause", syscall.SIGSTOP}, {"process.kill", syscall.SIGKILL}} {
+		m := readyMeter(t.Context(), t, bench, half.kind, site, pause)
+		pids, err := c.Nodes()[0].Pids()
+		if err != nil || len(pids) < 2 {
+			t.Fatalf("processes %v, %v", pids, err)
+		}
+		child := pids[slices.IndexFunc(pids, func(pid int) bool {
+			st, _ := proc.ReadStat(pid)
+			return slices.Contains(pids, st.PPID)
+		})]
+		_ = syscall.Kill(child, half.signal)
+		time.Sleep(200 * time.Millisecond)
+		_ = syscall.Kill(child, syscall.SIGCONT)
+		look, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		if _, answer, err := m.Measure(look, pause); answer.Yes || err != nil {
+			t.Errorf("%s of one process: %q, %v", half.kind, answer.Why, err)
+		}
+		cancel()
+	}
+
+	for _, tt := range []struct {
+		kind, provider, want string
+		dose                 faults.Dose
+	}{
+		{"process.pause", "freezer2", "paused for", pause},
+		{"process.pause", "sigstop", "paused for", pause},
+		{"process.pause", "freezer1", "paused for", pause},
+		{"gc.pause", "emulated", "emulated by stopping the process: paused for", pause},
+		{"process.kill", "signal", "exited", faults.Dose{"restart_ns": 100 * ms}},
+	} {
+		p := bench.Source(tt.kind, tt.provider)
+		if errors.Is(p.Probe(t.Context()), errors.ErrUnsupported) { // hosts have one freezer or both
+			continue
+		}
+		m := readyMeter(t.Context(), t, bench, tt.kind, site, tt.dose)
+		inj, err := p.Inject(t.Context(), site, tt.dose)
+		if err != nil {
+			t.Fatal(err)
+		}
+		<-inj.(interface{ Done() <-chan struct{} }).Done()
+		look, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		_, during, err1 := m.Measure(look, tt.dose)
+		cancel()
+		err2 := inj.Heal(t.Context())
+		_, after, err3 := m.Healed(t.Context())
+		if err := errors.Join(err1, err2, err3); err != nil || !during.Yes || !after.Yes || !strings.Contains(during.Why, tt.want) {
+			t.Errorf("%s by %s: %+v, then %+v, %v", tt.kind, tt.provider, during, after, err)
+		}
+		t.Log(tt.provider, during.Why, "|", after.Why)
+	}
 }

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
+	"brownout/internal/target"
 )
 
 // handFault is the length a fault by hand is parsed with if none was given.
@@ -19,6 +21,15 @@ const handFault = time.Hour
 // "profile.flap=2s". It validates them as a scenario would for a cluster with the given nodes, shards and cache.
 // Without "for", End equals Start: the fault lasts until it is removed, or ends by itself if its kind is instant.
 func ParseFault(kind string, words []string, nodes, shards int, cache bool) (plan.Fault, error) {
+	t := plan.Target{Kind: target.Default, Nodes: nodes, Config: map[string]string{"shards": strconv.Itoa(shards)}}
+	if cache {
+		t.Downstream = map[string]string{}
+	}
+	return ParseFaultFor(kind, words, t)
+}
+
+// ParseFaultFor is [ParseFault] for the target of a running cluster, with its groups and abilities.
+func ParseFaultFor(kind string, words []string, t plan.Target) (plan.Fault, error) {
 	kind = strings.ToLower(kind)
 	if _, ok := plan.KindNamed(kind); !ok {
 		err := fmt.Errorf("unknown fault %q", kind)
@@ -59,13 +70,9 @@ func ParseFault(kind string, words []string, nodes, shards int, cache bool) (pla
 	if profile != nil {
 		given += "profile: {" + strings.Join(profile, ", ") + "}, "
 	}
-	downstream := ""
-	if cache {
-		downstream = ", downstream: {}"
-	}
-	src := fmt.Sprintf("version: 1\nname: by-hand\ntarget: {kind: kvserver, nodes: %d, config: {shards: %d}%s}\nworkload: {keys: {count: 1}, load: {rate: 1/s}}\n"+
-		"timeline: {baseline: 1s, faults: [{at: 0s, %s%s: {%s}}]}\nexpect: [linearizable]\n", nodes, shards, downstream, given, kind, strings.Join(body, ", "))
-	s, err := Parse([]byte(src), "fault")
+	src := fmt.Sprintf("version: 1\nname: by-hand\nworkload: {keys: {count: 1}, load: {rate: 1/s}}\n"+
+		"timeline: {baseline: 1s, faults: [{at: 0s, %s%s: {%s}}]}\n", given, kind, strings.Join(body, ", "))
+	s, err := parseTimeline(src, t)
 	if err != nil {
 		return plan.Fault{}, byHand(kind, err)
 	}
@@ -81,6 +88,31 @@ func ParseFault(kind string, words []string, nodes, shards int, cache bool) (pla
 		f.End = 0
 	}
 	return f, nil
+}
+
+// parseTimeline parses a scenario without a target, and validates its timeline for t.
+func parseTimeline(src string, t plan.Target) (*Scenario, error) {
+	doc, errs := open([]byte(src), "fault")
+	if errs != nil {
+		return nil, errs
+	}
+	s, d := &Scenario{ClusterOnly: true}, &decoder{marks: map[string]mark{}}
+	d.decode(doc.root, scenarioSpec(s), "")
+	s.Target = Target{
+		Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream, Program: t.Program, Disk: t.Disk,
+		Groups: t.Groups,
+	}
+	full := s.withDefaults()
+	for _, p := range full.problems() {
+		if strings.HasPrefix(p.path, "timeline") && !d.bad(p.path) && !slices.ContainsFunc(p.needs, d.bad) {
+			d.errs = append(d.errs, &Error{Path: p.path, Msg: p.msg, Hint: p.hint})
+		}
+	}
+	if len(d.errs) > 0 {
+		return nil, Errors(d.errs)
+	}
+	full.Target = Target{Kind: target.Default, Nodes: t.Nodes, Config: t.Config} // only the faults are resolved
+	return &full, nil
 }
 
 // needsLength reports whether a scenario would insist on a "for".

@@ -128,7 +128,7 @@ func sampleOf(k plan.Kind) faultEntry {
 func TestSuggestedFaultsAreAccepted(t *testing.T) {
 	for _, target := range remedyTargets() {
 		for _, k := range plan.Kinds {
-			if k.Asks == "" {
+			if k.Asks == "" || k.Emulated {
 				continue
 			}
 			errs := sampleOf(k).parse(target)

@@ -3,8 +3,10 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"strings"
 
+	"brownout/internal/plan"
 	"brownout/internal/report/text"
 	"brownout/internal/report/tui"
 	"brownout/internal/run"
@@ -21,7 +23,11 @@ func faultAdd(ctx context.Context, name, kind string, words []string) error {
 	if err != nil {
 		return err
 	}
-	f, err := scenarios.ParseFault(kind, words, len(info.Nodes), max(1, info.Shards), info.Cache != nil)
+	var p plan.Plan
+	if err := run.ReadJSON(os.DirFS(info.Dir), run.PlanFile, &p); err != nil {
+		return err
+	}
+	f, err := scenarios.ParseFaultFor(kind, words, p.Target)
 	if err != nil {
 		return &usageError{err}
 	}

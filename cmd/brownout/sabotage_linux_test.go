@@ -111,7 +111,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 		{"memory: a lower limit", "memory.limit: {on: n1, limit: 38MiB}", "5s", bites, func(p prey) error { return p.either("memory.limit_in_bytes", "28M", "memory.max", "28M") }, "undone .*memory"},
 		{"memory: no pressure", "memory.pressure: {on: n1, limit: 16MiB}", "5s", bites, func(p prey) error { return p.signal("_tenant", unix.SIGSTOP) }, "undone .*helper process [0-9]+ is stopped"},
 		{"stalls: no more", "memory.stall: {on: n1, length: 200ms, every: 500ms}", "5s", bites, prey.slacken, "undone .*no allocation stall in"},
-		{"pause: thawed", "process.pause: {on: n1, length: 2s}", "", soon, func(p prey) error { return p.put("cgroup.freeze", "0") }, "had no measurable effect: n1: no ping gap of at least half the requested 2s"},
+		{"pause: thawed", "process.pause: {on: n1, length: 2s}", "", soon, func(p prey) error { return p.put("cgroup.freeze", "0") }, "had no measurable effect: n1: no full stop of at least half the requested 2s"},
 		{"gc: no more pauses", "gc.pause: {on: n1, length: 50ms, every: 200ms}", "5s", bites, prey.deafen, "undone .*n1 did not pause for|had no measurable effect.*no admin socket"},
 		{"gc: no more ballast", "gc.storm: {on: n1, heap: 32MiB}", "5s", bites, func(p prey) error { return p.tell("/fault/gcstorm", "{}") }, "undone .*RSS is .* above baseline"},
 		{"process: does not die", "process.kill: {on: n1}", "", before, func(p prey) error {

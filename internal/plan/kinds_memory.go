@@ -44,7 +44,8 @@ var memoryKinds = []Kind{
 			"of two seconds, so only multiples of 2s are possible. On v1 the kernel's own allocations for the node " +
 			"fail instead of blocking: a program that starts a thread during a stall may crash, " +
 			"and the run reports the exit. kvserver starts its threads in advance",
-		Probe: "a process in the same cgroup that allocates pages continuously and reports its waits; and pings, " +
+		Probe: "a process in the same cgroup that allocates pages continuously and reports its waits; " +
+			"and pings or the state of its threads, " +
 			"which show whether the node stalled",
 		Where: OnNodes, Instant: true, Params: []Param{
 			{Name: "length", Type: Duration, Required: true, Min: "10ms", Max: "10m", Worse: Higher, Doc: "duration of each stall"},

@@ -3,12 +3,16 @@ package plan
 // processKinds are the faults of processes and the runtime inside them.
 var processKinds = []Kind{
 	{
-		Name: "gc.pause", Doc: "cause a real stop-the-world GC pause of a given duration in a target's Go runtime",
-		Providers: []string{"agent"},
-		Asks:      "/fault/gcpause", Instead: "process.pause stops any program",
-		Mechanism: "one goroutine computes without a preemption point while another starts a GC cycle: " +
-			"the runtime waits for the first and counts the wait as a GC pause",
-		Probe: "gaps between the node's ping replies, and the GC pauses that the runtime reports; both must agree",
+		Name: "gc.pause", Doc: "cause a stop-the-world GC pause of a given duration: a real one in kvserver's Go " +
+			"runtime, an emulated one in any other program",
+		Providers: []string{"agent", "emulated"},
+		Asks:      "/fault/gcpause", Instead: "process.pause stops any program", Emulated: true,
+		Mechanism: "`agent`: one goroutine computes without a preemption point while another starts a GC cycle; " +
+			"the runtime waits for the first and counts the wait as a GC pause. `emulated`: all of the node's " +
+			"processes are frozen, as by process.pause. The program's GC log and metrics then show no pause, " +
+			"and the result says that the pause was emulated",
+		Probe: "`agent`: gaps between the node's ping replies, and the GC pauses that the runtime reports; " +
+			"both must agree. `emulated`: as process.pause",
 		Where: OnNodes, Instant: true, Params: []Param{
 			{Name: "length", Type: Duration, Required: true, Min: "1ms", Max: "30s", Doc: "duration of each pause"},
 			{Name: "every", Type: Duration, Min: "2ms", Max: "10m", Doc: "interval between the starts of pauses; default: a single pause"},
@@ -21,7 +25,8 @@ var processKinds = []Kind{
 		Mechanism: "the freezer of the node's cgroup (v2 first, then SIGSTOP, then v1). A thread in uninterruptible " +
 			"sleep, as on a hung disk, is frozen only when it wakes, before it runs any user code; " +
 			"the run names such threads",
-		Probe: "gaps between the node's ping replies; the target's Go runtime must not report them as GC pauses",
+		Probe: "the scheduler's state of every thread and the CPU time of every process, sampled every 1 to 5 ms: " +
+			"a pause counts while no thread can run. kvserver's Go runtime must not report it as a GC pause",
 		Where: OnNodes, Instant: true, Params: []Param{
 			{Name: "length", Type: Duration, Required: true, Min: "1ms", Max: "10m", Doc: "duration of each pause"},
 			{Name: "every", Type: Duration, Min: "2ms", Max: "10m", Doc: "interval between the starts of pauses; default: a single pause"},
@@ -47,7 +52,7 @@ var processKinds = []Kind{
 		Name: "process.kill", Doc: "kill -9 a node's processes",
 		Providers: []string{"signal"},
 		Mechanism: "SIGKILL; the node is then restarted with the same data",
-		Probe:     "the processes' pidfds, and the times until the node has a new process and replies again",
+		Probe:     "the processes' pidfds, and the times until the node has a new process and listens again",
 		Where:     OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},
 		},
@@ -58,7 +63,7 @@ var processKinds = []Kind{
 		Mechanism: "SIGTERM to the node's first process, and SIGKILL to all processes that are left when that one " +
 			"exits or the grace period ends; the node is then restarted with the same data. The fault is active from " +
 			"the signal until the node is ready again",
-		Probe: "the processes' pidfds, and the times until the node has a new process and replies again",
+		Probe: "the processes' pidfds, and the times until the node has a new process and listens again",
 		Where: OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},
 			{
@@ -71,7 +76,7 @@ var processKinds = []Kind{
 		Name: "process.restart", Doc: "rolling kill -9 and restart: each node as soon as the previous one is ready",
 		Providers: []string{"signal"},
 		Mechanism: "SIGKILL; the node's data is kept, removed, or replaced by an earlier copy. The node is frozen for a moment while that copy is taken",
-		Probe: "pidfds of the old processes, the time until the node has a new one, pings, " +
+		Probe: "pidfds of the old processes, the time until the node has a new one, its listening socket, " +
 			"and marker files that show which data the node has afterwards",
 		Where: OnNodes, Instant: true, Params: []Param{
 			{Name: "data", Type: Word, Default: "same", Words: []string{"same", "lost", "older"}, Doc: "data that the node finds when it starts. same: all of it; lost: none; older: an earlier copy, as from a restored backup"},

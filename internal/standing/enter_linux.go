@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"brownout/cluster"
 	"brownout/internal/sys/enter"
 	"brownout/internal/sys/mount"
 )
@@ -68,6 +69,9 @@ func runInside(ctx context.Context, node string, argv []string) (int, error) {
 	caught := make(chan os.Signal, 1)
 	signal.Notify(caught, os.Interrupt, syscall.SIGQUIT)
 	defer signal.Stop(caught)
+	if node != cluster.ClientName {
+		argv = cluster.Entered(argv)
+	}
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.Env = append(os.Environ(), "BROWNOUT_NODE="+node)

@@ -96,7 +96,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: counts("free_bytes", 0, 4<<10, 8<<10, 16<<10, 32<<10), Print: printFull},
 	},
 	{
-		Kind: "disk.torn", Lacks: fault.LacksPing, Data: true, Meter: onDisk("disk.torn", meterPower),
+		Kind: "disk.torn", Data: true, Meter: onDisk("disk.torn", meterPower),
 		Sources: []fault.Source[Bench]{fault.By("fuse", newPowerLoss(true)).On(onSlowFS)},
 		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: torn(0, 25, 50, 75, 99), Print: printTorn},
 	},
@@ -107,7 +107,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			100), Share: shareOfOperations, Print: fault.PrintPercent},
 	},
 	{
-		Kind: "power.loss", Lacks: fault.LacksPing, Data: true, Meter: meterPower,
+		Kind: "power.loss", Data: true, Meter: meterPower,
 		Sources: []fault.Source[Bench]{
 			fault.By("fuse", newPowerLoss(false)).On(onSlowFS),
 			fault.By("ext4", newShutdown).On(onLoop),

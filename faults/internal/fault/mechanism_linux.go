@@ -17,9 +17,6 @@ type Mechanism[B any] struct {
 	Sources []Source[B] // providers, in order of preference
 	Trial   Trial[B]
 
-	// Lacks names the capability that the fault needs and the target lacks, or returns "". If nil, any target works.
-	Lacks func(cluster.Target) string
-
 	// Data is whether reads and writes must go through slowfs regardless of op; see [cluster.Disk].
 	Data bool
 }
@@ -119,7 +116,7 @@ type Trial[B any] struct {
 // Everywhere converts a family's mechanisms to mechanisms on the common [Bench]; at returns the family's bench.
 func Everywhere[B any](at func(*Bench) *B, rows []Mechanism[B]) (out []Mechanism[Bench]) {
 	for _, m := range rows {
-		general := Mechanism[Bench]{Kind: m.Kind, Trial: m.Trial.everywhere(at), Lacks: m.Lacks, Data: m.Data}
+		general := Mechanism[Bench]{Kind: m.Kind, Trial: m.Trial.everywhere(at), Data: m.Data}
 		general.Meter = func(b *Bench, s Site, d Dose) (Meter, error) {
 			if kind, _ := plan.KindNamed(m.Kind); kind.Where == plan.OnNodes && len(s.Nodes) == 0 {
 				return nil, errors.New("no nodes")

@@ -41,13 +41,13 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: sizes("limit", 8, 16, 32, 64, 96), Print: printLimit},
 	},
 	{
-		Kind: "memory.oom", Lacks: fault.LacksPing, Meter: meterOOM,
+		Kind: "memory.oom", Meter: meterOOM,
 		Sources: fault.ViaCgroup(probeLimit("memory.oom"), (*Bench).injectOOM, nil),
 		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750,
 			1000), Print: fault.PrintDowntime},
 	},
 	{
-		Kind: "memory.stall", Lacks: fault.LacksPing, Meter: meterStall,
+		Kind: "memory.stall", Meter: meterStall,
 		Sources: []fault.Source[Bench]{
 			fault.By("cgroup1", newStall(1)),
 			fault.By("cgroup2", newStall(2)),

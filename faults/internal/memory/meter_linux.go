@@ -8,8 +8,8 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/faults/internal/liveness"
 	"brownout/faults/internal/membership"
-	"brownout/faults/internal/ping"
 	"brownout/faults/internal/process"
 	"brownout/faults/internal/tenant"
 	"brownout/internal/run"
@@ -277,7 +277,7 @@ func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		fault.Sleep(ctx, ping.HealedPause/2)
+		fault.Sleep(ctx, liveness.HealedPause/2)
 		b, err := lookAtMemory(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
@@ -314,7 +314,7 @@ func (m *oomMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if err != nil {
 		return r, err
 	}
-	for _, n := range m.Pingers.Nodes {
+	for _, n := range m.Nodes {
 		k, err := n.Group().OOMKills()
 		if err != nil {
 			return r, err
@@ -330,7 +330,7 @@ func (m *oomMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 		return r, a, err
 	}
 	var sum int64
-	for i, n := range m.Pingers.Nodes {
+	for i, n := range m.Nodes {
 		k, err := n.Group().OOMKills()
 		if err != nil {
 			return r, a, err

@@ -11,19 +11,20 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
-	"brownout/faults/internal/ping"
+	"brownout/faults/internal/liveness"
 	"brownout/faults/internal/tenant"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
 
-// A stallMeter runs a process in each node's cgroup that allocates memory continuously, and pings the nodes.
+// A stallMeter runs a process in each node's cgroup that allocates memory continuously, and watches whether the
+// nodes stall too: by pings if they answer any, and otherwise by the state of their threads.
 type stallMeter struct {
 	b     *Bench
 	names []string
 
 	length, every time.Duration
-	ping.Pingers
+	liveness.Monitors
 	probes []*stallProbe
 	before []memorySample
 	begun  time.Time
@@ -43,7 +44,13 @@ type stallProbe struct {
 }
 
 func meterStall(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	return &stallMeter{b: b, names: site.Nodes, length: d.Duration("length"), every: d.Duration("every")}, nil
+	m := &stallMeter{b: b, names: site.Nodes, length: d.Duration("length"), every: d.Duration("every")}
+	nodes, err := b.Nodes(site.Nodes)
+	m.Signal = liveness.Pings
+	if slices.ContainsFunc(nodes, func(n *cluster.Node) bool { return !liveness.Answers(n) }) {
+		m.Signal = liveness.Allocations
+	}
+	return m, err
 }
 
 func (b *Bench) startStallProbe(n *cluster.Node) (*stallProbe, error) {
@@ -150,9 +157,9 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	for i, n := range m.Nodes {
 		gaps := m.probes[i].waited(context.WithoutCancel(ctx), begun, m.length/2)
 		all = append(all, gaps...)
-		m.Ps[i].Settled(context.WithoutCancel(ctx), end)
-		pings, usual, last := m.Ps[i].State(m.begun)
-		longest := max(0, ping.Longest(pings)-usual, end.Sub(last)-usual)
+		m.Of[i].Settled(context.WithoutCancel(ctx), end)
+		pings, usual, last := m.Of[i].State(m.begun)
+		longest := max(0, liveness.Longest(pings)-usual, end.Sub(last)-usual)
 		now, err := lookAtMemory(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
@@ -165,9 +172,9 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		}
 		got := stats.Quantile(gaps, 0.5)
 		whys = append(whys, fmt.Sprintf("%s: allocations stalled for %s (requested %s); p50, n=%d; the node's "+
-			"longest ping gap was %s", n.Name(), fault.Short(got), fault.Short(m.length), len(gaps),
-			fault.Short(longest)))
-		early, late := fault.Tolerance(m.length, ping.PauseEarlyShare, ping.PauseEarlyLeast), fault.Tolerance(m.length, ping.PauseLateShare, ping.PauseLateLeast)
+			"longest %s was %s", n.Name(), fault.Short(got), fault.Short(m.length), len(gaps),
+			m.Signal.Gap, fault.Short(longest)))
+		early, late := fault.Tolerance(m.length, liveness.PauseEarlyShare, liveness.PauseEarlyLeast), fault.Tolerance(m.length, liveness.PauseLateShare, liveness.PauseLateLeast)
 		switch {
 		case len(gaps) == 0 || got < m.length-early || got > m.length+late:
 			bad = append(bad, fmt.Sprintf("%s: tolerance -%s +%s", n.Name(), fault.Short(early), fault.Short(late)))
@@ -190,12 +197,12 @@ func (m *stallMeter) Spared() bool { return m.idle }
 
 func (m *stallMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := fault.Monotonic()
-	r, a, err := m.Alive(ctx, max(m.length/4, 5*ping.PauseEarlyLeast))
+	r, a, err := m.Alive(ctx, max(m.length/4, 5*liveness.PauseEarlyLeast))
 	if err != nil || !a.Yes {
 		return r, a, err
 	}
 	for i, n := range m.Nodes {
-		if gaps := m.probes[i].since(from, 5*ping.PauseEarlyLeast); len(gaps) > 0 {
+		if gaps := m.probes[i].since(from, 5*liveness.PauseEarlyLeast); len(gaps) > 0 {
 			return fault.No(r.Values, "%s: a process waited %s for memory", n.Name(), fault.Short(gaps[0]))
 		}
 		if now, err := lookAtMemory(n); err != nil || now.UnderOOM {

@@ -22,7 +22,7 @@ func At(b *fault.Bench) *Bench {
 // Faults is the table of noisy-neighbour faults.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
-		Kind: "neighbour.noisy", Lacks: fault.LacksPing, Meter: meterNeighbour,
+		Kind: "neighbour.noisy", Meter: meterNeighbour,
 		Sources: fault.ViaCgroup((*Bench).probe, (*Bench).inject, fault.Valid(loadOf)),
 		Trial: fault.Trial[Bench]{
 			Hold: 2 * time.Second, Print: printNoisy,

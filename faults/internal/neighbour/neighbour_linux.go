@@ -16,8 +16,8 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/cpu"
 	"brownout/faults/internal/fault"
+	"brownout/faults/internal/liveness"
 	"brownout/faults/internal/membership"
-	"brownout/faults/internal/ping"
 	"brownout/faults/internal/tenant"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/netns"
@@ -295,7 +295,7 @@ type neighbourMeter struct {
 	b     *Bench
 	names []string
 
-	ping.Pingers
+	liveness.Monitors
 	first *consumption
 	from  []cpu.SchedWait // in force
 }
@@ -323,7 +323,8 @@ func (m *neighbourMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	if err := m.Start(ctx, m.b.Bench, m.names, ping.KillPing, 10*ping.KillPing); err != nil {
+	m.Signal = liveness.Threads
+	if err := m.Start(ctx, m.b.Bench, m.names, liveness.Interval, 10*liveness.Interval); err != nil {
 		return fault.Reading{}, err
 	}
 	after, err := waitsOf(nodes)
@@ -446,7 +447,7 @@ func (m *neighbourMeter) Healed(ctx context.Context) (fault.Reading, fault.Answe
 	if m.b.noisy.of(m.Nodes) != nil {
 		return fault.No(map[string]any{}, "the neighbour's processes are still running")
 	}
-	return m.Alive(ctx, 25*ping.KillPing)
+	return m.Alive(ctx, 25*liveness.Interval)
 }
 
 func (m *neighbourMeter) Close() error { m.Stop(); return nil }

@@ -38,8 +38,6 @@ const (
 type mechanisms interface {
 	// Statuses asks all nodes.
 	Statuses(ctx context.Context) []cluster.Status
-	// Missing says what the target lacks for a kind; nil if nothing.
-	Missing(kind string) error
 	// Candidates are the providers of a kind, in order of preference.
 	Candidates(kind string) []fault.Candidate
 	// Meter makes a meter for one fault.

@@ -61,8 +61,6 @@ func (s *stage) lead(name string, term uint64) {
 	}
 }
 
-func (s *stage) Missing(string) error { return nil }
-
 func (s *stage) Candidates(string) []fault.Candidate {
 	return []fault.Candidate{{Name: "fake", Provider: s}}
 }

@@ -156,9 +156,6 @@ func (n *Nemesis) choose(ctx context.Context, f plan.Fault) (chosen, error) {
 	if c, ok := n.chosen[f.ID]; ok {
 		return c, nil
 	}
-	if err := n.at.Missing(f.Kind); err != nil {
-		return chosen{}, err
-	}
 	cands := n.at.Candidates(f.Kind)
 	own := map[string]fault.Provider{}
 	for i, c := range cands {

@@ -15,7 +15,7 @@ import (
 // the last of its processes, told by their pidfds, to the birth of another
 // child of the box's init in the node's cgroup. Both times are the kernel's,
 // not the provider's. How long the new program then takes to serve is the
-// program's own matter, which pings tell.
+// program's own matter, which its listening socket shows.
 type downWatch struct {
 	n     *cluster.Node
 	old   []*proc.Pidfd

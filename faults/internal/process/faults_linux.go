@@ -16,6 +16,8 @@ type Bench struct {
 	Frozen map[string]*fault.Ledger[string, bool] // active freezes by provider; each request is true
 	Downs  Downs
 	stuck  sync.Map // by node: the threads that its latest freeze did not reach, in words
+
+	emulated sync.Map // by node: whether its latest gc.pause was emulated
 }
 
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
@@ -34,7 +36,7 @@ func newBench(at *fault.Bench) *Bench {
 // Faults is the table of process faults.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
-		Kind: "process.pause", Lacks: fault.LacksPing, Meter: meterPause,
+		Kind: "process.pause", Meter: meterPause,
 		Sources: []fault.Source[Bench]{
 			fault.By("freezer2", NewPause("freezer2")),
 			fault.By("sigstop", NewPause("sigstop")),
@@ -43,19 +45,19 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Times("length", 20, 50, 100, 200, 500)},
 	},
 	{
-		Kind: "process.kill", Lacks: fault.LacksPing, Meter: MeterKill,
+		Kind: "process.kill", Meter: MeterKill,
 		Sources: []fault.Source[Bench]{fault.By("signal", newKill(syscall.SIGKILL))},
 		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750,
 			1000), Print: fault.PrintDowntime},
 	},
 	{
-		Kind: "process.term", Lacks: fault.LacksPing, Meter: meterTerm,
+		Kind: "process.term", Meter: meterTerm,
 		Sources: []fault.Source[Bench]{fault.By("signal", newKill(syscall.SIGTERM))},
 		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750,
 			1000), Print: fault.PrintDowntime},
 	},
 	{
-		Kind: "process.restart", Lacks: fault.LacksPing, Meter: meterRestart,
+		Kind: "process.restart", Meter: meterRestart,
 		Sources: []fault.Source[Bench]{fault.Via("signal", nil, (*Bench).injectRestart, nil)},
 		Trial: fault.Trial[Bench]{
 			Hold: 2500 * time.Millisecond, Print: printRestart,
@@ -69,7 +71,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "process.crashloop", Lacks: fault.LacksPing, Meter: meterCrashloop,
+		Kind: "process.crashloop", Meter: meterCrashloop,
 		Sources: []fault.Source[Bench]{fault.Via("signal", nil, (*Bench).injectCrashloop, nil)},
 		Trial:   fault.Trial[Bench]{Hold: 3 * time.Second, Doses: fault.Times("every", 200, 300, 500, 750, 1000), Print: printCrashloop},
 	},

@@ -15,7 +15,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/faults/internal/liveness"
 	"brownout/faults/internal/tenant"
 	"brownout/internal/seed"
 	"brownout/internal/sys/cgroup"
@@ -37,6 +39,12 @@ func NewPause(how string) func(*Bench) fault.Provider {
 func (f *pauseFault) Probe(ctx context.Context) error {
 	if f.how == "sigstop" {
 		return probeStop(ctx)
+	}
+	if f.how == "freezer2" && !liveness.SeesFreezer() {
+		return &fault.Unsupported{
+			What: "process.pause by freezer2", Cure: "provider: sigstop",
+			Why: "the kernel does not report where a thread sleeps (/proc/PID/wchan), which verifies the freeze",
+		}
 	}
 	h, err := cgroup.Discover()
 	if err != nil {
@@ -91,6 +99,20 @@ func (f *pauseFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) 
 	return StartPulses(ctx, d, nil, f.b.PauseLengths(site.Nodes), hold.Heal, hold.Pulse)
 }
 
+// freezer returns the first provider of process.pause that this host supports.
+func (b *Bench) freezer(ctx context.Context) (*pauseFault, error) {
+	var errs []error
+	for _, how := range pauseNames {
+		f := &pauseFault{b, how}
+		err := f.Probe(ctx)
+		if err == nil {
+			return f, nil
+		}
+		errs = append(errs, err)
+	}
+	return nil, errors.Join(errs...)
+}
+
 // Paused reports whether a fault has frozen a node.
 func (b *Bench) Paused(node string) bool {
 	return slices.ContainsFunc(pauseNames, func(how string) bool { return b.Frozen[how].Asked(node) })
@@ -105,11 +127,7 @@ func (b *Bench) setFrozen(ctx context.Context, how, node string, frozen bool) er
 	}
 	stuck := stuckTasks{stops: how == "sigstop", when: time.Now().Add(stuckAfter - stuckLook)}
 	if how == "sigstop" {
-		pids, err := n.Pids()
-		if err != nil {
-			return err
-		}
-		err = setStopped(ctx, pids, frozen, func() bool { return stuck.only(n) })
+		err := stopAll(ctx, n, frozen, func() bool { return stuck.only(n) })
 		if frozen {
 			b.stuck.Store(node, stuck.String())
 		}
@@ -127,6 +145,21 @@ func (b *Bench) setFrozen(ctx context.Context, how, node string, frozen bool) er
 		b.stuck.Store(node, stuck.String())
 	}
 	return stuck.named(err)
+}
+
+// stopAll is setStopped for a node's processes, including those that are forked before their parent stops.
+func stopAll(ctx context.Context, n *cluster.Node, stopped bool, enough func() bool) error {
+	var done []int
+	for {
+		pids, err := n.Pids()
+		if pids = slices.DeleteFunc(pids, func(pid int) bool { return slices.Contains(done, pid) }); len(pids) == 0 {
+			return err
+		}
+		if err := setStopped(ctx, pids, stopped, enough); err != nil || !stopped {
+			return err
+		}
+		done = append(done, pids...)
+	}
 }
 
 // setStopped sends SIGSTOP or SIGCONT to processes and waits until the kernel

@@ -158,16 +158,12 @@ func (b *Bench) snapshot(ctx context.Context, n *cluster.Node) (dir string, err 
 	}()
 	data := filepath.Join(n.Dir(), "data")
 	_ = copyTree(data, dir) // while it runs: then it stands still for the rest only
-	for _, how := range pauseNames {
-		if (&pauseFault{b, how}).Probe(ctx) != nil {
-			continue
-		}
-		hold, err := b.Frozen[how].Inject(ctx, []string{n.Name()}, nil, func(fault.Dose) (bool, error) { return true, nil })
+	if f, none := b.freezer(ctx); none == nil {
+		hold, err := b.Frozen[f.how].Inject(ctx, []string{n.Name()}, nil, func(fault.Dose) (bool, error) { return true, nil })
 		if err != nil {
 			return "", err
 		}
 		defer func() { err = errors.Join(err, hold.Heal(context.WithoutCancel(ctx))) }()
-		break
 	}
 	return dir, copyTree(data, dir)
 }
@@ -185,8 +181,8 @@ func empty(dir string) error {
 	return errors.Join(errs...)
 }
 
-// copyTree makes a directory hold what another one does: directories and plain
-// files, with their owners, modes and holes. It writes only what differs, and
+// copyTree makes a directory hold what another one does: directories, links and
+// plain files, with their owners, modes and holes. It writes only what differs, and
 // leaves alone what belongs to slowfs.
 func copyTree(from, to string) error {
 	entries, err := os.ReadDir(from)
@@ -236,13 +232,32 @@ func copyEntry(from, to string) error {
 		err = copyTree(from, to)
 	case info.Mode().IsRegular():
 		err = copyFile(from, to, info)
+	case info.Mode().Type() == fs.ModeSymlink:
+		if err := copyLink(from, to); err != nil {
+			return err
+		}
+		return os.Lchown(to, int(st.Uid), int(st.Gid))
 	default:
 		return nil // sockets and the like are not data
 	}
 	if err != nil {
 		return err
 	}
-	return os.Lchown(to, int(st.Uid), int(st.Gid))
+	if err := os.Lchown(to, int(st.Uid), int(st.Gid)); err != nil {
+		return err
+	}
+	return os.Chmod(to, info.Mode()&(fs.ModePerm|fs.ModeSticky|fs.ModeSetgid)) // the umask may have cleared bits
+}
+
+func copyLink(from, to string) error {
+	target, err := os.Readlink(from)
+	if err != nil {
+		return err
+	}
+	if err := os.Remove(to); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return os.Symlink(target, to)
 }
 
 func copyFile(from, to string, info fs.FileInfo) (err error) {

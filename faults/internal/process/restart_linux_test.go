@@ -28,10 +28,13 @@ func TestOlderDataIsTheNodesOnly(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(to, faultfs.Trash), 0o700); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.Symlink("wal", filepath.Join(from, "link")); err != nil {
+		t.Fatal(err)
+	}
 	if err := copyTree(from, to); err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range map[string]bool{faultfs.Trash + "/1": false, "wal/log": true, "meta": true} {
+	for name, want := range map[string]bool{"link/log": true, faultfs.Trash + "/1": false, "wal/log": true, "meta": true} {
 		if _, err := os.Stat(filepath.Join(to, name)); (err == nil) != want {
 			t.Errorf("%s: %v, want there = %v", name, err, want)
 		}

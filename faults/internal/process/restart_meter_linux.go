@@ -12,7 +12,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
-	"brownout/faults/internal/ping"
+	"brownout/faults/internal/liveness"
 	"brownout/internal/faultfs"
 	"brownout/internal/stats"
 	"brownout/internal/sys/proc"
@@ -49,7 +49,7 @@ func (m *restartMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 }
 
 func (m *restartMeter) mark(name string) error {
-	for _, n := range m.Pingers.Nodes {
+	for _, n := range m.Nodes {
 		if err := os.WriteFile(filepath.Join(n.Data(), name), nil, 0o600); err != nil {
 			return fmt.Errorf("mark the data of %s: %w", n.Name(), err)
 		}
@@ -82,7 +82,7 @@ func (m *restartMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 // wrongData says on which node the data are not what was asked for.
 func (m *restartMeter) wrongData() (string, error) {
 	var bad []string
-	for _, n := range m.Pingers.Nodes {
+	for _, n := range m.Nodes {
 		there := map[string]bool{}
 		for _, name := range []string{markBefore, markAfter} {
 			_, err := os.Stat(filepath.Join(n.Data(), name))
@@ -103,7 +103,7 @@ func (m *restartMeter) wrongData() (string, error) {
 }
 
 func (m *restartMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	for _, n := range m.Pingers.Nodes {
+	for _, n := range m.Nodes {
 		for _, name := range []string{markBefore, markAfter} {
 			if err := os.Remove(filepath.Join(n.Data(), name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 				return fault.Reading{}, fault.Answer{}, err
@@ -120,7 +120,7 @@ type crashMeter struct {
 	names []string
 	every time.Duration
 
-	ping.Pingers
+	liveness.Monitors
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	begun  time.Time
@@ -143,16 +143,18 @@ type crashes struct {
 }
 
 func meterCrashloop(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	return &crashMeter{b: b, names: site.Nodes, every: d.Duration("every")}, nil
+	m := &crashMeter{b: b, names: site.Nodes, every: d.Duration("every")}
+	m.Signal = liveness.Port
+	return m, nil
 }
 
 const crashPoll = 5 * time.Millisecond
 
 func (m *crashMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	if err := m.Start(ctx, m.b.Bench, m.names, ping.KillPing, 10*ping.KillPing); err != nil {
+	if err := m.Start(ctx, m.b.Bench, m.names, liveness.Interval, 10*liveness.Interval); err != nil {
 		return fault.Reading{}, err
 	}
-	for _, n := range m.Pingers.Nodes {
+	for _, n := range m.Nodes {
 		m.crashes = append(m.crashes, &crashes{node: n})
 	}
 	m.look()
@@ -259,7 +261,7 @@ func leastCrashes(since, every time.Duration) int {
 
 func (m *crashMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	before := m.look()
-	r, a, err := m.Alive(ctx, 25*ping.KillPing)
+	r, a, err := m.Alive(ctx, 25*liveness.Interval)
 	if more := m.look() - before; a.Yes && more > 0 {
 		a = fault.Answer{Why: fmt.Sprintf("%d more crashes", more)}
 	}
@@ -269,7 +271,7 @@ func (m *crashMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 // Relapse looks whether another process ends in the time in which it would.
 func (m *crashMeter) Relapse(ctx context.Context) string {
 	before := m.look()
-	if !fault.Sleep(ctx, min(m.every+ping.HealedPause, fault.RelapseWithin)) {
+	if !fault.Sleep(ctx, min(m.every+liveness.HealedPause, fault.RelapseWithin)) {
 		return ""
 	}
 	if more := m.look() - before; more > 0 {

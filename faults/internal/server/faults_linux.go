@@ -90,12 +90,12 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "gc.pause", Lacks: fault.LacksPing, Meter: meterGCPause,
-		Sources: agent("gc.pause", (*Bench).injectGCPause, nil),
+		Kind: "gc.pause", Meter: meterGCPause,
+		Sources: append(agent("gc.pause", (*Bench).injectGCPause, nil), fault.By("emulated", emulateGCPause)),
 		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Times("length", 20, 50, 100, 200, 500)},
 	},
 	{
-		Kind: "gc.storm", Lacks: fault.LacksPing, Meter: meterStorm,
+		Kind: "gc.storm", Meter: meterStorm,
 		Sources: agent("gc.storm", (*Bench).injectStorm, fault.Valid(StormOf)),
 		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: storms(8, 16, 32, 64, 128), Print: printStorm},
 	},

@@ -50,6 +50,11 @@ func (b *Bench) injectGCPause(ctx context.Context, site fault.Site, d fault.Dose
 	if err != nil {
 		return nil, err
 	}
+	processes := process.At(b.Bench)
+	if !process.CanPauseGC(nodes) { // a group with another program
+		return process.NewGCEmulation(processes).Inject(ctx, site, d)
+	}
+	processes.SetEmulated(site.Nodes, false)
 	var clients []*admin.Client
 	for _, n := range nodes {
 		clients = append(clients, admin.Of(n))
@@ -59,7 +64,7 @@ func (b *Bench) injectGCPause(ctx context.Context, site fault.Site, d fault.Dose
 			return nil, fmt.Errorf("read the status of %s: %w", nodes[i].Name(), err)
 		}
 	}
-	return process.StartPulses(ctx, d, nil, process.At(b.Bench).PauseLengths(site.Nodes), nil,
+	return process.StartPulses(ctx, d, nil, processes.PauseLengths(site.Nodes), nil,
 		func(ctx context.Context, d fault.Dose, begun func()) error {
 			length := d.Duration("length")
 			// It cannot be cut short: the world of who should hear of it has stopped.
@@ -72,7 +77,7 @@ func (b *Bench) injectGCPause(ctx context.Context, site fault.Site, d fault.Dose
 			for i, c := range clients {
 				wg.Go(func() {
 					ask := map[string]int64{"length_ns": int64(length)}
-					path := fmt.Sprintf("/fault/gcpause?timeout=%v", length+5*time.Second)
+					path := fmt.Sprintf("%s?timeout=%v", process.GCPausePath, length+5*time.Second)
 					if err := c.Call(ctx, http.MethodPost, path, ask, nil); err != nil {
 						errs[i] = fmt.Errorf("request a GC pause on %s: %w", nodes[i].Name(), err)
 					}
@@ -82,6 +87,8 @@ func (b *Bench) injectGCPause(ctx context.Context, site fault.Site, d fault.Dose
 			return errors.Join(errs...)
 		})
 }
+
+func emulateGCPause(b *Bench) fault.Provider { return process.NewGCEmulation(process.At(b.Bench)) }
 
 func meterGCPause(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return process.NewPauseMeter(process.At(b.Bench), site, d, true)

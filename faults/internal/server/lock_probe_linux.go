@@ -15,7 +15,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
-	"brownout/faults/internal/ping"
+	"brownout/faults/internal/liveness"
 	"brownout/kvserver/kvload"
 )
 
@@ -96,7 +96,7 @@ func (p *lockProbe) again(ctx context.Context, s *series, pause time.Duration, d
 func (p *lockProbe) close() {
 	p.cancel()
 	p.wg.Wait()
-	ctx, cancel := context.WithTimeout(context.Background(), ping.DialWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), liveness.DialWithin)
 	defer cancel()
 	if c, err := p.leader(ctx); err == nil { // it would be in nobody's way
 		c.Close()
@@ -236,7 +236,7 @@ type line struct {
 }
 
 func (p *lockProbe) dial(ctx context.Context, addr string) (*line, error) {
-	within, cancel := context.WithTimeout(ctx, ping.DialWithin)
+	within, cancel := context.WithTimeout(ctx, liveness.DialWithin)
 	defer cancel()
 	c, err := p.c.DialNode(within, addr)
 	if err != nil {

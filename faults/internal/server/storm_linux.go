@@ -14,7 +14,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
-	"brownout/faults/internal/ping"
+	"brownout/faults/internal/liveness"
 	"brownout/faults/internal/process"
 	"brownout/internal/run"
 	"brownout/internal/sys/proc"
@@ -63,7 +63,7 @@ type stormMeter struct {
 	names []string
 	ask   kvserver.StormRequest
 
-	ping.Pingers
+	liveness.Monitors
 	before []stormSample
 	last   []stormSample // of Measure
 	begun  time.Time
@@ -118,7 +118,8 @@ func resident(n *cluster.Node) (sum int64, err error) {
 }
 
 func (m *stormMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	if err := m.Start(ctx, m.b.Bench, m.names, ping.KillPing, 10*ping.KillPing); err != nil {
+	m.Signal = liveness.Pings
+	if err := m.Start(ctx, m.b.Bench, m.names, liveness.Interval, 10*liveness.Interval); err != nil {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {
@@ -180,8 +181,8 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		grown, follow := float64(now.rss-was.rss), float64(now.follow-was.follow)
 		cycles := float64(now.cycles-was.cycles) / took
 		cpu := 100 * (now.used - was.used).Seconds() / took
-		gaps, usual, _ := m.Ps[i].State(m.begun)
-		worst := ping.Longest(gaps)
+		gaps, usual, _ := m.Of[i].State(m.begun)
+		worst := liveness.Longest(gaps)
 		values["resident_bytes"] = int64(grown)
 		values["heap_bytes"], values["cycles_per_s"], values["n"] = int64(follow), fault.Round1(cycles), int(now.cycles-was.cycles)
 		values["cpu_percent"], values["gap_max_ns"], values["gap_p50_ns"] = fault.Round1(cpu), int64(worst), int64(usual)
@@ -218,7 +219,7 @@ func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		}
 		from = append(from, l)
 	}
-	r, a, err := m.Alive(ctx, 25*ping.KillPing)
+	r, a, err := m.Alive(ctx, 25*liveness.Interval)
 	if err != nil || !a.Yes {
 		return r, a, err
 	}

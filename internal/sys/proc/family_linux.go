@@ -5,8 +5,6 @@ import (
 	"strconv"
 	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // rescanEvery is how often a [Family] looks for new members: that reads all of /proc.
@@ -30,10 +28,8 @@ func (f *Family) CPUTime(root int) time.Duration {
 	}
 	sum := f.ended
 	for pid, last := range f.members {
-		var ts unix.Timespec
-		const schedClock = 2 // CPUCLOCK_SCHED, as in clock_getcpuclockid(3)
-		if err := unix.ClockGettime(int32(^pid<<3|schedClock), &ts); err == nil && time.Duration(ts.Nano()) >= last {
-			f.members[pid] = time.Duration(ts.Nano())
+		if used, err := CPUTime(pid); err == nil && used >= last {
+			f.members[pid] = used
 			sum += f.members[pid]
 			continue
 		}

@@ -116,16 +116,14 @@ func Tasks(pid int) ([]Task, error) {
 	tids, err := Threads(pid)
 	var out []Task
 	for _, tid := range tids {
-		at := file(pid, "task/"+strconv.Itoa(tid)+"/")
-		s, err := read(ParseStat, at+"stat")
+		t, err := ReadTask(pid, tid)
 		if errors.Is(err, os.ErrNotExist) {
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		where, _ := os.ReadFile(at + "wchan") // it may have ended
-		out = append(out, Task{tid, s.Comm, s.State, strings.TrimPrefix(string(where), "0")})
+		out = append(out, t)
 	}
 	return out, err
 }

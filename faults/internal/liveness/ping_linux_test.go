@@ -1,4 +1,4 @@
-package ping
+package liveness
 
 import (
 	"bufio"

@@ -1,0 +1,233 @@
+// Package liveness samples a sign of life of each node and records the gaps in it. All signs but [Pings] come from the
+// kernel: they work for any program and send it nothing.
+package liveness
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/internal/stats"
+)
+
+// A Signal is a sign of life.
+type Signal struct {
+	Absent string // predicate for a node without it, as in "n1 was stopped"
+	Gap    string // noun for a time without it
+
+	watch func(context.Context, *cluster.Cluster, *cluster.Node, *Monitor) // samples until the context ends
+}
+
+// A Monitor records the gaps in one node's signal.
+type Monitor struct {
+	every time.Duration
+	least time.Duration // gaps shorter than this are only counted
+
+	cancel context.CancelFunc
+	done   chan struct{}
+
+	mu    sync.Mutex
+	last  time.Time // of the signal
+	usual stats.Hist
+	gaps  []gap
+}
+
+// A gap is a time without the signal.
+type gap struct {
+	From, To time.Time
+}
+
+// Lengths returns the length of each gap.
+func Lengths(gaps []gap) (out []time.Duration) {
+	for _, g := range gaps {
+		out = append(out, g.To.Sub(g.From))
+	}
+	return out
+}
+
+// Longest returns the length of the longest gap, or 0.
+func Longest(gaps []gap) time.Duration { return stats.Quantile(Lengths(gaps), 1) }
+
+// maxGaps bounds the memory of a monitor; later gaps push out earlier ones.
+const maxGaps = 1 << 14
+
+// poll samples alive until ctx ends. A sample that comes late, as on a busy host, is not a gap.
+func (p *Monitor) poll(ctx context.Context, alive func() bool) {
+	for absent := false; ; {
+		began := time.Now()
+		now := alive()
+		if now {
+			p.record(time.Now(), absent)
+		}
+		absent = !now
+		if !fault.Sleep(ctx, max(p.every, min(time.Since(began), 4*p.every))) { // a sample of many threads is expensive
+			return
+		}
+	}
+}
+
+// record notes the signal. missed is whether it may have been absent since the previous call.
+func (p *Monitor) record(now time.Time, missed bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch d := now.Sub(p.last); {
+	case p.last.IsZero():
+	case d < p.least:
+		p.usual.Record(int64(d))
+	case missed:
+		if len(p.gaps) == maxGaps {
+			p.gaps = append(p.gaps[:0], p.gaps[maxGaps/2:]...)
+		}
+		p.gaps = append(p.gaps, gap{p.last, now})
+	}
+	p.last = now
+}
+
+// State returns the gaps of at least p.least that ended after since, the
+// usual gap, and the time of the last signal.
+func (p *Monitor) State(since time.Time) (gaps []gap, usual time.Duration, last time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, g := range p.gaps {
+		if g.To.After(since) {
+			gaps = append(gaps, g)
+		}
+	}
+	return gaps, time.Duration(p.usual.Quantile(0.5)), p.last
+}
+
+// Settled waits a little for the first signal after a pause that has just ended.
+func (p *Monitor) Settled(ctx context.Context, end time.Time) {
+	for range 25 {
+		if _, _, last := p.State(end); !last.Before(end) || !fault.Sleep(ctx, time.Millisecond) {
+			return
+		}
+	}
+}
+
+// Monitors watch one signal of each node of a site.
+type Monitors struct {
+	Signal Signal
+	Nodes  []*cluster.Node
+	Of     []*Monitor // by index in Nodes
+}
+
+// baseline is how long the usual gap is measured.
+const baseline = 350 * time.Millisecond
+
+// Start samples the nodes at an interval and keeps gaps of least or longer. It returns after the baseline.
+func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, every, least time.Duration) error {
+	var err error
+	if g.Nodes, err = b.Nodes(names); err != nil {
+		return err
+	}
+	for _, n := range g.Nodes {
+		own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		p := &Monitor{every: every, least: least, cancel: cancel, done: make(chan struct{})}
+		g.Of = append(g.Of, p)
+		go func() {
+			defer close(p.done)
+			g.Signal.watch(own, b.Cluster, n, p)
+		}()
+	}
+	if !fault.Sleep(ctx, baseline) {
+		return ctx.Err()
+	}
+	var errs []error
+	for i, p := range g.Of {
+		if _, _, last := p.State(time.Time{}); last.IsZero() {
+			errs = append(errs, fmt.Errorf("%s %s before the fault", g.Nodes[i].Name(), g.Signal.Absent))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Stop ends the sampling.
+func (g *Monitors) Stop() {
+	for _, p := range g.Of {
+		p.cancel()
+		<-p.done
+	}
+	g.Of = nil
+}
+
+// Silent returns the start of the first gap after since that was least or longer.
+func (g *Monitors) Silent(since time.Time, least time.Duration) (at time.Time, ok bool) {
+	for _, p := range g.Of {
+		gaps, _, _ := p.State(since)
+		for _, x := range gaps {
+			if x.To.Sub(x.From) >= least && (!ok || x.From.Before(at)) {
+				at, ok = x.From, true
+			}
+		}
+	}
+	return at, ok
+}
+
+// Again waits for one period of a recurring pause and describes a gap of about this length, or returns "".
+func (g *Monitors) Again(ctx context.Context, length, every time.Duration) string {
+	if every <= 0 {
+		return ""
+	}
+	since, least := time.Now(), max(length-fault.Tolerance(length, PauseEarlyShare, PauseEarlyLeast), 5*PauseEarlyLeast)
+	if !fault.Sleep(ctx, min(every+length, fault.RelapseWithin)) {
+		return ""
+	}
+	for i, p := range g.Of {
+		gaps, usual, last := p.State(since)
+		for _, x := range append(gaps, gap{last, time.Now()}) { // on a busy host a pause is late, and may not be over
+			if d := x.To.Sub(x.From) - usual; d >= least {
+				return fmt.Sprintf("%s %s for %s, %s after the heal", g.Nodes[i].Name(), g.Signal.Absent,
+					fault.Short(d), fault.Short(x.From.Sub(since)))
+			}
+		}
+	}
+	return ""
+}
+
+// Alive checks that all nodes have the signal, without a gap longer than limit.
+func (g *Monitors) Alive(ctx context.Context, limit time.Duration) (fault.Reading, fault.Answer, error) {
+	since := time.Now()
+	fault.Sleep(ctx, HealedPause)
+	now := time.Now()
+	var worst time.Duration
+	node := ""
+	for i, p := range g.Of {
+		gaps, _, last := p.State(since)
+		longest := now.Sub(last)
+		if !last.After(since) { // limit may be longer than this look
+			return fault.No(map[string]any{"max_ns": int64(longest)}, "%s %s for %s",
+				g.Nodes[i].Name(), g.Signal.Absent, fault.Short(longest))
+		}
+		for _, x := range gaps {
+			if x.From.After(since) {
+				longest = max(longest, x.To.Sub(x.From))
+			}
+		}
+		if longest > worst || node == "" {
+			worst, node = longest, g.Nodes[i].Name()
+		}
+	}
+	values := fault.Reading{Values: map[string]any{"max_ns": int64(worst)}}
+	if worst > limit {
+		return fault.No(values.Values, "%s %s for %s (tolerance %s)", node, g.Signal.Absent, fault.Short(worst),
+			fault.Short(limit))
+	}
+	return fault.Yes(values.Values, "no %s above %s in %s", g.Signal.Gap, fault.Short(limit),
+		fault.Short(now.Sub(since)))
+}
+
+// Tolerances of pause lengths. They are wider upwards: on a busy host, the thread that ends a pause has to be scheduled
+// first, and the paused node has to catch up.
+const (
+	PauseEarlyShare = 0.05
+	PauseEarlyLeast = 10 * time.Millisecond
+	PauseLateShare  = 0.15
+	PauseLateLeast  = 20 * time.Millisecond
+	HealedPause     = 200 * time.Millisecond // observation time after a heal
+	Interval        = 2 * time.Millisecond   // between samples, unless a fault needs another
+)

@@ -1,0 +1,95 @@
+package liveness
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+)
+
+// Pings sends a [cluster.Pinger] its liveness request on one connection from the clients' namespace. It detects stalls
+// inside a process, such as GC pauses, which the kernel cannot distinguish from idle time.
+var Pings = Signal{Absent: "answered no ping", Gap: "ping gap", watch: ping}
+
+// Answers reports whether [Pings] works for a node.
+func Answers(n *cluster.Node) bool {
+	_, ok := n.Target().(cluster.Pinger)
+	return ok
+}
+
+// DialWithin is the timeout of one connection attempt. The kernel would retransmit a SYN that a starting node missed
+// only after a second.
+const DialWithin = 200 * time.Millisecond
+
+func ping(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Monitor) {
+	target, ok := n.Target().(cluster.Pinger)
+	if !ok {
+		return
+	}
+	addr, ask := n.Addr(target.ClientPort()), target.Ping()
+	if ask.Port != 0 {
+		addr = n.Addr(ask.Port)
+	}
+	for ctx.Err() == nil {
+		dial, cancel := context.WithTimeout(ctx, DialWithin)
+		conn, err := c.DialNode(dial, addr)
+		if cancel(); err == nil {
+			pingOn(ctx, conn, ask, m)
+			conn.Close()
+		}
+		fault.Sleep(ctx, m.every)
+	}
+}
+
+// pingOn pings on one connection until it breaks.
+func pingOn(ctx context.Context, c net.Conn, ask cluster.Ping, m *Monitor) {
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	in := bufio.NewReader(c)
+	tick := time.NewTicker(m.every)
+	defer tick.Stop()
+	for {
+		if _, err := c.Write([]byte(ask.Request)); err != nil {
+			return
+		}
+		if err := readAnswer(in, ask.Answers); err != nil {
+			return
+		}
+		m.record(time.Now(), true)
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// readAnswer reads up to the line that is an answer. Before it there may be a greeting, or
+// the rest of the last one. One that ends with the connection needs no end of line.
+func readAnswer(in *bufio.Reader, answers []string) error {
+	if answers == nil {
+		resp, err := http.ReadResponse(in, nil)
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(io.Discard, resp.Body)
+		return errors.Join(err, resp.Body.Close())
+	}
+	for begins := true; ; {
+		line, more, err := in.ReadLine()
+		if err != nil {
+			return err
+		}
+		if begins && slices.ContainsFunc(answers, func(a string) bool { return bytes.HasPrefix(line, []byte(a)) }) {
+			return nil
+		}
+		begins = !more
+	}
+}

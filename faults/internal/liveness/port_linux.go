@@ -1,0 +1,37 @@
+package liveness
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"brownout/cluster"
+	"brownout/internal/sys/tcpdiag"
+)
+
+// Port is the listening socket on a node's client port, as sock_diag lists it; nothing connects to it. For a program
+// that has not opened such a port, the signal is that it has a process.
+var Port = Signal{Absent: "was not serving", Gap: "outage", watch: watchPort}
+
+func watchPort(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {
+	listens := func() bool { return false }
+	if server, ok := n.Target().(cluster.Server); ok {
+		if diag, err := tcpdiag.Open(n.NetNS()); err == nil { // else the process is all that can be seen
+			defer diag.Close()
+			port := uint16(server.ClientPort())
+			listens = func() bool {
+				addrs, _ := diag.Listening()
+				return slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return a.Port() == port })
+			}
+		}
+	}
+	hasPort := false
+	m.poll(ctx, func() bool {
+		open := listens()
+		if hasPort = hasPort || open; hasPort || !n.Running() {
+			return open
+		}
+		pids, _ := n.Pids()
+		return len(pids) > 0
+	})
+}

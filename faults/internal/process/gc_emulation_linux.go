@@ -1,0 +1,55 @@
+package process
+
+import (
+	"context"
+	"slices"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/faults/internal/liveness"
+)
+
+// GCPausePath is the request on the admin socket for a stop-the-world pause.
+const GCPausePath = "/fault/gcpause"
+
+// CanPauseGC reports whether the runtimes of all nodes can be asked for a real GC pause.
+func CanPauseGC(nodes []*cluster.Node) bool {
+	return !slices.ContainsFunc(nodes, func(n *cluster.Node) bool {
+		return !cluster.Serves(n.Target(), GCPausePath) || !liveness.Answers(n)
+	})
+}
+
+// A gcEmulation injects gc.pause into any program by freezing its processes.
+type gcEmulation struct {
+	b     *Bench
+	pause *pauseFault // set by the first probe that passes
+}
+
+// NewGCEmulation returns the provider of gc.pause for programs whose runtime cannot be asked for a pause.
+func NewGCEmulation(b *Bench) fault.Provider { return &gcEmulation{b: b} }
+
+func (g *gcEmulation) Probe(ctx context.Context) (err error) {
+	if g.pause == nil {
+		g.pause, err = g.b.freezer(ctx)
+	}
+	return err
+}
+
+func (g *gcEmulation) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	if err := g.Probe(ctx); err != nil {
+		return nil, err
+	}
+	g.b.SetEmulated(site.Nodes, true)
+	return g.pause.Inject(ctx, site, d)
+}
+
+// SetEmulated records whether the gc.pause that starts on the nodes is emulated, so that its result says so.
+func (b *Bench) SetEmulated(nodes []string, emulated bool) {
+	for _, n := range nodes {
+		b.emulated.Store(n, emulated)
+	}
+}
+
+func (b *Bench) emulates(nodes []string) bool {
+	return slices.ContainsFunc(nodes, func(n string) bool { is, _ := b.emulated.Load(n); return is == true })
+}

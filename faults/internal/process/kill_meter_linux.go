@@ -1,0 +1,267 @@
+package process
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"brownout/faults/internal/fault"
+	"brownout/faults/internal/liveness"
+	"brownout/internal/stats"
+	"brownout/internal/sys/proc"
+)
+
+// A KillMeter verifies that the nodes' processes exited and that new ones replaced them.
+type KillMeter struct {
+	B       *Bench
+	names   []string
+	restart time.Duration
+	grace   time.Duration // after SIGTERM; 0 for other signals
+	silent  bool          // the nodes must not reply while they are down
+
+	liveness.Monitors
+	old    []*proc.Pidfd // of the processes before the kill
+	whose  []string      // node of each
+	downs  []*downWatch  // of each node
+	syns   []*synProbe   // of each node, if silent
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+	begun  time.Time
+}
+
+func MeterKill(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	m := &KillMeter{B: b, names: site.Nodes, restart: d.Duration("restart")}
+	m.Signal = liveness.Port
+	return m, nil
+}
+
+func meterTerm(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	m, err := MeterKill(b, site, d)
+	if err == nil {
+		m.(*KillMeter).grace = graceOf(d)
+	}
+	return m, err
+}
+
+const (
+
+	// Tolerances of a downtime. Whoever is to start the node has to get a CPU
+	// first, and may have had data to put in their place: in one of 20 runs
+	// on two busy CPUs it came 107 ms late.
+	downEarlyShare = 0.02
+	downEarlyLeast = 10 * time.Millisecond
+	downLateShare  = 0.15
+	downLateLeast  = 200 * time.Millisecond
+)
+
+func (m *KillMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+	if err := m.Start(ctx, m.B.Bench, m.names, liveness.Interval, 10*liveness.Interval); err != nil {
+		return fault.Reading{}, err
+	}
+	if err := m.watch(); err != nil {
+		return fault.Reading{}, err
+	}
+	return fault.Reading{Values: map[string]any{"n": len(m.old)}}, nil
+}
+
+// Fires switches the meter to the nodes' current processes, which another fault may have killed since the baseline.
+func (m *KillMeter) Fires() {
+	if m.cancel == nil {
+		return
+	}
+	_ = m.unwatch()
+	if m.watch() != nil { // it has just ended, perhaps
+		_ = m.unwatch()
+		_ = m.watch()
+	}
+}
+
+// watch opens the nodes' processes and times how long there is none. A node that is
+// down already is without one from now on.
+func (m *KillMeter) watch() error {
+	own, cancel := context.WithCancel(context.Background())
+	m.cancel = cancel
+	for _, n := range m.Nodes {
+		w := &downWatch{n: n, lives: n.Lives()}
+		pids, err := n.Pids()
+		if err != nil {
+			return fmt.Errorf("list processes of %s: %w", n.Name(), err)
+		}
+		for _, pid := range pids {
+			fd, err := proc.Open(pid)
+			if errors.Is(err, os.ErrNotExist) { // a short-lived worker
+				continue
+			}
+			if err != nil {
+				return fmt.Errorf("open processes of %s: %w", n.Name(), err)
+			}
+			m.old, m.whose = append(m.old, fd), append(m.whose, n.Name())
+			w.old = append(w.old, fd)
+		}
+		m.downs = append(m.downs, w)
+		m.wg.Go(func() { w.run(own) })
+		if m.silent {
+			p := &synProbe{w: w}
+			m.syns = append(m.syns, p)
+			m.wg.Go(func() { p.run(own, m.B.Cluster.ClientNetNS()) })
+		}
+	}
+	m.begun = time.Now()
+	return nil
+}
+
+func (m *KillMeter) unwatch() error {
+	m.cancel()
+	m.wg.Wait() // they hold the pidfds
+	var errs []error
+	for _, fd := range m.old {
+		errs = append(errs, fd.Close())
+	}
+	m.old, m.whose, m.downs, m.syns = nil, nil, nil, nil
+	return errors.Join(errs...)
+}
+
+// silence is the longest time, up to an end, in which a node did not listen.
+func (m *KillMeter) silence(i int, end time.Time) time.Duration {
+	gaps, _, last := m.Of[i].State(m.begun)
+	return max(end.Sub(last), liveness.Longest(gaps))
+}
+
+func (m *KillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	<-ctx.Done()
+	end := time.Now()
+	killed := map[string]bool{}
+	var alive []string
+	for i, n := range m.Nodes {
+		if len(m.downs[i].old) == 0 { // it was down already
+			killed[n.Name()] = true
+		}
+	}
+	for i, fd := range m.old {
+		if fd.Ended() {
+			killed[m.whose[i]] = true
+		} else {
+			alive = append(alive, fmt.Sprintf("%s: process %d is still alive", m.whose[i], fd.PID()))
+		}
+	}
+	var down, silent []time.Duration
+	for i := range m.Of {
+		longest := m.silence(i, end)
+		without, over := m.downs[i].down()
+		down, silent = append(down, without), append(silent, longest)
+		if !killed[m.Nodes[i].Name()] {
+			continue
+		}
+		if silent := time.Since(m.lastOf(i)); !over && silent < without-10*liveness.Interval {
+			alive = append(alive, fmt.Sprintf("%s: another program restarted the node: "+
+				"its port was open %s after its exit", m.Nodes[i].Name(), fault.Short(without-silent)))
+		}
+		// A downtime that lasts says nothing yet of how long it will be.
+		early, late := fault.Tolerance(m.restart, downEarlyShare, downEarlyLeast), fault.Tolerance(m.restart, downLateShare, downLateLeast)
+		early += m.downs[i].uncertainty()
+		if m.restart > 0 && (over && without < m.restart-early || without > m.restart+late) {
+			alive = append(alive, fmt.Sprintf("%s: down for %s (requested %s), tolerance -%s +%s",
+				m.Nodes[i].Name(), fault.Short(without), fault.Short(m.restart), fault.Short(early), fault.Short(late)))
+		}
+	}
+	values := fault.Reading{Values: map[string]any{"n": len(killed), "down_ns": int64(stats.Quantile(down,
+		1)), "silent_ns": int64(stats.Quantile(silent, 1)), "processes": len(m.old)}}
+	why := fmt.Sprintf("%s of %s exited; ", fault.Plural(len(m.old), "process"), fault.Plural(len(killed), "node")) +
+		fmt.Sprintf("down for %s, not serving for %s so far",
+			fault.Short(stats.Quantile(down, 1)), fault.Short(stats.Quantile(silent, 1)))
+	if m.grace > 0 {
+		why += m.shutdown(values.Values)
+	}
+	if m.silent {
+		quiet, replied, err := judgeSilence(m.syns, values.Values)
+		if err != nil {
+			return values, fault.Answer{}, err
+		}
+		why, alive = why+quiet, append(alive, replied...)
+	}
+	if alive != nil {
+		return values, fault.Answer{Why: strings.Join(alive, "; ")}, nil
+	}
+	return values, fault.Answer{Yes: true, Why: why}, nil
+}
+
+// shutdown adds the longest time from SIGTERM to a node's exit to values, and returns it as a phrase.
+func (m *KillMeter) shutdown(values map[string]any) string {
+	var longest time.Duration
+	var killed []string
+	for _, w := range m.downs {
+		w.mu.Lock()
+		took := w.died.Sub(m.begun)
+		w.mu.Unlock()
+		if longest = max(longest, took); took >= m.grace {
+			killed = append(killed, w.n.Name())
+		}
+	}
+	values["shutdown_ns"] = int64(longest)
+	if killed != nil {
+		return fmt.Sprintf("; %s did not exit within %s of SIGTERM and got SIGKILL (grace sets that time)",
+			strings.Join(killed, ", "), fault.Short(m.grace))
+	}
+	return "; the shutdown took " + fault.Short(longest)
+}
+
+func (m *KillMeter) lastOf(i int) time.Time {
+	_, _, last := m.Of[i].State(time.Time{})
+	return last
+}
+
+func (m *KillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	reading, answer, err := m.Alive(ctx, 25*liveness.Interval)
+	var why []string
+	for i, n := range m.Nodes {
+		pids, perr := n.Pids()
+		switch {
+		case perr != nil:
+			err = cmp.Or(err, perr)
+		case len(pids) == 0:
+			why = append(why, n.Name()+" has no process")
+		}
+		for _, st := range m.B.Cluster.AllStatuses(ctx) {
+			if st.Node == n.Name() && !st.Ready {
+				says := "it reports that it is not"
+				if st.Err != nil {
+					says = st.Err.Error()
+				}
+				why = append(why, fmt.Sprintf("%s is not ready: %s", n.Name(), says))
+			}
+		}
+		gaps, _, _ := m.Of[i].State(m.begun)
+		silent := liveness.Longest(gaps)
+		without, _ := m.downs[i].down()
+		reading.Values["down_ns"] = max(AsInt(reading.Values["down_ns"]), int64(without))
+		reading.Values["silent_ns"] = max(AsInt(reading.Values["silent_ns"]), int64(silent))
+	}
+	for i, fd := range m.old {
+		if !fd.Ended() {
+			why = append(why, fmt.Sprintf("%s: its old process %d is still alive", m.whose[i], fd.PID()))
+		}
+	}
+	if why != nil {
+		answer = fault.Answer{Why: strings.Join(why, "; ")}
+	} else if answer.Yes {
+		answer.Why = fmt.Sprintf("new processes are ready; down for %s, not serving for %s; %s",
+			fault.Short(time.Duration(AsInt(reading.Values["down_ns"]))), fault.Short(time.Duration(AsInt(reading.Values["silent_ns"]))), answer.Why)
+	}
+	return reading, answer, err
+}
+
+func AsInt(v any) int64 { n, _ := v.(int64); return n }
+
+func (m *KillMeter) Close() error {
+	err := error(nil)
+	if m.cancel != nil {
+		err = m.unwatch()
+	}
+	m.Stop()
+	return err
+}

@@ -1,0 +1,27 @@
+package proc
+
+import (
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// ReadTask reads one thread of a process.
+func ReadTask(pid, tid int) (Task, error) {
+	at := file(pid, "task/"+number(tid)+"/")
+	s, err := read(ParseStat, at+"stat")
+	if err != nil {
+		return Task{}, err
+	}
+	where, _ := ReadFile(at + "wchan") // it may have ended
+	return Task{tid, s.Comm, s.State, strings.TrimPrefix(string(where), "0")}, nil
+}
+
+// CPUTime returns the CPU time of all threads of a process.
+func CPUTime(pid int) (time.Duration, error) {
+	const schedClock = 2 // CPUCLOCK_SCHED, as in clock_getcpuclockid(3)
+	var ts unix.Timespec
+	err := unix.ClockGettime(int32(^pid<<3|schedClock), &ts)
+	return time.Duration(ts.Nano()), err
+}
