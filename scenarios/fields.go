@@ -113,6 +113,7 @@ func scenarioSpec(s *Scenario) *spec {
 			sp.begin = func(n *node) { e.Line, e.Col = n.at.line, n.at.col }
 			return sp
 		}}},
+		{"checks", false, checksSpec(&s.Checks)},
 		{"seed", false, &spec{doc: "random seed (default 0)", leaf: &leaf{example: "42", integer: true, most: 1<<63 - 1, set: func(t string) error {
 			v, err := strconv.ParseUint(strings.ReplaceAll(t, "_", ""), 10, 64)
 			if err != nil {
@@ -178,7 +179,7 @@ func workloadSpec(w *Workload) *spec {
 			return p, err
 		})})
 	}
-	return &spec{doc: "client workload", fields: []field{
+	return &spec{doc: "client workload", fields: append([]field{
 		{"kind", false, text("workload type (default "+catalog.Default+")", catalog.Default, &w.Kind, catalog.Names()...)},
 		{"keys", false, &spec{doc: "key space", fields: []field{
 			{"count", false, countSpec("number of keys (default 100)", "1000", &w.Keys.Count)},
@@ -207,7 +208,7 @@ func workloadSpec(w *Workload) *spec {
 		{"retries", false, integer("retries after a failure or timeout, each recorded as a new operation (default 0)", "3",
 			"%d retries", 0, maxRetries, func(v int) { w.Retries = v })},
 		{"backoff", false, parsed("delay before the first retry; doubles with each retry (default 20ms)", "20ms", durationPattern, &w.Backoff, quantity.ParseDuration)},
-	}}
+	}, toolFields(w)...)}
 }
 
 func parseCompression(t string) (float64, error) {

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"brownout/faults"
 	"brownout/internal/plan"
 	"brownout/internal/target/kind"
+	"brownout/internal/workload/tool"
 )
 
 // Locate adds the position in source to an error that refuses the plan's target, faults or fixes,
@@ -21,6 +23,12 @@ func Locate(err error, p *plan.Plan, source []byte) error {
 	doc := &document{name: p.File, text: normalize(source)}
 	if doc.read() != nil {
 		return err // of a plan that came from no file
+	}
+	if e, ok := errors.AsType[*tool.MissingError](err); ok {
+		if n := doc.root.find(e.Path); n != nil && !strings.HasPrefix(doc.text, flattenedHeader) {
+			n = cmp.Or(doc.root.find(e.Path+".command"), n)
+			return doc.place(&Error{Path: e.Path, Line: n.at.line, Col: n.at.col, Width: n.width(), Msg: e.Err.Error()})
+		}
 	}
 	if field, ok := errors.AsType[*kind.FieldError](err); ok && !errors.As(err, new(*faults.Refusal)) {
 		return doc.refusedField(field, err)

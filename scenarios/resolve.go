@@ -41,7 +41,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 		Seed: seed, Version: version, Description: strings.TrimSpace(full.Description), Tags: full.Tags,
 		Target:  full.Target.planned(),
 		Network: full.Network, Load: full.load(),
-		Faults: []plan.Fault{}, Expect: []plan.Expectation{},
+		Faults: []plan.Fault{}, Expect: []plan.Expectation{}, Checks: full.checks(),
 	}
 	if p.SHA256 == "" {
 		p.SHA256 = literalHash(full)
@@ -139,6 +139,9 @@ func hasDefault(k plan.Kind, p plan.Param, given plan.Params) bool {
 // so that reordering a file's fields changes no operation.
 func (s *Scenario) load() plan.Load {
 	w := s.Workload
+	if w.Tool != nil {
+		return w.toolLoad()
+	}
 	l := plan.Load{
 		Keys: int(w.Keys.Count), Dist: w.Keys.Dist, ValueSize: int(w.Value), Compression: cmp.Or(w.Compression, 1),
 		Closed: w.Load.Closed, Rate: w.Load.Rate, OfMax: w.Load.OfMax / 100, Clients: w.Load.Clients,

@@ -20,6 +20,8 @@ type Scenario struct {
 	Description string   `json:",omitempty"` // what the scenario tests
 	Tags        []string `json:",omitempty"` // labels, shown with the description
 
+	Checks []plan.Check `json:",omitempty"` // commands that run after recovery
+
 	File string // file name as given, builtin:NAME, or empty for a literal
 	Hash string // SHA-256 of the source; if empty, Resolve hashes the literal
 
@@ -64,6 +66,8 @@ type Workload struct {
 
 	Compression float64 `json:",omitempty"` // compression ratio of values; default 1 (random data)
 	Kind        string  `json:",omitempty"` // workload type; "" means kv
+
+	Tool *plan.Tool `json:",omitempty"` // load tool; of the other fields, only Timeout applies to it
 }
 
 // Keys describes the key space.

@@ -60,6 +60,8 @@ func (s *Scenario) validate() (out []problem) {
 		}
 	}
 	out = append(out, s.fixProblems()...)
+	out = append(out, s.toolProblems()...)
+	out = append(out, s.checkProblems()...)
 	for i, e := range s.Expect {
 		out = append(out, s.validateSentence(fmt.Sprintf("expect[%d]", i), e.Text)...)
 	}

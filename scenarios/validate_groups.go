@@ -161,7 +161,7 @@ func (t *Target) programs() (all []*plan.Program) {
 }
 
 // needsClient reports whether brownout generates the load itself.
-func (s *Scenario) needsClient() bool { return !s.ClusterOnly }
+func (s *Scenario) needsClient() bool { return !s.ClusterOnly && s.Workload.Tool == nil }
 
 // validateEntry checks that clients can reach the nodes that workload.endpoints names.
 func (s *Scenario) validateEntry() []problem {

@@ -54,6 +54,9 @@ func verbatim(path, value string) bool {
 	if path == "target.setup" || strings.HasPrefix(path, "target.setup") && strings.HasSuffix(path, ".command") {
 		return true
 	}
+	if under(path, "workload.command") || path == "checks" || path == "checks.command" {
+		return true
+	}
 	for _, f := range programFields(new(Target)) {
 		if top := "target." + f.name; path == top || under(path, top) {
 			if slices.Contains([]string{"port", "guarantees", "tmp_size", "shm_size"}, f.name) {

@@ -31,6 +31,7 @@ type Plan struct {
 	Faults      []Fault       `json:"faults"`
 	Fixes       []Fix         `json:"fixes,omitempty"`
 	Expect      []Expectation `json:"expect"`
+	Checks      []Check       `json:"checks,omitempty"`
 	Ops         Ops           `json:"ops"`
 }
 
@@ -206,6 +207,9 @@ type Load struct {
 	Backoff   time.Duration `json:"backoff_ns,omitempty"`  // delay before the first retry; doubles after each
 	Thin      []Thin        `json:"thin,omitempty"`        // load reductions by fixes, in order
 	Turns     *Turns        `json:"turns,omitempty"`       // time slices shared with another load; nil for a continuous load
+
+	// Tool replaces the built-in load generator. Only Kind, Mix, Closed, Timeout and Turns apply to it.
+	Tool *Tool `json:"tool,omitempty"`
 
 	// Compression is the ratio by which a value's padding compresses, 1 for none. Plans without it pad
 	// with one repeated character.

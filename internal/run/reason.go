@@ -10,7 +10,7 @@ const (
 	NotLinearizable Reason = "not_linearizable"
 	WriteLost       Reason = "lost_write"
 	ReplicasDiffer  Reason = "replicas_differ"
-	CheckFailed     Reason = "check_failed" // a workload's own check
+	CheckFailed     Reason = "check_failed" // a workload's own check, or a check command
 
 	Hang         Reason = "hang"
 	Missed       Reason = "expectation_missed"
@@ -37,6 +37,9 @@ const (
 	Undecided       Reason = "undecided" // a check could not decide
 	NothingSeen     Reason = "nothing_observed"
 	TooLittle       Reason = "too_little_observed" // too little data for an expectation
+	ToolBroken      Reason = "load_tool_failed"    // the load tool never worked, or did not resume
+	CheckNotRun     Reason = "check_not_run"       // a check command could not start, or timed out
+	NoPercentiles   Reason = "not_in_summaries"    // the load tool's interval summaries lack a metric
 	NotUnderstood   Reason = "not_understood"      // an expectation from another version
 )
 
@@ -46,6 +49,6 @@ func Reasons() []Reason {
 		Held, NotLinearizable, WriteLost, ReplicasDiffer, CheckFailed, Hang, Missed, NotRecovered, NeverReady,
 		WasInterrupted, ChangedByHand, TestbedBroken, NodeEnded, EndedEarly, TestbedLate, HostBusy, HostUnknown,
 		NodesStood, LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultNotMet, FaultNotHealed,
-		FixNotSeen, Unsteady, Undecided, NothingSeen, TooLittle, NotUnderstood,
+		FixNotSeen, Unsteady, Undecided, NothingSeen, TooLittle, NotUnderstood, ToolBroken, CheckNotRun, NoPercentiles,
 	}
 }

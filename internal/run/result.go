@@ -27,7 +27,7 @@ type Result struct {
 	Expectations  []Expectation `json:"expectations"`
 	Consistency   Consistency   `json:"consistency"`
 	Durability    Durability    `json:"durability"`
-	Checks        []Check       `json:"checks,omitempty"` // set for workloads other than key-value
+	Checks        []Check       `json:"checks,omitempty"` // check commands, and those of other workloads than key-value
 	Replicas      Replicas      `json:"replicas"`
 	Progress      Progress      `json:"progress"`
 	Diagnosis     Diagnosis     `json:"diagnosis"`
@@ -93,6 +93,8 @@ type Ops struct {
 	Rate     float64   `json:"rate_per_s"` // successful completions per second
 	Response Quantiles `json:"response"`   // latency from due time to return, failed and unknown operations included
 	Service  Quantiles `json:"service"`    // service time, from call to return
+	// Mean replaces the quantiles if a load tool printed only interval summaries.
+	Mean int64 `json:"mean_ns,omitempty"`
 }
 
 // Quantiles are computed from a merged histogram, never from other quantiles.
@@ -138,13 +140,14 @@ type Expectation struct {
 	Why      string   `json:"why"`
 }
 
-// A Check is the result of one of a workload's correctness checks.
+// A Check is the result of one of a workload's correctness checks, or of a check command.
 type Check struct {
-	Name    string  `json:"name"`
-	Verdict Verdict `json:"verdict"`          // pass, violation or inconclusive
-	Reason  Reason  `json:"reason,omitempty"` // unless it passed; the default is check_failed or undecided
-	Why     string  `json:"why"`              // a phrase that can stand alone as the run's reason
-	Ops     []int64 `json:"ops,omitempty"`    // ids of the operations that show a violation
+	Name    string   `json:"name"`
+	Verdict Verdict  `json:"verdict"`          // pass, violation (fail for a command) or inconclusive
+	Reason  Reason   `json:"reason,omitempty"` // unless it passed; the default is check_failed or undecided
+	Why     string   `json:"why"`              // a phrase that can stand alone as the run's reason
+	Ops     []int64  `json:"ops,omitempty"`    // ids of the operations that show a violation
+	Output  []string `json:"output,omitempty"` // last lines of a command that did not pass
 }
 
 // Consistency is the result of the linearizability check.
@@ -334,9 +337,11 @@ type Load struct {
 	Verdict     string    `json:"verdict"`             // ok, waited (all clients were busy), starved, not_checked
 	Why         string    `json:"why,omitempty"`
 	Waited      []Waited  `json:"waited,omitempty"`
+	Tool        *Tool     `json:"tool,omitempty"`   // set for workload.command
+	Output      []string  `json:"output,omitempty"` // last lines of a load tool that failed
 }
 
-// "%s found %s, but the initial value was %s, and no operation had replaced it"
+// Waited describes a phase in which operations waited for a free client.
 type Waited struct {
 	Phase     string  `json:"phase"`
 	DuePerS   float64 `json:"due_per_s"` // scheduled rate

@@ -14,6 +14,7 @@ import (
 	"brownout/internal/target"
 	"brownout/internal/wire"
 	"brownout/internal/workload"
+	"brownout/internal/workload/tool"
 	"brownout/kvserver"
 )
 
@@ -33,6 +34,8 @@ func Helper(argv []string) (code int, ok bool) {
 		return wire.Main(args), true
 	case "_load":
 		return workload.Serve(target.Dialer), true
+	case tool.Helper:
+		return tool.InitMain(args), true
 	case "_tenant":
 		return faults.TenantMain(args), true
 	case "_fileprobe":

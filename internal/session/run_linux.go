@@ -26,6 +26,7 @@ import (
 	"brownout/internal/testbed"
 	"brownout/internal/undo"
 	"brownout/internal/workload"
+	"brownout/internal/workload/tool"
 )
 
 // Options of one run.
@@ -82,6 +83,9 @@ func Run(ctx context.Context, o Options) (err error) {
 		return &testbed.TargetError{Err: errors.New("target: no node group serves clients")}
 	}
 	s.target = s.config.Groups[first].Target
+	if err := testbed.FindCommands(o.Plan); err != nil {
+		return &testbed.TargetError{Err: s.located(err)}
+	}
 	if err := s.open(); err != nil {
 		return err
 	}
@@ -106,7 +110,7 @@ func Run(ctx context.Context, o Options) (err error) {
 			return err
 		}
 	}
-	if err := s.setup(ctx); errors.Is(err, workload.ErrNoneSucceeded) {
+	if err := s.setup(ctx); errors.Is(err, workload.ErrNoneSucceeded) || toolFailed(err) {
 		s.cutShort = err
 		return nil
 	} else if err != nil {
@@ -124,6 +128,13 @@ func Run(ctx context.Context, o Options) (err error) {
 	return s.keep(ctx)
 }
 
+// A loadSource is the load generator or a load tool.
+type loadSource interface {
+	Progress() workload.Progress
+	EndAt(ctx context.Context, end time.Duration) error
+	Finish(ctx context.Context) error
+}
+
 // A session is one run in progress.
 type session struct {
 	Options
@@ -134,7 +145,9 @@ type session struct {
 	target   cluster.Target // of the first serving group: clients speak its protocol
 	cluster  *cluster.Cluster
 	nemesis  *faults.Nemesis
-	load     *workload.Generator
+	load     loadSource          // clients or tool
+	clients  *workload.Generator // nil with a load tool
+	tool     *tool.Load
 	clock    clock.Clock
 	line     *clock.Line      // of the plan
 	lasted   *plan.Plan       // with the phases as long as they lasted, see holdWhenAsked
@@ -145,9 +158,11 @@ type session struct {
 	cutShort error            // what the target did that ended it before its time
 	ended    atomic.Bool      // the record is closed
 
-	stopAdmitting func()                    // ends [session.admit]; may be nil
-	marks         map[string][]nodelog.Mark // by node: where its log stood when each fault was due
-	unanswered    bool                      // some operations of the load did not succeed
+	stopAdmitting  func()                    // ends [session.admit]; may be nil
+	marks          map[string][]nodelog.Mark // by node: where its log stood when each fault was due
+	commands       *testbed.Commands         // the load tool and the checks
+	clientPrograms bool                      // the clients are processes of the user's
+	unanswered     bool                      // some operations of the load did not succeed
 }
 
 func (s *session) path(name string) string { return filepath.Join(s.Dir, name) }
@@ -221,21 +236,25 @@ func (s *session) setup(ctx context.Context) error {
 	if err := s.start(ctx, cfg); err != nil {
 		return fmt.Errorf("start cluster: %w", err)
 	}
+	s.commands = &testbed.Commands{Plan: s.Plan, Cluster: s.cluster, Exe: s.Exe, Run: s.Short, Dir: s.Dir}
 	s.admit(ctx)
 	if err := s.arm(ctx); err != nil {
 		return err
 	}
 	s.note("cluster    %d nodes up in %v, %s", s.Plan.Target.Nodes, time.Since(began).Round(time.Millisecond), led(s.cluster.Leaders()))
-	s.load, err = workload.Start(ctx, s.Exe, s.cluster.ClientNetNS(), s.path("load.log"), s.Short)
-	if err != nil {
-		return fmt.Errorf("start load generator: %w", err)
+	if s.Plan.Load.Tool == nil {
+		if err := s.startClients(ctx); err != nil {
+			return fmt.Errorf("start load generator: %w", err)
+		}
 	}
-	s.load.AnswerRoles(testbed.LeaderOf(s.cluster))
 	if !s.NoStacks {
 		s.symbols = observe.Symbols(testbed.Subjects(s.cluster))
 	}
 	if err := s.measureNoise(ctx); err != nil {
 		return err
+	}
+	if s.Plan.Load.Tool != nil {
+		return s.startTool(ctx)
 	}
 	return s.calibrate(ctx)
 }
@@ -314,10 +333,10 @@ func (s *session) calibrate(ctx context.Context) error {
 	l := s.Plan.Load
 	s.rate = l.Rate
 	if l.OfMax == 0 {
-		return testbed.Wrap("create clients", s.load.Dial(ctx, s.spec()))
+		return testbed.Wrap("create clients", s.clients.Dial(ctx, s.spec()))
 	}
 	s.note("calibrate  closed loop for %v", calibrateFor)
-	max, err := s.load.Calibrate(ctx, s.spec(), calibrateFor)
+	max, err := s.clients.Calibrate(ctx, s.spec(), calibrateFor)
 	if err != nil {
 		return fmt.Errorf("calibrate load: %w", err)
 	}
@@ -329,10 +348,12 @@ func (s *session) calibrate(ctx context.Context) error {
 func (s *session) spec() workload.Spec {
 	sp := workload.Spec{
 		Zero: s.clock.Zero(), Load: s.Plan.Load, Seed: s.Plan.Seed, Rate: s.rate,
-		Watch: s.Watch, Endpoints: testbed.Endpoints(s.cluster),
+		Watch: s.Watch, Nodes: testbed.Nodes(s.cluster),
 		Shards: testbed.Shards(s.target), Spool: s.path(run.SpoolFile), History: s.path(run.HistoryFile),
 	}
-	sp.Target, sp.Options = testbed.Protocol(s.Plan.Target.Kind, s.target)
+	entry, routing := testbed.Entry(s.cluster, s.Plan.Load.Endpoints)
+	sp.Endpoints, sp.Load.Endpoints = testbed.EndpointsOf(entry), routing
+	sp.Target, sp.Options = testbed.Protocol(s.Plan.Target.Kind, entry[0].Target())
 	if n := len(s.Plan.Phases); n > 0 {
 		sp.Start, sp.End = s.Plan.Phases[0].Start, s.Plan.Phases[n-1].End
 	}
@@ -430,7 +451,13 @@ func (s *session) runLoad(ctx context.Context) error {
 			}
 		}()
 	}
-	rep, err := s.load.Run(ctx, s.spec())
+	var rep workload.Report
+	var err error
+	if s.tool != nil {
+		rep, err = s.tool.Run(ctx, s.clock)
+	} else {
+		rep, err = s.clients.Run(ctx, s.spec())
+	}
 	s.events.Emit(run.Event{Type: run.LoadEnded, Data: run.Pack(rep)})
 	s.unanswered = rep.Fail+rep.Unknown > 0
 	return err
@@ -440,10 +467,13 @@ func (s *session) runLoad(ctx context.Context) error {
 // generator tells of. It does not wait for what is still in flight: by the end
 // of the load, the faults are long to be healed.
 func (s *session) awaitViolation(ctx context.Context) error {
+	if s.clients == nil {
+		return nil
+	}
 	select {
 	case <-ctx.Done():
 		return nil
-	case v := <-s.load.Violated():
+	case v := <-s.clients.Violated():
 		s.events.Emit(run.Event{Type: run.Violated, Text: v.Text, Data: run.Pack(run.ViolatedData{
 			Op: v.Op, Returned: int64(v.Returned), Found: int64(v.Found),
 		})})

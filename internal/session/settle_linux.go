@@ -27,7 +27,7 @@ const (
 )
 
 // settle runs after the last heal: wait until the nodes agree, read every key
-// once more, and close the history. It records a store that does not recover.
+// once more, and run the checks. It records a store that does not recover.
 func (s *session) settle(ctx context.Context) error {
 	began := s.clock.Now()
 	measured, err := s.watchWait(ctx)
@@ -35,10 +35,11 @@ func (s *session) settle(ctx context.Context) error {
 		return err
 	}
 	defer measured(nil)
-	within := readWithin
+	within, healthy := readWithin, true
 	record := func(f *failure) {
 		if f != nil && ctx.Err() == nil {
 			f.Start, f.End, within = int64(began), int64(s.clock.Now()), readHasty
+			healthy = false
 			measured(&f.FailureData)
 			s.recordFailure(f)
 		}
@@ -53,7 +54,18 @@ func (s *session) settle(ctx context.Context) error {
 	}
 	settled := failed == nil && hangs == nil
 	s.compareReplicas(ctx, settled)
-	back, err := s.load.ReadBack(ctx, s.spec(), nil, within)
+	if s.clients != nil {
+		err = s.readBack(ctx, within, settled, record)
+	}
+	if err == nil && healthy && settled {
+		s.runChecks(ctx)
+	}
+	return cmp.Or(context.Cause(ctx), err)
+}
+
+// readBack reads every written key, and records a settled store that serves no request.
+func (s *session) readBack(ctx context.Context, within time.Duration, settled bool, record func(*failure)) error {
+	back, err := s.clients.ReadBack(ctx, s.spec(), nil, within)
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("final reads: %w", err)
 	}
@@ -62,6 +74,7 @@ func (s *session) settle(ctx context.Context) error {
 	})})
 	// Nodes may report that they are ready and serve nothing. One client alone confirms it, since many at
 	// once can overload a correct store.
+	var failed *failure
 	switch w, _ := catalog.Named(s.Plan.Load.Kind); {
 	case !settled || ctx.Err() != nil:
 	case len(back.Missing) > 0:
@@ -71,13 +84,13 @@ func (s *session) settle(ctx context.Context) error {
 		failed, err = s.confirm(ctx, run.AtWrites, w.Write(probeKey))
 		record(failed)
 	}
-	return cmp.Or(context.Cause(ctx), err)
+	return err
 }
 
 // patience is how long a store gets to recover after the load has ended. Its own timeouts may need longer than
 // usual, and so may its retries, which back off for as long as an outage lasted.
 func patience(p *plan.Plan) time.Duration {
-	wait := recoverWithin
+	wait := max(recoverWithin, p.Target.StartTimeout)
 	if k, ok := systems.Named(p.Target.Kind); ok && k.Failover != nil {
 		wait = max(wait, k.Failover(k.WithDefaults(p.Target.Config)))
 	}
@@ -123,7 +136,7 @@ func (s *session) quiesce(ctx context.Context) *failure {
 
 // confirm sends one request with one client, again and again, and returns a failure if it never succeeds.
 func (s *session) confirm(ctx context.Context, stage run.Stage, req history.Request) (*failure, error) {
-	refusal, err := s.load.Probe(ctx, s.spec(), workload.Probe{Request: req, Within: patience(s.Plan)})
+	refusal, err := s.clients.Probe(ctx, s.spec(), workload.Probe{Request: req, Within: patience(s.Plan)})
 	if refusal == nil {
 		return nil, testbed.Wrap("probe the store", err)
 	}

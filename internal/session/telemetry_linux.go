@@ -13,7 +13,6 @@ import (
 	"brownout/internal/observe"
 	"brownout/internal/plan"
 	"brownout/internal/run"
-	"brownout/internal/target/program"
 	"brownout/internal/telemetry"
 	"brownout/internal/testbed"
 )
@@ -40,14 +39,17 @@ func (s *session) testbedCPU() time.Duration {
 	return telemetry.CPUTime(0) + testbed.HelpersCPU(s.cluster) + s.loadCPU()
 }
 
-// loadCPU is the CPU time of the load generator and its client programs.
+// loadCPU is the CPU time of the load generator and its client programs, or of the load tool.
 func (s *session) loadCPU() time.Duration {
-	if s.load == nil {
+	if s.tool != nil {
+		return s.tool.CPUTime()
+	}
+	if s.clients == nil {
 		return 0
 	}
-	sum := telemetry.CPUTime(s.load.PID())
-	if protocol, _ := testbed.Protocol(s.Plan.Target.Kind, s.target); protocol == program.Lines {
-		sum += s.load.ProgramsCPU()
+	sum := telemetry.CPUTime(s.clients.PID())
+	if s.clientPrograms {
+		sum += s.clients.ProgramsCPU()
 	}
 	return sum
 }

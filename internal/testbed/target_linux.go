@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"brownout/cluster"
@@ -102,9 +103,29 @@ func LeaderOf(c *cluster.Cluster) workload.LeaderOf {
 }
 
 // Endpoints returns the addresses at which clients reach the nodes.
-func Endpoints(c *cluster.Cluster) (all []workload.Endpoint) {
-	for _, n := range c.Nodes() {
+func Endpoints(c *cluster.Cluster) []workload.Endpoint { return EndpointsOf(c.Nodes()) }
+
+// EndpointsOf returns the client addresses of some nodes.
+func EndpointsOf(nodes []*cluster.Node) (all []workload.Endpoint) {
+	for _, n := range nodes {
 		all = append(all, workload.Endpoint{Node: n.Name(), Addr: cluster.ClientAddr(n.Target(), n)})
+	}
+	return all
+}
+
+// Nodes describes all nodes for client programs, with the roles as last observed.
+func Nodes(c *cluster.Cluster) (all []workload.Node) {
+	leaders := c.Leaders()
+	for _, n := range c.Boxes() {
+		node := workload.Node{
+			Name: n.Name(), Group: n.GroupName(), Addr: cluster.ClientAddr(n.Target(), n), Replica: n.Serves(),
+		}
+		if slices.Contains(leaders, n.Name()) {
+			node.Role = "leader"
+		} else if n.Serves() && leaders[0] != "" {
+			node.Role = "follower"
+		}
+		all = append(all, node)
 	}
 	return all
 }

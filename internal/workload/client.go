@@ -11,6 +11,7 @@ package workload
 import (
 	"context"
 	"net"
+	"os/exec"
 
 	"golang.org/x/sync/errgroup"
 
@@ -33,16 +34,32 @@ type Endpoint struct {
 	Addr string `json:"addr"` // host:port in the client's namespace
 }
 
+// A Node describes a node to a client program.
+type Node struct {
+	Name    string `json:"name"`
+	Group   string `json:"group"`
+	Addr    string `json:"addr"`
+	Role    string `json:"role"` // leader, follower, or "" if unknown
+	Replica bool   `json:"replica"`
+}
+
+// ByClient is the routing in which a client program chooses the node.
+const ByClient = "client"
+
 // A Cluster tells a client how to reach the target.
 type Cluster struct {
 	Endpoints []Endpoint
 	Shards    int               // each with a leader of its own; 0 means 1
-	Prefer    string            // node to send to: "leader", "any", "nearest" or a node's name
+	Prefer    string            // node to send to: "leader", "any", "nearest", [ByClient] or a node's name
 	Options   map[string]string // target-specific client options; see cluster.Speaker
 	// Connect opens connections, for clients outside of the clients' namespace; nil for those in it.
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Start starts a client program in the clients' namespace, for a caller outside of it; nil for those in it.
+	Start func(*exec.Cmd) error
 	// LeaderOf asks a node for the leader where the clients' protocol cannot; nil where it can.
 	LeaderOf LeaderOf
+	// Nodes returns all nodes with their latest known roles; it may be nil.
+	Nodes func() []Node
 	// Final marks the clients of the final reads, which ignore settings that send reads to replicas.
 	Final bool
 }

@@ -119,7 +119,7 @@ type load struct {
 	sleep  func(ctx context.Context, until time.Time) error
 
 	watcher                          *watcher // nil: nobody looks
-	meter                            meter
+	meter                            Meter
 	inFlight, maxInFlight, maxQueued atomic.Int64
 	ok, fail, unknown, sent, unsent  atomic.Int64
 	offered, dropped                 int64 // the pacer's
@@ -191,7 +191,7 @@ func (l *load) watch(ended chan struct{}, stop context.CancelFunc, news func(New
 				stop()
 			}
 		case <-turn.C:
-			p := l.meter.turn()
+			p := l.meter.Turn()
 			p.InFlight, p.Queued = l.inFlight.Load(), int64(len(l.queue))
 			p.OK, p.Failed, p.Unknown = l.ok.Load(), l.fail.Load(), l.unknown.Load()
 			if l.watcher != nil {
@@ -371,7 +371,7 @@ func (l *load) do(slot int, op *history.Op, req history.Request, result *string)
 	if l.watcher != nil {
 		l.watcher.look(op, l.clock.Now)
 	}
-	l.meter.add(op.Outcome == history.OK, op.Return-op.Due)
+	l.meter.Add(op.Outcome == history.OK, op.Return-op.Due)
 }
 
 // ask gives an operation the scenario's timeout from its call.

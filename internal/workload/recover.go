@@ -30,6 +30,9 @@ func Recover(s Spec) error {
 // in order of their due times.
 func (s Spec) lost(known spooled, last int64, until time.Duration) iter.Seq[history.Op] {
 	return func(yield func(history.Op) bool) {
+		if s.Load.Tool != nil {
+			return // its requests are not planned
+		}
 		stream := NewStream(s.Load, s.Seed)
 		client := 1 << 30 // above all real ones
 		for {

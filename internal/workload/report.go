@@ -41,8 +41,8 @@ type News struct {
 	Violation *Violation `json:"violation,omitempty"` // the first violation, which ends the load
 }
 
-// A meter keeps the response times of the current and the last half second.
-type meter struct {
+// A Meter keeps the latencies of the current and the last half second.
+type Meter struct {
 	mu   sync.Mutex
 	now  window
 	last window
@@ -53,7 +53,8 @@ type window struct {
 	hist stats.Hist
 }
 
-func (m *meter) add(ok bool, response int64) {
+// Add counts an operation with its latency in ns.
+func (m *Meter) Add(ok bool, response int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if ok {
@@ -62,8 +63,8 @@ func (m *meter) add(ok bool, response int64) {
 	m.now.hist.Record(response)
 }
 
-// turn ends a half second and returns the numbers of the last two.
-func (m *meter) turn() Progress {
+// Turn ends a half second and returns the numbers of the last two.
+func (m *Meter) Turn() Progress {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var all stats.Hist

@@ -24,6 +24,11 @@ func (g *Generator) AnswerRoles(leaderOf LeaderOf) {
 	g.leaderOf = leaderOf
 }
 
+// SetNodes updates [Cluster.Nodes].
+func (g *Generator) SetNodes(nodes []Node) {
+	_, _, _ = g.send(call{Verb: "nodes", Nodes: nodes}) // an error means that it has exited
+}
+
 // answerRole answers one question of the load generator.
 func (g *Generator) answerRole(leaderOf LeaderOf, node string, question int64) {
 	ctx, cancel := context.WithTimeout(context.Background(), roleWithin)

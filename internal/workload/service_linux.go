@@ -11,6 +11,7 @@ import (
 	"os/signal"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -89,6 +90,7 @@ type service struct {
 	outMu   sync.Mutex
 	jobs    sync.WaitGroup
 	roles   roleQuestions
+	nodes   atomic.Pointer[[]Node]
 
 	mu    sync.Mutex         // of what follows; the supervisor asks for one job at a time
 	stop  context.CancelFunc // cancels the running job; nil if there is none
@@ -123,6 +125,10 @@ func (s *service) serve() error {
 		}
 		if c.Roles && c.Spec != nil {
 			c.Spec.leaderOf = s.leaderOf
+		}
+		if c.Spec != nil {
+			s.nodes.Store(&c.Spec.Nodes)
+			c.Spec.nodes = func() []Node { return *s.nodes.Load() }
 		}
 		if a, ok := s.control(c); ok {
 			s.send(a)
@@ -161,6 +167,8 @@ func (s *service) control(c call) (a answer, ok bool) {
 	switch {
 	case c.Role != nil:
 		s.roles.answer(c.Question, *c.Role)
+	case c.Verb == "nodes":
+		s.nodes.Store(&c.Nodes)
 	case c.Verb == "stop":
 		s.stopJob()
 	case c.Verb == "end":

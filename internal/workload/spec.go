@@ -21,17 +21,25 @@ type Spec struct {
 	Target    string            `json:"target"`            // protocol, see [Dialers]
 	Options   map[string]string `json:"options,omitempty"` // client options
 	Endpoints []Endpoint        `json:"endpoints"`
+	Nodes     []Node            `json:"nodes,omitempty"`
 	Shards    int               `json:"shards"`  // number of shards; 0 means 1
 	Spool     string            `json:"spool"`   // path of history.bin
 	History   string            `json:"history"` // path of history.jsonl
 	Watch     bool              `json:"watch"`   // run the online checker and stop at the first violation
 
-	leaderOf LeaderOf // see [Cluster.LeaderOf]; set in the load generator's process
+	leaderOf LeaderOf      // see [Cluster.LeaderOf]; set in the load generator's process
+	nodes    func() []Node // see [Cluster.Nodes]; likewise
 }
 
 // cluster is what clients are told that prefer some nodes.
 func (s Spec) cluster(prefer string) Cluster {
-	return Cluster{Endpoints: s.Endpoints, Shards: s.Shards, Prefer: prefer, Options: s.Options, LeaderOf: s.leaderOf}
+	if s.Load.Endpoints == ByClient {
+		prefer = ByClient // for the final reads, too
+	}
+	return Cluster{
+		Endpoints: s.Endpoints, Shards: s.Shards, Prefer: prefer, Options: s.Options, LeaderOf: s.leaderOf,
+		Nodes: s.nodes,
+	}
 }
 
 // padding is how the load's values are sent.

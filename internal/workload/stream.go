@@ -32,6 +32,9 @@ const MaxCompression = 100
 
 // Check validates the fields of a load that a [Stream] reads.
 func Check(l plan.Load) error {
+	if l.Tool != nil {
+		return nil
+	}
 	w, err := catalog.Named(l.Kind)
 	if err != nil {
 		return fmt.Errorf("kind: %w", err)
@@ -172,6 +175,9 @@ func (s *Stream) key() int {
 // Describe returns the beginning of the stream of l and seed, and a digest of
 // its first [HashedOps] operations.
 func Describe(l plan.Load, seedOf uint64) plan.Ops {
+	if l.Tool != nil {
+		return plan.Ops{Unit: "ns", Rows: []plan.Row{}}
+	}
 	ops := plan.Ops{Unit: "ns", Hashed: HashedOps, Rows: make([]plan.Row, 0, DescribedRows)}
 	if !l.Closed && l.Rate <= 0 {
 		ops.Unit = "gaps"

@@ -140,6 +140,23 @@ var impactMetrics = []number{
 	{"throughput", "per_s", func(m measured) float64 { return m.rate }, -1},
 }
 
+// metricsOf returns the client metrics for the kind of load that some operations belong to.
+func metricsOf(some ...[]history.Op) []number {
+	p50, p99, rate := impactMetrics[2], impactMetrics[3], impactMetrics[4]
+	for _, ops := range some {
+		switch {
+		case len(ops) == 0:
+		case ops[0].Kind == catalog.Request:
+			p50.what, p99.what = "p50", "p99"
+			return []number{p50, p99, rate}
+		case ops[0].Kind == catalog.IntervalMean:
+			p50.what = "mean" // that of the median request's interval
+			return []number{p50, rate}
+		}
+	}
+	return impactMetrics
+}
+
 const (
 	near   = 3      // calm stretches that a time is compared with
 	sigmas = 3      // of the usual spread that a change has to exceed
@@ -158,7 +175,7 @@ func (o *Observed) impact(s span, calm []span, sigmas float64) (felt []run.Felt,
 		in[i] = measure(o.due(c), c.length())
 	}
 	times = 1
-	for _, n := range impactMetrics {
+	for _, n := range metricsOf(o.due(s), o.due(span{0, s.from})) {
 		is, usual := n.of(now), n.near(in, all, s, -1)
 		if math.IsNaN(is) || math.IsNaN(usual) {
 			continue

@@ -230,7 +230,14 @@ func (e *evaluation) compare() {
 		e.unclear(run.TooLittle, "the run has no such period (%s)", words)
 		return
 	}
+	_, percentile := e.s.Metric.Quantile()
 	switch {
+	case e.n.Summaries && percentile:
+		e.unclear(run.NoPercentiles, "%s is unknown: the load tool prints only the mean latency of each interval",
+			e.s.Metric.Name)
+	case e.n.Summaries && e.s.Metric.Name != "leader_changes" && total(spans) < e.n.Interval*19/10:
+		e.unclear(run.NoPercentiles, "the load tool prints a summary every %s, too seldom for the %s %s",
+			quantity.Time(e.n.Interval), quantity.Time(total(spans)), words)
 	case e.s.Metric.isLatency():
 		e.measured(e.latency(spans, words))
 	case e.s.Metric.Name == "throughput":
@@ -318,7 +325,7 @@ func (e *evaluation) throughput(spans []Span, words string) (f, base figure) {
 		return figure{v: rate, show: fmt.Sprintf("%s/s %s (n=%d)", quantity.Digits(rate), words, n)}
 	}
 	f = take(spans, words)
-	if due := e.n.Count(m.ops(), spans).All(); f.problem == "" && due < fewest {
+	if due := e.n.Count(m.ops(), spans).All(); f.problem == "" && due < fewest && !e.n.Tool {
 		f.problem = fmt.Sprintf("only %s due %s", plural(float64(due), opWord(m.Op)+"operation")+m.ofShard(), words)
 	}
 	sp, ok := e.phase(e.reference())

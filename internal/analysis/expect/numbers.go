@@ -37,6 +37,11 @@ type Numbers struct {
 	// or any leader where the shard is "".
 	LeaderChanges func(shard string, spans []Span) int
 
+	// Tool is set for a load tool, which sends nothing while it waits. With Summaries, only its mean latency and its
+	// counts are known, for intervals of about Interval ns.
+	Tool, Summaries bool
+	Interval        int64
+
 	Phases      []run.Phase // only name, start and end are used
 	Faults      []Fault     // all faults of the plan
 	Fixes       []run.Fix

@@ -14,6 +14,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/selector"
+	"brownout/internal/workload/catalog"
 )
 
 // MaxLength bounds a sentence, in bytes.
@@ -335,7 +336,7 @@ func (p *parser) argument(expected string, required bool, read func() (string, e
 
 func (p *parser) op() (string, error) {
 	w := p.take()
-	if !slices.Contains(ops(), w.text) {
+	if !slices.Contains(ops(), w.text) && w.text != string(catalog.Request) {
 		return "", p.wrong(w, oneOf(ops()), ops()...)
 	}
 	return w.text, nil

@@ -26,7 +26,7 @@ func (rec *record) check(ctx context.Context, opt Options) (catalog.Report, erro
 		}
 	}
 	report, err := w.Check(ctx, rec.all, opt.checker())
-	if len(report.Checks) == 0 {
+	if len(report.Checks) == 0 && rec.plan.Load.Tool == nil {
 		report.Checks = []run.Check{{Name: w.Name}}
 	}
 	for i := range report.Checks {
@@ -47,6 +47,9 @@ func (rec *record) check(ctx context.Context, opt Options) (catalog.Report, erro
 func (rec *record) addChecks(ctx context.Context, res *run.Result, report catalog.Report) {
 	if report.KeyValue == nil {
 		why := fmt.Sprintf("workload %s has its own checks", rec.workload.Name)
+		if rec.plan.Load.Tool != nil {
+			why = "the keys and values of a load tool are unknown"
+		}
 		res.Checks = report.Checks
 		res.Consistency = run.Consistency{
 			Verdict: run.NotChecked, Why: why, Ops: len(rec.all),

@@ -254,8 +254,10 @@ func (rec *record) result(ctx context.Context, report catalog.Report, why run.Di
 	res.LeaderChanges = len(rec.leaderChanges())
 	res.ClientErrors = rec.clientErrors()
 	rec.markUnchecked(&res)
-	j := judgement{rec: rec, res: &res, checks: report.Checks}
+	j := judgement{rec: rec, res: &res, checks: report.Checks, commands: rec.commandChecks()}
+	j.assessTool()
 	j.decide()
+	res.Checks = append(res.Checks, j.commands...)
 	return res
 }
 

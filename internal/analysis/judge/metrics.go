@@ -10,6 +10,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/stats"
+	"brownout/internal/workload/catalog"
 	"brownout/kvserver/slots"
 )
 
@@ -20,6 +21,9 @@ func (j *judgement) numbersOf() expect.Numbers {
 		Quantile: j.rec.quantile, Mean: j.rec.mean, Count: j.rec.count, Completed: j.rec.completed,
 		Length: j.rec.length, LeaderChanges: j.rec.changesIn,
 		Phases: j.res.Phases, Fixes: j.res.Fixes, Consistency: j.res.Consistency, Durability: j.res.Durability, Diagnosis: j.res.Diagnosis,
+	}
+	if t := j.res.Load.Tool; t != nil {
+		n.Tool, n.Summaries, n.Interval = true, t.Source == run.FromIntervals, t.Interval
 	}
 	faults := slices.Clone(j.res.Faults)
 	j.rec.markNotBack(faults) // they may have been computed again, as through a lens
@@ -45,7 +49,7 @@ func (rec *record) of(ops expect.Ops) func(o *history.Op) bool {
 		if o.Kind == "" { // one that was dropped may have been any
 			return true
 		}
-		return (ops.Kind == allKinds || ops.Kind == string(o.Kind)) && (err != nil || slots.ShardOf(o.Key, shards) == shard)
+		return (ops.Kind == allKinds || ops.Kind == string(catalog.Request) || ops.Kind == string(o.Kind)) && (err != nil || slots.ShardOf(o.Key, shards) == shard)
 	}
 }
 

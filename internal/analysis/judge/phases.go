@@ -9,6 +9,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/stats"
+	"brownout/internal/workload/catalog"
 	"brownout/kvserver/slots"
 )
 
@@ -91,6 +92,7 @@ func (rec *record) last(t run.EventType) (run.Event, bool) {
 type tally struct {
 	ok, fail, unknown, done int64
 	response, service       stats.Hist
+	means, meanSum          int64 // of requests from interval summaries
 }
 
 func (t *tally) add(o *history.Op) {
@@ -102,12 +104,17 @@ func (t *tally) add(o *history.Op) {
 	default:
 		t.unknown++
 	}
+	if o.Kind == catalog.IntervalMean {
+		t.means, t.meanSum = t.means+1, t.meanSum+o.Return-o.Due
+		return
+	}
 	t.response.Record(o.Return - o.Due)
 	t.service.Record(o.Return - o.Call)
 }
 
 func (t *tally) ops(seconds float64) run.Ops {
 	out := run.Ops{OK: t.ok, Fail: t.fail, Unknown: t.unknown, Response: quantiles(&t.response), Service: quantiles(&t.service)}
+	out.Mean = t.meanSum / max(t.means, 1)
 	if seconds > 0 {
 		out.Rate = float64(t.done) / seconds
 	}

@@ -35,6 +35,9 @@ const (
 // and should have answered: that is a hang. Shards are looked at one by one, for
 // one may hang while the others go on.
 func (rec *record) progress(faults []run.Fault) run.Progress {
+	if rec.plan.Load.Tool != nil {
+		return rec.toolProgress(faults)
+	}
 	worst := run.Progress{Verdict: run.NotChecked, Why: "no write was attempted"}
 	severity := []string{progressOK, stalled, unknown, hang}
 	any := false
@@ -289,6 +292,9 @@ func (rec *record) overlap(faults []run.Fault) {
 					f.Answered++
 				}
 			}
+		}
+		if f.Overlap == 0 && rec.stalledBy(f) {
+			f.Overlap = 1
 		}
 	}
 }

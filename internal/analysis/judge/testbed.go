@@ -21,6 +21,10 @@ type testbed struct {
 	leaders  []leader   // in the order of time
 	ended    *run.Event // the first part of the testbed, or node, that ended unasked
 
+	tool   *run.Tool // nil until a load tool has ended
+	exits  []toolExit
+	checks []checkRun
+
 	failure *run.FailureData // the store did not start or recover
 }
 
@@ -69,6 +73,18 @@ func testbedOf(events []run.Event) (t testbed, err error) {
 			}
 		case run.LoadEnded:
 			t.load, err = unpack[run.LoadData](e)
+		case run.ToolReport:
+			t.tool, err = unpack[run.Tool](e)
+		case run.ToolExited:
+			var d *run.ToolExitData
+			if d, err = unpack[run.ToolExitData](e); err == nil && d.Code != 0 {
+				t.exits = append(t.exits, toolExit{e.T, *d})
+			}
+		case run.CheckRan:
+			var d *run.CheckData
+			if d, err = unpack[run.CheckData](e); err == nil {
+				t.checks = append(t.checks, checkRun{e.Node, *d})
+			}
 		case run.WireReport:
 			t.wire, err = unpack[run.WireData](e)
 		case run.FinalReads:

@@ -28,10 +28,12 @@ import (
 //     the history proves.
 //  4. pass.
 type judgement struct {
-	rec    *record
-	res    *run.Result
-	checks []run.Check // of the workload
-	timed  bool        // some expectation is about times or counts
+	rec      *record
+	res      *run.Result
+	checks   []run.Check // of the workload
+	commands []run.Check // the plan's check commands
+	tool     finding     // why a load tool's requests prove nothing
+	timed    bool        // some expectation is about times or counts
 }
 
 // A finding is a reason for a verdict, its kind and its words; the zero value is none.
@@ -44,7 +46,7 @@ func (j *judgement) decide() {
 	res := j.res
 	broken, late := j.broken(), j.rec.unfit(res)
 	failed, excused := j.storeFailed(broken)
-	broken = cmp.Or(excused, broken)
+	broken = cmp.Or(excused, broken, j.tool)
 	j.expectations(cmp.Or(broken, late))
 	if !j.timed {
 		late = finding{}
@@ -62,8 +64,11 @@ func (j *judgement) decide() {
 	}
 	note(run.Fail, j.crashed())
 	note(run.Fail, failed)
+	note(run.Fail, j.command(run.Fail, j.broken()))
 	note(run.Fail, j.missed(run.Fail))
 	note(run.Inconclusive, doubt)
+	note(run.Inconclusive, j.notResumed())
+	note(run.Inconclusive, j.command(run.Inconclusive, finding{}))
 	note(run.Inconclusive, j.generatorStall())
 	note(run.Inconclusive, j.undecided())
 	note(run.Inconclusive, finding{run.NothingSeen, j.unread()})
@@ -81,7 +86,7 @@ func (j *judgement) decide() {
 	if also := cmp.Or(j.crashed(), failed); also.why != "" && also != found {
 		res.Warnings, res.HiddenReason = append(res.Warnings, oneLine(also.why)), also.kind
 	}
-	if refused := j.rec.refusedWrites(); refused != "" {
+	if refused := j.rec.refusedWrites(); refused != "" && j.rec.plan.Load.Tool == nil {
 		res.Warnings = append(res.Warnings, oneLine(refused))
 	}
 	if verdict == run.Violation {
@@ -126,6 +131,10 @@ func (j *judgement) broken() finding {
 			run.ChangedByHand,
 			fmt.Sprintf("changed by hand: the user held the phase %s at %s", e.Phase, quantity.At(e.T)),
 		}
+	}
+	if e, ok := j.rec.last(run.ToolFailed); ok && j.rec.bed.ended == nil {
+		first, output, _ := strings.Cut(e.Text, "; the end of its output:\n")
+		return finding{run.ToolBroken, first + lastWords(output)}
 	}
 	if e := j.rec.bed.ended; e != nil && e.Type == run.TestbedFailed {
 		return finding{run.TestbedBroken, "the testbed failed: " + headline(e.Text)}
@@ -265,6 +274,9 @@ func (j *judgement) passed() string {
 	why := fmt.Sprintf("%d of %[1]d expectations met", len(j.res.Expectations))
 	for _, c := range j.checks {
 		why += ", " + c.Why
+	}
+	if n := len(j.commands); n > 0 {
+		why += fmt.Sprintf(", %d of %[1]d checks passed", n)
 	}
 	return why
 }

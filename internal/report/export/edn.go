@@ -3,6 +3,7 @@ package export
 import (
 	"bufio"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -25,6 +26,9 @@ func ednHistory(w io.Writer, r Run) (int, error) {
 	ops, _, err := history.ReadFiles(r.Files, run.HistoryFile, run.SpoolFile)
 	if err != nil {
 		return 0, err
+	}
+	if len(ops) > 0 && ops[0].Key == "" && !ops[0].Kind.KeyValue() {
+		return 0, errors.New("the requests of a load tool have no keys or values for an EDN history")
 	}
 	return writeEDN(w, ops)
 }

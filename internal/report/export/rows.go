@@ -23,10 +23,10 @@ type runRow struct {
 	Failed      int64   `parquet:"failed_ops" doc:"failed operations, which had no effect"`
 	Unknown     int64   `parquet:"unknown_ops" doc:"operations with an unknown outcome"`
 	Rate        float64 `parquet:"rate_per_s" doc:"throughput: successful operations per second"`
-	ResponseP50 int64   `parquet:"response_p50_ns" doc:"p50 latency of all operations"`
-	ResponseP90 int64   `parquet:"response_p90_ns" doc:"p90 latency of all operations"`
-	ResponseP99 int64   `parquet:"response_p99_ns" doc:"p99 latency of all operations"`
-	ResponseMax int64   `parquet:"response_max_ns" doc:"maximum latency of all operations"`
+	ResponseP50 *int64  `parquet:"response_p50_ns" doc:"p50 latency of all operations"`
+	ResponseP90 *int64  `parquet:"response_p90_ns" doc:"p90 latency of all operations"`
+	ResponseP99 *int64  `parquet:"response_p99_ns" doc:"p99 latency of all operations"`
+	ResponseMax *int64  `parquet:"response_max_ns" doc:"maximum latency of all operations"`
 	GetP50      *int64  `parquet:"get_p50_ns" doc:"p50 latency of get"`
 	GetP99      *int64  `parquet:"get_p99_ns" doc:"p99 latency of get"`
 	PutP50      *int64  `parquet:"put_p50_ns" doc:"p50 latency of put"`

@@ -11,7 +11,9 @@ import (
 	"brownout/internal/analysis/expect"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
+	"brownout/internal/workload/catalog"
 )
 
 // Charts is the data that the page's script draws; web/data.js has the same types. Points in time are in seconds since
@@ -127,7 +129,9 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 			kinds = append(kinds, k)
 		}
 	}
-	if len(curves) == 0 {
+	if text.Summarized(r) {
+		curves = []curve{{expect.Mean, "all"}}
+	} else if len(curves) == 0 {
 		curves = []curve{{"p50", "all"}, {"p99", "all"}}
 	}
 	x, colours := t.middles(), operationColours(kinds)
@@ -147,6 +151,9 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 		{Text: "failed", Colour: brown, Values: t.rate("all", func(c *tally) int64 { return c.fail })},
 		{Text: "unknown outcome", Colour: purple, Values: t.rate("all", func(c *tally) int64 { return c.unknown })},
 	}}
+	if r.Load.Tool != nil {
+		rate.Lines = rate.Lines[:1] // its schedule is unknown
+	}
 	for _, l := range limits {
 		switch l.Colour = colours[cmp.Or(l.curve.kind, l.rate, "all")]; {
 		case l.rate != "":
@@ -161,6 +168,9 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	heat := Chart{ID: "heat", Unit: "ns", Over: "time", Log: true, X: x, Heat: t.heat()}
 	for _, kind := range slices.Sorted(slices.Values(t.kinds)) {
 		c := curve{"p50", string(kind)}
+		if kind == catalog.IntervalMean {
+			c = curve{expect.Mean, "all"}
+		}
 		heat.Lines = append(heat.Lines, Line{Text: c.String(), Colour: colours[c.kind], Values: t.quantiles(c)})
 	}
 	return []Chart{response, rate, errors, heat}

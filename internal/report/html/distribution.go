@@ -20,7 +20,7 @@ func newDistribution(phases []run.Phase) *distribution {
 
 func (s *distribution) add(op *history.Op) {
 	for i, p := range s.phases {
-		if op.Due < p.Start || op.Due >= p.End {
+		if op.Due < p.Start || op.Due >= p.End || op.Kind == catalog.IntervalMean {
 			continue
 		}
 		t := &s.of[2*i]

@@ -67,6 +67,9 @@ var reasonTexts = map[run.Reason]string{
 	run.Undecided:       "the checker did not finish",
 	run.NothingSeen:     "no read or no write succeeded",
 	run.TooLittle:       "an expectation had too few samples",
+	run.ToolBroken:      "the load tool did not work",
+	run.CheckNotRun:     "a check did not run to its end",
+	run.NoPercentiles:   "the load tool's summaries cannot answer an expectation",
 	run.NotUnderstood:   "an expectation needs another version of brownout",
 }
 
@@ -184,7 +187,7 @@ func who(s run.Suspect) string {
 func effect(felt []run.Felt) string {
 	const clear = 1.5
 	best, most := run.Felt{}, clear
-	for _, prefix := range []string{"p50(", "p99("} {
+	for _, prefix := range []string{"p50", "mean", "p99"} {
 		for _, f := range felt {
 			if strings.HasPrefix(f.What, prefix) && f.Before > 0 && f.Now/f.Before > most {
 				best, most = f, f.Now/f.Before

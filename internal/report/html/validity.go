@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"brownout/internal/quantity"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
 
@@ -32,6 +33,11 @@ func trust(r run.Result) (out []Fact) {
 	}
 	if l := r.Load; l.Verdict == run.NotChecked {
 		out = append(out, Fact{mark(l.Verdict), "load: not checked", l.Why})
+	} else if l.Tool != nil {
+		out = append(out, Fact{
+			mark(l.Verdict), "latency and throughput come from " + l.Tool.Source.String(),
+			allOf(text.ToolWords(*l.Tool), l.Why),
+		})
 	} else if l.Verdict != "" {
 		text := fmt.Sprintf("send delay after the due time: p50 %s, p99 %s", quantity.Time(l.Lateness.P50), quantity.Time(l.Lateness.P99))
 		if l.Dropped > 0 {

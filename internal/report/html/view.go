@@ -34,23 +34,24 @@ type view struct {
 	Met      int
 	Broken   []faultView
 
-	Charted   bool // the history has operations to draw
-	Measured  bool // the result has their numbers
-	Worst     *run.SlowTime
-	Others    []run.SlowTime
-	Conflicts []Conflict
-	Outages   []Outage
-	Spreads   []string // of the charts that there are
-	Rows      []Row
-	Quiet     []string
-	Unknown   []string
-	Stages    []string
-	Legend    []category
-	Journeys  []Journey
-	Trust     []Fact
-	Limits    []string
-	File      string // the scenario's
-	Repaired  []Fact
+	Charted    bool // the history has operations to draw
+	Measured   bool // the result has their numbers
+	Worst      *run.SlowTime
+	Others     []run.SlowTime
+	Conflicts  []Conflict
+	Outages    []Outage
+	Summarized bool     // only mean latencies are known
+	Spreads    []string // of the charts that there are
+	Rows       []Row
+	Quiet      []string
+	Unknown    []string
+	Stages     []string
+	Legend     []category
+	Journeys   []Journey
+	Trust      []Fact
+	Limits     []string
+	File       string // the scenario's
+	Repaired   []Fact
 
 	About    about
 	Diagrams []diagram
@@ -189,7 +190,7 @@ func (r *record) view() (*view, Charts) {
 	v := &view{
 		Result: res, Manifest: r.manifest, Started: started(r.manifest), Headline: headline(res), Cause: cause(res.Verdict, res.Diagnosis), Next: text.Next(res),
 		Repaired: repaired(res), Trust: trust(res), Limits: limits(r.manifest, res),
-		Notes: text.Notes(res), Measured: text.Measured(res),
+		Notes: text.Notes(res), Measured: text.Measured(res), Summarized: text.Summarized(res),
 	}
 	v.Worst, v.Others = worstOf(res.Diagnosis.Slow, res.Diagnosis.Text)
 	for _, e := range res.Expectations {
@@ -202,6 +203,9 @@ func (r *record) view() (*view, Charts) {
 		v.Broken = append(v.Broken, newFaultView(f))
 	}
 	c := clients{line: newTimeline(), distribution: newDistribution(res.Phases), reads: availability{what: "read"}, writes: availability{what: "write"}}
+	if res.Load.Tool != nil {
+		c.writes.what = "request"
+	}
 	c.medians.of = map[periodKind]*stats.Hist{}
 	c.medians.periods, v.Omitted.Medians = periodsOf(res)
 	end := int64(0)

@@ -29,11 +29,16 @@ var advice = map[run.Reason]string{
 	run.FaultNotMet:     "increase the fault's duration (for) or the load",
 	run.FaultNotHealed: "the probe still measured the fault after the heal; check the logs in " + run.NodesDir +
 		"/, and reduce the load if the store was catching up",
-	run.FixNotSeen:    "apply the fix earlier, or keep the fault active for longer after it",
-	run.Unsteady:      "use a longer warmup and baseline",
-	run.Undecided:     "check it again with more time (--budget), or use more keys or less load",
-	run.NothingSeen:   "use a mix with reads and writes, and a longer run",
-	run.TooLittle:     "lengthen the phase or the fault, or increase the load",
+	run.FixNotSeen:  "apply the fix earlier, or keep the fault active for longer after it",
+	run.Unsteady:    "use a longer warmup and baseline",
+	run.Undecided:   "check it again with more time (--budget), or use more keys or less load",
+	run.NothingSeen: "use a mix with reads and writes, and a longer run",
+	run.TooLittle:   "lengthen the phase or the fault, or increase the load",
+	run.ToolBroken: "read the tool's output in " + run.LoadLogFile + ", and the node logs in " + run.NodesDir +
+		"/; if the tool needs longer to reconnect, lengthen timeline.recovery",
+	run.CheckNotRun: "correct the check's command, or raise its timeout",
+	run.NoPercentiles: "expect mean or throughput over a longer period, or measure each request: " +
+		"print one line for each, or set workload.output: ignore to measure on the clients' link",
 	run.NotUnderstood: "check it with the version of brownout that recorded it",
 }
 

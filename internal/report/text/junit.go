@@ -115,7 +115,7 @@ func suiteOf(r run.Result) suite {
 	}
 	add("history: no acknowledged write is lost", verdictOf(r.Durability.Verdict), r.Durability.Verdict, r.Durability.Why, strings.Join(lost, "\n"))
 	for _, c := range r.Checks {
-		add("history: "+c.Name, c.Verdict, string(c.Verdict), c.Why, "")
+		add("history: "+c.Name, c.Verdict, string(c.Verdict), c.Why, strings.Join(c.Output, "\n"))
 	}
 	for _, f := range r.Faults {
 		v, message := run.Inconclusive, fmt.Sprintf("%s, %s. %s", Effect(f.Bit), Heal(f.Healed), f.Why)

@@ -64,6 +64,7 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 	b.list("Faults", faults)
 	b.list("Fixes", fixes)
 	b.list("Expect", expect)
+	b.list("Checks", checkLines(p.Checks))
 	b.field("Duration", "%s, plus cluster start and checks", quantity.Duration(total))
 	return b.show(w)
 }
@@ -126,6 +127,9 @@ func ShellWords(argv ...string) string {
 }
 
 func loadLines(l plan.Load) []string {
+	if l.Tool != nil {
+		return toolLines(l.Tool)
+	}
 	rate := "open loop at " + quantity.PerSecond(l.Rate)
 	switch {
 	case l.Closed:

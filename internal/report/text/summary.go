@@ -62,12 +62,14 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 	}
 	for _, c := range otherChecks(r) {
 		item(c.what, c.verdict, c.why)
+		outputBlock(b, c.output)
 	}
 	faultsPage(b, r.Faults)
 	fixesPage(b, r)
 	phasesPage(b, r)
 	b.WriteString("\n## Testbed\n\n")
 	item("load", r.Load.Verdict, details(r.Load.Verdict, loadWords(r.Load), r.Load.Why))
+	outputBlock(b, r.Load.Output)
 	item("host", r.Host.Noise, details(r.Host.Noise, hostWords(r.Host), r.Host.Why))
 	if r.Wire.Frames > 0 {
 		b.printf("- link emulator (wire): %s\n", wireWords(r.Wire))
@@ -118,6 +120,15 @@ func phasesPage(b *printer, r run.Result) {
 	if !Measured(r) {
 		return
 	}
+	note := "Latency is measured from when an operation was due"
+	if t := r.Load.Tool; t != nil {
+		note = "Source: " + t.Source.String()
+	}
+	defer b.printf("\n%s.\n", note)
+	if Summarized(r) {
+		meansPage(b, r.Phases)
+		return
+	}
 	b.WriteString("\n## Phases\n\n| phase | op | rate/s | p50 | p90 | p99 | p99.9 | max | n | fail | unknown |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, p := range r.Phases {
@@ -128,7 +139,6 @@ func phasesPage(b *printer, r run.Result) {
 				q.N, o.Fail, o.Unknown)
 		}
 	}
-	b.WriteString("\nLatency is measured from when an operation was due.\n")
 }
 
 // cut shortens a page to n bytes, at a line's end, and says so.

@@ -16,6 +16,7 @@ import (
 
 	"brownout/internal/quantity"
 	"brownout/internal/run"
+	"brownout/internal/workload/catalog"
 )
 
 func stopped(st *run.Stopped) string {
@@ -110,17 +111,28 @@ func history(b *printer, r run.Result) {
 	}
 	for _, c := range otherChecks(r) {
 		b.printf("  %s  %s\n", b.check(c.what, c.verdict), c.why)
+		b.quote(c.output)
 	}
 }
 
-type check struct{ what, verdict, why string }
+type check struct {
+	what, verdict, why string
+	output             []string
+}
 
 // otherChecks returns the checks of replicas and progress that have something to report, and the workload's own.
 func otherChecks(r run.Result) []check {
-	all := []check{{"replicas", r.Replicas.Verdict, r.Replicas.Why}, {"progress", r.Progress.Verdict, r.Progress.Why}}
+	all := []check{
+		{what: "replicas", verdict: r.Replicas.Verdict, why: r.Replicas.Why},
+		{what: "progress", verdict: r.Progress.Verdict, why: r.Progress.Why},
+	}
 	all = slices.DeleteFunc(all, func(c check) bool { return c.why == "" })
 	for _, c := range r.Checks {
-		all = append(all, check{c.Name, string(c.Verdict), c.Why})
+		why := c.Why
+		if c.Output != nil { // which is shown whole
+			why, _, _ = strings.Cut(why, "; its output ends: ")
+		}
+		all = append(all, check{c.Name, string(c.Verdict), strings.TrimPrefix(why, "check "+c.Name+" "), c.Output})
 	}
 	return all
 }
@@ -280,7 +292,7 @@ const shownShards = 8
 // rowsOf returns a phase's lines: by kind, and if there are several but not many, by shard.
 func rowsOf(p run.Phase) (rows []row) {
 	for _, k := range slices.Sorted(maps.Keys(p.Ops)) {
-		if k != "all" {
+		if k != "all" && k != string(catalog.Request) {
 			rows = append(rows, row{k, p.Ops[k]})
 		}
 	}
@@ -298,6 +310,13 @@ func phases(b *printer, r run.Result) {
 	if !Measured(r) {
 		return
 	}
+	if t := r.Load.Tool; t != nil {
+		defer b.printf("  source: %s\n", t.Source.String())
+	}
+	if Summarized(r) {
+		means(b, r.Phases)
+		return
+	}
 	const format = "%-19s %7v %8s %8s %8s %8v %6v %7v\n"
 	b.printf("\n"+format, "Latency", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
 	for _, p := range r.Phases {
@@ -313,7 +332,7 @@ func phases(b *printer, r run.Result) {
 				row.Fail, row.Unknown)
 		}
 	}
-	if b.Details {
+	if b.Details && r.Load.Tool == nil {
 		b.WriteString("  (from when an operation was due; includes failed and unknown operations)\n")
 	}
 }
@@ -338,6 +357,9 @@ func shorten(s string, most int) string {
 }
 
 func loadWords(l run.Load) string {
+	if l.Tool != nil {
+		return ToolWords(*l.Tool)
+	}
 	words := fmt.Sprintf("send lag p50 %s, p99 %s; %d never sent",
 		Duration(l.Lateness.P50), Duration(l.Lateness.P99), l.Dropped)
 	if l.OfferedPerS > 0 {
@@ -378,6 +400,10 @@ func testbed(b *printer, r run.Result) {
 		}
 	}
 	line("load", r.Load.Verdict, loadWords(r.Load), r.Load.Why)
+	if t := r.Load.Tool; t != nil && t.Restarts > 0 && !b.Details && r.Load.Verdict == "ok" {
+		b.printf("    load: %s\n", ToolWords(*t))
+	}
+	b.quote(r.Load.Output)
 	line("host", r.Host.Noise, hostWords(r.Host), r.Host.Why)
 	if r.Wire.LatenessMax > lateFlag.Nanoseconds() || r.Wire.Lost > 0 {
 		b.printf("  ! link emulator (wire): %s\n", wireWords(r.Wire))

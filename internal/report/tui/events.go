@@ -23,7 +23,14 @@ func Line(e run.Event) string {
 		if d.MaxPerS > 0 {
 			return fmt.Sprintf("load       %.0f op/s (maximum %.0f)", d.RatePerS, d.MaxPerS)
 		}
+		if d.Clients == 0 {
+			return "load       the load tool is running"
+		}
 		return fmt.Sprintf("load       %.0f op/s", d.RatePerS)
+	case run.ToolExited, run.CheckRan:
+		return e.Text
+	case run.ToolFailed:
+		return "! " + e.Text
 	case run.FaultFired:
 		return fmt.Sprintf("▼ %s %s  injected on %s (%s)  %s", e.Fault, e.Kind, nodes, e.Provider, Dose(e.Requested))
 	case run.FaultMeasured:
@@ -70,7 +77,7 @@ func Line(e run.Event) string {
 		return "! violation " + e.Text
 	case run.Interrupted:
 		return "! interrupted: " + e.Text
-	case run.Note:
+	case run.Note, run.StepDone:
 		return e.Text
 	}
 	return ""

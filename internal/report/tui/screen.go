@@ -311,6 +311,9 @@ func (m *Model) figures() (p99, times, perS, share string) {
 	}
 	now := m.points[len(m.points)-1]
 	p99, perS = quantity.Time(int64(now.p99)), fmt.Sprintf("%.0f op/s", now.okPerS)
+	if now.p99 == 0 && now.okPerS > 0 { // a load tool that prints only means
+		p99 = "-"
+	}
 	if m.baseline != nil {
 		times = quantity.Digits(ratio(now.p99, m.baseline.p99)) + "x"
 		share = fmt.Sprintf("%.0f%%", 100*ratio(now.okPerS, m.baseline.okPerS))

@@ -64,9 +64,12 @@ func Open(ns *os.File, device string) (*Socket, error) {
 	return s, nil
 }
 
-// Read passes on all frames captured since the last call. It does not block.
+// mostFrames is more than the buffer holds. It ends a read that cannot keep up.
+const mostFrames = 1 << 16
+
+// Read passes on the frames captured since the last call. It does not block.
 func (s *Socket) Read(f func(Frame)) error {
-	for {
+	for range mostFrames {
 		n, oobn, _, from, err := unix.Recvmsg(s.fd, s.buf, s.oob, unix.MSG_DONTWAIT|unix.MSG_TRUNC)
 		switch {
 		case errors.Is(err, unix.EAGAIN):
@@ -82,6 +85,7 @@ func (s *Socket) Read(f func(Frame)) error {
 		}
 		f(fr)
 	}
+	return nil
 }
 
 func stampOf(oob []byte) time.Duration {

@@ -14,10 +14,17 @@ import (
 // CAP_NET_ADMIN, which no target has.
 const ProbeMark = 0x626f
 
+// OwnMark is the SO_MARK of connections from [Dial]. It distinguishes them from those of a load tool.
+const OwnMark = 0x626e
+
 // MarkProbe gives a socket the [ProbeMark]. It is a Control function of package net.
-func MarkProbe(_, _ string, c syscall.RawConn) error {
+func MarkProbe(_, _ string, c syscall.RawConn) error { return setMark(c, ProbeMark) }
+
+func markOwn(_, _ string, c syscall.RawConn) error { return setMark(c, OwnMark) }
+
+func setMark(c syscall.RawConn, mark int) error {
 	var set error
-	err := c.Control(func(fd uintptr) { set = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_MARK, ProbeMark) })
+	err := c.Control(func(fd uintptr) { set = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_MARK, mark) })
 	return cmp.Or(err, set)
 }
 

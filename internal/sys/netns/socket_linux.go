@@ -37,7 +37,7 @@ func ListenPacket(ctx context.Context, ns *os.File, network, address string, con
 // dial until ctx ends.
 func Dial(ctx context.Context, ns *os.File, network, address string) (c net.Conn, err error) {
 	err = Do(ns, func() error {
-		d := net.Dialer{FallbackDelay: -1}
+		d := net.Dialer{FallbackDelay: -1, Control: markOwn}
 		c, err = d.DialContext(ctx, network, address)
 		return err
 	})

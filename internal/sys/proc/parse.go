@@ -24,6 +24,7 @@ type Stat struct {
 	MajFlt  uint64
 	User    time.Duration // CPU time in user mode, field 14
 	System  time.Duration // CPU time in the kernel, field 15
+	Reaped  time.Duration // CPU time of the children that it has waited for, fields 16 and 17
 	Threads int
 	Start   uint64 // start time in ticks since boot, field 22: detects pid reuse
 	RSS     int64  // pages
@@ -54,6 +55,7 @@ func ParseStat(b []byte) (Stat, error) {
 	s.MajFlt = p.uint(f[12-first])
 	s.User = p.ticks(f[14-first])
 	s.System = p.ticks(f[15-first])
+	s.Reaped = p.ticks(f[16-first]) + p.ticks(f[17-first])
 	s.Threads = int(p.int(f[20-first]))
 	s.Start = p.uint(f[22-first])
 	s.RSS = p.int(f[24-first])

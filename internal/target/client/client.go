@@ -101,6 +101,7 @@ type Client struct {
 
 	home      int  // endpoint to ask first
 	sticky    bool // endpoints: leader
+	driven    bool // endpoints: client
 	fixed     bool // never leave home but by redirect
 	redirects bool // followers serve nothing, and name the leader
 	recheck   bool // see recheckEvery
@@ -158,6 +159,9 @@ func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
 	if !ok {
 		deadline = time.Now().Add(10 * time.Second)
 	}
+	if c.driven {
+		return c.delegate(ctx, deadline, req)
+	}
 	shard := c.shardOf(req.Key)
 	var last Attempt
 	for pause := minBackoff; ; {
@@ -173,6 +177,17 @@ func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
 			return failed(a.Result, c.node(a.From), a.Err)
 		}
 	}
+}
+
+// delegate sends an operation once, through a caller that chooses the node and names it in its reply.
+func (c *Client) delegate(ctx context.Context, deadline time.Time, req history.Request) history.Reply {
+	a := c.call.Call(ctx, c.endpoints[0].Addr, deadline, req)
+	if a.Result == Answered {
+		return a.Reply
+	}
+	reply := failed(a.Result, cmp.Or(a.Reply.Node, "the client program"), a.Err)
+	reply.Node = a.Reply.Node
+	return reply
 }
 
 // try routes an operation, sends it and follows redirects. It sets the attempt's From. An error

@@ -58,6 +58,8 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 	case "any":
 		c.home = int(d.clients.Add(1)-1) % len(to.Endpoints)
 	case "nearest":
+	case workload.ByClient:
+		c.driven, to.LeaderOf = true, nil
 	default:
 		c.home = slices.IndexFunc(to.Endpoints, func(e workload.Endpoint) bool { return e.Node == to.Prefer })
 		if c.fixed = true; c.home < 0 {

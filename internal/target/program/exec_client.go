@@ -35,6 +35,9 @@ type request struct {
 	Node      string       `json:"node"`
 	Addr      string       `json:"addr"`
 	TimeoutMS int64        `json:"timeout_ms"`
+
+	Role  string          `json:"role"` // of Node, as last observed
+	Nodes []workload.Node `json:"nodes,omitempty"`
 }
 
 // A response is a line that it writes.
@@ -45,6 +48,7 @@ type response struct {
 	Data    history.Data    `json:"data"`
 	Leader  string          `json:"leader"` // of a fail: the node that serves writes
 	Error   string          `json:"error"`
+	Node    string          `json:"node"` // with endpoints: client, the name or address of the node that replied
 }
 
 // NewDialer returns a dialer that starts one process of the user's client program for each client.
@@ -55,10 +59,13 @@ func NewDialer() *client.Dialer {
 			if err := json.Unmarshal([]byte(to.Options[argvOption]), &argv); err != nil || len(argv) == 0 {
 				return nil, fmt.Errorf("the client program %q is not a valid command", to.Options[argvOption])
 			}
-			if to.Connect != nil {
-				return nil, errors.New("a client program can only run in the load generator")
+			l := &execClient{argv: argv, endpoints: to.Endpoints, nodes: to.Nodes, launch: to.Start}
+			if l.launch == nil {
+				l.launch = (*exec.Cmd).Start
 			}
-			l := &execClient{argv: argv, endpoints: to.Endpoints}
+			if l.nodes == nil {
+				l.nodes = func() []workload.Node { return nil }
+			}
 			return l, l.start() // at once: an interpreter takes its time
 		},
 		Most: mostPrograms,
@@ -72,6 +79,8 @@ const mostPrograms = 8
 type execClient struct {
 	argv      []string
 	endpoints []workload.Endpoint
+	nodes     func() []workload.Node
+	launch    func(*exec.Cmd) error
 	cmd       *exec.Cmd // nil: it does not run
 	in        io.WriteCloser
 	out       chan []byte // lines; closed at its end
@@ -85,7 +94,15 @@ type execClient struct {
 // generator's log.
 func (l *execClient) start() error {
 	cmd := exec.Command(l.argv[0], l.argv[1:]...)
-	cmd.Env = append(os.Environ(), "PYTHONUNBUFFERED=1")
+	var addrs []string
+	for _, n := range l.nodes() {
+		if n.Replica {
+			addrs = append(addrs, n.Addr)
+		}
+	}
+	nodes, _ := json.Marshal(l.nodes()) // plain data
+	cmd.Env = append(os.Environ(), "PYTHONUNBUFFERED=1", "BROWNOUT_NODES="+string(nodes),
+		"BROWNOUT_ADDRS="+strings.Join(addrs, ","))
 	l.last = &lastLine{}
 	cmd.Stderr = l.last
 	own(cmd)
@@ -97,7 +114,7 @@ func (l *execClient) start() error {
 	if err != nil {
 		return err
 	}
-	if err := cmd.Start(); err != nil {
+	if err := l.launch(cmd); err != nil {
 		return fmt.Errorf("start the client program: %w", err)
 	}
 	ordinary(cmd.Process.Pid)
@@ -163,6 +180,12 @@ func (l *execClient) Start(ctx context.Context, addr string) error {
 }
 
 func (l *execClient) send(q request) error {
+	q.Nodes = l.nodes()
+	for _, n := range q.Nodes {
+		if n.Name == q.Node {
+			q.Role = n.Role
+		}
+	}
 	b, err := json.Marshal(q)
 	if err == nil {
 		_, err = l.in.Write(append(b, '\n'))
@@ -278,9 +301,15 @@ func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, 
 	if a.Error == "" {
 		why = fmt.Errorf("the client program reported %s without an error message", a.Outcome)
 	}
+	var rep history.Reply
+	for _, n := range l.nodes() {
+		if a.Node != "" && (a.Node == n.Name || a.Node == n.Addr) {
+			rep.Node = n.Name
+		}
+	}
 	switch a.Outcome {
 	case history.OK:
-		rep := history.Reply{Outcome: history.OK, Swapped: a.Swapped}
+		rep.Outcome, rep.Swapped = history.OK, a.Swapped
 		if req.Kind == history.Get || req.Kind == history.CAS {
 			rep.Found = a.Result
 		} else if !req.Kind.KeyValue() {
@@ -288,14 +317,14 @@ func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, 
 		}
 		return client.Attempt{Reply: rep}, nil
 	case history.Unknown:
-		return client.Attempt{Result: client.Maybe, Err: why}, nil
+		return client.Attempt{Result: client.Maybe, Reply: rep, Err: why}, nil
 	case history.Fail:
 		for _, e := range l.endpoints {
 			if e.Node == a.Leader || e.Addr == a.Leader {
-				return client.Attempt{Result: client.Moved, To: e.Addr, Err: why}, nil
+				return client.Attempt{Result: client.Moved, To: e.Addr, Reply: rep, Err: why}, nil
 			}
 		}
-		return client.Attempt{Result: client.Never, Err: why}, nil
+		return client.Attempt{Result: client.Never, Reply: rep, Err: why}, nil
 	}
 	return client.Attempt{}, fmt.Errorf("the client program replied with outcome %q; want ok, fail or unknown",
 		a.Outcome)

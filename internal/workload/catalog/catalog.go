@@ -54,6 +54,9 @@ type Report struct {
 
 // Named returns the workload called name; "" means [Default].
 func Named(name string) (Workload, error) {
+	if name == Tool {
+		return loadTool, nil
+	}
 	i := slices.IndexFunc(Workloads, func(w Workload) bool { return w.Name == cmp.Or(name, Default) })
 	if i < 0 {
 		return Workload{}, fmt.Errorf("unknown workload %q; want one of %s", name, strings.Join(Names(), ", "))

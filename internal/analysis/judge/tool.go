@@ -1,0 +1,219 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+	"brownout/internal/workload/catalog"
+)
+
+const (
+	// toolFailures is the number of failures without a fault from which a load tool counts as broken.
+	toolFailures = 3
+	// resumeWithin is the least time without faults in which a load tool must complete a request again.
+	resumeWithin = 2 * time.Second
+	// maxUncaptured is the share of packets that the capture may drop.
+	maxUncaptured = 0.001
+)
+
+// A toolExit is an exit of the load tool with a non-zero code.
+type toolExit struct {
+	at int64
+	run.ToolExitData
+}
+
+// A checkRun is one execution of a check command.
+type checkRun struct {
+	node string // "" for the clients' namespace
+	run.CheckData
+}
+
+func lines(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' })
+}
+
+// lastWords quotes the end of a command's output in a one-line reason.
+func lastWords(output string) string {
+	all := lines(output)
+	if len(all) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; its output ends: %.300s", strings.Join(all[max(len(all)-2, 0):], " | "))
+}
+
+// commandChecks judges the recorded outcomes of the plan's check commands.
+func (rec *record) commandChecks() (out []run.Check) {
+	for i, p := range rec.plan.Checks {
+		before := len(out)
+		for _, r := range rec.bed.checks {
+			if r.Index == i {
+				out = append(out, r.judge(p.Name))
+			}
+		}
+		if len(out) == before {
+			out = append(out, run.Check{
+				Name: p.Name, Verdict: run.Inconclusive, Reason: run.CheckNotRun,
+				Why: fmt.Sprintf("check %s did not run: the run did not reach a recovered cluster", p.Name),
+			})
+		}
+	}
+	return out
+}
+
+func (r checkRun) judge(name string) run.Check {
+	if r.node != "" {
+		name += " on " + r.node
+	}
+	c := run.Check{Name: name, Verdict: run.Inconclusive, Reason: run.CheckNotRun, Output: lines(r.Output)}
+	switch {
+	case r.Error != "":
+		c.Why = "did not finish: " + r.Error
+	case r.Code == 126 || r.Code == 127: // a shell's codes for a program that it cannot execute
+		c.Why = fmt.Sprintf("could not be started (exit code %d)", r.Code)
+	case r.Code != 0:
+		c.Verdict, c.Reason, c.Why = run.Fail, run.CheckFailed, fmt.Sprintf("failed with exit code %d", r.Code)
+	default:
+		return run.Check{Name: name, Verdict: run.Pass, Why: "exit code 0 after " + quantity.Time(r.Took)}
+	}
+	c.Why = "check " + name + " " + c.Why + lastWords(r.Output)
+	return c
+}
+
+// command returns the first check command with the verdict v. If the run itself is in doubt, none counts.
+func (j *judgement) command(v run.Verdict, doubt finding) finding {
+	i := slices.IndexFunc(j.commands, func(c run.Check) bool { return c.Verdict == v })
+	if i < 0 || doubt.why != "" {
+		return finding{}
+	}
+	return finding{j.commands[i].Reason, j.commands[i].Why}
+}
+
+// summarized reports whether the history was derived from interval summaries.
+func (rec *record) summarized() bool {
+	return len(rec.ops) > 0 && rec.ops[0].Kind == catalog.IntervalMean
+}
+
+// firstFault returns when the first fault was injected, or the end of the load.
+func (rec *record) firstFault() int64 {
+	first := rec.end()
+	for _, e := range rec.events {
+		if e.Type == run.FaultFired {
+			first = min(first, e.T)
+		}
+	}
+	return first
+}
+
+// assessTool adds a load tool's report to the result, and decides whether its requests count.
+func (j *judgement) assessTool() {
+	rec, res := j.rec, j.res
+	planned := rec.plan.Load.Tool
+	if planned == nil {
+		return
+	}
+	t := rec.bed.tool
+	if t == nil { // the run was killed, or the tool never worked
+		t = &run.Tool{Command: strings.Join(planned.Command, " "), Source: run.FromLink}
+		if rec.summarized() {
+			t.Source = run.FromIntervals
+		} else if len(rec.ops) > 0 && rec.ops[0].Node == "" {
+			t.Source = run.FromRequests
+		}
+	}
+	res.Load.Tool, res.Load.Lateness = t, run.Quantiles{}
+	if e, ok := rec.last(run.ToolFailed); ok {
+		res.Load.Output = lines(e.Text)[1:]
+		return
+	}
+	warn := func(format string, a ...any) { res.Warnings = append(res.Warnings, oneLine(fmt.Sprintf(format, a...))) }
+	first := rec.firstFault()
+	early := slices.DeleteFunc(slices.Clone(rec.bed.exits), func(e toolExit) bool { return e.at >= first })
+	switch n := len(early); {
+	case n >= toolFailures:
+		res.Load.Output = lines(early[n-1].Output)
+		j.tool = finding{run.ToolBroken, fmt.Sprintf("the load tool failed %d times before any fault, with exit code %d%s",
+			n, early[n-1].Code, lastWords(early[n-1].Output))}
+	case first == rec.end() && !slices.ContainsFunc(rec.ops, func(o history.Op) bool { return acknowledged(&o) }):
+		j.tool = finding{run.ToolBroken, "the load tool completed no request during the timeline"}
+	case n > 0:
+		warn("the load tool exited with code %d at %s, before any fault%s", early[0].Code, quantity.At(early[0].at),
+			lastWords(early[0].Output))
+	}
+	if float64(t.Dropped) > maxUncaptured*float64(t.Packets+t.Dropped) {
+		res.Load.Verdict = loadStarved
+		res.Load.Why = fmt.Sprintf("the capture on the clients' link dropped %d of %d packets, so requests are missing",
+			t.Dropped, t.Packets+t.Dropped)
+	}
+	if t.Multiplexed {
+		warn("the load tool speaks HTTP/2, whose replies cannot be matched to requests on the link; " +
+			"take latency from its output (workload.output)")
+	}
+	if planned.Output.Expected() && t.Source == run.FromLink && rec.plan.Load.Turns == nil && rec.bed.tool != nil {
+		warn("no line of the load tool's output matched workload.output during the timeline (see %s); "+
+			"latency and throughput come from the clients' link", run.LoadLogFile)
+	}
+}
+
+// toolProgress reports whether a load tool's requests succeeded up to the end. It never finds a hang: the tool may be
+// stuck on a dead connection, or talk to a former leader.
+func (rec *record) toolProgress(faults []run.Fault) run.Progress {
+	quiet, end, first := rec.quiet(faults), rec.end(), rec.firstFault()
+	var acks []int64
+	for i := range rec.ops {
+		if o := &rec.ops[i]; o.Outcome == history.OK {
+			acks = append(acks, o.Return)
+		}
+	}
+	if len(quiet) == 0 || quiet[len(quiet)-1].end != end || rec.bed.tool == nil {
+		return run.Progress{Verdict: run.NotChecked, Why: "the load did not end without faults"}
+	}
+	slices.Sort(acks)
+	last, pace := int64(0), rec.bed.tool.Interval // pace: the longest time between successes before any fault
+	for _, at := range acks {
+		if at < first {
+			pace = max(pace, at-last)
+		}
+		last = at
+	}
+	since := max(last, quiet[len(quiet)-1].start)
+	silent := end-since >= max(int64(resumeWithin), 3*pace)
+	// A tool that keeps failing completes some requests each time that it connects.
+	failing := slices.DeleteFunc(slices.Clone(rec.bed.exits), func(e toolExit) bool {
+		return e.at < max(quiet[len(quiet)-1].start, end-int64(hangAfter))
+	})
+	p := run.Progress{Verdict: stalled, Start: last, End: end}
+	switch n := len(failing); {
+	case n >= 2 && end-failing[n-1].at < int64(resumeWithin)*3/5 && failing[n-1].at-failing[0].at >= int64(time.Second):
+		p.Start = failing[0].at
+		p.Why = fmt.Sprintf("the load tool kept failing from %s to the end, with no fault active%s",
+			quantity.At(p.Start), lastWords(failing[n-1].Output))
+	case silent:
+		p.Why = fmt.Sprintf("the load tool completed no request in the last %s, although no fault was active for %s",
+			quantity.Time(end-last), quantity.Time(end-since))
+	default:
+		return run.Progress{Verdict: progressOK}
+	}
+	return p
+}
+
+// notResumed says that a load tool's requests did not succeed at the end, which the tool or the store may cause.
+func (j *judgement) notResumed() finding {
+	if p := j.res.Progress; j.rec.plan.Load.Tool != nil && p.Verdict == stalled {
+		return finding{run.ToolBroken, p.Why}
+	}
+	return finding{}
+}
+
+// stalledBy reports whether a load tool worked until just before a fault and then reported nothing. Its requests in
+// flight met the fault, though its output does not show them.
+func (rec *record) stalledBy(f *run.Fault) bool {
+	t := rec.bed.tool
+	return t != nil && slices.ContainsFunc(rec.ops, func(o history.Op) bool {
+		return o.Return <= f.Start && f.Start-o.Return <= t.Interval+int64(100*time.Millisecond)
+	})
+}

@@ -1,0 +1,84 @@
+package text
+
+import (
+	"fmt"
+	"strings"
+
+	"brownout/internal/escape"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// Summarized reports whether a run has only mean latencies, from a load tool's interval summaries.
+func Summarized(r run.Result) bool {
+	return r.Load.Tool != nil && r.Load.Tool.Source == run.FromIntervals
+}
+
+// ToolWords describes the run of a load tool.
+func ToolWords(t run.Tool) string {
+	words := shorten(strings.Join(strings.Fields(t.Command), " "), 100)
+	if t.Restarts > 0 {
+		words += fmt.Sprintf("; %s, %d after a failure", counted(t.Restarts, "restart"), t.Failures)
+	}
+	if t.Dropped > 0 {
+		words += fmt.Sprintf("; %d packets not captured", t.Dropped)
+	}
+	return words
+}
+
+// quote prints the end of a command's output.
+func (b *printer) quote(lines []string) {
+	for _, line := range lines {
+		b.printf("      | %s\n", line)
+	}
+}
+
+func outputBlock(b *printer, lines []string) {
+	if len(lines) > 0 {
+		b.WriteString("\n" + escape.MarkdownBlock(strings.Join(lines, "\n")) + "\n")
+	}
+}
+
+func meanOf(o run.Ops) string {
+	if o.OK+o.Unknown == 0 {
+		return "unknown"
+	}
+	return Duration(o.Mean)
+}
+
+func means(b *printer, phases []run.Phase) {
+	const format = "%-19s %7v %8s %8v %7v\n"
+	b.printf("\n"+format, "Latency", "rate/s", "mean", "n", "errors")
+	for _, p := range phases {
+		o := p.Ops["all"]
+		b.printf(format, "  "+p.Name, int64(o.Rate+0.5), meanOf(o), o.OK+o.Unknown, o.Unknown)
+	}
+}
+
+func meansPage(b *printer, phases []run.Phase) {
+	b.WriteString("\n## Phases\n\n| phase | rate/s | mean | n | errors |\n|---|---|---|---|---|\n")
+	for _, p := range phases {
+		o := p.Ops["all"]
+		b.printf("| %s | %.0f | %s | %d | %d |\n", p.Name, o.Rate, meanOf(o), o.OK+o.Unknown, o.Unknown)
+	}
+}
+
+func toolLines(t *plan.Tool) []string {
+	source := "JSON lines in its output if it prints any, else the clients' link"
+	switch {
+	case t.Output.Format == plan.OutputIgnored:
+		source = "the clients' link"
+	case t.Output.Expected():
+		source = "its output"
+	}
+	return []string{ShellWords(t.Command...), "measured from " + source}
+}
+
+func checkLines(checks []plan.Check) (out []string) {
+	for _, c := range checks {
+		out = append(out, fmt.Sprintf("%s%s, timeout %s: %s",
+			c.Name, labelled(" on ", c.On), quantity.Duration(c.Timeout), ShellWords(c.Command...)))
+	}
+	return out
+}

@@ -1,0 +1,61 @@
+package run
+
+// LoadLogFile holds the output of the load tool, or of the load generator and its client programs.
+const LoadLogFile = "load.log"
+
+// Event types of load tools and check commands.
+const (
+	ToolExited EventType = "tool.exited" // Text, Data: [ToolExitData]: the load tool exited early and is restarted
+	ToolFailed EventType = "tool.failed" // Text: the load tool never worked; the end of its output follows the first line
+	ToolReport EventType = "tool.report" // Data: [Tool]
+	CheckRan   EventType = "check.ran"   // Node if it ran on one, Text, Data: [CheckData]
+)
+
+// ToolExitData is the data of a [ToolExited] event.
+type ToolExitData struct {
+	Code   int    `json:"code"`             // 128 plus the number of a fatal signal
+	Output string `json:"output,omitempty"` // the last lines, if Code is not 0
+}
+
+// A Source is where the latency and throughput of a load tool come from.
+type Source string
+
+// Sources.
+const (
+	FromLink      Source = "link"      // requests and replies on the clients' link
+	FromRequests  Source = "output"    // one line of output for each request
+	FromIntervals Source = "intervals" // one line of output for each interval; percentiles are unknown
+)
+
+// String describes the source in a phrase.
+func (s Source) String() string {
+	switch s {
+	case FromRequests:
+		return "the tool's output, one line per request"
+	case FromIntervals:
+		return "the tool's output, one summary per interval (percentiles unknown)"
+	}
+	return "requests and replies on the clients' link (one request is one TCP round trip)"
+}
+
+// Tool describes the run of a load tool.
+type Tool struct {
+	Command  string `json:"command"` // of the first start, with placeholders replaced
+	Source   Source `json:"source"`
+	Restarts int    `json:"restarts"`
+	Failures int    `json:"failures"`              // restarts after a non-zero exit code
+	Interval int64  `json:"interval_ns,omitempty"` // median length of a summary's interval
+	Packets  int64  `json:"packets,omitempty"`     // captured on the link
+	Dropped  int64  `json:"dropped_packets,omitempty"`
+	// Multiplexed is set if the link carried HTTP/2, whose replies cannot be matched to requests.
+	Multiplexed bool `json:"multiplexed,omitempty"`
+}
+
+// CheckData is the data of a [CheckRan] event.
+type CheckData struct {
+	Index  int    `json:"index"` // in the plan's checks
+	Code   int    `json:"code"`
+	Error  string `json:"error,omitempty"`  // why the command has no exit code of its own
+	Output string `json:"output,omitempty"` // the last lines
+	Took   int64  `json:"took_ns"`
+}

@@ -1,0 +1,94 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/seed"
+	"brownout/internal/target/program"
+	"brownout/internal/testbed"
+	"brownout/internal/workload/tool"
+)
+
+// startTool starts the load tool and waits until it works.
+func (s *session) startTool(ctx context.Context) error {
+	o, err := s.commands.ToolOptions()
+	if err != nil {
+		return err
+	}
+	o.Emit = s.events.Emit
+	if s.tool, err = tool.Start(ctx, o); s.tool != nil {
+		s.load = s.tool
+	}
+	if toolFailed(err) {
+		s.events.Emit(run.Event{Type: run.ToolFailed, Text: err.Error()})
+	}
+	return err
+}
+
+func toolFailed(err error) bool {
+	_, ok := errors.AsType[*tool.FailedError](err)
+	return ok
+}
+
+// runChecks runs the check commands in order and records each outcome.
+func (s *session) runChecks(ctx context.Context) {
+	for i, c := range s.Plan.Checks {
+		record := func(node string, exec func(context.Context) (int, string, error)) {
+			limited, cancel := context.WithTimeoutCause(ctx, c.Timeout, fmt.Errorf("timeout after %v", c.Timeout))
+			defer cancel()
+			began := time.Now()
+			code, tail, err := exec(limited)
+			d := run.CheckData{Index: i, Code: code, Output: tail, Took: int64(time.Since(began))}
+			text := fmt.Sprintf("check %s: exit code %d", c.Name, code)
+			if err != nil {
+				d.Error = cmp.Or(context.Cause(limited), err).Error()
+				text = fmt.Sprintf("check %s: %s", c.Name, d.Error)
+			}
+			if ctx.Err() == nil {
+				s.events.Emit(run.Event{Type: run.CheckRan, Node: node, Text: text, Data: run.Pack(d)})
+			}
+		}
+		if c.On == "" {
+			record("", func(ctx context.Context) (int, string, error) { return s.commands.Check(ctx, c) })
+			continue
+		}
+		names, err := cluster.Select(c.On, s.cluster.AllStatuses(ctx), seed.Stream(s.Plan.Seed, "check "+c.Name))
+		if err != nil {
+			record("", func(context.Context) (int, string, error) { return 0, "", err })
+		}
+		for _, name := range names {
+			record(name, func(ctx context.Context) (int, string, error) { return s.checkOn(ctx, name, c) })
+		}
+	}
+}
+
+// checkOn runs a check on a node, with the node's user and environment.
+func (s *session) checkOn(ctx context.Context, name string, c plan.Check) (code int, tail string, err error) {
+	n, ok := s.cluster.Node(name)
+	if !ok {
+		return 0, "", fmt.Errorf("%s is not a node", name)
+	}
+	var argv []string
+	for _, name := range slices.Sorted(maps.Keys(c.Env)) {
+		argv = append(argv, name+"="+c.Env[name])
+	}
+	if argv != nil {
+		argv = slices.Insert(argv, 0, "env")
+	}
+	argv = append(argv, c.Command...)
+	v := s.commands.Values(0)
+	for i := range argv {
+		argv[i] = v.Expand(argv[i])
+	}
+	r, err := n.Exec(ctx, program.StepArgv(n, argv)...)
+	return r.Code, r.Tail, testbed.Wrap("run on "+name, err)
+}

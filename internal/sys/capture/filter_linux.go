@@ -1,0 +1,27 @@
+package capture
+
+import (
+	"fmt"
+
+	"golang.org/x/sys/unix"
+)
+
+// Filter truncates frames to length bytes, and drops the outgoing frames of sockets that have one of the marks.
+func (s *Socket) Filter(length uint32, marks ...uint32) error {
+	const ancillary, packetType, mark = 0xfffff000, 4, 20 // SKF_AD_OFF, SKF_AD_PKTTYPE, SKF_AD_MARK
+	const load, equal = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K
+	code := []unix.SockFilter{
+		{Code: load, K: ancillary + packetType},
+		{Code: equal, K: unix.PACKET_OUTGOING, Jf: uint8(len(marks) + 1)},
+		{Code: load, K: ancillary + mark},
+	}
+	for i, m := range marks {
+		code = append(code, unix.SockFilter{Code: equal, K: m, Jt: uint8(len(marks) - i)})
+	}
+	code = append(code, unix.SockFilter{Code: unix.BPF_RET, K: length}, unix.SockFilter{Code: unix.BPF_RET})
+	program := unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}
+	if err := unix.SetsockoptSockFprog(s.fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program); err != nil {
+		return fmt.Errorf("attach capture filter: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,147 @@
+package testbed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+	"brownout/internal/target/program"
+	"brownout/internal/workload/tool"
+)
+
+// hostsFile names the nodes for commands in the clients' namespace.
+const hostsFile = "hosts"
+
+// Commands prepares a plan's load tool and checks, which run in the clients' namespace of a cluster.
+type Commands struct {
+	Plan    *plan.Plan
+	Cluster *cluster.Cluster
+	Exe     string // this binary
+	Run     string // the run's short id
+	Dir     string // run directory
+
+	lastLeader *cluster.Node
+}
+
+// FindCommands refuses a load tool or a check whose program this host lacks.
+func FindCommands(p *plan.Plan) error {
+	find := func(field string, argv []string, env map[string]string) error {
+		name := argv[0]
+		if _, ownPath := env["PATH"]; ownPath || strings.Contains(name, "{") {
+			return nil
+		}
+		if strings.Contains(name, "/") && !filepath.IsAbs(name) {
+			name = filepath.Join(dirOf(p.File), name)
+			name, _ = filepath.Abs(name) // without a working directory, it is not found
+		}
+		_, err := exec.LookPath(name)
+		if e, ok := errors.AsType[*exec.Error](err); ok {
+			err = fmt.Errorf("cannot run %s: %w; install it, or give its path from the scenario's directory",
+				argv[0], e.Err)
+			return &tool.MissingError{Path: field, Err: err}
+		}
+		return nil
+	}
+	if t := p.Load.Tool; t != nil {
+		if err := find("workload", t.Command, t.Env); err != nil {
+			return err
+		}
+	}
+	for i, c := range p.Checks {
+		if c.On != "" {
+			continue
+		}
+		if err := find(fmt.Sprintf("checks[%d]", i), c.Command, checkEnv(p, c)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Commands) shell() (tool.Shell, error) {
+	sh := tool.Shell{
+		Exe: s.Exe, Run: s.Run, Dir: dirOf(s.Plan.File), Hosts: filepath.Join(s.Dir, hostsFile),
+		NetNS: s.Cluster.ClientNetNS(),
+	}
+	return sh, WriteFile(sh.Hosts, cluster.HostsFile(s.Cluster.Boxes()))
+}
+
+// Values returns the placeholders' values. {leader} is the latest known leader, or else the first serving node.
+func (s *Commands) Values(left time.Duration) tool.Values {
+	if leaders := s.Cluster.Leaders(); len(leaders) > 0 {
+		if n, ok := s.Cluster.Node(leaders[0]); ok {
+			s.lastLeader = n
+		}
+	}
+	if s.lastLeader == nil {
+		s.lastLeader = s.Cluster.Nodes()[0]
+	}
+	n := s.lastLeader
+	v := tool.Values{Leader: n.Name(), LeaderIP: n.IP4().String(), Left: left}
+	if server, ok := n.Target().(cluster.Server); ok {
+		v.Port = server.ClientPort()
+	}
+	return v
+}
+
+// command replaces the placeholders of a command for the clients' namespace.
+func (s *Commands) command(argv []string, env map[string]string, left time.Duration) tool.Command {
+	v, places := s.Values(left), program.Places(s.Cluster.Nodes()[0])
+	expand := func(text string) string {
+		text, _ = program.Expand(v.Expand(text), -1, places) // validated with the scenario
+		return text
+	}
+	c := tool.Command{Env: v.Env()}
+	for _, arg := range argv {
+		c.Argv = append(c.Argv, expand(arg))
+	}
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		c.Env = append(c.Env, name+"="+expand(env[name]))
+	}
+	return c
+}
+
+// checkEnv returns the variables of a check in the clients' namespace, which include those of the load tool.
+func checkEnv(p *plan.Plan, c plan.Check) map[string]string {
+	env := map[string]string{}
+	if t := p.Load.Tool; t != nil {
+		maps.Copy(env, t.Env)
+	}
+	maps.Copy(env, c.Env)
+	return env
+}
+
+// Check runs a check in the clients' namespace; see [tool.Shell.Exec].
+func (s *Commands) Check(ctx context.Context, c plan.Check) (code int, tail string, err error) {
+	sh, err := s.shell()
+	if err != nil {
+		return 0, "", err
+	}
+	return sh.Exec(ctx, s.command(c.Command, checkEnv(s.Plan, c), 0))
+}
+
+// ToolOptions returns the options of the plan's load tool, all but Emit.
+func (s *Commands) ToolOptions() (tool.Options, error) {
+	sh, err := s.shell()
+	t := s.Plan.Load.Tool
+	o := tool.Options{
+		Load: s.Plan.Load, Dir: s.Dir, Shell: sh, Nodes: map[netip.Addr]string{},
+		Command: func(left time.Duration) tool.Command { return s.command(t.Command, t.Env, left) },
+	}
+	if n := len(s.Plan.Phases); n > 0 {
+		o.Length = s.Plan.Phases[n-1].End
+	}
+	for _, n := range s.Cluster.Boxes() {
+		o.Nodes[n.IP4()], o.Nodes[n.IP6()] = n.Name(), n.Name()
+	}
+	return o, err
+}

@@ -1,0 +1,24 @@
+package catalog
+
+import (
+	"context"
+
+	"brownout/checker"
+	"brownout/internal/history"
+)
+
+// Tool is the workload of a load tool. It is not in [Workloads]: brownout observes its operations and generates none.
+const Tool = "command"
+
+// Operations of a load tool.
+const (
+	Request history.Kind = "request"
+	// IntervalMean stands for one request of an interval summary. Its latency is the interval's mean.
+	IntervalMean history.Kind = "interval_mean"
+)
+
+var loadTool = Workload{
+	Name:  Tool,
+	Ops:   []string{string(Request), string(IntervalMean)},
+	Check: func(context.Context, []history.Op, checker.Options) (Report, error) { return Report{}, nil },
+}

@@ -1,0 +1,257 @@
+package tool
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/history"
+)
+
+const (
+	// replyEnds is the silence that ends a reply if the client sends no further request.
+	replyEnds = 250 * time.Millisecond
+	// hangUp is how soon after its last data a client closes a connection if it expects no reply.
+	hangUp = 20 * time.Millisecond
+	// goodbyeSize is the size of a message that may only announce a close, as in PostgreSQL and MySQL.
+	goodbyeSize = 8
+	// forgetAfter bounds the life of a closed connection, and of one that was never established.
+	forgetAfter = 3 * time.Minute
+)
+
+// A link derives requests from TCP turn-taking, without knowing the protocol. A request begins with the client's first
+// new byte. It ends with the node's last new byte before the client's next request.
+type link struct {
+	nodes   map[netip.Addr]string
+	timeout time.Duration // a request that is unanswered for longer at the end counts as an error
+	emit    func(request)
+
+	conns       map[[2]netip.AddrPort]*conn // by the client's and the node's address
+	opened      int
+	multiplexed bool
+}
+
+// A conn is a connection of the tool.
+type conn struct {
+	number      int
+	node        string
+	isn         uint32
+	opened      time.Duration
+	established bool
+	setup       time.Duration // of the handshake; added to the first request
+	closed      bool          // by the client, which may still read a reply
+	replies     int
+
+	sent     uint32 // next new byte from the client
+	received uint32 // next new byte from the node
+	acked    uint32 // by the client
+	gap      uint32 // end of the latest gap in the node's bytes; the gap is open while acked is before it
+
+	pending  bool // a request is open
+	answered bool
+	turn     request
+	size     int           // of the request
+	first    byte          // of the request
+	lastSent time.Duration // the request's last new byte
+}
+
+func newLink(nodes map[netip.Addr]string, timeout time.Duration, emit func(request)) *link {
+	return &link{nodes: nodes, timeout: timeout, emit: emit, conns: map[[2]netip.AddrPort]*conn{}}
+}
+
+// add takes the next segment. out means from the client.
+func (l *link) add(s segment, out bool) {
+	key := [2]netip.AddrPort{s.src, s.dst}
+	if !out {
+		key = [2]netip.AddrPort{s.dst, s.src}
+	}
+	c := l.conns[key]
+	switch node, known := l.nodes[key[1].Addr()]; {
+	case out && s.flags&(syn|ack) == syn && known:
+		if c != nil && c.isn == s.seq {
+			return // retransmitted
+		}
+		if c != nil {
+			l.abandon(c, s.at)
+		}
+		l.conns[key] = &conn{number: l.opened, node: node, isn: s.seq, sent: s.seq + 1, opened: s.at}
+		l.opened++
+	case c == nil:
+	case out && l.fromClient(c, s), !out && l.fromNode(c, s):
+		delete(l.conns, key)
+	}
+}
+
+// fromClient reports whether the connection is over.
+func (l *link) fromClient(c *conn, s segment) (over bool) {
+	if !c.established {
+		if s.flags&rst != 0 { // the client gave up before the node's SYN arrived
+			l.abandon(c, s.at)
+			return true
+		}
+		c.establish(s.at, s.ack) // the capture missed the node's SYN
+	}
+	if s.flags&ack != 0 && after(s.ack, c.acked) {
+		c.acked = s.ack
+	}
+	if after(c.acked, c.received) { // the capture missed a part of the reply, so its end is unknown
+		c.received, c.pending = c.acked, false
+	}
+	if end := s.seq + uint32(s.size); s.size > 0 && after(end, c.sent) {
+		c.sent = end
+		l.sendData(c, s)
+	}
+	if s.flags&(fin|rst) != 0 && !c.closed {
+		c.closed = true
+		if c.pending && !c.answered && s.at-c.lastSent > hangUp {
+			l.fail(c, s.at, "the tool closed the connection before a reply")
+		}
+	}
+	if s.flags&rst != 0 {
+		l.abandon(c, s.at)
+	}
+	return s.flags&rst != 0
+}
+
+func (c *conn) establish(at time.Duration, next uint32) {
+	c.established, c.setup = true, at-c.opened
+	c.received, c.acked, c.gap = next, next, next
+}
+
+func (l *link) sendData(c *conn, s segment) {
+	if c.pending && c.answered {
+		l.finish(c)
+	}
+	if !c.pending {
+		if isTLSAlert(s.head) {
+			return
+		}
+		l.multiplexed = l.multiplexed || bytes.HasPrefix(s.head, []byte("PRI * HTTP/2"))
+		c.turn = request{due: s.at - c.setup, call: s.at, outcome: history.OK, node: c.node, client: c.number}
+		c.pending, c.answered, c.size, c.setup, c.first = true, false, 0, 0, 0
+		if len(s.head) > 0 {
+			c.first = s.head[0]
+		}
+	}
+	c.size, c.lastSent = c.size+s.size, s.at
+}
+
+// fromNode reports whether the connection is over.
+func (l *link) fromNode(c *conn, s segment) (over bool) {
+	if !c.established {
+		if s.flags&rst != 0 {
+			l.notConnected(c, s.at, "connection refused")
+		} else if s.flags&syn != 0 {
+			c.establish(s.at, s.seq+1)
+		}
+		return s.flags&rst != 0
+	}
+	end := s.seq + uint32(s.size)
+	fillsGap := after(c.gap, c.acked) && after(c.gap, s.seq) && after(end, c.acked)
+	if s.size > 0 && (after(end, c.received) || fillsGap) {
+		if after(s.seq, c.received) {
+			c.gap = s.seq
+		}
+		if after(end, c.received) {
+			c.received = end
+		}
+		if c.pending && !c.answered {
+			c.answered = true
+			if c.turn.err = errorReply(c.first, s.head); c.turn.err != "" {
+				c.turn.outcome = history.Fail
+			}
+		}
+		c.turn.done = s.at
+	}
+	if s.flags&rst == 0 && (s.flags&fin == 0 || after(end, c.received) || after(c.gap, c.acked)) {
+		return false
+	}
+	goodbye := c.closed || c.size <= goodbyeSize && c.replies > 0 && s.at-c.lastSent <= hangUp
+	switch {
+	case !c.pending:
+	case c.answered:
+		l.finish(c)
+	case goodbye:
+	case s.flags&rst != 0:
+		l.fail(c, s.at, "connection reset before a reply")
+	default:
+		l.fail(c, s.at, "the node closed the connection before a reply")
+	}
+	return true
+}
+
+func (l *link) finish(c *conn) {
+	c.pending = false
+	c.replies++
+	l.emit(c.turn)
+}
+
+// fail ends a request that was sent and not answered.
+func (l *link) fail(c *conn, at time.Duration, why string) {
+	c.pending, c.turn.done, c.turn.outcome, c.turn.err = false, at, history.Unknown, why
+	l.emit(c.turn)
+}
+
+func (l *link) notConnected(c *conn, at time.Duration, why string) {
+	l.emit(request{
+		due: c.opened, call: c.opened, done: at, outcome: history.Fail, err: why, node: c.node, client: c.number,
+	})
+}
+
+// abandon ends a connection that is no longer observed. A request that has not reached the timeout is left out.
+func (l *link) abandon(c *conn, at time.Duration) {
+	switch {
+	case !c.established && at-c.opened > l.timeout:
+		l.notConnected(c, c.opened+l.timeout, "connection timed out")
+	case c.pending && c.answered:
+		l.finish(c)
+	case c.pending && !c.closed && at-c.turn.call > l.timeout:
+		l.fail(c, at, "no reply")
+	}
+}
+
+// expire ends the replies that are complete, and forgets dead connections. With all, it ends every connection.
+func (l *link) expire(now time.Duration, all bool) {
+	var due [][2]netip.AddrPort
+	dead := func(c *conn) bool {
+		return all || (c.closed || !c.established) && now-max(c.opened, c.lastSent) > forgetAfter
+	}
+	for key, c := range l.conns {
+		if dead(c) || c.pending && c.answered && now-c.turn.done > replyEnds && !after(c.gap, c.acked) {
+			due = append(due, key)
+		}
+	}
+	slices.SortFunc(due, func(a, b [2]netip.AddrPort) int { return cmp.Compare(l.conns[a].number, l.conns[b].number) })
+	for _, key := range due {
+		c := l.conns[key]
+		if l.abandon(c, now); dead(c) {
+			delete(l.conns, key)
+		}
+	}
+}
+
+// isTLSAlert recognizes a close_notify: an alert record, or a TLS 1.3 record of that size.
+func isTLSAlert(head []byte) bool {
+	return bytes.HasPrefix(head, []byte{21, 3, 3, 0}) || bytes.HasPrefix(head, []byte{23, 3, 3, 0, 19})
+}
+
+// errorReply recognizes the error replies of HTTP/1, RESP, memcached, PostgreSQL and MySQL by their first bytes. first
+// is the first byte of the request. It returns "" for any other reply.
+func errorReply(first byte, head []byte) string {
+	line, _, _ := bytes.Cut(head, []byte("\r\n"))
+	switch {
+	case len(head) >= 12 && bytes.HasPrefix(head, []byte("HTTP/1.")) && head[9] == '5',
+		first == '*' && len(head) > 1 && head[0] == '-' && head[1] >= 'A' && head[1] <= 'Z',
+		bytes.HasPrefix(head, []byte("SERVER_ERROR ")):
+		return strings.ToValidUTF8(string(line), "")
+	case len(head) > 6 && head[0] == 'E' && binary.BigEndian.Uint16(head[1:]) == 0 && head[5] == 'S':
+		return "PostgreSQL error response"
+	case len(head) > 8 && head[2] == 0 && head[4] == 0xff && head[7] == '#':
+		return "MySQL error packet"
+	}
+	return ""
+}

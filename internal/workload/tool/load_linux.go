@@ -1,0 +1,404 @@
+package tool
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"brownout/internal/clock"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/sys/capture"
+	"brownout/internal/sys/netns"
+	"brownout/internal/workload"
+)
+
+const (
+	pollEvery     = 10 * time.Millisecond
+	progressEvery = 500 * time.Millisecond
+
+	worksAfter = 500 * time.Millisecond // a process works once it has run this long and a request succeeded
+	startTries = 6                      // processes that may fail before the timeline
+	startIn    = 30 * time.Second       // for the first successful request
+
+	leastBackoff = 100 * time.Millisecond
+	mostBackoff  = time.Second
+	stopGrace    = time.Second
+	lastSummary  = 15 * time.Second // bounds the wait for the summary that covers the end
+
+	leastGap   = 100 * time.Millisecond // shorter restarts are not recorded as stalls
+	mostGaps   = 5000
+	mostExits  = 20 // events for exits with code 0; the report counts all
+	linkDevice = "eth0"
+)
+
+// Options describe a load.
+type Options struct {
+	Load   plan.Load
+	Length time.Duration // of the timeline
+	Dir    string        // run directory
+	Shell  Shell
+	Nodes  map[netip.Addr]string
+	Emit   func(run.Event)
+	// Command returns the command for each start; left is the rest of the timeline.
+	Command func(left time.Duration) Command
+}
+
+// A FailedError reports a tool that never worked.
+type FailedError struct{ Why, Output string }
+
+func (e *FailedError) Error() string {
+	if e.Output == "" {
+		return "the load tool " + e.Why + "; it printed nothing"
+	}
+	return "the load tool " + e.Why + "; the end of its output:\n" + e.Output
+}
+
+// A Load keeps a tool running and measures it.
+type Load struct {
+	Options
+	origin time.Time
+	parser *parser // nil if the output is ignored
+	log    *boundedLog
+	socket *capture.Socket // nil once the output is the source
+	link   *link
+	cancel context.CancelFunc
+	works  chan struct{} // closed when the tool works
+	done   chan struct{} // closed when the tool has stopped and failure is set
+	finish func() error
+
+	meter    // its lock also guards the following
+	failure  error
+	report   run.Tool
+	gaps     []run.Still
+	progress workload.Progress
+	process  *process // nil between two starts
+	usedCPU  time.Duration
+
+	// Only the supervising goroutine uses the following.
+	tail      *Tail
+	lines     *lineWriter
+	started   time.Duration
+	restartAt time.Duration
+	gapFrom   time.Duration // of an exit that the target did not cause; 0 for none
+	backoff   time.Duration
+	tries     int
+	working   bool
+	paused    bool
+}
+
+// Start starts the tool and returns once it works, so that its start-up is no part of the timeline. If it never does,
+// the error is a [*FailedError]. The caller calls [Load.Finish] unless the load is nil.
+func Start(ctx context.Context, o Options) (*Load, error) {
+	l := &Load{Options: o, origin: time.Now(), works: make(chan struct{}), done: make(chan struct{})}
+	l.path, l.source, l.zero, l.end = filepath.Join(o.Dir, run.SpoolFile), run.FromLink, never, never
+	var err error
+	// In a comparison the tool is paused, which would show in the latencies that it prints.
+	if o.Load.Tool.Output.Format != plan.OutputIgnored && o.Load.Turns == nil {
+		if l.parser, err = newParser(o.Load.Tool.Output); err != nil {
+			return nil, err
+		}
+	}
+	if err := l.open(); err != nil {
+		return nil, err
+	}
+	l.link = newLink(o.Nodes, o.Load.Timeout, func(r request) { l.add(run.FromLink, r) })
+	l.finish = sync.OnceValue(l.writeHistory)
+	var running context.Context
+	running, l.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	go l.supervise(running)
+	select {
+	case <-l.works:
+		return l, nil
+	case <-l.done:
+		return l, l.failure
+	case <-ctx.Done():
+		return l, context.Cause(ctx)
+	}
+}
+
+func (l *Load) open() error {
+	file, err := os.Create(filepath.Join(l.Dir, run.LoadLogFile))
+	if err != nil {
+		return err
+	}
+	l.log = &boundedLog{w: file}
+	if l.socket, err = capture.Open(l.Shell.NetNS, linkDevice); err != nil {
+		return errors.Join(err, file.Close())
+	}
+	if err = l.socket.Filter(snapLength, netns.OwnMark, netns.ProbeMark); err == nil {
+		l.spool, err = createSpool(l.path)
+	}
+	if err != nil {
+		return errors.Join(err, file.Close(), l.socket.Close())
+	}
+	return nil
+}
+
+func (l *Load) now() time.Duration { return time.Since(l.origin) }
+
+// supervise polls the link and restarts the tool until the timeline or ctx ends.
+func (l *Load) supervise(ctx context.Context) {
+	defer close(l.done)
+	tick := time.NewTicker(pollEvery)
+	defer tick.Stop()
+	var err error
+	for reported, over := l.now(), false; err == nil && !over; {
+		select {
+		case <-ctx.Done():
+			over = true
+			continue
+		case <-tick.C:
+		}
+		l.mu.Lock()
+		now := l.now()
+		if err = l.readLink(); err == nil && now-reported >= progressEvery {
+			reported, err = now, l.tally(now)
+		}
+		over = l.over(now)
+		l.mu.Unlock()
+		if err == nil && !over {
+			err = l.keepRunning(now)
+		}
+	}
+	l.mu.Lock()
+	l.end = min(l.end, l.now())
+	l.link.expire(l.now(), true)
+	l.closeLink()
+	p := l.process
+	l.mu.Unlock()
+	if p != nil {
+		p.stop(stopGrace)
+		l.lines.flush()
+	}
+	if e, ok := errors.AsType[*FailedError](err); ok {
+		e.Output = l.tail.String()
+	}
+	l.failure = err
+}
+
+// over reports whether the timeline has ended and the tool has printed the summary that covers its end.
+func (l *Load) over(now time.Duration) bool {
+	return now >= l.end && (l.summed >= l.end || l.process == nil || now-l.end >= min(2*l.interval(), lastSummary))
+}
+
+func (l *Load) readLink() error {
+	if l.source != run.FromLink {
+		l.closeLink()
+		return nil
+	}
+	offset := l.now() - time.Duration(time.Now().UnixNano())
+	return l.socket.Read(func(f capture.Frame) {
+		l.report.Packets++
+		if s, ok := parseFrame(f.Data); ok {
+			s.at = f.At + offset
+			l.link.add(s, f.Out)
+		}
+	})
+}
+
+func (l *Load) closeLink() {
+	if l.socket != nil {
+		l.report.Dropped = int64(l.socket.Lost())
+		_ = l.socket.Close() // it only read
+		l.socket = nil
+	}
+}
+
+// tally updates the progress and flushes the spool.
+func (l *Load) tally(now time.Duration) error {
+	l.link.expire(now, false)
+	l.progress = l.live.Turn()
+	l.progress.OK, l.progress.Failed, l.progress.Unknown = l.counts.OK, l.counts.Fail, l.counts.Unknown
+	if l.source == run.FromIntervals {
+		l.progress.P50, l.progress.P99 = 0, 0
+	}
+	return l.flush()
+}
+
+// keepRunning starts the tool when it is due, and handles its exit.
+func (l *Load) keepRunning(now time.Duration) error {
+	if l.process == nil {
+		if now < l.restartAt {
+			return nil
+		}
+		return l.launch(now)
+	}
+	select {
+	case <-l.process.done:
+		l.lines.flush()
+		return l.exited()
+	default:
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if turns := l.Load.Turns; turns != nil && now >= l.zero && l.paused == turns.Has(now-l.zero) {
+		if l.paused = !l.paused; l.paused {
+			l.process.signal(syscall.SIGSTOP)
+		} else {
+			l.process.signal(syscall.SIGCONT)
+		}
+	}
+	switch {
+	case l.succeeded > 0 && now-l.started >= worksAfter:
+		l.worked()
+	case !l.working && now > startIn:
+		return l.neverWorked(fmt.Sprintf("completed no request within %v", startIn))
+	}
+	return nil
+}
+
+func (l *Load) neverWorked(why string) error {
+	if l.lastError != "" {
+		why += " (last error: " + l.lastError + ")"
+	}
+	return &FailedError{Why: why}
+}
+
+// worked notes that the current process works.
+func (l *Load) worked() {
+	if !l.working {
+		close(l.works)
+	}
+	if l.gapFrom > l.zero && l.firstCall-l.gapFrom >= leastGap && len(l.gaps) < mostGaps {
+		l.gaps = append(l.gaps, run.Still{Start: int64(l.gapFrom - l.zero), End: int64(l.firstCall - l.zero)})
+	}
+	l.working, l.backoff, l.gapFrom = true, 0, 0
+}
+
+func (l *Load) launch(now time.Duration) error {
+	l.mu.Lock()
+	left := l.Length
+	if l.zero != never {
+		left = max(left-(now-l.zero), 0)
+	}
+	l.mu.Unlock()
+	c := l.Command(left)
+	l.tail, l.lines, l.started, l.paused = &Tail{}, &lineWriter{line: func([]byte) {}}, now, false
+	if l.parser != nil {
+		l.parser.restart(now)
+		l.lines.line = func(text []byte) { l.line(l.parser, text, l.now()) }
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.succeeded, l.report.Command = 0, cmp.Or(l.report.Command, strings.Join(c.Argv, " "))
+	var err error
+	if l.process, err = l.Shell.start(c, io.MultiWriter(l.log, l.tail, l.lines), true); err != nil {
+		return fmt.Errorf("start the load tool: %w", err)
+	}
+	return nil
+}
+
+// exited records an early exit and schedules the restart. A tool that finished its work is restarted at once.
+func (l *Load) exited() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.readLink(); err != nil {
+		return err
+	}
+	now, code := l.now(), l.process.code
+	l.link.expire(now, true)
+	l.usedCPU, l.process = l.usedCPU+l.process.cpuTime(), nil
+	if code == 0 && l.succeeded > 0 {
+		l.worked()
+		l.gapFrom = now
+	} else {
+		l.backoff = min(max(2*l.backoff, leastBackoff), mostBackoff)
+	}
+	l.restartAt = now + l.backoff
+	if l.tries++; !l.working && l.tries == startTries {
+		if code == 0 {
+			return l.neverWorked(fmt.Sprintf("exited %d times without completing a request to a node", l.tries))
+		}
+		return l.neverWorked(fmt.Sprintf("failed %d times in a row, with exit code %d", l.tries, code))
+	}
+	if now < l.zero || now >= l.end {
+		return nil
+	}
+	l.report.Restarts++
+	d := run.ToolExitData{Code: code}
+	text := fmt.Sprintf("load tool exited with code %d; restart in %v", code, l.backoff)
+	if code != 0 {
+		l.report.Failures++
+		d.Output = l.tail.String()
+	}
+	if code != 0 || l.report.Restarts-l.report.Failures <= mostExits {
+		l.Emit(run.Event{Type: run.ToolExited, Text: text, Data: run.Pack(d)})
+	}
+	return nil
+}
+
+// Run records the tool's requests from the clock's zero until the end of the timeline or of ctx, and stops the tool.
+func (l *Load) Run(ctx context.Context, c clock.Clock) (workload.Report, error) {
+	l.mu.Lock()
+	l.zero = c.Time(0).Sub(l.origin)
+	l.end = l.zero + l.Length
+	l.mu.Unlock()
+	defer context.AfterFunc(ctx, l.cancel)()
+	<-l.done
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	tool := l.report
+	tool.Source, tool.Interval, tool.Multiplexed = l.source, int64(l.interval()), l.link.multiplexed
+	if l.source != run.FromLink {
+		tool.Packets, tool.Dropped, tool.Multiplexed = 0, 0, false
+	}
+	l.Emit(run.Event{Type: run.ToolReport, Data: run.Pack(tool)})
+	r := l.counts
+	r.Offered, r.Still, r.StillLeast = r.Sent, append([]run.Still{}, l.gaps...), int64(leastGap)
+	return r, cmp.Or(l.failure, l.flush())
+}
+
+// EndAt changes the end of the timeline.
+func (l *Load) EndAt(_ context.Context, end time.Duration) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.now() >= l.end {
+		return errors.New("no load is running")
+	}
+	if l.end = l.zero + min(end, never-l.zero); end != clock.Never {
+		l.Length = end
+	}
+	return nil
+}
+
+// Progress returns the metrics of the last second.
+func (l *Load) Progress() workload.Progress {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.progress
+}
+
+// CPUTime returns the CPU time that the tool and its children have used so far.
+func (l *Load) CPUTime() time.Duration {
+	l.mu.Lock()
+	used, p := l.usedCPU, l.process
+	l.mu.Unlock()
+	if p != nil {
+		used += p.cpuTime()
+	}
+	return used
+}
+
+// Finish stops the tool and writes the history. It may be called twice.
+func (l *Load) Finish(context.Context) error { return l.finish() }
+
+func (l *Load) writeHistory() error {
+	l.cancel()
+	<-l.done
+	err := errors.Join(l.err, l.log.Close())
+	if l.spool != nil {
+		err = errors.Join(err, l.spool.close())
+	}
+	history := filepath.Join(l.Dir, run.HistoryFile)
+	return errors.Join(err, workload.Recover(workload.Spec{Load: l.Load, Spool: l.path, History: history}))
+}

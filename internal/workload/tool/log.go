@@ -1,0 +1,102 @@
+package tool
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"sync"
+)
+
+// Bounds of a command's output.
+const (
+	logHead     = 4 << 20  // bytes kept from the start
+	logTail     = 64 << 10 // bytes kept from the end
+	longestLine = 64 << 10
+	tailLines   = 10
+)
+
+// A Tail is a writer that keeps the end of its input.
+type Tail struct{ b []byte }
+
+func (t *Tail) Write(b []byte) (int, error) {
+	if t.b = append(t.b, b...); len(t.b) > 2*logTail {
+		t.b = append(t.b[:0], t.b[len(t.b)-logTail:]...)
+	}
+	return len(b), nil
+}
+
+// String returns the last lines that are not blank, each of bounded length.
+func (t *Tail) String() string {
+	var lines []string
+	for line := range strings.FieldsFuncSeq(string(plain(t.b)), func(r rune) bool { return r == '\n' || r == '\r' }) {
+		if line = strings.TrimSpace(line); line != "" {
+			lines = append(lines, fmt.Sprintf("%.300s", strings.ToValidUTF8(line, "?")))
+		}
+	}
+	return strings.Join(lines[max(len(lines)-tailLines, 0):], "\n")
+}
+
+var controlSequence = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\x1b\[[0-9;?]*[a-zA-Z]`) })
+
+// plain removes the colours that a tool prints to a terminal.
+func plain(b []byte) []byte {
+	if bytes.IndexByte(b, 0x1b) < 0 {
+		return b
+	}
+	return controlSequence().ReplaceAll(b, nil)
+}
+
+// A boundedLog writes the start of its input at once, and the end when it is closed. A failed write loses only output.
+type boundedLog struct {
+	w    io.WriteCloser
+	size int
+	tail Tail
+}
+
+func (l *boundedLog) Write(b []byte) (int, error) {
+	n := min(max(logHead-l.size, 0), len(b))
+	if l.size += len(b); n > 0 {
+		_, _ = l.w.Write(b[:n])
+	}
+	_, _ = l.tail.Write(b[n:])
+	return len(b), nil
+}
+
+func (l *boundedLog) Close() error {
+	if omitted := l.size - logHead - len(l.tail.b); omitted > 0 {
+		fmt.Fprintf(l.w, "\n[brownout: %d bytes omitted]\n", omitted)
+	}
+	_, _ = l.w.Write(l.tail.b)
+	return l.w.Close()
+}
+
+// A lineWriter calls line for each line of its input. A carriage return ends a line, too; a long line is cut.
+type lineWriter struct {
+	line    func([]byte)
+	partial []byte
+}
+
+func (w *lineWriter) Write(b []byte) (int, error) {
+	for rest := b; len(rest) > 0; {
+		end := bytes.IndexAny(rest, "\r\n")
+		if end < 0 {
+			end = len(rest)
+		}
+		w.partial = append(w.partial, rest[:min(end, longestLine-len(w.partial))]...)
+		if end == len(rest) {
+			break
+		}
+		w.flush()
+		rest = rest[end+1:]
+	}
+	return len(b), nil
+}
+
+func (w *lineWriter) flush() {
+	if len(w.partial) > 0 {
+		w.line(plain(w.partial))
+	}
+	w.partial = w.partial[:0]
+}

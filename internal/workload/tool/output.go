@@ -1,0 +1,227 @@
+package tool
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
+)
+
+// Measurements returns the names that a line of output can have. A line with rate or count summarizes an interval; any
+// other line is one request.
+func Measurements() []string {
+	return []string{
+		"latency", "latency_ns", "latency_us", "latency_ms", "latency_s", "error", "ok", "status", "start", "end",
+		"node", "rate", "count", "errors", "elapsed_s",
+	}
+}
+
+var latencyUnits = []struct {
+	name string
+	unit time.Duration
+}{
+	{"latency_ns", time.Nanosecond},
+	{"latency_us", time.Microsecond},
+	{"latency_ms", time.Millisecond},
+	{"latency_s", time.Second},
+}
+
+// Bounds of the numbers in a line, which is the user's input.
+const (
+	longestLatency = 24 * time.Hour
+	highestRate    = 2e6
+)
+
+// A parser turns a tool's lines into requests.
+type parser struct {
+	regex *regexp.Regexp
+	keys  map[string]string // JSON path by measurement
+
+	since   time.Duration // arrival of the previous summary, or start of the tool
+	elapsed float64       // elapsed_s of the previous summary
+	carry   float64       // fraction of a request that rounding left over
+}
+
+// CheckOutput returns an error if a description of a tool's output cannot yield measurements.
+func CheckOutput(o plan.Output) error {
+	_, err := newParser(o)
+	return err
+}
+
+func newParser(o plan.Output) (*parser, error) {
+	p := &parser{keys: map[string]string{}}
+	for _, name := range Measurements() {
+		p.keys[name] = name
+	}
+	names := slices.Sorted(maps.Keys(o.Keys))
+	switch {
+	case o.Regex != "" && len(o.Keys) > 0:
+		return nil, errors.New("output has both regex and json; remove one of them")
+	case o.Regex != "":
+		var err error
+		if p.regex, err = regexp.Compile(o.Regex); err != nil {
+			return nil, err
+		}
+		names = slices.DeleteFunc(slices.Clone(p.regex.SubexpNames()), func(n string) bool { return n == "" })
+	case len(o.Keys) > 0:
+		p.keys = o.Keys
+	default:
+		return p, nil
+	}
+	for _, name := range names {
+		if all := Measurements(); !slices.Contains(all, name) {
+			return nil, fmt.Errorf("unknown measurement %q: %s", name,
+				cmp.Or(nearest.Hint(name, all), "want one of "+strings.Join(all, ", ")))
+		}
+	}
+	if !slices.ContainsFunc(names, func(n string) bool { return strings.HasPrefix(n, "latency") }) {
+		return nil, errors.New(`no latency: name it with its unit, as in (?P<latency_ms>[0-9.]+), or remove output ` +
+			"to measure on the clients' link")
+	}
+	return p, nil
+}
+
+// restart prepares for the output of a new process.
+func (p *parser) restart(at time.Duration) { p.since, p.elapsed, p.carry = at, 0, 0 }
+
+// fields returns the measurements in a line by name.
+func (p *parser) fields(line []byte) map[string]string {
+	out := map[string]string{}
+	if p.regex != nil {
+		for i, text := range p.regex.FindSubmatch(line) {
+			if len(text) > 0 {
+				out[p.regex.SubexpNames()[i]] = string(text)
+			}
+		}
+		return out
+	}
+	if line = bytes.TrimSpace(line); len(line) == 0 || line[0] != '{' {
+		return nil
+	}
+	var object map[string]any
+	dec := json.NewDecoder(bytes.NewReader(line))
+	if dec.UseNumber(); dec.Decode(&object) != nil {
+		return nil
+	}
+	for name, path := range p.keys {
+		var v any = object
+		for key := range strings.SplitSeq(path, ".") {
+			inner, _ := v.(map[string]any)
+			v = inner[key]
+		}
+		if v != nil {
+			out[name] = fmt.Sprint(v)
+		}
+	}
+	return out
+}
+
+func number(text string) (float64, bool) {
+	v, err := strconv.ParseFloat(text, 64)
+	return v, err == nil && v >= 0 && !math.IsInf(v, 0)
+}
+
+func latencyOf(f map[string]string) (time.Duration, bool) {
+	for _, u := range latencyUnits {
+		if v, ok := number(f[u.name]); ok {
+			return time.Duration(v * float64(u.unit)), v*float64(u.unit) <= float64(longestLatency)
+		}
+	}
+	d, err := time.ParseDuration(strings.ReplaceAll(f["latency"], " ", ""))
+	return d, err == nil && d >= 0 && d <= longestLatency
+}
+
+// timestamp reads RFC 3339, or Unix time in seconds, milliseconds, microseconds or nanoseconds.
+func timestamp(text string) (time.Time, bool) {
+	v, ok := number(text)
+	if !ok {
+		t, err := time.Parse(time.RFC3339Nano, text)
+		return t, err == nil
+	}
+	for range 3 {
+		if v < 1e18 {
+			v *= 1000
+		}
+	}
+	return time.Unix(0, int64(min(v, 9e18))), v >= 1e18
+}
+
+// failure returns why a request failed, or "".
+func failure(f map[string]string) string {
+	status, err := strconv.Atoi(f["status"])
+	switch {
+	case !slices.Contains([]string{"", "0", "false"}, f["error"]):
+		return strings.ToValidUTF8(fmt.Sprintf("%.200s", f["error"]), "")
+	case f["ok"] == "false" || f["ok"] == "0":
+		return "the tool reported a failure"
+	case err == nil && (status == 0 || status >= 500):
+		return "status " + f["status"]
+	}
+	return ""
+}
+
+// parse emits the requests of a line that arrived at the time at, which is now on the wall clock. It returns the length
+// of a summary's interval, and false for a line without measurements.
+func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(request)) (time.Duration, bool) {
+	f := p.fields(line)
+	latency, timed := latencyOf(f)
+	if f["rate"] != "" || f["count"] != "" {
+		return p.summary(f, at, latency, timed, emit)
+	}
+	r := request{done: at, outcome: history.OK, err: failure(f), node: strings.ToValidUTF8(f["node"], "")}
+	if !timed && (r.err == "" || f["ok"] == "" && p.regex == nil) { // a JSON log line may have an error, too
+		return 0, false
+	}
+	if t, ok := timestamp(f["end"]); ok {
+		r.done = at - max(now.Sub(t), 0)
+	} else if t, ok := timestamp(f["start"]); ok {
+		r.done = at - max(now.Sub(t)-latency, 0)
+	}
+	if r.err != "" {
+		r.outcome = history.Unknown
+	}
+	r.due, r.call = r.done-latency, r.done-latency
+	emit(r)
+	return 0, true
+}
+
+// summary spreads the requests of an interval evenly over it, each with the mean latency.
+func (p *parser) summary(f map[string]string, at, mean time.Duration, timed bool, emit func(request)) (time.Duration, bool) {
+	length := at - p.since
+	elapsed, clocked := number(f["elapsed_s"])
+	if clocked && elapsed > p.elapsed && elapsed-p.elapsed < longestLatency.Seconds() {
+		length = time.Duration((elapsed - p.elapsed) * float64(time.Second))
+	}
+	count, ok := number(f["count"])
+	if rate, rated := number(f["rate"]); rated && !ok {
+		count, ok = rate*length.Seconds(), true
+	}
+	failed, _ := number(f["errors"])
+	if !ok || !timed && count > 0 || count+failed > highestRate*max(min(length, at-p.since).Seconds(), 1) {
+		return 0, false
+	}
+	whole, fraction := math.Modf(count + p.carry)
+	p.since, p.elapsed, p.carry = at, elapsed, fraction
+	spread := func(n float64, r request) {
+		for i := 0.5; i < n; i++ {
+			r.done = at - length + time.Duration(i/n*float64(length))
+			r.due, r.call = r.done-mean, r.done-mean
+			emit(r)
+		}
+	}
+	spread(whole, request{outcome: history.OK, mean: true})
+	spread(failed, request{outcome: history.Unknown, err: "the tool reported a failure", mean: true})
+	return max(length, 1), true
+}

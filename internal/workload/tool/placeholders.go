@@ -1,0 +1,54 @@
+package tool
+
+import (
+	"net"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Values are the placeholders that only load tools and checks have.
+type Values struct {
+	Leader, LeaderIP string // name and address
+	Port             int
+	Left             time.Duration // until the end of the timeline
+}
+
+// margin is added to {duration}, so that a tool outlasts the timeline despite its start-up.
+const margin = 2
+
+var placeholder = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[$%]?\{+[a-z_.]+\}`) })
+
+func (v Values) table() map[string]string {
+	port := strconv.Itoa(v.Port)
+	return map[string]string{
+		"leader": v.LeaderIP, "leader.ip": v.LeaderIP, "leader.name": v.Leader, "leader.port": port,
+		"leader.addr": net.JoinHostPort(v.LeaderIP, port), "port": port,
+		"duration": strconv.Itoa(int((max(v.Left, 0)+time.Second-1)/time.Second) + margin),
+	}
+}
+
+// Expand replaces these placeholders and leaves all others for the target's. It escapes curl's %{name}.
+func (v Values) Expand(text string) string {
+	table := v.table()
+	return placeholder().ReplaceAllStringFunc(text, func(m string) string {
+		if m[0] == '%' && m[2] != '{' {
+			return "%{" + m[1:] + "}"
+		}
+		if value, ok := table[m[1:len(m)-1]]; ok {
+			return value
+		}
+		return m
+	})
+}
+
+// Env returns the values as environment variables, for scripts.
+func (v Values) Env() (env []string) {
+	table := v.table()
+	for _, name := range []string{"leader", "port", "duration"} {
+		env = append(env, "BROWNOUT_"+strings.ToUpper(name)+"="+table[name])
+	}
+	return env
+}

@@ -1,0 +1,235 @@
+package tool
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/internal/sys/mount"
+	"brownout/internal/sys/netns"
+	"brownout/internal/sys/proc"
+	"brownout/internal/undo"
+)
+
+// Helper is the argument that makes brownout run [InitMain].
+const Helper = "_command"
+
+// NotStarted is the exit code of a command that could not be executed, as in a shell.
+const NotStarted = 127
+
+// fdControl is the init process's end of a pipe from the supervisor. Each byte is a signal for all processes.
+const fdControl = 3
+
+// A Shell starts commands in the clients' network namespace, with the host's files.
+type Shell struct {
+	Exe   string // this binary
+	Run   string // the run's short id, which marks the processes for cleanup
+	Dir   string // working directory
+	Hosts string // file that replaces /etc/hosts
+	NetNS *os.File
+}
+
+// A Command is a program with its arguments, and its environment variables beyond the supervisor's.
+type Command struct{ Argv, Env []string }
+
+// A MissingError reports a command whose program this host lacks.
+type MissingError struct {
+	Path string // in the scenario, such as checks[0]
+	Err  error
+}
+
+func (e *MissingError) Error() string { return e.Path + ": " + e.Err.Error() }
+
+// A process is a command below an init process in a PID namespace, so that none of its children outlives it.
+type process struct {
+	cmd     *exec.Cmd
+	control *os.File
+	done    chan struct{} // closed when the command has exited and all its output is written
+	code    int
+
+	mu   sync.Mutex
+	used time.Duration // CPU time as last read
+}
+
+// start runs a command. With terminal, its output goes through a pseudo-terminal, which makes C programs flush
+// each line.
+func (s Shell) start(c Command, out io.Writer, terminal bool) (*process, error) {
+	owner, err := undo.Self(s.Run)
+	if err != nil {
+		return nil, err
+	}
+	theirs, control, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer theirs.Close()
+	r, w, err := outputPair(terminal)
+	if err != nil {
+		return nil, errors.Join(err, control.Close())
+	}
+	defer w.Close()
+	cmd := exec.Command(s.Exe, slices.Concat([]string{Helper, s.Hosts, s.Dir}, c.Argv)...)
+	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = w, w, []*os.File{theirs}
+	cmd.Env = slices.Concat(slices.DeleteFunc(os.Environ(), isProxy),
+		[]string{"PYTHONUNBUFFERED=1", "TERM=dumb", "NO_COLOR=1", "PAGER=cat"}, c.Env,
+		[]string{undo.RunEnv + "=" + owner.String()})
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNS}
+	if err := netns.Do(s.NetNS, func() error { proc.UsualSlack(); return cmd.Start() }); err != nil {
+		return nil, errors.Join(err, control.Close(), r.Close())
+	}
+	p := &process{cmd: cmd, control: control, done: make(chan struct{})}
+	go func() {
+		defer close(p.done)
+		_, _ = io.Copy(out, r) // a terminal ends with EIO
+		r.Close()
+		_ = cmd.Wait() // the state has the outcome
+		control.Close()
+		p.code = exitCode(cmd.ProcessState.Sys().(syscall.WaitStatus))
+		p.raise(cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime())
+	}()
+	return p, nil
+}
+
+// isProxy matches the host's proxy settings: the clients' namespace cannot reach a proxy.
+func isProxy(variable string) bool {
+	name, _, _ := strings.Cut(strings.ToLower(variable), "=")
+	return name == "http_proxy" || name == "https_proxy" || name == "all_proxy"
+}
+
+// outputPair returns a raw pseudo-terminal, or a pipe if none is wanted or available.
+func outputPair(terminal bool) (r, w *os.File, err error) {
+	if !terminal {
+		return os.Pipe()
+	}
+	master, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return os.Pipe()
+	}
+	r = os.NewFile(uintptr(master), "terminal")
+	err = unix.IoctlSetPointerInt(master, unix.TIOCSPTLCK, 0)
+	peer, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(master), unix.TIOCGPTPEER,
+		unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC)
+	if err != nil || errno != 0 {
+		r.Close()
+		return os.Pipe()
+	}
+	if t, err := unix.IoctlGetTermios(int(peer), unix.TCGETS); err == nil {
+		t.Oflag &^= unix.OPOST
+		_ = unix.IoctlSetTermios(int(peer), unix.TCSETS, t) // else lines end in CR LF, which is read as well
+	}
+	return r, os.NewFile(peer, "terminal"), nil
+}
+
+func exitCode(s syscall.WaitStatus) int {
+	if s.Signaled() {
+		return 128 + int(s.Signal())
+	}
+	return s.ExitStatus()
+}
+
+// signal sends a signal to the command and all its children, unless they have exited.
+func (p *process) signal(s syscall.Signal) { _, _ = p.control.Write([]byte{byte(s)}) }
+
+// stop interrupts the command, kills it after grace, and waits for its end.
+func (p *process) stop(grace time.Duration) {
+	p.signal(syscall.SIGINT)
+	p.signal(syscall.SIGCONT)
+	defer time.AfterFunc(grace, func() { _ = p.cmd.Process.Kill() }).Stop()
+	<-p.done
+}
+
+// cpuTime returns the CPU time of all processes in the namespace, the exited ones included.
+func (p *process) cpuTime() (sum time.Duration) {
+	dir := fmt.Sprintf("/proc/%d/root/proc/", p.cmd.Process.Pid)
+	// Until the init process has mounted its own /proc, the directory is the host's.
+	if b, _ := os.ReadFile(dir + "1/cmdline"); !strings.Contains(string(b), "\x00"+Helper+"\x00") {
+		return p.raise(0)
+	}
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		if _, err := strconv.Atoi(e.Name()); err == nil {
+			b, _ := os.ReadFile(dir + e.Name() + "/stat")
+			if st, err := proc.ParseStat(b); err == nil {
+				sum += st.User + st.System + st.Reaped
+			}
+		}
+	}
+	return p.raise(sum)
+}
+
+func (p *process) raise(used time.Duration) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.used = max(p.used, used)
+	return p.used
+}
+
+// Exec runs a command to its end and returns its exit code and last lines. If ctx ends first, the command is killed and
+// the error is the cause.
+func (s Shell) Exec(ctx context.Context, c Command) (code int, tail string, err error) {
+	var out Tail
+	p, err := s.start(c, &out, false)
+	if err != nil {
+		return NotStarted, "", err
+	}
+	select {
+	case <-p.done:
+	case <-ctx.Done():
+		p.stop(0)
+		err = context.Cause(ctx)
+	}
+	return p.code, out.String(), err
+}
+
+// InitMain is pid 1 of a command's namespace. args are the hosts file, the working directory and the command. It exits
+// with the command's code, or as soon as the supervisor is gone; the kernel then kills what is left.
+func InitMain(args []string) int {
+	if len(args) < 3 || os.Getpid() != 1 {
+		fmt.Fprintln(os.Stderr, Helper+": this is an internal process of brownout, not a command")
+		return 2
+	}
+	syscall.CloseOnExec(fdControl)
+	err := mount.Private()
+	if err == nil {
+		err = errors.Join(mount.Proc("/proc"), mount.Bind(args[0], "/etc/hosts"), os.Chdir(args[1]))
+	}
+	cmd := exec.Command(args[2], args[3:]...)
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return NotStarted
+	}
+	go func() {
+		control := os.NewFile(fdControl, "supervisor")
+		for b := make([]byte, 1); ; {
+			if _, err := control.Read(b); err != nil {
+				os.Exit(1)
+			}
+			_ = syscall.Kill(-1, syscall.Signal(b[0])) // all of this namespace but its init
+		}
+	}()
+	for code := 0; ; {
+		var status syscall.WaitStatus
+		switch pid, err := syscall.Wait4(-1, &status, 0, nil); {
+		case errors.Is(err, syscall.ECHILD):
+			return code
+		case pid == cmd.Process.Pid:
+			code = exitCode(status)
+			_ = syscall.Kill(-1, syscall.SIGKILL) // reaping the rest adds its CPU time to ours
+		}
+	}
+}

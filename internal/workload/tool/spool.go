@@ -1,0 +1,60 @@
+package tool
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"sort"
+
+	"brownout/internal/history"
+	"brownout/internal/workload/catalog"
+)
+
+// mostLogs bounds a spool's memory.
+const mostLogs = 10_000
+
+// A spool records requests in any order. A [history.Log] needs ascending call times, so each request goes to the log
+// whose last call is the latest before its own. That takes about as many logs as there are concurrent requests.
+type spool struct {
+	file *os.File
+	rec  *history.Recorder
+	logs []spoolLog // by last
+	ops  int64
+}
+
+type spoolLog struct {
+	*history.Log
+	last int64
+}
+
+// createSpool creates an empty spool, in place of any earlier one.
+func createSpool(path string) (*spool, error) {
+	f, err := os.Create(path)
+	if err != nil {
+		return nil, fmt.Errorf("open spool: %w", err)
+	}
+	s := &spool{file: f, rec: history.NewRecorder(f)}
+	return s, s.rec.Flush()
+}
+
+func (s *spool) add(r request) {
+	s.ops++
+	op := history.Op{
+		ID: s.ops, Client: r.client, Kind: catalog.Request, Outcome: r.outcome, Node: r.node, Error: r.err,
+		Due: int64(r.due), Call: max(int64(r.call), 0), Data: history.Payload(catalog.Request, "", ""),
+	}
+	if r.mean {
+		op.Kind = catalog.IntervalMean
+	}
+	i := sort.Search(len(s.logs), func(i int) bool { return s.logs[i].last > op.Call }) - 1
+	if i < 0 && len(s.logs) < mostLogs {
+		s.logs = slices.Insert(s.logs, 0, spoolLog{Log: s.rec.Log()})
+	}
+	log := &s.logs[max(i, 0)]
+	log.last = max(log.last, op.Call) // beyond mostLogs, only the service time is wrong
+	op.Call, op.Return = log.last, max(int64(r.done), log.last)
+	log.Add(&op)
+}
+
+func (s *spool) close() error { return errors.Join(s.rec.End(), s.file.Sync(), s.file.Close()) }

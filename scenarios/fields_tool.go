@@ -1,0 +1,196 @@
+package scenarios
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/plan"
+	"brownout/internal/selector"
+	"brownout/internal/target/program"
+	"brownout/internal/workload/catalog"
+	"brownout/internal/workload/tool"
+)
+
+const (
+	maxChecks           = 100
+	defaultCheckTimeout = time.Minute
+)
+
+// toolFields describe a load tool.
+func toolFields(w *Workload) []field {
+	t := func() *plan.Tool {
+		if w.Tool == nil {
+			w.Tool = &plan.Tool{}
+		}
+		return w.Tool
+	}
+	output := &spec{
+		doc: "measurements in the load tool's output (default: JSON lines if it prints any, else the clients' link)",
+		leaf: &leaf{
+			example: plan.OutputJSON, words: []string{plan.OutputJSON, plan.OutputIgnored},
+			set: func(v string) error { t().Output.Format = v; return nil },
+		},
+		fields: []field{
+			{"regex", false, &spec{
+				doc: "regular expression with named groups: " + strings.Join(tool.Measurements(), ", "),
+				leaf: &leaf{
+					example: `'took (?P<latency_ms>[0-9.]+) ms'`,
+					set:     func(v string) error { t().Output.Regex = v; return nil },
+				},
+			}},
+			{"json", false, namedTexts("path in a JSON line, by measurement",
+				func() *map[string]string { return &t().Output.Keys })},
+		},
+	}
+	return []field{
+		{"command", false, scriptSpec("load tool to run in place of the built-in clients; may use {leader}, {port} "+
+			"and {duration}", "pgbench -h {leader} -T {duration}", func() *[]string { return &t().Command })},
+		{"env", false, namedTexts("environment variables of the load tool, which checks inherit",
+			func() *map[string]string { return &t().Env })},
+		{"output", false, output},
+	}
+}
+
+func checksSpec(checks *[]plan.Check) *spec {
+	return &spec{
+		doc: "commands that run after recovery; a non-zero exit code fails the run", most: maxChecks,
+		item: func(int) *spec {
+			*checks = append(*checks, plan.Check{})
+			c := &(*checks)[len(*checks)-1]
+			command := scriptSpec("command of the check", "./verify.sh {leader}", func() *[]string { return &c.Command })
+			return &spec{doc: "a check", leaf: command.leaf, fields: []field{
+				{"command", true, command},
+				{"name", false, text("name in the result (default: checks[N])", "balances", &c.Name)},
+				{"on", false, text("nodes to run it on (default: the clients' namespace)", "leader", &c.On)},
+				{"env", false, namedTexts("environment variables", func() *map[string]string { return &c.Env })},
+				{"timeout", false, duration("time limit (default 1m)", "30s", &c.Timeout)},
+			}}
+		},
+	}
+}
+
+// toolLoad is the plan's load for a load tool, which is a closed loop as far as brownout can know.
+func (w Workload) toolLoad() plan.Load {
+	return plan.Load{
+		Kind: catalog.Tool, Tool: w.Tool, Closed: true, Timeout: w.Timeout,
+		Mix: []plan.Share{{Kind: string(catalog.Request), P: 1}},
+	}
+}
+
+// checks returns the checks with their defaults.
+func (s *Scenario) checks() []plan.Check {
+	out := slices.Clone(s.Checks)
+	for i := range out {
+		out[i].Name = cmp.Or(out[i].Name, fmt.Sprintf("checks[%d]", i))
+		out[i].Timeout = cmp.Or(out[i].Timeout, defaultCheckTimeout)
+	}
+	return out
+}
+
+// commandProblems validates the placeholders of a command that runs on a node, or in the clients' namespace.
+func (s *Scenario) commandProblems(path string, argv []string, env map[string]string, onNode bool) (out []problem) {
+	me, places := -1, program.Planned(s.Target.planned())
+	if onNode && len(places) > 0 {
+		me = 0
+	}
+	expand := func(path, text string) {
+		if _, err := program.Expand(tool.Values{}.Expand(text), me, places); err != nil {
+			p := problemAt(path, err, inExtent...)
+			p.hint = "load tools and checks also have {leader}, {port} and {duration}"
+			out = append(out, p)
+		}
+	}
+	if len(argv) == 0 || argv[0] == "" {
+		return []problem{{path: path + ".command", msg: "the command is missing", needs: []string{path}}}
+	}
+	for _, arg := range argv {
+		expand(path+".command", arg)
+	}
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		expand(path+".env."+name, env[name])
+	}
+	return out
+}
+
+func (s *Scenario) checkProblems() (out []problem) {
+	for i, c := range s.Checks {
+		path := fmt.Sprintf("checks[%d]", i)
+		out = append(out, s.commandProblems(path, c.Command, c.Env, c.On != "")...)
+		out = append(out, validateTimes(path+".timeout", c.Timeout, longestRun)...)
+		if c.On == "" {
+			continue
+		}
+		if err := selector.Parse(c.On).Check(s.Target.extent()); err != nil {
+			out = append(out, problemAt(path+".on", err, inExtent...))
+		} else if role := roleIn(c.On); role != "" && s.Target.leaderless() {
+			out = append(out, problem{
+				path: path + ".on", msg: role + ": brownout cannot determine this program's leader",
+				hint: "select nodes by name, such as n1, or set target.leader",
+			})
+		}
+	}
+	return out
+}
+
+// toolProblems validates a load tool, and refuses what only the built-in clients support.
+func (s *Scenario) toolProblems() (out []problem) {
+	w := s.Workload
+	if w.Tool == nil && w.Kind == catalog.Tool {
+		return []problem{{path: "workload.kind", msg: "remove kind, and set workload.command"}}
+	} else if w.Tool == nil {
+		return nil
+	}
+	out = s.commandProblems("workload", w.Tool.Command, w.Tool.Env, false)
+	if err := tool.CheckOutput(w.Tool.Output); err != nil {
+		out = append(out, problemAt("workload.output", err))
+	}
+	usual := Scenario{}.withDefaults().Workload
+	for _, f := range []struct {
+		name string
+		set  bool
+	}{
+		{"kind", w.Kind != ""},
+		{"keys", w.Keys != usual.Keys},
+		{"value", w.Value != usual.Value},
+		{"compression", w.Compression != 0},
+		{"mix", !slices.Equal(w.Mix, usual.Mix)},
+		{"load", w.Load != usual.Load},
+		{"endpoints", w.Endpoints != usual.Endpoints},
+		{"retries", w.Retries != 0},
+	} {
+		if f.set {
+			out = append(out, problem{
+				path: "workload." + f.name, msg: f.name + " applies to the built-in clients, not to workload.command",
+				hint: "remove it, and use the tool's own options",
+			})
+		}
+	}
+	for i, f := range s.Timeline.Fixes {
+		if f.Kind == "load.thin" {
+			out = append(out, problem{
+				path: fmt.Sprintf("timeline.fixes[%d]", i), msg: f.Kind + " cannot change the load of workload.command",
+			})
+		}
+	}
+	for i, e := range s.Expect {
+		sentence, err := expect.Parse(e.Text)
+		p := problem{path: fmt.Sprintf("expect[%d]", i)}
+		switch op := sentence.Metric.Op; {
+		case err != nil:
+		case sentence.Check == expect.Linearizable || sentence.Check == expect.Durable:
+			p.msg = "consistency and durability are not checked with workload.command: its keys and values are unknown"
+			p.hint = "verify the data with checks: [{command: …}], or use target.client"
+		case op != "" && op != "all" && op != string(catalog.Request) || sentence.Metric.Shard != "":
+			p.msg, p.hint = "the requests of workload.command have no kinds or shards", "write "+sentence.Metric.Name+" alone"
+		}
+		if p.msg != "" {
+			out = append(out, p)
+		}
+	}
+	return out
+}
