@@ -19,6 +19,9 @@ const (
 	longAgo     = 5 * time.Second  // what began earlier is told with its time
 )
 
+const passiveHelp = "the target has no client, so brownout measures your own requests. " +
+	"Run a load tool with brownout enter client -- COMMAND, at first without a fault"
+
 // diagnoseLive says what is slow in a running cluster, and again whenever that changes.
 func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 	o, err := newOutput(opt.output)
@@ -52,6 +55,13 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 			return nil
 		case err != nil:
 			return err
+		case !now.Known && now.Passive && opt.once && time.Since(began) > knownWithin:
+			return errors.New("no requests to measure: " + passiveHelp)
+		case !now.Known && now.Passive:
+			if !told || last != "" {
+				fmt.Fprintln(o.talk, "waiting for a few seconds of requests:", passiveHelp)
+			}
+			told, last = true, ""
 		case !now.Known && time.Since(began) > knownWithin:
 			return errors.New("the cluster answers no probe requests, so client impact is unknown")
 		case !now.Known && !told:

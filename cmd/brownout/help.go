@@ -33,7 +33,8 @@ func addCommands(root *cobra.Command) {
 			root.AddCommand(cmd)
 		}
 	}
-	add("Run scenarios", demoCommand(), initCommand(), runCommand(), testCommand(), listCommand(), learnCommand())
+	add("Run scenarios", demoCommand(), initCommand(), tryCommand(), runCommand(), testCommand(),
+		listCommand(), learnCommand())
 	add("Inspect results", lsCommand(), showCommand(), reportCommand(), serveCommand(), checkCommand(),
 		diagnoseCommand(), traceCommand(), exportCommand())
 	add("Experiment", compareCommand(), sweepCommand(), mergeCommand(), huntCommand())

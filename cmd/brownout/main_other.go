@@ -17,6 +17,7 @@ func terminalWidth(*os.File) int { return 0 }
 func foreground(*os.File) bool { return false } // no run to watch
 
 func up(context.Context, string, upOptions) error                   { return errNeedsLinux }
+func try(context.Context, *output, string, upOptions) error         { return errNeedsLinux }
 func down(context.Context, string) error                            { return errNeedsLinux }
 func enter(context.Context, string, string, []string) error         { return errNeedsLinux }
 func faultAdd(context.Context, string, string, []string) error      { return errNeedsLinux }
@@ -26,7 +27,7 @@ func clean(context.Context, string, bool, bool) error               { return err
 func doctor(context.Context, string, bool) error                    { return errNeedsLinux }
 func calibrate(context.Context, []string, string) error             { return errNeedsLinux }
 func probePath(context.Context, string, string, probeOptions) error { return errNeedsLinux }
-func pcap(context.Context, string, string, pcapOptions) error       { return errNeedsLinux }
+func pcap(context.Context, string, pcapOptions) error               { return errNeedsLinux }
 func runningClusters(context.Context) []runRow                      { return []runRow{} }
 func traceLive(context.Context, string, string, traceOptions) error { return errNeedsLinux }
 func hostFaults(context.Context) (func(string) bool, error)         { return nil, errNeedsLinux }

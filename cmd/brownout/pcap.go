@@ -36,7 +36,7 @@ than the MTU are normal: the kernel splits them later (segmentation offload).`,
 			if opt.length < 0 {
 				return &usageError{fmt.Errorf("--for %v is negative", opt.length)}
 			}
-			return pcap(cmd.Context(), a, b, opt)
+			return pcap(cmd.Context(), args[0], opt)
 		},
 	}
 	clusterFlag(cmd, &opt.cluster)

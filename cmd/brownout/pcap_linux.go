@@ -11,7 +11,7 @@ import (
 	"brownout/internal/standing"
 )
 
-func pcap(ctx context.Context, a, b string, opt pcapOptions) (err error) {
+func pcap(ctx context.Context, pair string, opt pcapOptions) (err error) {
 	info, err := running(ctx, opt.cluster, "pcap")
 	if err != nil {
 		return err
@@ -31,6 +31,7 @@ func pcap(ctx context.Context, a, b string, opt pcapOptions) (err error) {
 		ctx, cancel = context.WithTimeout(ctx, opt.length)
 		defer cancel()
 	}
+	a, b := info.Pair(pair)
 	got, err := standing.Capture(ctx, info, a, b, buffered)
 	if err := errors.Join(err, buffered.Flush()); err != nil {
 		return whereError(err)

@@ -31,7 +31,8 @@ The file needs no timeline: only its target, network and seed are used.
 The cluster runs in the background until "brownout down".
 
 For "brownout diagnose --live", brownout samples the nodes and sends 40 small requests
-per second to the keys bo-probe-1 to bo-probe-4. --measure=false turns both off.`,
+per second to the keys bo-probe-1 to bo-probe-4. For a target without a client, it watches
+your own requests from "brownout enter client" instead. --measure=false turns all of this off.`,
 		Example: `  brownout up
   brownout up --target etcd --nodes 5
   brownout enter n1                              # a shell on a node
@@ -56,7 +57,7 @@ per second to the keys bo-probe-1 to bo-probe-4. --measure=false turns both off.
 	f.StringArrayVar(&opt.set, "set", nil, "scenario field override, PATH=VALUE (repeatable)")
 	f.StringVar(&opt.out, "out", "", "directory for logs and data (default runs/ID)")
 	f.BoolVar(&opt.foreground, "foreground", false, "stay in the foreground until Ctrl-C")
-	f.DurationVar(&opt.wait, "wait", 30*time.Second, "timeout for the nodes to become ready")
+	f.DurationVar(&opt.wait, "wait", 0, "timeout for the nodes to become ready (default: target.start_timeout, or 30s)")
 	f.BoolVar(&opt.measure, "measure", true, "collect telemetry and send probe requests, for \"diagnose --live\"")
 	return cmd
 }

@@ -24,7 +24,7 @@ func up(ctx context.Context, file string, opt upOptions) error {
 	if err := needRoot("up"); err != nil {
 		return err
 	}
-	p, err := clusterPlan(file, opt)
+	p, _, err := clusterPlan(file, opt)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -49,7 +49,8 @@ func up(ctx context.Context, file string, opt upOptions) error {
 }
 
 // clusterPlan resolves the cluster of a scenario, or the default one if file is "", with the flags' overrides.
-func clusterPlan(file string, opt upOptions) (*plan.Plan, error) {
+// It also returns the scenario's source.
+func clusterPlan(file string, opt upOptions) (*plan.Plan, []byte, error) {
 	set := opt.set
 	if opt.target != "" {
 		set = append(set, "target.kind="+opt.target)
@@ -57,11 +58,12 @@ func clusterPlan(file string, opt upOptions) (*plan.Plan, error) {
 	if opt.nodesSet {
 		set = append(set, fmt.Sprintf("target.nodes=%d", opt.nodes))
 	}
-	sc, _, err := scenarios.LoadCluster(file, set)
+	sc, source, err := scenarios.LoadCluster(file, set)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return scenarios.Resolve(sc, sc.Seed, version)
+	p, err := scenarios.Resolve(sc, sc.Seed, version)
+	return p, source, err
 }
 
 // notUp reports why a cluster did not start. A node that fails is inconclusive, not a usage or host error.
@@ -112,14 +114,21 @@ func describeUp(ctx context.Context, o *output, id string) error {
 	if o.json {
 		return o.print(info)
 	}
-	leader := "n1"
+	leader, width := info.Nodes[0].Name, 4
+	for _, n := range info.Nodes {
+		width = max(width, len(n.Name))
+	}
+	slow := "from=client to=" + leader
 	for _, n := range info.Nodes {
 		if n.Leads != nil {
 			n.Role = "leader"
 		}
-		fmt.Fprintf(o.out, "%-4s %-9s %s%s\n", n.Name, n.Role, n.Client, leads(n))
+		line := fmt.Sprintf("%-*s %-9s %s%s  %s", width, n.Name, n.Role, n.Client, leads(n), n.Group)
+		fmt.Fprintln(o.out, strings.TrimRight(line, " "))
 		if n.Role == "leader" {
 			leader = n.Name
+		} else if n.Role == "follower" {
+			slow = "from=leader to=followers"
 		}
 	}
 	which := ""
@@ -130,10 +139,10 @@ func describeUp(ctx context.Context, o *output, id string) error {
 	fmt.Fprintf(o.talk, `
 Cluster %s is up; logs and data in %s
   brownout enter%s client -- %s
-  brownout enter%[3]s n1
-  brownout fault add%[3]s net.delay from=leader to=followers add=5ms
+  brownout enter%[3]s %[5]s
+  brownout fault add%[3]s net.delay %[6]s add=5ms
   brownout down%[3]s
-`, info.ID, info.Dir, which, tryOn(info.Target, leader))
+`, info.ID, info.Dir, which, tryOn(info.Target, leader), info.Nodes[0].Name, slow)
 	return nil
 }
 

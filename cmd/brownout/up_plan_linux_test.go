@@ -20,7 +20,7 @@ func TestClusterPlan(t *testing.T) {
 		{bare, upOptions{target: "nats"}, "5 nats"},
 		{"quickstart", upOptions{set: []string{"target.nodes=7"}}, "7 kvserver"},
 	} {
-		p, err := clusterPlan(tt.file, tt.opt)
+		p, _, err := clusterPlan(tt.file, tt.opt)
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = fmt.Sprint(p.Target.Nodes, " ", p.Target.Kind)

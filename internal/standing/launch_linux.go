@@ -2,6 +2,7 @@ package standing
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -34,8 +35,8 @@ type StartOptions struct {
 	Dir   string
 	Short string
 	Exe   string
-	Wait  time.Duration
-	Blind bool // no telemetry or probe requests, and so no [Remote.Diagnose]
+	Wait  time.Duration // for the nodes to become ready; 0 for the target's start_timeout
+	Blind bool          // no telemetry or probe requests, and so no [Remote.Diagnose]
 }
 
 // StartServer starts a long-running cluster in the background and returns when it is ready or has failed.
@@ -122,7 +123,7 @@ func ServeMain(args []string) int {
 	fl := flag.NewFlagSet("_up", flag.ContinueOnError)
 	dir := fl.String("dir", "", "run directory")
 	id := fl.String("id", "", "short id")
-	wait := fl.Duration("wait", 30*time.Second, "readiness timeout")
+	wait := fl.Duration("wait", 0, "readiness timeout")
 	blind := fl.Bool("blind", false, "do not measure the cluster")
 	if err := fl.Parse(args); err != nil {
 		return 2
@@ -150,11 +151,6 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, 
 		return err
 	}
 	defer func() { err = errors.Join(err, events.Close()) }()
-	journal, err := undo.Create(filepath.Join(dir, run.CleanupFile), undo.Revert)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, journal.Unwind()) }()
 	cfg, err := testbed.Config(p)
 	if err != nil {
 		return err
@@ -162,9 +158,21 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, 
 	events.Groups = testbed.Groups(cluster.NewNodes(dir, cfg.Groups))
 	c := clock.At(clock.Raw())
 	events.Start(c)
-	cfg.ID, cfg.Dir, cfg.Exe, cfg.Journal, cfg.Emit, cfg.Ready = id, dir, "/proc/self/exe", journal, events.Emit, wait
-	cfg.Disk, cfg.Keep = cluster.DiskAny, &faultfs.Keep{Torn: true, Names: true} // any fault may be requested later
-	if p.Target.Disk == plan.DiskPlain {
+	cfg.Emit = events.Emit
+	o := StartOptions{Plan: p, Dir: dir, Short: id, Exe: "/proc/self/exe", Wait: wait, Blind: blind}
+	return withCluster(ctx, o, cfg, func(cl *cluster.Cluster) error { return hold(ctx, o, cl, c, events.Emit, ready) })
+}
+
+// withCluster starts a cluster whose disks accept any fault, calls use, and stops the cluster.
+func withCluster(ctx context.Context, o StartOptions, cfg cluster.Config, use func(*cluster.Cluster) error) (err error) {
+	journal, err := undo.Create(filepath.Join(o.Dir, run.CleanupFile), undo.Revert)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, journal.Unwind()) }()
+	cfg.ID, cfg.Dir, cfg.Exe, cfg.Journal, cfg.Ready = o.Short, o.Dir, o.Exe, journal, cmp.Or(o.Wait, cfg.Ready)
+	cfg.Disk, cfg.Keep = cluster.DiskAny, &faultfs.Keep{Torn: true, Names: true}
+	if o.Plan.Target.Disk == plan.DiskPlain {
 		cfg.Disk = cluster.DiskPlain
 	}
 	cl, err := cluster.Up(ctx, cfg)
@@ -176,19 +184,28 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, 
 		defer cancel()
 		err = errors.Join(err, cl.Down(ctx))
 	}()
-	for _, n := range cl.Nodes() {
+	for _, n := range cl.Boxes() {
 		_ = n.ArmDisk(ctx, true) // ends provisioning; a disk that cannot lose power says so when a fault asks
 	}
+	return use(cl)
+}
+
+// hold reports on ready that a cluster is up, and serves requests until it is stopped.
+func hold(
+	ctx context.Context, o StartOptions, cl *cluster.Cluster, c clock.Clock, emit func(run.Event), ready *os.File,
+) error {
+	p := o.Plan
 	nemesis, err := faults.NewNemesis(ctx, faults.Bed{
-		Cluster: cl, Clock: c, Seed: p.Seed, Emit: events.Emit, Network: p.Network, Exe: "/proc/self/exe",
+		Cluster: cl, Clock: c, Seed: p.Seed, Emit: emit, Network: p.Network, Exe: o.Exe,
 	})
 	if err != nil {
 		return err
 	}
-	h := &Server{ID: id, Kind: p.Target.Kind, Dir: dir, Cluster: cl, Nemesis: nemesis}
-	if !blind {
+	h := &Server{ID: o.Short, Kind: p.Target.Kind, Dir: o.Dir, Cluster: cl, Nemesis: nemesis}
+	if !o.Blind {
+		h.requests = &prober{plan: p, cluster: cl, dir: o.Dir, clock: c, passive: !hasClient(p, cl)}
 		h.watcher = &observe.Watcher{
-			Subjects: testbed.Subjects(cl), Clock: c, Clients: prober{cl, p.Target.Kind, c}.run,
+			Subjects: testbed.Subjects(cl), Clock: c, Clients: h.requests.run,
 			OwnCPU: func() time.Duration { return telemetry.CPUTime(0) + testbed.UsedCPU(cl) },
 			Leader: func() string { return cl.Leaders()[0] },
 		}
@@ -197,7 +214,7 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, 
 	if err != nil {
 		return err
 	}
-	if err := json.NewEncoder(ready).Encode(reply{ID: id}); err != nil {
+	if err := json.NewEncoder(ready).Encode(reply{ID: o.Short}); err != nil {
 		l.Close()
 		return err
 	}

@@ -40,6 +40,8 @@ type Now struct {
 	Up        time.Duration `json:"up_ns"`
 	Known     bool          `json:"known"` // there is enough data for a baseline
 	Diagnosis run.Diagnosis `json:"diagnosis"`
+	// Passive is set for a target without a client: latency is that of the user's own requests on the clients' link.
+	Passive bool `json:"passive,omitempty"`
 }
 
 // An unsupportedError is an error from the server that matches [errors.ErrUnsupported].
@@ -80,6 +82,19 @@ func (i Info) node(name string) (NodeInfo, error) {
 	}
 	msg := fmt.Sprintf("cluster %s has no node %q; it has %s and client", i.ID, name, strings.Join(names, ", "))
 	return NodeInfo{}, &NoPlaceError{msg}
+}
+
+// Pair splits "n1-n2" into two names. Names may contain dashes themselves, as in "db-1-db-2". If no split gives two
+// nodes, it splits at the first dash.
+func (i Info) Pair(text string) (a, b string) {
+	known := func(name string) bool { _, err := i.node(name); return err == nil || name == "client" }
+	for at, c := range text {
+		if c == '-' && known(text[:at]) && known(text[at+1:]) {
+			return text[:at], text[at+1:]
+		}
+	}
+	a, b, _ = strings.Cut(text, "-")
+	return a, b
 }
 
 // A NoPlaceError reports that a running cluster has no node of that name.

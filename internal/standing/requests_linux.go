@@ -3,19 +3,18 @@ package standing
 import (
 	"context"
 	"fmt"
-	"net"
+	"net/netip"
 	"strconv"
+	"sync"
+	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"brownout/cluster"
 	"brownout/internal/clock"
 	"brownout/internal/history"
-	"brownout/internal/sys/netns"
-	"brownout/internal/target"
-	"brownout/internal/testbed"
+	"brownout/internal/plan"
 	"brownout/internal/workload"
+	"brownout/internal/workload/tool"
 )
 
 // The requests by which a standing cluster's response times are known: nobody else's clients
@@ -28,46 +27,70 @@ const (
 	askKey    = "bo-probe-" // and a number
 )
 
-// A prober sends the requests that measure a long-running cluster's latency.
+// A prober measures a long-running cluster's latency. It sends requests, or if the target has no client, it watches
+// those of the user's programs in the clients' namespace.
 type prober struct {
+	plan    *plan.Plan
 	cluster *cluster.Cluster
-	kind    string // target kind
+	dir     string
 	clock   clock.Clock
+	passive bool
+	latest  atomic.Int64 // when the latest watched request ended
 }
 
-// run sends requests from the clients' network namespace until ctx ends.
-func (w prober) run(ctx context.Context, record func(history.Op)) error {
-	protocol, options := testbed.Protocol(w.kind, w.cluster.Target())
-	to := workload.Cluster{
-		Endpoints: testbed.Endpoints(w.cluster), Shards: testbed.Shards(w.cluster.Target()),
-		LeaderOf: testbed.LeaderOf(w.cluster), Prefer: "leader", Options: options,
-		Connect: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			return netns.Dial(ctx, w.cluster.ClientNetNS(), network, addr)
-		},
+const (
+	idleAfter   = 3 * time.Second // how long a passive prober's latency stays valid without a request
+	mostWatched = 500             // requests per second that it records
+)
+
+func (w *prober) idle() bool {
+	return w.passive && w.clock.Now()-time.Duration(w.latest.Load()) > idleAfter
+}
+
+// run records requests until ctx ends.
+func (w *prober) run(ctx context.Context, record func(history.Op)) error {
+	if w.passive {
+		nodes := map[netip.Addr]string{}
+		for _, n := range w.cluster.Boxes() {
+			nodes[n.IP4()], nodes[n.IP6()] = n.Name(), n.Name()
+		}
+		// A load tool can send more requests than the diagnosis can keep, so every nth of them is recorded.
+		second, seen, nth := int64(0), 0, 1
+		return tool.Watch(ctx, w.cluster.ClientNetNS(), nodes, w.clock.Now, func(op history.Op) {
+			if now := op.Return / int64(time.Second); now > second {
+				second, seen, nth = now, 0, 1+seen/mostWatched
+			}
+			if seen++; seen%nth == 0 {
+				w.latest.Store(op.Return)
+				record(op)
+			}
+		})
 	}
-	began := w.clock.Now()
-	dialer, err := target.Dialer(protocol)
+	clients, err := openClients(w.plan, w.cluster, w.dir)
 	if err != nil {
 		return err
 	}
-	g, ctx := errgroup.WithContext(ctx)
-	for i := range askers {
-		c, err := dialer.Dial(ctx, to)
+	var all []workload.Client
+	for range askers {
+		c, err := clients.dial(ctx)
 		if err != nil {
 			return err
 		}
-		g.Go(func() error {
-			defer c.Close()
-			w.askAs(ctx, c, i, began, record)
-			return nil
-		})
+		defer c.Close()
+		all = append(all, c)
 	}
-	return g.Wait()
+	var asking sync.WaitGroup
+	began := w.clock.Now()
+	for i, c := range all {
+		asking.Go(func() { w.askAs(ctx, c, i, began, record) })
+	}
+	asking.Wait()
+	return nil
 }
 
 // askAs sends one client's share of the requests. They are due by the clock, however long the
 // others take, and response times count from then.
-func (w prober) askAs(ctx context.Context, c workload.Client, client int, began time.Duration, emit func(history.Op)) {
+func (w *prober) askAs(ctx context.Context, c workload.Client, client int, began time.Duration, emit func(history.Op)) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for n := client; ; n += askers {

@@ -26,12 +26,13 @@ const hostsFile = "hosts"
 
 // A Server answers the requests of other commands to a cluster.
 type Server struct {
-	ID, Dir string
-	Kind    string // target kind
-	Cluster *cluster.Cluster
-	Nemesis *faults.Nemesis
-	watcher *observe.Watcher // nil if nothing measures the cluster
-	stop    context.CancelFunc
+	ID, Dir  string
+	Kind     string // target kind
+	Cluster  *cluster.Cluster
+	Nemesis  *faults.Nemesis
+	watcher  *observe.Watcher // nil if nothing measures the cluster
+	requests *prober          // the watcher's source of client operations
+	stop     context.CancelFunc
 }
 
 // Listen makes the cluster visible to other commands. Their requests wait until Hold is called.
@@ -130,7 +131,9 @@ func (h *Server) do(ctx context.Context, req request) (reply, error) {
 				"or kept after a run (use brownout diagnose RUN)")
 		}
 		d, known, err := h.watcher.Diagnose(diagnose.Options{BlackBox: req.BlackBox})
-		return reply{Now: &Now{Up: h.watcher.Clock.Now(), Known: known, Diagnosis: d}}, err
+		now := &Now{Up: h.watcher.Clock.Now(), Known: known && !h.requests.idle(), Diagnosis: d}
+		now.Passive = h.requests.passive
+		return reply{Now: now}, err
 	case "down":
 		h.stop()
 		return reply{}, nil
@@ -145,7 +148,7 @@ func (h *Server) Info(ctx context.Context) Info { return h.describe(h.Cluster.St
 func (h *Server) describe(all []cluster.Status) Info {
 	info := Info{
 		ID: h.ID, PID: os.Getpid(), Dir: h.Dir, Target: h.Kind, Hosts: filepath.Join(h.Dir, hostsFile),
-		Client: fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), h.Cluster.ClientNetNS().Fd()),
+		Client: clientNetNS(h.Cluster),
 	}
 	status, groups := map[string]cluster.Status{}, testbed.Groups(h.Cluster.Boxes())
 	info.Shards = cluster.Shards(all)
@@ -170,6 +173,11 @@ func (h *Server) describe(all []cluster.Status) Info {
 		info.Nodes = append(info.Nodes, node)
 	}
 	return info
+}
+
+// clientNetNS returns a path by which other processes can open the clients' network namespace.
+func clientNetNS(c *cluster.Cluster) string {
+	return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), c.ClientNetNS().Fd())
 }
 
 func peerUID(conn net.Conn) (uint32, error) {

@@ -47,7 +47,7 @@ func (f *powerLoss) Probe(ctx context.Context) error {
 	if err := faultfs.Probe(); err != nil || f.b.Bench == nil {
 		return err
 	}
-	for _, n := range f.b.Cluster.Nodes() {
+	for _, n := range f.b.Cluster.Boxes() {
 		if err := n.ArmDisk(ctx, f.torn); err != nil {
 			return err
 		}
@@ -59,7 +59,7 @@ func (f *powerLoss) probeOwn() error {
 	if err := cluster.ProbeLoop(); err != nil || f.b.Bench == nil {
 		return err
 	}
-	for _, n := range f.b.Cluster.Nodes() {
+	for _, n := range f.b.Cluster.Boxes() {
 		if !n.OwnDisk() {
 			return &fault.Unsupported{
 				What: "power.loss by ext4", Why: "the nodes have no dedicated file systems",
@@ -100,7 +100,7 @@ func (f *powerLoss) Prepare(ctx context.Context, d fault.Dose) error {
 	if f.own || !strict(d) {
 		return nil
 	}
-	for _, n := range f.b.Cluster.Nodes() {
+	for _, n := range f.b.Cluster.Boxes() {
 		if err := n.KeepForLoss(ctx, faultfs.Keep{Names: true}); err != nil {
 			return err
 		}
@@ -554,7 +554,7 @@ func (m *powerMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		bad = append(bad, fmt.Sprintf("%.0f fsynced bytes were lost", lost))
 	}
 	ready := map[string]bool{}
-	for _, st := range m.B.Cluster.Statuses(ctx) {
+	for _, st := range m.B.Cluster.AllStatuses(ctx) {
 		ready[st.Node] = st.Ready
 	}
 	for _, w := range m.canaries {

@@ -90,6 +90,7 @@ func (p *synProbe) connect() (int, error) {
 	if err != nil {
 		return 0, err
 	}
+	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, netns.OwnMark) // else it counts as a load tool's request
 	err = unix.Connect(fd, &unix.SockaddrInet4{Addr: p.w.n.IP4().As4(), Port: synPort})
 	if err != nil && err != unix.EINPROGRESS && err != unix.ECONNREFUSED {
 		unix.Close(fd)

@@ -1,0 +1,84 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"brownout/internal/report/text"
+	"brownout/internal/standing"
+)
+
+func tryCommand() *cobra.Command {
+	var opt upOptions
+	cmd := &cobra.Command{
+		Use:   "try FILE|NAME",
+		Short: "Start a scenario's cluster once and show each step (root)",
+		Long: `Start the cluster of a scenario, show each node's commands and each new answer to the ready and
+leader probes, send one write and one read (or run workload.command for two seconds), and stop.
+No fault is injected, and the file needs no timeline. Use it to get a new target to work.
+
+Exit code 0: everything worked. 4: a node, a step or the client failed.`,
+		Example: `  brownout try scenario.yaml
+  brownout try scenario.yaml --set target.start_timeout=5s
+  brownout try scenario.yaml --out logs          # keep the nodes' logs and data`,
+		Args: usageArgs(cobra.ExactArgs(1)),
+	}
+	f := cmd.Flags()
+	f.StringArrayVar(&opt.set, "set", nil, "scenario field override, PATH=VALUE (repeatable)")
+	f.StringVar(&opt.out, "out", "", "directory in which to keep logs and data (default: they are deleted)")
+	return withOutput(cmd, "", func(ctx context.Context, o *output, args []string) error {
+		return try(ctx, o, args[0], opt)
+	})
+}
+
+// rawLines is how many lines of a raw answer are printed.
+const rawLines = 8
+
+// printStep prints a step's command or request, its raw answer, and how that was read.
+func printStep(w io.Writer, s standing.Step) {
+	var lines []string
+	if asked := s.Asked + text.ShellWords(s.Argv...); asked != "" {
+		lines = strings.Split(strings.TrimSpace(asked), "\n")
+	}
+	if raw := strings.TrimRight(s.Raw, "\r\n"); raw != "" {
+		all := strings.Split(strings.ReplaceAll(raw, "\r\n", "\n"), "\n")
+		for _, line := range all[:min(len(all), rawLines)] {
+			lines = append(lines, fmt.Sprintf("| %.300s", line))
+		}
+		if len(all) > rawLines {
+			lines = append(lines, fmt.Sprintf("| ... (%d more lines; -o json has all)", len(all)-rawLines))
+		}
+	}
+	result := s.Reading
+	if s.Error != "" {
+		result, _, _ = strings.Cut(s.Error, "\n")
+	}
+	if result != "" && len(lines) > 0 {
+		result = "→ " + result
+	}
+	if result != "" {
+		lines = append(lines, result)
+	}
+	head := fmt.Sprintf("%6.2fs  %-8s %-8s", s.At.Seconds(), cmp.Or(s.Node, "-"), s.Kind)
+	fmt.Fprintln(w, head+strings.Join(lines, "\n"+strings.Repeat(" ", len(head))))
+}
+
+// printFailure prints why a try failed: the logs that its error does not quote, the error, and a remedy.
+func printFailure(w io.Writer, t standing.Tried) {
+	for _, node := range slices.Sorted(maps.Keys(t.Logs)) {
+		if !strings.Contains(t.Error, t.Logs[node]) {
+			fmt.Fprintln(w, quoteLog("the end of "+node+"'s log:\n"+t.Logs[node]))
+		}
+	}
+	fmt.Fprintln(w, "brownout:", quoteLog(t.Error))
+	if t.Remedy != "" {
+		fmt.Fprintln(w, "remedy:", t.Remedy)
+	}
+}

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"brownout/internal/run"
+	"brownout/internal/runner"
+	"brownout/internal/standing"
+	"brownout/scenarios"
+)
+
+func try(ctx context.Context, o *output, file string, opt upOptions) (err error) {
+	p, source, err := clusterPlan(file, opt)
+	if err != nil {
+		return &usageError{err}
+	}
+	if err := needRoot("try"); err != nil {
+		return err
+	}
+	id := runner.NewID("try")
+	dir := opt.out
+	if dir == "" { // in the store, so that brownout clean finds its journal after kill -9
+		dir = filepath.Join(run.StoreDir, id)
+		if _, err := os.Stat(run.StoreDir); err != nil {
+			defer os.Remove(run.StoreDir) // unless a run has used it meanwhile
+		}
+		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	}
+	if dir, err = filepath.Abs(dir); err != nil {
+		return err
+	}
+	keeping.Store(true)
+	so := standing.StartOptions{Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: self}
+	tried, err := standing.Try(ctx, so, func(s standing.Step) {
+		if !o.json {
+			printStep(o.out, s)
+		}
+	})
+	if o.json {
+		if err := o.print(tried); err != nil {
+			return err
+		}
+	}
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case err == nil:
+		fmt.Fprintln(o.talk, "ok: the cluster started and was stopped again")
+		return nil
+	case len(tried.Steps) == 0 || errors.Is(err, errors.ErrUnsupported):
+		return scenarios.Locate(err, p, source)
+	}
+	printFailure(o.talk, tried)
+	return &silent{run.Inconclusive.ExitCode()}
+}

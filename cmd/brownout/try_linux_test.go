@@ -1,0 +1,68 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"brownout/internal/dev/needs"
+	"brownout/internal/standing"
+)
+
+// echoClient is a client program that keeps one value itself, and fails outside the clients' namespace.
+const echoClient = `#!/bin/sh
+grep -qw n1 /etc/hosts && [ "$(readlink /proc/self/ns/net)" != "$1" ] || exit 1
+while read -r line; do
+  case $line in *'"put"'*) value=${line#*'"value":'}; value=${value%%,*};; esac
+  echo '{"outcome":"ok","result":'${value:-null}'}'
+done
+`
+
+func TestTryShowsEachStepAndLeavesNothing(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	hostNet, err := os.Readlink("/proc/self/ns/net")
+	if err != nil {
+		t.Fatal(err)
+	}
+	scenario := "target:\n  kind: exec\n  nodes: 1\n  command: sleep 60\n  port: 7000\n  ready: {command: /bin/true}\n" +
+		"  leader: {command: echo primary}\n  client: [./client.sh, '" + hostNet + "']\n"
+	for _, tt := range []struct {
+		name, set string
+		code      int
+		step      standing.Step // Raw and Reading are prefixes
+		remedy    string
+	}{
+		{"a client program", "seed=1", 0, standing.Step{Kind: "read", Raw: "try-", Reading: "ok"}, ""},
+		{"a raw answer", "seed=1", 0, standing.Step{Kind: "leader", Raw: "primary", Reading: "leader"}, ""},
+		{"a failed init", "target.init=/bin/false", 4, standing.Step{Kind: "init"}, "command of init"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			for name, text := range map[string]string{"s.yaml": scenario, "client.sh": echoClient} {
+				if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755); err != nil {
+					t.Fatal(err)
+				}
+			}
+			stdout, stderr, code := brownoutIn(t, dir, "try", "s.yaml", "--set", tt.set, "-o", "json")
+			var tried standing.Tried
+			if err := json.Unmarshal([]byte(stdout), &tried); err != nil || code != tt.code || tried.OK != (code == 0) {
+				t.Fatalf("exit code %d, %v\n%s%s", code, err, stdout, stderr)
+			}
+			shown := slices.ContainsFunc(tried.Steps, func(s standing.Step) bool {
+				return s.Kind == tt.step.Kind && s.Node == "n1" && strings.HasPrefix(s.Raw, tt.step.Raw) &&
+					strings.HasPrefix(s.Reading, tt.step.Reading)
+			})
+			if !shown || !strings.Contains(tried.Remedy, tt.remedy) {
+				t.Errorf("want the step %+v and the remedy %q in\n%s", tt.step, tt.remedy, stdout)
+			}
+			if left, _ := os.ReadDir(dir); len(left) != 2 {
+				t.Errorf("files after the try: %v", left)
+			}
+		})
+	}
+}

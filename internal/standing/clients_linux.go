@@ -1,0 +1,101 @@
+package standing
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+	"brownout/internal/sys/enter"
+	"brownout/internal/sys/netns"
+	"brownout/internal/target"
+	"brownout/internal/testbed"
+	"brownout/internal/workload"
+)
+
+var errNoClient = errors.New("the scenario has no target.client")
+
+// clients creates clients of a cluster in this process, which is outside the clients' namespace.
+type clients struct {
+	dialer workload.Dialer
+	to     workload.Cluster
+}
+
+// hasClient reports whether brownout can send requests to a plan's cluster.
+func hasClient(p *plan.Plan, c *cluster.Cluster) bool {
+	entry, _ := testbed.Entry(c, p.Load.Endpoints)
+	protocol, _ := testbed.Protocol(p.Target.Kind, entry[0].Target())
+	return protocol != ""
+}
+
+// openClients returns [errNoClient] for a target without a client protocol. dir is the cluster's directory.
+func openClients(p *plan.Plan, c *cluster.Cluster, dir string) (*clients, error) {
+	if !hasClient(p, c) {
+		return nil, errNoClient
+	}
+	entry, routing := testbed.Entry(c, p.Load.Endpoints)
+	if entry[0].Serves() && len(entry) == len(c.Nodes()) && routing != workload.ByClient {
+		routing = "leader"
+	}
+	protocol, options := testbed.Protocol(p.Target.Kind, entry[0].Target())
+	dialer, err := target.Dialer(protocol)
+	if err != nil {
+		return nil, err
+	}
+	cl, info := &clients{dialer: dialer}, Info{Client: clientNetNS(c), Hosts: filepath.Join(dir, hostsFile)}
+	cl.to = workload.Cluster{
+		Endpoints: testbed.EndpointsOf(entry), Shards: testbed.Shards(c.Target()), Prefer: routing, Options: options,
+		LeaderOf: testbed.LeaderOf(c), Nodes: func() []workload.Node { return testbed.Nodes(c) },
+		Connect: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return netns.Dial(ctx, c.ClientNetNS(), network, addr)
+		},
+		Start: func(cmd *exec.Cmd) error { return startClient(info, cmd) },
+	}
+	return cl, testbed.WriteFile(info.Hosts, cluster.HostsFile(c.Boxes()))
+}
+
+// startClient starts a client program in the clients' namespace, with the environment that it has in a run. The program
+// gets SIGKILL when the thread that forked it ends, so that thread stays until the program has exited.
+func startClient(info Info, cmd *exec.Cmd) error {
+	ours := os.Environ()
+	cmd.Env = slices.DeleteFunc(cmd.Env, func(v string) bool { return slices.Contains(ours, v) })
+	cmd.Env = append(cmd.Env, "PATH=/usr/bin:/bin", "HOME=/", "PYTHONUNBUFFERED=1")
+	started := make(chan error, 1)
+	go func() {
+		err := enter.Do([]enter.Namespace{{Path: info.Client, Kind: unix.CLONE_NEWNET}}, func() error {
+			if err := nameNodes(info); err != nil {
+				return err
+			}
+			if err := cmd.Start(); err != nil {
+				return err
+			}
+			pid := cmd.Process.Pid
+			started <- nil
+			for unix.Waitid(unix.P_PID, pid, new(unix.Siginfo), unix.WEXITED|unix.WNOWAIT, nil) == unix.EINTR {
+			}
+			return nil
+		})
+		if err != nil {
+			started <- err
+		}
+	}()
+	return <-started
+}
+
+// dial returns a client that is ready for its first request.
+func (c *clients) dial(ctx context.Context) (workload.Client, error) {
+	client, err := c.dialer.Dial(ctx, c.to)
+	if w, ok := client.(workload.Warmer); ok && err == nil {
+		if err := w.Warm(ctx); err != nil {
+			return nil, errors.Join(err, client.Close())
+		}
+	}
+	return client, err
+}

@@ -1,0 +1,81 @@
+package standing
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/cluster"
+)
+
+// What a [Step] is about.
+const (
+	StepInit    = "init"
+	StepCommand = "command"
+	StepSetup   = "setup"
+	StepNode    = "node" // a node started, exited or became ready
+	StepReady   = "ready"
+	StepLeader  = "leader"
+	StepClient  = "client" // the client connected, or its program started
+	StepWrite   = "write"
+	StepRead    = "read"
+	StepLoad    = "load" // workload.command
+)
+
+// A Step is one thing that "brownout try" did or saw.
+type Step struct {
+	At      time.Duration `json:"at_ns"`
+	Kind    string        `json:"kind"`
+	Node    string        `json:"node,omitempty"`
+	Argv    []string      `json:"argv,omitempty"`    // of a command that runs once
+	Asked   string        `json:"asked,omitempty"`   // the probe or request
+	Raw     string        `json:"raw,omitempty"`     // its output or response
+	Reading string        `json:"reading,omitempty"` // how brownout read it
+	Error   string        `json:"error,omitempty"`
+}
+
+// Tried is the result of "brownout try".
+type Tried struct {
+	OK     bool              `json:"ok"`
+	Steps  []Step            `json:"steps"`
+	Error  string            `json:"error,omitempty"`
+	Remedy string            `json:"remedy,omitempty"`
+	Logs   map[string]string `json:"logs,omitempty"` // after a failure: the end of each node's log
+}
+
+// remedy returns what to check after a failure with err, given the steps before it.
+func remedy(err error, steps []Step) string {
+	failed := func(kind, node string) bool {
+		for _, s := range slices.Backward(steps) {
+			if s.Kind == kind && (node == "" || s.Node == node) {
+				return s.Error != ""
+			}
+		}
+		return false
+	}
+	step, isStep := errors.AsType[*cluster.StepError](err)
+	node, notReady := errors.AsType[*cluster.NotReadyError](err)
+	switch {
+	case isStep && (step.Step == StepInit || strings.HasPrefix(step.Step, StepSetup)):
+		return "correct the command of " + step.Step + ". It runs in the node as an unprivileged user, " +
+			"can write to {data} and /tmp, and has to finish within target.start_timeout"
+	case notReady && node.Node == "":
+		return "one node's leader answer has to be a word such as leader, primary or true, or all answers have to " +
+			"name the same node. For a fixed primary, write leader: n1; for a store without one, remove leader"
+	case notReady && failed(StepNode, node.Node):
+		return "the command has to stay in the foreground. It runs as an unprivileged user, and can write to " +
+			"{data} and /tmp"
+	case notReady && failed(StepLeader, node.Node) && !failed(StepReady, node.Node):
+		return "correct target.leader: its probe has to succeed on every node, followers included"
+	case notReady:
+		return "the program has to listen on {ip} or 0.0.0.0 at target.port, and pass target.ready. " +
+			"If it starts slowly, raise target.start_timeout"
+	case failed(StepLoad, ""):
+		return "correct workload.command. To run it by hand: brownout up FILE, then brownout enter client"
+	case failed(StepClient, ""), failed(StepWrite, ""), failed(StepRead, ""):
+		return "target.client has to speak the protocol of target.port, and a get has to return the value of the " +
+			"last put. If the store needs a table or a user first, add a step to target.setup"
+	}
+	return ""
+}

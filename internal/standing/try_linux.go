@@ -1,0 +1,260 @@
+package standing
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/clock"
+	"brownout/internal/history"
+	"brownout/internal/run"
+	"brownout/internal/target/program"
+	"brownout/internal/testbed"
+	"brownout/internal/workload"
+	"brownout/internal/workload/tool"
+)
+
+const (
+	answersEvery = 20 * time.Millisecond // between looks at the probes' latest answers
+	sameReading  = 3                     // different raw answers that are shown while their reading stays the same
+	tryKey       = "bo-try"
+	tryWithin    = 10 * time.Second // for the write, and for the read: a store may be ready before it serves
+	tryAgain     = 200 * time.Millisecond
+	tryLoad      = 2 * time.Second
+	logLines     = 10
+)
+
+// A tryout is one execution of [Try].
+type tryout struct {
+	StartOptions
+	began time.Time
+	show  func(Step)
+
+	mu      sync.Mutex
+	steps   []Step
+	repeats map[[2]string]int // by kind and node: steps with the latest reading
+}
+
+// Try starts a plan's cluster, sends it a write and a read or runs its load tool briefly, and stops it. It passes each
+// step to show as it happens. The result is complete even with an error.
+func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
+	t := &tryout{StartOptions: o, began: time.Now(), show: show, repeats: map[[2]string]int{}}
+	cfg, err := testbed.Config(o.Plan)
+	if err = cmp.Or(err, testbed.FindCommands(o.Plan)); err == nil {
+		err = testbed.MakeDir(o.Dir, o.Plan.Target)
+	}
+	if err != nil {
+		return Tried{Steps: []Step{}, Error: err.Error()}, err
+	}
+	nodes := cluster.NewNodes(o.Dir, cfg.Groups)
+	t.showCommands(nodes)
+	watching, stop := context.WithCancel(ctx)
+	var watch sync.WaitGroup
+	watch.Go(func() {
+		for tick := time.Tick(answersEvery); watching.Err() == nil; <-tick {
+			t.showAnswers(nodes)
+		}
+	})
+	settle := sync.OnceFunc(func() { stop(); watch.Wait(); t.showAnswers(nodes) })
+	cfg.Emit = t.showEvent
+	err = withCluster(ctx, o, cfg, func(c *cluster.Cluster) error {
+		settle()
+		t.showStatuses(ctx, c)
+		if o.Plan.Load.Tool != nil {
+			return t.runTool(ctx, c)
+		}
+		return t.writeAndRead(ctx, c)
+	})
+	settle()
+	if err == nil {
+		return Tried{OK: true, Steps: t.steps}, nil
+	}
+	tried := Tried{Steps: t.steps, Error: err.Error(), Remedy: remedy(err, t.steps), Logs: map[string]string{}}
+	for _, n := range nodes {
+		if tail := n.LogTail(logLines); tail != "" {
+			tried.Logs[n.Name()] = tail
+		}
+	}
+	return tried, err
+}
+
+// add records and shows a step, unless it repeats the previous one of its kind and node.
+func (t *tryout) add(s Step, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s.At = time.Since(t.began); err != nil {
+		s.Error = err.Error()
+	}
+	key := [2]string{s.Kind, s.Node}
+	for _, last := range slices.Backward(t.steps) {
+		if last.Kind != s.Kind || last.Node != s.Node {
+			continue
+		}
+		if last.Asked != s.Asked || s.Argv != nil || last.Reading != s.Reading || (last.Error == "") != (s.Error == "") {
+			t.repeats[key] = 0
+		} else if last.Raw == s.Raw && last.Error == s.Error || t.repeats[key] >= sameReading {
+			return
+		}
+		break
+	}
+	t.repeats[key]++
+	t.steps = append(t.steps, s)
+	t.show(s)
+}
+
+func (t *tryout) showCommands(nodes []*cluster.Node) {
+	for _, n := range nodes {
+		c := n.Target().Command(n)
+		if len(c.Init) > 0 {
+			t.add(Step{Kind: StepInit, Node: n.Name(), Argv: c.Init}, nil)
+		}
+		t.add(Step{Kind: StepCommand, Node: n.Name(), Argv: c.Argv}, nil)
+	}
+	for _, s := range t.Plan.Target.Setup {
+		t.add(Step{Kind: StepSetup, Node: s.On, Argv: s.Command}, nil)
+	}
+}
+
+func (t *tryout) showEvent(e run.Event) {
+	switch e.Type {
+	case run.NodeStarted:
+		t.add(Step{Kind: StepNode, Node: e.Node, Reading: "started"}, nil)
+	case run.NodeExited:
+		cause, _, _ := strings.Cut(e.Text, "\n")
+		if d, err := run.Unpack[run.ExitData](e); err == nil && d.Expected {
+			t.add(Step{Kind: StepNode, Node: e.Node, Reading: "exited: " + cause}, nil)
+		} else {
+			t.add(Step{Kind: StepNode, Node: e.Node}, errors.New("exited: "+cause))
+		}
+	case run.StepDone:
+		t.add(Step{Kind: StepSetup, Node: e.Node, Reading: e.Text}, nil)
+	}
+}
+
+func (t *tryout) showAnswers(nodes []*cluster.Node) {
+	for _, n := range nodes {
+		if answerer, ok := n.Target().(program.Answerer); ok {
+			for _, a := range answerer.Answers(n.Name()) {
+				t.add(Step{Kind: a.Probe, Node: n.Name(), Asked: a.Asked, Raw: a.Raw, Reading: a.Reading}, a.Err)
+			}
+		}
+	}
+}
+
+// showStatuses shows the roles of built-in targets, which have no probes to configure.
+func (t *tryout) showStatuses(ctx context.Context, c *cluster.Cluster) {
+	for _, st := range c.AllStatuses(ctx) {
+		n, _ := c.Node(st.Node)
+		if _, ok := n.Target().(program.Answerer); ok {
+			continue
+		}
+		t.add(Step{Kind: StepReady, Node: st.Node, Reading: "ready"}, st.Err)
+		if st.Leader != "" && st.Leader != st.Node {
+			st.Role += " of " + st.Leader
+		}
+		if st.Role != "" {
+			t.add(Step{Kind: StepLeader, Node: st.Node, Reading: st.Role}, nil)
+		}
+	}
+}
+
+func (t *tryout) writeAndRead(ctx context.Context, c *cluster.Cluster) error {
+	clients, err := openClients(t.Plan, c, t.Dir)
+	if errors.Is(err, errNoClient) {
+		t.add(Step{Kind: StepClient, Reading: "no write and no read: " + err.Error()}, nil)
+		return nil
+	} else if err != nil {
+		return err
+	}
+	client, err := clients.dial(ctx)
+	if err != nil {
+		t.add(Step{Kind: StepClient}, err)
+		return err
+	}
+	defer client.Close()
+	value := "try-" + t.Short
+	if err := t.send(ctx, client, StepWrite, history.Request{Kind: history.Put, Key: tryKey, Value: value}, nil); err != nil {
+		return err
+	}
+	return t.send(ctx, client, StepRead, history.Request{Kind: history.Get, Key: tryKey}, &value)
+}
+
+// send repeats a request until it succeeds and, if want is not nil, returns that value.
+func (t *tryout) send(ctx context.Context, c workload.Client, kind string, req history.Request, want *string) error {
+	asked := strings.TrimSpace(fmt.Sprint(req.Kind, " ", req.Key, " ", req.Value))
+	for end := time.Now().Add(tryWithin); ; {
+		once, cancel := context.WithTimeout(ctx, max(t.Plan.Load.Timeout, askWithin))
+		began := time.Now()
+		rep := c.Do(once, req)
+		cancel()
+		s, err := Step{Kind: kind, Node: rep.Node, Asked: asked}, error(nil)
+		if rep.Found != nil {
+			s.Raw = *rep.Found
+		}
+		switch {
+		case rep.Outcome != history.OK:
+			err = fmt.Errorf("%s: %v", rep.Outcome, rep.Err)
+		case want != nil && rep.Found == nil:
+			err = fmt.Errorf("the key is absent, although the write of %q succeeded", *want)
+		case want != nil && *rep.Found != *want:
+			err = fmt.Errorf("the value is not the written %q", *want)
+		default:
+			s.Reading = fmt.Sprint("ok in ", time.Since(began).Round(10*time.Microsecond))
+		}
+		if t.add(s, err); err == nil {
+			return nil
+		} else if time.Now().After(end) {
+			return fmt.Errorf("the %s failed for %v: %w", kind, tryWithin, err)
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(tryAgain):
+		}
+	}
+}
+
+// runTool runs workload.command as a run does, and shows what was measured.
+func (t *tryout) runTool(ctx context.Context, c *cluster.Cluster) (err error) {
+	o, err := (&testbed.Commands{Plan: t.Plan, Cluster: c, Exe: t.Exe, Run: t.Short, Dir: t.Dir}).ToolOptions()
+	if err != nil {
+		return err
+	}
+	s := Step{Kind: StepLoad, Argv: o.Command(tryLoad).Argv}
+	var report run.Tool
+	o.Length, o.Emit = tryLoad, func(e run.Event) {
+		if e.Type == run.ToolReport {
+			report, _ = run.Unpack[run.Tool](e)
+		}
+	}
+	load, err := tool.Start(ctx, o)
+	var counts workload.Report
+	if err == nil {
+		counts, err = load.Run(ctx, clock.At(clock.Raw()))
+	}
+	if load != nil {
+		err = errors.Join(err, load.Finish(ctx))
+	}
+	if err != nil {
+		first, _, _ := strings.Cut(err.Error(), ";")
+		t.add(s, errors.New(first))
+		return err
+	}
+	var output tool.Tail
+	if b, err := os.ReadFile(filepath.Join(t.Dir, run.LoadLogFile)); err == nil {
+		_, _ = output.Write(b)
+	}
+	s.Raw = output.String()
+	s.Reading = fmt.Sprintf("%d requests ok, %d failed, %d unknown in %v; source: %s",
+		counts.OK, counts.Fail, counts.Unknown, tryLoad, report.Source)
+	t.add(s, nil)
+	return nil
+}

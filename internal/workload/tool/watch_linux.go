@@ -1,0 +1,51 @@
+package tool
+
+import (
+	"context"
+	"net/netip"
+	"os"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/sys/capture"
+	"brownout/internal/sys/netns"
+	"brownout/internal/workload/catalog"
+)
+
+// watchTimeout is how long a request on a watched link may stay unanswered.
+const watchTimeout = time.Second
+
+// Watch records the requests that any program in the namespace ns sends to the nodes on new TCP connections, until ctx
+// ends. Their times are those of now.
+func Watch(
+	ctx context.Context, ns *os.File, nodes map[netip.Addr]string, now func() time.Duration, record func(history.Op),
+) error {
+	socket, err := capture.Open(ns, linkDevice)
+	if err != nil {
+		return err
+	}
+	defer socket.Close()
+	if err := socket.Filter(snapLength, netns.OwnMark, netns.ProbeMark); err != nil {
+		return err
+	}
+	l := newLink(nodes, watchTimeout, func(r request) {
+		record(history.Op{
+			Client: r.client, Kind: catalog.Request, Outcome: r.outcome, Node: r.node,
+			Due: int64(r.due), Call: int64(r.call), Return: int64(r.done),
+		})
+	})
+	for tick := time.Tick(pollEvery); ctx.Err() == nil; <-tick {
+		offset := now() - time.Duration(time.Now().UnixNano())
+		err := socket.Read(func(f capture.Frame) {
+			if s, ok := parseFrame(f.Data); ok {
+				s.at = f.At + offset
+				l.add(s, f.Out)
+			}
+		})
+		if err != nil {
+			return err
+		}
+		l.expire(now(), false)
+	}
+	return nil
+}
