@@ -190,10 +190,14 @@ func TestContainerOnALoopDevice(t *testing.T) {
 		Root: image, UID: 999, GID: 999, Groups: []int{5}, ReadOnly: true,
 		Mounts: []Mount{{Kind: MountVolume, Source: "db", Target: "/var/lib/db"}},
 	}}})
-	cfg.Disk, cfg.Loop = DiskPlain, true
+	cfg.Disk, cfg.Loop, cfg.Trap = DiskPlain, true, []faultfs.Op{faultfs.All}
 	n, ctx := up(t, cfg).Nodes()[0], t.Context()
 	wantOutput(t, n, "id -G; cd /var/lib/db; echo kept > kept; sync kept .; echo lost >> kept", "999 5")
 	wantOutput(t, n, "while read _ at _ o _; do [ $at != / ] || echo ${o%%,*}; done < /proc/mounts", "ro")
+	fail := faultfs.Error{ID: 1, Op: faultfs.Fsync, Errno: syscall.EIO, Share: 1}
+	must(t, n.SetTrap(ctx, faultfs.Rules{Error: []faultfs.Error{fail}}))
+	wantOutput(t, n, "sync /var/lib/db/seed || echo volume; sync /bin/sh || echo image", "volume")
+	must(t, n.SetTrap(ctx, faultfs.Rules{}))
 	polled := make(chan struct{})
 	go func() { defer close(polled); _, _ = n.Poll(ctx, "sh", "-c", ": > /dev/shm/polling; sleep 1000") }()
 	wantOutput(t, n, "until [ -e /dev/shm/polling ]; do sleep 0.01; done", "")

@@ -110,7 +110,6 @@ func TestRestartPolicy(t *testing.T) {
 	}}}
 	c := up(t, cfg)
 	n, ctx := c.Nodes()[0], t.Context()
-	c.markUp()
 	wantOutput(t, n, "touch /tmp/crash", "")
 	for n.Lives() < 3 && n.Running() {
 		<-time.After(5 * time.Millisecond)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -70,6 +72,11 @@ func (in *initProcess) start(o request, stdout, stderr uintptr) (pid int, notes 
 		if o.Verb == verbStart {
 			joins, attr.Sys.UseCgroupFD, attr.Sys.CgroupFD = s.Joins, s.Into, fdCgroup
 		}
+	}
+	if l.Container != nil && trap != nil && len(trap.classes) > 0 {
+		// ForkExec keeps its P during a trapped write, so the trap needs another P and no stop of the world.
+		runtime.GOMAXPROCS(max(2, runtime.GOMAXPROCS(0)))
+		defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	}
 	proc.OnSpareThread(func() {
 		if err = shiftClocks(o.Offset); err == nil {
