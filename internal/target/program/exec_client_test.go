@@ -99,3 +99,32 @@ func TestAProgramThatSaysNothingFailsTheStart(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+func TestTheClientProgramChoosesTheNode(t *testing.T) {
+	needs.Host(t, needs.Program("sh"))
+	argv, _ := json.Marshal([]string{"sh", "-c", `while read x; do case "$BROWNOUT_ADDRS $x" in
+		*'"put"'*) echo '{"outcome":"fail","leader":"n2","node":"n1"}';;
+		'a:1,b:1 '*'"role":"follower","nodes":['*'"name":"pool"'*) echo '{"outcome":"ok","node":"p:2"}';;
+		*) echo '{"outcome":"unknown"}';; esac; done`})
+	c, err := NewDialer().Dial(t.Context(), workload.Cluster{
+		Endpoints: []workload.Endpoint{{Node: "n1", Addr: "a:1"}, {Node: "n2", Addr: "b:1"}},
+		Options:   map[string]string{argvOption: string(argv)}, Prefer: workload.ByClient,
+		Nodes: func() []workload.Node {
+			return []workload.Node{
+				{Name: "n1", Addr: "a:1", Role: "follower", Replica: true},
+				{Name: "n2", Addr: "b:1", Role: "leader", Replica: true},
+				{Name: "pool", Addr: "p:2"},
+			}
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if got := c.Do(t.Context(), history.Request{Kind: history.Get}); got.Outcome != history.OK || got.Node != "pool" {
+		t.Errorf("get: %+v, want ok from pool", got)
+	}
+	if got := c.Do(t.Context(), history.Request{Kind: history.Put}); got.Outcome != history.Fail || got.Node != "n1" {
+		t.Errorf("put: %+v, want one failed attempt at n1", got)
+	}
+}

@@ -1,0 +1,108 @@
+package judge
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/workload/catalog"
+)
+
+// toolStory is the healthy story with a load tool's requests.
+func toolStory(report run.Tool, expect ...string) *story {
+	st := healthy()
+	st.plan.Load = plan.Load{Kind: catalog.Tool, Closed: true, Tool: &plan.Tool{Command: []string{"bench"}}}
+	st.plan.Expect = nil
+	for _, text := range expect {
+		st.plan.Expect = append(st.plan.Expect, plan.Expectation{Text: text})
+	}
+	kind := catalog.Request
+	if report.Source == run.FromIntervals {
+		kind = catalog.IntervalMean
+	}
+	st.ops = withoutFinalReads(st.ops)
+	for i, o := range st.ops {
+		st.ops[i] = history.Op{ID: o.ID, Kind: kind, Outcome: o.Outcome, Due: o.Due, Call: o.Due, Return: o.Return, Data: "{}"}
+	}
+	st.add(run.Event{T: 12 * s, Type: run.ToolReport, Data: run.Pack(report)})
+	return st
+}
+
+func (st *story) silent(from, to int64) *story {
+	st.ops = slices.DeleteFunc(st.ops, func(o history.Op) bool { return o.Due >= from && o.Due < to })
+	return st
+}
+
+func (st *story) exits(times ...int64) *story {
+	for _, at := range times {
+		st.add(run.Event{T: at, Type: run.ToolExited, Data: run.Pack(run.ToolExitData{Code: 2, Output: "no such table"})})
+	}
+	return st
+}
+
+func TestLoadToolVerdicts(t *testing.T) {
+	link, summaries := run.Tool{Source: run.FromLink, Packets: 1000}, run.Tool{Source: run.FromIntervals, Interval: s}
+	never := toolStory(link, "throughput > 1/s").silent(0, 12*s)
+	never.add(run.Event{Type: run.ToolFailed, Text: "the load tool failed; the end of its output:\nbad option"})
+	for _, tt := range []struct {
+		name   string
+		story  *story
+		reason run.Reason
+		why    string
+	}{
+		{"percentiles from the link", toolStory(link, "p50 > 10ms"), run.Held, ""},
+		{"the mean from summaries", toolStory(summaries, "mean > 10ms"), run.Held, ""},
+		{"no percentiles from summaries", toolStory(summaries, "p50 < 1s"), run.NoPercentiles, "p50 is unknown"},
+		{"long intervals", toolStory(run.Tool{Source: run.FromIntervals, Interval: 5 * s}, "mean < 1s"), run.NoPercentiles, "too seldom"},
+		{"a stall is no throughput", toolStory(summaries, "throughput > 10/s").silent(5*s, 8*s+3*ms), run.Missed, "0/s"},
+		{"dropped packets", toolStory(run.Tool{Source: run.FromLink, Packets: 1000, Dropped: 50}, "p50 > 10ms"), run.TestbedLate, "dropped 50"},
+		{"restarts during a fault", toolStory(link).exits(5500*ms, 6*s, 7*s), run.Held, ""},
+		{"never works", never, run.ToolBroken, "bad option"},
+		{"fails without a fault", toolStory(link, "p50 < 1ms").exits(s, 2*s, 3*s), run.ToolBroken, "no such table"},
+		{"keeps failing", toolStory(link).exits(9*s, 10*s, 11*s), run.ToolBroken, "kept failing"},
+		{"does not resume", toolStory(link).silent(6*s, 12*s), run.ToolBroken, "completed no request"},
+	} {
+		res := judged(t, tt.story.files(t))
+		if res.Reason != tt.reason || !strings.Contains(res.Why, tt.why) {
+			t.Errorf("%s: %s: %s; want %s: %s", tt.name, res.Reason, res.Why, tt.reason, tt.why)
+		}
+		if res.Consistency.Verdict != run.NotChecked || res.Durability.Verdict != run.NotChecked {
+			t.Errorf("%s: consistency %s, durability %s", tt.name, res.Consistency.Verdict, res.Durability.Verdict)
+		}
+		if all := res.Phases[1].Ops["all"]; res.Load.Tool.Source == run.FromIntervals && (all.Response.N > 0 || all.Mean == 0) {
+			t.Errorf("%s: summaries give %+v", tt.name, all)
+		}
+	}
+}
+
+func TestChecksAreJudgedFromTheRecord(t *testing.T) {
+	witness := filepath.Join(t.TempDir(), "executed")
+	for _, tt := range []struct {
+		recorded *run.CheckData
+		verdict  run.Verdict
+		why      string
+	}{
+		{&run.CheckData{}, run.Pass, "1 of 1 checks passed"},
+		{&run.CheckData{Code: 3, Output: "sum is 99"}, run.Fail, "check sum on n1 failed with exit code 3; its output ends: sum is 99"},
+		{&run.CheckData{Code: 127}, run.Inconclusive, "could not be started"},
+		{&run.CheckData{Code: 137, Error: "timeout after 1s"}, run.Inconclusive, "timeout after 1s"},
+		{nil, run.Inconclusive, "did not run"},
+	} {
+		st := healthy()
+		st.plan.Checks = []plan.Check{{Name: "sum", Command: []string{"touch", witness}}}
+		if tt.recorded != nil {
+			st.add(run.Event{T: 13 * s, Type: run.CheckRan, Node: "n1", Data: run.Pack(*tt.recorded)})
+		}
+		if res := judged(t, st.files(t)); res.Verdict != tt.verdict || !strings.Contains(res.Why, tt.why) {
+			t.Errorf("%+v: %s: %s", tt.recorded, res.Verdict, res.Why)
+		}
+	}
+	if _, err := os.Stat(witness); err == nil {
+		t.Error("judging executed a check")
+	}
+}

@@ -1,0 +1,130 @@
+package tool
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+)
+
+func TestLinesBecomeRequests(t *testing.T) {
+	now := time.Date(2030, 1, 1, 0, 0, 10, 0, time.UTC)
+	progress := plan.Output{Regex: `(?P<elapsed_s>[\d.]+) s, (?P<rate>[\d.]+) tps, lat (?P<latency_ms>[\d.]+) ms`}
+	for _, tt := range []struct {
+		output plan.Output
+		line   string // arrives at 10 s
+		want   string // "due done outcome;" in ms
+	}{
+		{line: `{"latency_ms":2}`, want: "9998 10000 ok;"},
+		{line: `{"latency":"1.5s","status":200}`, want: "8500 10000 ok;"},
+		{line: `{"latency_us":3000,"status":503}`, want: "9997 10000 unknown;"},
+		{line: `{"latency_s":1,"error":"timeout"}`, want: "9000 10000 unknown;"},
+		{line: `{"ok":false}`, want: "10000 10000 unknown;"},
+		{line: `{"latency_ms":2,"start":"2030-01-01T00:00:04Z"}`, want: "4000 4002 ok;"},
+		{line: fmt.Sprintf(`{"latency_ms":2,"end":%d}`, now.UnixMilli()-3000), want: "6998 7000 ok;"},
+		{line: `{"level":"warn","error":"a log line"}`},
+		{line: `{"latency":5}`}, // no unit
+		{line: `{"latency_ms":-1}`},
+		{line: `{"count":1e15,"latency_ms":1}`},
+		{line: `{"count":1,"errors":1,"latency_ms":4}`, want: "4996 5000 ok;4996 5000 unknown;"},
+		{plan.Output{Keys: map[string]string{"latency_ns": "t.total"}}, `{"t":{"total":2000000}}`, "9998 10000 ok;"},
+		{plan.Output{Regex: `took (?P<latency>\S+)`}, "GET took 7ms", "9993 10000 ok;"},
+		{progress, "progress: 1.0 s, 2.0 tps, lat 5.0 ms", "9245 9250 ok;9745 9750 ok;"},
+		{progress, "progress: 1.0 s, 0.0 tps, lat 0.0 ms", ""},
+		{progress, "starting vacuum", ""},
+	} {
+		p, err := newParser(tt.output)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		p.parse([]byte(tt.line), 10*time.Second, now, func(r request) {
+			ms := func(d time.Duration) int64 { return d.Round(time.Millisecond).Milliseconds() }
+			got += fmt.Sprintf("%d %d %s;", ms(r.due), ms(r.done), r.outcome)
+		})
+		if got != tt.want {
+			t.Errorf("%s: %q, want %q", tt.line, got, tt.want)
+		}
+	}
+}
+
+func FuzzParseLine(f *testing.F) {
+	f.Add(`{"latency_ms":2,"start":1e9,"ok":true}`)
+	f.Add(`{"rate":10,"latency":"1ms","elapsed_s":2}`)
+	f.Fuzz(func(t *testing.T, line string) {
+		p, _ := newParser(plan.Output{})
+		p.parse([]byte(line), time.Second, time.Now(), func(r request) {
+			if r.done > time.Second || r.done-r.due < 0 {
+				t.Fatalf("%+v", r)
+			}
+		})
+	})
+}
+
+func TestPlaceholders(t *testing.T) {
+	v := Values{Leader: "n2", LeaderIP: "10.77.0.2", Port: 80, Left: 9500 * time.Millisecond}
+	got := v.Expand("{leader}:{port} {leader.name} -T {duration} ${port} {{port}} %{http_code} {n1.ip}")
+	if want := "10.77.0.2:80 n2 -T 12 ${port} {{port}} %{{http_code}} {n1.ip}"; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+func TestLinesEndAtCarriageReturns(t *testing.T) {
+	var got []string
+	w := &lineWriter{line: func(b []byte) { got = append(got, string(b[:min(len(b), 5)])) }}
+	for _, part := range []string{"a\r\x1b[1mb", "c\x1b[0m\r\n", strings.Repeat("x", 3*longestLine), "\nd"} {
+		fmt.Fprint(w, part)
+	}
+	w.flush()
+	if d := cmp.Diff([]string{"a", "bc", "xxxxx", "d"}, got); d != "" {
+		t.Error(d)
+	}
+}
+
+type nopCloser struct{ io.Writer }
+
+func (nopCloser) Close() error { return nil }
+
+func TestLogKeepsStartAndEnd(t *testing.T) {
+	var b bytes.Buffer
+	l := &boundedLog{w: nopCloser{&b}}
+	fmt.Fprint(l, "first", strings.Repeat(".", 2*logHead))
+	fmt.Fprint(l, "last")
+	l.Close()
+	s := b.String()
+	if len(s) > logHead+3*logTail || !strings.HasPrefix(s, "first") || !strings.HasSuffix(s, "last") ||
+		!strings.Contains(s, "bytes omitted") {
+		t.Errorf("%d bytes: %.10s … %s", len(s), s, s[len(s)-10:])
+	}
+}
+
+func TestSpoolSortsRequests(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "spool")
+	s, err := createSpool(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, call := range []time.Duration{5, 3, 8, 1, 9, 4} {
+		s.add(request{due: call, call: call, done: 10, outcome: history.OK})
+	}
+	if err := s.close(); err != nil {
+		t.Fatal(err)
+	}
+	ops, _, err := history.ReadFiles(os.DirFS(filepath.Dir(path)), "spool")
+	var got []int64
+	for _, op := range ops {
+		got = append(got, op.Call)
+	}
+	if d := cmp.Diff([]int64{1, 3, 4, 5, 8, 9}, got); d != "" || err != nil {
+		t.Error(d, err)
+	}
+}
