@@ -58,7 +58,7 @@ workload:
 timeline:
   baseline: 1s
   faults:
-    - {at: 0s, for: 1s, net.delay: {on: n1, add: 40ms, plane: client}}
+    - {at: 0s, for: 1s, net.delay: {from: client, to: n1, add: 40ms}}
     - {at: 1500ms, process.kill: {on: n1, restart: 300ms}}
   recovery: 2s
 checks:
