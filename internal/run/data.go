@@ -14,6 +14,8 @@ var dataOf = map[EventType]reflect.Type{
 	Violated: reflect.TypeFor[ViolatedData](), FaultMeasured: reflect.TypeFor[MeasureData](), FaultChanged: reflect.TypeFor[ChangeData](),
 	FixApplied: reflect.TypeFor[FixData](), StoreFailed: reflect.TypeFor[FailureData](),
 	LeaderChanged: reflect.TypeFor[LeaderData](), NodeExited: reflect.TypeFor[ExitData](), NodeStood: reflect.TypeFor[StoodData](),
+	ToolExited: reflect.TypeFor[ToolExitData](), ToolReport: reflect.TypeFor[Tool](),
+	CheckRan:     reflect.TypeFor[CheckData](),
 	ReplicaState: reflect.TypeFor[ReplicaData](), FinalReads: reflect.TypeFor[FinalReadsData](),
 	FaultHealed: reflect.TypeFor[HealData](),
 	HostNoise:   reflect.TypeFor[HostData](), CacheReport: reflect.TypeFor[CacheData](), WireReport: reflect.TypeFor[WireData](),

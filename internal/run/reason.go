@@ -37,6 +37,7 @@ const (
 	Undecided       Reason = "undecided" // a check could not decide
 	NothingSeen     Reason = "nothing_observed"
 	TooLittle       Reason = "too_little_observed" // too little data for an expectation
+	SetupFailed     Reason = "setup_failed"        // an init or setup step of the scenario failed
 	ToolBroken      Reason = "load_tool_failed"    // the load tool never worked, or did not resume
 	CheckNotRun     Reason = "check_not_run"       // a check command could not start, or timed out
 	NoPercentiles   Reason = "not_in_summaries"    // the load tool's interval summaries lack a metric
@@ -49,6 +50,7 @@ func Reasons() []Reason {
 		Held, NotLinearizable, WriteLost, ReplicasDiffer, CheckFailed, Hang, Missed, NotRecovered, NeverReady,
 		WasInterrupted, ChangedByHand, TestbedBroken, NodeEnded, EndedEarly, TestbedLate, HostBusy, HostUnknown,
 		NodesStood, LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultNotMet, FaultNotHealed,
-		FixNotSeen, Unsteady, Undecided, NothingSeen, TooLittle, NotUnderstood, ToolBroken, CheckNotRun, NoPercentiles,
+		FixNotSeen, Unsteady, Undecided, NothingSeen, TooLittle, NotUnderstood,
+		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles,
 	}
 }

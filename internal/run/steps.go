@@ -2,3 +2,6 @@ package run
 
 // StepDone is the event of a setup step that succeeded on one node: Node, Kind = the step's name, Text.
 const StepDone EventType = "step.done"
+
+// StepFailed is the event of an init or setup step that failed: Node, Kind, and Text with the end of its output.
+const StepFailed EventType = "step.failed"

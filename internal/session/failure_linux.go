@@ -49,6 +49,9 @@ func (s *session) start(ctx context.Context, cfg cluster.Config) error {
 		}
 		measured(&f.FailureData)
 		s.recordFailure(f)
+	} else if e, ok := errors.AsType[*cluster.StepError](err); ok && ctx.Err() == nil {
+		s.events.Emit(run.Event{Type: run.StepFailed, Node: e.Node, Kind: e.Step, Text: e.Error()})
+		s.stepFailed = true
 	}
 	return err
 }

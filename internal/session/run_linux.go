@@ -162,6 +162,7 @@ type session struct {
 	marks          map[string][]nodelog.Mark // by node: where its log stood when each fault was due
 	commands       *testbed.Commands         // the load tool and the checks
 	clientPrograms bool                      // the clients are processes of the user's
+	stepFailed     bool                      // a command of the scenario ended the start; the testbed did not fail
 	unanswered     bool                      // some operations of the load did not succeed
 }
 

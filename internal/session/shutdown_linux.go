@@ -23,7 +23,9 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 			s.events.Emit(run.Event{Type: run.TestbedFailed, Text: err.Error()})
 		}
 	}
-	failed(cause) // before what follows from it
+	if !s.stepFailed {
+		failed(cause) // before what follows from it
+	}
 	var errs []error
 	step := func(what string, f func(context.Context) error) error {
 		ctx, cancel := context.WithTimeoutCause(ctx, testbed.StopTimeout, errStopTimeout)

@@ -46,6 +46,12 @@ func lastWords(output string) string {
 	return fmt.Sprintf("; its output ends: %.300s", strings.Join(all[max(len(all)-2, 0):], " | "))
 }
 
+// withLastWords shortens the error of a command to one line.
+func withLastWords(text string) string {
+	first, output, _ := strings.Cut(text, "; the end of its output:\n")
+	return first + lastWords(output)
+}
+
 // commandChecks judges the recorded outcomes of the plan's check commands.
 func (rec *record) commandChecks() (out []run.Check) {
 	for i, p := range rec.plan.Checks {

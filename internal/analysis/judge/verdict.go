@@ -133,8 +133,10 @@ func (j *judgement) broken() finding {
 		}
 	}
 	if e, ok := j.rec.last(run.ToolFailed); ok && j.rec.bed.ended == nil {
-		first, output, _ := strings.Cut(e.Text, "; the end of its output:\n")
-		return finding{run.ToolBroken, first + lastWords(output)}
+		return finding{run.ToolBroken, withLastWords(e.Text)}
+	}
+	if e, ok := j.rec.last(run.StepFailed); ok {
+		return finding{run.SetupFailed, withLastWords(e.Text)}
 	}
 	if e := j.rec.bed.ended; e != nil && e.Type == run.TestbedFailed {
 		return finding{run.TestbedBroken, "the testbed failed: " + headline(e.Text)}
@@ -231,6 +233,9 @@ func (j *judgement) unread() string {
 
 // withFault adds to a doubt about the run which fault it made doubtful, or came from.
 func (j *judgement) withFault(doubt finding) finding {
+	if doubt.kind == run.SetupFailed || doubt.kind == run.ToolBroken {
+		return doubt // it ends with a command's output
+	}
 	if _, ended := j.rec.last(run.Interrupted); doubt.why == "" || ended {
 		return doubt // who interrupts a run knows why its faults are not done
 	}

@@ -71,6 +71,7 @@ var eventLabels = map[run.EventType]struct {
 	run.RunEnded:      {"run ended", routine},
 	run.StepDone:      {"step done", routine},
 	run.ToolExited:    {"load tool exited", milestone},
+	run.StepFailed:    {"step failed", alarm},
 	run.ToolFailed:    {"load tool failed", alarm},
 	run.CheckRan:      {"check ran", milestone},
 	run.ToolReport:    {"", hidden},

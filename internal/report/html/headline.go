@@ -67,6 +67,7 @@ var reasonTexts = map[run.Reason]string{
 	run.Undecided:       "the checker did not finish",
 	run.NothingSeen:     "no read or no write succeeded",
 	run.TooLittle:       "an expectation had too few samples",
+	run.SetupFailed:     "an init or setup step failed",
 	run.ToolBroken:      "the load tool did not work",
 	run.CheckNotRun:     "a check did not run to its end",
 	run.NoPercentiles:   "the load tool's summaries cannot answer an expectation",

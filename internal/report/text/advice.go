@@ -34,6 +34,8 @@ var advice = map[run.Reason]string{
 	run.Undecided:   "check it again with more time (--budget), or use more keys or less load",
 	run.NothingSeen: "use a mix with reads and writes, and a longer run",
 	run.TooLittle:   "lengthen the phase or the fault, or increase the load",
+	run.SetupFailed: "correct the step; if it ran before the server was ready, set target.ready. " +
+		"brownout try shows each command",
 	run.ToolBroken: "read the tool's output in " + run.LoadLogFile + ", and the node logs in " + run.NodesDir +
 		"/; if the tool needs longer to reconnect, lengthen timeline.recovery",
 	run.CheckNotRun: "correct the check's command, or raise its timeout",

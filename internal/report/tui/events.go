@@ -29,7 +29,7 @@ func Line(e run.Event) string {
 		return fmt.Sprintf("load       %.0f op/s", d.RatePerS)
 	case run.ToolExited, run.CheckRan:
 		return e.Text
-	case run.ToolFailed:
+	case run.ToolFailed, run.StepFailed:
 		return "! " + e.Text
 	case run.FaultFired:
 		return fmt.Sprintf("▼ %s %s  injected on %s (%s)  %s", e.Fault, e.Kind, nodes, e.Provider, Dose(e.Requested))
