@@ -76,14 +76,8 @@ func ParseFaultFor(kind string, words []string, t plan.Target) (plan.Fault, erro
 	if err != nil {
 		return plan.Fault{}, byHand(kind, err)
 	}
-	p, err := resolve(s, 0, "", noOps)
-	if err != nil {
-		return plan.Fault{}, byHand(kind, err)
-	}
-	f := p.Faults[0]
-	f.ID, f.Line = "", 0
-	f.End -= f.Start
-	f.Start = 0
+	f := s.Timeline.Faults[0].resolve(0, t.Shards())
+	f.Line = 0
 	if length == "" {
 		f.End = 0
 	}
@@ -111,7 +105,6 @@ func parseTimeline(src string, t plan.Target) (*Scenario, error) {
 	if len(d.errs) > 0 {
 		return nil, Errors(d.errs)
 	}
-	full.Target = Target{Kind: target.Default, Nodes: t.Nodes, Config: t.Config} // only the faults are resolved
 	return &full, nil
 }
 

@@ -64,8 +64,8 @@ func remedy(err error, steps []Step) string {
 		return "one node's leader answer has to be a word such as leader, primary or true, or all answers have to " +
 			"name the same node. For a fixed primary, write leader: n1; for a store without one, remove leader"
 	case notReady && failed(StepNode, node.Node):
-		return "the command has to stay in the foreground. It runs as an unprivileged user, and can write to " +
-			"{data} and /tmp"
+		return "correct the node's command as its log suggests. The program has to stay in the foreground, " +
+			"runs as an unprivileged user, and can write to {data} and /tmp"
 	case notReady && failed(StepLeader, node.Node) && !failed(StepReady, node.Node):
 		return "correct target.leader: its probe has to succeed on every node, followers included"
 	case notReady:
