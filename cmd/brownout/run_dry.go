@@ -25,7 +25,7 @@ func dryRun(o *output, all []loaded, formatSet bool) error {
 		}
 		var commands []text.Command
 		for _, n := range target.Commands(l.plan.Target, filepath.Dir(l.plan.File)) {
-			commands = append(commands, text.Command{Node: n.Node, Argv: n.Argv})
+			commands = append(commands, text.Command{Node: n.Node, Argv: n.Argv, Init: n.Init})
 		}
 		if err := o.term.Plan(o.out, l.plan, commands); err != nil {
 			return err
