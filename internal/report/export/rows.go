@@ -5,18 +5,18 @@ package export
 
 // A runRow has the metrics of one phase of a run.
 type runRow struct {
-	Run         string  `parquet:"run,dict" doc:"id of the run, in every table"`
-	Scenario    string  `parquet:"scenario,dict" doc:"name of the scenario"`
+	Run         string  `parquet:"run" doc:"id of the run, in every table"`
+	Scenario    string  `parquet:"scenario" doc:"name of the scenario"`
 	Seed        int64   `parquet:"seed" doc:"seed of the plan"`
-	Verdict     string  `parquet:"verdict,dict" doc:"pass, fail, violation or inconclusive"`
-	Why         string  `parquet:"why,dict" doc:"reason for the verdict"`
-	Culprit     string  `parquet:"culprit,dict" doc:"top culprit and its node's role, as in disk@leader; empty if none"`
-	Target      string  `parquet:"target,dict" doc:"kind of target"`
-	Version     string  `parquet:"target_version,dict" doc:"version that the target reports; empty for kvserver"`
+	Verdict     string  `parquet:"verdict" doc:"pass, fail, violation or inconclusive"`
+	Why         string  `parquet:"why" doc:"reason for the verdict"`
+	Culprit     string  `parquet:"culprit" doc:"top culprit and its node's role, as in disk@leader; empty if none"`
+	Target      string  `parquet:"target" doc:"kind of target"`
+	Version     string  `parquet:"target_version" doc:"version that the target reports; empty for kvserver"`
 	Nodes       int64   `parquet:"nodes" doc:"number of nodes"`
-	Config      string  `parquet:"target_config,dict" doc:"target settings, as a JSON object"`
-	Host        string  `parquet:"host,dict" doc:"host noise from other processes: quiet, noisy or unknown"`
-	Phase       string  `parquet:"phase,dict" doc:"warmup, baseline, fault, fixed or recovery"`
+	Config      string  `parquet:"target_config" doc:"target settings, as a JSON object"`
+	Host        string  `parquet:"host" doc:"host noise from other processes: quiet, noisy or unknown"`
+	Phase       string  `parquet:"phase" doc:"warmup, baseline, fault, fixed or recovery"`
 	Start       int64   `parquet:"start_ns" doc:"start of the phase"`
 	End         int64   `parquet:"end_ns" doc:"end of the phase"`
 	OK          int64   `parquet:"ok_ops" doc:"successful operations that were due in the phase"`
@@ -35,78 +35,78 @@ type runRow struct {
 
 // An operationRow is one operation of a client.
 type operationRow struct {
-	Run      string  `parquet:"run,dict" doc:"id of the run"`
-	Op       int64   `parquet:"op,delta" doc:"number of the operation"`
+	Run      string  `parquet:"run" doc:"id of the run"`
+	Op       int64   `parquet:"op" doc:"number of the operation"`
 	Client   int64   `parquet:"client" doc:"number of the client; it changes after an operation whose outcome is unknown"`
-	Node     string  `parquet:"node,dict" doc:"node that responded, or was tried last"`
-	Kind     string  `parquet:"kind,dict" doc:"name of the operation, such as get or put"`
-	Key      string  `parquet:"key,dict" doc:"key"`
+	Node     string  `parquet:"node" doc:"node that responded, or was tried last"`
+	Kind     string  `parquet:"kind" doc:"name of the operation, such as get or put"`
+	Key      string  `parquet:"key" doc:"key"`
 	Value    *string `parquet:"value" doc:"value written, as in history.jsonl"`
 	Expect   *string `parquet:"expect" doc:"value that a cas expected"`
 	Result   *string `parquet:"result" doc:"value that a get or cas found; null if the key was absent"`
 	Swapped  bool    `parquet:"swapped" doc:"whether a cas wrote"`
-	Outcome  string  `parquet:"outcome,dict" doc:"ok, fail (it had no effect) or unknown"`
-	Due      int64   `parquet:"due_ns,delta" doc:"scheduled send time"`
-	Call     int64   `parquet:"call_ns,delta" doc:"actual send time"`
-	Return   int64   `parquet:"return_ns,delta" doc:"time of the response or the timeout"`
+	Outcome  string  `parquet:"outcome" doc:"ok, fail (it had no effect) or unknown"`
+	Due      int64   `parquet:"due_ns" doc:"scheduled send time"`
+	Call     int64   `parquet:"call_ns" doc:"actual send time"`
+	Return   int64   `parquet:"return_ns" doc:"time of the response or the timeout"`
 	Response int64   `parquet:"response_ns" doc:"latency: return_ns - due_ns"`
-	Phase    string  `parquet:"phase,dict" doc:"phase in which it was due; final for the final reads"`
-	Faults   string  `parquet:"faults,dict" doc:"ids of the faults active when it was due, space-separated"`
-	Error    string  `parquet:"error,dict" doc:"error message, if the outcome is not ok"`
+	Phase    string  `parquet:"phase" doc:"phase in which it was due; final for the final reads"`
+	Faults   string  `parquet:"faults" doc:"ids of the faults active when it was due, space-separated"`
+	Error    string  `parquet:"error" doc:"error message, if the outcome is not ok"`
 }
 
 // A stageRow is one step of an operation's way.
 type stageRow struct {
-	Run   string `parquet:"run,dict" doc:"id of the run"`
-	Op    int64  `parquet:"op,delta" doc:"number of the operation"`
-	Stage string `parquet:"stage,dict" doc:"name of the stage, as in brownout trace -o json"`
-	Node  string `parquet:"node,dict" doc:"node on which the stage ran, or client"`
-	Start int64  `parquet:"start_ns,delta" doc:"start of the stage, which is the end of the one before"`
-	End   int64  `parquet:"end_ns,delta" doc:"end of the stage"`
+	Run   string `parquet:"run" doc:"id of the run"`
+	Op    int64  `parquet:"op" doc:"number of the operation"`
+	Stage string `parquet:"stage" doc:"name of the stage, as in brownout trace -o json"`
+	Node  string `parquet:"node" doc:"node on which the stage ran, or client"`
+	Start int64  `parquet:"start_ns" doc:"start of the stage, which is the end of the one before"`
+	End   int64  `parquet:"end_ns" doc:"end of the stage"`
 	Slow  bool   `parquet:"kept_as_slow" doc:"whether the operation was traced only because it was slow; exclude these from averages"`
 }
 
 // A sampleRow is one metric value of a telemetry sample.
 type sampleRow struct {
-	Run    string  `parquet:"run,dict" doc:"id of the run"`
-	T      int64   `parquet:"t_ns,delta" doc:"time of the sample"`
-	Node   string  `parquet:"node,dict" doc:"node, host or client"`
-	Source string  `parquet:"source,dict" doc:"source of the metric"`
-	Metric string  `parquet:"metric,dict" doc:"name of the metric; see [telemetry.md](telemetry.md)"`
+	Run    string  `parquet:"run" doc:"id of the run"`
+	T      int64   `parquet:"t_ns" doc:"time of the sample"`
+	Node   string  `parquet:"node" doc:"node, host or client"`
+	Source string  `parquet:"source" doc:"source of the metric"`
+	Metric string  `parquet:"metric" doc:"name of the metric; see [telemetry.md](telemetry.md)"`
 	Value  float64 `parquet:"value" doc:"value of the metric"`
-	Unit   string  `parquet:"unit,dict" doc:"ns, bytes, count or share"`
-	Kind   string  `parquet:"kind,dict" doc:"counter (a total: take differences) or gauge"`
+	Unit   string  `parquet:"unit" doc:"ns, bytes, count or share"`
+	Kind   string  `parquet:"kind" doc:"counter (a total: take differences) or gauge"`
 }
 
 // An eventRow is one event of a run.
 type eventRow struct {
-	Run       string `parquet:"run,dict" doc:"id of the run"`
-	T         int64  `parquet:"t_ns,delta" doc:"time of the event"`
-	Type      string `parquet:"type,dict" doc:"event type, as in fault.fired, leader, node.exited"`
-	Phase     string `parquet:"phase,dict" doc:"phase that began"`
-	Node      string `parquet:"node,dict" doc:"affected node"`
-	Nodes     string `parquet:"nodes,dict" doc:"affected nodes, or links as in n1>n2, space-separated"`
-	Fault     string `parquet:"fault,dict" doc:"id of the fault"`
-	Fix       string `parquet:"fix,dict" doc:"id of the fix"`
-	Kind      string `parquet:"kind,dict" doc:"kind of the fault or fix"`
-	Text      string `parquet:"text,dict" doc:"message"`
-	Requested string `parquet:"requested,dict" doc:"requested intensity, as a JSON object"`
-	Measured  string `parquet:"measured,dict" doc:"measured intensity, as a JSON object"`
-	Data      string `parquet:"data,dict" doc:"further fields, as a JSON object"`
+	Run       string `parquet:"run" doc:"id of the run"`
+	T         int64  `parquet:"t_ns" doc:"time of the event"`
+	Type      string `parquet:"type" doc:"event type, as in fault.fired, leader, node.exited"`
+	Phase     string `parquet:"phase" doc:"phase that began"`
+	Node      string `parquet:"node" doc:"affected node"`
+	Nodes     string `parquet:"nodes" doc:"affected nodes, or links as in n1>n2, space-separated"`
+	Fault     string `parquet:"fault" doc:"id of the fault"`
+	Fix       string `parquet:"fix" doc:"id of the fix"`
+	Kind      string `parquet:"kind" doc:"kind of the fault or fix"`
+	Text      string `parquet:"text" doc:"message"`
+	Requested string `parquet:"requested" doc:"requested intensity, as a JSON object"`
+	Measured  string `parquet:"measured" doc:"measured intensity, as a JSON object"`
+	Data      string `parquet:"data" doc:"further fields, as a JSON object"`
 }
 
 // A faultRow is one fault of a run.
 type faultRow struct {
-	Run       string `parquet:"run,dict" doc:"id of the run"`
-	Fault     string `parquet:"fault,dict" doc:"id of the fault"`
-	Kind      string `parquet:"kind,dict" doc:"kind of fault, as in disk.delay"`
-	Nodes     string `parquet:"nodes,dict" doc:"affected nodes, or links as in n1>n2, space-separated"`
-	Provider  string `parquet:"provider,dict" doc:"mechanism that injected it"`
+	Run       string `parquet:"run" doc:"id of the run"`
+	Fault     string `parquet:"fault" doc:"id of the fault"`
+	Kind      string `parquet:"kind" doc:"kind of fault, as in disk.delay"`
+	Nodes     string `parquet:"nodes" doc:"affected nodes, or links as in n1>n2, space-separated"`
+	Provider  string `parquet:"provider" doc:"mechanism that injected it"`
 	Start     int64  `parquet:"start_ns" doc:"time at which it became active"`
 	End       int64  `parquet:"end_ns" doc:"time at which it was healed"`
-	Bit       string `parquet:"bit,dict" doc:"whether a probe verified the fault: yes, no or unmeasured"`
-	Healed    string `parquet:"healed,dict" doc:"whether a probe verified the heal: yes or no"`
+	Bit       string `parquet:"bit" doc:"whether a probe verified the fault: yes, no or unmeasured"`
+	Healed    string `parquet:"healed" doc:"whether a probe verified the heal: yes or no"`
 	Recovery  *int64 `parquet:"recovery_ns" doc:"time from the heal until latency returned to the baseline; null if it never did"`
-	Requested string `parquet:"requested,dict" doc:"requested intensity, as a JSON object"`
-	Measured  string `parquet:"measured,dict" doc:"measured intensity, as a JSON object"`
+	Requested string `parquet:"requested" doc:"requested intensity, as a JSON object"`
+	Measured  string `parquet:"measured" doc:"measured intensity, as a JSON object"`
 }

@@ -8,20 +8,14 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"strings"
-
-	"github.com/parquet-go/parquet-go"
 
 	"brownout/internal/escape"
 )
 
-// groupRows is how many rows a Parquet file keeps together, and we in memory.
-const groupRows = 1 << 17
-
 // batchRows is how many rows are encoded at a time.
 const batchRows = 1 << 10
 
-// A rowWriter encodes rows. Those of package parquet are some.
+// A rowWriter encodes rows.
 type rowWriter[Row any] interface {
 	Write([]Row) (int, error)
 	Close() error
@@ -54,8 +48,8 @@ func newTable[Row any](folder, name string, format Format, row reflect.Type) (*t
 		t.out, err = newCSV[Row](t.file, row)
 		return t, err
 	}
-	t.out = parquet.NewGenericWriter[Row](t.file, parquet.SchemaOf(reflect.New(row).Interface()), parquet.Compression(&parquet.Zstd), parquet.MaxRowsPerRowGroup(groupRows))
-	return t, nil
+	t.out, err = newParquet[Row](t.file, row)
+	return t, err
 }
 
 func (t *table[Row]) add(r Row) error {
@@ -91,8 +85,7 @@ func (t *table[Row]) discard() { _ = os.Remove(t.file.Name()) }
 // columns are the names of a row's fields in tables.
 func columns(row reflect.Type) (names []string) {
 	for f := range row.Fields() {
-		name, _, _ := strings.Cut(f.Tag.Get("parquet"), ",")
-		names = append(names, name)
+		names = append(names, f.Tag.Get("parquet"))
 	}
 	return names
 }

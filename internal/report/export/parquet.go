@@ -1,0 +1,188 @@
+package export
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+	"math"
+	"reflect"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+// This file writes flat Parquet tables: one PLAIN-encoded, zstd-compressed page for each column of a row group.
+// A general library would add a sixth to the build time. The tests read the files back with one.
+// Field numbers and enumerations are those of parquet.thrift in apache/parquet-format.
+
+const (
+	parquetMagic = "PAR1"
+	groupRows    = 1 << 17  // a row group ends at this many rows,
+	groupBytes   = 32 << 20 // or at this many bytes; it is held in memory
+
+	encodingPlain, encodingRLE int32 = 0, 3
+	codecZstd                  int32 = 6
+)
+
+// physicalTypes are the Parquet types of the supported Go kinds.
+var physicalTypes = map[reflect.Kind]int32{reflect.Bool: 0, reflect.Int64: 2, reflect.Float64: 5, reflect.String: 6}
+
+// A bitmap packs bits from the least significant one on.
+type bitmap struct {
+	bytes []byte
+	n     int
+}
+
+func (b *bitmap) add(set bool) {
+	if b.n%8 == 0 {
+		b.bytes = append(b.bytes, 0)
+	}
+	if set {
+		b.bytes[b.n/8] |= 1 << (b.n % 8)
+	}
+	b.n++
+}
+
+// A parquetColumn holds one column of the current row group.
+type parquetColumn struct {
+	name     string
+	kind     reflect.Kind
+	optional bool // the field is a pointer, and nil is null
+
+	defined, bools bitmap
+	values         []byte
+}
+
+// add appends a value and returns about how many bytes it takes.
+func (c *parquetColumn) add(v reflect.Value) int {
+	if c.optional {
+		if c.defined.add(!v.IsNil()); v.IsNil() {
+			return 0
+		}
+		v = v.Elem()
+	}
+	before := len(c.values)
+	switch c.kind {
+	case reflect.Bool:
+		c.bools.add(v.Bool())
+	case reflect.Int64:
+		c.values = binary.LittleEndian.AppendUint64(c.values, uint64(v.Int()))
+	case reflect.Float64:
+		c.values = binary.LittleEndian.AppendUint64(c.values, math.Float64bits(v.Float()))
+	default:
+		c.values = append(binary.LittleEndian.AppendUint32(c.values, uint32(v.Len())), v.String()...)
+	}
+	return len(c.values) - before
+}
+
+// takePage returns the column's page, uncompressed, and empties the column.
+func (c *parquetColumn) takePage() (page []byte) {
+	if c.optional { // definition levels: their length, then one bit-packed run
+		levels := append(binary.AppendUvarint(nil, uint64(len(c.defined.bytes))<<1|1), c.defined.bytes...)
+		page = append(binary.LittleEndian.AppendUint32(nil, uint32(len(levels))), levels...)
+	}
+	page = append(append(page, c.bools.bytes...), c.values...)
+	c.defined, c.bools, c.values = bitmap{}, bitmap{}, c.values[:0]
+	return page
+}
+
+// A parquetWriter writes structs, or pointers to them, as rows.
+type parquetWriter[Row any] struct {
+	out     io.Writer
+	zstd    *zstd.Encoder
+	columns []parquetColumn
+
+	rows, bytes int   // in the current row group
+	total       int64 // rows in finished groups
+	offset      int64 // bytes written
+	groups      []thriftStruct
+}
+
+func newParquet[Row any](out io.Writer, row reflect.Type) (*parquetWriter[Row], error) {
+	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true))
+	if err != nil {
+		return nil, err
+	}
+	w := &parquetWriter[Row]{out: out, zstd: enc}
+	for i, name := range columns(row) {
+		t := row.Field(i).Type
+		c := parquetColumn{name: name, kind: t.Kind()}
+		if c.kind == reflect.Pointer {
+			c.kind, c.optional = t.Elem().Kind(), true
+		}
+		if _, ok := physicalTypes[c.kind]; !ok {
+			return nil, fmt.Errorf("column %s: no Parquet type for %v", name, t)
+		}
+		w.columns = append(w.columns, c)
+	}
+	return w, w.write([]byte(parquetMagic))
+}
+
+func (w *parquetWriter[Row]) write(b []byte) error {
+	n, err := w.out.Write(b)
+	w.offset += int64(n)
+	return err
+}
+
+func (w *parquetWriter[Row]) Write(rows []Row) (int, error) {
+	for n := range rows {
+		row := reflect.Indirect(reflect.ValueOf(rows[n]))
+		for i := range w.columns {
+			w.bytes += w.columns[i].add(row.Field(i))
+		}
+		if w.rows++; w.rows == groupRows || w.bytes >= groupBytes {
+			if err := w.endGroup(); err != nil {
+				return n, err
+			}
+		}
+	}
+	return len(rows), nil
+}
+
+func (w *parquetWriter[Row]) endGroup() error {
+	var chunks []thriftStruct
+	var size int64
+	for i := range w.columns {
+		c := &w.columns[i]
+		page := c.takePage()
+		packed := w.zstd.EncodeAll(page, nil)
+		header := thriftStruct{ // PageHeader: a data page, its sizes, and its DataPageHeader
+			1: int32(0), 2: int32(len(page)), 3: int32(len(packed)),
+			5: thriftStruct{1: int32(w.rows), 2: encodingPlain, 3: encodingRLE, 4: encodingRLE},
+		}.appendTo(nil)
+		raw := int64(len(header) + len(page))
+		chunks = append(chunks, thriftStruct{2: w.offset, 3: thriftStruct{ // ColumnChunk with its ColumnMetaData
+			1: physicalTypes[c.kind], 2: []int32{encodingPlain, encodingRLE}, 3: []string{c.name}, 4: codecZstd,
+			5: int64(w.rows), 6: raw, 7: int64(len(header) + len(packed)), 9: w.offset,
+		}})
+		size += raw
+		if err := w.write(append(header, packed...)); err != nil {
+			return err
+		}
+	}
+	w.groups = append(w.groups, thriftStruct{1: chunks, 2: size, 3: int64(w.rows)}) // RowGroup
+	w.total += int64(w.rows)
+	w.rows, w.bytes = 0, 0
+	return nil
+}
+
+// Close writes the last row group and the footer.
+func (w *parquetWriter[Row]) Close() error {
+	if w.rows > 0 {
+		if err := w.endGroup(); err != nil {
+			return err
+		}
+	}
+	schema := []thriftStruct{{4: "row", 5: int32(len(w.columns))}} // SchemaElements: the root, then its children
+	for _, c := range w.columns {
+		element := thriftStruct{1: physicalTypes[c.kind], 3: int32(0), 4: c.name, 10: nil}
+		if c.optional {
+			element[3] = int32(1)
+		}
+		if c.kind == reflect.String { // converted type UTF8, logical type STRING
+			element[6], element[10] = int32(0), thriftStruct{1: thriftStruct{}}
+		}
+		schema = append(schema, element)
+	}
+	footer := thriftStruct{1: int32(1), 2: schema, 3: w.total, 4: w.groups, 6: "brownout"}.appendTo(nil) // FileMetaData
+	return w.write(append(binary.LittleEndian.AppendUint32(footer, uint32(len(footer))), parquetMagic...))
+}
