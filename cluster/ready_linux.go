@@ -277,8 +277,10 @@ func (n *Node) notReadyCause(ctx context.Context, st Status) error {
 		why = st.Err.Error()
 	}
 	cause := context.Cause(ctx)
-	if _, ok := errors.AsType[*StepError](st.Err); ok { // its text ends with lines of output
-		return fmt.Errorf("%s is not ready: %w: %s\n%s has a process%s", n.name, cause, why, n.name, n.quoteLog())
+	if e, ok := errors.AsType[*StepError](st.Err); ok { // a verdict quotes only the first line
+		short, lines := *e, strings.Split(strings.TrimSpace(e.Result.Tail), "\n")
+		short.Result.Tail = fmt.Sprintf("%.300s", strings.Join(lines[max(len(lines)-3, 0):], " | "))
+		why = strings.ReplaceAll(short.Error(), "\n", " ")
 	}
 	if cause != nil && why == cause.Error() {
 		return fmt.Errorf("%s is not ready: %w%s", n.name, cause, n.quoteLog())
@@ -306,7 +308,7 @@ func (n *Node) status(ctx context.Context) Status { return n.query(ctx, n.Target
 func (n *Node) readiness(ctx context.Context) Status {
 	p, probes := n.Target().(Prober)
 	switch {
-	case n.group.Job && n.Completed():
+	case n.Completed():
 		return Status{Node: n.name, Ready: true}
 	case n.group.Job:
 		return Status{Node: n.name, Err: errors.New("the job has not completed")}

@@ -48,6 +48,8 @@ type Target struct {
 
 	Disk string `json:"disk,omitempty"` // [DiskSlowFS] or [DiskPlain]; "" leaves the choice to the run
 
+	Warnings []string `json:"warnings,omitempty"` // parts of a compose file that do not take effect
+
 	// Groups are the node groups in start order; Nodes is then the number of serving nodes. See [Target.NodeGroups].
 	Groups []Group `json:"groups,omitempty"`
 

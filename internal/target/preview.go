@@ -2,6 +2,7 @@ package target
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 
 	"brownout/cluster"
@@ -22,9 +23,12 @@ type NodeCommand struct {
 func Commands(t plan.Target, dir string) (out []NodeCommand) {
 	places := program.Planned(t)
 	var nodes []*cluster.Node
-	if groups, err := Groups(t, dir); err == nil {
-		nodes = cluster.NewNodes(".", groups)
-		places = program.Places(nodes[0])
+	container := func(g plan.Group) bool { return g.Program != nil && g.Program.Container != nil }
+	if !slices.ContainsFunc(t.Groups, container) { // their constructor unpacks images
+		if groups, err := Groups(t, dir); err == nil {
+			nodes = cluster.NewNodes(".", groups)
+			places = program.Places(nodes[0])
+		}
 	}
 	specs := map[string]plan.Target{}
 	for _, g := range t.NodeGroups() {

@@ -19,7 +19,6 @@ import (
 	"brownout/internal/target/etcd"
 	"brownout/internal/target/inside"
 	"brownout/internal/target/kind"
-	"brownout/internal/target/resp"
 )
 
 // A Target runs the program that a scenario describes.
@@ -44,13 +43,10 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	if ping, ok := t.ping(); ok {
-		return &pingable{t, ping}, nil
-	}
 	return t, nil
 }
 
-// New is [Open] for a target that embeds the result, which has no liveness request.
+// New is [Open] for a target that embeds the result.
 func New(spec plan.Target, dir string) (*Target, error) {
 	p := spec.Program
 	if p == nil {
@@ -182,29 +178,4 @@ func (t *Target) Command(n *cluster.Node) cluster.Command {
 		c.Files[name] = []byte(expand(t.p.Files[name], n))
 	}
 	return c
-}
-
-// A pingable target is one whose nodes can be asked whether they answer.
-type pingable struct {
-	*Target
-	ask cluster.Ping
-}
-
-// Ping implements [cluster.Pinger].
-func (p *pingable) Ping() cluster.Ping { return p.ask }
-
-// ping is a question that a node answers at once: one of its protocol, or that for readiness.
-func (t *Target) ping() (cluster.Ping, bool) {
-	if t.etcd != nil {
-		return t.etcd.Ping(), true
-	}
-	if t.client == "redis" {
-		return cluster.Ping{Request: string(resp.AppendCommand(nil, "PING")), Answers: []string{"+", "-"}}, true
-	}
-	for _, q := range []plan.Question{t.p.Ready, t.p.Leader} {
-		if port, path, err := address(q.HTTP); err == nil {
-			return cluster.Ping{Port: port, Request: "GET " + path + " HTTP/1.1\r\nHost: node\r\n\r\n"}, true
-		}
-	}
-	return cluster.Ping{}, false
 }

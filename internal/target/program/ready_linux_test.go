@@ -1,0 +1,26 @@
+package program
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestLogScanIgnoresEarlierProcesses(t *testing.T) {
+	const earlier = "listening on 7000\n"
+	dir, scan := t.TempDir(), logScan{offsets: [2]int64{0, int64(len(earlier))}}
+	for _, tt := range []struct{ stdout, want string }{
+		{earlier, ""},
+		{earlier + "starting\nlistening on", ""},
+		{earlier + "starting\nlistening on 7001\n", "listening on 7001\n"},
+	} {
+		for name, text := range map[string]string{"stdout.log": tt.stdout, "stderr.log": ""} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if line, err := scan.search(dir, `^listening on \d+$`); string(line) != tt.want || (err == nil) != (tt.want != "") {
+			t.Errorf("%q: found %q, %v", tt.stdout, line, err)
+		}
+	}
+}
