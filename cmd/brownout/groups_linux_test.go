@@ -1,0 +1,115 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"brownout/internal/dev/needs"
+	"brownout/internal/run"
+)
+
+// runForResult runs a scenario, and returns its result and its run directory.
+func runForResult(t *testing.T, file string, set ...string) (res run.Result, dir string) {
+	t.Helper()
+	dir = filepath.Join(t.TempDir(), "run")
+	args := []string{"run", file, "-o", "json", "--out", dir}
+	for _, s := range set {
+		args = append(args, "--set", s)
+	}
+	stdout, stderr, _ := brownoutIn(t, t.TempDir(), args...)
+	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
+		t.Fatalf("%v\n%s", err, stderr)
+	}
+	return res, dir
+}
+
+func TestPostgreSQLExamples(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root, needs.File("/usr/lib/postgresql/15/bin/postgres"), needs.Program("python3"))
+	for name, durability := range map[string]string{"pgbench": "", "kv": "ok", "kv-async-commit": "lost"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			file, err := filepath.Abs("../../examples/postgresql/" + name + ".yaml")
+			if err != nil {
+				t.Fatal(err)
+			}
+			res, _ := runForResult(t, file, "timeline.baseline=2s", "timeline.recovery=3s")
+			want := run.Pass
+			if durability == "lost" {
+				want = run.Violation
+			}
+			busy := want == run.Pass && res.Verdict == run.Inconclusive && res.Host.Noise == "noisy"
+			if res.Verdict != want && !busy || durability != "" && string(res.Durability.Verdict) != durability {
+				t.Errorf("%s, durability %s: %s", res.Verdict, res.Durability.Verdict, res.Why)
+			}
+			if lines := strings.Count(textOf(t, file), "\n"); name == "pgbench" && lines > 25 {
+				t.Errorf("the scenario has %d lines; the docs promise at most 25", lines)
+			}
+		})
+	}
+}
+
+// steps is a cluster that has no leader before its setup, and whose late node starts only after the others are ready.
+const steps = `version: 1
+name: steps
+target:
+  kind: exec
+  port: 7000
+  client: [sh, -c, 'while read l; do echo ''{"outcome":"ok"}''; done']
+  command: python3 -u -m http.server 7000 --bind {ip}
+  leader: {shell: "cat /run/role | head -1"}
+  groups:
+    late:  {after: early, init: "python3 -c 'import socket; socket.create_connection((\"{early.ip}\", 7000))'"}
+    early: {init: "echo {group} >> {data}/init", ready: {log: ^Serving HTTP}}
+    aside: {replica: false, port: 0, command: sleep 1000}
+  setup:
+    - {on: all, command: "echo follower > /run/role"}
+    - {on: early, command: "echo leader > /run/role"}
+    - {on: leader, retry: true, command: "echo >> /notes/tries; test $(wc -l < /notes/tries) = 2"}
+workload: {mix: {get: 100%}, load: {rate: 20/s, clients: 1}}
+timeline: {baseline: 1s}
+`
+
+func TestGroupsStartInOrderAndRunTheirSteps(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root, needs.Program("python3"))
+	_, file := writeScenario(t, steps)
+	res, dir := runForResult(t, file)
+	var got []string
+	for line := range strings.Lines(textOf(t, filepath.Join(dir, run.EventsFile))) {
+		var e run.Event
+		if err := json.Unmarshal([]byte(line), &e); err != nil {
+			t.Fatal(err)
+		}
+		if e.Type == run.StepDone || e.Type == run.LeaderChanged && e.Node != "" {
+			got = append(got, e.Kind+":"+e.Group)
+		}
+	}
+	want := []string{"setup[0]:late", "setup[0]:early", "setup[1]:early", "setup[2]:early", ":early"}
+	if !slices.Equal(slices.Compact(got), want) {
+		t.Errorf("events %q, want %q: %s", got, want, res.Why)
+	}
+	if b, err := os.ReadFile(filepath.Join(dir, "nodes/n2/data/init")); string(b) != "early\n" {
+		t.Errorf("init wrote %q, %v", b, err)
+	}
+}
+
+func TestFailedStepsAreNotTheStores(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root, needs.Program("python3"))
+	_, file := writeScenario(t, steps)
+	for set, want := range map[string][]string{
+		"target.groups.early.init=echo disk $((6*7)); exit 3":  {"init failed on n2: exit code 3", "disk 42"},
+		"target.setup[1].command=echo sql $((6*7)) >&2; false": {"setup[1] failed on n2", "sql 42"},
+		"target.groups.early.ready={shell: \"true; nosuch\"}":  {"ready probe failed on n2: exit code 127", "not found"},
+	} {
+		res, _ := runForResult(t, file, set, "target.start_timeout=10m")
+		if res.Reason != run.SetupFailed || !strings.Contains(res.Why, want[0]) || !strings.Contains(res.Why, want[1]) {
+			t.Errorf("%s: %s: %s; want %q", set, res.Reason, res.Why, want)
+		}
+	}
+}

@@ -1,0 +1,21 @@
+version: 1
+name: postgresql-pgbench
+target:
+  kind: exec
+  port: 5432
+  leader: primary
+  start_timeout: 2m
+  env: {PATH: /usr/lib/postgresql/15/bin, PGDATA: "{data}/pg", PGUSER: postgres}
+  files: {run/hba.conf: "local all all trust\nhost all,replication all all trust"}
+  command: postgres -c listen_addresses=* -c hba_file=/run/hba.conf -c synchronous_standby_names='ANY 1 (*)'
+  ready: {command: pg_isready}
+  groups:
+    primary: {nodes: 1, init: initdb -U postgres --no-sync}
+    standby: {nodes: 2, after: primary, init: "pg_basebackup -h {primary.ip} -D {data}/pg -R -c fast --no-sync"}
+  setup: [{on: primary, command: pgbench -i}]
+workload:
+  command: pgbench -h {leader} -U postgres -c 4 -R 100 -T {duration} -P 1 postgres
+timeline:
+  baseline: 4s
+  faults: [{at: 0s, for: 4s, net.delay: {from: primary, to: standby, add: 20ms}}]
+  recovery: 4s
