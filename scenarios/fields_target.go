@@ -38,6 +38,7 @@ func targetSpec(t *Target) *spec {
 		field{"setup", false, setupSpec(&t.Setup)},
 		field{"start_timeout", false, timeoutSpec("timeout for init, readiness and setup (default 30s)", &t.StartTimeout)},
 	)
+	sp.fields = append(sp.fields, composeFields(t)...)
 	sp.begin = func(n *node) {
 		sp.end = func() (string, error) { return t.readGroups(n) }
 		name := target.Default

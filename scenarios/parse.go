@@ -248,6 +248,9 @@ func (doc *document) scenario() (*Scenario, Errors) {
 	doc.besideIt()
 	d := &decoder{marks: map[string]mark{}}
 	d.decode(doc.root, scenarioSpec(s), "")
+	if errs := doc.loadCompose(&s.Target, d); errs != nil {
+		return s, errs
+	}
 	full := s.withDefaults()
 	for _, p := range full.problems() {
 		if d.bad(p.path) || slices.ContainsFunc(p.needs, d.bad) {

@@ -28,8 +28,12 @@ func Resolve(s *Scenario, seed uint64, version string) (*plan.Plan, error) {
 func noOps(plan.Load, uint64) plan.Ops { return plan.Ops{} }
 
 func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, uint64) plan.Ops) (*plan.Plan, error) {
-	full := s.withDefaults()
-	var errs Errors
+	full := *s
+	errs := full.Target.loadCompose(s.File) // only a literal has not been loaded
+	if errs != nil {
+		return nil, errs
+	}
+	full = full.withDefaults()
 	for _, p := range full.problems() {
 		errs = append(errs, &Error{File: s.File, Path: p.path, Msg: p.msg, Hint: p.hint})
 	}
@@ -43,6 +47,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 		Network: full.Network, Load: full.load(),
 		Faults: []plan.Fault{}, Expect: []plan.Expectation{}, Checks: full.checks(),
 	}
+	p.Target.Warnings = full.Target.Warnings
 	if p.SHA256 == "" {
 		p.SHA256 = literalHash(full)
 	}

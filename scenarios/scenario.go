@@ -38,6 +38,9 @@ type Target struct {
 
 	Program *plan.Program // for kind exec: the command and its client protocol
 
+	Compose  *Compose `json:",omitempty"` // for kind compose; Program then has the port, client and probes
+	Warnings []string `json:"-"`          // parts of the compose file that do not take effect; set when it is read
+
 	Disk string // file system of the data: slowfs or plain; "" chooses by target and faults
 
 	// Groups replace Nodes, which becomes the number of serving nodes. A group's Program is complete: unlike in a

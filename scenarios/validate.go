@@ -49,6 +49,7 @@ func (s *Scenario) validate() (out []problem) {
 	out = append(out, s.Target.problems()...)
 	out = append(out, s.abilities()...)
 	out = append(out, s.validatePlain()...)
+	out = append(out, s.validateCompose()...)
 	out = append(out, networkProblems(s.Network)...)
 	out = append(out, s.Workload.problems()...)
 	out = append(out, s.validateEntry()...)

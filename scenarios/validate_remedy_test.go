@@ -19,7 +19,9 @@ func remedyTargets() (out []string) {
 		if name == "exec" {
 			name += ", nodes: 1, command: /bin/store, port: 7000, client: [/bin/client], ready: {command: /bin/true}"
 		}
-		out = append(out, "{kind: "+name+"}")
+		if name != "compose" { // needs files; its faults are those of exec
+			out = append(out, "{kind: "+name+"}")
+		}
 	}
 	return out
 }

@@ -43,7 +43,7 @@ func (t *Target) validateProgram() []problem {
 		planned := plan.Target{Nodes: max(t.Nodes, 1), Program: t.Program}
 		return problemsOf("target.", program.Check(cmp.Or(t.Program, &plan.Program{}), 0, program.Planned(planned)))
 	}
-	if t.Program == nil {
+	if t.Program == nil || slices.ContainsFunc(t.Groups, isService) {
 		return nil
 	}
 	hint := "write kind: exec"

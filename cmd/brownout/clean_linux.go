@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"brownout/internal/target/compose/image"
 	"brownout/internal/undo"
 )
 
@@ -20,6 +21,10 @@ func clean(ctx context.Context, format string, dry, all bool) error {
 	if err == nil && !dry {
 		found, err = undo.Sweep(ctx, all)
 	}
+	if !dry {
+		removed, failed := cleanImages()
+		found, err = append(found, removed...), errors.Join(err, failed)
+	}
 	if o.json {
 		return errors.Join(err, o.print(found))
 	}
@@ -33,4 +38,17 @@ func clean(ctx context.Context, format string, dry, all bool) error {
 		fmt.Fprintln(o.talk, "nothing left behind on this host")
 	}
 	return nil
+}
+
+// cleanImages removes the images that a killed run left half unpacked.
+func cleanImages() (removed []undo.Record, err error) {
+	cache, err := image.DefaultCache()
+	if err != nil {
+		return nil, err
+	}
+	paths, err := cache.Clean()
+	for _, path := range paths {
+		removed = append(removed, undo.Record{Kind: "partial-image", Name: path})
+	}
+	return removed, err
 }

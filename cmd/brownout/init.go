@@ -20,6 +20,7 @@ import (
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/target"
+	"brownout/internal/target/compose"
 	"brownout/internal/target/program"
 	"brownout/scenarios"
 )
@@ -33,6 +34,8 @@ var initTemplate string
 type initOptions struct {
 	target, from string
 	force        bool
+	compose      string
+	images       []string
 }
 
 func initCommand() *cobra.Command {
@@ -48,6 +51,7 @@ refers to it, so editors with YAML support complete and validate its fields.`,
 		Example: `  brownout init
   brownout init etcd.yaml --target etcd
   brownout init mine.yaml --target exec      # your own program
+  brownout init --compose compose.yaml       # the services of a compose file
   brownout init --from partition-leader      # copy a built-in scenario`,
 		Args: usageArgs(cobra.MaximumNArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -58,12 +62,15 @@ refers to it, so editors with YAML support complete and validate its fields.`,
 	f.StringVar(&opt.target, "target", "", "target `kind`: "+strings.Join(target.Names(), ", ")+
 		" (default: "+target.Default+", or that of --from)")
 	f.StringVar(&opt.from, "from", "", "`name` of a built-in scenario to copy; see brownout list")
+	f.StringVar(&opt.compose, "compose", "", "compose `file` whose services are the nodes")
+	f.StringArrayVar(&opt.images, "images", nil,
+		"docker save `archive` or OCI layout, for --compose (default: images.tar next to the compose file)")
 	f.BoolVar(&opt.force, "force", false, "overwrite existing files")
 	return cmd
 }
 
 func initScenario(file string, opt initOptions) error {
-	source, kind, err := opt.source(file)
+	source, install, err := opt.source(file)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -94,16 +101,20 @@ func initScenario(file string, opt initOptions) error {
 		fmt.Fprintf(stdout, "Kept %s, which differs from this version's; to update it: %s > %s\n",
 			schemaPath, commandLine("schema"), text.ShellWords(schemaPath))
 	}
-	if err := target.Installed(kind); err != nil {
-		fmt.Fprintf(stdout, "\nInstall    %v\n", err)
+	if install != "" {
+		fmt.Fprintf(stdout, "\nInstall    %s\n", install)
 	}
 	file = asScenarioFile(file)
 	fmt.Fprintf(stdout, "\nPreview    %s\nRun        %s\n", commandLine("run", file, "--dry-run"), asRoot("run", file))
 	return nil
 }
 
-// source returns the text of the new scenario and its target kind.
-func (opt initOptions) source(file string) (source []byte, kind string, err error) {
+// source returns the text of the new scenario and what must be installed before it can run.
+func (opt initOptions) source(file string) (source []byte, install string, err error) {
+	if opt.compose != "" || opt.images != nil || opt.target == compose.Kind.Name {
+		source, supply, err := opt.composeStarter(file)
+		return source, strings.Join(supply, "\n           "), err
+	}
 	def, ok := target.Lookup(cmp.Or(opt.target, target.Default))
 	if !ok {
 		hint := cmp.Or(nearest.Hint(opt.target, target.Names()), "want "+strings.Join(target.Names(), ", "))
@@ -111,7 +122,7 @@ func (opt initOptions) source(file string) (source []byte, kind string, err erro
 	}
 	if opt.from == "" {
 		source, err = starter(file, def)
-		return source, def.Name, err
+		return source, missingProgram(def.Name), err
 	}
 	if _, err = builtinSource(opt.from); err != nil {
 		return nil, "", fmt.Errorf("--from: %w", err)
@@ -128,7 +139,15 @@ func (opt initOptions) source(file string) (source []byte, kind string, err erro
 		return nil, "", fmt.Errorf("%s does not run on %s; choose another scenario, or remove --from:\n%w",
 			opt.from, def.Name, err)
 	}
-	return source, cmp.Or(sc.Target.Kind, target.Default), nil
+	return source, missingProgram(cmp.Or(sc.Target.Kind, target.Default)), nil
+}
+
+// missingProgram returns the remedy if this host lacks a target's program.
+func missingProgram(kind string) string {
+	if err := target.Installed(kind); err != nil {
+		return err.Error()
+	}
+	return ""
 }
 
 // starter returns the commented example scenario for a target.

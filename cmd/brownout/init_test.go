@@ -12,6 +12,9 @@ import (
 func TestStartersAreValid(t *testing.T) {
 	suggestion := regexp.MustCompile(`(?m)^( +)# (- |ready:|leader:)`)
 	for _, def := range target.Defs {
+		if def.Name == "compose" { // needs a compose file; see TestInitCompose
+			continue
+		}
 		source, err := starter("a.yaml", def)
 		if err != nil {
 			t.Fatal(err)

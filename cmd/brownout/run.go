@@ -133,6 +133,7 @@ func load(arg string, opt runOptions, later int) (loaded, error) {
 	if err != nil {
 		return loaded{}, &usageError{err}
 	}
+	warnOnce(p.Target.Warnings)
 	return loaded{p, source, opt.onViolation == "stop", opt.noStacks}, nil
 }
 

@@ -36,6 +36,7 @@ type Mount struct {
 	Target   string `json:"target"`           // absolute path in the container
 	Source   string `json:"source,omitempty"` // a volume's name, or a host path
 	ReadOnly bool   `json:"read_only,omitempty"`
+	IsFile   bool   `json:"is_file,omitempty"` // the source of a bind mount is no directory
 	NoCopy   bool   `json:"no_copy,omitempty"` // a volume starts empty, not with the image's files
 	Bytes    int64  `json:"bytes,omitempty"`   // size of a tmpfs
 	Content  string `json:"content,omitempty"` // of a file without Source

@@ -13,6 +13,7 @@ import (
 	"brownout/cluster"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/target/compose"
 	"brownout/internal/target/etcd"
 	"brownout/internal/target/install"
 	"brownout/internal/target/kind"
@@ -57,6 +58,7 @@ var Defs = []Def{
 		RecoverWithin: 15 * time.Second, // followers wait 4 to 9 s before an election
 	},
 	{Kind: program.Kind, New: program.Open, Dialer: program.NewDialer(), Protocol: program.Lines},
+	{Kind: compose.Kind, New: compose.Open},
 }
 
 // Lookup returns the row of the target called name.

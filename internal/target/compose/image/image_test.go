@@ -204,7 +204,8 @@ func layout(annotations map[string]string) (files []imagetest.Entry) {
 	}
 	top := add(types.OCIImageIndex, imagetest.JSON(index))
 	top.Annotations = annotations
-	return append(files, imagetest.File("index.json", imagetest.JSON(v1.IndexManifest{Manifests: []v1.Descriptor{top}})))
+	index.Manifests = []v1.Descriptor{top}
+	return append(files, imagetest.File("index.json", imagetest.JSON(index)))
 }
 
 func TestFormats(t *testing.T) {
@@ -212,7 +213,7 @@ func TestFormats(t *testing.T) {
 	saved := imagetest.Save(imagetest.Image{Name: "other:1", Layers: layersOf("c=3")}, sample)
 	write(t, dir+"/saved.tar", saved)
 	write(t, dir+"/saved.tar.gz", gzipped(saved))
-	write(t, dir+"/oci.tar.zst", zstded(imagetest.Tar(layout(map[string]string{fullName: "docker.io/library/db:1"})...)))
+	write(t, dir+"/oci.tar.zst", zstded(imagetest.Tar(layout(map[string]string{fullName: "docker.io/db:1"})...)))
 	for _, f := range layout(map[string]string{refName: "1"}) {
 		write(t, filepath.Join(dir, "db", f.Name), f.Content)
 	}

@@ -117,10 +117,11 @@ func (l *lister) descend(d v1.Descriptor, names, digests []string) error {
 	for _, layer := range doc.Layers {
 		layers = append(layers, blob(layer))
 	}
-	if err := l.add(blob(doc.Config), doc.Config.Digest.String(), layers, names, digests); !errors.Is(err, fs.ErrNotExist) {
-		return err
+	err = l.add(blob(doc.Config), doc.Config.Digest.String(), layers, names, digests)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // add records an image. want is the digest of its configuration, if known.
@@ -146,7 +147,9 @@ func (l *lister) add(config, want string, layers, names, digests []string) error
 		l.images[i].Digests = slices.Concat(l.images[i].Digests, digests)
 		return nil
 	}
-	img := Image{ID: id, Names: names, Digests: digests, Platform: file.OS + "/" + file.Architecture, Config: file.Config}
+	img := Image{
+		ID: id, Names: names, Digests: digests, Platform: file.OS + "/" + file.Architecture, Config: file.Config,
+	}
 	for i, name := range layers {
 		img.Layers = append(img.Layers, Layer{File: name, DiffID: file.RootFS.DiffIDs[i].String()})
 	}

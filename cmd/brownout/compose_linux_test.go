@@ -1,0 +1,125 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"brownout/internal/dev/needs"
+	"brownout/internal/run"
+	"brownout/internal/target/compose/image"
+	"brownout/internal/target/compose/image/imagetest"
+	"brownout/internal/target/etcd"
+	"brownout/internal/target/program"
+)
+
+// composeExample copies examples/compose, and saves an image with these files of the host next to it.
+func composeExample(t *testing.T, files map[string]string) (dir string) {
+	dir = t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS("../../examples/compose")); err != nil {
+		t.Fatal(err)
+	}
+	var entries []imagetest.Entry
+	for name, from := range files {
+		content, err := os.ReadFile(from)
+		if err != nil {
+			t.Fatal(err)
+		}
+		entries = append(entries, imagetest.File(name, content))
+	}
+	saved := imagetest.Save(imagetest.Image{
+		Name: "quay.io/coreos/etcd:v3.6.0", Config: v1.Config{User: "1001"},
+		Layers: [][]byte{imagetest.Tar(entries...)},
+	})
+	if err := os.WriteFile(filepath.Join(dir, "images.tar"), saved, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+// inProject runs the CLI with an image cache of the test's own.
+func inProject(t *testing.T, dir string, args ...string) (stdout, stderr string, code int) {
+	var out, talk strings.Builder
+	cmd := cli(t.Context(), dir, args...)
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(cmd.Environ(), image.DirEnv+"="+filepath.Join(dir, "cache")), &out, &talk
+	if err := cmd.Run(); cmd.ProcessState == nil {
+		t.Fatal(err)
+	}
+	return out.String(), talk.String(), cmd.ProcessState.ExitCode()
+}
+
+func TestComposeExample(t *testing.T) {
+	t.Parallel()
+	var binary string
+	needs.Host(t, needs.Root, needs.Need{Name: "etcd", Probe: func() (err error) {
+		binary, _, err = etcd.Recipe.Find("")
+		return err
+	}})
+	files := map[string]string{"usr/local/bin/etcd": binary}
+	libraries, err := program.Inspect(binary)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, l := range libraries {
+		files[l] = l
+	}
+	dir := composeExample(t, files)
+	stdout, stderr, _ := inProject(t, dir, "run", "scenario.yaml", "-o", "json", "--out", "out",
+		"--set", "workload.load.rate=100/s")
+	var res run.Result
+	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
+		t.Fatalf("%v\n%s", err, stderr)
+	}
+	if res.Verdict != run.Pass && (res.Verdict != run.Inconclusive || res.Host.Noise != "noisy") ||
+		len(res.Faults) != 2 {
+		t.Fatalf("%s: %s\n%s", res.Verdict, res.Why, stderr)
+	}
+	for _, f := range res.Faults {
+		named := len(f.Nodes) == 1 && slices.Contains([]string{"etcd1", "etcd2", "etcd3"}, f.Nodes[0])
+		if !named || f.Bit != run.BitYes && res.Verdict == run.Pass {
+			t.Errorf("%s on %v: verified %s: %s", f.Kind, f.Nodes, f.Bit, f.Why)
+		}
+	}
+	if n := strings.Count(stderr, "ports is ignored"); n != 1 {
+		t.Errorf("%d warnings about ports:\n%s", n, stderr)
+	}
+	for _, name := range []string{"compose.yaml", "images.tar", "cache"} {
+		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	runs, _ := filepath.Glob(filepath.Join(dir, "out", "*", "plan.json"))
+	runs = append(runs, filepath.Join(dir, "out", "plan.json"))
+	if _, stderr, code := inProject(t, dir, "check", filepath.Dir(runs[0])); code != res.ExitCode {
+		t.Errorf("without the compose file, check exits with %d, want %d\n%s", code, res.ExitCode, stderr)
+	}
+}
+
+func TestInitCompose(t *testing.T) {
+	t.Parallel()
+	dir := composeExample(t, nil)
+	if _, stderr, code := inProject(t, dir, "init", "sub/new.yaml", "--compose", "compose.yaml"); code != 0 {
+		t.Fatal(stderr)
+	}
+	stdout, stderr, code := inProject(t, dir, "run", "sub/new.yaml", "--dry-run", "-o", "text")
+	if code != 0 || !strings.Contains(stdout, "grpc-proxy") {
+		t.Errorf("the dry run exits with %d:\n%s%s", code, stdout, stderr)
+	}
+	if unpacked, _ := filepath.Glob(filepath.Join(dir, "cache", "*", "rootfs")); unpacked != nil {
+		t.Errorf("the dry run unpacked %v", unpacked)
+	}
+	_, stderr, code = inProject(t, dir, "run", "scenario.yaml", "--dry-run",
+		"--set", "timeline.faults[0].disk.delay.on=proxy")
+	if code != exitUsage || !strings.Contains(stderr, "service proxy has none") {
+		t.Errorf("a disk fault without a volume exits with %d:\n%s", code, stderr)
+	}
+	stdout, _, _ = inProject(t, dir, "init", "other.yaml", "--compose", "compose.yaml", "--images", "absent.tar")
+	if !strings.Contains(stdout, "docker save -o absent.tar quay.io/coreos/etcd:v3.6.0") {
+		t.Errorf("init without images prints:\n%s", stdout)
+	}
+}

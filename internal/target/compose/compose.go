@@ -1,0 +1,254 @@
+// Package compose is the target that runs the services of a compose file, without a daemon. [Resolve] turns the file
+// and its images' configurations into node groups, on any system; [Open] runs one of them. See docs/targets/compose.md.
+package compose
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"brownout/cluster"
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
+	"brownout/internal/target/kind"
+)
+
+// Kind is the compose target.
+var Kind = kind.Kind{Name: "compose", Doc: "the services of a compose file, from saved images, without a daemon"}
+
+// A Spec holds a scenario's fields for a compose file. Paths are relative to the scenario's directory.
+type Spec struct {
+	Files    []string            // later files override earlier ones
+	Images   []string            // archives and layouts, each PATH or NAME=PATH
+	Profiles []string            // profiles to enable
+	Services map[string]Override // by service name
+}
+
+// An Override replaces what the compose file says, or what brownout infers, about one service.
+type Override struct {
+	Replica *bool // clients address its nodes
+	Job     *bool // it runs once and exits
+	Nodes   *int  // 0 leaves the service out
+	Port    int
+	Ready   plan.Question
+	Data    []string // directories that become volumes
+}
+
+// Resolved is a compose project as node groups. Groups is nil if there are errors.
+type Resolved struct {
+	Groups           []plan.Group
+	Errors, Warnings []Problem
+}
+
+// Resolve reads the compose files and the images' configurations; it unpacks nothing. Replicas get port, client and
+// probes from shared, whose Env holds variables for interpolation. dir is the scenario's directory.
+func Resolve(spec Spec, shared plan.Program, dir string) Resolved {
+	p := &project{spec: spec, shared: shared}
+	var groups []plan.Group
+	if p.resolve(dir) {
+		groups = p.groups()
+	}
+	return Resolved{groups, p.errors, p.warnings}
+}
+
+// resolve fills p.services, and reports whether it found no errors.
+func (p *project) resolve(dir string) bool {
+	if !p.open(dir) || !p.selectServices() {
+		return false
+	}
+	if p.findImages(p.services); p.errors != nil {
+		return false
+	}
+	for _, s := range p.services {
+		p.merge(s)
+	}
+	p.share()
+	p.assignRoles()
+	p.warnIgnored(p.services)
+	return p.errors == nil
+}
+
+// selectServices collects the services that have nodes.
+func (p *project) selectServices() bool {
+	for _, name := range slices.Sorted(maps.Keys(p.spec.Services)) {
+		_, enabled := p.Services[name]
+		if _, disabled := p.DisabledServices[name]; !enabled && !disabled {
+			hint := cmp.Or(nearest.Hint(name, p.ServiceNames()), "it has "+strings.Join(p.ServiceNames(), ", "))
+			p.failField("services."+name, hint, "%s has no service %q", p.files[0].name, name)
+		}
+	}
+	for _, config := range p.ordered() {
+		if n := p.spec.Services[config.Name].Nodes; n != nil {
+			config.Scale = n
+		}
+		if config.GetScale() > 0 {
+			p.services = append(p.services, p.newService(config))
+		}
+	}
+	if n := nodes(p.services); n < 1 || n > cluster.MaxNodes {
+		p.failField("file", "select services with profiles, or with services: {NAME: {nodes: 0}}",
+			"%s has %d containers to start; want 1 to %d", p.files[0].name, n, cluster.MaxNodes)
+	}
+	return p.errors == nil
+}
+
+// assignRoles decides which services are jobs and replicas, and the replicas' ports.
+func (p *project) assignRoles() {
+	findJobs(p.services)
+	var open, named []*service
+	for _, s := range p.services {
+		o := p.spec.Services[s.Name]
+		switch {
+		case o.Replica == nil:
+			open = append(open, s)
+		case *o.Replica:
+			named, s.job = append(named, s), false
+		}
+		if o.Job != nil {
+			s.job = *o.Job
+		}
+		awaited := slices.ContainsFunc(p.services, func(other *service) bool { return awaitsCompletion(other, s.Name) })
+		if s.job && slices.Contains(named, s) || !s.job && awaited {
+			p.failField("services."+s.Name, "remove replica and job",
+				"service %s runs once, so it is a job and no replica", s.Name)
+		}
+	}
+	usual := map[string]int{"etcd": 2379, "redis": 6379}[strings.Join(p.shared.Client, " ")]
+	replicas := named
+	if named == nil {
+		replicas = guessReplicas(open, cmp.Or(p.shared.Port, usual))
+	}
+	if len(replicas) == 0 {
+		p.failField("file", "write services: {NAME: {replica: true}}",
+			"no service of %s serves clients", p.files[0].name)
+	}
+	var shown int // a port that any replica declares
+	for _, s := range replicas {
+		shown = cmp.Or(shown, s.clientPort(usual))
+	}
+	for _, s := range replicas {
+		s.replica = true
+		s.port = cmp.Or(p.spec.Services[s.Name].Port, p.shared.Port, s.clientPort(usual), shown, usual)
+		if s.port == 0 && !p.draft {
+			p.failField("port", "write port: 7000", "service %s declares no port, and the target has none", s.Name)
+			break
+		}
+	}
+}
+
+// groups returns one group for each service.
+func (p *project) groups() (groups []plan.Group) {
+	for _, s := range p.services {
+		o := p.spec.Services[s.Name]
+		program := &plan.Program{Command: s.argv, Env: s.env, Container: &s.container, Port: cmp.Or(s.port, o.Port)}
+		if s.health != nil && !s.job {
+			program.Ready = plan.Question{Command: s.health, Timeout: s.healthTimeout}
+		}
+		if s.replica {
+			program.Client, program.Leader, program.Guarantees = p.shared.Client, p.shared.Leader, p.shared.Guarantees
+			if p.shared.Ready.Asked() {
+				program.Ready = p.shared.Ready
+			}
+			if _, ok := p.Services[program.Leader.Node]; ok {
+				program.Leader.Node = groupName(program.Leader.Node)
+			}
+		}
+		if o.Ready.Asked() {
+			program.Ready = o.Ready
+		}
+		g := plan.Group{
+			Name: s.group, Hostname: s.group, Count: s.count, Serves: s.replica, Job: s.job, Program: program,
+		}
+		for _, other := range p.services {
+			if d, ok := s.DependsOn[other.Name]; ok {
+				g.After = append(g.After, plan.After{Group: other.group, Until: until[d.Condition]})
+			}
+		}
+		groups = append(groups, g)
+	}
+	p.readdress(groups)
+	return groups
+}
+
+// until maps the conditions of depends_on.
+var until = map[string]string{
+	types.ServiceConditionStarted:               plan.UntilStarted,
+	types.ServiceConditionHealthy:               plan.UntilReady,
+	types.ServiceConditionCompletedSuccessfully: plan.UntilCompleted,
+}
+
+// readdress replaces the services' static addresses by those of their nodes, in commands and variables.
+func (p *project) readdress(groups []plan.Group) {
+	var layout []cluster.Group
+	for _, g := range groups {
+		layout = append(layout, cluster.Group{Name: g.Name, Hostname: g.Hostname, Count: g.Count})
+	}
+	all := cluster.NewNodes("", layout)
+	actual := map[string]string{}
+	for _, s := range p.services {
+		for _, network := range s.Networks {
+			if network != nil && network.Ipv4Address != "" {
+				actual[network.Ipv4Address] = all[0].Members(s.group)[0].IP4().String()
+			}
+		}
+	}
+	address := regexp.MustCompile(`\d+(\.\d+){3}`)
+	replace := func(text string) string {
+		return address.ReplaceAllStringFunc(text, func(ip string) string { return cmp.Or(actual[ip], ip) })
+	}
+	for _, s := range p.services {
+		for _, words := range [][]string{s.argv, s.health, s.container.ExtraHosts} {
+			for i := range words {
+				words[i] = replace(words[i])
+			}
+		}
+		for name, value := range s.env {
+			s.env[name] = replace(value)
+		}
+	}
+}
+
+// StartTimeout is the default of target.start_timeout. Entrypoints of databases initialize their data first.
+const StartTimeout = 2 * time.Minute
+
+// HasDisk reports whether a container keeps any directory on its node's disk, where disk faults act.
+func HasDisk(c *plan.Container) bool {
+	return slices.ContainsFunc(c.Mounts, func(m plan.Mount) bool {
+		return !m.ReadOnly && !m.IsFile && (m.Kind == plan.MountVolume || m.Kind == plan.MountBind)
+	})
+}
+
+// A Draft is what a first scenario for a compose file needs to know.
+type Draft struct {
+	Replicas, Others []string // names of node groups
+	Nodes            int      // of all replicas
+	Port             int      // 0 if unknown
+	Images           []string // of the replicas
+	Disks            bool     // all replicas have a volume
+	Supply           []string // shell commands that produce the missing images
+	Warnings         []Problem
+}
+
+// NewDraft describes a compose project whose images may still be missing.
+func NewDraft(spec Spec, dir string) (Draft, error) {
+	p := &project{spec: spec, draft: true}
+	if !p.resolve(dir) {
+		return Draft{}, fmt.Errorf("%v", p.errors[0])
+	}
+	d := Draft{Disks: true, Supply: p.supply, Warnings: p.warnings}
+	for _, s := range p.services {
+		if !s.replica {
+			d.Others = append(d.Others, s.group)
+			continue
+		}
+		d.Replicas, d.Images, d.Nodes = append(d.Replicas, s.group), append(d.Images, s.repository()), d.Nodes+s.count
+		d.Port, d.Disks = cmp.Or(d.Port, s.port), d.Disks && HasDisk(&s.container)
+	}
+	return d, nil
+}

@@ -1,0 +1,100 @@
+package compose
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+)
+
+// honoured are the keys of a service that take effect, or that have no effect in Docker either.
+var honoured = strings.Fields(`command configs container_name cpu_period cpu_quota cpus depends_on entrypoint env_file
+	environment expose extends extra_hosts group_add healthcheck hostname image init links mem_limit pids_limit profiles
+	read_only restart scale secrets shm_size stop_signal tmpfs ulimits user volumes volumes_from working_dir
+	deploy.replicas deploy.resources.limits deploy.restart_policy.condition deploy.restart_policy.max_attempts
+	networks.*.aliases`)
+
+// consequences explain what happens in place of an ignored key.
+var consequences = map[string]string{
+	"ports":                   "nothing is published on this host, and clients reach the nodes directly",
+	"build":                   "the image comes from target.images",
+	"network_mode":            "each node has its own network, so localhost reaches no other service",
+	"networks.*.ipv4_address": "the node's address replaces it in commands and variables, but not in files",
+	"networks.*.ipv6_address": "use the service's name in place of its address",
+	"privileged":              "a node is root only inside its user namespace",
+	"cap_add":                 "a node is root only inside its user namespace",
+}
+
+// warnIgnored gives one warning for each ignored key, at its first use.
+func (p *project) warnIgnored(services []*service) {
+	users, first := map[string][]string{}, map[string]string{}
+	var keys []string
+	for _, s := range services {
+		var tree map[string]any
+		if b, err := json.Marshal(s.ServiceConfig); err != nil || json.Unmarshal(b, &tree) != nil {
+			continue
+		}
+		for _, path := range ignoredBelow(tree, "") {
+			key := generic(path)
+			if users[key] == nil {
+				keys, first[key] = append(keys, key), path
+			}
+			if !slices.Contains(users[key], s.Name) {
+				users[key] = append(users[key], s.Name)
+			}
+		}
+	}
+	for _, key := range keys {
+		p.warn(users[key][0], first[key], consequences[key], "%s is ignored (%s)",
+			strings.TrimPrefix(key, "networks.*."), strings.Join(users[key], ", "))
+	}
+	networks := map[string]bool{}
+	for _, s := range services {
+		for name := range s.Networks {
+			networks[name] = true
+		}
+	}
+	if len(networks) > 1 {
+		p.warnings = append(p.warnings,
+			p.at([]string{"networks"}, "all nodes share one", "separate networks are ignored"))
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.Volumes)) {
+		if v := p.Volumes[name]; bool(v.External) || len(v.DriverOpts) > 0 || v.Driver != "" && v.Driver != "local" {
+			p.warnings = append(p.warnings, p.at([]string{"volumes", name}, "it starts empty in every run",
+				"external, driver and driver_opts of volume "+name+" are ignored"))
+		}
+	}
+}
+
+// ignoredBelow returns the paths in a service's tree that are not honoured.
+func ignoredBelow(tree map[string]any, prefix string) (paths []string) {
+	for _, name := range slices.Sorted(maps.Keys(tree)) {
+		path := prefix + name
+		below, isMap := tree[name].(map[string]any)
+		switch {
+		case slices.Contains(honoured, generic(path)), tree[name] == nil, isMap && len(below) == 0:
+		case path == "deploy.mode" && tree[name] == "replicated":
+		case slices.ContainsFunc(honoured, func(h string) bool { return strings.HasPrefix(h, generic(path)+".") }):
+			paths = append(paths, ignoredBelow(below, path+".")...)
+		default:
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// generic replaces the name of a network in a path by *.
+func generic(path string) string {
+	parts := strings.Split(path, ".")
+	if parts[0] == "networks" && len(parts) > 1 {
+		parts[1] = "*"
+	}
+	return strings.Join(parts, ".")
+}
+
+// awaitsCompletion reports whether s starts only after the service called name has exited.
+func awaitsCompletion(s *service, name string) bool {
+	return s.DependsOn[name].Condition == types.ServiceConditionCompletedSuccessfully
+}

@@ -1,0 +1,141 @@
+package compose
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"brownout/internal/target/compose/image"
+)
+
+// DefaultArchive is the name of the archive in remedies and in generated scenarios.
+const DefaultArchive = "./images.tar"
+
+// findImages sets each service's image. All missing images make one error, with the commands that supply them.
+func (p *project) findImages(services []*service) {
+	all := p.listImages()
+	var missing []*service
+	var first error
+	for _, s := range services {
+		img, exact, err := image.Find(all, s.Image)
+		if err != nil && s.unnamed { // Compose 1 joined project and service with an underscore
+			if old, _, e := image.Find(all, p.Name+"_"+s.Name); e == nil {
+				img, exact, err = old, true, nil
+			}
+		}
+		s.image = img
+		if _, notFound := errors.AsType[*image.NotFoundError](err); notFound {
+			if missing = append(missing, s); first == nil {
+				first = err
+			}
+		} else if err != nil {
+			p.fail(s.Name, "image", "", "service %s: %v", s.Name, err)
+		} else if !exact {
+			p.warn(s.Name, "image", "the image is matched by its tag", "%s records no digests", p.portable(img.Source))
+		}
+	}
+	if missing == nil || p.errors != nil {
+		return
+	}
+	p.supply = p.commands(services, missing)
+	if p.draft {
+		return
+	}
+	key, msg := "image", first.Error()
+	if missing[0].Build != nil {
+		key, msg = "build", msg+", and brownout does not build images"
+	}
+	var names []string
+	for _, i := range all {
+		names = append(names, i.Names...)
+	}
+	if slices.Sort(names); len(names) > 0 {
+		names = slices.Compact(names)
+		msg += " (found: " + strings.Join(names[:min(len(names), 8)], ", ") + ")"
+	}
+	hint := "run: " + strings.Join(p.supply, " && ")
+	if len(p.spec.Images) == 0 {
+		hint += "; then write images: [" + DefaultArchive + "]"
+	}
+	p.fail(missing[0].Name, key, hint, "service %s: %s", missing[0].Name, msg)
+}
+
+// listImages returns the images of all archives. An absent archive has none: its remedy is that of a missing image.
+func (p *project) listImages() (all []image.Image) {
+	cache, err := image.DefaultCache()
+	if err != nil {
+		p.failField("images", "", "%v", err)
+	}
+	for _, entry := range p.spec.Images {
+		name, path := splitEntry(entry)
+		images, err := cache.List(within(p.dir, path))
+		if _, absent := os.Stat(within(p.dir, path)); errors.Is(absent, os.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			p.failField("images", "", "%s: %v", path, err)
+		}
+		for _, i := range images {
+			if name != "" {
+				i.Names = []string{name}
+			}
+			all = append(all, i)
+		}
+	}
+	return all
+}
+
+// splitEntry splits an entry of target.images, PATH or NAME=PATH.
+func splitEntry(entry string) (name, path string) {
+	if name, path, ok := strings.Cut(entry, "="); ok && !strings.HasPrefix(name, ".") && !strings.HasPrefix(name, "/") {
+		return name, path
+	}
+	return "", entry
+}
+
+// commands returns the shell commands, for the working directory, that save the images of all services.
+func (p *project) commands(services, missing []*service) (commands []string) {
+	var build, names []string
+	for _, s := range missing {
+		pull := fmt.Sprintf("docker pull --platform %s %s", image.Platform, quote(s.Image))
+		if s.Build != nil {
+			build = append(build, s.Name)
+		} else if !slices.Contains(commands, pull) {
+			commands = append(commands, pull)
+		}
+	}
+	if build != nil {
+		command := "docker compose -p " + p.Name
+		for _, f := range p.files {
+			command += " -f " + quote(f.name)
+		}
+		commands = append(commands, command+" build "+strings.Join(build, " "))
+	}
+	archive := DefaultArchive
+	for _, entry := range slices.Backward(p.spec.Images) {
+		_, path := splitEntry(entry)
+		if st, err := os.Stat(within(p.dir, path)); err != nil {
+			archive = path
+			break
+		} else if !st.IsDir() {
+			archive = path
+		}
+	}
+	for _, s := range services { // docker save replaces the archive, so it must keep the images that it has
+		keep := slices.Contains(missing, s) || s.image.Source == within(p.dir, archive)
+		if keep && !slices.Contains(names, quote(s.Image)) {
+			names = append(names, quote(s.Image))
+		}
+	}
+	return append(commands, "docker save -o "+quote(within(p.shownDir, archive))+" "+strings.Join(names, " "))
+}
+
+// quote returns a word for a shell.
+func quote(word string) string {
+	if strings.ContainsAny(word, " \t\n'\"\\$`&|;<>()*?[]{}!#~") {
+		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	}
+	return word
+}

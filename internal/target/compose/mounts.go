@@ -1,0 +1,170 @@
+package compose
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+)
+
+// mounts returns a service's volumes, bind mounts, tmpfs, secrets and configs, parents first.
+func (p *project) mounts(s *service) []plan.Mount {
+	at := map[string]plan.Mount{}
+	add := func(m plan.Mount) {
+		m.Target = path.Clean("/" + m.Target)
+		at[m.Target] = m
+	}
+	for target := range s.image.Config.Volumes {
+		add(anonymous(s.Name, target))
+	}
+	for _, from := range s.VolumesFrom {
+		name, mode, _ := strings.Cut(from, ":")
+		i := slices.IndexFunc(p.services, func(o *service) bool { return o.Name == name })
+		if i < 0 {
+			p.fail(s.Name, "volumes_from", "", "service %s: %s is not a service of this file", s.Name, from)
+			continue
+		}
+		for _, m := range p.services[i].container.Mounts { // volumes_from implies depends_on, so these are resolved
+			if m.Kind == plan.MountVolume || m.Kind == plan.MountBind {
+				m.ReadOnly = m.ReadOnly || mode == "ro"
+				add(m)
+			}
+		}
+	}
+	for i, v := range s.Volumes {
+		if m, ok := p.volume(s, fmt.Sprint("volumes.", i), v); ok {
+			add(m)
+		}
+	}
+	for _, entry := range s.Tmpfs {
+		target, options, _ := strings.Cut(entry, ":")
+		m := plan.Mount{Kind: plan.MountTmpfs, Target: target}
+		for option := range strings.SplitSeq(options, ",") {
+			var size types.UnitBytes
+			if text, ok := strings.CutPrefix(option, "size="); ok && size.DecodeMapstructure(text) != nil {
+				p.fail(s.Name, "tmpfs", "write size=64m", "service %s: %q is not a size", s.Name, text)
+			}
+			m.Bytes = max(m.Bytes, int64(size))
+		}
+		add(m)
+	}
+	for _, ref := range s.Secrets {
+		from := types.FileObjectConfig(p.Secrets[ref.Source])
+		add(p.file(s, "secrets", "/run/secrets", types.FileReferenceConfig(ref), from))
+	}
+	for _, ref := range s.Configs {
+		add(p.file(s, "configs", "/", types.FileReferenceConfig(ref), types.FileObjectConfig(p.Configs[ref.Source])))
+	}
+	for _, target := range p.spec.Services[s.Name].Data { // also replaces a shared volume
+		add(anonymous(s.Name, target))
+	}
+	if _, ok := at["/"]; ok {
+		p.fail(s.Name, "volumes", "", "service %s: a mount cannot replace /", s.Name)
+	}
+	return slices.SortedFunc(maps.Values(at), func(a, b plan.Mount) int { return strings.Compare(a.Target, b.Target) })
+}
+
+// anonymous returns a volume that is named after its service and path.
+func anonymous(service, target string) plan.Mount {
+	name := strings.NewReplacer("_", "__", "/", "_").Replace(path.Clean("/" + target))
+	return plan.Mount{Kind: plan.MountVolume, Target: target, Source: "_" + service + name}
+}
+
+// volume converts an entry of a service's volumes; ok is false if it is left out.
+func (p *project) volume(s *service, key string, v types.ServiceVolumeConfig) (m plan.Mount, ok bool) {
+	m = plan.Mount{Kind: v.Type, Target: v.Target, Source: v.Source, ReadOnly: v.ReadOnly}
+	switch v.Type {
+	case types.VolumeTypeVolume:
+		m.Source = cmp.Or(v.Source, anonymous(s.Name, v.Target).Source)
+		if v.Volume != nil {
+			m.NoCopy = v.Volume.NoCopy
+			if v.Volume.Subpath != "" {
+				m.Source = anonymous(m.Source, v.Volume.Subpath).Source
+			}
+		}
+	case types.VolumeTypeTmpfs:
+		if v.Tmpfs != nil {
+			m.Bytes = int64(v.Tmpfs.Size)
+		}
+	case types.VolumeTypeBind:
+		st, err := os.Stat(v.Source)
+		top, _, _ := strings.Cut(strings.TrimPrefix(path.Clean(v.Source), "/"), "/")
+		special := err == nil && !st.IsDir() && !st.Mode().IsRegular() || strings.HasSuffix(v.Source, ".sock")
+		if special || slices.Contains([]string{"", "proc", "sys", "dev", "run"}, top) && !p.owns(v.Source) {
+			p.warn(s.Name, key, "a node gets no socket, device or kernel interface of this host",
+				"the bind mount of %s is ignored (%s)", v.Source, s.Name)
+			return m, false
+		}
+		m.IsFile = err == nil && !st.IsDir()
+		if m.Source = p.portable(v.Source); err != nil && v.ReadOnly {
+			p.fail(s.Name, key, "", "service %s: bind mount: %v", s.Name, err)
+		}
+	default:
+		p.fail(s.Name, key, "use a volume or a bind mount",
+			"service %s: %s mounts are not supported", s.Name, v.Type)
+	}
+	return m, true
+}
+
+// owns reports whether a path is within the project's directory.
+func (p *project) owns(file string) bool { return strings.HasPrefix(file+"/", p.WorkingDir+"/") }
+
+// file converts a secret or a config; key says which. The plan names a source file, and does not hold its content.
+func (p *project) file(s *service, key, dir string, ref types.FileReferenceConfig, f types.FileObjectConfig) plan.Mount {
+	m := plan.Mount{Kind: plan.MountFile, Target: within(dir, cmp.Or(ref.Target, ref.Source)), Mode: 0o444}
+	if ref.Mode != nil {
+		m.Mode = uint32(*ref.Mode) & 0o777
+	}
+	switch {
+	case bool(f.External):
+		p.fail(s.Name, key, "give it a file", "service %s: %s is external, and there is no daemon", s.Name, ref.Source)
+	case f.File != "":
+		m.Source = p.portable(f.File)
+		if st, err := os.Stat(f.File); err != nil {
+			p.fail(s.Name, key, "", "service %s: %s: %v", s.Name, ref.Source, err)
+		} else if !st.Mode().IsRegular() || st.Size() > maxFile {
+			p.fail(s.Name, key, "use a bind mount", "service %s: %s is not a file of at most %s",
+				s.Name, m.Source, quantity.Size(maxFile))
+		}
+	default:
+		m.Content = cmp.Or(f.Content, p.Environment[f.Environment])
+	}
+	return m
+}
+
+// share marks the volumes that more than one node mounts. They cannot be on any one node's disk.
+func (p *project) share() {
+	users := map[string][]*service{}
+	for _, s := range p.services {
+		for _, m := range s.container.Mounts {
+			if m.Kind == plan.MountVolume && !slices.Contains(users[m.Source], s) {
+				users[m.Source] = append(users[m.Source], s)
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(users)) {
+		_, named := p.Volumes[name]
+		if len(users[name]) == 1 && (!named || users[name][0].count == 1) {
+			continue
+		}
+		var names []string
+		for _, s := range users[name] {
+			names = append(names, s.Name)
+			for i, m := range s.container.Mounts {
+				if m.Kind == plan.MountVolume && m.Source == name {
+					s.container.Mounts[i].Kind = plan.MountShared
+				}
+			}
+		}
+		p.warn(names[0], "volumes", "disk faults and power loss do not affect it",
+			"volume %s is shared by the nodes of %s", name, strings.Join(names, ", "))
+	}
+}

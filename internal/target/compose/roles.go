@@ -1,0 +1,160 @@
+package compose
+
+import (
+	"cmp"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Words in the name of a service, of its image or of its program that suggest its role.
+var (
+	auxiliaryWords = strings.Fields(`proxy haproxy proxysql maxscale pgbouncer pgpool pgcat twemproxy mcrouter envoy
+		traefik nginx caddy lb balancer loadbalancer gateway router mongos sentinel arbiter exporter prometheus grafana
+		jaeger ui admin adminer pgadmin phpmyadmin console dashboard client workload loadgen bench benchmark backup`)
+	jobWords = strings.Fields(`init initdb initializer setup bootstrap migrate migration migrations
+		seed seeder creator job`)
+)
+
+// findJobs marks the services that run once and exit.
+func findJobs(services []*service) {
+	for _, s := range services {
+		awaited := slices.ContainsFunc(services, func(o *service) bool { return awaitsCompletion(o, s.Name) })
+		stays := s.container.Restart == "always" || len(s.Ports)+len(s.Expose) > 0 ||
+			s.HealthCheck != nil && s.health != nil || s.idles()
+		// A name such as seed or init may also be that of a cluster's first member, which others depend on.
+		needed := slices.ContainsFunc(services, func(o *service) bool { _, ok := o.DependsOn[s.Name]; return ok })
+		s.job = awaited || !stays && !needed && len(s.DependsOn) > 0 && hasWord(jobWords, s.Name)
+	}
+}
+
+// guessReplicas returns the services that clients address: the largest family of services with the same image that
+// uses the port, without proxies, exporters and jobs. port is 0 if unknown.
+func guessReplicas(services []*service, port int) []*service {
+	rest := slices.DeleteFunc(slices.Clone(services), func(s *service) bool { return s.job })
+	inFamily := func(test func(*service) bool) func(*service) bool {
+		return func(s *service) bool { return slices.ContainsFunc(s.family(rest), test) }
+	}
+	rest = prefer(rest, inFamily(func(s *service) bool { return s.exposes(port) || s.mentions(port) }))
+	rest = prefer(rest, func(s *service) bool {
+		return !s.idles() && !hasWord(auxiliaryWords, s.Name, path.Base(s.repository()), s.program())
+	})
+	rest = prefer(rest, inFamily(func(s *service) bool { return s.exposes(port) }))
+	rest = prefer(rest, inFamily(func(s *service) bool { return len(s.container.Mounts) > 0 }))
+	var best []*service
+	for _, s := range rest { // of equal families the last wins: Kafka, not the ZooKeeper that it depends on
+		if family := s.family(rest); nodes(family) >= nodes(best) {
+			best = family
+		}
+	}
+	// A service that waits for several members and runs a program of its own is a tool from the same image.
+	return prefer(best, func(s *service) bool {
+		awaited, alike := 0, 0
+		for _, o := range best {
+			if _, ok := s.DependsOn[o.Name]; ok {
+				awaited++
+			}
+			if o.program() == s.program() {
+				alike++
+			}
+		}
+		return awaited < 2 || alike > 1
+	})
+}
+
+// prefer returns the services that pass a test, or all if none does.
+func prefer(all []*service, test func(*service) bool) []*service {
+	if some := slices.DeleteFunc(slices.Clone(all), func(s *service) bool { return !test(s) }); len(some) > 0 {
+		return some
+	}
+	return all
+}
+
+func nodes(services []*service) (n int) {
+	for _, s := range services {
+		n += s.count
+	}
+	return n
+}
+
+func hasWord(words []string, texts ...string) bool {
+	text := strings.ToLower(strings.Join(texts, " "))
+	parts := strings.FieldsFunc(text, func(r rune) bool { return r < 'a' || r > 'z' })
+	return slices.ContainsFunc(parts, func(w string) bool { return slices.Contains(words, w) })
+}
+
+// family returns the services among all that have the image of s in any version, or its name with another number.
+func (s *service) family(all []*service) []*service {
+	stem := func(s *service) string { return strings.TrimRight(s.Name, "0123456789") }
+	return slices.DeleteFunc(slices.Clone(all), func(o *service) bool {
+		return o.repository() != s.repository() && stem(o) != stem(s) && (o.image.ID != s.image.ID || s.image.ID == "")
+	})
+}
+
+// repository returns the name of the service's image without tag and digest.
+func (s *service) repository() string {
+	name, _, _ := strings.Cut(s.Image, "@")
+	dir, base := path.Split(name)
+	base, _, _ = strings.Cut(base, ":")
+	return dir + base
+}
+
+// program returns the program and subcommand that the compose file sets, such as "etcd grpc-proxy".
+func (s *service) program() string {
+	var words []string
+	for _, w := range slices.Concat(s.Entrypoint, s.Command) {
+		if len(words) == 2 || strings.HasPrefix(w, "-") || strings.ContainsAny(w, " =") {
+			break
+		}
+		if len(words) == 0 || !strings.ContainsAny(w, "/.") {
+			words = append(words, path.Base(w))
+		}
+	}
+	if slices.Contains(s.Command, "--sentinel") {
+		words = append(words, "sentinel")
+	}
+	return strings.Join(words, " ")
+}
+
+// idles reports whether the service only stays alive, as a toolbox does.
+func (s *service) idles() bool {
+	command := strings.TrimSpace(strings.Join(s.argv, " "))
+	return strings.HasSuffix(command, "sleep infinity") || strings.HasSuffix(command, "tail -f /dev/null")
+}
+
+// ports returns the TCP ports that the compose file, and then the image, declares for the service.
+func (s *service) ports() (ports []int) {
+	var declared []string
+	for _, p := range s.Ports {
+		declared = append(declared, strconv.Itoa(int(p.Target))+"/"+p.Protocol)
+	}
+	for _, text := range slices.Concat(declared, s.Expose, slices.Sorted(maps.Keys(s.image.Config.ExposedPorts))) {
+		if port, err := strconv.Atoi(strings.TrimSuffix(text, "/tcp")); err == nil && port > 0 && port < 1<<16 {
+			ports = append(ports, port)
+		}
+	}
+	return ports
+}
+
+// clientPort returns the first port that the service declares, but prefers the protocol's usual one; 0 for none.
+func (s *service) clientPort(usual int) int {
+	ports := s.ports()
+	if len(s.Ports) > 0 { // a published port overrides the image's
+		ports = ports[:min(len(ports), len(s.Ports))]
+	}
+	if slices.Contains(ports, usual) || s.mentions(usual) && len(s.Ports) == 0 {
+		return usual
+	}
+	return cmp.Or(ports...)
+}
+
+func (s *service) exposes(port int) bool { return slices.Contains(s.ports(), port) }
+
+// mentions reports whether the port occurs in the service's command, environment or health check.
+func (s *service) mentions(port int) bool {
+	text := strings.Join(slices.Concat(s.argv, s.health, slices.Collect(maps.Values(s.env))), " ")
+	return port != 0 && regexp.MustCompile(`\b`+strconv.Itoa(port)+`\b`).MatchString(text)
+}

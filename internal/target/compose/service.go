@@ -1,0 +1,222 @@
+package compose
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+	"brownout/internal/selector"
+	"brownout/internal/target/compose/image"
+)
+
+// healthTimeout is Docker's default for one run of a health check.
+const healthTimeout = 30 * time.Second
+
+// A service is a service of the project, merged with the configuration of its image.
+type service struct {
+	types.ServiceConfig
+	group   string // name of its node group
+	count   int
+	unnamed bool // the file names no image; Image is the name that a build gives it
+	image   image.Image
+
+	argv         []string
+	env          map[string]string
+	container    plan.Container
+	job, replica bool
+	port         int // of a replica
+
+	health        []string // command of the health check; nil for none
+	healthTimeout time.Duration
+}
+
+// newService returns a service with its names, before its image is known.
+func (p *project) newService(config types.ServiceConfig) *service {
+	s := &service{ServiceConfig: config, count: config.GetScale(), group: groupName(config.Name)}
+	if s.unnamed = s.Image == ""; s.unnamed {
+		s.Image = strings.ToLower(p.Name + "-" + s.Name)
+	}
+	if i := slices.IndexFunc(p.services, func(o *service) bool { return o.group == s.group }); i >= 0 {
+		p.fail(s.Name, "", "rename one", "services %s and %s both get the node name %s",
+			p.services[i].Name, s.Name, s.group)
+	} else if s.group != s.Name {
+		p.warn(s.Name, "", "both names resolve", "service %s is called %s in selectors and output", s.Name, s.group)
+	}
+	return s
+}
+
+// groupName returns a service's name in a form that is a valid selector and has no other meaning.
+func groupName(service string) string {
+	name := strings.ToLower(strings.ReplaceAll(service, ".", "-"))
+	if !selector.ValidGroup(name) || name == "any" || name == "nearest" { // values of workload.endpoints
+		name = "svc-" + name
+	}
+	return name[:min(len(name), 60)]
+}
+
+// merge resolves a service against its image, by Docker's rules.
+func (p *project) merge(s *service) {
+	config := s.image.Config
+	entrypoint, command := config.Entrypoint, config.Cmd
+	if s.Entrypoint != nil { // also drops the image's command
+		entrypoint, command = slices.DeleteFunc(slices.Clone(s.Entrypoint), func(w string) bool {
+			return w == "" && len(s.Entrypoint) == 1
+		}), nil
+	}
+	if len(s.Command) > 0 {
+		command = s.Command
+	}
+	if s.argv = slices.Concat(entrypoint, command); len(s.argv) == 0 && !p.draft {
+		p.fail(s.Name, "command", "set command", "neither service %s nor its image has a command", s.Name)
+	}
+	s.env = map[string]string{"PATH": cluster.SearchPath}
+	for _, entry := range config.Env {
+		name, value, _ := strings.Cut(entry, "=")
+		s.env[name] = value
+	}
+	for name, value := range s.Environment {
+		if value != nil {
+			s.env[name] = *value
+		}
+	}
+	s.container = plan.Container{
+		Service: s.Name, Image: s.Image, ImageID: s.image.ID, Archive: p.portable(s.image.Source),
+		User: cmp.Or(s.User, config.User), GroupAdd: s.GroupAdd,
+		Dir:      path.Clean("/" + cmp.Or(s.WorkingDir, config.WorkingDir)),
+		Hostname: s.Hostname, Aliases: p.aliases(s), Mounts: p.mounts(s),
+		ReadOnly: s.ReadOnly, ShmBytes: int64(s.ShmSize),
+		StopSignal: cmp.Or(s.StopSignal, config.StopSignal),
+	}
+	if _, ok := signalOf(s.container.StopSignal); !ok {
+		p.fail(s.Name, "stop_signal", "write SIGTERM", "service %s: unknown signal %q", s.Name, s.container.StopSignal)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.ExtraHosts)) {
+		for _, text := range s.ExtraHosts[name] {
+			if ip, err := netip.ParseAddr(text); err == nil {
+				s.container.ExtraHosts = append(s.container.ExtraHosts, ip.String()+" "+name)
+			} else {
+				p.warn(s.Name, "extra_hosts", "nodes cannot reach this host",
+					"%s is ignored (%s)", name+":"+text, s.Name)
+			}
+		}
+	}
+	s.limits()
+	p.restart(s)
+	s.healthCheck()
+}
+
+// aliases returns the names of a service other than that of its only node.
+func (p *project) aliases(s *service) []string {
+	names := []string{s.Name, s.ContainerName, s.Hostname}
+	if s.count == 1 && s.ContainerName == "" {
+		names = append(names, p.Name+"-"+s.Name+"-1")
+	}
+	for _, network := range s.Networks {
+		if network != nil {
+			names = append(names, network.Aliases...)
+		}
+	}
+	for _, other := range p.Services {
+		for _, link := range other.Links {
+			if to, alias, _ := strings.Cut(link, ":"); to == s.Name {
+				names = append(names, alias)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+		return name == "" || name == s.group && s.count == 1
+	})
+}
+
+func (s *service) limits() {
+	c, cpus := &s.container, s.CPUS
+	c.MemoryBytes, c.Pids = int64(s.MemLimit), s.PidsLimit
+	if s.Deploy != nil && s.Deploy.Resources.Limits != nil {
+		l := s.Deploy.Resources.Limits
+		cpus = cmp.Or(float32(l.NanoCPUs), cpus)
+		c.MemoryBytes, c.Pids = cmp.Or(int64(l.MemoryBytes), c.MemoryBytes), cmp.Or(l.Pids, c.Pids)
+	}
+	c.CPUs, _ = strconv.ParseFloat(strconv.FormatFloat(float64(cpus), 'g', -1, 32), 64) // 0.1, not 0.10000000149
+	if c.CPUs == 0 {
+		c.CPUs = float64(s.CPUQuota) / float64(cmp.Or(s.CPUPeriod, 100_000))
+	}
+	c.CPUs, c.MemoryBytes, c.Pids = max(c.CPUs, 0), max(c.MemoryBytes, 0), max(c.Pids, 0) // -1 is unlimited
+	for name, u := range s.Ulimits {
+		if c.Ulimits == nil {
+			c.Ulimits = map[string][2]int64{}
+		}
+		if u != nil {
+			c.Ulimits[name] = [2]int64{int64(cmp.Or(u.Single, u.Soft)), int64(cmp.Or(u.Single, u.Hard))}
+		}
+	}
+}
+
+func (p *project) restart(s *service) {
+	policy, attempts, limited := strings.Cut(s.Restart, ":")
+	c := &s.container
+	var err error
+	if limited {
+		c.MaxRestarts, err = strconv.Atoi(attempts)
+	}
+	if s.Deploy != nil && s.Deploy.RestartPolicy != nil {
+		policy = cmp.Or(s.Deploy.RestartPolicy.Condition, "any")
+		if n := s.Deploy.RestartPolicy.MaxAttempts; n != nil {
+			c.MaxRestarts = int(min(*n, 1<<20))
+		}
+	}
+	switch policy {
+	case "", "no", "none", "false":
+	case "always", "unless-stopped", "any":
+		c.Restart = string(cluster.RestartAlways)
+	case "on-failure":
+		c.Restart = string(cluster.RestartOnFailure)
+	default:
+		err = strconv.ErrSyntax
+	}
+	if err != nil || c.MaxRestarts < 0 {
+		p.fail(s.Name, "restart", "want no, always, unless-stopped or on-failure[:N]",
+			"service %s: unknown restart policy %q", s.Name, cmp.Or(s.Restart, policy))
+	}
+}
+
+// healthCheck merges the service's health check with the image's, field by field. Its schedule does not
+// apply: the check is polled until it passes.
+func (s *service) healthCheck() {
+	var test []string
+	var timeout time.Duration
+	if h := s.image.Config.Healthcheck; h != nil {
+		test, timeout = h.Test, h.Timeout
+	}
+	if h := s.HealthCheck; h != nil {
+		if h.Disable {
+			return
+		}
+		if len(h.Test) > 0 {
+			test = h.Test
+		}
+		if h.Timeout != nil {
+			timeout = time.Duration(*h.Timeout)
+		}
+	}
+	if len(test) < 2 || test[0] == "NONE" {
+		return
+	}
+	if s.health = slices.Clone(test[1:]); test[0] == "CMD-SHELL" {
+		shell := s.image.Config.Shell
+		if len(shell) == 0 {
+			shell = []string{"/bin/sh", "-c"}
+		}
+		s.health = slices.Concat(shell, test[1:])
+	}
+	s.healthTimeout = cmp.Or(max(timeout, 0), healthTimeout)
+}

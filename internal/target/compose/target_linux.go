@@ -1,0 +1,105 @@
+package compose
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+	"brownout/internal/target/compose/image"
+	"brownout/internal/target/kind"
+	"brownout/internal/target/program"
+)
+
+// A target runs one service. Probes and clients are those of exec.
+type target struct {
+	*program.Target
+	// Program hides the method of [cluster.Installed]: the plan has the image's ID, and no file of the host runs.
+	Program   plan.Program
+	home      string
+	furniture cluster.Furniture
+}
+
+// Open is the target's [kind.Constructor]. It unpacks the service's image unless that is cached.
+func Open(spec plan.Target, dir string) (cluster.Target, error) {
+	if spec.Program == nil || spec.Program.Container == nil {
+		return nil, errors.New("target compose: no service")
+	}
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	t, c := &target{Program: *spec.Program}, spec.Program.Container
+	if t.Target, err = program.New(spec, dir); err != nil {
+		return nil, err
+	}
+	cache, err := image.DefaultCache()
+	if err != nil {
+		return nil, err
+	}
+	root, err := cache.Unpack(within(dir, c.Archive), c.ImageID, cluster.ContainerIDBase)
+	if err != nil {
+		return nil, &kind.FieldError{Field: "images", Err: fmt.Errorf("image %s: %w", c.Image, err)}
+	}
+	passwd, _ := image.ReadFile(root, "/etc/passwd") // optional: a numeric user needs neither file
+	group, _ := image.ReadFile(root, "/etc/group")
+	user, err := lookupUser(c.User, c.GroupAdd, string(passwd), string(group))
+	if err != nil {
+		return nil, &kind.FieldError{Field: "file", Err: fmt.Errorf("service %s: %w", c.Service, err)}
+	}
+	mounts, err := hostMounts(c.Mounts, dir)
+	if err != nil {
+		return nil, &kind.FieldError{Field: "file", Err: fmt.Errorf("service %s: %w", c.Service, err)}
+	}
+	t.home = user.home
+	t.furniture = cluster.Furniture{
+		Container: &cluster.Container{
+			Root: root, UID: user.uid, GID: user.gid, Groups: user.groups, Dir: c.Dir, Mounts: mounts,
+			ReadOnly: c.ReadOnly, Ulimits: c.Ulimits,
+		},
+		ShmBytes: c.ShmBytes, Hostname: c.Hostname, Aliases: c.Aliases, ExtraHosts: c.ExtraHosts,
+		Limits: cluster.Limits{CPUs: c.CPUs, MemoryBytes: c.MemoryBytes, Pids: c.Pids},
+	}
+	return t, nil
+}
+
+// hostMounts resolves the mounts' host paths, and reads secrets and configs.
+func hostMounts(mounts []plan.Mount, dir string) (out []cluster.Mount, err error) {
+	for _, m := range mounts {
+		made := cluster.Mount{
+			Kind: cluster.MountKind(m.Kind), Target: m.Target, Source: m.Source, ReadOnly: m.ReadOnly, NoCopy: m.NoCopy,
+			Bytes: m.Bytes, Content: []byte(m.Content), Mode: fs.FileMode(m.Mode),
+		}
+		if m.Kind == plan.MountBind {
+			made.Source = within(dir, m.Source)
+		} else if m.Kind == plan.MountFile && m.Source != "" {
+			if made.Content, err = os.ReadFile(within(dir, m.Source)); err != nil {
+				return nil, err
+			}
+		}
+		out = append(out, made)
+	}
+	return out, nil
+}
+
+// Furniture implements [cluster.Furnished].
+func (t *target) Furniture() cluster.Furniture { return t.furniture }
+
+// Command implements [cluster.Target].
+func (t *target) Command(n *cluster.Node) cluster.Command {
+	c, cmd := t.Program.Container, t.Target.Command(n)
+	for _, v := range [][2]string{{"HOME", t.home}, {"HOSTNAME", cmp.Or(c.Hostname, n.Name())}} {
+		if _, set := t.Program.Env[v[0]]; !set {
+			cmd.Env = append(cmd.Env, v[0]+"="+v[1])
+		}
+	}
+	cmd.Restart, cmd.MaxRestarts = cluster.RestartPolicy(c.Restart), c.MaxRestarts
+	cmd.StopSignal, _ = signalOf(c.StopSignal) // validated with the scenario
+	// Nothing in a compose file marks a job that no service waits for, so any auxiliary service may finish.
+	cmd.OneShot = !n.Serves() && cmd.Restart != cluster.RestartAlways
+	return cmd
+}

@@ -1,0 +1,216 @@
+package scenarios
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"brownout/internal/plan"
+	"brownout/internal/selector"
+	"brownout/internal/target/compose"
+	"brownout/internal/target/program"
+)
+
+// Compose names a compose file and its images, for a [Target] of kind compose.
+type Compose = compose.Spec
+
+// ServiceOverride replaces what the compose file says, or what brownout infers, about one service.
+type ServiceOverride = compose.Override
+
+// composeFields are the fields of kind compose.
+func composeFields(t *Target) []field {
+	c := func() *Compose {
+		if t.Compose == nil {
+			t.Compose = &Compose{}
+		}
+		return t.Compose
+	}
+	services := &spec{doc: "compose: overrides for single services, by name", free: func(name string) *spec {
+		return serviceSpec(func(o ServiceOverride) {
+			if c().Services == nil {
+				c().Services = map[string]ServiceOverride{}
+			}
+			c().Services[name] = o
+		})
+	}}
+	return []field{
+		{"file", false, oneOrMore("compose: compose file, or a list in which later files override earlier ones",
+			"./compose.yaml", func() *[]string { return &c().Files })},
+		{"images", false, oneOrMore("compose: docker save archives and OCI layouts, each PATH or NAME=PATH",
+			compose.DefaultArchive, func() *[]string { return &c().Images })},
+		{"profiles", false, oneOrMore("compose: profiles to enable", "debug",
+			func() *[]string { return &c().Profiles })},
+		{"services", false, services},
+	}
+}
+
+func serviceSpec(store func(ServiceOverride)) *spec {
+	var o ServiceOverride
+	flag := func(doc string, v **bool) *spec {
+		sp := text(doc, "true", new(string), "true", "false")
+		check := sp.leaf.set
+		sp.leaf.flag, sp.leaf.set = true, func(t string) error {
+			*v = new(strings.EqualFold(t, "true"))
+			return check(t)
+		}
+		return sp
+	}
+	end := func() (string, error) { store(o); return "", nil }
+	return &spec{doc: "overrides for one service", end: end, fields: []field{
+		{"replica", false, flag("clients address its nodes (default: inferred)", &o.Replica)},
+		{"job", false, flag("it runs once, and the load waits until it has exited (default: inferred)", &o.Job)},
+		{"nodes", false, integer("number of its nodes; 0 leaves the service out", "3", "%d nodes", 0, maxNodes,
+			func(v int) { o.Nodes = &v })},
+		{"port", false, integer("its client port", "7000", "port %d", 1, 65535, func(v int) { o.Port = v })},
+		{"ready", false, readySpec(func() *plan.Question { return &o.Ready })},
+		{"data", false, oneOrMore("directories that become volumes on the node's disk", "/var/lib/db",
+			func() *[]string { return &o.Data })},
+	}}
+}
+
+// oneOrMore is a list of texts that may be written as its only item.
+func oneOrMore(doc, example string, at func() *[]string) *spec {
+	sp := listOfTexts(doc, example, at)
+	sp.leaf = &leaf{example: example, set: func(t string) error { *at() = []string{t}; return nil }}
+	return sp
+}
+
+// loadCompose reads the target's compose file into its groups, once. file is the scenario's. An error within
+// the compose file has its position; the others have a Path only.
+func (t *Target) loadCompose(file string) (errs Errors) {
+	if t.Kind != compose.Kind.Name || slices.ContainsFunc(t.Groups, isService) {
+		return nil
+	}
+	shared := *cmp.Or(t.Program, &plan.Program{})
+	for _, f := range []struct {
+		name, hint string
+		set        bool
+	}{
+		{"nodes", "write services: {NAME: {nodes: 3}}", t.Nodes != 0},
+		{"groups", "each service is a group; override one with services: {NAME: {replica: false}}", t.Groups != nil},
+		{"command", "set it in the compose file", shared.Command != nil},
+		{"init", "use setup, or a service that runs once", shared.Init != nil},
+		{"files", "use configs or a bind mount", shared.Files != nil},
+		{"show", "use a bind mount", shared.Show != nil},
+		{"shm_size", "set it in the compose file", shared.ShmBytes != 0},
+		{"tmp_size", "set tmpfs in the compose file", shared.TmpBytes != 0},
+		{"image", "write images: [" + compose.DefaultArchive + "]", shared.Image != ""},
+	} {
+		if f.set {
+			errs = append(errs, &Error{
+				Path: "target." + f.name, Msg: "target compose has no " + f.name,
+				Hint: f.hint,
+			})
+		}
+	}
+	if errs != nil {
+		return errs
+	}
+	dir := filepath.Dir(file)
+	if strings.HasPrefix(file, "builtin:") {
+		dir = "."
+	}
+	r := compose.Resolve(*cmp.Or(t.Compose, &Compose{}), shared, dir)
+	for _, p := range r.Errors {
+		errs = append(errs, composeError(p))
+	}
+	if errs != nil {
+		return errs
+	}
+	for _, w := range r.Warnings {
+		t.Warnings = append(t.Warnings, w.String())
+	}
+	first := r.Groups[slices.IndexFunc(r.Groups, func(g plan.Group) bool { return g.Serves })].Program
+	shared.Port, shared.Leader, shared.Env = first.Port, first.Leader, nil
+	t.Groups, t.Program, t.StartTimeout = r.Groups, &shared, cmp.Or(t.StartTimeout, compose.StartTimeout)
+	return nil
+}
+
+func isService(g plan.Group) bool { return g.Program != nil && g.Program.Container != nil }
+
+func composeError(p compose.Problem) *Error {
+	if p.Field != "" {
+		return &Error{Path: "target." + p.Field, Msg: p.Msg, Hint: p.Hint}
+	}
+	e := &Error{File: p.File, Line: p.Line, Col: p.Col, Width: 1, Msg: p.Msg, Hint: p.Hint}
+	if source, err := os.ReadFile(p.File); err == nil {
+		lines := strings.Split(normalize(source), "\n")
+		e.Excerpt = excerpt(lines, func(line int) int { return line }, p.Line, p.Col, 1)
+	}
+	return e
+}
+
+// loadCompose is [Target.loadCompose] with positions. After an error, the rest of the scenario cannot be validated.
+func (doc *document) loadCompose(t *Target, d *decoder) (errs Errors) {
+	if t.Kind != compose.Kind.Name {
+		return nil
+	}
+	if errs = d.errs; errs == nil {
+		errs = t.loadCompose(doc.name)
+	}
+	for i, e := range errs {
+		if e.File != "" {
+			continue
+		}
+		if m := d.mark(e.Path); e.Line == 0 {
+			e.Line, e.Col, e.Width = m.at.line, m.at.col, m.width
+		}
+		errs[i] = doc.place(e)
+	}
+	return errs
+}
+
+// validateCompose checks the scenario's probes, and refuses disk faults that would not reach a service's files.
+func (s *Scenario) validateCompose() (out []problem) {
+	t := &s.Target
+	if t.Compose == nil {
+		return nil
+	}
+	if t.Kind != compose.Kind.Name {
+		return []problem{{path: "target", msg: "file, images, profiles and services are for kind: compose"}}
+	}
+	places := program.Planned(t.planned())
+	check := func(path string, ready, leader plan.Question) {
+		probes := &plan.Program{Command: []string{"unused"}, Port: 1, Ready: ready, Leader: leader}
+		out = append(out, problemsOf(path, program.Check(probes, 0, places))...)
+	}
+	check("target.", t.Program.Ready, t.Program.Leader)
+	for _, name := range slices.Sorted(maps.Keys(t.Compose.Services)) {
+		check("target.services."+name+".", t.Compose.Services[name].Ready, plan.Question{})
+	}
+	for i, f := range s.Timeline.Faults {
+		if !(&plan.Plan{Faults: []plan.Fault{{Kind: f.Kind}}}).HurtsDisks() {
+			continue
+		}
+		for _, g := range s.Target.Groups {
+			if !isService(g) || compose.HasDisk(g.Program.Container) || !maySelect(f.On, g, s.Target.Groups) {
+				continue
+			}
+			service := g.Program.Container.Service
+			out = append(out, problem{
+				path: fmt.Sprintf("timeline.faults[%d].%s", i, f.Kind),
+				msg:  fmt.Sprintf("%s acts on volumes, and service %s has none of its own", f.Kind, service),
+				hint: fmt.Sprintf("name its data directory in target: services: {%s: {data: /PATH}}", service),
+			})
+			break
+		}
+	}
+	return out
+}
+
+// maySelect reports whether a selector can resolve to a node of g, one of all groups.
+func maySelect(on string, g plan.Group, all []plan.Group) bool {
+	names := func(g plan.Group, word string) bool {
+		rest, ok := strings.CutPrefix(word, g.Name)
+		return ok && (rest == "" || g.Count > 1 && strings.Trim(rest, "-0123456789") == "")
+	}
+	return slices.ContainsFunc(selector.Parse(on).Words, func(w selector.Word) bool {
+		word := cmp.Or(w.Of, w.Name)
+		return names(g, word) ||
+			g.Serves && !slices.ContainsFunc(all, func(o plan.Group) bool { return names(o, word) })
+	})
+}
