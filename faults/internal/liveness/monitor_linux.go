@@ -60,8 +60,10 @@ func (p *Monitor) poll(ctx context.Context, alive func() bool) {
 	for absent := false; ; {
 		began := time.Now()
 		now := alive()
-		if now {
-			p.record(time.Now(), absent)
+		if now && absent { // a sample takes time, and a gap must not seem shorter than it was
+			p.record(time.Now(), true)
+		} else if now {
+			p.record(began, false)
 		}
 		absent = !now
 		if !fault.Sleep(ctx, max(p.every, min(time.Since(began), 4*p.every))) { // a sample of many threads is expensive

@@ -106,10 +106,10 @@ func (w *threadWatch) runs() bool {
 		return false
 	}
 	seen := w.scan()
-	switch w.sure = !seen[unknown] && !seen[runnable]; {
-	case seen[asleep] || w.sure && !seen[held]:
+	switch w.sure = seen[unknown]+seen[runnable] == 0; {
+	case seen[asleep] > 0, seen[held] == 0 && (w.sure || seen[runnable] > 1): // a thaw wakes all threads
 		w.stopped = false
-	case seen[held] && !seen[runnable]:
+	case seen[held] > 0 && seen[runnable] == 0:
 		w.stopped, w.cpu = true, w.cpuTime()
 	case w.stopped: // a signal or the end of an I/O makes a frozen thread runnable for a moment
 		w.stopped = (w.cpuTime() - w.cpu).Abs() < kernelWork
@@ -117,8 +117,8 @@ func (w *threadWatch) runs() bool {
 	return !w.stopped
 }
 
-// scan reports the states in which it finds threads. It ends at the first thread in an ordinary sleep.
-func (w *threadWatch) scan() (seen [states]bool) {
+// scan counts the threads in each state. It ends at the first thread in an ordinary sleep.
+func (w *threadWatch) scan() (seen [states]int) {
 	now, _ := w.list()
 	w.pids = slices.DeleteFunc(w.pids, func(pid int) bool { _, err := proc.State(pid); return err != nil })
 	w.pids = slices.Compact(slices.Sorted(slices.Values(append(w.pids, now...))))
@@ -126,7 +126,7 @@ func (w *threadWatch) scan() (seen [states]bool) {
 		tids, _ := proc.Threads(pid) // it may have exited
 		for _, tid := range tids {
 			s := stateOf(pid, tid)
-			if seen[s] = true; s == asleep || s == runnable || s == held && !seen[runnable] {
+			if seen[s]++; s == asleep || s == runnable || s == held && seen[runnable] == 0 {
 				w.pid, w.tid = pid, tid
 			}
 			if s == asleep {
