@@ -38,8 +38,9 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 	following.Store(true)
 	if opt.length > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, opt.length)
+		ctx, cancel = context.WithCancel(ctx) // a deadline would fail a request just before ctx reports its end
 		defer cancel()
+		defer time.AfterFunc(opt.length, cancel).Stop()
 	}
 	tick := time.NewTicker(lookAgain)
 	defer tick.Stop()
