@@ -91,7 +91,7 @@ func TestAnyTargetCanBeHurt(t *testing.T) {
 		{ID: "f1", Kind: "process.pause", On: "n1", Start: at, End: end, Params: plan.Params{"length_ns": 200 * ms, "every_ns": 500 * ms}},
 		{ID: "f2", Kind: "process.kill", On: "n2", Start: at, End: end, Params: plan.Params{"restart_ns": 300 * ms}},
 		{ID: "f3", Kind: "net.delay", From: "client", To: "n3", Start: at, End: end, Params: plan.Params{"add_ns": 20 * ms}},
-		{ID: "f4", Kind: "gc.pause", On: "n4", Start: at, End: end, Params: plan.Params{"length_ns": 200 * ms}},
+		{ID: "f4", Kind: "gc.pause", On: "n4", Start: at, End: end, Params: plan.Params{"length_ns": 500 * ms}},
 		{ID: "f5", Kind: "process.crashloop", On: "n5", Start: at, End: end, Params: plan.Params{"every_ns": 300 * ms}},
 	}) {
 		t.Error(doubt)
@@ -111,7 +111,7 @@ func TestAnIdleProgramWithoutAPortIsVerified(t *testing.T) {
 	t.Parallel()
 	c := upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target = idleTarget{} })
 	bench, site := faults.NewBench(faults.Bed{Cluster: c}), faults.Site{Nodes: []string{"n1"}}
-	pause := faults.Dose{"length_ns": 200 * ms}
+	pause := faults.Dose{"length_ns": 500 * ms}
 	notFooled(t, bench, "process.pause", site, pause, 300*time.Millisecond, "no full stop")
 	notFooled(t, bench, "process.kill", site, faults.Dose{}, 100*time.Millisecond, "still alive")
 
@@ -130,7 +130,7 @@ func TestAnIdleProgramWithoutAPortIsVerified(t *testing.T) {
 			return slices.Contains(pids, st.PPID)
 		})]
 		_ = syscall.Kill(child, half.signal)
-		time.Sleep(200 * time.Millisecond)
+		time.Sleep(pause.Duration("length"))
 		_ = syscall.Kill(child, syscall.SIGCONT)
 		look, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		if _, answer, err := m.Measure(look, pause); answer.Yes || err != nil {
