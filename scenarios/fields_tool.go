@@ -186,7 +186,8 @@ func (s *Scenario) toolProblems() (out []problem) {
 			p.msg = "consistency and durability are not checked with workload.command: its keys and values are unknown"
 			p.hint = "verify the data with checks: [{command: …}], or use target.client"
 		case op != "" && op != "all" && op != string(catalog.Request) || sentence.Metric.Shard != "":
-			p.msg, p.hint = "the requests of workload.command have no kinds or shards", "write "+sentence.Metric.Name+" alone"
+			p.msg = "the requests of workload.command have no kinds or shards"
+			p.hint = "write " + sentence.Metric.Name + " alone"
 		}
 		if p.msg != "" {
 			out = append(out, p)

@@ -54,7 +54,8 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 	if sentence.Metric.Name == "time_to_recover" && s.Timeline.Recovery == 0 {
 		within("", "timeline.recovery is 0s, so recovery cannot be measured", "", "timeline.recovery")
 	}
-	if op := sentence.Metric.Op; op != "" && op != "all" && s.Workload.Tool == nil && !slices.ContainsFunc(s.Workload.Mix, func(m plan.Share) bool { return m.Kind == op && m.P > 0 }) {
+	if op := sentence.Metric.Op; op != "" && op != "all" && s.Workload.Tool == nil &&
+		!slices.ContainsFunc(s.Workload.Mix, func(m plan.Share) bool { return m.Kind == op && m.P > 0 }) {
 		within("("+op, fmt.Sprintf("the workload has no %s", op), "", "workload.mix")
 	}
 	if shard := sentence.Metric.Shard; shard != "" {

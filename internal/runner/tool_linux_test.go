@@ -77,7 +77,8 @@ checks:
 		t.Errorf("fault %+v, recovery %+v; want the delay, refused connections, and then replies", fault, last)
 	}
 	if c := res.Checks; len(c) != 3 || c[0].Verdict != run.Pass || c[2].Reason != run.CheckNotRun ||
-		res.Verdict != run.Fail || !strings.Contains(res.Why, "data on n1 failed with exit code 3; its output ends: in n1") {
+		res.Verdict != run.Fail ||
+		!strings.Contains(res.Why, "data on n1 failed with exit code 3; its output ends: in n1") {
 		t.Errorf("%s: %s; checks %+v", res.Verdict, res.Why, c)
 	}
 	before, _ := os.ReadFile(filepath.Join(dir, "child"))

@@ -14,6 +14,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/run/nodelog"
+	"brownout/internal/testbed"
 )
 
 // A failure is a store that did not start or did not recover. The judge decides whether it is to blame.
@@ -49,8 +50,8 @@ func (s *session) start(ctx context.Context, cfg cluster.Config) error {
 		}
 		measured(&f.FailureData)
 		s.recordFailure(f)
-	} else if e, ok := errors.AsType[*cluster.StepError](err); ok && ctx.Err() == nil {
-		s.events.Emit(run.Event{Type: run.StepFailed, Node: e.Node, Kind: e.Step, Text: e.Error()})
+	} else if e, ok := testbed.StepFailure(s.Plan.Target, err); ok && ctx.Err() == nil {
+		s.events.Emit(e)
 		s.stepFailed = true
 	}
 	return err

@@ -109,7 +109,9 @@ func (s *session) quiesce(ctx context.Context) *failure {
 	ready, cancel := context.WithTimeoutCause(ctx, wait, fmt.Errorf("timeout after %v", wait))
 	defer cancel()
 	if err := s.cluster.WaitReady(ready); err != nil && !byStore(err) {
-		if ctx.Err() == nil {
+		if e, ok := testbed.StepFailure(s.Plan.Target, err); ok && ctx.Err() == nil {
+			s.events.Emit(e)
+		} else if ctx.Err() == nil {
 			s.events.Emit(run.Event{Type: run.TestbedFailed, Text: "wait for the nodes after the run: " + err.Error()})
 		}
 		return nil

@@ -127,6 +127,9 @@ func (q Question) Measure(n Numbers) Figure {
 		bad := map[string]int64{"errors": c.Fail + c.Unknown, "unknown": c.Unknown, "fails": c.Fail}[q.Metric.Name]
 		return Figure{Value: 100 * float64(bad) / float64(c.All()), N: c.All()}
 	}
+	if n.Summaries && q.Metric.Name != Mean {
+		return Figure{Problem: q.Metric.Name + " is unknown: the load tool prints only the mean of each interval"}
+	}
 	var v, count int64
 	need := int64(fewest)
 	if q.Metric.isLatency() {

@@ -49,7 +49,8 @@ func (rec *record) of(ops expect.Ops) func(o *history.Op) bool {
 		if o.Kind == "" { // one that was dropped may have been any
 			return true
 		}
-		return (ops.Kind == allKinds || ops.Kind == string(catalog.Request) || ops.Kind == string(o.Kind)) && (err != nil || slots.ShardOf(o.Key, shards) == shard)
+		kind := ops.Kind == allKinds || ops.Kind == string(catalog.Request) || ops.Kind == string(o.Kind)
+		return kind && (err != nil || slots.ShardOf(o.Key, shards) == shard)
 	}
 }
 

@@ -142,7 +142,8 @@ func (j *judgement) assessTool() {
 	switch n := len(early); {
 	case n >= toolFailures:
 		res.Load.Output = lines(early[n-1].Output)
-		j.tool = finding{run.ToolBroken, fmt.Sprintf("the load tool failed %d times before any fault, with exit code %d%s",
+		j.tool = finding{run.ToolBroken, fmt.Sprintf(
+			"the load tool failed %d times before any fault, with exit code %d%s",
 			n, early[n-1].Code, lastWords(early[n-1].Output))}
 	case first == rec.end() && !slices.ContainsFunc(rec.ops, func(o history.Op) bool { return acknowledged(&o) }):
 		j.tool = finding{run.ToolBroken, "the load tool completed no request during the timeline"}
@@ -175,8 +176,8 @@ func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 			acks = append(acks, o.Return)
 		}
 	}
-	if len(quiet) == 0 || quiet[len(quiet)-1].end != end || rec.bed.tool == nil {
-		return run.Progress{Verdict: run.NotChecked, Why: "the load did not end without faults"}
+	if rec.bed.tool == nil || len(rec.plan.Phases) == 0 {
+		return run.Progress{Verdict: run.NotChecked, Why: "the load tool did not run to the end"}
 	}
 	slices.Sort(acks)
 	last, pace := int64(0), rec.bed.tool.Interval // pace: the longest time between successes before any fault
@@ -185,6 +186,14 @@ func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 			pace = max(pace, at-last)
 		}
 		last = at
+	}
+	if len(quiet) == 0 || quiet[len(quiet)-1].end != end {
+		recovery := rec.plan.Phases[len(rec.plan.Phases)-1].Name == "recovery"
+		if recovery && end-last >= max(int64(time.Second), 3*pace) {
+			return run.Progress{Verdict: stalled, Start: last, End: end, Why: fmt.Sprintf("the load tool completed no "+
+				"request in the last %s, and the timeline ended before the nodes were back", quantity.Time(end-last))}
+		}
+		return run.Progress{Verdict: run.NotChecked, Why: "a fault lasted to the end of the load"}
 	}
 	since := max(last, quiet[len(quiet)-1].start)
 	silent := end-since >= max(int64(resumeWithin), 3*pace)

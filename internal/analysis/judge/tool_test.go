@@ -27,7 +27,9 @@ func toolStory(report run.Tool, expect ...string) *story {
 	}
 	st.ops = withoutFinalReads(st.ops)
 	for i, o := range st.ops {
-		st.ops[i] = history.Op{ID: o.ID, Kind: kind, Outcome: o.Outcome, Due: o.Due, Call: o.Due, Return: o.Return, Data: "{}"}
+		st.ops[i] = history.Op{
+			ID: o.ID, Kind: kind, Outcome: o.Outcome, Due: o.Due, Call: o.Due, Return: o.Return, Data: "{}",
+		}
 	}
 	st.add(run.Event{T: 12 * s, Type: run.ToolReport, Data: run.Pack(report)})
 	return st
@@ -47,8 +49,12 @@ func (st *story) exits(times ...int64) *story {
 
 func TestLoadToolVerdicts(t *testing.T) {
 	link, summaries := run.Tool{Source: run.FromLink, Packets: 1000}, run.Tool{Source: run.FromIntervals, Interval: s}
+	coarse, lossy := summaries, link
+	coarse.Interval, lossy.Dropped = 5*s, 50
 	never := toolStory(link, "throughput > 1/s").silent(0, 12*s)
 	never.add(run.Event{Type: run.ToolFailed, Text: "the load tool failed; the end of its output:\nbad option"})
+	late := toolStory(link).silent(6*s, 12*s)
+	late.event(run.FaultHealed).T = 13 * s
 	for _, tt := range []struct {
 		name   string
 		story  *story
@@ -58,13 +64,14 @@ func TestLoadToolVerdicts(t *testing.T) {
 		{"percentiles from the link", toolStory(link, "p50 > 10ms"), run.Held, ""},
 		{"the mean from summaries", toolStory(summaries, "mean > 10ms"), run.Held, ""},
 		{"no percentiles from summaries", toolStory(summaries, "p50 < 1s"), run.NoPercentiles, "p50 is unknown"},
-		{"long intervals", toolStory(run.Tool{Source: run.FromIntervals, Interval: 5 * s}, "mean < 1s"), run.NoPercentiles, "too seldom"},
+		{"long intervals", toolStory(coarse, "mean < 1s"), run.NoPercentiles, "too seldom"},
 		{"a stall is no throughput", toolStory(summaries, "throughput > 10/s").silent(5*s, 8*s+3*ms), run.Missed, "0/s"},
-		{"dropped packets", toolStory(run.Tool{Source: run.FromLink, Packets: 1000, Dropped: 50}, "p50 > 10ms"), run.TestbedLate, "dropped 50"},
+		{"dropped packets", toolStory(lossy, "p50 > 10ms"), run.TestbedLate, "dropped 50"},
 		{"restarts during a fault", toolStory(link).exits(5500*ms, 6*s, 7*s), run.Held, ""},
 		{"never works", never, run.ToolBroken, "bad option"},
 		{"fails without a fault", toolStory(link, "p50 < 1ms").exits(s, 2*s, 3*s), run.ToolBroken, "no such table"},
 		{"keeps failing", toolStory(link).exits(9*s, 10*s, 11*s), run.ToolBroken, "kept failing"},
+		{"the nodes return too late", late, run.ToolBroken, "before the nodes were back"},
 		{"does not resume", toolStory(link).silent(6*s, 12*s), run.ToolBroken, "completed no request"},
 	} {
 		res := judged(t, tt.story.files(t))
@@ -74,7 +81,8 @@ func TestLoadToolVerdicts(t *testing.T) {
 		if res.Consistency.Verdict != run.NotChecked || res.Durability.Verdict != run.NotChecked {
 			t.Errorf("%s: consistency %s, durability %s", tt.name, res.Consistency.Verdict, res.Durability.Verdict)
 		}
-		if all := res.Phases[1].Ops["all"]; res.Load.Tool.Source == run.FromIntervals && (all.Response.N > 0 || all.Mean == 0) {
+		all := res.Phases[1].Ops["all"]
+		if res.Load.Tool.Source == run.FromIntervals && (all.Response.N > 0 || all.Mean == 0) {
 			t.Errorf("%s: summaries give %+v", tt.name, all)
 		}
 	}
@@ -88,7 +96,7 @@ func TestChecksAreJudgedFromTheRecord(t *testing.T) {
 		why      string
 	}{
 		{&run.CheckData{}, run.Pass, "1 of 1 checks passed"},
-		{&run.CheckData{Code: 3, Output: "sum is 99"}, run.Fail, "check sum on n1 failed with exit code 3; its output ends: sum is 99"},
+		{&run.CheckData{Code: 3, Output: "99"}, run.Fail, "sum on n1 failed with exit code 3; its output ends: 99"},
 		{&run.CheckData{Code: 127}, run.Inconclusive, "could not be started"},
 		{&run.CheckData{Code: 137, Error: "timeout after 1s"}, run.Inconclusive, "timeout after 1s"},
 		{nil, run.Inconclusive, "did not run"},

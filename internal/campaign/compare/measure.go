@@ -40,6 +40,7 @@ func Figures(fsys fs.FS, questions []expect.Question) ([]expect.Figure, error) {
 		Quantile: r.quantile, Mean: r.mean, Trimmed: r.trimmed, Count: r.count, Completed: r.completed,
 		Length: r.length, Phases: res.Phases, Fixes: res.Fixes,
 	}
+	n.Summaries = res.Load.Tool != nil && res.Load.Tool.Source == run.FromIntervals
 	for _, f := range res.Faults {
 		n.Faults = append(n.Faults, expect.Fault{Fault: f, Fired: f.Provider != "" || f.End > 0})
 	}

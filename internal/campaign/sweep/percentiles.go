@@ -8,6 +8,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/stats"
+	"brownout/internal/workload/catalog"
 )
 
 // customLatencies returns the design's latency metrics that a [run.Quantiles] lacks, such as p95 and the mean.
@@ -61,8 +62,8 @@ func (f Metric) latencyOf(ops []history.Op, p run.Phase) (float64, bool) {
 		h.Record(ns)
 		sum += float64(ns)
 	}
-	if q, ok := f.Quantile(); ok {
-		return float64(h.Quantile(q)), h.N() > 0
+	if q, ok := f.Quantile(); ok { // interval summaries have no percentiles
+		return float64(h.Quantile(q)), h.N() > 0 && ops[0].Kind != catalog.IntervalMean
 	}
 	return sum / float64(max(h.N(), 1)), h.N() > 0
 }

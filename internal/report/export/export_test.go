@@ -103,6 +103,7 @@ func TestTablesHaveWhatWasRecorded(t *testing.T) {
 	if d := cmp.Diff(runRow{
 		Run: "r1", Scenario: "s", Seed: 3, Verdict: "pass", Why: "all well", Culprit: "disk@leader", Target: "kvserver", Nodes: 1, Config: `{"log":"wal"}`,
 		Phase: "baseline", End: ms, OK: 1, Rate: 1000, ResponseP50: &ms, PutP50: &ms, PutP99: &ms,
+		ResponseP90: new(int64), ResponseP99: new(int64), ResponseMax: new(int64),
 	}, runs[0]); d != "" || len(runs) != 4 {
 		t.Errorf("%d phases, -want +got:\n%s", len(runs), d)
 	}

@@ -37,7 +37,7 @@ var advice = map[run.Reason]string{
 	run.SetupFailed: "correct the step; if it ran before the server was ready, set target.ready. " +
 		"brownout try shows each command",
 	run.ToolBroken: "read the tool's output in " + run.LoadLogFile + ", and the node logs in " + run.NodesDir +
-		"/; if the tool needs longer to reconnect, lengthen timeline.recovery",
+		"/; if the store or the tool needs longer to recover, lengthen timeline.recovery",
 	run.CheckNotRun: "correct the check's command, or raise its timeout",
 	run.NoPercentiles: "expect mean or throughput over a longer period, or measure each request: " +
 		"print one line for each, or set workload.output: ignore to measure on the clients' link",

@@ -23,7 +23,7 @@ func Line(e run.Event) string {
 		if d.MaxPerS > 0 {
 			return fmt.Sprintf("load       %.0f op/s (maximum %.0f)", d.RatePerS, d.MaxPerS)
 		}
-		if d.Clients == 0 {
+		if d.Clients == 0 && d.RatePerS == 0 {
 			return "load       the load tool is running"
 		}
 		return fmt.Sprintf("load       %.0f op/s", d.RatePerS)

@@ -91,8 +91,20 @@ func New(p *plan.Plan, label string) *Model {
 	for _, f := range p.Faults {
 		m.faults = append(m.faults, &fault{Fault: f, nodes: selectorOf(f), requested: Dose(f.Params)})
 	}
-	for i := range p.Target.Nodes {
-		m.nodes = append(m.nodes, newNode(fmt.Sprintf("n%d", i+1)))
+	numbered := 0
+	for _, g := range p.Target.NodeGroups() {
+		for i := range g.Count {
+			name := g.Hostname
+			if name == "" {
+				numbered++
+				name = fmt.Sprintf("n%d", numbered)
+			} else if g.Count > 1 {
+				name += fmt.Sprintf("-%d", i+1)
+			}
+			if g.Serves || len(p.Target.Groups) > 0 {
+				m.nodes = append(m.nodes, newNode(name))
+			}
+		}
 	}
 	return m
 }

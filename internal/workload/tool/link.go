@@ -249,7 +249,9 @@ func errorReply(first byte, head []byte) string {
 		bytes.HasPrefix(head, []byte("SERVER_ERROR ")):
 		return strings.ToValidUTF8(string(line), "")
 	case len(head) > 6 && head[0] == 'E' && binary.BigEndian.Uint16(head[1:]) == 0 && head[5] == 'S':
-		return "PostgreSQL error response"
+		_, message, _ := bytes.Cut(head, []byte("\x00M"))
+		message, _, _ = bytes.Cut(message, []byte{0})
+		return "PostgreSQL error: " + strings.ToValidUTF8(string(message), "")
 	case len(head) > 8 && head[2] == 0 && head[4] == 0xff && head[7] == '#':
 		return "MySQL error packet"
 	}

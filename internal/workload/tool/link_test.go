@@ -67,8 +67,14 @@ func TestLinkMatchesRepliesToRequests(t *testing.T) {
 		{"a greeting is no reply", open + "1 < A 0 0 hi; 10 > A 0 2 a; 12 < A 2 1 b", []string{"10 10 12 ok"}},
 		{"a late push is no reply", one + "900 < A 1 1 ping", []string{"10 10 12 ok"}},
 		{"request retransmitted", open + "10 > A 0 0 a; 210 > A 0 0 a; 212 < A 0 1 b", []string{"10 10 212 ok"}},
-		{"reply duplicated", one + "50 < A 0 1 b; 60 > A 1 1 c; 61 < A 0 1 b; 70 < A 1 2 d", []string{"10 10 12 ok", "60 60 70 ok"}},
-		{"lost reply segment", open + "10 > A 0 0 a; 12 < A 1 1 c; 12 > A 1 0; 800 < A 0 1 b; 800 > A 1 2", []string{"10 10 800 ok"}},
+		{
+			"reply duplicated", one + "50 < A 0 1 b; 60 > A 1 1 c; 61 < A 0 1 b; 70 < A 1 2 d",
+			[]string{"10 10 12 ok", "60 60 70 ok"},
+		},
+		{
+			"lost reply segment", open + "10 > A 0 0 a; 12 < A 1 1 c; 12 > A 1 0; 800 < A 0 1 b; 800 > A 1 2",
+			[]string{"10 10 800 ok"},
+		},
 		{"reply not captured", open + "10 > A 0 0 a; 20 > A 1 1 c; 22 < A 1 2 d", []string{"20 20 22 ok"}},
 		{"refused", "0 > S -1 0; 1 < RA 0 0", []string{"0 0 1 fail connection refused"}},
 		{"never connected", "0 > S -1 0; 1000 > S -1 0", []string{"0 0 1000 fail connection timed out"}},

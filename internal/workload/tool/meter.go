@@ -77,11 +77,12 @@ func (m *meter) use(source run.Source) {
 func (m *meter) line(p *parser, text []byte, at time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	interval, _ := p.parse(text, at, time.Now(), func(r request) {
-		if r.mean {
-			m.add(run.FromIntervals, r)
-		} else {
+	final := at >= m.end && m.source == run.FromLink // one summary of the whole run says less than the link
+	interval := p.parse(text, at, time.Now(), func(r request) {
+		if !r.mean {
 			m.add(run.FromRequests, r)
+		} else if !final {
+			m.add(run.FromIntervals, r)
 		}
 	})
 	if interval > 0 {

@@ -173,8 +173,8 @@ func failure(f map[string]string) string {
 }
 
 // parse emits the requests of a line that arrived at the time at, which is now on the wall clock. It returns the length
-// of a summary's interval, and false for a line without measurements.
-func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(request)) (time.Duration, bool) {
+// of a summary's interval, and 0 for any other line.
+func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(request)) time.Duration {
 	f := p.fields(line)
 	latency, timed := latencyOf(f)
 	if f["rate"] != "" || f["count"] != "" {
@@ -182,7 +182,7 @@ func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(r
 	}
 	r := request{done: at, outcome: history.OK, err: failure(f), node: strings.ToValidUTF8(f["node"], "")}
 	if !timed && (r.err == "" || f["ok"] == "" && p.regex == nil) { // a JSON log line may have an error, too
-		return 0, false
+		return 0
 	}
 	if t, ok := timestamp(f["end"]); ok {
 		r.done = at - max(now.Sub(t), 0)
@@ -194,11 +194,11 @@ func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(r
 	}
 	r.due, r.call = r.done-latency, r.done-latency
 	emit(r)
-	return 0, true
+	return 0
 }
 
 // summary spreads the requests of an interval evenly over it, each with the mean latency.
-func (p *parser) summary(f map[string]string, at, mean time.Duration, timed bool, emit func(request)) (time.Duration, bool) {
+func (p *parser) summary(f map[string]string, at, mean time.Duration, timed bool, emit func(request)) time.Duration {
 	length := at - p.since
 	elapsed, clocked := number(f["elapsed_s"])
 	if clocked && elapsed > p.elapsed && elapsed-p.elapsed < longestLatency.Seconds() {
@@ -210,7 +210,7 @@ func (p *parser) summary(f map[string]string, at, mean time.Duration, timed bool
 	}
 	failed, _ := number(f["errors"])
 	if !ok || !timed && count > 0 || count+failed > highestRate*max(min(length, at-p.since).Seconds(), 1) {
-		return 0, false
+		return 0
 	}
 	whole, fraction := math.Modf(count + p.carry)
 	p.since, p.elapsed, p.carry = at, elapsed, fraction
@@ -223,5 +223,5 @@ func (p *parser) summary(f map[string]string, at, mean time.Duration, timed bool
 	}
 	spread(whole, request{outcome: history.OK, mean: true})
 	spread(failed, request{outcome: history.Unknown, err: "the tool reported a failure", mean: true})
-	return max(length, 1), true
+	return max(length, 1)
 }
