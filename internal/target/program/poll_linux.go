@@ -24,8 +24,9 @@ type pace struct {
 }
 
 var (
-	waiting = pace{2, 100 * time.Millisecond, time.Second}      // for readiness, or for any node to lead
-	steady  = pace{20, 500 * time.Millisecond, 3 * time.Second} // while a node leads
+	waiting   = pace{2, 100 * time.Millisecond, time.Second}       // for readiness, or for any node to lead
+	leading   = pace{20, 500 * time.Millisecond, 3 * time.Second}  // its bound limits how late a demotion is seen
+	following = pace{20, 500 * time.Millisecond, 20 * time.Second} // while another node leads
 )
 
 func (p pace) after(took time.Duration) time.Duration {
@@ -159,16 +160,11 @@ func (ps *polls) setLeads(n *cluster.Node, leads bool) {
 	ps.of(n, leaderProbe).leads = leads
 }
 
-// hasLeader reports whether a running node of this target says that it leads.
-func (ps *polls) hasLeader() bool {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	for _, p := range ps.all {
-		if p.leads && p.node.Running() && p.life == lifeOf(p.node) {
-			return true
-		}
-	}
-	return false
+// leads reports whether the node's running process last said that it leads.
+func (t *Target) leads(n *cluster.Node) bool {
+	t.polls.mu.Lock()
+	defer t.polls.mu.Unlock()
+	return t.polls.of(n, leaderProbe).leads && n.Running()
 }
 
 func (ps *polls) record(n *cluster.Node, a Answer) {

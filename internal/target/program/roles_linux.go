@@ -85,14 +85,17 @@ func (t *Target) leaderInterval(n *cluster.Node, s sample) time.Duration {
 		return t.p.Leader.Interval
 	}
 	for _, peer := range n.Peers() {
-		if o, ok := peer.Target().(interface{ hasLeader() bool }); ok && o.hasLeader() && s.err == nil {
-			return steady.after(s.took)
+		o, ok := peer.Target().(interface{ leads(*cluster.Node) bool })
+		switch {
+		case !ok || !o.leads(peer) || s.err != nil:
+		case t.leads(n):
+			return leading.after(s.took)
+		default:
+			return following.after(s.took)
 		}
 	}
 	return waiting.after(s.took)
 }
-
-func (t *Target) hasLeader() bool { return t.polls.hasLeader() }
 
 // HasRoles reports whether a node has ever reported a role.
 func (t *Target) HasRoles() bool { return t.hasRoles.Load() }
