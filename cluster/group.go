@@ -75,7 +75,7 @@ func validateGroups(groups []Group) (errs []error) {
 		}
 		for _, after := range g.After {
 			if !slices.ContainsFunc(groups, func(o Group) bool { return o.Name == after.Group && o.Name != g.Name }) {
-				errs = append(errs, fmt.Errorf("after: group %s waits for %q, which is no other group", g.Name, after.Group))
+				errs = append(errs, fmt.Errorf("after: %q is no other group (group %s)", after.Group, g.Name))
 			}
 		}
 		if g.Target == nil {

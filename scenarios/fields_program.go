@@ -151,7 +151,7 @@ func questionSpec(doc string, at func() *plan.Question) *spec {
 			{"match", false, textAt("regular expression for the response; its first group, if any, is the answer",
 				`role:(\w+)`, func() *string { return &at().Match })},
 			{"timeout", false, timeoutSpec("timeout of one run of the command (default 10s)", &q.Timeout)},
-			{"interval", false, timeoutSpec("pause between two runs (default: by the command's run time)", &q.Interval)},
+			{"interval", false, timeoutSpec("pause between two runs (default: by their run time)", &q.Interval)},
 		},
 	}
 }

@@ -36,7 +36,8 @@ func targetSpec(t *Target) *spec {
 	sp.fields = append(sp.fields,
 		field{"groups", false, groupsSpec()},
 		field{"setup", false, setupSpec(&t.Setup)},
-		field{"start_timeout", false, timeoutSpec("timeout for init, readiness and setup (default 30s)", &t.StartTimeout)},
+		field{"start_timeout", false, timeoutSpec("timeout for init, readiness and setup (default 30s)",
+			&t.StartTimeout)},
 	)
 	sp.fields = append(sp.fields, composeFields(t)...)
 	sp.begin = func(n *node) {

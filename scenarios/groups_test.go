@@ -35,7 +35,8 @@ timeline:
 `
 
 func TestGroupsInheritAndOverride(t *testing.T) {
-	s, _, err := parse([]byte(pooled), "s.yaml", []string{"target.groups.standby.nodes=3", "target.groups.pool.env.A=c"})
+	s, _, err := parse([]byte(pooled), "s.yaml",
+		[]string{"target.groups.standby.nodes=3", "target.groups.pool.env.A=c"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -41,7 +41,7 @@ func (t *Target) validateGroups() (out []problem) {
 				"the replicas run %s, so the group %s cannot run %s", t.Kind, g.Name, of.Kind)
 		case g.Program != nil && g.Program.Container != nil:
 		case g.Program != nil && of.Kind != plan.ExecKind:
-			bad("kind", "remove kind", "%s is started by brownout; command, port and client are for kind: exec", of.Kind)
+			bad("kind", "remove kind", "%s is started by brownout; command and port are for kind: exec", of.Kind)
 		default:
 			out = append(out, t.validateGroup(g, of, places)...)
 		}
@@ -61,7 +61,9 @@ func (t *Target) validateGroups() (out []problem) {
 		out = append(out, problem{path: "target.groups", msg: msg})
 	}
 	if len(t.Groups) > 0 && !slices.ContainsFunc(t.Groups, func(g plan.Group) bool { return g.Serves }) {
-		out = append(out, problem{path: "target.groups", msg: "no group is a replica", hint: "remove one replica: false"})
+		out = append(out, problem{
+			path: "target.groups", msg: "no group is a replica", hint: "remove one replica: false",
+		})
 	}
 	out = slices.Concat(out, t.validateSetup(places), validateTimes("target.start_timeout", t.StartTimeout, longestRun))
 	seen := map[string]bool{} // groups inherit the same mistakes
@@ -196,7 +198,8 @@ func (s *Scenario) validateEntry() []problem {
 			path: "target.client", msg: "target " + of.Kind + " has no client protocol",
 			hint: "write client: redis, or the command of a client program; or run a load tool with workload.command",
 		}}
-	case endpoints == selector.Client && (builtIn || len(p.Client) == 1 && slices.Contains(program.Protocols, p.Client[0])):
+	case endpoints == selector.Client &&
+		(builtIn || len(p.Client) == 1 && slices.Contains(program.Protocols, p.Client[0])):
 		return at("use leader, any, nearest, a node or a group", "endpoints: client needs a client program")
 	}
 	return nil

@@ -119,7 +119,8 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is no link from %s to itself", from.Name)})
 	}
 	beside := func(w selector.Word) bool { return w.Name == selector.Client || w.Name == selector.Cache }
-	if in.Nodes == 1 && len(in.Groups) < 2 && !beside(from) && !beside(to) && (f.Plane == "" || f.Plane == "peer") && out == nil {
+	if in.Nodes == 1 && len(in.Groups) < 2 && !beside(from) && !beside(to) &&
+		(f.Plane == "" || f.Plane == "peer") && out == nil {
 		out = append(out, problem{path: "", msg: "a single node has no peer links", hint: "use plane: client, or more nodes", needs: []string{"target.nodes"}})
 	}
 	return out

@@ -105,7 +105,7 @@ func TestFailedStepsAreNotTheStores(t *testing.T) {
 	for set, want := range map[string][]string{
 		"target.groups.early.init=echo disk $((6*7)); exit 3":  {"init failed on n2: exit code 3", "disk 42"},
 		"target.setup[1].command=echo sql $((6*7)) >&2; false": {"setup[1] failed on n2", "sql 42"},
-		"target.groups.early.ready={shell: \"true; nosuch\"}":  {"ready probe failed on n2: exit code 127", "not found"},
+		"target.groups.early.ready={shell: \"true; nosuch\"}":  {"probe failed on n2: exit code 127", "not found"},
 	} {
 		res, _ := runForResult(t, file, set, "target.start_timeout=10m")
 		if res.Reason != run.SetupFailed || !strings.Contains(res.Why, want[0]) || !strings.Contains(res.Why, want[1]) {

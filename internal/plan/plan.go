@@ -71,7 +71,7 @@ type Group struct {
 	Program  *Program          `json:"program,omitempty"`  // replaces the target's kind and program
 	Config   map[string]string `json:"config,omitempty"`   // overrides settings of the target
 	Serves   bool              `json:"serves"`             // clients, quorum selectors and replica checks count its nodes
-	Hostname string            `json:"hostname,omitempty"` // node name, with -1, -2, ... if Count > 1; "" for n1, n2, ...
+	Hostname string            `json:"hostname,omitempty"` // NAME, or NAME-1, NAME-2, ...; "" for n1, n2, ...
 
 	Kind         string        `json:"kind,omitempty"` // replaces the target's kind and settings; not if it serves
 	After        []After       `json:"after,omitempty"`

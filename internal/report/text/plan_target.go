@@ -29,7 +29,8 @@ func planGroups(b *printer, t plan.Target) {
 			role = "not a replica"
 		}
 		b.field("", "group %s: %s", g.Name, joined("; ", nodes, g.Kind, role,
-			labelled("after ", strings.Join(after, " and ")), nonZero("start timeout ", g.StartTimeout, quantity.Duration),
+			labelled("after ", strings.Join(after, " and ")),
+			nonZero("start timeout ", g.StartTimeout, quantity.Duration),
 			settings(g.Config), programFacts(t.Of(g).Program, g.Serves)))
 	}
 	if len(t.Groups) == 0 && t.Program != nil {

@@ -97,7 +97,8 @@ func (t *Target) bring(dir string, command []string, main bool) (argv []string, 
 	case strings.Contains(name, "/"):
 		argv[0] = within(dir, name)
 		if _, err := os.Stat(argv[0]); err != nil {
-			return nil, "", fmt.Errorf("%s: no such file; paths are relative to the scenario's directory, %s", name, dir)
+			return nil, "", fmt.Errorf("%s: no such file; paths are relative to the scenario's directory, %s",
+				name, dir)
 		}
 	default:
 		if argv[0], err = t.lookPath(name); err != nil {

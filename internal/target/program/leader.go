@@ -22,7 +22,9 @@ func roleOf(answer string, me int, nodes []Place) (role, leader string) {
 		return !n.Auxiliary && (text == fmt.Sprint(n.Number) || named(n.IP.String()) || named(n.Name))
 	})
 	if at < 0 {
-		at = slices.IndexFunc(nodes, func(n Place) bool { return !n.Auxiliary && slices.ContainsFunc(n.Aliases, named) })
+		at = slices.IndexFunc(nodes, func(n Place) bool {
+			return !n.Auxiliary && slices.ContainsFunc(n.Aliases, named)
+		})
 	}
 	switch {
 	case at == me || slices.Contains(leads, text):

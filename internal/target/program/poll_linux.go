@@ -133,7 +133,8 @@ func (ps *polls) run(ctx context.Context, n *cluster.Node, probe string, q plan.
 // sample runs a command once.
 func (ps *polls) sample(ctx context.Context, p *poll, probe string, q plan.Question) {
 	timeout := cmp.Or(q.Timeout, commandTimeout)
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no result within %v (%s.timeout)", timeout, probe))
+	late := fmt.Errorf("no result within %v (%s.timeout)", timeout, probe)
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, late)
 	defer cancel()
 	began, argv := time.Now(), ExpandAll(q.Command, p.node)
 	r, err := p.node.Poll(ctx, argv...)

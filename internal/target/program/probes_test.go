@@ -45,7 +45,8 @@ func TestScriptUsesAShellOnlyForShellSyntax(t *testing.T) {
 	for text, shell := range map[string]bool{
 		"initdb -D {data}": false, "psql -c 'select $1 > (2);'": false, `x "a && b" --y=1`: false,
 		"join {peers <ip>:1}\n": false, "./a=b c": false,
-		"a && b": true, "echo x>>f": true, "a\nb": true, `x "$HOME"`: true, "A=1 x": true, "exit 1": true, "rm x*": true,
+		"a && b": true, "echo x>>f": true, "a\nb": true, `x "$HOME"`: true,
+		"A=1 x": true, "exit 1": true, "rm x*": true,
 	} {
 		argv, err := Script(text)
 		if err != nil || isScript(argv) != shell {
@@ -59,7 +60,8 @@ func TestReplacePaths(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "a.sql"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	got := ReplacePaths(`psql <./a.sql >./out; cat "./a.sql" x./a.sql`, dir, func(p string) string { return "/my d" + p[1:] })
+	got := ReplacePaths(`psql <./a.sql >./out; cat "./a.sql" x./a.sql`, dir,
+		func(p string) string { return "/my d" + p[1:] })
 	if want := `psql <'/my d/a.sql' >./out; cat "/my d/a.sql" x./a.sql`; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}

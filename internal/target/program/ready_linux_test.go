@@ -19,7 +19,8 @@ func TestLogScanIgnoresEarlierProcesses(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if line, err := scan.search(dir, `^listening on \d+$`); string(line) != tt.want || (err == nil) != (tt.want != "") {
+		line, err := scan.search(dir, `^listening on \d+$`)
+		if string(line) != tt.want || (err == nil) != (tt.want != "") {
 			t.Errorf("%q: found %q, %v", tt.stdout, line, err)
 		}
 	}

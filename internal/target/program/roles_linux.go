@@ -3,6 +3,8 @@ package program
 import (
 	"bufio"
 	"context"
+	"errors"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +13,9 @@ import (
 	"brownout/internal/target/inside"
 	"brownout/internal/target/resp"
 )
+
+// standbyCodes are the HTTP statuses with which endpoints for load balancers report a follower.
+var standbyCodes = []int{http.StatusTooManyRequests, http.StatusServiceUnavailable}
 
 // Status implements [cluster.Target].
 func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status, err error) {
@@ -51,7 +56,9 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 		st.RoleOnly = true
 		return st, nil
 	}
-	if a.Err == nil && (q.HTTP != "" || q.Command != nil) {
+	if e, ok := errors.AsType[*inside.StatusError](a.Err); ok && slices.Contains(standbyCodes, e.Code) {
+		st.Role, st.RoleOnly, a.Err = cluster.RoleFollower, true, nil
+	} else if a.Err == nil && (q.HTTP != "" || q.Command != nil) {
 		var text string
 		text, _, a.Err = extract(response, q)
 		st.Role, st.Leader = roleOf(text, me, places)
