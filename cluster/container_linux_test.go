@@ -52,7 +52,7 @@ func testImage(t *testing.T) string {
 	needs.Host(t, needs.Root, needs.Program("setpriv"), needs.Program("ldd"))
 	root := filepath.Join(t.TempDir(), "odd, name:1")
 	const build = `mkdir -p "$0"; cd "$0"; mkdir -p bin etc run var/lib/db; ln -s /run var/run
-		for p in sh cat chmod chown id ls setpriv sleep stat sync; do cp "$(which $p)" bin; done
+		for p in sh cat chmod chown id ls mkdir rm setpriv sleep stat sync; do cp "$(which $p)" bin; done
 		cp --parents $(ldd bin/* | grep -o '/[^ :]* (' | tr -d '(' | sort -u) .
 		echo seed > var/lib/db/seed; ln -s seed var/lib/db/link
 		chown -hR $1:$1 .; chown -hR $2:$2 var/lib/db; chmod 750 var/lib/db`
@@ -127,6 +127,7 @@ func TestContainer(t *testing.T) {
 		{"stat -c '%u %a' /var/lib/db /var/lib/db/seed; cat /var/lib/db/link /var/lib/db/conf/a", "999 750 999 644 seed a=1"},
 		{"cat /ro/secret; echo x > /ro/secret || echo refused; echo new > /rw/secret; cat /rw/secret", "key refused new"},
 		{"echo mine > /bin/mine; echo ours > /shared/f; ls -A /data; ls /sys/class/net/eth0/mtu", "/sys/class/net/eth0/mtu"},
+		{"cd /data; mkdir g; chown 1:5 g; chmod 2777 g; mkdir g/d; : > g/f; stat -c '%g %a' g/*; rm -r g", "5 2755 5 644"},
 		{"cd /data; echo kept > kept; chown 7:8 kept; chmod 604 kept; sync kept .; echo lost > lost", ""},
 		{"cd /var/lib/db; echo kept > kept; sync -f .; echo lost >> kept; echo x > /run/t/gone", ""},
 	} {

@@ -191,8 +191,9 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 	errno = n.s.do(ctx, Open, ofNode(n.below(name)), func() (int, syscall.Errno) {
 		var h fs.FileHandle
 		var errno syscall.Errno
+		owner, _ := n.creator(ctx)
 		create := func() (uint64, syscall.Errno) {
-			child, h, fuseFlags, errno = n.LoopbackNode.Create(ctx, name, flags&^unix.O_DIRECT, mode, out)
+			child, h, fuseFlags, errno = n.LoopbackNode.Create(owner, name, flags&^unix.O_DIRECT, mode, out)
 			if errno != 0 {
 				return 0, errno
 			}
@@ -253,6 +254,19 @@ func (n *node) adopt(
 	f := n.file(os.NewFile(uintptr(own), path))
 	f.direct, f.script = flags&unix.O_DIRECT != 0, n.s.byScript(ctx, flags)
 	return f, 0
+}
+
+// creator returns the context whose caller go-fuse makes the owner of a new entry in this directory. A setgid
+// directory passes its group on, and its setgid bit, which is inherited, to directories.
+func (n *node) creator(ctx context.Context) (_ context.Context, inherited uint32) {
+	var st unix.Stat_t
+	caller, ok := fuse.FromContext(ctx)
+	if !ok || unix.Stat(n.path(), &st) != nil || st.Mode&unix.S_ISGID == 0 {
+		return ctx, 0
+	}
+	owner := *caller
+	owner.Gid = st.Gid
+	return fuse.NewContext(ctx, &owner), unix.S_ISGID
 }
 
 // has reports whether the directory has a name already.
@@ -325,6 +339,8 @@ func (n *node) make(name string, isDir bool, f func() (*fs.Inode, syscall.Errno)
 
 func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
 	errno = n.s.do(ctx, Meta, ofNode(n.below(name)), func() (int, syscall.Errno) {
+		ctx, inherited := n.creator(ctx)
+		mode |= inherited
 		var errno syscall.Errno
 		child, errno = n.make(name, true, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Mkdir(ctx, name, mode, out) })
 		if errno == 0 && unix.Chmod(filepath.Join(n.path(), name), mode&0o7777) == nil {
@@ -337,6 +353,7 @@ func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.En
 
 func (n *node) Mknod(ctx context.Context, name string, mode, dev uint32, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
 	errno = n.s.do(ctx, Meta, ofNode(n.below(name)), func() (int, syscall.Errno) {
+		ctx, _ := n.creator(ctx)
 		var errno syscall.Errno
 		child, errno = n.make(name, false, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Mknod(ctx, name, mode, dev, out) })
 		if errno == 0 && unix.Chmod(filepath.Join(n.path(), name), mode&0o7777) == nil {
@@ -368,6 +385,7 @@ func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, o
 
 func (n *node) Symlink(ctx context.Context, target, name string, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
 	errno = n.s.do(ctx, Meta, ofNode(n.below(name)), func() (int, syscall.Errno) {
+		ctx, _ := n.creator(ctx)
 		var errno syscall.Errno
 		child, errno = n.make(name, false, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Symlink(ctx, target, name, out) })
 		return 0, errno
