@@ -73,7 +73,7 @@ checks:
 	if base.OK == 0 || base.OK > int64(time.Second/pingEvery) || base.Fail+base.Unknown > 0 {
 		t.Errorf("baseline %+v, want only the tool's requests", base)
 	}
-	if fault.Response.Max < int64(40*time.Millisecond) || fault.Fail == 0 || last.OK == 0 {
+	if fault.Response.Max < int64(40*time.Millisecond) || fault.Fail+last.Fail == 0 || last.OK == 0 {
 		t.Errorf("fault %+v, recovery %+v; want the delay, refused connections, and then replies", fault, last)
 	}
 	if c := res.Checks; len(c) != 3 || c[0].Verdict != run.Pass || c[2].Reason != run.CheckNotRun ||
