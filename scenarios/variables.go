@@ -54,7 +54,7 @@ func verbatim(path, value string) bool {
 	if path == "target.setup" || strings.HasPrefix(path, "target.setup") && strings.HasSuffix(path, ".command") {
 		return true
 	}
-	if under(path, "workload.command") || path == "checks" || path == "checks.command" {
+	if path == "workload.command" || path == "checks" || path == "checks.command" {
 		return true
 	}
 	for _, f := range programFields(new(Target)) {

@@ -22,6 +22,10 @@ type failure struct{ run.FailureData }
 
 func (f *failure) add(node, state string) {
 	if !slices.ContainsFunc(f.Nodes, func(n run.FailedNode) bool { return n.Node == node }) {
+		if first, output, ok := strings.Cut(state, "; the end of its output:\n"); ok { // of a probe's command
+			output, _, _ = strings.Cut(output, "; the end of its log:")
+			state = first + "; its output ends: " + output[strings.LastIndex(output, "\n")+1:]
+		}
 		state, _, _ = strings.Cut(state, "\n")
 		f.Nodes = append(f.Nodes, run.FailedNode{Node: node, State: strings.TrimSuffix(state, "; the end of its log:")})
 	}

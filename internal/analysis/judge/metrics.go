@@ -25,6 +25,9 @@ func (j *judgement) numbersOf() expect.Numbers {
 	if t := j.res.Load.Tool; t != nil {
 		n.Tool, n.Summaries, n.Interval = true, t.Source == run.FromIntervals, t.Interval
 	}
+	if n.Summaries {
+		j.rec.byWholeIntervals(&n)
+	}
 	faults := slices.Clone(j.res.Faults)
 	j.rec.markNotBack(faults) // they may have been computed again, as through a lens
 	for _, f := range faults {

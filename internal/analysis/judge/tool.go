@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/analysis/expect"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -102,6 +103,42 @@ func (j *judgement) command(v run.Verdict, doubt finding) finding {
 // summarized reports whether the history was derived from interval summaries.
 func (rec *record) summarized() bool {
 	return len(rec.ops) > 0 && rec.ops[0].Kind == catalog.IntervalMean
+}
+
+// byWholeIntervals leaves out of means and rates each summary that crosses an end of the period, since it mixes two
+// periods. Errors count wherever they fall.
+func (rec *record) byWholeIntervals(n *expect.Numbers) {
+	intervals := map[int]span{}
+	for i := range rec.ops {
+		o := &rec.ops[i]
+		s, seen := intervals[o.Client]
+		if !seen {
+			s = span{o.Return, o.Return}
+		}
+		intervals[o.Client] = span{min(s.start, o.Return), max(s.end, o.Return)}
+	}
+	whole := func(spans []expect.Span) (out []expect.Span) {
+		for _, s := range spans {
+			cut := s
+			for _, i := range intervals {
+				if i.start < s.Start && s.Start <= i.end {
+					cut.Start = max(cut.Start, i.end+1)
+				}
+				if i.start < s.End && s.End <= i.end {
+					cut.End = min(cut.End, i.start)
+				}
+			}
+			if cut.Start < cut.End {
+				out = append(out, cut)
+			}
+		}
+		return out
+	}
+	n.Mean = func(ops expect.Ops, service bool, s []expect.Span) (ns, n int64) {
+		return rec.mean(ops, service, whole(s))
+	}
+	n.Completed = func(ops expect.Ops, s []expect.Span) int64 { return rec.completed(ops, whole(s)) }
+	n.Length = func(s []expect.Span) int64 { return rec.length(whole(s)) }
 }
 
 // firstFault returns when the first fault was injected, or the end of the load.

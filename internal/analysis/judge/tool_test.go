@@ -29,6 +29,7 @@ func toolStory(report run.Tool, expect ...string) *story {
 	for i, o := range st.ops {
 		st.ops[i] = history.Op{
 			ID: o.ID, Kind: kind, Outcome: o.Outcome, Due: o.Due, Call: o.Due, Return: o.Return, Data: "{}",
+			Client: int((o.Due + s/2) / s),
 		}
 	}
 	st.add(run.Event{T: 12 * s, Type: run.ToolReport, Data: run.Pack(report)})
@@ -53,6 +54,12 @@ func TestLoadToolVerdicts(t *testing.T) {
 	coarse.Interval, lossy.Dropped = 5*s, 50
 	never := toolStory(link, "throughput > 1/s").silent(0, 12*s)
 	never.add(run.Event{Type: run.ToolFailed, Text: "the load tool failed; the end of its output:\nbad option"})
+	mixed := toolStory(summaries, "mean in recovery < 2x baseline")
+	for i := range mixed.ops {
+		if o := &mixed.ops[i]; o.Client == 8 { // the interval in which the fault ends
+			o.Due, o.Call = o.Return-100*ms, o.Return-100*ms
+		}
+	}
 	late := toolStory(link).silent(6*s, 12*s)
 	late.event(run.FaultHealed).T = 13 * s
 	for _, tt := range []struct {
@@ -64,6 +71,7 @@ func TestLoadToolVerdicts(t *testing.T) {
 		{"percentiles from the link", toolStory(link, "p50 > 10ms"), run.Held, ""},
 		{"the mean from summaries", toolStory(summaries, "mean > 10ms"), run.Held, ""},
 		{"no percentiles from summaries", toolStory(summaries, "p50 < 1s"), run.NoPercentiles, "p50 is unknown"},
+		{"a summary of two phases", mixed, run.Held, ""},
 		{"long intervals", toolStory(coarse, "mean < 1s"), run.NoPercentiles, "too seldom"},
 		{"a stall is no throughput", toolStory(summaries, "throughput > 10/s").silent(5*s, 8*s+3*ms), run.Missed, "0/s"},
 		{"dropped packets", toolStory(lossy, "p50 > 10ms"), run.TestbedLate, "dropped 50"},

@@ -18,7 +18,7 @@ func TestParseStat(t *testing.T) {
 		{
 			"a shell",
 			"12345 (bash) S 1 12345 12345 34816 12346 4194304 1000 2000 3 4 5 6 7 8 20 0 1 0 987654 1000000 250 18446744073709551615 0 0\n",
-			Stat{PID: 12345, Comm: "bash", State: 'S', PPID: 1, MinFlt: 1000, MajFlt: 3, User: 50 * time.Millisecond, System: 60 * time.Millisecond, Threads: 1, Start: 987654, RSS: 250, CPU: -1},
+			Stat{PID: 12345, Comm: "bash", State: 'S', PPID: 1, MinFlt: 1000, MajFlt: 3, User: 50 * time.Millisecond, System: 60 * time.Millisecond, Reaped: 150 * time.Millisecond, Threads: 1, Start: 987654, RSS: 250, CPU: -1},
 			false,
 		},
 		{
@@ -173,8 +173,9 @@ func FuzzStat(f *testing.F) {
 		if err != nil {
 			return
 		}
-		text := fmt.Sprintf("%d (%s) %c %d 0 0 0 0 0 %d 0 %d 0 %d %d 0 0 0 0 %d 0 %d 0 %d",
-			s.PID, s.Comm, s.State, s.PPID, s.MinFlt, s.MajFlt, s.User/Tick, s.System/Tick, s.Threads, s.Start, s.RSS)
+		text := fmt.Sprintf("%d (%s) %c %d 0 0 0 0 0 %d 0 %d 0 %d %d %d 0 0 0 %d 0 %d 0 %d",
+			s.PID, s.Comm, s.State, s.PPID, s.MinFlt, s.MajFlt, s.User/Tick, s.System/Tick, s.Reaped/Tick,
+			s.Threads, s.Start, s.RSS)
 		if s.CPU != -1 { // what an older kernel does not tell
 			text += fmt.Sprintf("%s %d", strings.Repeat(" 0", 14), s.CPU)
 		}

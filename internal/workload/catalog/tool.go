@@ -13,7 +13,8 @@ const Tool = "command"
 // Operations of a load tool.
 const (
 	Request history.Kind = "request"
-	// IntervalMean stands for one request of an interval summary. Its latency is the interval's mean.
+	// IntervalMean stands for one request of an interval summary. Its latency is the interval's mean, and its
+	// client is the interval's number.
 	IntervalMean history.Kind = "interval_mean"
 )
 

@@ -51,6 +51,7 @@ type parser struct {
 
 	since   time.Duration // arrival of the previous summary, or start of the tool
 	elapsed float64       // elapsed_s of the previous summary
+	number  int           // of the previous summary; its requests have it as their client
 	carry   float64       // fraction of a request that rounding left over
 }
 
@@ -214,7 +215,9 @@ func (p *parser) summary(f map[string]string, at, mean time.Duration, timed bool
 	}
 	whole, fraction := math.Modf(count + p.carry)
 	p.since, p.elapsed, p.carry = at, elapsed, fraction
+	p.number++
 	spread := func(n float64, r request) {
+		r.client = p.number
 		for i := 0.5; i < n; i++ {
 			r.done = at - length + time.Duration(i/n*float64(length))
 			r.due, r.call = r.done-mean, r.done-mean
