@@ -56,7 +56,8 @@ func probeContainers() error {
 
 func noUserNamespaces(err error) error {
 	return &unsupported.Error{
-		What: "containers", Why: fmt.Sprintf("cannot create a user namespace with ids from %d: %v", ContainerIDBase, err),
+		What: "containers",
+		Why:  fmt.Sprintf("cannot create a user namespace with ids from %d: %v", ContainerIDBase, err),
 		Cure: "sysctl -w user.max_user_namespaces=16384; in a container: --privileged, and not rootless",
 	}
 }
@@ -196,7 +197,8 @@ func (c *containerSpec) mountRoot(layer string) (how string, err error) {
 	}
 	overlay := func(dir string) error {
 		upper, work := filepath.Join(dir, "upper"), filepath.Join(dir, "work")
-		if err := errors.Join(makeOwned(upper, 0o755, ContainerIDBase, ContainerIDBase), os.Mkdir(work, 0o700)); err != nil {
+		err := errors.Join(makeOwned(upper, 0o755, ContainerIDBase, ContainerIDBase), os.Mkdir(work, 0o700))
+		if err != nil {
 			return err
 		}
 		return mount.Overlay(c.Root, upper, work, root)

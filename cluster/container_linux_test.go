@@ -102,7 +102,8 @@ func TestContainer(t *testing.T) {
 				'echo up > /dev/stderr; id -u > /var/run/t/ready; exec sleep 1000'`,
 		ready: "test -s /run/t/ready",
 		furniture: Furniture{
-			Hostname: "db.example", Aliases: []string{"db"}, Limits: Limits{CPUs: 1.5, MemoryBytes: 256 << 20, Pids: 200},
+			Hostname: "db.example", Aliases: []string{"db"},
+			Limits: Limits{CPUs: 1.5, MemoryBytes: 256 << 20, Pids: 200},
 			Container: &Container{Root: image, Dir: "/work", Ulimits: map[string][2]int64{"nofile": {500, 600}}, Mounts: []Mount{
 				{Kind: MountFile, Target: "/var/lib/db/conf/a", Content: []byte("a=1\n"), ReadOnly: true},
 				{Kind: MountVolume, Source: "db", Target: "/var/lib/db"},
@@ -111,6 +112,7 @@ func TestContainer(t *testing.T) {
 				{Kind: MountTmpfs, Target: "/var/run/t"},
 				{Kind: MountBind, Source: files, Target: "/ro", ReadOnly: true},
 				{Kind: MountBind, Source: files, Target: "/rw"},
+				{Kind: MountTmpfs, Target: "/ro/nested"},
 			}},
 		},
 	}

@@ -130,21 +130,25 @@ func (c *containerSpec) enter() error {
 	if err := mount.Pivot(containerRoot); err != nil {
 		return err
 	}
+	var readOnly []string        // last, because mount points are created inside them
 	for i, m := range c.Mounts { // from here on, no link in the image can lead out of it
 		at := resolveIn("/", m.Target)
-		err := mount.Attach(trees[i], at)
-		if err == nil && m.ReadOnly {
-			err = mount.ReadOnly(at)
-		}
-		if err != nil {
+		if err := mount.Attach(trees[i], at); err != nil {
 			return fmt.Errorf("mount %s: %w", m.Target, err)
+		}
+		hidden := func(p string) bool { return strings.HasPrefix(p+"/", at+"/") }
+		if readOnly = slices.DeleteFunc(readOnly, hidden); m.ReadOnly {
+			readOnly = append(readOnly, at)
 		}
 	}
 	if err := errors.Join(os.MkdirAll(resolveIn("/", c.Dir), 0o755), os.Chdir(c.Dir)); err != nil {
 		return fmt.Errorf("working directory: %w", err)
 	}
 	if c.ReadOnly {
-		if err := mount.ReadOnly("/"); err != nil {
+		readOnly = append(readOnly, "/")
+	}
+	for _, at := range readOnly {
+		if err := mount.ReadOnly(at); err != nil {
 			return err
 		}
 	}
@@ -156,8 +160,8 @@ func (c *containerSpec) enter() error {
 	if err := proc.DropBounding(containerCaps...); err != nil {
 		return err
 	}
-	err := errors.Join(syscall.Setgroups(append([]int{c.GID}, c.Groups...)), syscall.Setgid(c.GID), syscall.Setuid(c.UID))
-	if err != nil {
+	groups := append([]int{c.GID}, c.Groups...)
+	if err := errors.Join(syscall.Setgroups(groups), syscall.Setgid(c.GID), syscall.Setuid(c.UID)); err != nil {
 		return fmt.Errorf("become user %d:%d: %w", c.UID, c.GID, err)
 	}
 	return nil

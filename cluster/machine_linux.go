@@ -77,7 +77,8 @@ func mountTerminals(dev string) error {
 	if err := os.Mkdir(pts, 0o755); err != nil {
 		return err
 	}
-	if unix.Mount("devpts", pts, "devpts", unix.MS_NOSUID|unix.MS_NOEXEC, "newinstance,ptmxmode=0666,mode=0620") != nil {
+	const options = "newinstance,ptmxmode=0666,mode=0620"
+	if unix.Mount("devpts", pts, "devpts", unix.MS_NOSUID|unix.MS_NOEXEC, options) != nil {
 		return nil
 	}
 	return os.Symlink("pts/ptmx", filepath.Join(dev, "ptmx"))
