@@ -263,10 +263,13 @@ func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		values["percent"], values["throttled_periods"] = fault.Round1(look.percent), int64(look.throttled)
 		most := own.percent + quotaTolerance(own.percent)
 		now, err := n.Group().CPUQuota()
+		cpus := fault.OwnLimits(n).CPUs
 		switch why := Stopped(n); {
 		case why != "":
 			return fault.No(values, "%s: %s", n.Name(), why)
-		case look.throttled > 0:
+		case cpus > 0 && err == nil && m.kernelQuota && now.Quota >= 0 && now.Percent() >= 99*cpus:
+			// The node is back at its own limit, which may throttle the busy loop.
+		case look.throttled > 0 && cpus == 0:
 			return fault.No(values, "%s: a busy loop is still throttled in %d of %d periods", n.Name(), look.throttled,
 				look.periods)
 		case err == nil && now.Quota >= 0 && now.Percent() <= most:
@@ -276,7 +279,7 @@ func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 				"which is within the quota", n.Name(), look.percent)
 		}
 	}
-	return fault.Yes(values, "a busy loop got %.1f%% of a CPU and was not throttled", values["percent"])
+	return fault.Yes(values, "a busy loop got %.1f%% of a CPU, and the fault's quota is gone", values["percent"])
 }
 
 func (m *quotaMeter) Close() error { return nil }

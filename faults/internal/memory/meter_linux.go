@@ -287,12 +287,15 @@ func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
+		if own := fault.OwnLimits(n).MemoryBytes; own > 0 && limit >= own-limitTolerance(own) {
+			continue // the node may keep reaching its own limit
+		}
 		if b.Hits != a.Hits || limit != cgroup.NoLimit && !m.b.memory.Still(n.Name(), m.others[n.Name()]) {
 			return fault.No(values, "%s: its cgroup still has a limit of %d bytes, reached %d times in %s", n.Name(),
 				limit, b.Hits-a.Hits, fault.Short(b.when.Sub(a.when)))
 		}
 	}
-	return fault.Yes(values, "no node's cgroup reaches a memory limit")
+	return fault.Yes(values, "no node's cgroup reaches the fault's memory limit")
 }
 
 // An oomMeter is a killMeter that also asks the kernel what the nodes died of.
