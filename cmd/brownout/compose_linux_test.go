@@ -33,7 +33,7 @@ func composeExample(t *testing.T, files map[string]string) (dir string) {
 		entries = append(entries, imagetest.File(name, content))
 	}
 	saved := imagetest.Save(imagetest.Image{
-		Name: "quay.io/coreos/etcd:v3.6.0", Config: v1.Config{User: "1001"},
+		Name: "etcd:v3.6.0", Config: v1.Config{User: "1001"},
 		Layers: [][]byte{imagetest.Tar(entries...)},
 	})
 	if err := os.WriteFile(filepath.Join(dir, "images.tar"), saved, 0o644); err != nil {
@@ -119,7 +119,7 @@ func TestInitCompose(t *testing.T) {
 		t.Errorf("a disk fault without a volume exits with %d:\n%s", code, stderr)
 	}
 	stdout, _, _ = inProject(t, dir, "init", "other.yaml", "--compose", "compose.yaml", "--images", "absent.tar")
-	if !strings.Contains(stdout, "docker save -o absent.tar quay.io/coreos/etcd:v3.6.0") {
+	if !strings.Contains(stdout, "docker save -o absent.tar etcd:v3.6.0") {
 		t.Errorf("init without images prints:\n%s", stdout)
 	}
 }

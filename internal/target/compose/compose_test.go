@@ -53,7 +53,7 @@ func TestServiceIsMergedWithItsImage(t *testing.T) {
 services:
   db:
     extends: {file: base.yaml, service: base}
-    image: docker.io/library/db:${TAG}
+    image: library/db:${TAG}
     command: db --peer 172.20.0.9 "a b"
     container_name: main
     hostname: db.local
@@ -84,7 +84,7 @@ secrets: {pw: {file: ./.env}}
 			Command: []string{"entry.sh", "db", "--peer", "10.77.0.2", "a b"}, Port: 7000, Client: []string{"redis"},
 			Env: map[string]string{"PATH": "/bin", "A": "dotenv", "B": "image", "C": "file"},
 			Container: &plan.Container{
-				Service: "db", Image: "docker.io/library/db:1", ImageID: prepare.Program.Container.ImageID,
+				Service: "db", Image: "library/db:1", ImageID: prepare.Program.Container.ImageID,
 				Archive: "images.tar", User: "db", Dir: "/srv", Hostname: "db.local",
 				Aliases: []string{"db.local", "main", "store"}, ShmBytes: 2 << 20, CPUs: 0.1, MemoryBytes: 64 << 20,
 				Ulimits: map[string][2]int64{"nofile": {99, 99}},

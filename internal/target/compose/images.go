@@ -55,6 +55,11 @@ func (p *project) findImages(services []*service) {
 		names = slices.Compact(names)
 		msg += " (found: " + strings.Join(names[:min(len(names), 8)], ", ") + ")"
 	}
+	for _, entry := range p.spec.Images {
+		if _, path := splitEntry(entry); p.absent(path) {
+			msg += "; " + path + " does not exist"
+		}
+	}
 	hint := "run: " + strings.Join(p.supply, " && ")
 	if len(p.spec.Images) == 0 {
 		hint += "; then write images: [" + DefaultArchive + "]"
@@ -70,10 +75,10 @@ func (p *project) listImages() (all []image.Image) {
 	}
 	for _, entry := range p.spec.Images {
 		name, path := splitEntry(entry)
-		images, err := cache.List(within(p.dir, path))
-		if _, absent := os.Stat(within(p.dir, path)); errors.Is(absent, os.ErrNotExist) {
+		if p.absent(path) {
 			continue
 		}
+		images, err := cache.List(within(p.dir, path))
 		if err != nil {
 			p.failField("images", "", "%s: %v", path, err)
 		}
@@ -85,6 +90,11 @@ func (p *project) listImages() (all []image.Image) {
 		}
 	}
 	return all
+}
+
+func (p *project) absent(path string) bool {
+	_, err := os.Stat(within(p.dir, path))
+	return errors.Is(err, os.ErrNotExist)
 }
 
 // splitEntry splits an entry of target.images, PATH or NAME=PATH.

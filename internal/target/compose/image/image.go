@@ -45,7 +45,7 @@ func (e *NotFoundError) Error() string {
 	return fmt.Sprintf("image %s is in none of target.images", e.Ref)
 }
 
-// Find returns the first image that ref names, by Docker's rules: postgres is docker.io/library/postgres:latest.
+// Find returns the first image that ref names, by Docker's rules: postgres is library/postgres:latest.
 // If ref has a tag and a digest, an archive that records no digests matches by the tag, and exact is false.
 func Find(images []Image, ref string) (img Image, exact bool, err error) {
 	tag, digest, _ := strings.Cut(ref, "@")

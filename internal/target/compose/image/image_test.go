@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/klauspost/compress/gzip"
@@ -186,6 +187,9 @@ func TestOwnersAndModes(t *testing.T) {
 	}
 }
 
+// hub is the default registry as archives and compose files spell it.
+var hub = strings.TrimPrefix(name.DefaultRegistry, "index.")
+
 var sample = imagetest.Image{Name: "db:1", Layers: layersOf("a=1 b=2 | .wh.a=")}
 
 // layout returns the files of an OCI layout with sample for two platforms, and a third whose blobs are absent.
@@ -213,7 +217,7 @@ func TestFormats(t *testing.T) {
 	saved := imagetest.Save(imagetest.Image{Name: "other:1", Layers: layersOf("c=3")}, sample)
 	write(t, dir+"/saved.tar", saved)
 	write(t, dir+"/saved.tar.gz", gzipped(saved))
-	write(t, dir+"/oci.tar.zst", zstded(imagetest.Tar(layout(map[string]string{fullName: "docker.io/db:1"})...)))
+	write(t, dir+"/oci.tar.zst", zstded(imagetest.Tar(layout(map[string]string{fullName: hub + "/db:1"})...)))
 	for _, f := range layout(map[string]string{refName: "1"}) {
 		write(t, filepath.Join(dir, "db", f.Name), f.Content)
 	}
@@ -240,18 +244,19 @@ func TestFormats(t *testing.T) {
 func TestFind(t *testing.T) {
 	digest := imagetest.Digest(nil).String()
 	all := []Image{
-		{ID: "pg", Names: []string{"docker.io/library/postgres:15"}, Digests: []string{digest}, Platform: Platform},
+		{ID: "pg", Names: []string{hub + "/library/postgres:15"}, Digests: []string{digest}, Platform: Platform},
 		{ID: "redis", Names: []string{"redis:latest"}, Platform: Platform},
 		{ID: "mine", Names: []string{"localhost/mine:latest"}, Platform: Platform},
-		{ID: "arm", Names: []string{"quay.io/a/b:1"}, Platform: "linux/other"},
+		{ID: "arm", Names: []string{"registry.example/a/b:1"}, Platform: "linux/other"},
 	}
 	for ref, want := range map[string]string{
 		"postgres:15": "pg true", "library/postgres:15": "pg true", "postgres@" + digest: "pg true",
-		"redis": "redis true", "docker.io/redis:latest": "redis true", "mine": "mine true",
+		"redis": "redis true", hub + "/redis:latest": "redis true", "mine": "mine true",
 		"redis:latest@" + imagetest.Digest([]byte("x")).String(): "redis false",
 		"postgres:15@" + imagetest.Digest([]byte("x")).String():  "in none",
-		"postgres": "in none", "quay.io/postgres:15": "in none", "quay.io/a/b:1": "is for linux/other",
-		"No Name": "not an image name",
+		"postgres": "in none", "registry.example/postgres:15": "in none",
+		"registry.example/a/b:1": "is for linux/other",
+		"No Name":                "not an image name",
 	} {
 		img, exact, err := Find(all, ref)
 		if got := fmt.Sprint(img.ID, " ", exact, err); !strings.Contains(got, want) {
