@@ -64,7 +64,7 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	}
 	sentinel, err := t.asked.ask(ctx, n, sentinelPort, []string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName}, []string{"SENTINEL", "MASTER", groupName})
 	if err != nil {
-		return cluster.Status{}, fmt.Errorf("Sentinel: %w", err)
+		return cluster.Status{}, fmt.Errorf("query Sentinel: %w", err)
 	}
 	st, err := status(n, server[0], server[1], sentinel[0], sentinel[1])
 	if err == nil && st.Ready {
