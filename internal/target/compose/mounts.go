@@ -118,7 +118,9 @@ func (p *project) volume(s *service, key string, v types.ServiceVolumeConfig) (m
 func (p *project) owns(file string) bool { return strings.HasPrefix(file+"/", p.WorkingDir+"/") }
 
 // file converts a secret or a config; key says which. The plan names a source file, and does not hold its content.
-func (p *project) file(s *service, key, dir string, ref types.FileReferenceConfig, f types.FileObjectConfig) plan.Mount {
+func (p *project) file(
+	s *service, key, dir string, ref types.FileReferenceConfig, f types.FileObjectConfig,
+) plan.Mount {
 	m := plan.Mount{Kind: plan.MountFile, Target: within(dir, cmp.Or(ref.Target, ref.Source)), Mode: 0o444}
 	if ref.Mode != nil {
 		m.Mode = uint32(*ref.Mode) & 0o777
