@@ -62,7 +62,8 @@ func checksSpec(checks *[]plan.Check) *spec {
 		item: func(int) *spec {
 			*checks = append(*checks, plan.Check{})
 			c := &(*checks)[len(*checks)-1]
-			command := scriptSpec("command of the check", "./verify.sh {leader}", func() *[]string { return &c.Command })
+			command := scriptSpec("command of the check", "./verify.sh {leader}",
+				func() *[]string { return &c.Command })
 			return &spec{doc: "a check", leaf: command.leaf, fields: []field{
 				{"command", true, command},
 				{"name", false, text("name in the result (default: checks[N])", "balances", &c.Name)},

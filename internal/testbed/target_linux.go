@@ -102,9 +102,6 @@ func LeaderOf(c *cluster.Cluster) workload.LeaderOf {
 	}
 }
 
-// Endpoints returns the addresses at which clients reach the nodes.
-func Endpoints(c *cluster.Cluster) []workload.Endpoint { return EndpointsOf(c.Nodes()) }
-
 // EndpointsOf returns the client addresses of some nodes.
 func EndpointsOf(nodes []*cluster.Node) (all []workload.Endpoint) {
 	for _, n := range nodes {

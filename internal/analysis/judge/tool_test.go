@@ -42,8 +42,9 @@ func (st *story) silent(from, to int64) *story {
 }
 
 func (st *story) exits(times ...int64) *story {
+	data := run.Pack(run.ToolExitData{Code: 2, Output: "no such table"})
 	for _, at := range times {
-		st.add(run.Event{T: at, Type: run.ToolExited, Data: run.Pack(run.ToolExitData{Code: 2, Output: "no such table"})})
+		st.add(run.Event{T: at, Type: run.ToolExited, Data: data})
 	}
 	return st
 }
@@ -73,7 +74,7 @@ func TestLoadToolVerdicts(t *testing.T) {
 		{"no percentiles from summaries", toolStory(summaries, "p50 < 1s"), run.NoPercentiles, "p50 is unknown"},
 		{"a summary of two phases", mixed, run.Held, ""},
 		{"long intervals", toolStory(coarse, "mean < 1s"), run.NoPercentiles, "too seldom"},
-		{"a stall is no throughput", toolStory(summaries, "throughput > 10/s").silent(5*s, 8*s+3*ms), run.Missed, "0/s"},
+		{"a stall", toolStory(summaries, "throughput > 10/s").silent(5*s, 8*s+3*ms), run.Missed, "0/s"},
 		{"dropped packets", toolStory(lossy, "p50 > 10ms"), run.TestbedLate, "dropped 50"},
 		{"restarts during a fault", toolStory(link).exits(5500*ms, 6*s, 7*s), run.Held, ""},
 		{"never works", never, run.ToolBroken, "bad option"},
