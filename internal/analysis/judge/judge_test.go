@@ -232,7 +232,7 @@ var reasons = map[string]run.Reason{
 	"interrupted":                                                      run.WasInterrupted,
 	"a fault that the user healed":                                     run.ChangedByHand,
 	"a run that ended early":                                           run.EndedEarly,
-	"a fault that had no measurable effect":                            run.FaultNotSeen,
+	"a fault that did not take effect as requested":                            run.FaultNotSeen,
 	"a fault without a measurement":                                    run.FaultUnmeasured,
 	"a fault that was never injected":                                  run.FaultNotFired,
 	"a fault that was not verified as healed":                          run.FaultNotHealed,
@@ -336,7 +336,7 @@ func TestVerdict(t *testing.T) {
 		}, run.Inconclusive, "changed by hand: the user healed f1 disk.delay early, at 9s"},
 		{"a run that never ended", func(st *story) { st.without(run.RunEnded) }, run.Inconclusive, "the run did not finish"},
 		{"a run that ended early", func(st *story) { st.event(run.RunEnded).Text = "no leader in 30s" }, run.Inconclusive, "the run ended early: no leader in 30s"},
-		{"a fault that had no measurable effect", func(st *story) { st.event(run.FaultMeasured).Bit = run.BitNo }, run.Inconclusive, "fault f1 disk.delay had no measurable effect"},
+		{"a fault that did not take effect as requested", func(st *story) { st.event(run.FaultMeasured).Bit = run.BitNo }, run.Inconclusive, "fault f1 disk.delay did not take effect as requested"},
 		{"a fault without a measurement", func(st *story) { st.without(run.FaultMeasured) }, run.Inconclusive, "fault f1 disk.delay could not be verified"},
 		{"a fault that was never injected", func(st *story) {
 			st.plan.Faults = append(st.plan.Faults, plan.Fault{ID: "f2", Kind: "net.delay"})

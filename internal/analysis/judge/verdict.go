@@ -261,7 +261,7 @@ func unverifiedFault(f *run.Fault) finding {
 	case f.Provider == "" && f.End == 0 && f.Start == 0:
 		return finding{run.FaultNotFired, fmt.Sprintf("fault %s was never injected%s", name, because)}
 	case f.Bit == run.BitNo:
-		return finding{run.FaultNotSeen, fmt.Sprintf("fault %s had no measurable effect%s", name, because)}
+		return finding{run.FaultNotSeen, fmt.Sprintf("fault %s did not take effect as requested%s", name, because)}
 	case f.Bit != run.BitYes:
 		return finding{run.FaultUnmeasured, fmt.Sprintf("fault %s could not be verified%s", name, because)}
 	case f.Overlap == 0:
