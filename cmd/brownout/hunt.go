@@ -142,6 +142,10 @@ func newHunter(ctx context.Context, o *output, file string, opt huntOptions) (*h
 	if err != nil {
 		return nil, &usageError{err}
 	}
+	if base.Target.Compose != nil || base.Workload.Tool != nil {
+		return nil, &usageError{fmt.Errorf("%s: hunt supports neither kind: compose nor workload.command; "+
+			"use kind: exec with a client, or write the faults into a scenario", file)}
+	}
 	h := &hunt.Hunter{
 		Options: opt.Options, Testbed: huntTestbed{o, file, opt.set}, From: filepath.Dir(file),
 		Like: hunt.Case{Nodes: base.Target.Nodes, Rate: int(base.Workload.Load.Rate), Recover: cmp.Or(opt.recover, hunt.DefaultRecover(base.Target.Kind))},

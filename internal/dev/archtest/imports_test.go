@@ -23,7 +23,7 @@ var engine = names("internal/observe internal/session internal/standing internal
 
 // live is the half that needs Linux and root.
 var live = append(names(`cluster faults kvserver scenarios internal/faultfs internal/sys internal/target
-	internal/telemetry internal/undo internal/wire`), engine...)
+	internal/telemetry internal/undo internal/wire internal/workload/tool`), engine...)
 
 // A rule forbids packages to depend on others, directly or through others. A
 // name stands for itself and everything below it.
