@@ -5,7 +5,8 @@ var clockKinds = []Kind{
 	{
 		Name: "clock.offset", Doc: "restart a node with its monotonic and boot clocks shifted, as after a reboot or on a restored machine",
 		Providers: []string{"timens"},
-		Mechanism: "a time namespace (Linux 6.3). A process gets its clocks when it starts, so the node is killed and restarted when the fault begins and again when it ends. " +
+		Mechanism: "a time namespace (Linux 6.3). A process gets its clocks when it starts, so the node is " +
+			"killed and restarted when the fault begins and again when it ends. " +
 			"It shifts CLOCK_MONOTONIC (with its RAW and COARSE variants), CLOCK_BOOTTIME and /proc/uptime. It does " +
 			"not shift CLOCK_REALTIME, the time of day, so timestamps and expiry dates stay correct",
 		Probe: "the clocks that kvserver reports on its admin socket, compared with the host's; " +

@@ -164,7 +164,9 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, 
 }
 
 // withCluster starts a cluster whose disks accept any fault, calls use, and stops the cluster.
-func withCluster(ctx context.Context, o StartOptions, cfg cluster.Config, use func(*cluster.Cluster) error) (err error) {
+func withCluster(
+	ctx context.Context, o StartOptions, cfg cluster.Config, use func(*cluster.Cluster) error,
+) (err error) {
 	journal, err := undo.Create(filepath.Join(o.Dir, run.CleanupFile), undo.Revert)
 	if err != nil {
 		return err

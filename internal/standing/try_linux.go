@@ -181,7 +181,8 @@ func (t *tryout) writeAndRead(ctx context.Context, c *cluster.Cluster) error {
 	}
 	defer client.Close()
 	value := "try-" + t.Short
-	if err := t.send(ctx, client, StepWrite, history.Request{Kind: history.Put, Key: tryKey, Value: value}, nil); err != nil {
+	put := history.Request{Kind: history.Put, Key: tryKey, Value: value}
+	if err := t.send(ctx, client, StepWrite, put, nil); err != nil {
 		return err
 	}
 	return t.send(ctx, client, StepRead, history.Request{Kind: history.Get, Key: tryKey}, &value)

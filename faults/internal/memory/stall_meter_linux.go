@@ -174,7 +174,8 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		whys = append(whys, fmt.Sprintf("%s: allocations stalled for %s (requested %s); p50, n=%d; the node's "+
 			"longest %s was %s", n.Name(), fault.Short(got), fault.Short(m.length), len(gaps),
 			m.Signal.Gap, fault.Short(longest)))
-		early, late := fault.Tolerance(m.length, liveness.PauseEarlyShare, liveness.PauseEarlyLeast), fault.Tolerance(m.length, liveness.PauseLateShare, liveness.PauseLateLeast)
+		early := fault.Tolerance(m.length, liveness.PauseEarlyShare, liveness.PauseEarlyLeast)
+		late := fault.Tolerance(m.length, liveness.PauseLateShare, liveness.PauseLateLeast)
 		switch {
 		case len(gaps) == 0 || got < m.length-early || got > m.length+late:
 			bad = append(bad, fmt.Sprintf("%s: tolerance -%s +%s", n.Name(), fault.Short(early), fault.Short(late)))

@@ -162,7 +162,8 @@ func (m *KillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 				"its port was open %s after its exit", m.Nodes[i].Name(), fault.Short(without-silent)))
 		}
 		// A downtime that lasts says nothing yet of how long it will be.
-		early, late := fault.Tolerance(m.restart, downEarlyShare, downEarlyLeast), fault.Tolerance(m.restart, downLateShare, downLateLeast)
+		early := fault.Tolerance(m.restart, downEarlyShare, downEarlyLeast)
+		late := fault.Tolerance(m.restart, downLateShare, downLateLeast)
 		early += m.downs[i].uncertainty()
 		if m.restart > 0 && (over && without < m.restart-early || without > m.restart+late) {
 			alive = append(alive, fmt.Sprintf("%s: down for %s (requested %s), tolerance -%s +%s",
@@ -250,7 +251,8 @@ func (m *KillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		answer = fault.Answer{Why: strings.Join(why, "; ")}
 	} else if answer.Yes {
 		answer.Why = fmt.Sprintf("new processes are ready; down for %s, not serving for %s; %s",
-			fault.Short(time.Duration(AsInt(reading.Values["down_ns"]))), fault.Short(time.Duration(AsInt(reading.Values["silent_ns"]))), answer.Why)
+			fault.Short(time.Duration(AsInt(reading.Values["down_ns"]))),
+			fault.Short(time.Duration(AsInt(reading.Values["silent_ns"]))), answer.Why)
 	}
 	return reading, answer, err
 }

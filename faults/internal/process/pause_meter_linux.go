@@ -118,7 +118,7 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		m.Of[i].Settled(ctx, end)
 		acc, err := GCStatsOf(ctx, n)
 		end := end
-		if _, _, last := m.Of[i].State(m.begun); err == nil && last.Before(end) { // it stood still until it was asked just now
+		if _, _, last := m.Of[i].State(m.begun); err == nil && last.Before(end) { // it was paused until just now
 			end = time.Now()
 			m.Of[i].Settled(ctx, end)
 		}
@@ -228,7 +228,8 @@ func (m *pauseMeter) judge(outside, inside []time.Duration, noAccount error, sil
 	}
 	for _, q := range m.quantiles() {
 		got, want := stats.Quantile(inside, q), m.want(q, len(inside))
-		early, late := fault.Tolerance(want, gcOwnShare, gcOwnLeast), fault.Tolerance(want, liveness.PauseLateShare, liveness.PauseLateLeast)
+		early := fault.Tolerance(want, gcOwnShare, gcOwnLeast)
+		late := fault.Tolerance(want, liveness.PauseLateShare, liveness.PauseLateLeast)
 		if got < want-early || got > want+late {
 			return fmt.Sprintf("the runtime reports GC pauses of %s (requested %s); %s, n=%d, tolerance -%s +%s",
 				fault.Short(got), fault.Short(want), quantileName(q), len(inside), fault.Short(early),

@@ -159,7 +159,8 @@ func (b *Bench) snapshot(ctx context.Context, n *cluster.Node) (dir string, err 
 	data := filepath.Join(n.Dir(), "data")
 	_ = copyTree(data, dir) // while it runs: then it stands still for the rest only
 	if f, none := b.freezer(ctx); none == nil {
-		hold, err := b.Frozen[f.how].Inject(ctx, []string{n.Name()}, nil, func(fault.Dose) (bool, error) { return true, nil })
+		hold, err := b.Frozen[f.how].Inject(ctx, []string{n.Name()}, nil,
+			func(fault.Dose) (bool, error) { return true, nil })
 		if err != nil {
 			return "", err
 		}
