@@ -113,6 +113,11 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	}
 	lap("ready")
 	c.markUp()
+	for _, n := range c.all {
+		if !n.Serves() && n.name != CacheName { // the diagnosis knows the cache by its name
+			n.emit(run.Event{Type: run.NonReplica, Group: n.GroupName()})
+		}
+	}
 	return c, nil
 }
 

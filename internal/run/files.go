@@ -119,7 +119,7 @@ var eventTypes = []EventType{
 	PhaseStarted, PhaseHeld, PhaseReleased, LoadStarted, LoadEnded, FaultFired, FaultMeasured, FaultHealed, FaultVerified, FaultFailed, FaultChanged, FaultRemoved, RoleMoved, FixApplied, FixMeasured,
 	LeaderChanged, NodeStarted, NodeReady, NodeExited, NodeStood, TestbedFailed, ReplicaState, ReplicasEqual, NodesNotBack, StoreFailed,
 	Violated, FinalReads, HostNoise, CacheReport, WireReport, Interrupted, RunEnded, Note,
-	StepDone, StepFailed, ToolExited, ToolFailed, ToolReport, CheckRan,
+	NonReplica, StepDone, StepFailed, ToolExited, ToolFailed, ToolReport, CheckRan,
 }
 
 // ReadEvents reads events.jsonl in file order and validates each event's data with [Unpack].

@@ -5,3 +5,6 @@ const StepDone EventType = "step.done"
 
 // StepFailed is the event of an init or setup step that failed: Node, Kind, and Text with the end of its output.
 const StepFailed EventType = "step.failed"
+
+// NonReplica is the event that declares a node of the scenario to be no replica: Node, Group.
+const NonReplica EventType = "node.non_replica"

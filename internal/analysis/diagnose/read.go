@@ -19,6 +19,7 @@ type Observed struct {
 	places    map[place]*series          // how much threads were in functions
 	leaders   []run.Event                // that say which node leads from then on
 	stood     map[string][]run.StoodData // times in which a node was stopped, frozen or cut off
+	auxiliary map[string]string          // the group of each non-replica
 	missing   []string
 	unsampled bool  // there are no stacks, or not all
 	fsys      fs.FS // what may be read, for the nodes' notes; nil: none
@@ -96,7 +97,11 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 		return err
 	}
 	o.stood = map[string][]run.StoodData{}
+	o.auxiliary = map[string]string{}
 	for _, e := range events {
+		if e.Type == run.NonReplica {
+			o.auxiliary[e.Node] = e.Group
+		}
 		if e.Type == run.LeaderChanged && e.Node != "" { // one that does not answer for a moment still leads
 			o.leaders = append(o.leaders, e)
 		}

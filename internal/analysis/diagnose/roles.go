@@ -1,8 +1,6 @@
 package diagnose
 
 import (
-	"strings"
-
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
@@ -13,8 +11,11 @@ const (
 )
 
 // role is a node's in a span, by what it says of itself or answered when asked which one leads, else by its
-// traffic: a leader sends more to the other nodes than it receives.
+// traffic: a leader sends more to the other nodes than it receives. A non-replica's role is its group.
 func (o *Observed) role(node string, s span) string {
+	if group := o.auxiliary[node]; group != "" {
+		return group
+	}
 	if r := o.nodes[node]["runtime.raft_role"].within(s.from, s.to); len(r) > 0 && !o.blackbox {
 		if stats.UpperQuantile(r, 0.5) == 2 {
 			return leader
@@ -24,7 +25,7 @@ func (o *Observed) role(node string, s span) string {
 	switch by := o.leading(s); {
 	case by == node:
 		return leader
-	case by == "" || !strings.HasPrefix(node, "n"):
+	case by == "" || node == "" || node == "host" || node == "client" || node == cache:
 		return ""
 	}
 	return follower
@@ -46,7 +47,7 @@ func (o *Observed) leading(s span) (node string) {
 	for _, name := range o.names() {
 		sent, ok := o.nodes[name]["tcp.peer_sent_bytes"].grown(s.from, s.to)
 		received, ok2 := o.nodes[name]["tcp.peer_received_bytes"].grown(s.from, s.to)
-		if ok && ok2 && sent-received > most && len(o.names()) > 1 {
+		if ok && ok2 && sent-received > most && o.auxiliary[name] == "" && len(o.names()) > 1 {
 			most, node = sent-received, name
 		}
 	}

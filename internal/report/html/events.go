@@ -69,6 +69,7 @@ var eventLabels = map[run.EventType]struct {
 	run.NodeStood:     {"stalled", routine},
 	run.FinalReads:    {"final reads done", routine},
 	run.RunEnded:      {"run ended", routine},
+	run.NonReplica:    {"not a replica", routine},
 	run.StepDone:      {"step done", routine},
 	run.ToolExited:    {"load tool exited", milestone},
 	run.StepFailed:    {"step failed", alarm},

@@ -1,0 +1,23 @@
+package diagnose
+
+import (
+	"testing"
+	"testing/fstest"
+
+	"brownout/internal/run"
+)
+
+func TestANonReplicaIsNoFollower(t *testing.T) {
+	o := &Observed{nodes: map[string]numbers{"db-1": {}, "db-2": {}, "n3": {}}}
+	events := `{"t_ns":0,"type":"leader","node":"db-1","data":{"term":1}}
+{"t_ns":0,"type":"node.non_replica","node":"n3","group":"pool"}
+`
+	if err := o.readEvents(View(fstest.MapFS{run.EventsFile: {Data: []byte(events)}})); err != nil {
+		t.Fatal(err)
+	}
+	for node, want := range map[string]string{"db-1": leader, "db-2": follower, "n3": "pool", "client": ""} {
+		if got := o.role(node, span{1, 2}); got != want {
+			t.Errorf("%s is %q, want %q", node, got, want)
+		}
+	}
+}
