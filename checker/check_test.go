@@ -241,10 +241,25 @@ func TestValidateRefusesWhatIsNoHistory(t *testing.T) {
 		{"the order of the lines does not matter", []history.Op{put(2, 1, 5, 6, history.OK), put(1, 1, 0, 5, history.OK)}, ""},
 		{"a client may end with unknown", []history.Op{put(1, 1, 0, 5, history.OK), put(2, 1, 5, 6, history.Unknown)}, ""},
 		{"of two at one instant, the unknown one is the last", []history.Op{put(2, 1, 5, 5, history.Unknown), put(1, 1, 5, 5, history.OK), put(3, 1, 5, 5, history.Fail)}, ""},
-		{"but not of two that are unknown", []history.Op{put(2, 1, 5, 5, history.Unknown), put(1, 1, 5, 5, history.Unknown)}, "continues after its operation 2 had an unknown outcome"},
-		{"a number twice", []history.Op{put(1, 1, 0, 5, history.OK), put(1, 2, 5, 6, history.OK)}, "operation 1 (position 2): duplicate id"},
-		{"two at once of one client", []history.Op{put(1, 1, 0, 5, history.OK), put(2, 1, 4, 6, history.OK)}, "client 1 called it while its operation 1 was in flight"},
-		{"going on after unknown", []history.Op{put(1, 1, 0, 5, history.Unknown), put(2, 1, 9, 10, history.OK)}, "continues after its operation 1 had an unknown outcome"},
+		{"but not of two that are unknown", []history.Op{
+			put(2, 1, 5, 5, history.Unknown),
+			put(1, 1, 5, 5, history.Unknown),
+		}, "continues after its operation 2 had an unknown outcome"},
+		{
+			"a number twice",
+			[]history.Op{put(1, 1, 0, 5, history.OK), put(1, 2, 5, 6, history.OK)},
+			"operation 1 (position 2): duplicate id",
+		},
+		{
+			"two at once of one client",
+			[]history.Op{put(1, 1, 0, 5, history.OK), put(2, 1, 4, 6, history.OK)},
+			"client 1 called it while its operation 1 was in flight",
+		},
+		{
+			"going on after unknown",
+			[]history.Op{put(1, 1, 0, 5, history.Unknown), put(2, 1, 9, 10, history.OK)},
+			"continues after its operation 1 had an unknown outcome",
+		},
 		{"a return before the call", []history.Op{put(1, 1, 5, 4, history.OK)}, "returned before it was called"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

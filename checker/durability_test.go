@@ -34,7 +34,10 @@ func TestDurability(t *testing.T) {
 		{"a write that returned as the final read was called is at the same time", with().put("a", 0, 1).put("b", 8, 9).get("a", 9, 10).final(), OK, nil, "", 2},
 		{"no final read", with().put("a", 0, 1).get("a", 9, 10), Unknown, nil, "no final read of 1 keys with acknowledged writes: [k7]", 1},
 		{"a final read that failed is none", with().put("a", 0, 1).get("a", 9, 10).final().unknown(), Unknown, nil, "no final read of 1 keys", 1},
-		{"a final value that nobody wrote", with().put("a", 0, 1).get("z", 9, 10).final(), Unknown, nil, "does not identify its writes: [k7]", 1},
+		{
+			"a final value that nobody wrote", with().put("a", 0, 1).get("z", 9, 10).final(), Unknown, nil,
+			"does not identify its writes: [k7]", 1,
+		},
 		{"a final write is no read", with().put("a", 0, 1).put("b", 9, 10).final(), Unknown, nil, "no final read of 1 keys", 2},
 		{"a put after a delete is lost", with().add("delete", 0, 1, none).put("a", 2, 3).put("b", 4, 5).get("a", 9, 10).final(), Lost, []int64{3}, "", 3},
 		{"nothing was acknowledged", with().put("a", 0, 1).unknown(), OK, nil, "", 0},
@@ -65,7 +68,10 @@ func TestLossesAreTold(t *testing.T) {
 		h    *script
 		want string
 	}{
-		{with().put("a", 0, 1).put("b", 2, 3).get("a", 9, 10).final(), `"b" of client 2's put (op 2, n2, 0.002000 to 0.003000 s) was acknowledged, but client 3's get (op 3, n3, 0.009000 to 0.010000 s) found "a", which starts with the earlier write "a"`},
+		{
+			with().put("a", 0, 1).put("b", 2, 3).get("a", 9, 10).final(),
+			`"b" of client 2's put (op 2, n2, 0.002000 to 0.003000 s) was acknowledged, but client 3's get (op 3, n3, 0.009000 to 0.010000 s) found "a", which starts with the earlier write "a"`,
+		},
 		{with().app("a,", 0, 1).get("-", 9, 10).final(), `"a," of client 1's append (op 1, n1, 0.000000000 to 0.001000 s) was acknowledged, but client 2's get (op 2, n2, 0.009000 to 0.010000 s) found absent, although nothing could have removed it`},
 		{with().put("a", 0, 1).add("delete", 2, 3, none).get("a", 9, 10).final(), "k7: client 2's delete (op 2, n2, 0.002000 to 0.003000 s) was acknowledged, but"},
 	} {

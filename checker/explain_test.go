@@ -323,7 +323,8 @@ var stories = []struct {
 		`client 3's get (op 3, n3, 0.041000 to 0.054000 s) found "ca", where it follows "c" of operation 2, and client 4's get (op 4, n4, 0.050000 to 0.057000 s) found "a", where it follows the absent key`,
 	},
 	{
-		"a write that is there, below an append that was visible before", with().app("+2", 20, 40).get("+2", 21, 22).put("v1", 35, 45).get("v1+2", 50, 60),
+		"a write that is there, below an append that was visible before",
+		with().app("+2", 20, 40).get("+2", 21, 22).put("v1", 35, 45).get("v1+2", 50, 60),
 		"append in two places",
 		[]int64{1, 2, 3, 4},
 		`of "+2" ran once`,

@@ -25,7 +25,8 @@ func TestLocksAreToldByWhoHeldThem(t *testing.T) {
 			"two at once", begin().acquire(1, 0, 1).acquire(2, 2, 3),
 			"lock held twice",
 			[]int64{2, 3},
-			"client 2's cas (op 3, 0.002000 to 0.003000 s) acquired the lock although it was held: client 1's cas (op 2, 0.000000000 to 0.001000 s) had acquired it, with no release since",
+			"client 2's cas (op 3, 0.002000 to 0.003000 s) acquired the lock although it was held: client 1's cas " +
+				"(op 2, 0.000000000 to 0.001000 s) had acquired it, with no release since",
 		},
 		{
 			"two at once, and a release after it", begin().acquire(1, 1, 3).acquire(2, 2, 4).release(1, 5, 6),

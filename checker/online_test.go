@@ -173,7 +173,11 @@ func TestOnlineInAnyOrder(t *testing.T) {
 		{"the same with a bare delete between", with().get("-", 20, 25).add(history.Delete, 12, 14, none).put("a", 0, 10), nil},
 		{"absent after a bare delete that failed", with().put("a", 0, 1).add(history.Delete, 2, 3, none).failed().get("-", 4, 5), []string{"absent", `"a"`}},
 		{"stale after a bare delete of later", with().put("a", 0, 1).put("b", 2, 3).add(history.Delete, 4, 5, none).put("c", 6, 7).get("a", 10, 11), []string{`"a"`}},
-		{"a swap to what was visible before, from what was not", with().get("x", 0, 1).put("c", 5, 6).cas("b", "x", "b", 10, 11), []string{`"x"`, `"c"`}},
+		{
+			"a swap to what was visible before, from what was not",
+			with().get("x", 0, 1).put("c", 5, 6).cas("b", "x", "b", 10, 11),
+			[]string{`"x"`, `"c"`},
+		},
 		{"a write of unknown outcome contradicts nobody", with().put("u", 0, 1).unknown().put("a", 2, 3).put("b", 4, 5), nil},
 	} {
 		c, told := NewOnline(), ""

@@ -29,7 +29,8 @@ func TestAClientsOperationsAreInOrder(t *testing.T) {
 		{"all in no time", with().put("a", 5, 5).by(1, "").put("b", 5, 5).by(1, "").get("a", 5, 5).by(1, ""), Illegal, "found \"a\" after client 1's put (op 2"},
 		{"an unknown write comes last", with().get("-", 5, 5).by(1, "").put("b", 5, 5).unknown().by(1, "").get("b", 5, 6).by(2, ""), OK, ""},
 		{"two that each overlook the other, one after the other", with().put("a", 0, 5).by(1, "").get("b", 5, 9).by(1, "").put("b", 0, 5).by(2, "").get("b", 5, 9).by(2, ""), OK, ""},
-		{"two that cannot both be in order", with().put("a", 0, 5).by(1, "").get("b", 5, 5).by(1, "").put("b", 0, 5).by(2, "").get("a", 5, 5).by(2, ""), Illegal, "have equal timestamps"},
+		{"two that cannot both be in order", with().put("a", 0, 5).by(1, "").get("b", 5, 5).by(1, "").put("b", 0,
+			5).by(2, "").get("a", 5, 5).by(2, ""), Illegal, "have equal timestamps"},
 		{"five that cannot", crowd, Illegal, "have equal timestamps"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -222,7 +222,8 @@ func TestShrunkStories(t *testing.T) {
 		if len(got.Ops) == 0 || len(got.Ops) > tt.most {
 			t.Errorf("%s: %d operations are told of, want 1..%d: %s", tt.name, len(got.Ops), tt.most, got.Text)
 		}
-		told, who := strings.Count(got.Text, "; ")+1, strings.Contains(got.Text, `found "a", but the only possible value was "b"`)
+		told, who := strings.Count(got.Text, "; ")+
+			1, strings.Contains(got.Text, `found "a", but the only possible value was "b"`)
 		more := strings.Contains(got.Text, fmt.Sprintf("; and %d more", len(got.Ops)-8)) // a busy host has no time to tell who
 		if tt.list && (!who || told != len(got.Ops)) || !tt.list && !(who && told == 1) && !(more && told == 9) {
 			t.Errorf("%s: %d told of %d: %s", tt.name, told, len(got.Ops), got.Text)

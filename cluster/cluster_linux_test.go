@@ -260,7 +260,11 @@ func TestUpThatFailsSaysWhyAndLeavesNothing(t *testing.T) {
 		target Target
 		want   []string
 	}{
-		{"a target that crashes", testTarget{args: []string{"crash"}}, []string{"exited before it was ready: exit code 3", "bad configuration: no such thing"}},
+		{
+			"a target that crashes",
+			testTarget{args: []string{"crash"}},
+			[]string{"exited before it was ready: exit code 3", "bad configuration: no such thing"},
+		},
 		{"a target that never gets ready", testTarget{args: []string{"sulk"}}, []string{"n1 is not ready", "not within 700ms", "waiting for a quorum that never comes"}},
 		{"a program that is not there", missing{}, []string{"start n", "execute /usr/bin/no-such-program", "no such file"}},
 	} {

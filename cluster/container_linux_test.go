@@ -104,16 +104,19 @@ func TestContainer(t *testing.T) {
 		furniture: Furniture{
 			Hostname: "db.example", Aliases: []string{"db"},
 			Limits: Limits{CPUs: 1.5, MemoryBytes: 256 << 20, Pids: 200},
-			Container: &Container{Root: image, Dir: "/work", Ulimits: map[string][2]int64{"nofile": {500, 600}}, Mounts: []Mount{
-				{Kind: MountFile, Target: "/var/lib/db/conf/a", Content: []byte("a=1\n"), ReadOnly: true},
-				{Kind: MountVolume, Source: "db", Target: "/var/lib/db"},
-				{Kind: MountVolume, Source: "empty", Target: "/data"},
-				{Kind: MountShared, Source: "both", Target: "/shared"},
-				{Kind: MountTmpfs, Target: "/var/run/t"},
-				{Kind: MountBind, Source: files, Target: "/ro", ReadOnly: true},
-				{Kind: MountBind, Source: files, Target: "/rw"},
-				{Kind: MountTmpfs, Target: "/ro/nested"},
-			}},
+			Container: &Container{
+				Root: image, Dir: "/work", Ulimits: map[string][2]int64{"nofile": {500, 600}},
+				Mounts: []Mount{
+					{Kind: MountFile, Target: "/var/lib/db/conf/a", Content: []byte("a=1\n"), ReadOnly: true},
+					{Kind: MountVolume, Source: "db", Target: "/var/lib/db"},
+					{Kind: MountVolume, Source: "empty", Target: "/data"},
+					{Kind: MountShared, Source: "both", Target: "/shared"},
+					{Kind: MountTmpfs, Target: "/var/run/t"},
+					{Kind: MountBind, Source: files, Target: "/ro", ReadOnly: true},
+					{Kind: MountBind, Source: files, Target: "/rw"},
+					{Kind: MountTmpfs, Target: "/ro/nested"},
+				},
+			},
 		},
 	}
 	cfg, _ := testConfig(t, 2, target)
@@ -126,10 +129,22 @@ func TestContainer(t *testing.T) {
 		{"id -u; pwd; echo $COLOR $HOME; cat /run/t/ready; ulimit -Sn; ulimit -Hn", "0 /work blue 999 500 600"},
 		{"cat /proc/sys/kernel/hostname /proc/sys/net/ipv4/ip_unprivileged_port_start", "db.example 0"},
 		{"while read l; do case $l in 10.77.0.2*) echo $l; esac; done < /etc/hosts", "10.77.0.2 n2 db.example db"},
-		{"stat -c '%u %a' /var/lib/db /var/lib/db/seed; cat /var/lib/db/link /var/lib/db/conf/a", "999 750 999 644 seed a=1"},
-		{"cat /ro/secret; echo x > /ro/secret || echo refused; echo new > /rw/secret; cat /rw/secret", "key refused new"},
-		{"echo mine > /bin/mine; echo ours > /shared/f; ls -A /data; ls /sys/class/net/eth0/mtu", "/sys/class/net/eth0/mtu"},
-		{"cd /data; mkdir g; chown 1:5 g; chmod 2777 g; mkdir g/d; : > g/f; stat -c '%g %a' g/*; rm -r g", "5 2755 5 644"},
+		{
+			"stat -c '%u %a' /var/lib/db /var/lib/db/seed; cat /var/lib/db/link /var/lib/db/conf/a",
+			"999 750 999 644 seed a=1",
+		},
+		{
+			"cat /ro/secret; echo x > /ro/secret || echo refused; echo new > /rw/secret; cat /rw/secret",
+			"key refused new",
+		},
+		{
+			"echo mine > /bin/mine; echo ours > /shared/f; ls -A /data; ls /sys/class/net/eth0/mtu",
+			"/sys/class/net/eth0/mtu",
+		},
+		{
+			"cd /data; mkdir g; chown 1:5 g; chmod 2777 g; mkdir g/d; : > g/f; stat -c '%g %a' g/*; rm -r g",
+			"5 2755 5 644",
+		},
 		{"cd /data; echo kept > kept; chown 7:8 kept; chmod 604 kept; sync kept .; echo lost > lost", ""},
 		{"cd /var/lib/db; echo kept > kept; sync -f .; echo lost >> kept; echo x > /run/t/gone", ""},
 	} {
@@ -229,7 +244,8 @@ func TestContainerRootFallsBack(t *testing.T) {
 		}
 		noOverlay = errors.Join(mount.Tmpfs(dir, 1<<20, 0o755),
 			os.WriteFile(at("image")+"/f", []byte("x"), 0o644),
-			mount.Overlay(at("image"), at("u1"), at("w1"), at("one")), mount.Overlay(at("one"), at("u2"), at("w2"), at("two")))
+			mount.Overlay(at("image"), at("u1"), at("w1"), at("one")), mount.Overlay(at("one"), at("u2"), at("w2"),
+				at("two")))
 		if noOverlay != nil {
 			return
 		}

@@ -54,10 +54,16 @@ func supervise(dir, disk string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	app := shellTarget{main: "echo x > /layer; echo x > /vol/x; exec sleep 1000", furniture: Furniture{Container: &Container{
-		Root: os.Getenv(imageEnv), Mounts: []Mount{{Kind: MountVolume, Source: "vol", Target: "/vol"}},
-	}}}
-	groups := []Group{{Name: "store", Count: 2, Target: testTarget{}, Serves: true}, {Name: "app", Count: 1, Target: app}}
+	app := shellTarget{
+		main: "echo x > /layer; echo x > /vol/x; exec sleep 1000",
+		furniture: Furniture{Container: &Container{
+			Root: os.Getenv(imageEnv), Mounts: []Mount{{Kind: MountVolume, Source: "vol", Target: "/vol"}},
+		}},
+	}
+	groups := []Group{
+		{Name: "store", Count: 2, Target: testTarget{}, Serves: true},
+		{Name: "app", Count: 1, Target: app},
+	}
 	if os.Getenv(imageEnv) == "" {
 		groups[1].Target = testTarget{}
 	}

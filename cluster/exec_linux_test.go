@@ -25,7 +25,10 @@ func TestANodeLooksLikeAMachine(t *testing.T) {
 	for _, step := range [][2]string{
 		{"test -s /sys/devices/system/cpu/possible && cat /sys/class/net/eth0/mtu", "1500"},
 		{"grep -E '^[^ ]+ /sys[^ ]* [^ ]+ rw' /proc/mounts", ""},
-		{"id -un; id -u n2; echo $USER ~; wc -c < /etc/machine-id", fmt.Sprint("brownout ", uidBase+1, " brownout /data 33")},
+		{
+			"id -un; id -u n2; echo $USER ~; wc -c < /etc/machine-id",
+			fmt.Sprint("brownout ", uidBase+1, " brownout /data 33"),
+		},
 		{"for h in localhost n1; do getent ahosts $h | cut -d' ' -f1 | uniq; done", "127.0.0.1 10.77.0.1"},
 		{"for d in /tmp /dev/shm; do echo $(($(stat -fc '%b*%S' $d) >> 20)); done", "8 1024"},
 		{"touch /var/run/pid /var/log/log /var/tmp/t && ls /run/pid; ls -A /data", "/run/pid"},
@@ -39,7 +42,10 @@ func TestOneOffCommands(t *testing.T) {
 	needs.Host(t, needs.Root)
 	cfg, _ := testConfig(t, 1, shellTarget{main: "exec sleep 1000", cmd: Command{
 		Files: map[string][]byte{"run/conf": []byte("conf\n")},
-		Init:  []string{"sh", "-ec", "cat /run/conf >> /tmp/inits; echo $COLOR >> /data/f; ls /tmp/fail && exit 3; true"},
+		Init: []string{
+			"sh", "-ec",
+			"cat /run/conf >> /tmp/inits; echo $COLOR >> /data/f; ls /tmp/fail && exit 3; true",
+		},
 	}})
 	cfg.Keep = &faultfs.Keep{Names: true}
 	n, ctx := up(t, cfg).Nodes()[0], t.Context()

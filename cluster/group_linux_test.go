@@ -43,7 +43,8 @@ func TestGroupsRunDifferentPrograms(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if got, err := Select("followers of store", c.AllStatuses(t.Context()), nil); !slices.Equal(got, []string{"n2", "n3"}) {
+	if got, err := Select("followers of store", c.AllStatuses(t.Context()), nil); !slices.Equal(got,
+		[]string{"n2", "n3"}) {
 		t.Errorf("without the proxies, the followers are %v, %v", got, err)
 	}
 }

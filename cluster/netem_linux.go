@@ -30,7 +30,8 @@ type emulated struct {
 	imp   wire.Impairment // active
 }
 
-var errTwoProviders = errors.New("the pair is impaired by netem and by the wire at once; give both faults the same provider")
+var errTwoProviders = errors.New(
+	"the pair is impaired by netem and by the wire at once; give both faults the same provider")
 
 // Places of the couples' indices, clear of the ports'.
 const firstPairIndex = 10_000

@@ -82,7 +82,8 @@ func TestAQuotaIsAShareOfDemand(t *testing.T) {
 	site := faults.Site{Nodes: []string{"n1"}}
 	dose := faults.Dose{"of_demand": 50.0, "period_ns": 50 * ms}
 	p := supported(t, bench, "cpu.quota", "cgroup2 cgroup1")
-	if _, err := p.Inject(t.Context(), site, dose); err == nil || !strings.Contains(err.Error(), "too short to measure CPU usage") {
+	if _, err := p.Inject(t.Context(), site, dose); err == nil ||
+		!strings.Contains(err.Error(), "too short to measure CPU usage") {
 		t.Errorf("with nothing known: %v", err)
 	}
 	busy(t, c, "n1")
@@ -121,7 +122,11 @@ func TestDosesThatCannotBeGivenAreRefusedWithTheirRange(t *testing.T) {
 		want            string
 	}{
 		{"cpu.quota", "cgroup2 cgroup1", faults.Dose{"percent": 5.0, "period_ns": 10 * ms}, "1ms or more"},
-		{"cpu.quota", "cgroup2 cgroup1", faults.Dose{"percent": 20.0, "period_ns": 100 * ms, "burst_ns": 30 * ms}, "quota of one period, 20ms"},
+		{
+			"cpu.quota", "cgroup2 cgroup1",
+			faults.Dose{"percent": 20.0, "period_ns": 100 * ms, "burst_ns": 30 * ms},
+			"quota of one period, 20ms",
+		},
 		{"cpu.quota", "cgroup2 cgroup1", faults.Dose{}, "either percent or of_demand"},
 		{"cpu.quota", "freezer2", faults.Dose{"percent": 60.0, "period_ns": 2 * ms}, "period: 4ms"},
 		{"cpu.steal", "cgroup2 cgroup1", faults.Dose{"percent": 5.0, "burst_ns": 100 * ms}, "1ms to 50ms"},

@@ -42,7 +42,12 @@ var diskDoses = []struct {
 	{"disk.torn", faults.Dose{"prefix": 50.0, "restart_ns": 100 * ms}, nil, "still alive"},
 	{"disk.corrupt", faults.Dose{"percent": 30.0, "bits": int64(3)}, nil, "none of"},
 	{"power.loss", faults.Dose{"restart_ns": 100 * ms}, nil, "still alive"},
-	{"disk.contend", faults.Dose{"rate": int64(100), "size_bytes": int64(16 << 10), "workers": int64(2)}, nil, "the load process is not running"},
+	{
+		"disk.contend",
+		faults.Dose{"rate": int64(100), "size_bytes": int64(16 << 10), "workers": int64(2)},
+		nil,
+		"the load process is not running",
+	},
 }
 
 func TestDiskProvidersConform(t *testing.T) {

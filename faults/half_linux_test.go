@@ -43,7 +43,11 @@ func halfADose(t *testing.T, ofCPU bool) {
 		{"memory.pressure", "cgroup2 cgroup1", faults.Dose{"limit_bytes": int64(16 << 20), "rate_bytes_per_s": int64(64 << 20)}, faults.Dose{"limit_bytes": int64(32 << 20), "rate_bytes_per_s": int64(64 << 20)}},
 		{"process.pause", "freezer2 sigstop", faults.Dose{"length_ns": 200 * ms, "every_ns": 500 * ms}, faults.Dose{"length_ns": 100 * ms, "every_ns": 500 * ms}},
 		{"gc.pause", "agent", faults.Dose{"length_ns": 200 * ms, "every_ns": 500 * ms}, faults.Dose{"length_ns": 100 * ms, "every_ns": 500 * ms}},
-		{"gc.pause", "emulated", faults.Dose{"length_ns": 200 * ms, "every_ns": 500 * ms}, faults.Dose{"length_ns": 100 * ms, "every_ns": 500 * ms}},
+		{
+			"gc.pause", "emulated",
+			faults.Dose{"length_ns": 200 * ms, "every_ns": 500 * ms},
+			faults.Dose{"length_ns": 100 * ms, "every_ns": 500 * ms},
+		},
 		{"gc.storm", "agent", faults.Dose{"heap_bytes": int64(64 << 20), "gogc": int64(10), "alloc_bytes_per_s": int64(64 << 20)}, faults.Dose{"heap_bytes": int64(64 << 20), "gogc": int64(20), "alloc_bytes_per_s": int64(64 << 20)}},
 		{"process.crashloop", "signal", faults.Dose{"every_ns": 150 * ms}, faults.Dose{"every_ns": 400 * ms}},
 		{"clock.skew", "agent", faults.Dose{"add_ns": 5000 * ms}, faults.Dose{"add_ns": 2500 * ms}},

@@ -164,7 +164,8 @@ func TestAnIdleProgramWithoutAPortIsVerified(t *testing.T) {
 		cancel()
 		err2 := inj.Heal(t.Context())
 		_, after, err3 := m.Healed(t.Context())
-		if err := errors.Join(err1, err2, err3); err != nil || !during.Yes || !after.Yes || !strings.Contains(during.Why, tt.want) {
+		if err := errors.Join(err1, err2, err3); err != nil || !during.Yes || !after.Yes ||
+			!strings.Contains(during.Why, tt.want) {
 			t.Errorf("%s by %s: %+v, then %+v, %v", tt.kind, tt.provider, during, after, err)
 		}
 		t.Log(tt.provider, during.Why, "|", after.Why)

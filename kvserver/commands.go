@@ -23,15 +23,37 @@ const (
 
 // commands are the words of the protocol. COMMAND DOCS and docs/targets/kvserver.md tell of each what stands here.
 var commands = []spec{
-	{name: "get", arity: 2, kind: opGet, group: ofKeys, usage: "key", summary: "Returns the value of a key, or null if it is absent."},
+	{
+		name: "get", arity: 2, kind: opGet, group: ofKeys, usage: "key",
+		summary: "Returns the value of a key, or null if it is absent.",
+	},
 	{name: "set", arity: -3, parse: parseSet, group: ofKeys, usage: "key value [NX | XX] [KEEPTTL]", summary: "Sets a key; with NX only if it is absent, with XX only if it exists."},
-	{name: "setnx", arity: 3, kind: opSetNX, answer: didSet, group: ofKeys, usage: "key value", summary: "Sets a key if it is absent; returns 1 if it did."},
-	{name: "append", arity: 3, kind: opAppend, group: ofKeys, usage: "key value", summary: "Appends to a value, or sets an absent key; returns the new length."},
-	{name: "strlen", arity: 2, kind: opStrlen, group: ofKeys, usage: "key", summary: "Returns the length of a value in bytes, or 0 if the key is absent."},
-	{name: "mget", arity: -2, kind: opMGet, group: ofKeys, usage: "key [key ...]", summary: "Reads several keys atomically."},
-	{name: "mset", arity: -3, kind: opMSet, group: ofKeys, usage: "key value [key value ...]", summary: "Sets several keys atomically."},
-	{name: "cas", arity: 4, kind: opCAS, group: ofKeys, usage: "key old new", summary: "Sets a key to new if its value is old. Returns 1 and old, or 0 and the current value. An absent key matches no value. Not in Redis."},
-	{name: "del", arity: -2, kind: opDel, group: ofKeys, usage: "key [key ...]", summary: "Deletes keys atomically; returns how many existed."},
+	{
+		name: "setnx", arity: 3, kind: opSetNX, answer: didSet, group: ofKeys, usage: "key value",
+		summary: "Sets a key if it is absent; returns 1 if it did.",
+	},
+	{
+		name: "append", arity: 3, kind: opAppend, group: ofKeys, usage: "key value",
+		summary: "Appends to a value, or sets an absent key; returns the new length.",
+	},
+	{
+		name: "strlen", arity: 2, kind: opStrlen, group: ofKeys, usage: "key",
+		summary: "Returns the length of a value in bytes, or 0 if the key is absent.",
+	},
+	{
+		name: "mget", arity: -2, kind: opMGet, group: ofKeys, usage: "key [key ...]",
+		summary: "Reads several keys atomically.",
+	},
+	{
+		name: "mset", arity: -3, kind: opMSet, group: ofKeys, usage: "key value [key value ...]",
+		summary: "Sets several keys atomically.",
+	},
+	{name: "cas", arity: 4, kind: opCAS, group: ofKeys, usage: "key old new", summary: "Sets a key to new if its " +
+		"value is old. Returns 1 and old, or 0 and the current value. An absent key matches no value. Not in Redis."},
+	{
+		name: "del", arity: -2, kind: opDel, group: ofKeys, usage: "key [key ...]",
+		summary: "Deletes keys atomically; returns how many existed.",
+	},
 	{name: "unlink", arity: -2, kind: opDel, group: ofKeys, usage: "key [key ...]", summary: "The same as DEL."},
 	{name: "exists", arity: -2, kind: opExists, group: ofKeys, usage: "key [key ...]", summary: "How many of the keys exist; a key that is named twice counts twice."},
 	{name: "type", arity: 2, kind: opExists, answer: typeOf, group: ofKeys, usage: "key", summary: "The type of a key's value: string, or none if the key is absent."},
@@ -39,16 +61,34 @@ var commands = []spec{
 	{name: "pttl", arity: 2, kind: opExists, answer: endless, group: ofKeys, usage: "key", summary: "The same as TTL."},
 	{name: "dbsize", arity: 1, kind: opDBSize, group: ofKeys, summary: "The number of keys; with several shards, only the keys of the shards that this node leads."},
 
-	{name: "session", arity: 2, kind: opSession, group: ofSessions, usage: "id", summary: "Opens a session for idempotent retries (see ONCE); returns the sequence number of its last write. Not in Redis."},
-	{name: "once", arity: -4, parse: parseOnce, group: ofSessions, usage: "id number command [argument ...]", summary: "Executes a write at most once per session and sequence number (from 1); a retry returns the earlier reply. Not in Redis."},
+	{name: "session", arity: 2, kind: opSession, group: ofSessions, usage: "id", summary: "Opens a session for " +
+		"idempotent retries (see ONCE); returns the sequence number of its last write. Not in Redis."},
+	{
+		name: "once", arity: -4, parse: parseOnce, group: ofSessions, usage: "id number command [argument ...]",
+		summary: "Executes a write at most once per session and sequence number (from 1); a retry returns the " +
+			"earlier reply. Not in Redis.",
+	},
 
-	{name: "ping", arity: -1, local: ping, group: ofConnection, usage: "[message]", summary: "Returns PONG, or the message."},
+	{
+		name: "ping", arity: -1, local: ping, group: ofConnection, usage: "[message]",
+		summary: "Returns PONG, or the message.",
+	},
 	{name: "echo", arity: 2, local: echo, group: ofConnection, usage: "message", summary: "Returns the message."},
-	{name: "hello", arity: -1, local: hello, group: ofConnection, usage: "[2 | 3 [AUTH default password] [SETNAME name]]", summary: "Selects the protocol version; returns the server's name, version and role."},
-	{name: "auth", arity: -2, local: auth, group: ofConnection, usage: "default password", summary: "Accepts any password for the user default, like a Redis without a password."},
+	{
+		name: "hello", arity: -1, local: hello, group: ofConnection,
+		usage:   "[2 | 3 [AUTH default password] [SETNAME name]]",
+		summary: "Selects the protocol version; returns the server's name, version and role.",
+	},
+	{
+		name: "auth", arity: -2, local: auth, group: ofConnection, usage: "default password",
+		summary: "Accepts any password for the user default, like a Redis without a password.",
+	},
 	{name: "client", arity: -2, local: clientCommand, group: ofConnection, usage: "ID | GETNAME | SETNAME name | SETINFO LIB-NAME | LIB-VER value | INFO | LIST | NO-EVICT ON | OFF | NO-TOUCH ON | OFF | REPLY ON | TRACKING ON OPTIN | OFF", summary: "Shows and names connections. Keys are not tracked: CLIENT CACHING is refused."},
 	{name: "select", arity: 2, local: selectDB, group: ofConnection, usage: "0", summary: "Accepted for Redis clients; there is only database 0."},
-	{name: "readonly", arity: 1, barrier: true, local: stale(true), group: ofConnection, summary: "Serves this connection's reads from the node's local state, which may be stale."},
+	{
+		name: "readonly", arity: 1, barrier: true, local: stale(true), group: ofConnection,
+		summary: "Serves this connection's reads from the node's local state, which may be stale.",
+	},
 	{name: "readwrite", arity: 1, barrier: true, local: stale(false), group: ofConnection, summary: "Ends READONLY."},
 	{name: "reset", arity: 1, barrier: true, local: reset, group: ofConnection, summary: "Resets the connection to its initial state."},
 	{name: "quit", arity: -1, barrier: true, local: quit, group: ofConnection, summary: "Closes the connection."},
@@ -56,7 +96,10 @@ var commands = []spec{
 	{name: "info", arity: -1, local: info, group: ofServer, usage: "[section ...]", summary: "State and statistics of the node."},
 	{name: "time", arity: 1, local: timeCommand, group: ofServer, summary: "The node's clock: seconds since 1970, and microseconds."},
 	{name: "command", arity: -1, local: command, group: ofServer, usage: "[COUNT | LIST | INFO [name ...] | DOCS [name ...] | GETKEYS command [argument ...]]", summary: "Describes the commands."},
-	{name: "config", arity: -2, local: config, group: ofServer, usage: "GET name [name ...]", summary: "Returns the Redis settings that common tools request."},
+	{
+		name: "config", arity: -2, local: config, group: ofServer, usage: "GET name [name ...]",
+		summary: "Returns the Redis settings that common tools request.",
+	},
 
 	{name: "cluster", arity: -2, local: clusterCommand, group: ofCluster, usage: "SLOTS | SHARDS | NODES | INFO | MYID | KEYSLOT key", summary: "Describes the cluster as Redis Cluster does: which node leads the shard of a key."},
 

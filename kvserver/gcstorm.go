@@ -37,7 +37,8 @@ func (g *gcStorm) serve(_ context.Context, in json.RawMessage) (any, error) {
 	}
 	if req.HeapBytes < 0 || req.HeapBytes > maxBallast || req.AllocPerS < 0 || req.LimitBytes < 0 ||
 		req.HeapBytes > 0 && (req.GOGC < 1 || req.GOGC > 10_000) {
-		return nil, fmt.Errorf("%w: heap_bytes must be in 0..%d, gogc in 1..10000, and the other fields not negative", errBadRequest, int64(maxBallast))
+		return nil, fmt.Errorf("%w: heap_bytes must be in 0..%d, gogc in 1..10000, and the other fields not negative",
+			errBadRequest, int64(maxBallast))
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -36,7 +36,9 @@ type meteredTransport struct {
 }
 
 // AppendEntries implements [raft.Transport].
-func (t *meteredTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *meteredTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse,
+) error {
 	sent := time.Now()
 	err := t.link.AppendEntries(id, addr, req, resp)
 	t.rpcs.Add(1)
@@ -52,7 +54,9 @@ func (t *meteredTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddre
 }
 
 // TimeoutNow implements [raft.Transport].
-func (t *meteredTransport) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+func (t *meteredTransport) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, req *raft.TimeoutNowRequest,
+	resp *raft.TimeoutNowResponse,
+) error {
 	t.hands()
 	return t.link.TimeoutNow(id, addr, req, resp)
 }

@@ -74,7 +74,11 @@ func TestCommands(t *testing.T) {
 		{"and no other", []string{"SELECT", "1"}, "(error) ERR DB index is out of range"},
 		{"redis-benchmark asks for save", []string{"CONFIG", "GET", "save"}, `["save" ""]`},
 		{"and for appendonly", []string{"CONFIG", "GET", "appendonly"}, `["appendonly" "no"]`},
-		{"redis-cli asks for hints", []string{"COMMAND", "DOCS", "echo"}, `["echo" ["summary" "Returns the message." "since" "1.0.0" "group" "connection" "arguments" [["name" "message" "type" "string"]]]]`},
+		{
+			"redis-cli asks for hints",
+			[]string{"COMMAND", "DOCS", "echo"},
+			`["echo" ["summary" "Returns the message." "since" "1.0.0" "group" "connection" "arguments" [["name" "message" "type" "string"]]]]`,
+		},
 		{"libraries ask what a command is", []string{"COMMAND", "INFO", "get", "nope"}, `[["get" (integer) 2 [readonly] (integer) 1 (integer) 1 (integer) 1 [] [] [] []] []]`},
 		{"and where its keys are", []string{"COMMAND", "GETKEYS", "MSET", "a", "1", "b", "2"}, `["a" "b"]`},
 		{"libraries name themselves", []string{"CLIENT", "SETINFO", "LIB-NAME", "x"}, "OK"},

@@ -315,7 +315,8 @@ func TestShardCountIsForLife(t *testing.T) {
 		if err := run(tt.before); err != nil {
 			t.Fatal(err)
 		}
-		if err := run(tt.after); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("shards: configured as %d, but", tt.after)) {
+		if err := run(tt.after); err == nil ||
+			!strings.Contains(err.Error(), fmt.Sprintf("shards: configured as %d, but", tt.after)) {
 			t.Errorf("start with %d shards after %d = %v, want a refusal", tt.after, tt.before, err)
 		}
 		if err := run(tt.before); err != nil {

@@ -15,7 +15,8 @@ func TestCompressionOfValues(t *testing.T) {
 		}
 		s, err := Parse([]byte(source), "a.yaml")
 		if want == 0 {
-			if err == nil || !strings.Contains(err.Error(), "a.yaml:4:") || !strings.Contains(err.Error(), "such as 3x") {
+			if err == nil || !strings.Contains(err.Error(), "a.yaml:4:") ||
+				!strings.Contains(err.Error(), "such as 3x") {
 				t.Errorf("%q: %v, want an error with its line and an example", text, err)
 			}
 			continue

@@ -264,12 +264,14 @@ func (d *decoder) mapping(n *node, s *spec, path string) {
 			continue
 		}
 		if first, twice := seen[e.key]; twice {
-			d.fail(join(path, e.key), e.at, len([]rune(e.key)), fmt.Sprintf("duplicate field %s; first defined on line %d", e.key, first.at.line), "")
+			d.fail(join(path, e.key), e.at, len([]rune(e.key)),
+				fmt.Sprintf("duplicate field %s; first defined on line %d", e.key, first.at.line), "")
 			continue
 		}
 		seen[e.key] = e
 		if i := slices.IndexFunc(s.oneOf, func(o string) bool { _, ok := seen[o]; return ok && o != e.key }); i >= 0 && slices.Contains(s.oneOf, e.key) {
-			d.fail(join(path, e.key), e.at, len([]rune(e.key)), fmt.Sprintf("both %s and %s in one entry; an entry defines one %s", e.key, s.oneOf[i], s.noun), "write two entries")
+			d.fail(join(path, e.key), e.at, len([]rune(e.key)), fmt.Sprintf(
+				"both %s and %s in one entry; an entry defines one %s", e.key, s.oneOf[i], s.noun), "write two entries")
 			continue
 		}
 		if e.value.kind == null { // point at the key, the value is not there
@@ -323,7 +325,8 @@ func (d *decoder) unknown(n *node, e entry, s *spec, path string) {
 		hint = fmt.Sprintf("%s is a field of %s: write %[2]s: {%[1]s: %[3]s, ...}", e.key, in, s.field(in).spec.field(e.key).spec.sample(e.value))
 	} else {
 		// The very word in another place is more likely meant than one that is like it here.
-		hint = cmp.Or(d.around(e.key), nearest.Hint(strings.ToLower(e.key), s.names()), d.elsewhere(e.key), "valid fields: "+strings.Join(s.names(), ", "))
+		hint = cmp.Or(d.around(e.key), nearest.Hint(strings.ToLower(e.key), s.names()), d.elsewhere(e.key),
+			"valid fields: "+strings.Join(s.names(), ", "))
 	}
 	d.fail(join(path, e.key), e.at, len([]rune(e.key)), msg, hint)
 	if meant := nearest.Word(strings.ToLower(e.key), s.names()); meant != "" {
@@ -349,7 +352,8 @@ func (d *decoder) around(name string) string {
 	for _, l := range slices.Backward(d.above[:len(d.above)-1]) {
 		if l.spec.field(name) != nil {
 			d.failed = append(d.failed, join(l.path, name)) // it is there, a level too low
-			return fmt.Sprintf("%s is a field of %s, at the same level as %s", name, last(l.path), next(l.path, here.path))
+			return fmt.Sprintf("%s is a field of %s, at the same level as %s",
+				name, last(l.path), next(l.path, here.path))
 		}
 	}
 	return ""
@@ -392,7 +396,8 @@ func next(top, path string) string {
 func (d *decoder) list(n *node, s *spec, path string) {
 	for i, item := range n.items {
 		if i == s.most {
-			d.fail(path, item.at, 1, fmt.Sprintf("%d entries; %s allows at most %d", len(n.items), last(path), s.most), "")
+			d.fail(path, item.at, 1, fmt.Sprintf("%d entries; %s allows at most %d", len(n.items), last(path), s.most),
+				"")
 			return
 		}
 		d.decode(item, s.item(i), path+"["+strconv.Itoa(i)+"]")

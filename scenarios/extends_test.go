@@ -17,7 +17,8 @@ func inDir(t *testing.T, files ...string) {
 	t.Helper()
 	t.Chdir(t.TempDir())
 	for pair := range slices.Chunk(files, 2) {
-		if err := errors.Join(os.MkdirAll(filepath.Dir(pair[0]), 0o755), os.WriteFile(pair[0], []byte(pair[1]), 0o644)); err != nil {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(pair[0]), 0o755),
+			os.WriteFile(pair[0], []byte(pair[1]), 0o644)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -45,30 +46,39 @@ func TestComposedFiles(t *testing.T) {
 		},
 		{
 			name: "an override changes one copy", src: edited(smallFault, "&f "+smallFault+"\n    - *f"),
-			set:  []string{"timeline.faults[0].disk.delay.add=5ms", "network.delay=1ms"},
-			want: edited(smallFault, strings.Replace(smallFault, "20ms", "5ms", 1)+"\n    - "+smallFault) + "network: {delay: 1ms}",
+			set: []string{"timeline.faults[0].disk.delay.add=5ms", "network.delay=1ms"},
+			want: edited(smallFault, strings.Replace(smallFault, "20ms", "5ms", 1)+"\n    - "+smallFault) +
+				"network: {delay: 1ms}",
 		},
 		{
 			name: "variables",
-			src:  edited("100/s", "${RATE}/s", "nodes: 3", "nodes: ${EMPTY:-3}", "2s", "${UNSET-2s}", "3x", "${UNSET:-3}x") + "description: $${RATE} ${ODD}",
+			src: edited("100/s", "${RATE}/s", "nodes: 3", "nodes: ${EMPTY:-3}", "2s", "${UNSET-2s}", "3x",
+				"${UNSET:-3}x") + "description: $${RATE} ${ODD}",
 			want: edited("100/s", "7/s") + `description: "$${RATE} a: {b, $${RATE}"`,
 		},
 		{name: "extends", src: "extends: lib/small.yaml", want: small},
 		{
-			name: "two levels", src: "extends: ${UNSET:-lib/middle.yaml}\nname: child\nexpect: null\ntimeline: {warmup: 5s}\nworkload: {load: closed}",
-			want: strings.Split(edited("small", "child", "warmup: 1s", "warmup: 5s", "{rate: 100/s}", "closed\n  mix: {get: 100%}"), "expect")[0] + "network: wan",
+			name: "two levels", src: "extends: ${UNSET:-lib/middle.yaml}\nname: child\nexpect: null\ntimeline: " +
+				"{warmup: 5s}\nworkload: {load: closed}",
+			want: strings.Split(edited("small", "child", "warmup: 1s", "warmup: 5s", "{rate: 100/s}",
+				"closed\n  mix: {get: 100%}"), "expect")[0] + "network: wan",
 		},
 		{
-			name: "shorthands and the mix", src: "extends: lib/middle.yaml\nnetwork: {mtu: 9000}\nworkload: {mix: {put: 100%}}",
-			want: edited("{rate: 100/s}", "{rate: 100/s}\n  mix: {put: 100%}") + "network: {profile: wan, mtu: 9000}\ndescription: d",
+			name: "shorthands and the mix",
+			src:  "extends: lib/middle.yaml\nnetwork: {mtu: 9000}\nworkload: {mix: {put: 100%}}",
+			want: edited("{rate: 100/s}", "{rate: 100/s}\n  mix: {put: 100%}") +
+				"network: {profile: wan, mtu: 9000}\ndescription: d",
 		},
 		{
 			name: "a parent's paths", src: "extends: lib/exec.yaml",
-			want: edited("{kind: kvserver, nodes: 3}", fmt.Sprintf(exec, "./lib/store ./lib/d.txt ./none", "./lib/d.txt"),
-				"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.delay: {from: n1, trace: "5ms, 7ms", trace_name: d.txt}`),
+			want: edited("{kind: kvserver, nodes: 3}",
+				fmt.Sprintf(exec, "./lib/store ./lib/d.txt ./none", "./lib/d.txt"),
+				"disk.delay: {on: leader, op: fsync, add: 20ms}",
+				`net.delay: {from: n1, trace: "5ms, 7ms", trace_name: d.txt}`),
 		},
 		{
-			name: "another kind of target", src: "extends: lib/exec.yaml\ntarget: {kind: kvserver}\ntimeline: {faults: [" + smallFault + "]}",
+			name: "another kind of target",
+			src:  "extends: lib/exec.yaml\ntarget: {kind: kvserver}\ntimeline: {faults: [" + smallFault + "]}",
 			want: small,
 		},
 	} {
@@ -109,17 +119,26 @@ func TestErrorsInComposedFiles(t *testing.T) {
 		bomb += fmt.Sprintf("x-%d: &a%[1]d [*a%d, *a%[2]d, *a%[2]d, *a%[2]d]\n", i+1, i)
 	}
 	for _, tt := range [][2]string{
-		{"extends: lib/wrong.yaml", "lib/wrong.yaml:3:22  4 has no unit; write 4s\n     2 | name: wrong\n>    3 | timeline: {baseline: 4}"},
+		{
+			"extends: lib/wrong.yaml",
+			"lib/wrong.yaml:3:22  4 has no unit; write 4s\n     2 | name: wrong\n>    3 | timeline: {baseline: 4}",
+		},
 		{"extends: lib/broken.yaml", "lib/broken.yaml:2:"},
 		{"extends: lib/small.yaml\nseed: x", "x.yaml:2:7  "},
 		{"extends: lib/small.yaml\ntarget: {nodes: 1}\ntimeline: {faults: []}", "lib/small.yaml:15:21  there is no f1"},
 		{"extends: lib/small.yaml\nseed: 1\nseed: 2", "x.yaml:3:1  duplicate field seed"},
 		{"extends: lib/back.yaml", "lib/back.yaml:1:10  extends forms a cycle: x.yaml → lib/back.yaml → x.yaml"},
-		{"extends: quickstrat", `x.yaml:1:10  no such file or built-in scenario: quickstrat — did you mean "quickstart"?`},
+		{
+			"extends: quickstrat",
+			`x.yaml:1:10  no such file or built-in scenario: quickstrat — did you mean "quickstart"?`,
+		},
 		{"extends: lib", "x.yaml:1:10  lib is not a regular file"},
 		{"extends: [a, b]", "x.yaml:1:1  extends takes one"},
 		{edited("100/s", "${UNSET}"), "x.yaml:6:16  the environment variable UNSET is not set"},
-		{edited("2s", "${UNSET:?the baseline}"), "x.yaml:9:13  the environment variable UNSET is not set — the baseline"},
+		{
+			edited("2s", "${UNSET:?the baseline}"),
+			"x.yaml:9:13  the environment variable UNSET is not set — the baseline",
+		},
 		{edited("2s", "${1}"), "x.yaml:9:13  invalid variable reference"},
 		{edited("nodes: 3", "nodes: ${UNSET:-3}, disk: x"), "x.yaml:3:52  "},
 		{edited("recovery: 1s", "recovery: *t"), `x.yaml:12:13  unknown anchor "t"`},
@@ -129,7 +148,8 @@ func TestErrorsInComposedFiles(t *testing.T) {
 		{"x-a: &a 1\n" + edited("{count: 10}", "{<<: *a}"), "x.yaml:6:14  << merges mappings"},
 		{bomb + small, "aliases expand to more than"},
 	} {
-		inDir(t, "x.yaml", tt[0], "lib/small.yaml", small, "lib/back.yaml", "extends: ../x.yaml", "lib/broken.yaml", "a: 1\nb: 'x",
+		inDir(t, "x.yaml", tt[0], "lib/small.yaml", small, "lib/back.yaml", "extends: ../x.yaml", "lib/broken.yaml",
+			"a: 1\nb: 'x",
 			"lib/wrong.yaml", "extends: small.yaml\nname: wrong\ntimeline: {baseline: 4}")
 		if _, _, err := Load("x.yaml", nil); err == nil || !strings.Contains(filepath.ToSlash(err.Error()), tt[1]) {
 			t.Errorf("%.80q: %v\nwant %s", tt[0], err, tt[1])
@@ -146,16 +166,20 @@ func TestInheritedEntriesHaveTheLineOfExtends(t *testing.T) {
 
 func TestVariablesLeaveTextOfTheTargetAlone(t *testing.T) {
 	t.Setenv("X", "1")
-	src := edited("{kind: kvserver, nodes: 3}", "{kind: redis, config: {conf: 'a ${X} $${Y'}}", "on: leader", "on: 'leader of key ${X}'")
+	src := edited("{kind: kvserver, nodes: 3}", "{kind: redis, config: {conf: 'a ${X} $${Y'}}", "on: leader",
+		"on: 'leader of key ${X}'")
 	s, stored, err := parse([]byte(src), "x.yaml", nil)
-	if err != nil || s.Target.Config["conf"] != "a ${X} $${Y" || s.Timeline.Faults[0].On != "leader of key ${X}" || string(stored) != src {
+	if err != nil || s.Target.Config["conf"] != "a ${X} $${Y" || s.Timeline.Faults[0].On != "leader of key ${X}" ||
+		string(stored) != src {
 		t.Errorf("parse = %+v, %v", s, err)
 	}
 }
 
 func TestASweepThatExtendsAScenario(t *testing.T) {
-	const vary = "vary:\n  workload.value: [1k, '${UNSET:-2Ki}']\n  timeline.faults[0].disk.delay.on: [Leader, [n1, n2]]\nstanding: TRUE\nrepeats: 2-4\n"
-	inDir(t, "small.yaml", small, "sweep.yaml", "extends: small.yaml\n"+vary, "wrong.yaml", "extends: small.yaml\nvary: {seed: [1, x]}")
+	const vary = "vary:\n  workload.value: [1k, '${UNSET:-2Ki}']\n  timeline.faults[0].disk.delay.on: [Leader, [n1, " +
+		"n2]]\nstanding: TRUE\nrepeats: 2-4\n"
+	inDir(t, "small.yaml", small, "sweep.yaml", "extends: small.yaml\n"+vary, "wrong.yaml",
+		"extends: small.yaml\nvary: {seed: [1, x]}")
 	first, err := LoadSweep("sweep.yaml", []string{"seed=5"})
 	if err != nil {
 		t.Fatal(err)
@@ -170,7 +194,8 @@ func TestASweepThatExtendsAScenario(t *testing.T) {
 	}
 	for _, s := range []*Sweep{first, again} {
 		levels := slices.Concat(s.Factors[0].Levels, s.Factors[1].Levels)
-		if !slices.Equal(levels, []string{"1kB", "2KiB", "leader", "[n1, n2]"}) || !s.Standing || s.Repeats != (Repeats{2, 4}) {
+		if !slices.Equal(levels, []string{"1kB", "2KiB", "leader", "[n1, n2]"}) || !s.Standing ||
+			s.Repeats != (Repeats{2, 4}) {
 			t.Errorf("levels %q of %+v", levels, s)
 		}
 		sc, _, err := s.Scenario([]string{"2KiB", "[n1, n2]"})
@@ -179,7 +204,10 @@ func TestASweepThatExtendsAScenario(t *testing.T) {
 		}
 	}
 	s := schema(t)
-	for src, valid := range map[string]bool{small + vary: true, small + "repeats: 3": false, small + vary + "search: maybe": false} {
+	for src, valid := range map[string]bool{
+		small + vary: true, small + "repeats: 3": false,
+		small + vary + "search: maybe": false,
+	} {
 		if n, _ := parseYAML(src); (invalid(s, s, n, "") == "") != valid {
 			t.Errorf("the schema says %q of\n%s", invalid(s, s, n, ""), src)
 		}
@@ -204,9 +232,11 @@ func TestAClusterNeedsNoTimeline(t *testing.T) {
 
 // FuzzFlatten: whatever parses means the same as its flattened source, and every error has a position.
 func FuzzFlatten(f *testing.F) {
-	f.Add("extends: quickstart\nname: x\ntimeline: {baseline: ${UNSET:-1min}}\ndescription: \"$${a} \\t\\\"\"\ntags: [null1, 'no']")
+	f.Add("extends: quickstart\nname: x\ntimeline: {baseline: ${UNSET:-1min}}\ndescription: \"$${a} " +
+		"\\t\\\"\"\ntags: [null1, 'no']")
 	f.Add("x-d: &d {on: [n1, n2], add: .5s}\n" + edited("{on: leader, op: fsync, add: 20ms}", "{<<: *d}"))
-	f.Add("extends: steady\ntarget: {kind: exec, command: 'a ${B} -c', port: 1, client: redis, files: {'run/a b': \"x\\ny\"}}")
+	f.Add("extends: steady\ntarget: {kind: exec, command: 'a ${B} -c', port: 1, client: redis, files: {'run/a " +
+		"b': \"x\\ny\"}}")
 	f.Fuzz(func(t *testing.T, src string) {
 		doc, errs := open([]byte(src), "x.yaml")
 		if errs == nil {

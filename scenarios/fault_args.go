@@ -50,7 +50,8 @@ func ParseFaultFor(kind string, words []string, t plan.Target) (plan.Fault, erro
 			length = value
 			continue
 		case "at":
-			return plan.Fault{}, fmt.Errorf("fault %s: at is for scenario files only; brownout fault add injects the fault immediately", kind)
+			return plan.Fault{}, fmt.Errorf(
+				"fault %s: at is for scenario files only; brownout fault add injects the fault immediately", kind)
 		case "profile":
 			return plan.Fault{}, fmt.Errorf("fault %s: set a profile by its fields, such as profile.flap=2s", kind)
 		}

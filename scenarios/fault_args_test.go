@@ -42,7 +42,12 @@ func TestParseFault(t *testing.T) {
 		{"a cache", "process.pause", []string{"on=cache", "length=1s"}, 0, ""},
 		{"the way to a cache", "net.delay", []string{"from=leader", "to=cache", "add=5ms"}, 0, ""},
 		{"a cache and itself", "net.delay", []string{"from=cache", "to=cache", "add=5ms"}, 0, "no link from cache to cache"},
-		{"nothing to write through to", "process.pause", []string{"on=cache", "length=1s"}, 0, "there is no cache in this cluster — add one with target.downstream"},
+		{
+			"nothing to write through to", "process.pause",
+			[]string{"on=cache", "length=1s"},
+			0,
+			"there is no cache in this cluster — add one with target.downstream",
+		},
 		{"a start", "disk.delay", []string{"on=n2", "add=5ms", "at=3s"}, 0, "injects the fault immediately"},
 		{"a profile as a whole", "disk.delay", []string{"on=n2", "add=5ms", "profile=2s"}, 0, "profile.flap=2s"},
 		{"no value", "disk.delay", []string{"on"}, 0, "NAME=VALUE"},

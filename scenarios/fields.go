@@ -92,37 +92,46 @@ func integer(doc, example, format string, least, most int64, set func(int)) *spe
 
 // scenarioSpec is the whole format. Decoding root with it fills s.
 func scenarioSpec(s *Scenario) *spec {
-	return &spec{doc: "A brownout scenario: which faults to inject, when, and what must hold.", absent: sweepFields(), fields: []field{
-		{"version", true, versionSpec()},
-		{"name", true, text("scenario name, used in run directories and reports", "slow-leader-disk", &s.Name)},
-		{"extends", false, &spec{doc: "parent scenario: a built-in name, or a path from this file", leaf: &leaf{
-			example: "quickstart", set: func(string) error { // open has removed the file's own
-				return &hinted{"extends cannot be overridden", "write extends: ${BASE:-base.yaml} in the file"}
-			},
-		}}},
-		{"description", false, text("what the scenario tests, shown in reports", "A slow disk", &s.Description)},
-		{"tags", false, tagsSpec(&s.Tags)},
-		{"target", false, targetSpec(&s.Target)},
-		{"network", false, networkSpec(&s.Network)},
-		{"workload", false, workloadSpec(&s.Workload)},
-		{"timeline", true, timelineSpec(&s.Timeline)},
-		{"expect", false, &spec{doc: "assertions about the run; linearizability and durability are always checked", most: maxExpect, item: func(int) *spec {
-			s.Expect = append(s.Expect, Expectation{})
-			e := &s.Expect[len(s.Expect)-1]
-			sp := text("an expectation", "p99(put) during disk.delay < 3x baseline", &e.Text)
-			sp.begin = func(n *node) { e.Line, e.Col = n.at.line, n.at.col }
-			return sp
-		}}},
-		{"checks", false, checksSpec(&s.Checks)},
-		{"seed", false, &spec{doc: "random seed (default 0)", leaf: &leaf{example: "42", integer: true, most: 1<<63 - 1, set: func(t string) error {
-			v, err := strconv.ParseUint(strings.ReplaceAll(t, "_", ""), 10, 64)
-			if err != nil {
-				return fmt.Errorf("%q is not an integer from 0 to 18446744073709551615", t)
-			}
-			s.Seed = v
-			return nil
-		}}}},
-	}}
+	return &spec{
+		doc: "A brownout scenario: which faults to inject, when, and what must hold.", absent: sweepFields(),
+		fields: []field{
+			{"version", true, versionSpec()},
+			{"name", true, text("scenario name, used in run directories and reports", "slow-leader-disk", &s.Name)},
+			{"extends", false, &spec{doc: "parent scenario: a built-in name, or a path from this file", leaf: &leaf{
+				example: "quickstart", set: func(string) error { // open has removed the file's own
+					return &hinted{"extends cannot be overridden", "write extends: ${BASE:-base.yaml} in the file"}
+				},
+			}}},
+			{"description", false, text("what the scenario tests, shown in reports", "A slow disk", &s.Description)},
+			{"tags", false, tagsSpec(&s.Tags)},
+			{"target", false, targetSpec(&s.Target)},
+			{"network", false, networkSpec(&s.Network)},
+			{"workload", false, workloadSpec(&s.Workload)},
+			{"timeline", true, timelineSpec(&s.Timeline)},
+			{"expect", false, &spec{
+				doc:  "assertions about the run; linearizability and durability are always checked",
+				most: maxExpect, item: func(int) *spec {
+					s.Expect = append(s.Expect, Expectation{})
+					e := &s.Expect[len(s.Expect)-1]
+					sp := text("an expectation", "p99(put) during disk.delay < 3x baseline", &e.Text)
+					sp.begin = func(n *node) { e.Line, e.Col = n.at.line, n.at.col }
+					return sp
+				},
+			}},
+			{"checks", false, checksSpec(&s.Checks)},
+			{"seed", false, &spec{
+				doc: "random seed (default 0)",
+				leaf: &leaf{example: "42", integer: true, most: 1<<63 - 1, set: func(t string) error {
+					v, err := strconv.ParseUint(strings.ReplaceAll(t, "_", ""), 10, 64)
+					if err != nil {
+						return fmt.Errorf("%q is not an integer from 0 to 18446744073709551615", t)
+					}
+					s.Seed = v
+					return nil
+				}},
+			}},
+		},
+	}
 }
 
 func tagsSpec(tags *[]string) *spec {
@@ -152,17 +161,19 @@ func versionSpec() *spec {
 func workloadSpec(w *Workload) *spec {
 	l := &w.Load
 	load := &spec{doc: "offered load: open loop (a rate with Poisson arrivals) or closed loop", fields: []field{
-		{"rate", false, parsed("operations per second, or a share of the calibrated maximum (default 500/s)", "2000/s", ratePattern, new(quantity.Rate), func(t string) (quantity.Rate, error) {
-			r, err := quantity.ParseRate(t)
-			l.Rate, l.OfMax = r.PerS, r.OfMax
-			if err == nil && r.PerS == 0 && r.OfMax == 0 {
-				err = errors.New("a rate of 0/s sends no requests")
-			}
-			return r, err
-		})},
+		{"rate", false, parsed("operations per second, or a share of the calibrated maximum (default 500/s)", "2000/s",
+			ratePattern, new(quantity.Rate), func(t string) (quantity.Rate, error) {
+				r, err := quantity.ParseRate(t)
+				l.Rate, l.OfMax = r.PerS, r.OfMax
+				if err == nil && r.PerS == 0 && r.OfMax == 0 {
+					err = errors.New("a rate of 0/s sends no requests")
+				}
+				return r, err
+			})},
 		{"clients", false, integer("number of client connections; the concurrency of a closed loop (default 16)", "16",
 			"%d clients", 1, maxClients, func(v int) { l.Clients = v })},
-		{"closed", false, yesNo("closed loop: each client waits for a response before its next request", func(v bool) { l.Closed = v })},
+		{"closed", false, yesNo("closed loop: each client waits for a response before its next request",
+			func(v bool) { l.Closed = v })},
 	}}
 	load.leaf = &leaf{example: "closed", words: []string{"closed"}, set: func(string) error { l.Closed = true; return nil }}
 
@@ -180,41 +191,47 @@ func workloadSpec(w *Workload) *spec {
 		})})
 	}
 	return &spec{doc: "client workload", fields: append([]field{
-		{"kind", false, text("workload type (default "+catalog.Default+")", catalog.Default, &w.Kind, catalog.Names()...)},
+		{"kind", false, text("workload type (default "+catalog.Default+")", catalog.Default, &w.Kind,
+			catalog.Names()...)},
 		{"keys", false, &spec{doc: "key space", fields: []field{
 			{"count", false, countSpec("number of keys (default 100)", "1000", &w.Keys.Count)},
 			{"dist", false, distSpec(&w.Keys)},
 		}}},
-		{"value", false, size("size of a written value (default 256B)", "256B", &w.Value, func(t string) (int64, error) {
-			v, err := quantity.ParseSize(t)
-			if err == nil && (v < 1 || v > maxValue) {
-				err = fmt.Errorf("value size %s is out of range (1B to %s)", t, quantity.Size(maxValue))
-			}
-			return v, err
-		})},
+		{"value", false, size("size of a written value (default 256B)", "256B", &w.Value,
+			func(t string) (int64, error) {
+				v, err := quantity.ParseSize(t)
+				if err == nil && (v < 1 || v > maxValue) {
+					err = fmt.Errorf("value size %s is out of range (1B to %s)", t, quantity.Size(maxValue))
+				}
+				return v, err
+			})},
 		{"compression", false, parsed("compression ratio of values (default 1x: random characters)", "3x",
 			ratioPattern, &w.Compression, parseCompression)},
 		{"mix", false, mix},
 		{"load", false, load},
 		{"endpoints", false, lowered(text("request routing: leader (default), any, nearest, a node, a group, or client",
 			"leader", &w.Endpoints))},
-		{"timeout", false, parsed("timeout per operation (default 1s)", "1s", durationPattern, &w.Timeout, func(t string) (time.Duration, error) {
-			v, err := quantity.ParseDuration(t)
-			if err == nil && v == 0 {
-				err = errors.New("a timeout of 0s would fail every operation")
-			}
-			return v, err
-		})},
-		{"retries", false, integer("retries after a failure or timeout, each recorded as a new operation (default 0)", "3",
+		{"timeout", false, parsed("timeout per operation (default 1s)", "1s", durationPattern, &w.Timeout,
+			func(t string) (time.Duration, error) {
+				v, err := quantity.ParseDuration(t)
+				if err == nil && v == 0 {
+					err = errors.New("a timeout of 0s would fail every operation")
+				}
+				return v, err
+			})},
+		{"retries", false, integer("retries after a failure or timeout, each recorded as a new operation (default 0)",
+			"3",
 			"%d retries", 0, maxRetries, func(v int) { w.Retries = v })},
-		{"backoff", false, parsed("delay before the first retry; doubles with each retry (default 20ms)", "20ms", durationPattern, &w.Backoff, quantity.ParseDuration)},
+		{"backoff", false, parsed("delay before the first retry; doubles with each retry (default 20ms)", "20ms",
+			durationPattern, &w.Backoff, quantity.ParseDuration)},
 	}, toolFields(w)...)}
 }
 
 func parseCompression(t string) (float64, error) {
 	v, err := quantity.ParseFactor(t)
 	if err != nil || !(v >= 1 && v <= workload.MaxCompression) {
-		return 0, fmt.Errorf("%q is not a ratio from 1x (incompressible) to %dx, such as 3x", t, workload.MaxCompression)
+		return 0, fmt.Errorf("%q is not a ratio from 1x (incompressible) to %dx, such as 3x",
+			t, workload.MaxCompression)
 	}
 	return v, nil
 }
@@ -267,15 +284,19 @@ func yesNo(doc string, set func(bool)) *spec {
 func timelineSpec(t *Timeline) *spec {
 	return &spec{doc: "phases, faults and fixes of the run; at counts from the end of the baseline", fields: []field{
 		{"warmup", false, duration("length of the warm-up phase, which is excluded from comparisons", "2s", &t.Warmup)},
-		{"baseline", false, duration("length of the fault-free phase that the fault phase is compared with", "6s", &t.Baseline)},
+		{"baseline", false, duration("length of the fault-free phase that the fault phase is compared with", "6s",
+			&t.Baseline)},
 		{"faults", false, &spec{doc: "faults to inject", most: maxFaults, item: func(int) *spec {
 			t.Faults = append(t.Faults, Fault{})
 			return faultSpec(&t.Faults[len(t.Faults)-1])
 		}}},
-		{"fixes", false, &spec{doc: "mitigations to apply while faults are active", most: maxFixes, item: func(int) *spec {
-			t.Fixes = append(t.Fixes, Fix{})
-			return fixSpec(&t.Fixes[len(t.Fixes)-1])
-		}}},
+		{"fixes", false, &spec{
+			doc: "mitigations to apply while faults are active", most: maxFixes,
+			item: func(int) *spec {
+				t.Fixes = append(t.Fixes, Fix{})
+				return fixSpec(&t.Fixes[len(t.Fixes)-1])
+			},
+		}},
 		{"recovery", false, duration("length of the phase after the last fault", "6s", &t.Recovery)},
 	}}
 }

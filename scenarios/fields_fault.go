@@ -43,17 +43,20 @@ func kindSpec(k plan.Kind, f *Fault) *spec {
 	add := func(name string, required bool, s *spec) { sp.fields = append(sp.fields, field{name, required, s}) }
 	switch k.Where {
 	case plan.OnNodes:
-		add("on", true, selectorSpec("nodes: n1,n2, leader, one follower, followers, all but leader, minority, majority, "+
-			"all; a role may be of shard 1 or of key k7", "leader", &f.On))
+		add("on", true, selectorSpec(
+			"nodes: n1,n2, leader, one follower, followers, all but leader, minority, majority, "+
+				"all; a role may be of shard 1 or of key k7", "leader", &f.On))
 		sp.field("on").spec.checked = true
 	default:
 		add("from", false, selectorSpec("senders: a node selector, client, or every pair", "leader", &f.From))
 		add("to", false, selectorSpec("receivers: a node selector, or client", "followers", &f.To))
 		if k.Where == plan.Cut {
-			add("split", false, selectorSpec("groups of nodes that cannot reach each other; a node in no group reaches all",
+			add("split", false, selectorSpec(
+				"groups of nodes that cannot reach each other; a node in no group reaches all",
 				"n1 | n2,n3", &f.Split, " | "))
 		}
-		add("plane", false, text("affected traffic: peer (between nodes, the default), client, or both", "peer", &f.Plane, "peer", "client", "both"))
+		add("plane", false, text("affected traffic: peer (between nodes, the default), client, or both", "peer",
+			&f.Plane, "peer", "client", "both"))
 	}
 	for _, p := range k.Params {
 		add(p.Name, p.Required, paramSpec(k, p, &f.Params))
@@ -61,9 +64,11 @@ func kindSpec(k plan.Kind, f *Fault) *spec {
 			sp.end = func() (string, error) { return p.Name, f.readTrace(p) }
 		}
 	}
-	add("follow", false, text("role: move the fault when the role moves (default: stay on the node)", "role", &f.Follow, "role"))
+	add("follow", false, text("role: move the fault when the role moves (default: stay on the node)", "role",
+		&f.Follow, "role"))
 	names := plan.Providers[k.Name]
-	add("provider", false, text("injection mechanism (default: the first that works on this host)", slices.Concat(names, []string{"wire"})[0], &f.Provider, names...))
+	add("provider", false, text("injection mechanism (default: the first that works on this host)",
+		slices.Concat(names, []string{"wire"})[0], &f.Provider, names...))
 	return sp
 }
 

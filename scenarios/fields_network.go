@@ -19,7 +19,8 @@ func networkSpec(n *plan.Network) *spec {
 		docs = append(docs, p.Name+": "+p.Doc)
 	}
 	profile := func() *spec {
-		return text("named profile that supplies defaults for the other fields ("+strings.Join(docs, "; ")+")", names[0], &n.Profile, names...)
+		return text("named profile that supplies defaults for the other fields ("+strings.Join(docs, "; ")+")",
+			names[0], &n.Profile, names...)
 	}
 	sp := profile()
 	sp.doc = "baseline latency and bandwidth of all links (default: an unshaped bridge)"
@@ -27,7 +28,8 @@ func networkSpec(n *plan.Network) *spec {
 		{"profile", false, profile()},
 		{"delay", false, duration("one-way latency of every link", "200us", &n.Delay)},
 		{"jitter", false, duration("variation of the delay; packets are never reordered", "20us", &n.Jitter)},
-		{"limit", false, parsed("bandwidth limit of every link", "100Mbit/s", bitRatePattern, &n.Rate, quantity.ParseBitRate)},
+		{"limit", false, parsed("bandwidth limit of every link", "100Mbit/s", bitRatePattern, &n.Rate,
+			quantity.ParseBitRate)},
 		{"queue", false, size("size of the queue before the rate limit; further packets are dropped",
 			"256KiB", &n.Queue, quantity.ParseSize)},
 		{"congestion", false, &spec{doc: "TCP congestion control on every link (default cubic)", leaf: &leaf{
@@ -71,13 +73,15 @@ func networkProblems(n plan.Network) (out []problem) {
 		}
 	}
 	if n.Rate != 0 && (n.Rate < leastRate || n.Rate > mostRate) {
-		add("limit", "%s is out of range (%s to %s)", quantity.BitRate(n.Rate), quantity.BitRate(leastRate), quantity.BitRate(mostRate))
+		add("limit", "%s is out of range (%s to %s)",
+			quantity.BitRate(n.Rate), quantity.BitRate(leastRate), quantity.BitRate(mostRate))
 	}
 	switch {
 	case n.Queue != 0 && n.Rate == 0:
 		add("queue", "a queue without a limit never fills")
 	case n.Queue != 0 && (n.Queue < leastQueue || n.Queue > mostQueue):
-		add("queue", "%s is out of range (%s to %s)", quantity.Size(n.Queue), quantity.Size(leastQueue), quantity.Size(mostQueue))
+		add("queue", "%s is out of range (%s to %s)",
+			quantity.Size(n.Queue), quantity.Size(leastQueue), quantity.Size(mostQueue))
 	}
 	if n.MTU != 0 && (n.MTU < leastMTU || n.MTU > mostMTU) {
 		add("mtu", "%d is out of range (%d to %d)", n.MTU, leastMTU, mostMTU)

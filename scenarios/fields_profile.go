@@ -22,7 +22,10 @@ const (
 // profileSpec is how severe a fault is over its time.
 func profileSpec(profile **plan.Profile) *spec {
 	p := &plan.Profile{}
-	sp := &spec{doc: "fault intensity over time (default: constant full intensity)", noun: "profile", oneOf: []string{"ramp", "step", "sine", "flap", "trace"}}
+	sp := &spec{
+		doc: "fault intensity over time (default: constant full intensity)", noun: "profile",
+		oneOf: []string{"ramp", "step", "sine", "flap", "trace"},
+	}
 	sp.begin = func(*node) { *profile = p }
 	turn := func(doc, example string, v *time.Duration) *spec {
 		return parsed(doc, example, durationPattern, v, func(t string) (time.Duration, error) {
@@ -40,14 +43,16 @@ func profileSpec(profile **plan.Profile) *spec {
 		{"every", false, turn("length of a step", "1s", &p.Every)},
 		{"sine", false, turn("period of a sine wave between zero and full intensity", "4s", &p.Sine)},
 		{"flap", false, turn("period of an on/off cycle", "1s", &p.Flap)},
-		{"duty", false, parsed("share of each flap period at full intensity (default 50%)", "50%", percentPattern, &p.Duty, func(t string) (float64, error) {
-			v, err := quantity.ParsePercent(t)
-			if err == nil && !(v > 0 && v < 100) {
-				err = fmt.Errorf("duty %s must be above 0%% and below 100%%", t)
-			}
-			return v / 100, err
-		})},
-		{"trace", false, parsed("intensity curve: TIME SEVERITY, TIME SEVERITY, ... from the fault's start; the last value holds", "0s 10%, 2s 100%, 4s 0%", "", &p.Trace, parseTrace)},
+		{"duty", false, parsed("share of each flap period at full intensity (default 50%)", "50%",
+			percentPattern, &p.Duty, func(t string) (float64, error) {
+				v, err := quantity.ParsePercent(t)
+				if err == nil && !(v > 0 && v < 100) {
+					err = fmt.Errorf("duty %s must be above 0%% and below 100%%", t)
+				}
+				return v / 100, err
+			})},
+		{"trace", false, parsed("intensity curve: TIME SEVERITY, TIME SEVERITY, ... from the fault's start; the "+
+			"last value holds", "0s 10%, 2s 100%, 4s 0%", "", &p.Trace, parseTrace)},
 	}
 	sp.field("trace").spec.leaf.separators = []string{", ", " "}
 	return sp
@@ -102,7 +107,8 @@ func (f *Fault) validateProfile(k plan.Kind) (out []problem) {
 	case k.Instant:
 		bad("", fmt.Sprintf("%s is instantaneous and cannot have a profile", k.Name), remedy{"no profile"})
 	case !p.OnOff() && !k.Scales():
-		bad("", fmt.Sprintf("%s is either on or off, so its intensity cannot vary", k.Name), remedy{"profile: {flap: 2s}"})
+		bad("", fmt.Sprintf("%s is either on or off, so its intensity cannot vary", k.Name),
+			remedy{"profile: {flap: 2s}"})
 	}
 	if (p.Step > 0) != (p.Every > 0) {
 		bad("", "step and every must be set together", remedy{"profile: {step: 5, every: 2s}"})

@@ -25,12 +25,27 @@ func TestProfiles(t *testing.T) {
 			`for: 9s, profile: {trace: "0s 10%, 1.5s 100%,3s 0%"}, disk.delay: {on: leader, add: 20ms}`,
 			&plan.Profile{Trace: []plan.Point{{At: 0, Severity: 0.1}, {At: 1500 * time.Millisecond, Severity: 1}, {At: 3 * time.Second}}}, "",
 		},
-		{"for: 9s, profile: {ramp: 5s}, net.partition: {from: leader, to: followers}", nil, "net.partition is either on or off"},
-		{"for: 9s, profile: {ramp: 10s}, disk.delay: {on: leader, add: 20ms}", nil, "for 9s is shorter than the profile's 10s"},
-		{"for: 9s, profile: {ramp: 5s, sine: 2s}, disk.delay: {on: leader, add: 20ms}", nil, "an entry defines one profile"},
+		{
+			"for: 9s, profile: {ramp: 5s}, net.partition: {from: leader, to: followers}", nil,
+			"net.partition is either on or off",
+		},
+		{
+			"for: 9s, profile: {ramp: 10s}, disk.delay: {on: leader, add: 20ms}", nil,
+			"for 9s is shorter than the profile's 10s",
+		},
+		{
+			"for: 9s, profile: {ramp: 5s, sine: 2s}, disk.delay: {on: leader, add: 20ms}", nil,
+			"an entry defines one profile",
+		},
 		{"for: 9s, profile: {}, disk.delay: {on: leader, add: 20ms}", nil, "no profile in this entry"},
-		{"for: 9s, profile: {step: 4}, disk.delay: {on: leader, add: 20ms}", nil, "step and every must be set together"},
-		{"for: 9s, profile: {step: 1, every: 2s}, disk.delay: {on: leader, add: 20ms}", nil, "1 steps is out of range (2 to 100)"},
+		{
+			"for: 9s, profile: {step: 4}, disk.delay: {on: leader, add: 20ms}", nil,
+			"step and every must be set together",
+		},
+		{
+			"for: 9s, profile: {step: 1, every: 2s}, disk.delay: {on: leader, add: 20ms}", nil,
+			"1 steps is out of range (2 to 100)",
+		},
 		{"for: 9s, profile: {flap: 10ms}, disk.delay: {on: leader, add: 20ms}", nil, "10ms is less than 100ms"},
 		{"for: 9s, profile: {flap: 1s, duty: 100%}, disk.delay: {on: leader, add: 20ms}", nil, "duty 100%"},
 		{"for: 9s, profile: {ramp: 5s, duty: 10%}, disk.delay: {on: leader, add: 20ms}", nil, "duty requires flap"},

@@ -30,7 +30,8 @@ func targetSpec(t *Target) *spec {
 			"%d nodes", 1, maxNodes, func(v int) { t.Nodes = v })},
 		{"config", false, config},
 		{"downstream", false, downstream},
-		{"disk", false, text("file system of the data: slowfs, which most disk faults need, or plain, the host's, which is faster (default: chosen by target and faults)", diskSlowFS, &t.Disk, diskSlowFS, diskPlain)},
+		{"disk", false, text("file system of the data: slowfs, which most disk faults need, or plain, the host's, "+
+			"which is faster (default: chosen by target and faults)", diskSlowFS, &t.Disk, diskSlowFS, diskPlain)},
 	}}
 	sp.fields = append(sp.fields, programFields(t)...)
 	sp.fields = append(sp.fields,

@@ -21,7 +21,8 @@ import (
 // fixSpec is one entry of timeline.fixes.
 func fixSpec(fix *Fix) *spec {
 	sp := &spec{doc: "one fix", noun: "fix", fields: []field{
-		{"at", true, duration("time to apply the fix, from the end of the baseline; a fault must be active then", "8s", &fix.At)},
+		{"at", true, duration("time to apply the fix, from the end of the baseline; a fault must be active then", "8s",
+			&fix.At)},
 	}}
 	sp.begin = func(n *node) { fix.Line = n.at.line }
 	for _, k := range plan.FixKinds {
@@ -53,7 +54,10 @@ func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 		add(p.Name, p.Required, paramSpec(plan.Kind{}, p, &f.Params))
 	}
 	if k.Config {
-		config := &spec{doc: "new settings of the target", absent: map[string]string{}, begin: func(*node) { f.Config = map[string]string{} }}
+		config := &spec{
+			doc: "new settings of the target", absent: map[string]string{},
+			begin: func(*node) { f.Config = map[string]string{} },
+		}
 		for _, t := range target.Defs {
 			for _, c := range t.Settings {
 				switch {
@@ -99,7 +103,10 @@ func (s *Scenario) validateFix(f *Fix) (out []problem) {
 	}
 	out = append(out, validateTimes("at", f.At, longestRun)...)
 	if !slices.ContainsFunc(s.Timeline.Faults, func(o Fault) bool { return o.lasts(f.At) }) {
-		out = append(out, problem{path: "at", msg: fmt.Sprintf("no fault is active at %s", quantity.Duration(f.At)), hint: s.faultTimes(), needs: []string{"timeline.faults"}})
+		out = append(out, problem{
+			path: "at", msg: fmt.Sprintf("no fault is active at %s", quantity.Duration(f.At)),
+			hint: s.faultTimes(), needs: []string{"timeline.faults"},
+		})
 	}
 	if k.Changes != plan.NoFault {
 		out = append(out, s.validateFixed(f, k)...)
@@ -156,7 +163,8 @@ func (s *Scenario) validateFix(f *Fix) (out []problem) {
 		}
 	case "load.thin":
 		if s.Workload.Load.Closed && int(f.Params.Float("to")/100*float64(s.Workload.Load.Clients)) < 1 {
-			bad("to", "increase workload.load.clients", "%s of %d clients is less than one", quantity.Percent(f.Params.Float("to")), s.Workload.Load.Clients)
+			bad("to", "increase workload.load.clients", "%s of %d clients is less than one",
+				quantity.Percent(f.Params.Float("to")), s.Workload.Load.Clients)
 		}
 	}
 	return out
@@ -192,7 +200,8 @@ func (s *Scenario) validateFixed(f *Fix, k plan.FixKind) (out []problem) {
 	limit, ok := plan.LimitOf(fault.Kind)
 	switch {
 	case !ok:
-		return bad("fault", "", "%s %s has no limit to raise; these faults do: %s", f.Fault, fault.Kind, strings.Join(plan.Limits(), ", "))
+		return bad("fault", "", "%s %s has no limit to raise; these faults do: %s",
+			f.Fault, fault.Kind, strings.Join(plan.Limits(), ", "))
 	case fault.Profile != nil:
 		return bad("fault", "", "%s has a profile, so its limit is not constant", f.Fault)
 	}
@@ -208,7 +217,8 @@ func (s *Scenario) validateFixed(f *Fix, k plan.FixKind) (out []problem) {
 		return bad("to", hint, "limit of %s: %v", fault.Kind, err)
 	}
 	if old, ok := fault.Params[limit.Key()]; ok && (plan.Params{"v": to}).Float("v") <= (plan.Params{"v": old}).Float("v") {
-		return bad("to", "", "%s is not above the current limit %s of %s", printParam(limit, to), printParam(limit, old), f.Fault)
+		return bad("to", "", "%s is not above the current limit %s of %s",
+			printParam(limit, to), printParam(limit, old), f.Fault)
 	}
 	return nil
 }
@@ -229,7 +239,8 @@ func (s *Scenario) faultNamed(id string) *Fault {
 func (s *Scenario) faultTimes() string {
 	var words []string
 	for i, f := range s.Timeline.Faults {
-		words = append(words, fmt.Sprintf("%s is active from %s to %s", faultID(i), quantity.Duration(f.At), quantity.Duration(f.At+f.length())))
+		words = append(words, fmt.Sprintf("%s is active from %s to %s",
+			faultID(i), quantity.Duration(f.At), quantity.Duration(f.At+f.length())))
 	}
 	if words == nil {
 		return "the timeline has no faults"

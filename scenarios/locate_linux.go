@@ -67,7 +67,10 @@ func (doc *document) refusedField(field *kind.FieldError, err error) error {
 	if n == nil || strings.HasPrefix(doc.text, flattenedHeader) {
 		return err
 	}
-	return doc.place(&Error{Path: path, Line: n.at.line, Col: n.at.col, Width: n.width(), Msg: field.Err.Error(), Err: field.Err})
+	return doc.place(&Error{
+		Path: path, Line: n.at.line, Col: n.at.col, Width: n.width(), Msg: field.Err.Error(),
+		Err: field.Err,
+	})
 }
 
 // asks returns where the text asks for a fault or a fix, nil if it does not. Overrides may have

@@ -150,7 +150,8 @@ func (doc *document) locate(path string) (spot, error) {
 		case len(t.rest) > 0 || t.node.kind == mapping && e == nil:
 			t.rest = append(t.rest, f.name)
 		case t.node.kind != mapping:
-			return t, fmt.Errorf("%s is %s in this file and has no %s; set it as a whole: %s={%s: ...}", done, t.node.kind, f.name, done, f.name)
+			return t, fmt.Errorf("%s is %s in this file and has no %s; set it as a whole: %s={%s: ...}",
+				done, t.node.kind, f.name, done, f.name)
 		default:
 			t.node, t.entry = e.value, e
 		}

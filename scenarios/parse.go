@@ -87,7 +87,10 @@ func readFile(name string) ([]byte, error) {
 		if st != nil && st.Mode().IsRegular() {
 			size = fmt.Sprint(st.Size())
 		}
-		return nil, &Error{File: name, Line: 1, Col: 1, Msg: fmt.Sprintf("the file has %s bytes; the limit is %d", size, maxBytes)}
+		return nil, &Error{
+			File: name, Line: 1, Col: 1,
+			Msg: fmt.Sprintf("the file has %s bytes; the limit is %d", size, maxBytes),
+		}
 	}
 	return b, err
 }

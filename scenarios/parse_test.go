@@ -141,9 +141,15 @@ var mistakes = []struct{ old, new, at, msg, hint string }{
 	{"nodes: 3", "nodes: 26", "26", "1 to 25", ""},
 	{"nodes: 3", "nodes: three", "three", "not an integer", ""},
 	{"nodes: 3}", "nodes: 3, config: {lgo: wal}}", "lgo", "unknown field", `did you mean "log"?`},
-	{"nodes: 3}", "nodes: 3, config: {downstream: {mode: wait}}}", "downstream", "unknown field", "downstream is a field of target, at the same level as config"},
+	{
+		"nodes: 3}", "nodes: 3, config: {downstream: {mode: wait}}}", "downstream", "unknown field",
+		"downstream is a field of target, at the same level as config",
+	},
 	{"name: small", "name: small\nclients: 8", "clients", "unknown field", "did you mean workload.load.clients?"},
-	{"add: 20ms", "add: 20ms, for: 2s", "for", "unknown field", "for is a field of faults[0], at the same level as disk.delay"},
+	{
+		"add: 20ms", "add: 20ms, for: 2s", "for", "unknown field",
+		"for is a field of faults[0], at the same level as disk.delay",
+	},
 	{"nodes: 3}", "nodes: 3, config: {log: wall}}", "wall", "not one of wal, bolt, memory", `did you mean "wal"?`},
 	{"nodes: 3}", "nodes: 3, config: {heartbeat: 100}}", "100", "100 has no unit; write 100ms", ""},
 	{"nodes: 3}", "nodes: 3, config: {lease: 2s}}", "2s", "more than heartbeat", ""},
@@ -162,7 +168,10 @@ var mistakes = []struct{ old, new, at, msg, hint string }{
 	{"load: {rate: 100/s}", "load: {rate: 100/s}\n  mix: {get: 50%, put: 49%}", "{get: 50%, put: 49%}", "sum to 99%, not 100%", ""},
 	{"load: {rate: 100/s}", "load: {rate: 100/s}\n  mix: {get: 50, put: 50%}", "50", "50 has no unit; write 50%", ""},
 	{"load: {rate: 100/s}", "load: {rate: 100/s}\n  endpoints: n4", "n4", "there is no n4: the cluster has 3 nodes", ""},
-	{"load: {rate: 100/s}", "load: {rate: 100/s}\n  endpoints: leeder", "leeder", "not one of leader", `did you mean "leader"?`},
+	{
+		"load: {rate: 100/s}", "load: {rate: 100/s}\n  endpoints: leeder", "leeder", "not one of leader",
+		`did you mean "leader"?`,
+	},
 	{"load: {rate: 100/s}", "load: {rate: 100/s}\n  timeout: 0s", "0s", "would fail every operation", ""},
 	{"load: {rate: 100/s}", "load: {rate: 100/s}\n  value: 256", "256", "256 has no unit; write 256B", ""},
 	{"load: {rate: 100/s}", "load: {rate: 100/s}\n  value: 2MiB", "2MiB", "1B to 1MiB", ""},
@@ -189,9 +198,19 @@ var mistakes = []struct{ old, new, at, msg, hint string }{
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {add: 20ms}, on: leader", "on", "unknown field", "on is a field of disk.delay"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader}, add: 20ms", "add", "unknown field", "write disk.delay: {add: 20ms, ...}"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "profile: {flap: 1s}, duty: 30%, disk.delay: {on: leader, add: 20ms}", "duty", "unknown field", "write profile: {duty: 30%, ...}"},
-	{"at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}", "for: 3s, disk.delay: {on: leader, add: 20ms, at: 0s}", "at", "unknown field", "at is a field of faults[0], at the same level as disk.delay"},
-	{"for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, add: 20ms, for: 3s}", "for", "unknown field", "for is a field of faults[0], at the same level as disk.delay"},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, add: 20ms, profile: {ramp: 1s}}", "profile", "unknown field", "profile is a field of faults[0], at the same level as disk.delay"},
+	{
+		"at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}",
+		"for: 3s, disk.delay: {on: leader, add: 20ms, at: 0s}", "at", "unknown field",
+		"at is a field of faults[0], at the same level as disk.delay",
+	},
+	{
+		"for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, add: 20ms, for: 3s}", "for",
+		"unknown field", "for is a field of faults[0], at the same level as disk.delay",
+	},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, add: 20ms, profile: {ramp: 1s}}",
+		"profile", "unknown field", "profile is a field of faults[0], at the same level as disk.delay",
+	},
 	{"on: leader", "on: leeder", "leeder", "unknown selector", `did you mean "leader"?`},
 	{"on: leader", "on: n7", "n7", "there is no n7: the cluster has 3 nodes", "n1 to n3"},
 	{"on: leader", "on: n0", "n0", "there is no n0", ""},
@@ -201,77 +220,170 @@ var mistakes = []struct{ old, new, at, msg, hint string }{
 	{"on: leader", "on: all, follow: role", "role", "no selector names a role", ""},
 	{"on: leader", "on: leader, follow: me", "me", "not one of role", ""},
 	{"on: leader", "on: leader, plane: peer", "plane", "unknown field", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {add: 5ms}", "{add: 5ms}", "selects no links", "every pair"},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {add: 5ms}", "{add: 5ms}", "selects no links",
+		"every pair",
+	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {from: n1, to: n1, add: 5ms}", "n1", "no link from n1 to itself", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {from: n1, to: n2, add: 5ms ± 1}", "5ms ± 1", "1 has no unit", ""},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {from: n1, to: n2, add: 5ms ± 1}", "5ms ± 1",
+		"1 has no unit", "",
+	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {from: n1, add: 5ms ± 1ms, jitter: 1ms}", "1ms", "a second time", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {from: n1, add: 5ms, split: n1 | n2}", "split", "unknown field", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.partition: {split: n1}", "n1", "has one group", "n1 | n2,n3"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {split: "n1 | n1,n2"}`, `"n1 | n1,n2"`, "n1 is in group 1 and in group 2", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {split: "n1 | n2", from: n3}`, `"n1 | n2"`, "cannot be combined with from or to", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {from: n1, plane: peers}`, "peers", "not one of peer", `did you mean "peer"?`},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {isolate: leader, split: n1 | n2}`, "leader", "isolate and split are mutually exclusive", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {isolate: leader, to: n1}`, "leader", "cannot be combined with from or to", ""},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {split: "n1 | n2", from: n3}`, `"n1 | n2"`,
+		"cannot be combined with from or to", "",
+	},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {from: n1, plane: peers}`, "peers",
+		"not one of peer", `did you mean "peer"?`,
+	},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {isolate: leader, split: n1 | n2}`, "leader",
+		"isolate and split are mutually exclusive", "",
+	},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {isolate: leader, to: n1}`, "leader",
+		"cannot be combined with from or to", "",
+	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {isolate: boss}`, "boss", "unknown selector", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {isolate: all}`, "all", "no node on the other side", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {isolate: "n1,n2,n3"}`, `"n1,n2,n3"`, "does not leave two groups", "increase target.nodes"},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {isolate: "leader,followers"}`, `"leader,followers"`, "does not leave two groups", "increase target.nodes"},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {bridge: "n1,n2"}`, `"n1,n2"`, "does not leave two groups", "increase target.nodes"},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {isolate: "n1,n2,n3"}`, `"n1,n2,n3"`,
+		"does not leave two groups", "increase target.nodes",
+	},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {isolate: "leader,followers"}`,
+		`"leader,followers"`, "does not leave two groups", "increase target.nodes",
+	},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {bridge: "n1,n2"}`, `"n1,n2"`,
+		"does not leave two groups", "increase target.nodes",
+	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {split: "n1,n2 | n3 | others"}`, `"n1,n2 | n3 | others"`, "no node for others", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.delay: {from: n1, delay: 5ms}`, "delay: 5ms", "unknown field", "valid fields: from, to, plane, add"},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.delay: {from: n1, delay: 5ms}`, "delay: 5ms",
+		"unknown field", "valid fields: from, to, plane, add",
+	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.delay: {from: n1, trace: "0s, 0s"}`, `"0s, 0s"`, "0s is less than 10us", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {bridge: n9}`, "n9", "n9", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.delay: {from: n1, bridge: n2, add: 1ms}`, "bridge", "unknown field", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.delay: {from: n1, add: 5ms, jitter: 6ms}`, "6ms", "more than add", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.delay: {from: n1, add: 5ms, corr: 50%}`, "50%", "without jitter", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.delay: {from: n1}`, "{from: n1}", "requires one of add, trace", ""},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.delay: {from: n1}`, "{from: n1}",
+		"requires one of add, trace", "",
+	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.loss: {from: n1, percent: 101%}`, "101%", "more than 100%", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.loss: {from: n1, percent: 90%, burst: 2}`, "2", "cannot produce 90 % loss", ""},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.loss: {from: n1, percent: 90%, burst: 2}`,
+		"2", "cannot produce 90 % loss", "",
+	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.reorder: {from: n1, percent: 20%}`, "{from: n1, percent: 20%}", "no add", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.rate: {from: n1, limit: 1Mbit/s, queue_time: 1ms}`, "1ms", "less than one packet", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "process.kill: {on: leader, restart: 5s}", "3s", "ends before the restart", ""},
 	{"for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}", "process.kill: {on: leader, restart: 0s}", "0s}", "0s is less than 1ms", ""},
-	{"for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}", "process.kill: {on: leader}", "{on: leader}", "no restart time is set", "restart: 3s"},
+	{
+		"for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}", "process.kill: {on: leader}", "{on: leader}",
+		"no restart time is set", "restart: 3s",
+	},
 	{"for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}", "gc.pause: {on: leader, length: 1s, every: 2s}", "{at: 0s, gc.pause: {on: leader, length: 1s, every: 2s}}", "for is missing", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "gc.pause: {on: leader, length: 2s, every: 1s}", "1s", "would never end", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.rate: {from: n1, limit: 10Mpbs}", "10Mpbs", "unknown unit", ""},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.rate: {from: n1, limit: 10Mpbs}", "10Mpbs",
+		"unknown unit", "",
+	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: n1, percent: 1%, period: 10ms}", "1%", "the kernel takes 1ms or more", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: n1, percent: 10%, burst: 50ms}", "50ms", "maximum of 10ms, the quota of one period", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: n1, percent: 10%, burst: 5ms, provider: freezer2}", "5ms", "a freezer cannot accumulate", "no burst"},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.rate: {on: leader, limit: 1MiB/s, provider: io.max}", "io.max", "separate read and write limits", "op: read"},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: n1, percent: 10%, burst: 50ms}",
+		"50ms", "maximum of 10ms, the quota of one period", "",
+	},
+	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: n1, percent: 10%, burst: 5ms, " +
+		"provider: freezer2}", "5ms", "a freezer cannot accumulate", "no burst"},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.rate: {on: leader, limit: 1MiB/s, provider: io.max}",
+		"io.max", "separate read and write limits", "op: read",
+	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.iops: {on: leader, limit: 1, op: write, provider: blkio.throttle}", "1, op", "2 operations per second", "limit: 2"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, add: 1500us, provider: dm-delay}", "1500us", "whole milliseconds", "provider: fuse"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.error: {on: leader, percent: 50%, provider: dm-flakey}", "50%", "all writes or none", "100%"},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.loss: {from: n1, to: n2, every: 4, provider: netem}", "4, provider", "drops packets at random", "wire"},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {from: n1, to: n2, add: 10ms, jitter: 2ms, order: keep, provider: netem}", "keep", "reorders packets", "wire"},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.loss: {from: n1, to: n2, every: 4, provider: netem}",
+		"4, provider", "drops packets at random", "wire",
+	},
+	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {from: n1, to: n2, add: 10ms, jitter: 2ms, order: " +
+		"keep, provider: netem}", "keep", "reorders packets", "wire"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: n1, percent: 0.5%}", "0.5%", "less than 1%", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, add: 5ms, jitter: 6ms}", "6ms", "more than add", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, add: 5ms, dist: normal}", "normal", "without jitter", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, trace: '5ms', jitter: 1ms}", "1ms", "without add", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, trace: '0s, 0s'}", "'0s, 0s'", "less than 100us", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, add: 3s}", "3s}", "ends after 3s", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.hang: {on: leader, each: 4s}", "4s", "but the fault ends", "no each, or for: 10s"},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.error: {on: leader, percent: 0%}", "0%", "the range is 1% to 100%", ""},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.hang: {on: leader, each: 4s}", "4s", "but the fault ends",
+		"no each, or for: 10s",
+	},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.error: {on: leader, percent: 0%}", "0%",
+		"the range is 1% to 100%", "",
+	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "gc.pause: {on: leader, length: 1s, every: 1s}", "1s}", "would never end", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "gc.pause: {on: leader, length: 4s, every: 9s}", "3s", "is shorter than the pause of 4s", ""},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "gc.pause: {on: leader, length: 4s, every: 9s}", "3s",
+		"is shorter than the pause of 4s", "",
+	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "gc.pause: {on: leader, length: 1s, every: 0s}", "0s", "less than 2ms", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "gc.pause: {on: leader, length: 100ms, every: 150ms, dist: pareto}", "150ms", "too long to repeat every 150ms", "every: 200ms"},
+	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "gc.pause: {on: leader, length: 100ms, every: " +
+		"150ms, dist: pareto}", "150ms", "too long to repeat every 150ms", "every: 200ms"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "memory.stall: {on: leader, length: 300ms, provider: cgroup2}", "300ms", "in steps of 2s", "2s"},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "process.restart: {on: leader, age: 1s}", "1s", "requires data: older", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "process.restart: {on: leader, data: older, age: 3s}", "3s}", "ends after 3s", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "process.restart: {on: leader, down: 5s}", "5s", "ends after 3s", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "clock.skew: {on: leader, rate: 100%, direction: back}", "100%", "would stop", "rate: 99%"},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.steal: {on: leader, percent: 10%, burst: 200ms}", "200ms", "maximum of 1s", "burst: 100ms"},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: leader, percent: 10%, period: 2s}", "2s", "the range is 1ms to 1s", ""},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "process.restart: {on: leader, age: 1s}", "1s",
+		"requires data: older", "",
+	},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "process.restart: {on: leader, data: older, age: 3s}", "3s}",
+		"ends after 3s", "",
+	},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "process.restart: {on: leader, down: 5s}", "5s",
+		"ends after 3s", "",
+	},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "clock.skew: {on: leader, rate: 100%, direction: back}", "100%",
+		"would stop", "rate: 99%",
+	},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.steal: {on: leader, percent: 10%, burst: 200ms}",
+		"200ms", "maximum of 1s", "burst: 100ms",
+	},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: leader, percent: 10%, period: 2s}",
+		"2s", "the range is 1ms to 1s", "",
+	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "lock.convoy: {on: leader, hold: 30ms, contenders: 3}", "30ms", "more than 90%", "hold: 22.5ms"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "codec.switch: {on: leader, fields: 0}", "{on: leader, fields: 0}", "changes nothing", "codec: json"},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: n1,n2, percent: 10%}", "n2", "comma ends the value", `on: "n1,n2"`},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: [n1, n9], percent: 10%}", "[n1, n9]", "there is no n9", "n1 to n3"},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: n1,n2, percent: 10%}",
+		"n2", "comma ends the value", `on: "n1,n2"`,
+	},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: [n1, n9], percent: 10%}",
+		"[n1, n9]", "there is no n9", "n1 to n3",
+	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "process.pause: {on: leader, length: 1s, every: 3s}", "3s}", "before a second round", "no every"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.reset: {from: leader, every: 10s}", "10s", "before a second round", "no every"},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {from: leader, add: 2900ms}", "2900ms", "the fault is too short to verify: packets take 2.9s and the fault ends after 3s", "for: 5s"},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {from: leader, add: 2900ms}", "2900ms",
+		"the fault is too short to verify: packets take 2.9s and the fault ends after 3s", "for: 5s",
+	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "profile: {flap: 1s}, net.delay: {from: leader, add: 450ms}", "450ms", "the fault ends after 500ms", "flap: 1.8s"},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "lock.convoy: {on: leader, hold: 30ms, period: 5s}", "5s", "ends after 3s", ""},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "lock.convoy: {on: leader, hold: 30ms, period: 5s}", "5s",
+		"ends after 3s", "",
+	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "codec.switch: {on: leader, codec: binary}", "binary", "codec is binary already", "codec: json"},
 	{"  warmup: 1s", "  warmup: 1s\n   baseline: 2s", "", "mapping value is not allowed", "check the indentation"},
 	{"p99(put) during f1 < 3x baseline", "p99(put) in baseline < 3x baseline", "p99(put) in baseline < 3x baseline", "the baseline with itself", ""},
@@ -283,7 +395,10 @@ var mistakes = []struct{ old, new, at, msg, hint string }{
 	{"- p99(put) during f1", "- 'p99(put) durign f1", "", "", ""}, // a YAML mistake: the quote does not end
 	{"during f1 <", "during net.delay <", "net.delay", "there is no net.delay in this timeline", "f1 disk.delay"},
 	{"p99(put) during f1", "p99(cas) during f1", "(cas", "the workload has no cas", ""},
-	{"p99(put) during f1 < 3x baseline", "throughput: high", "throughput: high", "expect[1] is a mapping", "quote text that contains a colon"},
+	{
+		"p99(put) during f1 < 3x baseline", "throughput: high", "throughput: high", "expect[1] is a mapping",
+		"quote text that contains a colon",
+	},
 	{"baseline: 2s", "baseline: 0s", "p99(put) during f1 < 3x baseline", "compares with the baseline", ""},
 	{"expect:", "expect: {}", "", "", ""},
 	{"expect:\n  - linearizable", "seed: -1\nexpect:\n  - linearizable", "-1", "not an integer", ""},
@@ -505,7 +620,8 @@ func TestAFileThatIsTooLargeSaysHowLargeItIs(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, _, err := Load(name, nil)
-	if _, ok := errors.AsType[Errors](err); !ok || !strings.Contains(err.Error(), name+":1:1  the file has 11000000 bytes; the limit is 1048576") {
+	if _, ok := errors.AsType[Errors](err); !ok ||
+		!strings.Contains(err.Error(), name+":1:1  the file has 11000000 bytes; the limit is 1048576") {
 		t.Errorf("Load = %v", err)
 	}
 }

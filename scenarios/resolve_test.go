@@ -219,15 +219,25 @@ func TestLiteralsAreCheckedAsFilesAre(t *testing.T) {
 		{"nodes", func(s *Scenario) { s.Target.Nodes = 99 }, "target.nodes: 99 nodes"},
 		{"config", func(s *Scenario) { s.Target.Config = map[string]string{"x": "y"} }, "target.config.x: unknown setting"},
 		{"config value", func(s *Scenario) { s.Target.Config = map[string]string{"log": "y"} }, "target.config.log:"},
-		{"lock shards without their lock", func(s *Scenario) { s.Target.Config = map[string]string{"lock_shards": "4"} }, "target.config.lock_shards: lock_shards requires lock: sharded"},
+		{
+			"lock shards without their lock",
+			func(s *Scenario) { s.Target.Config = map[string]string{"lock_shards": "4"} },
+			"target.config.lock_shards: lock_shards requires lock: sharded",
+		},
 		{"downstream", func(s *Scenario) { s.Target.Downstream = map[string]string{"x": "y"} }, "target.downstream.x: unknown setting"},
 		{"downstream value", func(s *Scenario) { s.Target.Downstream = map[string]string{"mode": "later"} }, "target.downstream.mode:"},
 		{"a cache that is not there", func(s *Scenario) {
 			s.Timeline.Faults = []Fault{{Kind: "process.pause", On: "cache", Params: plan.Params{"length_ns": 1e6}}}
 		}, "there is no cache"},
 		{"keys", func(s *Scenario) { s.Workload.Keys.Count = -1 }, "workload.keys.count: -1 keys"},
-		{"mix", func(s *Scenario) { s.Workload.Mix = []plan.Share{{Kind: "scan", P: 1}} }, `workload.mix: invalid share 1 of "scan"`},
-		{"mix twice", func(s *Scenario) { s.Workload.Mix = []plan.Share{{Kind: "get", P: .5}, {Kind: "get", P: .5}} }, "get is listed twice"},
+		{
+			"mix", func(s *Scenario) { s.Workload.Mix = []plan.Share{{Kind: "scan", P: 1}} },
+			`workload.mix: invalid share 1 of "scan"`,
+		},
+		{
+			"mix twice", func(s *Scenario) { s.Workload.Mix = []plan.Share{{Kind: "get", P: .5}, {Kind: "get", P: .5}} },
+			"get is listed twice",
+		},
 		{"rate", func(s *Scenario) { s.Workload.Load.Rate = -1 }, "workload.load.rate: -1/s"},
 		{"two loads", func(s *Scenario) { s.Workload.Load = Offer{Rate: 5, OfMax: 5} }, "workload.load:"},
 		{"timeout", func(s *Scenario) { s.Workload.Timeout = time.Hour }, "workload.timeout:"},

@@ -51,7 +51,8 @@ func TestSchemaRefusesTypos(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		form := strings.Contains(m.msg, "unknown field") || strings.Contains(m.msg, " has no unit") || strings.Contains(m.msg, "not one of") ||
+		form := strings.Contains(m.msg, "unknown field") || strings.Contains(m.msg, " has no unit") ||
+			strings.Contains(m.msg, "not one of") ||
 			strings.Contains(m.msg, "has no ") && !strings.Contains(m.msg, "workload has no") || strings.Contains(m.msg, "unknown unit") || strings.Contains(m.msg, "is not in this version") && strings.Contains(m.new, ".")
 		if strings.Contains(m.new, "endpoints") || strings.Contains(m.msg, "closed load") { // rules beyond the schema
 			form = false

@@ -51,11 +51,20 @@ func TestSpellings(t *testing.T) {
 		{"network", "WAN", "wan"},
 		{"network", "{limit: 1Gbps, congestion: Reno}", "{limit: 1Gbit/s, congestion: reno}"},
 		{"network", "{limit: 10MB/s}", "{limit: 80Mbit/s}"},
-		{"target", "{kind: Etcd, config: {reads: Serializable, quota: 1G}}", "{kind: etcd, config: {reads: serializable, quota: 1GB}}"},
+		{
+			"target", "{kind: Etcd, config: {reads: Serializable, quota: 1G}}",
+			"{kind: etcd, config: {reads: serializable, quota: 1GB}}",
+		},
 		{"target", "{kind: nats, config: {sync_interval: 2min}}", "{kind: nats, config: {sync_interval: 2m}}"},
 		{"tags", "a, b", "[a, b]"},
-		{"fault", "disk.delay: {on: [n1, N2], op: FSYNC, add: 20 msec}", `disk.delay: {on: "n1,n2", op: fsync, add: 20ms}`},
-		{"fault", "disk.delay: {on: Leader of Key K7, add: 5ms +/- 1ms}", "disk.delay: {on: leader of key K7, add: 5ms ± 1ms}"},
+		{
+			"fault", "disk.delay: {on: [n1, N2], op: FSYNC, add: 20 msec}",
+			`disk.delay: {on: "n1,n2", op: fsync, add: 20ms}`,
+		},
+		{
+			"fault", "disk.delay: {on: Leader of Key K7, add: 5ms +/- 1ms}",
+			"disk.delay: {on: leader of key K7, add: 5ms ± 1ms}",
+		},
 		{"fault", "net.partition: {split: [n1, [n2, n3]]}", `net.partition: {split: "n1 | n2,n3"}`},
 		{"fault", "net.partition: {isolate: [Leader]}", "net.partition: {isolate: leader}"},
 		{"fault", "net.rate: {from: Every Pair, limit: 100mbit}", "net.rate: {from: every pair, limit: 100Mbit/s}"},
@@ -128,7 +137,8 @@ func TestANoBreakSpaceIsNamedAfterEveryColon(t *testing.T) {
 		if err == nil { // inside braces, the library takes it for a space
 			continue
 		}
-		if !slices.ContainsFunc(errs, func(e *Error) bool { return e.Line == line && strings.Contains(e.Hint, "no-break space") }) {
+		if !slices.ContainsFunc(errs,
+			func(e *Error) bool { return e.Line == line && strings.Contains(e.Hint, "no-break space") }) {
 			t.Errorf("after %q: %v", small[max(0, i-10):i], err)
 		}
 	}
@@ -140,7 +150,8 @@ func TestSpellingsOnTheCommandLine(t *testing.T) {
 		t.Errorf("ParseFault = %+v, %v", f, err)
 	}
 	src := withField(t, "workload.mix", "{GET: 10%, PUT: 90%}")
-	s, _, err := parse([]byte(src), "x.yaml", []string{"workload.mix.get=30%", "workload.mix.PUT=70%", "timeline.faults[0].disk.delay.on=[n1, n2]"})
+	s, _, err := parse([]byte(src), "x.yaml",
+		[]string{"workload.mix.get=30%", "workload.mix.PUT=70%", "timeline.faults[0].disk.delay.on=[n1, n2]"})
 	if err != nil || s.Workload.Mix[0].P != 0.3 || s.Timeline.Faults[0].On != "n1,n2" {
 		t.Errorf("parse = %+v, %v", s, err)
 	}

@@ -187,10 +187,12 @@ func sweepSpec(s *Sweep) *spec {
 	value := anything(&spec{doc: "a value of a field, or a list of them", unchecked: true})
 	return &spec{doc: "a sweep: a scenario with fields that vary", fields: []field{
 		{"vary", true, &spec{
-			doc: "field paths, each with a list of values; or a list of explicit settings", begin: func(n *node) { s.vary = n },
-			free: func(string) *spec { return value }, item: func(int) *spec { return value }, most: maxLevels,
+			doc:   "field paths, each with a list of values; or a list of explicit settings",
+			begin: func(n *node) { s.vary = n },
+			free:  func(string) *spec { return value }, item: func(int) *spec { return value }, most: maxLevels,
 		}},
-		{"until", false, sentence("metric and the confidence interval at which to stop repeating", "p50(put) ±5%", &s.Until)},
+		{"until", false, sentence("metric and the confidence interval at which to stop repeating", "p50(put) ±5%",
+			&s.Until)},
 		{"repeats", false, &spec{doc: "runs per setting: a number or a range (default 3 to 10)", leaf: &leaf{
 			example: "3 to 10", integer: true, least: 1, most: maxRepeats, pattern: repeatsPattern,
 			set: func(t string) (err error) {
@@ -200,13 +202,16 @@ func sweepSpec(s *Sweep) *spec {
 		}}},
 		{"retries", false, integer("retries of an inconclusive run (default 2)", "2",
 			"%d retries", 0, maxRepeats, func(v int) { s.Retries = v })},
-		{"limits", false, &spec{doc: "thresholds in the syntax of expect; the sweep reports the intensity that crosses each", most: maxExpect, item: func(int) *spec {
+		{"limits", false, &spec{doc: "thresholds in the syntax of expect; the sweep reports the intensity " +
+			"that crosses each", most: maxExpect, item: func(int) *spec {
 			s.Limits = append(s.Limits, Words{})
 			return sentence("an expectation", "throughput < 90% of baseline", &s.Limits[len(s.Limits)-1])
 		}}},
 		{"search", false, yesNo("search between the listed values for each threshold", func(v bool) { s.Search = v })},
-		{"stairs", false, duration("step through the values of workload.load.rate in one run, up and down, with steps of this length", "5s", &s.Stairs)},
-		{"standing", false, yesNo("run several settings in turn on one long-running cluster", func(v bool) { s.Standing = v })},
+		{"stairs", false, duration("step through the values of workload.load.rate in one run, up and down, with "+
+			"steps of this length", "5s", &s.Stairs)},
+		{"standing", false, yesNo("run several settings in turn on one long-running cluster",
+			func(v bool) { s.Standing = v })},
 		{"rest", false, duration("fault-free gap between two trials on a long-running cluster", "1s", &s.Rest)},
 	}}
 }
@@ -265,7 +270,8 @@ func (s *Sweep) readVary() (errs Errors) {
 	}
 	for _, row := range s.vary.items {
 		if row.kind != mapping {
-			return append(errs, s.mistake(row, "expected a mapping of fields to values", "for example {target.nodes: 3, workload.load.rate: 500/s}"))
+			return append(errs, s.mistake(row, "expected a mapping of fields to values",
+				"for example {target.nodes: 3, workload.load.rate: 500/s}"))
 		}
 		for _, e := range row.keys {
 			factor(e).add(s, e.value)

@@ -41,7 +41,11 @@ var validName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile
 // validate returns everything that is wrong with a scenario that has its defaults; see [Scenario.problems].
 func (s *Scenario) validate() (out []problem) {
 	if !validName().MatchString(s.Name) {
-		out = append(out, problem{path: "name", msg: fmt.Sprintf("invalid name %q; use at most 64 of a-z, 0-9, ., _ and -", s.Name), hint: "it is used in directory and file names"})
+		out = append(out, problem{
+			path: "name",
+			msg: fmt.Sprintf("invalid name %q; use at most 64 of a-z, 0-9, ., _ and -",
+				s.Name), hint: "it is used in directory and file names",
+		})
 	}
 	if slices.Contains(s.Tags, "") {
 		out = append(out, problem{path: "tags", msg: "a tag is empty"})
@@ -87,7 +91,8 @@ func (w *Workload) problems() (out []problem) {
 		add("keys.count", "%d keys is out of range (1 to %s)", w.Keys.Count, quantity.Count(maxKeys))
 	}
 	if !slices.Contains([]string{"uniform", "zipf", "sequential"}, w.Keys.Dist) || w.Keys.Dist == "zipf" && !(w.Keys.Zipf > 0 && w.Keys.Zipf <= 10) {
-		add("keys.dist", "invalid dist %s with exponent %v; use uniform, sequential, or zipf above 0 and up to 10", w.Keys.Dist, w.Keys.Zipf)
+		add("keys.dist", "invalid dist %s with exponent %v; use uniform, sequential, or zipf above 0 and up to 10",
+			w.Keys.Dist, w.Keys.Zipf)
 	}
 	if w.Value < 1 || w.Value > maxValue {
 		add("value", "value size %dB is out of range (1B to %s)", w.Value, quantity.Size(maxValue))
@@ -99,7 +104,8 @@ func (w *Workload) problems() (out []problem) {
 	var sum float64
 	for i, m := range w.Mix {
 		if !slices.Contains(kind.Ops, m.Kind) || !(m.P >= 0 && m.P <= 1) {
-			add("mix", "invalid share %v of %q; expected shares from 0 to 1 of %s", m.P, m.Kind, strings.Join(kind.Ops, ", "))
+			add("mix", "invalid share %v of %q; expected shares from 0 to 1 of %s",
+				m.P, m.Kind, strings.Join(kind.Ops, ", "))
 		} else if slices.ContainsFunc(w.Mix[:i], func(o plan.Share) bool { return o.Kind == m.Kind }) {
 			add("mix", "%s is listed twice", m.Kind)
 		}

@@ -51,7 +51,8 @@ func (t *Timeline) validateDisks() (out []problem) {
 		if other >= 0 && slices.Contains(loopProviders, f.Provider) {
 			out = append(out, problem{
 				path: fmt.Sprintf("timeline.faults[%d].%s.provider", i, f.Kind),
-				msg:  fmt.Sprintf("%s needs a loop device but %s %s needs slowfs, and a node has only one disk", f.Provider, faultID(other), t.Faults[other].Kind),
+				msg: fmt.Sprintf("%s needs a loop device but %s %s needs slowfs, and a node has only one disk",
+					f.Provider, faultID(other), t.Faults[other].Kind),
 				hint: "use two scenarios", remedies: anyOf("provider: fuse"), needs: []string{"timeline.faults"},
 			})
 		}

@@ -23,7 +23,8 @@ func (f *Fault) validateSettings(config map[string]string) []problem {
 			needs: []string{"target.config"},
 		}}
 	case f.Kind == "codec.switch" && log != "wal":
-		return []problem{{path: f.Kind, msg: fmt.Sprintf("codec.switch can only be verified with log: wal, but target.config.log is %s", log), hint: "write log: wal in target.config", needs: []string{"target.config"}}}
+		return []problem{{path: f.Kind, msg: fmt.Sprintf("codec.switch can only be verified with log: wal, but "+
+			"target.config.log is %s", log), hint: "write log: wal in target.config", needs: []string{"target.config"}}}
 	case f.Kind == "codec.switch" && p.String("codec") == configured && p.Float("bloat_bytes") == 0 && p.Float("fields") == 0:
 		return []problem{{
 			path:     join(f.Kind, "codec"),

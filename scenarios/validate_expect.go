@@ -43,7 +43,8 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 		within("fixed", "the timeline has no fixes", "", "timeline.fixes")
 	}
 	if sentence.Reference() == "fault" && len(s.Timeline.Faults) == 0 {
-		within("", "this expectation compares with the fault phase, but the timeline has no fault", "", "timeline.faults")
+		within("", "this expectation compares with the fault phase, but the timeline has no fault", "",
+			"timeline.faults")
 	}
 	if sentence.Period.Name == "recovery" && s.Timeline.Recovery == 0 {
 		within("recovery", "timeline.recovery is 0s", "", "timeline.recovery")

@@ -56,7 +56,10 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 		case !ok && p.Required:
 			out = append(out, problem{path: path, msg: fmt.Sprintf("%s has no %s", k.Name, p.Name)})
 		case ok && len(p.Words) > 0 && !slices.Contains(p.Words, f.Params.String(p.Name)):
-			out = append(out, problem{path: path, msg: fmt.Sprintf("%v is not one of %s", v, strings.Join(p.Words, ", "))})
+			out = append(out, problem{
+				path: path,
+				msg:  fmt.Sprintf("%v is not one of %s", v, strings.Join(p.Words, ", ")),
+			})
 		case ok && p.Type != plan.Flag && p.Type != plan.Word:
 			if err := outside(p, v); err != nil {
 				out = append(out, problem{path: path, msg: err.Error()})
@@ -72,9 +75,15 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 		switch {
 		case !has(p.Name):
 		case p.With != nil && !slices.ContainsFunc(p.With, has):
-			out = append(out, problem{path: path, msg: fmt.Sprintf("%s has no effect without %s", p.Name, strings.Join(p.With, " or "))})
+			out = append(out, problem{
+				path: path,
+				msg:  fmt.Sprintf("%s has no effect without %s", p.Name, strings.Join(p.With, " or ")),
+			})
 		case p.Needs != "" && !has(p.Needs):
-			out = append(out, problem{path: path, msg: fmt.Sprintf("%s requires %s", p.Name, p.Needs), needs: []string{k.Name}})
+			out = append(out, problem{
+				path: path, msg: fmt.Sprintf("%s requires %s", p.Name, p.Needs),
+				needs: []string{k.Name},
+			})
 		}
 	}
 	var given []string
@@ -85,11 +94,16 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 	}
 	switch {
 	case len(k.OneOf) > 0 && len(given) == 0:
-		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s requires one of %s", k.Name, strings.Join(k.OneOf, ", ")), hint: "set one of them", needs: []string{k.Name}})
+		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s requires one of %s",
+			k.Name, strings.Join(k.OneOf, ", ")), hint: "set one of them", needs: []string{k.Name}})
 	case len(k.AnyOf) > 0 && !slices.ContainsFunc(k.AnyOf, func(name string) bool { p, _ := param(k, name); return f.Params.Has(p.Key()) }):
-		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s requires one of %s", k.Name, strings.Join(k.AnyOf, ", ")), hint: "set at least one of them", needs: []string{k.Name}})
+		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s requires one of %s",
+			k.Name, strings.Join(k.AnyOf, ", ")), hint: "set at least one of them", needs: []string{k.Name}})
 	case len(given) > 1:
-		out = append(out, problem{path: join(k.Name, given[1]), msg: fmt.Sprintf("%s and %s are mutually exclusive; remove one", given[1], given[0])})
+		out = append(out, problem{
+			path: join(k.Name, given[1]),
+			msg:  fmt.Sprintf("%s and %s are mutually exclusive; remove one", given[1], given[0]),
+		})
 	}
 	for _, name := range f.Params.Names() {
 		if !known[name] {
@@ -117,7 +131,10 @@ func (f *Fault) validateQuota() []problem {
 		return []problem{{path: join(f.Kind, "percent"), msg: err.Error()}}
 	}
 	if burst := f.Params.Duration("burst"); burst > q.Quota {
-		return []problem{{path: join(f.Kind, "burst"), msg: fmt.Sprintf("burst %v exceeds the kernel's maximum of %v, the quota of one period", burst, q.Quota)}}
+		return []problem{{
+			path: join(f.Kind, "burst"),
+			msg:  fmt.Sprintf("burst %v exceeds the kernel's maximum of %v, the quota of one period", burst, q.Quota),
+		}}
 	}
 	return nil
 }
@@ -130,7 +147,8 @@ func (f *Fault) validateNet() (out []problem) {
 	offer := func(r ...remedy) { out[len(out)-1].remedies = r }
 	p := f.Params
 	if add := p.Duration("add"); (f.Kind == "net.delay" || f.Kind == "net.reorder") && f.For > 0 && add >= f.For {
-		bad("add", "packets delayed by %s arrive after the fault has ended (for: %s), so the fault could not be verified", quantity.Duration(add), quantity.Duration(f.For))
+		bad("add", "packets delayed by %s arrive after the fault has ended (for: %s), so the fault could "+
+			"not be verified", quantity.Duration(add), quantity.Duration(f.For))
 		offer(lasting(add + time.Second))
 	}
 	switch f.Kind {
@@ -197,7 +215,9 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 	case f.Params.String("dist") == "pareto" && every != 0 && every < 2*length: // they last 1.9 times their median on average
 		out = append(out, problem{
 			path: join(k.Name, "every"),
-			msg:  fmt.Sprintf("heavy-tailed pauses with a median of %s average nearly twice that, too long to repeat every %s", quantity.Duration(length), quantity.Duration(every)), remedies: anyOf(setTo("every", 2*length)),
+			msg: fmt.Sprintf("heavy-tailed pauses with a median of %s average nearly twice that, too long to "+
+				"repeat every %s", quantity.Duration(length), quantity.Duration(every)),
+			remedies: anyOf(setTo("every", 2*length)),
 		})
 	case f.For != 0 && every >= f.For:
 		out = append(out, problem{

@@ -137,7 +137,8 @@ func TestSuggestedFaultsAreAccepted(t *testing.T) {
 			if errs == nil || k.Name == "codec.switch" && strings.Contains(target, "kvserver") { // it can do this
 				continue
 			}
-			i := slices.IndexFunc(errs, func(e *Error) bool { return strings.Contains(e.Msg, "needs support from the target") })
+			i := slices.IndexFunc(errs,
+				func(e *Error) bool { return strings.Contains(e.Msg, "needs support from the target") })
 			if i < 0 {
 				t.Errorf("%s on %s: %v", k.Name, target, errs)
 				continue

@@ -34,7 +34,10 @@ func (f *Fault) validateWhere(k plan.Kind, in selector.Cluster) (out []problem) 
 		}
 	}
 	if f.Follow != "" && f.Follow != "role" {
-		out = append(out, problem{path: join(k.Name, "follow"), msg: fmt.Sprintf("invalid follow %q; the only value is role", f.Follow)})
+		out = append(out, problem{
+			path: join(k.Name, "follow"),
+			msg:  fmt.Sprintf("invalid follow %q; the only value is role", f.Follow),
+		})
 	} else if f.Follow != "" && !f.mayNameRole() {
 		out = append(out, problem{path: join(k.Name, "follow"), msg: "follow: role, but no selector names a role"})
 	}
@@ -68,7 +71,10 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 			return append(out, problem{path: "", msg: k.Name + " does not take split"})
 		}
 		if f.From+f.To != "" {
-			out = append(out, problem{path: "split", msg: "split cannot be combined with from or to: it names both sides; remove one"})
+			out = append(out, problem{
+				path: "split",
+				msg:  "split cannot be combined with from or to: it names both sides; remove one",
+			})
 		}
 		if err := selector.ParseSplit(f.Split).Check(in); err != nil {
 			out = append(out, problemAt("split", err, inExtent...))
@@ -121,7 +127,10 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 	beside := func(w selector.Word) bool { return w.Name == selector.Client || w.Name == selector.Cache }
 	if in.Nodes == 1 && len(in.Groups) < 2 && !beside(from) && !beside(to) &&
 		(f.Plane == "" || f.Plane == "peer") && out == nil {
-		out = append(out, problem{path: "", msg: "a single node has no peer links", hint: "use plane: client, or more nodes", needs: []string{"target.nodes"}})
+		out = append(out, problem{
+			path: "", msg: "a single node has no peer links",
+			hint: "use plane: client, or more nodes", needs: []string{"target.nodes"},
+		})
 	}
 	return out
 }
@@ -134,9 +143,15 @@ func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (
 	}
 	switch {
 	case isolate != "" && f.Split != "":
-		out = append(out, problem{path: "isolate", msg: "isolate and split are mutually exclusive: each names both sides; remove one"})
+		out = append(out, problem{
+			path: "isolate",
+			msg:  "isolate and split are mutually exclusive: each names both sides; remove one",
+		})
 	case f.From+f.To != "":
-		out = append(out, problem{path: shape, msg: shape + " cannot be combined with from or to: it names both sides; remove one"})
+		out = append(out, problem{
+			path: shape,
+			msg:  shape + " cannot be combined with from or to: it names both sides; remove one",
+		})
 	}
 	withClient := bridge == "" && (f.Plane == "client" || f.Plane == "both") // the other side, if nobody else is
 	for _, s := range []struct{ name, words string }{{"isolate", isolate}, {"bridge", bridge}} {
@@ -158,7 +173,8 @@ func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (
 		groups = 0
 	}
 	if out == nil && len(in.Groups) < 2 && in.Nodes-selector.Parse(words).Least(in.Nodes) < groups {
-		out = append(out, problem{path: shape, msg: fmt.Sprintf("%s: %s of %d nodes does not leave two groups", shape, words, in.Nodes), hint: "increase target.nodes", needs: []string{"target.nodes"}})
+		out = append(out, problem{path: shape, msg: fmt.Sprintf("%s: %s of %d nodes does not leave two groups",
+			shape, words, in.Nodes), hint: "increase target.nodes", needs: []string{"target.nodes"}})
 	}
 	if f.Split != "" {
 		if err := selector.ParseSplit(f.Split).Check(in); err != nil {

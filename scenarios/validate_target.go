@@ -20,10 +20,14 @@ func (t *Target) problems() (out []problem) {
 		return []problem{problemAt("target.kind", validateTarget(t.Kind))}
 	}
 	if t.Nodes < 1 || t.Nodes > maxNodes {
-		out = append(out, problem{path: "target.nodes", msg: fmt.Sprintf("%d nodes is out of range (1 to %d)", t.Nodes, maxNodes)})
+		out = append(out, problem{
+			path: "target.nodes",
+			msg:  fmt.Sprintf("%d nodes is out of range (1 to %d)", t.Nodes, maxNodes),
+		})
 	}
 	if disks := []string{diskSlowFS, diskPlain}; t.Disk != "" && !slices.Contains(disks, t.Disk) {
-		out = append(out, problem{path: "target.disk", msg: fmt.Sprintf("%q is not one of %s", t.Disk, strings.Join(disks, ", ")), hint: nearest.Hint(strings.ToLower(t.Disk), disks)})
+		out = append(out, problem{path: "target.disk", msg: fmt.Sprintf("%q is not one of %s",
+			t.Disk, strings.Join(disks, ", ")), hint: nearest.Hint(strings.ToLower(t.Disk), disks)})
 	}
 	out = append(out, validateConfig(k, t.Config)...)
 	out = append(out, t.validateProgram()...)

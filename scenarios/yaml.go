@@ -64,7 +64,10 @@ func parseYAML(text string) (n *node, err error) {
 		return nil, syntaxError(err)
 	}
 	if len(file.Docs) > 1 && file.Docs[1].Body != nil {
-		return nil, &yamlError{at: placeOf(file.Docs[1].Body.GetToken()), msg: "a second document; a file holds one scenario"}
+		return nil, &yamlError{
+			at:  placeOf(file.Docs[1].Body.GetToken()),
+			msg: "a second document; a file holds one scenario",
+		}
 	}
 	if len(file.Docs) == 0 || file.Docs[0].Body == nil || file.Docs[0].Body.Type() == ast.CommentType {
 		return nil, &yamlError{at: place{1, 1}, msg: "the file is empty", hint: "a scenario starts with version: 1"}
@@ -76,13 +79,19 @@ func parseYAML(text string) (n *node, err error) {
 // validateText refuses what is no text before anything else looks at it.
 func validateText(text string) error {
 	if len(text) > maxBytes {
-		return &yamlError{at: place{1, 1}, msg: fmt.Sprintf("the file has %d bytes; the limit is %d", len(text), maxBytes)}
+		return &yamlError{
+			at:  place{1, 1},
+			msg: fmt.Sprintf("the file has %d bytes; the limit is %d", len(text), maxBytes),
+		}
 	}
 	line, col := 1, 1
 	for i, r := range text {
 		switch {
 		case r == utf8.RuneError && !strings.HasPrefix(text[i:], "\ufffd"):
-			return &yamlError{at: place{line, col}, msg: fmt.Sprintf("not a text file: byte 0x%02x is not UTF-8", text[i])}
+			return &yamlError{
+				at:  place{line, col},
+				msg: fmt.Sprintf("not a text file: byte 0x%02x is not UTF-8", text[i]),
+			}
 		case r < ' ' && r != '\n' && r != '\t' || r == 0x7f:
 			return &yamlError{at: place{line, col}, msg: fmt.Sprintf("not a text file: control character 0x%02x", r)}
 		case r == '\t' && strings.TrimSpace(lineUpTo(text, i)) == "":
@@ -102,7 +111,10 @@ func lineUpTo(text string, i int) string {
 // validateTokens refuses what would take the parser too long or too deep.
 func validateTokens(tokens token.Tokens) error {
 	if len(tokens) > maxTokens {
-		return &yamlError{at: placeOf(tokens[maxTokens]), msg: fmt.Sprintf("the file is too large: more than %d YAML tokens", maxTokens)}
+		return &yamlError{
+			at:  placeOf(tokens[maxTokens]),
+			msg: fmt.Sprintf("the file is too large: more than %d YAML tokens", maxTokens),
+		}
 	}
 	depth, dashes, line := 0, 0, 0
 	for _, t := range tokens {
@@ -202,7 +214,10 @@ func (c *converter) convert(a ast.Node, depth int) (*node, error) {
 		n.text, n.raw = c.unmask(n.text), c.unmask(n.raw)
 		return n, nil
 	}
-	return nil, &yamlError{at: n.at, msg: fmt.Sprintf("%s is not supported in scenarios", strings.ToLower(a.Type().String()))}
+	return nil, &yamlError{
+		at:  n.at,
+		msg: fmt.Sprintf("%s is not supported in scenarios", strings.ToLower(a.Type().String())),
+	}
 }
 
 // alias returns a copy of an anchored value. The copy has the alias's position; what is inside it keeps the anchor's.
@@ -220,7 +235,8 @@ func (c *converter) alias(name string, at place, depth int) (*node, error) {
 		}
 	})
 	if c.copied > maxCopied || c.bytes > maxBytes || depth+anchored.height() > maxDepth {
-		msg := fmt.Sprintf("aliases expand to more than %d values, %d bytes or %d levels", maxCopied, maxBytes, maxDepth)
+		msg := fmt.Sprintf("aliases expand to more than %d values, %d bytes or %d levels",
+			maxCopied, maxBytes, maxDepth)
 		return nil, &yamlError{at: at, msg: msg}
 	}
 	n := anchored.clone()

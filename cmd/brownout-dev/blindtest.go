@@ -94,7 +94,8 @@ func blindRecord(ctx context.Context, opt blindOptions) (dirs []string, err erro
 			continue
 		}
 		dir := filepath.Join(opt.out, fmt.Sprintf("%d-%d", opt.seed, i+1))
-		fmt.Fprintf(stdout, "run %d: %d nodes of %s, %.0f operations/s, %v, in %s\n", i+1, s.Scenario.Target.Nodes, cmp.Or(s.Scenario.Target.Kind, target.Default),
+		fmt.Fprintf(stdout, "run %d: %d nodes of %s, %.0f operations/s, %v, in %s\n",
+			i+1, s.Scenario.Target.Nodes, cmp.Or(s.Scenario.Target.Kind, target.Default),
 			s.Scenario.Workload.Load.Rate, s.Scenario.Target.Config, dir)
 		if err := blindRun(ctx, s, dir); err != nil {
 			errs = append(errs, err)

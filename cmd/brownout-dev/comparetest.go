@@ -77,7 +77,9 @@ func (opt trialOptions) run(ctx context.Context, scenario string) error {
 }
 
 // record makes the pairs that the log lacks, and returns all.
-func (opt trialOptions) record(ctx context.Context, talk io.Writer, scenario string) (logged []compare.Pair, err error) {
+func (opt trialOptions) record(ctx context.Context, talk io.Writer, scenario string) (logged []compare.Pair,
+	err error,
+) {
 	if err := os.MkdirAll(filepath.Dir(opt.log), 0o755); err != nil {
 		return nil, err
 	}
@@ -154,7 +156,8 @@ func (opt trialOptions) count(w io.Writer, scenario string, logged []compare.Pai
 	if len(all) == 0 {
 		return nil
 	}
-	fmt.Fprintf(w, "%d comparisons of %d pairs at most, %.1f on average\n", len(all), opt.Pairs, float64(used)/float64(len(all)))
+	fmt.Fprintf(w, "%d comparisons of %d pairs at most, %.1f on average\n",
+		len(all), opt.Pairs, float64(used)/float64(len(all)))
 	for i, q := range all[0] {
 		fmt.Fprintf(w, "  %s:", q.Question)
 		for _, f := range []compare.Finding{compare.More, compare.Less, compare.Same, compare.Unclear, compare.Kept, compare.Broken} {

@@ -43,7 +43,8 @@ func lessonsCommand() *cobra.Command {
 			return os.WriteFile(page, []byte(lessons.Page(string(old), runs)), 0o644)
 		},
 	}
-	cmd.Flags().StringVar(&page, "page", filepath.Join("docs", "concepts", "culprits.md"), "file to write; measurements without a new run are kept")
+	cmd.Flags().StringVar(&page, "page", filepath.Join("docs", "concepts", "culprits.md"),
+		"file to write; measurements without a new run are kept")
 	return cmd
 }
 

@@ -130,7 +130,8 @@ Host:
 	}
 	slices.Sort(errs)
 	if len(errs) > 0 {
-		fmt.Fprintf(w, "\n%d rows; absolute error p50 %.2f %%, p90 %.2f %%.\n", len(errs), errs[len(errs)/2], errs[len(errs)*9/10])
+		fmt.Fprintf(w, "\n%d rows; absolute error p50 %.2f %%, p90 %.2f %%.\n",
+			len(errs), errs[len(errs)/2], errs[len(errs)*9/10])
 	}
 	list(w, "Rows that miss a goal", missed)
 	list(w, "Inconclusive rows", unshown)

@@ -82,7 +82,8 @@ With several files, the precedence is 2, 3, 4, 0.`,
 		"history format: brownout, edn, jepsen-json, jepsen-log, kv-log or etcd (default: detected)")
 	f.StringVar(&opt.model, "model", "", "data model: kv, cas-register, append-list or mutex (default: detected)")
 	f.StringVar(&opt.explain, "explain", "",
-		"output `directory` for each conflict's operations and diagrams; one subdirectory per input if there are several")
+		"output `directory` for each conflict's operations and diagrams; one subdirectory per input if "+
+			"there are several")
 	f.StringVar(&opt.init, "init", "", "initial value of a cas-register; nil for none")
 	return cmd
 }

@@ -86,7 +86,8 @@ Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is 
 	f := cmd.Flags()
 	f.StringArrayVar(&opt.A, "a", nil, "override for target a: PATH=VALUE, as for run --set; repeatable")
 	f.StringArrayVar(&opt.B, "b", nil, "override for target b: PATH=VALUE; repeatable")
-	f.StringArrayVar(&opt.Gates, "gate", nil, "limit on the change from a to b, such as 'p50(put) during f1 < +10%'; repeatable")
+	f.StringArrayVar(&opt.Gates, "gate", nil,
+		"limit on the change from a to b, such as 'p50(put) during f1 < +10%'; repeatable")
 	f.DurationVar(&opt.limit, "for", 3*time.Minute, "time limit; the comparison ends early once it is conclusive")
 	f.IntVar(&opt.Pairs, "pairs", 0, "maximum number of pairs of runs, instead of --for")
 	f.StringVar(&opt.Within, "within", "10%", "largest change that counts as no difference, for metrics without a gate")
@@ -151,7 +152,8 @@ func (opt compareOptions) show(o *output, doc any, r *compare.Report, dir string
 	if written != nil {
 		footer = nil
 		if opt.out == "" {
-			fmt.Fprintf(o.talk, "brownout: page and JUnit XML not written: %v; choose a directory with --out\n", written)
+			fmt.Fprintf(o.talk, "brownout: page and JUnit XML not written: %v; choose a directory with --out\n",
+				written)
 			written = nil
 		}
 	}
@@ -172,7 +174,9 @@ func (opt compareOptions) show(o *output, doc any, r *compare.Report, dir string
 }
 
 // compare runs pairs until the result is conclusive or the time is up. It stores the experiment even after an error.
-func (opt compareOptions) compare(ctx context.Context, talk io.Writer, scenario string) (e *compare.Experiment, dir string, err error) {
+func (opt compareOptions) compare(ctx context.Context, talk io.Writer, scenario string) (e *compare.Experiment,
+	dir string, err error,
+) {
 	if opt.limit <= 0 {
 		return nil, "", &usageError{errors.New("--for must be above 0")}
 	}
@@ -203,7 +207,8 @@ func (opt compareOptions) compare(ctx context.Context, talk io.Writer, scenario 
 		if e.Looks == nil {
 			e.Plan(max(2, int(opt.limit/took))) // those to come take as long
 		}
-		fmt.Fprintf(talk, "%7.1fs  pair %d of at most %d  %s\n", took.Seconds(), len(e.Pairs), e.Looks[len(e.Looks)-1].Pairs, e.Latest())
+		fmt.Fprintf(talk, "%7.1fs  pair %d of at most %d  %s\n",
+			took.Seconds(), len(e.Pairs), e.Looks[len(e.Looks)-1].Pairs, e.Latest())
 		if err := e.Write(dir); err != nil {
 			return e, dir, err
 		}

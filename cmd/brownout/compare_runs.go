@@ -15,7 +15,8 @@ import (
 // compareRuns shows two stored runs side by side.
 func compareRuns(ctx context.Context, o *output, words []string, opt compareOptions) error {
 	if len(opt.A)+len(opt.B)+len(opt.Gates) > 0 {
-		return &usageError{errors.New("two stored runs are one pair, which cannot show significance: --gate, --a and --b need a SCENARIO")}
+		return &usageError{errors.New(
+			"two stored runs are one pair, which cannot show significance: --gate, --a and --b need a SCENARIO")}
 	}
 	checking.Store(true)
 	defer checking.Store(false)

@@ -65,7 +65,8 @@ func doctor(ctx context.Context, format string, measure bool) error {
 		}
 		return err
 	}
-	fmt.Fprintf(o.out, "  %-17s  %-9s  %-34s  %s\n", "FAULT", "PROVIDER", "REQUESTED: MEASURED", "ALTERNATIVES, PROBLEM → REMEDY")
+	fmt.Fprintf(o.out, "  %-17s  %-9s  %-34s  %s\n",
+		"FAULT", "PROVIDER", "REQUESTED: MEASURED", "ALTERNATIVES, PROBLEM → REMEDY")
 	said := rows
 	if all := sameReason(rows); all != nil { // once is enough
 		said = []faults.Row{*all}

@@ -154,7 +154,10 @@ func traceExplains(t *testing.T, dir, name string, quiet bool) {
 		t.Errorf("%d summaries of writes while the disk was slow", slower)
 	}
 	out, stderr, code := brownoutIn(t, dir, "trace", name, "--slowest", "1", "--during", "disk.delay", "--kind", "put")
-	for _, words := range []string{"2 of 3 nodes had the entry, which is a quorum", "fsync", "during fault, f1 disk.delay"} {
+	for _, words := range []string{
+		"2 of 3 nodes had the entry, which is a quorum", "fsync",
+		"during fault, f1 disk.delay",
+	} {
 		if !strings.Contains(out, words) {
 			t.Errorf("trace --slowest: exit %d, the story lacks %q:\n%s%s", code, words, out, stderr)
 		}
@@ -238,7 +241,8 @@ func TestUpServesRedisClientsUntilDown(t *testing.T) {
 		t.Errorf("fault ls: exit %d %q %s", code, out, stderr)
 	}
 	if out, stderr, code := brownoutIn(t, dir, "trace", "--live", "SET key1 'value 1'"); code != 0 ||
-		!strings.Contains(out, "2 of 3 nodes had the entry, which is a quorum") || !strings.Contains(out, "during h1 net.delay") || strings.Contains(out, "is not covered by any trace record") {
+		!strings.Contains(out, "2 of 3 nodes had the entry, which is a quorum") || !strings.Contains(out,
+		"during h1 net.delay") || strings.Contains(out, "is not covered by any trace record") {
 		t.Errorf("trace --live: exit %d\n%s%s", code, out, stderr)
 	}
 	if out, stderr, code := brownoutIn(t, dir, "trace", "--live", "GET key1", "-o", "json"); code != 0 || !strings.Contains(out, "confirm leadership") || !strings.Contains(stderr, `"value 1"`) {

@@ -101,7 +101,8 @@ func runHunt(ctx context.Context, file string, opt huntOptions) error {
 	if err := os.MkdirAll(h.Dir, 0o755); err != nil {
 		return &usageError{err}
 	}
-	fmt.Fprintf(o.talk, "seed %d, %d combinations of fault, node role and cluster state, output in %s\n", opt.seed, len(h.Generator.Cells()), h.Dir)
+	fmt.Fprintf(o.talk, "seed %d, %d combinations of fault, node role and cluster state, output in %s\n",
+		opt.seed, len(h.Generator.Cells()), h.Dir)
 	r, stopped := h.Run(ctx)
 	_ = os.Remove(h.Dir) // if nothing is in it
 	if r.Runs == 0 && errors.Is(stopped, errors.ErrUnsupported) {
@@ -148,7 +149,10 @@ func newHunter(ctx context.Context, o *output, file string, opt huntOptions) (*h
 	}
 	h := &hunt.Hunter{
 		Options: opt.Options, Testbed: huntTestbed{o, file, opt.set}, From: filepath.Dir(file),
-		Like: hunt.Case{Nodes: base.Target.Nodes, Rate: int(base.Workload.Load.Rate), Recover: cmp.Or(opt.recover, hunt.DefaultRecover(base.Target.Kind))},
+		Like: hunt.Case{
+			Nodes: base.Target.Nodes, Rate: int(base.Workload.Load.Rate),
+			Recover: cmp.Or(opt.recover, hunt.DefaultRecover(base.Target.Kind)),
+		},
 		Log: func(after time.Duration, line string) {
 			fmt.Fprintf(o.talk, "%8v  %s\n", after.Round(time.Second), line)
 		},
@@ -176,7 +180,8 @@ func newHunter(ctx context.Context, o *output, file string, opt huntOptions) (*h
 	})
 	h.Generator.NoStrictNames = opt.noStrictNames
 	if len(h.Generator.Cells()) == 0 {
-		return nil, fmt.Errorf("this host supports no fault for this target; run brownout doctor to see what is missing: %w", errors.ErrUnsupported)
+		return nil, fmt.Errorf("this host supports no fault for this target; run brownout doctor to see what "+
+			"is missing: %w", errors.ErrUnsupported)
 	}
 	return h, nil
 }

@@ -45,7 +45,8 @@ func TestAViolationStopsTheRun(t *testing.T) {
 	if !strings.Contains(stderr, "no terminal") {
 		t.Errorf("nothing is said of --keep without a terminal:\n%s", stderr)
 	}
-	if _, err := os.Stat(filepath.Join(dir, "r", run.StacksFile)); !os.IsNotExist(err) || !strings.Contains(stderr, "not recorded (disabled)") {
+	if _, err := os.Stat(filepath.Join(dir, "r", run.StacksFile)); !os.IsNotExist(err) ||
+		!strings.Contains(stderr, "not recorded (disabled)") {
 		t.Errorf("with --no-stacks: %s: %v\n%s", run.StacksFile, err, stderr)
 	}
 }
@@ -83,7 +84,8 @@ func TestKeepHoldsTheNodes(t *testing.T) {
 	for lines.Scan() {
 	}
 	_ = cmd.Wait()
-	if code := cmd.ProcessState.ExitCode(); code != run.Violation.ExitCode() || !strings.Contains(out.String(), "\nVIOLATION  ") {
+	if code := cmd.ProcessState.ExitCode(); code != run.Violation.ExitCode() ||
+		!strings.Contains(out.String(), "\nVIOLATION  ") {
 		t.Errorf("exit %d\n%s", code, out.String())
 	}
 	res, err := run.ReadResult(os.DirFS(filepath.Join(dir, "r")))

@@ -36,17 +36,18 @@ lesson as a test.`,
 		ValidArgs: lessonNames(),
 	}
 	cmd.Flags().StringVar(&opt.out, "out", "", "run directory (default: runs/ID)")
-	return withOutput(cmd, "(the list, or the run's result)", func(ctx context.Context, o *output, args []string) error {
-		if len(args) == 0 {
-			return listLessons(o)
-		}
-		l, p, ok := lessons.Get(args[0])
-		if !ok {
-			hint := cmp.Or(nearest.Hint(args[0], lessonNames()), "brownout learn lists them")
-			return &usageError{fmt.Errorf("no lesson %q: %s", args[0], hint)}
-		}
-		return learn(ctx, o, l, p, opt)
-	})
+	return withOutput(cmd, "(the list, or the run's result)",
+		func(ctx context.Context, o *output, args []string) error {
+			if len(args) == 0 {
+				return listLessons(o)
+			}
+			l, p, ok := lessons.Get(args[0])
+			if !ok {
+				hint := cmp.Or(nearest.Hint(args[0], lessonNames()), "brownout learn lists them")
+				return &usageError{fmt.Errorf("no lesson %q: %s", args[0], hint)}
+			}
+			return learn(ctx, o, l, p, opt)
+		})
 }
 
 // lessonNames are all words that learn takes.

@@ -18,7 +18,11 @@ func TestALessonIsTold(t *testing.T) {
 	dir := t.TempDir()
 	stdout, stderr, code := brownoutIn(t, dir, "learn", "network")
 	at := 0
-	for _, want := range []string{"A SLOW NETWORK", "BASELINE", "is the leader", "→ Median latency is", "FAULT on", "x the baseline", "FIX", "DIAGNOSIS", "network on n", "baseline", "fault", "fixed", "Verdict", "brownout diagnose latest"} {
+	for _, want := range []string{
+		"A SLOW NETWORK", "BASELINE", "is the leader", "→ Median latency is", "FAULT on",
+		"x the baseline", "FIX", "DIAGNOSIS", "network on n", "baseline", "fault", "fixed", "Verdict",
+		"brownout diagnose latest",
+	} {
 		i := strings.Index(stdout[at:], want)
 		if i < 0 {
 			t.Fatalf("%q is not told, or not in its place:\n%s\n%s", want, stdout, stderr)

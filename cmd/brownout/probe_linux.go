@@ -19,7 +19,8 @@ func probePath(ctx context.Context, a, b string, opt probeOptions) error {
 	if err != nil {
 		return err
 	}
-	paths, err := standing.Probe(ctx, info, a, b, faults.PathOptions{Ping: opt.length, Pace: opt.pace, Goodput: opt.goodput})
+	paths, err := standing.Probe(ctx, info, a, b,
+		faults.PathOptions{Ping: opt.length, Pace: opt.pace, Goodput: opt.goodput})
 	if err != nil {
 		return whereError(err)
 	}

@@ -45,7 +45,8 @@ func TestRecordedHistoriesOfOthers(t *testing.T) {
 		}
 	}
 	// One is empty: nothing follows from it.
-	if got, err := checkOne(t.Context(), o, filepath.Join(dir, "test_data", "jepsen", "etcd_095.log"), checkOptions{}); err != nil || got.code != 4 {
+	if got, err := checkOne(t.Context(), o, filepath.Join(dir, "test_data", "jepsen", "etcd_095.log"),
+		checkOptions{}); err != nil || got.code != 4 {
 		t.Errorf("check of an empty history = %d, %v; want 4", got.code, err)
 	}
 }

@@ -30,7 +30,8 @@ The report is one self-contained file: you can mail it or keep it in CI.`,
 				args = []string{"latest"}
 			}
 			if out != "" && len(args) > 1 {
-				return &usageError{fmt.Errorf("--out takes one run, not %d: without it, each report goes to its run's directory", len(args))}
+				return &usageError{fmt.Errorf(
+					"--out takes one run, not %d: without it, each report goes to its run's directory", len(args))}
 			}
 			if cmd.Flags().Changed("out") && out == "" {
 				return &usageError{errors.New("--out is empty: want a file name")}

@@ -74,7 +74,8 @@ Results go to stdout, progress and errors to stderr.`,
 		},
 	}
 	runFlags(cmd, &opt)
-	cmd.Flags().BoolVar(&opt.noStacks, "no-stacks", false, "disable stack sampling: less overhead, less diagnostic evidence")
+	cmd.Flags().BoolVar(&opt.noStacks, "no-stacks", false,
+		"disable stack sampling: less overhead, less diagnostic evidence")
 	cmd.Flags().BoolVar(&opt.plain, "plain", false, "print one line per event instead of the live view")
 	return cmd
 }
@@ -86,10 +87,12 @@ func runFlags(cmd *cobra.Command, opt *runOptions) {
 	f.StringVar(&opt.out, "out", "", "run directory, or the parent directory of several runs (default: runs/ID)")
 	overrideFlags(cmd, opt)
 	detailsFlag(cmd, &opt.details)
-	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the plan and exit (no root): as text on a terminal or with -o text, else as JSON")
+	f.BoolVarP(&opt.dryRun, "dry-run", "n", false,
+		"print the plan and exit (no root): as text on a terminal or with -o text, else as JSON")
 	f.IntVar(&opt.repeat, "repeat", 1, "number of runs per scenario")
 	f.BoolVar(&opt.varySeed, "vary-seed", false, "with --repeat: increment the seed for each run")
-	f.StringVar(&opt.onViolation, "on-violation", "stop", "action on a violation detected during the run: stop or continue")
+	f.StringVar(&opt.onViolation, "on-violation", "stop",
+		"action on a violation detected during the run: stop or continue")
 	f.BoolVar(&opt.keep, "keep", false, "keep the nodes' data even if the run passes; if it does not, and on a "+
 		"terminal, keep the nodes running until Ctrl-C or brownout down")
 }

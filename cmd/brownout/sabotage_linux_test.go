@@ -80,16 +80,32 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 		do    func(prey) error
 		why   string // a regular expression of the reason
 	}{
-		{"network: no filters", "net.delay: {from: n1, to: n2, add: 30ms}", "", mid, prey.unfilter, "did not take effect as requested.* expected 30ms"},
-		{"network: no partition", "net.partition: {isolate: n3}", "", mid, prey.unfilter, "did not take effect as requested.* probes arrived"},
+		{
+			"network: no filters", "net.delay: {from: n1, to: n2, add: 30ms}", "", mid, prey.unfilter,
+			"did not take effect as requested.* expected 30ms",
+		},
+		{
+			"network: no partition", "net.partition: {isolate: n3}", "", mid, prey.unfilter,
+			"did not take effect as requested.* probes arrived",
+		},
 		// When it passed nearly all of its time: its probes alone would let it pass.
 		{"network: no filters at the end", "net.delay: {from: n1, to: n2, add: 30ms}", "4s", late, prey.unfilter, "undone .*port of n1 are none, not bo_pair"},
 		{"network: no limit at the end", "net.rate: {from: n1, to: n2, limit: 10Mbit/s}", "4s", late, prey.unfilter, "undone .*port of n1 are none, not bo_pair"},
 		{"network: one direction of two", "net.halfopen: {from: n1, to: n2}", "4s", bites, func(p prey) error { return p.unfilterAt("bo-port1") }, "undone .*port of n2 are none, not bo_flow"},
 		{"network: no wire", "net.loss: {from: n1, to: n2, percent: 20%}", "", mid, func(p prey) error { return p.kill("_wire") }, "the testbed failed: the wire ended.*fault f1 net.loss"},
-		{"cpu: no quota", "cpu.quota: {on: n1, percent: 5%, period: 50ms}", "", mid, func(p prey) error { return p.either("cpu.cfs_quota_us", "-1", "cpu.max", "max") }, "undone .*n1's CPU quota is now: no limit"},
-		{"cpu: thawed", "cpu.quota: {on: n1, percent: 5%, period: 50ms, provider: freezer2}", "6s", mid, prey.thaw, "undone .*n1 used|did not take effect as requested.*above the quota of 5%"},
-		{"cpu: no burners", "cpu.steal: {on: n1, percent: 40%}", "", mid, func(p prey) error { return p.kill("_tenant") }, "did not take effect as requested"},
+		{
+			"cpu: no quota", "cpu.quota: {on: n1, percent: 5%, period: 50ms}",
+			"", mid, func(p prey) error { return p.either("cpu.cfs_quota_us", "-1", "cpu.max", "max") },
+			"undone .*n1's CPU quota is now: no limit",
+		},
+		{
+			"cpu: thawed", "cpu.quota: {on: n1, percent: 5%, period: 50ms, provider: freezer2}",
+			"6s", mid, prey.thaw, "undone .*n1 used|did not take effect as requested.*above the quota of 5%",
+		},
+		{
+			"cpu: no burners", "cpu.steal: {on: n1, percent: 40%}",
+			"", mid, func(p prey) error { return p.kill("_tenant") }, "did not take effect as requested",
+		},
 		{"cpu: half of the burners' quota", "cpu.steal: {on: n1, percent: 60%}", "4s", bites, prey.halve, `undone .*cpu\.(cfs_quota_us|max) of cgroup`},
 		{"cpu: burners out of their quota", "cpu.steal: {on: n1, percent: 50%}", "4s", bites, prey.release, "undone .*has left its cgroup"},
 		{"cpu: frozen burners", "cpu.steal: {on: n1, percent: 50%}", "4s", bites, prey.freeze, "undone .*burners used"},
@@ -101,28 +117,77 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 			}
 			return p.put("cpuset.cpus", string(bytes.TrimSpace(all)))
 		}, "undone .*n1 may run on CPUs"},
-		{"disk: not slow", "disk.delay: {on: n1, op: open, add: 20ms}", "", mid, prey.uncover, "undone .*n1's data changed to "},
-		{"disk: a tmpfs over it", "disk.delay: {on: n1, op: open, add: 20ms}", "4s", bites, func(p prey) error { return p.cover("/data") }, "undone .*n1's data changed to tmpfs"},
-		{"disk: a tmpfs for the log, before", "disk.delay: {on: n1, op: fsync, add: 5ms}", "", before, func(p prey) error { return p.cover("/data/wal") }, "undone .*another mount: tmpfs .* at /data/wal"},
+		{
+			"disk: not slow", "disk.delay: {on: n1, op: open, add: 20ms}", "", mid, prey.uncover,
+			"undone .*n1's data changed to ",
+		},
+		{
+			"disk: a tmpfs over it", "disk.delay: {on: n1, op: open, add: 20ms}", "4s", bites,
+			func(p prey) error { return p.cover("/data") }, "undone .*n1's data changed to tmpfs",
+		},
+		{
+			"disk: a tmpfs for the log, before", "disk.delay: {on: n1, op: fsync, add: 5ms}", "", before,
+			func(p prey) error { return p.cover("/data/wal") }, "undone .*another mount: tmpfs .* at /data/wal",
+		},
 		{"disk: its file system aborted", "disk.delay: {on: n1, op: fsync, add: 5ms}", "4s", bites, prey.abort, "fault f1"},
-		{"disk: no neighbour", "disk.contend: {on: n1, rate: 100}", "4s", bites, func(p prey) error { return p.kill("_tenant") }, "undone .*helper process [0-9]+ has exited"},
-		{"memory: no limit", "memory.limit: {on: n1, limit: 38MiB}", "5s", bites, func(p prey) error { return p.either("memory.limit_in_bytes", "-1", "memory.max", "max") }, "undone .*memory limit is unlimited"},
+		{
+			"disk: no neighbour", "disk.contend: {on: n1, rate: 100}", "4s", bites,
+			func(p prey) error { return p.kill("_tenant") }, "undone .*helper process [0-9]+ has exited",
+		},
+		{"memory: no limit", "memory.limit: {on: n1, limit: 38MiB}", "5s", bites, func(p prey) error {
+			return p.either(
+				"memory.limit_in_bytes", "-1", "memory.max", "max")
+		}, "undone .*memory limit is unlimited"},
 		{"memory: out of the limit's cgroup", "memory.limit: {on: n1, limit: 38MiB}", "5s", bites, prey.free, "undone .*has left n1's cgroup"},
 		{"memory: a lower limit", "memory.limit: {on: n1, limit: 38MiB}", "5s", bites, func(p prey) error { return p.either("memory.limit_in_bytes", "28M", "memory.max", "28M") }, "undone .*memory"},
-		{"memory: no pressure", "memory.pressure: {on: n1, limit: 16MiB}", "5s", bites, func(p prey) error { return p.signal("_tenant", unix.SIGSTOP) }, "undone .*helper process [0-9]+ is stopped"},
-		{"stalls: no more", "memory.stall: {on: n1, length: 200ms, every: 500ms}", "5s", bites, prey.slacken, "undone .*no allocation stall in"},
-		{"pause: thawed", "process.pause: {on: n1, length: 2s}", "", soon, func(p prey) error { return p.put("cgroup.freeze", "0") }, "did not take effect as requested: n1: no full stop of at least half the requested 2s"},
-		{"gc: no more pauses", "gc.pause: {on: n1, length: 50ms, every: 200ms}", "5s", bites, prey.deafen, "undone .*n1 did not pause for|did not take effect as requested.*no admin socket"},
-		{"gc: no more ballast", "gc.storm: {on: n1, heap: 32MiB}", "5s", bites, func(p prey) error { return p.tell("/fault/gcstorm", "{}") }, "undone .*RSS is .* above baseline"},
+		{
+			"memory: no pressure", "memory.pressure: {on: n1, limit: 16MiB}", "5s", bites,
+			func(p prey) error { return p.signal("_tenant", unix.SIGSTOP) },
+			"undone .*helper process [0-9]+ is stopped",
+		},
+		{
+			"stalls: no more", "memory.stall: {on: n1, length: 200ms, every: 500ms}", "5s", bites, prey.slacken,
+			"undone .*no allocation stall in",
+		},
+		{
+			"pause: thawed", "process.pause: {on: n1, length: 2s}", "", soon,
+			func(p prey) error { return p.put("cgroup.freeze", "0") },
+			"did not take effect as requested: n1: no full stop of at least half the requested 2s",
+		},
+		{
+			"gc: no more pauses", "gc.pause: {on: n1, length: 50ms, every: 200ms}", "5s", bites, prey.deafen,
+			"undone .*n1 did not pause for|did not take effect as requested.*no admin socket",
+		},
+		{
+			"gc: no more ballast", "gc.storm: {on: n1, heap: 32MiB}", "5s", bites,
+			func(p prey) error { return p.tell("/fault/gcstorm", "{}") }, "undone .*RSS is .* above baseline",
+		},
 		{"process: does not die", "process.kill: {on: n1}", "", before, func(p prey) error {
 			time.AfterFunc(4*time.Second, func() { _ = p.put("freezer.state", "THAWED") })
 			return p.put("freezer.state", "FROZEN")
-		}, "did not take effect as requested|could not be verified|was not verified as healed|no operation was in flight"},
-		{"power: started too early", "power.loss: {on: n1}", "4s", before, func(p prey) error { return p.revive(func(int) error { return nil }) }, "another program restarted the node"},
-		{"clock: right again", "clock.skew: {on: n1, add: 5s}", "", mid, func(p prey) error { return p.tell("/fault/clock", "{}") }, "did not take effect as requested.*clock offset .*requested"},
-		{"clock: started without an offset", "clock.offset: {on: n1, add: 1h}", "6s", mid, prey.respawn, "n1 exited unexpectedly.*fault f1 .*undone .*clock offset 0s .requested 1h"},
-		{"neighbour: moved out", "neighbour.noisy: {on: n1, cpu: 40%}", "", mid, func(p prey) error { return p.kill("_tenant") }, "did not take effect as requested.*the neighbour"},
-		{"server: lock let go", "lock.hold: {on: n1, add: 20ms}", "", mid, func(p prey) error { return p.tell("/fault/lock", "{}") }, "did not take effect as requested"},
+		}, "did not take effect as requested|could not be verified|was not verified as healed|no " +
+			"operation was in flight"},
+		{
+			"power: started too early", "power.loss: {on: n1}", "4s", before,
+			func(p prey) error { return p.revive(func(int) error { return nil }) },
+			"another program restarted the node",
+		},
+		{"clock: right again", "clock.skew: {on: n1, add: 5s}", "", mid, func(p prey) error {
+			return p.tell(
+				"/fault/clock", "{}")
+		}, "did not take effect as requested.*clock offset .*requested"},
+		{
+			"clock: started without an offset", "clock.offset: {on: n1, add: 1h}", "6s", mid, prey.respawn,
+			"n1 exited unexpectedly.*fault f1 .*undone .*clock offset 0s .requested 1h",
+		},
+		{
+			"neighbour: moved out", "neighbour.noisy: {on: n1, cpu: 40%}", "", mid,
+			func(p prey) error { return p.kill("_tenant") }, "did not take effect as requested.*the neighbour",
+		},
+		{
+			"server: lock let go", "lock.hold: {on: n1, add: 20ms}", "", mid,
+			func(p prey) error { return p.tell("/fault/lock", "{}") }, "did not take effect as requested",
+		},
 	} {
 		if os.Getenv("BROWNOUT_BUGS") == "" && !slices.Contains(stand, tt.name) {
 			continue

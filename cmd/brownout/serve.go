@@ -36,11 +36,13 @@ The server writes nothing and reads nothing outside the directory.`,
 
 func serveRuns(ctx context.Context, dir, address string) error {
 	if run.Is(os.DirFS(dir)) {
-		return &usageError{fmt.Errorf("%s is one run: want a directory of runs (for its report: brownout report %[1]s)", dir)}
+		return &usageError{fmt.Errorf("%s is one run: want a directory of runs (for its report: brownout report %[1]s)",
+			dir)}
 	}
 	s, err := serve.New(dir, address)
 	if errors.Is(err, fs.ErrNotExist) && dir == run.StoreDir {
-		err = fmt.Errorf("no directory %s here yet: create a run with sudo brownout demo, or use brownout serve DIR", dir)
+		err = fmt.Errorf("no directory %s here yet: create a run with sudo brownout demo, or use brownout serve DIR",
+			dir)
 	}
 	if err != nil {
 		return &usageError{err}
@@ -51,7 +53,8 @@ func serveRuns(ctx context.Context, dir, address string) error {
 		return &usageError{fmt.Errorf("%w (choose another address with --addr)", err)}
 	}
 	if !s.Loopback() {
-		fmt.Fprintf(stderr, "brownout: WARNING: anyone who can reach %s can read all runs in %s without a password\n", l.Addr(), dir)
+		fmt.Fprintf(stderr, "brownout: WARNING: anyone who can reach %s can read all runs in %s without a password\n",
+			l.Addr(), dir)
 	}
 	fmt.Fprintln(stdout, serve.Address(l))
 	following.Store(true)

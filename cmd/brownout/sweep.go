@@ -50,7 +50,8 @@ Exit code: 3 if a run found a violation, 4 if a setting has no valid trial, 0 ot
 	f.StringArrayVar(&opt.set, "set", nil, "override a field that does not vary: PATH=VALUE")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the planned runs and their estimated duration, and exit")
 	f.IntVar(&opt.maxRuns, "max-runs", 1000, "maximum number of runs; a larger sweep is rejected")
-	f.BoolVar(&opt.busy, "busy-host", false, "keep trials during which other processes used more than 30 % of the host's CPUs")
+	f.BoolVar(&opt.busy, "busy-host", false,
+		"keep trials during which other processes used more than 30 % of the host's CPUs")
 	f.StringVar(&opt.shard, "shard", "", "shard to run, such as 2/4 (default: from the job scheduler's environment)")
 	return cmd
 }

@@ -71,7 +71,8 @@ that of the worst run.`,
 	f.StringVar(&opt.junit, "junit", "", "JUnit XML file to write for all runs")
 	f.BoolVarP(&opt.verbose, "v", "v", false, "print each run's events and full result")
 	f.IntVar(&opt.retries, "retry-inconclusive", 0, "maximum number of retries of an inconclusive run")
-	f.BoolVar(&opt.github, "github", false, "write GitHub annotations and a step summary (default: on in GitHub Actions)")
+	f.BoolVar(&opt.github, "github", false,
+		"write GitHub annotations and a step summary (default: on in GitHub Actions)")
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json (each run's result)")
 	f.StringVar(&opt.out, "out", "", "directory for the runs and the combined reports (default: runs)")
 	overrideFlags(cmd, &opt.runOptions)
@@ -132,7 +133,8 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	}
 	if opt.timeout > 0 {
 		var cancel context.CancelFunc
-		t.ctx, cancel = context.WithTimeoutCause(ctx, opt.timeout, fmt.Errorf("the time limit for all runs expired (-timeout %v)", opt.timeout))
+		t.ctx, cancel = context.WithTimeoutCause(ctx, opt.timeout,
+			fmt.Errorf("the time limit for all runs expired (-timeout %v)", opt.timeout))
 		defer cancel()
 	}
 	for _, l := range all {
@@ -269,7 +271,8 @@ func line(o text.Outcome, width int) string {
 	if o.Again {
 		why = "(will be retried) " + why
 	}
-	lines := fmt.Sprintf("%-9s  %-*s  %6.1fs  %s\n", word(o.Code), width, o.Scenario, o.Took.Seconds(), escape.Line(why))
+	lines := fmt.Sprintf("%-9s  %-*s  %6.1fs  %s\n",
+		word(o.Code), width, o.Scenario, o.Took.Seconds(), escape.Line(why))
 	for _, note := range text.Notes(o.Result) {
 		lines += "    " + escape.Line(note) + "\n"
 	}
@@ -312,10 +315,12 @@ func (t *tester) reports(done []text.Outcome) error {
 		errs = append(errs, text.Folder(t.opt.out, done))
 	}
 	if t.opt.junit != "" {
-		errs = append(errs, writeFile(t.opt.junit, os.O_TRUNC, func(w io.Writer, _ int64) error { return text.JUnitOfAll(w, done) }))
+		errs = append(errs, writeFile(t.opt.junit, os.O_TRUNC,
+			func(w io.Writer, _ int64) error { return text.JUnitOfAll(w, done) }))
 	}
 	if page := os.Getenv("GITHUB_STEP_SUMMARY"); t.opt.github && page != "" {
-		errs = append(errs, writeFile(page, os.O_APPEND, func(w io.Writer, before int64) error { return text.StepSummary(w, done, before) }))
+		errs = append(errs, writeFile(page, os.O_APPEND,
+			func(w io.Writer, before int64) error { return text.StepSummary(w, done, before) }))
 	}
 	return errors.Join(errs...)
 }

@@ -100,9 +100,15 @@ func TestLine(t *testing.T) {
 		want string
 	}{
 		{text.Outcome{Result: passed}, "ok         s       1.5s  all well\n"},
-		{text.Outcome{Result: missed, Code: 1, Dir: "runs/x"}, "FAIL       s       1.5s  p99 < 1ms: 3ms\n    a.yaml:11, brownout show runs/x\n"},
+		{
+			text.Outcome{Result: missed, Code: 1, Dir: "runs/x"},
+			"FAIL       s       1.5s  p99 < 1ms: 3ms\n    a.yaml:11, brownout show runs/x\n",
+		},
 		{text.Outcome{Code: 5, Err: errors.New("no root\nat all")}, "???        s       1.5s  no root\n"},
-		{text.Outcome{Code: 4, Again: true, Err: errors.New("busy")}, "???        s       1.5s  (will be retried) busy\n"},
+		{
+			text.Outcome{Code: 4, Again: true, Err: errors.New("busy")},
+			"???        s       1.5s  (will be retried) busy\n",
+		},
 	} {
 		tt.one.Scenario, tt.one.Took = "s", 1500*time.Millisecond
 		if got := line(tt.one, 3); got != tt.want {

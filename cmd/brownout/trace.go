@@ -45,7 +45,8 @@ the time an operation was due until its response, so they add up to its latency.
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("live") {
 				if len(args) > 0 || opt.median || opt.pick != (trace.Pick{Op: -1}) {
-					return &usageError{errors.New("--live traces one new command: remove RUN and the flags that select operations")}
+					return &usageError{errors.New(
+						"--live traces one new command: remove RUN and the flags that select operations")}
 				}
 				return traceLive(cmd.Context(), opt.cluster, opt.live, opt)
 			}

@@ -70,7 +70,9 @@ func traceLive(ctx context.Context, name, command string, opt traceOptions) erro
 }
 
 // awaitNotes reads the nodes' notes until all of an operation is there, or will not come any more.
-func awaitNotes(ctx context.Context, dir string, op history.Op, active []run.Event) (*trace.Notes, *trace.Story, error) {
+func awaitNotes(ctx context.Context, dir string, op history.Op, active []run.Event) (*trace.Notes,
+	*trace.Story, error,
+) {
 	tick := time.NewTicker(notesEvery)
 	defer tick.Stop()
 	late := time.After(notesWithin)
@@ -84,7 +86,8 @@ func awaitNotes(ctx context.Context, dir string, op history.Op, active []run.Eve
 			return notes, story, nil
 		}
 		if last {
-			return nil, nil, errors.New("no node recorded the stages of the command: too many concurrent requests; try again")
+			return nil, nil, errors.New(
+				"no node recorded the stages of the command: too many concurrent requests; try again")
 		}
 		select {
 		case <-tick.C:

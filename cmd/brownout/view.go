@@ -41,7 +41,10 @@ type view struct {
 
 // newView shows a run at a terminal, which in reads and out writes.
 func newView(p *plan.Plan, label string, lines *progress, in, out *os.File) *view {
-	v := &view{model: tui.New(p, label), lines: lines, heal: make(chan struct{}, 1), hold: make(chan struct{}, 1), ended: make(chan struct{})}
+	v := &view{
+		model: tui.New(p, label), lines: lines, heal: make(chan struct{}, 1), hold: make(chan struct{}, 1),
+		ended: make(chan struct{}),
+	}
 	v.program = tea.NewProgram(&window{view: v},
 		tea.WithInput(in), tea.WithOutput(out), tea.WithoutSignalHandler(), tea.WithFPS(int(time.Second/keyWithin)))
 	return v

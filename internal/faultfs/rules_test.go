@@ -53,14 +53,26 @@ func TestValidate(t *testing.T) {
 	}{
 		{"nothing", Rules{}, nil},
 		{"the longest", Rules{Delay: map[Op][]Delay{All: {{Add: MaxDelay}}}}, nil},
-		{"a class that is none", Rules{Delay: map[Op][]Delay{"sync": {{}}}}, []string{`delay "sync": unknown operation class; use one of [read write fsync open rename meta] or all`}},
+		{
+			"a class that is none",
+			Rules{Delay: map[Op][]Delay{"sync": {{}}}},
+			[]string{`delay "sync": unknown operation class; use one of [read write fsync open rename meta] or all`},
+		},
 		{
 			"out of range, everything at once",
 			Rules{Delay: map[Op][]Delay{Read: {{Add: -1}}, Write: {{Add: time.Hour}}, Open: {{Jitter: time.Hour}}}},
 			[]string{"delay open: jitter 1h0m0s is not in 0s..1m0s", "delay read: add -1ns", "delay write: add 1h0m0s"},
 		},
-		{"a distribution that is none", Rules{Delay: map[Op][]Delay{Read: {{Dist: "cauchy"}}}}, []string{`"cauchy" is not constant, uniform, normal or pareto`}},
-		{"constant with jitter", Rules{Delay: map[Op][]Delay{Read: {{Dist: Constant, Jitter: 1}}}}, []string{"a constant delay cannot have a jitter"}},
+		{
+			"a distribution that is none",
+			Rules{Delay: map[Op][]Delay{Read: {{Dist: "cauchy"}}}},
+			[]string{`"cauchy" is not constant, uniform, normal or pareto`},
+		},
+		{
+			"constant with jitter",
+			Rules{Delay: map[Op][]Delay{Read: {{Dist: Constant, Jitter: 1}}}},
+			[]string{"a constant delay cannot have a jitter"},
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			err := tt.rules.Validate()

@@ -51,7 +51,10 @@ var FixKinds = []FixKind{
 		Mechanism: "the active fault is updated to the new value",
 		Probe:     "the fault's probe, which must exceed the old limit, or the new limit as read back from the kernel",
 		Example:   "{fault: f1, to: 200%}", Changes: LimitFault, Params: []Param{
-			{Name: "to", Type: Limit, Required: true, Doc: "the new limit, in the fault's own unit: 200%, 100Mbit/s, 50MiB/s, 5k, 512MiB"},
+			{
+				Name: "to", Type: Limit, Required: true,
+				Doc: "the new limit, in the fault's own unit: 200%, 100Mbit/s, 50MiB/s, 5k, 512MiB",
+			},
 		},
 	},
 	{
@@ -97,7 +100,10 @@ var FixKinds = []FixKind{
 		Mechanism: "the load generator sends at a lower rate; in a closed loop, some clients stop",
 		Probe:     "the request rate in the history after the fix",
 		Example:   "{to: 50%}", Params: []Param{
-			{Name: "to", Type: Percent, Required: true, Min: "1%", Max: "99%", Doc: "share of the scenario's load that remains"},
+			{
+				Name: "to", Type: Percent, Required: true, Min: "1%", Max: "99%",
+				Doc: "share of the scenario's load that remains",
+			},
 		},
 	},
 }

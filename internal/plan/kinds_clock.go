@@ -12,7 +12,10 @@ var clockKinds = []Kind{
 		Probe: "the clocks that kvserver reports on its admin socket, compared with the host's; " +
 			"for other targets, the offset that the kernel reports for each of the node's processes",
 		Where: OnNodes, Params: []Param{
-			{Name: "add", Type: Duration, Required: true, Min: "1ms", Max: "876000h", Worse: Higher, Doc: "clock offset; with direction: back at most the host's uptime"},
+			{
+				Name: "add", Type: Duration, Required: true, Min: "1ms", Max: "876000h", Worse: Higher,
+				Doc: "clock offset; with direction: back at most the host's uptime",
+			},
 			{Name: "direction", Type: Word, Default: "forward", Words: []string{"forward", "back"}, Doc: "forward sets the clocks ahead, back sets them behind"},
 		},
 	},
@@ -27,7 +30,10 @@ var clockKinds = []Kind{
 			"within half a round trip",
 		Where: OnNodes, OneOf: []string{"add", "rate"}, Params: []Param{
 			{Name: "add", Type: Duration, Min: "1ms", Max: "876000h", Worse: Higher, Doc: "clock offset"},
-			{Name: "rate", Type: Percent, Min: "0.01%", Max: "1000%", Worse: Higher, Doc: "drift, as a share of elapsed time; with direction: back below 100%"},
+			{
+				Name: "rate", Type: Percent, Min: "0.01%", Max: "1000%",
+				Worse: Higher, Doc: "drift, as a share of elapsed time; with direction: back below 100%",
+			},
 			{Name: "direction", Type: Word, Default: "forward", Words: []string{"forward", "back"}, Doc: "back sets the clock back, or makes it run slow"},
 		},
 	},

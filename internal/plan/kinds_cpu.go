@@ -12,9 +12,18 @@ var cpuKinds = []Kind{
 			"and the kernel's count of periods in which the node itself was throttled",
 		Where: OnNodes, OneOf: []string{"percent", "of_demand"}, Params: []Param{
 			{Name: "percent", Type: Percent, Min: "1%", Max: "6400%", Worse: Lower, Doc: "CPU time that the node may use, 100% being one CPU"},
-			{Name: "of_demand", Type: Percent, Min: "1%", Max: "1000%", Worse: Lower, Doc: "quota relative to baseline CPU usage; values near 100% reveal most"},
-			{Name: "period", Type: Duration, Default: "100ms", Min: "1ms", Max: "1s", Doc: "enforcement period; the longest stall is about one period"},
-			{Name: "burst", Type: Duration, Max: "1s", Doc: "unused CPU time that may accumulate for a burst; at most one period's quota"},
+			{
+				Name: "of_demand", Type: Percent, Min: "1%", Max: "1000%",
+				Worse: Lower, Doc: "quota relative to baseline CPU usage; values near 100% reveal most",
+			},
+			{
+				Name: "period", Type: Duration, Default: "100ms", Min: "1ms", Max: "1s",
+				Doc: "enforcement period; the longest stall is about one period",
+			},
+			{
+				Name: "burst", Type: Duration, Max: "1s",
+				Doc: "unused CPU time that may accumulate for a burst; at most one period's quota",
+			},
 		},
 	},
 	{
@@ -24,9 +33,17 @@ var cpuKinds = []Kind{
 		Probe: "a busy loop in the node's cgroup, which must get the share that the weights imply, " +
 			"without throttling",
 		Where: OnNodes, Params: []Param{
-			{Name: "burners", Type: Count, Default: "4", Min: "1", Max: "256", Worse: Higher, Doc: "number of competing threads"},
-			{Name: "weight", Type: Count, Default: "1024", Min: "2", Max: "262144", Worse: Higher, Doc: "total scheduler weight of the burners; a node has 1024. The shares hold on average: the kernel needs about 0.4 s to reach them, and again whenever another process starts to use the CPU"},
-			{Name: "cpus", Type: CPUs, Doc: "CPUs that the node and the burners share; default: one per node, distinct if the host has enough"},
+			{
+				Name: "burners", Type: Count, Default: "4", Min: "1", Max: "256", Worse: Higher,
+				Doc: "number of competing threads",
+			},
+			{
+				Name: "weight", Type: Count, Default: "1024", Min: "2", Max: "262144", Worse: Higher,
+				Doc: "total scheduler weight of the burners; a node has 1024. The shares hold on average: the kernel " +
+					"needs about 0.4 s to reach them, and again whenever another process starts to use the CPU",
+			},
+			{Name: "cpus", Type: CPUs, Doc: "CPUs that the node and the burners share; default: one per node, " +
+				"distinct if the host has enough"},
 		},
 	},
 	{
@@ -37,9 +54,18 @@ var cpuKinds = []Kind{
 			"on the CPUs that the node is pinned to",
 		Probe: "the CPU time that a busy loop in the node's cgroup loses; the kernel must report no throttling",
 		Where: OnNodes, Params: []Param{
-			{Name: "percent", Type: Percent, Required: true, Min: "1%", Max: "95%", Worse: Higher, Doc: "share of each CPU that is stolen"},
-			{Name: "burst", Type: Duration, Default: "10ms", Min: "1ms", Max: "500ms", Doc: "CPU time stolen at once; the period is burst / percent, at most 1s"},
-			{Name: "cpus", Type: CPUs, Doc: "CPUs that the node is pinned to; default: one per node, distinct if the host has enough"},
+			{
+				Name: "percent", Type: Percent, Required: true, Min: "1%", Max: "95%",
+				Worse: Higher, Doc: "share of each CPU that is stolen",
+			},
+			{
+				Name: "burst", Type: Duration, Default: "10ms", Min: "1ms", Max: "500ms",
+				Doc: "CPU time stolen at once; the period is burst / percent, at most 1s",
+			},
+			{
+				Name: "cpus", Type: CPUs,
+				Doc: "CPUs that the node is pinned to; default: one per node, distinct if the host has enough",
+			},
 		},
 	},
 	{

@@ -31,11 +31,21 @@ var diskKinds = []Kind{
 		Probe:     "the same operation " + diskProbe,
 		Met:       "the target performs such an operation during the fault",
 		Where:     OnNodes, OneOf: []string{"add", "trace"}, Params: []Param{
-			{Name: "op", Type: Word, Default: "fsync", Words: diskOps, Doc: "operation class; fsync includes fdatasync"},
-			{Name: "add", Type: Duration, Min: "100us", Max: "60s", Worse: Higher, Doc: "latency added to each operation"},
-			{Name: "jitter", With: []string{"add"}, Type: Duration, Max: "60s", Worse: Higher, Doc: "variation of the delay around add; see dist"},
+			{
+				Name: "op", Type: Word, Default: "fsync", Words: diskOps,
+				Doc: "operation class; fsync includes fdatasync",
+			},
+			{
+				Name: "add", Type: Duration, Min: "100us", Max: "60s", Worse: Higher,
+				Doc: "latency added to each operation",
+			},
+			{
+				Name: "jitter", With: []string{"add"}, Type: Duration, Max: "60s", Worse: Higher,
+				Doc: "variation of the delay around add; see dist",
+			},
 			{Name: "dist", With: []string{"jitter"}, Type: Word, Default: "uniform", Words: []string{"uniform", "normal", "pareto"}, Doc: "distribution of the jitter. uniform: add ± jitter; normal: jitter is the standard deviation; pareto: a heavy tail that only adds, 0.6 times jitter at the median and twice on average"},
-			{Name: "trace", Type: Durations, Min: "100us", Max: "60s", Doc: "recorded delays instead of add, one per operation, replayed in a loop; @FILE reads them from a file"},
+			{Name: "trace", Type: Durations, Min: "100us", Max: "60s", Doc: "recorded delays instead of add, one per " +
+				"operation, replayed in a loop; @FILE reads them from a file"},
 		},
 	},
 	{
@@ -46,8 +56,14 @@ var diskKinds = []Kind{
 			", which must block, while an operation of another class, or one on the underlying disk, must return",
 		Met:   "the target performs such an operation during the fault",
 		Where: OnNodes, Params: []Param{
-			{Name: "op", Type: Word, Default: "fsync", Words: diskOps, Doc: "operation class; fsync includes fdatasync"},
-			{Name: "each", Type: Duration, Min: "10ms", Max: "60s", Doc: "duration of each hang; default: until the fault ends"},
+			{
+				Name: "op", Type: Word, Default: "fsync", Words: diskOps,
+				Doc: "operation class; fsync includes fdatasync",
+			},
+			{
+				Name: "each", Type: Duration, Min: "10ms", Max: "60s",
+				Doc: "duration of each hang; default: until the fault ends",
+			},
 		},
 	},
 	{
@@ -71,7 +87,10 @@ var diskKinds = []Kind{
 		Met:   "the target itself reaches the limit (with slowfs)",
 		Where: OnNodes, Params: []Param{
 			{Name: "limit", Type: Count, Required: true, Min: "1", Max: "10k", Worse: Lower, Doc: "operations per second"},
-			{Name: "op", Type: Word, Default: "all", Words: []string{"fsync", "write", "read", "all"}, Doc: "operation class that counts; all: all classes share one limit"},
+			{
+				Name: "op", Type: Word, Default: "all", Words: []string{"fsync", "write", "read", "all"},
+				Doc: "operation class that counts; all: all classes share one limit",
+			},
 		},
 	},
 	{
@@ -81,7 +100,10 @@ var diskKinds = []Kind{
 		Probe:     "the share of operations that fail with this error, " + diskProbe,
 		Met:       "an operation of the target fails",
 		Where:     OnNodes, OneOf: []string{"percent", "after"}, Params: []Param{
-			{Name: "op", Type: Word, Default: "fsync", Words: diskOps, Doc: "operation class; fsync includes fdatasync"},
+			{
+				Name: "op", Type: Word, Default: "fsync", Words: diskOps,
+				Doc: "operation class; fsync includes fdatasync",
+			},
 			{Name: "errno", Type: Word, Default: "EIO", Words: []string{"EIO", "ENOSPC", "EROFS"}, Doc: "error that the operations return"},
 			{Name: "percent", Type: Percent, Min: "1%", Max: "100%", Worse: Higher, Doc: "probability that an operation fails"},
 			{Name: "after", Type: Count, Min: "0", Max: "1M", Doc: "number of operations that succeed before all later ones fail; the probe's operations count, too"},
@@ -95,7 +117,10 @@ var diskKinds = []Kind{
 		Met: "the target allocates new space. kvserver preallocates each log segment " +
 			"(`target.config.segment_bytes`), so it needs new space only when a segment is full",
 		Where: OnNodes, Params: []Param{
-			{Name: "free", Type: ByteSize, Default: "0B", Max: "1TiB", Doc: "remaining free space; the probe's bytes count, too"},
+			{
+				Name: "free", Type: ByteSize, Default: "0B", Max: "1TiB",
+				Doc: "remaining free space; the probe's bytes count, too",
+			},
 		},
 	},
 	{
@@ -118,8 +143,14 @@ var diskKinds = []Kind{
 		Probe:     "repeated uncached reads of a canary file in the node's data directory",
 		Met:       "the target reads from its disk. kvserver does so when it starts: add a process.restart",
 		Where:     OnNodes, Params: []Param{
-			{Name: "percent", Type: Percent, Required: true, Min: "1%", Max: "100%", Worse: Higher, Doc: "probability that a disk read is corrupted"},
-			{Name: "bits", Type: Count, Default: "1", Min: "1", Max: "1k", Doc: "bits flipped in each corrupted read, at random offsets"},
+			{
+				Name: "percent", Type: Percent, Required: true, Min: "1%", Max: "100%",
+				Worse: Higher, Doc: "probability that a disk read is corrupted",
+			},
+			{
+				Name: "bits", Type: Count, Default: "1", Min: "1", Max: "1k",
+				Doc: "bits flipped in each corrupted read, at random offsets",
+			},
 		},
 	},
 	{
@@ -167,7 +198,10 @@ var diskKinds = []Kind{
 		Probe: "the bytes that the kernel counts for the neighbour, " +
 			"and fsync latency on that device before and during the fault",
 		Where: OnNodes, Params: []Param{
-			{Name: "rate", Type: Count, Required: true, Min: "1", Max: "100k", Worse: Higher, Doc: "fsynced writes per second, up to the device's capacity"},
+			{
+				Name: "rate", Type: Count, Required: true, Min: "1", Max: "100k", Worse: Higher,
+				Doc: "fsynced writes per second, up to the device's capacity",
+			},
 			{Name: "size", Type: ByteSize, Default: "64KiB", Min: "4KiB", Max: "16MiB", Doc: "size of each write"},
 			{Name: "workers", Type: Count, Default: "4", Min: "1", Max: "64", Doc: "number of concurrent writes"},
 		},

@@ -9,7 +9,10 @@ var memoryKinds = []Kind{
 		Probe: "the cgroup's peak memory usage while a process in it reads a file larger than the limit, " +
 			"and how often the node itself hit the limit",
 		Where: OnNodes, Params: []Param{
-			{Name: "limit", Type: ByteSize, Required: true, Min: "1MiB", Max: "64TiB", Worse: Lower, Doc: "limit; at least the node's usage without page cache (for less, use memory.oom)"},
+			{
+				Name: "limit", Type: ByteSize, Required: true, Min: "1MiB", Max: "64TiB", Worse: Lower,
+				Doc: "limit; at least the node's usage without page cache (for less, use memory.oom)",
+			},
 		},
 	},
 	{
@@ -22,8 +25,14 @@ var memoryKinds = []Kind{
 			"the kernel kills it and the run is inconclusive",
 		Probe: "how often the cgroup hit its limit, and its memory stalls (PSI), both compared with the baseline",
 		Where: OnNodes, Params: []Param{
-			{Name: "limit", Type: ByteSize, Default: "16MiB", Min: "1MiB", Max: "1TiB", Worse: Lower, Doc: "headroom above the node's memory usage"},
-			{Name: "rate", Type: ByteRate, Default: "64MiB/s", Min: "64KiB/s", Max: "16GiB/s", Worse: Higher, Doc: "rate at which the helper process dirties memory"},
+			{
+				Name: "limit", Type: ByteSize, Default: "16MiB", Min: "1MiB", Max: "1TiB", Worse: Lower,
+				Doc: "headroom above the node's memory usage",
+			},
+			{
+				Name: "rate", Type: ByteRate, Default: "64MiB/s", Min: "64KiB/s", Max: "16GiB/s", Worse: Higher,
+				Doc: "rate at which the helper process dirties memory",
+			},
 		},
 	},
 	{
@@ -48,8 +57,14 @@ var memoryKinds = []Kind{
 			"and pings or the state of its threads, " +
 			"which show whether the node stalled",
 		Where: OnNodes, Instant: true, Params: []Param{
-			{Name: "length", Type: Duration, Required: true, Min: "10ms", Max: "10m", Worse: Higher, Doc: "duration of each stall"},
-			{Name: "every", Type: Duration, Min: "20ms", Max: "10m", Doc: "interval between the starts of stalls; default: a single stall"},
+			{
+				Name: "length", Type: Duration, Required: true, Min: "10ms", Max: "10m", Worse: Higher,
+				Doc: "duration of each stall",
+			},
+			{
+				Name: "every", Type: Duration, Min: "20ms", Max: "10m",
+				Doc: "interval between the starts of stalls; default: a single stall",
+			},
 		},
 	},
 }

@@ -13,8 +13,14 @@ var neighbourKinds = []Kind{
 			"and the run-queue wait of the node's threads",
 		Where: OnNodes, AnyOf: []string{"cpu", "disk", "net", "memory"}, Params: []Param{
 			{Name: "cpu", Type: Percent, Min: "1%", Max: "6400%", Worse: Higher, Doc: "CPU time to use, 100% being one CPU; the scheduler chooses the CPUs"},
-			{Name: "disk", Type: ByteRate, Min: "64KiB/s", Max: "4GiB/s", Worse: Higher, Doc: "write rate on the nodes' disk, with an fsync after each MiB"},
-			{Name: "net", Type: BitRate, Min: "64kbit/s", Max: "10Gbit/s", Worse: Higher, Doc: "send rate to each node, in full-size frames"},
+			{
+				Name: "disk", Type: ByteRate, Min: "64KiB/s", Max: "4GiB/s", Worse: Higher,
+				Doc: "write rate on the nodes' disk, with an fsync after each MiB",
+			},
+			{
+				Name: "net", Type: BitRate, Min: "64kbit/s", Max: "10Gbit/s", Worse: Higher,
+				Doc: "send rate to each node, in full-size frames",
+			},
 			{Name: "memory", Type: ByteSize, Min: "1MiB", Max: "1TiB", Worse: Higher, Doc: "memory to hold and touch twice a second; at most half of the available memory"},
 		},
 	},

@@ -14,11 +14,18 @@ var netKinds = []Kind{
 			"compared with the baseline",
 		Where: Links, OneOf: []string{"add", "trace"}, Params: []Param{
 			{Name: "add", Type: Duration, Min: "10us", Max: "60s", Worse: Higher, Doc: "added one-way latency"},
-			{Name: "jitter", With: []string{"add"}, Type: Duration, Max: "60s", Worse: Higher, Doc: "variation of the delay around add; see dist"},
+			{
+				Name: "jitter", With: []string{"add"}, Type: Duration, Max: "60s", Worse: Higher,
+				Doc: "variation of the delay around add; see dist",
+			},
 			{Name: "dist", With: []string{"jitter"}, Type: Word, Default: "uniform", Words: []string{"uniform", "normal", "pareto"}, Doc: "distribution of the jitter. uniform: add ± jitter; normal: jitter is the standard deviation; pareto: the same, with a heavy tail above add and nothing below add - 0.58 times jitter"},
 			{Name: "corr", With: []string{"jitter"}, Type: Percent, Max: "99%", Doc: "correlation of a packet's jitter with the next one's"},
-			{Name: "order", Type: Word, Default: "free", Words: []string{"free", "keep"}, Doc: "free: jitter may reorder packets; keep: packets stay in order"},
-			{Name: "trace", Type: Durations, Min: "10us", Max: "60s", Doc: "recorded delays instead of add, one per packet, replayed in a loop; @FILE reads them from a file"},
+			{
+				Name: "order", Type: Word, Default: "free", Words: []string{"free", "keep"},
+				Doc: "free: jitter may reorder packets; keep: packets stay in order",
+			},
+			{Name: "trace", Type: Durations, Min: "10us", Max: "60s", Doc: "recorded delays instead of add, one per " +
+				"packet, replayed in a loop; @FILE reads them from a file"},
 		},
 	},
 	{
@@ -27,12 +34,21 @@ var netKinds = []Kind{
 		Mechanism: "the wire drops packets, segment by segment; each link has its own random stream" + orNetem,
 		Probe:     "loss rate of UDP probe bursts between the link's network namespaces",
 		Where:     Links, OneOf: []string{"percent", "to_bad", "every", "first"}, Params: []Param{
-			{Name: "percent", Type: Percent, Min: "0.01%", Max: "100%", Worse: Higher, Doc: "mean loss rate; losses are independent unless burst is set"},
+			{
+				Name: "percent", Type: Percent, Min: "0.01%", Max: "100%",
+				Worse: Higher, Doc: "mean loss rate; losses are independent unless burst is set",
+			},
 			{Name: "burst", With: []string{"percent"}, Type: Count, Min: "2", Max: "10k", Doc: "mean number of packets lost in a row (Gilbert model)"},
 			{Name: "to_bad", Needs: "to_good", Type: Percent, Min: "0.001%", Max: "100%", Worse: Higher, Doc: "Gilbert-Elliott model: probability that the link goes from its good to its bad state before a packet"},
 			{Name: "to_good", With: []string{"to_bad"}, Type: Percent, Min: "0.001%", Max: "100%", Doc: "probability that the link goes from its bad to its good state before a packet"},
-			{Name: "bad", With: []string{"to_bad"}, Type: Percent, Max: "100%", Doc: "loss rate in the bad state; default: 100%"},
-			{Name: "good", With: []string{"to_bad"}, Type: Percent, Max: "100%", Doc: "loss rate in the good state; default: 0%"},
+			{
+				Name: "bad", With: []string{"to_bad"}, Type: Percent, Max: "100%",
+				Doc: "loss rate in the bad state; default: 100%",
+			},
+			{
+				Name: "good", With: []string{"to_bad"}, Type: Percent, Max: "100%",
+				Doc: "loss rate in the good state; default: 0%",
+			},
 			{Name: "every", Type: Count, Min: "2", Max: "1M", Doc: "drop every Nth packet"},
 			{Name: "first", Type: Count, Min: "1", Max: "1M", Doc: "drop only the first N packets of each link"},
 		},
@@ -52,7 +68,10 @@ var netKinds = []Kind{
 		Mechanism: "the wire delays packets by add, but lets a share of them pass at once" + orNetem,
 		Probe:     "reordering rate of UDP probe bursts between the link's network namespaces",
 		Where:     Links, Params: []Param{
-			{Name: "percent", Type: Percent, Required: true, Min: "0.1%", Max: "90%", Worse: Higher, Doc: "share of packets that skip the delay"},
+			{
+				Name: "percent", Type: Percent, Required: true, Min: "0.1%", Max: "90%",
+				Worse: Higher, Doc: "share of packets that skip the delay",
+			},
 			{Name: "add", Type: Duration, Required: true, Min: "100us", Max: "10s", Doc: "delay of the other packets"},
 		},
 	},
@@ -63,7 +82,10 @@ var netKinds = []Kind{
 			"so that the receiver's kernel discards it" + orNetem,
 		Probe: "loss rate of UDP probe bursts, and the checksum errors that the receivers' kernels count",
 		Where: Links, Params: []Param{
-			{Name: "percent", Type: Percent, Required: true, Min: "0.01%", Max: "100%", Worse: Higher, Doc: "share of packets corrupted"},
+			{
+				Name: "percent", Type: Percent, Required: true, Min: "0.01%", Max: "100%",
+				Worse: Higher, Doc: "share of packets corrupted",
+			},
 		},
 	},
 	{
@@ -74,8 +96,14 @@ var netKinds = []Kind{
 		Probe: "the dispersion of UDP packet trains",
 		Where: Links, Params: []Param{
 			{Name: "limit", Type: BitRate, Required: true, Min: "8kbit/s", Max: "10Gbit/s", Worse: Lower, Doc: "bandwidth of the link"},
-			{Name: "queue", Unless: "queue_time", Type: ByteSize, Default: "256KiB", Min: "3000B", Max: "64MiB", Doc: "queue size; further packets are dropped"},
-			{Name: "queue_time", Type: Duration, Min: "1ms", Max: "60s", Doc: "queue size as drain time, instead of queue; long times cause bufferbloat"},
+			{
+				Name: "queue", Unless: "queue_time", Type: ByteSize, Default: "256KiB", Min: "3000B", Max: "64MiB",
+				Doc: "queue size; further packets are dropped",
+			},
+			{
+				Name: "queue_time", Type: Duration, Min: "1ms", Max: "60s",
+				Doc: "queue size as drain time, instead of queue; long times cause bufferbloat",
+			},
 		},
 	},
 	{

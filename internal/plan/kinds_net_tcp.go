@@ -11,7 +11,10 @@ var netTCPKinds = []Kind{
 			"end, or be aborted if both directions are reset; and the nodes' connection tables, " +
 			"in which no old connection may remain",
 		Where: Links, Instant: true, Params: []Param{
-			{Name: "every", Type: Duration, Min: "10ms", Max: "10m", Doc: "interval between resets; default: a single reset"},
+			{
+				Name: "every", Type: Duration, Min: "10ms", Max: "10m",
+				Doc: "interval between resets; default: a single reset",
+			},
 		},
 	},
 	{
@@ -23,7 +26,10 @@ var netTCPKinds = []Kind{
 			"while new ones and UDP must pass as requested; and the nodes' connection tables",
 		Where: Links, Params: []Param{
 			{Name: "one_way", Type: Flag, Default: "false", Doc: "drop only packets in the direction from→to"},
-			{Name: "new", Type: Word, Default: "pass", Words: []string{"pass", "drop"}, Doc: "whether new connections succeed (pass) or not (drop)"},
+			{
+				Name: "new", Type: Word, Default: "pass", Words: []string{"pass", "drop"},
+				Doc: "whether new connections succeed (pass) or not (drop)",
+			},
 		},
 	},
 	{
@@ -34,9 +40,15 @@ var netTCPKinds = []Kind{
 		Probe: "the byte counters of the receiver's network device and of the switch, compared with the " +
 			"baseline; UDP probes and the RTT of the nodes' connections show the impact on the target",
 		Where: Links, Params: []Param{
-			{Name: "limit", Type: BitRate, Required: true, Min: "64kbit/s", Max: "10Gbit/s", Worse: Higher, Doc: "total send rate per link, up to its capacity"},
+			{
+				Name: "limit", Type: BitRate, Required: true, Min: "64kbit/s", Max: "10Gbit/s", Worse: Higher,
+				Doc: "total send rate per link, up to its capacity",
+			},
 			{Name: "flows", Type: Count, Default: "4", Min: "1", Max: "64", Doc: "TCP connections on each link"},
-			{Name: "udp", Type: Percent, Default: "20%", Max: "100%", Doc: "share of the rate sent as UDP, which has no congestion control"},
+			{
+				Name: "udp", Type: Percent, Default: "20%", Max: "100%",
+				Doc: "share of the rate sent as UDP, which has no congestion control",
+			},
 		},
 	},
 }

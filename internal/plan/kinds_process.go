@@ -15,8 +15,15 @@ var processKinds = []Kind{
 			"both must agree. `emulated`: as process.pause",
 		Where: OnNodes, Instant: true, Params: []Param{
 			{Name: "length", Type: Duration, Required: true, Min: "1ms", Max: "30s", Doc: "duration of each pause"},
-			{Name: "every", Type: Duration, Min: "2ms", Max: "10m", Doc: "interval between the starts of pauses; default: a single pause"},
-			{Name: "dist", Type: Word, Default: "constant", Words: []string{"constant", "pareto"}, Doc: "distribution of the durations; pareto is heavy-tailed, with length as the median (shape 1.5, capped at 20 times the median)"},
+			{
+				Name: "every", Type: Duration, Min: "2ms", Max: "10m",
+				Doc: "interval between the starts of pauses; default: a single pause",
+			},
+			{
+				Name: "dist", Type: Word, Default: "constant", Words: []string{"constant", "pareto"},
+				Doc: "distribution of the durations; pareto is heavy-tailed, with length as the median (shape 1.5, " +
+					"capped at 20 times the median)",
+			},
 		},
 	},
 	{
@@ -29,8 +36,15 @@ var processKinds = []Kind{
 			"a pause counts while no thread can run. kvserver's Go runtime must not report it as a GC pause",
 		Where: OnNodes, Instant: true, Params: []Param{
 			{Name: "length", Type: Duration, Required: true, Min: "1ms", Max: "10m", Doc: "duration of each pause"},
-			{Name: "every", Type: Duration, Min: "2ms", Max: "10m", Doc: "interval between the starts of pauses; default: a single pause"},
-			{Name: "dist", Type: Word, Default: "constant", Words: []string{"constant", "pareto"}, Doc: "distribution of the durations; pareto is heavy-tailed, with length as the median (shape 1.5, capped at 20 times the median)"},
+			{
+				Name: "every", Type: Duration, Min: "2ms", Max: "10m",
+				Doc: "interval between the starts of pauses; default: a single pause",
+			},
+			{
+				Name: "dist", Type: Word, Default: "constant", Words: []string{"constant", "pareto"},
+				Doc: "distribution of the durations; pareto is heavy-tailed, with length as the median (shape 1.5, " +
+					"capped at 20 times the median)",
+			},
 		},
 	},
 	{
@@ -42,10 +56,23 @@ var processKinds = []Kind{
 		Probe: "the process's RSS; the scannable heap and the GC cycles that the runtime reports; " +
 			"and gaps between the node's ping replies",
 		Where: OnNodes, Params: []Param{
-			{Name: "heap", Type: ByteSize, Default: "64MiB", Min: "1MiB", Max: "8GiB", Worse: Higher, Doc: "ballast size, at most half of the available memory. Building it takes a few seconds per GiB, longer with a lower gogc: choose `for` long enough"},
-			{Name: "gogc", Type: Count, Default: "10", Min: "1", Max: "1000", Worse: Lower, Doc: "heap growth, in percent, that triggers a GC cycle"},
-			{Name: "alloc", Type: ByteRate, Default: "64MiB/s", Min: "64KiB/s", Max: "4GiB/s", Worse: Higher, Doc: "allocation rate; lower if CPU time is short"},
-			{Name: "limit", Type: ByteSize, Min: "1MiB", Max: "64GiB", Doc: "GOMEMLIMIT; below the live heap, the GC runs continuously"},
+			{
+				Name: "heap", Type: ByteSize, Default: "64MiB", Min: "1MiB", Max: "8GiB", Worse: Higher,
+				Doc: "ballast size, at most half of the available memory. Building it takes a few seconds per GiB, " +
+					"longer with a lower gogc: choose `for` long enough",
+			},
+			{
+				Name: "gogc", Type: Count, Default: "10", Min: "1", Max: "1000", Worse: Lower,
+				Doc: "heap growth, in percent, that triggers a GC cycle",
+			},
+			{
+				Name: "alloc", Type: ByteRate, Default: "64MiB/s", Min: "64KiB/s", Max: "4GiB/s", Worse: Higher,
+				Doc: "allocation rate; lower if CPU time is short",
+			},
+			{
+				Name: "limit", Type: ByteSize, Min: "1MiB", Max: "64GiB",
+				Doc: "GOMEMLIMIT; below the live heap, the GC runs continuously",
+			},
 		},
 	},
 	{
@@ -81,7 +108,8 @@ var processKinds = []Kind{
 		Where: OnNodes, Instant: true, Params: []Param{
 			{Name: "data", Type: Word, Default: "same", Words: []string{"same", "lost", "older"}, Doc: "data that the node finds when it starts. same: all of it; lost: none; older: an earlier copy, as from a restored backup"},
 			{Name: "down", Type: Duration, Max: "10m", Worse: Higher, Doc: "downtime of each node; default: none"},
-			{Name: "age", Type: Duration, Default: "2s", Min: "10ms", Max: "10m", Doc: "age of the copy with data: older; it is taken when the fault begins, and the first restart is this much later"},
+			{Name: "age", Type: Duration, Default: "2s", Min: "10ms", Max: "10m", Doc: "age of the copy with data: " +
+				"older; it is taken when the fault begins, and the first restart is this much later"},
 		},
 	},
 	{

@@ -11,7 +11,10 @@ var serverKinds = []Kind{
 		Probe: "a probe client's read latency and the time until its writes are readable at the node; " +
 			"and the lock hold time that the target reports; both must agree",
 		Where: OnNodes, Params: []Param{
-			{Name: "add", Type: Duration, Required: true, Min: "200us", Max: "10s", Worse: Higher, Doc: "lock hold time added to each batch"},
+			{
+				Name: "add", Type: Duration, Required: true, Min: "200us", Max: "10s", Worse: Higher,
+				Doc: "lock hold time added to each batch",
+			},
 			{Name: "which", Type: Word, Default: "apply", Words: []string{"apply", "read", "both"}, Doc: "kind of batch; reads hold no lock if the target's lock is lockfree-read"},
 			{Name: "share", Type: Percent, Default: "100%", Min: "1%", Max: "100%", Doc: "share of the batches that are slowed down, evenly spread"},
 			{Name: "busy", Type: Flag, Default: "false", Doc: "true: the goroutine computes for the added time; false: it sleeps, as code that does I/O under a lock"},
@@ -28,8 +31,14 @@ var serverKinds = []Kind{
 		Probe: "the time until a probe client's blocked writes are readable at the node, " +
 			"and the apply lock wait that the target reports; both must agree",
 		Where: OnNodes, Params: []Param{
-			{Name: "hold", Type: Duration, Required: true, Min: "1ms", Max: "10s", Worse: Higher, Doc: "lock hold time of each task"},
-			{Name: "period", Type: Duration, Default: "100ms", Min: "5ms", Max: "1m", Doc: "interval between convoys; the tasks may hold the lock for at most 90% of it"},
+			{
+				Name: "hold", Type: Duration, Required: true, Min: "1ms", Max: "10s", Worse: Higher,
+				Doc: "lock hold time of each task",
+			},
+			{
+				Name: "period", Type: Duration, Default: "100ms", Min: "5ms", Max: "1m",
+				Doc: "interval between convoys; the tasks may hold the lock for at most 90% of it",
+			},
 			{Name: "contenders", Type: Count, Default: "0", Max: "256", Doc: "number of tasks that queue behind the first"},
 			{Name: "busy", Type: Flag, Default: "false", Doc: "true: the tasks compute while they hold the lock; false: they sleep"},
 		},

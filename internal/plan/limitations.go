@@ -38,7 +38,10 @@ var limitations = map[string]map[string][]limitation{
 	}},
 	"disk.error": {"dm-flakey": {
 		{Refusal{"op", "other operations may be served by the kernel's cache and never reach the device", "op: fsync, or provider: fuse"}, notIn("op", "", "fsync")},
-		{Refusal{"errno", "a failing device returns only EIO", "errno: EIO, or provider: fuse"}, notIn("errno", "", "EIO")},
+		{
+			Refusal{"errno", "a failing device returns only EIO", "errno: EIO, or provider: fuse"},
+			notIn("errno", "", "EIO"),
+		},
 		{Refusal{"percent", "dm-flakey fails all writes or none", "percent: 100%, or provider: fuse"}, func(p Params) bool { return p.Float("percent") != 100 }},
 	}},
 	"cpu.quota": {"freezer2": {
@@ -59,12 +62,24 @@ var limitations = map[string]map[string][]limitation{
 	}},
 	"net.delay": {"netem": {
 		{Refusal{"trace", "netem draws random delays and cannot replay recorded ones", otherNet}, func(p Params) bool { return p.Has("trace") }},
-		{Refusal{"order", "netem reorders packets when their delay varies", "order: free, or provider: wire"}, func(p Params) bool { return p.String("order") == "keep" && p.Duration("jitter") > 0 }},
-		{Refusal{"corr", "netem's correlated delays vary less than requested (Jurgelionis et al., ICCCN 2011)", otherNet}, func(p Params) bool { return p.Float("corr") > 0 }},
+		{
+			Refusal{"order", "netem reorders packets when their delay varies", "order: free, or provider: wire"},
+			func(p Params) bool { return p.String("order") == "keep" && p.Duration("jitter") > 0 },
+		},
+		{Refusal{
+			"corr", "netem's correlated delays vary less than requested (Jurgelionis et al., ICCCN 2011)",
+			otherNet,
+		}, func(p Params) bool { return p.Float("corr") > 0 }},
 	}},
 	"net.loss": {"netem": {
-		{Refusal{"every", "netem drops packets at random and does not count them", otherNet}, func(p Params) bool { return p.Float("every") > 0 }},
-		{Refusal{"first", "netem drops packets at random and does not count them", otherNet}, func(p Params) bool { return p.Float("first") > 0 }},
+		{
+			Refusal{"every", "netem drops packets at random and does not count them", otherNet},
+			func(p Params) bool { return p.Float("every") > 0 },
+		},
+		{
+			Refusal{"first", "netem drops packets at random and does not count them", otherNet},
+			func(p Params) bool { return p.Float("first") > 0 },
+		},
 	}},
 }
 

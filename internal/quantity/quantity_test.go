@@ -214,7 +214,10 @@ func TestRespelling(t *testing.T) {
 // FuzzLaws: whatever a parser accepts prints to text that parses to the same
 // value, and prints the same again.
 func FuzzLaws(f *testing.F) {
-	for _, s := range []string{"20ms", "1m30s", "5ms ± 1ms", "64KiB", "10k", "10Mbit/s", "1MiB/s", "0.5%", "50% of max", "3x baseline", "80% of baseline", "0.000000001s", "1,5e3 kbps", "1_000 req/min", ".5 Secs"} {
+	for _, s := range []string{
+		"20ms", "1m30s", "5ms ± 1ms", "64KiB", "10k", "10Mbit/s", "1MiB/s", "0.5%", "50% of max",
+		"3x baseline", "80% of baseline", "0.000000001s", "1,5e3 kbps", "1_000 req/min", ".5 Secs",
+	} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {

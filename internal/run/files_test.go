@@ -25,7 +25,10 @@ func TestReadEvents(t *testing.T) {
 		{"a blank line", good + "\n", "events.jsonl:3: the line is truncated"},
 		{"an unknown field", good + `{"t_ns":8,"type":"note","size":1}`, `events.jsonl:3: json: unknown field "size"`},
 		{"an unknown type", good + `{"t_ns":8,"type":"nothing"}`, `events.jsonl:3: unknown event type "nothing"`},
-		{"two on a line", `{"t_ns":8,"type":"note"} {"t_ns":8,"type":"note"}`, "events.jsonl:1: trailing data after the object"},
+		{
+			"two on a line", `{"t_ns":8,"type":"note"} {"t_ns":8,"type":"note"}`,
+			"events.jsonl:1: trailing data after the object",
+		},
 		{"a line that is too long", `{"t_ns":8,"type":"note","text":"` + strings.Repeat("x", maxLine) + `"}`, "events.jsonl:1: bufio.Scanner: token too long"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -21,12 +21,17 @@ var sourceDocs = []struct{ source, doc string }{
 	{CgroupSource, "The cgroup of a node's processes. A metric that the host does not provide is missing, never 0."},
 	{IOSource, "Sums over the target's processes on a node. The totals drop when a process exits."},
 	{SchedSource, "Sums over the threads of these processes. The totals include threads that have exited."},
-	{ThreadsSource, "Thread states at the time of the sample. For a process with many threads, a subset is sampled and the\ncounts are scaled up."},
+	{ThreadsSource, "Thread states at the time of the sample. For a process with many threads, a subset is sampled " +
+		"and the\ncounts are scaled up."},
 	{DeviceSource, "Disk latency as the node sees it, comparable to `iostat`. Missing on a disk without slowfs."},
-	{LinkSource, "One-way UDP probes between all nodes, the clients and the cache, ten times a second (less often with more\nthan ten endpoints). Each carries its send time and gets a kernel receive timestamp, so it measures the link and\nnot the processes at its ends. The sample's node is the sender."},
+	{LinkSource, "One-way UDP probes between all nodes, the clients and the cache, ten times a second (less often " +
+		"with more\nthan ten endpoints). Each carries its send time and gets a kernel receive timestamp, so it " +
+		"measures the link and\nnot the processes at its ends. The sample's node is the sender."},
 	{TCPSource, "A node's TCP connections, five times a second. The totals include closed connections."},
-	{RuntimeSource, "The target's own metrics: kvserver and its Go runtime, etcd, Redis, or ZooKeeper and its JVM. Counters reset when the\nprocess restarts."},
-	{DiskSource, "slowfs, the file system that injects disk faults. Reads and writes are intercepted only in runs with a fault\nthat needs them, so even these totals reveal the plan."},
+	{RuntimeSource, "The target's own metrics: kvserver and its Go runtime, etcd, Redis, or ZooKeeper and its JVM. " +
+		"Counters reset when the\nprocess restarts."},
+	{DiskSource, "slowfs, the file system that injects disk faults. Reads and writes are intercepted only in runs " +
+		"with a fault\nthat needs them, so even these totals reveal the plan."},
 }
 
 // telemetryPage writes docs/reference/telemetry.md.
@@ -74,7 +79,8 @@ A part in braces is a placeholder; # is a number:
 		fmt.Fprintf(&b, "| `{%s}` | `%s` | %s |\n", p.Name, strings.Join(p.Words, "`, `"), p.Doc)
 	}
 	for _, s := range sourceDocs {
-		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n| name | unit | type | from | meaning |\n|---|---|---|---|---|\n", s.source, s.doc)
+		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n| name | unit | type | from | meaning |\n|---|---|---|---|---|\n",
+			s.source, s.doc)
 		for _, m := range AllMetrics() {
 			if m.Source != s.source || m.Name == ReadingsFailed {
 				continue

@@ -109,7 +109,10 @@ func (a *attempt) outcome(ctx context.Context, runErr error) text.Outcome {
 	if err != nil {
 		code = exitCode(ctx, err)
 	}
-	return text.Outcome{Scenario: a.Plan.Scenario, Seed: a.Plan.Seed, Dir: a.Dir, Code: code, Result: a.result, Err: err}
+	return text.Outcome{
+		Scenario: a.Plan.Scenario, Seed: a.Plan.Seed, Dir: a.Dir, Code: code,
+		Result: a.result, Err: err,
+	}
 }
 
 // exitCode is that of a run without a verdict.

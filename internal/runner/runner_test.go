@@ -81,11 +81,20 @@ func TestOutcome(t *testing.T) {
 		{name: "a host that could not begin", record: "pass", runErr: unsupported, spoil: func(dir string, _ *Options) {
 			_ = os.Truncate(filepath.Join(dir, run.HistoryFile), 0)
 		}, code: ExitUnsupported, err: "no such device"},
-		{name: "a directory that cannot be used", record: "pass", runErr: &testbed.DirError{Dir: "r", Err: full}, spoil: func(_ string, o *Options) {
-			o.ID = "another"
-		}, code: ExitUsage, err: "run directory r", data: true},
-		{name: "another run's manifest", record: "pass", spoil: func(_ string, o *Options) { o.ID = "another" }, code: 4, err: "belongs to another run", data: true},
-		{name: "a directory that was removed", record: "pass", spoil: func(dir string, _ *Options) { _ = os.RemoveAll(dir) }, code: 4, err: "was removed during the run"},
+		{
+			name: "a directory that cannot be used", record: "pass", runErr: &testbed.DirError{Dir: "r", Err: full},
+			spoil: func(_ string, o *Options) {
+				o.ID = "another"
+			}, code: ExitUsage, err: "run directory r", data: true,
+		},
+		{
+			name: "another run's manifest", record: "pass", spoil: func(_ string, o *Options) { o.ID = "another" },
+			code: 4, err: "belongs to another run", data: true,
+		},
+		{
+			name: "a directory that was removed", record: "pass",
+			spoil: func(dir string, _ *Options) { _ = os.RemoveAll(dir) }, code: 4, err: "was removed during the run",
+		},
 		{name: "a damaged record", record: "pass", spoil: func(dir string, _ *Options) {
 			_ = os.WriteFile(filepath.Join(dir, run.PlanFile), []byte("{"), 0o644)
 		}, code: 4, err: "plan.json:1", data: true},

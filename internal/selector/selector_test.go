@@ -61,7 +61,11 @@ func TestCheck(t *testing.T) {
 		{"n1, n1", three, `"n1, n1" names n1 twice — `},
 		{"all, n1", three, `"all, n1": all includes every node already — `},
 		{"leader of shard 2", three, "there is no shard 2: the cluster has 2 shards — shard 0 to shard 1"},
-		{"leader of shard 1", Cluster{Nodes: 3, Shards: 1}, "there is no shard 1: the cluster has 1 shard — add shards with target.config.shards"},
+		{
+			"leader of shard 1",
+			Cluster{Nodes: 3, Shards: 1},
+			"there is no shard 1: the cluster has 1 shard — add shards with target.config.shards",
+		},
 		{"leader of kings", three, `"kings" is neither a shard nor a key — write leader of shard 0, or leader of key k7`},
 		{"minority", Cluster{Nodes: 2}, "minority matches no node in a cluster of 2 nodes — "},
 		{"followers", Cluster{Nodes: 1}, "followers matches no node in a cluster of 1 node — "},

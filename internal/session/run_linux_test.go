@@ -37,7 +37,13 @@ func TestATargetPaysForAFileSystemOnlyIfItIsNeeded(t *testing.T) {
 		{name: "the scenario wants ours", target: syncing{}, fault: "net.delay", disk: plan.DiskSlowFS, want: cluster.DiskAny},
 		{name: "the scenario wants the host's", target: mute{}, fault: "net.delay", disk: plan.DiskPlain, want: cluster.DiskPlain},
 	} {
-		s := session{config: cluster.Config{Groups: []cluster.Group{{Target: tt.target}}}, Options: Options{Plan: &plan.Plan{Target: plan.Target{Disk: tt.disk}, Faults: []plan.Fault{{Kind: tt.fault}}}}}
+		s := session{
+			config: cluster.Config{Groups: []cluster.Group{{Target: tt.target}}},
+			Options: Options{Plan: &plan.Plan{
+				Target: plan.Target{Disk: tt.disk},
+				Faults: []plan.Fault{{Kind: tt.fault}},
+			}},
+		}
 		if tt.kept {
 			s.Keep = func(standing.Info) bool { return true }
 		}

@@ -98,7 +98,8 @@ func (t *tryout) add(s Step, err error) {
 		if last.Kind != s.Kind || last.Node != s.Node {
 			continue
 		}
-		if last.Asked != s.Asked || s.Argv != nil || last.Reading != s.Reading || (last.Error == "") != (s.Error == "") {
+		if last.Asked != s.Asked || s.Argv != nil || last.Reading != s.Reading ||
+			(last.Error == "") != (s.Error == "") {
 			t.repeats[key] = 0
 		} else if last.Raw == s.Raw && last.Error == s.Error || t.repeats[key] >= sameReading {
 			return

@@ -116,8 +116,14 @@ func TestSteady(t *testing.T) {
 		{"half a second is not", load(rng, 500, s/2, constant(2*ms)), s / 2, "too short"},
 		{"nothing at all", nil, 8 * s, "only 0 completions"},
 		{"a standstill in the middle", gap(3*s, 5*s), 8 * s, "throughput per 1s varies"},
-		{"latency that doubles steadily", load(rng, 500, 8*s, func(t int64) int64 { return 2*ms + t/4000 }), 8 * s, "median latency drifts"},
-		{"latency that jumps to and fro", load(rng, 500, 8*s, func(t int64) int64 { return 2*ms + 20*ms*(t/s%2) }), 8 * s, "median latency per 1s varies"},
+		{
+			"latency that doubles steadily", load(rng, 500, 8*s, func(t int64) int64 { return 2*ms + t/4000 }), 8 * s,
+			"median latency drifts",
+		},
+		{
+			"latency that jumps to and fro", load(rng, 500, 8*s, func(t int64) int64 { return 2*ms + 20*ms*(t/s%2) }),
+			8 * s, "median latency per 1s varies",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			ok, why := Steady(tt.samples, 0, tt.end)

@@ -61,7 +61,10 @@ func Look(ctx context.Context, dir string, d time.Duration) (Now, error) {
 }
 
 func (n Now) String() string {
-	words := []string{fmt.Sprintf("other programs use %.0f %% of %d CPUs", 100*n.ForeignCPU, n.CPUs), fmt.Sprintf("%.0f %% steal time", 100*n.Steal)}
+	words := []string{
+		fmt.Sprintf("other programs use %.0f %% of %d CPUs", 100*n.ForeignCPU, n.CPUs),
+		fmt.Sprintf("%.0f %% steal time", 100*n.Steal),
+	}
 	for _, p := range []struct {
 		what  string
 		share *float64

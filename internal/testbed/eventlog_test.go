@@ -15,7 +15,10 @@ func TestAnEventIsKeptWithoutWhatIsNoNumber(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.Emit(run.Event{Type: run.FaultVerified, Measured: map[string]any{"n": 0, "percent": math.NaN(), "per_s": math.Inf(1)}})
+	l.Emit(run.Event{
+		Type:     run.FaultVerified,
+		Measured: map[string]any{"n": 0, "percent": math.NaN(), "per_s": math.Inf(1)},
+	})
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,8 @@ func TestEventsCarryTheGroupOnlyIfThereAreSeveral(t *testing.T) {
 	store, proxy := cluster.Group{Name: "store", Count: 2, Serves: true}, cluster.Group{Name: "proxy", Count: 1}
 	for want, groups := range map[string][]cluster.Group{",,": {store}, "store,proxy,": {store, proxy}} {
 		var got []string
-		l, err := NewEventLog(filepath.Join(t.TempDir(), run.EventsFile), func(e run.Event) { got = append(got, e.Group) })
+		l, err := NewEventLog(filepath.Join(t.TempDir(), run.EventsFile),
+			func(e run.Event) { got = append(got, e.Group) })
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,7 +12,8 @@ func TestFieldsThatATargetCannotFollowAreRefused(t *testing.T) {
 	bare := struct{ cluster.Target }{}
 	err := lacks(plan.Target{Kind: "bare", Config: map[string]string{"shards": "3"}, Downstream: map[string]string{}}, bare)
 	for _, want := range []string{
-		"workload: the target bare lacks a client port", "target.config: ", "target.config.shards: ", "target.downstream: ",
+		"workload: the target bare lacks a client port", "target.config: ", "target.config.shards: ",
+		"target.downstream: ",
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: says nothing of %q", err, want)

@@ -112,7 +112,8 @@ func revertProcess(name string, want uint64) error {
 	if err := p.Signal(syscall.SIGKILL); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(context.Background(), goneWithin, fmt.Errorf("still running %v after SIGKILL", goneWithin))
+	ctx, cancel := context.WithTimeoutCause(context.Background(), goneWithin,
+		fmt.Errorf("still running %v after SIGKILL", goneWithin))
 	defer cancel()
 	if err := p.Wait(ctx); err != nil {
 		return context.Cause(ctx)

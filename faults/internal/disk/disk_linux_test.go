@@ -48,10 +48,30 @@ func TestWhatAProbeSawIsASentence(t *testing.T) {
 		want  string
 	}{
 		{"disk.full", meterFull, fault.Dose{}, grow, 20, "100% of 20 appends failed with ENOSPC (requested 100%)"},
-		{"disk.error", meterDiskErrors, fault.Dose{"percent": 100.0}, faultfs.Fsync, 7, "100% of 7 fsyncs failed with EIO (requested 100%)"},
-		{"disk.error", meterDiskErrors, fault.Dose{"percent": 100.0}, faultfs.All, 7, "100% of 7 operations failed with EIO (requested 100%)"},
-		{"disk.corrupt", meterBitFlips, fault.Dose{"percent": 100.0, "bits": int64(1)}, faultfs.Read, 9, "100% of 9 reads returned data with 1 bit flipped (requested 100%)"},
-		{"disk.corrupt", meterBitFlips, fault.Dose{"percent": 100.0, "bits": int64(3)}, faultfs.Read, 9, "100% of 9 reads returned data with 3 bits flipped (requested 100%)"},
+		{
+			"disk.error", meterDiskErrors,
+			fault.Dose{"percent": 100.0},
+			faultfs.Fsync, 7,
+			"100% of 7 fsyncs failed with EIO (requested 100%)",
+		},
+		{
+			"disk.error", meterDiskErrors,
+			fault.Dose{"percent": 100.0},
+			faultfs.All, 7,
+			"100% of 7 operations failed with EIO (requested 100%)",
+		},
+		{
+			"disk.corrupt", meterBitFlips,
+			fault.Dose{"percent": 100.0, "bits": int64(1)},
+			faultfs.Read, 9,
+			"100% of 9 reads returned data with 1 bit flipped (requested 100%)",
+		},
+		{
+			"disk.corrupt", meterBitFlips,
+			fault.Dose{"percent": 100.0, "bits": int64(3)},
+			faultfs.Read, 9,
+			"100% of 9 reads returned data with 3 bits flipped (requested 100%)",
+		},
 	} {
 		m, err := tt.meter(At(&fault.Bench{}), fault.Site{}, tt.dose)
 		if err != nil {

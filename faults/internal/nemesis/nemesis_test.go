@@ -437,7 +437,8 @@ func TestFaultsThatEndAcrossEachOtherAreVerified(t *testing.T) {
 			if !strings.HasPrefix(gone, "yes: looked") || bit != run.BitYes {
 				t.Errorf("%s: bit %s, gone %q", id, bit, gone)
 			}
-			if id == "f2" && !strings.Contains(gone, "changed between the baseline (f1 disk.delay) and the measurement (none)") {
+			if id == "f2" && !strings.Contains(gone,
+				"changed between the baseline (f1 disk.delay) and the measurement (none)") {
 				t.Errorf("%s does not say that its baseline was another: %q", id, gone)
 			}
 		}
@@ -461,7 +462,8 @@ func TestAFaultRemovedByHandDoesNotWaitForOthers(t *testing.T) {
 		if err := n.Remove(t.Context(), ids[0]); err != nil || time.Since(began) > 3*time.Second {
 			t.Errorf("removed after %v: %v", time.Since(began), err)
 		}
-		if last := tape.events[len(tape.events)-1]; last.Type != run.FaultVerified || !strings.Contains(last.Text, "still active here ("+ids[1]) {
+		if last := tape.events[len(tape.events)-1]; last.Type != run.FaultVerified ||
+			!strings.Contains(last.Text, "still active here ("+ids[1]) {
 			t.Errorf("last event %+v", last)
 		}
 		if err := n.Close(t.Context()); err != nil {
@@ -600,7 +602,8 @@ func TestAFaultThatIsReadyAfterItsEndNeverBegins(t *testing.T) {
 			t.Error(err)
 		}
 		same(t, "actions", s.log, []string{"baseline n4"})
-		if got := tape.text(run.FaultFailed); !strings.Contains(got, "after its planned duration") || !strings.Contains(got, "1.3") {
+		if got := tape.text(run.FaultFailed); !strings.Contains(got, "after its planned duration") ||
+			!strings.Contains(got, "1.3") {
 			t.Errorf("failed event = %q", got)
 		}
 	})
@@ -643,7 +646,8 @@ func TestAFaultTooShortForItsProbeIsToldWithItsLine(t *testing.T) {
 				t.Error(err)
 			}
 			text, unmeasured := tape.text(run.FaultMeasured), slices.ContainsFunc(tape.events, func(e run.Event) bool { return e.Bit == run.BitUnmeasured })
-			if short := strings.HasPrefix(text, "line 9: the fault is too short to verify"); short != tt.short || unmeasured != tt.short {
+			if short := strings.HasPrefix(text, "line 9: the fault is too short to verify"); short != tt.short ||
+				unmeasured != tt.short {
 				t.Errorf("%s for %v with %d probes: unmeasured %v, %q", tt.kind, tt.length, tt.n, unmeasured, text)
 			}
 		})

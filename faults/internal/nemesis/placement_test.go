@@ -98,7 +98,11 @@ func TestResolve(t *testing.T) {
 			"n1>client n2>client n3>client n4>client n5>client",
 		},
 		{"and nowhere else", plan.Fault{Kind: "net.partition", Params: plan.Params{"isolate": "all"}}, "!no node is left"},
-		{"a bridge between nobody", plan.Fault{Kind: "net.partition", Params: plan.Params{"bridge": "n1,n2,n3,n4"}}, "!too few for two groups"},
+		{
+			"a bridge between nobody",
+			plan.Fault{Kind: "net.partition", Params: plan.Params{"bridge": "n1,n2,n3,n4"}},
+			"!too few for two groups",
+		},
 		{"one group is no split", plan.Fault{Kind: "net.partition", Split: "n1,n2"}, "!one group"},
 		{"a group of nobody is an error", plan.Fault{Kind: "net.partition", Split: "all | n2"}, "!no node is left"},
 		{"the client has no disk", plan.Fault{Kind: "disk.delay", On: "client"}, "!not a node"},

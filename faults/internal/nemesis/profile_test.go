@@ -72,7 +72,8 @@ func TestAFlappingFaultThatDoesNotGoAwayDidNotBiteAsAsked(t *testing.T) {
 		s.meterOf = func(string) fault.Meter { return stubborn{&stageMeter{s, fault.Site{Nodes: []string{"n1"}}}} }
 		tape, _ := play(t, s, t.Context(), delayed(plan.Profile{Flap: 2 * s1, Duty: 0.5}))
 		words := tape.words("")
-		if !slices.Contains(words, "9.99s measured no") || !strings.Contains(tape.text(run.FaultMeasured), "still active in 4 of 4 off periods") {
+		if !slices.Contains(words, "9.99s measured no") ||
+			!strings.Contains(tape.text(run.FaultMeasured), "still active in 4 of 4 off periods") {
 			t.Errorf("events = %q, %q", words, tape.text(run.FaultMeasured))
 		}
 	})

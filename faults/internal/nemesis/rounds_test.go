@@ -23,8 +23,16 @@ func TestRoundsKeepTheirIntervalOnWhoeverLeads(t *testing.T) {
 		bit      run.Bit
 		why      string
 	}{
-		{"elections are short", 1500 * time.Millisecond, 5 * s1, []string{"2s n2", "7s n3", "12s n4", "17s n5"}, run.BitYes, "4 of 4 rounds (requested every 5s), measured interval 5s"},
-		{"one is on when a round is due", 3040 * time.Millisecond, 2 * s1, []string{"2s n2", "5.35s n3", "8.7s n4", "12.05s n5", "15.4s n1"}, run.BitNo, "4 of 4 intervals were off"},
+		{
+			"elections are short", 1500 * time.Millisecond, 5 * s1,
+			[]string{"2s n2", "7s n3", "12s n4", "17s n5"},
+			run.BitYes, "4 of 4 rounds (requested every 5s), measured interval 5s",
+		},
+		{
+			"one is on when a round is due", 3040 * time.Millisecond, 2 * s1,
+			[]string{"2s n2", "5.35s n3", "8.7s n4", "12.05s n5", "15.4s n1"},
+			run.BitNo, "4 of 4 intervals were off",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -102,7 +110,10 @@ func TestWhatComesOftenWaitsForItsTurnWhereTheRoleWent(t *testing.T) {
 func TestTallyOfRounds(t *testing.T) {
 	rounds := func(every time.Duration, bits string) (all []round) {
 		for i, b := range bits {
-			r := round{shown: time.Duration(i) * every, nodes: []string{fmt.Sprintf("n%d", i%2+1)}, seen: &observation{bit: run.BitYes, why: "as asked"}}
+			r := round{
+				shown: time.Duration(i) * every, nodes: []string{fmt.Sprintf("n%d", i%2+1)},
+				seen: &observation{bit: run.BitYes, why: "as asked"},
+			}
 			r.cut, r.spared = b == 'c', b == 's'
 			if b != 'y' && b != 'c' {
 				r.seen.bit = run.BitNo
@@ -119,11 +130,17 @@ func TestTallyOfRounds(t *testing.T) {
 		want run.Bit
 		why  string
 	}{
-		{"as asked", rounds(5*s1, "yyyy"), run.BitYes, "4 of 4 rounds (requested every 5s), measured interval 5s (5s to 5s), on n1, n2; round 1: as asked"},
+		{
+			"as asked", rounds(5*s1, "yyyy"), run.BitYes,
+			"4 of 4 rounds (requested every 5s), measured interval 5s (5s to 5s), on n1, n2; round 1: as asked",
+		},
 		{"the last was cut short by the end", rounds(5*s1, "yyyc"), run.BitYes, "4 of 4"},
 		{"too often", rounds(1800*time.Millisecond, "yyyyyyyy"), run.BitNo, "7 of 7 intervals were off"},
 		{"one did not bite", rounds(5*s1, "ynyy"), run.BitNo, "1 not verified: round 2 on n2"},
-		{"a node did not meet one", rounds(5*s1, "ysyy"), run.BitYes, "1 hit a node that did nothing that the fault affects; round 1"},
+		{
+			"a node did not meet one", rounds(5*s1, "ysyy"), run.BitYes,
+			"1 hit a node that did nothing that the fault affects; round 1",
+		},
 		{"no node met any", rounds(5*s1, "ssss"), run.BitNo, "4 not verified"},
 		{"a pause was drawn longer than the interval", long, run.BitYes, "3 of 4 rounds"},
 		{"most did not come", rounds(5*s1, "yy"), run.BitNo, "the other rounds did not run"},

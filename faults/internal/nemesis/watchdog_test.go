@@ -44,11 +44,20 @@ func TestAFaultThatIsUndoneAfterItWasMeasuredDidNotBite(t *testing.T) {
 		why     string
 	}{
 		{"stands", between(0, 0), nil, "measured yes", "as asked"},
-		{"undone for good", between(4*s1, time.Hour), nil, "measured no", "undone by another program 2.1s after it began: it is away; before that: as asked"},
-		{"undone and done again", between(4*s1, 4*s1+300*time.Millisecond), nil, "measured no", "undone by another program 2.1s"},
+		{
+			"undone for good", between(4*s1, time.Hour), nil, "measured no",
+			"undone by another program 2.1s after it began: it is away; before that: as asked",
+		},
+		{
+			"undone and done again", between(4*s1, 4*s1+300*time.Millisecond), nil, "measured no",
+			"undone by another program 2.1s",
+		},
 		{"a change in steps", between(4*s1, 4*s1+40*time.Millisecond), nil, "measured yes", "as asked"},
 		{"away where its profile has it away", between(4*s1, 6*s1), &plan.Profile{Flap: 4 * s1, Duty: 0.5}, "measured yes", "as asked"},
-		{"away where its profile has it in force", between(4*s1, 5*s1), &plan.Profile{Flap: 8 * s1, Duty: 0.5}, "measured no", "undone by another program 2.1s"},
+		{
+			"away where its profile has it in force", between(4*s1, 5*s1), &plan.Profile{Flap: 8 * s1, Duty: 0.5},
+			"measured no", "undone by another program 2.1s",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -125,7 +134,10 @@ func TestAFaultIsInDoubtWhenNobodySeesItAnyMore(t *testing.T) {
 		why     string
 	}{
 		{"all is well", time.Hour, time.Hour, "measured yes", "as asked"},
-		{"its helpers left", 4 * s1, time.Hour, "measured no", "undone by another program 4.1s after it began: its helpers have left"},
+		{
+			"its helpers left", 4 * s1, time.Hour, "measured no",
+			"undone by another program 4.1s after it began: its helpers have left",
+		},
 		{"its meter went blind", time.Hour, 3 * s1, "measured unmeasured", "not measured for its last"},
 		{"for a moment at the end", time.Hour, 7500 * time.Millisecond, "measured yes", "as asked"},
 	} {

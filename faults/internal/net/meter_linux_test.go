@@ -99,12 +99,14 @@ func TestLawIsWhatTheWireDraws(t *testing.T) {
 		host  fault.Distribution
 		want  bool
 	}{{add, busy, true}, {add, calm, false}, {add - 3*testTick, busy, false}, {add + 3*testTick, busy, false}} {
-		if why, ok := fits(distributionOf(wire.Impairment{Delay: tt.asked}), blurred, 0, false, delayShare, delayLeast, tt.host); ok != tt.want {
+		if why, ok := fits(distributionOf(wire.Impairment{Delay: tt.asked}), blurred, 0, false, delayShare, delayLeast,
+			tt.host); ok != tt.want {
 			t.Errorf("%v of a busy host, %v asked: %v, want %v; %s", add, tt.asked, ok, tt.want, why)
 		}
 	}
 	uniform := drawn(t, wire.Impairment{Delay: add, Jitter: 15 * testTick}, 2000)
-	if _, ok := fits(distributionOf(wire.Impairment{Delay: add, Jitter: 8700 * time.Microsecond, Dist: wire.Normal}), uniform, 0, false, delayShare, delayLeast, calm); ok {
+	if _, ok := fits(distributionOf(wire.Impairment{Delay: add, Jitter: 8700 * time.Microsecond, Dist: wire.Normal}),
+		uniform, 0, false, delayShare, delayLeast, calm); ok {
 		t.Error("a uniform distribution is taken for a normal one of the same deviation")
 	}
 }

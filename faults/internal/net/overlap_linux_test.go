@@ -74,7 +74,10 @@ func TestExpectationTellsAFaultFromItsAbsence(t *testing.T) {
 	} {
 		m := &shareMeter{kind: kindLost}
 		m.before = []share{{0, 1000}}
-		m.with = []overlap{{now: wire.Impairment{Loss: tt.other}, all: wire.Compose(wire.Impairment{Loss: tt.own}, wire.Impairment{Loss: tt.other})}}
+		m.with = []overlap{{
+			now: wire.Impairment{Loss: tt.other},
+			all: wire.Compose(wire.Impairment{Loss: tt.own}, wire.Impairment{Loss: tt.other}),
+		}}
 		e := m.expect(0, tt.n)
 		if e.tells() != tt.tells {
 			t.Errorf("%s: tells = %v, want %v (%+v)", tt.name, e.tells(), tt.tells, e)

@@ -73,7 +73,8 @@ func TestHeavyTailedPausesHaveTheMedianAskedFor(t *testing.T) {
 	if got := stats.Quantile(all, 1); got > fault.ParetoCut*median*102/100 || got < 10*median {
 		t.Errorf("longest %v, want up to %v", got, fault.ParetoCut*median)
 	}
-	if got, want := stats.Quantile(all, 0.95), time.Duration(float64(median)*math.Pow(0.1, -1/fault.ParetoShape)); !fault.Within(got, want, 0.06, 0) {
+	if got, want := stats.Quantile(all,
+		0.95), time.Duration(float64(median)*math.Pow(0.1, -1/fault.ParetoShape)); !fault.Within(got, want, 0.06, 0) {
 		t.Errorf("p95 %v, want %v", got, want)
 	}
 	d["dist"] = "constant"

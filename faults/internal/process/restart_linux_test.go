@@ -34,7 +34,10 @@ func TestOlderDataIsTheNodesOnly(t *testing.T) {
 	if err := copyTree(from, to); err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range map[string]bool{"link/log": true, faultfs.Trash + "/1": false, "wal/log": true, "meta": true} {
+	for name, want := range map[string]bool{
+		"link/log": true, faultfs.Trash + "/1": false, "wal/log": true,
+		"meta": true,
+	} {
 		if _, err := os.Stat(filepath.Join(to, name)); (err == nil) != want {
 			t.Errorf("%s: %v, want there = %v", name, err, want)
 		}

@@ -33,28 +33,89 @@ func TestLocksAreJudgedFromBothSides(t *testing.T) {
 		is    lockSample
 		want  string // "" for yes
 	}{
-		{"as asked", hold(100), lockSample{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, ""},
-		{"behind another's turn", hold(100), lockSample{writes: all(50, 22*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, ""},
-		{"the account only", hold(100), lockSample{writes: all(50, 2*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, "expected 7.5ms to 70ms"},
-		{"clients only", hold(100), lockSample{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(80, ms/10)}}, "mean hold time"},
-		{"half of it", hold(100), lockSample{writes: all(50, 7*ms), locks: kvserver.Locks{ApplyHold: account(80, 5*ms)}}, "expected 7.5ms to 70ms"},
-		{"another slowness beside it", hold(100), lockSample{writes: all(50, 120*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, "expected 7.5ms to 70ms"},
-		{"a queue before it", hold(100), lockSample{looked: 850 * ms, writes: all(50, 120*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, ""},
-		{"a queue before one that is held for too long", hold(100), lockSample{looked: 2 * time.Second, writes: all(50, 220*ms), locks: kvserver.Locks{ApplyHold: account(80, 25*ms)}}, "mean hold time"},
-		{"another slowness beside it, the lock mostly free", hold(100), lockSample{looked: 4 * time.Second, writes: all(50, 120*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, "expected 7.5ms to 70ms"},
+		{
+			"as asked", hold(100),
+			lockSample{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}},
+			"",
+		},
+		{
+			"behind another's turn", hold(100),
+			lockSample{writes: all(50, 22*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}},
+			"",
+		},
+		{"the account only", hold(100), lockSample{
+			writes: all(50, 2*ms),
+			locks:  kvserver.Locks{ApplyHold: account(80, 10*ms)},
+		}, "expected 7.5ms to 70ms"},
+		{
+			"clients only", hold(100),
+			lockSample{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(80, ms/10)}},
+			"mean hold time",
+		},
+		{"half of it", hold(100), lockSample{
+			writes: all(50, 7*ms),
+			locks:  kvserver.Locks{ApplyHold: account(80, 5*ms)},
+		}, "expected 7.5ms to 70ms"},
+		{"another slowness beside it", hold(100), lockSample{
+			writes: all(50, 120*ms),
+			locks:  kvserver.Locks{ApplyHold: account(80, 10*ms)},
+		}, "expected 7.5ms to 70ms"},
+		{"a queue before it", hold(100), lockSample{
+			looked: 850 * ms, writes: all(50, 120*ms),
+			locks: kvserver.Locks{ApplyHold: account(80, 10*ms)},
+		}, ""},
+		{"a queue before one that is held for too long", hold(100), lockSample{
+			looked: 2 * time.Second,
+			writes: all(50, 220*ms), locks: kvserver.Locks{ApplyHold: account(80, 25*ms)},
+		}, "mean hold time"},
+		{"another slowness beside it, the lock mostly free", hold(100), lockSample{
+			looked: 4 * time.Second,
+			writes: all(50, 120*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)},
+		}, "expected 7.5ms to 70ms"},
 		{"nothing came through", hold(100), lockSample{}, "no request"},
-		{"a fifth", hold(20), lockSample{writes: append(all(40, 2*ms), all(10, 12*ms)...), locks: kvserver.Locks{ApplyHold: account(50, 2*ms)}}, ""},
-		{"all instead of a fifth", hold(20), lockSample{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(50, 10*ms)}}, "mean hold time"},
+		{"a fifth", hold(20), lockSample{
+			writes: append(all(40, 2*ms), all(10, 12*ms)...),
+			locks:  kvserver.Locks{ApplyHold: account(50, 2*ms)},
+		}, ""},
+		{
+			"all instead of a fifth", hold(20),
+			lockSample{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(50, 10*ms)}},
+			"mean hold time",
+		},
 
-		{"a convoy", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(10, 28*ms)...), locks: kvserver.Locks{ApplyWait: account(100, 3*ms)}}, ""},
-		{"its account only", convoy, lockSample{looked: time.Second, writes: all(100, 2*ms), locks: kvserver.Locks{ApplyWait: account(100, 3*ms)}}, "only 0 writes were blocked"},
-		{"its clients only", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(10, 28*ms)...)}, "apply lock wait"},
-		{"too seldom", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(3, 28*ms)...), locks: kvserver.Locks{ApplyWait: account(100, 3*ms)}}, "only 3 writes were blocked"},
-		{"too long", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(10, 90*ms)...), locks: kvserver.Locks{ApplyWait: account(100, 9*ms)}}, "tolerance"},
-		{"from one lock to the next", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(10, 35*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: account(15, ms)}}, ""},
-		{"longer than through all locks", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(10, 47*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: account(15, ms)}}, "tolerance"},
-		{"no lock waited for", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(10, 9*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: account(5, ms)}}, "apply lock wait"},
-		{"shared among locks", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(10, 9*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: account(100, ms)}}, ""},
+		{"a convoy", convoy, lockSample{
+			looked: time.Second, writes: append(all(90, 2*ms), all(10, 28*ms)...),
+			locks: kvserver.Locks{ApplyWait: account(100, 3*ms)},
+		}, ""},
+		{"its account only", convoy, lockSample{
+			looked: time.Second, writes: all(100, 2*ms),
+			locks: kvserver.Locks{ApplyWait: account(100, 3*ms)},
+		}, "only 0 writes were blocked"},
+		{
+			"its clients only", convoy,
+			lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(10, 28*ms)...)},
+			"apply lock wait",
+		},
+		{"too seldom", convoy, lockSample{
+			looked: time.Second, writes: append(all(90, 2*ms), all(3, 28*ms)...),
+			locks: kvserver.Locks{ApplyWait: account(100, 3*ms)},
+		}, "only 3 writes were blocked"},
+		{"too long", convoy, lockSample{
+			looked: time.Second, writes: append(all(90, 2*ms), all(10, 90*ms)...),
+			locks: kvserver.Locks{ApplyWait: account(100, 9*ms)},
+		}, "tolerance"},
+		{"from one lock to the next", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms),
+			all(10, 35*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: account(15, ms)}}, ""},
+		{"longer than through all locks", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms),
+			all(10, 47*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: account(15, ms)}}, "tolerance"},
+		{"no lock waited for", convoy, lockSample{
+			looked: time.Second, writes: append(all(90, 2*ms), all(10, 9*ms)...),
+			locks: kvserver.Locks{Shards: 4, ApplyWait: account(5, ms)},
+		}, "apply lock wait"},
+		{"shared among locks", convoy, lockSample{
+			looked: time.Second, writes: append(all(90, 2*ms), all(10, 9*ms)...),
+			locks: kvserver.Locks{Shards: 4, ApplyWait: account(100, ms)},
+		}, ""},
 	} {
 		why, bad := tt.judge.judge(usual, tt.is, map[string]any{})
 		if (bad == "") != (tt.want == "") || !strings.Contains(bad, tt.want) {
@@ -68,10 +129,17 @@ func TestLocksAreJudgedFromBothSides(t *testing.T) {
 		want  bool
 	}{
 		{"no more hold", hold(100), usual, true},
-		{"hold time is still", hold(100), lockSample{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}}, false},
+		{
+			"hold time is still", hold(100),
+			lockSample{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}},
+			false,
+		},
 		{"still slow", hold(100), lockSample{writes: all(50, 12*ms), locks: usual.locks}, false},
 		{"no more convoy", convoy, usual, true},
-		{"still a convoy", convoy, lockSample{looked: 300 * ms, writes: append(all(20, 2*ms), all(3, 28*ms)...), locks: kvserver.Locks{ApplyWait: account(30, 3*ms)}}, false},
+		{"still a convoy", convoy, lockSample{
+			looked: 300 * ms, writes: append(all(20, 2*ms), all(3, 28*ms)...),
+			locks: kvserver.Locks{ApplyWait: account(30, 3*ms)},
+		}, false},
 	} {
 		if bad := tt.judge.healed(usual, tt.is); (bad == "") != tt.want {
 			t.Errorf("%s: %q", tt.name, bad)
@@ -111,7 +179,11 @@ func TestConvoyIsMeasuredWhole(t *testing.T) {
 			}
 		}
 		values := map[string]any{}
-		_, bad := j.judge(lockSample{writes: []time.Duration{usual}}, lockSample{writes: took, looked: (rounds - 1) * 150 * ms, locks: kvserver.Locks{ApplyWait: kvserver.Latency{Count: rounds, SumNS: rounds * int64(want)}}}, values)
+		_, bad := j.judge(lockSample{writes: []time.Duration{usual}},
+			lockSample{
+				writes: took, looked: (rounds - 1) * 150 * ms,
+				locks: kvserver.Locks{ApplyWait: kvserver.Latency{Count: rounds, SumNS: rounds * int64(want)}},
+			}, values)
 		if got := time.Duration(values["p50_ns"].(int64)); (got-want).Abs() > 100*time.Microsecond+want/100 || bad != "" {
 			t.Errorf("convoy of %s: %s measured (%s)", want, got, bad)
 		}

@@ -239,7 +239,12 @@ func TestWhatAllNodesHave(t *testing.T) {
 	}{
 		{"all links", world{gauge: links, slow: 16e6}, 3e5, "named network@n1 leader", ""},
 		{"all disks", world{grow: disks, slow: 20e6}, 3e5, "named disk@n1 leader", ""},
-		{"the host's disk", world{grow: disks, slow: 20e6}, 14e6, "unclear", "but the host's fsync latency rose: 300µs → 14ms"},
+		{
+			"the host's disk",
+			world{grow: disks, slow: 20e6},
+			14e6, "unclear",
+			"but the host's fsync latency rose: 300µs → 14ms",
+		},
 	} {
 		o, probe := tt.world.observed(), &series{}
 		for at := int64(0); at <= over; at += 5e8 {

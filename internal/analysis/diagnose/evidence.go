@@ -80,9 +80,11 @@ func (o *Observed) whyUnclear(g *group, calm []span) string {
 	was, is := o.hostDiskLate(before), o.hostDiskLate(g.span)
 	switch {
 	case before.length() > 0 && rate(g.span) > 1.5*rate(before):
-		return fmt.Sprintf("%s, but the request rate rose: %s → %s", nothing, amount(rate(before), "per_s"), amount(rate(g.span), "per_s"))
+		return fmt.Sprintf("%s, but the request rate rose: %s → %s",
+			nothing, amount(rate(before), "per_s"), amount(rate(g.span), "per_s"))
 	case is > 2*was+leastCost && !math.IsInf(is, 0):
-		return fmt.Sprintf("%s, but the host's fsync latency rose: %s → %s", nothing, amount(was, "ns"), amount(is, "ns"))
+		return fmt.Sprintf("%s, but the host's fsync latency rose: %s → %s",
+			nothing, amount(was, "ns"), amount(is, "ns"))
 	case o.hostFull(g.span):
 		return nothing + ", but the host's CPUs were saturated, which slows every node"
 	}
@@ -141,7 +143,8 @@ func (o *Observed) ruledOut(g *group, tracks []*track) (out []run.RuledOut) {
 		if i := slices.IndexFunc(g.suspects, func(s *suspect) bool { return s.culprit == c }); i >= 0 {
 			s := g.suspects[i]
 			if main := g.follows[s]; main != nil {
-				out = append(out, run.RuledOut{Culprit: c, Because: fmt.Sprintf("the change on %s is a side effect of %s on %s, or minor in comparison", s.node, main.culprit, main.node)})
+				out = append(out, run.RuledOut{Culprit: c, Because: fmt.Sprintf("the change on %s is a side effect "+
+					"of %s on %s, or minor in comparison", s.node, main.culprit, main.node)})
 			}
 			continue
 		}

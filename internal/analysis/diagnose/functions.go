@@ -120,7 +120,10 @@ func (o *Observed) where(s *suspect, calm []span) (run.Signal, bool) {
 	r, ok := o.risen(s.node, s.span, calm, func(p place) bool {
 		return slices.Contains(shownBy[s.culprit], p.kind) || s.culprit == run.CulpritCPU && s.inferred && p.onCPU()
 	})
-	sig := run.Signal{Name: "threads blocked in " + r.function, Node: s.node, Before: r.before, Now: r.now, Unit: "count", Why: "the function with the largest increase in stack samples"}
+	sig := run.Signal{
+		Name: "threads blocked in " + r.function, Node: s.node, Before: r.before, Now: r.now,
+		Unit: "count", Why: "the function with the largest increase in stack samples",
+	}
 	if r.onCPU() {
 		sig.Name, sig.Unit = "CPU time in "+r.function, "share"
 	}

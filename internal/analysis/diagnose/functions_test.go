@@ -65,8 +65,18 @@ func TestStacksNameTheFunction(t *testing.T) {
 		{"a codec", world{grow: works, slow: 6e6}, true, "main;serve;json_dump;memcpy", 0.7, "named serialization@n1 leader", "CPU time in json_dump 0 % → 70 %"},
 		{"other work", world{grow: works, slow: 6e6}, true, "main;serve;rebuild", 0.7, "named cpu@n1 leader", "CPU time in rebuild 0 % → 70 %"},
 		{"work under a lock", world{grow: works, slow: 6e6}, true, "main;with_lock;rebuild", 0.7, "named locks@n1 leader", "CPU time in rebuild"},
-		{"a mutex", world{slow: 9e6, reads: 9e6}, false, lock, 3, "named locks@n1 leader", "threads blocked in put 0 → "},
-		{"a mutex above a slow disk", world{grow: disk, slow: 20e6, reads: 9e6}, false, lock, 6, "named disk@n1 leader", "fsync latency"},
+		{
+			"a mutex",
+			world{slow: 9e6, reads: 9e6},
+			false, lock, 3, "named locks@n1 leader",
+			"threads blocked in put 0 → ",
+		},
+		{
+			"a mutex above a slow disk",
+			world{grow: disk, slow: 20e6, reads: 9e6},
+			false, lock, 6, "named disk@n1 leader",
+			"fsync latency",
+		},
 	} {
 		o := tt.world.observed()
 		sample(o, tt.on, tt.frames, tt.threads)

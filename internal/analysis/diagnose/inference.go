@@ -54,7 +54,10 @@ func (o *Observed) ownWork(node string, s span, calm []span, longer float64) *su
 	if used := now * float64(len(o.due(s))) / float64(s.length()); now-usual < longer/3 && used < nearlyFull {
 		return nil
 	}
-	return &suspect{culprit: run.CulpritCPU, node: node, span: s, tracks: []*track{{signal: &working, node: node, calm: []float64{usual}}}, cost: longer, weight: 1, inferred: true}
+	return &suspect{culprit: run.CulpritCPU, node: node, span: s, tracks: []*track{{
+		signal: &working, node: node,
+		calm: []float64{usual},
+	}}, cost: longer, weight: 1, inferred: true}
 }
 
 // fullHost is the share of the host's CPU time in use from which on everything takes longer at

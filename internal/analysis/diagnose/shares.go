@@ -100,7 +100,8 @@ const longSeen = 2
 
 // fsync is how long one took on a node, as its disk has it; 0 if that is not known.
 func (c *contrast) fsync(node string, s span) float64 {
-	if v, ok := (window{o: c.o, node: node, n: c.o.nodes[node], from: s.from, to: s.to}).each("device.fsync_ns", "device.fsync_count"); ok {
+	if v, ok := (window{o: c.o, node: node, n: c.o.nodes[node], from: s.from, to: s.to}).each("device.fsync_ns",
+		"device.fsync_count"); ok {
 		return v
 	}
 	return 0

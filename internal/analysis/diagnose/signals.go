@@ -71,7 +71,8 @@ func grownBy(times float64) func(window, float64, float64) float64 {
 // signals are what a diagnosis looks at.
 var signals = []signal{
 	{
-		culprit: run.CulpritPause, name: "stopped or frozen", unit: "share", why: "its processes were stopped externally",
+		culprit: run.CulpritPause, name: "stopped or frozen", unit: "share",
+		why: "its processes were stopped externally",
 		read: func(l window) (float64, bool) {
 			stopped := l.n["sched.stopped"].within(l.from, l.to)
 			frozen := l.n["cgroup.frozen"].within(l.from, l.to)
@@ -99,12 +100,14 @@ var signals = []signal{
 		},
 	},
 	{
-		culprit: run.CulpritMemory, name: "memory pressure", unit: "share", why: "its processes stalled on memory reclaim",
+		culprit: run.CulpritMemory, name: "memory pressure", unit: "share",
+		why:   "its processes stalled on memory reclaim",
 		read:  func(l window) (float64, bool) { return l.inNS("cgroup.memory_some_ns") },
 		costs: func(_ window, calm, now float64) float64 { return stalls(now-calm, 100e6) },
 	},
 	{
-		culprit: run.CulpritMemory, name: "threads in page faults", unit: "count", why: "pages had to be reclaimed or read from disk", wide: true,
+		culprit: run.CulpritMemory, name: "threads in page faults", unit: "count",
+		why: "pages had to be reclaimed or read from disk", wide: true,
 		read:  func(l window) (float64, bool) { return wider(l).mean("threads.in_fault") },
 		costs: func(_ window, calm, now float64) float64 { return stalls(now-calm-0.02, 200e6) },
 	},
@@ -120,19 +123,22 @@ var signals = []signal{
 		},
 	},
 	{
-		culprit: run.CulpritGC, name: "GC CPU time", unit: "share", why: "GC took CPU time from requests", selfReported: true,
-		read:  func(l window) (float64, bool) { return l.inNS("runtime.gc_cpu_ns") },
-		costs: func(_ window, calm, now float64) float64 { return stalls(now-calm, 50e6) },
+		culprit: run.CulpritGC, name: "GC CPU time", unit: "share", why: "GC took CPU time from requests",
+		selfReported: true,
+		read:         func(l window) (float64, bool) { return l.inNS("runtime.gc_cpu_ns") },
+		costs:        func(_ window, calm, now float64) float64 { return stalls(now-calm, 50e6) },
 	},
 	{
-		culprit: run.CulpritDisk, name: "fsync latency", unit: "ns", alone: true, why: "mean duration of one fsync call, without queueing",
+		culprit: run.CulpritDisk, name: "fsync latency", unit: "ns", alone: true,
+		why:  "mean duration of one fsync call, without queueing",
 		read: fsyncLatency,
 		// A store that syncs once a second has few looks with a fast fsync, and a slow one fills them all.
 		usualFrom: func(l window) bool { _, ok := l.each("device.fsync_ns", "device.fsync_count"); return ok },
 		costs:     grownBy(1),
 	},
 	{
-		culprit: run.CulpritLocks, name: "state lock wait and hold time per batch", unit: "ns", why: "requests waited for a lock in the process", selfReported: true,
+		culprit: run.CulpritLocks, name: "state lock wait and hold time per batch", unit: "ns",
+		why: "requests waited for a lock in the process", selfReported: true,
 		read: func(l window) (float64, bool) {
 			wait, ok := l.each("runtime.lock_apply_wait_ns", "runtime.lock_apply_wait_count")
 			hold, ok2 := l.each("runtime.lock_apply_hold_ns", "runtime.lock_apply_hold_count")
@@ -141,14 +147,16 @@ var signals = []signal{
 		costs: grownBy(1),
 	},
 	{
-		culprit: run.CulpritLocks, name: "state lock wait per read", unit: "ns", why: "requests waited for a lock in the process", selfReported: true,
+		culprit: run.CulpritLocks, name: "state lock wait per read", unit: "ns",
+		why: "requests waited for a lock in the process", selfReported: true,
 		read: func(l window) (float64, bool) {
 			return l.each("runtime.lock_read_wait_ns", "runtime.lock_read_wait_count")
 		},
 		costs: grownBy(1),
 	},
 	{
-		culprit: run.CulpritSerialization, name: "codec time per log entry", unit: "ns", why: "entries took longer to encode and decode", selfReported: true,
+		culprit: run.CulpritSerialization, name: "codec time per log entry", unit: "ns",
+		why: "entries took longer to encode and decode", selfReported: true,
 		read: func(l window) (float64, bool) {
 			decode, ok := l.each("runtime.codec_decode_ns", "runtime.codec_decode_count")
 			encode, _ := l.each("runtime.codec_encode_ns", "runtime.codec_encode_count")
@@ -157,27 +165,32 @@ var signals = []signal{
 		costs: grownBy(2),
 	},
 	{
-		culprit: run.CulpritNetwork, name: "added link latency", unit: "ns", why: "probe packets, which bypass the process, were delayed too",
+		culprit: run.CulpritNetwork, name: "added link latency", unit: "ns",
+		why:  "probe packets, which bypass the process, were delayed too",
 		read: worstLink, costs: grownBy(2),
 	},
 	{
-		culprit: run.CulpritNetwork, name: "unreachable", unit: "share", why: "its link was down or its address was removed",
+		culprit: run.CulpritNetwork, name: "unreachable", unit: "share",
+		why:   "its link was down or its address was removed",
 		read:  func(l window) (float64, bool) { return l.stoodFor(run.NodeUnreachable), l.o.stood != nil },
 		costs: func(_ window, calm, now float64) float64 { return stalls(now-calm, 1e9) },
 	},
 	{
-		culprit: run.CulpritNetwork, name: "added link latency (p75)", unit: "ns", why: "packets queued at the link", wide: true,
+		culprit: run.CulpritNetwork, name: "added link latency (p75)", unit: "ns", why: "packets queued at the link",
+		wide:  true,
 		read:  func(l window) (float64, bool) { return worstOf(wider(l), 0.75) },
 		costs: grownBy(2),
 	},
 	{
-		culprit: run.CulpritNetwork, name: "packet loss", unit: "share", wide: true, outside: true, why: "lost packets must be retransmitted",
+		culprit: run.CulpritNetwork, name: "packet loss", unit: "share", wide: true, outside: true,
+		why:  "lost packets must be retransmitted",
 		read: lostPackets,
 		// A loss is noticed after some round trips, or only after a time-out of 200 ms.
 		costs: func(_ window, calm, now float64) float64 { return 100e6 * (now - calm) },
 	},
 	{
-		culprit: run.CulpritDisk, name: "threads blocked in fsync", unit: "count", why: "its threads waited for the disk to flush", alone: true, wide: true,
+		culprit: run.CulpritDisk, name: "threads blocked in fsync", unit: "count",
+		why: "its threads waited for the disk to flush", alone: true, wide: true,
 		read: func(l window) (float64, bool) { return wider(l).mean("threads.in_fsync") },
 		costs: func(l window, calm, now float64) float64 {
 			if _, known := fsyncLatency(l); known {
@@ -187,11 +200,14 @@ var signals = []signal{
 		},
 	},
 	{
-		culprit: run.CulpritDisk, name: "threads blocked in file I/O", unit: "count", why: "its threads waited for reads and writes", alone: true, wide: true,
-		read: func(l window) (float64, bool) { return wider(l).mean("threads.in_file") }, costs: inCalls("threads.in_file", false),
+		culprit: run.CulpritDisk, name: "threads blocked in file I/O", unit: "count",
+		why: "its threads waited for reads and writes", alone: true, wide: true,
+		read:  func(l window) (float64, bool) { return wider(l).mean("threads.in_file") },
+		costs: inCalls("threads.in_file", false),
 	},
 	{
-		culprit: run.CulpritGC, name: "CPU time in GC functions", unit: "share", why: "GC took CPU time from requests", wide: true,
+		culprit: run.CulpritGC, name: "CPU time in GC functions", unit: "share", why: "GC took CPU time from requests",
+		wide:  true,
 		read:  ofStacks("on.gc"),
 		costs: func(l window, calm, now float64) float64 { return stalls(now-calm-2*chance(now, l), 50e6) },
 	},
@@ -201,37 +217,44 @@ var signals = []signal{
 		costs: func(l window, calm, now float64) float64 { return stalls(now-calm-chance(now, l)/2, 200e6) },
 	},
 	{
-		culprit: run.CulpritSerialization, name: "CPU time in codec functions", unit: "share", why: "encoding and decoding used the CPU", wide: true,
+		culprit: run.CulpritSerialization, name: "CPU time in codec functions", unit: "share",
+		why: "encoding and decoding used the CPU", wide: true,
 		read: ofStacks("on.serialization"),
 		costs: func(l window, calm, now float64) float64 {
 			return 2e9 * (now - calm - 1.5*chance(now, l)) / max(l.o.writes(span{l.from, l.to}), 20)
 		},
 	},
 	{
-		culprit: run.CulpritSerialization, name: "replication traffic per write and peer", unit: "bytes", why: "encoded entries grew", wide: true,
+		culprit: run.CulpritSerialization, name: "replication traffic per write and peer", unit: "bytes",
+		why: "encoded entries grew", wide: true,
 		read: sentEach, costs: grownBy(perByte),
 	},
 	{
-		culprit: run.CulpritLocks, name: "threads blocked on locks", unit: "count", why: "its threads contended for a lock", wide: true,
+		culprit: run.CulpritLocks, name: "threads blocked on locks", unit: "count",
+		why: "its threads contended for a lock", wide: true,
 		read:  ofStacks("off.lock"),
 		costs: func(l window, calm, now float64) float64 { return stalls(now-calm-2*chanceOfWaits(now, l), 50e6) },
 	},
 	{
-		culprit: run.CulpritCPU, name: "run-queue latency", unit: "ns", why: "its threads were runnable while other processes held the CPUs", alone: true,
+		culprit: run.CulpritCPU, name: "run-queue latency", unit: "ns",
+		why: "its threads were runnable while other processes held the CPUs", alone: true,
 		read:  func(l window) (float64, bool) { return l.each("sched.wait_ns", "sched.slices") },
 		costs: func(l window, calm, now float64) float64 { return l.o.wakes() * (now - calm) },
 	},
 	{
-		culprit: run.CulpritDownstream, name: "added link latency to the cache", unit: "ns", why: "the link to its downstream dependency slowed down",
+		culprit: run.CulpritDownstream, name: "added link latency to the cache", unit: "ns",
+		why:  "the link to its downstream dependency slowed down",
 		read: toCache, costs: grownBy(2),
 	},
 	{
-		culprit: run.CulpritDownstream, name: "cache stopped or frozen", unit: "share", outside: true, why: "its downstream dependency stalled",
+		culprit: run.CulpritDownstream, name: "cache stopped or frozen", unit: "share", outside: true,
+		why:   "its downstream dependency stalled",
 		read:  cacheStood,
 		costs: func(_ window, calm, now float64) float64 { return stalls(now-calm, 200e6) },
 	},
 	{
-		culprit: run.CulpritDownstream, name: "cache write latency", unit: "ns", why: "its downstream dependency responded slowly", selfReported: true,
+		culprit: run.CulpritDownstream, name: "cache write latency", unit: "ns",
+		why: "its downstream dependency responded slowly", selfReported: true,
 		read: func(l window) (float64, bool) {
 			return l.each("runtime.downstream_wait_ns", "runtime.downstream_wait_count")
 		},

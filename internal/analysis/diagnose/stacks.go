@@ -26,7 +26,8 @@ func (o *Observed) readStacks(fsys fs.FS) {
 	}
 	if !any {
 		o.unsampled = true
-		o.miss("stacks", errors.New("not sampled in this run; brownout doctor reports whether this host allows sampling"))
+		o.miss("stacks", errors.New(
+			"not sampled in this run; brownout doctor reports whether this host allows sampling"))
 	}
 }
 

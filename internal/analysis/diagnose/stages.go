@@ -192,6 +192,9 @@ func (g *growth) passedBy(s *suspect) (sig run.Signal, text string) {
 	if min(calm.Of, slow.Of) < fewestEntries || slow.Share > calm.Share/2 {
 		return sig, ""
 	}
-	sig = run.Signal{Name: "share of quorums completed", Node: s.node, Before: calm.Share, Now: slow.Share, Unit: "share", Why: "most writes did not wait for it"}
+	sig = run.Signal{
+		Name: "share of quorums completed", Node: s.node, Before: calm.Share, Now: slow.Share,
+		Unit: "share", Why: "most writes did not wait for it",
+	}
 	return sig, evidence(sig)
 }

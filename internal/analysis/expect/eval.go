@@ -413,10 +413,12 @@ func (e *evaluation) recovery() {
 		if f.Recovery < 0 {
 			left := max(0, sp.End-e.end(f))
 			if left < limit {
-				e.unclear(run.TooLittle, "%s had not recovered when the run ended %s after the heal; the limit is %s", f.ID, quantity.Time(left), quantity.Duration(e.s.Limit.Time))
+				e.unclear(run.TooLittle, "%s had not recovered when the run ended %s after the heal; the limit is %s",
+					f.ID, quantity.Time(left), quantity.Duration(e.s.Limit.Time))
 				return
 			}
-			e.verdict(e.s.Cmp[0] == '>', "%s had not recovered when the run ended %s after the heal, limit %s %s", f.ID, quantity.Time(left), e.s.Cmp, quantity.Duration(e.s.Limit.Time))
+			e.verdict(e.s.Cmp[0] == '>', "%s had not recovered when the run ended %s after the heal, limit %s %s",
+				f.ID, quantity.Time(left), e.s.Cmp, quantity.Duration(e.s.Limit.Time))
 			e.out.Limit, e.out.Unit = new(float64(limit)), "ns"
 			return
 		}

@@ -77,9 +77,15 @@ func TestEval(t *testing.T) {
 	}{
 		{"linearizable", run.Pass, "3600 operations on 100 keys"},
 		{"no acknowledged write is lost", run.Pass, "all 1700 acknowledged writes are present"},
-		{"p99(put) during f1 < 3x baseline", run.Fail, "p99(put) 22ms during f1 (n=1000) vs 2ms in baseline (n=800): 11x, limit < 3x"},
+		{
+			"p99(put) during f1 < 3x baseline", run.Fail,
+			"p99(put) 22ms during f1 (n=1000) vs 2ms in baseline (n=800): 11x, limit < 3x",
+		},
 		{"p99(put) during f1 < 12x baseline", run.Pass, "11x, limit < 12x"},
-		{"p50(put) of shard 1 during f1 < 2x baseline", run.Pass, "p50(put) of shard 1 2ms during f1 (n=100) vs 2ms in baseline (n=80): 1x, limit < 2x"},
+		{
+			"p50(put) of shard 1 during f1 < 2x baseline", run.Pass,
+			"p50(put) of shard 1 2ms during f1 (n=100) vs 2ms in baseline (n=80): 1x, limit < 2x",
+		},
 		{"p999 of shard 1 during f1 < 2x baseline", run.Inconclusive, "only 100 operations of shard 1 during f1; p999 needs 1000"},
 		{"leader_changes of shard 1 during f1 = 2", run.Pass, "2 leader changes of shard 1 during f1"},
 		{"p50 during f1 > 20ms", run.Pass, "p50 22ms during f1 (n=1000), limit > 20ms"},
@@ -90,7 +96,10 @@ func TestEval(t *testing.T) {
 		{"max in run < 3ms", run.Pass, "2ms in run (n=3400)"},
 		{"p999 in recovery < 3ms", run.Inconclusive, "only 600 operations in recovery; p999 needs 1000"},
 		{"p99(cas) in recovery < 3ms", run.Inconclusive, "only 15 cas operations in recovery; p99 needs 100"},
-		{"throughput during f1 > 80% of baseline", run.Pass, "90/s during f1 (n=900) vs 100/s in baseline (n=800): 90 %, limit > 80 %"},
+		{
+			"throughput during f1 > 80% of baseline",
+			run.Pass, "90/s during f1 (n=900) vs 100/s in baseline (n=800): 90 %, limit > 80 %",
+		},
 		{"throughput during f1 > 95% of baseline", run.Fail, "90 %, limit > 95 %"},
 		{"throughput(put) in recovery >= 100/s", run.Pass, "throughput(put) 100/s in recovery (n=600), limit >= 100/s"},
 		{"throughput(delete) in recovery > 1/s", run.Inconclusive, "only 0 delete operations due in recovery"},
@@ -159,8 +168,14 @@ func TestNothingKnownIsNeverAPass(t *testing.T) {
 		change func(*Fault)
 		why    string
 	}{
-		{"never fired", func(f *Fault) { f.Fired = false; f.Why = "no node leads" }, "f1 disk.delay was never injected: no node leads"},
-		{"did not bite", func(f *Fault) { f.Bit = run.BitNo; f.Why = "saw 0.1ms" }, "f1 disk.delay had no verified effect: saw 0.1ms"},
+		{
+			"never fired", func(f *Fault) { f.Fired = false; f.Why = "no node leads" },
+			"f1 disk.delay was never injected: no node leads",
+		},
+		{
+			"did not bite", func(f *Fault) { f.Bit = run.BitNo; f.Why = "saw 0.1ms" },
+			"f1 disk.delay had no verified effect: saw 0.1ms",
+		},
 		{"not measured", func(f *Fault) { f.Bit = run.BitUnmeasured }, "f1 disk.delay was not measured"},
 	} {
 		n := numbers()
@@ -197,10 +212,16 @@ func TestEvalOfRunsThatLackSomething(t *testing.T) {
 	}{
 		{"no baseline", func(n *Numbers) { n.Phases = n.Phases[2:] }, "p99 < 3x baseline", run.Inconclusive, "the run has no baseline"},
 		{"no baseline, recovery", func(n *Numbers) { n.Phases = n.Phases[2:] }, "time_to_recover(f1) < 3s", run.Inconclusive, "no baseline"},
-		{"interrupted before the recovery", func(n *Numbers) { n.Phases = n.Phases[:3] }, "p99 in recovery < 3s", run.Inconclusive, "no such period"},
+		{
+			"interrupted before the recovery", func(n *Numbers) { n.Phases = n.Phases[:3] }, "p99 in recovery < 3s",
+			run.Inconclusive, "no such period",
+		},
 		{"no phases at all", func(n *Numbers) { n.Phases = nil }, "p99 < 3s", run.Inconclusive, "no such period"},
 		{"checker unknown", func(n *Numbers) { n.Consistency = run.Consistency{Verdict: "unknown", Why: "budget spent"} }, "linearizable", run.Inconclusive, "budget spent"},
-		{"checker silent", func(n *Numbers) { n.Consistency = run.Consistency{} }, "linearizable", run.Inconclusive, "no result"},
+		{
+			"checker silent", func(n *Numbers) { n.Consistency = run.Consistency{} }, "linearizable", run.Inconclusive,
+			"no result",
+		},
 		{"nothing checked", func(n *Numbers) { n.Consistency.Ops = 0 }, "linearizable", run.Inconclusive, "no operation"},
 		{"violated", func(n *Numbers) {
 			n.Consistency = run.Consistency{Verdict: "illegal", Violations: []run.Conflict{{Key: "k7", Label: "stale read"}, {}}}
@@ -208,23 +229,44 @@ func TestEvalOfRunsThatLackSomething(t *testing.T) {
 		{"lost", func(n *Numbers) {
 			n.Durability = run.Durability{Verdict: "lost", Acknowledged: 9, Lost: []run.LostWrite{{Text: "put 3 of k1"}}}
 		}, "no acknowledged write is lost", run.Fail, "1 of 9 acknowledged writes are lost: put 3 of k1"},
-		{"final reads missing", func(n *Numbers) { n.Durability = run.Durability{Verdict: "unknown"} }, "no acknowledged write is lost", run.Inconclusive, "is unknown"},
+		{
+			"final reads missing", func(n *Numbers) { n.Durability = run.Durability{Verdict: "unknown"} },
+			"no acknowledged write is lost", run.Inconclusive, "is unknown",
+		},
 		{"nothing acknowledged", func(n *Numbers) { n.Durability.Acknowledged = 0 }, "no acknowledged write is lost", run.Inconclusive, "no write"},
-		{"not recovered, with time", func(n *Numbers) { n.Faults[0].Recovery = -1 }, "time_to_recover(f1) < 5s", run.Fail, "f1 had not recovered when the run ended 16s after the heal"},
+		{
+			"not recovered, with time", func(n *Numbers) { n.Faults[0].Recovery = -1 }, "time_to_recover(f1) < 5s",
+			run.Fail, "f1 had not recovered when the run ended 16s after the heal",
+		},
 		{"not recovered, hoped so", func(n *Numbers) { n.Faults[0].Recovery = -1 }, "time_to_recover(f1) > 5s", run.Pass, "had not recovered"},
 		{"not recovered, too short", func(n *Numbers) { n.Faults[0].Recovery = -1 }, "time_to_recover(f1) < 20s", run.Inconclusive, "the limit is 20s"},
-		{"not healed", func(n *Numbers) { n.Faults[0].Healed = run.HealedNo }, "time_to_recover(f1) < 20s", run.Inconclusive, "was not verified as healed"},
+		{
+			"not healed", func(n *Numbers) { n.Faults[0].Healed = run.HealedNo }, "time_to_recover(f1) < 20s",
+			run.Inconclusive, "was not verified as healed",
+		},
 		{"not healed, then", func(n *Numbers) { n.Faults[0].Healed = run.HealedNo }, "p99 during f1 < 20s", run.Pass, ""},
 		{"diagnosed", diagnosed(1e9, run.Named, run.Suspect{Culprit: "disk", Node: "n2", Role: "leader", Confidence: 0.9}), "diagnosis is disk@leader", run.Pass, "names disk@n2 (leader), confidence 0.90"},
 		{"diagnosed by node", diagnosed(1e9, run.Named, run.Suspect{Culprit: "disk", Node: "n2"}), "diagnosis is disk@n2", run.Pass, ""},
-		{"diagnosed wrongly", diagnosed(1e9, run.Named, run.Suspect{Culprit: "cpu", Node: "n2"}), "diagnosis is disk", run.Fail, "diagnosis: it was cpu"},
+		{
+			"diagnosed wrongly", diagnosed(1e9, run.Named, run.Suspect{Culprit: "cpu", Node: "n2"}), "diagnosis is disk",
+			run.Fail, "diagnosis: it was cpu",
+		},
 		{"the second of two", diagnosed(1e9, run.Several, run.Suspect{Culprit: "cpu", Node: "n2"}, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is disk@n3", run.Pass, "names disk@n3"},
-		{"diagnosed nothing", func(n *Numbers) { n.Diagnosis.Answer = run.None }, "diagnosis is none", run.Pass, "no client impact"},
-		{"missed", func(n *Numbers) { n.Diagnosis.Answer = run.None }, "diagnosis is disk", run.Fail, "no client impact"},
+		{
+			"diagnosed nothing", func(n *Numbers) { n.Diagnosis.Answer = run.None }, "diagnosis is none", run.Pass,
+			"no client impact",
+		},
+		{
+			"missed", func(n *Numbers) { n.Diagnosis.Answer = run.None }, "diagnosis is disk", run.Fail,
+			"no client impact",
+		},
 		{"slow without a name", diagnosed(1e9, run.Unclear), "diagnosis is none", run.Fail, "diagnosis: it was"},
 		{"hidden by the quorum", diagnosed(1e9, run.Hidden, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is none", run.Pass, ""},
 		{"hidden, and named", diagnosed(1e9, run.Hidden, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is disk@n3", run.Pass, ""},
-		{"at another time", diagnosed(60e9, run.Named, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis during f1 is none", run.Pass, "no client impact"},
+		{
+			"at another time", diagnosed(60e9, run.Named, run.Suspect{Culprit: "disk", Node: "n3"}),
+			"diagnosis during f1 is none", run.Pass, "no client impact",
+		},
 	} {
 		n := numbers()
 		tt.change(&n)

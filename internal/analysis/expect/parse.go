@@ -62,7 +62,10 @@ type parser struct {
 // scan cuts the text into words; parentheses and comparisons are words of their own.
 func (p *parser) scan() error {
 	if len(p.text) > MaxLength {
-		return &Error{Text: p.text[:20] + "...", Width: 1, Msg: fmt.Sprintf("the expectation has %d bytes; the limit is %d", len(p.text), MaxLength)}
+		return &Error{
+			Text: p.text[:20] + "...", Width: 1,
+			Msg: fmt.Sprintf("the expectation has %d bytes; the limit is %d", len(p.text), MaxLength),
+		}
 	}
 	if !utf8.ValidString(p.text) {
 		return &Error{Text: strings.ToValidUTF8(p.text, "?"), Width: 1, Msg: "not valid UTF-8"}
@@ -203,7 +206,8 @@ func (p *parser) diagnosis() (Sentence, error) {
 		return s, p.invalid(w, w, "none takes no location")
 	}
 	if i, _ := selector.Number(at); found && at != selector.Leader && at != selector.Follower && i == 0 {
-		return s, p.wrong(w, "leader, follower or a node after @, as in disk@leader", culprit+"@leader", culprit+"@follower")
+		return s, p.wrong(w, "leader, follower or a node after @, as in disk@leader", culprit+"@leader",
+			culprit+"@follower")
 	}
 	s.Culprit, s.At = culprit, at
 	return s, nil
@@ -376,7 +380,8 @@ func (p *parser) period(follow ...string) (Period, error) {
 		}
 		fault, err := p.fault()
 		if err != nil {
-			return Period{}, p.wrong(name, "a fault ("+strings.Join(kinds(), ", ")+", or f1) or a phase ("+strings.Join(phases, ", ")+")", append(kinds(), phases...)...)
+			return Period{}, p.wrong(name, "a fault ("+strings.Join(kinds(), ", ")+", or f1) or a phase ("+
+				strings.Join(phases, ", ")+")", append(kinds(), phases...)...)
 		}
 		return Period{DuringFault, fault}, nil
 	case p.accept("in"):

@@ -89,8 +89,10 @@ func TestAnyPercentileAndTheMeanAreEvaluated(t *testing.T) {
 		Mean:     func(Ops, bool, []Span) (int64, int64) { return 7e6, 1000 },
 	}
 	for text, want := range map[string]run.Verdict{
-		"p95 in baseline <= 950us": run.Pass, "p95 in baseline < 950us": run.Fail, "p99.99 in baseline < 1s": run.Inconclusive,
-		"p0.01 in baseline < 1s": run.Inconclusive, "mean in baseline < 8ms": run.Pass, "mean in baseline < 6ms": run.Fail,
+		"p95 in baseline <= 950us": run.Pass, "p95 in baseline < 950us": run.Fail,
+		"p99.99 in baseline < 1s": run.Inconclusive,
+		"p0.01 in baseline < 1s":  run.Inconclusive, "mean in baseline < 8ms": run.Pass,
+		"mean in baseline < 6ms": run.Fail,
 	} {
 		s, err := Parse(text)
 		if got := Eval(s, n); err != nil || got.Verdict != want {

@@ -145,7 +145,8 @@ func (q Question) Measure(n Numbers) Figure {
 }
 
 func tooFew(n int64, q Question, words string, need int64) string {
-	return fmt.Sprintf("only %s %s; comparing %s needs %d per run: use a longer phase or a higher rate", plural(float64(n), opWord(q.Metric.Op)+"operation"), words, q.Metric, need)
+	return fmt.Sprintf("only %s %s; comparing %s needs %d per run: use a longer phase or a higher rate",
+		plural(float64(n), opWord(q.Metric.Op)+"operation"), words, q.Metric, need)
 }
 
 // Show prints a value of the question's metric.

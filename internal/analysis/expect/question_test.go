@@ -20,7 +20,7 @@ func TestGates(t *testing.T) {
 		"p50(put) < ":                        "a change from a to b",
 		"p50(put) = +10%":                    "< or >",
 		"p50(put) durign f1 < +10%":          "during, in",
-		"max < +10%": "cannot use max",
+		"max < +10%":                         "cannot use max",
 		"service max < +10%":                 "cannot use max",
 		"throughput of shard 1 > -5%":        "a single shard",
 		"linearizable":                       "p50, p95",

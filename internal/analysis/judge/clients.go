@@ -104,7 +104,8 @@ func (rec *record) waitedWhy(all []run.Waited, phases []run.Phase) string {
 		p, _ := phase(phases, w.Phase)
 		spans = append(spans, span{p.Start, p.End})
 		text := fmt.Sprintf("in %s, %.0f/s were scheduled and %.0f/s were sent: "+
-			"all %d clients were busy for %.0f %% of the phase", w.Phase, w.DuePerS, w.SentPerS, rec.plan.Load.Clients, w.Share*100)
+			"all %d clients were busy for %.0f %% of the phase",
+			w.Phase, w.DuePerS, w.SentPerS, rec.plan.Load.Clients, w.Share*100)
 		if w.NeverSent > 0 {
 			text += fmt.Sprintf(" (%d operations were never sent)", w.NeverSent)
 		}

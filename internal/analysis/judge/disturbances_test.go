@@ -185,7 +185,10 @@ func TestWhatNoFaultDidDoesNotDecide(t *testing.T) {
 		},
 		{"too few clients, and yet enough throughput", "throughput during disk.delay > 20% of baseline", func(st *story) { st.queued(4, 200*ms, 5*s, 8*s) }, run.Pass, ""},
 		{"response times hold the wait for a client", "p99(put) during disk.delay > 5x baseline", func(st *story) { st.queued(4, 200*ms, 5*s, 8*s) }, run.Pass, ""},
-		{"service times do not", "service p99(put) during disk.delay < 300ms", func(st *story) { st.queued(4, 200*ms, 5*s, 8*s) }, run.Inconclusive, "service times were measured at a lower concurrency than requested"},
+		{"service times do not", "service p99(put) during disk.delay < 300ms", func(st *story) {
+			st.queued(4, 200*ms,
+				5*s, 8*s)
+		}, run.Inconclusive, "service times were measured at a lower concurrency than requested"},
 		{"no client would have had an answer", "throughput during disk.delay < 20% of baseline", func(st *story) { st.queued(4, 3500*ms, 5*s, 8*s) }, run.Pass, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -215,7 +218,8 @@ func TestALoadThatWaitedForItsClientsSaysSo(t *testing.T) {
 	st.watched()
 	st.queued(4, 200*ms, 5*s, 8*s)
 	got := judged(t, st.files(t)).Load
-	if got.Verdict != loadWaited || !strings.Contains(got.Why, "in fault, 50/s were scheduled and 20/s were sent: all 4 clients were busy") || strings.Contains(got.Why, "baseline") {
+	if got.Verdict != loadWaited || !strings.Contains(got.Why, "in fault, 50/s were scheduled and 20/s were sent: "+
+		"all 4 clients were busy") || strings.Contains(got.Why, "baseline") {
 		t.Errorf("load = %s: %s", got.Verdict, got.Why)
 	}
 	if w := got.Waited; len(w) != 2 || w[0].Phase != "fault" || w[0].DuePerS != 50 || w[0].SentPerS > 21 || w[0].Share < 0.9 || w[0].NeverSent != 0 {

@@ -232,7 +232,7 @@ var reasons = map[string]run.Reason{
 	"interrupted":                                                      run.WasInterrupted,
 	"a fault that the user healed":                                     run.ChangedByHand,
 	"a run that ended early":                                           run.EndedEarly,
-	"a fault that did not take effect as requested":                            run.FaultNotSeen,
+	"a fault that did not take effect as requested":                    run.FaultNotSeen,
 	"a fault without a measurement":                                    run.FaultUnmeasured,
 	"a fault that was never injected":                                  run.FaultNotFired,
 	"a fault that was not verified as healed":                          run.FaultNotHealed,
@@ -272,7 +272,10 @@ func TestVerdict(t *testing.T) {
 		}, run.Violation, "not linearizable, 79 of 400 acknowledged writes lost: lost acknowledged write: k4: "},
 		{"a violation stands even if the testbed was starved", func(st *story) { starved(st); st.ops[420].Result = nil }, run.Violation, "not linearizable"},
 		{"a missed expectation of a starved testbed proves nothing", func(st *story) { starved(st); missed(st) }, run.Inconclusive, "testbed starved: the load generator was late by 15.1ms at p99 (limit 10ms)"},
-		{"dropped operations starve", func(st *story) { st.event(run.LoadEnded).Data["dropped"] = 20 }, run.Inconclusive, "testbed starved: 20 of 620 scheduled operations were never sent"},
+		{
+			"dropped operations starve", func(st *story) { st.event(run.LoadEnded).Data["dropped"] = 20 },
+			run.Inconclusive, "testbed starved: 20 of 620 scheduled operations were never sent",
+		},
 		{"a noisy host", func(st *story) {
 			st.event(run.HostNoise).Data["foreign_cpu"] = 0.41
 			st.event(run.HostNoise).Phase = "baseline"
@@ -300,11 +303,19 @@ func TestVerdict(t *testing.T) {
 		{"more than the baseline's was wanted, in which the disk stalled", func(st *story) {
 			stall(st, "baseline")
 			st.plan.Expect[2].Text = "p99(put) during disk.delay > 1000x baseline"
-		}, run.Inconclusive, "but the host's disk stalled for 4.0 % of the time in baseline (more than 1 %): a probe fsync took 118ms"},
+		}, run.Inconclusive, "but the host's disk stalled for 4.0 % of the time in baseline (more than 1 %): a probe " +
+			"fsync took 118ms"},
 		{"less was wanted, which such a baseline makes easier", func(st *story) { stall(st, "baseline"); missed(st) }, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
-		{"a missed expectation on a host whose CPUs are stolen", func(st *story) { steal(st, 0.2, "baseline"); missed(st) }, run.Inconclusive, "but CPU steal was 20 % of the demanded CPU time in baseline (more than 15 %)"},
+		{
+			"a missed expectation on a host whose CPUs are stolen",
+			func(st *story) { steal(st, 0.2, "baseline"); missed(st) }, run.Inconclusive,
+			"but CPU steal was 20 % of the demanded CPU time in baseline (more than 15 %)",
+		},
 		{"met expectations on a host whose CPUs are stolen", func(st *story) { steal(st, 0.2, "baseline") }, run.Pass, "5 of 5 expectations met"},
-		{"a host whose CPUs are mostly stolen", func(st *story) { steal(st, 0.6, "recovery") }, run.Inconclusive, "host too noisy: CPU steal was 60 % of the demanded CPU time in recovery (limit 50 %)"},
+		{
+			"a host whose CPUs are mostly stolen", func(st *story) { steal(st, 0.6, "recovery") }, run.Inconclusive,
+			"host too noisy: CPU steal was 60 % of the demanded CPU time in recovery (limit 50 %)",
+		},
 		{"CPU time withheld from a fault that burns it", func(st *story) {
 			steal(st, 0.6, "fault")
 			st.plan.Faults[0].Kind, st.plan.Expect[2].Text = "cpu.contend", "p99(put) during cpu.contend < 1x baseline"
@@ -312,8 +323,14 @@ func TestVerdict(t *testing.T) {
 		{"a disk that stands still under a fault of disks", func(st *story) { stall(st, "fault"); missed(st) }, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
 		{"met expectations on a host whose disk stands still", func(st *story) { stall(st, "baseline") }, run.Pass, "5 of 5 expectations met"},
 		{"met expectations on a host that is busy", func(st *story) { st.event(run.HostNoise).Data["foreign_cpu"] = 0.2 }, run.Pass, "5 of 5 expectations met"},
-		{"a late wire", func(st *story) { st.event(run.WireReport).Data["lateness_p99_ns"] = 7e6 }, run.Inconclusive, "testbed starved: the link emulator delivered packets 7ms late at p99 (limit 5ms)"},
-		{"a wire that lost packets", func(st *story) { st.event(run.WireReport).Data["lost"] = 3.0 }, run.Inconclusive, "testbed starved: the link emulator was overloaded and dropped 3 packets"},
+		{
+			"a late wire", func(st *story) { st.event(run.WireReport).Data["lateness_p99_ns"] = 7e6 }, run.Inconclusive,
+			"testbed starved: the link emulator delivered packets 7ms late at p99 (limit 5ms)",
+		},
+		{
+			"a wire that lost packets", func(st *story) { st.event(run.WireReport).Data["lost"] = 3.0 }, run.Inconclusive,
+			"testbed starved: the link emulator was overloaded and dropped 3 packets",
+		},
 		{"a part of the testbed died", func(st *story) { st.add(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "the wire exited"}) }, run.Inconclusive, "the testbed failed: the wire exited"},
 		{"a part of the testbed died, and said more than a line", func(st *story) {
 			st.add(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "n1 is not ready: it does not answer; the end of its log:\nline\nline"})
@@ -336,13 +353,27 @@ func TestVerdict(t *testing.T) {
 		}, run.Inconclusive, "changed by hand: the user healed f1 disk.delay early, at 9s"},
 		{"a run that never ended", func(st *story) { st.without(run.RunEnded) }, run.Inconclusive, "the run did not finish"},
 		{"a run that ended early", func(st *story) { st.event(run.RunEnded).Text = "no leader in 30s" }, run.Inconclusive, "the run ended early: no leader in 30s"},
-		{"a fault that did not take effect as requested", func(st *story) { st.event(run.FaultMeasured).Bit = run.BitNo }, run.Inconclusive, "fault f1 disk.delay did not take effect as requested"},
-		{"a fault without a measurement", func(st *story) { st.without(run.FaultMeasured) }, run.Inconclusive, "fault f1 disk.delay could not be verified"},
+		{
+			"a fault that did not take effect as requested",
+			func(st *story) { st.event(run.FaultMeasured).Bit = run.BitNo }, run.Inconclusive,
+			"fault f1 disk.delay did not take effect as requested",
+		},
+		{
+			"a fault without a measurement", func(st *story) { st.without(run.FaultMeasured) }, run.Inconclusive,
+			"fault f1 disk.delay could not be verified",
+		},
 		{"a fault that was never injected", func(st *story) {
 			st.plan.Faults = append(st.plan.Faults, plan.Fault{ID: "f2", Kind: "net.delay"})
 		}, run.Inconclusive, "fault f2 net.delay was never injected"},
-		{"a fault that was not verified as healed", func(st *story) { st.event(run.FaultVerified).Healed = run.HealedNo }, run.Inconclusive, "fault f1 disk.delay was not verified as healed"},
-		{"a fault whose heal nobody looked at", func(st *story) { st.without(run.FaultVerified) }, run.Inconclusive, "fault f1 disk.delay was not verified as healed"},
+		{
+			"a fault that was not verified as healed",
+			func(st *story) { st.event(run.FaultVerified).Healed = run.HealedNo }, run.Inconclusive,
+			"fault f1 disk.delay was not verified as healed",
+		},
+		{
+			"a fault whose heal nobody looked at", func(st *story) { st.without(run.FaultVerified) }, run.Inconclusive,
+			"fault f1 disk.delay was not verified as healed",
+		},
 		{"no final read of a key", func(st *story) { st.ops = st.ops[:604] }, run.Inconclusive, "durability undecided: no final read of 1 keys with acknowledged writes: [k4]"},
 		{"a workload that reads nothing", func(st *story) {
 			for i := range st.ops {
@@ -386,7 +417,8 @@ func TestVerdict(t *testing.T) {
 			st := healthy()
 			tt.spoil(st)
 			res := judged(t, st.files(t))
-			if res.Verdict != tt.want || !strings.Contains(res.Why, tt.why) || strings.Contains(res.Why, "\n") || strings.Count(res.Why, "was never injected") > 1 {
+			if res.Verdict != tt.want || !strings.Contains(res.Why, tt.why) || strings.Contains(res.Why, "\n") ||
+				strings.Count(res.Why, "was never injected") > 1 {
 				t.Errorf("verdict = %s: %s\nwant %s: %s", res.Verdict, res.Why, tt.want, tt.why)
 			}
 			if res.ExitCode != tt.want.ExitCode() {
@@ -553,7 +585,10 @@ func TestADamagedRunIsAnErrorThatNamesTheFile(t *testing.T) {
 		spoil func(fstest.MapFS)
 		want  string
 	}{
-		{"no plan", func(f fstest.MapFS) { delete(f, run.PlanFile) }, "plan.json is missing: the run directory is incomplete"},
+		{
+			"no plan", func(f fstest.MapFS) { delete(f, run.PlanFile) },
+			"plan.json is missing: the run directory is incomplete",
+		},
 		{"no history", func(f fstest.MapFS) { delete(f, run.HistoryFile) }, "history.jsonl is missing"},
 		{"no events", func(f fstest.MapFS) { delete(f, run.EventsFile) }, "events.jsonl is missing"},
 		{"no manifest", func(f fstest.MapFS) { delete(f, run.ManifestFile) }, "manifest.json is missing"},
@@ -578,7 +613,10 @@ func TestADamagedRunIsAnErrorThatNamesTheFile(t *testing.T) {
 		{"a plan of another version", func(f fstest.MapFS) {
 			f[run.PlanFile].Data = bytes.Replace(f[run.PlanFile].Data, []byte(plan.Schema), []byte("brownout.plan/9"), 1)
 		}, `plan.json: schema "brownout.plan/9", this program reads "brownout.plan/1"`},
-		{"a plan cut off", func(f fstest.MapFS) { f[run.PlanFile].Data = f[run.PlanFile].Data[:200] }, "plan.json:11: the file is truncated"},
+		{
+			"a plan cut off", func(f fstest.MapFS) { f[run.PlanFile].Data = f[run.PlanFile].Data[:200] },
+			"plan.json:11: the file is truncated",
+		},
 		{"a manifest with something after it", func(f fstest.MapFS) {
 			f[run.ManifestFile].Data = append(f[run.ManifestFile].Data, '{')
 		}, "trailing data after the document"},

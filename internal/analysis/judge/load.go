@@ -193,7 +193,8 @@ func (rec *record) unfit(res *run.Result) finding {
 		return finding{run.HostBusy, "host too noisy: " + res.Host.Why}
 	case res.Wire.LatenessP99 > int64(maxWireLateness):
 		return finding{run.TestbedLate, fmt.Sprintf("testbed starved: "+
-			"the link emulator delivered packets %s late at p99 (limit %s)", quantity.Time(res.Wire.LatenessP99), quantity.Time(int64(maxWireLateness)))}
+			"the link emulator delivered packets %s late at p99 (limit %s)",
+			quantity.Time(res.Wire.LatenessP99), quantity.Time(int64(maxWireLateness)))}
 	}
 	return finding{}
 }

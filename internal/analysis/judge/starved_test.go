@@ -120,7 +120,10 @@ func TestNoiseNamesItsPeriodAndThreshold(t *testing.T) {
 	}{
 		{met, 0.10, "", 0, ""},
 		{met, 0.24, "", 0, "24 % of the host's CPU time in fault (limit 30 % for a phase, 15 % for the period of a"},
-		{missed, 0.22, "from 5.002s to 8.003s", 0.15, `(more than 15 %), which may have changed the result of "` + missed},
+		{
+			missed, 0.22, "from 5.002s to 8.003s", 0.15,
+			`(more than 15 %), which may have changed the result of "` + missed,
+		},
 		{met, 0.302, "fault", 0.30, "30.2 % of the host's CPU time in fault (limit 30 %)"},
 	} {
 		st := healthy()

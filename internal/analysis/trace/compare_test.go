@@ -39,11 +39,19 @@ func observed(total int, change func(due int64, n1, n2, n3 []stagefile.Record, o
 		put := about(stagefile.Request, stagefile.NoPeer, 50, 60, 65, 70, 0, 0, 420, 430, 440)
 		put.A, put.T[4], put.T[5] = stagefile.Hash("k", history.Padding{Size: 8}.OnWire(op.Kind, value)), 0, 0
 		n1 := []stagefile.Record{
-			put, about(stagefile.Encode, stagefile.NoPeer, 70, 75), about(stagefile.Store, stagefile.NoPeer, 80, 85, 90, 190, 200),
-			about(stagefile.Send, 1, 205, 210, 380), about(stagefile.Send, 2, 205, 210, 400), about(stagefile.Apply, stagefile.NoPeer, 405, 410, 415, 407),
+			put, about(stagefile.Encode, stagefile.NoPeer, 70, 75),
+			about(stagefile.Store, stagefile.NoPeer, 80, 85, 90, 190, 200),
+			about(stagefile.Send, 1, 205, 210, 380), about(stagefile.Send, 2, 205, 210, 400),
+			about(stagefile.Apply, stagefile.NoPeer, 405, 410, 415, 407),
 		}
-		n2 := []stagefile.Record{about(stagefile.Receive, 0, 230, 235, 360), about(stagefile.Store, stagefile.NoPeer, 240, 245, 250, 340, 350)}
-		n3 := []stagefile.Record{about(stagefile.Receive, 0, 230, 235, 380), about(stagefile.Store, stagefile.NoPeer, 240, 245, 250, 360, 370)}
+		n2 := []stagefile.Record{
+			about(stagefile.Receive, 0, 230, 235, 360),
+			about(stagefile.Store, stagefile.NoPeer, 240, 245, 250, 340, 350),
+		}
+		n3 := []stagefile.Record{
+			about(stagefile.Receive, 0, 230, 235, 380),
+			about(stagefile.Store, stagefile.NoPeer, 240, 245, 250, 360, 370),
+		}
 		if change != nil {
 			change(due, n1, n2, n3, &op)
 		}

@@ -125,7 +125,10 @@ func (q *quorums) closed() []map[string]Closed {
 			}
 		}
 		for name, times := range waited[i] {
-			out[i][name] = Closed{Share: float64(len(times)) / float64(of[i]), Waited: stats.UpperQuantile(times, 0.5), Of: of[i]}
+			out[i][name] = Closed{
+				Share: float64(len(times)) / float64(of[i]), Waited: stats.UpperQuantile(times, 0.5),
+				Of: of[i],
+			}
 		}
 	}
 	return out

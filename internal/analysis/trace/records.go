@@ -242,7 +242,10 @@ func (n *Notes) readNodes(fsys fs.FS, zero int64) error {
 		}
 	}
 	for _, nd := range n.nodes {
-		for _, recs := range [][]stagefile.Record{nd.encode, nd.store, nd.apply, nd.send, nd.receive, nd.through, nd.still} {
+		for _, recs := range [][]stagefile.Record{
+			nd.encode, nd.store, nd.apply, nd.send, nd.receive, nd.through,
+			nd.still,
+		} {
 			slices.SortStableFunc(recs, func(a, b stagefile.Record) int { return cmp.Compare(a.T[0], b.T[0]) })
 		}
 	}
@@ -337,7 +340,8 @@ func (n *Notes) request(op *history.Op) *request {
 	all := n.byHash[n.hash(op)]
 	for i := range all {
 		r := &all[i]
-		if r.T[stagefile.Received] >= op.Call && r.T[stagefile.Encoding] <= op.Return && (op.Node == "" || r.node.name == op.Node) {
+		if r.T[stagefile.Received] >= op.Call && r.T[stagefile.Encoding] <= op.Return &&
+			(op.Node == "" || r.node.name == op.Node) {
 			// The last is the one that was answered; earlier ones were sent elsewhere by a redirect.
 			if best == nil || r.T[stagefile.Received] > best.T[stagefile.Received] {
 				best = r

@@ -264,7 +264,8 @@ func (n *Notes) store(name string, r *stagefile.Record) []Stage {
 func (n *Notes) copy(leader *node, peer uint8, name string, at position, from int64) Copy {
 	c := Copy{Node: name}
 	const never = int64(1) << 62
-	sent := find(leader.send, at, from, never, func(r *stagefile.Record) bool { return r.Peer == peer && r.T[stagefile.SendAcked] != 0 })
+	sent := find(leader.send, at, from, never,
+		func(r *stagefile.Record) bool { return r.Peer == peer && r.T[stagefile.SendAcked] != 0 })
 	if sent == nil {
 		return c
 	}

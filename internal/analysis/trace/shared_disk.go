@@ -34,7 +34,8 @@ func (n *Notes) everywhere(now, before Period) string {
 	if len(n.nodes) < 2 || low == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("fsync latency rose %.0fx to %.0fx on all nodes at once, so the cause is not one node's disk", low, high)
+	text := fmt.Sprintf("fsync latency rose %.0fx to %.0fx on all nodes at once, so the cause is not one node's disk",
+		low, high)
 	if share := n.busy(now); share >= allBusy {
 		return text + fmt.Sprintf(": the host's CPUs were %.0f %% busy, which delays its disk I/O too", 100*share)
 	}
@@ -45,7 +46,8 @@ func (n *Notes) everywhere(now, before Period) string {
 func (nd *node) fsync(p Period) float64 {
 	var took []int64
 	for i := range nd.store {
-		if r := &nd.store[i]; r.T[stagefile.StoreSynced] != 0 && p.Start <= r.T[stagefile.StoreBegun] && r.T[stagefile.StoreBegun] < p.End {
+		if r := &nd.store[i]; r.T[stagefile.StoreSynced] != 0 && p.Start <= r.T[stagefile.StoreBegun] &&
+			r.T[stagefile.StoreBegun] < p.End {
 			took = append(took, r.T[stagefile.StoreSynced]-r.T[stagefile.StoreWritten])
 		}
 	}

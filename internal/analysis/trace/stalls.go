@@ -18,7 +18,10 @@ const (
 )
 
 // stillNames are those of the codes of a [stagefile.Still].
-var stillNames = map[uint8]string{stagefile.NoCPU: WaitsForCPU, stagefile.Stopped: Stopped, stagefile.Collecting: Collecting, stagefile.Busy: WaitsForGo, throttled: Throttled}
+var stillNames = map[uint8]string{
+	stagefile.NoCPU: WaitsForCPU, stagefile.Stopped: Stopped,
+	stagefile.Collecting: Collecting, stagefile.Busy: WaitsForGo, throttled: Throttled,
+}
 
 // onDisk are stages in the kernel, which need no processor of Go's. They may even keep it from
 // other goroutines for a while.
@@ -33,7 +36,8 @@ func (n *Notes) still(name, node string, start, end int64) (out []Stage) {
 	if nd == nil {
 		return nil
 	}
-	i, _ := slices.BinarySearchFunc(nd.still, start, func(r stagefile.Record, t int64) int { return cmp.Compare(r.T[stagefile.StillUntil], t) })
+	i, _ := slices.BinarySearchFunc(nd.still, start,
+		func(r stagefile.Record, t int64) int { return cmp.Compare(r.T[stagefile.StillUntil], t) })
 	for ; i < len(nd.still) && nd.still[i].T[stagefile.StillFrom] < end; i++ {
 		r := &nd.still[i]
 		from, until := max(r.T[stagefile.StillFrom], start), min(r.T[stagefile.StillUntil], end)

@@ -74,7 +74,8 @@ func (n *Notes) readTelemetry(fsys fs.FS) error {
 		// The period may have ended after the node could run again, or the last sample was taken.
 		for ; was.next < len(nd.still) && nd.still[was.next].T[stagefile.StillFrom] < s.T; was.next++ {
 			r := &nd.still[was.next]
-			if count > was.count && r.T[stagefile.StillUntil] > was.t && (r.Code == stagefile.NoCPU || r.Code == stagefile.Stopped) {
+			if count > was.count && r.T[stagefile.StillUntil] > was.t &&
+				(r.Code == stagefile.NoCPU || r.Code == stagefile.Stopped) {
 				r.Code = throttled
 			}
 		}

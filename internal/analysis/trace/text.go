@@ -39,7 +39,8 @@ func (n *Notes) Text(w io.Writer, s *Story) error {
 	b.WriteString("\n")
 	waterfall(&b, s.Stages, op.Due, op.Return)
 	if len(s.Copies) > 0 {
-		fmt.Fprintf(&b, "\n  Replication of entry %d%s (quorum: %d of %d)\n", s.Index, n.ofShard(s), s.Quorum, len(s.Copies)+1)
+		fmt.Fprintf(&b, "\n  Replication of entry %d%s (quorum: %d of %d)\n",
+			s.Index, n.ofShard(s), s.Quorum, len(s.Copies)+1)
 		end := op.Return
 		for _, c := range s.Copies {
 			if k := len(c.Stages); k > 0 {
@@ -56,9 +57,15 @@ func (n *Notes) Text(w io.Writer, s *Story) error {
 			case k == 0:
 				rows = append(rows, Stage{Name: "no ack recorded", Node: c.Node, Start: op.Return, End: op.Return})
 			case c.Quorum:
-				rows = append(rows, Stage{Name: "round trip", Node: c.Node, Start: c.Stages[0].Start, End: c.Stages[k-1].End})
+				rows = append(rows, Stage{
+					Name: "round trip", Node: c.Node, Start: c.Stages[0].Start,
+					End: c.Stages[k-1].End,
+				})
 			default:
-				rows = append(rows, Stage{Name: "not in quorum", Node: c.Node, Start: c.Stages[0].Start, End: c.Stages[k-1].End})
+				rows = append(rows, Stage{
+					Name: "not in quorum", Node: c.Node, Start: c.Stages[0].Start,
+					End: c.Stages[k-1].End,
+				})
 			}
 		}
 		waterfall(&b, rows, op.Due, end)
@@ -126,7 +133,8 @@ func (n *Notes) narrate(s *Story) (out []string) {
 	if down := took("downstream"); down > 0 {
 		say("The write-through to the cache queued for %s and took %s.", d(took("downstream queue")), d(down))
 	}
-	say("The response was sent after %s and reached the client %s later.", d(took("answer queue")+took("encode and send")), d(took("network to the client")))
+	say("The response was sent after %s and reached the client %s later.",
+		d(took("answer queue")+took("encode and send")), d(took("network to the client")))
 	most := slices.MaxFunc(s.Stages, func(a, b Stage) int { return int(a.Length() - b.Length()) })
 	say("Longest stage: %s (%.0f %%) in %s on %s.",
 		d(most.Length()), 100*float64(most.Length())/float64(max(s.response(), 1)), Label(most.Name), most.Node)
@@ -162,7 +170,8 @@ func (n *Notes) narrateEntry(s *Story, say func(string, ...any), took func(strin
 	if t := took("encode commands"); t > 0 {
 		encoding = "encoded it in " + d(t) + " and "
 	}
-	say("It queued for %s behind the previous log entry; then %s %sproposed it as entry %d%s%s%s.", d(took("proposal queue")), s.Node, encoding, s.Index, s.inTerm(), n.ofShard(s), beside)
+	say("It queued for %s behind the previous log entry; then %s %sproposed it as entry %d%s%s%s.",
+		d(took("proposal queue")), s.Node, encoding, s.Index, s.inTerm(), n.ofShard(s), beside)
 	if k := len(s.Log); k > 0 {
 		fsync := ""
 		for _, st := range s.Log {
@@ -198,7 +207,8 @@ func (n *Notes) narrateEntry(s *Story, say func(string, ...any), took func(strin
 		}
 	}
 	decode, wait := took("decode commands"), took("lock wait")
-	say("It was applied %s later, including %s of decoding and %s of lock wait.", d(took("apply queue")+decode+wait+took("apply")), d(decode), d(wait))
+	say("It was applied %s later, including %s of decoding and %s of lock wait.",
+		d(took("apply queue")+decode+wait+took("apply")), d(decode), d(wait))
 }
 
 // waterfall draws stages one below the other between two times.
@@ -269,7 +279,8 @@ func SummaryText(w io.Writer, all []Summary) error {
 		b.WriteString("\n")
 		for _, s := range cols {
 			if s.Sample > 0 {
-				fmt.Fprintf(&b, "%s: based on a random sample of %d operations\n", strings.TrimPrefix(s.Phase, "fault "), s.Sample)
+				fmt.Fprintf(&b, "%s: based on a random sample of %d operations\n",
+					strings.TrimPrefix(s.Phase, "fault "), s.Sample)
 			}
 		}
 		for _, s := range cols {

@@ -34,12 +34,18 @@ func us(t ...int64) (out [9]int64) {
 func records() map[string][]stagefile.Record {
 	return map[string][]stagefile.Record{
 		"n1": {
-			{Kind: stagefile.Request, A: stagefile.Hash("k1", "v7~~~~~~"), B: 42, T: us(100, 110, 120, 190, -1, -1, 800, 820, 850)},
+			{
+				Kind: stagefile.Request, A: stagefile.Hash("k1", "v7~~~~~~"), B: 42,
+				T: us(100, 110, 120, 190, -1, -1, 800, 820, 850),
+			},
 			{Kind: stagefile.Store, A: 42, B: 42, T: us(200, 210, 220, 390, 400)},
 			{Kind: stagefile.Send, Peer: 1, A: 42, B: 42, T: us(420, 425, 600)},
 			{Kind: stagefile.Send, Peer: 2, A: 42, B: 42, T: us(430, 435, 9000)},
 			{Kind: stagefile.Apply, A: 42, B: 42, T: us(650, 700, 750, 680)},
-			{Kind: stagefile.Request, A: stagefile.Hash("k1", ""), T: us(2010, 2020, 2030, 2100, 2110, 2120, 2130, 2140, 2150)},
+			{
+				Kind: stagefile.Request, A: stagefile.Hash("k1", ""),
+				T: us(2010, 2020, 2030, 2100, 2110, 2120, 2130, 2140, 2150),
+			},
 			{Kind: stagefile.Encode, A: 42, B: 42, N: 300, T: us(190, 197)},
 		},
 		"n2": {
@@ -65,7 +71,10 @@ func notes(t testing.TB, recs map[string][]stagefile.Record) *Notes {
 `)},
 	}
 	for name, rs := range recs {
-		h, _ := json.Marshal(stagefile.Header{Format: stagefile.Format, Node: name, Members: []string{"n1", "n2", "n3"}})
+		h, _ := json.Marshal(stagefile.Header{
+			Format: stagefile.Format, Node: name,
+			Members: []string{"n1", "n2", "n3"},
+		})
 		b := append(h, '\n')
 		for i := range rs {
 			b = rs[i].Append(b)
@@ -97,7 +106,8 @@ func TestStoryGoesDownstream(t *testing.T) {
 		{805, 900, "n1 wake 50, n1 answer queue 20, n1 encode and send 30"},
 	} {
 		recs := records()
-		recs["n1"] = append(recs["n1"], stagefile.Record{Kind: stagefile.Through, A: 40, B: 43, T: us(tt.begun, tt.done)})
+		recs["n1"] = append(recs["n1"],
+			stagefile.Record{Kind: stagefile.Through, A: 40, B: 43, T: us(tt.begun, tt.done)})
 		n := notes(t, recs)
 		s := n.Story(&n.Ops[0])
 		if got := line(s.Stages); !strings.Contains(got, tt.want) {
@@ -128,7 +138,10 @@ func TestStoryOfAWrite(t *testing.T) {
 	if err := n.Text(&b, s); err != nil {
 		t.Fatal(err)
 	}
-	for _, words := range []string{"entry 42", "With n1 and n2, 2 of 3 nodes had the entry, which is a quorum", "the commit did not wait for this replica", "170µs of fsync", "put k1 \"v7\""} {
+	for _, words := range []string{
+		"entry 42", "With n1 and n2, 2 of 3 nodes had the entry, which is a quorum",
+		"the commit did not wait for this replica", "170µs of fsync", "put k1 \"v7\"",
+	} {
 		if !strings.Contains(b.String(), words) {
 			t.Errorf("the story lacks %q:\n%s", words, b.String())
 		}
@@ -248,7 +261,10 @@ func TestStagesAlwaysAddUp(t *testing.T) {
 		for name := range recs {
 			for range rng.IntN(4) {
 				from := rng.Int64N(1000)
-				recs[name] = append(recs[name], stagefile.Record{Kind: stagefile.Still, Code: uint8(rng.IntN(6)), T: us(from, from+rng.Int64N(400))})
+				recs[name] = append(recs[name], stagefile.Record{
+					Kind: stagefile.Still, Code: uint8(rng.IntN(6)),
+					T: us(from, from+rng.Int64N(400)),
+				})
 			}
 			for i := range recs[name] {
 				r := &recs[name][i]
@@ -436,7 +452,8 @@ func TestAllDisksAtOnce(t *testing.T) {
 			nd := &node{name: name}
 			for i := range int64(20) {
 				r := stagefile.Record{Kind: stagefile.Store}
-				r.T[stagefile.StoreBegun], r.T[stagefile.StoreWritten], r.T[stagefile.StoreSynced] = 1+i*1e8, 1+i*1e8, 1+i*1e8+1e6
+				r.T[stagefile.StoreBegun], r.T[stagefile.StoreWritten], r.T[stagefile.StoreSynced] = 1+i*1e8, 1+
+					i*1e8, 1+i*1e8+1e6
 				if i >= 10 {
 					r.T[stagefile.StoreSynced] = 1 + i*1e8 + took*1e6
 				}
@@ -460,7 +477,8 @@ func TestAnIncreaseSeparatesAStageFromItsQueue(t *testing.T) {
 		},
 	}
 	var b bytes.Buffer
-	if err := SummaryText(&b, all); err != nil || !strings.Contains(b.String(), fsync+" +20ms and +10ms queueing behind it") {
+	if err := SummaryText(&b, all); err != nil ||
+		!strings.Contains(b.String(), fsync+" +20ms and +10ms queueing behind it") {
 		t.Errorf("%v:\n%s", err, b.String())
 	}
 }

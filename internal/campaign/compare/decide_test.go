@@ -57,14 +57,34 @@ func TestAnswers(t *testing.T) {
 	}{
 		{"slower", put, []float64{1.2, 1.22, 1.18, 1.21, 1.19}, More, "regression (+20.0%, 99% CI [+16.8%, +23.3%])"},
 		{"faster", put, []float64{0.8, 0.81, 0.79, 0.8, 0.8}, Less, "improvement (-20.0%, 99% CI [-21.4%, -18.5%])"},
-		{"alike", put, []float64{1.01, 0.99, 1, 1.02, 0.98}, Same, "equivalent within ±10% (+0.0%, 99% CI [-3.2%, +3.3%])"},
+		{
+			"alike", put,
+			[]float64{1.01, 0.99, 1, 1.02, 0.98},
+			Same,
+			"equivalent within ±10% (+0.0%, 99% CI [-3.2%, +3.3%])",
+		},
 		{"scattered", put, []float64{1.5, 0.8, 1.3, 0.9, 1.1}, Unclear, "more pairs"},
 		{"one pair", put, []float64{3}, Unclear, "one pair gives no confidence interval"},
 		{"no pair", put, nil, Unclear, "inconclusive"},
 		{"gate held", gate("p50(put) < +10%"), []float64{1.01, 0.99, 1, 1.02, 0.98}, Kept, "gate passed (+0.0%"},
-		{"gate missed", gate("p50(put) < +10%"), []float64{1.2, 1.22, 1.18, 1.21, 1.19}, Broken, "regression, gate failed (+20.0%"},
-		{"gate of a rate", gate("throughput > -10%"), []float64{0.8, 0.81, 0.79, 0.8, 0.8}, Broken, "regression, gate failed (-20.0%"},
-		{"at the limit", gate("p50(put) < +10%"), []float64{1.1, 1.12, 1.08, 1.1, 1.1}, Unclear, "too close to the limit"},
+		{
+			"gate missed", gate("p50(put) < +10%"),
+			[]float64{1.2, 1.22, 1.18, 1.21, 1.19},
+			Broken,
+			"regression, gate failed (+20.0%",
+		},
+		{
+			"gate of a rate", gate("throughput > -10%"),
+			[]float64{0.8, 0.81, 0.79, 0.8, 0.8},
+			Broken,
+			"regression, gate failed (-20.0%",
+		},
+		{
+			"at the limit", gate("p50(put) < +10%"),
+			[]float64{1.1, 1.12, 1.08, 1.1, 1.1},
+			Unclear,
+			"too close to the limit",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			a, b := values(tt.ratios...)

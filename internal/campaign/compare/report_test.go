@@ -128,7 +128,8 @@ func TestReportsForCI(t *testing.T) {
 			e.Scenario, e.B = hostile, []string{hostile}
 			r := e.Report("")
 			var text, junit, github, summary bytes.Buffer
-			if err := errors.Join(r.Text(&text), r.JUnit(&junit), r.GitHub(&github), r.StepSummary(&summary, 0)); err != nil {
+			if err := errors.Join(r.Text(&text), r.JUnit(&junit), r.GitHub(&github),
+				r.StepSummary(&summary, 0)); err != nil {
 				t.Fatal(err)
 			}
 			var got struct {
@@ -225,7 +226,8 @@ func TestPagesInABrowser(t *testing.T) {
 
 func TestReportFilesDoNotFollowLinks(t *testing.T) {
 	dir, victim := t.TempDir(), filepath.Join(t.TempDir(), "victim")
-	if err := errors.Join(os.WriteFile(victim, nil, 0o644), os.Symlink(victim, filepath.Join(dir, PageFile))); err != nil {
+	if err := errors.Join(os.WriteFile(victim, nil, 0o644),
+		os.Symlink(victim, filepath.Join(dir, PageFile))); err != nil {
 		t.Fatal(err)
 	}
 	if err := new(Experiment).Report(dir).WriteFiles(dir); err != nil {

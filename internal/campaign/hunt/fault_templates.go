@@ -75,12 +75,30 @@ const (
 
 var moments = []moment{
 	{name: "calm", event: run.FaultFired},
-	{name: "election", kind: "net.partition", params: "from: leader, plane: peer", least: 800 * time.Millisecond, most: 3 * time.Second, event: run.LeaderChanged},
-	{name: "late messages", kind: "net.delay", params: "from: leader, add: {600ms..1500ms}", least: 2 * time.Second, most: 3500 * time.Millisecond, event: run.LeaderChanged},
-	{name: "start", kind: "process.kill", params: "on: {who}, restart: {for}", least: 100 * time.Millisecond, most: time.Second, after: true, same: true, event: run.NodeReady},
-	{name: "lagging follower", kind: "net.partition", params: "from: {who}, plane: peer", least: 1500 * time.Millisecond, most: 4 * time.Second, event: run.FaultFired},
-	{name: snapshotInstall, kind: "process.kill", params: "on: {who}, restart: {for}", least: 2 * time.Second, most: 4 * time.Second, after: true, same: true, log: "nstalled remote snapshot"},
-	{name: logTruncation, kind: "disk.delay", params: "on: leader, op: fsync, add: {20ms..250ms}", least: time.Second, most: 3 * time.Second, log: "compacting logs"},
+	{
+		name: "election", kind: "net.partition", params: "from: leader, plane: peer", least: 800 * time.Millisecond,
+		most: 3 * time.Second, event: run.LeaderChanged,
+	},
+	{
+		name: "late messages", kind: "net.delay", params: "from: leader, add: {600ms..1500ms}", least: 2 * time.Second,
+		most: 3500 * time.Millisecond, event: run.LeaderChanged,
+	},
+	{
+		name: "start", kind: "process.kill", params: "on: {who}, restart: {for}", least: 100 * time.Millisecond,
+		most: time.Second, after: true, same: true, event: run.NodeReady,
+	},
+	{
+		name: "lagging follower", kind: "net.partition", params: "from: {who}, plane: peer",
+		least: 1500 * time.Millisecond, most: 4 * time.Second, event: run.FaultFired,
+	},
+	{
+		name: snapshotInstall, kind: "process.kill", params: "on: {who}, restart: {for}", least: 2 * time.Second,
+		most: 4 * time.Second, after: true, same: true, log: "nstalled remote snapshot",
+	},
+	{
+		name: logTruncation, kind: "disk.delay", params: "on: leader, op: fsync, add: {20ms..250ms}", least: time.Second,
+		most: 3 * time.Second, log: "compacting logs",
+	},
 }
 
 func momentNamed(name string) moment {
@@ -109,7 +127,8 @@ func (f Fault) String() string {
 	if strings.Contains(f.Params, lengthPlaceholder) {
 		ends = ""
 	}
-	return fmt.Sprintf("{at: %s, %s%s: {%s}}", quantity.Duration(f.At), ends, f.Kind, strings.ReplaceAll(f.Params, lengthPlaceholder, length))
+	return fmt.Sprintf("{at: %s, %s%s: {%s}}",
+		quantity.Duration(f.At), ends, f.Kind, strings.ReplaceAll(f.Params, lengthPlaceholder, length))
 }
 
 func (f Fault) end() time.Duration { return f.At + f.For }

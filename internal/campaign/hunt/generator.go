@@ -121,7 +121,10 @@ func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) 
 	}
 	if slices.ContainsFunc(d.templates, func(w template) bool { return w.kind == "power.loss" }) {
 		for i := max(plans-2, 1); i < plans; i++ {
-			f := Fault{For: r.time(shortest, time.Second), Kind: "power.loss", Params: "on: all, " + strictNames + ", restart: " + lengthPlaceholder}
+			f := Fault{
+				For: r.time(shortest, time.Second), Kind: "power.loss",
+				Params: "on: all, " + strictNames + ", restart: " + lengthPlaceholder,
+			}
 			out[i] = Plan{Cell: Cell{"power", all, moments[0].name}, Faults: []Fault{f}}
 		}
 	}

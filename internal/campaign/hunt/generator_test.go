@@ -25,7 +25,8 @@ func TestSameSeedSamePlans(t *testing.T) {
 		played[c] = 9
 	}
 	for name, other := range map[string][]Plan{
-		"seed": NewGenerator(8, 3, anything).Draw(2, 10, Coverage{}), "run": d.Draw(3, 10, Coverage{}), "coverage": d.Draw(2, 10, played),
+		"seed": NewGenerator(8, 3, anything).Draw(2, 10, Coverage{}), "run": d.Draw(3, 10, Coverage{}),
+		"coverage": d.Draw(2, 10, played),
 	} {
 		if cmp.Equal(first, other) {
 			t.Errorf("another %s gave the same plans", name)
@@ -104,7 +105,8 @@ func TestPlansFitTheTarget(t *testing.T) {
 		"no leader": {3, []string{"target={kind: exec, command: ./store, port: 7000, client: ./client}"}},
 	} {
 		load := func(c Case) error { _, _, err := scenarios.Load(scenarios.Hunted, c.Set(tt.set)); return err }
-		d := NewGenerator(1, tt.nodes, func(f Fault) bool { return load(Case{Nodes: tt.nodes, Before: before, Faults: []Fault{f}}) == nil })
+		d := NewGenerator(1, tt.nodes,
+			func(f Fault) bool { return load(Case{Nodes: tt.nodes, Before: before, Faults: []Fault{f}}) == nil })
 		if len(d.Cells()) < 30 {
 			t.Fatalf("%s: only %d combinations", name, len(d.Cells()))
 		}

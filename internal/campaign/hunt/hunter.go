@@ -161,7 +161,8 @@ func (h *Hunter) take(ctx context.Context, s Session, r Round, o played) error {
 	switch {
 	case o.Kept:
 		h.sum()
-		h.logf("%s: no violation in %d plans (%d in total); %s", r.Label, len(s.Plans), h.tally.Plans, h.report.progress())
+		h.logf("%s: no violation in %d plans (%d in total); %s",
+			r.Label, len(s.Plans), h.tally.Plans, h.report.progress())
 		if o.EndedEarly != "" {
 			h.logf("%s: ended early: %s", r.Label, o.EndedEarly)
 		}
@@ -169,13 +170,15 @@ func (h *Hunter) take(ctx context.Context, s Session, r Round, o played) error {
 	case o.Stuck, o.Broken == Liveness && !survivable:
 		return h.stuck(s, Stuck{Run: r.Dir, Why: o.Why, Survivable: survivable}, r.Seed)
 	}
-	return h.recordFinding(ctx, s, Finding{Property: o.Broken, Kind: o.Kind, Why: o.Why, Run: r.Dir, Guarantee: o.Guarantee})
+	return h.recordFinding(ctx, s,
+		Finding{Property: o.Broken, Kind: o.Kind, Why: o.Why, Run: r.Dir, Guarantee: o.Guarantee})
 }
 
 // stuck writes the last plan of a store that did not come back as a scenario.
 func (h *Hunter) stuck(s Session, st Stuck, seed uint64) (err error) {
 	name := fmt.Sprintf("stuck-%d", len(h.report.Stuck)+1)
-	st.File, err = h.write(s.last(1), name, seed, "The last plan of a hunt before the store failed to recover. It was not reproduced.")
+	st.File, err = h.write(s.last(1), name, seed,
+		"The last plan of a hunt before the store failed to recover. It was not reproduced.")
 	h.report.Stuck = append(h.report.Stuck, st)
 	h.logf("the store did not recover: %s; logs: %s, plan: %s; continuing with a new cluster",
 		st.Why, filepath.Join(st.Run, run.NodesDir), cmp.Or(st.File, st.Run))

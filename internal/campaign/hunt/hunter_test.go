@@ -57,7 +57,10 @@ func TestHunter(t *testing.T) {
 			"a sound store", func(Round) (run.Result, []run.Event, error) { return sound, nil, nil },
 			run.Pass, 6, "hunt.json", "no violation",
 		},
-		{"a store that loses writes", forgetful, run.Violation, 1, "found-1.svg found-1.yaml hunt.json run-1", "shrunk to 1 fault"},
+		{
+			"a store that loses writes", forgetful, run.Violation, 1, "found-1.svg found-1.yaml hunt.json run-1",
+			"shrunk to 1 fault",
+		},
 		{
 			"a failure that does not come again", func(r Round) (run.Result, []run.Event, error) {
 				if r.Again {
@@ -100,7 +103,8 @@ func TestHunter(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := Hunter{
 					Options: Options{Dir: t.TempDir(), For: 10 * time.Minute, Shrink: 10 * time.Minute, Tries: 3, Jobs: 2},
-					Testbed: tt.bed, Generator: NewGenerator(1, 3, anything), Like: Case{Nodes: 3}, Log: func(time.Duration, string) {},
+					Testbed: tt.bed, Generator: NewGenerator(1, 3, anything), Like: Case{Nodes: 3},
+					Log: func(time.Duration, string) {},
 				}
 				r, stopped := h.Run(t.Context())
 				var text strings.Builder

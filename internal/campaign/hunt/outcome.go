@@ -85,7 +85,8 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	case excused, res.Reason == run.NeverReady:
 	case wentDown >= 0:
 		gone := events[wentDown]
-		o.Stuck, o.At, o.Why = true, gone.T, fmt.Sprintf("%s went down at %s and never became ready again", gone.Node, quantity.At(gone.T))
+		o.Stuck, o.At, o.Why = true, gone.T, fmt.Sprintf("%s went down at %s and never became ready again",
+			gone.Node, quantity.At(gone.T))
 	case res.Reason == run.NotRecovered:
 		o.Broken, o.Kind = Liveness, "node stays behind"
 	case res.Progress.Verdict == "stalled" && silence > longestStall:
@@ -96,11 +97,13 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	}
 	if late := when(func(e run.Event) bool { return e.Type == run.NodesNotBack }); late < o.At { // no plan followed
 		if o.At = late; o.Kept && o.EndedEarly == "" {
-			o.EndedEarly = fmt.Sprintf("the nodes did not recover within %s; if that is normal for this store, raise --recover", quantity.Duration(c.recoveryTimeout()))
+			o.EndedEarly = fmt.Sprintf("the nodes did not recover within %s; if that is normal for this store, "+
+				"raise --recover", quantity.Duration(c.recoveryTimeout()))
 		}
 	}
 	if taken := takenByOthers(events, o.At, c.quiet()); (o.Broken == Liveness || o.Stuck) && taken > maxForeignCPU {
-		return Outcome{At: o.At, Why: fmt.Sprintf("other processes used %.0f %% of the host's CPU time, which may be the cause: %s", 100*taken, o.Why)}
+		return Outcome{At: o.At, Why: fmt.Sprintf(
+			"other processes used %.0f %% of the host's CPU time, which may be the cause: %s", 100*taken, o.Why)}
 	}
 	return o
 }
@@ -118,7 +121,8 @@ func withoutHang(res run.Result, events []run.Event) run.Result {
 			if d, err := run.Unpack[run.ExitData](e); err == nil && d.Crashed() {
 				res.Verdict = run.Fail
 			}
-			res.Reason, res.Why = run.NodeEnded, fmt.Sprintf("%s exited unexpectedly at %s: %s", e.Node, quantity.At(e.T), Headline(e.Text))
+			res.Reason, res.Why = run.NodeEnded, fmt.Sprintf("%s exited unexpectedly at %s: %s",
+				e.Node, quantity.At(e.T), Headline(e.Text))
 			return res
 		}
 	}

@@ -36,7 +36,8 @@ func (m *ModelCheck) String() string {
 		m.Synced.Failed, m.Synced.Tries, strictNames, m.Ordered.Failed, m.Ordered.Tries, defaultNames)
 	switch m.Needs {
 	case "synced":
-		return "a POSIX compliance gap, not data loss on ext4, xfs or btrfs: " + counts + "; --no-strict-names disables that model"
+		return "a POSIX compliance gap, not data loss on ext4, xfs or btrfs: " + counts +
+			"; --no-strict-names disables that model"
 	case "ordered":
 		return "also reproduces with the default power-loss model: " + counts
 	}

@@ -35,7 +35,8 @@ func TestAFindingIsRepeatedWithTheDefaultModel(t *testing.T) {
 					})
 					h := Hunter{
 						Options: Options{Dir: t.TempDir(), For: 10 * time.Minute, Shrink: shrink, Tries: 3, Jobs: 2},
-						Testbed: bed, Generator: NewGenerator(1, 3, anything), Like: Case{Nodes: 3}, Log: func(time.Duration, string) {},
+						Testbed: bed, Generator: NewGenerator(1, 3, anything), Like: Case{Nodes: 3},
+						Log: func(time.Duration, string) {},
 					}
 					h.Generator.NoStrictNames = tt.noStrict
 					r, err := h.Run(t.Context())

@@ -37,7 +37,8 @@ func (s Session) last(n int) Case {
 	}
 	swap := map[string]string{s.leaders[0]: s.leaders[from], s.leaders[from]: s.leaders[0]}
 	for i, f := range c.Faults {
-		c.Faults[i].Params = nodeName.ReplaceAllStringFunc(f.Params, func(name string) string { return cmp.Or(swap[name], name) })
+		c.Faults[i].Params = nodeName.ReplaceAllStringFunc(f.Params,
+			func(name string) string { return cmp.Or(swap[name], name) })
 	}
 	return c
 }

@@ -119,7 +119,8 @@ func (r Report) WriteText(w io.Writer) {
 	first := func(i int, head string) string { return []string{head, ""}[min(i, 1)] }
 	seconds := func(ns int64) string { return quantity.Duration(time.Duration(ns).Round(time.Second)) }
 
-	line("Tested", "%d plans on %d clusters in %s (%.0f per hour)", r.Plans, r.Runs, seconds(r.Took), float64(r.Plans)/time.Duration(r.Took).Hours())
+	line("Tested", "%d plans on %d clusters in %s (%.0f per hour)",
+		r.Plans, r.Runs, seconds(r.Took), float64(r.Plans)/time.Duration(r.Took).Hours())
 	if r.Compared > 0 {
 		line("", "replicas were compared after %d of them", r.Compared)
 	}
@@ -180,7 +181,10 @@ func curveOf(f *Finding) plot.Chart {
 	}
 	for i, s := range f.Curve {
 		low, high := s.Ratio().Interval(0.95)
-		p := plot.Point{X: float64(i + 1), Y: 100 * float64(s.Failed) / float64(s.Tries), Low: 100 * low, High: 100 * high}
+		p := plot.Point{
+			X: float64(i + 1), Y: 100 * float64(s.Failed) / float64(s.Tries), Low: 100 * low,
+			High: 100 * high,
+		}
 		c.Names = append(c.Names, cmp.Or(s.Last, "none"))
 		c.Lines[0].Points = append(c.Lines[0].Points, p)
 	}

@@ -28,7 +28,8 @@ func TestShrinkFindsWhatMatters(t *testing.T) {
 		right, tries := 0, 0
 		for n := range 100 {
 			r := seed.Stream(uint64(n), "flaky")
-			s := NewSession(Case{Nodes: 5, Rate: 400, Settings: []Setting{{"a=1"}, {"b=2"}, {"c=3"}}}, NewGenerator(uint64(n), 5, anything).Draw(0, 6, Coverage{}))
+			s := NewSession(Case{Nodes: 5, Rate: 400, Settings: []Setting{{"a=1"}, {"b=2"}, {"c=3"}}},
+				NewGenerator(uint64(n), 5, anything).Draw(0, 6, Coverage{}))
 			one, two := 2, len(s.Faults)-2
 			s.Faults[one] = Fault{At: s.Faults[one].At, For: 2 * time.Second, Kind: "one"}
 			s.Faults[two] = Fault{At: s.Faults[two].At, For: 2 * time.Second, Kind: "two"}
@@ -138,7 +139,8 @@ func TestFileIsTheScenario(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("the file is another scenario:\n%s\n%s", diff, file)
 	}
-	if lines := strings.Count(string(file), "\n"); lines > 30 || !strings.HasPrefix(string(file), "# Found by brownout hunt: stale read\n#\n# Failure rate: 90.0 % (9 of 10") {
+	if lines := strings.Count(string(file), "\n"); lines > 30 ||
+		!strings.HasPrefix(string(file), "# Found by brownout hunt: stale read\n#\n# Failure rate: 90.0 % (9 of 10") {
 		t.Errorf("%d lines:\n%s", lines, file)
 	}
 }

@@ -106,7 +106,9 @@ func (opt Options) Experiment(scenario string) (*compare.Experiment, error) {
 }
 
 // Run runs the next pair. The side that starts alternates between pairs.
-func (opt Options) Run(ctx context.Context, progress io.Writer, e *compare.Experiment, scenario, dir string) (compare.Pair, error) {
+func (opt Options) Run(ctx context.Context, progress io.Writer, e *compare.Experiment, scenario,
+	dir string,
+) (compare.Pair, error) {
 	arms, err := opt.arms(scenario, len(e.Pairs))
 	if err != nil {
 		return compare.Pair{}, err

@@ -30,7 +30,10 @@ func TestChanceOfArrivalsIsNoLossOfThroughput(t *testing.T) {
 		{"a closed loop", plan.Load{Closed: true, Mix: mix}, 88, 88, 0.8},
 		{"retries", plan.Load{Rate: 200, Mix: mix, Retries: 1}, 88, 88, 0.8},
 	} {
-		v := Trial{Offered: offered(tt.load), Phases: []run.Phase{second("baseline", 110, 110), second("fault", tt.due, tt.done)}}
+		v := Trial{
+			Offered: offered(tt.load),
+			Phases:  []run.Phase{second("baseline", 110, 110), second("fault", tt.due, tt.done)},
+		}
 		if got, ok := figure.Of(v); !ok || !(math.Abs(got-tt.want) < 1e-9) {
 			t.Errorf("%s: %v, %v; want %v", tt.name, got, ok, tt.want)
 		}

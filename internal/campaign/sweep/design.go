@@ -65,10 +65,12 @@ func New(s *scenarios.Sweep, shard Shard, allowed int) (*Design, error) {
 		d.Metric.Relative = true
 	}
 	if s.Search && (d.Dose < 0 || len(d.Limits) == 0) {
-		return nil, s.TooMuch("search needs a numeric field and at least one limit", "for example, limits: [throughput < 90% of baseline]")
+		return nil, s.TooMuch("search needs a numeric field and at least one limit",
+			"for example, limits: [throughput < 90% of baseline]")
 	}
 	if s.Search && shard.Of > len(d.curves()) {
-		return nil, s.TooMuch(fmt.Sprintf("a search cannot be split into %d shards: each curve is searched sequentially, and there are %d curves", shard.Of, len(d.curves())), "")
+		return nil, s.TooMuch(fmt.Sprintf("a search cannot be split into %d shards: each curve is searched "+
+			"sequentially, and there are %d curves", shard.Of, len(d.curves())), "")
 	}
 	if err := d.checkStairs(); err != nil {
 		return nil, err
@@ -99,7 +101,8 @@ func (d *Design) expand(allowed int) error {
 		if count > scenarios.MaxSettings {
 			limit, hint = fmt.Sprintf("%d settings", scenarios.MaxSettings), "list fewer values"
 		}
-		return s.TooMuch(fmt.Sprintf("%s settings, each repeated up to %d times, need %s runs and %s; the limit is %s", many(count),
+		return s.TooMuch(fmt.Sprintf("%s settings, each repeated up to %d times, need %s runs and %s; the limit is %s",
+			many(count),
 			d.Repeats().Most, many(runs), FormatDuration(runs*float64(sc.Timeline.Length()+overhead)), limit), hint)
 	}
 	if rows == nil {

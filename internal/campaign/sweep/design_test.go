@@ -199,15 +199,28 @@ func TestWhatIsWrongHasItsPlace(t *testing.T) {
 		{"no such field", "vary:\n  timeline.faults[0].disk.delay.at: [1ms]\n", `:12:3  timeline.faults[0].disk.delay has no field "at"`},
 		{"no such fault", "vary:\n  timeline.faults[1].disk.delay.add: [1ms]\n", ":12:3  timeline.faults[1] does not exist"},
 		{"a wrong unit", "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 10MiB]\n", `:12:44  "10MiB" is not a duration`},
-		{"too many", "vary:\n  target.nodes: [1, 3, 5, 7, 9]\n  workload.load.rate: [1/s, 2/s, 3/s, 4/s, 5/s, 6/s]\nrepeats: 100\n", ":12:3  30 settings, each repeated up to 100 times, need 3000 runs and 16.7 h; the limit is 2000 runs"},
+		{
+			"too many", "vary:\n  target.nodes: [1, 3, 5, 7, 9]\n  workload.load.rate: [1/s, 2/s, 3/s, 4/s, 5/s, " +
+				"6/s]\nrepeats: 100\n",
+			":12:3  30 settings, each repeated up to 100 times, need 3000 runs and 16.7 h; the limit is 2000 runs",
+		},
 		{"twice", "vary:\n  target.nodes: [3, 3]\n", ":12:21  3 is listed twice"},
 		{"no list", "vary:\n  target.nodes: 3\n", ":12:17  target.nodes needs a list of values"},
 		{"no such figure", doses + "until: pp(put) ±5%\n", ":13:8  "},
 		{"no precision", doses + "until: p50(put)\n", ":13:8  until needs the width of the confidence interval"},
-		{"a limit of time", doses + "limits: [time_to_recover(disk.delay) < 3s]\n", ":13:10  time_to_recover(disk.delay) is not available for every run"},
+		{
+			"a limit of time", doses + "limits: [time_to_recover(disk.delay) < 3s]\n",
+			":13:10  time_to_recover(disk.delay) is not available for every run",
+		},
 		{"nothing to look for", doses + "search: true\n", "search needs a numeric field and at least one limit"},
-		{"nodes of a cluster that stands", "vary: {target.nodes: [3, 5]}\nstanding: true\n", "target.nodes cannot change on a running cluster"},
-		{"a rest that is too short", doses + "standing: true\nrest: 500ms\n", "rest: 500ms needs standing: true and must be at least 1s"},
+		{
+			"nodes of a cluster that stands", "vary: {target.nodes: [3, 5]}\nstanding: true\n",
+			"target.nodes cannot change on a running cluster",
+		},
+		{
+			"a rest that is too short", doses + "standing: true\nrest: 500ms\n",
+			"rest: 500ms needs standing: true and must be at least 1s",
+		},
 		{"a rest of clusters that end", doses + "rest: 2s\n", "rest: 2s needs standing: true"},
 		{"repeats", doses + "repeats: 5 to 3\n", ":13:10  5 to 3 runs is out of range"},
 		{"another kind of fault", "vary:\n  timeline.faults[0].net.delay.add: [1ms]\n", ":12:3  timeline.faults[0] is disk.delay, not net.delay"},

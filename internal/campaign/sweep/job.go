@@ -125,14 +125,16 @@ func withoutFaults(sc *scenarios.Scenario, seed uint64, version string) (*plan.P
 // checkStanding says what cannot vary on a cluster that stands.
 func (d *Design) checkStanding() error {
 	if r := d.Sweep.Rest; r != 0 && (!d.Sweep.Standing || r < leastRest) {
-		return d.Sweep.TooMuch(fmt.Sprintf("rest: %s needs standing: true and must be at least %s", quantity.Duration(r), quantity.Duration(leastRest)), "for example, rest: 2s")
+		return d.Sweep.TooMuch(fmt.Sprintf("rest: %s needs standing: true and must be at least %s",
+			quantity.Duration(r), quantity.Duration(leastRest)), "for example, rest: 2s")
 	}
 	if !d.Sweep.Standing {
 		return nil
 	}
 	for i, in := range d.inFault {
 		if !in {
-			return d.Sweep.TooMuch("standing: "+d.Sweep.Factors[i].Path+" cannot change on a running cluster", "vary only fields of faults, or remove standing: true")
+			return d.Sweep.TooMuch("standing: "+d.Sweep.Factors[i].Path+" cannot change on a running cluster",
+				"vary only fields of faults, or remove standing: true")
 		}
 	}
 	for _, s := range d.settings {
@@ -142,11 +144,13 @@ func (d *Design) checkStanding() error {
 		}
 		for _, f := range sc.Timeline.Faults {
 			if f.For == 0 {
-				return d.Sweep.TooMuch("standing: "+f.Kind+" has no duration, so it would affect later trials", "set for: 5s, or remove standing: true")
+				return d.Sweep.TooMuch("standing: "+f.Kind+" has no duration, so it would affect later trials",
+					"set for: 5s, or remove standing: true")
 			}
 		}
 		if len(sc.Timeline.Fixes) > 0 {
-			return d.Sweep.TooMuch("standing: a fix would affect all later trials", "remove the fixes or standing: true")
+			return d.Sweep.TooMuch("standing: a fix would affect all later trials",
+				"remove the fixes or standing: true")
 		}
 	}
 	return nil
@@ -290,7 +294,8 @@ func (j Job) hostBusy(v *Trial, others turns.Others) string {
 	if v.Foreign <= maxForeign || j.Busy {
 		return ""
 	}
-	return fmt.Sprintf("other processes used %.0f %% of the host's CPU time in the %s phase (limit %.0f %%)", 100*v.Foreign, when, 100*maxForeign)
+	return fmt.Sprintf("other processes used %.0f %% of the host's CPU time in the %s phase (limit %.0f %%)",
+		100*v.Foreign, when, 100*maxForeign)
 }
 
 // Reasons for which a run on a standing cluster is inconclusive though most of its visits are not.
@@ -335,7 +340,8 @@ func (j Job) measureTurns(fsys fs.FS, res run.Result, events []run.Event, others
 	usual := stats.Median(baseline)
 	for i := range trials {
 		if trials[i].Excluded == "" && baseline[i] > restless*usual {
-			trials[i].Excluded = fmt.Sprintf("unstable baseline: its latency was %.1f times that of the other trials", baseline[i]/usual)
+			trials[i].Excluded = fmt.Sprintf("unstable baseline: its latency was %.1f times that of the other trials",
+				baseline[i]/usual)
 		}
 	}
 	return nil

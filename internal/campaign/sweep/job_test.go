@@ -39,7 +39,8 @@ func TestListedSettingsNameWhatTheyNeed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := fmt.Sprint(strings.TrimPrefix(d.Label(v.Setting), "no fault, "), ": ", j.Plan.Target.Kind, j.Plan.Target.Config, j.Plan.Seed)
+		got := fmt.Sprint(strings.TrimPrefix(d.Label(v.Setting), "no fault, "), ": ", j.Plan.Target.Kind,
+			j.Plan.Target.Config, j.Plan.Seed)
 		if got != "kind etcd, version 3.6: etcdmap[version:3.6] 7" && got != "reads lease, seed 100: kvservermap[reads:lease] 100" {
 			t.Error(got)
 		}

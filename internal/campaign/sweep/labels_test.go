@@ -35,7 +35,8 @@ func TestFieldNames(t *testing.T) {
 	}
 	for _, k := range plan.Kinds {
 		for _, p := range k.Params {
-			if got, _ := d.fieldName("timeline.faults[0]." + k.Name + "." + p.Name); got == "" || strings.ContainsAny(got, "._[{") {
+			if got, _ := d.fieldName("timeline.faults[0]." + k.Name + "." + p.Name); got == "" ||
+				strings.ContainsAny(got, "._[{") {
 				t.Errorf("%s.%s is named %q", k.Name, p.Name, got)
 			}
 		}
@@ -56,12 +57,17 @@ func TestAxisLabels(t *testing.T) {
 	}{
 		{Metric{Metric: expect.Metric{Name: "p99", Op: "put"}}, 1e5, 2e9, "p99 latency of put (ms)", 1e6},
 		{Metric{Metric: expect.Metric{Name: "p999", Service: true}}, 1e5, 1e6, "p99.9 service time (µs)", 1e3},
-		{Metric{Metric: expect.Metric{Name: "max"}, Period: expect.Period{Name: "recovery"}}, 2e9, 9e9, "Maximum latency in recovery (s)", 1e9},
+		{
+			Metric{Metric: expect.Metric{Name: "max"}, Period: expect.Period{Name: "recovery"}},
+			2e9, 9e9,
+			"Maximum latency in recovery (s)", 1e9,
+		},
 		{Metric{Metric: expect.Metric{Name: "throughput", Op: "all"}}, 0, 5e4, "Throughput (ops/s)", 1},
 		{Metric{Metric: expect.Metric{Name: "p50"}, Relative: true}, 1, 9, "p50 latency (× baseline)", 1},
 		{Metric{Metric: expect.Metric{Name: "leader_changes"}}, 0, 0, "Leader changes (count)", 1},
 	} {
-		if got, size := AxisLabel(tt.metric.Title(), tt.metric.Unit(), tt.low, tt.high); got != tt.want || size != tt.size {
+		if got, size := AxisLabel(tt.metric.Title(), tt.metric.Unit(), tt.low, tt.high); got != tt.want ||
+			size != tt.size {
 			t.Errorf("%s: %q in units of %v, want %q and %v", tt.metric, got, size, tt.want, tt.size)
 		}
 	}
@@ -79,7 +85,10 @@ func TestAnyPercentileAndTheMeanAreMeasured(t *testing.T) {
 		ops = append(ops, history.Op{Kind: history.Put, Due: i, Return: i + 1000*(i+1)},
 			history.Op{Kind: history.Put, Due: 100 + i, Return: 100 + i + 10000*(i+1)})
 	}
-	v := Trial{Latencies: map[string]float64{}, Phases: []run.Phase{{Name: "baseline", End: 100}, {Name: "fault", Start: 100, End: 200}}}
+	v := Trial{
+		Latencies: map[string]float64{},
+		Phases:    []run.Phase{{Name: "baseline", End: 100}, {Name: "fault", Start: 100, End: 200}},
+	}
 	for _, p := range v.Phases {
 		for _, f := range d.customLatencies() {
 			v.Latencies[latencyKey(f.Metric, p.Name)], _ = f.latencyOf(ops, p)

@@ -55,7 +55,8 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 				n++
 			}
 			if err := chargeFailures(os.DirFS(rest[0].dir), rest[:n]); err != nil {
-				notes = append(notes, fmt.Sprintf("%s: failed operations keep their measured latency: %v", rest[0].dir, err))
+				notes = append(notes, fmt.Sprintf("%s: failed operations keep their measured latency: %v",
+					rest[0].dir, err))
 			}
 			rest = rest[n:]
 		}

@@ -60,7 +60,8 @@ func TestMerge(t *testing.T) {
 			if err != nil || len(trials) != 16 {
 				t.Fatalf("%d visits, %v; want 16", len(trials), err)
 			}
-			if all := strings.Join(notes, "\n"); len(notes) != 2 || !strings.Contains(all, "shard 2/2 was already read from") || !strings.Contains(all, "its file or its --set overrides differ") {
+			if all := strings.Join(notes, "\n"); len(notes) != 2 || !strings.Contains(all,
+				"shard 2/2 was already read from") || !strings.Contains(all, "its file or its --set overrides differ") {
 				t.Errorf("notes:\n%s", all)
 			}
 			how, err := d.Mixed(trials)
@@ -75,7 +76,8 @@ func TestMergeSaysWhatIsMissing(t *testing.T) {
 	dir := t.TempDir()
 	part(t, dir, "1", doses, Shard{1, 3}, "a", 1)
 	part(t, dir, "3", doses, Shard{3, 3}, "a", 1)
-	if _, _, notes, err := Merge([]string{filepath.Join(dir, "1"), filepath.Join(dir, "3")}); err != nil || strings.Join(notes, "") != "shard 2 of 3 is missing" {
+	if _, _, notes, err := Merge([]string{filepath.Join(dir, "1"), filepath.Join(dir, "3")}); err != nil ||
+		strings.Join(notes, "") != "shard 2 of 3 is missing" {
 		t.Errorf("%q, %v", notes, err)
 	}
 	if _, _, _, err := Merge([]string{t.TempDir()}); err == nil || !strings.Contains(err.Error(), "not a sweep") {
@@ -91,7 +93,8 @@ func TestMergeGoesByMostParts(t *testing.T) {
 	part(t, dir, "3", doses, Shard{1, 2}, "a", 1)
 	part(t, dir, "4", doses, Shard{2, 2}, "a", 1)
 	_, _, notes, err := Merge([]string{dir})
-	want := "skipped 1: its file or its --set overrides differ\nskipped 2: it is shard 1/3, but the others belong to a split into 2"
+	want := "skipped 1: its file or its --set overrides differ\nskipped 2: it is shard 1/3, but the others belong to " +
+		"a split into 2"
 	if got := strings.ReplaceAll(strings.Join(notes, "\n"), dir+"/", ""); err != nil || got != want {
 		t.Errorf("%v\n%s\nwant\n%s", err, got, want)
 	}

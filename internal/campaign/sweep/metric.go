@@ -138,7 +138,8 @@ func (d *Design) parseGoals() (err error) {
 	for _, w := range d.Sweep.Limits {
 		l, err := readLimit(w.Text)
 		if err != nil {
-			return d.Sweep.Mistake(w, err.Error(), "for example, throughput < 90% of baseline, leader_changes > 0 or unknown > 0")
+			return d.Sweep.Mistake(w, err.Error(),
+				"for example, throughput < 90% of baseline, leader_changes > 0 or unknown > 0")
 		}
 		d.Limits = append(d.Limits, l)
 	}

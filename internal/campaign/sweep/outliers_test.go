@@ -20,7 +20,8 @@ func TestOutliers(t *testing.T) {
 		for i, values := range tt.curve {
 			points = append(points, Point{Dose: float64(i + 1)}.with(l.Metric, values))
 		}
-		if c := Cross(l, points); c.Outliers != tt.outliers || len(c.doubted) != tt.doubts || c.Runs != trialsOf(points) {
+		if c := Cross(l, points); c.Outliers != tt.outliers || len(c.doubted) != tt.doubts ||
+			c.Runs != trialsOf(points) {
 			t.Errorf("%s: %d outliers of %d runs, %d doses to repeat; want %d and %d", tt.name, c.Outliers, c.Runs, len(c.doubted), tt.outliers, tt.doubts)
 		}
 	}

@@ -76,7 +76,8 @@ type Zone struct {
 // Results summarizes trials.
 func (d *Design) Results(trials []Trial, dir string) Results {
 	r := Results{
-		Schema: Schema, Name: d.Sweep.Name, Dir: dir, Trials: len(trials), Metric: d.Metric.String(), Unit: d.Metric.Unit(),
+		Schema: Schema, Name: d.Sweep.Name, Dir: dir, Trials: len(trials), Metric: d.Metric.String(),
+		Unit:    d.Metric.Unit(),
 		LeftOut: []LeftOut{}, Violations: []string{}, Missing: []string{}, Settings: []Measured{}, Zones: []Zone{},
 	}
 	if d.Dose >= 0 {
@@ -171,7 +172,10 @@ func (d *Design) Narrow(z Zone) string {
 func (d *Design) Metrics() (out []Metric) {
 	all := append([]Metric{d.Metric}, metricsOf(d.Limits)...)
 	for _, name := range []string{"throughput", "p50", "p99"} {
-		all = append(all, Metric{Metric: expect.Metric{Name: name, Op: cmp.Or(d.Metric.Op, "all")}, Relative: d.Metric.Relative})
+		all = append(all, Metric{
+			Metric:   expect.Metric{Name: name, Op: cmp.Or(d.Metric.Op, "all")},
+			Relative: d.Metric.Relative,
+		})
 	}
 	for _, f := range all {
 		if !slices.Contains(out, f) {

@@ -54,7 +54,8 @@ func TestAThresholdBetweenTestedValuesIsTheirRange(t *testing.T) {
 		var trials []Trial
 		for _, s := range slices.Concat(d.settings, d.settings) {
 			rate := tt.rate(d.scale.value(s.Levels[0]) / 1e6)
-			trials = append(trials, Trial{Setting: s, Phases: []run.Phase{{Name: "fault", Ops: map[string]run.Ops{"all": {Rate: rate}}}}})
+			trials = append(trials,
+				Trial{Setting: s, Phases: []run.Phase{{Name: "fault", Ops: map[string]run.Ops{"all": {Rate: rate}}}}})
 		}
 		z := d.Results(trials, "").Zones[0]
 		hint := strings.Contains(d.Narrow(z), "search: true")
@@ -78,7 +79,8 @@ func TestTheTableHasTheRunsIDAndEachTrialsCulprit(t *testing.T) {
 	var trials []Trial
 	for i, s := range slices.Concat(d.settings, d.controls) {
 		at := 10 + 10*int64(i)
-		trials = append(trials, Trial{Setting: s, Run: "folder", dir: dir, Phases: []run.Phase{{Name: "fault", Start: at, End: at + 10}}})
+		trials = append(trials,
+			Trial{Setting: s, Run: "folder", dir: dir, Phases: []run.Phase{{Name: "fault", Start: at, End: at + 10}}})
 	}
 	if err := d.WriteTables(dir, trials); err != nil {
 		t.Fatal(err)
@@ -111,8 +113,12 @@ func TestRefusalsAreNotLowLatency(t *testing.T) {
 	const refused = `{"op":1,"client":1,"key":"k","kind":"put","value":"v","outcome":"fail","due_ns":1,"call_ns":1,"return_ns":2,"node":"n1"}`
 	fsys := fstest.MapFS{run.PlanFile: {Data: p}, run.HistoryFile: {Data: []byte(refused + "\n")}}
 	quick := run.Ops{Fail: 1, Response: run.Quantiles{P50: 1, N: 1}}
-	trials := []Trial{{Phases: []run.Phase{{Name: "fault", End: 5e9, Ops: map[string]run.Ops{"all": quick, "put": quick}}}}}
-	p50, rate := Metric{Metric: expect.Metric{Name: "p50", Op: "put"}}, Metric{Metric: expect.Metric{Name: "throughput", Op: "put"}}
+	trials := []Trial{{Phases: []run.Phase{{
+		Name: "fault", End: 5e9,
+		Ops: map[string]run.Ops{"all": quick, "put": quick},
+	}}}}
+	p50, rate := Metric{Metric: expect.Metric{Name: "p50", Op: "put"}},
+		Metric{Metric: expect.Metric{Name: "throughput", Op: "put"}}
 	if v, ok := p50.Of(trials[0]); ok {
 		t.Errorf("without the history, refusals have a latency of %v ns", v)
 	}
@@ -139,7 +145,8 @@ func TestAHugeSweepIsRefusedWithItsSize(t *testing.T) {
 	list := "[" + strings.Join(values, ", ") + "]\n"
 	// Values after the first are not read: most of these node counts would be errors.
 	_, err := varying(t, "vary:\n  seed: "+list+"  target.nodes: "+list+"  workload.keys.count: "+list, 1<<62)
-	if err == nil || !strings.Contains(err.Error(), "2000000000 runs and ") || !strings.Contains(err.Error(), " years; the limit is") {
+	if err == nil || !strings.Contains(err.Error(), "2000000000 runs and ") ||
+		!strings.Contains(err.Error(), " years; the limit is") {
 		t.Errorf("%v", err)
 	}
 	if got := FormatDuration(1e300); got != "more than 10^15 years" {
@@ -151,7 +158,10 @@ func TestRunDirsAreThoseOfTheTable(t *testing.T) {
 	folder := t.TempDir()
 	dir := filepath.Join(folder, "s")
 	measured := []Trial{{Phases: []run.Phase{{Name: "fault"}}}, {Phases: []run.Phase{{Name: "fault"}}}}
-	for name, trials := range map[string][]Trial{"measured": measured, "unjudged": {{Excluded: "no result"}}, "killed": nil} {
+	for name, trials := range map[string][]Trial{
+		"measured": measured, "unjudged": {{Excluded: "no result"}},
+		"killed": nil,
+	} {
 		err := os.MkdirAll(filepath.Join(dir, RunsDir, name), 0o755)
 		if err == nil && trials != nil {
 			err = writeJSON(filepath.Join(dir, RunsDir, name, TrialsFile), trials)

@@ -43,7 +43,8 @@ func ShardOf(text string, env func(string) string) (Shard, error) {
 			continue
 		}
 		if of == "" {
-			return Shard{}, fmt.Errorf("%s=%s, but %s is not set: set it to the number of shards, "+"or use --shard 1/1 to run the whole sweep", e.index, i, e.count)
+			return Shard{}, fmt.Errorf("%s=%s, but %s is not set: set it to the number of shards, "+
+				"or use --shard 1/1 to run the whole sweep", e.index, i, e.count)
 		}
 		first := e.first
 		if e.least != "" {

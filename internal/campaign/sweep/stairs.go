@@ -32,7 +32,8 @@ func (d *Design) checkStairs() error {
 	}
 	switch {
 	case d.Dose < 0 || s.Factors[d.Dose].Path != loadPath || d.scale.Unit != "per_s":
-		return s.TooMuch("stairs step through "+loadPath+", which must be the first numeric field", "for example, "+loadPath+": [500/s, 1000/s, 2000/s]")
+		return s.TooMuch("stairs step through "+loadPath+", which must be the first numeric field",
+			"for example, "+loadPath+": [500/s, 1000/s, 2000/s]")
 	case s.Search || s.Standing || len(d.controls) > 0:
 		return s.TooMuch("stairs cannot be combined with faults, search or standing", "remove them")
 	case s.Stairs <= 2*startStep:

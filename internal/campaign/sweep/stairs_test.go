@@ -38,7 +38,8 @@ func TestStairsGoUpAndDown(t *testing.T) {
 	for _, v := range j.Trials {
 		trials = append(trials, v.Levels[0]+" "+v.Way)
 	}
-	if want := []string{"100/s up", "200/s up", "400/s up", "200/s down", "100/s down"}; !slices.Equal(trials, want) || j.turns[4].start != 23e9 || j.turns[4].end != 27e9 {
+	if want := []string{"100/s up", "200/s up", "400/s up", "200/s down", "100/s down"}; !slices.Equal(trials, want) ||
+		j.turns[4].start != 23e9 || j.turns[4].end != 27e9 {
 		t.Errorf("visits %q at %v, want %q", trials, j.turns, want)
 	}
 	if curves := d.Curves(nil); len(curves) != 2 || len(curves[0].Doses) != 3 || len(curves[1].Doses) != 2 {
@@ -71,7 +72,8 @@ func TestVisitsOfAStandingClusterAreInTurn(t *testing.T) {
 	}
 	for _, f := range j.Plan.Faults {
 		i := slices.IndexFunc(j.turns, func(one turn) bool { return slices.Contains(one.faults, f.ID) })
-		if got := d.scale.print(f.Params.Float("add_ns")); got != j.Trials[i].Levels[0] || int64(f.Start) != j.turns[i].start {
+		if got := d.scale.print(f.Params.Float("add_ns")); got != j.Trials[i].Levels[0] ||
+			int64(f.Start) != j.turns[i].start {
 			t.Errorf("%s adds %s at %v in the turn of %v", f.ID, got, f.Start, j.Trials[i].Levels)
 		}
 	}

@@ -50,7 +50,8 @@ func check(name string, src []byte) []string {
 		if path == "testing" && !strings.HasSuffix(dir, "test") && !strings.HasSuffix(dir, "internal/dev/needs") {
 			say(imp.Pos(), "imports testing: product code must not carry flags and hooks of tests")
 		}
-		if slices.ContainsFunc(kernelImports, func(k string) bool { return strings.HasPrefix(path, k) }) && !kernelFile(name) {
+		if slices.ContainsFunc(kernelImports, func(k string) bool { return strings.HasPrefix(path, k) }) &&
+			!kernelFile(name) {
 			say(imp.Pos(), "imports %s: files that touch the kernel end in _linux.go (or _unix.go)", path)
 		}
 		if path == "github.com/anishathalye/porcupine" && filepath.Base(name) != "porcupine.go" {

@@ -60,7 +60,10 @@ func network() (all []goal) {
 	for _, share := range []string{"loss-5%", "gilbert-elliott-9.1%", "duplicate-2%", "reorder-25%"} {
 		all = append(all,
 			goal{share + ", deviation from the request", "Shares/" + share, "off-sigmas", atMost, 3, ""},
-			goal{share + ", packets treated differently under the same seed", "Shares/" + share, "differ-by-seed", atMost, 0, ""})
+			goal{
+				share + ", packets treated differently under the same seed", "Shares/" + share, "differ-by-seed",
+				atMost, 0, "",
+			})
 	}
 	for _, mbit := range []int{1, 10, 100} {
 		all = append(all, goal{fmt.Sprintf("rate of %d Mbit/s, UDP", mbit), fmt.Sprintf("UDPRate/%dMbit", mbit), "error-%", within, 1, ""})

@@ -58,7 +58,8 @@ func (s *Score) Print(out io.Writer, title string) {
 	line("pairs, both found", s.Pairs)
 	line("pairs, at least one found", s.Either)
 	if len(s.Parts) > 0 {
-		line("share of each fault of a pair, median error", fmt.Sprintf("%.0f %% of the whole (n=%d)", 100*stats.Median(s.Parts), len(s.Parts)))
+		line("share of each fault of a pair, median error",
+			fmt.Sprintf("%.0f %% of the whole (n=%d)", 100*stats.Median(s.Parts), len(s.Parts)))
 	}
 	line("faults without impact, reported as such", s.Unfelt)
 	line("false positives in clean intervals", s.Blamed)
@@ -102,7 +103,8 @@ func PrintDoses(out io.Writer, all []Labels) {
 		for _, c := range l.Clean {
 			disturbed += btoi(c.Effect.Felt)
 		}
-		fmt.Fprintf(out, "%s: %d cases, %d clean intervals (%d with other client impact), %d excluded (host busy); spread", l.Dir, len(l.Cases), len(l.Clean), disturbed, l.Busy)
+		fmt.Fprintf(out, "%s: %d cases, %d clean intervals (%d with other client impact), %d excluded "+
+			"(host busy); spread", l.Dir, len(l.Cases), len(l.Clean), disturbed, l.Busy)
 		for _, name := range slices.Sorted(maps.Keys(l.Spread)) {
 			fmt.Fprintf(out, " %s %.2fx", name, l.Spread[name])
 		}

@@ -54,23 +54,69 @@ func TestAnswersAreScored(t *testing.T) {
 		hit  int
 		of   int
 	}{
-		{"the right culprit and node", one, said(20, 25, run.Named, suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Single.Node }, 1, 1},
-		{"another node", one, said(20, 25, run.Named, suspect("disk", "n2")), func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1},
-		{"another node, but the culprit is right", one, said(20, 25, run.Named, suspect("disk", "n2")), func(s *Score) stats.Ratio { return s.Single.Culprit }, 1, 1},
-		{"right in the second place is wrong", one, said(20, 25, run.Named, suspect("cpu", "n1"), suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Single.Culprit }, 0, 1},
-		{"hidden where clients felt it", one, said(20, 25, run.Hidden, suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1},
+		{
+			"the right culprit and node", one, said(20, 25, run.Named, suspect("disk", "n1")),
+			func(s *Score) stats.Ratio { return s.Single.Node }, 1, 1,
+		},
+		{
+			"another node", one, said(20, 25, run.Named, suspect("disk", "n2")),
+			func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1,
+		},
+		{
+			"another node, but the culprit is right", one, said(20, 25, run.Named, suspect("disk", "n2")),
+			func(s *Score) stats.Ratio { return s.Single.Culprit }, 1, 1,
+		},
+		{"right in the second place is wrong", one, said(20, 25, run.Named, suspect("cpu", "n1"),
+			suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Single.Culprit }, 0, 1},
+		{
+			"hidden where clients felt it", one, said(20, 25, run.Hidden, suspect("disk", "n1")),
+			func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1,
+		},
 		{"nothing said", one, run.Diagnosis{}, func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1},
-		{"at another time", one, said(30, 35, run.Named, suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1},
-		{"hidden where nobody felt it", unfelt, said(20, 25, run.Hidden, suspect("cpu", "n2")), func(s *Score) stats.Ratio { return s.Unfelt }, 1, 1},
-		{"named where nobody felt it", unfelt, said(20, 25, run.Named, suspect("cpu", "n2")), func(s *Score) stats.Ratio { return s.Unfelt }, 0, 1},
-		{"both of a pair", pair, said(20, 27, run.Several, suspect("cpu", "n2"), suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Pairs }, 1, 1},
-		{"one of a pair", pair, said(20, 27, run.Named, suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Pairs }, 0, 1},
-		{"half a pair cannot be found", half, said(20, 27, run.Named, suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Pairs }, 0, 0},
-		{"blame in a calm time", clean, said(11, 12, run.Named, suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Blamed }, 1, 1},
-		{"hidden blame is blame", clean, said(11, 12, run.Hidden, suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Blamed }, 1, 1},
-		{"unclear blames nobody", clean, said(11, 12, run.Unclear), func(s *Score) stats.Ratio { return s.Blamed }, 0, 1},
-		{"the end of what was before", clean, said(5, 10.5, run.Named, suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Blamed }, 0, 1},
-		{"slow for another reason is no clean case", shaken, said(11, 12, run.Named, suspect("cpu", "n1")), func(s *Score) stats.Ratio { return s.Blamed }, 0, 0},
+		{
+			"at another time", one, said(30, 35, run.Named, suspect("disk", "n1")),
+			func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1,
+		},
+		{
+			"hidden where nobody felt it", unfelt, said(20, 25, run.Hidden, suspect("cpu", "n2")),
+			func(s *Score) stats.Ratio { return s.Unfelt }, 1, 1,
+		},
+		{
+			"named where nobody felt it", unfelt, said(20, 25, run.Named, suspect("cpu", "n2")),
+			func(s *Score) stats.Ratio { return s.Unfelt }, 0, 1,
+		},
+		{
+			"both of a pair", pair, said(20, 27, run.Several, suspect("cpu", "n2"), suspect("disk", "n1")),
+			func(s *Score) stats.Ratio { return s.Pairs }, 1, 1,
+		},
+		{
+			"one of a pair", pair, said(20, 27, run.Named, suspect("disk", "n1")),
+			func(s *Score) stats.Ratio { return s.Pairs }, 0, 1,
+		},
+		{
+			"half a pair cannot be found", half, said(20, 27, run.Named, suspect("disk", "n1")),
+			func(s *Score) stats.Ratio { return s.Pairs }, 0, 0,
+		},
+		{
+			"blame in a calm time", clean, said(11, 12, run.Named, suspect("disk", "n1")),
+			func(s *Score) stats.Ratio { return s.Blamed }, 1, 1,
+		},
+		{
+			"hidden blame is blame", clean, said(11, 12, run.Hidden, suspect("disk", "n1")),
+			func(s *Score) stats.Ratio { return s.Blamed }, 1, 1,
+		},
+		{
+			"unclear blames nobody", clean, said(11, 12, run.Unclear),
+			func(s *Score) stats.Ratio { return s.Blamed }, 0, 1,
+		},
+		{
+			"the end of what was before", clean, said(5, 10.5, run.Named, suspect("disk", "n1")),
+			func(s *Score) stats.Ratio { return s.Blamed }, 0, 1,
+		},
+		{
+			"slow for another reason is no clean case", shaken, said(11, 12, run.Named, suspect("cpu", "n1")),
+			func(s *Score) stats.Ratio { return s.Blamed }, 0, 0,
+		},
 	} {
 		var s Score
 		s.Add(tt.is, tt.said)

@@ -8,14 +8,21 @@ import (
 )
 
 func TestSchedule(t *testing.T) {
-	all := []testedPackage{{path: "pure"}, {path: "kernel", usesHost: true, concurrent: true}, {path: "pool", concurrent: true}}
+	all := []testedPackage{
+		{path: "pure"},
+		{path: "kernel", usesHost: true, concurrent: true},
+		{path: "pool", concurrent: true},
+	}
 	for _, tt := range []struct {
 		name     string
 		packages []testedPackage
 		race     bool
 		want     [][]string
 	}{
-		{"packages that use the host run last and alone", all, false, [][]string{{"pure", "pool"}, {"-p", "1", "kernel"}}},
+		{
+			"packages that use the host run last and alone", all, false,
+			[][]string{{"pure", "pool"}, {"-p", "1", "kernel"}},
+		},
 		{"the race detector skips sequential packages", all, true, [][]string{{"kernel", "pool"}}},
 		{"no call without packages", all[:1], false, [][]string{{"pure"}}},
 	} {
@@ -26,7 +33,10 @@ func TestSchedule(t *testing.T) {
 }
 
 func TestListTested(t *testing.T) {
-	got, err := listTested([]string{"brownout/internal/seed", "brownout/internal/faultfs", "brownout/internal/dev/needs"})
+	got, err := listTested([]string{
+		"brownout/internal/seed", "brownout/internal/faultfs",
+		"brownout/internal/dev/needs",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

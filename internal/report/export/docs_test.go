@@ -23,7 +23,8 @@ var described = []struct {
 }{
 	{"runs", "A row for each phase of a run.", reflect.TypeFor[runRow]()},
 	{"operations", "A row for each operation of a client, and for each final read.", reflect.TypeFor[operationRow]()},
-	{"stages", "A row for each stage of each operation that was traced (kvserver only); see [trace.md](../guides/trace.md).", reflect.TypeFor[stageRow]()},
+	{"stages", "A row for each stage of each operation that was traced (kvserver only); see " +
+		"[trace.md](../guides/trace.md).", reflect.TypeFor[stageRow]()},
 	{"telemetry", "A row for each metric of each sample.", reflect.TypeFor[sampleRow]()},
 	{"events", "A row for each line of events.jsonl.", reflect.TypeFor[eventRow]()},
 	{"faults", "A row for each fault.", reflect.TypeFor[faultRow]()},

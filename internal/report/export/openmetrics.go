@@ -126,5 +126,6 @@ func startOf(fsys fs.FS) (time.Time, error) {
 			return at, nil
 		}
 	}
-	return time.Time{}, errors.New("this format needs the run's wall-clock start, which was not recorded: use parquet or csv")
+	return time.Time{}, errors.New(
+		"this format needs the run's wall-clock start, which was not recorded: use parquet or csv")
 }

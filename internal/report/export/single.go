@@ -100,7 +100,8 @@ func responseLog(w io.Writer, r Run) (int, error) {
 		keys = append(keys, k)
 	}
 	slices.SortFunc(keys, func(a, b key) int { return cmp.Or(cmp.Compare(a.start, b.start), cmp.Compare(a.kind, b.kind)) })
-	log, err := stats.NewLog(w, started, "latency in ns from each operation's due time, by phase-kind; run "+strconv.Quote(r.Result.Run))
+	log, err := stats.NewLog(w, started, "latency in ns from each operation's due time, by phase-kind; run "+
+		strconv.Quote(r.Result.Run))
 	if err != nil {
 		return 0, err
 	}

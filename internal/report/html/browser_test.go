@@ -126,7 +126,10 @@ func crowd(t *testing.T, files fstest.MapFS) {
 		})
 		addEvents(t, files, run.Event{T: -1, Type: run.NodeStarted, Node: node})
 		if i < 4 {
-			addEvents(t, files, run.Event{T: end/2 + i*1e6, Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{})})
+			addEvents(t, files, run.Event{
+				T: end/2 + i*1e6, Type: run.LeaderChanged, Node: node,
+				Data: run.Pack(run.LeaderData{}),
+			})
 		}
 	}
 	withResult(t, files, r)

@@ -97,7 +97,10 @@ func TestAnOperationHasOneColourInEveryChart(t *testing.T) {
 	}
 	line.finish()
 	r := run.Result{Phases: []run.Phase{{Name: "baseline", End: 7e9}}}
-	for _, text := range []string{"p99(get) in baseline < 9ms", "p50(put) in baseline < 9ms", "p99(put) in baseline < 9ms", "throughput(put) in baseline > 9/s"} {
+	for _, text := range []string{
+		"p99(get) in baseline < 9ms", "p50(put) in baseline < 9ms",
+		"p99(put) in baseline < 9ms", "throughput(put) in baseline > 9/s",
+	} {
 		r.Expectations = append(r.Expectations, run.Expectation{Text: text})
 	}
 	colours, owners, seen := map[history.Kind]int{}, map[int]history.Kind{}, 0

@@ -114,7 +114,8 @@ func told(o *history.Op) string {
 	case history.CAS:
 		did = fmt.Sprintf("changed %s to %s", shown(o.Expect), shown(o.Value))
 		if o.Outcome == history.OK && !o.Swapped {
-			did = fmt.Sprintf("did not change %s to %s because it found %s", shown(o.Expect), shown(o.Value), shown(o.Result))
+			did = fmt.Sprintf("did not change %s to %s because it found %s",
+				shown(o.Expect), shown(o.Value), shown(o.Result))
 		}
 	}
 	switch o.Outcome {

@@ -15,13 +15,34 @@ func TestHeadline(t *testing.T) {
 		want string
 	}{
 		{run.Result{Verdict: run.Pass}, "All expectations were met."},
-		{run.Result{Verdict: run.Fail, Expectations: []run.Expectation{{Verdict: run.Pass}, missed}}, "Expectation failed: p99(put) during disk.delay < 3x baseline. Observed 11.4x."},
-		{run.Result{Verdict: run.Fail, Expectations: []run.Expectation{missed, missed}}, "Expectation failed: p99(put) during disk.delay < 3x baseline. Observed 11.4x; 1 more failed."},
+		{
+			run.Result{Verdict: run.Fail, Expectations: []run.Expectation{{Verdict: run.Pass}, missed}},
+			"Expectation failed: p99(put) during disk.delay < 3x baseline. Observed 11.4x.",
+		},
+		{
+			run.Result{Verdict: run.Fail, Expectations: []run.Expectation{missed, missed}},
+			"Expectation failed: p99(put) during disk.delay < 3x baseline. Observed 11.4x; 1 more failed.",
+		},
 		{run.Result{Verdict: run.Fail, Reason: run.NodeEnded, Why: "n1 ended", Expectations: []run.Expectation{missed}}, "n1 ended."},
-		{run.Result{Verdict: run.Violation, Consistency: run.Consistency{Violations: []run.Conflict{{Label: "lost append"}}}}, "Consistency violation: an acknowledged append was lost."},
-		{run.Result{Verdict: run.Violation, Consistency: run.Consistency{Violations: []run.Conflict{{Label: "odd"}}}}, "Consistency violation: odd."},
-		{run.Result{Verdict: run.Violation, Why: "2 writes are lost"}, "The store violated a guarantee: 2 writes are lost."},
-		{run.Result{Verdict: run.Inconclusive, Reason: run.HostBusy}, "The run is inconclusive: other processes kept the host busy."},
+		{
+			run.Result{
+				Verdict:     run.Violation,
+				Consistency: run.Consistency{Violations: []run.Conflict{{Label: "lost append"}}},
+			},
+			"Consistency violation: an acknowledged append was lost.",
+		},
+		{
+			run.Result{Verdict: run.Violation, Consistency: run.Consistency{Violations: []run.Conflict{{Label: "odd"}}}},
+			"Consistency violation: odd.",
+		},
+		{
+			run.Result{Verdict: run.Violation, Why: "2 writes are lost"},
+			"The store violated a guarantee: 2 writes are lost.",
+		},
+		{
+			run.Result{Verdict: run.Inconclusive, Reason: run.HostBusy},
+			"The run is inconclusive: other processes kept the host busy.",
+		},
 		{run.Result{Verdict: run.Inconclusive}, "The run is inconclusive."},
 		{run.Result{}, "This run has no verdict."},
 	} {
@@ -32,7 +53,10 @@ func TestHeadline(t *testing.T) {
 }
 
 func TestEveryReasonHasWords(t *testing.T) {
-	others := []run.Reason{run.Held, run.NotLinearizable, run.WriteLost, run.ReplicasDiffer, run.Hang, run.Missed, run.NotRecovered, run.NeverReady, run.CheckFailed}
+	others := []run.Reason{
+		run.Held, run.NotLinearizable, run.WriteLost, run.ReplicasDiffer, run.Hang, run.Missed,
+		run.NotRecovered, run.NeverReady, run.CheckFailed,
+	}
 	if got, want := len(reasonTexts)+len(others), len(run.Reasons()); got != want {
 		t.Errorf("%d reasons have words here, and there are %d", got, want)
 	}
@@ -56,9 +80,18 @@ func TestCause(t *testing.T) {
 		{run.None, nil, nil, "no client impact."},
 		{run.Named, []run.Suspect{disk}, felt, "slow disk on n1 (leader): p50(put) latency rose from 2ms to 20ms."},
 		{run.Named, []run.Suspect{disk}, felt[:1], "slow disk on n1 (leader): p99(get) latency rose from 1ms to 9ms."},
-		{run.Several, []run.Suspect{disk, {Culprit: run.CulpritCPU, Node: "n2"}}, nil, "slow disk on n1 (leader) and CPU contention on n2."},
+		{
+			run.Several,
+			[]run.Suspect{disk, {Culprit: run.CulpritCPU, Node: "n2"}},
+			nil,
+			"slow disk on n1 (leader) and CPU contention on n2.",
+		},
 		{run.Hidden, []run.Suspect{disk}, felt, "slow disk on n1 (leader), with no client impact."},
-		{run.Unclear, nil, []run.Felt{{What: "throughput", Before: 100, Now: 10}}, "clients were slowed down: throughput fell from 100/s to 10/s, and no measured metric explains it."},
+		{
+			run.Unclear, nil,
+			[]run.Felt{{What: "throughput", Before: 100, Now: 10}},
+			"clients were slowed down: throughput fell from 100/s to 10/s, and no measured metric explains it.",
+		},
 	} {
 		d := run.Diagnosis{Answer: tt.answer, Text: "t", Slow: []run.SlowTime{{Text: "another"}, {Text: "t", Answer: tt.answer, Suspects: tt.suspects, Felt: tt.felt}}}
 		if got := cause(run.Pass, d); got != tt.want {

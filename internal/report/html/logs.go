@@ -333,7 +333,8 @@ func (l *logs) chart() Chart {
 		i := slices.IndexFunc(c.Lines, func(l Line) bool { return l.Text == name })
 		if i < 0 {
 			i = len(c.Lines)
-			c.Lines = append(c.Lines, Line{Text: name, Colour: seriesColours[i], Values: make(Numbers, len(f.perSlice))})
+			c.Lines = append(c.Lines,
+				Line{Text: name, Colour: seriesColours[i], Values: make(Numbers, len(f.perSlice))})
 		}
 		c.X = c.X[:0]
 		for k, n := range f.perSlice {

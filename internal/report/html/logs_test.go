@@ -63,7 +63,8 @@ func lines(rows []logRow) (out []string) {
 
 func TestLogsAreMergedByTimeAndNoTimeIsInvented(t *testing.T) {
 	files := recorded(t, "pass")
-	files["nodes/n1/stderr.log"] = &fstest.MapFile{Data: []byte(stamped(1e9, "a") + "\tframe\n" + stamped(3e9, "d") + stamped(2.5e9, "e"))}
+	files["nodes/n1/stderr.log"] = &fstest.MapFile{Data: []byte(stamped(1e9, "a") + "\tframe\n" + stamped(3e9, "d") +
+		stamped(2.5e9, "e"))}
 	files["nodes/n2/stdout.log"] = &fstest.MapFile{Data: []byte("7:M 02 Jan 2026 03:04:07.000 * c\n")}
 	files["nodes/n3/stderr.log"] = &fstest.MapFile{Data: []byte("plain\n")}
 	want := []string{"n1 a", "n1 \tframe", "n1 d", "n1 e", "n2 c", "n3 plain"}
@@ -128,7 +129,8 @@ func TestLogTextIsEscaped(t *testing.T) {
 	files := recorded(t, "pass")
 	files["nodes/n1/stderr.log"] = &fstest.MapFile{Data: []byte(markup + "\x1b[31m\xff")}
 	b, err := Make(files)
-	if err != nil || bytes.Contains(b, []byte("<img")) || !bytes.Contains(b, []byte(`&lt;b&gt;&amp;amp;\u001b[31m\xff`)) {
+	if err != nil || bytes.Contains(b, []byte("<img")) ||
+		!bytes.Contains(b, []byte(`&lt;b&gt;&amp;amp;\u001b[31m\xff`)) {
 		t.Errorf("the log's text is not shown as text, %v", err)
 	}
 }
@@ -156,10 +158,14 @@ func TestEventsAreBoundedAndKeepAlarms(t *testing.T) {
 	for i := range int64(maxEvents) {
 		events = append(events, run.Event{T: 2 + i, Type: run.Note})
 	}
-	events = append(events, run.Event{T: 1e9, Type: run.NodeExited, Node: "n1", Text: "exit code 1\ntail", Data: run.Pack(run.ExitData{Code: 1})})
+	events = append(events, run.Event{
+		T: 1e9, Type: run.NodeExited, Node: "n1", Text: "exit code 1\ntail",
+		Data: run.Pack(run.ExitData{Code: 1}),
+	})
 	rows, omitted := eventRows(events)
 	first, last := rows[0], rows[len(rows)-1]
-	if len(rows) != maxEvents || omitted != 2 || first.What != "of.a.later.version" || last.What != "n1 exited unexpectedly" || last.Detail != "exit code 1" {
+	if len(rows) != maxEvents || omitted != 2 || first.What != "of.a.later.version" ||
+		last.What != "n1 exited unexpectedly" || last.Detail != "exit code 1" {
 		t.Errorf("%d rows, %d left out, from %+v to %+v", len(rows), omitted, first, last)
 	}
 }

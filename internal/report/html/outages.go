@@ -58,7 +58,8 @@ func (s *availability) outages() (out []Outage) {
 	for i, done := range s.done {
 		if done {
 			if start, end := int64(last+1)*moment, int64(i)*moment; last >= 0 && asked && end-start >= least {
-				out = append(out, Outage{start, end, fmt.Sprintf("No %s succeeded for %s, starting at %s", s.what, quantity.Time(end-start), quantity.At(start))})
+				out = append(out, Outage{start, end, fmt.Sprintf("No %s succeeded for %s, starting at %s",
+					s.what, quantity.Time(end-start), quantity.At(start))})
 			}
 			last, asked = i, false
 		}

@@ -65,7 +65,8 @@ func read(fsys fs.FS) (*record, error) {
 		r.gaps.add("some events", err)
 	}
 	if none && errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("no run: %s, %s and %s are all missing", run.ResultFile, run.ManifestFile, run.EventsFile)
+		return nil, fmt.Errorf("no run: %s, %s and %s are all missing",
+			run.ResultFile, run.ManifestFile, run.EventsFile)
 	}
 	if r.result.Schema == "" {
 		r.result = r.unjudged()

@@ -32,16 +32,43 @@ const (
 
 var signals = []signal{
 	{"cpu", "CPU usage", "100 % is one core", "share", run.CgroupSource, rate, run.CgroupCPU, "", 0.02},
-	{"queue", "Run queue", "mean number of threads waiting for a CPU", "count", run.SchedSource, rate, run.SchedWait, "", 0.15},
-	{"throttled", "CPU throttling", "share of time throttled by the CPU quota", "share", run.CgroupSource, rate, run.CgroupThrottledTime, "", 0.01},
-	{"fsync", "fsync latency", "mean duration of one fsync call, without queueing", "ns", run.DeviceSource, ratio, run.DeviceSync, run.DeviceSyncs, 1e5},
-	{"way", "Link latency", "one-way delay of probe packets on the slowest link", "ns", run.LinkSource, highest, "to_*_ns", "", 1e5},
-	{"trip", "TCP round-trip time", "of the slowest peer connection; a slow peer process raises it too", "ns", run.TCPSource, highest, "peer_rtt_max_ns", "", 1e5},
+	{
+		"queue", "Run queue", "mean number of threads waiting for a CPU", "count", run.SchedSource, rate, run.SchedWait,
+		"", 0.15,
+	},
+	{
+		"throttled", "CPU throttling", "share of time throttled by the CPU quota", "share", run.CgroupSource, rate,
+		run.CgroupThrottledTime, "", 0.01,
+	},
+	{
+		"fsync", "fsync latency", "mean duration of one fsync call, without queueing", "ns", run.DeviceSource, ratio,
+		run.DeviceSync, run.DeviceSyncs, 1e5,
+	},
+	{
+		"way", "Link latency", "one-way delay of probe packets on the slowest link", "ns", run.LinkSource, highest,
+		"to_*_ns", "", 1e5,
+	},
+	{
+		"trip", "TCP round-trip time", "of the slowest peer connection; a slow peer process raises it too", "ns",
+		run.TCPSource, highest, "peer_rtt_max_ns", "", 1e5,
+	},
 	{"collector", "GC CPU time", "100 % is one core", "share", run.RuntimeSource, rate, run.KVGCCPU, "", 0.02},
-	{"pauses", "GC pauses", "share of time in stop-the-world pauses", "share", run.RuntimeSource, rate, run.KVGCPause, "", 0.01},
-	{"lock", "Lock contention", "mean number of goroutines blocked on a lock", "count", run.RuntimeSource, rate, run.KVMutexWait, "", 0.2},
-	{"lag", "Replication lag", "applied log entries behind the most advanced node", "count", run.RuntimeSource, behind, "raft_applied_index", "raft_applied_index", 60},
-	{"memory", "Memory pressure", "share of time in which some threads stalled on memory", "share", run.CgroupSource, rate, run.MemorySome, "", 0.01},
+	{
+		"pauses", "GC pauses", "share of time in stop-the-world pauses", "share", run.RuntimeSource, rate, run.KVGCPause,
+		"", 0.01,
+	},
+	{
+		"lock", "Lock contention", "mean number of goroutines blocked on a lock", "count", run.RuntimeSource, rate,
+		run.KVMutexWait, "", 0.2,
+	},
+	{
+		"lag", "Replication lag", "applied log entries behind the most advanced node", "count", run.RuntimeSource, behind,
+		"raft_applied_index", "raft_applied_index", 60,
+	},
+	{
+		"memory", "Memory pressure", "share of time in which some threads stalled on memory", "share", run.CgroupSource,
+		rate, run.MemorySome, "", 0.01,
+	},
 }
 
 // A Row shows one metric as a small chart for each node.

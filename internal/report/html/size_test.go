@@ -95,7 +95,10 @@ func TestAMillionOperationsStayUnderOneMegabyte(t *testing.T) {
 	if err != nil || len(page) >= 1e6 {
 		t.Errorf("the page has %d bytes, %v", len(page), err)
 	}
-	for _, want := range []string{"of 15000 lines are shown", "less important events are left out", "<b>n25</b> <i>stderr"} {
+	for _, want := range []string{
+		"of 15000 lines are shown", "less important events are left out",
+		"<b>n25</b> <i>stderr",
+	} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the page lacks %q", want)
 		}

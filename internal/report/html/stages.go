@@ -21,13 +21,25 @@ type category struct {
 
 // Those in which a node could not run come first: they are parts of others.
 var categories = []category{
-	{"stalled", "the process was stopped or waited for a CPU", []string{trace.WaitsForCPU, trace.Throttled, trace.Stopped, trace.Collecting, trace.WaitsForGo}},
+	{
+		"stalled", "the process was stopped or waited for a CPU",
+		[]string{trace.WaitsForCPU, trace.Throttled, trace.Stopped, trace.Collecting, trace.WaitsForGo},
+	},
 	{"client queue", "the request was due, and no client was free", []string{"waits in the client"}},
-	{"network", "between the client and a node, or between nodes", []string{"network ", "follower: network ", "follower: send", "follower: answer"}},
-	{"queue", "behind other requests on the node", []string{"hand over", "proposal queue", "raft takes it", "to the senders", "apply queue", "answer queue", "wake", "commit"}},
+	{
+		"network", "between the client and a node, or between nodes",
+		[]string{"network ", "follower: network ", "follower: send", "follower: answer"},
+	},
+	{"queue", "behind other requests on the node", []string{
+		"hand over", "proposal queue", "raft takes it",
+		"to the senders", "apply queue", "answer queue", "wake", "commit",
+	}},
 	{"leader check", "the leader confirms its leadership to avoid a stale read", []string{"confirm leadership"}},
 	{"leader disk", "write and fsync of the leader's log", []string{"leader's log: "}},
-	{"follower disk", "write and fsync on the follower that completed the quorum", []string{"follower: write", "follower: fsync", "follower: encode", "follower: index"}},
+	{
+		"follower disk", "write and fsync on the follower that completed the quorum",
+		[]string{"follower: write", "follower: fsync", "follower: encode", "follower: index"},
+	},
 	{"lock", "wait for the state machine's lock", []string{"lock wait"}},
 	{"downstream", "write-through to the cache before the response", []string{"downstream"}},
 	{"processing", "encoding, decoding, reading and applying", []string{"decode", "encode", "read", "apply"}},
@@ -176,7 +188,8 @@ func stageCharts(stories []*trace.Story, end int64) (charts []Chart) {
 // journey tells the steps of one request. Short ones that follow each other are one.
 func journey(title string, s *trace.Story) Journey {
 	took := max(s.Op.Return-s.Op.Due, 1)
-	j := Journey{Title: title, What: fmt.Sprintf("%s of key %s, due at %s: latency %s, served by %s", s.Op.Kind, s.Op.Key, quantity.At(s.Op.Due), quantity.Time(took), s.Node)}
+	j := Journey{Title: title, What: fmt.Sprintf("%s of key %s, due at %s: latency %s, served by %s",
+		s.Op.Kind, s.Op.Key, quantity.At(s.Op.Due), quantity.Time(took), s.Node)}
 	type part struct {
 		trace.Stage
 		few int

@@ -52,7 +52,10 @@ func TestStagesAddUpToTheResponseTime(t *testing.T) {
 
 func TestAJourneyPutsShortStepsTogether(t *testing.T) {
 	j := journey("", someStories()[0])
-	want := []string{"network to n1, client", "2 short stages", "leader's log: fsync, n1", "follower: run-queue wait, n2"}
+	want := []string{
+		"network to n1, client", "2 short stages", "leader's log: fsync, n1",
+		"follower: run-queue wait, n2",
+	}
 	if len(j.Steps) != len(want) {
 		t.Fatalf("%+v", j.Steps)
 	}

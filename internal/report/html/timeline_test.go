@@ -34,7 +34,10 @@ func TestTimelineKeepsEveryOperation(t *testing.T) {
 		for i := range int64(n) {
 			took := 1000 + i*i%9_000_000
 			times = append(times, took)
-			op := history.Op{Kind: history.Kind(fmt.Sprint("op", i%(maxKinds+3))), Due: i * length / n, Outcome: history.OK}
+			op := history.Op{
+				Kind: history.Kind(fmt.Sprint("op", i%(maxKinds+3))), Due: i * length / n,
+				Outcome: history.OK,
+			}
 			op.Return = op.Due + took
 			if i%100 == 0 {
 				op.Outcome = history.Unknown

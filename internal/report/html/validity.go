@@ -19,7 +19,8 @@ func trust(r run.Result) (out []Fact) {
 	if h := r.Host; h.Noise == run.NotChecked {
 		out = append(out, Fact{mark(h.Noise), "host: not checked", h.Why})
 	} else if h.Noise != "" {
-		text := fmt.Sprintf("other processes used up to %s %% of the CPU time in a phase", quantity.Digits(100*h.ForeignCPU))
+		text := fmt.Sprintf("other processes used up to %s %% of the CPU time in a phase",
+			quantity.Digits(100*h.ForeignCPU))
 		if h.TestbedCPU > 0 {
 			text += fmt.Sprintf("; brownout itself used %s %%", quantity.Digits(100*h.TestbedCPU))
 		}
@@ -27,7 +28,8 @@ func trust(r run.Result) (out []Fact) {
 			text += fmt.Sprintf("; CPU steal was %s %%", quantity.Digits(100*h.StolenCPU))
 		}
 		if h.DiskStalled > 0 {
-			text += fmt.Sprintf("; the host's disk stalled %s %% of the time, for up to %s", quantity.Digits(100*h.DiskStalled), quantity.Time(h.FsyncMax))
+			text += fmt.Sprintf("; the host's disk stalled %s %% of the time, for up to %s",
+				quantity.Digits(100*h.DiskStalled), quantity.Time(h.FsyncMax))
 		}
 		out = append(out, Fact{mark(h.Noise), "the host was " + h.Noise, allOf(text, h.Why)})
 	}
@@ -39,11 +41,15 @@ func trust(r run.Result) (out []Fact) {
 			allOf(text.ToolWords(*l.Tool), l.Why),
 		})
 	} else if l.Verdict != "" {
-		text := fmt.Sprintf("send delay after the due time: p50 %s, p99 %s", quantity.Time(l.Lateness.P50), quantity.Time(l.Lateness.P99))
+		text := fmt.Sprintf("send delay after the due time: p50 %s, p99 %s",
+			quantity.Time(l.Lateness.P50), quantity.Time(l.Lateness.P99))
 		if l.Dropped > 0 {
 			text += fmt.Sprintf("; %d were never sent", l.Dropped)
 		}
-		what := map[string]string{"ok": "the load was sent on time", "waited": "the load was not sent as requested", "starved": "the testbed was overloaded"}[l.Verdict]
+		what := map[string]string{
+			"ok": "the load was sent on time", "waited": "the load was not sent as requested",
+			"starved": "the testbed was overloaded",
+		}[l.Verdict]
 		out = append(out, Fact{mark(l.Verdict), what, allOf(text, l.Why)})
 	}
 	if w := r.Wire; w.Frames > 0 {
@@ -74,7 +80,8 @@ func allOf(parts ...string) string {
 func limits(m run.Manifest, r run.Result) []string {
 	out := []string{"All nodes ran on one host. Unlike production nodes, they shared its disk, memory and clock."}
 	if cpus := m.Host.CPUs; cpus > 0 && cpus < r.Target.Nodes {
-		out = append(out, fmt.Sprintf("%d nodes shared %d CPUs: all latencies include CPU contention. Compare phases within this run, not with another machine.", r.Target.Nodes, cpus))
+		out = append(out, fmt.Sprintf("%d nodes shared %d CPUs: all latencies include CPU contention. Compare phases "+
+			"within this run, not with another machine.", r.Target.Nodes, cpus))
 	}
 	if r.Consistency.Verdict == "ok" {
 		out = append(out, "A run without a violation does not prove correctness: another run may find one.")

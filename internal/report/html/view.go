@@ -96,7 +96,8 @@ func (v *view) Has(id string) bool {
 func (v *view) During(t run.SlowTime) string {
 	var ids []string
 	for _, f := range v.Faults {
-		if common := min(f.End, t.End) - max(f.Start, t.Start); 2*common > min(f.End-f.Start, t.End-t.Start) && common > 0 {
+		if common := min(f.End, t.End) - max(f.Start, t.Start); 2*common > min(f.End-f.Start, t.End-t.Start) &&
+			common > 0 {
 			ids = append(ids, f.ID)
 		}
 	}
@@ -188,7 +189,8 @@ func (r *record) view() (*view, Charts) {
 	res := text.Checked(r.result)
 	res.FailedNodes = r.failedNodes()
 	v := &view{
-		Result: res, Manifest: r.manifest, Started: started(r.manifest), Headline: headline(res), Cause: cause(res.Verdict, res.Diagnosis), Next: text.Next(res),
+		Result: res, Manifest: r.manifest, Started: started(r.manifest), Headline: headline(res),
+		Cause: cause(res.Verdict, res.Diagnosis), Next: text.Next(res),
 		Repaired: repaired(res), Trust: trust(res), Limits: limits(r.manifest, res),
 		Notes: text.Notes(res), Measured: text.Measured(res), Summarized: text.Summarized(res),
 	}
@@ -202,7 +204,10 @@ func (r *record) view() (*view, Charts) {
 	for _, f := range res.Faults {
 		v.Broken = append(v.Broken, newFaultView(f))
 	}
-	c := clients{line: newTimeline(), distribution: newDistribution(res.Phases), reads: availability{what: "read"}, writes: availability{what: "write"}}
+	c := clients{
+		line: newTimeline(), distribution: newDistribution(res.Phases), reads: availability{what: "read"},
+		writes: availability{what: "write"},
+	}
 	if res.Load.Tool != nil {
 		c.writes.what = "request"
 	}
@@ -233,7 +238,10 @@ func (r *record) view() (*view, Charts) {
 		}},
 		&part{lacks: "some or all logs", make: func() (err error) { v.logs, err = r.readLogs(res, end); return err }},
 		&part{lacks: "the topology", make: func() error { v.Diagrams, v.Omitted.Diagrams = r.diagrams(); return nil }},
-		&part{lacks: "the timeline of the violation", make: func() (err error) { v.Conflicts, err = conflicts(res); return err }},
+		&part{
+			lacks: "the timeline of the violation",
+			make:  func() (err error) { v.Conflicts, err = conflicts(res); return err },
+		},
 	)
 	c.line.finish()
 	v.Charted = len(c.line.slices) > 0

@@ -10,7 +10,10 @@ var All = []Lesson{
 		Looks:  `Write latency rises by one to two fsyncs, and reads stay fast. Throughput holds, because all writes that arrive during one fsync share the next.`,
 		Tools: []Tool{
 			{"iostat -x 1", "`f_await` and `w_await`: how long flushes and writes take; `%util`: how busy the device is"},
-			{"strace -f -T -e trace=fsync,fdatasync -p PID", "how long each fsync of the process takes, even if the device looks idle"},
+			{
+				"strace -f -T -e trace=fsync,fdatasync -p PID",
+				"how long each fsync of the process takes, even if the device looks idle",
+			},
 			{"cat /proc/pressure/io", "the share of time in which a task was stalled on I/O"},
 		},
 		Cure: `Transfer leadership to a node with a healthy disk first. Then find other writers on the device, raise its I/O limit, or replace it. Larger batches help where fsync is inherently slow.`,
@@ -33,7 +36,8 @@ var All = []Lesson{
 		Looks:  `Read and write latency rise by the same amount, about one round trip, while disks and CPUs are idle. Packet loss shows in tail latency first, because only some messages are retransmitted.`,
 		Tools: []Tool{
 			{"ping -i 0.2 PEER", "round-trip time, independent of the process"},
-			{"ss -ti dst PEER", "`rtt`, `retrans` and `cwnd` of each connection. A slow peer process raises `rtt`, too: compare with ping"},
+			{"ss -ti dst PEER", "`rtt`, `retrans` and `cwnd` of each connection. A slow peer process raises `rtt`, " +
+				"too: compare with ping"},
 			{"iperf3 -c PEER", "available bandwidth; it saturates the link while it runs"},
 			{"ip -s link", "dropped and corrupted packets on this host"},
 		},
@@ -57,10 +61,12 @@ var All = []Lesson{
 		Looks:  `Everything on the node slows down at once: fsync, network and locks. Contention is therefore often mistaken for a slow disk or network. Run-queue latency distinguishes them.`,
 		Tools: []Tool{
 			{"mpstat -P ALL 1", "which CPUs have no idle time left; `%steal` is what the hypervisor gave to other machines"},
-			{"cat /proc/PID/schedstat", "the second number is the time in ns that the main thread spent in the run queue; `/proc/PID/task/*/schedstat` has all threads"},
+			{"cat /proc/PID/schedstat", "the second number is the time in ns that the main thread spent in the run " +
+				"queue; `/proc/PID/task/*/schedstat` has all threads"},
 			{"cat /proc/pressure/cpu", "the share of time in which a task waited for a CPU"},
 		},
-		Cure: `Move the other processes away, or give the store a larger share (` + "`cpu.weight`" + `) or dedicated CPUs.`,
+		Cure: `Move the other processes away, or give the store a larger share (` + "`cpu.weight`" +
+			`) or dedicated CPUs.`,
 		Plays: []Play{
 			{
 				Name: "cpu-leader", Breaks: `Higher-priority processes compete for the leader's CPU.`,
@@ -79,7 +85,8 @@ var All = []Lesson{
 		Inside: `A container's CPU limit is a quota per period, usually 100 ms. Once the node exhausts it, the kernel stops all its threads until the next period, even if CPUs are idle. Requests queue meanwhile and use up more of the next period. A throttled leader serves nobody, and it loses its leadership if the stall exceeds the election timeout.`,
 		Looks:  `Average CPU usage looks low, yet requests take up to one period longer. Below a certain quota a backlog builds up, and latency grows without bound.`,
 		Tools: []Tool{
-			{"cat /sys/fs/cgroup/GROUP/cpu.stat", "`nr_throttled` against `nr_periods`, and `throttled_usec`: how often and for how long the cgroup was throttled"},
+			{"cat /sys/fs/cgroup/GROUP/cpu.stat", "`nr_throttled` against `nr_periods`, and `throttled_usec`: how " +
+				"often and for how long the cgroup was throttled"},
 			{"cat /sys/fs/cgroup/GROUP/cpu.max", "the quota and the period, in µs"},
 		},
 		Cure: `Raise the limit, or remove it and let weights share the CPUs. Fewer threads (` + "`GOMAXPROCS`" + `, or the JVM's ` + "`-XX:ActiveProcessorCount`" + `) spend the quota more evenly.`,
@@ -105,7 +112,8 @@ var All = []Lesson{
 			{"java -Xlog:gc*,safepoint …", "JVM: each pause with its reason, and how long threads took to stop"},
 			{"jstat -gcutil PID 1000", "JVM: how full each part of the heap is, and the time spent collecting"},
 		},
-		Cure: `Give GC more headroom: a higher ` + "`GOGC`" + ` or ` + "`GOMEMLIMIT`" + `, a larger ` + "`-Xmx`" + `; on a JVM, a collector with short pauses (G1, ZGC). Then allocate less.`,
+		Cure: `Give GC more headroom: a higher ` + "`GOGC`" + ` or ` + "`GOMEMLIMIT`" + `, a larger ` + "`-Xmx`" +
+			`; on a JVM, a collector with short pauses (G1, ZGC). Then allocate less.`,
 		Plays: []Play{
 			{
 				Name: "gc-leader", Breaks: `The leader has a large live heap, a high allocation rate and almost no heap headroom.`,
@@ -136,9 +144,10 @@ var All = []Lesson{
 				Fix: `The leader switches back to the compact binary codec, without a restart.`,
 			},
 			{
-				Name: "serialization-follower", Breaks: `The current leader encodes log entries as XML with 100 named fields in each command. The other nodes are configured normally.`,
-				So:  `The leader's setting affects the whole cluster, because every node must parse what it writes.`,
-				Fix: `Leadership moves to another node. The setting is harmless on a follower, which encodes nothing, but the problem returns if that node leads again.`,
+				Name:   "serialization-follower",
+				Breaks: `The current leader encodes log entries as XML with 100 named fields in each command. The other nodes are configured normally.`,
+				So:     `The leader's setting affects the whole cluster, because every node must parse what it writes.`,
+				Fix:    `Leadership moves to another node. The setting is harmless on a follower, which encodes nothing, but the problem returns if that node leads again.`,
 			},
 		},
 	},
@@ -159,9 +168,10 @@ var All = []Lesson{
 				Fix: `A rolling restart switches the nodes to a state with lock-free reads.`,
 			},
 			{
-				Name: "locks-follower", Breaks: `One follower holds its state lock 20 ms longer for each batch of entries.`,
-				So:  `It acknowledges an entry once that is on disk and applies it later. Its state lags slightly, and no request waits for it.`,
-				Fix: `The slow code is removed.`,
+				Name:   "locks-follower",
+				Breaks: `One follower holds its state lock 20 ms longer for each batch of entries.`,
+				So:     `It acknowledges an entry once that is on disk and applies it later. Its state lags slightly, and no request waits for it.`,
+				Fix:    `The slow code is removed.`,
 			},
 		},
 	},

@@ -91,8 +91,10 @@ func TestAStoryTellsWhatHappens(t *testing.T) {
 	s.End(result())
 	at := 0
 	for _, want := range []string{
-		"A SLOW DISK", "BASELINE", "n1 is the leader", "is 2ms.", "FAULT on n1", "30 ms longer", "is 33ms, 16.5x", "FIX", "is 2.1ms, the same as the baseline.",
-		"before the fix: disk on n1, leader", "after the fix: no client impact", "baseline", "2ms", "fault", "32ms", "5 %", "Verdict    fail", "p99 < 1ms (it was 9ms)",
+		"A SLOW DISK", "BASELINE", "n1 is the leader", "is 2ms.", "FAULT on n1", "30 ms longer", "is 33ms, 16.5x",
+		"FIX", "is 2.1ms, the same as the baseline.",
+		"before the fix: disk on n1, leader", "after the fix: no client impact", "baseline", "2ms", "fault", "32ms",
+		"5 %", "Verdict    fail", "p99 < 1ms (it was 9ms)",
 	} {
 		i := strings.Index(b.String()[at:], want)
 		if i < 0 {

@@ -54,7 +54,8 @@ func Page(old string, runs map[string]Measured) string {
 		}
 		fmt.Fprintf(&b, "\n%s", paragraph("**Remedy.** "+l.Cure))
 		for _, p := range l.Plays {
-			fmt.Fprintf(&b, "\n### `brownout learn %s`\n\n%s\n%s", p.Name, paragraph(p.Breaks+" "+p.So), paragraph("**Fix.** "+p.Fix))
+			fmt.Fprintf(&b, "\n### `brownout learn %s`\n\n%s\n%s",
+				p.Name, paragraph(p.Breaks+" "+p.So), paragraph("**Fix.** "+p.Fix))
 			numbers := kept[p.Name]
 			if m, ok := runs[p.Name]; ok {
 				numbers = blockBegin + p.Name + " -->\n" + measured(m) + blockEnd

@@ -36,8 +36,14 @@ func TestCollectorsRefusalsAreErrors(t *testing.T) {
 		{"takes all", 200, `{}`, "", "4 spans sent"},
 		{"says nothing", 200, ``, "", "4 spans sent"},
 		{"has an empty field", 200, `{"partialSuccess":{}}`, "", "4 spans sent"},
-		{"refuses some", 200, `{"partialSuccess":{"rejectedSpans":"1","errorMessage":"too old"}}`, "rejected 2 of 4 spans: too old", ""},
-		{"writes a number", 200, `{"partialSuccess":{"rejectedSpans":2}}`, "rejected 4 of 4 spans: no reason given", ""},
+		{
+			"refuses some", 200, `{"partialSuccess":{"rejectedSpans":"1","errorMessage":"too old"}}`,
+			"rejected 2 of 4 spans: too old", "",
+		},
+		{
+			"writes a number", 200, `{"partialSuccess":{"rejectedSpans":2}}`,
+			"rejected 4 of 4 spans: no reason given", "",
+		},
 		{"warns", 200, `{"partialSuccess":{"rejectedSpans":"0","errorMessage":"use gzip"}}`, "", "warning: use gzip"},
 		{"fails", 503, `come back later`, "503 Service Unavailable: come back later", ""},
 	} {

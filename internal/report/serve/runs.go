@@ -88,7 +88,8 @@ func (r *runs) summary(e fs.DirEntry, now time.Time) *html.Summary {
 			return nil
 		} else if err != nil {
 			to, _ := r.root.Readlink(name) // without it the rest is still true
-			return &html.Summary{Run: name, Verdict: html.Elsewhere, Headline: fmt.Sprintf("This is a link to %s, outside this directory. Run brownout serve on the directory that contains it.", to), Lacks: []string{}}
+			return &html.Summary{Run: name, Verdict: html.Elsewhere, Headline: fmt.Sprintf("This is a link to %s, "+
+				"outside this directory. Run brownout serve on the directory that contains it.", to), Lacks: []string{}}
 		}
 	}
 	var files [2]state

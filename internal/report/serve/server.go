@@ -98,7 +98,8 @@ func (s *Site) guard(next http.Handler) http.Handler {
 		h.Set("Cache-Control", "no-cache")
 		switch {
 		case !s.called(r.Host):
-			http.Error(w, fmt.Sprintf("Host %q is not accepted. To accept it, run: brownout serve --addr NAME:PORT", r.Host), http.StatusMisdirectedRequest)
+			http.Error(w, fmt.Sprintf("Host %q is not accepted. To accept it, run: brownout serve --addr NAME:PORT",
+				r.Host), http.StatusMisdirectedRequest)
 		case r.Method != http.MethodGet && r.Method != http.MethodHead:
 			h.Set("Allow", "GET, HEAD")
 			http.Error(w, "This server is read-only.", http.StatusMethodNotAllowed)

@@ -195,7 +195,8 @@ func TestInABrowser(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.CommandContext(t.Context(), "node", "../html/web/test/serve.js", chromium, server.URL+"/", dir).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), "node", "../html/web/test/serve.js", chromium, server.URL+"/",
+		dir).CombinedOutput()
 	if err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

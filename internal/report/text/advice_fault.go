@@ -106,7 +106,8 @@ func tighten(f run.Fault) string {
 	for _, p := range k.Params {
 		if v, ok := f.Requested[p.Key()]; ok && p.Worse == plan.Lower {
 			if now := plan.Params(f.Requested).Float(p.Key()); now > leastOf(p) {
-				return fmt.Sprintf("lower it (currently %s, minimum %s), or increase the load", quantity.Field(p.Key(), v),
+				return fmt.Sprintf("lower it (currently %s, minimum %s), or increase the load",
+					quantity.Field(p.Key(), v),
 					p.Min)
 			}
 		}
@@ -144,7 +145,8 @@ func apart(f run.Fault, other string) string {
 	if other == "" {
 		other = "another fault"
 	}
-	return fmt.Sprintf("the probe cannot distinguish %s from %s; move one of them (at) to leave a few seconds between them",
+	return fmt.Sprintf("the probe cannot distinguish %s from %s; move one of them (at) to leave a few "+
+		"seconds between them",
 		f.ID, other)
 }
 

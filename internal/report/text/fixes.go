@@ -87,7 +87,8 @@ func fixesPage(b *printer, r run.Result) {
 	if len(r.Fixes) == 0 {
 		return
 	}
-	b.WriteString("\n## Fixes\n\n| fix | verified | baseline → slow → fixed: p50 | p99 | throughput | |\n|---|---|---|---|---|---|\n")
+	b.WriteString("\n## Fixes\n\n| fix | verified | baseline → slow → fixed: p50 | p99 | throughput | " +
+		"|\n|---|---|---|---|---|---|\n")
 	for _, f := range r.Fixes {
 		column := func(show func(*run.Pace) string) string {
 			var words []string

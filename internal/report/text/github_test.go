@@ -65,7 +65,8 @@ func TestAStepsSummaryIsNeverTooLong(t *testing.T) {
 		if err := StepSummary(&b, all, tt.before); err != nil {
 			t.Fatal(err)
 		}
-		if (b.Len() > 0) != tt.some || strings.Contains(b.String(), "(truncated;") != tt.tail || tt.before+int64(b.Len()) > maxSummary {
+		if (b.Len() > 0) != tt.some || strings.Contains(b.String(), "(truncated;") != tt.tail ||
+			tt.before+int64(b.Len()) > maxSummary {
 			t.Errorf("after %d bytes: %d more", tt.before, b.Len())
 		}
 		if tt.some && !strings.Contains(b.String(), "2 runs: 1 fail, 1 pass; inconclusive and retried: 1") {

@@ -102,7 +102,8 @@ func suiteOf(r run.Result) suite {
 		s.Cases = append(s.Cases, c)
 	}
 	for _, e := range r.Expectations {
-		add("expect: "+e.Text, e.Verdict, string(e.Verdict), cmp.Or(e.Why, Observed(e)), strings.TrimSpace(Observed(e)+"\n"+Where(e)))
+		add("expect: "+e.Text, e.Verdict, string(e.Verdict), cmp.Or(e.Why, Observed(e)),
+			strings.TrimSpace(Observed(e)+"\n"+Where(e)))
 	}
 	var conflicts []string
 	for _, v := range r.Consistency.Violations {

@@ -103,7 +103,8 @@ func faultsPage(b *printer, faults []run.Fault) {
 	if len(faults) == 0 {
 		return
 	}
-	b.WriteString("\n## Faults\n\n| fault | on | provider | requested | measured | verified | healed | recovery time |\n")
+	b.WriteString("\n## Faults\n\n| fault | on | provider | requested | measured | verified | healed | " +
+		"recovery time |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|\n")
 	for _, f := range faults {
 		b.printf("| %s %s | %s | %s | %s | ", f.ID, f.Kind, strings.Join(f.Nodes, ", "), f.Provider, params(f.Requested))

@@ -29,11 +29,16 @@ func TestOverallEndsWithTheWorstRun(t *testing.T) {
 	}{
 		{[]Outcome{pass, pass}, 0, 0, "PASS  2 runs: 2 pass  (exit 0)\n  every run passed\n"},
 		{[]Outcome{fail, pass}, 0, 1, "FAIL  2 runs: 1 fail, 1 pass  (exit 1)\n  b: " + fail.Result.Why + "\n"},
-		{[]Outcome{pass}, 2, 4, "INCONCLUSIVE  1 run: 1 pass; 2 runs not started  (exit 4)\n  the command did not complete\n"},
+		{
+			[]Outcome{pass},
+			2, 4,
+			"INCONCLUSIVE  1 run: 1 pass; 2 runs not started  (exit 4)\n  the command did not complete\n",
+		},
 		{[]Outcome{pass, {Scenario: "c", Err: errors.ErrUnsupported}}, 0, 5, "(exit 5)\n  c: unsupported operation\n"},
 	} {
 		var b strings.Builder
-		if err := (Terminal{}).Overall(&b, tt.all, tt.missing, tt.code); err != nil || !strings.HasSuffix(b.String(), tt.want) {
+		if err := (Terminal{}).Overall(&b, tt.all, tt.missing, tt.code); err != nil ||
+			!strings.HasSuffix(b.String(), tt.want) {
 			t.Errorf("got %v:\n%s\nwant the end:\n%s", err, &b, tt.want)
 		}
 	}
@@ -77,7 +82,11 @@ func TestPlan(t *testing.T) {
 			OfMax: 0.5, Clients: 1, Endpoints: "any", Timeout: s, Keys: 10, Dist: "zipf", ValueSize: 64,
 			Mix: []plan.Share{{Kind: "put", P: 1}},
 		},
-		Phases: []plan.Phase{{Name: "warmup"}, {Name: "baseline", End: 2 * s}, {Name: "fault", Start: 2 * s, End: 5 * s}},
+		Phases: []plan.Phase{
+			{Name: "warmup"},
+			{Name: "baseline", End: 2 * s},
+			{Name: "fault", Start: 2 * s, End: 5 * s},
+		},
 		Faults: []plan.Fault{{
 			ID: "f1", Kind: "net.delay", Start: 2 * s, End: 5 * s, From: "leader", Params: plan.Params{"add_ns": 5e6},
 		}},
@@ -85,7 +94,11 @@ func TestPlan(t *testing.T) {
 		Expect: []plan.Expectation{{Text: "linearizable"}},
 	}
 	var b strings.Builder
-	err := Terminal{}.Plan(&b, p, []Command{{Node: "n1", Argv: []string{"db", "it's"}}, {Node: "n2", Argv: []string{"db"}}, {Node: "n3", Argv: []string{"db"}}})
+	err := Terminal{}.Plan(&b, p, []Command{
+		{Node: "n1", Argv: []string{"db", "it's"}},
+		{Node: "n2", Argv: []string{"db"}},
+		{Node: "n3", Argv: []string{"db"}},
+	})
 	const want = `Scenario   a (a.yaml), seed 7
 Cluster    3 nodes of exec
 Network    delay 1ms

@@ -29,7 +29,8 @@ func target(r run.Result) string {
 	if name == "exec" && r.Target.Program != "" {
 		name = r.Target.Program
 	}
-	return fmt.Sprintf("%s of %s, seed %d", counted(r.Target.Nodes, "node"), joined(" ", name, r.Target.Version), r.Seed)
+	return fmt.Sprintf("%s of %s, seed %d",
+		counted(r.Target.Nodes, "node"), joined(" ", name, r.Target.Version), r.Seed)
 }
 
 func expectations(b *printer, r run.Result) {
@@ -429,7 +430,8 @@ const lateFlag = 5 * time.Millisecond
 
 // downstreamWords says how writing through to the cache went.
 func downstreamWords(d run.Downstream) string {
-	return fmt.Sprintf("%d write-throughs, wait mean %s, max %s; %d failed (%d on a full queue); %d timeouts, %d retries",
+	return fmt.Sprintf("%d write-throughs, wait mean %s, max %s; %d failed (%d on a full queue); %d "+
+		"timeouts, %d retries",
 		d.Writes, Duration(d.WaitMean), Duration(d.WaitMax), d.Failed, d.Dropped, d.Late, d.Retried)
 }
 

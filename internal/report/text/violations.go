@@ -82,7 +82,8 @@ func clear(dir string) error {
 				return err
 			}
 			if !ours {
-				return fmt.Errorf("%s%s exists and was not written by brownout: use another directory, or move the file", base, ext)
+				return fmt.Errorf("%s%s exists and was not written by brownout: use another directory, "+
+					"or move the file", base, ext)
 			}
 			if err := os.Remove(base + ext); err != nil {
 				return err

@@ -18,11 +18,16 @@ const (
 
 // legend says what a timeline's signs mean; each takes its place from above.
 var legend = []struct{ sign, text string }{
-	{`<rect x="20" y="%[1]d" width="36" height="8" transform="translate(0 -4)" fill="` + conflictFill + `" stroke="#333"/>`, "conflicting operations"},
-	{`<rect x="20" y="%[1]d" width="36" height="8" transform="translate(0 -4)" fill="` + otherFill + `" stroke="#333"/>`, "writes of the values that were read"},
+	{`<rect x="20" y="%[1]d" width="36" height="8" transform="translate(0 -4)" fill="` + conflictFill +
+		`" stroke="#333"/>`, "conflicting operations"},
+	{`<rect x="20" y="%[1]d" width="36" height="8" transform="translate(0 -4)" fill="` + otherFill +
+		`" stroke="#333"/>`, "writes of the values that were read"},
 	{`<rect x="20" y="%[1]d" width="36" height="8" transform="translate(0 -4)" fill="#fff" stroke="#333" stroke-dasharray="4 3"/>`, "unknown outcome"},
 	{`<path d="M20,%[1]d h36" stroke="` + orderStroke + `" marker-end="url(#head0)"/>`, "returned before the other was called"},
-	{`<path d="M20,%[1]d h36" stroke="` + foundStroke + `" stroke-dasharray="5 3" marker-end="url(#head1)"/>`, "wrote the value that the other read"},
+	{
+		`<path d="M20,%[1]d h36" stroke="` + foundStroke + `" stroke-dasharray="5 3" marker-end="url(#head1)"/>`,
+		"wrote the value that the other read",
+	},
 }
 
 // drawArrows draws which operation came before which, and who found whose value.

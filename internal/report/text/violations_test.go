@@ -80,7 +80,8 @@ func TestLinesAreNoSeconds(t *testing.T) {
 			t.Errorf("lacks %q:\n%s", want, svg)
 		}
 	}
-	if svg := string(timeline(&run.Conflict{Key: "k", At: 41}, core, nil, foreign.Words{})); strings.Contains(svg, "line 1") {
+	if svg := string(timeline(&run.Conflict{Key: "k", At: 41}, core, nil, foreign.Words{})); strings.Contains(svg,
+		"line 1") {
 		t.Errorf("of a history with times:\n%s", svg)
 	}
 }
@@ -102,7 +103,10 @@ func TestATimelineTellsWhoIsWhat(t *testing.T) {
 		t.Errorf("sources = %s, want %s", got, want)
 	}
 	svg := string(timeline(&run.Conflict{Key: "k", Ops: []int64{1, 2, 3}, At: 6}, core[:3], nil, foreign.Words{Format: "edn"}))
-	for want, n := range map[string]int{">process 7<": 1, ">process 9<": 1, "conflicting operations": 1, "url(#head0)": 2 + 1, "url(#head1)": 1 + 1} {
+	for want, n := range map[string]int{
+		">process 7<": 1, ">process 9<": 1, "conflicting operations": 1,
+		"url(#head0)": 2 + 1, "url(#head1)": 1 + 1,
+	} {
 		if got := strings.Count(svg, want); got != n {
 			t.Errorf("%s is there %d times, want %d:\n%s", want, got, n, svg)
 		}

@@ -140,8 +140,14 @@ var columns = []column{
 	}, duration, 5e6},
 	{"rtt", "round-trip time to the leader", (*Model).roundTrip, duration, 2e6},
 	{"lag", "replication lag behind the most advanced node, in entries or bytes", (*Model).behind, nil, 100},
-	{"cpu wait", "run-queue time per second, summed over threads", of(func(n *node) *rate { return &n.wait }), share, 0.5},
-	{"throttled", "share of time throttled by the CPU quota", of(func(n *node) *rate { return &n.throttled }), share, 0.05},
+	{
+		"cpu wait", "run-queue time per second, summed over threads", of(func(n *node) *rate { return &n.wait }),
+		share, 0.5,
+	},
+	{
+		"throttled", "share of time throttled by the CPU quota", of(func(n *node) *rate { return &n.throttled }),
+		share, 0.05,
+	},
 	{"gc pause", "share of time in GC pauses", of(func(n *node) *rate { return &n.pauses }), share, 0.02},
 	{"retrans", "TCP retransmissions to other nodes per second", func(_ *Model, n *node) (float64, bool) {
 		return n.resent.perS, n.resent.known

@@ -450,7 +450,8 @@ func (m *Model) next(s *sheet) string {
 	if next == nil {
 		return ""
 	}
-	return fmt.Sprintf("; next in %.0fs: %s %s on %s: %s", (next.Start - s.now).Seconds(), next.ID, next.Kind, next.nodes, next.requested)
+	return fmt.Sprintf("; next in %.0fs: %s %s on %s: %s",
+		(next.Start - s.now).Seconds(), next.ID, next.Kind, next.nodes, next.requested)
 }
 
 // table has a line for each node, as many as there is room for.

@@ -60,7 +60,8 @@ func (g *Group) SetIOLimit(dev uint64, l IOLimit) error {
 		return fmt.Errorf("limit I/O of group %s on device %s: %w", g.name, name, err)
 	}
 	if got, err := g.IOLimit(dev); err != nil || got != l {
-		return errors.Join(err, fmt.Errorf("limit I/O of group %s on device %s: read back %+v, requested %+v", g.name, name, got, l))
+		return errors.Join(err,
+			fmt.Errorf("limit I/O of group %s on device %s: read back %+v, requested %+v", g.name, name, got, l))
 	}
 	return nil
 }

@@ -171,7 +171,10 @@ func (g *Group) SetMemoryHigh(bytes int64) error {
 		return err
 	}
 	if version == 1 {
-		return &unsupported.Error{What: "memory.high", Why: "not available on cgroup v1", Cure: "use the OOM pause of v1"}
+		return &unsupported.Error{
+			What: "memory.high", Why: "not available on cgroup v1",
+			Cure: "use the OOM pause of v1",
+		}
 	}
 	value := strconv.FormatInt(bytes, 10)
 	if bytes == NoLimit {

@@ -18,7 +18,11 @@ func TestParseStat(t *testing.T) {
 		{
 			"a shell",
 			"12345 (bash) S 1 12345 12345 34816 12346 4194304 1000 2000 3 4 5 6 7 8 20 0 1 0 987654 1000000 250 18446744073709551615 0 0\n",
-			Stat{PID: 12345, Comm: "bash", State: 'S', PPID: 1, MinFlt: 1000, MajFlt: 3, User: 50 * time.Millisecond, System: 60 * time.Millisecond, Reaped: 150 * time.Millisecond, Threads: 1, Start: 987654, RSS: 250, CPU: -1},
+			Stat{
+				PID: 12345, Comm: "bash", State: 'S', PPID: 1, MinFlt: 1000, MajFlt: 3, User: 50 * time.Millisecond,
+				System: 60 * time.Millisecond, Reaped: 150 * time.Millisecond, Threads: 1, Start: 987654,
+				RSS: 250, CPU: -1,
+			},
 			false,
 		},
 		{

@@ -145,7 +145,8 @@ func (n Netem) table() (time.Duration, []byte, error) {
 	sigma := time.Duration(math.Round(float64(n.Jitter) * wider))
 	if sigma > math.MaxInt32 {
 		// The kernel computes with 32 bits of nanoseconds here.
-		return 0, nil, fmt.Errorf("netem: jitter %v exceeds the maximum of %v", n.Jitter, time.Duration(math.MaxInt32/wider))
+		return 0, nil, fmt.Errorf("netem: jitter %v exceeds the maximum of %v",
+			n.Jitter, time.Duration(math.MaxInt32/wider))
 	}
 	return sigma, out, nil
 }

@@ -75,7 +75,11 @@ func TestSettingsThatCannotBe(t *testing.T) {
 		{"a heartbeat too rare", map[string]string{"heartbeat": "500ms"}, "election 1s is less than"},
 		{"less than a millisecond", map[string]string{"heartbeat": "1500us"}, "whole milliseconds"},
 		{"what the cluster decides", map[string]string{"flags": "--data-dir=/tmp"}, "--data-dir is set by brownout"},
-		{"what is a setting", map[string]string{"flags": "--max-txn-ops 9 --quota-backend-bytes 9"}, "use the setting quota"},
+		{
+			"what is a setting",
+			map[string]string{"flags": "--max-txn-ops 9 --quota-backend-bytes 9"},
+			"use the setting quota",
+		},
 		{"no flag", map[string]string{"flags": "debug"}, "is not a flag"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -12,7 +12,8 @@ import (
 
 // Kind is etcd.
 var Kind = kind.Kind{
-	Name: "etcd", Client: "etcdctl --endpoints NODE:2379 endpoint status", Doc: "etcd 3.5 to 3.7, installed or built with brownout target build etcd",
+	Name: "etcd", Client: "etcdctl --endpoints NODE:2379 endpoint status",
+	Doc:      "etcd 3.5 to 3.7, installed or built with brownout target build etcd",
 	Settings: settings, Check: check, Guarantees: guarantees, Failover: failover,
 }
 
@@ -25,13 +26,34 @@ const linearizable, serializable = "linearizable", "serializable"
 
 // settings are those of an experiment; flags has the rest. The defaults are etcd's, but for procs.
 var settings = []kind.Setting{
-	{Name: "version", Form: kind.Text, Default: "latest", Doc: "version or prefix, such as 3.6; latest: the newest built one, else the installed one"},
-	{Name: "reads", Form: kind.Word, Words: []string{linearizable, serializable}, Default: linearizable, Doc: "read consistency; serializable reads are served from any node's local state and may be stale"},
-	{Name: "heartbeat", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(10 * time.Second), Default: "100ms", Doc: "heartbeat interval, in whole milliseconds"},
-	{Name: "election", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(50 * time.Second), Default: "1s", Doc: "election timeout, in whole milliseconds; at least 5 times heartbeat"},
-	{Name: "snapshot_count", Least: 1, Most: 1 << 40, Default: "10000", Doc: "log entries between snapshots; etcd 3.5's own default is 100000"},
-	{Name: "quota", Form: kind.Bytes, Least: 1 << 16, Most: 1 << 40, Default: "2GiB", Doc: "database size above which writes are rejected"},
-	{Name: "procs", Least: 0, Most: 1 << 10, Default: "0", Doc: "GOMAXPROCS of each node; 0 divides the host's CPUs among the nodes"},
+	{
+		Name: "version", Form: kind.Text, Default: "latest",
+		Doc: "version or prefix, such as 3.6; latest: the newest built one, else the installed one",
+	},
+	{
+		Name: "reads", Form: kind.Word, Words: []string{linearizable, serializable}, Default: linearizable,
+		Doc: "read consistency; serializable reads are served from any node's local state and may be stale",
+	},
+	{
+		Name: "heartbeat", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(10 * time.Second),
+		Default: "100ms", Doc: "heartbeat interval, in whole milliseconds",
+	},
+	{
+		Name: "election", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(50 * time.Second),
+		Default: "1s", Doc: "election timeout, in whole milliseconds; at least 5 times heartbeat",
+	},
+	{
+		Name: "snapshot_count", Least: 1, Most: 1 << 40, Default: "10000",
+		Doc: "log entries between snapshots; etcd 3.5's own default is 100000",
+	},
+	{
+		Name: "quota", Form: kind.Bytes, Least: 1 << 16, Most: 1 << 40, Default: "2GiB",
+		Doc: "database size above which writes are rejected",
+	},
+	{
+		Name: "procs", Least: 0, Most: 1 << 10, Default: "0",
+		Doc: "GOMAXPROCS of each node; 0 divides the host's CPUs among the nodes",
+	},
 	{Name: "flags", Form: kind.Text, Doc: "extra etcd flags, such as --max-txn-ops=256 --unsafe-no-fsync"},
 }
 

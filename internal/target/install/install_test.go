@@ -109,7 +109,8 @@ func TestFindRefusesAnotherMachinesProgram(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "etcd-3.6.17"), self, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := etcd.Find(""); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), runtime.GOARCH) {
+	if _, _, err := etcd.Find(""); !errors.Is(err, errors.ErrUnsupported) ||
+		!strings.Contains(err.Error(), runtime.GOARCH) {
 		t.Errorf("another machine's program: %v", err)
 	}
 }
@@ -159,11 +160,13 @@ func TestBuild(t *testing.T) {
 	t.Cleanup(func() { _ = exec.Command(tool, "clean", "-modcache").Run() }) // its files are read-only
 	t.Setenv("GOSUMDB", "off")
 	t.Setenv("GOPROXY", "off")
-	if _, err := store.Build(t.Context(), "", io.Discard); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "module proxy") {
+	if _, err := store.Build(t.Context(), "", io.Discard); !errors.Is(err, errors.ErrUnsupported) ||
+		!strings.Contains(err.Error(), "module proxy") {
 		t.Errorf("without a module proxy: %v", err)
 	}
 	t.Setenv("GOPROXY", proxy(t, module, "v1.2.3", "package main\n\nfunc main() { println(\"store 1.2.3\") }\n"))
-	if _, err := store.Build(t.Context(), "1.2.4", io.Discard); err == nil || errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "known to work: 1.2.3") {
+	if _, err := store.Build(t.Context(), "1.2.4", io.Discard); err == nil || errors.Is(err, errors.ErrUnsupported) ||
+		!strings.Contains(err.Error(), "known to work: 1.2.3") {
 		t.Errorf("a version that does not exist: %v", err)
 	}
 	want := Program{"store", "1.2.3", filepath.Join(dir, "store-1.2.3")}
@@ -186,7 +189,8 @@ func TestBuildNeedsGo(t *testing.T) {
 	if _, err := exec.LookPath("/usr/local/go/bin/go"); err == nil {
 		t.Skip("Go is in its usual place")
 	}
-	if _, err := etcd.Build(t.Context(), "", io.Discard); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "needs Go") {
+	if _, err := etcd.Build(t.Context(), "", io.Discard); !errors.Is(err, errors.ErrUnsupported) ||
+		!strings.Contains(err.Error(), "needs Go") {
 		t.Errorf("without Go: %v", err)
 	}
 }

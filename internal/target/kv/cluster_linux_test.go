@@ -30,7 +30,11 @@ func sources(t testing.TB, c *cluster.Cluster) []telemetry.Source {
 	for _, n := range c.Nodes() {
 		nodes = append(nodes, telemetry.Node{
 			Name: n.Name(), Group: n.Group(), Pids: n.Pids, NetNS: n.NetNS(), Peers: peers,
-			Admin: func(ctx context.Context) (map[string]float64, error) { return n.Target().(*Server).Metrics(ctx, n) },
+			Admin: func(ctx context.Context) (map[string]float64,
+				error,
+			) {
+				return n.Target().(*Server).Metrics(ctx, n)
+			},
 		})
 	}
 	var all []telemetry.Source

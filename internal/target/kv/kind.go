@@ -26,29 +26,93 @@ var adminPaths = []string{
 
 // settings are those of kvserver that an experiment is about. The defaults are its own.
 var settings = []kind.Setting{
-	{Name: "log", Form: kind.Word, Words: []string{"wal", "bolt", "memory"}, Default: "wal", Doc: "Raft log store; a memory log is lost when the process exits"},
-	{Name: "shards", Least: 1, Most: slots.MaxShards, Default: "1", Doc: "number of Raft groups, each with its own keys and leader"},
-	{Name: "reads", Form: kind.Word, Words: []string{"readindex", "lease", "local"}, Default: "readindex", Doc: "read mode. readindex: always linearizable; lease: linearizable unless clock rates differ, the leader is paused or a transfer is forced; local: may be stale"},
-	{Name: "codec", Form: kind.Word, Words: []string{"binary", "protobuf", "json", "xml", "gob", "msgpack", "avro"}, Default: "binary", Doc: "codec for log entries, on disk and between nodes; every node can read all codecs"},
-	{Name: "codec_bloat", Form: kind.Bytes, Least: 0, Most: 1 << 20, Default: "0B", Doc: "padding added to each command"},
-	{Name: "codec_fields", Least: 0, Most: 1000, Default: "0", Doc: "unused fields of about 40 bytes added to each command"},
-	{Name: "lock", Form: kind.Word, Words: []string{"global", "rw", "sharded", "lockfree-read"}, Default: "rw", Doc: "state machine lock. global: one mutex; rw: one readers-writer lock; sharded: lock_shards locks, by key; lockfree-read: reads take no lock"},
+	{
+		Name: "log", Form: kind.Word, Words: []string{"wal", "bolt", "memory"}, Default: "wal",
+		Doc: "Raft log store; a memory log is lost when the process exits",
+	},
+	{
+		Name: "shards", Least: 1, Most: slots.MaxShards, Default: "1",
+		Doc: "number of Raft groups, each with its own keys and leader",
+	},
+	{
+		Name: "reads", Form: kind.Word, Words: []string{"readindex", "lease", "local"}, Default: "readindex",
+		Doc: "read mode. readindex: always linearizable; lease: linearizable unless clock rates differ, the leader " +
+			"is paused or a transfer is forced; local: may be stale",
+	},
+	{
+		Name: "codec", Form: kind.Word, Words: []string{"binary", "protobuf", "json", "xml", "gob", "msgpack", "avro"},
+		Default: "binary", Doc: "codec for log entries, on disk and between nodes; every node can read all codecs",
+	},
+	{
+		Name: "codec_bloat", Form: kind.Bytes, Least: 0, Most: 1 << 20, Default: "0B",
+		Doc: "padding added to each command",
+	},
+	{
+		Name: "codec_fields", Least: 0, Most: 1000, Default: "0",
+		Doc: "unused fields of about 40 bytes added to each command",
+	},
+	{
+		Name: "lock", Form: kind.Word, Words: []string{"global", "rw", "sharded", "lockfree-read"}, Default: "rw",
+		Doc: "state machine lock. global: one mutex; rw: one readers-writer lock; sharded: lock_shards locks, by " +
+			"key; lockfree-read: reads take no lock",
+	},
 	{Name: "lock_shards", Least: 1, Most: 256, Default: "16", Doc: "number of locks with lock: sharded"},
-	{Name: "lock_dump", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute), Default: "500ms", Doc: "lock wait after which the node dumps all goroutine stacks to nodes/NODE/notes"},
-	{Name: "mutex_profile", Least: 0, Most: 1 << 30, Default: "0", Doc: "mutex profile sampling: one in this many contention events; 0 disables it"},
-	{Name: "block_profile", Form: kind.Time, Least: 1, Most: int64(time.Minute), Default: "1ms", Doc: "block profile sampling: one event per this much blocked time; disabled if unset"},
-	{Name: "heartbeat", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(time.Minute), Default: "1s", Doc: "heartbeat timeout: time without a leader after which a follower starts an election"},
-	{Name: "election", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(time.Minute), Default: "1s", Doc: "election timeout of a candidate; at least heartbeat"},
-	{Name: "lease", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(time.Minute), Default: "500ms", Doc: "time without a quorum after which the leader steps down; at most heartbeat"},
-	{Name: "commit_timeout", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute), Default: "50ms", Doc: "interval at which an idle leader sends the commit index"},
-	{Name: "rpc_timeout", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(10 * time.Minute), Default: "10s", Doc: "timeout of one RPC between nodes"},
-	{Name: "peer_timeout", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(10 * time.Minute), Default: "2s", Doc: "time with unacknowledged bytes after which a peer connection is closed"},
-	{Name: "timeout", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(10 * time.Minute), Default: "5s", Doc: "server-side timeout of a client command"},
+	{
+		Name: "lock_dump", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute), Default: "500ms",
+		Doc: "lock wait after which the node dumps all goroutine stacks to nodes/NODE/notes",
+	},
+	{
+		Name: "mutex_profile", Least: 0, Most: 1 << 30, Default: "0",
+		Doc: "mutex profile sampling: one in this many contention events; 0 disables it",
+	},
+	{
+		Name: "block_profile", Form: kind.Time, Least: 1, Most: int64(time.Minute), Default: "1ms",
+		Doc: "block profile sampling: one event per this much blocked time; disabled if unset",
+	},
+	{
+		Name: "heartbeat", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(time.Minute), Default: "1s",
+		Doc: "heartbeat timeout: time without a leader after which a follower starts an election",
+	},
+	{
+		Name: "election", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(time.Minute), Default: "1s",
+		Doc: "election timeout of a candidate; at least heartbeat",
+	},
+	{
+		Name: "lease", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(time.Minute), Default: "500ms",
+		Doc: "time without a quorum after which the leader steps down; at most heartbeat",
+	},
+	{
+		Name: "commit_timeout", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute), Default: "50ms",
+		Doc: "interval at which an idle leader sends the commit index",
+	},
+	{
+		Name: "rpc_timeout", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(10 * time.Minute),
+		Default: "10s", Doc: "timeout of one RPC between nodes",
+	},
+	{
+		Name: "peer_timeout", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(10 * time.Minute),
+		Default: "2s", Doc: "time with unacknowledged bytes after which a peer connection is closed",
+	},
+	{
+		Name: "timeout", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(10 * time.Minute), Default: "5s",
+		Doc: "server-side timeout of a client command",
+	},
 	{Name: "snapshot_threshold", Least: 1, Most: 1 << 40, Default: "8192", Doc: "log entries between snapshots"},
-	{Name: "snapshot_interval", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(time.Hour), Default: "30s", Doc: "interval between checks for a due snapshot"},
+	{
+		Name: "snapshot_interval", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(time.Hour),
+		Default: "30s", Doc: "interval between checks for a due snapshot",
+	},
 	{Name: "trailing_logs", Least: 1, Most: 1 << 40, Default: "4096", Doc: "number of log entries kept after a snapshot"},
-	{Name: "snapshot_bytes", Form: kind.Bytes, Least: 1 << 10, Most: 1 << 40, Default: "64MiB", Doc: "log size that also triggers a snapshot and is kept after it, unless the state is larger; the default is divided among the shards"},
-	{Name: "segment_bytes", Form: kind.Bytes, Least: 1 << 20, Most: 1 << 30, Default: "64MiB", Doc: "segment size of log: wal. Segments are preallocated, so a node notices a full disk only at the next one; the default is divided among the shards"},
+	{
+		Name: "snapshot_bytes", Form: kind.Bytes, Least: 1 << 10, Most: 1 << 40, Default: "64MiB",
+		Doc: "log size that also triggers a snapshot and is kept after it, unless the state is larger; the default " +
+			"is divided among the shards",
+	},
+	{
+		Name: "segment_bytes", Form: kind.Bytes, Least: 1 << 20, Most: 1 << 30, Default: "64MiB",
+		Doc: "segment size of log: wal. Segments are preallocated, so a node notices a full disk only at the next " +
+			"one; the default is divided among the shards",
+	},
 	{Name: "bug", Form: kind.Word, Words: []string{
 		"none", "stale-follower-read", "unguarded-lease", "dirty-read", "ack-before-quorum", "ack-before-fsync", "double-apply",
 		"append-lost", "cas-ignores-expected", "delete-resurrects", "reordered-apply", "short-snapshot", "snapshot-names", "hang-after-election",
@@ -56,18 +120,36 @@ var settings = []kind.Setting{
 	}, Default: "none", Doc: "a planted bug that the checker should find; needs allow_bugs"},
 	{Name: "allow_bugs", Form: kind.Word, Words: []string{"true", "false"}, Default: "false", Doc: "allows planted bugs (see bug)"},
 	{Name: "max_batch", Least: 1, Most: 1 << 16, Default: "4096", Doc: "maximum number of writes in one log entry"},
-	{Name: "procs", Least: 0, Most: 1 << 10, Default: "0", Doc: "GOMAXPROCS of each node; 0 divides the host's CPUs among the nodes"},
+	{
+		Name: "procs", Least: 0, Most: 1 << 10, Default: "0",
+		Doc: "GOMAXPROCS of each node; 0 divides the host's CPUs among the nodes",
+	},
 	{Name: "log_cache", Least: 1, Most: 1 << 16, Default: "1024", Doc: "number of log entries kept in memory to send to followers"},
-	{Name: "log_cache_bytes", Form: kind.Bytes, Least: 1, Most: 1 << 34, Default: "32MiB", Doc: "maximum size of the entries in log_cache; the default is divided among the shards"},
+	{
+		Name: "log_cache_bytes", Form: kind.Bytes, Least: 1, Most: 1 << 34, Default: "32MiB",
+		Doc: "maximum size of the entries in log_cache; the default is divided among the shards",
+	},
 }
 
 // cacheSettings are those by which its nodes write through to a cache.
 var cacheSettings = []kind.Setting{
-	{Name: "timeout", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute), Default: "200ms", Doc: "timeout of one attempt"},
+	{
+		Name: "timeout", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute), Default: "200ms",
+		Doc: "timeout of one attempt",
+	},
 	{Name: "retries", Least: 0, Most: 100, Default: "0", Doc: "number of retries"},
-	{Name: "backoff", Form: kind.Time, Least: 1, Most: int64(time.Minute), Default: "20ms", Doc: "delay before the first retry; doubles after each"},
-	{Name: "on_error", Form: kind.Word, Words: []string{"fail", "ignore"}, Default: "fail", Doc: "reply after all attempts fail. fail: the write's outcome is unknown; ignore: the write succeeds"},
-	{Name: "mode", Form: kind.Word, Words: []string{"sync", "async"}, Default: "sync", Doc: "sync: the reply waits for the cache write; async: it does not"},
+	{
+		Name: "backoff", Form: kind.Time, Least: 1, Most: int64(time.Minute), Default: "20ms",
+		Doc: "delay before the first retry; doubles after each",
+	},
+	{
+		Name: "on_error", Form: kind.Word, Words: []string{"fail", "ignore"}, Default: "fail",
+		Doc: "reply after all attempts fail. fail: the write's outcome is unknown; ignore: the write succeeds",
+	},
+	{
+		Name: "mode", Form: kind.Word, Words: []string{"sync", "async"}, Default: "sync",
+		Doc: "sync: the reply waits for the cache write; async: it does not",
+	},
 }
 
 // check says what is wrong with settings together.

@@ -41,10 +41,23 @@ const (
 )
 
 var settings = []kind.Setting{
-	{Name: setVersion, Form: kind.Text, Default: "latest", Doc: "version or prefix, such as 2.15; latest: the newest built one, else the installed one"},
-	{Name: setSync, Form: kind.Text, Default: "2m", Doc: "fsync interval, or always to fsync before each acknowledgement"},
-	{Name: setReads, Form: kind.Word, Words: []string{fromLeader, fromAny}, Default: fromLeader, Doc: "who serves reads: the bucket's leader, or any replica (direct get). Both may be stale; the leader only while it is partitioned"},
-	{Name: setProcs, Least: 0, Most: 1 << 10, Default: "0", Doc: "GOMAXPROCS of each node; 0 divides the host's CPUs among the nodes"},
+	{
+		Name: setVersion, Form: kind.Text, Default: "latest",
+		Doc: "version or prefix, such as 2.15; latest: the newest built one, else the installed one",
+	},
+	{
+		Name: setSync, Form: kind.Text, Default: "2m",
+		Doc: "fsync interval, or always to fsync before each acknowledgement",
+	},
+	{
+		Name: setReads, Form: kind.Word, Words: []string{fromLeader, fromAny}, Default: fromLeader,
+		Doc: "who serves reads: the bucket's leader, or any replica (direct get). Both may be stale; the leader only " +
+			"while it is partitioned",
+	},
+	{
+		Name: setProcs, Least: 0, Most: 1 << 10, Default: "0",
+		Doc: "GOMAXPROCS of each node; 0 divides the host's CPUs among the nodes",
+	},
 	{Name: setConf, Form: kind.Text, Doc: "extra lines for the server configuration file"},
 }
 

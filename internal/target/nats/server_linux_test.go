@@ -40,7 +40,8 @@ func TestWrongSettingsAreRefused(t *testing.T) {
 		{map[string]string{"reads": "nearest"}, 3, "reads"},
 		{nil, 7, "at most 5 replicas"},
 	} {
-		if _, err := Open(plan.Target{Config: tt.config, Nodes: tt.nodes}, ""); err == nil || !strings.Contains(err.Error(), tt.want) {
+		if _, err := Open(plan.Target{Config: tt.config, Nodes: tt.nodes}, ""); err == nil ||
+			!strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%v: %v, want %q", tt.config, err, tt.want)
 		}
 	}

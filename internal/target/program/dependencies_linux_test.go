@@ -17,7 +17,8 @@ func TestDependencies(t *testing.T) {
 	expand := strings.NewReplacer("@", dir).Replace
 	for name, text := range map[string]string{
 		"env/bin/envd": "#!/bin/sh\n", "env/conda-meta/history": "", "so/lib/libx.so.1": "", "java/libs/a.jar": "",
-		"me/bin/tool": "#!/bin/sh\n", "me/lib/notes": "", "me/.ssh/key": "", "data/table": "", "app/server": "#!/bin/sh\n",
+		"me/bin/tool": "#!/bin/sh\n", "me/lib/notes": "", "me/.ssh/key": "", "data/table": "",
+		"app/server":     "#!/bin/sh\n",
 		"app/direct.sh":  "#!/bin/sh\n# @/me/bin/tool\nexec @/env/bin/envd --data @/data/table\n",
 		"app/prefix.sh":  "#!/bin/sh\nP=${PREFIX:-@/env}\nexec $P/bin/envd\n",
 		"app/sibling.sh": "#!/bin/sh\nLD_LIBRARY_PATH=@/so/lib exec \"$(dirname \"$0\")/server\"\n",

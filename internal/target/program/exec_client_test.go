@@ -43,8 +43,16 @@ func TestWhatAClientProgramSays(t *testing.T) {
 		{"unknown", `while read x; do echo '{"outcome":"unknown","error":"lost it"}'; done`, history.Reply{Outcome: history.Unknown, Node: "n1"}, "lost it"},
 		{"another node leads", hello + `while read x; do case $x in *n2*) echo '{"outcome":"ok"}';; *) echo '{"outcome":"fail","leader":"n2"}';; esac; done`, history.Reply{Outcome: history.OK, Node: "n2"}, ""},
 		{"it ends", hello + `read x; echo 'no such table' >&2; exit 3`, history.Reply{Outcome: history.Unknown, Node: "n1"}, "exit status 3: no such table"},
-		{"garbage", hello + `read x; echo hello; read x`, history.Reply{Outcome: history.Unknown, Node: "n1"}, `"hello", which is not a JSON object`},
-		{"an outcome that is none", hello + `read x; echo '{"outcome":"done"}'; read x`, history.Reply{Outcome: history.Unknown, Node: "n1"}, `outcome "done"; want ok, fail or unknown`},
+		{
+			"garbage", hello + `read x; echo hello; read x`,
+			history.Reply{Outcome: history.Unknown, Node: "n1"},
+			`"hello", which is not a JSON object`,
+		},
+		{
+			"an outcome that is none", hello + `read x; echo '{"outcome":"done"}'; read x`,
+			history.Reply{Outcome: history.Unknown, Node: "n1"},
+			`outcome "done"; want ok, fail or unknown`,
+		},
 		{"silence", hello + `read x; read x`, history.Reply{Outcome: history.Unknown, Node: "n1"}, "no answer from n1"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

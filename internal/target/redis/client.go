@@ -164,7 +164,8 @@ func (c *caller) failed(ctx context.Context, addr string, deadline time.Time, re
 	}
 	a.Result, a.To = outcome(r.Text)
 	if req.Kind == history.CAS && unknownCommand(r.Text) {
-		a.Err = errors.New("compare-and-set is not possible: the server does not support EVAL; remove cas from workload.mix")
+		a.Err = errors.New("compare-and-set is not possible: the server does not support EVAL; remove cas " +
+			"from workload.mix")
 	}
 	if a.Result == client.Moved && a.To == "" {
 		a.To = c.whoLeads(ctx, addr, deadline)

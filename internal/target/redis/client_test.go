@@ -160,7 +160,8 @@ func TestServerWithoutScriptsSaysThatCASIsNotPossible(t *testing.T) {
 			t.Errorf("%s: %+v", req.Kind, rep)
 		}
 	}
-	if rep := do(t, c, time.Second, cas); rep.Outcome != history.Fail || !strings.Contains(rep.Err.Error(), "remove cas") {
+	if rep := do(t, c, time.Second, cas); rep.Outcome != history.Fail ||
+		!strings.Contains(rep.Err.Error(), "remove cas") {
 		t.Errorf("cas: %+v", rep)
 	}
 }

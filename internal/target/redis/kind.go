@@ -10,13 +10,15 @@ import (
 
 // Kind is Redis: one primary with asynchronous replicas.
 var Kind = kind.Kind{
-	Name: "redis", Client: "redis-cli -h NODE INFO replication", Doc: "Redis 7 or later: a primary with replicas, and Sentinel for failover",
+	Name: "redis", Client: "redis-cli -h NODE INFO replication",
+	Doc:      "Redis 7 or later: a primary with replicas, and Sentinel for failover",
 	Settings: settings, Check: check, Guarantees: guarantees("Redis"), Failover: failover,
 }
 
 // ValkeyKind is Valkey, a fork of Redis that is run and queried in the same way.
 var ValkeyKind = kind.Kind{
-	Name: "valkey", Client: "redis-cli -h NODE INFO replication", Doc: "Valkey 8 or later: a primary with replicas, and Sentinel for failover",
+	Name: "valkey", Client: "redis-cli -h NODE INFO replication",
+	Doc:      "Valkey 8 or later: a primary with replicas, and Sentinel for failover",
 	Settings: settings, Check: check, Guarantees: guarantees("Valkey"), Failover: failover,
 }
 
@@ -44,14 +46,40 @@ const (
 
 // settings are those of both kinds.
 var settings = []kind.Setting{
-	{Name: setFsync, Form: kind.Word, Words: []string{"always", "everysec", "no"}, Default: "everysec", Doc: "fsync policy of the append-only file. always: before each acknowledgement; everysec: once a second; no: left to the kernel"},
-	{Name: setWait, Least: 0, Most: 24, Default: "0", Doc: "replicas that must acknowledge a write (the client sends WAIT after each). If fewer do so in time, the outcome is unknown"},
-	{Name: setWaitTime, Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute), Default: "500ms", Doc: "timeout of WAIT; requires wait"},
-	{Name: setReplicas, Least: 0, Most: 24, Default: "0", Doc: "a primary with fewer reachable replicas rejects writes (min-replicas-to-write)"},
-	{Name: setReplicaLag, Form: kind.Time, Least: int64(time.Second), Most: int64(time.Hour), Default: "10s", Doc: "maximum lag of a reachable replica, in whole seconds (min-replicas-max-lag); requires min_replicas_to_write"},
-	{Name: setDownAfter, Form: kind.Time, Least: int64(10 * time.Millisecond), Most: int64(time.Hour), Default: "1s", Doc: "time without a reply after which Sentinel marks a server down (down-after-milliseconds; Redis's own default is 30s)"},
-	{Name: setFailover, Form: kind.Time, Least: int64(100 * time.Millisecond), Most: int64(time.Hour), Default: "5s", Doc: "failover timeout; a failed failover is retried after twice this time (failover-timeout; Redis's own default is 3m)"},
-	{Name: setReads, Form: kind.Word, Words: []string{fromPrimary, fromReplica}, Default: fromPrimary, Doc: "where clients with endpoints: leader send reads; replica reads may be stale"},
+	{
+		Name: setFsync, Form: kind.Word, Words: []string{"always", "everysec", "no"}, Default: "everysec",
+		Doc: "fsync policy of the append-only file. always: before each acknowledgement; everysec: once a second; " +
+			"no: left to the kernel",
+	},
+	{Name: setWait, Least: 0, Most: 24, Default: "0", Doc: "replicas that must acknowledge a write (the client sends " +
+		"WAIT after each). If fewer do so in time, the outcome is unknown"},
+	{
+		Name: setWaitTime, Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute), Default: "500ms",
+		Doc: "timeout of WAIT; requires wait",
+	},
+	{
+		Name: setReplicas, Least: 0, Most: 24, Default: "0",
+		Doc: "a primary with fewer reachable replicas rejects writes (min-replicas-to-write)",
+	},
+	{
+		Name: setReplicaLag, Form: kind.Time, Least: int64(time.Second), Most: int64(time.Hour), Default: "10s",
+		Doc: "maximum lag of a reachable replica, in whole seconds (min-replicas-max-lag); requires " +
+			"min_replicas_to_write",
+	},
+	{
+		Name: setDownAfter, Form: kind.Time, Least: int64(10 * time.Millisecond), Most: int64(time.Hour), Default: "1s",
+		Doc: "time without a reply after which Sentinel marks a server down (down-after-milliseconds; Redis's own " +
+			"default is 30s)",
+	},
+	{
+		Name: setFailover, Form: kind.Time, Least: int64(100 * time.Millisecond), Most: int64(time.Hour), Default: "5s",
+		Doc: "failover timeout; a failed failover is retried after twice this time (failover-timeout; Redis's own " +
+			"default is 3m)",
+	},
+	{
+		Name: setReads, Form: kind.Word, Words: []string{fromPrimary, fromReplica}, Default: fromPrimary,
+		Doc: "where clients with endpoints: leader send reads; replica reads may be stale",
+	},
 	{Name: setConf, Form: kind.Text, Doc: "extra lines for the server configuration file; they override the rest"},
 }
 

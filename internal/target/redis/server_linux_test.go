@@ -87,7 +87,8 @@ func TestWrongSettingsAreRefused(t *testing.T) {
 		{map[string]string{"min_replicas_max_lag": "1500ms", "min_replicas_to_write": "1"}, "whole seconds"},
 		{map[string]string{"speed": "high"}, "unknown setting"},
 	} {
-		if _, err := Open(plan.Target{Kind: Kind.Name, Config: tt.config}, ""); err == nil || !strings.Contains(err.Error(), tt.want) {
+		if _, err := Open(plan.Target{Kind: Kind.Name, Config: tt.config}, ""); err == nil ||
+			!strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%v: %v, want %q", tt.config, err, tt.want)
 		}
 	}

@@ -28,17 +28,42 @@ const (
 )
 
 var settings = []kind.Setting{
-	{Name: "gc", Form: kind.Word, Words: []string{"serial", "g1", "zgc"}, Default: "g1", Doc: "garbage collector. serial stops the world for all of its work, g1 for most, zgc for almost none"},
+	{
+		Name: "gc", Form: kind.Word, Words: []string{"serial", "g1", "zgc"}, Default: "g1",
+		Doc: "garbage collector. serial stops the world for all of its work, g1 for most, zgc for almost none",
+	},
 	{Name: "heap", Form: kind.Bytes, Least: 32 << 20, Most: 1 << 40, Default: "256MiB", Doc: "heap size of each node"},
-	{Name: "reads", Form: kind.Word, Words: []string{readsSync, readsLocal}, Default: readsSync, Doc: "read mode. sync: the node first catches up with the leader; local: from the node's own state, which may be stale"},
-	{Name: "tick_time", Form: kind.Time, Least: int64(10 * time.Millisecond), Most: int64(time.Minute), Default: "200ms", Doc: "ZooKeeper's tickTime; heartbeats are sent every half tick"},
-	{Name: "sync_limit", Least: 2, Most: 10000, Default: "5", Doc: "ticks without a reply after which a follower and its leader disconnect"},
-	{Name: "snap_count", Least: 2, Most: 1 << 30, Default: "100k", Doc: "maximum number of transactions between snapshots"},
-	{Name: "garbage", Form: kind.Text, Default: "0B/s", Doc: "extra allocation rate of each node, such as 200MiB/s; see also the fault gc.storm"},
-	{Name: "garbage_kept", Form: kind.Bytes, Least: 0, Most: 1 << 40, Default: "0B", Doc: "live part of that garbage, which the GC has to copy or mark; at most half of the heap"},
+	{
+		Name: "reads", Form: kind.Word, Words: []string{readsSync, readsLocal}, Default: readsSync,
+		Doc: "read mode. sync: the node first catches up with the leader; local: from the node's own state, " +
+			"which may be stale",
+	},
+	{
+		Name: "tick_time", Form: kind.Time, Least: int64(10 * time.Millisecond), Most: int64(time.Minute),
+		Default: "200ms", Doc: "ZooKeeper's tickTime; heartbeats are sent every half tick",
+	},
+	{
+		Name: "sync_limit", Least: 2, Most: 10000, Default: "5",
+		Doc: "ticks without a reply after which a follower and its leader disconnect",
+	},
+	{
+		Name: "snap_count", Least: 2, Most: 1 << 30, Default: "100k",
+		Doc: "maximum number of transactions between snapshots",
+	},
+	{
+		Name: "garbage", Form: kind.Text, Default: "0B/s",
+		Doc: "extra allocation rate of each node, such as 200MiB/s; see also the fault gc.storm",
+	},
+	{
+		Name: "garbage_kept", Form: kind.Bytes, Least: 0, Most: 1 << 40, Default: "0B",
+		Doc: "live part of that garbage, which the GC has to copy or mark; at most half of the heap",
+	},
 	{Name: "zoo_cfg", Form: kind.Text, Doc: "extra lines for zoo.cfg"},
 	{Name: "jvm", Form: kind.Text, Doc: "extra java options, separated by spaces"},
-	{Name: "home", Form: kind.Text, Doc: "directory of an unpacked Apache archive under /opt or /usr; default: the host's package"},
+	{
+		Name: "home", Form: kind.Text,
+		Doc: "directory of an unpacked Apache archive under /opt or /usr; default: the host's package",
+	},
 }
 
 // decided are the fields of zoo.cfg that the cluster decides, or that other settings are for.

@@ -51,7 +51,8 @@ func TestCommand(t *testing.T) {
 			t.Errorf("no %q in %s", want, config)
 		}
 	}
-	if _, err := Open(plan.Target{Config: map[string]string{"gc": "fast", "garbage": "much"}}, ""); err == nil || !strings.Contains(err.Error(), "target.config.gc") || !strings.Contains(err.Error(), "target.config.garbage") {
+	if _, err := Open(plan.Target{Config: map[string]string{"gc": "fast", "garbage": "much"}}, ""); err == nil ||
+		!strings.Contains(err.Error(), "target.config.gc") || !strings.Contains(err.Error(), "target.config.garbage") {
 		t.Errorf("wrong settings: %v", err)
 	}
 }

@@ -35,7 +35,11 @@ func follow(t *testing.T, logs raft.LogStore, stable raft.StableStore) follower 
 	_, peers := raft.NewInmemTransportWithTimeout("a", patience)
 	peers.Connect("f", own)
 	snaps := raft.NewInmemSnapshotStore()
-	all := raft.Configuration{Servers: []raft.Server{{ID: "f", Address: "f"}, {ID: "a", Address: "a"}, {ID: "b", Address: "b"}}}
+	all := raft.Configuration{Servers: []raft.Server{
+		{ID: "f", Address: "f"},
+		{ID: "a", Address: "a"},
+		{ID: "b", Address: "b"},
+	}}
 	if err := raft.BootstrapCluster(conf, logs, stable, snaps, own, all); err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +57,10 @@ func headerBy(id string) raft.RPCHeader {
 
 // append sends a leader's entries that follow index prev.
 func (f follower) append(id string, term, prev, prevTerm uint64, logs ...*raft.Log) (resp raft.AppendEntriesResponse) {
-	req := &raft.AppendEntriesRequest{RPCHeader: headerBy(id), Term: term, PrevLogEntry: prev, PrevLogTerm: prevTerm, Entries: logs}
+	req := &raft.AppendEntriesRequest{
+		RPCHeader: headerBy(id), Term: term, PrevLogEntry: prev, PrevLogTerm: prevTerm,
+		Entries: logs,
+	}
 	if err := f.peers.AppendEntries("f", "f", req, &resp); err != nil {
 		f.t.Error(err)
 	}
@@ -132,7 +139,8 @@ func TestAFollowerGoesOnAfterItsDiskFailed(t *testing.T) {
 				t.Error(err)
 			}
 			sick(false)
-			eventually(t, "entries of term 3", func() bool { return n.append("a", 3, 5, 2, logsOf(6, 7, 3)...).Success })
+			eventually(t, "entries of term 3",
+				func() bool { return n.append("a", 3, 5, 2, logsOf(6, 7, 3)...).Success })
 			if err := (terms{1, 2, 2, 2, 2, 3, 3}).check(store); err != nil {
 				t.Error(err)
 			}

@@ -28,7 +28,10 @@ type segments struct {
 }
 
 func newSegments(dir string, size int, files walFS, log hclog.Logger) *segments {
-	return &segments{Filer: segmentfile.NewFiler(dir, files), dir: dir, size: size, log: log, meta: &walMeta{dir: dir, inject: files.injected}}
+	return &segments{
+		Filer: segmentfile.NewFiler(dir, files), dir: dir, size: size, log: log,
+		meta: &walMeta{dir: dir, inject: files.injected},
+	}
 }
 
 func (s *segments) close() error { return s.meta.BoltMetaDB.Close() }

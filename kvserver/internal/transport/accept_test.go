@@ -42,12 +42,14 @@ func TestAcceptOutlivesShortages(t *testing.T) {
 			}
 		})
 	}
-	if conn, err := (RetryListener{&shortListener{errs: []error{syscall.ENOMEM}}, t.Context()}).Accept(); err != nil || conn == nil {
+	if conn, err := (RetryListener{&shortListener{errs: []error{syscall.ENOMEM}}, t.Context()}).Accept(); err != nil ||
+		conn == nil {
 		t.Errorf("a listener that is short of memory: %v, %v", conn, err)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := Accept(ended, &shortListener{errs: []error{syscall.EMFILE, syscall.EMFILE}}); !errors.Is(err, syscall.EMFILE) {
+	if _, err := Accept(ended, &shortListener{errs: []error{syscall.EMFILE, syscall.EMFILE}}); !errors.Is(err,
+		syscall.EMFILE) {
 		t.Errorf("accept after the end = %v", err)
 	}
 }

@@ -215,7 +215,10 @@ func TestSnapshotsOfALeader(t *testing.T) {
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run(log, func(t *testing.T) {
 			dir := t.TempDir()
-			store, snaps, err := logstore.Open(logstore.Options{Kind: log, Dir: dir, DataDir: dir, SegmentBytes: 1 << 20, Times: new(logstore.DiskTimes)}, hclog.NewNullLogger())
+			store, snaps, err := logstore.Open(logstore.Options{
+				Kind: log, Dir: dir, DataDir: dir,
+				SegmentBytes: 1 << 20, Times: new(logstore.DiskTimes),
+			}, hclog.NewNullLogger())
 			logs := logstore.NewCache(store, 512, 1<<20, 1<<20)
 			if err != nil {
 				t.Fatal(err)

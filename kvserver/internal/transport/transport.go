@@ -220,7 +220,9 @@ func (l *Group) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAddr
 func (l *Group) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // AppendEntries implements [raft.Transport].
-func (l *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (l *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse,
+) error {
 	which := entries
 	if isHeartbeat(req) {
 		which = urgent
@@ -273,22 +275,30 @@ func (l *Group) SendAhead(logs []*raft.Log, commit uint64) {
 func (l *Group) SentAhead() (sent, claimed uint64) { return l.early.Load(), l.claimed.Load() }
 
 // RequestVote implements [raft.Transport].
-func (l *Group) RequestVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (l *Group) RequestVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest,
+	resp *raft.RequestVoteResponse,
+) error {
 	return l.lane(addr, urgent).call(l.group, kindVote, req, resp)
 }
 
 // RequestPreVote implements [raft.WithPreVote].
-func (l *Group) RequestPreVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (l *Group) RequestPreVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest,
+	resp *raft.RequestPreVoteResponse,
+) error {
 	return l.lane(addr, urgent).call(l.group, kindPreVote, req, resp)
 }
 
 // TimeoutNow implements [raft.Transport].
-func (l *Group) TimeoutNow(_ raft.ServerID, addr raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+func (l *Group) TimeoutNow(_ raft.ServerID, addr raft.ServerAddress, req *raft.TimeoutNowRequest,
+	resp *raft.TimeoutNowResponse,
+) error {
 	return l.lane(addr, urgent).call(l.group, kindTimeout, req, resp)
 }
 
 // InstallSnapshot implements [raft.Transport]. It has a connection of its own.
-func (l *Group) InstallSnapshot(_ raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (l *Group) InstallSnapshot(_ raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest,
+	resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
 	conn, err := l.dial(string(addr))
 	if err != nil {
 		return err

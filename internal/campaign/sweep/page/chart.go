@@ -65,7 +65,8 @@ func chartOf(d *sweep.Design, f sweep.Metric, trials []sweep.Trial, r sweep.Resu
 				text += " (" + z.Legend + ")"
 			}
 			c.Zones = append(c.Zones, plot.Zone{
-				X: z.Dose / xSize, Low: z.Low / xSize, High: z.High / xSize, Text: text, UpTo: z.UpTo, Between: z.Between,
+				X: z.Dose / xSize, Low: z.Low / xSize, High: z.High / xSize, Text: text, UpTo: z.UpTo,
+				Between: z.Between,
 			})
 		}
 	}

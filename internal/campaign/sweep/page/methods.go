@@ -59,7 +59,8 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 	for i, f := range s.Factors {
 		factors = append(factors, fmt.Sprintf("%s (%s = %s)", d.FactorName(i), f.Path, strings.Join(f.Shown(), ", ")))
 	}
-	fmt.Fprintf(&b, "We varied %s. Trials ran in randomized blocks with fault-free controls, %s. ", strings.Join(factors, " and "), what)
+	fmt.Fprintf(&b, "We varied %s. Trials ran in randomized blocks with fault-free controls, %s. ",
+		strings.Join(factors, " and "), what)
 	fmt.Fprintf(&b, "%d of %d trials were valid. ", r.Counted, r.Trials)
 	for _, l := range r.LeftOut {
 		fmt.Fprintf(&b, "We excluded %d for the reason “%s”. ", l.N, l.Why)
@@ -71,15 +72,19 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 		}
 	}
 	fmt.Fprintf(&b, "During valid trials, other processes used up to %.0f %% of the host's CPU time. ", 100*most)
-	fmt.Fprintf(&b, "Values are geometric means with 95 %% confidence intervals (Student's t on logarithms, n = %s). ", counts(r))
+	fmt.Fprintf(&b, "Values are geometric means with 95 %% confidence intervals (Student's t on logarithms, n = %s). ",
+		counts(r))
 	if slices.ContainsFunc(r.Settings, func(m sweep.Measured) bool { return m.Failed > 0 }) {
 		b.WriteString("A failed operation counts with a latency of at least the client timeout. ")
 	}
 	if d.Within > 0 {
-		fmt.Fprintf(&b, "Each setting was repeated until the confidence interval of %s was within ±%s, or %d times; "+"with this stopping rule, the intervals' coverage is somewhat below 95 %%. ", d.Metric, quantity.Percent(d.Within*100), s.Repeats.Most)
+		fmt.Fprintf(&b, "Each setting was repeated until the confidence interval of %s was within ±%s, or %d times; "+
+			"with this stopping rule, the intervals' coverage is somewhat below 95 %%. ",
+			d.Metric, quantity.Percent(d.Within*100), s.Repeats.Most)
 	}
 	if s.Search {
-		b.WriteString("A search chose the values: it narrowed the range around each limit, " + "then repeated values on both sides. ")
+		b.WriteString("A search chose the values: it narrowed the range around each limit, " +
+			"then repeated values on both sides. ")
 	}
 	if len(r.Zones) > 0 {
 		b.WriteString("A threshold is where a weighted least-squares line through the nearby trials " +
@@ -89,7 +94,8 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 	}
 	for _, z := range r.Zones {
 		if z.Outliers > 0 {
-			fmt.Fprintf(&b, "For “%s”, a Hampel filter excluded %d of %d trials. ", strings.TrimPrefix(z.Curve+": "+z.Limit, ": "), z.Outliers, z.Runs)
+			fmt.Fprintf(&b, "For “%s”, a Hampel filter excluded %d of %d trials. ",
+				strings.TrimPrefix(z.Curve+": "+z.Limit, ": "), z.Outliers, z.Runs)
 		}
 	}
 	return strings.TrimSpace(b.String()), nil

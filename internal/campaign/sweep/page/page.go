@@ -26,7 +26,8 @@ const (
 //go:embed page.html
 var files embed.FS
 
-var page = template.Must(template.New("page.html").Funcs(template.FuncMap{"show": sweep.Format}).ParseFS(files, "page.html"))
+var page = template.Must(template.New("page.html").Funcs(template.FuncMap{"show": sweep.Format}).ParseFS(files,
+	"page.html"))
 
 // Write writes the page, the charts and the methods paragraph into dir.
 func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
@@ -102,7 +103,8 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 			if z.UpTo {
 				side = "holds up to " + d.FormatDose(round(z.Dose))
 			}
-			text += fmt.Sprintf(" %s (95 %% CI %s to %s)", side, d.FormatDose(round(z.Low)), d.FormatDose(round(z.High)))
+			text += fmt.Sprintf(" %s (95 %% CI %s to %s)",
+				side, d.FormatDose(round(z.Low)), d.FormatDose(round(z.High)))
 		case z.Always:
 			text += " holds even at the lowest value"
 		default:

@@ -75,7 +75,8 @@ func TestPage(t *testing.T) {
 	}
 	for _, want := range []string{
 		"p50 &gt; 3x baseline (Fault location: leader) begins between 1ms and 10ms; n=9; add search: true",
-		"p50 &gt; 3x baseline (Fault location: one follower) holds at no tested value", "a &lt;busy&gt; host", "20 of 21 trials valid",
+		"p50 &gt; 3x baseline (Fault location: one follower) holds at no tested value", "a &lt;busy&gt; host",
+		"20 of 21 trials valid",
 		">Added fsync latency (ms)</text>", ">p99 latency (× baseline)</text>", ">Fault location: one follower</text>",
 		">100</text>", // a tick in ms
 	} {
