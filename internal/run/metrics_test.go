@@ -39,7 +39,7 @@ func telemetryPage() []byte {
 	var b bytes.Buffer
 	b.WriteString(`# Telemetry
 
-<!-- Written by go test ./internal/run -update; change internal/run/metrics.go instead. -->
+<!-- Written by go test ./internal/run -update; change internal/run/metrics_table.go instead. -->
 
 ` + "`telemetry.jsonl`" + ` in a run directory has one sample per line: one source's metrics for one node at one time.
 Nodes are sampled ten times a second, unless noted below.
@@ -104,7 +104,7 @@ func TestTelemetryDocIsWhatTheTableSays(t *testing.T) {
 	}
 	have, err := os.ReadFile(telemetryDoc)
 	if err != nil || !bytes.Equal(have, page) {
-		t.Errorf("%s differs from internal/run/metrics.go (%v): go test ./internal/run -update", telemetryDoc, err)
+		t.Errorf("%s differs from internal/run/metrics_table.go (%v): go test ./internal/run -update", telemetryDoc, err)
 	}
 }
 
