@@ -17,6 +17,7 @@ var hasBlock = needs.Need{Name: "dm", Probe: func() error { return cluster.Probe
 const slowReady = 90 * time.Second
 
 func TestBlockProvidersConform(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root, hasBlock)
 	const node = "n1"
 	for _, s := range []struct {

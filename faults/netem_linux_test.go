@@ -22,6 +22,7 @@ var hasNetem = needs.Need{Name: "netem", Probe: func() error {
 }}
 
 func TestNetemProvidersConform(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root, hasNetem)
 	c := upWith(t, 2, nil, func(cfg *cluster.Config) { cfg.Ready = slowReady })
 	bench := faults.NewBench(faults.Bed{Cluster: c})

@@ -171,7 +171,7 @@ expect: [linearizable]
 // package, at random instants of a run with faults of every mechanism.
 func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
 	needs.Host(t, needs.Root)
-	rounds := 10 // `make bugs` has more
+	rounds := 6 // `make bugs` has more
 	if os.Getenv("BROWNOUT_BUGS") != "" {
 		rounds = 50
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"brownout/internal/analysis/trace"
+	"brownout/internal/clock"
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/standing"
@@ -77,7 +78,7 @@ func awaitNotes(ctx context.Context, dir string, op history.Op, active []run.Eve
 	defer tick.Stop()
 	late := time.After(notesWithin)
 	for last := false; ; {
-		notes, err := trace.Live(os.DirFS(dir), op, active)
+		notes, err := trace.Live(os.DirFS(dir), op, clock.At(op.Due).Time(0), active)
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", dir, err)
 		}

@@ -2,24 +2,24 @@ package trace
 
 import (
 	"io/fs"
+	"time"
 
-	"brownout/internal/clock"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
 // Live reads a running cluster's trace records of one operation, which has monotonic host times and padded values.
-// inForce are the active faults. Times in the result count from the operation's due time.
-func Live(fsys fs.FS, op history.Op, inForce []run.Event) (*Notes, error) {
+// due is its due time on the wall clock, from which times in the result count. active are the active faults.
+func Live(fsys fs.FS, op history.Op, due time.Time, active []run.Event) (*Notes, error) {
 	n := &Notes{live: true}
 	zero := op.Due - 1 // a time of 0 is none
-	n.zero = clock.At(zero).Time(0)
+	n.zero = due
 	op.Due, op.Call, op.Return = 1, op.Call-zero, op.Return-zero
 	n.Ops = []history.Op{op}
 	if err := n.readNodes(fsys, zero); err != nil {
 		return nil, err
 	}
-	for _, e := range inForce {
+	for _, e := range active {
 		e.T, e.Type = 0, run.FaultFired
 		n.Events = append(n.Events, e)
 	}

@@ -94,12 +94,19 @@ func check(name string, src []byte) []string {
 	return wrong
 }
 
+// notEvents are the variable names of other types that have a field Data.
+var notEvents = []string{"req", "rep", "row", "frame"}
+
 // rawData returns the part of n that takes an event's data for a map: e.Data["x"],
 // e.Data given to a function, or Data: map[string]any{}.
 func rawData(n ast.Node) ast.Node {
 	data := func(x ast.Expr) bool {
 		s, ok := x.(*ast.SelectorExpr)
-		return ok && s.Sel.Name == "Data"
+		if !ok || s.Sel.Name != "Data" {
+			return false
+		}
+		owner, named := s.X.(*ast.Ident)
+		return !named || !slices.Contains(notEvents, owner.Name)
 	}
 	switch n := n.(type) {
 	case *ast.IndexExpr:

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,22 +11,28 @@ import (
 	"strings"
 )
 
-// needsPackage is linked into every test binary that uses the kernel, a store or a browser.
-const needsPackage = "brownout/internal/dev/needs"
+// exclusive are the packages whose tests verify faults by their timing, or compare the state of the whole host.
+var exclusive = []string{
+	"brownout/cluster", "brownout/cmd/brownout", "brownout/faults", "brownout/internal/faultfs",
+	"brownout/scenarios/scenariotest",
+}
 
-// concurrency matches Go source that starts goroutines or synchronizes them.
-var concurrency = regexp.MustCompile(`(?m)^\s*go \w|"sync(/atomic)?"|"golang.org/x/sync/`)
+// concurrency matches Go source that starts goroutines or locks against them.
+var concurrency = regexp.MustCompile(`(?m)^\s*go \w|\.Go\(|sync\.(RW)?Mutex|"sync/atomic"`)
 
 // A testedPackage is a package that has tests.
 type testedPackage struct {
 	path       string
-	usesHost   bool // its tests may measure time, so they run alone
 	concurrent bool // the race detector can find something in it
 }
 
-// schedule returns the arguments of each call of go test, in order. Packages that only compute share the CPUs.
-// Packages that use the host run one at a time. The race detector runs short tests of concurrent packages only.
+// schedule returns the arguments of each call of go test, in order. Exclusive packages run one at a time, after all
+// others. The race detector runs only concurrent packages.
 func schedule(packages []testedPackage, race bool) (calls [][]string) {
+	// Top-level packages have the longest tests, so they start first.
+	packages = slices.SortedStableFunc(slices.Values(packages), func(a, b testedPackage) int {
+		return strings.Count(a.path, "/") - strings.Count(b.path, "/")
+	})
 	add := func(want func(testedPackage) bool, flags ...string) {
 		args := slices.Clone(flags)
 		for _, p := range packages {
@@ -43,45 +48,37 @@ func schedule(packages []testedPackage, race bool) (calls [][]string) {
 		add(func(p testedPackage) bool { return p.concurrent })
 		return calls
 	}
-	add(func(p testedPackage) bool { return !p.usesHost })
-	add(func(p testedPackage) bool { return p.usesHost }, "-p", "1")
+	add(func(p testedPackage) bool { return !slices.Contains(exclusive, p.path) }, "-p", "3") // many tests only wait
+	add(func(p testedPackage) bool { return slices.Contains(exclusive, p.path) }, "-p", "1")
 	return calls
 }
 
 // listTested returns the packages that match the patterns and have tests.
-func listTested(patterns []string) ([]testedPackage, error) {
-	out, err := goCommand(append([]string{"list", "-test", "-json=ImportPath,Dir,GoFiles,Deps"}, patterns...)).Output()
+func listTested(patterns []string) (tested []testedPackage, err error) {
+	list := []string{"list", "-json=ImportPath,Dir,GoFiles,TestGoFiles,XTestGoFiles"}
+	out, err := goCommand(append(list, patterns...)).Output()
 	if err != nil {
 		return nil, fmt.Errorf("go list: %w", err)
 	}
-	var tested []testedPackage
-	concurrent := map[string]bool{}
-	for dec := json.NewDecoder(bytes.NewReader(out)); ; {
+	for dec := json.NewDecoder(bytes.NewReader(out)); dec.More(); {
 		var p struct {
-			ImportPath, Dir string
-			GoFiles, Deps   []string
+			ImportPath, Dir                    string
+			GoFiles, TestGoFiles, XTestGoFiles []string
 		}
-		if err := dec.Decode(&p); err == io.EOF {
-			break
-		} else if err != nil {
+		if err := dec.Decode(&p); err != nil {
 			return nil, fmt.Errorf("go list: %w", err)
 		}
-		if path, ok := strings.CutSuffix(p.ImportPath, ".test"); ok {
-			// A dependency that was recompiled for the test is listed as "path [pkg.test]".
-			usesHost := slices.ContainsFunc(p.Deps, func(d string) bool { return strings.Fields(d)[0] == needsPackage })
-			tested = append(tested, testedPackage{path: path, usesHost: usesHost})
-			continue
-		}
+		t := testedPackage{path: p.ImportPath}
 		for _, name := range p.GoFiles {
 			src, err := os.ReadFile(filepath.Join(p.Dir, name))
 			if err != nil {
 				return nil, err
 			}
-			concurrent[p.ImportPath] = concurrent[p.ImportPath] || concurrency.Match(src)
+			t.concurrent = t.concurrent || concurrency.Match(src)
 		}
-	}
-	for i, p := range tested {
-		tested[i].concurrent = concurrent[p.path]
+		if len(p.TestGoFiles)+len(p.XTestGoFiles) > 0 {
+			tested = append(tested, t)
+		}
 	}
 	return tested, nil
 }

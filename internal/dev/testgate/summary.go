@@ -20,6 +20,9 @@ type event struct {
 	Elapsed float64
 }
 
+// slowSeconds is the duration from which a test is listed, since the gate has a time budget.
+const slowSeconds = 8
+
 type key struct{ pkg, test string }
 
 // A summary is what came out of a stream of `go test -json`.
@@ -86,6 +89,9 @@ func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
 		case "pass":
 			if e.Test != "" {
 				sum.passed++
+				if e.Elapsed >= slowSeconds && !strings.Contains(e.Test, "/") {
+					fmt.Fprintf(out, "slow\t%s %s\t%.1fs\n", e.Package, e.Test, e.Elapsed)
+				}
 			} else {
 				fmt.Fprintf(out, "ok\t%s\t%.1fs\n", e.Package, e.Elapsed)
 			}

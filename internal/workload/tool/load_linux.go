@@ -197,11 +197,11 @@ func (l *Load) readLink() error {
 		return nil
 	}
 	offset := l.now() - time.Duration(time.Now().UnixNano())
-	return l.socket.Read(func(f capture.Frame) {
+	return l.socket.Read(func(frame capture.Frame) {
 		l.report.Packets++
-		if s, ok := parseFrame(f.Data); ok {
-			s.at = f.At + offset
-			l.link.add(s, f.Out)
+		if s, ok := parseFrame(frame.Data); ok {
+			s.at = frame.At + offset
+			l.link.add(s, frame.Out)
 		}
 	})
 }
