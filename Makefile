@@ -5,7 +5,7 @@ BIN      = bin/brownout
 DEV      = bin/brownout-dev
 PREFIX  ?= /usr/local
 export CGO_ENABLED = 0
-# These flags cut compile time by a third: no debug information, one thread for each package, and less GC in the
+# These flags cut compile time: no debug information, one thread for each package, and less GC in the
 # compiler. For a debugger, build with plain `go build ./cmd/brownout`.
 export GOFLAGS := -trimpath '-gcflags=all=-dwarf=false -c=1' '-toolexec=env GOGC=400' $(GOFLAGS)
 # sudo often hides the usual place of Go.

@@ -124,8 +124,9 @@ func TestEachNodeHasAWorldOfItsOwn(t *testing.T) {
 			}
 		}
 	}
-	routes, err := c.Nodes()[0].Run(ctx, "tail", "-n+2", "/proc/net/route")
-	if f := strings.Fields(string(routes)); err != nil || len(f) != 11 || f[1] == "00000000" {
+	table, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/route", c.Nodes()[0].InitPid()))
+	_, routes, _ := strings.Cut(string(table), "\n")
+	if f := strings.Fields(routes); err != nil || len(f) != 11 || f[1] == "00000000" {
 		t.Errorf("n1 has routes beyond the switch: %q, %v", routes, err)
 	}
 	conn, err := netns.Dial(ctx, c.ClientNetNS(), "tcp", c.Nodes()[2].IP4().String()+":7000")
