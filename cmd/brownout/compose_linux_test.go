@@ -18,10 +18,10 @@ import (
 	"brownout/internal/target/program"
 )
 
-// composeExample copies examples/compose, and saves an image with these files of the host next to it.
+// composeExample copies docs/examples/compose, and saves an image with these files of the host next to it.
 func composeExample(t *testing.T, files map[string]string) (dir string) {
 	dir = t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS("../../examples/compose")); err != nil {
+	if err := os.CopyFS(dir, os.DirFS("../../docs/examples/compose")); err != nil {
 		t.Fatal(err)
 	}
 	var entries []imagetest.Entry

@@ -33,7 +33,7 @@ func TestPostgreSQLExamples(t *testing.T) {
 	for name, durability := range map[string]string{"pgbench": "", "kv": "ok", "kv-async-commit": "lost"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			file, err := filepath.Abs("../../examples/postgresql/" + name + ".yaml")
+			file, err := filepath.Abs("../../docs/examples/postgresql/" + name + ".yaml")
 			if err != nil {
 				t.Fatal(err)
 			}
