@@ -68,7 +68,7 @@ func (e *blockEngine) stretch(root int32, is []int32) (first, last int32) {
 	}
 }
 
-// strange are a read of what nobody wrote and all that it could be made of.
+// strange returns a read of a value that no operation wrote, and the writes that could be parts of that value.
 func (e *blockEngine) strange(i int32) []op {
 	if e.words == nil {
 		return e.pick([]int32{i})

@@ -17,7 +17,7 @@ import (
 // named by its write instead of its value.)
 type block struct {
 	writer      *op // nil for the initial version
-	first, last *op // nil for the initial version that nobody observed
+	first, last *op // nil for an initial version that no read observed
 	f, s        int64
 	ops         []*op       // all of them
 	next        []*op       // writes known to follow immediately

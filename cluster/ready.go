@@ -5,10 +5,9 @@ import (
 	"slices"
 )
 
-// leaderOf says who leads by what all nodes said: who claims it in the highest
-// term, or else whom the nodes of the highest term believe to lead, unless that
-// one denies it. A deposed leader that does not know it yet, because it was cut
-// off or frozen, is outvoted by its term.
+// leaderOf returns the node that claims leadership in the highest term. Without such a claim it returns the leader
+// that the nodes of that term report, unless that node denies it. A partitioned or paused leader that has not yet
+// learned of its replacement loses by its lower term.
 func leaderOf(st []Status) (node string, term uint64) {
 	claimed := false
 	for _, s := range st {

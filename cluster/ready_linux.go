@@ -89,11 +89,7 @@ func (c *Cluster) explainNotReady(ctx context.Context, st []Status) error {
 	shards := Shards(st)
 	for shard := range shards {
 		for _, s := range Shard(st, shard) {
-			who := s.Leader
-			if who == "" {
-				who = "nobody"
-			}
-			view := fmt.Sprintf("%s follows %s in term %d", s.Node, who, s.Term)
+			view := fmt.Sprintf("%s follows %s in term %d", s.Node, cmp.Or(s.Leader, "no leader"), s.Term)
 			if s.RoleOnly {
 				view = s.Node + " does not report that it leads"
 			}
@@ -164,7 +160,7 @@ func (c *Cluster) Watch(ctx context.Context) error {
 	}
 }
 
-// A lead is who leads a shard, "" for nobody, and since which term.
+// A lead is the leader of a shard ("" for none) and its term.
 type lead struct {
 	node string
 	term uint64
@@ -173,7 +169,7 @@ type lead struct {
 // saw records who leads and tells of changes.
 func (c *Cluster) recordLeaders(st []Status) {
 	c.mu.Lock()
-	shards := max(Shards(st), len(c.leaders)) // nobody may be there to say it
+	shards := max(Shards(st), len(c.leaders)) // all nodes may be down
 	c.leaders = append(c.leaders, make([]lead, shards-len(c.leaders))...)
 	c.mu.Unlock()
 	for shard := range shards {

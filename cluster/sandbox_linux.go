@@ -287,7 +287,7 @@ func (n *Node) listen() {
 		case r.Disk != "":
 			text := fmt.Sprintf("%s: its slowfs server exited: %s", n.name, r.Disk)
 			n.emit(run.Event{Type: run.TestbedFailed, Text: text})
-			b.c.failed(errors.New(text)) // nobody needs to wait for it any more
+			b.c.failed(errors.New(text)) // ends any wait for this node
 		default:
 			b.mu.Lock()
 			if reply, ok := b.waiting[r.Seq]; ok {

@@ -79,9 +79,6 @@ func (s *Store) Add(op *Op) (key int) {
 	return int(i)
 }
 
-// Len returns the number of operations.
-func (s *Store) Len() int { return s.n }
-
 // Keys returns the number of keys.
 func (s *Store) Keys() int { return len(s.keys) }
 

@@ -82,7 +82,7 @@ var All = []Lesson{
 	},
 	{
 		Culprit: run.CulpritThrottling, Title: "Throttling",
-		Inside: `A container's CPU limit is a quota per period, usually 100 ms. Once the node exhausts it, the kernel stops all its threads until the next period, even if CPUs are idle. Requests queue meanwhile and use up more of the next period. A throttled leader serves nobody, and it loses its leadership if the stall exceeds the election timeout.`,
+		Inside: `A container's CPU limit is a quota per period, usually 100 ms. Once the node exhausts it, the kernel stops all its threads until the next period, even if CPUs are idle. Requests queue meanwhile and use up more of the next period. A throttled leader serves no client, and it loses its leadership if the stall exceeds the election timeout.`,
 		Looks:  `Average CPU usage looks low, yet requests take up to one period longer. Below a certain quota a backlog builds up, and latency grows without bound.`,
 		Tools: []Tool{
 			{"cat /sys/fs/cgroup/GROUP/cpu.stat", "`nr_throttled` against `nr_periods`, and `throttled_usec`: how " +
