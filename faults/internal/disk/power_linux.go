@@ -22,6 +22,7 @@ import (
 	"brownout/faults/internal/tenant"
 	"brownout/internal/faultfs"
 	"brownout/internal/plan"
+	"brownout/internal/run"
 )
 
 // A powerLoss kills a node and takes from its disk what is not durable; torn
@@ -431,6 +432,9 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	}
 	for _, k := range []string{"down_ns", "syn_n", "syn_answered_n"} {
 		reading.Values[k] = killed.Values[k]
+	}
+	if cause := run.CauseOf(killed.Values); cause != "" {
+		cause.Mark(reading.Values)
 	}
 	if !dead.Yes {
 		bad = append(bad, dead.Why)

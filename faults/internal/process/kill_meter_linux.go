@@ -12,6 +12,7 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/liveness"
+	"brownout/internal/run"
 	"brownout/internal/stats"
 	"brownout/internal/sys/proc"
 )
@@ -150,6 +151,7 @@ func (m *KillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		}
 	}
 	var down, silent []time.Duration
+	undone := false
 	for i := range m.Of {
 		longest := m.silence(i, end)
 		without, over := m.downs[i].down()
@@ -158,6 +160,7 @@ func (m *KillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 			continue
 		}
 		if silent := time.Since(m.lastOf(i)); !over && silent < without-10*liveness.Interval {
+			undone = true
 			alive = append(alive, fmt.Sprintf("%s: another program restarted the node: "+
 				"its port was open %s after its exit", m.Nodes[i].Name(), fault.Short(without-silent)))
 		}
@@ -170,8 +173,13 @@ func (m *KillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 				m.Nodes[i].Name(), fault.Short(without), fault.Short(m.restart), fault.Short(early), fault.Short(late)))
 		}
 	}
-	values := fault.Reading{Values: map[string]any{"n": len(killed), "down_ns": int64(stats.Quantile(down,
-		1)), "silent_ns": int64(stats.Quantile(silent, 1)), "processes": len(m.old)}}
+	values := fault.Reading{Values: map[string]any{
+		"n": len(killed), "processes": len(m.old),
+		"down_ns": int64(stats.Quantile(down, 1)), "silent_ns": int64(stats.Quantile(silent, 1)),
+	}}
+	if undone {
+		run.Undone.Mark(values.Values)
+	}
 	why := fmt.Sprintf("%s of %s exited; ", fault.Plural(len(m.old), "process"), fault.Plural(len(killed), "node")) +
 		fmt.Sprintf("down for %s, not serving for %s so far",
 			fault.Short(stats.Quantile(down, 1)), fault.Short(stats.Quantile(silent, 1)))
@@ -229,7 +237,7 @@ func (m *KillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		}
 		for _, st := range m.B.Cluster.AllStatuses(ctx) {
 			if st.Node == n.Name() && !st.Ready {
-				says := "it reports that it is not"
+				says := "it reports not ready"
 				if st.Err != nil {
 					says = st.Err.Error()
 				}

@@ -340,6 +340,11 @@ func TestVerdict(t *testing.T) {
 			st.add(run.Event{T: 13 * s, Type: run.TestbedFailed, Text: "the nodes did not settle"})
 			missed(st)
 		}, run.Fail, "n2 exited unexpectedly at 6s: exit code 2; its log is in nodes/n2/"},
+		{
+			"a crash on a node whose fault another program undid", func(st *story) { crashAfterUndo(st, "n2") },
+			run.Inconclusive, "n2 exited unexpectedly at 7s",
+		},
+		{"a crash on another node", func(st *story) { crashAfterUndo(st, "n3") }, run.Fail, "n3 exited unexpectedly"},
 		{"a node that something else killed died", func(st *story) {
 			st.add(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "killed by SIGKILL", Data: run.Pack(run.ExitData{Signal: "SIGKILL"})})
 		}, run.Inconclusive, "n2 exited unexpectedly at 6s: killed by SIGKILL; its log is in nodes/n2/"},
@@ -757,4 +762,11 @@ func TestSlowPhasesMakeSomeSentencesHarderToMeet(t *testing.T) {
 			t.Errorf("%s, slow in %s: harder = %v, want %v", tt.text, tt.phase, got, tt.want)
 		}
 	}
+}
+
+// crashAfterUndo marks the story's fault, which is on n2, as undone, and lets a node crash afterwards.
+func crashAfterUndo(st *story, node string) {
+	e := st.event(run.FaultMeasured)
+	e.Bit, e.Measured = run.BitNo, run.Undone.Mark(e.Measured)
+	st.add(run.Event{T: 7 * s, Type: run.NodeExited, Node: node, Text: "exit 1", Data: run.Pack(run.ExitData{Code: 1})})
 }

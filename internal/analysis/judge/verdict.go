@@ -157,15 +157,18 @@ func (j *judgement) broken() finding {
 	return finding{}
 }
 
-// crashed says which node's program ended by its own doing. One that something else has
-// killed says nothing of the target.
+// crashed reports a node whose process exited by itself. The store is not blamed if another program killed the
+// process, or interfered with a fault on that node.
 func (j *judgement) crashed() finding {
 	e := j.rec.bed.ended
 	if e == nil || e.Type != run.NodeExited {
 		return finding{}
 	}
 	d, err := run.Unpack[run.ExitData](*e)
-	if err != nil || !d.Crashed() {
+	tampered := slices.ContainsFunc(j.res.Faults, func(f run.Fault) bool {
+		return run.CauseOf(f.Measured) == run.Undone && slices.Contains(f.Nodes, e.Node) && f.Start <= e.T
+	})
+	if err != nil || !d.Crashed() || tampered {
 		return finding{}
 	}
 	return finding{run.NodeEnded, ended(*e)}
