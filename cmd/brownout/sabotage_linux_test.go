@@ -122,7 +122,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 			"undone .*n1's data changed to ",
 		},
 		{
-			"disk: a tmpfs over it", "disk.delay: {on: n1, op: open, add: 20ms}", "4s", bites,
+			"disk: a tmpfs over it", "disk.delay: {on: n1, op: fsync, add: 5ms}", "4s", bites,
 			func(p prey) error { return p.cover("/data") }, "undone .*n1's data changed to tmpfs",
 		},
 		{
@@ -139,7 +139,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 				"memory.limit_in_bytes", "-1", "memory.max", "max")
 		}, "undone .*memory limit is unlimited"},
 		{"memory: out of the limit's cgroup", "memory.limit: {on: n1, limit: 38MiB}", "5s", bites, prey.free, "undone .*has left n1's cgroup"},
-		{"memory: a lower limit", "memory.limit: {on: n1, limit: 38MiB}", "5s", bites, func(p prey) error { return p.either("memory.limit_in_bytes", "28M", "memory.max", "28M") }, "undone .*memory"},
+		{"memory: a lower limit", "memory.limit: {on: n1, limit: 38MiB}", "5s", bites, func(p prey) error { return p.either("memory.limit_in_bytes", "36M", "memory.max", "36M") }, "undone .*memory"},
 		{
 			"memory: no pressure", "memory.pressure: {on: n1, limit: 16MiB}", "5s", bites,
 			func(p prey) error { return p.signal("_tenant", unix.SIGSTOP) },
@@ -173,8 +173,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 			"another program restarted the node",
 		},
 		{"clock: right again", "clock.skew: {on: n1, add: 5s}", "", mid, func(p prey) error {
-			return p.tell(
-				"/fault/clock", "{}")
+			return p.tell("/fault/clock", "{}")
 		}, "did not take effect as requested.*clock offset .*requested"},
 		{
 			"clock: started without an offset", "clock.offset: {on: n1, add: 1h}", "6s", mid, prey.respawn,
