@@ -13,6 +13,7 @@ target:
       listen_addresses = '*'
       hba_file = '/run/hba.conf'
       recovery_init_sync_method = syncfs
+      wal_keep_size = 256MB
     run/hba.conf: |
       local all all trust
       host all,replication all all trust

@@ -7,7 +7,7 @@ target:
   start_timeout: 2m
   env: {PATH: /usr/lib/postgresql/15/bin, PGDATA: "{data}/pg", PGUSER: postgres}
   files: {run/hba.conf: "local all all trust\nhost all,replication all all trust"}
-  command: postgres -c listen_addresses=* -c hba_file=/run/hba.conf -c synchronous_standby_names='ANY 1 (*)'
+  command: postgres -c listen_addresses=* -c hba_file=/run/hba.conf -c wal_keep_size=256MB -c synchronous_standby_names='ANY 1 (*)'
   ready: {command: pg_isready}
   groups:
     primary: {nodes: 1, init: initdb -U postgres --no-sync}
