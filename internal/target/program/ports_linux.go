@@ -52,7 +52,7 @@ func elsewhere(addrs []netip.AddrPort, port int) string {
 	}
 	slices.SortFunc(addrs, netip.AddrPort.Compare)
 	var words []string
-	cure := "set target.port to its client port"
+	cure := "set target.port, or ready.tcp if you use it, to its port"
 	for _, a := range slices.Compact(addrs) {
 		words = append(words, a.String())
 		if int(a.Port()) == port {
