@@ -43,7 +43,7 @@ unit: ## the quick tests, without root
 	@$(GO) test -short ./...
 
 race: ## the quick tests of concurrent packages under the race detector (needs a C compiler)
-	@GO="$(GO)" CGO_ENABLED=1 BROWNOUT_REQUIRE= .ci/test -race
+	@GO="$(GO)" CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 BROWNOUT_REQUIRE= .ci/test -race
 
 vmtest: ## tests on a stock kernel in QEMU: netem, device mapper, cgroup v2 alone (apt; root the first time)
 	@GO="$(GO)" .ci/vmtest $(VMTEST)

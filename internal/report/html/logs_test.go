@@ -79,6 +79,9 @@ func TestLogsAreMergedByTimeAndNoTimeIsInvented(t *testing.T) {
 }
 
 func TestTheLinesAroundAFailureComeFirst(t *testing.T) {
+	if testing.Short() {
+		t.Skip("renders megabytes of logs")
+	}
 	t.Parallel()
 	const n, bad = 15_000, 12_345
 	var log bytes.Buffer

@@ -69,6 +69,9 @@ const operations = int64(1_000_000)
 
 // TestAMillionOperationsStayUnderOneMegabyte has many nodes too, with large logs that grow fivefold when escaped.
 func TestAMillionOperationsStayUnderOneMegabyte(t *testing.T) {
+	if testing.Short() {
+		t.Skip("renders megabytes of logs")
+	}
 	t.Parallel()
 	files := recorded(t, "fail")
 	delete(files, run.HistoryFile)
