@@ -1,7 +1,8 @@
 package run
 
 import (
-	"strings"
+	"maps"
+	"slices"
 	"testing"
 	"testing/fstest"
 
@@ -22,44 +23,38 @@ func TestEachValueAgreesWithSamples(t *testing.T) {
 		`{"t_ns":5,"node":"n1","source":"sched","values":{"a":1`,
 		`{"t_ns":5,"node":"n1","source":"sched","values":{"a":"1"}}`,
 		`{"t_ns":5,"node":"n1","source":"sched","values":{"a":1},"more":2}`,
+		`{"t_ns":-5,"node":"n1","source":"sched","values":{"a":01}}`,
+		`{"t_ns":-5,"node":"n1","source":"sched","values":{"a":12345678901234567890123}}`,
+		`{"t_ns":5,"node":"n1","source":"sched","values":{"a":1,"b":-2.5}}`,
 		`{"t_ns":1.5,"node":"n1","source":"sched","values":{"a":1}}`,
 	} {
-		fsys := fstest.MapFS{TelemetryFile: {Data: []byte(line + "\n")}}
-		var want, got []Value
-		var wantErr error
-		for s, err := range Samples(fsys) {
-			wantErr = err
-			for name, v := range s.Values {
-				want = append(want, Value{s.T, s.Node, s.Source, name, v, s.Group})
-			}
+		agree(t, line)
+	}
+}
+
+// agree reads a line twice behind one that teaches the reader a layout.
+func agree(t *testing.T, line string) {
+	t.Helper()
+	const first = `{"t_ns":1,"node":"n1","source":"sched","values":{"a":7}}`
+	fsys := fstest.MapFS{TelemetryFile: {Data: []byte(first + "\n" + line + "\n" + line + "\n")}}
+	var want, got []Value
+	var wantErr error
+	for s, err := range Samples(fsys) {
+		wantErr = err
+		for _, name := range slices.Sorted(maps.Keys(s.Values)) {
+			want = append(want, Value{s.T, s.Node, s.Source, name, s.Values[name], s.Group})
 		}
-		err := EachValue(fsys, func(v Value) { got = append(got, v) })
-		if (err == nil) != (wantErr == nil) || err != nil && err.Error() != wantErr.Error() {
-			t.Errorf("%s: %v, want %v", line, err, wantErr)
-		}
-		if len(want) > 1 && len(got) == 2 && got[0].Name != want[0].Name {
-			want[0], want[1] = want[1], want[0]
-		}
-		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("%s (-want +got):\n%s", line, diff)
-		}
+	}
+	err := EachValue(fsys, func(v Value) { got = append(got, v) })
+	if (err == nil) != (wantErr == nil) || err != nil && err.Error() != wantErr.Error() {
+		t.Errorf("%s: %v, want %v", line, err, wantErr)
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("%s (-want +got):\n%s", line, diff)
 	}
 }
 
 func FuzzEachValue(f *testing.F) {
 	f.Add(`{"t_ns":12,"node":"n1","source":"sched","values":{"run_ns":8,"wait_ns":4.5e-3}}`)
-	f.Fuzz(func(t *testing.T, text string) {
-		fsys := fstest.MapFS{TelemetryFile: {Data: []byte(text)}}
-		var wantErr error
-		n := 0
-		for s, err := range Samples(fsys) {
-			wantErr = err
-			n += len(s.Values)
-		}
-		got := 0
-		err := EachValue(fsys, func(Value) { got++ })
-		if (err == nil) != (wantErr == nil) || err == nil && got != n && !strings.Contains(text, `"`) {
-			t.Errorf("%q: %v and %d values, want %v and %d", text, err, got, wantErr, n)
-		}
-	})
+	f.Fuzz(agree)
 }
