@@ -33,6 +33,11 @@ type Progress struct {
 	Failed  int64 `json:"failed"`  // certainly not applied
 	Unknown int64 `json:"unknown"` // timed out, or otherwise without a known outcome
 	Checked int64 `json:"checked"` // seen by the online checker
+
+	// Parts of the load generator's CPU time, estimated from a sample of the operations.
+
+	HistoryCPU time.Duration `json:"history_cpu_ns"` // encoding and writing the spool
+	CheckerCPU time.Duration `json:"checker_cpu_ns"` // the online checker
 }
 
 // News is an update from a running load. Exactly one field is set.

@@ -1,0 +1,28 @@
+package run
+
+// PoolData is the use of the load generator's clients. A client is busy from an operation's first attempt to the end of
+// its last one, backoff included. Each series has one value for each step, from time 0.
+type PoolData struct {
+	Retries int64 `json:"retries"`        // retries sent
+	Denied  int64 `json:"retries_denied"` // retries that the retry budget denied
+	Full    int64 `json:"full_ns"`        // time in which every client was busy
+
+	Step     int64   `json:"step_ns"`
+	Busy     []int64 `json:"busy"`        // most busy clients
+	Queued   []int64 `json:"queued"`      // most operations that waited for a client
+	FullFor  []int64 `json:"full_for_ns"` // time in which every client was busy
+	DeniedIn []int64 `json:"denied"`      // retries that the retry budget denied
+}
+
+// FullShare returns the share of an interval in which every client was busy, or 0 if p is nil.
+func (p *PoolData) FullShare(start, end int64) float64 {
+	if p == nil || p.Step <= 0 || end <= start {
+		return 0
+	}
+	var full float64
+	for i := max(start, 0) / p.Step; i < int64(len(p.FullFor)) && i*p.Step < end; i++ {
+		overlap := min(end, (i+1)*p.Step) - max(start, i*p.Step)
+		full += float64(p.FullFor[i]) * float64(overlap) / float64(p.Step)
+	}
+	return full / float64(end-start)
+}
