@@ -9,37 +9,68 @@ import (
 	"io/fs"
 )
 
-// ReadFiles reads a history, in either format, from the first of the named files that exists, and returns that name.
-// Errors name the file and, for JSON, the line. They match [fs.ErrNotExist] if no file exists.
+// Scan streams a history, in either format, from the first of the named files that exists, and returns that name.
+// take must not retain the operation or any of its texts. Errors name the file and, for JSON, the line. They match
+// [fs.ErrNotExist] if no file exists.
+func Scan(fsys fs.FS, take func(*Op), names ...string) (from string, err error) {
+	return scan(fsys, true, take, names)
+}
+
+// ReadFiles is [Scan] into a slice, which takes about 200 bytes an operation.
 func ReadFiles(fsys fs.FS, names ...string) (ops []Op, from string, err error) {
+	var p pile
+	if from, err = scan(fsys, false, p.add, names); err != nil {
+		return nil, from, err
+	}
+	return p.ops(), from, nil
+}
+
+func scan(fsys fs.FS, lend bool, take func(*Op), names []string) (from string, err error) {
 	var missing error
 	for _, name := range names {
-		f, err := fsys.Open(name)
+		places, err := eachInFile(fsys, name, lend, take)
 		if errors.Is(err, fs.ErrNotExist) {
 			missing = errors.Join(missing, err)
 			continue
 		}
-		if err != nil {
-			return nil, name, err
+		if err == nil && len(places) > 0 { // brownout writes none
+			err = fmt.Errorf("%s:%d: a blank line", name, places[0].op+1)
 		}
-		defer f.Close()
-		size := int64(0)
-		if st, err := f.Stat(); err == nil {
-			size = st.Size()
-		}
-		ops, places, err := ReadAny(bufio.NewReaderSize(f, 1<<18), size)
-		if le, ok := errors.AsType[*LineError](err); ok {
-			return nil, name, fmt.Errorf("%s:%d: %w", name, le.Line, le.Err)
-		}
-		if err != nil {
-			return nil, name, fmt.Errorf("%s: %w", name, err)
-		}
-		if len(places) > 0 { // nobody who writes such files leaves one
-			return nil, name, fmt.Errorf("%s:%d: a blank line", name, places[0].op+1)
-		}
-		return ops, name, nil
+		return name, err
 	}
-	return nil, "", missing
+	return "", missing
+}
+
+// EachInFile calls take for each operation of a file in either form. take may keep a copy of the operation. Errors
+// name the file, and the line if there is one.
+func EachInFile(fsys fs.FS, name string, take func(*Op)) error {
+	_, err := eachInFile(fsys, name, false, take)
+	return err
+}
+
+func eachInFile(fsys fs.FS, name string, lend bool, take func(*Op)) (places Places, err error) {
+	f, err := fsys.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	size := int64(0)
+	if st, err := f.Stat(); err == nil {
+		size = st.Size()
+	}
+	in := bufio.NewReaderSize(f, 1<<16)
+	head, _ := in.Peek(len(spoolMagic)) // each reports the error
+	if at, ok := f.(io.ReaderAt); ok && size > 0 && IsSpool(head) {
+		err = eachSpooled(at, size, take)
+	} else {
+		places, err = each(in, size, lend, take)
+	}
+	if line, ok := errors.AsType[*LineError](err); ok {
+		return nil, fmt.Errorf("%s:%d: %w", name, line.Line, line.Err)
+	} else if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return places, nil
 }
 
 // ReadAll reads a history in either format.
@@ -77,17 +108,21 @@ func each(in *bufio.Reader, size int64, lend bool, take func(*Op)) (Places, erro
 	if !IsSpool(head) {
 		return eachOp(in, lend, take)
 	}
-	return nil, eachSpooled(in, size, take)
-}
-
-// eachSpooled decodes a spool beside take, which costs as much.
-func eachSpooled(in io.Reader, size int64, take func(*Op)) error {
 	var all bytes.Buffer // some 18 bytes an operation
 	all.Grow(int(min(size, maxSpool)) + bytes.MinRead)
 	if _, err := all.ReadFrom(in); err != nil {
+		return nil, err
+	}
+	return nil, eachSpooled(bytes.NewReader(all.Bytes()), int64(all.Len()), take)
+}
+
+// eachSpooled decodes a spool beside take, which costs as much.
+func eachSpooled(r io.ReaderAt, size int64, take func(*Op)) error {
+	end := make([]byte, len(endMark))
+	if n, err := r.ReadAt(end, max(size-int64(len(end)), 0)); n < len(end) && err != io.EOF {
 		return err
 	}
-	if !bytes.HasSuffix(all.Bytes(), endMark) {
+	if !bytes.Equal(end, endMark) {
 		return ErrTorn
 	}
 	const some = 512
@@ -99,7 +134,7 @@ func eachSpooled(in io.Reader, size int64, take func(*Op)) error {
 	go func() {
 		defer close(full)
 		ops := <-free
-		for op, err := range ReadSpool(bytes.NewReader(all.Bytes()), int64(all.Len())) {
+		for op, err := range ReadSpool(r, size) {
 			if err != nil {
 				failed = err
 				return

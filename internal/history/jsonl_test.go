@@ -81,7 +81,7 @@ func randomOp(rng *rand.Rand) Op {
 		Kind:    []Kind{Get, Put, CAS, Append, Delete}[rng.IntN(5)],
 		Outcome: []Outcome{OK, Fail, Unknown}[rng.IntN(3)],
 		Due:     rng.Int64(), Call: rng.Int64N(1e18), Return: 1e18 + rng.Int64N(1e18),
-		Node: randomText(rng), Phase: []string{"", final}[rng.IntN(2)], Error: randomText(rng),
+		Node: randomText(rng), Phase: []string{"", Final}[rng.IntN(2)], Error: randomText(rng),
 	}
 	switch op.Kind {
 	case Put, Append:

@@ -45,10 +45,16 @@ type Op struct {
 	Call    int64  // actual send time; service time and linearizability count from here
 	Return  int64  // time of the reply or timeout
 	Node    string // the node that replied, or was tried last
-	Phase   string // "final" for the reads after healing; else empty
+	Phase   string // [Preload] or [Final]; empty for the measured load
 	Error   string // error message, if the outcome is not ok
 	Data    Data   `json:",omitempty"` // the workload's payload; see [Payload]
 }
+
+// Phases of operations that the checks know and no metric counts.
+const (
+	Preload = "preload" // writes before the run's zero, whose times may be negative
+	Final   = "final"   // reads after healing
+)
 
 // Again is the id offset between attempts: the second retry of operation 17 is operation 2000000000017. Each attempt
 // has its own value, since an earlier one may still take effect. All share the first one's due time.

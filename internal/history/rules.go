@@ -33,18 +33,15 @@ func (op *Op) checkEnums() error {
 	default:
 		return fmt.Errorf("outcome %q is not ok, fail or unknown", op.Outcome)
 	}
-	if op.Phase != "" && op.Phase != final {
-		return fmt.Errorf("phase %q is not %q, the only valid value", op.Phase, final)
+	if op.Phase != "" && op.Phase != Final && op.Phase != Preload {
+		return fmt.Errorf("phase %q is not %q or %q", op.Phase, Final, Preload)
 	}
 	return nil
 }
 
-// final is the phase of the reads after healing.
-const final = "final"
-
 func (op *Op) times() error {
 	switch {
-	case op.Call < 0: // Due may be: an operation can be due before the start, and is called then
+	case op.Call < 0 && op.Phase != Preload: // Due may be: an operation that is due before the start is called then
 		return fmt.Errorf("call_ns %d is negative", op.Call)
 	case op.Return < op.Call:
 		return fmt.Errorf("return_ns %d before call_ns %d", op.Return, op.Call)

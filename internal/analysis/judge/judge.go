@@ -44,6 +44,7 @@ type record struct {
 	expected []expectation // the plan's
 	ops      []history.Op  // the workload's, without the final reads
 	all      []history.Op
+	table    *history.Table
 	events   []run.Event
 	bed      testbed
 	residue  []string
@@ -62,6 +63,7 @@ func Judge(ctx context.Context, fsys fs.FS, opt Options) (run.Result, error) {
 	if err != nil {
 		return run.Result{}, err
 	}
+	defer rec.table.Close()
 	report, err := rec.check(ctx, opt)
 	if err != nil {
 		return run.Result{}, fmt.Errorf("%s: %w", run.HistoryFile, lined(err))
@@ -170,6 +172,12 @@ func read(fsys fs.FS) (*record, error) {
 		return nil, err
 	}
 	rec.ops = withoutFinalReads(rec.all)
+	rec.table = history.NewTable(rec.ops)
+	for _, a := range rec.accumulators() {
+		for i := range rec.all {
+			a.Add(&rec.all[i])
+		}
+	}
 	rec.residue = run.Residue(fsys)
 	rec.readFailure(fsys)
 	if err := rec.whole(len(rec.ops)); err != nil {

@@ -1,0 +1,82 @@
+package history
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"sync/atomic"
+)
+
+// spillAfter is the number of bytes that a spill keeps in memory.
+const spillAfter = 2 << 20
+
+// A spill stores pieces of bytes: the first in memory, the rest in an unlinked temporary file. If that file cannot be
+// written, as on a full disk, the pieces stay in memory. Reads may run concurrently, but not beside put.
+type spill struct {
+	memory  [][]byte
+	held    int // bytes in memory
+	file    *os.File
+	size    int64
+	refused bool // the file could not be created or written
+	failed  atomic.Pointer[error]
+}
+
+// An extent locates a piece: at an offset of the file, or at index ^at in memory.
+type extent struct {
+	at int64
+	n  int
+}
+
+// put stores a copy of b.
+func (s *spill) put(b []byte) extent {
+	if s.held >= spillAfter && !s.refused {
+		if s.file == nil {
+			s.file = unlinkedFile()
+		}
+		if _, err := s.file.WriteAt(b, s.size); err == nil { // a nil file returns an error
+			s.size += int64(len(b))
+			return extent{s.size - int64(len(b)), len(b)}
+		}
+		s.refused = true
+	}
+	s.memory, s.held = append(s.memory, slices.Clone(b)), s.held+len(b)
+	return extent{^int64(len(s.memory) - 1), len(b)}
+}
+
+// unlinkedFile prefers /var/tmp to /tmp, which is often in memory. It returns nil if neither is writable.
+func unlinkedFile() *os.File {
+	for _, dir := range []string{cmp.Or(os.Getenv("TMPDIR"), "/var/tmp"), "/tmp"} {
+		if f, err := os.CreateTemp(dir, "brownout-"); err == nil {
+			_ = os.Remove(f.Name()) // the directory was writable a moment ago
+			return f
+		}
+	}
+	return nil
+}
+
+// get returns a piece, which nobody changes afterwards; nil after an error, which err then returns.
+func (s *spill) get(e extent) []byte {
+	if e.at < 0 {
+		return s.memory[^e.at]
+	}
+	b := make([]byte, e.n)
+	if _, err := s.file.ReadAt(b, e.at); err != nil {
+		s.failed.Store(new(fmt.Errorf("read a temporary copy of the history: %w", err)))
+		return nil
+	}
+	return b
+}
+
+func (s *spill) err() error {
+	if err := s.failed.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// close releases the file and returns the error of a read that failed.
+func (s *spill) close() error {
+	_ = s.file.Close() // it may be nil, and its content is no longer needed
+	return s.err()
+}

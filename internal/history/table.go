@@ -1,0 +1,207 @@
+package history
+
+import (
+	"encoding/binary"
+	"io/fs"
+	"iter"
+	"math"
+	"slices"
+	"unsafe"
+)
+
+// A Table holds the envelopes of operations for repeated passes in constant memory: every field of [Op] except Value,
+// Expect, Result, Blind and Data. It is indexed by time, so a pass over a period reads only that period.
+//
+// The zero value is empty. Passes may nest and run concurrently, but not beside [Table.Add].
+type Table struct {
+	spill  spill
+	blocks []tableBlock
+	open   []byte // the records of the last block
+	last   struct {
+		id, due int64
+		err     []byte
+	}
+	n int
+}
+
+// A tableBlock is a run of records and the time that they cover.
+type tableBlock struct {
+	extent
+	from, to int64
+}
+
+// tableBlockSize is the size in bytes from which a block is full: about 500 operations.
+const tableBlockSize = 16 << 10
+
+// Bits of a record's head, above those of kind and outcome.
+const (
+	rowSwapped = 1 << 5
+	rowWide    = 1 << 6 // numbers take 8 bytes, not 4
+	rowNotes   = 1 << 7 // phase and error follow
+)
+
+// NewTable returns a table of ops.
+func NewTable(ops []Op) *Table {
+	t := &Table{}
+	for i := range ops {
+		t.Add(&ops[i])
+	}
+	return t
+}
+
+// ReadTable returns the measured operations of a history: those without a phase. It reads files as [Scan] does.
+func ReadTable(fsys fs.FS, names ...string) (*Table, error) {
+	t := &Table{}
+	_, err := Scan(fsys, func(op *Op) {
+		if op.Phase == "" {
+			t.Add(op)
+		}
+	}, names...)
+	if err != nil {
+		_ = t.Close() // nothing was read from it
+		return nil, err
+	}
+	return t, nil
+}
+
+// Add appends an operation. It does not retain op.
+func (t *Table) Add(op *Op) {
+	if len(t.open) >= tableBlockSize {
+		t.blocks[len(t.blocks)-1].extent = t.spill.put(t.open)
+		t.open = make([]byte, 0, cap(t.open)) // a pass may have lent texts of the old one
+	}
+	if len(t.open) == 0 {
+		t.blocks = append(t.blocks, tableBlock{from: math.MaxInt64, to: math.MinInt64})
+		t.last.id, t.last.due, t.last.err = 0, 0, t.last.err[:0]
+	}
+	block := &t.blocks[len(t.blocks)-1]
+	block.from, block.to = min(block.from, op.Due, op.Call), max(block.to, op.Due, op.Return)
+
+	numbers := [...]int64{op.ID - t.last.id, int64(op.Client), op.Due - t.last.due, op.Call - op.Due, op.Return - op.Call}
+	t.last.id, t.last.due = op.ID, op.Due
+	kind, outcome := slices.Index(spoolKinds[:], op.Kind), slices.Index(spoolOutcomes[:], op.Outcome)
+	head := byte(kind&kindBits | outcome<<outcomeShift&outcomeBits)
+	if op.Swapped {
+		head |= rowSwapped
+	}
+	if slices.ContainsFunc(numbers[:], func(n int64) bool { return n != int64(int32(n)) }) {
+		head |= rowWide
+	}
+	if op.Phase != "" || op.Error != "" {
+		head |= rowNotes
+	}
+	b := append(t.open, head)
+	for _, n := range numbers {
+		if head&rowWide != 0 {
+			b = binary.LittleEndian.AppendUint64(b, uint64(n))
+		} else {
+			b = binary.LittleEndian.AppendUint32(b, uint32(n))
+		}
+	}
+	b = appendText(appendText(b, op.Key), op.Node)
+	if kind == literal {
+		b = appendText(b, string(op.Kind))
+	}
+	if outcome == literal {
+		b = appendText(b, string(op.Outcome))
+	}
+	if head&rowNotes != 0 {
+		if b = appendText(b, op.Phase); op.Error == string(t.last.err) {
+			b = append(b, 0)
+		} else {
+			b, t.last.err = appendText(append(b, 1), op.Error), append(t.last.err[:0], op.Error...)
+		}
+	}
+	t.open = b
+	t.n++
+}
+
+// Len returns the number of operations.
+func (t *Table) Len() int { return t.n }
+
+// All yields every operation in the order of [Table.Add]. The next one overwrites it: keep a copy, not the pointer.
+// A text that is kept holds its block of 16 KiB in memory, so clone those that stay for long.
+func (t *Table) All() iter.Seq[*Op] { return t.During(math.MinInt64, math.MaxInt64) }
+
+// During is [Table.All] for the operations that were due or in flight at some time of [from, to].
+func (t *Table) During(from, to int64) iter.Seq[*Op] {
+	return func(yield func(*Op) bool) {
+		var op Op
+		for i := range t.blocks {
+			block := &t.blocks[i]
+			if block.to < from || block.from > to {
+				continue
+			}
+			r := rowReader{in: t.open}
+			if i < len(t.blocks)-1 {
+				r.in = t.spill.get(block.extent)
+			}
+			for op.ID, op.Due = 0, 0; len(r.in) > 0; {
+				r.next(&op)
+				if max(op.Due, op.Return) >= from && min(op.Due, op.Call) <= to && !yield(&op) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Close releases the temporary file. An error means that a pass missed operations, so its result is void.
+func (t *Table) Close() error { return t.spill.close() }
+
+// A rowReader decodes one block of a table.
+type rowReader struct {
+	in  []byte
+	err string
+}
+
+// next decodes a record into op, which holds the previous one.
+func (r *rowReader) next(op *Op) {
+	head := r.in[0]
+	var n [5]int64
+	if head&rowWide != 0 {
+		for i := range n {
+			n[i] = int64(binary.LittleEndian.Uint64(r.in[1+8*i:]))
+		}
+		r.in = r.in[1+8*len(n):]
+	} else {
+		b := (*[20]byte)(r.in[1:])
+		for i := range n {
+			n[i] = int64(int32(binary.LittleEndian.Uint32(b[4*i:])))
+		}
+		r.in = r.in[1+len(b):]
+	}
+	op.ID, op.Client, op.Due = op.ID+n[0], int(n[1]), op.Due+n[2]
+	op.Call = op.Due + n[3]
+	op.Return = op.Call + n[4]
+	op.Key, op.Node, op.Swapped = r.text(), r.text(), head&rowSwapped != 0
+	if k := int(head & kindBits); k < len(spoolKinds) {
+		op.Kind = spoolKinds[k]
+	} else {
+		op.Kind = Kind(r.text())
+	}
+	if o := int(head & outcomeBits >> outcomeShift); o < len(spoolOutcomes) {
+		op.Outcome = spoolOutcomes[o]
+	} else {
+		op.Outcome = Outcome(r.text())
+	}
+	if op.Phase, op.Error = "", ""; head&rowNotes != 0 {
+		op.Phase = r.text()
+		changed := r.in[0] != 0
+		if r.in = r.in[1:]; changed {
+			r.err = r.text()
+		}
+		op.Error = r.err
+	}
+}
+
+// text points into the block, whose bytes never change.
+func (r *rowReader) text() string {
+	n, size := uint64(r.in[0]), 1
+	if n >= 0x80 {
+		n, size = binary.Uvarint(r.in)
+	}
+	b := r.in[size : size+int(n)]
+	r.in = r.in[size+int(n):]
+	return unsafe.String(unsafe.SliceData(b), len(b))
+}
