@@ -56,6 +56,9 @@ const (
 	Final   = "final"   // reads after healing
 )
 
+// Preloaded is the id of the preload write of the first key.
+const Preloaded = 500_000_000_000
+
 // Again is the id offset between attempts: the second retry of operation 17 is operation 2000000000017. Each attempt
 // has its own value, since an earlier one may still take effect. All share the first one's due time.
 const Again = 1_000_000_000_000
