@@ -19,6 +19,12 @@ const (
 	LinkSource    = "link"
 	ThreadsSource = "threads"
 	DeviceSource  = "device"
+
+	OverheadSource    = "overhead"
+	ReplicationSource = "replication"
+	// PrometheusSource holds the series of a scraped endpoint under their own names; see [SeriesName] and
+	// [EachFilledValue].
+	PrometheusSource = "prometheus"
 )
 
 // An Origin names the component that measured a metric.
@@ -147,6 +153,27 @@ const (
 	LinkArrived = "to_{box}_arrived"
 	DeviceSyncs = "fsync_count"
 	DeviceSync  = "fsync_ns"
+
+	DeviceFsyncBucket = "fsyncs_{bucket}_ns" // see [FsyncBucket]
+)
+
+// Names of the metrics of the testbed's overhead, besides those of [OverheadParts].
+const (
+	OverheadNodes   = "nodes_cpu_ns"
+	OverheadTestbed = "testbed_cpu_ns"
+)
+
+// Names of the metrics of replication.
+const (
+	ReplicationPosition = "position"
+	ReplicationLag      = "lag"
+	ReplicationLeader   = "leader_position"
+)
+
+// Names of the metrics that describe a scrape.
+const (
+	ScrapeUp   = "up"
+	ScrapeFull = "scrape_full"
 )
 
 // Names of the metrics of a node's connections.
@@ -275,7 +302,7 @@ const (
 )
 
 // AllMetrics returns [Metrics] and the target-specific additions.
-func AllMetrics() []Metric { return slices.Concat(Metrics, ZooKeeperMetrics) }
+func AllMetrics() []Metric { return slices.Concat(Metrics, ZooKeeperMetrics, overheadMetrics()) }
 
 // MetricName replaces the placeholder in a metric's name with word.
 func MetricName(name, word string) string {

@@ -23,6 +23,7 @@ var MetricParts = []MetricPart{
 		"entry downstream"},
 	{"codec", []string{"codec_encode", "codec_decode"}, "encoded entries; decoded entries"},
 	{"raft", []string{"raft", "shard#_raft"}, "the Raft group of shard 0, and of each shard if there are several"},
+	{"bucket", []string{"#_to_#"}, "the bounds of a histogram bucket, in ns"},
 	{"shard", []string{"shard#"}, "each shard, if there are several"},
 	{
 		"stage",
@@ -185,7 +186,27 @@ var Metrics = []Metric{
 		DeviceSource, DeviceSync, Nanoseconds, Counter, FromNode,
 		"total fsync latency; it grows while an fsync is in progress",
 	},
+	{
+		DeviceSource, DeviceFsyncBucket, Count, Gauge, FromNode,
+		"fsyncs with such a latency that completed since the last sample; missing if there are none",
+	},
 	{DeviceSource, ReadingsFailed, Count, Counter, FromNode, failedDoc},
+
+	{
+		ReplicationSource, ReplicationPosition, Count, Gauge, FromTarget,
+		"applied log entries, summed over shards; Redis: bytes. Missing while the node does not respond",
+	},
+	{ReplicationSource, ReplicationLeader, Count, Gauge, FromTarget, "the leader's `position` at the same time"},
+	{
+		ReplicationSource, ReplicationLag, Count, Gauge, FromTarget,
+		"replication lag: `leader_position` minus the node's last known `position`, at least 0",
+	},
+
+	{PrometheusSource, ScrapeUp, Count, Gauge, FromTarget, "1 if the scrape succeeded, else 0"},
+	{
+		PrometheusSource, ScrapeFull, Count, Gauge, FromTarget,
+		"1 if the sample has all series; other samples have only those that changed",
+	},
 
 	{
 		LinkSource, LinkTime, Nanoseconds, Gauge, FromProbe,

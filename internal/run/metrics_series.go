@@ -1,0 +1,106 @@
+package run
+
+import (
+	"io/fs"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// FsyncBucketName returns the name of the [DeviceFsyncBucket] for latencies from lo to hi, in ns.
+func FsyncBucketName(lo, hi int64) string {
+	return "fsyncs_" + strconv.FormatInt(lo, 10) + "_to_" + strconv.FormatInt(hi, 10) + "_ns"
+}
+
+// FsyncBucket is the inverse of [FsyncBucketName]; ok is false for any other name.
+func FsyncBucket(name string) (lo, hi int64, ok bool) {
+	rest, ok := strings.CutPrefix(name, "fsyncs_")
+	if !ok {
+		return 0, 0, false
+	}
+	from, to, _ := strings.Cut(strings.TrimSuffix(rest, "_ns"), "_to_")
+	lo, err := strconv.ParseInt(from, 10, 64)
+	if err == nil {
+		hi, err = strconv.ParseInt(to, 10, 64)
+	}
+	return lo, hi, err == nil
+}
+
+// SeriesName returns the name of a scraped series in Prometheus' notation, with sorted labels: name{a="x",b="y"}.
+func SeriesName(metric string, labels map[string]string) string {
+	if len(labels) == 0 {
+		return metric
+	}
+	b := append([]byte(metric), '{')
+	for _, name := range slices.Sorted(maps.Keys(labels)) {
+		b = append(strconv.AppendQuote(append(append(b, name...), '='), labels[name]), ',')
+	}
+	b[len(b)-1] = '}'
+	return string(b)
+}
+
+// ParseSeries is the inverse of [SeriesName]. It also accepts spaces between labels.
+func ParseSeries(name string) (metric string, labels map[string]string, ok bool) {
+	metric, rest, labelled := strings.Cut(name, "{")
+	if !labelled {
+		return metric, nil, true
+	}
+	labels = map[string]string{}
+	for {
+		if rest = strings.TrimLeft(rest, ", "); rest == "}" {
+			return metric, labels, true
+		}
+		label, value, _ := strings.Cut(rest, "=")
+		value = strings.TrimLeft(value, " ")
+		quoted, err := strconv.QuotedPrefix(value)
+		if err != nil {
+			return metric, nil, false
+		}
+		labels[strings.TrimSpace(label)], _ = strconv.Unquote(quoted) // QuotedPrefix has checked it
+		rest = value[len(quoted):]
+	}
+}
+
+// EachFilledValue is [EachValue] for the values that want accepts. A sample of [PrometheusSource] stores only the
+// series that changed; take receives the unchanged ones too, at each successful scrape.
+func EachFilledValue(fsys fs.FS, want func(source, name string) bool, take func(Value)) error {
+	known := map[string]map[string]float64{} // by node
+	var scrape Value                         // identifies the sample that is being read
+	changed, up, full := map[string]float64{}, false, false
+	flush := func() {
+		if full || known[scrape.Node] == nil {
+			known[scrape.Node] = map[string]float64{}
+		}
+		give := changed
+		if up {
+			give = known[scrape.Node]
+			maps.Copy(give, changed)
+		}
+		for _, name := range slices.Sorted(maps.Keys(give)) {
+			scrape.Name, scrape.V = name, give[name]
+			take(scrape)
+		}
+		clear(changed)
+		scrape, up, full = Value{}, false, false
+	}
+	err := EachValue(fsys, func(v Value) {
+		if scrape.Source != "" && (v.Source != scrape.Source || v.Node != scrape.Node || v.T != scrape.T) {
+			flush()
+		}
+		switch {
+		case v.Source == PrometheusSource:
+			scrape = v
+			up, full = up || v.Name == ScrapeUp && v.V == 1, full || v.Name == ScrapeFull
+			if v.Name != ScrapeFull && want(v.Source, v.Name) {
+				changed[v.Name] = v.V
+			}
+		case want(v.Source, v.Name):
+			take(v)
+		}
+	})
+	if err == nil && scrape.Source != "" {
+		flush()
+	}
+	return err
+}

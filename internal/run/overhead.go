@@ -1,0 +1,86 @@
+package run
+
+// OverheadReport is the event that a run emits when its load has ended. Data: [Overhead].
+const OverheadReport EventType = "overhead"
+
+// Overhead compares the testbed's CPU time with the nodes', from the start of the load to its end.
+type Overhead struct {
+	For     int64         `json:"for_ns"`          // wall time of the measurement
+	Nodes   int64         `json:"nodes_cpu_ns"`    // the nodes' cgroups, which do not include slowfs
+	Testbed int64         `json:"testbed_cpu_ns"`  // sum of Parts
+	Ratio   float64       `json:"ratio,omitempty"` // Testbed ÷ Nodes; missing if the nodes' CPU time is unknown
+	Parts   OverheadParts `json:"parts"`
+	// Faults is the CPU time of the load processes that faults inject. It is not overhead.
+	Faults int64 `json:"injected_cpu_ns,omitempty"`
+}
+
+// OverheadParts splits the testbed's CPU time by component, in ns.
+type OverheadParts struct {
+	Load       int64 `json:"load_generator_ns"`
+	History    int64 `json:"history_writer_ns"`
+	Checker    int64 `json:"online_checker_ns"`
+	SlowFS     int64 `json:"slowfs_ns"`
+	Wire       int64 `json:"link_emulator_ns"`
+	Telemetry  int64 `json:"telemetry_ns"`
+	Stacks     int64 `json:"stack_sampling_ns"`
+	Probes     int64 `json:"probes_ns"`
+	Supervisor int64 `json:"supervisor_ns"`
+}
+
+// An OverheadPart is one field of [OverheadParts].
+type OverheadPart struct {
+	Metric string // JSON key, and name in the samples of [OverheadSource]
+	Label  string
+	Doc    string
+	CPU    *int64
+}
+
+// All lists the fields of p.
+func (p *OverheadParts) All() []OverheadPart {
+	return []OverheadPart{
+		{"load_generator_ns", "load generator", "the load generator and its client programs, or the load tool", &p.Load},
+		{"history_writer_ns", "history writer", "writing the history during the load", &p.History},
+		{"online_checker_ns", "online checker", "the online checker", &p.Checker},
+		{"slowfs_ns", "slowfs", "the nodes' init processes, if they serve slowfs", &p.SlowFS},
+		{"link_emulator_ns", "link emulator", "the userspace link emulator", &p.Wire},
+		{"telemetry_ns", "telemetry", "sampling and writing telemetry, and polling the nodes' status", &p.Telemetry},
+		{"stack_sampling_ns", "stack sampling", "reading, symbolizing and writing stack samples", &p.Stacks},
+		{"probes_ns", "probes", "host and stall probes, probe processes of faults, and probe commands", &p.Probes},
+		{"supervisor_ns", "supervisor", "the rest: fault injection and meters, events, the Go runtime", &p.Supervisor},
+	}
+}
+
+// Sub returns the overhead between an earlier cumulative reading and o, with its sum and ratio.
+func (o Overhead) Sub(earlier Overhead) Overhead {
+	o.For, o.Nodes, o.Faults = o.For-earlier.For, max(o.Nodes-earlier.Nodes, 0), max(o.Faults-earlier.Faults, 0)
+	o.Testbed, o.Ratio = 0, 0
+	before := earlier.Parts.All()
+	for i, p := range o.Parts.All() {
+		*p.CPU = max(*p.CPU-*before[i].CPU, 0)
+		o.Testbed += *p.CPU
+	}
+	if o.Nodes > 0 {
+		o.Ratio = float64(o.Testbed) / float64(o.Nodes)
+	}
+	return o
+}
+
+// Values returns o as the values of a sample of [OverheadSource].
+func (o Overhead) Values() map[string]float64 {
+	v := map[string]float64{OverheadTestbed: float64(o.Testbed), OverheadNodes: float64(o.Nodes)}
+	for _, p := range o.Parts.All() {
+		v[p.Metric] = float64(*p.CPU)
+	}
+	return v
+}
+
+func overheadMetrics() []Metric {
+	all := []Metric{
+		{OverheadSource, OverheadNodes, Nanoseconds, Counter, FromTestbed, "CPU time of all nodes"},
+		{OverheadSource, OverheadTestbed, Nanoseconds, Counter, FromTestbed, "CPU time of brownout: the sum of the following"},
+	}
+	for _, p := range new(OverheadParts).All() {
+		all = append(all, Metric{OverheadSource, p.Metric, Nanoseconds, Counter, FromTestbed, p.Doc})
+	}
+	return all
+}

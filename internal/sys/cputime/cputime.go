@@ -1,0 +1,41 @@
+// Package cputime attributes the CPU time of one Go process to its activities.
+package cputime
+
+import (
+	"runtime"
+	"sync/atomic"
+	"time"
+)
+
+// An Account adds up the CPU time of one activity. It is safe for concurrent use. The zero value is ready for use,
+// and a nil Account counts nothing.
+type Account struct{ ns atomic.Int64 }
+
+// Do calls f and adds the CPU time of the calling thread. That costs two system calls, so pass a batch of work.
+// f may make system calls but should not wait for other goroutines: it keeps its thread.
+func (a *Account) Do(f func()) {
+	if a == nil {
+		f()
+		return
+	}
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	began := thread()
+	f()
+	a.Add(thread() - began)
+}
+
+// Add adds CPU time that the caller measured.
+func (a *Account) Add(d time.Duration) {
+	if a != nil {
+		a.ns.Add(int64(d))
+	}
+}
+
+// Total returns the CPU time so far.
+func (a *Account) Total() time.Duration {
+	if a == nil {
+		return 0
+	}
+	return time.Duration(a.ns.Load())
+}
