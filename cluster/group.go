@@ -23,6 +23,9 @@ type Group struct {
 	// Hostname names the group's only node; several are called NAME-1, NAME-2, ... Without it, nodes are numbered
 	// across all groups: n1, n2, ...
 	Hostname string
+	// Spares are further sandboxes, for members that are added later. They are numbered after all other nodes, so the
+	// group must have no Hostname.
+	Spares int
 
 	After        []After       // groups to wait for, in place of the order of [Config.Groups]
 	Job          bool          // its nodes are ready when they have exited with code 0; see [Command.OneShot]

@@ -27,7 +27,9 @@ type Kind struct {
 	Cache []Setting
 	// Admin lists the endpoints of its admin socket, which some faults and fixes need; see [cluster.Administered].
 	Admin []string
-	// Fixed lists the settings that a restart cannot change; nil if a fix cannot change any setting.
+	// Actions lists the operator actions that it implements, beyond exec and a plain node.restart, which all have.
+	Actions []string
+	// Fixed lists the settings that a restart cannot change; nil if a restart cannot change any setting.
 	Fixed []string
 
 	// Guarantees returns the documented guarantees for full settings; nil if the scenario must declare them.

@@ -1,0 +1,72 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+)
+
+// The interfaces in this file are an operator's actions on a store. A method sends one request and returns by the
+// deadline of its context. The caller verifies the effect, and repeats a request whose outcome is unknown, so a method
+// must succeed if its work is already done.
+
+// A Rejection is a store's definite refusal of an operator's request. After any other error the outcome is unknown.
+type Rejection struct {
+	Message string // the store's own
+}
+
+func (e *Rejection) Error() string { return e.Message }
+
+// Rejected reports whether err is a [*Rejection].
+func Rejected(err error) bool {
+	_, ok := errors.AsType[*Rejection](err)
+	return ok
+}
+
+// A Transferring target can move its leadership.
+type Transferring interface {
+	// TransferLeader asks the leader of a shard to hand over. If to is nil, the target chooses an up-to-date follower.
+	TransferLeader(ctx context.Context, leader, to *Node, shard int) error
+}
+
+// A Reconfigurable target can change its membership, in all shards. via is the leader of shard 0, or any member if the
+// store has no leader.
+type Reconfigurable interface {
+	// AddMember makes n a full member. n is [Joining] and has an empty disk. AddMember calls start when the store
+	// needs n's process; start does nothing if it runs, and does not wait for readiness.
+	AddMember(ctx context.Context, via, n *Node, start func(context.Context) error) error
+	// RemoveMember removes n, which may be down, or be via. n's process may exit or keep running.
+	RemoveMember(ctx context.Context, via, n *Node) error
+	// MemberNames returns the names of the nodes that n regards as full members.
+	MemberNames(ctx context.Context, n *Node) ([]string, error)
+}
+
+// A Maintenance is an operation on a node's stored data.
+type Maintenance string
+
+// Kinds of [Maintenance], named as in a scenario.
+const (
+	Snapshot   Maintenance = "store.snapshot"
+	Compact    Maintenance = "store.compact"
+	Defragment Maintenance = "store.defragment"
+)
+
+// A Maintained target has at least one kind of [Maintenance].
+type Maintained interface {
+	// Maintain starts the operation on n. It may return before the operation has finished.
+	Maintain(ctx context.Context, n *Node, op Maintenance) error
+	// Marker reads a value that changes when the operation has finished on n, such as the index of the latest snapshot.
+	Marker(ctx context.Context, n *Node, op Maintenance) (Marker, error)
+}
+
+// A Marker is evidence of a [Maintenance].
+type Marker struct {
+	Name  string // in snake case, such as snapshot_index
+	Value uint64
+}
+
+// An Upgradable target can restart a node with another program; see [Resettable].
+type Upgradable interface {
+	// Prepare is called before the sandboxes are built, with the settings of each planned restart. It finds the
+	// programs that they need, and adds them to the target's [Furniture].
+	Prepare(settings map[string]string) error
+}
