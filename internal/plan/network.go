@@ -1,6 +1,9 @@
 package plan
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Network is the fault-free state of every link; the zero value is the bare bridge. It applies during the baseline, and
 // faults add to it.
@@ -12,6 +15,62 @@ type Network struct {
 	Queue      int64         `json:"queue_bytes,omitempty"`
 	Congestion string        `json:"congestion,omitempty"` // TCP's congestion control; default cubic
 	MTU        int           `json:"mtu,omitempty"`        // default 1500
+
+	Topology *Topology `json:"topology,omitempty"` // delays of particular links, in place of Delay and Jitter
+}
+
+// A Topology gives links delays of their own. Its names are those of nodes, groups and regions, "client" and "all".
+type Topology struct {
+	Regions map[string][]string `json:"regions,omitempty"` // members by the region's name
+	Delays  []LinkDelay         `json:"delays,omitempty"`  // the last entry that covers a link applies
+}
+
+// A LinkDelay is the delay of the links between any two of Between, in both directions, or from From to To.
+type LinkDelay struct {
+	Between []string      `json:"between,omitempty"` // a single name stands for the links among its members
+	From    []string      `json:"from,omitempty"`
+	To      []string      `json:"to,omitempty"`
+	Delay   time.Duration `json:"delay_ns"` // one way
+	Jitter  time.Duration `json:"jitter_ns,omitempty"`
+}
+
+// An Endpoint is one end of a link: a node and its group, or the clients.
+type Endpoint struct{ Name, Group string }
+
+// Includes reports whether a name stands for an endpoint. "all" is the nodes, without the clients.
+func (t *Topology) Includes(name string, e Endpoint) bool {
+	is := func(name string) bool { return name == e.Name || e.Group != "" && (name == e.Group || name == AllNodes) }
+	return is(name) || t != nil && slices.ContainsFunc(t.Regions[name], is)
+}
+
+// Entry returns the index of the delay that applies to a link, or -1. t may be nil.
+func (t *Topology) Entry(from, to Endpoint) int {
+	if t == nil {
+		return -1
+	}
+	in := func(names []string, e Endpoint) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return t.Includes(name, e) })
+	}
+	for i, d := range slices.Backward(t.Delays) {
+		if in(d.From, from) && in(d.To, to) {
+			return i
+		}
+		for k, name := range d.Between {
+			others := len(d.Between) == 1 && in(d.Between, to) || in(d.Between[:k], to) || in(d.Between[k+1:], to)
+			if others && t.Includes(name, from) {
+				return i
+			}
+		}
+	}
+	return -1
+}
+
+// Link returns n with the Delay and Jitter of one link.
+func (n Network) Link(from, to Endpoint) Network {
+	if i := n.Topology.Entry(from, to); i >= 0 {
+		n.Delay, n.Jitter = n.Topology.Delays[i].Delay, n.Topology.Delays[i].Jitter
+	}
+	return n
 }
 
 // A NetworkProfile is a named preset for [Network].

@@ -23,6 +23,16 @@ type Manifest struct {
 	Providers  map[string]Provider `json:"providers"` // fault id → chosen and rejected mechanisms
 	Sysctls    map[string]string   `json:"sysctls"`
 	Mechanisms map[string]string   `json:"mechanisms"` // what the cluster uses: cgroup mode, disk, uid, scheduling of the wire, ...
+
+	Placement *Placement `json:"placement,omitempty"` // nil in older runs
+}
+
+// Placement records on which CPUs the testbed and the nodes ran, as lists such as "0-3,8".
+type Placement struct {
+	Allowed string            `json:"allowed"`           // CPUs that brownout may use
+	Testbed string            `json:"testbed,omitempty"` // empty without a placement
+	Nodes   map[string]string `json:"nodes,omitempty"`   // by node
+	Why     string            `json:"why,omitempty"`     // why there is no placement
 }
 
 // Host describes the machine.
