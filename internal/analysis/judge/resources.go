@@ -1,0 +1,45 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/run"
+)
+
+// resources returns the last verdict on each limit and link delay of the baseline.
+func (rec *record) resources() (out []run.Resource) {
+	for _, e := range rec.events {
+		if e.Type != run.ResourceMeasured {
+			continue
+		}
+		r := run.Resource{
+			Name: e.Kind, Nodes: e.Nodes, Requested: cloneOr(e.Requested), Measured: cloneOr(e.Measured),
+			Verified: cmp.Or(e.Bit, run.BitUnmeasured), Why: e.Text,
+		}
+		same := func(o run.Resource) bool { return o.Name == r.Name && slices.Equal(o.Nodes, r.Nodes) }
+		if i := slices.IndexFunc(out, same); i >= 0 {
+			out[i] = r
+		} else {
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
+// unverifiedResource returns the first resource of the plan that no probe verified.
+func (rec *record) unverifiedResource() finding {
+	all, top := rec.resources(), rec.plan.Network.Topology
+	if all == nil && top != nil && len(top.Delays) > 0 {
+		return finding{run.ResourceNotSeen, "the scenario's resources and link delays were never measured"}
+	}
+	for _, r := range all {
+		if r.Verified != run.BitYes {
+			return finding{run.ResourceNotSeen, fmt.Sprintf("resource %s of %s was not verified: %s", r.Name,
+				strings.Join(r.Nodes, ", "), r.Why)}
+		}
+	}
+	return finding{}
+}
