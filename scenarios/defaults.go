@@ -9,8 +9,10 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Defaults of a fault's profile and of a sweep.
+// Defaults of key distributions, of a profile and of a sweep.
 const (
+	defaultZipf    = 0.99
+	defaultHot     = 90  // percent
 	defaultDuty    = 0.5 // share of each flap period at full intensity
 	defaultLeast   = 3   // runs per setting
 	defaultMost    = 10
@@ -27,11 +29,10 @@ func (s Scenario) withDefaults() Scenario {
 	w.Keys.Count = cmp.Or(w.Keys.Count, 100)
 	w.Keys.Dist = cmp.Or(w.Keys.Dist, "uniform")
 	w.Value = cmp.Or(w.Value, 256)
-	w.Load.Clients = cmp.Or(w.Load.Clients, 16)
 	w.Endpoints = cmp.Or(w.Endpoints, "leader")
 	w.Timeout = cmp.Or(w.Timeout, time.Second)
 	if w.Keys.Dist == "zipf" {
-		w.Keys.Zipf = cmp.Or(w.Keys.Zipf, 0.99)
+		w.Keys.Zipf = cmp.Or(w.Keys.Zipf, defaultZipf)
 	}
 	if w.Kind == catalog.Default {
 		w.Kind = "" // as in plans from before there were other workloads
@@ -48,6 +49,7 @@ func (s Scenario) withDefaults() Scenario {
 	if w.Load.OfMax == 0 && !w.Load.Closed {
 		w.Load.Rate = cmp.Or(w.Load.Rate, 500)
 	}
+	w.Load.Clients = cmp.Or(w.Load.Clients, s.defaultClients())
 	if w.Retries > 0 {
 		w.Backoff = cmp.Or(w.Backoff, 20*time.Millisecond)
 	}

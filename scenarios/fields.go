@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -170,41 +171,30 @@ func workloadSpec(w *Workload) *spec {
 				}
 				return r, err
 			})},
-		{"clients", false, integer("number of client connections; the concurrency of a closed loop (default 16)", "16",
+		{"clients", false, integer("number of client connections; the concurrency of a closed loop "+
+			"(default 16, more for the bursts of timeline.load)", "16",
 			"%d clients", 1, maxClients, func(v int) { l.Clients = v })},
 		{"closed", false, yesNo("closed loop: each client waits for a response before its next request",
 			func(v bool) { l.Closed = v })},
 	}}
 	load.leaf = &leaf{example: "closed", words: []string{"closed"}, set: func(string) error { l.Closed = true; return nil }}
 
-	mix := &spec{anyCase: true, doc: "share of each operation, 100% in total (default for kv: half get, half put)"}
-	for _, k := range catalog.Ops() {
-		mix.fields = append(mix.fields, field{k, false, parsed("share of "+k, "50%", percentPattern, new(float64), func(t string) (float64, error) {
-			p, err := quantity.ParsePercent(t)
-			if e, ok := errors.AsType[*quantity.UnitError](err); ok && strings.Contains(e.Number, ".") {
-				e.Choices = e.Choices[:1] // in a mix, 0.5 is a fraction
-			}
-			if err == nil {
-				w.Mix = append(w.Mix, plan.Share{Kind: k, P: p / 100})
-			}
-			return p, err
-		})})
+	const changes = "a load that changes belongs in the timeline: write timeline.load: "
+	load.absent = map[string]string{
+		"profile": changes + "[{at: 0s, for: 10s, rate: 10x, profile: {ramp: 5s}}]",
+		"ramp":    changes + "[{at: 0s, for: 10s, rate: 10x, profile: {ramp: 5s}}]",
+		"burst":   changes + "[{at: 0s, for: 3s, rate: 10x}]",
 	}
+	mix := mixSpec("share of each operation, 100% in total (default for kv: half get, half put)", &w.Mix)
 	return &spec{doc: "client workload", fields: append([]field{
 		{"kind", false, text("workload type (default "+catalog.Default+")", catalog.Default, &w.Kind,
 			catalog.Names()...)},
 		{"keys", false, &spec{doc: "key space", fields: []field{
 			{"count", false, countSpec("number of keys (default 100)", "1000", &w.Keys.Count)},
 			{"dist", false, distSpec(&w.Keys)},
+			{"hot", false, hotSpec(&w.Keys)},
 		}}},
-		{"value", false, size("size of a written value (default 256B)", "256B", &w.Value,
-			func(t string) (int64, error) {
-				v, err := quantity.ParseSize(t)
-				if err == nil && (v < 1 || v > maxValue) {
-					err = fmt.Errorf("value size %s is out of range (1B to %s)", t, quantity.Size(maxValue))
-				}
-				return v, err
-			})},
+		{"value", false, valueSpec("size of a written value (default 256B)", &w.Value)},
 		{"compression", false, parsed("compression ratio of values (default 1x: random characters)", "3x",
 			ratioPattern, &w.Compression, parseCompression)},
 		{"mix", false, mix},
@@ -226,6 +216,55 @@ func workloadSpec(w *Workload) *spec {
 			durationPattern, &w.Backoff, quantity.ParseDuration)},
 	}, toolFields(w)...)}
 }
+
+func mixSpec(doc string, mix *[]plan.Share) *spec {
+	sp := &spec{anyCase: true, doc: doc}
+	for _, k := range catalog.Ops() {
+		share := parsed("share of "+k, "50%", percentPattern, new(float64), func(t string) (float64, error) {
+			p, err := quantity.ParsePercent(t)
+			if e, ok := errors.AsType[*quantity.UnitError](err); ok && strings.Contains(e.Number, ".") {
+				e.Choices = e.Choices[:1] // in a mix, 0.5 is a fraction
+			}
+			if err == nil {
+				*mix = append(*mix, plan.Share{Kind: k, P: p / 100})
+			}
+			return p, err
+		})
+		sp.fields = append(sp.fields, field{k, false, share})
+	}
+	return sp
+}
+
+func valueSpec(doc string, bytes *int64) *spec {
+	return size(doc, "256B", bytes, func(t string) (int64, error) {
+		v, err := quantity.ParseSize(t)
+		if err == nil && (v < 1 || v > maxValue) {
+			err = fmt.Errorf("value size %s is out of range (1B to %s)", t, quantity.Size(maxValue))
+		}
+		return v, err
+	})
+}
+
+func hotSpec(k *Keys) *spec {
+	return &spec{
+		doc:  "share of the operations on one hot key; short for dist: hot 90%",
+		leaf: &leaf{example: "90%", pattern: percentPattern, set: k.setHot},
+	}
+}
+
+func (k *Keys) setHot(share string) error {
+	v, err := quantity.ParsePercent(share)
+	if err == nil && !(v > 0 && v <= 100) {
+		err = fmt.Errorf("the hot key's share %s must be above 0%% and at most 100%%", share)
+	}
+	if err == nil && k.Dist != "" && k.Dist != "uniform" && k.Dist != plan.HotDist {
+		err = errHotDist
+	}
+	k.Dist, k.Hot = plan.HotDist, v
+	return err
+}
+
+var errHotDist = &hinted{"the other keys beside a hot key are uniform", "remove dist or hot"}
 
 func parseCompression(t string) (float64, error) {
 	v, err := quantity.ParseFactor(t)
@@ -249,13 +288,20 @@ func countSpec(doc, example string, v *int64) *spec {
 }
 
 func distSpec(k *Keys) *spec {
-	return &spec{doc: "key distribution: uniform (default), sequential, or zipf with an exponent", leaf: &leaf{
+	return &spec{doc: "key distribution: uniform (default), sequential, zipf with an exponent, " +
+		"or hot with the share of one key", leaf: &leaf{
 		example: "zipf 0.99", pattern: distPattern, respell: strings.ToLower,
 		set: func(t string) error {
 			name, exp, _ := strings.Cut(strings.Join(strings.Fields(t), " "), " ")
 			switch {
+			case name == plan.HotDist || name == "hotspot":
+				return k.setHot(cmp.Or(exp, quantity.Percent(cmp.Or(k.Hot, defaultHot))))
+			case k.Hot > 0 && t == "uniform":
+				return nil
+			case k.Hot > 0:
+				return errHotDist
 			case name == "zipf" || name == "zipfian":
-				k.Dist, k.Zipf = "zipf", 0.99
+				k.Dist, k.Zipf = "zipf", defaultZipf
 				if exp == "" {
 					return nil
 				}
@@ -269,7 +315,7 @@ func distSpec(k *Keys) *spec {
 				k.Dist = t
 				return nil
 			}
-			return &hinted{fmt.Sprintf("%q is not one of uniform, sequential, zipf 0.99", t), ""}
+			return &hinted{fmt.Sprintf("%q is not one of uniform, sequential, zipf 0.99, hot 90%%", t), ""}
 		},
 	}}
 }
@@ -290,6 +336,7 @@ func timelineSpec(t *Timeline) *spec {
 			t.Faults = append(t.Faults, Fault{})
 			return faultSpec(&t.Faults[len(t.Faults)-1])
 		}}},
+		{"load", false, loadEntriesSpec(&t.Load)},
 		{"fixes", false, &spec{
 			doc: "mitigations to apply while faults are active", most: maxFixes,
 			item: func(int) *spec {

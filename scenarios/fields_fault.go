@@ -17,6 +17,9 @@ func faultSpec(fault *Fault) *spec {
 		{"for", false, duration("duration of the fault", "10s", &fault.For)},
 		{"profile", false, profileSpec(&fault.Profile)},
 	}}
+	for _, guess := range []string{"load", "load.burst", "load.ramp", "load.spike", "burst"} {
+		sp.absent[guess] = guess + " is not a fault: write timeline.load: [{at: 3s, for: 1s, rate: 5000/s}]"
+	}
 	sp.begin = func(n *node) { fault.Line = n.at.line }
 	for _, k := range plan.Kinds {
 		sp.oneOf = append(sp.oneOf, k.Name)

@@ -97,12 +97,7 @@ func (f *Fault) validateProfile(k plan.Kind) (out []problem) {
 	if p == nil {
 		return nil
 	}
-	bad := func(field, msg string, remedies ...remedy) {
-		out = append(out, problem{
-			path: join("profile", field), msg: msg, remedies: remedies,
-			needs: []string{"profile"},
-		})
-	}
+	bad := func(field, msg string, remedies ...remedy) { out = append(out, profileProblem(field, msg, remedies)) }
 	switch {
 	case k.Instant:
 		bad("", fmt.Sprintf("%s is instantaneous and cannot have a profile", k.Name), remedy{"no profile"})
@@ -110,19 +105,32 @@ func (f *Fault) validateProfile(k plan.Kind) (out []problem) {
 		bad("", fmt.Sprintf("%s is either on or off, so its intensity cannot vary", k.Name),
 			remedy{"profile: {flap: 2s}"})
 	}
+	return append(out, profileProblems(p, f.For)...)
+}
+
+func profileProblem(field, msg string, remedies []remedy) problem {
+	return problem{path: join("profile", field), msg: msg, remedies: remedies, needs: []string{"profile"}}
+}
+
+// profileProblems validates the profile of a fault or load entry of some length. Each problem has a remedy.
+func profileProblems(p *plan.Profile, length time.Duration) (out []problem) {
+	if p == nil {
+		return nil
+	}
+	bad := func(field, msg string, remedies ...remedy) { out = append(out, profileProblem(field, msg, remedies)) }
 	if (p.Step > 0) != (p.Every > 0) {
 		bad("", "step and every must be set together", remedy{"profile: {step: 5, every: 2s}"})
 	}
 	if p.Duty != 0 && p.Flap == 0 {
 		bad("duty", "duty requires flap", remedy{"profile: {flap: 2s, duty: 50%}"})
 	}
-	if f.For > 0 {
-		if longest := max(p.Ramp, p.Sine, p.Flap, time.Duration(p.Step)*p.Every); longest > f.For {
+	if length > 0 {
+		if longest := max(p.Ramp, p.Sine, p.Flap, time.Duration(p.Step)*p.Every); longest > length {
 			bad("", fmt.Sprintf("for %s is shorter than the profile's %s, so full intensity could not be verified",
-				quantity.Duration(f.For), quantity.Duration(longest)), lasting(longest))
+				quantity.Duration(length), quantity.Duration(longest)), lasting(longest))
 		}
-		if n := len(p.Trace); n > 0 && p.Trace[n-1].At >= f.For {
-			bad("trace", fmt.Sprintf("for %s ends before the trace's last point at %s", quantity.Duration(f.For),
+		if n := len(p.Trace); n > 0 && p.Trace[n-1].At >= length {
+			bad("trace", fmt.Sprintf("for %s ends before the trace's last point at %s", quantity.Duration(length),
 				quantity.Duration(p.Trace[n-1].At)), lasting(p.Trace[n-1].At+time.Second))
 		}
 	}

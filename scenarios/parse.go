@@ -284,6 +284,9 @@ func (doc *document) scenario() (*Scenario, Errors) {
 	for i := range full.Timeline.Faults {
 		full.Timeline.Faults[i].Line = doc.shown(full.Timeline.Faults[i].Line)
 	}
+	for i := range full.Timeline.Load {
+		full.Timeline.Load[i].Line = doc.shown(full.Timeline.Load[i].Line)
+	}
 	for i := range full.Timeline.Fixes {
 		full.Timeline.Fixes[i].Line = doc.shown(full.Timeline.Fixes[i].Line)
 	}

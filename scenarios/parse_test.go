@@ -72,7 +72,7 @@ seed: 18446744073709551615
 		Target:  Target{Kind: "kvserver", Nodes: 5, Config: map[string]string{"log": "bolt", "reads": "lease", "heartbeat": "300ms", "lease": "200ms", "snapshot_threshold": "10000", "codec": "xml", "codec_bloat": "4096"}},
 		Network: plan.Network{Delay: 200 * time.Microsecond, Jitter: 20 * time.Microsecond},
 		Workload: Workload{
-			Keys: Keys{10_000, "zipf", 1.2}, Value: 1024,
+			Keys: Keys{Count: 10_000, Dist: "zipf", Zipf: 1.2}, Value: 1024,
 			Mix:       []plan.Share{{Kind: "delete", P: 0.05}, {Kind: "get", P: 0.5}, {Kind: "put", P: 0.4}, {Kind: "cas", P: 0.025}, {Kind: "append", P: 0.025}},
 			Load:      Offer{OfMax: 50, Clients: 64},
 			Endpoints: "n2", Timeout: 500 * time.Millisecond,

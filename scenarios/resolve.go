@@ -52,12 +52,11 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 		p.SHA256 = literalHash(full)
 	}
 	zero := full.Timeline.Warmup + full.Timeline.Baseline
-	end := zero
+	end := zero + full.Timeline.Faulty()
 	for i, f := range full.Timeline.Faults {
 		r := f.resolve(zero, p.Target.Shards())
 		r.ID = faultID(i)
 		p.Faults = append(p.Faults, r)
-		end = max(end, r.End)
 	}
 	fixed := end
 	for i, f := range full.Timeline.Fixes {
@@ -66,7 +65,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 		p.Fixes = append(p.Fixes, r)
 		fixed = min(fixed, r.At)
 	}
-	p.Load.Thin = thinOf(p.Fixes)
+	p.Load.Thin, p.Load.Entries = thinOf(p.Fixes), full.loadEntries(zero)
 	p.Phases = phases(full.Timeline.Warmup, zero, fixed, end, end+full.Timeline.Recovery)
 	for _, e := range full.Expect {
 		p.Expect = append(p.Expect, plan.Expectation{Text: e.Text, Line: e.Line, Col: e.Col})
@@ -102,14 +101,7 @@ func (f Fault) resolve(baselineEnd time.Duration, shards int) plan.Fault {
 	r := plan.Fault{
 		Kind: f.Kind, Start: baselineEnd + f.At, End: baselineEnd + f.At + f.length(),
 		On: placed(f.On), From: placed(f.From), To: placed(f.To), Split: placed(f.Split), Plane: f.Plane, Follow: f.Follow,
-		Provider: f.Provider, Params: plan.Params{}, Line: f.Line,
-	}
-	if f.Profile != nil {
-		profile := *f.Profile
-		if profile.Flap > 0 && profile.Duty == 0 {
-			profile.Duty = defaultDuty
-		}
-		r.Profile = &profile
+		Provider: f.Provider, Profile: withDuty(f.Profile), Params: plan.Params{}, Line: f.Line,
 	}
 	for _, p := range k.Params {
 		if v, ok := f.Params[p.Key()]; ok {
@@ -128,6 +120,18 @@ func (f Fault) resolve(baselineEnd time.Duration, shards int) plan.Fault {
 		}
 	}
 	return r
+}
+
+// withDuty returns a copy of a profile with its default.
+func withDuty(p *plan.Profile) *plan.Profile {
+	if p == nil {
+		return nil
+	}
+	profile := *p
+	if profile.Flap > 0 && profile.Duty == 0 {
+		profile.Duty = defaultDuty
+	}
+	return &profile
 }
 
 // hasDefault reports whether a parameter that is not given has a default beside
@@ -152,16 +156,31 @@ func (s *Scenario) load() plan.Load {
 		Closed: w.Load.Closed, Rate: w.Load.Rate, OfMax: w.Load.OfMax / 100, Clients: w.Load.Clients,
 		Kind: w.Kind, Endpoints: w.Endpoints, Timeout: w.Timeout, Retries: w.Retries, Backoff: w.Backoff,
 	}
-	if l.Dist == "zipf" {
-		l.Zipf = w.Keys.Zipf
-	}
+	l.Zipf, l.Hot = w.Keys.parameters()
 	row, _ := catalog.Named(w.Kind) // validated
-	for _, kind := range row.Ops {
-		if i := slices.IndexFunc(w.Mix, func(m plan.Share) bool { return m.Kind == kind && m.P > 0 }); i >= 0 {
-			l.Mix = append(l.Mix, w.Mix[i])
+	l.Mix = ordered(w.Mix, row.Ops)
+	return l
+}
+
+// parameters returns the zipf exponent and the hot key's share. Each is 0 for another distribution.
+func (k Keys) parameters() (zipf, hot float64) {
+	switch k.Dist {
+	case "zipf":
+		return cmp.Or(k.Zipf, defaultZipf), 0
+	case plan.HotDist:
+		return 0, cmp.Or(k.Hot, defaultHot) / 100
+	}
+	return 0, 0
+}
+
+// ordered returns the shares above 0 that a mix has of ops, in the order of ops.
+func ordered(mix []plan.Share, ops []string) (out []plan.Share) {
+	for _, kind := range ops {
+		if i := slices.IndexFunc(mix, func(m plan.Share) bool { return m.Kind == kind && m.P > 0 }); i >= 0 {
+			out = append(out, mix[i])
 		}
 	}
-	return l
+	return out
 }
 
 // literalHash identifies a scenario that came from no file.

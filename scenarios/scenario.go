@@ -76,8 +76,9 @@ type Workload struct {
 // Keys describes the key space.
 type Keys struct {
 	Count int64   // default 100
-	Dist  string  // uniform (default), zipf, sequential
+	Dist  string  // uniform (default), zipf, sequential, hot
 	Zipf  float64 // exponent of zipf; default 0.99
+	Hot   float64 `json:",omitempty"` // percent of the operations on the hot key; default 90
 }
 
 // Offer is the offered load. Rate, OfMax and Closed are mutually exclusive.
@@ -95,6 +96,8 @@ type Timeline struct {
 	Faults   []Fault
 	Fixes    []Fix
 	Recovery time.Duration // phase after the last fault
+
+	Load []LoadEntry `json:",omitempty"` // changes of the offered load
 }
 
 // Fault is one entry of the timeline.
@@ -131,10 +134,13 @@ type Expectation struct {
 	Col  int
 }
 
-// Faulty returns the time from the end of the baseline to the end of the last fault.
+// Faulty returns the time from the end of the baseline to the end of the last fault or load entry.
 func (t Timeline) Faulty() (end time.Duration) {
 	for _, f := range t.Faults {
 		end = max(end, f.At+f.length())
+	}
+	for _, e := range t.Load {
+		end = max(end, e.At+e.For)
 	}
 	return end
 }

@@ -38,7 +38,7 @@ const (
 	countPattern    = `^` + numberPattern + `(k|m)?\s*$`
 	limitPattern    = `^` + numberPattern + `\D*$`
 	cpusPattern     = `^[0-9]+(-[0-9]+)?(, ?[0-9]+(-[0-9]+)?)*$`
-	distPattern     = `^(uniform|sequential|zipf(ian)?(\s` + numberPattern + `)?)$`
+	distPattern     = `^(uniform|sequential|zipf(ian)?(\s` + numberPattern + `)?|hot(spot)?(\s` + sharePattern + `)?)$`
 	repeatsPattern  = `^\s*[0-9]+\s*((to|-|–|\.\.)\s*[0-9]+\s*)?$`
 	variablePattern = `\$\{`
 )

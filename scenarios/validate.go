@@ -64,6 +64,7 @@ func (s *Scenario) validate() (out []problem) {
 			out = append(out, p)
 		}
 	}
+	out = append(out, s.loadProblems()...)
 	out = append(out, s.fixProblems()...)
 	out = append(out, s.toolProblems()...)
 	out = append(out, s.checkProblems()...)
@@ -90,10 +91,7 @@ func (w *Workload) problems() (out []problem) {
 	if w.Keys.Count < 1 || w.Keys.Count > maxKeys {
 		add("keys.count", "%d keys is out of range (1 to %s)", w.Keys.Count, quantity.Count(maxKeys))
 	}
-	if !slices.Contains([]string{"uniform", "zipf", "sequential"}, w.Keys.Dist) || w.Keys.Dist == "zipf" && !(w.Keys.Zipf > 0 && w.Keys.Zipf <= 10) {
-		add("keys.dist", "invalid dist %s with exponent %v; use uniform, sequential, or zipf above 0 and up to 10",
-			w.Keys.Dist, w.Keys.Zipf)
-	}
+	out = append(out, w.Keys.distProblems("workload.keys.dist")...)
 	if w.Value < 1 || w.Value > maxValue {
 		add("value", "value size %dB is out of range (1B to %s)", w.Value, quantity.Size(maxValue))
 	}
@@ -101,19 +99,7 @@ func (w *Workload) problems() (out []problem) {
 	if err != nil {
 		return append(out, problemAt("workload.kind", err))
 	}
-	var sum float64
-	for i, m := range w.Mix {
-		if !slices.Contains(kind.Ops, m.Kind) || !(m.P >= 0 && m.P <= 1) {
-			add("mix", "invalid share %v of %q; expected shares from 0 to 1 of %s",
-				m.P, m.Kind, strings.Join(kind.Ops, ", "))
-		} else if slices.ContainsFunc(w.Mix[:i], func(o plan.Share) bool { return o.Kind == m.Kind }) {
-			add("mix", "%s is listed twice", m.Kind)
-		}
-		sum += m.P
-	}
-	if !(math.Abs(sum-1) <= 1e-9) {
-		out = append(out, problem{path: "workload.mix", msg: fmt.Sprintf("the shares sum to %s, not 100%%", quantity.Percent(math.Round(sum*1e11)/1e9)), needs: []string{"workload.mix"}})
-	}
+	out = append(out, mixProblems("workload.mix", w.Mix, kind.Ops)...)
 	l := w.Load
 	set := 0
 	for _, given := range []bool{l.Rate != 0, l.OfMax != 0, l.Closed} {
@@ -144,6 +130,36 @@ func (w *Workload) problems() (out []problem) {
 	return out
 }
 
+func (k Keys) distProblems(path string) []problem {
+	zipf, hot := k.parameters()
+	if slices.Contains([]string{"uniform", "sequential"}, k.Dist) || zipf > 0 && zipf <= 10 || hot > 0 && hot <= 1 {
+		return nil
+	}
+	return []problem{{path: path, msg: fmt.Sprintf(
+		"invalid dist %s with exponent %v; use uniform, sequential, hot up to 100%%, or zipf above 0 and up to 10",
+		k.Dist, k.Zipf)}}
+}
+
+func mixProblems(path string, mix []plan.Share, ops []string) (out []problem) {
+	var sum float64
+	for i, m := range mix {
+		if !slices.Contains(ops, m.Kind) || !(m.P >= 0 && m.P <= 1) {
+			out = append(out, problem{path: path, msg: fmt.Sprintf(
+				"invalid share %v of %q; expected shares from 0 to 1 of %s", m.P, m.Kind, strings.Join(ops, ", "))})
+		} else if slices.ContainsFunc(mix[:i], func(o plan.Share) bool { return o.Kind == m.Kind }) {
+			out = append(out, problem{path: path, msg: m.Kind + " is listed twice"})
+		}
+		sum += m.P
+	}
+	if !(math.Abs(sum-1) <= 1e-9) {
+		out = append(out, problem{
+			path: path, needs: []string{path},
+			msg: fmt.Sprintf("the shares sum to %s, not 100%%", quantity.Percent(math.Round(sum*1e11)/1e9)),
+		})
+	}
+	return out
+}
+
 func (t *Timeline) problems(in selector.Cluster) (out []problem) {
 	for _, p := range []struct {
 		name string
@@ -151,7 +167,7 @@ func (t *Timeline) problems(in selector.Cluster) (out []problem) {
 	}{{"warmup", t.Warmup}, {"baseline", t.Baseline}, {"recovery", t.Recovery}} {
 		out = append(out, validateTimes("timeline."+p.name, p.d, longestRun)...)
 	}
-	if t.Warmup+t.Baseline+t.Recovery <= 0 && len(t.Faults) == 0 {
+	if t.Warmup+t.Baseline+t.Recovery <= 0 && len(t.entries()) == 0 {
 		out = append(out, problem{path: "timeline", msg: "the timeline is empty, so nothing would be measured: set timeline.baseline or add faults", hint: "add baseline: 6s", needs: []string{"timeline"}})
 	}
 	if len(t.Faults) > maxFaults {

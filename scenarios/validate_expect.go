@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/nearest"
 	"brownout/internal/plan"
 )
 
@@ -27,11 +29,11 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 		at = utf8.RuneCountInString(text[:at])
 		out = append(out, problem{path: path, msg: msg, hint: hint, start: at, width: width, needs: needs})
 	}
-	if f := sentence.Fault(); f != "" && !s.hasFault(f) {
-		within(f, fmt.Sprintf("there is no %s in this timeline", f), s.faultHint(), "timeline.faults")
-	} else if sentence.NeedsFault() && f == "" && len(s.Timeline.Faults) == 0 && sentence.Period.Name == "" {
+	if f := sentence.Fault(); f != "" && !s.Timeline.has(f) {
+		within(f, fmt.Sprintf("there is no %s in this timeline", f), s.Timeline.entriesHint(f), entryPaths...)
+	} else if sentence.NeedsFault() && f == "" && len(s.Timeline.entries()) == 0 && sentence.Period.Name == "" {
 		within("", "this expectation applies to the fault phase, but the timeline has no fault",
-			s.Timeline.periodsHint(), "timeline.faults")
+			s.Timeline.periodsHint(), entryPaths...)
 	}
 	if why := settled(sentence); why != "" && err == nil {
 		within("", why, "")
@@ -42,9 +44,9 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 	if sentence.Period.Name == "fixed" && len(s.Timeline.Fixes) == 0 {
 		within("fixed", "the timeline has no fixes", "", "timeline.fixes")
 	}
-	if sentence.Reference() == "fault" && len(s.Timeline.Faults) == 0 {
+	if sentence.Reference() == "fault" && len(s.Timeline.entries()) == 0 {
 		within("", "this expectation compares with the fault phase, but the timeline has no fault", "",
-			"timeline.faults")
+			entryPaths...)
 	}
 	if sentence.Period.Name == "recovery" && s.Timeline.Recovery == 0 {
 		within("recovery", "timeline.recovery is 0s", "", "timeline.recovery")
@@ -55,9 +57,8 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 	if sentence.Metric.Name == "time_to_recover" && s.Timeline.Recovery == 0 {
 		within("", "timeline.recovery is 0s, so recovery cannot be measured", "", "timeline.recovery")
 	}
-	if op := sentence.Metric.Op; op != "" && op != "all" && s.Workload.Tool == nil &&
-		!slices.ContainsFunc(s.Workload.Mix, func(m plan.Share) bool { return m.Kind == op && m.P > 0 }) {
-		within("("+op, fmt.Sprintf("the workload has no %s", op), "", "workload.mix")
+	if op := sentence.Metric.Op; op != "" && op != "all" && s.Workload.Tool == nil && !s.sends(op) {
+		within("("+op, fmt.Sprintf("the workload has no %s", op), "", "workload.mix", "timeline.load")
 	}
 	if shard := sentence.Metric.Shard; shard != "" {
 		if err := s.Target.extent().CheckShard(shard); err != nil {
@@ -115,14 +116,45 @@ func settled(s expect.Sentence) string {
 	return ""
 }
 
-// hasFault reports whether a sentence's kind or id is in the timeline.
-func (s *Scenario) hasFault(name string) bool {
-	for i, f := range s.Timeline.Faults {
-		if f.Kind == name || faultID(i) == name {
-			return true
+// A timelineEntry is a fault or a load entry, as an expectation names it.
+type timelineEntry struct{ id, kind, name string }
+
+// entryPaths are the lists that hold a timeline's entries.
+var entryPaths = []string{"timeline.faults", "timeline.load"}
+
+// entries returns what makes up the fault phase.
+func (t Timeline) entries() (out []timelineEntry) {
+	for i, f := range t.Faults {
+		out = append(out, timelineEntry{faultID(i), f.Kind, ""})
+	}
+	for i, e := range t.Load {
+		out = append(out, timelineEntry{loadID(i), plan.LoadKind, e.Name})
+	}
+	return out
+}
+
+// has reports whether an entry has this id, kind or name.
+func (t Timeline) has(word string) bool {
+	return slices.ContainsFunc(t.entries(), func(e timelineEntry) bool {
+		return word == e.id || word == e.kind || word == e.name
+	})
+}
+
+// entriesHint suggests a period in place of a word that the timeline does not have.
+func (t Timeline) entriesHint(word string) string {
+	var listed, names []string
+	for _, e := range t.entries() {
+		if listed = append(listed, e.id+" "+cmp.Or(e.name, e.kind)); e.name != "" {
+			names = append(names, e.name)
 		}
 	}
-	return false
+	if hint := nearest.Hint(word, append(names, expect.Phases()...)); hint != "" && !expect.Reserved(word) {
+		return hint
+	}
+	if listed == nil {
+		return "the timeline has no faults"
+	}
+	return "the timeline has " + strings.Join(listed, ", ")
 }
 
 func (s *Scenario) faultHint() string {

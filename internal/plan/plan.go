@@ -195,7 +195,7 @@ func (t Target) Shards() int {
 type Load struct {
 	Kind      string        `json:"kind,omitempty"` // workload's name; empty means kv
 	Keys      int           `json:"keys"`
-	Dist      string        `json:"dist"` // uniform, zipf, sequential
+	Dist      string        `json:"dist"` // uniform, zipf, sequential, hot
 	Zipf      float64       `json:"zipf,omitempty"`
 	ValueSize int           `json:"value_bytes"`
 	Mix       []Share       `json:"mix"` // sums to 1
@@ -216,6 +216,9 @@ type Load struct {
 	// Compression is the ratio by which a value's padding compresses, 1 for none. Plans without it pad
 	// with one repeated character.
 	Compression float64 `json:"value_compression,omitempty"`
+
+	Hot     float64     `json:"hot,omitempty"`     // share of [HotKey] in [HotDist], 0..1
+	Entries []LoadEntry `json:"entries,omitempty"` // timeline.load, in the order of their starts
 }
 
 // Share is one kind of operation and its probability.

@@ -43,8 +43,8 @@ func Check(l plan.Load) error {
 	if l.Keys < 1 || l.Keys > MaxKeys {
 		errs = append(errs, fmt.Errorf("keys: %d is not in 1..%d", l.Keys, MaxKeys))
 	}
-	if !slices.Contains([]string{"uniform", "zipf", "sequential"}, l.Dist) {
-		errs = append(errs, fmt.Errorf("dist: %q is not uniform, zipf or sequential", l.Dist))
+	if !slices.Contains([]string{"uniform", "zipf", "sequential", plan.HotDist}, l.Dist) {
+		errs = append(errs, fmt.Errorf("dist: %q is not uniform, zipf, sequential or hot", l.Dist))
 	}
 	if l.Dist == "zipf" && !(l.Zipf > 0 && l.Zipf <= 10) {
 		errs = append(errs, fmt.Errorf("zipf: exponent %v is not in (0, 10]", l.Zipf))
@@ -75,7 +75,7 @@ func Check(l plan.Load) error {
 }
 
 // A Stream is the endless sequence of a load's operations, a pure function of the load and the seed. Arrivals are a
-// Poisson process, like independent outside requests.
+// Poisson process, like independent outside requests; see [shaper] for a load with entries.
 //
 // Random values come from our own helpers over [rand/v2.PCG.Uint64], and logarithms avoid fused operations, so the
 // bytes of a plan depend on neither the Go release nor the processor.
@@ -83,40 +83,57 @@ type Stream struct {
 	load     plan.Load
 	workload catalog.Workload
 	op       int64
-	gaps     int64     // since the start, in units of 1e-9 mean gaps; enough for 9e9 operations
-	kinds    []float64 // cumulative shares of the mix
-	zipf     []float64 // cumulative weights, unnormalized
+	gaps     int64 // since the start, in units of 1e-9 mean gaps; enough for 9e9 operations
+	space    keySpace
+	zipf     map[float64][]float64 // cumulative weights of the keys, unnormalized, by exponent
+	shaper   *shaper               // nil without load entries
 	arrivals *rand.Rand
 	keys     *rand.Rand
 	mix      *rand.Rand
 }
 
-// NewStream returns the stream of l and seed. It panics if [Check] rejects l.
+// A keySpace is a distribution over the first keys.
+type keySpace struct {
+	count     int
+	dist      string
+	zipf, hot float64
+}
+
+// NewStream returns the stream of l and seed. It panics if [Check] rejects l. Load entries apply once l is calibrated.
 func NewStream(l plan.Load, seedOf uint64) *Stream {
 	if err := Check(l); err != nil {
 		panic(fmt.Sprintf("workload: stream of an unchecked load: %v", err))
 	}
 	s := &Stream{
 		load:     l,
+		space:    keySpace{l.Keys, l.Dist, l.Zipf, l.Hot},
+		zipf:     map[float64][]float64{},
 		arrivals: seed.Stream(seedOf, "arrivals"),
 		keys:     seed.Stream(seedOf, "keys"),
 		mix:      seed.Stream(seedOf, "mix"),
 	}
 	s.workload, _ = catalog.Named(l.Kind) // checked above
-	var sum float64
-	for _, share := range l.Mix {
-		sum += share.P
-		s.kinds = append(s.kinds, sum)
-	}
-	if l.Dist == "zipf" {
-		s.zipf = make([]float64, l.Keys)
-		sum = 0
-		for i := range s.zipf {
-			sum += exp(-l.Zipf * log(float64(i+1)))
-			s.zipf[i] = sum
+	s.weigh(l.Zipf)
+	if l.Entries != nil && !l.Closed && !l.NeedsMax() {
+		s.shaper = &shaper{schedule: l.Schedule(0), layers: seed.Stream(seedOf, "layers")}
+		for _, e := range l.Entries {
+			s.weigh(e.Zipf)
 		}
 	}
 	return s
+}
+
+// weigh computes the table of a zipf distribution, unless the exponent is 0.
+func (s *Stream) weigh(exponent float64) {
+	if exponent == 0 || s.zipf[exponent] != nil {
+		return
+	}
+	weights, sum := make([]float64, s.load.Keys), 0.0
+	for i := range weights {
+		sum += exp(-exponent * log(float64(i+1)))
+		weights[i] = sum
+	}
+	s.zipf[exponent] = weights
 }
 
 // Next returns the next operation. Operations count from 1. Due is in ns since
@@ -124,7 +141,10 @@ func NewStream(l plan.Load, seedOf uint64) *Stream {
 // share of the maximum, and 0 in a closed loop.
 func (s *Stream) Next() plan.Row {
 	s.op++
-	row := s.row(s.op, s.kind(), "k"+strconv.Itoa(s.key()))
+	if s.shaper != nil {
+		return s.nextShaped()
+	}
+	row := s.row(s.op, s.kind(s.load.Mix), "k"+strconv.Itoa(s.key(s.space)))
 	switch {
 	case s.load.Closed:
 	case s.load.Rate > 0:
@@ -150,32 +170,42 @@ func (s *Stream) gap() int64 {
 	return s.gaps
 }
 
-func (s *Stream) kind() string {
-	at := s.kinds[len(s.kinds)-1] * (1 - unit(s.mix)) // in [0, sum)
-	for i, upTo := range s.kinds {
-		if at < upTo {
-			return s.load.Mix[i].Kind
+func (s *Stream) kind(mix []plan.Share) string {
+	var sum, upTo float64
+	for _, share := range mix {
+		sum += share.P
+	}
+	at := sum * (1 - unit(s.mix)) // in [0, sum)
+	for _, share := range mix {
+		if upTo += share.P; at < upTo {
+			return share.Kind
 		}
 	}
-	return s.load.Mix[len(s.load.Mix)-1].Kind
+	return mix[len(mix)-1].Kind
 }
 
-func (s *Stream) key() int {
-	switch s.load.Dist {
+func (s *Stream) key(in keySpace) int {
+	first := 0
+	switch in.dist {
 	case "sequential":
-		return int((s.op - 1) % int64(s.load.Keys))
+		return int((s.op - 1) % int64(in.count))
 	case "zipf":
-		at := s.zipf[len(s.zipf)-1] * unit(s.keys) // in (0, sum]
-		i, _ := slices.BinarySearch(s.zipf, at)
-		return min(i, len(s.zipf)-1)
+		weights := s.zipf[in.zipf][:in.count]
+		i, _ := slices.BinarySearch(weights, weights[in.count-1]*unit(s.keys)) // in (0, sum]
+		return min(i, in.count-1)
+	case plan.HotDist:
+		if unit(s.keys) <= in.hot {
+			return 0
+		}
+		first = 1
 	}
-	return min(int((1-unit(s.keys))*float64(s.load.Keys)), s.load.Keys-1)
+	return min(first+int((1-unit(s.keys))*float64(in.count-first)), in.count-1)
 }
 
 // Describe returns the beginning of the stream of l and seed, and a digest of
-// its first [HashedOps] operations.
+// its first [HashedOps] operations. It lists none if they depend on the calibration.
 func Describe(l plan.Load, seedOf uint64) plan.Ops {
-	if l.Tool != nil {
+	if l.Tool != nil || l.Entries != nil && l.NeedsMax() {
 		return plan.Ops{Unit: "ns", Rows: []plan.Row{}}
 	}
 	ops := plan.Ops{Unit: "ns", Hashed: HashedOps, Rows: make([]plan.Row, 0, DescribedRows)}

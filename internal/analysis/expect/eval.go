@@ -103,7 +103,7 @@ func (e *evaluation) faults() (out []Fault) {
 	}
 	name := e.s.Fault()
 	for _, f := range e.n.Faults {
-		if name == "" || f.Kind == name || f.ID == name {
+		if name == "" || f.Kind == name || f.ID == name || f.Name == name {
 			out = append(out, f)
 		}
 	}

@@ -60,9 +60,9 @@ func numbers() Numbers {
 		},
 		LeaderChanges: func(shard string, spans []Span) int { return len(spans) + len(shard) },
 		Faults: []Fault{
-			{run.Fault{ID: "f1", Kind: "disk.delay", Bit: run.BitYes, Healed: run.HealedYes, Start: 10 * sec, End: 20 * sec, Recovery: 15e8}, true},
-			{run.Fault{ID: "f2", Kind: "net.delay", Bit: run.BitYes, Healed: run.HealedYes, Start: 15 * sec, End: 25 * sec, Recovery: 5e8, RoleMoved: "n1 no longer leads"}, true},
-			{run.Fault{ID: "f3", Kind: "disk.delay", Bit: run.BitYes, Healed: run.HealedYes, Start: 18 * sec, End: 30 * sec, Recovery: 25e8}, true},
+			{Fault: run.Fault{ID: "f1", Kind: "disk.delay", Bit: run.BitYes, Healed: run.HealedYes, Start: 10 * sec, End: 20 * sec, Recovery: 15e8}, Fired: true},
+			{Fault: run.Fault{ID: "f2", Kind: "net.delay", Bit: run.BitYes, Healed: run.HealedYes, Start: 15 * sec, End: 25 * sec, Recovery: 5e8, RoleMoved: "n1 no longer leads"}, Fired: true},
+			{Fault: run.Fault{ID: "f3", Kind: "disk.delay", Bit: run.BitYes, Healed: run.HealedYes, Start: 18 * sec, End: 30 * sec, Recovery: 25e8}, Fired: true},
 		},
 		Consistency: run.Consistency{Verdict: "ok", Ops: 3600, Keys: 100},
 		Durability:  run.Durability{Verdict: "ok", Acknowledged: 1700},

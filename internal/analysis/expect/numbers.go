@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -43,7 +44,7 @@ type Numbers struct {
 	Interval        int64
 
 	Phases      []run.Phase // only name, start and end are used
-	Faults      []Fault     // all faults of the plan
+	Faults      []Fault     // all faults and load entries of the plan
 	Fixes       []run.Fix
 	Consistency run.Consistency
 	Durability  run.Durability
@@ -59,10 +60,22 @@ type Counts struct{ OK, Fail, Unknown int64 }
 // All is the number of operations.
 func (c Counts) All() int64 { return c.OK + c.Fail + c.Unknown }
 
-// A Fault is the recorded state of one planned fault.
+// A Fault is the recorded state of one planned fault, or of a load entry in the same terms.
 type Fault struct {
 	run.Fault
-	Fired bool // whether it was injected; Start and End are then the actual times
+	Name  string // given by the scenario; may be empty
+	Fired bool   // whether it was injected; Start and End are then the actual times
+}
+
+// OfLoad returns load entries as periods of expectations.
+func OfLoad(entries []run.LoadEntry) (out []Fault) {
+	for _, e := range entries {
+		out = append(out, Fault{Name: e.Name, Fired: e.End > e.Start, Fault: run.Fault{
+			ID: e.ID, Kind: plan.LoadKind, Bit: e.Verified, Why: e.Why, Start: e.Start, End: e.End,
+			Healed: run.HealedYes, Recovery: e.Recovery,
+		}})
+	}
+	return out
 }
 
 // Union returns spans that cover the same time in order and without overlap.

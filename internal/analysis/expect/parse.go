@@ -213,10 +213,28 @@ func (p *parser) diagnosis() (Sentence, error) {
 	return s, nil
 }
 
-// isFault reports whether s is a fault's id: f and a number from 1 up.
+// isFault reports whether s is the id of a fault (f1), a load entry (l1) or an action (a1).
 func isFault(s string) bool {
-	i, err := strconv.Atoi(strings.TrimPrefix(s, "f"))
-	return err == nil && i > 0 && i < 10_000 && s == "f"+strconv.Itoa(i)
+	if s == "" || !strings.Contains("fla", s[:1]) {
+		return false
+	}
+	i, err := strconv.Atoi(s[1:])
+	return err == nil && i > 0 && i < 10_000 && s[1:] == strconv.Itoa(i)
+}
+
+// Reserved reports whether a word has a meaning after "during", so that it cannot name an entry of the timeline.
+func Reserved(word string) bool {
+	return isFault(word) || slices.Contains(phases, word) || slices.Contains(kinds(), word) ||
+		slices.Contains(compares, word) || word == plan.LoadKind
+}
+
+// Phases returns the names of the phases.
+func Phases() []string { return slices.Clone(phases) }
+
+// isName reports whether a word can be the name of an entry of the timeline. The scenario knows which names exist.
+func isName(word string) bool {
+	return word != "" && word[0] >= 'a' && word[0] <= 'z' && !Reserved(word) &&
+		strings.Trim(word, "abcdefghijklmnopqrstuvwxyz0123456789_-") == ""
 }
 
 // compare = metric [period] cmp limit.
@@ -346,13 +364,13 @@ func (p *parser) op() (string, error) {
 	return w.text, nil
 }
 
-// fault = kind | [ "fault" ] id.
+// fault = kind | name | [ "fault" | "load" | "action" ] id.
 func (p *parser) fault() (string, error) {
 	w := p.take()
-	if w.text == "fault" && isFault(p.peek().text) {
+	if slices.Contains([]string{"fault", plan.LoadKind, "action"}, w.text) && isFault(p.peek().text) {
 		w = p.take()
 	}
-	if _, ok := plan.KindNamed(w.text); ok || isFault(w.text) {
+	if slices.Contains(kinds(), w.text) || w.text == plan.LoadKind || isFault(w.text) || isName(w.text) {
 		return w.text, nil
 	}
 	return "", p.wrong(w, "a fault's kind ("+strings.Join(kinds(), ", ")+") or id (f1)", kinds()...)

@@ -1,0 +1,32 @@
+package history
+
+import (
+	"strconv"
+	"strings"
+)
+
+// sizeMark separates a token from the size that it is padded to, as in v17s4096. The size is part of the value, so a
+// reader can check the padding without knowing when the value was written.
+const sizeMark = 's'
+
+// maxSized bounds the size that a token can name. A damaged value must not cause a huge allocation.
+const maxSized = 16 << 20
+
+// Sized returns the token of a put or cas whose value has another size than the rest of the load's. Other tokens are
+// returned unchanged.
+func Sized(kind Kind, token string, size int) string {
+	if kind != Put && kind != CAS || token == "" {
+		return token
+	}
+	return token + string(sizeMark) + strconv.Itoa(size)
+}
+
+// SizeOf returns the size that a token of [Sized] names.
+func SizeOf(token string) (size int, ok bool) {
+	i := strings.IndexByte(token, sizeMark)
+	if i < 0 || !isToken(token[:i], "v") || !isToken(token[i:], string(sizeMark)) {
+		return 0, false
+	}
+	size, err := strconv.Atoi(token[i+1:])
+	return size, err == nil && size <= maxSized
+}

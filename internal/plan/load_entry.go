@@ -1,0 +1,207 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/quantity"
+)
+
+// LoadKind selects all load entries in an expectation, as a kind selects faults.
+const LoadKind = "load"
+
+// HotDist is the key distribution that sends a share of the operations to [HotKey], and the rest uniformly to the
+// other keys.
+const HotDist, HotKey = "hot", "k0"
+
+// A LoadEntry changes an open loop for a period. A zero field leaves that property unchanged. Where entries overlap,
+// the one that started later applies on top of the other.
+type LoadEntry struct {
+	ID    string        `json:"id"` // l1, l2, ... in the file's order
+	Name  string        `json:"name,omitempty"`
+	Start time.Duration `json:"start_ns"`
+	End   time.Duration `json:"end_ns"`
+	LoadChange
+	Profile *Profile `json:"profile,omitempty"` // from the load without the entry (0) to the entry (1)
+	Line    int      `json:"line"`
+}
+
+// A LoadChange is what a load entry changes. At most one of Factor, Rate, OfMax and Idle is set.
+type LoadChange struct {
+	Factor    float64 `json:"rate_factor,omitempty"`
+	Rate      float64 `json:"rate_per_s,omitempty"`
+	OfMax     float64 `json:"rate_of_max,omitempty"` // fraction of the calibrated maximum; may exceed 1
+	Idle      bool    `json:"idle,omitempty"`        // a rate of 0
+	Mix       []Share `json:"mix,omitempty"`
+	ValueSize int     `json:"value_bytes,omitempty"`
+	Keys      int     `json:"keys,omitempty"` // use only the first keys
+	Dist      string  `json:"dist,omitempty"`
+	Zipf      float64 `json:"zipf,omitempty"`
+	Hot       float64 `json:"hot,omitempty"` // share of [HotKey], 0..1
+}
+
+// String describes the change, as in "rate 10x, put 100%".
+func (c LoadChange) String() string {
+	var parts []string
+	add := func(set bool, format string, a ...any) {
+		if set {
+			parts = append(parts, fmt.Sprintf(format, a...))
+		}
+	}
+	percent := func(share float64) string { return quantity.Percent(math.Round(share*1e6) / 1e4) }
+	add(c.Factor > 0, "rate %gx", c.Factor)
+	add(c.Rate > 0 || c.Idle, "rate %s", quantity.PerSecond(c.Rate))
+	add(c.OfMax > 0, "rate %s of max", percent(c.OfMax))
+	for _, m := range c.Mix {
+		add(true, "%s %s", m.Kind, percent(m.P))
+	}
+	add(c.ValueSize > 0, "value %s", quantity.Size(int64(c.ValueSize)))
+	add(c.Keys > 0, "keys %d", c.Keys)
+	add(c.Dist == "zipf", "zipf %g", c.Zipf)
+	add(c.Dist == HotDist, "hot key %s", percent(c.Hot))
+	add(c.Dist == "uniform" || c.Dist == "sequential", "%s keys", c.Dist)
+	return strings.Join(parts, ", ")
+}
+
+// Text describes the entry's change and its profile.
+func (e LoadEntry) Text() string {
+	if e.Profile == nil {
+		return e.LoadChange.String()
+	}
+	return e.LoadChange.String() + ", " + e.Profile.String()
+}
+
+// NeedsMax reports whether a rate of the load is a share of the calibrated maximum.
+func (l Load) NeedsMax() bool {
+	return l.OfMax > 0 || slices.ContainsFunc(l.Entries, func(e LoadEntry) bool { return e.OfMax > 0 })
+}
+
+// Calibrated returns a load with entries in which every share of the maximum has become a rate. A load without
+// entries is returned unchanged.
+func (l Load) Calibrated(maxPerS float64) Load {
+	if l.Entries == nil || maxPerS <= 0 {
+		return l
+	}
+	l.Rate, l.OfMax = cmp.Or(l.Rate, l.OfMax*maxPerS), 0
+	l.Entries = slices.Clone(l.Entries)
+	for i := range l.Entries {
+		e := &l.Entries[i]
+		e.Rate, e.OfMax = cmp.Or(e.Rate, e.OfMax*maxPerS), 0
+	}
+	return l
+}
+
+// Kinds returns the kinds of operations that the load or one of its entries sends.
+func (l Load) Kinds() (kinds []string) {
+	add := func(mix []Share) {
+		for _, m := range mix {
+			if !slices.Contains(kinds, m.Kind) {
+				kinds = append(kinds, m.Kind)
+			}
+		}
+	}
+	add(l.Mix)
+	for _, e := range l.Entries {
+		add(e.Mix)
+	}
+	return kinds
+}
+
+// Requested returns the number of operations that a calibrated open loop requests between two times.
+func (l Load) Requested(from, to time.Duration) (ops float64) {
+	for s := l.Schedule(from); ; {
+		slot := s.Next()
+		if slot.Start >= to {
+			return ops
+		}
+		ops += slot.Rate * (min(slot.End, to) - slot.Start).Seconds()
+	}
+}
+
+// slotLength is the longest time for which a [Slot] holds the requested load constant.
+const slotLength = 20 * time.Millisecond
+
+// A Slot is a short period in which the requested load is constant.
+type Slot struct {
+	Start, End time.Duration
+	Rate       float64 // operations per second, after entries, load.thin and time slices
+	Layers     []Layer // the active entries, the topmost last; valid until the next slot
+}
+
+// A Layer is an active load entry. Its mix, keys and value size apply to the share Severity of the operations.
+type Layer struct {
+	*LoadEntry
+	Severity float64
+}
+
+// A Schedule cuts a calibrated open loop into consecutive slots. The load generator offers them, and the verification
+// compares the history with them.
+type Schedule struct {
+	load    Load
+	at      time.Duration
+	waiting []LoadEntry
+	active  []Layer
+}
+
+// Schedule returns the slots of the load from a time on.
+func (l Load) Schedule(from time.Duration) *Schedule {
+	return &Schedule{load: l, at: from, waiting: l.Entries}
+}
+
+// Next returns the next slot. Products are converted explicitly, which forbids fused operations: a plan is the same on
+// every processor.
+func (s *Schedule) Next() Slot {
+	for ; len(s.waiting) > 0 && s.waiting[0].Start <= s.at; s.waiting = s.waiting[1:] {
+		s.active = append(s.active, Layer{LoadEntry: &s.waiting[0]})
+	}
+	s.active = slices.DeleteFunc(s.active, func(l Layer) bool { return l.End <= s.at })
+	slot := Slot{Start: s.at, End: (s.at/slotLength + 1) * slotLength, Rate: s.load.Rate, Layers: s.active}
+	if len(s.waiting) > 0 {
+		slot.End = min(slot.End, s.waiting[0].Start)
+	}
+	for i := range s.active {
+		l := &s.active[i]
+		var until time.Duration
+		l.Severity, until = l.severity(s.at)
+		slot.End = min(slot.End, until)
+		if full := cmp.Or(l.Rate, float64(l.Factor*slot.Rate)); full > 0 || l.Idle {
+			slot.Rate += float64(l.Severity * (full - slot.Rate))
+		}
+	}
+	share := 1.0
+	for _, t := range s.load.Thin {
+		if t.At > s.at {
+			slot.End = min(slot.End, t.At)
+			break
+		}
+		share = t.To
+	}
+	if t := s.load.Turns; t != nil {
+		if slot.End = min(slot.End, (s.at/t.Slice+1)*t.Slice); !t.Has(s.at) {
+			share = 0
+		}
+	}
+	slot.Rate *= share
+	s.at = slot.End
+	return slot
+}
+
+// severity returns the entry's severity in the slot that starts at a time, and when it next jumps. Unlike those of a
+// fault, ramps and sine waves change with every slot.
+func (e *LoadEntry) severity(at time.Duration) (severity float64, until time.Duration) {
+	p, mid := e.Profile, float64(at-e.Start+slotLength/2)
+	switch {
+	case p != nil && p.Ramp > 0:
+		return min(mid/float64(p.Ramp), 1), e.End
+	case p != nil && p.Sine > 0:
+		return math.Round(500*(1-math.Cos(2*math.Pi*mid/float64(p.Sine)))) / 1000, e.End
+	}
+	if severity, until = p.At(at - e.Start); until == 0 {
+		return severity, e.End
+	}
+	return severity, min(e.Start+until, e.End)
+}

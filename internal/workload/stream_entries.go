@@ -1,0 +1,76 @@
+package workload
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+)
+
+// A shaper draws the arrivals of a load that has entries. Each slot of the schedule gets exactly its requested number
+// of operations, at uniformly random times. That is a Poisson process without the variance of its count, which is 6 %
+// in a second at 300 operations a second.
+type shaper struct {
+	schedule *plan.Schedule
+	slot     plan.Slot
+	owed     float64         // fraction of an operation that earlier slots left over
+	dues     []time.Duration // of the slot, sorted
+	taken    int
+	layers   *rand.Rand
+}
+
+// next returns the due time of the next operation, and leaves its slot in s.slot.
+func (s *shaper) next(arrivals *rand.Rand) time.Duration {
+	for s.taken == len(s.dues) {
+		s.slot = s.schedule.Next()
+		length := s.slot.End - s.slot.Start
+		s.owed += s.slot.Rate * float64(length) / 1e9
+		s.dues, s.taken = s.dues[:0], 0
+		for ; s.owed >= 0.5; s.owed-- {
+			s.dues = append(s.dues, s.slot.Start+time.Duration(arrivals.Uint64()%uint64(length)))
+		}
+		slices.Sort(s.dues)
+	}
+	s.taken++
+	return s.dues[s.taken-1]
+}
+
+// nextShaped is [Stream.Next] for a load with entries.
+func (s *Stream) nextShaped() plan.Row {
+	due := s.shaper.next(s.arrivals)
+	mix, keys, size := s.load.Mix, s.space, s.load.ValueSize
+	for _, l := range s.shaper.slot.Layers {
+		if l.Severity < 1 && unit(s.shaper.layers) > l.Severity {
+			continue
+		}
+		if l.Mix != nil {
+			mix = l.Mix
+		}
+		if l.Keys > 0 {
+			keys.count = l.Keys
+		}
+		if l.Dist != "" {
+			keys.dist, keys.zipf, keys.hot = l.Dist, l.Zipf, l.Hot
+		}
+		if l.ValueSize > 0 {
+			size = l.ValueSize
+		}
+	}
+	row := s.row(s.op, s.kind(mix), "k"+strconv.Itoa(s.key(keys)))
+	if row.Due = float64(due); size != s.load.ValueSize {
+		row.Value = history.Sized(history.Kind(row.Kind), row.Value, size)
+	}
+	return row
+}
+
+// retry returns the operation that repeats row, with a value of its own and of the same size.
+func (s *Stream) retry(row plan.Row, id int64) plan.Row {
+	again := s.row(id, row.Kind, row.Key)
+	if size, ok := history.SizeOf(row.Value); ok {
+		again.Value = history.Sized(history.Kind(row.Kind), again.Value, size)
+	}
+	return again
+}

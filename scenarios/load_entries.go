@@ -1,0 +1,225 @@
+package scenarios
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/workload/catalog"
+)
+
+// Bounds of timeline.load.
+const (
+	maxLoadEntries = 1000
+	maxOfMax       = 10_000 // percent; an overload is more than the maximum
+	defaultClients = 16
+	maxBurstClient = 256 // default number of clients for the highest rates
+)
+
+// A LoadEntry is one entry of the timeline's load. A zero field leaves that property of the workload unchanged.
+type LoadEntry struct {
+	At   time.Duration // start time, from the end of the baseline
+	For  time.Duration // duration; required
+	Name string        // optional, for expectations
+
+	Factor float64 // rate as a multiple of the workload's
+	Rate   float64 // operations per second
+	OfMax  float64 // percent of the calibrated maximum throughput
+	Idle   bool    // a rate of 0
+
+	Mix     []plan.Share
+	Value   int64 // size of a written value in bytes
+	Keys    Keys  // Count selects the first keys of the workload
+	Profile *plan.Profile
+	Line    int // line number in the file
+}
+
+func loadID(i int) string { return "l" + strconv.Itoa(i+1) }
+
+func loadEntriesSpec(entries *[]LoadEntry) *spec {
+	return &spec{doc: "changes of the offered load, such as bursts and ramps", most: maxLoadEntries, item: func(int) *spec {
+		*entries = append(*entries, LoadEntry{})
+		e := &(*entries)[len(*entries)-1]
+		profile := profileSpec(&e.Profile)
+		profile.doc = "course from the workload's load to the entry's (default: the entry's throughout)"
+		keys := &spec{doc: "keys during the entry", leaf: distSpec(&e.Keys).leaf, fields: []field{
+			{"count", false, countSpec("number of keys to use, from the first on", "10", &e.Keys.Count)},
+			{"dist", false, distSpec(&e.Keys)},
+			{"hot", false, hotSpec(&e.Keys)},
+		}}
+		return &spec{
+			doc: "one change of the load", begin: func(n *node) { e.Line = n.at.line },
+			absent: map[string]string{
+				"dist":    "dist is a field of keys: write keys: {dist: zipf 1.2}",
+				"hot":     "hot is a field of keys: write keys: {hot: 90%}",
+				"clients": "the number of clients is constant: set workload.load.clients",
+			},
+			fields: []field{
+				{"at", true, duration("start time, from the end of the baseline", "2s", &e.At)},
+				{"for", true, duration("duration of the change", "3s", &e.For)},
+				{"name", false, lowered(text("name for expectations, as in during burst", "burst", &e.Name))},
+				{"rate", false, &spec{
+					doc:  "a multiple of the workload's rate, operations per second, or a share of the calibrated maximum",
+					leaf: &leaf{example: "10x", pattern: ratioPattern + "|" + ratePattern + "|" + zeroPattern, set: e.setRate},
+				}},
+				{"mix", false, mixSpec("share of each operation, 100% in total", &e.Mix)},
+				{"value", false, valueSpec("size of a written value", &e.Value)},
+				{"keys", false, keys},
+				{"profile", false, profile},
+			},
+		}
+	}}
+}
+
+func (e *LoadEntry) setRate(text string) error {
+	if v, err := quantity.ParseFactor(text); err == nil {
+		e.Factor, e.Idle = v, v == 0
+		return nil
+	}
+	r, err := quantity.ParseRate(text)
+	if unit, ok := errors.AsType[*quantity.UnitError](err); ok && !strings.Contains(text, "max") {
+		unit.Choices = append(unit.Choices, unit.Number+"x")
+	} else if err != nil {
+		return fmt.Errorf("%q is not a rate; write it as 10x, 4000/s or 80%% of max", text)
+	}
+	e.Rate, e.OfMax, e.Idle = r.PerS, r.OfMax, err == nil && r == quantity.Rate{}
+	return err
+}
+
+// change returns the entry as the plan has it. ops are the workload's operations, in the order of a mix.
+func (e LoadEntry) change(ops []string) plan.LoadChange {
+	c := plan.LoadChange{
+		Factor: e.Factor, Rate: e.Rate, OfMax: e.OfMax / 100, Idle: e.Idle, Mix: ordered(e.Mix, ops),
+		ValueSize: int(e.Value), Keys: int(e.Keys.Count), Dist: e.Keys.Dist,
+	}
+	c.Zipf, c.Hot = e.Keys.parameters()
+	return c
+}
+
+// loadEntries returns the plan's load entries in the order of their starts.
+func (s *Scenario) loadEntries(zero time.Duration) (out []plan.LoadEntry) {
+	row, _ := catalog.Named(s.Workload.Kind) // validated
+	for i, e := range s.Timeline.Load {
+		out = append(out, plan.LoadEntry{
+			ID: loadID(i), Name: e.Name, Start: zero + e.At, End: zero + e.At + e.For,
+			LoadChange: e.change(row.Ops), Profile: withDuty(e.Profile), Line: e.Line,
+		})
+	}
+	slices.SortStableFunc(out, func(a, b plan.LoadEntry) int { return cmp.Compare(a.Start, b.Start) })
+	return out
+}
+
+// defaultClients grows with the highest rate of the load entries, so that the clients do not limit a burst. A user's
+// program keeps the usual number, because its clients may be processes and its connections limited.
+func (s *Scenario) defaultClients() int {
+	factor, base := 1.0, s.Workload.Load
+	if s.Target.Program != nil || s.Target.Compose != nil {
+		return defaultClients
+	}
+	for _, e := range s.Timeline.Load {
+		switch {
+		case e.Rate > 0 && base.Rate > 0:
+			factor = max(factor, e.Rate/base.Rate)
+		case e.OfMax > 0 && base.OfMax > 0:
+			factor = max(factor, e.OfMax/base.OfMax)
+		case e.Factor > 0:
+			factor = max(factor, e.Factor)
+		}
+	}
+	return int(min(defaultClients*factor, maxBurstClient))
+}
+
+var validEntryName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z][a-z0-9_-]{0,31}$`) })
+
+// loadProblems validates timeline.load.
+func (s *Scenario) loadProblems() (out []problem) {
+	entries := s.Timeline.Load
+	whole := func(msg, hint string) []problem {
+		return []problem{{path: "timeline.load", msg: msg, hint: hint, needs: []string{"workload"}}}
+	}
+	switch {
+	case len(entries) == 0:
+		return nil
+	case len(entries) > maxLoadEntries:
+		return whole(fmt.Sprintf("%d entries; at most %d", len(entries), maxLoadEntries), "")
+	case s.Workload.Tool != nil:
+		return whole("timeline.load cannot change the load of workload.command", "use the tool's own options")
+	case s.Workload.Load.Closed:
+		return whole("timeline.load needs an open loop, but workload.load is closed",
+			"write workload.load: {rate: 500/s}, or {rate: 50% of max}")
+	}
+	for i, e := range entries {
+		path := fmt.Sprintf("timeline.load[%d]", i)
+		for _, p := range e.problems(&s.Workload) {
+			p.path, p.needs = strings.TrimSuffix(join(path, p.path), "."), []string{path, "workload"}
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+func (e LoadEntry) problems(w *Workload) (out []problem) {
+	add := func(path, hint, format string, a ...any) {
+		out = append(out, problem{path: path, hint: hint, msg: fmt.Sprintf(format, a...)})
+	}
+	out = slices.Concat(validateTimes("at", e.At, longestRun), validateTimes("for", e.For, longestRun))
+	if e.For >= 0 && e.For < shortestTurn {
+		add("for", "write for: 1s", "for %s is too short to be verified", quantity.Duration(e.For))
+	}
+	if e.Name != "" && (!validEntryName().MatchString(e.Name) || expect.Reserved(e.Name)) {
+		add("name", "write name: burst", "invalid name %q; use a word of a-z, 0-9, _ and - that is not a phase or an id",
+			e.Name)
+	}
+	rates := slices.DeleteFunc([]bool{e.Factor != 0, e.Rate != 0, e.OfMax != 0, e.Idle}, func(set bool) bool { return !set })
+	switch rate := cmp.Or(e.Rate, e.Factor*cmp.Or(w.Load.Rate, 1)); {
+	case len(rates) > 1:
+		add("rate", "", "the entry has more than one rate")
+	case !(rate >= 0 && rate <= maxRate):
+		add("rate", "", "%s is out of range (0/s to %s)", quantity.PerSecond(rate), quantity.PerSecond(maxRate))
+	case !(e.OfMax >= 0 && e.OfMax <= maxOfMax):
+		add("rate", "", "%s of max is out of range (0%% to %d%%)", quantity.Percent(e.OfMax), maxOfMax)
+	case len(rates) == 0 && e.Mix == nil && e.Value == 0 && e.Keys == Keys{}:
+		add("", "add rate, mix, value or keys, as in rate: 10x", "the entry changes nothing")
+	}
+	if kind, err := catalog.Named(w.Kind); err == nil && e.Mix != nil {
+		out = append(out, mixProblems("mix", e.Mix, kind.Ops)...)
+	}
+	mix := e.Mix
+	if mix == nil {
+		mix = w.Mix
+	}
+	switch {
+	case e.Value < 0 || e.Value > maxValue:
+		add("value", "", "value size %dB is out of range (1B to %s)", e.Value, quantity.Size(maxValue))
+	case e.Value > 0 && w.Kind != "":
+		add("value", "remove value", "the values of the %s workload have no size", w.Kind)
+	case e.Value > 0 && ordered(mix, []string{"put", "cas"}) == nil:
+		add("value", "add mix: {put: 100%}", "value applies to put and cas, and the mix has neither")
+	}
+	if e.Keys.Count < 0 || e.Keys.Count > w.Keys.Count {
+		add("keys.count", "raise workload.keys.count", "%d keys is more than the workload's %d", e.Keys.Count, w.Keys.Count)
+	}
+	if e.Keys.Dist != "" {
+		out = append(out, e.Keys.distProblems("keys.dist")...)
+	}
+	for _, p := range profileProblems(e.Profile, e.For) {
+		p.hint = "write " + p.remedies[0][0]
+		out = append(out, p)
+	}
+	return out
+}
+
+// sends reports whether the workload or a load entry has a kind of operation.
+func (s *Scenario) sends(op string) bool {
+	return ordered(s.Workload.Mix, []string{op}) != nil ||
+		slices.ContainsFunc(s.Timeline.Load, func(e LoadEntry) bool { return ordered(e.Mix, []string{op}) != nil })
+}
