@@ -54,7 +54,7 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 	if sentence.Period.Name == "warmup" && s.Timeline.Warmup == 0 {
 		within("warmup", "timeline.warmup is 0s", "", "timeline.warmup")
 	}
-	if sentence.Metric.Name == "time_to_recover" && s.Timeline.Recovery == 0 {
+	if (sentence.Metric.Name == "time_to_recover" || sentence.Check == expect.Recovery) && s.Timeline.Recovery == 0 {
 		within("", "timeline.recovery is 0s, so recovery cannot be measured", "", "timeline.recovery")
 	}
 	if op := sentence.Metric.Op; op != "" && op != "all" && s.Workload.Tool == nil && !s.sends(op) {

@@ -39,7 +39,9 @@ type Endpoint struct{ Name, Group string }
 
 // Includes reports whether a name stands for an endpoint. "all" is the nodes, without the clients.
 func (t *Topology) Includes(name string, e Endpoint) bool {
-	is := func(name string) bool { return name == e.Name || e.Group != "" && (name == e.Group || name == AllNodes) }
+	is := func(name string) bool {
+		return name == e.Name || e.Group != "" && (name == e.Group || name == AllNodes)
+	}
 	return is(name) || t != nil && slices.ContainsFunc(t.Regions[name], is)
 }
 

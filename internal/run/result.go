@@ -24,12 +24,14 @@ type Result struct {
 	Phases        []Phase       `json:"phases"`
 	Faults        []Fault       `json:"faults"`
 	Fixes         []Fix         `json:"fixes,omitempty"`
+	Resources     []Resource    `json:"resources,omitempty"` // limits and link delays of the baseline
 	Expectations  []Expectation `json:"expectations"`
 	Consistency   Consistency   `json:"consistency"`
 	Durability    Durability    `json:"durability"`
 	Checks        []Check       `json:"checks,omitempty"` // check commands, and those of other workloads than key-value
 	Replicas      Replicas      `json:"replicas"`
 	Progress      Progress      `json:"progress"`
+	Recovery      *Recovery     `json:"recovery,omitempty"` // nil without a trigger, a baseline or time to recover
 	Diagnosis     Diagnosis     `json:"diagnosis"`
 	Load          Load          `json:"load"`
 	Host          Noise         `json:"host"`

@@ -24,6 +24,8 @@ func Eval(s Sentence, n Numbers) run.Expectation {
 		e.linearizable()
 	case Durable:
 		e.durable()
+	case Recovery:
+		e.recoveryClass()
 	case Diagnosis:
 		e.diagnosis()
 	case Compare:

@@ -48,6 +48,7 @@ type Numbers struct {
 	Fixes       []run.Fix
 	Consistency run.Consistency
 	Durability  run.Durability
+	Recovery    *run.Recovery
 	Diagnosis   run.Diagnosis // Suspects is nil if no diagnosis was made
 }
 

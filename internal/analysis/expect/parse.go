@@ -147,7 +147,7 @@ func (p *parser) invalid(from, to word, msg string) error {
 func (p *parser) sentence() (Sentence, error) {
 	starts := slices.Concat([]string{
 		"linearizable", "no acknowledged write is lost", "diagnosis", "leader_changes", "time_to_recover",
-		"service", "response",
+		"service", "response", "recovers", "recovery",
 	}, latencies, counters)
 	first := p.peek()
 	var s Sentence
@@ -158,6 +158,8 @@ func (p *parser) sentence() (Sentence, error) {
 		s.Check = Linearizable
 	case first.text == "no":
 		s.Check, err = Durable, p.phrase("no", "acknowledged", "write", "is", "lost")
+	case first.text == "recovers" || first.text == "recovery":
+		s, err = p.recovery()
 	case first.text == "diagnosis":
 		s, err = p.diagnosis()
 	case first.text == "":

@@ -41,6 +41,8 @@ type Sentence struct {
 
 	Culprit string // root cause for Diagnosis: network, cpu, ..., none
 	At      string // location for Diagnosis: a role, a node, or "" for anywhere
+
+	RecoveryClaim // set for Recovery
 }
 
 // A Metric names a measurement of a run.
@@ -163,6 +165,8 @@ func (s Sentence) String() string {
 	switch s.Check {
 	case Compare:
 		return strings.Join(nonempty(s.Metric.String(), s.Period.String(), s.Cmp, s.Limit.String()), " ")
+	case Recovery:
+		return s.text()
 	case Diagnosis:
 		at := ""
 		if s.At != "" {
@@ -257,7 +261,7 @@ func (s Sentence) Fault() string {
 // NeedsFault reports whether the sentence can only be judged if faults fired.
 func (s Sentence) NeedsFault() bool {
 	switch s.Check {
-	case Compare, Diagnosis:
+	case Compare, Diagnosis, Recovery:
 		return s.Period != Period{InPhase, "baseline"} && s.Period != Period{InPhase, "warmup"}
 	}
 	return false

@@ -45,6 +45,7 @@ type record struct {
 	ops      []history.Op  // the workload's, without the final reads
 	all      []history.Op
 	table    *history.Table
+	fsys     fs.FS
 	events   []run.Event
 	bed      testbed
 	residue  []string
@@ -143,7 +144,7 @@ func lined(err error) error {
 }
 
 func read(fsys fs.FS) (*record, error) {
-	var rec record
+	rec := record{fsys: fsys}
 	var err error
 	if rec.manifest, err = run.ReadManifest(fsys); err != nil {
 		return nil, missing(err)
@@ -254,6 +255,7 @@ func (rec *record) result(ctx context.Context, report catalog.Report, why run.Di
 	rec.overlap(res.Faults)
 	rec.addChecks(ctx, &res, report)
 	res.Progress = rec.progress(res.Faults)
+	rec.classifyRecovery(&res)
 	res.Replicas = rec.replicas()
 	for _, e := range rec.events {
 		res.Interrupted = res.Interrupted || e.Type == run.Interrupted

@@ -22,6 +22,7 @@ func (j *judgement) numbersOf() expect.Numbers {
 		Length: j.rec.length, LeaderChanges: j.rec.changesIn,
 		Phases: j.res.Phases, Fixes: j.res.Fixes, Consistency: j.res.Consistency, Durability: j.res.Durability, Diagnosis: j.res.Diagnosis,
 	}
+	n.Recovery = j.res.Recovery
 	if t := j.res.Load.Tool; t != nil {
 		n.Tool, n.Summaries, n.Interval = true, t.Source == run.FromIntervals, t.Interval
 	}

@@ -75,6 +75,9 @@ func suiteOf(r run.Result) suite {
 	class := className(r.Scenario, r.Number)
 	s := suite{Name: class}
 	out := Notes(r)
+	for _, line := range RecoveryLines(r.Recovery) {
+		out = append(out, "recovery: "+line)
+	}
 	if why := Why(r.Diagnosis); why != "" {
 		out = append(out, "diagnosis: "+why)
 	}

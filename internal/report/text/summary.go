@@ -24,6 +24,9 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 	for _, note := range Notes(r) {
 		b.printf("> **%s**\n\n", note)
 	}
+	for _, line := range RecoveryLines(r.Recovery) {
+		b.printf("Recovery: %s.\n\n", line)
+	}
 	if why := Why(r.Diagnosis); why != "" {
 		b.printf("Diagnosis: %s.\n\n", why)
 	}

@@ -39,6 +39,7 @@ func (t Terminal) Findings(w io.Writer, r run.Result) error {
 	expectations(b, r)
 	failedNodes(b, r.FailedNodes)
 	b.WriteByte('\n')
+	b.list("Recovery", RecoveryLines(r.Recovery))
 	if why := Why(r.Diagnosis); why != "" {
 		b.field("Diagnosis", "%s", why)
 	}

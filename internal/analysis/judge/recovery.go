@@ -1,0 +1,121 @@
+package judge
+
+import (
+	"cmp"
+	"io/fs"
+	"slices"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/recovery"
+	"brownout/internal/run"
+)
+
+// classifyRecovery sets res.Recovery from the time after the last trigger, and corrects a hang that overload explains.
+func (rec *record) classifyRecovery(res *run.Result) {
+	base, based := phase(res.Phases, "baseline")
+	after, ok := phase(res.Phases, "recovery")
+	if _, triggered := phase(res.Phases, "fault"); !triggered || !based || !ok || after.End <= after.Start {
+		return
+	}
+	load := rec.plan.Load
+	meter := recovery.NewMeter(load.Timeout, after.End)
+	for o := range rec.table.All() {
+		meter.Add(o)
+	}
+	r := recovery.Run{
+		Baseline: [2]int64{base.Start, base.End}, Start: after.Start, End: after.End,
+		Closed: load.Closed || load.Tool != nil, Clients: load.Clients, Queue: storeQueue(rec.fsys, after),
+	}
+	var beforeFix *run.Recovery
+	for _, f := range slices.SortedFunc(slices.Values(res.Fixes), func(a, b run.Fix) int { return cmp.Compare(a.At, b.At) }) {
+		if f.At <= after.Start || f.At >= after.End {
+			continue
+		}
+		if beforeFix == nil {
+			until := r
+			until.End = f.At
+			beforeFix = rec.unlessHostBusy(meter.Classify(until), base)
+		}
+		r.Start = f.At
+	}
+	if rec.bed.failure != nil || rec.failed != nil {
+		r.Stuck = "it was not serving when the run ended"
+	}
+	res.Recovery = rec.unlessHostBusy(meter.Classify(r), base)
+	res.Recovery.BeforeFix = beforeFix
+	rec.explainHang(res)
+}
+
+// unlessHostBusy withdraws the claim that the store lost capacity if the host had less CPU time to give than in the
+// baseline.
+func (rec *record) unlessHostBusy(r run.Recovery, base run.Phase) *run.Recovery {
+	if r.SustainedBy != run.ByLostCapacity {
+		return &r
+	}
+	now, crowded := rec.crowded([]span{{(r.Start + r.End) / 2, r.End}})
+	before, was := rec.crowded([]span{{base.Start, base.End}})
+	if crowded && (!was || now.Share > before.Share+busyForeignCPU) {
+		r.Class, r.SustainedBy, r.Why = run.RecoveryUnknown, "", r.Why+"; but "+now.why
+	}
+	return &r
+}
+
+// explainHang reclassifies a time without acknowledged writes after the trigger. An overloaded store does not hang,
+// but a metastable failure still fails the run unless a fix ended it or the scenario expects it.
+func (rec *record) explainHang(res *run.Result) {
+	p, r := &res.Progress, res.Recovery
+	fixed := r.BeforeFix != nil && r.Class == run.Recovered && p.Start < r.Start
+	if fixed {
+		r = r.BeforeFix
+	}
+	if p.Verdict != hang || p.End <= r.Start || r.Class != run.Metastable && r.Class != run.Draining {
+		return
+	}
+	p.Why = "no write was acknowledged " + fromTo(span{p.Start, p.End}) + ": the recovery is " + string(r.Class)
+	expected := slices.ContainsFunc(rec.expected, func(e expectation) bool {
+		return e.Check == expect.Recovery && e.Class == run.Metastable
+	})
+	if fixed || expected || r.Class == run.Draining {
+		p.Verdict = stalled
+		return
+	}
+	p.Why += ": " + r.Why
+}
+
+// storeQueue returns the mean length of the store's own queues within a part of a phase. It reads the telemetry when
+// it is first asked, which few runs need.
+func storeQueue(fsys fs.FS, p run.Phase) func(start, end int64) (float64, bool) {
+	const step = int64(100e6)
+	type sum struct{ total, n float64 }
+	var series []map[int64]sum
+	subscribe := func(s run.Series) run.Sink {
+		if s.Source != run.RuntimeSource || s.Name != run.KVQueued && s.Name != run.EtcdPending {
+			return nil
+		}
+		steps := map[int64]sum{}
+		series = append(series, steps)
+		return func(t int64, v float64) {
+			if t >= p.Start && t < p.End {
+				steps[t/step] = sum{steps[t/step].total + v, steps[t/step].n + 1}
+			}
+		}
+	}
+	read := false
+	return func(start, end int64) (longest float64, known bool) {
+		if !read && run.ReadSeries(fsys, subscribe) != nil { // the diagnosis reports damaged telemetry
+			series = nil
+		}
+		read = true
+		for _, steps := range series {
+			var s sum
+			for i := start / step; i < end/step; i++ {
+				s = sum{s.total + steps[i].total, s.n + steps[i].n}
+			}
+			if s.n == 0 { // a node that stopped reporting may hold the longest queue
+				return 0, false
+			}
+			longest = max(longest, s.total/s.n)
+		}
+		return longest, len(series) > 0
+	}
+}

@@ -1,0 +1,156 @@
+// Package recovery classifies what a service did after a trigger was gone: recovered, draining or metastable.
+//
+// It uses what clients saw (goodput, backlog, retries) and, if the store reports it, the length of the store's queue.
+package recovery
+
+import (
+	"time"
+
+	"brownout/internal/history"
+)
+
+// bin is the resolution of a [Meter], in ns.
+const bin = int64(100 * time.Millisecond)
+
+// queuedFor is how long after its due time a request must have been sent to count as queued for a client.
+const queuedFor = int64(100 * time.Millisecond)
+
+// counts are the requests of an interval. A request is a first attempt together with its retries.
+type counts struct {
+	// By due time:
+	due    int32 // requests
+	good   int32 // requests that succeeded within the timeout
+	queued int32 // requests that waited for a free client
+	// By send time:
+	sent, retries int32 // attempts, and those of them that are retries
+	// By return time:
+	ended    int32 // attempts
+	ok       int32 // attempts that succeeded, however late
+	timedOut int32 // attempts that the client gave up, and that the store may still hold
+}
+
+// A Meter counts operations in bins of 100 ms.
+type Meter struct {
+	timeout int64
+	most    int
+	bins    []counts
+}
+
+// NewMeter returns a meter for operations with the given timeout. It ignores what happens after end.
+func NewMeter(timeout time.Duration, end int64) *Meter {
+	const longest = int64(366 * 24 * time.Hour) // bounds the memory for a damaged run
+	return &Meter{timeout: int64(timeout), most: int(min(end, longest)/bin) + 1}
+}
+
+func (m *Meter) at(t int64) *counts {
+	i := int(max(t, 0) / bin)
+	if i >= m.most {
+		return new(counts)
+	}
+	if i >= len(m.bins) {
+		m.bins = append(m.bins, make([]counts, i+1-len(m.bins))...)
+	}
+	return &m.bins[i]
+}
+
+// Add counts one attempt. The order of attempts does not matter.
+func (m *Meter) Add(o *history.Op) {
+	if o.Phase != "" {
+		return
+	}
+	ok, retry := o.Outcome == history.OK, o.ID >= history.Again
+	due := m.at(o.Due)
+	if !retry {
+		due.due++
+		if o.Call-o.Due >= queuedFor {
+			due.queued++
+		}
+	}
+	if ok && (m.timeout == 0 || o.Return-o.Due <= m.timeout) {
+		due.good++
+	}
+	if !ok && o.Return <= o.Call { // never sent
+		m.at(o.Return).ended++
+		return
+	}
+	sent := m.at(o.Call)
+	sent.sent++
+	if retry {
+		sent.retries++
+	}
+	ended := m.at(o.Return)
+	ended.ended++
+	if ok {
+		ended.ok++
+	} else if 2*(o.Return-o.Call) >= m.timeout {
+		ended.timedOut++
+	}
+}
+
+// A window is a range of bins, with the backlog at the end of each.
+type window struct {
+	first   int // index of bins[0] in the meter
+	bins    []counts
+	backlog []float64
+}
+
+// window returns the bins that lie wholly between start and end.
+func (m *Meter) window(start, end int64) window {
+	from := min(int((max(start, 0)+bin-1)/bin), m.most)
+	to := max(min(int(end/bin), m.most), from)
+	if to > 0 {
+		m.at(int64(to-1) * bin)
+	}
+	w := window{first: from, bins: m.bins[from:to], backlog: make([]float64, 0, to-from)}
+	backlog := 0
+	for i, c := range m.bins[:to] {
+		if backlog += int(c.due + c.retries - c.ended); i >= from {
+			w.backlog = append(w.backlog, float64(backlog))
+		}
+	}
+	return w
+}
+
+func (w window) cut(from, to int) window {
+	return window{w.first + from, w.bins[from:to], w.backlog[from:to]}
+}
+
+// last returns the last n bins, or all if there are fewer.
+func (w window) last(n int) window { return w.cut(max(len(w.bins)-n, 0), len(w.bins)) }
+
+// part returns the i-th of n equal parts.
+func (w window) part(i, n int) window { return w.cut(i*len(w.bins)/n, (i+1)*len(w.bins)/n) }
+
+func (w window) start() int64  { return int64(w.first) * bin }
+func (w window) length() int64 { return int64(len(w.bins)) * bin }
+func (w window) end() int64    { return w.start() + w.length() }
+
+// rates are the means of a window: [counts] per second, and the backlog.
+type rates struct {
+	due, good, queued, sent, retries, ended, ok, timedOut float64
+	backlog                                               float64
+}
+
+func (w window) rates() (r rates) {
+	each := 1e9 / float64(max(w.length(), 1))
+	for i, c := range w.bins {
+		r.due += each * float64(c.due)
+		r.good += each * float64(c.good)
+		r.queued += each * float64(c.queued)
+		r.sent += each * float64(c.sent)
+		r.retries += each * float64(c.retries)
+		r.ended += each * float64(c.ended)
+		r.ok += each * float64(c.ok)
+		r.timedOut += each * float64(c.timedOut)
+		r.backlog += w.backlog[i] / float64(len(w.bins))
+	}
+	return r
+}
+
+// amplification is the number of attempts for each first attempt.
+func (r rates) amplification() float64 {
+	if first := r.sent - r.retries; first > 0 {
+		return r.sent / first
+	}
+	return 1
+}

@@ -1,0 +1,19 @@
+package text
+
+import (
+	"fmt"
+
+	"brownout/internal/run"
+)
+
+// RecoveryLines describes a run's recovery, the time before a fix first.
+func RecoveryLines(r *run.Recovery) []string {
+	if r == nil {
+		return nil
+	}
+	line := func(when string, r *run.Recovery) string { return fmt.Sprintf("%s%s: %s", r.Class, when, r.Why) }
+	if r.BeforeFix == nil {
+		return []string{line("", r)}
+	}
+	return []string{line(" before the fix", r.BeforeFix), line(" after the fix", r)}
+}
