@@ -67,6 +67,7 @@ func serviceSpec(store func(ServiceOverride)) *spec {
 			func(v int) { o.Nodes = &v })},
 		{"port", false, integer("its client port", "7000", "port %d", 1, 65535, func(v int) { o.Port = v })},
 		{"ready", false, readySpec(func() *plan.Question { return &o.Ready })},
+		{"metrics", false, metricsSpec("its Prometheus endpoint (default for replicas: the target's)", &o.Metrics)},
 		{"data", false, oneOrMore("directories that become volumes on the node's disk", "/var/lib/db",
 			func() *[]string { return &o.Data })},
 	}}

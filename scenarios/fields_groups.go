@@ -45,6 +45,8 @@ func groupSpec(g *plan.Group, of *Target) *spec {
 				&g.StartTimeout)},
 			{"kind", false, targetKindSpec(&g.Kind)},
 			{"config", false, config},
+			{"metrics", false, metricsSpec("Prometheus endpoint of its nodes (default for replicas: the target's)",
+				&g.Metrics)},
 		}, programFields(of)...),
 		absent: map[string]string{
 			"disk":       "all groups have the same kind of disk; set target.disk",
@@ -162,6 +164,6 @@ func (t Target) withGroups() Target {
 func (t Target) planned() plan.Target {
 	return plan.Target{
 		Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream, Program: t.Program, Disk: t.Disk,
-		Groups: t.Groups, Setup: t.Setup, StartTimeout: t.StartTimeout,
+		Metrics: t.Metrics, Groups: t.Groups, Setup: t.Setup, StartTimeout: t.StartTimeout,
 	}
 }

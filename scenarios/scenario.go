@@ -43,6 +43,8 @@ type Target struct {
 
 	Disk string // file system of the data: slowfs or plain; "" chooses by target and faults
 
+	Metrics *plan.Scrape `json:",omitempty"` // Prometheus endpoint of the serving nodes
+
 	// Groups replace Nodes, which becomes the number of serving nodes. A group's Program is complete: unlike in a
 	// file, it inherits no field. A group without one runs the target's.
 	Groups       []plan.Group  `json:",omitempty"`

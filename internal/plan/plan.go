@@ -53,6 +53,8 @@ type Target struct {
 	// Groups are the node groups in start order; Nodes is then the number of serving nodes. See [Target.NodeGroups].
 	Groups []Group `json:"groups,omitempty"`
 
+	Metrics *Scrape `json:"metrics,omitempty"` // Prometheus endpoint of the serving nodes
+
 	Setup        []Step        `json:"setup,omitempty"`
 	StartTimeout time.Duration `json:"start_timeout_ns,omitempty"` // for init, readiness and setup; 0 for the default
 }
@@ -72,6 +74,8 @@ type Group struct {
 	Config   map[string]string `json:"config,omitempty"`   // overrides settings of the target
 	Serves   bool              `json:"serves"`             // clients, quorum selectors and replica checks count its nodes
 	Hostname string            `json:"hostname,omitempty"` // NAME, or NAME-1, NAME-2, ...; "" for n1, n2, ...
+
+	Metrics *Scrape `json:"metrics,omitempty"` // see [Target.ScrapeOf]
 
 	Kind         string        `json:"kind,omitempty"` // replaces the target's kind and settings; not if it serves
 	After        []After       `json:"after,omitempty"`

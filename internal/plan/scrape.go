@@ -1,6 +1,10 @@
 package plan
 
-import "time"
+import (
+	"slices"
+	"strconv"
+	"time"
+)
 
 // A Scrape names a Prometheus endpoint of each node.
 type Scrape struct {
@@ -12,3 +16,19 @@ type Scrape struct {
 
 // ScrapeEvery is the default interval between two scrapes of a node.
 const ScrapeEvery = time.Second
+
+// ScrapeOf returns the endpoint of a group's nodes, or nil. The target's endpoint applies to the serving groups.
+func (t Target) ScrapeOf(g Group) *Scrape {
+	if g.Metrics == nil && g.Serves {
+		return t.Metrics
+	}
+	return g.Metrics
+}
+
+// Scrapes reports whether any node has a Prometheus endpoint.
+func (t Target) Scrapes() bool {
+	return slices.ContainsFunc(t.NodeGroups(), func(g Group) bool { return t.ScrapeOf(g) != nil })
+}
+
+// Endpoint returns the endpoint as a scenario writes it.
+func (s Scrape) Endpoint() string { return ":" + strconv.Itoa(s.Port) + s.Path }

@@ -17,8 +17,9 @@ var dataOf = map[EventType]reflect.Type{
 	ToolExited: reflect.TypeFor[ToolExitData](), ToolReport: reflect.TypeFor[Tool](),
 	CheckRan:     reflect.TypeFor[CheckData](),
 	ReplicaState: reflect.TypeFor[ReplicaData](), FinalReads: reflect.TypeFor[FinalReadsData](),
-	FaultHealed: reflect.TypeFor[HealData](),
-	HostNoise:   reflect.TypeFor[HostData](), CacheReport: reflect.TypeFor[CacheData](), WireReport: reflect.TypeFor[WireData](),
+	OverheadReport: reflect.TypeFor[Overhead](),
+	FaultHealed:    reflect.TypeFor[HealData](),
+	HostNoise:      reflect.TypeFor[HostData](), CacheReport: reflect.TypeFor[CacheData](), WireReport: reflect.TypeFor[WireData](),
 }
 
 // Pack returns a struct as an event's data.

@@ -119,6 +119,7 @@ var eventTypes = []EventType{
 	PhaseStarted, PhaseHeld, PhaseReleased, LoadStarted, LoadEnded, FaultFired, FaultMeasured, FaultHealed, FaultVerified, FaultFailed, FaultChanged, FaultRemoved, RoleMoved, FixApplied, FixMeasured,
 	LeaderChanged, NodeStarted, NodeReady, NodeExited, NodeStood, TestbedFailed, ReplicaState, ReplicasEqual, NodesNotBack, StoreFailed,
 	Violated, FinalReads, HostNoise, CacheReport, WireReport, Interrupted, RunEnded, Note,
+	OverheadReport,
 	NonReplica, StepDone, StepFailed, ToolExited, ToolFailed, ToolReport, CheckRan,
 }
 

@@ -36,6 +36,7 @@ type Result struct {
 	Load          Load          `json:"load"`
 	Host          Noise         `json:"host"`
 	Wire          Wire          `json:"wire"`
+	Overhead      *Overhead     `json:"overhead,omitempty"`   // nil in older runs, and if the load never started
 	Downstream    *Downstream   `json:"downstream,omitempty"` // if the target writes through to a cache
 	ClientErrors  []ClientError `json:"client_errors,omitempty"`
 	LeaderChanges int           `json:"leader_changes"`

@@ -243,6 +243,7 @@ func (rec *record) result(ctx context.Context, report catalog.Report, why run.Di
 		Diagnosis:  why,
 		Cleanup:    run.Cleanup{Residue: rec.residue},
 		Wire:       rec.wire(),
+		Overhead:   rec.bed.overhead,
 		Downstream: rec.downstream(),
 	}
 	rec.dropped = rec.lostOps()

@@ -14,6 +14,7 @@ type testbed struct {
 	violated *run.ViolatedData
 	replicas []replica
 	load     *run.LoadData // nil: it never said how the load went
+	overhead *run.Overhead
 	wire     *run.WireData // nil: there was no wire, or no word of it
 	hosts    []hostNoise
 	stood    []nodeStood
@@ -85,6 +86,8 @@ func testbedOf(events []run.Event) (t testbed, err error) {
 			if d, err = unpack[run.CheckData](e); err == nil {
 				t.checks = append(t.checks, checkRun{e.Node, *d})
 			}
+		case run.OverheadReport:
+			t.overhead, err = unpack[run.Overhead](e)
 		case run.WireReport:
 			t.wire, err = unpack[run.WireData](e)
 		case run.FinalReads:

@@ -60,6 +60,9 @@ func trust(r run.Result) (out []Fact) {
 		}
 		out = append(out, Fact{sign, "link emulator", text})
 	}
+	if o := r.Overhead; o != nil {
+		out = append(out, Fact{mark("ok"), "CPU overhead", allOf(text.OverheadWords(*o), text.OverheadParts(*o))})
+	}
 	for _, left := range r.Cleanup.Residue {
 		out = append(out, Fact{"?", "possibly left on the host", left})
 	}

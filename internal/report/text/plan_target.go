@@ -31,10 +31,13 @@ func planGroups(b *printer, t plan.Target) {
 		b.field("", "group %s: %s", g.Name, joined("; ", nodes, g.Kind, role,
 			labelled("after ", strings.Join(after, " and ")),
 			nonZero("start timeout ", g.StartTimeout, quantity.Duration),
-			settings(g.Config), programFacts(t.Of(g).Program, g.Serves)))
+			settings(g.Config), programFacts(t.Of(g).Program, g.Serves), scrapeFacts(t.ScrapeOf(g))))
 	}
 	if len(t.Groups) == 0 && t.Program != nil {
 		b.field("", "%s", programFacts(t.Program, true))
+	}
+	if len(t.Groups) == 0 && t.Metrics != nil {
+		b.field("", "%s", scrapeFacts(t.Metrics))
 	}
 	if t.StartTimeout > 0 {
 		b.field("", "start timeout %s", quantity.Duration(t.StartTimeout))

@@ -74,6 +74,9 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 	item("load", r.Load.Verdict, details(r.Load.Verdict, loadWords(r.Load), r.Load.Why))
 	outputBlock(b, r.Load.Output)
 	item("host", r.Host.Noise, details(r.Host.Noise, hostWords(r.Host), r.Host.Why))
+	if o := r.Overhead; o != nil {
+		b.printf("- overhead: %s (%s)\n", OverheadWords(*o), OverheadParts(*o))
+	}
 	if r.Wire.Frames > 0 {
 		b.printf("- link emulator (wire): %s\n", wireWords(r.Wire))
 	}

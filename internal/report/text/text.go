@@ -411,6 +411,9 @@ func testbed(b *printer, r run.Result) {
 	} else if r.Wire.Frames > 0 && b.Details {
 		b.printf("    link emulator (wire): %s\n", wireWords(r.Wire))
 	}
+	if o := r.Overhead; o != nil {
+		b.printf("    overhead: %s\n      %s\n", OverheadWords(*o), OverheadParts(*o))
+	}
 	if r.Downstream != nil {
 		b.printf("    cache: %s\n", downstreamWords(*r.Downstream))
 	}

@@ -37,7 +37,8 @@ type Override struct {
 	Nodes   *int  // 0 leaves the service out
 	Port    int
 	Ready   plan.Question
-	Data    []string // directories that become volumes
+	Data    []string     // directories that become volumes
+	Metrics *plan.Scrape `json:",omitempty"`
 }
 
 // Resolved is a compose project as node groups. Groups is nil if there are errors.
@@ -164,6 +165,7 @@ func (p *project) groups() (groups []plan.Group) {
 		}
 		g := plan.Group{
 			Name: s.group, Hostname: s.group, Count: s.count, Serves: s.replica, Job: s.job, Program: program,
+			Metrics: o.Metrics,
 		}
 		for _, other := range p.services {
 			if d, ok := s.DependsOn[other.Name]; ok {

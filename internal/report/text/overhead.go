@@ -1,0 +1,50 @@
+package text
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// OverheadWords compares the testbed's CPU use with the nodes'.
+func OverheadWords(o run.Overhead) string {
+	words := fmt.Sprintf("testbed %s CPUs", cpusOf(o, o.Testbed))
+	if o.Ratio > 0 {
+		words += fmt.Sprintf(", nodes %s CPUs, ratio %.2f", cpusOf(o, o.Nodes), o.Ratio)
+	}
+	if o.Faults*1000 >= o.For {
+		words += fmt.Sprintf("; faults injected %s CPUs", cpusOf(o, o.Faults))
+	}
+	return words
+}
+
+// OverheadParts lists the parts of the testbed's CPU use, largest first.
+func OverheadParts(o run.Overhead) string {
+	parts := o.Parts.All()
+	slices.SortStableFunc(parts, func(a, b run.OverheadPart) int { return cmp.Compare(*b.CPU, *a.CPU) })
+	var words []string
+	for _, p := range parts {
+		if *p.CPU > 0 {
+			words = append(words, p.Label+" "+cpusOf(o, *p.CPU))
+		}
+	}
+	return strings.Join(words, ", ")
+}
+
+func cpusOf(o run.Overhead, ns int64) string {
+	return fmt.Sprintf("%.3f", float64(ns)/float64(max(o.For, 1)))
+}
+
+// scrapeFacts describes a Prometheus endpoint for the plan.
+func scrapeFacts(s *plan.Scrape) string {
+	if s == nil {
+		return ""
+	}
+	return joined(", ", "metrics: "+s.Endpoint()+" every "+quantity.Duration(cmp.Or(s.Every, plan.ScrapeEvery)),
+		labelled("keep ", strings.Join(s.Keep, " ")))
+}

@@ -1,0 +1,85 @@
+package scenarios
+
+import (
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"brownout/internal/plan"
+)
+
+const (
+	endpointExample = ":9100/metrics"
+	minScrapeEvery  = 100 * time.Millisecond
+)
+
+// metricsSpec reads a Prometheus endpoint, alone or with its options.
+func metricsSpec(doc string, v **plan.Scrape) *spec {
+	at := func() *plan.Scrape {
+		if *v == nil {
+			*v = &plan.Scrape{}
+		}
+		return *v
+	}
+	endpoint := &leaf{example: endpointExample, set: func(t string) (err error) {
+		at().Port, at().Path, err = parseEndpoint(t)
+		return err
+	}}
+	var every time.Duration
+	interval := timeoutSpec("time between two scrapes, rounded to 100ms (default 1s)", &every)
+	parse := interval.leaf.set
+	interval.leaf.example, interval.leaf.set = "1s", func(t string) error {
+		err := parse(t)
+		if at().Every = every; err == nil && every < minScrapeEvery {
+			return &hinted{t + " is shorter than the sampling interval", "write 100ms or more"}
+		}
+		return err
+	}
+	keep := oneOrMore("metric names to record, in which * matches any text (default: all)", "etcd_disk_*",
+		func() *[]string { return &at().Keep })
+	return &spec{
+		doc: doc, leaf: endpoint,
+		fields: []field{
+			{"endpoint", true, &spec{doc: "port and path on each node", leaf: endpoint}},
+			{"interval", false, interval},
+			{"keep", false, keep},
+		},
+		end: func() (string, error) {
+			name := regexp.MustCompile(`^[a-zA-Z0-9_:.*]+$`)
+			if i := slices.IndexFunc(at().Keep, func(s string) bool { return !name.MatchString(s) }); i >= 0 {
+				return "keep", &hinted{
+					fmt.Sprintf("%q is not a metric name", at().Keep[i]),
+					"write a list of names without labels, as in [process_cpu_seconds_total, etcd_disk_*]",
+				}
+			}
+			return "", nil
+		},
+	}
+}
+
+// parseEndpoint reads [http://][HOST]:PORT[/PATH] or PORT[/PATH]. HOST can only name the node itself.
+func parseEndpoint(text string) (port int, path string, err error) {
+	hint := "write the node's own port and path, as in \"" + endpointExample + "\""
+	rest := strings.TrimPrefix(text, "http://")
+	if strings.HasPrefix(rest, "https://") {
+		return 0, "", &hinted{"metrics are scraped without TLS", hint}
+	}
+	address, path, hasPath := strings.Cut(rest, "/")
+	if path = "/" + path; !hasPath {
+		path = "/metrics"
+	}
+	colon := strings.LastIndexByte(address, ':')
+	port, err = strconv.Atoi(address[colon+1:])
+	if _, bad := url.ParseRequestURI(path); err != nil || port < 1 || port > 65535 || bad != nil {
+		return 0, "", &hinted{fmt.Sprintf("%q is not a port with a path", text), hint}
+	}
+	own := []string{"", "localhost", "127.0.0.1", "0.0.0.0", "[::1]", "{addr}", "{ip}", "{host}", "{name}"}
+	if host := address[:max(colon, 0)]; !slices.Contains(own, host) {
+		return 0, "", &hinted{fmt.Sprintf("each node is scraped at its own address, not at %s", host), hint}
+	}
+	return port, path, nil
+}
