@@ -72,6 +72,10 @@ type Config struct {
 	LogCacheBytes int `json:"log_cache_bytes,omitempty"` // largest size of these entries in bytes; default 32 MiB divided among the shards
 	SegmentBytes  int `json:"segment_bytes,omitempty"`   // size of one wal file; default 64 MiB divided among the shards
 
+	Defend        bool     `json:"defend,omitempty"`         // turns all defences on; default off
+	DropAbandoned bool     `json:"drop_abandoned,omitempty"` // drop queued writes whose client has closed its connection; default off
+	MaxQueueWait  Duration `json:"max_queue_wait,omitempty"` // refuse commands that have been queued for this long; default off, 250ms with defend
+
 	Downstream *Downstream `json:"downstream,omitempty"` // a cache to which the leader also writes each key (write-through); none if absent
 
 	Stages    string `json:"stages,omitempty"`     // file for the trace records that brownout trace reads; none if empty
@@ -173,6 +177,10 @@ func (c Config) withDefaults() (Config, error) {
 	c.LogCacheBytes = cmp.Or(c.LogCacheBytes, 32<<20/shards)
 	c.SegmentBytes = cmp.Or(c.SegmentBytes, 64<<20/shards)
 	c.LogLevel = cmp.Or(c.LogLevel, "info")
+	if c.Defend {
+		c.DropAbandoned = true
+		c.MaxQueueWait = cmp.Or(c.MaxQueueWait, Duration(250*time.Millisecond))
+	}
 	if c.Downstream != nil {
 		d := c.Downstream.withDefaults()
 		c.Downstream = &d
@@ -273,6 +281,7 @@ func (c Config) checkNumbers() (errs []error) {
 		{"timeout", c.Timeout, least},
 		{"lock_dump", c.LockDump, Duration(time.Millisecond)},
 		{"block_profile", c.BlockProfile, 0},
+		{"max_queue_wait", c.MaxQueueWait, 0},
 		{"snapshot_interval", c.SnapshotInterval, least},
 	} {
 		if d.v < d.min {

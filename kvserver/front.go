@@ -98,12 +98,13 @@ type client struct {
 	identity
 
 	// The reader's own.
-	in    *respReader
-	stale bool // READONLY: reads are local
-	multi bool // between MULTI and EXEC
-	quit  bool
-	own   run // what needs no writer
-	plan  []step
+	in     *respReader
+	stale  bool // READONLY: reads are local
+	multi  bool // between MULTI and EXEC
+	quit   bool
+	closed bool // by the client
+	own    run  // what needs no writer
+	plan   []step
 	// When what the reader has last read came in, and was understood.
 	received, parsed int64
 
@@ -145,11 +146,15 @@ const (
 // read reads commands until the connection ends, then waits for their answers.
 func (f *front) read(cl *client) {
 	for err := error(nil); err == nil && !cl.quit; {
-		if err = cl.in.fill(); err == nil {
+		err = cl.in.fill()
+		if cl.closed = err != nil; !cl.closed {
 			cl.received = f.notes.Now()
 			err = f.serveBuffered(cl)
 		}
 		f.flush(cl)
+	}
+	if f.c.DropAbandoned && cl.closed {
+		cl.abandon()
 	}
 	cl.drain(0, 0)
 	f.flush(cl)

@@ -200,7 +200,7 @@ func TestAProposerThatEndsLeavesItsQueue(t *testing.T) {
 	s := startCluster(t, 1, steady, nil).nodes[0].s
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
-	p, c := newProposer(nil, s.c, s.codec, nil), &call{ops: make([]op, 1)}
+	p, c := newProposer(nil, s.c, s.codec, nil), &call{ops: make([]op, 1), res: make([]result, 1)}
 	p.queue = []slot{{c: c, gen: c.begin(1)}}
 	for range 20 { // it sees its end or its wake-up first, by chance
 		nudge(p.wake)

@@ -40,6 +40,8 @@ type Metrics struct {
 	Codec Codec `json:"codec"`
 	Locks Locks `json:"locks"`
 
+	Defences Defences `json:"defences"`
+
 	Downstream *DownstreamMetrics `json:"downstream,omitempty"`
 
 	Raft    map[string]string `json:"raft"`             // Raft statistics of shard 0; see Shards for the others
@@ -131,7 +133,7 @@ func (s *server) metrics() Metrics {
 	m := Metrics{
 		AtNS: now.UnixNano(), UptimeNS: now.Sub(s.started).Nanoseconds(),
 		Clients: s.front.clients.Load(), Commands: s.front.commands.Load(), Failures: s.front.failures.Load(),
-		Codec: s.codec.summary(),
+		Codec: s.codec.summary(), Defences: s.defences(),
 		Locks: Locks{
 			Mode: s.c.Lock, Shards: s.c.LockShards, ApplyWait: s.locks.applyWait.summary(), ApplyHold: s.locks.applyHold.summary(),
 			ReadWait: s.locks.readWait.summary(), ReadHold: s.locks.readHold.summary(),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,6 +23,8 @@ type call struct {
 	finished atomic.Bool   // every op has its result
 	notify   chan struct{} // gets a token then
 	turns    uint          // of reading
+
+	abandoned atomic.Bool // the client has closed its connection; see Config.DropAbandoned
 
 	// Guarded by mu, which orders an answer that comes too late with the next use.
 	mu   sync.Mutex
@@ -45,6 +48,7 @@ func (c *call) begin(n int) (gen uint64) {
 	defer c.mu.Unlock()
 	c.gen++
 	c.left = n
+	clear(c.res[:n])
 	return c.gen
 }
 
@@ -56,21 +60,14 @@ type slot struct {
 	at  time.Time
 }
 
-// open reports whether the command still waits for its result.
-func (s slot) open() bool {
-	s.c.mu.Lock()
-	defer s.c.mu.Unlock()
-	return s.c.gen == s.gen && s.c.left > 0
-}
-
-// answer gives the command its result, unless the call has been answered.
+// answer gives the command its result, unless it has one.
 func (s slot) answer(r result) { s.pass(r, passage{}) }
 
 // pass is answer for a command that has gone all the way.
 func (s slot) pass(r result, at passage) {
 	s.c.mu.Lock()
 	defer s.c.mu.Unlock()
-	if s.c.gen != s.gen || s.c.left == 0 {
+	if s.c.gen != s.gen || s.c.left == 0 || s.c.res[s.i].code != 0 {
 		return
 	}
 	s.c.res[s.i] = r
@@ -104,6 +101,7 @@ type proposer struct {
 
 	entries, commands atomic.Uint64
 	commit            histogram
+	dropped           shedding
 }
 
 func newProposer(r *raft.Raft, limits Config, codec *codecState, redirect func() string) *proposer {
@@ -186,20 +184,17 @@ func (p *proposer) take(entry *[]op, coding *coding) []slot {
 	defer p.mu.Unlock()
 	clear(p.inflight)
 	p.inflight = p.inflight[:0]
+	p.shed(time.Now())
 	bytes, whole, n := 0, 0, 0
 	for _, s := range p.queue {
 		if len(p.inflight) >= p.limits.MaxBatch || whole >= p.limits.MaxBatchBytes {
 			break
 		}
-		n++
-		if !s.open() { // timed out
-			continue
-		}
 		weight := coding.weight(&s.c.ops[s.i])
 		if whole+weight > p.limits.MaxBatchBytes && len(p.inflight) > 0 {
-			n--
 			break
 		}
+		n++
 		whole += weight
 		bytes += s.c.ops[s.i].size()
 		p.inflight = append(p.inflight, s)
@@ -208,9 +203,7 @@ func (p *proposer) take(entry *[]op, coding *coding) []slot {
 	rest := copy(p.queue, p.queue[n:])
 	clear(p.queue[rest:])
 	p.queue = p.queue[:rest]
-	if p.bytes -= bytes; rest == 0 {
-		p.bytes = 0 // also forgets those that timed out
-	}
+	p.bytes -= bytes
 	return p.inflight
 }
 
@@ -313,12 +306,18 @@ func (p *proposer) expire(now time.Time) {
 			s.answer(failure("UNKNOWN no answer from a quorum within " + p.limits.Timeout.String()))
 		}
 	}
-	for _, s := range p.queue {
-		if !s.at.Before(limit) {
-			break
-		}
-		s.answer(failure("UNAVAIL waited " + p.limits.Timeout.String() + " behind other writes and was withdrawn"))
+	n := 0
+	for ; n < len(p.queue) && p.queue[n].at.Before(limit); n++ {
+		p.withdraw(p.queue[n], "UNAVAIL waited "+p.limits.Timeout.String()+" behind other writes and was withdrawn")
 	}
+	p.queue = slices.Delete(p.queue, 0, n)
+	p.shed(now)
+}
+
+// withdraw refuses a queued write. The caller holds mu and removes the write from the queue.
+func (p *proposer) withdraw(s slot, reply string) {
+	p.bytes -= s.c.ops[s.i].size() // before the reply, after which the call is reused
+	s.answer(failure(reply))
 }
 
 // waiting is how many commands are in the queue.
@@ -333,9 +332,15 @@ func (p *proposer) shut() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true
+	p.refuseQueue(shuttingDown)
+}
+
+// refuseQueue withdraws all queued writes. The caller holds mu.
+func (p *proposer) refuseQueue(reply string) {
 	for _, s := range p.queue {
-		s.answer(failure(shuttingDown))
+		p.withdraw(s, reply)
 	}
+	p.queue = slices.Delete(p.queue, 0, len(p.queue))
 }
 
 // abandon answers what is still in flight after shut and the grace period.

@@ -92,12 +92,14 @@ type confirmer struct {
 	ready   uint64 // the last term whose barrier has been applied
 	given   uint64 // the last term in which leadership was offered to another: it has no leases any more
 	arrived uint64 // numbers the reads
+	asked   uint64 // a heartbeat has been sent for all reads up to this number
 	waiting []slot // ascending in seq
 	seq     []uint64
 	closed  bool // nothing answers a read that waits any more
 
 	confirmed, rounds atomic.Uint64
 	wait              histogram
+	dropped           shedding
 }
 
 // A peerProbe is what is known of one peer. Guarded by confirmer.mu.
@@ -285,6 +287,7 @@ func (f *confirmer) round(p *peerProbe) (reached bool) {
 	f.mu.Lock()
 	term, upTo := f.term, f.arrived
 	idle := len(f.waiting) == 0 || upTo == p.accepted
+	f.asked = upTo
 	f.mu.Unlock()
 	if idle {
 		return true
@@ -343,6 +346,7 @@ func (f *confirmer) expire(now time.Time) {
 		n++
 	}
 	f.drop(n)
+	f.shed(now)
 }
 
 const shuttingDown = "UNAVAIL server is shutting down"

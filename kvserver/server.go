@@ -286,8 +286,13 @@ func (s *server) close() error {
 
 // expire looks for commands that have waited too long.
 func (s *server) expire(ctx context.Context) error {
-	tick := time.NewTicker(max(time.Duration(s.c.Timeout)/50, time.Millisecond))
+	every := s.c.Timeout / 50
+	if s.c.MaxQueueWait > 0 {
+		every = min(every, s.c.MaxQueueWait/5)
+	}
+	tick := time.NewTicker(max(time.Duration(every), time.Millisecond))
 	defer tick.Stop()
+	var shed shedLog
 	for {
 		select {
 		case <-ctx.Done():
@@ -300,6 +305,7 @@ func (s *server) expire(ctx context.Context) error {
 				}
 				g.reads.expire(now)
 			}
+			shed.report(s, now)
 		}
 	}
 }

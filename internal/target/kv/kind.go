@@ -14,7 +14,8 @@ var Kind = kind.Kind{
 	Name: "kvserver", Client: "redis-cli -h NODE INFO", Doc: "brownout's own replicated store, with Raft and the Redis protocol",
 	Settings: settings, Cache: cacheSettings, Check: check, Admin: adminPaths,
 	Guarantees: guarantees, Failover: failover,
-	Fixed: []string{"log", "shards"}, // the log that is there decides them
+	Actions: []string{"leader.move"},
+	Fixed:   []string{"log", "shards"}, // the log that is there decides them
 }
 
 // adminPaths are what its nodes serve on their admin socket.
@@ -23,6 +24,8 @@ var adminPaths = []string{
 	"/transfer", "/codec", "/collector",
 	"/fault/gcpause", "/fault/gcstorm", "/fault/lock", "/fault/codec", "/fault/clock",
 }
+
+var onOff = []string{"true", "false"}
 
 // settings are those of kvserver that an experiment is about. The defaults are its own.
 var settings = []kind.Setting{
@@ -118,7 +121,16 @@ var settings = []kind.Setting{
 		"append-lost", "cas-ignores-expected", "delete-resurrects", "reordered-apply", "short-snapshot", "snapshot-names", "hang-after-election",
 		"vote-not-stored", "snapshot-off-by-one", "stale-term-accepted",
 	}, Default: "none", Doc: "a planted bug that the checker should find; needs allow_bugs"},
-	{Name: "allow_bugs", Form: kind.Word, Words: []string{"true", "false"}, Default: "false", Doc: "allows planted bugs (see bug)"},
+	{Name: "allow_bugs", Form: kind.Word, Words: onOff, Default: "false", Doc: "allows planted bugs (see bug)"},
+	{Name: "defend", Form: kind.Word, Words: onOff, Default: "false", Doc: "turns all defences on"},
+	{
+		Name: "drop_abandoned", Form: kind.Word, Words: onOff, Default: "false",
+		Doc: "defence: drop queued writes whose client has closed its connection",
+	},
+	{
+		Name: "max_queue_wait", Form: kind.Time, Least: 0, Most: int64(time.Minute), Default: "0s",
+		Doc: "defence: refuse commands that have been queued for this long; 0s is off, or 250ms with defend",
+	},
 	{Name: "max_batch", Least: 1, Most: 1 << 16, Default: "4096", Doc: "maximum number of writes in one log entry"},
 	{
 		Name: "procs", Least: 0, Most: 1 << 10, Default: "0",

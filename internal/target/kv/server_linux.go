@@ -5,10 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"net"
-	"net/http"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -333,7 +330,7 @@ func (t *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest
 	ctx, cancel := context.WithTimeout(ctx, 10*inside.Within)
 	defer cancel()
 	var st kvserver.StateHash
-	if err := t.get(ctx, n.Admin(), "/statehash", &st); err != nil {
+	if err := get(ctx, n.Admin(), "/statehash", &st); err != nil {
 		return nil, err
 	}
 	if st.Shards == nil {
@@ -344,27 +341,4 @@ func (t *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest
 		out = append(out, cluster.Digest(one))
 	}
 	return out, nil
-}
-
-// get makes an occasional request to an admin socket; frequent ones use an asker.
-func (t *Server) get(ctx context.Context, socket, path string, into any) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://kvserver"+path, nil)
-	if err != nil {
-		return err
-	}
-	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", socket)
-	}
-	resp, err := (&http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}).Do(req)
-	if err != nil {
-		return fmt.Errorf("GET %s%s: %w", socket, path, err)
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("GET %s%s: %s", socket, path, resp.Status)
-	}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(into); err != nil {
-		return fmt.Errorf("GET %s%s: %w", socket, path, err)
-	}
-	return nil
 }

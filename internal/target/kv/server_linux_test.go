@@ -163,7 +163,7 @@ func TestRealServerAndClientUnderstandEachOther(t *testing.T) {
 		t.Fatal(err)
 	}
 	var st kvserver.Status
-	if err := target.get(t.Context(), admin, "/status", &st); err != nil || st.Role != "leader" || !st.Readable {
+	if err := get(t.Context(), admin, "/status", &st); err != nil || st.Role != "leader" || !st.Readable {
 		t.Errorf("status = %+v, %v", st, err)
 	}
 	m, err := target.metrics(t.Context(), admin)

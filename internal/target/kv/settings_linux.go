@@ -70,7 +70,7 @@ func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]strin
 	ctx, cancel := context.WithTimeout(ctx, inside.Within)
 	defer cancel()
 	var c kvserver.Config
-	if err := t.get(ctx, n.Admin(), "/settings", &c); err != nil {
+	if err := get(ctx, n.Admin(), "/settings", &c); err != nil {
 		return nil, err
 	}
 	return words(c, decided)

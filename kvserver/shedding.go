@@ -1,0 +1,102 @@
+package kvserver
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// Load shedding (Config.DropAbandoned, Config.MaxQueueWait). A command is shed only while it is in a queue, under the
+// queue's lock, so a shed write is certainly not applied.
+
+// shedding counts the commands that one queue has shed.
+type shedding struct {
+	abandoned, overdue atomic.Uint64
+}
+
+// overdue is the reply to a command that has waited longer than Config.MaxQueueWait.
+const overdue = "UNAVAIL overloaded: the command waited too long in the queue (max_queue_wait)"
+
+// abandon marks the writes of a closed connection, so that the proposer drops those that are still queued.
+func (cl *client) abandon() {
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	for _, r := range cl.pending {
+		r.call.abandoned.Store(true)
+	}
+}
+
+// shed refuses and removes the queued writes that are abandoned or overdue. The caller holds mu.
+func (p *proposer) shed(now time.Time) {
+	limit := time.Duration(p.limits.MaxQueueWait)
+	if limit == 0 && !p.limits.DropAbandoned {
+		return
+	}
+	p.queue = slices.DeleteFunc(p.queue, func(s slot) bool {
+		var reply string
+		switch {
+		case s.c.abandoned.Load():
+			reply = "UNAVAIL the client closed its connection (drop_abandoned)"
+			p.dropped.abandoned.Add(1)
+		case limit > 0 && now.Sub(s.at) > limit:
+			reply = overdue
+			p.dropped.overdue.Add(1)
+		default:
+			return false
+		}
+		p.withdraw(s, reply)
+		return true
+	})
+}
+
+// shed refuses the overdue reads whose heartbeat has not been sent yet. A read whose heartbeat is in flight waits for
+// the network, not in a queue. The caller holds mu.
+func (f *confirmer) shed(now time.Time) {
+	limit := time.Duration(f.c.MaxQueueWait)
+	if limit == 0 {
+		return
+	}
+	from, _ := slices.BinarySearch(f.seq, f.asked+1)
+	to := from
+	for ; to < len(f.waiting) && now.Sub(f.waiting[to].at) > limit; to++ {
+		f.waiting[to].answer(failure(overdue))
+	}
+	f.dropped.overdue.Add(uint64(to - from))
+	f.waiting, f.seq = slices.Delete(f.waiting, from, to), slices.Delete(f.seq, from, to)
+}
+
+// shedLogInterval is the minimum interval between two log lines about shed commands.
+const shedLogInterval = time.Second
+
+// shedLog reports shed commands in the node's log.
+type shedLog struct {
+	at   time.Time
+	last Defences
+}
+
+func (l *shedLog) report(s *server, now time.Time) {
+	if now.Sub(l.at) < shedLogInterval {
+		return
+	}
+	d := s.defences()
+	if abandoned, late := d.Abandoned-l.last.Abandoned, d.Overdue-l.last.Overdue; abandoned+late > 0 {
+		s.log.Warn("defence: shed commands", "abandoned", abandoned, "overdue", late)
+		l.at, l.last = now, d
+	}
+}
+
+// Defences counts what a node's defences have done.
+type Defences struct {
+	Abandoned uint64 `json:"abandoned"`  // writes dropped because the client had closed its connection
+	Overdue   uint64 `json:"overdue"`    // commands refused after max_queue_wait
+	HandOvers uint64 `json:"hand_overs"` // shards handed over because this node was slow
+	StepDowns uint64 `json:"step_downs"` // shards given up because their log hung
+}
+
+func (s *server) defences() (d Defences) {
+	for _, g := range s.groups {
+		d.Abandoned += g.writes.dropped.abandoned.Load()
+		d.Overdue += g.writes.dropped.overdue.Load() + g.reads.dropped.overdue.Load()
+	}
+	return d
+}

@@ -1,0 +1,98 @@
+package kvserver
+
+import (
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// A testDisk delays the appends of one node's log.
+type testDisk struct {
+	delay atomic.Int64
+	hung  sync.RWMutex
+}
+
+// hang blocks appends until heal is called or the test ends.
+func (d *testDisk) hang(t *testing.T) (heal func()) {
+	d.hung.Lock()
+	heal = sync.OnceFunc(d.hung.Unlock)
+	t.Cleanup(heal)
+	return heal
+}
+
+type delayedLog struct {
+	raft.LogStore
+	disk *testDisk
+}
+
+func (l delayedLog) StoreLogs(logs []*raft.Log) error {
+	l.disk.hung.RLock()
+	defer l.disk.hung.RUnlock()
+	time.Sleep(time.Duration(l.disk.delay.Load()))
+	return l.LogStore.StoreLogs(logs)
+}
+
+func TestShedWritesAreNotApplied(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		tune  func(*Config)
+		close bool
+		want  Defences
+	}{
+		"abandoned": {func(c *Config) { c.DropAbandoned = true }, true, Defences{Abandoned: 2}},
+		"overdue":   {func(c *Config) { c.MaxQueueWait = Duration(200 * time.Millisecond) }, false, Defences{Overdue: 2}},
+		"off":       {func(*Config) {}, true, Defences{}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var disk testDisk
+			k := startClusterOn(t, 1, func(c *Config) {
+				c.Log, c.MaxBatch, c.Timeout = "memory", 1, Duration(patience)
+				tt.tune(c)
+			}, nil, func(s raft.LogStore) raft.LogStore { return delayedLog{s, &disk} })
+			s, c := k.nodes[0].s, k.dial(0)
+			heal := disk.hang(t)
+			// One pipeline: the first write is in flight and the others are queued.
+			c.conn.Write([]byte("SET a 1\r\nSET b 1\r\nSET c 1\r\n"))
+			eventually(t, "write in flight", func() bool { return s.groups[0].writes.waiting() == 2 || s.defences() != Defences{} })
+			if tt.close {
+				c.conn.(*net.TCPConn).CloseWrite()
+			}
+			eventually(t, "shed writes", func() bool { return s.defences() == tt.want })
+			heal()
+			shed := tt.want != Defences{}
+			for i := range 3 {
+				if got, err := c.reply(); err != nil || isError(got, "UNAVAIL") != (shed && i > 0) {
+					t.Errorf("reply %d = %s, %v", i, got, err)
+				}
+			}
+			other := k.dial(0)
+			other.must("OK", "SET", "d", "1")
+			other.must(map[bool]string{true: "(integer) 1", false: "(integer) 3"}[shed], "EXISTS", "a", "b", "c")
+		})
+	}
+}
+
+func TestOnlyQueuedReadsAreShed(t *testing.T) {
+	f := &confirmer{c: Config{MaxQueueWait: Duration(time.Second)}, asked: 1}
+	now := time.Now()
+	var calls []*call
+	for i, age := range []time.Duration{3 * time.Second, 2 * time.Second, 0} { // in flight, overdue, new
+		c := &call{res: make([]result, 1)}
+		calls = append(calls, c)
+		f.waiting, f.seq = append(f.waiting, slot{c: c, gen: c.begin(1), at: now.Add(-age)}), append(f.seq, uint64(i+1))
+	}
+	f.shed(now)
+	for i, c := range calls {
+		if refused := c.res[0].s == overdue; refused != (i == 1) {
+			t.Errorf("read %d: refused = %v", i, refused)
+		}
+	}
+	if len(f.waiting) != 2 || f.seq[1] != 3 {
+		t.Errorf("the reads %v still wait, want 1 and 3", f.seq)
+	}
+}
