@@ -61,6 +61,9 @@ func entries(names []string) []Entry {
 		e := Entry{Name: name, Summary: summary(string(src)), Kinds: []string{}}
 		if s, err := Parse(src, "builtin:"+name); err == nil { // a test parses them all
 			e.Summary, e.Tags = cmp.Or(s.Description, e.Summary), append(s.Tags, s.Target.Kind)
+			if s.Timeline.Load != nil {
+				e.Tags = append(e.Tags, "load")
+			}
 			for _, f := range s.Timeline.Faults {
 				if family, _, _ := strings.Cut(f.Kind, "."); !slices.Contains(e.Tags, family) {
 					e.Tags = append(e.Tags, family)

@@ -344,6 +344,7 @@ func timelineSpec(t *Timeline) *spec {
 				return fixSpec(&t.Fixes[len(t.Fixes)-1])
 			},
 		}},
+		{"repeat", false, repeatSpec(&t.Repeat)},
 		{"recovery", false, duration("length of the phase after the last fault", "6s", &t.Recovery)},
 	}}
 }

@@ -105,7 +105,7 @@ func (e LoadEntry) change(ops []string) plan.LoadChange {
 	return c
 }
 
-// loadEntries returns the plan's load entries in the order of their starts.
+// loadEntries returns the plan's load entries in the file's order.
 func (s *Scenario) loadEntries(zero time.Duration) (out []plan.LoadEntry) {
 	row, _ := catalog.Named(s.Workload.Kind) // validated
 	for i, e := range s.Timeline.Load {
@@ -114,7 +114,6 @@ func (s *Scenario) loadEntries(zero time.Duration) (out []plan.LoadEntry) {
 			LoadChange: e.change(row.Ops), Profile: withDuty(e.Profile), Line: e.Line,
 		})
 	}
-	slices.SortStableFunc(out, func(a, b plan.LoadEntry) int { return cmp.Compare(a.Start, b.Start) })
 	return out
 }
 

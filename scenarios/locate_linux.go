@@ -38,6 +38,10 @@ func Locate(err error, p *plan.Plan, source []byte) error {
 		if !ok {
 			continue
 		}
+		if r.Fault != plan.EntryID(r.Fault) {
+			all[i] = nil // the first repetition has the same refusal
+			continue
+		}
 		var e *Error
 		if at := slices.IndexFunc(p.Faults, func(f plan.Fault) bool { return f.ID == r.Fault }); at >= 0 {
 			e = doc.asks(fmt.Sprintf("timeline.faults[%d]", at), p.Faults[at].Kind, p.Faults[at].Line)

@@ -66,6 +66,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 		fixed = min(fixed, r.At)
 	}
 	p.Load.Thin, p.Load.Entries = thinOf(p.Fixes), full.loadEntries(zero)
+	full.Timeline.repeat(p)
 	p.Phases = phases(full.Timeline.Warmup, zero, fixed, end, end+full.Timeline.Recovery)
 	for _, e := range full.Expect {
 		p.Expect = append(p.Expect, plan.Expectation{Text: e.Text, Line: e.Line, Col: e.Col})

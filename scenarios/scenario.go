@@ -99,7 +99,8 @@ type Timeline struct {
 	Fixes    []Fix
 	Recovery time.Duration // phase after the last fault
 
-	Load []LoadEntry `json:",omitempty"` // changes of the offered load
+	Load   []LoadEntry `json:",omitempty"` // changes of the offered load
+	Repeat *Repeat     `json:",omitempty"` // nil: every entry runs once
 }
 
 // Fault is one entry of the timeline.
@@ -136,15 +137,45 @@ type Expectation struct {
 	Col  int
 }
 
-// Faulty returns the time from the end of the baseline to the end of the last fault or load entry.
+// Faulty returns the time from the end of the baseline to the end of the last fault or load entry, or of the
+// repetitions.
 func (t Timeline) Faulty() (end time.Duration) {
-	for _, f := range t.Faults {
-		end = max(end, f.At+f.length())
+	if t.Repeat != nil {
+		return t.Repeat.For
 	}
-	for _, e := range t.Load {
-		end = max(end, e.At+e.For)
-	}
+	_, end = t.once()
 	return end
+}
+
+// A timelineEntry is a fault or a load entry: what expectations call it, and when it is active.
+type timelineEntry struct {
+	id, kind, name string
+	start, end     time.Duration
+}
+
+// entryPaths are the lists that hold a timeline's entries.
+var entryPaths = []string{"timeline.faults", "timeline.load"}
+
+// entries returns what makes up the fault phase.
+func (t Timeline) entries() (out []timelineEntry) {
+	for i, f := range t.Faults {
+		out = append(out, timelineEntry{faultID(i), f.Kind, "", f.At, f.At + f.length()})
+	}
+	for i, e := range t.Load {
+		out = append(out, timelineEntry{loadID(i), plan.LoadKind, e.Name, e.At, e.At + e.For})
+	}
+	return out
+}
+
+// once returns the start of the first entry and the end of the last, without repetitions.
+func (t Timeline) once() (start, end time.Duration) {
+	for i, e := range t.entries() {
+		if i == 0 || e.start < start {
+			start = e.start
+		}
+		end = max(end, e.end)
+	}
+	return start, end
 }
 
 // Length returns how long the load lasts.

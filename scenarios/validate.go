@@ -173,6 +173,7 @@ func (t *Timeline) problems(in selector.Cluster) (out []problem) {
 	if len(t.Faults) > maxFaults {
 		out = append(out, problem{path: "timeline.faults", msg: fmt.Sprintf("%d faults; at most %d", len(t.Faults), maxFaults)})
 	}
+	out = append(out, t.repeatProblems()...)
 	out = append(out, t.validateDisks()...)
 	for i := range t.Faults {
 		path := "timeline.faults[" + strconv.Itoa(i) + "]"

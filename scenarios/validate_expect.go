@@ -11,7 +11,6 @@ import (
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/nearest"
-	"brownout/internal/plan"
 )
 
 // validateSentence says what is wrong with one sentence of expect in this scenario.
@@ -114,23 +113,6 @@ func settled(s expect.Sentence) string {
 		return "always true: every share is 100% or less"
 	}
 	return ""
-}
-
-// A timelineEntry is a fault or a load entry, as an expectation names it.
-type timelineEntry struct{ id, kind, name string }
-
-// entryPaths are the lists that hold a timeline's entries.
-var entryPaths = []string{"timeline.faults", "timeline.load"}
-
-// entries returns what makes up the fault phase.
-func (t Timeline) entries() (out []timelineEntry) {
-	for i, f := range t.Faults {
-		out = append(out, timelineEntry{faultID(i), f.Kind, ""})
-	}
-	for i, e := range t.Load {
-		out = append(out, timelineEntry{loadID(i), plan.LoadKind, e.Name})
-	}
-	return out
 }
 
 // has reports whether an entry has this id, kind or name.

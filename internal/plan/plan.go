@@ -30,6 +30,7 @@ type Plan struct {
 	Phases      []Phase       `json:"phases"` // warmup, baseline, fault, fixed, recovery, in order, without gaps
 	Faults      []Fault       `json:"faults"`
 	Fixes       []Fix         `json:"fixes,omitempty"`
+	Repeat      *Repeat       `json:"repeat,omitempty"`
 	Expect      []Expectation `json:"expect"`
 	Checks      []Check       `json:"checks,omitempty"`
 	Ops         Ops           `json:"ops"`

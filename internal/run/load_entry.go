@@ -33,7 +33,7 @@ type LoadSecond struct {
 
 // A LoadShare is the share of a load entry's operations that have a property, 0..1.
 type LoadShare struct {
-	Name      string  `json:"name"` // a kind of operation, "hot key" or "value size"
+	Name      string  `json:"name"` // a kind of operation, or "hot key"
 	Requested float64 `json:"requested"`
 	Offered   float64 `json:"offered"`
 }

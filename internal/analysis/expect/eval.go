@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -105,7 +106,7 @@ func (e *evaluation) faults() (out []Fault) {
 	}
 	name := e.s.Fault()
 	for _, f := range e.n.Faults {
-		if name == "" || f.Kind == name || f.ID == name || f.Name == name {
+		if name == "" || f.Kind == name || plan.EntryID(f.ID) == name || f.Name == name {
 			out = append(out, f)
 		}
 	}
@@ -251,7 +252,7 @@ func (e *evaluation) compare() {
 		e.counted(spans, words)
 	}
 	for _, f := range e.faults() {
-		if f.RoleMoved != "" {
+		if f.RoleMoved != "" && f.ID == plan.EntryID(f.ID) { // repetitions would make the line endless
 			e.out.Why += fmt.Sprintf(" (%s: %s)", f.ID, f.RoleMoved)
 		}
 	}

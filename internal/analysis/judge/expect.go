@@ -1,6 +1,8 @@
 package judge
 
 import (
+	"slices"
+
 	"brownout/internal/analysis/expect"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -46,4 +48,13 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
 		return e, aboutBaseline
 	}
 	return e, aboutRun
+}
+
+// addTimeline adds the periods beside faults that an expectation can name.
+func (j *judgement) addTimeline(n *expect.Numbers) {
+	entries := j.rec.entries
+	if slices.ContainsFunc(j.rec.expected, func(p expectation) bool { return p.Metric.Name == "time_to_recover" }) {
+		entries = j.rec.withRecovery(entries, j.res.Phases) // a lens or a part of the baseline may be in use
+	}
+	n.Faults = append(n.Faults, expect.OfLoad(entries)...)
 }

@@ -49,6 +49,7 @@ type record struct {
 	events   []run.Event
 	bed      testbed
 	residue  []string
+	entries  []run.LoadEntry
 	failed   []run.FailedNode
 	lens     *lens  // through which times are looked at; nil: as they were measured
 	crowd    *crowd // the same for what more clients would have changed
@@ -249,6 +250,7 @@ func (rec *record) result(ctx context.Context, report catalog.Report, why run.Di
 	rec.dropped = rec.lostOps()
 	res.Load, res.Host = rec.load(res.Phases), rec.noise(res.Phases)
 	res.Faults = rec.faults(res.Phases)
+	rec.entries = rec.loadEntries(res.Phases)
 	rec.confirmFailure(res.Faults)
 	rec.markNotBack(res.Faults)
 	res.FailedNodes = rec.failed

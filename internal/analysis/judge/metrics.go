@@ -34,6 +34,7 @@ func (j *judgement) numbersOf() expect.Numbers {
 	for _, f := range faults {
 		n.Faults = append(n.Faults, expect.Fault{Fault: f, Fired: j.rec.fired(f.ID)})
 	}
+	j.addTimeline(&n)
 	return n
 }
 

@@ -75,6 +75,7 @@ func (j *judgement) decide() {
 	for i := range res.Faults {
 		note(run.Inconclusive, unverifiedFault(&res.Faults[i]))
 	}
+	note(run.Inconclusive, unverifiedLoad(j.rec.entries))
 	for i := range res.Fixes {
 		note(run.Inconclusive, unverifiedFix(&res.Fixes[i]))
 	}

@@ -1,0 +1,233 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// Limits within which a load entry is verified.
+const (
+	entryTolerance  = 0.03 // of the operations of the whole entry
+	secondTolerance = 0.10 // of those of one second: a stall of 100 ms may move them into the next
+	shareTolerance  = 0.01 // of a share, beside its sampling error
+	hotShare        = "hot key"
+)
+
+// loadEntries verifies the plan's load entries against the history.
+func (rec *record) loadEntries(phases []run.Phase) (out []run.LoadEntry) {
+	load, end := rec.plan.Load, rec.end()
+	if b := rec.bed.began; b != nil {
+		load = load.Calibrated(b.MaxPerS)
+	}
+	for _, p := range load.Entries {
+		e := run.LoadEntry{
+			ID: p.ID, Name: p.Name, Requested: p.Text(), Verified: run.BitUnmeasured, Seconds: []run.LoadSecond{},
+			Why: "the run ended before it started",
+		}
+		if rec.bed.began != nil && int64(p.Start) < end {
+			e.Start, e.End = int64(p.Start), min(int64(p.End), end)
+			rec.verifyEntry(&e, load, p)
+		}
+		out = append(out, e)
+	}
+	return rec.withRecovery(out, phases)
+}
+
+// withRecovery returns the entries with the time from the end of each back to the baseline of phases.
+func (rec *record) withRecovery(entries []run.LoadEntry, phases []run.Phase) []run.LoadEntry {
+	if entries == nil {
+		return nil
+	}
+	entries = slices.Clone(entries)
+	base, based := phase(phases, "baseline")
+	samples := rec.samples()
+	for i := range entries {
+		e := &entries[i]
+		if e.Recovery = -1; based && e.End > e.Start {
+			e.Recovery = rec.recovery(samples, base, e.End)
+		}
+	}
+	return entries
+}
+
+// An entryTally counts the operations of a load entry.
+type entryTally struct {
+	start, end int64
+	seconds    []struct{ requested, offered, sent float64 }
+	requested  map[string]float64 // by kind, and [hotShare]
+	found      map[string]float64
+	due        float64 // operations in found
+}
+
+// second returns the index of the second that holds a time, or -1.
+func (t *entryTally) second(at int64) int {
+	if at < t.start || at >= t.end {
+		return -1
+	}
+	return min(int((at-t.start)/1e9), len(t.seconds)-1)
+}
+
+// request adds up the schedule.
+func (t *entryTally) request(load plan.Load) {
+	schedule := load.Schedule(time.Duration(t.start))
+	for slot := schedule.Next(); int64(slot.Start) < t.end; slot = schedule.Next() {
+		from, to := int64(slot.Start), min(int64(slot.End), t.end)
+		cut := min(to, t.start+((from-t.start)/1e9+1)*1e9)
+		t.seconds[t.second(from)].requested += slot.Rate * float64(cut-from) / 1e9
+		t.seconds[t.second(to-1)].requested += slot.Rate * float64(to-cut) / 1e9
+		mixLeft := slot.Rate * float64(to-from) / 1e9
+		keysLeft := mixLeft
+		for _, l := range slices.Backward(slot.Layers) {
+			for _, m := range l.Mix {
+				t.requested[m.Kind] += mixLeft * l.Severity * m.P
+			}
+			if l.Mix != nil {
+				mixLeft *= 1 - l.Severity
+			}
+			if l.Dist != "" {
+				t.requested[hotShare] += keysLeft * l.Severity * l.Hot
+				keysLeft *= 1 - l.Severity
+			}
+		}
+		for _, m := range load.Mix {
+			t.requested[m.Kind] += mixLeft * m.P
+		}
+		t.requested[hotShare] += keysLeft * load.Hot
+	}
+}
+
+// add counts the first attempt of an operation. stalls are those of the load generator, in order: an operation that
+// was due in one was offered at its end. A wait for a free client is the target's latency and does not count.
+func (t *entryTally) add(o *history.Op, stalls []run.Still) {
+	if o.ID >= history.Again {
+		return
+	}
+	offered := o.Due
+	i, _ := slices.BinarySearchFunc(stalls, o.Due, func(s run.Still, at int64) int { return cmp.Compare(s.End, at) })
+	if i < len(stalls) && stalls[i].Start <= o.Due {
+		offered = min(stalls[i].End, o.Call)
+	}
+	if i := t.second(offered); i >= 0 {
+		t.seconds[i].offered++
+	}
+	if i := t.second(o.Call); i >= 0 && !unsent(o) {
+		t.seconds[i].sent++
+	}
+	if t.second(o.Due) >= 0 {
+		t.due++
+		t.found[string(o.Kind)]++
+		if o.Key == plan.HotKey {
+			t.found[hotShare]++
+		}
+	}
+}
+
+func (rec *record) verifyEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntry) {
+	t := entryTally{start: e.Start, end: e.End, requested: map[string]float64{}, found: map[string]float64{}}
+	t.seconds = make([]struct{ requested, offered, sent float64 }, max(1, (e.End-e.Start)/1e9))
+	t.request(load)
+	var stalls []run.Still
+	if rec.bed.load != nil {
+		stalls = rec.bed.load.Still
+	}
+	for o := range rec.during(e.Start, e.End) {
+		t.add(o, stalls)
+	}
+	rates := func(from, to int64, requested, offered, sent float64) run.LoadRates {
+		s := float64(max(rec.offered(to)-rec.offered(from), 1)) / 1e9
+		return run.LoadRates{RequestedPerS: requested / s, OfferedPerS: offered / s, SentPerS: sent / s}
+	}
+	var requested, offered, sent float64
+	var miss string
+	for i, s := range t.seconds {
+		from, to := e.Start+int64(i)*1e9, e.Start+int64(i+1)*1e9
+		if i == len(t.seconds)-1 {
+			to = e.End
+		}
+		second := run.LoadSecond{Start: from, LoadRates: rates(from, to, s.requested, s.offered, s.sent)}
+		e.Seconds = append(e.Seconds, second)
+		requested, offered, sent = requested+s.requested, offered+s.offered, sent+s.sent
+		if off := math.Abs(s.offered - s.requested); off > 1 { // operations are whole
+			e.Deviation = max(e.Deviation, off/max(s.requested, 1))
+		}
+		if miss == "" && !near(s.offered, s.requested, secondTolerance) {
+			miss = offeredWords(second.LoadRates) + " in the second from " + quantity.At(from)
+		}
+	}
+	e.LoadRates = rates(e.Start, e.End, requested, offered, sent)
+	if miss == "" && !near(offered, requested, max(entryTolerance, secondTolerance/float64(len(t.seconds)))) {
+		miss = offeredWords(e.LoadRates)
+	}
+	if miss != "" {
+		miss += ": the load generator fell behind, or its queue was full; use a lower rate"
+	}
+	miss = cmp.Or(miss, t.shares(e, p, requested))
+	switch {
+	case e.End < int64(p.End):
+		e.Why = "the run ended before the entry did"
+	case rec.offered(e.End) == rec.offered(e.Start):
+		e.Why = "the entry lies within time slices of the other run of the comparison; use a longer entry"
+	case miss != "":
+		e.Verified, e.Why = run.BitNo, miss
+	case t.due == 0 && !p.Idle:
+		e.Why = "no operation was due during the entry; use a longer entry or a higher rate"
+	default:
+		e.Verified = run.BitYes
+		e.Why = fmt.Sprintf("%s, within %.1f %% in each second", offeredWords(e.LoadRates), 100*e.Deviation)
+	}
+}
+
+// near reports whether a count is within a tolerance of the request, beside the few operations that fall on either
+// side of a boundary by chance.
+func near(offered, requested, tolerance float64) bool {
+	return math.Abs(offered-requested) <= tolerance*requested+2
+}
+
+func offeredWords(r run.LoadRates) string {
+	return fmt.Sprintf("offered %.0f/s (requested %.0f/s)", r.OfferedPerS, r.RequestedPerS)
+}
+
+// shares records the mix and the hot key's share that an entry sets, and describes the first that is not as requested.
+func (t *entryTally) shares(e *run.LoadEntry, p plan.LoadEntry, requested float64) (miss string) {
+	if t.due == 0 || requested == 0 {
+		return ""
+	}
+	var names []string
+	for _, m := range p.Mix {
+		names = append(names, m.Kind)
+	}
+	if p.Hot > 0 {
+		names = append(names, hotShare)
+	}
+	for _, name := range names {
+		s := run.LoadShare{Name: name, Requested: min(t.requested[name]/requested, 1), Offered: t.found[name] / t.due}
+		e.Shares = append(e.Shares, s)
+		off := s.Offered - s.Requested
+		if name == hotShare {
+			off = min(off, 0) // other distributions choose that key too
+		}
+		if math.Abs(off) > shareTolerance+5*math.Sqrt(s.Requested*(1-s.Requested)/t.due)+1/t.due {
+			miss = cmp.Or(miss, fmt.Sprintf("%s was %.1f %% of the operations (requested %.1f %%)",
+				name, 100*s.Offered, 100*s.Requested))
+		}
+	}
+	return miss
+}
+
+// unverifiedLoad returns the first load entry that is not verified.
+func unverifiedLoad(entries []run.LoadEntry) finding {
+	for _, e := range entries {
+		if e.Verified != run.BitYes {
+			return finding{run.LoadNotSent, fmt.Sprintf("%s was not verified: %s", e.Label(), e.Why)}
+		}
+	}
+	return finding{}
+}

@@ -1,0 +1,28 @@
+package plan
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Repeat records that the plan's faults, load entries and actions are repetitions of the scenario's. The plan lists
+// every repetition: the first has the entry's id, such as f1, and later ones f1.2, f1.3, ...
+type Repeat struct {
+	Times int           `json:"times"`
+	Every time.Duration `json:"every_ns"`
+}
+
+// RepeatedID returns the id of an entry's repetition n, counted from 1.
+func RepeatedID(id string, n int) string {
+	if n == 1 {
+		return id
+	}
+	return id + "." + strconv.Itoa(n)
+}
+
+// EntryID returns the id of the scenario's entry that id is a repetition of, or id itself.
+func EntryID(id string) string {
+	entry, _, _ := strings.Cut(id, ".")
+	return entry
+}

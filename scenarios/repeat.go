@@ -1,0 +1,112 @@
+package scenarios
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+)
+
+const (
+	maxRepeated = 20_000          // entries of a plan with all their repetitions
+	defaultRest = 5 * time.Second // between two repetitions of a timeline without a recovery phase
+)
+
+// Repeat repeats the timeline's faults, load entries and actions.
+type Repeat struct {
+	For   time.Duration // length of the fault phase; only whole repetitions start
+	Every time.Duration // time between starts; default: to the end of the last entry, plus the recovery phase or 5s
+}
+
+func repeatSpec(repeat **Repeat) *spec {
+	r := &Repeat{}
+	length := duration("how long the repetitions go on", "2h", &r.For)
+	return &spec{
+		doc:  "repeat the faults, load entries and actions, as in a soak test; a duration is short for {for: DURATION}",
+		leaf: length.leaf, begin: func(*node) { *repeat = r }, fields: []field{
+			{"for", true, length},
+			{"every", false, duration("time between the starts of two repetitions (default: until the last entry "+
+				"ends, plus the length of recovery)", "1m", &r.Every)},
+		},
+	}
+}
+
+// repetitions returns how often the entries run, and how far apart; nil without Repeat.
+func (t Timeline) repetitions() *plan.Repeat {
+	if t.Repeat == nil {
+		return nil
+	}
+	_, end := t.once()
+	every := max(cmp.Or(t.Repeat.Every, end+cmp.Or(t.Recovery, defaultRest)), 1)
+	// An entry without a length must still start within the phase.
+	if slices.ContainsFunc(t.entries(), func(e timelineEntry) bool { return e.start == end }) {
+		end++
+	}
+	return &plan.Repeat{Every: every, Times: int((t.Repeat.For-end)/every) + 1}
+}
+
+// repeated returns all repetitions of entries, the first ones first. places returns an entry's id and times.
+func repeated[T any](entries []T, r *plan.Repeat, places func(*T) (id *string, start, end *time.Duration)) []T {
+	if r == nil || len(entries) == 0 {
+		return entries
+	}
+	out := slices.Repeat(entries, r.Times)
+	for i := range out {
+		n := i / len(entries)
+		id, start, end := places(&out[i])
+		*id = plan.RepeatedID(*id, n+1)
+		*start, *end = *start+time.Duration(n)*r.Every, *end+time.Duration(n)*r.Every
+	}
+	return out
+}
+
+// repeat adds the later repetitions to a plan, and sorts its load entries.
+func (t Timeline) repeat(p *plan.Plan) {
+	p.Repeat = t.repetitions()
+	p.Faults = repeated(p.Faults, p.Repeat, func(f *plan.Fault) (*string, *time.Duration, *time.Duration) {
+		return &f.ID, &f.Start, &f.End
+	})
+	p.Load.Entries = repeated(p.Load.Entries, p.Repeat, func(e *plan.LoadEntry) (*string, *time.Duration, *time.Duration) {
+		return &e.ID, &e.Start, &e.End
+	})
+	slices.SortStableFunc(p.Load.Entries, func(a, b plan.LoadEntry) int { return cmp.Compare(a.Start, b.Start) })
+}
+
+func (t Timeline) repeatProblems() []problem {
+	r := t.Repeat
+	if r == nil {
+		return nil
+	}
+	if out := slices.Concat(validateTimes("timeline.repeat.for", r.For, longestRun),
+		validateTimes("timeline.repeat.every", r.Every, longestRun)); out != nil {
+		return out
+	}
+	bad := func(field, hint, format string, a ...any) []problem {
+		return []problem{{
+			path: "timeline.repeat" + field, msg: fmt.Sprintf(format, a...), hint: hint, needs: []string{"timeline"},
+		}}
+	}
+	start, end := t.once()
+	entries, all := len(t.entries()), t.repetitions()
+	switch show := quantity.Duration; {
+	case entries == 0:
+		return bad("", "for a long run without faults, write baseline: "+show(r.For),
+			"the timeline has no fault, load entry or action to repeat")
+	case len(t.Fixes) > 0:
+		return bad("", "remove fixes, or write them as actions", "a timeline with fixes cannot repeat")
+	case all.Every < max(end-start, shortestTurn):
+		return bad(".every", "write every: "+show(end+defaultRest),
+			"every %s is shorter than the %s that one repetition takes", show(all.Every), show(max(end-start, shortestTurn)))
+	case r.For < max(end, 1):
+		return bad(".for", "write for: "+show(end+all.Every),
+			"for %s ends before the first repetition does, at %s", show(r.For), show(end))
+	case all.Times*entries > maxRepeated:
+		every := r.For/time.Duration(maxRepeated/entries) + time.Second
+		return bad(".every", "write every: "+show(every.Truncate(time.Second)),
+			"%d repetitions make %d entries; at most %d", all.Times, all.Times*entries, maxRepeated)
+	}
+	return nil
+}
