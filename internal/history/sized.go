@@ -30,3 +30,8 @@ func SizeOf(token string) (size int, ok bool) {
 	size, err := strconv.Atoi(token[i+1:])
 	return size, err == nil && size <= maxSized
 }
+
+func isSized(token string) bool {
+	_, ok := SizeOf(token)
+	return ok
+}

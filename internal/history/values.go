@@ -29,6 +29,9 @@ type Padding struct {
 // Pad returns token padded to the size, or token itself if it is longer. The random
 // part is a function of the token.
 func (p Padding) Pad(token string) string {
+	if size, ok := SizeOf(token); ok {
+		p.Size = size
+	}
 	if len(token) >= p.Size {
 		return token
 	}
@@ -59,7 +62,7 @@ func (p Padding) Short(raw string) string {
 		base, rest = raw[:i], raw[i:]
 	}
 	short, _, _ := strings.Cut(base, string(filler))
-	if raw == "" || base != "" && (!isToken(short, "vx") || p.Pad(short) != base) {
+	if raw == "" || base != "" && (!isToken(short, "vx") && !isSized(short) || p.Pad(short) != base) {
 		return damaged(raw)
 	}
 	if rest == "" {
