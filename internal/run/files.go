@@ -121,6 +121,7 @@ var eventTypes = []EventType{
 	Violated, FinalReads, HostNoise, CacheReport, WireReport, Interrupted, RunEnded, Note,
 	OverheadReport,
 	NonReplica, StepDone, StepFailed, ToolExited, ToolFailed, ToolReport, CheckRan,
+	SpaceShort, ResourceMeasured,
 }
 
 // ReadEvents reads events.jsonl in file order and validates each event's data with [Unpack].

@@ -20,6 +20,7 @@ const (
 	WasInterrupted  Reason = "interrupted"
 	ChangedByHand   Reason = "changed_by_hand" // the user healed a fault early or held a phase
 	TestbedBroken   Reason = "testbed_failed"  // a component of brownout failed
+	DiskFull        Reason = "host_disk_full"  // the file system of the run directory ran out of space
 	NodeEnded       Reason = "node_ended"      // a node exited unexpectedly
 	EndedEarly      Reason = "ended_early"
 	TestbedLate     Reason = "testbed_starved"
@@ -51,6 +52,6 @@ func Reasons() []Reason {
 		WasInterrupted, ChangedByHand, TestbedBroken, NodeEnded, EndedEarly, TestbedLate, HostBusy, HostUnknown,
 		NodesStood, LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultNotMet, FaultNotHealed,
 		FixNotSeen, Unsteady, Undecided, NothingSeen, TooLittle, NotUnderstood,
-		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles,
+		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceNotSeen,
 	}
 }

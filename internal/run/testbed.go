@@ -117,6 +117,8 @@ type LoadData struct {
 	// StillLeast is the shortest stall that is recorded. In older runs it is 0: they have only long stalls, and
 	// lateness only for the whole run.
 	StillLeast int64 `json:"still_least_ns,omitempty"`
+	// Pool is the use of the clients over time; nil if not recorded.
+	Pool *PoolData `json:"pool,omitempty"`
 }
 
 // Lateness is the load generator's scheduling delay: from due time to call if a client was free, else until the

@@ -27,7 +27,7 @@ func ReadSeries(fsys fs.FS, subscribe func(Series) Sink) error {
 	defer f.Close()
 	sc := bufio.NewScanner(f)
 	sc.Buffer(make([]byte, 256<<10), maxLine)
-	r := seriesReader{subscribe: subscribe, sinks: map[Series]Sink{}, layouts: map[string]*layout{}}
+	r := seriesReader{subscribe: subscribe, layouts: map[string]*layout{}}
 	for n := 1; sc.Scan(); n++ {
 		if r.fast(sc.Bytes()) {
 			continue
@@ -58,23 +58,26 @@ func EachValue(fsys fs.FS, take func(Value)) error {
 	})
 }
 
-// A seriesReader decodes a line with encoding/json only if its names differ from those of the source's recent lines.
+// A seriesReader decodes a line with encoding/json only if it has a new name or another spelling than brownout's.
 type seriesReader struct {
 	subscribe func(Series) Sink
-	sinks     map[Series]Sink
 	layouts   map[string]*layout // by the text between a line's time and its values
-	values    []float64
+	line      []*field
 }
 
-// A layout is the sequence of names in a source's lines.
+// A layout holds the names that a source's lines have had.
 type layout struct {
-	keys  []string // as in the file: `"name":`, after the first with a leading comma
-	sinks []Sink
-	older *layout
+	fields map[string]*field // by key
+	start  field             // precedes the first field of a line
 }
 
-// maxLayouts bounds the layouts that are kept for one source.
-const maxLayouts = 8
+// A field is one name of a source.
+type field struct {
+	name, key string // key is as in the file: `"name":`
+	sink      Sink
+	next      *field // the field that followed it last time
+	value     float64
+}
 
 // split cuts a line in brownout's own spelling into its time, its source and its values.
 func split(line []byte) (t int64, source, values []byte, ok bool) {
@@ -87,75 +90,74 @@ func split(line []byte) (t int64, source, values []byte, ok bool) {
 	return t, rest[n:end], rest[end+1:], true
 }
 
-// fast delivers a line that has a known layout, and reports whether it did.
+// fast delivers a line of known names in ascending order, and reports whether it did.
 func (r *seriesReader) fast(line []byte) bool {
-	t, source, values, ok := split(line)
-	if !ok {
+	t, source, b, ok := split(line)
+	l := r.layouts[string(source)]
+	if !ok || l == nil {
 		return false
 	}
-	for l := r.layouts[string(source)]; l != nil; l = l.older {
-		if !r.parse(l, values) {
-			continue
-		}
-		for i, sink := range l.sinks {
-			if sink != nil {
-				sink(t, r.values[i])
+	r.line = r.line[:0]
+	for last := &l.start; ; {
+		f, n := last.next, 0
+		if f == nil || len(b) < len(f.key) || string(b[:len(f.key)]) != f.key {
+			end := min(bytes.Index(b, []byte(`":`))+2, len(b))
+			if f = l.fields[string(b[:end])]; f == nil || f.name <= last.name {
+				return false
 			}
+			last.next = f
 		}
-		return true
-	}
-	return false
-}
-
-// parse reads the rest of a line into r.values, and reports whether it has the layout.
-func (r *seriesReader) parse(l *layout, b []byte) bool {
-	r.values = r.values[:0]
-	for _, key := range l.keys {
-		if len(b) < len(key) || string(b[:len(key)]) != key {
+		b = b[len(f.key):]
+		if f.value, n = number(b); n == 0 {
 			return false
 		}
-		b = b[len(key):]
-		v, n := number(b)
-		if n == 0 {
-			return false
+		r.line, last = append(r.line, f), f
+		if b = b[n:]; b[0] != ',' {
+			break
 		}
-		r.values, b = append(r.values, v), b[n:]
+		b = b[1:]
 	}
-	return string(b) == "}}"
+	if string(b) != "}}" {
+		return false
+	}
+	for _, f := range r.line {
+		if f.sink != nil {
+			f.sink(t, f.value)
+		}
+	}
+	return true
 }
 
-// slow delivers any valid line, and remembers its layout.
+// slow delivers any valid line, and learns its names.
 func (r *seriesReader) slow(line []byte) error {
 	var s Sample
 	if err := decodeLine(line, &s); err != nil {
 		return err
 	}
-	l := &layout{}
-	for i, name := range slices.Sorted(maps.Keys(s.Values)) {
-		id := Series{s.Node, s.Source, s.Group, name}
-		sink, known := r.sinks[id]
-		if !known {
-			sink = r.subscribe(id)
-			r.sinks[id] = sink
+	source := `,"node":` + quoted(s.Node) + `,"source":` + quoted(s.Source)
+	if s.Group != "" {
+		source += `,"group":` + quoted(s.Group)
+	}
+	source += `,"values":`
+	if r.layouts[source] == nil {
+		r.layouts[source] = &layout{fields: map[string]*field{}}
+	}
+	fields := r.layouts[source].fields
+	for _, name := range slices.Sorted(maps.Keys(s.Values)) {
+		key := quoted(name) + ":"
+		if fields[key] == nil {
+			fields[key] = &field{name: name, key: key, sink: r.subscribe(Series{s.Node, s.Source, s.Group, name})}
 		}
-		if sink != nil {
+		if sink := fields[key].sink; sink != nil {
 			sink(s.T, s.Values[name])
 		}
-		quoted, _ := json.Marshal(name) // a string always encodes
-		l.keys, l.sinks = append(l.keys, ","[:min(i, 1)]+string(quoted)+":"), append(l.sinks, sink)
 	}
-	t, source, values, ok := split(line)
-	if !ok || t != s.T || bytes.Contains(bytes.ToLower(source), []byte("t_n")) || !r.parse(l, values) {
-		return nil // another spelling
-	}
-	l.older, r.layouts[string(source)] = r.layouts[string(source)], l
-	for range maxLayouts - 1 {
-		if l = l.older; l == nil {
-			return nil
-		}
-	}
-	l.older = nil
 	return nil
+}
+
+func quoted(s string) string {
+	b, _ := json.Marshal(s) // a string always encodes
+	return string(b)
 }
 
 // integer parses a JSON integer of at most 18 digits at the start of b, and returns its length; 0 if there is none.

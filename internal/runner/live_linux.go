@@ -7,6 +7,7 @@ import (
 	"brownout/faults"
 	"brownout/internal/session"
 	"brownout/internal/standing"
+	"brownout/internal/testbed"
 )
 
 // Self is this binary; the helpers are started from it even if the file on disk is
@@ -28,10 +29,14 @@ func (a *attempt) live(ctx context.Context) error {
 	if err := NeedRoot("run"); err != nil {
 		return err
 	}
+	if err := testbed.CheckSpace(a.Dir, a.Plan); err != nil {
+		return err
+	}
 	o := session.Options{
 		Plan: a.Plan, Source: a.Source, Dir: a.Dir, ID: a.ID, Short: ShortID(a.ID), Exe: Self, Argv: os.Args,
 		Pair: a.Pair, Watch: a.Watch, Event: a.Event, Sample: a.Sample, Status: a.Status, Heal: a.Heal,
 		HoldPhase: a.HoldPhase, Checkpoints: a.Checkpoints, NoStacks: a.NoStacks, Locate: a.Locate,
+		Reserve: &a.reserve,
 	}
 	if a.Hold != nil {
 		o.Keep = func(info standing.Info) bool { return a.hold(ctx, info) }

@@ -11,6 +11,7 @@ import (
 
 	"brownout/internal/analysis/judge"
 	"brownout/internal/clock"
+	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/workload"
@@ -47,8 +48,11 @@ func Record(dir string) (fsys fs.FS, done func(), err error) {
 		return slices.IndexFunc(events, func(e run.Event) bool { return e.Type == t })
 	}
 	began := of(run.LoadStarted)
-	if of(run.RunEnded) >= 0 && of(run.TestbedFailed) < 0 || began < 0 {
+	if of(run.RunEnded) >= 0 && of(run.TestbedFailed) < 0 && of(run.SpaceShort) < 0 || began < 0 {
 		return fsys, done, nil
+	}
+	if history.EachInFile(fsys, run.SpoolFile, func(*history.Op) {}) == nil { // complete: no disk space is needed
+		return overlay{fsys, spool}, done, nil
 	}
 	tmp, err := os.MkdirTemp("", "brownout-check-")
 	if err != nil {
@@ -60,7 +64,7 @@ func Record(dir string) (fsys fs.FS, done func(), err error) {
 		return fsys, done, nil
 	}
 	s := workload.Spec{
-		Load: p.Load, Seed: p.Seed, Rate: load.RatePerS, Start: p.Phases[0].Start, End: p.Phases[len(p.Phases)-1].End,
+		Load: p.Load.Calibrated(load.MaxPerS), Seed: p.Seed, Rate: load.RatePerS, Start: p.Phases[0].Start, End: p.Phases[len(p.Phases)-1].End,
 		Spool: spool, History: filepath.Join(tmp, run.HistoryFile),
 	}
 	if of(run.PhaseHeld) >= 0 { // the load may have gone on for longer

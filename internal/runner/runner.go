@@ -80,14 +80,16 @@ func (u *UnjudgedError) Unwrap() error { return u.Err }
 // caller sets Outcome.Number.
 func Run(ctx context.Context, o Options) text.Outcome {
 	a := &attempt{Options: o}
+	defer a.reserve.Release()
 	return a.outcome(ctx, a.live(ctx))
 }
 
 // An attempt is a run on its way to an outcome.
 type attempt struct {
 	Options
-	held   bool // the nodes ran on after it was judged
-	result run.Result
+	held    bool // the nodes ran on after it was judged
+	result  run.Result
+	reserve testbed.Reserve // disk space for the results
 }
 
 func (a *attempt) warn(err error) {
@@ -176,10 +178,16 @@ func refused(err error) bool {
 func (a *attempt) judge(ctx context.Context, held bool) (int, error) {
 	a.register()
 	// Judging goes on after an interrupt: what was recorded is still worth a result.
-	res, err := judge.Judge(context.WithoutCancel(ctx), os.DirFS(a.Dir), judge.Options{})
+	files, done, err := Record(a.Dir)
 	if err != nil {
 		return 0, &UnjudgedError{a.Dir, err}
 	}
+	defer done()
+	res, err := judge.Judge(context.WithoutCancel(ctx), files, judge.Options{})
+	if err != nil {
+		return 0, &UnjudgedError{a.Dir, err}
+	}
+	a.reserve.Release()
 	if held {
 		res.Cleanup.Residue = nil // it is what we are about to hold
 	}

@@ -50,6 +50,9 @@ type Options struct {
 	// Locate adds the position in Source to an error about the target, a fault or a fix; may be nil.
 	Locate func(err error, p *plan.Plan, source []byte) error
 
+	// Reserve receives disk space for the caller's results once the directory exists; may be nil.
+	Reserve *testbed.Reserve
+
 	// NoStacks disables stack sampling.
 	NoStacks bool
 
@@ -104,6 +107,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		}
 		err = errors.Join(err, s.close(ctx, err, interrupted))
 	}()
+	ctx = s.guardSpace(ctx)
 	if s.Pair != nil {
 		defer s.Pair.leave(s.Plan)
 		if err := s.Pair.await(ctx, s.Plan); err != nil {
@@ -141,6 +145,7 @@ type session struct {
 	manifest run.Manifest
 	events   *testbed.EventLog
 	journal  *undo.Journal
+	space    *testbed.SpaceGuard
 	config   cluster.Config
 	target   cluster.Target // of the first serving group: clients speak its protocol
 	cluster  *cluster.Cluster

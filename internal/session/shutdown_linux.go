@@ -19,7 +19,7 @@ var errStopTimeout = fmt.Errorf("timeout after %v", testbed.StopTimeout)
 func (s *session) close(ctx context.Context, cause error, interrupted bool) error {
 	ctx = context.WithoutCancel(ctx)
 	failed := func(err error) {
-		if err != nil && !interrupted && !errors.Is(err, errors.ErrUnsupported) && !byStore(err) {
+		if !s.space.Check(err) && err != nil && !interrupted && !errors.Is(err, errors.ErrUnsupported) && !byStore(err) {
 			s.events.Emit(run.Event{Type: run.TestbedFailed, Text: err.Error()})
 		}
 	}
@@ -43,12 +43,14 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 		}))
 	}
 	if s.load != nil {
-		failed(step("write history", s.load.Finish))
+		errs = append(errs, s.writeHistory(ctx))
+		failed(errs[len(errs)-1])
 	}
 	s.end(ctx, cause)
 	if s.cluster != nil {
 		_ = step("stop cluster", s.cluster.Down) // no fault of the run's; told by the caller, and in the journal
 	}
+	s.space.Release()
 	errs = append(errs, testbed.Wrap("clean up", s.journal.Unwind()), s.events.Close())
 	return errors.Join(errs...)
 }
@@ -66,6 +68,7 @@ func (s *session) end(ctx context.Context, cause error) {
 		s.reportCache(ctx)
 		s.reportWire(ctx)
 	}
+	s.space.Stop()
 	cause = errors.Join(s.cutShort, cause)
 	e := run.Event{Type: run.RunEnded}
 	if cause != nil {
@@ -144,10 +147,8 @@ func (s *session) reportWire(ctx context.Context) {
 // happens meanwhile is theirs, and no part of the run. It returns when ctx ends
 // or somebody takes the cluster down.
 func (s *session) keep(ctx context.Context) error {
-	finish, cancel := context.WithTimeoutCause(ctx, testbed.StopTimeout, errStopTimeout)
-	defer cancel()
-	if err := s.load.Finish(finish); err != nil {
-		return fmt.Errorf("write history: %w", err)
+	if err := s.writeHistory(ctx); err != nil {
+		return err
 	}
 	s.end(ctx, nil)
 	h := s.server()

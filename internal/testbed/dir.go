@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
 
 	"brownout/internal/plan"
 )
@@ -37,20 +36,12 @@ func MakeDir(dir string, t plan.Target) (err error) {
 	return nil
 }
 
-// recordSpace is what a short run's records need, and what lies beside a node's log.
+// recordSpace is the least space for records, in bytes.
 const recordSpace = 64 << 20
 
-// spaceFor is what a short run needs: every shard of a node begins with a file of its
-// log in full length.
+// spaceFor returns the least space for a cluster: each shard of a node preallocates one segment of its log.
 func spaceFor(t plan.Target) uint64 {
-	segment := uint64(64<<20) / uint64(t.Shards())
-	if n, err := strconv.ParseUint(t.Config["segment_bytes"], 10, 64); err == nil {
-		segment = n
-	}
-	if log := t.Config["log"]; log != "" && log != "wal" {
-		segment = 1 << 20
-	}
-	return recordSpace + uint64(t.Nodes*t.Shards())*segment
+	return recordSpace + uint64(t.Nodes*t.Shards())*uint64(t.Segment())
 }
 
 // probeSpace writes and syncs a little, because a read-only or full file system

@@ -2,13 +2,22 @@
 
 package testbed
 
-import "golang.org/x/sys/unix"
+import (
+	"errors"
 
-// freeBytes is what an unprivileged writer may still write below dir.
+	"golang.org/x/sys/unix"
+)
+
+// freeBytes returns what an unprivileged process may still write below dir.
 func freeBytes(dir string) (uint64, error) {
 	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
+	switch err := unix.Statfs(dir, &st); {
+	case err != nil:
 		return 0, err
+	case st.Blocks == 0:
+		return 0, errors.New("the file system reports no size")
+	case st.Files > 0 && st.Ffree == 0:
+		return 0, nil // no inode is left
 	}
 	return st.Bavail * uint64(st.Bsize), nil
 }

@@ -95,6 +95,7 @@ func (j *judgement) decide() {
 	}
 	found = withPowerModel(verdict, found, res.Faults)
 	res.Verdict, res.ExitCode, res.Reason, res.Why = verdict, verdict.ExitCode(), found.kind, oneLine(found.why)
+	j.excuseFullDisk()
 }
 
 // generatorStall says that writes were silent for so long that it would be a hang,

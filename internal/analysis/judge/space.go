@@ -1,0 +1,72 @@
+package judge
+
+import (
+	"fmt"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// A shortage is the host's disk running out of space during a run.
+type shortage struct {
+	since   int64 // the last time at which space sufficed
+	stopped bool
+	why     string
+}
+
+func (rec *record) shortage() (s shortage, ok bool) {
+	for _, e := range rec.events {
+		if e.Type != run.SpaceShort || s.stopped {
+			continue
+		}
+		d, _ := run.Unpack[run.SpaceData](e) // validated when it was read
+		if !ok {
+			s.since, ok = e.T-d.Within, true
+		}
+		if s.stopped, s.why = d.Stopped, e.Text; e.T > 0 {
+			s.why = fmt.Sprintf("%s at %s", e.Text, quantity.At(e.T))
+		}
+	}
+	return s, ok
+}
+
+// excuseFullDisk makes a run inconclusive that ended or failed after the host's disk had run out of space. A violation
+// stands, and so does a crash or hang from before.
+func (j *judgement) excuseFullDisk() {
+	s, ok := j.rec.shortage()
+	if !ok {
+		return
+	}
+	res := j.res
+	earlier := func(r run.Reason) bool {
+		return r == run.NodeEnded && j.rec.bed.ended != nil && j.rec.bed.ended.T < s.since ||
+			r == run.Hang && res.Progress.Start+int64(hangAfter) < s.since
+	}
+	if res.Progress.Verdict == hang && !earlier(run.Hang) {
+		res.Progress.Verdict, res.Progress.Why = unknown, join(res.Progress.Why, "but "+s.why)
+	}
+	if !earlier(res.HiddenReason) {
+		res.HiddenReason = ""
+	}
+	unharmed := res.Verdict == run.Pass || res.Reason == run.Missed && len(res.ClientErrors) == 0
+	if res.Verdict == run.Violation || earlier(res.Reason) || res.Reason == run.WasInterrupted ||
+		unharmed && !s.stopped {
+		res.Warnings = append(res.Warnings, s.why)
+		return
+	}
+	for i := range res.Expectations {
+		if e := &res.Expectations[i]; e.Verdict == run.Fail {
+			doubtful(e, finding{run.DiskFull, s.why})
+		}
+	}
+	for i := range j.commands {
+		if c := &j.commands[i]; c.Verdict == run.Fail {
+			c.Verdict, c.Reason, c.Why = run.Inconclusive, run.DiskFull, c.Why+"; but "+s.why
+		}
+	}
+	why := s.why + "; the run was stopped, and what it recorded shows no violation"
+	if !s.stopped {
+		why = s.why + ", which may explain this: " + res.Why
+	}
+	res.Verdict, res.ExitCode, res.Reason, res.Why = run.Inconclusive, run.Inconclusive.ExitCode(), run.DiskFull, why
+}

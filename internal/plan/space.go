@@ -1,0 +1,159 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// A Space is the estimated disk space of a run, in bytes.
+type Space struct {
+	History   float64 // history.jsonl and history.bin
+	Telemetry float64 // telemetry.jsonl and stacks.jsonl
+	Traces    float64 // kvserver's stage records
+	Data      float64 // the nodes' own files
+	Ops       float64
+	Guessed   bool // the rate is unknown before the run, so the estimate is a lower bound
+}
+
+// Sizes in bytes, from runs of three nodes at 400 to 3000 operations a second.
+const (
+	historyPerOp     = 185
+	telemetryPerNode = 40e3 // each second
+	tracePerOp       = 25   // on each node
+	maxTraces        = 1 << 30
+	entryOverhead    = 100      // of a write in a node's log or state, beside its value
+	spareSpace       = 32 << 20 // reports, logs and the reserves for a full disk
+	defaultSegment   = 64 << 20
+)
+
+// guessedMax is the throughput assumed before it is measured, in operations a second, and guessedPerClient that of one
+// client. Both are low, so that no run is refused for a rate that it would not reach.
+const guessedMax, guessedPerClient = 1000, 50
+
+// Space estimates the disk space of the plan's run.
+func (p *Plan) Space() Space {
+	var s Space
+	var length time.Duration
+	if n := len(p.Phases); n > 0 {
+		length = p.Phases[n-1].End
+	}
+	l := p.Load
+	var writes, written float64
+	s.Ops, writes, written, s.Guessed = l.volume(length)
+	keys := min(float64(l.Keys), writes)
+	state := keys * written / max(writes, 1)
+	s.History = (s.Ops + keys) * historyPerOp // with the final reads
+	boxes := 0
+	for _, g := range p.Target.NodeGroups() {
+		boxes += g.Count
+	}
+	s.Telemetry = float64(boxes) * length.Seconds() * telemetryPerNode
+	nodes := float64(p.Target.Nodes)
+	if p.Target.Kind == "kvserver" {
+		s.Traces = nodes * min(s.Ops*tracePerOp, maxTraces)
+	}
+	s.Data = nodes * p.Target.dataOf(state, written)
+	return s
+}
+
+// volume returns the operations and writes of a load, and the bytes that the writes take in a log.
+func (l Load) volume(length time.Duration) (ops, writes, written float64, guessed bool) {
+	guessed = l.Closed || l.Tool != nil || l.NeedsMax()
+	if l.Closed || l.Tool != nil {
+		l.Rate = min(guessedMax, float64(max(l.Clients, 1)*guessedPerClient))
+	}
+	l = l.Calibrated(guessedMax)
+	l.Rate = cmp.Or(l.Rate, l.OfMax*guessedMax)
+	var last Slot
+	for s := l.Schedule(0); last.End < length; {
+		last = s.Next()
+		n := last.Rate * (min(last.End, length) - last.Start).Seconds()
+		share, size := writeShare(l.Mix), float64(l.ValueSize)
+		for _, e := range last.Layers {
+			if e.Mix != nil {
+				share += e.Severity * (writeShare(e.Mix) - share)
+			}
+			if e.ValueSize > 0 {
+				size += e.Severity * (float64(e.ValueSize) - size)
+			}
+		}
+		ops, writes, written = ops+n, writes+n*share, written+n*share*(size+entryOverhead)
+	}
+	return ops, writes, written, guessed
+}
+
+// writeShare returns the share of a mix that writes a whole value.
+func writeShare(mix []Share) (share float64) {
+	for _, m := range mix {
+		if m.Kind == "put" || m.Kind == "cas" {
+			share += m.P
+		}
+	}
+	return share
+}
+
+// Segment returns the bytes that one shard of a node preallocates for its log at a time.
+func (t Target) Segment() int64 {
+	if log := t.Config["log"]; log != "" && log != "wal" {
+		return 1 << 20
+	}
+	if n, err := strconv.ParseUint(t.Config["segment_bytes"], 10, 40); err == nil {
+		return int64(n)
+	}
+	return defaultSegment / int64(t.Shards())
+}
+
+// dataOf estimates one node's files from the size of its state and of all writes.
+func (t Target) dataOf(state, written float64) float64 {
+	first := float64(t.Segment()) * float64(t.Shards())
+	switch t.Kind {
+	case "zookeeper": // it purges no log
+		return first + state + written
+	case "etcd": // five log files, and every revision up to the quota
+		return first + min(written, 5*defaultSegment) + min(written, 2<<30)
+	}
+	return first + min(written, 2*max(state, defaultSegment)) + state // a log that snapshots truncate
+}
+
+// Total returns the whole estimate.
+func (s Space) Total() float64 { return s.History + s.Telemetry + s.Traces + s.Data + spareSpace }
+
+// String returns the estimate with its parts.
+func (s Space) String() string {
+	how, traces := "about", ""
+	if s.Guessed {
+		how = "at least"
+	}
+	if s.Traces > 0 {
+		traces = ", traces " + RoughSize(s.Traces)
+	}
+	return fmt.Sprintf("%s %s (history %s, telemetry %s%s, nodes' data %s)", how, RoughSize(s.Total()),
+		RoughSize(s.History), RoughSize(s.Telemetry), traces, RoughSize(s.Data))
+}
+
+// Remedy names the settings that reduce the largest part.
+func (s Space) Remedy() string {
+	switch slices.Max([]float64{s.History + s.Traces, s.Telemetry, s.Data}) {
+	case s.Data:
+		return "use fewer nodes (target.nodes), fewer keys (workload.keys.count), smaller values (workload.value) " +
+			"or a shorter timeline"
+	case s.Telemetry:
+		return "use a shorter timeline or fewer nodes (target.nodes)"
+	}
+	return "use a shorter timeline, a lower rate (workload.load.rate) or fewer preloaded keys (workload.keys.count)"
+}
+
+// RoughSize formats bytes with two or three digits.
+func RoughSize(bytes float64) string {
+	units := []string{"MiB", "GiB", "TiB"}
+	for bytes /= 1 << 20; bytes >= 1000 && len(units) > 1; units = units[1:] {
+		bytes /= 1024
+	}
+	if bytes < 10 {
+		return fmt.Sprintf("%.1f %s", bytes, units[0])
+	}
+	return fmt.Sprintf("%.0f %s", bytes, units[0])
+}

@@ -1,0 +1,33 @@
+package session
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"time"
+
+	"brownout/internal/run"
+	"brownout/internal/testbed"
+)
+
+// guardSpace returns a context that ends when the run directory's file system is full.
+func (s *session) guardSpace(ctx context.Context) context.Context {
+	s.Reserve.Grow(s.Dir, testbed.ResultSpace(s.Plan))
+	ctx, s.space = testbed.GuardSpace(ctx, s.Dir, s.Plan.Target.Segment(), s.events.Emit)
+	return ctx
+}
+
+// slowestSpool is the least rate at which a spool must become history.jsonl, in bytes of the spool a second.
+const slowestSpool = 200 << 10
+
+// writeHistory has the load write history.jsonl into the space that was reserved for it.
+func (s *session) writeHistory(ctx context.Context) error {
+	within := testbed.StopTimeout
+	if st, err := os.Stat(s.path(run.SpoolFile)); err == nil {
+		within += time.Duration(st.Size()/slowestSpool) * time.Second
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, within, fmt.Errorf("timeout after %v", within))
+	defer cancel()
+	s.space.ReleaseHistory()
+	return testbed.Wrap("write history", s.load.Finish(ctx))
+}

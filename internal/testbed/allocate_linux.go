@@ -1,0 +1,12 @@
+package testbed
+
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// allocate gives a range of a file disk space, without changing the file's length.
+func allocate(f *os.File, offset, length int64) error {
+	return unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, offset, length)
+}

@@ -1,0 +1,235 @@
+package testbed
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// spaceCheck is the environment variable that disables [CheckSpace] with the value "off".
+const spaceCheck = "BROWNOUT_SPACE_CHECK"
+
+// CheckSpace refuses a plan whose estimate exceeds the free space of the file system on which dir is or will be.
+func CheckSpace(dir string, p *plan.Plan) error {
+	at, err := filepath.Abs(dir)
+	if err != nil || os.Getenv(spaceCheck) == "off" {
+		return nil
+	}
+	free, err := freeBytes(at)
+	for errors.Is(err, fs.ErrNotExist) && at != filepath.Dir(at) {
+		at = filepath.Dir(at)
+		free, err = freeBytes(at)
+	}
+	need := p.Space()
+	if err != nil || need.Total() <= float64(free) { // MakeDir reports an unusable directory
+		return nil
+	}
+	return &DirError{dir, fmt.Errorf("only %s are free, and the run needs %s. Use --out on a larger disk, or %s "+
+		"(%s=off skips this check)", plan.RoughSize(float64(free)), need, need.Remedy(), spaceCheck)}
+}
+
+// ResultSpace returns the bytes to reserve for a run's results and reports.
+func ResultSpace(p *plan.Plan) int64 { return 4<<20 + int64(len(p.Faults))*(16<<10) }
+
+// A Reserve holds disk space in a file without a name, which the kernel frees if the process is killed. The zero value
+// and nil hold nothing.
+type Reserve struct {
+	file *os.File
+	size int64
+}
+
+// maxWritten bounds a reserve on a file system without fallocate, where it has to be written.
+const maxWritten = 8 << 20
+
+// Grow extends the reserve in dir to size bytes, and reports whether the file system is full.
+func (r *Reserve) Grow(dir string, size int64) (full bool) {
+	if r == nil || size <= r.size {
+		return false
+	}
+	if r.file == nil {
+		f, err := os.CreateTemp(dir, ".reserve-")
+		if err != nil {
+			return noSpace(err)
+		}
+		r.file, _ = f, os.Remove(f.Name())
+	}
+	err := allocate(r.file, r.size, size-r.size)
+	if errors.Is(err, errors.ErrUnsupported) { // random bytes, since the file system may compress
+		_, err = io.CopyN(r.file, rand.Reader, max(min(size, maxWritten)-r.size, 0))
+	}
+	if err == nil {
+		r.size = size
+	}
+	return noSpace(err)
+}
+
+// Release frees the space.
+func (r *Reserve) Release() {
+	if r != nil && r.file != nil {
+		_ = r.file.Close() // it has no content
+		*r = Reserve{}
+	}
+}
+
+// noSpace reports whether an error is a full disk or quota. Errors of other processes arrive as text.
+func noSpace(err error) bool {
+	return err != nil && (strings.Contains(err.Error(), syscall.ENOSPC.Error()) ||
+		strings.Contains(err.Error(), syscall.EDQUOT.Error()))
+}
+
+// Bounds of a [SpaceGuard].
+const (
+	checkEvery   = 200 * time.Millisecond
+	leastFree    = 4 << 20 // bytes below which the run stops
+	writeAhead   = 2 << 20 // bytes that a record file has allocated beyond its end; renewed when half are used
+	cleanupSpace = 256 << 10
+	historyRatio = 9 // bytes of history.jsonl for each of history.bin
+)
+
+// ErrDiskFull ends a run whose directory has no space left.
+var ErrDiskFull = errors.New("the host's disk is full")
+
+// A SpaceGuard stops a run when its file system is full, and keeps the space that the run needs to end in order: ahead
+// of each file that it appends to, for history.jsonl, and for the cleanup journal.
+type SpaceGuard struct {
+	dir     string
+	segment int64 // the largest allocation of a node
+	emit    func(run.Event)
+	cancel  context.CancelCauseFunc
+	stop    context.CancelFunc
+
+	mu               sync.Mutex
+	allocated        map[string]int64 // end of the allocation, by file name
+	history, cleanup Reserve
+	enough           time.Time // of the last check that found no shortage
+	low, full        bool
+	written, stopped bool // history.jsonl has been given its space; the record is closed
+}
+
+// GuardSpace starts a guard. The returned context ends with [ErrDiskFull].
+func GuardSpace(ctx context.Context, dir string, segment int64, emit func(run.Event)) (context.Context, *SpaceGuard) {
+	g := &SpaceGuard{dir: dir, segment: segment, emit: emit, allocated: map[string]int64{}, enough: time.Now()}
+	ctx, g.cancel = context.WithCancelCause(ctx)
+	var watching context.Context
+	watching, g.stop = context.WithCancel(ctx)
+	g.Check(nil)
+	go func() {
+		tick := time.NewTicker(checkEvery)
+		defer tick.Stop()
+		for {
+			select {
+			case <-watching.Done():
+				return
+			case <-tick.C:
+				g.Check(nil)
+			}
+		}
+	}()
+	return ctx, g
+}
+
+// Check renews the allocations, records a shortage, and reports whether the disk is or was full. cause is an error that
+// ends the run, or nil.
+func (g *SpaceGuard) Check(cause error) (full bool) {
+	if g == nil {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.full || g.stopped {
+		return g.full
+	}
+	full = g.renew()
+	free, err := freeBytes(g.dir)
+	low := err == nil && free < uint64(max(g.segment, leastFree))
+	// An injected disk.full has the same message, so an error counts only if it names a file of the record.
+	ours := noSpace(cause) && (low || strings.Contains(cause.Error(), g.dir+"/history."))
+	e := run.Event{Type: run.SpaceShort}
+	switch g.full = full || ours || low && free < leastFree; {
+	case g.full:
+		e.Text = fmt.Sprintf("the host's disk under the run directory was full (%s free)", plan.RoughSize(float64(free)))
+		defer g.cancel(ErrDiskFull)
+	case low && !g.low:
+		e.Text = fmt.Sprintf("the host's disk under the run directory had only %s free", plan.RoughSize(float64(free)))
+	default:
+		g.low, g.enough = low, time.Now()
+		return false
+	}
+	e.Data = run.Pack(run.SpaceData{Within: int64(time.Since(g.enough)), Free: int64(free), Stopped: g.full})
+	g.low = true
+	g.emit(e)
+	return g.full
+}
+
+// renew extends the allocations, and reports whether one failed for lack of space.
+func (g *SpaceGuard) renew() (full bool) {
+	full = g.cleanup.Grow(g.dir, cleanupSpace)
+	for _, name := range []string{run.EventsFile, run.SpoolFile, run.TelemetryFile, run.StacksFile} {
+		path := filepath.Join(g.dir, name)
+		st, err := os.Stat(path)
+		if err != nil || st.Size()+writeAhead/2 < g.allocated[name] {
+			continue
+		}
+		f, err := os.OpenFile(path, os.O_WRONLY, 0)
+		if err != nil {
+			continue
+		}
+		g.allocated[name] = st.Size() + writeAhead
+		full = noSpace(allocate(f, st.Size(), writeAhead)) || full
+		_ = f.Close() // nothing was written
+		if name == run.SpoolFile && !g.written {
+			full = g.history.Grow(g.dir, historyRatio*(st.Size()+writeAhead/2)) || full
+		}
+	}
+	return full
+}
+
+// ReleaseHistory frees the space for history.jsonl.
+func (g *SpaceGuard) ReleaseHistory() {
+	if g == nil {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.written = true
+	g.history.Release()
+}
+
+// Stop ends the checks.
+func (g *SpaceGuard) Stop() {
+	if g == nil {
+		return
+	}
+	g.stop()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.stopped = true
+}
+
+// Release frees all space that the guard holds. The record files must have no writer any more.
+func (g *SpaceGuard) Release() {
+	if g == nil {
+		return
+	}
+	g.Stop()
+	g.ReleaseHistory()
+	g.cleanup.Release()
+	for name := range g.allocated {
+		path := filepath.Join(g.dir, name)
+		if st, err := os.Stat(path); err == nil {
+			_ = os.Truncate(path, st.Size()) // frees the blocks beyond the end
+		}
+	}
+}
