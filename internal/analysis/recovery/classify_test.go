@@ -1,0 +1,197 @@
+package recovery
+
+import (
+	"container/heap"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// A system is a first-in-first-out server that also works on requests whose client has given up. It stalls once.
+// Queueing theory gives its class: it is metastable if rate × (1 + retries) > capacity > rate and the stall is long.
+type system struct {
+	rate, capacity  float64
+	after           float64 // capacity after the stall; 0 for the same
+	timeout         time.Duration
+	retries         int
+	clients         int // 0 for no limit
+	stall, recovery time.Duration
+	reportsQueue    bool
+}
+
+const baselineEnd = int64(4 * time.Second)
+
+type attempts []history.Op
+
+func (a attempts) Len() int           { return len(a) }
+func (a attempts) Less(i, k int) bool { return a[i].Call < a[k].Call }
+func (a attempts) Swap(i, k int)      { a[i], a[k] = a[k], a[i] }
+func (a *attempts) Push(x any)        { *a = append(*a, x.(history.Op)) }
+
+func (a *attempts) Pop() (x any) {
+	x, *a = (*a)[len(*a)-1], (*a)[:len(*a)-1]
+	return x
+}
+
+func (s system) classify(seed uint64) run.Recovery {
+	random := rand.New(rand.NewPCG(seed, 1))
+	healed := baselineEnd + int64(s.stall)
+	end := healed + int64(s.recovery)
+	var next attempts
+	for t, id := int64(0), int64(1); t < end; id++ {
+		t += int64(random.ExpFloat64() * 1e9 / s.rate)
+		next = append(next, history.Op{ID: id, Due: t, Call: t})
+	}
+	m, free, queue := NewMeter(s.timeout, end), int64(0), map[int64]float64{}
+	var returns []int64
+	for len(next) > 0 {
+		o := heap.Pop(&next).(history.Op)
+		if n := len(returns) - s.clients; s.clients > 0 && n >= 0 {
+			o.Call = max(o.Call, returns[n])
+		}
+		capacity := s.capacity
+		if free = max(free, o.Call); free >= baselineEnd {
+			if free = max(free, healed); s.after > 0 {
+				capacity = s.after
+			}
+		}
+		free += int64(random.ExpFloat64() * 1e9 / capacity)
+		queue[o.Call/bin] = float64(free-o.Call) / 1e9 * capacity
+		o.Return, o.Outcome = free, history.OK
+		if limit := o.Call + int64(s.timeout); free > limit {
+			o.Return, o.Outcome = limit, history.Unknown
+			if o.ID/history.Again < int64(s.retries) {
+				heap.Push(&next, history.Op{ID: o.ID + history.Again, Due: o.Due, Call: limit + int64(10e6)})
+			}
+		}
+		returns = append(returns, o.Return)
+		m.Add(&o)
+	}
+	r := Run{Baseline: [2]int64{0, baselineEnd}, Start: healed, End: end, Clients: s.clients}
+	if s.reportsQueue {
+		r.Queue = func(start, end int64) (float64, bool) { return queue[(start+end)/2/bin], true }
+	}
+	return m.Classify(r)
+}
+
+func TestClassesOfASimulatedQueue(t *testing.T) {
+	const ms, s = time.Millisecond, time.Second
+	for name, tt := range map[string]struct {
+		system
+		want     run.RecoveryClass
+		why      string
+		time     time.Duration // by the fluid model: stall × rate / (capacity − rate)
+		poolFull bool
+	}{
+		"retries below the capacity": {
+			system: system{rate: 100, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 2 * s, recovery: 10 * s},
+			want:   run.Recovered,
+		},
+		"retry storm": {
+			system: system{rate: 500, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 2 * s, recovery: 10 * s},
+			want:   run.Metastable, why: "retries sustain",
+		},
+		"retry storm with a growing queue": {
+			system: system{
+				rate: 500, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 2 * s, recovery: 10 * s,
+				reportsQueue: true,
+			},
+			want: run.Metastable, why: "retries sustain",
+		},
+		"trigger too small for a storm": {
+			system: system{rate: 500, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 100 * ms, recovery: 10 * s},
+			want:   run.Recovered,
+		},
+		"backlog that has drained": {
+			system: system{rate: 500, capacity: 1000, timeout: 30 * s, stall: 4 * s, recovery: 10 * s},
+			want:   run.Recovered, time: 4 * s,
+		},
+		"backlog of patient clients": {
+			system: system{rate: 800, capacity: 1000, timeout: 60 * s, stall: 6 * s, recovery: 10 * s},
+			want:   run.Draining, time: 24 * s,
+		},
+		"backlog in the client pool": {
+			system: system{rate: 800, capacity: 1000, timeout: 60 * s, clients: 64, stall: 6 * s, recovery: 10 * s},
+			want:   run.Draining, why: "client pool was full", time: 24 * s, poolFull: true,
+		},
+		"backlog of abandoned requests": {
+			system: system{rate: 800, capacity: 1000, timeout: 250 * ms, stall: 6 * s, recovery: 10 * s},
+			want:   run.RecoveryUnknown, why: "lengthen timeline.recovery",
+		},
+		"backlog of abandoned requests, reported by the store": {
+			system: system{
+				rate: 800, capacity: 1000, timeout: 250 * ms, stall: 6 * s, recovery: 10 * s, reportsQueue: true,
+			},
+			want: run.Draining, why: "store's queue", time: 24 * s,
+		},
+		"lost capacity": {
+			system: system{rate: 500, capacity: 1000, after: 200, timeout: 250 * ms, stall: 500 * ms, recovery: 15 * s},
+			want:   run.Metastable, why: "lost capacity",
+		},
+		"too few clients": {
+			system: system{
+				rate: 500, capacity: 1000, after: 300, timeout: 5 * s, clients: 8, stall: s, recovery: 10 * s,
+			},
+			want: run.RecoveryUnknown, why: "client pool was full", poolFull: true,
+		},
+		"load above the capacity": {
+			system: system{rate: 1300, capacity: 1000, timeout: 30 * s, stall: s, recovery: 10 * s},
+			want:   run.Overloaded,
+		},
+		"short observation": {
+			system: system{rate: 500, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 2 * s, recovery: 2 * s},
+			want:   run.RecoveryUnknown, why: "too short",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for seed := range uint64(5) {
+				r := tt.classify(seed)
+				if r.Class != tt.want || !strings.Contains(r.Why, tt.why) || r.PoolFull != tt.poolFull {
+					t.Errorf("seed %d: %s (%s), want %s (%s)", seed, r.Class, r.Why, tt.want, tt.why)
+				}
+				if got := time.Duration(r.Time); tt.time > 0 && (got < tt.time*2/3 || got > tt.time*3/2) {
+					t.Errorf("seed %d: recovery takes %v, want about %v", seed, got, tt.time)
+				}
+			}
+		})
+	}
+}
+
+func TestNoDrainingQueueIsCalledMetastable(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	between := func(low, high time.Duration) time.Duration {
+		return low + time.Duration(random.Int64N(int64(high-low)))
+	}
+	for seed := range uint64(200) {
+		s := system{
+			capacity: 300, rate: 300 * (0.3 + 0.55*random.Float64()), clients: []int{0, 16}[random.IntN(2)],
+			timeout: []time.Duration{250 * time.Millisecond, time.Second, time.Minute}[random.IntN(3)],
+			stall:   between(time.Second, 8*time.Second), recovery: between(3*time.Second, 20*time.Second),
+		}
+		if s.clients > 0 {
+			s.timeout = time.Minute // with timeouts, a full pool feeds abandoned requests at a rate of its own
+		}
+		if r := s.classify(seed); r.Class == run.Metastable || r.Class == run.Overloaded {
+			t.Errorf("%+v: %s: %s", s, r.Class, r.Why)
+		}
+	}
+}
+
+func TestAHostStallAtTheEndIsNoRelapse(t *testing.T) {
+	const end = int64(10 * time.Second)
+	m := NewMeter(100*time.Millisecond, end)
+	for due := int64(0); due < end; due += int64(5 * time.Millisecond) {
+		o := history.Op{Due: due, Call: due, Return: due + 1e6, Outcome: history.OK}
+		if due > end-int64(400*time.Millisecond) {
+			o.Return, o.Outcome = due+100e6, history.Unknown
+		}
+		m.Add(&o)
+	}
+	if r := m.Classify(Run{Baseline: [2]int64{0, baselineEnd}, Start: 5e9, End: end}); r.Class != run.Recovered || r.Time != 0 {
+		t.Errorf("%+v, want recovered at once", r)
+	}
+}
