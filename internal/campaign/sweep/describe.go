@@ -76,7 +76,7 @@ func (d *Design) Estimate(done []Trial) string {
 		what = "load steps"
 	}
 	text := fmt.Sprintf("%s: %s %s remaining, about %s", d.Sweep.Name, times, what, long)
-	if d.Sweep.Search {
+	if d.Sweep.Search && len(d.Limits) > 0 {
 		text += ", plus runs at the values that the search selects"
 	}
 	if d.Shard.Of > 1 {
@@ -129,6 +129,9 @@ func (d *Design) Describe(w io.Writer, done []Trial) error {
 	for _, l := range d.Limits {
 		fmt.Fprintf(&b, "threshold to find: %s\n", l.Text)
 	}
+	if d.Map {
+		b.WriteString("threshold to find: the highest load at which the store recovers\n")
+	}
 	next := d.Next(done)
 	if len(next) > 0 {
 		fmt.Fprintf(&b, "\nblock %d, in this order (seed %d):\n", next[0].Block+1, s.Seed)
@@ -167,6 +170,9 @@ func (d *Design) Line(v Trial) string {
 	text := fmt.Sprintf("block %-3d %-40s", v.Block+1, d.Label(v.Setting))
 	if v.Excluded != "" {
 		return text + "  excluded: " + v.Excluded
+	}
+	if d.Map {
+		text += fmt.Sprintf("  %-10s", v.Recovery)
 	}
 	value, ok := d.Metric.Of(v)
 	if !ok {

@@ -31,6 +31,7 @@ type Design struct {
 	Limits []Limit
 	Dose   int // index of the numeric factor on the x axis; -1 if there is none
 	Shard  Shard
+	Map    bool // whether the sweep finds the boundary of metastable failure
 
 	settings []Setting
 	controls []Setting
@@ -64,7 +65,7 @@ func New(s *scenarios.Sweep, shard Shard, allowed int) (*Design, error) {
 	if s.Until.Text == "" && len(d.controls) > 0 {
 		d.Metric.Relative = true
 	}
-	if s.Search && (d.Dose < 0 || len(d.Limits) == 0) {
+	if s.Search && (d.Dose < 0 || len(d.Limits) == 0 && !d.Map) {
 		return nil, s.TooMuch("search needs a numeric field and at least one limit",
 			"for example, limits: [throughput < 90% of baseline]")
 	}
@@ -124,7 +125,7 @@ func (d *Design) expand(allowed int) error {
 		}
 		d.settings = append(d.settings, Setting{Levels: row})
 		d.noteOperations(sc)
-		if len(sc.Timeline.Faults) == 0 {
+		if len(sc.Timeline.Faults) == 0 || d.Map {
 			continue
 		}
 		c := d.controlOf(row)
@@ -282,5 +283,8 @@ func (d *Design) Runs(done []Trial) (least, most int) {
 		return 0, 0
 	}
 	least, most = count(d.Repeats().Least), count(d.Repeats().Most)
+	if d.Map && d.Sweep.Search && len(d.Limits) == 0 { // it runs each listed load once
+		least, most = count(1), count(1)+len(d.curves())*(bisections+2*d.Repeats().Least-2)
+	}
 	return max(least, 1), max(most, 1)
 }

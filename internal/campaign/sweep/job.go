@@ -28,6 +28,7 @@ type Job struct {
 
 	Busy bool // whether to keep trials despite CPU use by other processes
 
+	mapped    bool     // see [Design.Map]
 	latencies []Metric // see [Design.customLatencies]
 	turns     []turn   // of a standing cluster: one for each visit
 }
@@ -50,7 +51,7 @@ const (
 // Job returns a run of the first trial or, on a long-running cluster, of as many as fit.
 func (d *Design) Job(next []Trial, version string) (Job, error) {
 	j, err := d.plan(next, version)
-	j.latencies = d.customLatencies()
+	j.latencies, j.mapped = d.customLatencies(), d.Map
 	return j, err
 }
 
@@ -237,7 +238,13 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 	}
 	if j.turns == nil {
 		out[0].Phases, out[0].LeaderChanges = res.Phases, res.LeaderChanges
-		out[0].Excluded = cmp.Or(unfit(res), j.hostBusy(&out[0], others))
+		invalid := unfit
+		if j.mapped {
+			invalid = unclassified
+		}
+		if out[0].Excluded = cmp.Or(invalid(res), j.hostBusy(&out[0], others)); res.Recovery != nil {
+			out[0].Recovery = res.Recovery.Class
+		}
 	} else if err := j.measureTurns(fsys, res, events, others, out); err != nil {
 		return nil, err
 	}

@@ -136,6 +136,12 @@ func (d *Design) parseGoals() (err error) {
 		return err
 	}
 	for _, w := range d.Sweep.Limits {
+		if asksForMap(w.Text) {
+			if err := d.planMap(w); err != nil {
+				return err
+			}
+			continue
+		}
 		l, err := readLimit(w.Text)
 		if err != nil {
 			return d.Sweep.Mistake(w, err.Error(),
@@ -159,6 +165,7 @@ func (d *Design) checkOperations() error {
 		}
 	}
 	words := append([]scenarios.Words{d.Sweep.Until}, d.Sweep.Limits...)
+	words = slices.DeleteFunc(words, func(w scenarios.Words) bool { return asksForMap(w.Text) })
 	for i, f := range append([]Metric{d.Metric}, metricsOf(d.Limits)...) {
 		if !sent[f.Op] {
 			return d.Sweep.Mistake(words[i], "the workload has no "+f.Op, "name an operation from workload.mix")

@@ -31,6 +31,7 @@ type Results struct {
 	DoseUnit   string     `json:"dose_unit,omitempty"`
 	Settings   []Measured `json:"settings"`
 	Zones      []Zone     `json:"zones"`
+	Map        *Map       `json:"stability,omitempty"`
 }
 
 // LeftOut counts the trials that were excluded for one kind of reason.
@@ -77,7 +78,7 @@ type Zone struct {
 func (d *Design) Results(trials []Trial, dir string) Results {
 	r := Results{
 		Schema: Schema, Name: d.Sweep.Name, Dir: dir, Trials: len(trials), Metric: d.Metric.String(),
-		Unit:    d.Metric.Unit(),
+		Unit: d.Metric.Unit(), Map: d.stabilityMap(trials),
 		LeftOut: []LeftOut{}, Violations: []string{}, Missing: []string{}, Settings: []Measured{}, Zones: []Zone{},
 	}
 	if d.Dose >= 0 {

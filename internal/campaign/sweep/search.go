@@ -18,7 +18,14 @@ func (d *Design) searched(before []Trial) (open []Setting) {
 		if d.Shard.Of > 1 && i%d.Shard.Of != d.Shard.I-1 {
 			continue
 		}
-		open = append(open, d.searchCurve(c, before)...)
+		if d.Map {
+			open = append(open, d.searchBoundary(c, before)...)
+		}
+		if len(d.Limits) > 0 {
+			open = append(open, slices.DeleteFunc(d.searchCurve(c, before), func(s Setting) bool {
+				return slices.ContainsFunc(open, s.equal)
+			})...)
+		}
 	}
 	return open
 }

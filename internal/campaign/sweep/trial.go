@@ -23,6 +23,8 @@ type Trial struct {
 	LeaderChanges int         `json:"leader_changes"`
 	Took          int64       `json:"took_ns"` // duration, including setup and judging
 
+	Recovery run.RecoveryClass `json:"recovery,omitempty"`
+
 	Offered map[string]float64 `json:"offered_per_s,omitempty"` // see [offered]
 
 	// Charged holds, by phase and operation, statistics that count failures as timeouts; see [chargeFailures].

@@ -36,6 +36,7 @@ type legendEntry struct {
 	lines  []string
 	colour string
 	zone   bool
+	series Line
 	y      float64
 }
 
@@ -93,17 +94,17 @@ func (c Chart) layout() *layout {
 	l.xLabelAt = l.y.from + l.placeTicks() + lineHeight + 8
 	l.xLabel = wrap(c.X, l.x.to-l.x.from, 2)
 	l.height = l.xLabelAt + lineHeight*float64(len(l.xLabel)-1) + 4
-	add := func(text, colour string, zone bool) {
+	add := func(text, colour string, zone bool, series Line) {
 		if text != "" {
-			e := legendEntry{wrap(text, l.width-2*margin-24, 3), colour, zone, l.height + lineHeight + 2}
+			e := legendEntry{wrap(text, l.width-2*margin-24, 3), colour, zone, series, l.height + lineHeight + 2}
 			l.legend, l.height = append(l.legend, e), l.height+lineHeight*float64(len(e.lines))+2
 		}
 	}
 	for i, line := range c.Lines {
-		add(line.Name, colours[i%len(colours)], false)
+		add(line.Name, cmp.Or(line.Colour, colours[i%len(colours)]), false, line)
 	}
 	for _, z := range c.Zones {
-		add(z.Text, warn, true)
+		add(z.Text, warn, true, Line{})
 	}
 	l.height = math.Ceil(l.height + margin)
 	return l
@@ -197,7 +198,7 @@ func (l *layout) draw(on canvas) {
 		}
 	}
 	for i, line := range l.Lines {
-		line.draw(on, l.x, l.y, colours[i%len(colours)], l.Names == nil)
+		line.draw(on, l.x, l.y, cmp.Or(line.Colour, colours[i%len(colours)]), l.Names == nil || line.Joined)
 	}
 	on.line([][2]float64{{left, top}, {left, bottom}, {right, bottom}}, stroke{colour: "#57606a", width: 1})
 	write((left+right)/2, l.xLabelAt, l.xLabel, middle, false)
@@ -207,8 +208,10 @@ func (l *layout) draw(on canvas) {
 			on.rect(margin, e.y-10, 18, 12, shade, 0.2)
 			on.line([][2]float64{{margin, e.y - 10}, {margin, e.y + 2}}, stroke{colour: e.colour, width: 1})
 		} else {
-			on.line([][2]float64{{margin, e.y - 4}, {margin + 18, e.y - 4}}, stroke{colour: e.colour, width: 1.6})
-			on.dot(margin+9, e.y-4, e.colour)
+			if l.Names == nil || e.series.Joined {
+				on.line([][2]float64{{margin, e.y - 4}, {margin + 18, e.y - 4}}, stroke{colour: e.colour, width: 1.6})
+			}
+			e.series.Mark.draw(on, margin+9, e.y-4, e.colour)
 		}
 		write(margin+24, e.y, e.lines, start, false)
 	}

@@ -4,7 +4,9 @@ package plot
 import "math"
 
 // Colours are Okabe and Ito's, as those of a run's report.
-var colours = []string{"#0072b2", "#d55e00", "#009e73", "#b5568f", "#a87400", "#3d9bd1", "#6b6b6b", "#8a5a2b", "#7a68c4"}
+const Blue, Red, Green, Purple, Grey = "#0072b2", "#d55e00", "#009e73", "#b5568f", "#6b6b6b"
+
+var colours = []string{Blue, Red, Green, Purple, "#a87400", "#3d9bd1", Grey, "#8a5a2b", "#7a68c4"}
 
 // A Chart is a line chart. Its values are in the units that its axis labels name.
 type Chart struct {
@@ -22,6 +24,33 @@ type Chart struct {
 type Line struct {
 	Name   string
 	Points []Point
+	Colour string // "" for the next one of the palette
+	Mark   Mark
+	Joined bool // whether a line joins the points although the x axis has categories
+}
+
+// A Mark is the shape of a point.
+type Mark int
+
+// Marks.
+const (
+	Dot Mark = iota
+	Square
+	Cross
+	NoMark
+)
+
+func (m Mark) draw(on canvas, x, y float64, colour string) {
+	const r = 3.5
+	switch s := (stroke{colour: colour, width: 1.6}); m {
+	case Dot:
+		on.dot(x, y, colour)
+	case Square:
+		on.line([][2]float64{{x - r, y - r}, {x + r, y - r}, {x + r, y + r}, {x - r, y + r}, {x - r, y - r}}, s)
+	case Cross:
+		on.line([][2]float64{{x - r, y - r}, {x + r, y + r}}, s)
+		on.line([][2]float64{{x - r, y + r}, {x + r, y - r}}, s)
+	}
 }
 
 // A Point is a value with its interval from Low to High. Both are 0 if it has none.
@@ -149,7 +178,7 @@ func (l Line) draw(on canvas, x, y axis, colour string, joined bool) {
 			on.line([][2]float64{{px, low}, {px, high}}, s)
 			on.line([][2]float64{{px - 4, high}, {px + 4, high}}, s)
 		}
-		on.dot(px, py, colour)
+		l.Mark.draw(on, px, py, colour)
 	}
 	if joined && len(path) > 1 {
 		on.line(path, stroke{colour: colour, width: 1.6})

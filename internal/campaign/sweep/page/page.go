@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"embed"
+	"errors"
 	"fmt"
 	"html/template"
 	"os"
@@ -14,6 +15,7 @@ import (
 
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/escape"
+	"brownout/internal/report/plot"
 )
 
 // Names in a sweep's directory.
@@ -40,21 +42,26 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 		return err
 	}
 	var drawn [][2]template.HTML
-	for _, f := range d.Metrics() {
-		chart, ok := chartOf(d, f, trials, results)
-		if !ok {
-			continue
-		}
+	draw := func(name string, chart plot.Chart) error {
 		svg := chart.SVG()
 		narrow := chart // for phones, where scaling the wide one down would make its text too small
 		narrow.Width = 360
 		drawn = append(drawn, [2]template.HTML{template.HTML(svg), template.HTML(narrow.SVG())})
 		var pdf bytes.Buffer
 		if err := chart.PDF(&pdf); err != nil {
-			return fmt.Errorf("draw %s: %w", f, err)
+			return fmt.Errorf("draw %s: %w", name, err)
 		}
-		for kind, b := range map[string][]byte{".svg": []byte(svg), ".pdf": pdf.Bytes()} {
-			if err := os.WriteFile(filepath.Join(dir, FiguresDir, fileName(f.String())+kind), b, 0o644); err != nil {
+		path := filepath.Join(dir, FiguresDir, name)
+		return errors.Join(os.WriteFile(path+".svg", []byte(svg), 0o644), os.WriteFile(path+".pdf", pdf.Bytes(), 0o644))
+	}
+	if chart, ok := mapOf(d, results); ok {
+		if err := draw(mapFile, chart); err != nil {
+			return err
+		}
+	}
+	for _, f := range d.Metrics() {
+		if chart, ok := chartOf(d, f, trials, results); ok {
+			if err := draw(fileName(f.String()), chart); err != nil {
 				return err
 			}
 		}
@@ -125,7 +132,7 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 		}
 		out = append(out, text)
 	}
-	return out
+	return append(out, d.MapLines(r.Map)...)
 }
 
 // A row of the page is one trial.

@@ -1,0 +1,223 @@
+package sweep
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"brownout/internal/run"
+	"brownout/scenarios"
+)
+
+// ratePath is the field that a stability map varies first.
+const ratePath = "workload.load.rate"
+
+// narrow is the ratio of the lowest unsafe to the highest safe load at which a search ends.
+const narrow = 1.08
+
+// asksForMap reports whether a limit asks for the boundary between recovery and metastable failure.
+func asksForMap(limit string) bool {
+	return slices.Contains([]string{"recovers", "metastable", "recovery is metastable"},
+		strings.ToLower(strings.Join(strings.Fields(limit), " ")))
+}
+
+// planMap makes the load the x axis of a sweep that asks for a stability map.
+func (d *Design) planMap(limit scenarios.Words) error {
+	s := d.Sweep
+	i := slices.IndexFunc(s.Factors, func(f scenarios.Factor) bool { return f.Path == ratePath })
+	if i < 0 {
+		return s.Mistake(limit, "the highest safe load needs a range of loads", "vary "+ratePath+": [100/s, 2000/s]")
+	}
+	sc, ok := scaleOf(s.Factors[i].Levels)
+	if !ok {
+		return s.Mistake(limit, "the values of "+ratePath+" have different units", "write each like 500/s")
+	}
+	if s.Standing || s.Stairs > 0 {
+		return s.Mistake(limit, "a metastable failure would affect the later trials on the same cluster",
+			"remove standing and stairs")
+	}
+	first, _, err := s.Scenario(d.first())
+	if err != nil {
+		return err
+	}
+	if t := first.Timeline; t.Faulty() == 0 || t.Baseline == 0 || t.Recovery == 0 {
+		return s.Mistake(limit, "recovery is measured after a trigger and compared with a baseline",
+			"give the timeline a baseline, a fault or load entry, and a recovery of about 10s")
+	}
+	d.Map, d.Dose, d.scale = true, i, sc
+	return nil
+}
+
+// unclassified returns why a run's recovery cannot go on a map; "" if it can. A collapsed store often makes the run as
+// a whole inconclusive, which does not put its class in doubt.
+func unclassified(r run.Result) string {
+	switch {
+	case r.Interrupted:
+		return "interrupted"
+	case r.Recovery == nil:
+		return r.Why
+	case r.Recovery.Class == run.RecoveryUnknown:
+		return "recovery unknown: " + r.Recovery.Why
+	case r.Recovery.Class == run.Overloaded:
+		return ""
+	}
+	for _, f := range r.Faults {
+		if why := unverified(f); why != "" {
+			return why
+		}
+	}
+	return ""
+}
+
+// A Cell counts the recovery classes of one setting's valid trials.
+type Cell struct {
+	Setting Setting                   `json:"-"`
+	Load    float64                   `json:"load"`
+	Classes map[run.RecoveryClass]int `json:"classes"`
+
+	safe, unsafe int
+}
+
+// A Boundary is the highest safe load for one trigger. Safe is 0 if no tested load was safe, Unsafe if none was unsafe.
+type Boundary struct {
+	Curve  string            `json:"curve,omitempty"`
+	Legend string            `json:"-"` // readable form of Curve
+	Safe   float64           `json:"highest_safe_load"`
+	Unsafe float64           `json:"lowest_unsafe_load"`
+	Beyond run.RecoveryClass `json:"class_beyond,omitempty"` // the most frequent class at Unsafe
+	Runs   int               `json:"runs"`
+	Mixed  int               `json:"contradicting_runs"` // trials on the wrong side of the boundary
+	Cells  []Cell            `json:"cells"`              // by load
+
+	split int // index of the first unsafe cell
+}
+
+// A Map is the result of a sweep over load and trigger size. Loads are in the sweep's dose unit.
+type Map struct {
+	Safe       float64    `json:"highest_safe_load"` // for every trigger; 0 if there is none
+	Boundaries []Boundary `json:"boundaries"`
+}
+
+// boundary splits a curve's loads where the fewest trials are on the wrong side; of equal splits, at the lowest load.
+func (d *Design) boundary(c Curve, trials []Trial) Boundary {
+	b := Boundary{Curve: d.Label(c.Setting), Legend: d.Legend(c.Setting), Cells: []Cell{}}
+	for _, s := range d.inOrder(c) {
+		cell := Cell{Setting: s, Load: d.scale.value(s.Levels[d.Dose]), Classes: map[run.RecoveryClass]int{}}
+		for _, v := range trials {
+			if v.Excluded != "" || !v.equal(s) {
+				continue
+			}
+			if cell.Classes[v.Recovery]++; v.Recovery == run.Recovered || v.Recovery == run.Draining {
+				cell.safe++
+			} else {
+				cell.unsafe++
+			}
+		}
+		if n := cell.safe + cell.unsafe; n > 0 {
+			b.Cells, b.Runs, b.Mixed = append(b.Cells, cell), b.Runs+n, b.Mixed+cell.safe
+		}
+	}
+	wrong := b.Mixed
+	for i, cell := range b.Cells {
+		if wrong += cell.unsafe - cell.safe; wrong < b.Mixed {
+			b.Mixed, b.split = wrong, i+1
+		}
+	}
+	if b.split > 0 {
+		b.Safe = b.Cells[b.split-1].Load
+	}
+	if b.split < len(b.Cells) {
+		cell := b.Cells[b.split]
+		b.Unsafe = cell.Load
+		b.Beyond = slices.MaxFunc([]run.RecoveryClass{run.Metastable, run.Stuck, run.Overloaded},
+			func(x, y run.RecoveryClass) int { return cmp.Compare(cell.Classes[x], cell.Classes[y]) })
+	}
+	return b
+}
+
+// stabilityMap returns the boundaries of all curves, or nil if the sweep asks for none.
+func (d *Design) stabilityMap(trials []Trial) *Map {
+	if !d.Map {
+		return nil
+	}
+	m := &Map{Safe: math.Inf(1)}
+	for _, c := range d.Curves(trials) {
+		b := d.boundary(c, trials)
+		m.Boundaries, m.Safe = append(m.Boundaries, b), min(m.Safe, b.Safe)
+	}
+	return m
+}
+
+// searchBoundary returns the next settings of a curve: its listed loads once, then a bisection, and then repeats on
+// both sides of the boundary. A repeat that contradicts the first trial moves the boundary, and the bisection resumes.
+func (d *Design) searchBoundary(c Curve, before []Trial) []Setting {
+	lacking := func(trials int, settings ...Setting) []Setting {
+		return slices.DeleteFunc(slices.Clone(settings), func(s Setting) bool {
+			t := tallyOf(s, before)
+			return t.fit >= trials || t.unfit > d.Sweep.Retries
+		})
+	}
+	if open := lacking(1, c.Doses...); len(open) > 0 {
+		return open
+	}
+	b := d.boundary(c, before)
+	if b.Runs >= 3*d.Sweep.Repeats.Most+len(d.Sweep.Factors[d.Dose].Levels)+bisections {
+		return nil // the outcome near the boundary is random over a wide range
+	}
+	if b.Safe > 0 && b.Unsafe > narrow*b.Safe {
+		for _, part := range []float64{1.0 / 2, 1.0 / 3, 2.0 / 3} { // the middle may have no valid trial
+			s, load := d.at(b.Cells[0].Setting, b.Safe*math.Pow(b.Unsafe/b.Safe, part))
+			if open := lacking(1, s); len(open) > 0 && b.Safe < load && load < b.Unsafe {
+				return open
+			}
+		}
+	}
+	var sides []Setting
+	for _, cell := range b.Cells[max(b.split-1, 0):min(b.split+1, len(b.Cells))] {
+		sides = append(sides, cell.Setting)
+	}
+	return lacking(d.Sweep.Repeats.Least, sides...)
+}
+
+// bisections narrow a range of 1 to 1000 down to [narrow].
+const bisections = 7
+
+// MapLines describes a stability map in sentences, the highest safe load last.
+func (d *Design) MapLines(m *Map) (out []string) {
+	if m == nil {
+		return nil
+	}
+	bounded := false
+	for _, b := range m.Boundaries {
+		var text string
+		switch {
+		case b.Runs == 0:
+			text = "no valid trial"
+		case b.Unsafe == 0:
+			text = "recovers at every tested load, up to " + d.FormatDose(b.Safe)
+		case b.Safe == 0:
+			text = fmt.Sprintf("%s even at the lowest load, %s", b.Beyond, d.FormatDose(b.Unsafe))
+		default:
+			text = fmt.Sprintf("recovers up to %s, %s from %s", d.FormatDose(b.Safe), b.Beyond, d.FormatDose(b.Unsafe))
+		}
+		if text += fmt.Sprintf("; n=%d", b.Runs); b.Mixed > 0 {
+			text += fmt.Sprintf(", %d on the other side", b.Mixed)
+		}
+		if !d.Sweep.Search && b.Safe > 0 && b.Unsafe > narrow*b.Safe {
+			text += "; add search: true to narrow the range"
+		}
+		if b.Legend != "" {
+			text = b.Legend + ": " + text
+		}
+		out, bounded = append(out, text), bounded || b.Unsafe > 0
+	}
+	switch {
+	case m.Safe == 0:
+		return append(out, "highest safe load: unknown; no tested load was safe for every trigger")
+	case !bounded:
+		return append(out, "highest safe load: at least "+d.FormatDose(m.Safe)+"; list a higher load to find it")
+	}
+	return append(out, "highest safe load: "+d.FormatDose(m.Safe))
+}

@@ -1,0 +1,65 @@
+package page
+
+import (
+	"cmp"
+	"slices"
+
+	"brownout/internal/campaign/sweep"
+	"brownout/internal/report/plot"
+	"brownout/internal/run"
+)
+
+// mapFile is the name of the stability map in [FiguresDir].
+const mapFile = "stability-map"
+
+// mapOf returns the stability map: a column for each trigger, a mark for each trial's load, and the boundary.
+func mapOf(d *sweep.Design, r sweep.Results) (plot.Chart, bool) {
+	c := plot.Chart{Title: "Recovery by trigger and load", X: "Trigger"}
+	if r.Map == nil {
+		return c, false
+	}
+	var loads []float64
+	for _, b := range r.Map.Boundaries {
+		for _, cell := range b.Cells {
+			loads = append(loads, cell.Load)
+		}
+	}
+	if loads == nil {
+		return c, false
+	}
+	var size float64
+	c.Y, size = sweep.AxisLabel(d.FactorName(d.Dose), r.DoseUnit, slices.Min(loads), slices.Max(loads))
+	classes := []run.RecoveryClass{run.Recovered, run.Draining, run.Metastable, run.Stuck, run.Overloaded}
+	marks := []plot.Line{
+		{Mark: plot.Dot, Colour: plot.Blue},
+		{Mark: plot.Square, Colour: plot.Green},
+		{Mark: plot.Cross, Colour: plot.Red},
+		{Mark: plot.Square, Colour: plot.Purple},
+		{Mark: plot.Cross, Colour: plot.Grey},
+	}
+	edge := plot.Line{Name: "highest safe load for the trigger", Joined: true, Mark: plot.NoMark, Colour: plot.Blue}
+	for i, b := range r.Map.Boundaries {
+		x := float64(i + 1)
+		c.Names = append(c.Names, cmp.Or(b.Legend, "as in the scenario"))
+		for _, cell := range b.Cells {
+			for k, class := range classes {
+				for n := range cell.Classes[class] { // repeats stand side by side, safe ones on the left
+					offset := 0.05 * float64(min(n, 7)+1)
+					if k < 2 {
+						offset = -offset
+					}
+					marks[k].Name = string(class)
+					marks[k].Points = append(marks[k].Points, plot.Point{X: x + offset, Y: cell.Load / size})
+				}
+			}
+		}
+		if b.Safe > 0 {
+			edge.Points = append(edge.Points, plot.Point{X: x - 0.5, Y: b.Safe / size}, plot.Point{X: x + 0.5, Y: b.Safe / size})
+		}
+	}
+	c.Lines = slices.DeleteFunc(append([]plot.Line{edge}, marks...), func(l plot.Line) bool { return l.Points == nil })
+	if r.Map.Safe > 0 {
+		c.Title += "; highest safe load " + d.FormatDose(r.Map.Safe)
+	}
+	return c, true
+}
