@@ -72,6 +72,9 @@ type Config struct {
 	LogCacheBytes int `json:"log_cache_bytes,omitempty"` // largest size of these entries in bytes; default 32 MiB divided among the shards
 	SegmentBytes  int `json:"segment_bytes,omitempty"`   // size of one wal file; default 64 MiB divided among the shards
 
+	CacheMiss    Duration `json:"cache_miss,omitempty"`    // after a restart, the first read of each key takes this long, one read at a time; default off
+	CacheTimeout Duration `json:"cache_timeout,omitempty"` // a cache miss that takes longer fails and leaves its key uncached; default 200ms
+
 	Defend        bool     `json:"defend,omitempty"`         // turns all defences on; default off
 	DropAbandoned bool     `json:"drop_abandoned,omitempty"` // drop queued writes whose client has closed its connection; default off
 	MaxQueueWait  Duration `json:"max_queue_wait,omitempty"` // refuse commands that have been queued for this long; default off, 250ms with defend
@@ -177,6 +180,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.LogCacheBytes = cmp.Or(c.LogCacheBytes, 32<<20/shards)
 	c.SegmentBytes = cmp.Or(c.SegmentBytes, 64<<20/shards)
 	c.LogLevel = cmp.Or(c.LogLevel, "info")
+	c.CacheTimeout = cmp.Or(c.CacheTimeout, Duration(200*time.Millisecond))
 	if c.Defend {
 		c.DropAbandoned = true
 		c.MaxQueueWait = cmp.Or(c.MaxQueueWait, Duration(250*time.Millisecond))
@@ -282,6 +286,8 @@ func (c Config) checkNumbers() (errs []error) {
 		{"lock_dump", c.LockDump, Duration(time.Millisecond)},
 		{"block_profile", c.BlockProfile, 0},
 		{"max_queue_wait", c.MaxQueueWait, 0},
+		{"cache_miss", c.CacheMiss, 0},
+		{"cache_timeout", c.CacheTimeout, 0},
 		{"snapshot_interval", c.SnapshotInterval, least},
 	} {
 		if d.v < d.min {

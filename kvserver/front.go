@@ -23,6 +23,7 @@ type front struct {
 	info   func() string
 	clock  *wallClock
 	notes  *stages.Recorder
+	cache  *readCache // nil if reads never miss
 
 	clients, accepted, rejected atomic.Int64
 	pending                     atomic.Int64 // runs begun and not answered
@@ -222,6 +223,9 @@ func (f *front) begin(cl *client, plan []step) (n int) {
 	r.plan, r.received, r.parsed = plan[:n], cl.received, cl.parsed
 	r.call.fill(r.plan)
 	r.call.at = passage{queued: f.notes.Now()}
+	if class == classRead && f.cache != nil {
+		f.load(r)
+	}
 	if class == classRead && !local {
 		f.pending.Add(1)
 		defer f.pending.Add(-1)

@@ -152,6 +152,7 @@ func open(c Config, logTo io.Writer, between seams) (_ *server, err error) {
 	}
 	s.front = &front{
 		c: c, table: newTable(), groups: s.groups, info: s.infoText, clock: &s.clock, notes: s.notes, conns: map[*client]struct{}{},
+		cache: newReadCache(c, !s.groups[0].fresh),
 	}
 	return s, nil
 }

@@ -122,6 +122,14 @@ var settings = []kind.Setting{
 		"vote-not-stored", "snapshot-off-by-one", "stale-term-accepted",
 	}, Default: "none", Doc: "a planted bug that the checker should find; needs allow_bugs"},
 	{Name: "allow_bugs", Form: kind.Word, Words: onOff, Default: "false", Doc: "allows planted bugs (see bug)"},
+	{
+		Name: "cache_miss", Form: kind.Time, Least: 0, Most: int64(time.Second), Default: "0s",
+		Doc: "after a restart, the first read of each key takes this long, one read at a time; 0s is off",
+	},
+	{
+		Name: "cache_timeout", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute), Default: "200ms",
+		Doc: "a cache miss that takes longer fails and leaves its key uncached",
+	},
 	{Name: "defend", Form: kind.Word, Words: onOff, Default: "false", Doc: "turns all defences on"},
 	{
 		Name: "drop_abandoned", Form: kind.Word, Words: onOff, Default: "false",

@@ -1,0 +1,65 @@
+package kvserver
+
+import (
+	"sync"
+	"time"
+)
+
+// A readCache gives reads the latency of a look-aside cache that a restart has emptied. The first read of a key waits
+// for a loader that serves one miss at a time. A miss that takes longer than Config.CacheTimeout fails and does not fill
+// the cache, but the loader still spends its time on it. Values always come from the replicated state.
+type readCache struct {
+	miss, timeout time.Duration
+	longestWait   time.Duration // for the loader; a miss that would wait longer is refused
+
+	mu     sync.Mutex
+	filled map[string]time.Time // when each key's load completes
+	free   time.Time            // when the loader has served all misses
+}
+
+// newReadCache returns nil if reads never miss: the cache is off, or the node has no keys from before its start.
+func newReadCache(c Config, restarted bool) *readCache {
+	if c.CacheMiss == 0 || !restarted {
+		return nil
+	}
+	rc := &readCache{miss: time.Duration(c.CacheMiss), timeout: time.Duration(c.CacheTimeout), filled: map[string]time.Time{}}
+	if rc.longestWait = 2 * rc.timeout; c.MaxQueueWait > 0 {
+		rc.longestWait = time.Duration(c.MaxQueueWait)
+	}
+	return rc
+}
+
+// lookUp returns how long a read of key that starts at now waits, and why it then fails; "" if it succeeds.
+func (rc *readCache) lookUp(key []byte, now time.Time) (wait time.Duration, failed string) {
+	rc.mu.Lock()
+	defer rc.mu.Unlock()
+	if at, ok := rc.filled[string(key)]; ok {
+		return max(at.Sub(now), 0), ""
+	}
+	queued := max(rc.free.Sub(now), 0)
+	if queued > rc.longestWait {
+		return 0, "ERR cache miss: the loader's queue is full"
+	}
+	if rc.free = now.Add(queued + rc.miss); queued+rc.miss > rc.timeout {
+		return rc.timeout, "ERR cache miss: not loaded within " + rc.timeout.String()
+	}
+	rc.filled[string(key)] = rc.free
+	return queued + rc.miss, ""
+}
+
+// load waits until the keys of a run of reads are in the cache, or refuses the reads.
+func (f *front) load(r *run) {
+	now, longest := time.Now(), time.Duration(0)
+	for i, o := range r.call.ops {
+		if len(o.args) == 0 {
+			continue
+		}
+		wait, failed := f.cache.lookUp(o.args[0], now)
+		if longest = max(longest, wait); failed != "" {
+			r.refuse(int(r.call.shards[i]), failed, len(f.groups))
+		}
+	}
+	if longest > 0 {
+		<-time.After(longest)
+	}
+}
