@@ -25,6 +25,8 @@ var advice = map[run.Reason]string{
 	run.FaultNotFired: "increase the fault's duration (for), or select a node instead of a role",
 	run.FaultNotSeen: "see the probe's measurement in the verdict; " +
 		"brownout calibrate shows which faults this host can inject accurately",
+	run.ResourceNotSeen: "see the probe's measurement in the verdict; request a limit that this host can reach, " +
+		"or run it on a quieter host",
 	run.FaultUnmeasured: "see the verdict for why the probe could not measure; run it again with no overlapping fault",
 	run.FaultNotMet:     "increase the fault's duration (for) or the load",
 	run.FaultNotHealed: "the probe still measured the fault after the heal; check the logs in " + run.NodesDir +

@@ -132,6 +132,9 @@ func suiteOf(r run.Result) suite {
 		add(fmt.Sprintf("fault: %s %s", f.ID, f.Kind), v, "dose", message,
 			fmt.Sprintf("requested %s\nmeasured %s", params(f.Requested), params(f.Measured)))
 	}
+	for _, x := range r.Resources {
+		add("resource: "+ResourceName(x), ifVerified(x.Verified), "resource", x.Why, "")
+	}
 	add("verdict", r.Verdict, string(r.Verdict), r.Why, evidence(r))
 	s.Tests = len(s.Cases)
 	var end int64
@@ -171,6 +174,13 @@ func writeXML(w io.Writer, v any) error {
 	}
 	_, err := io.WriteString(w, "\n")
 	return err
+}
+
+func ifVerified(b run.Bit) run.Verdict {
+	if b == run.BitYes {
+		return run.Pass
+	}
+	return run.Inconclusive
 }
 
 func verdictOf(word string) run.Verdict {

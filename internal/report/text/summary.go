@@ -67,6 +67,7 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 		item(c.what, c.verdict, c.why)
 		outputBlock(b, c.output)
 	}
+	resourcesPage(b, r)
 	faultsPage(b, r.Faults)
 	fixesPage(b, r)
 	phasesPage(b, r)

@@ -30,6 +30,7 @@ func Text(w io.Writer, r run.Result, colour bool) error {
 func (t Terminal) Findings(w io.Writer, r run.Result) error {
 	r = Checked(r)
 	b := t.printer()
+	resources(b, r)
 	faults(b, r)
 	fixes(b, r)
 	phases(b, r)

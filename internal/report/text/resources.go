@@ -1,0 +1,80 @@
+package text
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// ResourceName returns the name of a resource and where it applies.
+func ResourceName(r run.Resource) string {
+	const most = 6
+	if len(r.Nodes) > most {
+		return fmt.Sprintf("%s on %s and %d more", r.Name, strings.Join(r.Nodes[:most], ", "), len(r.Nodes)-most)
+	}
+	return r.Name + " on " + strings.Join(r.Nodes, ", ")
+}
+
+// resources prints each limit and link delay of the baseline with its verification.
+func resources(b *printer, r run.Result) {
+	if len(r.Resources) > 0 {
+		b.WriteString("\nResources\n")
+	}
+	for _, x := range r.Resources {
+		verdict := "not verified"
+		if x.Verified == run.BitYes {
+			verdict = "verified"
+		}
+		b.printf("  %s\n      %s: %s\n", b.marked(string(x.Verified), ResourceName(x)), verdict, x.Why)
+	}
+}
+
+// resourcesPage is the part of summary.md about resources.
+func resourcesPage(b *printer, r run.Result) {
+	if len(r.Resources) > 0 {
+		b.WriteString("\n## Resources\n\n| resource | verified | measurement |\n|---|---|---|\n")
+	}
+	for _, x := range r.Resources {
+		b.printf("| %s | %s %s | %s |\n", ResourceName(x), Mark(string(x.Verified)), x.Verified, x.Why)
+	}
+}
+
+// planResources prints the regions, link delays and resources of a plan.
+func planResources(b *printer, p *plan.Plan) {
+	var lines []string
+	if top := p.Network.Topology; top != nil {
+		for _, name := range slices.Sorted(maps.Keys(top.Regions)) {
+			lines = append(lines, "region "+name+": "+strings.Join(top.Regions[name], ", "))
+		}
+		for _, d := range top.Delays {
+			ends := strings.Join(d.From, ", ") + " → " + strings.Join(d.To, ", ")
+			if len(d.Between) == 1 {
+				ends = "within " + d.Between[0]
+			} else if d.Between != nil {
+				ends = strings.Join(d.Between, " ↔ ")
+			}
+			lines = append(lines, joined(", ", ends+": "+quantity.Duration(d.Delay)+" one way",
+				nonZero("jitter ", d.Jitter, quantity.Duration)))
+		}
+	}
+	b.list("Links", lines)
+	lines = nil
+	for _, name := range slices.Sorted(maps.Keys(p.Target.Resources)) {
+		r, cpu := p.Target.Resources[name], ""
+		if r.CPU > 0 {
+			cpu = fmt.Sprintf("cpu %.4g", r.CPU/100)
+		}
+		lines = append(lines, name+": "+joined(", ", cpu, nonZero("memory ", r.MemoryBytes, quantity.Size),
+			nonZero("disk latency ", r.Latency, quantity.Duration), nonZero("IOPS ", r.IOPS, quantity.Count),
+			nonZero("bandwidth ", r.Bandwidth, quantity.ByteRate)))
+	}
+	if p.Target.Placement == plan.PlacementOff {
+		lines = append(lines, "CPU placement off")
+	}
+	b.list("Resources", lines)
+}
