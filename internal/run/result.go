@@ -23,6 +23,7 @@ type Result struct {
 	Target        Target        `json:"target"`
 	Phases        []Phase       `json:"phases"`
 	Faults        []Fault       `json:"faults"`
+	LoadEntries   []LoadEntry   `json:"load_entries,omitempty"`
 	Fixes         []Fix         `json:"fixes,omitempty"`
 	Resources     []Resource    `json:"resources,omitempty"` // limits and link delays of the baseline
 	Expectations  []Expectation `json:"expectations"`

@@ -251,6 +251,7 @@ func (rec *record) result(ctx context.Context, report catalog.Report, why run.Di
 	res.Load, res.Host = rec.load(res.Phases), rec.noise(res.Phases)
 	res.Faults = rec.faults(res.Phases)
 	rec.entries = rec.loadEntries(res.Phases)
+	res.LoadEntries = rec.entries
 	rec.confirmFailure(res.Faults)
 	rec.markNotBack(res.Faults)
 	res.FailedNodes = rec.failed

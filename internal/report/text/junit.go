@@ -135,6 +135,13 @@ func suiteOf(r run.Result) suite {
 	for _, x := range r.Resources {
 		add("resource: "+ResourceName(x), ifVerified(x.Verified), "resource", x.Why, "")
 	}
+	for _, e := range r.LoadEntries {
+		v := run.Inconclusive
+		if e.Verified == run.BitYes {
+			v = run.Pass
+		}
+		add("load: "+e.Label(), v, "load", e.Why, "requested "+e.Requested+"\nmeasured "+LoadMeasured(e))
+	}
 	add("verdict", r.Verdict, string(r.Verdict), r.Why, evidence(r))
 	s.Tests = len(s.Cases)
 	var end int64

@@ -36,7 +36,7 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 	own := p.Target.Program != nil || len(p.Target.Groups) > 0 // the user's commands are never shortened
 	b.list("Commands", commandLines(commands, t.Details || own))
 	planSteps(b, p.Target, commands)
-	b.list("Load", loadLines(p.Load))
+	b.list("Load", append(loadLines(p.Load), plannedLoad(p)...))
 	var phases []string
 	var total time.Duration
 	for _, ph := range p.Phases {
@@ -47,7 +47,9 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 	b.field("Phases", "%s", strings.Join(phases, " → "))
 	var faults, fixes, expect []string
 	for _, f := range p.Faults {
-		faults = append(faults, plannedFault(f))
+		if f.ID == plan.EntryID(f.ID) {
+			faults = append(faults, plannedFault(f))
+		}
 	}
 	for _, f := range p.Fixes {
 		fixes = append(fixes, joined(": ", fmt.Sprintf("%s  at %s  %s", f.ID, quantity.Duration(f.At),
@@ -64,6 +66,7 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 	}
 	b.list("Faults", faults)
 	b.list("Fixes", fixes)
+	b.list("Repeat", plannedRepeat(p))
 	b.list("Expect", expect)
 	b.list("Checks", checkLines(p.Checks))
 	b.field("Duration", "%s, plus cluster start and checks", quantity.Duration(total))

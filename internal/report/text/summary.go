@@ -69,6 +69,7 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 	}
 	resourcesPage(b, r)
 	faultsPage(b, r.Faults)
+	loadEntriesPage(b, r.LoadEntries)
 	fixesPage(b, r)
 	phasesPage(b, r)
 	b.WriteString("\n## Testbed\n\n")

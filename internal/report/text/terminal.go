@@ -32,6 +32,7 @@ func (t Terminal) Findings(w io.Writer, r run.Result) error {
 	b := t.printer()
 	resources(b, r)
 	faults(b, r)
+	loadEntries(b, r)
 	fixes(b, r)
 	phases(b, r)
 	clientErrors(b, r.ClientErrors)

@@ -234,10 +234,12 @@ func faults(b *printer, r run.Result) {
 		return
 	}
 	b.WriteString("\nFaults\n")
-	for _, f := range r.Faults {
+	repetitions(b, r.Faults, func(f run.Fault) repetition {
+		return repetition{f.ID, f.ID + " " + f.Kind, f.Bit == run.BitYes && f.Healed == run.HealedYes, Injected(f), f.Recovery}
+	}, func(f run.Fault) {
 		if !Injected(f) {
 			b.printf("  %s %s  not injected\n      requested %s; %s\n", f.ID, f.Kind, params(f.Requested), f.Why)
-			continue
+			return
 		}
 		b.printf("  %s %s%s %s for %s%s\n", f.ID, f.Kind, labelled(" on ", strings.Join(f.Nodes, ", ")),
 			clock(f.Start), Duration(f.End-f.Start), labelled(": ", Params(f.Requested)))
@@ -255,7 +257,7 @@ func faults(b *printer, r run.Result) {
 		if f.RoleMoved != "" {
 			b.printf("      role moved: %s\n", f.RoleMoved)
 		}
-	}
+	})
 }
 
 // recovery says how long a fault's traces stayed, in words where there is no number.

@@ -1,0 +1,140 @@
+package text
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// plannedLoad lists a plan's load entries without their later repetitions.
+func plannedLoad(p *plan.Plan) (lines []string) {
+	for _, e := range p.Load.Entries {
+		if e.ID == plan.EntryID(e.ID) {
+			lines = append(lines, fmt.Sprintf("%s  at %s for %s  %s",
+				joined(" ", e.ID, e.Name), quantity.Duration(e.Start), quantity.Duration(e.End-e.Start), e.Text()))
+		}
+	}
+	return lines
+}
+
+// plannedRepeat describes a plan's repetitions, if it has any.
+func plannedRepeat(p *plan.Plan) []string {
+	if p.Repeat == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s, every %s", counted(p.Repeat.Times, "time"), quantity.Duration(p.Repeat.Every))}
+}
+
+func loadEntries(b *printer, r run.Result) {
+	if len(r.LoadEntries) == 0 {
+		return
+	}
+	b.WriteString("\nLoad entries\n")
+	repetitions(b, r.LoadEntries, func(e run.LoadEntry) repetition {
+		return repetition{e.ID, e.Label(), e.Verified == run.BitYes, e.End > e.Start, e.Recovery}
+	}, func(e run.LoadEntry) {
+		if e.End == e.Start {
+			b.printf("  %s  not started\n      requested %s; %s\n", e.Label(), e.Requested, e.Why)
+			return
+		}
+		b.printf("  %s %s for %s: %s\n", e.Label(), clock(e.Start), Duration(e.End-e.Start), e.Requested)
+		b.printf("      %s  recovery time: %s\n",
+			b.marked(string(e.Verified), Effect(e.Verified)), recovery(run.Fault{Recovery: e.Recovery}))
+		b.printf("      %s\n", LoadMeasured(e))
+	})
+}
+
+// LoadMeasured describes the load that an entry offered.
+func LoadMeasured(e run.LoadEntry) string {
+	var shares []string
+	for _, s := range e.Shares {
+		shares = append(shares, fmt.Sprintf("%s %.0f %%", s.Name, 100*s.Offered))
+	}
+	sent := ""
+	if e.SentPerS < 0.97*e.OfferedPerS {
+		sent = fmt.Sprintf("only %.0f/s were sent, the rest waited for a free client", e.SentPerS)
+	}
+	return joined("; ", e.Why, strings.Join(shares, ", "), sent)
+}
+
+func loadEntriesPage(b *printer, entries []run.LoadEntry) {
+	if len(entries) == 0 {
+		return
+	}
+	b.WriteString("\n## Load entries\n\n| entry | requested | measured | verified | recovery time |\n")
+	b.WriteString("|---|---|---|---|---|\n")
+	for _, e := range entries {
+		b.printf("| %s | %s | %s | %s %s | %s |\n", e.Label(), e.Requested, LoadMeasured(e),
+			Mark(string(e.Verified)), e.Verified, recovery(run.Fault{Recovery: e.Recovery}))
+	}
+}
+
+// A repetition is what the summary of a repeated fault, load entry or action needs of one of them.
+type repetition struct {
+	id, label         string
+	verified, started bool
+	recovery          int64 // -1 if it never recovered
+}
+
+// shownUnverified is how many unverified repetitions of one entry are printed.
+const shownUnverified = 3
+
+// repetitions prints each entry of a timeline with show. For an entry that repeats, it prints a summary, the first
+// repetition and the first unverified ones; with details, all of them.
+func repetitions[T any](b *printer, all []T, of func(T) repetition, show func(T)) {
+	var ids []string
+	groups := map[string][]T{}
+	for _, e := range all {
+		id := plan.EntryID(of(e).id)
+		if groups[id] == nil {
+			ids = append(ids, id)
+		}
+		groups[id] = append(groups[id], e)
+	}
+	for _, id := range ids {
+		var recoveries []int64
+		var verified, started, unverified int
+		for i, e := range groups[id] {
+			r := of(e)
+			if r.started {
+				started++
+			}
+			if r.started && r.recovery >= 0 {
+				recoveries = append(recoveries, r.recovery)
+			}
+			if r.verified {
+				verified++
+			} else if r.started {
+				unverified++
+			}
+			if i == 0 || b.Details || !r.verified && r.started && unverified <= shownUnverified {
+				show(e)
+			}
+		}
+		n := len(groups[id])
+		if n == 1 {
+			continue
+		}
+		mark, times := run.BitYes, ""
+		if verified < n {
+			mark = run.BitNo
+		}
+		if slices.Sort(recoveries); len(recoveries) > 0 {
+			times = fmt.Sprintf("recovery time: median %s, max %s",
+				Duration(recoveries[len(recoveries)/2]), Duration(recoveries[len(recoveries)-1]))
+		}
+		count := func(n int, what string) string {
+			if n == 0 {
+				return ""
+			}
+			return fmt.Sprintf("%d %s", n, what)
+		}
+		b.printf("  %s, all repetitions: %s\n", of(groups[id][0]).label, b.marked(string(mark), joined("; ",
+			fmt.Sprintf("%d of %d verified", verified, n), count(n-started, "not started"), times,
+			count(started-len(recoveries), "without recovery"))))
+	}
+}
