@@ -65,7 +65,7 @@ func New(p *plan.Plan, gates []expect.Question, risk, within float64) *Experimen
 		gates = usual
 	}
 	e := &Experiment{Schema: Schema, Scenario: p.Scenario, Risk: risk, Within: within, Pairs: []Pair{}}
-	e.questions, e.faults = gates, len(p.Faults) > 0
+	e.questions, e.faults = gates, slices.ContainsFunc(p.Phases, func(ph plan.Phase) bool { return ph.Name == "fault" })
 	for _, q := range append(details, guards(p, gates)...) {
 		if !slices.Contains(gates, q) && !slices.Contains(e.details, q) {
 			e.details = append(e.details, q)

@@ -33,10 +33,8 @@ func guards(p *plan.Plan, questions []expect.Question) (out []expect.Question) {
 	for _, q := range questions {
 		out = append(out, errorsOf(q.Metric.Op, q.Period), errorsOf("all", q.Period))
 	}
-	for _, kind := range p.Load.Mix {
-		if kind.P > 0 {
-			out = append(out, errorsOf(kind.Kind, wholeRun))
-		}
+	for _, kind := range p.Load.Kinds() {
+		out = append(out, errorsOf(kind, wholeRun))
 	}
 	return out
 }

@@ -10,7 +10,7 @@ import (
 // offered returns the operations a second that a load has on average, by kind and for "all". It
 // is nil if their number depends on the store or changes with time.
 func offered(l plan.Load) map[string]float64 {
-	if l.Closed || l.Rate == 0 || l.Retries > 0 || len(l.Thin) > 0 {
+	if l.Closed || l.Rate == 0 || l.Retries > 0 || len(l.Thin) > 0 || l.Entries != nil {
 		return nil
 	}
 	out := map[string]float64{"all": l.Rate}

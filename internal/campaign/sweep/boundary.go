@@ -11,9 +11,6 @@ import (
 	"brownout/scenarios"
 )
 
-// ratePath is the field that a stability map varies first.
-const ratePath = "workload.load.rate"
-
 // narrow is the ratio of the lowest unsafe to the highest safe load at which a search ends.
 const narrow = 1.08
 
@@ -26,13 +23,13 @@ func asksForMap(limit string) bool {
 // planMap makes the load the x axis of a sweep that asks for a stability map.
 func (d *Design) planMap(limit scenarios.Words) error {
 	s := d.Sweep
-	i := slices.IndexFunc(s.Factors, func(f scenarios.Factor) bool { return f.Path == ratePath })
+	i := slices.IndexFunc(s.Factors, func(f scenarios.Factor) bool { return f.Path == loadPath })
 	if i < 0 {
-		return s.Mistake(limit, "the highest safe load needs a range of loads", "vary "+ratePath+": [100/s, 2000/s]")
+		return s.Mistake(limit, "the highest safe load needs a range of loads", "vary "+loadPath+": [100/s, 2000/s]")
 	}
 	sc, ok := scaleOf(s.Factors[i].Levels)
 	if !ok {
-		return s.Mistake(limit, "the values of "+ratePath+" have different units", "write each like 500/s")
+		return s.Mistake(limit, "the values of "+loadPath+" have different units", "write each like 500/s")
 	}
 	if s.Standing || s.Stairs > 0 {
 		return s.Mistake(limit, "a metastable failure would affect the later trials on the same cluster",
@@ -66,6 +63,11 @@ func unclassified(r run.Result) string {
 	for _, f := range r.Faults {
 		if why := unverified(f); why != "" {
 			return why
+		}
+	}
+	for _, e := range r.LoadEntries {
+		if e.Verified != run.BitYes {
+			return e.Label() + " was not verified: " + e.Why
 		}
 	}
 	return ""

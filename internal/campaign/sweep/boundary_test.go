@@ -66,7 +66,7 @@ func TestAMapNamesABoundaryOutsideTheTestedLoads(t *testing.T) {
 }
 
 func TestAMapNeedsARangeOfLoads(t *testing.T) {
-	if _, err := load(t, doses+"limits: [recovers]\n", Shard{}); err == nil || !strings.Contains(err.Error(), ratePath) {
-		t.Errorf("error %v, want one that names %s", err, ratePath)
+	if _, err := load(t, doses+"limits: [recovers]\n", Shard{}); err == nil || !strings.Contains(err.Error(), loadPath) {
+		t.Errorf("error %v, want one that names %s", err, loadPath)
 	}
 }

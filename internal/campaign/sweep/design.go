@@ -44,11 +44,16 @@ type Design struct {
 // faultsPath is where a scenario has its faults.
 const faultsPath = "timeline.faults"
 
+// triggerPaths are the fields that a control leaves out.
+var triggerPaths = []string{faultsPath, "timeline.load", "timeline.actions", "timeline.repeat"}
+
 // New returns the design of a sweep of at most allowed runs. Its errors carry file positions.
 func New(s *scenarios.Sweep, shard Shard, allowed int) (*Design, error) {
 	d := &Design{Sweep: s, Dose: -1, Shard: shard, operations: map[int]string{}}
 	for i, f := range s.Factors {
-		d.inFault = append(d.inFault, strings.HasPrefix(f.Path, faultsPath))
+		d.inFault = append(d.inFault, slices.ContainsFunc(triggerPaths, func(path string) bool {
+			return strings.HasPrefix(f.Path, path)
+		}))
 		if sc, ok := scaleOf(f.Levels); ok && d.Dose < 0 {
 			d.Dose, d.scale = i, sc
 		}
@@ -125,7 +130,7 @@ func (d *Design) expand(allowed int) error {
 		}
 		d.settings = append(d.settings, Setting{Levels: row})
 		d.noteOperations(sc)
-		if len(sc.Timeline.Faults) == 0 || d.Map {
+		if sc.Timeline.Faulty() == 0 || d.Map {
 			continue
 		}
 		c := d.controlOf(row)

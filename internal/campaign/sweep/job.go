@@ -108,8 +108,9 @@ func (v Trial) name() string {
 func withoutFaults(sc *scenarios.Scenario, seed uint64, version string) (*plan.Plan, error) {
 	baseline := *sc
 	faulty := sc.Timeline.Faulty()
-	baseline.Timeline.Faults, baseline.Timeline.Fixes, baseline.Expect = nil, nil, nil
-	baseline.Timeline.Recovery += faulty
+	t := sc.Timeline
+	baseline.Timeline = scenarios.Timeline{Warmup: t.Warmup, Baseline: t.Baseline, Recovery: t.Recovery + faulty}
+	baseline.Expect = nil
 	p, err := scenarios.Resolve(&baseline, seed, version)
 	if err != nil {
 		return nil, err
@@ -148,6 +149,9 @@ func (d *Design) checkStanding() error {
 				return d.Sweep.TooMuch("standing: "+f.Kind+" has no duration, so it would affect later trials",
 					"set for: 5s, or remove standing: true")
 			}
+		}
+		if t := sc.Timeline; t.Load != nil || t.Repeat != nil || t.Faults == nil {
+			return d.Sweep.TooMuch("standing: only faults can run in turn on one cluster", "remove standing: true")
 		}
 		if len(sc.Timeline.Fixes) > 0 {
 			return d.Sweep.TooMuch("standing: a fix would affect all later trials",

@@ -136,11 +136,7 @@ func suiteOf(r run.Result) suite {
 		add("resource: "+ResourceName(x), ifVerified(x.Verified), "resource", x.Why, "")
 	}
 	for _, e := range r.LoadEntries {
-		v := run.Inconclusive
-		if e.Verified == run.BitYes {
-			v = run.Pass
-		}
-		add("load: "+e.Label(), v, "load", e.Why, "requested "+e.Requested+"\nmeasured "+LoadMeasured(e))
+		add("load: "+e.Label(), ifVerified(e.Verified), "load", e.Why, "requested "+e.Requested+"\nmeasured "+LoadMeasured(e))
 	}
 	add("verdict", r.Verdict, string(r.Verdict), r.Why, evidence(r))
 	s.Tests = len(s.Cases)
