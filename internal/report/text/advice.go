@@ -27,6 +27,8 @@ var advice = map[run.Reason]string{
 		"brownout calibrate shows which faults this host can inject accurately",
 	run.ResourceNotSeen: "see the probe's measurement in the verdict; request a limit that this host can reach, " +
 		"or run it on a quieter host",
+	run.DiskFull: "free space on the disk of the run directory, or use --out on a larger one; " +
+		"--dry-run shows the estimate",
 	run.FaultUnmeasured: "see the verdict for why the probe could not measure; run it again with no overlapping fault",
 	run.FaultNotMet:     "increase the fault's duration (for) or the load",
 	run.FaultNotHealed: "the probe still measured the fault after the heal; check the logs in " + run.NodesDir +

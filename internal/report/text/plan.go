@@ -32,7 +32,6 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 		b.field("", "tags: %s", strings.Join(p.Tags, ", "))
 	}
 	planCluster(b, p)
-	planResources(b, p)
 	own := p.Target.Program != nil || len(p.Target.Groups) > 0 // the user's commands are never shortened
 	b.list("Commands", commandLines(commands, t.Details || own))
 	planSteps(b, p.Target, commands)
@@ -70,6 +69,7 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 	b.list("Expect", expect)
 	b.list("Checks", checkLines(p.Checks))
 	b.field("Duration", "%s, plus cluster start and checks", quantity.Duration(total))
+	b.field("Disk", "%s", p.Space())
 	return b.show(w)
 }
 

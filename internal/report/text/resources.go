@@ -2,12 +2,8 @@ package text
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
-	"brownout/internal/plan"
-	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -42,39 +38,4 @@ func resourcesPage(b *printer, r run.Result) {
 	for _, x := range r.Resources {
 		b.printf("| %s | %s %s | %s |\n", ResourceName(x), Mark(string(x.Verified)), x.Verified, x.Why)
 	}
-}
-
-// planResources prints the regions, link delays and resources of a plan.
-func planResources(b *printer, p *plan.Plan) {
-	var lines []string
-	if top := p.Network.Topology; top != nil {
-		for _, name := range slices.Sorted(maps.Keys(top.Regions)) {
-			lines = append(lines, "region "+name+": "+strings.Join(top.Regions[name], ", "))
-		}
-		for _, d := range top.Delays {
-			ends := strings.Join(d.From, ", ") + " → " + strings.Join(d.To, ", ")
-			if len(d.Between) == 1 {
-				ends = "within " + d.Between[0]
-			} else if d.Between != nil {
-				ends = strings.Join(d.Between, " ↔ ")
-			}
-			lines = append(lines, joined(", ", ends+": "+quantity.Duration(d.Delay)+" one way",
-				nonZero("jitter ", d.Jitter, quantity.Duration)))
-		}
-	}
-	b.list("Links", lines)
-	lines = nil
-	for _, name := range slices.Sorted(maps.Keys(p.Target.Resources)) {
-		r, cpu := p.Target.Resources[name], ""
-		if r.CPU > 0 {
-			cpu = fmt.Sprintf("cpu %.4g", r.CPU/100)
-		}
-		lines = append(lines, name+": "+joined(", ", cpu, nonZero("memory ", r.MemoryBytes, quantity.Size),
-			nonZero("disk latency ", r.Latency, quantity.Duration), nonZero("IOPS ", r.IOPS, quantity.Count),
-			nonZero("bandwidth ", r.Bandwidth, quantity.ByteRate)))
-	}
-	if p.Target.Placement == plan.PlacementOff {
-		lines = append(lines, "CPU placement off")
-	}
-	b.list("Resources", lines)
 }
