@@ -23,7 +23,7 @@ import (
 type Cluster struct {
 	cfg    Config
 	owner  undo.Owner
-	nodes  []*Node       // the serving ones
+	nodes  []*Node       // the serving ones, members or not
 	all    []*Node       // the nodes of all groups
 	groups *cgroup.Group // of the run, around those of the nodes
 	sw     *Switch
@@ -235,8 +235,8 @@ func (c *Cluster) stageTimer() func(stage string) {
 // Target returns the program of the first serving group. For a particular node, use [Node.Target].
 func (c *Cluster) Target() Target { return c.nodes[0].Target() }
 
-// Nodes returns the serving nodes in order.
-func (c *Cluster) Nodes() []*Node { return c.nodes }
+// Nodes returns the store's current members in order.
+func (c *Cluster) Nodes() []*Node { return members(c.nodes) }
 
 // Group returns the run's cgroup, the parent of the nodes'. Its children are removed with it, even after kill -9.
 func (c *Cluster) Group() *cgroup.Group { return c.groups }
@@ -283,12 +283,13 @@ func (c *Cluster) note(what, how string) {
 	c.mech[what] = how
 }
 
-// Statuses queries the serving nodes concurrently, for at most 500 ms. The result is in node order; a failed query sets
+// Statuses queries the members concurrently, for at most 500 ms. The result is in node order; a failed query sets
 // Err.
 func (c *Cluster) Statuses(ctx context.Context) []Status {
-	sts := make([]Status, len(c.nodes))
+	nodes := c.Nodes()
+	sts := make([]Status, len(nodes))
 	var wg sync.WaitGroup
-	for i, n := range c.nodes {
+	for i, n := range nodes {
 		wg.Go(func() { sts[i] = n.status(ctx); sts[i].Group = n.GroupName() })
 	}
 	wg.Wait()
@@ -305,6 +306,8 @@ func (c *Cluster) auxiliaryStatuses() (sts []Status) {
 	for _, n := range c.all {
 		if !n.Serves() {
 			sts = append(sts, Status{Node: n.name, Group: n.GroupName(), Auxiliary: true, Ready: n.Running()})
+		} else if !n.IsMember() { // only its own name selects it
+			sts = append(sts, Status{Node: n.name, Auxiliary: true})
 		}
 	}
 	return sts

@@ -81,6 +81,9 @@ func validateGroups(groups []Group) (errs []error) {
 				errs = append(errs, fmt.Errorf("after: %q is no other group (group %s)", after.Group, g.Name))
 			}
 		}
+		if g.Spares != 0 && (g.Spares < 0 || g.Count+g.Spares > MaxNodes || g.Hostname != "" || !g.Serves) {
+			errs = append(errs, fmt.Errorf("spares: the group %s cannot have %d", g.Name, g.Spares))
+		}
 		if g.Target == nil {
 			errs = append(errs, fmt.Errorf("target: missing (group %s)", g.Name))
 		}
@@ -113,7 +116,7 @@ func (g Group) nodeName(k int) string {
 func numbered(groups []Group) (n int) {
 	for _, g := range groups {
 		if g.Hostname == "" {
-			n += g.Count
+			n += g.Count + g.Spares
 		}
 	}
 	return n
@@ -133,6 +136,14 @@ func NewNodes(dir string, groups []Group) (all []*Node) {
 			}
 			n.dir = filepath.Join(dir, "nodes", n.name)
 			all = append(all, n)
+		}
+	}
+	for _, g := range groups {
+		for range g.Spares {
+			n := &Node{name: NodeName(number), index: number, group: g, dir: filepath.Join(dir, "nodes", NodeName(number))}
+			n.added.Store(true)
+			n.SetMembership(Spare)
+			all, number = append(all, n), number+1
 		}
 	}
 	for _, n := range all {

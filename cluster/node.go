@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"sync/atomic"
 )
 
 // ClientName is the name of the load generator's switch port.
@@ -18,6 +19,10 @@ type Node struct {
 	group   Group
 	all     []*Node // of all groups, n included
 	sandbox sandbox
+
+	membership atomic.Int32 // a [Membership]
+	mayExit    atomic.Bool  // see [Node.AllowExit]
+	added      atomic.Bool  // see [Node.Founder]
 }
 
 // NodeName returns the name of node i, counted from 0: n1, n2, ...
@@ -48,12 +53,12 @@ func (n *Node) Name() string { return n.name }
 // Index is the node's switch port: 0 for n1. The client follows the numbered nodes, then those with a hostname.
 func (n *Node) Index() int { return n.index }
 
-// Peers returns all serving nodes in order, or for an auxiliary node the members of its group. n is included.
+// Peers returns the store's current members in order, or for an auxiliary node its group. n is included.
 func (n *Node) Peers() []*Node {
 	if !n.Serves() {
 		return n.Members(n.group.Name)
 	}
-	return serving(n.all)
+	return slices.DeleteFunc(slices.Clone(n.all), func(o *Node) bool { return o != n && !o.IsMember() })
 }
 
 // Rank is the node's position in [Node.Peers].

@@ -25,7 +25,7 @@ func (n *Node) targetEnded(e exit, cause string) {
 		return
 	}
 	t.exited = true
-	expect, oomsBefore := t.expect, t.ooms
+	expect, oomsBefore := t.expect || n.mayExit.Load(), t.ooms
 	b.mu.Unlock()
 	if e.Signal == syscall.SIGKILL {
 		if ooms, err := b.group.OOMKills(); err == nil && ooms > oomsBefore {

@@ -23,7 +23,7 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 	}
 	c.recordLeaders(st)
 	for _, n := range c.all {
-		if _, probes := n.Target().(Prober); n.Serves() && !probes {
+		if _, probes := n.Target().(Prober); n.Serves() && (!probes || !n.IsMember()) {
 			continue
 		}
 		if err := n.waitFor(ctx, n.readiness); err != nil {
@@ -39,7 +39,7 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 // waitAgreed waits until the serving nodes are ready and agree on a leader. It calls onReady once for each.
 func (c *Cluster) waitAgreed(ctx context.Context, onReady func(*Node)) ([]Status, error) {
 	began := time.Now()
-	ready := make([]bool, len(c.nodes))
+	ready := map[string]bool{}
 	var last []Status // before ctx ended, after which no node seems to answer
 	for {
 		if err := c.failure(); err != nil {
@@ -49,20 +49,20 @@ func (c *Cluster) waitAgreed(ctx context.Context, onReady func(*Node)) ([]Status
 		if last == nil || ctx.Err() == nil {
 			last = st
 		}
-		for i, n := range c.nodes {
-			if st[i].Ready && !ready[i] {
-				ready[i] = true
+		for _, s := range st {
+			if n, _ := c.Node(s.Node); s.Ready && !ready[s.Node] {
+				ready[s.Node] = true
 				onReady(n)
 			}
 		}
 		if agreed(st) {
 			return st, nil
 		}
-		for i, n := range c.nodes {
-			if errors.Is(st[i].Err, ErrNotRunning) {
+		for _, s := range st {
+			if n, _ := c.Node(s.Node); errors.Is(s.Err, ErrNotRunning) {
 				return nil, n.notReady(n.exitError())
-			} else if cannotRun(st[i].Err) {
-				return nil, st[i].Err
+			} else if cannotRun(s.Err) {
+				return nil, s.Err
 			}
 		}
 		select {
@@ -81,9 +81,9 @@ func pollAfter(began time.Time) time.Duration {
 // explainNotReady says what keeps the cluster from being ready.
 func (c *Cluster) explainNotReady(ctx context.Context, st []Status) error {
 	var views []string
-	for i, s := range st {
-		if s.Err != nil || !s.Ready {
-			return c.nodes[i].notReady(c.nodes[i].notReadyCause(ctx, s))
+	for _, s := range st {
+		if n, _ := c.Node(s.Node); s.Err != nil || !s.Ready {
+			return n.notReady(n.notReadyCause(ctx, s))
 		}
 	}
 	shards := Shards(st)
@@ -133,7 +133,10 @@ func (c *Cluster) Watch(ctx context.Context) error {
 					return
 				case <-tick.C:
 				}
-				st := n.status(ctx)
+				st := Status{Node: n.name, Err: ErrNotRunning}
+				if n.IsMember() {
+					st = n.status(ctx)
+				}
 				select {
 				case <-ctx.Done():
 				case answers <- st:

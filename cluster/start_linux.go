@@ -16,8 +16,11 @@ import (
 
 // startInTurn starts n once its group's dependencies hold. started has a channel for each node that its start closes.
 func (c *Cluster) startInTurn(ctx context.Context, n *Node, started map[*Node]chan struct{}) error {
+	if n.spare() {
+		return nil
+	}
 	for _, after := range dependencies(c.cfg.Groups, n.group) {
-		for _, other := range n.Members(after.Group) {
+		for _, other := range slices.DeleteFunc(n.Members(after.Group), (*Node).spare) {
 			select {
 			case <-started[other]:
 			case <-ctx.Done():
@@ -54,7 +57,7 @@ func (c *Cluster) setup(ctx context.Context) error {
 	if len(c.cfg.Setup) == 0 {
 		return nil
 	}
-	for _, n := range c.all {
+	for _, n := range slices.DeleteFunc(slices.Clone(c.all), (*Node).spare) {
 		if err := n.waitFor(ctx, n.readiness); err != nil {
 			return err
 		}

@@ -337,6 +337,7 @@ func timelineSpec(t *Timeline) *spec {
 			return faultSpec(&t.Faults[len(t.Faults)-1])
 		}}},
 		{"load", false, loadEntriesSpec(&t.Load)},
+		{"actions", false, actionsSpec(t)},
 		{"fixes", false, &spec{
 			doc: "mitigations to apply while faults are active", most: maxFixes,
 			item: func(int) *spec {

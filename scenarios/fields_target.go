@@ -37,6 +37,7 @@ func targetSpec(t *Target) *spec {
 	sp.fields = append(sp.fields,
 		field{"metrics", false, metricsSpec("Prometheus endpoint to scrape on each replica", &t.Metrics)},
 		field{"groups", false, groupsSpec()},
+		field{"actions", false, targetActionsSpec(t)},
 		field{"setup", false, setupSpec(&t.Setup)},
 		field{"start_timeout", false, timeoutSpec("timeout for init, readiness and setup (default 30s)",
 			&t.StartTimeout)},

@@ -15,26 +15,35 @@ import (
 	"brownout/internal/quantity"
 	"brownout/internal/selector"
 	"brownout/internal/target"
+	"brownout/internal/target/kind"
 	"brownout/kvserver/slots"
 )
 
 // fixSpec is one entry of timeline.fixes.
 func fixSpec(fix *Fix) *spec {
-	sp := &spec{doc: "one fix", noun: "fix", fields: []field{
-		{"at", true, duration("time to apply the fix, from the end of the baseline; a fault must be active then", "8s",
-			&fix.At)},
-	}}
-	sp.begin = func(n *node) { fix.Line = n.at.line }
-	for _, k := range plan.FixKinds {
-		sp.oneOf = append(sp.oneOf, k.Name)
-		sp.fields = append(sp.fields, field{k.Name, false, fixKindSpec(k, fix)})
+	return entrySpec("fix", plan.FixKinds, fix, field{"at", true, duration(
+		"time to apply the fix, from the end of the baseline; after a fault has begun", "8s", &fix.At)})
+}
+
+// entrySpec is a fix or an action: the fields for its time, and one of kinds.
+func entrySpec(noun string, kinds []plan.FixKind, f *Fix, when ...field) *spec {
+	sp := &spec{doc: "one " + noun, noun: noun, fields: when, oneOf: namesOf(kinds), absent: map[string]string{}}
+	sp.begin = func(n *node) { f.Line = n.at.line }
+	for _, k := range kinds {
+		sp.fields = append(sp.fields, field{k.Name, false, fixKindSpec(k, f)})
+	}
+	for _, name := range fixNames() {
+		if !slices.Contains(sp.oneOf, name) {
+			sp.absent[name] = name + " is not an action; write it in timeline.fixes"
+		}
 	}
 	return sp
 }
 
-func fixNames() []string {
-	var names []string
-	for _, k := range plan.FixKinds {
+func fixNames() []string { return namesOf(plan.FixKinds) }
+
+func namesOf(kinds []plan.FixKind) (names []string) {
+	for _, k := range kinds {
 		names = append(names, k.Name)
 	}
 	return names
@@ -44,32 +53,38 @@ func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 	sp := &spec{doc: k.Doc}
 	sp.begin = func(*node) { f.Kind, f.Params = k.Name, plan.Params{} }
 	add := func(name string, required bool, s *spec) { sp.fields = append(sp.fields, field{name, required, s}) }
-	if k.Changes != plan.NoFault {
+	switch {
+	case k.Changes != plan.NoFault:
 		add("fault", true, lowered(text("id of the fault to change: f1 is the first in the file", "f1", &f.Fault)))
-	}
-	if k.On != "" {
+	case k.On != "":
 		add("on", false, selectorSpec("node selector (default "+k.On+")", k.On, &f.On))
+	case k.Name == plan.MemberAdd:
+		add("on", false, selectorSpec("name of a removed node (default: a new node with the next number)", "n4", &f.On))
 	}
 	for _, p := range k.Params {
 		add(p.Name, p.Required, paramSpec(plan.Kind{}, p, &f.Params))
 	}
 	if k.Config {
-		config := &spec{
-			doc: "new settings of the target", absent: map[string]string{},
-			begin: func(*node) { f.Config = map[string]string{} },
+		add("config", false, restartConfigSpec(f))
+	}
+	sp.fields = append(sp.fields, commandFields(k.Name, false, func() *plan.Commands {
+		f.Commands = cmp.Or(f.Commands, &plan.Commands{})
+		return f.Commands
+	})...)
+	return sp
+}
+
+// restartConfigSpec accepts the settings of every target. A setting that several targets have is stored as written,
+// and checked once the target is known.
+func restartConfigSpec(f *Fix) *spec {
+	sp := &spec{doc: "new settings of the target", begin: func(*node) { f.Config = map[string]string{} }}
+	sp.fields = anySettings(configOf, func(name, value string) { f.Config[name] = value })
+	for _, one := range sp.fields {
+		if one.spec.or != nil {
+			*one.spec = spec{doc: one.name + " as in target.config", unchecked: true, leaf: &leaf{
+				example: one.spec.leaf.example, set: func(t string) error { f.Config[one.name] = t; return nil },
+			}}
 		}
-		for _, t := range target.Defs {
-			for _, c := range t.Settings {
-				switch {
-				case t.Fixed == nil:
-				case slices.Contains(t.Fixed, c.Name):
-					config.absent[c.Name] = c.Name + " cannot change while the cluster has data"
-				default:
-					config.fields = append(config.fields, field{c.Name, false, settingSpec(c, func(v string) { f.Config[c.Name] = v })})
-				}
-			}
-		}
-		add("config", false, config)
 	}
 	return sp
 }
@@ -83,11 +98,7 @@ func (s *Scenario) fixProblems() (out []problem) {
 		out = append(out, problem{path: "timeline.fixes", msg: fmt.Sprintf("%d fixes; at most %d", n, maxFixes)})
 	}
 	for i := range s.Timeline.Fixes {
-		path := fmt.Sprintf("timeline.fixes[%d]", i)
-		for _, p := range s.validateFix(&s.Timeline.Fixes[i]) {
-			p.path = strings.TrimSuffix(join(path, p.path), ".")
-			out = append(out, p)
-		}
+		out = append(out, below(fmt.Sprintf("timeline.fixes[%d]", i), s.validateFix(&s.Timeline.Fixes[i]))...)
 	}
 	return out
 }
@@ -98,27 +109,43 @@ func (s *Scenario) validateFix(f *Fix) (out []problem) {
 	if !ok {
 		return []problem{{msg: fmt.Sprintf("unknown fix %q", f.Kind), hint: nearest.Hint(f.Kind, fixNames())}}
 	}
-	bad := func(name, hint, format string, a ...any) {
-		out = append(out, problem{path: strings.TrimSuffix(join(k.Name, name), "."), msg: fmt.Sprintf(format, a...), hint: hint, needs: []string{"timeline.faults"}})
-	}
-	out = append(out, validateTimes("at", f.At, longestRun)...)
-	if !slices.ContainsFunc(s.Timeline.Faults, func(o Fault) bool { return o.lasts(f.At) }) {
-		out = append(out, problem{
-			path: "at", msg: fmt.Sprintf("no fault is active at %s", quantity.Duration(f.At)),
-			hint: s.faultTimes(), needs: []string{"timeline.faults"},
-		})
+	out = validateTimes("at", f.At, longestRun)
+	t := s.Timeline
+	first, _ := t.once()
+	triggered := len(t.entries()) > 0
+	_, action := plan.ActionNamed(f.Kind)
+	when := problem{path: "at", needs: entryPaths}
+	switch end := t.Faulty() + t.Recovery; {
+	case triggered && f.At <= first, !triggered && !action: // an action may be rehearsed on a healthy cluster
+		when.msg, when.hint = "no fault is active at "+quantity.Duration(f.At), s.faultTimes()
+		if action {
+			when.hint += "; timeline.actions needs no fault"
+		}
+		out = append(out, when)
+	case f.At >= end:
+		when.msg = fmt.Sprintf("the run ends %s after the baseline, before this fix", quantity.Duration(end))
+		when.hint = "apply it earlier, or increase timeline.recovery"
+		out = append(out, when)
 	}
 	if k.Changes != plan.NoFault {
 		out = append(out, s.validateFixed(f, k)...)
 	}
-	if on := cmp.Or(f.On, k.On); on != "" {
-		if err := selector.Parse(on).Check(s.Target.extent()); err != nil {
-			out = append(out, problemAt(join(k.Name, "on"), err, inExtent...))
+	return append(out, s.validateOperation(f, k)...)
+}
+
+// validateOperation returns what is wrong with the parameters of a fix or an action, by paths below it.
+func (s *Scenario) validateOperation(f *Fix, k plan.FixKind) (out []problem) {
+	bad := func(name, hint, format string, a ...any) {
+		out = append(out, problem{path: name, msg: fmt.Sprintf(format, a...), hint: hint})
+	}
+	if on := cmp.Or(f.On, k.On); on != "" && k.Name != plan.MemberAdd {
+		if err := selector.Parse(on).Check(s.extent()); err != nil {
+			return []problem{problemAt(join(k.Name, "on"), err, inExtent...)}
 		}
 	}
 	has := func(name string) bool {
 		i := slices.IndexFunc(k.Params, func(p plan.Param) bool { return p.Name == name })
-		return i >= 0 && f.Params.Has(k.Params[i].Key()) || name == "config" && len(f.Config) > 0
+		return i >= 0 && f.Params.Has(k.Params[i].Key())
 	}
 	for _, p := range k.Params {
 		v, given := f.Params[p.Key()]
@@ -136,46 +163,50 @@ func (s *Scenario) validateFix(f *Fix) (out []problem) {
 	if k.AnyOf != nil && !slices.ContainsFunc(k.AnyOf, has) {
 		bad("", "set at least one of them", "%s requires one of %s", k.Name, strings.Join(k.AnyOf, ", "))
 	}
-	switch k.Name {
-	case "leader.move":
-		if s.Target.Nodes == 1 {
-			bad("", "increase target.nodes", "a single node cannot transfer leadership")
+	if _, action := plan.ActionNamed(k.Name); action {
+		out = append(out, s.validateAction(f, k)...)
+	}
+	if l := s.Workload.Load; k.Name == "load.thin" && l.Closed && int(f.Params.Float("to")/100*float64(l.Clients)) < 1 {
+		bad("to", "increase workload.load.clients", "%s of %d clients is less than one",
+			quantity.Percent(f.Params.Float("to")), l.Clients)
+	}
+	return below(k.Name, out)
+}
+
+// validateRestart checks what a node.restart changes on nodes that run of, a target of the kind k.
+func validateRestart(f *Fix, k kind.Kind, of plan.Target) (out []problem) {
+	bad := func(path, hint, format string, a ...any) {
+		out = append(out, problem{path: path, msg: fmt.Sprintf(format, a...), hint: hint, needs: []string{"target"}})
+	}
+	if (f.Params.Has("gogc") || f.Params.Has("memory_bytes")) && !k.Serves("/collector") {
+		bad("", "use config, or env for a target of kind exec", "the target %s has no gogc or memory", k.Name)
+	}
+	if c := f.Commands; c != nil && (c.Node != nil || c.Env != nil) && of.Program == nil {
+		bad("", "use config", "command and env need a target of kind exec or compose, not %s", k.Name)
+	}
+	if len(f.Config) > 0 && of.Program != nil {
+		bad("config", "use command or env", "the target %s has no settings", k.Name)
+		return out
+	}
+	for _, name := range slices.Sorted(maps.Keys(f.Config)) {
+		if k.Fixed == nil || slices.Contains(k.Fixed, name) {
+			bad(join("config", name), "", "%s cannot change while the cluster has data", name)
 		}
-		if to := f.Params.String("to"); to != "" {
-			if _, ok := selector.Number(to); !ok {
-				other := "n2"
-				if f.On == other {
-					other = "n1"
-				}
-				bad("to", "write to: "+other, "%q is not a node name", to)
-			} else if err := s.Target.extent().CheckNode(to); err != nil {
-				bad("to", "", "%v", err)
-			} else if to == f.On {
-				bad("to", "", "%s is both the source and the destination", to)
-			}
-		}
-	case "node.restart":
-		kind, _ := target.Named(s.Target.Kind)
-		for _, p := range validateConfig(kind, s.Target.with(f.Config)) {
-			p.path = join(join(k.Name, "config"), strings.TrimPrefix(p.path, "target.config."))
-			p.needs = []string{"target.config"}
-			out = append(out, p)
-		}
-	case "load.thin":
-		if s.Workload.Load.Closed && int(f.Params.Float("to")/100*float64(s.Workload.Load.Clients)) < 1 {
-			bad("to", "increase workload.load.clients", "%s of %d clients is less than one",
-				quantity.Percent(f.Params.Float("to")), s.Workload.Load.Clients)
-		}
+	}
+	if len(f.Config) == 0 || out != nil {
+		return out
+	}
+	for _, p := range validateConfig(k, withSettings(of.Config, f.Config)) {
+		p.path, p.needs = strings.TrimPrefix(p.path, "target."), []string{"target.config"}
+		out = append(out, p)
 	}
 	return out
 }
 
-// with returns the target's settings with others in place of some.
-func (t Target) with(config map[string]string) map[string]string {
-	all := maps.Clone(t.Config)
-	if all == nil {
-		all = map[string]string{}
-	}
+// withSettings returns a target's settings with others in place of some.
+func withSettings(base, config map[string]string) map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, base)
 	maps.Copy(all, config)
 	if all["lock"] != "sharded" && config["lock_shards"] == "" {
 		delete(all, "lock_shards") // of the lock before
@@ -249,12 +280,21 @@ func (s *Scenario) faultTimes() string {
 }
 
 // resolveFix counts a fix's time from the run's zero and writes its limit as its fault has it.
-func (s *Scenario) resolveFix(f Fix, baselineEnd time.Duration) plan.Fix {
+func (s *Scenario) resolveFix(f *Fix, baselineEnd time.Duration) plan.Fix {
 	k, _ := plan.FixNamed(f.Kind) // problems has seen to it
 	shards := plan.Target{Config: s.Target.Config}.Shards()
-	on := selector.InShards(cmp.Or(f.On, k.On), func(key string) int { return slots.ShardOf(key, shards) })
-	r := plan.Fix{Kind: f.Kind, At: baselineEnd + f.At, On: on, Fault: f.Fault, Params: plan.Params{}, Config: f.Config, Line: f.Line}
+	on := selector.InShards(cmp.Or(f.On, k.On, s.newNodes()[f]), func(key string) int { return slots.ShardOf(key, shards) })
+	r := plan.Fix{
+		Kind: f.Kind, At: baselineEnd + f.At, For: f.For, On: on, Fault: f.Fault, Params: plan.Params{},
+		Config: maps.Clone(f.Config), Commands: cmp.Or(f.Commands, s.Target.Actions[f.Kind]), Line: f.Line,
+	}
 	maps.Copy(r.Params, f.Params)
+	def, _ := target.Named(s.Target.Kind)
+	for name, value := range def.WithDefaults(f.Config) {
+		if f.Config[name] != "" {
+			r.Config[name] = value // in its canonical form
+		}
+	}
 	if k.Changes == plan.LimitFault {
 		kind := s.faultNamed(f.Fault).Kind
 		limit, _ := plan.LimitOf(kind)

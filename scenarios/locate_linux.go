@@ -47,6 +47,8 @@ func Locate(err error, p *plan.Plan, source []byte) error {
 			e = doc.asks(fmt.Sprintf("timeline.faults[%d]", at), p.Faults[at].Kind, p.Faults[at].Line)
 		} else if at := slices.IndexFunc(p.Fixes, func(f plan.Fix) bool { return f.ID == r.Fault }); at >= 0 {
 			e = doc.asks(fmt.Sprintf("timeline.fixes[%d]", at), p.Fixes[at].Kind, p.Fixes[at].Line)
+		} else if at := slices.IndexFunc(p.Actions, func(a plan.Action) bool { return a.ID == r.Fault }); at >= 0 {
+			e = doc.asks(fmt.Sprintf("timeline.actions[%d]", at), p.Actions[at].Kind, p.Actions[at].Line)
 		}
 		if e != nil {
 			e.Msg, e.Err = r.Error(), r

@@ -287,8 +287,8 @@ func (doc *document) scenario() (*Scenario, Errors) {
 	for i := range full.Timeline.Load {
 		full.Timeline.Load[i].Line = doc.shown(full.Timeline.Load[i].Line)
 	}
-	for i := range full.Timeline.Fixes {
-		full.Timeline.Fixes[i].Line = doc.shown(full.Timeline.Fixes[i].Line)
+	for _, f := range full.Timeline.operations() {
+		f.Line = doc.shown(f.Line)
 	}
 	return &full, d.errs
 }

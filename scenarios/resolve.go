@@ -58,9 +58,10 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 		r.ID = faultID(i)
 		p.Faults = append(p.Faults, r)
 	}
+	p.Actions = full.resolveActions(zero)
 	fixed := end
-	for i, f := range full.Timeline.Fixes {
-		r := full.resolveFix(f, zero)
+	for i := range full.Timeline.Fixes {
+		r := full.resolveFix(&full.Timeline.Fixes[i], zero)
 		r.ID = fixID(i)
 		p.Fixes = append(p.Fixes, r)
 		fixed = min(fixed, r.At)

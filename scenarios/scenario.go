@@ -50,6 +50,8 @@ type Target struct {
 	Groups       []plan.Group  `json:",omitempty"`
 	Setup        []plan.Step   `json:",omitempty"` // commands that run once, when all nodes are ready
 	StartTimeout time.Duration `json:",omitempty"` // timeout for init, readiness and setup; default 30s
+
+	Actions map[string]*plan.Commands `json:",omitempty"` // commands that perform actions, by kind
 }
 
 // What the nodes' data lie on.
@@ -96,6 +98,7 @@ type Timeline struct {
 	Warmup   time.Duration // phase that is measured but not used in comparisons
 	Baseline time.Duration // fault-free phase that the fault phase is compared with
 	Faults   []Fault
+	Actions  []Action `json:",omitempty"`
 	Fixes    []Fix
 	Recovery time.Duration // phase after the last fault
 
@@ -128,6 +131,9 @@ type Fix struct {
 	Params plan.Params
 	Config map[string]string // settings of the target; the schema lists them
 	Line   int               // line number in the file
+
+	For      time.Duration  `json:",omitempty"` // of an action: the least length of its period; default 1s
+	Commands *plan.Commands `json:",omitempty"` // of exec and node.restart
 }
 
 // Expectation is one assertion about the run; package expect has the syntax.
@@ -137,7 +143,7 @@ type Expectation struct {
 	Col  int
 }
 
-// Faulty returns the time from the end of the baseline to the end of the last fault or load entry, or of the
+// Faulty returns the time from the end of the baseline to the end of the last fault, load entry or action, or of the
 // repetitions.
 func (t Timeline) Faulty() (end time.Duration) {
 	if t.Repeat != nil {
@@ -147,14 +153,14 @@ func (t Timeline) Faulty() (end time.Duration) {
 	return end
 }
 
-// A timelineEntry is a fault or a load entry: what expectations call it, and when it is active.
+// A timelineEntry is a fault, a load entry or an action: what expectations call it, and when it is active.
 type timelineEntry struct {
 	id, kind, name string
 	start, end     time.Duration
 }
 
 // entryPaths are the lists that hold a timeline's entries.
-var entryPaths = []string{"timeline.faults", "timeline.load"}
+var entryPaths = []string{"timeline.faults", "timeline.load", "timeline.actions"}
 
 // entries returns what makes up the fault phase.
 func (t Timeline) entries() (out []timelineEntry) {
@@ -163,6 +169,9 @@ func (t Timeline) entries() (out []timelineEntry) {
 	}
 	for i, e := range t.Load {
 		out = append(out, timelineEntry{loadID(i), plan.LoadKind, e.Name, e.At, e.At + e.For})
+	}
+	for i, a := range t.Actions {
+		out = append(out, timelineEntry{plan.ActionID(i), a.Kind, "", a.At, a.At + a.length()})
 	}
 	return out
 }

@@ -164,7 +164,7 @@ func TestALimitIsRaisedInItsFaultsUnits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := s.resolveFix(s.Timeline.Fixes[0], 0).Params.Float("percent"); got != 200 {
+	if got := s.resolveFix(&s.Timeline.Fixes[0], 0).Params.Float("percent"); got != 200 {
 		t.Errorf("the new limit is %v%%", got)
 	}
 }

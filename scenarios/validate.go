@@ -57,7 +57,7 @@ func (s *Scenario) validate() (out []problem) {
 	out = append(out, networkProblems(s.Network)...)
 	out = append(out, s.Workload.problems()...)
 	out = append(out, s.validateEntry()...)
-	out = append(out, s.Timeline.problems(s.Target.extent())...)
+	out = append(out, s.Timeline.problems(s.extent())...)
 	for i, f := range s.Timeline.Faults {
 		for _, p := range f.validateSettings(s.Target.Config) {
 			p.path = fmt.Sprintf("timeline.faults[%d].%s", i, p.path)
@@ -65,6 +65,7 @@ func (s *Scenario) validate() (out []problem) {
 		}
 	}
 	out = append(out, s.loadProblems()...)
+	out = append(out, s.actionProblems()...)
 	out = append(out, s.fixProblems()...)
 	out = append(out, s.toolProblems()...)
 	out = append(out, s.checkProblems()...)

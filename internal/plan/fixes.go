@@ -16,6 +16,9 @@ type Fix struct {
 	Params Params            `json:"params"`
 	Config map[string]string `json:"config,omitempty"` // target-specific settings
 	Line   int               `json:"line"`             // line in the scenario file
+
+	For      time.Duration `json:"for_ns,omitempty"` // of an action: the least length of its period
+	Commands *Commands     `json:"commands,omitempty"`
 }
 
 // A FixKind describes a fix that a scenario can name. Package faults implements it, unless the nemesis or the load
@@ -45,7 +48,10 @@ const (
 )
 
 // FixKinds lists all fixes. The parser, the schema and the docs are derived from it.
-var FixKinds = []FixKind{
+var FixKinds = slices.Concat(mitigations[:2], ActionKinds, mitigations[2:])
+
+// mitigations are the fixes that are not actions.
+var mitigations = []FixKind{
 	{
 		Name: "limit.raise", Doc: "raise a limit: CPU quota, bandwidth, disk throughput, IOPS or memory",
 		Mechanism: "the active fault is updated to the new value",
@@ -63,23 +69,6 @@ var FixKinds = []FixKind{
 		Mechanism: "the fault is healed as at its planned end",
 		Probe:     "the fault's probe, which must confirm that the fault is gone",
 		Example:   "{fault: f1}", Changes: EndsFault,
-	},
-	{
-		Name: "leader.move", Asks: "/transfer", Doc: "transfer the leadership of every shard that a node leads to " +
-			"another node",
-		Mechanism: "the target's own leadership transfer",
-		Probe:     "the leader that all nodes report afterwards",
-		Example:   "{on: leader, to: n2}", On: "leader", Params: []Param{
-			{Name: "to", Type: Selector, Doc: "the new leader; default: the follower with the most complete log"},
-		},
-	},
-	{
-		Name: "node.restart", Asks: "/collector", Doc: "rolling restart with new settings; leaders go last, " +
-			"after a leadership transfer",
-		Mechanism: "SIGTERM, then a start with the same data and the new settings, which last until the run ends",
-		Probe:     "the settings that each node reports once it is ready",
-		Example:   "{on: all, config: {lock: lockfree-read}}", On: "all", Config: true, Params: []Param{gogc, memory},
-		AnyOf: []string{"config", "gogc", "memory"},
 	},
 	{
 		Name: "codec.set", Asks: "/codec", Doc: "switch the codec of log entries, without a restart",
@@ -165,7 +154,8 @@ func FixesMarkdown() string {
 	b.WriteString("| `fault` | `limit.raise`, `fault.heal` | id of an active fault, such as `f1` |\n")
 	b.WriteString("| `on` | " + strings.Join(fixesWith(func(k FixKind) bool { return k.On != "" }), ", ") +
 		" | node selector, as for faults |\n")
-	b.WriteString("| `config` | `node.restart` | settings as in `target.config`, except `log` and `shards` |\n")
+	b.WriteString("| `config` | `node.restart` | settings as in `target.config`, except those that the data fix |\n")
+	b.WriteString("| `command`, `env`, `verify` | `exec`, `node.restart` | see [actions](../guides/actions.md) |\n")
 	seen := map[string]bool{}
 	for _, k := range FixKinds {
 		for _, p := range k.Params {

@@ -29,6 +29,7 @@ type Plan struct {
 	Load        Load          `json:"load"`
 	Phases      []Phase       `json:"phases"` // warmup, baseline, fault, fixed, recovery, in order, without gaps
 	Faults      []Fault       `json:"faults"`
+	Actions     []Action      `json:"actions,omitempty"`
 	Fixes       []Fix         `json:"fixes,omitempty"`
 	Repeat      *Repeat       `json:"repeat,omitempty"`
 	Expect      []Expectation `json:"expect"`

@@ -23,6 +23,10 @@ func (p *Plan) PutOff(from, by time.Duration) *Plan {
 	for i := range out.Faults {
 		move(&out.Faults[i].Start, &out.Faults[i].End)
 	}
+	out.Actions = slices.Clone(p.Actions)
+	for i := range out.Actions {
+		move(&out.Actions[i].At)
+	}
 	for i := range out.Fixes {
 		move(&out.Fixes[i].At)
 	}

@@ -122,6 +122,7 @@ var eventTypes = []EventType{
 	OverheadReport,
 	NonReplica, StepDone, StepFailed, ToolExited, ToolFailed, ToolReport, CheckRan,
 	SpaceShort, ResourceMeasured,
+	ActionStarted, ActionEnded, MemberChanged,
 }
 
 // ReadEvents reads events.jsonl in file order and validates each event's data with [Unpack].

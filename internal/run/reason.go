@@ -34,6 +34,8 @@ const (
 	FaultNotMet     Reason = "fault_not_met" // no operation overlapped the fault
 	FaultNotHealed  Reason = "fault_not_healed"
 	FixNotSeen      Reason = "fix_not_seen" // the fix had no effect, or was not measured
+	ActionNotSeen   Reason = "action_not_seen"
+	ActionRejected  Reason = "action_rejected" // the store refused an operator action
 	Unsteady        Reason = "baseline_unsteady"
 	Undecided       Reason = "undecided" // a check could not decide
 	NothingSeen     Reason = "nothing_observed"
@@ -51,7 +53,7 @@ func Reasons() []Reason {
 		Held, NotLinearizable, WriteLost, ReplicasDiffer, CheckFailed, Hang, Missed, NotRecovered, NeverReady,
 		WasInterrupted, ChangedByHand, TestbedBroken, NodeEnded, EndedEarly, TestbedLate, HostBusy, HostUnknown,
 		NodesStood, LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultNotMet, FaultNotHealed,
-		FixNotSeen, Unsteady, Undecided, NothingSeen, TooLittle, NotUnderstood,
+		FixNotSeen, ActionNotSeen, ActionRejected, Unsteady, Undecided, NothingSeen, TooLittle, NotUnderstood,
 		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceNotSeen,
 	}
 }

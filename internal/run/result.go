@@ -24,6 +24,7 @@ type Result struct {
 	Phases        []Phase       `json:"phases"`
 	Faults        []Fault       `json:"faults"`
 	LoadEntries   []LoadEntry   `json:"load_entries,omitempty"`
+	Actions       []Action      `json:"actions,omitempty"`
 	Fixes         []Fix         `json:"fixes,omitempty"`
 	Resources     []Resource    `json:"resources,omitempty"` // limits and link delays of the baseline
 	Expectations  []Expectation `json:"expectations"`

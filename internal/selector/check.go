@@ -14,6 +14,7 @@ import (
 type Cluster struct {
 	Nodes, Shards int      // numbers of serving nodes and of shards
 	Auxiliary     int      // numbered nodes that do not serve
+	Spares        int      // numbered nodes that the timeline adds
 	Groups        []string // names of node groups
 	Names         []string // nodes that have a name in place of a number
 	Unnumbered    int      // serving nodes among them
@@ -95,7 +96,7 @@ func (w Word) check(in Cluster, known []string) error {
 		}
 		return wrong("%q is neither a shard nor a key", w.Of).hint("write leader of shard 0, or leader of key k7")
 	}
-	if in.Nodes < needs(w.Name) {
+	if in.Nodes+in.Spares < needs(w.Name) {
 		return wrong("%s matches no node in a cluster of %s", w.Name, count(in.Nodes, "node"))
 	}
 	return nil
@@ -114,7 +115,7 @@ func needs(name string) int {
 
 // CheckNode returns an error if name has the form n9 and the cluster has no such node.
 func (in Cluster) CheckNode(name string) error {
-	last := in.Nodes + in.Auxiliary - in.Unnumbered
+	last := in.Nodes + in.Auxiliary + in.Spares - in.Unnumbered
 	if i, ok := Number(name); ok && (i < 1 || i > last) {
 		if last == 0 {
 			return wrong("there is no %s: the nodes have names", name).hint("use %s", strings.Join(in.Names, ", "))

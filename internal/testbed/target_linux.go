@@ -110,10 +110,13 @@ func EndpointsOf(nodes []*cluster.Node) (all []workload.Endpoint) {
 	return all
 }
 
-// Nodes describes all nodes for client programs, with the roles as last observed.
+// Nodes describes the members and the auxiliary nodes for clients, with the roles as last observed.
 func Nodes(c *cluster.Cluster) (all []workload.Node) {
 	leaders := c.Leaders()
 	for _, n := range c.Boxes() {
+		if n.Serves() && !n.IsMember() {
+			continue
+		}
 		node := workload.Node{
 			Name: n.Name(), Group: n.GroupName(), Addr: cluster.ClientAddr(n.Target(), n), Replica: n.Serves(),
 		}

@@ -383,6 +383,9 @@ func kinds() []string {
 	for _, k := range plan.Kinds {
 		names = append(names, k.Name)
 	}
+	for _, k := range plan.ActionKinds {
+		names = append(names, k.Name)
+	}
 	return names
 }
 

@@ -52,9 +52,12 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
 
 // addTimeline adds the periods beside faults that an expectation can name.
 func (j *judgement) addTimeline(n *expect.Numbers) {
-	entries := j.rec.entries
+	entries := slices.Concat(j.rec.entries, asEntries(j.res.Actions))
 	if slices.ContainsFunc(j.rec.expected, func(p expectation) bool { return p.Metric.Name == "time_to_recover" }) {
 		entries = j.rec.withRecovery(entries, j.res.Phases) // a lens or a part of the baseline may be in use
 	}
 	n.Faults = append(n.Faults, expect.OfLoad(entries)...)
+	for i, a := range j.res.Actions {
+		n.Faults[len(n.Faults)-len(j.res.Actions)+i].Kind = a.Kind
+	}
 }

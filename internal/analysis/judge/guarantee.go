@@ -108,12 +108,12 @@ func (rec *record) voided(c run.Claim, at int64) string {
 			return ""
 		case e.Type == run.NodeExited && slices.Contains(c.Except, run.AnyExit):
 			return fmt.Sprintf("the exit of %s: %s", e.Node, c.Text)
-		case e.Type != run.FaultFired && e.Type != run.FixApplied:
+		case e.Type != run.FaultFired && e.Type != run.FixApplied && e.Type != run.ActionStarted:
 		case matches(e.Kind, c.Except...):
 			return name + ": " + c.Text
 		case e.Kind == "disk.corrupt", e.Kind == "process.restart" && (data == "lost" || data == "older"):
 			return name + ": its guarantees assume that a disk returns what was synced to it"
-		case e.Type == run.FixApplied && e.Kind == "node.restart" && e.Requested["reads"] != nil:
+		case e.Kind == "node.restart" && e.Requested["reads"] != nil:
 			return name + ": the guarantees apply to the earlier settings"
 		}
 	}

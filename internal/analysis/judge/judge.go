@@ -255,7 +255,7 @@ func (rec *record) result(ctx context.Context, report catalog.Report, why run.Di
 	rec.confirmFailure(res.Faults)
 	rec.markNotBack(res.Faults)
 	res.FailedNodes = rec.failed
-	res.Fixes = rec.fixes(res.Phases)
+	res.Actions, res.Fixes = rec.actions(res.Phases), rec.fixes(res.Phases)
 	rec.overlap(res.Faults)
 	rec.addChecks(ctx, &res, report)
 	res.Progress = rec.progress(res.Faults)

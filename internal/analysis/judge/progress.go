@@ -189,25 +189,7 @@ func (rec *record) quiet(faults []run.Fault) []span {
 			busy = append(busy, d.span)
 		}
 	}
-	down := map[string]int64{}
-	for _, e := range sortedEvents(rec.events) {
-		switch e.Type {
-		case run.NodeExited:
-			if _, already := down[e.Node]; !already { // else it ended again before it was ready
-				down[e.Node] = e.T
-			}
-		case run.NodeReady:
-			if t, ok := down[e.Node]; ok {
-				busy = append(busy, span{t, e.T})
-				delete(down, e.Node)
-			}
-		}
-	}
-	for _, t := range down {
-		if t < end {
-			busy = append(busy, span{t, end})
-		}
-	}
+	busy = append(busy, rec.unavailable(end)...)
 	slices.SortFunc(busy, func(a, b span) int { return cmp.Compare(a.start, b.start) })
 	var out []span
 	at := int64(0)

@@ -67,6 +67,7 @@ func (j *judgement) decide() {
 	note(run.Fail, j.command(run.Fail, j.broken()))
 	note(run.Fail, j.missed(run.Fail))
 	note(run.Inconclusive, doubt)
+	note(run.Inconclusive, unverifiedAction(res.Actions))
 	note(run.Inconclusive, j.notResumed())
 	note(run.Inconclusive, j.command(run.Inconclusive, finding{}))
 	note(run.Inconclusive, j.generatorStall())

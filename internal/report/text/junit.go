@@ -138,6 +138,9 @@ func suiteOf(r run.Result) suite {
 	for _, e := range r.LoadEntries {
 		add("load: "+e.Label(), ifVerified(e.Verified), "load", e.Why, "requested "+e.Requested+"\nmeasured "+LoadMeasured(e))
 	}
+	for _, a := range r.Actions {
+		add(fmt.Sprintf("action: %s %s", a.ID, a.Kind), actionVerdict(a), "action", ActionOutcome(a), Acted(a))
+	}
 	add("verdict", r.Verdict, string(r.Verdict), r.Why, evidence(r))
 	s.Tests = len(s.Cases)
 	var end int64

@@ -44,15 +44,11 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 		}
 	}
 	b.field("Phases", "%s", strings.Join(phases, " → "))
-	var faults, fixes, expect []string
+	var faults, expect []string
 	for _, f := range p.Faults {
 		if f.ID == plan.EntryID(f.ID) {
 			faults = append(faults, plannedFault(f))
 		}
-	}
-	for _, f := range p.Fixes {
-		fixes = append(fixes, joined(": ", fmt.Sprintf("%s  at %s  %s", f.ID, quantity.Duration(f.At),
-			joined(" ", f.Kind, f.Fault, labelled("on ", f.On))), joined(", ", Params(f.Params), settings(f.Config))))
 	}
 	for _, e := range p.Expect {
 		expect = append(expect, e.Text)
@@ -64,7 +60,8 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 		expect = []string{"only the checks that every run makes"}
 	}
 	b.list("Faults", faults)
-	b.list("Fixes", fixes)
+	b.list("Actions", plannedOperations(p.Actions))
+	b.list("Fixes", plannedOperations(p.Fixes))
 	b.list("Repeat", plannedRepeat(p))
 	b.list("Expect", expect)
 	b.list("Checks", checkLines(p.Checks))

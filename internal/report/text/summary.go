@@ -70,6 +70,7 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 	resourcesPage(b, r)
 	faultsPage(b, r.Faults)
 	loadEntriesPage(b, r.LoadEntries)
+	actionsPage(b, r)
 	fixesPage(b, r)
 	phasesPage(b, r)
 	b.WriteString("\n## Testbed\n\n")

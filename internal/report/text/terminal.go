@@ -33,6 +33,7 @@ func (t Terminal) Findings(w io.Writer, r run.Result) error {
 	resources(b, r)
 	faults(b, r)
 	loadEntries(b, r)
+	actions(b, r)
 	fixes(b, r)
 	phases(b, r)
 	clientErrors(b, r.ClientErrors)

@@ -29,6 +29,8 @@ type Kind struct {
 	Admin []string
 	// Actions lists the operator actions that it implements, beyond exec and a plain node.restart, which all have.
 	Actions []string
+	// Refuses explains why one of Actions does not work with full settings, or returns ""; it may be nil.
+	Refuses func(action string, config map[string]string, nodes int) (msg, hint string)
 	// Fixed lists the settings that a restart cannot change; nil if a restart cannot change any setting.
 	Fixed []string
 

@@ -277,3 +277,11 @@ func ExpandAll(argv []string, n *cluster.Node) []string {
 }
 
 func expand(text string, n *cluster.Node) string { return ExpandAll([]string{text}, n)[0] }
+
+// About makes the placeholders {node.name}, {node.ip}, ... in an action's command refer to the node called name.
+func About(text, name string) string {
+	for _, word := range words {
+		text = strings.ReplaceAll(text, "{node."+word+"}", "{"+name+"."+word+"}")
+	}
+	return text
+}

@@ -1,0 +1,54 @@
+package cluster
+
+import "slices"
+
+// A Membership is the relation of a serving node to the store.
+type Membership int32
+
+// Values of [Membership].
+const (
+	Member  Membership = iota
+	Spare              // has a sandbox and has never run; see [Group.Spares]
+	Joining            // its addition was requested and is not yet verified
+	Leaving            // its removal was requested and is not yet verified
+	Removed            // keeps its data, and its process if that does not exit
+)
+
+func (m Membership) String() string {
+	return [...]string{"member", "spare", "joining", "leaving", "removed"}[m]
+}
+
+// Membership returns the node's current relation to the store.
+func (n *Node) Membership() Membership { return Membership(n.membership.Load()) }
+
+// SetMembership records a change of the store's membership.
+func (n *Node) SetMembership(m Membership) { n.membership.Store(int32(m)) }
+
+// IsMember reports whether clients, selectors and replica checks count the node now.
+func (n *Node) IsMember() bool {
+	m := n.Membership()
+	return n.Serves() && (m == Member || m == Leaving)
+}
+
+// Founder reports whether the node's data descend from the store's first start. Any other node must not bootstrap a
+// cluster: it is a spare, or was wiped to be added again.
+func (n *Node) Founder() bool { return !n.added.Load() }
+
+// Join marks the node as [Joining].
+func (n *Node) Join() {
+	n.added.Store(true)
+	n.SetMembership(Joining)
+}
+
+// AllowExit sets whether the node's processes may exit by themselves, as after a removal or with settings that the
+// program refuses. Such an exit is recorded as expected, and no [RestartPolicy] applies to it.
+func (n *Node) AllowExit(allow bool) { n.mayExit.Store(allow) }
+
+// Replicas returns all nodes that are, were or may become members, in order. Unlike [Node.Peers] it never changes.
+func (n *Node) Replicas() []*Node { return serving(n.all) }
+
+func members(all []*Node) []*Node {
+	return slices.DeleteFunc(slices.Clone(all), func(n *Node) bool { return !n.IsMember() })
+}
+
+func (n *Node) spare() bool { return n.Membership() == Spare }

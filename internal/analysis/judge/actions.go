@@ -1,0 +1,128 @@
+package judge
+
+import (
+	"cmp"
+	"slices"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// actions returns the outcome of each planned action, in the plan's order.
+func (rec *record) actions(phases []run.Phase) (out []run.Action) {
+	if len(rec.plan.Actions) == 0 {
+		return nil
+	}
+	events := map[string][]run.Event{}
+	for _, e := range rec.events {
+		if e.Type == run.ActionStarted || e.Type == run.ActionEnded {
+			events[e.Fix] = append(events[e.Fix], e)
+		}
+	}
+	var before *run.Pace
+	if b, ok := phase(phases, "baseline"); ok {
+		before = rec.pace(b.Start, b.End)
+	}
+	for _, p := range rec.plan.Actions {
+		a := run.Action{
+			ID: p.ID, Kind: p.Kind, Start: int64(p.At), End: int64(p.At), Nodes: []string{}, Requested: p.Requested(),
+			Measured: map[string]any{}, Verified: run.BitUnmeasured, Why: "the run ended first", Before: before,
+		}
+		for _, e := range events[p.ID] {
+			a.Nodes = append(a.Nodes[:0], e.Nodes...)
+			if e.Type == run.ActionStarted {
+				a.Start = e.T
+				continue
+			}
+			a.Done, a.End = e.T, max(e.T, a.Start+int64(p.For))
+			a.Verified, a.Why, a.Measured = cmp.Or(e.Bit, run.BitUnmeasured), e.Text, cloneOr(e.Measured)
+			a.Rejected, _ = a.Measured[run.RejectedKey].(string)
+			delete(a.Measured, run.RejectedKey)
+		}
+		a.During = rec.pace(a.Start, a.End)
+		for o := range rec.during(a.Start, a.End) {
+			if o.Outcome != history.OK && o.Due >= a.Start && o.Due < a.End {
+				a.Errors++
+			}
+		}
+		out = append(out, a)
+	}
+	return out
+}
+
+// asEntries returns the periods of actions, which expectations treat like those of load entries.
+func asEntries(all []run.Action) (out []run.LoadEntry) {
+	for _, a := range all {
+		out = append(out, run.LoadEntry{ID: a.ID, Start: a.Start, End: a.End, Verified: a.Verified, Why: a.Why})
+	}
+	return out
+}
+
+// unverifiedAction describes the first action that was not verified.
+func unverifiedAction(all []run.Action) finding {
+	for _, a := range all {
+		name := a.ID + " " + a.Kind + ": "
+		switch {
+		case a.Verified == run.BitYes:
+		case a.Rejected != "":
+			return finding{run.ActionRejected, "the store rejected an action: " + name + a.Rejected}
+		case a.Verified == run.BitNo:
+			return finding{run.ActionNotSeen, "an action had no effect: " + name + a.Why}
+		default:
+			return finding{run.ActionNotSeen, "an action could not be verified: " + name + a.Why}
+		}
+	}
+	return finding{}
+}
+
+// unavailable returns the periods up to end in which the store may stall without a fault: a node is down, an action
+// is running, or the membership is unknown. A removed node counts as down only until its removal.
+func (rec *record) unavailable(end int64) (busy []span) {
+	since, removed := map[string]int64{}, map[string]bool{}
+	begin := func(what string, t int64) {
+		if _, already := since[what]; !already {
+			since[what] = t
+		}
+	}
+	finish := func(what string, t int64) {
+		if from, ok := since[what]; ok {
+			busy = append(busy, span{from, t})
+			delete(since, what)
+		}
+	}
+	for _, e := range sortedEvents(rec.events) {
+		switch {
+		case e.Type == run.NodeExited && !removed[e.Node]:
+			begin("down "+e.Node, e.T)
+		case e.Type == run.NodeReady:
+			finish("down "+e.Node, e.T)
+		case e.Type == run.ActionStarted:
+			begin("action "+e.Fix, e.T)
+		case e.Type == run.ActionEnded:
+			finish("action "+e.Fix, e.T)
+		case e.Type != run.MemberChanged:
+		case e.Kind == run.MemberJoining || e.Kind == run.MemberLeaving:
+			begin("member "+e.Node, e.T)
+			removed[e.Node] = false
+		default:
+			finish("member "+e.Node, e.T)
+			if removed[e.Node] = e.Kind == run.MemberRemoved; removed[e.Node] {
+				finish("down "+e.Node, e.T)
+			}
+		}
+	}
+	for _, t := range since {
+		busy = append(busy, span{t, end})
+	}
+	return slices.DeleteFunc(busy, func(s span) bool { return s.start >= end })
+}
+
+// pace returns the latency and throughput of a period; nil if it is empty.
+func (rec *record) pace(start, end int64) *run.Pace {
+	if end <= start {
+		return nil
+	}
+	kinds, _ := rec.numbers(start, end)
+	o := kinds[allKinds]
+	return &run.Pace{P50: o.Response.P50, P99: o.Response.P99, Throughput: o.Rate, N: o.Response.N}
+}

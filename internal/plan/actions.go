@@ -1,0 +1,137 @@
+package plan
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// An Action is one entry of timeline.actions: an operator's request to the store. Its ID is a1, a2, ... It runs like
+// a [Fix], but needs no active fault and starts no phase.
+type Action = Fix
+
+// Kinds of actions.
+const (
+	LeaderMove      = "leader.move"
+	NodeRestart     = "node.restart"
+	MemberAdd       = "member.add"
+	MemberRemove    = "member.remove"
+	StoreSnapshot   = "store.snapshot"
+	StoreCompact    = "store.compact"
+	StoreDefragment = "store.defragment"
+	Exec            = "exec"
+)
+
+// ActionLength is the default of an action's `for`.
+const ActionLength = time.Second
+
+// Commands are the user's commands for an action. They may hold placeholders.
+type Commands struct {
+	Run    []string `json:"run,omitempty"`    // performs the action, in place of the target's own request
+	Verify []string `json:"verify,omitempty"` // exits with 0 once the action has taken effect
+
+	// Node and Env replace the command line and environment variables of a restarted or added node.
+	Node []string          `json:"node,omitempty"`
+	Env  map[string]string `json:"env,omitempty"`
+
+	StartFirst bool `json:"start_first,omitempty"` // member.add starts the node before Run
+}
+
+// ActionKinds lists the kinds that both timeline.actions and timeline.fixes accept.
+var ActionKinds = []FixKind{
+	{
+		Name: LeaderMove, Doc: "transfer the leadership of every shard that a node leads to another node",
+		Mechanism: "the target's own leadership transfer",
+		Probe:     "the leader that the nodes report afterwards",
+		Example:   "{on: leader, to: n2}", On: "leader", Params: []Param{
+			{Name: "to", Type: Selector, Doc: "the new leader; default: the follower with the most complete log"},
+		},
+	},
+	{
+		Name: NodeRestart, Doc: "graceful rolling restart, optionally with other settings or another version; " +
+			"leaders go last, after a leadership transfer",
+		Mechanism: "SIGTERM, then a start with the same data and the new settings, which last until the run ends",
+		Probe:     "a new process that is ready and has caught up, and the settings that it reports",
+		Example:   `{on: all, config: {version: "3.7"}}`, On: "all", Config: true, Params: []Param{
+			gogc, memory,
+			{Name: "grace", Type: Duration, Min: "1ms", Max: "10m", Doc: "time from SIGTERM to SIGKILL (default 10s)"},
+			{Name: "pause", Type: Duration, Min: "0s", Max: "1h", Doc: "time between two nodes (default 0s)"},
+		},
+	},
+	{
+		Name: MemberAdd, Doc: "add a new node, or a removed one with an empty disk",
+		Mechanism: "the target's own membership change",
+		Probe:     "the members that the nodes report, and the new node catching up",
+		Example:   "{}",
+	},
+	{
+		Name: MemberRemove, Doc: "remove nodes from the membership, one at a time; they keep their data",
+		Mechanism: "the target's own membership change",
+		Probe:     "the members that the remaining nodes report",
+		Example:   "{on: follower}", On: "follower",
+	},
+	{
+		Name: StoreSnapshot, Doc: "take a snapshot or backup",
+		Mechanism: "the target's own request", Probe: "the node's latest snapshot, before and after",
+		Example: "{on: leader}", On: "leader",
+	},
+	{
+		Name: StoreCompact, Doc: "discard old log entries or revisions",
+		Mechanism: "the target's own request", Probe: "the node's oldest entry or revision, before and after",
+		Example: "{on: leader}", On: "leader",
+	},
+	{
+		Name: StoreDefragment, Doc: "rewrite the data to release free space, one node at a time, leaders last",
+		Mechanism: "the target's own request", Probe: "the node's data file, before and after",
+		Example: "{on: all}", On: "all",
+	},
+	{
+		Name: Exec, Doc: "run a command in the sandbox of each selected node, one at a time",
+		Mechanism: "a process with the node's user, environment and cgroup",
+		Probe:     "its exit code, and that of `verify` if given",
+		Example:   `{on: n1, command: "redis-cli memory purge"}`, On: "leader",
+	},
+}
+
+// ActionNamed returns the kind of action called name.
+func ActionNamed(name string) (FixKind, bool) {
+	i := slices.IndexFunc(ActionKinds, func(k FixKind) bool { return k.Name == name })
+	if i < 0 {
+		return FixKind{}, false
+	}
+	return ActionKinds[i], true
+}
+
+// ActionID returns the id of the action at an index of timeline.actions.
+func ActionID(i int) string { return "a" + strconv.Itoa(i+1) }
+
+// Operations returns the plan's actions and fixes.
+func (p *Plan) Operations() []Fix { return slices.Concat(p.Actions, p.Fixes) }
+
+// ChangesMembers reports whether the plan adds or removes a member.
+func (p *Plan) ChangesMembers() bool {
+	return slices.ContainsFunc(p.Operations(), func(f Fix) bool { return f.Kind == MemberAdd || f.Kind == MemberRemove })
+}
+
+// Requested returns what an action or fix asks for, as events and results show it.
+func (f Fix) Requested() map[string]any {
+	all := map[string]any{}
+	for name, value := range f.Params {
+		all[name] = value
+	}
+	for name, value := range f.Config {
+		all[name] = value
+	}
+	if c := f.Commands; c != nil {
+		for name, argv := range map[string][]string{"command": c.Run, "node_command": c.Node} {
+			if argv != nil {
+				all[name] = strings.Join(argv, " ")
+			}
+		}
+		for name, value := range c.Env {
+			all["env."+name] = value
+		}
+	}
+	return all
+}

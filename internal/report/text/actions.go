@@ -1,0 +1,93 @@
+package text
+
+import (
+	"fmt"
+	"strings"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// actions prints each action with its verification and its client impact.
+func actions(b *printer, r run.Result) {
+	if len(r.Actions) == 0 {
+		return
+	}
+	b.WriteString("\nActions\n")
+	for _, a := range r.Actions {
+		b.printf("  %s  %s\n", b.marked(string(a.Verified), a.ID), Acted(a))
+		b.printf("      %s\n", ActionOutcome(a))
+		if impact := ActionImpact(a); impact != "" {
+			b.printf("      client impact: %s\n", impact)
+		}
+	}
+}
+
+// Acted returns an action's kind, nodes, time and parameters.
+func Acted(a run.Action) string {
+	when := "at " + quantity.At(a.Start)
+	if a.Done > 0 {
+		when += ", took " + quantity.Time(a.Done-a.Start)
+	}
+	what := joined(" ", a.Kind, labelled("on ", strings.Join(a.Nodes, ", ")), when)
+	return joined(": ", what, shorten(Params(a.Requested), 120))
+}
+
+// ActionOutcome reports whether an action was verified, and the evidence.
+func ActionOutcome(a run.Action) string {
+	switch {
+	case a.Verified == run.BitYes:
+		return "verified: " + a.Why
+	case a.Rejected != "":
+		return "rejected by the store: " + a.Rejected
+	case a.Verified == run.BitNo:
+		return "no effect: " + a.Why
+	}
+	return "not verified: " + a.Why
+}
+
+// ActionImpact compares an action's period with the baseline; "" if it had no operations.
+func ActionImpact(a run.Action) string {
+	if a.During == nil || a.During.N == 0 && a.Errors == 0 {
+		return ""
+	}
+	p50, p99 := Duration(a.During.P50), Duration(a.During.P99)
+	if a.Before != nil {
+		p50, p99 = Duration(a.Before.P50)+" → "+p50, Duration(a.Before.P99)+" → "+p99
+	}
+	return fmt.Sprintf("p50 %s, p99 %s, %s", p50, p99, counted(int(a.Errors), "error"))
+}
+
+// actionsPage is the part of summary.md about actions.
+func actionsPage(b *printer, r run.Result) {
+	if len(r.Actions) == 0 {
+		return
+	}
+	b.WriteString("\n## Actions\n\n| action | outcome | client impact |\n|---|---|---|\n")
+	for _, a := range r.Actions {
+		b.printf("| %s %s | %s %s | %s |\n", a.ID, Acted(a), Mark(string(a.Verified)), ActionOutcome(a), ActionImpact(a))
+	}
+}
+
+// actionVerdict is the verdict of an action's JUnit test case.
+func actionVerdict(a run.Action) run.Verdict {
+	if a.Verified == run.BitYes {
+		return run.Pass
+	}
+	return run.Inconclusive
+}
+
+// plannedOperations returns a line for each action or fix of a plan.
+func plannedOperations(all []plan.Fix) (lines []string) {
+	for _, f := range all {
+		what := fmt.Sprintf("%s  at %s  %s", f.ID, quantity.Duration(f.At), joined(" ", f.Kind, f.Fault, labelled("on ", f.On)))
+		details := joined(", ", Params(f.Params), settings(f.Config))
+		if c := f.Commands; c != nil {
+			details = joined(", ", details, ShellWords(c.Run...), labelled("node command ", ShellWords(c.Node...)),
+				labelled("env ", settings(c.Env)), labelled("verify ", ShellWords(c.Verify...)))
+		}
+		lines = append(lines, joined(": ", what, details))
+	}
+	return lines
+}

@@ -1,0 +1,300 @@
+package scenarios
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
+	"brownout/internal/selector"
+	"brownout/internal/target"
+	"brownout/internal/target/program"
+)
+
+const maxActions = 1000
+
+// Action is one entry of the timeline's actions. Its Kind is a name of [plan.ActionKinds].
+type Action = Fix
+
+func actionsSpec(t *Timeline) *spec {
+	return &spec{doc: "operator actions; they run one at a time", most: maxActions, item: func(int) *spec {
+		t.Actions = append(t.Actions, Action{})
+		a := &t.Actions[len(t.Actions)-1]
+		return entrySpec("action", plan.ActionKinds, a,
+			field{"at", true, duration("start time, from the end of the baseline", "2s", &a.At)},
+			field{"for", false, timeoutSpec("least length of its period, which lasts until it is done (default 1s)", &a.For)},
+		)
+	}}
+}
+
+// commandFields are the fields of a kind of action that hold commands. at returns where they are stored.
+func commandFields(kind string, mapped bool, at func() *plan.Commands) (fields []field) {
+	run := scriptSpec("command to run in the node's sandbox", "mystore-cli compact", func() *[]string { return &at().Run })
+	verify := scriptSpec("command that exits with 0 once the action has taken effect; repeated until it does",
+		"test -s /data/backup", func() *[]string { return &at().Verify })
+	node := commandSpec("exec, compose: new command line of the node", "./mystore-v2 --data {data}",
+		func() *[]string { return &at().Node })
+	env := namedTexts("exec, compose: new environment variables of the node",
+		func() *map[string]string { return &at().Env })
+	switch {
+	case kind == plan.NodeRestart:
+		return []field{{"command", false, node}, {"env", false, env}, {"verify", false, verify}}
+	case kind == plan.MemberAdd && mapped:
+		return []field{
+			{"command", false, run},
+			{"verify", false, verify},
+			{"node_command", false, node},
+			{"env", false, env},
+			{"start_first", false, yesNo("start the node before the command runs", func(v bool) { at().StartFirst = v })},
+		}
+	case kind == plan.Exec, mapped:
+		return []field{{"command", true, run}, {"verify", false, verify}}
+	}
+	return nil
+}
+
+// targetActionsSpec is target.actions.
+func targetActionsSpec(t *Target) *spec {
+	sp := &spec{
+		doc: "commands that perform operator actions; {node.name} and {node.ip} name the node that is added, " +
+			"removed or made the leader",
+		absent: map[string]string{
+			plan.NodeRestart: "node.restart needs no command: brownout stops and starts the node",
+			plan.Exec:        "exec has its command in the timeline",
+		},
+	}
+	for _, k := range plan.ActionKinds {
+		if sp.absent[k.Name] != "" {
+			continue
+		}
+		one := &spec{doc: k.Doc, fields: commandFields(k.Name, true, func() *plan.Commands { return t.Actions[k.Name] })}
+		one.leaf = one.fields[0].spec.leaf
+		one.begin = func(*node) {
+			if t.Actions == nil {
+				t.Actions = map[string]*plan.Commands{}
+			}
+			t.Actions[k.Name] = &plan.Commands{}
+		}
+		sp.fields = append(sp.fields, field{k.Name, false, one})
+	}
+	return sp
+}
+
+// length returns the planned length of an action.
+func (f Fix) length() time.Duration { return cmp.Or(f.For, plan.ActionLength) }
+
+// resolveActions returns the plan's actions with their repetitions; their times count from the run's zero.
+func (s *Scenario) resolveActions(baselineEnd time.Duration) (out []plan.Action) {
+	for i := range s.Timeline.Actions {
+		a := s.resolveFix(&s.Timeline.Actions[i], baselineEnd)
+		a.ID, a.For = plan.ActionID(i), s.Timeline.Actions[i].length()
+		out = append(out, a)
+	}
+	once := len(out)
+	out = repeated(out, s.Timeline.repetitions(), func(a *plan.Action) (*string, *time.Duration, *time.Duration) {
+		return &a.ID, &a.At, new(time.Duration)
+	})
+	fresh := s.newNodes()
+	for i := once; i < len(out); i++ {
+		if fresh[&s.Timeline.Actions[i%once]] != "" {
+			out[i].On = "" // the new node exists by now, so a removed one returns
+		}
+	}
+	return out
+}
+
+// operations returns the actions and fixes in the order of time.
+func (t *Timeline) operations() (all []*Fix) {
+	for _, list := range [][]Fix{t.Actions, t.Fixes} {
+		for i := range list {
+			all = append(all, &list[i])
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *Fix) int { return cmp.Compare(a.At, b.At) })
+	return all
+}
+
+// newNodes names the node of each member.add that brings a new one. They are numbered in the order of time.
+func (s *Scenario) newNodes() map[*Fix]string {
+	in, names := s.Target.extent(), map[*Fix]string{}
+	if in.Nodes == in.Unnumbered {
+		return nil
+	}
+	for _, f := range s.Timeline.operations() {
+		next := cluster.NodeName(in.Nodes + in.Auxiliary - in.Unnumbered + len(names))
+		if f.Kind == plan.MemberAdd && cmp.Or(f.On, next) == next {
+			names[f] = next
+		}
+	}
+	return names
+}
+
+// extent returns the cluster that the timeline's selectors are validated against, with the nodes that it adds.
+func (s *Scenario) extent() selector.Cluster {
+	in := s.Target.extent()
+	in.Spares = len(s.newNodes())
+	return in
+}
+
+// actionProblems returns what is wrong with timeline.actions and target.actions.
+func (s *Scenario) actionProblems() (out []problem) {
+	for i := range s.Timeline.Actions {
+		a, path := &s.Timeline.Actions[i], fmt.Sprintf("timeline.actions[%d]", i)
+		found := validateTimes("at", a.At, longestRun)
+		if k, ok := plan.ActionNamed(a.Kind); ok {
+			found = slices.Concat(found, validateTimes("for", a.For, longestRun), s.validateOperation(a, k))
+		} else {
+			hint := nearest.Hint(a.Kind, namesOf(plan.ActionKinds))
+			found = append(found, problem{msg: fmt.Sprintf("unknown action %q", a.Kind), hint: hint})
+		}
+		out = append(out, below(path, found)...)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Target.Actions)) {
+		out = append(out, below(join("target.actions", name), s.validateCommands(name, s.Target.Actions[name]))...)
+	}
+	return out
+}
+
+// below makes the paths of problems relative to the scenario.
+func below(path string, problems []problem) []problem {
+	for i, p := range problems {
+		problems[i].path = strings.TrimSuffix(join(path, p.path), ".")
+	}
+	return problems
+}
+
+// validateAction returns what is wrong with an action or a fix of an action's kind, by paths below its kind.
+func (s *Scenario) validateAction(f *Fix, k plan.FixKind) (out []problem) {
+	bad := func(name, hint, format string, a ...any) {
+		out = append(out, problem{path: name, msg: fmt.Sprintf(format, a...), hint: hint, needs: []string{"target"}})
+	}
+	t, on := &s.Target, cmp.Or(f.On, k.On)
+	groups := t.selectable(on)
+	if len(groups) == 0 { // a new node
+		groups = t.selectable(selector.All)
+	}
+	for _, g := range groups {
+		of := t.planned().Of(g)
+		def, known := target.Named(of.Kind)
+		switch {
+		case !known || out != nil:
+		case g.Job:
+			bad("on", "select nodes that keep running", "%s is a job: it has exited before the first action", g.Name)
+		case k.Name == plan.NodeRestart:
+			out = validateRestart(f, def, of)
+		case k.Name == plan.Exec:
+		case !g.Serves && !strings.HasPrefix(k.Name, "store."):
+			bad("on", "select replicas", "%s is not a replica of the store", g.Name)
+		case t.Actions[k.Name] == nil && !slices.Contains(def.Actions, k.Name):
+			has := slices.Concat(def.Actions, []string{plan.NodeRestart, plan.Exec})
+			bad("", fmt.Sprintf("%s has %s; or map it to a command: target.actions: {%s: COMMAND}", def.Name,
+				strings.Join(has, ", "), k.Name), "the target %s has no %s", def.Name, k.Name)
+		case t.Actions[k.Name] == nil && def.Refuses != nil:
+			if msg, hint := def.Refuses(k.Name, def.WithDefaults(of.Config), of.Nodes); msg != "" {
+				bad("", hint, "%s", msg)
+			}
+		}
+	}
+	if w := roleIn(on); w != "" && t.leaderless() {
+		bad("on", "select nodes by name, such as on: n1, or set target.leader",
+			"%s: brownout cannot determine this program's leader", w)
+	}
+	if k.Name == plan.Exec && (f.Commands == nil || len(f.Commands.Run) == 0) {
+		bad("command", "write command: COMMAND", "exec has no command")
+	}
+	return slices.Concat(out, s.validateCommands(k.Name, f.Commands), s.validateMembers(f, on))
+}
+
+// validateMembers checks an action against the membership that the earlier ones leave.
+func (s *Scenario) validateMembers(f *Fix, on string) []problem {
+	bad := func(name, hint, format string, a ...any) []problem {
+		return []problem{{path: name, msg: fmt.Sprintf(format, a...), hint: hint, needs: inExtent}}
+	}
+	members, fresh, in := s.Target.Nodes, s.newNodes(), s.extent()
+	maybeRemoved, later := false, map[string]bool{}
+	all := s.Timeline.operations()
+	for i, o := range all {
+		switch from := selector.Parse(cmp.Or(o.On, selector.Follower)); {
+		case i >= slices.Index(all, f):
+			later[fresh[o]] = o != f
+		case o.Kind == plan.MemberAdd:
+			members++
+		case o.Kind == plan.MemberRemove:
+			members -= from.Least(members)
+			maybeRemoved = maybeRemoved || slices.ContainsFunc(from.Words, func(w selector.Word) bool {
+				return w.Text == on || w.Kind == selector.Role || w.Kind == selector.Drawn
+			})
+		}
+	}
+	to := f.Params.String("to")
+	for _, w := range selector.Parse(on + "," + to).Words {
+		if w.Text != "" && later[w.Text] {
+			return bad("", "move this entry behind that member.add", "%s is added only later", w.Text)
+		}
+	}
+	isNode := func(name string) bool {
+		_, numbered := selector.Number(name)
+		return numbered && in.CheckNode(name) == nil ||
+			slices.ContainsFunc(program.Planned(s.Target.planned()), func(p program.Place) bool { return p.Name == name })
+	}
+	switch f.Kind {
+	case plan.LeaderMove:
+		_, numbered := selector.Number(to)
+		switch {
+		case members == 1:
+			return bad("", "increase target.nodes", "a single node cannot transfer leadership")
+		case to == "":
+		case numbered && !isNode(to):
+			return bad("to", "", "%v", in.CheckNode(to))
+		case !isNode(to) && f.On == "n2":
+			return bad("to", "write to: n1", "%q is not a node name", to)
+		case !isNode(to):
+			return bad("to", "write to: n2", "%q is not a node name", to)
+		case to == f.On:
+			return bad("to", "", "%s is both the source and the destination", to)
+		}
+	case plan.MemberRemove:
+		if selector.Parse(on).Least(members) >= members {
+			return bad("on", "add a member first, or select fewer", "removing %s leaves no member", on)
+		}
+	case plan.MemberAdd:
+		const hint = "name a node that an earlier member.remove removes"
+		switch {
+		case fresh[f] != "" && in.Nodes+in.Auxiliary+in.Spares > maxNodes:
+			return bad("", hint, "a cluster has at most %d nodes, removed ones included", maxNodes)
+		case fresh[f] != "":
+		case on == "":
+			return bad("", hint, "the nodes of this target have names, so member.add cannot create one")
+		case !isNode(on):
+			return bad("on", "omit it for a new node, or "+hint, "%q is neither a node nor the next new one", on)
+		case !maybeRemoved:
+			return bad("on", "omit it for a new node, or "+hint, "%s is already a member", on)
+		}
+	}
+	return nil
+}
+
+// validateCommands checks the placeholders of an action's commands, which may be nil.
+func (s *Scenario) validateCommands(kind string, c *plan.Commands) (out []problem) {
+	places := program.Planned(s.Target.planned())
+	if c == nil || len(places) == 0 {
+		return nil
+	}
+	for _, name := range s.newNodes() {
+		places = append(places, program.Place{Name: name, Group: places[0].Group})
+	}
+	if (c.Node != nil || c.Env != nil) && kind == plan.MemberAdd && len(s.Target.programs()) == 0 {
+		out = append(out, problem{msg: "node_command and env need a target of kind exec or compose"})
+	}
+	for _, text := range slices.Concat(c.Run, c.Verify, c.Node, slices.Sorted(maps.Values(c.Env))) {
+		if _, err := program.Expand(program.About(text, places[0].Name), 0, places); err != nil {
+			out = append(out, problemAt("", err, inExtent...))
+		}
+	}
+	return out
+}
