@@ -176,6 +176,10 @@ func workloadSpec(w *Workload) *spec {
 			"%d clients", 1, maxClients, func(v int) { l.Clients = v })},
 		{"closed", false, yesNo("closed loop: each client waits for a response before its next request",
 			func(v bool) { l.Closed = v })},
+		{"jitter", false, parsed("random variation of each retry's backoff, up or down (default 0%)", "20%",
+			percentPattern, &l.Jitter, quantity.ParsePercent)},
+		{"retry_budget", false, parsed("retries that all clients together may send, as a share of the operations "+
+			"(default: no limit)", "10%", percentPattern, &l.RetryBudget, parseRetryBudget)},
 	}}
 	load.leaf = &leaf{example: "closed", words: []string{"closed"}, set: func(string) error { l.Closed = true; return nil }}
 
@@ -184,15 +188,23 @@ func workloadSpec(w *Workload) *spec {
 		"profile": changes + "[{at: 0s, for: 10s, rate: 10x, profile: {ramp: 5s}}]",
 		"ramp":    changes + "[{at: 0s, for: 10s, rate: 10x, profile: {ramp: 5s}}]",
 		"burst":   changes + "[{at: 0s, for: 3s, rate: 10x}]",
+		"retries": "write workload.retries",
+		"backoff": "write workload.backoff",
 	}
 	mix := mixSpec("share of each operation, 100% in total (default for kv: half get, half put)", &w.Mix)
-	return &spec{doc: "client workload", fields: append([]field{
+	elsewhere := map[string]string{
+		"jitter":       "write workload.load.jitter",
+		"retry_budget": "write workload.load.retry_budget",
+		"preload":      "write workload.keys.preload",
+	}
+	return &spec{doc: "client workload", absent: elsewhere, fields: append([]field{
 		{"kind", false, text("workload type (default "+catalog.Default+")", catalog.Default, &w.Kind,
 			catalog.Names()...)},
 		{"keys", false, &spec{doc: "key space", fields: []field{
 			{"count", false, countSpec("number of keys (default 100)", "1000", &w.Keys.Count)},
 			{"dist", false, distSpec(&w.Keys)},
 			{"hot", false, hotSpec(&w.Keys)},
+			{"preload", false, yesNo("write every key once before the warm-up", func(v bool) { w.Keys.Preload = v })},
 		}}},
 		{"value", false, valueSpec("size of a written value (default 256B)", &w.Value)},
 		{"compression", false, parsed("compression ratio of values (default 1x: random characters)", "3x",
@@ -265,6 +277,14 @@ func (k *Keys) setHot(share string) error {
 }
 
 var errHotDist = &hinted{"the other keys beside a hot key are uniform", "remove dist or hot"}
+
+func parseRetryBudget(t string) (float64, error) {
+	v, err := quantity.ParsePercent(t)
+	if err == nil && v == 0 {
+		err = &hinted{"a retry budget of 0% allows no retry", "remove it, and set workload.retries: 0"}
+	}
+	return v, err
+}
 
 func parseCompression(t string) (float64, error) {
 	v, err := quantity.ParseFactor(t)

@@ -83,6 +83,8 @@ type Keys struct {
 	Dist  string  // uniform (default), zipf, sequential, hot
 	Zipf  float64 // exponent of zipf; default 0.99
 	Hot   float64 `json:",omitempty"` // percent of the operations on the hot key; default 90
+
+	Preload bool `json:",omitempty"` // write every key once before the warm-up
 }
 
 // Offer is the offered load. Rate, OfMax and Closed are mutually exclusive.
@@ -91,6 +93,9 @@ type Offer struct {
 	OfMax   float64 // percent of the calibrated maximum throughput, open loop
 	Closed  bool    // closed loop: each client waits for a response before its next request
 	Clients int     // connections; default 16
+
+	Jitter      float64 `json:",omitempty"` // percent by which each backoff varies, up or down
+	RetryBudget float64 `json:",omitempty"` // retries in percent of the operations; 0 for no limit
 }
 
 // Timeline schedules the phases, faults and fixes. Phases of zero length are skipped.

@@ -125,6 +125,12 @@ func (w *Workload) problems() (out []problem) {
 	if w.Retries < 0 || w.Retries > maxRetries {
 		add("retries", "%d retries is out of range (0 to %d)", w.Retries, maxRetries)
 	}
+	if !(l.Jitter >= 0 && l.Jitter <= 100) {
+		add("load.jitter", "%s is out of range (0%% to 100%%)", quantity.Percent(l.Jitter))
+	}
+	if !(l.RetryBudget >= 0 && l.RetryBudget <= 100*maxRetries) {
+		add("load.retry_budget", "%s is out of range (up to %d%%)", quantity.Percent(l.RetryBudget), 100*maxRetries)
+	}
 	if w.Backoff < 0 || w.Backoff > time.Minute {
 		add("backoff", "%v is out of range (0s to 1m)", w.Backoff)
 	}

@@ -216,6 +216,10 @@ type Load struct {
 	Thin      []Thin        `json:"thin,omitempty"`        // load reductions by fixes, in order
 	Turns     *Turns        `json:"turns,omitempty"`       // time slices shared with another load; nil for a continuous load
 
+	Preload     bool    `json:"preload,omitempty"`      // write every key before the warm-up
+	Jitter      float64 `json:"jitter,omitempty"`       // share by which each backoff varies, up or down
+	RetryBudget float64 `json:"retry_budget,omitempty"` // retries allowed for each operation; 0 for no limit
+
 	// Tool replaces the built-in load generator. Only Kind, Mix, Closed, Timeout and Turns apply to it.
 	Tool *Tool `json:"tool,omitempty"`
 
