@@ -25,7 +25,8 @@ type Recorder struct {
 // NewRecorder returns a recorder that writes a spool to w.
 func NewRecorder(w io.Writer) *Recorder { return &Recorder{w: w} }
 
-const chunkSize = 16 << 10
+// chunkSize is small because each of up to 10 000 clients holds a chunk.
+const chunkSize = 1 << 10
 
 // A chunk is filled by one goroutine and read by another: bytes below n are
 // never written again, and n never goes back.

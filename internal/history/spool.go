@@ -1,16 +1,9 @@
 package history
 
 import (
-	"bufio"
 	"bytes"
-	"cmp"
 	"encoding/binary"
-	"errors"
-	"fmt"
 	"hash/crc32"
-	"io"
-	"iter"
-	"maps"
 	"slices"
 	"strconv"
 )
@@ -232,6 +225,7 @@ type spoolReader struct {
 	delta
 	in   []byte
 	bad  bool
+	skim bool              // leave texts and values empty
 	low  []string          // of keys that are low numbers
 	keys map[uint64]string // of other keys that are numbers
 	own  texts
@@ -268,9 +262,11 @@ func (r *spoolReader) bytes(n uint64) string {
 		r.bad, r.in = true, nil
 		return ""
 	}
-	s := string(r.in[:n])
-	r.in = r.in[n:]
-	return s
+	b := r.in[:n]
+	if r.in = r.in[n:]; r.skim {
+		return ""
+	}
+	return string(b)
 }
 
 func (r *spoolReader) text() string { return r.bytes(r.uvarint()) }
@@ -280,8 +276,10 @@ func (r *spoolReader) key() string {
 	if n&1 != 0 {
 		return r.bytes(n >> 1)
 	}
-	n >>= 1
-	if n < lowKeys {
+	if r.skim {
+		return ""
+	}
+	if n >>= 1; n < lowKeys {
 		if r.low == nil {
 			r.low = make([]string, lowKeys)
 		}
@@ -317,7 +315,12 @@ func (r *spoolReader) value(id int64) *string {
 			r.bad = true
 			return nil
 		}
-		b = strconv.AppendInt(append(b, spoolTokens[token]...), number, 10)
+		if !r.skim {
+			b = strconv.AppendInt(append(b, spoolTokens[token]...), number, 10)
+		}
+	}
+	if r.skim {
+		return nil
 	}
 	return r.own.keep(r.own.copy(b))
 }
@@ -361,7 +364,7 @@ func (r *spoolReader) next(op *Op) bool {
 	switch {
 	case head&oddValue != 0:
 		op.Value = r.value(op.ID)
-	case head&hasValue != 0:
+	case head&hasValue != 0 && !r.skim:
 		var most [32]byte
 		op.Value = r.own.keep(r.own.copy(strconv.AppendInt(append(most[:0], spoolTokens[tokenOf(op.Kind)]...), op.ID, 10)))
 	}
@@ -379,164 +382,3 @@ func (r *spoolReader) next(op *Op) bool {
 
 // IsSpool reports whether head is the start of a spool (history.bin).
 func IsSpool(head []byte) bool { return bytes.HasPrefix(head, []byte(spoolMagic)) }
-
-// ErrTorn reports a truncated spool, as after its writer was killed. The earlier blocks are valid, but their reads may
-// have observed missing writes.
-var ErrTorn = errors.New("the spool is truncated: it has no end marker; check its run directory, " +
-	"which treats missing operations as unknown")
-
-// A block is where some records of a log lie in a spool.
-type block struct {
-	offset int64
-	length int
-}
-
-// ReadSpool decodes a spool of size bytes and yields its operations in call order. It keeps only an index in memory,
-// about 16 bytes a block. [ErrTorn] comes after all valid operations; any other error stops it at once.
-func ReadSpool(r io.ReaderAt, size int64) iter.Seq2[Op, error] {
-	return func(yield func(Op, error) bool) {
-		logs, torn := indexSpool(r, size)
-		if torn != nil && !errors.Is(torn, ErrTorn) {
-			yield(Op{}, torn)
-			return
-		}
-		// A log's operations are in order of their calls, so that merging the logs sorts them all.
-		var heads []*logReader
-		for _, blocks := range logs {
-			l := &logReader{r: r, blocks: blocks}
-			if err := l.advance(); err != nil {
-				yield(Op{}, err)
-				return
-			}
-			if l.more {
-				heads = append(heads, l)
-			}
-		}
-		order := func(a, b *logReader) int {
-			return cmp.Or(cmp.Compare(a.op.Call, b.op.Call), cmp.Compare(a.op.ID, b.op.ID))
-		}
-		for i := len(heads)/2 - 1; i >= 0; i-- {
-			sink(heads, i, order)
-		}
-		for len(heads) > 0 {
-			first := heads[0]
-			if !yield(first.op, nil) {
-				return
-			}
-			if err := first.advance(); err != nil {
-				yield(Op{}, err)
-				return
-			}
-			if !first.more {
-				heads[0] = heads[len(heads)-1]
-				heads = heads[:len(heads)-1]
-			}
-			sink(heads, 0, order)
-		}
-		if torn != nil {
-			yield(Op{}, torn)
-		}
-	}
-}
-
-// sink restores the heap below i.
-func sink[T any](heap []T, i int, order func(a, b T) int) {
-	for {
-		least := i
-		for _, child := range [...]int{2*i + 1, 2*i + 2} {
-			if child < len(heap) && order(heap[child], heap[least]) < 0 {
-				least = child
-			}
-		}
-		if least == i {
-			return
-		}
-		heap[i], heap[least] = heap[least], heap[i]
-		i = least
-	}
-}
-
-// indexSpool finds the blocks of each log, in the logs' order.
-func indexSpool(r io.ReaderAt, size int64) ([][]block, error) {
-	in := bufio.NewReaderSize(io.NewSectionReader(r, 0, size), 1<<18)
-	magic := make([]byte, len(spoolMagic))
-	if _, err := io.ReadFull(in, magic); err != nil || string(magic) != spoolMagic {
-		if err == io.EOF || err == io.ErrUnexpectedEOF {
-			return nil, ErrTorn
-		}
-		return nil, cmp.Or(err, errors.New("not a spool: the first line is not "+strconv.Quote(spoolMagic)))
-	}
-	blocks := map[uint64][]block{}
-	at := int64(len(spoolMagic))
-	var payload []byte
-	var err error
-	for {
-		if _, e := in.Peek(1); e == io.EOF {
-			break
-		} else if e != nil {
-			return nil, fmt.Errorf("read spool at %d: %w", at, e)
-		}
-		var header []byte
-		log, e1 := binary.ReadUvarint(in)
-		length, e2 := binary.ReadUvarint(in)
-		header = binary.AppendUvarint(binary.AppendUvarint(header, log), length)
-		if e1 != nil || e2 != nil || length > maxBlock || at+int64(len(header))+int64(length)+4 > size {
-			err = ErrTorn
-			break
-		}
-		payload = slices.Grow(payload[:0], int(length)+4)[:length+4]
-		if _, e := io.ReadFull(in, payload); e != nil {
-			return nil, fmt.Errorf("read spool at %d: %w", at, e)
-		}
-		sum := crc32.Update(crc32.Checksum(header, castagnoli), castagnoli, payload[:length])
-		if sum != binary.LittleEndian.Uint32(payload[length:]) {
-			if at+int64(len(header))+int64(length)+4 == size {
-				err = ErrTorn // the last block: its pages did not all reach the disk
-				break
-			}
-			return nil, fmt.Errorf("spool block at %d: the checksum does not match", at)
-		}
-		blocks[log] = append(blocks[log], block{at + int64(len(header)), int(length)})
-		at += int64(len(header)) + int64(length) + 4
-	}
-	var logs [][]block
-	for _, n := range slices.Sorted(maps.Keys(blocks)) {
-		logs = append(logs, blocks[n])
-	}
-	return logs, err
-}
-
-// A logReader walks through the records of one log.
-type logReader struct {
-	spoolReader
-	r      io.ReaderAt
-	blocks []block
-	buf    []byte
-	op     Op
-	more   bool
-}
-
-func (l *logReader) advance() error {
-	for len(l.in) == 0 {
-		if len(l.blocks) == 0 {
-			l.more = false
-			return nil
-		}
-		b := l.blocks[0]
-		l.blocks = l.blocks[1:]
-		l.buf = slices.Grow(l.buf[:0], b.length)[:b.length]
-		if _, err := l.r.ReadAt(l.buf, b.offset); err != nil {
-			return fmt.Errorf("read spool block at %d: %w", b.offset, err)
-		}
-		l.in = l.buf
-	}
-	l.op = Op{}
-	if l.more = l.next(&l.op); !l.more {
-		return errors.New("a spool block holds an invalid record")
-	}
-	l.op.trim()
-	if err := l.op.check(); err != nil {
-		return fmt.Errorf("operation %d: %w", l.op.ID, err)
-	}
-	return nil
-}

@@ -127,6 +127,36 @@ func TestFlushWhileClientsAppendLosesNothingAndSortsByCall(t *testing.T) {
 	}
 }
 
+// A slow operation is flushed many segments after operations that were called later.
+func TestSpoolSortsAcrossSegments(t *testing.T) {
+	const n = segmentSize / 2
+	var out bytes.Buffer
+	r := NewRecorder(&out)
+	fast, slow := r.Log(), r.Log()
+	add := func(l *Log, id int64) { l.Add(&Op{ID: id, Key: "k1", Kind: Get, Outcome: OK, Call: id, Return: n}) }
+	for id := int64(1); id <= n; id++ {
+		if id != n/4 {
+			add(fast, id)
+		}
+		if id == 3*n/4 {
+			add(slow, n/4)
+		}
+		if id%1000 == 0 {
+			_ = r.Flush()
+		}
+	}
+	_ = r.End()
+	id := int64(0)
+	for op, err := range ReadSpool(bytes.NewReader(out.Bytes()), int64(out.Len())) {
+		if id++; err != nil || op.ID != id {
+			t.Fatalf("operation %d: ID %d, %v", id, op.ID, err)
+		}
+	}
+	if id != n || out.Len() < 3*segmentSize {
+		t.Errorf("%d operations in %d bytes, want %d in several segments", id, out.Len(), n)
+	}
+}
+
 type fullDisk struct{ left int }
 
 func (d *fullDisk) Write(b []byte) (int, error) {

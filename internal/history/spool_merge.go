@@ -1,0 +1,241 @@
+package history
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"iter"
+	"math"
+	"slices"
+	"strconv"
+)
+
+// ErrTorn reports a truncated spool, as after its writer was killed. The earlier blocks are valid, but their reads may
+// have observed missing writes.
+var ErrTorn = errors.New("the spool is truncated: it has no end marker; check its run directory, " +
+	"which treats missing operations as unknown")
+
+var errBadRecord = errors.New("a spool block holds an invalid record")
+
+// segmentSize is about how many bytes of a spool are merged at a time.
+const segmentSize = 256 << 10
+
+// A segment is a run of consecutive blocks.
+type segment struct {
+	blocks int
+	later  int64 // the earliest call in all later segments
+}
+
+// ReadSpool decodes a spool of size bytes and yields its operations in call order. It reads the spool twice, and keeps
+// only the blocks that overlap in time. [ErrTorn] comes after all valid operations; any other error stops it at once.
+func ReadSpool(r io.ReaderAt, size int64) iter.Seq2[Op, error] {
+	return func(yield func(Op, error) bool) {
+		segments, err := surveySpool(r, size)
+		if err == nil || errors.Is(err, ErrTorn) {
+			m := merger{logs: map[uint64]*logReader{}}
+			more, bad := m.merge(newBlockReader(r, size), segments, yield)
+			if !more {
+				return
+			}
+			err = cmp.Or(bad, err)
+		}
+		if err != nil {
+			yield(Op{}, err)
+		}
+	}
+}
+
+// surveySpool divides the valid blocks into segments.
+func surveySpool(r io.ReaderAt, size int64) (segments []segment, err error) {
+	in := newBlockReader(r, size)
+	deltas := map[uint64]delta{}
+	dec := spoolReader{skim: true}
+	var start int64
+	var op Op
+	for {
+		var log uint64
+		if log, dec.in, err = in.next(); err != nil {
+			break
+		}
+		if segments == nil || in.at-start > segmentSize {
+			segments, start = append(segments, segment{later: math.MaxInt64}), in.at
+		}
+		s := &segments[len(segments)-1]
+		s.blocks++
+		for dec.delta = deltas[log]; len(dec.in) > 0; {
+			if !dec.next(&op) {
+				return nil, errBadRecord
+			}
+			s.later = min(s.later, op.Call) // its own earliest call, until the loop below
+		}
+		deltas[log] = dec.delta
+	}
+	later := int64(math.MaxInt64)
+	for i := range slices.Backward(segments) {
+		segments[i].later, later = later, min(later, segments[i].later)
+	}
+	if err == io.EOF {
+		err = nil
+	}
+	return segments, err
+}
+
+// A merger merges logs. Each log is in call order, so that sorts all operations.
+type merger struct {
+	dec   spoolReader // serves all logs, which share its strings
+	logs  map[uint64]*logReader
+	heads []*logReader // a heap of the logs that have a next operation
+}
+
+// A logReader is the unread part of one log.
+type logReader struct {
+	delta delta
+	in    []byte
+	op    Op
+	more  bool // op is the next operation
+}
+
+// merge yields the operations of the segments, and reports whether yield wants more.
+func (m *merger) merge(in *blockReader, segments []segment, yield func(Op, error) bool) (more bool, err error) {
+	for _, s := range segments {
+		for range s.blocks {
+			if err := m.load(in); err != nil {
+				return true, err
+			}
+		}
+		for i := len(m.heads)/2 - 1; i >= 0; i-- {
+			m.sink(i)
+		}
+		for len(m.heads) > 0 && m.heads[0].op.Call <= s.later {
+			first := m.heads[0]
+			if !yield(first.op, nil) {
+				return false, nil
+			}
+			if err := m.advance(first); err != nil {
+				return true, err
+			}
+			if last := len(m.heads) - 1; !first.more {
+				m.heads[0], m.heads = m.heads[last], m.heads[:last]
+			}
+			m.sink(0)
+		}
+	}
+	return true, nil
+}
+
+// load appends the next block to its log. It leaves the heap unordered.
+func (m *merger) load(in *blockReader) error {
+	log, records, err := in.next()
+	if err != nil {
+		return err
+	}
+	l := m.logs[log]
+	if l == nil {
+		l = &logReader{}
+		m.logs[log] = l
+	}
+	if l.in = append(l.in, records...); l.more {
+		return nil
+	}
+	if err = m.advance(l); l.more {
+		m.heads = append(m.heads, l)
+	}
+	return err
+}
+
+// advance decodes a log's next operation, if there is one.
+func (m *merger) advance(l *logReader) error {
+	if l.op, l.more = (Op{}), len(l.in) > 0; !l.more {
+		l.in = nil
+		return nil
+	}
+	m.dec.delta, m.dec.in = l.delta, l.in
+	if !m.dec.next(&l.op) {
+		return errBadRecord
+	}
+	l.delta, l.in = m.dec.delta, m.dec.in
+	l.op.trim()
+	if err := l.op.check(); err != nil {
+		return fmt.Errorf("operation %d: %w", l.op.ID, err)
+	}
+	return nil
+}
+
+// sink restores the heap below i.
+func (m *merger) sink(i int) {
+	for heap := m.heads; ; {
+		least := i
+		for child := 2*i + 1; child <= 2*i+2 && child < len(heap); child++ {
+			if a, b := &heap[child].op, &heap[least].op; a.Call < b.Call || a.Call == b.Call && a.ID < b.ID {
+				least = child
+			}
+		}
+		if least == i {
+			return
+		}
+		heap[i], heap[least] = heap[least], heap[i]
+		i = least
+	}
+}
+
+// A blockReader reads and verifies the blocks of a spool in order.
+type blockReader struct {
+	in       *bufio.Reader
+	at, size int64
+	buf      []byte
+}
+
+func newBlockReader(r io.ReaderAt, size int64) *blockReader {
+	return &blockReader{in: bufio.NewReaderSize(io.NewSectionReader(r, 0, size), 64<<10), size: size}
+}
+
+// next returns the records of the next block, valid until the next call, or [io.EOF].
+func (b *blockReader) next() (log uint64, records []byte, err error) {
+	if b.at == 0 {
+		if err := b.magic(); err != nil {
+			return 0, nil, err
+		}
+	}
+	if _, err := b.in.Peek(1); err == io.EOF {
+		return 0, nil, err
+	} else if err != nil {
+		return 0, nil, fmt.Errorf("read spool at %d: %w", b.at, err)
+	}
+	log, err1 := binary.ReadUvarint(b.in)
+	length, err2 := binary.ReadUvarint(b.in)
+	b.buf = binary.AppendUvarint(binary.AppendUvarint(b.buf[:0], log), length)
+	header := len(b.buf)
+	if err1 != nil || err2 != nil || length > maxBlock || b.at+int64(header)+int64(length)+4 > b.size {
+		return 0, nil, ErrTorn
+	}
+	end := header + int(length)
+	b.buf = slices.Grow(b.buf, int(length)+4)[:end+4]
+	if _, err := io.ReadFull(b.in, b.buf[header:]); err != nil {
+		return 0, nil, fmt.Errorf("read spool at %d: %w", b.at, err)
+	}
+	if crc32.Checksum(b.buf[:end], castagnoli) != binary.LittleEndian.Uint32(b.buf[end:]) {
+		if b.at+int64(len(b.buf)) == b.size {
+			return 0, nil, ErrTorn // the last block: its pages did not all reach the disk
+		}
+		return 0, nil, fmt.Errorf("spool block at %d: the checksum does not match", b.at)
+	}
+	b.at += int64(len(b.buf))
+	return log, b.buf[header:end], nil
+}
+
+func (b *blockReader) magic() error {
+	magic := make([]byte, len(spoolMagic))
+	_, err := io.ReadFull(b.in, magic)
+	switch {
+	case err == io.EOF || err == io.ErrUnexpectedEOF:
+		return ErrTorn
+	case err != nil || string(magic) != spoolMagic:
+		return cmp.Or(err, errors.New("not a spool: the first line is not "+strconv.Quote(spoolMagic)))
+	}
+	b.at = int64(len(magic))
+	return nil
+}
