@@ -22,9 +22,9 @@ type Online struct {
 	forgot bool     // a key was forgotten
 }
 
-// Bounds of what is remembered, some 60 MB of it (BenchmarkOnline).
+// Bounds of what is remembered, some 25 MB of it (BenchmarkOnline).
 const (
-	maxZones   = 200_000                      // versions, of all keys
+	maxZones   = 50_000                       // versions, of all keys
 	zoneWidth  = int64(50 * time.Millisecond) // of a bucket of versions by the time they were there
 	maxBuckets = 200                          // of a key: 10 s, or longer where little is written
 	allBuckets = 120_000                      // of all keys, for many keys have fewer each

@@ -21,6 +21,9 @@ func (s *session) startClients(ctx context.Context) (err error) {
 		return err
 	}
 	s.load = s.clients
+	s.clients.OnKeys(func(p workload.KeyProgress) {
+		s.note("%-10s %d of %d keys, %.0f/s", p.Phase, p.Done, p.Keys, float64(p.Done)/p.Took.Seconds())
+	})
 	if entry, _ := testbed.Entry(s.cluster, s.Plan.Load.Endpoints); slices.Equal(entry, s.cluster.Nodes()) {
 		s.clients.AnswerRoles(testbed.LeaderOf(s.cluster))
 	}
@@ -28,6 +31,23 @@ func (s *session) startClients(ctx context.Context) (err error) {
 		go s.sendRoles()
 	}
 	return nil
+}
+
+// preload writes every key if the plan requests it, and waits until the replicas have caught up.
+func (s *session) preload(ctx context.Context) error {
+	if !s.Plan.Load.Preload {
+		return nil
+	}
+	s.note("preload    writing %d keys", s.Plan.Load.Keys)
+	began := time.Now()
+	if err := s.clients.Preload(ctx, s.spec()); err != nil {
+		return err
+	}
+	s.note("preload    %d keys written in %v", s.Plan.Load.Keys, time.Since(began).Round(time.Millisecond))
+	if s.quiesce(ctx) != nil {
+		s.note("preload    some nodes have not caught up; the baseline may include their catch-up")
+	}
+	return context.Cause(ctx)
 }
 
 // sendRoles tells the load generator of each change of a role, until the generator exits.

@@ -8,7 +8,7 @@ const fdControl = 3
 // A call is one request line from the supervisor. Each gets an answer with the same id, in any order.
 type call struct {
 	ID     int64         `json:"id"`
-	Verb   string        `json:"verb"` // dial, calibrate, run, end, stop, final, probe, finish, role, nodes
+	Verb   string        `json:"verb"` // dial, preload, calibrate, run, end, stop, final, probe, finish, role, nodes
 	Spec   *Spec         `json:"spec,omitempty"`
 	Keys   []string      `json:"keys,omitempty"`
 	Within time.Duration `json:"within_ns,omitempty"`

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"brownout/internal/sys/link"
 	"brownout/internal/sys/netns"
 	"brownout/internal/sys/proc"
 	"brownout/internal/undo"
@@ -40,6 +41,7 @@ type Generator struct {
 	running  int64       // the call of the run, 0 if none
 	bound    *time.Timer // ends a run that hangs
 	leaderOf LeaderOf
+	onKeys   func(KeyProgress)
 }
 
 // Start starts the load generator in a network namespace (nil: our own). The process dies with its parent. run is the
@@ -51,6 +53,11 @@ func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*
 	owner, err := undo.Self(run)
 	if err != nil {
 		return nil, fmt.Errorf("start load generator: %w", err)
+	}
+	if ns != nil {
+		// A client reconnects after each timeout. With the defaults, closed connections would use up the ports at 470 a
+		// second. Best effort: /proc/sys may be read-only.
+		_ = link.Sysctl(ns, link.Setting{Path: "ipv4/tcp_max_tw_buckets", Value: "2048"})
 	}
 	log, err := os.OpenFile(logPath, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
@@ -140,7 +147,11 @@ func (g *Generator) read() {
 		}
 		ch := g.waiting[a.ID]
 		delete(g.waiting, a.ID)
+		onKeys := g.onKeys
 		g.mu.Unlock()
+		if a.Keys != nil && onKeys != nil {
+			onKeys(*a.Keys)
+		}
 		if ch != nil {
 			ch <- a
 		}
@@ -264,10 +275,32 @@ const dialWithin = time.Minute
 func (g *Generator) Calibrate(ctx context.Context, s Spec, d time.Duration) (maxPerS float64, err error) {
 	late := d + 2*s.Load.Timeout + 30*time.Second
 	a, err := g.askWithin(ctx, late, call{Verb: "calibrate", Spec: &s, Within: d})
-	if before, after, ok := strings.Cut(a.Error, ErrNoneSucceeded.Error()); ok { // errors arrive as text
-		err = fmt.Errorf("%s%w%s", before, ErrNoneSucceeded, after)
+	return a.MaxPerS, restore(err, ErrNoneSucceeded)
+}
+
+// restore makes an error that arrived as text match the sentinel whose text it contains.
+func restore(err, sentinel error) error {
+	if err == nil {
+		return nil
 	}
-	return a.MaxPerS, err
+	if before, after, ok := strings.Cut(err.Error(), sentinel.Error()); ok {
+		return fmt.Errorf("%s%w%s", before, sentinel, after)
+	}
+	return err
+}
+
+// OnKeys sets the receiver of the progress of the preload and the final reads.
+func (g *Generator) OnKeys(f func(KeyProgress)) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.onKeys = f
+}
+
+// Preload writes every key once. The error matches [ErrPreload] if the store stops accepting writes.
+func (g *Generator) Preload(ctx context.Context, s Spec) error {
+	const slowest = 100 * time.Millisecond // for each key
+	_, err := g.askWithin(ctx, 2*dialWithin+time.Duration(s.Load.Keys)*slowest, call{Verb: "preload", Spec: &s})
+	return restore(err, ErrPreload)
 }
 
 // Run runs the load until its planned end, Stop, the end of ctx or the death of the process. Every request sent has
@@ -333,8 +366,8 @@ func (g *Generator) Stop() {
 }
 
 // FinalReads reads each key linearizably until it succeeds, records the reads as phase final, and returns the keys that
-// stayed unread. Without keys, it reads all that the load wrote. It takes at most within, plus a little for each key
-// and one request timeout.
+// stayed unread. Without keys, it reads all that the load wrote. It gives up when no read has succeeded for the duration
+// within, or after that duration plus a little for each key.
 func (g *Generator) FinalReads(ctx context.Context, s Spec, keys []string, within time.Duration) (missing []string, err error) {
 	r, err := g.ReadBack(ctx, s, keys, within)
 	return r.Missing, err

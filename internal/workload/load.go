@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,13 +16,9 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/stats"
+	"brownout/internal/sys/cputime"
 	"brownout/internal/workload/catalog"
 )
-
-// queueSize bounds the operations that wait for a free client. It is large
-// because a full queue turns the open loop into a closed one: 64 Ki operations
-// are half a minute of standstill at 2000/s.
-const queueSize = 64 << 10
 
 // flushEvery is how old the newest operations in a killed run's spool may be.
 const flushEvery = 200 * time.Millisecond
@@ -29,14 +26,6 @@ const flushEvery = 200 * time.Millisecond
 // neverWritten is what a cas expects of a key that no client has seen a value
 // of: no operation has number 0, so it does not swap, and tells what is there.
 const neverWritten = "v0"
-
-// An item is a planned operation on its way to a client.
-type item struct {
-	row    plan.Row
-	due    time.Duration
-	queued time.Duration // lateness when it was queued
-	idle   bool          // a client was free then
-}
 
 // A pool holds the clients of a load. Their number is the only limit of the open loop: when all are busy, due
 // operations queue. Latency includes that wait, but a stalled target sees at most that many operations at once.
@@ -51,25 +40,34 @@ type pool struct {
 	over     atomic.Int64 // when it ended
 	rec      *history.Recorder
 	logs     []*history.Log
-	names    []int64 // client numbers, by slot
+	names    []int // client numbers, by slot
 	seen     seen
 	written  written
+
+	preloaded bool // every key has a value
 }
 
 // seen is the value of each key that a client saw last. What a cas expects
 // depends on answers, so it is the one part of the stream that is not planned.
-type seen struct{ values sync.Map } // key → *string, as on the wire
+type seen struct {
+	mu     sync.Mutex
+	values map[string]*string // as on the wire; nil if the load has no cas
+}
 
 func (s *seen) get(key string) (string, bool) {
-	if v, ok := s.values.Load(key); ok {
-		if p := v.(*string); p != nil {
-			return *p, true
-		}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p := s.values[key]; p != nil {
+		return *p, true
 	}
 	return "", false
 }
 
-func (s *seen) put(key string, value *string) { s.values.Store(key, value) }
+func (s *seen) put(key string, value *string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.values[key] = value
+}
 
 // newPool dials the clients of a load.
 func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*pool, error) {
@@ -78,6 +76,9 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 		return nil, err
 	}
 	p := &pool{spec: spec, workload: w, clock: clock.At(spec.Zero), rec: rec, written: newWritten(spec.Load.Keys)}
+	if slices.Contains(spec.Load.Kinds(), string(history.CAS)) {
+		p.seen.values = map[string]*string{}
+	}
 	for i := range spec.Load.Clients {
 		c, err := d.Dial(ctx, spec.cluster(spec.Load.Endpoints))
 		if err != nil {
@@ -86,7 +87,7 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 		}
 		p.clients = append(p.clients, c)
 		p.logs = append(p.logs, rec.Log())
-		p.names = append(p.names, int64(i))
+		p.names = append(p.names, i)
 	}
 	if err := warm(ctx, p.clients); err != nil {
 		p.close()
@@ -102,6 +103,8 @@ func (p *pool) adopt(spec Spec) {
 	p.clock = clock.At(spec.Zero)
 }
 
+func (p *pool) newNumber() int { return int(p.numbers.Add(1) - 1) }
+
 func (p *pool) close() {
 	for _, c := range p.clients {
 		_ = c.Close() // a connection that does not close well is closed all the same
@@ -114,29 +117,33 @@ type load struct {
 	*pool
 	stream *Stream
 	mu     sync.Mutex // of stream in a closed loop
-	queue  chan item
-	free   atomic.Int64 // clients that wait for work, less the work on its way to them
+	queue  *dispatcher
+	retry  *retryPolicy
 	sleep  func(ctx context.Context, until time.Time) error
 
-	watcher                          *watcher // nil: nobody looks
-	meter                            Meter
-	inFlight, maxInFlight, maxQueued atomic.Int64
-	ok, fail, unknown, sent, unsent  atomic.Int64
-	offered, dropped                 int64 // the pacer's
-	lateMu                           sync.Mutex
-	late                             stats.Hist
-	still                            []run.Still
+	watcher                         *watcher // nil: nobody looks
+	meter                           Meter
+	inFlight, maxInFlight, retries  atomic.Int64
+	ok, fail, unknown, sent, unsent atomic.Int64
+	historyCPU, checkerCPU          cputime.Account
+	offered                         int64 // the pacer's
+	lateMu                          sync.Mutex
+	late                            stats.Hist
+	still                           []run.Still
 }
 
 // run offers the load until spec.End, ctx's end or a failing recorder. It
 // returns when no operation is in flight any more, at most twice the
 // operations' timeout later.
 func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) error, news func(News)) (Report, error) {
-	l := &load{pool: p, stream: NewStream(p.spec.Load, p.spec.Seed), queue: make(chan item, queueSize), sleep: sleep}
+	l := &load{
+		pool: p, stream: NewStream(p.spec.Load, p.spec.Seed), sleep: sleep,
+		queue: newDispatcher(len(p.clients)), retry: newRetryPolicy(p.spec.Load, p.spec.Seed),
+	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	if p.spec.Watch && p.workload.Online != nil {
-		l.watcher = &watcher{online: p.workload.Online(), tell: func(v Violation) {
+		l.watcher = &watcher{online: p.workload.Online(), preloaded: p.preloaded, tell: func(v Violation) {
 			stop()
 			if news != nil {
 				news(News{Violation: &v})
@@ -150,6 +157,7 @@ func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) e
 	l.over.Store(0)
 	l.end.Store(int64(l.spec.End))
 	if l.spec.Load.Closed {
+		l.queue.usage.set(l.spec.Start, int64(len(l.clients)), 0)
 		flusher.Go(func() { l.beats(ctx) })
 	}
 
@@ -166,7 +174,7 @@ func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) e
 		grace := time.AfterFunc(l.spec.Load.Timeout, cut)
 		defer grace.Stop()
 	}
-	close(l.queue)
+	l.queue.close()
 	workers.Wait()
 	l.end.Store(0)
 	close(ended)
@@ -176,30 +184,35 @@ func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) e
 	return l.report(), l.rec.Flush() // which repeats what went wrong before
 }
 
-// watch flushes the record and tells of progress until ended is closed.
+// watch flushes the record and reports progress until ended is closed.
 func (l *load) watch(ended chan struct{}, stop context.CancelFunc, news func(News)) {
 	flush := time.NewTicker(flushEvery)
 	defer flush.Stop()
 	turn := time.NewTicker(500 * time.Millisecond)
 	defer turn.Stop()
-	for {
+	var p Progress
+	for more := true; more; {
 		select {
-		case <-ended:
-			return
 		case <-flush.C:
-			if err := l.rec.Flush(); err != nil {
-				stop()
-			}
+			l.historyCPU.Do(func() {
+				if l.rec.Flush() != nil {
+					stop()
+				}
+			})
+			continue
 		case <-turn.C:
-			p := l.meter.Turn()
-			p.InFlight, p.Queued = l.inFlight.Load(), int64(len(l.queue))
-			p.OK, p.Failed, p.Unknown = l.ok.Load(), l.fail.Load(), l.unknown.Load()
-			if l.watcher != nil {
-				p.Checked = l.watcher.looked.Load()
-			}
-			if news != nil {
-				news(News{Progress: &p})
-			}
+			p = l.meter.Turn()
+		case <-ended:
+			more = false // after the totals
+		}
+		p.InFlight, p.Queued = l.inFlight.Load(), l.queue.queued()
+		p.OK, p.Failed, p.Unknown = l.ok.Load(), l.fail.Load(), l.unknown.Load()
+		p.HistoryCPU, p.CheckerCPU = l.historyCPU.Total(), l.checkerCPU.Total()
+		if l.watcher != nil {
+			p.Checked = l.watcher.looked.Load()
+		}
+		if news != nil {
+			news(News{Progress: new(p)})
 		}
 	}
 }
@@ -249,17 +262,7 @@ func (l *load) pace(ctx context.Context) {
 		l.stood(wake, now)
 		for due <= now && l.offers(due) {
 			l.offered++
-			it := item{row: row, due: due, queued: now - due}
-			if l.free.Load() > 0 && len(l.queue) == 0 {
-				it.idle = true
-				l.free.Add(-1)
-			}
-			select {
-			case l.queue <- it:
-				l.maxQueued.Store(max(l.maxQueued.Load(), int64(len(l.queue))))
-			default:
-				l.dropped++
-			}
+			l.queue.offer(item{row: row, due: due, queued: now - due}, now)
 			row = l.stream.Next()
 			due = l.spec.due(row)
 			if due > now {
@@ -304,27 +307,15 @@ func (l *load) stood(from, to time.Duration) {
 	l.still = append(l.still, run.Still{Start: int64(from), End: int64(to)})
 }
 
-// take returns the next operation for a client.
-func (l *load) take(ctx context.Context) (it item, ok bool) {
-	if l.spec.Load.Closed {
-		if ctx.Err() != nil || !l.offers(l.clock.Now()) {
-			return item{}, false
-		}
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.offered++
-		return item{row: l.stream.Next()}, true
+// take returns the next operation of a closed loop.
+func (l *load) take(ctx context.Context) (row plan.Row, ok bool) {
+	if ctx.Err() != nil || !l.offers(l.clock.Now()) {
+		return row, false
 	}
-	select {
-	case it, ok = <-l.queue:
-		return it, ok
-	default:
-	}
-	l.free.Add(1)
-	if it, ok = <-l.queue; ok && !it.idle {
-		l.free.Add(-1)
-	}
-	return it, ok
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.offered++
+	return l.stream.Next(), true
 }
 
 func (l *load) lateBy(it item, call time.Duration) {
@@ -346,7 +337,7 @@ func (p *pool) raise(op int64) {
 
 // do sends one operation and records what came of it.
 func (l *load) do(slot int, op *history.Op, req history.Request, result *string) {
-	l.sent.Add(1)
+	sent := l.sent.Add(1)
 	if !catalog.IsRead(op.Kind) {
 		l.written.add(op.Key)
 	}
@@ -365,19 +356,32 @@ func (l *load) do(slot int, op *history.Op, req history.Request, result *string)
 		l.fail.Add(1)
 	default:
 		l.unknown.Add(1)
-		l.names[slot] = l.numbers.Add(1) - 1
+		l.names[slot] = l.newNumber()
 	}
-	l.logs[slot].Add(op)
+	sample(&l.historyCPU, sent, func() { l.logs[slot].Add(op) })
 	if l.watcher != nil {
-		l.watcher.look(op, l.clock.Now)
+		sample(&l.checkerCPU, sent, func() { l.watcher.look(op, l.clock.Now) })
 	}
 	l.meter.Add(op.Outcome == history.OK, op.Return-op.Due)
 }
 
+// sample calls f for the nth operation, and times every 61st on behalf of the others. It uses the wall clock, because
+// the CPU clock costs more than f. The limit keeps out the time in which the thread was preempted.
+func sample(to *cputime.Account, n int64, f func()) {
+	const every, limit = 61, 100 * time.Microsecond
+	if n%every != 0 {
+		f()
+		return
+	}
+	began := time.Now()
+	f()
+	to.Add(every * min(time.Since(began), limit))
+}
+
 // ask gives an operation the scenario's timeout from its call.
 func (p *pool) ask(c Client, call time.Duration, req history.Request) history.Reply {
-	ctx, cancel := context.WithDeadline(context.Background(), p.clock.Time(call+p.spec.Load.Timeout))
-	defer cancel()
+	ctx := &deadline{at: p.clock.Time(call + p.spec.Load.Timeout)}
+	defer ctx.stop()
 	return c.Do(ctx, req)
 }
 
@@ -417,11 +421,14 @@ func reason(err error) string {
 }
 
 func (l *load) remember(op *history.Op, req history.Request, rep history.Reply) {
+	if l.seen.values == nil {
+		return
+	}
 	switch op.Kind {
 	case history.Get:
 		l.seen.put(op.Key, rep.Found)
 	case history.Put, history.Delete:
-		l.seen.put(op.Key, &req.Value)
+		l.seen.put(op.Key, new(req.Value))
 	case history.Append:
 		if old, there := l.seen.get(op.Key); there {
 			v := old + req.Value
@@ -429,7 +436,7 @@ func (l *load) remember(op *history.Op, req history.Request, rep history.Reply) 
 		}
 	case history.CAS:
 		if op.Swapped {
-			l.seen.put(op.Key, &req.Value)
+			l.seen.put(op.Key, new(req.Value))
 		} else {
 			l.seen.put(op.Key, rep.Found)
 		}
@@ -437,9 +444,12 @@ func (l *load) remember(op *history.Op, req history.Request, rep history.Reply) 
 }
 
 func (l *load) report() Report {
+	l.queue.usage.advance(l.clock.Now())
+	l.queue.usage.Retries = l.retries.Load()
 	r := Report{
 		Offered: l.offered, Sent: l.sent.Load(), OK: l.ok.Load(), Fail: l.fail.Load(), Unknown: l.unknown.Load(),
-		Dropped: l.dropped, Unsent: l.unsent.Load(), MaxInFlight: l.maxInFlight.Load(), MaxQueued: l.maxQueued.Load(),
+		Dropped: l.queue.dropped, Unsent: l.unsent.Load(), MaxInFlight: l.maxInFlight.Load(), MaxQueued: l.queue.maxQueued,
+		Pool:       &l.queue.usage.PoolData,
 		SpoolBytes: l.rec.Bytes(), Still: append([]run.Still{}, l.still...), StillLeast: int64(l.stillLeast()),
 		Lateness: run.Lateness{
 			P50: l.late.Quantile(0.5), P90: l.late.Quantile(0.9), P99: l.late.Quantile(0.99),
@@ -457,68 +467,4 @@ func (l *load) report() Report {
 		r.OfferedPerS = float64(r.Offered) / d.Seconds()
 	}
 	return r
-}
-
-// ErrNoneSucceeded reports a calibration in which almost no operation succeeded.
-var ErrNoneSucceeded = errors.New("no operation succeeded for most of the time")
-
-// calibrate runs the load's mix as a closed loop on keys of its own for d and
-// returns the operations a second that it sustains: the median over parts of
-// that time, the first tenth left out, when connections are made.
-func (p *pool) calibrate(ctx context.Context, d time.Duration) (float64, error) {
-	const parts = 10
-	spec := p.spec.Load
-	spec.Closed = true
-	s := NewStream(spec, p.spec.Seed+1)
-	var mu sync.Mutex
-	var done [parts]atomic.Int64
-	var lastErr atomic.Pointer[error]
-	start := p.clock.Now()
-	var workers sync.WaitGroup
-	for _, c := range p.clients {
-		workers.Go(func() {
-			for ctx.Err() == nil {
-				call := p.clock.Now()
-				if call-start >= d {
-					return
-				}
-				mu.Lock()
-				row := s.Next()
-				mu.Unlock()
-				kind := history.Kind(row.Kind)
-				req := history.Request{Kind: kind, Key: "cal" + row.Key[1:], Data: history.Data(row.Data)}
-				if row.Value != "" {
-					// A token of its own: a store that deduplicates must not know the load's values already.
-					req.Value = p.spec.padding().OnWire(kind, "c"+row.Value)
-				}
-				if kind == history.CAS {
-					req.Expect = p.spec.padding().Pad(neverWritten)
-				}
-				rep := p.ask(c, call, req)
-				if part := int64(parts * (p.clock.Now() - start) / d); rep.Outcome == history.OK && part < parts {
-					done[part].Add(1)
-				} else if rep.Err != nil {
-					lastErr.Store(&rep.Err)
-				}
-			}
-		})
-	}
-	workers.Wait()
-	if err := context.Cause(ctx); err != nil {
-		return 0, err
-	}
-	var rates []float64
-	for i := range done {
-		if i > 0 {
-			rates = append(rates, float64(done[i].Load())*parts/d.Seconds())
-		}
-	}
-	if m := stats.Median(rates); m > 0 {
-		return m, nil
-	}
-	err := ErrNoneSucceeded
-	if why := lastErr.Load(); why != nil {
-		err = fmt.Errorf("%w: %w", err, *why)
-	}
-	return 0, err
 }

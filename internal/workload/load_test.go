@@ -104,7 +104,7 @@ func offer(t *testing.T, s *store, l plan.Load, length time.Duration) (Report, [
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.finalReads(t.Context(), s, []string{"k0", "k1"}, time.Second); err != nil {
+	if _, err := p.finalReads(t.Context(), s, []string{"k0", "k1"}, time.Second, nil); err != nil {
 		t.Fatal(err)
 	}
 	var ops []history.Op
@@ -401,7 +401,7 @@ func TestFinalReadsGoOnUntilAnsweredAndNameWhatDidNot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		missing, err := p.finalReads(t.Context(), s, []string{"k0", "k1", "k2"}, time.Second)
+		missing, err := p.finalReads(t.Context(), s, []string{"k0", "k1", "k2"}, time.Second, nil)
 		if diff := cmp.Diff([]string{"k1"}, missing); diff != "" || err != nil {
 			t.Errorf("missing: %v\n%s", err, diff)
 		}
@@ -443,7 +443,7 @@ func TestOnlyWrittenKeysAreReadBack(t *testing.T) {
 		t.Errorf("%d keys are read back after %d operations", len(got), s.calls)
 	}
 	calls := s.calls
-	if missing, err := p.finalReads(t.Context(), s, got, time.Minute); len(missing) > 0 || err != nil || s.calls != calls+len(got) {
+	if missing, err := p.finalReads(t.Context(), s, got, time.Minute, nil); len(missing) > 0 || err != nil || s.calls != calls+len(got) {
 		t.Errorf("finalReads of %d keys: %d calls, missing %v, %v", len(got), s.calls-calls, missing, err)
 	}
 }

@@ -53,7 +53,7 @@ func (s Spec) lost(known spooled, last int64, until time.Duration) iter.Seq[hist
 				continue
 			}
 			for try := known.next(row.Op); try <= s.Load.Retries; try++ {
-				sent := stream.row(row.Op+int64(try)*history.Again, row.Kind, row.Key)
+				sent := stream.retry(row, row.Op+int64(try)*history.Again)
 				op := history.Op{
 					ID: sent.Op, Client: client, Key: row.Key, Kind: kind, Outcome: history.Unknown,
 					Data: history.Payload(kind, history.Data(sent.Data), ""),

@@ -42,8 +42,9 @@ type Progress struct {
 
 // News is an update from a running load. Exactly one field is set.
 type News struct {
-	Progress  *Progress  `json:"progress,omitempty"`
-	Violation *Violation `json:"violation,omitempty"` // the first violation, which ends the load
+	Progress  *Progress    `json:"progress,omitempty"`
+	Violation *Violation   `json:"violation,omitempty"` // the first violation, which ends the load
+	Keys      *KeyProgress `json:"keys,omitempty"`
 }
 
 // A Meter keeps the latencies of the current and the last half second.

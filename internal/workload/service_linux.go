@@ -9,7 +9,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"runtime/debug"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -30,7 +30,9 @@ const (
 // Serve is the load generator's process, "brownout _load". It ends when its
 // supervisor closes the connection.
 func Serve(dialers Dialers) int {
-	debug.SetGCPercent(400) // a collection is lateness; the heap is small
+	// A garbage collection adds lateness. The ballast makes it rare while the heap is small, and is never resident.
+	ballast := make([]byte, 12<<20)
+	defer runtime.KeepAlive(&ballast[0])
 	warn(sched.Favour(niceness))
 	if err := syscall.SetNonblock(fdControl, true); err != nil {
 		fmt.Fprintln(os.Stderr, "load: this is an internal process of brownout, not a command:", err)
@@ -38,6 +40,9 @@ func Serve(dialers Dialers) int {
 	}
 	syscall.CloseOnExec(fdControl)
 	s := &service{conn: os.NewFile(fdControl, "supervisor"), dialers: dialers}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go scaleProcs(ctx)
 	err := s.serve()
 	s.close()
 	if err != nil {
@@ -213,8 +218,11 @@ func (s *service) do(ctx context.Context, c call, a *answer) (err error) {
 	if err := s.open(ctx, d, *c.Spec); err != nil {
 		return err
 	}
+	news := func(n News) { s.send(answer{News: n}) }
 	switch c.Verb {
 	case "dial": // open has done it
+	case "preload":
+		err = s.pool.preload(ctx, d, news)
 	case "calibrate":
 		a.MaxPerS, err = s.pool.calibrate(ctx, c.Within)
 	case "run":
@@ -229,7 +237,7 @@ func (s *service) do(ctx context.Context, c call, a *answer) (err error) {
 		if !c.Spec.Load.Closed {
 			defer keepTime()()
 		}
-		rep, err := s.pool.run(ctx, timer.Sleep, func(n News) { s.send(answer{News: n}) })
+		rep, err := s.pool.run(ctx, timer.Sleep, news)
 		a.Report = &rep
 		return err
 	case "probe":
@@ -243,7 +251,7 @@ func (s *service) do(ctx context.Context, c call, a *answer) (err error) {
 			keys = s.pool.written.keys()
 		}
 		a.Back = &Back{Keys: len(keys)}
-		a.Back.Missing, err = s.pool.finalReads(ctx, d, keys, c.Within)
+		a.Back.Missing, err = s.pool.finalReads(ctx, d, keys, c.Within, news)
 		a.Back.Took = time.Since(began)
 		return err
 	default:

@@ -119,7 +119,7 @@ func recordRun(t *testing.T, dir string, pl plan.Plan, d Dialer) {
 	must(err)
 	report, err := p.run(t.Context(), sleepUntil, nil)
 	must(err)
-	_, err = p.finalReads(t.Context(), d, p.written.keys(), time.Second)
+	_, err = p.finalReads(t.Context(), d, p.written.keys(), time.Second, nil)
 	must(errors.Join(err, p.rec.End(), os.WriteFile(spec.Spool, spool.Bytes(), 0o644), finish(spec)))
 	quiet := run.HostData{ForeignCPU: new(0.0), StolenCPU: new(0.0)}
 	for name, lines := range map[string][]any{

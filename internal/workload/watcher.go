@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,6 +26,8 @@ type watcher struct {
 	tell   func(Violation)
 	told   bool
 	looked atomic.Int64 // operations
+
+	preloaded bool // no key can be absent, since deletes write tombstones
 }
 
 func (w *watcher) look(op *history.Op, now func() time.Duration) {
@@ -34,6 +37,9 @@ func (w *watcher) look(op *history.Op, now func() time.Duration) {
 		return
 	}
 	text, bad := w.online.Add(op)
+	if w.preloaded && op.Outcome == history.OK && op.Result == nil && op.Kind == history.Get {
+		text, bad = fmt.Sprintf("%s: operation %d found the preloaded key absent", op.Key, op.ID), true
+	}
 	w.looked.Add(1)
 	if !bad {
 		return

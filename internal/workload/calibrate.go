@@ -1,0 +1,77 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/stats"
+)
+
+// ErrNoneSucceeded reports a calibration in which almost no operation succeeded.
+var ErrNoneSucceeded = errors.New("no operation succeeded for most of the time")
+
+// calibrate runs the load's mix as a closed loop on keys of its own for d and
+// returns the operations a second that it sustains: the median over parts of
+// that time, the first tenth left out, when connections are made.
+func (p *pool) calibrate(ctx context.Context, d time.Duration) (float64, error) {
+	const parts = 10
+	spec := p.spec.Load
+	spec.Closed = true
+	s := NewStream(spec, p.spec.Seed+1)
+	var mu sync.Mutex
+	var done [parts]atomic.Int64
+	var lastErr atomic.Pointer[error]
+	start := p.clock.Now()
+	var workers sync.WaitGroup
+	for _, c := range p.clients {
+		workers.Go(func() {
+			for ctx.Err() == nil {
+				call := p.clock.Now()
+				if call-start >= d {
+					return
+				}
+				mu.Lock()
+				row := s.Next()
+				mu.Unlock()
+				kind := history.Kind(row.Kind)
+				req := history.Request{Kind: kind, Key: "cal" + row.Key[1:], Data: history.Data(row.Data)}
+				if row.Value != "" {
+					// A token of its own: a store that deduplicates must not know the load's values already.
+					req.Value = p.spec.padding().OnWire(kind, "c"+row.Value)
+				}
+				if kind == history.CAS {
+					req.Expect = p.spec.padding().Pad(neverWritten)
+				}
+				rep := p.ask(c, call, req)
+				if part := int64(parts * (p.clock.Now() - start) / d); rep.Outcome == history.OK && part < parts {
+					done[part].Add(1)
+				} else if rep.Err != nil {
+					lastErr.Store(&rep.Err)
+				}
+			}
+		})
+	}
+	workers.Wait()
+	if err := context.Cause(ctx); err != nil {
+		return 0, err
+	}
+	var rates []float64
+	for i := range done {
+		if i > 0 {
+			rates = append(rates, float64(done[i].Load())*parts/d.Seconds())
+		}
+	}
+	if m := stats.Median(rates); m > 0 {
+		return m, nil
+	}
+	err := ErrNoneSucceeded
+	if why := lastErr.Load(); why != nil {
+		err = fmt.Errorf("%w: %w", err, *why)
+	}
+	return 0, err
+}

@@ -1,0 +1,161 @@
+package workload
+
+import (
+	"sync"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// queueSize bounds the operations that wait for a free client. It is large
+// because a full queue turns the open loop into a closed one: 64 Ki operations
+// are half a minute of standstill at 2000/s.
+const queueSize = 64 << 10
+
+// An item is a planned operation on its way to a client.
+type item struct {
+	row    plan.Row
+	due    time.Duration
+	queued time.Duration // lateness when it was queued
+	idle   bool          // a client was free then
+}
+
+// A dispatcher gives each due operation of an open loop to the client that has been free longest, or queues it.
+type dispatcher struct {
+	inbox []chan item // by client
+
+	mu                 sync.Mutex
+	free               []int
+	queue              []item
+	closed             bool
+	dropped, maxQueued int64
+	usage              usage
+}
+
+func newDispatcher(clients int) *dispatcher {
+	d := &dispatcher{usage: usage{clients: int64(clients), PoolData: run.PoolData{Step: int64(usageStep)}}}
+	for slot := range clients {
+		d.inbox, d.free = append(d.inbox, make(chan item, 1)), append(d.free, slot)
+	}
+	return d
+}
+
+// offer never blocks.
+func (d *dispatcher) offer(it item, now time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch {
+	case len(d.free) > 0:
+		it.idle = true
+		d.inbox[d.free[0]] <- it
+		d.free = d.free[1:]
+	case len(d.queue) < queueSize:
+		d.queue = append(d.queue, it)
+		d.maxQueued = max(d.maxQueued, int64(len(d.queue)))
+	default:
+		d.dropped++
+	}
+	d.record(now)
+}
+
+// next waits for the next operation of a client that has finished one.
+func (d *dispatcher) next(slot int, now time.Duration) (it item, ok bool) {
+	d.mu.Lock()
+	if ok = len(d.queue) > 0; ok {
+		it, d.queue = d.queue[0], d.queue[1:]
+	} else {
+		d.free = append(d.free, slot)
+	}
+	d.record(now)
+	closed := d.closed
+	d.mu.Unlock()
+	if !ok && !closed {
+		it, ok = <-d.inbox[slot]
+	}
+	return it, ok
+}
+
+func (d *dispatcher) record(now time.Duration) {
+	d.usage.set(now, int64(len(d.inbox)-len(d.free)), int64(len(d.queue)))
+}
+
+// close ends each client once the queue is empty.
+func (d *dispatcher) close() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.closed = true
+	for _, slot := range d.free {
+		close(d.inbox[slot])
+	}
+}
+
+func (d *dispatcher) queued() int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return int64(len(d.queue))
+}
+
+// deny counts a retry that the budget denied.
+func (d *dispatcher) deny(now time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.usage.Denied++
+	d.usage.DeniedIn[d.usage.advance(now)]++
+}
+
+// Resolution of [run.PoolData]. The step doubles when the series are full, so their size is bounded.
+const (
+	usageStep  = 100 * time.Millisecond
+	usageSteps = 4096
+)
+
+// A usage accumulates [run.PoolData].
+type usage struct {
+	run.PoolData
+	clients          int64
+	at, busy, queued int64 // the latest state
+}
+
+// set records the state that begins now.
+func (u *usage) set(now time.Duration, busy, queued int64) {
+	i := u.advance(now)
+	u.busy, u.queued = busy, queued
+	u.Busy[i], u.Queued[i] = max(u.Busy[i], busy), max(u.Queued[i], queued)
+}
+
+// advance extends the latest state until now, and returns the current step.
+func (u *usage) advance(now time.Duration) int {
+	for {
+		i := int(u.at / u.Step)
+		if i == usageSteps {
+			u.coarsen()
+			continue
+		}
+		if i == len(u.Busy) {
+			u.Busy, u.Queued = append(u.Busy, u.busy), append(u.Queued, u.queued)
+			u.FullFor, u.DeniedIn = append(u.FullFor, 0), append(u.DeniedIn, 0)
+		}
+		if u.at >= int64(now) {
+			return i
+		}
+		until := min(int64(now), int64(i+1)*u.Step)
+		if u.busy == u.clients {
+			u.Full += until - u.at
+			u.FullFor[i] += until - u.at
+		}
+		u.at = until
+	}
+}
+
+// coarsen doubles the step.
+func (u *usage) coarsen() {
+	const n = usageSteps / 2
+	for i := range n {
+		a, b := 2*i, 2*i+1
+		u.Busy[i], u.Queued[i] = max(u.Busy[a], u.Busy[b]), max(u.Queued[a], u.Queued[b])
+		u.FullFor[i], u.DeniedIn[i] = u.FullFor[a]+u.FullFor[b], u.DeniedIn[a]+u.DeniedIn[b]
+	}
+	u.Busy, u.Queued, u.FullFor, u.DeniedIn = u.Busy[:n], u.Queued[:n], u.FullFor[:n], u.DeniedIn[:n]
+	u.Step *= 2
+}

@@ -1,0 +1,125 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"brownout/internal/history"
+)
+
+// passNewsEvery is how often a pass reports its progress.
+const passNewsEvery = 2 * time.Second
+
+// A KeyProgress is the progress of the preload or of the final reads.
+type KeyProgress struct {
+	Phase string        `json:"phase"`
+	Done  int           `json:"done"`
+	Keys  int           `json:"keys"`
+	Took  time.Duration `json:"took_ns"`
+}
+
+// A keyPass sends one operation for each of many keys, outside the measured load. Its clients use the leader,
+// whatever the load prefers.
+type keyPass struct {
+	name          string // the phase in the history
+	keys, clients int
+	patience      time.Duration // the pass ends if no key succeeds for so long
+	news          func(News)    // may be nil
+}
+
+// A passClient is a client of a [keyPass].
+type passClient struct {
+	Client
+	pool   *pool
+	log    *history.Log
+	number int
+}
+
+// run calls do for each key's index, and returns the indexes for which it failed or was never called.
+func (k keyPass) run(
+	ctx context.Context, p *pool, d Dialer, do func(ctx context.Context, c *passClient, n int) bool,
+) (missed []int, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if c, ok := d.(Costly); ok && c.MostClients() > 0 {
+		k.clients = min(k.clients, c.MostClients())
+	}
+	to := p.spec.cluster("leader")
+	to.Final = true
+	var workers sync.WaitGroup
+	var next, done atomic.Int64
+	failed := make([][]int, min(k.keys, k.clients))
+	for i := range failed {
+		client, err := d.Dial(ctx, to)
+		if err != nil {
+			cancel()
+			workers.Wait()
+			return nil, fmt.Errorf("create client: %w", err)
+		}
+		c := &passClient{client, p, p.rec.Log(), p.newNumber()}
+		workers.Go(func() {
+			defer c.Close()
+			_ = warm(ctx, []Client{client}) // the operations report a client that is not ready
+			for n := int(next.Add(1)) - 1; n < k.keys; n = int(next.Add(1)) - 1 {
+				if ctx.Err() == nil && do(ctx, c, n) {
+					done.Add(1)
+				} else {
+					failed[i] = append(failed[i], n)
+				}
+			}
+		})
+	}
+	var watcher sync.WaitGroup
+	watcher.Go(func() { k.watch(ctx, p.rec, &done); cancel() })
+	workers.Wait()
+	cancel()
+	watcher.Wait()
+	return slices.Concat(failed...), p.rec.Flush()
+}
+
+// watch flushes the spool and reports progress. It returns when ctx ends, the spool fails or the pass stalls.
+func (k keyPass) watch(ctx context.Context, rec *history.Recorder, done *atomic.Int64) {
+	began := time.Now()
+	advanced, reported, last := began, began, int64(0)
+	for sleepUntil(ctx, time.Now().Add(min(flushEvery, k.patience))) == nil && rec.Flush() == nil {
+		now := time.Now()
+		if n := done.Load(); n > last {
+			advanced, last = now, n
+		}
+		if now.Sub(advanced) >= k.patience {
+			return
+		}
+		if k.news != nil && now.Sub(reported) >= passNewsEvery {
+			k.news(News{Keys: &KeyProgress{k.name, int(last), k.keys, now.Sub(began)}})
+			reported = now
+		}
+	}
+}
+
+func (c *passClient) within(ctx context.Context, timeout time.Duration, req history.Request) history.Reply {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return c.Do(ctx, req)
+}
+
+// record adds an operation to the history. After an unknown outcome the client continues under a new number.
+func (c *passClient) record(op *history.Op) {
+	c.log.Add(op)
+	if op.Outcome == history.Unknown {
+		c.number = c.pool.newNumber()
+	}
+}
+
+// untilDone repeats try with a backoff until it succeeds or ctx ends, and reports whether it succeeded.
+func untilDone(ctx context.Context, try func() bool) bool {
+	for pause := 5 * time.Millisecond; !try(); pause = min(2*pause, 200*time.Millisecond) {
+		if sleepUntil(ctx, time.Now().Add(pause)) != nil {
+			return false
+		}
+	}
+	return true
+}

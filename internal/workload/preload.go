@@ -1,0 +1,85 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"brownout/internal/history"
+)
+
+// How the keys are written before a load.
+const (
+	preloaders     = 256      // many, so that a store commits in large batches
+	preloadBytes   = 16 << 20 // of values in flight
+	preloadTimeout = 10 * time.Second
+	// preloadWithin is how long a store may acknowledge no write.
+	preloadWithin = 2 * preloadTimeout
+)
+
+// ErrPreload reports a store that stopped accepting the writes of a preload. It matches [ErrNoneSucceeded].
+var ErrPreload error = preloadError{}
+
+type preloadError struct{}
+
+func (preloadError) Error() string { return "the store stopped accepting writes" }
+func (preloadError) Unwrap() error { return ErrNoneSucceeded }
+
+// preload writes every key once and records the writes as phase preload. The run's zero is not known yet, so their
+// times are a counter in the second before it, which keeps their order.
+//
+// An attempt with an unknown outcome stays in the history, because it can still overwrite a write of the load. The
+// next attempt has a value of its own.
+func (p *pool) preload(ctx context.Context, d Dialer, news func(News)) error {
+	l := p.spec.Load
+	kind := p.workload.Write("").Kind
+	var ticks atomic.Int64
+	ticks.Store(-int64(time.Second))
+	var lastErr atomic.Pointer[error]
+	pass := keyPass{
+		name: history.Preload, keys: l.Keys, clients: min(preloaders, max(1, preloadBytes/max(1, l.ValueSize))),
+		patience: preloadWithin, news: news,
+	}
+	missed, err := pass.run(ctx, p, d, func(ctx context.Context, c *passClient, n int) bool {
+		id := history.Preloaded + int64(n)
+		return untilDone(ctx, func() bool {
+			op, req := p.request(id, kind, keyName(n))
+			op.Phase, op.Client, op.Call = history.Preload, c.number, ticks.Add(1)
+			rep := c.within(ctx, max(preloadTimeout, l.Timeout), req)
+			op.Due, op.Return = op.Call, ticks.Add(1)
+			p.fill(&op, req, rep, new(string))
+			if op.Outcome != history.OK && ctx.Err() == nil {
+				lastErr.Store(new(errors.New(op.Error)))
+			}
+			if op.Outcome != history.Fail {
+				c.record(&op)
+				p.written.add(op.Key)
+				id += history.Again
+			}
+			return op.Outcome == history.OK
+		})
+	})
+	if err == nil {
+		err = context.Cause(ctx)
+	}
+	if err == nil && len(missed) > 0 {
+		err = fmt.Errorf("%w after %d of %d keys", ErrPreload, l.Keys-len(missed), l.Keys)
+		if why := lastErr.Load(); why != nil {
+			err = fmt.Errorf("%w: %w", err, *why)
+		}
+	}
+	p.preloaded = err == nil
+	return err
+}
+
+// request returns the workload's operation id, and its request as it is sent.
+func (p *pool) request(id int64, kind history.Kind, key string) (history.Op, history.Request) {
+	req := p.workload.Stream(id, kind, key)
+	op := history.Op{ID: id, Key: key, Kind: kind, Data: history.Payload(kind, req.Data, "")}
+	if req.Value != "" {
+		op.Value, req.Value = new(req.Value), p.spec.padding().OnWire(kind, req.Value)
+	}
+	return op, req
+}

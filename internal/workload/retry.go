@@ -1,0 +1,70 @@
+package workload
+
+import (
+	"math"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/seed"
+)
+
+// The retry budget counts millionths of a token, so that ten deposits of 10 % are exactly one.
+const (
+	retryToken = 1_000_000
+	bucketSize = 100 * retryToken
+)
+
+// A retryPolicy decides whether and when clients retry. Its budget is a token bucket that all clients share. The bucket
+// starts empty, so retries never exceed their share of the operations so far.
+type retryPolicy struct {
+	backoff time.Duration
+	jitter  float64
+	seed    uint64
+	deposit int64 // for each operation; 0 for no budget
+
+	mu     sync.Mutex
+	tokens int64
+}
+
+func newRetryPolicy(l plan.Load, seedOf uint64) *retryPolicy {
+	r := &retryPolicy{backoff: l.Backoff, jitter: l.Jitter, seed: seed.Stream(seedOf, "jitter").Uint64()}
+	if l.RetryBudget > 0 {
+		r.deposit = max(1, int64(math.Round(l.RetryBudget*retryToken)))
+	}
+	return r
+}
+
+// earn credits an operation's first attempt to the budget.
+func (r *retryPolicy) earn() {
+	if r.deposit == 0 {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.tokens = min(r.tokens+r.deposit, bucketSize)
+}
+
+// spend takes a token for a retry, and reports whether there was one.
+func (r *retryPolicy) spend() bool {
+	if r.deposit == 0 {
+		return true
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.tokens < retryToken {
+		return false
+	}
+	r.tokens -= retryToken
+	return true
+}
+
+// pause returns the backoff after attempt id, which had retries before it. The jitter depends only on the seed and id.
+func (r *retryPolicy) pause(id int64, retries int) time.Duration {
+	const longest = float64(24 * time.Hour) // doubling must not overflow
+	var source rand.PCG
+	source.Seed(r.seed, uint64(id))
+	factor := 1 + r.jitter*(float64(source.Uint64()>>11)*0x1p-52-1)
+	return time.Duration(min(math.Ldexp(float64(r.backoff), retries), longest) * factor)
+}
