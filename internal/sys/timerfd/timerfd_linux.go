@@ -1,19 +1,24 @@
 package timerfd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
+	"syscall"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
 // A Timer serves one goroutine at a time.
 type Timer struct {
-	f   *os.File
-	buf [8]byte
+	f    *os.File
+	raw  syscall.RawConn
+	poll func(fd uintptr) bool // expired, bound once
+
+	until time.Time
+	errno syscall.Errno
 }
 
 // New returns a timer of CLOCK_MONOTONIC.
@@ -22,7 +27,13 @@ func New() (*Timer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create timerfd: %w", err)
 	}
-	return &Timer{f: os.NewFile(uintptr(fd), "timerfd")}, nil
+	t := &Timer{f: os.NewFile(uintptr(fd), "timerfd")}
+	t.poll = t.expired
+	if t.raw, err = t.f.SyscallConn(); err != nil {
+		t.f.Close()
+		return nil, fmt.Errorf("create timerfd: %w", err)
+	}
+	return t, nil
 }
 
 // Close releases the timer.
@@ -33,15 +44,6 @@ func (t *Timer) Sleep(ctx context.Context, until time.Time) error {
 	d := time.Until(until)
 	if err := ctx.Err(); err != nil || d <= 0 {
 		return err
-	}
-	conn, err := t.f.SyscallConn()
-	if err != nil {
-		return fmt.Errorf("set timerfd: %w", err)
-	}
-	var errno error
-	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(d))}
-	if err := conn.Control(func(fd uintptr) { errno = unix.TimerfdSettime(int(fd), 0, &spec, nil) }); err != nil || errno != nil {
-		return fmt.Errorf("set timerfd: %w", cmp.Or(err, errno))
 	}
 	// Short waits are not worth the price of watching ctx: its end is seen right after.
 	if d > 50*time.Millisecond {
@@ -57,8 +59,24 @@ func (t *Timer) Sleep(ctx context.Context, until time.Time) error {
 			}
 		}()
 	}
-	if _, err := t.f.Read(t.buf[:]); err != nil && ctx.Err() == nil {
+	t.until, t.errno = until, 0
+	if err := t.raw.Read(t.poll); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("wait for timerfd: %w", err)
 	}
+	if t.errno != 0 {
+		return fmt.Errorf("set timerfd: %w", t.errno)
+	}
 	return ctx.Err()
+}
+
+// expired reports whether the wait is over, and otherwise sets the timer. That also clears earlier expirations, so the
+// file is never read. The system call is raw, so that the runtime's monitor thread stays asleep.
+func (t *Timer) expired(fd uintptr) bool {
+	d := time.Until(t.until)
+	if d <= 0 {
+		return true
+	}
+	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(d))}
+	_, _, t.errno = unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, fd, 0, uintptr(unsafe.Pointer(&spec)), 0, 0, 0)
+	return t.errno != 0
 }

@@ -4,9 +4,12 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"time"
+
+	"brownout/internal/workload"
 )
 
 const (
@@ -30,10 +33,23 @@ type Conns struct {
 // A Conn is a connection with its reader.
 type Conn struct {
 	net.Conn
-	In   *bufio.Reader
-	used time.Time
-	late bool // the answer to the latest question may still come
+	In     *bufio.Reader
+	socket socket
+	used   time.Time
+	inStep bool // the latest question got its answer, so nothing is on its way
+	late   bool // the answer to the latest question may still come
 }
+
+// A socket is the part of a connection that every operation uses.
+type socket interface {
+	io.Reader
+	// request writes a question. It may wait until the reply begins to arrive.
+	request(question []byte) (n int, err error)
+}
+
+type plainSocket struct{ net.Conn }
+
+func (s plainSocket) request(question []byte) (int, error) { return s.Write(question) }
 
 // Close closes all connections.
 func (cs *Conns) Close() error {
@@ -64,13 +80,22 @@ func (cs *Conns) Ask(ctx context.Context, addr string, deadline time.Time, quest
 		cs.Drop(addr)
 		return false, err
 	}
-	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) }) // cancelled before the deadline
-	defer stop()
-	if n, err := conn.Write(question); err != nil {
+	defer conn.SetDeadline(time.Time{}) // else its timer wakes the process for an idle connection
+	if workload.Cancellable(ctx) {
+		defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
+	}
+	var n int
+	if conn.inStep {
+		n, err = conn.socket.request(question)
+	} else {
+		n, err = conn.Write(question)
+	}
+	if err != nil {
 		cs.Drop(addr)
 		return n > 0, err
 	}
 	err = read(conn.In)
+	conn.inStep = err == nil
 	_, conn.late = errors.AsType[lateError](err)
 	if err != nil {
 		if !conn.late {
@@ -155,7 +180,8 @@ func (cs *Conns) to(ctx context.Context, addr string, deadline time.Time) (*Conn
 	if err != nil {
 		return nil, err
 	}
-	conn := &Conn{Conn: raw, In: bufio.NewReader(raw)}
+	conn := &Conn{Conn: raw, socket: newSocket(raw)}
+	conn.In = bufio.NewReader(conn.socket)
 	if cs.Greet != nil {
 		defer context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })()
 		if err := errors.Join(conn.SetDeadline(deadline), cs.Greet(conn)); err != nil {

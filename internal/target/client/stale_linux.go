@@ -3,6 +3,7 @@ package client
 import (
 	"net"
 	"syscall"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -21,8 +22,9 @@ func stale(conn net.Conn) bool {
 	gone := false
 	err = raw.Control(func(fd uintptr) { // not Read, which fails once the last deadline has passed
 		var b [1]byte
-		n, _, err := syscall.Recvfrom(int(fd), b[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
-		gone = n >= 0 && err == nil || err != nil && err != syscall.EAGAIN && err != syscall.EINTR
+		_, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, fd, uintptr(unsafe.Pointer(&b)), 1,
+			unix.MSG_PEEK|unix.MSG_DONTWAIT, 0, 0) // raw, so that the runtime's monitor thread stays asleep
+		gone = errno != unix.EAGAIN && errno != unix.EINTR
 	})
 	return gone || err != nil
 }

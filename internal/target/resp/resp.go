@@ -83,7 +83,7 @@ func read(in *bufio.Reader, depth int) (Reply, error) {
 		r.Null = true
 		return r, nil
 	}
-	if most := map[byte]int64{'$': maxBulk, '*': maxElements}[r.Kind]; n < 0 || n > most {
+	if n < 0 || n > maxBulk || r.Kind == '*' && n > maxElements {
 		return r, fmt.Errorf("%w: length %d", ErrProtocol, n)
 	}
 	if r.Kind == '*' {
@@ -96,8 +96,15 @@ func read(in *bufio.Reader, depth int) (Reply, error) {
 		}
 		return r, nil
 	}
-	bulk := make([]byte, n+2)
-	if _, err := io.ReadFull(in, bulk); err != nil {
+	var bulk []byte
+	if n+2 <= int64(in.Size()) {
+		bulk, err = in.Peek(int(n) + 2)
+		_, _ = in.Discard(len(bulk)) // they are buffered
+	} else {
+		bulk = make([]byte, n+2)
+		_, err = io.ReadFull(in, bulk)
+	}
+	if err != nil {
 		return r, unexpected(err)
 	}
 	if bulk[n] != '\r' || bulk[n+1] != '\n' {
@@ -183,7 +190,7 @@ func Decode(req history.Request, r Reply) (history.Reply, error) {
 		return rep, fmt.Errorf("unexpected reply of type %q to %s", r.Kind, req.Kind)
 	}
 	if r.Kind == '$' && !r.Null {
-		rep.Found = &r.Text
+		rep.Found = new(r.Text)
 	}
 	return rep, nil
 }

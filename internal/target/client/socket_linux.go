@@ -1,0 +1,93 @@
+//go:build !race
+
+package client
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// A fastSocket needs two system calls for a request and its reply. They never block, so they bypass the Go scheduler,
+// which would wake its monitor thread for each. The race detector cannot follow them.
+type fastSocket struct {
+	net.Conn
+	raw        syscall.RawConn
+	send, recv func(fd uintptr) bool // bound once, to save allocations
+
+	// The current system call.
+	buf   []byte
+	n     int
+	errno syscall.Errno
+	tried bool
+}
+
+func newSocket(conn net.Conn) socket {
+	tcp, ok := conn.(*net.TCPConn)
+	if !ok {
+		return plainSocket{conn}
+	}
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return plainSocket{conn}
+	}
+	s := &fastSocket{Conn: conn, raw: raw}
+	s.send = func(fd uintptr) bool {
+		if s.tried {
+			return true
+		}
+		s.call(unix.SYS_SENDTO, fd, unix.MSG_NOSIGNAL)
+		return s.n < len(s.buf)
+	}
+	s.recv = func(fd uintptr) bool {
+		s.call(unix.SYS_RECVFROM, fd, 0)
+		return s.errno != unix.EAGAIN
+	}
+	return s
+}
+
+func (s *fastSocket) call(trap, fd, flags uintptr) {
+	for s.errno = unix.EINTR; s.errno == unix.EINTR; {
+		var n uintptr
+		n, _, s.errno = unix.RawSyscall6(trap, fd, uintptr(unsafe.Pointer(unsafe.SliceData(s.buf))),
+			uintptr(len(s.buf)), flags, 0, 0)
+		s.n, s.tried = max(int(n), 0), true
+	}
+}
+
+// request writes within the wait for the reply. No reply can then precede the wait, and no read has to rule that out.
+func (s *fastSocket) request(question []byte) (int, error) {
+	s.buf, s.n, s.errno, s.tried = question, 0, 0, false
+	_ = s.raw.Read(s.send) // the write below or the next read repeats the error
+	switch {
+	case s.n == len(question):
+		return s.n, nil
+	case s.errno != 0 && s.errno != unix.EAGAIN:
+		return 0, s.failed("write", os.NewSyscallError("write", s.errno))
+	}
+	n, err := s.Write(question[s.n:])
+	return s.n + n, err
+}
+
+func (s *fastSocket) Read(p []byte) (int, error) {
+	s.buf = p
+	switch err := s.raw.Read(s.recv); {
+	case err != nil:
+		return 0, s.failed("read", errors.Unwrap(err))
+	case s.errno != 0:
+		return 0, s.failed("read", os.NewSyscallError("read", s.errno))
+	case s.n == 0 && len(p) > 0:
+		return 0, io.EOF
+	}
+	return s.n, nil
+}
+
+// failed returns the error that package net would.
+func (s *fastSocket) failed(op string, err error) error {
+	return &net.OpError{Op: op, Net: "tcp", Source: s.LocalAddr(), Addr: s.RemoteAddr(), Err: err}
+}
