@@ -28,6 +28,7 @@ type Table struct {
 type tableBlock struct {
 	extent
 	from, to int64
+	call     int64 // of the first record
 }
 
 // tableBlockSize is the size in bytes from which a block is full: about 500 operations.
@@ -71,7 +72,7 @@ func (t *Table) Add(op *Op) {
 		t.open = make([]byte, 0, cap(t.open)) // a pass may have lent texts of the old one
 	}
 	if len(t.open) == 0 {
-		t.blocks = append(t.blocks, tableBlock{from: math.MaxInt64, to: math.MinInt64})
+		t.blocks = append(t.blocks, tableBlock{from: math.MaxInt64, to: math.MinInt64, call: op.Call})
 		t.last.id, t.last.due, t.last.err = 0, 0, t.last.err[:0]
 	}
 	block := &t.blocks[len(t.blocks)-1]
@@ -144,6 +145,18 @@ func (t *Table) During(from, to int64) iter.Seq[*Op] {
 			}
 		}
 	}
+}
+
+// Cuts returns ascending times between from and to, with some 30 000 operations from one to the next.
+func (t *Table) Cuts(from, to int64) (cuts []int64) {
+	const every = 64 // blocks
+	for i := every; i < len(t.blocks); i += every {
+		if at := t.blocks[i].call; at > from && at < to {
+			cuts = append(cuts, at)
+		}
+	}
+	slices.Sort(cuts)
+	return slices.Compact(cuts)
 }
 
 // Close releases the temporary file. An error means that a pass missed operations, so its result is void.

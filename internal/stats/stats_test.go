@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"iter"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -126,7 +127,7 @@ func TestSteady(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			ok, why := Steady(tt.samples, 0, tt.end)
+			ok, why := Steady(listed(tt.samples), 0, tt.end)
 			if ok != (tt.want == "") || !strings.Contains(why, tt.want) {
 				t.Errorf("Steady = %v, %q; want %q", ok, why, tt.want)
 			}
@@ -172,7 +173,7 @@ func TestRecovery(t *testing.T) {
 		{"few operations widen the band", load(rng, 8, 16*s, slowUntil(heal)), 16 * s, 0, 1500 * ms},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := Recovery(tt.samples, 0, 6*s, heal, tt.end)
+			got := NewBand(listed(tt.samples), 0, 6*s).Recovery(listed(tt.samples), heal, tt.end)
 			if got < tt.from || got > tt.to {
 				t.Errorf("Recovery = %v, want %v to %v", time.Duration(got), time.Duration(tt.from), time.Duration(tt.to))
 			}
@@ -190,10 +191,31 @@ func TestRecoveryDoesNotDependOnTheOrder(t *testing.T) {
 			}
 			return ms
 		})
-		want := Recovery(all, 0, 6*s, 8*s, 14*s)
+		want := NewBand(listed(all), 0, 6*s).Recovery(listed(all), 8*s, 14*s)
 		rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-		if got := Recovery(all, 0, 6*s, 8*s, 14*s); got != want {
+		if got := NewBand(listed(all), 0, 6*s).Recovery(listed(all), 8*s, 14*s); got != want {
 			t.Fatalf("Recovery of the shuffled samples = %v, want %v", got, want)
+		}
+	}
+}
+
+func listed(all []Sample) Samples {
+	return func(int64, int64) iter.Seq[Sample] { return slices.Values(all) }
+}
+
+// A window of more samples than a Hist keeps exactly is judged by the histogram's rounded quantiles.
+func TestRoundDownMatchesTheHistogram(t *testing.T) {
+	median := func(v int64) int64 {
+		var h Hist
+		for range exact {
+			h.Record(v)
+		}
+		h.Record(longest)
+		return h.Quantile(0.5)
+	}
+	for _, limit := range []int64{100, 2047, 2048, 4097, 1_234_567, 1 << 30, 1<<30 - 1} {
+		if v := roundDown(limit); median(v) > limit || median(v+1) <= limit {
+			t.Errorf("roundDown(%d) = %d, which rounds to %d, and the next value to %d", limit, v, median(v), median(v+1))
 		}
 	}
 }

@@ -2,6 +2,7 @@ package stats
 
 import (
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 	"time"
@@ -14,6 +15,9 @@ type Sample struct {
 	Latency int64 // measured from Due
 	OK      bool
 }
+
+// Samples yields, in any order, at least the samples that were due or done in [from, to).
+type Samples func(from, to int64) iter.Seq[Sample]
 
 // Thresholds of [Steady].
 const (
@@ -28,22 +32,27 @@ const (
 //
 // Variation is the coefficient of variation over windows (Georges, Buytaert and Eeckhout 2007), less the counting noise
 // of random arrivals; a trend test finds drift.
-func Steady(samples []Sample, start, end int64) (ok bool, why string) {
+func Steady(samples Samples, start, end int64) (ok bool, why string) {
 	width := min(max((end-start)/8, int64(250*time.Millisecond)), int64(time.Second))
 	n := int((end - start) / width)
 	if n < minBuckets {
 		return false, fmt.Sprintf("%v is too short to assess (at least %v)", time.Duration(end-start),
 			time.Duration(minBuckets*width))
 	}
-	counts, latencies := make([]float64, n), make([]Hist, n)
-	total := 0.0
-	for _, s := range samples {
-		if i := (s.Done - start) / width; s.OK && s.Done >= start && i < int64(n) {
-			counts[i]++
-			total++
+	counts, medians, total := make([]float64, n), make([]float64, 0, n), 0.0
+	for i := range counts {
+		from := start + int64(i)*width
+		var latencies Hist
+		for s := range samples(from, from+width) {
+			if s.OK && s.Done >= from && s.Done < from+width {
+				counts[i]++
+			}
+			if s.Due >= from && s.Due < from+width {
+				latencies.Record(s.Latency)
+			}
 		}
-		if i := (s.Due - start) / width; s.Due >= start && i < int64(n) {
-			latencies[i].Record(s.Latency)
+		if total += counts[i]; latencies.N() > 0 {
+			medians = append(medians, float64(latencies.Quantile(0.5)))
 		}
 	}
 	if total < 30 {
@@ -53,12 +62,6 @@ func Steady(samples []Sample, start, end int64) (ok bool, why string) {
 	if cv := excessCV(counts, mean); cv > maxRateCV {
 		return false, fmt.Sprintf("throughput per %v varies by %.0f %% (limit %.0f %%)", time.Duration(width), cv*100,
 			maxRateCV*100)
-	}
-	medians := make([]float64, 0, n)
-	for i := range latencies {
-		if latencies[i].N() > 0 {
-			medians = append(medians, float64(latencies[i].Quantile(0.5)))
-		}
 	}
 	mmean, cv := meanCV(medians)
 	if cv > maxMedianCV {
@@ -97,10 +100,12 @@ func excessCV(counts []float64, mean float64) float64 {
 
 // drift is how much a straight line of robust slope (Theil and Sen: the median
 // of the slopes of all pairs) changes from the first to the last value.
+// Of a long series it takes about 1000 evenly spaced values.
 func drift(ys []float64) float64 {
 	var slopes []float64
-	for i := range ys {
-		for j := i + 1; j < len(ys); j++ {
+	stride := len(ys)/1000 + 1
+	for i := 0; i < len(ys); i += stride {
+		for j := i + stride; j < len(ys); j += stride {
 			slopes = append(slopes, (ys[j]-ys[i])/float64(j-i))
 		}
 	}

@@ -90,7 +90,7 @@ func (rec *record) unavailable(end int64) (busy []span) {
 			delete(since, what)
 		}
 	}
-	for _, e := range sortedEvents(rec.events) {
+	for _, e := range rec.index().sorted {
 		switch {
 		case e.Type == run.NodeExited && !removed[e.Node]:
 			begin("down "+e.Node, e.T)

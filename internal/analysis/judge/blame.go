@@ -141,13 +141,11 @@ func (j *judgement) storeFailed(broken finding) (failed, doubt finding) {
 func (rec *record) workedBefore(stage run.Stage, faults []run.Fault) bool {
 	switch stage {
 	case run.AtReads:
-		return slices.ContainsFunc(rec.all, func(o history.Op) bool {
-			return catalog.IsRead(o.Kind) && o.Outcome == history.OK
-		})
+		return rec.history.readOK
 	case run.AtWrites:
 		last := lastFault(faults, nil)
-		return last != nil && slices.ContainsFunc(rec.ops, func(o history.Op) bool { return acknowledged(&o) }) &&
-			!slices.ContainsFunc(rec.ops, func(o history.Op) bool { return acknowledged(&o) && o.Call > last.End })
+		later := func(o *history.Op) bool { return acknowledged(o) && o.Call > last.End }
+		return last != nil && rec.find(always, acknowledged) != nil && rec.find(span{last.End, always.end}, later) == nil
 	}
 	return true
 }
@@ -220,9 +218,7 @@ func (j *judgement) stillActive() finding {
 		restarted := slices.ContainsFunc(j.rec.events, func(e run.Event) bool {
 			return e.Type == run.NodeStarted && e.T >= f.Start-slack && slices.Contains(f.Nodes, e.Node)
 		})
-		probed := slices.ContainsFunc(j.rec.events, func(e run.Event) bool {
-			return e.Type == run.FaultVerified && e.Fault == f.ID
-		})
+		probed := j.rec.hasEvent(f.ID, run.FaultVerified)
 		if !restarted || probed && !matches(f.Kind, "process", "power", "disk.torn", "memory.oom") {
 			return finding{run.FaultNotHealed, fmt.Sprintf("fault %s %s was not verified as healed", f.ID, f.Kind)}
 		}

@@ -17,13 +17,8 @@ import (
 // check runs the checks of the plan's workload. A check without a clear verdict is inconclusive.
 func (rec *record) check(ctx context.Context, opt Options) (catalog.Report, error) {
 	w := rec.workload
-	for i := range rec.all {
-		if o := &rec.all[i]; !slices.Contains(w.Ops, string(o.Kind)) {
-			return catalog.Report{}, &history.LineError{
-				Line: i + 1,
-				Err:  fmt.Errorf("workload %s has no operation %q", w.Name, o.Kind),
-			}
-		}
+	if rec.history.stray != nil {
+		return catalog.Report{}, rec.history.stray
 	}
 	report, err := w.Check(ctx, rec.all, opt.checker())
 	if len(report.Checks) == 0 && rec.plan.Load.Tool == nil {
@@ -52,7 +47,7 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, report catalo
 		}
 		res.Checks = report.Checks
 		res.Consistency = run.Consistency{
-			Verdict: run.NotChecked, Why: why, Ops: len(rec.all),
+			Verdict: run.NotChecked, Why: why, Ops: rec.history.n,
 			Violations: []run.Conflict{},
 		}
 		res.Durability = run.Durability{Verdict: run.NotChecked, Why: why, Lost: []run.LostWrite{}}

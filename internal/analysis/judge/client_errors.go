@@ -3,9 +3,8 @@ package judge
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
-	"sync"
+	"strings"
 
 	"brownout/internal/history"
 	"brownout/internal/run"
@@ -14,30 +13,65 @@ import (
 // mostErrors are told; there may be thousands that differ in a number.
 const mostErrors = 3
 
-var digits = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[0-9]+(\.[0-9]+)?`) })
+// maxErrorTexts bounds the distinct errors that are counted. Later ones are too rare to be reported.
+const maxErrorTexts = 10_000
 
-// clientErrors says what clients were told most often of operations that were not done, or of
-// which it is not known. Texts that differ only in numbers count as one, which the first stands for.
-func (rec *record) clientErrors() []run.ClientError { return commonErrors(rec.ops) }
+// clientErrors returns the most common errors of the measured operations.
+func (rec *record) clientErrors() []run.ClientError {
+	var all errorTally
+	for o := range rec.table.All() {
+		all.add(o)
+	}
+	return all.common()
+}
 
-func commonErrors(ops []history.Op) []run.ClientError {
-	all := map[string]*run.ClientError{}
-	for i := range ops {
-		o := &ops[i]
-		if o.Error == "" || o.Outcome == history.OK {
+// An errorTally counts the errors of operations that did not succeed. Texts that differ only in numbers count as one,
+// which the first stands for.
+type errorTally struct {
+	byText map[string]*run.ClientError
+	key    []byte
+}
+
+func (t *errorTally) add(o *history.Op) {
+	if o.Error == "" || o.Outcome == history.OK {
+		return
+	}
+	t.key = appendWithoutNumbers(append(t.key[:0], o.Outcome...), o.Error)
+	if e := t.byText[string(t.key)]; e != nil {
+		e.Count++
+	} else if len(t.byText) < maxErrorTexts {
+		if t.byText == nil {
+			t.byText = map[string]*run.ClientError{}
+		}
+		t.byText[string(t.key)] = &run.ClientError{Outcome: string(o.Outcome), Text: strings.Clone(o.Error), Count: 1}
+	}
+}
+
+// appendWithoutNumbers appends text with a # for each integer or decimal fraction.
+func appendWithoutNumbers(b []byte, text string) []byte {
+	skipDigits := func(i int) int {
+		for i < len(text) && text[i] >= '0' && text[i] <= '9' {
+			i++
+		}
+		return i
+	}
+	for i := 0; i < len(text); {
+		end := skipDigits(i)
+		if end == i {
+			b, i = append(b, text[i]), i+1
 			continue
 		}
-		key := string(o.Outcome) + digits().ReplaceAllString(o.Error, "#")
-		e := all[key]
-		if e == nil {
-			e = &run.ClientError{Outcome: string(o.Outcome), Text: o.Error}
-			all[key] = e
+		if end < len(text) && text[end] == '.' && skipDigits(end+1) > end+1 {
+			end = skipDigits(end + 1)
 		}
-		e.Count++
+		b, i = append(b, '#'), end
 	}
-	var out []run.ClientError
-	for _, key := range slices.Sorted(maps.Keys(all)) {
-		out = append(out, *all[key])
+	return b
+}
+
+func (t *errorTally) common() (out []run.ClientError) {
+	for _, key := range slices.Sorted(maps.Keys(t.byText)) {
+		out = append(out, *t.byText[key])
 	}
 	slices.SortStableFunc(out, func(a, b run.ClientError) int { return cmp.Compare(b.Count, a.Count) })
 	return out[:min(len(out), mostErrors)]

@@ -23,7 +23,7 @@ func TestClientErrors(t *testing.T) {
 		{Outcome: "fail", Text: "denied", Count: 1},
 		{Outcome: "fail", Text: "full", Count: 1},
 	}
-	if diff := cmp.Diff(want, (&record{ops: ops}).clientErrors()); diff != "" {
+	if diff := cmp.Diff(want, (&record{table: history.NewTable(ops)}).clientErrors()); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -28,26 +28,37 @@ func (rec *record) waiting() []span {
 	if rec.plan.Load.Closed || clients < 1 || !rec.bed.byPeriod() {
 		return nil
 	}
-	calls, returns := make([]int64, 0, len(rec.ops)), make([]int64, 0, len(rec.ops))
-	for i := range rec.ops {
-		if o := &rec.ops[i]; o.Return > o.Call { // else never sent
-			calls, returns = append(calls, o.Call), append(returns, o.Return)
-		}
-	}
-	slices.Sort(calls)
-	slices.Sort(returns)
 	var out []span
-	// The last call that made all clients busy, until one of them had its answer.
-	for i := clients - 1; i < len(calls); i++ {
-		free := returns[i-clients+1] // by then, one answer more has come than clients can be without
-		if free <= calls[i] {
-			continue
+	var calls, returns []int64 // sorted, and not yet paired
+	skip := clients - 1
+	for part := range rec.parts(always) {
+		for o := range rec.during(part.start, part.end) {
+			if o.Return <= o.Call { // never sent
+				continue
+			}
+			if part.has(o.Call) {
+				calls = append(calls, o.Call)
+			}
+			if part.has(o.Return) || o.Return == always.end && part.end == always.end {
+				returns = append(returns, o.Return)
+			}
 		}
-		if n := len(out); n > 0 && calls[i] <= out[n-1].end+between {
-			out[n-1].end = max(out[n-1].end, free)
-			continue
+		slices.Sort(calls)
+		slices.Sort(returns)
+		n := min(skip, len(calls))
+		calls, skip = slices.Delete(calls, 0, n), skip-n
+		// Call number i makes all clients busy until answer number i-clients+1.
+		n = min(len(calls), len(returns))
+		for i, free := range returns[:n] {
+			switch last := len(out) - 1; {
+			case free <= calls[i]:
+			case last >= 0 && calls[i] <= out[last].end+between:
+				out[last].end = max(out[last].end, free)
+			default:
+				out = append(out, span{calls[i], free})
+			}
 		}
-		out = append(out, span{calls[i], free})
+		calls, returns = slices.Delete(calls, 0, n), slices.Delete(returns, 0, n)
 	}
 	return out
 }
@@ -69,14 +80,14 @@ func (rec *record) waited(phases []run.Phase) (out []run.Waited) {
 	if rec.plan.Load.Closed || !rec.bed.byPeriod() {
 		return nil
 	}
-	waiting := rec.waiting()
+	waiting := rec.index().waiting()
 	for _, p := range phases {
 		if !counts(p.Name) || p.End <= p.Start {
 			continue
 		}
 		w := run.Waited{Phase: p.Name, Share: float64(within(waiting, p.Start, p.End)) / float64(p.End-p.Start)}
 		due, sent := 0, 0
-		for o := range rec.with(asSlowest).due() {
+		for o := range rec.with(asSlowest).due(span{p.Start, p.End}) {
 			if o.Due >= p.Start && o.Due < p.End {
 				due++
 				if unsent(o) {
@@ -130,8 +141,7 @@ func (c *crowd) in(t int64) bool { return c != nil && within(c.spans, t, t+1) > 
 func (rec *record) newCrowd(waiting, periods []span) *crowd {
 	c := &crowd{spans: periods}
 	due, sent := 0, 0
-	for i := range rec.ops {
-		o := &rec.ops[i]
+	for o := range rec.during(periods[0].start, periods[len(periods)-1].end) {
 		if c.in(o.Due) && within(waiting, o.Due, o.Due+1) > 0 {
 			due++
 		}
@@ -165,7 +175,7 @@ func (j *judgement) fewClients(p expectation, v run.Verdict) string {
 	if p.err != nil || !p.Metric.Service && p.Metric.Name != "throughput" {
 		return ""
 	}
-	waiting := j.rec.waiting()
+	waiting := j.rec.index().waiting()
 	own, base := expect.Periods(p.Sentence, j.numbersOf())
 	for _, side := range [][]expect.Span{own, base, slices.Concat(own, base)} {
 		periods, share := mostlyWaiting(waiting, united(side))

@@ -3,13 +3,11 @@ package judge
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/history"
-	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -187,26 +185,6 @@ func forAt(s run.Still) string {
 	return fmt.Sprintf("for %s at %s", quantity.Time(s.End-s.Start), quantity.At(s.Start))
 }
 
-// faulty reports whether a fault of one of these families was in force on a node
-// ("" for any) at some time of s.
-func (rec *record) faulty(node string, s run.Still, families []string) bool {
-	return slices.ContainsFunc(rec.plan.Faults, func(p plan.Fault) bool {
-		family, _, _ := strings.Cut(p.Kind, ".")
-		if !slices.Contains(families, family) {
-			return false
-		}
-		f := run.Fault{ID: p.ID}
-		fired, healed := rec.follow(&f)
-		if !healed {
-			f.End = math.MaxInt64 - slack
-		}
-		at := node == "" || slices.ContainsFunc(f.Nodes, func(n string) bool { // or a link, as "n1>n2"
-			return slices.Contains(strings.Split(n, ">"), node)
-		})
-		return fired && at && s.Start <= f.End+slack && s.End >= f.Start-slack
-	})
-}
-
 // A lens shows a run as it may have been without some disturbances: what was open
 // then took as much less time as they lasted, and did not fail. What really would
 // have been lies between that and what was measured, so that a verdict which both
@@ -327,7 +305,7 @@ func (l *lens) length(spans []expect.Span) (ns int64) {
 // outside of the times that the expectation is about cannot, nor can what was too
 // short to move its number past the limit.
 func (j *judgement) shaken(p expectation, v run.Verdict) disturbance {
-	all := j.rec.disturbances()
+	all := j.rec.index().disturbances()
 	if p.err != nil || len(all) == 0 {
 		return disturbance{}
 	}

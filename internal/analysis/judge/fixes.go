@@ -72,7 +72,7 @@ func (rec *record) compare(f *run.Fix, all []run.Fix, phases []run.Phase) (until
 		if end <= start {
 			return nil
 		}
-		kinds, _ := Numbers(rec.ops, 1, start, end)
+		kinds, _ := Numbers(rec.table, 1, start, end)
 		o := kinds[allKinds]
 		return &run.Pace{P50: o.Response.P50, P99: o.Response.P99, Throughput: o.Rate, N: o.Response.N}
 	}
@@ -153,8 +153,8 @@ func (rec *record) thinned(f *run.Fix, until int64) {
 
 // countDue is how many operations were due in a time.
 func (rec *record) countDue(start, end int64) (n int) {
-	for i := range rec.ops {
-		if o := &rec.ops[i]; o.Due >= start && o.Due < end {
+	for o := range rec.during(start, end) {
+		if o.Due >= start && o.Due < end {
 			n++
 		}
 	}
@@ -166,8 +166,8 @@ func (rec *record) countDue(start, end int64) (n int) {
 func (rec *record) clientsIn(start, end int64) int {
 	seen := map[int]bool{}
 	renamed := 0
-	for i := range rec.ops {
-		if o := &rec.ops[i]; o.Call >= start && o.Call < end {
+	for o := range rec.during(start, end) {
+		if o.Call >= start && o.Call < end {
 			seen[o.Client] = true
 			if o.Outcome != history.OK && o.Outcome != history.Fail {
 				renamed++

@@ -101,7 +101,7 @@ func (j *judgement) against(c run.Claim, at int64) run.Breach {
 
 // voided names the first event up to some time that a claim does not cover, and why; "" if there is none.
 func (rec *record) voided(c run.Claim, at int64) string {
-	for _, e := range sortedEvents(rec.events) {
+	for _, e := range rec.index().sorted {
 		name := cmp.Or(e.Fix, e.Fault) + " " + e.Kind
 		switch data := e.Requested["data"]; {
 		case e.T-slack > at:

@@ -14,7 +14,6 @@ import (
 	"io"
 	"io/fs"
 	"maps"
-	"slices"
 	"time"
 
 	"brownout/checker"
@@ -42,9 +41,10 @@ type record struct {
 	plan     plan.Plan
 	workload catalog.Workload
 	expected []expectation // the plan's
-	ops      []history.Op  // the workload's, without the final reads
+	history  recorded
 	all      []history.Op
-	table    *history.Table
+	table    *history.Table // the measured operations
+	indexed  *index
 	fsys     fs.FS
 	events   []run.Event
 	bed      testbed
@@ -54,8 +54,9 @@ type record struct {
 	lens     *lens  // through which times are looked at; nil: as they were measured
 	crowd    *crowd // the same for what more clients would have changed
 
-	dropped []history.Op // that were due and are not in the history: only when, and that they failed
-	never   neverSent    // how operations count that were never sent
+	dropped *history.Table // that were due and are not in the history: only when, and that they failed
+	served  []span         // periods whose operations count as answered at once
+	never   neverSent      // how operations count that were never sent
 }
 
 // Judge returns the result of the run in fsys. An error names the missing or corrupt file, with the line if possible;
@@ -173,16 +174,13 @@ func read(fsys fs.FS) (*record, error) {
 	if err != nil {
 		return nil, err
 	}
-	rec.ops = withoutFinalReads(rec.all)
-	rec.table = history.NewTable(rec.ops)
-	for _, a := range rec.accumulators() {
-		for i := range rec.all {
-			a.Add(&rec.all[i])
-		}
+	rec.table = &history.Table{}
+	if err := rec.readHistory(fsys); err != nil {
+		return nil, err
 	}
 	rec.residue = run.Residue(fsys)
 	rec.readFailure(fsys)
-	if err := rec.whole(len(rec.ops)); err != nil {
+	if err := rec.whole(rec.table.Len()); err != nil {
 		return nil, fmt.Errorf("%s: %w", run.HistoryFile, err)
 	}
 	return &rec, nil
@@ -214,20 +212,6 @@ func (rec *record) whole(ops int) error {
 	return nil
 }
 
-// withoutFinalReads returns the operations without the final reads, which are the last
-// as runs record them: then nothing is copied.
-func withoutFinalReads(all []history.Op) []history.Op {
-	final := func(o history.Op) bool { return o.Phase != "" }
-	n := slices.IndexFunc(all, final)
-	if n < 0 {
-		return all
-	}
-	if !slices.ContainsFunc(all[n:], func(o history.Op) bool { return !final(o) }) {
-		return all[:n:n]
-	}
-	return slices.DeleteFunc(slices.Clone(all), final)
-}
-
 // missing says that a file which is not there makes the directory no whole run.
 func missing(err error) error {
 	if p, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(err, fs.ErrNotExist) {
@@ -248,6 +232,7 @@ func (rec *record) result(ctx context.Context, report catalog.Report, why run.Di
 		Downstream: rec.downstream(),
 	}
 	rec.dropped = rec.lostOps()
+	defer rec.dropped.Close()
 	res.Load, res.Host = rec.load(res.Phases), rec.noise(res.Phases)
 	res.Faults = rec.faults(res.Phases)
 	rec.entries = rec.loadEntries(res.Phases)
@@ -256,6 +241,7 @@ func (rec *record) result(ctx context.Context, report catalog.Report, why run.Di
 	rec.markNotBack(res.Faults)
 	res.FailedNodes = rec.failed
 	res.Actions, res.Fixes = rec.actions(res.Phases), rec.fixes(res.Phases)
+	res.Resources = rec.resources()
 	rec.overlap(res.Faults)
 	rec.addChecks(ctx, &res, report)
 	res.Progress = rec.progress(res.Faults)
@@ -297,13 +283,6 @@ func (rec *record) stopped() *run.Stopped {
 	}
 	v := rec.bed.violated
 	return &run.Stopped{Why: e.Text, Op: v.Op, Returned: v.Returned, Found: v.Found - v.Returned, StoppedIn: e.T - v.Returned}
-}
-
-// sortedEvents returns events by time; equal times keep the file's order.
-func sortedEvents(events []run.Event) []run.Event {
-	out := slices.Clone(events)
-	slices.SortStableFunc(out, func(a, b run.Event) int { return int(min(max(a.T-b.T, -1), 1)) })
-	return out
 }
 
 func cloneOr(m map[string]any) map[string]any {

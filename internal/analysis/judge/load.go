@@ -53,8 +53,8 @@ func (rec *record) load(phases []run.Phase) run.Load {
 	}
 	if out.Lateness.N == 0 {
 		var base stats.Hist
-		for i := range rec.ops {
-			if o := &rec.ops[i]; based && o.Due >= b.Start && o.Due < b.End {
+		for o := range rec.during(b.Start, b.End) {
+			if based && o.Due >= b.Start && o.Due < b.End {
 				base.Record(o.Call - o.Due)
 			}
 		}
@@ -66,7 +66,7 @@ func (rec *record) load(phases []run.Phase) run.Load {
 	}
 	limit := max(maxLateness, time.Duration(maxLatenessPart*float64(puts.Response.P99)))
 	late := time.Duration(out.Lateness.P99)
-	total := int64(len(rec.ops)) + out.Dropped
+	total := int64(rec.table.Len()) + out.Dropped
 	out.Waited = rec.waited(phases)
 	starvation, starved := rec.starvedBaseline(phases)
 	switch {

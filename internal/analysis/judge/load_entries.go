@@ -47,14 +47,14 @@ func (rec *record) withRecovery(entries []run.LoadEntry, phases []run.Phase) []r
 		return nil
 	}
 	entries = slices.Clone(entries)
-	base, based := phase(phases, "baseline")
-	samples := rec.samples()
+	var ended []recoveryTime
 	for i := range entries {
 		e := &entries[i]
-		if e.Recovery = -1; based && e.End > e.Start {
-			e.Recovery = rec.recovery(samples, base, e.End)
+		if e.Recovery = -1; e.End > e.Start {
+			ended = append(ended, recoveryTime{e.End, &e.Recovery})
 		}
 	}
+	rec.timeRecoveries(ended, phases)
 	return entries
 }
 

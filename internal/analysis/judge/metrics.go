@@ -38,13 +38,7 @@ func (j *judgement) numbersOf() expect.Numbers {
 	return n
 }
 
-func (rec *record) fired(id string) bool {
-	return slices.ContainsFunc(rec.events, func(e run.Event) bool { return e.Type == run.FaultFired && e.Fault == id })
-}
-
-func in(spans []expect.Span, t int64) bool {
-	return slices.ContainsFunc(spans, func(s expect.Span) bool { return t >= s.Start && t < s.End })
-}
+func (rec *record) fired(id string) bool { return rec.hasEvent(id, run.FaultFired) }
 
 // of returns whether an operation is one of ops.
 func (rec *record) of(ops expect.Ops) func(o *history.Op) bool {
@@ -64,8 +58,8 @@ func (rec *record) of(ops expect.Ops) func(o *history.Op) bool {
 func (rec *record) latencies(ops expect.Ops, service bool, spans []expect.Span) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
 		of := rec.of(ops)
-		for o := range rec.due() {
-			if !of(o) || !in(spans, o.Due) {
+		for o := range rec.dueIn(spans) {
+			if !of(o) {
 				continue
 			}
 			from := o.Due
@@ -105,8 +99,8 @@ func (rec *record) mean(ops expect.Ops, service bool, spans []expect.Span) (ns, 
 func (rec *record) count(ops expect.Ops, spans []expect.Span) expect.Counts {
 	var c expect.Counts
 	of := rec.of(ops)
-	for o := range rec.due() {
-		if !of(o) || !in(spans, o.Due) {
+	for o := range rec.dueIn(spans) {
+		if !of(o) {
 			continue
 		}
 		outcome := rec.lens.outcome(o)
@@ -128,14 +122,15 @@ func (rec *record) count(ops expect.Ops, spans []expect.Span) expect.Counts {
 func (rec *record) completed(ops expect.Ops, spans []expect.Span) int64 {
 	n, crowded := int64(0), int64(0)
 	of := rec.of(ops)
-	for i := range rec.ops {
-		o := &rec.ops[i]
-		switch at := rec.lens.returned(o); {
-		case rec.lens.outcome(o) != history.OK || !of(o) || !in(spans, at):
-		case rec.crowd.in(at):
-			crowded++
-		default:
-			n++
+	for _, s := range united(spans) {
+		for o := range rec.during(s.start, s.end) {
+			switch at := rec.lens.returned(o); {
+			case rec.lens.outcome(o) != history.OK || !of(o) || !s.has(at):
+			case rec.crowd.in(at):
+				crowded++
+			default:
+				n++
+			}
 		}
 	}
 	if crowded > 0 {
@@ -167,13 +162,13 @@ type change struct {
 }
 
 func (rec *record) changesIn(shard string, spans []expect.Span) int {
-	n := 0
+	n, periods := 0, united(spans)
 	for _, c := range rec.leaderChanges() {
 		byFault := func() bool {
 			return rec.faulty("", run.Still{Start: c.at - int64(hangAfter), End: c.at},
 				slices.Concat(stopFaults, partitionFaults))
 		}
-		if in(spans, c.at) && !rec.lens.moved(c.at, byFault) && (shard == "" || shard == c.shard) {
+		if within(periods, c.at, c.at+1) > 0 && !rec.lens.moved(c.at, byFault) && (shard == "" || shard == c.shard) {
 			n++
 		}
 	}

@@ -18,7 +18,7 @@ import (
 // sooner: an interrupted run. Recovery does not begin while a fault overruns.
 func (rec *record) phases() []run.Phase {
 	out := []run.Phase{}
-	for _, e := range sortedEvents(rec.events) {
+	for _, e := range rec.index().sorted {
 		if e.Type == run.PhaseStarted && e.Phase != "" {
 			if n := len(out); n > 0 {
 				out[n-1].End = e.T
@@ -53,7 +53,9 @@ func (rec *record) overrun() (end int64) {
 }
 
 // end is when the load ended: by plan, or before.
-func (rec *record) end() int64 {
+func (rec *record) end() int64 { return rec.index().end() }
+
+func (rec *record) findEnd() int64 {
 	end := int64(math.MaxInt64)
 	if n := len(rec.plan.Phases); n > 0 {
 		end = int64(rec.plan.Phases[n-1].End)
@@ -71,21 +73,11 @@ func (rec *record) end() int64 {
 	}
 	if end == math.MaxInt64 {
 		end = 0
-		for i := range rec.ops {
-			end = max(end, rec.ops[i].Return)
+		for o := range rec.table.All() {
+			end = max(end, o.Return)
 		}
 	}
 	return end
-}
-
-// last returns the last event of a type.
-func (rec *record) last(t run.EventType) (run.Event, bool) {
-	for _, e := range slices.Backward(rec.events) {
-		if e.Type == t {
-			return e, true
-		}
-	}
-	return run.Event{}, false
 }
 
 // A tally collects the operations of one kind in an interval.
@@ -131,25 +123,20 @@ const allKinds = "all"
 // Numbers returns counts and latencies of the operations due in [start, end): by kind, in total, and by shard if there
 // are several. The rate counts completions in the interval, whenever they were due, so a backlog is not credited to the
 // stall that caused it.
-func Numbers(ops []history.Op, ofShards int, start, end int64) (kinds map[string]run.Ops, shards []run.Ops) {
+func Numbers(ops *history.Table, ofShards int, start, end int64) (kinds map[string]run.Ops, shards []run.Ops) {
 	tallies := map[string]*tally{allKinds: {}}
-	byShard := make([]tally, ofShards)
-	kindOf := func(kind string) *tally {
-		t := tallies[kind]
-		if t == nil {
-			t = &tally{}
-			tallies[kind] = t
-		}
-		return t
-	}
-	for i := range ops {
-		o := &ops[i]
+	all, byShard := tallies[allKinds], make([]tally, ofShards)
+	for o := range ops.During(start, end) {
 		due := o.Due >= start && o.Due < end
 		done := o.Outcome == history.OK && o.Return >= start && o.Return < end
 		if !due && !done {
 			continue
 		}
-		for _, t := range [...]*tally{kindOf(string(o.Kind)), kindOf(allKinds), &byShard[slots.ShardOf(o.Key, len(byShard))]} {
+		if tallies[string(o.Kind)] == nil {
+			tallies[string(o.Kind)] = &tally{}
+		}
+		into := []*tally{tallies[string(o.Kind)], all, &byShard[slots.ShardOf(o.Key, ofShards)]}
+		for _, t := range into[:min(ofShards+1, len(into))] { // one shard has no numbers of its own
 			if due {
 				t.add(o)
 			}
@@ -171,17 +158,6 @@ func Numbers(ops []history.Op, ofShards int, start, end int64) (kinds map[string
 	return kinds, shards
 }
 
-// samples returns the operations as package stats wants them, at the times of [record.offered].
-func (rec *record) samples() []stats.Sample {
-	out := make([]stats.Sample, len(rec.ops))
-	for i := range rec.ops {
-		o := &rec.ops[i]
-		done := rec.lens.returned(o)
-		out[i] = stats.Sample{Due: rec.offered(o.Due), Done: rec.offered(done), Latency: done - o.Due, OK: rec.lens.outcome(o) == history.OK}
-	}
-	return out
-}
-
 // phase returns the phase called name.
 func phase(phases []run.Phase, name string) (run.Phase, bool) {
 	i := slices.IndexFunc(phases, func(p run.Phase) bool { return p.Name == name })
@@ -193,9 +169,8 @@ func phase(phases []run.Phase, name string) (run.Phase, bool) {
 
 // faults returns what became of each planned fault, in the plan's order.
 func (rec *record) faults(phases []run.Phase) []run.Fault {
-	out := []run.Fault{}
-	base, based := phase(phases, "baseline")
-	samples := rec.samples()
+	out := make([]run.Fault, 0, len(rec.plan.Faults))
+	var ended []recoveryTime
 	for _, p := range rec.plan.Faults {
 		f := run.Fault{
 			ID: p.ID, Kind: p.Kind, Nodes: []string{}, Requested: cloneOr(p.Params), Measured: map[string]any{},
@@ -207,20 +182,18 @@ func (rec *record) faults(phases []run.Phase) []run.Fault {
 			f.Why = cmp.Or(f.Why, neverFired)
 		case !healed:
 			f.End = max(rec.end(), f.Start)
-		case based:
-			f.Recovery = rec.recovery(samples, base, f.End)
 		}
-		out = append(out, f)
+		if out = append(out, f); fired && healed {
+			ended = append(ended, recoveryTime{f.End, &out[len(out)-1].Recovery}) // out never moves
+		}
 	}
+	rec.timeRecoveries(ended, phases)
 	return out
 }
 
 // follow reads the events of one fault into f.
 func (rec *record) follow(f *run.Fault) (fired, healed bool) {
-	for _, e := range sortedEvents(rec.events) {
-		if e.Fault != f.ID {
-			continue
-		}
+	for _, e := range rec.index().byFault[f.ID] {
 		switch e.Type {
 		case run.FaultFired:
 			fired = true

@@ -41,11 +41,22 @@ func (rec *record) progress(faults []run.Fault) run.Progress {
 	worst := run.Progress{Verdict: run.NotChecked, Why: "no write was attempted"}
 	severity := []string{progressOK, stalled, unknown, hang}
 	any := false
-	for shard, w := range rec.writes() {
-		if len(w.calls) == 0 {
+	whole := rec.silences(span{always.start, rec.end()})
+	inQuiet := make([][]silence, len(whole)) // by shard
+	for _, quiet := range rec.quiet(faults) {
+		if quiet.end-quiet.start < int64(hangAfter) {
 			continue
 		}
-		p := rec.progressOf(w, faults)
+		for shard, s := range rec.silences(quiet) {
+			inQuiet[shard] = append(inQuiet[shard], s)
+		}
+	}
+	for shard, s := range whole {
+		if !s.tried && rec.findWrite(shard, attempted) == nil {
+			continue
+		}
+		s.acked = s.acked || rec.findWrite(shard, acknowledged) != nil
+		p := rec.progressOf(s, inQuiet[shard])
 		if p.Shard = shard; shard > 0 || rec.plan.Target.Shards() > 1 {
 			p.Why = strings.Replace(p.Why, "no write was", fmt.Sprintf("no write to shard %d was", shard), 1)
 		}
@@ -57,37 +68,25 @@ func (rec *record) progress(faults []run.Fault) run.Progress {
 	return worst
 }
 
-// A shardWrites is when the writes to a shard were called and acknowledged, in order.
-type shardWrites struct{ calls, acks []int64 }
-
-func (rec *record) writes() []shardWrites {
-	out := make([]shardWrites, rec.plan.Target.Shards())
-	for i := range rec.all {
-		o := &rec.all[i]
-		if catalog.IsRead(o.Kind) {
-			continue
-		}
-		w := &out[slots.ShardOf(o.Key, len(out))]
-		if acknowledged(o) {
-			w.acks = append(w.acks, o.Return)
-		}
-		if o.Error == "" || o.Return > o.Call { // else never sent
-			w.calls = append(w.calls, o.Call)
-		}
-	}
-	for i := range out {
-		slices.Sort(out[i].calls)
-		slices.Sort(out[i].acks)
-	}
-	return out
+// attempted reports whether an operation is a write that was sent.
+func attempted(o *history.Op) bool {
+	return !catalog.IsRead(o.Kind) && (o.Error == "" || o.Return > o.Call)
 }
 
-func (rec *record) progressOf(w shardWrites, faults []run.Fault) run.Progress {
+// findWrite returns the first matching write to a shard that had not ended before the load did.
+func (rec *record) findWrite(shard int, match func(*history.Op) bool) *history.Op {
+	return rec.find(span{rec.end(), always.end}, func(o *history.Op) bool {
+		return match(o) && slots.ShardOf(o.Key, rec.plan.Target.Shards()) == shard
+	})
+}
+
+// progressOf judges a shard by its silences in the whole run and in the fault-free periods.
+func (rec *record) progressOf(whole silence, inQuiet []silence) run.Progress {
 	longest, excused := run.Progress{}, run.Progress{}
-	for _, quiet := range rec.quiet(faults) {
-		p := longestSilence(w, quiet)
+	for _, s := range inQuiet {
+		p := s.longest
 		silent := p.End - p.Start
-		if silent < int64(hangAfter) || p.Tried < hangTried || rec.ranFull(w, quiet, p) {
+		if silent < int64(hangAfter) || p.Tried < hangTried || rec.ranFull(s) {
 			continue
 		}
 		stood, starved := rec.stood(span{p.Start, p.End}), rec.starvedWrites(span{p.Start, p.End})
@@ -118,9 +117,9 @@ func (rec *record) progressOf(w shardWrites, faults []run.Fault) run.Progress {
 	case excused.End > excused.Start:
 		return excused
 	}
-	longest = longestSilence(w, span{w.calls[0], max(rec.end(), w.calls[0])})
+	longest = whole.longest
 	longest.Verdict = progressOK
-	if longest.End-longest.Start >= int64(hangAfter) && longest.Tried >= hangTried || len(w.acks) == 0 {
+	if longest.End-longest.Start >= int64(hangAfter) && longest.Tried >= hangTried || !whole.acked {
 		longest.Verdict = stalled
 		longest.Why = fmt.Sprintf("no write was acknowledged for %s starting at %s",
 			quantity.Time(longest.End-longest.Start), quantity.At(longest.Start))
@@ -147,26 +146,69 @@ func (rec *record) stood(s span) (sum int64) {
 
 type span struct{ start, end int64 }
 
-// longestSilence returns the longest time within s from a write's call, or an
-// acknowledgement, to the next acknowledgement or the end of s.
-func longestSilence(w shardWrites, s span) run.Progress {
-	calls, acks := w.calls, w.acks
-	var best run.Progress
-	take := func(start, end int64) {
-		from, _ := slices.BinarySearch(calls, start)
-		to, _ := slices.BinarySearch(calls, end)
-		if from < to && end-calls[from] > best.End-best.Start {
-			best = run.Progress{Start: calls[from], End: end, Tried: to - from}
+// A silence describes the writes to one shard in a period.
+type silence struct {
+	longest      run.Progress // from a write's call to the next acknowledgement, or to the end of the period
+	open         run.Progress // the calls since the last acknowledgement
+	tried, acked bool
+	firstAck     int64
+}
+
+func (s *silence) call(at int64) {
+	if s.open.Tried == 0 {
+		s.open.Start = at
+	}
+	s.open.Tried, s.tried = s.open.Tried+1, true
+}
+
+func (s *silence) end(at int64) {
+	if s.open.End = at; s.open.Tried > 0 && at-s.open.Start > s.longest.End-s.longest.Start {
+		s.longest = s.open
+	}
+	s.open = run.Progress{}
+}
+
+// merge takes sorted calls and acknowledgements. A call at the time of an acknowledgement follows it.
+func (s *silence) merge(calls, acks []int64) {
+	if len(acks) > 0 && !s.acked {
+		s.acked, s.firstAck = true, acks[0]
+	}
+	for _, ack := range acks {
+		for ; len(calls) > 0 && calls[0] < ack; calls = calls[1:] {
+			s.call(calls[0])
+		}
+		s.end(ack)
+	}
+	for _, at := range calls {
+		s.call(at)
+	}
+}
+
+// silences returns the silence of each shard in a period.
+func (rec *record) silences(period span) []silence {
+	out := make([]silence, rec.plan.Target.Shards())
+	calls, acks := make([][]int64, len(out)), make([][]int64, len(out))
+	for part := range rec.parts(period) {
+		for o := range rec.during(part.start, part.end) {
+			shard := slots.ShardOf(o.Key, len(out))
+			if part.has(o.Return) && acknowledged(o) {
+				acks[shard] = append(acks[shard], o.Return)
+			}
+			if part.has(o.Call) && attempted(o) {
+				calls[shard] = append(calls[shard], o.Call)
+			}
+		}
+		for i := range out {
+			slices.Sort(calls[i])
+			slices.Sort(acks[i])
+			out[i].merge(calls[i], acks[i])
+			calls[i], acks[i] = calls[i][:0], acks[i][:0]
 		}
 	}
-	at := s.start
-	i, _ := slices.BinarySearch(acks, s.start)
-	for ; i < len(acks) && acks[i] < s.end; i++ {
-		take(at, acks[i])
-		at = acks[i]
+	for i := range out {
+		out[i].end(period.end)
 	}
-	take(at, s.end)
-	return best
+	return out
 }
 
 // quiet returns the times of the run in which no fault was in force and every
@@ -267,8 +309,8 @@ func (rec *record) overlap(faults []run.Fault) {
 		if f.End == 0 && f.Start == 0 {
 			continue
 		}
-		for n := range rec.ops {
-			if o := &rec.ops[n]; o.Call <= f.End && o.Return >= f.Start {
+		for o := range rec.during(f.Start, f.End) {
+			if o.Call <= f.End && o.Return >= f.Start {
 				f.Overlap++
 				if o.Outcome == history.OK && o.Return <= f.End {
 					f.Answered++

@@ -1,15 +1,13 @@
 package judge
 
 import (
-	"cmp"
 	"fmt"
+	"math/bits"
 	"regexp"
-	"slices"
 	"sync"
 
 	"brownout/internal/history"
 	"brownout/internal/quantity"
-	"brownout/internal/run"
 	"brownout/internal/workload/catalog"
 )
 
@@ -19,41 +17,55 @@ const fewWrites = 10
 // refusedWrites warns of a store that took few of the writes that were sent to it, over the run or from some time
 // to its end; "" if it took most. Such a store passes every check of its history.
 func (rec *record) refusedWrites() string {
-	var writes []history.Op
-	for i := range rec.ops {
-		// A cas that found another value was answered like a read.
-		if o := &rec.ops[i]; !catalog.IsRead(o.Kind) && !unsent(o) && (o.Outcome != history.OK || acknowledged(o)) {
-			writes = append(writes, *o)
+	// A cas that found another value was answered like a read.
+	isWrite := func(o *history.Op) bool {
+		return (o.Outcome != history.OK || acknowledged(o)) && !catalog.IsRead(o.Kind) && !unsent(o)
+	}
+	// The onset is the write from which failed writes outnumber acknowledged ones by most.
+	var onset struct {
+		index, lead int // of the writes before it
+		call        int64
+	}
+	var recent uint // a bit for each write, set if it failed
+	writes, lead := 0, 0
+	for o := range rec.byCall() {
+		if !isWrite(o) {
+			continue
+		}
+		if lead <= onset.lead {
+			onset.index, onset.lead, onset.call = writes, lead, o.Call
+		}
+		if writes, lead, recent = writes+1, lead-1, recent<<1; o.Outcome != history.OK {
+			lead, recent = lead+2, recent|1
 		}
 	}
-	slices.SortStableFunc(writes, func(a, b history.Op) int { return cmp.Compare(a.Call, b.Call) })
-	// The onset is where failed writes outnumber acknowledged ones by most, counted from the end.
-	onset, lead, best, recovered := 0, 0, 0, false
-	for i, o := range slices.Backward(writes) {
-		if lead++; o.Outcome == history.OK {
-			lead -= 2
-		}
-		if lead > best {
-			onset, best = i, lead
-		}
-		recovered = recovered || len(writes)-i == fewWrites && lead <= 0
-	}
-	when := "of the run"
+	recovered := writes >= fewWrites && 2*bits.OnesCount(recent%(1<<fewWrites)) <= fewWrites
+	when, skip := "of the run", 0
 	switch {
-	case !recovered && best >= fewWrites && onset > 0:
-		writes, when = writes[onset:], "from "+quantity.At(writes[onset].Call)+" to the end of the load"
-	case lead <= 0 || len(writes) < fewWrites:
+	case !recovered && lead-onset.lead >= fewWrites && onset.index > 0:
+		when, skip = "from "+quantity.At(onset.call)+" to the end of the load", onset.index
+	case lead <= 0 || writes < fewWrites:
 		return ""
 	}
-	failed := slices.DeleteFunc(slices.Clone(writes), func(o history.Op) bool { return o.Outcome == history.OK })
+	writes -= skip
+	var tally errorTally
+	failed := 0
+	for o := range rec.byCall() {
+		if !isWrite(o) {
+			continue
+		}
+		if skip--; skip < 0 && o.Outcome != history.OK {
+			failed++
+			tally.add(o)
+		}
+	}
 	verb, said := "refused", ""
-	if errs := commonErrors(failed); len(errs) > 0 {
+	if errs := tally.common(); len(errs) > 0 {
 		if said = fmt.Sprintf(": %.200s", headline(errs[0].Text)); errs[0].Outcome != string(history.Fail) {
 			verb = "did not acknowledge"
 		}
 	}
-	return fmt.Sprintf("the store %s %d of the %d writes (%d %%) %s%s",
-		verb, len(failed), len(writes), 100*len(failed)/len(writes), when, said)
+	return fmt.Sprintf("the store %s %d of the %d writes (%d %%) %s%s", verb, failed, writes, 100*failed/writes, when, said)
 }
 
 var full = sync.OnceValue(func() *regexp.Regexp {
@@ -63,14 +75,20 @@ var full = sync.OnceValue(func() *regexp.Regexp {
 
 // ranFull reports whether writes stopped because the load filled the store: it had taken writes since the last
 // fault, and then answered that it has no room. A store that keeps to its limit does not hang.
-func (rec *record) ranFull(w shardWrites, quiet span, p run.Progress) bool {
-	if i, _ := slices.BinarySearch(w.acks, quiet.start); i == len(w.acks) || w.acks[i] > p.Start {
+func (rec *record) ranFull(s silence) bool {
+	p := s.longest
+	if !s.acked || s.firstAck > p.Start {
 		return false
 	}
-	noRoom := 0
-	for i := range rec.ops {
-		o := &rec.ops[i]
-		if !catalog.IsRead(o.Kind) && o.Call >= p.Start && o.Call < p.End && full().MatchString(o.Error) {
+	noRoom, text, matches := 0, "", false
+	for o := range rec.during(p.Start, p.End) {
+		if catalog.IsRead(o.Kind) || o.Call < p.Start || o.Call >= p.End {
+			continue
+		}
+		if o.Error != text {
+			text, matches = o.Error, full().MatchString(o.Error)
+		}
+		if matches {
 			noRoom++
 		}
 	}

@@ -3,6 +3,7 @@ package judge
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -70,8 +71,17 @@ func mean(all []usage) (m usage) {
 }
 
 // starvation returns the parts that overlap spans and in which the nodes were starved, in order.
-// In a phase that was starved on average, all parts count.
 func (rec *record) starvation(spans []span) (out []usage) {
+	for _, u := range rec.index().starvation() {
+		if 2*within(spans, u.start, u.end) >= min(u.end-u.start, spans[len(spans)-1].end-spans[0].start) {
+			out = append(out, u)
+		}
+	}
+	return out
+}
+
+// findStarvation returns all starved parts of the run. In a phase that was starved on average, every part counts.
+func (rec *record) findStarvation() (out []usage) {
 	for _, h := range rec.bed.hosts {
 		parts := rec.usages(h)
 		phase := mean(parts)
@@ -81,9 +91,7 @@ func (rec *record) starvation(spans []span) (out []usage) {
 			} else if !u.starved() {
 				continue
 			}
-			if 2*within(spans, u.start, u.end) >= min(u.end-u.start, spans[len(spans)-1].end-spans[0].start) {
-				out = append(out, u)
-			}
+			out = append(out, u)
 		}
 	}
 	slices.SortFunc(out, func(a, b usage) int { return cmp.Compare(a.start, b.start) })
@@ -119,8 +127,8 @@ func (rec *record) starvedOp(o *history.Op, spans []span) bool {
 // starvedShare returns the share of the chosen operations in s that starvation may have failed.
 func (rec *record) starvedShare(s span, starved []span, of func(*history.Op) bool) float64 {
 	all, failed := 0, 0
-	for i := range rec.ops {
-		if o := &rec.ops[i]; of(o) && o.Call >= s.start && o.Call < s.end {
+	for o := range rec.during(s.start, s.end) {
+		if of(o) && s.has(o.Call) {
 			if all++; rec.starvedOp(o, starved) {
 				failed++
 			}
@@ -215,7 +223,7 @@ func (j *judgement) starvedMiss(p expectation, v run.Verdict) (noise, bool) {
 	}
 	// An open loop's throughput is what was due, had it been served.
 	return starvedNoise(parts), !closed && p.Metric.Name == "throughput" &&
-		j.as(p, func(rec *record) { rec.ops = served(rec, starved) }) != v
+		j.as(p, func(rec *record) { rec.served = starved }) != v
 }
 
 // withBacklog adds to each span the time to work off what queued in it; see [disturbance.tail].
@@ -227,15 +235,22 @@ func withBacklog(spans []span) []span {
 	return united(all)
 }
 
-// served returns the operations as if those due in spans had been answered at once.
-func served(rec *record, spans []span) []history.Op {
-	ops := slices.Concat(rec.ops, rec.dropped)
-	for i := range ops {
-		if o := &ops[i]; within(spans, o.Due, o.Due+1) > 0 && (o.Outcome == history.OK || rec.starvedOp(o, spans)) {
-			o.Outcome, o.Call, o.Return = history.OK, o.Due, o.Due
+// asServed yields operations, dropped ones too, as if those due in rec.served had been answered at once.
+func (rec *record) asServed(from, to int64) iter.Seq[*history.Op] {
+	return func(yield func(*history.Op) bool) {
+		var o history.Op
+		for _, t := range []*history.Table{rec.table, rec.dropped} {
+			for recorded := range t.During(from, to) {
+				o = *recorded
+				if within(rec.served, o.Due, o.Due+1) > 0 && (o.Outcome == history.OK || rec.starvedOp(&o, rec.served)) {
+					o.Outcome, o.Call, o.Return = history.OK, o.Due, o.Due
+				}
+				if !yield(&o) {
+					return
+				}
+			}
 		}
 	}
-	return ops
 }
 
 func starvedNoise(parts []usage) noise {

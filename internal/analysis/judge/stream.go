@@ -1,10 +1,23 @@
 package judge
 
 import (
+	"cmp"
+	"fmt"
+	"io/fs"
 	"iter"
+	"math"
+	"slices"
 
 	"brownout/internal/history"
+	"brownout/internal/run"
+	"brownout/internal/workload/catalog"
 )
+
+// The history file is parsed once. That pass feeds the workload's checks and a table of the measured operations, and
+// every metric is a pass over one period of the table.
+
+// always is the period of all operations.
+var always = span{math.MinInt64, math.MaxInt64}
 
 // An accumulator receives every operation of the history once, in the file's order, with its values and whatever its
 // phase. It must not retain the operation or its texts.
@@ -15,5 +28,100 @@ func (rec *record) accumulators() []accumulator {
 	return []accumulator{}
 }
 
+// recorded describes the history as a whole.
+type recorded struct {
+	n        int   // operations of all phases
+	readOK   bool  // a read of some phase completed
+	unsorted bool  // the measured operations are not in the order of their calls
+	lastCall int64 // of those
+	stray    error // the first operation that the workload does not have
+}
+
+// readHistory makes the one pass.
+func (rec *record) readHistory(fsys fs.FS) error {
+	all := rec.accumulators()
+	_, err := history.Scan(fsys, func(o *history.Op) {
+		rec.take(o)
+		for _, a := range all {
+			a.Add(o)
+		}
+	}, run.HistoryFile, run.SpoolFile)
+	return err
+}
+
+func (rec *record) take(o *history.Op) {
+	h := &rec.history
+	h.n++
+	h.readOK = h.readOK || o.Outcome == history.OK && catalog.IsRead(o.Kind)
+	if h.stray == nil && !slices.Contains(rec.workload.Ops, string(o.Kind)) {
+		h.stray = &history.LineError{
+			Line: h.n, Err: fmt.Errorf("workload %s has no operation %q", rec.workload.Name, o.Kind),
+		}
+	}
+	if o.Phase == "" {
+		h.unsorted, h.lastCall = h.unsorted || o.Call < h.lastCall, o.Call
+		rec.table.Add(o)
+	}
+}
+
 // during yields the measured operations that were due or in flight at some time of [from, to], without their values.
-func (rec *record) during(from, to int64) iter.Seq[*history.Op] { return rec.table.During(from, to) }
+func (rec *record) during(from, to int64) iter.Seq[*history.Op] {
+	if rec.served != nil {
+		return rec.asServed(from, to)
+	}
+	return rec.table.During(from, to)
+}
+
+// find returns the first measured operation of a period that matches, or nil.
+func (rec *record) find(s span, match func(*history.Op) bool) *history.Op {
+	for o := range rec.during(s.start, s.end) {
+		if match(o) {
+			return o
+		}
+	}
+	return nil
+}
+
+// first returns the first measured operation, or nil.
+func (rec *record) first() *history.Op {
+	return rec.find(always, func(*history.Op) bool { return true })
+}
+
+func (s span) has(t int64) bool { return t >= s.start && t < s.end }
+
+// parts divides a period into parts whose operations are few enough to sort in memory.
+func (rec *record) parts(s span) iter.Seq[span] {
+	return func(yield func(span) bool) {
+		for _, cut := range rec.table.Cuts(s.start, s.end) {
+			if !yield(span{s.start, cut}) {
+				return
+			}
+			s.start = cut
+		}
+		yield(s)
+	}
+}
+
+// byCall yields the measured operations in the order of their calls; equal ones keep the file's order.
+func (rec *record) byCall() iter.Seq[*history.Op] {
+	if !rec.history.unsorted {
+		return rec.table.All()
+	}
+	return func(yield func(*history.Op) bool) {
+		var ops []history.Op
+		for part := range rec.parts(always) {
+			ops = ops[:0]
+			for o := range rec.during(part.start, part.end) {
+				if part.has(o.Call) {
+					ops = append(ops, *o)
+				}
+			}
+			slices.SortStableFunc(ops, func(a, b history.Op) int { return cmp.Compare(a.Call, b.Call) })
+			for i := range ops {
+				if !yield(&ops[i]) {
+					return
+				}
+			}
+		}
+	}
+}

@@ -102,21 +102,14 @@ func (j *judgement) command(v run.Verdict, doubt finding) finding {
 
 // summarized reports whether the history was derived from interval summaries.
 func (rec *record) summarized() bool {
-	return len(rec.ops) > 0 && rec.ops[0].Kind == catalog.IntervalMean
+	o := rec.first()
+	return o != nil && o.Kind == catalog.IntervalMean
 }
 
 // byWholeIntervals leaves out of means and rates each summary that crosses an end of the period, since it mixes two
 // periods. Errors count wherever they fall.
 func (rec *record) byWholeIntervals(n *expect.Numbers) {
-	intervals := map[int]span{}
-	for i := range rec.ops {
-		o := &rec.ops[i]
-		s, seen := intervals[o.Client]
-		if !seen {
-			s = span{o.Return, o.Return}
-		}
-		intervals[o.Client] = span{min(s.start, o.Return), max(s.end, o.Return)}
-	}
+	intervals := rec.index().intervals()
 	whole := func(spans []expect.Span) (out []expect.Span) {
 		for _, s := range spans {
 			cut := s
@@ -139,6 +132,19 @@ func (rec *record) byWholeIntervals(n *expect.Numbers) {
 	}
 	n.Completed = func(ops expect.Ops, s []expect.Span) int64 { return rec.completed(ops, whole(s)) }
 	n.Length = func(s []expect.Span) int64 { return rec.length(whole(s)) }
+}
+
+// intervals returns the time that each summary covers, by its number.
+func (rec *record) intervals() map[int]span {
+	all := map[int]span{}
+	for o := range rec.table.All() {
+		s, seen := all[o.Client]
+		if !seen {
+			s = span{o.Return, o.Return}
+		}
+		all[o.Client] = span{min(s.start, o.Return), max(s.end, o.Return)}
+	}
+	return all
 }
 
 // firstFault returns when the first fault was injected, or the end of the load.
@@ -164,7 +170,7 @@ func (j *judgement) assessTool() {
 		t = &run.Tool{Command: strings.Join(planned.Command, " "), Source: run.FromLink}
 		if rec.summarized() {
 			t.Source = run.FromIntervals
-		} else if len(rec.ops) > 0 && rec.ops[0].Node == "" {
+		} else if o := rec.first(); o != nil && o.Node == "" {
 			t.Source = run.FromRequests
 		}
 	}
@@ -182,7 +188,7 @@ func (j *judgement) assessTool() {
 		j.tool = finding{run.ToolBroken, fmt.Sprintf(
 			"the load tool failed %d times before any fault, with exit code %d%s",
 			n, early[n-1].Code, lastWords(early[n-1].Output))}
-	case first == rec.end() && !slices.ContainsFunc(rec.ops, func(o history.Op) bool { return acknowledged(&o) }):
+	case first == rec.end() && rec.find(always, acknowledged) == nil:
 		j.tool = finding{run.ToolBroken, "the load tool completed no request during the timeline"}
 	case n > 0:
 		warn("the load tool exited with code %d at %s, before any fault%s", early[0].Code, quantity.At(early[0].at),
@@ -207,22 +213,25 @@ func (j *judgement) assessTool() {
 // stuck on a dead connection, or talk to a former leader.
 func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 	quiet, end, first := rec.quiet(faults), rec.end(), rec.firstFault()
-	var acks []int64
-	for i := range rec.ops {
-		if o := &rec.ops[i]; o.Outcome == history.OK {
-			acks = append(acks, o.Return)
-		}
-	}
 	if rec.bed.tool == nil || len(rec.plan.Phases) == 0 {
 		return run.Progress{Verdict: run.NotChecked, Why: "the load tool did not run to the end"}
 	}
-	slices.Sort(acks)
 	last, pace := int64(0), rec.bed.tool.Interval // pace: the longest time between successes before any fault
-	for _, at := range acks {
-		if at < first {
-			pace = max(pace, at-last)
+	var acks []int64
+	for part := range rec.parts(always) {
+		acks = acks[:0]
+		for o := range rec.during(part.start, part.end) {
+			if o.Outcome == history.OK && part.has(o.Return) {
+				acks = append(acks, o.Return)
+			}
 		}
-		last = at
+		slices.Sort(acks)
+		for _, at := range acks {
+			if at < first {
+				pace = max(pace, at-last)
+			}
+			last = at
+		}
 	}
 	if len(quiet) == 0 || quiet[len(quiet)-1].end != end {
 		recovery := rec.plan.Phases[len(rec.plan.Phases)-1].Name == "recovery"
@@ -265,7 +274,9 @@ func (j *judgement) notResumed() finding {
 // flight met the fault, though its output does not show them.
 func (rec *record) stalledBy(f *run.Fault) bool {
 	t := rec.bed.tool
-	return t != nil && slices.ContainsFunc(rec.ops, func(o history.Op) bool {
-		return o.Return <= f.Start && f.Start-o.Return <= t.Interval+int64(100*time.Millisecond)
-	})
+	if t == nil {
+		return false
+	}
+	before := span{f.Start - t.Interval - int64(100*time.Millisecond), f.Start + 1}
+	return rec.find(before, func(o *history.Op) bool { return before.has(o.Return) }) != nil
 }

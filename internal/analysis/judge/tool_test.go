@@ -25,7 +25,7 @@ func toolStory(report run.Tool, expect ...string) *story {
 	if report.Source == run.FromIntervals {
 		kind = catalog.IntervalMean
 	}
-	st.ops = withoutFinalReads(st.ops)
+	st.ops = slices.DeleteFunc(st.ops, func(o history.Op) bool { return o.Phase != "" })
 	for i, o := range st.ops {
 		st.ops[i] = history.Op{
 			ID: o.ID, Kind: kind, Outcome: o.Outcome, Due: o.Due, Call: o.Due, Return: o.Return, Data: "{}",

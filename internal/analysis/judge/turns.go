@@ -1,9 +1,13 @@
 package judge
 
 import (
+	"cmp"
+	"iter"
+	"slices"
 	"time"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
@@ -20,7 +24,7 @@ func (rec *record) offered(t int64) int64 {
 
 // numbers is [Numbers] of the run, with rates for the time in which its load was offered.
 func (rec *record) numbers(start, end int64) (kinds map[string]run.Ops, shards []run.Ops) {
-	kinds, shards = Numbers(rec.ops, rec.plan.Target.Shards(), start, end)
+	kinds, shards = Numbers(rec.table, rec.plan.Target.Shards(), start, end)
 	offered := rec.offered(end) - rec.offered(start)
 	if offered == end-start || offered == 0 {
 		return kinds, shards
@@ -50,12 +54,56 @@ func (rec *record) length(spans []expect.Span) int64 {
 	return int64(float64(length) * float64(offered) / float64(all))
 }
 
-// recovery is how long after its heal a fault's effect was gone; -1 if that was not seen.
-func (rec *record) recovery(samples []stats.Sample, base run.Phase, heal int64) int64 {
-	from := rec.offered(heal)
-	took := stats.Recovery(samples, rec.offered(base.Start), rec.offered(base.End), from, rec.offered(rec.end()))
-	if turns := rec.plan.Load.Turns; turns != nil && took > 0 {
-		return int64(turns.When(time.Duration(from+took))) - heal
+// samples is a [stats.Samples] of the measured operations, at the times of [record.offered].
+func (rec *record) samples(from, to int64) iter.Seq[stats.Sample] {
+	if turns := rec.plan.Load.Turns; turns != nil {
+		if to = int64(turns.When(time.Duration(max(to, 0)))); from > 0 {
+			from = int64(turns.When(time.Duration(from - 1)))
+		} else {
+			from = always.start
+		}
 	}
-	return took
+	return func(yield func(stats.Sample) bool) {
+		for o := range rec.during(from, to) {
+			done, ok := rec.lens.returned(o), rec.lens.outcome(o) == history.OK
+			if !yield(stats.Sample{Due: rec.offered(o.Due), Done: rec.offered(done), Latency: done - o.Due, OK: ok}) {
+				return
+			}
+		}
+	}
+}
+
+// followedFaults is the number of later heals over which a recovery is looked for. Clients that have not recovered by
+// then recover when they do from that later fault, which keeps the search linear in a run of repeated faults.
+const followedFaults = 32
+
+// A recoveryTime is the end of a fault or load entry, and where the time to recover from it goes.
+type recoveryTime struct {
+	end  int64
+	took *int64
+}
+
+// timeRecoveries sets how long after each end the clients were back at the baseline; -1 if that was not seen.
+func (rec *record) timeRecoveries(all []recoveryTime, phases []run.Phase) {
+	base, ok := phase(phases, "baseline")
+	if !ok || all == nil {
+		return
+	}
+	band := stats.NewBand(rec.samples, rec.offered(base.Start), rec.offered(base.End))
+	slices.SortStableFunc(all, func(a, b recoveryTime) int { return cmp.Compare(b.end, a.end) })
+	for i, r := range all {
+		from, until := rec.offered(r.end), rec.offered(rec.end())
+		var later recoveryTime
+		if i >= followedFaults {
+			later = all[i-followedFaults]
+			until = min(until, rec.offered(later.end)+stats.RecoveryShown)
+		}
+		*r.took = band.Recovery(rec.samples, from, until)
+		if turns := rec.plan.Load.Turns; turns != nil && *r.took > 0 {
+			*r.took = int64(turns.When(time.Duration(from+*r.took))) - r.end
+		}
+		if *r.took < 0 && later.took != nil && *later.took >= 0 {
+			*r.took = later.end + *later.took - r.end
+		}
+	}
 }

@@ -15,9 +15,10 @@ import (
 func TestALoadThatTakesTurnsIsSteady(t *testing.T) {
 	turns := &plan.Turns{Slice: 500 * time.Millisecond}
 	rec := &record{plan: plan.Plan{Load: plan.Load{Turns: turns}, Phases: []plan.Phase{{Name: "baseline", End: 8 * time.Second}}}}
+	rec.table = &history.Table{}
 	for i := range 400 {
 		due := int64(turns.When(time.Duration(i) * 10 * time.Millisecond))
-		rec.ops = append(rec.ops, history.Op{ID: int64(i + 1), Key: "k1", Kind: history.Put, Outcome: history.OK, Due: due, Call: due, Return: due + 1e6})
+		rec.table.Add(&history.Op{ID: int64(i + 1), Key: "k1", Kind: history.Put, Outcome: history.OK, Due: due, Call: due, Return: due + 1e6})
 	}
 	base := run.Phase{Name: "baseline", End: 8e9}
 	j := &judgement{rec: rec, res: &run.Result{Phases: []run.Phase{base}}}
@@ -30,7 +31,8 @@ func TestALoadThatTakesTurnsIsSteady(t *testing.T) {
 	if got := rec.length([]expect.Span{{Start: 0, End: 1e9}, {Start: 2e9, End: 3e9}}); got != 1e9 {
 		t.Errorf("%v of two seconds count, want one", time.Duration(got))
 	}
-	if got := rec.recovery(rec.samples(), run.Phase{Name: "baseline", End: 4e9}, 4e9); got != 0 {
+	got := int64(-1)
+	if rec.timeRecoveries([]recoveryTime{{4e9, &got}}, []run.Phase{{Name: "baseline", End: 4e9}}); got != 0 {
 		t.Errorf("recovered %v after a fault that did nothing", time.Duration(got))
 	}
 }

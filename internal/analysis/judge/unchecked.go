@@ -13,7 +13,7 @@ func (rec *record) markUnchecked(res *run.Result) {
 	if r := &res.Replicas; r.Verdict == progressOK && rec.plan.Target.Nodes == 1 {
 		r.Verdict, r.Why = run.NotChecked, "there is only one replica"
 	}
-	if len(rec.all) > 0 {
+	if rec.history.n > 0 {
 		return
 	}
 	const why = "no operation was recorded"

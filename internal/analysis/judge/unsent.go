@@ -30,20 +30,28 @@ func unsent(o *history.Op) bool {
 	return o.Kind == "" || o.Outcome == history.Fail && o.Return <= o.Call && o.Error != ""
 }
 
-// due returns the operations that were due as they count.
-func (rec *record) due() iter.Seq[*history.Op] {
+// due yields the operations that were due or in flight in s, with the dropped ones if they count.
+func (rec *record) due(s span) iter.Seq[*history.Op] {
 	return func(yield func(*history.Op) bool) {
-		for i := range rec.ops {
-			if !yield(&rec.ops[i]) {
+		for o := range rec.during(s.start, s.end) {
+			if !yield(o) {
 				return
 			}
 		}
-		if rec.never != asSlowest {
-			return
+		if rec.never == asSlowest && rec.dropped != nil {
+			rec.dropped.During(s.start, s.end)(yield)
 		}
-		for i := range rec.dropped {
-			if !yield(&rec.dropped[i]) {
-				return
+	}
+}
+
+// dueIn yields those of them that were due in spans.
+func (rec *record) dueIn(spans []expect.Span) iter.Seq[*history.Op] {
+	return func(yield func(*history.Op) bool) {
+		for _, s := range united(spans) {
+			for o := range rec.due(s) {
+				if s.has(o.Due) && !yield(o) {
+					return
+				}
 			}
 		}
 	}
@@ -51,9 +59,10 @@ func (rec *record) due() iter.Seq[*history.Op] {
 
 // lostOps finds when operations were due that the history lacks: the numbers of
 // operations have a gap there, or end too soon.
-func (rec *record) lostOps() (out []history.Op) {
+func (rec *record) lostOps() *history.Table {
+	out := &history.Table{}
 	if !rec.bed.byPeriod() || rec.bed.load.Dropped == 0 {
-		return nil
+		return out
 	}
 	left := rec.bed.load.Dropped
 	lose := func(n, from, to int64) { // evenly from one time to another
@@ -61,23 +70,26 @@ func (rec *record) lostOps() (out []history.Op) {
 		left -= n
 		for i := range n {
 			due := from + (to-from)*(i+1)/(n+1)
-			out = append(out, history.Op{Outcome: history.Fail, Due: due, Call: due, Return: due})
+			out.Add(&history.Op{Outcome: history.Fail, Due: due, Call: due, Return: due})
 		}
 	}
 	type mark struct{ id, due int64 }
-	marks := make([]mark, 0, len(rec.ops)+1)
-	marks = append(marks, mark{})
-	for i := range rec.ops {
-		if rec.ops[i].ID < history.Again {
-			marks = append(marks, mark{rec.ops[i].ID, rec.ops[i].Due})
+	var last mark
+	var marks []mark
+	for part := range rec.parts(always) { // numbers rise with due times
+		marks = marks[:0]
+		for o := range rec.during(part.start, part.end) {
+			if o.ID < history.Again && part.has(o.Due) {
+				marks = append(marks, mark{o.ID, o.Due})
+			}
+		}
+		slices.SortFunc(marks, func(a, b mark) int { return cmp.Compare(a.id, b.id) })
+		for _, m := range marks {
+			lose(max(m.id-last.id-1, 0), last.due, m.due)
+			last = m
 		}
 	}
-	slices.SortFunc(marks, func(a, b mark) int { return cmp.Compare(a.id, b.id) })
-	for i := 1; i < len(marks); i++ {
-		lose(marks[i].id-marks[i-1].id-1, marks[i-1].due, marks[i].due)
-	}
-	last := marks[len(marks)-1].due
-	lose(left, last, max(last, rec.end()))
+	lose(left, last.due, max(last.due, rec.end()))
 	return out
 }
 
@@ -92,8 +104,8 @@ func (j *judgement) notSent(p expectation, v run.Verdict) string {
 	}
 	own, base := expect.Periods(p.Sentence, j.numbersOf())
 	spans, n := slices.Concat(own, base), 0
-	for o := range j.rec.with(asSlowest).due() {
-		if unsent(o) && in(spans, o.Due) {
+	for o := range j.rec.with(asSlowest).dueIn(spans) {
+		if unsent(o) {
 			n++
 		}
 	}

@@ -73,6 +73,7 @@ func (j *judgement) decide() {
 	note(run.Inconclusive, j.generatorStall())
 	note(run.Inconclusive, j.undecided())
 	note(run.Inconclusive, finding{run.NothingSeen, j.unread()})
+	note(run.Inconclusive, j.rec.unverifiedResource())
 	for i := range res.Faults {
 		note(run.Inconclusive, unverifiedFault(&res.Faults[i]))
 	}
@@ -226,15 +227,15 @@ func (j *judgement) undecided() (other finding) {
 // unread says that nobody looked while the run went on, although it was to show
 // that what one sees is linearizable; empty if somebody did, or it was not.
 func (j *judgement) unread() string {
-	looked := slices.ContainsFunc(j.rec.ops, func(o history.Op) bool {
+	looked := j.rec.find(always, func(o *history.Op) bool {
 		return o.Outcome == history.OK && (o.Kind == history.Get || o.Kind == history.CAS)
-	})
+	}) != nil
 	asked := slices.ContainsFunc(j.rec.expected, func(p expectation) bool { return p.err == nil && p.Check == expect.Linearizable })
 	if looked || !asked || j.res.Checks != nil {
 		return ""
 	}
 	return fmt.Sprintf("nothing observed: none of the workload's %d operations was a completed read, "+
-		"and the final reads check only the end state", len(j.rec.ops))
+		"and the final reads check only the end state", j.rec.table.Len())
 }
 
 // withFault adds to a doubt about the run which fault it made doubtful, or came from.
@@ -356,6 +357,6 @@ func (j *judgement) unsteady() string {
 	if !ok {
 		return "the run has no baseline phase"
 	}
-	_, why := stats.Steady(j.rec.samples(), j.rec.offered(b.Start), j.rec.offered(b.End))
+	_, why := stats.Steady(j.rec.samples, j.rec.offered(b.Start), j.rec.offered(b.End))
 	return why
 }

@@ -57,11 +57,11 @@ func compared(t *testing.T, a, b store, texts ...string) *Experiment {
 	e.Plan(8)
 	rng := rand.New(rand.NewPCG(3, 4))
 	arm := func(s store) (out Arm) {
-		r := record{timeout: time.Second}
+		r := record{ops: &history.Table{}, timeout: time.Second}
 		for i := range 1000 {
 			kind, at := []history.Kind{history.Get, history.Put}[i%2], int64(i)*1e6
 			if outcome, took := s(len(e.Pairs), kind, rng); took > 0 {
-				r.ops = append(r.ops, history.Op{Kind: kind, Outcome: outcome, Due: at, Call: at, Return: at + int64(took)})
+				r.ops.Add(&history.Op{Kind: kind, Outcome: outcome, Due: at, Call: at, Return: at + int64(took)})
 			}
 		}
 		n := expect.Numbers{

@@ -31,11 +31,11 @@ func Figures(fsys fs.FS, questions []expect.Question) ([]expect.Figure, error) {
 	if err := run.ReadJSON(fsys, run.PlanFile, &p); err != nil {
 		return nil, err
 	}
-	ops, _, err := history.ReadFiles(fsys, run.HistoryFile, run.SpoolFile)
+	ops, err := history.ReadTable(fsys, run.HistoryFile, run.SpoolFile)
 	if err != nil {
 		return nil, err
 	}
-	r := record{p.Load.Turns, p.Load.Timeout, slices.DeleteFunc(ops, func(o history.Op) bool { return o.Phase != "" })}
+	r := record{p.Load.Turns, p.Load.Timeout, ops}
 	n := expect.Numbers{
 		Quantile: r.quantile, Mean: r.mean, Trimmed: r.trimmed, Count: r.count, Completed: r.completed,
 		Length: r.length, Phases: res.Phases, Fixes: res.Fixes,
@@ -44,18 +44,19 @@ func Figures(fsys fs.FS, questions []expect.Question) ([]expect.Figure, error) {
 	for _, f := range res.Faults {
 		n.Faults = append(n.Faults, expect.Fault{Fault: f, Fired: f.Provider != "" || f.End > 0})
 	}
+	n.Faults = append(n.Faults, expect.OfLoad(res.LoadEntries)...)
 	figures := make([]expect.Figure, len(questions))
 	for i, q := range questions {
 		figures[i] = q.Measure(n)
 	}
-	return figures, nil
+	return figures, ops.Close()
 }
 
 // A record is the load of a run.
 type record struct {
 	turns   *plan.Turns   // nil: it was offered all the time
 	timeout time.Duration // of the clients
-	ops     []history.Op
+	ops     *history.Table
 }
 
 // end returns when an operation ended, for its latency. One that did not succeed took at least the
@@ -74,12 +75,11 @@ func (r record) counts(at int64) bool {
 }
 
 func (r record) each(ops expect.Ops, spans []expect.Span, at func(*history.Op) int64, take func(*history.Op)) {
-	for i := range r.ops {
-		o := &r.ops[i]
-		t := at(o)
-		in := slices.ContainsFunc(spans, func(s expect.Span) bool { return t >= s.Start && t < s.End })
-		if in && r.counts(t) && (ops.Kind == "all" || ops.Kind == string(o.Kind)) {
-			take(o)
+	for _, s := range expect.Union(spans) {
+		for o := range r.ops.During(s.Start, s.End) {
+			if t := at(o); t >= s.Start && t < s.End && r.counts(t) && (ops.Kind == "all" || ops.Kind == string(o.Kind)) {
+				take(o)
+			}
 		}
 	}
 }

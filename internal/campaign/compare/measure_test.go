@@ -15,13 +15,13 @@ import (
 // 1 ms, and those of their first 50 ms, and of the other's turns, a second.
 func TestOnlyOwnTurnsCount(t *testing.T) {
 	turns := &plan.Turns{Slice: 500 * time.Millisecond, Second: true}
-	r := record{turns: turns}
+	r := record{ops: &history.Table{}, turns: turns}
 	for at := time.Duration(0); at < 4*time.Second; at += 10 * time.Millisecond {
 		took := time.Second
 		if turns.Has(at) && at%turns.Slice >= settle {
 			took = time.Millisecond
 		}
-		r.ops = append(r.ops, history.Op{Kind: history.Put, Outcome: history.OK, Due: int64(at), Call: int64(at), Return: int64(at + took)})
+		r.ops.Add(&history.Op{Kind: history.Put, Outcome: history.OK, Due: int64(at), Call: int64(at), Return: int64(at + took)})
 	}
 	all, spans := expect.Ops{Kind: "all"}, []expect.Span{{Start: 0, End: int64(4 * time.Second)}}
 	if v, n := r.quantile(all, false, 1, spans); v != int64(time.Millisecond) || n != 4*45 {

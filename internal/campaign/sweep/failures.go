@@ -1,6 +1,7 @@
 package sweep
 
 import (
+	"errors"
 	"io/fs"
 	"slices"
 
@@ -37,7 +38,7 @@ func chargeFailures(fsys fs.FS, trials []Trial) error {
 			}
 		}
 	}
-	return nil
+	return ops.Close()
 }
 
 func failed(o run.Ops) int64 { return o.Fail + o.Unknown }
@@ -72,20 +73,22 @@ func failedShare(f Metric, s Setting, trials []Trial) float64 {
 }
 
 // chargedOps returns the operations of a run's load, with each failure lasting at least the timeout.
-func chargedOps(fsys fs.FS) ([]history.Op, error) {
+func chargedOps(fsys fs.FS) (*history.Table, error) {
 	var p plan.Plan
 	if err := run.ReadJSON(fsys, run.PlanFile, &p); err != nil {
 		return nil, err
 	}
-	ops, _, err := history.ReadFiles(fsys, run.HistoryFile, run.SpoolFile)
-	if err != nil {
-		return nil, err
-	}
-	ops = slices.DeleteFunc(ops, func(o history.Op) bool { return o.Phase != "" })
-	for i := range ops {
-		if o := &ops[i]; o.Outcome != history.OK {
+	ops := &history.Table{}
+	_, err := history.Scan(fsys, func(o *history.Op) {
+		if o.Outcome != history.OK {
 			o.Return = max(o.Return, o.Call+int64(p.Load.Timeout))
 		}
+		if o.Phase == "" {
+			ops.Add(o)
+		}
+	}, run.HistoryFile, run.SpoolFile)
+	if err != nil {
+		return nil, errors.Join(err, ops.Close())
 	}
 	return ops, nil
 }

@@ -316,11 +316,11 @@ var single = []run.Reason{run.HostBusy, run.FaultNotSeen, run.FaultUnmeasured, r
 const restless = 1.5
 
 func (j Job) measureTurns(fsys fs.FS, res run.Result, events []run.Event, others turns.Others, trials []Trial) error {
-	ops, _, err := history.ReadFiles(fsys, run.HistoryFile, run.SpoolFile)
+	ops, err := history.ReadTable(fsys, run.HistoryFile, run.SpoolFile)
 	if err != nil {
 		return err
 	}
-	ops = slices.DeleteFunc(ops, func(o history.Op) bool { return o.Phase != "" })
+	defer ops.Close()
 	changes, err := leaderChanges(events)
 	if err != nil {
 		return err

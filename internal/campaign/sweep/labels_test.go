@@ -91,7 +91,7 @@ func TestAnyPercentileAndTheMeanAreMeasured(t *testing.T) {
 	}
 	for _, p := range v.Phases {
 		for _, f := range d.customLatencies() {
-			v.Latencies[latencyKey(f.Metric, p.Name)], _ = f.latencyOf(ops, p)
+			v.Latencies[latencyKey(f.Metric, p.Name)], _ = f.latencyOf(history.NewTable(ops), p)
 		}
 	}
 	if got, ok := d.Metric.Of(v); !ok || got < 9.9 || got > 10.1 {

@@ -44,15 +44,15 @@ func measureLatencies(fsys fs.FS, trials []Trial, metrics []Metric) error {
 			}
 		}
 	}
-	return nil
+	return ops.Close()
 }
 
 // latencyOf computes a latency metric over the operations that were due in a phase; false if there are none.
-func (f Metric) latencyOf(ops []history.Op, p run.Phase) (float64, bool) {
+func (f Metric) latencyOf(ops *history.Table, p run.Phase) (float64, bool) {
 	var h stats.Hist
-	sum := 0.0
-	for i := range ops {
-		o := &ops[i]
+	sum, summaries := 0.0, false
+	for o := range ops.During(p.Start, p.End) {
+		summaries = o.Kind == catalog.IntervalMean
 		if o.Due < p.Start || o.Due >= p.End || f.kind() != "all" && f.kind() != string(o.Kind) {
 			continue
 		}
@@ -64,7 +64,7 @@ func (f Metric) latencyOf(ops []history.Op, p run.Phase) (float64, bool) {
 		sum += float64(ns)
 	}
 	if q, ok := f.Quantile(); ok { // interval summaries have no percentiles
-		return float64(h.Quantile(q)), h.N() > 0 && ops[0].Kind != catalog.IntervalMean
+		return float64(h.Quantile(q)), h.N() > 0 && !summaries
 	}
 	return sum / float64(max(h.N(), 1)), h.N() > 0
 }

@@ -86,7 +86,12 @@ func Ops() (ops []string) {
 
 // IsRead reports whether an operation changes nothing in the store.
 func IsRead(kind history.Kind) bool {
-	return slices.ContainsFunc(Workloads, func(w Workload) bool { return slices.Contains(w.Reads, string(kind)) })
+	for i := range Workloads { // called for each operation of a history: a row is not copied
+		if slices.Contains(Workloads[i].Reads, string(kind)) {
+			return true
+		}
+	}
+	return false
 }
 
 // Write returns a request of the workload's first writing operation, to probe whether a store accepts writes.

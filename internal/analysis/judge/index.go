@@ -1,0 +1,106 @@
+package judge
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"sort"
+	"strings"
+	"sync"
+
+	"brownout/internal/run"
+)
+
+// An index holds what many rules ask of a record, so that the time to judge stays linear in faults and events. None of
+// it depends on a lens.
+type index struct {
+	sorted  []run.Event            // by time; equal times keep the file's order
+	byFault map[string][]run.Event // in that order
+	last    map[run.EventType]int  // positions in the file
+
+	end          func() int64
+	active       func() []activeFault
+	waiting      func() []span
+	disturbances func() []disturbance
+	starvation   func() []usage
+	intervals    func() map[int]span
+}
+
+// index builds the index on first use. Copies of the record that are made later share it.
+func (rec *record) index() *index {
+	if rec.indexed != nil {
+		return rec.indexed
+	}
+	x := &index{
+		sorted: slices.Clone(rec.events), byFault: map[string][]run.Event{}, last: map[run.EventType]int{},
+		end: sync.OnceValue(rec.findEnd), active: sync.OnceValue(rec.findActive),
+		waiting: sync.OnceValue(rec.waiting), disturbances: sync.OnceValue(rec.disturbances),
+		starvation: sync.OnceValue(rec.findStarvation), intervals: sync.OnceValue(rec.intervals),
+	}
+	slices.SortStableFunc(x.sorted, func(a, b run.Event) int { return cmp.Compare(a.T, b.T) })
+	for _, e := range x.sorted {
+		if e.Fault != "" {
+			x.byFault[e.Fault] = append(x.byFault[e.Fault], e)
+		}
+	}
+	for i, e := range rec.events {
+		x.last[e.Type] = i
+	}
+	rec.indexed = x
+	return x
+}
+
+// last returns the last event of a type.
+func (rec *record) last(t run.EventType) (run.Event, bool) {
+	if i, ok := rec.index().last[t]; ok {
+		return rec.events[i], true
+	}
+	return run.Event{}, false
+}
+
+// hasEvent reports whether a fault has an event of a type.
+func (rec *record) hasEvent(fault string, t run.EventType) bool {
+	return slices.ContainsFunc(rec.index().byFault[fault], func(e run.Event) bool { return e.Type == t })
+}
+
+// An activeFault is the time in which a fault may have had an effect.
+type activeFault struct {
+	span
+	family string
+	nodes  []string
+	reach  int64 // the latest end of this fault and those that start before it
+}
+
+// findActive returns the faults that were injected, by start.
+func (rec *record) findActive() (out []activeFault) {
+	for _, p := range rec.plan.Faults {
+		f := run.Fault{ID: p.ID}
+		fired, healed := rec.follow(&f)
+		if !healed {
+			f.End = math.MaxInt64 - slack
+		}
+		if family, _, _ := strings.Cut(p.Kind, "."); fired {
+			out = append(out, activeFault{span{f.Start - slack, f.End + slack}, family, f.Nodes, f.End + slack})
+		}
+	}
+	slices.SortFunc(out, func(a, b activeFault) int { return cmp.Compare(a.start, b.start) })
+	for i := 1; i < len(out); i++ {
+		out[i].reach = max(out[i].reach, out[i-1].reach)
+	}
+	return out
+}
+
+// faulty reports whether a fault of one of these families was active on a node ("" for any) at some time of s.
+func (rec *record) faulty(node string, s run.Still, families []string) bool {
+	all := rec.index().active()
+	on := func(at string) bool { return slices.Contains(strings.Split(at, ">"), node) } // a node, or a link as "n1>n2"
+	for i := sort.Search(len(all), func(i int) bool { return all[i].start > s.End }) - 1; i >= 0; i-- {
+		switch f := &all[i]; {
+		case f.reach < s.Start:
+			return false
+		case f.end >= s.Start && slices.Contains(families, f.family) && (node == "" || slices.ContainsFunc(f.nodes, on)):
+			return true
+		}
+	}
+	return false
+}
