@@ -344,6 +344,9 @@ type Load struct {
 	Waited      []Waited  `json:"waited,omitempty"`
 	Tool        *Tool     `json:"tool,omitempty"`   // set for workload.command
 	Output      []string  `json:"output,omitempty"` // last lines of a load tool that failed
+
+	Retries       int64 `json:"retries,omitempty"`        // retries sent
+	RetriesDenied int64 `json:"retries_denied,omitempty"` // retries that the retry budget denied
 }
 
 // Waited describes a phase in which operations waited for a free client.

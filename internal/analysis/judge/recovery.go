@@ -68,18 +68,20 @@ func (rec *record) explainHang(res *run.Result) {
 	if fixed {
 		r = r.BeforeFix
 	}
-	if p.Verdict != hang || p.End <= r.Start || r.Class != run.Metastable && r.Class != run.Draining {
+	if p.Verdict != hang && p.Verdict != unknown || p.End <= r.Start ||
+		r.Class != run.Metastable && r.Class != run.Draining {
 		return
 	}
-	p.Why = "no write was acknowledged " + fromTo(span{p.Start, p.End}) + ": the recovery is " + string(r.Class)
 	expected := slices.ContainsFunc(rec.expected, func(e expectation) bool {
 		return e.Check == expect.Recovery && e.Class == run.Metastable
 	})
-	if fixed || expected || r.Class == run.Draining {
-		p.Verdict = stalled
-		return
+	why := "no write was acknowledged " + fromTo(span{p.Start, p.End}) + ": the recovery is " + string(r.Class)
+	switch {
+	case fixed || expected || r.Class == run.Draining:
+		p.Verdict, p.Why = stalled, why
+	case p.Verdict == hang:
+		p.Why = why + ": " + r.Why
 	}
-	p.Why += ": " + r.Why
 }
 
 // storeQueue returns the mean length of the store's own queues within a part of a phase. It reads the telemetry when

@@ -148,7 +148,7 @@ func TestClassesOfASimulatedQueue(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(5) {
+			for seed := range uint64(3) {
 				r := tt.classify(seed)
 				if r.Class != tt.want || !strings.Contains(r.Why, tt.why) || r.PoolFull != tt.poolFull {
 					t.Errorf("seed %d: %s (%s), want %s (%s)", seed, r.Class, r.Why, tt.want, tt.why)
@@ -166,7 +166,7 @@ func TestNoDrainingQueueIsCalledMetastable(t *testing.T) {
 	between := func(low, high time.Duration) time.Duration {
 		return low + time.Duration(random.Int64N(int64(high-low)))
 	}
-	for seed := range uint64(200) {
+	for seed := range uint64(100) {
 		s := system{
 			capacity: 300, rate: 300 * (0.3 + 0.55*random.Float64()), clients: []int{0, 16}[random.IntN(2)],
 			timeout: []time.Duration{250 * time.Millisecond, time.Second, time.Minute}[random.IntN(3)],

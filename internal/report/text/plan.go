@@ -142,11 +142,19 @@ func loadLines(l plan.Load) []string {
 	for _, s := range l.Mix {
 		mix = append(mix, s.Kind+" "+quantity.Digits(100*s.P)+"%")
 	}
+	retries, preloaded := "", ""
+	if share := func(v float64) string { return quantity.Digits(100*v) + "%" }; l.Retries > 0 {
+		retries = joined(", ", fmt.Sprint("retries ", l.Retries), nonZero("backoff ", l.Backoff, quantity.Duration),
+			nonZero("jitter ", l.Jitter, share), nonZero("retry budget ", l.RetryBudget, share))
+	}
+	if l.Preload {
+		preloaded = ", preloaded"
+	}
 	return []string{
 		joined(", ", labelled("workload ", l.Kind), rate, counted(l.Clients, "client"), "endpoints "+l.Endpoints,
-			"timeout "+quantity.Duration(l.Timeout), nonZero("retries ", int64(l.Retries), quantity.Count)),
+			"timeout "+quantity.Duration(l.Timeout), retries),
 		fmt.Sprintf("%s; %s (%s), %s values",
-			strings.Join(mix, ", "), counted(l.Keys, "key"), l.Dist, quantity.Size(int64(l.ValueSize))),
+			strings.Join(mix, ", "), counted(l.Keys, "key"), l.Dist+preloaded, quantity.Size(int64(l.ValueSize))),
 	}
 }
 
@@ -188,7 +196,7 @@ func labelled(label, value string) string {
 }
 
 // nonZero returns label and the formatted value, or "" if the value is 0.
-func nonZero[T ~int64](label string, v T, format func(T) string) string {
+func nonZero[T ~int64 | ~float64](label string, v T, format func(T) string) string {
 	if v == 0 {
 		return ""
 	}

@@ -371,6 +371,9 @@ func loadWords(l run.Load) string {
 	if l.MaxPerS > 0 {
 		words += fmt.Sprintf(" of a maximum of %.0f/s", l.MaxPerS)
 	}
+	if l.Retries+l.RetriesDenied > 0 {
+		words += fmt.Sprintf("; %d retries, %d denied by the retry budget", l.Retries, l.RetriesDenied)
+	}
 	return words
 }
 
