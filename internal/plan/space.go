@@ -22,7 +22,7 @@ type Space struct {
 const (
 	historyPerOp     = 185
 	telemetryPerNode = 40e3 // each second
-	tracePerOp       = 25   // on each node
+	tracePerOp       = 15   // on each node
 	maxTraces        = 1 << 30
 	entryOverhead    = 100      // of a write in a node's log or state, beside its value
 	spareSpace       = 32 << 20 // reports, logs and the reserves for a full disk

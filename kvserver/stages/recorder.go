@@ -19,6 +19,7 @@ import (
 const (
 	drainEvery = 50 * time.Millisecond
 	perDrain   = 200
+	packedSize = 25        // typical bytes of a record
 	room       = 1 << 15   // records
 	maxFile    = 512 << 20 // bytes: then the file becomes the old one, and the old one is gone
 )
@@ -26,20 +27,22 @@ const (
 // A Recorder buffers trace records and writes them to a file. It is safe for concurrent use, and a nil Recorder
 // discards everything.
 type Recorder struct {
-	base time.Time // carries a monotonic reading
-	zero int64     // the host's monotonic clock then
-	path string
-	head []byte // the header's line
-	file *os.File
-	size int64  // of the file
-	most int64  // that it may have
-	old  int64  // records in the old file
-	out  []byte // encoded, not written yet
-	held uint64 // so many records are in out or are told there to be lost
-	once sync.Once
-	stop chan struct{}
-	done chan struct{}
-	err  error
+	base    time.Time // carries a monotonic reading
+	zero    int64     // the host's monotonic clock then
+	path    string
+	head    []byte // the header's line
+	file    *os.File
+	size    int64  // of the file
+	most    int64  // that it may have
+	records int64  // in the file
+	old     int64  // records in the old file
+	out     []byte // encoded, not written yet
+	held    uint64 // so many records are in out or are told there to be lost
+	pending int64  // records in out
+	once    sync.Once
+	stop    chan struct{}
+	done    chan struct{}
+	err     error
 
 	watched chan struct{} // closed when the watch for times without a CPU has ended
 
@@ -68,7 +71,7 @@ func Open(path string, h Header) (*Recorder, error) {
 		return nil, err
 	}
 	r.zero = hostTime(r.base) - offset
-	h.Format, h.Offset = Format, offset
+	h.Format, h.Offset = stagefile.Packed, offset
 	line, err := json.Marshal(h)
 	if err != nil {
 		return nil, err
@@ -113,14 +116,14 @@ func (r *Recorder) begin() error {
 	if err := r.file.Truncate(end); err != nil {
 		return err
 	}
-	r.size = end
+	r.size, r.records = end, end/packedSize
 	return r.write(r.head)
 }
 
 // turn makes room: the file becomes the old one, and that one's records are gone.
 func (r *Recorder) turn() error {
 	lost := r.old
-	r.old = (r.size - int64(len(r.head))) / Size // or a little more: a node that was started again wrote several headers
+	r.old = r.records
 	if err := r.file.Close(); err != nil {
 		return err
 	}
@@ -137,9 +140,10 @@ func (r *Recorder) turn() error {
 	return r.write((&Record{Kind: Lost, Peer: NoPeer, A: uint64(lost)}).Append(nil))
 }
 
-// write appends b. If that fails, what is there of it is overwritten by the next one.
+// write appends b, or nothing.
 func (r *Recorder) write(b []byte) error {
 	if _, err := r.file.WriteAt(b, r.size); err != nil {
+		_ = r.file.Truncate(r.size) // the next write may be shorter
 		return err
 	}
 	r.size += int64(len(b))
@@ -223,23 +227,21 @@ func (r *Recorder) drain() {
 // flush writes the spare buffer and what could not be written before, and reports whether it is worth going
 // on: a node without memory cannot write now, but later.
 func (r *Recorder) flush(lost uint64) bool {
-	for i := range r.spare {
-		r.out = r.spare[i].Append(r.out)
-	}
+	r.out = stagefile.AppendBlock(r.out, r.spare...)
 	if lost > 0 {
 		r.out = (&Record{Kind: Lost, Peer: NoPeer, A: lost}).Append(r.out)
 	}
-	r.held += uint64(len(r.spare)) + lost
+	r.held, r.pending = r.held+uint64(len(r.spare))+lost, r.pending+int64(len(r.spare))
 	if len(r.out) == 0 {
 		return true
 	}
 	if r.err = r.write(r.out); r.err != nil {
-		if len(r.out) > room*Size {
-			r.out = (&Record{Kind: Lost, Peer: NoPeer, A: r.held}).Append(r.out[:0])
+		if r.pending > room {
+			r.out, r.pending = (&Record{Kind: Lost, Peer: NoPeer, A: r.held}).Append(r.out[:0]), 0
 		}
 		return true
 	}
-	r.out, r.held = r.out[:0], 0
+	r.out, r.held, r.records, r.pending = r.out[:0], 0, r.records+r.pending, 0
 	if r.size <= r.most {
 		return true
 	}

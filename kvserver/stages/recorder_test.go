@@ -128,8 +128,8 @@ func TestARecorderDropsTheOldest(t *testing.T) {
 	}
 	for part := range uint64(3) {
 		for i := range uint64(4) {
-			if err := r.write((&Record{Kind: Store, A: 10*part + i}).Append(nil)); err != nil {
-				t.Fatal(err)
+			if r.spare = []Record{{Kind: Store, A: 10*part + i}}; !r.flush(0) {
+				t.Fatal(r.err)
 			}
 		}
 		if part < 2 {

@@ -1,5 +1,5 @@
-// Package stagefile defines and reads the file of trace records that a kvserver node writes: fixed-size records with
-// the time at which a request passed each stage. Package stages has the recorder.
+// Package stagefile defines and reads the file of trace records that a kvserver node writes: records with the
+// time at which a request passed each stage. Package stages has the recorder.
 //
 // All nodes of a host share one monotonic clock, so the network latency between two nodes is exactly the arrival time
 // at one minus the departure time at the other.
@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"slices"
 )
 
 // A Kind is a record's type, which determines the meaning of its fields.
@@ -171,14 +172,14 @@ func Hash[K, V []byte | string](key K, value V) uint64 {
 
 // A Header is the first line of a file of records.
 type Header struct {
-	Format  string   `json:"format"` // brownout.stages/1
+	Format  string   `json:"format"` // [Format] or [Packed]
 	Node    string   `json:"node"`
 	Members []string `json:"members"`
 	// Offset is the time namespace's offset from the host's monotonic clock in ns. Records already have host times.
 	Offset int64 `json:"offset_ns"`
 }
 
-// Format is the version of the file.
+// Format is the version of a file that has only records of fixed size.
 const Format = "brownout.stages/1"
 
 // Read calls each for every record of a file. A truncated last record, as a killed node leaves it, is not an error. A
@@ -192,12 +193,14 @@ func Read(r io.Reader, each func(*Header, *Record)) error {
 func Old(path string) string { return path + ".old" }
 
 // ValidLength returns the length of a file in bytes, up to the end of its last complete record.
-func ValidLength(r io.Reader) (int64, error) { return read(r, func(*Header, *Record) {}) }
+func ValidLength(r io.Reader) (int64, error) { return read(r, nil) }
 
+// read skips the content of blocks if each is nil.
 func read(r io.Reader, each func(*Header, *Record)) (whole int64, err error) {
 	in := bufio.NewReaderSize(r, 1<<16)
 	var h *Header
 	var rec Record
+	var block []byte
 	buf := make([]byte, Size)
 	for n := 0; ; n++ {
 		first, err := in.Peek(1)
@@ -216,7 +219,7 @@ func read(r io.Reader, each func(*Header, *Record)) (whole int64, err error) {
 				return whole, err
 			}
 			h = &Header{}
-			if err := json.Unmarshal(line, h); err != nil || h.Format != Format {
+			if err := json.Unmarshal(line, h); err != nil || h.Format != Format && h.Format != Packed {
 				return whole, fmt.Errorf("header %.60q: want format %s", line, Format)
 			}
 			whole += int64(len(line))
@@ -224,6 +227,26 @@ func read(r io.Reader, each func(*Header, *Record)) (whole int64, err error) {
 		}
 		if h == nil {
 			return whole, fmt.Errorf("missing %s header", Format)
+		}
+		if first[0] == blockMark {
+			head, _ := in.Peek(blockHead) // the next read has the error
+			size := blockHead
+			if len(head) == blockHead {
+				size += int(min(binary.LittleEndian.Uint32(head[1:]), maxBlock))
+			}
+			block = slices.Grow(block[:0], size)[:size]
+			_, err := io.ReadFull(in, block)
+			if errors.Is(err, io.ErrUnexpectedEOF) {
+				return whole, nil
+			}
+			if err == nil && each != nil {
+				err = unpack(block[blockHead:], &rec, func() { each(h, &rec) })
+			}
+			if err != nil {
+				return whole, fmt.Errorf("block at byte %d: %w", whole, err)
+			}
+			whole += int64(size)
+			continue
 		}
 		if _, err := io.ReadFull(in, buf); errors.Is(err, io.ErrUnexpectedEOF) {
 			return whole, nil
@@ -233,7 +256,8 @@ func read(r io.Reader, each func(*Header, *Record)) (whole int64, err error) {
 		if err := rec.decode(buf); err != nil {
 			return whole, fmt.Errorf("record %d: %w", n, err)
 		}
-		whole += Size
-		each(h, &rec)
+		if whole += Size; each != nil {
+			each(h, &rec)
+		}
 	}
 }

@@ -1,0 +1,123 @@
+package stagefile
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/bits"
+)
+
+// Packed is the version of a file that may have blocks of packed records, which take a quarter of the space.
+const Packed = "brownout.stages/2"
+
+// A block is blockMark, the length of its records in 4 bytes, and the records. Each has Kind, Code, Peer and Group as
+// bytes, and then varints: N, A, B, a mask of the times that are set, and those times. Indexes and times are
+// differences to the previous one in the block. The A of a Request is a hash, and takes 8 bytes.
+const (
+	blockMark = 0xb2
+	blockHead = 5
+	maxBlock  = 64 << 20
+)
+
+// AppendBlock appends records as one block.
+func AppendBlock(b []byte, records ...Record) []byte {
+	if len(records) == 0 {
+		return b
+	}
+	b = append(b, blockMark, 0, 0, 0, 0)
+	start := len(b)
+	var index uint64
+	var at int64
+	appendIndex := func(i uint64) {
+		b, index = binary.AppendVarint(b, int64(i-index)), i
+	}
+	for i := range records {
+		r := &records[i]
+		b = binary.AppendUvarint(append(b, byte(r.Kind), r.Code, r.Peer, r.Group), uint64(r.N))
+		if r.Kind == Request {
+			b = binary.LittleEndian.AppendUint64(b, r.A)
+		} else {
+			appendIndex(r.A)
+		}
+		appendIndex(r.B)
+		var set uint64
+		for k, t := range r.T {
+			if t != 0 {
+				set |= 1 << k
+			}
+		}
+		b = binary.AppendUvarint(b, set)
+		for _, t := range r.T {
+			if t != 0 {
+				b, at = binary.AppendVarint(b, t-at), t
+			}
+		}
+	}
+	binary.LittleEndian.PutUint32(b[start-4:], uint32(len(b)-start))
+	return b
+}
+
+var errBlock = errors.New("damaged block")
+
+// An unpacker reads varints. Past the end of its input it returns zeros and sets short.
+type unpacker struct {
+	b     []byte
+	i     int
+	short bool
+}
+
+func (u *unpacker) uvarint() (v uint64) {
+	for shift := 0; u.i < len(u.b); shift += 7 {
+		c := u.b[u.i]
+		u.i++
+		if v |= uint64(c&0x7f) << (shift & 63); c < 0x80 {
+			return v
+		}
+	}
+	u.short = true
+	return 0
+}
+
+func (u *unpacker) varint() int64 {
+	v := u.uvarint()
+	return int64(v>>1) ^ -int64(v&1)
+}
+
+// unpack calls each for the records of a block, which it decodes into r.
+func unpack(block []byte, r *Record, each func()) error {
+	u := unpacker{b: block}
+	var index uint64
+	var at int64
+	for u.i < len(block) {
+		head := block[u.i:]
+		if len(head) < 4 {
+			return errBlock
+		}
+		*r = Record{Kind: Kind(head[0]), Code: head[1], Peer: head[2], Group: head[3]}
+		if r.Kind == 0 || r.Kind >= kinds {
+			return fmt.Errorf("unknown record kind %d", head[0])
+		}
+		u.i += 4
+		if r.N = uint32(u.uvarint()); r.Kind != Request {
+			index += uint64(u.varint())
+			r.A = index
+		} else if u.i += 8; u.i <= len(block) {
+			r.A = binary.LittleEndian.Uint64(block[u.i-8:])
+		}
+		index += uint64(u.varint())
+		r.B = index
+		set := u.uvarint()
+		if set>>len(r.T) != 0 {
+			return errBlock
+		}
+		for ; set != 0; set &= set - 1 {
+			at += u.varint()
+			r.T[bits.TrailingZeros64(set)] = at
+		}
+		if u.short {
+			return errBlock
+		}
+		each()
+	}
+	return nil
+}
