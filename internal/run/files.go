@@ -224,9 +224,12 @@ func decodeLine(line []byte, v any) error {
 	return nil
 }
 
+// ErrTruncated is a line that ends early, as the last one of a killed run may.
+var ErrTruncated = errors.New("the line is truncated")
+
 func cutLine(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errors.New("the line is truncated")
+		return ErrTruncated
 	}
 	return err
 }

@@ -15,6 +15,7 @@ import (
 	"math"
 	"slices"
 
+	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
@@ -25,11 +26,28 @@ type Options struct {
 
 // Run diagnoses the run in fsys. Missing data are listed in the result; a damaged history is an error.
 func Run(fsys fs.FS, opt Options) (run.Diagnosis, error) {
-	o, err := Read(fsys, nil)
+	table, err := history.ReadTable(View(fsys), run.HistoryFile, run.SpoolFile)
 	if err != nil {
 		return run.Diagnosis{}, err
 	}
-	return o.Diagnose(opt), nil
+	d := Of(fsys, table, opt)
+	return d, table.Close()
+}
+
+// Of is [Run] for a caller that has read the measured operations.
+func Of(fsys fs.FS, table *history.Table, opt Options) run.Diagnosis {
+	fsys = View(fsys)
+	load := span{math.MaxInt64, math.MinInt64}
+	for op := range table.All() {
+		load = span{min(load.from, op.Due), max(load.to, op.Due)}
+	}
+	if table.Len() == 0 {
+		load = span{}
+	}
+	if load.length() > longRun {
+		return diagnoseLong(fsys, table, load, opt)
+	}
+	return read(fsys, table, load).Diagnose(opt)
 }
 
 // Bounds of what counts as a suspect.
@@ -70,7 +88,7 @@ func (o *Observed) Diagnose(opt Options) run.Diagnosis {
 	busy = slices.Concat(busy, much, some)
 	calm := complement(span{o.start, o.end}, busy)
 	if len(o.ops) > 0 && len(stretches(calm, shortest/2)) == 0 { // better to compare with the first requests than with none
-		calm = complement(span{o.ops[0].Due, o.end}, busy)
+		calm = complement(span{o.ops[0].due, o.end}, busy)
 	}
 	all := slices.DeleteFunc(groups(suspects, much, some), func(g *group) bool { return !o.weigh(g, calm) })
 	times := make([]span, len(all))
@@ -93,7 +111,7 @@ func (o *Observed) Diagnose(opt Options) run.Diagnosis {
 // conclude sums a run up by the slow time that hurt its clients most.
 func (o *Observed) conclude(d *run.Diagnosis) {
 	d.Answer, d.Text = run.None, "no client impact"
-	if len(o.ops) == 0 {
+	if len(o.ops) == 0 && o.end == o.start {
 		d.Text = "no operations to diagnose"
 	}
 	if len(d.Slow) > 0 {

@@ -41,6 +41,7 @@ var usualGauges = map[string]float64{"tcp.client_recv_queue_bytes": 0, "sched.st
 func (w world) observed() *Observed {
 	rng := rand.New(rand.NewPCG(1, 2))
 	o := &Observed{nodes: map[string]numbers{}, end: over}
+	var packer opPacker
 	for at := int64(0); at < over; at += 2e6 {
 		op := history.Op{Kind: history.Get, Outcome: history.OK, Due: at, Call: at, Return: at + 5e5 + int64(rng.ExpFloat64()*3e5)}
 		now := at >= happens && at < ends || w.then != nil && at >= ends && at < ends+later
@@ -53,7 +54,7 @@ func (w world) observed() *Observed {
 		} else if now {
 			op.Return += w.reads
 		}
-		o.ops = append(o.ops, op)
+		o.ops = append(o.ops, packer.pack(&op))
 	}
 	for _, node := range []string{"n1", "n2", "n3"} {
 		n := numbers{}

@@ -6,10 +6,8 @@ import (
 	"slices"
 	"sort"
 
-	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/stats"
-	"brownout/internal/workload/catalog"
 )
 
 // leastFelt is the smallest change that counts as one: 30 % more time, or as much less throughput.
@@ -22,9 +20,9 @@ func (s span) length() int64       { return s.to - s.from }
 func (s span) common(t span) int64 { return max(0, min(s.to, t.to)-max(s.from, t.from)) }
 
 // due returns the operations that were due in a span.
-func (o *Observed) due(s span) []history.Op {
-	i := sort.Search(len(o.ops), func(i int) bool { return o.ops[i].Due >= s.from })
-	j := sort.Search(len(o.ops), func(i int) bool { return o.ops[i].Due >= s.to })
+func (o *Observed) due(s span) []op {
+	i := sort.Search(len(o.ops), func(i int) bool { return o.ops[i].due >= s.from })
+	j := sort.Search(len(o.ops), func(i int) bool { return o.ops[i].due >= s.to })
 	return o.ops[i:j]
 }
 
@@ -45,7 +43,7 @@ func (o *Observed) wakes() float64 {
 func (o *Observed) writes(s span) float64 {
 	ops, n := o.due(s), 0
 	for i := range ops {
-		n += class(ops[i].Kind)
+		n += ops[i].class()
 	}
 	return float64(n) / float64(s.length()) * 1e9
 }
@@ -56,7 +54,7 @@ func (o *Observed) mean(spans ...span) float64 {
 	for _, s := range spans {
 		ops := o.due(s)
 		for i := range ops {
-			sum += float64(ops[i].Return - ops[i].Due)
+			sum += float64(ops[i].took())
 		}
 		n += len(ops)
 	}
@@ -76,8 +74,8 @@ func (o *Observed) typical() float64 {
 	if o.usual == 0 {
 		var v []float64
 		for at := o.start; at+lookFor <= o.end; at += lookFor {
-			if m := measure(o.due(span{at, at + lookFor}), lookFor); m.p50[1] > 0 {
-				v = append(v, m.p50[1])
+			if write := o.medians(span{at, at + lookFor})[1]; write > 0 {
+				v = append(v, write)
 			}
 		}
 		if o.usual = stats.UpperQuantile(v, 0.35); math.IsNaN(o.usual) {
@@ -94,34 +92,25 @@ type measured struct {
 	rate     float64    // operations answered ok, per second
 }
 
-func class(k history.Kind) int {
-	if catalog.IsRead(k) {
-		return 0
-	}
-	return 1
-}
-
 // fewest operations of which quantiles are told.
 const fewest = 20
 
-func measure(ops []history.Op, length int64) measured {
-	var times [2][]float64
-	ok := 0
-	for i := range ops {
-		op := &ops[i]
-		times[class(op.Kind)] = append(times[class(op.Kind)], float64(op.Return-op.Due))
-		if op.Outcome == history.OK {
-			ok++
-		}
+func (o *Observed) measure(s span) measured {
+	if m, ok := o.measured[s]; ok {
+		return m
 	}
-	m := measured{rate: float64(ok) / float64(length) * 1e9}
-	for c, v := range times {
-		m.p50[c], m.p99[c] = math.NaN(), math.NaN()
-		if len(v) >= fewest {
-			slices.Sort(v)
-			m.p50[c], m.p99[c] = v[len(v)/2], v[min(len(v)*99/100, len(v)-1)]
-		}
+	ops, ok := o.due(s), 0
+	for _, op := range ops {
+		ok += btoi(op.is(isOK))
 	}
+	m := measured{rate: float64(ok) / float64(s.length()) * 1e9}
+	for c, v := range o.latencies(ops) {
+		m.p50[c], m.p99[c] = ranked(v, len(v)/2), ranked(v, len(v)*99/100)
+	}
+	if o.measured == nil {
+		o.measured = map[span]measured{}
+	}
+	o.measured[s] = m
 	return m
 }
 
@@ -141,15 +130,15 @@ var impactMetrics = []number{
 }
 
 // metricsOf returns the client metrics for the kind of load that some operations belong to.
-func metricsOf(some ...[]history.Op) []number {
+func metricsOf(some ...[]op) []number {
 	p50, p99, rate := impactMetrics[2], impactMetrics[3], impactMetrics[4]
 	for _, ops := range some {
 		switch {
 		case len(ops) == 0:
-		case ops[0].Kind == catalog.Request:
+		case ops[0].is(isRequest):
 			p50.what, p99.what = "p50", "p99"
 			return []number{p50, p99, rate}
-		case ops[0].Kind == catalog.IntervalMean:
+		case ops[0].is(isMean):
 			p50.what = "mean" // that of the median request's interval
 			return []number{p50, rate}
 		}
@@ -168,11 +157,11 @@ const (
 // it, and how many times slower they were: 1 if that is no more than so many standard deviations of what
 // they vary by themselves.
 func (o *Observed) impact(s span, calm []span, sigmas float64) (felt []run.Felt, times float64) {
-	now := measure(o.due(s), s.length())
+	now := o.measure(s)
 	all := pieces(calm, s.length())
 	in := make([]measured, len(all))
 	for i, c := range all {
-		in[i] = measure(o.due(c), c.length())
+		in[i] = o.measure(c)
 	}
 	times = 1
 	for _, n := range metricsOf(o.due(s), o.due(span{0, s.from})) {

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -39,24 +40,61 @@ func wayTo(name string) (string, bool) {
 	return strings.CutSuffix(to, "_ns")
 }
 
-// addedDelays returns how much longer than usual packets between two sandboxes took in a span, in the
-// slower direction. q is the quantile of the packets that counts.
-func (o *Observed) addedDelays(s span, q float64) map[pair]float64 {
-	out := map[pair]float64{}
-	for from, n := range o.nodes {
-		for name, line := range n {
-			to, ok := wayTo(name)
-			if !ok {
-				continue
+// A link holds the probes from one sandbox to another. Any series may be nil.
+type link struct {
+	from, to             string
+	delay, sent, arrived *series
+}
+
+// linkSeries returns all probed links.
+func (o *Observed) linkSeries() []link {
+	if o.links != nil {
+		return o.links
+	}
+	o.links = []link{}
+	for _, from := range slices.Sorted(maps.Keys(o.nodes)) {
+		n, boxes := o.nodes[from], map[string]bool{}
+		for name := range n {
+			if rest, ok := strings.CutPrefix(name, "link.to_"); ok {
+				boxes[rest[:max(strings.LastIndexByte(rest, '_'), 0)]] = true
 			}
-			grown := 0.0
-			if v := line.within(s.from, s.to); len(v) > 0 {
-				grown = max(0, stats.UpperQuantile(v, q)-o.calm[from+">"+to])
-			}
-			p := pairOf(from, to)
-			out[p] = max(out[p], grown)
+		}
+		for _, to := range slices.Sorted(maps.Keys(boxes)) {
+			name := "link.to_" + to
+			o.links = append(o.links, link{from, to, n[name+"_ns"], n[name+"_sent"], n[name+"_arrived"]})
 		}
 	}
+	return o.links
+}
+
+// addedDelays are a result of [Observed.addedDelays].
+type addedDelays struct {
+	span
+	q  float64
+	of map[pair]float64
+}
+
+// addedDelays returns how much longer than usual packets between two sandboxes took in a span, in the
+// slower direction. q is the quantile of the packets that counts. The caller must not change the map.
+func (o *Observed) addedDelays(s span, q float64) map[pair]float64 {
+	for _, d := range o.delays {
+		if d.span == s && d.q == q {
+			return d.of
+		}
+	}
+	out := map[pair]float64{}
+	for _, l := range o.linkSeries() {
+		if l.delay == nil {
+			continue
+		}
+		grown := 0.0
+		if v := l.delay.within(s.from, s.to); len(v) > 0 {
+			grown = max(0, stats.UpperQuantile(v, q)-o.calm[l.from+">"+l.to])
+		}
+		p := pairOf(l.from, l.to)
+		out[p] = max(out[p], grown)
+	}
+	o.delays = [2]addedDelays{{s, q, out}, o.delays[0]}
 	return out
 }
 
@@ -131,25 +169,19 @@ const rareLook = int64(15e8)
 func lostPackets(l window) (float64, bool) {
 	from, to := l.from-rareLook, l.to+rareLook
 	var sent, lost [2]float64 // from it, and to it
-	for name, n := range l.o.nodes {
-		for metric, line := range n {
-			box, ok := strings.CutPrefix(metric, "link.to_")
-			if !ok {
-				continue
-			}
-			if box, ok = strings.CutSuffix(box, "_sent"); !ok || name != l.node && box != l.node {
-				continue
-			}
-			s, ok := line.grown(from, to)
-			a, ok2 := n["link.to_"+box+"_arrived"].grown(from, to)
-			sender := window{o: l.o, node: name, from: from - lookFor, to: to + lookEvery}
-			if ok2 && s-a >= 1 && sender.stoodFor(run.NodeDown) > 0 {
-				a = s // a node without power sends nothing: it is down, and its links are not at fault
-			}
-			if way := slices.Index([]bool{true, false}, name == l.node); ok && ok2 {
-				sent[way] += s
-				lost[way] += max(0, s-a-0.5) // one may be on its way
-			}
+	for _, k := range l.o.linkSeries() {
+		if k.from != l.node && k.to != l.node {
+			continue
+		}
+		s, ok := k.sent.grown(from, to)
+		a, ok2 := k.arrived.grown(from, to)
+		sender := window{o: l.o, node: k.from, from: from - lookFor, to: to + lookEvery}
+		if ok2 && s-a >= 1 && sender.stoodFor(run.NodeDown) > 0 {
+			a = s // a node without power sends nothing: it is down, and its links are not at fault
+		}
+		if way := btoi(k.from != l.node); ok && ok2 {
+			sent[way] += s
+			lost[way] += max(0, s-a-0.5) // one may be on its way
 		}
 	}
 	return max(lost[0]/max(sent[0], 1), lost[1]/max(sent[1], 1)), sent[0]+sent[1] > 0

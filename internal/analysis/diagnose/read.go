@@ -1,12 +1,12 @@
 package diagnose
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"slices"
+	"strings"
 
 	"brownout/internal/history"
 	"brownout/internal/run"
@@ -14,15 +14,16 @@ import (
 
 // Observed holds the inputs of a diagnosis.
 type Observed struct {
-	ops       []history.Op // by the time they were due
+	ops       []op // by the time they were due
 	nodes     map[string]numbers
 	places    map[place]*series          // how much threads were in functions
 	leaders   []run.Event                // that say which node leads from then on
 	stood     map[string][]run.StoodData // times in which a node was stopped, frozen or cut off
 	auxiliary map[string]string          // the group of each non-replica
 	missing   []string
-	unsampled bool  // there are no stacks, or not all
-	fsys      fs.FS // what may be read, for the nodes' notes; nil: none
+	unsampled bool           // there are no stacks, or not all
+	table     *history.Table // all operations, with fsys
+	fsys      fs.FS          // what may be read, for the nodes' notes; nil: none
 
 	start, end int64 // of the load
 	calm       linkDelays
@@ -30,64 +31,83 @@ type Observed struct {
 	usual      float64            // see typical
 	slices     float64            // see wakes
 	cpus       map[string]float64 // that nodes may usually use
+	links      []link             // see linkSeries
+	delays     [2]addedDelays     // the latest results of addedDelays
+	measured   map[span]measured  // see measure
+	scratch    [2][]int64         // see latencies
 }
 
 // numbers are the series of one node by "source.name".
 type numbers map[string]*series
 
-// add takes in a number, unless it is of the testbed's own account.
-func (o *Observed) add(v run.Value, cache map[run.Value]*series) {
-	key := run.Value{Node: v.Node, Source: v.Source, Name: v.Name}
-	line, known := cache[key]
-	if !known {
-		if m, ok := run.MetricNamed(v.Source, v.Name); ok && m.Origin != run.FromTestbed {
-			line = &series{counter: m.Kind == run.Counter}
-			if v.Source == run.LinkSource {
-				_, line.way = wayTo(v.Source + "." + v.Name)
-			}
-			if o.nodes[v.Node] == nil {
-				o.nodes[v.Node] = numbers{}
-			}
-			o.nodes[v.Node][v.Source+"."+v.Name] = line
-		}
-		cache[key] = line
+// used are the metrics that a diagnosis reads, besides those of links. Others are not kept in memory.
+var used = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some_ns cgroup.throttled cgroup.throttled_ns
+	device.fsync_count device.fsync_ns host.busy_ns host.fsync_ns host.total_ns
+	runtime.codec_decode_count runtime.codec_decode_ns runtime.codec_encode_count runtime.codec_encode_ns
+	runtime.downstream_wait_count runtime.downstream_wait_ns runtime.gc_cpu_ns runtime.gc_pause_count
+	runtime.gc_pause_ns runtime.lock_apply_hold_count runtime.lock_apply_hold_ns runtime.lock_apply_wait_count
+	runtime.lock_apply_wait_ns runtime.lock_read_wait_count runtime.lock_read_wait_ns runtime.raft_role
+	sched.cpus sched.slices sched.stopped sched.wait_ns tcp.client_received_bytes tcp.client_recv_queue_bytes
+	tcp.peer_received_bytes tcp.peer_sent_bytes threads.in_fault threads.in_file threads.in_fsync`)
+
+// seriesOf returns the series for a metric; nil for one that is not used, or that is of the testbed.
+func (o *Observed) seriesOf(id run.Series) *series {
+	m, ok := run.MetricNamed(id.Source, id.Name)
+	if !ok || m.Origin == run.FromTestbed {
+		return nil
 	}
-	if line != nil {
-		line.add(v.T, v.V)
+	if o.nodes[id.Node] == nil {
+		o.nodes[id.Node] = numbers{}
 	}
+	n, name := o.nodes[id.Node], id.Source+"."+id.Name
+	if n[name] == nil && (id.Source == run.LinkSource || slices.Contains(used, name)) {
+		_, way := wayTo(name)
+		n[name] = &series{counter: m.Kind == run.Counter, way: way}
+	}
+	return n[name]
 }
 
-// Read reads the inputs of a diagnosis from a run directory. Only a missing or damaged history is an error; other gaps
-// are listed in the diagnosis. ops is the history if the caller has already read it, or nil.
-func Read(fsys fs.FS, ops []history.Op) (*Observed, error) {
-	fsys = View(fsys)
-	o := &Observed{nodes: map[string]numbers{}, fsys: fsys}
-	if ops == nil {
-		var err error
-		if ops, _, err = history.ReadFiles(fsys, run.HistoryFile, run.SpoolFile); err != nil {
-			return nil, err
+// read reads a whole run whose operations were due in load. Gaps in its files are listed in the diagnosis.
+func read(fsys fs.FS, table *history.Table, load span) *Observed {
+	o := &Observed{nodes: map[string]numbers{}, fsys: fsys, table: table, start: load.from, end: load.to}
+	if load.length() > 8*begins {
+		o.start += begins
+	}
+	o.ops = make([]op, 0, table.Len())
+	o.addOps(table, span{load.from, load.to + 1})
+	if err := run.ReadSeries(fsys, func(id run.Series) run.Sink {
+		if line := o.seriesOf(id); line != nil {
+			return line.add
 		}
-	}
-	byDue := func(a, b history.Op) int { return cmp.Compare(a.Due, b.Due) }
-	o.ops = slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return op.Phase != "" })
-	if !slices.IsSortedFunc(o.ops, byDue) {
-		slices.SortStableFunc(o.ops, byDue)
-	}
-	if len(o.ops) > 0 {
-		o.start, o.end = o.ops[0].Due, o.ops[len(o.ops)-1].Due
-		if o.end-o.start > 8*begins {
-			o.start += begins
-		}
-	}
-	cache := map[run.Value]*series{}
-	if err := run.EachValue(fsys, func(v run.Value) { o.add(v, cache) }); err != nil {
+		return nil
+	}); err != nil {
 		o.miss("telemetry", err)
 	}
-	o.readStacks(fsys)
+	known := map[sampled]place{}
+	for s := range o.stacksOf(fsys) {
+		o.addStacks(s, known)
+	}
 	if err := o.readEvents(fsys); err != nil {
 		o.miss("events", err)
 	}
-	return o, nil
+	return o
+}
+
+// addOps appends the operations that were due in a span, which follows those of o.
+func (o *Observed) addOps(table *history.Table, s span) {
+	n := len(o.ops)
+	var packer opPacker
+	for op := range table.During(s.from, s.to) {
+		if s.from <= op.Due && op.Due < s.to {
+			o.ops = append(o.ops, packer.pack(op))
+		}
+	}
+	sortByDue(o.ops[n:])
+}
+
+// fresh returns the same data without what an earlier diagnosis has cached.
+func (o *Observed) fresh() *Observed {
+	return &Observed{ops: o.ops, nodes: o.nodes, places: o.places, leaders: o.leaders, start: o.start, end: o.end}
 }
 
 // readEvents reads when nodes stood still, and which one led.

@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -23,7 +22,7 @@ const (
 // would otherwise become the new baseline: it cuts out parts of the slowdown and shifts older data forward.
 type Recent struct {
 	o     *Observed
-	cache map[run.Value]*series
+	cache map[run.Series]*series
 	cuts  []cut
 }
 
@@ -32,24 +31,35 @@ type cut struct{ at, length int64 }
 
 // NewRecent returns an empty buffer.
 func NewRecent() *Recent {
-	return &Recent{o: &Observed{nodes: map[string]numbers{}, places: map[place]*series{}, start: -1}, cache: map[run.Value]*series{}}
+	return &Recent{o: &Observed{nodes: map[string]numbers{}, places: map[place]*series{}, start: -1}, cache: map[run.Series]*series{}}
 }
 
 // Add adds new samples and operations, in any order. All times count from the same zero.
 func (r *Recent) Add(samples []run.Sample, ops []history.Op) {
 	for _, s := range samples {
 		for name, v := range s.Values {
-			r.o.add(run.Value{T: s.T, Node: s.Node, Source: s.Source, Name: name, V: v}, r.cache)
+			id := run.Series{Node: s.Node, Source: s.Source, Name: name}
+			line, known := r.cache[id]
+			if !known {
+				line = r.o.seriesOf(id)
+				r.cache[id] = line
+			}
+			if line != nil {
+				line.add(s.T, v)
+			}
 		}
 	}
 	o := r.o
-	o.ops = append(o.ops, ops...)
-	slices.SortStableFunc(o.ops, func(a, b history.Op) int { return cmp.Compare(a.Due, b.Due) })
+	var packer opPacker
+	for i := range ops {
+		o.ops = append(o.ops, packer.pack(&ops[i]))
+	}
+	sortByDue(o.ops)
 	if n := len(o.ops); n > 0 {
 		if o.start < 0 {
-			o.start = o.ops[0].Due
+			o.start = o.ops[0].due
 		}
-		o.end = max(o.end, o.ops[n-1].Due)
+		o.end = max(o.end, o.ops[n-1].due)
 	}
 }
 
@@ -82,8 +92,7 @@ func (r *Recent) Now(opt Options) (d run.Diagnosis, ok bool) {
 	if r.o.end-r.o.start < fewestCalm {
 		return run.Diagnosis{Suspects: []run.Suspect{}}, false
 	}
-	// A diagnosis keeps what it found out in what it reads; the next one is of other data.
-	o := &Observed{ops: r.o.ops, nodes: r.o.nodes, places: r.o.places, leaders: r.o.leaders, start: r.o.start, end: r.o.end}
+	o := r.o.fresh()
 	all := o.Diagnose(opt)
 	d = run.Diagnosis{BlackBox: all.BlackBox, Missing: all.Missing, Suspects: []run.Suspect{}}
 	for _, t := range all.Slow {
@@ -142,7 +151,7 @@ func (r *Recent) drop(before int64) {
 		s.t, s.v = slices.Delete(s.t, 0, i), slices.Delete(s.v, 0, i)
 	}
 	maps.DeleteFunc(r.o.places, func(_ place, s *series) bool { return len(s.t) == 0 })
-	r.o.ops = slices.DeleteFunc(r.o.ops, func(op history.Op) bool { return op.Due < before })
+	r.o.ops = slices.DeleteFunc(r.o.ops, func(op op) bool { return op.due < before })
 	for len(r.o.leaders) > 1 && r.o.leaders[1].T <= before {
 		r.o.leaders = r.o.leaders[1:]
 	}
@@ -156,13 +165,13 @@ func (r *Recent) cut(from, to int64) {
 	for _, s := range r.lines() {
 		s.cut(from, to)
 	}
-	r.o.ops = slices.DeleteFunc(r.o.ops, func(op history.Op) bool { return op.Due >= from && op.Due < to })
+	r.o.ops = slices.DeleteFunc(r.o.ops, func(op op) bool { return op.due >= from && op.due < to })
 	for i := range r.o.ops {
 		op := &r.o.ops[i]
-		if op.Due >= from {
+		if op.due >= from {
 			break
 		}
-		op.Due, op.Call, op.Return = op.Due+length, op.Call+length, op.Return+length
+		op.due += length
 	}
 	for i := range r.o.leaders {
 		if e := &r.o.leaders[i]; e.T < to {

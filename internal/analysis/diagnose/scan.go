@@ -33,30 +33,33 @@ func (o *Observed) tracks(blackbox bool) []*track {
 	var out []*track
 	for _, node := range o.names() {
 		for i := range signals {
-			c := &signals[i]
-			if c.selfReported && blackbox {
-				continue
-			}
-			t := &track{signal: c, node: node, skip: map[int]bool{}}
-			known := false
-			for at := o.start; at+lookFor <= o.end; at += lookEvery {
-				l := window{o, node, o.nodes[node], at, at + lookFor}
-				v, ok := c.read(l)
-				if ok && c.usualFrom != nil && !c.usualFrom(l) {
-					t.skip[len(t.read)] = true
-				}
-				if !ok || math.IsInf(v, 0) {
-					v = math.NaN()
-				}
-				known = known || ok
-				t.read = append(t.read, v)
-			}
-			if known {
-				out = append(out, t)
+			if c := &signals[i]; !c.selfReported || !blackbox {
+				out = append(out, &track{signal: c, node: node, skip: map[int]bool{}})
 			}
 		}
 	}
-	return out
+	known := make([]bool, len(out))
+	for at := o.start; at+lookFor <= o.end; at += lookEvery { // all nodes in turn, which share the links' delays
+		for i, t := range out {
+			l := window{o, t.node, o.nodes[t.node], at, at + lookFor}
+			v, ok := t.signal.read(l)
+			if ok && t.usualFrom != nil && !t.usualFrom(l) {
+				t.skip[len(t.read)] = true
+			}
+			if !ok || math.IsInf(v, 0) {
+				v = math.NaN()
+			}
+			known[i] = known[i] || ok
+			t.read = append(t.read, v)
+		}
+	}
+	var seen []*track
+	for i, t := range out {
+		if known[i] {
+			seen = append(seen, t)
+		}
+	}
+	return seen
 }
 
 // settle finds what is usual, from the looks that busy does not rule out, and from it what

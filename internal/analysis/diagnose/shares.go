@@ -164,7 +164,7 @@ func (o *Observed) apart(g *group, calm []span) []float64 {
 		return nil
 	}
 	c := nearestCalm(calm, g.span)
-	usual, now := o.typicals(c), o.typicals(g.span)
+	usual, now := o.medians(c), o.medians(g.span)
 	class := btoi(!(now[0]-usual[0] > now[1]-usual[1])) // NaN is not more
 	lost, unknown, sum := make([]float64, len(g.left)), -1, 0.0
 	for i, s := range g.left {
@@ -188,11 +188,11 @@ func (o *Observed) apart(g *group, calm []span) []float64 {
 			unknown = i
 			continue
 		}
-		lost[i] = max(o.typicals(longest)[class]-usual[class], 0)
+		lost[i] = max(o.medians(longest)[class]-usual[class], 0)
 		sum += lost[i]
 	}
 	if unknown >= 0 {
-		lost[unknown] = max(o.typicals(g.left[unknown].main(o))[class]-usual[class]-sum, 0)
+		lost[unknown] = max(o.medians(g.left[unknown].main(o))[class]-usual[class]-sum, 0)
 		sum += lost[unknown]
 	}
 	if !(sum > 0) { // also if it is NaN: there were too few operations
@@ -206,6 +206,3 @@ func (o *Observed) apart(g *group, calm []span) []float64 {
 
 // aloneLeast is the least time for which a suspect has to be at work alone to tell what clients lose by it.
 const aloneLeast = int64(8e8)
-
-// typicals are the median response times of reads and writes in a span, NaN if there were few.
-func (o *Observed) typicals(s span) [2]float64 { return measure(o.due(s), s.length()).p50 }

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"brownout/internal/analysis/trace"
-	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
@@ -70,14 +69,14 @@ func TestSharesAreWhatClientsLostToEachAlone(t *testing.T) {
 		o := world{}.observed()
 		for i := range o.ops {
 			op := &o.ops[i]
-			if op.Kind != history.Put {
+			if !op.is(isWrite) {
 				continue
 			}
-			if tt.of[0].from <= op.Due && op.Due < tt.of[0].to {
-				op.Return += tt.lostA
+			if tt.of[0].from <= op.due && op.due < tt.of[0].to {
+				op.bits += tt.lostA << flagBits
 			}
-			if b.from <= op.Due && op.Due < b.to {
-				op.Return += tt.lostB
+			if b.from <= op.due && op.due < b.to {
+				op.bits += tt.lostB << flagBits
 			}
 		}
 		got := o.apart(&group{span: span{10e9, 17e9}, left: tt.of}, []span{{2e9, 9e9}, {19e9, 29e9}})

@@ -4,7 +4,6 @@ import (
 	"math"
 	"slices"
 
-	"brownout/internal/history"
 	"brownout/internal/stats"
 )
 
@@ -22,9 +21,9 @@ func (o *Observed) waits() (much, some []span) {
 		ops := o.due(span{from, from + lookFor})
 		none[i] = notServed(ops)
 		for j := range ops {
-			took := float64(ops[j].Return - ops[j].Due)
+			took := float64(ops[j].took())
 			mean[i] += took / float64(len(ops))
-			if took > limit[class(ops[j].Kind)] {
+			if took > limit[ops[j].class()] {
 				late[i]++
 			}
 		}
@@ -66,12 +65,12 @@ func (o *Observed) throughout(times []span, mild []bool) (out []span) {
 
 // notServed reports whether most reads or most writes failed or got no answer: that is never usual, however long
 // it lasts.
-func notServed(ops []history.Op) bool {
+func notServed(ops []op) bool {
 	var all, none [2]int
 	for i := range ops {
-		c := class(ops[i].Kind)
+		c := ops[i].class()
 		all[c]++
-		none[c] += btoi(ops[i].Outcome != history.OK)
+		none[c] += btoi(!ops[i].is(isOK))
 	}
 	return slices.ContainsFunc([]int{0, 1}, func(c int) bool { return all[c] >= fewest/4 && none[c] > all[c]/2 })
 }
@@ -100,15 +99,9 @@ const lateLooks = 4
 func (o *Observed) lateness() (out [2]float64) {
 	var most [2][]float64
 	for at := o.start; at+2*lookFor <= o.end; at += 2 * lookFor {
-		var times [2][]float64
-		ops := o.due(span{at, at + 2*lookFor})
-		for i := range ops {
-			c := class(ops[i].Kind)
-			times[c] = append(times[c], float64(ops[i].Return-ops[i].Due))
-		}
-		for c := range times {
-			if len(times[c]) >= fewest {
-				most[c] = append(most[c], stats.UpperQuantile(times[c], 0.95))
+		for c, v := range o.latencies(o.due(span{at, at + 2*lookFor})) {
+			if len(v) >= fewest {
+				most[c] = append(most[c], ranked(v, int(0.95*float64(len(v)))))
 			}
 		}
 	}
@@ -124,12 +117,14 @@ func (o *Observed) lateness() (out [2]float64) {
 // around it, by more than they vary.
 func (o *Observed) mild(looks int) []bool {
 	out := make([]bool, looks)
-	for c := range 2 {
-		typical := make([]float64, looks)
-		for i := range typical {
-			from := o.start + int64(i)*lookEvery
-			typical[i] = math.Log(measure(o.due(span{from - lookFor, from + 2*lookFor}), 3*lookFor).p50[c])
+	var logs [2][]float64
+	for i := range looks {
+		from := o.start + int64(i)*lookEvery
+		for c, p50 := range o.medians(span{from - lookFor, from + 2*lookFor}) {
+			logs[c] = append(logs[c], math.Log(p50))
 		}
+	}
+	for _, typical := range logs {
 		for i, is := range typical {
 			near := slices.DeleteFunc(slices.Clone(typical[max(0, i-nearCalm):min(looks, i+nearCalm)]), math.IsNaN)
 			usual := stats.UpperQuantile(near, 0.35)                 // there may be a culprit at work for most of the time

@@ -3,8 +3,6 @@ package diagnose
 import (
 	"math"
 	"testing"
-
-	"brownout/internal/history"
 )
 
 // TestWaits finds from 10 s to 16 s what clients met then, whatever the nodes say.
@@ -24,8 +22,8 @@ func TestWaits(t *testing.T) {
 	} {
 		o := tt.world.observed()
 		for i := range o.ops {
-			if op := &o.ops[i]; tt.late > 0 && i%tt.late == 0 && op.Due >= happens && op.Due < ends {
-				op.Return += 60e6
+			if op := &o.ops[i]; tt.late > 0 && i%tt.late == 0 && op.due >= happens && op.due < ends {
+				op.bits += 60e6 << flagBits
 			}
 		}
 		much, some := o.waits()
@@ -47,8 +45,8 @@ func TestWaits(t *testing.T) {
 func TestFailuresAreNeverUsual(t *testing.T) {
 	o := world{}.observed()
 	for i := range o.ops {
-		if op := &o.ops[i]; op.Kind == history.Put && op.Due >= happens {
-			op.Outcome = history.Fail
+		if op := &o.ops[i]; op.is(isWrite) && op.due >= happens {
+			op.bits &^= isOK
 		}
 	}
 	much, _ := o.waits()
@@ -59,7 +57,7 @@ func TestFailuresAreNeverUsual(t *testing.T) {
 
 // TestAnIdleRunHasNoWaits: a run with hardly an operation has no slow time.
 func TestAnIdleRunHasNoWaits(t *testing.T) {
-	for _, ops := range [][]history.Op{nil, {{Due: 1e9, Return: 2e9}}} {
+	for _, ops := range [][]op{nil, {{1e9, 1e9 << flagBits}}} {
 		o := &Observed{ops: ops, nodes: map[string]numbers{}, end: over}
 		if much, some := o.waits(); len(much)+len(some) > 0 {
 			t.Errorf("%d operations: %v and %v", len(ops), much, some)

@@ -3,31 +3,28 @@ package diagnose
 import (
 	"errors"
 	"io/fs"
+	"iter"
 	"math"
 
 	"brownout/internal/run"
 )
 
-// readStacks takes in the stacks of a run.
-func (o *Observed) readStacks(fsys fs.FS) {
-	known := map[sampled]place{}
-	any := false
-	for s, err := range run.Stacks(fsys) {
-		if errors.Is(err, fs.ErrNotExist) {
-			break
+// stacksOf yields the stack samples of a run, and records in o if they are missing or damaged.
+func (o *Observed) stacksOf(fsys fs.FS) iter.Seq[run.StackSample] {
+	return func(yield func(run.StackSample) bool) {
+		lacks := errors.New("not sampled in this run; brownout doctor reports whether this host allows sampling")
+		for s, err := range run.Stacks(fsys) {
+			if errors.Is(err, fs.ErrNotExist) {
+				break
+			}
+			if lacks = err; err != nil || !yield(s) {
+				break
+			}
 		}
-		if err != nil {
+		if lacks != nil {
 			o.unsampled = true
-			o.miss("stacks", err)
-			return
+			o.miss("stacks", lacks)
 		}
-		any = true
-		o.addStacks(s, known)
-	}
-	if !any {
-		o.unsampled = true
-		o.miss("stacks", errors.New(
-			"not sampled in this run; brownout doctor reports whether this host allows sampling"))
 	}
 }
 

@@ -38,7 +38,7 @@ func (o *Observed) grow(slow []span, calm []span) []*growth {
 		c := nearestCalm(calm, s)
 		pairs = append(pairs, trace.Pair{Calm: trace.Span{Start: c.from, End: c.to}, Slow: trace.Span{Start: s.from, End: s.to}})
 	}
-	grown, err := trace.Compare(o.fsys, pairs...)
+	grown, err := trace.Compare(o.fsys, o.table, pairs...)
 	if err != nil {
 		if errors.Is(err, trace.ErrNoNotes) {
 			err = errors.New("the nodes recorded none")

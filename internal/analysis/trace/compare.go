@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"brownout/internal/history"
-	"brownout/internal/run"
 	"brownout/kvserver/stages/stagefile"
 )
 
@@ -74,30 +73,14 @@ const (
 	leastTypical = 40
 )
 
-// timed is an operation's response time and its place in the history.
-type timed struct {
-	took int64
-	rank uint64
-	seq  int
-}
+// timed is an operation's latency and its id.
+type timed struct{ took, id int64 }
 
-// Compare returns the growth of each pair. It reads the history, the trace records and the load's start event once for
-// all pairs. The error is [ErrNoNotes] if the run has no trace records.
-func Compare(fsys fs.FS, pairs ...Pair) ([]Growth, error) {
-	events, err := run.ReadEvents(fsys)
+// Compare returns the growth of each pair; ops are the run's measured operations. It reads the history and the trace
+// records once for all pairs. The error is [ErrNoNotes] if the run has no trace records.
+func Compare(fsys fs.FS, ops *history.Table, pairs ...Pair) ([]Growth, error) {
+	n, zero, err := open(fsys)
 	if err != nil {
-		return nil, err
-	}
-	load, err := loadOf(events)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := notesOf(fsys); err != nil {
-		return nil, err
-	}
-	n := &Notes{}
-	n.padding.Compression = load.Compression
-	if n.padding.Size, err = valueSize(fsys, load); err != nil {
 		return nil, err
 	}
 	var spans []Span
@@ -106,13 +89,13 @@ func Compare(fsys fs.FS, pairs ...Pair) ([]Growth, error) {
 	}
 	slices.SortFunc(spans, func(a, b Span) int { return cmp.Or(cmp.Compare(a.Start, b.Start), cmp.Compare(a.End, b.End)) })
 	spans = slices.Compact(spans)
-	typicals, err := n.chooseTypical(fsys, spans)
+	typicals, err := n.chooseTypical(fsys, ops, spans)
 	if err != nil {
 		return nil, err
 	}
 	q := newQuorums(spans)
 	n.each = q.add
-	if err := n.readNodes(fsys, load.Zero); err != nil {
+	if err := n.readNodes(fsys, zero); err != nil {
 		return nil, err
 	}
 	if err := n.readTelemetry(fsys); err != nil {
@@ -126,7 +109,7 @@ func Compare(fsys fs.FS, pairs ...Pair) ([]Growth, error) {
 	out := make([]Growth, len(pairs))
 	for i, p := range pairs {
 		calm, slow := slices.Index(spans, p.Calm), slices.Index(spans, p.Slow)
-		for _, c := range []Class{Reads, Writes} {
+		for _, c := range classes {
 			if a, b := means[some{c, calm, false}], means[some{c, slow, false}]; a.n > 0 && b.n > 0 {
 				out[i].Classes = append(out[i].Classes, b.over(a, c))
 			}
@@ -156,48 +139,48 @@ type some struct {
 
 // chooseTypical takes operations around the median of each time and class into n.Ops, and late ones, and
 // returns their places there.
-func (n *Notes) chooseTypical(fsys fs.FS, spans []Span) (map[some][]int, error) {
-	all := map[some][]timed{}
-	seq := 0
-	if err := eachOp(fsys, func(op *history.Op) {
-		seq++
-		if !summarized(op) {
-			return
-		}
-		for i, s := range spans {
-			if s.has(op.Due) {
-				of := some{ClassOf(op.Kind), i, false}
-				all[of] = append(all[of], timed{response(op), lot(op), seq})
+func (n *Notes) chooseTypical(fsys fs.FS, table *history.Table, spans []Span) (map[some][]int, error) {
+	picked := map[some][]timed{}
+	var byClass [2][]timed
+	for i, s := range spans {
+		byClass = [2][]timed{byClass[0][:0], byClass[1][:0]}
+		for op := range table.During(s.Start, s.End) {
+			if s.has(op.Due) && summarized(op) {
+				c := slices.Index(classes, ClassOf(op.Kind))
+				byClass[c] = append(byClass[c], timed{response(op), op.ID})
 			}
 		}
-	}); err != nil {
-		return nil, err
-	}
-	most := min(max(typical/max(2*len(all), 1), leastTypical), mostTypical)
-	picked := map[some][]timed{}
-	var chosen []int
-	for of, ops := range all {
-		slices.SortFunc(ops, func(a, b timed) int { return cmp.Or(cmp.Compare(a.took, b.took), cmp.Compare(a.seq, b.seq)) })
-		part := func(from, to float64) []timed {
-			part := slices.Clone(ops[int(float64(len(ops))*from) : int(float64(len(ops))*to)+1])
-			slices.SortFunc(part, func(a, b timed) int { return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.seq, b.seq)) })
-			return part[:min(len(part), most)]
+		for c, ops := range byClass {
+			if len(ops) == 0 {
+				continue
+			}
+			slices.SortFunc(ops, func(a, b timed) int {
+				if a.took != b.took {
+					return cmp.Compare(a.took, b.took)
+				}
+				return cmp.Compare(a.id, b.id)
+			})
+			part := func(from, to float64) []timed {
+				part := slices.Clone(ops[int(float64(len(ops))*from) : int(float64(len(ops))*to)+1])
+				slices.SortFunc(part, func(a, b timed) int { return cmp.Compare(lotOf(a.id), lotOf(b.id)) })
+				return slices.Clone(part[:min(len(part), mostTypical)])
+			}
+			picked[some{classes[c], i, false}] = part(bandFrom, bandTo)
+			picked[some{classes[c], i, true}] = part(lateFrom, lateTo)
 		}
-		picked[of], picked[some{of.class, of.span, true}] = part(bandFrom, bandTo), part(lateFrom, lateTo)
 	}
-	for _, ops := range picked {
-		for _, op := range ops {
-			chosen = append(chosen, op.seq)
+	most := min(max(typical/max(len(picked), 1), leastTypical), mostTypical)
+	places := map[int64]int{} // in n.Ops, by id
+	for of, ops := range picked {
+		picked[of] = ops[:min(len(ops), most)]
+		for _, op := range picked[of] {
+			places[op.id] = -1
 		}
 	}
-	slices.Sort(chosen)
-	chosen = slices.Compact(chosen)
-	seq = 0
 	if err := eachOp(fsys, func(op *history.Op) {
-		seq++
-		if len(n.Ops) < len(chosen) && chosen[len(n.Ops)] == seq {
+		if places[op.ID] < 0 && summarized(op) {
 			op.Result = nil
-			n.Ops = append(n.Ops, *op)
+			places[op.ID], n.Ops = len(n.Ops), append(n.Ops, *op)
 		}
 	}); err != nil {
 		return nil, err
@@ -205,7 +188,7 @@ func (n *Notes) chooseTypical(fsys fs.FS, spans []Span) (map[some][]int, error) 
 	out := map[some][]int{}
 	for of, ops := range picked {
 		for _, op := range ops {
-			if i, ok := slices.BinarySearch(chosen, op.seq); ok && i < len(n.Ops) {
+			if i := places[op.id]; i >= 0 {
 				out[of] = append(out[of], i)
 			}
 		}
@@ -335,7 +318,7 @@ func (n *Notes) queued(s *Story) []Stage {
 	}
 	queue, leader := s.Stages[i], n.nodes[s.Node]
 	at := position{uint8(s.Shard), s.Index - 1}
-	before := find(leader.encode, at, 0, queue.End, nil)
+	before := findLast(leader.encode, at, queue.End)
 	if before == nil {
 		return s.Stages
 	}

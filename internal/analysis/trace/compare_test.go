@@ -69,6 +69,40 @@ func observed(total int, change func(due int64, n1, n2, n3 []stagefile.Record, o
 	return files
 }
 
+func tableOf(t testing.TB, files fstest.MapFS) *history.Table {
+	t.Helper()
+	table, err := history.ReadTable(files, run.HistoryFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { table.Close() })
+	return table
+}
+
+// TestEachAgreesWithRead: the batches of Each cut no story.
+func TestEachAgreesWithRead(t *testing.T) {
+	const total = 2*batchSize + 10
+	files := observed(total, nil)
+	pick := Pick{Op: -1, Slowest: total}
+	n, err := Read(files, pick, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := map[int64]string{}
+	for _, s := range n.Select(pick) {
+		want[s.Op.ID] = line(s.Stages)
+	}
+	seen := 0
+	if err := Each(files, func(s *Story) error {
+		if seen++; line(s.Stages) != want[s.Op.ID] {
+			return fmt.Errorf("operation %d: %s, want %s", s.Op.ID, line(s.Stages), want[s.Op.ID])
+		}
+		return nil
+	}); err != nil || seen != total {
+		t.Errorf("%d of %d stories: %v", seen, total, err)
+	}
+}
+
 // later moves the times of a record from the given one on by so many µs.
 func later(r *stagefile.Record, from int, us int64) {
 	for i := from; i < len(r.T); i++ {
@@ -111,7 +145,7 @@ func TestCompareNamesStageAndNode(t *testing.T) {
 			later(&n1[5], 0, wait)
 			op.Return += wait * 1000
 		})
-		got, err := Compare(files, Pair{calm, slow})
+		got, err := Compare(files, tableOf(t, files), Pair{calm, slow})
 		if err != nil || len(got) != 1 || len(got[0].Classes) != 1 {
 			t.Fatalf("%s: %+v, %v", tt.name, got, err)
 		}
@@ -157,7 +191,7 @@ func TestLateOperationsAreComparedApart(t *testing.T) {
 		later(&n1[5], 0, 300)
 		op.Return += 300e3
 	})
-	got, err := Compare(files, Pair{calm, slow})
+	got, err := Compare(files, tableOf(t, files), Pair{calm, slow})
 	if err != nil || len(got) != 1 || len(got[0].Classes) != 1 || len(got[0].Late) != 1 {
 		t.Fatalf("%+v, %v", got, err)
 	}
@@ -176,7 +210,7 @@ func BenchmarkCompare(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := Compare(files, pairs...); err != nil {
+		if _, err := Compare(files, tableOf(b, files), pairs...); err != nil {
 			b.Fatal(err)
 		}
 	}

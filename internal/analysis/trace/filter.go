@@ -28,8 +28,9 @@ func (n *Notes) hash(op *history.Op) uint64 {
 	return stagefile.Hash(op.Key, value)
 }
 
-// neededRequests says which notes of requests can be of the chosen operations.
-func (n *Notes) neededRequests() func(*stagefile.Record) bool {
+// neededRequests says which notes of requests can be of the chosen operations, and when those were in flight.
+func (n *Notes) neededRequests() (needed func(*stagefile.Record) bool, near periods) {
+	const margin = 10e6 // ns, for the log entry before and the slower followers
 	byHash := map[uint64]*spans{}
 	order := make([]int, len(n.Ops))
 	for i := range order {
@@ -38,6 +39,7 @@ func (n *Notes) neededRequests() func(*stagefile.Record) bool {
 	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(n.Ops[a].Call, n.Ops[b].Call) })
 	for _, i := range order {
 		op := &n.Ops[i]
+		near = near.with(Span{op.Call - margin, op.Return + margin})
 		h := n.hash(op)
 		s := byHash[h]
 		if s == nil {
@@ -53,7 +55,7 @@ func (n *Notes) neededRequests() func(*stagefile.Record) bool {
 	return func(r *stagefile.Record) bool {
 		s := byHash[r.A]
 		return s != nil && s.has(r.T[stagefile.Received], r.T[stagefile.Encoding])
-	}
+	}, near
 }
 
 // neededEntries says which notes are of the log entries that the found requests are in, or

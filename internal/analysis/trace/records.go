@@ -27,21 +27,24 @@ var ErrNoNotes = errors.New("this run has no trace records")
 
 // Notes are the trace records of a sample of a run's operations, with times since the run's zero.
 type Notes struct {
-	Ops     []history.Op // sampled operations, in history order
-	Events  []run.Event
-	periods []Period
-	chosen  chosen
-	nodes   map[string]*node
-	padding history.Padding // of the workload's values on the wire
-	byHash  map[uint64][]request
-	entries map[entry]int // how many requests were noted of it
-	lost    uint64
-	host    []busy // by time
-	zero    time.Time
-	rough   bool                           // zero is a guess
-	live    bool                           // of one operation just now, see [Live]
-	sharded bool                           // there are several Raft groups
-	each    func(*node, *stagefile.Record) // also gets every note, once; nil: nothing does
+	Ops       []history.Op // sampled operations, in history order
+	Events    []run.Event
+	periods   []Period
+	rows      []row              // of the overview
+	named     map[string]periods // by each word that selects them in a [Pick]
+	throttled map[string]periods // by node
+	chosen    chosen
+	nodes     map[string]*node
+	padding   history.Padding // of the workload's values on the wire
+	byHash    map[uint64][]request
+	entries   map[entry]int // how many requests were noted of it
+	lost      uint64
+	host      []busy // by time
+	zero      time.Time
+	rough     bool                           // zero is a guess
+	live      bool                           // of one operation just now, see [Live]
+	sharded   bool                           // there are several Raft groups
+	each      func(*node, *stagefile.Record) // also gets every note, once; nil: nothing does
 }
 
 // A position is where an entry is: in the log of one Raft group.
@@ -96,24 +99,11 @@ func (r *request) entry() entry { return entry{r.node.name, position{r.Group, r.
 
 // Read reads the trace records of the operations that pick selects and, with overview, those for [Notes.Summarize].
 func Read(fsys fs.FS, pick Pick, overview bool) (*Notes, error) {
-	n := &Notes{}
-	var err error
-	if n.Events, err = run.ReadEvents(fsys); err != nil {
-		return nil, err
-	}
-	load, err := loadOf(n.Events)
+	n, zero, err := open(fsys)
 	if err != nil {
 		return nil, err
 	}
-	zero := load.Zero
-	n.padding.Compression = load.Compression
 	n.readZero(fsys)
-	if _, err := notesOf(fsys); err != nil {
-		return nil, err
-	}
-	if n.padding.Size, err = valueSize(fsys, load); err != nil {
-		return nil, err
-	}
 	for picks := firstPicks(pick); ; picks *= 8 {
 		if err := n.choose(fsys, pick, picks, overview); err != nil {
 			return nil, err
@@ -129,6 +119,24 @@ func Read(fsys fs.FS, pick Pick, overview bool) (*Notes, error) {
 			return n, nil
 		}
 	}
+}
+
+// open reads what a run's trace records are interpreted with, and returns the host's time at the run's zero.
+func open(fsys fs.FS) (n *Notes, zero int64, err error) {
+	n = &Notes{}
+	if n.Events, err = run.ReadEvents(fsys); err != nil {
+		return nil, 0, err
+	}
+	load, err := loadOf(n.Events)
+	if err != nil {
+		return nil, 0, err
+	}
+	if _, err := notesOf(fsys); err != nil {
+		return nil, 0, err
+	}
+	n.padding.Compression = load.Compression
+	n.padding.Size, err = valueSize(fsys, load)
+	return n, load.Zero, err
 }
 
 // loadOf says how the load began.
@@ -200,26 +208,54 @@ func (n *Notes) readNodes(fsys fs.FS, zero int64) error {
 	if err != nil {
 		return err
 	}
-	n.nodes, n.byHash, n.entries, n.lost = map[string]*node{}, map[uint64][]request{}, map[entry]int{}, 0
-	needed := n.neededRequests()
-	for _, name := range files {
-		if err := n.read(fsys, name, zero, func(nd *node, r *stagefile.Record) {
-			if n.each != nil {
-				n.each(nd, r)
+	return n.collect(zero, fromFiles(fsys, files))
+}
+
+// A source passes on trace records with host times. each may change them.
+type source func(each func(*stagefile.Header, *stagefile.Record)) error
+
+func fromFiles(fsys fs.FS, names []string) source {
+	return func(each func(*stagefile.Header, *stagefile.Record)) error {
+		for _, name := range names {
+			f, err := fsys.Open(name)
+			if err != nil {
+				return err
 			}
-			switch {
-			case r.Kind == stagefile.Lost:
-				n.lost += r.A
-			case r.Kind == stagefile.Still:
-				nd.still = append(nd.still, *r)
-			case r.Kind == stagefile.Term:
-				nd.terms = append(nd.terms, *r)
-			case r.Kind == stagefile.Request && needed(r):
-				n.byHash[r.A] = append(n.byHash[r.A], request{nd, *r})
+			err = stagefile.Read(f, each)
+			_ = f.Close() // it was only read
+			if err != nil {
+				return fmt.Errorf("%s: %w", path.Clean(name), err)
 			}
-		}); err != nil {
-			return err
 		}
+		return nil
+	}
+}
+
+// allStalls is the number of a node's stalls beyond which only those near the chosen operations are kept.
+const allStalls = 10_000
+
+// collect keeps the records that belong to n.Ops, in two passes.
+func (n *Notes) collect(zero int64, records source) error {
+	n.nodes, n.byHash, n.entries, n.lost = map[string]*node{}, map[uint64][]request{}, map[entry]int{}, 0
+	needed, near := n.neededRequests()
+	if err := n.read(records, zero, func(nd *node, r *stagefile.Record) {
+		if n.each != nil {
+			n.each(nd, r)
+		}
+		switch {
+		case r.Kind == stagefile.Lost:
+			n.lost += r.A
+		case r.Kind == stagefile.Still:
+			if len(nd.still) < allStalls || near.overlap(r.T[stagefile.StillFrom], r.T[stagefile.StillUntil]) {
+				nd.still = append(nd.still, *r)
+			}
+		case r.Kind == stagefile.Term:
+			nd.terms = append(nd.terms, *r)
+		case r.Kind == stagefile.Request && needed(r):
+			n.byHash[r.A] = append(n.byHash[r.A], request{nd, *r})
+		}
+	}); err != nil {
+		return err
 	}
 	needed = n.neededEntries()
 	for _, rs := range n.byHash {
@@ -227,19 +263,17 @@ func (n *Notes) readNodes(fsys fs.FS, zero int64) error {
 			n.entries[rs[i].entry()] = 0
 		}
 	}
-	for _, name := range files {
-		if err := n.read(fsys, name, zero, func(nd *node, r *stagefile.Record) {
-			if r.Kind == stagefile.Request {
-				e := (&request{nd, *r}).entry()
-				if count, ok := n.entries[e]; ok {
-					n.entries[e] = count + 1
-				}
-			} else if of := nd.of(r.Kind); of != nil && needed(r) {
-				*of = append(*of, *r)
+	if err := n.read(records, zero, func(nd *node, r *stagefile.Record) {
+		if r.Kind == stagefile.Request {
+			e := (&request{nd, *r}).entry()
+			if count, ok := n.entries[e]; ok {
+				n.entries[e] = count + 1
 			}
-		}); err != nil {
-			return err
+		} else if of := nd.of(r.Kind); of != nil && needed(r) {
+			*of = append(*of, *r)
 		}
+	}); err != nil {
+		return err
 	}
 	for _, nd := range n.nodes {
 		for _, recs := range [][]stagefile.Record{
@@ -264,20 +298,18 @@ func unreadable(fsys fs.FS) error {
 	return nil
 }
 
-// read passes on the notes of a file that are of after zero.
-func (n *Notes) read(fsys fs.FS, name string, zero int64, each func(*node, *stagefile.Record)) error {
-	f, err := fsys.Open(name)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	err = stagefile.Read(f, func(h *stagefile.Header, r *stagefile.Record) {
-		nd := n.nodes[h.Node]
-		if nd == nil {
-			nd = &node{name: h.Node}
-			n.nodes[h.Node] = nd
+// read passes on the records from after zero, with their times counted from it.
+func (n *Notes) read(records source, zero int64, each func(*node, *stagefile.Record)) error {
+	var header *stagefile.Header
+	var nd *node
+	return records(func(h *stagefile.Header, r *stagefile.Record) {
+		if h != header {
+			if n.nodes[h.Node] == nil {
+				n.nodes[h.Node] = &node{name: h.Node}
+			}
+			header, nd = h, n.nodes[h.Node]
+			nd.members = h.Members
 		}
-		nd.members = h.Members
 		if r.Kind != stagefile.Lost && r.Kind != stagefile.Term && slices.Max(r.T[:]) < zero {
 			return // of before the run, or the operation
 		}
@@ -289,10 +321,6 @@ func (n *Notes) read(fsys fs.FS, name string, zero int64, each func(*node, *stag
 		n.sharded = n.sharded || r.Group > 0
 		each(nd, r)
 	})
-	if err != nil {
-		return fmt.Errorf("%s: %w", path.Clean(name), err)
-	}
-	return nil
 }
 
 // Lost returns the number of records that the nodes dropped.
@@ -326,6 +354,18 @@ func find(recs []stagefile.Record, at position, from, until int64, is func(*stag
 	i, _ := slices.BinarySearchFunc(recs, from, func(r stagefile.Record, t int64) int { return cmp.Compare(r.T[0], t) })
 	for ; i < len(recs) && recs[i].T[0] <= until; i++ {
 		if r := &recs[i]; r.Group == at.group && r.A <= at.index && at.index <= r.B && (is == nil || is(r)) {
+			return r
+		}
+	}
+	return nil
+}
+
+// findLast returns the last record that began until a time and holds an entry; nil if there is none.
+func findLast(recs []stagefile.Record, at position, until int64) *stagefile.Record {
+	i, _ := slices.BinarySearchFunc(recs, until+1,
+		func(r stagefile.Record, t int64) int { return cmp.Compare(r.T[0], t) })
+	for i--; i >= 0; i-- {
+		if r := &recs[i]; r.Group == at.group && r.A <= at.index && at.index <= r.B {
 			return r
 		}
 	}

@@ -70,8 +70,10 @@ func (s *sample) trim() {
 
 // lot is an operation's place in a fair sample: a number that follows from its own alone, so
 // that a run has the same sample each time (the finaliser of SplitMix64).
-func lot(op *history.Op) uint64 {
-	x := uint64(op.ID) + 0x9e3779b97f4a7c15
+func lot(op *history.Op) uint64 { return lotOf(op.ID) }
+
+func lotOf(id int64) uint64 {
+	x := uint64(id) + 0x9e3779b97f4a7c15
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb
 	return x ^ x>>31
@@ -80,7 +82,7 @@ func lot(op *history.Op) uint64 {
 // A group is what a [Summary] is of.
 type group struct {
 	class  Class
-	period int // its place in periods
+	period int // its place in rows
 }
 
 // chosen are the operations that are looked at.
@@ -95,7 +97,7 @@ type chosen struct {
 func (n *Notes) choose(fsys fs.FS, pick Pick, picks int, overview bool) error {
 	n.chosen = chosen{map[group]*sample{}, newSample(picks), newSample(firstPicks(Pick{Slowest: 1}))}
 	n.setPeriods(math.MaxInt64)
-	size := max(leastSample, samples/max(1, 2*len(n.periods)))
+	size := max(leastSample, samples/max(1, 2*len(n.rows)))
 	last, seq := int64(0), 0
 	err := eachOp(fsys, func(op *history.Op) {
 		last = max(last, op.Return)
@@ -114,8 +116,8 @@ func (n *Notes) choose(fsys fs.FS, pick Pick, picks int, overview bool) error {
 		if !overview || !summarized(op) {
 			return
 		}
-		for i, p := range n.periods {
-			if !p.has(op) {
+		for i, r := range n.rows {
+			if !r.has(op.Due) {
 				continue
 			}
 			g := group{ClassOf(op.Kind), i}

@@ -21,6 +21,8 @@ const (
 	Reads  Class = "reads"
 )
 
+var classes = []Class{Reads, Writes}
+
 // ClassOf returns the class of a kind of operation.
 func ClassOf(k history.Kind) Class {
 	if catalog.IsRead(k) {
@@ -73,13 +75,15 @@ const (
 	bandTo   = 0.60
 )
 
-// Summarize returns the breakdown of each class and phase. Each fault is a phase too, as in "fault f1 disk.delay".
+// Summarize returns the breakdown of each class and phase. Each fault is a phase too, as in "fault f1 disk.delay",
+// together with its repetitions.
 func (n *Notes) Summarize() []Summary {
 	var out []Summary
 	before := map[Class]Summary{}
 	var calm Period
-	for i, p := range n.periods {
-		for _, c := range []Class{Reads, Writes} {
+	for i, r := range n.rows {
+		p := Period{r.name, r.periods[0].Start, r.periods[0].End}
+		for _, c := range classes {
 			s, ok := n.summary(group{c, i})
 			if !ok {
 				continue
@@ -121,8 +125,20 @@ type Period struct {
 	Start, End int64
 }
 
-// has reports whether an operation was due in the period.
-func (p Period) has(op *history.Op) bool { return p.Start <= op.Due && op.Due < p.End }
+// A row is a phase, or a fault with its repetitions.
+type row struct {
+	name string
+	periods
+}
+
+// entryName returns the name of a period without the repetition's number: f1.2 repeats f1.
+func entryName(name string) string {
+	words := strings.Fields(name)
+	if len(words) > 1 {
+		words[1], _, _ = strings.Cut(words[1], ".")
+	}
+	return strings.Join(words, " ")
+}
 
 // setPeriods finds the run's phases, and the faults that were in force. The last end when
 // the last operation did.
@@ -148,7 +164,18 @@ func (n *Notes) setPeriods(last int64) {
 			}
 		}
 	}
-	n.periods = out
+	n.periods, n.rows, n.named = out, nil, map[string]periods{}
+	for _, p := range out {
+		name, s := entryName(p.Name), Span{p.Start, max(p.End, p.Start)}
+		i := slices.IndexFunc(n.rows, func(r row) bool { return r.name == name })
+		if i < 0 {
+			i, n.rows = len(n.rows), append(n.rows, row{name: name})
+		}
+		n.rows[i].periods = n.rows[i].with(s)
+		for _, word := range append(strings.Fields(p.Name+" "+name), p.Name) {
+			n.named[word] = n.named[word].with(s)
+		}
+	}
 }
 
 // summarized reports whether summaries are of such operations.
@@ -159,11 +186,11 @@ func (n *Notes) summary(g group) (Summary, bool) {
 	if sample == nil {
 		return Summary{}, false
 	}
-	p := n.periods[g.period]
+	p := n.rows[g.period]
 	var all []*history.Op
 	for i := range n.Ops {
 		op := &n.Ops[i]
-		if !summarized(op) || ClassOf(op.Kind) != g.class || !p.has(op) || lot(op) > sample.worst {
+		if !summarized(op) || ClassOf(op.Kind) != g.class || !p.has(op.Due) || lot(op) > sample.worst {
 			continue
 		}
 		if r := n.request(op); r != nil && r.Code&stagefile.Slow == 0 {
@@ -174,7 +201,7 @@ func (n *Notes) summary(g group) (Summary, bool) {
 		return Summary{}, false
 	}
 	slices.SortFunc(all, func(a, b *history.Op) int { return cmp.Compare(response(a), response(b)) })
-	out := Summary{Class: g.class, Phase: p.Name, N: len(all), Of: sample.seen}
+	out := Summary{Class: g.class, Phase: p.name, N: len(all), Of: sample.seen}
 	if !sample.all() {
 		out.Sample = sample.keep
 	}
@@ -308,14 +335,5 @@ func (n *Notes) asked(op *history.Op, p Pick) bool {
 	case p.Kind != "" && string(op.Kind) != p.Kind:
 		return false
 	}
-	return p.Phase == "" || n.within(op, p.Phase)
-}
-
-func (n *Notes) within(op *history.Op, phase string) bool {
-	for _, p := range n.periods {
-		if p.has(op) && (p.Name == phase || slices.Contains(strings.Fields(p.Name), phase)) {
-			return true
-		}
-	}
-	return false
+	return p.Phase == "" || n.named[p.Phase].has(op.Due)
 }

@@ -1,13 +1,10 @@
 package trace
 
 import (
-	"bufio"
-	"bytes"
-	"encoding/json"
+	"cmp"
 	"errors"
-	"fmt"
-	"io"
 	"io/fs"
+	"slices"
 
 	"brownout/internal/run"
 	"brownout/kvserver/stages/stagefile"
@@ -23,62 +20,70 @@ type busy struct {
 	busy, total float64
 }
 
-// readTelemetry marks the times in which nodes could not run while the kernel counted
-// periods in which their quota was used up, and keeps how busy the host was.
+// readTelemetry reads when nodes were throttled and how busy the host was, and marks the stalls.
 func (n *Notes) readTelemetry(fsys fs.FS) error {
-	f, err := fsys.Open(run.TelemetryFile)
-	if errors.Is(err, fs.ErrNotExist) {
+	n.host, n.throttled = nil, map[string]periods{}
+	var used float64 // a sample's names are sorted, so the busy time precedes the total
+	err := run.ReadSeries(fsys, func(id run.Series) run.Sink {
+		switch {
+		case id.Source == run.HostSource && id.Name == run.HostBusyTime:
+			return func(_ int64, v float64) { used = v }
+		case id.Source == run.HostSource && id.Name == run.HostTotalTime:
+			return func(t int64, total float64) {
+				if total > 0 {
+					n.host = append(n.host, busy{t, used, total})
+				}
+			}
+		case id.Source != run.CgroupSource || id.Name != run.CgroupThrottled:
+			return nil
+		}
+		at, count := int64(0), -1.0
+		return func(t int64, v float64) {
+			if count >= 0 && v > count {
+				n.throttled[id.Node] = n.throttled[id.Node].with(Span{at, t})
+			}
+			at, count = t, v
+		}
+	})
+	n.markThrottled()
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, run.ErrTruncated) { // as in a run that was killed
 		return nil
 	}
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	n.host = nil
-	type seen struct {
-		t     int64
-		count float64
-		next  int // of the node's still
-	}
-	last := map[string]*seen{}
-	group, host := fmt.Appendf(nil, `"source":%q`, run.CgroupSource), fmt.Appendf(nil, `"source":%q`, run.HostSource)
-	in := bufio.NewReaderSize(f, 1<<16)
-	for {
-		line, err := in.ReadBytes('\n')
-		if errors.Is(err, io.EOF) {
-			return nil // a line without its end is of a run that was cut short
-		}
-		if err != nil {
-			return fmt.Errorf("read %s: %w", run.TelemetryFile, err)
-		}
-		if !bytes.Contains(line, group) && !bytes.Contains(line, host) {
-			continue
-		}
-		var s run.Sample
-		if err := json.Unmarshal(line, &s); err != nil {
-			return fmt.Errorf("%s: %w", run.TelemetryFile, err)
-		}
-		if total := s.Values[run.HostTotalTime]; s.Source == run.HostSource && total > 0 {
-			n.host = append(n.host, busy{s.T, s.Values[run.HostBusyTime], total})
-		}
-		count, ok := s.Values[run.CgroupThrottled]
-		nd := n.nodes[s.Node]
-		if !ok || nd == nil {
-			continue
-		}
-		was := last[s.Node]
-		if was == nil {
-			last[s.Node] = &seen{t: s.T, count: count}
-			continue
-		}
-		// The period may have ended after the node could run again, or the last sample was taken.
-		for ; was.next < len(nd.still) && nd.still[was.next].T[stagefile.StillFrom] < s.T; was.next++ {
-			r := &nd.still[was.next]
-			if count > was.count && r.T[stagefile.StillUntil] > was.t &&
-				(r.Code == stagefile.NoCPU || r.Code == stagefile.Stopped) {
+	return err
+}
+
+// markThrottled marks the stalls that began while the kernel counted periods in which the node's quota was used up.
+func (n *Notes) markThrottled() {
+	for name, nd := range n.nodes {
+		for i := range nd.still {
+			r := &nd.still[i]
+			noCPU := r.Code == stagefile.NoCPU || r.Code == stagefile.Stopped
+			if noCPU && n.throttled[name].has(r.T[stagefile.StillFrom]) {
 				r.Code = throttled
 			}
 		}
-		was.t, was.count = s.T, count
 	}
 }
+
+// periods are ascending spans that do not overlap.
+type periods []Span
+
+// with adds a span that starts no earlier than the others.
+func (p periods) with(s Span) periods {
+	if k := len(p) - 1; k >= 0 && s.Start <= p[k].End {
+		p[k].End = max(p[k].End, s.End)
+		return p
+	}
+	return append(p, s)
+}
+
+// overlap reports whether some period has a time of [from, to].
+func (p periods) overlap(from, to int64) bool {
+	i, found := slices.BinarySearchFunc(p, from, func(s Span, t int64) int { return cmp.Compare(s.End, t) })
+	if found {
+		i++
+	}
+	return i < len(p) && p[i].Start <= to
+}
+
+func (p periods) has(t int64) bool { return p.overlap(t, t) }

@@ -1,0 +1,119 @@
+package diagnose
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"brownout/internal/history"
+	"brownout/internal/workload/catalog"
+)
+
+// An op is what a diagnosis needs of an operation, in 16 bytes.
+type op struct {
+	due  int64
+	bits int64 // the latency in ns, above the flags
+}
+
+// Flags of an op.
+const (
+	isWrite = 1 << iota
+	isOK
+	isRequest // of a load tool
+	isMean    // of a load tool's interval
+	flagBits  = iota
+)
+
+// An opPacker converts operations, and remembers the flags of their kinds.
+type opPacker struct {
+	kinds []history.Kind
+	flags []int64
+}
+
+func (p *opPacker) pack(o *history.Op) op {
+	i := slices.Index(p.kinds, o.Kind)
+	if i < 0 {
+		if len(p.kinds) >= 16 {
+			*p = opPacker{}
+		}
+		flags := isWrite*btoi(!catalog.IsRead(o.Kind)) | isRequest*btoi(o.Kind == catalog.Request) |
+			isMean*btoi(o.Kind == catalog.IntervalMean)
+		i, p.kinds, p.flags = len(p.kinds), append(p.kinds, o.Kind), append(p.flags, int64(flags))
+	}
+	return op{o.Due, (o.Return-o.Due)<<flagBits | p.flags[i] | int64(isOK*btoi(o.Outcome == history.OK))}
+}
+
+func (o op) took() int64        { return o.bits >> flagBits }
+func (o op) is(flag int64) bool { return o.bits&flag != 0 }
+
+// class is 0 for a read and 1 for a write.
+func (o op) class() int { return int(o.bits & isWrite) }
+
+// sortByDue sorts operations that are mostly in order already.
+func sortByDue(ops []op) {
+	budget := 32 * len(ops)
+	for i := 1; i < len(ops); i++ {
+		o, j := ops[i], i
+		for ; j > 0 && ops[j-1].due > o.due; j-- {
+			ops[j] = ops[j-1]
+		}
+		ops[j] = o
+		if budget -= i - j; budget < 0 {
+			slices.SortStableFunc(ops, func(a, b op) int { return cmp.Compare(a.due, b.due) })
+			return
+		}
+	}
+}
+
+// latencies returns the latencies of reads and of writes, in buffers that the next call reuses.
+func (o *Observed) latencies(ops []op) [2][]int64 {
+	times := [2][]int64{o.scratch[0][:0], o.scratch[1][:0]}
+	for _, op := range ops {
+		times[op.class()] = append(times[op.class()], op.took())
+	}
+	o.scratch = times
+	return times
+}
+
+// medians returns the median latency of reads and of writes in a span; NaN if there were few.
+func (o *Observed) medians(s span) (p50 [2]float64) {
+	for c, v := range o.latencies(o.due(s)) {
+		p50[c] = ranked(v, len(v)/2)
+	}
+	return p50
+}
+
+// ranked returns the value at index k of v if v were sorted, in linear time; NaN if v has few. It reorders v.
+func ranked(v []int64, k int) float64 {
+	if len(v) < fewest {
+		return math.NaN()
+	}
+	for rounds := 0; len(v) > 12 && rounds < 64; rounds++ {
+		a, b, c := v[0], v[len(v)/2], v[len(v)-1]
+		pivot := max(min(a, b), min(max(a, b), c))
+		less := partition(v, pivot)
+		switch {
+		case k < less:
+			v = v[:less]
+		case less > 0:
+			v, k = v[less:], k-less
+		default: // the pivot is the minimum
+			equal := partition(v, pivot+1)
+			if k < equal {
+				return float64(pivot)
+			}
+			v, k = v[equal:], k-equal
+		}
+	}
+	slices.Sort(v)
+	return float64(v[k])
+}
+
+// partition moves the values below limit to the front, without a branch to mispredict, and counts them.
+func partition(v []int64, limit int64) (n int) {
+	for i, x := range v {
+		v[i], v[n] = v[n], x
+		n += btoi(x < limit)
+	}
+	return n
+}

@@ -1,0 +1,134 @@
+package trace
+
+import (
+	"cmp"
+	"io/fs"
+	"iter"
+	"math"
+	"path"
+	"slices"
+
+	"brownout/internal/history"
+	"brownout/kvserver/stages/stagefile"
+)
+
+const (
+	batchSize = 5000       // operations that [Each] joins with their records at a time
+	disorder  = int64(2e9) // how far a node may write its records out of time order, in ns
+)
+
+// Each calls take with the story of every successful operation that a node recorded. It reads each file once, and its
+// memory does not grow with the run. The error is [ErrNoNotes] if the run has no trace records.
+func Each(fsys fs.FS, take func(*Story) error) error {
+	n, zero, err := open(fsys)
+	if err != nil {
+		return err
+	}
+	files, err := notesOf(fsys)
+	if err != nil {
+		return err
+	}
+	if err := n.readTelemetry(fsys); err != nil {
+		return err
+	}
+	byNode := map[string][]string{}
+	for _, name := range slices.Backward(files) { // a rotated file comes first
+		byNode[path.Dir(name)] = append(byNode[path.Dir(name)], name)
+	}
+	var feeds []*feed
+	for _, names := range byNode {
+		f, stop := newFeed(fromFiles(fsys, names))
+		defer stop()
+		feeds = append(feeds, f)
+	}
+	var failed error
+	flush := func() {
+		if failed == nil && len(n.Ops) > 0 {
+			failed = n.tell(feeds, zero, take)
+		}
+		n.Ops = n.Ops[:0]
+	}
+	err = eachOp(fsys, func(op *history.Op) {
+		if !summarized(op) {
+			return
+		}
+		if n.Ops = append(n.Ops, *op); len(n.Ops) == batchSize {
+			flush()
+		}
+	})
+	flush()
+	return cmp.Or(err, failed)
+}
+
+// tell passes on the stories of n.Ops.
+func (n *Notes) tell(feeds []*feed, zero int64, take func(*Story) error) error {
+	from, to := int64(math.MaxInt64), int64(0)
+	for i := range n.Ops {
+		from, to = min(from, n.Ops[i].Call), max(to, n.Ops[i].Return)
+	}
+	for _, f := range feeds {
+		if f.advance(zero+from-disorder, zero+to+disorder); f.err != nil {
+			return f.err
+		}
+	}
+	if err := n.collect(zero, func(each func(*stagefile.Header, *stagefile.Record)) error {
+		var r stagefile.Record // each changes it
+		for _, f := range feeds {
+			for i := range f.held {
+				r = f.held[i].Record
+				each(f.held[i].header, &r)
+			}
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	n.markThrottled()
+	slices.SortFunc(n.Ops, func(a, b history.Op) int { return cmp.Compare(a.ID, b.ID) })
+	for i := range n.Ops {
+		if s := n.Story(&n.Ops[i]); s != nil {
+			if err := take(s); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// A feed holds a sliding window of one node's records.
+type feed struct {
+	next func() (headed, bool)
+	held []headed
+	last int64 // the latest time that was read
+	err  error
+}
+
+// headed is a record with the header of its file.
+type headed struct {
+	header *stagefile.Header
+	stagefile.Record
+}
+
+func newFeed(records source) (f *feed, stop func()) {
+	f = &feed{}
+	f.next, stop = iter.Pull(func(yield func(headed) bool) {
+		more := true
+		f.err = records(func(h *stagefile.Header, r *stagefile.Record) { more = more && yield(headed{h, *r}) })
+	})
+	return f, stop
+}
+
+// advance moves the window to the records that ended between two host times. Terms stay.
+func (f *feed) advance(from, to int64) {
+	old := func(r headed) bool { return r.Kind != stagefile.Term && slices.Max(r.T[:]) < from }
+	f.held = slices.DeleteFunc(f.held, old)
+	for f.last <= to {
+		r, ok := f.next()
+		if !ok {
+			return
+		}
+		if f.last = max(f.last, slices.Max(r.T[:])); !old(r) {
+			f.held = append(f.held, r)
+		}
+	}
+}
