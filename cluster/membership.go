@@ -34,12 +34,6 @@ func (n *Node) IsMember() bool {
 // cluster: it is a spare, or was wiped to be added again.
 func (n *Node) Founder() bool { return !n.added.Load() }
 
-// Join marks the node as [Joining].
-func (n *Node) Join() {
-	n.added.Store(true)
-	n.SetMembership(Joining)
-}
-
 // AllowExit sets whether the node's processes may exit by themselves, as after a removal or with settings that the
 // program refuses. Such an exit is recorded as expected, and no [RestartPolicy] applies to it.
 func (n *Node) AllowExit(allow bool) { n.mayExit.Store(allow) }

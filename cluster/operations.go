@@ -70,3 +70,9 @@ type Upgradable interface {
 	// programs that they need, and adds them to the target's [Furniture].
 	Prepare(settings map[string]string) error
 }
+
+// An Overridable target runs a command of the user's, which a restart can replace.
+type Overridable interface {
+	// Override replaces n's command line, unless command is nil, and environment variables from its next start on.
+	Override(n *Node, command []string, env map[string]string) (undo func())
+}

@@ -288,6 +288,12 @@ func (s *Scenario) validateCommands(kind string, c *plan.Commands) (out []proble
 	for _, name := range s.newNodes() {
 		places = append(places, program.Place{Name: name, Group: places[0].Group})
 	}
+	if c.Verify == nil && (kind == plan.MemberRemove || strings.HasPrefix(kind, "store.")) {
+		out = append(out, problem{
+			msg:  "brownout cannot verify " + kind + " without a second command",
+			hint: "write {command: COMMAND, verify: COMMAND}; verify must exit with 0 once the action has taken effect",
+		})
+	}
 	if (c.Node != nil || c.Env != nil) && kind == plan.MemberAdd && len(s.Target.programs()) == 0 {
 		out = append(out, problem{msg: "node_command and env need a target of kind exec or compose"})
 	}

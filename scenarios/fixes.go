@@ -190,7 +190,7 @@ func validateRestart(f *Fix, k kind.Kind, of plan.Target) (out []problem) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Config)) {
 		if k.Fixed == nil || slices.Contains(k.Fixed, name) {
-			bad(join("config", name), "", "%s cannot change while the cluster has data", name)
+			bad(join("config", name), "", "%s cannot change during a run", name)
 		}
 	}
 	if len(f.Config) == 0 || out != nil {

@@ -22,8 +22,13 @@ func (s *session) holdWhenAsked(ctx context.Context) error {
 			return nil
 		case <-s.HoldPhase:
 		}
+		if !s.holding.TryLock() {
+			s.note("cannot hold the phase: it is held until an action has ended")
+			continue
+		}
 		phase, end, err := s.holdPhase(ctx)
 		if err != nil {
+			s.holding.Unlock()
 			s.note("cannot hold the phase: %v", err)
 			continue
 		}
@@ -31,7 +36,8 @@ func (s *session) holdWhenAsked(ctx context.Context) error {
 		case <-ctx.Done():
 		case <-s.HoldPhase:
 		}
-		if err := s.releasePhase(ctx, phase, end); err != nil {
+		err = s.releasePhase(ctx, phase, end)
+		if s.holding.Unlock(); err != nil {
 			return err
 		}
 	}
@@ -49,32 +55,44 @@ func (s *session) holdPhase(ctx context.Context) (name string, end time.Duration
 		return "", 0, errors.New("this run alternates with another in a comparison")
 	case len(s.Plan.Load.Thin) > 0:
 		return "", 0, errors.New("the scenario has a fix that changes the load at a set time")
-	}
-	if err := s.load.EndAt(ctx, clock.Never); err != nil {
-		return "", 0, err
+	case slices.ContainsFunc(s.Plan.Load.Entries, func(e plan.LoadEntry) bool { return e.End >= s.Plan.Phases[i].End }):
+		return "", 0, errors.New("timeline.load changes the load at set times; hold a phase after its last entry")
 	}
 	phase := s.Plan.Phases[i]
 	end = s.line.At(phase.End)
-	s.line.Hold(phase.End)
+	if err := s.hold(ctx, phase.End); err != nil {
+		return "", 0, err
+	}
 	s.events.Emit(run.Event{Type: run.PhaseHeld, Phase: phase.Name})
 	return phase.Name, end, nil
 }
 
-// releasePhase lets the plan go on, and writes it as it is now: whoever reads the run finds
-// each phase and fault where it was.
 func (s *session) releasePhase(ctx context.Context, name string, end time.Duration) error {
-	longer := s.line.Release()
-	s.lasted = s.lasted.PutOff(end, longer)
-	if err := testbed.WriteFile(s.path(run.PlanFile), plan.Encode(s.lasted)); err != nil {
-		return err
-	}
+	longer, err := s.release(ctx, end)
 	e := run.Event{Type: run.PhaseReleased, Phase: name, Text: "the phase ends as planned"}
 	if longer > 0 {
 		e.Text = "the phase lasted " + quantity.Time(int64(longer)) + " longer than planned"
 	}
 	s.events.Emit(e)
-	if ctx.Err() != nil {
-		return nil // the load ends with it
+	return err
+}
+
+// hold postpones the plan from one of its times on, and keeps the load running.
+func (s *session) hold(ctx context.Context, from time.Duration) error {
+	err := s.load.EndAt(ctx, clock.Never)
+	if err == nil {
+		s.line.Hold(from)
 	}
-	return testbed.Wrap("load", s.load.EndAt(ctx, s.line.At(s.Plan.Phases[len(s.Plan.Phases)-1].End)))
+	return err
+}
+
+// release resumes a plan that was held at the clock's time end, and returns the delay. It writes the plan as it is
+// now, so that readers find each phase and fault where it was.
+func (s *session) release(ctx context.Context, end time.Duration) (time.Duration, error) {
+	longer := s.line.Release()
+	s.lasted = s.lasted.PutOff(end, longer)
+	if err := testbed.WriteFile(s.path(run.PlanFile), plan.Encode(s.lasted)); err != nil || ctx.Err() != nil {
+		return longer, err // the load ends with ctx
+	}
+	return longer, testbed.Wrap("load", s.load.EndAt(ctx, s.line.At(s.Plan.Phases[len(s.Plan.Phases)-1].End)))
 }

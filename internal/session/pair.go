@@ -53,7 +53,7 @@ func side(p *plan.Plan) int {
 // await returns when a run may be set up. What a target sustains can only be found
 // while the other one is idle.
 func (p *Pair) await(ctx context.Context, of *plan.Plan) error {
-	if side(of) == 0 || of.Load.OfMax == 0 {
+	if side(of) == 0 || !of.Load.NeedsMax() {
 		return nil
 	}
 	return p.wait(ctx, 0)
@@ -89,7 +89,7 @@ func (p *Pair) meet(ctx context.Context, of *plan.Plan, rate float64, cpu func()
 	if err := p.wait(ctx, 1-i); err != nil {
 		return clock.Clock{}, 0, err
 	}
-	if of.Load.OfMax > 0 {
+	if of.Load.NeedsMax() {
 		rate = p.rate
 	}
 	return clock.At(p.zero), rate, nil

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,7 @@ import (
 	"brownout/internal/standing"
 	"brownout/internal/sys/symbols"
 	"brownout/internal/sys/sysmon"
+	"brownout/internal/target/program"
 	"brownout/internal/telemetry"
 	"brownout/internal/testbed"
 	"brownout/internal/undo"
@@ -87,6 +89,9 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	s.target = s.config.Groups[first].Target
 	if err := testbed.FindCommands(o.Plan); err != nil {
+		return &testbed.TargetError{Err: s.located(err)}
+	}
+	if err := s.prepareActions(); err != nil {
 		return &testbed.TargetError{Err: s.located(err)}
 	}
 	if err := s.open(); err != nil {
@@ -161,6 +166,7 @@ type session struct {
 	rate     float64          // operations per second offered; 0 for a closed loop
 	max      float64          // calibrated; 0 if it was not
 	cutShort error            // what the target did that ended it before its time
+	holding  sync.Mutex       // while a phase is held
 	ended    atomic.Bool      // the record is closed
 
 	stopAdmitting  func()                    // ends [session.admit]; may be nil
@@ -262,6 +268,9 @@ func (s *session) setup(ctx context.Context) error {
 	if s.Plan.Load.Tool != nil {
 		return s.startTool(ctx)
 	}
+	if err := s.preload(ctx); err != nil {
+		return err
+	}
 	return s.calibrate(ctx)
 }
 
@@ -299,7 +308,7 @@ func (s *session) disks() cluster.Disk {
 func (s *session) arm(ctx context.Context) (err error) {
 	s.nemesis, err = faults.NewNemesis(ctx, faults.Bed{
 		Cluster: s.cluster, Seed: s.Plan.Seed, Emit: s.events.Emit, Network: s.Plan.Network, Exe: s.Exe,
-		Baseline: s.baseline(),
+		Baseline: s.baseline(), Expand: program.ActionArgv,
 	})
 	if err != nil {
 		return err
@@ -307,7 +316,7 @@ func (s *session) arm(ctx context.Context) (err error) {
 	if s.manifest.Providers, err = s.nemesis.Prepare(ctx, s.Plan.Faults); err != nil {
 		return s.located(err)
 	}
-	if err := s.nemesis.PrepareFixes(s.Plan.Fixes); err != nil {
+	if err := s.nemesis.PrepareFixes(s.Plan.Operations()); err != nil {
 		return s.located(err)
 	}
 	s.manifest.Mechanisms = s.cluster.Mechanisms()
@@ -338,7 +347,7 @@ func (s *session) baseline() plan.Phase {
 func (s *session) calibrate(ctx context.Context) error {
 	l := s.Plan.Load
 	s.rate = l.Rate
-	if l.OfMax == 0 {
+	if !l.NeedsMax() {
 		return testbed.Wrap("create clients", s.clients.Dial(ctx, s.spec()))
 	}
 	s.note("calibrate  closed loop for %v", calibrateFor)
@@ -346,18 +355,21 @@ func (s *session) calibrate(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("calibrate load: %w", err)
 	}
-	s.max, s.rate = max, max*l.OfMax
+	s.max, s.rate = max, cmp.Or(l.Rate, max*l.OfMax)
 	return nil
 }
 
 // spec tells the load generator what to do.
 func (s *session) spec() workload.Spec {
 	sp := workload.Spec{
-		Zero: s.clock.Zero(), Load: s.Plan.Load, Seed: s.Plan.Seed, Rate: s.rate,
+		Zero: s.clock.Zero(), Load: s.Plan.Load.Calibrated(s.max), Seed: s.Plan.Seed, Rate: s.rate,
 		Watch: s.Watch, Nodes: testbed.Nodes(s.cluster),
 		Shards: testbed.Shards(s.target), Spool: s.path(run.SpoolFile), History: s.path(run.HistoryFile),
 	}
 	entry, routing := testbed.Entry(s.cluster, s.Plan.Load.Endpoints)
+	if s.Plan.ChangesMembers() && entry[0].Serves() && len(entry) == len(s.cluster.Nodes()) {
+		entry = entry[0].Replicas() // clients use those of sp.Nodes
+	}
 	sp.Endpoints, sp.Load.Endpoints = testbed.EndpointsOf(entry), routing
 	sp.Target, sp.Options = testbed.Protocol(s.Plan.Target.Kind, entry[0].Target())
 	if n := len(s.Plan.Phases); n > 0 {
@@ -372,9 +384,10 @@ func (s *session) drive(ctx context.Context) error {
 	s.clock = clock.At(clock.Raw() + int64(startIn))
 	if s.Pair != nil {
 		var err error
-		if s.clock, s.rate, err = s.Pair.meet(ctx, s.Plan, s.rate, s.usedCPU); err != nil {
+		if s.clock, s.max, err = s.Pair.meet(ctx, s.Plan, s.max, s.usedCPU); err != nil {
 			return err
 		}
+		s.rate = cmp.Or(s.Plan.Load.Rate, s.max*s.Plan.Load.OfMax)
 	}
 	s.nemesis.Start(s.clock)
 	s.line, s.lasted = s.nemesis.Line(), s.Plan
@@ -405,6 +418,7 @@ func (s *session) drive(ctx context.Context) error {
 		}
 		return err
 	})
+	act("actions", func() error { return s.playActions(live) })
 	act("fixes", func() error { s.nemesis.PlayFixes(live, s.Plan.Fixes); return nil })
 	g.Go(func() error { acts.Wait(); stop(); return nil })
 	g.Go(func() error { return testbed.Wrap("telemetry", s.sample(live)) })

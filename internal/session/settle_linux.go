@@ -36,8 +36,13 @@ func (s *session) settle(ctx context.Context) error {
 	}
 	defer measured(nil)
 	within, healthy := readWithin, true
+	unknown := s.cluster.Reconcile(ctx)
 	record := func(f *failure) {
-		if f != nil && ctx.Err() == nil {
+		if f != nil && unknown != nil { // brownout's own change may have cost the quorum
+			within, healthy = readHasty, false
+			s.note("members    %s %s, but the membership of %s is unknown", f.Nodes[0].Node, f.Nodes[0].State,
+				strings.Join(unknown, ", "))
+		} else if f != nil && ctx.Err() == nil {
 			f.Start, f.End, within = int64(began), int64(s.clock.Now()), readHasty
 			healthy = false
 			measured(&f.FailureData)
@@ -80,7 +85,7 @@ func (s *session) readBack(ctx context.Context, within time.Duration, settled bo
 	case len(back.Missing) > 0:
 		failed, err = s.confirm(ctx, run.AtReads, w.Final(back.Missing[0]))
 		record(failed)
-	case s.unanswered && len(s.Plan.Faults) > 0 && back.Keys > 0:
+	case s.unanswered && len(s.Plan.Faults)+len(s.Plan.Actions) > 0 && back.Keys > 0:
 		failed, err = s.confirm(ctx, run.AtWrites, w.Write(probeKey))
 		record(failed)
 	}

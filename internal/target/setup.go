@@ -24,19 +24,23 @@ func Setup(t plan.Target) (steps []cluster.Step) {
 // stepsOn returns t's setup steps. Those that cannot run on g have no command, so that g need not have their programs.
 func stepsOn(t plan.Target, g plan.Group) []plan.Step {
 	steps, places := slices.Clone(t.Setup), program.Planned(t)
+	for i, s := range steps {
+		if !selects(s.On, g, places) {
+			steps[i].Command = nil
+		}
+	}
+	return steps
+}
+
+// selects reports whether a selector can pick a node of g. The empty selector picks the first replica.
+func selects(on string, g plan.Group, places []program.Place) bool {
 	first := slices.IndexFunc(places, func(p program.Place) bool { return !p.Auxiliary })
-	selects := func(w selector.Word) bool {
+	return slices.ContainsFunc(selector.Parse(on).Words, func(w selector.Word) bool {
 		switch w.Kind {
 		case selector.Role, selector.Drawn, selector.Fixed:
 			return g.Serves || w.Text == g.Name
 		}
 		return w.Text == g.Name || w.Text == "" && first >= 0 && places[first].Group == g.Name ||
 			slices.ContainsFunc(places, func(p program.Place) bool { return p.Name == w.Text && p.Group == g.Name })
-	}
-	for i, s := range steps {
-		if !slices.ContainsFunc(selector.Parse(s.On).Words, selects) {
-			steps[i].Command = nil
-		}
-	}
-	return steps
+	})
 }

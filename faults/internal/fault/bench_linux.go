@@ -28,6 +28,8 @@ type Bed struct {
 
 	// Baseline is the phase whose CPU usage of_demand refers to. Without it, recent usage counts.
 	Baseline plan.Phase
+	// Expand replaces the placeholders of an action's command that runs on a node and is about subject; it may be nil.
+	Expand func(command []string, on, subject *cluster.Node) []string
 }
 
 // A Bench is the environment of providers and meters: the cluster, and the state of each fault family.

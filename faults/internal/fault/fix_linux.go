@@ -15,11 +15,9 @@ type Fix struct {
 	// Lacks names the capability that the fix needs and the target lacks, or returns "".
 	Lacks func(cluster.Target) string
 
-	// Apply applies the fix to nodes. The change lasts as long as the cluster.
-	Apply func(ctx context.Context, b *Bench, nodes []*cluster.Node, f plan.Fix) error
-
-	// Look verifies the fix from the state that the nodes report.
-	Look func(ctx context.Context, b *Bench, nodes []*cluster.Node, f plan.Fix) (Reading, Answer, error)
+	// Apply applies the fix to nodes, and returns its verification. The change lasts as long as the cluster. An
+	// [*UnsureError] means that the outcome is unknown.
+	Apply func(ctx context.Context, b *Bench, nodes []*cluster.Node, f plan.Fix) (Look, error)
 }
 
 // WithFixes sets the fixes that the bench can apply.
@@ -37,10 +35,11 @@ func (b *Bench) fix(kind string) (Fix, bool) {
 	return Fix{}, false
 }
 
-// MissingFix returns an [*Unsupported] if the target lacks a capability that a kind of fix needs.
-func (b *Bench) MissingFix(kind string) error {
+// MissingFix returns an [*Unsupported] if the target lacks a capability that a fix or action needs.
+func (b *Bench) MissingFix(planned plan.Fix) error {
+	kind := planned.Kind
 	f, ok := b.fix(kind)
-	if !ok || f.Lacks == nil {
+	if !ok || f.Lacks == nil || planned.Commands != nil {
 		return nil
 	}
 	if what := b.Lacking(f.Lacks); what != "" {
@@ -49,25 +48,15 @@ func (b *Bench) MissingFix(kind string) error {
 	return nil
 }
 
-// ApplyFix applies a fix to nodes.
-func (b *Bench) ApplyFix(ctx context.Context, f plan.Fix, names []string) error {
+// ApplyFix applies a fix or an action to nodes, and returns its verification.
+func (b *Bench) ApplyFix(ctx context.Context, f plan.Fix, names []string) (Look, error) {
 	fix, ok := b.fix(f.Kind)
 	if !ok {
-		return fmt.Errorf("no mechanism for %s", f.Kind)
+		return nil, fmt.Errorf("no mechanism for %s", f.Kind)
 	}
 	nodes, err := b.Nodes(names)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	return fix.Apply(ctx, b, nodes, f)
-}
-
-// LookAtFix verifies that an applied fix took effect.
-func (b *Bench) LookAtFix(ctx context.Context, f plan.Fix, names []string) (Reading, Answer, error) {
-	fix, _ := b.fix(f.Kind)
-	nodes, err := b.Nodes(names)
-	if err != nil {
-		return Reading{}, Answer{}, err
-	}
-	return fix.Look(ctx, b, nodes, f)
 }

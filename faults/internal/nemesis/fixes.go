@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,18 +25,17 @@ const (
 
 // fixes are what a nemesis needs of the place to apply fixes that leave faults alone.
 type fixes interface {
-	MissingFix(kind string) error
-	ApplyFix(ctx context.Context, f plan.Fix, nodes []string) error
-	LookAtFix(ctx context.Context, f plan.Fix, nodes []string) (fault.Reading, fault.Answer, error)
+	MissingFix(f plan.Fix) error
+	ApplyFix(ctx context.Context, f plan.Fix, nodes []string) (fault.Look, error)
 }
 
-// PrepareFixes returns a [*Refusal] for each fix that the target does not support.
+// PrepareFixes returns a [*Refusal] for each fix or action that the target does not support.
 func (n *Nemesis) PrepareFixes(fs []plan.Fix) error {
 	at, ok := n.at.(fixes)
 	var errs []error
 	for _, f := range fs {
 		if ok {
-			if err := at.MissingFix(f.Kind); err != nil {
+			if err := at.MissingFix(f); err != nil {
 				errs = append(errs, &Refusal{f.ID, err})
 			}
 		}
@@ -46,9 +46,7 @@ func (n *Nemesis) PrepareFixes(fs []plan.Fix) error {
 // PlayFixes applies and verifies each fix when it is due, one at a time. A failed fix is recorded as an event and does
 // not stop the others.
 func (n *Nemesis) PlayFixes(ctx context.Context, fs []plan.Fix) {
-	fs = slices.Clone(fs)
-	slices.SortStableFunc(fs, func(a, b plan.Fix) int { return int(min(max(a.At-b.At, -1), 1)) })
-	for _, f := range fs {
+	for _, f := range inTime(fs) {
 		if !n.sleepUntil(ctx, n.planned(f.At)) {
 			return
 		}
@@ -56,7 +54,11 @@ func (n *Nemesis) PlayFixes(ctx context.Context, fs []plan.Fix) {
 	}
 }
 
-// A fixing is one fix in progress.
+func inTime(fs []plan.Fix) []plan.Fix {
+	return slices.SortedStableFunc(slices.Values(fs), func(a, b plan.Fix) int { return cmp.Compare(a.At, b.At) })
+}
+
+// A fixing is one fix or action in progress.
 type fixing struct {
 	plan.Fix
 	nodes []string
@@ -64,57 +66,29 @@ type fixing struct {
 }
 
 func (n *Nemesis) fix(ctx context.Context, f plan.Fix) {
-	x := &fixing{Fix: f, began: n.now()}
 	apply, cancel := context.WithTimeoutCause(ctx, fixWithin, fmt.Errorf("timed out after %v", fixWithin))
+	if _, action := plan.ActionNamed(f.Kind); action { // it has its own timeouts
+		apply = ctx
+		n.operating.Lock()
+		defer n.operating.Unlock()
+	}
+	x := &fixing{Fix: f, began: n.now()}
 	look, err := n.apply(apply, x)
 	cancel()
 	if err == nil {
 		n.emit(run.Event{
-			T: n.now(), Type: run.FixApplied, Fix: f.ID, Kind: f.Kind, Fault: f.Fault, Nodes: x.nodes, Requested: requestedBy(f),
+			T: n.now(), Type: run.FixApplied, Fix: f.ID, Kind: f.Kind, Fault: f.Fault, Nodes: x.nodes, Requested: f.Requested(),
 			Data: run.Pack(run.FixData{Began: x.began}),
 		})
 	}
-	if err == nil && look == nil {
-		return
-	}
-	seen := run.Event{Type: run.FixMeasured, Fix: f.ID, Kind: f.Kind, Fault: f.Fault, Nodes: x.nodes, Bit: run.BitNo}
-	defer func() {
-		seen.T = n.now()
-		n.emit(seen)
-	}()
-	if err != nil {
-		seen.Text = "not applied: " + err.Error()
-		return
-	}
-	r, answer, err := look(ctx)
-	switch {
-	case err != nil:
-		seen.Bit, seen.Text = run.BitUnmeasured, err.Error()
-	case answer.Yes:
-		seen.Bit = run.BitYes
-		fallthrough
-	default:
-		seen.Measured, seen.Text = r.Values, answer.Why
+	if err != nil || look != nil {
+		n.conclude(ctx, run.Event{Type: run.FixMeasured, Fix: f.ID, Kind: f.Kind, Fault: f.Fault, Nodes: x.nodes}, look, err)
 	}
 }
-
-// requestedBy is what a fix asks for, for events and results.
-func requestedBy(f plan.Fix) map[string]any {
-	d := f.Params.Clone()
-	if d == nil {
-		d = plan.Params{}
-	}
-	for name, value := range f.Config {
-		d[name] = value
-	}
-	return d
-}
-
-type lookAtFix func(context.Context) (fault.Reading, fault.Answer, error)
 
 // apply applies a fix and returns what sees whether it took hold. The doses of faults in
 // force are not measured any more from now on: their meters would see the fix as well.
-func (n *Nemesis) apply(ctx context.Context, x *fixing) (lookAtFix, error) {
+func (n *Nemesis) apply(ctx context.Context, x *fixing) (fault.Look, error) {
 	kind, _ := plan.FixNamed(x.Kind)
 	n.hush(ctx, nil, false)
 	switch {
@@ -122,14 +96,14 @@ func (n *Nemesis) apply(ctx context.Context, x *fixing) (lookAtFix, error) {
 		return n.raise(ctx, x)
 	case kind.Changes == plan.EndsFault:
 		return n.endEarly(ctx, x)
-	case kind.On == "":
+	case kind.On == "" && x.Kind != plan.MemberAdd:
 		return nil, nil // the load's generator does it, and the history shows it
 	}
 	at, ok := n.at.(fixes)
 	if !ok {
 		return nil, errors.New("this cluster does not support fixes")
 	}
-	if err := n.pick(ctx, x); err != nil {
+	if err := n.pick(ctx, x, aimWithin); err != nil {
 		return nil, err
 	}
 	if x.Kind != "leader.move" {
@@ -141,17 +115,16 @@ func (n *Nemesis) apply(ctx context.Context, x *fixing) (lookAtFix, error) {
 			return nil, err
 		}
 	}
-	if err := at.ApplyFix(ctx, x.Fix, x.nodes); err != nil {
-		return nil, err
-	}
-	return func(ctx context.Context) (fault.Reading, fault.Answer, error) {
-		return at.LookAtFix(ctx, x.Fix, x.nodes)
-	}, nil
+	return at.ApplyFix(ctx, x.Fix, x.nodes)
 }
 
 // pick resolves a fix's selector, and waits if no node has the role at the moment.
-func (n *Nemesis) pick(ctx context.Context, x *fixing) error {
-	for until := n.clock.Now() + aimWithin; ; {
+func (n *Nemesis) pick(ctx context.Context, x *fixing, within time.Duration) (err error) {
+	if x.On == "" {
+		x.nodes, err = removedNode(n.at.Statuses(ctx))
+		return err
+	}
+	for until := n.clock.Now() + within; ; {
 		nodes, err := cluster.Select(x.On, n.at.Statuses(ctx), seed.Stream(n.seed, "fix/"+x.ID))
 		if err == nil {
 			x.nodes = nodes
@@ -236,7 +209,7 @@ func (n *Nemesis) lifeOf(x *fixing) (*faultRun, *handle, error) {
 }
 
 // raise gives a limit in force another value.
-func (n *Nemesis) raise(ctx context.Context, x *fixing) (lookAtFix, error) {
+func (n *Nemesis) raise(ctx context.Context, x *fixing) (fault.Look, error) {
 	l, h, err := n.lifeOf(x)
 	if err != nil {
 		return nil, err
@@ -298,7 +271,7 @@ func (n *Nemesis) holds(l *faultRun, h *handle) bool {
 }
 
 // endEarly heals a fault before its end.
-func (n *Nemesis) endEarly(ctx context.Context, x *fixing) (lookAtFix, error) {
+func (n *Nemesis) endEarly(ctx context.Context, x *fixing) (fault.Look, error) {
 	l, _, err := n.lifeOf(x)
 	if err != nil {
 		return nil, err

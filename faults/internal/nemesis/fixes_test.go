@@ -19,16 +19,14 @@ type operated struct {
 	fixed []string
 }
 
-func (o *operated) MissingFix(string) error { return nil }
+func (o *operated) MissingFix(plan.Fix) error { return nil }
 
-func (o *operated) ApplyFix(_ context.Context, f plan.Fix, nodes []string) error {
+func (o *operated) ApplyFix(_ context.Context, f plan.Fix, nodes []string) (fault.Look, error) {
 	o.fixed = append(o.fixed, f.Kind+" "+strings.Join(nodes, " "))
 	o.lead("n2", 9)
-	return nil
-}
-
-func (o *operated) LookAtFix(ctx context.Context, f plan.Fix, nodes []string) (fault.Reading, fault.Answer, error) {
-	return fault.Reading{}, fault.Answer{Yes: o.Statuses(ctx)[1].Role == "leader"}, nil
+	return func(ctx context.Context) (fault.Reading, fault.Answer, error) {
+		return fault.Reading{}, fault.Answer{Yes: o.Statuses(ctx)[1].Role == "leader"}, nil
+	}, nil
 }
 
 // A gauge sees a fault as long as the dose is the first, and then what was raised.

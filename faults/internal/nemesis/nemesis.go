@@ -57,6 +57,8 @@ type Nemesis struct {
 	stop context.CancelFunc
 	wg   sync.WaitGroup // of their goroutines, and of the watchdog
 
+	operating sync.Mutex // held during an action, so that actions and fixes take turns
+
 	mu     sync.Mutex
 	emits  sync.Mutex
 	chosen map[string]chosen // by fault id

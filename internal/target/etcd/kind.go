@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/target/install"
 	"brownout/internal/target/kind"
@@ -15,6 +16,10 @@ var Kind = kind.Kind{
 	Name: "etcd", Client: "etcdctl --endpoints NODE:2379 endpoint status",
 	Doc:      "etcd 3.5 to 3.7, installed or built with brownout target build etcd",
 	Settings: settings, Check: check, Guarantees: guarantees, Failover: failover,
+	Actions: []string{
+		plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment,
+	},
+	Fixed: []string{optionReads},
 }
 
 // Recipe builds etcd from its Go module.

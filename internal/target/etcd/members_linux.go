@@ -72,15 +72,7 @@ func (t *Server) replaceBy(ctx context.Context, by, n *cluster.Node) (string, er
 		return "", err
 	}
 	t.known(ctx, n, added.GetMember().GetID())
-	var all []string
-	for _, m := range added.GetMembers() {
-		name := m.GetName()
-		if m.GetID() == added.GetMember().GetID() {
-			name = n.Name() // which it tells the others when it has started
-		}
-		all = append(all, name+"="+m.GetPeerURLs()[0])
-	}
-	return strings.Join(all, ","), nil
+	return initialCluster(added.GetMembers(), n), nil
 }
 
 // known waits until the other nodes know a new member, as far as they answer: it asks one of them

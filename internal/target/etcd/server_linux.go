@@ -36,16 +36,19 @@ type Server struct {
 	kind.Installed
 	port    int // where it serves clients
 	metrics scraper
+	http    inside.HTTP
 
-	mu      sync.Mutex
-	conns   map[string]*conn  // by node
-	names   map[uint64]string // of members, by their numbers
-	started map[string]bool   // nodes that ran before
+	mu        sync.Mutex
+	conns     map[string]*conn  // by node
+	names     map[uint64]string // of members, by their numbers
+	started   map[string]bool   // nodes that ran before
+	joining   map[string]string // --initial-cluster for the next start of a new member
+	compacted int64             // the highest compacted revision that a digest had
 }
 
 // Speaking returns a Server that only queries the status of a program that speaks etcd's protocol on port.
 func Speaking(port int) *Server {
-	return &Server{port: port, conns: map[string]*conn{}, started: map[string]bool{}}
+	return &Server{port: port, conns: map[string]*conn{}, started: map[string]bool{}, joining: map[string]string{}}
 }
 
 // Open is the target's [kind.Constructor].
@@ -54,7 +57,7 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 		return nil, err
 	}
 	t := Speaking(clientPort)
-	t.Config = withDefaults(p.Config)
+	t.Config, t.Find = withDefaults(p.Config), Recipe.Find
 	var err error
 	if t.Path, t.Version, err = Recipe.Find(t.Config["version"]); err != nil {
 		return nil, err
@@ -95,27 +98,43 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 		all = append(all, p.Name()+"="+url(p.IP4(), peerPort))
 	}
 	members, state := strings.Join(all, ","), "new"
-	if t.lostData(n) {
+	t.mu.Lock()
+	joins := t.joining[n.Name()]
+	delete(t.joining, n.Name())
+	t.mu.Unlock()
+	if lost := t.lostData(n); joins != "" {
+		members, state = joins, "existing"
+	} else if lost && n.IsMember() {
 		if now, err := t.replace(n); err == nil { // else etcd says that it was a member before
 			members, state = now, "existing"
 		}
 	}
+	if !n.Founder() {
+		state = "existing"
+	}
+	path, config := t.Start(n)
 	clients := url(n.IP4(), clientPort)
 	listen := clients
 	if cluster.HasIP6() {
 		listen += "," + url(n.IP6(), clientPort)
 	}
 	argv := []string{
-		t.Path, "--name=" + n.Name(), "--data-dir=" + data,
+		path, "--name=" + n.Name(), "--data-dir=" + data,
 		"--listen-peer-urls=" + url(n.IP4(), peerPort), "--initial-advertise-peer-urls=" + url(n.IP4(), peerPort),
 		"--listen-client-urls=" + listen, "--advertise-client-urls=" + clients,
 		"--initial-cluster=" + members, "--initial-cluster-state=" + state,
 		"--strict-reconfig-check=false", // which has a member that lost its data wait until the others were connected for 5 s
-		"--heartbeat-interval=" + milliseconds(t.Config, "heartbeat"),
-		"--election-timeout=" + milliseconds(t.Config, "election"),
-		"--snapshot-count=" + t.Config["snapshot_count"], "--quota-backend-bytes=" + t.Config["quota"],
 	}
-	return cluster.Command{Argv: append(argv, strings.Fields(t.Config["flags"])...), Env: t.GoEnv(n)}
+	return cluster.Command{Argv: append(argv, flags(config)...), Env: t.GoEnv(n)}
+}
+
+// flags returns the arguments for settings.
+func flags(config map[string]string) []string {
+	return append([]string{
+		"--heartbeat-interval=" + milliseconds(config, "heartbeat"),
+		"--election-timeout=" + milliseconds(config, "election"),
+		"--snapshot-count=" + config["snapshot_count"], "--quota-backend-bytes=" + config["quota"],
+	}, strings.Fields(config["flags"])...)
 }
 
 func url(a netip.Addr, port int) string {
@@ -218,6 +237,13 @@ func (t *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest
 	h, err := pb.NewMaintenanceClient(c.ClientConn).HashKV(ctx, &pb.HashKVRequest{})
 	if err != nil {
 		return nil, plain(err)
+	}
+	t.mu.Lock()
+	t.compacted = max(t.compacted, h.GetCompactRevision())
+	behind := max(h.GetCompactRevision(), 0) < t.compacted
+	t.mu.Unlock()
+	if behind { // its hash covers more history than the others'
+		return nil, errors.New("the node has not applied the latest compaction")
 	}
 	revision := h.GetHashRevision()
 	if revision == 0 { // etcd 3.5

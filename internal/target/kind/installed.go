@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"runtime"
+	"slices"
 	"strconv"
 
 	"brownout/cluster"
@@ -14,13 +15,58 @@ import (
 type Installed struct {
 	Path, Version string            // of the program; the path is the same in sandboxes
 	Config        map[string]string // all active settings, defaults included
+	Nodes         NodeSettings      // of restarted nodes
+
+	// Find returns the program for the setting version; nil if the target has no such setting.
+	Find     func(version string) (path, found string, err error)
+	programs map[string]installed // that restarts need, by requested and by found version
+}
+
+type installed struct{ path, version string }
+
+// Prepare implements [cluster.Upgradable].
+func (t *Installed) Prepare(settings map[string]string) error {
+	if settings["version"] == "" || t.Find == nil {
+		return nil
+	}
+	path, found, err := t.Find(settings["version"])
+	if t.programs == nil {
+		t.programs = map[string]installed{}
+	}
+	t.programs[settings["version"]], t.programs[found] = installed{path, found}, installed{path, found}
+	return err
+}
+
+// Reset implements [cluster.Resettable]. A version must have been prepared, or be the first one.
+func (t *Installed) Reset(n *cluster.Node, settings map[string]string) (map[string]string, error) {
+	settings = maps.Clone(settings)
+	if p, ok := t.programs[settings["version"]]; ok {
+		settings["version"] = p.version
+	}
+	t.Nodes.Set(n.Name(), settings)
+	return settings, nil
+}
+
+// Start returns the program and the settings for a start of n.
+func (t *Installed) Start(n *cluster.Node) (path string, config map[string]string) {
+	config = t.Nodes.Start(n.Name(), t.Config)
+	if p, ok := t.programs[config["version"]]; ok && config["version"] != t.Config["version"] {
+		return p.path, config
+	}
+	return t.Path, config
 }
 
 // Program implements [cluster.Installed].
 func (t *Installed) Program() (path, version string) { return t.Path, t.Version }
 
 // Furniture implements [cluster.Furnished]: the program may be outside the system directories.
-func (t *Installed) Furniture() cluster.Furniture { return cluster.Furniture{Show: []string{t.Path}} }
+func (t *Installed) Furniture() cluster.Furniture {
+	show := []string{t.Path}
+	for _, p := range t.programs {
+		show = append(show, p.path)
+	}
+	return cluster.Furniture{Show: slices.Compact(slices.Sorted(slices.Values(show)))}
+}
 
 // Settings implements [cluster.Configured].
 func (t *Installed) Settings() (config, downstream map[string]string, err error) {
@@ -29,7 +75,7 @@ func (t *Installed) Settings() (config, downstream map[string]string, err error)
 
 // GoEnv returns a Go program's environment: GOMAXPROCS is the setting procs, or else n's share of the CPUs.
 func (t *Installed) GoEnv(n *cluster.Node) []string {
-	procs, _ := strconv.Atoi(t.Config["procs"]) // validated
+	procs, _ := strconv.Atoi(t.Nodes.Started(n.Name(), t.Config)["procs"]) // validated
 	if nodes := len(n.Peers()); procs == 0 {
 		procs = (runtime.NumCPU() + nodes - 1) / nodes
 	}

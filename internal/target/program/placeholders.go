@@ -25,6 +25,7 @@ type Place struct {
 	Group     string
 	Port      int // for clients; 0 if it has none
 	Auxiliary bool
+	Absent    bool // a replica that is not yet or no longer a member; only its own name refers to it
 	Aliases   []string
 }
 
@@ -85,7 +86,7 @@ func Expand(text string, me int, nodes []Place) (string, error) {
 // scope returns the nodes that the prefix of a placeholder names.
 func scope(name string, nodes []Place) []Place {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n Place) bool {
-		return n.Group != name && n.Name != name && (name != selector.All || n.Auxiliary)
+		return n.Name != name && (n.Absent || n.Group != name && (name != selector.All || n.Auxiliary))
 	})
 }
 
@@ -225,6 +226,7 @@ func Split(text string) ([]string, error) {
 func Places(n *cluster.Node) (all []Place) {
 	for _, o := range n.All() {
 		p := placeOf(o)
+		p.Absent = o != n && o.Serves() && !o.IsMember()
 		if s, ok := o.Target().(cluster.Server); ok {
 			p.Port = s.ClientPort()
 		}

@@ -31,10 +31,12 @@ type Target struct {
 	http   inside.HTTP
 	ports  ports
 
-	steps    map[string][]string // setup commands with the host's paths, by their text in the plan
-	path     string              // the nodes' PATH; "" for the default
-	hasRoles atomic.Bool
-	polls    polls
+	steps     map[string][]string // setup commands with the host's paths, by their text in the plan
+	path      string              // the nodes' PATH; "" for the default
+	dir       string              // of the scenario
+	overrides overrides
+	hasRoles  atomic.Bool
+	polls     polls
 }
 
 // Open is the target's [kind.Constructor].
@@ -56,7 +58,7 @@ func New(spec plan.Target, dir string) (*Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Target{p: *p, steps: map[string][]string{}}
+	t := &Target{p: *p, dir: dir, steps: map[string][]string{}}
 	if t.p.Image != "" {
 		t.p.Image = within(dir, t.p.Image)
 		if st, err := os.Stat(t.p.Image); err != nil || !st.IsDir() {
@@ -155,7 +157,7 @@ func (t *Target) Command(n *cluster.Node) cluster.Command {
 		for _, name := range slices.Sorted(maps.Keys(t.p.Env)) {
 			c.Env = append(c.Env, name+"="+t.p.Env[name])
 		}
-		return c
+		return t.overridden(c, n)
 	}
 	var peers []string
 	for _, p := range n.Peers() {
@@ -177,5 +179,5 @@ func (t *Target) Command(n *cluster.Node) cluster.Command {
 	for _, name := range slices.Sorted(maps.Keys(t.p.Files)) {
 		c.Files[name] = []byte(expand(t.p.Files[name], n))
 	}
-	return c
+	return t.overridden(c, n)
 }

@@ -1,0 +1,104 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"brownout/internal/run"
+	"brownout/internal/sys/proc"
+)
+
+// ChangeMembership records a node's new state, and emits an event. Only a [Member] must keep running.
+func (n *Node) ChangeMembership(m Membership) {
+	n.AllowExit(m != Member)
+	if n.SetMembership(m); m == Joining {
+		n.added.Store(true)
+	}
+	n.emit(run.Event{Type: run.MemberChanged, Kind: m.String()})
+}
+
+// Status queries the node for at most 500 ms, whether or not it is a member.
+func (n *Node) Status(ctx context.Context) Status { return n.status(ctx) }
+
+// RunsWith returns an error unless a process of the node has all these arguments on its command line.
+func (n *Node) RunsWith(args ...string) error {
+	pids, err := n.Pids()
+	for _, pid := range pids {
+		line, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // it may have exited
+		have := strings.Split(string(line), "\x00")
+		if !slices.ContainsFunc(args, func(a string) bool { return !slices.Contains(have, a) }) {
+			return nil
+		}
+	}
+	return errors.Join(err, fmt.Errorf("no process of %s runs with %s", n.name, strings.Join(args, " ")))
+}
+
+// Listed reports whether the store counts n as a member, with the members that it reports. A majority of the other
+// members must agree.
+func (n *Node) Listed(ctx context.Context) (listed bool, names []string, err error) {
+	others := slices.DeleteFunc(n.Peers(), func(o *Node) bool { return o == n })
+	ctx, cancel := context.WithTimeout(ctx, 2*statusWithin)
+	defer cancel()
+	lists, errs := make([][]string, len(others)), make([]error, len(others))
+	var wg sync.WaitGroup
+	for i, o := range others {
+		t, ok := o.Target().(Reconfigurable)
+		if !ok {
+			return false, nil, fmt.Errorf("%s does not report its members: %w", o.name, errors.ErrUnsupported)
+		}
+		wg.Go(func() { lists[i], errs[i] = t.MemberNames(ctx, o) })
+	}
+	wg.Wait()
+	votes := map[bool]int{}
+	for i, names := range lists {
+		if errs[i] != nil {
+			continue
+		}
+		listed = slices.Contains(names, n.name)
+		if votes[listed]++; votes[listed] > len(others)/2 {
+			return listed, slices.Sorted(slices.Values(names)), nil
+		}
+	}
+	err = fmt.Errorf("of %d other members, %d list %s and %d do not", len(others), votes[true], n.name, votes[false])
+	return false, nil, errors.Join(append([]error{err}, errs...)...)
+}
+
+// Reconcile asks the store for the outcome of membership changes that were not verified, and returns the nodes whose
+// outcome is still unknown.
+func (c *Cluster) Reconcile(ctx context.Context) (unknown []string) {
+	for _, n := range c.nodes {
+		m := n.Membership()
+		if m != Joining && m != Leaving {
+			continue
+		}
+		switch listed, _, err := n.Listed(ctx); {
+		case err == nil && listed && n.Running():
+			n.ChangeMembership(Member)
+		case err == nil && !listed && m == Leaving:
+			n.ChangeMembership(Removed)
+		default: // a joining node that is not listed may be a learner
+			unknown = append(unknown, n.name)
+		}
+	}
+	return unknown
+}
+
+// Successor returns the follower that has applied most of a shard's log.
+func (n *Node) Successor(ctx context.Context, shard int) (*Node, error) {
+	var best *Node
+	var most uint64
+	for _, s := range Shard(n.sandbox.c.Statuses(ctx), shard) {
+		if s.Node != n.name && s.Ready && (best == nil || s.Applied > most) {
+			best, _ = n.sandbox.c.Node(s.Node)
+			most = s.Applied
+		}
+	}
+	if best == nil {
+		return nil, fmt.Errorf("no follower of %s is ready", n.name)
+	}
+	return best, nil
+}

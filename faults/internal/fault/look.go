@@ -1,0 +1,6 @@
+package fault
+
+import "context"
+
+// A Look verifies an applied fix or action from the state that the nodes report.
+type Look func(context.Context) (Reading, Answer, error)

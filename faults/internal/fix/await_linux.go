@@ -1,0 +1,101 @@
+package fix
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/internal/plan"
+)
+
+// Bounds of an action.
+const (
+	poll       = 20 * time.Millisecond
+	retryEvery = 100 * time.Millisecond
+	eachWithin = 30 * time.Second // for one node, unless the action's `for` is longer
+)
+
+// bounded limits the work on one node.
+func bounded(ctx context.Context, f plan.Fix) (context.Context, context.CancelFunc) {
+	limit := max(eachWithin, f.For)
+	return context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
+}
+
+// until repeats try until it succeeds or the store rejects it. When ctx ends first, the outcome is unknown.
+func until(ctx context.Context, what string, try func() error) error {
+	var last error
+	for pause := poll; ; pause = min(2*pause, retryEvery) {
+		err := try()
+		if err == nil || cluster.Rejected(err) {
+			return err
+		}
+		if last == nil || ctx.Err() == nil {
+			last = err
+		}
+		if !fault.Sleep(ctx, pause) {
+			why, _, _ := strings.Cut(last.Error(), "\n")
+			return &fault.UnsureError{Why: fmt.Sprintf("%s: %v: %s", what, context.Cause(ctx), why)}
+		}
+	}
+}
+
+// eachNode calls do for one node at a time, each with its own timeout. Leaders go last.
+func eachNode(
+	ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix, do func(context.Context, *cluster.Node) error,
+) error {
+	st := b.Statuses(ctx)
+	nodes = slices.Clone(nodes)
+	slices.SortStableFunc(nodes, func(x, y *cluster.Node) int { return len(led(st, x.Name())) - len(led(st, y.Name())) })
+	for i, n := range nodes {
+		if i > 0 {
+			fault.Sleep(ctx, f.Params.Duration("pause"))
+		}
+		if ctx.Err() != nil {
+			return &fault.UnsureError{Why: "the run ended before " + n.Name()}
+		}
+		one, cancel := bounded(ctx, f)
+		err := do(one, n)
+		cancel()
+		if err != nil {
+			return fmt.Errorf("%s: %w", n.Name(), err)
+		}
+	}
+	return nil
+}
+
+// caughtUp waits until n has applied all that the other members have applied now.
+func caughtUp(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
+	others := b.Cluster.Statuses(ctx)
+	return until(ctx, "wait for it to catch up", func() error {
+		st := n.Status(ctx)
+		if st.Err != nil {
+			return st.Err
+		}
+		for shard := range cluster.Shards(others) {
+			for _, o := range cluster.Shard(others, shard) {
+				if own := st.Shard(shard); n.Serves() && o.Role == cluster.RoleLeader && own.Applied < o.Applied &&
+					own.Role != cluster.RoleLeader {
+					return fmt.Errorf("applied index %d, %s had %d", own.Applied, o.Node, o.Applied)
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// verified returns the look of an action that has verified itself.
+func verified(values map[string]any, format string, a ...any) (fault.Look, error) {
+	return func(context.Context) (fault.Reading, fault.Answer, error) { return fault.Yes(values, format, a...) }, nil
+}
+
+func namesOf(nodes []*cluster.Node) string {
+	var names []string
+	for _, n := range nodes {
+		names = append(names, n.Name())
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,115 @@
+package fix
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/internal/plan"
+)
+
+// commands perform one action with the user's command. The command runs once, since it may not be idempotent.
+type commands struct {
+	*plan.Commands
+	b   *fault.Bench
+	ran bool
+	err error
+}
+
+// run runs the command on a node. {node.name} and the like refer to subject.
+func (c *commands) run(ctx context.Context, on, subject *cluster.Node) error {
+	if c.ran || c.Run == nil {
+		return c.err
+	}
+	r, err := on.Exec(ctx, argv(c.b, c.Run, on, subject)...)
+	switch c.ran = true; {
+	case err != nil:
+		c.err = &fault.UnsureError{Why: fmt.Sprintf("the command did not finish: %v%s", err, output(r))}
+	case r.Code == 126 || r.Code == 127:
+		c.err = &cluster.Rejection{Message: "the command could not start" + output(r)}
+	case r.Code != 0:
+		c.err = &cluster.Rejection{Message: fmt.Sprintf("exit code %d%s", r.Code, output(r))}
+	}
+	return c.err
+}
+
+// output quotes the end of a command's output.
+func output(r cluster.ExecResult) string {
+	lines := strings.Split(strings.TrimSpace(r.Tail), "\n")
+	if text := strings.Join(lines[max(len(lines)-3, 0):], " | "); text != "" {
+		return ": " + strings.ToValidUTF8(text[max(len(text)-400, 0):], "")
+	}
+	return ""
+}
+
+func argv(b *fault.Bench, command []string, on, subject *cluster.Node) []string {
+	if b.Expand == nil {
+		return command
+	}
+	return b.Expand(command, on, subject)
+}
+
+func (c *commands) TransferLeader(ctx context.Context, leader, to *cluster.Node, shard int) (err error) {
+	if to == nil && !c.ran {
+		if to, err = leader.Successor(ctx, shard); err != nil {
+			return err
+		}
+	}
+	return c.run(ctx, leader, to)
+}
+
+func (c *commands) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
+	if c.StartFirst && !c.ran {
+		if err := start(ctx); err != nil {
+			return err
+		}
+	}
+	if err := c.run(ctx, via, n); err != nil {
+		return err
+	}
+	return start(ctx)
+}
+
+func (c *commands) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
+	return c.run(ctx, via, n)
+}
+
+func (c *commands) MemberNames(context.Context, *cluster.Node) ([]string, error) {
+	return nil, errors.ErrUnsupported
+}
+
+// confirm repeats an action's verify command, if it has one, until it exits with 0.
+func confirm(ctx context.Context, b *fault.Bench, f plan.Fix, on, subject *cluster.Node) error {
+	if f.Commands == nil || f.Commands.Verify == nil {
+		return nil
+	}
+	return until(ctx, "verify on "+on.Name(), func() error {
+		r, err := on.Poll(ctx, argv(b, f.Commands.Verify, on, subject)...)
+		if err == nil && r.Code != 0 {
+			fault.Sleep(ctx, 2*retryEvery) // each run is a process
+			err = fmt.Errorf("exit code %d%s", r.Code, output(r))
+		}
+		return err
+	})
+}
+
+// execute runs an action's command on one node at a time.
+func execute(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
+	err := eachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
+		if err := (&commands{b: b, Commands: f.Commands}).run(ctx, n, n); err != nil {
+			return err
+		}
+		return confirm(ctx, b, f, n, n)
+	})
+	if err != nil {
+		return nil, err
+	}
+	which := "the command"
+	if f.Commands.Verify != nil {
+		which += " and its verify command"
+	}
+	return verified(map[string]any{"exit_code": 0}, "%s exited with 0 on %s", which, namesOf(nodes))
+}

@@ -1,0 +1,60 @@
+package fix
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/internal/plan"
+)
+
+// maintain runs a snapshot, compaction or defragmentation on one node at a time.
+func maintain(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
+	if f.Commands != nil {
+		return execute(ctx, b, nodes, f)
+	}
+	values, changes := map[string]any{}, []string{}
+	err := eachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
+		before, after, err := maintainOne(ctx, n, cluster.Maintenance(f.Kind))
+		values[n.Name()+"."+after.Name] = after.Value
+		name := strings.ReplaceAll(after.Name, "_", " ")
+		changes = append(changes, fmt.Sprintf("%s %d → %d on %s", name, before.Value, after.Value, n.Name()))
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return verified(values, "%s", strings.Join(changes, ", "))
+}
+
+// maintainOne returns the node's marker before and after the operation. It begins again if the node restarts, since
+// that may change the marker too.
+func maintainOne(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (before, after cluster.Marker, err error) {
+	t, ok := n.Target().(cluster.Maintained)
+	if !ok {
+		return before, after, errors.New("its target has no " + string(op))
+	}
+	life, sent := -1, false
+	err = until(ctx, "wait for its effect", func() (err error) {
+		if now := n.Lives(); now != life {
+			if before, err = t.Marker(ctx, n, op); err != nil {
+				return err
+			}
+			life, sent = now, false
+		}
+		if !sent {
+			if err := t.Maintain(ctx, n, op); err != nil {
+				return err
+			}
+			sent = true
+		}
+		if after, err = t.Marker(ctx, n, op); err == nil && (after == before || n.Lives() != life) {
+			err = fmt.Errorf("%s is still %d", after.Name, before.Value)
+		}
+		return err
+	})
+	return before, after, err
+}

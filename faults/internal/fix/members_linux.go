@@ -1,0 +1,177 @@
+package fix
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"brownout/cluster"
+	"brownout/faults/internal/admin"
+	"brownout/faults/internal/fault"
+	"brownout/internal/plan"
+)
+
+// reconfigurer returns what changes the membership: the action's commands, or the target.
+func reconfigurer(b *fault.Bench, n *cluster.Node, f plan.Fix) cluster.Reconfigurable {
+	if f.Commands != nil {
+		return &commands{b: b, Commands: f.Commands}
+	}
+	t, _ := n.Target().(cluster.Reconfigurable) // see Lacks
+	return t
+}
+
+// coordinator returns the node that a membership change is sent to: the leader, or in a store without roles a running
+// member other than subject.
+func coordinator(ctx context.Context, b *fault.Bench, subject *cluster.Node) (*cluster.Node, error) {
+	st := b.Cluster.Statuses(ctx)
+	if slices.ContainsFunc(st, func(s cluster.Status) bool { return s.Role != "" }) {
+		return leaderOf(b, st, 0)
+	}
+	i := slices.IndexFunc(st, func(s cluster.Status) bool { return s.Ready && s.Node != subject.Name() })
+	if i < 0 {
+		return nil, errors.New("no other member is ready")
+	}
+	return b.Node(st[i].Node)
+}
+
+// change sends a membership change until the store accepts or rejects it, then waits until the store lists n or not,
+// as wanted. certain is true if an error leaves the membership as it was.
+func change(
+	ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix, wanted bool, send func(via *cluster.Node) error,
+) (members []string, certain bool, err error) {
+	var via *cluster.Node
+	sent := 0
+	err = until(ctx, "the outcome is unknown", func() (err error) {
+		if via, err = coordinator(ctx, b, n); err != nil {
+			return err
+		}
+		sent++
+		return send(via)
+	})
+	if err != nil {
+		return nil, sent == 0 || sent == 1 && cluster.Rejected(err), err
+	}
+	if f.Commands != nil {
+		if other, err := coordinator(ctx, b, n); err == nil {
+			via = other
+		}
+		if peers := slices.DeleteFunc(n.Peers(), func(o *cluster.Node) bool { return o == n }); via == n {
+			via = peers[0]
+		}
+		return nil, false, confirm(ctx, b, f, via, n)
+	}
+	return members, false, until(ctx, "the outcome is unknown", func() error {
+		listed, names, err := n.Listed(ctx)
+		if members = names; err == nil && listed != wanted {
+			err = fmt.Errorf("the store reports the members %s", strings.Join(names, ", "))
+		}
+		return err
+	})
+}
+
+// addMember adds the node that the action names, or else one that was removed.
+func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
+	ctx, cancel := bounded(ctx, f)
+	defer cancel()
+	n := nodes[0]
+	b.Cluster.Reconcile(ctx)
+	was := n.Membership()
+	switch was {
+	case cluster.Member:
+		return nil, fmt.Errorf("%s is a member already", n.Name())
+	case cluster.Joining, cluster.Leaving: // the store may rely on its data
+		return nil, fmt.Errorf("the outcome of an earlier change of %s is unknown, so its data are kept", n.Name())
+	case cluster.Removed:
+		if err := wipe(ctx, n); err != nil {
+			return nil, fmt.Errorf("wipe %s: %w", n.Name(), err)
+		}
+	case cluster.Spare:
+	}
+	override(n, f.Commands)
+	n.ChangeMembership(cluster.Joining)
+	lives := n.Lives()
+	start := func(ctx context.Context) error {
+		switch {
+		case n.Running():
+			return nil
+		case n.Lives() > lives+2:
+			return n.WaitReady(ctx) // returns why it exited
+		}
+		return admin.Launch(ctx, b, n)
+	}
+	t := reconfigurer(b, n, f)
+	members, certain, err := change(ctx, b, n, f, true, func(via *cluster.Node) error {
+		return t.AddMember(ctx, via, n, start)
+	})
+	if err == nil {
+		err = b.WaitReady(ctx, n)
+	}
+	if err != nil {
+		if certain && n.Lives() == lives {
+			n.ChangeMembership(cluster.Removed)
+		}
+		return nil, err
+	}
+	err = caughtUp(ctx, b, n)
+	if n.ChangeMembership(cluster.Member); err != nil {
+		return nil, err
+	}
+	return membership(b, members, n.Name()+" joined and caught up")
+}
+
+// wipe stops a removed node and deletes its data.
+func wipe(ctx context.Context, n *cluster.Node) error {
+	if err := n.Stop(ctx); err != nil {
+		return err
+	}
+	entries, err := os.ReadDir(n.Data())
+	for _, e := range entries {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(n.Data(), e.Name())))
+	}
+	return errors.Join(err, n.SyncDisk(ctx))
+}
+
+// removeMembers removes nodes one at a time. They keep their data, and keep running unless they exit by themselves.
+func removeMembers(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
+	var members []string
+	b.Cluster.Reconcile(ctx)
+	err := eachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
+		was := n.Membership()
+		switch {
+		case was == cluster.Spare || was == cluster.Removed:
+			return errors.New("the node is not a member")
+		case len(n.Peers()) == 1:
+			return errors.New("the node is the last member")
+		}
+		stepDown(ctx, b, n)
+		n.ChangeMembership(cluster.Leaving)
+		t := reconfigurer(b, n, f)
+		names, certain, err := change(ctx, b, n, f, false, func(via *cluster.Node) error {
+			return t.RemoveMember(ctx, via, n)
+		})
+		if members = names; err == nil {
+			n.ChangeMembership(cluster.Removed)
+		} else if certain {
+			n.ChangeMembership(was)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return membership(b, members, namesOf(nodes)+" left")
+}
+
+// membership is the look of a verified change. reported is nil if a command verified it.
+func membership(b *fault.Bench, reported []string, what string) (fault.Look, error) {
+	if reported == nil {
+		names := namesOf(b.Cluster.Nodes())
+		return verified(map[string]any{"members": names}, "%s; the members are %s", what, names)
+	}
+	names := strings.Join(reported, ", ")
+	return verified(map[string]any{"members": names}, "%s; the store reports the members %s", what, names)
+}

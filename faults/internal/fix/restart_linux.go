@@ -1,0 +1,167 @@
+package fix
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"syscall"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/faults/internal/process"
+	"brownout/internal/plan"
+)
+
+const defaultGrace = 10 * time.Second
+
+// restart restarts nodes one at a time, and verifies each before the next.
+func restart(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
+	grace := cmp.Or(f.Params.Duration("grace"), defaultGrace)
+	f.For = max(f.For, eachWithin+grace)
+	var killed []*cluster.Node
+	err := eachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
+		forced, err := restartOne(ctx, b, n, f, grace)
+		if forced {
+			killed = append(killed, n)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context) (fault.Reading, fault.Answer, error) {
+		values, why := map[string]any{"restarted": len(nodes)}, namesOf(nodes)+" restarted and caught up"
+		if f.Params.Has("gogc") || f.Params.Has("memory_bytes") {
+			r, answer, err := hasCollector(ctx, nodes, f)
+			if err != nil || !answer.Yes {
+				return r, answer, err
+			}
+			maps.Copy(values, r.Values)
+			why += "; " + answer.Why
+		}
+		if len(f.Config) > 0 {
+			r, answer, err := inForce(ctx, nodes, f.Config)
+			if err != nil || !answer.Yes {
+				return r, answer, err
+			}
+			maps.Copy(values, r.Values)
+			why += "; " + answer.Why
+		}
+		if killed != nil {
+			values["killed"] = namesOf(killed)
+			why += fmt.Sprintf("; %s needed SIGKILL after %v", namesOf(killed), grace)
+		}
+		return fault.Yes(values, "%s", why)
+	}, nil
+}
+
+// restartOne reports whether the node ignored its stop signal. A node that does not start with its new settings gets
+// the old ones back: that is a refusal of the settings, not a crash.
+func restartOne(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix, grace time.Duration) (bool, error) {
+	if n.Serves() && !n.IsMember() {
+		return false, errors.New("the node is not a member")
+	}
+	if err := until(ctx, "wait for it to run", func() error { return running(n) }); err != nil {
+		return false, err
+	}
+	undo, err := reconfigure(ctx, b, n, f)
+	if err != nil {
+		return false, err
+	}
+	stepDown(ctx, b, n)
+	n.AllowExit(undo != nil)
+	defer n.AllowExit(false)
+	// A restart that has begun is completed: a node that stays down would be a fault of its own.
+	whole, cancel := bounded(context.WithoutCancel(ctx), f)
+	defer cancel()
+	forced, err := cycle(whole, b, n, grace)
+	if err != nil && undo != nil {
+		if !n.Running() {
+			err = &cluster.Rejection{Message: firstLine(err)}
+		}
+		undo()
+		back, cancel := bounded(context.WithoutCancel(ctx), f)
+		defer cancel()
+		if _, again := cycle(back, b, n, grace); again != nil {
+			return forced, fmt.Errorf("%w; it does not start with its earlier settings either: %s", err, firstLine(again))
+		}
+		return forced, fmt.Errorf("%w; it runs with its earlier settings again", err)
+	}
+	if err == nil {
+		n.AllowExit(false)
+		err = caughtUp(ctx, b, n)
+	}
+	if err == nil {
+		err = confirm(ctx, b, f, n, n)
+	}
+	return forced, err
+}
+
+func running(n *cluster.Node) error {
+	if !n.Running() {
+		return cluster.ErrNotRunning
+	}
+	return nil
+}
+
+// reconfigure changes what n's next start uses. undo is nil if nothing changes.
+func reconfigure(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix) (undo func(), err error) {
+	keep(b, n, f)
+	if len(f.Config) == 0 {
+		return override(n, f.Commands), nil
+	}
+	t, ok := n.Target().(cluster.Resettable)
+	if !ok {
+		return nil, errors.New("its target has no per-node settings")
+	}
+	var have map[string]string
+	err = until(ctx, "read its settings", func() (err error) { have, err = t.InForce(ctx, n); return err })
+	if err != nil {
+		return nil, err
+	}
+	before := map[string]string{}
+	for name := range f.Config {
+		before[name] = have[name]
+	}
+	_, err = t.Reset(n, f.Config)
+	return func() { _, _ = t.Reset(n, before) }, err // they were valid before
+}
+
+// override gives n the command line and environment of c, which may be nil. undo is nil if nothing changes.
+func override(n *cluster.Node, c *plan.Commands) (undo func()) {
+	t, ok := n.Target().(cluster.Overridable)
+	if !ok || c == nil || c.Node == nil && c.Env == nil {
+		return nil
+	}
+	return t.Override(n, c.Node, c.Env)
+}
+
+// cycle stops n, starts it and waits until it is ready. If a fault kills n meanwhile, its heal starts n.
+func cycle(ctx context.Context, b *fault.Bench, n *cluster.Node, grace time.Duration) (forced bool, err error) {
+	faults := process.At(b)
+	down, err := faults.Downs.Inject(ctx, []string{n.Name()}, nil,
+		func(fault.Dose) (syscall.Signal, error) { return process.DyingAnyway, nil })
+	if err != nil {
+		return false, err
+	}
+	lives, began := n.Lives(), time.Now()
+	err = n.Terminate(ctx, grace)
+	forced = time.Since(began) >= grace
+	if err = errors.Join(err, down.Heal(ctx)); err != nil {
+		return forced, err
+	}
+	for {
+		if err := faults.WaitBack(ctx, n); err != nil {
+			return forced, err
+		}
+		if n.Lives() > lives && !faults.Downs.Asked(n.Name()) {
+			return forced, nil
+		}
+		if !fault.Sleep(ctx, poll) {
+			return forced, &fault.UnsureError{Why: "a fault keeps the node down"}
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package nemesis
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// roleWithin is how long an action waits for a node with the role that it selects.
+const roleWithin = 15 * time.Second
+
+// PlayActions performs and verifies each action when it is due and the one before it has ended. A failed action is
+// recorded as an event and does not stop the others. ended is called after each; it may be nil.
+func (n *Nemesis) PlayActions(ctx context.Context, all []plan.Action, ended func()) {
+	for _, a := range inTime(all) {
+		if !n.sleepUntil(ctx, n.planned(a.At)) {
+			return
+		}
+		if n.act(ctx, a); ended != nil {
+			ended()
+		}
+	}
+}
+
+func (n *Nemesis) act(ctx context.Context, a plan.Action) {
+	x := &fixing{Fix: a}
+	n.operating.Lock()
+	defer n.operating.Unlock()
+	began := n.now()
+	err := n.pick(ctx, x, roleWithin)
+	n.emit(run.Event{T: began, Type: run.ActionStarted, Fix: a.ID, Kind: a.Kind, Nodes: x.nodes, Requested: a.Requested()})
+	var look fault.Look
+	if at, ok := n.at.(fixes); err == nil && ok {
+		if a.Kind == plan.NodeRestart || a.Kind == plan.MemberRemove { // these meters would see a process end
+			site := fault.Site{Nodes: x.nodes}
+			n.hush(ctx, func(l *faultRun) bool { return disturbs(l.Kind, l.site, "process.restart", site) }, true)
+		}
+		look, err = at.ApplyFix(ctx, a, x.nodes)
+	} else if err == nil {
+		err = errors.New("this cluster does not support actions")
+	}
+	n.conclude(ctx, run.Event{Type: run.ActionEnded, Fix: a.ID, Kind: a.Kind, Nodes: x.nodes}, look, err)
+}
+
+// conclude emits e with the outcome of a fix or an action: err if it failed, or else what look sees.
+func (n *Nemesis) conclude(ctx context.Context, e run.Event, look fault.Look, err error) {
+	e.Bit = run.BitNo
+	_, unsure := errors.AsType[*fault.UnsureError](err)
+	switch {
+	case cluster.Rejected(err):
+		e.Text, e.Measured = "rejected: "+err.Error(), map[string]any{run.RejectedKey: err.Error()}
+	case unsure:
+		e.Bit, e.Text = run.BitUnmeasured, err.Error()
+	case err != nil:
+		e.Text = "not applied: " + err.Error()
+	default:
+		r, answer, err := look(ctx)
+		if e.Measured, e.Text = r.Values, answer.Why; err != nil {
+			e.Bit, e.Text = run.BitUnmeasured, err.Error()
+		} else if answer.Yes {
+			e.Bit = run.BitYes
+		}
+	}
+	e.T = n.now()
+	n.emit(e)
+}
+
+// removedNode returns a node that a member.add without a name can bring back: in statuses, it has no group.
+func removedNode(st []cluster.Status) ([]string, error) {
+	i := slices.IndexFunc(st, func(s cluster.Status) bool { return s.Auxiliary && s.Group == "" })
+	if i < 0 {
+		return nil, errors.New("no node was removed that could be added again")
+	}
+	return []string{st[i].Node}, nil
+}

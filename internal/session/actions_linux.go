@@ -1,0 +1,87 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"brownout/faults"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	systems "brownout/internal/target"
+)
+
+// holdAhead is how long before the end of a phase it is held for an action. The load generator must learn of it in
+// time.
+const holdAhead = 100 * time.Millisecond
+
+// prepareActions gives the cluster's configuration the spare nodes and the programs that actions and fixes need.
+func (s *session) prepareActions() error {
+	all := s.Plan.Operations()
+	slices.SortStableFunc(all, func(a, b plan.Fix) int { return cmp.Compare(a.At, b.At) })
+	var errs []error
+	for _, f := range all {
+		if f.ID != plan.EntryID(f.ID) { // a repetition
+			continue
+		}
+		if err := systems.PrepareAction(s.config.Groups, s.Plan.Target, f); err != nil {
+			errs = append(errs, &faults.Refusal{Fault: f.ID, Err: fmt.Errorf("%s: %w", f.Kind, err)})
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// playActions runs the plan's actions. The phase in which the last one is planned to end lasts until it has ended.
+func (s *session) playActions(ctx context.Context) error {
+	var left atomic.Int64
+	left.Store(int64(len(s.Plan.Actions)))
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		s.nemesis.PlayActions(ctx, s.Plan.Actions, func() { left.Add(-1) })
+	}()
+	defer func() { <-done }()
+	end, ok := extensible(s.Plan)
+	if !ok || s.Pair != nil {
+		return nil
+	}
+	waiting, stop := context.WithCancel(ctx)
+	defer stop()
+	go func() { <-done; stop() }()
+	if !s.line.Wait(waiting, func() time.Duration { return s.line.At(end.End) - holdAhead }) || left.Load() == 0 {
+		return nil
+	}
+	s.holding.Lock()
+	defer s.holding.Unlock()
+	due := s.line.At(end.End)
+	if err := s.hold(ctx, end.End); err != nil {
+		s.note("actions    the %s phase ends before the last action: %v", end.Name, err)
+		return nil
+	}
+	<-done
+	longer, err := s.release(ctx, due)
+	if longer > 0 {
+		s.note("actions    extended the %s phase by %s", end.Name, quantity.Time(int64(longer)))
+	}
+	return err
+}
+
+// extensible returns the phase that waits for late actions: the one before the recovery, or the recovery if a fault or
+// a load entry would be extended too.
+func extensible(p *plan.Plan) (plan.Phase, bool) {
+	for _, phase := range p.Phases {
+		later := func(t time.Duration) bool { return t >= phase.End }
+		if len(p.Actions) > 0 &&
+			!slices.ContainsFunc(p.Actions, func(a plan.Action) bool { return a.At+a.For > phase.End }) &&
+			!slices.ContainsFunc(p.Faults, func(f plan.Fault) bool { return later(f.End) }) &&
+			!slices.ContainsFunc(p.Load.Entries, func(e plan.LoadEntry) bool { return later(e.End) }) &&
+			!slices.ContainsFunc(p.Load.Thin, func(t plan.Thin) bool { return later(t.At) }) {
+			return phase, true
+		}
+	}
+	return plan.Phase{}, false
+}

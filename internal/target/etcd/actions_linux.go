@@ -1,0 +1,211 @@
+package etcd
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"brownout/cluster"
+)
+
+// rejection returns a [*cluster.Rejection] for an error with which etcd refuses an operator's request for good.
+func rejection(err error) error {
+	s, _ := status.FromError(err)
+	switch text := s.Message(); {
+	case err == nil:
+		return nil
+	case !strings.HasPrefix(text, "etcdserver: "), strings.HasSuffix(text, "not leader"),
+		strings.Contains(text, "in sync with leader"), strings.Contains(text, "too many requests"):
+	case s.Code() == codes.Unavailable && !strings.HasSuffix(text, "unhealthy cluster"):
+	case s.Code() == codes.DeadlineExceeded, s.Code() == codes.Canceled, strings.Contains(text, "timed out"):
+	default:
+		return &cluster.Rejection{Message: text}
+	}
+	return errors.New(s.Message())
+}
+
+// memberList returns the members as n has them, and the one at the address of subject; nil if there is none.
+func (t *Server) memberList(ctx context.Context, n, subject *cluster.Node) (*conn, []*pb.Member, *pb.Member, error) {
+	c, err := t.conn(n)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	list, err := pb.NewClusterClient(c.ClientConn).MemberList(ctx, &pb.MemberListRequest{})
+	if err != nil {
+		return nil, nil, nil, plain(err)
+	}
+	return c, list.GetMembers(), memberAt(list.GetMembers(), subject), nil
+}
+
+func memberAt(all []*pb.Member, n *cluster.Node) *pb.Member {
+	i := slices.IndexFunc(all, func(m *pb.Member) bool { return slices.Contains(m.GetPeerURLs(), url(n.IP4(), peerPort)) })
+	if i < 0 {
+		return nil
+	}
+	return all[i]
+}
+
+// TransferLeader implements [cluster.Transferring].
+func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, shard int) (err error) {
+	if to == nil {
+		if to, err = leader.Successor(ctx, shard); err != nil {
+			return err
+		}
+	}
+	c, _, m, err := t.memberList(ctx, leader, to)
+	if err == nil {
+		_, err = pb.NewMaintenanceClient(c.ClientConn).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: m.GetID()})
+	}
+	return rejection(err)
+}
+
+// AddMember implements [cluster.Reconfigurable]. The node joins as a learner, which does not count towards the quorum,
+// and is promoted once it has caught up.
+func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
+	c, all, m, err := t.memberList(ctx, via, n)
+	if err != nil {
+		return err
+	}
+	api := pb.NewClusterClient(c.ClientConn)
+	if m == nil {
+		added, err := api.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{url(n.IP4(), peerPort)}, IsLearner: true})
+		if err != nil {
+			return rejection(err)
+		}
+		all, m = added.GetMembers(), added.GetMember()
+	}
+	if !n.Running() {
+		t.known(ctx, n, m.GetID())
+		t.mu.Lock()
+		t.joining[n.Name()] = initialCluster(all, n)
+		t.mu.Unlock()
+	}
+	if err := start(ctx); err != nil || !m.GetIsLearner() {
+		return err
+	}
+	_, err = api.MemberPromote(ctx, &pb.MemberPromoteRequest{ID: m.GetID()})
+	return rejection(err)
+}
+
+// initialCluster returns members as --initial-cluster has them. A member has no name in etcd until it has started.
+func initialCluster(all []*pb.Member, n *cluster.Node) string {
+	var entries []string
+	for _, p := range n.Replicas() {
+		if memberAt(all, p) != nil {
+			entries = append(entries, p.Name()+"="+url(p.IP4(), peerPort))
+		}
+	}
+	return strings.Join(entries, ",")
+}
+
+// RemoveMember implements [cluster.Reconfigurable]. A removed etcd exits by itself.
+func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
+	c, _, m, err := t.memberList(ctx, via, n)
+	if err != nil || m == nil {
+		return err
+	}
+	_, err = pb.NewClusterClient(c.ClientConn).MemberRemove(ctx, &pb.MemberRemoveRequest{ID: m.GetID()})
+	if status.Code(err) == codes.NotFound { // an earlier request has succeeded meanwhile
+		return nil
+	}
+	return rejection(err)
+}
+
+// MemberNames implements [cluster.Reconfigurable]. Learners are omitted.
+func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) (names []string, err error) {
+	_, all, _, err := t.memberList(ctx, n, n)
+	for _, p := range n.Replicas() {
+		if m := memberAt(all, p); m != nil && !m.GetIsLearner() {
+			names = append(names, p.Name())
+		}
+	}
+	return names, err
+}
+
+// Maintain implements [cluster.Maintained]. A compaction discards all but the current revision, on every member.
+func (t *Server) Maintain(ctx context.Context, n *cluster.Node, op cluster.Maintenance) error {
+	c, err := t.conn(n)
+	if err != nil {
+		return err
+	}
+	api := pb.NewMaintenanceClient(c.ClientConn)
+	switch op {
+	case cluster.Snapshot:
+		err = readSnapshot(ctx, api)
+	case cluster.Defragment:
+		_, err = api.Defragment(ctx, &pb.DefragmentRequest{})
+	case cluster.Compact:
+		var st *pb.StatusResponse
+		if st, err = api.Status(ctx, &pb.StatusRequest{}); err == nil {
+			_, err = c.Compact(ctx, &pb.CompactionRequest{Revision: st.GetHeader().GetRevision(), Physical: true})
+		}
+	}
+	return rejection(err)
+}
+
+// readSnapshot reads a backup as etcdctl snapshot save does, checks it against the SHA-256 at its end and discards it.
+func readSnapshot(ctx context.Context, api pb.MaintenanceClient) error {
+	stream, err := api.Snapshot(ctx, &pb.SnapshotRequest{})
+	if err != nil {
+		return err
+	}
+	sum := sha256.New()
+	var last []byte
+	for {
+		part, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return err
+		}
+		sum.Write(last)
+		last = part.GetBlob()
+	}
+	if !bytes.Equal(sum.Sum(nil), last) {
+		return errors.New("the snapshot does not match its checksum")
+	}
+	return nil
+}
+
+// markers are the series of /metrics that show a maintenance operation.
+var markers = map[cluster.Maintenance]struct{ name, series string }{
+	cluster.Snapshot:   {"snapshots", "etcd_disk_backend_snapshot_duration_seconds_count"},
+	cluster.Compact:    {"compact_revision", "etcd_debugging_mvcc_compact_revision"},
+	cluster.Defragment: {"defragmentations", "etcd_disk_backend_defrag_duration_seconds_count"},
+}
+
+// Marker implements [cluster.Maintained].
+func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (cluster.Marker, error) {
+	text, err := t.http.Get(ctx, n, url(n.IP4(), clientPort)+"/metrics")
+	if err != nil {
+		return cluster.Marker{}, err
+	}
+	_, rest, _ := bytes.Cut(text, []byte("\n"+markers[op].series+" "))
+	number, _, _ := bytes.Cut(rest, []byte("\n"))
+	v, err := strconv.ParseFloat(string(number), 64)
+	if err != nil {
+		return cluster.Marker{}, fmt.Errorf("/metrics lacks %s", markers[op].series)
+	}
+	return cluster.Marker{Name: markers[op].name, Value: uint64(max(v, 0))}, nil
+}
+
+// InForce implements [cluster.Resettable]. etcd reports its version, and the kernel the flags of its process.
+func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
+	st, _, err := t.ask(ctx, n)
+	if err != nil {
+		return nil, err
+	}
+	config := t.Nodes.Started(n.Name(), t.Config)
+	config["version"] = st.GetVersion()
+	return config, n.RunsWith(flags(config)...)
+}

@@ -1,0 +1,92 @@
+package program
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"brownout/cluster"
+)
+
+// An override is what an action changed in a node's program.
+type override struct {
+	command []string
+	env     map[string]string
+}
+
+type overrides struct {
+	mu sync.Mutex
+	of map[string]override // by node
+}
+
+func (o *overrides) swap(node string, next func(override) override) override {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.of == nil {
+		o.of = map[string]override{}
+	}
+	before := o.of[node]
+	o.of[node] = next(before)
+	return before
+}
+
+// Override implements [cluster.Overridable].
+func (t *Target) Override(n *cluster.Node, command []string, env map[string]string) (undo func()) {
+	before := t.overrides.swap(n.Name(), func(o override) override {
+		merged := map[string]string{}
+		maps.Copy(merged, o.env)
+		maps.Copy(merged, env)
+		if o.env = merged; command != nil {
+			o.command = command
+		}
+		return o
+	})
+	return func() { t.overrides.swap(n.Name(), func(override) override { return before }) }
+}
+
+// overridden returns c with the changes that actions made to n.
+func (t *Target) overridden(c cluster.Command, n *cluster.Node) cluster.Command {
+	o := t.overrides.swap(n.Name(), func(o override) override { return o })
+	if o.command != nil {
+		c.Argv = ActionArgv(o.command, n, n)
+	}
+	for _, name := range slices.Sorted(maps.Keys(o.env)) {
+		c.Env = slices.DeleteFunc(c.Env, func(v string) bool { return strings.HasPrefix(v, name+"=") })
+		c.Env = append(c.Env, name+"="+expand(About(o.env[name], n.Name()), n))
+	}
+	return c
+}
+
+// Bring mounts the host's files that the commands of an action need. A container has only those of its image.
+func (t *Target) Bring(commands ...[]string) error {
+	for _, argv := range commands {
+		if len(argv) == 0 || t.p.Container != nil {
+			continue
+		}
+		found, _, err := t.bring(t.dir, argv, false)
+		if err != nil {
+			return err
+		}
+		t.steps[fmt.Sprintf("%q", argv)] = found
+		if t.p.Image == "" {
+			show, _ := Dependencies(found...)
+			t.show = append(t.show, show...)
+		}
+	}
+	t.show = slices.Compact(slices.Sorted(slices.Values(t.show)))
+	return nil
+}
+
+// ActionArgv returns an action's command for the node on. {node.name} and the like refer to subject.
+func ActionArgv(argv []string, on, subject *cluster.Node) []string {
+	if t, ok := on.Target().(interface{ step([]string) []string }); ok {
+		argv = t.step(argv)
+	}
+	argv = slices.Clone(argv)
+	for i, a := range argv {
+		argv[i] = About(a, subject.Name())
+	}
+	return ExpandAll(argv, on)
+}
