@@ -25,24 +25,45 @@ type function struct {
 	name       string
 }
 
-// A table holds functions, sorted by start.
-type table []function
+// A table holds functions, sorted by start. It has no pointer for each, because the garbage collector would follow
+// more than 100 000 of them in every cycle.
+type table struct {
+	entries []entry
+	names   string
+}
 
-func (t table) sort() table {
-	slices.SortStableFunc(t, func(a, b function) int { return cmp.Compare(a.start, b.start) })
-	return t
+// An entry is a function whose name is names[from:to].
+type entry struct {
+	start, end uint64
+	from, to   uint32
+}
+
+func newTable(functions []function) table {
+	slices.SortStableFunc(functions, func(a, b function) int { return cmp.Compare(a.start, b.start) })
+	size := 0
+	for _, f := range functions {
+		size += len(f.name)
+	}
+	var names strings.Builder
+	names.Grow(size)
+	entries := make([]entry, len(functions))
+	for i, f := range functions {
+		entries[i] = entry{f.start, f.end, uint32(names.Len()), uint32(names.Len() + len(f.name))}
+		names.WriteString(f.name)
+	}
+	return table{entries, names.String()}
 }
 
 // find returns the name of the function at an address, or "".
 func (t table) find(addr uint64) string {
-	i, found := slices.BinarySearchFunc(t, addr, func(f function, a uint64) int { return cmp.Compare(f.start, a) })
+	i, found := slices.BinarySearchFunc(t.entries, addr, func(e entry, a uint64) int { return cmp.Compare(e.start, a) })
 	if !found {
 		i--
 	}
-	if i < 0 || t[i].end != 0 && addr >= t[i].end {
+	if i < 0 || t.entries[i].end != 0 && addr >= t.entries[i].end {
 		return ""
 	}
-	return t[i].name
+	return t.names[t.entries[i].from:t.entries[i].to]
 }
 
 // A binary is an ELF file's functions by the file's own addresses.
@@ -68,6 +89,7 @@ func readBinary(r io.ReaderAt) (*binary, error) {
 		return nil, fmt.Errorf("read ELF file: %w", err)
 	}
 	b := &binary{}
+	var functions []function
 	for _, p := range f.Progs {
 		if p.Type == elf.PT_LOAD && p.Flags&elf.PF_X != 0 {
 			b.loads = append(b.loads, p.ProgHeader)
@@ -84,10 +106,10 @@ func readBinary(r io.ReaderAt) (*binary, error) {
 				if s.Size == 0 { // assembly
 					fn.end = 0
 				}
-				b.functions = append(b.functions, fn)
+				functions = append(functions, fn)
 			}
 		}
-		if len(b.functions) > 0 {
+		if len(functions) > 0 {
 			break
 		}
 	}
@@ -96,16 +118,16 @@ func readBinary(r io.ReaderAt) (*binary, error) {
 		// right addresses if Go's own linker made the program, which then starts in the runtime.
 		t := goTable(f)
 		atEntry := func(fn function) bool { return fn.start == f.Entry && strings.HasPrefix(fn.name, "_rt0_") }
-		if len(b.functions) == 0 || slices.ContainsFunc(t, atEntry) {
-			b.functions = t
+		if len(functions) == 0 || slices.ContainsFunc(t, atEntry) {
+			functions = t
 		}
 	}
-	b.functions.sort()
+	b.functions = newTable(functions)
 	return b, nil
 }
 
 // goTable reads the table that Go's runtime makes its own stack traces from.
-func goTable(f *elf.File) (t table) {
+func goTable(f *elf.File) (t []function) {
 	text, tab := f.Section(".text"), f.Section(".gopclntab")
 	if tab == nil {
 		tab = f.Section(".data.rel.ro.gopclntab") // of position-independent ones
@@ -129,7 +151,8 @@ func goTable(f *elf.File) (t table) {
 
 // readPerfMap reads what a JVM or another compiler at run time wrote of its code:
 // lines of start, size and name.
-func readPerfMap(r io.Reader) (t table) {
+func readPerfMap(r io.Reader) table {
+	var t []function
 	for sc := bufio.NewScanner(r); sc.Scan(); {
 		start, rest, _ := strings.Cut(sc.Text(), " ")
 		size, name, ok := strings.Cut(rest, " ")
@@ -139,11 +162,12 @@ func readPerfMap(r io.Reader) (t table) {
 			t = append(t, function{a, a + n, cleanJava(name)})
 		}
 	}
-	return t.sort()
+	return newTable(t)
 }
 
 // readKernel reads /proc/kallsyms; none if the kernel hides the addresses.
-func readKernel(r io.Reader) (t table) {
+func readKernel(r io.Reader) table {
+	var t []function
 	for sc := bufio.NewScanner(r); sc.Scan(); {
 		addr, rest, _ := strings.Cut(sc.Text(), " ")
 		if len(rest) < 3 || rest[0]|0x20 != 't' && rest[0]|0x20 != 'w' {
@@ -155,7 +179,7 @@ func readKernel(r io.Reader) (t table) {
 			t = append(t, function{a, 0, name})
 		}
 	}
-	return t.sort()
+	return newTable(t)
 }
 
 // clean makes a name fit between semicolons, and one of Go the same in every table.

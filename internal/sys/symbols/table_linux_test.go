@@ -27,7 +27,7 @@ func TestNamesOfThisProgram(t *testing.T) {
 	if f.Type != elf.ET_EXEC {
 		t.Skip("needs a program at a fixed address: this one is position-independent")
 	}
-	if got := goTable(f).find(addr + 1); got != want {
+	if got := newTable(goTable(f)).find(addr + 1); got != want {
 		t.Errorf("by Go's table: %q, want %q", got, want)
 	}
 }
