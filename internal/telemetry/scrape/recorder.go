@@ -1,0 +1,128 @@
+package scrape
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"brownout/internal/run"
+)
+
+// Bounds of one node's series over a whole run.
+const (
+	MaxSeries    = 3000 // and as many again of required metrics
+	maxNameBytes = 500
+)
+
+// A Recorder turns the scrapes of one node into samples of bounded size; see [run.PrometheusSource].
+type Recorder struct {
+	Keep     []string // patterns of metric names; nil keeps all
+	Required []string // metrics that are recorded whatever Keep says, and before all others
+
+	Dropped int // series of the latest scrape that were beyond the bounds
+
+	admitted map[string]bool
+	last     map[string]float64 // nil before a full sample
+}
+
+// Sample returns the values to record for a text exposition.
+func (r *Recorder) Sample(text []byte) (map[string]float64, error) {
+	metric, kept := "", r.Keep == nil
+	now, err := Parse(text, func(name []byte) bool {
+		if string(name) != metric { // a metric's lines are adjacent
+			metric = string(name)
+			kept = r.Keep == nil || matches(r.Keep, metric) || matches(r.Required, metric)
+		}
+		return kept
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, own := range []string{run.ScrapeUp, run.ScrapeFull} {
+		if x, ok := now[own]; ok {
+			now["exported_"+own] = x
+			delete(now, own)
+		}
+	}
+	if err := r.admit(now); err != nil {
+		return nil, err
+	}
+	sample, common := map[string]float64{run.ScrapeUp: 1}, 0
+	for name, x := range now {
+		was, known := r.last[name]
+		if known {
+			common++
+		}
+		if !known || x != was {
+			sample[name] = x
+		}
+	}
+	if r.last == nil || common < len(r.last) { // only a full sample shows that a series has gone
+		maps.Copy(sample, now)
+		sample[run.ScrapeFull] = 1
+	}
+	r.last = now
+	return sample, nil
+}
+
+// Series returns the number of series of the latest scrape that were recorded.
+func (r *Recorder) Series() int { return len(r.last) }
+
+// admit deletes the series that are beyond the bounds. It admits new series by whole families, the smallest first.
+func (r *Recorder) admit(now map[string]float64) error {
+	if r.admitted == nil {
+		r.admitted = map[string]bool{}
+	}
+	fresh := map[string][]string{}
+	for name := range now {
+		if !r.admitted[name] {
+			metric, _, _ := strings.Cut(name, "{")
+			fresh[family(metric)] = append(fresh[family(metric)], name)
+		}
+	}
+	r.Dropped = 0
+	bySize := func(a, b string) int { return cmp.Or(cmp.Compare(len(fresh[a]), len(fresh[b])), cmp.Compare(a, b)) }
+	for _, f := range slices.SortedFunc(maps.Keys(fresh), bySize) {
+		required := slices.ContainsFunc(r.Required, func(metric string) bool { return family(metric) == f })
+		limit := MaxSeries
+		if required {
+			limit *= 2
+		}
+		fits := len(r.admitted)+len(fresh[f]) <= limit &&
+			!slices.ContainsFunc(fresh[f], func(name string) bool { return len(name) > maxNameBytes })
+		if required && !fits {
+			return fmt.Errorf("%s exceeds the limit of %d series, or of %d bytes for a name with its labels",
+				f, limit, maxNameBytes)
+		}
+		for _, name := range fresh[f] {
+			if fits {
+				r.admitted[name] = true
+			} else {
+				delete(now, name)
+				r.Dropped++
+			}
+		}
+	}
+	return nil
+}
+
+// family returns the name of the histogram or summary that a metric may belong to.
+func family(metric string) string {
+	for _, suffix := range []string{"_bucket", "_sum", "_count"} {
+		if name, ok := strings.CutSuffix(metric, suffix); ok {
+			return name
+		}
+	}
+	return metric
+}
+
+func matches(patterns []string, metric string) bool {
+	return slices.ContainsFunc(patterns, func(p string) bool {
+		whole, _ := path.Match(p, metric) // a bad pattern matches nothing
+		part, _ := path.Match(p, family(metric))
+		return whole || part
+	})
+}

@@ -1,0 +1,109 @@
+// Package scrape reads Prometheus endpoints.
+package scrape
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+
+	"brownout/internal/run"
+)
+
+// maxBytes bounds one response.
+const maxBytes = 16 << 20
+
+// An Endpoint is one URL of one node. Only one goroutine may use it.
+type Endpoint struct {
+	url    string
+	client http.Client
+	body   bytes.Buffer
+}
+
+// NewEndpoint returns an endpoint whose connections, also those of redirects, all come from dial.
+func NewEndpoint(url string, dial func(context.Context) (net.Conn, error)) *Endpoint {
+	return &Endpoint{url: url, client: http.Client{Transport: &http.Transport{
+		DialContext:        func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
+		IdleConnTimeout:    30 * time.Second,
+		DisableCompression: true, // it would cost the node CPU time
+	}}}
+}
+
+// Get returns the text exposition, which is valid until the next call.
+func (e *Endpoint) Get(ctx context.Context) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, e.url, nil)
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Accept", "text/plain;version=0.0.4,*/*;q=0.1")
+	resp, err := e.client.Do(req)
+	if wrapped, ok := errors.AsType[*url.Error](err); ok {
+		return nil, wrapped.Err
+	} else if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	e.body.Reset()
+	n, err := e.body.ReadFrom(io.LimitReader(resp.Body, maxBytes+1))
+	switch {
+	case resp.StatusCode != http.StatusOK:
+		return nil, fmt.Errorf("HTTP status %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
+	case n > maxBytes:
+		return nil, fmt.Errorf("the response is larger than %d MiB", maxBytes>>20)
+	}
+	return e.body.Bytes(), err
+}
+
+// Close closes idle connections.
+func (e *Endpoint) Close() { e.client.CloseIdleConnections() }
+
+// Parse returns the finite values of a text exposition by [run.SeriesName]. keep selects metrics by the name at the
+// start of their lines.
+func Parse(text []byte, keep func(metric []byte) bool) (map[string]float64, error) {
+	// Without TYPE lines, the parser returns each bucket and quantile as a series, as Prometheus stores them.
+	// Other lines become blank, so that errors have the right line number.
+	var samples []byte
+	for line := range bytes.Lines(text) {
+		line = bytes.TrimSpace(line)
+		if len(line) > 0 && line[0] != '#' && keep(metricOf(line)) {
+			samples = append(samples, line...)
+		}
+		samples = append(samples, '\n')
+	}
+	parser := expfmt.NewTextParser(model.UTF8Validation)
+	families, err := parser.TextToMetricFamilies(bytes.NewReader(samples))
+	if err != nil {
+		return nil, fmt.Errorf("not in the Prometheus text format: %.200s", err)
+	}
+	values, labels := map[string]float64{}, map[string]string{}
+	for name, family := range families {
+		for _, m := range family.GetMetric() {
+			clear(labels)
+			for _, l := range m.GetLabel() {
+				labels[l.GetName()] = l.GetValue()
+			}
+			if x := m.GetUntyped().GetValue(); !math.IsNaN(x) && !math.IsInf(x, 0) {
+				values[run.SeriesName(name, labels)] = x
+			}
+		}
+	}
+	return values, nil
+}
+
+func metricOf(line []byte) []byte {
+	for i, c := range line {
+		if c == '{' || c == ' ' || c == '\t' {
+			return line[:i]
+		}
+	}
+	return line
+}
