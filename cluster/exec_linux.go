@@ -20,6 +20,11 @@ func (n *Node) Poll(ctx context.Context, argv ...string) (ExecResult, error) {
 	return n.exec(ctx, verbPoll, argv)
 }
 
+// ProbeCPU returns the CPU time of the finished commands that ran outside the node's cgroup, such as [Node.Poll]'s.
+func (n *Node) ProbeCPU() time.Duration { return time.Duration(n.sandbox.probeCPU.Load()) }
+
+func cpuOf(u syscall.Rusage) time.Duration { return time.Duration(u.Utime.Nano() + u.Stime.Nano()) }
+
 // Step is [Node.Exec] for a command that must succeed. Any failure is a [*StepError] that names the step.
 func (n *Node) Step(ctx context.Context, step string, argv ...string) error {
 	r, err := n.Exec(ctx, argv...)
@@ -80,7 +85,8 @@ func (n *Node) runJob(ctx context.Context, v verb, cmd Command) (ExecResult, err
 // A job is a one-off command, as init sees it.
 type job struct {
 	id             int64
-	seq            int // of the request that its exit answers
+	seq            int  // of the request that its exit answers
+	poll           bool // it runs outside the cgroup
 	output         jobOutput
 	stdout, stderr *drain
 }
@@ -90,7 +96,7 @@ var errDeferred = errors.New("deferred")
 
 // startJob starts a one-off command. reap answers the request.
 func (in *initProcess) startJob(o request) error {
-	j := &job{id: o.Job, seq: o.Seq}
+	j := &job{id: o.Job, seq: o.Seq, poll: o.Verb == verbPoll}
 	var err error
 	if j.stdout, err = newDrain(jobStream{&j.output, true}); err != nil {
 		return err

@@ -257,7 +257,8 @@ func (in *initProcess) build(s *sandboxSpec) error {
 func (in *initProcess) reap() error {
 	for {
 		var ws syscall.WaitStatus
-		pid, err := syscall.Wait4(-1, &ws, syscall.WNOHANG, nil)
+		var usage syscall.Rusage
+		pid, err := syscall.Wait4(-1, &ws, syscall.WNOHANG, &usage)
 		var news response
 		switch e, j := exitOf(pid, ws), in.jobs[pid]; {
 		case errors.Is(err, syscall.EINTR):
@@ -267,13 +268,18 @@ func (in *initProcess) reap() error {
 		case j != nil:
 			delete(in.jobs, pid)
 			news = response{Seq: j.seq, Result: j.result(e.status())}
+			if j.poll {
+				news.ProbeCPU = cpuOf(usage)
+			}
 		case pid == in.target:
 			in.target = 0
 			in.stdout.flush() // the supervisor looks for the cause in the logs
 			in.stderr.flush()
 			news = response{Exit: &e}
-		default:
+		case in.beside[pid]:
 			delete(in.beside, pid)
+			news = response{ProbeCPU: cpuOf(usage)}
+		default:
 			continue
 		}
 		if err := in.out.Encode(news); err != nil {

@@ -108,6 +108,8 @@ type response struct {
 	Exit   *exit                      `json:"exit,omitempty"`  // notification: the target ended
 	Disk   string                     `json:"disk,omitempty"`  // notification: the disk's server ended, and why
 	Notes  []string                   `json:"notes,omitempty"` // of setup: what could not be had
+
+	ProbeCPU time.Duration `json:"probe_cpu_ns,omitempty"` // of a process outside the cgroup that has just exited
 }
 
 // An exit says how a target ended.

@@ -12,6 +12,7 @@ import (
 
 	"brownout/internal/run"
 	"brownout/internal/sys/beat"
+	"brownout/internal/telemetry/cost"
 )
 
 // WaitReady waits until all nodes are ready and the serving ones agree on a leader. It fails at once if a target has
@@ -110,7 +111,7 @@ const (
 	watchAfter = watchPoll / 4
 )
 
-// Watch polls each serving node's role ten times a second, independently so that a hung node hides no other, and emits
+// Watch polls each serving node's role, independently so that a hung node hides no other, and emits
 // an event for each change of leader or term. It returns when ctx ends or the cluster goes down.
 func (c *Cluster) Watch(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
@@ -122,26 +123,15 @@ func (c *Cluster) Watch(ctx context.Context) error {
 			stop()
 		}
 	})
-	answers := make(chan Status)
+	answers := make(chan Status, len(c.nodes))
 	for _, n := range c.nodes {
 		c.background.Go(func() {
-			tick := beat.New(watchPoll, watchAfter)
-			defer tick.Stop()
-			for {
-				select {
-				case <-ctx.Done():
-					return
-				case <-tick.C:
-				}
-				st := Status{Node: n.name, Err: ErrNotRunning}
-				if n.IsMember() {
-					st = n.status(ctx)
-				}
+			n.pollStatus(ctx, c.WatchInterval(), func(st Status) {
 				select {
 				case <-ctx.Done():
 				case answers <- st:
 				}
-			}
+			})
 		})
 	}
 	last := make([]Status, len(c.nodes))
@@ -154,6 +144,9 @@ func (c *Cluster) Watch(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case st := <-answers:
+			if ctx.Err() != nil {
+				return nil // the poll was cut short
+			}
 			i := slices.IndexFunc(c.nodes, func(n *Node) bool { return n.name == st.Node })
 			last[i] = st
 			if heard++; heard >= len(c.nodes) { // not before everybody had a chance to speak
@@ -163,10 +156,53 @@ func (c *Cluster) Watch(ctx context.Context) error {
 	}
 }
 
+// WatchInterval returns the time between two polls of a node by [Cluster.Watch]. It grows with the cluster, so that
+// there are at most 90 polls a second.
+func (c *Cluster) WatchInterval() time.Duration {
+	return watchPoll * time.Duration(max((len(c.nodes)+8)/9, 1))
+}
+
+// Watched returns the statuses, by shard, from which [Cluster.Leaders] was last derived. Do not modify them.
+func (c *Cluster) Watched() [][]Status {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	shards := make([][]Status, len(c.leaders))
+	for i, l := range c.leaders {
+		shards[i] = l.statuses
+	}
+	return shards
+}
+
+// pollStatus reports the node's status at an interval until ctx ends, also if the target ignores its timeout.
+func (n *Node) pollStatus(ctx context.Context, every time.Duration, report func(Status)) {
+	tick := beat.New(every, watchAfter)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if !n.IsMember() || !n.Running() {
+			report(Status{Node: n.name, Err: ErrNotRunning})
+			continue
+		}
+		cost.Query(func() {
+			ask, cancel := context.WithTimeoutCause(ctx, statusWithin, errNoAnswer)
+			defer cancel()
+			inTime := context.AfterFunc(ask, func() { report(Status{Node: n.name, Err: errNoAnswer}) })
+			if st := n.answer(ask, n.Target().Status); inTime() {
+				report(st)
+			}
+		})
+	}
+}
+
 // A lead is the leader of a shard ("" for none) and its term.
 type lead struct {
-	node string
-	term uint64
+	node     string
+	term     uint64
+	statuses []Status
 }
 
 // saw records who leads and tells of changes.
@@ -176,10 +212,11 @@ func (c *Cluster) recordLeaders(st []Status) {
 	c.leaders = append(c.leaders, make([]lead, shards-len(c.leaders))...)
 	c.mu.Unlock()
 	for shard := range shards {
-		node, term := leaderOf(Shard(st, shard))
+		statuses := Shard(st, shard)
+		node, term := leaderOf(statuses)
 		c.mu.Lock()
 		was := c.leaders[shard]
-		c.leaders[shard] = lead{node, term}
+		c.leaders[shard] = lead{node, term, statuses}
 		c.mu.Unlock()
 		if node == was.node && (node == "" || term == was.term) {
 			continue
@@ -327,24 +364,27 @@ func (n *Node) query(ctx context.Context, ask func(context.Context, *Node) (Stat
 	ctx, cancel := context.WithTimeoutCause(ctx, statusWithin, errNoAnswer)
 	defer cancel()
 	answer := make(chan Status, 1)
-	n.sandbox.c.background.Go(func() {
-		st, err := ask(ctx, n)
-		if errors.Is(err, errors.ErrUnsupported) {
-			st, err = Status{Ready: n.Running()}, nil
-		}
-		if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded) {
-			err = errNoAnswer
-		}
-		if err != nil {
-			st = Status{Err: err}
-		}
-		st.Node = n.name
-		answer <- st
-	})
+	n.sandbox.c.background.Go(func() { answer <- n.answer(ctx, ask) })
 	select {
 	case st := <-answer:
 		return st
 	case <-ctx.Done():
 		return Status{Node: n.name, Err: context.Cause(ctx)}
 	}
+}
+
+// answer calls ask and puts its error into the status.
+func (n *Node) answer(ctx context.Context, ask func(context.Context, *Node) (Status, error)) Status {
+	st, err := ask(ctx, n)
+	if errors.Is(err, errors.ErrUnsupported) {
+		st, err = Status{Ready: n.Running()}, nil
+	}
+	if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded) {
+		err = errNoAnswer
+	}
+	if err != nil {
+		st = Status{Err: err}
+	}
+	st.Node = n.name
+	return st
 }

@@ -43,6 +43,7 @@ type sandbox struct {
 	remounts atomic.Int64 // see [Node.Remounts]
 	jobs     atomic.Int64 // id of the last one-off command
 	up       atomic.Bool  // see markUp
+	probeCPU atomic.Int64 // see [Node.ProbeCPU]
 
 	power  sync.Mutex      // guards the next three
 	off    bool            // see [Node.PowerOff]
@@ -280,6 +281,7 @@ func (n *Node) listen() {
 		if err := dec.Decode(&r); err != nil {
 			return
 		}
+		b.probeCPU.Add(int64(r.ProbeCPU))
 		switch {
 		case r.Exit != nil:
 			// It waits for processes, which may wait for a request to init.

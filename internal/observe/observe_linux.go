@@ -40,13 +40,13 @@ func (s Subject) pids(files *proc.Reader) func() ([]int, error) {
 	return func() ([]int, error) { return s.Cgroup.PidsBy(files) }
 }
 
-// Sample emits telemetry of the subjects and the host until ctx ends.
+// Sample emits telemetry of the subjects, the host and the extra sources until ctx ends.
 func Sample(
 	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, host *telemetry.Host,
-	emit func(run.Sample) error,
+	emit func(run.Sample) error, extra ...telemetry.Source,
 ) (err error) {
 	sampler.Ticks = beat.Ticks
-	sources := []telemetry.Source{host.Source()}
+	sources := append([]telemetry.Source{host.Source()}, extra...)
 	sources[0].Skip = 4 // twice a second is enough for what the kernel counts in ticks
 	peers, groups := map[netip.Addr]string{}, map[string]string{}
 	var ends []telemetry.Box
@@ -62,7 +62,7 @@ func Sample(
 		defer files.Close()
 		n := telemetry.Node{
 			Name: s.Name, Pids: s.pids(files), NetNS: s.NetNS, Peers: peers,
-			Admin: s.Metrics, Disk: s.Disk, Device: s.Device,
+			Admin: s.Metrics, Disk: s.Disk, Device: s.Device, Tick: sampler.Every,
 		}
 		if n.Pids == nil {
 			continue // only an endpoint of link probes

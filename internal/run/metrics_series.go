@@ -8,6 +8,9 @@ import (
 	"strings"
 )
 
+// WarningNote is the Kind of a [Note] about missing telemetry, which the result repeats as a warning.
+const WarningNote = "warning"
+
 // FsyncBucketName returns the name of the [DeviceFsyncBucket] for latencies from lo to hi, in ns.
 func FsyncBucketName(lo, hi int64) string {
 	return "fsyncs_" + strconv.FormatInt(lo, 10) + "_to_" + strconv.FormatInt(hi, 10) + "_ns"

@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -77,7 +76,9 @@ func (s *session) emitNoise(when string, d run.HostData) {
 
 // sample writes telemetry until ctx ends.
 func (s *session) sample(ctx context.Context) (err error) {
-	log, err := telemetry.Create(s.path(run.TelemetryFile))
+	overhead := s.measureOverhead()
+	defer overhead.end()
+	log, err := s.createLog(run.TelemetryFile)
 	if err != nil {
 		return err
 	}
@@ -93,7 +94,27 @@ func (s *session) sample(ctx context.Context) (err error) {
 		defer end()
 		emit = func(sm run.Sample) error { defer follow(sm); return log.Write(sm) }
 	}
-	return observe.Sample(ctx, telemetry.Sampler{Clock: s.clock}, testbed.Subjects(s.cluster), host, emit)
+	sampler := telemetry.Sampler{Clock: s.clock}
+	extra, scrapers := append(testbed.ReplicationSources(s.cluster), overhead.source()), s.scrapers()
+	defer s.closeScrapers(scrapers)
+	for _, c := range scrapers {
+		extra = append(extra, c.source())
+	}
+	return observe.Sample(ctx, sampler, testbed.Subjects(s.cluster), host, emit, extra...)
+}
+
+// warn is note for a problem that the result should show too.
+func (s *session) warn(format string, a ...any) {
+	s.events.Emit(run.Event{Type: run.Note, Kind: run.WarningNote, Text: fmt.Sprintf(format, a...)})
+}
+
+// createLog creates a file of samples. The run goes on when the file meets a full disk.
+func (s *session) createLog(name string) (*telemetry.Log, error) {
+	log, err := telemetry.Create(s.path(name))
+	if err == nil {
+		log.OnFull = func(error) { s.warn("telemetry  is incomplete: the disk was full, and %s ends early", name) }
+	}
+	return log, err
 }
 
 // announce emits each phase as it begins, and what the host did beside us in
@@ -156,21 +177,18 @@ func (s *session) sampleStacks(ctx context.Context) (err error) {
 		s.note("stacks     not recorded (disabled)")
 		return nil
 	}
-	file, err := os.Create(s.path(run.StacksFile))
+	log, err := s.createLog(run.StacksFile)
 	if err != nil {
 		return err
 	}
-	lines := json.NewEncoder(file)
-	lines.SetEscapeHTML(false) // names have < and >
-	write := func(sm run.StackSample) error { return lines.Encode(sm) }
-	lost, err := observe.Stacks(ctx, s.clock, testbed.Subjects(s.cluster), s.symbols, write)
+	lost, err := observe.Stacks(ctx, s.clock, testbed.Subjects(s.cluster), s.symbols, log.WriteStacks)
 	if errors.Is(err, errors.ErrUnsupported) {
 		s.note("stacks     not recorded: %v", err)
-		err = os.Remove(file.Name())
+		err = os.Remove(s.path(run.StacksFile))
 	} else if lost > 0 {
 		s.note("stacks     %d records lost: the kernel's ring buffer overflowed", lost)
 	}
-	return errors.Join(err, file.Close())
+	return errors.Join(err, log.Close())
 }
 
 // watchNodes records when a node stood still, whatever the reason, until ctx ends.

@@ -9,9 +9,37 @@ import (
 	"brownout/internal/run"
 )
 
-// appendSample writes a sample as [json.Marshal] does, at less than half of its cost: a node
-// has dozens a second. Values are finite.
-func appendSample(b []byte, s run.Sample) []byte {
+// An encoder writes samples as [json.Marshal] does, at a fraction of its cost. The zero value is ready for use.
+type encoder struct {
+	names  map[[2]string][]string // sorted names of the last sample, by node and source
+	values []float64
+}
+
+// sorted returns the names of s in order, and their values. Most samples have the names of the previous one.
+func (e *encoder) sorted(s run.Sample) ([]string, []float64) {
+	key := [2]string{s.Node, s.Source}
+	names := e.names[key]
+	for {
+		e.values = e.values[:0]
+		for _, name := range names {
+			if x, ok := s.Values[name]; ok {
+				e.values = append(e.values, x)
+			}
+		}
+		if len(e.values) == len(names) && len(names) == len(s.Values) {
+			return names, e.values
+		}
+		names = slices.AppendSeq(names[:0], maps.Keys(s.Values))
+		slices.Sort(names)
+		if e.names == nil {
+			e.names = map[[2]string][]string{}
+		}
+		e.names[key] = names
+	}
+}
+
+// append appends a sample whose values are finite.
+func (e *encoder) append(b []byte, s run.Sample) []byte {
 	b = append(b, `{"t_ns":`...)
 	b = strconv.AppendInt(b, s.T, 10)
 	b = append(b, `,"node":`...)
@@ -22,12 +50,13 @@ func appendSample(b []byte, s run.Sample) []byte {
 		b = appendString(append(b, `,"group":`...), s.Group)
 	}
 	b = append(b, `,"values":{`...)
-	for i, name := range slices.Sorted(maps.Keys(s.Values)) {
+	names, values := e.sorted(s)
+	for i, name := range names {
 		if i > 0 {
 			b = append(b, ',')
 		}
 		b = append(appendString(b, name), ':')
-		b = appendNumber(b, s.Values[name])
+		b = appendNumber(b, values[i])
 	}
 	return append(b, "}}"...)
 }
@@ -44,7 +73,7 @@ func appendNumber(b []byte, x float64) []byte {
 	return append(b, text...)
 }
 
-// appendString leaves all but plain names to [json.Marshal].
+// appendString leaves names that need escapes to [json.Marshal].
 func appendString(b []byte, s string) []byte {
 	for _, c := range []byte(s) {
 		if c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {

@@ -9,7 +9,12 @@ import (
 )
 
 func TestSamplesAreWrittenAsJSON(t *testing.T) {
+	var e encoder
 	for _, s := range []run.Sample{
+		{Values: map[string]float64{"b": 1, "c": 2}},
+		{Values: map[string]float64{"b": 3, "c": 4}},
+		{Values: map[string]float64{"b": 5, "a": 6}},
+		{Values: map[string]float64{"b": 7}},
 		{T: 1, Node: "n1", Source: "cgroup", Values: map[string]float64{}},
 		{
 			T: math.MaxInt64, Node: "a \"b\\ <é>", Source: "\n", Group: "g",
@@ -24,7 +29,7 @@ func TestSamplesAreWrittenAsJSON(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := appendSample(nil, s); string(got) != string(want) {
+		if got := e.append(nil, s); string(got) != string(want) {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}
@@ -41,9 +46,10 @@ func BenchmarkWriteSample(b *testing.B) {
 		}
 	})
 	b.Run("append", func(b *testing.B) {
+		var e encoder
 		var line []byte
 		for b.Loop() {
-			line = appendSample(line[:0], s)
+			line = e.append(line[:0], s)
 		}
 	})
 }

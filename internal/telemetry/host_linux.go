@@ -201,8 +201,8 @@ func CPUTime(pids ...int) time.Duration {
 		if pid == 0 {
 			pid = os.Getpid()
 		}
-		if st, err := proc.ReadStat(pid); err == nil {
-			sum += st.User + st.System
+		if used, err := proc.CPUTime(pid); err == nil {
+			sum += used
 		}
 	}
 	return sum

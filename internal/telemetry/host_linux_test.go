@@ -24,11 +24,11 @@ func TestAShareOfTheTimeADiskStoodStill(t *testing.T) {
 		{"no time", nil, 0, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			waits := make([]Wait, len(tt.waits))
-			for i, took := range tt.waits {
-				waits[i].Took = took
+			var all tally
+			for _, took := range tt.waits {
+				all.add(Wait{Took: took})
 			}
-			got := stood(waits, 5*time.Second)
+			got := all.stalls(5 * time.Second)
 			if got.Share != tt.share || got.Longest != tt.longest {
 				t.Errorf("stood = %+v; want %v, %v", got, tt.share, tt.longest)
 			}
@@ -53,20 +53,11 @@ func TestStallsEndWithTheirContext(t *testing.T) {
 func TestAWaitCountsInEachPhaseForItsPart(t *testing.T) {
 	began := time.Now()
 	after := func(ms int) time.Time { return began.Add(time.Duration(ms) * time.Millisecond) }
-	p := &syncs{took: []Wait{{began, 5 * time.Millisecond}, {after(50), 100 * time.Millisecond}, {after(200), time.Millisecond}}}
-	for _, tt := range []struct {
-		from int
-		want []time.Duration
-	}{{0, []time.Duration{5, 100, 1}}, {5, []time.Duration{100, 1}}, {90, []time.Duration{60, 1}}, {300, nil}} {
-		waits, err := p.since(after(tt.from))
-		if err != nil || len(waits) != len(tt.want) {
-			t.Errorf("from %d ms on: %v, %v", tt.from, waits, err)
-			continue
-		}
-		for i, w := range waits {
-			if w.Took != tt.want[i]*time.Millisecond {
-				t.Errorf("from %d ms on, wait %d took %v, want %d ms", tt.from, i, w.Took, tt.want[i])
-			}
+	for from, want := range map[int]time.Duration{0: 100, 50: 100, 90: 60} {
+		all := tally{from: after(from)}
+		all.add(Wait{after(50), 100 * time.Millisecond})
+		if got := all.stalls(time.Second).Longest; got != want*time.Millisecond {
+			t.Errorf("from %d ms on, the wait took %v, want %d ms", from, got, want)
 		}
 	}
 }

@@ -27,26 +27,38 @@ type Box struct {
 	Addr  netip.Addr // IPv4
 }
 
-// Links measures one-way delay between all endpoints, ten times a second. A probe carries its send time and the
-// receiving kernel timestamps it, so neither the nodes' programs nor a late reader affect the result.
+// Links measures one-way delay between all endpoints, ten times a second, or in turn if there are more links than
+// the budget allows. A probe carries its send time and the receiving kernel timestamps it, so neither the nodes'
+// programs nor a late reader affect the result.
 type Links struct {
 	boxes   []Box
 	sockets []*stamp.Socket
-	links   []link // from each box to every other, sender by sender
-	next    int    // to be sent on, if not all are in one round
+	links   []link  // from each box to every other, sender by sender
+	next    int     // to be sent on, if not all are in one round
+	last    []*link // sent on in the latest round
 }
 
 // A link is one direction between two boxes.
 type link struct {
 	from, to      int
 	sent, arrived float64
+	names         *linkNames    // of to
 	took          time.Duration // of the latest packet
 	fresh         bool          // it came since the last sample
+	probed        bool          // in the previous round
 }
+
+// linkNames are the names of the metrics of the links to one box.
+type linkNames struct{ sent, arrived, took string }
 
 // OpenLinks opens a socket at each endpoint.
 func OpenLinks(boxes []Box) (l *Links, err error) {
 	l = &Links{boxes: boxes}
+	var names []linkNames
+	for _, b := range boxes {
+		name := func(metric string) string { return run.MetricName(metric, b.Name) }
+		names = append(names, linkNames{name(run.LinkSent), name(run.LinkArrived), name(run.LinkTime)})
+	}
 	for i, b := range boxes {
 		s, err := stamp.Open(b.NetNS, b.Addr, linkBuffer)
 		if err != nil {
@@ -55,7 +67,7 @@ func OpenLinks(boxes []Box) (l *Links, err error) {
 		l.sockets = append(l.sockets, s)
 		for j := range boxes {
 			if j != i {
-				l.links = append(l.links, link{from: i, to: j})
+				l.links = append(l.links, link{from: i, to: j, names: &names[j]})
 			}
 		}
 	}
@@ -87,8 +99,12 @@ func (l *Links) Sources() []Source {
 
 func (l *Links) round() {
 	for i := range l.links {
-		l.links[i].fresh = false
+		l.links[i].fresh, l.links[i].probed = false, len(l.links) <= linkBudget
 	}
+	for _, k := range l.last {
+		k.probed = true
+	}
+	l.last = l.last[:0]
 	for to, s := range l.sockets {
 		s.Receive(func(b []byte, at time.Duration) { l.take(to, b, at) })
 	}
@@ -97,6 +113,7 @@ func (l *Links) round() {
 		k := &l.links[l.next]
 		l.next = (l.next + 1) % len(l.links)
 		k.sent++
+		l.last = append(l.last, k)
 		binary.BigEndian.PutUint32(b, linkMagic)
 		binary.BigEndian.PutUint32(b[4:], uint32(k.from))
 		binary.BigEndian.PutUint32(b[8:], uint32(k.to))
@@ -123,15 +140,20 @@ func (l *Links) take(to int, b []byte, at time.Duration) {
 	k.took, k.fresh = max(0, at-time.Duration(binary.BigEndian.Uint64(b[12:]))), true
 }
 
-// numbers are those of what a box sent.
-func (l *Links) numbers(from int) map[string]float64 {
-	v := map[string]float64{}
+// numbers returns the metrics of a box's links that have news, or nil. The probe budget thus also bounds the size of a
+// round's samples.
+func (l *Links) numbers(from int) (v map[string]float64) {
 	others := len(l.boxes) - 1
 	for _, k := range l.links[from*others : (from+1)*others] {
-		to := l.boxes[k.to].Name
-		v[run.MetricName(run.LinkSent, to)], v[run.MetricName(run.LinkArrived, to)] = k.sent, k.arrived
+		if !k.fresh && !k.probed {
+			continue
+		}
+		if v == nil {
+			v = make(map[string]float64, 3*others)
+		}
+		v[k.names.sent], v[k.names.arrived] = k.sent, k.arrived
 		if k.fresh {
-			v[run.MetricName(run.LinkTime, to)] = float64(k.took)
+			v[k.names.took] = float64(k.took)
 		}
 	}
 	return v

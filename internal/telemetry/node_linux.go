@@ -1,10 +1,14 @@
 package telemetry
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"os"
+	"slices"
+	"time"
 
 	"brownout/internal/run"
 	"brownout/internal/sys/cgroup"
@@ -27,10 +31,28 @@ type Node struct {
 	// Device derives fsync metrics from the target's own, for nodes without slowfs; may be nil.
 	Device func(admin map[string]float64) map[string]float64
 	Extra  map[string]Numbers // further sources, by name
+	Tick   time.Duration      // of the [Sampler]; default [Every]
 }
 
-// DiskNumbers returns slowfs' own metrics, and the fsync latency that the node saw.
-type DiskNumbers func(ctx context.Context) (disk, device map[string]float64, err error)
+// DiskNumbers returns a function that lists slowfs' own metrics, and the fsync latency that the node saw.
+type DiskNumbers func(ctx context.Context) (disk func() map[string]float64, device map[string]float64, err error)
+
+// skip converts a number of default ticks to skip into n's ticks.
+func (n Node) skip(ticks int) int {
+	return max(int(time.Duration(ticks+1)*Every/cmp.Or(n.Tick, Every))-1, 0)
+}
+
+// meshes is 1 for up to nine peers, 2 for up to 18, and so on.
+func (n Node) meshes() int {
+	return max((len(slices.Compact(slices.Sorted(maps.Values(n.Peers))))+8)/9, 1)
+}
+
+// Ticks to skip between two samples. The diagnosis reads counters over windows of half a second.
+const (
+	skipCounters = 1
+	skipTCP      = 4
+	diskEvery    = 5 // samples of the device for one of slowfs' own metrics
+)
 
 // NodeSources returns the sources of a node, and a function that closes their files.
 func NodeSources(n Node) (sources []Source, closing func() error, err error) {
@@ -41,7 +63,7 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 	}
 	frozen := false
 	if n.Group != nil {
-		add(run.CgroupSource, false, 0, func(context.Context) (map[string]float64, error) {
+		add(run.CgroupSource, false, n.skip(skipCounters), func(context.Context) (map[string]float64, error) {
 			st, err := n.Group.StatBy(files)
 			v := groupNumbers(st)
 			var unknown error
@@ -52,16 +74,19 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 		})
 	}
 	if n.Pids != nil { // read after the group, by the same goroutine
-		sources = append(sources, newProcesses(files, n.Pids, func() bool { return frozen }).source(n.Name))
+		p := newProcesses(files, n.Pids, func() bool { return frozen })
+		p.skip = n.skip(skipCounters)
+		sources = append(sources, p.source(n.Name))
 	}
 	if n.NetNS != nil {
 		s, err := tcpdiag.NewWatch(n.NetNS)
 		if err != nil {
 			return nil, nil, fmt.Errorf("telemetry of %s: %w", n.Name, err)
 		}
-		t := &tcp{peers: n.Peers, last: map[uint64]tcpdiag.Conn{}}
+		t := newTCP(n.Peers)
 		closing = func() error { files.Close(); return s.Close() }
-		add(run.TCPSource, false, 1, func(context.Context) (map[string]float64, error) {
+		// A full mesh has more connections for each node, so the interval grows with the cluster.
+		add(run.TCPSource, false, n.skip((skipTCP+1)*n.meshes()-1), func(context.Context) (map[string]float64, error) {
 			conns, err := s.Conns()
 			if err != nil {
 				return nil, err
@@ -69,13 +94,16 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 			return t.numbers(conns), nil
 		})
 	}
+	var fsyncs fsyncHistogram // of slowfs, or else of the target
 	if n.Admin != nil {
 		var device map[string]float64
-		add(run.RuntimeSource, true, 0, func(ctx context.Context) (v map[string]float64, err error) {
+		add(run.RuntimeSource, true, n.skip(skipCounters), func(ctx context.Context) (v map[string]float64, err error) {
 			v, err = n.Admin(ctx)
 			if n.Device != nil && err == nil {
 				device = n.Device(v)
+				fsyncs.since(v, device)
 			}
+			maps.DeleteFunc(v, isFsyncBucket)
 			return v, err
 		})
 		if n.Device != nil {
@@ -84,9 +112,18 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 	}
 	if n.Disk != nil {
 		var device map[string]float64
-		add(run.DiskSource, true, 0, func(ctx context.Context) (disk map[string]float64, err error) {
-			disk, device, err = n.Disk(ctx)
-			return disk, err
+		reads := 0
+		add(run.DiskSource, true, n.skip(skipCounters), func(ctx context.Context) (map[string]float64, error) {
+			disk, seen, err := n.Disk(ctx)
+			if err != nil {
+				return nil, err
+			}
+			device = seen
+			fsyncs.since(seen, device)
+			if reads++; reads%diskEvery != 1 {
+				return nil, nil
+			}
+			return disk(), nil
 		})
 		sources[len(sources)-1].Also = []Part{{run.DeviceSource, func() map[string]float64 { return device }}}
 	}
@@ -96,9 +133,42 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 	return sources, closing, nil
 }
 
+func isFsyncBucket(name string, _ float64) bool {
+	_, _, ok := run.FsyncBucket(name)
+	return ok
+}
+
+// An fsyncHistogram holds the cumulative counts of the previous reading, by [run.FsyncBucketName].
+type fsyncHistogram struct {
+	counts map[string]float64
+	total  float64
+}
+
+// since takes the cumulative buckets in from, and sets those of device to the counts since the previous reading.
+func (h *fsyncHistogram) since(from, device map[string]float64) {
+	if device == nil {
+		return
+	}
+	now := fsyncHistogram{counts: map[string]float64{}}
+	for name, n := range from {
+		if isFsyncBucket(name, n) {
+			now.counts[name], now.total = n, now.total+n
+		}
+	}
+	for name, n := range now.counts {
+		if now.total >= h.total { // else the counts have restarted
+			n -= h.counts[name]
+		}
+		if device[name] = n; n <= 0 || h.counts == nil {
+			delete(device, name)
+		}
+	}
+	*h = now
+}
+
 // groupNumbers leaves out what the host does not count, so that absence is not taken for zero.
 func groupNumbers(st cgroup.Stat) map[string]float64 {
-	v := map[string]float64{}
+	v := make(map[string]float64, 20)
 	if st.Has.CPU {
 		v[run.CgroupCPU], v[run.CgroupCPUUser], v[run.CgroupCPUSystem] = float64(st.Usage), float64(st.User), float64(st.System)
 	}
@@ -127,51 +197,57 @@ func pressure(v map[string]float64, some, full string, p proc.Pressure) {
 
 // A tcp turns connections that come and go into counters that only grow.
 type tcp struct {
-	peers map[netip.Addr]string
-	last  map[uint64]tcpdiag.Conn
-	sums  struct{ peerRetrans, clientRetrans, peerSent, clientSent, peerReceived, clientReceived float64 }
+	peers        map[netip.Addr]string
+	last, now    map[uint64]tcpTotals // by cookie
+	peer, client tcpTotals
 }
 
-// states are the names of what connections are in, which is 0 without any.
-var states = []string{run.TCPConns, run.TCPMaxRTT, run.TCPUnacked, run.TCPLost, run.TCPNotSent, run.TCPRecvQueue}
+type tcpTotals struct{ retrans, sent, received uint64 }
+
+// tcpState sums the gauges of one side's connections.
+type tcpState struct{ conns, maxRTT, unacked, lost, notSent, recvQueue float64 }
 
 func (t *tcp) numbers(conns []tcpdiag.Conn) map[string]float64 {
-	v := map[string]float64{}
-	for _, side := range []string{"peer", "client"} {
-		for _, name := range states {
-			v[run.MetricName(name, side)] = 0
-		}
-	}
-	now := make(map[uint64]tcpdiag.Conn, len(conns))
+	v := make(map[string]float64, 24)
+	var peers, clients tcpState
 	for _, c := range conns {
-		was := t.last[c.Cookie]
-		now[c.Cookie] = c
-		peer, isPeer := t.peers[c.Remote.Addr().Unmap()]
-		side := "client"
-		retrans, sent, received := &t.sums.clientRetrans, &t.sums.clientSent, &t.sums.clientReceived
-		if isPeer {
-			side = "peer"
-			retrans, sent, received = &t.sums.peerRetrans, &t.sums.peerSent, &t.sums.peerReceived
+		state, sum := &clients, &t.client
+		if peer, ok := t.peers[c.Remote.Addr().Unmap()]; ok {
+			state, sum = &peers, &t.peer
 			key := run.MetricName(run.TCPPeerRTT, peer)
 			v[key] = max(v[key], float64(c.RTT))
 		}
-		*retrans += float64(c.Retrans - was.Retrans)
-		*sent += float64(c.BytesSent - was.BytesSent)
-		*received += float64(c.BytesReceived - was.BytesReceived)
-		v[run.MetricName(run.TCPConns, side)]++
-		rtt := run.MetricName(run.TCPMaxRTT, side)
-		v[rtt] = max(v[rtt], float64(c.RTT))
-		v[run.MetricName(run.TCPUnacked, side)] += float64(c.Unacked)
-		v[run.MetricName(run.TCPLost, side)] += float64(c.Lost)
-		v[run.MetricName(run.TCPNotSent, side)] += float64(c.NotSent)
-		v[run.MetricName(run.TCPRecvQueue, side)] += float64(c.RecvQueue)
+		was, now := t.last[c.Cookie], tcpTotals{uint64(c.Retrans), c.BytesSent, c.BytesReceived}
+		t.now[c.Cookie] = now
+		sum.retrans += now.retrans - was.retrans
+		sum.sent += now.sent - was.sent
+		sum.received += now.received - was.received
+		state.conns++
+		state.maxRTT = max(state.maxRTT, float64(c.RTT))
+		state.unacked += float64(c.Unacked)
+		state.lost += float64(c.Lost)
+		state.notSent += float64(c.NotSent)
+		state.recvQueue += float64(c.RecvQueue)
 	}
-	t.last = now
-	for side, sums := range map[string][3]float64{
-		"peer":   {t.sums.peerRetrans, t.sums.peerSent, t.sums.peerReceived},
-		"client": {t.sums.clientRetrans, t.sums.clientSent, t.sums.clientReceived},
-	} {
-		v[run.MetricName(run.TCPRetrans, side)], v[run.MetricName(run.TCPSent, side)], v[run.MetricName(run.TCPReceived, side)] = sums[0], sums[1], sums[2]
+	clear(t.last)
+	t.last, t.now = t.now, t.last
+	side := func(name string, s tcpState, sum tcpTotals) {
+		set := func(metric string, x float64) { v[run.MetricName(metric, name)] = x }
+		set(run.TCPConns, s.conns)
+		set(run.TCPMaxRTT, s.maxRTT)
+		set(run.TCPUnacked, s.unacked)
+		set(run.TCPLost, s.lost)
+		set(run.TCPNotSent, s.notSent)
+		set(run.TCPRecvQueue, s.recvQueue)
+		set(run.TCPRetrans, float64(sum.retrans))
+		set(run.TCPSent, float64(sum.sent))
+		set(run.TCPReceived, float64(sum.received))
 	}
+	side("peer", peers, t.peer)
+	side("client", clients, t.client)
 	return v
+}
+
+func newTCP(peers map[netip.Addr]string) *tcp {
+	return &tcp{peers: peers, last: map[uint64]tcpTotals{}, now: map[uint64]tcpTotals{}}
 }

@@ -24,7 +24,7 @@ import (
 
 func TestCountersOfConnectionsOnlyGrow(t *testing.T) {
 	n2, outside := netip.MustParseAddrPort("10.77.0.2:7000"), netip.MustParseAddrPort("10.77.0.9:555")
-	c := &tcp{peers: map[netip.Addr]string{n2.Addr(): "n2"}, last: map[uint64]tcpdiag.Conn{}}
+	c := newTCP(map[netip.Addr]string{n2.Addr(): "n2"})
 	for _, tt := range []struct {
 		name  string
 		conns []tcpdiag.Conn
@@ -78,7 +78,7 @@ func TestSamplesHoldWhatTheTableNames(t *testing.T) {
 	ofGroup, _ := group[0].Read(t.Context())
 	runtest.Names(t, run.CgroupSource, ofGroup)
 	n2 := netip.MustParseAddrPort("10.77.0.2:7000")
-	c := &tcp{peers: map[netip.Addr]string{n2.Addr(): "n2"}, last: map[uint64]tcpdiag.Conn{}}
+	c := newTCP(map[netip.Addr]string{n2.Addr(): "n2"})
 	runtest.Names(t, run.TCPSource, c.numbers([]tcpdiag.Conn{{Remote: n2}}))
 	h, err := NewHost(nil)
 	if err != nil {
@@ -144,8 +144,8 @@ func thisNode(t testing.TB, name string) Node {
 	return Node{
 		Name: name, Group: fakeGroup{}, Pids: thisProcess, NetNS: ns,
 		Peers: map[netip.Addr]string{netip.MustParseAddr("127.0.0.1"): "n9"}, Admin: constant(1),
-		Disk: func(context.Context) (disk, device map[string]float64, err error) {
-			return map[string]float64{"x": 2}, map[string]float64{"y": 3}, nil
+		Disk: func(context.Context) (func() map[string]float64, map[string]float64, error) {
+			return func() map[string]float64 { return map[string]float64{"x": 2} }, map[string]float64{"y": 3}, nil
 		},
 	}
 }

@@ -3,7 +3,6 @@ package telemetry
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"brownout/internal/run"
@@ -20,9 +19,6 @@ type Probe struct {
 	err   error // why there are none
 
 	timer *beat.Ticker
-
-	mu   sync.Mutex
-	told int // of the syncs
 }
 
 // StartProbe starts a probe that ends with ctx. Its file is in dir, and has no name.
@@ -39,39 +35,25 @@ func (p *Probe) Stalls(ctx context.Context) (Stalls, error) {
 	if p.err != nil {
 		return Stalls{}, p.err
 	}
-	began := time.Now()
+	s, t := p.syncs, &tally{from: time.Now()}
+	s.mu.Lock()
+	s.tallies = append(s.tallies, t)
+	s.mu.Unlock()
 	<-ctx.Done()
-	waits, err := p.syncs.since(began)
-	if err != nil {
-		return Stalls{}, err
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.tallies = slices.DeleteFunc(s.tallies, func(other *tally) bool { return other == t })
+	if s.err != nil {
+		return Stalls{}, s.err
 	}
-	return stood(waits, time.Since(began)), nil
-}
-
-// since returns all waits after a time, of one that had begun before only the rest.
-func (p *syncs) since(from time.Time) ([]Wait, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	first := len(p.took)
-	for first > 0 && p.took[first-1].Began.Add(p.took[first-1].Took).After(from) {
-		first--
+	if !s.began.IsZero() {
+		t.add(Wait{s.began, time.Since(s.began)})
 	}
-	waits := slices.Clone(p.took[first:])
-	if !p.began.IsZero() {
-		waits = append(waits, Wait{p.began, time.Since(p.began)})
-	}
-	if len(waits) > 0 {
-		if before := from.Sub(waits[0].Began); before > 0 {
-			waits[0] = Wait{from, waits[0].Took - before}
-		}
-	}
-	return waits, p.err
+	return t.stalls(time.Since(t.from)), nil
 }
 
 // add adds the longest sync and the latest timer since it was last called.
 func (p *Probe) add(v map[string]float64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	if late, ok := p.timer.Late(); ok {
 		v[run.HostTimerLate] = float64(late)
 	}
@@ -81,15 +63,12 @@ func (p *Probe) add(v map[string]float64) {
 	s := p.syncs
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	longest := time.Duration(-1)
-	for _, w := range s.took[p.told:] {
-		longest = max(longest, w.Took)
-	}
-	p.told = len(s.took)
+	longest := s.longest
+	s.longest = 0
 	if !s.began.IsZero() {
 		longest = max(longest, time.Since(s.began))
 	}
-	if longest >= 0 {
+	if longest > 0 {
 		v[run.HostFsync] = float64(longest)
 	}
 }

@@ -16,8 +16,10 @@ import (
 const (
 	lookAtMost = 64 // threads of a node in one round; of more, each in its turn
 	listEvery  = 5  // rounds: listing the processes of a group costs as much as looking at them
-	idleAfter  = 10 // rounds without a CPU: programs keep threads that they seldom need
+	idleAfter  = 10 // looks without a CPU
 	idleEvery  = 4  // rounds in which an idle thread is looked at once
+	spareAfter = 15 // looks without a CPU: three seconds, longer than the period of a background fsync
+	spareEvery = 10
 )
 
 // processes reads the counters and thread states of a node's processes, in one pass for all sources.
@@ -25,8 +27,14 @@ type processes struct {
 	list   func() ([]int, error)
 	frozen func() bool // whether they are; nil if nobody knows
 
+	skip int // rounds between two readings of the counters; thread states are read in each
+	due  int // rounds until the next
+
+	stopped bool // all processes, at that reading
+
 	pids    []int
 	round   int
+	listAt  int // round in which pids is listed again
 	threads []*thread
 	ended   bool // one of them has
 	next    int  // to be looked at
@@ -39,11 +47,12 @@ type processes struct {
 
 // A thread is one while it lives.
 type thread struct {
-	pid, tid int
-	at       string // its directory
-	last     proc.SchedStat
-	does     []string // what it did then, as the census counts it
-	idle     int      // looks since it last had a CPU
+	pid, tid           int
+	at                 string // its directory
+	schedstat, syscall string // files in it
+	last               proc.SchedStat
+	does               []string // what it did then, as the census counts it
+	idle               int      // looks since it last had a CPU
 }
 
 func newProcesses(files *proc.Reader, list func() ([]int, error), frozen func() bool) *processes {
@@ -62,14 +71,25 @@ func (p *processes) source(node string) Source {
 }
 
 // look takes one round.
-func (p *processes) look() (err error) {
-	if p.round%listEvery == 0 || len(p.pids) == 0 {
+func (p *processes) look() error {
+	p.round++
+	if p.due--; p.due >= 0 && !p.ended && !p.stopped {
+		p.io, p.sched = nil, nil
+		p.lookAtThreads(false)
+		return nil
+	}
+	p.due = p.skip
+	return p.readCounters()
+}
+
+// readCounters takes a round that also reads the processes.
+func (p *processes) readCounters() (err error) {
+	if p.round >= p.listAt || len(p.pids) == 0 {
 		if p.pids, err = p.list(); err != nil {
-			p.round = 0
 			return err
 		}
+		p.listAt = p.round + listEvery
 	}
-	p.round++
 	var sum proc.IO
 	var faults uint64
 	alive, stopped, threads := 0, 0, 0
@@ -80,7 +100,7 @@ func (p *processes) look() (err error) {
 			io, err = p.files.IO(pid)
 		}
 		if errors.Is(err, os.ErrNotExist) {
-			p.round = 0 // list them anew
+			p.listAt = 0
 			continue
 		}
 		if err != nil {
@@ -109,7 +129,8 @@ func (p *processes) look() (err error) {
 			return err
 		}
 	}
-	p.lookAtThreads(alive > 0 && (stopped == alive || p.frozen != nil && p.frozen()))
+	p.stopped = alive > 0 && (stopped == alive || p.frozen != nil && p.frozen())
+	p.lookAtThreads(p.stopped)
 	p.sched = map[string]float64{
 		run.SchedRun: float64(p.total.Run), run.SchedWait: float64(p.total.Wait), run.SchedSlices: float64(p.total.Slices), run.SchedStopped: float64(stopped),
 	}
@@ -135,7 +156,8 @@ func (p *processes) listThreads() error {
 		for _, tid := range tids {
 			t := known[tid]
 			if t == nil || t.pid != pid {
-				t = &thread{pid: pid, tid: tid, at: "/proc/" + strconv.Itoa(pid) + "/task/" + strconv.Itoa(tid) + "/"}
+				at := "/proc/" + strconv.Itoa(pid) + "/task/" + strconv.Itoa(tid) + "/"
+				t = &thread{pid: pid, tid: tid, at: at, schedstat: at + "schedstat", syscall: at + "syscall"}
 			}
 			p.threads = append(p.threads, t)
 		}
@@ -145,7 +167,8 @@ func (p *processes) listThreads() error {
 
 // lookAtThreads adds up what they had of the CPUs, and says what they do.
 func (p *processes) lookAtThreads(stopped bool) {
-	p.census = map[string]float64{run.ThreadsRunning: 0, run.ThreadsUninterruptible: 0, run.ThreadsStopped: 0}
+	p.census = make(map[string]float64, 10)
+	p.census[run.ThreadsRunning], p.census[run.ThreadsUninterruptible], p.census[run.ThreadsStopped] = 0, 0, 0
 	if callsAreTold() {
 		for _, name := range []string{
 			run.ThreadsInFsync, run.ThreadsInFile, run.ThreadsInFutex, run.ThreadsInPoll, run.ThreadsInNet, run.ThreadsInFault,
@@ -157,11 +180,11 @@ func (p *processes) lookAtThreads(stopped bool) {
 	for range some {
 		p.next = (p.next + 1) % len(p.threads)
 		t := p.threads[p.next]
-		if t.idle >= idleAfter && !stopped && (p.round+t.tid)%idleEvery != 0 {
+		if !stopped && (p.round+t.tid)%t.lookEvery() != 0 {
 			p.count(t)
 			continue
 		}
-		s, err := proc.ParseSchedStat(p.read(t.at + "schedstat"))
+		s, err := proc.ParseSchedStat(p.read(t.schedstat))
 		if err != nil {
 			ended++
 			continue
@@ -198,6 +221,17 @@ func (p *processes) lookAtThreads(stopped bool) {
 	p.census[run.Threads] = float64(len(p.threads))
 }
 
+// lookEvery returns the rounds between two looks at the thread: programs keep threads that they seldom need.
+func (t *thread) lookEvery() int {
+	switch {
+	case t.idle >= spareAfter:
+		return spareEvery
+	case t.idle >= idleAfter:
+		return idleEvery
+	}
+	return 1
+}
+
 // count puts what a thread does into the census.
 func (p *processes) count(t *thread) {
 	for _, what := range t.does {
@@ -211,7 +245,7 @@ func (p *processes) doing(t *thread) {
 		p.state(t)
 		return
 	}
-	text := p.read(t.at + "syscall")
+	text := p.read(t.syscall)
 	if bytes.HasPrefix(text, []byte("running")) {
 		t.does = append(t.does, run.ThreadsRunning)
 		return

@@ -1,24 +1,23 @@
 // Package telemetry samples metrics from the kernel, the nodes' programs and their disks.
 //
-// A [Source] returns the metrics of one node. One loop reads all sources ten times a second. Sources that can block,
-// such as a frozen program, have their own goroutines, so a stalled node never delays the others' samples. Metrics are
-// cumulative counters or gauges; readers compute rates. [run.Metrics] lists the names.
+// A [Source] returns the metrics of one node. One loop ticks ten times a second and reads the sources that are due.
+// Sources that can block, such as a frozen program, have their own goroutines, so a stalled node never delays the
+// others' samples. Metrics are cumulative counters or gauges; readers compute rates. [run.Metrics] lists
+// the names.
 //
 // The package knows no plan and no fault: it records only what an operator's dashboard would show.
 package telemetry
 
 import (
-	"bufio"
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"math"
-	"os"
 	"sync"
 	"time"
 
 	"brownout/internal/clock"
 	"brownout/internal/run"
+	"brownout/internal/telemetry/cost"
 )
 
 // Numbers returns metrics by name; it may block until ctx ends.
@@ -26,12 +25,13 @@ type Numbers func(ctx context.Context) (map[string]float64, error)
 
 // A Source is one origin of metrics on one node.
 type Source struct {
-	Node string // node name, "host" or "client"
-	Name string // source name, such as [run.CgroupSource]
-	Slow bool   // may block: read in a goroutine of its own
-	Skip int    // ticks to skip between samples, for expensive sources
-	Read Numbers
-	Also []Part
+	Node   string        // node name, "host" or "client"
+	Name   string        // source name, such as [run.CgroupSource]
+	Slow   bool          // may block: read in a goroutine of its own
+	Skip   int           // ticks to skip between samples, for expensive sources
+	Within time.Duration // timeout of a slow read; default 1s
+	Read   Numbers
+	Also   []Part
 }
 
 // A Part is a second source that is filled by the same read. Numbers is called after each successful Read and may
@@ -97,18 +97,24 @@ func (s *Sampler) Run(ctx context.Context, sources []Source, emit func(run.Sampl
 			continue
 		}
 		wg.Go(func() {
-			tick, end := newTicker(every, askAfter)
+			tick, end := newTicker(time.Duration(r.Skip+1)*every, askAfter)
 			defer end()
-			ticks(ctx, tick, func() { r.sample(ctx) })
+			sample := func() { r.sample(ctx) }
+			ticks(ctx, tick, func() { cost.Query(sample) })
 		})
 	}
 	tick, end := newTicker(every, 0)
 	defer end()
-	ticks(ctx, tick, func() {
+	round := 0
+	sample := func() {
 		for _, r := range fast {
-			r.sample(ctx)
+			if round%(r.Skip+1) == 0 {
+				r.sample(ctx)
+			}
 		}
-	})
+		round++
+	}
+	ticks(ctx, tick, func() { cost.Telemetry.Do(sample) })
 	wg.Wait()
 	return first
 }
@@ -129,19 +135,14 @@ type reader struct {
 	Source
 	clock  clock.Clock
 	tell   func(run.Sample)
-	n      int
 	failed float64
 }
 
 func (r *reader) sample(ctx context.Context) {
-	r.n++
-	if r.Skip > 0 && (r.n-1)%(r.Skip+1) != 0 {
-		return
-	}
 	ask := ctx
 	if r.Slow {
 		var cancel context.CancelFunc
-		ask, cancel = context.WithTimeout(ctx, readWithin)
+		ask, cancel = context.WithTimeout(ctx, cmp.Or(r.Within, readWithin))
 		defer cancel()
 	}
 	v, err := r.Read(ask)
@@ -173,48 +174,4 @@ func (r *reader) sample(ctx context.Context) {
 	for _, p := range r.Also {
 		emit(p.Name, p.Numbers)
 	}
-}
-
-// A Log writes telemetry.jsonl.
-type Log struct {
-	mu      sync.Mutex
-	f       *os.File
-	w       *bufio.Writer
-	flushed time.Time
-	line    []byte
-}
-
-// Create makes the file.
-func Create(path string) (*Log, error) {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
-	if err != nil {
-		return nil, fmt.Errorf("create telemetry: %w", err)
-	}
-	return &Log{f: f, w: bufio.NewWriterSize(f, 1<<16), flushed: time.Now()}, nil
-}
-
-// Write buffers one sample; the buffer is flushed every second.
-func (l *Log) Write(s run.Sample) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.line = append(appendSample(l.line[:0], s), '\n')
-	_, err := l.w.Write(l.line)
-	if now := time.Now(); err == nil && now.Sub(l.flushed) > time.Second {
-		l.flushed = now
-		err = l.w.Flush()
-	}
-	if err != nil {
-		return fmt.Errorf("write telemetry: %w", err)
-	}
-	return nil
-}
-
-// Close flushes and closes the file.
-func (l *Log) Close() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := errors.Join(l.w.Flush(), l.f.Close()); err != nil {
-		return fmt.Errorf("write telemetry: %w", err)
-	}
-	return nil
 }

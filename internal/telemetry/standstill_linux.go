@@ -11,6 +11,7 @@ import (
 	"brownout/internal/sys/beat"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/proc"
+	"brownout/internal/telemetry/cost"
 )
 
 // How standstills are looked for.
@@ -66,18 +67,11 @@ func Standstills(ctx context.Context, c clock.Clock, nodes []Stander, tell func(
 		}
 		// It changed at some time between the two looks.
 		between := now - min(now-last, every)/2
-		for _, n := range all {
-			if round%lookSlow == 0 {
-				if n.ended || round%listSlow == 0 {
-					var err error
-					n.pids, err = n.Group.PidsBy(n.files)
-					n.ended = len(n.pids) == 0
-					n.down = n.ended && err == nil
-				}
-				n.slow = n.lookSlowly()
+		cost.Probes.Do(func() {
+			for _, n := range all {
+				n.saw(n.round(round), between, tell)
 			}
-			n.saw(n.look(), between, tell)
-		}
+		})
 		last = now
 		select {
 		case <-ctx.Done():
@@ -88,6 +82,20 @@ func Standstills(ctx context.Context, c clock.Clock, nodes []Stander, tell func(
 		case <-tick.C:
 		}
 	}
+}
+
+// round returns the node's state in one round.
+func (n *stander) round(round int) run.Standstill {
+	if round%lookSlow == 0 {
+		if n.ended || round%listSlow == 0 {
+			var err error
+			n.pids, err = n.Group.PidsBy(n.files)
+			n.ended = len(n.pids) == 0
+			n.down = n.ended && err == nil
+		}
+		n.slow = n.lookSlowly()
+	}
+	return n.look()
 }
 
 // saw takes in how a node stands still from a time on, "" if it runs.

@@ -5,12 +5,13 @@ import (
 	"crypto/rand"
 	"fmt"
 	"os"
-	"slices"
 	"sync"
 	"syscall"
 	"time"
 
+	"brownout/internal/stats"
 	"brownout/internal/sys/beat"
+	"brownout/internal/telemetry/cost"
 )
 
 // maxFsyncs bounds the probe where syncing costs nothing.
@@ -21,7 +22,8 @@ const maxFsyncs = 300
 func fsyncP50(ctx context.Context, dir string, d time.Duration) (time.Duration, error) {
 	watch, stop := context.WithTimeout(ctx, d)
 	defer stop()
-	p, err := startSyncs(watch, dir, max(d/maxFsyncs, time.Millisecond))
+	all := &tally{}
+	p, err := startSyncs(watch, dir, max(d/maxFsyncs, time.Millisecond), all)
 	if err != nil {
 		return 0, err
 	}
@@ -33,7 +35,7 @@ func fsyncP50(ctx context.Context, dir string, d time.Duration) (time.Duration, 
 	if p.err != nil {
 		return 0, p.err
 	}
-	return lengths(p.took)[len(p.took)/2], nil
+	return time.Duration(all.lengths.Quantile(0.5)), nil
 }
 
 // A disk stands still if it lets somebody wait for much longer than it does usually.
@@ -57,16 +59,30 @@ type Stalls struct {
 	Waits   []Wait // the fsyncs that stalled
 }
 
-// stood finds the waits that are far from usual.
-func stood(waits []Wait, of time.Duration) (s Stalls) {
-	if len(waits) == 0 {
-		return s
+// A tally summarizes the fsyncs after a time. Its memory grows only with the slow ones.
+type tally struct {
+	from    time.Time
+	lengths stats.Hist
+	slow    []Wait // longer than stillLeast
+}
+
+// add counts the part of a wait that lies after t.from.
+func (t *tally) add(w Wait) {
+	if w.Began.Before(t.from) {
+		w = Wait{t.from, w.Took - t.from.Sub(w.Began)}
 	}
-	sorted := lengths(waits)
-	s.Longest = sorted[len(sorted)-1]
-	limit := min(max(stillLeast, stillUsual*sorted[(len(sorted)-1)/4]), stillMost)
+	t.lengths.Record(int64(w.Took))
+	if w.Took > stillLeast {
+		t.slow = append(t.slow, w)
+	}
+}
+
+// stalls returns the waits that are far longer than usual, in an interval of this length.
+func (t *tally) stalls(of time.Duration) Stalls {
+	s := Stalls{Longest: time.Duration(t.lengths.Max())}
+	limit := min(stillUsual*time.Duration(t.lengths.Quantile(0.25)), stillMost)
 	var still time.Duration
-	for _, w := range waits {
+	for _, w := range t.slow {
 		if w.Took > limit {
 			still += w.Took
 			s.Waits = append(s.Waits, w)
@@ -76,28 +92,22 @@ func stood(waits []Wait, of time.Duration) (s Stalls) {
 	return s
 }
 
-// lengths returns how long waits took, the shortest first.
-func lengths(waits []Wait) []time.Duration {
-	out := make([]time.Duration, len(waits))
-	for i, w := range waits {
-		out[i] = w.Took
-	}
-	slices.Sort(out)
-	return out
+// syncs is a running fsync probe.
+type syncs struct {
+	mu      sync.Mutex
+	began   time.Time     // of the pending fsync; zero if there is none
+	longest time.Duration // since the last sample; 0 if none has ended
+	tallies []*tally
+	err     error
+	done    chan struct{}
 }
 
-// Syncs are how long each of many took.
-type syncs struct {
-	mu    sync.Mutex
-	began time.Time // of the one that is on; zero if none is
-	took  []Wait
-	err   error
-	done  chan struct{}
-}
+// maxSyncFile bounds the probe's file, which is then truncated.
+const maxSyncFile = 4 << 20
 
 // startSyncs appends and syncs in a file of its own until ctx ends, once every so
 // often, and at least once.
-func startSyncs(ctx context.Context, dir string, every time.Duration) (*syncs, error) {
+func startSyncs(ctx context.Context, dir string, every time.Duration, tallies ...*tally) (*syncs, error) {
 	f, err := os.CreateTemp(dir, "bo-fsync-*")
 	if err != nil {
 		return nil, fmt.Errorf("measure fsync: %w", err)
@@ -106,7 +116,7 @@ func startSyncs(ctx context.Context, dir string, every time.Duration) (*syncs, e
 		f.Close()
 		return nil, fmt.Errorf("measure fsync: %w", err)
 	}
-	p := &syncs{done: make(chan struct{})}
+	p := &syncs{tallies: tallies, done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
 		defer f.Close()
@@ -114,7 +124,11 @@ func startSyncs(ctx context.Context, dir string, every time.Duration) (*syncs, e
 		defer tick.Stop()
 		block := make([]byte, 512)
 		_, _ = rand.Read(block) // a file system that compresses would store zeros as a hole; Read never fails
-		for p.once(f, block) {
+		for at := int64(0); ; at = (at + int64(len(block))) % maxSyncFile {
+			ok := false
+			if cost.Probes.Do(func() { ok = p.once(f, block, at) }); !ok {
+				return
+			}
 			select {
 			case <-ctx.Done():
 				return
@@ -126,8 +140,11 @@ func startSyncs(ctx context.Context, dir string, every time.Duration) (*syncs, e
 }
 
 // once appends and syncs, and reports whether that went well.
-func (p *syncs) once(f *os.File, block []byte) bool {
-	_, err := f.Write(block)
+func (p *syncs) once(f *os.File, block []byte, at int64) bool {
+	if at == 0 {
+		_ = f.Truncate(0) // else the probe overwrites the file
+	}
+	_, err := f.WriteAt(block, at)
 	began := time.Now()
 	p.mu.Lock()
 	p.began = began
@@ -142,7 +159,11 @@ func (p *syncs) once(f *os.File, block []byte) bool {
 		p.err = fmt.Errorf("measure fsync: %w", err)
 		return false
 	}
-	p.took = append(p.took, Wait{began, time.Since(began)})
+	w := Wait{began, time.Since(began)}
+	p.longest = max(p.longest, w.Took)
+	for _, t := range p.tallies {
+		t.add(w)
+	}
 	return true
 }
 

@@ -2,6 +2,7 @@ package testbed
 
 import (
 	"context"
+	"math/bits"
 	"net/netip"
 	"time"
 
@@ -28,7 +29,10 @@ func Subjects(c *cluster.Cluster) []observe.Subject {
 			s.Metrics = func(ctx context.Context) (map[string]float64, error) { return m.Metrics(ctx, n) }
 		}
 		if n.Slowable() {
-			s.Disk = func(ctx context.Context) (disk, device map[string]float64, err error) { return readDisk(ctx, n) }
+			s.Disk = func(ctx context.Context) (func() map[string]float64, map[string]float64, error) {
+				st, err := n.DiskCounts(ctx)
+				return func() map[string]float64 { return diskNumbers(st) }, deviceNumbers(st), err
+			}
 		} else if t, ok := n.Target().(cluster.Syncing); ok {
 			s.Device = func(metrics map[string]float64) map[string]float64 {
 				if n, ns, ok := t.Syncs(metrics); ok {
@@ -54,16 +58,17 @@ func Groups(all []*cluster.Node) map[string]string {
 	return groups
 }
 
-// readDisk returns slowfs' own metrics, and the fsync latency that the node saw. Device metrics omit reads
-// and writes, which slowfs sees only in runs with a fault that needs them.
-func readDisk(ctx context.Context, n *cluster.Node) (disk, device map[string]float64, err error) {
-	st, err := n.DiskCounts(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
+// deviceNumbers returns the fsync latency that the node saw. Device metrics omit reads and writes, which slowfs sees
+// only in runs with a fault that needs them.
+func deviceNumbers(st faultfs.Stats) map[string]float64 {
 	syncs := st.Ops[faultfs.Fsync]
-	device = map[string]float64{run.DeviceSyncs: float64(syncs.Own.N), run.DeviceSync: float64(syncs.OwnTook)}
-	return diskNumbers(st), device, nil
+	v := map[string]float64{run.DeviceSyncs: float64(syncs.Own.N), run.DeviceSync: float64(syncs.OwnTook)}
+	for _, b := range syncs.Delays[:0] {
+		// There are eight buckets for each power of two.
+		width := int64(1) << max(bits.Len64(uint64(b.Below-1))-4, 0)
+		v[run.FsyncBucketName(int64(b.Below)-width, int64(b.Below))] = float64(b.N)
+	}
+	return v
 }
 
 func diskNumbers(st faultfs.Stats) map[string]float64 {

@@ -1,8 +1,12 @@
 package etcd
 
 import (
-	"bytes"
 	"context"
+	"fmt"
+	"maps"
+	"math"
+	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -10,6 +14,7 @@ import (
 	"brownout/cluster"
 	"brownout/internal/run"
 	"brownout/internal/target/inside"
+	"brownout/internal/telemetry/scrape"
 )
 
 // A series is one of etcd's own metrics, and what it is in samples.
@@ -45,45 +50,77 @@ var scraped = map[string]series{
 // 7 ms of CPU time, so that ten a second would be felt.
 const scrapeEvery = time.Second
 
+// scrapeEarly keeps a scrape from slipping to the next tick of the sampler.
+const scrapeEarly = 50 * time.Millisecond
+
+// fsyncBuckets is the histogram of the WAL's fsync latency.
+const fsyncBuckets = "etcd_disk_wal_fsync_duration_seconds_bucket"
+
 // A scraper asks nodes for /metrics. Its zero value is ready for use.
 type scraper struct {
-	http  inside.HTTP
 	mu    sync.Mutex
-	asked map[string]time.Time // by node
+	nodes map[string]*scrapedNode
+}
+
+type scrapedNode struct {
+	sync.Mutex
+	*scrape.Endpoint
+	due time.Time
 }
 
 // add puts a node's numbers into v, if it is time to ask for them.
 func (s *scraper) add(ctx context.Context, n *cluster.Node, v map[string]float64) error {
-	s.mu.Lock()
-	if time.Since(s.asked[n.Name()]) < scrapeEvery {
-		s.mu.Unlock()
+	node := s.of(n)
+	node.Lock()
+	defer node.Unlock()
+	if time.Now().Before(node.due) {
 		return nil
 	}
-	if s.asked == nil {
-		s.asked = map[string]time.Time{}
-	}
-	s.asked[n.Name()] = time.Now()
-	s.mu.Unlock()
-	text, err := s.http.Get(ctx, n, url(n.IP4(), clientPort)+"/metrics")
+	node.due = time.Now().Add(scrapeEvery - scrapeEarly)
+	ctx, cancel := context.WithTimeout(ctx, inside.Within)
+	defer cancel()
+	text, err := node.Get(ctx)
 	if err != nil {
-		return err
+		return fmt.Errorf("scrape %s: %w", n.Name(), err)
 	}
-	numbers(text, v)
-	return nil
+	return numbers(text, v)
 }
 
-// numbers reads the text form of Prometheus: a name, a blank and a number.
-func numbers(text []byte, v map[string]float64) {
-	for line := range bytes.Lines(text) {
-		name, value, ok := bytes.Cut(bytes.TrimSpace(line), []byte(" "))
-		s, wanted := scraped[string(name)]
-		if !ok || !wanted {
-			continue
-		}
-		if x, err := strconv.ParseFloat(string(value), 64); err == nil {
+func (s *scraper) of(n *cluster.Node) *scrapedNode {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.nodes == nil {
+		s.nodes = map[string]*scrapedNode{}
+	}
+	if s.nodes[n.Name()] == nil {
+		dial := func(ctx context.Context) (net.Conn, error) { return inside.Dial(ctx, n, n.Addr(clientPort)) }
+		s.nodes[n.Name()] = &scrapedNode{Endpoint: scrape.NewEndpoint(url(n.IP4(), clientPort)+"/metrics", dial)}
+	}
+	return s.nodes[n.Name()]
+}
+
+// numbers adds the metrics of a text exposition to v, with the cumulative count of each fsync bucket.
+func numbers(text []byte, v map[string]float64) error {
+	values, err := scrape.Parse(text, func(name []byte) bool {
+		_, ok := scraped[string(name)]
+		return ok || string(name) == fsyncBuckets
+	})
+	upTo := map[int64]float64{}
+	for name, x := range values {
+		if s, ok := scraped[name]; ok {
 			v[s.name] = x * s.scale
+		} else if _, labels, _ := run.ParseSeries(name); labels["le"] == "+Inf" {
+			upTo[math.MaxInt64] = x
+		} else if seconds, err := strconv.ParseFloat(labels["le"], 64); err == nil {
+			upTo[int64(math.Round(seconds*1e9))] = x
 		}
 	}
+	lo := int64(0)
+	for _, hi := range slices.Sorted(maps.Keys(upTo)) {
+		v[run.FsyncBucketName(lo, hi)] = upTo[hi] - upTo[lo]
+		lo = hi
+	}
+	return err
 }
 
 // Metrics implements [cluster.Metered]. Raft's state is read on every call, the rest once a second.

@@ -1,6 +1,7 @@
 package stacks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"brownout/internal/sys/perf"
 	"brownout/internal/sys/proc"
 	"brownout/internal/sys/symbols"
+	"brownout/internal/telemetry/cost"
 )
 
 // A Node is a group of processes.
@@ -34,6 +36,7 @@ const (
 	after  = census / 4             // other questions, which the nodes' threads answer
 	list   = 2                      // looks between lists of processes
 	tasks  = 3                      // of these lists between those of threads: who does something is found without
+	rest   = 5                      // looks after which an idle thread is polled only once in so many
 	every  = time.Second
 	keep   = 20 // samples that a stack's names are kept for
 )
@@ -50,7 +53,7 @@ type Sampler struct {
 	seed   maphash.Seed
 	procs  map[int]*process
 	plain  map[string]bool // what [plain] says of the kernel's functions
-	files  *proc.Reader
+	files  []*proc.Reader  // by node
 	looks  int
 	looked int64 // the last time
 	last   int64 // end of the last sample
@@ -72,6 +75,8 @@ type process struct {
 type watched struct {
 	thread
 	wchan, stack, call string
+	idle               wait // of the latest look
+	quiet              int  // looks that found it so, since the kernel last saw it leave a CPU
 }
 
 // Symbols loads the symbols of the kernel and of the nodes' current programs. That takes 0.1 s of CPU time or more, so
@@ -95,9 +100,13 @@ func Open(c clock.Clock, nodes []Node, names *symbols.Finder) (*Sampler, error) 
 		return nil, err
 	}
 	now := clock.Raw()
+	var files []*proc.Reader
+	for range nodes {
+		files = append(files, proc.NewReader())
+	}
 	return &Sampler{
 		perf: p, clock: c, nodes: nodes, finder: names, seed: maphash.MakeSeed(),
-		procs: map[int]*process{}, plain: map[string]bool{}, files: proc.NewReader(), last: now, looked: now,
+		procs: map[int]*process{}, plain: map[string]bool{}, files: files, last: now, looked: now,
 	}, nil
 }
 
@@ -105,27 +114,36 @@ func Open(c clock.Clock, nodes []Node, names *symbols.Finder) (*Sampler, error) 
 func (s *Sampler) Run(ctx context.Context, emit func(run.StackSample) error) error {
 	tick := beat.New(census, after)
 	defer tick.Stop()
+	cost.Stacks.Do(s.list)
 	for {
-		if s.looks%list == 0 {
-			s.list()
-		}
-		s.looks++
 		done := false
 		select {
 		case <-ctx.Done():
 			done = true
 		case <-tick.C:
 		}
-		s.read()
-		now := clock.Raw()
-		s.look(now - s.looked)
-		s.looked = now
-		if done || now-s.last >= int64(every) {
-			if err := s.tell(now, emit); err != nil || done {
-				return err
-			}
+		var err error
+		cost.Stacks.Do(func() { err = s.round(done, emit) })
+		if err != nil || done {
+			return err
 		}
 	}
+}
+
+// round reads the kernel's records and the threads' states, and emits samples if they are due.
+func (s *Sampler) round(last bool, emit func(run.StackSample) error) (err error) {
+	s.read()
+	now := clock.Raw()
+	s.looks++
+	s.look(now - s.looked)
+	s.looked = now
+	if last || now-s.last >= int64(every-census/2) {
+		err = s.tell(now, emit)
+	}
+	if s.looks%list == 0 {
+		s.list()
+	}
+	return err
 }
 
 // Lost is the number of records that did not fit into the kernel's buffers.
@@ -133,7 +151,9 @@ func (s *Sampler) Lost() uint64 { return s.lost }
 
 // Close ends the recording.
 func (s *Sampler) Close() error {
-	s.files.Close()
+	for _, f := range s.files {
+		f.Close()
+	}
 	return s.perf.Close()
 }
 
@@ -157,8 +177,12 @@ func (s *Sampler) read() {
 		st.unused = 0
 		if r.Kind == perf.Running {
 			st.on += look
+			if t := p.threads[r.TID]; t != nil {
+				t.quiet = 0
+			}
 		} else if t := p.watch(r.PID, r.TID); t != nil {
 			t.leave(st)
+			t.quiet = 0
 			st.leaves++
 			st.stands += int64(r.N)
 		}
@@ -198,7 +222,8 @@ func (p *process) watch(pid, tid int) *watched {
 		if _, err := os.Stat(dir); err != nil {
 			return nil
 		}
-		t = &watched{thread{waits: map[wait]int64{}}, dir + "/wchan", dir + "/stack", dir + "/syscall"}
+		t = &watched{wchan: dir + "/wchan", stack: dir + "/stack", call: dir + "/syscall"}
+		t.waits = map[wait]int64{}
 		p.threads[tid] = t
 	}
 	return t
@@ -207,8 +232,15 @@ func (p *process) watch(pid, tid int) *watched {
 // look adds up what threads wait in. One that runs or waits for a CPU waits in nothing.
 func (s *Sampler) look(since int64) {
 	for _, p := range s.procs {
+		files := s.files[p.node]
 		for tid, t := range p.threads {
-			b, err := s.files.Read(t.wchan)
+			if t.quiet >= rest && (s.looks+tid)%rest != 0 {
+				t.waits[t.idle] += since
+				continue
+			}
+			quiet := t.quiet
+			t.quiet = 0
+			b, err := files.Read(t.wchan)
 			if err != nil { // it ended
 				delete(p.threads, tid)
 				continue
@@ -225,15 +257,19 @@ func (s *Sampler) look(since int64) {
 			w := wait{in: in}
 			switch {
 			case !enough:
-				if b, err := s.files.Read(t.stack); err == nil && len(b) > 0 {
+				if b, err := files.Read(t.stack); err == nil && len(b) > 0 {
 					w.in = kernelStack(string(b))
 				}
 			case onFutex(in) && !p.inGo:
-				if b, err := s.files.Read(t.call); err == nil {
+				if b, err := files.Read(t.call); err == nil {
 					w.purpose = futexPurpose(string(b))
 				}
 			}
 			t.waits[w] += since
+			if enough && w == t.idle && w.purpose != forMutex {
+				t.quiet = quiet + 1
+			}
+			t.idle = w
 		}
 	}
 }
@@ -284,6 +320,7 @@ func (s *Sampler) add(p *process, on, off map[string]int64) {
 			delete(p.stacks, h)
 		}
 	}
+	others := map[string]string{} // the most frequent stack of any thread, by wait
 	for _, t := range p.threads {
 		for w, ns := range t.waits {
 			in := w.in
@@ -292,12 +329,16 @@ func (s *Sampler) add(p *process, on, off map[string]int64) {
 				if s.plain[in] && w.purpose != forMutex { // has waited since before it was looked at
 					best = "[" + run.StackIdle + "];" + in
 				}
-				for _, st := range p.stacks {
-					if st.leaves > most && fits(frames(st), in) {
-						best, most = st.frames, st.leaves
+				other, known := others[in]
+				if !known {
+					for _, st := range p.stacks {
+						if st.leaves > most && fits(frames(st), in) {
+							other, most = st.frames, st.leaves
+						}
 					}
+					others[in] = other
 				}
-				return best
+				return cmp.Or(other, best)
 			}, func(f string, ns int64) { off[f+w.purpose] += ns })
 		}
 		clear(t.waits)

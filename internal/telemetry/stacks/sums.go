@@ -72,7 +72,8 @@ func (t *thread) spread(in string, ns int64, frames func(*stack) string, anyOthe
 // Those of locks within Go's runtime are left out: they are as frequent as waits for
 // work, which end in the same function, and a thousand times shorter.
 func fits(frames, in string) bool {
-	return strings.Contains(frames+";", ";"+in+";") && !strings.Contains(frames, ";runtime.lock2;") && !brief(frames)
+	within := strings.HasSuffix(frames, ";"+in) || strings.Contains(frames, ";"+in+";")
+	return within && !strings.Contains(frames, ";runtime.lock2;") && !brief(frames)
 }
 
 // asksAgain is how long a thread of Go sleeps that stops the world and has not stopped all yet:

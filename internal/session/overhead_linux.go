@@ -1,0 +1,91 @@
+package session
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"brownout/internal/run"
+	"brownout/internal/telemetry"
+	"brownout/internal/telemetry/cost"
+)
+
+// overheadMeters counts the runs of this process that are under load. They share its CPU time equally.
+var overheadMeters atomic.Int64
+
+// An overheadMeter attributes CPU time to the nodes and to the parts of the testbed. Only its source may read it
+// before it ends.
+type overheadMeter struct {
+	s     *session
+	began time.Time
+	first run.Overhead
+	total run.Overhead      // cumulative
+	own   run.OverheadParts // this process at the last reading
+	share run.OverheadParts // this run's share of this process so far
+}
+
+func (s *session) measureOverhead() *overheadMeter {
+	overheadMeters.Add(1)
+	m := &overheadMeter{s: s, began: time.Now()}
+	m.first = m.read()
+	return m
+}
+
+// source samples the overhead since the start, once a second.
+func (m *overheadMeter) source() telemetry.Source {
+	read := func(context.Context) (map[string]float64, error) { return m.read().Sub(m.first).Values(), nil }
+	return telemetry.Source{Node: "host", Name: run.OverheadSource, Skip: 9, Read: read}
+}
+
+// end records the overhead since the start.
+func (m *overheadMeter) end() {
+	m.s.events.Emit(run.Event{Type: run.OverheadReport, Data: run.Pack(m.read().Sub(m.first))})
+	overheadMeters.Add(-1)
+}
+
+// read returns cumulative CPU times.
+func (m *overheadMeter) read() run.Overhead {
+	c := m.s.cluster
+	o := run.Overhead{For: int64(time.Since(m.began)), Parts: m.supervisor()}
+	for _, n := range c.Boxes() {
+		used, _ := n.Group().CPUUsage() // 0 without CPU accounting: the result then has no ratio
+		o.Nodes += int64(used)
+		o.Parts.Probes += int64(n.ProbeCPU())
+		if init := int64(telemetry.CPUTime(n.InitPid())); n.Slowable() {
+			o.Parts.SlowFS += init
+		} else {
+			o.Parts.Supervisor += init
+		}
+	}
+	if all, err := c.Group().CPUUsage(); err == nil {
+		o.Faults = int64(all) - o.Nodes
+	}
+	if pid := c.Switch().WirePID(); pid > 0 {
+		o.Parts.Wire = int64(telemetry.CPUTime(pid))
+	}
+	if m.s.clients != nil {
+		p := m.s.clients.Progress()
+		o.Parts.History, o.Parts.Checker = int64(p.HistoryCPU), int64(p.CheckerCPU)
+	}
+	o.Parts.Load = int64(m.s.loadCPU()) - o.Parts.History - o.Parts.Checker
+	last := m.total.Parts.All()
+	for i, p := range o.Parts.All() {
+		*p.CPU = max(*p.CPU, *last[i].CPU) // a process that has exited keeps its time
+	}
+	m.total = o
+	return o
+}
+
+// supervisor returns this run's share of this process's CPU time.
+func (m *overheadMeter) supervisor() run.OverheadParts {
+	now := run.OverheadParts{
+		Telemetry: int64(cost.Telemetry.Total()), Stacks: int64(cost.Stacks.Total()),
+		Probes: int64(cost.Probes.Total()), Supervisor: int64(cost.Rest()),
+	}
+	runs, last, share := overheadMeters.Load(), m.own.All(), m.share.All()
+	for i, p := range now.All() {
+		*share[i].CPU += (*p.CPU - *last[i].CPU) / runs
+	}
+	m.own = now
+	return m.share
+}

@@ -1,0 +1,136 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"regexp"
+	"slices"
+	"syscall"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/sys/netns"
+	"brownout/internal/telemetry"
+	"brownout/internal/telemetry/cost"
+	"brownout/internal/telemetry/scrape"
+)
+
+// scrapeWithin bounds one scrape. Exporters of JVMs can take seconds.
+const scrapeWithin = 5 * time.Second
+
+// A scraper records one node's Prometheus endpoint and reports its problems.
+type scraper struct {
+	s        *session
+	node     *cluster.Node
+	config   plan.Scrape
+	endpoint *scrape.Endpoint
+	recorder scrape.Recorder
+
+	succeeded bool
+	failure   error // the first
+	dropped   int   // the most series that one scrape had beyond the limit
+}
+
+// scrapers returns a scraper for each node that has an endpoint.
+func (s *session) scrapers() (all []*scraper) {
+	var required []string // any word of an expectation may name a metric
+	word := regexp.MustCompile(`[a-zA-Z_:][a-zA-Z0-9_:]*`)
+	for _, e := range s.Plan.Expect {
+		required = append(required, word.FindAllString(e.Text, -1)...)
+	}
+	groups := s.Plan.Target.NodeGroups()
+	for _, n := range s.cluster.Boxes() {
+		i := slices.IndexFunc(groups, func(g plan.Group) bool { return g.Name == n.GroupName() })
+		if i < 0 || s.Plan.Target.ScrapeOf(groups[i]) == nil {
+			continue
+		}
+		c := *s.Plan.Target.ScrapeOf(groups[i])
+		dial := func(ctx context.Context) (net.Conn, error) { return dialOwn(ctx, n, c.Port) }
+		all = append(all, &scraper{
+			s: s, node: n, config: c, endpoint: scrape.NewEndpoint("http://"+n.Addr(c.Port)+c.Path, dial),
+			recorder: scrape.Recorder{Keep: c.Keep, Required: required},
+		})
+	}
+	return all
+}
+
+// dialOwn connects within a node's namespace, where no network fault applies, to its address or else its loopback.
+func dialOwn(ctx context.Context, n *cluster.Node, port int) (conn net.Conn, err error) {
+	for _, addr := range []netip.Addr{n.IP4(), netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()} {
+		conn, err = netns.Dial(ctx, n.NetNS(), "tcp", netip.AddrPortFrom(addr, uint16(port)).String())
+		if err == nil || ctx.Err() != nil {
+			return conn, err
+		}
+	}
+	return nil, syscall.ECONNREFUSED
+}
+
+func (c *scraper) source() telemetry.Source {
+	ticks := cmp.Or(c.config.Every, plan.ScrapeEvery).Round(telemetry.Every) / telemetry.Every
+	return telemetry.Source{
+		Node: c.node.Name(), Name: run.PrometheusSource, Slow: true, Within: scrapeWithin,
+		Skip: max(int(ticks)-1, 0), Read: c.read,
+	}
+}
+
+func (c *scraper) read(ctx context.Context) (values map[string]float64, err error) {
+	if c.node.Serves() && !c.node.IsMember() {
+		return nil, nil
+	}
+	text, err := c.endpoint.Get(ctx)
+	if err == nil {
+		cost.Telemetry.Do(func() { values, err = c.recorder.Sample(text) })
+	}
+	switch {
+	case err == nil:
+		c.succeeded, c.dropped = true, max(c.dropped, c.recorder.Dropped)
+		return values, nil
+	case errors.Is(ctx.Err(), context.Canceled): // the run has ended
+		return nil, nil
+	case ctx.Err() != nil:
+		err = fmt.Errorf("no response within %v", scrapeWithin)
+	}
+	if c.failure == nil {
+		c.failure = err
+		c.s.note("metrics    %s: scrape of %s failed: %v", c.node.Name(), c.config.Endpoint(), err)
+	}
+	return map[string]float64{run.ScrapeUp: 0}, nil
+}
+
+// problem describes why the node's series are missing or incomplete, or returns "".
+func (c *scraper) problem() string {
+	switch {
+	case !c.succeeded && c.failure != nil:
+		return fmt.Sprintf("every scrape of %s failed (%v); check the port and the path of metrics",
+			c.config.Endpoint(), c.failure)
+	case c.dropped > 0:
+		return fmt.Sprintf("%s has more than %d series, and the largest metrics were not recorded; "+
+			"select metrics with keep", c.config.Endpoint(), scrape.MaxSeries)
+	case c.succeeded && c.recorder.Series() == 0:
+		return fmt.Sprintf("%s has no series to record; check the path and keep of metrics", c.config.Endpoint())
+	}
+	return ""
+}
+
+// closeScrapers closes the connections and records one warning for each distinct problem.
+func (s *session) closeScrapers(all []*scraper) {
+	var problems []string
+	nodes := map[string]string{}
+	for _, c := range all {
+		c.endpoint.Close()
+		if p := c.problem(); p != "" && nodes[p] == "" {
+			problems, nodes[p] = append(problems, p), c.node.Name()
+		} else if p != "" {
+			nodes[p] += ", " + c.node.Name()
+		}
+	}
+	for _, p := range problems {
+		s.warn("metrics    on %s: %s", nodes[p], p)
+	}
+}

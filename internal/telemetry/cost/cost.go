@@ -1,0 +1,47 @@
+// Package cost attributes the supervisor's CPU time to its observers. The accounts are process-wide, as the CPU clock
+// is.
+package cost
+
+import (
+	"sync"
+	"time"
+
+	"brownout/internal/sys/cputime"
+)
+
+// Accounts of the observers.
+var (
+	Telemetry cputime.Account
+	Stacks    cputime.Account
+	Probes    cputime.Account
+)
+
+// Rest returns the process's CPU time that is in no account.
+func Rest() time.Duration {
+	return cputime.Process() - Telemetry.Total() - Stacks.Total() - Probes.Total()
+}
+
+// burstFor bounds a burst of queries, so that a frozen node does not claim all other work of the process.
+const burstFor = 25 * time.Millisecond
+
+var burst struct {
+	sync.Mutex
+	began time.Time
+	rest  time.Duration // [Rest] when the burst was last charged
+}
+
+// Query calls f, which waits for a node, and charges [Telemetry]. A query runs on several goroutines, so no thread's
+// clock covers it. All periodic queries start on the same tick, and the process's clock measures them as one burst.
+func Query(f func()) {
+	burst.Lock()
+	if time.Since(burst.began) > burstFor {
+		burst.began, burst.rest = time.Now(), Rest()
+	}
+	burst.Unlock()
+	f()
+	burst.Lock()
+	defer burst.Unlock()
+	if time.Since(burst.began) <= burstFor {
+		Telemetry.Add(max(Rest()-burst.rest, 0)) // Rest is now back at burst.rest
+	}
+}

@@ -1,0 +1,98 @@
+package telemetry
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"time"
+
+	"brownout/internal/run"
+)
+
+// A Log writes telemetry.jsonl or stacks.jsonl. A full disk is not an error: the file then ends with its last whole
+// line, and later lines are discarded.
+type Log struct {
+	OnFull func(error) // called once when the disk is full; may be nil
+
+	mu      sync.Mutex
+	f       *os.File
+	buf     []byte // whole lines
+	size    int64  // of the file
+	flushed time.Time
+	full    bool
+	samples encoder
+}
+
+const (
+	flushEvery = time.Second
+	flushBytes = 256 << 10
+)
+
+// Create makes the file.
+func Create(path string) (*Log, error) {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	if err != nil {
+		return nil, fmt.Errorf("create %s: %w", filepath.Base(path), err)
+	}
+	return &Log{f: f, flushed: time.Now()}, nil
+}
+
+// Write buffers one sample; the buffer is flushed every second.
+func (l *Log) Write(s run.Sample) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.buf = append(l.samples.append(l.buf, s), '\n')
+	return l.flushIfDue()
+}
+
+// WriteStacks is [Log.Write] for a stack sample.
+func (l *Log) WriteStacks(s run.StackSample) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	buf := bytes.NewBuffer(l.buf)
+	lines := json.NewEncoder(buf)
+	lines.SetEscapeHTML(false) // names have < and >
+	if err := lines.Encode(s); err != nil {
+		return err
+	}
+	l.buf = buf.Bytes()
+	return l.flushIfDue()
+}
+
+// Close flushes and closes the file.
+func (l *Log) Close() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return errors.Join(l.flush(), l.f.Close())
+}
+
+func (l *Log) flushIfDue() error {
+	if len(l.buf) < flushBytes && time.Since(l.flushed) < flushEvery {
+		return nil
+	}
+	return l.flush()
+}
+
+func (l *Log) flush() error {
+	lines := l.buf
+	l.buf, l.flushed = l.buf[:0], time.Now()
+	if l.full || len(lines) == 0 {
+		return nil
+	}
+	n, err := l.f.Write(lines)
+	l.size += int64(bytes.LastIndexByte(lines[:n], '\n') + 1)
+	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
+		return err
+	}
+	l.full = true
+	if l.OnFull != nil {
+		l.OnFull(err)
+	}
+	_ = l.f.Truncate(l.size) // if this fails too, readers report the partial line
+	return nil
+}

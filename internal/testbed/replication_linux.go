@@ -1,0 +1,115 @@
+package testbed
+
+import (
+	"context"
+	"slices"
+
+	"brownout/cluster"
+	"brownout/internal/run"
+	"brownout/internal/telemetry"
+)
+
+// ReplicationSources returns a source of replication lag for each serving node. They send no request: they use the
+// statuses that [cluster.Cluster.Watch] polls. Read them in order; the first takes the statuses.
+func ReplicationSources(c *cluster.Cluster) (all []telemetry.Source) {
+	var r replication
+	var values map[string]map[string]float64
+	for _, n := range c.Boxes() {
+		if !n.Serves() {
+			continue
+		}
+		first := all == nil
+		read := func(context.Context) (map[string]float64, error) {
+			if first {
+				values = r.update(c.Watched(), c.Leaders())
+			}
+			if !n.IsMember() {
+				return nil, nil
+			}
+			return values[n.Name()], nil
+		}
+		skip := int(c.WatchInterval()/telemetry.Every) - 1
+		all = append(all, telemetry.Source{Node: n.Name(), Name: run.ReplicationSource, Skip: skip, Read: read})
+	}
+	return all
+}
+
+// replication remembers the nodes' positions, by shard.
+type replication []shardLog
+
+type shardLog struct {
+	applied map[string]uint64 // last known, by node
+	epochs  map[uint64]uint64 // highest counter of each epoch; see position
+}
+
+// update takes the statuses and the leader of each shard, and returns the metrics by node.
+func (r *replication) update(shards [][]cluster.Status, leaders []string) map[string]map[string]float64 {
+	values := map[string]map[string]float64{}
+	for i, statuses := range shards {
+		if i == len(*r) {
+			*r = append(*r, shardLog{map[string]uint64{}, map[uint64]uint64{}})
+		}
+		log := (*r)[i]
+		head := 0.0
+		for _, s := range statuses {
+			log.record(s)
+		}
+		for _, s := range statuses {
+			if reports(s) {
+				head = max(head, log.position(s.Node))
+			}
+		}
+		leads := func(s cluster.Status) bool { return reports(s) && i < len(leaders) && s.Node == leaders[i] }
+		if slices.ContainsFunc(statuses, leads) {
+			head = log.position(leaders[i]) // a deposed leader may be ahead of it
+		}
+		if head == 0 {
+			return nil // the target reports no position, or no node responds
+		}
+		for _, s := range statuses {
+			if values[s.Node] == nil {
+				values[s.Node] = map[string]float64{}
+			}
+			v := values[s.Node]
+			v[run.ReplicationLeader] += head
+			v[run.ReplicationLag] += max(head-log.position(s.Node), 0)
+			if reports(s) {
+				v[run.ReplicationPosition] += log.position(s.Node)
+			}
+		}
+	}
+	return values
+}
+
+// reports is false for a node that does not respond, or has no position while it reconnects.
+func reports(s cluster.Status) bool { return s.Err == nil && s.Applied > 0 }
+
+const epochShift = 32
+
+func (l shardLog) record(s cluster.Status) {
+	if !reports(s) {
+		return
+	}
+	hasEpochs := len(l.epochs) > 0 || len(l.applied) == 0 && s.Term > 0 && s.Applied>>epochShift == s.Term
+	l.applied[s.Node] = s.Applied
+	if epoch := s.Applied >> epochShift; hasEpochs {
+		l.epochs[epoch] = max(l.epochs[epoch], s.Applied-epoch<<epochShift)
+	}
+}
+
+// position returns the number of entries that a node has applied. ZooKeeper's index is an epoch and a counter that
+// restarts with each epoch.
+func (l shardLog) position(node string) float64 {
+	applied := l.applied[node]
+	epoch := applied >> epochShift
+	if _, ok := l.epochs[epoch]; !ok {
+		return float64(applied)
+	}
+	applied -= epoch << epochShift
+	for earlier, entries := range l.epochs {
+		if earlier < epoch {
+			applied += entries
+		}
+	}
+	return float64(applied)
+}
