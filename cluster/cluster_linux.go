@@ -33,6 +33,8 @@ type Cluster struct {
 	mark   int // in the journal: what was recorded since is ours
 	stages []stage
 
+	placement run.Placement
+
 	plugging   sync.Mutex
 	background sync.WaitGroup // all goroutines but parent's
 	emitting   sync.Mutex
@@ -126,6 +128,10 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 // starts while the next one's sandbox is made.
 func (c *Cluster) build(ctx context.Context) (err error) {
 	lap := c.stageTimer()
+	for _, n := range c.all {
+		n.sandbox.c = c
+	}
+	c.place() // before any child is started
 	c.parent = newParentThread()
 	whole := ctx
 	g, ctx := errgroup.WithContext(ctx)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"brownout/internal/faultfs"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/undo"
 )
@@ -41,6 +42,12 @@ type Config struct {
 	// Keep makes slowfs track unsynced changes from the first start on, so that a power loss can drop what a node wrote
 	// during startup. Otherwise see [Node.KeepForLoss].
 	Keep *faultfs.Keep
+
+	Resources plan.ResourceMap // limits that nodes have from their start; one on a disk selects slowfs
+	// Place gives each node CPUs of its own and moves this process to the others until [Cluster.Down], if the host has
+	// enough. Unplaced overrides it, and is recorded as the reason; see [Cluster.Placement].
+	Place    bool
+	Unplaced string
 
 	Journal    *undo.Journal   // undo journal; records every change to the host before it is made
 	Emit       func(run.Event) // optional event callback; called from several goroutines, never concurrently
@@ -106,6 +113,9 @@ func (c Config) withDefaults() (Config, error) {
 	c.Disk = cmp.Or(c.Disk, DiskSlowFS)
 	if c.Disk != DiskSlowFS && c.Disk != DiskPlain && c.Disk != DiskAny {
 		errs = append(errs, fmt.Errorf("disk: %q is not one of %s, %s, %s", c.Disk, DiskSlowFS, DiskPlain, DiskAny))
+	}
+	if c.Resources.LimitsDisk() {
+		c.Disk = DiskSlowFS
 	}
 	if c.Block != "" && c.Block != BlockExt4 && c.Block != BlockBare {
 		errs = append(errs, fmt.Errorf("block: %q is not one of %s, %s", c.Block, BlockExt4, BlockBare))

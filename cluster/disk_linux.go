@@ -19,7 +19,7 @@ type disk struct {
 	server      atomic.Pointer[faultfs.Server] // nil for nothing; the trap reads it, too
 	backing, at string
 	paths       diskPaths
-	passthrough bool
+	options     faultfs.Options
 	rules       faultfs.Rules // active
 	keep        faultfs.Keep  // what it is armed for
 	ended       chan error
@@ -37,13 +37,13 @@ func (d diskPaths) hold(path string) bool {
 func isProbe(path string) bool { return strings.HasPrefix(path, "/data/"+faultfs.Probing) }
 
 // mount shows the directory backing at another one.
-func (d *disk) mount(backing, at string, passthrough bool) (err error) {
-	d.backing, d.at, d.passthrough, d.ended = backing, at, passthrough, make(chan error, 1)
+func (d *disk) mount(backing, at string, o faultfs.Options) (err error) {
+	d.backing, d.at, d.options, d.ended = backing, at, o, make(chan error, 1)
 	return d.again()
 }
 
 func (d *disk) again() error {
-	s, err := faultfs.Mount(d.backing, d.at, faultfs.Options{Passthrough: d.passthrough})
+	s, err := faultfs.Mount(d.backing, d.at, d.options)
 	if err != nil {
 		return err
 	}

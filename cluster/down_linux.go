@@ -54,7 +54,7 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 		}
 		punchHoles(filepath.Join(n.dir, "data"))
 	}
-	errs = append(errs, c.cfg.Journal.UnwindTo(c.mark))
+	errs = append(errs, c.cfg.Journal.UnwindTo(c.mark), c.unplace())
 	if c.parent != nil {
 		c.parent.end()
 	}

@@ -244,7 +244,7 @@ func (in *initProcess) build(s *sandboxSpec) error {
 	if s.Disk != DiskSlowFS {
 		return nil
 	}
-	if err := in.disk.mount(backing, "/data", s.Pass); err != nil {
+	if err := in.disk.mount(backing, "/data", faultfs.Options{Passthrough: s.Pass, Volume: s.Volume}); err != nil {
 		return fmt.Errorf("mount disk: %w", err)
 	}
 	if s.Keep != nil {

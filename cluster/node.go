@@ -19,6 +19,7 @@ type Node struct {
 	group   Group
 	all     []*Node // of all groups, n included
 	sandbox sandbox
+	ownCPUs int
 
 	membership atomic.Int32 // a [Membership]
 	mayExit    atomic.Bool  // see [Node.AllowExit]
@@ -32,6 +33,9 @@ func NodeName(i int) string { return "n" + strconv.Itoa(i+1) }
 func NewNode(dir string, index, nodes int) *Node {
 	return NewNodes(dir, shorthand(nodes, nil, false))[index]
 }
+
+// OwnCPUs returns how many CPUs the node has to itself; 0 if it shares the host's. See [Config.Place].
+func (n *Node) OwnCPUs() int { return n.ownCPUs }
 
 // GroupName returns the name of the node's [Group].
 func (n *Node) GroupName() string { return n.group.Name }

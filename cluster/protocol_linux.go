@@ -74,6 +74,9 @@ type sandboxSpec struct {
 
 	Procs int `json:"procs"` // number of inherited cgroup.procs files, after the tasks files
 
+	Volume faultfs.Volume `json:"volume,omitzero"` // see Config.Resources
+	CPUs   []int          `json:"cpus"`            // see Node.CPUs
+
 	Hostname  string         `json:"hostname"`
 	TmpBytes  int64          `json:"tmp_bytes"`
 	ShmBytes  int64          `json:"shm_bytes"`

@@ -21,6 +21,7 @@ func (c *Cluster) sandboxSpec(n *Node, hosts string) sandboxSpec {
 		Keep: c.cfg.Keep, Hosts: extraHosts(f) + hosts, Show: f.Show, Image: f.Image, UID: n.sandbox.uid,
 		Hostname: cmp.Or(f.Hostname, n.name), Foreign: foreign, Container: n.sandbox.container,
 		TmpBytes: cmp.Or(f.TmpBytes, DefaultTmpBytes), ShmBytes: cmp.Or(f.ShmBytes, DefaultShmBytes),
+		Volume: n.volume(), CPUs: n.sandbox.cpus,
 	}
 	if foreign { // kvserver's runtime must not adapt to a fault's CPU quota
 		s.Cgroups = n.sandbox.group.Views()
@@ -108,12 +109,11 @@ func (c *Cluster) makeCgroups() (err error) {
 		c.note("cpu weight", err.Error()) // nodes come short on a busy host, which the host's noise tells
 	}
 	for _, n := range c.all {
-		n.sandbox.c, n.sandbox.waiting = c, map[int]chan response{}
+		n.sandbox.waiting = map[int]chan response{}
 		if n.sandbox.group, err = c.groups.Child(n.name); err != nil {
 			return err
 		}
-		f, _ := n.furniture()
-		if err := n.sandbox.group.SetBaseline(cgroup.Baseline(f.Limits)); err != nil {
+		if err := n.sandbox.group.SetBaseline(cgroup.Baseline(n.Limits())); err != nil {
 			return fmt.Errorf("limits of %s: %w", n.name, err)
 		}
 	}

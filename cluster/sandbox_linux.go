@@ -36,6 +36,7 @@ type sandbox struct {
 	ended error         // how; valid then
 	uid   int           // of the target; 0 if it has none of its own
 	conn  *os.File
+	cpus  []int // see [Node.CPUs]
 
 	container  *containerSpec // nil for a program of the host
 	unprepared bool           // the last prepareDisk did not finish; only one Start runs at a time

@@ -78,12 +78,17 @@ func (in *initProcess) start(o request, stdout, stderr uintptr) (pid int, notes 
 		runtime.GOMAXPROCS(max(2, runtime.GOMAXPROCS(0)))
 		defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	}
+	var cpus []int
+	ofNode := o.Verb == verbExec || o.Verb == verbStart
+	if ofNode {
+		cpus = s.CPUs
+	}
 	proc.OnSpareThread(func() {
 		if err = shiftClocks(o.Offset); err == nil {
-			pid, notes, err = spawn(path, argv, attr, joins, trap)
+			pid, notes, err = spawn(path, argv, attr, joins, cpus, trap)
 		}
 	})
-	if err == nil && launched && (o.Verb == verbExec || o.Verb == verbStart) {
+	if err == nil && launched && ofNode {
 		err = in.joinCgroup(pid)
 	}
 	if err != nil {
@@ -126,6 +131,7 @@ func (in *initProcess) joinCgroup(pid int) error {
 			return errors.Join(fmt.Errorf("join cgroup: %w", err), syscall.Kill(pid, syscall.SIGKILL))
 		}
 	}
+	_ = proc.Pin(pid, in.setup.CPUs) // before Linux 6.2, joining a cpuset resets the affinity; see spawn for errors
 	return nil
 }
 
@@ -157,11 +163,16 @@ func shiftClocks(offset time.Duration) error {
 // start for every node. A thread joins v1 cgroups by itself through their
 // tasks files (60 µs for seven hierarchies); the v2 cgroup it cannot, there the
 // child is cloned into (clone3 with CLONE_INTO_CGROUP).
-func spawn(path string, argv []string, attr *syscall.ProcAttr, joins int, trap *trap) (pid int, notes []string, err error) {
+func spawn(
+	path string, argv []string, attr *syscall.ProcAttr, joins int, cpus []int, trap *trap,
+) (pid int, notes []string, err error) {
 	for i := range joins {
 		if _, err := syscall.Write(fdJoin+i, []byte("0")); err != nil {
 			return 0, nil, fmt.Errorf("join cgroup: %w", err)
 		}
+	}
+	if cpus != nil {
+		_ = proc.SetAffinity(0, cpus) // fails only while a fault's cpuset has none of them
 	}
 	if attr.Sys.Credential == nil { // root, but without its powers
 		missing, err := proc.Drop(0, 0)

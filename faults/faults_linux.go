@@ -31,15 +31,21 @@ type (
 	PathOptions = net.PathOptions
 )
 
-// NewNemesis returns a nemesis for a running cluster and applies the baseline network profile. Faults from
-// [Nemesis.Add] end with ctx; the caller must still call [Nemesis.Close].
+// NewNemesis returns a nemesis for a running cluster and applies the baseline network profile. It verifies the nodes'
+// resources and the links' own delays, and emits the verdicts. Faults from [Nemesis.Add] end with ctx; the caller must
+// still call [Nemesis.Close].
 func NewNemesis(ctx context.Context, bed Bed) (*Nemesis, error) {
+	bed.Emit = serialized(bed.Emit)
 	b := fault.NewBench(bed, table).WithFixes(fix.All)
 	b.Played = true
 	if err := net.At(b).ApplyProfile(ctx); err != nil {
 		return nil, fmt.Errorf("apply the baseline network profile: %w", err)
 	}
-	return nemesis.New(ctx, b, bed.Clock, bed.Seed, bed.Emit, cpu.At(b).WatchDemand), nil
+	watch, err := verifyResources(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	return nemesis.New(ctx, b, bed.Clock, bed.Seed, bed.Emit, cpu.At(b).WatchDemand, watch), nil
 }
 
 // ProbePath measures the links between two endpoints, in both directions.

@@ -22,6 +22,7 @@ const (
 // withDefaults returns s with every zero field set to its default.
 func (s Scenario) withDefaults() Scenario {
 	s.Network = s.Network.WithProfile()
+	s = s.withRegions()
 	s.Target.Kind = cmp.Or(s.Target.Kind, target.Default)
 	s.Target.Nodes = cmp.Or(s.Target.Nodes, 3)
 	s.Target = s.Target.withGroups()

@@ -45,6 +45,7 @@ func groupSpec(g *plan.Group, of *Target) *spec {
 				&g.StartTimeout)},
 			{"kind", false, targetKindSpec(&g.Kind)},
 			{"config", false, config},
+			{"resources", false, limitsSpec("resources that replace the target's", &of.Resources, plan.AllNodes)},
 			{"metrics", false, metricsSpec("Prometheus endpoint of its nodes (default for replicas: the target's)",
 				&g.Metrics)},
 		}, programFields(of)...),
@@ -82,6 +83,9 @@ func (t *Target) readGroups(n *node) (field string, err error) {
 		}
 		(&decoder{marks: map[string]mark{}}).decode(e.value, groupSpec(&g, &of), "") // its errors are reported already
 		g.Program = of.Program
+		if r, ok := of.Resources[plan.AllNodes]; ok {
+			addResources(&t.Resources, g.Name, r)
+		}
 		if k, ok := target.Named(cmp.Or(g.Kind, t.Kind, target.Default)); ok {
 			for name, value := range g.Config {
 				if s, ok := k.Setting(name); ok {
@@ -165,5 +169,6 @@ func (t Target) planned() plan.Target {
 	return plan.Target{
 		Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream, Program: t.Program, Disk: t.Disk,
 		Metrics: t.Metrics, Groups: t.Groups, Setup: t.Setup, StartTimeout: t.StartTimeout,
+		Resources: t.Resources, Placement: t.Placement,
 	}
 }

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -43,12 +44,65 @@ func networkSpec(n *plan.Network) *spec {
 		}}},
 		{"mtu", false, integer("maximum packet size in bytes (default 1500)", "1500",
 			"MTU %d", leastMTU, mostMTU, func(v int) { n.MTU = v })},
+		{"regions", false, regionsSpec(n)},
+		{"delays", false, delaysSpec(n)},
 	}
 	sp.field("limit").spec.leaf.respell = quantity.AsBitRate
 	return sp
 }
 
+// topologyOf returns the network's topology, and creates it on first use.
+func topologyOf(n *plan.Network) *plan.Topology {
+	if n.Topology == nil {
+		n.Topology = &plan.Topology{Regions: map[string][]string{}}
+	}
+	return n.Topology
+}
+
+// namesSpec is one name or a list of names.
+func namesSpec(doc, example string, set func([]string)) *spec {
+	return &spec{doc: doc, leaf: &leaf{example: example, separators: []string{","}, set: func(t string) error {
+		names := strings.Fields(strings.ReplaceAll(foldSelector(t), ",", " "))
+		if len(names) == 0 {
+			return errors.New("the value is empty")
+		}
+		set(names)
+		return nil
+	}}}
+}
+
+func regionsSpec(n *plan.Network) *spec {
+	return &spec{doc: "regions by name, for delays and for the selectors of faults", free: func(name string) *spec {
+		return namesSpec("nodes, groups, and client for the load", "n1, n2, client",
+			func(names []string) { topologyOf(n).Regions[name] = names })
+	}}
+}
+
+func delaysSpec(n *plan.Network) *spec {
+	const doc = "latency of particular links, in place of delay and jitter; the last entry for a link applies"
+	return &spec{doc: doc, most: maxDelays, item: func(int) *spec {
+		top := topologyOf(n)
+		top.Delays = append(top.Delays, plan.LinkDelay{})
+		d := &top.Delays[len(top.Delays)-1]
+		return &spec{doc: "the latency of some links", oneOf: []string{"delay", "rtt"}, noun: "latency", fields: []field{
+			{"between", false, namesSpec("nodes, groups or regions: the links between any two, in both directions; "+
+				"with one name, the links among its members", "east, west", func(v []string) { d.Between = v })},
+			{"from", false, namesSpec("senders, for one direction only", "n1", func(v []string) { d.From = v })},
+			{"to", false, namesSpec("receivers, for one direction only", "n2", func(v []string) { d.To = v })},
+			{"delay", false, duration("one-way latency", "30ms", &d.Delay)},
+			{"rtt", false, parsed("round-trip time: twice the delay", "60ms", durationPattern, &d.Delay,
+				func(t string) (time.Duration, error) {
+					rtt, err := quantity.ParseDuration(t)
+					return rtt / 2, err
+				})},
+			{"jitter", false, duration("variation of the one-way latency", "1ms", &d.Jitter)},
+		}}
+	}}
+}
+
 const (
+	maxDelays = (maxNodes + 1) * maxNodes // one for each link
+
 	congestionPattern   = `^[A-Za-z0-9_-]{1,15}$`
 	leastMTU, mostMTU   = 1280, 9000
 	leastRate, mostRate = 8_000, 100_000_000_000

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"brownout/internal/nearest"
+	"brownout/internal/plan"
 	"brownout/internal/target"
 )
 
@@ -32,6 +33,9 @@ func targetSpec(t *Target) *spec {
 		{"downstream", false, downstream},
 		{"disk", false, text("file system of the data: slowfs, which most disk faults need, or plain, the host's, "+
 			"which is faster (default: chosen by target and faults)", diskSlowFS, &t.Disk, diskSlowFS, diskPlain)},
+		{"resources", false, resourcesSpec(&t.Resources)},
+		{"placement", false, text("auto gives the testbed and each node CPUs of their own if the host has enough; "+
+			"off lets them share all CPUs", plan.PlacementAuto, &t.Placement, plan.PlacementAuto, plan.PlacementOff)},
 	}}
 	sp.fields = append(sp.fields, programFields(t)...)
 	sp.fields = append(sp.fields,

@@ -51,6 +51,9 @@ type Target struct {
 	Setup        []plan.Step   `json:",omitempty"` // commands that run once, when all nodes are ready
 	StartTimeout time.Duration `json:",omitempty"` // timeout for init, readiness and setup; default 30s
 
+	Resources plan.ResourceMap `json:",omitempty"` // CPU, memory and disk limits by node, group or "all"
+	Placement string           `json:",omitempty"` // auto (default): separate CPUs for the testbed and each node; or off
+
 	Actions map[string]*plan.Commands `json:",omitempty"` // commands that perform actions, by kind
 }
 

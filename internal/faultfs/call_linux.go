@@ -22,7 +22,7 @@ type syscallID struct {
 
 // call tells what a request is part of. That is looked up while a fault is in force only.
 func (h *file) call(ctx context.Context, op Op, bytes int) Call {
-	c := Call{Op: op, Bytes: bytes, Own: h.own}
+	c := Call{Op: op, Bytes: bytes, Own: h.own, exempt: h.exempt}
 	caller, ok := fuse.FromContext(ctx)
 	if !ok || caller.Pid == 0 || !h.n.s.engine.Load().Touches(op) {
 		return c

@@ -21,6 +21,7 @@ type file struct {
 	direct           bool // past the kernel's cache
 	own              bool // it is of the node's own programs, not of a probe
 	script           bool // a shell opened it; see byScript
+	exempt           Parts
 
 	mu    sync.Mutex
 	ahead failedRead
@@ -70,6 +71,7 @@ var (
 // file makes a handle of f, which is named by its path below the root: a node that is being created has none yet.
 func (n *node) file(f *os.File) *file {
 	h := &file{LoopbackFile: fs.NewLoopbackFileFromOS(f), n: n, fd: int(f.Fd()), own: ofNode(f.Name())}
+	h.exempt = exemptions(f.Name())
 	n.mu.Lock()
 	n.open = append(n.open, h)
 	n.mu.Unlock()
@@ -161,7 +163,7 @@ func (s *Server) grow(fd int, size int64) syscall.Errno {
 
 func (h *file) Fsync(ctx context.Context, flags uint32) syscall.Errno {
 	dataOnly := flags&1 != 0 // FUSE_FSYNC_FDATASYNC; go-fuse's own loopback ignores it
-	return h.n.sync(ctx, h.own, dataOnly, func() syscall.Errno {
+	return h.n.sync(ctx, h.own, h.exempt, dataOnly, func() syscall.Errno {
 		if dataOnly {
 			return fs.ToErrno(unix.Fdatasync(h.fd))
 		}
@@ -170,8 +172,8 @@ func (h *file) Fsync(ctx context.Context, flags uint32) syscall.Errno {
 }
 
 // sync lets f make the node durable.
-func (n *node) sync(ctx context.Context, own, dataOnly bool, f func() syscall.Errno) syscall.Errno {
-	return n.s.do(ctx, Fsync, own, func() (int, syscall.Errno) {
+func (n *node) sync(ctx context.Context, own bool, exempt Parts, dataOnly bool, f func() syscall.Errno) syscall.Errno {
+	return n.s.transfer(ctx, Call{Op: Fsync, Own: own, exempt: exempt}, func(Decision) (int, syscall.Errno) {
 		if j := n.s.journal; j != nil {
 			return 0, j.sync(n.ino(), own, dataOnly, f)
 		}
@@ -237,7 +239,8 @@ type dir struct {
 }
 
 func (d *dir) Fsyncdir(ctx context.Context, flags uint32) syscall.Errno {
-	return d.n.sync(ctx, ofNode(d.n.below("")), false, func() syscall.Errno { return d.dirStream.Fsyncdir(ctx, flags) })
+	path := d.n.below("")
+	return d.n.sync(ctx, ofNode(path), exemptions(path), false, func() syscall.Errno { return d.dirStream.Fsyncdir(ctx, flags) })
 }
 
 // Readdirent omits the journal's directory. It omits the probes' files for all users but root, because programs such

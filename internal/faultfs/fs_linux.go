@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -69,7 +68,11 @@ func (n *node) WrapChild(_ context.Context, ops fs.InodeEmbedder) fs.InodeEmbedd
 // do decides on an operation, waits, does it on the backing files, and counts. Own
 // says whether the node's own programs ask for it.
 func (s *Server) do(ctx context.Context, op Op, own bool, f func() (bytes int, errno syscall.Errno)) syscall.Errno {
-	return s.transfer(ctx, Call{Op: op, Own: own}, func(Decision) (int, syscall.Errno) { return f() })
+	call := Call{Op: op, Own: own}
+	if !own {
+		call.exempt = IOPS | Bandwidth
+	}
+	return s.transfer(ctx, call, func(Decision) (int, syscall.Errno) { return f() })
 }
 
 // transfer does an operation that may have bytes.
@@ -82,9 +85,14 @@ func (s *Server) transfer(ctx context.Context, call Call, f func(Decision) (byte
 	}
 	if call.Own {
 		c.own.Begin(call, d)
-		c.ownTook.begin(begin.Sub(s.epoch))
+		from := begin.Sub(s.epoch)
+		c.ownTook.begin(from)
 		defer func() {
-			c.ownTook.end(time.Since(s.epoch))
+			to := time.Since(s.epoch)
+			c.ownTook.end(to)
+			if op == Fsync {
+				c.ownTooks.add(to - from)
+			}
 			c.own.End(d, errno)
 		}()
 	}
@@ -123,9 +131,6 @@ func (s *Server) on(f func() (int, syscall.Errno)) (int, syscall.Errno) {
 	}
 	return f()
 }
-
-// ofNode reports whether a path below the root is of the node's own programs.
-func ofNode(path string) bool { return !strings.HasPrefix(path, Probing) }
 
 // below is the path of a name in this directory from the root on.
 func (n *node) below(name string) string { return filepath.Join(n.Path(n.Root()), name) }

@@ -51,6 +51,8 @@ type Limit struct {
 	Op    Op      `json:"op"`
 	Bytes float64 `json:"bytes_per_s,omitempty"`
 	Ops   float64 `json:"ops_per_s,omitempty"`
+
+	part Parts // of the volume; 0 for a fault
 }
 
 // An Error makes operations fail without being performed.
@@ -94,6 +96,8 @@ type Delay struct {
 
 	// Trace, if set, replaces the other fields: one delay per operation, replayed in a loop.
 	Trace []time.Duration `json:"trace_ns,omitempty"`
+
+	part Parts // of the volume; 0 for a fault
 }
 
 // MaxDelay is the longest delay, so that no delay blocks forever.
@@ -334,6 +338,8 @@ type Call struct {
 	Bytes int
 	Own   bool // made by the node, not by a probe
 	Part  bool // continues a call whose delay, IOPS and errors are already decided
+
+	exempt Parts // of the volume
 }
 
 // Decide returns what happens to the next operation.
@@ -347,7 +353,9 @@ func (e *Engine) decide(call Call, now time.Duration) Decision {
 	d := Decision{Hang: c.hang, Lie: e.rules.Lie && op == Fsync}
 	if !call.Part {
 		for _, x := range c.delays {
-			d.Delay = min(d.Delay+x.next(), MaxDelay)
+			if x.part&call.exempt == 0 {
+				d.Delay = min(d.Delay+x.next(), MaxDelay)
+			}
 		}
 	}
 	if e.busy {
@@ -376,7 +384,7 @@ func (e *Engine) share(call Call, now time.Duration, d *Decision) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, x := range e.limits {
-		if !x.Op.covers(op) {
+		if !x.Op.covers(op) || x.part&call.exempt != 0 {
 			continue
 		}
 		if x.Bytes > 0 && op != Read && op != Write || x.Ops > 0 && call.Part {
@@ -390,7 +398,7 @@ func (e *Engine) share(call Call, now time.Duration, d *Decision) {
 		}
 		took := time.Duration(takes * float64(time.Second))
 		x.next = begin + took
-		if call.Own {
+		if call.Own && x.part == 0 {
 			d.Bound = d.Bound || x.own > now
 			x.own = max(x.own, now) + took
 		}

@@ -30,6 +30,7 @@ type Options struct {
 	// fixed when a file is opened: rules for read and write do not reach files
 	// that are open that way; all other classes do.
 	Passthrough bool
+	Volume      Volume        // speed without rules; anything but the zero value switches Passthrough off
 	Log         io.Writer     // destination of warnings; default os.Stderr
 	CacheFor    time.Duration // lifetime of the kernel's name and attribute cache; default 1s
 }
@@ -112,6 +113,7 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	if opt.Log == nil {
 		opt.Log = os.Stderr
 	}
+	opt.Passthrough = opt.Passthrough && opt.Volume == Volume{}
 	s := &Server{opt: opt, done: make(chan struct{})}
 	s.log = log.New(s, "slowfs: ", log.LstdFlags|log.Lmicroseconds)
 	release, change := make(chan struct{}), make(chan struct{})
@@ -220,7 +222,7 @@ func (s *Server) SetRules(r Rules) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := s.engine.Load()
-	e, err := NewEngine(r, before)
+	e, err := NewEngine(s.opt.Volume.under(r), before)
 	if err != nil {
 		return fmt.Errorf("set rules: %w", err)
 	}

@@ -34,6 +34,8 @@ type OpStats struct {
 
 	Own     Own           `json:"own,omitzero"`
 	OwnTook time.Duration `json:"own_took_ns,omitzero"` // total latency of the node's operations, pending ones too
+
+	OwnTooks Histogram `json:"own_tooks,omitempty"` // latency of the node's completed operations; only for Fsync
 }
 
 // Own counts the node's own operations of a class, which shows whether a fault affected the node. It leaves out the
@@ -155,6 +157,7 @@ type counters struct {
 	delays, backings account
 	own              OwnCounts
 	ownTook          stopwatch
+	ownTooks         account
 }
 
 // A stopwatch adds up how long things take that go on at the same time. It goes on
@@ -225,6 +228,6 @@ func (c *counters) stats(now time.Duration) OpStats {
 		Delayed: uint64(c.delays.n.Load()), Delay: time.Duration(c.delays.sum.Load()), MaxDelay: time.Duration(c.delays.max.Load()),
 		Backing: time.Duration(c.backings.sum.Load()), MaxBacking: time.Duration(c.backings.max.Load()),
 		Delays: c.delays.histogram(), Backings: c.backings.histogram(), Own: c.own.Stats(),
-		OwnTook: c.ownTook.total(now),
+		OwnTook: c.ownTook.total(now), OwnTooks: c.ownTooks.histogram(),
 	}
 }

@@ -59,6 +59,9 @@ type Target struct {
 
 	Setup        []Step        `json:"setup,omitempty"`
 	StartTimeout time.Duration `json:"start_timeout_ns,omitempty"` // for init, readiness and setup; 0 for the default
+
+	Resources ResourceMap `json:"resources,omitempty"` // limits that nodes have from their start
+	Placement string      `json:"placement,omitempty"` // [PlacementAuto], the default, or [PlacementOff]
 }
 
 // A Step is a command that runs once, when all nodes are ready.
@@ -134,9 +137,11 @@ func (t Target) Of(g Group) Target {
 // ExecKind is the kind of target that runs a [Program].
 const ExecKind = "exec"
 
-// HurtsDisks reports whether the plan has a disk fault or a power loss.
+// HurtsDisks reports whether the plan has a disk fault, a power loss or resources that limit a disk.
 func (p *Plan) HurtsDisks() bool {
-	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return strings.HasPrefix(f.Kind, "disk.") || f.Kind == "power.loss" })
+	return p.Target.Resources.LimitsDisk() || slices.ContainsFunc(p.Faults, func(f Fault) bool {
+		return strings.HasPrefix(f.Kind, "disk.") || f.Kind == "power.loss"
+	})
 }
 
 // Values of [Target.Disk].

@@ -51,6 +51,19 @@ func networkOf(c *cluster.Cluster, n plan.Network) run.Network {
 	return out
 }
 
+// describe adds to the manifest what a running cluster reports about its links and CPUs.
+func (s *session) describe() {
+	p := s.cluster.Placement()
+	s.manifest.Network, s.manifest.Placement = networkOf(s.cluster, s.Plan.Network), &p
+	if p.Why == "" {
+		var nodes []string
+		for _, n := range s.cluster.Boxes() {
+			nodes = append(nodes, n.Name()+" on "+p.Nodes[n.Name()])
+		}
+		s.note("CPUs       testbed on %s; %s", p.Testbed, strings.Join(nodes, "; "))
+	}
+}
+
 func host(dir string) run.Host {
 	h := run.Host{OS: runtime.GOOS, Arch: runtime.GOARCH, CPUs: runtime.NumCPU()}
 	var u unix.Utsname

@@ -328,7 +328,7 @@ func (s *session) arm(ctx context.Context) (err error) {
 		s.manifest.Mechanisms["disk idle cost"] = cost
 		s.note("disk       %s", cost)
 	}
-	s.manifest.Network = networkOf(s.cluster, s.Plan.Network)
+	s.describe()
 	return testbed.WriteJSON(s.path(run.ManifestFile), s.manifest)
 }
 

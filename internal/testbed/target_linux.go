@@ -27,7 +27,24 @@ func Config(p *plan.Plan) (cluster.Config, error) {
 	return cluster.Config{
 		Groups: groups, Setup: systems.Setup(p.Target), Ready: p.Target.StartTimeout,
 		Seed: p.Seed, MTU: p.Network.MTU, Congestion: p.Network.Congestion,
+		Resources: p.Target.Resources, Place: true, Unplaced: unplaced(p),
 	}, err
+}
+
+// unplaced returns why the nodes of a plan must share all CPUs, or "".
+func unplaced(p *plan.Plan) string {
+	if p.Target.Placement == plan.PlacementOff {
+		return "target.placement is off"
+	}
+	if p.Load.Turns != nil {
+		return "the two clusters of a comparison share all CPUs"
+	}
+	for _, f := range p.Faults {
+		if f.Params.Has("cpus") || f.Kind == "neighbour.noisy" {
+			return fmt.Sprintf("fault %s %s is defined on the host's CPUs", f.ID, f.Kind)
+		}
+	}
+	return ""
 }
 
 // dirOf is where a scenario's file lies; paths in it count from there.

@@ -12,6 +12,7 @@ import (
 	"brownout/faults/internal/membership"
 	"brownout/faults/internal/tenant"
 	"brownout/internal/sys/cgroup"
+	"brownout/internal/sys/proc"
 )
 
 // A contendFault has processes of ours want the CPUs of a node.
@@ -68,7 +69,10 @@ func (f *contendFault) Probe(context.Context) error {
 	})
 }
 
-func (f *contendFault) Bound(d fault.Dose) error { _, err := places(nil, d.String("cpus")); return err }
+func (f *contendFault) Bound(d fault.Dose) error {
+	_, err := f.b.places(nil, d.String("cpus"))
+	return err
+}
 
 // Inject pins the nodes and starts burners beside them, one process for each
 // list of CPUs.
@@ -80,7 +84,7 @@ func (f *contendFault) Inject(ctx context.Context, site fault.Site, d fault.Dose
 	if _, err := f.b.Nodes(site.Nodes); err != nil {
 		return nil, err
 	}
-	at, err := places(site.Nodes, d.String("cpus"))
+	at, err := f.b.places(site.Nodes, d.String("cpus"))
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +161,7 @@ func (b *Bench) burn(list string, w burning) (_ *burners, err error) {
 		return nil, err
 	}
 	if !bind {
-		if err := tenant.PinProcess(f.t.Pid(), cpus); err != nil {
+		if err := proc.Pin(f.t.Pid(), cpus); err != nil {
 			return nil, err
 		}
 	}

@@ -108,7 +108,7 @@ func newContendMeter(
 	if err != nil {
 		return nil, err
 	}
-	at, err := places(site.Nodes, d.String("cpus"))
+	at, err := b.places(site.Nodes, d.String("cpus"))
 	if err != nil {
 		return nil, err
 	}
@@ -271,7 +271,11 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		waited += 100 * float64(wait.Wait-m.waits[i].Wait) / float64(max(wait.When.Sub(m.waits[i].When), 1)) / float64(len(m.nodes))
-		throttled += c.throttled - m.since[i].throttled
+		if own := 100 * n.Limits().CPUs; own == 0 {
+			throttled += c.throttled - m.since[i].throttled
+		} else if m.ratio { // the burners also get what the node's own limit leaves
+			asked = max(asked, 100-own/float64(cpus))
+		}
 		had := taken
 		if !m.ratio { // what they used is the dose; what is missing has the host's noise in it
 			had, missing = m.ours[i], missing+taken/float64(len(m.nodes))
@@ -324,11 +328,11 @@ func (m *contendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 		}
 		got := look.percent + look.stolen
 		values.Values["percent"] = fault.Round1(got)
-		if least := min(m.base, 100) * 0.9; got < least {
+		if least := min(m.base, 100, cmp.Or(100*n.Limits().CPUs, 100)) * 0.9; got < least {
 			return fault.No(values.Values, "%s: a busy loop got only %.1f%% of a CPU (baseline %.1f%%)", n.Name(), got,
 				m.base)
 		}
-		if cpus, err := AllowedCPUs(n); err == nil && cpus != tenant.FormatCPUs(tenant.UsableCPUs()) && !m.b.pins.Still(n.Name(), m.pinned[n.Name()]) {
+		if cpus, err := AllowedCPUs(n); err == nil && cpus != tenant.FormatCPUs(n.CPUs()) && !m.b.pins.Still(n.Name(), m.pinned[n.Name()]) {
 			return fault.No(values.Values, "%s is still pinned to CPUs %s", n.Name(), cpus)
 		}
 	}

@@ -30,7 +30,7 @@ func cpuList(list string) ([]int, error) {
 
 // places says on which CPUs each of the nodes is to be, for faults that take
 // the CPU from one node and not from others.
-func places(nodes []string, list string) (map[string]string, error) {
+func (b *Bench) places(nodes []string, list string) (map[string]string, error) {
 	out := map[string]string{}
 	if list != "" {
 		cpus, err := cpuList(list)
@@ -42,6 +42,9 @@ func places(nodes []string, list string) (map[string]string, error) {
 	have := tenant.UsableCPUs()
 	for i, n := range nodes { // from the last: the first CPU has the host's own work
 		out[n] = strconv.Itoa(have[len(have)-1-i%len(have)])
+		if node, err := b.Node(n); err == nil && node.OwnCPUs() > 0 {
+			out[n] = strconv.Itoa(slices.Max(node.CPUs()))
+		}
 	}
 	return out, nil
 }
@@ -104,11 +107,13 @@ func (b *Bench) setPin(_ context.Context, n *cluster.Node, asked []pin) error {
 		if err := n.Group().ClearCPUs(); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 			return err
 		}
-		return tenant.SetAffinity(n, tenant.UsableCPUs())
+		return tenant.SetAffinity(n, n.CPUs())
 	}
 	p := asked[len(asked)-1]
 	if p.how != "affinity" {
-		return n.Group().SetCPUs(p.cpus)
+		if err := n.Group().SetCPUs(p.cpus); err != nil || n.OwnCPUs() == 0 {
+			return err // else the node's own affinity would narrow the cpuset
+		}
 	}
 	cpus, err := tenant.ParseCPUs(p.cpus)
 	if err != nil {

@@ -109,7 +109,7 @@ func AllowedCPUs(n *cluster.Node) (string, error) {
 		if st, err := proc.ReadStat(pid); err != nil || st.PPID != n.InitPid() {
 			continue
 		}
-		cpus, err := tenant.Affinity(pid)
+		cpus, err := proc.Affinity(pid)
 		return tenant.FormatCPUs(cpus), err
 	}
 	return "", errors.Join(err, fmt.Errorf("%s has no process", n.Name()))
@@ -126,7 +126,7 @@ func joinCPUs(pid int, n *cluster.Node) error {
 	if err != nil {
 		return err
 	}
-	return tenant.PinProcess(pid, cpus)
+	return proc.Pin(pid, cpus)
 }
 
 func (m *pinMeter) Baseline(ctx context.Context) (fault.Reading, error) {
@@ -178,11 +178,11 @@ func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	return fault.Judge(values, why, bad)
 }
 
-// Healed looks whether threads are seen on every CPU again.
+// Healed looks whether threads are seen on every CPU of the node again.
 func (m *pinMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	all := tenant.UsableCPUs()
 	values := map[string]any{}
 	for _, node := range m.nodes {
+		all := node.CPUs()
 		l, err := m.look(ctx, node, pinSpin/3)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err

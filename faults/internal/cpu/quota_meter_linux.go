@@ -43,6 +43,7 @@ type quotaMeter struct {
 	last  []counted
 
 	kernelQuota bool // Measure found the quota in the bandwidth controller
+	resource    bool // the quota is part of the baseline, so the node need not reach it
 
 	// Of Undone.
 	byController bool // a quota was read back
@@ -83,6 +84,9 @@ func count(n *cluster.Node) (counted, error) {
 
 // Baseline reads what the nodes use unthrottled, for the report only.
 func (m *quotaMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+	if m.resource {
+		return fault.Reading{}, nil
+	}
 	var sum float64
 	for _, n := range m.nodes {
 		a, err := count(n)
@@ -142,6 +146,9 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			m.spins = nil
 			return fault.TooShort(m.timeToSpin(), "the probe did not finish")
 		}
+	}
+	if m.resource {
+		return m.judge()
 	}
 	frozen := m.lookFrozen(ctx)
 	for i, n := range m.nodes {
@@ -208,7 +215,10 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 			looked = wall
 		}
 		got += best / float64(len(m.nodes))
-		switch {
+		switch own := 100 * n.Limits().CPUs; {
+		case !m.resource && own > 0 && own <= asked:
+			found.NoEffect(run.NotReached, "%s: a quota of %.4g%% had no effect: the node's own limit is %.4g%%",
+				n.Name(), asked, own)
 		case busy && math.Abs(best-asked) <= tol:
 		case s.percent > asked+tol:
 			found.Wrong("%s: a busy loop got %.1f%% of a CPU, above the quota of %.4g%% (tolerance %.1f)", n.Name(),
@@ -219,7 +229,7 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 		case s.percent < asked-tol:
 			found.Wrong("%s: a busy loop got %.1f%% of a CPU, below the quota of %.4g%% (tolerance %.1f)", n.Name(),
 				s.percent, asked, tol)
-		case nodeThrottled == 0:
+		case nodeThrottled == 0 && !m.resource:
 			found.NoEffect(run.NotReached, "%s: a quota of %.4g%% had no effect: the node used only %.1f%%",
 				n.Name(), asked, share)
 		}
@@ -230,6 +240,11 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 	}}
 	why := fmt.Sprintf("CPU usage %.1f%% (requested quota %.4g%%); n=%d periods of %s; the node was throttled in %d "+
 		"of %d periods and used %.1f%%", got, want, int(looked/m.period), m.period, throttled, periods, used)
+	if m.resource {
+		values.Values = map[string]any{"percent": fault.Round1(got), "n": int(looked / m.period)}
+		why = fmt.Sprintf("a busy loop got %.1f%% of a CPU (limit %.4g%%); n=%d periods of %s", got, want,
+			int(looked/m.period), m.period)
+	}
 	if m.dose.Has("of_demand") {
 		why = fmt.Sprintf("%.4g%% of baseline CPU usage: ", m.dose.Float("of_demand")) + why
 	}
@@ -263,7 +278,7 @@ func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		values["percent"], values["throttled_periods"] = fault.Round1(look.percent), int64(look.throttled)
 		most := own.percent + quotaTolerance(own.percent)
 		now, err := n.Group().CPUQuota()
-		cpus := fault.OwnLimits(n).CPUs
+		cpus := n.Limits().CPUs
 		switch why := Stopped(n); {
 		case why != "":
 			return fault.No(values, "%s: %s", n.Name(), why)

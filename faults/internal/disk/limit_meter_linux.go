@@ -78,6 +78,7 @@ func newLimitMeter(b *Bench, site fault.Site, m *limitMeter, size, train int) (_
 		}
 		p := newDiskProber(n, op)
 		p.bare, p.size, p.train = true, size, train
+		p.subjectTo(faultfs.AllParts)
 		p.count = func() float64 { return m.counts(n) }
 		m.probers = append(m.probers, p)
 	}
@@ -123,15 +124,23 @@ func (m *limitMeter) rates(p *diskProber, w fault.Spans) (own, all []float64, on
 	return own, all, on, err
 }
 
+// available returns a quantile of the rate that node i's disk allows. A volume's limit is shared with the node.
+func (m *limitMeter) available(i int, own, all []float64, q float64) float64 {
+	if r := m.nodes[i].Resources(); r.IOPS+r.Bandwidth > 0 && all != nil {
+		return all[len(all)/2] // the counters are read late at times, which inflates single values
+	}
+	return own[min(int(q*float64(len(own))), len(own)-1)]
+}
+
 func (m *limitMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	w, err := m.probers.baseline(ctx)
 	if err != nil {
 		return fault.Reading{}, err
 	}
 	m.base = math.Inf(1)
-	for _, p := range m.probers {
-		rs, _, _, _ := m.rates(p, w)
-		m.base = min(m.base, rs[len(rs)/2])
+	for i, p := range m.probers {
+		rs, all, _, _ := m.rates(p, w)
+		m.base = min(m.base, m.available(i, rs, all, 0.5))
 		p.setPace(min(max(4*m.trainTime(p), diskFast), limitRest))
 	}
 	return fault.Reading{Values: map[string]any{m.unit + "_per_s": m.base}}, nil
@@ -237,15 +246,15 @@ func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	fault.Sleep(ctx, diskBase)
 	w := fault.Spans{{From: from, To: time.Now()}}
 	least := math.Inf(1)
-	for _, p := range m.probers {
-		rs, _, on, err := m.rates(p, w)
+	for i, p := range m.probers {
+		rs, all, on, err := m.rates(p, w)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		if len(rs) == 0 {
 			return fault.No(nil, "%s: no probe burst completed (one has been running for %s)", p.node, fault.Short(on))
 		}
-		least = min(least, rs[len(rs)-1])
+		least = min(least, m.available(i, rs, all, 1))
 	}
 	return m.judgeHealed(least)
 }

@@ -41,6 +41,7 @@ func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) {
 	}
 	var files [2]*os.File
 	for i, p := range []*diskProber{newProberAt(n, n.Dir(), faultfs.Fsync), newProberAt(n, n.Data(), faultfs.Fsync)} {
+		p.subjectTo(0)
 		f, err := os.OpenFile(p.path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 		if err != nil {
 			return "", fmt.Errorf("measure the overhead of slowfs: %w", err)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 	"unsafe"
@@ -76,6 +77,16 @@ func newDiskProber(n *cluster.Node, op faultfs.Op) *diskProber {
 func newProberAt(n *cluster.Node, dir string, op faultfs.Op) *diskProber {
 	name := fmt.Sprintf(".bo-probe-%d-%d", os.Getpid(), tenant.Probes.Add(1))
 	return &diskProber{node: n.Name(), path: filepath.Join(dir, name), op: op, size: 64, train: 1, pace: diskFast}
+}
+
+// subjectTo selects the parts of the node's volume that apply to the probe. Call it before start.
+func (p *diskProber) subjectTo(parts faultfs.Parts) {
+	dir, name := filepath.Split(p.path)
+	name, _, _ = strings.Cut(name, "+")
+	p.path = dir + name + parts.Suffix()
+	if p.remote != nil {
+		p.remote.name = filepath.Base(p.path)
+	}
 }
 
 func (p *diskProber) start() {

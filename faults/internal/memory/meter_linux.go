@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -100,6 +101,11 @@ const (
 // limitTolerance is by how much what a group holds at most may be off its limit.
 func limitTolerance(limit int64) int64 { return max(int64(limitShare*float64(limit)), limitLeast) }
 
+// fillTime bounds a fill. The probe shares the node's CPU limit.
+func fillTime(n *cluster.Node) time.Duration {
+	return time.Duration(float64(fillMost) / min(cmp.Or(n.Limits().CPUs, 1), 1))
+}
+
 // fill reads a file of some size in a node's group and returns what the group
 // held at most. A disk may take its time.
 func (m *limitMeter) fill(ctx context.Context, n *cluster.Node, size int64) (peak int64, err error) {
@@ -117,7 +123,7 @@ func (m *limitMeter) fill(ctx context.Context, n *cluster.Node, size int64) (pea
 	if err := t.Begin(); err != nil {
 		return 0, err
 	}
-	for begun, last := time.Now(), time.Now(); (peak < least || time.Since(last) < fillRest) && time.Since(begun) < fillMost; {
+	for begun, last := time.Now(), time.Now(); (peak < least || time.Since(last) < fillRest) && time.Since(begun) < fillTime(n); {
 		if !fault.Sleep(ctx, fillPoll) {
 			return peak, ctx.Err()
 		}
@@ -166,7 +172,9 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		whys = append(whys, fmt.Sprintf("%s: memory peaked at %.1f MiB (requested limit %.1f MiB); baseline usage "+
 			"%.1f MiB; the node hit the limit %d times", n.Name(), float64(peak)/(1<<20), float64(m.limit)/(1<<20),
 			float64(m.before[i].Usage)/(1<<20), hits))
-		switch tol := limitTolerance(m.limit); {
+		switch tol, own := limitTolerance(m.limit), n.Limits().MemoryBytes; {
+		case own > 0 && own <= m.limit:
+			found.NoEffect(run.NotReached, "%s: its own limit of %s is not higher", n.Name(), bytesOf(own))
 		case peak > m.limit+tol || peak < m.limit-tol:
 			found.Wrong("%s: tolerance %.1f MiB", n.Name(), float64(tol)/(1<<20))
 		case hits == 0 && m.before[i].Usage <= m.limit:
@@ -287,7 +295,7 @@ func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		if own := fault.OwnLimits(n).MemoryBytes; own > 0 && limit >= own-limitTolerance(own) {
+		if own := n.Limits().MemoryBytes; own > 0 && limit >= own-limitTolerance(own) {
 			continue // the node may keep reaching its own limit
 		}
 		if b.Hits != a.Hits || limit != cgroup.NoLimit && !m.b.memory.Still(n.Name(), m.others[n.Name()]) {

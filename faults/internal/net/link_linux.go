@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
@@ -78,7 +79,7 @@ func (f *netFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (f
 // impair puts impairments on a link, on top of what a healthy link is, and
 // reads back.
 func (b *Bench) impair(ctx context.Context, l fault.Link, imps []wire.Impairment) error {
-	imp := wire.Compose(append(imps, healthyLink(b.Network))...)
+	imp := wire.Compose(append(imps, b.healthy(l))...)
 	from, to, err := b.ports(l)
 	if err != nil {
 		return err
@@ -99,12 +100,25 @@ func healthyLink(n plan.Network) wire.Impairment {
 	}
 }
 
+// healthy returns the state of one link without any fault.
+func (b *Bench) healthy(l fault.Link) wire.Impairment {
+	if b.Network.Topology == nil {
+		return healthyLink(b.Network)
+	}
+	return healthyLink(b.Network.Link(b.endpoint(l.From), b.endpoint(l.To)))
+}
+
+func (b *Bench) endpoint(name string) plan.Endpoint {
+	if n, ok := b.Cluster.Node(name); ok {
+		return plan.Endpoint{Name: name, Group: n.GroupName()}
+	}
+	return plan.Endpoint{Name: name}
+}
+
 // ApplyProfile applies the baseline network profile to all links.
 func (b *Bench) ApplyProfile(ctx context.Context) error {
-	if healthyLink(b.Network) == (wire.Impairment{}) {
-		return nil
-	}
-	return b.links.Renew(ctx, b.allLinks())
+	bare := func(l fault.Link) bool { return b.healthy(l) == wire.Impairment{} }
+	return b.links.Renew(ctx, slices.DeleteFunc(b.allLinks(), bare))
 }
 
 // lossOf is what a dose of net.loss asks for.

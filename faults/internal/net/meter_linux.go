@@ -105,7 +105,7 @@ func (m *linkMeter) settle() {
 	m.sure = true
 	for i, l := range m.probes.links {
 		start, end, asked := m.b.steady(l, m.began, m.ready)
-		then, _ := m.b.beside(asked, wire.Impairment{})
+		then, _ := m.b.beside(l, asked, wire.Impairment{})
 		patience := netBase/8 + m.law(then)(0.999)
 		if last := now.Add(-patience); end.After(last) {
 			end, m.sure = last, false
@@ -182,7 +182,7 @@ func (m *linkMeter) watch(ctx context.Context, d fault.Dose) {
 			from, to = fault.Latest(from, start), fault.Earliest(to, end)
 		}
 		was := m.with[i]
-		m.with[i].now, m.with[i].all = m.b.beside(asked, own)
+		m.with[i].now, m.with[i].all = m.b.beside(l, asked, own)
 		same = same && m.with[i] == was
 	}
 	if !same {
@@ -419,7 +419,7 @@ func (m *linkMeter) leftAlone(bad *[]string) time.Duration {
 	var sum []time.Duration
 	for j, l := range m.others {
 		i := len(m.links) + j
-		healthy := m.law(healthyLink(m.b.Network))(0.5)
+		healthy := m.law(m.b.healthy(l))(0.5)
 		extra := beyond(delays(m.untouched(i, arriveBy)), m.host(i)+healthy)
 		sum = append(sum, extra...)
 		if got := stats.Quantile(extra, 0.5); len(extra) >= delayProbes && got > otherMost+m.noise(i) {
@@ -442,7 +442,7 @@ func (m *linkMeter) slowest() (d time.Duration) {
 	now := time.Now()
 	for _, l := range m.links {
 		_, _, asked := m.b.steady(l, now, now)
-		with, _ := m.b.beside(asked, wire.Impairment{})
+		with, _ := m.b.beside(l, asked, wire.Impairment{})
 		d = max(d, m.law(with)(0.999))
 	}
 	return d

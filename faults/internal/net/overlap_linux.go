@@ -51,7 +51,7 @@ func (m *linkMeter) periods(i int, from, to time.Time) (out []overlapPeriod) {
 	all := m.b.onLink(m.probes.links[i], fault.Earliest(m.began, from), to)
 	var held time.Duration
 	for k, s := range all {
-		with, _ := m.b.beside(s.Asked, wire.Impairment{})
+		with, _ := m.b.beside(m.probes.links[i], s.Asked, wire.Impairment{})
 		slowest := m.law(with)(0.999)
 		start, end := s.From.Add(held), s.To
 		if k+1 < len(all) {
@@ -84,8 +84,8 @@ func (m *linkMeter) untouched(i int, patience time.Duration) []datagram {
 
 // beside returns what is on a link beside one fault, and all of it, given what
 // was asked for there.
-func (b *Bench) beside(asked []wire.Impairment, own wire.Impairment) (others, all wire.Impairment) {
-	healthy := healthyLink(b.Network)
+func (b *Bench) beside(l fault.Link, asked []wire.Impairment, own wire.Impairment) (others, all wire.Impairment) {
+	healthy := b.healthy(l)
 	i := slices.Index(asked, own)
 	if i < 0 || own == (wire.Impairment{}) { // a provider that does nothing asks for nothing
 		return wire.Compose(append(slices.Clone(asked), healthy)...), wire.Compose(append(slices.Clone(asked), own, healthy)...)
@@ -99,7 +99,7 @@ func (b *Bench) beside(asked []wire.Impairment, own wire.Impairment) (others, al
 func (b *Bench) slowness(l fault.Link) time.Duration {
 	now := time.Now()
 	_, _, asked := b.steady(l, now, now)
-	with, _ := b.beside(asked, wire.Impairment{})
+	with, _ := b.beside(l, asked, wire.Impairment{})
 	return distributionOf(with)(0.999)
 }
 

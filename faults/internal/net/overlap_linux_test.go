@@ -47,7 +47,7 @@ func TestBesideIsTheOthers(t *testing.T) {
 	own, other := wire.Impairment{Delay: 20 * testTick}, wire.Impairment{Delay: 7 * testTick}
 	b := &Bench{Bench: &fault.Bench{Bed: fault.Bed{Network: plan.Network{Delay: testTick}}}}
 	for _, asked := range [][]wire.Impairment{{own, other}, {other}} {
-		others, all := b.beside(asked, own)
+		others, all := b.beside(fault.Link{}, asked, own)
 		if others.Delay != 8*testTick || all.Delay != 28*testTick {
 			t.Errorf("of %v: others %v, all %v; want 8ms and 28ms", asked, others.Delay, all.Delay)
 		}

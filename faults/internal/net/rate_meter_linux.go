@@ -116,7 +116,7 @@ func (m *rateMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	n := 0
 	for i, l := range m.links {
 		_, _, asked := m.b.steady(l, m.began, time.Now())
-		then, _ := m.b.beside(asked, wire.Impairment{})
+		then, _ := m.b.beside(l, asked, wire.Impairment{})
 		m.with = append(m.with, overlap{then: then, now: then, all: then})
 		got := m.outflowOf(i, w)
 		n += got.n
@@ -352,7 +352,7 @@ func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 	rounds := rateTrains
 	for i, l := range m.links {
 		_, _, asked := m.b.steady(l, from, from)
-		m.with[i].all, _ = m.b.beside(asked, wire.Impairment{})
+		m.with[i].all, _ = m.b.beside(l, asked, wire.Impairment{})
 		if scrambled(m.with[i].all) {
 			rounds = 4 * rateTrains
 		}
@@ -367,7 +367,7 @@ func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 	var all []float64
 	for i, l := range m.links {
 		start, end, asked := m.b.steady(l, from, to) // others may have come or gone
-		m.with[i].all, _ = m.b.beside(asked, wire.Impairment{})
+		m.with[i].all, _ = m.b.beside(l, asked, wire.Impairment{})
 		got := m.outflowOf(i, fault.Spans{{From: start, To: end}})
 		n, all = n+got.n, append(all, got.bits)
 		need := min(2*m.limit, (m.before+m.limit)/2)

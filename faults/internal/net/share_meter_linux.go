@@ -321,7 +321,7 @@ func (m *shareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	var with, without float64
 	for i, l := range m.links {
 		_, _, asked := m.b.steady(l, from, from)
-		others, _ := m.b.beside(asked, wire.Impairment{})
+		others, _ := m.b.beside(l, asked, wire.Impairment{})
 		e := m.expectBeside(i, 1, others)
 		with, without = with+e.with/links, without+e.without/links
 	}

@@ -374,7 +374,8 @@ func StartHelper(b *fault.Bench, g *cgroup.Group, args []string, ns *os.File, fi
 		r.Close()
 		return nil, fmt.Errorf("start helper process: %w", err)
 	}
-	if err := g.Add(t.cmd.Process.Pid); err != nil {
+	// Load processes compete with the nodes, so they do not keep the testbed's CPUs.
+	if err := errors.Join(proc.Pin(t.Pid(), UsableCPUs()), g.Add(t.Pid())); err != nil {
 		t.End()
 		return nil, err
 	}

@@ -44,6 +44,15 @@ func (g *Group) SetBaseline(b Baseline) error {
 	return nil
 }
 
+// AtOwnQuota reports whether the group has the CPU quota of its [Baseline], and no lower one.
+func (g *Group) AtOwnQuota() bool {
+	if g.baseQuota == (Quota{}) {
+		return false
+	}
+	q, err := g.CPUQuota()
+	return err == nil && q == g.baseQuota
+}
+
 // A View is a group's directory in one hierarchy.
 type View struct {
 	Path        string

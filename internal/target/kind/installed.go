@@ -1,6 +1,7 @@
 package kind
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -77,7 +78,7 @@ func (t *Installed) Settings() (config, downstream map[string]string, err error)
 func (t *Installed) GoEnv(n *cluster.Node) []string {
 	procs, _ := strconv.Atoi(t.Nodes.Started(n.Name(), t.Config)["procs"]) // validated
 	if nodes := len(n.Peers()); procs == 0 {
-		procs = (runtime.NumCPU() + nodes - 1) / nodes
+		procs = cmp.Or(n.OwnCPUs(), (runtime.NumCPU()+nodes-1)/nodes)
 	}
 	return []string{"GOMAXPROCS=" + strconv.Itoa(procs)}
 }

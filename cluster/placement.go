@@ -1,0 +1,58 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// A core is a physical core: the SMT siblings that brownout may use, and their NUMA node.
+type core struct {
+	cpus []int
+	numa int
+}
+
+// A layout assigns CPUs to the testbed and to each node.
+type layout struct {
+	testbed []int
+	nodes   [][]int
+}
+
+// place divides whole cores between the testbed and nodes that need at least least CPUs each. The nodes get equally
+// many cores, within one NUMA node where that costs none of them a core. The testbed gets a quarter of the cores if the
+// nodes can spare them, and all that are left over. The error says why the host has too few.
+func place(cores []core, nodes, least int) (layout, error) {
+	if len(cores) <= nodes {
+		return layout{}, fmt.Errorf("%d nodes and the testbed need %d cores, and brownout may use %d",
+			nodes, nodes+1, len(cores))
+	}
+	free := slices.SortedFunc(slices.Values(cores), func(a, b core) int {
+		return cmp.Or(cmp.Compare(a.numa, b.numa), cmp.Compare(a.cpus[0], b.cpus[0]))
+	})
+	each := max(1, (len(free)-(len(free)+3)/4)/nodes)
+	l := layout{nodes: make([][]int, nodes)}
+	for i := nodes - 1; i >= 0; i-- { // from the end: the first core handles most of the host's interrupts
+		from := len(free) - each
+		for k := from; k > 0; k-- {
+			if free[k].numa == free[k+each-1].numa {
+				from = k
+				break
+			}
+		}
+		if l.nodes[i] = cpusOf(free[from : from+each]); len(l.nodes[i]) < least {
+			return layout{}, fmt.Errorf("a node's CPU limit needs %d CPUs, and each node would get %d",
+				least, len(l.nodes[i]))
+		}
+		free = slices.Delete(free, from, from+each)
+	}
+	l.testbed = cpusOf(free)
+	return l, nil
+}
+
+func cpusOf(cores []core) (cpus []int) {
+	for _, c := range cores {
+		cpus = append(cpus, c.cpus...)
+	}
+	slices.Sort(cpus)
+	return cpus
+}

@@ -1,0 +1,133 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"math"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/sys/proc"
+)
+
+// The testbed is placed through the affinity of this process, which its children inherit. A node is placed through the
+// affinity of the thread that starts its programs; see spawn.
+
+// placed holds the placements of this process. Its clusters share the CPUs; those of other processes get no placement.
+var placed struct {
+	sync.Mutex
+	lock    io.Closer // an abstract socket, which disappears with the process
+	testbed map[*Cluster][]int
+}
+
+// place assigns CPUs to the nodes and moves this process to the others, or records why not.
+func (c *Cluster) place() {
+	allowed := proc.AllowedCPUs()
+	c.placement = run.Placement{Allowed: plan.FormatCPUs(allowed)}
+	for _, n := range c.all {
+		n.sandbox.cpus = allowed
+	}
+	l, err := c.layout(allowed)
+	if err == nil {
+		err = c.claim(l.testbed)
+	}
+	if err != nil {
+		c.placement.Why = err.Error()
+		return
+	}
+	c.placement.Testbed, c.placement.Nodes = plan.FormatCPUs(l.testbed), map[string]string{}
+	for i, n := range c.all {
+		n.sandbox.cpus, n.ownCPUs, c.placement.Nodes[n.name] = l.nodes[i], len(l.nodes[i]), plan.FormatCPUs(l.nodes[i])
+	}
+}
+
+func (c *Cluster) layout(allowed []int) (layout, error) {
+	switch {
+	case c.cfg.Unplaced != "":
+		return layout{}, errors.New(c.cfg.Unplaced)
+	case !c.cfg.Place:
+		return layout{}, errors.New("not requested")
+	}
+	least := 1
+	for _, n := range c.all {
+		least = max(least, int(math.Ceil(n.Limits().CPUs)))
+	}
+	return place(readCores("/sys/devices/system/cpu", allowed), len(c.all), least)
+}
+
+// readCores groups CPUs into cores. A CPU whose topology is unknown is a core of its own.
+func readCores(dir string, cpus []int) (cores []core) {
+	index := map[string]int{}
+	for _, cpu := range cpus {
+		at := filepath.Join(dir, "cpu"+strconv.Itoa(cpu))
+		siblings, err := os.ReadFile(filepath.Join(at, "topology/thread_siblings_list"))
+		if i, ok := index[string(siblings)]; ok && err == nil {
+			cores[i].cpus = append(cores[i].cpus, cpu)
+			continue
+		}
+		c := core{cpus: []int{cpu}}
+		if links, _ := filepath.Glob(filepath.Join(at, "node[0-9]*")); links != nil {
+			c.numa, _ = strconv.Atoi(strings.TrimPrefix(filepath.Base(links[0]), "node"))
+		}
+		index[string(siblings)], cores = len(cores), append(cores, c)
+	}
+	return cores
+}
+
+// claim moves this process to the testbed's CPUs, unless another process has placed a cluster on the same CPUs.
+func (c *Cluster) claim(testbed []int) error {
+	placed.Lock()
+	defer placed.Unlock()
+	if placed.lock == nil {
+		lock, err := net.Listen("unix", fmt.Sprintf("@bo-cpus-%x", crc32.ChecksumIEEE([]byte(c.placement.Allowed))))
+		if err != nil {
+			return fmt.Errorf("another cluster on this host has these CPUs (%w)", err)
+		}
+		placed.lock, placed.testbed = lock, map[*Cluster][]int{}
+	}
+	placed.testbed[c] = testbed
+	if err := pinTestbed(); err != nil {
+		delete(placed.testbed, c)
+		return errors.Join(err, pinTestbed())
+	}
+	return nil
+}
+
+// unplace returns the cluster's CPUs to this process.
+func (c *Cluster) unplace() error {
+	placed.Lock()
+	defer placed.Unlock()
+	if placed.testbed[c] == nil {
+		return nil
+	}
+	delete(placed.testbed, c)
+	return pinTestbed()
+}
+
+// pinTestbed moves this process to the CPUs that no node has. Every layout leaves it the first core.
+func pinTestbed() error {
+	cpus := proc.AllowedCPUs()
+	for _, testbed := range placed.testbed {
+		cpus = slices.DeleteFunc(cpus, func(cpu int) bool { return !slices.Contains(testbed, cpu) })
+	}
+	if len(placed.testbed) == 0 {
+		placed.lock.Close()
+		placed.lock = nil
+	}
+	return proc.Pin(os.Getpid(), cpus)
+}
+
+// Placement returns on which CPUs the testbed and the nodes run; see [Config.Place].
+func (c *Cluster) Placement() run.Placement { return c.placement }
+
+// CPUs returns those on which the node runs without a fault.
+func (n *Node) CPUs() []int { return slices.Clone(n.sandbox.cpus) }

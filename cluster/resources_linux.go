@@ -1,0 +1,35 @@
+package cluster
+
+import (
+	"brownout/internal/faultfs"
+	"brownout/internal/plan"
+)
+
+// Resources returns the node's part of [Config.Resources].
+func (n *Node) Resources() plan.Resources {
+	if n.sandbox.c == nil {
+		return plan.Resources{}
+	}
+	return n.sandbox.c.cfg.Resources.Of(n.name, n.group.Name)
+}
+
+// Limits returns the node's limits without faults: the tighter of its container's and its [Node.Resources].
+func (n *Node) Limits() Limits {
+	f, _ := n.furniture()
+	l, r := f.Limits, n.Resources()
+	l.CPUs, l.MemoryBytes = tighter(l.CPUs, r.CPU/100), tighter(l.MemoryBytes, r.MemoryBytes)
+	return l
+}
+
+// tighter returns the lower of two limits, of which 0 is none.
+func tighter[T int64 | float64](a, b T) T {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+func (n *Node) volume() faultfs.Volume {
+	r := n.Resources()
+	return faultfs.Volume{Latency: r.Latency, IOPS: r.IOPS, Bandwidth: r.Bandwidth}
+}

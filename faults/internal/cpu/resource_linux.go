@@ -1,0 +1,18 @@
+package cpu
+
+import (
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/internal/sys/cgroup"
+)
+
+// Resources returns the CPU limit that a node has without a fault.
+func (b *Bench) Resources(n *cluster.Node) []fault.Resource {
+	if n.Resources().CPU == 0 {
+		return nil
+	}
+	d := fault.Dose{"percent": 100 * n.Limits().CPUs}
+	return []fault.Resource{{Name: "cpu", Dose: d, Meter: func() (fault.Meter, error) {
+		return &quotaMeter{b: b, nodes: []*cluster.Node{n}, dose: d, period: cgroup.DefaultPeriod, resource: true}, nil
+	}}}
+}

@@ -1,0 +1,71 @@
+package disk
+
+import (
+	"context"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/internal/faultfs"
+)
+
+// Resources returns the latency and the limits that a node's disk has without a fault.
+func (b *Bench) Resources(n *cluster.Node) (all []fault.Resource) {
+	site, r := fault.Site{Nodes: []string{n.Name()}}, n.Resources()
+	add := func(name string, part faultfs.Parts, d fault.Dose, meter func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)) {
+		all = append(all, fault.Resource{Name: name, Dose: d, Meter: func() (fault.Meter, error) {
+			m, err := meter(b, site, d)
+			return &mountMeter{Meter: &volumeMeter{Meter: m, node: n, part: part}, nodes: []*cluster.Node{n}}, err
+		}})
+	}
+	if r.Latency > 0 {
+		add("disk.latency", faultfs.Latency, fault.Dose{"add_ns": int64(r.Latency)}, meterDisk)
+	}
+	if r.IOPS > 0 {
+		add("disk.iops", faultfs.IOPS, fault.Dose{"limit": r.IOPS}, meterIOPS)
+	}
+	if r.Bandwidth > 0 {
+		add("disk.bandwidth", faultfs.Bandwidth, fault.Dose{"limit_bytes_per_s": r.Bandwidth}, meterDiskRate)
+	}
+	return all
+}
+
+// A volumeMeter verifies one part of a volume, which is always active. The fault's meter takes its baseline on a file
+// that is exempt from the volume, and then measures on one that is subject to this part only.
+type volumeMeter struct {
+	fault.Meter
+	node *cluster.Node
+	part faultfs.Parts
+}
+
+// volumeLook is how long one measurement lasts.
+const volumeLook = 600 * time.Millisecond
+
+func (m *volumeMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+	var probers diskProbers
+	switch m := m.Meter.(type) {
+	case *diskMeter:
+		probers = m.probers
+	case *limitMeter:
+		probers = m.probers
+	}
+	exempt := probers[0]
+	exempt.subjectTo(0)
+	r, err := m.Meter.Baseline(ctx)
+	if err != nil {
+		return r, err
+	}
+	exempt.close()
+	p := newDiskProber(m.node, exempt.op)
+	p.bare, p.size, p.train, p.count = exempt.bare, exempt.size, exempt.train, exempt.count
+	p.subjectTo(m.part)
+	probers[0] = p
+	p.start()
+	return r, nil
+}
+
+func (m *volumeMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, volumeLook+4*d.Duration("add"))
+	defer cancel()
+	return m.Meter.Measure(ctx, d)
+}

@@ -1,0 +1,55 @@
+package memory
+
+import (
+	"context"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/internal/sys/proc"
+)
+
+// Resources returns the memory limit that a node has without a fault.
+func (b *Bench) Resources(n *cluster.Node) []fault.Resource {
+	if n.Resources().MemoryBytes == 0 {
+		return nil
+	}
+	limit := n.Limits().MemoryBytes
+	return []fault.Resource{{Name: "memory", Dose: fault.Dose{"limit_bytes": limit}, Meter: func() (fault.Meter, error) {
+		return &resourceMeter{limitMeter{memoryMeter: memoryMeter{b: b, nodes: []*cluster.Node{n}}, limit: limit}}, nil
+	}}}
+}
+
+// A resourceMeter verifies a limit that the node itself need not reach.
+type resourceMeter struct{ limitMeter }
+
+// fillLargest is the highest limit that the probe fills within fillMost.
+const fillLargest = 1 << 30
+
+func (m *resourceMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	n := m.nodes[0]
+	host, err := proc.ReadMemInfo()
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+	if m.limit > min(fillLargest, int64(host.Available/2)) {
+		if why := m.Undone(ctx, d); why != "" {
+			return fault.No(nil, "%s", why)
+		}
+		limit, err := n.Group().MemoryLimit()
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		return fault.Yes(map[string]any{"bytes": limit},
+			"the kernel reports a limit of %s on the node's processes; it is too large to fill", bytesOf(limit))
+	}
+	peak, err := m.fill(ctx, n, m.limit+m.limit/4+16<<20)
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+	answer, tol := fault.Yes, limitTolerance(m.limit)
+	if peak > m.limit+tol || peak < m.limit-tol {
+		answer = fault.No
+	}
+	return answer(map[string]any{"bytes": peak}, "a probe filled the node's memory to %s (limit %s)", bytesOf(peak),
+		bytesOf(m.limit))
+}

@@ -1,0 +1,67 @@
+package net
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"brownout/faults/internal/fault"
+	"brownout/internal/stats"
+)
+
+// Resources returns the entries of the network's topology, each with the links that it applies to.
+func (b *Bench) Resources() (all []fault.Resource) {
+	top := b.Network.Topology
+	if top == nil {
+		return nil
+	}
+	links := map[int][]fault.Link{}
+	for _, l := range b.allLinks() {
+		i := top.Entry(b.endpoint(l.From), b.endpoint(l.To))
+		links[i] = append(links[i], l)
+	}
+	for i, d := range top.Delays {
+		if links[i] == nil {
+			continue
+		}
+		dose := fault.Dose{"delay_ns": int64(d.Delay)}
+		if d.Jitter > 0 {
+			dose["jitter_ns"] = int64(d.Jitter)
+		}
+		all = append(all, fault.Resource{
+			Name: "network.delay", Site: fault.Site{Links: links[i]}, Dose: dose,
+			Meter: func() (fault.Meter, error) {
+				return &topologyMeter{delayMeter{linkMeter: linkMeter{b: b, links: links[i], paths: links[i]}}}, nil
+			},
+		})
+	}
+	return all
+}
+
+// A topologyMeter compares the absolute one-way latency of fault-free links with their requested delay.
+type topologyMeter struct{ delayMeter }
+
+func (m *topologyMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	healthy := m.b.healthy(m.links[0])
+	want := m.law(healthy)
+	wakeups := fault.StartWakeupProbe(true)
+	fault.Sleep(ctx, want(1)+arriveBy)
+	host, sent := fault.DoubleWakeupJitter(wakeups.Stop()), fault.Spans{{From: m.began, To: time.Now()}}
+	var found fault.Findings
+	var all []time.Duration
+	for i, l := range m.links {
+		got := delays(m.probes.look(i, sent, want(1)+arriveBy))
+		all = append(all, got...)
+		if len(got) < delayProbes {
+			found.TooFew(time.Second, "%s: only %d probes arrived", l, len(got))
+		} else if why, ok := fits(want, got, 0, healthy.Ordered, delayShare, delayLeast, host); !ok {
+			found.Wrong("%s: %s (n=%d)", l, why, len(got))
+		} else if p50 := stats.Quantile(got, 0.5); p50 < want(0) { // a short delay is within the tolerance of none
+			found.Wrong("%s: p50 %s (n=%d)", l, fault.Short(p50), len(got))
+		}
+	}
+	p50, p99 := stats.Quantile(all, 0.5), stats.Quantile(all, 0.99)
+	return found.Answer(map[string]any{"p50_ns": int64(p50), "p99_ns": int64(p99), "n": len(all)},
+		fmt.Sprintf("one-way latency %s (requested %s); p99 %s, n=%d on %s", fault.Short(p50),
+			fault.Short(healthy.Delay), fault.Short(p99), len(all), fault.Plural(len(m.links), "link")))
+}

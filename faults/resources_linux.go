@@ -1,0 +1,196 @@
+package faults
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/cpu"
+	"brownout/faults/internal/disk"
+	"brownout/faults/internal/fault"
+	"brownout/faults/internal/memory"
+	"brownout/faults/internal/net"
+	"brownout/internal/run"
+	"brownout/internal/sys/proc"
+)
+
+const (
+	resourceTries  = 3               // with a new baseline each, because host noise can spoil one
+	resourceWithin = 3 * time.Minute // bounds one try; a link may have a delay of a minute
+	resourceLooks  = 8               // measurements of one try while the probe has too few samples
+	resourceEvery  = time.Second     // between two checks that a resource is still active
+	resourceMisses = 3               // consecutive failed checks; a restart can fail one
+	resourceAtOnce = 3               // disks or sets of links that are probed concurrently
+)
+
+// A resourceCheck is the verification of one resource.
+type resourceCheck struct {
+	fault.Resource
+	meter  fault.Meter
+	event  run.Event
+	misses int
+}
+
+// verifyResources probes every resource and emits the verdicts. The function that it returns keeps checking the
+// kernel's state until its context ends, and revokes the verdict on a resource that is gone.
+func verifyResources(ctx context.Context, b *fault.Bench) (watch func(context.Context), err error) {
+	var all []*resourceCheck
+	check := func(n *cluster.Node, rs ...fault.Resource) (out []*resourceCheck) {
+		for _, r := range rs {
+			if n != nil {
+				r.Site.Nodes = []string{n.Name()}
+			}
+			out = append(out, &resourceCheck{Resource: r})
+		}
+		all = append(all, out...)
+		return out
+	}
+	var alone []*resourceCheck   // their probes need the host's CPUs and memory
+	var lanes [][]*resourceCheck // each runs in order, and beside the others
+	for _, n := range b.Cluster.Boxes() {
+		if err := hostSupports(n); err != nil {
+			return nil, err
+		}
+		if n.Running() { // a job has completed
+			alone = append(alone, check(n, slices.Concat(cpu.At(b).Resources(n), memory.At(b).Resources(n))...)...)
+			lanes = append(lanes, check(n, disk.At(b).Resources(n)...))
+		}
+	}
+	for _, r := range net.At(b).Resources() {
+		lanes = append(lanes, check(nil, r))
+	}
+	verify := func(checks []*resourceCheck) {
+		for _, c := range checks {
+			c.verify(ctx)
+		}
+	}
+	if all != nil {
+		note(b, "verifying %d limits and link delays", len(all))
+	}
+	verify(alone)
+	for some := range slices.Chunk(lanes, resourceAtOnce) {
+		var wg sync.WaitGroup
+		for _, lane := range some {
+			wg.Go(func() { verify(lane) })
+		}
+		wg.Wait()
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(all, func(a, b *resourceCheck) int { return strings.Compare(a.Name, b.Name) })
+	verified := map[string]int{}
+	for _, c := range all {
+		if c.emit(b); c.event.Bit == run.BitYes {
+			verified[c.Name]++
+		}
+	}
+	var counts []string
+	for _, name := range slices.Sorted(maps.Keys(verified)) {
+		counts = append(counts, fmt.Sprintf("%s (%d)", name, verified[name]))
+	}
+	if counts != nil {
+		note(b, "verified: %s", strings.Join(counts, ", "))
+	}
+	return func(ctx context.Context) {
+		for len(all) > 0 && fault.Sleep(ctx, resourceEvery) {
+			for _, c := range all {
+				c.recheck(ctx, b)
+			}
+		}
+	}, nil
+}
+
+// hostSupports returns an [*Unsupported] if the host has less than a node's limit, which then could have no effect.
+func hostSupports(n *cluster.Node) error {
+	tooMuch := func(field, limit, host string) error {
+		return &fault.Unsupported{
+			What: "target.resources." + field, Cure: "lower the limit or remove it",
+			Why: fmt.Sprintf("%s has a limit of %s, and this host has %s", n.Name(), limit, host),
+		}
+	}
+	r := n.Resources()
+	if cpus := cpu.Usable(); r.CPU > 100*float64(cpus) {
+		return tooMuch("cpu", fmt.Sprintf("%.4g CPUs", r.CPU/100), fmt.Sprint(cpus))
+	}
+	if m, err := proc.ReadMemInfo(); err == nil && r.MemoryBytes > int64(m.Total) {
+		return tooMuch("memory", fmt.Sprintf("%d MiB", r.MemoryBytes>>20), fmt.Sprintf("%d MiB", m.Total>>20))
+	}
+	return nil
+}
+
+func (c *resourceCheck) verify(ctx context.Context) {
+	c.event = run.Event{Type: run.ResourceMeasured, Kind: c.Name, Nodes: c.Site.Names(), Requested: c.Dose}
+	for range resourceTries {
+		r, answer, err := c.measure(ctx)
+		c.event.Measured, c.event.Bit, c.event.Text = r.Values, run.BitNo, answer.Why
+		if err != nil {
+			c.event.Bit, c.event.Text = run.BitUnmeasured, err.Error()
+		} else if answer.Yes {
+			c.event.Bit = run.BitYes
+			return
+		}
+	}
+}
+
+func (c *resourceCheck) measure(ctx context.Context) (r fault.Reading, answer fault.Answer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, resourceWithin)
+	defer cancel()
+	if c.meter, err = c.Meter(); err != nil {
+		return r, answer, err
+	}
+	defer c.meter.Close()
+	if _, err := c.meter.Baseline(ctx); err != nil {
+		return r, answer, fmt.Errorf("no baseline: %w", err)
+	}
+	for range resourceLooks {
+		r, answer, err = c.meter.Measure(ctx, c.Dose)
+		if _, unsure := errors.AsType[*fault.UnsureError](err); !unsure {
+			break
+		}
+	}
+	return r, answer, err
+}
+
+// recheck revokes the verdict on a resource that the kernel no longer enforces.
+func (c *resourceCheck) recheck(ctx context.Context, b *fault.Bench) {
+	m, ok := c.meter.(fault.UndoDetector)
+	if !ok || c.event.Bit != run.BitYes {
+		return
+	}
+	why := m.Undone(ctx, c.Dose)
+	if c.misses++; why == "" || ctx.Err() != nil {
+		c.misses = 0
+	}
+	if c.misses == resourceMisses {
+		c.event.Bit, c.event.Text = run.BitNo, why+"; before that: "+c.event.Text
+		c.emit(b)
+	}
+}
+
+func (c *resourceCheck) emit(b *fault.Bench) {
+	b.Emit(c.event)
+	if c.event.Bit != run.BitYes {
+		note(b, "%s not verified on %s: %s", c.Name, strings.Join(c.event.Nodes, ", "), c.event.Text)
+	}
+}
+
+func note(b *fault.Bench, format string, args ...any) {
+	b.Emit(run.Event{Type: run.Note, Text: "resources  " + fmt.Sprintf(format, args...)})
+}
+
+// serialized lets several goroutines call emit.
+func serialized(emit func(run.Event)) func(run.Event) {
+	var mu sync.Mutex
+	return func(e run.Event) {
+		mu.Lock()
+		defer mu.Unlock()
+		emit(e)
+	}
+}

@@ -1,0 +1,67 @@
+package faultfs
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A Volume is the speed of a disk without faults. [Rules] add to it. A zero field is no limit.
+type Volume struct {
+	Latency   time.Duration `json:"latency_ns,omitempty"` // of each fsync and each read
+	IOPS      int64         `json:"iops,omitempty"`
+	Bandwidth int64         `json:"bytes_per_s,omitempty"`
+}
+
+// Parts is a set of the fields of a [Volume].
+type Parts uint8
+
+// The parts of a volume.
+const (
+	Latency Parts = 1 << iota
+	IOPS
+	Bandwidth
+	AllParts = Latency | IOPS | Bandwidth
+)
+
+// Suffix returns the end of the name of a probe file whose operations are subject to these parts only. Probe files
+// without one have the latency, and take nothing from the node's IOPS and bandwidth.
+func (p Parts) Suffix() string { return "+" + string(rune('0'+p)) }
+
+// ofNode reports whether a path below the root is of the node's own programs.
+func ofNode(path string) bool { return !strings.HasPrefix(path, Probing) }
+
+// exemptions returns the parts of the volume that do not apply to a path below the root.
+func exemptions(path string) Parts {
+	if ofNode(path) {
+		return 0
+	}
+	if _, suffix, _ := strings.Cut(path, "+"); suffix != "" {
+		return AllParts &^ Parts(suffix[0]-'0')
+	}
+	return IOPS | Bandwidth
+}
+
+// under returns r with the delays and limits of the volume.
+func (v Volume) under(r Rules) Rules {
+	if v.Latency > 0 {
+		delays := map[Op][]Delay{}
+		maps.Copy(delays, r.Delay)
+		for _, op := range []Op{Fsync, Read} {
+			ds, named := r.Delay[op]
+			if !named {
+				ds = r.Delay[All]
+			}
+			delays[op] = append(slices.Clip(ds), Delay{Add: v.Latency, part: Latency})
+		}
+		r.Delay = delays
+	}
+	if v.IOPS > 0 {
+		r.Limit = append(slices.Clip(r.Limit), Limit{ID: -1, Op: All, Ops: float64(v.IOPS), part: IOPS})
+	}
+	if v.Bandwidth > 0 {
+		r.Limit = append(slices.Clip(r.Limit), Limit{ID: -2, Op: All, Bytes: float64(v.Bandwidth), part: Bandwidth})
+	}
+	return r
+}

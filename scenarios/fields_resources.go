@@ -1,0 +1,86 @@
+package scenarios
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+)
+
+// resourcesSpec reads target.resources into m.
+func resourcesSpec(m *plan.ResourceMap) *spec {
+	sp := limitsSpec("CPU, memory and disk of each node from its start; faults add to them", m, plan.AllNodes)
+	sp.fields = append(sp.fields, field{"overrides", false, &spec{
+		doc:  "resources of single nodes or groups, by name",
+		free: func(name string) *spec { return limitsSpec("resources of a node or a group", m, strings.ToLower(name)) },
+	}})
+	return sp
+}
+
+// limitsSpec reads the resources of one name. Each accepts the values of the fault that shares its mechanism.
+func limitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
+	like := func(kind, parameter, doc, example string, of func(float64) plan.Resources) *spec {
+		k, _ := plan.KindNamed(kind)
+		p, _ := param(k, parameter)
+		k.Params = nil // a resource has no jitter
+		params := plan.Params{}
+		sp := paramSpec(k, p, &params)
+		parse := sp.leaf.set
+		sp.doc, sp.leaf.example, sp.leaf.set = doc, example, func(t string) error {
+			if err := parse(t); err != nil {
+				return err
+			}
+			addResources(m, name, of(params.Float(p.Key())))
+			return nil
+		}
+		return sp
+	}
+	cpu := like("cpu.quota", "percent", "CPU limit: 1.5 (CPUs), 500m or 50%", "500m",
+		func(v float64) plan.Resources { return plan.Resources{CPU: v} })
+	cpu.leaf.respell = func(t string) string { return quantity.AsCPUPercent(withUnit(t, " cpu")) }
+	cpu.or = []*spec{{leaf: &leaf{example: "1", integer: true, most: 64}}}
+	memory := like("memory.limit", "limit", "memory limit, page cache included; the node cannot swap", "512Mi",
+		func(v float64) plan.Resources { return plan.Resources{MemoryBytes: int64(v)} })
+	memory.leaf.respell = func(t string) string { return quantity.AsSize(withUnit(t, "B")) }
+	memory.or = []*spec{{leaf: &leaf{example: "536870912", integer: true, most: 1 << 53}}}
+	bandwidth := like("disk.rate", "limit", "throughput of reads and writes together", "125MiB/s",
+		func(v float64) plan.Resources { return plan.Resources{Bandwidth: int64(v)} })
+	bandwidth.leaf.pattern += "|^" + numberPattern + `[kmg]i(/s)?$`
+	bandwidth.leaf.respell = func(t string) string {
+		if size := strings.TrimSuffix(t, "/s"); strings.HasSuffix(strings.ToLower(size), "i") { // Kubernetes' 125Mi
+			return size + "B/s"
+		}
+		return quantity.AsByteRate(t)
+	}
+	pod := []field{{"cpu", false, cpu}, {"memory", false, memory}}
+	return &spec{
+		doc: doc, absent: map[string]string{"requests": "nodes have no reservations, only limits; remove requests"},
+		fields: append(pod[:2:2],
+			field{"limits", false, &spec{doc: "cpu and memory, nested as in a Kubernetes pod", fields: pod}},
+			field{"disk", false, &spec{doc: "the node's volume", fields: []field{
+				{"latency", false, like("disk.delay", "add", "latency added to each fsync and each uncached read", "1ms",
+					func(v float64) plan.Resources { return plan.Resources{Latency: time.Duration(v)} })},
+				{"iops", false, like("disk.iops", "limit", "file operations per second, of all classes together", "3000",
+					func(v float64) plan.Resources { return plan.Resources{IOPS: int64(v)} })},
+				{"bandwidth", false, bandwidth},
+			}, absent: map[string]string{"throughput": "write bandwidth"}}},
+		),
+	}
+}
+
+func addResources(m *plan.ResourceMap, name string, r plan.Resources) {
+	if *m == nil {
+		*m = plan.ResourceMap{}
+	}
+	(*m)[name] = r.Over((*m)[name])
+}
+
+// withUnit gives a bare number the unit that Kubernetes implies.
+func withUnit(t, unit string) string {
+	if v, err := strconv.ParseFloat(t, 64); err == nil {
+		return strconv.FormatFloat(v, 'f', -1, 64) + unit
+	}
+	return t
+}

@@ -1,0 +1,165 @@
+package scenarios
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/selector"
+	"brownout/internal/target/program"
+)
+
+// endpoints returns the target's nodes, and all names that stand for some of them.
+func (t Target) endpoints() (nodes []plan.Endpoint, names []string) {
+	for _, p := range program.Planned(t.planned()) {
+		nodes, names = append(nodes, plan.Endpoint{Name: p.Name, Group: p.Group}), append(names, p.Name, p.Group)
+	}
+	slices.Sort(names)
+	return nodes, append(slices.Compact(names), plan.AllNodes)
+}
+
+func unknownName(path, what, name string, names []string) problem {
+	return problem{
+		path: path, msg: fmt.Sprintf("there is no %s %q", what, name), needs: inExtent,
+		hint: cmp.Or(nearest.Hint(name, names), "names: "+strings.Join(names, ", ")),
+	}
+}
+
+// resourceProblems checks target.resources, target.placement and the network's regions and delays.
+func (s *Scenario) resourceProblems() (out []problem) {
+	t := s.Target
+	if !slices.Contains([]string{"", plan.PlacementAuto, plan.PlacementOff}, t.Placement) {
+		out = append(out, problem{path: "target.placement", msg: fmt.Sprintf("%q is not auto or off", t.Placement)})
+	}
+	_, names := t.endpoints()
+	for _, name := range slices.Sorted(maps.Keys(t.Resources)) {
+		r := t.Resources[name]
+		if !slices.Contains(names, name) {
+			out = append(out, unknownName("target.resources.overrides."+name, "node or group", name, names))
+		}
+		if r.CPU < 0 || min(r.MemoryBytes, int64(r.Latency), r.IOPS, r.Bandwidth) < 0 {
+			out = append(out, problem{path: "target.resources", msg: "a resource of " + name + " is negative"})
+		}
+	}
+	if t.Resources.LimitsDisk() {
+		if t.Disk == diskPlain {
+			out = append(out, problem{
+				path: "target.disk", msg: "resources.disk requires slowfs, but the target has disk: " + diskPlain,
+				hint: "write disk: " + diskSlowFS,
+			})
+		}
+		for i, f := range s.Timeline.Faults {
+			if slices.Contains(loopProviders, f.Provider) {
+				out = append(out, problem{
+					path: fmt.Sprintf("timeline.faults[%d].%s.provider", i, f.Kind), hint: "write provider: fuse",
+					msg: f.Provider + " needs a loop device but resources.disk needs slowfs, and a node has only one disk",
+				})
+			}
+		}
+	}
+	return append(out, s.topologyProblems()...)
+}
+
+func (s *Scenario) topologyProblems() (out []problem) {
+	top := s.Network.Topology
+	if top == nil {
+		return nil
+	}
+	ends, names := s.Target.endpoints()
+	ends, names = append(ends, plan.Endpoint{Name: selector.Client}), append(names, selector.Client)
+	regions, regionOf := slices.Sorted(maps.Keys(top.Regions)), map[string]string{}
+	for _, region := range regions {
+		path := "network.regions." + region
+		if !selector.ValidGroup(region) || slices.Contains(names, region) {
+			out = append(out, problem{
+				path: path, msg: fmt.Sprintf("%q cannot name a region", region),
+				hint: "use a-z, 0-9, _ and -, and no name of a node, a group or a selector",
+			})
+			continue
+		}
+		for _, name := range top.Regions[region] {
+			if !slices.Contains(names, name) {
+				out = append(out, unknownName(path, "node or group", name, names))
+			}
+		}
+		for _, e := range ends {
+			if other := regionOf[e.Name]; top.Includes(region, e) && other != "" {
+				out = append(out, problem{path: path, msg: e.Name + " is also in " + other, hint: "remove it from one"})
+			} else if top.Includes(region, e) {
+				regionOf[e.Name] = region
+			}
+		}
+	}
+	names = append(names, regions...)
+	applies := map[int]bool{}
+	for _, from := range ends {
+		for _, to := range ends {
+			if from != to {
+				applies[top.Entry(from, to)] = true
+			}
+		}
+	}
+	for i, d := range top.Delays {
+		path, before := fmt.Sprintf("network.delays[%d]", i), len(out)
+		for _, name := range slices.Concat(d.Between, d.From, d.To) {
+			if !slices.Contains(names, name) {
+				out = append(out, unknownName(path, "node, group or region", name, names))
+			}
+		}
+		out = append(out, validateTimes(path, d.Delay, time.Minute)...)
+		switch {
+		case (d.Between == nil) == (d.From == nil) || (d.From == nil) != (d.To == nil):
+			out = append(out, problem{path: path, msg: "set either between, or from and to", needs: []string{path}})
+		case d.Jitter < 0 || d.Jitter > max(d.Delay, 0):
+			out = append(out, problem{
+				path: path + ".jitter", hint: "write " + setTo("jitter", d.Delay), needs: []string{path},
+				msg: fmt.Sprintf("%s is out of range (0s to the one-way delay)", quantity.Duration(d.Jitter)),
+			})
+		case len(out) == before && !applies[i]:
+			out = append(out, problem{
+				path: path, msg: "the entry applies to no link", needs: append([]string{"network"}, inExtent...),
+				hint: "name two different endpoints; a later entry replaces an earlier one, so put general ones first",
+			})
+		}
+	}
+	return out
+}
+
+// withRegions returns s with the regions in its faults' selectors replaced by their nodes.
+func (s Scenario) withRegions() Scenario {
+	top := s.Network.Topology
+	if top == nil {
+		return s
+	}
+	expand := func(text string) string {
+		sides := strings.Split(text, "|")
+		for i, side := range sides {
+			words := strings.Split(side, ",")
+			for k, w := range words {
+				members := slices.Clone(top.Regions[strings.TrimSpace(w)])
+				if members = slices.DeleteFunc(members, func(m string) bool { return m == selector.Client }); len(members) > 0 {
+					words[k] = strings.Replace(w, strings.TrimSpace(w), strings.Join(members, ","), 1)
+				}
+			}
+			sides[i] = strings.Join(words, ",")
+		}
+		return strings.Join(sides, "|")
+	}
+	s.Timeline.Faults = slices.Clone(s.Timeline.Faults)
+	for i := range s.Timeline.Faults {
+		f := &s.Timeline.Faults[i]
+		f.On, f.From, f.To, f.Split, f.Params = expand(f.On), expand(f.From), expand(f.To), expand(f.Split), f.Params.Clone()
+		for _, shape := range []string{"isolate", "bridge"} {
+			if words := f.Params.String(shape); words != "" {
+				f.Params[shape] = expand(words)
+			}
+		}
+	}
+	return s
+}
