@@ -32,6 +32,7 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 		b.field("", "tags: %s", strings.Join(p.Tags, ", "))
 	}
 	planCluster(b, p)
+	planResources(b, p)
 	own := p.Target.Program != nil || len(p.Target.Groups) > 0 // the user's commands are never shortened
 	b.list("Commands", commandLines(commands, t.Details || own))
 	planSteps(b, p.Target, commands)

@@ -2,8 +2,12 @@ package text
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -21,13 +25,33 @@ func resources(b *printer, r run.Result) {
 	if len(r.Resources) > 0 {
 		b.WriteString("\nResources\n")
 	}
-	for _, x := range r.Resources {
+	all := r.Resources
+	if !b.Details {
+		all = mergeVerified(all)
+	}
+	for _, x := range all {
 		verdict := "not verified"
 		if x.Verified == run.BitYes {
 			verdict = "verified"
 		}
 		b.printf("  %s\n      %s: %s\n", b.marked(string(x.Verified), ResourceName(x)), verdict, x.Why)
 	}
+}
+
+// mergeVerified joins the verified entries that have the same name and request. The first one's measurement stands
+// for all.
+func mergeVerified(all []run.Resource) (out []run.Resource) {
+	for _, x := range all {
+		i := slices.IndexFunc(out, func(o run.Resource) bool {
+			return o.Verified == run.BitYes && o.Name == x.Name && Params(o.Requested) == Params(x.Requested)
+		})
+		if i < 0 || x.Verified != run.BitYes {
+			out = append(out, x)
+			continue
+		}
+		out[i].Nodes = slices.Concat(out[i].Nodes, x.Nodes)
+	}
+	return out
 }
 
 // resourcesPage is the part of summary.md about resources.
@@ -38,4 +62,39 @@ func resourcesPage(b *printer, r run.Result) {
 	for _, x := range r.Resources {
 		b.printf("| %s | %s %s | %s |\n", ResourceName(x), Mark(string(x.Verified)), x.Verified, x.Why)
 	}
+}
+
+// planResources prints the regions, link delays and resources of a plan.
+func planResources(b *printer, p *plan.Plan) {
+	var lines []string
+	if top := p.Network.Topology; top != nil {
+		for _, name := range slices.Sorted(maps.Keys(top.Regions)) {
+			lines = append(lines, "region "+name+": "+strings.Join(top.Regions[name], ", "))
+		}
+		for _, d := range top.Delays {
+			ends := strings.Join(d.From, ", ") + " → " + strings.Join(d.To, ", ")
+			if len(d.Between) == 1 {
+				ends = "within " + d.Between[0]
+			} else if d.Between != nil {
+				ends = strings.Join(d.Between, " ↔ ")
+			}
+			lines = append(lines, joined(", ", ends+": "+quantity.Duration(d.Delay)+" one way",
+				nonZero("jitter ", d.Jitter, quantity.Duration)))
+		}
+	}
+	b.list("Links", lines)
+	lines = nil
+	for _, name := range slices.Sorted(maps.Keys(p.Target.Resources)) {
+		r, cpu := p.Target.Resources[name], ""
+		if r.CPU > 0 {
+			cpu = fmt.Sprintf("cpu %.4g", r.CPU/100)
+		}
+		lines = append(lines, name+": "+joined(", ", cpu, nonZero("memory ", r.MemoryBytes, quantity.Size),
+			nonZero("disk latency ", r.Latency, quantity.Duration), nonZero("IOPS ", r.IOPS, quantity.Count),
+			nonZero("bandwidth ", r.Bandwidth, quantity.ByteRate)))
+	}
+	if p.Target.Placement == plan.PlacementOff {
+		lines = append(lines, "CPU placement off")
+	}
+	b.list("Resources", lines)
 }
