@@ -7,10 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/pprof"
-	"slices"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"brownout/kvserver/internal/transport"
 )
@@ -28,6 +25,11 @@ const redisVersion = "7.0.0"
 //	POST /transfer     {"shard":0,"to":"n2"}; without to, to whoever is most up to date
 //	POST /stepdown     {"shard":0}: the same, to whoever is most up to date
 //	POST /snapshot     take a snapshot of all shards now
+//	POST /compact      the same, and delete the log entries that it covers
+//	POST /defragment   rewrite the file of log "bolt"
+//	GET  /storage      Storage
+//	POST /members/add  MemberRequest, to the shard's leader
+//	POST /members/remove MemberRequest, to the shard's leader
 //	POST /fault/gcpause {"length_ns":n}: stop the world for so long; answers {"pause_ns":m}
 //	GET  /clock        Clocks
 //	POST /fault/clock  ClockRequest: set the wall clock wrong; {} makes it right
@@ -62,24 +64,29 @@ type action func(ctx context.Context, in json.RawMessage) (any, error)
 func (s *server) adminMux(ctx context.Context) *http.ServeMux {
 	mux := http.NewServeMux()
 	for pattern, do := range map[string]action{
-		"GET /status":         func(context.Context, json.RawMessage) (any, error) { return s.status(), nil },
-		"GET /metrics":        func(context.Context, json.RawMessage) (any, error) { return s.metrics(), nil },
-		"GET /statehash":      s.stateHash,
-		"POST /kick":          s.kick,
-		"POST /transfer":      s.transfer,
-		"POST /stepdown":      s.stepDown,
-		"POST /snapshot":      s.snapshot,
-		"POST /fault/gcpause": s.gcPause,
-		"GET /clock":          s.clock.read,
-		"POST /fault/clock":   s.clock.serve,
-		"POST /fault/gcstorm": s.storm.serve,
-		"POST /fault/lock":    s.lockFault,
-		"POST /fault/codec":   s.codecFault,
-		"POST /profile":       s.profile,
-		"GET /settings":       s.settings,
-		"POST /codec":         s.setCodec,
-		"GET /collector":      collector,
-		"POST /collector":     s.setCollector,
+		"GET /status":          func(context.Context, json.RawMessage) (any, error) { return s.status(), nil },
+		"GET /metrics":         func(context.Context, json.RawMessage) (any, error) { return s.metrics(), nil },
+		"GET /statehash":       s.stateHash,
+		"POST /kick":           s.kick,
+		"POST /transfer":       s.transfer,
+		"POST /stepdown":       s.stepDown,
+		"POST /snapshot":       s.inAllShards((*group).snapshot),
+		"POST /compact":        s.inAllShards((*group).compact),
+		"POST /defragment":     s.inAllShards((*group).defragment),
+		"GET /storage":         s.storage,
+		"POST /members/add":    s.changeMembers((*group).addMember),
+		"POST /members/remove": s.changeMembers((*group).removeMember),
+		"POST /fault/gcpause":  s.gcPause,
+		"GET /clock":           s.clock.read,
+		"POST /fault/clock":    s.clock.serve,
+		"POST /fault/gcstorm":  s.storm.serve,
+		"POST /fault/lock":     s.lockFault,
+		"POST /fault/codec":    s.codecFault,
+		"POST /profile":        s.profile,
+		"GET /settings":        s.settings,
+		"POST /codec":          s.setCodec,
+		"GET /collector":       collector,
+		"POST /collector":      s.setCollector,
 	} {
 		mux.Handle(pattern, adminHandler(ctx, do))
 	}
@@ -175,7 +182,7 @@ func (s *server) stepDown(ctx context.Context, in json.RawMessage) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	return done, g.transferTo(ctx, slices.DeleteFunc(slices.Clone(s.c.Peers), func(p Peer) bool { return p.ID == s.c.ID }))
+	return done, g.transferTo(ctx, without(g.voters(), s.c.ID))
 }
 
 func (s *server) transfer(ctx context.Context, in json.RawMessage) (any, error) {
@@ -188,22 +195,12 @@ func (s *server) transfer(ctx context.Context, in json.RawMessage) (any, error) 
 	case req.To == s.c.ID:
 		return nil, errors.New("cannot transfer leadership to itself")
 	}
-	for _, p := range s.c.Peers {
+	for _, p := range g.voters() {
 		if p.ID == req.To {
 			return done, g.transferTo(ctx, []Peer{p})
 		}
 	}
 	return nil, fmt.Errorf("%w: unknown peer %q", errBadRequest, req.To)
-}
-
-func (s *server) snapshot(ctx context.Context, _ json.RawMessage) (any, error) {
-	var errs []error
-	for _, g := range s.groups {
-		if err := await(ctx, g.raft.Snapshot()); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
-			errs = append(errs, err)
-		}
-	}
-	return done, errors.Join(errs...)
 }
 
 const maxPause = time.Minute

@@ -1,6 +1,10 @@
 package kvserver
 
-import "golang.org/x/sys/unix"
+import (
+	"time"
+
+	"golang.org/x/sys/unix"
+)
 
 // kernelClocks reads the clocks that a time namespace may shift.
 func kernelClocks() (monotonic, boottime int64) {
@@ -9,4 +13,11 @@ func kernelClocks() (monotonic, boottime int64) {
 		return 0, 0
 	}
 	return m.Nano(), b.Nano()
+}
+
+// cpuTime returns the CPU time that the process has used.
+func cpuTime() time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &t) // 0 on failure
+	return time.Duration(t.Nano())
 }

@@ -34,6 +34,7 @@ type testCluster struct {
 	nodes []*testNode
 	procs []*exec.Cmd                       // instead of nodes
 	store func(raft.LogStore) raft.LogStore // around the nodes' logs
+	disks []testDisk                        // instead of store: one for each node
 }
 
 type testNode struct {
@@ -52,7 +53,12 @@ func startCluster(tb testing.TB, n int, tune func(*Config), under func(id string
 func startClusterOn(tb testing.TB, n int, tune func(*Config), under func(string, link) link, store func(raft.LogStore) raft.LogStore) *testCluster {
 	tb.Helper()
 	k := &testCluster{tb: tb, conf: testConfigs(tb, n, tune), nodes: make([]*testNode, n), store: store}
-	tb.Cleanup(func() {
+	return k.startAll(under)
+}
+
+func (k *testCluster) startAll(under func(string, link) link) *testCluster {
+	k.tb.Helper()
+	k.tb.Cleanup(func() {
 		for i := range k.nodes {
 			k.stop(i)
 		}
@@ -96,6 +102,9 @@ func (k *testCluster) start(i int, under func(id string, l link) link) {
 		k.tb.Fatal(err)
 	}
 	between := seams{store: k.store}
+	if k.disks != nil {
+		between.store = func(s raft.LogStore) raft.LogStore { return delayedLog{s, &k.disks[i]} }
+	}
 	if under != nil {
 		between.link = func(l link) link { return under(c.ID, l) }
 	}

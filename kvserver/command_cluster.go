@@ -53,15 +53,15 @@ func (p Peer) address() (host string, port int) {
 
 // clusterSlots lists ranges of slots: first, last, the leader, the others.
 func (f *front) clusterSlots(w *respWriter) {
-	owners := f.owners()
+	peers, owners := f.owners()
 	w.array(len(owners))
 	for i, lead := range owners {
 		first, last := slots.Range(i, len(owners))
-		w.array(2 + len(f.c.Peers))
+		w.array(2 + len(peers))
 		w.number(int64(first))
 		w.number(int64(last))
-		others := slices.Delete(slices.Clone(f.c.Peers), lead, lead+1)
-		for _, p := range append([]Peer{f.c.Peers[lead]}, others...) {
+		others := slices.Delete(slices.Clone(peers), lead, lead+1)
+		for _, p := range append([]Peer{peers[lead]}, others...) {
 			host, port := p.address()
 			w.array(3)
 			w.bulk(host)
@@ -73,7 +73,7 @@ func (f *front) clusterSlots(w *respWriter) {
 
 // clusterShards lists the shards in the words of Redis 7.
 func (f *front) clusterShards(w *respWriter) {
-	owners := f.owners()
+	peers, owners := f.owners()
 	w.array(len(owners))
 	for i, lead := range owners {
 		first, last := slots.Range(i, len(owners))
@@ -83,8 +83,8 @@ func (f *front) clusterShards(w *respWriter) {
 		w.number(int64(first))
 		w.number(int64(last))
 		w.bulk("nodes")
-		w.array(len(f.c.Peers))
-		for j, p := range f.c.Peers {
+		w.array(len(peers))
+		for j, p := range peers {
 			host, port := p.address()
 			role := "replica"
 			if j == lead {
@@ -105,38 +105,29 @@ func (f *front) clusterShards(w *respWriter) {
 	}
 }
 
-// leaders returns each shard's leader's place among the peers, -1 where none is known, and how many are.
-func (f *front) leaders() (leaders []int, known int) {
-	for _, g := range f.groups {
-		lead := g.leader()
-		if leaders = append(leaders, lead); lead >= 0 {
-			known++
-		}
-	}
-	return leaders, known
-}
-
-// owners returns the place among the peers of the node that clients should take for
-// each shard's leader. Where none is known, this node stands in: it does answer, and
+// owners returns the nodes, and for each shard the index of the node that clients should
+// take for its leader. Where none is known, this node stands in: it does answer, and
 // will say where the leader is as soon as there is one. A shard that were missing
 // would be missing to a client until it asks again, which may take a minute.
-func (f *front) owners() []int {
-	owners, _ := f.leaders()
-	for i, lead := range owners {
-		if lead < 0 {
-			owners[i] = slices.IndexFunc(f.c.Peers, func(p Peer) bool { return p.ID == f.c.ID })
+func (f *front) owners() (peers []Peer, owners []int) {
+	peers = f.groups[0].voters()
+	for _, g := range f.groups {
+		p := g.contact()
+		if indexOf(peers, p.ID) < 0 {
+			peers = append(peers, p)
 		}
+		owners = append(owners, indexOf(peers, p.ID))
 	}
-	return owners
+	return peers, owners
 }
 
 // clusterNodes has a line for each node:
 //
 //	id host:port@port flags master-id ping pong epoch link-state slots...
 func (f *front) clusterNodes() string {
-	owners := f.owners()
+	peers, owners := f.owners()
 	var b strings.Builder
-	for i, p := range f.c.Peers {
+	for i, p := range peers {
 		flags, master, ranges := "slave", "-", ""
 		for shard, lead := range owners {
 			switch {
@@ -144,7 +135,7 @@ func (f *front) clusterNodes() string {
 				first, last := slots.Range(shard, len(owners))
 				ranges += fmt.Sprintf(" %d-%d", first, last)
 			case master == "-":
-				master = nodeID(f.c.Peers[lead].ID)
+				master = nodeID(peers[lead].ID)
 			}
 		}
 		if ranges != "" {
@@ -161,21 +152,20 @@ func (f *front) clusterNodes() string {
 }
 
 func (f *front) clusterInfo() string {
-	leaders, known := f.leaders()
-	state, led, sizes, term := "ok", 0, map[int]bool{}, uint64(0)
-	if known < len(leaders) {
-		state = "fail"
-	}
-	for i, lead := range leaders {
-		term = max(term, f.groups[i].raft.CurrentTerm())
-		if lead >= 0 {
-			first, last := slots.Range(i, len(leaders))
-			led += last - first + 1
-			sizes[lead] = true
+	state, led, sizes, term := "ok", 0, map[string]bool{}, uint64(0)
+	for i, g := range f.groups {
+		term = max(term, g.raft.CurrentTerm())
+		lead, known := g.leader()
+		if !known {
+			state = "fail"
+			continue
 		}
+		first, last := slots.Range(i, len(f.groups))
+		led += last - first + 1
+		sizes[lead.ID] = true
 	}
 	return fmt.Sprintf("cluster_enabled:1\r\ncluster_state:%s\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%d\r\n"+
 		"cluster_slots_pfail:0\r\ncluster_slots_fail:%d\r\ncluster_known_nodes:%d\r\ncluster_size:%d\r\n"+
 		"cluster_current_epoch:%d\r\ncluster_my_epoch:%d\r\n",
-		state, slots.Count, led, slots.Count-led, len(f.c.Peers), len(sizes), term, term)
+		state, slots.Count, led, slots.Count-led, len(f.groups[0].voters()), len(sizes), term, term)
 }

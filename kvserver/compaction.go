@@ -1,11 +1,6 @@
 package kvserver
 
-import (
-	"context"
-	"errors"
-
-	"github.com/hashicorp/raft"
-)
+import "context"
 
 // boundLog keeps the log from outgrowing the state. The library counts entries, of
 // which each holds up to a whole batch of commands. So a snapshot is also made when
@@ -31,7 +26,7 @@ func (g *group) shortenLog(ctx context.Context) error {
 		return err
 	}
 	if g.store.logs.BytesAfter(index) > limit {
-		if err := await(ctx, g.raft.Snapshot()); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		if err := g.snapshot(ctx); err != nil {
 			return err
 		}
 		if index, limit, err = g.newestSnapshot(); err != nil {

@@ -19,12 +19,13 @@ import (
 
 // Config describes one node. Zero values mean the default written beside the field.
 type Config struct {
-	ID     string `json:"id"`     // this node's name, as in peers
-	Dir    string `json:"dir"`    // the node's data directory, private to it; created if absent
-	Client string `json:"client"` // listen address for clients (Redis protocol): host:port, or several separated by commas; redirects use the first
-	Raft   string `json:"raft"`   // address for the other nodes (Raft): host:port
-	Admin  string `json:"admin"`  // path of the admin Unix socket (at most about 100 bytes); "" for none
-	Peers  []Peer `json:"peers"`  // all nodes, this one included; must not change after the cluster's first start
+	ID     string `json:"id"`             // this node's name, as in peers
+	Dir    string `json:"dir"`            // the node's data directory, private to it; created if absent
+	Client string `json:"client"`         // listen address for clients (Redis protocol): host:port, or several separated by commas; redirects use the first
+	Raft   string `json:"raft"`           // address for the other nodes (Raft): host:port
+	Admin  string `json:"admin"`          // path of the admin Unix socket (at most about 100 bytes); "" for none
+	Peers  []Peer `json:"peers"`          // all nodes at this node's first start, this one included; membership changes need no edit
+	Join   bool   `json:"join,omitempty"` // start empty and wait to be added to a running cluster, instead of founding one
 
 	Log   string `json:"log,omitempty"`   // storage of the Raft log: "wal" (default), "bolt", or "memory", which is lost when the process exits
 	Reads string `json:"reads,omitempty"` // read mode: "readindex" (default), "lease", "local"
@@ -75,9 +76,12 @@ type Config struct {
 	CacheMiss    Duration `json:"cache_miss,omitempty"`    // after a restart, the first read of each key takes this long, one read at a time; default off
 	CacheTimeout Duration `json:"cache_timeout,omitempty"` // a cache miss that takes longer fails and leaves its key uncached; default 200ms
 
-	Defend        bool     `json:"defend,omitempty"`         // turns all defences on; default off
-	DropAbandoned bool     `json:"drop_abandoned,omitempty"` // drop queued writes whose client has closed its connection; default off
-	MaxQueueWait  Duration `json:"max_queue_wait,omitempty"` // refuse commands that have been queued for this long; default off, 250ms with defend
+	Defend        bool     `json:"defend,omitempty"`          // turns all defences on; default off
+	DropAbandoned bool     `json:"drop_abandoned,omitempty"`  // drop queued writes whose client has closed its connection; default off
+	MaxQueueWait  Duration `json:"max_queue_wait,omitempty"`  // refuse commands that have been queued for this long; default off, 250ms with defend
+	StepDownAfter Duration `json:"step_down_after,omitempty"` // a leader steps down if one append to its log takes this long; default off, 1s with defend
+	HandOver      bool     `json:"hand_over,omitempty"`       // a leader that is much slower than its followers hands over; default off
+	HandOverPause Duration `json:"hand_over_pause,omitempty"` // time after a handover in which neither node hands over again; default 5s
 
 	Downstream *Downstream `json:"downstream,omitempty"` // a cache to which the leader also writes each key (write-through); none if absent
 
@@ -182,8 +186,12 @@ func (c Config) withDefaults() (Config, error) {
 	c.LogLevel = cmp.Or(c.LogLevel, "info")
 	c.CacheTimeout = cmp.Or(c.CacheTimeout, Duration(200*time.Millisecond))
 	if c.Defend {
-		c.DropAbandoned = true
+		c.DropAbandoned, c.HandOver = true, true
+		c.StepDownAfter = cmp.Or(c.StepDownAfter, Duration(time.Second))
 		c.MaxQueueWait = cmp.Or(c.MaxQueueWait, Duration(250*time.Millisecond))
+	}
+	if c.HandOver {
+		c.HandOverPause = cmp.Or(c.HandOverPause, Duration(5*time.Second))
 	}
 	if c.Downstream != nil {
 		d := c.Downstream.withDefaults()
@@ -288,6 +296,8 @@ func (c Config) checkNumbers() (errs []error) {
 		{"max_queue_wait", c.MaxQueueWait, 0},
 		{"cache_miss", c.CacheMiss, 0},
 		{"cache_timeout", c.CacheTimeout, 0},
+		{"step_down_after", c.StepDownAfter, 0},
+		{"hand_over_pause", c.HandOverPause, 0},
 		{"snapshot_interval", c.SnapshotInterval, least},
 	} {
 		if d.v < d.min {

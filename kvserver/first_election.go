@@ -17,14 +17,14 @@ import (
 func (s *server) kickOff(ctx context.Context) error {
 	var own []*group
 	for _, g := range s.groups {
-		if g.fresh && g.stand || len(s.c.Peers) == 1 {
+		if g.fresh && g.stand || len(g.voters()) == 1 && g.voters()[0].ID == s.c.ID {
 			own = append(own, g)
 		}
 	}
 	if len(own) == 0 {
 		return nil
 	}
-	s.awaitPeers(ctx)
+	s.awaitPeers(ctx, own[0].voters())
 	all := errgroup.Group{}
 	for _, g := range own {
 		all.Go(func() error { return g.kickOff(ctx) })
@@ -53,9 +53,9 @@ func (g *group) kickOff(ctx context.Context) error {
 }
 
 // awaitPeers waits until all peers listen, or a quorum does and a second has gone by.
-func (s *server) awaitPeers(ctx context.Context) {
+func (s *server) awaitPeers(ctx context.Context, voters []Peer) {
 	start := time.Now()
-	missing := slices.DeleteFunc(slices.Clone(s.c.Peers), func(p Peer) bool { return p.ID == s.c.ID })
+	missing := without(voters, s.c.ID)
 	retry := time.NewTicker(500 * time.Microsecond)
 	defer retry.Stop()
 	for {
@@ -66,7 +66,7 @@ func (s *server) awaitPeers(ctx context.Context) {
 			}
 			return err == nil
 		})
-		if len(missing) == 0 || len(missing) <= (len(s.c.Peers)-1)/2 && time.Since(start) > time.Second {
+		if len(missing) == 0 || len(missing) <= (len(voters)-1)/2 && time.Since(start) > time.Second {
 			return
 		}
 		select {

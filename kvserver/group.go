@@ -1,10 +1,8 @@
 package kvserver
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,6 +33,10 @@ type group struct {
 	writes  *proposer
 	reads   *confirmer
 	changes leaderChanges
+	peers   *surveyor
+
+	heir     atomic.Pointer[Peer] // the leader after this node has resigned, until Raft knows one
+	changing chan struct{}        // holds a token during a membership change
 
 	proposing chan struct{} // closed when the proposer has ended
 }
@@ -43,12 +45,13 @@ func newGroup(s *server, index int) *group {
 	g := &group{
 		c: s.c, index: index, log: s.log, clock: &s.clock, notes: s.notes, down: &s.down,
 		fsm: newFSM(s.c), leads: make(chan bool, 16), proposing: make(chan struct{}),
+		peers: &s.peers, changing: make(chan struct{}, 1),
 	}
 	g.c.Dir = s.c.groupDir(index)
 	if s.c.Shards > 1 {
 		g.log = s.log.Named(fmt.Sprint("shard", index))
 	}
-	g.stand = s.c.Kick && (s.c.Shards == 1 || s.c.Peers[index%len(s.c.Peers)].ID == s.c.ID)
+	g.stand = s.c.Kick && !s.c.Join && (s.c.Shards == 1 || s.c.Peers[index%len(s.c.Peers)].ID == s.c.ID)
 	g.fsm.bugs = newFSMBugs(s.c)
 	g.fsm.notes, g.fsm.group, g.fsm.codec = s.notes, uint8(index), s.codec
 	g.fsm.locks.meter, g.fsm.locks.faults, g.fsm.locks.watch = &s.locks, &s.lockFaults, &s.lockWatch
@@ -91,6 +94,7 @@ func (g *group) raftConfig() *raft.Config {
 	conf.SnapshotInterval = time.Duration(g.c.SnapshotInterval)
 	conf.TrailingLogs = g.c.TrailingLogs
 	conf.NotifyCh = g.leads
+	conf.ShutdownOnRemove = false
 	conf.NoLegacyTelemetry = true
 	conf.Logger = g.log.Named("raft")
 	conf.BatchApplyCh = false // proposer.fate relies on it
@@ -108,7 +112,7 @@ func (g *group) startRaft() error {
 	if err != nil {
 		return fmt.Errorf("check for existing state: %w", err)
 	}
-	if g.fresh = !old; g.fresh {
+	if g.fresh = !old; g.fresh && !g.c.Join {
 		if err := raft.BootstrapCluster(conf, g.store.logs, g.store.stable, g.store.snaps, g.trans, peers); err != nil {
 			return fmt.Errorf("bootstrap: %w", err)
 		}
@@ -118,15 +122,17 @@ func (g *group) startRaft() error {
 	// Raft may call back as soon as it runs, so the confirmer must be there; it asks Raft nothing before leadership.
 	g.reads = newConfirmer(g.c, nil, g.trans, g.redirect)
 	g.reads.clock = g.clock
-	g.trans.hands = g.reads.renounce
 	var running atomic.Pointer[raft.Raft]
-	if g.c.LeaderWrite == "parallel" {
-		g.store.meter.before = func(logs []*raft.Log) {
-			if r := running.Load(); r != nil {
-				g.ahead(r, logs)
-			}
+	g.store.meter.before = func(logs []*raft.Log) {
+		r := running.Load()
+		if changesMembers(r, logs) {
+			g.reads.setVoters(g.votersOf(raft.DecodeConfiguration(logs[0].Data).Servers))
+		}
+		if r != nil && g.c.LeaderWrite == "parallel" {
+			g.ahead(r, logs)
 		}
 	}
+	g.store.meter.retry = func(logs []*raft.Log) bool { return retryChange(running.Load(), logs) }
 	if g.raft, err = raft.NewRaft(conf, g.fsm, g.store.logs, g.store.stable, g.store.snaps, g.trans); err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}
@@ -134,11 +140,11 @@ func (g *group) startRaft() error {
 	g.trans.Attach(g.raft)
 	g.reads.raft = g.raft
 	running.Store(g.raft)
-	if err := g.checkMembers(peers); err != nil {
+	if err := g.checkPeers(peers); err != nil {
 		return err
 	}
 	g.writes = newProposer(g.raft, g.c, g.fsm.codec, g.redirect)
-	g.writes.notes, g.writes.group = g.notes, uint8(g.index)
+	g.writes.notes, g.writes.group, g.writes.leads = g.notes, uint8(g.index), g.reads.leads
 	if g.c.Downstream != nil {
 		read := func(ops []op, res []result) { g.fsm.read(ops, res, false) }
 		g.writes.through = newThrough(g.c, read, g.down)
@@ -163,27 +169,9 @@ func (g *group) ahead(r *raft.Raft, logs []*raft.Log) {
 	}
 }
 
-// checkMembers makes sure that the quorum of reads is the quorum of writes.
-func (g *group) checkMembers(want raft.Configuration) error {
-	f := g.raft.GetConfiguration()
-	if err := f.Error(); err != nil {
-		return fmt.Errorf("get members: %w", err)
-	}
-	got := f.Configuration().Servers
-	byID := func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) }
-	slices.SortFunc(got, byID)
-	slices.SortFunc(want.Servers, byID)
-	if !slices.Equal(got, want.Servers) {
-		return fmt.Errorf("peers: configured as %v, but this cluster was created with %v", want.Servers, got)
-	}
-	return nil
-}
-
 // run starts what works until ctx ends. The proposer is not among it: see server.stop.
 func (g *group) run(ctx context.Context, all *errgroup.Group) {
-	for _, p := range g.reads.peers {
-		all.Go(func() error { return g.reads.probe(ctx, p) })
-	}
+	all.Go(func() error { return g.reads.run(ctx) })
 	go func() {
 		defer close(g.proposing)
 		g.writes.run(ctx)
@@ -245,6 +233,7 @@ func (g *group) applyBarrier(ctx context.Context, term uint64) {
 		err := await(ctx, g.raft.Barrier(0))
 		// The term is the same before and after, and a term is led only once: the barrier belongs to it.
 		if err == nil && g.leadsTerm(term) {
+			g.reads.setVoters(g.voters()) // membership changes wait for barred
 			g.reads.barred(term)
 			return
 		}
@@ -273,15 +262,8 @@ func await(ctx context.Context, f raft.Future) error {
 
 // redirect says why this node does not serve: where the leader is, or that it knows none.
 func (g *group) redirect() string {
-	if i := g.leader(); i >= 0 && g.c.Peers[i].ID != g.c.ID {
-		return movedWord + g.c.Peers[i].Client
+	if p := g.contact(); p.ID != g.c.ID {
+		return movedWord + p.Client
 	}
 	return "UNAVAIL no leader is known"
-}
-
-// leader is the place among the peers of who leads the group, as far as this
-// node knows; -1 if it knows nobody.
-func (g *group) leader() int {
-	_, id := g.raft.LeaderWithID()
-	return slices.IndexFunc(g.c.Peers, func(p Peer) bool { return p.ID == string(id) })
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"brownout/kvserver/internal/transport"
 )
 
 // Leadership transfer (Ongaro, "Consensus: Bridging Theory and Practice", 3.10).
@@ -16,8 +18,8 @@ import (
 // refuses every entry in every later term that it leads, including the barrier that reads
 // wait for. The transfer here keeps no state in the library, and every step has a deadline.
 
-// catchUpPoll is the interval between two checks of a peer's log.
-const catchUpPoll = 2 * time.Millisecond
+// The first and the longest interval between two checks of a peer's log.
+const catchUpPoll, maxPoll = 2 * time.Millisecond, 50 * time.Millisecond
 
 var errTransferTimeout = errors.New("leadership transfer timed out")
 
@@ -59,13 +61,11 @@ func (g *group) firstCaughtUp(ctx context.Context, term uint64, peers []Peer) (P
 	ready := make(chan Peer, len(peers))
 	for _, p := range peers {
 		go func() { // ends with ctx, or with the transport's timeout after it
-			poll := time.NewTicker(catchUpPoll)
-			defer poll.Stop()
-			for g.leadsTerm(term) && !g.hasEntry(p, term, last) {
+			for pause := catchUpPoll; g.leadsTerm(term) && !g.hasEntry(p, term, last); pause = min(2*pause, maxPoll) {
 				select {
 				case <-ctx.Done():
 					return
-				case <-poll.C:
+				case <-time.After(pause):
 				}
 			}
 			ready <- p
@@ -93,10 +93,11 @@ func (g *group) hasEntry(p Peer, term, index uint64) bool {
 
 // handOver makes p stand for election, and waits until this node no longer leads term.
 func (g *group) handOver(ctx context.Context, term uint64, p Peer) error {
+	g.reads.renounce(term)
 	sent := make(chan error, 1)
 	go func() { // ends with the transport's timeout
-		req := &raft.TimeoutNowRequest{RPCHeader: g.reads.header}
-		sent <- g.trans.TimeoutNow(raft.ServerID(p.ID), raft.ServerAddress(p.Raft), req, &raft.TimeoutNowResponse{})
+		req := &transport.HandOverRequest{RPCHeader: g.reads.header, Term: term}
+		sent <- g.trans.HandOver(raft.ServerAddress(p.Raft), req)
 	}()
 	poll := time.NewTicker(catchUpPoll)
 	defer poll.Stop()

@@ -99,8 +99,6 @@ func TestAShareOfTurnsIsHeld(t *testing.T) {
 	}
 }
 
-// TestAConvoyIsWaitedFor: whoever comes while the tasks are at it waits for all
-// that came before, and the server counts that.
 // TestTheAccountHasEveryHeldTurn: of turns that a fault holds none is left out of
 // the account, so that the share of them is seen in a few requests.
 func TestTheAccountHasEveryHeldTurn(t *testing.T) {
@@ -118,6 +116,7 @@ func TestTheAccountHasEveryHeldTurn(t *testing.T) {
 	}
 }
 
+// TestAConvoyIsWaitedFor: a write that arrives during a convoy waits for its tasks, and the server counts that.
 func TestAConvoyIsWaitedFor(t *testing.T) {
 	const hold, others = 10 * time.Millisecond, 3
 	for _, mode := range lockModes {

@@ -22,6 +22,11 @@ type link interface {
 	Attach(r *raft.Raft)
 	// SetFirstStart says whether this is the group's very first start on this node.
 	SetFirstStart(fresh bool)
+
+	HandOver(addr raft.ServerAddress, req *transport.HandOverRequest) error
+	Mute(term uint64)
+	PausedUntil() time.Time
+	Health(addr raft.ServerAddress, probe transport.Probe) (transport.Health, error)
 }
 
 // A meteredTransport is the link to the peers, seen from outside: it counts, and it
@@ -29,7 +34,6 @@ type link interface {
 type meteredTransport struct {
 	link
 	accepted func(peer raft.ServerID, term uint64, sent time.Time) // set before Raft starts
-	hands    func()                                                // the same: called before leadership is offered to a peer
 
 	rpcs, failed atomic.Uint64
 	rtt          histogram
@@ -51,14 +55,6 @@ func (t *meteredTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddre
 		t.accepted(id, req.Term, sent)
 	}
 	return nil
-}
-
-// TimeoutNow implements [raft.Transport].
-func (t *meteredTransport) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, req *raft.TimeoutNowRequest,
-	resp *raft.TimeoutNowResponse,
-) error {
-	t.hands()
-	return t.link.TimeoutNow(id, addr, req, resp)
 }
 
 // transport returns the settings of the connections to peers.

@@ -138,7 +138,7 @@ func (s *server) metrics() Metrics {
 			Mode: s.c.Lock, Shards: s.c.LockShards, ApplyWait: s.locks.applyWait.summary(), ApplyHold: s.locks.applyHold.summary(),
 			ReadWait: s.locks.readWait.summary(), ReadHold: s.locks.readHold.summary(),
 		},
-		Raft: s.groups[0].raft.Stats(), Runtime: runtimeMetrics(),
+		Raft: s.groups[0].stats(), Runtime: runtimeMetrics(),
 	}
 	var commit, store, wait, rtt []*histogram
 	for i, g := range s.groups {
@@ -156,7 +156,7 @@ func (s *server) metrics() Metrics {
 		}
 		one.Commit, one.Store, one.ReadWait = g.writes.commit.summary(), g.store.meter.store.summary(), g.reads.wait.summary()
 		if one.Raft = m.Raft; i > 0 {
-			one.Raft = g.raft.Stats()
+			one.Raft = g.stats()
 		}
 		m.Shards = append(m.Shards, one)
 	}
@@ -263,7 +263,9 @@ func (s *server) infoText() string {
 	section("Stats", "total_connections_received", s.front.accepted.Load(), "rejected_connections", s.front.rejected.Load(),
 		"total_commands_processed", m.Commands, "total_error_replies", m.Failures,
 		"entries_committed", m.Entries, "commands_committed", m.EntryCommands)
-	section("Replication", "role", s.front.role(), "connected_slaves", len(st.Peers)-1)
+	section("Replication", "role", s.front.role(), "connected_slaves", max(len(st.Peers)-1, 0))
+	section("Defences", "shed_abandoned", m.Defences.Abandoned, "shed_overdue", m.Defences.Overdue,
+		"hand_overs", m.Defences.HandOvers, "step_downs", m.Defences.StepDowns)
 	raft := []any{
 		"raft_role", st.Role, "leader", st.Leader, "leader_client", st.LeaderClient, "term", st.Term,
 		"commit_index", st.Commit, "applied_index", st.Applied, "last_index", st.LastIndex,

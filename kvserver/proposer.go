@@ -85,6 +85,7 @@ type proposer struct {
 	raft     *raft.Raft
 	limits   Config
 	redirect func() string // why this node cannot take a write: MOVED or UNAVAIL and the rest
+	leads    func() (term uint64, ok bool)
 	notes    *stages.Recorder
 	group    uint8 // for notes
 	codec    *codecState
@@ -124,16 +125,16 @@ func (p *proposer) suspend(ctx context.Context) (resume func(), err error) {
 // submit queues c.ops, all or none. If it returns "", the call will be answered;
 // else nothing was done, and the text says why.
 func (p *proposer) submit(c *call) (refused string) {
-	if p.raft.State() != raft.Leader {
-		return p.redirect()
-	}
 	size := 0
 	for i := range c.ops {
 		size += c.ops[i].size()
 	}
 	now := time.Now()
 	p.mu.Lock()
-	switch {
+	switch _, leads := p.leads(); { // under mu, so that release sees every accepted write
+	case !leads:
+		p.mu.Unlock()
+		return p.redirect()
 	case p.closed:
 		p.mu.Unlock()
 		return shuttingDown
@@ -333,6 +334,17 @@ func (p *proposer) shut() {
 	defer p.mu.Unlock()
 	p.closed = true
 	p.refuseQueue(shuttingDown)
+}
+
+// release answers all writes of a leader that has resigned, without waiting for Raft.
+func (p *proposer) release() {
+	redirect := p.redirect()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.refuseQueue(redirect)
+	for _, s := range p.inflight {
+		s.answer(failure("UNKNOWN the leader stepped down before the write was committed"))
+	}
 }
 
 // refuseQueue withdraws all queued writes. The caller holds mu.

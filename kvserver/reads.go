@@ -69,7 +69,7 @@ import (
 //   - that this process is not stopped between the check and the answer;
 //   - that nothing makes another node stand for election before its time (the kick
 //     command), because such candidates are voted for at once. A leader that hands
-//     over by itself gives up its lease first.
+//     over gives up its lease first, and its request is valid for one term only.
 //
 // Where one of these fails, reads may be stale.
 //
@@ -83,19 +83,22 @@ type confirmer struct {
 	trans    link
 	redirect func() string
 	header   raft.RPCHeader
-	clock    *wallClock // of leases
-	peers    []*peerProbe
-	need     int // peers that must agree, besides this node
+	clock    *wallClock    // of leases
+	changed  chan struct{} // signals new peers
+	resigned atomic.Uint64 // the last term that this node gave up without Raft; see group.resign
 
-	mu      sync.Mutex
-	term    uint64 // the term that waiting, ready and the peers' accepted belong to
-	ready   uint64 // the last term whose barrier has been applied
-	given   uint64 // the last term in which leadership was offered to another: it has no leases any more
-	arrived uint64 // numbers the reads
-	asked   uint64 // a heartbeat has been sent for all reads up to this number
-	waiting []slot // ascending in seq
-	seq     []uint64
-	closed  bool // nothing answers a read that waits any more
+	mu       sync.Mutex
+	peers    []*peerProbe // the other voters
+	unprobed []*peerProbe // those without a goroutine yet
+	need     int          // peers that must agree, besides this node
+	term     uint64       // the term that waiting, ready and the peers' accepted belong to
+	ready    uint64       // the last term whose barrier has been applied
+	given    uint64       // the last term in which leadership was offered to another: it has no leases any more
+	arrived  uint64       // numbers the reads
+	asked    uint64       // a heartbeat has been sent for all reads up to this number
+	waiting  []slot       // ascending in seq
+	seq      []uint64
+	closed   bool // nothing answers a read that waits any more
 
 	confirmed, rounds atomic.Uint64
 	wait              histogram
@@ -106,30 +109,73 @@ type confirmer struct {
 type peerProbe struct {
 	Peer
 	wake     chan struct{}
-	accepted uint64    // all reads up to this number are confirmed by it
-	sent     time.Time // when the newest message was sent that it has accepted in this term
+	removed  chan struct{} // closed when the peer is no longer a voter
+	accepted uint64        // all reads up to this number are confirmed by it
+	sent     time.Time     // when the newest message was sent that it has accepted in this term
 }
 
 func newConfirmer(c Config, r *raft.Raft, t link, redirect func() string) *confirmer {
-	f := &confirmer{c: c, raft: r, trans: t, redirect: redirect, clock: new(wallClock), need: len(c.Peers) / 2}
+	f := &confirmer{c: c, raft: r, trans: t, redirect: redirect, clock: new(wallClock), changed: make(chan struct{}, 1)}
 	f.header = raft.RPCHeader{
 		ProtocolVersion: raft.ProtocolVersionMax,
 		ID:              []byte(c.ID),
 		Addr:            t.EncodePeer(raft.ServerID(c.ID), raft.ServerAddress(c.Raft)),
 	}
-	for _, p := range c.Peers {
-		if p.ID != c.ID {
-			f.peers = append(f.peers, &peerProbe{Peer: p, wake: make(chan struct{}, 1)})
-		}
-	}
 	return f
+}
+
+// setVoters sets the nodes whose quorum confirms reads. It is called before the first read of a term, and before each
+// membership change takes effect. So this quorum is at most one change away from Raft's, and intersects it.
+func (f *confirmer) setVoters(voters []Peer) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	old := f.peers
+	f.peers, f.need = nil, len(voters)/2
+	for _, v := range without(voters, f.c.ID) {
+		if i := slices.IndexFunc(old, func(p *peerProbe) bool { return p.Peer == v }); i >= 0 {
+			f.peers, old = append(f.peers, old[i]), slices.Delete(old, i, i+1)
+			continue
+		}
+		p := &peerProbe{Peer: v, wake: make(chan struct{}, 1), removed: make(chan struct{})}
+		f.peers, f.unprobed = append(f.peers, p), append(f.unprobed, p)
+		nudge(p.wake)
+	}
+	for _, p := range old {
+		close(p.removed)
+	}
+	nudge(f.changed)
+	f.release()
+}
+
+// run probes each voter in a goroutine of its own until ctx ends.
+func (f *confirmer) run(ctx context.Context) error {
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-f.changed:
+		}
+		f.mu.Lock()
+		for _, p := range f.unprobed {
+			probes.Go(func() { f.probe(ctx, p) })
+		}
+		f.unprobed = nil
+		f.mu.Unlock()
+	}
 }
 
 // leads returns the term this node leads, if it does.
 func (f *confirmer) leads() (term uint64, ok bool) {
 	before := f.raft.CurrentTerm()
 	leader := f.raft.State() == raft.Leader
-	return before, leader && f.raft.CurrentTerm() == before
+	return before, leader && f.raft.CurrentTerm() == before && f.resigned.Load() != before
+}
+
+// hasResigned reports whether this node has given up a leadership that Raft still reports.
+func (f *confirmer) hasResigned() bool {
+	return f.raft.State() == raft.Leader && f.resigned.Load() == f.raft.CurrentTerm()
 }
 
 // confirm asks that the slot is answered when reads may be done on the local
@@ -198,11 +244,11 @@ func (f *confirmer) leased(now time.Time) bool {
 	return n >= f.need
 }
 
-// renounce gives up the leases of this term.
-func (f *confirmer) renounce() {
+// renounce gives up the leases of term.
+func (f *confirmer) renounce(term uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.given = f.term
+	f.given = max(f.given, term)
 }
 
 // refuse fails all waiting reads. The caller holds mu.
@@ -257,12 +303,14 @@ func (f *confirmer) accepted(id raft.ServerID, term uint64, sent time.Time) {
 	}
 }
 
-// probe confirms reads with one peer until ctx ends.
-func (f *confirmer) probe(ctx context.Context, p *peerProbe) error {
+// probe confirms reads with one peer until ctx ends or the peer is removed.
+func (f *confirmer) probe(ctx context.Context, p *peerProbe) {
 	for {
 		select {
 		case <-ctx.Done():
-			return nil
+			return
+		case <-p.removed:
+			return
 		case <-p.wake:
 		}
 		if f.round(p) {
@@ -271,7 +319,7 @@ func (f *confirmer) probe(ctx context.Context, p *peerProbe) error {
 		// The peer is out of reach; the others may be enough. Try again while somebody waits.
 		select {
 		case <-ctx.Done():
-			return nil
+			return
 		case <-time.After(10 * time.Millisecond):
 		}
 		f.mu.Lock()

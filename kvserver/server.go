@@ -89,6 +89,10 @@ type server struct {
 	lockFaults lockFaults
 	lockWatch  lockWatch
 	down       downMeter
+
+	peers    surveyor
+	health   health
+	defender defender
 }
 
 // Seams are what may be put between this node and the world.
@@ -139,6 +143,8 @@ func open(c Config, logTo io.Writer, between seams) (_ *server, err error) {
 		g.trans = &meteredTransport{link: between.around(l.Groups[i])}
 		s.groups = append(s.groups, g)
 	}
+	s.peers.link, s.peers.open = s.groups[0].trans, map[string]int{}
+	s.health.s, s.defender.s = s, s
 	if err := s.listen(); err != nil {
 		return nil, err
 	}
@@ -150,6 +156,7 @@ func open(c Config, logTo io.Writer, between seams) (_ *server, err error) {
 			return nil, err
 		}
 	}
+	l.ServeHealth(s.health.report)
 	s.front = &front{
 		c: c, table: newTable(), groups: s.groups, info: s.infoText, clock: &s.clock, notes: s.notes, conns: map[*client]struct{}{},
 		cache: newReadCache(c, !s.groups[0].fresh),
@@ -202,6 +209,12 @@ func (s *server) run(ctx context.Context) error {
 	}
 	for _, one := range s.groups {
 		one.run(ctx, g)
+	}
+	if s.c.HandOver {
+		g.Go(func() error { return s.defender.stalls.run(ctx) })
+	}
+	if s.c.HandOver || s.c.StepDownAfter > 0 {
+		g.Go(func() error { return s.defender.run(ctx) })
 	}
 	g.Go(func() error { return s.expire(ctx) })
 	g.Go(func() error { return s.kickOff(ctx) })

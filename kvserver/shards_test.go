@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -32,7 +33,7 @@ func startSharded(t *testing.T, nodes, shards int, tune func(*Config)) *testClus
 		lead := k.leaderOf(shard)
 		eventually(t, "nodes that know the leader", func() bool {
 			for _, n := range k.nodes {
-				if n.s.groups[shard].leader() != lead {
+				if p, _ := n.s.groups[shard].leader(); p.ID != k.conf[lead].ID {
 					return false
 				}
 			}
@@ -361,8 +362,7 @@ func TestShardsWithoutLeader(t *testing.T) {
 
 // knowsNone reports whether the node knows no shard's leader.
 func (f *front) knowsNone() bool {
-	_, known := f.leaders()
-	return known == 0
+	return !slices.ContainsFunc(f.groups, func(g *group) bool { _, known := g.leader(); return known })
 }
 
 func TestClusterCommands(t *testing.T) {

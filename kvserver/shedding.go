@@ -94,6 +94,7 @@ type Defences struct {
 }
 
 func (s *server) defences() (d Defences) {
+	d.HandOvers, d.StepDowns = s.defender.handOvers.Load(), s.defender.stepDowns.Load()
 	for _, g := range s.groups {
 		d.Abandoned += g.writes.dropped.abandoned.Load()
 		d.Overdue += g.writes.dropped.overdue.Load() + g.reads.dropped.overdue.Load()

@@ -6,9 +6,12 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"brownout/kvserver/slots"
 )
@@ -22,7 +25,7 @@ type Status struct {
 	Reads      string        `json:"reads"`
 	Lock       string        `json:"lock"`
 	LockShards int           `json:"lock_shards,omitempty"` // number of locks in mode sharded
-	Peers      []Peer        `json:"peers"`
+	Peers      []Peer        `json:"peers"`                 // the members that vote in all shards
 	UptimeNS   int64         `json:"uptime_ns"`
 	Go         string        `json:"go"`
 }
@@ -53,7 +56,8 @@ type ShardStatus struct {
 
 func (s *server) status() Status {
 	st := Status{
-		ID: s.c.ID, GroupStatus: s.groups[0].status(), Log: s.c.Log, Reads: s.c.Reads, Lock: s.c.Lock, LockShards: s.c.LockShards, Peers: s.c.Peers,
+		ID: s.c.ID, GroupStatus: s.groups[0].status(), Log: s.c.Log, Reads: s.c.Reads, Lock: s.c.Lock, LockShards: s.c.LockShards,
+		Peers:    s.votersOfAll(),
 		UptimeNS: time.Since(s.started).Nanoseconds(), Go: runtime.Version(),
 	}
 	if len(s.groups) == 1 {
@@ -69,15 +73,35 @@ func (s *server) status() Status {
 	return st
 }
 
+// stats returns Raft's statistics. A leader that has resigned is a follower, even if Raft is still blocked.
+func (g *group) stats() map[string]string {
+	stats := g.raft.Stats()
+	if g.reads.hasResigned() {
+		stats["state"] = raft.Follower.String()
+	}
+	return stats
+}
+
+// votersOfAll returns the nodes that vote in every shard.
+func (s *server) votersOfAll() []Peer {
+	all := s.groups[0].voters()
+	for _, g := range s.groups[1:] {
+		voters := g.voters()
+		all = slices.DeleteFunc(all, func(p Peer) bool { return indexOf(voters, p.ID) < 0 })
+	}
+	return all
+}
+
 func (g *group) status() GroupStatus {
+	stats := g.stats()
 	st := GroupStatus{
-		Role: strings.ToLower(g.raft.State().String()), Term: g.raft.CurrentTerm(),
+		Role: strings.ToLower(stats["state"]), Term: g.raft.CurrentTerm(),
 		Commit: g.raft.CommitIndex(), Applied: g.raft.AppliedIndex(), LastIndex: g.raft.LastIndex(), Keys: g.fsm.keys.reader().size(),
 	}
-	if i := g.leader(); i >= 0 {
-		st.Leader, st.LeaderClient = g.c.Peers[i].ID, g.c.Peers[i].Client
+	if p, known := g.leader(); known {
+		st.Leader, st.LeaderClient = p.ID, p.Client
 	}
-	st.Snapshot, _ = strconv.ParseUint(g.raft.Stats()["last_snapshot_index"], 10, 64)
+	st.Snapshot, _ = strconv.ParseUint(stats["last_snapshot_index"], 10, 64)
 	if term, ok := g.reads.leads(); ok {
 		st.Readable = g.reads.readyFor(term)
 	}

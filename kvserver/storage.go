@@ -17,6 +17,7 @@ type storage struct {
 	stable *logstore.VoteStore
 	snaps  raft.SnapshotStore
 	meter  *meteredLog
+	file   logstore.File // nil unless the log is a single file
 	close  func() error
 }
 
@@ -40,6 +41,7 @@ func openStorage(c Config, log hclog.Logger, notes *stages.Recorder, between fun
 			return nil, err
 		}
 		entries, votes, s.snaps, s.close = disk, voting(c, disk), snaps, disk.Close
+		s.file = logstore.FileOf(disk)
 	}
 	if between != nil {
 		entries = between(entries)
@@ -52,13 +54,24 @@ func openStorage(c Config, log hclog.Logger, notes *stages.Recorder, between fun
 // A meteredLog measures the latency of log appends: encoding, write and fsync.
 type meteredLog struct {
 	raft.LogStore
-	before         func([]*raft.Log) // if not nil, gets what is about to be stored
-	notes          *stages.Recorder
-	group          uint8  // for notes
-	term           uint64 // that was noted last; Raft stores from one goroutine
-	disk           logstore.DiskTimes
-	store          histogram
-	entries, bytes atomic.Uint64
+	before            func([]*raft.Log)      // if not nil, gets what is about to be stored
+	retry             func([]*raft.Log) bool // if not nil, reports whether to repeat a failed append
+	notes             *stages.Recorder
+	group             uint8  // for notes
+	term              uint64 // that was noted last; Raft stores from one goroutine
+	disk              logstore.DiskTimes
+	store             histogram
+	entries, bytes    atomic.Uint64
+	appends, appendNS atomic.Uint64
+	begun             atomic.Int64 // monotonic start time of the append in progress; 0 for none
+}
+
+// appending returns the age of the append in progress; 0 for none.
+func (m *meteredLog) appending() time.Duration {
+	if begun := m.begun.Load(); begun != 0 {
+		return time.Duration(monotonic() - begun)
+	}
+	return 0
 }
 
 // StoreLog implements [raft.LogStore].
@@ -71,8 +84,15 @@ func (m *meteredLog) StoreLogs(logs []*raft.Log) error {
 	}
 	m.disk.Reset()
 	start := time.Now()
+	m.begun.Store(monotonic())
 	err := m.LogStore.StoreLogs(logs)
+	for err != nil && m.retry != nil && m.retry(logs) {
+		err = m.LogStore.StoreLogs(logs)
+	}
 	took := time.Since(start)
+	m.appendNS.Add(uint64(took))
+	m.appends.Add(1)
+	m.begun.Store(0)
 	m.store.record(took)
 	m.entries.Add(uint64(len(logs)))
 	var n int

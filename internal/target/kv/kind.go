@@ -14,8 +14,10 @@ var Kind = kind.Kind{
 	Name: "kvserver", Client: "redis-cli -h NODE INFO", Doc: "brownout's own replicated store, with Raft and the Redis protocol",
 	Settings: settings, Cache: cacheSettings, Check: check, Admin: adminPaths,
 	Guarantees: guarantees, Failover: failover,
-	Actions: []string{"leader.move"},
-	Fixed:   []string{"log", "shards"}, // the log that is there decides them
+	Actions: []string{
+		"leader.move", "member.add", "member.remove", "store.snapshot", "store.compact", "store.defragment",
+	},
+	Fixed: []string{"log", "shards"}, // the log that is there decides them
 }
 
 // adminPaths are what its nodes serve on their admin socket.
@@ -138,6 +140,18 @@ var settings = []kind.Setting{
 	{
 		Name: "max_queue_wait", Form: kind.Time, Least: 0, Most: int64(time.Minute), Default: "0s",
 		Doc: "defence: refuse commands that have been queued for this long; 0s is off, or 250ms with defend",
+	},
+	{
+		Name: "step_down_after", Form: kind.Time, Least: 0, Most: int64(time.Minute), Default: "0s",
+		Doc: "defence: a leader steps down if one append to its log takes this long; 0s is off, or 1s with defend",
+	},
+	{
+		Name: "hand_over", Form: kind.Word, Words: onOff, Default: "false",
+		Doc: "defence: a leader whose disk, CPU or link is much slower than its followers' hands over",
+	},
+	{
+		Name: "hand_over_pause", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Hour), Default: "5s",
+		Doc: "time after a handover in which neither the old nor the new leader hands over again",
 	},
 	{Name: "max_batch", Least: 1, Most: 1 << 16, Default: "4096", Doc: "maximum number of writes in one log entry"},
 	{

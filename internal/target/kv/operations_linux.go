@@ -2,9 +2,20 @@ package kv
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"time"
 
 	"brownout/cluster"
+	"brownout/internal/target/inside"
+	"brownout/kvserver"
 )
+
+var _ interface {
+	cluster.Transferring
+	cluster.Reconfigurable
+	cluster.Maintained
+} = (*Server)(nil)
 
 // TransferLeader implements [cluster.Transferring].
 func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, shard int) error {
@@ -13,4 +24,121 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 		req["to"] = to.Name()
 	}
 	return post(ctx, leader.Admin(), "/transfer", req)
+}
+
+// AddMember implements [cluster.Reconfigurable].
+func (t *Server) AddMember(ctx context.Context, _, n *cluster.Node, start func(context.Context) error) error {
+	if err := start(ctx); err != nil {
+		return err
+	}
+	if err := poll(ctx, func() error { _, err := t.Status(ctx, n); return err }); err != nil {
+		return fmt.Errorf("wait for %s to start: %w", n.Name(), err)
+	}
+	req := kvserver.MemberRequest{
+		Peer: kvserver.Peer{ID: n.Name(), Raft: n.Addr(kvRaftPort), Client: n.Addr(kvClientPort)},
+	}
+	for req.Shard = range t.Shards() {
+		leader, err := t.leader(ctx, n, req.Shard)
+		if err == nil {
+			err = post(ctx, leader.Admin(), "/members/add", req)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// RemoveMember implements [cluster.Reconfigurable]. A leader hands over first, which spares the clients an election
+// timeout.
+func (t *Server) RemoveMember(ctx context.Context, _, n *cluster.Node) error {
+	req := kvserver.MemberRequest{Peer: kvserver.Peer{ID: n.Name()}}
+	for req.Shard = range t.Shards() {
+		leader, err := t.leader(ctx, n, req.Shard)
+		if leader == n && len(n.Peers()) > 1 {
+			if err = t.TransferLeader(ctx, n, nil, req.Shard); err == nil {
+				leader, err = t.leader(ctx, n, req.Shard)
+			}
+		}
+		if err == nil {
+			err = post(ctx, leader.Admin(), "/members/remove", req)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// leader waits until one of n's peers leads a shard and serves.
+func (t *Server) leader(ctx context.Context, n *cluster.Node, shard int) (leader *cluster.Node, err error) {
+	err = poll(ctx, func() error {
+		var term uint64
+		for _, p := range n.Peers() {
+			st, err := t.status(ctx, p)
+			g := st.GroupStatus
+			if shard < len(st.Shards) {
+				g = st.Shards[shard].GroupStatus
+			}
+			if err == nil && g.Readable && g.Term > term {
+				leader, term = p, g.Term
+			}
+		}
+		if leader == nil {
+			return fmt.Errorf("shard %d has no leader", shard)
+		}
+		return nil
+	})
+	return leader, err
+}
+
+func (t *Server) status(ctx context.Context, n *cluster.Node) (kvserver.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, inside.Within)
+	defer cancel()
+	return t.asker(n.Admin(), "status").Status(ctx)
+}
+
+// poll calls try until it succeeds, and returns its last error when ctx ends.
+func poll(ctx context.Context, try func() error) error {
+	for {
+		err := try()
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
+}
+
+// MemberNames implements [cluster.Reconfigurable].
+func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) (names []string, err error) {
+	st, err := t.status(ctx, n)
+	for _, p := range st.Peers {
+		names = append(names, p.ID)
+	}
+	slices.Sort(names)
+	return names, err
+}
+
+var maintenancePaths = map[cluster.Maintenance]string{
+	cluster.Snapshot: "/snapshot", cluster.Compact: "/compact", cluster.Defragment: "/defragment",
+}
+
+// Maintain implements [cluster.Maintained].
+func (t *Server) Maintain(ctx context.Context, n *cluster.Node, op cluster.Maintenance) error {
+	return post(ctx, n.Admin(), maintenancePaths[op], struct{}{})
+}
+
+// Marker implements [cluster.Maintained]. With shards, a marker is the sum over them.
+func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (cluster.Marker, error) {
+	var s kvserver.Storage
+	err := get(ctx, n.Admin(), "/storage", &s)
+	return map[cluster.Maintenance]cluster.Marker{
+		cluster.Snapshot:   {Name: "snapshot_index", Value: s.SnapshotIndex},
+		cluster.Compact:    {Name: "first_index", Value: s.FirstIndex},
+		cluster.Defragment: {Name: "file_inode", Value: s.FileInode},
+	}[op], err
 }

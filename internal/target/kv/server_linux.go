@@ -36,11 +36,12 @@ const (
 // Server starts kvserver on a cluster's nodes. To avoid waiting for an election timeout, the first node calls an
 // election on its first start; with several shards, each node does so for its own.
 type Server struct {
-	config  map[string]any
-	through map[string]any // the nodes' settings of downstream; nil: they write through to nothing
-	mu      sync.Mutex
-	askers  map[asked]*kvserver.Asker // of what is asked for many times a second
-	own     map[string]map[string]any // settings of single nodes, by their names; see Reset
+	config   map[string]any
+	through  map[string]any // the nodes' settings of downstream; nil: they write through to nothing
+	mu       sync.Mutex
+	askers   map[asked]*kvserver.Asker // of what is asked for many times a second
+	own      map[string]map[string]any // settings of single nodes, by their names; see Reset
+	founders map[string][]peer         // each founder's peers at its first start
 }
 
 // Open is the target's [kind.Constructor].
@@ -49,6 +50,7 @@ func Open(p plan.Target, _ string) (cluster.Target, error) { return New(p.Config
 // New returns the target for settings, which are fields of kvserver's configuration. It reports all errors at once.
 func New(settings map[string]string) (*Server, error) {
 	t := &Server{config: map[string]any{}, own: map[string]map[string]any{}, askers: map[asked]*kvserver.Asker{}}
+	t.founders = map[string][]peer{}
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		value := settings[name]
@@ -107,17 +109,34 @@ func (t *Server) example() ([]byte, error) {
 
 // A peer is what the configuration needs of a node.
 type peer struct {
-	name string
-	addr netip.Addr
-	ip6  netip.Addr // invalid if it has none
+	name  string
+	addr  netip.Addr
+	ip6   netip.Addr // invalid if it has none
+	joins bool       // it is added to a running cluster
 }
 
 func peerOf(n *cluster.Node) peer {
-	p := peer{name: n.Name(), addr: n.IP4()}
+	p := peer{name: n.Name(), addr: n.IP4(), joins: !n.Founder()}
 	if cluster.HasIP6() {
 		p.ip6 = n.IP6()
 	}
 	return p
+}
+
+// peers returns the list in n's configuration. A founder keeps the list of its first start, as kvserver requires.
+func (t *Server) peers(n *cluster.Node) (peers []peer) {
+	for _, p := range n.Peers() {
+		peers = append(peers, peerOf(p))
+	}
+	if !n.Founder() {
+		return peers
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.founders[n.Name()] == nil {
+		t.founders[n.Name()] = peers
+	}
+	return t.founders[n.Name()]
 }
 
 // listens is where it serves clients: on all addresses that its name has.
@@ -147,6 +166,9 @@ func (t *Server) json(peers []peer, me int, cache netip.Addr) ([]byte, error) {
 	c["id"], c["dir"], c["admin"], c["peers"] = peers[me].name, kvData, kvAdmin, all
 	c["client"], c["raft"] = peers[me].listens(), all[me].Raft
 	c["kick"] = me == 0 || t.Shards() > 1
+	if peers[me].joins {
+		c["join"] = true
+	}
 	c["stages"], c["dumps"] = kvStages, kvNotes
 	if t.through != nil {
 		down := maps.Clone(t.through)
@@ -193,19 +215,17 @@ func (t *Server) Shards() int {
 
 // Command implements [cluster.Target].
 func (t *Server) Command(n *cluster.Node) cluster.Command {
-	var peers []peer
-	for _, p := range n.Peers() {
-		peers = append(peers, peerOf(p))
-	}
+	peers := t.peers(n)
+	me := slices.IndexFunc(peers, func(p peer) bool { return p.name == n.Name() })
 	var config []byte
 	var err error
 	switch c := n.Cache(); c {
 	case n:
 		config, err = cacheJSON(peers[0])
 	case nil:
-		config, err = t.json(peers, n.Rank(), netip.Addr{}) // invalid as a downstream: kvserver reports it
+		config, err = t.json(peers, me, netip.Addr{}) // invalid as a downstream: kvserver reports it
 	default:
-		config, err = t.json(peers, n.Rank(), c.IP4())
+		config, err = t.json(peers, me, c.IP4())
 	}
 	if err != nil {
 		config = fmt.Appendf(nil, "%q", err) // cannot happen: it was encoded before; kvserver would say what it is
@@ -218,9 +238,7 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 
 // Status implements [cluster.Target].
 func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, inside.Within)
-	defer cancel()
-	st, err := t.asker(n.Admin(), "status").Status(ctx)
+	st, err := t.status(ctx, n)
 	if err != nil {
 		return cluster.Status{}, err
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // decided are the fields of kvserver's configuration that the cluster sets.
-var decided = []string{"id", "dir", "client", "raft", "admin", "peers", "kick", "stages", "dumps", "downstream"}
+var decided = []string{"id", "dir", "client", "raft", "admin", "peers", "join", "kick", "stages", "dumps", "downstream"}
 
 // Settings implements [cluster.Configured]. Per-node fields that the cluster sets, such as addresses, are omitted.
 func (t *Server) Settings() (config, downstream map[string]string, err error) {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -17,7 +19,12 @@ import (
 // where the wal is an append-only file. Every StoreLogs is one transaction
 // with two fdatasyncs. (raft-boltdb would do, but its release 2.3.1 does not
 // build beside raft 1.8.0, which needs a go-metrics without /compat.)
-type boltLog struct{ db *bbolt.DB }
+type boltLog struct {
+	path    string
+	swap    sync.RWMutex // guards db, which Defragment replaces
+	db      *bbolt.DB
+	renamed atomic.Bool // the directory must be synced before the next write
+}
 
 var (
 	logBucket    = []byte("log")
@@ -25,12 +32,14 @@ var (
 	errNotFound  = errors.New("not found") // Raft compares this very text
 )
 
+var boltOptions = &bbolt.Options{
+	Timeout:        time.Second, // another process holds the file
+	NoFreelistSync: true,        // rebuilt at start; saves pages in every transaction
+	FreelistType:   bbolt.FreelistMapType,
+}
+
 func openBolt(path string) (*boltLog, error) {
-	db, err := bbolt.Open(path, 0o644, &bbolt.Options{
-		Timeout:        time.Second, // another process holds the file
-		NoFreelistSync: true,        // rebuilt at start; saves pages in every transaction
-		FreelistType:   bbolt.FreelistMapType,
-	})
+	db, err := bbolt.Open(path, 0o644, boltOptions)
 	if err != nil {
 		return nil, err
 	}
@@ -45,11 +54,15 @@ func openBolt(path string) (*boltLog, error) {
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	return &boltLog{db}, nil
+	return &boltLog{path: path, db: db}, nil
 }
 
 // Close implements [io.Closer].
-func (b *boltLog) Close() error { return b.db.Close() }
+func (b *boltLog) Close() error {
+	b.swap.Lock()
+	defer b.swap.Unlock()
+	return b.db.Close()
+}
 
 // FirstIndex implements [raft.LogStore].
 func (b *boltLog) FirstIndex() (uint64, error) { return b.edge((*bbolt.Cursor).First) }
@@ -58,7 +71,7 @@ func (b *boltLog) FirstIndex() (uint64, error) { return b.edge((*bbolt.Cursor).F
 func (b *boltLog) LastIndex() (uint64, error) { return b.edge((*bbolt.Cursor).Last) }
 
 func (b *boltLog) edge(go_ func(*bbolt.Cursor) (k, v []byte)) (index uint64, err error) {
-	err = b.db.View(func(tx *bbolt.Tx) error {
+	err = b.view(func(tx *bbolt.Tx) error {
 		if k, _ := go_(tx.Bucket(logBucket).Cursor()); k != nil {
 			index = binary.BigEndian.Uint64(k)
 		}
@@ -69,7 +82,7 @@ func (b *boltLog) edge(go_ func(*bbolt.Cursor) (k, v []byte)) (index uint64, err
 
 // GetLog implements [raft.LogStore].
 func (b *boltLog) GetLog(index uint64, l *raft.Log) error {
-	return b.db.View(func(tx *bbolt.Tx) error {
+	return b.view(func(tx *bbolt.Tx) error {
 		v := tx.Bucket(logBucket).Get(indexKey(index))
 		if v == nil {
 			return raft.ErrLogNotFound
@@ -92,7 +105,7 @@ func (b *boltLog) StoreLogs(logs []*raft.Log) error { return b.replace(math.MaxU
 
 // replace implements [rewritable].
 func (b *boltLog) replace(from uint64, logs []*raft.Log) error {
-	return b.db.Update(func(tx *bbolt.Tx) error {
+	return b.update(func(tx *bbolt.Tx) error {
 		bucket := tx.Bucket(logBucket)
 		if err := deleteRange(bucket, from, math.MaxUint64); err != nil {
 			return err
@@ -109,7 +122,7 @@ func (b *boltLog) replace(from uint64, logs []*raft.Log) error {
 
 // DeleteRange implements [raft.LogStore]. Both ends are included.
 func (b *boltLog) DeleteRange(first, last uint64) error {
-	return b.db.Update(func(tx *bbolt.Tx) error { return deleteRange(tx.Bucket(logBucket), first, last) })
+	return b.update(func(tx *bbolt.Tx) error { return deleteRange(tx.Bucket(logBucket), first, last) })
 }
 
 func deleteRange(bucket *bbolt.Bucket, first, last uint64) error {
@@ -129,12 +142,12 @@ func deleteRange(bucket *bbolt.Bucket, first, last uint64) error {
 
 // Set implements [raft.StableStore].
 func (b *boltLog) Set(key, value []byte) error {
-	return b.db.Update(func(tx *bbolt.Tx) error { return tx.Bucket(stableBucket).Put(key, value) })
+	return b.update(func(tx *bbolt.Tx) error { return tx.Bucket(stableBucket).Put(key, value) })
 }
 
 // Get implements [raft.StableStore].
 func (b *boltLog) Get(key []byte) (value []byte, err error) {
-	err = b.db.View(func(tx *bbolt.Tx) error {
+	err = b.view(func(tx *bbolt.Tx) error {
 		v := tx.Bucket(stableBucket).Get(key)
 		if v == nil {
 			return errNotFound

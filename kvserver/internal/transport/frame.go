@@ -31,6 +31,8 @@ const (
 	kindPreVote   = 3
 	kindTimeout   = 4
 	kindSnapshot  = 5
+	kindHandOver  = 6
+	kindHealth    = 7
 	answerBit     = 0x80
 	firstReadSize = 64 << 10 // a frame gets its memory as it arrives
 )
@@ -50,6 +52,10 @@ func newRequest(kind byte) any {
 		return new(raft.TimeoutNowRequest)
 	case kindSnapshot:
 		return new(raft.InstallSnapshotRequest)
+	case kindHandOver:
+		return new(HandOverRequest)
+	case kindHealth:
+		return new(HealthRequest)
 	}
 	return nil
 }
@@ -149,6 +155,14 @@ func (c *coder) fields(m any) {
 		c.header(&m.RPCHeader)
 		num(c, &m.Term)
 		c.flag(&m.Success)
+	case *HandOverRequest:
+		c.header(&m.RPCHeader)
+		num(c, &m.Term)
+		num(c, &m.Pause)
+	case *HealthRequest:
+		num(c, &m.Probe)
+	case *Health:
+		c.health(m)
 	default:
 		panic(fmt.Sprintf("transport: unknown message type %T", m))
 	}

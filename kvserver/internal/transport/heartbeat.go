@@ -67,6 +67,15 @@ func (b *heartbeatFastPath) unchanged(a *raft.AppendEntriesRequest) *raft.Append
 // BeginsLease reports whether a response came from the follower's main loop, so that it may start a lease.
 func BeginsLease(resp *raft.AppendEntriesResponse) bool { return resp.Success && !resp.NoRetryBackoff }
 
+// withholdLease marks a candidate's answer as one that begins no lease. After a handover, the library's candidate
+// accepts the messages of a leader of its term and still goes on with its election (raft@v1.8.0 raft.go:1480).
+func (l *Group) withholdLease(m any) {
+	resp, ok := m.(*raft.AppendEntriesResponse)
+	if r := l.fastPath.raft.Load(); ok && resp.Success && r != nil && r.State() != raft.Follower {
+		resp.NoRetryBackoff = true
+	}
+}
+
 // heartbeat answers a heartbeat.
 func (in *inbound) heartbeat(f frame, a *raft.AppendEntriesRequest, respond chan raft.RPCResponse) error {
 	g := in.l.Groups[f.group]

@@ -127,14 +127,7 @@ func (l *Mux) serveConn(conn net.Conn) error {
 			}
 		default:
 			in.wg.Go(func() {
-				respond := make(chan raft.RPCResponse, 1)
-				var err error
-				if no := l.Groups[f.group].refusal(m); no != nil {
-					err = in.send(f, raft.RPCResponse{Response: no})
-				} else {
-					err = in.handle(f, raft.RPC{Command: m, RespChan: respond}, respond)
-				}
-				if err != nil {
+				if in.control(f, m) != nil {
 					conn.Close()
 				}
 			})
@@ -143,6 +136,26 @@ func (l *Mux) serveConn(conn net.Conn) error {
 			return err
 		}
 	}
+}
+
+// control answers a request that carries no entries.
+func (in *inbound) control(f frame, m any) error {
+	g, respond := in.l.Groups[f.group], make(chan raft.RPCResponse, 1)
+	switch m := m.(type) {
+	case *HealthRequest:
+		return in.send(f, in.l.reportHealth(m))
+	case *HandOverRequest:
+		if err := g.acceptHandOver(m, respond); err != nil {
+			return in.send(f, raft.RPCResponse{Error: err})
+		}
+		return in.await(f, respond)
+	case *raft.TimeoutNowRequest:
+		g.handOver.invited.Store(0)
+	}
+	if no := g.refusal(m); no != nil {
+		return in.send(f, raft.RPCResponse{Response: no})
+	}
+	return in.handle(f, raft.RPC{Command: m, RespChan: respond}, respond)
 }
 
 // enqueue leaves a request to its group's goroutine. It waits while too many do:
@@ -180,6 +193,7 @@ func (in *inbound) dismiss() {
 // append has Raft answer a request with entries, or a heartbeat.
 func (in *inbound) append(q incoming, respond chan raft.RPCResponse) error {
 	m := q.m.(*raft.AppendEntriesRequest)
+	in.l.Groups[q.f.group].handOver.see(m.Term)
 	if isHeartbeat(m) {
 		return in.heartbeat(q.f, m, respond)
 	}
@@ -189,7 +203,7 @@ func (in *inbound) append(q incoming, respond chan raft.RPCResponse) error {
 	err := in.handle(q.f, raft.RPC{Command: m, RespChan: respond}, respond)
 	if n := len(m.Entries); n > 0 && err == nil {
 		in.l.notes.Note(&stages.Record{
-			Kind: stages.Receive, Group: q.f.group, Peer: in.l.members[string(m.Addr)], A: m.Entries[0].Index, B: m.Entries[n-1].Index,
+			Kind: stages.Receive, Group: q.f.group, Peer: in.l.member(raft.ServerAddress(m.Addr)), A: m.Entries[0].Index, B: m.Entries[n-1].Index,
 			T: [9]int64{stages.ReceiveBegun: q.begun, stages.ReceiveDecoded: q.decoded, stages.ReceiveAnswered: in.l.notes.Now()},
 		})
 	}
@@ -210,6 +224,7 @@ func (in *inbound) handle(f frame, rpc raft.RPC, respond <-chan raft.RPCResponse
 func (in *inbound) await(f frame, respond <-chan raft.RPCResponse) error {
 	select {
 	case resp := <-respond:
+		in.l.Groups[f.group].withholdLease(resp.Response)
 		return in.send(f, resp)
 	case <-in.l.ctx.Done():
 		return raft.ErrTransportShutdown

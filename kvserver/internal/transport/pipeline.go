@@ -169,6 +169,9 @@ func (p *pipeline) claim(req *raft.AppendEntriesRequest) *appendFuture {
 
 // send sends a request. The caller holds mu, so that requests keep their order.
 func (p *pipeline) send(req *raft.AppendEntriesRequest) (*appendFuture, error) {
+	if p.l.handOver.mutes(req.Term) {
+		p.fail(errMuted)
+	}
 	if p.broken != nil {
 		return nil, p.broken
 	}

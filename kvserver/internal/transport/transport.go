@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,6 +35,9 @@ type Mux struct {
 	notes   *stages.Recorder
 	members map[string]uint8 // places in the header of notes, by address
 
+	health atomic.Pointer[func(Probe) Health]
+	paused atomic.Pointer[time.Time] // see PausedUntil
+
 	ctx  context.Context // ends with the link
 	shut context.CancelFunc
 	wg   sync.WaitGroup // all its goroutines
@@ -51,6 +55,7 @@ type Group struct {
 	fastPath *heartbeatFastPath
 	embargo  *voteEmbargo // nil: never
 	stale    bool         // see Config.AcceptStale
+	handOver handOverState
 
 	early, claimed atomic.Uint64 // requests sent ahead, and of these asked for by Raft
 
@@ -193,7 +198,24 @@ func (l *Mux) expire() {
 	}
 }
 
+// AddressSeparator ends the part of a Raft address that the transport uses.
+const AddressSeparator = " "
+
+func hostPort(addr raft.ServerAddress) raft.ServerAddress {
+	host, _, _ := strings.Cut(string(addr), AddressSeparator)
+	return raft.ServerAddress(host)
+}
+
+// member returns a node's index in the trace header, which lacks the nodes that were added later.
+func (l *Mux) member(addr raft.ServerAddress) uint8 {
+	if i, ok := l.members[string(hostPort(addr))]; ok {
+		return i
+	}
+	return stages.NoPeer
+}
+
 func (l *Mux) lane(addr raft.ServerAddress, which int) *lane {
+	addr = hostPort(addr)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	two := l.lanes[addr]
@@ -223,6 +245,9 @@ func (l *Group) SetHeartbeatHandler(func(raft.RPC)) {}
 func (l *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse,
 ) error {
+	if l.handOver.mutes(req.Term) {
+		return errMuted
+	}
 	which := entries
 	if isHeartbeat(req) {
 		which = urgent
@@ -243,7 +268,7 @@ func (l *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raf
 // sending begins a note about entries for a peer.
 func (l *Group) sending(addr string, req *raft.AppendEntriesRequest) stages.Record {
 	return stages.Record{
-		Kind: stages.Send, Group: l.group, Peer: l.members[addr], A: req.Entries[0].Index, B: req.Entries[len(req.Entries)-1].Index,
+		Kind: stages.Send, Group: l.group, Peer: l.member(raft.ServerAddress(addr)), A: req.Entries[0].Index, B: req.Entries[len(req.Entries)-1].Index,
 		T: [9]int64{stages.SendBegun: l.notes.Now()},
 	}
 }
@@ -278,6 +303,9 @@ func (l *Group) SentAhead() (sent, claimed uint64) { return l.early.Load(), l.cl
 func (l *Group) RequestVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest,
 	resp *raft.RequestVoteResponse,
 ) error {
+	if err := l.handOver.checkVote(req); err != nil {
+		return err
+	}
 	return l.lane(addr, urgent).call(l.group, kindVote, req, resp)
 }
 
@@ -299,7 +327,7 @@ func (l *Group) TimeoutNow(_ raft.ServerID, addr raft.ServerAddress, req *raft.T
 func (l *Group) InstallSnapshot(_ raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
-	conn, err := l.dial(string(addr))
+	conn, err := l.dial(string(hostPort(addr)))
 	if err != nil {
 		return err
 	}

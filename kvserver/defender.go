@@ -1,0 +1,240 @@
+package kvserver
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"brownout/kvserver/internal/transport"
+)
+
+const (
+	defenceInterval = 100 * time.Millisecond // between two rounds
+	drainLimit      = 600 * time.Millisecond // a handover waits this long for the entry in flight
+
+	cpuTrials                = 3 // a follower must win all of them
+	minCPURetry, maxCPURetry = 5 * time.Second, 80 * time.Second
+)
+
+// A defender gives up the node's leaderships when its log hangs (Config.StepDownAfter) or the node is much slower than
+// its followers (Config.HandOver). It never waits for Raft's main loop, which may be blocked on the disk.
+type defender struct {
+	s      *server
+	stalls stallMeter
+	rule   slowLeaderRule
+
+	lastRound time.Time
+	lastCPU   time.Duration
+	pausedTo  time.Time     // no handover before
+	cpuRetry  time.Duration // pause after CPU probes that found no better node
+	cpuAt     time.Time     // end of that pause
+
+	handOvers, stepDowns atomic.Uint64
+}
+
+func (d *defender) run(ctx context.Context) error {
+	tick := time.NewTicker(defenceInterval)
+	defer tick.Stop()
+	d.lastRound, d.lastCPU = time.Now(), cpuTime()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+			d.round(ctx)
+		}
+	}
+}
+
+func (d *defender) round(ctx context.Context) {
+	d.trackHeirs(ctx)
+	limit := time.Duration(d.s.c.StepDownAfter)
+	var led, hung []*group
+	for _, g := range d.s.groups {
+		if _, ok := g.reads.leads(); !ok {
+			continue
+		}
+		if led = append(led, g); limit > 0 && g.store.meter.appending() > limit {
+			hung = append(hung, g)
+		}
+	}
+	now := time.Now()
+	switch paused := now.Before(d.pausedTo) || now.Before(d.s.groups[0].trans.PausedUntil()); {
+	case len(hung) > 0:
+		d.stepDown(ctx, hung, limit)
+	case len(led) > 0 && d.s.c.HandOver && !paused:
+		d.checkSpeed(ctx, led)
+	default:
+		d.rule = slowLeaderRule{}
+	}
+}
+
+// survey asks g's followers, and returns the size of g's quorum.
+func (d *defender) survey(ctx context.Context, g *group, probe transport.Probe) (reports []report, quorum int) {
+	voters := g.voters()
+	quorum = len(voters)/2 + 1
+	return d.s.peers.survey(ctx, without(voters, g.c.ID), quorum, probe), quorum
+}
+
+// stepDown gives up the hung groups if a quorum of followers can still write. Otherwise no other leader could commit
+// either, and this one still serves reads.
+func (d *defender) stepDown(ctx context.Context, hung []*group, limit time.Duration) {
+	reports, quorum := d.survey(ctx, hung[0], transport.ProbeDisk)
+	disk := func(p report) time.Duration { return max(p.Probed, p.Appending) }
+	heirs := rankHeirs(reports, disk, func(p report) bool { return disk(p) < limit/2 })
+	hung = slices.DeleteFunc(hung, func(g *group) bool { return g.store.meter.appending() <= limit })
+	if len(heirs) >= quorum && len(hung) > 0 {
+		d.leave(ctx, hung, heirs, &d.stepDowns, "defence: the log hangs, stepping down",
+			"for", hung[0].store.meter.appending().Round(time.Millisecond))
+	}
+}
+
+func (d *defender) checkSpeed(ctx context.Context, led []*group) {
+	o := observation{probe: d.rule.nextProbe(time.Now())}
+	o.reports, o.quorum = d.survey(ctx, led[0], o.probe)
+	o.now, o.own, o.stall = time.Now(), d.s.health.report(transport.NoProbe), d.stalls.take()
+	used := cpuTime()
+	o.elapsed = o.now.Sub(d.lastRound)
+	o.cpu = perSecond(used-d.lastCPU, o.elapsed)
+	d.lastRound, d.lastCPU = o.now, used
+
+	found, ok := d.rule.observe(o)
+	d.s.log.Trace("defence: round", "disk", d.rule.disk, "link", d.rule.link, "cpu", d.rule.cpu, "stall", o.stall)
+	if !ok || found.cause == "cpu" && !d.confirmCPU(ctx, &found) {
+		return
+	}
+	d.leave(ctx, led, found.heirs, &d.handOvers, "defence: this leader is slow, handing over", "cause", found.cause,
+		"own", found.own.Round(time.Microsecond), "followers", found.peers.Round(time.Microsecond))
+}
+
+// confirmCPU has this node and its best follower ask for a whole CPU at the same time. A follower's normal load says
+// nothing about its capacity, and a leader is always busier than its followers.
+func (d *defender) confirmCPU(ctx context.Context, found *slowness) bool {
+	switch since := time.Since(d.cpuAt); {
+	case since < 0:
+		return false
+	case since > maxCPURetry:
+		d.cpuRetry = 0
+	}
+	found.heirs = found.heirs[:1]
+	for range cpuTrials {
+		own := make(chan time.Duration)
+		go func() { own <- probeCPU() }()
+		reports := d.s.peers.survey(ctx, []Peer{found.heirs[0].Peer}, 1, transport.ProbeCPU)
+		if found.own, found.peers = <-own, 0; len(reports) > 0 {
+			found.peers = reports[0].Probed
+		}
+		d.s.log.Debug("defence: CPU probe", "own", found.own, "follower", found.peers)
+		if !muchSlower(found.peers, found.own) { // more CPU time is better
+			d.cpuRetry = min(max(2*d.cpuRetry, minCPURetry), maxCPURetry)
+			d.cpuAt = time.Now().Add(d.cpuRetry)
+			return false
+		}
+	}
+	return true
+}
+
+// leave suspends writes and hands each group to the first of heirs that can win an election.
+func (d *defender) leave(ctx context.Context, groups []*group, heirs []report, count *atomic.Uint64, msg string,
+	args ...any,
+) {
+	terms, resumes := make([]uint64, len(groups)), make([]func(), len(groups))
+	var drains sync.WaitGroup
+	for i, g := range groups {
+		terms[i], _ = g.reads.leads()
+		drains.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, drainLimit-g.store.meter.appending())
+			defer cancel()
+			resumes[i], _ = g.writes.suspend(ctx) // on a timeout, the entry in flight gets an unknown outcome
+		})
+	}
+	drains.Wait()
+	reports := d.awaitHeir(ctx, groups, heirs[0].ID)
+	for i, g := range groups {
+		if heir, ok := electable(heirs, reports, g); ok && g.leadsTerm(terms[i]) {
+			g.log.Warn(msg, append([]any{"to", heir.ID, "term", terms[i]}, args...)...)
+			g.resign(terms[i], heir)
+			count.Add(1)
+			d.s.health.handedOver.Store(new(time.Now()))
+			d.rule, d.pausedTo = slowLeaderRule{}, time.Now().Add(time.Duration(g.c.HandOverPause))
+		}
+		if resumes[i] != nil {
+			resumes[i]()
+		}
+	}
+}
+
+// awaitHeir waits briefly until the preferred heir has the longest log in all groups, and returns the last reports.
+func (d *defender) awaitHeir(ctx context.Context, groups []*group, heir string) []report {
+	for end := time.Now().Add(defenceInterval); ; <-time.After(catchUpPoll) {
+		reports, quorum := d.survey(ctx, groups[0], transport.NoProbe)
+		if len(reports) < quorum {
+			return nil
+		}
+		behind := func(g *group) bool { return !hasLongestLog(heir, reports, g) }
+		if !slices.ContainsFunc(groups, behind) || time.Now().After(end) {
+			return reports
+		}
+	}
+}
+
+// electable returns the first of heirs that the other followers would vote for.
+func electable(heirs, reports []report, g *group) (Peer, bool) {
+	for _, h := range heirs {
+		if hasLongestLog(h.ID, reports, g) && indexOf(g.voters(), h.ID) >= 0 {
+			return h.Peer, true
+		}
+	}
+	return Peer{}, false
+}
+
+func hasLongestLog(id string, reports []report, g *group) bool {
+	i := slices.IndexFunc(reports, func(p report) bool { return p.ID == id })
+	return i >= 0 && !slices.ContainsFunc(reports, func(p report) bool {
+		return reports[i].Shards[g.index].LastIndex < p.Shards[g.index].LastIndex
+	})
+}
+
+// trackHeirs keeps redirects correct until Raft learns of the new leader, which it cannot while the disk hangs.
+func (d *defender) trackHeirs(ctx context.Context) {
+	var reports []report
+	asked := false
+	for _, g := range d.s.groups {
+		if g.heir.Load() == nil {
+			continue
+		}
+		if _, id := g.raft.LeaderWithID(); id != "" && !g.reads.hasResigned() {
+			g.heir.Store(nil)
+			continue
+		}
+		if !asked {
+			reports, asked = d.s.peers.survey(ctx, without(g.voters(), g.c.ID), 1, transport.NoProbe), true
+		}
+		for _, p := range reports {
+			if p.Shards[g.index].Leads {
+				g.heir.Store(&p.Peer)
+			}
+		}
+	}
+}
+
+// resign ends this node's service as the leader of term, and makes heir start an election. If that fails, the followers
+// elect a leader after their heartbeat timeout.
+func (g *group) resign(term uint64, heir Peer) {
+	g.heir.Store(&heir)
+	g.reads.renounce(term)
+	g.reads.resigned.Store(term)
+	g.trans.Mute(term)
+	go func() { // ends with the transport's timeout
+		req := &transport.HandOverRequest{RPCHeader: g.reads.header, Term: term, Pause: time.Duration(g.c.HandOverPause)}
+		if err := g.trans.HandOver(raft.ServerAddress(heir.Raft), req); err != nil {
+			g.log.Warn("defence: request an election", "to", heir.ID, "error", err)
+		}
+	}()
+	g.reads.lost(term)
+	g.writes.release()
+}

@@ -1,0 +1,121 @@
+package kvserver
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"brownout/kvserver/internal/transport"
+)
+
+func startOnDisks(t *testing.T, tune func(*Config)) *testCluster {
+	conf := testConfigs(t, 3, func(c *Config) {
+		steady(c) // only a handover changes the leader
+		c.Reads, c.Timeout = "lease", Duration(patience)
+		tune(c)
+	})
+	return (&testCluster{tb: t, conf: conf, nodes: make([]*testNode, 3), disks: make([]testDisk, 3)}).startAll(nil)
+}
+
+func TestALeaderWhoseLogHangsStepsDown(t *testing.T) {
+	t.Parallel()
+	k := startOnDisks(t, func(c *Config) { c.StepDownAfter, c.MaxBatch = Duration(200*time.Millisecond), 1 })
+	old := k.leader()
+	c := k.dial(old)
+	c.must("OK", "SET", "k", "old")
+	heal := k.disks[old].hang(t)
+	got := c.pipeline([]string{"SET", "a", "1"}, []string{"SET", "b", "1"})
+	if !isError(got[0], "UNKNOWN") || !isError(got[1], "MOVED") {
+		t.Errorf("the write in flight and the queued one = %q, want UNKNOWN and MOVED", got)
+	}
+	heir := k.leader(old)
+	k.dial(heir).must("OK", "SET", "k", "new")
+	c.must(movedReply("k", k.conf[heir].Client), "GET", "k") // no lease read
+	if st, d := k.nodes[old].s.status(), k.nodes[old].s.defences(); st.Role != "follower" || d.StepDowns != 1 {
+		t.Errorf("the old leader is a %s with %+v", st.Role, d)
+	}
+	heal()
+	eventually(t, "old leader that follows", func() bool { return k.nodes[old].s.groups[0].heir.Load() == nil })
+	k.dial(heir).must("(nil)", "GET", "b")
+
+	// A delayed copy of the request must not start an election against the new leader's lease.
+	g, third := k.nodes[old].s.groups[0], k.conf[3-old-heir]
+	req := &transport.HandOverRequest{RPCHeader: g.reads.header, Term: g.reads.resigned.Load()}
+	eventually(t, "new term", func() bool { return k.nodes[3-old-heir].s.status().Term > req.Term })
+	if err := g.trans.HandOver(raft.ServerAddress(third.Raft), req); err == nil {
+		t.Error("a handover of an earlier term was accepted")
+	}
+}
+
+func TestASlowLeaderHandsOverAllItsShards(t *testing.T) {
+	t.Parallel()
+	k := startOnDisks(t, func(c *Config) { c.HandOver, c.Shards = true, 2 })
+	old := k.leaderOf(0)
+	k.leaderOf(1)
+	k.disks[old].delay.Store(int64(150 * time.Millisecond))
+	c := k.dial(old)
+	eventually(t, "handover", func() bool {
+		c.do("SET", "{b}", "v") // shard 0
+		return k.nodes[old].s.defences().HandOvers > 0
+	})
+	eventually(t, "other leaders", func() bool { return k.leaderOf(0) != old && k.leaderOf(1) != old })
+	if until := k.nodes[k.leaderOf(0)].s.groups[0].trans.PausedUntil(); until.IsZero() {
+		t.Error("the new leader does not pause its own handovers")
+	}
+}
+
+func TestSlowLeaderRule(t *testing.T) {
+	const ms = time.Millisecond
+	// A node's latencies. probe is that of a disk probe, link the node's own round trip to a quorum.
+	type node struct{ disk, probe, rtt, link, handedOver time.Duration }
+	fast := node{disk: ms, probe: ms}
+	slow := node{disk: 50 * ms, probe: 50 * ms}
+	for name, tt := range map[string]struct {
+		disk, stall, cpu time.Duration // the leader's
+		every            int           // the leader's disk is slow in one of this many rounds
+		followers        []node
+		cause, heir      string
+	}{
+		"baseline":           {disk: ms, followers: []node{fast, fast}},
+		"below the margin":   {disk: 4 * ms, followers: []node{fast, fast}},
+		"slow disk":          {disk: 11 * ms, followers: []node{{disk: 2 * ms}, fast}, cause: "disk", heir: "b"},
+		"spikes":             {disk: 500 * ms, every: 2, followers: []node{fast, fast}},
+		"all slow":           {disk: 60 * ms, followers: []node{slow, slow}},
+		"quorum slow":        {disk: 60 * ms, followers: []node{fast, slow}},
+		"one of four slow":   {disk: 60 * ms, followers: []node{slow, {disk: 2 * ms}, fast, {disk: 2 * ms}}, cause: "disk", heir: "c"},
+		"follower down":      {disk: 60 * ms, followers: []node{fast}},
+		"shared disk stalls": {disk: 900 * ms, followers: []node{{disk: ms, probe: probeFailed}, {disk: ms, probe: probeFailed}}},
+		"busy leader":        {disk: 20 * ms, stall: 18 * ms, cpu: 900 * ms, followers: []node{fast, fast}},
+		"not back":           {disk: 60 * ms, followers: []node{{handedOver: time.Hour}, fast}, cause: "disk", heir: "b"},
+		"slow link":          {followers: []node{{rtt: 20 * ms, link: 20 * ms}, {rtt: 20 * ms, link: ms}}, cause: "link", heir: "b"},
+		"all links slow":     {followers: []node{{rtt: 20 * ms, link: 20 * ms}, {rtt: 20 * ms, link: 20 * ms}}},
+		"one link slow":      {followers: []node{{rtt: 50 * ms}, {rtt: ms}}},
+		"starved":            {stall: 80 * ms, cpu: 100 * ms, followers: []node{slow, fast}, cause: "cpu", heir: "b"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var rule slowLeaderRule
+			var cause, heir string
+			o := observation{now: time.Now(), elapsed: defenceInterval, stall: tt.stall, cpu: tt.cpu}
+			o.quorum = max(len(tt.followers)+1, 3)/2 + 1
+			for round := 1; round <= 50 && cause == ""; round++ {
+				o.now, o.probe, o.reports = o.now.Add(o.elapsed), rule.nextProbe(o.now), nil
+				if o.own.Appends++; round%max(tt.every, 1) == 0 {
+					o.own.AppendTime += tt.disk
+				}
+				for i, f := range tt.followers {
+					o.reports = append(o.reports, report{Peer{ID: string(rune('a' + i))}, transport.Health{
+						Appends: uint64(round), AppendTime: time.Duration(round) * f.disk, HandedOver: f.handedOver,
+						Probed: map[transport.Probe]time.Duration{transport.ProbeDisk: f.probe, transport.ProbeLink: f.link}[o.probe],
+					}, f.rtt})
+				}
+				if found, ok := rule.observe(o); ok {
+					cause, heir = found.cause, found.heirs[0].ID
+				}
+			}
+			if cause != tt.cause || heir != tt.heir {
+				t.Errorf("cause %q, heir %q; want %q, %q", cause, heir, tt.cause, tt.heir)
+			}
+		})
+	}
+}

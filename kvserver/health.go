@@ -1,0 +1,136 @@
+package kvserver
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"brownout/kvserver/internal/transport"
+)
+
+const (
+	maxProbe    = time.Second            // a probe that takes longer has failed
+	probeFailed = time.Hour              // the result of such a probe
+	cpuProbe    = 200 * time.Millisecond // two default periods of a CPU quota
+	probeFile   = "probe"                // in the data directory
+)
+
+// health measures this node for its peers and for its own [defender]. Every node answers, whatever its settings.
+type health struct {
+	s          *server
+	diskProbes singleflight.Group
+	handedOver atomic.Pointer[time.Time]
+}
+
+// report returns this node's health after a probe.
+func (h *health) report(probe transport.Probe) (out transport.Health) {
+	start := time.Now()
+	switch probe {
+	case transport.ProbeDisk:
+		out.Probed = h.probeDisk()
+	case transport.ProbeLink:
+		out.Probed = h.probeLink()
+	case transport.ProbeCPU:
+		out.Probed = probeCPU()
+	case transport.NoProbe:
+	}
+	for _, g := range h.s.groups {
+		m := g.store.meter
+		out.Appends, out.AppendTime = out.Appends+m.appends.Load(), out.AppendTime+time.Duration(m.appendNS.Load())
+		out.Appending = max(out.Appending, m.appending())
+		_, leads := g.reads.leads()
+		out.Shards = append(out.Shards, transport.ShardHealth{LastIndex: g.raft.LastIndex(), Leads: leads})
+	}
+	if at := h.handedOver.Load(); at != nil {
+		out.HandedOver = time.Since(*at)
+	}
+	out.Took = time.Since(start)
+	return out
+}
+
+// probeDisk returns the latency of a write and an fsync. A follower's own appends do not show that its disk works now,
+// because a stalled leader sends it nothing to append.
+func (h *health) probeDisk() time.Duration {
+	if h.s.c.Log == "memory" {
+		return 0
+	}
+	result := h.diskProbes.DoChan("", func() (any, error) {
+		f, err := os.OpenFile(filepath.Join(h.s.c.Dir, probeFile), os.O_WRONLY|os.O_CREATE, 0o644)
+		if err != nil {
+			return nil, err
+		}
+		start := time.Now()
+		_, err = f.Write([]byte{'\n'})
+		err = errors.Join(err, f.Sync())
+		took := time.Since(start)
+		return took, errors.Join(err, f.Close())
+	})
+	select {
+	case r := <-result:
+		if r.Err == nil {
+			return r.Val.(time.Duration)
+		}
+	case <-time.After(maxProbe):
+	}
+	return probeFailed
+}
+
+// probeLink returns the round trip that this node would need to reach a quorum.
+func (h *health) probeLink() time.Duration {
+	ctx, cancel := context.WithTimeout(context.Background(), maxProbe)
+	defer cancel()
+	voters := h.s.groups[0].voters()
+	need := len(voters) / 2
+	return quorumRTT(h.s.peers.survey(ctx, without(voters, h.s.c.ID), need, transport.NoProbe), need)
+}
+
+// quorumRTT returns the time until need peers have answered.
+func quorumRTT(reports []report, need int) time.Duration {
+	return nthSmallest(reports, need, func(r report) time.Duration { return r.rtt })
+}
+
+// probeCPU returns the CPU time per second that the process gets when it asks for at least one CPU; 0 if unknown.
+func probeCPU() time.Duration {
+	start, before := time.Now(), cpuTime()
+	for time.Since(start) < cpuProbe {
+		for slice := time.Now(); time.Since(slice) < 50*time.Microsecond; {
+		}
+		runtime.Gosched() // the node keeps serving
+	}
+	return perSecond(cpuTime()-before, time.Since(start))
+}
+
+func perSecond(d, elapsed time.Duration) time.Duration {
+	return time.Duration(float64(d) / elapsed.Seconds())
+}
+
+// A stallMeter measures how late this process runs after a timer has fired.
+type stallMeter struct {
+	longest atomic.Int64
+}
+
+const stallSample = 20 * time.Millisecond
+
+func (m *stallMeter) run(ctx context.Context) error {
+	timer := time.NewTimer(stallSample)
+	defer timer.Stop()
+	for {
+		due := time.Now().Add(stallSample)
+		timer.Reset(stallSample)
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-timer.C:
+		}
+		m.longest.Store(max(m.longest.Load(), int64(time.Since(due))))
+	}
+}
+
+// take returns the longest stall since the last call.
+func (m *stallMeter) take() time.Duration { return time.Duration(m.longest.Swap(0)) }

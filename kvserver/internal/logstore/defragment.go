@@ -1,0 +1,81 @@
+package logstore
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"go.etcd.io/bbolt"
+)
+
+// A File is a log in a single file, which keeps its size when entries are deleted.
+type File interface {
+	Stat() (fs.FileInfo, error)
+	// Defragment rewrites the file without its free pages. All other operations wait meanwhile.
+	Defragment() error
+}
+
+// FileOf returns the file of a log that [Open] returned; nil for a WAL.
+func FileOf(s Store) File {
+	f, _ := s.(*deferredTruncation).rewritable.(File)
+	return f
+}
+
+// copySuffix marks the copy that Defragment builds. A crash may leave it behind, and it is never read.
+const copySuffix = ".defragment"
+
+// Stat implements [File].
+func (b *boltLog) Stat() (fs.FileInfo, error) { return os.Stat(b.path) }
+
+// Defragment implements [File]. The copy is complete and synced before it replaces the file.
+func (b *boltLog) Defragment() error {
+	b.swap.Lock()
+	defer b.swap.Unlock()
+	path := b.path + copySuffix
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	db, err := bbolt.Open(path, 0o644, boltOptions)
+	if err != nil {
+		return fmt.Errorf("create %s: %w", path, err)
+	}
+	if err = bbolt.Compact(db, b.db, 16<<20); err == nil {
+		err = os.Rename(path, b.path)
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("rewrite %s: %w", b.path, err), db.Close(), os.Remove(path))
+	}
+	old := b.db
+	b.db = db
+	b.renamed.Store(true)
+	return errors.Join(b.syncRename(), old.Close())
+}
+
+// syncRename makes the file's new name durable. Until then, a power loss would bring back the old file.
+func (b *boltLog) syncRename() error {
+	if !b.renamed.Load() {
+		return nil
+	}
+	err := syncDir(filepath.Dir(b.path))
+	if err == nil {
+		b.renamed.Store(false)
+	}
+	return err
+}
+
+func (b *boltLog) view(f func(*bbolt.Tx) error) error {
+	b.swap.RLock()
+	defer b.swap.RUnlock()
+	return b.db.View(f)
+}
+
+func (b *boltLog) update(f func(*bbolt.Tx) error) error {
+	b.swap.RLock()
+	defer b.swap.RUnlock()
+	if err := b.syncRename(); err != nil {
+		return err
+	}
+	return b.db.Update(f)
+}

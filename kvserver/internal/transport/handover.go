@@ -1,0 +1,90 @@
+package transport
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// A HandOverRequest is Raft's TimeoutNow, limited to one term.
+//
+// Nodes vote at once for a candidate that got a TimeoutNow, regardless of leases. The sender has given up its own
+// lease, but a delayed message could depose a later leader that has not. So the receiver ignores the request once a
+// later leader has reached it, and it asks for such votes only in the term that follows the sender's.
+type HandOverRequest struct {
+	raft.RPCHeader
+	Term  uint64        // the sender leads this term
+	Pause time.Duration // the receiver should not hand over for this long; see [Mux.PausedUntil]
+}
+
+var (
+	errStaleHandOver = errors.New("the handover is from an earlier term")
+	errMuted         = errors.New("this node has given up its leadership")
+)
+
+// handOverState is a group's part in handovers.
+type handOverState struct {
+	offer   sync.Mutex    // held while a handover waits for the main loop, so that no later leader overtakes it
+	newest  atomic.Uint64 // highest term of any leader's message
+	invited atomic.Uint64 // term of the last accepted handover; 0 after a plain TimeoutNow
+	muted   atomic.Uint64 // term in which this node sends no more entries or heartbeats
+}
+
+// HandOver makes a peer start an election.
+func (l *Group) HandOver(addr raft.ServerAddress, req *HandOverRequest) error {
+	return l.lane(addr, urgent).call(l.group, kindHandOver, req, &raft.TimeoutNowResponse{})
+}
+
+// Mute stops the entries and heartbeats of term. It works while Raft's main loop is blocked on the disk.
+func (l *Group) Mute(term uint64) { l.handOver.muted.Store(term) }
+
+// PausedUntil returns the end of the pause that the last accepted handover requested.
+func (l *Mux) PausedUntil() time.Time {
+	if t := l.paused.Load(); t != nil {
+		return *t
+	}
+	return time.Time{}
+}
+
+func (h *handOverState) mutes(term uint64) bool { return term != 0 && h.muted.Load() == term }
+
+// see must be called before the main loop gets a leader's message.
+func (h *handOverState) see(term uint64) {
+	if term > h.newest.Load() {
+		h.offer.Lock()
+		defer h.offer.Unlock()
+		h.newest.Store(max(term, h.newest.Load()))
+	}
+}
+
+// checkVote refuses a forced election in any term but the one after the handover's.
+func (h *handOverState) checkVote(req *raft.RequestVoteRequest) error {
+	if invited := h.invited.Load(); req.LeadershipTransfer && invited != 0 && req.Term != invited+1 {
+		return fmt.Errorf("election for term %d: %w", req.Term, errStaleHandOver)
+	}
+	return nil
+}
+
+// acceptHandOver passes a current handover to the main loop, which replies on respond.
+func (l *Group) acceptHandOver(m *HandOverRequest, respond chan raft.RPCResponse) error {
+	h := &l.handOver
+	h.offer.Lock()
+	defer h.offer.Unlock()
+	if r := l.fastPath.raft.Load(); r == nil || r.CurrentTerm() != m.Term || h.newest.Load() > m.Term {
+		return errStaleHandOver
+	}
+	h.invited.Store(m.Term)
+	if m.Pause > 0 {
+		l.paused.Store(new(time.Now().Add(m.Pause)))
+	}
+	select {
+	case l.consume <- raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: m.RPCHeader}, RespChan: respond}:
+		return nil
+	case <-l.ctx.Done():
+		return raft.ErrTransportShutdown
+	}
+}

@@ -1,0 +1,76 @@
+package transport
+
+import (
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// A Probe is a measurement that a node takes before it answers a [HealthRequest].
+type Probe uint8
+
+// Kinds of [Probe].
+const (
+	NoProbe Probe = iota
+	ProbeDisk
+	ProbeLink
+	ProbeCPU
+)
+
+// A HealthRequest asks a node for its [Health]. The reply needs neither Raft's main loop nor the disk.
+type HealthRequest struct {
+	Probe Probe
+}
+
+// Health is a node's report on itself.
+type Health struct {
+	Appends    uint64        // completed log appends of all shards
+	AppendTime time.Duration // their total latency
+	Appending  time.Duration // age of the oldest append in progress
+	Probed     time.Duration // result of the probe: fsync latency, round trip to a quorum, or CPU time per second
+	Took       time.Duration // time between request and reply
+	HandedOver time.Duration // time since the node last left its leadership as a defence; 0 for never
+	Shards     []ShardHealth
+}
+
+// ShardHealth is one shard's part of [Health].
+type ShardHealth struct {
+	LastIndex uint64
+	Leads     bool
+}
+
+// ServeHealth sets the function that answers health requests.
+func (l *Mux) ServeHealth(report func(Probe) Health) { l.health.Store(&report) }
+
+// Health asks a peer for its report.
+func (l *Mux) Health(addr raft.ServerAddress, p Probe) (h Health, err error) {
+	err = l.lane(addr, urgent).call(0, kindHealth, &HealthRequest{p}, &h)
+	if err == nil && len(h.Shards) != len(l.Groups) {
+		err = errFrame
+	}
+	return h, err
+}
+
+func (l *Mux) reportHealth(m *HealthRequest) raft.RPCResponse {
+	report := l.health.Load()
+	if report == nil {
+		return raft.RPCResponse{Error: errors.New("the node is starting")}
+	}
+	return raft.RPCResponse{Response: new((*report)(m.Probe))}
+}
+
+func (c *coder) health(h *Health) {
+	num(c, &h.Appends)
+	for _, d := range []*time.Duration{&h.AppendTime, &h.Appending, &h.Probed, &h.Took, &h.HandedOver} {
+		num(c, d)
+	}
+	n := uint8(len(h.Shards))
+	if num(c, &n); !c.writing {
+		h.Shards = make([]ShardHealth, n)
+	}
+	for i := range h.Shards {
+		num(c, &h.Shards[i].LastIndex)
+		c.flag(&h.Shards[i].Leads)
+	}
+}

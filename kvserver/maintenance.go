@@ -1,0 +1,87 @@
+package kvserver
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/hashicorp/raft"
+)
+
+// Storage is the response to GET /storage. Its numbers are sums over the shards.
+type Storage struct {
+	SnapshotIndex uint64 `json:"snapshot_index"` // last entry of the newest snapshot
+	FirstIndex    uint64 `json:"first_index"`    // oldest entry of the log
+	FileBytes     uint64 `json:"file_bytes"`     // size of the log's file; only with log "bolt"
+	FileInode     uint64 `json:"file_inode"`     // changes when the file is rewritten; only with log "bolt"
+}
+
+func (s *server) storage(context.Context, json.RawMessage) (any, error) {
+	var out Storage
+	for _, g := range s.groups {
+		snapshot, _, err := g.newestSnapshot()
+		if err != nil {
+			return nil, err
+		}
+		first, err := g.store.logs.FirstIndex()
+		if err != nil {
+			return nil, err
+		}
+		out.SnapshotIndex, out.FirstIndex = out.SnapshotIndex+snapshot, out.FirstIndex+first
+		if g.store.file == nil {
+			continue
+		}
+		info, err := g.store.file.Stat()
+		if err != nil {
+			return nil, err
+		}
+		out.FileBytes, out.FileInode = out.FileBytes+uint64(info.Size()), out.FileInode+inode(info)
+	}
+	return out, nil
+}
+
+// inAllShards returns the handler that runs op in one shard after the other.
+func (s *server) inAllShards(op func(*group, context.Context) error) action {
+	return func(ctx context.Context, _ json.RawMessage) (any, error) {
+		var errs []error
+		for _, g := range s.groups {
+			errs = append(errs, op(g, ctx))
+		}
+		return done, errors.Join(errs...)
+	}
+}
+
+func (g *group) snapshot(ctx context.Context) error {
+	if err := await(ctx, g.raft.Snapshot()); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		return err
+	}
+	return nil
+}
+
+// compact takes a snapshot and deletes the entries before its last one, regardless of Config.TrailingLogs.
+func (g *group) compact(ctx context.Context) error {
+	if err := g.snapshot(ctx); err != nil {
+		return err
+	}
+	index, _, err := g.newestSnapshot()
+	if err != nil {
+		return err
+	}
+	first, err := g.store.logs.FirstIndex()
+	if err != nil || first == 0 || first >= index {
+		return err
+	}
+	g.log.Info("compacting the log", "from", first, "to", index-1)
+	return g.store.logs.DeleteRange(first, index-1)
+}
+
+// defragment rewrites the log's file without its free pages. The log is blocked meanwhile.
+func (g *group) defragment(context.Context) error {
+	if g.store.file == nil {
+		return fmt.Errorf("%w: only log bolt has free pages to release, and this node has log %s",
+			errors.ErrUnsupported, g.c.Log)
+	}
+	g.log.Info("defragmenting the log")
+	return g.store.file.Defragment()
+}

@@ -1,0 +1,228 @@
+package kvserver
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"brownout/kvserver/internal/transport"
+)
+
+// Membership changes (Ongaro, "Consensus: Bridging Theory and Practice", 4.1): one node at a time, in each shard.
+//
+// Raft's configuration holds the members, so logs and snapshots keep them. The address of a node that was added is
+// "raft client", which lets every node redirect clients to it. The client addresses of the founders are in Config.Peers.
+
+// peerOf returns a member's addresses.
+func (g *group) peerOf(s raft.Server) Peer {
+	p := Peer{ID: string(s.ID)}
+	p.Raft, p.Client, _ = strings.Cut(string(s.Address), transport.AddressSeparator)
+	if i := indexOf(g.c.Peers, p.ID); p.Client == "" && i >= 0 {
+		p.Client = g.c.Peers[i].Client
+	}
+	return p
+}
+
+func indexOf(peers []Peer, id string) int {
+	return slices.IndexFunc(peers, func(p Peer) bool { return p.ID == id })
+}
+
+func without(peers []Peer, id string) []Peer {
+	return slices.DeleteFunc(slices.Clone(peers), func(p Peer) bool { return p.ID == id })
+}
+
+// servers returns the latest configuration, committed or not. It does not wait for Raft's main loop.
+func (g *group) servers() []raft.Server { return g.raft.GetConfiguration().Configuration().Servers }
+
+// voters returns the members that count for a quorum.
+func (g *group) voters() []Peer { return g.votersOf(g.servers()) }
+
+func (g *group) votersOf(servers []raft.Server) (voters []Peer) {
+	for _, s := range servers {
+		if s.Suffrage == raft.Voter {
+			voters = append(voters, g.peerOf(s))
+		}
+	}
+	return voters
+}
+
+// leader returns the group's leader, as far as this node knows.
+func (g *group) leader() (p Peer, known bool) {
+	_, id := g.raft.LeaderWithID()
+	if heir := g.heir.Load(); heir != nil && (id == "" || g.reads.hasResigned()) {
+		return *heir, true
+	}
+	for _, s := range g.servers() {
+		if s.ID == id {
+			return g.peerOf(s), true
+		}
+	}
+	if i := indexOf(g.c.Peers, string(id)); i >= 0 { // this node is joining
+		return g.c.Peers[i], true
+	}
+	return Peer{}, false
+}
+
+// contact returns the node to which clients should go: the leader, or else this node. A node that is not a member will
+// not learn of the next leader, so it names a random member.
+func (g *group) contact() Peer {
+	if p, known := g.leader(); known && p.Client != "" {
+		return p
+	}
+	members := g.voters()
+	if len(members) == 0 {
+		members = without(g.c.Peers, g.c.ID)
+	}
+	if len(members) > 0 && indexOf(members, g.c.ID) < 0 {
+		if p := members[rand.IntN(len(members))]; p.Client != "" {
+			return p
+		}
+	}
+	return g.c.Peers[indexOf(g.c.Peers, g.c.ID)]
+}
+
+// checkPeers refuses a list of peers that differs from the founders', unless the membership has changed since.
+func (g *group) checkPeers(want raft.Configuration) error {
+	sorted := func(servers []raft.Server) []raft.Server {
+		return slices.SortedFunc(slices.Values(servers), func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) })
+	}
+	got := sorted(g.servers())
+	if g.c.Join || slices.Equal(got, sorted(want.Servers)) {
+		return nil
+	}
+	snaps, err := g.store.snaps.List()
+	if err != nil {
+		return fmt.Errorf("list snapshots: %w", err)
+	}
+	var founders raft.Configuration
+	var first raft.Log
+	switch {
+	case len(snaps) > 0 && snaps[0].ConfigurationIndex > 1:
+		return nil
+	case len(snaps) > 0:
+		founders = snaps[0].Configuration
+	case g.store.logs.GetLog(1, &first) == nil && first.Type == raft.LogConfiguration:
+		founders = raft.DecodeConfiguration(first.Data)
+	}
+	if !slices.Equal(got, sorted(founders.Servers)) {
+		return nil
+	}
+	return fmt.Errorf("peers: configured as %v, but this cluster was created with %v", want.Servers, got)
+}
+
+// A MemberRequest is the body of POST /members/add and /members/remove. A removal needs only the shard and the id.
+type MemberRequest struct {
+	Shard int `json:"shard"`
+	Peer
+}
+
+// changeMembers returns the handler of one kind of change. Changes of a shard run one at a time, on its leader.
+func (s *server) changeMembers(change func(*group, context.Context, uint64, Peer) error) action {
+	return func(ctx context.Context, in json.RawMessage) (any, error) {
+		g, _, err := s.meant(in)
+		if err != nil {
+			return nil, err
+		}
+		var req MemberRequest
+		if json.Unmarshal(in, &req) != nil || req.ID == "" {
+			return nil, fmt.Errorf("%w: id is missing", errBadRequest)
+		}
+		select {
+		case g.changing <- struct{}{}:
+			defer func() { <-g.changing }()
+		case <-ctx.Done():
+			return nil, fmt.Errorf("wait for another membership change: %w", context.Cause(ctx))
+		}
+		term, ok := g.reads.leads()
+		if !ok || !g.reads.readyFor(term) {
+			return nil, raft.ErrNotLeader
+		}
+		if err := change(g, ctx, term, req.Peer); err != nil {
+			return nil, err
+		}
+		// A repeated request finds its change in the log. The barrier shows that the change is committed.
+		return done, await(ctx, g.raft.Barrier(0))
+	}
+}
+
+// addMember adds p without a vote, waits until it has the log, and then gives it its vote. So an empty node never
+// delays a quorum.
+func (g *group) addMember(ctx context.Context, term uint64, p Peer) error {
+	for _, addr := range []string{p.Raft, p.Client} {
+		if _, _, err := net.SplitHostPort(addr); err != nil || strings.Contains(addr, transport.AddressSeparator) {
+			return fmt.Errorf("%w: raft and client must be host:port, not %q", errBadRequest, addr)
+		}
+	}
+	for _, s := range g.servers() {
+		switch old := g.peerOf(s); {
+		case (old.ID == p.ID) != (old.Raft == p.Raft):
+			return fmt.Errorf("%w: %s is a member with the address %s; remove it first", errBadRequest, old.ID, old.Raft)
+		case old.ID == p.ID && s.Suffrage == raft.Voter:
+			return nil
+		}
+	}
+	if _, err := g.trans.Health(raft.ServerAddress(p.Raft), transport.NoProbe); err != nil {
+		return fmt.Errorf("%s must run, with join and the same number of shards: %w", p.ID, err)
+	}
+	id, addr := raft.ServerID(p.ID), raft.ServerAddress(p.Raft+transport.AddressSeparator+p.Client)
+	if err := await(ctx, g.raft.AddNonvoter(id, addr, 0, time.Duration(g.c.Timeout))); err != nil {
+		return err
+	}
+	for range 2 { // the second round covers the entries written during the first
+		if _, err := g.firstCaughtUp(ctx, term, []Peer{p}); err != nil {
+			return err
+		}
+	}
+	g.log.Info("adding member", "id", p.ID, "raft", p.Raft)
+	return await(ctx, g.raft.AddVoter(id, addr, 0, time.Duration(g.c.Timeout)))
+}
+
+// removeMember removes a node other than the leader, if a quorum of the remaining members is reachable.
+func (g *group) removeMember(ctx context.Context, term uint64, p Peer) error {
+	if !slices.ContainsFunc(g.servers(), func(s raft.Server) bool { return string(s.ID) == p.ID }) {
+		return nil
+	}
+	rest := without(g.voters(), p.ID)
+	switch {
+	case len(rest) == 0:
+		return fmt.Errorf("%w: %s is the last member", errBadRequest, p.ID)
+	case p.ID == g.c.ID:
+		return errors.New("the leader cannot be removed; transfer the leadership first")
+	}
+	need := len(rest) / 2
+	if up := g.peers.survey(ctx, without(rest, g.c.ID), need, transport.NoProbe); len(up) < need {
+		return fmt.Errorf("only %d of the %d remaining members are reachable, which is no quorum", len(up)+1, len(rest))
+	}
+	if !g.leadsTerm(term) {
+		return raft.ErrLeadershipLost
+	}
+	g.log.Info("removing member", "id", p.ID)
+	return await(ctx, g.raft.RemoveServer(raft.ServerID(p.ID), 0, time.Duration(g.c.Timeout)))
+}
+
+// changesMembers reports whether logs is a membership change that this node appends as the leader.
+func changesMembers(r *raft.Raft, logs []*raft.Log) bool {
+	return r != nil && len(logs) == 1 && logs[0].Type == raft.LogConfiguration && r.State() == raft.Leader
+}
+
+// changeRetry is the interval between two attempts to store a membership change.
+const changeRetry = 50 * time.Millisecond
+
+// retryChange reports whether a failed append must be repeated. The library adopts a leader's new configuration even
+// if it could not be stored (raft@v1.8.0 raft.go:1236), and would then count another quorum than the other nodes.
+func retryChange(r *raft.Raft, logs []*raft.Log) bool {
+	if !changesMembers(r, logs) {
+		return false
+	}
+	<-time.After(changeRetry)
+	return r.State() == raft.Leader // not after a shutdown
+}

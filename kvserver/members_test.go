@@ -1,0 +1,144 @@
+package kvserver
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"brownout/kvserver/slots"
+)
+
+// change sends a membership change to a shard's leader, and returns the status and the error's text.
+func (k *testCluster) change(kind string, shard int, p Peer) (int, string) {
+	k.tb.Helper()
+	body, _ := json.Marshal(MemberRequest{shard, p})
+	var e struct{ Error string }
+	return k.admin(k.leaderOf(shard), "POST", "/members/"+kind, string(body), &e), e.Error
+}
+
+func (k *testCluster) mustPost(i int, path, body string) {
+	k.tb.Helper()
+	var e struct{ Error string }
+	if status := k.admin(i, "POST", path, body, &e); status != 200 {
+		k.tb.Fatalf("POST %s %s: %d %s", path, body, status, e.Error)
+	}
+}
+
+// A flakyLog fails the first attempt to store each membership change.
+type flakyLog struct {
+	raft.LogStore
+	failed *atomic.Uint64
+}
+
+func (l flakyLog) StoreLogs(logs []*raft.Log) error {
+	if e := logs[0]; e.Type == raft.LogConfiguration && e.Index > 1 && l.failed.Swap(e.Index) != e.Index {
+		return errors.New("disk error")
+	}
+	return l.LogStore.StoreLogs(logs)
+}
+
+// TestReplaceAMember adds an empty node after a compaction, removes the first leader, and restarts the rest.
+func TestReplaceAMember(t *testing.T) {
+	t.Parallel()
+	const shards = 2
+	conf := testConfigs(t, 4, func(c *Config) { c.Shards, c.Log = shards, "bolt" })
+	all := conf[0].Peers
+	for i := range 3 {
+		conf[i].Peers = all[:3]
+	}
+	conf[3].Join = true
+	k := &testCluster{tb: t, conf: conf, nodes: make([]*testNode, 4)}
+	k.store = func(s raft.LogStore) raft.LogStore { return flakyLog{s, new(atomic.Uint64)} }
+	k.startAll(nil)
+	keys := make([]string, shards)
+	for i := 0; slices.Contains(keys, ""); i++ {
+		keys[slots.ShardOf(fmt.Sprint(i), shards)] = fmt.Sprint(i)
+	}
+	for shard, key := range keys {
+		k.dial(k.leaderOf(shard)).must("OK", "SET", key, "v")
+	}
+	if got := k.dial(3).do("GET", keys[0]); !isError(got, "MOVED") {
+		t.Errorf("a node that has not joined replies %s, want a redirect", got)
+	}
+
+	var before, after Storage
+	k.admin(0, "GET", "/storage", "", &before)
+	k.mustPost(0, "/compact", "")
+	k.mustPost(0, "/defragment", "")
+	k.admin(0, "GET", "/storage", "", &after)
+	if after.SnapshotIndex <= before.SnapshotIndex || after.FirstIndex <= before.FirstIndex ||
+		after.FileInode != 0 && after.FileInode == before.FileInode {
+		t.Errorf("storage went from %+v to %+v, want a snapshot, a shorter log and a new file", before, after)
+	}
+
+	for _, tt := range []struct {
+		kind   string
+		peer   Peer
+		status int
+		want   string
+	}{
+		{"add", Peer{}, 400, "id is missing"},
+		{"add", Peer{"n5", "nowhere", all[3].Client}, 400, "host:port"},
+		{"add", Peer{"n5", all[1].Raft, all[3].Client}, 400, "n2 is a member"},
+		{"add", Peer{"n5", all[3].Raft + "1", all[3].Client}, 409, "must run"},
+		{"remove", all[k.leaderOf(0)], 409, "transfer the leadership first"},
+		{"remove", Peer{ID: "n5"}, 200, ""},
+	} {
+		if status, why := k.change(tt.kind, 0, tt.peer); status != tt.status || !strings.Contains(why, tt.want) {
+			t.Errorf("%s %v: %d %s, want %d %s", tt.kind, tt.peer, status, why, tt.status, tt.want)
+		}
+	}
+
+	for shard, key := range keys {
+		for range 2 { // a repeated request succeeds
+			if status, why := k.change("add", shard, all[3]); status != 200 {
+				t.Fatal(status, why)
+			}
+		}
+		k.mustPost(k.leaderOf(shard), "/transfer", fmt.Sprintf(`{"shard":%d,"to":"n4"}`, shard))
+		if status, why := k.change("remove", shard, all[0]); status != 200 {
+			t.Fatal(status, why)
+		}
+		k.dial(3).must(`"v"`, "GET", key)
+		want := movedReply(key, all[3].Client)
+		for i := range 3 {
+			c := k.dial(i)
+			eventually(t, "redirect to the new node", func() bool { return c.do("GET", key) == want })
+		}
+	}
+
+	k.mustPost(1, "/compact", "") // n2 has the members in a snapshot, n3 in its log
+	for i := range 4 {
+		k.stop(i)
+	}
+	for i := 1; i < 4; i++ {
+		k.start(i, nil)
+		eventually(t, "new membership", func() bool { return slices.Equal(k.nodes[i].s.status().Peers, all[1:]) })
+	}
+	for shard, key := range keys {
+		k.dial(k.leaderOf(shard)).must(`"v"`, "GET", key)
+	}
+}
+
+func TestReadsFollowTheMembership(t *testing.T) {
+	f := &confirmer{c: Config{ID: "n1"}}
+	f.setVoters([]Peer{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}})
+	c := &call{res: make([]result, 1)}
+	f.waiting, f.seq, f.arrived = []slot{{c: c, gen: c.begin(1)}}, []uint64{1}, 1
+	f.peers[0].accepted = 1
+	f.setVoters([]Peer{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}, {ID: "n4"}})
+	f.setVoters([]Peer{{ID: "n1"}, {ID: "n3"}, {ID: "n4"}})
+	if c.finished.Load() {
+		t.Fatal("the read was confirmed by half of the members, or by a removed one")
+	}
+	f.peers[1].accepted = 1
+	if f.release(); !c.finished.Load() {
+		t.Error("the added member does not confirm reads")
+	}
+}

@@ -1,0 +1,179 @@
+package kvserver
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"brownout/kvserver/internal/transport"
+)
+
+// The rule for Config.HandOver. It has no I/O; the [defender] feeds it one observation per round.
+//
+// A leader is compared with its followers at the same moment, never with a fixed limit, so a cluster whose nodes are
+// all slow keeps its leader. Each slow round adds one point of evidence, and each normal round removes two.
+const (
+	slowFactor = 2.5                  // a slow leader is this many times slower than its followers
+	slowMargin = 5 * time.Millisecond // and by at least this much
+
+	enoughEvidence = 8
+	probeEvidence  = 5 // from here on, followers must also pass a disk probe, and the CPUs are compared
+
+	starvedStall = 10 * time.Millisecond // a leader that stalls this long while it uses little CPU may be starved
+	linkRetry    = time.Second           // pause after a link probe that found no better node
+)
+
+// An observation is one round's view of the leader and its followers.
+type observation struct {
+	now     time.Time
+	elapsed time.Duration // since the last round
+	stall   time.Duration // longest scheduling delay of the leader in this round
+	cpu     time.Duration // CPU time per second that the leader used
+	own     transport.Health
+	probe   transport.Probe
+	reports []report
+	quorum  int // number of nodes
+}
+
+// A slowness is the finding that another node would lead much better.
+type slowness struct {
+	cause      string        // disk, link or cpu
+	own, peers time.Duration // latencies; for cpu, CPU time per second
+	heirs      []report      // best first
+}
+
+// A slowLeaderRule accumulates evidence that the leader is slow.
+type slowLeaderRule struct {
+	disk, link, cpu int
+	logs            map[string]appendMeter // by node; "" is the leader
+	probeLinkAt     time.Time              // zero: the leader's link is fast
+}
+
+// An appendMeter turns a node's counters into its current append latency.
+type appendMeter struct {
+	last transport.Health
+	mean time.Duration // in the last round that completed an append
+}
+
+// latency returns a node's append latency, and whether the node has appended in this round.
+func (r *slowLeaderRule) latency(node string, h transport.Health) (d time.Duration, active bool) {
+	if r.logs == nil {
+		r.logs = map[string]appendMeter{}
+	}
+	m := r.logs[node]
+	if active = h.Appends > m.last.Appends; active {
+		m.mean = (h.AppendTime - m.last.AppendTime) / time.Duration(h.Appends-m.last.Appends)
+	}
+	m.last = h
+	r.logs[node] = m
+	return max(m.mean, h.Appending), active || h.Appending > 0
+}
+
+// nextProbe returns the probe that the followers should take in the next round.
+func (r *slowLeaderRule) nextProbe(now time.Time) transport.Probe {
+	switch {
+	case r.disk >= probeEvidence:
+		return transport.ProbeDisk
+	case !r.probeLinkAt.IsZero() && !now.Before(r.probeLinkAt):
+		return transport.ProbeLink
+	}
+	return transport.NoProbe
+}
+
+// observe adds a round. A finding with the cause cpu is a suspicion, which CPU probes must confirm.
+func (r *slowLeaderRule) observe(o observation) (found slowness, ok bool) {
+	ownDisk, active := r.latency("", o.own)
+	disks := map[string]time.Duration{}
+	for _, p := range o.reports {
+		if disks[p.ID], _ = r.latency(p.ID, p.Health); o.probe == transport.ProbeDisk {
+			disks[p.ID] = max(disks[p.ID], p.Probed)
+		}
+	}
+	if len(o.reports) < o.quorum { // the followers could not form a quorum without this node
+		r.disk, r.link, r.cpu = 0, 0, 0
+		return found, false
+	}
+	diskOf := func(p report) time.Duration { return disks[p.ID] }
+	heirs := func(fit func(report) bool) []report {
+		return rankHeirs(o.reports, diskOf, func(p report) bool { return fit(p) && !muchSlower(diskOf(p), ownDisk) })
+	}
+
+	if peers := nthSmallest(o.reports, o.quorum, diskOf); active {
+		if weigh(&r.disk, 1, ownDisk, peers, o.stall) {
+			return slowness{"disk", ownDisk, peers, heirs(func(p report) bool { return diskOf(p) <= peers })}, true
+		}
+	}
+
+	ownLink := quorumRTT(o.reports, o.quorum-1)
+	switch {
+	case ownLink < slowMargin:
+		r.link, r.probeLinkAt = 0, time.Time{}
+	case o.probe == transport.ProbeLink:
+		peers := nthSmallest(o.reports, 1, func(p report) time.Duration { return p.Probed })
+		points := min(max(int(o.elapsed/defenceInterval), 1), 3) // a slow link makes rounds longer
+		if weigh(&r.link, points, ownLink, peers, o.stall) {
+			found = slowness{"link", ownLink, peers, heirs(func(p report) bool { return muchSlower(ownLink, p.Probed) })}
+			return found, len(found.heirs) > 0
+		}
+		if r.link == 0 && !muchSlower(ownLink, peers) {
+			r.probeLinkAt = o.now.Add(linkRetry)
+		}
+	case r.probeLinkAt.IsZero():
+		r.probeLinkAt = o.now
+	}
+
+	if o.stall < starvedStall || float64(o.cpu)*slowFactor > float64(time.Second) {
+		r.cpu = max(r.cpu-1, 0)
+	} else if r.cpu++; r.cpu >= probeEvidence {
+		r.cpu = 0
+		found = slowness{cause: "cpu", heirs: heirs(func(report) bool { return true })}
+	}
+	return found, len(found.heirs) > 0
+}
+
+// weigh updates the evidence and reports whether it is enough. A latency that the leader's own stall explains counts
+// neither way, because a busy process measures its disk and its link as slower than they are.
+func weigh(evidence *int, points int, own, peers, stall time.Duration) bool {
+	switch {
+	case !muchSlower(own, peers):
+		*evidence = max(*evidence-2, 0)
+	case muchSlower(own-stall, peers):
+		*evidence = min(*evidence+points, enoughEvidence)
+		return *evidence == enoughEvidence
+	}
+	return false
+}
+
+func muchSlower(own, other time.Duration) bool {
+	return own-other >= slowMargin && float64(own) >= slowFactor*float64(other)
+}
+
+// rankHeirs returns the fit followers, best first. A node that has handed over before may still be slow, so it comes
+// after the others, and the most recent one comes last.
+func rankHeirs(reports []report, disk func(report) time.Duration, fit func(report) bool) []report {
+	heirs := slices.DeleteFunc(slices.Clone(reports), func(p report) bool { return !fit(p) })
+	const never = 1<<63 - 1
+	slices.SortFunc(heirs, func(a, b report) int {
+		return cmp.Or(
+			cmp.Compare(cmp.Or(b.HandedOver, never), cmp.Or(a.HandedOver, never)),
+			cmp.Compare(disk(a)+a.rtt, disk(b)+b.rtt),
+		)
+	})
+	return heirs
+}
+
+// nthSmallest returns the nth smallest value, counted from 1; probeFailed if there are fewer reports.
+func nthSmallest(reports []report, n int, value func(report) time.Duration) time.Duration {
+	if n == 0 {
+		return 0
+	}
+	if len(reports) < n {
+		return probeFailed
+	}
+	values := make([]time.Duration, len(reports))
+	for i, p := range reports {
+		values[i] = value(p)
+	}
+	slices.Sort(values)
+	return values[n-1]
+}

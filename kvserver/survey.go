@@ -1,0 +1,88 @@
+package kvserver
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"brownout/kvserver/internal/transport"
+)
+
+// A report is a peer's answer to a health request.
+type report struct {
+	Peer
+	transport.Health
+	rtt time.Duration // without the time that the peer took to answer
+}
+
+// A surveyor asks peers for their health.
+type surveyor struct {
+	link link
+	mu   sync.Mutex
+	open map[string]int // unanswered requests by Raft address
+}
+
+const (
+	maxUnanswered = 4
+	surveyTimeout = 2 * maxProbe
+	surveyGrace   = 20 * time.Millisecond // for the other peers, once enough have answered
+)
+
+// survey returns the reports of peers in the order of their arrival. It returns early once need peers have answered,
+// or can no longer do so. It skips a peer that has left earlier requests unanswered.
+func (s *surveyor) survey(ctx context.Context, peers []Peer, need int, probe transport.Probe) (reports []report) {
+	type answer struct {
+		report
+		err error
+	}
+	answers, pending := make(chan answer, len(peers)), 0
+	for _, p := range peers {
+		if !s.begin(p) {
+			continue
+		}
+		pending++
+		go func() { // ends with the transport's timeout
+			defer s.end(p)
+			start := time.Now()
+			h, err := s.link.Health(raft.ServerAddress(p.Raft), probe)
+			answers <- answer{report{p, h, max(time.Since(start)-h.Took, 0)}, err}
+		}()
+	}
+	timeout := time.NewTimer(surveyTimeout)
+	defer timeout.Stop()
+	for ; pending > 0 && len(reports)+pending >= need; pending-- {
+		if len(reports) >= need {
+			timeout.Reset(surveyGrace)
+		}
+		select {
+		case a := <-answers:
+			if a.err == nil {
+				reports = append(reports, a.report)
+			}
+		case <-timeout.C:
+			return reports
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return reports
+}
+
+// begin counts a request to p, unless p has too many.
+func (s *surveyor) begin(p Peer) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.open[p.Raft] == maxUnanswered {
+		return false
+	}
+	s.open[p.Raft]++
+	return true
+}
+
+func (s *surveyor) end(p Peer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.open[p.Raft]--
+}
