@@ -134,10 +134,16 @@ func TestAConvoyIsWaitedFor(t *testing.T) {
 			if mode == lockSharded {
 				want /= 2
 			}
+			// The tasks queue only at the first lock and reach the second one by one. A key's lock is random, so the
+			// write has enough keys to need the first.
+			write := []string{"MSET"}
+			for i := range 32 {
+				write = append(write, fmt.Sprint("k", i), "v")
+			}
 			worst := time.Duration(0)
 			eventually(t, "long wait", func() bool {
 				start := time.Now()
-				c.must("OK", "SET", "k", "v")
+				c.must("OK", write...)
 				worst = max(worst, time.Since(start))
 				return worst >= want && time.Duration(k.nodes[0].s.locks.applyWait.summary().MaxNS) >= want
 			})
