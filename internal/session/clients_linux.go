@@ -27,7 +27,7 @@ func (s *session) startClients(ctx context.Context) (err error) {
 	if entry, _ := testbed.Entry(s.cluster, s.Plan.Load.Endpoints); slices.Equal(entry, s.cluster.Nodes()) {
 		s.clients.AnswerRoles(testbed.LeaderOf(s.cluster))
 	}
-	if s.clientPrograms = s.spec().Target == program.Lines; s.clientPrograms {
+	if s.clientPrograms = s.spec().Target == program.Lines; s.clientPrograms || s.Plan.ChangesMembers() {
 		go s.sendRoles()
 	}
 	return nil
@@ -50,7 +50,7 @@ func (s *session) preload(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// sendRoles tells the load generator of each change of a role, until the generator exits.
+// sendRoles tells the load generator of each change of a role or of the members, until the generator exits.
 func (s *session) sendRoles() {
 	tick := time.NewTicker(rolesEvery)
 	defer tick.Stop()

@@ -97,6 +97,7 @@ type Client struct {
 	release   func()     // of shared
 	discovery *discovery // nil: the leader is guessed
 	endpoints []workload.Endpoint
+	roster    roster
 	shardOf   func(key string) int
 
 	home      int  // endpoint to ask first
@@ -122,6 +123,7 @@ func (c *Client) Close() error {
 // Warm implements [workload.Warmer]: it finds the leaders and connects to the nodes that the
 // client will use. A node that cannot be reached is left for the operations to report.
 func (c *Client) Warm(ctx context.Context) error {
+	c.followMembers()
 	var addrs []string
 	if !c.sticky {
 		addrs = append(addrs, c.endpoints[c.home].Addr)
@@ -193,6 +195,7 @@ func (c *Client) delegate(ctx context.Context, deadline time.Time, req history.R
 // try routes an operation, sends it and follows redirects. It sets the attempt's From. An error
 // means that there was no node to send it to.
 func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req history.Request) (Attempt, error) {
+	c.followMembers()
 	if s, ok := c.call.(Spreader); ok && s.Spreads(req) {
 		addr := cmp.Or(c.leaders[shard], c.suspects[shard].addr, c.endpoints[c.home].Addr)
 		a := c.call.Call(ctx, addr, deadline, req)

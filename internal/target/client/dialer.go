@@ -47,7 +47,7 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 	c := &Client{
 		endpoints: to.Endpoints, leaders: make([]string, shards), suspects: make([]suspect, shards),
 		shardOf: func(string) int { return 0 }, redirects: d.Redirects != nil && d.Redirects(to),
-		recheck: to.LeaderOf != nil,
+		recheck: to.LeaderOf != nil, roster: roster{nodes: to.Nodes, place: -1},
 	}
 	if d.Shard != nil && shards > 1 {
 		c.shardOf = func(key string) int { return d.Shard(key, shards) }
@@ -56,7 +56,8 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 	case "leader", "":
 		c.sticky, c.lingers = true, d.leaderClients.Add(1)%2 == 0
 	case "any":
-		c.home = int(d.clients.Add(1)-1) % len(to.Endpoints)
+		c.roster.place = int(d.clients.Add(1) - 1)
+		c.home = c.roster.place % len(to.Endpoints)
 	case "nearest":
 	case workload.ByClient:
 		c.driven, to.LeaderOf = true, nil
