@@ -27,6 +27,9 @@ func (s *session) passCheckpoints(ctx context.Context, callOff func()) error {
 		if !s.line.Wait(ctx, func() time.Duration { return s.line.At(at) }) {
 			return nil
 		}
+		if s.nemesis.Acting() || s.cluster.Reconcile(ctx) != nil { // a node may be down on purpose
+			continue
+		}
 		var differ bool
 		var compared sync.WaitGroup
 		compared.Go(func() { differ = s.compareUnderLoad(ctx) })

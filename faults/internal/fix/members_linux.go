@@ -12,6 +12,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
+	"brownout/faults/internal/process"
 	"brownout/internal/plan"
 )
 
@@ -98,6 +99,8 @@ func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pla
 		switch {
 		case n.Running():
 			return nil
+		case process.At(b).Downs.Asked(n.Name()):
+			return errors.New("a fault keeps the node down")
 		case n.Lives() > lives+2:
 			return n.WaitReady(ctx) // returns why it exited
 		}

@@ -28,6 +28,15 @@ func (n *Nemesis) PlayActions(ctx context.Context, all []plan.Action, ended func
 	}
 }
 
+// Acting reports whether an action is running.
+func (n *Nemesis) Acting() bool {
+	if !n.operating.TryLock() {
+		return true
+	}
+	n.operating.Unlock()
+	return false
+}
+
 func (n *Nemesis) act(ctx context.Context, a plan.Action) {
 	x := &fixing{Fix: a}
 	n.operating.Lock()

@@ -60,8 +60,8 @@ func (s *Downs) apply(ctx context.Context, node string, asked []syscall.Signal) 
 		return err
 	}
 	if len(asked) == 0 {
-		if n.Running() {
-			return n.PowerOn() // after a kill that failed
+		if m := n.Membership(); n.Running() || m == cluster.Spare || m == cluster.Removed {
+			return n.PowerOn() // after a kill that failed, or for a node that need not run
 		}
 		return admin.Launch(ctx, s.b, n)
 	}

@@ -161,11 +161,22 @@ func (r restarting) EndedAt() (last time.Time) {
 }
 
 // WaitBack waits until a restarted node is ready. It returns nil if another fault has taken the node down, since that
-// fault will restart it.
+// fault will restart it, or if the node is not a full member.
 func (b *Bench) WaitBack(ctx context.Context, n *cluster.Node) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	left := func() bool { return n.Membership() != cluster.Member }
+	go func() {
+		for !left() && fault.Sleep(ctx, 100*time.Millisecond) {
+		}
+		stop()
+	}()
 	for {
 		lives := n.Lives()
 		err := b.WaitReady(ctx, n)
+		if left() {
+			return nil
+		}
 		if err == nil || ctx.Err() != nil {
 			return err
 		}

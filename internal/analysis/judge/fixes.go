@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"brownout/internal/history"
 	"brownout/internal/run"
@@ -23,9 +24,9 @@ const (
 // fixes returns what became of each planned fix, in the plan's order.
 func (rec *record) fixes(phases []run.Phase) (out []run.Fix) {
 	for _, p := range rec.plan.Fixes {
-		f := run.Fix{ID: p.ID, Kind: p.Kind, At: int64(p.At), Nodes: []string{}, Fault: p.Fault, Requested: cloneOr(p.Params), Measured: map[string]any{}, TookHold: run.BitUnmeasured}
-		for name, value := range p.Config {
-			f.Requested[name] = value
+		f := run.Fix{
+			ID: p.ID, Kind: p.Kind, At: int64(p.At), Nodes: []string{}, Fault: p.Fault, Requested: p.Requested(),
+			Measured: map[string]any{}, TookHold: run.BitUnmeasured,
 		}
 		rec.followFix(&f)
 		out = append(out, f)
@@ -68,19 +69,16 @@ func (rec *record) followFix(f *run.Fix) {
 // compare fills in what clients felt before the fault, before the fix, and after it, and
 // returns until when the latter is.
 func (rec *record) compare(f *run.Fix, all []run.Fix, phases []run.Phase) (until int64) {
-	pace := func(start, end int64) *run.Pace {
-		if end <= start {
-			return nil
-		}
-		kinds, _ := Numbers(rec.table, 1, start, end)
-		o := kinds[allKinds]
-		return &run.Pace{P50: o.Response.P50, P99: o.Response.P99, Throughput: o.Rate, N: o.Response.N}
-	}
 	if b, ok := phase(phases, "baseline"); ok {
-		f.Before = pace(b.Start, b.End)
+		f.Before = rec.pace(b.Start, b.End)
 	}
 	slow, hasSlow := phase(phases, "fault")
 	fixed, hasFixed := phase(phases, "fixed")
+	if after, ok := phase(phases, "recovery"); ok && f.At >= after.Start { // its trigger is gone
+		if fixed, hasFixed = after, true; hasSlow {
+			slow = after
+		}
+	}
 	if !hasSlow || !hasFixed || f.Done == 0 {
 		return 0
 	}
@@ -95,7 +93,7 @@ func (rec *record) compare(f *run.Fix, all []run.Fix, phases []run.Phase) (until
 			until = min(until, o.At)
 		}
 	}
-	f.Slow, f.Fixed = pace(from, f.At), pace(f.Done, until)
+	f.Slow, f.Fixed = rec.pace(from, f.At), rec.pace(f.Done, until)
 	f.Lost, f.Regained = regained(f.Before, f.Slow, f.Fixed)
 	return until
 }
@@ -146,6 +144,10 @@ func (rec *record) thinned(f *run.Fix, until int64) {
 		took(clients <= most, "%d of %d clients stayed active", clients, rec.plan.Load.Clients)
 	default:
 		got := float64(now) / float64(until-f.Done) / (float64(full) / float64(first))
+		if whole := rec.plan.Load.Calibrated(rec.bed.began.MaxPerS); whole.Entries != nil {
+			whole.Thin = nil
+			got = float64(now) / whole.Requested(time.Duration(f.Done), time.Duration(until))
+		}
 		f.Measured = map[string]any{"percent": math.Round(1000*got) / 10}
 		took(got <= (1+share)/2, "%.0f %% of the full load was scheduled", 100*got)
 	}

@@ -3,7 +3,9 @@ package hunt
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"brownout/internal/quantity"
@@ -17,8 +19,8 @@ type Setting []string
 type Case struct {
 	Settings []Setting
 	Nodes    int
-	Rate     int // operations per second; 0 keeps the scenario's rate
-	Faults   []Fault
+	Rate     int           // operations per second; 0 keeps the scenario's rate
+	Faults   []Fault       // and actions
 	Before   time.Duration // load before the first fault
 	After    time.Duration // load after the last one
 	Recover  time.Duration // recovery timeout after a plan; at least [MinRecover]
@@ -83,7 +85,8 @@ func (s Session) Until(at int64) []Plan {
 func (s Session) idOf(plan int) string {
 	n := s.Plans[plan].Main
 	for _, p := range s.Plans[:plan] {
-		n += len(p.Faults)
+		faults, _ := split(p.Faults)
+		n += len(faults)
 	}
 	return fmt.Sprint("f", n+1)
 }
@@ -119,17 +122,27 @@ func (c Case) Set(own []string) []string {
 }
 
 func (c Case) timeline() string {
-	faults := ""
-	for i, f := range c.Faults {
-		if i > 0 {
-			faults += ", "
+	lists := ""
+	for name, entries := range c.lists() {
+		lists += fmt.Sprintf("%s: [%s], ", name, strings.Join(entries, ", "))
+	}
+	return fmt.Sprintf("{baseline: %s, %srecovery: %s}", quantity.Duration(c.Before), lists, quantity.Duration(c.After))
+}
+
+// lists yields the timeline's lists that have entries.
+func (c Case) lists() iter.Seq2[string, []string] {
+	return func(yield func(string, []string) bool) {
+		faults, actions := split(c.Faults)
+		for i, list := range [][]Fault{faults, actions} {
+			var entries []string
+			for _, f := range list {
+				entries = append(entries, f.String())
+			}
+			if entries != nil && !yield([]string{"faults", "actions"}[i], entries) {
+				return
+			}
 		}
-		faults += f.String()
 	}
-	if faults != "" {
-		faults = "faults: [" + faults + "], "
-	}
-	return fmt.Sprintf("{baseline: %s, %srecovery: %s}", quantity.Duration(c.Before), faults, quantity.Duration(c.After))
 }
 
 // without returns the case without n of its faults. The others move together, so that no time

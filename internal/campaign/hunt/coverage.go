@@ -18,6 +18,7 @@ type Tally struct {
 	Played   Coverage // number of plans whose main fault was injected
 	Reached  Coverage // number of those plans in which the targeted moment occurred
 	Moments  []Met
+	Actions  map[string]ActionCount // by kind
 }
 
 // Met counts the plans that targeted a moment (a cluster state) and those that reached it.
@@ -55,6 +56,7 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 	if err != nil {
 		return err
 	}
+	t.addActions(events)
 	for i, p := range s.Plans {
 		start := int64(s.starts[i])
 		end := start + int64(p.length()+s.quiet()/2)

@@ -110,7 +110,7 @@ func momentNamed(name string) moment {
 	return moment{name: name}
 }
 
-// A Fault is one entry of a scenario's timeline.
+// A Fault is one entry of a scenario's timeline: a fault or an action.
 type Fault struct {
 	At     time.Duration `json:"at_ns"`
 	For    time.Duration `json:"for_ns"`
@@ -135,7 +135,8 @@ func (f Fault) end() time.Duration { return f.At + f.For }
 
 // restarts reports whether the fault has a node start again from what is on its disk.
 func (f Fault) restarts() bool {
-	return strings.Contains(f.Params, "restart:") || f.Kind == "process.crashloop" || f.Kind == "clock.offset"
+	return strings.Contains(f.Params, "restart:") || f.Kind == "process.crashloop" || f.Kind == "clock.offset" ||
+		f.Kind == "node.restart"
 }
 
 // sampler draw what a fault leaves open.

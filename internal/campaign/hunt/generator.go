@@ -51,10 +51,11 @@ type Generator struct {
 	// NoStrictNames gives every power loss the default model, without changing other random choices.
 	NoStrictNames bool
 
-	templates []template
-	roles     []string // the last one is all
-	moments   []moment
-	can       func(Fault) bool
+	templates  []template
+	roles      []string // the last one is all
+	moments    []moment
+	operations []operation // see UseActions
+	can        func(Fault) bool
 }
 
 // NewGenerator returns a generator of the faults, roles and moments for which can accepts an example.
@@ -118,6 +119,10 @@ func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) 
 				weights[k] *= weight(1)
 			}
 		}
+	}
+	actions := sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d actions", run))}
+	for i := range out {
+		out[i] = d.withAction(actions, out[i])
 	}
 	if slices.ContainsFunc(d.templates, func(w template) bool { return w.kind == "power.loss" }) {
 		for i := max(plans-2, 1); i < plans; i++ {

@@ -225,6 +225,7 @@ func (h *Hunter) write(c Case, name string, seed uint64, comment string) (string
 func (h *Hunter) sum() {
 	r, cells := &h.report, h.Generator.Cells()
 	r.Took, r.Plans, r.Compared = int64(time.Since(h.began)), h.tally.Plans, h.tally.Compared
+	r.Actions = h.tally.Actions
 	r.Moments, r.Cells, r.Never = h.tally.Moments, len(cells), h.tally.Never(cells)
 }
 

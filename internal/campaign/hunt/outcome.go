@@ -188,7 +188,8 @@ func downForGood(events []run.Event, quiet time.Duration) int {
 	for i, e := range events {
 		ready := func(o run.Event) bool { return o.Type == run.NodeReady && o.Node == e.Node }
 		hadTime := func(o run.Event) bool { return o.Type == run.RunEnded && time.Duration(o.T-e.T) > longest+quiet }
-		if e.Type == run.NodeExited && e.T > 0 && !slices.ContainsFunc(events[i:], ready) && slices.ContainsFunc(events[i:], hadTime) {
+		if e.Type == run.NodeExited && e.T > 0 && !slices.ContainsFunc(events[i:], ready) &&
+			slices.ContainsFunc(events[i:], hadTime) && !leftCluster(events, e.Node) {
 			return i
 		}
 	}

@@ -52,7 +52,9 @@ func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
 		c, rate, err = Confirm(all, h.Tries, alone)
 	}
 	f.Failed, f.Tries = rate.Hits, rate.N
-	left := []string{"no faults", "1 fault", fmt.Sprint(len(c.Faults), " faults")}[min(len(c.Faults), 2)]
+	faults, actions := split(c.Faults)
+	left := []string{"no faults", "1 fault", fmt.Sprint(len(faults), " faults")}[min(len(faults), 2)]
+	left += []string{"", " and 1 action", fmt.Sprint(" and ", len(actions), " actions")}[min(len(actions), 2)]
 	f.Shrunk = fmt.Sprintf("shrunk to %s in %d attempts", left, tries)
 	if cutShort {
 		f.Shrunk += "; a longer --shrink may reduce it further"

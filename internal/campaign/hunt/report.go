@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -32,6 +33,8 @@ type Report struct {
 	Cells    int        `json:"combinations"`
 	Never    []Cell     `json:"never"` // cells that were not run or missed their moment
 	Stopped  string     `json:"stopped,omitempty"`
+
+	Actions map[string]ActionCount `json:"actions,omitempty"` // by kind
 }
 
 // A Finding is a violation and the minimal plan that reproduces it.
@@ -134,6 +137,9 @@ func (r Report) WriteText(w io.Writer) {
 		default:
 			line("", "%-17s reached by %d of %d plans", stateName(m.Moment), m.Met, m.Plans)
 		}
+	}
+	for i, kind := range slices.Sorted(maps.Keys(r.Actions)) {
+		line(first(i, "Actions"), "%-17s %d of %d verified", kind, r.Actions[kind].Verified, r.Actions[kind].Run)
 	}
 	if len(r.Never) <= maxNever {
 		for i, c := range r.Never {

@@ -25,11 +25,8 @@ func (c Case) File(source []byte, comment string) []byte {
 		}
 	}
 	fmt.Fprintf(&out, "timeline:\n  baseline: %s\n", quantity.Duration(c.Before))
-	if len(c.Faults) > 0 {
-		out.WriteString("  faults:\n")
-	}
-	for _, f := range c.Faults {
-		fmt.Fprintf(&out, "    - %s\n", f)
+	for name, entries := range c.lists() {
+		fmt.Fprintf(&out, "  %s:\n    - %s\n", name, strings.Join(entries, "\n    - "))
 	}
 	fmt.Fprintf(&out, "  recovery: %s\n%s", quantity.Duration(c.After), strings.TrimLeft(tail, "\n"))
 	return out.Bytes()

@@ -5,6 +5,7 @@ package nats
 import (
 	"time"
 
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/target/install"
 	"brownout/internal/target/kind"
@@ -14,6 +15,15 @@ import (
 var Kind = kind.Kind{
 	Name: "nats", Doc: "NATS 2 with JetStream: a key-value bucket with a replica on each node",
 	Settings: settings, Check: check, Guarantees: guarantees,
+	Actions: []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot}, Refuses: refuses,
+	Fixed: []string{setReads},
+}
+
+func refuses(action string, _ map[string]string, nodes int) (msg, hint string) {
+	if action == plan.MemberAdd && nodes == 1 {
+		return "a NATS server that starts alone is not clustered", "start with target.nodes: 2 or more"
+	}
+	return "", ""
 }
 
 // Recipe builds NATS from its Go module.

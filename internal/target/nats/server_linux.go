@@ -6,6 +6,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"brownout/cluster"
 	"brownout/internal/plan"
@@ -28,6 +29,8 @@ type Server struct {
 	kind.Installed
 	monitor       inside.HTTP
 	bucketCreator bucketCreator
+	system        bool          // see AllowMemberChanges
+	snapshots     atomic.Uint64 // advisories of complete snapshots
 }
 
 // Open is the target's [kind.Constructor].
@@ -35,7 +38,7 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 	if err := Kind.Validate(p.Config); err != nil {
 		return nil, err
 	}
-	t := &Server{Installed: kind.Installed{Config: Kind.WithDefaults(p.Config)}}
+	t := &Server{Installed: kind.Installed{Config: Kind.WithDefaults(p.Config), Find: Recipe.Find}}
 	if p.Nodes > mostReplicas {
 		return nil, fmt.Errorf("target.nodes: %d nodes; a NATS bucket has at most %d replicas", p.Nodes, mostReplicas)
 	}
@@ -61,15 +64,16 @@ const configFile = "run/nats.conf"
 
 // Command implements [cluster.Target].
 func (t *Server) Command(n *cluster.Node) cluster.Command {
+	path, config := t.Start(n)
 	return cluster.Command{
-		Argv:  []string{t.Path, "--config", "/" + configFile},
+		Argv:  []string{path, "--config", "/" + configFile},
 		Env:   t.GoEnv(n),
-		Files: map[string][]byte{configFile: t.configuration(n)},
+		Files: map[string][]byte{configFile: t.configuration(n, config)},
 	}
 }
 
 // configuration is what a node's server reads at each start.
-func (t *Server) configuration(n *cluster.Node) []byte {
+func (t *Server) configuration(n *cluster.Node, config map[string]string) []byte {
 	everywhere := "0.0.0.0"
 	if cluster.HasIP6() {
 		everywhere = "::" // which takes connections of IPv4, too
@@ -80,16 +84,19 @@ func (t *Server) configuration(n *cluster.Node) []byte {
 	line("server_name: %s", n.Name())
 	line("listen: %s", at(clientPort))
 	line("http: %s", at(monitorPort))
-	line("jetstream {\n  store_dir: /data\n  sync_interval: %q\n}", t.Config[setSync])
-	if len(n.Peers()) > 1 {
+	line("jetstream {\n  store_dir: /data\n  sync_interval: %q\n}", config[setSync])
+	if len(n.Replicas()) > 1 {
 		var routes []string
-		for _, p := range n.Peers() {
+		for _, p := range n.Replicas() {
 			if p != n {
 				routes = append(routes, strconv.Quote("nats://"+p.Addr(clusterPort)))
 			}
 		}
 		line("cluster {\n  name: brownout\n  listen: %s\n  routes: [%s]\n}", at(clusterPort), strings.Join(routes, ", "))
 	}
-	line("%s", t.Config[setConf])
+	if t.system {
+		line("accounts { $SYS { users: [{user: %s, password: %[1]s}] } }", operator)
+	}
+	line("%s", config[setConf])
 	return b.Bytes()
 }

@@ -50,13 +50,13 @@ func TestWrongSettingsAreRefused(t *testing.T) {
 func TestConfigurationNamesTheOthers(t *testing.T) {
 	s := &Server{Installed: kind.Installed{Config: map[string]string{setSync: always, setConf: "max_payload: 8MB"}}}
 	n := cluster.NewNode(t.TempDir(), 1, 3)
-	text := string(s.configuration(n))
+	text := string(s.configuration(n, s.Config))
 	for _, part := range []string{"server_name: n2\n", `sync_interval: "always"`, `["nats://10.77.0.1:6222", "nats://10.77.0.3:6222"]`, "max_payload: 8MB\n"} {
 		if !strings.Contains(text, part) {
 			t.Errorf("no %s in\n%s", part, text)
 		}
 	}
-	if alone := string(s.configuration(cluster.NewNode(t.TempDir(), 0, 1))); strings.Contains(alone, "cluster {") {
+	if alone := string(s.configuration(cluster.NewNode(t.TempDir(), 0, 1), s.Config)); strings.Contains(alone, "cluster {") {
 		t.Errorf("a cluster of one:\n%s", alone)
 	}
 }

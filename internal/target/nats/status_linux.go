@@ -40,7 +40,7 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 		return cluster.Status{}, err
 	}
 	g, err := bucketGroup(body)
-	if errors.Is(err, errNoBucket) {
+	if errors.Is(err, errNoBucket) && n.Membership() == cluster.Member {
 		err = errors.Join(err, t.bucketCreator.make(ctx, n))
 	}
 	if err != nil {

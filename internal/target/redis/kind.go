@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"brownout/internal/plan"
 	"brownout/internal/target/kind"
 )
 
@@ -13,6 +14,7 @@ var Kind = kind.Kind{
 	Name: "redis", Client: "redis-cli -h NODE INFO replication",
 	Doc:      "Redis 7 or later: a primary with replicas, and Sentinel for failover",
 	Settings: settings, Check: check, Guarantees: guarantees("Redis"), Failover: failover,
+	Actions: actions, Fixed: fixed,
 }
 
 // ValkeyKind is Valkey, a fork of Redis that is run and queried in the same way.
@@ -20,7 +22,13 @@ var ValkeyKind = kind.Kind{
 	Name: "valkey", Client: "redis-cli -h NODE INFO replication",
 	Doc:      "Valkey 8 or later: a primary with replicas, and Sentinel for failover",
 	Settings: settings, Check: check, Guarantees: guarantees("Valkey"), Failover: failover,
+	Actions: actions, Fixed: fixed,
 }
+
+var actions = []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot, plan.StoreCompact}
+
+// fixed are the settings of the clients, and one that Sentinel stores.
+var fixed = []string{setWait, setWaitTime, setReads, setFailover}
 
 // Durable are the settings that make writes wait for fsync.
 var Durable = map[string]string{setFsync: "always"}

@@ -2,12 +2,14 @@ package redis
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	_ "embed"
 	"encoding/hex"
 	"fmt"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"brownout/cluster"
@@ -24,7 +26,8 @@ const (
 // Server runs a server and a Sentinel on each node. The first node is the initial primary.
 type Server struct {
 	kind.Installed
-	asked asker
+	asked  asker
+	joinAt atomic.Pointer[cluster.Node] // the primary that a new member replicates
 }
 
 // Open is the target's [kind.Constructor].
@@ -60,20 +63,25 @@ var start []byte
 
 // Command implements [cluster.Target].
 func (t *Server) Command(n *cluster.Node) cluster.Command {
+	path, config := t.Start(n)
+	primary := n.Peers()[0]
+	if !n.Founder() {
+		primary = cmp.Or(t.joinAt.Load(), primary)
+	}
 	return cluster.Command{
-		Argv: []string{"/bin/sh", "/run/start.sh", t.Path},
+		Argv: []string{"/bin/sh", "/run/start.sh", path},
 		Files: map[string][]byte{
 			"run/start.sh":            start,
-			"run/settings.conf":       t.settingsFile(),
-			"run/first/server.conf":   firstServer(n),
-			"run/first/sentinel.conf": t.firstSentinel(n),
+			"run/settings.conf":       settingsFile(config),
+			"run/first/server.conf":   firstServer(n, primary),
+			"run/first/sentinel.conf": t.firstSentinel(n, primary),
 		},
 	}
 }
 
 // settingsFile are the server's settings, which it reads at each start after the file that it
 // writes itself.
-func (t *Server) settingsFile() []byte {
+func settingsFile(config map[string]string) []byte {
 	var b bytes.Buffer
 	line := func(words ...any) { fmt.Fprintln(&b, words...) }
 	line("port", serverPort)
@@ -81,12 +89,12 @@ func (t *Server) settingsFile() []byte {
 	line("protected-mode no")
 	line("dir /data")
 	line("appendonly yes")
-	line("appendfsync", t.Config[setFsync])
+	line("appendfsync", config[setFsync])
 	line(`save ""`)                    // the append-only file has it all
 	line("repl-diskless-sync-delay 0") // a replica need not wait for others to come
-	line("min-replicas-to-write", t.Config[setReplicas])
-	line("min-replicas-max-lag", int(t.duration(setReplicaLag)/time.Second))
-	line(t.Config[setConf])
+	line("min-replicas-to-write", config[setReplicas])
+	line("min-replicas-max-lag", int(kind.Duration(config, setReplicaLag)/time.Second))
+	line(config[setConf])
 	return b.Bytes()
 }
 
@@ -94,10 +102,10 @@ func (t *Server) duration(name string) time.Duration { return kind.Duration(t.Co
 
 // firstServer is the configuration file that a server finds at its very first start. Later
 // it says what the sentinels made of the server.
-func firstServer(n *cluster.Node) []byte {
+func firstServer(n, primary *cluster.Node) []byte {
 	text := "# Rewritten by the server when Sentinel changes its role.\n"
-	if n.Rank() > 0 {
-		text += fmt.Sprintf("replicaof %s %d\n", n.Peers()[0].IP4(), serverPort)
+	if n != primary {
+		text += fmt.Sprintf("replicaof %s %d\n", primary.IP4(), serverPort)
 	}
 	return []byte(text)
 }
@@ -106,7 +114,7 @@ func firstServer(n *cluster.Node) []byte {
 // has what sentinels else learn of each other and of replicas in the first ten seconds: until
 // then there would be no failover. They get their limit for servers that are down later, see
 // [Server.setDownAfterOnce].
-func (t *Server) firstSentinel(n *cluster.Node) []byte {
+func (t *Server) firstSentinel(n, primary *cluster.Node) []byte {
 	var b bytes.Buffer
 	line := func(words ...any) { fmt.Fprintln(&b, words...) }
 	peers := n.Peers()
@@ -115,11 +123,11 @@ func (t *Server) firstSentinel(n *cluster.Node) []byte {
 	line("protected-mode no")
 	line("dir /tmp")
 	line("sentinel myid", sentinelID(n))
-	line("sentinel monitor", groupName, peers[0].IP4(), serverPort, len(peers)/2+1)
+	line("sentinel monitor", groupName, primary.IP4(), serverPort, len(peers)/2+1)
 	line("sentinel failover-timeout", groupName, t.duration(setFailover).Milliseconds())
 	line("sentinel parallel-syncs", groupName, len(peers))
-	for i, p := range peers {
-		if i > 0 {
+	for _, p := range peers {
+		if p != primary {
 			line("sentinel known-replica", groupName, p.IP4(), serverPort)
 		}
 		if p != n {

@@ -11,6 +11,7 @@ import (
 	"brownout/cluster"
 	"brownout/internal/target/client"
 	"brownout/internal/target/inside"
+	"brownout/internal/target/kind"
 	"brownout/internal/target/resp"
 )
 
@@ -78,7 +79,7 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 // question after a second and counts from its own start: with a short limit from the beginning,
 // it would have replaced a healthy primary.
 func (t *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, said map[string]string) (bool, error) {
-	limit := strconv.FormatInt(t.duration(setDownAfter).Milliseconds(), 10)
+	limit := strconv.FormatInt(kind.Duration(t.Nodes.Started(n.Name(), t.Config), setDownAfter).Milliseconds(), 10)
 	if said["down-after-milliseconds"] == limit {
 		return true, nil
 	}
@@ -107,7 +108,7 @@ func status(n *cluster.Node, ping, role, leader, details resp.Reply) (cluster.St
 	if err != nil || len(leader.List) != 2 {
 		return cluster.Status{}, fmt.Errorf("unexpected Sentinel replies %.100s, %.100s", leader, details)
 	}
-	st := cluster.Status{Node: n.Name(), Leader: nodeAt(n.Peers(), leader.List[0].Text), Term: epoch}
+	st := cluster.Status{Node: n.Name(), Leader: nodeAt(n.Replicas(), leader.List[0].Text), Term: epoch}
 	switch l := role.List; {
 	case len(l) >= 2 && l[0].Text == "master":
 		st.Applied = uint64(max(0, l[1].N))
@@ -118,7 +119,7 @@ func status(n *cluster.Node, ping, role, leader, details resp.Reply) (cluster.St
 	case len(l) >= 5 && l[0].Text == "slave":
 		st.Applied = uint64(max(0, l[4].N))
 		st.Role = cluster.RoleFollower
-		st.Ready = l[3].Text == "connected" && nodeAt(n.Peers(), l[1].Text) == st.Leader
+		st.Ready = l[3].Text == "connected" && nodeAt(n.Replicas(), l[1].Text) == st.Leader
 	default:
 		return cluster.Status{}, fmt.Errorf("unexpected ROLE reply %.100s", role)
 	}

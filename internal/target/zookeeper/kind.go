@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/target/kind"
 )
@@ -16,6 +17,7 @@ import (
 var Kind = kind.Kind{
 	Name: "zookeeper", Doc: "Apache ZooKeeper on the JVM, with a choice of garbage collector",
 	Settings: settings, Check: check, Admin: adminPaths, Guarantees: guarantees, Failover: failover,
+	Actions: []string{plan.MemberAdd, plan.MemberRemove}, Fixed: []string{"reads"},
 }
 
 // adminPaths are what jvm/Garbage.java serves on each node's admin socket.

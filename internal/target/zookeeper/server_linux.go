@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
 	_ "embed" // for jvm/Garbage.class
 	"errors"
@@ -16,6 +17,7 @@ import (
 	"brownout/internal/quantity"
 	"brownout/internal/sys/tcpdiag"
 	"brownout/internal/target/inside"
+	"brownout/internal/target/kind"
 )
 
 // Ports of ZooKeeper on its node's addresses.
@@ -29,6 +31,10 @@ const (
 type Target struct {
 	config  map[string]string
 	program program
+	homes   map[string]program // that restarts need
+	own     kind.NodeSettings
+
+	reconfigurable bool // see AllowMemberChanges
 
 	mu    sync.Mutex
 	nodes map[string]*watched // by name, see Metrics
@@ -55,7 +61,10 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 		return nil, err
 	}
 	found, err := find(p.Config["home"])
-	return &Target{config: p.Config, program: found, nodes: map[string]*watched{}, terms: map[string]terms{}}, err
+	return &Target{
+		config: p.Config, program: found, homes: map[string]program{},
+		nodes: map[string]*watched{}, terms: map[string]terms{},
+	}, err
 }
 
 // ClientPort implements [cluster.Server].
@@ -109,18 +118,22 @@ const start = `[ -s /data/myid ] || { echo "$0" >/data/myid; sync /data/myid /da
 
 // Command implements [cluster.Target].
 func (t *Target) Command(n *cluster.Node) cluster.Command {
-	argv := []string{"/bin/sh", "-c", start, strconv.Itoa(n.Index() + 1), t.program.java}
-	argv = append(argv, t.options(n.Lives()+1)...)
-	argv = append(argv, "Garbage", adminFile, fmt.Sprint(garbage(t.config)), value(t.config, "garbage_kept"),
-		"org.apache.zookeeper.server.quorum.QuorumPeerMain", "/"+configFile)
+	config, script, file := t.own.Start(n.Name(), t.config), start, "/"+configFile
+	if t.reconfigurable {
+		script, file = keepConfig+start, "/data/zoo.cfg"
+	}
+	argv := []string{"/bin/sh", "-c", script, strconv.Itoa(n.Index() + 1), t.program.java}
+	argv = append(argv, t.options(config, n.Lives()+1)...)
+	argv = append(argv, "Garbage", adminFile, fmt.Sprint(garbage(config)), value(config, "garbage_kept"),
+		"org.apache.zookeeper.server.quorum.QuorumPeerMain", file)
 	return cluster.Command{Argv: argv, Files: map[string][]byte{
-		configFile: t.zooConfig(n.Peers()), classFile: garbageClass, logFile: []byte(logConfig),
+		configFile: t.zooConfig(config, n.Peers()), classFile: garbageClass, logFile: []byte(logConfig),
 	}}
 }
 
 // options are those of the Java virtual machine.
-func (t *Target) options(life int) []string {
-	heap := number(t.config, "heap")
+func (t *Target) options(config map[string]string, life int) []string {
+	heap := number(config, "heap")
 	out := []string{
 		// The heap shrinks again when a storm is over, which can be seen from outside.
 		fmt.Sprint("-Xms", heap/4), fmt.Sprint("-Xmx", heap),
@@ -130,9 +143,9 @@ func (t *Target) options(life int) []string {
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Dorg.slf4j.simpleLogger.showDateTime=true", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS",
 		// Runs are short: what is compiled soon serves them better than what is compiled well.
 		"-XX:TieredStopAtLevel=1",
-		"-cp", "/run/java:" + t.program.classes,
+		"-cp", "/run/java:" + cmp.Or(t.homes[config["home"]], t.program).classes,
 	}
-	switch value(t.config, "gc") {
+	switch value(config, "gc") {
 	case "serial":
 		out = append(out, "-XX:+UseSerialGC", "-XX:-ShrinkHeapInSteps")
 	case "g1":
@@ -140,15 +153,15 @@ func (t *Target) options(life int) []string {
 	case "zgc":
 		out = append(out, "-XX:+UseZGC", "-XX:ZUncommitDelay=1")
 	}
-	return append(out, strings.Fields(t.config["jvm"])...)
+	return append(out, strings.Fields(config["jvm"])...)
 }
 
 // joinWithin bounds how long a node that starts may take to follow a leader and to catch up.
 const joinWithin = 10 * time.Second
 
 // zooConfig is zoo.cfg. The last of several lines with one name is active.
-func (t *Target) zooConfig(peers []*cluster.Node) []byte {
-	tick, _ := quantity.ParseDuration(value(t.config, "tick_time")) // canonical
+func (t *Target) zooConfig(config map[string]string, peers []*cluster.Node) []byte {
+	tick, _ := quantity.ParseDuration(value(config, "tick_time")) // canonical
 	var b strings.Builder
 	for _, l := range []struct {
 		name  string
@@ -156,21 +169,27 @@ func (t *Target) zooConfig(peers []*cluster.Node) []byte {
 	}{
 		{"tickTime", tick.Milliseconds()},
 		{"initLimit", max(2, int64(joinWithin/tick))},
-		{"syncLimit", value(t.config, "sync_limit")},
-		{"snapCount", value(t.config, "snap_count")},
+		{"syncLimit", value(config, "sync_limit")},
+		{"snapCount", value(config, "snap_count")},
 		{"dataDir", "/data"},
 		{"clientPort", clientPort},
 		{"maxClientCnxns", 0}, // all clients come from one address
 		{"maxSessionTimeout", sessionFor.Milliseconds()},
 		{"admin.enableServer", false},
-		{"4lw.commands.whitelist", "srvr,mntr,ruok"},
+		{"4lw.commands.whitelist", "srvr,mntr,ruok,conf"},
 	} {
 		fmt.Fprintf(&b, "%s=%v\n", l.name, l.value)
 	}
 	for _, n := range peers {
-		fmt.Fprintf(&b, "server.%d=%s:%d:%d\n", n.Index()+1, n.IP4(), quorumPort, electionPort)
+		if b.WriteString(serverLine(n)); t.reconfigurable {
+			fmt.Fprintf(&b, ";%d", clientPort)
+		}
+		b.WriteByte('\n')
 	}
-	b.WriteString(t.config["zoo_cfg"] + "\n")
+	if t.reconfigurable {
+		b.WriteString("reconfigEnabled=true\nstandaloneEnabled=false\nskipACL=yes\n")
+	}
+	b.WriteString(config["zoo_cfg"] + "\n")
 	return []byte(b.String())
 }
 
@@ -245,7 +264,7 @@ func followed(n *cluster.Node) (string, error) {
 		return "", err
 	}
 	for _, c := range conns {
-		for _, p := range n.Peers() {
+		for _, p := range n.Replicas() {
 			if p != n && c.Remote.Port() == quorumPort && c.Remote.Addr() == p.IP4() {
 				return p.Name(), nil
 			}

@@ -1,0 +1,216 @@
+package nats
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/quantity"
+	"brownout/internal/target/client"
+	"brownout/internal/target/inside"
+)
+
+// Subjects of an operator's requests, and of the advisory that a snapshot is complete.
+const (
+	apiStepDown = "$JS.API.STREAM.LEADER.STEPDOWN." + stream
+	apiUpdate   = "$JS.API.STREAM.UPDATE." + stream
+	apiSnapshot = "$JS.API.STREAM.SNAPSHOT." + stream
+	apiRemove   = "$JS.API.SERVER.REMOVE"
+	snapshotted = "$JS.EVENT.ADVISORY.STREAM.SNAPSHOT_COMPLETE." + stream
+)
+
+// operator is the name and password of the system account's user, who may remove servers. The account exists only in
+// runs that change the membership.
+const operator = "operator"
+
+// requestWithin bounds an operator's request. A server without a leader does not answer at all.
+const requestWithin = 2 * time.Second
+
+// operators counts their connections: each has an inbox of its own.
+var operators atomic.Int64
+
+// AllowMemberChanges gives the servers a system account.
+func (t *Server) AllowMemberChanges() { t.system = true }
+
+// request sends an operator's request to n, as the system account's user if system is set.
+func request(ctx context.Context, n *cluster.Node, system bool, subject string, body []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, requestWithin)
+	defer cancel()
+	deadline, _ := ctx.Deadline()
+	c := newConn(fmt.Sprint(operator, operators.Add(1)))
+	defer c.Close()
+	c.Connect = func(ctx context.Context, _, addr string) (net.Conn, error) { return inside.Dial(ctx, n, addr) }
+	if system {
+		c.Greet = func(to *client.Conn) error { // the reader of answers skips the server's greeting
+			login := fmt.Sprintf(`{"user":%q,"pass":%[1]q,`, operator)
+			_, err := io.WriteString(to, strings.Replace(hello, "{", login, 1)+"SUB "+c.inbox+"* 1\r\n")
+			return err
+		}
+	}
+	answer, _, err := c.request(ctx, n.Addr(clientPort), deadline, subject, "", body)
+	if err != nil {
+		return err
+	}
+	return answerError(answer)
+}
+
+// answerError returns the error in JetStream's answer. All but those of an unavailable cluster are rejections.
+func answerError(answer message) error {
+	if answer.status == noResponders {
+		return errNobody
+	}
+	var said struct {
+		Error *struct {
+			Code        int    `json:"code"`
+			Description string `json:"description"`
+		} `json:"error"`
+	}
+	switch err := json.Unmarshal(answer.data, &said); {
+	case err != nil || said.Error == nil:
+		return err
+	case said.Error.Code == 503, strings.Contains(said.Error.Description, "in progress"):
+		return errors.New(said.Error.Description)
+	}
+	return &cluster.Rejection{Message: said.Error.Description}
+}
+
+// TransferLeader implements [cluster.Transferring] for the bucket's leader. A preferred successor needs NATS 2.11.
+func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, _ int) error {
+	var body []byte
+	if to != nil {
+		body = fmt.Appendf(nil, `{"placement":{"preferred":%q}}`, to.Name())
+	}
+	return request(ctx, leader, false, apiStepDown, body)
+}
+
+// AddMember implements [cluster.Reconfigurable]: the server starts, and the bucket gets one more replica.
+func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
+	if len(n.Peers()) <= mostReplicas { // else NATS refuses below
+		if err := start(ctx); err != nil {
+			return err
+		}
+	}
+	err := request(ctx, via, false, apiUpdate, streamConfig(len(n.Peers())))
+	if cluster.Rejected(err) && n.Running() { // the others do not know the server yet
+		return errors.New(err.Error())
+	}
+	return err
+}
+
+// RemoveMember implements [cluster.Reconfigurable]: the server leaves JetStream, and the bucket gets one replica less.
+func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
+	if via == n {
+		via = slices.DeleteFunc(n.Peers(), func(p *cluster.Node) bool { return p == n })[0]
+	}
+	err := request(ctx, via, true, apiRemove, fmt.Appendf(nil, `{"peer":%q}`, n.Name()))
+	if err != nil && !strings.Contains(err.Error(), "not a member") { // else an earlier request has succeeded
+		return err
+	}
+	if err := request(ctx, via, false, apiUpdate, streamConfig(len(n.Peers())-1)); err != nil {
+		return errors.New(err.Error()) // no rejection: the server is removed
+	}
+	return nil
+}
+
+// MemberNames implements [cluster.Reconfigurable] with the peers of the bucket's Raft group.
+func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, error) {
+	body, err := t.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/raftz?acc="+account)
+	if err != nil {
+		return nil, err
+	}
+	g, err := bucketGroup(body)
+	names := []string{n.Name()}
+	for _, p := range g.Peers {
+		if p.Name != n.Name() {
+			names = append(names, p.Name)
+		}
+	}
+	return names, err
+}
+
+// Maintain implements [cluster.Maintained] for snapshots. It reads a backup of the bucket through n, as nats stream
+// backup does, and discards it.
+func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Maintenance) error {
+	conn, err := inside.Dial(ctx, n, n.Addr(clientPort))
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	inbox := fmt.Sprint("_INBOX.", operator, operators.Add(1))
+	out := appendMessage([]byte(hello+"SUB "+inbox+".* 1\r\nSUB "+snapshotted+" 2\r\n"), apiSnapshot, inbox+".answer", "",
+		fmt.Appendf(nil, `{"deliver_subject":%q}`, inbox+".chunk"))
+	for in := bufio.NewReader(conn); ctx.Err() == nil; out = nil {
+		_ = conn.SetDeadline(time.Now().Add(2 * requestWithin)) // a closed connection fails below
+		if _, err := conn.Write(out); err != nil {
+			return err
+		}
+		line, err := in.ReadString('\n')
+		if err != nil {
+			return err
+		}
+		f := strings.Fields(line)
+		if len(f) < 4 || f[0] != "MSG" && f[0] != "HMSG" {
+			if strings.HasPrefix(line, "PING") {
+				_, _ = io.WriteString(conn, "PONG\r\n") // the next read fails, too
+			}
+			continue
+		}
+		m, err := readMessage(in, f)
+		switch {
+		case err != nil:
+		case f[1] == snapshotted:
+			t.snapshots.Add(1)
+			return nil
+		case f[1] == inbox+".answer":
+			err = answerError(m)
+		case m.status >= 400:
+			err = fmt.Errorf("the snapshot ended with status %d", m.status)
+		case f[0] == "MSG" && len(f) == 5: // flow control
+			_, err = fmt.Fprintf(conn, "PUB %s 0\r\n\r\n", f[3])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// Marker implements [cluster.Maintained] with the advisories by which the bucket's leader announced a whole snapshot.
+func (t *Server) Marker(context.Context, *cluster.Node, cluster.Maintenance) (cluster.Marker, error) {
+	return cluster.Marker{Name: "snapshot_advisories", Value: t.snapshots.Load()}, nil
+}
+
+// InForce implements [cluster.Resettable]. The server reports its version and its sync interval.
+func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
+	body, err := t.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/varz")
+	if err != nil {
+		return nil, err
+	}
+	var v struct {
+		Version   string `json:"version"`
+		JetStream struct {
+			Config struct {
+				Interval time.Duration `json:"sync_interval"`
+				Always   bool          `json:"sync_always"`
+			} `json:"config"`
+		} `json:"jetstream"`
+	}
+	err = json.Unmarshal(body, &v)
+	config, have := t.Nodes.Started(n.Name(), t.Config), v.JetStream.Config
+	config[setVersion] = v.Version
+	if wanted, _ := quantity.ParseDuration(config[setSync]); have.Always {
+		config[setSync] = always
+	} else if wanted != have.Interval {
+		config[setSync] = have.Interval.String()
+	}
+	return config, err
+}

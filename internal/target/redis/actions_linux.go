@@ -1,0 +1,194 @@
+package redis
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/target/resp"
+)
+
+// handOverWithin bounds the pause of writes in which the new primary catches up.
+const handOverWithin = 1500 * time.Millisecond
+
+// tell sends commands to a node. An error reply is a [*cluster.Rejection], unless the server is only busy.
+func (t *Server) tell(ctx context.Context, n *cluster.Node, port int, commands ...[]string) ([]resp.Reply, error) {
+	replies, err := t.asked.ask(ctx, n, port, commands...)
+	for _, r := range replies {
+		switch {
+		case err != nil || r.Kind != '-':
+		case strings.HasPrefix(r.Text, "LOADING"), strings.Contains(r.Text, "in progress"):
+			err = errors.New(r.Text)
+		default:
+			err = &cluster.Rejection{Message: r.Text}
+		}
+	}
+	return replies, err
+}
+
+// info returns the fields of a section of INFO.
+func (t *Server) info(ctx context.Context, n *cluster.Node, section string) (map[string]string, error) {
+	r, err := t.asked.ask(ctx, n, serverPort, []string{"INFO", section})
+	fields := map[string]string{}
+	for line := range strings.Lines(r[0].Text) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
+		fields[name] = value
+	}
+	return fields, err
+}
+
+// TransferLeader implements [cluster.Transferring] with FAILOVER, which pauses writes until the replica has them all.
+// Sentinel knows nothing of that command, so each one is then sent the new primary in a higher epoch, as Sentinels
+// announce their own failovers.
+func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, shard int) (err error) {
+	if to == nil {
+		if to, err = leader.Successor(ctx, shard); err != nil {
+			return err
+		}
+	}
+	ip, port := to.IP4().String(), strconv.Itoa(serverPort)
+	epoch := leader.Status(ctx).Term + 1
+	_, err = t.tell(ctx, leader, serverPort,
+		[]string{"FAILOVER", "TO", ip, port, "TIMEOUT", strconv.FormatInt(handOverWithin.Milliseconds(), 10)})
+	if err != nil {
+		return err
+	}
+	// The servers have begun to swap roles, and the Sentinels must learn of it whatever happens to ctx.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*handOverWithin)
+	defer cancel()
+	if err := t.awaitDemotion(ctx, leader); err != nil {
+		return err
+	}
+	for _, p := range leader.Peers() {
+		from := to
+		if p == to { // a Sentinel ignores its own messages
+			from = leader
+		}
+		hello := fmt.Sprintf("%s,%d,%s,%d,%s,%s,%s,%[4]d", from.IP4(), sentinelPort, sentinelID(from), epoch, groupName, ip, port)
+		// A node that does not answer learns of it from the other Sentinels.
+		_, _ = t.tell(ctx, p, sentinelPort, []string{"PUBLISH", "__sentinel__:hello", hello})
+		if p != to {
+			_, _ = t.tell(ctx, p, serverPort, []string{"REPLICAOF", ip, port})
+		}
+		_, _ = t.tell(ctx, p, serverPort, []string{"CONFIG", "REWRITE"})
+	}
+	return nil
+}
+
+// awaitDemotion waits until a FAILOVER on n has ended, and returns an error if n is still the primary.
+func (t *Server) awaitDemotion(ctx context.Context, n *cluster.Node) error {
+	tick := time.NewTicker(2 * time.Millisecond)
+	defer tick.Stop()
+	for ; ctx.Err() == nil; <-tick.C {
+		switch f, _ := t.info(ctx, n, "replication"); {
+		case f["master_failover_state"] != "no-failover":
+		case f["role"] == "master":
+			return errors.New("FAILOVER was aborted: the replica did not catch up")
+		default:
+			return nil
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// AddMember implements [cluster.Reconfigurable]. The node starts as a replica of via, and its Sentinel introduces
+// itself to the others.
+func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
+	t.joinAt.Store(via)
+	if err := start(ctx); err != nil {
+		return err
+	}
+	return t.tellSentinels(ctx, n.Peers(), false)
+}
+
+// RemoveMember implements [cluster.Reconfigurable] as Sentinel's documentation does: the node is stopped, since its
+// Sentinel would make it a replica again, and the other Sentinels are reset.
+func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
+	if via == n {
+		return cmp.Or(t.TransferLeader(ctx, n, nil, 0), errors.New("the node was still the primary"))
+	}
+	if err := n.Stop(ctx); err != nil {
+		return err
+	}
+	return t.tellSentinels(ctx, slices.DeleteFunc(n.Peers(), func(p *cluster.Node) bool { return p == n }), true)
+}
+
+// tellSentinels sets the quorum to a majority of members. With reset, the Sentinels also forget all other nodes, and
+// discover the running ones again.
+func (t *Server) tellSentinels(ctx context.Context, members []*cluster.Node, reset bool) error {
+	commands := [][]string{{"SENTINEL", "SET", groupName, "quorum", strconv.Itoa(len(members)/2 + 1)}}
+	if reset {
+		commands = append(commands, []string{"SENTINEL", "RESET", groupName})
+	}
+	for _, p := range members {
+		if _, failed := t.tell(ctx, p, sentinelPort, commands...); failed != nil {
+			return failed
+		}
+	}
+	return nil
+}
+
+// MemberNames implements [cluster.Reconfigurable] with n itself and the other Sentinels that its Sentinel knows.
+func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, error) {
+	r, err := t.tell(ctx, n, sentinelPort, []string{"SENTINEL", "SENTINELS", groupName})
+	names := []string{n.Name()}
+	for _, one := range r[0].List {
+		names = append(names, nodeAt(n.Replicas(), pairs(one)["ip"]))
+	}
+	for _, p := range n.Peers() { // after a reset, it lists nobody for up to 2 s
+		if err == nil && p.Membership() == cluster.Member && p.Running() && !slices.Contains(names, p.Name()) {
+			err = fmt.Errorf("the Sentinel of %s has not discovered %s", n.Name(), p.Name())
+		}
+	}
+	return names, err
+}
+
+// background describes the maintenance operations by their commands and their fields of INFO persistence.
+var background = map[cluster.Maintenance]struct {
+	command               []string
+	count, active, status string
+}{
+	cluster.Snapshot: {[]string{"BGSAVE", "SCHEDULE"}, "rdb_saves", "rdb_bgsave_in_progress", "rdb_last_bgsave_status"},
+	cluster.Compact:  {[]string{"BGREWRITEAOF"}, "aof_rewrites", "aof_rewrite_in_progress", "aof_last_bgrewrite_status"},
+}
+
+// Maintain implements [cluster.Maintained].
+func (t *Server) Maintain(ctx context.Context, n *cluster.Node, op cluster.Maintenance) error {
+	_, err := t.tell(ctx, n, serverPort, background[op].command)
+	return err
+}
+
+// Marker implements [cluster.Maintained]. Redis counts an operation when it begins, so a running or failed one is an
+// error.
+func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (cluster.Marker, error) {
+	f, err := t.info(ctx, n, "persistence")
+	if err != nil {
+		return cluster.Marker{}, err
+	}
+	b := background[op]
+	if f[b.active] != "0" || f[b.status] != "ok" {
+		return cluster.Marker{}, fmt.Errorf("%s is %s, %s is %s", b.active, f[b.active], b.status, f[b.status])
+	}
+	count, err := strconv.ParseUint(f[b.count], 10, 64)
+	return cluster.Marker{Name: b.count, Value: count}, err
+}
+
+// InForce implements [cluster.Resettable]. It reads the server's settings back, unless conf overrides them.
+func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
+	config := t.Nodes.Started(n.Name(), t.Config)
+	r, err := t.asked.ask(ctx, n, serverPort, []string{"CONFIG", "GET", "appendfsync", "min-replicas-*"})
+	if have := pairs(r[0]); config[setConf] == "" {
+		config[setFsync], config[setReplicas] = have["appendfsync"], have["min-replicas-to-write"]
+		config[setReplicaLag] = have["min-replicas-max-lag"] + "s"
+	}
+	if err == nil && r[0].Kind == '-' {
+		err = errors.New(r[0].Text)
+	}
+	return Kind.WithDefaults(config), err
+}

@@ -1,0 +1,156 @@
+package zookeeper
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/quantity"
+	"brownout/internal/target/client"
+	"brownout/internal/target/inside"
+)
+
+const (
+	typeReconfig   = 16
+	typeClose      = -11
+	configNode     = "/zookeeper/config"
+	reconfigWithin = 3 * time.Second
+)
+
+// Errors of a reconfiguration.
+const (
+	codeBadArguments code = -8
+	codeNoQuorum     code = -13
+	codeNoAuth       code = -102
+	codeDisabled     code = -123
+)
+
+// keepConfig precedes [start] in a cluster whose members change. ZooKeeper rewrites its configuration file to name the
+// file with the members, so it gets a copy on the data disk that keeps this name across restarts.
+const keepConfig = `members=$(grep -s ^dynamicConfigFile /data/zoo.cfg); ` +
+	`{ if [ -n "$members" ]; then grep -v '^server\.' /` + configFile + `; echo "$members"; else cat /` + configFile +
+	`; fi; } >/data/zoo.new && sync /data/zoo.new && mv /data/zoo.new /data/zoo.cfg; `
+
+// AllowMemberChanges enables dynamic reconfiguration.
+func (t *Target) AllowMemberChanges() { t.reconfigurable = true }
+
+// serverLine describes a node in zoo.cfg and in a reconfiguration.
+func serverLine(n *cluster.Node) string {
+	return fmt.Sprintf("server.%d=%s:%d:%d", n.Index()+1, n.IP4(), quorumPort, electionPort)
+}
+
+// operate sends one request to n in a session of its own, and returns the buffer that the answer begins with.
+func operate(ctx context.Context, n *cluster.Node, kind int32, body func(*frame)) (string, code, error) {
+	ctx, cancel := context.WithTimeout(ctx, reconfigWithin)
+	defer cancel()
+	deadline, _ := ctx.Deadline()
+	c := &caller{}
+	c.conns = client.Conns{Greet: c.greet, Connect: func(ctx context.Context, _, addr string) (net.Conn, error) {
+		return inside.Dial(ctx, n, addr)
+	}}
+	defer c.Close()
+	f := c.begin(kind)
+	body(&f)
+	c.out = f.end()
+	f = c.begin(typeClose)
+	var m message
+	var answer code
+	_, err := c.conns.Ask(ctx, n.Addr(clientPort), deadline, f.end(), func(in *bufio.Reader) (err error) {
+		m, answer, err = c.answer(in, c.xid-1)
+		return err
+	})
+	if data := m.data(); err == nil && data != nil {
+		return *data, answer, nil
+	}
+	return "", answer, err
+}
+
+// reconfigure adds or removes servers; either may be nil.
+func reconfigure(ctx context.Context, via *cluster.Node, joining, leaving *string) error {
+	_, answer, err := operate(ctx, via, typeReconfig, func(f *frame) {
+		f.data(joining)
+		f.data(leaving)
+		f.data(nil)
+		f.long(-1) // whatever the current version is
+	})
+	switch {
+	case err != nil:
+		return err
+	case answer == codeNoQuorum && joining == nil:
+		return &cluster.Rejection{Message: "no quorum of the new configuration is connected (-13)"}
+	case answer == codeDisabled:
+		return &cluster.Rejection{Message: "reconfiguration is disabled (-123)"}
+	case answer == codeBadArguments, answer == codeNoAuth:
+		return &cluster.Rejection{Message: codeError(answer).Error()}
+	}
+	return asError(answer)
+}
+
+// AddMember implements [cluster.Reconfigurable]. The node first follows without a vote.
+func (t *Target) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
+	if err := start(ctx); err != nil {
+		return err
+	}
+	if st := n.Status(ctx); !st.Ready {
+		return errors.Join(errors.New("the new node does not follow the leader yet"), st.Err)
+	}
+	return reconfigure(ctx, via, new(fmt.Sprintf("%s;%d", serverLine(n), clientPort)), nil)
+}
+
+// RemoveMember implements [cluster.Reconfigurable]. The node goes on as a follower without a vote.
+func (t *Target) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
+	return reconfigure(ctx, via, nil, new(strconv.Itoa(n.Index()+1)))
+}
+
+// MemberNames implements [cluster.Reconfigurable].
+func (t *Target) MemberNames(ctx context.Context, n *cluster.Node) (names []string, err error) {
+	config, answer, err := operate(ctx, n, typeGetData, func(f *frame) {
+		f.string(configNode)
+		f.bool(false) // no watch
+	})
+	for _, p := range n.Replicas() {
+		if strings.Contains(config, serverLine(p)+":participant") {
+			names = append(names, p.Name())
+		}
+	}
+	return names, errors.Join(err, asError(answer))
+}
+
+// Prepare implements [cluster.Upgradable]: another home is another version.
+func (t *Target) Prepare(settings map[string]string) (err error) {
+	if home, ok := settings["home"]; ok {
+		t.homes[home], err = find(home)
+	}
+	return err
+}
+
+// Reset implements [cluster.Resettable].
+func (t *Target) Reset(n *cluster.Node, settings map[string]string) (map[string]string, error) {
+	t.own.Set(n.Name(), settings)
+	return settings, nil
+}
+
+// InForce implements [cluster.Resettable]. ZooKeeper reports its ticks, and the kernel the options of its JVM.
+func (t *Target) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
+	config := t.own.Started(n.Name(), t.config)
+	text, err := ask(ctx, n, "conf")
+	if err != nil {
+		return nil, err
+	}
+	for line := range strings.Lines(text) {
+		switch name, v, _ := strings.Cut(strings.TrimSpace(line), "="); name {
+		case "tickTime":
+			ms, _ := strconv.Atoi(v) // 0 differs from every setting
+			config["tick_time"] = quantity.Duration(time.Duration(ms) * time.Millisecond)
+		case "syncLimit":
+			config["sync_limit"] = v
+		}
+	}
+	return Kind.WithDefaults(config), n.RunsWith(t.options(config, n.Lives())...)
+}
