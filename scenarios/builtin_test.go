@@ -23,7 +23,7 @@ func TestBuiltInScenariosAreSound(t *testing.T) {
 			t.Errorf("%s: %v", e.Name, err)
 			continue
 		}
-		if s.Name != e.Name || s.File != "builtin:"+e.Name || e.Summary == "" || len(e.Summary) > 100 || len(e.Kinds) == 0 {
+		if s.Name != e.Name || s.File != "builtin:"+e.Name || e.Summary == "" || len(e.Summary) > 100 || len(s.Timeline.entries()) == 0 {
 			t.Errorf("%s: name %q, file %q, summary %q, kinds %v", e.Name, s.Name, s.File, e.Summary, e.Kinds)
 		}
 		p, err := resolve(s, s.Seed, "v0", noOps)
@@ -38,8 +38,10 @@ func TestBuiltInScenariosAreSound(t *testing.T) {
 		if end := p.Phases[len(p.Phases)-1].End; end > longest {
 			t.Errorf("%s takes %v", e.Name, end)
 		}
-		for _, must := range []string{"  - linearizable\n", "  - no acknowledged write is lost\n", "time_to_recover("} {
-			if !strings.Contains(string(src), must) {
+		for _, must := range []string{"linearizable", "no acknowledged write is lost", "recover"} {
+			if !slices.ContainsFunc(s.Expect, func(x Expectation) bool {
+				return strings.HasPrefix(strings.TrimPrefix(x.Text, "time_to_"), must)
+			}) {
 				t.Errorf("%s does not expect %q", e.Name, must)
 			}
 		}

@@ -269,14 +269,11 @@ func (k *Keys) setHot(share string) error {
 	if err == nil && !(v > 0 && v <= 100) {
 		err = fmt.Errorf("the hot key's share %s must be above 0%% and at most 100%%", share)
 	}
-	if err == nil && k.Dist != "" && k.Dist != "uniform" && k.Dist != plan.HotDist {
-		err = errHotDist
+	if k.Hot = v; k.Dist == "" || k.Dist == "uniform" {
+		k.Dist = plan.HotDist
 	}
-	k.Dist, k.Hot = plan.HotDist, v
 	return err
 }
-
-var errHotDist = &hinted{"the other keys beside a hot key are uniform", "remove dist or hot"}
 
 func parseRetryBudget(t string) (float64, error) {
 	v, err := quantity.ParsePercent(t)
@@ -315,11 +312,10 @@ func distSpec(k *Keys) *spec {
 			name, exp, _ := strings.Cut(strings.Join(strings.Fields(t), " "), " ")
 			switch {
 			case name == plan.HotDist || name == "hotspot":
+				k.Dist = plan.HotDist
 				return k.setHot(cmp.Or(exp, quantity.Percent(cmp.Or(k.Hot, defaultHot))))
 			case k.Hot > 0 && t == "uniform":
 				return nil
-			case k.Hot > 0:
-				return errHotDist
 			case name == "zipf" || name == "zipfian":
 				k.Dist, k.Zipf = "zipf", defaultZipf
 				if exp == "" {

@@ -207,7 +207,7 @@ func (e LoadEntry) problems(w *Workload) (out []problem) {
 	if e.Keys.Count < 0 || e.Keys.Count > w.Keys.Count {
 		add("keys.count", "raise workload.keys.count", "%d keys is more than the workload's %d", e.Keys.Count, w.Keys.Count)
 	}
-	if e.Keys.Dist != "" {
+	if e.Keys.Dist != "" || e.Keys.Hot != 0 {
 		out = append(out, e.Keys.distProblems("keys.dist")...)
 	}
 	for _, p := range profileProblems(e.Profile, e.For) {

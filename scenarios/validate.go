@@ -139,6 +139,9 @@ func (w *Workload) problems() (out []problem) {
 }
 
 func (k Keys) distProblems(path string) []problem {
+	if k.Hot != 0 && k.Dist != plan.HotDist {
+		return []problem{{path: path, msg: "the keys beside a hot key are uniform", hint: "remove dist or hot"}}
+	}
 	zipf, hot := k.parameters()
 	if slices.Contains([]string{"uniform", "sequential"}, k.Dist) || zipf > 0 && zipf <= 10 || hot > 0 && hot <= 1 {
 		return nil

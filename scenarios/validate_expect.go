@@ -11,6 +11,8 @@ import (
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/nearest"
+	"brownout/internal/run"
+	"brownout/internal/selector"
 )
 
 // validateSentence says what is wrong with one sentence of expect in this scenario.
@@ -30,9 +32,13 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 	}
 	if f := sentence.Fault(); f != "" && !s.Timeline.has(f) {
 		within(f, fmt.Sprintf("there is no %s in this timeline", f), s.Timeline.entriesHint(f), entryPaths...)
-	} else if sentence.NeedsFault() && f == "" && len(s.Timeline.entries()) == 0 && sentence.Period.Name == "" {
+	} else if sentence.NeedsFault() && f == "" && len(s.Timeline.entries()) == 0 && sentence.Period.Name == "" &&
+		(sentence.Check != expect.Telemetry || sentence.Series.Stat == expect.CatchUp) {
 		within("", "this expectation applies to the fault phase, but the timeline has no fault",
 			s.Timeline.periodsHint(), entryPaths...)
+	}
+	if sentence.Check == expect.Telemetry {
+		s.validateSeries(sentence.Series, within)
 	}
 	if why := settled(sentence); why != "" && err == nil {
 		within("", why, "")
@@ -69,6 +75,32 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 		within(sentence.At, err.Error(), "", "target.nodes")
 	}
 	return out
+}
+
+// validateSeries reports a series or nodes that this scenario's telemetry cannot have.
+func (s *Scenario) validateSeries(series expect.Series, within func(word, msg, hint string, needs ...string)) {
+	if series.Source == run.PrometheusSource && !s.Target.planned().Scrapes() {
+		name, _, _ := strings.Cut(strings.ToLower(series.Text), "{")
+		within(name, fmt.Sprintf("unknown series %q", name), cmp.Or(nearest.Hint(name, expect.SeriesNames()),
+			"for a Prometheus series, set target.metrics"), "target")
+	}
+	if series.Stat == expect.CatchUp && s.Timeline.Recovery == 0 && s.Timeline.Repeat == nil {
+		within("", "timeline.recovery is 0s, so catching up cannot be measured", "", "timeline.recovery")
+	}
+	if series.Nodes == "" || series.Nodes == "host" {
+		return
+	}
+	nodes := selector.Parse(series.Nodes)
+	if err := nodes.Check(s.extent(), selector.Client); err != nil {
+		p := problemAt("", err)
+		within(series.Nodes, p.msg, p.hint, inExtent...)
+		return
+	}
+	for _, w := range nodes.Words {
+		if w.Kind == selector.Drawn || w.Name == selector.OneFollower || w.Of != "" {
+			within(w.Text, w.Text+" cannot select telemetry", "write nodes, a group, leader or followers")
+		}
+	}
 }
 
 // asciiLower folds only ASCII letters, which keeps byte offsets.

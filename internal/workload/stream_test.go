@@ -150,7 +150,7 @@ func TestCheckNamesEveryMistake(t *testing.T) {
 	}{
 		{"a good load", func(*plan.Load) {}, ""},
 		{"no keys", func(l *plan.Load) { l.Keys = 0 }, "keys: 0 is not in 1..10000000"},
-		{"an unknown distribution", func(l *plan.Load) { l.Dist = "normal" }, `dist: "normal" is not uniform, zipf or sequential`},
+		{"an unknown distribution", func(l *plan.Load) { l.Dist = "normal" }, `dist: "normal" is not uniform, zipf, sequential or hot`},
 		{"zipf without an exponent", func(l *plan.Load) { l.Zipf = 0 }, "zipf: exponent 0 is not in (0, 10]"},
 		{
 			"an unknown kind", func(l *plan.Load) { l.Mix = []plan.Share{{Kind: "scan", P: 1}} },

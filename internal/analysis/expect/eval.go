@@ -29,6 +29,8 @@ func Eval(s Sentence, n Numbers) run.Expectation {
 		e.recoveryClass()
 	case Diagnosis:
 		e.diagnosis()
+	case Telemetry:
+		e.telemetry()
 	case Compare:
 		e.compare()
 	default:
@@ -153,7 +155,7 @@ func (e *evaluation) unproven() (r run.Reason, why string) {
 
 // afterwards reports whether the sentence is about the time after faults.
 func (e *evaluation) afterwards() bool {
-	return e.s.Metric.Name == "time_to_recover" || e.s.Period.Name == "recovery"
+	return e.s.Metric.Name == "time_to_recover" || e.s.Series.Stat == CatchUp || e.s.Period.Name == "recovery"
 }
 
 func because(why string) string {
@@ -201,7 +203,9 @@ func (e *evaluation) spans() (spans []Span, words string) {
 		return Union(spans), e.s.Period.String()
 	}
 	name, words := e.s.Period.Name, e.s.Period.String()
-	if name == "" {
+	if name == "" && e.s.Check == Telemetry && len(e.n.Faults) == 0 {
+		name, words = "run", "in run"
+	} else if name == "" {
 		name, words = "fault", "during faults"
 	}
 	if sp, ok := e.phase(name); ok {
@@ -436,21 +440,22 @@ func (e *evaluation) recovery() {
 	e.judge(float64(slowest.Recovery), float64(limit), "ns", fmt.Sprintf("%s: back to baseline %s", slowest.ID, after))
 }
 
-// judge compares, and says both numbers.
-func (e *evaluation) judge(observed, limit float64, unit, show string) {
-	ok := false
+func (e *evaluation) holds(observed, limit float64) bool {
 	switch e.s.Cmp {
 	case "<":
-		ok = observed < limit
+		return observed < limit
 	case "<=":
-		ok = observed <= limit
+		return observed <= limit
 	case ">":
-		ok = observed > limit
+		return observed > limit
 	case ">=":
-		ok = observed >= limit
-	case "=":
-		ok = observed == limit
+		return observed >= limit
 	}
+	return observed == limit
+}
+
+// judge compares, and says both numbers.
+func (e *evaluation) judge(observed, limit float64, unit, show string) {
 	e.out.Observed, e.out.Limit, e.out.Unit = new(observed), new(limit), unit
 	switch unit {
 	case "x":
@@ -459,12 +464,14 @@ func (e *evaluation) judge(observed, limit float64, unit, show string) {
 		show += fmt.Sprintf(": %s %%, limit %s %s %%", quantity.Digits(observed), e.s.Cmp, number(limit))
 	case "ns":
 		show += fmt.Sprintf(", limit %s %s", e.s.Cmp, quantity.Duration(time.Duration(limit)))
+	case "bytes", "bytes_per_s":
+		show += fmt.Sprintf(", limit %s %s", e.s.Cmp, Show(limit, unit))
 	case "per_s":
 		show += fmt.Sprintf(", limit %s %s/s", e.s.Cmp, number(limit))
 	default:
 		show += fmt.Sprintf(", limit %s %s", e.s.Cmp, number(limit))
 	}
-	e.verdict(ok, "%s", show)
+	e.verdict(e.holds(observed, limit), "%s", show)
 }
 
 func number(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }

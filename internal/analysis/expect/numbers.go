@@ -38,6 +38,12 @@ type Numbers struct {
 	// or any leader where the shard is "".
 	LeaderChanges func(shard string, spans []Span) int
 
+	// Series returns a statistic of a telemetry series over spans.
+	Series func(s Series, spans []Span) Reading
+
+	// CatchUp returns the longest time that the selected nodes took to catch up with the leader after faults.
+	CatchUp func(s Series, faults []Fault) Reading
+
 	// Tool is set for a load tool, which sends nothing while it waits. With Summaries, only its mean latency and its
 	// counts are known, for intervals of about Interval ns.
 	Tool, Summaries bool

@@ -87,6 +87,9 @@ func (p *parser) scan() error {
 			}
 		default:
 			for i < len(runes) && !endsWord(runes[i]) {
+				if runes[i] == '{' {
+					i = labelsEnd(runes, i) - 1
+				}
 				i++
 			}
 		}
@@ -147,8 +150,8 @@ func (p *parser) invalid(from, to word, msg string) error {
 func (p *parser) sentence() (Sentence, error) {
 	starts := slices.Concat([]string{
 		"linearizable", "no acknowledged write is lost", "diagnosis", "leader_changes", "time_to_recover",
-		"service", "response", "recovers", "recovery",
-	}, latencies, counters)
+		"service", "response", "recovers", "recovery", CatchUp,
+	}, latencies, counters, statistics)
 	first := p.peek()
 	var s Sentence
 	var err error
@@ -164,8 +167,12 @@ func (p *parser) sentence() (Sentence, error) {
 		s, err = p.diagnosis()
 	case first.text == "":
 		return s, p.wrong(first, oneOf(starts))
+	case p.aboutSeries():
+		s, err = p.telemetry()
 	case slices.Contains(starts, first.text) || Metric{Name: canonical(first.text)}.isLatency():
 		s, err = p.compare()
+	case first.text == Fsync || ownSeries(first.text) != nil || strings.Count(first.text, "_") > 3:
+		return s, p.invalid(first, first, "a series needs a statistic, as in max("+first.text+")")
 	default:
 		return s, p.wrong(first, oneOf(starts), starts...)
 	}
@@ -253,18 +260,9 @@ func (p *parser) compare() (Sentence, error) {
 	} else if s.Period, err = p.period(compares...); err != nil {
 		return s, err
 	}
-	w := p.take()
-	switch w.text {
-	case "<", "<=", ">", ">=", "=":
-		s.Cmp = w.text
-	case "==", "is":
-		s.Cmp = "="
-	case "≤":
-		s.Cmp = "<="
-	case "≥":
-		s.Cmp = ">="
-	default:
-		return s, p.wrong(w, "a comparison (<, <=, >, >=, =)")
+	w := p.peek()
+	if s.Cmp, err = p.comparison(); err != nil {
+		return s, err
 	}
 	from := p.peek()
 	if s.Limit, err = p.limit(s.Metric); err != nil {
@@ -274,6 +272,21 @@ func (p *parser) compare() (Sentence, error) {
 		return s, p.invalid(w, w, fmt.Sprintf("%s is never exactly %s; compare with < or >", s.Metric.Name, p.textFrom(from)))
 	}
 	return s, nil
+}
+
+func (p *parser) comparison() (string, error) {
+	switch w := p.take(); w.text {
+	case "<", "<=", ">", ">=", "=":
+		return w.text, nil
+	case "==", "is":
+		return "=", nil
+	case "≤":
+		return "<=", nil
+	case "≥":
+		return ">=", nil
+	default:
+		return "", p.wrong(w, "a comparison (<, <=, >, >=, =)")
+	}
 }
 
 func (p *parser) textFrom(w word) string { return string([]rune(p.text)[w.start:]) }
@@ -496,6 +509,13 @@ func parseLimit(f Form, text string) (l Limit, err error) {
 			l.Of, text = "fault", head+" baseline"
 		}
 		l.Ratio, err = quantity.ParseRatio(text)
+	case Size, ByteRate:
+		parse := map[Form]func(string) (int64, error){Size: quantity.ParseSize, ByteRate: quantity.ParseByteRate}[f]
+		var n int64
+		n, err = parse(text)
+		l.Value = float64(n)
+	case Number:
+		l.Value, err = parseNumber(text)
 	case Percent:
 		l.Value, err = quantity.ParsePercent(text)
 	case Count:

@@ -42,6 +42,8 @@ type Sentence struct {
 	Culprit string // root cause for Diagnosis: network, cpu, ..., none
 	At      string // location for Diagnosis: a role, a node, or "" for anywhere
 
+	Series Series // set for Telemetry, with Period, Cmp and Limit
+
 	RecoveryClaim // set for Recovery
 }
 
@@ -167,6 +169,8 @@ func (s Sentence) String() string {
 		return strings.Join(nonempty(s.Metric.String(), s.Period.String(), s.Cmp, s.Limit.String()), " ")
 	case Recovery:
 		return s.text()
+	case Telemetry:
+		return strings.Join(nonempty(s.Series.String(), s.Period.String(), s.Cmp, s.Limit.String()), " ")
 	case Diagnosis:
 		at := ""
 		if s.At != "" {
@@ -231,7 +235,11 @@ func (l Limit) String() string {
 		return quantity.Percent(l.Value)
 	case Rate:
 		return quantity.PerSecond(l.Value)
-	case Count:
+	case Size:
+		return quantity.Size(int64(l.Value))
+	case ByteRate:
+		return quantity.ByteRate(int64(l.Value))
+	case Count, Number:
 		return strconv.FormatFloat(l.Value, 'f', -1, 64)
 	}
 	return ""
@@ -255,13 +263,13 @@ func (s Sentence) Fault() string {
 	if s.Period.Place == DuringFault {
 		return s.Period.Name
 	}
-	return s.Metric.Fault
+	return cmp.Or(s.Metric.Fault, s.Series.After)
 }
 
 // NeedsFault reports whether the sentence can only be judged if faults fired.
 func (s Sentence) NeedsFault() bool {
 	switch s.Check {
-	case Compare, Diagnosis, Recovery:
+	case Compare, Diagnosis, Recovery, Telemetry:
 		return s.Period != Period{InPhase, "baseline"} && s.Period != Period{InPhase, "warmup"}
 	}
 	return false

@@ -50,14 +50,16 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
 	return e, aboutRun
 }
 
-// addTimeline adds the periods beside faults that an expectation can name.
+// addTimeline adds the periods beside faults that an expectation can name, and the telemetry.
 func (j *judgement) addTimeline(n *expect.Numbers) {
+	n.Series, n.CatchUp = j.rec.series, j.rec.catchUp
 	entries := slices.Concat(j.rec.entries, asEntries(j.res.Actions))
 	if slices.ContainsFunc(j.rec.expected, func(p expectation) bool { return p.Metric.Name == "time_to_recover" }) {
 		entries = j.rec.withRecovery(entries, j.res.Phases) // a lens or a part of the baseline may be in use
 	}
 	n.Faults = append(n.Faults, expect.OfLoad(entries)...)
 	for i, a := range j.res.Actions {
-		n.Faults[len(n.Faults)-len(j.res.Actions)+i].Kind = a.Kind
+		f := &n.Faults[len(n.Faults)-len(j.res.Actions)+i]
+		f.Kind, f.Nodes = a.Kind, a.Nodes
 	}
 }

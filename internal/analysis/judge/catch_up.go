@@ -1,0 +1,105 @@
+package judge
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/run"
+	"brownout/internal/selector"
+)
+
+// A catchUp follows one node's replication. The node has caught up when it has applied what the leader had at the
+// previous sample: under load, its lag at one instant need never be 0.
+type catchUp struct {
+	heals            []int64 // that it has not caught up after, in order
+	leader, previous float64 // the leader's positions
+	at               int64   // time of the latest of them
+	slowest, n       int64
+}
+
+// catchUp returns the longest time that a selected node took to catch up after a heal. The heals of a node are those
+// of the faults on it, or of all faults if none is.
+func (rec *record) catchUp(s expect.Series, faults []expect.Fault) expect.Reading {
+	if s.Nodes == "" {
+		for _, f := range faults {
+			for _, node := range f.Nodes {
+				s.Nodes += "," + node
+			}
+		}
+		s.Nodes = s.Nodes[min(len(s.Nodes), 1):]
+	}
+	selected, nodes := selector.Parse(s.Nodes), map[string]*catchUp{}
+	err := run.ReadSeries(rec.fsys, func(of run.Series) run.Sink {
+		if of.Source != run.ReplicationSource {
+			return nil
+		}
+		if nodes[of.Node] == nil {
+			c := &catchUp{leader: math.NaN(), heals: healsOf(of.Node, faults)}
+			c.heals = slices.DeleteFunc(c.heals, func(t int64) bool { return !rec.selects(selected, of, t) })
+			nodes[of.Node] = c
+		}
+		switch c := nodes[of.Node]; of.Name { // the leader's position precedes the node's in a sample
+		case run.ReplicationLeader:
+			return func(t int64, v float64) { c.previous, c.leader, c.at = c.leader, v, t }
+		case run.ReplicationPosition:
+			return func(t int64, v float64) {
+				for ; t == c.at && (v >= c.previous || v >= c.leader) && len(c.heals) > 0 && c.heals[0] <= t; c.heals = c.heals[1:] {
+					c.slowest, c.n = max(c.slowest, rec.undisturbed(c.heals[0], t)), c.n+1
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return expect.Reading{Problem: oneLine(err.Error())}
+	}
+	for _, w := range selected.Words {
+		if w.Kind == selector.Node && nodes[w.Name] == nil {
+			return expect.Reading{Problem: "telemetry has no replication position of " + w.Name}
+		}
+	}
+	out := expect.Reading{Problem: "telemetry has no replication position of these nodes after a heal"}
+	for _, node := range slices.Sorted(maps.Keys(nodes)) {
+		c := nodes[node]
+		high := float64(c.slowest)
+		if len(c.heals) > 0 {
+			if c.at <= c.heals[0] {
+				return expect.Reading{Problem: "telemetry has no position of the leader after the heal"}
+			}
+			c.slowest, high = max(c.slowest, rec.undisturbed(c.heals[0], c.at)), math.Inf(1)
+		} else if c.n == 0 {
+			continue
+		}
+		if v := float64(c.slowest); out.Of == "" || high > out.High || high == out.High && v > out.Value {
+			out.Value, out.Of = v, node
+		}
+		out.Low, out.High, out.Problem = max(out.Low, float64(c.slowest)), max(out.High, high), ""
+	}
+	return out
+}
+
+// undisturbed returns the time between two moments as the lens shows it.
+func (rec *record) undisturbed(from, to int64) int64 {
+	if rec.lens == nil {
+		return to - from
+	}
+	return to - from - rec.lens.lost(from, to)
+}
+
+func healsOf(node string, faults []expect.Fault) (heals []int64) {
+	var all, own []expect.Span
+	for _, f := range faults {
+		if all = append(all, expect.Span{Start: f.Start, End: f.End}); slices.Contains(f.Nodes, node) {
+			own = append(own, all[len(all)-1])
+		}
+	}
+	if own == nil {
+		own = all
+	}
+	for _, s := range expect.Union(own) {
+		heals = append(heals, s.End)
+	}
+	return heals
+}

@@ -1,0 +1,439 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/selector"
+)
+
+// sampleEvery is the interval of the nodes' telemetry, in ns.
+const sampleEvery = int64(100e6)
+
+// A seriesScan computes one statistic in one pass over the telemetry. It keeps a gauge's values only for a percentile.
+type seriesScan struct {
+	expect.Series
+	rec   *record
+	nodes selector.Selector
+	spans []span
+	lens  *lens // nil for a series that a slow host does not change
+
+	gauges   map[string]*gauge     // by node and labels
+	hists    map[string]*histogram // by node
+	changes  []*growth
+	seen     map[string]bool // nodes with data
+	names    map[string]bool // of all scraped metrics, for a suggestion
+	quantile bool            // the gauges are a summary's quantile
+	atEnd    []func()
+}
+
+type gauge struct {
+	n                   int64
+	sum, min, max, last float64
+	values              []float64
+}
+
+// A growth is the increase of one series, and the time that it took.
+type growth struct {
+	by float64
+	ns int64
+	n  int64
+}
+
+// series computes a statistic of a telemetry series over spans.
+func (rec *record) series(s expect.Series, spans []expect.Span) expect.Reading {
+	scan := &seriesScan{
+		Series: s, rec: rec, nodes: selector.Parse(s.Nodes), spans: united(spans),
+		gauges: map[string]*gauge{}, hists: map[string]*histogram{}, seen: map[string]bool{}, names: map[string]bool{},
+	}
+	if (s.Unit == run.Nanoseconds || s.Name == run.ReplicationLag) && s.Stat != expect.Increase {
+		scan.lens = rec.lens
+	}
+	var err error
+	if s.Source == run.PrometheusSource {
+		err = scan.readScraped()
+	} else {
+		err = run.ReadSeries(rec.fsys, scan.subscribe)
+	}
+	if err != nil {
+		return expect.Reading{Problem: oneLine(err.Error())}
+	}
+	for _, f := range scan.atEnd {
+		f()
+	}
+	return scan.reading()
+}
+
+// selects reports whether a selector has a node at a time. A role is the one at that time, in shard 0.
+func (rec *record) selects(nodes selector.Selector, of run.Series, t int64) bool {
+	return slices.ContainsFunc(nodes.Words, func(w selector.Word) bool {
+		switch w.Text {
+		case "", selector.All:
+			return of.Node != selector.Client
+		case selector.Leader:
+			return rec.leaderAt(t) == of.Node
+		case selector.Follower, selector.Followers, selector.AllButLeader:
+			return rec.leaderAt(t) != of.Node && rec.serves(of)
+		}
+		return w.Text == of.Node || w.Text == of.Group
+	})
+}
+
+func (rec *record) leaderAt(t int64) string {
+	all := rec.bed.leaders
+	after, _ := slices.BinarySearchFunc(all, t+1, func(l leader, t int64) int { return cmp.Compare(l.at, t) })
+	for _, l := range slices.Backward(all[:after]) {
+		if l.shard == 0 {
+			return l.node
+		}
+	}
+	return ""
+}
+
+func (rec *record) serves(of run.Series) bool {
+	if of.Group == "" {
+		_, numbered := selector.Number(of.Node)
+		return numbered
+	}
+	return slices.ContainsFunc(rec.plan.Target.NodeGroups(), func(g plan.Group) bool { return g.Name == of.Group && g.Serves })
+}
+
+// counts reports whether something counts that was observed between two times and belongs to the period at another.
+func (s *seriesScan) counts(of run.Series, at, from, to int64) bool {
+	if within(s.spans, at, at+1) == 0 || !s.rec.selects(s.nodes, of, at) || s.lens != nil && s.lens.lost(from, to) > 0 {
+		return false
+	}
+	s.seen[of.Node] = true
+	return true
+}
+
+func (s *seriesScan) subscribe(of run.Series) run.Sink {
+	switch {
+	case of.Source != s.Source:
+	case s.Name == expect.Fsync:
+		return s.fsyncSink(of)
+	case of.Name == s.Name:
+		return s.sink(of, of.Node)
+	}
+	return nil
+}
+
+// sink receives a gauge or a counter.
+func (s *seriesScan) sink(of run.Series, label string) run.Sink {
+	if s.Stat == expect.RateOf || s.Stat == expect.Increase {
+		g := &growth{}
+		s.changes = append(s.changes, g)
+		return differences(s.Counter, func(from, to int64, by float64) {
+			if s.counts(of, (from+to)/2, from, to) {
+				g.by, g.ns, g.n = g.by+by, g.ns+to-from, g.n+1
+			}
+		})
+	}
+	q, _ := s.Quantile()
+	g := &gauge{min: math.Inf(1), max: math.Inf(-1)}
+	s.gauges[label] = g
+	return func(t int64, v float64) {
+		if !s.counts(of, t, t-sampleEvery, t) {
+			return
+		}
+		g.n, g.sum, g.min, g.max, g.last = g.n+1, g.sum+v, min(g.min, v), max(g.max, v), v
+		if q > 0 && q < 1 {
+			g.values = append(g.values, v)
+		}
+	}
+}
+
+// differences passes on the change between consecutive samples. A counter that falls has restarted from 0.
+func differences(counter bool, take func(from, to int64, by float64)) run.Sink {
+	var at int64
+	last := math.NaN()
+	return func(t int64, v float64) {
+		if counter && v < last {
+			last = 0
+		}
+		if !math.IsNaN(last) {
+			take(at, t, v-last)
+		}
+		at, last = t, v
+	}
+}
+
+// fsyncSink counts each fsync in the period in which it started, as far as the samples show that.
+func (s *seriesScan) fsyncSink(of run.Series) run.Sink {
+	h := s.histogram(of.Node)
+	add := func(t int64, b bucket, n float64) {
+		started := t - int64(b.lo)
+		// One that completed in a sample across the period's start may be from before it.
+		before := started > t-sampleEvery && within(s.spans, t-sampleEvery, t) < sampleEvery
+		if !before && s.counts(of, started, started-sampleEvery, t) {
+			h.counts[b] += n
+		}
+	}
+	if lo, hi, ok := run.FsyncBucket(of.Name); ok {
+		return func(t int64, n float64) { add(t, bucket{float64(lo), float64(hi)}, n) }
+	}
+	switch of.Name { // the count precedes the time in a sample
+	case run.DeviceSyncs:
+		return differences(true, func(_, _ int64, by float64) { h.completed = by > 0 })
+	case run.DeviceSync: // an fsync that never completes is in no bucket, but its time grows
+		var pending, until int64
+		s.atEnd = append(s.atEnd, func() {
+			if pending > sampleEvery {
+				add(until, bucket{float64(pending), math.Inf(1)}, 1)
+			}
+		})
+		return differences(true, func(from, to int64, by float64) {
+			if pending, until = pending+min(int64(by), to-from), to; h.completed {
+				pending = 0
+			}
+		})
+	}
+	return nil
+}
+
+func (s *seriesScan) histogram(node string) *histogram {
+	if s.hists[node] == nil {
+		s.hists[node] = &histogram{counts: map[bucket]float64{}, upTo: map[float64]float64{}}
+	}
+	return s.hists[node]
+}
+
+// readScraped reads the Prometheus series that have the metric's name and labels.
+func (s *seriesScan) readScraped() error {
+	metric, wanted, _ := run.ParseSeries(s.Name)
+	if !s.Counter {
+		metric = strings.TrimSuffix(metric, "_bucket")
+	}
+	sinks := map[run.Series]run.Sink{}
+	first, last := map[string]int64{}, map[string][2]int64{} // times of a node's scrapes
+	return run.EachFilledValue(s.rec.fsys, func(source, name string) bool {
+		if source != run.PrometheusSource {
+			return false
+		}
+		base, _, _ := strings.Cut(name, "{")
+		s.names[base] = true
+		return strings.HasPrefix(name, metric) || name == run.ScrapeUp
+	}, func(v run.Value) {
+		if _, ok := first[v.Node]; !ok && (v.Name != run.ScrapeUp || v.V == 1) {
+			first[v.Node] = v.T
+		}
+		if last[v.Node][1] != v.T {
+			last[v.Node] = [2]int64{last[v.Node][1], v.T}
+		}
+		of := run.Series{Node: v.Node, Source: v.Source, Group: v.Group, Name: v.Name}
+		sink, known := sinks[of]
+		if !known {
+			var cumulative bool
+			sink, cumulative = s.scrapedSink(of, metric, wanted)
+			if sinks[of] = sink; cumulative && v.T > first[v.Node] {
+				sink(last[v.Node][0], 0) // a program exports many counters only from their first increment on
+			}
+		}
+		if sink != nil {
+			sink(v.T, v.V)
+		}
+	})
+}
+
+func (s *seriesScan) scrapedSink(of run.Series, metric string, wanted map[string]string) (_ run.Sink, cumulative bool) {
+	name, labels, _ := run.ParseSeries(of.Name)
+	for label, value := range wanted {
+		if label, negated := strings.CutSuffix(label, "!"); (labels[strings.TrimSpace(label)] == value) == negated {
+			return nil, false
+		}
+	}
+	// An observation of a histogram counts only if the period holds both scrapes around it.
+	observed := func(add func(h *histogram, by float64)) (run.Sink, bool) {
+		h := s.histogram(of.Node)
+		return differences(true, func(from, to int64, by float64) {
+			if within(s.spans, from, to) == to-from && s.counts(of, (from+to)/2, from, to) {
+				add(h, by)
+			}
+		}), true
+	}
+	q, percentile := s.Quantile()
+	switch suffix := strings.TrimPrefix(name, metric); {
+	case suffix == "" && labels["quantile"] != "" && wanted["quantile"] == "":
+		if own, err := strconv.ParseFloat(labels["quantile"], 64); err != nil || !percentile || own != q {
+			return nil, false
+		}
+		s.quantile = true
+		fallthrough
+	case suffix == "":
+		return s.sink(of, of.Node+strings.TrimPrefix(of.Name, metric)), s.Counter
+	case suffix == "_bucket" && percentile:
+		if bound, err := strconv.ParseFloat(labels["le"], 64); err == nil {
+			return observed(func(h *histogram, by float64) { h.upTo[bound] += by })
+		}
+	case suffix == "_sum" && s.Stat == expect.Mean:
+		return observed(func(h *histogram, by float64) { h.sum += by })
+	case suffix == "_count" && s.Stat == expect.Mean:
+		return observed(func(h *histogram, by float64) { h.count += by })
+	}
+	return nil, false
+}
+
+// reading combines the nodes: the sum of rates and increases, the lowest minimum, and else the highest value.
+func (s *seriesScan) reading() expect.Reading {
+	out := expect.Reading{What: "samples"}
+	var all int64
+	take := func(of string, r expect.Reading) {
+		if all += r.N; r.N == 0 {
+			return
+		}
+		if r.Of = of; out.N == 0 {
+			out = r
+			return
+		}
+		pick, better := math.Max, r.Value > out.Value
+		if s.Stat == expect.Min {
+			pick, better = math.Min, r.Value < out.Value
+		}
+		low, high := pick(out.Low, r.Low), pick(out.High, r.High)
+		if better {
+			out = r
+		}
+		out.Low, out.High = low, high
+	}
+	for _, label := range slices.Sorted(maps.Keys(s.gauges)) {
+		take(label, s.ofGauge(s.gauges[label]))
+	}
+	if out.N == 0 { // a gauge may have a histogram's name with _count or _sum beside it
+		for _, node := range slices.Sorted(maps.Keys(s.hists)) {
+			take(node, s.hists[node].reading(s.Series))
+		}
+	}
+	for _, g := range s.changes {
+		by := g.by
+		if s.Stat == expect.RateOf {
+			by *= 1e9 / float64(s.covered(g))
+		}
+		out.Value, out.N, all = out.Value+by, out.N+g.n, all+g.n
+		out.Low, out.High = out.Value, out.Value
+	}
+	out.Value, out.Low, out.High = out.Value*s.Scale, out.Low*s.Scale, out.High*s.Scale
+	out.Problem = s.missing(all)
+	return out
+}
+
+// covered returns the time that a growth counts for in a rate. A role passes from node to node, so the shares of the
+// nodes add up over the whole period.
+func (s *seriesScan) covered(g *growth) int64 {
+	if !slices.ContainsFunc(s.nodes.Words, func(w selector.Word) bool { return w.Kind == selector.Role }) {
+		return max(slices.MaxFunc(s.changes, func(a, b *growth) int { return cmp.Compare(a.ns, b.ns) }).ns, 1)
+	}
+	return max(g.ns, within(s.spans, math.MinInt64/2, math.MaxInt64/2))
+}
+
+func (s *seriesScan) ofGauge(g *gauge) expect.Reading {
+	if g.n == 0 {
+		return expect.Reading{}
+	}
+	r := expect.Reading{N: g.n, What: "samples"}
+	switch q, _ := s.Quantile(); {
+	case s.Stat == expect.Min:
+		r.Value = g.min
+	case s.quantile:
+		r.Value, r.What = g.max, "scrapes of a summary; its highest value, over the program's own window"
+	case s.Stat == expect.Mean:
+		r.Value = g.sum / float64(g.n)
+	case s.Stat == expect.Last:
+		r.Value = g.last
+	case q == 1:
+		r.Value = g.max
+	default:
+		slices.Sort(g.values)
+		r.Value = g.values[max(int(math.Ceil(q*float64(g.n)))-1, 0)]
+	}
+	r.Low, r.High = r.Value, r.Value
+	return r
+}
+
+// missing says why n observations give no value; empty if they do.
+func (s *seriesScan) missing(n int64) string {
+	metric, _, _ := run.ParseSeries(s.Name)
+	switch scraped := s.Source == run.PrometheusSource; {
+	case n > 0:
+	case scraped && len(s.names) <= 1:
+		return "no scrape of target.metrics succeeded"
+	case scraped && !s.names[metric] && !s.names[metric+"_count"]:
+		return join("the endpoint has no such metric, or target.metrics.keep omits it",
+			nearest.Hint(metric, slices.Sorted(maps.Keys(s.names))))
+	case scraped && !s.names[metric] && (s.Counter || s.Stat == expect.Last):
+		return fmt.Sprintf("it is a histogram; write %s(%s_count), a percentile or mean", s.Stat, metric)
+	case scraped:
+		return "no series with these labels has an observation between two scrapes in that period"
+	case s.Name == expect.Fsync:
+		return "no fsync was recorded"
+	default:
+		return "telemetry has no such sample; the target may not report this series"
+	}
+	for _, w := range s.nodes.Words {
+		if w.Kind == selector.Node && !s.seen[w.Name] {
+			return "telemetry has no such sample of " + w.Name
+		}
+	}
+	return ""
+}
+
+// A bucket holds the observations above lo and up to hi.
+type bucket struct{ lo, hi float64 }
+
+// A histogram holds one node's observations in a period.
+type histogram struct {
+	counts     map[bucket]float64
+	upTo       map[float64]float64 // of a scraped one: cumulative counts by upper bound
+	sum, count float64             // of a scraped one, for its mean
+	completed  bool                // an fsync completed in the node's latest sample
+}
+
+// reading interpolates within a bucket, as Prometheus does. The bucket's bounds are what is known.
+func (h *histogram) reading(s expect.Series) expect.Reading {
+	r := expect.Reading{What: "observations of a histogram"}
+	if s.Name == expect.Fsync {
+		r.What = "fsyncs"
+	}
+	if h.count > 0 {
+		r.Value, r.N = h.sum/h.count, int64(h.count)
+		r.Low, r.High = r.Value, r.Value
+		return r
+	}
+	var lo, below, n float64
+	for _, hi := range slices.Sorted(maps.Keys(h.upTo)) {
+		if h.upTo[hi] > below {
+			h.counts[bucket{min(lo, hi), hi}], below = h.upTo[hi]-below, h.upTo[hi]
+		}
+		lo = hi
+	}
+	buckets := slices.SortedFunc(maps.Keys(h.counts), func(a, b bucket) int { return cmp.Compare(a.lo, b.lo) })
+	for _, b := range buckets {
+		n += h.counts[b]
+	}
+	at := func(b bucket, share float64) float64 {
+		if math.IsInf(b.hi, 1) {
+			return b.lo
+		}
+		return b.lo + share*(b.hi-b.lo)
+	}
+	r.N, below = int64(n), 0
+	q, percentile := s.Quantile()
+	for _, b := range buckets {
+		c := h.counts[b]
+		if !percentile {
+			r.Value, r.Low, r.High = r.Value+at(b, 0.5)*c/n, r.Low+b.lo*c/n, r.High+b.hi*c/n
+		} else if below += c; below >= q*n {
+			r.Value, r.Low, r.High = at(b, max(1-(below-q*n)/c, 0.01)), b.lo, b.hi
+			break
+		}
+	}
+	return r
+}
