@@ -30,7 +30,7 @@ type huntOptions struct {
 	dryRun  bool
 	recover time.Duration
 
-	noStrictNames bool
+	noStrictNames, noActions bool
 }
 
 func huntCommand() *cobra.Command {
@@ -38,11 +38,11 @@ func huntCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "hunt [FILE|NAME]",
 		Short: "Search for violations with random faults, then shrink (root)",
-		Long: `Inject random plans of overlapping faults, with recovery time between plans, until the store
-violates a guarantee. Then reproduce the failure, measure its rate, and shrink the plan to a
-minimal scenario file. The scenario supplies the target and the workload; its timeline and
-expectations are ignored. A finding that involves a power loss with names: synced is repeated
-with the default model, to show whether it is only a POSIX compliance gap.
+		Long: `Inject random plans of overlapping faults and operator actions, with recovery time between
+plans, until the store violates a guarantee. Then reproduce the failure, measure its rate, and
+shrink the plan to a minimal scenario file. The scenario supplies the target and the workload;
+its timeline and expectations are ignored. A finding that involves a power loss with names: synced
+is repeated with the default model, to show whether it is only a POSIX compliance gap.
 
 Exit code: 3 if a guarantee was violated, 1 if a node did not recover from faults on a minority,
 4 if the hunt could not continue, 0 otherwise.`,
@@ -69,6 +69,7 @@ Exit code: 3 if a guarantee was violated, 1 if a node did not recover from fault
 	f.DurationVar(&opt.Shrink, "shrink", 10*time.Minute, "time limit for shrinking a plan; 0 disables shrinking")
 	f.BoolVar(&opt.noStrictNames, "no-strict-names", false,
 		"inject power losses with the default model only, never with names: synced")
+	f.BoolVar(&opt.noActions, "no-actions", false, "inject faults only, without operator actions")
 	usual := hunt.MinRecover.String()
 	for _, d := range target.Defs {
 		if d.RecoverWithin > hunt.MinRecover {
@@ -172,12 +173,18 @@ func newHunter(ctx context.Context, o *output, file string, opt huntOptions) (*h
 			return nil, err
 		}
 	}
-	h.Generator = hunt.NewGenerator(opt.seed, h.Like.Nodes, func(f hunt.Fault) bool {
+	valid := func(entries []hunt.Fault) bool {
 		c := h.Like
-		c.Before, c.Faults = time.Second, []hunt.Fault{f}
+		c.Before, c.Faults = time.Second, entries
 		_, err := h.Testbed.Source(c)
-		return able(f.Kind) && err == nil
+		return err == nil
+	}
+	h.Generator = hunt.NewGenerator(opt.seed, h.Like.Nodes, func(f hunt.Fault) bool {
+		return able(f.Kind) && valid([]hunt.Fault{f})
 	})
+	if !opt.noActions {
+		h.Generator.UseActions(valid)
+	}
 	h.Generator.NoStrictNames = opt.noStrictNames
 	if len(h.Generator.Cells()) == 0 {
 		return nil, fmt.Errorf("this host supports no fault for this target; run brownout doctor to see what "+
