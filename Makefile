@@ -11,7 +11,7 @@ export GOFLAGS := -trimpath '-gcflags=all=-dwarf=false -c=1' '-toolexec=env GOGC
 # sudo often hides the usual place of Go.
 export PATH := $(PATH):/usr/local/go/bin
 
-.PHONY: help build dev install package demo test unit race vmtest bench bench-kv bugs blindtest comparetest slurmtest lessons mutants fuzz container installtest lint fmt ci clean
+.PHONY: help build dev install package demo test unit race vmtest bench bench-kv bugs blindtest defences comparetest slurmtest lessons mutants fuzz container installtest lint fmt ci clean
 
 help: ## this text
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):[^#]*## /\1\t/' | expand -t 13
@@ -61,6 +61,9 @@ bugs: ## the full versions of sampled tests: every planted bug (BUGRUNS runs wit
 
 blindtest: dev ## accuracy of the diagnosis on CASES (250) random faults, from SEED; PAIRS=1: two at once; TARGET=etcd,redis: other stores; AGAIN="DIR…": score recorded runs (root, 1 h)
 	@$(DEV) blindtest $(if $(CASES),--cases $(CASES)) $(if $(PAIRS),--pairs $(PAIRS)) $(if $(SEED),--seed $(SEED)) $(if $(TARGET),--target $(TARGET)) $(if $(AGAIN),--again $(AGAIN))
+
+defences: build ## table of kvserver's defences against faults, with etcd beside them (root, 6 min)
+	@$(GO) run ./internal/dev/defences -brownout $(BIN) $(DEFENCES)
 
 comparetest: dev ## error rate of compare on TIMES (1200) pairs of a target with itself (root, 1.5 h)
 	@$(DEV) comparetest --times $(or $(TIMES),1200) --set timeline.baseline=2s
