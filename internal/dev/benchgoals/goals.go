@@ -6,7 +6,12 @@ import (
 	"strings"
 )
 
-var goals = slices.Concat(network(), disk(), checking())
+var goals = slices.Concat(network(), disk(), checking(), overhead)
+
+// overhead are the goals of the testbed's own cost.
+var overhead = []goal{
+	{"load generator's CPU time for each operation ÷ redis-benchmark's", "LoadGenerator", "cpu-ratio", atMost, 1.5, ""},
+}
 
 // disk are the goals of what stands between a node and its disk.
 func disk() (all []goal) {
