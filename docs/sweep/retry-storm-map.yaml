@@ -2,7 +2,7 @@
 extends: retry-storm
 name: retry-storm-map
 vary:
-  workload.load.rate: [20/s, 160/s]
+  workload.load.rate: [60/s, 320/s]
   timeline.faults[0].for: [500ms, 1s, 3s]
 limits: [recovers]
 search: true

@@ -1,6 +1,6 @@
 # Retries keep a store down after a short stall has ended: a metastable failure
 #
-# The store commits about 150 writes a second and is offered 90. A 2 s stall queues more writes
+# The store commits about 350 writes a second and is offered 180. A 2 s stall queues more writes
 # than it can commit within the clients' timeout. From then on each write times out and is sent
 # four times, and the store spends all its time on writes that nobody waits for.
 # retry-storm-fixed ends the failure; docs/guides/metastability.md explains both.
@@ -9,19 +9,19 @@ name: retry-storm
 target:
   kind: kvserver
   nodes: 3
-  config: {max_batch: 1}
-  resources: {disk: {latency: 5ms}}
+  config: {max_batch: 4}
+  resources: {disk: {latency: 10ms}}
 workload:
   keys: {count: 1000}
   mix: {get: 10%, put: 90%}
-  load: {rate: 100/s, clients: 512}
-  timeout: 300ms
+  load: {rate: 200/s, clients: 1000}
+  timeout: 500ms
   retries: 3
 timeline:
   warmup: 1s
   baseline: 3s
   faults:
-    - {at: 0s, for: 2s, disk.delay: {on: all, op: fsync, add: 50ms}}
+    - {at: 0s, for: 2s, disk.delay: {on: all, op: fsync, add: 200ms}}
   recovery: 10s
 expect:
   - linearizable

@@ -68,6 +68,9 @@ func (rec *record) explainHang(res *run.Result) {
 	if fixed {
 		r = r.BeforeFix
 	}
+	if p.Verdict == hang && r.Class == run.Overloaded {
+		p.Why += "; " + r.Why
+	}
 	if p.Verdict != hang && p.Verdict != unknown || p.End <= r.Start ||
 		r.Class != run.Metastable && r.Class != run.Draining {
 		return
