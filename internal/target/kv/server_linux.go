@@ -113,10 +113,11 @@ type peer struct {
 	addr  netip.Addr
 	ip6   netip.Addr // invalid if it has none
 	joins bool       // it is added to a running cluster
+	cpus  int        // CPUs that it has to itself; 0 if it shares the host's
 }
 
 func peerOf(n *cluster.Node) peer {
-	p := peer{name: n.Name(), addr: n.IP4(), joins: !n.Founder()}
+	p := peer{name: n.Name(), addr: n.IP4(), joins: !n.Founder(), cpus: n.OwnCPUs()}
 	if cluster.HasIP6() {
 		p.ip6 = n.IP6()
 	}
@@ -166,6 +167,9 @@ func (t *Server) json(peers []peer, me int, cache netip.Addr) ([]byte, error) {
 	c["id"], c["dir"], c["admin"], c["peers"] = peers[me].name, kvData, kvAdmin, all
 	c["client"], c["raft"] = peers[me].listens(), all[me].Raft
 	c["kick"] = me == 0 || t.Shards() > 1
+	if procs, _ := c["procs"].(int64); procs == 0 && peers[me].cpus > 0 {
+		c["procs"] = peers[me].cpus
+	}
 	if peers[me].joins {
 		c["join"] = true
 	}
@@ -292,6 +296,8 @@ func numbers(m kvserver.Metrics) map[string]float64 {
 		run.KVAllocated: float64(m.Runtime.AllocBytes), run.KVGCAssist: float64(m.Runtime.GCAssistNS), run.KVGCPause: float64(m.Runtime.GCPauses.SumNS),
 		run.KVRunnable: float64(m.Runtime.Runnable),
 	}
+	v[run.KVShedAbandoned], v[run.KVShedOverdue] = float64(m.Defences.Abandoned), float64(m.Defences.Overdue)
+	v[run.KVHandOvers], v[run.KVStepDowns] = float64(m.Defences.HandOvers), float64(m.Defences.StepDowns)
 	set := func(name, word string, x float64) { v[run.MetricName(name, word)] = x }
 	for pause, h := range map[string]kvserver.RuntimeH{
 		"gc_pause": m.Runtime.GCPauses, "other_pause": m.Runtime.OtherPauses, "sched": m.Runtime.SchedLatency,
