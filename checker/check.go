@@ -22,6 +22,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"brownout/internal/history"
@@ -225,12 +226,16 @@ type rules struct {
 	at   int64                   // of recent
 	near *[page]uint64           // most numbers are in the page of the one before
 	last []before                // by client
+	far  map[int]before          // likewise, from farClient on
 	n    int                     // operations, at least so many
 
 	touching touching
 }
 
-const page = 1 << 10 // words
+const (
+	page      = 1 << 10 // words
+	farClient = 1 << 20
+)
 
 // before is what counts of a client's last operation.
 type before struct {
@@ -240,14 +245,14 @@ type before struct {
 }
 
 func newRules(ops []history.Op) *rules {
-	return &rules{ops: ops, n: len(ops), seen: map[int64]*[page]uint64{}}
+	return &rules{ops: ops, n: len(ops), seen: map[int64]*[page]uint64{}, far: map[int]before{}}
 }
 
 func (r *rules) keeps(i int) bool { return r.take(&r.ops[i]) }
 
 // take takes the next operation in.
 func (r *rules) take(o *history.Op) bool {
-	if o.ID < 0 || o.Client < 0 || o.Client > 16*r.n || o.Return < o.Call || foreign(o) {
+	if o.ID < 0 || o.Client < 0 || o.Return < o.Call || foreign(o) {
 		return false
 	}
 	at, word, bit := o.ID/(64*page), o.ID/64%page, uint64(1)<<(o.ID%64)
@@ -265,10 +270,16 @@ func (r *rules) take(o *history.Op) bool {
 		return false
 	}
 	r.near[word] |= bit
-	if o.Client >= len(r.last) {
-		r.last = append(r.last, make([]before, o.Client+1-len(r.last))...)
+	var last before
+	if now := (before{o.Return, true, o.Outcome == history.Unknown}); o.Client >= farClient {
+		last, r.far[o.Client] = r.far[o.Client], now
+	} else {
+		if o.Client >= len(r.last) {
+			r.last = append(r.last, make([]before, o.Client+1-len(r.last))...)
+		}
+		last, r.last[o.Client] = r.last[o.Client], now
 	}
-	if last := r.last[o.Client]; last.some {
+	if last.some {
 		if last.open || o.Call < last.ret {
 			return false
 		}
@@ -276,7 +287,6 @@ func (r *rules) take(o *history.Op) bool {
 			r.touching.add(o.Client)
 		}
 	}
-	r.last[o.Client] = before{o.Return, true, o.Outcome == history.Unknown}
 	return true
 }
 
@@ -288,10 +298,6 @@ type keyed struct {
 	key    string
 	ops    []op // may have happened: ok and unknown; unknown gets left out
 	failed []*history.Op
-
-	stored func() []history.Op // loads ops, which are not kept
-	size   int                 // how many are stored
-	known  *answer             // it is judged already
 
 	writes  int  // of ops
 	appends bool // some of them do
@@ -394,48 +400,61 @@ func Check(ctx context.Context, ops []history.Op, opt Options) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	res.Keys = len(keys)
-	return res.judge(ctx, keys, who, opt)
-}
-
-// judge judges the keys of a history that was surveyed.
-func (res Result) judge(ctx context.Context, keys []keyed, who touching, opt Options) (Result, error) {
-	answers := checkKeys(ctx, keys, who, opt)
+	all := verdicts{res: res, most: opt.Keys}
+	for i, a := range checkKeys(keys, who, newLimit(ctx, opt), opt.Workers) {
+		all.add(keys[i].key, &a)
+	}
 	if err := ctx.Err(); err != nil {
 		return Result{}, err
 	}
-	var undecided []string
-	for i := range answers {
-		a := &answers[i]
-		res.CPU += a.busy
-		if !a.blocks {
-			res.Engine = "porcupine"
-		}
-		res.Counts.Pruned += a.pruned
-		res.Counts.Bounded += a.bounded
-		res.Counts.Pieces += a.pieces
-		res.Counts.Longest = max(res.Counts.Longest, a.longest)
-		switch a.verdict {
-		case Illegal:
-			res.Illegal++
-			res.Found += 1 + a.conflict.More
-			res.Conflicts = append(res.Conflicts, a.conflict)
-		case Unknown:
-			undecided = append(undecided, fmt.Sprintf("key %s: %s", keys[i].key, a.why))
+	return all.result(), nil
+}
+
+// verdicts sums up the answers for keys, in any order.
+type verdicts struct {
+	res       Result
+	most      int // conflicts that are kept
+	undecided int
+	key, why  string // the first undecided key by name
+}
+
+func (v *verdicts) add(key string, a *answer) {
+	res := &v.res
+	res.Keys++
+	res.CPU += a.busy
+	if !a.blocks {
+		res.Engine = "porcupine"
+	}
+	res.Counts.Pruned += a.pruned
+	res.Counts.Bounded += a.bounded
+	res.Counts.Pieces += a.pieces
+	res.Counts.Longest = max(res.Counts.Longest, a.longest)
+	switch a.verdict {
+	case Illegal:
+		res.Illegal++
+		res.Found += 1 + a.conflict.More
+		i, _ := slices.BinarySearchFunc(res.Conflicts, a.conflict, func(a, b Conflict) int {
+			return cmp.Or(cmp.Compare(rank(a.Label), rank(b.Label)), cmp.Compare(a.At, b.At), cmp.Compare(a.Key, b.Key))
+		})
+		res.Conflicts = slices.Insert(res.Conflicts, i, a.conflict)
+		res.Conflicts = res.Conflicts[:min(len(res.Conflicts), v.most)]
+	case Unknown:
+		if v.undecided++; v.undecided == 1 || key < v.key {
+			v.key, v.why = key, a.why
 		}
 	}
-	slices.SortStableFunc(res.Conflicts, func(a, b Conflict) int {
-		return cmp.Or(cmp.Compare(rank(a.Label), rank(b.Label)), cmp.Compare(a.At, b.At))
-	})
-	res.Conflicts = res.Conflicts[:min(len(res.Conflicts), opt.Keys)]
-	if len(undecided) > 0 {
+}
+
+func (v *verdicts) result() Result {
+	res := v.res
+	if v.undecided > 0 {
 		res.Verdict = Unknown
-		res.Why = fmt.Sprintf("%d of %d keys undecided; %s", len(undecided), len(keys), undecided[0])
+		res.Why = fmt.Sprintf("%d of %d keys undecided; key %s: %s", v.undecided, res.Keys, v.key, v.why)
 	}
 	if res.Illegal > 0 {
 		res.Verdict = Illegal
 	}
-	return res, nil
+	return res
 }
 
 // survey validates, counts and divides a history. It is one pass over what may be
@@ -486,6 +505,7 @@ type answer struct {
 	why      string
 	conflict Conflict
 	blocks   bool // the block engine judged it
+	unique   bool // it is linearizable, and each value that was found identifies its writes
 	busy     time.Duration
 	pruned   int
 	bounded  int
@@ -495,33 +515,24 @@ type answer struct {
 
 // checkKeys judges every key, small ones first, so that a budget that ends
 // leaves as few keys undecided as possible.
-func checkKeys(ctx context.Context, keys []keyed, who touching, opt Options) []answer {
+func checkKeys(keys []keyed, who touching, limit *limit, workers int) []answer {
 	order := make([]int, len(keys))
 	for i := range order {
 		order[i] = i
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(len(keys[a].ops)+keys[a].size, len(keys[b].ops)+keys[b].size) })
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(len(keys[a].ops), len(keys[b].ops)) })
 	answers := make([]answer, len(keys))
-	limit := newLimit(ctx, opt)
-	next := make(chan int)
+	var next atomic.Int64
 	var wg sync.WaitGroup
-	for range min(opt.Workers, len(keys)) {
+	for range min(workers, len(keys)) {
 		wg.Go(func() {
-			for i := range next {
-				if keys[i].known != nil {
-					answers[i] = *keys[i].known
-					continue
-				}
-				start := time.Now()
-				answers[i] = checkKey(keys[i].load(), limit, who)
+			for n := next.Add(1); n <= int64(len(order)); n = next.Add(1) {
+				i, start := order[n-1], time.Now()
+				answers[i] = checkKey(&keys[i], limit, who)
 				answers[i].busy = time.Since(start)
 			}
 		})
 	}
-	for _, i := range order {
-		next <- i
-	}
-	close(next)
 	wg.Wait()
 	return answers
 }
@@ -536,7 +547,9 @@ const tellWhole = 50_000
 func judgeKey(k *keyed, limit *limit) answer {
 	r := decide(k, false)
 	if r.verdict == OK {
-		return answer{verdict: OK, blocks: true, pruned: r.dropped, bounded: r.bounded, pieces: 1, longest: len(k.ops)}
+		return answer{
+			verdict: OK, blocks: true, unique: true, pruned: r.dropped, bounded: r.bounded, pieces: 1, longest: len(k.ops),
+		}
 	}
 	sortOps(k.ops) // from here on the order counts
 	if r.around != nil && len(k.ops) > tellWhole {

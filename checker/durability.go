@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
+	"strings"
 
 	"brownout/internal/history"
 )
@@ -12,13 +14,17 @@ import (
 const Lost Verdict = "lost"
 
 // final is the phase of the reads after healing and quiescence.
-const final = "final"
+const final = history.Final
+
+// maxLost bounds the lost writes that a result lists.
+const maxLost = 50_000
 
 // A DurabilityResult compares acknowledged writes with the final reads.
 type DurabilityResult struct {
 	Verdict      Verdict // OK, Lost or Unknown
 	Acknowledged int     // puts, swapped cas, appends and deletes that were acknowledged
 	Lost         []LostWrite
+	Unlisted     int    // lost writes beyond the 50 000 that Lost lists
 	Why          string // reason for Unknown
 }
 
@@ -43,60 +49,162 @@ func Durability(ops []history.Op) DurabilityResult {
 
 // DurabilityContext is [Durability] with cancellation. Its only error is ctx's.
 func DurabilityContext(ctx context.Context, ops []history.Op) (DurabilityResult, error) {
-	res := DurabilityResult{Verdict: OK}
-	var unread, unclear []string
-	told := map[int64]bool{}
-	for _, k := range split(ops) {
-		acked := 0
-		for i := range k.ops {
-			if o := &k.ops[i]; o.completed() && o.writes() {
-				acked++
-			}
+	var d durability
+	if d.addAll(ctx, ops); ctx.Err() != nil {
+		return DurabilityResult{}, ctx.Err()
+	}
+	return d.result(), nil
+}
+
+// durability sums up the durability of keys, in any order.
+type durability struct {
+	res             DurabilityResult
+	unread, unclear keyList
+}
+
+// A writeCount counts the acknowledged writes and the final reads of a key.
+type writeCount struct {
+	key                     string
+	acked, preloaded, final int
+}
+
+func (c *writeCount) add(o *op) {
+	if c.key = o.Key; o.completed() && o.writes() {
+		if c.acked++; o.Phase == history.Preload {
+			c.preloaded++
 		}
-		if res.Acknowledged += acked; acked == 0 {
+	}
+	if o.Phase == final && o.observes() {
+		c.final++
+	}
+}
+
+func countWrites(ops []op) (c writeCount) {
+	for i := range ops {
+		c.add(&ops[i])
+	}
+	return c
+}
+
+// addKept counts a key's writes as kept. It reports whether the key has both writes and final reads to compare.
+func (d *durability) addKept(c writeCount) bool {
+	switch {
+	case c.final == 0 && c.acked == c.preloaded: // the final reads may take a sample of the preloaded keys
+		return false
+	case c.final == 0:
+		d.unread.add(c.key)
+	}
+	d.res.Acknowledged += c.acked
+	return c.acked > 0 && c.final > 0
+}
+
+// addAll takes all operations of some keys.
+func (d *durability) addAll(ctx context.Context, ops []history.Op) {
+	for _, k := range split(ops) {
+		if ctx.Err() != nil || !d.addKept(countWrites(k.ops)) {
 			continue
 		}
-		if err := ctx.Err(); err != nil {
-			return DurabilityResult{}, err
-		}
 		kept, w, _, _ := prune(k.ops)
-		reads := 0
+		told := map[int64]bool{}
 		for i := range kept {
-			r := &kept[i]
-			if r.Phase != final || !r.observes() {
-				continue
-			}
-			if err := ctx.Err(); err != nil {
-				return DurabilityResult{}, err
-			}
-			reads++
-			lost, p, clear := lostBy(r, kept, w)
-			if !clear {
-				unclear = append(unclear, k.key)
-			}
-			for _, x := range lost {
-				if !told[x.ID] {
-					told[x.ID] = true
-					res.Lost = append(res.Lost, tellLost(x, r, p))
+			if r := &kept[i]; r.Phase == final && r.observes() && ctx.Err() == nil {
+				lost, p, clear := lostBy(r, kept, w)
+				if !clear {
+					d.unclear.add(k.key)
 				}
+				d.lose(lost, r, p, told)
 			}
-		}
-		if reads == 0 {
-			unread = append(unread, k.key)
 		}
 	}
-	switch {
+}
+
+// addLong takes a key that is too long to load. It loads the writes that made the final values, and compares the others
+// with them, n at a time.
+func (d *durability) addLong(ctx context.Context, key *history.Part, n int) {
+	var count writeCount
+	var finals, makers keyed
+	for o := range key.Ops() {
+		x := op{Op: o}
+		if count.add(&x); o.Phase == final && x.observes() {
+			finals.add(new(*o))
+		}
+	}
+	if !d.addKept(count) {
+		return
+	}
+	for o := range key.Ops() {
+		x := op{Op: o}
+		made := func(r op) bool { return x.bare() || r.Result != nil && partOf(o, *r.Result) }
+		if o.Outcome != history.Fail && x.writes() && slices.ContainsFunc(finals.ops, made) {
+			makers.add(new(*o))
+		}
+	}
+	w := newWords(makers.ops)
+	for o := range key.Ops() { // a write of unknown outcome took effect before the first read of it returned
+		grew := func(r op) bool { return r.Result != nil && strings.HasPrefix(*r.Result, *o.Result) }
+		if !(&op{Op: o}).observes() || o.Result == nil || !slices.ContainsFunc(finals.ops, grew) {
+			continue
+		}
+		if p := w.parse(o.Result); p.ways == 1 {
+			if i, only := w.owner(p.words[0]); only && !makers.ops[i].completed() {
+				makers.ops[i].ret = min(makers.ops[i].ret, max(o.Return, makers.ops[i].Call))
+			}
+		}
+	}
+	for _, r := range finals.ops {
+		if w.parse(r.Result).ways != 1 {
+			d.unclear.add(r.Key)
+		}
+	}
+	for ops := range chunks(key, n) {
+		if ctx.Err() != nil {
+			return
+		}
+		all, told := append(slices.Clip(makers.ops), split(ops)[0].ops...), map[int64]bool{}
+		for i := range finals.ops {
+			lost, p, _ := lostBy(&finals.ops[i], all, w)
+			isMaker := func(x *op) bool { return slices.ContainsFunc(makers.ops, func(m op) bool { return m.Op == x.Op }) }
+			d.lose(slices.DeleteFunc(lost, isMaker), &finals.ops[i], p, told)
+		}
+	}
+}
+
+// lose lists the writes that r proves lost by finding p, unless they were told already.
+func (d *durability) lose(lost []*op, r *op, p parse, told map[int64]bool) {
+	for _, x := range lost {
+		if told[x.ID] {
+			continue
+		}
+		if told[x.ID] = true; d.res.Unlisted > 0 && x.Key >= d.res.Lost[maxLost-1].Key {
+			d.res.Unlisted++
+		} else if d.res.Lost = append(d.res.Lost, tellLost(x, r, p)); len(d.res.Lost) == 2*maxLost {
+			d.trim()
+		}
+	}
+}
+
+// trim orders the lost writes by key, and keeps the first.
+func (d *durability) trim() {
+	slices.SortStableFunc(d.res.Lost, func(a, b LostWrite) int { return strings.Compare(a.Key, b.Key) })
+	if n := len(d.res.Lost); n > maxLost {
+		d.res.Lost, d.res.Unlisted = d.res.Lost[:maxLost], d.res.Unlisted+n-maxLost
+	}
+}
+
+func (d *durability) result() DurabilityResult {
+	d.trim()
+	res := d.res
+	switch res.Verdict = OK; {
 	case len(res.Lost) > 0:
 		res.Verdict = Lost
-	case len(unread) > 0:
+	case d.unread.n > 0:
 		res.Verdict = Unknown
-		res.Why = fmt.Sprintf("no final read of %d keys with acknowledged writes: %s", len(unread), some(unread))
-	case len(unclear) > 0:
+		res.Why = fmt.Sprintf("no final read of %d keys with acknowledged writes: %s", d.unread.n, d.unread)
+	case d.unclear.n > 0:
 		res.Verdict = Unknown
-		res.Why = fmt.Sprintf("the final value of %d keys does not identify its writes: %s", len(unclear),
-			some(unclear))
+		res.Why = fmt.Sprintf("the final value of %d keys does not identify its writes: %s", d.unclear.n, d.unclear)
 	}
-	return res, nil
+	return res
 }
 
 // lostBy returns the acknowledged writes that final read r proves lost, and how
@@ -153,11 +261,21 @@ func what(o *op) string {
 	return show(o.Value) + " of " + formatter{}.who(o)
 }
 
-// some names the first few of names.
-func some(names []string) string {
+// A keyList counts keys, and names the first few in the order of their names.
+type keyList struct {
+	n     int
+	first []string
+}
+
+func (l *keyList) add(key string) {
 	const most = 5
-	if len(names) <= most {
-		return fmt.Sprint(names)
+	i, _ := slices.BinarySearch(l.first, key)
+	l.n, l.first = l.n+1, slices.Insert(l.first, i, key)[:min(l.n+1, most)]
+}
+
+func (l keyList) String() string {
+	if l.n == len(l.first) {
+		return fmt.Sprint(l.first)
 	}
-	return fmt.Sprintf("%v and %d more", names[:most], len(names)-most)
+	return fmt.Sprintf("%v and %d more", l.first, l.n-len(l.first))
 }

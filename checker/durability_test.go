@@ -1,7 +1,6 @@
 package checker
 
 import (
-	"slices"
 	"strings"
 	"testing"
 )
@@ -80,7 +79,11 @@ func TestLossesAreTold(t *testing.T) {
 		}
 	}
 	for n, want := range map[int]string{5: "[k k k k k]", 6: "[k k k k k] and 1 more"} {
-		if got := some(slices.Repeat([]string{"k"}, n)); got != want {
+		var l keyList
+for range n {
+l.add("k")
+}
+if got := l.String(); got != want {
 			t.Errorf("some of %d = %q, want %q", n, got, want)
 		}
 	}

@@ -35,11 +35,12 @@ type Guarantee struct {
 	First           int64 // id of the first operation that violated it
 }
 
-func (g *Guarantee) note(broken bool, id int64) {
+// note counts a read. first is the key of g.First, which is the first of the broken keys by name.
+func (g *Guarantee) note(broken bool, o *op, first *string) {
 	g.Checked++
 	if broken {
-		if g.Broken++; g.Broken == 1 {
-			g.First = id
+		if g.Broken++; g.Broken == 1 || o.Key < *first {
+			g.First, *first = o.ID, o.Key
 		}
 	}
 }
@@ -66,29 +67,61 @@ func Levels(ops []history.Op, mode func(*history.Op) string) []Level {
 
 // LevelsContext is [Levels] with cancellation. Its only error is ctx's.
 func LevelsContext(ctx context.Context, ops []history.Op, mode func(*history.Op) string) ([]Level, error) {
-	levels := map[string]*Level{}
-	stale := map[string][]int64{}
-	for _, k := range split(ops) {
-		levelsOfKey(ctx, &k, mode, levels, stale)
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
+	all := newLevels(mode, len(ops))
+	if all.add(ctx, ops); ctx.Err() != nil {
+		return nil, ctx.Err()
 	}
+	return all.result(), nil
+}
+
+// levels sums up the levels of keys, in any order.
+type levels struct {
+	mode   func(*history.Op) string
+	tail   int // stale reads that decide a p99, at most
+	byMode map[string]*levelSum
+}
+
+// A levelSum is the level of one mode so far.
+type levelSum struct {
+	Level
+	stale []int64   // holds the greatest ones
+	keys  [4]string // where each guarantee's first violation is
+}
+
+// newLevels takes an upper bound of the number of reads.
+func newLevels(mode func(*history.Op) string, reads int) *levels {
+	return &levels{mode: mode, tail: reads/100 + 1, byMode: map[string]*levelSum{}}
+}
+
+// add takes all operations of some keys.
+func (all *levels) add(ctx context.Context, ops []history.Op) {
+	for _, k := range split(ops) {
+		levelsOfKey(ctx, &k, all)
+	}
+}
+
+func (l *levelSum) addStale(ns int64, tail int) {
+	l.Stale++
+	if l.stale = append(l.stale, ns); len(l.stale) > 2*tail {
+		slices.Sort(l.stale)
+		l.stale = slices.Delete(l.stale, 0, len(l.stale)-tail)
+	}
+}
+
+func (all *levels) result() []Level {
 	out := []Level{}
-	for name, l := range levels {
-		s := stale[name]
-		slices.Sort(s)
-		l.Mode, l.Stale = name, len(s)
-		if n := len(s); n > 0 {
-			l.StaleMax = s[n-1]
+	for _, l := range all.byMode {
+		slices.Sort(l.stale)
+		if n := len(l.stale); n > 0 {
+			l.StaleMax = l.stale[n-1]
 			if late := n - 1 - l.Reads/100; late >= 0 {
-				l.StaleP99 = s[late]
+				l.StaleP99 = l.stale[late]
 			}
 		}
-		out = append(out, *l)
+		out = append(out, l.Level)
 	}
 	slices.SortFunc(out, func(a, b Level) int { return cmp.Compare(a.Mode, b.Mode) })
-	return out, nil
+	return out
 }
 
 // A session is what one client did with one key.
@@ -122,7 +155,7 @@ func (s *session) find(v *version) {
 	}
 }
 
-func levelsOfKey(ctx context.Context, k *keyed, mode func(*history.Op) string, levels map[string]*Level, stale map[string][]int64) {
+func levelsOfKey(ctx context.Context, k *keyed, all *levels) {
 	ops := k.ops
 	sortOps(ops) // sessions go by it, and so do versions
 	found, ok := observed(k)
@@ -162,18 +195,18 @@ func levelsOfKey(ctx context.Context, k *keyed, mode func(*history.Op) string, l
 		if n := found[i]; n >= 0 {
 			v, name := &versions[n], ""
 			if o.Kind == history.Get {
-				name = mode(o.Op)
+				name = all.mode(o.Op)
 			}
 			if name != "" {
-				l := levels[name]
+				l := all.byMode[name]
 				if l == nil {
-					l = &Level{}
-					levels[name] = l
+					l = &levelSum{Level: Level{Mode: name}}
+					all.byMode[name] = l
 				}
 				l.Reads++
 				after := calledAfter(versions, int(n), v.there)
 				if since := first[after]; since < o.Call {
-					stale[name] = append(stale[name], o.Call-since)
+					l.addStale(o.Call-since, all.tail)
 					missed := 0
 					for n := after; n < len(versions) && versions[n].call < o.Call && missed < maxMissed; n++ {
 						if versions[n].there < o.Call {
@@ -210,22 +243,22 @@ func calledAfter(versions []version, n int, t int64) int {
 }
 
 // judge looks at a read of v within its session.
-func (l *Level) judge(s *session, v *version, o *op) {
+func (l *levelSum) judge(s *session, v *version, o *op) {
 	if s.wrote != nil {
-		l.ReadYourWrites.note(v.olderThan(s.wrote), o.ID)
+		l.ReadYourWrites.note(v.olderThan(s.wrote), o, &l.keys[0])
 	}
 	if s.floor == nil {
 		return
 	}
-	l.MonotonicReads.note(v.olderThan(s.floor), o.ID)
+	l.MonotonicReads.note(v.olderThan(s.floor), o, &l.keys[1])
 	if v == s.found {
 		return
 	}
 	if n := s.newest[v.client]; n != nil && n != v {
-		l.MonotonicWrites.note(v.call < n.call, o.ID)
+		l.MonotonicWrites.note(v.call < n.call, o, &l.keys[2])
 	}
 	if s.latest != nil {
-		l.WritesFollowReads.note(s.before[v] || v.olderThan(s.latest), o.ID)
+		l.WritesFollowReads.note(s.before[v] || v.olderThan(s.latest), o, &l.keys[3])
 	}
 }
 

@@ -44,9 +44,10 @@ func (t formatter) who(o *op) string {
 	if o.Node != "" {
 		node = ", " + o.Node
 	}
-	name := fmt.Sprintf("client %d's %s", o.Client, o.Kind)
+	h := unrelaxed(*o.Op)
+	name := fmt.Sprintf("client %d's %s", o.Client, h.Kind)
 	if t.names != nil {
-		name = t.names.Name(o.Op)
+		name = t.names.Name(&h)
 	}
 	return fmt.Sprintf("%s (op %d%s, %s to %s)", name, o.ID, node, from, to)
 }

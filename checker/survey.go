@@ -1,28 +1,38 @@
 package checker
 
 import (
+	"cmp"
 	"context"
+	"iter"
+	"slices"
 	"time"
 
 	"brownout/internal/history"
 )
 
-// A Survey checks a streamed history in a fraction of the memory that [Check] needs: it keeps the operations in a
-// [history.Store] and decodes one key at a time.
+// A Survey checks a streamed history in bounded memory. It keeps the operations in a [history.Store], and judges a few
+// keys at a time; a key with more operations than that is judged through a sliding window (window.go).
+//
+// A history that breaks the rules of [Validate], or lists a client's operations out of order, is loaded whole.
 type Survey struct {
 	store  history.Store
 	res    Result
 	rules  *rules
 	broken bool // a rule may be
 
-	registers *registers
+	batch int // operations that are judged at a time
+	whole int // operations up to which a key that is not linearizable is explained from all of them
+
+	durability durability
+	far        map[string][]history.Op // by key: see [evidence.far]
 }
 
-// NewSurvey returns an empty survey.
+// NewSurvey returns an empty survey. The caller closes it.
 func NewSurvey() *Survey {
-	r := newRules(nil)
-	r.n = page // as clients' numbers may be higher than the first operations'
-	return &Survey{res: Result{Model: "kv", Engine: "blocks", Verdict: OK}, rules: r, registers: newRegisters()}
+	return &Survey{
+		res: Result{Model: "kv", Engine: "blocks", Verdict: OK}, rules: newRules(nil), batch: 1 << 14, whole: 200_000,
+		far: map[string][]history.Op{},
+	}
 }
 
 // Add adds the next operation. It does not retain o.
@@ -30,42 +40,140 @@ func (s *Survey) Add(o *history.Op) {
 	s.rules.n++
 	s.broken = s.broken || !s.rules.take(o)
 	s.res.count(o)
-	s.registers.take(o, s.store.Add(o))
+	s.store.Add(o)
 }
 
-// All returns the operations in their order. They take about ten times the survey's memory.
-func (s *Survey) All() []history.Op { return s.store.All() }
+// Close releases the survey's temporary file.
+func (s *Survey) Close() { s.store.Close() }
 
-// Check decides as [Check] does whether the history is linearizable.
+// Check decides as [Check] does whether the history is linearizable. No operation may be added afterwards.
 func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 	if s.broken {
-		return Check(ctx, s.store.All(), opt)
-	}
-	start := time.Now()
-	var right []*answer // by place; nil: not known
-	if len(s.rules.touching.some) == 0 {
-		right = s.registers.decide()
-	}
-	s.registers = nil
-	s.res.CPU += time.Since(start)
-	s.store.Sort()
-	keys := make([]keyed, s.store.Keys())
-	for i := range keys {
-		keys[i].key, keys[i].size = s.store.Key(i)
-		if right != nil {
-			keys[i].known = right[s.store.Place(i)]
+		ops := s.store.All()
+		res, err := Check(ctx, ops, opt)
+		if err != nil {
+			return Result{}, cmp.Or(s.store.Err(), err)
 		}
-		keys[i].stored = func() []history.Op { return s.store.Ops(i) }
+		s.durability.addAll(ctx, ops)
+		return res, cmp.Or(s.store.Err(), ctx.Err())
 	}
-	res := s.res
-	res.Keys = len(keys)
-	return res.judge(ctx, keys, s.rules.touching, opt.withDefaults())
+	opt = opt.withDefaults()
+	all, l := verdicts{res: s.res, most: opt.Keys}, newLimit(ctx, opt)
+	start := time.Now()
+	// The budget is for searches and explanations: the linear part of a long history does not use it up.
+	judged := func(linear bool) {
+		if linear {
+			l.deadline = l.deadline.Add(time.Since(start))
+		}
+		start = time.Now()
+	}
+	some := func(ops []history.Op) {
+		keys, hard := split(ops), map[string]bool{}
+		for i, a := range checkKeys(keys, s.rules.touching, l, opt.Workers) {
+			if all.add(keys[i].key, &a); a.verdict == OK && a.unique {
+				s.durability.addKept(countWrites(keys[i].ops))
+			} else {
+				hard[keys[i].key] = true
+			}
+		}
+		s.durability.addAll(ctx, slices.DeleteFunc(ops, func(o history.Op) bool { return len(hard) == 0 || !hard[o.Key] }))
+		judged(len(hard) == 0)
+	}
+	s.each(ctx, some, func(p *history.Part) {
+		w := window{size: s.batch, who: s.rules.touching}
+		a := w.slide(ctx, p)
+		a.busy = time.Since(start)
+		if judged(true); a.verdict == Illegal && p.Len() > s.whole {
+			e := w.evidence(p)
+			judged(true)
+			if a = e.explain(l, w.who); a.verdict == Illegal {
+				s.far[p.Key()] = e.far
+				s.durability.addLong(ctx, p, s.batch)
+				all.add(p.Key(), &a)
+				return
+			}
+		} else if a.verdict == OK {
+			s.durability.addKept(w.writes)
+			all.add(p.Key(), &a)
+			return
+		}
+		some(load(nil, p))
+	})
+	if err := cmp.Or(ctx.Err(), s.store.Err()); err != nil {
+		return Result{}, err
+	}
+	return all.result(), nil
 }
 
-// load returns the key with its operations.
-func (k *keyed) load() *keyed {
-	if k.stored == nil {
-		return k
+// Durability returns what [Durability] does for the history. Call [Survey.Check] first.
+func (s *Survey) Durability() DurabilityResult { return s.durability.result() }
+
+// Levels returns what [LevelsContext] does for the history. Call [Survey.Check] first. Of a very long key, it counts
+// only the reads whose write is near them or a part of the key's conflict.
+func (s *Survey) Levels(ctx context.Context, mode func(*history.Op) string) ([]Level, error) {
+	all := newLevels(mode, s.res.Counts.Reads)
+	some := func(ops []history.Op) { all.add(ctx, ops) }
+	s.each(ctx, some, func(p *history.Part) {
+		if p.Len() <= s.whole {
+			some(load(nil, p))
+			return
+		}
+		far := s.far[p.Key()]
+		for ops := range chunks(p, 4*s.batch) {
+			for _, o := range far {
+				if !slices.ContainsFunc(ops, func(x history.Op) bool { return x.ID == o.ID }) {
+					ops = append(ops, o)
+				}
+			}
+			some(ops)
+		}
+	})
+	if err := cmp.Or(ctx.Err(), s.store.Err()); err != nil {
+		return nil, err
 	}
-	return &split(k.stored())[0]
+	return all.result(), nil
+}
+
+// each passes the whole history: short keys in batches, which the callee may overwrite, and then each long key.
+func (s *Survey) each(ctx context.Context, some func([]history.Op), long func(*history.Part)) {
+	var ops []history.Op
+	parts := s.store.Parts(s.batch)
+	for i, p := range parts {
+		switch {
+		case ctx.Err() != nil:
+			return
+		case p.Len() > s.batch:
+			ops = nil
+			long(p)
+		default:
+			if ops = load(ops, p); i+1 == len(parts) || len(ops)+parts[i+1].Len() > s.batch {
+				some(ops)
+				ops = ops[:0]
+			}
+		}
+	}
+}
+
+// load appends the operations of a part.
+func load(ops []history.Op, p *history.Part) []history.Op {
+	ops = slices.Grow(ops, p.Len())
+	for o := range p.Ops() {
+		ops = append(ops, *o)
+	}
+	return ops
+}
+
+// chunks yields the operations of a part, n at a time. The next chunk overwrites the last.
+func chunks(p *history.Part, n int) iter.Seq[[]history.Op] {
+	return func(yield func([]history.Op) bool) {
+		ops, left := make([]history.Op, 0, n), p.Len()
+		for o := range p.Ops() {
+			if ops, left = append(ops, *o), left-1; len(ops) == n || left == 0 {
+				if !yield(ops) {
+					return
+				}
+				ops = ops[:0]
+			}
+		}
+	}
 }

@@ -1,136 +1,168 @@
 package history
 
 import (
+	"cmp"
 	"encoding/binary"
+	"hash/maphash"
+	"iter"
+	"math"
 	"slices"
+	"strings"
 )
 
-// A Store holds a history by key in about 20 bytes an operation, a tenth of a slice of operations. The checker decodes
-// one key at a time.
+// A Store divides a history by key, in constant memory: operations go by the hash of their key into parts, which spill
+// to a temporary file at about 25 bytes an operation. The zero value is empty.
 type Store struct {
-	n    int
-	at   map[string]int32 // place in keys
-	keys []storedKey
-	text texts
+	spill spill
+	top   partition
+	n     int
 }
 
-// A storedKey has a key's operations as a spool's log has them, each behind the distance of its
-// place in the history to the one before.
-type storedKey struct {
-	name string
-	at   int // before keys were sorted
-	n    int
-	last int // place
-	delta
-	full [][]byte // records, in pieces: one that grew would be copied again and again
-	tail []byte
+// A partition divides operations into parts.
+type partition struct {
+	seed  maphash.Seed
+	parts []*Part
+	text  texts
 }
 
-// maxPiece bounds the room that a key may have and not use.
-const maxPiece = 32 << 10
+const (
+	fanOut    = 256     // parts of a partition
+	pieceSize = 8 << 10 // bytes that a part buffers
+)
 
-// room makes room for one more record.
-func (k *storedKey) room(op *Op) {
-	need := 100 + len(op.Node) + len(op.Phase) + len(op.Error) + len(op.Data) // varints, and texts
-	for _, v := range []*string{op.Value, op.Expect, op.Result} {
-		if v != nil {
-			need += 2 * len(*v)
-		}
-	}
-	if cap(k.tail)-len(k.tail) >= need {
-		return
-	}
-	if len(k.tail) > 0 {
-		k.full = append(k.full, k.tail)
-	}
-	k.tail = make([]byte, 0, max(need, min(2*cap(k.tail), maxPiece)))
+// A Part holds all operations of some keys, in the history's order. Its records are those of a spool, each behind the
+// distance of its position in the history from the one before.
+type Part struct {
+	spill  *spill
+	n      int
+	key    string // the first
+	mixed  bool   // there are others
+	latest int64  // call
+	lag    int64  // the most by which a call precedes that of an earlier record
+	pieces []extent
+	tail   []byte // records after the pieces
+	last   int    // position
+	delta  delta
 }
 
-// Add stores the next operation and returns the index of its key. It does not retain op.
-func (s *Store) Add(op *Op) (key int) {
-	i, ok := s.at[op.Key]
-	if !ok {
-		if s.at == nil {
-			s.at = map[string]int32{}
-		}
-		i = int32(len(s.keys))
-		s.keys = append(s.keys, storedKey{name: s.text.shared(op.Key), at: len(s.keys)})
-		s.at[s.keys[i].name] = i
-	}
-	k := &s.keys[i]
-	if op.Node != k.node { // delta keeps what is new
-		op.Node = s.text.shared(op.Node)
-	}
-	if op.Phase != k.phase {
-		op.Phase = s.text.shared(op.Phase)
-	}
-	if op.Error != k.err {
-		op.Error = s.text.shared(op.Error)
-	}
-	k.room(op)
-	k.tail = binary.AppendUvarint(k.tail, uint64(s.n-k.last))
-	name := op.Key
-	op.Key = "" // it is the same for all
-	k.tail = k.append(k.tail, op)
-	op.Key = name
-	k.last = s.n
-	k.n++
+// Add stores the next operation. It does not retain op.
+func (s *Store) Add(op *Op) {
+	s.top.add(&s.spill, op, s.n)
 	s.n++
-	return int(i)
 }
 
-// Keys returns the number of keys.
-func (s *Store) Keys() int { return len(s.keys) }
+func (t *partition) add(to *spill, op *Op, position int) {
+	if t.parts == nil {
+		t.seed, t.parts = maphash.MakeSeed(), make([]*Part, fanOut)
+	}
+	slot := &t.parts[maphash.String(t.seed, op.Key)%fanOut]
+	if *slot == nil {
+		*slot = &Part{spill: to, key: strings.Clone(op.Key), latest: op.Call}
+	}
+	p := *slot
+	if len(p.tail) >= pieceSize {
+		p.pieces, p.tail = append(p.pieces, to.put(p.tail)), p.tail[:0]
+	}
+	p.latest, p.lag = max(p.latest, op.Call), max(p.lag, p.latest-op.Call)
+	was := p.delta
+	p.tail = p.delta.append(binary.AppendUvarint(p.tail, uint64(position-p.last)), op)
+	// The delta must not keep texts that are lent.
+	if p.delta.node != was.node {
+		p.delta.node = t.text.shared(op.Node)
+	}
+	if p.delta.phase != was.phase {
+		p.delta.phase = t.text.shared(op.Phase)
+	}
+	if p.delta.err != was.err {
+		p.delta.err = strings.Clone(op.Error)
+	}
+	p.n, p.last, p.mixed = p.n+1, position, p.mixed || op.Key != p.key
+}
 
-// Key returns the name of a key and how many operations it has.
-func (s *Store) Key(i int) (name string, ops int) { return s.keys[i].name, s.keys[i].n }
-
-// Place returns the index that key i had before [Store.Sort].
-func (s *Store) Place(i int) int { return s.keys[i].at }
-
-// Sort puts the keys into the order of their names. No operation may be added after it.
-func (s *Store) Sort() {
-	slices.SortFunc(s.keys, func(a, b storedKey) int {
-		if a.name < b.name {
-			return -1
+// Parts returns the parts, the smallest first. A part of more than most operations has a single key. No operation may
+// be added afterwards.
+func (s *Store) Parts(most int) []*Part {
+	var out []*Part
+	for todo := slices.Clone(s.top.parts); len(todo) > 0; {
+		p := todo[len(todo)-1]
+		switch todo = todo[:len(todo)-1]; {
+		case p == nil:
+		case p.n > most && p.mixed:
+			var finer partition
+			for op, position := range p.records {
+				finer.add(&s.spill, op, position)
+			}
+			for _, p := range finer.parts {
+				if p != nil {
+					p.pieces, p.tail = append(p.pieces, s.spill.put(p.tail)), nil
+				}
+			}
+			todo = append(todo, finer.parts...)
+		default:
+			out = append(out, p)
 		}
-		return 1
-	})
-	s.at = nil
-}
-
-// Ops returns the operations of a key in the history's order.
-func (s *Store) Ops(key int) []Op {
-	ops := make([]Op, 0, s.keys[key].n)
-	s.keys[key].each(func(int) *Op {
-		ops = ops[:len(ops)+1]
-		return &ops[len(ops)-1]
-	})
-	return ops
+	}
+	slices.SortFunc(out, func(a, b *Part) int { return cmp.Compare(a.n, b.n) })
+	s.top.parts = out
+	return out
 }
 
 // All returns the whole history in its order.
 func (s *Store) All() []Op {
 	ops := make([]Op, s.n)
-	for i := range s.keys {
-		s.keys[i].each(func(place int) *Op { return &ops[place] })
+	for _, p := range s.top.parts {
+		if p != nil {
+			for op, position := range p.records {
+				ops[position] = *op
+			}
+		}
 	}
 	return ops
 }
 
-// each decodes the key's operations to where at says.
-func (k *storedKey) each(at func(place int) *Op) {
+// Err returns an error if a read missed operations, which makes its result void.
+func (s *Store) Err() error { return s.spill.err() }
+
+// Close releases the temporary file.
+func (s *Store) Close() { _ = s.spill.close() } // see Err
+
+// Len returns the number of operations.
+func (p *Part) Len() int { return p.n }
+
+// Key returns one of the keys.
+func (p *Part) Key() string { return p.key }
+
+// Ops yields the operations, each with a time before which no later one was called: math.MaxInt64 for the last. The
+// next one overwrites it: keep a copy, not the pointer.
+func (p *Part) Ops() iter.Seq2[*Op, int64] {
+	return func(yield func(*Op, int64) bool) {
+		horizon := int64(math.MinInt64)
+		for op, position := range p.records {
+			if horizon = max(horizon, op.Call-p.lag); position == p.last {
+				horizon = math.MaxInt64
+			}
+			if !yield(op, horizon) {
+				return
+			}
+		}
+	}
+}
+
+// records yields each operation with its position in the history.
+func (p *Part) records(yield func(*Op, int) bool) {
 	var r spoolReader
-	place := 0
-	for i := range len(k.full) + 1 {
-		if r.in = k.tail; i < len(k.full) {
-			r.in = k.full[i]
+	var op Op
+	position := 0
+	for i := range len(p.pieces) + 1 {
+		if r.in = p.tail; i < len(p.pieces) {
+			r.in = p.spill.get(p.pieces[i])
 		}
 		for len(r.in) > 0 {
-			place += int(r.uvarint())
-			op := at(place)
-			r.next(op) // just what Add wrote
-			op.Key = k.name
+			position += int(r.uvarint())
+			op = Op{}
+			if r.next(&op); !yield(&op, position) {
+				return
+			}
 		}
 	}
 }

@@ -227,6 +227,7 @@ type Durability struct {
 	Verdict      string      `json:"verdict"` // ok, lost, unknown, not_checked
 	Acknowledged int         `json:"acknowledged"`
 	Lost         []LostWrite `json:"lost"`
+	Unlisted     int         `json:"unlisted,omitempty"` // lost writes beyond the 50 000 in Lost
 	Why          string      `json:"why,omitempty"`
 }
 

@@ -56,14 +56,15 @@ func TestPreloadedKeysAreChecked(t *testing.T) {
 			if _, err := p.finalReads(t.Context(), s, p.written.keys(), time.Second, nil); err != nil {
 				t.Fatal(err)
 			}
-			var ops []history.Op
+			checks := p.workload.Checker()
+			defer checks.Close()
 			for op, err := range history.ReadSpool(bytes.NewReader(spool.Bytes()), int64(spool.Len())) {
 				if err != nil || op.Kind == history.CAS && !op.Swapped {
 					t.Fatalf("%s: %+v, %v", tt.name, op, err)
 				}
-				ops = append(ops, op)
+				checks.Add(&op)
 			}
-			rep, err := p.workload.Check(t.Context(), ops, checker.Options{})
+			rep, err := checks.Check(t.Context(), checker.Options{})
 			if err != nil || len(rep.Checks) != 2 {
 				t.Fatal(rep, err)
 			}

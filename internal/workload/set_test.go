@@ -37,14 +37,26 @@ var set = catalog.Workload{
 		}
 		return req
 	},
-	Final: func(key string) history.Request { return history.Request{Kind: "members", Key: key} },
-	Check: checkSet,
+	Final:   func(key string) history.Request { return history.Request{Kind: "members", Key: key} },
+	Checker: func() catalog.Checker { return &setChecker{} },
 }
 
-func checkSet(_ context.Context, ops []history.Op, _ checker.Options) (catalog.Report, error) {
+// A setChecker keeps what it needs of each operation, which will do for a short test.
+type setChecker struct{ ops []history.Op }
+
+func (s *setChecker) Add(op *history.Op) {
+	s.ops = append(s.ops, history.Op{
+		ID: op.ID, Key: strings.Clone(op.Key), Kind: op.Kind, Outcome: op.Outcome, Phase: strings.Clone(op.Phase),
+		Data: op.Data,
+	})
+}
+
+func (*setChecker) Close() {}
+
+func (s *setChecker) Check(_ context.Context, _ checker.Options) (catalog.Report, error) {
 	c := run.Check{Name: "complete", Verdict: run.Inconclusive, Why: "no add was acknowledged"}
 	final := map[string][]int64{}
-	for _, op := range slices.Backward(ops) {
+	for _, op := range slices.Backward(s.ops) {
 		var element int64
 		var members []int64
 		if err := op.Data.Decode(&element, &members); err != nil {

@@ -80,7 +80,8 @@ func (e *evaluation) durable() {
 		for _, l := range d.Lost {
 			texts = append(texts, l.Text)
 		}
-		e.say(run.Fail, "%d of %d acknowledged writes are lost: %s", len(d.Lost), d.Acknowledged, first(texts, "see durability"))
+		e.say(run.Fail, "%d of %d acknowledged writes are lost: %s", len(d.Lost)+d.Unlisted, d.Acknowledged,
+			first(texts, "see durability"))
 	case d.Verdict == run.NotChecked:
 		e.unclear(run.NothingSeen, "%s", d.Why)
 	case d.Verdict != "ok":

@@ -20,7 +20,7 @@ func (rec *record) check(ctx context.Context, opt Options) (catalog.Report, erro
 	if rec.history.stray != nil {
 		return catalog.Report{}, rec.history.stray
 	}
-	report, err := w.Check(ctx, rec.all, opt.checker())
+	report, err := rec.checker.Check(ctx, opt.checker())
 	if len(report.Checks) == 0 && rec.plan.Load.Tool == nil {
 		report.Checks = []run.Check{{Name: w.Name}}
 	}
@@ -56,12 +56,12 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, report catalo
 	c := report.KeyValue.Consistency
 	res.Consistency, res.Durability = consistencyOf(c), durabilityOf(report.KeyValue.Durability)
 	if c.Verdict == checker.Illegal {
-		res.Consistency.Levels = levels(ctx, rec.all, rec.readMode())
+		res.Consistency.Levels = levelsOf(report.KeyValue.Levels(ctx, rec.readMode()))
 	}
 	for i := range c.Conflicts {
 		rec.explain(&res.Consistency.Violations[i], &c.Conflicts[i], res.Faults)
 	}
-	if why := catalog.NothingObserved(c, rec.all); c.Verdict == checker.OK && why != "" {
+	if why := report.KeyValue.Unobserved; c.Verdict == checker.OK && why != "" {
 		res.Consistency.Verdict, res.Consistency.Why = run.NotChecked, why
 	}
 }
@@ -97,8 +97,8 @@ func consistencyOf(c checker.Result) run.Consistency {
 	return out
 }
 
-// levels says which weaker levels a history kept; none if ctx ended.
-func levels(ctx context.Context, ops []history.Op, mode func(*history.Op) string) (out []run.Level) {
+// levelsOf reports which weaker levels a history kept; none after an error.
+func levelsOf(all []checker.Level, err error) (out []run.Level) {
 	of := func(g checker.Guarantee) run.Guarantee {
 		v := unknown
 		switch {
@@ -109,7 +109,6 @@ func levels(ctx context.Context, ops []history.Op, mode func(*history.Op) string
 		}
 		return run.Guarantee{Verdict: v, Checked: g.Checked, Broken: g.Broken, First: g.First}
 	}
-	all, err := checker.LevelsContext(ctx, ops, mode)
 	if err != nil {
 		return nil
 	}
@@ -153,6 +152,7 @@ func (rec *record) readMode() func(*history.Op) string {
 
 func durabilityOf(d checker.DurabilityResult) run.Durability {
 	out := run.Durability{Verdict: string(d.Verdict), Acknowledged: d.Acknowledged, Lost: []run.LostWrite{}, Why: d.Why}
+	out.Unlisted = d.Unlisted
 	for _, l := range d.Lost {
 		out.Lost = append(out.Lost, run.LostWrite{Op: l.Op, Key: l.Key, Text: l.Text})
 	}

@@ -8,12 +8,14 @@
 package judge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"maps"
+	"sync"
 	"time"
 
 	"brownout/checker"
@@ -42,8 +44,8 @@ type record struct {
 	workload catalog.Workload
 	expected []expectation // the plan's
 	history  recorded
-	all      []history.Op
-	table    *history.Table // the measured operations
+	checker  catalog.Checker // of the workload
+	table    *history.Table  // the measured operations
 	indexed  *index
 	fsys     fs.FS
 	events   []run.Event
@@ -62,35 +64,54 @@ type record struct {
 // Judge returns the result of the run in fsys. An error names the missing or corrupt file, with the line if possible;
 // there is no verdict then. The same files give the same result, except for cpu_ns.
 func Judge(ctx context.Context, fsys fs.FS, opt Options) (run.Result, error) {
-	rec, err := read(fsys)
-	if err != nil {
+	rec := &record{fsys: fsys, table: &history.Table{}, dropped: &history.Table{}}
+	res, err := rec.judge(ctx, opt)
+	if rec.checker != nil {
+		rec.checker.Close()
+	}
+	if lost := cmp.Or(rec.table.Close(), rec.dropped.Close()); lost != nil {
+		return run.Result{}, lost
+	}
+	return res, err
+}
+
+func (rec *record) judge(ctx context.Context, opt Options) (run.Result, error) {
+	if err := rec.read(); err != nil {
 		return run.Result{}, err
 	}
-	defer rec.table.Close()
+	var diagnosis run.Diagnosis
+	var wg sync.WaitGroup
+	wg.Go(func() { diagnosis = diagnose.Of(rec.fsys, rec.table, diagnose.Options{}) })
 	report, err := rec.check(ctx, opt)
-	if err != nil {
+	if wg.Wait(); err != nil {
 		return run.Result{}, fmt.Errorf("%s: %w", run.HistoryFile, lined(err))
 	}
-	observed, err := diagnose.Read(fsys, rec.all)
-	if err != nil {
-		return run.Result{}, err
-	}
-	res := rec.result(ctx, report, observed.Diagnose(diagnose.Options{}))
+	res := rec.result(ctx, report, diagnosis)
 	return res, ctx.Err()
 }
 
 // History checks a standalone history in any supported format. A malformed history returns a [*history.LineError].
 func History(ctx context.Context, r io.Reader, format foreign.Options, opt Options) (run.Consistency, error) {
 	survey := checker.NewSurvey()
-	h, err := foreign.Stream(r, format, survey.Add)
+	defer survey.Close()
+	var seen catalog.Evidence
+	h, err := foreign.Stream(r, format, func(o *history.Op) {
+		survey.Add(o)
+		seen.Add(o)
+	})
 	if err != nil {
 		return run.Consistency{}, err
 	}
-	check, all := survey.Check, survey.All
+	check, weaker := survey.Check, survey.Levels
 	if h.Format != foreign.Brownout {
-		all = func() []history.Op { return h.Ops }
+		for i := range h.Ops {
+			seen.Add(&h.Ops[i])
+		}
 		check = func(ctx context.Context, opt checker.Options) (checker.Result, error) {
 			return checker.Check(ctx, h.Ops, opt)
+		}
+		weaker = func(ctx context.Context, mode func(*history.Op) string) ([]checker.Level, error) {
+			return checker.LevelsContext(ctx, h.Ops, mode)
 		}
 	}
 	limits := opt.checker()
@@ -112,14 +133,10 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 		}
 	}
 	if res.Verdict == checker.Illegal && !h.Untimed {
-		c.Levels = levels(ctx, all(), func(*history.Op) string { return "all" })
+		c.Levels = levelsOf(weaker(ctx, func(*history.Op) string { return "all" }))
 	}
 	if c.Verdict == string(checker.OK) {
-		var ops []history.Op // looked at if there was no acknowledged write
-		if res.Counts.Writes == 0 {
-			ops = all()
-		}
-		if c.Why = catalog.NothingObserved(res, ops); c.Why != "" {
+		if c.Why = seen.NothingObserved(res); c.Why != "" {
 			c.Verdict = run.NotChecked
 		}
 	}
@@ -145,45 +162,37 @@ func lined(err error) error {
 	return err
 }
 
-func read(fsys fs.FS) (*record, error) {
-	rec := record{fsys: fsys}
-	var err error
+func (rec *record) read() (err error) {
+	fsys := rec.fsys
 	if rec.manifest, err = run.ReadManifest(fsys); err != nil {
-		return nil, missing(err)
+		return missing(err)
 	}
 	if err = run.ReadJSON(fsys, run.PlanFile, &rec.plan); err != nil {
-		return nil, missing(err)
+		return missing(err)
 	}
 	if rec.plan.Schema != plan.Schema {
-		return nil, fmt.Errorf("%s: schema %q, this program reads %q", run.PlanFile, rec.plan.Schema, plan.Schema)
+		return fmt.Errorf("%s: schema %q, this program reads %q", run.PlanFile, rec.plan.Schema, plan.Schema)
 	}
 	if rec.workload, err = catalog.Named(rec.plan.Load.Kind); err != nil {
-		return nil, fmt.Errorf("%s: %w", run.PlanFile, err)
+		return fmt.Errorf("%s: %w", run.PlanFile, err)
 	}
 	rec.expected = parseExpectations(rec.plan.Expect)
 	if rec.events, err = run.ReadEvents(fsys); err != nil {
-		return nil, missing(err)
+		return missing(err)
 	}
 	if rec.bed, err = testbedOf(rec.events); err != nil {
-		return nil, err
+		return err
 	}
-	rec.all, _, err = history.ReadFiles(fsys, run.HistoryFile, run.SpoolFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, missing(err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	rec.table = &history.Table{}
-	if err := rec.readHistory(fsys); err != nil {
-		return nil, err
+	rec.checker = rec.workload.Checker()
+	if err := rec.readHistory(); err != nil {
+		return missing(err)
 	}
 	rec.residue = run.Residue(fsys)
 	rec.readFailure(fsys)
 	if err := rec.whole(rec.table.Len()); err != nil {
-		return nil, fmt.Errorf("%s: %w", run.HistoryFile, err)
+		return fmt.Errorf("%s: %w", run.HistoryFile, err)
 	}
-	return &rec, nil
+	return nil
 }
 
 // Whole returns an error if the run in fsys counted more operations than ops, the length of its history.
@@ -231,8 +240,7 @@ func (rec *record) result(ctx context.Context, report catalog.Report, why run.Di
 		Overhead:   rec.bed.overhead,
 		Downstream: rec.downstream(),
 	}
-	rec.dropped = rec.lostOps()
-	defer rec.dropped.Close()
+	rec.findDropped()
 	res.Load, res.Host = rec.load(res.Phases), rec.noise(res.Phases)
 	res.Faults = rec.faults(res.Phases)
 	rec.entries = rec.loadEntries(res.Phases)

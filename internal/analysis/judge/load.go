@@ -50,6 +50,9 @@ func (rec *record) load(phases []run.Phase) run.Load {
 	b, based := phase(phases, "baseline")
 	if l := rec.bed.load; l != nil {
 		out.Dropped, out.Lateness = l.Dropped, run.Quantiles(l.Lateness)
+		if l.Pool != nil {
+			out.Retries, out.RetriesDenied = l.Pool.Retries, l.Pool.Denied
+		}
 	}
 	if out.Lateness.N == 0 {
 		var base stats.Hist

@@ -3,7 +3,6 @@ package judge
 import (
 	"cmp"
 	"fmt"
-	"io/fs"
 	"iter"
 	"math"
 	"slices"
@@ -19,15 +18,6 @@ import (
 // always is the period of all operations.
 var always = span{math.MinInt64, math.MaxInt64}
 
-// An accumulator receives every operation of the history once, in the file's order, with its values and whatever its
-// phase. It must not retain the operation or its texts.
-type accumulator interface{ Add(*history.Op) }
-
-// accumulators returns what the one pass over the history file feeds. Manifest, plan and events are read by then.
-func (rec *record) accumulators() []accumulator {
-	return []accumulator{}
-}
-
 // recorded describes the history as a whole.
 type recorded struct {
 	n        int   // operations of all phases
@@ -38,14 +28,8 @@ type recorded struct {
 }
 
 // readHistory makes the one pass.
-func (rec *record) readHistory(fsys fs.FS) error {
-	all := rec.accumulators()
-	_, err := history.Scan(fsys, func(o *history.Op) {
-		rec.take(o)
-		for _, a := range all {
-			a.Add(o)
-		}
-	}, run.HistoryFile, run.SpoolFile)
+func (rec *record) readHistory() error {
+	_, err := history.Scan(rec.fsys, rec.take, run.HistoryFile, run.SpoolFile)
 	return err
 }
 
@@ -58,6 +42,7 @@ func (rec *record) take(o *history.Op) {
 			Line: h.n, Err: fmt.Errorf("workload %s has no operation %q", rec.workload.Name, o.Kind),
 		}
 	}
+	rec.checker.Add(o)
 	if o.Phase == "" {
 		h.unsorted, h.lastCall = h.unsorted || o.Call < h.lastCall, o.Call
 		rec.table.Add(o)

@@ -57,12 +57,11 @@ func (rec *record) dueIn(spans []expect.Span) iter.Seq[*history.Op] {
 	}
 }
 
-// lostOps finds when operations were due that the history lacks: the numbers of
+// findDropped finds when operations were due that the history lacks: the numbers of
 // operations have a gap there, or end too soon.
-func (rec *record) lostOps() *history.Table {
-	out := &history.Table{}
+func (rec *record) findDropped() {
 	if !rec.bed.byPeriod() || rec.bed.load.Dropped == 0 {
-		return out
+		return
 	}
 	left := rec.bed.load.Dropped
 	lose := func(n, from, to int64) { // evenly from one time to another
@@ -70,7 +69,7 @@ func (rec *record) lostOps() *history.Table {
 		left -= n
 		for i := range n {
 			due := from + (to-from)*(i+1)/(n+1)
-			out.Add(&history.Op{Outcome: history.Fail, Due: due, Call: due, Return: due})
+			rec.dropped.Add(&history.Op{Outcome: history.Fail, Due: due, Call: due, Return: due})
 		}
 	}
 	type mark struct{ id, due int64 }
@@ -90,7 +89,6 @@ func (rec *record) lostOps() *history.Table {
 		}
 	}
 	lose(left, last.due, max(last.due, rec.end()))
-	return out
 }
 
 // notSent says that operations which were never sent might have given an expectation

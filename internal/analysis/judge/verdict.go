@@ -92,6 +92,11 @@ func (j *judgement) decide() {
 	if refused := j.rec.refusedWrites(); refused != "" && j.rec.plan.Load.Tool == nil {
 		res.Warnings = append(res.Warnings, oneLine(refused))
 	}
+	for _, e := range j.rec.events {
+		if e.Type == run.Note && e.Kind == run.WarningNote {
+			res.Warnings = append(res.Warnings, oneLine(e.Text))
+		}
+	}
 	if verdict == run.Violation {
 		res.Guarantee = j.breach()
 	}

@@ -105,7 +105,7 @@ func history(b *printer, r run.Result) {
 	b.printf("  %s  %s\n", b.check("durable", d.Verdict), durabilityWords(d))
 	for i, l := range d.Lost {
 		if i == shown {
-			b.printf("      and %d more\n", len(d.Lost)-shown)
+			b.printf("      and %d more\n", len(d.Lost)+d.Unlisted-shown)
 			break
 		}
 		b.printf("      lost: %s\n", l.Text)

@@ -35,10 +35,19 @@ type Workload struct {
 	Stream func(id int64, kind history.Kind, key string) history.Request
 	// Final returns the request that reads a written key after all faults are healed.
 	Final func(key string) history.Request
-	// Check judges a whole history, final reads included. An error means that the history is malformed.
-	Check func(ctx context.Context, ops []history.Op, limits checker.Options) (Report, error)
+	// Checker returns the checks of one history.
+	Checker func() Checker
 	// Online returns a checker that runs during the load; it may be nil.
 	Online func() OnlineChecker
+}
+
+// A Checker judges a history of any length, so it should not keep the operations in memory.
+type Checker interface {
+	// Add receives each operation in the file's order, final reads included. It must not retain op or its texts.
+	Add(op *history.Op)
+	// Check is called once, after the last Add. An error means that the history is malformed.
+	Check(ctx context.Context, limits checker.Options) (Report, error)
+	Close()
 }
 
 // An OnlineChecker receives operations as they return and reports the first violation.

@@ -3,7 +3,6 @@ package catalog
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -14,19 +13,22 @@ import (
 
 // keyValue reads and writes registers. Its payloads are the value fields of [history.Op].
 var keyValue = Workload{
-	Name:   Default,
-	Ops:    []string{"get", "put", "cas", "append", "delete"},
-	Reads:  []string{"get"},
-	Stream: keyValueRequest,
-	Final:  func(key string) history.Request { return history.Request{Kind: history.Get, Key: key} },
-	Check:  checkKeyValue,
-	Online: func() OnlineChecker { return checker.NewOnline() },
+	Name:    Default,
+	Ops:     []string{"get", "put", "cas", "append", "delete"},
+	Reads:   []string{"get"},
+	Stream:  keyValueRequest,
+	Final:   func(key string) history.Request { return history.Request{Kind: history.Get, Key: key} },
+	Checker: func() Checker { return &keyValueChecker{Survey: checker.NewSurvey()} },
+	Online:  func() OnlineChecker { return checker.NewOnline() },
 }
 
 // KeyValue holds the full results of the key-value checks.
 type KeyValue struct {
 	Consistency checker.Result
 	Durability  checker.DurabilityResult
+	Unobserved  string // see [Evidence.NothingObserved]
+	// Levels computes the weaker consistency levels. It works until the checker is closed.
+	Levels func(context.Context, func(*history.Op) string) ([]checker.Level, error)
 }
 
 func keyValueRequest(id int64, kind history.Kind, key string) history.Request {
@@ -42,22 +44,33 @@ func keyValueRequest(id int64, kind history.Kind, key string) history.Request {
 	return req
 }
 
-func checkKeyValue(ctx context.Context, ops []history.Op, limits checker.Options) (Report, error) {
-	c, err := checker.Check(ctx, ops, limits)
+type keyValueChecker struct {
+	*checker.Survey
+	seen Evidence
+}
+
+func (k *keyValueChecker) Add(op *history.Op) {
+	k.Survey.Add(op)
+	k.seen.Add(op)
+}
+
+func (k *keyValueChecker) Check(ctx context.Context, limits checker.Options) (Report, error) {
+	c, err := k.Survey.Check(ctx, limits)
 	if err != nil {
 		return Report{}, err
 	}
-	d, err := checker.DurabilityContext(ctx, ops)
-	return Report{Checks: []run.Check{linearizable(c, d, ops), durable(d)}, KeyValue: &KeyValue{c, d}}, err
+	kv := &KeyValue{c, k.Durability(), k.seen.NothingObserved(c), k.Levels}
+	return Report{Checks: []run.Check{linearizable(kv), durable(kv.Durability)}, KeyValue: kv}, nil
 }
 
-func linearizable(c checker.Result, d checker.DurabilityResult, ops []history.Op) run.Check {
+func linearizable(kv *KeyValue) run.Check {
+	c, d := kv.Consistency, kv.Durability
 	out := run.Check{Name: "linearizable", Verdict: run.Pass}
 	switch c.Verdict {
 	case checker.Illegal:
 		out.Verdict, out.Reason, out.Why = run.Violation, run.NotLinearizable, "not linearizable"
 		if len(d.Lost) > 1 { // the first conflict covers only one key
-			out.Why += fmt.Sprintf(", %d of %d acknowledged writes lost", len(d.Lost), d.Acknowledged)
+			out.Why += fmt.Sprintf(", %d of %d acknowledged writes lost", len(d.Lost)+d.Unlisted, d.Acknowledged)
 		}
 		if len(c.Conflicts) > 0 {
 			v := c.Conflicts[0]
@@ -66,7 +79,7 @@ func linearizable(c checker.Result, d checker.DurabilityResult, ops []history.Op
 	case checker.Unknown:
 		out.Verdict, out.Reason, out.Why = run.Inconclusive, run.Undecided, "linearizability undecided: "+c.Why
 	default:
-		if out.Why = NothingObserved(c, ops); out.Why != "" {
+		if out.Why = kv.Unobserved; out.Why != "" {
 			out.Verdict, out.Reason = run.Inconclusive, run.NothingSeen
 		} else {
 			out.Why = fmt.Sprintf("linearizable (%d operations, %d keys)", c.Ops, c.Keys)
@@ -83,7 +96,7 @@ func durable(d checker.DurabilityResult) run.Check {
 	switch d.Verdict {
 	case checker.Lost:
 		out.Verdict, out.Reason, out.Ops = run.Violation, run.WriteLost, []int64{d.Lost[0].Op}
-		out.Why = fmt.Sprintf("%d acknowledged writes lost: %s", len(d.Lost), d.Lost[0].Text)
+		out.Why = fmt.Sprintf("%d acknowledged writes lost: %s", len(d.Lost)+d.Unlisted, d.Lost[0].Text)
 	case checker.Unknown:
 		out.Verdict, out.Reason, out.Why = run.Inconclusive, run.Undecided, "durability undecided: "+d.Why
 	}
@@ -98,47 +111,40 @@ func ConflictText(v checker.Conflict) string {
 	return v.Text
 }
 
-// lastRefusal is the error of the last write that has one, as the end of a sentence.
-func lastRefusal(ops []history.Op) string {
-	for _, op := range slices.Backward(ops) {
-		if op.Kind != history.Get && op.Error != "" {
-			line, _, _ := strings.Cut(op.Error, "\n")
-			return fmt.Sprintf("; the last write failed with: %.200s", line)
-		}
+// Evidence accumulates whether a history observed any write. The zero value is empty.
+type Evidence struct {
+	start   *string // the initial value
+	written bool    // a read found another one, so a write took effect even if none was acknowledged
+	refusal []byte  // the error of the last write that has one
+}
+
+// Add takes the next operation. It retains only the initial value, which other tools' histories may have.
+func (e *Evidence) Add(o *history.Op) {
+	if o.Kind != history.Get && o.Error != "" {
+		e.refusal = append(e.refusal[:0], o.Error...)
 	}
-	return ""
+	switch {
+	case o.Client < 0:
+		e.start = o.Value
+	case o.Outcome == history.OK && (o.Kind == history.Get || o.Kind == history.CAS && !o.Blind):
+		e.written = e.written || (o.Result == nil) != (e.start == nil) || e.start != nil && *o.Result != *e.start
+	}
 }
 
 // NothingObserved says why an ok of this history would say nothing; empty if it says something.
-func NothingObserved(c checker.Result, ops []history.Op) string {
+func (e *Evidence) NothingObserved(c checker.Result) string {
 	switch {
 	case c.Ops == 0:
 		return "nothing observed: the history is empty"
-	case c.Counts.Writes == 0 && !written(ops):
-		return fmt.Sprintf("nothing observed: none of %d operations was an acknowledged write, "+
-			"and no read found the value of another write%s", c.Ops, lastRefusal(ops))
+	case c.Counts.Writes == 0 && !e.written:
+		why := fmt.Sprintf("nothing observed: none of %d operations was an acknowledged write, "+
+			"and no read found the value of another write", c.Ops)
+		if line, _, _ := strings.Cut(string(e.refusal), "\n"); e.refusal != nil {
+			why += fmt.Sprintf("; the last write failed with: %.200s", line)
+		}
+		return why
 	case c.Counts.Reads == 0:
 		return fmt.Sprintf("nothing observed: none of %d operations was a completed read", c.Ops)
 	}
 	return ""
-}
-
-// written reports whether somebody found anything else than what was there at the start:
-// then a write whose outcome is unknown took effect.
-func written(ops []history.Op) bool {
-	var start *string
-	for i := range ops {
-		o := &ops[i]
-		if o.Client < 0 { // as readers of other tools' histories tell of the start
-			start = o.Value
-			continue
-		}
-		if o.Outcome != history.OK || o.Kind != history.Get && (o.Kind != history.CAS || o.Blind) {
-			continue
-		}
-		if (o.Result == nil) != (start == nil) || start != nil && *o.Result != *start {
-			return true
-		}
-	}
-	return false
 }

@@ -19,7 +19,14 @@ const (
 )
 
 var loadTool = Workload{
-	Name:  Tool,
-	Ops:   []string{string(Request), string(IntervalMean)},
-	Check: func(context.Context, []history.Op, checker.Options) (Report, error) { return Report{}, nil },
+	Name:    Tool,
+	Ops:     []string{string(Request), string(IntervalMean)},
+	Checker: func() Checker { return unchecked{} },
 }
+
+// unchecked is the [Checker] of operations whose keys and values are unknown.
+type unchecked struct{}
+
+func (unchecked) Add(*history.Op)                                        {}
+func (unchecked) Check(context.Context, checker.Options) (Report, error) { return Report{}, nil }
+func (unchecked) Close()                                                 {}

@@ -1,0 +1,298 @@
+package checker
+
+import (
+	"context"
+	"math"
+	"slices"
+	"strings"
+
+	"brownout/internal/history"
+)
+
+// A long key with unique values is decided exactly by the block engine (blocks.go) on a sliding window.
+//
+// No operation after the window was called before its horizon. A read that returned at the horizon or later may have
+// found a write that is not loaded yet, so it is held back; a swap that is held back counts as unknown meanwhile. If the
+// key is linearizable, so is the window.
+//
+// The anchor is the acknowledged put, delete or swap that was called last, of those that returned before every held or
+// later operation was called. A version that existed before the anchor was called is overwritten by then, and a later
+// read of it is a violation. So such a version can leave the window if all its operations were called before the
+// anchor: a later read of it finds a value that nobody wrote, which is a violation as well. A block that had to precede
+// it existed before the anchor too, and the anchor stays.
+//
+// A chain of swaps may last for the whole history. Its front leaves up to a swap, which stays as a put and keeps the
+// chain's earliest return. Writes of unknown outcome stay until they are observed, since they may take effect at any
+// time; they are the only part of the window that grows.
+
+// A window holds the operations of a key that may still matter.
+type window struct {
+	size int // operations that are added between two decisions, at least
+	who  touching
+
+	ops     []history.Op
+	since   map[int64]int64 // by a swap that stays as a put: the earliest return of its chain
+	past    int64           // every version that left existed by then
+	horizon int64
+	writes  writeCount
+}
+
+// slide decides the key. Of Illegal it gives only the verdict, and leaves the window one step beyond the violation. Of
+// Unknown, the block engine cannot judge the key.
+func (w *window) slide(ctx context.Context, p *history.Part) answer {
+	a := answer{verdict: OK, blocks: true, unique: true, pieces: 1}
+	w.since = map[int64]int64{}
+	w.ops = make([]history.Op, 0, w.size+w.size/4)
+	full := w.size
+	for o, horizon := range p.Ops() {
+		if o.Outcome == history.OK || o.Outcome == history.Unknown && o.Kind != history.Get {
+			w.ops = append(w.ops, *o)
+			w.writes.add(&op{Op: o})
+			a.longest++
+		}
+		if w.horizon = horizon; len(w.ops) < full && horizon != never {
+			continue
+		}
+		if a.verdict == Illegal {
+			break
+		}
+		k, held := w.admitted()
+		for i := range k.ops {
+			if o := &k.ops[i]; relaxed(o.Op) {
+				o.ret = w.since[o.ID]
+			}
+		}
+		e := &blockEngine{ops: k.ops}
+		r := e.decide(k, false)
+		if all := touches(k, w.who); r.verdict == OK && all != nil {
+			if right, _ := inOrder(k, all); !right {
+				r.verdict = Illegal
+			}
+		}
+		switch a.verdict = r.verdict; {
+		case a.verdict == Unknown || ctx.Err() != nil:
+			return answer{verdict: Unknown}
+		case a.verdict == Illegal:
+		case horizon == never:
+			a.pruned, a.bounded = r.dropped, a.bounded+r.bounded
+		default:
+			a.bounded += w.advance(e, held)
+		}
+		full = len(w.ops) + max(w.size, len(w.ops)/2)
+	}
+	return a
+}
+
+// admitted returns the operations that can be judged, and a time before which no other operation was called.
+func (w *window) admitted() (k *keyed, held int64) {
+	k, held = &keyed{ops: make([]op, 0, len(w.ops))}, w.horizon
+	for i := range w.ops {
+		o := op{&w.ops[i], w.ops[i].Return}
+		if o.observes() && o.Return >= w.horizon && w.horizon != never {
+			if held = min(held, o.Call); !o.writes() {
+				continue
+			}
+			open := *o.Op
+			open.Outcome, open.Result, open.Swapped = history.Unknown, nil, false
+			o.Op = &open
+		}
+		k.add(o.Op)
+	}
+	return k, held
+}
+
+// add appends an operation that may have happened.
+func (k *keyed) add(h *history.Op) {
+	o := op{h, h.Return}
+	if !o.completed() {
+		o.ret = never
+	}
+	if k.key, k.ops = h.Key, append(k.ops, o); o.writes() {
+		k.writes++
+	}
+	k.appends = k.appends || h.Kind == history.Append
+}
+
+// relax turns a swap into the put of its value.
+func relax(o *history.Op) { o.Kind, o.Swapped = history.Put, true }
+
+// relaxed reports whether a put stands for a swap.
+func relaxed(o *history.Op) bool { return o.Kind == history.Put && o.Swapped }
+
+// unrelaxed returns an operation as the history has it.
+func unrelaxed(o history.Op) history.Op {
+	if relaxed(&o) {
+		o.Kind, o.Swapped = history.CAS, o.Outcome == history.OK
+	}
+	return o
+}
+
+// advance removes the versions before the anchor from a window that e found linearizable. It returns how many writes of
+// unknown outcome were among them.
+func (w *window) advance(e *blockEngine, held int64) (unknown int) {
+	anchor := ever // its call
+	for i := range e.ops {
+		if o := &e.ops[i]; o.completed() && o.writes() && o.Kind != history.Append && o.Return < held {
+			anchor = max(anchor, o.Call)
+		}
+	}
+	gone, fronts := e.before(anchor)
+	for i, since := range fronts {
+		relax(e.ops[i].Op)
+		w.since[e.ops[i].ID] = since
+	}
+	for i := range e.facts {
+		if o := e.ops[i]; gone[e.facts[i].version()] {
+			if !o.completed() {
+				unknown++
+			}
+			if relaxed(o.Op) {
+				delete(w.since, o.ID)
+			}
+			o.Outcome = history.Fail // no other operation of the window has failed
+		}
+	}
+	w.ops = slices.DeleteFunc(w.ops, func(o history.Op) bool { return o.Outcome == history.Fail })
+	w.past = anchor
+	return unknown
+}
+
+// before returns the versions that can leave for an anchor that was called at t, and for each swap that then starts its
+// chain, the chain's earliest return.
+func (e *blockEngine) before(t int64) (gone []bool, fronts map[int32]int64) {
+	gone, fronts = make([]bool, len(e.versions)), map[int32]int64{}
+	for root := range int32(len(e.versions)) {
+		if x := &e.versions[root]; !x.effective { // nobody observed it
+			gone[root] = e.facts[x.writer].ret < t
+			continue
+		} else if x.linked {
+			continue
+		}
+		first, swap, front := int64(math.MaxInt64), int32(0), int32(0)
+		if root == 0 {
+			first = ever
+		}
+		whole := false
+		for v := root; ; v = e.versions[v].succ {
+			x := &e.versions[v]
+			f, s := int64(math.MaxInt64), ever
+			if x.writer >= 0 {
+				f, s = e.facts[x.writer].ret, e.facts[x.writer].call
+			}
+			if x.least >= 0 {
+				f, s = min(f, e.facts[x.least].ret), max(s, e.facts[x.latest].call)
+			}
+			if s >= t {
+				break
+			}
+			if first = min(first, f); x.writer >= 0 && v != root && e.facts[x.writer].swapped {
+				swap = v
+			}
+			if f < t {
+				front = swap
+			}
+			if x.succ == 0 {
+				whole = f < t
+				break
+			}
+		}
+		switch {
+		case whole:
+			front = 0
+		case front == 0:
+			continue
+		default:
+			fronts[e.versions[front].writer] = first
+		}
+		for v, more := root, true; more; more = v != front {
+			gone[v], v = true, e.versions[v].succ
+		}
+	}
+	return gone, fronts
+}
+
+// maxStrangers is the number of values whose writers are looked for outside a window.
+const maxStrangers = 16
+
+// An evidence is a part of a long key's history that shows a violation.
+type evidence struct {
+	k    *keyed
+	far  []history.Op // writes outside the window whose values were found in it
+	more int          // operations that were left out, because they found further such values
+}
+
+// evidence returns a window that is not linearizable, with the writes outside it that it refers to.
+func (w *window) evidence(p *history.Part) evidence {
+	k, _ := w.admitted()
+	// strange returns what an operation depends on, if no write among words made it.
+	strange := func(o *op, words *words) *string {
+		v := o.Result
+		if !o.observes() {
+			v = o.Expect
+		}
+		if (o.observes() || o.Kind == history.CAS) && words.parse(v).ways == 0 {
+			return v
+		}
+		return nil
+	}
+	kept, words, _, _ := prune(k.ops)
+	var wanted []string
+	e, inside := evidence{k: &keyed{}}, map[int64]bool{}
+	for i := range kept {
+		o := &kept[i]
+		switch v := strange(o, words); {
+		case v == nil || slices.Contains(wanted, *v):
+		case len(wanted) < maxStrangers:
+			wanted = append(wanted, *v)
+		case o.writes():
+			relax(o.Op)
+			e.more++
+		default:
+			e.more++
+			continue
+		}
+		e.k.add(o.Op)
+		inside[o.ID] = true
+	}
+	for o := range p.Ops() {
+		if len(wanted) == 0 {
+			break
+		}
+		if o.Value == nil || inside[o.ID] || !slices.ContainsFunc(wanted, func(v string) bool { return partOf(o, v) }) {
+			continue
+		}
+		far := *o
+		if o.Outcome == history.Fail || !(&op{Op: o}).writes() {
+			e.k.failed = append(e.k.failed, &far)
+			continue
+		}
+		if far.Kind == history.CAS {
+			relax(&far)
+		}
+		e.k.add(&far)
+		e.far = append(e.far, far)
+		left := !slices.ContainsFunc(w.ops, func(x history.Op) bool { return x.ID == o.ID })
+		if o.Outcome == history.Unknown && o.Call < w.past && left { // it had been observed
+			e.k.ops[len(e.k.ops)-1].ret = w.past - 1
+		}
+	}
+	return e
+}
+
+// partOf reports whether a write may have made a part of a value.
+func partOf(o *history.Op, value string) bool {
+	if o.Kind == history.Append {
+		return strings.Contains(value, *o.Value)
+	}
+	return strings.HasPrefix(value, *o.Value)
+}
+
+// explain judges the evidence as a key of its own.
+func (e evidence) explain(l *limit, who touching) answer {
+	a := checkKey(e.k, l, who)
+	a.conflict.More += e.more
+	for i := range a.conflict.Core {
+		a.conflict.Core[i] = unrelaxed(a.conflict.Core[i])
+	}
+	return a
+}
