@@ -82,7 +82,7 @@ func (rec *record) explainHang(res *run.Result) {
 	switch {
 	case fixed || expected || r.Class == run.Draining:
 		p.Verdict, p.Why = stalled, why
-	case p.Verdict == hang:
+	case p.Verdict == hang && r.SustainedBy == run.ByRetries:
 		p.Why = why + ": " + r.Why
 	}
 }
