@@ -31,6 +31,12 @@ type connection struct {
 	end      func()        // closes it
 	all      sync.WaitGroup
 	buffers  sync.Pool
+
+	turn      atomic.Int64 // how long a listener goes on without giving others a turn
+	mu        sync.Mutex   // of the fields below; see retune
+	listeners int
+	ruled     bool   // the server has rules
+	wake      func() // ends the doze; nil without one
 }
 
 const (
@@ -42,7 +48,29 @@ const (
 	turn = 4 * time.Millisecond
 	// spare is how many goroutines stay to listen.
 	spare = 8
+	// procs is the least GOMAXPROCS: each listener keeps a P in its system calls, and init needs some.
+	procs = spare + 4
 )
+
+// retune changes the state under the lock, and lets the runtime's monitor doze while there are no rules and no more
+// listeners than Ps for them. The monitor's wake-ups, and the turns that keep it from preempting a listener, took a
+// quarter of the server's CPU time.
+func (c *connection) retune(change func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	change()
+	switch idle := !c.ruled && c.listeners > 0 && c.listeners <= spare; {
+	case idle && c.wake == nil:
+		c.wake = sysmon.Doze()
+		c.turn.Store(int64(sysmon.Dozing / 2))
+	case !idle && c.wake != nil:
+		c.wake()
+		c.wake = nil
+		fallthrough
+	case !idle:
+		c.turn.Store(int64(turn))
+	}
+}
 
 // connect takes over a connection whose first request s has answered, for the
 // same tree and options.
@@ -64,14 +92,19 @@ func connect(fd int, s *fuse.Server, tree fuse.RawFileSystem, opt *fuse.MountOpt
 // serve answers all requests until the file system is unmounted or the
 // connection aborted.
 func (c *connection) serve() {
-	defer sysmon.Relax()() // it also adds a P for the goroutine that keeps one
+	if runtime.GOMAXPROCS(0) < procs {
+		runtime.GOMAXPROCS(procs)
+	}
+	defer sysmon.Relax()()
 	c.listen()
 	c.all.Wait()
 }
 
 func (c *connection) listen() {
 	c.free.Add(1)
+	c.retune(func() { c.listeners++ })
 	c.all.Go(func() {
+		defer c.retune(func() { c.listeners-- })
 		l := listener{connection: c, buffer: c.buffers.Get().(*buffer), last: time.Now()}
 		defer c.buffers.Put(l.buffer)
 		if err := l.run(); err != nil { // the others go on
@@ -130,7 +163,7 @@ func (l *listener) run() (err error) {
 
 // next waits for a request and reads it.
 func (l *listener) next() (bytes int, errno syscall.Errno) {
-	if time.Since(l.last) > turn {
+	if time.Since(l.last) > time.Duration(l.turn.Load()) {
 		runtime.Gosched()
 		l.last = time.Now()
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -120,9 +121,6 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	s.release.Store(&release)
 	s.change.Store(&change)
 	s.epoch = time.Now()
-	if err := s.SetRules(Rules{}); err != nil {
-		return nil, err
-	}
 	if s.backing, err = filepath.Abs(backing); err != nil {
 		return nil, err
 	}
@@ -158,6 +156,9 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	}
 	if s.conn, err = connect(fd, s.fuse, tree, s.mountOptions()); err != nil {
 		return nil, errors.Join(fmt.Errorf("serve slowfs: %w", err), unix.Unmount(s.point, unix.MNT_DETACH))
+	}
+	if err := s.SetRules(Rules{}); err != nil {
+		return nil, errors.Join(err, unix.Unmount(s.point, unix.MNT_DETACH))
 	}
 	go func() {
 		s.conn.serve()
@@ -226,6 +227,7 @@ func (s *Server) SetRules(r Rules) error {
 	if err != nil {
 		return fmt.Errorf("set rules: %w", err)
 	}
+	s.conn.retune(func() { s.conn.ruled = slices.ContainsFunc(Ops, e.Touches) })
 	s.engine.Store(e)
 	next := make(chan struct{})
 	close(*s.change.Swap(&next))

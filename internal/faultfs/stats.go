@@ -142,6 +142,9 @@ func (a *account) add(d time.Duration) {
 }
 
 func (a *account) histogram() Histogram {
+	if a.n.Load() == 0 {
+		return nil
+	}
 	var h Histogram
 	for i := range a.in {
 		if n := a.in[i].Load(); n > 0 {

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"brownout/internal/sys/proc"
 )
 
@@ -19,6 +21,8 @@ const (
 	// late is by how much the thread may wake up later than it wants. As much longer a
 	// goroutine in a system call may keep others from running.
 	late = 5 * time.Millisecond
+	// Dozing is the same for a process whose users all doze; see [Doze].
+	Dozing = 100 * time.Millisecond
 	// spare is how many more may therefore run at once. Two on two CPUs made a collection
 	// of garbage take three times as long.
 	spare = 1
@@ -32,6 +36,8 @@ const (
 var (
 	mu     sync.Mutex
 	users  int
+	dozers int
+	thread int    // the monitor's id while it is relaxed, else 0
 	settle func() // ends mend
 )
 
@@ -45,9 +51,35 @@ func Relax() (restore func()) {
 	return sync.OnceFunc(func() { change(-1) })
 }
 
+// Doze lets sysmon sleep for [Dozing], until wake is called. It takes effect while every caller of [Relax] dozes. A
+// goroutine in a system call then keeps its P for that long, so the caller must have Ps to spare.
+func Doze() (wake func()) {
+	doze := func(by int) {
+		mu.Lock()
+		defer mu.Unlock()
+		dozers += by
+		adjust()
+	}
+	doze(+1)
+	return sync.OnceFunc(func() { doze(-1) })
+}
+
+// adjust sets the slack that the users want now. The caller holds mu.
+func adjust() {
+	switch {
+	case thread == 0:
+	case dozers >= users:
+		setSlack(thread, Dozing)
+	default:
+		setSlack(thread, late)
+		_ = unix.Tgkill(os.Getpid(), thread, unix.SIGURG) // ends a longer sleep; the runtime ignores the signal
+	}
+}
+
 func change(by int) {
 	mu.Lock()
 	defer mu.Unlock()
+	defer adjust()
 	before := users
 	users += by
 	switch {
@@ -58,13 +90,14 @@ func change(by int) {
 		if !ok {
 			return
 		}
-		setSlack(tid, late)
+		thread = tid
 		ctx, cancel := context.WithCancel(context.Background())
 		var done sync.WaitGroup
 		done.Go(func() { mend(ctx, tid) })
 		settle = func() {
 			cancel()
 			done.Wait()
+			thread = 0
 			setSlack(tid, 0) // as it was
 		}
 	case users == 0:
@@ -103,7 +136,7 @@ func mend(ctx context.Context, monitor int) {
 			more = false // once more
 		}
 		for _, tid := range threads() {
-			if !known[tid] && slack(tid) == late {
+			if !known[tid] && slack(tid) >= late {
 				setSlack(tid, proc.TimerSlack)
 			}
 			known[tid] = true

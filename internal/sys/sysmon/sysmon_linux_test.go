@@ -37,6 +37,7 @@ func TestRelax(t *testing.T) {
 	}
 	procs, before := runtime.GOMAXPROCS(0), slack(tid)
 	first, second := Relax(), Relax()
+	var wake func()
 	for _, step := range []struct {
 		name  string
 		do    func()
@@ -44,7 +45,9 @@ func TestRelax(t *testing.T) {
 		late  time.Duration
 	}{
 		{"two need it", func() {}, procs + spare, late},
-		{"one does", first, procs + spare, late},
+		{"one of them dozes", func() { wake = Doze() }, procs + spare, late},
+		{"only that one is left", first, procs + spare, Dozing},
+		{"it wakes", func() { wake() }, procs + spare, late},
 		{"the same says so again", first, procs + spare, late},
 		{"nobody does", second, procs, before},
 	} {

@@ -87,6 +87,36 @@ func BenchmarkCost(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
+// BenchmarkSlowFS is etcd's put throughput on slowfs with no fault active, as a ratio to that on the host's disk. The
+// clusters alternate. "fsync" is slowfs in a plan without disk faults or with faults of fsync only; "data" is slowfs
+// before a power.loss, which needs every write.
+func BenchmarkSlowFS(b *testing.B) {
+	needs.Host(b, needs.Root, program)
+	ctx := b.Context()
+	beds := []bed{
+		boxed(b, ctx, "host", cluster.Config{Disk: cluster.DiskPlain}),
+		boxed(b, ctx, "fsync", cluster.Config{Disk: cluster.DiskSlowFS, Passthrough: true}),
+		boxed(b, ctx, "data", cluster.Config{Disk: cluster.DiskSlowFS, Keep: &faultfs.Keep{}}),
+	}
+	ratios := map[string][]float64{}
+	for round := 0; b.Loop(); round++ {
+		var rates, costs [3]float64
+		for k := range beds {
+			i := (k + round) % len(beds)
+			rates[i], costs[i] = beds[i].drive(b, ctx, []history.Kind{history.Put})
+		}
+		for i, bed := range beds[1:] {
+			ratios[bed.name+"-ratio"] = append(ratios[bed.name+"-ratio"], rates[i+1]/rates[0])
+			ratios[bed.name+"-cpu-ratio"] = append(ratios[bed.name+"-cpu-ratio"], costs[i+1]/costs[0])
+		}
+	}
+	for name, all := range ratios {
+		b.Logf("%s in each round: %.2f", name, all)
+		b.ReportMetric(middle(all), name)
+	}
+	b.ReportMetric(0, "ns/op")
+}
+
 func middle(x []float64) float64 {
 	x = slices.Sorted(slices.Values(x))
 	return (x[(len(x)-1)/2] + x[len(x)/2]) / 2
