@@ -52,7 +52,7 @@ type Limit struct {
 	Bytes float64 `json:"bytes_per_s,omitempty"`
 	Ops   float64 `json:"ops_per_s,omitempty"`
 
-	part Parts // of the volume; 0 for a fault
+	Part Parts `json:"-"` // of the volume; 0 for a fault
 }
 
 // An Error makes operations fail without being performed.
@@ -97,7 +97,7 @@ type Delay struct {
 	// Trace, if set, replaces the other fields: one delay per operation, replayed in a loop.
 	Trace []time.Duration `json:"trace_ns,omitempty"`
 
-	part Parts // of the volume; 0 for a fault
+	Part Parts `json:"-"` // of the volume; 0 for a fault
 }
 
 // MaxDelay is the longest delay, so that no delay blocks forever.
@@ -353,7 +353,7 @@ func (e *Engine) decide(call Call, now time.Duration) Decision {
 	d := Decision{Hang: c.hang, Lie: e.rules.Lie && op == Fsync}
 	if !call.Part {
 		for _, x := range c.delays {
-			if x.part&call.exempt == 0 {
+			if x.Part&call.exempt == 0 {
 				d.Delay = min(d.Delay+x.next(), MaxDelay)
 			}
 		}
@@ -384,7 +384,7 @@ func (e *Engine) share(call Call, now time.Duration, d *Decision) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, x := range e.limits {
-		if !x.Op.covers(op) || x.part&call.exempt != 0 {
+		if !x.Op.covers(op) || x.Part&call.exempt != 0 {
 			continue
 		}
 		if x.Bytes > 0 && op != Read && op != Write || x.Ops > 0 && call.Part {
@@ -398,7 +398,7 @@ func (e *Engine) share(call Call, now time.Duration, d *Decision) {
 		}
 		took := time.Duration(takes * float64(time.Second))
 		x.next = begin + took
-		if call.Own && x.part == 0 {
+		if call.Own && x.Part == 0 {
 			d.Bound = d.Bound || x.own > now
 			x.own = max(x.own, now) + took
 		}

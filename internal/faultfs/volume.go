@@ -53,15 +53,15 @@ func (v Volume) under(r Rules) Rules {
 			if !named {
 				ds = r.Delay[All]
 			}
-			delays[op] = append(slices.Clip(ds), Delay{Add: v.Latency, part: Latency})
+			delays[op] = append(slices.Clip(ds), Delay{Add: v.Latency, Part: Latency})
 		}
 		r.Delay = delays
 	}
 	if v.IOPS > 0 {
-		r.Limit = append(slices.Clip(r.Limit), Limit{ID: -1, Op: All, Ops: float64(v.IOPS), part: IOPS})
+		r.Limit = append(slices.Clip(r.Limit), Limit{ID: -1, Op: All, Ops: float64(v.IOPS), Part: IOPS})
 	}
 	if v.Bandwidth > 0 {
-		r.Limit = append(slices.Clip(r.Limit), Limit{ID: -2, Op: All, Bytes: float64(v.Bandwidth), part: Bandwidth})
+		r.Limit = append(slices.Clip(r.Limit), Limit{ID: -2, Op: All, Bytes: float64(v.Bandwidth), Part: Bandwidth})
 	}
 	return r
 }

@@ -1,0 +1,70 @@
+package faults_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// TestResourcesAreVerifiedAfterARestart also removes one limit behind brownout's back, which must be noticed.
+func TestResourcesAreVerifiedAfterARestart(t *testing.T) {
+	t.Parallel()
+	c := upWith(t, 1, nil, func(cfg *cluster.Config) {
+		cfg.Disk = cluster.DiskPlain
+		cfg.Resources = plan.ResourceMap{plan.AllNodes: {
+			CPU: 20, MemoryBytes: 64 << 20, Latency: 10 * time.Millisecond, IOPS: 200, Bandwidth: 1 << 20,
+		}}
+	})
+	n := c.Nodes()[0]
+	if err := errors.Join(n.Kill(t.Context(), syscall.SIGKILL), n.Start(t.Context()), n.WaitReady(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	verdicts := make(chan run.Event, 16)
+	nemesis, err := faults.NewNemesis(t.Context(), faults.Bed{
+		Cluster: c,
+		Network: plan.Network{Topology: &plan.Topology{Delays: []plan.LinkDelay{
+			{From: []string{"client"}, To: []string{"n1"}, Delay: 20 * time.Millisecond},
+		}}},
+		Emit: func(e run.Event) {
+			if e.Type == run.ResourceMeasured {
+				verdicts <- e
+			}
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nemesis.Close(t.Context())
+	if len(verdicts) != 6 {
+		t.Fatalf("%d verdicts, want 6", len(verdicts))
+	}
+	for range 6 {
+		if e := <-verdicts; e.Bit != run.BitYes {
+			t.Errorf("%s: %s: %s", e.Kind, e.Bit, e.Text)
+		}
+	}
+	dir, version, err := n.Group().Dir("cpu")
+	if err != nil {
+		t.Fatal(err)
+	}
+	unlimited := map[int][2]string{1: {"cpu.cfs_quota_us", "-1"}, 2: {"cpu.max", "max"}}[version]
+	if err := os.WriteFile(filepath.Join(dir, unlimited[0]), []byte(unlimited[1]), 0); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case e := <-verdicts:
+		if e.Kind != "cpu" || e.Bit != run.BitNo {
+			t.Errorf("after the CPU limit was removed: %+v", e)
+		}
+	case <-time.After(time.Minute):
+		t.Error("the removal of the CPU limit was not noticed")
+	}
+}

@@ -1,0 +1,32 @@
+package judge
+
+import (
+	"testing"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+func TestAnUnverifiedResourceIsInconclusive(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		bits []run.Bit
+		want run.Verdict
+	}{
+		{"verified", []run.Bit{run.BitYes}, run.Pass},
+		{"not measured", []run.Bit{run.BitUnmeasured}, run.Inconclusive},
+		{"removed during the run", []run.Bit{run.BitYes, run.BitNo}, run.Inconclusive},
+		{"no event", nil, run.Inconclusive},
+	} {
+		st := healthy()
+		st.plan.Target.Resources = plan.ResourceMap{"n1": {CPU: 50}}
+		for i, bit := range tt.bits {
+			st.add(run.Event{T: int64(i) * ms, Type: run.ResourceMeasured, Kind: "cpu", Nodes: []string{"n1"}, Bit: bit})
+		}
+		res := judged(t, st.files(t))
+		if res.Verdict != tt.want || (res.Reason == run.ResourceNotSeen) != (tt.want != run.Pass) ||
+			len(res.Resources) != min(1, len(tt.bits)) {
+			t.Errorf("%s: %s (%s), resources %+v", tt.name, res.Verdict, res.Why, res.Resources)
+		}
+	}
+}

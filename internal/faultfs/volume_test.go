@@ -1,0 +1,37 @@
+package faultfs
+
+import (
+	"testing"
+	"time"
+)
+
+func TestFaultsAddToAVolume(t *testing.T) {
+	const ms = time.Millisecond
+	v := Volume{Latency: 2 * ms, IOPS: 100}
+	slow := Rules{Delay: map[Op][]Delay{All: {{Add: 5 * ms}}}}
+	for _, tt := range []struct {
+		name         string
+		rules        Rules
+		op           Op
+		file         string
+		delay, queue time.Duration // of the second operation at time 0
+		bound        bool
+	}{
+		{"no fault", Rules{}, Fsync, "wal", 2 * ms, 10 * ms, false},
+		{"a read", Rules{}, Read, "wal", 2 * ms, 10 * ms, false},
+		{"a write has no latency", Rules{}, Write, "wal", 0, 10 * ms, false},
+		{"delays add up", slow, Fsync, "wal", 7 * ms, 10 * ms, false},
+		{"a tighter fault", Rules{Limit: []Limit{{ID: 1, Op: All, Ops: 10}}}, Write, "wal", 0, 100 * ms, true},
+		{"a probe takes no IOPS", slow, Fsync, Probing + "-1", 7 * ms, 0, false},
+		{"a probe of the IOPS", Rules{}, Fsync, Probing + "-1" + IOPS.Suffix(), 0, 10 * ms, false},
+		{"an exempt probe", Rules{}, Fsync, Probing + "-1" + Parts(0).Suffix(), 0, 0, false},
+		{"the node cannot be exempt", Rules{}, Fsync, "wal" + Parts(0).Suffix(), 2 * ms, 10 * ms, false},
+	} {
+		e := engine(t, v.under(tt.rules), nil)
+		call := Call{Op: tt.op, Own: ofNode(tt.file), exempt: exemptions(tt.file)}
+		e.decide(call, 0)
+		if d := e.decide(call, 0); d.Delay != tt.delay || d.Until != tt.queue || d.Bound != tt.bound {
+			t.Errorf("%s: %+v", tt.name, d)
+		}
+	}
+}
