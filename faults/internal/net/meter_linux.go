@@ -118,7 +118,41 @@ func (m *linkMeter) settle() {
 	}
 }
 
+// probeAll is the number of links up to which each is probed: all pairs of ten endpoints fit.
+const probeAll = 100
+
+// sampleLinks returns about two outgoing and two incoming links of each endpoint, if there are too many to probe all.
+func sampleLinks(links []fault.Link) (some []fault.Link) {
+	if len(links) <= probeAll {
+		return links
+	}
+	out, in := map[string]int{}, map[string]int{}
+	take := func(wanted func(out, in int) bool) {
+		for _, l := range links {
+			if wanted(out[l.From], in[l.To]) {
+				some = append(some, l)
+				out[l.From]++
+				in[l.To]++
+			}
+		}
+	}
+	take(func(out, in int) bool { return out < 2 && in < 2 })
+	take(func(out, in int) bool { return out == 0 || in == 0 })
+	return some
+}
+
+// probed describes n of the fault's links, and how many the fault has if they are a sample.
+func (m *linkMeter) probed(n int, noun string) string {
+	if len(m.links) < len(m.paths) {
+		return fmt.Sprintf("%d of %s", n, fault.Plural(len(m.paths), noun))
+	}
+	return fault.Plural(n, noun)
+}
+
 func (m *linkMeter) open() (err error) {
+	if m.ask != nil { // an impairment is the same on each link; [linkMeter.Undone] still visits all
+		m.links, m.others = sampleLinks(m.links), sampleLinks(m.others)
+	}
 	if m.probes, err = openProbes(m.b, slices.Concat(m.links, m.others)); err != nil {
 		return err
 	}
@@ -378,7 +412,7 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	why := fmt.Sprintf("one-way latency %s (requested +%s); p99 %s, sd %s, n=%d on %s%s",
 		fault.Signed(stats.Quantile(sum, 0.5)), fault.Short(m.law(own)(0.5)), fault.Signed(stats.Quantile(sum, 0.99)),
 		fault.Short(fault.Deviation(sum)), len(sum),
-		fault.Plural(len(m.links)-hidden, "link"), m.tcp.measured(values))
+		m.probed(len(m.links)-hidden, "link"), m.tcp.measured(values))
 	if own.Ordered {
 		why += "; order: keep, so packets queue behind slower ones"
 	}
@@ -553,10 +587,10 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 		}
 	}
 	values := map[string]any{
-		"lost_percent": 100 * float64(n-through) / float64(max(n, 1)), "n": n, "links": len(m.links), "passed": pass, "passed_n": passN,
+		"lost_percent": 100 * float64(n-through) / float64(max(n, 1)), "n": n, "links": len(m.paths), "passed": pass, "passed_n": passN,
 	}
 	why := fmt.Sprintf("%d of %d probes lost on %s; %d of %d arrived on the others%s",
-		n-through, n, fault.Plural(len(m.links), "partitioned link"), pass, passN, m.tcp.measured(values))
+		n-through, n, m.probed(len(m.links), "partitioned link"), pass, passN, m.tcp.measured(values))
 	return settled(values, why, bad, m.alsoHidden(few, hidden))
 }
 
