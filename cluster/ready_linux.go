@@ -69,7 +69,7 @@ func (c *Cluster) waitAgreed(ctx context.Context, onReady func(*Node)) ([]Status
 		select {
 		case <-ctx.Done():
 			return nil, c.explainNotReady(ctx, last)
-		case <-time.After(pollAfter(began)):
+		case <-time.After(pollAfter(began) * c.WatchInterval() / watchPoll):
 		}
 	}
 }

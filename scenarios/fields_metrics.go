@@ -77,7 +77,7 @@ func parseEndpoint(text string) (port int, path string, err error) {
 	if _, bad := url.ParseRequestURI(path); err != nil || port < 1 || port > 65535 || bad != nil {
 		return 0, "", &hinted{fmt.Sprintf("%q is not a port with a path", text), hint}
 	}
-	own := []string{"", "localhost", "127.0.0.1", "0.0.0.0", "[::1]", "{addr}", "{ip}", "{host}", "{name}"}
+	own := []string{"", "localhost", "127.0.0.1", "0.0.0.0", "[::1]", "{ip}", "{name}"}
 	if host := address[:max(colon, 0)]; !slices.Contains(own, host) {
 		return 0, "", &hinted{fmt.Sprintf("each node is scraped at its own address, not at %s", host), hint}
 	}

@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/internal/sys/proc"
 	"brownout/internal/telemetry"
@@ -46,12 +45,8 @@ timeline: {warmup: 2s, baseline: %v}
 //
 //	go test ./internal/telemetry -run '^$' -bench WatchingARun -count 3
 func BenchmarkWatchingARun(b *testing.B) {
-	needs.Host(b, needs.Root)
-	dir := b.TempDir()
-	binary, scenario, out := filepath.Join(dir, "brownout"), filepath.Join(dir, "calm.yaml"), filepath.Join(dir, "run")
-	if text, err := exec.CommandContext(b.Context(), "go", "build", "-o", binary, "../../cmd/brownout").CombinedOutput(); err != nil {
-		b.Fatalf("build brownout: %v\n%s", err, text)
-	}
+	binary, dir := build(b), b.TempDir()
+	scenario, out := filepath.Join(dir, "calm.yaml"), filepath.Join(dir, "run")
 	if err := os.WriteFile(scenario, fmt.Appendf(nil, calm, costNodes, costFor+6*time.Second), 0o644); err != nil {
 		b.Fatal(err)
 	}

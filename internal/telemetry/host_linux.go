@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"brownout/internal/clock"
 	"brownout/internal/run"
 	"brownout/internal/sys/proc"
@@ -120,15 +118,12 @@ func (r reading) since(first reading) run.Noise {
 	return n
 }
 
-// usable adds up the CPUs in this process's affinity mask: under taskset or a cpuset, idle CPUs
-// outside of it are of no use to the nodes.
+// usable adds up the CPUs that this process could use at its start: under taskset or a cpuset, other idle CPUs
+// are of no use to the nodes.
 func usable(st proc.Host) (sum proc.CPU) {
-	var mask unix.CPUSet
-	if unix.SchedGetaffinity(os.Getpid(), &mask) != nil {
-		return st.CPU
-	}
-	for i, c := range st.PerCPU {
-		if mask.IsSet(i) {
+	for _, i := range proc.AllowedCPUs() {
+		if i < len(st.PerCPU) {
+			c := st.PerCPU[i]
 			sum.User, sum.Steal, sum.Idle = sum.User+c.Busy(), sum.Steal+c.Steal, sum.Idle+c.Idle+c.IOWait
 		}
 	}

@@ -3,6 +3,7 @@ package telemetry
 import (
 	"net/netip"
 	"os"
+	"strconv"
 	"testing"
 	"time"
 
@@ -88,5 +89,22 @@ func TestManyLinksShareABudget(t *testing.T) {
 		if k.sent != 2 {
 			t.Fatalf("%d packets in %d rounds on a link, want 2", int(k.sent), rounds)
 		}
+	}
+}
+
+func TestTheBudgetBoundsTheSamplesToo(t *testing.T) {
+	names := make([]string, 26)
+	for i := range names {
+		names[i] = "n" + strconv.Itoa(i+1)
+	}
+	l := openLinks(t, boxesHere(t, names...))
+	l.round()
+	l.round()
+	values := 0
+	for i := range names {
+		values += len(l.numbers(i))
+	}
+	if values != 3*linkBudget {
+		t.Errorf("a round has %d values, want three for each of %d packets", values, linkBudget)
 	}
 }

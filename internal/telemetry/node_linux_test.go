@@ -3,6 +3,7 @@ package telemetry
 import (
 	"context"
 	"io"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -252,4 +253,20 @@ func BenchmarkSampling(b *testing.B) {
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &after)
 	cpu := time.Duration(after.Utime.Nano() + after.Stime.Nano() - before.Utime.Nano() - before.Stime.Nano())
 	b.ReportMetric(float64(cpu)/float64(n)/float64(Every)*100, "%-of-core")
+}
+
+func TestFsyncBucketsCountSinceThePreviousSample(t *testing.T) {
+	fast, slow := run.FsyncBucketName(0, 1000), run.FsyncBucketName(1000, 2000)
+	var h fsyncHistogram
+	for i, tt := range []struct{ total, want map[string]float64 }{
+		{map[string]float64{fast: 5}, map[string]float64{}}, // from before the run
+		{map[string]float64{fast: 5, slow: 2}, map[string]float64{slow: 2}},
+		{map[string]float64{fast: 8, slow: 2}, map[string]float64{fast: 3}},
+		{map[string]float64{slow: 4}, map[string]float64{slow: 4}}, // after a restart
+	} {
+		got := map[string]float64{}
+		if h.since(tt.total, got); !maps.Equal(got, tt.want) {
+			t.Errorf("sample %d: %v, want %v", i, got, tt.want)
+		}
+	}
 }

@@ -136,7 +136,7 @@ func (n *stander) lookSlowly() run.Standstill {
 	if st, err := n.Group.ThrottlingBy(n.files); err == nil {
 		more := st - n.throttled
 		n.throttled = st
-		if more > throttleLeast {
+		if more > throttleLeast && !n.Group.AtOwnQuota() { // throttling by the node's own limit is its baseline
 			return run.NodeThrottled
 		}
 	}

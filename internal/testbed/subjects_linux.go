@@ -63,7 +63,7 @@ func Groups(all []*cluster.Node) map[string]string {
 func deviceNumbers(st faultfs.Stats) map[string]float64 {
 	syncs := st.Ops[faultfs.Fsync]
 	v := map[string]float64{run.DeviceSyncs: float64(syncs.Own.N), run.DeviceSync: float64(syncs.OwnTook)}
-	for _, b := range syncs.Delays[:0] {
+	for _, b := range syncs.OwnTooks {
 		// There are eight buckets for each power of two.
 		width := int64(1) << max(bits.Len64(uint64(b.Below-1))-4, 0)
 		v[run.FsyncBucketName(int64(b.Below)-width, int64(b.Below))] = float64(b.N)

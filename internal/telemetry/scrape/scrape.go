@@ -89,15 +89,18 @@ func Parse(text []byte, keep func(metric []byte) bool) (map[string]float64, erro
 		for _, m := range family.GetMetric() {
 			clear(labels)
 			for _, l := range m.GetLabel() {
-				labels[l.GetName()] = l.GetValue()
+				labels[plain(l.GetName())] = l.GetValue()
 			}
 			if x := m.GetUntyped().GetValue(); !math.IsNaN(x) && !math.IsInf(x, 0) {
-				values[run.SeriesName(name, labels)] = x
+				values[run.SeriesName(plain(name), labels)] = x
 			}
 		}
 	}
 	return values, nil
 }
+
+// plain replaces the characters of a quoted name by underscores, as Prometheus does for clients without UTF-8.
+func plain(name string) string { return model.EscapeName(name, model.UnderscoreEscaping) }
 
 func metricOf(line []byte) []byte {
 	for i, c := range line {

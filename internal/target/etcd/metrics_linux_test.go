@@ -1,0 +1,29 @@
+package etcd
+
+import (
+	"math"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"brownout/internal/run"
+)
+
+func TestNumbersOfAnExposition(t *testing.T) {
+	const text = `# TYPE etcd_disk_wal_fsync_duration_seconds histogram
+etcd_disk_wal_fsync_duration_seconds_bucket{le="0.001"} 5
+etcd_disk_wal_fsync_duration_seconds_bucket{le="0.002"} 8
+etcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"} 9
+etcd_disk_wal_fsync_duration_seconds_sum 0.5
+etcd_disk_wal_fsync_duration_seconds_count 9
+etcd_network_peer_round_trip_time_seconds_bucket{To="a",le="0.001"} 70
+`
+	got := map[string]float64{}
+	err := numbers([]byte(text), got)
+	if diff := cmp.Diff(map[string]float64{
+		run.EtcdFsyncs: 9, run.EtcdFsyncTime: 5e8,
+		run.FsyncBucketName(0, 1e6): 5, run.FsyncBucketName(1e6, 2e6): 3, run.FsyncBucketName(2e6, math.MaxInt64): 1,
+	}, got); err != nil || diff != "" {
+		t.Errorf("%v\n%s", err, diff)
+	}
+}
