@@ -22,12 +22,15 @@ var described = []struct {
 	row       reflect.Type
 }{
 	{"runs", "A row for each phase of a run.", reflect.TypeFor[runRow]()},
-	{"operations", "A row for each operation of a client, and for each final read.", reflect.TypeFor[operationRow]()},
+	{"operations", "A row for each operation of a client, each preload write and each final read.", reflect.TypeFor[operationRow]()},
 	{"stages", "A row for each stage of each operation that was traced (kvserver only); see " +
 		"[trace.md](../guides/trace.md).", reflect.TypeFor[stageRow]()},
 	{"telemetry", "A row for each metric of each sample.", reflect.TypeFor[sampleRow]()},
 	{"events", "A row for each line of events.jsonl.", reflect.TypeFor[eventRow]()},
 	{"faults", "A row for each fault.", reflect.TypeFor[faultRow]()},
+	{"load", "A row for each second of each entry of `timeline.load`.", reflect.TypeFor[loadRow]()},
+	{"actions", "A row for each operator action.", reflect.TypeFor[actionRow]()},
+	{"resources", "A row for each resource limit and link delay of the baseline.", reflect.TypeFor[resourceRow]()},
 }
 
 // schema is the part of docs/reference/data.md that follows from the types of rows.

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
@@ -15,51 +17,51 @@ import (
 	"brownout/internal/run"
 )
 
-// An end is an operation's beginning or its completion, in the order in which they happened.
+// An end is an operation's invocation or its completion.
 type end struct {
 	op   *history.Op
 	at   int64
 	done bool
 }
 
-func ednHistory(w io.Writer, r Run) (int, error) {
-	ops, _, err := history.ReadFiles(r.Files, run.HistoryFile, run.SpoolFile)
-	if err != nil {
-		return 0, err
-	}
-	if len(ops) > 0 && ops[0].Key == "" && !ops[0].Kind.KeyValue() {
-		return 0, errors.New("the requests of a load tool have no keys or values for an EDN history")
-	}
-	return writeEDN(w, ops)
+func ednHistory(w io.Writer, r Run, _ string) (int, error) {
+	return writeEDN(w, func(take func(*history.Op) error) error { return eachOp(r.Files, take) })
 }
 
-// writeEDN writes a history as Jepsen and Knossos do: a map for each beginning and each
-// completion, with [key value] as the value. Their words lack two things of ours. A cas that
-// found another value is :fail there, without the value. And an append joins texts, for which
-// Knossos has no model.
-func writeEDN(w io.Writer, ops []history.Op) (int, error) {
-	if i := slices.IndexFunc(ops, func(op history.Op) bool { return functions[op.Kind] == "" }); i >= 0 {
-		return 0, fmt.Errorf("this format has only key-value operations, not %q: use parquet or csv", ops[i].Kind)
+// writeEDN writes a history as Jepsen and Knossos do: a map for each invocation and each completion, with [key value]
+// as the value. A cas that found another value is :fail there, without that value. An append joins texts, for which
+// Knossos has no model. Only operations in flight are in memory, since a run's history is sorted by call.
+func writeEDN(w io.Writer, each func(take func(*history.Op) error) error) (n int, err error) {
+	out, index, called := bufio.NewWriter(w), 0, int64(math.MinInt64)
+	write := func(e end) {
+		out.WriteString(e.text(index)) // Flush returns the error
+		index++
 	}
-	ends := make([]end, 0, 2*len(ops))
-	for i := range ops {
-		ends = append(ends, end{&ops[i], ops[i].Call, false}, end{&ops[i], ops[i].Return, true})
-	}
-	// What happened at the same time overlaps: that it did not cannot be known.
-	slices.SortStableFunc(ends, func(a, b end) int {
-		if by := cmp.Compare(a.at, b.at); by != 0 || a.done == b.done {
-			return by
+	var open []end // by time
+	err = each(func(op *history.Op) error {
+		switch {
+		case op.Key == "" && !op.Kind.KeyValue():
+			return errors.New("the requests of a load tool have no keys or values for an EDN history")
+		case functions[op.Kind] == "":
+			return fmt.Errorf("this format has only key-value operations, not %q: use parquet or csv", op.Kind)
+		case op.Call < called:
+			return fmt.Errorf("%s:%d: not sorted by call_ns, as this format needs: use parquet or csv",
+				run.HistoryFile, n+1)
 		}
-		if a.done {
-			return 1
+		for ; len(open) > 0 && open[0].at < op.Call; open = open[1:] { // events of the same time overlap
+			write(open[0])
 		}
-		return -1
+		write(end{op, op.Call, false})
+		kept := *op
+		i := sort.Search(len(open), func(i int) bool { return open[i].at > op.Return })
+		open, called = slices.Insert(open, i, end{&kept, op.Return, true}), op.Call
+		n++
+		return nil
 	})
-	out := bufio.NewWriter(w)
-	for i, e := range ends {
-		out.WriteString(e.text(i))
+	for _, e := range open {
+		write(e)
 	}
-	return len(ops), out.Flush()
+	return n, cmp.Or(err, out.Flush())
 }
 
 var functions = map[history.Kind]string{history.Get: ":read", history.Put: ":write", history.Delete: ":write", history.CAS: ":cas", history.Append: ":append"}

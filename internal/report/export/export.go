@@ -97,6 +97,9 @@ type tables struct {
 	telemetry  *table[sampleRow]
 	events     *table[eventRow]
 	faults     *table[faultRow]
+	load       *table[loadRow]
+	actions    *table[actionRow]
+	resources  *table[resourceRow]
 
 	files []file // the same
 }
@@ -109,6 +112,9 @@ func (t *tables) create(folder string, format Format) error {
 		create(t, &t.telemetry, folder, "telemetry", format),
 		create(t, &t.events, folder, "events", format),
 		create(t, &t.faults, folder, "faults", format),
+		create(t, &t.load, folder, "load", format),
+		create(t, &t.actions, folder, "actions", format),
+		create(t, &t.resources, folder, "resources", format),
 	)
 }
 
@@ -134,6 +140,9 @@ func (t *tables) add(r Run) error {
 		{"telemetry", t.addTelemetry},
 		{"events", t.addEvents},
 		{"faults", t.addFaults},
+		{"load", t.addLoad},
+		{"actions", t.addActions},
+		{"resources", t.addResources},
 	} {
 		if err := part.add(r); err != nil {
 			return fmt.Errorf("export %s of %s: %w", part.name, r.Result.Run, err)

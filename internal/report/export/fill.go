@@ -1,12 +1,11 @@
 package export
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
-	"slices"
 	"strings"
 
 	"brownout/internal/analysis/trace"
@@ -35,14 +34,22 @@ func phasesOf(res *run.Result) (rows []runRow, err error) {
 	timed := res.Load.Tool == nil || res.Load.Tool.Source != run.FromIntervals
 	for _, p := range res.Phases {
 		all, get, put := p.Ops["all"], p.Ops["get"].Response, p.Ops["put"].Response
-		rows = append(rows, runRow{
+		row := runRow{
 			Run: res.Run, Scenario: res.Scenario, Seed: int64(res.Seed), Verdict: string(res.Verdict), Why: res.Why, Culprit: culprit,
 			Target: res.Target.Kind, Version: res.Target.Version, Nodes: int64(res.Target.Nodes), Config: config, Host: res.Host.Noise,
 			Phase: p.Name, Start: p.Start, End: p.End, OK: all.OK, Failed: all.Fail, Unknown: all.Unknown, Rate: all.Rate,
 			ResponseP50: known(all.Response.P50, timed), ResponseP90: known(all.Response.P90, timed),
 			ResponseP99: known(all.Response.P99, timed), ResponseMax: known(all.Response.Max, timed),
 			GetP50: known(get.P50, get.N > 0), GetP99: known(get.P99, get.N > 0), PutP50: known(put.P50, put.N > 0), PutP99: known(put.P99, put.N > 0),
-		})
+		}
+		if r := res.Recovery; r != nil {
+			row.Recovery, row.Amplification = string(r.Class), &r.Amplification
+			row.RecoveryTime = known(r.Time, r.Class == run.Recovered || r.Class == run.Draining)
+		}
+		if o := res.Overhead; o != nil && o.Ratio > 0 {
+			row.Overhead = &o.Ratio
+		}
+		rows = append(rows, row)
 	}
 	return rows, nil
 }
@@ -64,27 +71,40 @@ func object[V any](m map[string]V) (string, error) {
 	return string(b), err
 }
 
-func (t *tables) addOperations(r Run) error {
-	ops, _, err := history.ReadFiles(r.Files, run.HistoryFile, run.SpoolFile)
-	if err != nil {
-		return err
+// objects returns two maps as JSON.
+func objects(requested, measured map[string]any) (a, b string, err error) {
+	if a, err = object(requested); err == nil {
+		b, err = object(measured)
 	}
-	for i := range ops {
-		o := &ops[i]
-		phase := o.Phase
-		if phase == "" {
-			phase = phaseAt(r.Result.Phases, o.Due)
+	return a, b, err
+}
+
+// eachOp streams a run's history until take fails. take may keep a copy of the operation.
+func eachOp(fsys fs.FS, take func(*history.Op) error) (failed error) {
+	name := run.HistoryFile
+	if _, err := fs.Stat(fsys, name); err != nil {
+		if _, err := fs.Stat(fsys, run.SpoolFile); err == nil {
+			name = run.SpoolFile
 		}
-		if err := t.operations.add(operationRow{
+	}
+	err := history.EachInFile(fsys, name, func(op *history.Op) {
+		if failed == nil {
+			failed = take(op)
+		}
+	})
+	return cmp.Or(failed, err)
+}
+
+func (t *tables) addOperations(r Run) error {
+	active := activityOf(&r.Result)
+	return eachOp(r.Files, func(o *history.Op) error {
+		return t.operations.add(operationRow{
 			Run: r.Result.Run, Op: o.ID, Client: int64(o.Client), Node: o.Node, Kind: string(o.Kind), Key: o.Key,
 			Value: o.Value, Expect: o.Expect, Result: o.Result, Swapped: o.Swapped, Outcome: string(o.Outcome),
 			Due: o.Due, Call: o.Call, Return: o.Return, Response: o.Return - o.Due,
-			Phase: phase, Faults: faultsAt(r.Result.Faults, o.Due), Error: o.Error,
-		}); err != nil {
-			return err
-		}
-	}
-	return nil
+			Phase: cmp.Or(o.Phase, phaseAt(r.Result.Phases, o.Due)), Faults: active.at(o.Due), Error: o.Error,
+		})
+	})
 }
 
 func phaseAt(phases []run.Phase, at int64) string {
@@ -96,61 +116,40 @@ func phaseAt(phases []run.Phase, at int64) string {
 	return ""
 }
 
-func faultsAt(faults []run.Fault, at int64) string {
-	var ids []string
-	for _, f := range faults {
-		if f.Provider != "" && f.Start <= at && (at < f.End || f.End == 0) { // without a provider, it never fired
-			ids = append(ids, f.ID)
-		}
-	}
-	return strings.Join(ids, " ")
-}
-
-// addStages leaves out runs whose nodes noted nothing, as those of other stores than kvserver.
+// addStages leaves out runs without trace records, as those of other stores than kvserver.
 func (t *tables) addStages(r Run) error {
-	most := 0
-	for _, p := range r.Result.Phases {
-		all := p.Ops["all"]
-		most += int(all.OK + all.Fail + all.Unknown)
-	}
-	pick := trace.Pick{Op: -1, Slowest: max(most, 1)} // all of them
-	notes, err := trace.Read(r.Files, pick, false)
+	err := trace.Each(r.Files, func(s *trace.Story) error {
+		for _, st := range s.Stages {
+			if err := t.stages.add(stageRow{r.Result.Run, s.Op.ID, st.Name, st.Node, st.Start, st.End, s.Slow}); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 	if errors.Is(err, trace.ErrNoNotes) {
 		return nil
 	}
-	if err != nil {
-		return err
-	}
-	stories := notes.Select(pick)
-	slices.SortFunc(stories, func(a, b *trace.Story) int { return int(a.Op.ID - b.Op.ID) })
-	for _, s := range stories {
-		for _, st := range s.Stages {
-			if err := t.stages.add(stageRow{Run: r.Result.Run, Op: s.Op.ID, Stage: st.Name, Node: st.Node, Start: st.Start, End: st.End, Slow: s.Slow}); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return err
 }
 
-func (t *tables) addTelemetry(r Run) error {
-	for s, err := range run.Samples(r.Files) {
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil // it was not measured
-		}
-		if err != nil {
-			return err
-		}
-		for _, name := range slices.Sorted(maps.Keys(s.Values)) {
-			m, _ := run.MetricNamed(s.Source, name) // what is not known has neither unit nor kind
-			if err := t.telemetry.add(sampleRow{
-				Run: r.Result.Run, T: s.T, Node: s.Node, Source: s.Source, Metric: name, Value: s.Values[name], Unit: string(m.Unit), Kind: string(m.Kind),
-			}); err != nil {
-				return err
-			}
-		}
+// eachValue streams a run's telemetry, if it has any.
+func eachValue(fsys fs.FS, take func(run.Value)) error {
+	err := run.EachFilledValue(fsys, func(string, string) bool { return true }, take)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	return nil
+	return err
+}
+
+func (t *tables) addTelemetry(r Run) (failed error) {
+	err := eachValue(r.Files, func(v run.Value) {
+		if failed == nil {
+			m, _ := run.MetricNamed(v.Source, v.Name) // an unknown metric has neither unit nor kind
+			failed = t.telemetry.add(
+				sampleRow{r.Result.Run, v.T, v.Node, v.Source, v.Name, v.V, string(m.Unit), string(m.Kind)})
+		}
+	})
+	return cmp.Or(failed, err)
 }
 
 func (t *tables) addEvents(r Run) error {
@@ -183,11 +182,7 @@ func (t *tables) addEvents(r Run) error {
 
 func (t *tables) addFaults(r Run) error {
 	for _, f := range r.Result.Faults {
-		requested, err := object(f.Requested)
-		if err != nil {
-			return err
-		}
-		measured, err := object(f.Measured)
+		requested, measured, err := objects(f.Requested, f.Measured)
 		if err != nil {
 			return err
 		}

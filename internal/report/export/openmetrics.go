@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,10 +18,10 @@ import (
 	"brownout/internal/run"
 )
 
-// A family is a metric with its samples, by node.
+// A family is a metric with its samples, by their labels.
 type family struct {
 	run.Metric
-	nodes map[string][]point
+	series map[string]*timeSeries
 }
 
 type point struct {
@@ -30,21 +31,28 @@ type point struct {
 
 // telemetryText writes a run's telemetry, and when each fault was in force, and returns how
 // many samples that are.
-func telemetryText(w io.Writer, r Run) (n int, err error) {
+func telemetryText(w io.Writer, r Run, dir string) (n int, err error) {
 	zero, err := startOf(r.Files)
 	if err != nil {
 		return 0, err
 	}
 	zero = zero.Truncate(time.Millisecond)
-	all, err := families(r.Files)
+	points, err := newSpill(dir)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, points.close()) }()
+	all, err := families(r.Files, points)
 	if err != nil {
 		return 0, err
 	}
 	out, id := bufio.NewWriter(w), label("run", r.Result.Run)
+	var b []byte
 	line := func(name, labels string, p point) {
 		at := zero.Add(time.Duration(p.at)).UnixMilli()
-		value := strconv.FormatFloat(p.value, 'g', -1, 64)
-		fmt.Fprintf(out, "%s{%s,%s} %s %d.%03d\n", name, id, labels, value, at/1000, at%1000)
+		b = append(append(append(append(append(append(b[:0], name...), '{'), id...), ','), labels...), "} "...)
+		b = strconv.AppendInt(append(strconv.AppendFloat(b, p.value, 'g', -1, 64), ' '), at/1000, 10)
+		out.Write(append(b, '.', '0'+byte(at/100%10), '0'+byte(at/10%10), '0'+byte(at%10), '\n')) // Flush reports
 		n++
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -59,13 +67,14 @@ func telemetryText(w io.Writer, r Run) (n int, err error) {
 		if f.Doc != "" {
 			fmt.Fprintf(out, "# HELP %s %s\n", name, escape.OpenMetrics(f.Doc))
 		}
-		for _, node := range slices.Sorted(maps.Keys(f.nodes)) {
-			points := f.nodes[node]
-			slices.SortStableFunc(points, func(a, b point) int { return cmp.Compare(a.at, b.at) })
-			points = slices.CompactFunc(points, func(a, b point) bool { return b.at/1e6 == a.at/1e6 }) // Prometheus takes one a ms
-			for _, p := range points {
-				line(sample, label("node", node), p)
-			}
+		for _, labels := range slices.Sorted(maps.Keys(f.series)) {
+			last := int64(math.MinInt64)
+			points.each(f.series[labels], func(p point) {
+				if p.at/1e6 > last { // Prometheus takes one a ms, in order
+					line(sample, labels, p)
+					last = p.at / 1e6
+				}
+			})
 		}
 	}
 	fmt.Fprintln(out, "# TYPE brownout_fault gauge\n# HELP brownout_fault 1 while the fault is active")
@@ -85,27 +94,42 @@ func telemetryText(w io.Writer, r Run) (n int, err error) {
 
 func label(name, value string) string { return name + `="` + escape.OpenMetrics(value) + `"` }
 
-func families(fsys fs.FS) (map[string]*family, error) {
-	all := map[string]*family{}
-	for s, err := range run.Samples(fsys) {
-		if errors.Is(err, fs.ErrNotExist) {
-			break // it was not measured
-		}
-		if err != nil {
-			return nil, err
-		}
-		for metric, value := range s.Values {
-			name := escape.MetricName("brownout_" + s.Source + "_" + metric)
-			f := all[name]
-			if f == nil {
-				m, _ := run.MetricNamed(s.Source, metric)
-				f = &family{m, map[string][]point{}}
-				all[name] = f
+// families reads the telemetry into points.
+func families(fsys fs.FS, points *spill) (map[string]*family, error) {
+	all, known := map[string]*family{}, map[run.Series]*timeSeries{}
+	err := eachValue(fsys, func(v run.Value) {
+		id := run.Series{Node: v.Node, Source: v.Source, Name: v.Name}
+		s := known[id]
+		if s == nil {
+			metric, labels := labelled(id)
+			name := escape.MetricName("brownout_" + v.Source + "_" + metric)
+			if all[name] == nil {
+				m, _ := run.MetricNamed(v.Source, v.Name)
+				all[name] = &family{m, map[string]*timeSeries{}}
 			}
-			f.nodes[s.Node] = append(f.nodes[s.Node], point{s.T, value})
+			s = cmp.Or(all[name].series[labels], &timeSeries{})
+			known[id], all[name].series[labels] = s, s
 		}
+		points.add(s, point{v.T, v.V})
+	})
+	return all, err
+}
+
+// labelled returns the metric and the labels of a series. A scraped label that clashes is renamed as Prometheus does.
+func labelled(id run.Series) (metric, labels string) {
+	labels = label("node", id.Node)
+	metric, scraped, ok := run.ParseSeries(id.Name)
+	if !ok {
+		return id.Name, labels
 	}
-	return all, nil
+	for _, name := range slices.Sorted(maps.Keys(scraped)) {
+		value := scraped[name]
+		if name == "node" || name == "run" {
+			name = "exported_" + name
+		}
+		labels += "," + label(escape.MetricName(name), value)
+	}
+	return metric, labels
 }
 
 // startOf is the time of day at a run's zero.

@@ -31,6 +31,11 @@ type runRow struct {
 	GetP99      *int64  `parquet:"get_p99_ns" doc:"p99 latency of get"`
 	PutP50      *int64  `parquet:"put_p50_ns" doc:"p50 latency of put"`
 	PutP99      *int64  `parquet:"put_p99_ns" doc:"p99 latency of put"`
+
+	Recovery      string   `parquet:"recovery" doc:"recovered, draining or metastable; empty if not classified"`
+	RecoveryTime  *int64   `parquet:"recovery_time_ns" doc:"time to recover, extrapolated if draining"`
+	Amplification *float64 `parquet:"amplification" doc:"attempts for each first attempt after the trigger"`
+	Overhead      *float64 `parquet:"overhead_ratio" doc:"brownout's CPU time divided by the nodes'"`
 }
 
 // An operationRow is one operation of a client.
@@ -50,8 +55,8 @@ type operationRow struct {
 	Call     int64   `parquet:"call_ns" doc:"actual send time"`
 	Return   int64   `parquet:"return_ns" doc:"time of the response or the timeout"`
 	Response int64   `parquet:"response_ns" doc:"latency: return_ns - due_ns"`
-	Phase    string  `parquet:"phase" doc:"phase in which it was due; final for the final reads"`
-	Faults   string  `parquet:"faults" doc:"ids of the faults active when it was due, space-separated"`
+	Phase    string  `parquet:"phase" doc:"phase in which it was due; preload or final outside the measured load"`
+	Faults   string  `parquet:"faults" doc:"ids of the faults, load entries and actions active when it was due, space-separated"`
 	Error    string  `parquet:"error" doc:"error message, if the outcome is not ok"`
 }
 

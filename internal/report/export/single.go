@@ -2,11 +2,11 @@ package export
 
 import (
 	"bufio"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,9 +18,9 @@ import (
 	"brownout/internal/stats"
 )
 
-// single are the formats in which each run has a file of its own, and what writes one: it
-// returns how many samples, intervals or operations that are.
-var single = map[Format]func(io.Writer, Run) (int, error){
+// single are the formats in which each run has a file of its own, and their writers. A writer gets a directory for
+// temporary files, and returns the number of samples, intervals or operations.
+var single = map[Format]func(w io.Writer, r Run, dir string) (int, error){
 	OpenMetrics: telemetryText,
 	HDR:         responseLog,
 	EDN:         ednHistory,
@@ -52,7 +52,7 @@ func writeOne(folder string, format Format, r Run) (Table, error) {
 		return Table{}, err
 	}
 	out := bufio.NewWriterSize(f, 1<<18)
-	n, err := single[format](out, r)
+	n, err := single[format](out, r, folder)
 	if err = errors.Join(err, out.Flush(), f.Close()); err == nil {
 		err = os.Rename(f.Name(), name)
 	}
@@ -68,47 +68,37 @@ const interval = int64(time.Second)
 
 // responseLog writes the response times of each kind of operation in each second, with
 // phase-kind as their tag. Operations count when they were due.
-func responseLog(w io.Writer, r Run) (int, error) {
-	started, _ := startOf(r.Files) // the log is as good without
-	type key struct {
-		start int64
-		phase string
-		kind  history.Kind
-	}
-	times, ends := map[key]*stats.Hist{}, map[key]int64{}
-	ops, _, err := history.ReadFiles(r.Files, run.HistoryFile, run.SpoolFile)
+func responseLog(w io.Writer, r Run, _ string) (n int, err error) {
+	table, err := history.ReadTable(r.Files, run.HistoryFile, run.SpoolFile)
 	if err != nil {
 		return 0, err
 	}
-	for i := range ops {
-		o := &ops[i]
-		at := slices.IndexFunc(r.Result.Phases, func(p run.Phase) bool { return p.Start <= o.Due && o.Due < p.End })
-		if o.Phase != "" || at < 0 {
-			continue // the last reads are no load
-		}
-		p := &r.Result.Phases[at]
-		k := key{p.Start + (o.Due-p.Start)/interval*interval, p.Name, o.Kind}
-		h := times[k]
-		if h == nil {
-			h = &stats.Hist{}
-			times[k], ends[k] = h, min(k.start+interval, p.End)
-		}
-		h.Record(o.Return - o.Due)
-	}
-	keys := make([]key, 0, len(times))
-	for k := range times {
-		keys = append(keys, k)
-	}
-	slices.SortFunc(keys, func(a, b key) int { return cmp.Or(cmp.Compare(a.start, b.start), cmp.Compare(a.kind, b.kind)) })
+	defer func() { err = errors.Join(err, table.Close()) }()
+	started, _ := startOf(r.Files) // the log is as good without
 	log, err := stats.NewLog(w, started, "latency in ns from each operation's due time, by phase-kind; run "+
 		strconv.Quote(r.Result.Run))
 	if err != nil {
 		return 0, err
 	}
-	for _, k := range keys {
-		if err := log.Add(k.phase+"-"+string(k.kind), time.Duration(k.start), time.Duration(ends[k]), times[k]); err != nil {
-			return 0, err
+	for _, p := range r.Result.Phases {
+		for start := p.Start; start < p.End; start += interval {
+			end, times := min(start+interval, p.End), map[history.Kind]*stats.Hist{}
+			for o := range table.During(start, end) {
+				if o.Due < start || o.Due >= end {
+					continue
+				}
+				if times[o.Kind] == nil {
+					times[o.Kind] = &stats.Hist{}
+				}
+				times[o.Kind].Record(o.Return - o.Due)
+			}
+			for _, kind := range slices.Sorted(maps.Keys(times)) {
+				if err := log.Add(p.Name+"-"+string(kind), time.Duration(start), time.Duration(end), times[kind]); err != nil {
+					return 0, err
+				}
+			}
+			n += len(times)
 		}
 	}
-	return len(keys), nil
+	return n, nil
 }

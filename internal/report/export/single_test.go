@@ -37,7 +37,12 @@ func TestEDNReadsBack(t *testing.T) {
 			want = append(want, op)
 		}
 		var b bytes.Buffer
-		if _, err := writeEDN(&b, want); err != nil {
+		if _, err := writeEDN(&b, func(take func(*history.Op) error) (err error) {
+			for i := 0; i < len(want) && err == nil; i++ {
+				err = take(&want[i])
+			}
+			return err
+		}); err != nil {
 			t.Fatal(err)
 		}
 		got, err := foreign.Read(&b, foreign.Options{})

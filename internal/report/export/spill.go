@@ -1,0 +1,62 @@
+package export
+
+import (
+	"encoding/binary"
+	"errors"
+	"io"
+	"math"
+	"os"
+)
+
+// A spill regroups samples by series through a temporary file, in memory that does not grow with the run.
+type spill struct {
+	file *os.File
+	size int64
+	err  error
+}
+
+// chunkSize is the bytes of a series that are written at a time: 256 points.
+const chunkSize = 256 * 16
+
+// A timeSeries is the points of one series, in chunks.
+type timeSeries struct {
+	chunks []int64 // offsets in the file
+	open   []byte
+}
+
+func newSpill(dir string) (*spill, error) {
+	f, err := os.CreateTemp(dir, ".samples-")
+	return &spill{file: f}, err
+}
+
+func (s *spill) add(to *timeSeries, p point) {
+	to.open = binary.LittleEndian.AppendUint64(to.open, uint64(p.at))
+	to.open = binary.LittleEndian.AppendUint64(to.open, math.Float64bits(p.value))
+	if len(to.open) < chunkSize {
+		return
+	}
+	if s.err == nil {
+		_, s.err = s.file.Write(to.open)
+	}
+	to.chunks, to.open, s.size = append(to.chunks, s.size), to.open[:0], s.size+chunkSize
+}
+
+// each calls take for the points of a series, in the order in which they were added.
+func (s *spill) each(of *timeSeries, take func(point)) {
+	decode := func(b []byte) {
+		for ; len(b) > 0; b = b[16:] {
+			take(point{int64(binary.LittleEndian.Uint64(b)), math.Float64frombits(binary.LittleEndian.Uint64(b[8:]))})
+		}
+	}
+	chunk := make([]byte, chunkSize)
+	for _, at := range of.chunks {
+		if s.err == nil {
+			_, s.err = io.ReadFull(io.NewSectionReader(s.file, at, chunkSize), chunk)
+		}
+		decode(chunk)
+	}
+	decode(of.open)
+}
+
+// close removes the file and returns the first error.
+func (s *spill) close() error { return errors.Join(s.err, s.file.Close(), os.Remove(s.file.Name())) }

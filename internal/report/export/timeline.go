@@ -1,0 +1,150 @@
+package export
+
+import (
+	"slices"
+	"sort"
+	"strings"
+
+	"brownout/internal/run"
+)
+
+// An activity tells which faults, load entries and actions were active at a time.
+type activity struct {
+	times []int64  // ascending times at which that changes
+	ids   []string // from each time on, space-separated
+}
+
+func activityOf(res *run.Result) activity {
+	type change struct {
+		at    int64
+		entry int
+	}
+	var changes []change
+	var names []string
+	add := func(id string, start, end int64) { // an end of 0 never came
+		if end == 0 || end > start {
+			changes = append(changes, change{start, len(names)})
+		}
+		if end > start {
+			changes = append(changes, change{end, len(names)})
+		}
+		names = append(names, id)
+	}
+	for _, f := range res.Faults {
+		if f.Provider != "" { // else it never fired
+			add(f.ID, f.Start, f.End)
+		}
+	}
+	for _, e := range res.LoadEntries {
+		add(e.ID, e.Start, e.End)
+	}
+	for _, a := range res.Actions {
+		if a.Done > 0 {
+			add(a.ID, a.Start, a.End)
+		}
+	}
+	sort.SliceStable(changes, func(i, j int) bool { return changes[i].at < changes[j].at })
+	var out activity
+	var active []int
+	for _, c := range changes {
+		if i, ends := slices.BinarySearch(active, c.entry); ends {
+			active = slices.Delete(active, i, i+1)
+		} else {
+			active = slices.Insert(active, i, c.entry)
+		}
+		ids := make([]string, len(active))
+		for i, entry := range active {
+			ids[i] = names[entry]
+		}
+		out.times, out.ids = append(out.times, c.at), append(out.ids, strings.Join(ids, " "))
+	}
+	return out
+}
+
+func (a activity) at(t int64) string {
+	if i := sort.Search(len(a.times), func(i int) bool { return a.times[i] > t }); i > 0 {
+		return a.ids[i-1]
+	}
+	return ""
+}
+
+// A loadRow is one second of a load entry.
+type loadRow struct {
+	Run       string  `parquet:"run" doc:"id of the run"`
+	Entry     string  `parquet:"entry" doc:"id of the load entry"`
+	Change    string  `parquet:"change" doc:"what the entry changes, as in rate 10x"`
+	Verified  string  `parquet:"verified" doc:"whether the whole entry was offered as requested: yes, no or unmeasured"`
+	Start     int64   `parquet:"start_ns" doc:"start of the second"`
+	Requested float64 `parquet:"requested_per_s" doc:"rate of the plan"`
+	Offered   float64 `parquet:"offered_per_s" doc:"rate at which the load generator had operations ready"`
+	Sent      float64 `parquet:"sent_per_s" doc:"rate at which clients sent them, without retries"`
+}
+
+func (t *tables) addLoad(r Run) error {
+	for _, e := range r.Result.LoadEntries {
+		for _, s := range e.Seconds {
+			if err := t.load.add(loadRow{
+				r.Result.Run, e.ID, e.Requested, string(e.Verified), s.Start, s.RequestedPerS, s.OfferedPerS, s.SentPerS,
+			}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// An actionRow is one operator action.
+type actionRow struct {
+	Run       string `parquet:"run" doc:"id of the run"`
+	Action    string `parquet:"action" doc:"id of the action"`
+	Kind      string `parquet:"kind" doc:"kind of action, as in leader.move"`
+	Nodes     string `parquet:"nodes" doc:"affected nodes, space-separated"`
+	Start     int64  `parquet:"start_ns" doc:"time at which it started"`
+	Done      *int64 `parquet:"done_ns" doc:"time at which it was verified or failed; null if neither"`
+	Verified  string `parquet:"verified" doc:"whether it took effect: yes, no or unmeasured"`
+	Rejected  string `parquet:"rejected" doc:"the store's message, if the store refused it"`
+	Errors    int64  `parquet:"errors" doc:"operations of its period that failed or have an unknown outcome"`
+	Requested string `parquet:"requested" doc:"parameters, as a JSON object"`
+	Measured  string `parquet:"measured" doc:"the verification's measurements, as a JSON object"`
+}
+
+func (t *tables) addActions(r Run) error {
+	for _, a := range r.Result.Actions {
+		requested, measured, err := objects(a.Requested, a.Measured)
+		if err == nil {
+			err = t.actions.add(actionRow{
+				r.Result.Run, a.ID, a.Kind, strings.Join(a.Nodes, " "), a.Start, known(a.Done, a.Done > 0),
+				string(a.Verified), a.Rejected, a.Errors, requested, measured,
+			})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// A resourceRow is one resource limit or link delay.
+type resourceRow struct {
+	Run       string `parquet:"run" doc:"id of the run"`
+	Resource  string `parquet:"resource" doc:"name, as in cpu, disk.iops or network.delay"`
+	Nodes     string `parquet:"nodes" doc:"affected nodes, or links as in n1>n2, space-separated"`
+	Verified  string `parquet:"verified" doc:"whether a probe verified it: yes, no or unmeasured"`
+	Requested string `parquet:"requested" doc:"requested limit, as a JSON object"`
+	Measured  string `parquet:"measured" doc:"measured limit, as a JSON object"`
+}
+
+func (t *tables) addResources(r Run) error {
+	for _, x := range r.Result.Resources {
+		requested, measured, err := objects(x.Requested, x.Measured)
+		if err == nil {
+			err = t.resources.add(resourceRow{
+				r.Result.Run, x.Name, strings.Join(x.Nodes, " "), string(x.Verified), requested, measured,
+			})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
