@@ -10,6 +10,7 @@ import (
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
@@ -27,7 +28,7 @@ type Charts struct {
 	Charts []Chart `json:"charts"`
 }
 
-// A Band is a labelled time interval: a phase or a fault.
+// A Band is a labelled time interval: a phase, fault, load entry or action.
 type Band struct {
 	Start float64 `json:"start"`
 	End   float64 `json:"end"`
@@ -225,13 +226,15 @@ func limitsOf(r run.Result, t *timeline) (out []bound) {
 		_, timed := s.Metric.Quantile()
 		switch {
 		case s.Metric.Name == "time_to_recover":
+			var deadlines []bound
 			for _, f := range n.Faults {
-				if f.Fired && (f.ID == s.Metric.Fault || f.Kind == s.Metric.Fault || s.Metric.Fault == "") {
+				if f.Fired && slices.Contains([]string{"", f.ID, plan.EntryID(f.ID), f.Kind}, s.Metric.Fault) {
 					b.Start, b.End = seconds(f.End), seconds(f.End+int64(s.Limit.Time))
 					b.Text = "recovery deadline" + lineNumber(e)
-					out = append(out, b)
+					deadlines = append(deadlines, b)
 				}
 			}
+			out = append(out, thinLimits(deadlines)...)
 			continue
 		case timed || s.Metric.Name == expect.Mean:
 			b.curve = curve{s.Metric.Name, kind}
@@ -251,10 +254,12 @@ func limitsOf(r run.Result, t *timeline) (out []bound) {
 		}
 		b.Text = fmt.Sprintf("%s %s %s%s", s.Metric, s.Cmp, shown, lineNumber(e))
 		own, _ := expect.Periods(s, n)
+		var lines []bound
 		for _, sp := range own {
 			b.Start, b.End = seconds(sp.Start), seconds(sp.End)
-			out = append(out, b)
+			lines = append(lines, b)
 		}
+		out = append(out, thinLimits(lines)...)
 	}
 	return out
 }
@@ -264,6 +269,11 @@ func numbersOf(r run.Result) expect.Numbers {
 	n := expect.Numbers{Phases: r.Phases}
 	for _, f := range r.Faults {
 		n.Faults = append(n.Faults, expect.Fault{Fault: f, Fired: f.End > f.Start})
+	}
+	n.Faults = append(n.Faults, expect.OfLoad(r.LoadEntries)...)
+	for _, a := range r.Actions {
+		period := run.Fault{ID: a.ID, Kind: a.Kind, Start: a.Start, End: a.End}
+		n.Faults = append(n.Faults, expect.Fault{Fault: period, Fired: a.Done > 0})
 	}
 	return n
 }

@@ -54,6 +54,9 @@ var eventLabels = map[run.EventType]struct {
 	run.FaultHealed:      {"healed", milestone},
 	run.FaultRemoved:     {"removed manually", milestone},
 	run.FixApplied:       {"applied", milestone},
+	run.ActionStarted:    {"started", milestone},
+	run.ActionEnded:      {"ended", milestone},
+	run.MemberChanged:    {"membership", milestone},
 	run.LeaderChanged:    {"is leader", milestone},
 	run.NodeExited:       {"exited", milestone},
 	run.PhaseHeld:        {"phase held", routine},
@@ -108,7 +111,7 @@ func newEventRow(e run.Event) eventRow {
 	}
 	subject, detail := cmp.Or(e.Fix, e.Fault, e.Node, e.Phase), e.Text
 	switch e.Type {
-	case run.FaultFired, run.FixApplied:
+	case run.FaultFired, run.FixApplied, run.ActionStarted:
 		detail = allOf(strings.TrimSpace(e.Kind+" "+placeOf(e.Nodes)), text.Params(e.Requested))
 		if !strings.Contains(detail, e.Text) { // the selector, such as "on leader"
 			detail += " (" + e.Text + ")"
@@ -120,6 +123,10 @@ func newEventRow(e run.Event) eventRow {
 		}
 	case run.ResourceMeasured:
 		subject = strings.TrimSpace(e.Kind + " " + placeOf(e.Nodes))
+	case run.ActionEnded:
+		kind.label = text.Effect(e.Bit)
+	case run.MemberChanged:
+		detail = e.Kind
 	case run.FaultVerified:
 		detail = allOf(text.Heal(e.Healed), e.Text)
 	case run.FaultChanged:

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
@@ -115,10 +116,11 @@ func repaired(r run.Result) (out []Fact) {
 	return out
 }
 
-// about is a scenario's description and tags.
+// about is a scenario's description, tags and load.
 type about struct {
-	Description string   `json:"description"`
-	Tags        []string `json:"tags"`
+	Description string    `json:"description"`
+	Tags        []string  `json:"tags"`
+	Load        plan.Load `json:"load"`
 }
 
 // readAbout reads them from the plan. A run without a readable plan has none.
@@ -126,7 +128,7 @@ func readAbout(fsys fs.FS) (a about) {
 	if b, err := fs.ReadFile(fsys, run.PlanFile); err != nil || json.Unmarshal(b, &a) != nil {
 		return about{}
 	}
-	return about{clip(a.Description, 2000), a.Tags[:min(len(a.Tags), 50)]}
+	return about{clip(a.Description, 2000), a.Tags[:min(len(a.Tags), 50)], a.Load}
 }
 
 // maxScenario is how much of a scenario the page shows, in bytes.

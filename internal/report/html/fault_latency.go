@@ -1,7 +1,12 @@
 package html
 
 import (
+	"cmp"
+	"fmt"
+	"sort"
+
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/stats"
@@ -10,26 +15,46 @@ import (
 // maxPeriods is the number of faults for which a typical request is shown.
 const maxPeriods = 40
 
-// A period is the baseline, or the time in which a fault was active.
+// A period is the baseline, or the times in which an entry of the timeline and its repetitions were active.
 type period struct {
-	name       string
-	start, end int64
+	name  string
+	spans []span // in order
 }
 
-func (p period) has(op *history.Op) bool { return p.start <= op.Due && op.Due < p.end }
+type span struct{ start, end int64 }
 
-// periodsOf returns the baseline and the injected faults, and how many faults were left out.
+func (p period) has(op *history.Op) bool {
+	i := sort.Search(len(p.spans), func(i int) bool { return p.spans[i].end > op.Due })
+	return i < len(p.spans) && p.spans[i].start <= op.Due
+}
+
+// periodsOf returns the baseline, the injected faults, the load entries and the actions, and how many were left out.
 func periodsOf(r run.Result) (out []period, omitted int) {
 	for _, p := range r.Phases {
 		if p.Name == "baseline" {
-			out = append(out, period{p.Name, p.Start, p.End})
+			out = append(out, period{p.Name, []span{{p.Start, p.End}}})
 		}
 	}
-	limit := len(out) + maxPeriods
-	for _, f := range r.Faults {
-		if f.End > f.Start {
-			out = append(out, period{faultLabel(f), f.Start, f.End})
+	limit, places := len(out)+maxPeriods, map[string]int{}
+	add := func(id, name, repeated string, s span) {
+		entry := plan.EntryID(id)
+		switch i, known := places[entry]; {
+		case s.end <= s.start:
+		case known:
+			out[i].spans = append(out[i].spans, s)
+			out[i].name = fmt.Sprintf("%s %s, %d times", entry, repeated, len(out[i].spans))
+		default:
+			places[entry], out = len(out), append(out, period{name, []span{s}})
 		}
+	}
+	for _, f := range r.Faults {
+		add(f.ID, faultLabel(f), f.Kind, span{f.Start, f.End})
+	}
+	for _, e := range r.LoadEntries {
+		add(e.ID, e.Label(), cmp.Or(e.Name, plan.LoadKind), span{e.Start, e.End})
+	}
+	for _, a := range r.Actions {
+		add(a.ID, actionLabel(a), a.Kind, span{a.Start, a.End})
 	}
 	return out[:min(len(out), limit)], max(len(out)-limit, 0)
 }

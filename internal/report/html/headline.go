@@ -64,6 +64,8 @@ var reasonTexts = map[run.Reason]string{
 	run.FaultNotMet:     "no operation ran while a fault was active",
 	run.FaultNotHealed:  "a fault remained active after its end",
 	run.ResourceNotSeen: "a resource limit or link delay was not verified",
+	run.ActionNotSeen:   "an action had no verified effect",
+	run.ActionRejected:  "the store rejected an action",
 	run.FixNotSeen:      "a fix was not verified",
 	run.Unsteady:        "the baseline was not stable",
 	run.Undecided:       "the checker did not finish",

@@ -2,7 +2,6 @@ package html
 
 import (
 	"fmt"
-	"slices"
 
 	"brownout/internal/history"
 	"brownout/internal/quantity"
@@ -10,36 +9,44 @@ import (
 
 // An availability tracks the periods in which operations of one class were due but none succeeded.
 type availability struct {
-	what  string
-	done  []bool // in each hundredth of a second
-	due   []bool
-	count int64
+	what      string
+	done, due moments
+	count     int64
 }
 
 const (
 	moment = int64(10e6)  // ns
 	gap    = int64(250e6) // the shortest that is told
-	longGo = int64(1e6)   // moments: a run of longer than three hours is not watched to its end
+	longGo = int64(1e8)   // moments: 11 days
 )
 
 func (s *availability) add(op *history.Op) {
 	s.count++
-	set(&s.due, op.Due)
+	s.due.set(op.Due)
 	if op.Outcome == history.OK {
-		set(&s.done, op.Return)
+		s.done.set(op.Return)
 	}
 }
 
-func set(at *[]bool, ns int64) {
+// moments has a bit for each hundredth of a second.
+type moments struct {
+	bits []uint64
+	n    int // one more than the last that is set
+}
+
+func (m *moments) set(ns int64) {
 	i := max(ns, 0) / moment
 	if i >= longGo {
 		return
 	}
-	for int64(len(*at)) <= i {
-		*at = append(*at, false)
+	for int64(len(m.bits)) <= i/64 {
+		m.bits = append(m.bits, 0)
 	}
-	(*at)[i] = true
+	m.bits[i/64] |= 1 << (i % 64)
+	m.n = max(m.n, int(i)+1)
 }
+
+func (m *moments) has(i int) bool { return i < m.n && m.bits[i/64]&(1<<(i%64)) != 0 }
 
 // An Outage is an interval in which no operation of a class succeeded.
 type Outage struct {
@@ -53,23 +60,25 @@ func (s *availability) outages() (out []Outage) {
 	if s.count == 0 {
 		return nil
 	}
-	least := max(gap, 10*int64(len(s.due))*moment/s.count)
+	least := max(gap, 10*int64(s.due.n)*moment/s.count)
 	last, asked := -1, false
-	for i, done := range s.done {
-		if done {
+	for i := range s.done.n {
+		if s.done.has(i) {
 			if start, end := int64(last+1)*moment, int64(i)*moment; last >= 0 && asked && end-start >= least {
 				out = append(out, Outage{start, end, fmt.Sprintf("No %s succeeded for %s, starting at %s",
 					s.what, quantity.Time(end-start), quantity.At(start))})
 			}
 			last, asked = i, false
 		}
-		asked = asked || i < len(s.due) && s.due[i]
+		asked = asked || s.due.has(i)
 	}
-	if first := slices.Index(s.due[min(last+1, len(s.due)):], true); first >= 0 {
-		if start, end := int64(last+1+first)*moment, int64(len(s.due))*moment; end-start >= least {
-			text := fmt.Sprintf("No %s succeeded from %s to the end of the load", s.what, quantity.At(start))
-			out = append(out, Outage{start, end, text})
-		}
+	first := last + 1
+	for first < s.due.n && !s.due.has(first) {
+		first++
+	}
+	if start, end := int64(first)*moment, int64(s.due.n)*moment; end-start >= least {
+		text := fmt.Sprintf("No %s succeeded from %s to the end of the load", s.what, quantity.At(start))
+		out = append(out, Outage{start, end, text})
 	}
 	return out
 }

@@ -56,8 +56,11 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 		a.line.sum()
 		name := letter(i)
 		for _, f := range a.result.Faults {
-			if f.End > f.Start {
-				data.addFault(Band{seconds(f.Start - a.zero), seconds(f.End - a.zero), faultLabel(f), f.ID}, name)
+			b := Band{seconds(f.Start - a.zero), seconds(f.End - a.zero), faultLabel(f), f.ID}
+			if f.End > f.Start && len(data.Faults) > maxNamed { // it will have no label
+				data.Faults = append(data.Faults, b)
+			} else if f.End > f.Start {
+				data.addFault(b, name)
 			}
 		}
 		for _, m := range a.marks() {
@@ -71,6 +74,7 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 			lacks = append(lacks, fmt.Sprintf("%s lacks %s. %s.", name, g.Lacks, g.Why))
 		}
 	}
+	data.Faults, data.Marks = thinBands(data.Faults, data.End-data.Start), thinMarks(data.Marks)
 	slices.SortStableFunc(data.Marks, func(a, b Mark) int { return cmp.Compare(a.At, b.At) })
 	data.Charts = besideCharts(all, before)
 	return data, lacks, nil

@@ -2,7 +2,6 @@ package html
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -104,6 +103,7 @@ func readEvents(fsys fs.FS) ([]run.Event, error) {
 func (r *record) unjudged() run.Result {
 	m := r.manifest
 	res := run.Result{Run: m.Run, Scenario: m.Scenario, Seed: m.Seed, Target: m.Target}
+	places := map[string]int{} // in res.Faults
 	for _, e := range r.events {
 		switch e.Type {
 		case run.PhaseStarted:
@@ -112,10 +112,11 @@ func (r *record) unjudged() run.Result {
 			}
 			res.Phases = append(res.Phases, run.Phase{Name: e.Phase, Start: e.T, End: e.T})
 		case run.FaultFired:
+			places[e.Fault] = len(res.Faults)
 			res.Faults = append(res.Faults, run.Fault{ID: e.Fault, Kind: e.Kind, Nodes: e.Nodes, Provider: e.Provider, Requested: e.Requested, Bit: run.BitUnmeasured, Start: e.T, Healed: run.HealedNo, Recovery: -1})
 		case run.FaultMeasured, run.FaultHealed, run.FaultVerified:
-			i := slices.IndexFunc(res.Faults, func(f run.Fault) bool { return f.ID == e.Fault })
-			if i < 0 {
+			i, fired := places[e.Fault]
+			if !fired {
 				continue
 			}
 			f := &res.Faults[i]
@@ -185,8 +186,17 @@ func eachOp(fsys fs.FS, take func(*history.Op)) error {
 func readHistory(fsys fs.FS, name string, take func(*history.Op)) error {
 	err := history.EachInFile(fsys, name, take)
 	if errors.Is(err, history.ErrTorn) {
-		b, _ := fs.ReadFile(fsys, name) // err already reports the file as damaged
-		for op, bad := range history.ReadSpool(bytes.NewReader(b), int64(len(b))) {
+		f, failed := fsys.Open(name)
+		if failed != nil {
+			return err
+		}
+		defer f.Close()
+		at, ok := f.(io.ReaderAt)
+		st, failed := f.Stat()
+		if !ok || failed != nil {
+			return err
+		}
+		for op, bad := range history.ReadSpool(at, st.Size()) {
 			if bad != nil {
 				break
 			}

@@ -66,6 +66,10 @@ var signals = []signal{
 		"raft_applied_index", "raft_applied_index", 60,
 	},
 	{
+		"behind", "Replication lag", "behind the leader, in the store's own unit", "count", run.ReplicationSource, highest,
+		run.ReplicationLag, "", 60,
+	},
+	{
 		"memory", "Memory pressure", "share of time in which some threads stalled on memory", "share", run.CgroupSource,
 		rate, run.MemorySome, "", 0.01,
 	},
@@ -102,28 +106,23 @@ const smallCharts = 120
 
 func readTracks(fsys fs.FS, end int64) (*tracks, error) {
 	t := &tracks{width: max(end/smallCharts, 2e8), of: map[trackKey]track{}}
-	type metric struct{ source, name string }
-	wanted := map[metric]int{} // 1: take its last value, 2: its highest, -1: not
-	err := run.EachValue(fsys, func(v run.Value) {
-		if v.T < 0 || v.T > end+t.width || v.Node == run.HostSource || v.Node == "client" {
-			return
+	err := run.ReadSeries(fsys, func(id run.Series) run.Sink {
+		how := howTaken(id.Source, id.Name)
+		if how < 0 || id.Node == run.HostSource || id.Node == "client" {
+			return nil
 		}
-		how, known := wanted[metric{v.Source, v.Name}]
-		if !known {
-			how = howTaken(v.Source, v.Name)
-			wanted[metric{v.Source, v.Name}] = how
-		}
-		if how < 0 {
-			return
-		}
-		k := trackKey{v.Node, v.Source, v.Name}
-		line := t.of[k]
-		if line == nil {
-			line = make(track, end/t.width+2)
-			t.of[k] = line
-		}
-		if at := &line[v.T/t.width]; how == 1 || at.t == 0 || v.V > at.v {
-			*at = reading{max(v.T, 1), v.V}
+		var line track
+		return func(at int64, v float64) {
+			if at < 0 || at > end+t.width {
+				return
+			}
+			if line == nil {
+				line = make(track, end/t.width+2)
+				t.of[trackKey{id.Node, id.Source, id.Name}] = line
+			}
+			if r := &line[at/t.width]; how == 1 || r.t == 0 || v > r.v {
+				*r = reading{max(at, 1), v}
+			}
 		}
 	})
 	for k := range t.of {
@@ -135,6 +134,7 @@ func readTracks(fsys fs.FS, end int64) (*tracks, error) {
 	return t, err
 }
 
+// howTaken returns 1 if a slice takes a metric's last value, 2 for its highest, and -1 if no signal uses it.
 func howTaken(source, name string) int {
 	for _, s := range signals {
 		if s.source == source && (matches(s.of, name) || s.per != "" && s.per == name) {
@@ -164,7 +164,12 @@ func (t *tracks) rows() (rows []Row, charts []Chart, quiet, unknown []string) {
 	for i := range n {
 		x = append(x, seconds(int64(i)*t.width+t.width/2))
 	}
+	measured := map[string]bool{} // by title; of two sources of a signal, the first one counts
 	for _, s := range signals {
+		if measured[s.title] {
+			continue
+		}
+		unknown = slices.DeleteFunc(unknown, func(title string) bool { return title == s.title })
 		row := Row{Title: s.title, Help: s.help}
 		var of []Chart
 		top, known := 0.0, false
@@ -180,7 +185,7 @@ func (t *tracks) rows() (rows []Row, charts []Chart, quiet, unknown []string) {
 			lines := []Line{{Text: s.title, Colour: ink, Values: values}}
 			of = append(of, Chart{ID: id, Unit: s.unit, Over: "time", Small: true, X: x, Lines: lines})
 		}
-		switch {
+		switch measured[s.title] = known; {
 		case !known:
 			unknown = append(unknown, s.title)
 			continue

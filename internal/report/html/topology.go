@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -111,16 +112,18 @@ func (r *record) diagrams() (out []diagram, omitted int) {
 		return nil, 0
 	}
 	names = append([]string{clientNode}, names...)
-	var faults []run.Fault
+	moved := map[string][]string{} // nodes to which a fault followed its role
+	for _, e := range r.events {
+		if e.Type == run.FaultChanged {
+			moved[e.Fault] = append(moved[e.Fault], e.Nodes...)
+		}
+	}
+	var faults, entries []run.Fault // first repetitions, and all under the ids of those
 	for _, f := range r.result.Faults {
 		if f.End <= f.Start {
 			continue
 		}
-		for _, e := range r.events {
-			if e.Type == run.FaultChanged && e.Fault == f.ID { // it followed its role to other nodes
-				f.Nodes = slices.Concat(f.Nodes, e.Nodes)
-			}
-		}
+		f.Nodes = slices.Concat(f.Nodes, moved[f.ID])
 		for _, place := range f.Nodes {
 			for name := range strings.SplitSeq(place, ">") {
 				if !slices.Contains(names, name) {
@@ -128,11 +131,14 @@ func (r *record) diagrams() (out []diagram, omitted int) {
 				}
 			}
 		}
-		faults = append(faults, f)
+		if plan.EntryID(f.ID) == f.ID {
+			faults = append(faults, f)
+		}
+		entries = append(entries, run.Fault{ID: plan.EntryID(f.ID), Nodes: f.Nodes})
 	}
-	all := draw(names[:min(len(names), maxDrawn)], faults, r.leadersAt(0))
+	all := draw(names[:min(len(names), maxDrawn)], entries, r.leadersAt(0))
 	all.Title = "All faults"
-	if len(faults) == 0 {
+	if len(entries) == 0 {
 		all.Title = "No fault was injected"
 	}
 	if len(names) > maxDrawn {
@@ -143,7 +149,7 @@ func (r *record) diagrams() (out []diagram, omitted int) {
 		d.Title, d.Note = faultLabel(f), quantity.At(f.Start)+" to "+quantity.At(f.End)
 		out = append(out, d)
 	}
-	if len(faults) == 1 && all.Note == "" {
+	if len(entries) == 1 && len(faults) == 1 && all.Note == "" {
 		return out, 0
 	}
 	return append([]diagram{all}, out...), len(faults) - len(out)

@@ -60,6 +60,9 @@ func trust(r run.Result) (out []Fact) {
 		}
 		out = append(out, Fact{sign, "link emulator", text})
 	}
+	for _, x := range r.Resources {
+		out = append(out, Fact{mark(x.Verified), text.ResourceName(x), x.Why})
+	}
 	if o := r.Overhead; o != nil {
 		out = append(out, Fact{mark("ok"), "CPU overhead", allOf(text.OverheadWords(*o), text.OverheadParts(*o))})
 	}

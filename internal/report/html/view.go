@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
@@ -51,7 +52,8 @@ type view struct {
 	Trust      []Fact
 	Limits     []string
 	File       string // the scenario's
-	Repaired   []Fact
+	Entries    []factList
+	Recovered  []string // the class of the recovery
 
 	About    about
 	Diagrams []diagram
@@ -59,7 +61,7 @@ type view struct {
 	Errors   bool       // some operation failed or has an unknown outcome
 	Events   []eventRow
 	Logs     *logView
-	Omitted  struct{ Diagrams, Medians, Journeys, Events int }
+	Omitted  struct{ Diagrams, Medians, Journeys, Events, Faults, Slowdowns, Outages int }
 	logs     *logs
 }
 
@@ -73,7 +75,7 @@ func (v *view) Sections() (out []section) {
 			out = append(out, section{id, title})
 		}
 	}
-	add("first", "Overview", v.Charted || len(v.Expected)+len(v.Broken)+len(v.Repaired) > 0)
+	add("first", "Overview", v.Charted || len(v.Expected)+len(v.Broken)+len(v.Entries) > 0)
 	add("topology", "Topology", len(v.Diagrams) > 0)
 	add("diagnosis", "Diagnosis", len(v.Diagnosis.Slow) > 0)
 	add("stages", "Requests", len(v.Stages)+len(v.Medians) > 0)
@@ -92,14 +94,25 @@ func (v *view) Has(id string) bool {
 	return slices.ContainsFunc(v.Sections(), func(s section) bool { return s.ID == id })
 }
 
-// During names the faults that were active for a good part of a slowdown, for its heading.
+// During names the faults, load entries and actions that were active for much of a slowdown.
 func (v *view) During(t run.SlowTime) string {
 	var ids []string
-	for _, f := range v.Faults {
-		if common := min(f.End, t.End) - max(f.Start, t.Start); 2*common > min(f.End-f.Start, t.End-t.Start) &&
-			common > 0 {
-			ids = append(ids, f.ID)
+	add := func(id string, start, end int64) {
+		if common := min(end, t.End) - max(start, t.Start); common > 0 && 2*common > min(end-start, t.End-t.Start) {
+			ids = append(ids, id)
 		}
+	}
+	for _, f := range v.Faults {
+		add(f.ID, f.Start, f.End)
+	}
+	for _, e := range v.LoadEntries {
+		add(e.ID, e.Start, e.End)
+	}
+	for _, a := range v.Actions {
+		add(a.ID, a.Start, a.End)
+	}
+	if len(ids) > maxListed {
+		ids = append(ids[:maxListed], "…")
 	}
 	return strings.Join(ids, ", ")
 }
@@ -120,6 +133,7 @@ var funcs = template.FuncMap{
 	"least":    func(a, b int) int { return min(a, b) },
 	"target":   targetWords,
 	"place":    placeOf,
+	"entry":    plan.EntryID,
 	"effect":   text.Effect,
 	"increase": func(s run.Signal) bool { return s.Before == 0 && strings.HasPrefix(s.Name, "stage ") }, // in older results
 }
@@ -191,17 +205,21 @@ func (r *record) view() (*view, Charts) {
 	v := &view{
 		Result: res, Manifest: r.manifest, Started: started(r.manifest), Headline: headline(res),
 		Cause: cause(res.Verdict, res.Diagnosis), Next: text.Next(res),
-		Repaired: repaired(res), Trust: trust(res), Limits: limits(r.manifest, res),
+		Entries: entryLists(res), Recovered: text.RecoveryLines(res.Recovery),
+		Trust: trust(res), Limits: limits(r.manifest, res),
 		Notes: text.Notes(res), Measured: text.Measured(res), Summarized: text.Summarized(res),
 	}
 	v.Worst, v.Others = worstOf(res.Diagnosis.Slow, res.Diagnosis.Text)
+	v.Others, v.Omitted.Slowdowns = shortlist(v.Others, func(t run.SlowTime) int64 { return t.Start - t.End })
 	for _, e := range res.Expectations {
 		if e.Verdict == run.Pass {
 			v.Met++
 		}
 		v.Expected = append(v.Expected, expected{e, gaugeOf(e), guarantees[e.Text]})
 	}
-	for _, f := range res.Faults {
+	var listed []run.Fault
+	listed, v.Omitted.Faults = shortlist(res.Faults, faultRank)
+	for _, f := range listed {
 		v.Broken = append(v.Broken, newFaultView(f))
 	}
 	c := clients{
@@ -245,16 +263,17 @@ func (r *record) view() (*view, Charts) {
 	)
 	c.line.finish()
 	v.Charted = len(c.line.slices) > 0
-	v.Outages = slices.Concat(c.writes.outages(), c.reads.outages())
-	data := Charts{End: seconds(end), Phases: []Band{}, Faults: []Band{}, Marks: append([]Mark{}, r.marks()...), Charts: clientCharts(res, c.line)} // no list is null
-	data.Marks = slices.DeleteFunc(data.Marks, func(m Mark) bool { return m.At > data.End })
+	v.Outages, v.Omitted.Outages = shortlist(slices.Concat(c.writes.outages(), c.reads.outages()),
+		func(o Outage) int64 { return o.Start - o.End })
+	data := Charts{ // no list is null
+		End: seconds(end), Phases: []Band{}, Faults: bands(res, end), Marks: append([]Mark{}, r.marks()...),
+		Charts: clientCharts(res, c.line),
+	}
+	data.Marks = thinMarks(slices.DeleteFunc(data.Marks, func(m Mark) bool { return m.At > data.End }))
+	v.About, v.Errors = readAbout(r.fsys), c.errors
+	addPlanned(&data.Charts[1], v.About.Load, res, c.line)
 	for _, p := range res.Phases {
 		data.Phases = append(data.Phases, Band{Start: seconds(p.Start), End: seconds(p.End), Text: p.Name})
-	}
-	for _, f := range res.Faults {
-		if f.End > f.Start {
-			data.Faults = append(data.Faults, Band{seconds(f.Start), seconds(f.End), faultLabel(f), f.ID})
-		}
 	}
 	for _, chart := range c.distribution.charts() {
 		v.Spreads = append(v.Spreads, chart.ID)
@@ -272,7 +291,6 @@ func (r *record) view() (*view, Charts) {
 			data.Charts = append(data.Charts, chart)
 		}
 	}
-	v.About, v.Errors = readAbout(r.fsys), c.errors
 	v.Medians = c.medians.table(slices.Sorted(slices.Values(c.line.kinds)))
 	v.Events, v.Omitted.Events = eventRows(r.events)
 	if v.logs != nil {

@@ -49,9 +49,9 @@ func Line(e run.Event) string {
 		return fmt.Sprintf("▲ %s %s  removed", e.Fault, e.Kind)
 	case run.FaultVerified:
 		return fmt.Sprintf("  %s %s  %s: %s", e.Fault, e.Kind, text.Heal(e.Healed), e.Text)
-	case run.FixApplied:
+	case run.FixApplied, run.ActionStarted:
 		return fmt.Sprintf("◆ %s %s  %s  %s", e.Fix, e.Kind, nodes, Dose(e.Requested))
-	case run.FixMeasured:
+	case run.FixMeasured, run.ActionEnded:
 		return fmt.Sprintf("  %s %s  %s: %s", e.Fix, e.Kind, text.Effect(e.Bit), e.Text)
 	case run.FaultFailed, run.RoleMoved:
 		return fmt.Sprintf("! %s %s  %s", e.Fault, e.Kind, e.Text)
@@ -69,6 +69,12 @@ func Line(e run.Event) string {
 			return fmt.Sprintf("node %s    stopped: %s", e.Node, firstLine(e.Text))
 		}
 		return fmt.Sprintf("! node %s exited unexpectedly: %s", e.Node, firstLine(e.Text))
+	case run.MemberChanged:
+		return fmt.Sprintf("node %s    %s", e.Node, e.Kind)
+	case run.ResourceMeasured:
+		return fmt.Sprintf("resource   %s on %s  %s: %s", e.Kind, nodes, text.Effect(e.Bit), e.Text)
+	case run.SpaceShort:
+		return "! disk     " + e.Text
 	case run.TestbedFailed:
 		return "! testbed  " + e.Text
 	case run.StoreFailed:

@@ -208,14 +208,15 @@ func (m *Model) layout(height int) layout {
 
 // atOnce is how many faults are active at once, at most.
 func atOnce(fs []plan.Fault) (most int) {
+	var starts, ends []time.Duration
 	for _, f := range fs {
-		n := 0
-		for _, g := range fs {
-			if g.Start <= f.Start && (g.End > f.Start || g.Start == f.Start) {
-				n++
-			}
-		}
-		most = max(most, n)
+		starts, ends = append(starts, f.Start), append(ends, max(f.End, f.Start+1))
+	}
+	slices.Sort(starts)
+	slices.Sort(ends)
+	for i, start := range starts {
+		over, _ := slices.BinarySearch(ends, start+1)
+		most = max(most, i+1-over)
 	}
 	return most
 }

@@ -1,0 +1,68 @@
+package html
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/report/text"
+	"brownout/internal/run"
+)
+
+// A factList is a titled list of a timeline's entries.
+type factList struct {
+	Title   string
+	Facts   []Fact
+	Omitted int
+}
+
+// entryLists returns the load entries, actions and fixes, each if the run has any.
+func entryLists(res run.Result) (out []factList) {
+	load, actions := factList{Title: "Load"}, factList{Title: "Actions"}
+	entries, omitted := shortlist(res.LoadEntries, func(e run.LoadEntry) int64 {
+		return entryRank(e.ID, e.Verified == run.BitYes, e.Recovery)
+	})
+	for _, e := range entries {
+		when := fmt.Sprintf("at %s for %s", quantity.At(e.Start), quantity.Time(e.End-e.Start))
+		load.Facts = append(load.Facts,
+			Fact{mark(e.Verified), e.Label() + ": " + e.Requested, allOf(when, text.LoadMeasured(e))})
+	}
+	load.Omitted = omitted
+	acted, omitted := shortlist(res.Actions, func(a run.Action) int64 {
+		return entryRank(a.ID, a.Verified == run.BitYes, max(a.Done-a.Start, 0))
+	})
+	for _, a := range acted {
+		actions.Facts = append(actions.Facts,
+			Fact{mark(a.Verified), a.ID + " " + text.Acted(a), allOf(text.ActionOutcome(a), text.ActionImpact(a))})
+	}
+	actions.Omitted = omitted
+	for _, l := range []factList{load, actions, {Title: "Fixes", Facts: repaired(res)}} {
+		if len(l.Facts) > 0 {
+			out = append(out, l)
+		}
+	}
+	return out
+}
+
+func actionLabel(a run.Action) string {
+	return strings.TrimSpace(a.ID + " " + a.Kind + " " + placeOf(a.Nodes))
+}
+
+// addPlanned draws the rate of a plan with load entries on the throughput chart, beside the offered one.
+func addPlanned(rate *Chart, load plan.Load, res run.Result, t *timeline) {
+	if len(load.Entries) == 0 || len(res.Phases) == 0 {
+		return
+	}
+	end := time.Duration(res.Phases[len(res.Phases)-1].End)
+	width, planned := time.Duration(t.width), make(Numbers, len(t.slices))
+	schedule := load.Calibrated(res.Load.MaxPerS).Schedule(0)
+	for slot := schedule.Next(); slot.Start < end; slot = schedule.Next() {
+		for i := slot.Start / width; i*width < slot.End && int(i) < len(planned); i++ {
+			planned[i] += slot.Rate * float64(min(slot.End, (i+1)*width)-max(slot.Start, i*width)) / float64(width)
+		}
+	}
+	rate.Lines[1].Text = "offered"
+	rate.Lines = append(rate.Lines, Line{Text: "requested", Colour: brown, Dash: 2, Values: planned})
+}
