@@ -90,6 +90,8 @@ func (o *Observed) addedDelays(s span, q float64) map[pair]float64 {
 		grown := 0.0
 		if v := l.delay.within(s.from, s.to); len(v) > 0 {
 			grown = max(0, stats.UpperQuantile(v, q)-o.calm[l.from+">"+l.to])
+		} else if sent, known := l.sent.grown(s.from, s.to); known && sent < 2 {
+			continue // a large cluster probes its links in turn
 		}
 		p := pairOf(l.from, l.to)
 		out[p] = max(out[p], grown)

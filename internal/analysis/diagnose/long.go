@@ -91,9 +91,9 @@ func (s *soak) step() {
 	}
 	var busy []span
 	for _, t := range found {
-		if t.Start < settled {
+		if t.Start < settled && t.End > s.settled+lookFor { // else it lies in the carried baseline
 			s.record(t)
-			busy = append(busy, span{t.Start, t.End + margin})
+			busy = append(busy, span{max(t.Start, s.settled+margin), t.End + margin}) // which must not erode
 		}
 	}
 	s.keepCalm(complement(span{o.start, settled}, busy), settled)
@@ -143,9 +143,6 @@ func (s *soak) window() *Observed {
 
 // record adds a slowdown, or extends the one that it continues from the previous step.
 func (s *soak) record(t run.SlowTime) {
-	if t.End <= s.settled+lookFor {
-		return // it lies in the carried baseline
-	}
 	for i := len(s.slow) - 1; i >= 0 && s.slow[i].End > s.settled; i-- {
 		was := &s.slow[i]
 		if t.Start > was.End || !sameCause(*was, t) && t.End > was.End+mergeGap {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -118,6 +119,7 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 	}
 	o.stood = map[string][]run.StoodData{}
 	o.auxiliary = map[string]string{}
+	members := memberships(events)
 	for _, e := range events {
 		if e.Type == run.NonReplica {
 			o.auxiliary[e.Node] = e.Group
@@ -132,9 +134,35 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 		if err != nil {
 			return err
 		}
-		o.stood[e.Node] = append(o.stood[e.Node], d)
+		if d.How != run.NodeDown || len(members) == 0 || e.Node == "" {
+			o.stood[e.Node] = append(o.stood[e.Node], d)
+			continue
+		}
+		for _, m := range members[e.Node] { // a spare or a removed node is not down
+			if part := d; m.common(span{d.Start, d.End}) > 0 {
+				part.Start, part.End = max(d.Start, m.from), min(d.End, m.to)
+				o.stood[e.Node] = append(o.stood[e.Node], part)
+			}
+		}
 	}
 	return nil
+}
+
+// memberships returns for each node the times from its start until it left the cluster.
+func memberships(events []run.Event) map[string][]span {
+	const never = math.MaxInt64
+	members := map[string][]span{}
+	for _, e := range events {
+		times := members[e.Node]
+		member := len(times) > 0 && times[len(times)-1].to == never
+		switch changed := e.Type == run.MemberChanged; {
+		case !member && (e.Type == run.NodeStarted || changed && e.Kind == run.MemberJoined):
+			members[e.Node] = append(times, span{e.T, never})
+		case member && changed && (e.Kind == run.MemberLeaving || e.Kind == run.MemberRemoved):
+			times[len(times)-1].to = e.T
+		}
+	}
+	return members
 }
 
 // stoodFor is the share of a look in which a node was in one of some ways.

@@ -1,0 +1,129 @@
+package diagnose
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// soakOf returns a run in which n1, the leader, has a slow disk in some spans.
+func soakOf(length int64, slow []span) (fstest.MapFS, *history.Table) {
+	const second = int64(1e9)
+	rng := rand.New(rand.NewPCG(1, 2))
+	in := func(at int64) bool {
+		return slices.ContainsFunc(slow, func(s span) bool { return s.from <= at && at < s.to })
+	}
+	var telemetry []byte
+	var took [3]int64
+	for at := int64(0); at <= length; at += second / 4 {
+		for node := range took {
+			if took[node] += 5 * (5e5 + rng.Int64N(5e5)); node == 0 && in(at) {
+				took[node] += 5 * 2e7
+			}
+			telemetry = fmt.Appendf(telemetry, `{"t_ns":%d,"node":"n%d","source":"device",`+
+				`"values":{"fsync_count":%d,"fsync_ns":%d}}`+"\n", at, node+1, at/(second/20), took[node])
+		}
+	}
+	table := &history.Table{}
+	for i := range length / (second / 100) {
+		at := i * second / 100
+		op := history.Op{ID: i, Kind: history.Get, Outcome: history.OK, Due: at, Call: at}
+		if op.Return = at + 1e6 + rng.Int64N(3e5); i%2 == 1 {
+			op.Kind, op.Return = history.Put, op.Return+2e7*int64(btoi(in(at)))
+		}
+		table.Add(&op)
+	}
+	return fstest.MapFS{
+		run.TelemetryFile: {Data: telemetry},
+		run.EventsFile:    {Data: []byte(`{"t_ns":0,"type":"leader","node":"n1","data":{"term":1}}` + "\n")},
+	}, table
+}
+
+// TestALongRunHasEachSlowdownOnce: the steps neither split nor lose one, and a long one never becomes the baseline.
+func TestALongRunHasEachSlowdownOnce(t *testing.T) {
+	const length = longRun + 30e9
+	var repeated []span
+	for at := int64(10e9); at < length-15e9; at += 13e9 {
+		repeated = append(repeated, span{at, at + 4e9})
+	}
+	for name, want := range map[string][]span{
+		"none": nil, "repeated": repeated, "most of the run": {{12e9, length - 20e9}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			files, table := soakOf(length, want)
+			defer table.Close()
+			got := Of(files, table, Options{}).Slow
+			if len(got) != len(want) {
+				t.Errorf("%d slowdowns, want %d", len(got), len(want))
+			}
+			near := func(a, b int64) bool { return max(a-b, b-a) <= 1e9 }
+			for i, s := range got[:min(len(got), len(want))] {
+				if !near(s.Start, want[i].from) || !near(s.End, want[i].to) || s.Answer != run.Named ||
+					s.Suspects[0].Culprit != run.CulpritDisk || s.Suspects[0].Node != "n1" {
+					t.Fatalf("from %d to %d: %s; want the disk of n1 in %v", s.Start, s.End, s.Text, want[i])
+				}
+			}
+		})
+	}
+}
+
+// TestEveryMetricThatIsReadIsKept guards the list of used metrics against a new signal.
+func TestEveryMetricThatIsReadIsKept(t *testing.T) {
+	files, _ := filepath.Glob("*.go")
+	metric := regexp.MustCompile(`"((?:host|cgroup|io|sched|tcp|runtime|disk|threads|device|replication)\.\w+)"`)
+	for _, name := range files {
+		source, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range metric.FindAllStringSubmatch(string(source), -1) {
+			if !strings.HasSuffix(name, "_test.go") && !slices.Contains(used, m[1]) {
+				t.Errorf("%s reads %s, which is not in used", name, m[1])
+			}
+		}
+	}
+}
+
+func TestRankedAgreesWithSorting(t *testing.T) {
+	rng := rand.New(rand.NewPCG(3, 4))
+	for range 500 {
+		v, distinct := make([]int64, fewest+rng.IntN(300)), 1+rng.Int64N(1<<rng.IntN(12))
+		for i := range v {
+			v[i] = rng.Int64N(distinct)
+		}
+		k, sorted := rng.IntN(len(v)), slices.Sorted(slices.Values(v))
+		if got := ranked(v, k); got != float64(sorted[k]) {
+			t.Fatalf("rank %d of %v is %v", k, sorted, got)
+		}
+	}
+}
+
+func TestANodeOutsideTheClusterIsNotDown(t *testing.T) {
+	down := func(node string, from, to int) string {
+		return fmt.Sprintf(`{"t_ns":%d,"type":"node.stood","node":%q,"data":{"how":%q,"start_ns":%d,"end_ns":%[1]d}}`,
+			to, node, run.NodeDown, from)
+	}
+	var o Observed
+	if err := o.readEvents(View(fstest.MapFS{run.EventsFile: {Data: []byte(strings.Join([]string{
+		`{"t_ns":-5,"type":"node.started","node":"n1"}`, `{"t_ns":40,"type":"node.started","node":"n4"}`,
+		`{"t_ns":60,"type":"member","node":"n1","kind":"removed"}`,
+		down("n1", 10, 20), down("n1", 61, 99), down("n4", 0, 40), down("n4", 70, 80), down("n5", 0, 99),
+	}, "\n"))}})); err != nil {
+		t.Fatal(err)
+	}
+	for node, want := range map[string]float64{"n1": 0.1, "n4": 0.1, "n5": 0} {
+		if got := (window{o: &o, node: node, to: 100}).stoodFor(run.NodeDown); got != want {
+			t.Errorf("%s was down for %v of the time, want %v", node, got, want)
+		}
+	}
+}
