@@ -21,7 +21,7 @@ type Space struct {
 // Sizes in bytes, from runs of three nodes at 400 to 3000 operations a second.
 const (
 	historyPerOp     = 185
-	telemetryPerNode = 40e3 // each second
+	telemetryPerNode = 25e3 // each second
 	tracePerOp       = 15   // on each node
 	maxTraces        = 1 << 30
 	entryOverhead    = 100      // of a write in a node's log or state, beside its value
@@ -45,6 +45,11 @@ func (p *Plan) Space() Space {
 	s.Ops, writes, written, s.Guessed = l.volume(length)
 	keys := min(float64(l.Keys), writes)
 	state := keys * written / max(writes, 1)
+	if l.Preload {
+		keys = float64(l.Keys)
+		loaded := keys * float64(l.ValueSize+entryOverhead)
+		state, written, s.Ops = max(state, loaded), written+loaded, s.Ops+keys
+	}
 	s.History = (s.Ops + keys) * historyPerOp // with the final reads
 	boxes := 0
 	for _, g := range p.Target.NodeGroups() {

@@ -20,6 +20,7 @@ func TestReadRefusesOtherFiles(t *testing.T) {
 
 func FuzzRead(f *testing.F) {
 	f.Add([]byte("{\"format\":\"" + Format + "\"}\n" + string((&Record{Kind: Store, T: [9]int64{1}}).Append(nil))))
+	f.Add(AppendBlock([]byte("{\"format\":\""+Packed+"\"}\n"), Record{Kind: Request, A: 7, T: [9]int64{1, 0, 3}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		n := 0
 		_ = Read(bytes.NewReader(b), func(h *Header, r *Record) {
@@ -28,7 +29,7 @@ func FuzzRead(f *testing.F) {
 			}
 			n++
 		})
-		if n > len(b)/Size {
+		if n > len(b)/8 { // the least size of a packed record
 			t.Fatalf("%d records in %d bytes", n, len(b))
 		}
 	})

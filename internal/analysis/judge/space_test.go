@@ -1,0 +1,45 @@
+package judge
+
+import (
+	"testing"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+func TestAFullDiskIsNotTheStoresFailure(t *testing.T) {
+	crash := func(at int64) func(*story) {
+		return func(st *story) {
+			st.add(run.Event{T: at, Type: run.NodeExited, Node: "n1", Text: "exit 1", Data: run.Pack(run.ExitData{})})
+		}
+	}
+	phantom := func(st *story) {
+		for i := range st.ops {
+			if op, never := &st.ops[i], "v99999"; op.Kind == history.Get && op.Due > 2*s {
+				op.Result = &never
+				return
+			}
+		}
+	}
+	for _, tt := range []struct {
+		name    string
+		stopped bool
+		spoil   func(*story)
+		want    run.Reason
+	}{
+		{"stopped", true, func(*story) {}, run.DiskFull},
+		{"low and harmless", false, func(*story) {}, run.Held},
+		{"a crash just before it was noticed", false, crash(9*s - 100*ms), run.DiskFull},
+		{"an earlier crash", true, crash(8 * s), run.NodeEnded},
+		{"a violation", true, phantom, run.NotLinearizable},
+	} {
+		st := healthy()
+		st.add(run.Event{T: 9 * s, Type: run.SpaceShort, Text: "full", Data: run.Pack(run.SpaceData{
+			Within: 200 * ms, Stopped: tt.stopped,
+		})})
+		tt.spoil(st)
+		if res := judged(t, st.files(t)); res.Reason != tt.want || res.HiddenReason != "" {
+			t.Errorf("%s: %s, hiding %q: %s; want %s", tt.name, res.Reason, res.HiddenReason, res.Why, tt.want)
+		}
+	}
+}
