@@ -140,7 +140,7 @@ type Expectation struct {
 	Verdict  Verdict  `json:"verdict"`
 	Observed *float64 `json:"observed,omitempty"`
 	Limit    *float64 `json:"limit,omitempty"`
-	Unit     string   `json:"unit,omitempty"`   // x, %, ns, per_s, count
+	Unit     string   `json:"unit,omitempty"`   // x, %, ns, per_s, count, bytes, bytes_per_s
 	Reason   Reason   `json:"reason,omitempty"` // set if the verdict is inconclusive
 	Why      string   `json:"why"`
 }

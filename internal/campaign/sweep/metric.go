@@ -163,6 +163,11 @@ func (d *Design) checkOperations() error {
 		for _, m := range sc.Workload.Mix {
 			sent[m.Kind] = sent[m.Kind] || m.P > 0
 		}
+		for _, e := range sc.Timeline.Load {
+			for _, m := range e.Mix {
+				sent[m.Kind] = sent[m.Kind] || m.P > 0
+			}
+		}
 	}
 	words := append([]scenarios.Words{d.Sweep.Until}, d.Sweep.Limits...)
 	words = slices.DeleteFunc(words, func(w scenarios.Words) bool { return asksForMap(w.Text) })

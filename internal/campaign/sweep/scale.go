@@ -25,6 +25,7 @@ var scales = []scale{
 	number("percent", quantity.ParsePercent, quantity.Percent),
 	{"per_s", func(s string) (float64, error) { r, err := quantity.ParseRate(s); return r.PerS, err }, quantity.PerSecond},
 	{"percent_of_max", func(s string) (float64, error) { r, err := quantity.ParseRate(s); return r.OfMax, err }, func(v float64) string { return quantity.Rate{OfMax: v}.String() }},
+	{"factor", quantity.ParseFactor, func(v float64) string { return quantity.Digits(v) + "x" }},
 }
 
 // parseNumber reads a plain number, or a count such as 10k.

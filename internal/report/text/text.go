@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/analysis/expect"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/workload/catalog"
@@ -89,6 +90,8 @@ func Quantity(v float64, unit string) string {
 		return quantity.Digits(v) + "x"
 	case "per_s":
 		return quantity.Digits(v) + "/s"
+	case "bytes", "bytes_per_s":
+		return expect.Show(v, unit)
 	case "count":
 		return quantity.Digits(v)
 	}
