@@ -6,78 +6,76 @@ import (
 	"time"
 
 	"brownout/internal/history"
-	"brownout/internal/plan"
+	"brownout/internal/workload/catalog"
 )
 
-// A caller is a client at work.
+// An attempt is one request of an operation.
+type attempt struct {
+	item
+	slot      int // of its client
+	req       history.Request
+	call, ret time.Duration
+	rep       history.Reply
+}
+
+// A caller turns planned operations into requests, and their replies into the history.
 type caller struct {
 	*load
-	slot                  int
 	op                    history.Op // the latest, which points to the texts below
 	value, expect, result string
 }
 
 // work is one client. It begins nothing after ctx's end.
 func (l *load) work(ctx context.Context, slot int) {
-	c := &caller{load: l, slot: slot}
+	c, a := &caller{load: l}, &attempt{slot: slot}
 	if l.spec.Load.Closed {
-		c.closedLoop(ctx)
+		c.closedLoop(ctx, a)
 		return
 	}
 	for it, more := <-l.queue.inbox[slot]; more; it, more = l.queue.next(slot, l.clock.Now()) {
-		l.raise(it.row.Op)
-		req, call := c.prepare(it.row), l.clock.Now()
-		if ctx.Err() != nil {
-			c.op.Due, c.op.Call, c.op.Return = int64(it.due), int64(call), int64(call)
-			c.op.Outcome, c.op.Error = history.Fail, "not sent: the load ended before a client was free"
-			l.unsent.Add(1)
-			l.logs[slot].Add(&c.op)
+		if it.begun != nil {
+			*a = *it.begun
+		} else if c.prepare(a, it); ctx.Err() != nil {
+			c.unsend(a)
 			continue
+		} else {
+			c.begin(a)
 		}
-		l.lateBy(it, call)
-		c.send(req, it.due, call)
-		c.again(ctx, it.row)
+		l.lateBy(a.item, a.call)
+		c.complete(ctx, a)
 	}
 }
 
-func (c *caller) closedLoop(ctx context.Context) {
+func (c *caller) closedLoop(ctx context.Context, a *attempt) {
 	if sleepUntil(ctx, c.clock.Time(c.spec.Start)) != nil {
 		return
 	}
 	for {
-		c.rest(ctx, c.slot)
+		c.rest(ctx, a.slot)
 		row, more := c.take(ctx)
 		if !more {
 			return
 		}
-		c.raise(row.Op)
-		req, call := c.prepare(row), c.clock.Now()
-		c.send(req, call, call)
-		c.again(ctx, row)
+		c.prepare(a, item{row: row})
+		c.begin(a)
+		a.due = a.call
+		c.complete(ctx, a)
 	}
 }
 
-// prepare makes an operation of a planned one.
-func (c *caller) prepare(row plan.Row) history.Request {
-	padding := c.spec.padding()
-	c.op = history.Op{ID: row.Op, Client: c.names[c.slot], Key: row.Key, Kind: history.Kind(row.Kind)}
-	req := history.Request{Kind: c.op.Kind, Key: c.op.Key, Data: history.Data(row.Data)}
-	c.op.Data = history.Payload(req.Kind, req.Data, "")
-	if row.Value != "" {
-		c.value = row.Value
-		c.op.Value, req.Value = &c.value, padding.OnWire(c.op.Kind, c.value)
+// prepare makes the request of a planned operation.
+func (c *caller) prepare(a *attempt, it item) {
+	kind := history.Kind(it.row.Kind)
+	if it.wire == "" && it.row.Value != "" {
+		it.wire = c.spec.padding().OnWire(kind, it.row.Value)
 	}
-	if c.op.Kind == history.CAS {
+	a.item, a.req = it, history.Request{Kind: kind, Key: it.row.Key, Value: it.wire, Data: history.Data(it.row.Data)}
+	if kind == history.CAS {
 		var there bool
-		if req.Expect, there = c.seen.get(c.op.Key); !there {
-			c.expect = c.initial(c.op.Key)
-			req.Expect = padding.Pad(c.expect)
-		} else {
-			c.expect = padding.Short(req.Expect)
+		if a.req.Expect, there = c.seen.get(it.row.Key); !there {
+			a.req.Expect = c.spec.padding().Pad(c.initial(it.row.Key))
 		}
-		c.op.Expect = &c.expect
 	}
-	return req
 }
 
 // initial returns what a cas expects of a key that no client has seen a value of.
@@ -89,30 +87,96 @@ func (c *caller) initial(key string) string {
 	return c.workload.Stream(history.Preloaded+n, history.Put, key).Value
 }
 
-func (c *caller) send(req history.Request, due, call time.Duration) {
-	c.op.Due, c.op.Call = int64(due), int64(call)
-	c.do(c.slot, &c.op, req, &c.result)
+// begin notes that an attempt is about to be sent.
+func (c *caller) begin(a *attempt) {
+	n := c.inFlight.Add(1)
+	for m := c.maxInFlight.Load(); n > m && !c.maxInFlight.CompareAndSwap(m, n); m = c.maxInFlight.Load() {
+	}
+	a.call = c.clock.Now()
 }
 
-// again retries an operation that did not succeed, as far as the retry policy allows.
-func (c *caller) again(ctx context.Context, row plan.Row) {
+// end notes that an attempt has its reply.
+func (c *caller) end(a *attempt, rep history.Reply) {
+	a.rep, a.ret = rep, c.clock.Now()
+	c.inFlight.Add(-1)
+}
+
+// complete has the client do an attempt that has begun, and retries as far as the retry policy allows.
+func (c *caller) complete(ctx context.Context, a *attempt) {
 	c.retry.earn()
-	due := time.Duration(c.op.Due)
-	for retries := 0; retries < c.spec.Load.Retries && c.op.Outcome != history.OK; retries++ {
-		now := c.clock.Now()
-		if !c.retry.spend() {
-			c.queue.deny(now)
+	for retries := 0; ; retries++ {
+		c.end(a, c.ask(c.clients[a.slot], a.call, a.req))
+		c.record(a)
+		if c.op.Outcome == history.OK || retries == c.spec.Load.Retries {
 			return
 		}
-		if sleepUntil(ctx, c.clock.Time(now+c.retry.pause(row.Op, retries))) != nil {
+		if !c.retry.spend() {
+			c.queue.deny(a.ret)
+			return
+		}
+		if sleepUntil(ctx, c.clock.Time(a.ret+c.retry.pause(a.row.Op, retries))) != nil {
 			return
 		}
 		if c.spec.Load.Closed && !c.offers(c.clock.Now()) {
 			return
 		}
 		c.retries.Add(1)
-		row = c.stream.retry(row, row.Op+history.Again)
-		req := c.prepare(row)
-		c.send(req, due, c.clock.Now())
+		c.prepare(a, item{row: c.stream.retry(a.row, a.row.Op+history.Again), due: a.due})
+		c.begin(a)
 	}
+}
+
+// describe sets c.op to an attempt without its reply.
+func (c *caller) describe(a *attempt) *history.Op {
+	if a.row.Op < history.Again {
+		c.raise(a.row.Op)
+	}
+	c.op = history.Op{
+		ID: a.row.Op, Client: c.names[a.slot], Key: a.req.Key, Kind: a.req.Kind,
+		Data: history.Payload(a.req.Kind, a.req.Data, ""), Due: int64(a.due), Call: int64(a.call), Return: int64(a.ret),
+	}
+	if c.value = a.row.Value; c.value != "" {
+		c.op.Value = &c.value
+	}
+	if a.req.Kind == history.CAS {
+		if c.expect = neverWritten; a.req.Expect != c.spec.padding().Pad(neverWritten) {
+			c.expect = c.spec.padding().Short(a.req.Expect)
+		}
+		c.op.Expect = &c.expect
+	}
+	return &c.op
+}
+
+// unsend records an operation that the load ended before.
+func (c *caller) unsend(a *attempt) {
+	a.call = c.clock.Now()
+	a.ret = a.call
+	op := c.describe(a)
+	op.Outcome, op.Error = history.Fail, "not sent: the load ended before a client was free"
+	c.unsent.Add(1)
+	c.logs[a.slot].Add(op)
+}
+
+// record adds an attempt that has ended to the history and the counters.
+func (c *caller) record(a *attempt) {
+	op, sent := c.describe(a), c.sent.Add(1)
+	if !catalog.IsRead(op.Kind) {
+		c.written.add(op.Key)
+	}
+	c.fill(op, a.req, a.rep, &c.result)
+	switch op.Outcome {
+	case history.OK:
+		c.ok.Add(1)
+		c.remember(op, a.req, a.rep)
+	case history.Fail:
+		c.fail.Add(1)
+	default:
+		c.unknown.Add(1)
+		c.names[a.slot] = c.newNumber()
+	}
+	sample(&c.historyCPU, sent, func() { c.logs[a.slot].Add(op) })
+	if c.watcher != nil {
+		sample(&c.checkerCPU, sent, func() { c.watcher.look(op, c.clock.Now) })
+	}
+	c.meter.Add(op.Outcome == history.OK, op.Return-op.Due)
 }

@@ -12,6 +12,7 @@ import (
 	"context"
 	"net"
 	"os/exec"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -26,6 +27,22 @@ import (
 type Client interface {
 	Do(ctx context.Context, req history.Request) history.Reply
 	Close() error
+}
+
+// A Director is a client whose usual operation is one request and one reply on a socket.
+type Director interface {
+	// Direct returns nil if the client's protocol or routing rules that out.
+	Direct() Direct
+}
+
+// Direct lets an event loop do a client's usual operations. No method blocks, and none runs during [Client.Do].
+type Direct interface {
+	// Prepare appends a request to b and returns its socket. The request is nil if the operation needs Do.
+	Prepare(req history.Request, b []byte) (fd int, request []byte)
+	// Parse returns the reply to the prepared request, if received is exactly one reply and a success.
+	Parse(req history.Request, received []byte) (history.Reply, bool)
+	// Resume makes the next Do continue the prepared request. Do does not send its first written bytes again.
+	Resume(sent time.Time, written int, received []byte)
 }
 
 // An Endpoint is a node that clients can reach.

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"brownout/internal/plan"
@@ -19,11 +20,14 @@ type item struct {
 	due    time.Duration
 	queued time.Duration // lateness when it was queued
 	idle   bool          // a client was free then
+	wire   string        // the padded value; "" if it is not padded yet
+	begun  *attempt      // in place of the other fields: an attempt to continue
 }
 
 // A dispatcher gives each due operation of an open loop to the client that has been free longest, or queues it.
 type dispatcher struct {
-	inbox []chan item // by client
+	inbox []chan item  // by client
+	busy  atomic.Int64 // clients
 
 	mu                 sync.Mutex
 	free               []int
@@ -41,43 +45,49 @@ func newDispatcher(clients int) *dispatcher {
 	return d
 }
 
-// offer never blocks.
-func (d *dispatcher) offer(it item, now time.Duration) {
+// offer returns the client that shall do an operation now. If none is free, the operation is queued or dropped.
+func (d *dispatcher) offer(it item, now time.Duration) (slot int, free bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch {
-	case len(d.free) > 0:
-		it.idle = true
-		d.inbox[d.free[0]] <- it
-		d.free = d.free[1:]
+	switch free = len(d.free) > 0; {
+	case free:
+		slot, d.free = d.free[0], d.free[1:]
 	case len(d.queue) < queueSize:
+		it.wire = "" // a full queue of padded values would be large
 		d.queue = append(d.queue, it)
 		d.maxQueued = max(d.maxQueued, int64(len(d.queue)))
 	default:
 		d.dropped++
 	}
 	d.record(now)
+	return slot, free
 }
 
-// next waits for the next operation of a client that has finished one.
-func (d *dispatcher) next(slot int, now time.Duration) (it item, ok bool) {
+// release returns a queued operation for a client that has finished one, or else notes that the client is free.
+func (d *dispatcher) release(slot int, now time.Duration) (it item, queued bool) {
 	d.mu.Lock()
-	if ok = len(d.queue) > 0; ok {
+	defer d.mu.Unlock()
+	if queued = len(d.queue) > 0; queued {
 		it, d.queue = d.queue[0], d.queue[1:]
-	} else {
-		d.free = append(d.free, slot)
+	} else if d.free = append(d.free, slot); d.closed {
+		close(d.inbox[slot])
 	}
 	d.record(now)
-	closed := d.closed
-	d.mu.Unlock()
-	if !ok && !closed {
+	return it, queued
+}
+
+// next waits for the next operation of a client's goroutine that has finished one.
+func (d *dispatcher) next(slot int, now time.Duration) (it item, ok bool) {
+	if it, ok = d.release(slot, now); !ok {
 		it, ok = <-d.inbox[slot]
 	}
 	return it, ok
 }
 
 func (d *dispatcher) record(now time.Duration) {
-	d.usage.set(now, int64(len(d.inbox)-len(d.free)), int64(len(d.queue)))
+	busy := int64(len(d.inbox) - len(d.free))
+	d.busy.Store(busy)
+	d.usage.set(now, busy, int64(len(d.queue)))
 }
 
 // close ends each client once the queue is empty.

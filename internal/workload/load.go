@@ -119,7 +119,7 @@ type load struct {
 	mu     sync.Mutex // of stream in a closed loop
 	queue  *dispatcher
 	retry  *retryPolicy
-	sleep  func(ctx context.Context, until time.Time) error
+	timer  func(ctx context.Context, until time.Time) error
 
 	watcher                         *watcher // nil: nobody looks
 	meter                           Meter
@@ -137,7 +137,7 @@ type load struct {
 // operations' timeout later.
 func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) error, news func(News)) (Report, error) {
 	l := &load{
-		pool: p, stream: NewStream(p.spec.Load, p.spec.Seed), sleep: sleep,
+		pool: p, stream: NewStream(p.spec.Load, p.spec.Seed), timer: sleep,
 		queue: newDispatcher(len(p.clients)), retry: newRetryPolicy(p.spec.Load, p.spec.Seed),
 	}
 	ctx, stop := context.WithCancel(ctx)
@@ -169,7 +169,7 @@ func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) e
 		workers.Go(func() { l.work(begin, i) })
 	}
 	if !l.spec.Load.Closed {
-		l.pace(ctx)
+		l.pace(ctx, newDriver(l))
 		// What waits in the queue gets as long as an operation that was sent at the end.
 		grace := time.AfterFunc(l.spec.Load.Timeout, cut)
 		defer grace.Stop()
@@ -248,25 +248,47 @@ func (p *pool) endAt(end time.Duration) error {
 	return errors.New("no load is running")
 }
 
-// pace queues every operation when it is due, late ones at once, until the end.
-func (l *load) pace(ctx context.Context) {
-	row := l.stream.Next()
-	due := l.spec.due(row)
-	for l.offers(due) {
+// A driver gets the operations of an open loop to the clients.
+type driver interface {
+	next() item // the next planned operation
+	sleep(ctx context.Context, until time.Duration) error
+	start(slot int, it item) // an operation of a free client
+	stop()
+}
+
+// goroutines is the [driver] by which each client's goroutine does all of its operations.
+type goroutines struct{ *load }
+
+func (g goroutines) next() item {
+	row := g.stream.Next()
+	return item{row: row, due: g.spec.due(row)}
+}
+
+func (g goroutines) sleep(ctx context.Context, until time.Duration) error {
+	return g.timer(ctx, g.clock.Time(until))
+}
+
+func (g goroutines) start(slot int, it item) { g.queue.inbox[slot] <- it }
+func (goroutines) stop()                     {}
+
+// pace offers every operation when it is due, late ones at once, until the end.
+func (l *load) pace(ctx context.Context, d driver) {
+	defer d.stop()
+	now := l.clock.Now()
+	for it := d.next(); l.offers(it.due); {
 		// A generator that is seldom due something must still notice when it is stopped.
-		wake := min(due, l.clock.Now()+beat)
-		if l.sleep(ctx, l.clock.Time(wake)) != nil {
+		wake := min(it.due, now+beat)
+		if d.sleep(ctx, wake) != nil {
 			return
 		}
-		now := l.clock.Now()
+		now = l.clock.Now()
 		l.stood(wake, now)
-		for due <= now && l.offers(due) {
+		for ; it.due <= now && l.offers(it.due); it = d.next() {
 			l.offered++
-			l.queue.offer(item{row: row, due: due, queued: now - due}, now)
-			row = l.stream.Next()
-			due = l.spec.due(row)
-			if due > now {
-				now = l.clock.Now() // a burst takes time itself
+			it.queued = now - it.due
+			if slot, free := l.queue.offer(it, now); free {
+				it.idle = true
+				d.start(slot, it)
 			}
 		}
 	}
@@ -333,36 +355,6 @@ func (l *load) lateBy(it item, call time.Duration) {
 func (p *pool) raise(op int64) {
 	for have := p.op.Load(); op > have && !p.op.CompareAndSwap(have, op); have = p.op.Load() {
 	}
-}
-
-// do sends one operation and records what came of it.
-func (l *load) do(slot int, op *history.Op, req history.Request, result *string) {
-	sent := l.sent.Add(1)
-	if !catalog.IsRead(op.Kind) {
-		l.written.add(op.Key)
-	}
-	n := l.inFlight.Add(1)
-	for m := l.maxInFlight.Load(); n > m && !l.maxInFlight.CompareAndSwap(m, n); m = l.maxInFlight.Load() {
-	}
-	rep := l.ask(l.clients[slot], time.Duration(op.Call), req)
-	op.Return = int64(l.clock.Now())
-	l.inFlight.Add(-1)
-	l.fill(op, req, rep, result)
-	switch op.Outcome {
-	case history.OK:
-		l.ok.Add(1)
-		l.remember(op, req, rep)
-	case history.Fail:
-		l.fail.Add(1)
-	default:
-		l.unknown.Add(1)
-		l.names[slot] = l.newNumber()
-	}
-	sample(&l.historyCPU, sent, func() { l.logs[slot].Add(op) })
-	if l.watcher != nil {
-		sample(&l.checkerCPU, sent, func() { l.watcher.look(op, l.clock.Now) })
-	}
-	l.meter.Add(op.Outcome == history.OK, op.Return-op.Due)
 }
 
 // sample calls f for the nth operation, and times every 61st on behalf of the others. It uses the wall clock, because

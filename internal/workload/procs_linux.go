@@ -8,9 +8,8 @@ import (
 	"brownout/internal/sys/cputime"
 )
 
-// scaleProcs keeps GOMAXPROCS as low as the load allows, until ctx ends. With one processor the runtime is an event
-// loop; with more, each wake-up starts a second thread that spins in search of work. Half of the CPUs are left to the
-// other processes.
+// scaleProcs keeps GOMAXPROCS as low as the load allows, until ctx ends. With more than one processor, each wake-up
+// starts a second thread that spins in search of work. Half of the CPUs are left to the other processes.
 func scaleProcs(ctx context.Context) {
 	const every = 100 * time.Millisecond
 	most, procs := max(1, runtime.GOMAXPROCS(1)/2), 1
@@ -20,6 +19,7 @@ func scaleProcs(ctx context.Context) {
 		if want := min(procsFor(float64(total-used)/float64(now.Sub(at)), procs), most); want != procs {
 			procs = want
 			runtime.GOMAXPROCS(procs)
+			manyProcs.Store(procs > 1)
 		}
 		at, used = now, total
 	}

@@ -71,9 +71,8 @@ func TestUsageRecordsWhenThePoolWasFull(t *testing.T) {
 			d.offer(item{}, start)
 		}
 		end := start + start/2
-		d.close()
 		for range 4 {
-			d.next(0, end)
+			d.release(0, end)
 		}
 		u := &d.usage
 		u.advance(2 * start)

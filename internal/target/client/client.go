@@ -98,6 +98,7 @@ type Client struct {
 	discovery *discovery // nil: the leader is guessed
 	endpoints []workload.Endpoint
 	roster    roster
+	direct    direct
 	shardOf   func(key string) int
 
 	home      int  // endpoint to ask first
@@ -204,16 +205,22 @@ func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req his
 		}
 		return a, nil
 	}
-	addr, err := c.route(ctx, deadline, shard, req)
-	if err != nil {
-		return Attempt{}, err
+	addr, sent := c.direct.addr, c.direct.resumed
+	resumed := !sent.IsZero()
+	if c.direct.resumed = (time.Time{}); !resumed {
+		var err error
+		if addr, err = c.route(ctx, deadline, shard, req); err != nil {
+			return Attempt{}, err
+		}
 	}
 	for redirects := 0; ; redirects++ {
-		var a Attempt
-		sent := time.Now()
-		if err := c.open(ctx, addr, deadline); err != nil {
-			a = Attempt{Result: Never, Err: err, Broken: true}
-		} else {
+		var err error
+		if !resumed || redirects > 0 {
+			sent = time.Now()
+			err = c.open(ctx, addr, deadline)
+		}
+		a := Attempt{Result: Never, Err: err, Broken: true}
+		if err == nil {
 			a = c.call.Call(ctx, addr, deadline, req)
 		}
 		// Only known nodes are followed: anything else would be a damaged answer.

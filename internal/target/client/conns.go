@@ -38,6 +38,34 @@ type Conn struct {
 	used   time.Time
 	inStep bool // the latest question got its answer, so nothing is on its way
 	late   bool // the answer to the latest question may still come
+
+	// For the load generator's event loop; see [workload.Direct].
+	fd      int    // -1 if there is none
+	written int    // bytes of the next question that it has sent
+	unread  []byte // of the answer, which it has received
+}
+
+// A connReader reads a connection, beginning with what the event loop has received.
+type connReader struct{ *Conn }
+
+func (r connReader) Read(p []byte) (int, error) {
+	if len(r.unread) == 0 {
+		return r.socket.Read(p)
+	}
+	n := copy(p, r.unread)
+	r.unread = r.unread[n:]
+	return n, nil
+}
+
+// descriptor returns a connection's file descriptor, or -1.
+func descriptor(conn net.Conn) int {
+	fd := -1
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		if raw, err := tcp.SyscallConn(); err == nil {
+			_ = raw.Control(func(f uintptr) { fd = int(f) }) // it fails on a closed connection
+		}
+	}
+	return fd
 }
 
 // A socket is the part of a connection that every operation uses.
@@ -61,6 +89,9 @@ func (cs *Conns) Close() error {
 	return errors.Join(errs...)
 }
 
+// To returns the connection to an address, or nil.
+func (cs *Conns) To(addr string) *Conn { return cs.open[addr] }
+
 // Drop closes the connection to an address, whose replies can no longer be matched to requests.
 func (cs *Conns) Drop(addr string) {
 	if conn := cs.open[addr]; conn != nil {
@@ -72,27 +103,33 @@ func (cs *Conns) Drop(addr string) {
 // Ask sends a request to an address and calls read for the reply. On failure the connection is dropped unless [Await]
 // timed out, and sent reports whether any part of the request may have arrived.
 func (cs *Conns) Ask(ctx context.Context, addr string, deadline time.Time, question []byte, read func(in *bufio.Reader) error) (sent bool, err error) {
-	conn, err := cs.to(ctx, addr, deadline)
-	if err != nil {
-		return false, err
+	conn := cs.open[addr]
+	if conn == nil || conn.written == 0 {
+		if conn, err = cs.connect(ctx, addr, deadline); err != nil {
+			return false, err
+		}
 	}
+	written := min(conn.written, len(question))
+	conn.written = 0
 	if err := conn.SetDeadline(deadline); err != nil {
 		cs.Drop(addr)
-		return false, err
+		return written > 0, err
 	}
 	defer conn.SetDeadline(time.Time{}) // else its timer wakes the process for an idle connection
 	if workload.Cancellable(ctx) {
 		defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
 	}
 	var n int
-	if conn.inStep {
+	switch {
+	case written == len(question):
+	case written == 0 && conn.inStep:
 		n, err = conn.socket.request(question)
-	} else {
-		n, err = conn.Write(question)
+	default:
+		n, err = conn.Write(question[written:])
 	}
 	if err != nil {
 		cs.Drop(addr)
-		return n > 0, err
+		return written+n > 0, err
 	}
 	err = read(conn.In)
 	conn.inStep = err == nil
@@ -103,7 +140,7 @@ func (cs *Conns) Ask(ctx context.Context, addr string, deadline time.Time, quest
 		}
 		return true, &NoAnswerError{err}
 	}
-	if conn.In.Buffered() > 0 { // more answers than questions
+	if conn.In.Buffered()+len(conn.unread) > 0 { // more answers than questions
 		cs.Drop(addr)
 	}
 	conn.used = time.Now()
@@ -160,12 +197,12 @@ func (c *Conn) readable() bool {
 
 // Open implements [Opener].
 func (cs *Conns) Open(ctx context.Context, addr string, deadline time.Time) error {
-	_, err := cs.to(ctx, addr, deadline)
+	_, err := cs.connect(ctx, addr, deadline)
 	return err
 }
 
-// to returns the connection to an address.
-func (cs *Conns) to(ctx context.Context, addr string, deadline time.Time) (*Conn, error) {
+// connect returns the connection to an address, which it opens if necessary.
+func (cs *Conns) connect(ctx context.Context, addr string, deadline time.Time) (*Conn, error) {
 	if cs.IsOpen(addr) {
 		return cs.open[addr], nil
 	}
@@ -180,8 +217,8 @@ func (cs *Conns) to(ctx context.Context, addr string, deadline time.Time) (*Conn
 	if err != nil {
 		return nil, err
 	}
-	conn := &Conn{Conn: raw, socket: newSocket(raw)}
-	conn.In = bufio.NewReader(conn.socket)
+	conn := &Conn{Conn: raw, socket: newSocket(raw), fd: descriptor(raw)}
+	conn.In = bufio.NewReader(connReader{conn})
 	if cs.Greet != nil {
 		defer context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })()
 		if err := errors.Join(conn.SetDeadline(deadline), cs.Greet(conn)); err != nil {

@@ -72,6 +72,8 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 		return nil, err
 	}
 	c.opener, _ = c.call.(Opener)
+	c.direct.c = c
+	c.direct.simple, _ = c.call.(Simple)
 	_, asks := c.call.(Asker)
 	c.shared, c.release = d.share(to, asks)
 	c.discovery = c.shared.discovery

@@ -15,26 +15,38 @@ import (
 // store may demote its leader without an error that a client would see.
 const recheckEvery = 250 * time.Millisecond
 
-// route returns the node to send an operation to. For endpoints: leader it waits until there is
-// a leader, and fails at the deadline.
-func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req history.Request) (string, error) {
+// knownRoute returns the node to send an operation to, or "" if the leader must be found first. opener may be nil if
+// the caller checks the connection itself.
+func (c *Client) knownRoute(shard int, req history.Request, opener Opener) string {
 	addr, d := c.leaders[shard], c.discovery
 	switch {
 	case !c.sticky:
-		return c.endpoints[c.home].Addr, nil
+		return c.endpoints[c.home].Addr
 	case d == nil:
-		return c.guess(shard, req), nil
+		return c.guess(shard, req)
 	case c.redirects && addr == "" && c.suspects[shard].addr == "":
-		return c.endpoints[c.home].Addr, nil
+		return c.endpoints[c.home].Addr
 	}
 	// A new connection may reach a node that has restarted as a follower.
-	stay := addr != "" && (c.opener == nil || c.opener.IsOpen(addr)) && !d.deposed(shard, addr)
+	stay := addr != "" && (opener == nil || opener.IsOpen(addr)) && !d.deposed(shard, addr)
+	if !stay || c.recheck && d.sinceAsked(addr) >= 2*recheckEvery { // all clients were idle
+		return ""
+	}
 	if c.recheck {
-		stay = stay && d.sinceAsked(addr) < 2*recheckEvery // else all clients were idle
 		d.refresh(recheckEvery)
 	}
-	if stay {
+	return addr
+}
+
+// route returns the node to send an operation to. For endpoints: leader it waits until there is
+// a leader, and fails at the deadline.
+func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req history.Request) (string, error) {
+	if addr := c.knownRoute(shard, req, c.opener); addr != "" {
 		return addr, nil
+	}
+	d := c.discovery
+	if c.recheck {
+		d.refresh(recheckEvery)
 	}
 	addr, err := d.find(ctx, deadline, shard, c.suspects[shard])
 	if errors.Is(err, ErrNoRoles) {

@@ -3,9 +3,10 @@ package client
 import (
 	"net"
 	"syscall"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"brownout/internal/sys/epoll"
 )
 
 // stale says whether an idle connection was closed by the other side, or has
@@ -20,12 +21,8 @@ func stale(conn net.Conn) bool {
 		return true
 	}
 	gone := false
-	err = raw.Control(func(fd uintptr) { // not Read, which fails once the last deadline has passed
-		var b [1]byte
-		_, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, fd, uintptr(unsafe.Pointer(&b)), 1,
-			unix.MSG_PEEK|unix.MSG_DONTWAIT, 0, 0) // raw, so that the runtime's monitor thread stays asleep
-		gone = errno != unix.EAGAIN && errno != unix.EINTR
-	})
+	// Not Read, which fails once the last deadline has passed.
+	err = raw.Control(func(fd uintptr) { gone = !epoll.Quiet(int(fd)) })
 	return gone || err != nil
 }
 

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"net"
@@ -74,6 +75,16 @@ type caller struct {
 	client.Conns
 	local bool // nodes answer reads by themselves
 	out   []byte
+}
+
+// Encode implements [client.Simple].
+func (c *caller) Encode(b []byte, addr string, req history.Request) (*client.Conn, []byte) {
+	return c.To(addr), resp.AppendRequest(b, req, "CAS")
+}
+
+// Decode implements [client.Simple].
+func (*caller) Decode(req history.Request, in *bufio.Reader) (history.Reply, error) {
+	return resp.ReadResult(req, in)
 }
 
 // Call implements [client.Caller].

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -82,12 +83,30 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 // Spreads implements [client.Spreader].
 func (c *caller) Spreads(req history.Request) bool { return c.spread && req.Kind == history.Get }
 
+// Encode implements [client.Simple].
+func (c *caller) Encode(b []byte, addr string, req history.Request) (*client.Conn, []byte) {
+	if c.Spreads(req) || c.atReplica(addr, req) || c.wait != "" && req.Kind != history.Get {
+		return nil, nil
+	}
+	return c.conns.To(addr), resp.AppendRequest(b, req, "EVAL", swap, "1")
+}
+
+// atReplica reports whether a write is addressed to a node that is known not to be the primary.
+func (c *caller) atReplica(addr string, req history.Request) bool {
+	return req.Kind != history.Get && c.anywhere && c.primary != "" && c.primary != addr
+}
+
+// Decode implements [client.Simple].
+func (*caller) Decode(req history.Request, in *bufio.Reader) (history.Reply, error) {
+	return resp.ReadResult(req, in)
+}
+
 // Call implements [client.Caller].
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	switch {
 	case c.Spreads(req):
 		return c.read(ctx, addr, deadline, req)
-	case req.Kind != history.Get && c.anywhere && c.primary != "" && c.primary != addr:
+	case c.atReplica(addr, req):
 		return client.Attempt{Result: client.Moved, To: c.primary, Err: errors.New("a replica")}
 	}
 	a := c.send(ctx, addr, deadline, req)

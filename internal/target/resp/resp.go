@@ -174,6 +174,15 @@ func AppendRequest(b []byte, req history.Request, cas ...string) []byte {
 	return AppendCommand(b, "GET", req.Key)
 }
 
+// ReadResult reads one reply and decodes it.
+func ReadResult(req history.Request, in *bufio.Reader) (history.Reply, error) {
+	r, err := Read(in)
+	if err != nil {
+		return history.Reply{}, err
+	}
+	return Decode(req, r)
+}
+
 // Decode returns the result of req, or an error if r is an error or does not fit req.
 func Decode(req history.Request, r Reply) (history.Reply, error) {
 	rep := history.Reply{Outcome: history.OK}

@@ -1,0 +1,164 @@
+package epoll
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// A Poller reports sockets that became readable. It is edge-triggered, and serves one goroutine. The events that a
+// method returns are valid until the next call.
+type Poller struct {
+	fd, timer int
+	file      *os.File // fd, in the Go runtime's poller
+	raw       syscall.RawConn
+	coarse    bool // the kernel lacks epoll_pwait2 (Linux 5.11)
+	ready     [256]unix.EpollEvent
+	events    []Event
+}
+
+// An Event is a socket that has something to read.
+type Event struct {
+	FD, ID int
+	Closed bool // by the peer, or by an error
+}
+
+// New returns an empty poller.
+func New() (*Poller, error) {
+	fd, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	if err != nil {
+		return nil, fmt.Errorf("create epoll: %w", err)
+	}
+	p := &Poller{fd: fd}
+	err1 := unix.SetNonblock(fd, true)
+	p.file = os.NewFile(uintptr(fd), "epoll")
+	var err2, err3 error
+	p.raw, err2 = p.file.SyscallConn()
+	p.timer, err3 = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
+	if err := errors.Join(err1, err2, err3, p.Add(p.timer, 0)); err != nil {
+		p.Close()
+		return nil, fmt.Errorf("create epoll: %w", err)
+	}
+	_, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT2, uintptr(fd), uintptr(unsafe.Pointer(&p.ready)), 1,
+		uintptr(unsafe.Pointer(&kernelTime{})), 0, 0)
+	p.coarse = errno != 0 && errno != unix.EINTR
+	return p, nil
+}
+
+// A kernelTime is struct __kernel_timespec, which has 64 bits on every architecture.
+type kernelTime struct{ sec, nsec int64 }
+
+// Close releases the poller, but not the sockets.
+func (p *Poller) Close() {
+	_, _ = unix.Close(p.timer), p.file.Close() // neither holds data
+}
+
+// Add watches a socket. Its events carry id.
+func (p *Poller) Add(fd, id int) error {
+	ev := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLRDHUP | unix.EPOLLET, Fd: int32(fd), Pad: int32(id)}
+	return unix.EpollCtl(p.fd, unix.EPOLL_CTL_ADD, fd, &ev)
+}
+
+// Remove ends the watch of a socket.
+func (p *Poller) Remove(fd int) {
+	_ = unix.EpollCtl(p.fd, unix.EPOLL_CTL_DEL, fd, nil) // it fails only for a socket that is not watched
+}
+
+// Poll returns the events so far.
+func (p *Poller) Poll() []Event {
+	p.events = p.events[:0]
+	p.poll()
+	return p.events
+}
+
+func (p *Poller) poll() {
+	n, _, _ := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.fd), uintptr(unsafe.Pointer(&p.ready)),
+		uintptr(len(p.ready)), 0, 0, 0)
+	p.collect(int(n))
+}
+
+func (p *Poller) collect(n int) {
+	for _, ev := range p.ready[:max(n, 0)] {
+		if int(ev.Fd) != p.timer {
+			p.events = append(p.events, Event{int(ev.Fd), int(ev.Pad), ev.Events&^unix.EPOLLIN != 0})
+		}
+	}
+	if n == len(p.ready) {
+		p.poll()
+	}
+}
+
+// Wait waits for events for at most d. The caller keeps its processor: with GOMAXPROCS=1, no other goroutine runs.
+func (p *Poller) Wait(d time.Duration) ([]Event, error) {
+	if p.coarse {
+		return p.Park(d)
+	}
+	d, p.events = max(d, 0), p.events[:0]
+	timeout := kernelTime{int64(d / time.Second), int64(d % time.Second)}
+	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT2, uintptr(p.fd), uintptr(unsafe.Pointer(&p.ready)),
+		uintptr(len(p.ready)), uintptr(unsafe.Pointer(&timeout)), 0, 0)
+	if errno != 0 && errno != unix.EINTR {
+		return nil, fmt.Errorf("wait for sockets: %w", errno)
+	}
+	p.collect(int(n))
+	return p.events, nil
+}
+
+// Park waits for events for at most d, and always lets the other goroutines run.
+func (p *Poller) Park(d time.Duration) ([]Event, error) {
+	p.events = p.events[:0]
+	var errno syscall.Errno
+	parked := false
+	err := p.raw.Read(func(uintptr) bool {
+		if parked {
+			return true
+		}
+		// The runtime reports only later events. If there are some already, the timer ends the wait at once.
+		if p.poll(); len(p.events) > 0 {
+			d = 0
+		}
+		spec := unix.ItimerSpec{Value: unix.NsecToTimespec(max(int64(d), 1))}
+		_, _, errno = unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, uintptr(p.timer), 0, uintptr(unsafe.Pointer(&spec)),
+			0, 0, 0)
+		parked = true
+		return errno != 0
+	})
+	if err == nil && errno != 0 {
+		err = errno
+	}
+	if err != nil {
+		return nil, fmt.Errorf("wait for sockets: %w", err)
+	}
+	p.poll()
+	return p.events, nil
+}
+
+// Send writes to a socket and returns the number of bytes written, 0 for any error.
+func Send(fd int, b []byte) int {
+	n, _ := transfer(unix.SYS_SENDTO, fd, b, unix.MSG_NOSIGNAL)
+	return n
+}
+
+// Receive reads from a socket and returns the number of bytes read, 0 for any error.
+func Receive(fd int, b []byte) int {
+	n, _ := transfer(unix.SYS_RECVFROM, fd, b, 0)
+	return n
+}
+
+// Quiet reports whether a socket is open and has nothing to read.
+func Quiet(fd int) bool {
+	var b [1]byte
+	_, errno := transfer(unix.SYS_RECVFROM, fd, b[:], unix.MSG_PEEK|unix.MSG_DONTWAIT)
+	return errno == unix.EAGAIN
+}
+
+func transfer(trap uintptr, fd int, b []byte, flags uintptr) (int, syscall.Errno) {
+	n, _, errno := unix.RawSyscall6(trap, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)),
+		flags, 0, 0)
+	return max(int(n), 0), errno
+}

@@ -1,0 +1,80 @@
+package client
+
+import (
+	"bufio"
+	"bytes"
+	"sync"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/workload"
+)
+
+// A Simple caller's operations are one request and one reply on a [Conn], so the load generator's event loop can send
+// them.
+type Simple interface {
+	// Encode appends the bytes that Call would send first, and returns their connection. That is nil if there is none,
+	// or if Call would do more than that request and Decode.
+	Encode(b []byte, addr string, req history.Request) (*Conn, []byte)
+	// Decode reads a reply. It fails for any that is no success.
+	Decode(req history.Request, in *bufio.Reader) (history.Reply, error)
+}
+
+// A direct implements [workload.Direct].
+type direct struct {
+	c      *Client
+	simple Simple
+
+	// Of the latest request.
+	shard   int
+	addr    string
+	conn    *Conn
+	resumed time.Time // when it was sent, if the next Do continues it
+}
+
+// Direct implements [workload.Director].
+func (c *Client) Direct() workload.Direct {
+	if c.direct.simple == nil || c.driven {
+		return nil
+	}
+	return &c.direct
+}
+
+func (d *direct) Prepare(req history.Request, b []byte) (fd int, request []byte) {
+	if !req.Kind.KeyValue() {
+		return 0, nil
+	}
+	d.c.followMembers()
+	d.shard = d.c.shardOf(req.Key)
+	d.addr = d.c.knownRoute(d.shard, req, nil)
+	if d.conn, request = d.simple.Encode(b, d.addr, req); d.conn == nil || d.conn.late || d.conn.fd < 0 {
+		return 0, nil
+	}
+	return d.conn.fd, request
+}
+
+// A parser reads replies from memory.
+type parser struct {
+	from bytes.Reader
+	in   *bufio.Reader
+}
+
+var parsers = sync.Pool{New: func() any { return &parser{in: bufio.NewReader(nil)} }}
+
+func (d *direct) Parse(req history.Request, received []byte) (history.Reply, bool) {
+	p := parsers.Get().(*parser)
+	defer parsers.Put(p)
+	p.from.Reset(received)
+	p.in.Reset(&p.from)
+	rep, err := d.simple.Decode(req, p.in)
+	if err != nil || p.in.Buffered()+p.from.Len() > 0 {
+		return rep, false
+	}
+	d.c.learn(d.shard, d.addr, time.Time{}, req, Attempt{Result: Answered})
+	rep.Node = d.c.node(d.addr)
+	return rep, true
+}
+
+func (d *direct) Resume(sent time.Time, written int, received []byte) {
+	d.resumed, d.conn.written, d.conn.unread = sent, written, received
+}

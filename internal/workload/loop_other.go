@@ -1,0 +1,5 @@
+//go:build !linux
+
+package workload
+
+func newDriver(l *load) driver { return goroutines{l} }
