@@ -59,7 +59,7 @@ func TestFixesInAPlan(t *testing.T) {
 
 func TestMistakesInFixes(t *testing.T) {
 	for _, tt := range []struct{ fix, at, msg string }{
-		{"{at: 17s, leader.move: {}}", "11:12", "no fault is active at 17s"},
+		{"{at: 17s, leader.move: {}}", "11:12", "the run ends 17s after the baseline, before this fix"},
 		{"{at: 0s, leader.move: {}}", "11:12", "no fault is active at 0s"},
 		{"{at: 8s, leader.mvoe: {}}", "11:16", `did you mean "leader.move"?`},
 		{"{at: 8s}", "11:7", "no fix in this entry"},
@@ -71,8 +71,7 @@ func TestMistakesInFixes(t *testing.T) {
 		{"{at: 6s, limit.raise: {fault: f2, to: 50%}}", "11:37", "f2 disk.delay has no limit to raise"},
 		{"{at: 8s, leader.move: {to: n5}}", "11:34", "n5"},
 		{"{at: 8s, leader.move: {on: n2, to: n2}}", "11:42", "n2 is both the source and the destination"},
-		{"{at: 8s, node.restart: {on: all}}", "11:30", "node.restart requires one of config, gogc, memory"},
-		{"{at: 8s, node.restart: {config: {log: bolt}}}", "11:40", "log cannot change"},
+		{"{at: 8s, node.restart: {config: {log: bolt}}}", "11:45", "log cannot change"},
 		{"{at: 8s, node.restart: {config: {lock: sharted}}}", "11:46", "sharted"},
 		{"{at: 8s, collector.set: {}}", "11:31", "collector.set requires one of gogc, memory"},
 		{"{at: 8s, load.thin: {to: 100%}}", "11:32", "100% is more than 99%"},

@@ -1,0 +1,55 @@
+package main
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+
+	"brownout/internal/dev/needs"
+	"brownout/internal/run"
+)
+
+// One cluster takes every kind of action. The last one is rejected, so the run must be inconclusive for that alone.
+func TestActionsAreVerifiedAndChecksFollowTheMembers(t *testing.T) {
+	needs.Host(t, needs.Root)
+	dir, file := writeScenario(t, `version: 1
+name: actions
+target: {kind: kvserver, nodes: 3}
+workload: {keys: {count: 30}, load: {rate: 200/s}, endpoints: any}
+timeline:
+  baseline: 300ms
+  actions:
+    - {at: 0s, store.snapshot: {}}
+    - {at: 0s, member.add: {}}
+    - {at: 0s, leader.move: {to: n4}}
+    - {at: 0s, member.remove: {on: n1}}
+    - {at: 0s, node.restart: {on: n2, config: {codec: json}}}
+    - {at: 0s, exec: {on: n4, command: "echo {name} refuses; exit 3"}}
+  recovery: 500ms
+`)
+	stdout, stderr, _ := brownoutIn(t, dir, "run", file, "--out", "r", "-o", "json")
+	var res run.Result
+	if err := json.Unmarshal([]byte(stdout), &res); err != nil || len(res.Actions) != 6 {
+		t.Fatalf("stdout is not a result with 6 actions: %v\n%s\n%s", err, stdout, stderr)
+	}
+	for _, a := range res.Actions[:5] {
+		if a.Verified != run.BitYes {
+			t.Errorf("%s %s: %s", a.ID, a.Kind, a.Why)
+		}
+	}
+	last := res.Actions[5]
+	if res.Verdict != run.Inconclusive || !strings.Contains(last.Rejected, "exit code 3: n4 refuses") {
+		t.Errorf("%s (%s); rejected: %q", res.Verdict, res.Why, last.Rejected)
+	}
+	if recovery := res.Phases[len(res.Phases)-1]; recovery.Start < last.Start {
+		t.Errorf("the recovery began at %d ns, before the last action at %d ns", recovery.Start, last.Start)
+	}
+	var compared []string
+	for _, r := range res.Replicas.States {
+		compared = append(compared, r.Node)
+	}
+	if res.Replicas.Verdict != "ok" || res.Consistency.Verdict != "ok" || !slices.Equal(compared, []string{"n2", "n3", "n4"}) {
+		t.Errorf("consistency %s; replicas %v: %s %s", res.Consistency.Verdict, compared, res.Replicas.Verdict, res.Replicas.Why)
+	}
+}

@@ -1,0 +1,39 @@
+package client
+
+import (
+	"slices"
+	"testing"
+
+	"brownout/internal/workload"
+)
+
+func TestClientsSpreadOverTheCurrentMembers(t *testing.T) {
+	endpoints := []workload.Endpoint{{Node: "n1"}, {Node: "n2"}, {Node: "n3"}, {Node: "n4"}}
+	var members []workload.Node
+	var clients []*Client
+	for i := range 6 {
+		r := roster{nodes: func() []workload.Node { return members }, place: i}
+		clients = append(clients, &Client{endpoints: endpoints, home: i % len(endpoints), roster: r})
+	}
+	for _, tt := range []struct {
+		members []string
+		want    []int // clients by endpoint
+	}{
+		{[]string{"n1", "n2", "n3"}, []int{2, 2, 2, 0}},
+		{[]string{"n1", "n3"}, []int{3, 0, 3, 0}},
+		{[]string{"n1", "n3", "n4"}, []int{2, 0, 2, 2}},
+	} {
+		members = nil
+		for _, name := range tt.members {
+			members = append(members, workload.Node{Name: name})
+		}
+		got := make([]int, len(endpoints))
+		for _, c := range clients {
+			c.followMembers()
+			got[c.home]++
+		}
+		if !slices.Equal(got, tt.want) {
+			t.Errorf("members %v: clients by node %v, want %v", tt.members, got, tt.want)
+		}
+	}
+}
