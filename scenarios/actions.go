@@ -275,6 +275,10 @@ func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 		case !maybeRemoved:
 			return bad("on", "omit it for a new node, or "+hint, "%s is already a member", on)
 		}
+		def, _ := target.Named(s.Target.Kind)
+		if again := fresh[f] == "" || s.Timeline.Repeat != nil; again && def.NoRejoin != "" {
+			return bad("", "add a new node once: member.add: {}", "%s", def.NoRejoin)
+		}
 	}
 	return nil
 }

@@ -68,6 +68,7 @@ func TestMistakesInActions(t *testing.T) {
 		{"kind: etcd", "{at: 0s, member.add: {on: n7}}", "neither a node nor the next new one"},
 		{"kind: etcd", "{at: 0s, member.remove: {on: all}}", "leaves no member"},
 		{"kind: etcd", "{at: 0s, leader.move: {to: n4}}, {at: 1s, member.add: {}}", "n4 is added only later"},
+		{"kind: nats", "{at: 0s, member.remove: {on: n1}}, {at: 1s, member.add: {on: n1}}", "a removed server"},
 		{"kind: nats, nodes: 1", "{at: 0s, member.add: {}}", "is not clustered"},
 		{"kind: etcd", "{at: 0s, exec: {on: n1}}", "exec has no command"},
 		{"kind: etcd", `{at: 0s, exec: {command: "echo {nmae}"}}`, "unknown placeholder {nmae}"},

@@ -1,11 +1,16 @@
 package fix
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
+	"os"
+	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -80,7 +85,7 @@ func restartOne(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix
 	forced, err := cycle(whole, b, n, grace)
 	if err != nil && undo != nil {
 		if !n.Running() {
-			err = &cluster.Rejection{Message: firstLine(err)}
+			err = &cluster.Rejection{Message: refusal(n, err)}
 		}
 		undo()
 		back, cancel := bounded(context.WithoutCancel(ctx), f)
@@ -98,6 +103,23 @@ func restartOne(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix
 		err = confirm(ctx, b, f, n, n)
 	}
 	return forced, err
+}
+
+// refusal returns why n exited with its new settings. If its last line only begins a usage text, the reason is the
+// first one.
+func refusal(n *cluster.Node, exit error) string {
+	why := strings.TrimPrefix(firstLine(exit), n.Name()+" ")
+	log, err := os.Open(filepath.Join(n.Dir(), "stderr.log"))
+	if err != nil {
+		return why
+	}
+	defer log.Close()
+	from, _ := n.LogStart()
+	first, _ := bufio.NewReader(io.NewSectionReader(log, from, 400)).ReadString('\n') // it may be cut off
+	if i := strings.LastIndex(strings.TrimSuffix(why, ":"), ": "); i >= 0 && strings.HasSuffix(why, ":") {
+		why = why[:i] + ": " + strings.TrimSpace(first)
+	}
+	return why
 }
 
 func running(n *cluster.Node) error {

@@ -1,9 +1,11 @@
 package nemesis
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -32,17 +34,19 @@ func successors(fs []plan.Fault) map[int]int {
 		return f.Kind == g.Kind && f.Provider == g.Provider && f.Plane == g.Plane &&
 			slices.Equal(selectors(*f), selectors(*g)) && maps.Equal(f.Params, g.Params)
 	}
+	byStart := indexes(fs, func(f *plan.Fault) time.Duration { return f.Start })
 	for i := range fs {
 		f, next := &fs[i], -1
 		if f.End <= f.Start || f.Follow != "" {
 			continue
 		}
-		for j := range fs {
+		from := sort.Search(len(fs), func(k int) bool { return fs[byStart[k]].Start >= f.End })
+		for _, j := range byStart[from:] {
 			g := &fs[j]
-			if i == j || taken[j] || g.End <= g.Start || g.Follow != "" || g.Start < f.End || g.Start-f.End >= lead || !same(f, g) {
-				continue
+			if next >= 0 || g.Start-f.End >= lead {
+				break
 			}
-			if next < 0 || g.Start < fs[next].Start {
+			if !taken[j] && g.End > g.Start && g.Follow == "" && same(f, g) {
 				next = j
 			}
 		}
@@ -53,20 +57,34 @@ func successors(fs []plan.Fault) map[int]int {
 	return out
 }
 
-// aimFrom is when a fault is to be aimed at, and its baseline taken: shortly before it
-// begins; or earlier, if another fault that its meter would see is in force then and gone
-// when this one begins. What links do beside a fault is taken off, so theirs can wait.
-func aimFrom(fs []plan.Fault, i int) time.Duration {
-	f := fs[i]
-	at := f.Start - lead
-	for range fs { // each may lie behind another
-		for j, g := range fs {
-			if i != j && g.End > at && g.End <= f.Start && g.Start < at+lead && mayDisturb(f, g) {
+// indexes returns the indexes of faults in the order of a time.
+func indexes(fs []plan.Fault, of func(*plan.Fault) time.Duration) []int {
+	all := make([]int, len(fs))
+	for i := range all {
+		all[i] = i
+	}
+	slices.SortStableFunc(all, func(a, b int) int { return cmp.Compare(of(&fs[a]), of(&fs[b])) })
+	return all
+}
+
+// aimFrom returns when each fault selects its nodes and takes its baseline: shortly before it begins, or earlier if
+// another fault that its meter would see is active then and gone at its start.
+func aimFrom(fs []plan.Fault) []time.Duration {
+	byEnd := indexes(fs, func(f *plan.Fault) time.Duration { return f.End })
+	out := make([]time.Duration, len(fs))
+	for i, f := range fs {
+		at := f.Start - lead
+		ended := sort.Search(len(fs), func(k int) bool { return fs[byEnd[k]].End > f.Start })
+		for _, j := range slices.Backward(byEnd[:ended]) { // each may lie behind another
+			if g := &fs[j]; g.End <= at {
+				break
+			} else if i != j && g.Start < at+lead && mayDisturb(f, *g) {
 				at = g.Start - lead
 			}
 		}
+		out[i] = at
 	}
-	return at
+	return out
 }
 
 // mayDisturb reports whether the meter of a fault might see another one, as far as

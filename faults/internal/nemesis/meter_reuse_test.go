@@ -41,7 +41,7 @@ func TestHeirsAndWhenToAim(t *testing.T) {
 			t.Errorf("%s: heirs (-want +got):\n%s", tt.name, diff)
 		}
 		for i, want := range tt.from {
-			if got := aimFrom(tt.fs, i); got != time.Duration(want)*ms {
+			if got := aimFrom(tt.fs)[i]; got != time.Duration(want)*ms {
 				t.Errorf("%s: fault %d is aimed at from %v on, want %d ms", tt.name, i, got, want)
 			}
 		}

@@ -159,11 +159,12 @@ func (n *Nemesis) Play(ctx context.Context, fs []plan.Fault) error {
 	var wg sync.WaitGroup
 	var lives []*faultRun
 	var begun []context.Context
+	aims := aimFrom(fs)
 	for i, f := range fs {
 		faultRun, ctx := n.begin(ctx, f)
 		// One that the plan gives no length is over when its injection says so.
 		faultRun.endless = f.End <= f.Start
-		faultRun.from = aimFrom(fs, i)
+		faultRun.from = aims[i]
 		lives, begun = append(lives, faultRun), append(begun, ctx)
 	}
 	for i, next := range successors(fs) {

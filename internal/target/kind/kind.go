@@ -31,6 +31,8 @@ type Kind struct {
 	Actions []string
 	// Refuses explains why one of Actions does not work with full settings, or returns ""; it may be nil.
 	Refuses func(action string, config map[string]string, nodes int) (msg, hint string)
+	// NoRejoin explains why member.add cannot bring back a removed node; "" if it can.
+	NoRejoin string
 	// Fixed lists the settings that a restart cannot change; nil if a restart cannot change any setting.
 	Fixed []string
 
