@@ -45,6 +45,7 @@ func Figures(fsys fs.FS, questions []expect.Question) ([]expect.Figure, error) {
 		n.Faults = append(n.Faults, expect.Fault{Fault: f, Fired: f.Provider != "" || f.End > 0})
 	}
 	n.Faults = append(n.Faults, expect.OfLoad(res.LoadEntries)...)
+	n.Faults = append(n.Faults, expect.OfActions(res.Actions)...)
 	figures := make([]expect.Figure, len(questions))
 	for i, q := range questions {
 		figures[i] = q.Measure(n)

@@ -200,7 +200,7 @@ func differences(a, b StoredRun) []Difference {
 	flat := func(f StoredRun) map[string]string {
 		p, m := f.Plan, f.Manifest
 		if a.Result.Scenario != b.Result.Scenario {
-			p.Scenario, p.Seed, p.Phases, p.Faults, p.Fixes = "", 0, nil, nil, nil
+			p.Scenario, p.Seed, p.Phases, p.Faults, p.Actions, p.Fixes = "", 0, nil, nil, nil, nil
 		}
 		p.File, p.SHA256, p.Expect, p.Ops, p.Version = "", "", nil, plan.Ops{}, ""
 		all := map[string]string{}

@@ -65,6 +65,11 @@ func unclassified(r run.Result) string {
 			return why
 		}
 	}
+	for _, a := range r.Actions {
+		if a.Verified != run.BitYes {
+			return fmt.Sprintf("%s %s was not verified: %s", a.ID, a.Kind, a.Why)
+		}
+	}
 	for _, e := range r.LoadEntries {
 		if e.Verified != run.BitYes {
 			return e.Label() + " was not verified: " + e.Why

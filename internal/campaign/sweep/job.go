@@ -150,7 +150,7 @@ func (d *Design) checkStanding() error {
 					"set for: 5s, or remove standing: true")
 			}
 		}
-		if t := sc.Timeline; t.Load != nil || t.Repeat != nil || t.Faults == nil {
+		if t := sc.Timeline; t.Load != nil || t.Actions != nil || t.Repeat != nil || t.Faults == nil {
 			return d.Sweep.TooMuch("standing: only faults can run in turn on one cluster", "remove standing: true")
 		}
 		if len(sc.Timeline.Fixes) > 0 {

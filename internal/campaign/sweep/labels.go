@@ -195,6 +195,7 @@ var displayUnits = map[string][]displayUnit{
 	"bits_per_s":     {{"bit/s", 1}, {"kbit/s", 1e3}, {"Mbit/s", 1e6}, {"Gbit/s", 1e9}},
 	"per_s":          {{"ops/s", 1}},
 	"percent":        {{"%", 1}},
+	"factor":         {{"x", 1}},
 	"percent_of_max": {{"% of maximum", 1}},
 	"x":              {{"× baseline", 1}},
 	"count":          {{"count", 1}},
