@@ -1,6 +1,7 @@
 package scrape
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -26,26 +27,93 @@ type Recorder struct {
 
 	admitted map[string]bool
 	last     map[string]float64 // nil before a full sample
+	text     []byte             // that last was parsed from
 }
 
 // Sample returns the values to record for a text exposition.
-func (r *Recorder) Sample(text []byte) (map[string]float64, error) {
+func (r *Recorder) Sample(text []byte) (sample map[string]float64, err error) {
+	sample, ok := r.update(text)
+	if !ok {
+		sample, err = r.replace(text)
+	}
+	if err == nil {
+		r.text = append(r.text[:0], text...)
+	}
+	return sample, err
+}
+
+// update parses only the lines that differ from the previous scrape, a tenth of etcd's. ok is false unless the
+// series are the same.
+func (r *Recorder) update(text []byte) (sample map[string]float64, ok bool) {
+	var changed []byte
+	before := r.text
+	for line := range bytes.Lines(text) {
+		was := before
+		if end := bytes.IndexByte(before, '\n'); end >= 0 {
+			was = before[:end+1]
+		}
+		before = before[len(was):]
+		if bytes.Equal(line, was) {
+			continue
+		}
+		if !bytes.Equal(seriesOf(line), seriesOf(was)) {
+			return nil, false
+		}
+		changed = append(changed, line...)
+	}
+	if len(before) > 0 || r.last == nil {
+		return nil, false
+	}
+	sample, lines, err := r.parse(changed)
+	if err != nil || len(sample) != lines { // a value is no longer finite
+		return nil, false
+	}
+	for name := range sample {
+		if _, known := r.last[name]; !known {
+			return nil, false
+		}
+	}
+	maps.Copy(r.last, sample)
+	sample[run.ScrapeUp] = 1
+	return sample, true
+}
+
+// seriesOf returns a line up to the end of its name and labels.
+func seriesOf(line []byte) []byte {
+	line = bytes.TrimSpace(line)
+	if end := bytes.LastIndexByte(line, '}'); end >= 0 {
+		return line[:end]
+	}
+	return metricOf(line)
+}
+
+// parse returns the values of the kept metrics, and the number of their lines.
+func (r *Recorder) parse(text []byte) (values map[string]float64, lines int, err error) {
 	metric, kept := "", r.Keep == nil
-	now, err := Parse(text, func(name []byte) bool {
+	values, err = Parse(text, func(name []byte) bool {
 		if string(name) != metric { // a metric's lines are adjacent
 			metric = string(name)
 			kept = r.Keep == nil || matches(r.Keep, metric) || matches(r.Required, metric)
 		}
+		if kept {
+			lines++
+		}
 		return kept
 	})
+	for _, own := range []string{run.ScrapeUp, run.ScrapeFull} {
+		if x, ok := values[own]; ok {
+			values["exported_"+own] = x
+			delete(values, own)
+		}
+	}
+	return values, lines, err
+}
+
+// replace parses the whole text.
+func (r *Recorder) replace(text []byte) (map[string]float64, error) {
+	now, _, err := r.parse(text)
 	if err != nil {
 		return nil, err
-	}
-	for _, own := range []string{run.ScrapeUp, run.ScrapeFull} {
-		if x, ok := now[own]; ok {
-			now["exported_"+own] = x
-			delete(now, own)
-		}
 	}
 	if err := r.admit(now); err != nil {
 		return nil, err

@@ -135,3 +135,32 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+// FuzzUpdate checks that parsing only the changed lines gives what parsing all of them gives.
+func FuzzUpdate(f *testing.F) {
+	f.Add("a 1\nb{c=\"d e\"} 2\n", "a 1\nb{c=\"d e\"} 3\n")
+	f.Add("a 1\nb 2\n", "a NaN\nb 2\n")
+	f.Add("a NaN\nb 2\n", "a 1\nb 2\n")
+	f.Add("a 1\nb 2\n", "a 1\n#b 2\n")
+	f.Add("a 1\nb 2\n", "a 1\n")
+	f.Add("a{b=\"}\"} 1\n", "a{b=\"}}\"} 1\n")
+	f.Fuzz(func(t *testing.T, first, second string) {
+		var both, alone Recorder
+		_, _ = both.Sample([]byte(first))
+		_, err := both.Sample([]byte(second))
+		_, want := alone.Sample([]byte(second))
+		seen := map[string]bool{}
+		for line := range strings.Lines(second) {
+			one, _, _ := alone.parse([]byte(line))
+			for name := range one {
+				if seen[name] {
+					return // the format forbids a series twice
+				}
+				seen[name] = true
+			}
+		}
+		if diff := cmp.Diff(alone.last, both.last); (err == nil) != (want == nil) || err == nil && diff != "" {
+			t.Errorf("%v, want %v\n%s", err, want, diff)
+		}
+	})
+}
