@@ -246,6 +246,8 @@ func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 	case plan.LeaderMove:
 		_, numbered := selector.Number(to)
 		switch {
+		case s.Target.leaderless():
+			return bad("", "set target.leader", "brownout cannot determine this program's leader")
 		case members == 1:
 			return bad("", "increase target.nodes", "a single node cannot transfer leadership")
 		case to == "":

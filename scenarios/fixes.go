@@ -80,6 +80,7 @@ func restartConfigSpec(f *Fix) *spec {
 	sp := &spec{doc: "new settings of the target", begin: func(*node) { f.Config = map[string]string{} }}
 	sp.fields = anySettings(configOf, func(name, value string) { f.Config[name] = value })
 	for _, one := range sp.fields {
+		one.spec.leaf.example = cmp.Or(one.spec.leaf.example, "text")
 		if one.spec.or != nil {
 			*one.spec = spec{doc: one.name + " as in target.config", unchecked: true, leaf: &leaf{
 				example: one.spec.leaf.example, set: func(t string) error { f.Config[one.name] = t; return nil },

@@ -367,7 +367,7 @@ func (s *session) spec() workload.Spec {
 		Shards: testbed.Shards(s.target), Spool: s.path(run.SpoolFile), History: s.path(run.HistoryFile),
 	}
 	entry, routing := testbed.Entry(s.cluster, s.Plan.Load.Endpoints)
-	if s.Plan.ChangesMembers() && entry[0].Serves() && len(entry) == len(s.cluster.Nodes()) {
+	if s.Plan.ChangesMembers() && slices.Equal(entry, s.cluster.Nodes()) {
 		entry = entry[0].Replicas() // clients use those of sp.Nodes
 	}
 	sp.Endpoints, sp.Load.Endpoints = testbed.EndpointsOf(entry), routing

@@ -14,9 +14,10 @@ import (
 // commands perform one action with the user's command. The command runs once, since it may not be idempotent.
 type commands struct {
 	*plan.Commands
-	b   *fault.Bench
-	ran bool
-	err error
+	b      *fault.Bench
+	ran    bool
+	result cluster.ExecResult
+	err    error
 }
 
 // run runs the command on a node. {node.name} and the like refer to subject.
@@ -25,11 +26,9 @@ func (c *commands) run(ctx context.Context, on, subject *cluster.Node) error {
 		return c.err
 	}
 	r, err := on.Exec(ctx, argv(c.b, c.Run, on, subject)...)
-	switch c.ran = true; {
+	switch c.ran, c.result = true, r; {
 	case err != nil:
 		c.err = &fault.UnsureError{Why: fmt.Sprintf("the command did not finish: %v%s", err, output(r))}
-	case r.Code == 126 || r.Code == 127:
-		c.err = &cluster.Rejection{Message: "the command could not start" + output(r)}
 	case r.Code != 0:
 		c.err = &cluster.Rejection{Message: fmt.Sprintf("exit code %d%s", r.Code, output(r))}
 	}
@@ -52,13 +51,17 @@ func argv(b *fault.Bench, command []string, on, subject *cluster.Node) []string 
 	return b.Expand(command, on, subject)
 }
 
+// TransferLeader never returns nil: its caller stops calling once the leader has changed.
 func (c *commands) TransferLeader(ctx context.Context, leader, to *cluster.Node, shard int) (err error) {
 	if to == nil && !c.ran {
 		if to, err = leader.Successor(ctx, shard); err != nil {
 			return err
 		}
 	}
-	return c.run(ctx, leader, to)
+	if err := c.run(ctx, leader, to); err != nil {
+		return err
+	}
+	return fmt.Errorf("%s is still the leader, though the command exited with 0%s", leader.Name(), output(c.result))
 }
 
 func (c *commands) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
@@ -99,7 +102,10 @@ func confirm(ctx context.Context, b *fault.Bench, f plan.Fix, on, subject *clust
 // execute runs an action's command on one node at a time.
 func execute(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
 	err := eachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
-		if err := (&commands{b: b, Commands: f.Commands}).run(ctx, n, n); err != nil {
+		c := &commands{b: b, Commands: f.Commands}
+		if err := c.run(ctx, n, n); c.result.Code == 126 || c.result.Code == 127 {
+			return errors.New("the command could not start" + output(c.result))
+		} else if err != nil {
 			return err
 		}
 		return confirm(ctx, b, f, n, n)

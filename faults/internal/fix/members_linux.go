@@ -54,7 +54,8 @@ func change(
 		return send(via)
 	})
 	if err != nil {
-		return nil, sent == 0 || sent == 1 && cluster.Rejected(err), err
+		// A command may fail after its request has succeeded.
+		return nil, sent == 0 || sent == 1 && cluster.Rejected(err) && f.Commands == nil, err
 	}
 	if f.Commands != nil {
 		if other, err := coordinator(ctx, b, n); err == nil {

@@ -66,7 +66,7 @@ func restart(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.
 // restartOne reports whether the node ignored its stop signal. A node that does not start with its new settings gets
 // the old ones back: that is a refusal of the settings, not a crash.
 func restartOne(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix, grace time.Duration) (bool, error) {
-	if n.Serves() && !n.IsMember() {
+	if n.Membership() != cluster.Member {
 		return false, errors.New("the node is not a member")
 	}
 	if err := until(ctx, "wait for it to run", func() error { return running(n) }); err != nil {

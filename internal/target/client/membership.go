@@ -33,10 +33,10 @@ func (r *roster) update(endpoints []workload.Endpoint) bool {
 }
 
 // followMembers moves the client off a node that is not a member. After each change, "any" clients spread over the
-// members again, so that a new member gets its share. A client of a named node stays with it.
+// members again, so that a new member gets its share.
 func (c *Client) followMembers() {
 	r := &c.roster
-	if r.nodes == nil || c.fixed {
+	if r.nodes == nil {
 		return
 	}
 	first := r.seen == nil
