@@ -88,6 +88,9 @@ func (e *evaluation) telemetry() {
 		if math.IsInf(high, 1) {
 			known = "more than " + Show(low, unit)
 		}
+		if s.Name == Fsync && r.High >= 2*r.Low {
+			known += "; target.disk: slowfs has finer buckets"
+		}
 		e.unclear(run.TooLittle, "%s; but the data show only that it is %s", e.out.Why, known)
 	}
 }

@@ -171,15 +171,23 @@ func differences(counter bool, take func(from, to int64, by float64)) run.Sink {
 func (s *seriesScan) fsyncSink(of run.Series) run.Sink {
 	h := s.histogram(of.Node)
 	add := func(t int64, b bucket, n float64) {
-		started := t - int64(b.lo)
+		if t > h.last && h.last > 0 {
+			h.every = min(cmp.Or(h.every, int64(1e9)), t-h.last)
+		}
+		h.last = t
 		// One that completed in a sample across the period's start may be from before it.
-		before := started > t-sampleEvery && within(s.spans, t-sampleEvery, t) < sampleEvery
-		if !before && s.counts(of, started, started-sampleEvery, t) {
+		started, every := t-int64(b.lo), max(h.every, sampleEvery)
+		before := started > t-every && within(s.spans, t-every, t) < every
+		if !before && s.counts(of, started, started-every, t) {
 			h.counts[b] += n
 		}
 	}
 	if lo, hi, ok := run.FsyncBucket(of.Name); ok {
-		return func(t int64, n float64) { add(t, bucket{float64(lo), float64(hi)}, n) }
+		b := bucket{float64(lo), float64(hi)}
+		if hi == math.MaxInt64 {
+			b.hi = math.Inf(1)
+		}
+		return func(t int64, n float64) { add(t, b, n) }
 	}
 	switch of.Name { // the count precedes the time in a sample
 	case run.DeviceSyncs:
@@ -394,6 +402,7 @@ type histogram struct {
 	upTo       map[float64]float64 // of a scraped one: cumulative counts by upper bound
 	sum, count float64             // of a scraped one, for its mean
 	completed  bool                // an fsync completed in the node's latest sample
+	last, every int64 // time of the latest sample with fsyncs, and the shortest interval of such samples
 }
 
 // reading interpolates within a bucket, as Prometheus does. The bucket's bounds are what is known.
