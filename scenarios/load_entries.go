@@ -19,10 +19,10 @@ import (
 
 // Bounds of timeline.load.
 const (
-	maxLoadEntries = 1000
-	maxOfMax       = 10_000 // percent; an overload is more than the maximum
-	defaultClients = 16
-	maxBurstClient = 256 // default number of clients for the highest rates
+	maxLoadEntries  = 1000
+	maxOfMax        = 10_000 // percent; an overload is more than the maximum
+	defaultClients  = 16
+	maxBurstClients = 256 // default number of clients for the highest rates
 )
 
 // A LoadEntry is one entry of the timeline's load. A zero field leaves that property of the workload unchanged.
@@ -46,11 +46,15 @@ type LoadEntry struct {
 func loadID(i int) string { return "l" + strconv.Itoa(i+1) }
 
 func loadEntriesSpec(entries *[]LoadEntry) *spec {
-	return &spec{doc: "changes of the offered load, such as bursts and ramps", most: maxLoadEntries, item: func(int) *spec {
+	return &spec{doc: "load changes, such as bursts and ramps", most: maxLoadEntries, item: func(int) *spec {
 		*entries = append(*entries, LoadEntry{})
 		e := &(*entries)[len(*entries)-1]
 		profile := profileSpec(&e.Profile)
 		profile.doc = "course from the workload's load to the entry's (default: the entry's throughout)"
+		rate := &spec{
+			doc:  "a multiple of the workload's rate, operations per second, or a share of the calibrated maximum",
+			leaf: &leaf{example: "10x", pattern: ratioPattern + "|" + ratePattern + "|" + zeroPattern, set: e.setRate},
+		}
 		keys := &spec{doc: "keys during the entry", leaf: distSpec(&e.Keys).leaf, fields: []field{
 			{"count", false, countSpec("number of keys to use, from the first on", "10", &e.Keys.Count)},
 			{"dist", false, distSpec(&e.Keys)},
@@ -67,10 +71,7 @@ func loadEntriesSpec(entries *[]LoadEntry) *spec {
 				{"at", true, duration("start time, from the end of the baseline", "2s", &e.At)},
 				{"for", true, duration("duration of the change", "3s", &e.For)},
 				{"name", false, lowered(text("name for expectations, as in during burst", "burst", &e.Name))},
-				{"rate", false, &spec{
-					doc:  "a multiple of the workload's rate, operations per second, or a share of the calibrated maximum",
-					leaf: &leaf{example: "10x", pattern: ratioPattern + "|" + ratePattern + "|" + zeroPattern, set: e.setRate},
-				}},
+				{"rate", false, rate},
 				{"mix", false, mixSpec("share of each operation, 100% in total", &e.Mix)},
 				{"value", false, valueSpec("size of a written value", &e.Value)},
 				{"keys", false, keys},
@@ -134,7 +135,7 @@ func (s *Scenario) defaultClients() int {
 			factor = max(factor, e.Factor)
 		}
 	}
-	return int(min(defaultClients*factor, maxBurstClient))
+	return int(min(defaultClients*factor, maxBurstClients))
 }
 
 var validEntryName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z][a-z0-9_-]{0,31}$`) })
@@ -175,10 +176,11 @@ func (e LoadEntry) problems(w *Workload) (out []problem) {
 		add("for", "write for: 1s", "for %s is too short to be verified", quantity.Duration(e.For))
 	}
 	if e.Name != "" && (!validEntryName().MatchString(e.Name) || expect.Reserved(e.Name)) {
-		add("name", "write name: burst", "invalid name %q; use a word of a-z, 0-9, _ and - that is not a phase or an id",
-			e.Name)
+		add("name", "write name: burst",
+			"invalid name %q; use a word of a-z, 0-9, _ and - that is not a phase or an id", e.Name)
 	}
-	rates := slices.DeleteFunc([]bool{e.Factor != 0, e.Rate != 0, e.OfMax != 0, e.Idle}, func(set bool) bool { return !set })
+	rates := []bool{e.Factor != 0, e.Rate != 0, e.OfMax != 0, e.Idle}
+	rates = slices.DeleteFunc(rates, func(set bool) bool { return !set })
 	switch rate := cmp.Or(e.Rate, e.Factor*cmp.Or(w.Load.Rate, 1)); {
 	case len(rates) > 1:
 		add("rate", "", "the entry has more than one rate")
@@ -205,7 +207,8 @@ func (e LoadEntry) problems(w *Workload) (out []problem) {
 		add("value", "add mix: {put: 100%}", "value applies to put and cas, and the mix has neither")
 	}
 	if e.Keys.Count < 0 || e.Keys.Count > w.Keys.Count {
-		add("keys.count", "raise workload.keys.count", "%d keys is more than the workload's %d", e.Keys.Count, w.Keys.Count)
+		add("keys.count", "raise workload.keys.count",
+			"%d keys is more than the workload's %d", e.Keys.Count, w.Keys.Count)
 	}
 	if e.Keys.Dist != "" || e.Keys.Hot != 0 {
 		out = append(out, e.Keys.distProblems("keys.dist")...)

@@ -6,6 +6,13 @@ import (
 	"testing"
 )
 
+func TestAnIndexMayFollowADot(t *testing.T) {
+	s, _, err := Load("write-burst", []string{"timeline.load.0.rate=3x", "timeline.load[0].for=1s"})
+	if err != nil || s.Timeline.Load[0].Factor != 3 || s.Timeline.Load[0].For.Seconds() != 1 {
+		t.Fatalf("%+v, %v", s, err)
+	}
+}
+
 func TestTimelineLoadAndRepeat(t *testing.T) {
 	const kill = "faults: [{at: 0s, process.kill: {on: leader, restart: 3s}}]"
 	for timeline, want := range map[string]string{

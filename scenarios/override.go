@@ -77,8 +77,13 @@ func foldPath(path string) string {
 	if path = strings.TrimSpace(path); strings.HasPrefix(path, "workload.mix.") {
 		return strings.ToLower(path)
 	}
-	return path
+	return dottedIndex().ReplaceAllString(path, "$1[$2]")
 }
+
+// dottedIndex matches timeline.load.0, which means timeline.load[0].
+var dottedIndex = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(timeline\.(?:faults|load|actions|fixes)|expect|checks)\.([0-9]+)\b`)
+})
 
 // graft puts a value into the tree. It has the position of what it replaces or is added to.
 func (t spot) graft(yaml string) error {

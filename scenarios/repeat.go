@@ -69,9 +69,8 @@ func (t Timeline) repeat(p *plan.Plan) {
 	p.Faults = repeated(p.Faults, p.Repeat, func(f *plan.Fault) (*string, *time.Duration, *time.Duration) {
 		return &f.ID, &f.Start, &f.End
 	})
-	p.Load.Entries = repeated(p.Load.Entries, p.Repeat, func(e *plan.LoadEntry) (*string, *time.Duration, *time.Duration) {
-		return &e.ID, &e.Start, &e.End
-	})
+	places := func(e *plan.LoadEntry) (*string, *time.Duration, *time.Duration) { return &e.ID, &e.Start, &e.End }
+	p.Load.Entries = repeated(p.Load.Entries, p.Repeat, places)
 	slices.SortStableFunc(p.Load.Entries, func(a, b plan.LoadEntry) int { return cmp.Compare(a.Start, b.Start) })
 }
 
@@ -99,7 +98,8 @@ func (t Timeline) repeatProblems() []problem {
 		return bad("", "remove fixes, or write them as actions", "a timeline with fixes cannot repeat")
 	case all.Every < max(end-start, shortestTurn):
 		return bad(".every", "write every: "+show(end+defaultRest),
-			"every %s is shorter than the %s that one repetition takes", show(all.Every), show(max(end-start, shortestTurn)))
+			"every %s is shorter than the %s that one repetition takes",
+			show(all.Every), show(max(end-start, shortestTurn)))
 	case r.For < max(end, 1):
 		return bad(".for", "write for: "+show(end+all.Every),
 			"for %s ends before the first repetition does, at %s", show(r.For), show(end))

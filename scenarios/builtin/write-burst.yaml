@@ -2,7 +2,7 @@
 #
 # No fault is injected. For 3 s the clients send ten times their usual rate, all of
 # it writes. The leader puts more entries into each fsync, so throughput follows the
-# offered load while latency rises. Raise timeline.load.0.rate until a backlog builds up.
+# offered load while latency rises. Raise timeline.load[0].rate until a backlog builds up.
 version: 1
 name: write-burst
 target: {kind: kvserver, nodes: 3}

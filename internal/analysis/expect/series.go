@@ -172,7 +172,7 @@ func (p *parser) catchUp(s *Series) (err error) {
 		s.After, err = p.fault()
 	}
 	if w := p.peek(); err == nil && p.accept("during", "in") {
-		return p.invalid(w, w, "time_to_catch_up counts from the heal; it takes no period, but after f1 names the fault")
+		return p.invalid(w, w, "time_to_catch_up counts from the heal; it takes no period, only after f1")
 	}
 	return err
 }
@@ -198,13 +198,14 @@ func (p *parser) series(s *Series) (err error) {
 // selector reads terms and commas. The scenario validates them, because it knows the nodes.
 func (p *parser) selector() (string, error) {
 	var words []string
-	for w := p.peek().text; w == "," || isName(w) && !slices.Contains([]string{"after", "in", "during"}, w); w = p.peek().text {
+	ends := []string{"after", "in", "during"}
+	for w := p.peek().text; w == "," || isName(w) && !slices.Contains(ends, w); w = p.peek().text {
 		words = append(words, p.take().text)
 	}
 	if words == nil {
 		return "", p.wrong(p.peek(), "nodes, as in n3, leader or followers")
 	}
-	return strings.NewReplacer(" , ", ",").Replace(strings.Join(words, " ")), nil
+	return strings.ReplaceAll(strings.Join(words, " "), " , ", ","), nil
 }
 
 func (p *parser) seriesName(s *Series) error {
@@ -261,7 +262,9 @@ func (p *parser) scraped(s *Series, w word) error {
 	case "ratio":
 		s.Unit = run.Share
 	default:
-		scales := map[string]float64{"seconds": 1e9, "milliseconds": 1e6, "ms": 1e6, "microseconds": 1e3, "nanoseconds": 1}
+		scales := map[string]float64{
+			"seconds": 1e9, "milliseconds": 1e6, "ms": 1e6, "microseconds": 1e3, "nanoseconds": 1,
+		}
 		if scale := scales[suffix]; scale > 0 {
 			s.Unit, s.Scale = run.Nanoseconds, scale
 		}

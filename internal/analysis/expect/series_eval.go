@@ -27,7 +27,8 @@ func (s Series) units() (scale float64, unit string) {
 	case form == Percent:
 		return 100, "%"
 	default:
-		return 1, map[Form]string{Time: "ns", Size: "bytes", ByteRate: "bytes_per_s", Rate: "per_s", Number: "count"}[form]
+		units := map[Form]string{Time: "ns", Size: "bytes", ByteRate: "bytes_per_s", Rate: "per_s", Number: "count"}
+		return 1, units[form]
 	}
 }
 

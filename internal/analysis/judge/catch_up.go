@@ -45,7 +45,8 @@ func (rec *record) catchUp(s expect.Series, faults []expect.Fault) expect.Readin
 			return func(t int64, v float64) { c.previous, c.leader, c.at = c.leader, v, t }
 		case run.ReplicationPosition:
 			return func(t int64, v float64) {
-				for ; t == c.at && (v >= c.previous || v >= c.leader) && len(c.heals) > 0 && c.heals[0] <= t; c.heals = c.heals[1:] {
+				caught := t == c.at && (v >= c.previous || v >= c.leader)
+				for ; caught && len(c.heals) > 0 && c.heals[0] <= t; c.heals = c.heals[1:] {
 					c.slowest, c.n = max(c.slowest, rec.undisturbed(c.heals[0], t)), c.n+1
 				}
 			}

@@ -39,7 +39,7 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
 	if p.err != nil {
 		return run.Expectation{Text: p.Text, File: j.rec.plan.File, Line: p.Line, Verdict: run.Inconclusive, Reason: run.NotUnderstood, Why: oneLine(p.err.Error())}, aboutRun
 	}
-	e := expect.Eval(p.Sentence, j.numbersOf())
+	e := expect.Eval(p.Sentence, j.forSeries(p).numbersOf())
 	e.Text, e.File, e.Line = p.Text, j.rec.plan.File, p.Line
 	switch {
 	case p.Check == expect.Linearizable || p.Check == expect.Durable:
@@ -48,6 +48,21 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
 		return e, aboutBaseline
 	}
 	return e, aboutRun
+}
+
+// forSeries returns j without its lens if a telemetry series was low in spite of the disturbances. A lens drops the
+// disturbed samples, but a slow host only raises times and lag.
+func (j *judgement) forSeries(p expectation) *judgement {
+	if p.Check != expect.Telemetry || j.rec.lens == nil || p.Limit.Form == expect.Ratio {
+		return j
+	}
+	rec := *j.rec
+	rec.lens = nil
+	plain := &judgement{rec: &rec, res: j.res}
+	if passed := expect.Eval(p.Sentence, plain.numbersOf()).Verdict == run.Pass; passed != (p.Cmp[0] == '>') {
+		return plain
+	}
+	return j
 }
 
 // addTimeline adds the periods beside faults that an expectation can name, and the telemetry.

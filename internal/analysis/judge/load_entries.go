@@ -27,10 +27,10 @@ func (rec *record) loadEntries(phases []run.Phase) (out []run.LoadEntry) {
 	if b := rec.bed.began; b != nil {
 		load = load.Calibrated(b.MaxPerS)
 	}
-	for _, p := range load.Entries {
+	for i, p := range load.Entries {
 		e := run.LoadEntry{
-			ID: p.ID, Name: p.Name, Requested: p.Text(), Verified: run.BitUnmeasured, Seconds: []run.LoadSecond{},
-			Why: "the run ended before it started",
+			ID: p.ID, Name: p.Name, Requested: rec.plan.Load.Entries[i].Text(), Verified: run.BitUnmeasured,
+			Seconds: []run.LoadSecond{}, Why: "the run ended before it started",
 		}
 		if rec.bed.began != nil && int64(p.Start) < end {
 			e.Start, e.End = int64(p.Start), min(int64(p.End), end)

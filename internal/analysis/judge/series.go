@@ -104,7 +104,9 @@ func (rec *record) serves(of run.Series) bool {
 		_, numbered := selector.Number(of.Node)
 		return numbered
 	}
-	return slices.ContainsFunc(rec.plan.Target.NodeGroups(), func(g plan.Group) bool { return g.Name == of.Group && g.Serves })
+	return slices.ContainsFunc(rec.plan.Target.NodeGroups(), func(g plan.Group) bool {
+		return g.Name == of.Group && g.Serves
+	})
 }
 
 // counts reports whether something counts that was observed between two times and belongs to the period at another.
@@ -398,11 +400,11 @@ type bucket struct{ lo, hi float64 }
 
 // A histogram holds one node's observations in a period.
 type histogram struct {
-	counts     map[bucket]float64
-	upTo       map[float64]float64 // of a scraped one: cumulative counts by upper bound
-	sum, count float64             // of a scraped one, for its mean
-	completed  bool                // an fsync completed in the node's latest sample
-	last, every int64 // time of the latest sample with fsyncs, and the shortest interval of such samples
+	counts      map[bucket]float64
+	upTo        map[float64]float64 // of a scraped one: cumulative counts by upper bound
+	sum, count  float64             // of a scraped one, for its mean
+	completed   bool                // an fsync completed in the node's latest sample
+	last, every int64               // time of the latest sample with fsyncs, and the shortest interval of such samples
 }
 
 // reading interpolates within a bucket, as Prometheus does. The bucket's bounds are what is known.

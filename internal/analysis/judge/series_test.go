@@ -18,7 +18,8 @@ func storeTelemetry(t *testing.T) *fstest.MapFile {
 	for i := range int64(120) {
 		at := i*100*ms + 50*ms
 		add := func(node, source string, values map[string]float64) {
-			if err := json.NewEncoder(&file).Encode(run.Sample{T: at, Node: node, Source: source, Values: values}); err != nil {
+			sample := run.Sample{T: at, Node: node, Source: source, Values: values}
+			if err := json.NewEncoder(&file).Encode(sample); err != nil {
 				t.Fatal(err)
 			}
 		}
