@@ -130,6 +130,10 @@ func NewSwitch(ctx context.Context, cfg SwitchConfig) (s *Switch, err error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, table := range []string{"iptables", "ip6tables", "arptables"} {
+		// The namespace has no firewall rules, and br_netfilter's hooks take 6 % of a send. The module may be absent.
+		_ = link.Sysctl(s.ns, link.Setting{Path: "bridge/bridge-nf-call-" + table, Value: "0"})
+	}
 	s.ipv6 = HasIP6()
 	return s, nil
 }

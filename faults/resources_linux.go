@@ -17,7 +17,6 @@ import (
 	"brownout/faults/internal/memory"
 	"brownout/faults/internal/net"
 	"brownout/internal/run"
-	"brownout/internal/sys/proc"
 )
 
 const (
@@ -54,9 +53,6 @@ func verifyResources(ctx context.Context, b *fault.Bench) (watch func(context.Co
 	var alone []*resourceCheck   // their probes need the host's CPUs and memory
 	var lanes [][]*resourceCheck // each runs in order, and beside the others
 	for _, n := range b.Cluster.Boxes() {
-		if err := hostSupports(n); err != nil {
-			return nil, err
-		}
 		if n.Running() { // a job has completed
 			alone = append(alone, check(n, slices.Concat(cpu.At(b).Resources(n), memory.At(b).Resources(n))...)...)
 			lanes = append(lanes, check(n, disk.At(b).Resources(n)...))
@@ -105,24 +101,6 @@ func verifyResources(ctx context.Context, b *fault.Bench) (watch func(context.Co
 			}
 		}
 	}, nil
-}
-
-// hostSupports returns an [*Unsupported] if the host has less than a node's limit, which then could have no effect.
-func hostSupports(n *cluster.Node) error {
-	tooMuch := func(field, limit, host string) error {
-		return &fault.Unsupported{
-			What: "target.resources." + field, Cure: "lower the limit or remove it",
-			Why: fmt.Sprintf("%s has a limit of %s, and this host has %s", n.Name(), limit, host),
-		}
-	}
-	r := n.Resources()
-	if cpus := cpu.Usable(); r.CPU > 100*float64(cpus) {
-		return tooMuch("cpu", fmt.Sprintf("%.4g CPUs", r.CPU/100), fmt.Sprint(cpus))
-	}
-	if m, err := proc.ReadMemInfo(); err == nil && r.MemoryBytes > int64(m.Total) {
-		return tooMuch("memory", fmt.Sprintf("%d MiB", r.MemoryBytes>>20), fmt.Sprintf("%d MiB", m.Total>>20))
-	}
-	return nil
 }
 
 func (c *resourceCheck) verify(ctx context.Context) {

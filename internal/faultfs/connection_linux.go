@@ -47,9 +47,10 @@ const (
 	// runtime would take its P in every system call, and look each 20 µs for one.
 	turn = 4 * time.Millisecond
 	// spare is how many goroutines stay to listen.
-	spare = 8
-	// procs is the least GOMAXPROCS: each listener keeps a P in its system calls, and init needs some.
-	procs = spare + 4
+	spare = 6
+	// procs is the least GOMAXPROCS: each listener keeps a P in its system calls, and init needs one beside the
+	// one that [sysmon.Relax] adds. More would make garbage collections slower.
+	procs = spare + 1
 )
 
 // retune changes the state under the lock, and lets the runtime's monitor doze while there are no rules and no more

@@ -24,6 +24,9 @@ func Config(p *plan.Plan) (cluster.Config, error) {
 			err = lacks(of, g.Target)
 		}
 	}
+	if err == nil {
+		err = exceedsHost(p.Target)
+	}
 	return cluster.Config{
 		Groups: groups, Setup: systems.Setup(p.Target), Ready: p.Target.StartTimeout,
 		Seed: p.Seed, MTU: p.Network.MTU, Congestion: p.Network.Congestion,

@@ -2,6 +2,7 @@ package disk
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"brownout/cluster"
@@ -12,7 +13,8 @@ import (
 // Resources returns the latency and the limits that a node's disk has without a fault.
 func (b *Bench) Resources(n *cluster.Node) (all []fault.Resource) {
 	site, r := fault.Site{Nodes: []string{n.Name()}}, n.Resources()
-	add := func(name string, part faultfs.Parts, d fault.Dose, meter func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)) {
+	type newMeter = func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
+	add := func(name string, part faultfs.Parts, d fault.Dose, meter newMeter) {
 		all = append(all, fault.Resource{Name: name, Dose: d, Meter: func() (fault.Meter, error) {
 			m, err := meter(b, site, d)
 			return &mountMeter{Meter: &volumeMeter{Meter: m, node: n, part: part}, nodes: []*cluster.Node{n}}, err
@@ -67,5 +69,11 @@ func (m *volumeMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 func (m *volumeMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, volumeLook+4*d.Duration("add"))
 	defer cancel()
-	return m.Meter.Measure(ctx, d)
+	r, answer, err := m.Meter.Measure(ctx, d)
+	if answer.Yes && m.part == faultfs.Latency { // the meter judges p10; the probes of other nodes shift the median
+		added := fault.Dose(r.Values).Duration("p10")
+		answer.Why = fmt.Sprintf("fsync %s at p10 (requested %s); n=%v", fault.Signed(added),
+			fault.Signed(d.Duration("add")), r.Values["n"])
+	}
+	return r, answer, err
 }

@@ -1,0 +1,38 @@
+package testbed
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"brownout/internal/plan"
+	"brownout/internal/sys/proc"
+	"brownout/internal/sys/unsupported"
+	"brownout/internal/target/kind"
+)
+
+// exceedsHost returns an error for the first limit that is higher than what the host has: it could have no effect.
+func exceedsHost(t plan.Target) error {
+	cpus := len(proc.AllowedCPUs())
+	memory, _ := proc.ReadMemInfo() // without it, the probe decides
+	for _, name := range slices.Sorted(maps.Keys(t.Resources)) {
+		var field, why string
+		switch r := t.Resources[name]; {
+		case r.CPU > 100*float64(cpus):
+			field, why = "cpu", fmt.Sprintf("the limit is %.4g CPUs, and brownout may use %d", r.CPU/100, cpus)
+		case memory.Total > 0 && r.MemoryBytes > int64(memory.Total):
+			field, why = "memory", fmt.Sprintf("the limit is %d MiB, and the host has %d MiB", r.MemoryBytes>>20,
+				memory.Total>>20)
+		default:
+			continue
+		}
+		group := name
+		if name == plan.AllNodes {
+			name = "each node"
+		}
+		return &kind.FieldError{Field: "resources", Group: group, Err: &unsupported.Error{
+			What: "the " + field + " limit of " + name, Why: why, Cure: "lower the limit or remove it",
+		}}
+	}
+	return nil
+}
