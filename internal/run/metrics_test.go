@@ -95,7 +95,7 @@ func telemetryPage() []byte {
 <!-- Written by go test ./internal/run -update; change internal/run/metrics_table.go instead. -->
 
 ` + "`telemetry.jsonl`" + ` in a run directory has one sample per line: one source's metrics for one node at one time.
-Nodes are sampled five times a second, unless noted below.
+Nodes are sampled five times a second, or half as often if there are more than nine, unless noted below.
 
 ` + "```json" + `
 {"t_ns":1200000000,"node":"n1","source":"sched","values":{"run_ns":81000000,"slices":912,"stopped":0,"wait_ns":4100000}}

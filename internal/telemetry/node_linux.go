@@ -37,21 +37,19 @@ type Node struct {
 // DiskNumbers returns a function that lists slowfs' own metrics, and the fsync latency that the node saw.
 type DiskNumbers func(ctx context.Context) (disk func() map[string]float64, device map[string]float64, err error)
 
-// skip converts a number of default ticks to skip into n's ticks.
-func (n Node) skip(ticks int) int {
-	return max(int(time.Duration(ticks+1)*Every/cmp.Or(n.Tick, Every))-1, 0)
-}
+// skip returns the ticks to skip for an interval.
+func (n Node) skip(every time.Duration) int { return max(int(every/cmp.Or(n.Tick, Every))-1, 0) }
 
-// meshes is 1 for up to nine peers, 2 for up to 18, and so on.
-func (n Node) meshes() int {
+// nines is 1 for up to nine peers, 2 for up to 18, and so on.
+func (n Node) nines() int {
 	return max((len(slices.Compact(slices.Sorted(maps.Values(n.Peers))))+8)/9, 1)
 }
 
-// Ticks to skip between two samples. The diagnosis reads counters over windows of half a second.
+// Sampling intervals. The diagnosis reads counters over windows of half a second.
 const (
-	skipCounters = 1
-	skipTCP      = 4
-	diskEvery    = 5 // samples of the device for one of slowfs' own metrics
+	countersEvery = 200 * time.Millisecond // twice that with more than nine nodes
+	tcpEvery      = 500 * time.Millisecond
+	diskEvery     = 5 // samples of the device for one of slowfs' own metrics
 )
 
 // NodeSources returns the sources of a node, and a function that closes their files.
@@ -61,9 +59,9 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 	add := func(name string, slow bool, skip int, read Numbers) {
 		sources = append(sources, Source{Node: n.Name, Name: name, Slow: slow, Skip: skip, Read: read})
 	}
-	frozen := false
+	frozen, counters := false, n.skip(countersEvery*time.Duration(min(n.nines(), 2)))
 	if n.Group != nil {
-		add(run.CgroupSource, false, n.skip(skipCounters), func(context.Context) (map[string]float64, error) {
+		add(run.CgroupSource, false, counters, func(context.Context) (map[string]float64, error) {
 			st, err := n.Group.StatBy(files)
 			v := groupNumbers(st)
 			var unknown error
@@ -75,7 +73,7 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 	}
 	if n.Pids != nil { // read after the group, by the same goroutine
 		p := newProcesses(files, n.Pids, func() bool { return frozen })
-		p.skip = n.skip(skipCounters)
+		p.skip = counters
 		sources = append(sources, p.source(n.Name))
 	}
 	if n.NetNS != nil {
@@ -86,7 +84,7 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 		t := newTCP(n.Peers)
 		closing = func() error { files.Close(); return s.Close() }
 		// A full mesh has more connections for each node, so the interval grows with the cluster.
-		add(run.TCPSource, false, n.skip((skipTCP+1)*n.meshes()-1), func(context.Context) (map[string]float64, error) {
+		add(run.TCPSource, false, n.skip(tcpEvery*time.Duration(n.nines())), func(context.Context) (map[string]float64, error) {
 			conns, err := s.Conns()
 			if err != nil {
 				return nil, err
@@ -97,7 +95,7 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 	var fsyncs fsyncHistogram // of slowfs, or else of the target
 	if n.Admin != nil {
 		var device map[string]float64
-		add(run.RuntimeSource, true, n.skip(skipCounters), func(ctx context.Context) (v map[string]float64, err error) {
+		add(run.RuntimeSource, true, counters, func(ctx context.Context) (v map[string]float64, err error) {
 			v, err = n.Admin(ctx)
 			if n.Device != nil && err == nil {
 				device = n.Device(v)
@@ -113,7 +111,7 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 	if n.Disk != nil {
 		var device map[string]float64
 		reads := 0
-		add(run.DiskSource, true, n.skip(skipCounters), func(ctx context.Context) (map[string]float64, error) {
+		add(run.DiskSource, true, counters, func(ctx context.Context) (map[string]float64, error) {
 			disk, seen, err := n.Disk(ctx)
 			if err != nil {
 				return nil, err

@@ -121,6 +121,9 @@ func (m *linkMeter) settle() {
 // probeAll is the number of links up to which each is probed: all pairs of ten endpoints fit.
 const probeAll = 100
 
+// tcpSample is the number of sampled links whose TCP connections are read.
+const tcpSample = 8
+
 // sampleLinks returns about two outgoing and two incoming links of each endpoint, if there are too many to probe all.
 func sampleLinks(links []fault.Link) (some []fault.Link) {
 	if len(links) <= probeAll {
@@ -156,7 +159,11 @@ func (m *linkMeter) open() (err error) {
 	if m.probes, err = openProbes(m.b, slices.Concat(m.links, m.others)); err != nil {
 		return err
 	}
-	m.tcp = watchTCP(m.b, m.links)
+	watched := m.links
+	if m.ask != nil && len(m.paths) > probeAll { // each sender costs a walk of the host's connection table
+		watched = watched[:min(tcpSample, len(watched))]
+	}
+	m.tcp = watchTCP(m.b, watched)
 	m.began = time.Now()
 	return nil
 }

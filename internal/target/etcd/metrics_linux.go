@@ -77,6 +77,9 @@ func (s *scraper) add(ctx context.Context, n *cluster.Node, v map[string]float64
 		return nil
 	}
 	node.due = time.Now().Add(scrapeEvery - scrapeEarly)
+	if len(n.Peers()) > 9 { // each response has histograms for each peer
+		node.due = node.due.Add(scrapeEvery)
+	}
 	ctx, cancel := context.WithTimeout(ctx, inside.Within)
 	defer cancel()
 	text, err := node.Get(ctx)
