@@ -67,7 +67,6 @@ func (j *judgement) decide() {
 	note(run.Fail, j.command(run.Fail, j.broken()))
 	note(run.Fail, j.missed(run.Fail))
 	note(run.Inconclusive, doubt)
-	note(run.Inconclusive, unverifiedAction(res.Actions))
 	note(run.Inconclusive, j.notResumed())
 	note(run.Inconclusive, j.command(run.Inconclusive, finding{}))
 	note(run.Inconclusive, j.generatorStall())
@@ -78,6 +77,7 @@ func (j *judgement) decide() {
 		note(run.Inconclusive, unverifiedFault(&res.Faults[i]))
 	}
 	note(run.Inconclusive, unverifiedLoad(j.rec.entries))
+	note(run.Inconclusive, unverifiedAction(res.Actions))
 	for i := range res.Fixes {
 		note(run.Inconclusive, unverifiedFix(&res.Fixes[i]))
 	}
