@@ -92,6 +92,7 @@ type blockEngine struct {
 	ids      *table // version by the value that was written; of an append, by its element
 	versions []kept
 	words    *words           // only if there are appends
+	leads    [256]bool        // first bytes of appended elements
 	made     map[string]int32 // version by a whole value that was found, if there are appends
 	work     []int32          // versions found to exist, whose predecessors are to be looked at
 	hits     []int32          // operations of collisions so far
@@ -171,7 +172,7 @@ func (e *blockEngine) register(writes int, appends, blind bool) (why string) {
 		}
 	}
 	if appends {
-		e.words = newWords(e.ops)
+		e.words = engineWords(e)
 		e.linker = make([]int32, len(e.versions))
 		e.other = map[string]int32{}
 		e.made = map[string]int32{}
@@ -216,7 +217,7 @@ func (e *blockEngine) version(v *string) int32 {
 	if v == nil {
 		return 0
 	}
-	if e.words == nil {
+	if e.words == nil || !e.mayHoldElement(*v) {
 		if id := e.ids.version(v); id != 0 {
 			return id
 		}
@@ -228,6 +229,15 @@ func (e *blockEngine) version(v *string) int32 {
 	id := e.assemble(*v)
 	e.made[*v] = id
 	return id
+}
+
+func (e *blockEngine) mayHoldElement(v string) bool {
+	for i := range len(v) {
+		if e.leads[v[i]] {
+			return true
+		}
+	}
+	return false
 }
 
 // assemble finds the version of a value that may hold appended elements: a base

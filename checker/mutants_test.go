@@ -22,7 +22,7 @@ import (
 )
 
 // judging are the files whose every comparison and rule decides about a verdict.
-var judging = []string{"blocks.go", "check.go", "core.go", "cut.go", "durability.go", "levels.go", "online.go", "porcupine.go", "prune.go", "shrink.go", "table.go"}
+var judging = []string{"blocks.go", "check.go", "core.go", "cut.go", "durability.go", "levels.go", "online.go", "porcupine.go", "prune.go", "shrink.go", "table.go", "window.go"}
 
 // A mutant is one change to the checker that a test must notice.
 type mutant struct {

@@ -13,6 +13,7 @@ type words struct {
 	bare   bool  // some delete leaves the key absent
 	empty  bool  // some value is "": nothing can be told apart
 	cache  map[string]parse
+	engine *blockEngine // if set, its table takes the place of owners, base, elem and cache
 }
 
 // A parse is how a value was put together.
@@ -45,6 +46,31 @@ func newWords(ops []op) *words {
 		}
 	}
 	return w
+}
+
+// engineWords returns words that can only parse, for a key whose writes are registered and unique.
+func engineWords(e *blockEngine) *words {
+	w := &words{engine: e}
+	for _, v := range e.versions[1:] {
+		if o := &e.ops[v.writer]; e.facts[v.writer].appends {
+			w.lens, e.leads[(*o.Value)[0]] = addLen(w.lens, len(*o.Value)), true
+		} else {
+			w.blens = addLen(w.blens, len(*o.Value))
+		}
+	}
+	return w
+}
+
+// has reports whether a base, or else an element, was written.
+func (w *words) has(v string, base bool) bool {
+	switch e := w.engine; {
+	case e != nil:
+		id := e.ids.version(&v)
+		return id != 0 && e.facts[e.versions[id].writer].appends != base
+	case base:
+		return w.base[v]
+	}
+	return w.elem[v]
 }
 
 // apart returns words with which values can be told apart though one is empty, if that can be: where
@@ -81,6 +107,9 @@ func (w *words) parse(v *string) parse {
 	if w.empty {
 		return parse{ways: 2, words: nil}
 	}
+	if w.engine != nil {
+		return w.parseText(*v)
+	}
 	if p, ok := w.cache[*v]; ok {
 		return p
 	}
@@ -96,8 +125,8 @@ type edge struct {
 }
 
 func (w *words) parseText(v string) parse {
-	if len(w.elem) == 0 {
-		if w.base[v] {
+	if len(w.lens) == 0 {
+		if w.has(v, true) {
 			return parse{ways: 1, words: []string{v}, based: true}
 		}
 		return parse{}
@@ -115,14 +144,14 @@ func (w *words) parseText(v string) parse {
 		}
 		if at == 0 {
 			for _, n := range w.blens {
-				if n <= len(v) && w.base[v[:n]] {
+				if n <= len(v) && w.has(v[:n], true) {
 					edges = append(edges, edge{0, n, true})
 					reach[n] = true
 				}
 			}
 		}
 		for _, n := range w.lens {
-			if at+n <= len(v) && w.elem[v[at:at+n]] {
+			if at+n <= len(v) && w.has(v[at:at+n], false) {
 				edges = append(edges, edge{at, at + n, false})
 				reach[at+n] = true
 			}

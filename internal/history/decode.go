@@ -54,7 +54,7 @@ var fieldNames = []string{
 // fieldHeads are how the fields of a line begin that [AppendJSON] wrote.
 var fieldHeads = func() (heads []string) {
 	for _, name := range fieldNames {
-		heads = append(heads, `"`+name+`":`)
+		heads = append(heads, `,"`+name+`":`)
 	}
 	return heads
 }()
@@ -80,19 +80,18 @@ func (d *decoder) into(op *Op, line string) error {
 		return err
 	}
 	for first := true; ; first = false {
-		d.space()
-		if d.peek() == '}' {
-			d.pos++
-			break
-		}
-		if !first {
-			if err := d.want(','); err != nil {
+		field := d.usualField(next)
+		if field < 0 || first {
+			if d.space(); d.peek() == '}' {
+				d.pos++
+				break
+			}
+			var err error
+			if field, err = d.fieldName(first); err != nil {
 				return err
 			}
-		}
-		field, err := d.fieldName(next)
-		if err != nil {
-			return err
+		} else {
+			d.pos += len(fieldHeads[field])
 		}
 		bit := 1 << field
 		if seen&bit != 0 {
@@ -115,14 +114,22 @@ func (d *decoder) into(op *Op, line string) error {
 	return validate(op, seen)
 }
 
-// fieldName reads a field's name and the colon behind it. next is the number that it mostly has:
-// the lines of our own writer are many, and their fields have an order.
-func (d *decoder) fieldName(next int) (int, error) {
+// usualField returns the field from number next on that follows as [AppendJSON] writes it, or -1.
+func (d *decoder) usualField(next int) int {
 	rest := d.in[d.pos:]
-	for i := next; i < len(fieldHeads); i++ {
-		if strings.HasPrefix(rest, fieldHeads[i]) {
-			d.pos += len(fieldHeads[i])
-			return i, nil
+	for i := next; i < len(fieldHeads) && len(rest) > 2; i++ {
+		if head := fieldHeads[i]; rest[2] == head[2] && strings.HasPrefix(rest, head) {
+			return i
+		}
+	}
+	return -1
+}
+
+// fieldName reads a field's name, the comma before it and the colon behind it.
+func (d *decoder) fieldName(first bool) (int, error) {
+	if !first {
+		if err := d.want(','); err != nil {
+			return 0, err
 		}
 	}
 	name, err := d.token()
@@ -197,12 +204,10 @@ func intern[T ~string](known []T, w string) T {
 
 func (d *decoder) space() {
 	for d.pos < len(d.in) {
-		switch d.in[d.pos] {
-		case ' ', '\t', '\r', '\n':
-			d.pos++
-		default:
+		if c := d.in[d.pos]; c > ' ' || c != ' ' && c != '\t' && c != '\r' && c != '\n' {
 			return
 		}
+		d.pos++
 	}
 }
 
@@ -239,6 +244,16 @@ func excerpt(b string) string {
 
 // token reads a string, which may be a part of the input.
 func (d *decoder) token() (string, error) {
+	if rest := d.in[d.pos:]; rest != "" && rest[0] == '"' { // plain ASCII needs no other check
+		n := 1
+		for n < len(rest) && rest[n]-' ' < utf8.RuneSelf-' ' && rest[n] != '"' && rest[n] != '\\' {
+			n++
+		}
+		if n < len(rest) && rest[n] == '"' {
+			d.pos += n + 1
+			return rest[1:n], nil
+		}
+	}
 	if err := d.want('"'); err != nil {
 		return "", err
 	}
@@ -341,11 +356,12 @@ func (d *decoder) int() (int64, error) {
 	}
 	digits := d.pos
 	var n uint64
-	for ; d.pos < len(d.in) && '0' <= d.in[d.pos] && d.in[d.pos] <= '9'; d.pos++ {
-		if d.pos-digits >= 19 {
-			return 0, fmt.Errorf("column %d: number is too large", start+1)
-		}
-		n = n*10 + uint64(d.in[d.pos]-'0')
+	rest, i := d.in[digits:], 0
+	for ; i < len(rest) && rest[i]-'0' <= 9; i++ {
+		n = n*10 + uint64(rest[i]-'0')
+	}
+	if d.pos += i; i > 19 {
+		return 0, fmt.Errorf("column %d: number is too large", start+1)
 	}
 	if d.pos == digits || d.in[digits] == '0' && d.pos-digits > 1 {
 		d.pos = start

@@ -39,6 +39,7 @@ const (
 	rowSwapped = 1 << 5
 	rowWide    = 1 << 6 // numbers take 8 bytes, not 4
 	rowNotes   = 1 << 7 // phase and error follow
+	rowNone    = 0xff   // no record yet
 )
 
 // NewTable returns a table of ops.
@@ -99,18 +100,18 @@ func (t *Table) Add(op *Op) {
 			b = binary.LittleEndian.AppendUint32(b, uint32(n))
 		}
 	}
-	b = appendText(appendText(b, op.Key), op.Node)
+	b = appendRowText(appendRowText(b, op.Key), op.Node)
 	if kind == literal {
-		b = appendText(b, string(op.Kind))
+		b = appendRowText(b, string(op.Kind))
 	}
 	if outcome == literal {
-		b = appendText(b, string(op.Outcome))
+		b = appendRowText(b, string(op.Outcome))
 	}
 	if head&rowNotes != 0 {
-		if b = appendText(b, op.Phase); op.Error == string(t.last.err) {
+		if b = appendRowText(b, op.Phase); op.Error == string(t.last.err) {
 			b = append(b, 0)
 		} else {
-			b, t.last.err = appendText(append(b, 1), op.Error), append(t.last.err[:0], op.Error...)
+			b, t.last.err = appendRowText(append(b, 1), op.Error), append(t.last.err[:0], op.Error...)
 		}
 	}
 	t.open = b
@@ -133,11 +134,11 @@ func (t *Table) During(from, to int64) iter.Seq[*Op] {
 			if block.to < from || block.from > to {
 				continue
 			}
-			r := rowReader{in: t.open}
+			r := rowReader{in: t.open, head: rowNone}
 			if i < len(t.blocks)-1 {
 				r.in = t.spill.get(block.extent)
 			}
-			for op.ID, op.Due = 0, 0; len(r.in) > 0; {
+			for op = (Op{}); r.at < len(r.in); {
 				r.next(&op)
 				if max(op.Due, op.Return) >= from && min(op.Due, op.Call) <= to && !yield(&op) {
 					return
@@ -164,57 +165,71 @@ func (t *Table) Close() error { return t.spill.close() }
 
 // A rowReader decodes one block of a table.
 type rowReader struct {
-	in  []byte
-	err string
+	in   []byte
+	at   int
+	head byte // of the previous record
+	err  string
 }
 
-// next decodes a record into op, which holds the previous one.
+// next decodes a record into op, which holds the previous one. Texts that rarely change are not assigned again: storing a
+// pointer is slow while the GC runs.
 func (r *rowReader) next(op *Op) {
-	head := r.in[0]
-	var n [5]int64
-	if head&rowWide != 0 {
-		for i := range n {
-			n[i] = int64(binary.LittleEndian.Uint64(r.in[1+8*i:]))
-		}
-		r.in = r.in[1+8*len(n):]
+	head := r.in[r.at]
+	var id, client, due, wait, took int64
+	if le := binary.LittleEndian; head&rowWide != 0 {
+		b := (*[40]byte)(r.in[r.at+1:])
+		id, client, due = int64(le.Uint64(b[0:])), int64(le.Uint64(b[8:])), int64(le.Uint64(b[16:]))
+		wait, took = int64(le.Uint64(b[24:])), int64(le.Uint64(b[32:]))
+		r.at += 1 + len(b)
 	} else {
-		b := (*[20]byte)(r.in[1:])
-		for i := range n {
-			n[i] = int64(int32(binary.LittleEndian.Uint32(b[4*i:])))
-		}
-		r.in = r.in[1+len(b):]
+		b := (*[20]byte)(r.in[r.at+1:])
+		id, client, due = narrow(b[0:]), narrow(b[4:]), narrow(b[8:])
+		wait, took = narrow(b[12:]), narrow(b[16:])
+		r.at += 1 + len(b)
 	}
-	op.ID, op.Client, op.Due = op.ID+n[0], int(n[1]), op.Due+n[2]
-	op.Call = op.Due + n[3]
-	op.Return = op.Call + n[4]
-	op.Key, op.Node, op.Swapped = r.text(), r.text(), head&rowSwapped != 0
+	op.ID, op.Client, op.Due = op.ID+id, int(client), op.Due+due
+	op.Call, op.Return, op.Swapped = op.Due+wait, op.Due+wait+took, head&rowSwapped != 0
+	op.Key, op.Node = r.text(), r.text()
+	changed := head ^ r.head
 	if k := int(head & kindBits); k < len(spoolKinds) {
 		op.Kind = spoolKinds[k]
 	} else {
 		op.Kind = Kind(r.text())
 	}
-	if o := int(head & outcomeBits >> outcomeShift); o < len(spoolOutcomes) {
-		op.Outcome = spoolOutcomes[o]
-	} else {
+	if o := int(head & outcomeBits >> outcomeShift); o >= len(spoolOutcomes) {
 		op.Outcome = Outcome(r.text())
+	} else if changed&outcomeBits != 0 {
+		op.Outcome = spoolOutcomes[o]
 	}
-	if op.Phase, op.Error = "", ""; head&rowNotes != 0 {
+	if r.head = head; head&rowNotes != 0 {
 		op.Phase = r.text()
-		changed := r.in[0] != 0
-		if r.in = r.in[1:]; changed {
+		if r.at++; r.in[r.at-1] != 0 {
 			r.err = r.text()
 		}
 		op.Error = r.err
+	} else if changed&rowNotes != 0 {
+		op.Phase, op.Error = "", ""
 	}
 }
 
-// text points into the block, whose bytes never change.
+func narrow(b []byte) int64 { return int64(int32(binary.LittleEndian.Uint32(b))) }
+
+// text points into the block, whose bytes never change. A text is its length in bytes of 255 and a last, smaller one,
+// then its content.
 func (r *rowReader) text() string {
-	n, size := uint64(r.in[0]), 1
-	if n >= 0x80 {
-		n, size = binary.Uvarint(r.in)
+	n := 0
+	for ; r.in[r.at] == 255; r.at++ {
+		n += 255
 	}
-	b := r.in[size : size+int(n)]
-	r.in = r.in[size+int(n):]
-	return unsafe.String(unsafe.SliceData(b), len(b))
+	n += int(r.in[r.at])
+	r.at += 1 + n
+	return unsafe.String(unsafe.SliceData(r.in), len(r.in))[r.at-n : r.at]
+}
+
+func appendRowText(b []byte, s string) []byte {
+	n := len(s)
+	for ; n >= 255; n -= 255 {
+		b = append(b, 255)
+	}
+	return append(append(b, byte(n)), s...)
 }

@@ -16,15 +16,6 @@ const mostErrors = 3
 // maxErrorTexts bounds the distinct errors that are counted. Later ones are too rare to be reported.
 const maxErrorTexts = 10_000
 
-// clientErrors returns the most common errors of the measured operations.
-func (rec *record) clientErrors() []run.ClientError {
-	var all errorTally
-	for o := range rec.table.All() {
-		all.add(o)
-	}
-	return all.common()
-}
-
 // An errorTally counts the errors of operations that did not succeed. Texts that differ only in numbers count as one,
 // which the first stands for.
 type errorTally struct {

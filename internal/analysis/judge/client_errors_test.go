@@ -23,7 +23,11 @@ func TestClientErrors(t *testing.T) {
 		{Outcome: "fail", Text: "denied", Count: 1},
 		{Outcome: "fail", Text: "full", Count: 1},
 	}
-	if diff := cmp.Diff(want, (&record{table: history.NewTable(ops)}).clientErrors()); diff != "" {
+	var all errorTally
+	for i := range ops {
+		all.add(&ops[i])
+	}
+	if diff := cmp.Diff(want, all.common()); diff != "" {
 		t.Error(diff)
 	}
 }

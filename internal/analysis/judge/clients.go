@@ -86,6 +86,9 @@ func (rec *record) waited(phases []run.Phase) (out []run.Waited) {
 			continue
 		}
 		w := run.Waited{Phase: p.Name, Share: float64(within(waiting, p.Start, p.End)) / float64(p.End-p.Start)}
+		if w.Share <= mostBusy && !rec.history.unsent && rec.dropped.Len() == 0 {
+			continue
+		}
 		due, sent := 0, 0
 		for o := range rec.with(asSlowest).due(span{p.Start, p.End}) {
 			if o.Due >= p.Start && o.Due < p.End {

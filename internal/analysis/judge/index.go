@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"brownout/internal/run"
+	"brownout/internal/stats"
 )
 
 // An index holds what many rules ask of a record, so that the time to judge stays linear in faults and events. None of
@@ -17,6 +18,7 @@ type index struct {
 	sorted  []run.Event            // by time; equal times keep the file's order
 	byFault map[string][]run.Event // in that order
 	last    map[run.EventType]int  // positions in the file
+	bands   map[span]stats.Band    // by baseline
 
 	end          func() int64
 	active       func() []activeFault
@@ -33,7 +35,8 @@ func (rec *record) index() *index {
 	}
 	x := &index{
 		sorted: slices.Clone(rec.events), byFault: map[string][]run.Event{}, last: map[run.EventType]int{},
-		end: sync.OnceValue(rec.findEnd), active: sync.OnceValue(rec.findActive),
+		bands: map[span]stats.Band{},
+		end:   sync.OnceValue(rec.findEnd), active: sync.OnceValue(rec.findActive),
 		waiting: sync.OnceValue(rec.waiting), disturbances: sync.OnceValue(rec.disturbances),
 		starvation: sync.OnceValue(rec.findStarvation), intervals: sync.OnceValue(rec.intervals),
 	}

@@ -260,7 +260,7 @@ func (rec *record) result(ctx context.Context, report catalog.Report, why run.Di
 	}
 	res.Stopped = rec.stopped()
 	res.LeaderChanges = len(rec.leaderChanges())
-	res.ClientErrors = rec.clientErrors()
+	res.ClientErrors = rec.history.errors.common()
 	rec.markUnchecked(&res)
 	j := judgement{rec: rec, res: &res, checks: report.Checks, commands: rec.commandChecks()}
 	j.assessTool()

@@ -20,11 +20,13 @@ var always = span{math.MinInt64, math.MaxInt64}
 
 // recorded describes the history as a whole.
 type recorded struct {
-	n        int   // operations of all phases
-	readOK   bool  // a read of some phase completed
-	unsorted bool  // the measured operations are not in the order of their calls
-	lastCall int64 // of those
-	stray    error // the first operation that the workload does not have
+	n        int        // operations of all phases
+	readOK   bool       // a read of some phase completed
+	unsorted bool       // the measured operations are not in the order of their calls
+	lastCall int64      // of those
+	unsent   bool       // some of those were never sent
+	errors   errorTally // of those
+	stray    error      // the first operation that the workload does not have
 }
 
 // readHistory makes the one pass.
@@ -45,6 +47,8 @@ func (rec *record) take(o *history.Op) {
 	rec.checker.Add(o)
 	if o.Phase == "" {
 		h.unsorted, h.lastCall = h.unsorted || o.Call < h.lastCall, o.Call
+		h.unsent = h.unsent || unsent(o)
+		h.errors.add(o)
 		rec.table.Add(o)
 	}
 }

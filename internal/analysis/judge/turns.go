@@ -73,6 +73,19 @@ func (rec *record) samples(from, to int64) iter.Seq[stats.Sample] {
 	}
 }
 
+// band measures a baseline, once for each unless a lens changes it.
+func (rec *record) band(base span) stats.Band {
+	measured := rec.lens == nil && rec.served == nil
+	band, known := rec.index().bands[base]
+	if !known || !measured {
+		band = stats.NewBand(rec.samples, rec.offered(base.start), rec.offered(base.end))
+	}
+	if measured {
+		rec.index().bands[base] = band
+	}
+	return band
+}
+
 // followedFaults is the number of later heals over which a recovery is looked for. Clients that have not recovered by
 // then recover when they do from that later fault, which keeps the search linear in a run of repeated faults.
 const followedFaults = 32
@@ -89,7 +102,7 @@ func (rec *record) timeRecoveries(all []recoveryTime, phases []run.Phase) {
 	if !ok || all == nil {
 		return
 	}
-	band := stats.NewBand(rec.samples, rec.offered(base.Start), rec.offered(base.End))
+	band := rec.band(span{base.Start, base.End})
 	slices.SortStableFunc(all, func(a, b recoveryTime) int { return cmp.Compare(b.end, a.end) })
 	for i, r := range all {
 		from, until := rec.offered(r.end), rec.offered(rec.end())

@@ -348,7 +348,9 @@ func (j *judgement) holdsByParts(p expectation, v run.Verdict) bool {
 			}
 		}
 		part := *j.res
-		part.Phases, part.Faults = phases, j.rec.faults(phases)
+		if part.Phases = phases; p.Metric.Name == "time_to_recover" {
+			part.Faults = j.rec.faults(phases)
+		}
 		if e, _ := (&judgement{rec: j.rec, res: &part}).evaluate(p); e.Verdict != v {
 			return false
 		}
