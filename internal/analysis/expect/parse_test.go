@@ -165,6 +165,8 @@ func TestMistakesPointAtTheWord(t *testing.T) {
 // FuzzParse: no input panics; what parses prints to something that parses to
 // the same; a mistake lies within the sentence or directly behind it.
 func FuzzParse(f *testing.F) {
+	f.Add(`rate(rpc_total{code!="OK"}) of n1,n2 during burst < 5/s`)
+	f.Add("time_to_catch_up(n3) after f2 < 10s")
 	for _, s := range []string{
 		"linearizable", "no acknowledged write is lost", "p99(put) during disk.delay < 3x baseline", "errors = 0",
 		"throughput in recovery > 80% of baseline", "time_to_recover(f1) < 5s", "diagnosis during f1 is disk@n2", "service p999 < 5ms",
