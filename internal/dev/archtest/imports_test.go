@@ -136,6 +136,7 @@ var owners = []struct {
 	},
 	{"github.com/aclements/go-moremath", names("internal/stats"), "distributions are in internal/stats"},
 	{"codeberg.org/go-pdf/fpdf", names("internal/report/plot"), "charts are drawn in one place"},
+	{"github.com/prometheus", names("internal/telemetry/scrape"), "Prometheus' text format is parsed in one place"},
 	{"github.com/google/go-cmp", nil, "for tests only"},
 	{"github.com/charmbracelet/x/ansi", nil, "for tests only"},
 	{"github.com/rogpeppe/go-internal", nil, "for tests only"},

@@ -10,6 +10,9 @@ var goals = slices.Concat(network(), disk(), checking(), overhead)
 
 // overhead are the goals of the testbed's own cost.
 var overhead = []goal{
+	{"the testbed's CPU time ÷ the nodes'", "Overhead", "testbed/nodes", atMost, 0.5, ""},
+	{"idle CPU time for each node, 25 nodes ÷ 9", "ClusterSize", "cpu-growth", atMost, 1.25, ""},
+	{"telemetry for each node, 25 nodes ÷ 9", "ClusterSize", "size-growth", atMost, 1.25, ""},
 	{"load generator's CPU time for each operation ÷ redis-benchmark's", "LoadGenerator", "cpu-ratio", atMost, 1.5, ""},
 }
 
