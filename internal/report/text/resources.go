@@ -12,12 +12,15 @@ import (
 )
 
 // ResourceName returns the name of a resource and where it applies.
-func ResourceName(r run.Resource) string {
-	const most = 6
-	if len(r.Nodes) > most {
-		return fmt.Sprintf("%s on %s and %d more", r.Name, strings.Join(r.Nodes[:most], ", "), len(r.Nodes)-most)
+func ResourceName(r run.Resource) string { return r.Name + " on " + someNodes(r.Nodes) }
+
+// someNodes lists nodes or links, and only counts those beyond the first dozen.
+func someNodes(nodes []string) string {
+	const most = 12
+	if len(nodes) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(nodes[:most], ", "), len(nodes)-most)
 	}
-	return r.Name + " on " + strings.Join(r.Nodes, ", ")
+	return strings.Join(nodes, ", ")
 }
 
 // resources prints each limit and link delay of the baseline with its verification.

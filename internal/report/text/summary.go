@@ -116,7 +116,7 @@ func faultsPage(b *printer, faults []run.Fault) {
 		"recovery time |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|\n")
 	for _, f := range faults {
-		b.printf("| %s %s | %s | %s | %s | ", f.ID, f.Kind, strings.Join(f.Nodes, ", "), f.Provider, params(f.Requested))
+		b.printf("| %s %s | %s | %s | %s | ", f.ID, f.Kind, someNodes(f.Nodes), f.Provider, params(f.Requested))
 		if !Injected(f) {
 			b.printf("%s | %s not injected | | |\n", f.Why, Mark(run.NotChecked))
 			continue

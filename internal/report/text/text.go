@@ -244,7 +244,7 @@ func faults(b *printer, r run.Result) {
 			b.printf("  %s %s  not injected\n      requested %s; %s\n", f.ID, f.Kind, params(f.Requested), f.Why)
 			return
 		}
-		b.printf("  %s %s%s %s for %s%s\n", f.ID, f.Kind, labelled(" on ", strings.Join(f.Nodes, ", ")),
+		b.printf("  %s %s%s %s for %s%s\n", f.ID, f.Kind, labelled(" on ", someNodes(f.Nodes)),
 			clock(f.Start), Duration(f.End-f.Start), labelled(": ", Params(f.Requested)))
 		b.printf("      %s  %s  recovery time: %s\n",
 			b.marked(string(f.Bit), Effect(f.Bit)), b.marked(string(f.Healed), Heal(f.Healed)), recovery(f))
