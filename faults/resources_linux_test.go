@@ -24,7 +24,8 @@ func TestResourcesAreVerifiedAfterARestart(t *testing.T) {
 		}}
 	})
 	n := c.Nodes()[0]
-	if err := errors.Join(n.Kill(t.Context(), syscall.SIGKILL), n.Start(t.Context()), n.WaitReady(t.Context())); err != nil {
+	ctx := t.Context()
+	if err := errors.Join(n.Kill(ctx, syscall.SIGKILL), n.Start(ctx), n.WaitReady(ctx)); err != nil {
 		t.Fatal(err)
 	}
 	verdicts := make(chan run.Event, 16)

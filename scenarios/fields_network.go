@@ -84,7 +84,7 @@ func delaysSpec(n *plan.Network) *spec {
 		top := topologyOf(n)
 		top.Delays = append(top.Delays, plan.LinkDelay{})
 		d := &top.Delays[len(top.Delays)-1]
-		return &spec{doc: "the latency of some links", oneOf: []string{"delay", "rtt"}, noun: "latency", fields: []field{
+		return &spec{doc: "a link delay", oneOf: []string{"delay", "rtt"}, noun: "latency", fields: []field{
 			{"between", false, namesSpec("nodes, groups or regions: the links between any two, in both directions; "+
 				"with one name, the links among its members", "east, west", func(v []string) { d.Between = v })},
 			{"from", false, namesSpec("senders, for one direction only", "n1", func(v []string) { d.From = v })},

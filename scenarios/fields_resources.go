@@ -60,9 +60,9 @@ func limitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
 		fields: append(pod[:2:2],
 			field{"limits", false, &spec{doc: "cpu and memory, nested as in a Kubernetes pod", fields: pod}},
 			field{"disk", false, &spec{doc: "the node's volume", fields: []field{
-				{"latency", false, like("disk.delay", "add", "latency added to each fsync and each uncached read", "1ms",
+				{"latency", false, like("disk.delay", "add", "added to each fsync and each uncached read", "1ms",
 					func(v float64) plan.Resources { return plan.Resources{Latency: time.Duration(v)} })},
-				{"iops", false, like("disk.iops", "limit", "file operations per second, of all classes together", "3000",
+				{"iops", false, like("disk.iops", "limit", "file operations of all classes per second", "3000",
 					func(v float64) plan.Resources { return plan.Resources{IOPS: int64(v)} })},
 				{"bandwidth", false, bandwidth},
 			}, absent: map[string]string{"throughput": "write bandwidth"}}},

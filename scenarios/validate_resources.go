@@ -58,7 +58,7 @@ func (s *Scenario) resourceProblems() (out []problem) {
 			if slices.Contains(loopProviders, f.Provider) {
 				out = append(out, problem{
 					path: fmt.Sprintf("timeline.faults[%d].%s.provider", i, f.Kind), hint: "write provider: fuse",
-					msg: f.Provider + " needs a loop device but resources.disk needs slowfs, and a node has only one disk",
+					msg: f.Provider + " needs a loop device, but resources.disk needs slowfs",
 				})
 			}
 		}
@@ -143,7 +143,8 @@ func (s Scenario) withRegions() Scenario {
 			words := strings.Split(side, ",")
 			for k, w := range words {
 				members := slices.Clone(top.Regions[strings.TrimSpace(w)])
-				if members = slices.DeleteFunc(members, func(m string) bool { return m == selector.Client }); len(members) > 0 {
+				members = slices.DeleteFunc(members, func(m string) bool { return m == selector.Client })
+				if len(members) > 0 {
 					words[k] = strings.Replace(w, strings.TrimSpace(w), strings.Join(members, ","), 1)
 				}
 			}
@@ -154,7 +155,8 @@ func (s Scenario) withRegions() Scenario {
 	s.Timeline.Faults = slices.Clone(s.Timeline.Faults)
 	for i := range s.Timeline.Faults {
 		f := &s.Timeline.Faults[i]
-		f.On, f.From, f.To, f.Split, f.Params = expand(f.On), expand(f.From), expand(f.To), expand(f.Split), f.Params.Clone()
+		f.On, f.From, f.To, f.Split = expand(f.On), expand(f.From), expand(f.To), expand(f.Split)
+		f.Params = f.Params.Clone()
 		for _, shape := range []string{"isolate", "bridge"} {
 			if words := f.Params.String(shape); words != "" {
 				f.Params[shape] = expand(words)

@@ -240,7 +240,9 @@ type dir struct {
 
 func (d *dir) Fsyncdir(ctx context.Context, flags uint32) syscall.Errno {
 	path := d.n.below("")
-	return d.n.sync(ctx, ofNode(path), exemptions(path), false, func() syscall.Errno { return d.dirStream.Fsyncdir(ctx, flags) })
+	return d.n.sync(ctx, ofNode(path), exemptions(path), false, func() syscall.Errno {
+		return d.dirStream.Fsyncdir(ctx, flags)
+	})
 }
 
 // Readdirent omits the journal's directory. It omits the probes' files for all users but root, because programs such

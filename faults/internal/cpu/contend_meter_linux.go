@@ -332,7 +332,8 @@ func (m *contendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 			return fault.No(values.Values, "%s: a busy loop got only %.1f%% of a CPU (baseline %.1f%%)", n.Name(), got,
 				m.base)
 		}
-		if cpus, err := AllowedCPUs(n); err == nil && cpus != tenant.FormatCPUs(n.CPUs()) && !m.b.pins.Still(n.Name(), m.pinned[n.Name()]) {
+		cpus, err := AllowedCPUs(n)
+		if err == nil && cpus != tenant.FormatCPUs(n.CPUs()) && !m.b.pins.Still(n.Name(), m.pinned[n.Name()]) {
 			return fault.No(values.Values, "%s is still pinned to CPUs %s", n.Name(), cpus)
 		}
 	}

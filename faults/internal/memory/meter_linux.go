@@ -123,7 +123,8 @@ func (m *limitMeter) fill(ctx context.Context, n *cluster.Node, size int64) (pea
 	if err := t.Begin(); err != nil {
 		return 0, err
 	}
-	for begun, last := time.Now(), time.Now(); (peak < least || time.Since(last) < fillRest) && time.Since(begun) < fillTime(n); {
+	last, end := time.Now(), time.Now().Add(fillTime(n))
+	for (peak < least || time.Since(last) < fillRest) && time.Now().Before(end) {
 		if !fault.Sleep(ctx, fillPoll) {
 			return peak, ctx.Err()
 		}

@@ -14,7 +14,8 @@ func (b *Bench) Resources(n *cluster.Node) []fault.Resource {
 		return nil
 	}
 	limit := n.Limits().MemoryBytes
-	return []fault.Resource{{Name: "memory", Dose: fault.Dose{"limit_bytes": limit}, Meter: func() (fault.Meter, error) {
+	d := fault.Dose{"limit_bytes": limit}
+	return []fault.Resource{{Name: "memory", Dose: d, Meter: func() (fault.Meter, error) {
 		return &resourceMeter{limitMeter{memoryMeter: memoryMeter{b: b, nodes: []*cluster.Node{n}}, limit: limit}}, nil
 	}}}
 }

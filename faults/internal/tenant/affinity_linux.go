@@ -41,7 +41,8 @@ func StrayCPUs(n *cluster.Node, want []int) string {
 		}
 		tids, _ := proc.Threads(pid)
 		for _, tid := range tids {
-			if cpus, err := proc.Affinity(tid); err == nil && slices.ContainsFunc(cpus, func(c int) bool { return !slices.Contains(want, c) }) {
+			cpus, err := proc.Affinity(tid)
+			if err == nil && slices.ContainsFunc(cpus, func(c int) bool { return !slices.Contains(want, c) }) {
 				return FormatCPUs(cpus)
 			}
 		}

@@ -21,7 +21,9 @@ func TestAnUnverifiedResourceIsInconclusive(t *testing.T) {
 		st := healthy()
 		st.plan.Target.Resources = plan.ResourceMap{"n1": {CPU: 50}}
 		for i, bit := range tt.bits {
-			st.add(run.Event{T: int64(i) * ms, Type: run.ResourceMeasured, Kind: "cpu", Nodes: []string{"n1"}, Bit: bit})
+			st.add(run.Event{
+				T: int64(i) * ms, Type: run.ResourceMeasured, Kind: "cpu", Nodes: []string{"n1"}, Bit: bit,
+			})
 		}
 		res := judged(t, st.files(t))
 		if res.Verdict != tt.want || (res.Reason == run.ResourceNotSeen) != (tt.want != run.Pass) ||
