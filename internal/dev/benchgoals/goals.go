@@ -11,6 +11,9 @@ var goals = slices.Concat(network(), disk(), checking(), overhead)
 // overhead are the goals of the testbed's own cost.
 var overhead = []goal{
 	{"the testbed's CPU time ÷ the nodes'", "Overhead", "testbed/nodes", atMost, 0.5, ""},
+	{"peak memory of a run ten times as long", "LongRun/ten_times", "memory-ratio", atMost, 1.5, ""},
+	{"check of a whole run, for each operation", "LongRun/ten_times", "check-us/op", atMost, 5, ""},
+	{"ten minutes at 3000 operations/s, peak memory", "LongRun/ten_minutes", "peak-MB", atMost, 500, ""},
 	{"idle CPU time for each node, 25 nodes ÷ 9", "ClusterSize", "cpu-growth", atMost, 1.25, ""},
 	{"telemetry for each node, 25 nodes ÷ 9", "ClusterSize", "size-growth", atMost, 1.25, ""},
 	{"load generator's CPU time for each operation ÷ redis-benchmark's", "LoadGenerator", "cpu-ratio", atMost, 1.5, ""},
