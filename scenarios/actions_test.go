@@ -13,8 +13,8 @@ import (
 
 // withActions is a scenario whose only line of actions is line 6.
 func withActions(target, actions string) []byte {
-	return fmt.Appendf(nil, "version: 1\nname: acts\ntarget: {%s}\ntimeline:\n  baseline: 2s\n  actions: [%s]\n  recovery: 1s\n",
-		target, actions)
+	const text = "version: 1\nname: acts\ntarget: {%s}\ntimeline:\n  baseline: 2s\n  actions: [%s]\n  recovery: 1s\n"
+	return fmt.Appendf(nil, text, target, actions)
 }
 
 const ownStore = "kind: exec, command: store, port: 7000, client: redis"

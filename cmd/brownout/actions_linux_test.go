@@ -10,8 +10,9 @@ import (
 	"brownout/internal/run"
 )
 
-// One cluster takes every kind of action. The last one is rejected, so the run must be inconclusive for that alone.
+// All actions are due at once and run in turn. The last one is rejected, which makes the run inconclusive.
 func TestActionsAreVerifiedAndChecksFollowTheMembers(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, `version: 1
 name: actions
@@ -49,7 +50,10 @@ timeline:
 	for _, r := range res.Replicas.States {
 		compared = append(compared, r.Node)
 	}
-	if res.Replicas.Verdict != "ok" || res.Consistency.Verdict != "ok" || !slices.Equal(compared, []string{"n2", "n3", "n4"}) {
-		t.Errorf("consistency %s; replicas %v: %s %s", res.Consistency.Verdict, compared, res.Replicas.Verdict, res.Replicas.Why)
+	if r := res.Replicas; r.Verdict != "ok" || !slices.Equal(compared, []string{"n2", "n3", "n4"}) {
+		t.Errorf("replicas %v: %s %s", compared, r.Verdict, r.Why)
+	}
+	if c := res.Consistency; c.Verdict != "ok" {
+		t.Errorf("consistency: %s %s", c.Verdict, c.Why)
 	}
 }

@@ -32,7 +32,9 @@ func maintain(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan
 
 // maintainOne returns the node's marker before and after the operation. It begins again if the node restarts, since
 // that may change the marker too.
-func maintainOne(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (before, after cluster.Marker, err error) {
+func maintainOne(
+	ctx context.Context, n *cluster.Node, op cluster.Maintenance,
+) (before, after cluster.Marker, err error) {
 	t, ok := n.Target().(cluster.Maintained)
 	if !ok {
 		return before, after, errors.New("its target has no " + string(op))

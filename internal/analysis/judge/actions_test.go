@@ -49,14 +49,15 @@ func TestARemovedNodeExcusesNoLaterHang(t *testing.T) {
 		return run.Event{T: at, Type: run.MemberChanged, Node: "n2", Kind: kind}
 	}
 	exit := func(at int64) run.Event { return run.Event{T: at, Type: run.NodeExited, Node: "n2"} }
+	leaving := member(1, run.MemberLeaving)
 	for _, tt := range []struct {
 		name   string
 		events []run.Event
 		want   [][2]int64
 	}{
-		{"exit, then proof", []run.Event{member(1, run.MemberLeaving), exit(2), member(3, run.MemberRemoved)}, [][2]int64{{1, 3}, {2, 3}}},
-		{"proof, then exit", []run.Event{member(1, run.MemberLeaving), member(2, run.MemberRemoved), exit(3)}, [][2]int64{{1, 2}}},
-		{"unknown outcome", []run.Event{member(1, run.MemberLeaving)}, [][2]int64{{1, 100}}},
+		{"exit, then proof", []run.Event{leaving, exit(2), member(3, run.MemberRemoved)}, [][2]int64{{1, 3}, {2, 3}}},
+		{"proof, then exit", []run.Event{leaving, member(2, run.MemberRemoved), exit(3)}, [][2]int64{{1, 2}}},
+		{"unknown outcome", []run.Event{leaving}, [][2]int64{{1, 100}}},
 	} {
 		var got [][2]int64
 		for _, s := range (&record{events: tt.events}).unavailable(100) {

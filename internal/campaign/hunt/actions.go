@@ -29,7 +29,9 @@ var operations = []operation{
 	{steps: []step{{plan.StoreDefragment, "on: {who}", time.Second}}},
 	{steps: []step{{plan.NodeRestart, "on: {who}", 2 * time.Second}}, downs: true},
 	{steps: []step{{plan.NodeRestart, "on: all", 4 * time.Second}}, downs: true},
-	{steps: []step{{plan.MemberRemove, "on: {who}", time.Second}, {plan.MemberAdd, "on: {who}", 3 * time.Second}}, downs: true},
+	{downs: true, steps: []step{
+		{plan.MemberRemove, "on: {who}", time.Second}, {plan.MemberAdd, "on: {who}", 3 * time.Second},
+	}},
 }
 
 // isAction reports whether an entry of a plan belongs into timeline.actions.

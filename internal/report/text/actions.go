@@ -81,7 +81,8 @@ func actionVerdict(a run.Action) run.Verdict {
 // plannedOperations returns a line for each action or fix of a plan.
 func plannedOperations(all []plan.Fix) (lines []string) {
 	for _, f := range all {
-		what := fmt.Sprintf("%s  at %s  %s", f.ID, quantity.Duration(f.At), joined(" ", f.Kind, f.Fault, labelled("on ", f.On)))
+		what := fmt.Sprintf("%s  at %s  %s", f.ID, quantity.Duration(f.At),
+			joined(" ", f.Kind, f.Fault, labelled("on ", f.On)))
 		details := joined(", ", Params(f.Params), settings(f.Config))
 		if c := f.Commands; c != nil {
 			details = joined(", ", details, ShellWords(c.Run...), labelled("node command ", ShellWords(c.Node...)),

@@ -70,7 +70,8 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 		if p == to { // a Sentinel ignores its own messages
 			from = leader
 		}
-		hello := fmt.Sprintf("%s,%d,%s,%d,%s,%s,%s,%[4]d", from.IP4(), sentinelPort, sentinelID(from), epoch, groupName, ip, port)
+		hello := fmt.Sprintf("%s,%d,%s,%d,%s,%s,%s,%[4]d",
+			from.IP4(), sentinelPort, sentinelID(from), epoch, groupName, ip, port)
 		// A node that does not answer learns of it from the other Sentinels.
 		_, _ = t.tell(ctx, p, sentinelPort, []string{"PUBLISH", "__sentinel__:hello", hello})
 		if p != to {
