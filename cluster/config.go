@@ -54,7 +54,7 @@ type Config struct {
 	Seed       uint64          // random seed of network impairments
 	MTU        int             // MTU of all links; default 1500
 	Congestion string          // TCP congestion control; default cubic, or reno if the kernel lacks it
-	Ready      time.Duration   // timeout for init, readiness, setup and the choice of a leader; default 30s
+	Ready      time.Duration   // timeout for init, readiness, setup and election; default 30s, more above 9 nodes
 
 	noUsers bool // for tests: as on a host that has no spare users
 }
@@ -128,7 +128,12 @@ func (c Config) withDefaults() (Config, error) {
 		errs = append(errs, fmt.Errorf("ready: %v is negative", c.Ready))
 	}
 	c.Exe = cmp.Or(c.Exe, "/proc/self/exe")
-	c.Ready = cmp.Or(c.Ready, 30*time.Second)
+	nodes := 0
+	for _, g := range c.Groups {
+		nodes += g.Count
+	}
+	// A new etcd member may wait 1 s for each of its peers.
+	c.Ready = cmp.Or(c.Ready, 30*time.Second+time.Duration(max(nodes-9, 0))*2*time.Second)
 	if c.Emit == nil {
 		c.Emit = func(run.Event) {}
 	}

@@ -43,8 +43,8 @@ func targetSpec(t *Target) *spec {
 		field{"groups", false, groupsSpec()},
 		field{"actions", false, targetActionsSpec(t)},
 		field{"setup", false, setupSpec(&t.Setup)},
-		field{"start_timeout", false, timeoutSpec("timeout for init, readiness and setup (default 30s)",
-			&t.StartTimeout)},
+		field{"start_timeout", false, timeoutSpec("timeout for init, readiness and setup "+
+			"(default 30s, plus 2s for each node above nine)", &t.StartTimeout)},
 	)
 	sp.fields = append(sp.fields, composeFields(t)...)
 	sp.begin = func(n *node) {

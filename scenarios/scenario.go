@@ -49,10 +49,10 @@ type Target struct {
 	// file, it inherits no field. A group without one runs the target's.
 	Groups       []plan.Group  `json:",omitempty"`
 	Setup        []plan.Step   `json:",omitempty"` // commands that run once, when all nodes are ready
-	StartTimeout time.Duration `json:",omitempty"` // timeout for init, readiness and setup; default 30s
+	StartTimeout time.Duration `json:",omitempty"` // timeout for init, readiness and setup; default 30s or more
 
 	Resources plan.ResourceMap `json:",omitempty"` // CPU, memory and disk limits by node, group or "all"
-	Placement string           `json:",omitempty"` // auto (default): separate CPUs for the testbed and each node; or off
+	Placement string           `json:",omitempty"` // auto (default): each node has CPUs of its own; or off
 
 	Actions map[string]*plan.Commands `json:",omitempty"` // commands that perform actions, by kind
 }

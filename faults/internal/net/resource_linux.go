@@ -31,7 +31,8 @@ func (b *Bench) Resources() (all []fault.Resource) {
 		all = append(all, fault.Resource{
 			Name: "network.delay", Site: fault.Site{Links: links[i]}, Dose: dose,
 			Meter: func() (fault.Meter, error) {
-				return &topologyMeter{delayMeter{linkMeter: linkMeter{b: b, links: links[i], paths: links[i]}}}, nil
+				m := linkMeter{b: b, links: sampleLinks(links[i]), paths: links[i]}
+				return &topologyMeter{delayMeter{linkMeter: m}}, nil
 			},
 		})
 	}
@@ -63,5 +64,5 @@ func (m *topologyMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 	p50, p99 := stats.Quantile(all, 0.5), stats.Quantile(all, 0.99)
 	return found.Answer(map[string]any{"p50_ns": int64(p50), "p99_ns": int64(p99), "n": len(all)},
 		fmt.Sprintf("one-way latency %s (requested %s); p99 %s, n=%d on %s", fault.Short(p50),
-			fault.Short(healthy.Delay), fault.Short(p99), len(all), fault.Plural(len(m.links), "link")))
+			fault.Short(healthy.Delay), fault.Short(p99), len(all), m.probed(len(m.links), "link")))
 }
