@@ -2,6 +2,8 @@ package kv
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"brownout/internal/quantity"
@@ -13,7 +15,7 @@ import (
 var Kind = kind.Kind{
 	Name: "kvserver", Client: "redis-cli -h NODE INFO", Doc: "brownout's own replicated store, with Raft and the Redis protocol",
 	Settings: settings, Cache: cacheSettings, Check: check, Admin: adminPaths,
-	Guarantees: guarantees, Failover: failover,
+	Guarantees: guarantees, Failover: failover, Refuses: refuses,
 	Actions: []string{
 		"leader.move", "member.add", "member.remove", "store.snapshot", "store.compact", "store.defragment",
 	},
@@ -29,6 +31,11 @@ var adminPaths = []string{
 
 var onOff = []string{"true", "false"}
 
+// defencesOff has the value that turns each defence off.
+var defencesOff = map[string]string{
+	"defend": "false", "drop_abandoned": "false", "max_queue_wait": "0s", "step_down_after": "0s", "hand_over": "false",
+}
+
 // settings are those of kvserver that an experiment is about. The defaults are its own.
 var settings = []kind.Setting{
 	{
@@ -41,8 +48,8 @@ var settings = []kind.Setting{
 	},
 	{
 		Name: "reads", Form: kind.Word, Words: []string{"readindex", "lease", "local"}, Default: "readindex",
-		Doc: "read mode. readindex: always linearizable; lease: linearizable unless clock rates differ, the leader " +
-			"is paused or a transfer is forced; local: may be stale",
+		Doc: "read mode. readindex: always linearizable; lease: linearizable unless clock rates differ or the leader " +
+			"is paused; local: may be stale",
 	},
 	{
 		Name: "codec", Form: kind.Word, Words: []string{"binary", "protobuf", "json", "xml", "gob", "msgpack", "avro"},
@@ -186,6 +193,15 @@ var cacheSettings = []kind.Setting{
 	},
 }
 
+// refuses reports an action that these settings do not allow.
+func refuses(action string, config map[string]string, _ int) (msg, hint string) {
+	if action == "store.defragment" && config["log"] != "bolt" {
+		return "kvserver with log: " + config["log"] + " has no free pages to release",
+			"set target.config.log: bolt, or use store.compact"
+	}
+	return "", ""
+}
+
 // check says what is wrong with settings together.
 func check(config map[string]string) (out []kind.Mistake) {
 	bad := func(setting, format string, a ...any) {
@@ -196,6 +212,11 @@ func check(config map[string]string) (out []kind.Mistake) {
 	}
 	if b := config["bug"]; b != "" && b != "none" && config["allow_bugs"] != "true" {
 		bad("bug", "%s is a planted bug and requires allow_bugs: true", b)
+	}
+	for _, name := range slices.Sorted(maps.Keys(defencesOff)) {
+		if config["defend"] == "true" && config[name] == defencesOff[name] {
+			bad(name, "defend: true turns %s on; remove defend and list the defences that you want", name)
+		}
 	}
 	heartbeat := kind.Duration(config, "heartbeat")
 	if heartbeat == 0 {

@@ -62,7 +62,7 @@ func (t *Server) wanted(n *cluster.Node) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return words(full, decided)
+	return withDefences(full)
 }
 
 // InForce implements [cluster.Resettable].
@@ -73,7 +73,15 @@ func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]strin
 	if err := get(ctx, n.Admin(), "/settings", &c); err != nil {
 		return nil, err
 	}
-	return words(c, decided)
+	return withDefences(c)
+}
+
+// withDefences returns c's settings, including the defences that are off.
+func withDefences(c kvserver.Config) (map[string]string, error) {
+	set, err := words(c, decided)
+	all := maps.Clone(defencesOff)
+	maps.Copy(all, set)
+	return all, err
 }
 
 // words returns the fields of v, but for those named, as a scenario would write them.

@@ -27,3 +27,17 @@ func TestSettingsInForce(t *testing.T) {
 		t.Errorf("downstream = %v, want retries 2, timeout 200ms, and no address", down)
 	}
 }
+
+func TestADefenceCannotBeTurnedOffBesideDefend(t *testing.T) {
+	for name, off := range defencesOff {
+		if name == "defend" {
+			continue
+		}
+		if got := check(map[string]string{"defend": "true", name: off}); len(got) != 1 || got[0].Setting != name {
+			t.Errorf("%s: %s with defend: mistakes %v, want one", name, off, got)
+		}
+		if got := check(map[string]string{name: off}); len(got) != 0 {
+			t.Errorf("%s: %s alone: mistakes %v", name, off, got)
+		}
+	}
+}
