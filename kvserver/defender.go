@@ -103,7 +103,6 @@ func (d *defender) checkSpeed(ctx context.Context, led []*group) {
 	d.lastRound, d.lastCPU = o.now, used
 
 	found, ok := d.rule.observe(o)
-	d.s.log.Trace("defence: round", "disk", d.rule.disk, "link", d.rule.link, "cpu", d.rule.cpu, "stall", o.stall)
 	if !ok || found.cause == "cpu" && !d.confirmCPU(ctx, &found) {
 		return
 	}
@@ -128,10 +127,11 @@ func (d *defender) confirmCPU(ctx context.Context, found *slowness) bool {
 		if found.own, found.peers = <-own, 0; len(reports) > 0 {
 			found.peers = reports[0].Probed
 		}
-		d.s.log.Debug("defence: CPU probe", "own", found.own, "follower", found.peers)
 		if !muchSlower(found.peers, found.own) { // more CPU time is better
 			d.cpuRetry = min(max(2*d.cpuRetry, minCPURetry), maxCPURetry)
 			d.cpuAt = time.Now().Add(d.cpuRetry)
+			d.s.log.Info("defence: this leader stalls, but its follower gets no more CPU time per second",
+				"own", found.own.Round(time.Millisecond), "follower", found.peers.Round(time.Millisecond))
 			return false
 		}
 	}

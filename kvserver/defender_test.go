@@ -50,13 +50,14 @@ func TestALeaderWhoseLogHangsStepsDown(t *testing.T) {
 
 func TestASlowLeaderHandsOverAllItsShards(t *testing.T) {
 	t.Parallel()
-	k := startOnDisks(t, func(c *Config) { c.HandOver, c.Shards = true, 2 })
+	k := startOnDisks(t, func(c *Config) { c.HandOver, c.Shards, c.Kick = true, 2, true })
 	old := k.leaderOf(0)
+	k.mustPost(k.leaderOf(1), "/transfer", `{"shard":1,"to":"`+k.conf[old].ID+`"}`)
 	k.leaderOf(1)
 	k.disks[old].delay.Store(int64(150 * time.Millisecond))
 	c := k.dial(old)
 	eventually(t, "handover", func() bool {
-		c.do("SET", "{b}", "v") // shard 0
+		c.do("SET", "k", "v")
 		return k.nodes[old].s.defences().HandOvers > 0
 	})
 	eventually(t, "other leaders", func() bool { return k.leaderOf(0) != old && k.leaderOf(1) != old })
@@ -69,7 +70,8 @@ func TestSlowLeaderRule(t *testing.T) {
 	const ms = time.Millisecond
 	// A node's latencies. probe is that of a disk probe, link the node's own round trip to a quorum.
 	type node struct{ disk, probe, rtt, link, handedOver time.Duration }
-	fast := node{disk: ms, probe: ms}
+	fast, fine, stuck := node{disk: ms, probe: ms}, node{disk: 2 * ms}, node{disk: ms, probe: probeFailed}
+	far, near, former := node{rtt: 20 * ms, link: 20 * ms}, node{rtt: 20 * ms, link: ms}, node{handedOver: time.Hour}
 	slow := node{disk: 50 * ms, probe: 50 * ms}
 	for name, tt := range map[string]struct {
 		disk, stall, cpu time.Duration // the leader's
@@ -79,17 +81,17 @@ func TestSlowLeaderRule(t *testing.T) {
 	}{
 		"baseline":           {disk: ms, followers: []node{fast, fast}},
 		"below the margin":   {disk: 4 * ms, followers: []node{fast, fast}},
-		"slow disk":          {disk: 11 * ms, followers: []node{{disk: 2 * ms}, fast}, cause: "disk", heir: "b"},
+		"slow disk":          {disk: 11 * ms, followers: []node{fine, fast}, cause: "disk", heir: "b"},
 		"spikes":             {disk: 500 * ms, every: 2, followers: []node{fast, fast}},
 		"all slow":           {disk: 60 * ms, followers: []node{slow, slow}},
 		"quorum slow":        {disk: 60 * ms, followers: []node{fast, slow}},
-		"one of four slow":   {disk: 60 * ms, followers: []node{slow, {disk: 2 * ms}, fast, {disk: 2 * ms}}, cause: "disk", heir: "c"},
+		"one of four slow":   {disk: 60 * ms, followers: []node{slow, fine, fast, fine}, cause: "disk", heir: "c"},
 		"follower down":      {disk: 60 * ms, followers: []node{fast}},
-		"shared disk stalls": {disk: 900 * ms, followers: []node{{disk: ms, probe: probeFailed}, {disk: ms, probe: probeFailed}}},
+		"shared disk stalls": {disk: 900 * ms, followers: []node{stuck, stuck}},
 		"busy leader":        {disk: 20 * ms, stall: 18 * ms, cpu: 900 * ms, followers: []node{fast, fast}},
-		"not back":           {disk: 60 * ms, followers: []node{{handedOver: time.Hour}, fast}, cause: "disk", heir: "b"},
-		"slow link":          {followers: []node{{rtt: 20 * ms, link: 20 * ms}, {rtt: 20 * ms, link: ms}}, cause: "link", heir: "b"},
-		"all links slow":     {followers: []node{{rtt: 20 * ms, link: 20 * ms}, {rtt: 20 * ms, link: 20 * ms}}},
+		"not back":           {disk: 60 * ms, followers: []node{former, fast}, cause: "disk", heir: "b"},
+		"slow link":          {followers: []node{far, near}, cause: "link", heir: "b"},
+		"all links slow":     {followers: []node{far, far}},
 		"one link slow":      {followers: []node{{rtt: 50 * ms}, {rtt: ms}}},
 		"starved":            {stall: 80 * ms, cpu: 100 * ms, followers: []node{slow, fast}, cause: "cpu", heir: "b"},
 	} {
@@ -104,9 +106,10 @@ func TestSlowLeaderRule(t *testing.T) {
 					o.own.AppendTime += tt.disk
 				}
 				for i, f := range tt.followers {
+					probed := map[transport.Probe]time.Duration{transport.ProbeDisk: f.probe, transport.ProbeLink: f.link}
 					o.reports = append(o.reports, report{Peer{ID: string(rune('a' + i))}, transport.Health{
 						Appends: uint64(round), AppendTime: time.Duration(round) * f.disk, HandedOver: f.handedOver,
-						Probed: map[transport.Probe]time.Duration{transport.ProbeDisk: f.probe, transport.ProbeLink: f.link}[o.probe],
+						Probed: probed[o.probe],
 					}, f.rtt})
 				}
 				if found, ok := rule.observe(o); ok {

@@ -20,7 +20,7 @@ import (
 // Membership changes (Ongaro, "Consensus: Bridging Theory and Practice", 4.1): one node at a time, in each shard.
 //
 // Raft's configuration holds the members, so logs and snapshots keep them. The address of a node that was added is
-// "raft client", which lets every node redirect clients to it. The client addresses of the founders are in Config.Peers.
+// "raft client", which lets every node redirect clients to it. Config.Peers has the founders' client addresses.
 
 // peerOf returns a member's addresses.
 func (g *group) peerOf(s raft.Server) Peer {

@@ -47,7 +47,7 @@ func (l flakyLog) StoreLogs(logs []*raft.Log) error {
 func TestReplaceAMember(t *testing.T) {
 	t.Parallel()
 	const shards = 2
-	conf := testConfigs(t, 4, func(c *Config) { c.Shards, c.Log = shards, "bolt" })
+	conf := testConfigs(t, 4, func(c *Config) { c.Shards, c.Log, c.Kick = shards, "bolt", true })
 	all := conf[0].Peers
 	for i := range 3 {
 		conf[i].Peers = all[:3]

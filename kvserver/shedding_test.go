@@ -44,7 +44,7 @@ func TestShedWritesAreNotApplied(t *testing.T) {
 		want  Defences
 	}{
 		"abandoned": {func(c *Config) { c.DropAbandoned = true }, true, Defences{Abandoned: 2}},
-		"overdue":   {func(c *Config) { c.MaxQueueWait = Duration(200 * time.Millisecond) }, false, Defences{Overdue: 2}},
+		"overdue":   {func(c *Config) { c.MaxQueueWait = Duration(time.Second) }, false, Defences{Overdue: 2}},
 		"off":       {func(*Config) {}, true, Defences{}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -58,7 +58,9 @@ func TestShedWritesAreNotApplied(t *testing.T) {
 			heal := disk.hang(t)
 			// One pipeline: the first write is in flight and the others are queued.
 			c.conn.Write([]byte("SET a 1\r\nSET b 1\r\nSET c 1\r\n"))
-			eventually(t, "write in flight", func() bool { return s.groups[0].writes.waiting() == 2 || s.defences() != Defences{} })
+			eventually(t, "write in flight", func() bool {
+				return s.groups[0].writes.waiting() == 2 || s.defences() != Defences{}
+			})
 			if tt.close {
 				c.conn.(*net.TCPConn).CloseWrite()
 			}

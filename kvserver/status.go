@@ -56,8 +56,8 @@ type ShardStatus struct {
 
 func (s *server) status() Status {
 	st := Status{
-		ID: s.c.ID, GroupStatus: s.groups[0].status(), Log: s.c.Log, Reads: s.c.Reads, Lock: s.c.Lock, LockShards: s.c.LockShards,
-		Peers:    s.votersOfAll(),
+		ID: s.c.ID, GroupStatus: s.groups[0].status(), Log: s.c.Log, Reads: s.c.Reads,
+		Lock: s.c.Lock, LockShards: s.c.LockShards, Peers: s.votersOfAll(),
 		UptimeNS: time.Since(s.started).Nanoseconds(), Go: runtime.Version(),
 	}
 	if len(s.groups) == 1 {

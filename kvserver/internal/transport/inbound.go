@@ -203,7 +203,8 @@ func (in *inbound) append(q incoming, respond chan raft.RPCResponse) error {
 	err := in.handle(q.f, raft.RPC{Command: m, RespChan: respond}, respond)
 	if n := len(m.Entries); n > 0 && err == nil {
 		in.l.notes.Note(&stages.Record{
-			Kind: stages.Receive, Group: q.f.group, Peer: in.l.member(raft.ServerAddress(m.Addr)), A: m.Entries[0].Index, B: m.Entries[n-1].Index,
+			Kind: stages.Receive, Group: q.f.group, Peer: in.l.member(raft.ServerAddress(m.Addr)),
+			A: m.Entries[0].Index, B: m.Entries[n-1].Index,
 			T: [9]int64{stages.ReceiveBegun: q.begun, stages.ReceiveDecoded: q.decoded, stages.ReceiveAnswered: in.l.notes.Now()},
 		})
 	}

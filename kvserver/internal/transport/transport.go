@@ -268,7 +268,8 @@ func (l *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raf
 // sending begins a note about entries for a peer.
 func (l *Group) sending(addr string, req *raft.AppendEntriesRequest) stages.Record {
 	return stages.Record{
-		Kind: stages.Send, Group: l.group, Peer: l.member(raft.ServerAddress(addr)), A: req.Entries[0].Index, B: req.Entries[len(req.Entries)-1].Index,
+		Kind: stages.Send, Group: l.group, Peer: l.member(raft.ServerAddress(addr)),
+		A: req.Entries[0].Index, B: req.Entries[len(req.Entries)-1].Index,
 		T: [9]int64{stages.SendBegun: l.notes.Now()},
 	}
 }
