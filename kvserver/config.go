@@ -68,7 +68,7 @@ type Config struct {
 	MaxBatchBytes int `json:"max_batch_bytes,omitempty"` // largest size of a log entry in bytes, unless a single command is larger; default 256 KiB
 	MaxQueue      int `json:"max_queue,omitempty"`       // largest number of waiting writes; further ones are refused; default 65536
 	MaxQueueBytes int `json:"max_queue_bytes,omitempty"` // largest size of all waiting writes in bytes; default 64 MiB
-	MaxClients    int `json:"max_clients,omitempty"`     // largest number of client connections; default 10000
+	MaxClients    int `json:"max_clients,omitempty"`     // largest number of client connections; default 32768
 	LogCache      int `json:"log_cache,omitempty"`       // number of log entries kept in memory to send to followers; default 1024
 	LogCacheBytes int `json:"log_cache_bytes,omitempty"` // largest size of these entries in bytes; default 32 MiB divided among the shards
 	SegmentBytes  int `json:"segment_bytes,omitempty"`   // size of one wal file; default 64 MiB divided among the shards
@@ -177,7 +177,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.MaxBatchBytes = cmp.Or(c.MaxBatchBytes, 256<<10)
 	c.MaxQueue = cmp.Or(c.MaxQueue, 1<<16)
 	c.MaxQueueBytes = cmp.Or(c.MaxQueueBytes, 64<<20)
-	c.MaxClients = cmp.Or(c.MaxClients, 10_000)
+	c.MaxClients = cmp.Or(c.MaxClients, 1<<15)
 	c.LogCache = cmp.Or(c.LogCache, 1024)
 	shards := min(max(c.Shards, 1), slots.MaxShards)
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, 64<<20/shards)
