@@ -25,28 +25,50 @@ type caller struct {
 	value, expect, result string
 }
 
-// work is one client. It begins nothing after ctx's end.
-func (l *load) work(ctx context.Context, slot int) {
-	c, a := &caller{load: l}, &attempt{slot: slot}
-	if l.spec.Load.Closed {
-		c.closedLoop(ctx, a)
-		return
-	}
-	for it, more := <-l.queue.inbox[slot]; more; it, more = l.queue.next(slot, l.clock.Now()) {
-		if it.begun != nil {
-			*a = *it.begun
-		} else if c.prepare(a, it); ctx.Err() != nil {
-			c.unsend(a)
-			continue
-		} else {
-			c.begin(a)
-		}
-		l.lateBy(a.item, a.call)
-		c.complete(ctx, a)
+// A job is an operation of an open loop, and the client that does it.
+type job struct {
+	slot int
+	item
+}
+
+// assign has a goroutine do a job. There are only as many goroutines as clients were ever busy at once, so a large
+// pool costs little until it is needed.
+func (l *load) assign(slot int, it item) {
+	select {
+	case l.jobs <- job{slot, it}:
+	default:
+		l.spawn(job{slot, it})
 	}
 }
 
-func (c *caller) closedLoop(ctx context.Context, a *attempt) {
+// work does jobs, and after each one the queued operations, as that job's client. It begins nothing after ctx's end.
+func (l *load) work(ctx context.Context, first job) {
+	c, a := &caller{load: l}, new(attempt)
+	for j, more := first, true; more; j, more = <-l.jobs {
+		for it, queued := j.item, true; queued; it, queued = l.queue.release(j.slot, l.clock.Now()) {
+			a.slot = j.slot
+			c.do(ctx, a, it)
+		}
+	}
+}
+
+func (c *caller) do(ctx context.Context, a *attempt, it item) {
+	if it.begun != nil {
+		*a = *it.begun
+	} else {
+		if c.prepare(a, it); ctx.Err() != nil {
+			c.unsend(a)
+			return
+		}
+		c.begin(a)
+	}
+	c.lateBy(a.item, a.call)
+	c.complete(ctx, a)
+}
+
+// closedLoop is one client of a closed loop.
+func (l *load) closedLoop(ctx context.Context, slot int) {
+	c, a := &caller{load: l}, &attempt{slot: slot}
 	if sleepUntil(ctx, c.clock.Time(c.spec.Start)) != nil {
 		return
 	}

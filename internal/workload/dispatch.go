@@ -26,13 +26,11 @@ type item struct {
 
 // A dispatcher gives each due operation of an open loop to the client that has been free longest, or queues it.
 type dispatcher struct {
-	inbox []chan item  // by client
-	busy  atomic.Int64 // clients
+	busy atomic.Int64 // clients
 
 	mu                 sync.Mutex
 	free               []int
 	queue              []item
-	closed             bool
 	dropped, maxQueued int64
 	usage              usage
 }
@@ -40,7 +38,7 @@ type dispatcher struct {
 func newDispatcher(clients int) *dispatcher {
 	d := &dispatcher{usage: usage{clients: int64(clients), PoolData: run.PoolData{Step: int64(usageStep)}}}
 	for slot := range clients {
-		d.inbox, d.free = append(d.inbox, make(chan item, 1)), append(d.free, slot)
+		d.free = append(d.free, slot)
 	}
 	return d
 }
@@ -69,35 +67,17 @@ func (d *dispatcher) release(slot int, now time.Duration) (it item, queued bool)
 	defer d.mu.Unlock()
 	if queued = len(d.queue) > 0; queued {
 		it, d.queue = d.queue[0], d.queue[1:]
-	} else if d.free = append(d.free, slot); d.closed {
-		close(d.inbox[slot])
+	} else {
+		d.free = append(d.free, slot)
 	}
 	d.record(now)
 	return it, queued
 }
 
-// next waits for the next operation of a client's goroutine that has finished one.
-func (d *dispatcher) next(slot int, now time.Duration) (it item, ok bool) {
-	if it, ok = d.release(slot, now); !ok {
-		it, ok = <-d.inbox[slot]
-	}
-	return it, ok
-}
-
 func (d *dispatcher) record(now time.Duration) {
-	busy := int64(len(d.inbox) - len(d.free))
+	busy := d.usage.clients - int64(len(d.free))
 	d.busy.Store(busy)
 	d.usage.set(now, busy, int64(len(d.queue)))
-}
-
-// close ends each client once the queue is empty.
-func (d *dispatcher) close() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.closed = true
-	for _, slot := range d.free {
-		close(d.inbox[slot])
-	}
 }
 
 func (d *dispatcher) queued() int64 {

@@ -56,8 +56,9 @@ func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*
 	}
 	if ns != nil {
 		// A client reconnects after each timeout. With the defaults, closed connections would use up the ports at 470 a
-		// second. Best effort: /proc/sys may be read-only.
-		_ = link.Sysctl(ns, link.Setting{Path: "ipv4/tcp_max_tw_buckets", Value: "2048"})
+		// second, and connect(2) would search long for a free one. Best effort: /proc/sys may be read-only.
+		_ = link.Sysctl(ns, link.Setting{Path: "ipv4/tcp_max_tw_buckets", Value: "2048"},
+			link.Setting{Path: "ipv4/ip_local_port_range", Value: "16384 65535"})
 	}
 	log, err := os.OpenFile(logPath, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {

@@ -119,6 +119,8 @@ type load struct {
 	mu     sync.Mutex // of stream in a closed loop
 	queue  *dispatcher
 	retry  *retryPolicy
+	jobs   chan job  // to idle goroutines
+	spawn  func(job) // starts one more
 	timer  func(ctx context.Context, until time.Time) error
 
 	watcher                         *watcher // nil: nobody looks
@@ -165,16 +167,18 @@ func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) e
 	begin, cut := context.WithCancel(ctx)
 	defer cut()
 	var workers sync.WaitGroup
-	for i := range l.clients {
-		workers.Go(func() { l.work(begin, i) })
-	}
-	if !l.spec.Load.Closed {
+	if l.spec.Load.Closed {
+		for slot := range l.clients {
+			workers.Go(func() { l.closedLoop(begin, slot) })
+		}
+	} else {
+		l.jobs, l.spawn = make(chan job), func(j job) { workers.Go(func() { l.work(begin, j) }) }
 		l.pace(ctx, newDriver(l))
+		close(l.jobs)
 		// What waits in the queue gets as long as an operation that was sent at the end.
 		grace := time.AfterFunc(l.spec.Load.Timeout, cut)
 		defer grace.Stop()
 	}
-	l.queue.close()
 	workers.Wait()
 	l.end.Store(0)
 	close(ended)
@@ -256,7 +260,7 @@ type driver interface {
 	stop()
 }
 
-// goroutines is the [driver] by which each client's goroutine does all of its operations.
+// goroutines is the [driver] that gives every operation to a goroutine.
 type goroutines struct{ *load }
 
 func (g goroutines) next() item {
@@ -268,7 +272,7 @@ func (g goroutines) sleep(ctx context.Context, until time.Duration) error {
 	return g.timer(ctx, g.clock.Time(until))
 }
 
-func (g goroutines) start(slot int, it item) { g.queue.inbox[slot] <- it }
+func (g goroutines) start(slot int, it item) { g.assign(slot, it) }
 func (goroutines) stop()                     {}
 
 // pace offers every operation when it is due, late ones at once, until the end.

@@ -18,7 +18,7 @@ const (
 	batchNeeds = 150 * time.Microsecond // an idle time in which a batch delays nothing
 	// yieldEvery is how long the loop keeps the processor from other goroutines: the spool, the supervisor's calls.
 	yieldEvery = 5 * time.Millisecond
-	// After a reply that the loop could not handle, the client's goroutine gets this many operations.
+	// After a reply that the loop could not handle, goroutines do this many of the client's operations.
 	cooldown = 4
 	// planBytes bounds the values that are padded in advance.
 	planBytes = 4 << 10
@@ -32,7 +32,7 @@ var manyProcs atomic.Bool
 // Between two operations the nodes evict the generator from the CPU's caches, so an operation costs in proportion to
 // the code that runs at its two wake-ups. The loop only writes a request at the first and parses a reply at the second.
 // It plans and records operations in batches. Everything else, such as a redirect, a timeout or a reply in pieces,
-// goes to the client's goroutine, which continues the attempt.
+// goes to a goroutine, which continues the attempt.
 type eventLoop struct {
 	caller
 	poller  *epoll.Poller
@@ -51,8 +51,8 @@ type eventLoop struct {
 // A lane is a client as the loop sees it.
 type lane struct {
 	direct  Direct
-	watched []int // its sockets in the poller; none while its goroutine works
-	skip    int   // operations that go to its goroutine
+	watched []int // its sockets in the poller; none while a goroutine has the client
+	skip    int   // operations that go to a goroutine
 	fd      int   // of the attempt in flight, or -1
 	attempt attempt
 }
@@ -100,7 +100,7 @@ func (e *eventLoop) plan() {
 	}
 }
 
-// start sends an operation, or has the client's goroutine do it.
+// start sends an operation, or has a goroutine do it.
 func (e *eventLoop) start(slot int, it item) {
 	if e.blind {
 		e.handle(e.poller.Poll()) // a node may have closed the connection
@@ -148,14 +148,14 @@ func (e *eventLoop) unwatch(ln *lane) {
 	ln.watched = ln.watched[:0]
 }
 
-// handOver gives a client back to its goroutine, which may close the sockets and appends to the client's log.
+// handOver gives a client to a goroutine, which may close the sockets and appends to the client's log.
 func (e *eventLoop) handOver(slot int, it item) {
 	e.unwatch(&e.lanes[slot])
 	e.settle()
-	e.queue.inbox[slot] <- it
+	e.assign(slot, it)
 }
 
-// resume has the client's goroutine continue the attempt in flight. written is a number of bytes, or all.
+// resume has a goroutine continue the attempt in flight. written is a number of bytes, or all.
 func (e *eventLoop) resume(slot, written int, received []byte) {
 	ln := &e.lanes[slot]
 	if written > 0 {
@@ -166,6 +166,7 @@ func (e *eventLoop) resume(slot, written int, received []byte) {
 	e.handOver(slot, item{begun: new(ln.attempt)})
 }
 
+// all stands for the length of a request.
 const all = math.MaxInt
 
 // handle reads the replies that have arrived.

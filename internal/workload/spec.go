@@ -47,7 +47,7 @@ func (s Spec) padding() history.Padding {
 	return history.Padding{Size: s.Load.ValueSize, Compression: s.Load.Compression}
 }
 
-// maxClients bounds the connections of a load: each is a goroutine and a file.
+// maxClients bounds the connections of a load: each is a file, and a goroutine while it is busy.
 const maxClients = 10_000
 
 // check says what is wrong with s.
