@@ -34,6 +34,7 @@ type job struct {
 // assign has a goroutine do a job. There are only as many goroutines as clients were ever busy at once, so a large
 // pool costs little until it is needed.
 func (l *load) assign(slot int, it item) {
+	processors.assigned.Add(1)
 	select {
 	case l.jobs <- job{slot, it}:
 	default:

@@ -321,10 +321,10 @@ func (l *load) stood(from, to time.Duration) {
 	l.lateMu.Lock()
 	defer l.lateMu.Unlock()
 	// They come in the order of their ends, nearly: those of clients overlap.
-	if n := len(l.still); n > 0 && int64(from) <= l.still[n-1].End {
-		last := &l.still[n-1]
-		last.Start, last.End = min(last.Start, int64(from)), max(last.End, int64(to))
-		return
+	for n := len(l.still); n > 0 && int64(from) <= l.still[n-1].End; n-- {
+		last := l.still[n-1]
+		from, to = min(from, time.Duration(last.Start)), max(to, time.Duration(last.End))
+		l.still = l.still[:n-1]
 	}
 	if n := len(l.still); n == stillMost {
 		l.still[n-1].End = int64(to) // it counts as one with what lies between

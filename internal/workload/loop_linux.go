@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"brownout/internal/history"
@@ -23,9 +22,6 @@ const (
 	// planBytes bounds the values that are padded in advance.
 	planBytes = 4 << 10
 )
-
-// manyProcs is set while the load needs more than one processor. Goroutines then do all operations.
-var manyProcs atomic.Bool
 
 // An eventLoop drives an open loop of [Direct] clients from the pacer's goroutine.
 //
@@ -106,7 +102,7 @@ func (e *eventLoop) start(slot int, it item) {
 		e.handle(e.poller.Poll()) // a node may have closed the connection
 	}
 	ln := &e.lanes[slot]
-	if ln.skip > 0 || manyProcs.Load() {
+	if ln.skip > 0 || processors.many.Load() {
 		ln.skip = max(ln.skip-1, 0)
 		e.handOver(slot, it)
 		return
@@ -220,6 +216,7 @@ func (e *eventLoop) settle() {
 		e.lateBy(a.item, a.call)
 		e.record(a)
 	}
+	processors.looped.Add(int64(len(e.ended)))
 	clear(e.ended)
 	e.ended = e.ended[:0]
 }

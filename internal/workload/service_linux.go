@@ -42,7 +42,7 @@ func Serve(dialers Dialers) int {
 	s := &service{conn: os.NewFile(fdControl, "supervisor"), dialers: dialers}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	go scaleProcs(ctx)
+	go processors.run(ctx)
 	err := s.serve()
 	s.close()
 	if err != nil {

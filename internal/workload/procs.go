@@ -1,0 +1,62 @@
+package workload
+
+import (
+	"context"
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"brownout/internal/sys/cputime"
+)
+
+// A scaler keeps GOMAXPROCS as low as the load allows. With more than one processor, each wake-up starts a second
+// thread that spins in search of work.
+type scaler struct {
+	looped, assigned atomic.Int64 // recent operations of an open loop, by the event loop and by goroutines
+	many             atomic.Bool  // there are several processors; goroutines then do all operations
+
+	cpus, procs int
+	slack       int // consecutive intervals in which fewer processors would have sufficed
+}
+
+// processors is global, as GOMAXPROCS is.
+var processors scaler
+
+const (
+	scaleEvery = 50 * time.Millisecond
+	scaleDown  = 20 // intervals
+)
+
+// run adjusts GOMAXPROCS until ctx ends.
+func (s *scaler) run(ctx context.Context) {
+	s.cpus, s.procs = runtime.GOMAXPROCS(1), 1
+	at, used := time.Now(), cputime.Process()
+	for sleepUntil(ctx, at.Add(scaleEvery)) == nil {
+		now, total, before := time.Now(), cputime.Process(), s.procs
+		if s.step(float64(total-used) / float64(now.Sub(at))); s.procs != before {
+			runtime.GOMAXPROCS(s.procs)
+			s.many.Store(s.procs > 1)
+		}
+		at, used = now, total
+	}
+}
+
+// step takes the CPUs that the process used in the last interval.
+func (s *scaler) step(used float64) {
+	most, limit := s.cpus, 0.9
+	switch looped, assigned := s.looped.Swap(0), s.assigned.Swap(0); {
+	case looped+assigned == 0: // a closed loop has no schedule to keep, and must leave CPUs to the nodes
+		most = max(s.cpus/2, s.procs)
+	case assigned > looped: // the pacer waits behind every runnable goroutine
+		limit = 0.6
+	}
+	s.slack++
+	switch procs := float64(s.procs); {
+	case used > limit*procs:
+		s.procs, s.slack = min(2*s.procs, most), 0
+	case used > 0.25*procs+0.2:
+		s.slack = 0
+	case s.slack >= scaleDown:
+		s.procs, s.slack = max(1, s.procs/2), 0
+	}
+}

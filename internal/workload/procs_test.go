@@ -1,0 +1,31 @@
+package workload
+
+import "testing"
+
+func TestProcessorsFollowTheLoad(t *testing.T) {
+	for _, tt := range []struct {
+		name             string
+		cpus, procs      int
+		looped, assigned int64
+		used             float64
+		want             int
+	}{
+		{"a busy event loop", 2, 1, 100, 1, 0.8, 1},
+		{"a saturated event loop", 2, 1, 100, 0, 0.95, 2},
+		{"a retry storm", 2, 1, 1, 100, 0.8, 2},
+		{"a closed loop on two CPUs", 2, 1, 0, 0, 1, 1},
+		{"a closed loop on many", 16, 1, 0, 0, 3, 4},
+		{"one CPU", 1, 1, 0, 100, 1, 1},
+		{"after a burst", 16, 8, 0, 100, 0.5, 1},
+	} {
+		s := scaler{cpus: tt.cpus, procs: tt.procs}
+		for range 3 * scaleDown {
+			s.looped.Store(tt.looped)
+			s.assigned.Store(tt.assigned)
+			s.step(tt.used)
+		}
+		if s.procs != tt.want {
+			t.Errorf("%s: %d processors, want %d", tt.name, s.procs, tt.want)
+		}
+	}
+}
