@@ -3,6 +3,7 @@ package proc
 import (
 	"os"
 	"slices"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -11,18 +12,26 @@ import (
 // A Reader polls small kernel files and keeps them open, since opening one takes longer than reading it. Only one
 // goroutine may use it. A nil Reader keeps nothing open.
 type Reader struct {
-	open map[string]int // descriptors
-	buf  []byte
+	open  map[string]*openFile
+	buf   []byte
+	swept time.Time
+}
+
+type openFile struct {
+	fd   int
+	used bool // since the last sweep
 }
 
 const (
 	keepOpen = 512  // files; more are opened each time
 	whole    = 2048 // bytes: the kernel hands out longer files in several parts
+
+	sweepEvery = 5 * time.Second
 )
 
 // NewReader returns a reader that has nothing open yet.
 func NewReader() *Reader {
-	return &Reader{open: map[string]int{}, buf: make([]byte, 2*whole)}
+	return &Reader{open: map[string]*openFile{}, buf: make([]byte, 2*whole)}
 }
 
 // Read returns what a file holds now. It is valid until the next call.
@@ -30,13 +39,17 @@ func (r *Reader) Read(path string) ([]byte, error) {
 	if r == nil {
 		return ReadFile(path)
 	}
-	if fd, ok := r.open[path]; ok {
-		if b, err := r.from(fd); err == nil {
+	if f, ok := r.open[path]; ok {
+		if b, err := r.from(f.fd); err == nil {
+			f.used = true
 			return b, nil
 		}
 		// What it told of has ended. Another of the same name may have begun.
-		unix.Close(fd)
+		unix.Close(f.fd)
 		delete(r.open, path)
+	}
+	if time.Since(r.swept) >= sweepEvery {
+		r.sweep()
 	}
 	if len(r.open) >= keepOpen {
 		return ReadFile(path)
@@ -50,8 +63,20 @@ func (r *Reader) Read(path string) ([]byte, error) {
 		unix.Close(fd)
 		return nil, &os.PathError{Op: "read", Path: path, Err: err}
 	}
-	r.open[path] = fd
+	r.open[path] = &openFile{fd, true}
 	return b, nil
+}
+
+// sweep closes the files that were not read since the last sweep, such as those of threads that have exited.
+func (r *Reader) sweep() {
+	r.swept = time.Now()
+	for path, f := range r.open {
+		if !f.used {
+			unix.Close(f.fd)
+			delete(r.open, path)
+		}
+		f.used = false
+	}
 }
 
 func (r *Reader) from(fd int) ([]byte, error) {
@@ -100,8 +125,8 @@ func (r *Reader) IO(pid int) (IO, error) { return readBy(r, ParseIO, file(pid, "
 
 // Close closes all files.
 func (r *Reader) Close() {
-	for _, fd := range r.open {
-		unix.Close(fd)
+	for _, f := range r.open {
+		unix.Close(f.fd)
 	}
 	clear(r.open)
 }
