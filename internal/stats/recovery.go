@@ -14,7 +14,7 @@ const (
 	slack  = 1.25               // latencies may exceed the baseline's worst window by this
 
 	perWindow = int(window / step)
-	perPass   = 40 // steps that are read at a time
+	perPass   = 80 // steps that are read at a time, at most
 )
 
 // RecoveryShown is the time that must follow a recovery for [Band.Recovery] to find it.
@@ -118,11 +118,13 @@ func (b Band) holds(steps []below, done float64) bool {
 func slide[T any](samples Samples, start, end int64, add func(*T, int64), visit func(int64, []T, float64) bool) {
 	var steps []T // from t on
 	var done []float64
+	n := int(hold / step) // most recoveries are found in the first pass
 	for t := start; t+window <= end; t, steps, done = t+step, steps[1:], done[1:] {
 		if len(steps) < perWindow {
 			from := t + int64(len(steps))*step
-			to := min(from+perPass*step, end)
-			steps, done = append(steps, make([]T, perPass)...), append(done, make([]float64, perPass)...)
+			to := min(from+int64(n)*step, end)
+			steps, done = append(steps, make([]T, n)...), append(done, make([]float64, n)...)
+			n = min(2*n, perPass)
 			for s := range samples(from, to) {
 				if s.Due >= from && s.Due < to {
 					add(&steps[(s.Due-t)/step], s.Latency)

@@ -6,7 +6,9 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"time"
 
+	"brownout/internal/analysis/expect"
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/workload/catalog"
@@ -77,6 +79,25 @@ func (rec *record) first() *history.Op {
 }
 
 func (s span) has(t int64) bool { return t >= s.start && t < s.end }
+
+// nearby groups spans that are close enough to be read in one pass, as those of a repeated fault. It yields the period
+// of each group, and a function that reports whether a time is in one of its spans.
+func nearby(spans []expect.Span) iter.Seq2[span, func(int64) bool] {
+	const gap = int64(time.Second)
+	return func(yield func(span, func(int64) bool) bool) {
+		for rest := united(spans); len(rest) > 0; {
+			n := 1
+			for n < len(rest) && rest[n].start-rest[n-1].end < gap {
+				n++
+			}
+			group, period := rest[:n], span{rest[0].start, rest[n-1].end}
+			has := func(t int64) bool { return period.has(t) && (len(group) == 1 || within(group, t, t+1) > 0) }
+			if rest = rest[n:]; !yield(period, has) {
+				return
+			}
+		}
+	}
+}
 
 // parts divides a period into parts whose operations are few enough to sort in memory.
 func (rec *record) parts(s span) iter.Seq[span] {

@@ -47,9 +47,9 @@ func (rec *record) due(s span) iter.Seq[*history.Op] {
 // dueIn yields those of them that were due in spans.
 func (rec *record) dueIn(spans []expect.Span) iter.Seq[*history.Op] {
 	return func(yield func(*history.Op) bool) {
-		for _, s := range united(spans) {
+		for s, has := range nearby(spans) {
 			for o := range rec.due(s) {
-				if s.has(o.Due) && !yield(o) {
+				if has(o.Due) && !yield(o) {
 					return
 				}
 			}
