@@ -156,6 +156,7 @@ func (d *durability) addLong(ctx context.Context, key *history.Part, n int) {
 			d.unclear.add(r.Key)
 		}
 	}
+	isMaker := func(x *op) bool { return slices.ContainsFunc(makers.ops, func(m op) bool { return m.Op == x.Op }) }
 	for ops := range chunks(key, n) {
 		if ctx.Err() != nil {
 			return
@@ -163,7 +164,6 @@ func (d *durability) addLong(ctx context.Context, key *history.Part, n int) {
 		all, told := append(slices.Clip(makers.ops), split(ops)[0].ops...), map[int64]bool{}
 		for i := range finals.ops {
 			lost, p, _ := lostBy(&finals.ops[i], all, w)
-			isMaker := func(x *op) bool { return slices.ContainsFunc(makers.ops, func(m op) bool { return m.Op == x.Op }) }
 			d.lose(slices.DeleteFunc(lost, isMaker), &finals.ops[i], p, told)
 		}
 	}

@@ -76,7 +76,7 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 				hard[keys[i].key] = true
 			}
 		}
-		s.durability.addAll(ctx, slices.DeleteFunc(ops, func(o history.Op) bool { return len(hard) == 0 || !hard[o.Key] }))
+		s.durability.addAll(ctx, slices.DeleteFunc(ops, func(o history.Op) bool { return !hard[o.Key] }))
 		judged(len(hard) == 0)
 	}
 	s.each(ctx, some, func(p *history.Part) {

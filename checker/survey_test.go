@@ -152,7 +152,8 @@ func TestTheWindowIsExact(t *testing.T) {
 		}
 		illegal++
 		c := got.Conflicts[0]
-		if strings.Contains(c.Text, "no operation wrote") && !strings.Contains(want.Conflicts[0].Text, "no operation wrote") {
+		const phantom = "no operation wrote"
+		if strings.Contains(c.Text, phantom) && !strings.Contains(want.Conflicts[0].Text, phantom) {
 			t.Fatalf("seed %d: %s; want %s", seed, c.Text, want.Conflicts[0].Text)
 		}
 		for _, o := range c.Core {
@@ -172,11 +173,12 @@ var windowSeeds = flag.Int("window-seeds", 300, "number of histories in TestTheW
 func TestPreloadedKeysNeedNoFinalRead(t *testing.T) {
 	put := func(id int64, key, phase string, at int64) history.Op {
 		return history.Op{
-			ID: id, Key: key, Kind: history.Put, Value: ptr("v"), Outcome: history.OK, Call: at, Return: at + 1, Phase: phase,
+			ID: id, Key: key, Kind: history.Put, Value: ptr("v"), Outcome: history.OK, Call: at, Return: at + 1,
+			Phase: phase,
 		}
 	}
 	ops := []history.Op{put(1, "a", history.Preload, -9), put(2, "b", history.Preload, -5)}
-	read := history.Op{ID: 3, Key: "a", Kind: history.Get, Outcome: history.OK, Call: 7, Return: 8, Phase: history.Final}
+	read := history.Op{ID: 3, Key: "a", Kind: history.Get, Outcome: history.OK, Call: 7, Return: 8, Phase: final}
 	kept := read
 	kept.Result = ptr("v")
 	for _, tt := range []struct {
@@ -201,6 +203,6 @@ func TestLostWritesBeyondTheListAreCounted(t *testing.T) {
 		d.lose(lost, lost[0], parse{}, map[int64]bool{})
 	}
 	if res := d.result(); len(res.Lost) != maxLost || res.Unlisted != 2*maxLost+21 || res.Lost[maxLost-1].Key != "a" {
-		t.Errorf("%d listed, the last of key %s, and %d unlisted", len(res.Lost), res.Lost[len(res.Lost)-1].Key, res.Unlisted)
+		t.Errorf("%d listed up to key %s, %d unlisted", len(res.Lost), res.Lost[len(res.Lost)-1].Key, res.Unlisted)
 	}
 }

@@ -12,8 +12,8 @@ import (
 // A long key with unique values is decided exactly by the block engine (blocks.go) on a sliding window.
 //
 // No operation after the window was called before its horizon. A read that returned at the horizon or later may have
-// found a write that is not loaded yet, so it is held back; a swap that is held back counts as unknown meanwhile. If the
-// key is linearizable, so is the window.
+// found a write that is not loaded yet, so it is held back; a swap that is held back counts as unknown meanwhile. If
+// the key is linearizable, so is the window.
 //
 // The anchor is the acknowledged put, delete or swap that was called last, of those that returned before every held or
 // later operation was called. A version that existed before the anchor was called is overwritten by then, and a later

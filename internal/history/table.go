@@ -79,7 +79,9 @@ func (t *Table) Add(op *Op) {
 	block := &t.blocks[len(t.blocks)-1]
 	block.from, block.to = min(block.from, op.Due, op.Call), max(block.to, op.Due, op.Return)
 
-	numbers := [...]int64{op.ID - t.last.id, int64(op.Client), op.Due - t.last.due, op.Call - op.Due, op.Return - op.Call}
+	numbers := [...]int64{
+		op.ID - t.last.id, int64(op.Client), op.Due - t.last.due, op.Call - op.Due, op.Return - op.Call,
+	}
 	t.last.id, t.last.due = op.ID, op.Due
 	kind, outcome := slices.Index(spoolKinds[:], op.Kind), slices.Index(spoolOutcomes[:], op.Outcome)
 	head := byte(kind&kindBits | outcome<<outcomeShift&outcomeBits)
@@ -171,8 +173,8 @@ type rowReader struct {
 	err  string
 }
 
-// next decodes a record into op, which holds the previous one. Texts that rarely change are not assigned again: storing a
-// pointer is slow while the GC runs.
+// next decodes a record into op, which holds the previous one. Texts that rarely change are not assigned again:
+// storing a pointer is slow while the GC runs.
 func (r *rowReader) next(op *Op) {
 	head := r.in[r.at]
 	var id, client, due, wait, took int64

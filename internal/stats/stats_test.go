@@ -215,7 +215,7 @@ func TestRoundDownMatchesTheHistogram(t *testing.T) {
 	}
 	for _, limit := range []int64{100, 2047, 2048, 4097, 1_234_567, 1 << 30, 1<<30 - 1} {
 		if v := roundDown(limit); median(v) > limit || median(v+1) <= limit {
-			t.Errorf("roundDown(%d) = %d, which rounds to %d, and the next value to %d", limit, v, median(v), median(v+1))
+			t.Errorf("roundDown(%d) = %d, which rounds to %d; the next to %d", limit, v, median(v), median(v+1))
 		}
 	}
 }

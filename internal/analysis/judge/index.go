@@ -101,7 +101,8 @@ func (rec *record) faulty(node string, s run.Still, families []string) bool {
 		switch f := &all[i]; {
 		case f.reach < s.Start:
 			return false
-		case f.end >= s.Start && slices.Contains(families, f.family) && (node == "" || slices.ContainsFunc(f.nodes, on)):
+		case f.end < s.Start || !slices.Contains(families, f.family):
+		case node == "" || slices.ContainsFunc(f.nodes, on):
 			return true
 		}
 	}

@@ -43,7 +43,9 @@ func (rec *record) progress(faults []run.Fault) run.Progress {
 	any := false
 	whole := rec.silences(span{always.start, rec.end()})
 	inQuiet := make([][]silence, len(whole)) // by shard
-	long := slices.ContainsFunc(whole, func(s silence) bool { return s.longest.End-s.longest.Start >= int64(hangAfter) })
+	long := slices.ContainsFunc(whole, func(s silence) bool {
+		return s.longest.End-s.longest.Start >= int64(hangAfter)
+	})
 	for _, quiet := range rec.quiet(faults) {
 		if quiet.end-quiet.start < int64(hangAfter) || !long && quiet.end <= rec.end() {
 			continue // no silence in it can be a hang

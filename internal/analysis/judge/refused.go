@@ -65,7 +65,8 @@ func (rec *record) refusedWrites() string {
 			verb = "did not acknowledge"
 		}
 	}
-	return fmt.Sprintf("the store %s %d of the %d writes (%d %%) %s%s", verb, failed, writes, 100*failed/writes, when, said)
+	return fmt.Sprintf("the store %s %d of the %d writes (%d %%) %s%s",
+		verb, failed, writes, 100*failed/writes, when, said)
 }
 
 var full = sync.OnceValue(func() *regexp.Regexp {

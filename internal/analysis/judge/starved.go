@@ -242,7 +242,8 @@ func (rec *record) asServed(from, to int64) iter.Seq[*history.Op] {
 		for _, t := range []*history.Table{rec.table, rec.dropped} {
 			for recorded := range t.During(from, to) {
 				o = *recorded
-				if within(rec.served, o.Due, o.Due+1) > 0 && (o.Outcome == history.OK || rec.starvedOp(&o, rec.served)) {
+				starved := within(rec.served, o.Due, o.Due+1) > 0
+				if starved && (o.Outcome == history.OK || rec.starvedOp(&o, rec.served)) {
 					o.Outcome, o.Call, o.Return = history.OK, o.Due, o.Due
 				}
 				if !yield(&o) {
