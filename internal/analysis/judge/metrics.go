@@ -122,10 +122,10 @@ func (rec *record) count(ops expect.Ops, spans []expect.Span) expect.Counts {
 func (rec *record) completed(ops expect.Ops, spans []expect.Span) int64 {
 	n, crowded := int64(0), int64(0)
 	of := rec.of(ops)
-	for _, s := range united(spans) {
+	for s, has := range nearby(spans) {
 		for o := range rec.during(s.start, s.end) {
 			switch at := rec.lens.returned(o); {
-			case rec.lens.outcome(o) != history.OK || !of(o) || !s.has(at):
+			case rec.lens.outcome(o) != history.OK || !of(o) || !has(at):
 			case rec.crowd.in(at):
 				crowded++
 			default:
