@@ -38,7 +38,7 @@ type OverheadPart struct {
 // All lists the fields of p.
 func (p *OverheadParts) All() []OverheadPart {
 	return []OverheadPart{
-		{"load_generator_ns", "load generator", "the load generator and its client programs, or the load tool", &p.Load},
+		{"load_generator_ns", "load generator", "the load generator with client programs, or the load tool", &p.Load},
 		{"history_writer_ns", "history writer", "writing the history during the load", &p.History},
 		{"online_checker_ns", "online checker", "the online checker", &p.Checker},
 		{"slowfs_ns", "slowfs", "the nodes' init processes, if they serve slowfs", &p.SlowFS},
@@ -77,7 +77,7 @@ func (o Overhead) Values() map[string]float64 {
 func overheadMetrics() []Metric {
 	all := []Metric{
 		{OverheadSource, OverheadNodes, Nanoseconds, Counter, FromTestbed, "CPU time of all nodes"},
-		{OverheadSource, OverheadTestbed, Nanoseconds, Counter, FromTestbed, "CPU time of brownout: the sum of the following"},
+		{OverheadSource, OverheadTestbed, Nanoseconds, Counter, FromTestbed, "CPU time of all following parts"},
 	}
 	for _, p := range new(OverheadParts).All() {
 		all = append(all, Metric{OverheadSource, p.Metric, Nanoseconds, Counter, FromTestbed, p.Doc})

@@ -84,7 +84,8 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 		t := newTCP(n.Peers)
 		closing = func() error { files.Close(); return s.Close() }
 		// A full mesh has more connections for each node, so the interval grows with the cluster.
-		add(run.TCPSource, false, n.skip(tcpEvery*time.Duration(n.nines())), func(context.Context) (map[string]float64, error) {
+		skip := n.skip(tcpEvery * time.Duration(n.nines()))
+		add(run.TCPSource, false, skip, func(context.Context) (map[string]float64, error) {
 			conns, err := s.Conns()
 			if err != nil {
 				return nil, err

@@ -2,8 +2,7 @@
 //
 // A [Source] returns the metrics of one node. One loop ticks ten times a second and reads the sources that are due.
 // Sources that can block, such as a frozen program, have their own goroutines, so a stalled node never delays the
-// others' samples. Metrics are cumulative counters or gauges; readers compute rates. [run.Metrics] lists
-// the names.
+// others' samples. Metrics are cumulative counters or gauges; readers compute rates. [run.Metrics] lists the names.
 //
 // The package knows no plan and no fault: it records only what an operator's dashboard would show.
 package telemetry

@@ -44,7 +44,7 @@ func TestFirstSample(t *testing.T) {
 	}{
 		{Recorder{Keep: []string{"wait_seconds"}}, histogram},
 		{Recorder{Keep: []string{"j*", "up"}}, values{`jobs_total{code="200",queue="a\"b"}`: 7, "exported_up": 0}},
-		{Recorder{Keep: []string{"none"}, Required: []string{"gc_seconds"}}, values{`gc_seconds{quantile="0.5"}`: 0.001}},
+		{Recorder{Keep: []string{"x"}, Required: []string{"gc_seconds"}}, values{`gc_seconds{quantile="0.5"}`: 0.001}},
 	} {
 		tt.want[run.ScrapeUp], tt.want[run.ScrapeFull] = 1, 1
 		got, err := tt.recorder.Sample([]byte(exposition))
