@@ -31,6 +31,7 @@ type soak struct {
 	load    span
 	all     *Observed // the whole run's events, and what is missing
 	stacks  func() (run.StackSample, bool)
+	known   map[sampled]place
 	next    int64 // end of the next step
 	settled int64 // slowdowns that start before it are in slow
 	slow    []run.SlowTime
@@ -39,6 +40,7 @@ type soak struct {
 // diagnoseLong diagnoses a run whose operations were due in load.
 func diagnoseLong(fsys fs.FS, table *history.Table, load span, opt Options) run.Diagnosis {
 	s := &soak{Recent: NewRecent(), table: table, opt: opt, load: load, all: &Observed{fsys: fsys}}
+	s.known = map[sampled]place{}
 	s.o.start, s.o.end, s.settled, s.next = load.from+begins, load.from, load.from, load.from+firstStep
 	if err := s.all.readEvents(fsys); err != nil {
 		s.all.miss("events", err)
@@ -113,9 +115,8 @@ func (s *soak) read() {
 	}
 	o.addOps(s.table, span{o.end, to})
 	o.end = s.next
-	known := map[sampled]place{}
 	for sample, ok := s.stacks(); ok; sample, ok = s.stacks() {
-		if o.addStacks(sample, known); sample.T > o.end+sampleDelay {
+		if o.addStacks(sample, s.known); sample.T > o.end+sampleDelay {
 			break
 		}
 	}

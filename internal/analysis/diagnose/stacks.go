@@ -28,6 +28,9 @@ func (o *Observed) stacksOf(fsys fs.FS) iter.Seq[run.StackSample] {
 	}
 }
 
+// mostKnown bounds the stacks whose meaning is remembered.
+const mostKnown = 4096
+
 // sampled is a stack on a CPU or off it.
 type sampled struct {
 	on     bool
@@ -41,6 +44,9 @@ func (o *Observed) addStacks(s run.StackSample, known map[sampled]place) {
 	n := o.nodes[s.Node]
 	if n == nil || s.For <= 0 {
 		return
+	}
+	if len(known) > mostKnown {
+		clear(known)
 	}
 	kinds := map[string]float64{"on.gc": 0, "on.serialization": 0, "on.lock": 0, "off.lock": 0, "off.gc": 0}
 	places := map[place]float64{}

@@ -214,6 +214,7 @@ type moments struct{ mean, square float64 }
 // also those that they noted for being slow.
 func (n *Notes) means(ops []int, late bool) nodeMeans {
 	out := nodeMeans{parts: map[part]float64{}, stages: map[string]moments{}}
+	once := map[string]float64{}
 	for _, i := range ops {
 		s := n.Story(&n.Ops[i])
 		if s == nil || s.Slow && !late {
@@ -222,7 +223,7 @@ func (n *Notes) means(ops []int, late bool) nodeMeans {
 		out.n++
 		out.response += float64(s.response())
 		follower := ""
-		once := map[string]float64{}
+		clear(once)
 		for _, st := range n.causes(s) {
 			p := st.part(s, follower)
 			out.parts[p] += float64(st.Length())
@@ -297,8 +298,11 @@ func (n *Notes) causes(s *Story) []Stage {
 		return all
 	}
 	late := all[0]
-	t := &pathBuilder{at: late.Start}
 	waits := n.still("", s.Node, late.Start, late.End)
+	if len(waits) == 0 {
+		return all
+	}
+	t := &pathBuilder{at: late.Start}
 	end := late.End
 	for _, w := range waits {
 		end -= w.Length()
@@ -327,7 +331,7 @@ func (n *Notes) queued(s *Story) []Stage {
 	t := &pathBuilder{of: n, at: before.T[stagefile.EncodeBegun]}
 	n.replicate(&Story{Node: s.Node}, r, t)
 	t.to("wake", s.Node, queue.End)
-	out := slices.Clone(s.Stages[:i])
+	out := append(make([]Stage, 0, len(s.Stages)+len(t.stages)), s.Stages[:i]...)
 	if t.stages == nil || t.stages[0].Start > queue.Start {
 		end := queue.End
 		if t.stages != nil {

@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"sort"
 	"time"
 
 	"brownout/internal/history"
@@ -68,6 +69,7 @@ type node struct {
 	through       []stagefile.Record
 	send, receive []stagefile.Record
 	still, terms  []stagefile.Record // of the whole run
+	lastStill     int                // see stillFrom
 }
 
 // of is where records of a kind are kept, nil for those that are not a log entry's.
@@ -351,7 +353,7 @@ func (n *Notes) term(leader *node, at position, t int64) (term uint64) {
 // find returns the first record that began at from or later, before until, and holds
 // an entry; nil if there is none.
 func find(recs []stagefile.Record, at position, from, until int64, is func(*stagefile.Record) bool) *stagefile.Record {
-	i, _ := slices.BinarySearchFunc(recs, from, func(r stagefile.Record, t int64) int { return cmp.Compare(r.T[0], t) })
+	i := sort.Search(len(recs), func(i int) bool { return recs[i].T[0] >= from })
 	for ; i < len(recs) && recs[i].T[0] <= until; i++ {
 		if r := &recs[i]; r.Group == at.group && r.A <= at.index && at.index <= r.B && (is == nil || is(r)) {
 			return r
@@ -362,9 +364,7 @@ func find(recs []stagefile.Record, at position, from, until int64, is func(*stag
 
 // findLast returns the last record that began until a time and holds an entry; nil if there is none.
 func findLast(recs []stagefile.Record, at position, until int64) *stagefile.Record {
-	i, _ := slices.BinarySearchFunc(recs, until+1,
-		func(r stagefile.Record, t int64) int { return cmp.Compare(r.T[0], t) })
-	for i--; i >= 0; i-- {
+	for i := sort.Search(len(recs), func(i int) bool { return recs[i].T[0] > until }) - 1; i >= 0; i-- {
 		if r := &recs[i]; r.Group == at.group && r.A <= at.index && at.index <= r.B {
 			return r
 		}

@@ -65,7 +65,7 @@ func (n *Notes) Story(op *history.Op) *Story {
 		return nil
 	}
 	s := &Story{Op: *op, Node: r.node.name, Shard: int(r.Group), Index: r.B, Slow: r.Code&stagefile.Slow != 0}
-	t := &pathBuilder{of: n, at: op.Due}
+	t := &pathBuilder{of: n, at: op.Due, stages: make([]Stage, 0, 8+16*min(r.B, 1))}
 	t.to("waits in the client", "client", op.Call)
 	t.to("network to "+s.Node, "client", r.T[stagefile.Received])
 	t.to("decode", s.Node, r.T[stagefile.Parsed])
@@ -146,6 +146,9 @@ func (p *pathBuilder) add(name, node string, end int64) {
 	if k := len(p.stages) - 1; k >= 0 && p.stages[k].Name == name && p.stages[k].Node == node {
 		p.stages[k].End = end // as of a node that could not run for several stages
 	} else {
+		if p.stages == nil {
+			p.stages = make([]Stage, 0, 6)
+		}
 		p.stages = append(p.stages, Stage{Name: name, Node: node, Start: p.at, End: end})
 	}
 	p.at = end

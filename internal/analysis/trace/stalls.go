@@ -1,8 +1,8 @@
 package trace
 
 import (
-	"cmp"
 	"slices"
+	"sort"
 	"strings"
 
 	"brownout/kvserver/stages/stagefile"
@@ -27,17 +27,26 @@ var stillNames = map[uint8]string{
 // other goroutines for a while.
 var onDisk = []string{"write", "fsync", "write and sync"}
 
+// stillFrom returns the index of the first stall that ends at t or later. The stages of a request are close in time,
+// so the previous answer is usually right.
+func (nd *node) stillFrom(t int64) int {
+	ends := func(i int) bool { return i == len(nd.still) || nd.still[i].T[stagefile.StillUntil] >= t }
+	if i := nd.lastStill; i > len(nd.still) || !ends(i) || i > 0 && ends(i-1) {
+		nd.lastStill = sort.Search(len(nd.still), ends)
+	}
+	return nd.lastStill
+}
+
 // still returns how much of a stage its node could not run, by the name of the reason.
 func (n *Notes) still(name, node string, start, end int64) (out []Stage) {
-	if i := strings.Index(name, "network to "); i >= 0 { // it ends when that node has read it
-		node = name[i+len("network to "):]
+	if to, ok := strings.CutPrefix(name, "network to "); ok { // it ends when that node has read it
+		node = to
 	}
 	nd := n.nodes[node]
 	if nd == nil {
 		return nil
 	}
-	i, _ := slices.BinarySearchFunc(nd.still, start,
-		func(r stagefile.Record, t int64) int { return cmp.Compare(r.T[stagefile.StillUntil], t) })
+	i := nd.stillFrom(start)
 	for ; i < len(nd.still) && nd.still[i].T[stagefile.StillFrom] < end; i++ {
 		r := &nd.still[i]
 		from, until := max(r.T[stagefile.StillFrom], start), min(r.T[stagefile.StillUntil], end)

@@ -254,9 +254,10 @@ func place(stage string) int {
 
 // general is a stage's name without a node's, which differs from one story to the next.
 func (st Stage) general(s *Story) string {
-	switch {
-	case st.Name == "network to "+s.Node:
+	if node, ok := strings.CutPrefix(st.Name, "network to "); ok && node == s.Node {
 		return "network from the client"
+	}
+	switch {
 	case strings.HasPrefix(st.Name, "follower: network to ") && st.Node == s.Node:
 		return "follower: network back"
 	case strings.HasPrefix(st.Name, "follower: network to "):
@@ -264,8 +265,9 @@ func (st Stage) general(s *Story) string {
 	case strings.HasPrefix(st.Name, "follower: not seen"):
 		return Unseen
 	}
-	for _, still := range stillNames {
-		if strings.HasSuffix(st.Name, ": "+still) && st.Node == s.Node {
+	if i := strings.LastIndexByte(st.Name, ':'); i >= 0 && st.Node == s.Node {
+		switch still := st.Name[min(i+2, len(st.Name)):]; still {
+		case WaitsForCPU, Throttled, Stopped, Collecting, WaitsForGo:
 			return still // whatever the leader did meanwhile
 		}
 	}
