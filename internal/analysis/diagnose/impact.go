@@ -20,10 +20,11 @@ func (s span) length() int64       { return s.to - s.from }
 func (s span) common(t span) int64 { return max(0, min(s.to, t.to)-max(s.from, t.from)) }
 
 // due returns the operations that were due in a span.
-func (o *Observed) due(s span) []op {
-	i := sort.Search(len(o.ops), func(i int) bool { return o.ops[i].due >= s.from })
-	j := sort.Search(len(o.ops), func(i int) bool { return o.ops[i].due >= s.to })
-	return o.ops[i:j]
+func (o *Observed) due(s span) []op { return o.ops[o.dueBefore(s.from):o.dueBefore(s.to)] }
+
+// dueBefore counts the operations that were due before a time.
+func (o *Observed) dueBefore(t int64) int {
+	return sort.Search(len(o.ops), func(i int) bool { return o.ops[i].due >= t })
 }
 
 // wakes is how often a thread of a node gets a CPU for each operation, over the whole run.
@@ -41,11 +42,26 @@ func (o *Observed) wakes() float64 {
 
 // writes is how many operations other than reads were due in a span, per second.
 func (o *Observed) writes(s span) float64 {
-	ops, n := o.due(s), 0
-	for i := range ops {
-		n += ops[i].class()
+	return float64(o.writesBefore(s.to)-o.writesBefore(s.from)) / float64(s.length()) * 1e9
+}
+
+// writesBefore counts the writes that were due before a time.
+func (o *Observed) writesBefore(t int64) int {
+	const stride = 64
+	count := func(ops []op) (n int) {
+		for _, op := range ops {
+			n += op.class()
+		}
+		return n
 	}
-	return float64(n) / float64(s.length()) * 1e9
+	if o.written == nil {
+		o.written = []int{0}
+		for ops := range slices.Chunk(o.ops, stride) {
+			o.written = append(o.written, o.written[len(o.written)-1]+count(ops))
+		}
+	}
+	i := o.dueBefore(t)
+	return o.written[i/stride] + count(o.ops[i-i%stride:i])
 }
 
 // mean response time in spans, in ns; NaN without an operation.

@@ -35,6 +35,7 @@ type Observed struct {
 	links      []link             // see linkSeries
 	delays     [2]addedDelays     // the latest results of addedDelays
 	measured   map[span]measured  // see measure
+	written    []int              // see writesBefore
 	scratch    [2][]int64         // see latencies
 }
 

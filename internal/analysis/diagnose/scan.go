@@ -97,16 +97,15 @@ func (t *track) usual(busy []bool) []float64 {
 		}
 		return out
 	}
-	from, known := 0, -1
+	from, near := 0, slices.Sorted(slices.Values(v[:nearCalm]))
 	for i := range out {
-		for from+nearCalm < len(at) && at[from+nearCalm]-i < i-at[from] {
-			from++
+		for ; from+nearCalm < len(at) && at[from+nearCalm]-i < i-at[from]; from++ {
+			old, _ := slices.BinarySearch(near, v[from])
+			near = slices.Delete(near, old, old+1)
+			place, _ := slices.BinarySearch(near, v[from+nearCalm])
+			near = slices.Insert(near, place, v[from+nearCalm])
 		}
-		if i > 0 && from == known {
-			out[i] = out[i-1]
-			continue
-		}
-		out[i], known = stats.UpperQuantile(v[from:from+nearCalm], 0.5), from
+		out[i] = near[nearCalm/2]
 	}
 	return out
 }
