@@ -103,6 +103,11 @@ func (o *Observed) Diagnose(opt Options) run.Diagnosis {
 		d.Slow = append(d.Slow, t)
 		d.Suspects = append(d.Suspects, t.Suspects...)
 	}
+	if len(d.Slow) == 0 && o.recordsPool { // older runs keep their diagnosis
+		if t, ok := o.lastingSlowdown(); ok {
+			d.Slow = append(d.Slow, t)
+		}
+	}
 	d.Missing = o.missing
 	o.conclude(&d)
 	return d

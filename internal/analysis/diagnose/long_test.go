@@ -127,3 +127,15 @@ func TestANodeOutsideTheClusterIsNotDown(t *testing.T) {
 		}
 	}
 }
+
+func TestABacklogThatNeverDrainsHasClientImpact(t *testing.T) {
+	for from, want := range map[int64]bool{5e9: true, 20e9: false, over: false} {
+		o := world{}.observed()
+		for i := range o.ops {
+			o.ops[i].bits += int64(btoi(o.ops[i].due >= from)) * 5e9 << flagBits
+		}
+		if got, ok := o.lastingSlowdown(); ok != want || ok && got.Start != from {
+			t.Errorf("slow from %d: %t, from %d: %s", from, ok, got.Start, got.Text)
+		}
+	}
+}

@@ -15,16 +15,17 @@ import (
 
 // Observed holds the inputs of a diagnosis.
 type Observed struct {
-	ops       []op // by the time they were due
-	nodes     map[string]numbers
-	places    map[place]*series          // how much threads were in functions
-	leaders   []run.Event                // that say which node leads from then on
-	stood     map[string][]run.StoodData // times in which a node was stopped, frozen or cut off
-	auxiliary map[string]string          // the group of each non-replica
-	missing   []string
-	unsampled bool           // there are no stacks, or not all
-	table     *history.Table // all operations, with fsys
-	fsys      fs.FS          // what may be read, for the nodes' notes; nil: none
+	ops         []op // by the time they were due
+	nodes       map[string]numbers
+	places      map[place]*series          // how much threads were in functions
+	leaders     []run.Event                // that say which node leads from then on
+	stood       map[string][]run.StoodData // times in which a node was stopped, frozen or cut off
+	auxiliary   map[string]string          // the group of each non-replica
+	missing     []string
+	recordsPool bool           // the load generator recorded the use of its clients
+	unsampled   bool           // there are no stacks, or not all
+	table       *history.Table // all operations, with fsys
+	fsys        fs.FS          // what may be read, for the nodes' notes; nil: none
 
 	start, end int64 // of the load
 	calm       linkDelays
@@ -122,6 +123,7 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 	o.auxiliary = map[string]string{}
 	members := memberships(events)
 	for _, e := range events {
+		o.recordsPool = o.recordsPool || e.Type == run.LoadEnded && e.Data["pool"] != nil
 		if e.Type == run.NonReplica {
 			o.auxiliary[e.Node] = e.Group
 		}

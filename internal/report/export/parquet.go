@@ -16,8 +16,8 @@ import (
 
 const (
 	parquetMagic = "PAR1"
-	groupRows    = 1 << 17  // a row group ends at this many rows,
-	groupBytes   = 32 << 20 // or at this many bytes; it is held in memory
+	groupRows    = 1 << 17 // a row group ends at this many rows,
+	groupBytes   = 8 << 20 // or at this many bytes; it is held in memory
 
 	encodingPlain, encodingRLE int32 = 0, 3
 	codecZstd                  int32 = 6
