@@ -367,8 +367,8 @@ func (g *Generator) Stop() {
 }
 
 // FinalReads reads each key linearizably until it succeeds, records the reads as phase final, and returns the keys that
-// stayed unread. Without keys, it reads all that the load wrote. It gives up when no read has succeeded for the duration
-// within, or after that duration plus a little for each key.
+// stayed unread. Without keys, it reads all that the load wrote. It gives up when no read has succeeded for the
+// duration within, or after that duration plus a little for each key.
 func (g *Generator) FinalReads(ctx context.Context, s Spec, keys []string, within time.Duration) (missing []string, err error) {
 	r, err := g.ReadBack(ctx, s, keys, within)
 	return r.Missing, err

@@ -444,8 +444,8 @@ func (l *load) report() Report {
 	l.queue.usage.Retries = l.retries.Load()
 	r := Report{
 		Offered: l.offered, Sent: l.sent.Load(), OK: l.ok.Load(), Fail: l.fail.Load(), Unknown: l.unknown.Load(),
-		Dropped: l.queue.dropped, Unsent: l.unsent.Load(), MaxInFlight: l.maxInFlight.Load(), MaxQueued: l.queue.maxQueued,
-		Pool:       &l.queue.usage.PoolData,
+		Dropped: l.queue.dropped, Unsent: l.unsent.Load(), MaxInFlight: l.maxInFlight.Load(),
+		MaxQueued: l.queue.maxQueued, Pool: &l.queue.usage.PoolData,
 		SpoolBytes: l.rec.Bytes(), Still: append([]run.Still{}, l.still...), StillLeast: int64(l.stillLeast()),
 		Lateness: run.Lateness{
 			P50: l.late.Quantile(0.5), P90: l.late.Quantile(0.9), P99: l.late.Quantile(0.99),

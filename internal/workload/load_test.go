@@ -443,7 +443,8 @@ func TestOnlyWrittenKeysAreReadBack(t *testing.T) {
 		t.Errorf("%d keys are read back after %d operations", len(got), s.calls)
 	}
 	calls := s.calls
-	if missing, err := p.finalReads(t.Context(), s, got, time.Minute, nil); len(missing) > 0 || err != nil || s.calls != calls+len(got) {
+	missing, err := p.finalReads(t.Context(), s, got, time.Minute, nil)
+	if len(missing) > 0 || err != nil || s.calls != calls+len(got) {
 		t.Errorf("finalReads of %d keys: %d calls, missing %v, %v", len(got), s.calls-calls, missing, err)
 	}
 }

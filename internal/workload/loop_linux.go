@@ -89,7 +89,8 @@ func (e *eventLoop) plan() {
 	e.planned, e.taken = slices.Delete(e.planned, 0, e.taken), 0
 	for len(e.planned) < batch {
 		it := goroutines{e.load}.next()
-		if size, _ := history.SizeOf(it.row.Value); it.row.Value != "" && max(size, e.spec.Load.ValueSize) <= planBytes {
+		size, _ := history.SizeOf(it.row.Value)
+		if it.row.Value != "" && max(size, e.spec.Load.ValueSize) <= planBytes {
 			it.wire = e.spec.padding().OnWire(history.Kind(it.row.Kind), it.row.Value)
 		}
 		e.planned = append(e.planned, it)
