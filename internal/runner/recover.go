@@ -64,7 +64,8 @@ func Record(dir string) (fsys fs.FS, done func(), err error) {
 		return fsys, done, nil
 	}
 	s := workload.Spec{
-		Load: p.Load.Calibrated(load.MaxPerS), Seed: p.Seed, Rate: load.RatePerS, Start: p.Phases[0].Start, End: p.Phases[len(p.Phases)-1].End,
+		Load: p.Load.Calibrated(load.MaxPerS), Seed: p.Seed, Rate: load.RatePerS,
+		Start: p.Phases[0].Start, End: p.Phases[len(p.Phases)-1].End,
 		Spool: spool, History: filepath.Join(tmp, run.HistoryFile),
 	}
 	if of(run.PhaseHeld) >= 0 { // the load may have gone on for longer

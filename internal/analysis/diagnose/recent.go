@@ -31,7 +31,8 @@ type cut struct{ at, length int64 }
 
 // NewRecent returns an empty buffer.
 func NewRecent() *Recent {
-	return &Recent{o: &Observed{nodes: map[string]numbers{}, places: map[place]*series{}, start: -1}, cache: map[run.Series]*series{}}
+	o := &Observed{nodes: map[string]numbers{}, places: map[place]*series{}, start: -1}
+	return &Recent{o: o, cache: map[run.Series]*series{}}
 }
 
 // Add adds new samples and operations, in any order. All times count from the same zero.

@@ -120,7 +120,8 @@ func phaseAt(phases []run.Phase, at int64) string {
 func (t *tables) addStages(r Run) error {
 	err := trace.Each(r.Files, func(s *trace.Story) error {
 		for _, st := range s.Stages {
-			if err := t.stages.add(stageRow{r.Result.Run, s.Op.ID, st.Name, st.Node, st.Start, st.End, s.Slow}); err != nil {
+			row := stageRow{r.Result.Run, s.Op.ID, st.Name, st.Node, st.Start, st.End, s.Slow}
+			if err := t.stages.add(row); err != nil {
 				return err
 			}
 		}

@@ -93,7 +93,8 @@ func responseLog(w io.Writer, r Run, _ string) (n int, err error) {
 				times[o.Kind].Record(o.Return - o.Due)
 			}
 			for _, kind := range slices.Sorted(maps.Keys(times)) {
-				if err := log.Add(p.Name+"-"+string(kind), time.Duration(start), time.Duration(end), times[kind]); err != nil {
+				tag := p.Name + "-" + string(kind)
+				if err := log.Add(tag, time.Duration(start), time.Duration(end), times[kind]); err != nil {
 					return 0, err
 				}
 			}

@@ -66,8 +66,8 @@ var signals = []signal{
 		"raft_applied_index", "raft_applied_index", 60,
 	},
 	{
-		"behind", "Replication lag", "behind the leader, in the store's own unit", "count", run.ReplicationSource, highest,
-		run.ReplicationLag, "", 60,
+		"behind", "Replication lag", "behind the leader, in the store's own unit", "count", run.ReplicationSource,
+		highest, run.ReplicationLag, "", 60,
 	},
 	{
 		"memory", "Memory pressure", "share of time in which some threads stalled on memory", "share", run.CgroupSource,
