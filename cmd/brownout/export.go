@@ -25,11 +25,11 @@ func exportCommand() *cobra.Command {
 		Short: "Export runs as tables, or in the formats of other tools",
 		Long: `Export runs as tables, with one file per table for all runs.
 
-The tables are runs (one row per phase), operations, stages, telemetry, events
-and faults. Column names include the unit. RUN may also be a directory of runs
-or of a sweep. Three other formats write one file per run: openmetrics
-(telemetry, for Prometheus), hlog (latencies, for HdrHistogram) and edn
-(histories, for Jepsen and Knossos).`,
+The tables are runs (one row per phase), operations, stages, telemetry, events,
+faults, load, actions and resources. Column names include the unit. RUN may also
+be a directory of runs or of a sweep. Three other formats write one file per run:
+openmetrics (telemetry, for Prometheus), hlog (latencies, for HdrHistogram) and
+edn (histories, for Jepsen and Knossos).`,
 		Example: "  brownout export latest --out tables\n  brownout export runs --format csv --out tables\n  brownout export latest --format edn --out histories",
 		Args:    usageArgs(cobra.MinimumNArgs(1)),
 	}
@@ -68,7 +68,9 @@ func exportRuns(ctx context.Context, o *output, words []string, format export.Fo
 				continue
 			}
 			seen[res.Run] = true
-			if !yield(export.Run{Files: os.DirFS(dir), Result: res}, err) {
+			files, done, unread := runner.Record(dir)
+			more := yield(export.Run{Files: files, Result: res}, errors.Join(err, unread))
+			if done(); !more {
 				return
 			}
 		}
