@@ -33,7 +33,7 @@ type Result struct {
 	Checks        []Check       `json:"checks,omitempty"` // check commands, and those of other workloads than key-value
 	Replicas      Replicas      `json:"replicas"`
 	Progress      Progress      `json:"progress"`
-	Recovery      *Recovery     `json:"recovery,omitempty"` // nil without a trigger, a baseline or time to recover
+	Recovery      *Recovery     `json:"recovery,omitempty"` // nil without a trigger and a recovery phase
 	Diagnosis     Diagnosis     `json:"diagnosis"`
 	Load          Load          `json:"load"`
 	Host          Noise         `json:"host"`

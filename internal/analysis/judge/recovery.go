@@ -12,10 +12,14 @@ import (
 
 // classifyRecovery sets res.Recovery from the time after the last trigger, and corrects a hang that overload explains.
 func (rec *record) classifyRecovery(res *run.Result) {
-	base, based := phase(res.Phases, "baseline")
+	during, triggered := phase(res.Phases, "fault")
 	after, ok := phase(res.Phases, "recovery")
-	if _, triggered := phase(res.Phases, "fault"); !triggered || !based || !ok || after.End <= after.Start {
+	if !triggered || !ok || after.End <= after.Start {
 		return
+	}
+	base, based := phase(res.Phases, "baseline")
+	if !based {
+		base = run.Phase{Start: during.Start, End: firstTrigger(res, during.End)}
 	}
 	load := rec.plan.Load
 	meter := recovery.NewMeter(load.Timeout, after.End)
@@ -44,6 +48,20 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	res.Recovery = rec.unlessHostBusy(meter.Classify(r), base)
 	res.Recovery.BeforeFix = beforeFix
 	rec.explainHang(res)
+}
+
+// firstTrigger returns the start of the first fault, load entry or action, or latest if that is earlier.
+func firstTrigger(res *run.Result, latest int64) int64 {
+	for _, f := range res.Faults {
+		latest = min(latest, f.Start)
+	}
+	for _, e := range res.LoadEntries {
+		latest = min(latest, e.Start)
+	}
+	for _, a := range res.Actions {
+		latest = min(latest, a.Start)
+	}
+	return latest
 }
 
 // unlessHostBusy withdraws the claim that the store lost capacity if the host had less CPU time to give than in the

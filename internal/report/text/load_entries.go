@@ -43,7 +43,7 @@ func loadEntries(b *printer, r run.Result) {
 		}
 		b.printf("  %s %s for %s: %s\n", e.Label(), clock(e.Start), Duration(e.End-e.Start), e.Requested)
 		b.printf("      %s  recovery time: %s\n",
-			b.marked(string(e.Verified), Effect(e.Verified)), recovery(run.Fault{Recovery: e.Recovery}))
+			b.marked(string(e.Verified), Effect(e.Verified)), recovery(run.Fault{Recovery: e.Recovery}, r.Phases))
 		b.printf("      %s\n", LoadMeasured(e))
 	})
 }
@@ -61,7 +61,7 @@ func LoadMeasured(e run.LoadEntry) string {
 	return joined("; ", e.Why, strings.Join(shares, ", "), sent)
 }
 
-func loadEntriesPage(b *printer, entries []run.LoadEntry) {
+func loadEntriesPage(b *printer, entries []run.LoadEntry, phases []run.Phase) {
 	if len(entries) == 0 {
 		return
 	}
@@ -69,7 +69,7 @@ func loadEntriesPage(b *printer, entries []run.LoadEntry) {
 	b.WriteString("|---|---|---|---|---|\n")
 	for _, e := range entries {
 		b.printf("| %s | %s | %s | %s %s | %s |\n", e.Label(), e.Requested, LoadMeasured(e),
-			Mark(string(e.Verified)), e.Verified, recovery(run.Fault{Recovery: e.Recovery}))
+			Mark(string(e.Verified)), e.Verified, recovery(run.Fault{Recovery: e.Recovery}, phases))
 	}
 }
 

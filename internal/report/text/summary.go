@@ -68,8 +68,8 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 		outputBlock(b, c.output)
 	}
 	resourcesPage(b, r)
-	faultsPage(b, r.Faults)
-	loadEntriesPage(b, r.LoadEntries)
+	faultsPage(b, r.Faults, r.Phases)
+	loadEntriesPage(b, r.LoadEntries, r.Phases)
 	actionsPage(b, r)
 	fixesPage(b, r)
 	phasesPage(b, r)
@@ -108,7 +108,7 @@ func failedNodesPage(b *printer, nodes []run.FailedNode) {
 	}
 }
 
-func faultsPage(b *printer, faults []run.Fault) {
+func faultsPage(b *printer, faults []run.Fault, phases []run.Phase) {
 	if len(faults) == 0 {
 		return
 	}
@@ -122,7 +122,7 @@ func faultsPage(b *printer, faults []run.Fault) {
 			continue
 		}
 		b.printf("%s | %s %s | %s %s | %s |\n",
-			params(f.Measured), Mark(string(f.Bit)), f.Bit, Mark(string(f.Healed)), f.Healed, recovery(f))
+			params(f.Measured), Mark(string(f.Bit)), f.Bit, Mark(string(f.Healed)), f.Healed, recovery(f, phases))
 	}
 }
 

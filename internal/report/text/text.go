@@ -247,7 +247,7 @@ func faults(b *printer, r run.Result) {
 		b.printf("  %s %s%s %s for %s%s\n", f.ID, f.Kind, labelled(" on ", someNodes(f.Nodes)),
 			clock(f.Start), Duration(f.End-f.Start), labelled(": ", Params(f.Requested)))
 		b.printf("      %s  %s  recovery time: %s\n",
-			b.marked(string(f.Bit), Effect(f.Bit)), b.marked(string(f.Healed), Heal(f.Healed)), recovery(f))
+			b.marked(string(f.Bit), Effect(f.Bit)), b.marked(string(f.Healed), Heal(f.Healed)), recovery(f, r.Phases))
 		if f.Why != "" {
 			b.printf("      %s\n", f.Why)
 		}
@@ -264,10 +264,12 @@ func faults(b *printer, r run.Result) {
 }
 
 // recovery says how long a fault's traces stayed, in words where there is no number.
-func recovery(f run.Fault) string {
+func recovery(f run.Fault, phases []run.Phase) string {
 	switch {
 	case f.NotBack:
 		return "the store did not recover"
+	case f.Recovery < 0 && !slices.ContainsFunc(phases, func(p run.Phase) bool { return p.Name == "baseline" }):
+		return "unknown without a baseline"
 	case f.Recovery < 0:
 		return "longer than the run"
 	}
