@@ -110,27 +110,36 @@ func perSecond(d, elapsed time.Duration) time.Duration {
 	return time.Duration(float64(d) / elapsed.Seconds())
 }
 
-// A stallMeter measures how late this process runs after a timer has fired.
+// A stallMeter measures how late this process runs after a timer has fired. It samples only while its results are
+// read, which spares the followers the wake-ups.
 type stallMeter struct {
+	wanted  chan struct{}
 	longest atomic.Int64
 }
 
 const stallSample = 20 * time.Millisecond
 
 func (m *stallMeter) run(ctx context.Context) error {
-	timer := time.NewTimer(stallSample)
-	defer timer.Stop()
 	for {
-		due := time.Now().Add(stallSample)
-		timer.Reset(stallSample)
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-timer.C:
+		case <-m.wanted:
 		}
-		m.longest.Store(max(m.longest.Load(), int64(time.Since(due))))
+		for range surveyTimeout / stallSample {
+			due := time.Now().Add(stallSample)
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-time.After(stallSample):
+			}
+			m.longest.Store(max(m.longest.Load(), int64(time.Since(due))))
+		}
 	}
 }
 
 // take returns the longest stall since the last call.
-func (m *stallMeter) take() time.Duration { return time.Duration(m.longest.Swap(0)) }
+func (m *stallMeter) take() time.Duration {
+	nudge(m.wanted)
+	return time.Duration(m.longest.Swap(0))
+}

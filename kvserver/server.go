@@ -144,7 +144,7 @@ func open(c Config, logTo io.Writer, between seams) (_ *server, err error) {
 		s.groups = append(s.groups, g)
 	}
 	s.peers.link, s.peers.open = s.groups[0].trans, map[string]int{}
-	s.health.s, s.defender.s = s, s
+	s.health.s, s.defender.s, s.defender.stalls.wanted = s, s, make(chan struct{}, 1)
 	if err := s.listen(); err != nil {
 		return nil, err
 	}
@@ -302,7 +302,7 @@ func (s *server) close() error {
 func (s *server) expire(ctx context.Context) error {
 	every := s.c.Timeout / 50
 	if s.c.MaxQueueWait > 0 {
-		every = min(every, s.c.MaxQueueWait/5)
+		every = min(every, s.c.MaxQueueWait/2)
 	}
 	tick := time.NewTicker(max(time.Duration(every), time.Millisecond))
 	defer tick.Stop()
