@@ -35,8 +35,9 @@ type group struct {
 	changes leaderChanges
 	peers   *surveyor
 
-	heir     atomic.Pointer[Peer] // the leader after this node has resigned, until Raft knows one
-	changing chan struct{}        // holds a token during a membership change
+	heir      atomic.Pointer[Peer] // the leader after this node has resigned, until Raft knows one
+	redirects atomic.Uint64        // clients that a node outside the cluster has sent to a member
+	changing  chan struct{}        // holds a token during a membership change
 
 	proposing chan struct{} // closed when the proposer has ended
 }

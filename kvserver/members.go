@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -73,7 +72,7 @@ func (g *group) leader() (p Peer, known bool) {
 }
 
 // contact returns the node to which clients should go: the leader, or else this node. A node that is not a member will
-// not learn of the next leader, so it names a random member.
+// not learn of the next leader, so it names the members in turn.
 func (g *group) contact() Peer {
 	if p, known := g.leader(); known && p.Client != "" {
 		return p
@@ -83,7 +82,7 @@ func (g *group) contact() Peer {
 		members = without(g.c.Peers, g.c.ID)
 	}
 	if len(members) > 0 && indexOf(members, g.c.ID) < 0 {
-		if p := members[rand.IntN(len(members))]; p.Client != "" {
+		if p := members[g.redirects.Add(1)%uint64(len(members))]; p.Client != "" {
 			return p
 		}
 	}

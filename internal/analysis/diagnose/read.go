@@ -123,7 +123,10 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 	o.auxiliary = map[string]string{}
 	members := memberships(events)
 	for _, e := range events {
-		o.recordsPool = o.recordsPool || e.Type == run.LoadEnded && e.Data["pool"] != nil
+		if e.Type == run.LoadEnded {
+			d, err := run.Unpack[run.LoadData](e)
+			o.recordsPool = err == nil && d.Pool != nil
+		}
 		if e.Type == run.NonReplica {
 			o.auxiliary[e.Node] = e.Group
 		}
