@@ -18,7 +18,7 @@ func TestBuiltInScenariosAreSound(t *testing.T) {
 		t.Fatalf("%d scenarios, first %+v", len(all), all[0])
 	}
 	for _, e := range all {
-		s, src, err := Load(e.Name, nil)
+		s, _, err := Load(e.Name, nil)
 		if err != nil {
 			t.Errorf("%s: %v", e.Name, err)
 			continue
@@ -45,6 +45,7 @@ func TestBuiltInScenariosAreSound(t *testing.T) {
 				t.Errorf("%s does not expect %q", e.Name, must)
 			}
 		}
+		src, _ := Get(e.Name) // as written: a scenario that extends another is loaded without comments
 		if lines := strings.Count(string(src), "\n# ") + 1; lines < 3 {
 			t.Errorf("%s explains itself in %d lines", e.Name, lines)
 		}

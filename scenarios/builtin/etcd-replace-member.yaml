@@ -25,3 +25,4 @@ expect:
   - no acknowledged write is lost
   - errors during member.add < 5%
   - errors in recovery = 0
+  - recovers

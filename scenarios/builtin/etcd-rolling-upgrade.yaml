@@ -23,3 +23,4 @@ expect:
   - no acknowledged write is lost
   - errors during node.restart < 5%
   - errors in recovery = 0
+  - recovers
