@@ -15,11 +15,13 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"brownout/checker"
 	"brownout/internal/analysis/diagnose"
+	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/foreign"
 	"brownout/internal/history"
 	"brownout/internal/plan"
@@ -79,11 +81,12 @@ func (rec *record) judge(ctx context.Context, opt Options) (run.Result, error) {
 	if err := rec.read(); err != nil {
 		return run.Result{}, err
 	}
-	var diagnosis run.Diagnosis
-	var wg sync.WaitGroup
-	wg.Go(func() { diagnosis = diagnose.Of(rec.fsys, rec.table, diagnose.Options{}) })
+	// The diagnosis runs beside the checks and the metrics, until its result is needed.
+	diagnosis := sync.OnceValue(func() run.Diagnosis { return diagnose.Of(rec.fsys, rec.table, diagnose.Options{}) })
+	go diagnosis()
+	defer diagnosis() // it reads the table, which the caller closes
 	report, err := rec.check(ctx, opt)
-	if wg.Wait(); err != nil {
+	if err != nil {
 		return run.Result{}, fmt.Errorf("%s: %w", run.HistoryFile, lined(err))
 	}
 	res := rec.result(ctx, report, diagnosis)
@@ -229,12 +232,11 @@ func missing(err error) error {
 	return err
 }
 
-func (rec *record) result(ctx context.Context, report catalog.Report, why run.Diagnosis) run.Result {
+func (rec *record) result(ctx context.Context, report catalog.Report, diagnosis func() run.Diagnosis) run.Result {
 	res := run.Result{
 		Schema: run.ResultSchema, Run: rec.manifest.Run, Scenario: rec.plan.Scenario, Number: rec.manifest.Number, Seed: rec.plan.Seed,
 		Target:     rec.target(),
 		Phases:     rec.phases(),
-		Diagnosis:  why,
 		Cleanup:    run.Cleanup{Residue: rec.residue},
 		Wire:       rec.wire(),
 		Overhead:   rec.bed.overhead,
@@ -261,11 +263,17 @@ func (rec *record) result(ctx context.Context, report catalog.Report, why run.Di
 	res.Stopped = rec.stopped()
 	res.LeaderChanges = len(rec.leaderChanges())
 	res.ClientErrors = rec.history.errors.common()
+	if slices.ContainsFunc(rec.expected, func(e expectation) bool { return e.Check == expect.Diagnosis }) {
+		res.Diagnosis = diagnosis()
+	}
 	rec.markUnchecked(&res)
 	j := judgement{rec: rec, res: &res, checks: report.Checks, commands: rec.commandChecks()}
 	j.assessTool()
 	j.decide()
 	res.Checks = append(res.Checks, j.commands...)
+	if res.Diagnosis.Answer == "" {
+		res.Diagnosis = diagnosis()
+	}
 	return res
 }
 
