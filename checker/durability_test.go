@@ -80,10 +80,10 @@ func TestLossesAreTold(t *testing.T) {
 	}
 	for n, want := range map[int]string{5: "[k k k k k]", 6: "[k k k k k] and 1 more"} {
 		var l keyList
-for range n {
-l.add("k")
-}
-if got := l.String(); got != want {
+		for range n {
+			l.add("k")
+		}
+		if got := l.String(); got != want {
 			t.Errorf("some of %d = %q, want %q", n, got, want)
 		}
 	}
