@@ -36,6 +36,7 @@ const (
 	enough    = 0.9 // share of the baseline's goodput that counts as healthy
 	amplified = 1.2 // attempts for each request from which retries count as load
 	headroom  = 0.1 // spare capacity that any store with a healthy baseline is assumed to have
+	steady    = 0.2 // share of a fall that each half of it must have
 	fewest    = 20  // requests that the baseline needs
 )
 
@@ -175,9 +176,9 @@ func (c *classifier) improvement(down window) (left time.Duration, trend string)
 	late := down.cut(len(down.bins)/4, len(down.bins))
 	a, b, last := late.part(0, 3), late.part(1, 3), late.part(2, 3)
 	apart := float64(last.start()+last.end()-a.start()-a.end()) / 2e9
-	// follow reports how fast a value falls, if it does so in both steps and by more than least in all.
-	follow := func(x, y, z, goal, least float64) (perS float64, ok bool) {
-		if x-z <= least || min(x-y, y-z) < (x-z)/5 {
+	// follow reports how fast a value falls, if it falls by more than least, and each step has a share of that.
+	follow := func(x, y, z, goal, least, share float64) (perS float64, ok bool) {
+		if x-z <= least || min(x-y, y-z) < share*(x-z) {
 			return 0, false
 		}
 		perS = (x - z) / apart
@@ -189,7 +190,7 @@ func (c *classifier) improvement(down window) (left time.Duration, trend string)
 	if all.ok >= all.due {
 		least = 0 // the store serves more than arrives
 	}
-	if perS, ok := follow(ra.backlog, rb.backlog, rc.backlog, c.base.backlog, least); ok && !c.Closed {
+	if perS, ok := follow(ra.backlog, rb.backlog, rc.backlog, c.base.backlog, least, steady); ok && !c.Closed {
 		return left, fmt.Sprintf("the backlog of %d shrinks by %s", c.out.Backlog, perSecond(perS))
 	}
 	missing := func(r rates) float64 {
@@ -198,7 +199,7 @@ func (c *classifier) improvement(down window) (left time.Duration, trend string)
 		}
 		return 1 - r.good/max(r.due, 1e-9)*c.base.due/c.base.good
 	}
-	if perS, ok := follow(missing(ra), missing(rb), missing(rc), 1-enough, 0.1); ok {
+	if perS, ok := follow(missing(ra), missing(rb), missing(rc), 1-enough, 0.1, steady); ok {
 		return left, fmt.Sprintf("goodput rises by %s %% of the load each second", quantity.Digits(100*perS))
 	}
 	if c.Queue == nil {
@@ -207,7 +208,8 @@ func (c *classifier) improvement(down window) (left time.Duration, trend string)
 	x, okA := c.Queue(a.start(), a.end())
 	y, okB := c.Queue(b.start(), b.end())
 	z, okC := c.Queue(last.start(), last.end())
-	if perS, ok := follow(x, y, z, 0, max(0.1*x, fewest)); ok && okA && okB && okC {
+	// The queue is direct evidence, so an uneven fall counts: near the store's capacity it is slow and noisy.
+	if perS, ok := follow(x, y, z, 0, max(0.05*x, fewest), 0); ok && okA && okB && okC {
 		return left, fmt.Sprintf("the store's queue of %.0f shrinks by %s", z, perSecond(perS))
 	}
 	return 0, ""

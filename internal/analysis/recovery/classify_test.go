@@ -102,6 +102,13 @@ func TestClassesOfASimulatedQueue(t *testing.T) {
 			},
 			want: run.Metastable, why: "retries sustain",
 		},
+		"retries just below the capacity": {
+			system: system{
+				rate: 215, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 4 * s, recovery: 10 * s,
+				reportsQueue: true,
+			},
+			want: run.Draining, why: "store's queue",
+		},
 		"trigger too small for a storm": {
 			system: system{rate: 500, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 100 * ms, recovery: 10 * s},
 			want:   run.Recovered,
