@@ -43,6 +43,9 @@ func (s *Survey) Add(o *history.Op) {
 	s.store.Add(o)
 }
 
+// All returns the history that was added, in its order. Its memory grows with the history.
+func (s *Survey) All() []history.Op { return s.store.All() }
+
 // Close releases the survey's temporary file.
 func (s *Survey) Close() { s.store.Close() }
 
