@@ -47,6 +47,13 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	}
 	res.Recovery = rec.unlessHostBusy(meter.Classify(r), base)
 	res.Recovery.BeforeFix = beforeFix
+	if p := &res.Progress; p.Verdict == hang && res.Recovery.Class == run.Recovered && p.End > after.Start {
+		r.Start, r.End = after.Start, p.End
+		if meter.Classify(r).Class == run.Draining {
+			p.Verdict, p.Why = stalled, "no write was acknowledged "+fromTo(span{p.Start, p.End})+
+				", while a backlog drained"
+		}
+	}
 	rec.explainHang(res)
 }
 
