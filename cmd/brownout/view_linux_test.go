@@ -280,7 +280,7 @@ func TestPlainLinesOnATerminal(t *testing.T) {
 		person.await(t, 0, "── warmup\r\n")
 		fmt.Fprint(person, "\x03") // Ctrl-C
 		if code := end(); code != exitInterrupted {
-			t.Errorf("%s: exit %d, want %d", tt.env, code, exitInterrupted)
+			t.Errorf("%s: exit %d, want %d:\n%s", tt.env, code, exitInterrupted, person.all())
 		}
 		if talk, _, _ := strings.Cut(person.all(), "! interrupted"); strings.Contains(talk, "\x1b") {
 			t.Errorf("%s %s: not only plain lines: %q", tt.env, tt.flag, talk)
