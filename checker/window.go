@@ -18,7 +18,7 @@ import (
 // The anchor is the acknowledged put, delete or swap that was called last, of those that returned before every held or
 // later operation was called. A version that existed before the anchor was called is overwritten by then, and a later
 // read of it is a violation. So such a version can leave the window if all its operations were called before the
-// anchor: a later read of it finds a value that nobody wrote, which is a violation as well. A block that had to precede
+// anchor: a later read of it finds a value without a write, which is a violation as well. A block that had to precede
 // it existed before the anchor too, and the anchor stays.
 //
 // A chain of swaps may last for the whole history. Its front leaves up to a swap, which stays as a put and keeps the
@@ -162,7 +162,7 @@ func (w *window) advance(e *blockEngine, held int64) (unknown int) {
 func (e *blockEngine) before(t int64) (gone []bool, fronts map[int32]int64) {
 	gone, fronts = make([]bool, len(e.versions)), map[int32]int64{}
 	for root := range int32(len(e.versions)) {
-		if x := &e.versions[root]; !x.effective { // nobody observed it
+		if x := &e.versions[root]; !x.effective { // no operation observed it
 			gone[root] = e.facts[x.writer].ret < t
 			continue
 		} else if x.linked {

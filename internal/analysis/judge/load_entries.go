@@ -186,7 +186,7 @@ func (rec *record) verifyEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntr
 }
 
 // near reports whether a count is within a tolerance of the request, beside the few operations that fall on either
-// side of a boundary by chance.
+// side of a boundary at random.
 func near(offered, requested, tolerance float64) bool {
 	return math.Abs(offered-requested) <= tolerance*requested+2
 }
