@@ -2,7 +2,10 @@ package run
 
 // Culprits are the root causes of a slowdown or stall, as diagnoses and expectations name them.
 var Culprits = []string{
-	CulpritNetwork, CulpritCPU, CulpritDisk, CulpritGC, CulpritSerialization, CulpritThrottling, CulpritLocks, CulpritDownstream, CulpritMemory, CulpritPause, CulpritDown,
+	CulpritNetwork, CulpritCPU, CulpritDisk, CulpritGC, CulpritSerialization, CulpritThrottling, CulpritLocks,
+	CulpritDownstream, CulpritMemory, CulpritPause, CulpritDown,
+	CulpritOverload, CulpritHotKey, CulpritLargeValues, CulpritBackground, CulpritElection, CulpritRecovery,
+	CulpritRefused,
 }
 
 // Values of [Culprits].
@@ -18,4 +21,15 @@ const (
 	CulpritMemory        = "memory"        // memory pressure: the kernel reclaims pages
 	CulpritPause         = "pause"         // the processes are stopped or frozen
 	CulpritDown          = "down"          // the processes exited or were killed
+
+	CulpritOverload    = "overload"     // more load is offered than the store serves
+	CulpritHotKey      = "hot_key"      // requests queue for one key or shard
+	CulpritLargeValues = "large_values" // the size of the values dominates a request's time
+	CulpritBackground  = "background"   // a snapshot, compaction or defragmentation
+	CulpritElection    = "election"     // requests wait for a new leader
+	CulpritRecovery    = "recovery"     // a restarted node replays its log
+	CulpritRefused     = "refused"      // the store answers requests with an error
 )
+
+// CulpritUnknown is the culprit of a [Bottleneck] that no measurement shows.
+const CulpritUnknown = "unknown"

@@ -272,6 +272,9 @@ type Diagnosis struct {
 	Slow     []SlowTime `json:"slow,omitempty"`
 	BlackBox bool       `json:"blackbox,omitempty"` // made without the target's own metrics and traces
 	Missing  []string   `json:"missing,omitempty"`  // data sources that were unavailable
+
+	Bottleneck *Bottleneck `json:"bottleneck,omitempty"` // nil in older results, and if nothing was observed
+	Accounts   []Account   `json:"accounts,omitempty"`   // the bottleneck's window, then its baseline if it has one
 }
 
 // An Answer is a stable, machine-readable code for the outcome of a diagnosis.
@@ -310,7 +313,9 @@ type Suspect struct {
 	Culprit    string   `json:"culprit"` // one of [Culprits]
 	Node       string   `json:"node"`
 	Role       string   `json:"role"`
-	Confidence float64  `json:"confidence"` // 0..1
+	Peer       string   `json:"peer,omitempty"`   // as in [Bottleneck]
+	Shared     bool     `json:"shared,omitempty"` // as in [Bottleneck]
+	Confidence float64  `json:"confidence"`       // 0..1
 	Onset      int64    `json:"onset_ns"`
 	End        int64    `json:"end_ns,omitempty"`
 	Share      *float64 `json:"share,omitempty"` // fraction of the slowdown that it explains, 0..1; nil if unknown

@@ -1,0 +1,109 @@
+package run
+
+// An Account is the breakdown of one time window: where a request's time went, what each node's threads did, and the
+// state of each link. It needs no baseline.
+type Account struct {
+	Window Window `json:"window"`
+	Start  int64  `json:"start_ns"`
+	End    int64  `json:"end_ns"`
+
+	// The client side. Without a history these fields are empty.
+	Of      string  `json:"of,omitempty"`         // the requests that Parts describe: reads, writes or requests
+	Latency float64 `json:"latency_ns,omitempty"` // their mean latency, from due time to response
+	Offered float64 `json:"offered_per_s,omitempty"`
+	Served  float64 `json:"served_per_s,omitempty"` // successful responses, by the time of the response
+	Source  string  `json:"source,omitempty"`       // of Parts: [FromStages] or [FromKernel]
+	Parts   []Part  `json:"parts,omitempty"`        // they sum to Latency; the largest comes first
+
+	Nodes []NodeAccount `json:"nodes"`
+	Links []LinkAccount `json:"links,omitempty"`
+}
+
+// A Window says which part of a run an [Account] or a [Bottleneck] describes.
+type Window string
+
+// Windows.
+const (
+	WholeRun       Window = "run"      // all observed time; there was no slowdown, or no baseline
+	BaselineWindow Window = "baseline" // the time with which a slowdown is compared
+	SlowdownWindow Window = "slowdown" // a [SlowTime]
+)
+
+// Sources of an account's parts.
+const (
+	FromStages = "stages" // measured: the target's trace records
+	FromKernel = "kernel" // estimated from kernel counters, socket statistics and probes
+)
+
+// A State is what a request or a thread spends time on.
+type State string
+
+// States.
+const (
+	OnCPU       State = "on_cpu"
+	Runnable    State = "runnable"  // waiting for a CPU that another task holds
+	Throttled   State = "throttled" // waiting for the next period of a CPU quota
+	InDisk      State = "disk"      // in syncs and other file calls
+	InGC        State = "gc"
+	InCodec     State = "serialization"
+	OnLocks     State = "locks"
+	OnMemory    State = "memory"  // in reclaim and major page faults
+	NotRunning  State = "stopped" // stopped or frozen
+	Exited      State = "down"
+	OnLink      State = "network"    // requests only: delay, queueing and retransmission on a link
+	OnDependent State = "downstream" // requests only: waiting for a downstream dependency
+	Queued      State = "queue"      // requests only: queued behind other requests, for no measured cause
+	Unexplained State = "unexplained"
+)
+
+// States lists all states in the order of a stacked chart.
+var States = []State{
+	OnCPU, InCodec, InGC, Runnable, Throttled, InDisk, OnLocks, OnMemory, NotRunning, Exited, OnLink, OnDependent,
+	Queued, Unexplained,
+}
+
+// A Part is the time that one request spends in a state, on average. Queueing behind a cause is part of that cause.
+type Part struct {
+	State State   `json:"state"`
+	Node  string  `json:"node,omitempty"`
+	Peer  string  `json:"peer,omitempty"` // the other end of a link: a node or "client"
+	NS    float64 `json:"ns"`
+	Share float64 `json:"share"` // of the latency, 0..1
+}
+
+// A NodeAccount is the thread time of one node or process.
+type NodeAccount struct {
+	Node string `json:"node"`
+	Role string `json:"role,omitempty"`
+	// Time is in thread-seconds per second, so it can exceed 1. Idle time is left out. A state that is missing was not
+	// measured.
+	Time      map[State]float64 `json:"time"`
+	Saturated []string          `json:"saturated,omitempty"` // resources at their limit, as [Culprits] names them
+}
+
+// A LinkAccount is the state of the link between two nodes, or between a node and "client".
+type LinkAccount struct {
+	Node  string  `json:"node"`
+	Peer  string  `json:"peer"`
+	Delay float64 `json:"rtt_ns"`   // round-trip time without queueing
+	Queue float64 `json:"queue_ns"` // mean round-trip time beyond that
+	Loss  float64 `json:"loss"`     // fraction of packets that were lost or retransmitted, 0..1
+}
+
+// A Bottleneck is the cause with the largest share of a request's time in one window: the run's worst slowdown, or the
+// whole run if it had none. Without a client history the share is of the node's non-idle thread time.
+type Bottleneck struct {
+	Culprit  string   `json:"culprit"` // one of [Culprits], or [CulpritUnknown]
+	Node     string   `json:"node"`
+	Role     string   `json:"role"`
+	Peer     string   `json:"peer,omitempty"`   // the other end, if one link is the cause
+	Shared   bool     `json:"shared,omitempty"` // all nodes wait for it; Node is the one that clients wait for
+	Share    float64  `json:"share"`            // 0..1
+	Evidence []string `json:"evidence"`
+	Text     string   `json:"text"` // one sentence
+
+	Window     Window `json:"window"`
+	Start      int64  `json:"start_ns"`
+	End        int64  `json:"end_ns"`
+	NoBaseline bool   `json:"no_baseline,omitempty"` // there is no faster time to compare the window with
+}
