@@ -306,7 +306,9 @@ const (
 )
 
 // AllMetrics returns [Metrics] and the target-specific additions.
-func AllMetrics() []Metric { return slices.Concat(Metrics, ZooKeeperMetrics, overheadMetrics()) }
+func AllMetrics() []Metric {
+	return slices.Concat(Metrics, kernelMetrics(), ZooKeeperMetrics, overheadMetrics())
+}
 
 // MetricName replaces the placeholder in a metric's name with word.
 func MetricName(name, word string) string {

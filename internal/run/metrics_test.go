@@ -21,6 +21,9 @@ var sourceDocs = []struct{ source, doc string }{
 	{CgroupSource, "The cgroup of a node's processes. A metric that the host does not provide is missing, never 0."},
 	{IOSource, "Sums over the target's processes on a node. The totals drop when a process exits."},
 	{SchedSource, "Sums over the threads of these processes. The totals include threads that have exited."},
+	{KernelSource, "Sums over these threads, from BPF programs on scheduler and system call tracepoints. Times " +
+		"grow while\na wait is in progress. The source needs Linux 5.18 with BTF; without it, the diagnosis uses " +
+		"`sched` and `threads`."},
 	{ThreadsSource, "Thread states, ten times a second. For a process with many threads, a subset is sampled " +
 		"and the\ncounts are scaled up."},
 	{DeviceSource, "Disk latency as the node sees it, comparable to `iostat`. slowfs measures it for any target, " +
@@ -32,8 +35,8 @@ var sourceDocs = []struct{ source, doc string }{
 		"than\nten endpoints the links take turns, 100 at a time, and a sample has only those. Each probe carries " +
 		"its send time and\ngets a kernel receive timestamp, so it measures the link and not the processes at its " +
 		"ends. The sample's node is the sender."},
-	{TCPSource, "A node's TCP connections, twice a second, or less often with more than nine nodes. The totals " +
-		"include\nclosed connections."},
+	{TCPSource, "The TCP connections that the target's processes hold, twice a second, or less often with more " +
+		"than nine\nnodes. The totals include closed connections."},
 	{RuntimeSource, "The target's own metrics: kvserver and its Go runtime, etcd, Redis, or ZooKeeper and its JVM. " +
 		"Counters reset when the\nprocess restarts."},
 	{DiskSource, "slowfs, the file system that injects disk faults, once a second. Reads and writes are intercepted only in runs " +

@@ -1,0 +1,103 @@
+package run
+
+// KernelSource holds what scheduler and system call tracepoints count for a node's threads.
+const KernelSource = "kernel"
+
+// Names of the metrics of [KernelSource].
+const (
+	KernelRuns         = "runs"
+	KernelRunnable     = "runnable_ns"
+	KernelBehindOwn    = "behind_own_ns"
+	KernelBehindNodes  = "behind_nodes_ns"
+	KernelBehindOthers = "behind_others_ns"
+	KernelBehindIdle   = "behind_idle_ns"
+	KernelThrottled    = "throttled_ns"
+	KernelSyncs        = "fsync_count"
+	KernelSync         = "fsync_ns"
+	KernelFileReads    = "file_read_count"
+	KernelFileRead     = "file_read_ns"
+	KernelFileWrites   = "file_write_count"
+	KernelFileWrite    = "file_write_ns"
+	KernelFileOthers   = "file_other_count"
+	KernelFileOther    = "file_other_ns"
+	KernelDiskBlocked  = "disk_blocked_ns"
+	KernelLockWaits    = "lock_count"
+	KernelLock         = "lock_ns"
+	KernelFault        = "fault_ns"
+	KernelReclaim      = "reclaim_ns"
+)
+
+// Names of the metrics of [SchedSource] that describe single threads.
+const (
+	SchedBusiestRun  = "busiest_run_ns"
+	SchedBusiestWait = "busiest_wait_ns"
+	SchedGC          = "gc_run_ns"
+)
+
+// Names of the metrics of [TCPSource] that describe network paths.
+const (
+	TCPLowRTT            = "{side}_rtt_low_ns"
+	TCPMinRTT            = "{side}_rtt_min_ns"
+	TCPSendQueue         = "{side}_send_queue_bytes"
+	TCPSegments          = "{side}_segments"
+	TCPToLowRTT          = "to_{node}_rtt_low_ns"
+	TCPToMinRTT          = "to_{node}_rtt_min_ns"
+	TCPToSendQueue       = "to_{node}_send_queue_bytes"
+	TCPToSegments        = "to_{node}_segments"
+	TCPToRetrans         = "to_{node}_retrans"
+	TCPToSent            = "to_{node}_sent_bytes"
+	TCPInterfaceSent     = "interface_sent_bytes"
+	TCPInterfaceReceived = "interface_received_bytes"
+)
+
+// kernelMetrics lists the kernel's data for the time account.
+func kernelMetrics() []Metric {
+	row := func(source string, unit Unit, kind MetricKind) func(name, doc string) Metric {
+		return func(name, doc string) Metric { return Metric{source, name, unit, kind, FromNode, doc} }
+	}
+	count, time := row(KernelSource, Count, Counter), row(KernelSource, Nanoseconds, Counter)
+	sched, rtt := row(SchedSource, Nanoseconds, Counter), row(TCPSource, Nanoseconds, Gauge)
+	queue, segments := row(TCPSource, Bytes, Gauge), row(TCPSource, Count, Counter)
+	traffic := row(TCPSource, Bytes, Counter)
+	return []Metric{
+		count(KernelRuns, "times that a thread got a CPU"),
+		time(KernelRunnable, "run-queue wait, without throttled time; the next four split it when a wait ends"),
+		time(KernelBehindOwn, "run-queue wait behind the node's own threads"),
+		time(KernelBehindNodes, "run-queue wait behind other nodes"),
+		time(KernelBehindOthers, "run-queue wait behind any other task, brownout's included"),
+		time(KernelBehindIdle, "run-queue wait on an idle CPU: wake-up latency and steal"),
+		time(KernelThrottled, "time that threads were held by a CPU quota"),
+		count(KernelSyncs, "fsync, fdatasync and similar calls, and writes to files opened with O_SYNC or O_DSYNC"),
+		time(KernelSync, "time in those calls"),
+		count(KernelFileReads, "reads of regular files and block devices"),
+		time(KernelFileRead, "time in those calls"),
+		count(KernelFileWrites, "other writes to regular files and block devices"),
+		time(KernelFileWrite, "time in those calls"),
+		count(KernelFileOthers, "other file calls, such as open, rename, unlink, truncate and fallocate"),
+		time(KernelFileOther, "time in those calls"),
+		time(KernelDiskBlocked, "time asleep in all these sync and file calls"),
+		count(KernelLockWaits, "sleeps on a contended pthread or Rust mutex, process-shared semaphore or flock"),
+		time(KernelLock, "time in those sleeps; the kernel cannot see Go's mutexes and Java's monitors"),
+		time(KernelFault, "time asleep in page faults"),
+		time(KernelReclaim, "time in direct and cgroup memory reclaim"),
+		count(ReadingsFailed, failedDoc),
+
+		sched(SchedBusiestRun, "on-CPU time of the busiest thread of each interval"),
+		sched(SchedBusiestWait, "run-queue wait of that thread"),
+		sched(SchedGC, "on-CPU time of a JVM's GC threads; missing if there are none"),
+
+		rtt(TCPLowRTT, "lowest smoothed RTT of the connections that had data acknowledged since the last sample; "+
+			"delayed ACKs inflate it"),
+		rtt(TCPMinRTT, "lowest RTT of any connection in about the last five minutes"),
+		queue(TCPSendQueue, "bytes written and not yet acknowledged"),
+		segments(TCPSegments, "data segments sent, retransmissions included"),
+		rtt(TCPToLowRTT, "as `{side}_rtt_low_ns`, for one peer"),
+		rtt(TCPToMinRTT, "as `{side}_rtt_min_ns`, for one peer"),
+		queue(TCPToSendQueue, "as `{side}_send_queue_bytes`, for one peer"),
+		segments(TCPToSegments, "as `{side}_segments`, for one peer"),
+		segments(TCPToRetrans, "as `{side}_retrans`, for one peer"),
+		traffic(TCPToSent, "as `{side}_sent_bytes`, for one peer"),
+		traffic(TCPInterfaceSent, "bytes that any process sent on the namespace's interfaces, without loopback"),
+		traffic(TCPInterfaceReceived, "bytes received on those interfaces"),
+	}
+}
