@@ -19,6 +19,7 @@ var dataOf = map[EventType]reflect.Type{
 	CheckRan:     reflect.TypeFor[CheckData](),
 	ReplicaState: reflect.TypeFor[ReplicaData](), FinalReads: reflect.TypeFor[FinalReadsData](),
 	OverheadReport: reflect.TypeFor[Overhead](),
+	TriggerFired: reflect.TypeFor[Trigger](), TriggerExpired: reflect.TypeFor[Trigger](),
 	FaultHealed:    reflect.TypeFor[HealData](),
 	HostNoise:      reflect.TypeFor[HostData](), CacheReport: reflect.TypeFor[CacheData](), WireReport: reflect.TypeFor[WireData](),
 }

@@ -43,6 +43,7 @@ type Options struct {
 	Watch    bool   // stop at the first violation that the online checker finds
 	KeepData bool   // keep the nodes' data even if the run passes
 	NoStacks bool   // disable stack sampling
+	FileOps  bool   // record the kinds of file operation in [run.FileOpsFile]; the nodes need slowfs
 
 	Pair        *session.Pair   // shared with the other run of a comparison; may be nil
 	Checkpoints []time.Duration // plan times at which the nodes must be healthy; may be nil

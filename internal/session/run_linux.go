@@ -58,6 +58,9 @@ type Options struct {
 	// NoStacks disables stack sampling.
 	NoStacks bool
 
+	// FileOps records the kinds of file operation in [run.FileOpsFile], as a run with a trigger on a file does.
+	FileOps bool
+
 	// Each value on HoldPhase extends the current phase until the next value, which is recorded; may be nil.
 	HoldPhase <-chan struct{}
 

@@ -1,0 +1,69 @@
+package plan
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// A Trigger injects a fault at an event instead of a fixed time. It is armed at the fault's Start, and the fault then
+// lasts End-Start from the event on. The event is a log line, a function call or, if neither is set, a file operation.
+type Trigger struct {
+	On string `json:"on"` // selector of the nodes to watch
+
+	Op       string `json:"op,omitempty"`       // one of [FileOps]; "" for any
+	File     string `json:"file,omitempty"`     // glob for the base name or, with a slash, the path in the data directory
+	Previous string `json:"previous,omitempty"` // the operation before it on the same file, or [NoOp]; "" for any
+	Hold     string `json:"hold,omitempty"`     // [HoldBefore], the default, or [HoldAfter] the call takes effect
+
+	Log      string `json:"log,omitempty"`      // text or regular expression in a line of stdout or stderr
+	Function string `json:"function,omitempty"` // the end of a function's name
+
+	Nth    int           `json:"nth,omitempty"`       // the occurrence on one node that fires; default 1
+	After  string        `json:"after,omitempty"`     // id of a fault that is injected before the trigger is armed
+	Within time.Duration `json:"within_ns,omitempty"` // time from Start until it expires
+}
+
+// Values of [Trigger.Hold].
+const (
+	HoldBefore = "before"
+	HoldAfter  = "after"
+)
+
+// NoOp is the [Trigger.Previous] of the first operation on a file since the node's start.
+const NoOp = "none"
+
+// FileOps are the file operations that triggers and disk faults can select. open includes create.
+var FileOps = []string{
+	"fsync", "write", "read", "open", "create", "rename", "unlink", "truncate", "fallocate", "mkdir", "rmdir", "link",
+}
+
+// OnFile reports whether t waits for a file operation. A nil trigger does not.
+func (t *Trigger) OnFile() bool { return t != nil && t.Log == "" && t.Function == "" }
+
+// String describes the event, as in `before rename #2 of "*.snap" on leader`.
+func (t *Trigger) String() string {
+	nth := ""
+	if t.Nth > 1 {
+		nth = fmt.Sprintf(" #%d", t.Nth)
+	}
+	var words []string
+	add := func(format, value string) {
+		if value != "" {
+			words = append(words, fmt.Sprintf(format, value))
+		}
+	}
+	add("log line"+nth+" %q", t.Log)
+	add("call"+nth+" of %s", t.Function)
+	if t.OnFile() {
+		add("%s", t.Hold)
+		if add("%s"+nth, t.Op); t.Op == "" {
+			add("%s"+nth, "any operation")
+		}
+		add("of %q", t.File)
+		add("(previous: %s)", t.Previous)
+	}
+	add("on %s", t.On)
+	add("after %s", t.After)
+	return strings.Join(words, " ")
+}
