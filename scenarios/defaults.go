@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	"brownout/internal/plan"
 	"brownout/internal/target"
 	"brownout/internal/workload/catalog"
 )
@@ -27,7 +26,8 @@ func (s Scenario) withDefaults() Scenario {
 	s.Target.Nodes = cmp.Or(s.Target.Nodes, 3)
 	s.Target = s.Target.withGroups()
 	w := &s.Workload
-	w.Keys.Count = cmp.Or(w.Keys.Count, 100)
+	row, _ := catalog.Named(w.Kind) // validated later
+	w.Keys.Count = cmp.Or(w.Keys.Count, row.Keys, 100)
 	w.Keys.Dist = cmp.Or(w.Keys.Dist, "uniform")
 	w.Value = cmp.Or(w.Value, 256)
 	w.Endpoints = cmp.Or(w.Endpoints, "leader")
@@ -39,16 +39,10 @@ func (s Scenario) withDefaults() Scenario {
 		w.Kind = "" // as in plans from before there were other workloads
 	}
 	if len(w.Mix) == 0 {
-		ops := []string{"get", "put"}
-		if row, _ := catalog.Named(w.Kind); w.Kind != "" {
-			ops = row.Ops
-		}
-		for _, op := range ops {
-			w.Mix = append(w.Mix, plan.Share{Kind: op, P: 1 / float64(len(ops))})
-		}
+		w.Mix = row.DefaultMix()
 	}
 	if w.Load.OfMax == 0 && !w.Load.Closed {
-		w.Load.Rate = cmp.Or(w.Load.Rate, 500)
+		w.Load.Rate = cmp.Or(w.Load.Rate, row.Rate, 500)
 	}
 	w.Load.Clients = cmp.Or(w.Load.Clients, s.defaultClients())
 	if w.Retries > 0 {

@@ -226,7 +226,7 @@ func workloadSpec(w *Workload) *spec {
 			"%d retries", 0, maxRetries, func(v int) { w.Retries = v })},
 		{"backoff", false, parsed("delay before the first retry; doubles with each retry (default 20ms)", "20ms",
 			durationPattern, &w.Backoff, quantity.ParseDuration)},
-	}, toolFields(w)...)}
+	}, slices.Concat(kindFields(w), toolFields(w))...)}
 }
 
 func mixSpec(doc string, mix *[]plan.Share) *spec {

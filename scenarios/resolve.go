@@ -161,7 +161,7 @@ func (s *Scenario) load() plan.Load {
 	}
 	l.Zipf, l.Hot = w.Keys.parameters()
 	row, _ := catalog.Named(w.Kind) // validated
-	l.Mix = ordered(w.Mix, row.Ops)
+	l.Mix, l.Settings = ordered(w.Mix, row.Ops), row.WithDefaults(w.Settings)
 	return l
 }
 

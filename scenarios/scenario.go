@@ -77,6 +77,8 @@ type Workload struct {
 	Compression float64 `json:",omitempty"` // compression ratio of values; default 1 (random data)
 	Kind        string  `json:",omitempty"` // workload type; "" means kv
 
+	Settings map[string]string `json:",omitempty"` // of the kind, such as watchers, in the syntax of a scenario file
+
 	Tool *plan.Tool `json:",omitempty"` // load tool; of the other fields, only Timeout applies to it
 }
 

@@ -57,6 +57,7 @@ func (s *Scenario) validate() (out []problem) {
 	out = append(out, networkProblems(s.Network)...)
 	out = append(out, s.resourceProblems()...)
 	out = append(out, s.Workload.problems()...)
+	out = append(out, s.kindProblems()...)
 	out = append(out, s.validateEntry()...)
 	out = append(out, s.Timeline.problems(s.extent())...)
 	for i, f := range s.Timeline.Faults {

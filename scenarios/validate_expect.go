@@ -62,7 +62,7 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 	if (sentence.Metric.Name == "time_to_recover" || sentence.Check == expect.Recovery) && s.Timeline.Recovery == 0 {
 		within("", "timeline.recovery is 0s, so recovery cannot be measured", "", "timeline.recovery")
 	}
-	if op := sentence.Metric.Op; op != "" && op != "all" && s.Workload.Tool == nil && !s.sends(op) {
+	if op := sentence.Metric.Op; op != "" && op != "all" && s.Workload.Tool == nil && !s.measures(op) {
 		within("("+op, fmt.Sprintf("the workload has no %s", op), "", "workload.mix", "timeline.load")
 	}
 	if shard := sentence.Metric.Shard; shard != "" {

@@ -33,8 +33,8 @@ func (op *Op) checkEnums() error {
 	default:
 		return fmt.Errorf("outcome %q is not ok, fail or unknown", op.Outcome)
 	}
-	if op.Phase != "" && op.Phase != Final && op.Phase != Preload {
-		return fmt.Errorf("phase %q is not %q or %q", op.Phase, Final, Preload)
+	if op.Phase != "" && op.Phase != Final && op.Phase != Preload && op.Phase != Background {
+		return fmt.Errorf("phase %q is not %q, %q or %q", op.Phase, Final, Preload, Background)
 	}
 	return nil
 }

@@ -85,6 +85,28 @@ func (p Padding) Short(raw string) string {
 	return b.String()
 }
 
+// ShortData applies [Padding.Short] to the string of each field of a payload whose name ends in "value".
+func (p Padding) ShortData(d Data) Data {
+	const field = `value":"`
+	rest := string(d)
+	if !strings.Contains(rest, field) {
+		return d
+	}
+	var b strings.Builder
+	for {
+		before, after, found := strings.Cut(rest, field)
+		b.WriteString(before)
+		if !found {
+			return Data(b.String())
+		}
+		// A padded value has no escape. One that has is damaged, and is marked by its first part.
+		end := max(strings.IndexAny(after, `"\`), 0)
+		b.WriteString(field)
+		b.WriteString(p.Short(after[:end]))
+		rest = after[end:]
+	}
+}
+
 // writeRandom writes n symbols from a SplitMix64 stream, seeded with the token's FNV-1a hash.
 func writeRandom(b *strings.Builder, token string, n int) {
 	state := uint64(14695981039346656037)

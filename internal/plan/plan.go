@@ -234,6 +234,8 @@ type Load struct {
 
 	Hot     float64     `json:"hot,omitempty"`     // share of [HotKey] in [HotDist], 0..1
 	Entries []LoadEntry `json:"entries,omitempty"` // timeline.load, in the order of their starts
+
+	Settings map[string]string `json:"settings,omitempty"` // of the workload's kind, with defaults
 }
 
 // Share is one kind of operation and its probability.

@@ -17,6 +17,17 @@ type FailedNode struct {
 type Guarantees struct {
 	Consistency Claim `json:"consistency"` // reads and writes are linearizable
 	Durability  Claim `json:"durability"`  // no acknowledged write is lost
+
+	// The guarantees that the workloads of these names check; nil if the target does not declare one.
+
+	Watch  *Claim `json:"watch,omitempty"`
+	Lease  *Claim `json:"lease,omitempty"`
+	Stream *Claim `json:"stream,omitempty"`
+}
+
+// Of returns the claim that a workload other than kv checks, or nil.
+func (g *Guarantees) Of(workload string) *Claim {
+	return map[string]*Claim{"watch": g.Watch, "lease": g.Lease, "stream": g.Stream}[workload]
 }
 
 // A Claim states whether a store guarantees a property.

@@ -186,7 +186,7 @@ func (c *caller) record(a *attempt) {
 	if !catalog.IsRead(op.Kind) {
 		c.written.add(op.Key)
 	}
-	c.fill(op, a.req, a.rep, &c.result)
+	c.fill(op, a.req, &a.rep, &c.result)
 	switch op.Outcome {
 	case history.OK:
 		c.ok.Add(1)

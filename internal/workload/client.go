@@ -45,6 +45,12 @@ type Direct interface {
 	Resume(sent time.Time, written int, received []byte)
 }
 
+// A Pinner is a client that can be bound to a node.
+type Pinner interface {
+	// Pin sends all further operations to a node. They still follow its redirects.
+	Pin(node string)
+}
+
 // An Endpoint is a node that clients can reach.
 type Endpoint struct {
 	Node string `json:"node"`
@@ -79,6 +85,9 @@ type Cluster struct {
 	Nodes func() []Node
 	// Final marks the clients of the final reads, which ignore settings that send reads to replicas.
 	Final bool
+
+	Workload string            // the workload's kind; "" for kv
+	Settings map[string]string // and its settings
 }
 
 // A LeaderOf returns the leader as one node reports it, or "" for none.

@@ -47,10 +47,14 @@ func keyName(n int) string { return "k" + strconv.Itoa(n) }
 
 // finalReads reads keys until each has answered, or none has for the duration within. It records the read that
 // answered, or the last one that did not, as phase final. It returns the keys that did not answer, including those
-// that it never asked for.
+// that it never asked for. Then it drains the actors.
 func (p *pool) finalReads(
 	ctx context.Context, d Dialer, keys []string, within time.Duration, news func(News),
 ) (missing []string, err error) {
+	defer p.actors.drain(ctx, within)
+	if p.workload.Final == nil {
+		return nil, nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, within+time.Duration(len(keys))*finalEach)
 	defer cancel()
 	pass := keyPass{
@@ -66,7 +70,7 @@ func (p *pool) finalReads(
 			op.Call, op.Error = int64(p.clock.Now()), ""
 			rep := c.within(ctx, max(finalTimeout, p.spec.Load.Timeout), req)
 			op.Due, op.Return = op.Call, int64(p.clock.Now())
-			p.fill(&op, req, rep, new(string))
+			p.fill(&op, req, &rep, new(string))
 			return op.Outcome == history.OK
 		})
 	})

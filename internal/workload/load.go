@@ -43,6 +43,8 @@ type pool struct {
 	names    []int // client numbers, by slot
 	seen     seen
 	written  written
+	sessions []*session // of the actors
+	actors   *actors    // nil until the load starts
 
 	preloaded bool // every key has a value
 }
@@ -94,6 +96,10 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 		return nil, fmt.Errorf("start clients: %w", err)
 	}
 	p.numbers.Store(int64(spec.Load.Clients))
+	if err := p.dialActors(ctx, d); err != nil {
+		p.close()
+		return nil, fmt.Errorf("start clients: %w", err)
+	}
 	return p, nil
 }
 
@@ -106,10 +112,14 @@ func (p *pool) adopt(spec Spec) {
 func (p *pool) newNumber() int { return int(p.numbers.Add(1) - 1) }
 
 func (p *pool) close() {
+	p.actors.stop()
+	for _, s := range p.sessions {
+		p.clients = append(p.clients, s.client)
+	}
 	for _, c := range p.clients {
 		_ = c.Close() // a connection that does not close well is closed all the same
 	}
-	p.clients = nil
+	p.clients, p.sessions = nil, nil
 }
 
 // A load is one run of a pool.
@@ -153,6 +163,8 @@ func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) e
 		}}
 	}
 
+	p.startActors()
+	defer p.actors.enter(catalog.Settling)
 	var flusher sync.WaitGroup
 	ended := make(chan struct{})
 	flusher.Go(func() { l.watch(ended, stop, news) })
@@ -381,8 +393,8 @@ func (p *pool) ask(c Client, call time.Duration, req history.Request) history.Re
 	return c.Do(ctx, req)
 }
 
-// fill copies a reply into an operation.
-func (p *pool) fill(op *history.Op, req history.Request, rep history.Reply, result *string) {
+// fill copies a reply into an operation, and strips the padding from the values in its payload.
+func (p *pool) fill(op *history.Op, req history.Request, rep *history.Reply, result *string) {
 	op.Outcome, op.Node = rep.Outcome, rep.Node
 	switch op.Outcome {
 	case history.OK:
@@ -390,6 +402,7 @@ func (p *pool) fill(op *history.Op, req history.Request, rep history.Reply, resu
 			*result = p.spec.padding().Short(*rep.Found)
 			op.Result = result
 		}
+		rep.Data = p.spec.padding().ShortData(rep.Data)
 		op.Swapped, op.Data = rep.Swapped, history.Payload(op.Kind, req.Data, rep.Data)
 	case history.Fail, history.Unknown:
 	default: // a client that does not say what it knows knows nothing

@@ -49,7 +49,7 @@ func (p *pool) preload(ctx context.Context, d Dialer, news func(News)) error {
 			op.Phase, op.Client, op.Call = history.Preload, c.number, ticks.Add(1)
 			rep := c.within(ctx, max(preloadTimeout, l.Timeout), req)
 			op.Due, op.Return = op.Call, ticks.Add(1)
-			p.fill(&op, req, rep, new(string))
+			p.fill(&op, req, &rep, new(string))
 			if op.Outcome != history.OK && ctx.Err() == nil {
 				lastErr.Store(new(errors.New(op.Error)))
 			}

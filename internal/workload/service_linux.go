@@ -288,6 +288,7 @@ func (s *service) finish() error {
 	if s.pool == nil {
 		return nil
 	}
+	s.pool.actors.stop()
 	if err := s.pool.rec.End(); err != nil {
 		return err
 	}

@@ -103,7 +103,7 @@ var (
 )
 
 // ops returns the operation names that a metric can select.
-func ops() []string { return append(catalog.Ops(), "all") }
+func ops() []string { return append(catalog.Measured(), "all") }
 
 // Mean is the name of the metric for the arithmetic mean of latencies.
 const Mean = "mean"

@@ -24,6 +24,11 @@ func (rec *record) check(ctx context.Context, opt Options) (catalog.Report, erro
 	if len(report.Checks) == 0 && rec.plan.Load.Tool == nil {
 		report.Checks = []run.Check{{Name: w.Name}}
 	}
+	if report.Derived != nil {
+		for o := range report.Derived {
+			rec.beside.Add(o)
+		}
+	}
 	for i := range report.Checks {
 		c := &report.Checks[i]
 		switch c.Verdict {

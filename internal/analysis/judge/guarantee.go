@@ -14,10 +14,22 @@ import (
 // anomalies, one that breaks a guarantee decides.
 func (j *judgement) breach() *run.Breach {
 	g := j.rec.manifest.Target.Guarantees
-	if g == nil || j.res.Checks != nil { // targets declare guarantees for key-value operations only
+	if g == nil {
 		return nil
 	}
 	var all []run.Breach
+	for _, c := range j.res.Checks {
+		claim := g.Of(j.rec.workload.Name)
+		switch {
+		case c.Verdict != run.Violation:
+		case claim != nil:
+			all = append(all, j.against(*claim, math.MaxInt64))
+		default:
+			all = append(all, j.against(run.Claim{
+				Promised: run.Undeclared, Text: "the target declares none for the workload " + j.rec.workload.Name,
+			}, 0))
+		}
+	}
 	for _, v := range j.res.Consistency.Violations {
 		switch v.Label {
 		case "stale read", "non-monotonic read", "cas refused a match", "not linearizable":
@@ -38,6 +50,9 @@ func (j *judgement) breach() *run.Breach {
 	}
 	if j.res.Replicas.Verdict == diverged {
 		all = append(all, j.against(g.Durability, math.MaxInt64))
+	}
+	if len(all) == 0 {
+		return nil
 	}
 	order := []string{run.GuaranteeBroken, run.GuaranteeUndeclared, run.GuaranteeUnknown, run.GuaranteeNotPromised}
 	worst := slices.MinFunc(all, func(a, b run.Breach) int {

@@ -48,6 +48,7 @@ type record struct {
 	history  recorded
 	checker  catalog.Checker // of the workload
 	table    *history.Table  // the measured operations
+	beside   *history.Table  // the background operations, and the derived latencies
 	indexed  *index
 	fsys     fs.FS
 	events   []run.Event
@@ -66,12 +67,12 @@ type record struct {
 // Judge returns the result of the run in fsys. An error names the missing or corrupt file, with the line if possible;
 // there is no verdict then. The same files give the same result, except for cpu_ns.
 func Judge(ctx context.Context, fsys fs.FS, opt Options) (run.Result, error) {
-	rec := &record{fsys: fsys, table: &history.Table{}, dropped: &history.Table{}}
+	rec := &record{fsys: fsys, table: &history.Table{}, beside: &history.Table{}, dropped: &history.Table{}}
 	res, err := rec.judge(ctx, opt)
 	if rec.checker != nil {
 		rec.checker.Close()
 	}
-	if lost := cmp.Or(rec.table.Close(), rec.dropped.Close()); lost != nil {
+	if lost := cmp.Or(rec.table.Close(), rec.beside.Close(), rec.dropped.Close()); lost != nil {
 		return run.Result{}, lost
 	}
 	return res, err
@@ -187,6 +188,9 @@ func (rec *record) read() (err error) {
 		return err
 	}
 	rec.checker = rec.workload.Checker()
+	if c, ok := rec.checker.(catalog.Informed); ok {
+		c.Inform(catalog.Run{Plan: &rec.plan, Manifest: &rec.manifest, Events: rec.events})
+	}
 	if err := rec.readHistory(); err != nil {
 		return missing(err)
 	}

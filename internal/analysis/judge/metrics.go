@@ -58,7 +58,7 @@ func (rec *record) of(ops expect.Ops) func(o *history.Op) bool {
 func (rec *record) latencies(ops expect.Ops, service bool, spans []expect.Span) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
 		of := rec.of(ops)
-		for o := range rec.dueIn(spans) {
+		for o := range rec.dueOf(ops, spans) {
 			if !of(o) {
 				continue
 			}
@@ -99,7 +99,7 @@ func (rec *record) mean(ops expect.Ops, service bool, spans []expect.Span) (ns, 
 func (rec *record) count(ops expect.Ops, spans []expect.Span) expect.Counts {
 	var c expect.Counts
 	of := rec.of(ops)
-	for o := range rec.dueIn(spans) {
+	for o := range rec.dueOf(ops, spans) {
 		if !of(o) {
 			continue
 		}
@@ -121,9 +121,12 @@ func (rec *record) count(ops expect.Ops, spans []expect.Span) expect.Counts {
 
 func (rec *record) completed(ops expect.Ops, spans []expect.Span) int64 {
 	n, crowded := int64(0), int64(0)
-	of := rec.of(ops)
+	of, during := rec.of(ops), rec.during
+	if rec.background(ops.Kind) {
+		during = rec.beside.During
+	}
 	for s, has := range nearby(spans) {
-		for o := range rec.during(s.start, s.end) {
+		for o := range during(s.start, s.end) {
 			switch at := rec.lens.returned(o); {
 			case rec.lens.outcome(o) != history.OK || !of(o) || !has(at):
 			case rec.crowd.in(at):

@@ -41,7 +41,7 @@ func (rec *record) take(o *history.Op) {
 	h := &rec.history
 	h.n++
 	h.readOK = h.readOK || o.Outcome == history.OK && catalog.IsRead(o.Kind)
-	if h.stray == nil && !slices.Contains(rec.workload.Ops, string(o.Kind)) {
+	if h.stray == nil && !slices.Contains(rec.workload.Ops, string(o.Kind)) && !rec.background(string(o.Kind)) {
 		h.stray = &history.LineError{
 			Line: h.n, Err: fmt.Errorf("workload %s has no operation %q", rec.workload.Name, o.Kind),
 		}
@@ -52,6 +52,29 @@ func (rec *record) take(o *history.Op) {
 		h.unsent = h.unsent || unsent(o)
 		h.errors.add(o)
 		rec.table.Add(o)
+	} else if o.Phase == history.Background {
+		rec.beside.Add(o)
+	}
+}
+
+// background reports whether an operation's name is one of the workload's that are not scheduled.
+func (rec *record) background(kind string) bool {
+	return slices.Contains(rec.workload.Background, kind)
+}
+
+// dueOf yields the operations that were due in spans, from the table that has ops.
+func (rec *record) dueOf(ops expect.Ops, spans []expect.Span) iter.Seq[*history.Op] {
+	if !rec.background(ops.Kind) {
+		return rec.dueIn(spans)
+	}
+	return func(yield func(*history.Op) bool) {
+		for s, has := range nearby(spans) {
+			for o := range rec.beside.During(s.start, s.end) {
+				if has(o.Due) && !yield(o) {
+					return
+				}
+			}
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"brownout/internal/history"
@@ -119,6 +120,13 @@ type Client struct {
 func (c *Client) Close() error {
 	c.release()
 	return c.call.Close()
+}
+
+// Pin implements [workload.Pinner].
+func (c *Client) Pin(node string) {
+	if i := slices.IndexFunc(c.endpoints, func(e workload.Endpoint) bool { return e.Node == node }); i >= 0 {
+		c.home, c.fixed, c.sticky, c.roster.place = i, true, false, -1
+	}
 }
 
 // Warm implements [workload.Warmer]: it finds the leaders and connects to the nodes that the

@@ -27,6 +27,8 @@ type Kind struct {
 	Cache []Setting
 	// Admin lists the endpoints of its admin socket, which some faults and fixes need; see [cluster.Administered].
 	Admin []string
+	// Workloads lists the workload kinds beyond kv that its client supports, and Operations the optional operations.
+	Workloads, Operations []string
 	// Actions lists the operator actions that it implements, beyond exec and a plain node.restart, which all have.
 	Actions []string
 	// Refuses explains why one of Actions does not work with full settings, or returns ""; it may be nil.

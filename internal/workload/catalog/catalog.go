@@ -9,16 +9,21 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
 	"brownout/checker"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
 // Default is the workload of a scenario or plan that names none.
 const Default = "kv"
+
+// Delivery is the derived latency from the call of a write to its arrival at a watcher or consumer.
+const Delivery history.Kind = "delivery"
 
 // Workloads has one row for each workload.
 var Workloads = []Workload{
@@ -29,11 +34,23 @@ var Workloads = []Workload{
 type Workload struct {
 	Name  string
 	Ops   []string // operation names, in the order of a plan's mix
-	Reads []string // the Ops that change nothing; a name means the same in every workload
+	Reads []string // the operations that change nothing; a name means the same in every workload
+
+	Mix      []plan.Share // the default; nil for equal shares of Ops
+	Keys     int64        // the default count; 0 for that of kv
+	Rate     float64      // the default operations per second; 0 for that of kv
+	Optional []string     // the Ops that a target must list to support them
+	Settings []Setting
+	// Background are the operations of the Actors and those in [Report.Derived]. Expectations can name them, but
+	// "all", the throughput and the diagnosis do not count them.
+	Background []string
+	// Actors returns the clients that run beside the scheduled operations; it may be nil.
+	Actors func(l plan.Load, seed uint64) []Actor
+
 	// Stream returns the request of operation number id. The generator chooses kind, key and time. Stream must be a
 	// pure function, and what it writes must be unique to id: retries and crash recovery call it, too.
 	Stream func(id int64, kind history.Kind, key string) history.Request
-	// Final returns the request that reads a written key after all faults are healed.
+	// Final returns the request that reads a written key after all faults are healed; it may be nil.
 	Final func(key string) history.Request
 	// Checker returns the checks of one history.
 	Checker func() Checker
@@ -50,6 +67,19 @@ type Checker interface {
 	Close()
 }
 
+// An Informed checker needs more of a run than its history.
+type Informed interface {
+	// Inform is called before the first [Checker.Add].
+	Inform(Run)
+}
+
+// A Run is what an [Informed] checker may read.
+type Run struct {
+	Plan     *plan.Plan
+	Manifest *run.Manifest
+	Events   []run.Event
+}
+
 // An OnlineChecker receives operations as they return and reports the first violation.
 type OnlineChecker interface {
 	Add(op *history.Op) (text string, bad bool)
@@ -59,6 +89,9 @@ type OnlineChecker interface {
 type Report struct {
 	Checks   []run.Check // the most important first
 	KeyValue *KeyValue   // details for consistency and durability in result.json; nil for other workloads
+	// Derived yields latencies that span several operations, such as [Delivery]; it may be nil. Each has a kind of
+	// [Workload.Background], a key, a node, an outcome and times.
+	Derived iter.Seq[*history.Op]
 }
 
 // Named returns the workload called name; "" means [Default].
@@ -81,10 +114,17 @@ func Names() (names []string) {
 	return names
 }
 
-// Ops returns the operation names of all workloads, each once.
-func Ops() (ops []string) {
+// Ops returns the scheduled operations of all workloads, each once.
+func Ops() []string { return collect(func(w Workload) []string { return w.Ops }) }
+
+// Measured returns the operations of all workloads that expectations can name, each once.
+func Measured() []string {
+	return collect(func(w Workload) []string { return slices.Concat(w.Ops, w.Background) })
+}
+
+func collect(of func(Workload) []string) (ops []string) {
 	for _, w := range Workloads {
-		for _, op := range w.Ops {
+		for _, op := range of(w) {
 			if !slices.Contains(ops, op) {
 				ops = append(ops, op)
 			}
@@ -101,6 +141,17 @@ func IsRead(kind history.Kind) bool {
 		}
 	}
 	return false
+}
+
+// DefaultMix returns the mix of a scenario that has none.
+func (w Workload) DefaultMix() []plan.Share {
+	mix := slices.Clone(w.Mix)
+	if mix == nil {
+		for _, op := range w.Ops {
+			mix = append(mix, plan.Share{Kind: op, P: 1 / float64(len(w.Ops))})
+		}
+	}
+	return mix
 }
 
 // Write returns a request of the workload's first writing operation, to probe whether a store accepts writes.

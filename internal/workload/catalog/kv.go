@@ -8,6 +8,7 @@ import (
 
 	"brownout/checker"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -16,6 +17,7 @@ var keyValue = Workload{
 	Name:    Default,
 	Ops:     []string{"get", "put", "cas", "append", "delete"},
 	Reads:   []string{"get"},
+	Mix:     []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}},
 	Stream:  keyValueRequest,
 	Final:   func(key string) history.Request { return history.Request{Kind: history.Get, Key: key} },
 	Checker: func() Checker { return &keyValueChecker{Survey: checker.NewSurvey()} },

@@ -1,0 +1,146 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/workload/catalog"
+)
+
+// actors are the running [catalog.Actor]s of a load. A nil pointer has none.
+type actors struct {
+	stage   atomic.Int64
+	ops     atomic.Int64
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+}
+
+// dialActors creates a client for each actor of the workload.
+func (p *pool) dialActors(ctx context.Context, d Dialer) error {
+	if p.workload.Actors == nil {
+		return nil
+	}
+	var clients []Client
+	for _, actor := range p.workload.Actors(p.spec.Load, p.spec.Seed) {
+		c, err := d.Dial(ctx, p.spec.cluster(p.spec.Load.Endpoints))
+		if err != nil {
+			return err
+		}
+		clients = append(clients, c)
+		p.sessions = append(p.sessions, &session{actor: actor, client: c, log: p.rec.Log(), number: p.newNumber()})
+	}
+	return warm(ctx, clients)
+}
+
+// startActors runs the actors from the start of the load until they are drained or stopped.
+func (p *pool) startActors() {
+	if p.actors != nil || p.sessions == nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	p.actors = &actors{cancel: cancel}
+	for _, s := range p.sessions {
+		s.all, s.pool = p.actors, &pool{spec: p.spec, clock: p.clock} // a copy: later calls replace p's spec
+		p.actors.running.Go(func() {
+			if sleepUntil(ctx, s.pool.clock.Time(s.pool.spec.Start)) == nil {
+				s.actor(ctx, s)
+			}
+		})
+	}
+}
+
+func (a *actors) enter(stage catalog.Stage) {
+	if a != nil {
+		a.stage.Store(int64(stage))
+	}
+}
+
+// drain lets the actors finish, and stops those that have not after the duration within.
+func (a *actors) drain(ctx context.Context, within time.Duration) {
+	if a == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	defer context.AfterFunc(ctx, a.cancel)()
+	a.enter(catalog.Draining)
+	a.running.Wait()
+}
+
+func (a *actors) stop() {
+	if a != nil {
+		a.cancel()
+		a.running.Wait()
+	}
+}
+
+// A session implements [catalog.Session].
+type session struct {
+	actor  catalog.Actor
+	client Client
+	log    *history.Log
+	number int // of its client; it stays after an unknown outcome
+	pool   *pool
+	all    *actors
+}
+
+func (s *session) Do(ctx context.Context, req history.Request, timeout time.Duration) (history.Op, history.Reply) {
+	op, rep := s.Send(ctx, req, timeout)
+	s.Record(&op)
+	return op, rep
+}
+
+func (s *session) Send(ctx context.Context, req history.Request, timeout time.Duration) (history.Op, history.Reply) {
+	op := history.Op{
+		ID: history.BackgroundIDs + s.all.ops.Add(1), Client: s.number, Key: req.Key, Kind: req.Kind,
+		Phase: history.Background, Data: history.Payload(req.Kind, req.Data, ""),
+	}
+	padding := s.pool.spec.padding()
+	if req.Value != "" {
+		op.Value, req.Value = new(req.Value), padding.OnWire(req.Kind, req.Value)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	op.Call = int64(s.Now())
+	rep := s.client.Do(ctx, req)
+	op.Due, op.Return = op.Call, int64(s.Now())
+	s.pool.fill(&op, req, &rep, new(string))
+	rep.Outcome, rep.Found = op.Outcome, op.Result
+	if rep.Outcome != history.OK && rep.Err == nil {
+		rep.Err = fmt.Errorf("%s: %s", req.Kind, op.Error)
+	}
+	return op, rep
+}
+
+func (s *session) Record(op *history.Op) { s.log.Add(op) }
+
+func (s *session) Pin(node string) {
+	if p, ok := s.client.(Pinner); ok {
+		p.Pin(node)
+	}
+}
+
+func (s *session) Nodes() (names []string) {
+	var members []Node
+	if nodes := s.pool.spec.nodes; nodes != nil {
+		members = nodes()
+	}
+	for _, e := range s.pool.spec.Endpoints {
+		if len(members) == 0 || slices.ContainsFunc(members, func(n Node) bool { return n.Name == e.Node }) {
+			names = append(names, e.Node)
+		}
+	}
+	return names
+}
+
+func (s *session) Stage() catalog.Stage { return catalog.Stage(s.all.stage.Load()) }
+func (s *session) Now() time.Duration   { return s.pool.clock.Now() }
+
+func (s *session) Sleep(ctx context.Context, d time.Duration) bool {
+	return sleepUntil(ctx, time.Now().Add(d)) == nil
+}

@@ -1,0 +1,41 @@
+package catalog
+
+import (
+	"context"
+	"time"
+
+	"brownout/internal/history"
+)
+
+// An Actor is a client with state, such as a watcher, a lease holder or a consumer. It runs from the start of the load
+// until after the final reads. It must pause after a failure, and return when ctx ends.
+type Actor func(ctx context.Context, s Session)
+
+// A Stage is the part of a run that an [Actor] is in.
+type Stage int
+
+// Stages, in order.
+const (
+	Loading  Stage = iota // the scheduled operations run
+	Settling              // the load has ended, and the store recovers from its faults
+	Draining              // the final reads are done: the actor reads what is left, and returns
+)
+
+// A Session is an [Actor]'s own client and its part of the history. Only one goroutine may use it.
+type Session interface {
+	// Do sends a request and records it.
+	Do(ctx context.Context, req history.Request, timeout time.Duration) (history.Op, history.Reply)
+	// Send is Do without the record. Both pad the request's value, and strip the padding from the reply's values.
+	Send(ctx context.Context, req history.Request, timeout time.Duration) (history.Op, history.Reply)
+	// Record adds a result of Send to the history, in the order of the calls.
+	Record(op *history.Op)
+	// Pin sends all further requests to a node. Until then they follow workload.endpoints.
+	Pin(node string)
+	// Nodes returns the members that clients can reach.
+	Nodes() []string
+	Stage() Stage
+	// Now returns the time since the run's zero.
+	Now() time.Duration
+	// Sleep waits, and reports whether ctx is still live.
+	Sleep(ctx context.Context, d time.Duration) bool
+}

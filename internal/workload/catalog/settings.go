@@ -1,0 +1,93 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"brownout/internal/quantity"
+)
+
+// A Form is the type of a [Setting].
+type Form int
+
+// Forms of a setting.
+const (
+	Count    Form = iota // from Least to Most
+	Duration             // from Least to Most nanoseconds
+	Percent              // from 0% to 100%
+	Word                 // one of Words
+)
+
+// A Setting is a field of a scenario's workload that only some kinds have.
+type Setting struct {
+	Name, Doc   string
+	Form        Form
+	Default     string // in canonical form
+	Least, Most int64
+	Words       []string
+}
+
+// Canonical validates a value and returns the form in which a plan stores it.
+func (s Setting) Canonical(text string) (string, error) {
+	parse, format := quantity.ParseCount, func(v int64) string { return strconv.FormatInt(v, 10) }
+	switch s.Form {
+	case Word:
+		if !slices.Contains(s.Words, text) {
+			return "", fmt.Errorf("%q is not one of %s", text, strings.Join(s.Words, ", "))
+		}
+		return text, nil
+	case Percent:
+		v, err := quantity.ParsePercent(text)
+		if err == nil && v > 100 {
+			err = fmt.Errorf("%s is out of range (0%% to 100%%)", text)
+		}
+		return quantity.Percent(v), err
+	case Duration:
+		parse = func(t string) (int64, error) { d, err := quantity.ParseDuration(t); return int64(d), err }
+		format = func(v int64) string { return quantity.Duration(time.Duration(v)) }
+	case Count:
+	}
+	v, err := parse(text)
+	if err == nil && (v < s.Least || v > s.Most) {
+		err = fmt.Errorf("%s is out of range (%s to %s)", text, format(s.Least), format(s.Most))
+	}
+	return format(v), err
+}
+
+// Settings are the validated values of a workload's settings, as in a plan. A missing one reads as zero.
+type Settings map[string]string
+
+// Count returns a setting of the form [Count].
+func (s Settings) Count(name string) int {
+	v, _ := strconv.Atoi(s[name])
+	return v
+}
+
+// Duration returns a setting of the form [Duration].
+func (s Settings) Duration(name string) time.Duration {
+	v, _ := quantity.ParseDuration(s[name])
+	return v
+}
+
+// Share returns a setting of the form [Percent], from 0 to 1.
+func (s Settings) Share(name string) float64 {
+	v, _ := quantity.ParsePercent(s[name])
+	return v / 100
+}
+
+// WithDefaults returns all settings of the workload in canonical form; nil if it has none.
+func (w Workload) WithDefaults(given map[string]string) (all Settings) {
+	for _, s := range w.Settings {
+		if all == nil {
+			all = Settings{}
+		}
+		all[s.Name] = s.Default
+		if v, err := s.Canonical(given[s.Name]); err == nil {
+			all[s.Name] = v
+		}
+	}
+	return all
+}

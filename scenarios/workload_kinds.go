@@ -1,0 +1,126 @@
+package scenarios
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"brownout/internal/history"
+	"brownout/internal/target"
+	"brownout/internal/target/program"
+	"brownout/internal/workload/catalog"
+)
+
+// kindFields returns the fields of workload that only some kinds have.
+func kindFields(w *Workload) (fields []field) {
+	for _, row := range catalog.Workloads {
+		for _, s := range row.Settings {
+			doc := fmt.Sprintf("%s: %s (default %s)", row.Name, s.Doc, s.Default)
+			if i := slices.IndexFunc(fields, func(f field) bool { return f.name == s.Name }); i >= 0 {
+				fields[i].spec.doc += "; " + doc
+				continue
+			}
+			l := &leaf{example: s.Default, words: s.Words, set: func(t string) error {
+				if w.Settings == nil {
+					w.Settings = map[string]string{}
+				}
+				w.Settings[s.Name] = t
+				return nil
+			}}
+			switch s.Form {
+			case catalog.Count:
+				l.pattern, l.integer, l.least, l.most = countPattern, true, s.Least, s.Most
+			case catalog.Duration:
+				l.pattern = durationPattern
+			case catalog.Percent:
+				l.pattern = percentPattern
+			case catalog.Word:
+			}
+			fields = append(fields, field{s.Name, false, &spec{doc: doc, leaf: l}})
+		}
+	}
+	return fields
+}
+
+// kindProblems validates the settings of the workload's kind, and that the target's client supports it.
+func (s *Scenario) kindProblems() (out []problem) {
+	w := s.Workload
+	row, err := catalog.Named(w.Kind)
+	if err != nil {
+		return nil // see Workload.problems
+	}
+	for _, name := range slices.Sorted(maps.Keys(w.Settings)) {
+		out = append(out, settingProblems(row, name, w.Settings[name])...)
+	}
+	if !s.needsClient() {
+		return out
+	}
+	if w.Keys.Preload && !slices.Contains(row.Ops, string(history.Put)) {
+		out = append(out, problem{path: "workload.keys.preload", msg: "the workload " + row.Name + " has no preload"})
+	}
+	k, known := target.Named(s.Target.protocol())
+	if !known || k.Name == program.Kind.Name { // a client program receives every operation
+		return out
+	}
+	if w.Kind != "" && !slices.Contains(k.Workloads, w.Kind) {
+		return append(out, problem{
+			path: "workload.kind", msg: fmt.Sprintf("%s does not support the workload %s", k.Name, w.Kind),
+			hint: supporters(func(d target.Def) []string { return d.Workloads }, w.Kind), needs: []string{"target"},
+		})
+	}
+	for _, op := range row.Optional {
+		if s.sends(op) && !slices.Contains(k.Operations, op) {
+			out = append(out, problem{
+				path: "workload.mix." + op, msg: fmt.Sprintf("%s does not support the operation %s", k.Name, op),
+				hint: supporters(func(d target.Def) []string { return d.Operations }, op), needs: []string{"target"},
+			})
+		}
+	}
+	return out
+}
+
+func settingProblems(row catalog.Workload, name, value string) []problem {
+	path, named := "workload."+name, func(s catalog.Setting) bool { return s.Name == name }
+	if i := slices.IndexFunc(row.Settings, named); i >= 0 {
+		if _, err := row.Settings[i].Canonical(value); err != nil {
+			return []problem{problemAt(path, err)}
+		}
+		return nil
+	}
+	p := problem{path: path, msg: fmt.Sprintf("the workload %s has no setting %s", row.Name, name)}
+	for _, other := range catalog.Workloads {
+		if slices.ContainsFunc(other.Settings, named) {
+			p.hint, p.needs = "remove it, or write workload.kind: "+other.Name, []string{"workload.kind"}
+		}
+	}
+	return []problem{p}
+}
+
+// supporters names the targets that list a workload or an operation.
+func supporters(list func(target.Def) []string, name string) string {
+	var names []string
+	for _, d := range target.Defs {
+		if slices.Contains(list(d), name) {
+			names = append(names, d.Name+", ")
+		}
+	}
+	return "it runs on " + strings.Join(names, "") + "exec with a client program"
+}
+
+// protocol returns the target whose client sends the operations: exec for a client program.
+func (t *Target) protocol() string {
+	for _, p := range t.programs() {
+		if len(p.Client) == 1 && slices.Contains(program.Protocols, p.Client[0]) {
+			return p.Client[0]
+		}
+		return program.Kind.Name
+	}
+	return t.Kind
+}
+
+// measures reports whether the workload has latencies of an operation.
+func (s *Scenario) measures(op string) bool {
+	row, _ := catalog.Named(s.Workload.Kind)
+	return s.sends(op) || slices.Contains(row.Background, op)
+}
