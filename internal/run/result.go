@@ -321,6 +321,8 @@ type Suspect struct {
 	Share      *float64 `json:"share,omitempty"` // fraction of the slowdown that it explains, 0..1; nil if unknown
 	Evidence   []string `json:"evidence"`        // each signal as a sentence
 	Signals    []Signal `json:"signals,omitempty"`
+	Remedy     string   `json:"remedy,omitempty"`  // the usual mitigation; see [RemedyFor]
+	Command    string   `json:"command,omitempty"` // shows the same on a production host
 }
 
 // A Signal is a metric that supports a suspect.

@@ -18,7 +18,7 @@ import (
 // for one name. Of events.jsonl only the lines of some types are there, see [known].
 var permitted = []string{
 	run.HistoryFile, run.SpoolFile, run.TelemetryFile, run.StacksFile, run.EventsFile,
-	run.NodesDir + "/*/notes/*",
+	run.NodesDir + "/*/notes/*", run.NodesDir + "/*/stdout.log", run.NodesDir + "/*/stderr.log",
 }
 
 // known are the events that an operator knows of without knowing what was injected: when the

@@ -38,7 +38,10 @@ func TestTheViewHoldsOnlyWhatAnOperatorCouldSee(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	want := []string{run.EventsFile, run.SpoolFile, run.HistoryFile, "nodes/n1/notes/stages.bin", run.StacksFile, run.TelemetryFile}
+	want := []string{
+		run.EventsFile, run.SpoolFile, run.HistoryFile, "nodes/n1/notes/stages.bin", "nodes/n1/stderr.log",
+		run.StacksFile, run.TelemetryFile,
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("files (-want +got):\n%s", diff)
 	}

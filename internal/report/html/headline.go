@@ -24,6 +24,13 @@ var culpritTexts = map[string]string{
 	run.CulpritMemory:        "memory pressure on %s",
 	run.CulpritPause:         "process paused on %s",
 	run.CulpritDown:          "process down on %s",
+	run.CulpritOverload:      "overload of %s",
+	run.CulpritHotKey:        "a hot key on %s",
+	run.CulpritLargeValues:   "large values on %s",
+	run.CulpritBackground:    "background work on %s",
+	run.CulpritElection:      "leader election on %s",
+	run.CulpritRecovery:      "recovery after a restart on %s",
+	run.CulpritRefused:       "requests refused by %s",
 }
 
 // anomalyTexts explain the checker's labels.

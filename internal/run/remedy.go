@@ -1,0 +1,93 @@
+package run
+
+// A Remedy is what an operator usually does about a culprit.
+type Remedy struct {
+	Action  string // the usual mitigation
+	Command string // the standard command that shows the culprit on a production host; capitals are placeholders
+}
+
+// RemedyFor returns the remedy for one of [Culprits], and the zero value for any other word.
+func RemedyFor(culprit string) Remedy { return remedies[culprit] }
+
+// WithRemedy returns the suspect with the remedy for its culprit, unless it has a more specific one.
+func (s Suspect) WithRemedy() Suspect {
+	if r := RemedyFor(s.Culprit); s.Remedy == "" {
+		s.Remedy, s.Command = r.Action, r.Command
+	}
+	return s
+}
+
+var remedies = map[string]Remedy{
+	CulpritNetwork: {
+		"repair or bypass the link, or move the leader closer to its quorum and clients",
+		"ss -tin dst PEER; mtr -n PEER",
+	},
+	CulpritCPU: {
+		"move competing processes away or add CPUs; if the store itself is busy, profile it",
+		"pidstat -u 1; perf top -p PID",
+	},
+	CulpritDisk: {
+		"give the store's log a fast disk of its own, or move the leader to a healthy disk",
+		"iostat -x 1; strace -fT -e trace=fsync,fdatasync -p PID",
+	},
+	CulpritGC: {
+		"allocate less, or give the heap more room (GOGC, GOMEMLIMIT, -Xmx)",
+		"jstat -gcutil PID 1s; GODEBUG=gctrace=1 PROGRAM",
+	},
+	CulpritSerialization: {
+		"use a compact binary codec and smaller messages",
+		"perf record -g -p PID -- sleep 10; perf report",
+	},
+	CulpritThrottling: {
+		"raise or remove the CPU limit, or size the thread pool (GOMAXPROCS) to it",
+		"grep throttled /sys/fs/cgroup/CGROUP/cpu.stat",
+	},
+	CulpritLocks: {
+		"shorten the critical section or shard the lock",
+		"offcputime -p PID 10",
+	},
+	CulpritDownstream: {
+		"repair the dependency; bound calls to it with a timeout and a circuit breaker",
+		"ss -tin dst DEPENDENCY",
+	},
+	CulpritMemory: {
+		"raise the memory limit or shrink the working set",
+		"cat /sys/fs/cgroup/CGROUP/memory.pressure; vmstat 1",
+	},
+	CulpritPause: {
+		"find what stops the process (a signal, a debugger, the freezer, a VM migration) and fail over meanwhile",
+		"ps -L -o tid,stat,wchan -p PID; cat /sys/fs/cgroup/CGROUP/cgroup.events",
+	},
+	CulpritDown: {
+		"find why the process exited, and restart it automatically",
+		"systemctl status UNIT; journalctl -k --grep 'Killed process'",
+	},
+	CulpritOverload: {
+		"shed or rate-limit load, cap retries, or add capacity",
+		"ss -tn 'sport = :PORT'; sar -u -n TCP 1",
+	},
+	CulpritHotKey: {
+		"split or cache the key, or batch its updates",
+		"redis-cli --hotkeys; tcpdump -A -c 1000 dst port PORT",
+	},
+	CulpritLargeValues: {
+		"compress or split the values, or keep them in a blob store and store a reference",
+		"sar -n DEV 1; redis-cli --bigkeys",
+	},
+	CulpritBackground: {
+		"run the work off-peak and on followers first, or tune its threshold and rate",
+		"journalctl -u UNIT --grep 'snapshot|compact|defrag|checkpoint|rewrit'; pidstat -dt -p PID 1",
+	},
+	CulpritElection: {
+		"set the election timeout well above the RTT and fsync latency; transfer leadership before maintenance",
+		"journalctl -u UNIT --grep 'elect|leader|failover'",
+	},
+	CulpritRecovery: {
+		"snapshot more often so that less log is replayed; send no traffic to a node until it is ready",
+		"journalctl -u UNIT --grep 'replay|recover|restor|loading'; pidstat -d -p PID 1",
+	},
+	CulpritRefused: {
+		"do what the store's message asks for: usually free space, or raise its quota or memory limit",
+		"journalctl -u UNIT -p warning; df -h DATA_DIR",
+	},
+}
