@@ -266,7 +266,8 @@ type Fault struct {
 	Provider string        `json:"provider,omitempty"` // pinned provider; empty means chosen by probing
 	Profile  *Profile      `json:"profile,omitempty"`  // intensity over time; nil for constant
 	Params   Params        `json:"params"`
-	Line     int           `json:"line"` // in the scenario file
+	Line     int           `json:"line"`           // in the scenario file
+	When     *Trigger      `json:"when,omitempty"` // nil: injected at Start
 }
 
 // Expectation is one entry of expect, as text; package expect parses it.
