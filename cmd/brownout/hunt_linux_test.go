@@ -32,7 +32,7 @@ func TestHuntFindsAPlantedBug(t *testing.T) {
 		t.Errorf("the scenario that it wrote: exit %d\n%s%s", code, stdout, stderr)
 	}
 	left, err := os.ReadDir(filepath.Join(dir, "h"))
-	if err != nil || len(left) != 3 { // the scenario, the run and the report
+	if err != nil || len(left) != 4 { // the scenario, the run, the report and the lock
 		t.Errorf("%v, %v", left, err)
 	}
 	if left := awaitClean(t, before, 2*time.Second); len(left) > 0 {

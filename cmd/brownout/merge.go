@@ -3,9 +3,17 @@ package main
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/shard"
+	"brownout/internal/campaign/suite"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/escape"
 )
@@ -19,22 +27,53 @@ func mergeCommand() *cobra.Command {
 	var opt mergeOptions
 	cmd := &cobra.Command{
 		Use:   "merge DIR...",
-		Short: "Merge the shards of a sweep that ran on several machines",
-		Long: `Merge the shards of a sweep that ran on several machines. DIR is a shard or a directory of shards.
-Shards of another sweep or version are skipped with a warning. Results from different hosts can
-be merged only if the metrics are relative to each host's baseline.`,
-		Example: "  brownout merge sweeps/disk-* --out sweeps/disk",
+		Short: "Merge the shards of a sweep, hunt, crashtest or test",
+		Long: `Merge the shards of a sweep, hunt, crashtest or test that ran on several machines. DIR is a shard
+or a directory of shards. Duplicates and shards of another campaign or version are skipped with
+a warning. A sweep's results from different hosts can be merged only if the metrics are relative
+to each host's baseline.
+
+The exit code is that of the sharded command. With a missing shard, a hunt, crashtest or test is
+at best inconclusive (4).`,
+		Example: "  brownout merge sweeps/disk-* --out sweeps/disk\n  brownout merge shards --out all",
 		Args:    usageArgs(cobra.MinimumNArgs(1)),
-		RunE:    func(_ *cobra.Command, args []string) error { return mergeSweeps(args, opt) },
+		RunE:    func(_ *cobra.Command, args []string) error { return merge(args, opt) },
 	}
 	f := cmd.Flags()
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
 	f.StringVar(&opt.out, "out", "", "output directory (required)")
-	f.BoolVar(&opt.relative, "relative", false, "report the metric relative to each run's baseline")
+	f.BoolVar(&opt.relative, "relative", false, "report a sweep's metric relative to each run's baseline")
 	return cmd
 }
 
-func mergeSweeps(dirs []string, opt mergeOptions) error {
+// shardFlag adds --shard to a command.
+func shardFlag(cmd *cobra.Command, value *string) {
+	cmd.Flags().StringVar(value, "shard", "",
+		"shard to run, such as 2/4 (default: from the job scheduler's environment)")
+}
+
+// shardOf returns the shard that the flag or the job scheduler names.
+func shardOf(flag string) (shard.Shard, error) {
+	s, err := shard.Of(flag, os.Getenv)
+	if err != nil {
+		return s, &usageError{err}
+	}
+	return s, nil
+}
+
+// A merger merges the shards of one command, whose directories have a file.
+type merger struct {
+	command, file string
+	merge         func(o *output, dirs []string, opt mergeOptions) error
+}
+
+var mergers = []merger{
+	{"sweep", sweep.StateFile, mergeSweeps},
+	{"hunt", hunt.ReportFile, mergeHunts},
+	{"test", suite.StateFile, mergeTests},
+}
+
+func merge(dirs []string, opt mergeOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
 		return err
@@ -42,13 +81,72 @@ func mergeSweeps(dirs []string, opt mergeOptions) error {
 	if opt.out == "" {
 		return &usageError{errors.New("--out is missing: name the output directory")}
 	}
+	found, most, empty := make([][]string, len(mergers)), 0, dirs
+	for i, m := range mergers {
+		var none []string
+		if found[i], none, err = shard.Find(dirs, m.file); err != nil {
+			return &usageError{err}
+		}
+		empty = slices.DeleteFunc(none, func(dir string) bool { return !slices.Contains(empty, dir) })
+		if at := slices.IndexFunc(found[i], sameDir(opt.out)); at >= 0 && m.command != "sweep" {
+			if slices.ContainsFunc(dirs, sameDir(opt.out)) {
+				return &usageError{fmt.Errorf("--out %s is one of the shards: name another directory", opt.out)}
+			}
+			found[i] = slices.Delete(found[i], at, at+1) // the result of an earlier merge
+		}
+		if len(found[i]) > len(found[most]) {
+			most = i
+		}
+	}
+	if len(empty) > 0 || len(found[most]) == 0 {
+		return &usageError{fmt.Errorf("%s: not a sweep, hunt, crashtest or test: neither it nor a subdirectory "+
+			"is the --out directory of one", slices.Concat(empty, dirs)[0])}
+	}
+	for i, m := range mergers {
+		if i != most && len(found[i]) > 0 {
+			o.notes(fmt.Sprintf("skipped %s: a %s, not a %s", strings.Join(found[i], ", "), m.command, mergers[most].command))
+		}
+	}
+	return mergers[most].merge(o, found[most], opt)
+}
+
+// sameDir returns a test for paths that lead to dir.
+func sameDir(dir string) func(string) bool {
+	want, err := os.Stat(dir)
+	return func(path string) bool {
+		have, missing := os.Stat(filepath.Clean(path))
+		return err == nil && missing == nil && os.SameFile(want, have)
+	}
+}
+
+// notes prints warnings.
+func (o *output) notes(lines ...string) {
+	for _, line := range lines {
+		fmt.Fprintln(o.talk, "brownout:", escape.Line(line))
+	}
+}
+
+// gather reads shards, names those that are skipped or missing, and creates the output directory.
+func gather[T any](
+	o *output, dirs []string, out string, read func(string) (T, shard.Identity, error),
+) (shard.Set[T], error) {
+	set, err := shard.Gather(dirs, read)
+	if err == nil {
+		err = os.MkdirAll(out, 0o755)
+	}
+	if err != nil {
+		return set, &usageError{err}
+	}
+	o.notes(slices.Concat(set.Skipped, set.Missing)...)
+	return set, nil
+}
+
+func mergeSweeps(o *output, dirs []string, opt mergeOptions) error {
 	d, trials, notes, err := sweep.Merge(dirs)
 	if err != nil {
 		return &usageError{err}
 	}
-	for _, n := range notes {
-		fmt.Fprintln(o.talk, "brownout:", escape.Line(n))
-	}
+	o.notes(notes...)
 	d.Metric.Relative = d.Metric.Relative || opt.relative
 	how, err := d.Mixed(trials)
 	if err != nil {
@@ -58,4 +156,40 @@ func mergeSweeps(dirs []string, opt mergeOptions) error {
 		fmt.Fprintln(o.talk, how)
 	}
 	return concludeSweep(o, d, trials, opt.out)
+}
+
+func mergeHunts(o *output, dirs []string, opt mergeOptions) error {
+	set, err := gather(o, dirs, opt.out, hunt.Read)
+	if err != nil {
+		return err
+	}
+	r, err := hunt.Merge(set, opt.out)
+	if err != nil {
+		return err
+	}
+	return o.concludeSearch(r)
+}
+
+func mergeTests(o *output, dirs []string, opt mergeOptions) error {
+	set, err := gather(o, dirs, opt.out, suite.Read)
+	if err != nil {
+		return err
+	}
+	t := &tester{o: o, opt: testOptions{runOptions: runOptions{out: opt.out}}, out: o.out}
+	if o.json {
+		t.out = o.talk
+	}
+	all, took := suite.Merge(set), time.Duration(0)
+	for _, one := range all {
+		t.width, took = max(t.width, len(one.Scenario)), took+one.Took
+	}
+	for _, one := range all {
+		fmt.Fprint(t.out, line(one, t.width))
+		if o.json && one.Result.Schema != "" {
+			if err := o.print(one.Result); err != nil {
+				return err
+			}
+		}
+	}
+	return t.conclude(all, 0, took)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,7 +53,7 @@ Exit code: 3 if a run found a violation, 4 if a setting has no valid trial, 0 ot
 	f.IntVar(&opt.maxRuns, "max-runs", 1000, "maximum number of runs; a larger sweep is rejected")
 	f.BoolVar(&opt.busy, "busy-host", false,
 		"keep trials during which other processes used more than 30 % of the host's CPUs")
-	f.StringVar(&opt.shard, "shard", "", "shard to run, such as 2/4 (default: from the job scheduler's environment)")
+	shardFlag(cmd, &opt.shard)
 	return cmd
 }
 
@@ -61,9 +62,9 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	if err != nil {
 		return err
 	}
-	shard, err := sweep.ShardOf(opt.shard, os.Getenv)
+	shard, err := shardOf(opt.shard)
 	if err != nil {
-		return &usageError{err}
+		return err
 	}
 	sw, err := scenarios.LoadSweepUpTo(file, opt.set, opt.maxRuns)
 	if err != nil {
@@ -73,13 +74,7 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	if err != nil {
 		return &usageError{err}
 	}
-	dir := opt.out
-	if dir == "" {
-		dir = filepath.Join("sweeps", sw.Name)
-		if shard.Of > 1 {
-			dir = fmt.Sprintf("%s-%dof%d", dir, shard.I, shard.Of)
-		}
-	}
+	dir := cmp.Or(opt.out, shard.Dir(filepath.Join("sweeps", sw.Name)))
 	if opt.dryRun && o.json {
 		return o.print(d.Outline(nil))
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/campaign/shard"
 	"brownout/internal/campaign/suite"
 	"brownout/internal/escape"
 	"brownout/internal/report/text"
@@ -34,6 +35,7 @@ type testOptions struct {
 	retries   int
 	verbose   bool
 	github    bool
+	shard     string
 }
 
 func testCommand() *cobra.Command {
@@ -51,7 +53,8 @@ Each run prints one line: ok, FAIL (an expectation was missed), VIOLATION (of
 consistency or durability) or ??? (inconclusive or not run). The exit code is
 that of the worst run.`,
 		Example: `  sudo brownout test ./... -run 'leader$' -count 3 -failfast
-  sudo brownout test 'net-*' -shuffle on -junit junit.xml`,
+  sudo brownout test 'net-*' -shuffle on -junit junit.xml
+  sudo brownout test ./... --shard 2/4 --out shard-2`,
 		Args: usageArgs(cobra.ArbitraryArgs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opt.given(cmd)
@@ -75,6 +78,7 @@ that of the worst run.`,
 		"write GitHub annotations and a step summary (default: on in GitHub Actions)")
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json (each run's result)")
 	f.StringVar(&opt.out, "out", "", "directory for the runs and the combined reports (default: runs)")
+	shardFlag(cmd, &opt.shard)
 	overrideFlags(cmd, &opt.runOptions)
 	return cmd
 }
@@ -112,6 +116,15 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	if err != nil {
 		return err
 	}
+	part, err := shardOf(opt.shard)
+	if err != nil {
+		return err
+	}
+	id, total := identityOf(all, part), len(all)
+	if part.Of > 1 {
+		all, opt.out = runsOf(all, part), cmp.Or(opt.out, part.Dir(run.StoreDir))
+		fmt.Fprintf(o.talk, "shard %s: %d of %d runs, output in %s\n", part, len(all), total, opt.out)
+	}
 	for _, folder := range []string{opt.out, filepath.Dir(opt.junit)} { // now, and not when the runs are done
 		if folder != "" {
 			if err := os.MkdirAll(folder, 0o755); err != nil {
@@ -141,8 +154,35 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 		t.width = max(t.width, len(l.plan.Scenario))
 	}
 	began := time.Now()
+	if opt.out != "" { // a shard that is killed must not look complete
+		if err := suite.Save(opt.out, id, nil, len(all)); err != nil {
+			return &usageError{err}
+		}
+	}
 	done, missing := runAll(t.ctx, all, opt.runOptions, true, t.begin, t.ended)
+	if opt.out != "" {
+		t.unsaved = suite.Save(opt.out, id, done, missing)
+	}
 	return t.conclude(done, missing, time.Since(began))
+}
+
+// identityOf identifies a suite by its scenarios, in their order before -shuffle.
+func identityOf(all []loaded, part shard.Shard) shard.Identity {
+	var inputs []any
+	for _, l := range all {
+		inputs = append(inputs, l.plan.Scenario, string(l.source))
+	}
+	return shard.Identity{Name: "test", Hash: shard.Hash(inputs...), Version: version, Shard: part}
+}
+
+// runsOf returns the runs of a shard.
+func runsOf(all []loaded, part shard.Shard) (own []loaded) {
+	for i, l := range all {
+		if part.Has(i) {
+			own = append(own, l)
+		}
+	}
+	return own
 }
 
 // choose loads the scenarios that are to run, in their order, each as often as it is to.
@@ -210,6 +250,7 @@ type tester struct {
 	width   int       // of the longest name
 	place   int       // of the run that goes on
 	retried int       // how often it was done again
+	unsaved error     // why the state for brownout merge was not written
 }
 
 func (t *tester) begin(now job) runner.Options {
@@ -296,7 +337,7 @@ func (t *tester) conclude(done []text.Outcome, missing int, took time.Duration) 
 	if s, ok := errors.AsType[*silent](err); ok {
 		code = s.code
 	}
-	text := text.Count(done)
+	text := strings.TrimSuffix(text.Count(done), ": ") // a shard may have no runs
 	if missing > 0 {
 		text += fmt.Sprintf("; not started: %d", missing)
 	}
@@ -310,7 +351,7 @@ func (t *tester) conclude(done []text.Outcome, missing int, took time.Duration) 
 
 // reports writes what is asked for about all runs together.
 func (t *tester) reports(done []text.Outcome) error {
-	var errs []error
+	errs := []error{t.unsaved}
 	if t.opt.out != "" {
 		errs = append(errs, text.Folder(t.opt.out, done))
 	}

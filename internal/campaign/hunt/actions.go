@@ -96,9 +96,6 @@ func (t *Tally) addActions(events []run.Event) {
 		if e.Type != run.ActionEnded {
 			continue
 		}
-		if t.Actions == nil {
-			t.Actions = map[string]ActionCount{}
-		}
 		c := t.Actions[e.Kind]
 		if c.Run++; e.Bit == run.BitYes {
 			c.Verified++

@@ -31,7 +31,7 @@ type Met struct {
 
 // NewTally returns an empty tally.
 func NewTally() *Tally {
-	t := &Tally{Played: Coverage{}, Reached: Coverage{}}
+	t := &Tally{Played: Coverage{}, Reached: Coverage{}, Actions: map[string]ActionCount{}}
 	for _, m := range moments {
 		t.Moments = append(t.Moments, Met{Moment: m.name})
 	}

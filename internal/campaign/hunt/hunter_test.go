@@ -87,7 +87,7 @@ func TestHunter(t *testing.T) {
 		},
 		{
 			"runs that cannot be judged", func(Round) (run.Result, []run.Event, error) { return run.Result{Why: "no record"}, nil, nil },
-			run.Inconclusive, maxUnjudged, "hunt.json run-1 run-2 run-3", "no record",
+			run.Inconclusive, MaxUnjudged, "hunt.json run-1 run-2 run-3", "no record",
 		},
 		{
 			"a disk that fills while a plan is made smaller", func(r Round) (run.Result, []run.Event, error) {
@@ -101,11 +101,7 @@ func TestHunter(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				h := Hunter{
-					Options: Options{Dir: t.TempDir(), For: 10 * time.Minute, Shrink: 10 * time.Minute, Tries: 3, Jobs: 2},
-					Testbed: tt.bed, Generator: NewGenerator(1, 3, anything), Like: Case{Nodes: 3},
-					Log: func(time.Duration, string) {},
-				}
+				h := hunterOn(tt.bed, t.TempDir())
 				r, stopped := h.Run(t.Context())
 				var text strings.Builder
 				r.WriteText(&text)
@@ -123,4 +119,11 @@ func TestHunter(t *testing.T) {
 			})
 		})
 	}
+}
+
+func hunterOn(bed Testbed, dir string) *Hunter {
+	return &Hunter{Generator: NewGenerator(1, 3, anything), Lab: Lab{
+		Options: Options{Dir: dir, For: 10 * time.Minute, Shrink: 10 * time.Minute, Tries: 3, Jobs: 2},
+		Command: "hunt", Testbed: bed, Like: Case{Nodes: 3}, Log: func(time.Duration, string) {},
+	}}
 }

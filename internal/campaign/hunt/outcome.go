@@ -36,7 +36,15 @@ type Outcome struct {
 	EndedEarly string // why a run without a violation stopped injecting plans
 }
 
-func (o Outcome) known() bool { return o.Kept || o.Stuck || o.Broken != "" }
+// Known reports whether the run has a verdict.
+func (o Outcome) Known() bool { return o.Kept || o.Stuck || o.Broken != "" }
+
+// Finding returns the violation of the run in dir, found after some search time and a number of plans.
+func (o Outcome) Finding(dir string, after time.Duration, plans int) Finding {
+	return Finding{
+		Property: o.Broken, Kind: o.Kind, Why: o.Why, Run: dir, Guarantee: o.Guarantee, After: int64(after), Plans: plans,
+	}
+}
 
 // atEnd is the time of what shows only when a run is over.
 const atEnd = math.MaxInt64

@@ -86,13 +86,13 @@ func checkModel(c Case, strict Rate, fails Fails) (*ModelCheck, error) {
 }
 
 // checkModelOfRun is [checkModel] for a finding that is not shrunk: it repeats the plans as they were run.
-func (h *Hunter) checkModelOfRun(ctx context.Context, s Session, f *Finding) error {
-	c, tries := s.last(len(s.Plans)), 0
+func (l *Lab) checkModelOfRun(ctx context.Context, c Case, f *Finding) error {
+	tries := 0
 	if !slices.ContainsFunc(c.Faults, Fault.strict) {
 		return nil
 	}
-	h.logf("reproducing with both power-loss models")
-	fails := h.fails(ctx, f, max(h.Jobs, 1), &tries)
+	l.Logf("reproducing with both power-loss models")
+	fails := l.fails(ctx, f, max(l.Jobs, 1), &tries)
 	strict, err := Measure(c, triesEach, fails)
 	if err == nil {
 		f.Model, err = checkModel(c, strict, fails)

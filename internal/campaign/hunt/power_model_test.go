@@ -33,11 +33,11 @@ func TestAFindingIsRepeatedWithTheDefaultModel(t *testing.T) {
 						}
 						return sound, nil, nil
 					})
-					h := Hunter{
+					h := Hunter{Generator: NewGenerator(1, 3, anything), Lab: Lab{
 						Options: Options{Dir: t.TempDir(), For: 10 * time.Minute, Shrink: shrink, Tries: 3, Jobs: 2},
-						Testbed: bed, Generator: NewGenerator(1, 3, anything), Like: Case{Nodes: 3},
+						Testbed: bed, Like: Case{Nodes: 3},
 						Log: func(time.Duration, string) {},
-					}
+					}}
 					h.Generator.NoStrictNames = tt.noStrict
 					r, err := h.Run(t.Context())
 					var text strings.Builder

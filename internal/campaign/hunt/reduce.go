@@ -24,32 +24,32 @@ var errShrunkEnough = errors.New("shrinking timed out")
 
 // reduce repeats what was found, and writes the smallest scenario that still shows it. After an
 // error that is the smallest so far.
-func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
-	within, cancel := context.WithTimeoutCause(ctx, h.Shrink, errShrunkEnough)
+func (l *Lab) reduce(ctx context.Context, suspects []Case, f *Finding, name string) error {
+	within, cancel := context.WithTimeoutCause(ctx, l.Shrink, errShrunkEnough)
 	defer cancel()
 	tries := 0
-	jobs := max(h.Jobs, 1)
-	timed := h.fails(within, f, jobs, &tries)
-	alone := h.fails(ctx, f, 1, &tries) // the rate in the file is that of a run that has the host for itself
+	jobs := max(l.Jobs, 1)
+	timed := l.fails(within, f, jobs, &tries)
+	alone := l.fails(ctx, f, 1, &tries) // the rate in the file is that of a run that has the host for itself
 
-	c, rate, err := Reproduce(s.Suspects(), triesEach, timed)
+	c, rate, err := Reproduce(suspects, triesEach, timed)
 	if rate.Hits == 0 {
 		if err != nil && !errors.Is(err, errShrunkEnough) {
 			return err
 		}
 		f.Shrunk = fmt.Sprintf("not reproduced in %d attempts, so the plan was not shrunk; see the saved run", tries)
-		h.logf("%s", f.Shrunk)
+		l.Logf("%s", f.Shrunk)
 		if slices.ContainsFunc(c.Faults, Fault.strict) {
 			f.Model = &ModelCheck{Needs: "unknown", Synced: Count{Tries: rate.N}}
 		}
 		return nil
 	}
-	h.logf("reproduced in %s; shrinking", rate)
+	l.Logf("reproduced in %s; shrinking", rate)
 	all, err := Shrink(c, Still(rate, timed))
 	cutShort := errors.Is(err, errShrunkEnough)
 	c, rate = all[len(all)-1], Rate{}
 	if err == nil || cutShort {
-		c, rate, err = Confirm(all, h.Tries, alone)
+		c, rate, err = Confirm(all, l.Tries, alone)
 	}
 	f.Failed, f.Tries = rate.Hits, rate.N
 	faults, actions := split(c.Faults)
@@ -60,12 +60,12 @@ func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
 		f.Shrunk += "; a longer --shrink may reduce it further"
 	}
 	if err == nil {
-		f.Model, err = checkModel(c, rate, h.fails(ctx, f, jobs, &tries))
+		f.Model, err = checkModel(c, rate, l.fails(ctx, f, jobs, &tries))
 	}
 	if err == nil && len(c.Faults) > 0 {
-		f.Curve, err = Curve(c, rate, h.Tries, h.fails(ctx, f, min(jobs, h.Tries), &tries))
+		f.Curve, err = Curve(c, rate, l.Tries, l.fails(ctx, f, min(jobs, l.Tries), &tries))
 	}
-	if werr := h.writeFinding(c, f); werr != nil {
+	if werr := l.writeFinding(c, f, name); werr != nil {
 		return werr
 	}
 	return err
@@ -73,15 +73,15 @@ func (h *Hunter) reduce(ctx context.Context, s Session, f *Finding) error {
 
 // fails returns what tries whether a case fails like a finding, until ctx ends, and counts its runs. A case
 // is nearly always tried several times in a row, so it makes so many runs at once and tells of one at a time.
-func (h *Hunter) fails(ctx context.Context, f *Finding, jobs int, tries *int) Fails {
+func (l *Lab) fails(ctx context.Context, f *Finding, jobs int, tries *int) Fails {
 	var of []string // the case, as overrides
 	var pending []bool
 	return func(c Case) (broke bool, err error) {
 		if len(pending) == 0 || !slices.Equal(of, c.Set(nil)) {
-			if _, err := h.Testbed.Source(c); err != nil {
+			if _, err := l.Testbed.Source(c); err != nil {
 				return false, nil // some settings need others
 			}
-			if pending, err = h.try(ctx, c, f, jobs, fmt.Sprint("attempt ", *tries+1)); err != nil {
+			if pending, err = l.try(ctx, c, f, jobs, fmt.Sprint("attempt ", *tries+1)); err != nil {
 				return false, err
 			}
 			of, *tries = c.Set(nil), *tries+jobs
@@ -92,26 +92,26 @@ func (h *Hunter) fails(ctx context.Context, f *Finding, jobs int, tries *int) Fa
 }
 
 // try makes so many runs of a case at once, and says of each whether it failed like a finding.
-func (h *Hunter) try(ctx context.Context, c Case, f *Finding, jobs int, label string) ([]bool, error) {
+func (l *Lab) try(ctx context.Context, c Case, f *Finding, jobs int, label string) ([]bool, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 	broke := make([]bool, jobs)
 	var all errgroup.Group
 	for i := range jobs {
-		r := Round{Case: c, Seed: fileSeed, Dir: filepath.Join(h.Dir, fmt.Sprint("try-", i+1)), Again: true}
+		r := Round{Case: c, Seed: fileSeed, Dir: filepath.Join(l.Dir, fmt.Sprint("try-", i+1)), Again: true}
 		if i == 0 {
 			r.Label = label
 		}
 		all.Go(func() error {
 			for n := 1; ; n++ { // a run that could not be judged says nothing of the case
-				o, err := h.play(ctx, r)
+				o, err := l.Play(ctx, r)
 				broke[i] = o.Broken == f.Property && (o.Kind == f.Kind || f.Property == Safety) // one bug shows as many kinds of wrong answers
-				if err := errors.Join(err, os.RemoveAll(r.Dir)); err != nil || o.known() || ctx.Err() != nil {
+				if err := errors.Join(err, os.RemoveAll(r.Dir)); err != nil || o.Known() || ctx.Err() != nil {
 					return err
 				}
-				if n == maxUnjudged {
-					return errUnjudged(o.Why)
+				if n == MaxUnjudged {
+					return ErrUnjudged(o.Why)
 				}
 			}
 		})
@@ -122,16 +122,15 @@ func (h *Hunter) try(ctx context.Context, c Case, f *Finding, jobs int, label st
 	return broke, nil
 }
 
-func (h *Hunter) writeFinding(c Case, f *Finding) (err error) {
-	name := fmt.Sprintf("found-%d", len(h.report.Found))
-	comment := Comment(f.Kind, f.rate(), f.Curve)
+func (l *Lab) writeFinding(c Case, f *Finding, name string) (err error) {
+	comment := Comment(l.Command, f.Kind, f.rate(), f.Curve)
 	if f.Model != nil {
 		comment += "\nModel: " + f.Model.String() + "."
 	}
-	if f.File, err = h.write(c, name, fileSeed, comment); err != nil {
+	if f.File, err = l.Write(c, name, fileSeed, comment); err != nil {
 		return err
 	}
-	h.logf("%s: %s", f.File, f.howOften())
+	l.Logf("%s: %s", f.File, f.howOften())
 	if len(f.Curve) == 0 {
 		return nil
 	}

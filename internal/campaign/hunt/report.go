@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/campaign/shard"
 	"brownout/internal/escape"
 	"brownout/internal/quantity"
 	"brownout/internal/report/plot"
@@ -21,20 +22,46 @@ const ReportFile = "hunt.json"
 
 // A Report holds a hunt's coverage and findings.
 type Report struct {
-	Seed     uint64     `json:"seed"`
-	Took     int64      `json:"took_ns"` // time limit, not counting reproducing and shrinking
-	Runs     int        `json:"runs"`
-	Plans    int        `json:"plans"`    // plans in runs with a verdict
-	Compared int        `json:"compared"` // plans after which all replicas were found equal
+	Campaign shard.Identity `json:"campaign,omitzero"`
+	Seed     uint64         `json:"seed"`
+	Took     int64          `json:"took_ns"` // search time, not counting reproducing and shrinking
+	Runs     int            `json:"runs"`
+	Plans    int            `json:"plans"`    // plans in runs with a verdict
+	Compared int            `json:"compared"` // plans after which all replicas were found equal
+	Findings
+	Moments []Met  `json:"moments"`
+	Cells   int    `json:"combinations"`
+	Never   []Cell `json:"never"` // cells that were not run or missed their moment
+
+	Covered []CellCount            `json:"covered,omitempty"`
+	Actions map[string]ActionCount `json:"actions,omitempty"` // by kind
+}
+
+// Findings are the runs of a search that did not pass.
+type Findings struct {
 	Found    []Finding  `json:"found"`
 	Stuck    []Stuck    `json:"stuck"`
 	Unjudged []Unjudged `json:"unjudged"`
-	Moments  []Met      `json:"moments"`
-	Cells    int        `json:"combinations"`
-	Never    []Cell     `json:"never"` // cells that were not run or missed their moment
-	Stopped  string     `json:"stopped,omitempty"`
+	Stopped  string     `json:"stopped,omitempty"` // why the search ended early, or which shards are missing
+}
 
-	Actions map[string]ActionCount `json:"actions,omitempty"` // by kind
+// Resume prepares the findings for a search that starts or continues. Empty lists are [] in JSON.
+func (f *Findings) Resume() {
+	*f = Findings{
+		Found: append([]Finding{}, f.Found...), Stuck: append([]Stuck{}, f.Stuck...),
+		Unjudged: append([]Unjudged{}, f.Unjudged...),
+	}
+}
+
+// Add adds the violation of a run of c, unless one of its kind is known.
+func (f *Findings) Add(found Finding, c Case) (added bool) {
+	// A finding that needs the strict model does not stand for one of its kind without that model.
+	strict := slices.ContainsFunc(c.Faults, Fault.strict)
+	if slices.ContainsFunc(f.Found, func(o Finding) bool { return o.Kind == found.Kind && (strict || !o.needsStrict()) }) {
+		return false
+	}
+	f.Found = append(f.Found, found)
+	return true
 }
 
 // A Finding is a violation and the minimal plan that reproduces it.
@@ -81,13 +108,16 @@ type Unjudged struct {
 }
 
 // Verdict returns a pass only if some run had no violation and the store recovered from every survivable plan.
-func (r Report) Verdict() run.Verdict {
+func (r Report) Verdict() run.Verdict { return r.VerdictOf(r.Runs, r.Plans) }
+
+// VerdictOf returns the verdict of a search with so many runs and tested plans.
+func (f Findings) VerdictOf(runs, plans int) run.Verdict {
 	switch {
-	case len(r.Found) > 0:
+	case len(f.Found) > 0:
 		return run.Violation
-	case slices.ContainsFunc(r.Stuck, func(s Stuck) bool { return s.Survivable }):
+	case slices.ContainsFunc(f.Stuck, func(s Stuck) bool { return s.Survivable }):
 		return run.Fail
-	case r.Stopped != "", r.Plans == 0, r.Runs == len(r.Stuck)+len(r.Unjudged):
+	case f.Stopped != "", plans == 0, runs == len(f.Stuck)+len(f.Unjudged):
 		return run.Inconclusive
 	}
 	return run.Pass
@@ -114,16 +144,27 @@ func stateName(moment string) string { return strings.Replace(moment, "calm", "s
 // maxNever is how many combinations that were never reached the text names.
 const maxNever = 5
 
-// WriteText prints the report as text.
-func (r Report) WriteText(w io.Writer) {
-	line := func(head, format string, a ...any) {
+// A Printer prints the lines of a text report, each after a heading that may be empty.
+type Printer func(head, format string, a ...any)
+
+// NewPrinter returns a printer to w.
+func NewPrinter(w io.Writer) Printer {
+	return func(head, format string, a ...any) {
 		fmt.Fprintf(w, "%-10s %s\n", head, escape.Line(fmt.Sprintf(format, a...)))
 	}
-	first := func(i int, head string) string { return []string{head, ""}[min(i, 1)] }
-	seconds := func(ns int64) string { return quantity.Duration(time.Duration(ns).Round(time.Second)) }
+}
 
+// First returns the heading of a list's line i: only the first has one.
+func First(i int, head string) string { return []string{head, ""}[min(i, 1)] }
+
+// Seconds formats a search time.
+func Seconds(ns int64) string { return quantity.Duration(time.Duration(ns).Round(time.Second)) }
+
+// WriteText prints the report as text.
+func (r Report) WriteText(w io.Writer) {
+	line := NewPrinter(w)
 	line("Tested", "%d plans on %d clusters in %s (%.0f per hour)",
-		r.Plans, r.Runs, seconds(r.Took), float64(r.Plans)/time.Duration(r.Took).Hours())
+		r.Plans, r.Runs, Seconds(r.Took), float64(r.Plans)/time.Duration(r.Took).Hours())
 	if r.Compared > 0 {
 		line("", "replicas were compared after %d of them", r.Compared)
 	}
@@ -139,31 +180,39 @@ func (r Report) WriteText(w io.Writer) {
 		}
 	}
 	for i, kind := range slices.Sorted(maps.Keys(r.Actions)) {
-		line(first(i, "Actions"), "%-17s %d of %d verified", kind, r.Actions[kind].Verified, r.Actions[kind].Run)
+		line(First(i, "Actions"), "%-17s %d of %d verified", kind, r.Actions[kind].Verified, r.Actions[kind].Run)
 	}
 	if len(r.Never) <= maxNever {
 		for i, c := range r.Never {
-			line(first(i, "Missed"), "%s, %s, %s", c.Family, c.Role, stateName(c.Moment))
+			line(First(i, "Missed"), "%s, %s, %s", c.Family, c.Role, stateName(c.Moment))
 		}
 	} else if r.Runs > 0 {
 		line("Missed", "%d combinations, listed in %s", len(r.Never), ReportFile)
 	}
-	for i, u := range r.Unjudged {
-		line(first(i, "No verdict"), "%s: %s", u.Run, u.Why)
+	r.Print(line, "plans")
+}
+
+// Print prints the findings. unit names what [Finding.Plans] counts.
+func (f Findings) Print(line Printer, unit string) {
+	if f.Stopped != "" {
+		line("Incomplete", "%s", f.Stopped)
 	}
-	for _, s := range r.Stuck {
+	for i, u := range f.Unjudged {
+		line(First(i, "No verdict"), "%s: %s", u.Run, u.Why)
+	}
+	for _, s := range f.Stuck {
 		line("Stuck", "%s", s.Why)
 		line("", "logs: %s, plan: %s", filepath.Join(s.Run, run.NodesDir), cmp.Or(s.File, s.Run))
 	}
-	if len(r.Found) == 0 {
+	if len(f.Found) == 0 {
 		line("Found", "no violation")
 	}
-	for i, f := range r.Found {
+	for i, f := range f.Found {
 		line(fmt.Sprint("Found ", i+1), "%s", f.Why)
 		if f.Guarantee.Text != "" {
 			line("Guarantee", "%s", f.Guarantee.Text)
 		}
-		line("", "after %s and %d plans, in %s", seconds(f.After), f.Plans, f.Run)
+		line("", "after %s and %d %s, in %s", Seconds(f.After), f.Plans, unit, f.Run)
 		if f.Shrunk != "" {
 			line("", "%s", f.Shrunk)
 		}
@@ -171,7 +220,7 @@ func (r Report) WriteText(w io.Writer) {
 			line("Model", "%s", f.Model)
 		}
 		for i, s := range f.Curve {
-			line(first(i, "Cut after"), "%-20s fails in %s", cmp.Or(s.Last, "no fault"), s.Ratio())
+			line(First(i, "Cut after"), "%-20s fails in %s", cmp.Or(s.Last, "no fault"), s.Ratio())
 		}
 		if f.File != "" {
 			line("Reproduce", "brownout run %s   (%s)", f.File, f.howOften())

@@ -170,10 +170,10 @@ func Confirm(cases []Case, tries int, fails Fails) (c Case, r Rate, err error) {
 }
 
 // Comment returns the header comment of a finding's scenario file, with its failure rates.
-func Comment(what string, r Rate, cut []Step) string {
-	text := fmt.Sprintf("Found by brownout hunt: %s\n\nFailure rate: %s.", what, r)
+func Comment(command, what string, r Rate, cut []Step) string {
+	text := fmt.Sprintf("Found by brownout %s: %s\n\nFailure rate: %s.", command, what, r)
 	if r.N == 0 {
-		text = fmt.Sprintf("Found by brownout hunt: %s\n\nThe hunt ended before it measured the failure rate.", what)
+		text = fmt.Sprintf("Found by brownout %s: %s\n\nThe failure rate was not measured.", command, what)
 	}
 	for _, s := range cut[:max(0, len(cut)-1)] {
 		text += fmt.Sprintf("\nCut after %s: fails in %d of %d.", cmp.Or(s.Last, "no fault"), s.Failed, s.Tries)

@@ -122,7 +122,7 @@ func TestFileIsTheScenario(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := s.File(source, Comment("stale read", Rate{Hits: 9, N: 10}, nil))
+	file := s.File(source, Comment("hunt", "stale read", Rate{Hits: 9, N: 10}, nil))
 	got, err := scenarios.Parse(file, want.File)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, file)

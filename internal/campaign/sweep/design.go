@@ -251,7 +251,7 @@ func (d *Design) open(before []Trial) (out []Setting) {
 	if d.Sweep.Search {
 		return d.searched(before)
 	}
-	least, most := d.Shard.share(d.Sweep.Repeats.Least), d.Shard.share(d.Sweep.Repeats.Most)
+	least, most := d.Shard.Share(d.Sweep.Repeats.Least), d.Shard.Share(d.Sweep.Repeats.Most)
 	for _, s := range d.settings {
 		t := tallyOf(s, before)
 		if t.unfit > d.Sweep.Retries || t.fit >= most || t.fit >= least && d.known(s, before) {
@@ -280,7 +280,7 @@ func (d *Design) Runs(done []Trial) (least, most int) {
 	count := func(repeats int) (n int) {
 		for _, s := range append(slices.Clone(d.settings), d.controls...) {
 			t := tallyOf(s, done)
-			n += max(0, d.Shard.share(repeats)-t.fit)
+			n += max(0, d.Shard.Share(repeats)-t.fit)
 		}
 		return n
 	}

@@ -236,29 +236,3 @@ func TestWhatIsWrongHasItsPlace(t *testing.T) {
 		})
 	}
 }
-
-func TestShardOf(t *testing.T) {
-	for _, tt := range []struct {
-		flag string
-		env  map[string]string
-		want Shard
-		err  string
-	}{
-		{"", nil, Shard{}, ""},
-		{"2/4", map[string]string{"CI_NODE_INDEX": "1", "CI_NODE_TOTAL": "9"}, Shard{2, 4}, ""},
-		{"1/1", nil, Shard{}, ""},
-		{"0/4", nil, Shard{}, "want a shard from 1"},
-		{"5/4", nil, Shard{}, "want a shard from 1"},
-		{"2", nil, Shard{}, "want a shard from 1"},
-		{"", map[string]string{"JOB_COMPLETION_INDEX": "0", "BROWNOUT_SHARDS": "4"}, Shard{1, 4}, ""},
-		{"", map[string]string{"JOB_COMPLETION_INDEX": "0"}, Shard{}, "BROWNOUT_SHARDS is not set"},
-		{"", map[string]string{"SLURM_ARRAY_TASK_ID": "13", "SLURM_ARRAY_TASK_COUNT": "4", "SLURM_ARRAY_TASK_MIN": "10"}, Shard{4, 4}, ""},
-		{"", map[string]string{"CI_NODE_INDEX": "2", "CI_NODE_TOTAL": "2"}, Shard{2, 2}, ""},
-		{"", map[string]string{"BROWNOUT_SHARD_INDEX": "2", "BROWNOUT_SHARDS": "3"}, Shard{3, 3}, ""},
-	} {
-		got, err := ShardOf(tt.flag, func(name string) string { return tt.env[name] })
-		if got != tt.want || (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) {
-			t.Errorf("%q, %v: %v, %v; want %v, %q", tt.flag, tt.env, got, err, tt.want, tt.err)
-		}
-	}
-}

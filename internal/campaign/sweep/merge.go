@@ -1,15 +1,13 @@
 package sweep
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/campaign/shard"
 	"brownout/internal/stats"
 )
 
@@ -19,29 +17,21 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	states := make([]State, len(found))
-	for i, dir := range found {
-		if states[i], err = readState(dir); err != nil {
-			return nil, nil, nil, err
-		}
+	set, err := shard.Gather(found, func(dir string) (State, shard.Identity, error) {
+		s, err := readState(dir)
+		return s, s.identity(), err
+	})
+	if err != nil {
+		return nil, nil, nil, err
 	}
-	wanted := commonest(states)
-	read := map[Shard]string{}
-	for i, dir := range found {
-		shard := states[i].Shard
-		why := states[i].apart(wanted)
-		if other, twice := read[shard]; why == "" && twice {
-			why = fmt.Sprintf("shard %s was already read from %s", shard, other)
-		}
-		if why != "" {
-			notes = append(notes, fmt.Sprintf("skipped %s: %s", dir, why))
-			continue
-		}
+	notes = set.Skipped
+	for _, part := range set.Parts {
+		dir := part.Dir
 		own, _, err := Load(dir)
 		if err != nil {
 			return nil, nil, nil, err
 		}
-		d, read[shard] = own, dir
+		d = own
 		some, err := Trials(dir)
 		if err != nil {
 			return nil, nil, nil, err
@@ -62,64 +52,17 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 		}
 		trials = append(trials, some...)
 	}
-	for i := range d.Shard.Of {
-		if _, ok := read[Shard{i + 1, d.Shard.Of}]; !ok {
-			notes = append(notes, fmt.Sprintf("shard %d of %d is missing", i+1, d.Shard.Of))
-		}
-	}
 	d.Shard = Shard{}
-	return d, trials, notes, nil
-}
-
-// apart says why a part does not belong to the sweep of another one; empty if it does.
-func (s State) apart(o State) string {
-	of := max(1, o.Shard.Of)
-	o.Shard = s.Shard
-	if why := s.differs(o); why != "" || max(1, s.Shard.Of) == of {
-		return why
-	}
-	return fmt.Sprintf("it is shard %s, but the others belong to a split into %d", s.Shard, of)
-}
-
-// commonest returns the first of the parts that most others belong to.
-func commonest(states []State) (best State) {
-	most := 0
-	for _, s := range states {
-		with := map[Shard]bool{}
-		for _, other := range states {
-			if other.apart(s) == "" {
-				with[other.Shard] = true
-			}
-		}
-		if len(with) > most {
-			best, most = s, len(with)
-		}
-	}
-	return best
+	return d, trials, append(notes, set.Missing...), nil
 }
 
 // parts returns the directories of sweeps among dirs and in them.
-func parts(dirs []string) (found []string, err error) {
-	for _, dir := range dirs {
-		if _, err := os.Stat(filepath.Join(dir, StateFile)); err == nil {
-			found = append(found, dir)
-			continue
-		}
-		below, err := filepath.Glob(filepath.Join(dir, "*", StateFile))
-		if err != nil {
-			return nil, err
-		}
-		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-			return nil, err
-		}
-		if len(below) == 0 {
-			return nil, fmt.Errorf("%s: not a sweep: no %s in it or in its subdirectories", dir, StateFile)
-		}
-		for _, file := range below {
-			found = append(found, filepath.Dir(file))
-		}
+func parts(dirs []string) ([]string, error) {
+	found, none, err := shard.Find(dirs, StateFile)
+	if len(none) > 0 {
+		return nil, fmt.Errorf("%s: not a sweep: no %s in it or in its subdirectories", none[0], StateFile)
 	}
-	return found, nil
+	return found, err
 }
 
 // RunDirs returns the run directories of the sweep in dir or of the sweeps below it, or none if there is no sweep.

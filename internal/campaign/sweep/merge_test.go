@@ -52,9 +52,9 @@ func TestMerge(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
-			part(t, dir, "1", tt.more, Shard{1, 2}, "a", 1)
-			part(t, dir, "2", tt.more, Shard{2, 2}, tt.second, tt.slower)
-			part(t, dir, "3", tt.more, Shard{2, 2}, "a", 1)
+			part(t, dir, "1", tt.more, Shard{I: 1, Of: 2}, "a", 1)
+			part(t, dir, "2", tt.more, Shard{I: 2, Of: 2}, tt.second, tt.slower)
+			part(t, dir, "3", tt.more, Shard{I: 2, Of: 2}, "a", 1)
 			part(t, dir, "4", doses+"repeats: 1\n", Shard{}, "a", 1)
 			d, trials, notes, err := Merge([]string{dir})
 			if err != nil || len(trials) != 16 {
@@ -74,8 +74,8 @@ func TestMerge(t *testing.T) {
 
 func TestMergeSaysWhatIsMissing(t *testing.T) {
 	dir := t.TempDir()
-	part(t, dir, "1", doses, Shard{1, 3}, "a", 1)
-	part(t, dir, "3", doses, Shard{3, 3}, "a", 1)
+	part(t, dir, "1", doses, Shard{I: 1, Of: 3}, "a", 1)
+	part(t, dir, "3", doses, Shard{I: 3, Of: 3}, "a", 1)
 	if _, _, notes, err := Merge([]string{filepath.Join(dir, "1"), filepath.Join(dir, "3")}); err != nil ||
 		strings.Join(notes, "") != "shard 2 of 3 is missing" {
 		t.Errorf("%q, %v", notes, err)
@@ -89,9 +89,9 @@ func TestMergeSaysWhatIsMissing(t *testing.T) {
 func TestMergeGoesByMostParts(t *testing.T) {
 	dir := t.TempDir()
 	part(t, dir, "1", doses+"repeats: 1\n", Shard{}, "a", 1)
-	part(t, dir, "2", doses, Shard{1, 3}, "a", 1)
-	part(t, dir, "3", doses, Shard{1, 2}, "a", 1)
-	part(t, dir, "4", doses, Shard{2, 2}, "a", 1)
+	part(t, dir, "2", doses, Shard{I: 1, Of: 3}, "a", 1)
+	part(t, dir, "3", doses, Shard{I: 1, Of: 2}, "a", 1)
+	part(t, dir, "4", doses, Shard{I: 2, Of: 2}, "a", 1)
 	_, _, notes, err := Merge([]string{dir})
 	want := "skipped 1: its file or its --set overrides differ\nskipped 2: it is shard 1/3, but the others belong to " +
 		"a split into 2"

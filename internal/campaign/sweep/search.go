@@ -15,7 +15,7 @@ const (
 // searched returns the settings that a search has to run next.
 func (d *Design) searched(before []Trial) (open []Setting) {
 	for i, c := range d.Curves(before) {
-		if d.Shard.Of > 1 && i%d.Shard.Of != d.Shard.I-1 {
+		if !d.Shard.Has(i) {
 			continue
 		}
 		if d.Map {

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/campaign/shard"
 	"brownout/internal/run"
 	"brownout/scenarios"
 )
@@ -27,6 +28,9 @@ const (
 
 // Schema is the version of sweep.json and of visits.json.
 const Schema = "brownout.sweep/1"
+
+// A Shard of a sweep has whole blocks (in a search, whole curves), since only trials on one host are comparable.
+type Shard = shard.Shard
 
 // A State identifies the sweep that a directory belongs to.
 type State struct {
@@ -51,7 +55,7 @@ func Open(dir string, want State, source []byte) (*Store, error) {
 	if err := os.MkdirAll(filepath.Join(dir, RunsDir), 0o755); err != nil {
 		return nil, err
 	}
-	lock, err := lockDir(dir)
+	lock, err := shard.Lock(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +65,7 @@ func Open(dir string, want State, source []byte) (*Store, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		err = errors.Join(replace(filepath.Join(dir, SourceFile), source), writeJSON(filepath.Join(dir, StateFile), want))
 	case err == nil:
-		if why := have.differs(want); why != "" {
+		if why := have.identity().Differs(want.identity()); why != "" {
 			err = fmt.Errorf("%s holds another sweep: %s; choose another directory with --out, or remove this one", dir, why)
 		}
 	}
@@ -75,19 +79,8 @@ func Open(dir string, want State, source []byte) (*Store, error) {
 // Close releases the directory's lock.
 func (s *Store) Close() { _ = s.lock.Close() }
 
-// differs says why the runs of two parts do not belong together; empty if they do.
-func (s State) differs(o State) string {
-	switch {
-	case s.Name != o.Name:
-		return fmt.Sprintf("it is %s, not %s", s.Name, o.Name)
-	case s.Hash != o.Hash:
-		return "its file or its --set overrides differ"
-	case s.Version != o.Version:
-		return fmt.Sprintf("it was run by brownout %s, not %s", s.Version, o.Version)
-	case s.Shard != o.Shard:
-		return fmt.Sprintf("it is shard %s, not %s", s.Shard, o.Shard)
-	}
-	return ""
+func (s State) identity() shard.Identity {
+	return shard.Identity{Name: s.Name, Hash: s.Hash, Version: s.Version, Shard: s.Shard}
 }
 
 func readState(dir string) (s State, err error) {

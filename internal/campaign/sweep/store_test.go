@@ -125,7 +125,7 @@ func TestADirectoryIsOfOneSweep(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(dir, state, nil); err == nil || !strings.Contains(err.Error(), "another sweep is running") {
+	if _, err := Open(dir, state, nil); err == nil || !strings.Contains(err.Error(), "another campaign is running") {
 		t.Errorf("opened twice: %v", err)
 	}
 	s.Close()
@@ -137,7 +137,7 @@ func TestADirectoryIsOfOneSweep(t *testing.T) {
 		{func(s *State) { s.Name = "b" }, "it is a, not b"},
 		{func(s *State) { s.Hash = "2" }, "its file or its --set overrides differ"},
 		{func(s *State) { s.Version = "v2" }, "run by brownout v1, not v2"},
-		{func(s *State) { s.Shard = Shard{2, 3} }, "it is shard 1/1, not 2/3"},
+		{func(s *State) { s.Shard = Shard{I: 2, Of: 3} }, "it is shard 1/1, not 2/3"},
 	} {
 		want := state
 		tt.change(&want)

@@ -1,6 +1,6 @@
 //go:build unix
 
-package sweep
+package shard
 
 import (
 	"fmt"
@@ -9,15 +9,15 @@ import (
 	"syscall"
 )
 
-// lockDir keeps a second sweep out of a directory until the file is closed or the process ends.
-func lockDir(dir string) (*os.File, error) {
+// Lock keeps a second campaign out of a directory until the file is closed or the process ends.
+func Lock(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, ".lock"), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
 		return nil, err
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		f.Close()
-		return nil, fmt.Errorf("%s: another sweep is running in this directory", dir)
+		return nil, fmt.Errorf("%s: another campaign is running in this directory", dir)
 	}
 	return f, nil
 }

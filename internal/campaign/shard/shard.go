@@ -1,4 +1,5 @@
-package sweep
+// Package shard splits a campaign (sweep, hunt, crashtest or test) among machines, and finds the shards to merge.
+package shard
 
 import (
 	"fmt"
@@ -6,8 +7,7 @@ import (
 	"strings"
 )
 
-// A Shard is the part of a sweep that one machine runs; the zero value is the whole sweep. It has whole blocks (in a
-// search, whole curves), since only trials on one host are comparable.
+// A Shard is the part of a campaign that one machine runs; the zero value is the whole campaign.
 type Shard struct {
 	I  int `json:"i,omitempty"` // index, from 1
 	Of int `json:"of,omitempty"`
@@ -15,8 +15,22 @@ type Shard struct {
 
 func (s Shard) String() string { return fmt.Sprintf("%d/%d", max(1, s.I), max(1, s.Of)) }
 
-// share is how many of so many runs are this part's.
-func (s Shard) share(runs int) int { return (runs + max(1, s.Of) - 1) / max(1, s.Of) }
+// Share returns the size of the largest shard of so many items.
+func (s Shard) Share(items int) int { return (items + max(1, s.Of) - 1) / max(1, s.Of) }
+
+// Has reports whether an item, counted from 0, belongs to the shard.
+func (s Shard) Has(item int) bool { return s.Of <= 1 || item%s.Of == s.I-1 }
+
+// Item returns the number in the whole campaign of the shard's nth item, both from 0.
+func (s Shard) Item(n int) int { return n*max(1, s.Of) + max(0, s.I-1) }
+
+// Dir returns the shard's variant of a campaign's default directory.
+func (s Shard) Dir(whole string) string {
+	if s.Of <= 1 {
+		return whole
+	}
+	return fmt.Sprintf("%s-%dof%d", whole, s.I, s.Of)
+}
 
 // engines say in their environment which part a job is, and of how many. Kubernetes does not
 // tell a job's pods their number, and GitHub tells only the workflow's file.
@@ -31,11 +45,11 @@ var engines = []struct {
 	{index: "BROWNOUT_SHARD_INDEX", count: "BROWNOUT_SHARDS"},                                      // any other
 }
 
-// ShardOf parses "2/4" or, if text is empty, reads the job scheduler's environment.
-func ShardOf(text string, env func(string) string) (Shard, error) {
+// Of parses "2/4" or, if text is empty, reads the job scheduler's environment.
+func Of(text string, env func(string) string) (Shard, error) {
 	if text != "" {
 		i, of, _ := strings.Cut(text, "/")
-		return shardOf("--shard "+text, i, of, 1)
+		return parse("--shard "+text, i, of, 1)
 	}
 	for _, e := range engines {
 		i, of := env(e.index), env(e.count)
@@ -44,18 +58,18 @@ func ShardOf(text string, env func(string) string) (Shard, error) {
 		}
 		if of == "" {
 			return Shard{}, fmt.Errorf("%s=%s, but %s is not set: set it to the number of shards, "+
-				"or use --shard 1/1 to run the whole sweep", e.index, i, e.count)
+				"or use --shard 1/1 to run all of it", e.index, i, e.count)
 		}
 		first := e.first
 		if e.least != "" {
 			first, _ = strconv.Atoi(env(e.least))
 		}
-		return shardOf(fmt.Sprintf("%s=%s, %s=%s", e.index, i, e.count, of), i, of, first)
+		return parse(fmt.Sprintf("%s=%s, %s=%s", e.index, i, e.count, of), i, of, first)
 	}
 	return Shard{}, nil
 }
 
-func shardOf(said, index, count string, first int) (Shard, error) {
+func parse(said, index, count string, first int) (Shard, error) {
 	i, e1 := strconv.Atoi(index)
 	of, e2 := strconv.Atoi(count)
 	i += 1 - first

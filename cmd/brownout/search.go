@@ -1,0 +1,200 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/shard"
+	"brownout/internal/run"
+	"brownout/internal/runner"
+	"brownout/internal/target"
+	"brownout/scenarios"
+)
+
+// searchOptions are the flags that hunt and crashtest share.
+type searchOptions struct {
+	hunt.Options
+	output  string
+	seed    uint64
+	seedSet bool
+	set     []string
+	target  string
+	nodes   int
+	shard   string
+	dryRun  bool
+	recover time.Duration
+
+	noStrictNames, noActions bool
+}
+
+// searchFlags adds the shared flags. The values in opt are the defaults.
+func searchFlags(cmd *cobra.Command, opt *searchOptions) {
+	f := cmd.Flags()
+	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
+	f.StringArrayVar(&opt.set, "set", nil, "override a scenario field: PATH=VALUE")
+	f.StringVar(&opt.target, "target", "", "target kind; overrides target.kind")
+	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
+	f.StringVar(&opt.Dir, "out", "", "output directory; an existing one is resumed (default "+cmd.Name()+"s/TIME)")
+	f.BoolVar(&opt.Collect, "collect", false, "continue after a violation and report each distinct one")
+	f.DurationVar(&opt.Shrink, "shrink", opt.Shrink, "time limit for shrinking a plan; 0 disables shrinking")
+	f.BoolVar(&opt.noStrictNames, "no-strict-names", false,
+		"inject power losses with the default model only, never with names: synced")
+	f.BoolVar(&opt.noActions, "no-actions", false, "inject faults only, without operator actions")
+	usual := hunt.MinRecover.String()
+	for _, d := range target.Defs {
+		if d.RecoverWithin > hunt.MinRecover {
+			usual += fmt.Sprintf(", %s %v", d.Kind.Name, d.RecoverWithin)
+		}
+	}
+	f.DurationVar(&opt.recover, "recover", 0, "recovery timeout after each plan (default "+usual+")")
+	f.IntVar(&opt.Tries, "tries", opt.Tries, "number of runs that measure the failure rate of the minimal plan")
+	f.IntVar(&opt.Jobs, "jobs", 3, "number of parallel runs while reproducing and shrinking")
+	shardFlag(cmd, &opt.shard)
+}
+
+// A search is a hunt or a crashtest that is ready to start.
+type search struct {
+	hunt.Lab
+	base *scenarios.Scenario
+	able func(kind string) bool // whether this host can inject a fault
+}
+
+// newSearch checks the flags and the scenario, and probes the host's faults.
+func newSearch(ctx context.Context, o *output, command, file string, opt searchOptions) (*search, error) {
+	if opt.Tries < 1 {
+		return nil, &usageError{fmt.Errorf("--tries %d: want more than 0", opt.Tries)}
+	}
+	if opt.Jobs < 1 {
+		return nil, &usageError{fmt.Errorf("--jobs %d: want more than 0", opt.Jobs)}
+	}
+	if opt.recover != 0 && opt.recover < hunt.MinRecover {
+		return nil, &usageError{fmt.Errorf("--recover %v: want at least %v", opt.recover, hunt.MinRecover)}
+	}
+	part, err := shardOf(opt.shard)
+	if err != nil {
+		return nil, err
+	}
+	if opt.target != "" {
+		opt.set = append(opt.set, "target.kind="+opt.target)
+	}
+	if opt.nodes > 0 {
+		opt.set = append(opt.set, fmt.Sprint("target.nodes=", opt.nodes))
+	}
+	base, source, err := scenarios.Load(file, opt.set)
+	if err != nil {
+		return nil, &usageError{err}
+	}
+	if base.Target.Compose != nil || base.Workload.Tool != nil {
+		return nil, &usageError{fmt.Errorf("%s: %s supports neither kind: compose nor workload.command; "+
+			"use kind: exec with a client, or write the faults into a scenario", file, command)}
+	}
+	s := &search{base: base, able: func(string) bool { return true }, Lab: hunt.Lab{
+		Options: opt.Options, Command: command, Testbed: huntTestbed{o, file, opt.set}, From: filepath.Dir(file),
+		Campaign: shard.Identity{Name: base.Name, Hash: shard.Hash(string(source)), Version: version, Shard: part},
+		Like: hunt.Case{
+			Nodes: base.Target.Nodes, Rate: int(base.Workload.Load.Rate),
+			Recover: cmp.Or(opt.recover, hunt.DefaultRecover(base.Target.Kind)),
+		},
+		Log: func(after time.Duration, line string) {
+			fmt.Fprintf(o.talk, "%8v  %s\n", after.Round(time.Second), line)
+		},
+	}}
+	if opt.seedSet {
+		s.Campaign.Seed = &opt.seed
+	}
+	s.Dir = cmp.Or(s.Dir, part.Dir(filepath.Join(command+"s", time.Now().UTC().Format("2006-01-02T15-04-05"))))
+	if opt.dryRun {
+		return s, nil
+	}
+	if err := runner.NeedRoot(command); err != nil {
+		return nil, err
+	}
+	s.able, err = hostFaults(ctx)
+	return s, err
+}
+
+// valid reports whether the target accepts a timeline.
+func (s *search) valid(entries []hunt.Fault) bool {
+	c := s.Like
+	c.Before, c.Faults = time.Second, entries
+	_, err := s.Testbed.Source(c)
+	return err == nil
+}
+
+// can reports whether the host and the target support a fault.
+func (s *search) can(f hunt.Fault) bool { return s.able(f.Kind) && s.valid([]hunt.Fault{f}) }
+
+// printCase prints the scenario of a run, for --dry-run.
+func (s *search) printCase(o *output, c hunt.Case) error {
+	source, err := s.Testbed.Source(c)
+	if err == nil {
+		_, err = o.out.Write(source)
+	}
+	return err
+}
+
+// A searchReport is the result of a hunt or a crashtest.
+type searchReport interface {
+	Verdict() run.Verdict
+	WriteText(w io.Writer)
+}
+
+// execute locks the output directory, searches, and prints the report. search also returns its number of runs.
+func (s *search) execute(ctx context.Context, o *output, search func() (searchReport, int, error)) error {
+	if err := os.MkdirAll(s.Dir, 0o755); err != nil {
+		return &usageError{err}
+	}
+	lock, err := shard.Lock(s.Dir)
+	if err != nil {
+		return &usageError{err}
+	}
+	defer lock.Close()
+	r, runs, stopped := search()
+	if runs == 0 {
+		_ = os.Remove(lock.Name())
+		_ = os.Remove(s.Dir) // if nothing is in it
+		if errors.Is(stopped, errors.ErrUnsupported) {
+			return stopped
+		}
+	}
+	if stopped != nil {
+		fmt.Fprintf(o.talk, "brownout: the %s ended early: %v\n", s.Command, stopped)
+	}
+	err = o.concludeSearch(r)
+	if _, verdict := errors.AsType[*silent](err); ctx.Err() != nil && (err == nil || verdict) {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// concludeSearch prints a report, and returns its exit code as an error.
+func (o *output) concludeSearch(r searchReport) error {
+	if !o.json {
+		r.WriteText(o.out)
+	} else if err := o.print(r); err != nil {
+		return err
+	}
+	if v := r.Verdict(); v != run.Pass {
+		return &silent{v.ExitCode()}
+	}
+	return nil
+}
+
+// noteResumed prints what a resumed search has done before.
+func (s *search) noteResumed(o *output, runs int, before hunt.Findings) {
+	if runs > 0 {
+		fmt.Fprintf(o.talk, "resuming after run %d\n", runs)
+	}
+	if len(before.Found) > 0 && !s.Collect {
+		fmt.Fprintf(o.talk, "%s already has a finding; add --collect to continue\n", s.Dir)
+	}
+}

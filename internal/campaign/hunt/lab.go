@@ -1,0 +1,158 @@
+package hunt
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"brownout/internal/campaign/shard"
+	"brownout/internal/escape"
+	"brownout/internal/run"
+)
+
+// A Testbed runs cases.
+type Testbed interface {
+	// Source returns the scenario of a case with more overrides.
+	Source(c Case, more ...string) ([]byte, error)
+	// Run is safe for concurrent use. A result without a verdict has only Why; an error ends the search.
+	Run(ctx context.Context, r Round) (run.Result, error)
+}
+
+// A Round is one run that a search requests.
+type Round struct {
+	Case
+	Seed        uint64
+	Dir         string
+	Label       string          // label of the progress line; "" hides it
+	Again       bool            // whether the run reproduces a finding
+	Checkpoints []time.Duration // times at which the store must have recovered, with equal replicas
+}
+
+// Options holds a search's limits and output directory.
+type Options struct {
+	Dir     string        // output directory
+	For     time.Duration // time limit of this invocation, not counting reproducing and shrinking
+	Collect bool          // whether to continue after a violation
+	Shrink  time.Duration // time limit for shrinking each finding; 0 disables shrinking
+	Tries   int           // number of runs that measure a failure rate
+	Jobs    int           // number of parallel runs while reproducing and shrinking
+}
+
+// A Lab runs the cases of a search (a hunt or a crashtest), and reproduces, shrinks and saves those that fail.
+type Lab struct {
+	Options
+	Command  string // name of the search in scenario files
+	Campaign shard.Identity
+	Testbed  Testbed
+	Like     Case   // node count, rate and recovery timeout of all runs
+	From     string // the scenario's directory, the base of its relative paths
+	Log      func(after time.Duration, line string)
+
+	began  time.Time
+	before time.Duration // search time of earlier invocations
+}
+
+// MaxUnjudged inconclusive runs in a row end a search: the next would end alike.
+const MaxUnjudged = 3
+
+// ErrUnjudged returns the error that ends a search after [MaxUnjudged] runs.
+func ErrUnjudged(why string) error {
+	return fmt.Errorf("%d consecutive runs were inconclusive; the last: %s", MaxUnjudged, why)
+}
+
+// Start starts the clock of a search that has already taken some time.
+func (l *Lab) Start(took time.Duration) { l.began, l.before = time.Now(), took }
+
+// Took returns the search time of all invocations.
+func (l *Lab) Took() time.Duration { return l.before + time.Since(l.began) }
+
+// Left returns the time until [Options.For] expires.
+func (l *Lab) Left() time.Duration { return l.For - time.Since(l.began) }
+
+// Logf prints a progress message.
+func (l *Lab) Logf(format string, a ...any) { l.Log(l.Took(), escape.Line(fmt.Sprintf(format, a...))) }
+
+// Round returns the search's run with a number, counted from 0.
+func (l *Lab) Round(c Case, seed uint64, number int) Round {
+	return Round{
+		Case: c, Seed: seed + uint64(number),
+		Dir: filepath.Join(l.Dir, fmt.Sprint("run-", number+1)), Label: fmt.Sprint("run ", number+1),
+	}
+}
+
+// Played is a round that has ended.
+type Played struct {
+	Outcome
+	Events []run.Event
+}
+
+// Play runs a round, in place of one that was killed in its directory.
+func (l *Lab) Play(ctx context.Context, r Round) (Played, error) {
+	if err := os.RemoveAll(r.Dir); err != nil {
+		return Played{}, err
+	}
+	res, err := l.Testbed.Run(ctx, r)
+	if err != nil || res.Verdict == "" {
+		return Played{Outcome: Outcome{Why: res.Why}}, err
+	}
+	events, err := run.ReadEvents(os.DirFS(r.Dir))
+	return Played{r.OutcomeOf(res, events), events}, err
+}
+
+// Examine reproduces and shrinks the last finding, off the search's clock. suspects are candidate reproductions, the
+// smallest first and the whole run last.
+func (l *Lab) Examine(ctx context.Context, suspects []Case, all *Findings) error {
+	paused := time.Now()
+	defer func() { l.began = l.began.Add(time.Since(paused)) }()
+	f := &all.Found[len(all.Found)-1]
+	var err error
+	if l.Shrink > 0 {
+		err = l.reduce(ctx, suspects, f, fmt.Sprint("found-", len(all.Found)))
+	} else {
+		err = l.checkModelOfRun(ctx, suspects[len(suspects)-1], f)
+	}
+	if errors.Is(err, context.Cause(ctx)) {
+		return nil
+	}
+	return err
+}
+
+// AddStuck records a store that did not recover, and writes its last faults as a scenario.
+func (l *Lab) AddStuck(all *Findings, st Stuck, last Case, seed uint64) (err error) {
+	st.File, err = l.Write(last, fmt.Sprint("stuck-", len(all.Stuck)+1), seed,
+		"The last plan of a "+l.Command+" before the store failed to recover. It was not reproduced.")
+	all.Stuck = append(all.Stuck, st)
+	l.Logf("the store did not recover: %s; logs: %s, plan: %s; continuing with a new cluster",
+		st.Why, filepath.Join(st.Run, run.NodesDir), cmp.Or(st.File, st.Run))
+	return err
+}
+
+// AddUnjudged records an inconclusive run.
+func (l *Lab) AddUnjudged(all *Findings, r Round, why string) {
+	all.Unjudged = append(all.Unjudged, Unjudged{Run: r.Dir, Why: why})
+	l.Logf("%s: inconclusive: %s; saved in %s", r.Label, why, r.Dir)
+}
+
+// Write saves a case as a scenario, and returns its path.
+func (l *Lab) Write(c Case, name string, seed uint64, comment string) (string, error) {
+	source, err := l.Testbed.Source(c, "name="+name, fmt.Sprintf("seed=%d", seed))
+	if err != nil {
+		return "", err
+	}
+	path := filepath.Join(l.Dir, name+".yaml")
+	if err := os.WriteFile(path, c.File(moved(source, l.From, l.Dir), comment), 0o644); err != nil {
+		return "", err
+	}
+	return path, nil
+}
+
+// Save writes a report into the output directory, so that a search that is killed can resume.
+func (l *Lab) Save(file string, report any) {
+	if err := run.WriteDocument(filepath.Join(l.Dir, file), report); err != nil {
+		l.Logf("%v", err) // the report is printed all the same
+	}
+}

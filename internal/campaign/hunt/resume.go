@@ -1,0 +1,171 @@
+package hunt
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"brownout/internal/campaign/shard"
+	"brownout/internal/run"
+)
+
+// A CellCount is the stored coverage of one cell.
+type CellCount struct {
+	Cell
+	Plans   int `json:"plans"`
+	Reached int `json:"reached"`
+}
+
+// Read returns the report in a hunt's directory, with paths that are valid from the working directory.
+func Read(dir string) (r Report, _ shard.Identity, err error) {
+	if err := run.ReadJSON(os.DirFS(dir), ReportFile, &r); err != nil {
+		return r, r.Campaign, fmt.Errorf("%s: %w", dir, err)
+	}
+	r.Findings.MoveTo(dir)
+	return r, r.Campaign, nil
+}
+
+// Resumable returns the report in dir, which is zero if there is none. It refuses the report of another campaign.
+func Resumable[T any](dir string, want shard.Identity, read func(string) (T, shard.Identity, error)) (T, error) {
+	r, have, err := read(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return r, nil
+	}
+	if have.Version = want.Version; have.Name == "" { // older versions did not store the scenario
+		have.Name, have.Hash = want.Name, want.Hash
+	}
+	if why := have.Differs(want); err == nil && why != "" {
+		err = fmt.Errorf("%s holds another campaign: %s; choose another directory with --out, or remove this one", dir, why)
+	}
+	return r, err
+}
+
+// tallyOf returns the coverage of a stored report. Older versions stored only the cells that were never reached.
+func tallyOf(r Report, cells []Cell) *Tally {
+	t := NewTally()
+	if r.Covered == nil && r.Plans > 0 {
+		for _, c := range cells {
+			if !slices.Contains(r.Never, c) {
+				r.Covered = append(r.Covered, CellCount{c, 1, 1})
+			}
+		}
+	}
+	t.add(r)
+	return t
+}
+
+// add adds the counts of a stored report.
+func (t *Tally) add(r Report) {
+	t.Plans, t.Compared = t.Plans+r.Plans, t.Compared+r.Compared
+	for _, c := range r.Covered {
+		t.Played[c.Cell] += c.Plans
+		t.Reached[c.Cell] += c.Reached
+	}
+	for _, m := range r.Moments {
+		if i := slices.IndexFunc(t.Moments, func(o Met) bool { return o.Moment == m.Moment }); i >= 0 {
+			sum := &t.Moments[i]
+			sum.Plans, sum.Met, sum.Known = sum.Plans+m.Plans, sum.Met+m.Met, sum.Known || m.Known
+		}
+	}
+	for kind, c := range r.Actions {
+		t.Actions[kind] = ActionCount{t.Actions[kind].Run + c.Run, t.Actions[kind].Verified + c.Verified}
+	}
+}
+
+// store writes the counts into a report.
+func (t *Tally) store(r *Report, cells []Cell) {
+	r.Plans, r.Compared, r.Actions = t.Plans, t.Compared, t.Actions
+	r.Moments, r.Cells, r.Never, r.Covered = t.Moments, len(cells), t.Never(cells), nil
+	for _, c := range cells {
+		if t.Played[c] > 0 {
+			r.Covered = append(r.Covered, CellCount{c, t.Played[c], t.Reached[c]})
+		}
+	}
+}
+
+// Merge returns the report of all shards, and copies their scenario files to dir.
+func Merge(set shard.Set[Report], dir string) (Report, error) {
+	first := set.Parts[0].State
+	all := Report{Campaign: first.Campaign, Seed: first.Seed}
+	all.Campaign.Shard = shard.Shard{}
+	t := NewTally()
+	var cells []Cell // hosts may support different faults
+	var parts []Findings
+	for _, p := range set.Parts {
+		r := p.State
+		t.add(r)
+		all.Took, all.Runs, parts = all.Took+r.Took, all.Runs+r.Runs, append(parts, r.Findings)
+		own := slices.Clone(r.Never)
+		for _, c := range r.Covered {
+			own = append(own, c.Cell)
+		}
+		for _, c := range own {
+			if !slices.Contains(cells, c) {
+				cells = append(cells, c)
+			}
+		}
+	}
+	t.store(&all, cells)
+	all.Cells = max(all.Cells, first.Cells) // older versions did not store the covered cells
+	var err error
+	if all.Findings, err = MergeFindings(parts, set.Missing, dir); err != nil {
+		return all, err
+	}
+	return all, run.WriteDocument(filepath.Join(dir, ReportFile), all)
+}
+
+// MoveTo points the paths into dir, where the campaign's directory is now. Paths outside of it stay.
+func (f *Findings) MoveTo(dir string) {
+	move := func(paths ...*string) {
+		for _, p := range paths {
+			now := filepath.Join(dir, filepath.Base(*p))
+			if _, err := os.Stat(now); *p != "" && err == nil {
+				*p = now
+			}
+		}
+	}
+	for i := range f.Found {
+		move(&f.Found[i].Run, &f.Found[i].File)
+	}
+	for i := range f.Stuck {
+		move(&f.Stuck[i].Run, &f.Stuck[i].File)
+	}
+	for i := range f.Unjudged {
+		move(&f.Unjudged[i].Run)
+	}
+}
+
+// MergeFindings joins the findings of several shards, and copies their scenario files to dir.
+func MergeFindings(parts []Findings, missing []string, dir string) (all Findings, err error) {
+	stopped := slices.Clone(missing)
+	for _, p := range parts {
+		all.Found, all.Stuck = append(all.Found, p.Found...), append(all.Stuck, p.Stuck...)
+		all.Unjudged = append(all.Unjudged, p.Unjudged...)
+		if p.Stopped != "" {
+			stopped = append(stopped, p.Stopped)
+		}
+	}
+	all.Resume()
+	all.Stopped = strings.Join(stopped, "; ")
+	copyAs := func(file *string, name string, number int) {
+		source, missing := os.ReadFile(*file)
+		if missing != nil {
+			return // the report keeps the shard's path
+		}
+		source = moved(source, filepath.Dir(*file), dir)
+		*file = filepath.Join(dir, fmt.Sprintf("%s-%d.yaml", name, number))
+		err = cmp.Or(err, os.WriteFile(*file, source, 0o644))
+	}
+	for i := range all.Found {
+		copyAs(&all.Found[i].File, "found", i+1)
+	}
+	for i := range all.Stuck {
+		copyAs(&all.Stuck[i].File, "stuck", i+1)
+	}
+	return all, err
+}

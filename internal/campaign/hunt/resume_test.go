@@ -1,0 +1,96 @@
+package hunt
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"brownout/internal/campaign/shard"
+	"brownout/internal/run"
+)
+
+func TestResume(t *testing.T) {
+	for _, old := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var seeds []uint64
+			bed := model(func(r Round) (run.Result, []run.Event, error) {
+				seeds = append(seeds, r.Seed)
+				return sound, nil, nil
+			})
+			dir, id := t.TempDir(), shard.Identity{Name: "a", Hash: "1"}
+			h := hunterOn(bed, dir)
+			h.Campaign = id
+			first, err := h.Run(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			if old {
+				first.Campaign, first.Covered = shard.Identity{}, nil
+				h.Save(ReportFile, first)
+			}
+			h = hunterOn(bed, dir)
+			if h.Report, err = Resumable(dir, id, Read); err != nil {
+				t.Fatal(err)
+			}
+			second, err := h.Run(t.Context())
+			if err != nil || second.Plans <= first.Plans || second.Took <= first.Took || second.Runs != len(seeds) ||
+				len(slices.Compact(slices.Sorted(slices.Values(seeds)))) != len(seeds) {
+				t.Errorf("old %v: %v; %d plans, then %d; seeds %v", old, err, first.Plans, second.Plans, seeds)
+			}
+		})
+	}
+}
+
+func TestResumableRefusesAnotherCampaign(t *testing.T) {
+	dir := t.TempDir()
+	hunterOn(nil, dir).Save(ReportFile, Report{Campaign: shard.Identity{Name: "a", Version: "v1"}})
+	if _, err := Resumable(dir, shard.Identity{Name: "a", Version: "v2"}, Read); err != nil {
+		t.Errorf("a newer version: %v", err)
+	}
+	if _, err := Resumable(dir, shard.Identity{Name: "b"}, Read); err == nil || !strings.Contains(err.Error(), "it is a, not b") {
+		t.Errorf("another scenario: %v", err)
+	}
+}
+
+func TestMerge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var dirs []string
+		plans := 0
+		for i := range 3 {
+			h := hunterOn(model(func(r Round) (run.Result, []run.Event, error) {
+				if !r.Again && int(r.Seed-1)%3 != i {
+					t.Errorf("shard %d has the run with seed %d", i+1, r.Seed)
+				}
+				if i == 2 {
+					return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
+				}
+				return sound, nil, nil
+			}), t.TempDir())
+			h.Campaign.Shard = shard.Shard{I: i + 1, Of: 3}
+			r, _ := h.Run(t.Context())
+			dirs, plans = append(dirs, h.Dir), plans+r.Plans
+		}
+		out := t.TempDir()
+		merged := func(dirs []string) Report {
+			set, err := shard.Gather(dirs, Read)
+			if err != nil {
+				t.Fatal(err)
+			}
+			r, err := Merge(set, out)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return r
+		}
+		if r := merged(dirs[:2]); r.Verdict() != run.Inconclusive || r.Stopped != "shard 3 of 3 is missing" {
+			t.Errorf("without a shard: %s, %q", r.Verdict(), r.Stopped)
+		}
+		r := merged(append(dirs, dirs[0]))
+		if _, err := os.Stat(filepath.Join(out, "found-1.yaml")); err != nil || r.Verdict() != run.Violation || r.Plans != plans {
+			t.Errorf("%s after %d plans, want %d; %v", r.Verdict(), r.Plans, plans, err)
+		}
+	})
+}

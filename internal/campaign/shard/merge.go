@@ -1,0 +1,137 @@
+package shard
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+)
+
+// An Identity names the campaign that a directory belongs to, and its shard.
+type Identity struct {
+	Name    string  `json:"name"`
+	Hash    string  `json:"hash"`           // of the scenarios and of the flags that change the plans
+	Version string  `json:"version"`        // brownout's version
+	Seed    *uint64 `json:"seed,omitempty"` // nil if any seed will do
+	Shard   Shard   `json:"shard,omitzero"`
+}
+
+// Hash returns a value for [Identity.Hash].
+func Hash(inputs ...any) string {
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%#v", inputs)))
+}
+
+// Differs returns why two directories do not hold the same shard of one campaign, or "" if they do.
+func (id Identity) Differs(o Identity) string {
+	switch {
+	case id.Name != o.Name:
+		return fmt.Sprintf("it is %s, not %s", cmp.Or(id.Name, "unnamed"), cmp.Or(o.Name, "unnamed"))
+	case id.Hash != o.Hash:
+		return "its file or its --set overrides differ"
+	case id.Version != o.Version:
+		return fmt.Sprintf("it was run by brownout %s, not %s", id.Version, o.Version)
+	case id.Seed != nil && o.Seed != nil && *id.Seed != *o.Seed:
+		return fmt.Sprintf("its seed is %d, not %d", *id.Seed, *o.Seed)
+	case id.Shard != o.Shard:
+		return fmt.Sprintf("it is shard %s, not %s", id.Shard, o.Shard)
+	}
+	return ""
+}
+
+// apart returns why a shard does not belong to the campaign of another one, or "" if it does.
+func (id Identity) apart(o Identity) string {
+	of := max(1, o.Shard.Of)
+	o.Shard = id.Shard
+	if why := id.Differs(o); why != "" || max(1, id.Shard.Of) == of {
+		return why
+	}
+	return fmt.Sprintf("it is shard %s, but the others belong to a split into %d", id.Shard, of)
+}
+
+// Find returns the directories that contain a file, among dirs and their subdirectories. none lists the dirs without.
+func Find(dirs []string, file string) (found, none []string, err error) {
+	has := func(dir string) bool {
+		_, err := os.Stat(filepath.Join(dir, file))
+		return err == nil
+	}
+	for _, dir := range dirs {
+		if has(dir) {
+			found = append(found, dir)
+			continue
+		}
+		entries, err := os.ReadDir(dir)
+		if err != nil {
+			return nil, nil, err
+		}
+		before := len(found)
+		for _, e := range entries {
+			if below := filepath.Join(dir, e.Name()); has(below) {
+				found = append(found, below)
+			}
+		}
+		if len(found) == before {
+			none = append(none, dir)
+		}
+	}
+	return found, none, nil
+}
+
+// A Part is the stored state of one shard.
+type Part[T any] struct {
+	Dir   string
+	State T
+}
+
+// A Set holds the shards of one campaign.
+type Set[T any] struct {
+	Parts   []Part[T]
+	Skipped []string // a message for each duplicate and for each shard of another campaign
+	Missing []string // a message for each shard that was not found
+}
+
+// Gather reads dirs and returns the shards of the campaign that most of them belong to.
+func Gather[T any](dirs []string, read func(dir string) (T, Identity, error)) (set Set[T], err error) {
+	states, ids := make([]T, len(dirs)), make([]Identity, len(dirs))
+	for i, dir := range dirs {
+		if states[i], ids[i], err = read(dir); err != nil {
+			return set, err
+		}
+	}
+	wanted, taken := commonest(ids), map[Shard]string{}
+	for i, dir := range dirs {
+		why := ids[i].apart(wanted)
+		if other, twice := taken[ids[i].Shard]; why == "" && twice {
+			why = fmt.Sprintf("shard %s was already read from %s", ids[i].Shard, other)
+		}
+		if why != "" {
+			set.Skipped = append(set.Skipped, fmt.Sprintf("skipped %s: %s", dir, why))
+			continue
+		}
+		taken[ids[i].Shard] = dir
+		set.Parts = append(set.Parts, Part[T]{dir, states[i]})
+	}
+	for i := range wanted.Shard.Of {
+		if _, ok := taken[Shard{i + 1, wanted.Shard.Of}]; !ok {
+			set.Missing = append(set.Missing, fmt.Sprintf("shard %d of %d is missing", i+1, wanted.Shard.Of))
+		}
+	}
+	return set, nil
+}
+
+// commonest returns the first identity of the campaign with the most distinct shards.
+func commonest(ids []Identity) (best Identity) {
+	most := 0
+	for _, id := range ids {
+		with := map[Shard]bool{}
+		for _, other := range ids {
+			if other.apart(id) == "" {
+				with[other.Shard] = true
+			}
+		}
+		if len(with) > most {
+			best, most = id, len(with)
+		}
+	}
+	return best
+}

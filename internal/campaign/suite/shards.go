@@ -1,0 +1,95 @@
+package suite
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"brownout/internal/campaign/shard"
+	"brownout/internal/report/text"
+	"brownout/internal/run"
+)
+
+// StateFile is the name of the [State] in a suite's output directory.
+const StateFile = "test.json"
+
+// A State lists the runs of one shard of a suite, for brownout merge.
+type State struct {
+	Campaign   shard.Identity `json:"campaign"`
+	Runs       []Run          `json:"runs"`
+	NotStarted int            `json:"not_started"`
+}
+
+// A Run is a stored [text.Outcome]. Its result is in its directory.
+type Run struct {
+	Scenario string        `json:"scenario"`
+	File     string        `json:"file,omitempty"`
+	Seed     uint64        `json:"seed"`
+	Dir      string        `json:"dir"` // name inside the suite's directory
+	Code     int           `json:"exit_code"`
+	Error    string        `json:"error,omitempty"` // why the run has no result
+	Took     time.Duration `json:"took_ns"`
+	Retried  bool          `json:"retried,omitempty"`
+}
+
+// Save writes the state of a suite that has made the runs in done.
+func Save(dir string, id shard.Identity, done []text.Outcome, notStarted int) error {
+	s := State{Campaign: id, Runs: []Run{}, NotStarted: notStarted}
+	for _, o := range done {
+		r := Run{o.Scenario, o.File, o.Seed, filepath.Base(o.Dir), o.Code, "", o.Took, o.Again}
+		if o.Result.Schema == "" {
+			r.Error = o.Reason()
+		}
+		s.Runs = append(s.Runs, r)
+	}
+	return run.WriteDocument(filepath.Join(dir, StateFile), s)
+}
+
+// Read returns the state in a suite's directory.
+func Read(dir string) (s State, _ shard.Identity, err error) {
+	if err := run.ReadJSON(os.DirFS(dir), StateFile, &s); err != nil {
+		return s, s.Campaign, fmt.Errorf("%s: %w", dir, err)
+	}
+	return s, s.Campaign, nil
+}
+
+// Merge returns the runs of all shards. A missing or incomplete shard counts as one inconclusive run, so that JUnit
+// shows it. So does a run whose result is gone, unless it had failed.
+func Merge(set shard.Set[State]) (all []text.Outcome) {
+	inconclusive, numbers := run.Inconclusive.ExitCode(), map[string]int{}
+	add := func(o text.Outcome) {
+		numbers[o.Scenario]++ // JUnit needs distinct names, and each shard counts from 1
+		o.Number, o.Result.Number = numbers[o.Scenario], numbers[o.Scenario]
+		all = append(all, o)
+	}
+	for _, p := range set.Parts {
+		for _, r := range p.State.Runs {
+			o := text.Outcome{
+				Scenario: r.Scenario, File: r.File, Seed: r.Seed, Dir: filepath.Join(p.Dir, filepath.Base(r.Dir)),
+				Code: r.Code, Took: r.Took, Again: r.Retried,
+			}
+			if r.Error != "" {
+				o.Err = errors.New(r.Error)
+			} else if o.Result, o.Err = run.ReadResult(os.DirFS(o.Dir)); o.Err != nil {
+				o.Result, o.Err = run.Result{}, fmt.Errorf("%s: %w", o.Dir, o.Err)
+			}
+			if o.Code == exitInterrupted || o.Code == 0 && o.Err != nil {
+				o.Code = inconclusive
+			}
+			add(o)
+		}
+		if n := p.State.NotStarted; n > 0 {
+			add(text.Outcome{Scenario: "shard", Dir: p.Dir, Code: inconclusive, Err: fmt.Errorf(
+				"shard %s in %s is incomplete; runs not started: %d", p.State.Campaign.Shard, p.Dir, n)})
+		}
+	}
+	for _, why := range set.Missing {
+		add(text.Outcome{Scenario: "shard", Code: inconclusive, Err: errors.New(why)})
+	}
+	return all
+}
+
+// exitInterrupted is the exit code of a run that was interrupted.
+const exitInterrupted = 130
