@@ -128,8 +128,9 @@ type Fault struct {
 	Recovery  int64          `json:"recovery_ns"`        // time from healing back to baseline; -1 if never
 	NotBack   bool           `json:"not_back,omitempty"` // the store did not recover after it; Recovery is -1 then
 	RoleMoved string         `json:"role_moved,omitempty"`
-	Overlap   int            `json:"operations"` // operations in flight while the fault was active
-	Answered  int            `json:"answered"`   // those that completed before it was healed
+	Overlap   int            `json:"operations"`        // operations in flight while the fault was active
+	Answered  int            `json:"answered"`          // those that completed before it was healed
+	Trigger   *Trigger       `json:"trigger,omitempty"` // set for a fault with `when`
 }
 
 // Expectation is the result of one expectation.
@@ -153,6 +154,8 @@ type Check struct {
 	Why     string   `json:"why"`              // a phrase that can stand alone as the run's reason
 	Ops     []int64  `json:"ops,omitempty"`    // ids of the operations that show a violation
 	Output  []string `json:"output,omitempty"` // last lines of a command that did not pass
+
+	Violations []Conflict `json:"violations,omitempty"` // the first of each label, for a workload's check
 }
 
 // Consistency is the result of the linearizability check.
