@@ -12,6 +12,7 @@ import (
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/proc"
 	"brownout/internal/sys/symbols"
+	"brownout/internal/sys/tracepoint"
 	"brownout/internal/telemetry"
 	"brownout/internal/telemetry/stacks"
 )
@@ -50,7 +51,11 @@ func Sample(
 	sources[0].Skip = 4 // twice a second is enough for what the kernel counts in ticks
 	peers, groups := map[netip.Addr]string{}, map[string]string{}
 	var ends []telemetry.Box
-	for _, s := range subjects {
+	threads, noTracing := tracepoint.OpenThreads(len(subjects))
+	if noTracing == nil { // else the sampled thread states remain
+		defer func() { err = errors.Join(err, threads.Close()) }()
+	}
+	for i, s := range subjects {
 		groups[s.Name] = s.Group
 		for _, addr := range s.Peer {
 			peers[addr] = s.Name
@@ -63,6 +68,7 @@ func Sample(
 		n := telemetry.Node{
 			Name: s.Name, Pids: s.pids(files), NetNS: s.NetNS, Peers: peers,
 			Admin: s.Metrics, Disk: s.Disk, Device: s.Device, Tick: sampler.Every,
+			Traced: telemetry.Traced{Threads: threads, Group: i},
 		}
 		if n.Pids == nil {
 			continue // only an endpoint of link probes

@@ -30,6 +30,7 @@ type Node struct {
 	Disk  DiskNumbers           // slowfs metrics; nil without slowfs
 	// Device derives fsync metrics from the target's own, for nodes without slowfs; may be nil.
 	Device func(admin map[string]float64) map[string]float64
+	Traced Traced             // tracepoint counters of the processes
 	Extra  map[string]Numbers // further sources, by name
 	Tick   time.Duration      // of the [Sampler]; default [Every]
 }
@@ -73,7 +74,7 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 	}
 	if n.Pids != nil { // read after the group, by the same goroutine
 		p := newProcesses(files, n.Pids, func() bool { return frozen })
-		p.skip = counters
+		p.skip, p.traced = counters, n.Traced
 		sources = append(sources, p.source(n.Name))
 	}
 	if n.NetNS != nil {
@@ -81,17 +82,10 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 		if err != nil {
 			return nil, nil, fmt.Errorf("telemetry of %s: %w", n.Name, err)
 		}
-		t := newTCP(n.Peers)
 		closing = func() error { files.Close(); return s.Close() }
 		// A full mesh has more connections for each node, so the interval grows with the cluster.
 		skip := n.skip(tcpEvery * time.Duration(n.nines()))
-		add(run.TCPSource, false, skip, func(context.Context) (map[string]float64, error) {
-			conns, err := s.Conns()
-			if err != nil {
-				return nil, err
-			}
-			return t.numbers(conns), nil
-		})
+		add(run.TCPSource, false, skip, tcpReader(n, s))
 	}
 	var fsyncs fsyncHistogram // of slowfs, or else of the target
 	if n.Admin != nil {
@@ -192,61 +186,4 @@ func groupNumbers(st cgroup.Stat) map[string]float64 {
 
 func pressure(v map[string]float64, some, full string, p proc.Pressure) {
 	v[some], v[full] = float64(p.Some.Total), float64(p.Full.Total)
-}
-
-// A tcp turns connections that come and go into counters that only grow.
-type tcp struct {
-	peers        map[netip.Addr]string
-	last, now    map[uint64]tcpTotals // by cookie
-	peer, client tcpTotals
-}
-
-type tcpTotals struct{ retrans, sent, received uint64 }
-
-// tcpState sums the gauges of one side's connections.
-type tcpState struct{ conns, maxRTT, unacked, lost, notSent, recvQueue float64 }
-
-func (t *tcp) numbers(conns []tcpdiag.Conn) map[string]float64 {
-	v := make(map[string]float64, 24)
-	var peers, clients tcpState
-	for _, c := range conns {
-		state, sum := &clients, &t.client
-		if peer, ok := t.peers[c.Remote.Addr().Unmap()]; ok {
-			state, sum = &peers, &t.peer
-			key := run.MetricName(run.TCPPeerRTT, peer)
-			v[key] = max(v[key], float64(c.RTT))
-		}
-		was, now := t.last[c.Cookie], tcpTotals{uint64(c.Retrans), c.BytesSent, c.BytesReceived}
-		t.now[c.Cookie] = now
-		sum.retrans += now.retrans - was.retrans
-		sum.sent += now.sent - was.sent
-		sum.received += now.received - was.received
-		state.conns++
-		state.maxRTT = max(state.maxRTT, float64(c.RTT))
-		state.unacked += float64(c.Unacked)
-		state.lost += float64(c.Lost)
-		state.notSent += float64(c.NotSent)
-		state.recvQueue += float64(c.RecvQueue)
-	}
-	clear(t.last)
-	t.last, t.now = t.now, t.last
-	side := func(name string, s tcpState, sum tcpTotals) {
-		set := func(metric string, x float64) { v[run.MetricName(metric, name)] = x }
-		set(run.TCPConns, s.conns)
-		set(run.TCPMaxRTT, s.maxRTT)
-		set(run.TCPUnacked, s.unacked)
-		set(run.TCPLost, s.lost)
-		set(run.TCPNotSent, s.notSent)
-		set(run.TCPRecvQueue, s.recvQueue)
-		set(run.TCPRetrans, float64(sum.retrans))
-		set(run.TCPSent, float64(sum.sent))
-		set(run.TCPReceived, float64(sum.received))
-	}
-	side("peer", peers, t.peer)
-	side("client", clients, t.client)
-	return v
-}
-
-func newTCP(peers map[netip.Addr]string) *tcp {
-	return &tcp{peers: peers, last: map[uint64]tcpTotals{}, now: map[uint64]tcpTotals{}}
 }

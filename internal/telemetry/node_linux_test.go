@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"maps"
+	"math"
 	"net"
 	"net/netip"
 	"os"
@@ -34,11 +35,15 @@ func TestCountersOfConnectionsOnlyGrow(t *testing.T) {
 		{
 			"a peer and a client",
 			[]tcpdiag.Conn{
-				{Cookie: 1, Remote: n2, RTT: 3 * time.Millisecond, Retrans: 2, BytesSent: 100, Unacked: 4, Lost: 1},
+				{Cookie: 1, Remote: n2, RTT: 3 * time.Millisecond, Retrans: 2, BytesSent: 100, Unacked: 4, Lost: 1,
+					MinRTT: time.Millisecond, Segments: 6, SendQueue: 11},
 				{Cookie: 2, Remote: outside, RTT: 5 * time.Millisecond, BytesReceived: 7, NotSent: 9, RecvQueue: 8},
 			},
 			map[string]float64{
 				"peer_conns": 1, "peer_rtt_max_ns": 3e6, "rtt_n2_ns": 3e6, "peer_retrans": 2, "peer_sent_bytes": 100, "peer_unacked": 4, "peer_lost": 1,
+				"peer_rtt_low_ns": 3e6, "peer_rtt_min_ns": 1e6, "peer_segments": 6, "peer_send_queue_bytes": 11,
+				"to_n2_rtt_low_ns": 3e6, "to_n2_rtt_min_ns": 1e6, "to_n2_segments": 6, "to_n2_send_queue_bytes": 11,
+				"to_n2_retrans": 2, "to_n2_sent_bytes": 100,
 				"client_conns": 1, "client_rtt_max_ns": 5e6, "client_received_bytes": 7, "client_notsent_bytes": 9, "client_recv_queue_bytes": 8,
 			},
 		},
@@ -50,9 +55,11 @@ func TestCountersOfConnectionsOnlyGrow(t *testing.T) {
 			},
 			map[string]float64{
 				"peer_conns": 2, "peer_rtt_max_ns": 2e6, "rtt_n2_ns": 2e6, "peer_retrans": 3, "peer_sent_bytes": 110, "client_received_bytes": 7,
+				"peer_rtt_low_ns": 1e6, "peer_segments": 6, "to_n2_rtt_low_ns": 1e6, "to_n2_segments": 6,
+				"to_n2_retrans": 3, "to_n2_sent_bytes": 110,
 			},
 		},
-		{"all are gone", nil, map[string]float64{"peer_retrans": 3, "peer_sent_bytes": 110, "client_received_bytes": 7}},
+		{"all are gone", nil, map[string]float64{"peer_segments": 6, "peer_retrans": 3, "peer_sent_bytes": 110, "client_received_bytes": 7}},
 	} {
 		got := c.numbers(tt.conns)
 		for name, v := range got {
@@ -62,6 +69,22 @@ func TestCountersOfConnectionsOnlyGrow(t *testing.T) {
 		}
 		if diff := cmp.Diff(tt.want, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", tt.name, diff)
+		}
+	}
+}
+
+func TestOnlyTheNodesOwnSocketsCount(t *testing.T) {
+	n := thisNode(t, "n1")
+	watch, err := tcpdiag.NewWatch(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer watch.Close()
+	for pid, want := range map[int]float64{os.Getpid(): 2, math.MaxInt32: 0} {
+		n.Pids = func() ([]int, error) { return []int{pid}, nil }
+		v, err := tcpReader(n, watch)(t.Context())
+		if _, ok := v[run.TCPInterfaceSent]; err != nil || !ok || v["peer_conns"] != want {
+			t.Errorf("process %d: %v, %v; want %v connections", pid, v, err, want)
 		}
 	}
 }

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"strconv"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -27,6 +29,8 @@ type processes struct {
 	list   func() ([]int, error)
 	frozen func() bool // whether they are; nil if nobody knows
 
+	traced Traced
+
 	skip int // rounds between two readings of the counters; thread states are read in each
 	due  int // rounds until the next
 
@@ -41,8 +45,11 @@ type processes struct {
 	files   *proc.Reader
 	buf     []byte
 
-	io, sched, census map[string]float64 // of the last round
-	total             proc.SchedStat     // of all threads so far, those that ended included
+	io, sched, census, kernel map[string]float64 // of the last round
+	total                     proc.SchedStat     // of all threads so far, those that ended included
+	busiest                   proc.SchedStat     // of the busiest thread of each round
+	gc                        time.Duration      // CPU time of GC threads
+	hasGC                     bool
 }
 
 // A thread is one while it lives.
@@ -53,28 +60,34 @@ type thread struct {
 	last               proc.SchedStat
 	does               []string // what it did then, as the census counts it
 	idle               int      // looks since it last had a CPU
+	lookedAt           int      // round of the last look; 0 before the first
+	name               []byte   // nil until it is read
 }
 
 func newProcesses(files *proc.Reader, list func() ([]int, error), frozen func() bool) *processes {
 	return &processes{list: list, frozen: frozen, files: files, buf: make([]byte, 4096)}
 }
 
-// source is one reading for three sources.
+// source is one reading for several sources.
 func (p *processes) source(node string) Source {
-	return Source{Node: node, Name: run.IOSource, Read: func(context.Context) (map[string]float64, error) {
+	s := Source{Node: node, Name: run.IOSource, Read: func(context.Context) (map[string]float64, error) {
 		err := p.look()
 		return p.io, err
 	}, Also: []Part{
 		{run.SchedSource, func() map[string]float64 { return p.sched }},
 		{run.ThreadsSource, func() map[string]float64 { return p.census }},
 	}}
+	if p.traced.Threads != nil {
+		s.Also = append(s.Also, Part{run.KernelSource, func() map[string]float64 { return p.kernel }})
+	}
+	return s
 }
 
 // look takes one round.
 func (p *processes) look() error {
 	p.round++
 	if p.due--; p.due >= 0 && !p.ended && !p.stopped {
-		p.io, p.sched = nil, nil
+		p.io, p.sched, p.kernel = nil, nil, nil
 		p.lookAtThreads(false)
 		return nil
 	}
@@ -88,8 +101,12 @@ func (p *processes) readCounters() (err error) {
 		if p.pids, err = p.list(); err != nil {
 			return err
 		}
+		if err := p.traced.add(p.pids); err != nil {
+			return err
+		}
 		p.listAt = p.round + listEvery
 	}
+	p.kernel = p.traced.numbers()
 	var sum proc.IO
 	var faults uint64
 	alive, stopped, threads := 0, 0, 0
@@ -133,6 +150,10 @@ func (p *processes) readCounters() (err error) {
 	p.lookAtThreads(p.stopped)
 	p.sched = map[string]float64{
 		run.SchedRun: float64(p.total.Run), run.SchedWait: float64(p.total.Wait), run.SchedSlices: float64(p.total.Slices), run.SchedStopped: float64(stopped),
+		run.SchedBusiestRun: float64(p.busiest.Run), run.SchedBusiestWait: float64(p.busiest.Wait),
+	}
+	if p.hasGC {
+		p.sched[run.SchedGC] = float64(p.gc)
 	}
 	var cpus unix.CPUSet
 	if len(p.pids) > 0 && unix.SchedGetaffinity(p.pids[0], &cpus) == nil {
@@ -177,6 +198,7 @@ func (p *processes) lookAtThreads(stopped bool) {
 		}
 	}
 	some, ended := min(len(p.threads), lookAtMost), 0
+	var busiest proc.SchedStat
 	for range some {
 		p.next = (p.next + 1) % len(p.threads)
 		t := p.threads[p.next]
@@ -190,8 +212,17 @@ func (p *processes) lookAtThreads(stopped bool) {
 			continue
 		}
 		// A number that another thread had before starts from 0 again.
-		p.total.Run += max(0, s.Run-t.last.Run)
-		p.total.Wait += max(0, s.Wait-t.last.Wait)
+		ran, waited := max(0, s.Run-t.last.Run), max(0, s.Wait-t.last.Wait)
+		p.total.Run += ran
+		p.total.Wait += waited
+		rounds := time.Duration(p.round - t.lookedAt)
+		if t.lookedAt > 0 && (ran+waited)/rounds > busiest.Run+busiest.Wait {
+			busiest.Run, busiest.Wait = ran/rounds, waited/rounds
+		}
+		if ran > 0 && p.collects(t) {
+			p.gc, p.hasGC = p.gc+ran, true
+		}
+		t.lookedAt = p.round
 		if s.Slices > t.last.Slices {
 			p.total.Slices += s.Slices - t.last.Slices
 		}
@@ -212,6 +243,8 @@ func (p *processes) lookAtThreads(stopped bool) {
 		}
 		p.count(t)
 	}
+	p.busiest.Run += busiest.Run
+	p.busiest.Wait += busiest.Wait
 	p.ended = ended > 0
 	if seen := some - ended; seen > 0 && seen < len(p.threads) {
 		for name := range p.census {
@@ -219,6 +252,17 @@ func (p *processes) lookAtThreads(stopped bool) {
 		}
 	}
 	p.census[run.Threads] = float64(len(p.threads))
+}
+
+// gcThreads are the prefixes of the names of HotSpot's GC threads.
+var gcThreads = []string{"GC Thread", "G1 ", "ZWorker", "ZDriver", "Shenandoah", "ParGC Thread", "CMS ", "GC task thread"}
+
+// collects reports whether a thread belongs to a JVM's garbage collector.
+func (p *processes) collects(t *thread) bool {
+	if t.name == nil {
+		t.name, _ = proc.ReadFile(t.at + "comm")
+	}
+	return slices.ContainsFunc(gcThreads, func(prefix string) bool { return bytes.HasPrefix(t.name, []byte(prefix)) })
 }
 
 // lookEvery returns the rounds between two looks at the thread: programs keep threads that they seldom need.

@@ -1,9 +1,11 @@
 package tcpdiag
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"net/netip"
+	"strconv"
 	"time"
 )
 
@@ -11,6 +13,7 @@ import (
 type Conn struct {
 	Local, Remote netip.AddrPort
 	Cookie        uint64 // socket id, unique until reboot
+	Inode         uint32 // of the socket; 0 until it is accepted
 	RTT           time.Duration
 	RTTVar        time.Duration
 	MinRTT        time.Duration
@@ -18,6 +21,7 @@ type Conn struct {
 	Lost          uint32 // segments believed lost and not yet sent again
 	NotSent       uint32 // bytes written but not yet sent
 	Retrans       uint32 // total retransmitted segments
+	Segments      uint32 // data segments sent, retransmissions included
 	BytesSent     uint64 // acknowledged bytes
 	BytesReceived uint64
 	RecvQueue     uint32 // bytes that the program has not read
@@ -36,7 +40,7 @@ const (
 	attrInfo = 2 // INET_DIAG_INFO
 	familyV4 = 2
 	familyV6 = 10
-	infoSize = 152 // up to and with min_rtt, Linux 4.6
+	infoSize = 160 // up to and with data_segs_out, Linux 4.6
 )
 
 // parseConn takes one answer of sock_diag apart. ok is false for a socket
@@ -65,6 +69,7 @@ func parseConn(b []byte) (c Conn, ok bool, err error) {
 	c.Remote = netip.AddrPortFrom(remote, binary.BigEndian.Uint16(b[6:]))
 	c.Cookie = uint64(n.Uint32(b[44:])) | uint64(n.Uint32(b[48:]))<<32
 	c.RecvQueue, c.SendQueue = n.Uint32(b[56:]), n.Uint32(b[60:])
+	c.Inode = n.Uint32(b[68:])
 	for attrs := b[msgSize:]; len(attrs) >= 4; {
 		size, kind := int(n.Uint16(attrs)), n.Uint16(attrs[2:])
 		if size < 4 || size > len(attrs) {
@@ -76,7 +81,7 @@ func parseConn(b []byte) (c Conn, ok bool, err error) {
 			c.RTT, c.RTTVar = µs(68), µs(72)
 			c.Retrans = n.Uint32(body[100:])
 			c.BytesSent, c.BytesReceived = n.Uint64(body[120:]), n.Uint64(body[128:])
-			c.NotSent = n.Uint32(body[144:])
+			c.NotSent, c.Segments = n.Uint32(body[144:]), n.Uint32(body[156:])
 			if c.MinRTT = µs(148); n.Uint32(body[148:]) == ^uint32(0) {
 				c.MinRTT = 0 // not measured yet
 			}
@@ -85,4 +90,17 @@ func parseConn(b []byte) (c Conn, ok bool, err error) {
 		attrs = attrs[min(len(attrs), (size+3)&^3):]
 	}
 	return c, ok, nil
+}
+
+// parseTraffic sums the bytes of the interfaces in /proc/net/dev, without loopback.
+func parseTraffic(b []byte) (sent, received uint64) {
+	for line := range bytes.Lines(b) {
+		name, rest, _ := bytes.Cut(line, []byte(":"))
+		if fields := bytes.Fields(rest); len(fields) > 8 && string(bytes.TrimSpace(name)) != "lo" {
+			in, _ := strconv.ParseUint(string(fields[0]), 10, 64)
+			out, _ := strconv.ParseUint(string(fields[8]), 10, 64)
+			sent, received = sent+out, received+in
+		}
+	}
+	return sent, received
 }

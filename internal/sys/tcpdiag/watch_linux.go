@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"unsafe"
@@ -21,6 +22,7 @@ type Watch struct {
 	s      *Socket
 	counts *os.File // the namespace's /proc/net/sockstat and sockstat6
 	more   *os.File // nil without IPv6
+	links  *os.File // its /proc/net/dev
 	were   []byte   // what the two said before the last list
 	asked  int      // since the last list
 	known  []Conn   // also such as are not established yet
@@ -56,7 +58,8 @@ func NewWatch(ns *os.File) (w *Watch, err error) {
 			return err
 		}
 		w.more, _ = os.Open("/proc/thread-self/net/sockstat6")
-		return nil
+		w.links, err = os.Open("/proc/thread-self/net/dev")
+		return err
 	}
 	if ns == nil {
 		err = open()
@@ -75,7 +78,7 @@ func NewWatch(ns *os.File) (w *Watch, err error) {
 // Close releases the namespace.
 func (w *Watch) Close() error {
 	var errs []error
-	for _, f := range []*os.File{w.counts, w.more} {
+	for _, f := range []*os.File{w.counts, w.more, w.links} {
 		if f != nil {
 			errs = append(errs, f.Close())
 		}
@@ -103,6 +106,18 @@ func (w *Watch) Conns() ([]Conn, error) {
 		w.asked, w.were = 0, counts
 	}
 	return slices.DeleteFunc(slices.Clone(w.known), func(c Conn) bool { return c.state != established }), nil
+}
+
+// Traffic returns the bytes that have passed the namespace's interfaces, without loopback.
+func (w *Watch) Traffic() (sent, received uint64, err error) {
+	w.s.mu.Lock()
+	defer w.s.mu.Unlock()
+	n, err := w.links.ReadAt(w.one, 0)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return 0, 0, fmt.Errorf("read interface counters: %w", err)
+	}
+	sent, received = parseTraffic(w.one[:n])
+	return sent, received, nil
 }
 
 // count returns how many TCP sockets there are, as the kernel writes it.

@@ -1,0 +1,119 @@
+package tracepoint
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/internal/dev/needs"
+	"brownout/internal/sys/proc"
+)
+
+func TestAClockIncludesWaitsInProgress(t *testing.T) {
+	const boot = 1<<48 - 150 // the shifted time wraps around
+	start := func(at uint64) uint64 { return 1 - (boot+at)<<waiterBits }
+	var c clock
+	for _, tt := range []struct{ word, now, want uint64 }{
+		{0, 50, 0},
+		{start(100), 130, 30},
+		{start(100) + start(140), 200, 160},
+		{start(100) + start(140) - start(190), 200, 160}, // one had ended just before the previous reading
+		{start(100) + start(140) - start(190), 300, 250},
+	} {
+		if got := c.read(tt.word, boot+tt.now); got != tt.want {
+			t.Errorf("at %d: %d, want %d", tt.now, got, tt.want)
+		}
+	}
+}
+
+// shell starts a script in a group. The script runs once the returned function is called.
+func shell(t *testing.T, threads *Threads, group int, script string) (cmd *exec.Cmd, release func() error) {
+	t.Helper()
+	cmd = exec.CommandContext(t.Context(), "sh", "-c", "read _; "+script)
+	cmd.Dir = t.TempDir()
+	in, err := cmd.StdinPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err == nil && threads != nil {
+		err = threads.Add(group, cmd.Process.Pid)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() })
+	return cmd, in.Close
+}
+
+func eventually(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	for end := time.Now().Add(20 * time.Second); !ok(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("timeout: %s", what)
+		}
+	}
+}
+
+func TestThreads(t *testing.T) {
+	needs.Host(t, needs.Root)
+	threads, err := OpenThreads(4)
+	needs.Supported(t, err)
+	defer threads.Close()
+
+	t.Run("synced writes of a child are counted, and pipes are not", func(t *testing.T) {
+		cmd, release := shell(t, threads, 0, "dd if=/dev/zero bs=512 count=7 status=none | "+
+			"dd of=a bs=512 iflag=fullblock oflag=dsync status=none; dd if=a of=b bs=512 conv=fsync status=none")
+		release()
+		if err := cmd.Wait(); err != nil {
+			t.Fatal(err)
+		}
+		got := threads.Totals(0)
+		if got[Syncs] != 8 || got[Writes] != 7 || got[Reads] < 8 || got[Sync] == 0 || got[Lock] != 0 {
+			t.Errorf("%d syncs in %d ns, %d writes, %d reads, %d ns on locks; want 8 syncs and 7 writes",
+				got[Syncs], got[Sync], got[Writes], got[Reads], got[Lock])
+		}
+		if again := threads.Totals(0); again[Sync] != got[Sync] || again[Disk] != got[Disk] {
+			t.Errorf("times grow after the exit: %v, then %v", got, again)
+		}
+	})
+	t.Run("a lock wait counts while it lasts", func(t *testing.T) {
+		f, err := os.Create(filepath.Join(t.TempDir(), "lock"))
+		if err == nil {
+			defer f.Close()
+			err = unix.Flock(int(f.Fd()), unix.LOCK_EX)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, release := shell(t, threads, 1, "exec flock "+strconv.Quote(f.Name())+" true")
+		release()
+		eventually(t, "50 ms on the lock", func() bool { return threads.Totals(1)[Lock] > 50e6 })
+		if n := threads.Totals(1)[Locks]; n != 1 {
+			t.Errorf("%d lock waits, want 1", n)
+		}
+	})
+	t.Run("run-queue wait is charged to the task that had the CPU", func(t *testing.T) {
+		for group, owner := range map[int]*Threads{0: nil, 2: threads, 3: threads} {
+			cmd, release := shell(t, owner, group, "printf spinner >/proc/$$/comm; while :; do :; done")
+			if err := proc.Pin(cmd.Process.Pid, proc.AllowedCPUs()[:1]); err != nil {
+				t.Fatal(err)
+			}
+			release()
+		}
+		eventually(t, "waits behind the other group and the neighbour", func() bool {
+			a, b := threads.Totals(2), threads.Totals(3)
+			return a[BehindGroups]+b[BehindGroups] > 10e6 &&
+				threads.Neighbours(2)["spinner"]+threads.Neighbours(3)["spinner"] > 10e6
+		})
+		got := threads.Totals(2)
+		if split := got[BehindGroups] + got[BehindOthers] + got[BehindIdle]; got[BehindOwn] > split/10 ||
+			split > got[Runnable]+1e6 || got[Throttled] != 0 {
+			t.Errorf("totals = %v", got)
+		}
+	})
+}

@@ -1,0 +1,57 @@
+package telemetry
+
+import (
+	"brownout/internal/run"
+	"brownout/internal/sys/tracepoint"
+)
+
+// kernelNames are the metrics of [run.KernelSource].
+var kernelNames = map[tracepoint.Counter]string{
+	tracepoint.Runs: run.KernelRuns, tracepoint.Runnable: run.KernelRunnable, tracepoint.Throttled: run.KernelThrottled,
+	tracepoint.BehindOwn: run.KernelBehindOwn, tracepoint.BehindGroups: run.KernelBehindNodes,
+	tracepoint.BehindOthers: run.KernelBehindOthers, tracepoint.BehindIdle: run.KernelBehindIdle,
+	tracepoint.Syncs: run.KernelSyncs, tracepoint.Sync: run.KernelSync,
+	tracepoint.Reads: run.KernelFileReads, tracepoint.Read: run.KernelFileRead,
+	tracepoint.Writes: run.KernelFileWrites, tracepoint.Write: run.KernelFileWrite,
+	tracepoint.Files: run.KernelFileOthers, tracepoint.File: run.KernelFileOther,
+	tracepoint.Disk: run.KernelDiskBlocked, tracepoint.Locks: run.KernelLockWaits, tracepoint.Lock: run.KernelLock,
+	tracepoint.Fault: run.KernelFault, tracepoint.Reclaim: run.KernelReclaim,
+}
+
+// A Traced is a node's group in the kernel's tracepoints. The zero value has no metrics.
+type Traced struct {
+	Threads *tracepoint.Threads
+	Group   int
+
+	added map[int]bool // by pid
+}
+
+// add puts the node's new processes into the group.
+func (t *Traced) add(pids []int) error {
+	if t.Threads == nil {
+		return nil
+	}
+	added := make(map[int]bool, len(pids))
+	for _, pid := range pids {
+		if added[pid] = true; t.added[pid] {
+			continue
+		}
+		if err := t.Threads.Add(t.Group, pid); err != nil {
+			return err
+		}
+	}
+	t.added = added
+	return nil
+}
+
+func (t *Traced) numbers() map[string]float64 {
+	if t.Threads == nil {
+		return nil
+	}
+	totals := t.Threads.Totals(t.Group)
+	v := make(map[string]float64, len(kernelNames))
+	for counter, name := range kernelNames {
+		v[name] = float64(totals[counter])
+	}
+	return v
+}

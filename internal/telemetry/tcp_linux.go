@@ -1,0 +1,172 @@
+package telemetry
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"slices"
+
+	"brownout/internal/run"
+	"brownout/internal/sys/proc"
+	"brownout/internal/sys/tcpdiag"
+)
+
+// tcpReader returns the reader of a node's TCP metrics.
+func tcpReader(n Node, watch *tcpdiag.Watch) Numbers {
+	t, own := newTCP(n.Peers), owner{pids: n.Pids}
+	return func(context.Context) (map[string]float64, error) {
+		conns, err := watch.Conns()
+		if err != nil {
+			return nil, err
+		}
+		if conns, err = own.filter(conns); err != nil {
+			return nil, fmt.Errorf("find the sockets of %s: %w", n.Name, err)
+		}
+		// A node's connections to itself, such as those of metrics queries, use no link.
+		v := t.numbers(slices.DeleteFunc(conns, func(c tcpdiag.Conn) bool { return n.Peers[c.Remote.Addr()] == n.Name }))
+		if sent, received, err := watch.Traffic(); err == nil {
+			v[run.TCPInterfaceSent], v[run.TCPInterfaceReceived] = float64(sent), float64(received)
+		}
+		return v, nil
+	}
+}
+
+// An owner selects the connections that some processes hold.
+type owner struct {
+	pids func() ([]int, error) // nil selects all
+	held map[uint32]bool       // by inode, for each connection of the last scan
+}
+
+// filter scans the processes' descriptors only when it meets a new connection. If they may not be read, it selects all.
+func (o *owner) filter(conns []tcpdiag.Conn) ([]tcpdiag.Conn, error) {
+	if o.pids == nil {
+		return conns, nil
+	}
+	if slices.ContainsFunc(conns, func(c tcpdiag.Conn) bool { _, known := o.held[c.Inode]; return !known }) {
+		pids, err := o.pids()
+		if err != nil {
+			return nil, err
+		}
+		sockets, err := proc.Sockets(pids)
+		if errors.Is(err, fs.ErrPermission) {
+			o.pids = nil
+			return conns, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		o.held = map[uint32]bool{0: false} // 0: not accepted yet
+		for _, c := range conns {
+			o.held[c.Inode] = sockets[c.Inode]
+		}
+	}
+	return slices.DeleteFunc(conns, func(c tcpdiag.Conn) bool { return !o.held[c.Inode] }), nil
+}
+
+// A tcp turns connections that come and go into counters that only grow.
+type tcp struct {
+	peers        map[netip.Addr]string
+	last, now    map[uint64]tcpTotals // by cookie
+	peer, client path
+	to           map[string]*path // by peer
+}
+
+type tcpTotals struct{ retrans, segments, sent, received uint64 }
+
+// A path sums up some connections.
+type path struct {
+	tcpTotals
+	tcpState
+}
+
+// tcpState holds the gauges of a path. An RTT of 0 is unknown.
+type tcpState struct{ conns, maxRTT, lowRTT, minRTT, unacked, lost, notSent, sendQueue, recvQueue float64 }
+
+func newTCP(peers map[netip.Addr]string) *tcp {
+	return &tcp{peers: peers, last: map[uint64]tcpTotals{}, now: map[uint64]tcpTotals{}, to: map[string]*path{}}
+}
+
+func (t *tcp) numbers(conns []tcpdiag.Conn) map[string]float64 {
+	t.peer.tcpState, t.client.tcpState = tcpState{}, tcpState{}
+	for _, p := range t.to {
+		p.tcpState = tcpState{}
+	}
+	for _, c := range conns {
+		was, now := t.last[c.Cookie], tcpTotals{uint64(c.Retrans), uint64(c.Segments), c.BytesSent, c.BytesReceived}
+		t.now[c.Cookie] = now
+		peer, ok := t.peers[c.Remote.Addr().Unmap()]
+		if !ok {
+			t.client.add(c, was, now)
+			continue
+		}
+		if t.to[peer] == nil {
+			t.to[peer] = &path{}
+		}
+		t.peer.add(c, was, now)
+		t.to[peer].add(c, was, now)
+	}
+	clear(t.last)
+	t.last, t.now = t.now, t.last
+
+	v := make(map[string]float64, 28+7*len(t.to))
+	var name string
+	set := func(metric string, x float64) { v[run.MetricName(metric, name)] = x }
+	known := func(metric string, rtt float64) {
+		if rtt > 0 {
+			set(metric, rtt)
+		}
+	}
+	for side, p := range map[string]*path{"peer": &t.peer, "client": &t.client} {
+		name = side
+		set(run.TCPConns, p.conns)
+		set(run.TCPMaxRTT, p.maxRTT)
+		known(run.TCPLowRTT, p.lowRTT)
+		known(run.TCPMinRTT, p.minRTT)
+		set(run.TCPUnacked, p.unacked)
+		set(run.TCPLost, p.lost)
+		set(run.TCPNotSent, p.notSent)
+		set(run.TCPSendQueue, p.sendQueue)
+		set(run.TCPRecvQueue, p.recvQueue)
+		set(run.TCPRetrans, float64(p.retrans))
+		set(run.TCPSegments, float64(p.segments))
+		set(run.TCPSent, float64(p.sent))
+		set(run.TCPReceived, float64(p.received))
+	}
+	for peer, p := range t.to {
+		if name = peer; p.conns == 0 {
+			continue
+		}
+		set(run.TCPPeerRTT, p.maxRTT)
+		known(run.TCPToLowRTT, p.lowRTT)
+		known(run.TCPToMinRTT, p.minRTT)
+		set(run.TCPToSendQueue, p.sendQueue)
+		set(run.TCPToRetrans, float64(p.retrans))
+		set(run.TCPToSegments, float64(p.segments))
+		set(run.TCPToSent, float64(p.sent))
+	}
+	return v
+}
+
+func (p *path) add(c tcpdiag.Conn, was, now tcpTotals) {
+	p.retrans += now.retrans - was.retrans
+	p.segments += now.segments - was.segments
+	p.sent += now.sent - was.sent
+	p.received += now.received - was.received
+	p.conns++
+	p.maxRTT = max(p.maxRTT, float64(c.RTT))
+	if now.sent > was.sent { // else the RTT is stale
+		p.lowRTT = lowest(p.lowRTT, float64(c.RTT))
+	}
+	p.minRTT = lowest(p.minRTT, float64(c.MinRTT))
+	p.unacked += float64(c.Unacked)
+	p.lost += float64(c.Lost)
+	p.notSent += float64(c.NotSent)
+	p.sendQueue += float64(c.SendQueue)
+	p.recvQueue += float64(c.RecvQueue)
+}
+
+// lowest returns the lower of two values, of which 0 is unknown.
+func lowest(a, b float64) float64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
