@@ -59,8 +59,8 @@ bench-kv: build ## benchmark kvserver against etcd (built from the module proxy)
 bugs: ## the full versions of sampled tests: every planted bug (BUGRUNS runs without it), every fault undone, 50 kills (root, 20 min)
 	@BROWNOUT_BUGS=$(or $(BUGRUNS),1) $(GO) test ./cmd/brownout -run 'TestPlantedBugs|TestNoFaultThatIsUndonePasses|TestKilledAtAnyInstant' -count=1 -v -timeout 5h
 
-blindtest: dev ## accuracy of the diagnosis on CASES (250) random faults, from SEED; PAIRS=1: two at once; TARGET=etcd,redis: other stores; AGAIN="DIR…": score recorded runs (root, 1 h)
-	@$(DEV) blindtest $(if $(CASES),--cases $(CASES)) $(if $(PAIRS),--pairs $(PAIRS)) $(if $(SEED),--seed $(SEED)) $(if $(TARGET),--target $(TARGET)) $(if $(AGAIN),--again $(AGAIN))
+blindtest: dev ## accuracy of the diagnosis on CASES (120) random faults and CAUSES (60) other causes, from SEED; PAIRS=1: two at once; TARGET=nats,redis: other stores; AGAIN="DIR…": score recorded runs (root, 45 min)
+	@$(DEV) blindtest $(if $(CASES),--cases $(CASES)) $(if $(CAUSES),--causes $(CAUSES)) $(if $(PAIRS),--pairs $(PAIRS)) $(if $(SEED),--seed $(SEED)) $(if $(TARGET),--target $(TARGET)) $(if $(AGAIN),--again $(AGAIN))
 
 defences: build ## table of kvserver's defences against faults, with etcd beside them (root, 6 min)
 	@$(GO) run ./internal/dev/defences -brownout $(BIN) $(DEFENCES)

@@ -1,13 +1,14 @@
 package main
 
 import (
-	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,52 +19,49 @@ import (
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/internal/target"
-	"brownout/internal/target/kind"
 	"brownout/internal/target/program"
 	"brownout/scenarios"
 )
 
 type blindOptions struct {
-	cases, perRun int
-	pairs         float64
-	seed          uint64
-	out           string
-	run           int
-	record        bool
-	again         []string
-	targets       []string
+	blindtest.Options
+	out    string
+	runs   []int
+	record bool
+	again  []string
 }
 
 func blindtestCommand() *cobra.Command {
 	var opt blindOptions
 	cmd := &cobra.Command{
-		Use: "blindtest", Short: "Inject random faults and score a diagnosis that cannot see them (root)",
+		Use: "blindtest", Short: "Score the diagnosis on random faults and other causes (root)",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && len(opt.again) == 0 {
 				return fmt.Errorf("%s: only --again takes directories", args[0])
 			}
 			opt.again = append(opt.again, args...)
 			if !cmd.Flags().Changed("seed") {
-				opt.seed = uint64(time.Now().UnixNano()) % 1e9
+				opt.Seed = uint64(time.Now().UnixNano()) % 1e9
 			}
 			if opt.record || len(opt.again) == 0 {
 				dirs, err := blindRecord(cmd.Context(), opt)
-				if err != nil || opt.record {
+				if len(dirs) == 0 || opt.record {
 					return err
 				}
-				opt.again = dirs
+				return errors.Join(err, blindtest.Again(stdout, dirs, diagnoseRun))
 			}
 			return blindtest.Again(stdout, opt.again, diagnoseRun)
 		},
 	}
 	f := cmd.Flags()
-	f.IntVar(&opt.cases, "cases", 250, "number of cases")
-	f.StringSliceVar(&opt.targets, "target", nil, "targets to alternate between, such as etcd,redis (default kvserver)")
-	f.IntVar(&opt.perRun, "per-run", 21, "number of cases per cluster")
-	f.Float64Var(&opt.pairs, "pairs", blindtest.Pairs, "share of cases with two culprits at once")
-	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: random)")
+	f.IntVar(&opt.Faults, "cases", 120, "number of cases with injected faults")
+	f.IntVar(&opt.Causes, "causes", 60, "number of cases with other causes")
+	f.StringSliceVar(&opt.Targets, "target", blindtest.Targets, "targets to alternate between; postgresql is an exec target")
+	f.IntVar(&opt.PerRun, "per-run", 8, "number of injected cases per cluster")
+	f.Float64Var(&opt.Pairs, "pairs", 0.1, "share of cases with two culprits at once")
+	f.Uint64Var(&opt.Seed, "seed", 0, "random seed (default: random)")
 	f.StringVar(&opt.out, "out", "out/blindtest", "directory of the runs")
-	f.IntVar(&opt.run, "run", 0, "number of the only run to execute")
+	f.IntSliceVar(&opt.runs, "run", nil, "numbers of the only runs to execute")
 	f.BoolVar(&opt.record, "record", false, "record the runs without scoring them")
 	f.StringArrayVar(&opt.again, "again", nil, "recorded run to diagnose and score again; more may follow")
 	return cmd
@@ -76,27 +74,22 @@ func diagnoseRun(fsys fs.FS, blackbox bool) (run.Diagnosis, error) {
 
 // blindRecord runs the generated cases and returns the run directories.
 func blindRecord(ctx context.Context, opt blindOptions) (dirs []string, err error) {
-	var targets []kind.Kind
-	for _, name := range opt.targets {
-		k, ok := target.Named(name)
-		if !ok || name == program.Kind.Name {
-			return nil, fmt.Errorf("--target %s: want a built-in target, such as etcd", name)
+	for _, name := range opt.Targets {
+		if _, ok := target.Lookup(name); !slices.Contains(blindtest.Targets, name) && (!ok || name == program.Kind.Name) {
+			return nil, fmt.Errorf("--target %s: want postgresql or a built-in target, such as etcd", name)
 		}
-		targets = append(targets, k)
 	}
 	if err := runner.NeedRoot("blindtest"); err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(stdout, "seed %d\n", opt.seed)
+	fmt.Fprintf(stdout, "seed %d\n", opt.Seed)
 	var errs []error
-	for i, s := range blindtest.Draw(opt.seed, opt.cases, opt.perRun, opt.pairs, targets...) {
-		if opt.run != 0 && opt.run != i+1 {
+	for i, s := range blindtest.Draw(opt.Options) {
+		if opt.runs != nil && !slices.Contains(opt.runs, i+1) {
 			continue
 		}
-		dir := filepath.Join(opt.out, fmt.Sprintf("%d-%d", opt.seed, i+1))
-		fmt.Fprintf(stdout, "run %d: %d nodes of %s, %.0f operations/s, %v, in %s\n",
-			i+1, s.Scenario.Target.Nodes, cmp.Or(s.Scenario.Target.Kind, target.Default),
-			s.Scenario.Workload.Load.Rate, s.Scenario.Target.Config, dir)
+		dir := filepath.Join(opt.out, fmt.Sprintf("%d-%d", opt.Seed, i+1))
+		fmt.Fprintf(stdout, "run %d: %s, in %s\n", i+1, s.Target, dir)
 		if err := blindRun(ctx, s, dir); err != nil {
 			errs = append(errs, err)
 		} else {
@@ -109,8 +102,12 @@ func blindRecord(ctx context.Context, opt blindOptions) (dirs []string, err erro
 	return dirs, errors.Join(errs...)
 }
 
-func blindRun(ctx context.Context, s blindtest.Session, dir string) error {
-	p, err := scenarios.Resolve(&s.Scenario, s.Scenario.Seed, version)
+func blindRun(ctx context.Context, s blindtest.Trial, dir string) error {
+	scenario, err := scenarios.Parse(s.Source, filepath.Join(blindtest.ExampleDir, "blindtest.yaml"))
+	if err != nil {
+		return err
+	}
+	p, err := scenarios.Resolve(scenario, scenario.Seed, version)
 	if err != nil {
 		return err
 	}
@@ -123,7 +120,7 @@ func blindRun(ctx context.Context, s blindtest.Session, dir string) error {
 	}
 	defer stop()
 	done := runner.Run(ctx, runner.Options{
-		Plan: p, Dir: dir, ID: runner.NewID(p.Scenario), Ended: stop,
+		Plan: p, Source: s.Source, Dir: dir, ID: runner.NewID(p.Scenario), Ended: stop,
 		Event: func(e run.Event) {
 			if line := tui.Line(e); line != "" {
 				fmt.Fprintln(stderr, line)
@@ -137,5 +134,12 @@ func blindRun(ctx context.Context, s blindtest.Session, dir string) error {
 			_ = os.RemoveAll(path) // large, and not needed to score the run
 		}
 	}
-	return done.Err
+	if done.Err != nil || s.Cause == nil {
+		return done.Err
+	}
+	cause, err := json.Marshal(s.Cause)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, blindtest.CauseFile), cause, 0o644)
 }

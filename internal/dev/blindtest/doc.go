@@ -1,5 +1,5 @@
-// Package blindtest measures the accuracy of the diagnosis. It generates random faults, injects them in sequence, and
-// compares the diagnosis with the injected faults and their client impact. The diagnosis is written to disk before this
+// Package blindtest measures the accuracy of the diagnosis. It draws faults and other causes of slowness, and
+// compares the diagnosis with them and with their client impact. The diagnosis is written to disk before this
 // package reads the run's plan and events.
 //
 // Scoring rules:
@@ -16,7 +16,11 @@
 //     have. It is found if both are among the suspects, with their nodes.
 //   - For a fault with impact, the first suspect must be the culprit on the affected node. For several links that
 //     is their common node; for one link, either end. For a cache, only the culprit counts.
-//   - For a fault without impact, "none" and "hidden" are correct. In a clean case any suspect is a false positive.
+//   - Where a store answers a fault by exiting or by refusing writes, these culprits are correct, too. For a resource
+//     of the host, every node is correct. [templates] lists both.
+//   - A run with another cause is one case, if its client impact is large. For a cause that begins after a baseline,
+//     the slowdown's first suspect counts; for a store that is slow from the start, the bottleneck.
+//   - For a fault without impact, "none" and "hidden" are correct. In a clean case any slowdown is a false positive.
 //     Intervals in which other programs used unusually much CPU have no ground truth and are excluded. A clean
 //     interval in which the host or the store's own work slowed clients is counted separately.
 package blindtest

@@ -2,189 +2,184 @@ package blindtest
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"brownout/internal/campaign/turns"
 	"brownout/internal/plan"
-	"brownout/internal/run"
 	"brownout/internal/seed"
 	"brownout/internal/target"
-	"brownout/internal/target/kind"
-	"brownout/scenarios"
 )
 
-// A Session is one run that injects many cases in sequence into one cluster.
-type Session struct {
-	Scenario scenarios.Scenario
-	Busy     float64 // constant CPU load outside the cluster, in CPUs; 0 for none
+// A Trial is one run: either many faults in sequence, or one other cause.
+type Trial struct {
+	Target string
+	Source []byte  // the scenario file
+	Cause  *Cause  // nil for a run with faults
+	Busy   float64 // constant CPU load outside the cluster, in CPUs; 0 for none
+}
+
+// Options say what to draw.
+type Options struct {
+	Seed    uint64
+	Faults  int     // cases with injected faults
+	PerRun  int     // at most this many of them in one run
+	Pairs   float64 // share of them with two faults at once
+	Causes  int     // runs with another cause
+	Targets []string
 }
 
 const (
-	warmup   = 4 * time.Second
-	baseline = 13 * time.Second        // three calm stretches
-	mildest  = 0.35                    // severity from which on clients feel most faults of a leader
-	alone    = 2300 * time.Millisecond // of a pair, how long each is in force without the other
+	mildest = 0.35                    // severity from which most faults of a leader have client impact
+	alone   = 2300 * time.Millisecond // how long each fault of a pair is active without the other
 )
 
-// Pairs is the default share of cases with two simultaneous culprits.
-const Pairs = 0.2
-
-// Draw generates sessions with the given total number of cases, at most perRun each, and the given share of pairs.
-// Sessions alternate between the targets, or use the default target. The same seed gives the same sessions.
-func Draw(from uint64, cases, perRun int, pairs float64, targets ...kind.Kind) []Session {
-	if len(targets) == 0 {
-		k, _ := target.Named(target.Default)
-		targets = []kind.Kind{k}
-	}
-	r := seed.Stream(from, "blindtest")
-	bag := &bag{Rand: r, pairs: pairs}
-	n := max(len(targets), (cases+perRun-1)/perRun)
-	out := make([]Session, n)
-	for i := range out {
-		out[i] = drawSession(r, bag, targets[i%len(targets)], i, cases/n+btoi(i < cases%n))
+// Draw generates the trials. Runs alternate between the targets, and those with other causes are spread among those
+// with faults, so every prefix is a fair sample. The same options give the same trials.
+func Draw(o Options) (out []Trial) {
+	r := seed.Stream(o.Seed, "blindtest")
+	faults, causes := bag[template]{all: templates}, bag[placed]{all: placedSetups(o.Targets)}
+	runs := max(1, (o.Faults+o.PerRun-1)/o.PerRun)
+	for i := range runs {
+		if n := (i+1)*o.Faults/runs - i*o.Faults/runs; n > 0 {
+			out = append(out, drawFaults(r, &faults, o.Targets[i%len(o.Targets)], n, o.Pairs))
+		}
+		for range (i+1)*o.Causes/runs - i*o.Causes/runs {
+			out = append(out, drawCause(r, causes.next(r, func(placed) bool { return true })))
+		}
 	}
 	return out
 }
 
-func btoi(b bool) int {
-	if b {
-		return 1
+// A bag deals its items in random order, and is refilled only when no item fits, so none is missed by chance.
+type bag[T any] struct{ all, left []T }
+
+func (b *bag[T]) next(r *rand.Rand, fits func(T) bool) T {
+	if !slices.ContainsFunc(b.left, fits) {
+		more := slices.Clone(b.all)
+		r.Shuffle(len(more), func(i, j int) { more[i], more[j] = more[j], more[i] })
+		b.left = append(b.left, more...)
 	}
-	return 0
+	i := slices.IndexFunc(b.left, fits)
+	item := b.left[i]
+	b.left = slices.Delete(b.left, i, i+1)
+	return item
 }
 
-func drawSession(r *rand.Rand, b *bag, k kind.Kind, i, cases int) Session {
-	pick := func(words ...string) string { return words[r.IntN(len(words))] }
-	reads := math.Round(20+60*r.Float64()) / 100
-	s := scenarios.Scenario{
-		Name: fmt.Sprintf("blindtest-%d", i+1), Seed: r.Uint64() >> 12,
-		Target: scenarios.Target{Nodes: 3 + 2*(i%2), Config: map[string]string{
-			"log": "wal", "reads": pick("readindex", "readindex", "lease", "local"), "lock": pick("rw", "rw", "global", "sharded"),
-		}},
-		Workload: scenarios.Workload{
-			Keys: scenarios.Keys{Count: int64(100 + r.IntN(900)), Dist: pick("uniform", "zipf")}, Value: int64(64 * math.Pow(64, r.Float64())),
-			Mix:     []plan.Share{{Kind: "get", P: reads}, {Kind: "put", P: 1 - reads}},
-			Load:    scenarios.Offer{Rate: math.Round(150 * math.Pow(4, r.Float64())), Clients: 64},
-			Timeout: 2 * time.Second,
-		},
-		Timeline: scenarios.Timeline{Warmup: warmup, Baseline: baseline, Recovery: 2 * turns.Calm},
+// newDraft draws a healthy cluster and its load.
+func newDraft(r *rand.Rand, name string) *draft {
+	d := dice{Rand: r}
+	s := &draft{
+		name: "blindtest", target: name, seed: r.Uint64() >> 12, nodes: 3, config: map[string]string{},
+		keys: 100 + r.IntN(900), dist: d.pick("uniform", "zipf"), value: int(64 * math.Pow(64, r.Float64())),
+		reads: 20 + r.IntN(60), rate: int(100 * math.Pow(4, r.Float64())), clients: 64, warmup: 2 * time.Second,
 	}
-	if k.Name != target.Default { // they need more CPU time a node
-		d, _ := target.Lookup(k.Name)
-		s.Target = scenarios.Target{Kind: k.Name, Nodes: 3, Config: d.DurableConfig}
-		s.Workload.Load.Rate = math.Round(s.Workload.Load.Rate * 2 / 3)
+	switch name {
+	case kvserver:
+		s.rate = s.rate * 3 / 2
+		s.config["reads"] = d.pick("readindex", "readindex", "lease", "local")
+		s.config["lock"] = d.pick("rw", "rw", "global", "sharded")
+	case postgres: // each client is a process, and so is each connection
+		s.rate, s.clients, s.dist = s.rate/2, 12, "uniform"
+	default:
+		def, _ := target.Lookup(name)
+		maps.Copy(s.config, def.DurableConfig)
 	}
-	cache := i%3 == 1 && k.Cache != nil
-	possible := slices.DeleteFunc(slices.Clone(templates), func(w template) bool {
-		f, _ := plan.KindNamed(w.kind)
-		fatal := w.kind == "memory.stall" && k.Name != target.Default // it fails writes to files, which ends etcd
-		return fatal || w.only == "cache" && !cache || f.Asks != "" && !k.Serves(f.Asks)
-	})
-	if cache {
-		s.Target.Downstream = map[string]string{"timeout": "500ms", "retries": "1"}
-	}
-	// Two CPUs carry this much: where they are full all the time, every node is slow.
-	busy := 0.0
-	switch {
-	case s.Target.Nodes > 3:
-		s.Workload.Load.Rate = math.Round(s.Workload.Load.Rate / 2)
-	case r.IntN(3) == 0:
-		busy = math.Round(10+30*r.Float64()) / 100
-	}
-	at := time.Duration(0)
-	for range cases {
-		var length time.Duration
-		var kinds []string
-		faults := drawCase(r, b, &s, possible)
-		for j := range faults {
-			f := &faults[j]
-			f.At = at + time.Duration(r.IntN(1500))*time.Millisecond
-			f.For = time.Duration(4000+r.IntN(2000)) * time.Millisecond
-			if j > 0 { // each is alone for a while, so that clients can tell what each does
-				f.At = faults[0].At + alone + time.Duration(r.IntN(300))*time.Millisecond
-				f.For = faults[0].For
+	return s
+}
+
+// A placed setup is one on a target.
+type placed struct {
+	setup
+	target string
+}
+
+func placedSetups(targets []string) (out []placed) {
+	for _, name := range targets {
+		for _, s := range setups {
+			if s.targets == nil || slices.Contains(s.targets, name) {
+				out = append(out, placed{s, name})
 			}
-			length, kinds = max(length, f.At+f.For-at), append(kinds, f.Kind)
-			s.Timeline.Faults = append(s.Timeline.Faults, *f)
+		}
+	}
+	return out
+}
+
+func drawCause(r *rand.Rand, p placed) Trial {
+	s := newDraft(r, p.target)
+	s.dist, s.warmup, s.baseline = "uniform", time.Second, 5*time.Second
+	if !p.Throughout {
+		s.recovery = 3 * time.Second
+	}
+	p.apply(dice{Rand: r, severity: r.Float64()}, s)
+	return Trial{Target: p.target, Source: s.source(), Cause: &p.Cause}
+}
+
+func drawFaults(r *rand.Rand, b *bag[template], name string, cases int, pairs float64) Trial {
+	s, t := newDraft(r, name), Trial{Target: name}
+	s.baseline, s.recovery = 2*turns.Calm, turns.Calm+2*time.Second
+	s.cache = name == kvserver && r.IntN(2) == 0
+	switch { // on two CPUs, five nodes or a busy host leave little headroom
+	case name == kvserver && r.IntN(3) == 0:
+		s.nodes, s.rate = 5, s.rate/2
+	case r.IntN(4) == 0:
+		t.Busy = float64(10+r.IntN(30)) / 100
+	}
+	k, _ := target.Named(name)
+	at := time.Duration(0)
+	for i := range cases {
+		fits := func(w template) bool {
+			f, _ := plan.KindNamed(w.kind)
+			return (!w.last || i == cases-1) && (w.on != "cache" || s.cache) && (f.Asks == "" || k.Serves(f.Asks))
+		}
+		drawn := []template{b.next(r, fits)}
+		if r.Float64() < pairs && pairable(drawn[0]) {
+			drawn = append(drawn, b.next(r, func(w template) bool {
+				return fits(w) && pairable(w) && w.culprits[0] != drawn[0].culprits[0]
+			}))
+		}
+		at += time.Duration(r.IntN(1000)) * time.Millisecond
+		length := time.Duration(4000+r.IntN(1000)) * time.Millisecond
+		var kinds []string
+		for j, w := range drawn {
+			at += time.Duration(j) * alone
+			s.faults = append(s.faults, fmt.Sprintf("{at: %dms, for: %dms, %s}", at.Milliseconds(), length.Milliseconds(),
+				drawFault(r, s, w)))
+			kinds = append(kinds, w.kind)
 		}
 		at = turns.Next(at+length, kinds...)
 	}
-	return Session{s, busy}
+	t.Source = s.source()
+	return t
 }
 
-// drawCase returns one fault, or two of different culprits.
-func drawCase(r *rand.Rand, b *bag, s *scenarios.Scenario, possible []template) []scenarios.Fault {
-	one := b.next(possible)
-	out := []scenarios.Fault{drawFault(r, s, one, possible)}
-	if r.Float64() < b.pairs {
-		two := b.next(possible)
-		for range 20 { // a fault cannot be told from another at the same place
-			if two.culprit != one.culprit {
-				break
-			}
-			two = b.next(possible)
-		}
-		if two.culprit != one.culprit {
-			out = append(out, drawFault(r, s, two, possible))
-		}
-	}
-	return out
+// pairable reports whether a fault can be verified and told apart while another is active.
+func pairable(w template) bool {
+	return len(w.culprits) == 1 && !w.last && !slices.Equal(w.culprits, down) && w.kind != "net.partition"
 }
 
-func drawFault(r *rand.Rand, s *scenarios.Scenario, c cell, possible []template) scenarios.Fault {
-	var of []template
-	for _, w := range possible {
-		if w.culprit == c.culprit {
-			of = append(of, w)
-		}
-	}
-	w := of[r.IntN(len(of))]
-	f := scenarios.Fault{Kind: w.kind, Params: w.dose(&dice{r, mildest + (1-mildest)*r.Float64()}, s)}
+// drawFault returns a fault's kind, place and parameters. It prefers the leader, because a quorum masks most faults of
+// one follower.
+func drawFault(r *rand.Rand, s *draft, w template) string {
+	d := dice{r, mildest + (1-mildest)*r.Float64(), float64((100-s.reads)*s.rate*(s.value+200)) / 100}
+	role := d.pick("leader", "leader", "leader", "follower")
 	k, _ := plan.KindNamed(w.kind)
+	var place string
 	switch {
-	case w.only == "cache" && k.Where == plan.OnNodes:
-		f.On = "cache"
-	case w.only == "cache":
-		f.From, f.To = "leader", "cache"
+	case k.Where == plan.OnNodes && w.on != "":
+		place = "on: " + w.on
 	case k.Where == plan.OnNodes:
-		f.On = c.role
-	case r.IntN(2) == 0:
-		f.From = c.role
+		place = "on: " + role
+	case w.on != "":
+		place = "from: leader, to: " + w.on
+	case w.kind == "net.partition":
+		place = "isolate: " + role
 	default:
-		f.To = c.role
+		place = d.pick("from: ", "to: ") + role
 	}
-	return f
-}
-
-// A cell is what is wanted of a case.
-type cell struct{ culprit, role string }
-
-// A bag has each culprit in each role, so that none is missed by chance. The leader is in
-// it twice: what one follower does is mostly hidden by the quorum.
-type bag struct {
-	*rand.Rand
-	pairs float64 // share of cases with two culprits at once
-	left  []cell
-}
-
-func (b *bag) next(possible []template) cell {
-	for {
-		if len(b.left) == 0 {
-			for _, c := range run.Culprits {
-				b.left = append(b.left, cell{c, "leader"}, cell{c, "leader"})
-				if c != run.CulpritSerialization && c != run.CulpritDownstream {
-					b.left = append(b.left, cell{c, "follower"})
-				}
-			}
-			b.Shuffle(len(b.left), func(i, j int) { b.left[i], b.left[j] = b.left[j], b.left[i] })
-		}
-		c := b.left[0]
-		b.left = b.left[1:]
-		if slices.ContainsFunc(possible, func(w template) bool { return w.culprit == c.culprit }) {
-			return c
-		}
-	}
+	return fmt.Sprintf("%s: {%s}", w.kind, strings.TrimSuffix(place+", "+w.params(d), ", "))
 }

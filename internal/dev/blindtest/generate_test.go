@@ -1,72 +1,44 @@
 package blindtest
 
 import (
+	"path/filepath"
 	"reflect"
 	"testing"
 
 	"brownout/internal/plan"
-	"brownout/internal/target"
-	"brownout/internal/target/kind"
 	"brownout/scenarios"
 )
 
-func TestWhatIsDrawnCanBeRun(t *testing.T) {
-	for from := range uint64(2) {
-		cases := 0
-		for _, s := range Draw(from, 50, 25, Pairs) {
-			s.Scenario.Workload.Load.Rate = 10 // a plan lists its operations, which takes most of the time
-			p, err := scenarios.Resolve(&s.Scenario, s.Scenario.Seed, "test")
-			if err != nil {
-				t.Fatalf("seed %d: %v", from, err)
-			}
-			var last plan.Fault
-			for _, f := range p.Faults {
-				if f.Start >= last.End {
-					cases++
-				}
-				last = f
-			}
+func TestDrawnTrialsAreValidAndCoverEveryFaultAndCause(t *testing.T) {
+	o := Options{Seed: 1, Faults: 280, PerRun: 8, Pairs: 0.1, Causes: len(placedSetups(Targets)), Targets: Targets}
+	trials := Draw(o)
+	if !reflect.DeepEqual(trials, Draw(o)) {
+		t.Error("the same seed drew different trials")
+	}
+	trials = append(trials, Draw(Options{Seed: 2, Faults: 24, PerRun: 8, Causes: 6, Targets: []string{"redis", "nats", "zookeeper"}})...)
+	drawn := map[string]bool{}
+	for _, trial := range trials {
+		s, err := scenarios.Parse(trial.Source, filepath.Join("../../..", ExampleDir, "blindtest.yaml"))
+		if err != nil {
+			t.Errorf("%v\n%s", err, trial.Source)
+			continue
 		}
-		if cases != 50 {
-			t.Errorf("seed %d: %d cases, want 50", from, cases)
+		if trial.Cause != nil {
+			drawn[trial.Cause.Name] = true
+			continue
+		}
+		for _, f := range s.Timeline.Faults {
+			drawn[f.Kind] = true
 		}
 	}
-}
-
-// TestOtherTargetsGetWhatTheyCanHave: a plan with a fault that its target lacks is refused.
-func TestOtherTargetsGetWhatTheyCanHave(t *testing.T) {
-	var others []kind.Kind
-	for _, name := range []string{"etcd", "redis", "nats", "zookeeper"} {
-		k, _ := target.Named(name)
-		others = append(others, k)
-	}
-	for i, s := range Draw(1, 80, 20, Pairs, others...) {
-		if s.Scenario.Target.Kind != others[i].Name {
-			t.Errorf("run %d is of %q, want %s", i+1, s.Scenario.Target.Kind, others[i].Name)
-		}
-		s.Scenario.Workload.Load.Rate = 10
-		if _, err := scenarios.Resolve(&s.Scenario, s.Scenario.Seed, "test"); err != nil {
-			t.Errorf("%s: %v", others[i].Name, err)
+	for _, k := range plan.Kinds {
+		if !drawn[k.Name] {
+			t.Errorf("the fault %s was never drawn; add it to templates", k.Name)
 		}
 	}
-}
-
-func TestTheDrawIsTheSeedsAndHasEverything(t *testing.T) {
-	kinds := map[string]int{}
-	for from := range uint64(30) {
-		sessions := Draw(from, 50, 25, Pairs)
-		if !reflect.DeepEqual(sessions, Draw(from, 50, 25, Pairs)) {
-			t.Errorf("seed %d drew twice, and not the same", from)
-		}
-		for _, s := range sessions {
-			for _, f := range s.Scenario.Timeline.Faults {
-				kinds[culpritOf(plan.Fault{Kind: f.Kind, On: f.On, From: f.From, To: f.To})+" "+f.Kind]++
-			}
-		}
-	}
-	for _, w := range templates {
-		if kinds[w.culprit+" "+w.kind] == 0 {
-			t.Errorf("%s by %s was never drawn", w.culprit, w.kind)
+	for _, s := range setups {
+		if !drawn[s.Name] {
+			t.Errorf("the cause %q was never drawn", s.Name)
 		}
 	}
 }

@@ -2,10 +2,10 @@ package blindtest
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 
@@ -13,7 +13,6 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
 
 // A Truth is one injected fault, as recorded in the run's events.
@@ -21,8 +20,9 @@ type Truth struct {
 	Fault    string
 	Kind     string
 	Culprit  string
+	Also     []string // other correct culprits
 	Role     string   // leader, follower or cache
-	Nodes    []string // nodes that are correct to blame; for several links, their common nodes
+	Nodes    []string // nodes that are correct to blame; for several links, their common nodes; nil for any
 	Dose     map[string]any
 	Severity string // fault intensity, as text
 	Start    int64  // ns, as all times here
@@ -58,7 +58,9 @@ type Effect struct {
 // Labels are the ground truth of one run.
 type Labels struct {
 	Dir    string
+	Target string
 	Nodes  int
+	Cause  *CauseCase // of a run without faults to score, if it had client impact
 	Cases  []Case
 	Clean  []Clean
 	Spread map[string]float64 // variation of each metric over clean intervals, as a factor
@@ -86,7 +88,7 @@ func Label(fsys fs.FS, dir string) (Labels, error) {
 	if err := run.ReadJSON(fsys, run.PlanFile, &p); err != nil {
 		return l, err
 	}
-	l.Nodes = p.Target.Nodes
+	l.Nodes, l.Target = p.Target.Nodes, p.Target.Kind
 	events, err := run.ReadEvents(fsys)
 	if err != nil {
 		return l, err
@@ -95,12 +97,28 @@ func Label(fsys fs.FS, dir string) (Labels, error) {
 	if err != nil {
 		return l, err
 	}
-	truths, no := truthsOf(&p, events)
-	l.No = no
+	var cause Cause
+	if err := run.ReadJSON(fsys, CauseFile, &cause); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return l, err
+	}
 	w := window(p.Phases, "baseline")
 	end := int64(p.Phases[len(p.Phases)-1].End)
+	var truths []Truth
+	switch {
+	case cause.Throughout:
+		truths = []Truth{{Start: w, End: end}}
+	case cause.Name != "":
+		truths = []Truth{{Start: window(p.Phases, "fault"), End: end}}
+	default:
+		truths, l.No = truthsOf(&p, events)
+	}
 	c := newClients(ops, calmOf(truths, w, end))
 	l.Spread = c.spread
+	if cause.Name != "" {
+		if l.Cause = c.causeCase(cause, truths[0].Start, cmp.Or(window(p.Phases, "recovery"), end)); l.Cause == nil {
+			l.No = append(l.No, cause.Name+": too little client impact")
+		}
+	}
 	busy, err := turns.ReadOthers(events)
 	if err != nil {
 		return l, err
@@ -135,7 +153,11 @@ func window(phases []plan.Phase, name string) int64 {
 func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 	leader := leaderAt(events)
 	for _, f := range p.Faults {
-		t := Truth{Fault: f.ID, Kind: f.Kind, Culprit: culpritOf(f), Dose: f.Params, Severity: words(f.Params)}
+		t := Truth{Fault: f.ID, Kind: f.Kind, Dose: f.Params, Severity: words(f.Params)}
+		w, _ := templateOf(f, p.Target.Kind)
+		if len(w.culprits) > 0 {
+			t.Culprit, t.Also = w.culprits[0], w.culprits[1:]
+		}
 		bit := run.BitUnmeasured
 		why := "it was never injected"
 		for _, e := range events {
@@ -146,6 +168,9 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 			case run.FaultFired:
 				t.Start, t.Nodes = e.T, blamed(e.Nodes)
 				t.Role = roleOf(t.Nodes, leader(e.T))
+				if w.shared || t.Role == "cache" { // the cache's delay shows at the cache or at its caller
+					t.Nodes = nil
+				}
 			case run.FaultMeasured:
 				bit, why = e.Bit, e.Text
 			case run.FaultHealed:
@@ -175,8 +200,15 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 		if d, err := run.Unpack[run.ExitData](e); err != nil || d.Expected {
 			continue
 		}
+		until := back(events[i:], e.Node, int64(p.Phases[len(p.Phases)-1].End))
+		if j := slices.IndexFunc(out, func(t Truth) bool {
+			return t.Start <= e.T && e.T <= t.End && slices.Contains(t.Also, run.CulpritDown)
+		}); j >= 0 {
+			out[j].End = max(out[j].End, until)
+			continue
+		}
 		no = append(no, e.Node+" ended by itself")
-		out = append(out, Truth{Start: e.T, End: back(events[i:], e.Node, int64(p.Phases[len(p.Phases)-1].End))})
+		out = append(out, Truth{Start: e.T, End: until})
 	}
 	slices.SortStableFunc(out, func(a, b Truth) int { return cmp.Compare(a.Start, b.Start) })
 	return out, no
@@ -305,142 +337,4 @@ func casesOf(dir string, truths []Truth, c *clients) (out []Case) {
 		out = append(out, one)
 	}
 	return out
-}
-
-// clients are a run's operations, and how they go when all is calm.
-type clients struct {
-	ops    []history.Op // by the time they were due
-	calm   [][2]int64
-	of     []map[string]float64 // the numbers of each calm stretch
-	spread map[string]float64   // what a number exceeds by chance, as a factor
-}
-
-func newClients(all []history.Op, calm [][2]int64) *clients {
-	c := &clients{calm: calm, spread: map[string]float64{}}
-	for _, o := range all {
-		if o.Phase == "" {
-			c.ops = append(c.ops, o)
-		}
-	}
-	slices.SortStableFunc(c.ops, func(a, b history.Op) int { return cmp.Compare(a.Due, b.Due) })
-	for _, s := range calm {
-		c.of = append(c.of, c.numbers(s[0], s[1]))
-	}
-	off := map[string][]float64{}
-	for i, s := range calm {
-		for name, times := range c.worseAt(c.of[i], s[0], i) {
-			off[name] = append(off[name], math.Abs(math.Log(times)))
-		}
-	}
-	for name, d := range off {
-		c.spread[name] = math.Exp(sigmas * normal * stats.Median(d))
-	}
-	return c
-}
-
-// near returns the calm stretches that a time is compared with: the last ones before it, and
-// the next ones after it.
-func (c *clients) near(t int64, but int) (before, after []map[string]float64) {
-	for i := len(c.calm) - 1; i >= 0 && len(before) < few; i-- {
-		if i != but && c.calm[i][1] <= t {
-			before = append(before, c.of[i])
-		}
-	}
-	for i := 0; i < len(c.calm) && len(after) < few; i++ {
-		if i != but && c.calm[i][1] > t {
-			after = append(after, c.of[i])
-		}
-	}
-	return before, after
-}
-
-// worseAt returns how many times worse the numbers of a time are than in calm times before it
-// and after it, whichever is less: a host gets slower and faster by itself, too.
-func (c *clients) worseAt(now map[string]float64, t int64, but int) map[string]float64 {
-	before, after := c.near(t, but)
-	out := worse(now, before)
-	for name, times := range worse(now, after) {
-		if was, ok := out[name]; !ok || times < was {
-			out[name] = times
-		}
-	}
-	return out
-}
-
-// numbers are what clients measured of the operations that were due in a time.
-func (c *clients) numbers(start, end int64) map[string]float64 {
-	from, _ := slices.BinarySearchFunc(c.ops, start, func(o history.Op, t int64) int { return cmp.Compare(o.Due, t) })
-	hists := map[string]*stats.Hist{reads: {}, writes: {}}
-	due, ok := 0, 0
-	for _, o := range c.ops[from:] {
-		if o.Due >= end {
-			break
-		}
-		kind := writes
-		if o.Kind == history.Get {
-			kind = reads
-		}
-		hists[kind].Record(o.Return - o.Due)
-		due++
-		ok += btoi(o.Outcome == history.OK && o.Return <= end+second/10)
-	}
-	out := map[string]float64{}
-	for kind, h := range hists {
-		if h.N() < 20 {
-			continue
-		}
-		out["p50("+kind+")"] = float64(max(h.Quantile(0.5), 1))
-		out["p99("+kind+")"] = float64(max(h.Quantile(0.99), 1))
-	}
-	if due > 0 {
-		out["throughput"] = float64(max(ok, 1)) / float64(due)
-	}
-	return out
-}
-
-// worse returns how many times worse numbers are than the median of others.
-func worse(now map[string]float64, before []map[string]float64) map[string]float64 {
-	out := map[string]float64{}
-	for name, v := range now {
-		var was []float64
-		for _, b := range before {
-			if x, ok := b[name]; ok {
-				was = append(was, x)
-			}
-		}
-		if len(was) == 0 {
-			continue
-		}
-		out[name] = v / stats.Median(was)
-		if name == "throughput" {
-			out[name] = 1 / out[name]
-		}
-	}
-	return out
-}
-
-// effect compares a time with the calm around it.
-func (c *clients) effect(start, end int64) Effect {
-	e := Effect{Lost: map[string]float64{}}
-	i := slices.IndexFunc(c.calm, func(s [2]int64) bool { return s[0] == start && s[1] == end })
-	now := c.numbers(start, end)
-	times := c.worseAt(now, start, i)
-	for _, kind := range []string{reads, writes} {
-		if by, ok := times["p50("+kind+")"]; ok {
-			e.Lost[kind] = max(0, now["p50("+kind+")"]*(1-1/by))
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(times)) {
-		e.Known = true
-		by, limit := times[name], max(least, c.spread[name])
-		if name == "throughput" {
-			limit = max(1/(2-least), c.spread[name]) // 30 % less
-		} else {
-			e.Slow = max(e.Slow, by)
-		}
-		if by >= limit && by > e.Times {
-			e.Felt, e.What, e.Times = true, name, by
-		}
-	}
-	return e
 }

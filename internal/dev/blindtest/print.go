@@ -17,7 +17,11 @@ import (
 func (s *Score) Print(out io.Writer, title string) {
 	fmt.Fprintf(out, "\n%s\n", title)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	rows := append(slices.Clone(run.Culprits), rowUnfelt, rowClean)
+	rows := slices.Clone(run.Culprits)
+	for _, c := range setups {
+		rows = append(rows, c.Name)
+	}
+	rows = append(rows, rowUnfelt, rowClean)
 	columns := append(slices.Clone(run.Culprits), answerOther, answerNone, answerHidden, answerUnclear)
 	columns = slices.DeleteFunc(columns, func(c string) bool { // those that nobody gave
 		return !slices.ContainsFunc(rows, func(r string) bool { return s.Matrix[r][c] > 0 })
@@ -45,6 +49,8 @@ func (s *Score) Print(out io.Writer, title string) {
 	for _, g := range slices.Sorted(maps.Keys(s.Groups)) {
 		line("  "+g, s.Groups[g].Node)
 	}
+	line("causes not injected, and slow from the start", s.Causes)
+	line("wrong, yet stated as certain", s.Misled)
 	line("another culprit named, instead or in addition", s.Beside)
 	line("onset, median error", fmt.Sprintf("%.2f s (n=%d)", stats.Median(s.Onsets), len(s.Onsets)))
 	if len(s.Shares) > 0 {
@@ -62,8 +68,8 @@ func (s *Score) Print(out io.Writer, title string) {
 			fmt.Sprintf("%.0f %% of the whole (n=%d)", 100*stats.Median(s.Parts), len(s.Parts)))
 	}
 	line("faults without impact, reported as such", s.Unfelt)
-	line("false positives in clean intervals", s.Blamed)
-	line("the same where something else slowed clients", s.Other)
+	line("fault-free windows with a slowdown reported", s.Blamed)
+	line("culprit named where something else slowed clients", s.Other)
 	_ = w.Flush()
 }
 

@@ -84,6 +84,8 @@ func one(dir string, diagnose Diagnose, glass, black, rival *Score) (Labels, err
 	if err != nil {
 		return l, err
 	}
-	rival.Add(l, r.Diagnosis(l))
+	injected := l // BARO needs a fault's time
+	injected.Cause = nil
+	rival.Add(injected, r.Diagnosis(l))
 	return l, nil
 }

@@ -32,12 +32,14 @@ const early = second
 type Score struct {
 	Matrix map[string]map[string]int // single faults with impact, by culprit; and rowUnfelt, rowClean
 	Single Tally                     // all single faults with impact
-	Groups map[string]*Tally         // the same by role and number of nodes
+	Groups map[string]*Tally         // the same by target
+	Causes stats.Ratio               // causes that were not injected, and stores that are slow from the start
+	Misled stats.Ratio               // cases of both sorts in which a wrong answer is stated as certain
 	Beside stats.Ratio               // single faults with impact for which another culprit was named
 	Pairs  stats.Ratio               // pairs with both faults found, where each had impact alone
 	Either stats.Ratio               // pairs with at least one fault found
 	Unfelt stats.Ratio               // faults without impact that were reported as such
-	Blamed stats.Ratio               // clean cases in which a culprit was named
+	Blamed stats.Ratio               // clean cases in which a slowdown was reported
 	Other  stats.Ratio               // fault-free intervals with client impact; a hit named a culprit
 	Onsets []float64                 // onset errors in seconds, where culprit and node are correct
 	Shares []float64                 // share of the slowdown attributed to a correct single culprit
@@ -53,6 +55,9 @@ func (s *Score) Add(l Labels, d run.Diagnosis) {
 	if s.Matrix == nil {
 		s.Matrix, s.Groups = map[string]map[string]int{}, map[string]*Tally{}
 	}
+	if l.Cause != nil {
+		s.addCause(l, d)
+	}
 	for _, c := range l.Cases {
 		s.addCase(l, c, within(d, c.Start-early, c.End))
 	}
@@ -66,11 +71,28 @@ func (s *Score) Add(l Labels, d run.Diagnosis) {
 			s.Other.Add(a.suspects != nil)
 			continue
 		}
-		s.Blamed.Add(a.suspects != nil)
+		s.Blamed.Add(a.word != answerNone)
 		s.count(rowClean, a.word)
-		if a.suspects != nil {
+		if a.word != answerNone {
 			s.wrong(l.Dir, c.Start, c.End, "clean", a)
 		}
+	}
+}
+
+// addCause scores the bottleneck of a store that is slow from the start, and otherwise the slowdown.
+func (s *Score) addCause(l Labels, d run.Diagnosis) {
+	c := l.Cause
+	a := answerOf(within(d, c.Start-early, c.End))
+	if c.Throughout {
+		a = bottleneckOf(d)
+	}
+	ok := a.word == c.Culprit ||
+		a.word == c.After && slices.ContainsFunc(a.suspects, func(x run.Suspect) bool { return x.Culprit == c.Culprit })
+	s.count(c.Name, a.word)
+	s.Causes.Add(ok)
+	s.Misled.Add(!ok && a.word != c.After && a.certain())
+	if !ok {
+		s.wrong(l.Dir, c.Start, c.End, fmt.Sprintf("%s by %s on %s: %s", c.Culprit, c.Name, l.Target, c.Impact), a)
 	}
 }
 
@@ -110,8 +132,9 @@ func (s *Score) addCase(l Labels, c Case, slow []run.SlowTime) {
 	}
 	t := c.Truths[0]
 	s.count(t.Culprit, a.word)
-	culprit, node := a.word == t.Culprit, a.word == t.Culprit && t.is(a.first())
-	group := fmt.Sprintf("%s, %d nodes", t.Role, l.Nodes)
+	culprit := t.accepts(a.word)
+	node, group := culprit && t.is(a.first()), l.Target
+	s.Misled.Add(!node && a.certain())
 	if s.Groups[group] == nil {
 		s.Groups[group] = &Tally{}
 	}
@@ -184,10 +207,13 @@ func (c Case) String() string {
 	return strings.Join(b, "; and ")
 }
 
-// is reports whether a suspect is this fault. Another system that answers late may be told
-// where it is or where it is waited for.
+func (t Truth) accepts(culprit string) bool {
+	return culprit == t.Culprit || slices.Contains(t.Also, culprit)
+}
+
+// is reports whether a suspect is this fault.
 func (t Truth) is(s run.Suspect) bool {
-	return s.Culprit == t.Culprit && (t.Culprit == run.CulpritDownstream || slices.Contains(t.Nodes, s.Node))
+	return t.accepts(s.Culprit) && (t.Nodes == nil || slices.Contains(t.Nodes, s.Node))
 }
 
 // within returns the slow times that overlap with a time, the one with most of it first.
@@ -227,4 +253,25 @@ func answerOf(slow []run.SlowTime) answer {
 		a.word = slow[0].Suspects[0].Culprit
 	}
 	return a
+}
+
+// certain reports whether the answer names a culprit without doubt: with a high confidence, or with none at all.
+func (a answer) certain() bool {
+	s := a.first()
+	return s.Culprit == a.word && (s.Confidence >= 0.9 || s.Confidence == 0)
+}
+
+func bottleneckOf(d run.Diagnosis) answer {
+	b := d.Bottleneck
+	if b == nil || b.Culprit == run.CulpritUnknown {
+		return answer{word: answerUnclear}
+	}
+	return answer{b.Culprit, []run.Suspect{{Culprit: b.Culprit, Node: b.Node, Evidence: b.Evidence}}}
+}
+
+func btoi(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
 }

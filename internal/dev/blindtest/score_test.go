@@ -46,6 +46,13 @@ func TestAnswersAreScored(t *testing.T) {
 	half := Labels{Nodes: 3, Cases: []Case{{Start: 20e9, End: 27e9, Truths: []Truth{disk, weak}, Effect: felt}}}
 	clean := Labels{Clean: []Clean{{Start: 10e9, End: 14e9}}}
 	shaken := Labels{Clean: []Clean{{Start: 10e9, End: 14e9, Effect: felt}}}
+	slow := Labels{Cause: &CauseCase{Cause: Cause{Culprit: "disk", Throughout: true}}}
+	replay := Labels{Cause: &CauseCase{Cause: Cause{Culprit: "recovery", After: "down"}, Start: 5e9, End: 8e9}}
+	bottleneck := func(culprit string) run.Diagnosis {
+		return run.Diagnosis{Bottleneck: &run.Bottleneck{Culprit: culprit}}
+	}
+	causes := func(s *Score) stats.Ratio { return s.Causes }
+	misled := func(s *Score) stats.Ratio { return s.Misled }
 	for _, tt := range []struct {
 		name string
 		is   Labels
@@ -106,9 +113,16 @@ func TestAnswersAreScored(t *testing.T) {
 			func(s *Score) stats.Ratio { return s.Blamed }, 1, 1,
 		},
 		{
-			"unclear blames nobody", clean, said(11, 12, run.Unclear),
-			func(s *Score) stats.Ratio { return s.Blamed }, 0, 1,
+			"an unexplained slowdown is a false positive", clean, said(11, 12, run.Unclear),
+			func(s *Score) stats.Ratio { return s.Blamed }, 1, 1,
 		},
+		{"a wrong culprit misleads", one, said(20, 25, run.Named, suspect("cpu", "n1")), misled, 1, 1},
+		{"an unclear answer does not", one, said(20, 25, run.Unclear), misled, 0, 1},
+		{"the bottleneck of a slow store", slow, bottleneck("disk"), causes, 1, 1},
+		{"another bottleneck", slow, bottleneck("cpu"), causes, 0, 1},
+		{"an unknown bottleneck misleads nobody", slow, bottleneck(run.CulpritUnknown), misled, 0, 1},
+		{"down, then recovery", replay, said(5, 8, run.Several, suspect("down", "n1"), suspect("recovery", "n1")), causes, 1, 1},
+		{"down alone", replay, said(5, 8, run.Named, suspect("down", "n1")), causes, 0, 1},
 		{
 			"the end of what was before", clean, said(5, 10.5, run.Named, suspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Blamed }, 0, 1,

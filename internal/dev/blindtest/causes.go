@@ -1,0 +1,117 @@
+package blindtest
+
+import (
+	"fmt"
+	"time"
+
+	"brownout/internal/run"
+)
+
+// A Cause is the ground truth of a run that has one cause of slowness and injects no fault to degrade the store.
+type Cause struct {
+	Name    string `json:"name"`
+	Culprit string `json:"culprit"`
+	// After is a culprit that precedes the cause, as a stopped node precedes its recovery. It may be named first.
+	After string `json:"after,omitempty"`
+	// Throughout says that the store is slow from the start, so the bottleneck is scored and not a slowdown.
+	Throughout bool `json:"throughout,omitempty"`
+}
+
+// CauseFile holds a run's [Cause]. A diagnosis cannot read it.
+const CauseFile = "cause.json"
+
+// A setup draws the scenario of one cause.
+type setup struct {
+	Cause
+	targets []string // nil for all
+	apply   func(d dice, s *draft)
+}
+
+// setups are the causes that nobody injects, and the configurations that are slow from the start.
+var setups = []setup{
+	{Cause{Name: "burst", Culprit: run.CulpritOverload}, Targets, func(d dice, s *draft) {
+		s.load = fmt.Sprintf("{at: 0s, for: 3s, rate: %d/s}", tooMuch(d, s))
+	}},
+	{Cause{Name: "hot row", Culprit: run.CulpritHotKey}, []string{postgres}, func(d dice, s *draft) {
+		s.resources, s.rate, s.reads, s.clients = "{disk: {latency: 3ms}}", 250, 20, 16
+		s.load = fmt.Sprintf("{at: 0s, for: 4s, keys: {hot: %d%%}}", d.count(70, 99))
+	}},
+	{Cause{Name: "larger values", Culprit: run.CulpritLargeValues}, nil, func(d dice, s *draft) {
+		s.rate, s.load = 150, fmt.Sprintf("{at: 0s, for: 4s, value: %dKiB}", d.count(64, 512))
+	}},
+	{Cause{Name: "maintenance", Culprit: run.CulpritBackground}, Targets, func(d dice, s *draft) {
+		s.keys, s.value, s.preload, s.rate = d.count(1500, 3000), 32<<10, true, 80
+		s.action = map[string]string{
+			kvserver: "store.snapshot: {on: all}",
+			etcd:     d.pick("store.defragment: {on: all}", "store.defragment: {on: leader}", "store.snapshot: {}"),
+			postgres: `exec: {command: "psql -c 'vacuum full verbose kv' -c checkpoint"}`,
+		}[s.target]
+	}},
+	{
+		Cause{Name: "frequent snapshots", Culprit: run.CulpritBackground, Throughout: true},
+		[]string{kvserver},
+		func(d dice, s *draft) {
+			s.keys, s.value, s.preload, s.rate, s.reads = d.count(2000, 4000), 32<<10, true, 200, 20
+			s.config["snapshot_threshold"], s.config["snapshot_interval"], s.baseline = "600", "1s", 10*time.Second
+		},
+	},
+	{Cause{Name: "leader moves", Culprit: run.CulpritElection}, []string{kvserver, etcd}, func(d dice, s *draft) {
+		s.rate, s.action = 400, "leader.move: {}"
+		s.resources = "{disk: {latency: " + d.ms(1, 10) + "}}" // a new term is written to disk
+	}},
+	{
+		Cause{Name: "log replay", Culprit: run.CulpritRecovery, After: run.CulpritDown},
+		Targets,
+		func(d dice, s *draft) {
+			s.nodes, s.keys, s.value, s.preload, s.rate = 1, d.count(2000, 4000), 32<<10, true, 80
+			s.faults = []string{"{at: 0s, for: 3s, process.kill: {on: leader, restart: 1ms}}"}
+		},
+	},
+	{Cause{Name: "quota", Culprit: run.CulpritRefused, Throughout: true}, []string{etcd}, func(d dice, s *draft) {
+		s.config["quota"], s.value, s.reads, s.rate = fmt.Sprintf("%dMiB", d.count(6, 2)), 16<<10, 30, 200
+	}},
+	{Cause{Name: "read-only", Culprit: run.CulpritRefused}, []string{postgres}, func(_ dice, s *draft) {
+		s.action = `exec: {command: "psql -c 'alter system set default_transaction_read_only = on' -c 'select pg_reload_conf()'"}`
+	}},
+
+	{Cause{Name: "distant nodes", Culprit: run.CulpritNetwork, Throughout: true}, nil, func(d dice, s *draft) {
+		s.network = "{delays: [{between: all, delay: " + d.ms(3, 50) + "}]}"
+	}},
+	{Cause{Name: "distant clients", Culprit: run.CulpritNetwork, Throughout: true}, nil, func(d dice, s *draft) {
+		s.network = "{delays: [{between: [client, all], delay: " + d.ms(3, 30) + "}]}"
+	}},
+	{Cause{Name: "slow volume", Culprit: run.CulpritDisk, Throughout: true}, nil, func(d dice, s *draft) {
+		s.resources = "{disk: {latency: " + d.ms(4, 30) + "}}"
+	}},
+	{Cause{Name: "few IOPS", Culprit: run.CulpritDisk, Throughout: true}, []string{kvserver, etcd}, func(d dice, s *draft) {
+		s.resources = fmt.Sprintf("{disk: {iops: %d}}", d.count(200, 60))
+	}},
+	{
+		Cause{Name: "CPU limit", Culprit: run.CulpritThrottling, Throughout: true},
+		[]string{kvserver, etcd},
+		func(d dice, s *draft) {
+			s.rate, s.resources = 500, fmt.Sprintf("{cpu: %dm}", d.count(120, 60))
+		},
+	},
+	{
+		Cause{Name: "too much load", Culprit: run.CulpritOverload, Throughout: true},
+		Targets,
+		func(d dice, s *draft) { s.rate = tooMuch(d, s) },
+	},
+	{Cause{Name: "large values", Culprit: run.CulpritLargeValues, Throughout: true}, nil, func(d dice, s *draft) {
+		s.keys, s.rate, s.value = 100, 100, d.count(256, 768)<<10
+	}},
+	{
+		Cause{Name: "verbose codec", Culprit: run.CulpritSerialization, Throughout: true},
+		[]string{kvserver},
+		func(d dice, s *draft) {
+			s.rate, s.config["codec"], s.config["codec_fields"] = 300, "xml", fmt.Sprint(d.count(80, 200))
+		},
+	},
+}
+
+// tooMuch returns a rate above what the target serves on two CPUs. On a faster host the case has no client impact.
+func tooMuch(d dice, s *draft) int {
+	s.value = min(s.value, 512)
+	return int(d.between(1, 1.5) * map[string]float64{kvserver: 35000, etcd: 7000, postgres: 5000}[s.target])
+}
