@@ -230,12 +230,14 @@ const barrierRetry = 50 * time.Millisecond
 // applyBarrier enables reads in term. It retries for as long as this node leads that term,
 // since a leader without a barrier serves no reads.
 func (g *group) applyBarrier(ctx context.Context, term uint64) {
+	start := time.Now()
 	for g.leadsTerm(term) {
 		err := await(ctx, g.raft.Barrier(0))
 		// The term is the same before and after, and a term is led only once: the barrier belongs to it.
 		if err == nil && g.leadsTerm(term) {
 			g.reads.setVoters(g.voters()) // membership changes wait for barred
 			g.reads.barred(term)
+			g.log.Info("log replay complete", "term", term, "index", g.raft.AppliedIndex(), "took", time.Since(start))
 			return
 		}
 		if err != nil {

@@ -83,5 +83,9 @@ func (g *group) defragment(context.Context) error {
 			errors.ErrUnsupported, g.c.Log)
 	}
 	g.log.Info("defragmenting the log")
-	return g.store.file.Defragment()
+	if err := g.store.file.Defragment(); err != nil {
+		return err
+	}
+	g.log.Info("finished defragmenting the log")
+	return nil
 }
