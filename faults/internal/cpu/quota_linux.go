@@ -26,6 +26,7 @@ type quota struct {
 	burst   time.Duration
 	demand  float64            // instead of percent: percent of what the node used in the baseline
 	used    map[string]float64 // by node: that, in percent of one CPU
+	lifted  bool               // no limit at all, whatever else is requested; see [Bench.Lift]
 }
 
 // of returns the quota of one node, or why the kernel would refuse it.
@@ -85,12 +86,15 @@ func (b *Bench) injectQuota(ctx context.Context, site fault.Site, d fault.Dose) 
 
 // setQuota limits a node; the cgroup package reads back what it wrote.
 func (b *Bench) setQuota(_ context.Context, n *cluster.Node, asked []quota) error {
-	q, err := lowestOf(n.Name(), asked)
-	if err != nil {
-		return err
-	}
 	g := n.Group()
 	if err := g.SetCPUBurst(0); err != nil { // it may be no more than the quota at any time
+		return err
+	}
+	if anyLifted(asked) {
+		return g.LiftCPUQuota()
+	}
+	q, err := lowestOf(n.Name(), asked)
+	if err != nil {
 		return err
 	}
 	if q.percent == 0 {

@@ -325,7 +325,7 @@ func (m *quotaMeter) Undone(_ context.Context, d fault.Dose) string {
 	}
 	for _, n := range m.nodes {
 		own, err := q.of(n.Name())
-		if err != nil {
+		if err != nil || anyLifted(m.b.quotas.Timeline(n.Name()).At(time.Now())) {
 			continue
 		}
 		now, err := n.Group().CPUQuota()

@@ -3,6 +3,7 @@ package net
 
 import (
 	"fmt"
+	"sync"
 	"time"
 
 	"brownout/faults/internal/fault"
@@ -15,6 +16,8 @@ type Bench struct {
 	links  fault.Ledger[fault.Link, wire.Impairment]
 	netems fault.Ledger[fault.Link, wire.Impairment]
 	flows  fault.Ledger[portFlow, bool]
+	lifts  fault.Ledger[fault.Link, bool]
+	lifted sync.Map // by link: whether [Bench.Lift] is in effect
 }
 
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
@@ -24,6 +27,7 @@ func newBench(at *fault.Bench) *Bench {
 	b.links.Apply = b.impair
 	b.netems.Apply = b.emulate
 	b.flows.Apply = b.setFlow
+	b.lifts.Apply = b.setLifted
 	return b
 }
 

@@ -102,6 +102,9 @@ func healthyLink(n plan.Network) wire.Impairment {
 
 // healthy returns the state of one link without any fault.
 func (b *Bench) healthy(l fault.Link) wire.Impairment {
+	if lifted, _ := b.lifted.Load(l); lifted == true {
+		return wire.Impairment{}
+	}
 	if b.Network.Topology == nil {
 		return healthyLink(b.Network)
 	}

@@ -1,0 +1,51 @@
+package cpu
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"syscall"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/internal/sys/bpf"
+)
+
+// Lift removes every CPU quota of these nodes until the result is healed.
+func (b *Bench) Lift(ctx context.Context, nodes []string) (fault.Injection, error) {
+	return b.quotas.Inject(ctx, nodes, nil, func(fault.Dose) (quota, error) { return quota{lifted: true}, nil })
+}
+
+func anyLifted(asked []quota) bool {
+	return slices.ContainsFunc(asked, func(q quota) bool { return q.lifted })
+}
+
+// Slow adds nodes to a slowdown until the result is healed.
+func (b *Bench) Slow(ctx context.Context, s *bpf.Slowdown, nodes []string) (fault.Injection, error) {
+	l := &fault.Ledger[string, bool]{}
+	l.Apply = fault.PerNode(b.Bench, func(_ context.Context, n *cluster.Node, asked []bool) error {
+		id, err := cgroupID(n)
+		if err != nil {
+			return err
+		}
+		if len(asked) == 0 {
+			return s.Remove(id)
+		}
+		return s.Add(id)
+	})
+	return l.Inject(ctx, nodes, nil, func(fault.Dose) (bool, error) { return true, nil })
+}
+
+func cgroupID(n *cluster.Node) (uint64, error) {
+	dir, err := n.Group().V2Dir()
+	if err != nil {
+		return 0, err
+	}
+	if dir == nil {
+		return 0, errors.New("the host has no cgroup v2 hierarchy; mount one at /sys/fs/cgroup/unified")
+	}
+	defer dir.Close()
+	var st syscall.Stat_t
+	err = syscall.Fstat(int(dir.Fd()), &st)
+	return st.Ino, err
+}

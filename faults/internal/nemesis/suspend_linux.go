@@ -1,0 +1,91 @@
+package nemesis
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"brownout/faults/internal/fault"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// A Held is an active fault that its holder switches off and on. The nemesis still heals the first injection and
+// verifies the heal when the fault ends, so [Held.Release] must come before that.
+type Held struct {
+	plan.Fault
+	site fault.Site
+	by   fault.Provider
+	inj  fault.Injection // nil while all of the fault is suspended
+}
+
+// Hold takes over all active faults and ends their verification.
+func Hold(ctx context.Context, n *Nemesis) (all []*Held) {
+	n.hush(ctx, nil, true)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, l := range n.lives {
+		if l.held != nil {
+			all = append(all, &Held{Fault: l.Fault, site: l.site, by: l.by, inj: l.held.inj})
+		}
+	}
+	return all
+}
+
+// Parts returns the bench of a nemesis, and the function that emits its events.
+func Parts(n *Nemesis) (*fault.Bench, func(run.Event)) {
+	b, _ := n.at.(*fault.Bench)
+	return b, n.emit
+}
+
+// Suspend heals the fault on the nodes and links of at, or everywhere if at is empty. It returns where the fault was
+// active.
+func (h *Held) Suspend(ctx context.Context, at fault.Site) (gone fault.Site, err error) {
+	var rest fault.Site
+	everywhere := len(at.Nodes)+len(at.Links) == 0
+	gone.Nodes, rest.Nodes = partition(h.site.Nodes, at.Nodes, everywhere)
+	gone.Links, rest.Links = partition(h.site.Links, at.Links, everywhere)
+	if len(gone.Names()) == 0 {
+		return gone, nil
+	}
+	return gone, h.move(ctx, rest)
+}
+
+// Resume injects the whole fault again.
+func (h *Held) Resume(ctx context.Context) error { return h.move(ctx, h.site) }
+
+// Release heals the fault.
+func (h *Held) Release(ctx context.Context) error {
+	return h.move(context.WithoutCancel(ctx), fault.Site{})
+}
+
+func (h *Held) move(ctx context.Context, to fault.Site) error {
+	if h.inj != nil {
+		healing, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
+		defer cancel()
+		if err := h.inj.Heal(healing); err != nil {
+			return fmt.Errorf("heal %s: %w", h.ID, err)
+		}
+		h.inj = nil
+	}
+	if len(to.Names()) == 0 {
+		return nil
+	}
+	inj, err := h.by.Inject(ctx, to, h.Params)
+	if err != nil {
+		return fmt.Errorf("inject %s again: %w", h.ID, err)
+	}
+	h.inj = inj
+	return nil
+}
+
+func partition[T comparable](all, some []T, everything bool) (in, out []T) {
+	for _, x := range all {
+		if everything || slices.Contains(some, x) {
+			in = append(in, x)
+		} else {
+			out = append(out, x)
+		}
+	}
+	return in, out
+}

@@ -1,0 +1,31 @@
+package net
+
+import (
+	"context"
+	"time"
+
+	"brownout/faults/internal/fault"
+	"brownout/internal/wire"
+)
+
+// Lift removes the scenario's delay and bandwidth limit from these links until the result is healed. It also returns
+// the sum of the removed delays.
+func (b *Bench) Lift(ctx context.Context, links []fault.Link) (_ fault.Injection, removed time.Duration, err error) {
+	for _, l := range links {
+		removed += b.healthy(l).Delay
+	}
+	inj, err := b.lifts.Inject(ctx, links, nil, func(fault.Dose) (bool, error) { return true, nil })
+	return inj, removed, err
+}
+
+func (b *Bench) setLifted(ctx context.Context, l fault.Link, asked []bool) error {
+	b.lifted.Store(l, len(asked) > 0)
+	return b.links.Renew(ctx, []fault.Link{l})
+}
+
+// Delay adds latency to these links until the result is healed.
+func (b *Bench) Delay(ctx context.Context, links []fault.Link, add time.Duration) (fault.Injection, error) {
+	return b.links.Inject(ctx, links, nil, func(fault.Dose) (wire.Impairment, error) {
+		return wire.Impairment{Delay: add}, nil
+	})
+}
