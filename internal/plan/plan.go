@@ -32,6 +32,7 @@ type Plan struct {
 	Actions     []Action      `json:"actions,omitempty"`
 	Fixes       []Fix         `json:"fixes,omitempty"`
 	Repeat      *Repeat       `json:"repeat,omitempty"`
+	WhatIf      *WhatIf       `json:"whatif,omitempty"`
 	Expect      []Expectation `json:"expect"`
 	Checks      []Check       `json:"checks,omitempty"`
 	Ops         Ops           `json:"ops"`
