@@ -39,7 +39,8 @@ func (s Scenario) withDefaults() Scenario {
 		w.Kind = "" // as in plans from before there were other workloads
 	}
 	if len(w.Mix) == 0 {
-		w.Mix = row.DefaultMix()
+		k, _ := target.Named(s.Target.protocol())
+		w.Mix = row.DefaultMix(k.Operations)
 	}
 	if w.Load.OfMax == 0 && !w.Load.Closed {
 		w.Load.Rate = cmp.Or(w.Load.Rate, row.Rate, 500)

@@ -23,6 +23,8 @@ type Guarantees struct {
 	Watch  *Claim `json:"watch,omitempty"`
 	Lease  *Claim `json:"lease,omitempty"`
 	Stream *Claim `json:"stream,omitempty"`
+
+	Consecutive bool `json:"consecutive_revisions,omitempty"` // each write raises the revision by one, and nothing else does
 }
 
 // Of returns the claim that a workload other than kv checks, or nil.

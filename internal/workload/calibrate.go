@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,7 +40,8 @@ func (p *pool) calibrate(ctx context.Context, d time.Duration) (float64, error) 
 				row := s.Next()
 				mu.Unlock()
 				kind := history.Kind(row.Kind)
-				req := history.Request{Kind: kind, Key: "cal" + row.Key[1:], Data: history.Data(row.Data)}
+				req := history.Request{Kind: kind, Key: "cal" + row.Key[1:]}
+				req.Data = history.Data(strings.ReplaceAll(row.Data, `"`+row.Key, `"`+req.Key))
 				if row.Value != "" {
 					// A token of its own: a store that deduplicates must not know the load's values already.
 					req.Value = p.spec.padding().OnWire(kind, "c"+row.Value)

@@ -33,7 +33,7 @@ type watcher struct {
 func (w *watcher) look(op *history.Op, now func() time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.told {
+	if w.told || !op.Kind.KeyValue() {
 		return
 	}
 	text, bad := w.online.Add(op)

@@ -58,6 +58,7 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, report catalo
 		res.Durability = run.Durability{Verdict: run.NotChecked, Why: why, Lost: []run.LostWrite{}}
 		return
 	}
+	res.Checks = append(res.Checks, report.Checks[2:]...)
 	c := report.KeyValue.Consistency
 	res.Consistency, res.Durability = consistencyOf(c), durabilityOf(report.KeyValue.Durability)
 	if c.Verdict == checker.Illegal {

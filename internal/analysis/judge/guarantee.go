@@ -20,10 +20,17 @@ func (j *judgement) breach() *run.Breach {
 	var all []run.Breach
 	for _, c := range j.res.Checks {
 		claim := g.Of(j.rec.workload.Name)
+		if j.rec.plan.Load.Kind == "" { // the check of revisions, which a lost write violates
+			claim = &g.Durability
+		}
+		at := int64(math.MaxInt64)
+		if len(c.Violations) > 0 {
+			at = c.Violations[0].At
+		}
 		switch {
 		case c.Verdict != run.Violation:
 		case claim != nil:
-			all = append(all, j.against(*claim, math.MaxInt64))
+			all = append(all, j.against(*claim, at))
 		default:
 			all = append(all, j.against(run.Claim{
 				Promised: run.Undeclared, Text: "the target declares none for the workload " + j.rec.workload.Name,
@@ -126,7 +133,8 @@ func (rec *record) voided(c run.Claim, at int64) string {
 		case e.Type != run.FaultFired && e.Type != run.FixApplied && e.Type != run.ActionStarted:
 		case matches(e.Kind, c.Except...):
 			return name + ": " + c.Text
-		case e.Kind == "disk.corrupt", e.Kind == "process.restart" && (data == "lost" || data == "older"):
+		case e.Kind == "disk.corrupt", e.Kind == "disk.damage",
+			e.Kind == "process.restart" && (data == "lost" || data == "older"):
 			return name + ": its guarantees assume that a disk returns what was synced to it"
 		case e.Kind == "node.restart" && e.Requested["reads"] != nil:
 			return name + ": the guarantees apply to the earlier settings"

@@ -100,8 +100,10 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 	defer survey.Close()
 	var seen catalog.Evidence
 	h, err := foreign.Stream(r, format, func(o *history.Op) {
-		survey.Add(o)
-		seen.Add(o)
+		if o.Kind != catalog.Range { // only a run's check of revisions covers it
+			survey.Add(o)
+			seen.Add(o)
+		}
 	})
 	if err != nil {
 		return run.Consistency{}, err

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/metadata"
@@ -16,6 +18,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/target/client"
 	"brownout/internal/workload"
+	"brownout/internal/workload/catalog"
 )
 
 // optionReads tells clients how to read: the setting reads.
@@ -25,7 +28,11 @@ const optionReads = "reads"
 func NewDialer() *client.Dialer {
 	return &client.Dialer{New: func(to workload.Cluster) (client.Caller, error) {
 		stale := to.Options[optionReads] == serializable
-		return &caller{connect: to.Connect, stale: stale, conns: map[string]*conn{}}, nil
+		c := &caller{connect: to.Connect, stale: stale, conns: map[string]*conn{}}
+		if to.Workload == "watch" {
+			c.options = watchWindows
+		}
+		return c, nil
 	}}
 }
 
@@ -35,10 +42,13 @@ type caller struct {
 	stale   bool // reads are answered by any node from what it has
 	conns   map[string]*conn
 	term    uint64 // the highest in an answer
+	options []grpc.DialOption
+	watch   *watchStream // nil if it has none
 }
 
 // Close implements [client.Caller].
 func (c *caller) Close() error {
+	c.closeWatch()
 	var errs []error
 	for addr, conn := range c.conns {
 		errs = append(errs, conn.Close())
@@ -53,6 +63,9 @@ const minDial = 20 * time.Millisecond
 // IsOpen implements [client.Opener]. A connection outlives a timeout unless the node's kernel is
 // silent too: gRPC handshakes are expensive, and a slow node would get one from every client.
 func (c *caller) IsOpen(addr string) bool {
+	if c.watch != nil && c.watch.addr == addr {
+		return true // a poll reports that the connection broke
+	}
 	conn := c.conns[addr]
 	if conn == nil || conn.GetState() != connectivity.Ready {
 		return false
@@ -73,7 +86,7 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 	if conn == nil || !conn.handshaking() {
 		c.drop(addr)
 		var err error
-		if conn, err = newConn(addr, c.connect, time.Second); err != nil {
+		if conn, err = newConn(addr, c.connect, time.Second, c.options...); err != nil {
 			return err
 		}
 		c.conns[addr] = conn
@@ -105,6 +118,9 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 }
 
 func (c *caller) drop(addr string) {
+	if c.watch != nil && c.watch.addr == addr {
+		c.closeWatch()
+	}
 	if conn := c.conns[addr]; conn != nil {
 		_ = conn.Close()
 		delete(c.conns, addr)
@@ -114,23 +130,36 @@ func (c *caller) drop(addr string) {
 // wantLeader has a node refuse at once what it could not do for want of a leader.
 var wantLeader = metadata.Pairs(rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
 
+// Supports implements [client.Extender].
+func (*caller) Supports(kind history.Kind) bool {
+	return slices.Contains([]history.Kind{
+		catalog.Range, catalog.Txn, catalog.Compact, catalog.Revision, catalog.Watch, catalog.Poll,
+	}, kind)
+}
+
 // Call implements [client.Caller].
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
+	if req.Kind == catalog.Poll {
+		return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: c.poll(ctx, catalog.QueryOf(req)).Data()}}
+	}
 	ctx, cancel := context.WithDeadline(metadata.NewOutgoingContext(ctx, wantLeader), deadline)
 	defer cancel()
 	if err := c.Open(ctx, addr, deadline); err != nil {
 		return client.Attempt{Result: client.Never, Err: err, Broken: true}
 	}
 	conn := c.conns[addr]
-	reply, h, err := c.do(ctx, conn, req)
+	var answer catalog.Answer
+	reply, h, err := c.do(ctx, addr, req, &answer)
 	conn.timedOut = status.Code(err) == codes.DeadlineExceeded
 	if err == nil {
+		answer.Revision = h.GetRevision()
+		reply.Data = answer.Data()
 		elected := c.term != 0 && h.GetRaftTerm() > c.term
 		c.term = max(c.term, h.GetRaftTerm())
 		return client.Attempt{Reply: reply, Elected: elected}
 	}
 	a := client.Attempt{Err: err}
-	a.Result, a.Broken = meaning(err, req.Kind == history.Get)
+	a.Result, a.Broken = meaning(err, catalog.IsRead(req.Kind))
 	if a.Broken {
 		a.Err = &client.NoAnswerError{Err: err}
 		if !conn.timedOut {
@@ -140,19 +169,27 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	return a
 }
 
-// do sends an operation. Its error is that of the one request which decides the outcome.
-func (c *caller) do(ctx context.Context, kv pb.KVClient, req history.Request) (history.Reply, *pb.ResponseHeader, error) {
-	reply := history.Reply{Outcome: history.OK}
+// do sends an operation, and fills in its answer but for the revision. Its error is that of the one request which
+// decides the outcome.
+func (c *caller) do(ctx context.Context, addr string, req history.Request, a *catalog.Answer) (
+	reply history.Reply, h *pb.ResponseHeader, err error,
+) {
+	reply.Outcome = history.OK
+	kv := c.conns[addr]
 	switch {
 	case req.Kind == history.Get:
 		r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(req.Key), Serializable: c.stale})
-		reply.Found = value(r.GetKvs())
+		reply.Found, a.Stale = value(r.GetKvs()), c.stale
+		for _, found := range r.GetKvs() {
+			a.ModRevision = found.GetModRevision()
+		}
 		return reply, r.GetHeader(), err
 	case req.Kind == history.Put, req.Kind == history.Delete && req.Value != "": // a tombstone is a value like others
 		r, err := kv.Put(ctx, &pb.PutRequest{Key: []byte(req.Key), Value: []byte(req.Value)})
 		return reply, r.GetHeader(), err
 	case req.Kind == history.Delete:
 		r, err := kv.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte(req.Key)})
+		a.Absent = r.GetDeleted() == 0
 		return reply, r.GetHeader(), err
 	case req.Kind == history.CAS:
 		r, err := kv.Txn(ctx, putIf(valueIs(req.Key, req.Expect), req.Key, req.Value))
@@ -166,10 +203,21 @@ func (c *caller) do(ctx context.Context, kv pb.KVClient, req history.Request) (h
 		}
 		return reply, r.GetHeader(), nil
 	case req.Kind == history.Append:
-		h, err := add(ctx, kv, req.Key, req.Value)
-		return reply, h, err
+		h, err = add(ctx, kv, req.Key, req.Value)
+	case req.Kind == catalog.Range:
+		h, err = c.readRange(ctx, kv, req, a)
+	case req.Kind == catalog.Txn:
+		h, err = writeAll(ctx, kv, req, a)
+	case req.Kind == catalog.Compact:
+		h, err = compact(ctx, kv, a)
+	case req.Kind == catalog.Revision:
+		h, err = current(ctx, kv)
+	case req.Kind == catalog.Watch:
+		h, err = c.openWatch(ctx, addr, req)
+	default:
+		err = fmt.Errorf("etcd does not support %s", req.Kind)
 	}
-	return reply, nil, fmt.Errorf("etcd does not support %s", req.Kind)
+	return reply, h, err
 }
 
 // add puts a text behind a key's value: it reads, and writes if the key was not written since.

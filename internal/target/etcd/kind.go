@@ -19,7 +19,8 @@ var Kind = kind.Kind{
 	Actions: []string{
 		plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment,
 	},
-	Fixed: []string{optionReads},
+	Fixed:     []string{optionReads},
+	Workloads: []string{"watch"}, Operations: []string{"range", "txn", "compact"},
 }
 
 // Recipe builds etcd from its Go module.

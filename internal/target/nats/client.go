@@ -50,6 +50,7 @@ type caller struct {
 	*conn
 	direct bool // any replica may answer reads
 	nodes  []workload.Endpoint
+	watch  *watch // nil if it has none
 }
 
 func newCaller(to workload.Cluster) *caller {
@@ -91,6 +92,8 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	at := place{ctx, addr, deadline}
 	switch {
+	case isWatch(req.Kind):
+		return c.callWatch(at, req)
 	case req.Kind == history.Get:
 		e, failed := c.get(at, req.Key, c.direct)
 		if failed != nil {
@@ -230,7 +233,7 @@ func (c *caller) put(at place, key, header, value string) (a client.Attempt, cha
 	if ack.Seq == 0 {
 		return client.Attempt{Result: client.Maybe, Err: fmt.Errorf("put: no acknowledgement in %.100q", m.data)}, false
 	}
-	return client.Attempt{Reply: history.Reply{Outcome: history.OK}}, false
+	return client.Attempt{Reply: written(ack.Seq)}, false
 }
 
 var errNobody = errors.New("the bucket has no leader")

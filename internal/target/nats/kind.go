@@ -16,7 +16,8 @@ var Kind = kind.Kind{
 	Name: "nats", Doc: "NATS 2 with JetStream: a key-value bucket with a replica on each node",
 	Settings: settings, Check: check, Guarantees: guarantees,
 	Actions: []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot}, Refuses: refuses,
-	Fixed: []string{setReads}, NoRejoin: "NATS does not take a removed server back within a run",
+	Workloads: []string{"watch"},
+	Fixed:     []string{setReads}, NoRejoin: "NATS does not take a removed server back within a run",
 }
 
 func refuses(action string, _ map[string]string, nodes int) (msg, hint string) {

@@ -27,7 +27,7 @@ const argvOption = "argv"
 
 // A request is a line that the client program reads.
 type request struct {
-	Op        history.Kind `json:"op"` // get, put, cas, append, delete
+	Op        history.Kind `json:"op"` // see catalog.Workloads
 	Key       string       `json:"key"`
 	Value     string       `json:"value,omitempty"`
 	Expect    string       `json:"expect,omitempty"` // of a cas
@@ -309,11 +309,9 @@ func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, 
 	}
 	switch a.Outcome {
 	case history.OK:
-		rep.Outcome, rep.Swapped = history.OK, a.Swapped
+		rep.Outcome, rep.Swapped, rep.Data = history.OK, a.Swapped, a.Data
 		if req.Kind == history.Get || req.Kind == history.CAS {
 			rep.Found = a.Result
-		} else if !req.Kind.KeyValue() {
-			rep.Data = a.Data
 		}
 		return client.Attempt{Reply: rep}, nil
 	case history.Unknown:

@@ -15,6 +15,32 @@ var Declarable = []kind.Setting{
 		Name: "durability", Form: kind.Word, Words: []string{"always", "unless_power_loss", "none"},
 		Doc: "when acknowledged writes are guaranteed to survive",
 	},
+	{
+		Name: "revisions", Form: kind.Word, Words: []string{"consecutive"},
+		Doc: "consecutive: each write raises the store's revision by one, and nothing else does",
+	},
+	declarable("watch"), declarable("lease"), declarable("stream"),
+}
+
+func declarable(workload string) kind.Setting {
+	return kind.Setting{
+		Name: workload, Form: kind.Word, Words: []string{"always", "unless_power_loss", "none"},
+		Doc: "when the guarantees that the workload " + workload + " checks hold",
+	}
+}
+
+// workloadClaim returns the claim that a scenario declares for a workload, or nil.
+func workloadClaim(declared map[string]string, workload string) *run.Claim {
+	text := "the scenario declares that the program keeps the guarantees of a " + workload
+	switch declared[workload] {
+	case "always":
+		return new(kind.Promised(text))
+	case "unless_power_loss":
+		return new(kind.Promised(text+" unless a node loses power", kind.PowerCuts...))
+	case "none":
+		return new(kind.NotPromised("the scenario declares no guarantees for a " + workload))
+	}
+	return nil
 }
 
 // Guarantees returns the claims that a scenario declares.
@@ -26,6 +52,8 @@ func Guarantees(declared map[string]string) run.Guarantees {
 	g := run.Guarantees{
 		Consistency: kind.Undeclared(add + "{consistency: linearizable} or {consistency: stale_reads}"),
 		Durability:  kind.Undeclared(add + "{durability: always}, unless_power_loss or none"),
+		Watch:       workloadClaim(declared, "watch"), Lease: workloadClaim(declared, "lease"),
+		Stream: workloadClaim(declared, "stream"), Consecutive: declared["revisions"] == "consecutive",
 	}
 	switch declared["consistency"] {
 	case "linearizable":

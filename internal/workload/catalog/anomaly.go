@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -63,17 +64,22 @@ func (a *Anomalies) Check(name, passed string) run.Check {
 		if more := a.count[f.Label] - 1; more > 0 {
 			line += fmt.Sprintf(" (and %d more)", more)
 		}
+		v := run.Conflict{Label: f.Label, Text: strings.TrimPrefix(line, f.Label+": ")}
 		if i == 0 {
 			c.Why = line
 		} else {
 			c.Output = append(c.Output, line)
 		}
 		for _, s := range f.Steps {
-			if i == 0 && !slices.Contains(c.Ops, s.Op) {
-				c.Ops = append(c.Ops, s.Op)
+			if !slices.Contains(v.Ops, s.Op) {
+				v.Ops = append(v.Ops, s.Op)
 			}
-			c.Output = append(c.Output, fmt.Sprintf("  %8s  %s (op %d)", quantity.At(s.At), s.Text, s.Op))
+			step := fmt.Sprintf("%s (op %d)", s.Text, s.Op)
+			v.At, v.Arrows = s.At, append(v.Arrows, step)
+			c.Output = append(c.Output, fmt.Sprintf("  %8s  %s", quantity.At(s.At), step))
 		}
+		c.Violations = append(c.Violations, v)
 	}
+	c.Ops = c.Violations[0].Ops
 	return c
 }

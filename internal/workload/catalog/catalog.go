@@ -10,6 +10,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 	"strings"
 
@@ -27,7 +28,7 @@ const Delivery history.Kind = "delivery"
 
 // Workloads has one row for each workload.
 var Workloads = []Workload{
-	keyValue,
+	keyValue, watch,
 }
 
 // A Workload is one row of [Workloads].
@@ -88,7 +89,7 @@ type OnlineChecker interface {
 // A Report is the result of a workload's checks.
 type Report struct {
 	Checks   []run.Check // the most important first
-	KeyValue *KeyValue   // details for consistency and durability in result.json; nil for other workloads
+	KeyValue *KeyValue   // details of the first two checks, consistency and durability; nil for other workloads
 	// Derived yields latencies that span several operations, such as [Delivery]; it may be nil. Each has a kind of
 	// [Workload.Background], a key, a node, an outcome and times.
 	Derived iter.Seq[*history.Op]
@@ -143,13 +144,24 @@ func IsRead(kind history.Kind) bool {
 	return false
 }
 
-// DefaultMix returns the mix of a scenario that has none.
-func (w Workload) DefaultMix() []plan.Share {
-	mix := slices.Clone(w.Mix)
-	if mix == nil {
+// DefaultMix returns the mix of a scenario that has none, on a target that supports some optional operations.
+func (w Workload) DefaultMix(supported []string) (mix []plan.Share) {
+	if w.Mix == nil {
 		for _, op := range w.Ops {
 			mix = append(mix, plan.Share{Kind: op, P: 1 / float64(len(w.Ops))})
 		}
+		return mix
+	}
+	var dropped float64
+	for _, s := range w.Mix {
+		if slices.Contains(w.Optional, s.Kind) && !slices.Contains(supported, s.Kind) {
+			dropped += s.P
+		} else {
+			mix = append(mix, s)
+		}
+	}
+	if dropped > 0 { // the first operation takes their share
+		mix[0].P = math.Round((mix[0].P+dropped)*1e6) / 1e6
 	}
 	return mix
 }

@@ -14,14 +14,15 @@ import (
 
 // keyValue reads and writes registers. Its payloads are the value fields of [history.Op].
 var keyValue = Workload{
-	Name:    Default,
-	Ops:     []string{"get", "put", "cas", "append", "delete"},
-	Reads:   []string{"get"},
-	Mix:     []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}},
-	Stream:  keyValueRequest,
-	Final:   func(key string) history.Request { return history.Request{Kind: history.Get, Key: key} },
-	Checker: func() Checker { return &keyValueChecker{Survey: checker.NewSurvey()} },
-	Online:  func() OnlineChecker { return checker.NewOnline() },
+	Name:     Default,
+	Ops:      []string{"get", "put", "cas", "append", "delete", string(Range)},
+	Optional: []string{string(Range)},
+	Reads:    []string{"get", string(Range)},
+	Mix:      []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}},
+	Stream:   keyValueRequest,
+	Final:    func(key string) history.Request { return history.Request{Kind: history.Get, Key: key} },
+	Checker:  func() Checker { return &keyValueChecker{Survey: checker.NewSurvey(), revisions: newRevisions()} },
+	Online:   func() OnlineChecker { return checker.NewOnline() },
 }
 
 // KeyValue holds the full results of the key-value checks.
@@ -33,6 +34,9 @@ type KeyValue struct {
 	Levels func(context.Context, func(*history.Op) string) ([]checker.Level, error)
 }
 
+// rangeQuery reads the load's next keys in the order of their names, which all begin with k.
+var rangeQuery = Query{End: "l", Limit: 10}.Data()
+
 func keyValueRequest(id int64, kind history.Kind, key string) history.Request {
 	req := history.Request{Kind: kind, Key: key}
 	switch kind {
@@ -42,18 +46,34 @@ func keyValueRequest(id int64, kind history.Kind, key string) history.Request {
 		req.Value = "+a" + strconv.FormatInt(id, 10)
 	case history.Delete:
 		req.Value = "x" + strconv.FormatInt(id, 10)
+	case Range:
+		req.Data = rangeQuery
 	}
 	return req
 }
 
 type keyValueChecker struct {
 	*checker.Survey
-	seen Evidence
+	seen      Evidence
+	revisions *revisions
+	plain     bool // the store's writes return no revisions
 }
 
+// Inform implements [Informed].
+func (k *keyValueChecker) Inform(info Run) { k.revisions.Inform(info) }
+
 func (k *keyValueChecker) Add(op *history.Op) {
-	k.Survey.Add(op)
-	k.seen.Add(op)
+	if op.Kind != Range {
+		k.Survey.Add(op)
+		k.seen.Add(op)
+	}
+	r := k.revisions
+	wrote := op.Outcome == history.OK && op.Kind != history.Get && (op.Kind != history.CAS || op.Swapped)
+	k.plain = k.plain || wrote && op.Data == "" && r.checked == 0
+	if op.Kind == Range || !k.plain && (op.Data != "" || op.Kind != history.Get) {
+		q, a := r.decode(op)
+		r.add(op, q, a)
+	}
 }
 
 func (k *keyValueChecker) Check(ctx context.Context, limits checker.Options) (Report, error) {
@@ -62,7 +82,11 @@ func (k *keyValueChecker) Check(ctx context.Context, limits checker.Options) (Re
 		return Report{}, err
 	}
 	kv := &KeyValue{c, k.Durability(), k.seen.NothingObserved(c), k.Levels}
-	return Report{Checks: []run.Check{linearizable(kv), durable(kv.Durability)}, KeyValue: kv}, nil
+	report := Report{Checks: []run.Check{linearizable(kv), durable(kv.Durability)}, KeyValue: kv}
+	if r := k.revisions; r.checked > 0 || r.ranges > 0 {
+		report.Checks = append(report.Checks, r.check())
+	}
+	return report, nil
 }
 
 func linearizable(kv *KeyValue) run.Check {

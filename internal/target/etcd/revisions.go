@@ -1,0 +1,72 @@
+package etcd
+
+import (
+	"context"
+	"math"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/status"
+
+	"brownout/internal/history"
+	"brownout/internal/workload/catalog"
+)
+
+// anySize lifts gRPC's limit of 4 MiB from a response with many values.
+var anySize = grpc.MaxCallRecvMsgSize(math.MaxInt32)
+
+func entry(kv *mvccpb.KeyValue) catalog.Entry {
+	return catalog.Entry{Key: string(kv.GetKey()), Value: string(kv.GetValue()), Revision: kv.GetModRevision()}
+}
+
+func (c *caller) readRange(ctx context.Context, kv pb.KVClient, req history.Request, a *catalog.Answer) (
+	*pb.ResponseHeader, error,
+) {
+	q := catalog.QueryOf(req)
+	r, err := kv.Range(ctx, &pb.RangeRequest{
+		Key: []byte(req.Key), RangeEnd: []byte(q.End), Limit: int64(q.Limit), Serializable: c.stale,
+	}, anySize)
+	for _, kv := range r.GetKvs() {
+		a.Keys = append(a.Keys, entry(kv))
+	}
+	a.Stale = c.stale
+	return r.GetHeader(), err
+}
+
+// writeAll runs a txn of the watch workload.
+func writeAll(ctx context.Context, kv pb.KVClient, req history.Request, a *catalog.Answer) (*pb.ResponseHeader, error) {
+	q := catalog.QueryOf(req)
+	remove := &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte(q.Delete)}}
+	ops := []*pb.RequestOp{{Request: remove}}
+	for _, key := range append(q.Put, req.Key) {
+		put := &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(key), Value: []byte(req.Value)}}
+		ops = append(ops, &pb.RequestOp{Request: put})
+	}
+	r, err := kv.Txn(ctx, &pb.TxnRequest{Success: ops})
+	if results := r.GetResponses(); len(results) > 0 {
+		a.Absent = results[0].GetResponseDeleteRange().GetDeleted() == 0
+	}
+	return r.GetHeader(), err
+}
+
+// current returns the header of a linearizable read.
+func current(ctx context.Context, kv pb.KVClient) (*pb.ResponseHeader, error) {
+	r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte{0}, CountOnly: true})
+	return r.GetHeader(), err
+}
+
+// compact discards the history before the current revision. It has no effect if another compaction was faster.
+func compact(ctx context.Context, kv pb.KVClient, a *catalog.Answer) (*pb.ResponseHeader, error) {
+	h, err := current(ctx, kv)
+	if err != nil {
+		return nil, err
+	}
+	if _, err = kv.Compact(ctx, &pb.CompactionRequest{Revision: h.GetRevision()}); err == nil {
+		a.Compacted = h.GetRevision()
+	} else if status.Convert(err).Message() != rpctypes.ErrorDesc(rpctypes.ErrGRPCCompacted) {
+		return nil, err
+	}
+	return h, nil
+}

@@ -1,0 +1,122 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/grpc"
+
+	"brownout/internal/history"
+	"brownout/internal/workload/catalog"
+)
+
+// watchWindows keep gRPC from growing its buffers, so that a slow watcher slows the node's stream.
+var watchWindows = []grpc.DialOption{grpc.WithStaticStreamWindowSize(64 << 10), grpc.WithStaticConnWindowSize(1 << 20)}
+
+// A watchStream is a gRPC stream with one watch. It does not require a leader, so it stays on a partitioned node.
+type watchStream struct {
+	addr      string
+	stream    pb.Watch_WatchClient
+	responses chan *pb.WatchResponse // closed after err is set
+	err       error
+	cancel    context.CancelFunc
+}
+
+// openWatch replaces the client's watch, and waits until the node confirms the new one.
+func (c *caller) openWatch(ctx context.Context, addr string, req history.Request) (*pb.ResponseHeader, error) {
+	c.closeWatch()
+	life, cancel := context.WithCancel(context.Background())
+	defer context.AfterFunc(ctx, cancel)()
+	w := &watchStream{addr: addr, responses: make(chan *pb.WatchResponse), cancel: cancel}
+	created, err := w.create(life, c.conns[addr], req)
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	c.watch = w
+	go w.receive(life)
+	return created.GetHeader(), nil
+}
+
+func (w *watchStream) create(ctx context.Context, conn *conn, req history.Request) (r *pb.WatchResponse, err error) {
+	if w.stream, err = pb.NewWatchClient(conn.ClientConn).Watch(ctx, anySize); err != nil {
+		return nil, err
+	}
+	end := []byte(req.Key)
+	end[len(end)-1]++
+	create := &pb.WatchCreateRequest{Key: []byte(req.Key), RangeEnd: end, StartRevision: catalog.QueryOf(req).From}
+	_ = w.stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}) // see Recv
+	if r, err = w.stream.Recv(); err == nil && (r.GetCanceled() || !r.GetCreated()) {
+		err = errors.New("the watch was not created: " + r.GetCancelReason())
+	}
+	return r, err
+}
+
+func (w *watchStream) receive(ctx context.Context) {
+	defer close(w.responses)
+	for {
+		var r *pb.WatchResponse
+		if r, w.err = w.stream.Recv(); w.err != nil {
+			return
+		}
+		select {
+		case w.responses <- r:
+		case <-ctx.Done():
+			w.err = ctx.Err()
+			return
+		}
+	}
+}
+
+func (c *caller) closeWatch() {
+	if c.watch != nil {
+		c.watch.cancel()
+		c.watch = nil
+	}
+}
+
+// poll returns the next response of the client's watch, or none after the query's wait.
+func (c *caller) poll(ctx context.Context, q catalog.Query) (a catalog.Answer) {
+	w := c.watch
+	if w == nil {
+		return catalog.Answer{Closed: "the connection was closed"}
+	}
+	if q.Progress {
+		progress := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
+		_ = w.stream.Send(&pb.WatchRequest{RequestUnion: progress}) // Recv reports a broken stream
+	}
+	wait := time.NewTimer(time.Duration(q.WaitMS) * time.Millisecond)
+	defer wait.Stop()
+	select {
+	case <-ctx.Done():
+	case <-wait.C:
+	case r, open := <-w.responses:
+		if a = watchAnswer(r); !open {
+			a.Closed = w.err.Error()
+		}
+	}
+	if a.Closed != "" || a.Compacted > 0 {
+		c.closeWatch()
+	}
+	return a
+}
+
+func watchAnswer(r *pb.WatchResponse) (a catalog.Answer) {
+	for _, e := range r.GetEvents() {
+		event := entry(e.GetKv())
+		event.Deleted = e.GetType() == mvccpb.Event_DELETE
+		a.Events = append(a.Events, event)
+	}
+	switch {
+	case r.GetCompactRevision() > 0:
+		a.Compacted = r.GetCompactRevision()
+	case r.GetCanceled():
+		a.Closed = "cancelled: " + r.GetCancelReason()
+	case a.Events == nil:
+		a.Progress = r.GetHeader().GetRevision()
+	}
+	return a
+}

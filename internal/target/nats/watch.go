@@ -1,0 +1,248 @@
+package nats
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/target/client"
+	"brownout/internal/workload/catalog"
+)
+
+// A watch is an ordered consumer of the bucket, as in NATS' own libraries: ephemeral, with one replica in memory and
+// no acknowledgements. Its messages arrive at most once, so a hole in their numbers ends the watch.
+type watch struct {
+	conn    *conn
+	from    int64
+	answers chan catalog.Answer // the last one is Closed
+	closed  chan struct{}
+}
+
+const (
+	watchHeartbeat = 500 * time.Millisecond
+	watchSilence   = 4 * watchHeartbeat // ends a watch
+	watchInactive  = 5 * time.Second    // after which the server removes an abandoned consumer
+	control        = 100                // the status of heartbeats and flow control
+)
+
+// Supports implements [client.Extender].
+func (*caller) Supports(kind history.Kind) bool { return isWatch(kind) }
+
+func isWatch(kind history.Kind) bool {
+	return kind == catalog.Revision || kind == catalog.Watch || kind == catalog.Poll
+}
+
+// written returns the reply to a write. Its revision is its sequence number in the bucket's stream.
+func written(sequence uint64) history.Reply {
+	return history.Reply{Outcome: history.OK, Data: catalog.Answer{Revision: int64(sequence)}.Data()}
+}
+
+// callWatch sends an operation of a watcher.
+func (c *caller) callWatch(at place, req history.Request) client.Attempt {
+	var a catalog.Answer
+	var err error
+	switch req.Kind {
+	case catalog.Revision:
+		a, err = c.lastSequence(at)
+	case catalog.Watch:
+		a.Coalesces, err = true, c.openWatch(at, catalog.QueryOf(req).From) // the bucket keeps one value of a key
+	default:
+		a = c.poll(at.ctx, time.Duration(catalog.QueryOf(req).WaitMS)*time.Millisecond)
+	}
+	if err != nil {
+		return client.Attempt{Result: client.Refused, Err: err} // the watcher tries another node
+	}
+	return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: a.Data()}}
+}
+
+// askAPI sends a request to JetStream's API and decodes the answer into result.
+func (c *conn) askAPI(at place, subject string, body []byte, result any) error {
+	m, _, err := c.request(at.ctx, at.addr, at.deadline, subject, "", body)
+	if err != nil {
+		return err
+	}
+	if m.status == noResponders {
+		return errNobody
+	}
+	var answer struct {
+		Error *apiError `json:"error"`
+	}
+	if err := errors.Join(json.Unmarshal(m.data, &answer), json.Unmarshal(m.data, result)); err != nil {
+		return err
+	}
+	if answer.Error != nil {
+		return answer.Error
+	}
+	return nil
+}
+
+// lastSequence returns the bucket's revision. A partitioned leader may answer with an old one.
+func (c *caller) lastSequence(at place) (catalog.Answer, error) {
+	var info struct {
+		State struct {
+			Last int64 `json:"last_seq"`
+		} `json:"state"`
+	}
+	err := c.askAPI(at, apiInfo, nil, &info)
+	return catalog.Answer{Revision: info.State.Last, Stale: true}, err
+}
+
+// openWatch replaces the client's watch. It subscribes on a connection of its own before it creates the consumer.
+func (c *caller) openWatch(at place, from int64) error {
+	c.closeWatch()
+	name := "w" + strconv.FormatInt(clients.Add(1), 10)
+	w := &watch{conn: newConn(name), from: from, answers: make(chan catalog.Answer), closed: make(chan struct{})}
+	w.conn.Connect = c.Connect
+	err := w.conn.Open(at.ctx, at.addr, at.deadline)
+	if err == nil {
+		body, _ := json.Marshal(map[string]any{"stream_name": stream, "config": map[string]any{
+			"deliver_subject": w.conn.inbox + "events", "deliver_policy": "by_start_sequence", "opt_start_seq": from,
+			"ack_policy": "none", "max_deliver": 1, "flow_control": true, "idle_heartbeat": watchHeartbeat,
+			"inactive_threshold": watchInactive, "num_replicas": 1, "mem_storage": true,
+		}}) // plain data
+		err = c.askAPI(at, "$JS.API.CONSUMER.CREATE."+stream, body, &struct{}{})
+	}
+	if err != nil {
+		_ = w.conn.Close() // it was not used
+		return err
+	}
+	c.watch = w
+	go w.receive(w.conn.To(at.addr))
+	return nil
+}
+
+func (c *caller) closeWatch() {
+	if w := c.watch; w != nil {
+		close(w.closed)
+		_ = w.conn.Close() // which ends receive
+		c.watch = nil
+	}
+}
+
+// Close implements [client.Caller].
+func (c *caller) Close() error {
+	c.closeWatch()
+	return c.conn.Close()
+}
+
+// IsOpen implements [client.Opener]. A poll needs no connection but that of its watch.
+func (c *caller) IsOpen(addr string) bool {
+	return c.watch != nil && c.watch.conn.To(addr) != nil || c.conn.IsOpen(addr)
+}
+
+func (c *caller) poll(ctx context.Context, wait time.Duration) (a catalog.Answer) {
+	if c.watch == nil {
+		return catalog.Answer{Closed: "the watch has ended"}
+	}
+	timer := time.NewTimer(wait)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+	case <-timer.C:
+	case a = <-c.watch.answers:
+	}
+	if a.Closed != "" {
+		c.closeWatch()
+	}
+	return a
+}
+
+func (w *watch) receive(conn *client.Conn) {
+	var delivered int64
+	for {
+		var a catalog.Answer
+		if e, err := nextEvent(conn, &delivered); err != nil {
+			a.Closed = err.Error()
+		} else if e.Revision >= w.from {
+			a.Events = []catalog.Entry{e}
+		} else {
+			continue // NATS starts a consumer of a future sequence at the end of the stream
+		}
+		select {
+		case w.answers <- a:
+		case <-w.closed:
+			return
+		}
+		if a.Closed != "" {
+			return
+		}
+	}
+}
+
+// nextEvent reads until the consumer's next message, and answers pings and flow control. delivered counts the
+// consumer's messages.
+func nextEvent(conn *client.Conn, delivered *int64) (e catalog.Entry, err error) {
+	for {
+		if err := conn.SetDeadline(time.Now().Add(watchSilence)); err != nil {
+			return e, err
+		}
+		line, err := conn.In.ReadString('\n')
+		if err != nil {
+			return e, err
+		}
+		var m message
+		var reply string
+		switch f := strings.Fields(line); {
+		case len(f) == 0 || f[0] == "-ERR":
+			return e, fmt.Errorf("%w: %.100q", errProtocol, line)
+		case f[0] == "PING":
+			_, err = io.WriteString(conn, "PONG\r\n")
+		case f[0] == "MSG" || f[0] == "HMSG":
+			if m, err = readMessage(conn.In, f); err != nil {
+				return e, err
+			}
+			if len(f) == 5 && f[0] == "MSG" || len(f) == 6 {
+				reply = f[3]
+			}
+			if m.status == 0 {
+				return event(f[1], reply, m, delivered)
+			}
+			err = answerControl(conn, reply, m, *delivered)
+		}
+		if err != nil {
+			return e, err
+		}
+	}
+}
+
+var errDropped = errors.New("messages of the consumer were dropped on the way")
+
+// event decodes a message. Its reply subject is $JS.ACK.[domain.account.]stream.consumer.count.sequence.number.….
+func event(subject, reply string, m message, delivered *int64) (e catalog.Entry, err error) {
+	const short, long = 9, 11 // tokens without and with domain and account
+	tokens := strings.Split(reply, ".")
+	if len(tokens) >= long {
+		tokens = tokens[long-short:]
+	}
+	if len(tokens) < short {
+		return e, fmt.Errorf("%w: the reply subject %.100q", errProtocol, reply)
+	}
+	if *delivered++; tokens[6] != strconv.FormatInt(*delivered, 10) {
+		return e, errDropped
+	}
+	e = catalog.Entry{Key: strings.TrimPrefix(subject, keys), Value: string(m.data), Deleted: m.field(operation) != ""}
+	e.Revision, err = strconv.ParseInt(tokens[5], 10, 64)
+	return e, err
+}
+
+func answerControl(conn net.Conn, reply string, m message, delivered int64) (err error) {
+	if m.status != control {
+		return fmt.Errorf("the consumer ended with status %d", m.status)
+	}
+	if last := m.field("Nats-Last-Consumer"); last != "" && last != strconv.FormatInt(delivered, 10) {
+		return errDropped
+	}
+	for _, subject := range []string{reply, m.field("Nats-Consumer-Stalled")} {
+		if subject != "" && err == nil {
+			_, err = fmt.Fprintf(conn, "PUB %s 0\r\n\r\n", subject)
+		}
+	}
+	return err
+}

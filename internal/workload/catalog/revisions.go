@@ -1,0 +1,251 @@
+package catalog
+
+import (
+	"container/heap"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// revisions checks a store that numbers its writes:
+//
+//   - An operation never gets a lower revision than one that returned before its call, and a write gets a higher one.
+//   - No two writes have the same revision.
+//   - Where revisions are consecutive, there are no more of them than writes that may have taken effect.
+//   - A read returns the state at its revision; see [revisions.snapshot].
+//
+// It takes operations in the order of their calls, and keeps only those in flight and the latest writes of each key.
+type revisions struct {
+	found     Anomalies
+	malformed error
+	checked   int // operations with a revision
+	// Completed range reads, and those of them without a revision.
+	ranges, unnumbered int
+
+	inFlight byReturn
+	floor    *call           // has the highest revision of those that have returned
+	owners   map[int64]*call // the writes in flight, by revision
+
+	consecutive bool
+	unowned     int64 // revisions up to the floor that no acknowledged write has
+	unknown     int64 // writes that may have one of them
+
+	keys  map[string]*keyState
+	count int // of the keys k0, k1, …, as far as they were written
+}
+
+// A call is what the checks keep of an operation.
+type call struct {
+	id, due, start, end int64
+	kind                history.Kind
+	outcome             history.Outcome
+	key, value, node    string
+	revision            int64
+	changes             []Entry // of a write, without revisions; an append has no value
+	read                *read   // until it returns
+}
+
+func newRevisions() *revisions {
+	return &revisions{owners: map[int64]*call{}, keys: map[string]*keyState{}}
+}
+
+// Inform implements [Informed].
+func (r *revisions) Inform(info Run) {
+	g := info.Manifest.Target.Guarantees
+	r.consecutive = g != nil && g.Consecutive && soleWriter(info.Plan)
+}
+
+// soleWriter reports whether the history has all writes to the store. It lacks those of a calibration, of commands
+// and of other services.
+func soleWriter(p *plan.Plan) bool {
+	return !p.Load.NeedsMax() && !hasAction(p, plan.Exec) &&
+		!slices.ContainsFunc(p.Target.Groups, func(g plan.Group) bool { return !g.Serves })
+}
+
+func hasAction(p *plan.Plan, kinds ...string) bool {
+	return slices.ContainsFunc(p.Actions, func(a plan.Action) bool { return slices.Contains(kinds, a.Kind) })
+}
+
+// decode parses an operation's payloads, and remembers the first that is malformed.
+func (r *revisions) decode(op *history.Op) (Query, Answer) {
+	q, a, err := decode(op.Data)
+	if err != nil && r.malformed == nil {
+		r.malformed = fmt.Errorf("the data of operation %d (%s) is malformed: %w", op.ID, op.Kind, err)
+	}
+	return q, a
+}
+
+// add takes a read or a write, and returns what it keeps of it.
+func (r *revisions) add(op *history.Op, q Query, a Answer) *call {
+	r.advance(op.Call)
+	c := &call{
+		id: op.ID, due: op.Due, start: op.Call, end: op.Return, kind: op.Kind, outcome: op.Outcome,
+		key: strings.Clone(op.Key), node: strings.Clone(op.Node), revision: max(a.Revision, 0),
+	}
+	if op.Value != nil {
+		c.value = strings.Clone(*op.Value)
+	}
+	c.changes = changesOf(c, op, q, a)
+	if op.Kind == Range && op.Outcome == history.OK {
+		if r.ranges++; c.revision == 0 && len(a.Keys) > 0 {
+			r.unnumbered++
+		}
+	}
+	if op.Outcome == history.Fail {
+		return c
+	}
+	r.remember(c)
+	if c.revision == 0 {
+		if c.changes != nil {
+			r.unknown++
+		}
+		return c
+	}
+	r.checked++
+	c.read = readOf(op, q, a)
+	if !a.Stale {
+		r.order(c)
+	}
+	heap.Push(&r.inFlight, c)
+	return c
+}
+
+// changesOf returns what an operation did to the keys, or may have done; nil for nothing.
+func changesOf(c *call, op *history.Op, q Query, a Answer) []Entry {
+	switch op.Kind {
+	case history.CAS:
+		if op.Outcome == history.OK && !op.Swapped {
+			return nil
+		}
+	case history.Put:
+	case history.Append:
+		return []Entry{{Key: c.key}}
+	case history.Delete:
+		if a.Absent {
+			return nil
+		}
+	case Txn:
+		all := []Entry{{Key: c.key, Value: c.value}}
+		for _, key := range q.Put {
+			all = append(all, Entry{Key: key, Value: c.value})
+		}
+		if q.Delete != "" && !a.Absent {
+			all = append(all, Entry{Key: q.Delete, Deleted: true})
+		}
+		return all
+	default:
+		return nil
+	}
+	return []Entry{{Key: c.key, Value: c.value, Deleted: op.Value == nil}}
+}
+
+// order compares an operation with those that returned before its call, and a write with the writes in flight.
+func (r *revisions) order(c *call) {
+	f, other := r.floor, r.owners[c.revision]
+	switch {
+	case f != nil && f.end < c.start && c.revision < f.revision:
+		r.found.Add("revision fell", func() (string, []Step) {
+			return fmt.Sprintf("%s returned revision %d after %s had returned %d", c.node, c.revision, f.node,
+				f.revision), []Step{f.step(), c.step()}
+		})
+	case c.changes == nil:
+	case other == nil && f != nil && f.end < c.start && c.revision == f.revision:
+		other = f
+		fallthrough
+	case other != nil:
+		r.found.Add("revision reused", func() (string, []Step) {
+			return fmt.Sprintf("a write got revision %d, which another operation already had", c.revision),
+				[]Step{other.step(), c.step()}
+		})
+	default:
+		r.owners[c.revision] = c
+	}
+}
+
+// advance ends the operations that returned before a time. Every write that they can have seen is known by then.
+func (r *revisions) advance(now int64) {
+	for len(r.inFlight) > 0 && r.inFlight[0].end < now {
+		c := heap.Pop(&r.inFlight).(*call)
+		if r.floor == nil || c.revision > r.floor.revision {
+			r.grow(c)
+			r.floor = c
+		}
+		if r.owners[c.revision] == c {
+			delete(r.owners, c.revision)
+		}
+		if c.read != nil {
+			r.snapshot(c)
+			c.read = nil
+		}
+	}
+}
+
+// grow looks for the write of each revision between the floor and c.
+func (r *revisions) grow(c *call) {
+	f := r.floor
+	if f == nil || !r.consecutive {
+		return
+	}
+	for rev := f.revision; rev < c.revision; rev++ {
+		if r.owners[rev+1] != nil {
+			continue
+		}
+		if r.unowned++; r.unowned > r.unknown {
+			r.consecutive = false // the counts are void from here on
+			r.found.Add("revision without a write", func() (string, []Step) {
+				return fmt.Sprintf("the revision grew from %d to %d, more than the acknowledged writes and the %d "+
+					"with an unknown outcome explain", f.revision, c.revision, r.unknown), []Step{f.step(), c.step()}
+			})
+			return
+		}
+	}
+}
+
+// check returns the result. A history without revisions is inconclusive.
+func (r *revisions) check() run.Check {
+	r.advance(math.MaxInt64)
+	passed := fmt.Sprintf("revisions consistent (%d operations", r.checked)
+	if r.ranges > 0 {
+		passed += fmt.Sprintf(", %d range reads", r.ranges)
+	}
+	c := r.found.Check("revisions", passed+")")
+	switch {
+	case r.malformed != nil:
+		return run.Check{Name: c.Name, Verdict: run.Inconclusive, Why: r.malformed.Error()}
+	case r.unnumbered > 0 && c.Verdict == run.Pass:
+		c.Verdict, c.Why = run.Inconclusive, fmt.Sprintf("%d range reads returned no revision", r.unnumbered)
+	case r.checked == 0:
+		c.Verdict, c.Reason, c.Why = run.Inconclusive, run.NothingSeen, "nothing observed: no reply had a revision"
+	}
+	return c
+}
+
+func (c *call) step() Step {
+	text := strings.Join(strings.Fields(fmt.Sprint(c.kind, " ", c.key, " ", c.value)), " ")
+	switch {
+	case c.outcome != history.OK:
+		text += fmt.Sprintf(" on %s: outcome %s", c.node, c.outcome)
+	case c.revision > 0:
+		text += fmt.Sprintf(" on %s: revision %d", c.node, c.revision)
+	}
+	return Step{Op: c.id, At: c.end, Text: text}
+}
+
+// byReturn is a heap of operations; the first returned first.
+type byReturn []*call
+
+func (h byReturn) Len() int           { return len(h) }
+func (h byReturn) Less(i, j int) bool { return h[i].end < h[j].end }
+func (h byReturn) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *byReturn) Push(c any)        { *h = append(*h, c.(*call)) }
+
+func (h *byReturn) Pop() any {
+	c := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
+	return c
+}

@@ -1,0 +1,180 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"brownout/internal/history"
+)
+
+// Bounds of the check of reads. Beyond them it checks less, and stays sound.
+const (
+	keptVersions = 64                      // of a key
+	keptFor      = int64(10 * time.Second) // after a version was replaced
+	walkedKeys   = 256                     // in which a range's missing keys are looked for
+)
+
+// A keyState holds the latest acknowledged writes of a key.
+type keyState struct {
+	versions []version // by revision
+	since    int64     // versions has every acknowledged write from this revision on
+	// A write or a delete with an unknown outcome may take effect at any time.
+	maybeWritten, maybeDeleted bool
+}
+
+type version struct {
+	Entry
+	by *call
+}
+
+// A read is the result of a get or a range.
+type read struct {
+	entries []Entry
+	query   Query // of a range
+}
+
+func readOf(op *history.Op, q Query, a Answer) *read {
+	switch {
+	case op.Kind == Range:
+		return &read{a.Keys, q} // they never point into the operation: the scanner does not read ranges
+	case op.Kind == history.Get && op.Result == nil:
+		return &read{}
+	case op.Kind == history.Get && a.ModRevision > 0:
+		e := Entry{Key: strings.Clone(op.Key), Value: strings.Clone(*op.Result), Revision: a.ModRevision}
+		return &read{entries: []Entry{e}}
+	}
+	return nil
+}
+
+// remember adds a write that did not fail to the states of its keys.
+func (r *revisions) remember(c *call) {
+	for _, e := range c.changes {
+		k := r.keys[e.Key]
+		if k == nil {
+			k = &keyState{}
+			r.keys[e.Key] = k
+			if n, ok := keyNumber(e.Key); ok {
+				r.count = max(r.count, n+1)
+			}
+		}
+		if e.Revision = c.revision; e.Revision == 0 {
+			k.maybeWritten, k.maybeDeleted = k.maybeWritten || !e.Deleted, k.maybeDeleted || e.Deleted
+			continue
+		}
+		k.since = cmp.Or(k.since, e.Revision)
+		k.versions = slices.Insert(k.versions, k.upTo(e.Revision), version{e, c})
+		for len(k.versions) > keptVersions || len(k.versions) > 1 && k.versions[1].by.end < c.start-keptFor {
+			k.since, k.versions = max(k.since, k.versions[0].Revision+1), k.versions[1:]
+		}
+	}
+}
+
+// upTo returns the number of versions up to a revision.
+func (k *keyState) upTo(revision int64) int {
+	n := len(k.versions)
+	for n > 0 && k.versions[n-1].Revision > revision {
+		n--
+	}
+	return n
+}
+
+// snapshot checks that a read returned each key as it was at the read's revision, and omitted none.
+func (r *revisions) snapshot(c *call) {
+	entries, q := c.read.entries, c.read.query
+	for i, e := range entries {
+		if c.kind == Range && (i >= q.Limit || e.Key < c.key || e.Key >= q.End || i > 0 && e.Key <= entries[i-1].Key) {
+			r.wrongRead(c, nil, e.Key+" out of order or outside the range")
+		}
+		r.present(c, e)
+	}
+	if c.kind != Range {
+		if len(entries) == 0 {
+			r.absent(c, c.key)
+		}
+		return
+	}
+	end := q.End
+	if len(entries) > 0 && len(entries) >= q.Limit {
+		end = entries[len(entries)-1].Key
+	}
+	n, ok := keyNumber(c.key)
+	for steps := 0; ok && steps < walkedKeys; steps++ {
+		key := "k" + strconv.Itoa(n)
+		if key >= end {
+			return
+		}
+		if !slices.ContainsFunc(entries, func(e Entry) bool { return e.Key == key }) {
+			r.absent(c, key)
+		}
+		n, ok = nextKey(n, r.count)
+	}
+}
+
+func (r *revisions) present(c *call, e Entry) {
+	saw := func() string { return fmt.Sprintf("%s = %.40s of revision %d", e.Key, e.Value, e.Revision) }
+	if e.Revision > c.revision {
+		r.wrongRead(c, nil, saw())
+		return
+	}
+	k := r.keys[e.Key]
+	if k == nil {
+		return
+	}
+	n := k.upTo(c.revision)
+	if n == 0 {
+		return
+	}
+	switch v := k.versions[n-1]; {
+	case v.Revision > e.Revision,
+		v.Revision == e.Revision && (v.Deleted || v.Value != "" && v.Value != e.Value),
+		v.Revision < e.Revision && (v.Value == e.Value || !k.maybeWritten && v.Revision >= k.since):
+		r.wrongRead(c, v.by, saw())
+	}
+}
+
+func (r *revisions) absent(c *call, key string) {
+	k := r.keys[key]
+	if k == nil || k.maybeDeleted {
+		return
+	}
+	if n := k.upTo(c.revision); n > 0 && !k.versions[n-1].Deleted && k.versions[n-1].Revision >= k.since {
+		r.wrongRead(c, k.versions[n-1].by, "no "+key)
+	}
+}
+
+// wrongRead reports what a read saw, against the last write of that key if there is one.
+func (r *revisions) wrongRead(c, last *call, saw string) {
+	r.found.Add("inconsistent snapshot", func() (string, []Step) {
+		text, steps := fmt.Sprintf("a %s at revision %d returned %s", c.kind, c.revision, saw), []Step{c.step()}
+		steps[0].Text += ", " + saw
+		if last != nil {
+			text += fmt.Sprintf(", but the key's last write until then has revision %d", last.revision)
+			steps = append(steps, last.step())
+		}
+		return text, steps
+	})
+}
+
+// keyNumber returns 17 for k17.
+func keyNumber(key string) (int, bool) {
+	digits, found := strings.CutPrefix(key, "k")
+	n, err := strconv.ParseUint(digits, 10, 30)
+	return int(n), found && err == nil
+}
+
+// nextKey returns the number below count that follows n in the order of their decimal strings.
+func nextKey(n, count int) (int, bool) {
+	if n > 0 && n*10 < count {
+		return n * 10, true
+	}
+	for n%10 == 9 || n+1 >= count {
+		if n /= 10; n == 0 {
+			return 0, false
+		}
+	}
+	return n + 1, true
+}

@@ -1,0 +1,259 @@
+package catalog
+
+import (
+	"context"
+	"encoding/json"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/seed"
+)
+
+// watch writes keys while watchers follow their changes.
+var watch = Workload{
+	Name:       "watch",
+	Ops:        []string{"get", "put", "delete", string(Range), string(Txn), string(Compact)},
+	Optional:   []string{string(Range), string(Txn), string(Compact)},
+	Background: []string{string(Revision), string(Watch), string(Poll), string(Delivery)},
+	Reads:      []string{"get", string(Range), string(Revision), string(Watch), string(Poll)},
+	Mix: []plan.Share{
+		{Kind: "put", P: 0.55},
+		{Kind: "get", P: 0.1},
+		{Kind: "delete", P: 0.25},
+		{Kind: string(Txn), P: 0.097},
+		{Kind: string(Compact), P: 0.003},
+	},
+	Rate: 200,
+	Settings: []Setting{
+		watchers(live, "3", "watchers that follow the latest revision, and reconnect only when their watch breaks"),
+		watchers(resuming, "1", "watchers that resume on the next node after each reopen"),
+		watchers(past, "1", "watchers that start at a past revision, which may be compacted, after each reopen"),
+		watchers(future, "1", "watchers that start at a future revision"),
+		watchers(slow, "1", "watchers that read little for each stall, and then catch up"),
+		{
+			Name: "reopen", Form: Duration, Least: int64(10 * time.Millisecond), Most: int64(time.Hour),
+			Default: "500ms", Doc: "lifetime of the watches of resuming, past and future watchers",
+		},
+		{
+			Name: "distance", Least: 2, Most: 1 << 30, Default: "200",
+			Doc: "revisions by which past and future watches start away from the current one, at most",
+		},
+		{
+			Name: "stall", Form: Duration, Least: int64(10 * time.Millisecond), Most: int64(time.Hour),
+			Default: "3s", Doc: "period in which a slow watcher reads only 10 responses",
+		},
+		{
+			Name: "progress", Form: Duration, Most: int64(time.Hour), Default: "200ms",
+			Doc: "interval of each watcher's progress requests; 0s for none",
+		},
+	},
+	Actors:  watchActors,
+	Stream:  watchRequest,
+	Final:   keyValue.Final,
+	Checker: func() Checker { return newWatchChecker() },
+}
+
+// A role is the behaviour of a watcher.
+type role string
+
+const (
+	live     role = "live"
+	resuming role = "resuming"
+	past     role = "past"
+	future   role = "future"
+	slow     role = "slow"
+)
+
+// setting returns the name of the setting that counts the watchers of a role.
+func (r role) setting() string {
+	if r == live {
+		return "watchers"
+	}
+	return string(r) + "_watchers"
+}
+
+func watchers(r role, count, doc string) Setting {
+	return Setting{Name: r.setting(), Most: 1000, Default: count, Doc: doc}
+}
+
+// watchPrefix begins all keys of a load.
+const watchPrefix = "k"
+
+// watchRequest is [keyValueRequest] with real deletes. A txn also puts one of two companions of its key, and deletes
+// the other.
+func watchRequest(id int64, kind history.Kind, key string) history.Request {
+	req := history.Request{Kind: kind, Key: key}
+	switch kind {
+	case history.Delete:
+	case Txn:
+		companions := []string{key + "/a", key + "/b"}
+		req.Value = "v" + strconv.FormatInt(id, 10)
+		req.Data = Query{Put: []string{companions[id%2]}, Delete: companions[1-id%2]}.Data()
+	default:
+		return keyValueRequest(id, kind, key)
+	}
+	return req
+}
+
+func watchActors(l plan.Load, seedOf uint64) (all []Actor) {
+	for _, r := range []role{live, resuming, past, future, slow} {
+		for range Settings(l.Settings).Count(r.setting()) {
+			w := &watcher{
+				role: r, set: l.Settings, timeout: l.Timeout, node: len(all),
+				random: seed.Stream(seedOf, "watcher "+strconv.Itoa(len(all))),
+			}
+			all = append(all, w.run)
+		}
+	}
+	return all
+}
+
+// Times of a watcher.
+const (
+	pollWait   = 100 * time.Millisecond
+	retryPause = 50 * time.Millisecond
+	drainQuiet = 3 * time.Second // a watch that is behind and silent for so long after the run is given up
+)
+
+// stallReads is how many responses a slow watcher reads in a stall.
+const stallReads = 10
+
+// A watcher is an [Actor] with one watch at a time.
+type watcher struct {
+	role    role
+	set     Settings
+	timeout time.Duration
+	random  *rand.Rand
+	s       Session
+
+	node        int   // counts the nodes that it has used
+	first, next int64 // the first revision of the load, and the next one that it needs
+	last        int64 // the store's revision after the run; -1 until then
+	gaveUp      int   // watches that were silent after the run
+	asked       time.Duration
+}
+
+func (w *watcher) run(ctx context.Context, s Session) {
+	w.s, w.last = s, -1
+	w.move(0)
+	w.first = w.revision(ctx) + 1
+	w.next = w.first
+	for compacted := false; ctx.Err() == nil && !w.done(ctx); {
+		distance := int64(w.set.Count("distance"))
+		switch {
+		case compacted:
+		case w.role == past:
+			w.next = max(w.first, w.revision(ctx)-w.random.Int64N(distance))
+		case w.role == future:
+			w.next = w.revision(ctx) + distance - w.random.Int64N(distance/2)
+		}
+		req := history.Request{Kind: Watch, Key: watchPrefix, Data: Query{From: w.next, Watcher: string(w.role)}.Data()}
+		op, _ := s.Do(ctx, req, w.timeout)
+		if compacted = op.Outcome == history.OK && w.follow(ctx); !compacted {
+			w.move(1)
+		}
+		if time.Duration(op.Call)+retryPause > s.Now() {
+			s.Sleep(ctx, retryPause)
+		}
+	}
+}
+
+// move pins the watcher to a later node.
+func (w *watcher) move(by int) {
+	w.node += by
+	if nodes := w.s.Nodes(); len(nodes) > 0 {
+		w.s.Pin(nodes[w.node%len(nodes)])
+	}
+}
+
+// revision returns the store's current revision, from the first node that answers; 0 if ctx ends first.
+func (w *watcher) revision(ctx context.Context) int64 {
+	for {
+		if op, rep := w.s.Do(ctx, history.Request{Kind: Revision}, w.timeout); op.Outcome == history.OK {
+			return answerOf(rep).Revision
+		}
+		if w.move(1); !w.s.Sleep(ctx, retryPause) {
+			return 0
+		}
+	}
+}
+
+// answerOf returns a reply's payload. The checker reports a malformed one.
+func answerOf(rep history.Reply) (a Answer) {
+	_ = json.Unmarshal([]byte(rep.Data), &a)
+	return a
+}
+
+// done reports whether the run is over and the watcher has all events that it can get.
+func (w *watcher) done(ctx context.Context) bool {
+	if w.s.Stage() != Draining {
+		return false
+	}
+	if slices.Contains([]role{past, future}, w.role) {
+		return true
+	}
+	if w.last < 0 {
+		w.last = w.revision(ctx)
+	}
+	return w.next > w.last || w.gaveUp > 1
+}
+
+// follow reads the watch until it ends or is due to be replaced, and reports whether a compaction ended it.
+func (w *watcher) follow(ctx context.Context) (compacted bool) {
+	s, stall := w.s, w.set.Duration("stall")
+	opened := s.Now()
+	heard, stalled := opened, opened
+	waiting := w.role == future // for its first event
+	for ctx.Err() == nil {
+		draining := s.Stage() == Draining
+		if draining && w.last < 0 {
+			heard = s.Now()
+		}
+		if w.done(ctx) {
+			return false
+		}
+		if w.role == slow && s.Stage() == Loading && s.Now() < stalled+stall {
+			s.Sleep(ctx, stall/stallReads)
+		} else if s.Now() > stalled+2*stall {
+			stalled = s.Now()
+		}
+		a, ok := w.poll(ctx)
+		w.next = max(w.next, a.Progress+1, a.Compacted)
+		for _, e := range a.Events {
+			w.next, heard, waiting = max(w.next, e.Revision+1), s.Now(), false
+		}
+		switch {
+		case !ok || a.Closed != "" || a.Compacted > 0:
+			return a.Compacted > 0
+		case draining && s.Now() > heard+drainQuiet:
+			w.gaveUp++
+			return false
+		case waiting:
+			opened = s.Now()
+		case w.role != live && w.role != slow && !draining && s.Now() > opened+w.set.Duration("reopen"):
+			return false
+		}
+	}
+	return false
+}
+
+// poll takes the next response, and records it if there is one.
+func (w *watcher) poll(ctx context.Context) (a Answer, ok bool) {
+	q, began := Query{WaitMS: pollWait.Milliseconds()}, w.s.Now()
+	if every := w.set.Duration("progress"); every > 0 && began >= w.asked+every {
+		q.Progress, w.asked = true, began
+	}
+	op, rep := w.s.Send(ctx, history.Request{Kind: Poll, Key: watchPrefix, Data: q.Data()}, pollWait+w.timeout)
+	a, ok = answerOf(rep), op.Outcome == history.OK
+	if ok && len(a.Events) == 0 && a.Progress == 0 && a.Compacted == 0 && a.Closed == "" {
+		w.s.Sleep(ctx, began+pollWait/10-w.s.Now()) // in case the client does not wait
+		return a, true
+	}
+	op.Data = history.Payload(Poll, "", rep.Data)
+	w.s.Record(&op)
+	return a, ok
+}
