@@ -1,9 +1,15 @@
 // Package causes finds the causes of a slowdown that are no resource: the demand on a store (overload, a hot key, large
 // values) and the store's own work (background work, an election, recovery, refused requests).
+//
+// Such a cause also saturates resources, so the time account blames CPU or disk for it. Each detector therefore needs
+// positive evidence in the history, the nodes' logs or their metrics, and states which of the account's suspects it
+// yields to.
 package causes
 
 import (
 	"io/fs"
+	"slices"
+	"sync"
 
 	"brownout/internal/history"
 	"brownout/internal/run"
@@ -11,6 +17,19 @@ import (
 
 // A Span is a period of a run, in ns.
 type Span struct{ From, To int64 }
+
+// Times, in ns.
+const (
+	millisecond = int64(1e6)
+	second      = int64(1e9)
+)
+
+func (s Span) length() int64       { return s.To - s.From }
+func (s Span) seconds() float64    { return float64(s.length()) / 1e9 }
+func (s Span) has(t int64) bool    { return s.From <= t && t < s.To }
+func (s Span) common(t Span) int64 { return max(0, min(s.To, t.To)-max(s.From, t.From)) }
+func (s Span) widen(by int64) Span { return Span{s.From - by, s.To + by} }
+func (s Span) touches(t Span) bool { return s.From <= t.To && t.From <= s.To }
 
 // A Window is a period to explain.
 type Window struct {
@@ -20,37 +39,141 @@ type Window struct {
 	Suspects []run.Suspect // the resources that the time account blames, the strongest first
 }
 
-// Evidence is what a run recorded about its load and the store's own work. A nil Evidence explains nothing.
+// Evidence is what a run recorded about its load and the store's own work. Each source is read when it is first
+// needed; one that cannot be read gives no evidence. A nil Evidence explains nothing.
 type Evidence struct {
-	fsys  fs.FS
-	table *history.Table
+	table   *history.Table
+	events  func() *events
+	metrics func() *metrics
+	work    func() []activity
 }
 
 // Read returns the evidence of a run. table holds its measured operations and must stay open.
-func Read(fsys fs.FS, table *history.Table) *Evidence { return &Evidence{fsys: fsys, table: table} }
+func Read(fsys fs.FS, table *history.Table) *Evidence {
+	e := &Evidence{table: table}
+	e.events = sync.OnceValue(func() *events { return readEvents(fsys) })
+	e.metrics = sync.OnceValue(func() *metrics { return readMetrics(fsys) })
+	e.work = sync.OnceValue(func() []activity { return readActivities(fsys, e.events()) })
+	return e
+}
+
+// detectors are in order of precedence. A change of the load comes before the store's work, which it triggers; a load
+// that was always heavy comes last.
+var detectors = []func(*inquiry) *run.Suspect{
+	(*inquiry).refusedAtLimit, (*inquiry).recovery,
+	(*inquiry).hotKey, (*inquiry).valuesGrew, (*inquiry).demandRose,
+	(*inquiry).background, (*inquiry).election,
+	(*inquiry).largeValues, (*inquiry).saturated, (*inquiry).refusedOtherwise,
+}
 
 // Explain returns the suspects of a window: its own, or a cause of this package and those that are not its effects.
-func (e *Evidence) Explain(w Window) []run.Suspect { return w.Suspects }
-
-// Refusals returns the periods in which the store refused operations.
-func (e *Evidence) Refusals() []Span { return nil }
-
-// Backlog reports whether the store served clearly less than it was offered in a period.
-func (e *Evidence) Backlog(s Span) bool { return false }
-
-// Rates returns the operations per second that were due in a period, and those that succeeded in it.
-func (e *Evidence) Rates(s Span) (offered, served float64) {
-	if e == nil || s.To <= s.From {
-		return 0, 0
+func (e *Evidence) Explain(w Window) []run.Suspect {
+	if e == nil || w.length() <= 0 {
+		return w.Suspects
 	}
-	for op := range e.table.During(s.From, s.To) {
-		if s.From <= op.Due && op.Due < s.To && op.ID < history.Again {
-			offered++
+	q := e.inquire(w)
+	if q.load.offered < fewest {
+		return w.Suspects
+	}
+	for _, detect := range detectors {
+		found := detect(q)
+		if found == nil {
+			continue
 		}
-		if s.From <= op.Return && op.Return < s.To && op.Outcome == history.OK {
-			served++
+		out := []run.Suspect{found.WithRemedy()}
+		for _, s := range w.Suspects {
+			if slices.Contains(outages, s.Culprit) {
+				out = append(out, s)
+			}
+		}
+		return out
+	}
+	return w.Suspects
+}
+
+// Groups of the account's culprits.
+var (
+	// outages follow from no load and no work of the store.
+	outages = []string{run.CulpritDown, run.CulpritPause}
+	// imposed are limits and delays from outside the store's processes.
+	imposed = []string{run.CulpritThrottling, run.CulpritMemory, run.CulpritDownstream}
+	// devices are slow either by themselves or because the store keeps them busy.
+	devices = []string{run.CulpritDisk, run.CulpritNetwork}
+	// internals are specific findings inside the store's processes.
+	internals = []string{run.CulpritGC, run.CulpritLocks, run.CulpritSerialization}
+)
+
+// Confidences.
+const (
+	likely   = 0.85 // the cause began with the slowdown, or singles out the slow requests
+	possible = 0.6  // the cause is present, and nothing else explains the slowdown better
+)
+
+// fewest is the number of operations below which a share of them says nothing.
+const fewest = 10
+
+// An inquiry is a window with the measurements that several detectors need.
+type inquiry struct {
+	*Evidence
+	Window
+	load, usual *load // of the window and of its baseline; usual is nil without one
+	impact      *impact
+}
+
+func (e *Evidence) inquire(w Window) *inquiry {
+	w.Baseline = nearest(w.Baseline, w.Span)
+	q := &inquiry{Evidence: e, Window: w, load: e.measure(w.Span)}
+	if usual := e.measure(w.Baseline...); usual.offered >= fewest && !usual.backlog() {
+		q.usual = usual
+	}
+	q.impact = q.measureImpact()
+	return q
+}
+
+// nearest returns the baseline near a window: up to 30 s before it or, if there is too little, after it.
+func nearest(baseline []Span, w Span) (out []Span) {
+	const reach = 30 * second
+	var after []Span
+	before := int64(0)
+	for _, b := range slices.Backward(baseline) {
+		if b.From >= w.To {
+			after = []Span{{b.From, min(b.To, b.From+reach)}}
+		} else if b.To = min(b.To, w.From); b.length() > 0 && before < reach {
+			b.From = max(b.From, b.To-(reach-before))
+			out, before = append(out, b), before+b.length()
 		}
 	}
-	seconds := float64(s.To-s.From) / 1e9
-	return offered / seconds, served / seconds
+	if before < second/2 {
+		return append(out, after...)
+	}
+	return out
+}
+
+// blames reports whether the account's strongest suspect is in one of some groups and explains at least a share of the
+// window. A suspect without a share explains all of it.
+func (q *inquiry) blames(share float64, groups ...[]string) bool {
+	if len(q.Suspects) == 0 {
+		return false
+	}
+	top := q.Suspects[0]
+	return slices.Contains(slices.Concat(groups...), top.Culprit) && (top.Share == nil || *top.Share >= share)
+}
+
+// suspect returns a cause that lasted for the whole window, on the node that served most of it.
+func (q *inquiry) suspect(culprit string, confidence, share float64, evidence ...string) *run.Suspect {
+	node, _ := q.load.nodes.top()
+	if node == "" {
+		node = q.Leader
+	}
+	share = min(max(share, 0), 1)
+	return &run.Suspect{
+		Culprit: culprit, Node: node, Confidence: confidence, Onset: q.From, End: q.To, Share: &share,
+		Evidence: evidence,
+	}
+}
+
+// addSignal adds a metric of the suspect's node.
+func addSignal(s *run.Suspect, name, unit string, before, now float64, why string) *run.Suspect {
+	s.Signals = append(s.Signals, run.Signal{Name: name, Node: s.Node, Before: before, Now: now, Unit: unit, Why: why})
+	return s
 }

@@ -10,7 +10,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/escape"
@@ -27,7 +26,6 @@ const (
 	maxAnchors  = 60         // faults around which lines are kept
 	excerptSpan = int64(3e9) // how far from a failure's time the lines of its excerpt may be, in ns
 	logSlices   = 120
-	logSlack    = 5 * time.Second // how far a timestamp may lie outside the recorded events
 )
 
 // logs holds the candidate lines of all nodes.
@@ -83,7 +81,7 @@ type logFileView struct {
 // readLogs scans the logs of all nodes. On an error it returns what could be read.
 func (r *record) readLogs(res run.Result, end int64) (*logs, error) {
 	out := &logs{failures: r.failures(res), width: max(end/logSlices, 1e8)}
-	clock := r.logClock(end)
+	clock := nodelog.ClockOf(r.events, end)
 	out.dated = !clock.Zero.IsZero()
 	var anchors []anchor
 	for _, f := range out.failures {
@@ -112,23 +110,6 @@ func (r *record) readLogs(res run.Result, end int64) (*logs, error) {
 		}
 	}
 	return out, errors.Join(errs...)
-}
-
-// logClock returns the clock for the nodes' logs. Its Zero is unset if the run did not record it.
-func (r *record) logClock(end int64) nodelog.Clock {
-	var c nodelog.Clock
-	first := int64(0)
-	for _, e := range r.events {
-		first, end = min(first, e.T), max(end, e.T)
-		if e.Type != run.LoadStarted {
-			continue
-		}
-		if d, err := run.Unpack[run.LoadStartData](e); err == nil {
-			c.Zero, _ = time.Parse(time.RFC3339Nano, d.ZeroTime) // older runs have none
-		}
-	}
-	c.From, c.To = time.Duration(first)-logSlack, time.Duration(end)+logSlack
-	return c
 }
 
 // failures returns the times that explain a verdict other than pass, the most important first.

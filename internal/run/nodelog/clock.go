@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"brownout/internal/run"
 )
 
 // A Clock converts the timestamps of one log file to run time. It reads only a timestamp at the start of a line or in
@@ -15,6 +17,25 @@ type Clock struct {
 
 	offset time.Duration // UTC offset of the timestamps without a zone
 	zoned  bool          // whether offset is known
+}
+
+// ClockOf returns the clock for a run that lasted until end or its last event. Its Zero is unset if the run did not
+// record it.
+func ClockOf(events []run.Event, end int64) Clock {
+	const slack = 5 * time.Second // how far a timestamp may lie outside the recorded events
+	var c Clock
+	first := int64(0)
+	for _, e := range events {
+		first, end = min(first, e.T), max(end, e.T)
+		if e.Type != run.LoadStarted {
+			continue
+		}
+		if d, err := run.Unpack[run.LoadStartData](e); err == nil {
+			c.Zero, _ = time.Parse(time.RFC3339Nano, d.ZeroTime) // older runs have none
+		}
+	}
+	c.From, c.To = time.Duration(first)-slack, time.Duration(end)+slack
+	return c
 }
 
 var (

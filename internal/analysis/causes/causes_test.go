@@ -1,0 +1,314 @@
+package causes
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// Every simulated run has a baseline of 4 s, and most have their trouble in the next 3 s.
+var (
+	baseline = Span{0, 4 * second}
+	trouble  = Span{4 * second, 7 * second}
+	whole    = Span{0, 10 * second}
+	zero     = time.Date(2026, 1, 2, 3, 4, 0, 0, time.UTC)
+)
+
+func at(seconds float64) int64 { return int64(seconds * 1e9) }
+
+// A simulation is one node that serves 16 clients in the order of their requests.
+type simulation struct {
+	rate      func(t int64) int64                // default: 200/s
+	service   func(op *history.Op) int64         // default: 1 ms
+	change    func(op *history.Op)               // sets the key or the outcome
+	size      func(t int64) (received, kept int) // bytes of a write
+	stalls    []Span
+	log       map[float64]string // by time
+	events    []run.Event
+	valueSize int
+	cpus      float64
+}
+
+func (s simulation) evidence(t *testing.T) *Evidence {
+	t.Helper()
+	files := fstest.MapFS{}
+	add := func(name, line string) {
+		if files[name] == nil {
+			files[name] = &fstest.MapFile{}
+		}
+		files[name].Data = append(files[name].Data, line+"\n"...)
+	}
+	addJSON := func(name string, v any) {
+		b, err := json.Marshal(v)
+		if err != nil {
+			t.Fatal(err)
+		}
+		add(name, string(b))
+	}
+	var ops []history.Op
+	var received, written float64
+	sampled := int64(0)
+	for due, free := int64(0), int64(0); due < whole.To; {
+		op := history.Op{
+			ID: int64(len(ops) + 1), Kind: []history.Kind{history.Get, history.Put}[len(ops)%2], Outcome: history.OK,
+			Key: fmt.Sprint("k", len(ops)%499), Due: due, Call: due, Node: "n1",
+		}
+		if len(ops) >= 16 {
+			op.Call = max(due, ops[len(ops)-16].Return)
+		}
+		if s.change != nil {
+			s.change(&op)
+		}
+		free = max(free, due)
+		for _, stall := range s.stalls {
+			if stall.has(free) {
+				free = stall.To
+			}
+		}
+		op.Return = free + millisecond
+		if s.service != nil {
+			op.Return = free + s.service(&op)
+		}
+		if free = op.Return; op.Key == "hot" { // only its own requests wait for it
+			op.Return += 30 * millisecond
+		}
+		ops = append(ops, op)
+		if s.size != nil && op.Kind == history.Put {
+			in, kept := s.size(due)
+			received, written = received+float64(in), written+float64(kept)
+		}
+		for ; sampled <= due; sampled += second / 5 {
+			for source, values := range map[string]map[string]float64{
+				run.TCPSource: {"client_received_bytes": received}, run.IOSource: {run.IOWriteChars: written},
+				run.CgroupSource: {run.CgroupCPU: s.cpus * float64(sampled)},
+			} {
+				addJSON(run.TelemetryFile, run.Sample{T: sampled, Node: "n1", Source: source, Values: values})
+			}
+		}
+		if s.rate == nil {
+			due += second / 200
+		} else {
+			due += second / s.rate(due)
+		}
+	}
+	started := run.LoadStartData{RatePerS: 200, Clients: 16, ZeroTime: zero.Format(time.RFC3339), ValueSize: s.valueSize}
+	for _, e := range slices.Concat([]run.Event{
+		{T: -second, Type: run.NodeStarted, Node: "n1"}, leaderAt(-1, "n1", 1),
+		{Type: run.LoadStarted, Data: run.Pack(started)},
+	}, s.events, []run.Event{{T: whole.To, Type: run.Note}}) {
+		addJSON(run.EventsFile, e)
+	}
+	for when, text := range s.log {
+		add("nodes/n1/stderr.log", zero.Add(time.Duration(at(when))).Format("2006-01-02T15:04:05.000Z ")+text)
+	}
+	return Read(files, history.NewTable(ops))
+}
+
+func leaderAt(seconds float64, node string, term uint64) run.Event {
+	return run.Event{T: at(seconds), Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{Term: term})}
+}
+
+func downFor(s Span) []run.Event {
+	d := run.StoodData{How: run.NodeDown}
+	d.Start, d.End = s.From, s.To
+	return []run.Event{
+		{T: s.To, Type: run.NodeStood, Node: "n1", Data: run.Pack(d)}, {T: s.To, Type: run.NodeStarted, Node: "n1"},
+	}
+}
+
+// inTrouble returns a function of the time that has another value during the trouble.
+func inTrouble(usual, then int64) func(int64) int64 {
+	return func(t int64) int64 {
+		if trouble.has(t) {
+			return then
+		}
+		return usual
+	}
+}
+
+func slowInTrouble(service int64) func(*history.Op) int64 {
+	return func(op *history.Op) int64 { return inTrouble(millisecond, service)(op.Due) }
+}
+
+func failWrites(during Span, text string) func(*history.Op) {
+	return func(op *history.Op) {
+		if op.Kind == history.Put && during.has(op.Due) {
+			op.Outcome, op.Error = history.Unknown, text
+		}
+	}
+}
+
+func hotIn(during Span) func(*history.Op) {
+	return func(op *history.Op) {
+		if during.has(op.Due) && op.ID%7 > 1 {
+			op.Key = "hot"
+		}
+	}
+}
+
+func TestExplain(t *testing.T) {
+	t.Parallel()
+	stall := Span{at(4.1), at(5.1)}
+	afterStall := Span{at(4), at(5.5)}
+	always := func(v int64) func(int64) int64 { return func(int64) int64 { return v } }
+	for _, tt := range []struct {
+		name string
+		simulation
+		window       Span   // default: trouble; the whole run has no baseline
+		blamed, want string // by the account, and in the end
+		says         string
+	}{
+		{name: "nothing"},
+		{
+			name: "a burst", simulation: simulation{rate: inTrouble(200, 2000)},
+			blamed: "cpu", want: "overload", says: "from 200/s to 2000/s; 1000/s were served",
+		},
+		{name: "lost capacity", simulation: simulation{service: slowInTrouble(1e7)}, blamed: "disk", want: "disk"},
+		{name: "lost capacity without a suspect", simulation: simulation{service: slowInTrouble(1e7), cpus: 1}},
+		{
+			name: "always too much", simulation: simulation{rate: always(2000), cpus: 1}, window: whole,
+			blamed: "cpu", want: "overload", says: "2000/s were offered and 1000/s served",
+		},
+		{
+			name: "always behind a slow disk", simulation: simulation{rate: always(2000), cpus: 0.1}, window: whole,
+			blamed: "disk", want: "disk",
+		},
+		{name: "a long outage", simulation: simulation{stalls: []Span{{at(2), at(9)}}, cpus: 1}, window: whole},
+		{
+			name: "a key becomes hot", simulation: simulation{change: hotIn(trouble)},
+			blamed: "disk", want: "hot_key", says: "key hot had 71 %",
+		},
+		{
+			name: "always a hot key", simulation: simulation{change: hotIn(whole)}, window: whole,
+			blamed: "locks", want: "hot_key",
+		},
+		{
+			name: "a fault beside a hot key", simulation: simulation{change: hotIn(whole), service: slowInTrouble(4e6)},
+			blamed: "disk", want: "disk",
+		},
+		{
+			name: "values grow", blamed: "serialization", want: "large_values", says: "from 256B to 256KiB",
+			simulation: simulation{service: slowInTrouble(4e6), size: func(t int64) (int, int) {
+				n := int(inTrouble(256, 256<<10)(t - 1))
+				return n, n
+			}},
+		},
+		{
+			name: "a flood from the clients' side", blamed: "network", want: "network",
+			simulation: simulation{service: slowInTrouble(4e6), size: func(t int64) (int, int) {
+				return int(inTrouble(256, 256<<10)(t)), 256
+			}},
+		},
+		{name: "always large", simulation: simulation{valueSize: 512 << 10}, window: whole, blamed: "cpu", want: "large_values"},
+		{
+			name: "a snapshot", window: afterStall, blamed: "gc", want: "background", says: "snapshot for 1s from 4.1s",
+			simulation: simulation{
+				stalls: []Span{stall}, log: map[float64]string{4.1: "starting snapshot", 5.1: "snapshot complete"},
+			},
+		},
+		{
+			name: "a save that logs only its end", window: afterStall, blamed: "disk", want: "background",
+			simulation: simulation{stalls: []Span{stall}, log: map[float64]string{5.1: "DB saved on disk"}},
+		},
+		{
+			name: "a snapshot during a fault", blamed: "disk", want: "disk",
+			simulation: simulation{
+				service: slowInTrouble(45e5), log: map[float64]string{5: "starting snapshot", 6.8: "snapshot complete"},
+			},
+		},
+		{
+			name: "a snapshot after a stall", window: afterStall, blamed: "disk", want: "disk",
+			simulation: simulation{
+				stalls: []Span{stall}, log: map[float64]string{5.05: "starting snapshot", 5.2: "snapshot complete"},
+			},
+		},
+		{
+			name: "a spread checkpoint", window: afterStall, blamed: "disk", want: "disk",
+			simulation: simulation{
+				stalls: []Span{stall}, log: map[float64]string{0.5: "checkpoint starting: time", 14: "checkpoint complete"},
+			},
+		},
+		{
+			name: "an election", window: afterStall, want: "election", says: "n2 became leader at 5.1s",
+			simulation: simulation{stalls: []Span{stall}, events: []run.Event{leaderAt(5.1, "n2", 2)}},
+		},
+		{
+			name: "an election after a crash", window: afterStall,
+			simulation: simulation{stalls: []Span{stall}, events: append(downFor(stall), leaderAt(5.1, "n2", 2))},
+		},
+		{
+			name: "an election after a hung disk", window: afterStall, blamed: "disk", want: "disk",
+			simulation: simulation{stalls: []Span{stall}, events: []run.Event{leaderAt(5.1, "n2", 2)}},
+		},
+		{
+			name: "a leader that missed a poll", window: afterStall,
+			simulation: simulation{stalls: []Span{stall}, events: []run.Event{leaderAt(5.1, "n1", 1)}},
+		},
+		{
+			name: "a long replay", window: afterStall, blamed: "down", want: "recovery", says: "took 800ms",
+			simulation: simulation{
+				stalls: []Span{stall}, events: downFor(Span{at(4.1), at(4.2)}),
+				log: map[float64]string{4.3: "redo starts at 0/1", 5.1: "redo done at 0/2"},
+			},
+		},
+		{
+			name: "a short replay after a long downtime", window: afterStall, blamed: "down", want: "down",
+			simulation: simulation{
+				stalls: []Span{stall}, events: downFor(Span{at(4.1), at(4.7)}),
+				log: map[float64]string{4.7: "redo starts at 0/1", 5.1: "redo done at 0/2"},
+			},
+		},
+		{
+			name: "a quota", blamed: "locks", want: "refused", says: "n1 refused 300 writes: database space exceeded",
+			simulation: simulation{change: failWrites(trouble, "rpc error: code = Unknown desc = database space exceeded")},
+		},
+		{name: "an unknown message", simulation: simulation{change: failWrites(trouble, "ERR no thanks")}, want: "refused"},
+		{
+			name: "shedding behind a slow disk", blamed: "disk", want: "disk",
+			simulation: simulation{change: failWrites(trouble, "UNAVAIL overloaded"), service: slowInTrouble(1e7)},
+		},
+		{name: "timeouts", simulation: simulation{change: failWrites(trouble, "no answer from n1: i/o timeout")}},
+	} {
+		w := Window{Span: cmp.Or(tt.window, trouble), Leader: "n1"}
+		if w.Span != whole {
+			w.Baseline = []Span{baseline}
+		}
+		if tt.blamed != "" {
+			w.Suspects = []run.Suspect{{Culprit: tt.blamed, Node: "n1", Share: new(0.8)}}
+		}
+		got := append(tt.evidence(t).Explain(w), run.Suspect{})[0]
+		if got.Culprit != tt.want || !strings.Contains(strings.Join(got.Evidence, "\n"), tt.says) {
+			t.Errorf("%s: %q with %q, want %q with %q", tt.name, got.Culprit, got.Evidence, tt.want, tt.says)
+		}
+		if got.Culprit != tt.blamed && (got.Node != "n1" || got.Remedy == "" || *got.Share < 0.5) {
+			t.Errorf("%s: node %q, share %v, remedy %q", tt.name, got.Node, *got.Share, got.Remedy)
+		}
+	}
+}
+
+func TestRefusalsAreThePeriodsOfTheStoresErrors(t *testing.T) {
+	t.Parallel()
+	got := simulation{change: failWrites(trouble, "OOM command not allowed")}.evidence(t).Refusals()
+	if len(got) != 1 || got[0].common(trouble) < trouble.length()*99/100 || got[0].length() > trouble.length() {
+		t.Errorf("refusals %v, want %v", got, trouble)
+	}
+	if got := (simulation{change: failWrites(trouble, "no node is the leader")}).evidence(t).Refusals(); got != nil {
+		t.Errorf("an election counts as refusals: %v", got)
+	}
+}
+
+func TestEveryCulpritHasARemedy(t *testing.T) {
+	for _, culprit := range run.Culprits {
+		if r := run.RemedyFor(culprit); r.Action == "" || r.Command == "" {
+			t.Errorf("%s: %+v", culprit, r)
+		}
+	}
+}

@@ -1,0 +1,202 @@
+package causes
+
+import (
+	"fmt"
+
+	"brownout/internal/history"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+	"brownout/internal/stats"
+)
+
+// added is the share of the window's latency that is above the usual; all of it without a baseline.
+func (q *inquiry) added() float64 {
+	if q.usual == nil {
+		return 1
+	}
+	return q.shareOf(q.impact.total)
+}
+
+// onset is the first part of the window. A change of the load that caused a slowdown shows here: later, the load may be
+// back to normal while its queue drains.
+func (q *inquiry) onset() Span {
+	return Span{q.From, q.From + min(q.length(), max(q.length()/2, second))}
+}
+
+// demandRose finds a request rate above any that the store served without a slowdown. A store that falls behind at a
+// rate that it has served before lost capacity, which is no overload.
+func (q *inquiry) demandRose() *run.Suspect {
+	if q.usual == nil || q.events().closedLoop || q.blames(0.3, outages) {
+		return nil
+	}
+	before, now := q.usual.rate(q.usual.offered), q.measure(q.onset())
+	rise := now.rate(now.offered) / before
+	if rise < 1.5 || now.peak < 1.15*q.usual.peak || now.offered < 5*fewest {
+		return nil
+	}
+	if rise < 3 && !q.load.backlog() && q.blames(0.5, devices, imposed, internals) {
+		return nil
+	}
+	s := q.suspect(run.CulpritOverload, likely, q.added(), fmt.Sprintf("offered load rose from %s to %s; %s were served",
+		perSecond(before), perSecond(now.peak), perSecond(now.rate(now.served))))
+	if rise < 3 {
+		s.Confidence = possible
+	}
+	addSignal(s, "offered load", "per_s", before, now.peak, "requests that were due, at the peak")
+	return addSignal(s, "served load", "per_s", q.usual.rate(q.usual.served), now.rate(now.served),
+		"successful responses, by the time of the response")
+}
+
+// saturated finds a store that works steadily and still falls behind: under a load that was always too high, or under
+// the clients' retries.
+func (q *inquiry) saturated() *run.Suspect {
+	l := q.load
+	if l.behind < 0.75*l.seconds || q.events().closedLoop || q.blames(0.3, outages, imposed) {
+		return nil
+	}
+	offered, served := l.rate(l.offered), l.rate(l.served)
+	if q.usual != nil {
+		before, sent := q.usual.rate(q.usual.attempts), l.rate(l.attempts)
+		if sent < 1.5*before || l.attempts < 1.5*l.offered || q.blames(0.5, devices, internals) {
+			return nil
+		}
+		s := q.suspect(run.CulpritOverload, possible, q.added(), fmt.Sprintf(
+			"retries raised the load from %s to %s; %s were served", perSecond(before), perSecond(sent), perSecond(served)))
+		return addSignal(s, "requests sent", "per_s", before, sent, "first attempts and retries")
+	}
+	cpus, busy := q.metrics().nodesCPU(q.Span)
+	if q.blames(0.5, internals) || !busy && len(q.Suspects) > 0 {
+		return nil
+	}
+	s := q.suspect(run.CulpritOverload, possible, 1,
+		fmt.Sprintf("%s were offered and %s served", perSecond(offered), perSecond(served)),
+		fmt.Sprintf("%.0f %% of the requests waited for a free client", 100*l.queued/l.offered))
+	if busy {
+		s.Confidence = likely
+		s.Evidence = append(s.Evidence, "the nodes used "+quantity.Digits(cpus)+" CPUs")
+	}
+	return s
+}
+
+func perSecond(v float64) string { return fmt.Sprintf("%.0f/s", v) }
+
+// hotKey finds a key that has a large share of the requests and that is slower than the others, or whose share rose
+// with the slowdown.
+func (q *inquiry) hotKey() *run.Suspect {
+	now := q.load
+	if q.usual != nil {
+		now = q.measure(q.onset())
+	}
+	key, count := now.keys.top()
+	share, before := count/max(now.offered, 1), 0.0
+	if count < fewest || share < 0.15 || q.blames(0.3, outages) {
+		return nil
+	}
+	if q.usual != nil {
+		_, count := q.usual.keys.top()
+		if before = count / q.usual.offered; share < before+0.15 || share < 1.5*before {
+			return nil
+		}
+	}
+	hot, others := q.serviceTimes(key)
+	slower := others > 0 && hot >= 2*others
+	rose := q.usual != nil && now.rate(now.offered) < 1.5*q.usual.rate(q.usual.offered)
+	confidence := likely
+	switch {
+	case slower:
+	case rose && !q.blames(0.5, imposed, []string{run.CulpritNetwork}),
+		share > 0.5 && q.usual == nil && q.blames(0.3, []string{run.CulpritLocks}) && others == 0:
+		confidence = possible
+	default:
+		return nil
+	}
+	text := fmt.Sprintf("key %.60s had %.0f %% of the requests", key, 100*share)
+	if q.usual != nil {
+		text += fmt.Sprintf(" (the top key in the baseline: %.0f %%)", 100*before)
+	}
+	s := q.suspect(run.CulpritHotKey, confidence, q.added(), text)
+	if slower {
+		s.Evidence = append(s.Evidence, fmt.Sprintf("its median service time was %s, that of other keys %s",
+			quantity.Time(hot), quantity.Time(others)))
+	}
+	if q.usual != nil {
+		addSignal(s, "share of the top key", "share", before, share, "requests for one key are served one at a time")
+	}
+	return s
+}
+
+// serviceTimes returns the median service time of a key's writes and of the other keys' writes, or of the reads if
+// there are too few. The wait for a free client is left out: all keys share it. 0 means unknown.
+func (q *inquiry) serviceTimes(key string) (hot, others int64) {
+	var ofKey, ofOthers [2]stats.Hist
+	for op := range q.table.During(q.From, q.To) {
+		if !q.has(op.Due) || op.Outcome == history.Fail {
+			continue
+		}
+		into := &ofOthers
+		if op.Key == key {
+			into = &ofKey
+		}
+		into[classOf(op)].Record(op.Return - op.Call)
+	}
+	for _, class := range []int{1, 0} {
+		if ofKey[class].N() >= fewest && ofOthers[class].N() >= fewest/2 {
+			return ofKey[class].Quantile(0.5), ofOthers[class].Quantile(0.5)
+		}
+	}
+	return 0, 0
+}
+
+// Sizes of a value, in bytes.
+const (
+	notableValue = 8 << 10  // can slow a store down that had smaller ones
+	largeValue   = 64 << 10 // costs more than a request's fixed overhead in any store
+)
+
+// valuesGrew finds writes that became much larger with the slowdown. The history has no sizes, so they are the bytes
+// that the nodes received from clients. The nodes must have written as much, which rules out foreign traffic.
+func (q *inquiry) valuesGrew() *run.Suspect {
+	if q.usual == nil || q.blames(0.3, outages) {
+		return nil
+	}
+	m, onset := q.metrics(), q.onset()
+	now, received := q.measure(onset), m.growth(clientBytes, onset)
+	// Dividing by the writes that were due keeps a stall from inflating the size.
+	size, before := received/max(now.writes, 1), m.growth(clientBytes, q.Baseline...)/max(q.usual.writes, 1)
+	if now.writes < fewest/2 || size < notableValue || size < 4*before || m.growth(writtenBytes, onset) < received/2 {
+		return nil
+	}
+	if q.usual.writes < fewest/2 && size < largeValue/2 { // the mix changed; the size may not have
+		return nil
+	}
+	s := q.suspect(run.CulpritLargeValues, likely, q.added(), fmt.Sprintf("the size of a write rose from %s to %s (%s/s)",
+		bytes(before), bytes(size), bytes(received/onset.seconds())))
+	return addSignal(s, "bytes per write", "bytes", before, size, "received from clients; each is copied, replicated and synced")
+}
+
+// largeValues finds values that were large from the start, unless a fixed delay explains the latency.
+func (q *inquiry) largeValues() *run.Suspect {
+	if q.usual != nil || q.blames(0.3, outages, imposed) || q.blames(0.5, []string{run.CulpritLocks}) {
+		return nil
+	}
+	size := float64(q.events().valueSize)
+	if size == 0 && q.load.writes >= fewest { // a load tool
+		size = q.metrics().growth(clientBytes, q.Span) / q.load.writes
+	}
+	latency := max(q.load.latency[0].Quantile(0.5), q.load.latency[1].Quantile(0.5))
+	if size < largeValue || 2*q.metrics().linkDelay() > float64(latency)/4 {
+		return nil
+	}
+	return q.suspect(run.CulpritLargeValues, possible, 1, fmt.Sprintf("values had %s each, %s/s in all",
+		bytes(size), bytes(size*q.load.rate(q.load.offered))))
+}
+
+func bytes(v float64) string {
+	switch {
+	case v >= 1<<20:
+		return quantity.Digits(v/(1<<20)) + "MiB"
+	case v >= 1<<10:
+		return quantity.Digits(v/(1<<10)) + "KiB"
+	}
+	return fmt.Sprintf("%.0fB", v)
+}

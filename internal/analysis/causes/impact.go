@@ -1,0 +1,162 @@
+package causes
+
+import (
+	"math"
+
+	"brownout/internal/history"
+)
+
+// An impact is the clients' harm in a window, by the time at which operations were due.
+type impact struct {
+	Span
+	step  int64
+	steps []harm
+	total harm
+}
+
+// A harm sums operations.
+type harm struct {
+	ops     float64
+	latency float64 // in ns
+	excess  float64 // latency beyond the usual, in ns
+	weight  float64 // doublings of the latency beyond twice the usual: a few timeouts cannot outweigh many slow requests
+	done    int64   // the latest response
+}
+
+func (h *harm) add(o harm) {
+	h.ops, h.latency, h.excess, h.weight = h.ops+o.ops, h.latency+o.latency, h.excess+o.excess, h.weight+o.weight
+	h.done = max(h.done, o.done)
+}
+
+// failure is the least latency that a failed operation counts with.
+const failure = 100 * millisecond
+
+func (q *inquiry) measureImpact() *impact {
+	const maxSteps = 20_000
+	m := &impact{Span: q.Span, step: max(5*millisecond, q.length()/maxSteps)}
+	m.steps = make([]harm, q.length()/m.step+1)
+	var usual [2]float64
+	for class := range usual {
+		from := q.load
+		if q.usual != nil && q.usual.latency[class].N() > 0 {
+			from = q.usual
+		}
+		usual[class] = max(float64(from.latency[class].Quantile(0.5)), 1)
+	}
+	for op := range q.table.During(q.From, q.To) {
+		if !q.has(op.Due) {
+			continue
+		}
+		latency, typical := float64(op.Return-op.Due), usual[classOf(op)]
+		if op.Outcome != history.OK {
+			latency = max(latency, float64(failure))
+		}
+		h := harm{1, latency, max(latency-typical, 0), math.Log2(max(latency/(2*typical), 1)), op.Return}
+		m.steps[(op.Due-q.From)/m.step].add(h)
+		m.total.add(h)
+	}
+	return m
+}
+
+// of returns the harm to the operations that were due during some spans, or while the queue behind one drained.
+// Operations that were waiting before a span began are not its victims.
+func (m *impact) of(spans []Span) (sum harm) {
+	counted := make([]bool, len(m.steps))
+	for _, s := range spans {
+		from, to := m.indices(Span{s.From - 20*millisecond, m.drained(s.To)})
+		for i := from; i < to; i++ {
+			if !counted[i] {
+				counted[i] = true
+				sum.add(m.steps[i])
+			}
+		}
+	}
+	return sum
+}
+
+// indices returns the range of the steps that a span touches.
+func (m *impact) indices(s Span) (from, to int64) {
+	if !s.touches(m.Span) {
+		return 0, 0
+	}
+	return max(s.From-m.From, 0) / m.step, (min(s.To, m.To)-m.From)/m.step + 1
+}
+
+func (m *impact) during(s Span) (sum harm) {
+	from, to := m.indices(s)
+	for _, h := range m.steps[from:to] {
+		sum.add(h)
+	}
+	return sum
+}
+
+// drained returns when the queue that existed at t was gone: it lasts while each operation is due before the earlier
+// ones are done, and while their latency keeps falling. A latency that stays high has a cause of its own.
+func (m *impact) drained(t int64) int64 {
+	const stride, leastFall = 100 * millisecond, 0.1 // ns of latency for each ns
+	queue := m.during(Span{t - stride, t})
+	limit := 1.1 * queue.latency / max(queue.ops, 1)
+	for ; t < min(queue.done, m.To); t += stride {
+		next := m.during(Span{t, t + stride})
+		if limit -= leastFall * float64(stride); next.latency > limit*next.ops {
+			break
+		}
+		queue.add(next)
+	}
+	return t
+}
+
+// shareOf returns the share of the window that some harm is: of the added latency, or of all without a baseline.
+func (q *inquiry) shareOf(h harm) float64 {
+	if q.usual == nil {
+		return h.excess / max(q.impact.total.latency, 1)
+	}
+	return h.excess / max(q.impact.total.excess, 1)
+}
+
+// accountsFor reports whether the slowdown is confined to the operations of h: they have most of the harm, and the
+// other operations of the window were much better off.
+func (q *inquiry) accountsFor(h harm) bool {
+	all := q.impact.total
+	if q.shareOf(h) < 0.5 || h.weight < 0.5*all.weight {
+		return false
+	}
+	others := all.ops - h.ops
+	return others < 0.1*all.ops || (all.weight-h.weight)/others < 0.4*h.weight/h.ops
+}
+
+// outageAround returns the longest period near t in which no operation of a class (see [classOf]) succeeded.
+func (e *Evidence) outageAround(t int64, class int) Span {
+	const reach, step, slack = 60 * second, 2 * millisecond, 100 * millisecond
+	near := Span{t - reach, t + reach}
+	answered := make([]bool, near.length()/step)
+	load := Span{near.To, near.From}
+	for op := range e.table.During(near.From, near.To) {
+		if classOf(op) != class {
+			continue
+		}
+		load = Span{min(load.From, op.Due), max(load.To, op.Return)}
+		if near.has(op.Return) && op.Outcome == history.OK {
+			answered[(op.Return-near.From)/step] = true
+		}
+	}
+	longest, from := Span{t, t}, max(load.From, near.From)
+	for at := from; at <= min(load.To, near.To); at += step {
+		if at+step <= min(load.To, near.To) && !answered[(at-near.From)/step] {
+			continue
+		}
+		if gap := (Span{from, at}); gap.touches(Span{t, t}.widen(slack)) && gap.length() > longest.length() {
+			longest = gap
+		}
+		from = at
+	}
+	return longest
+}
+
+// outage is [Evidence.outageAround] for writes, or for reads if the load has hardly any.
+func (q *inquiry) outage(t int64) Span {
+	if q.load.writes < 0.05*q.load.offered {
+		return q.outageAround(t, 0)
+	}
+	return q.outageAround(t, 1)
+}

@@ -1,0 +1,129 @@
+package causes
+
+import (
+	"strings"
+
+	"brownout/internal/history"
+	"brownout/internal/stats"
+	"brownout/internal/workload/catalog"
+)
+
+// A load summarizes the operations of some periods, in bounded memory.
+type load struct {
+	flow
+	seconds  float64
+	writes   float64 // offered operations that are no reads
+	attempts float64 // operations that were sent, with retries
+	peak     float64 // the highest offered rate of a half second
+	behind   float64 // seconds in which the store served requests and had a backlog
+
+	latency     [2]stats.Hist // of reads and of writes
+	keys, nodes tally
+}
+
+// A flow counts operations.
+type flow struct {
+	offered float64 // that were due, without retries
+	served  float64 // that succeeded, by the time of their response
+	queued  float64 // that were due and waited for a free client
+}
+
+// queueWait is the wait for a free client above which an operation counts as queued.
+const queueWait = 20 * millisecond
+
+func (e *Evidence) measure(spans ...Span) *load {
+	const step = second / 2
+	l := &load{}
+	for _, s := range spans {
+		l.seconds += s.seconds()
+		steps := make([]flow, s.length()/step+1)
+		for op := range e.table.During(s.From, s.To) {
+			if s.has(op.Return) && op.Outcome == history.OK {
+				steps[(op.Return-s.From)/step].served++
+				l.nodes.add(op.Node)
+			}
+			if s.has(op.Call) && op.Return > op.Call {
+				l.attempts++
+			}
+			if !s.has(op.Due) || op.ID >= history.Again {
+				continue
+			}
+			l.writes += float64(classOf(op))
+			steps[(op.Due-s.From)/step].offered++
+			if op.Call-op.Due > queueWait {
+				steps[(op.Due-s.From)/step].queued++
+			}
+			l.latency[classOf(op)].Record(op.Return - op.Due)
+			l.keys.add(op.Key)
+		}
+		for i, f := range steps {
+			l.flow = flow{l.offered + f.offered, l.served + f.served, l.queued + f.queued}
+			l.peak = max(l.peak, f.offered/Span{0, min(step, s.length())}.seconds())
+			if f.served > 0 && f.backlog() {
+				l.behind += Span{0, min(step, s.length()-int64(i)*step)}.seconds()
+			}
+		}
+	}
+	return l
+}
+
+// classOf is 0 for a read and 1 for a write.
+func classOf(op *history.Op) int {
+	if catalog.IsRead(op.Kind) {
+		return 0
+	}
+	return 1
+}
+
+func (l *load) rate(count float64) float64 { return count / l.seconds }
+
+// backlog reports whether the store fell behind: it served clearly less than was offered, or most operations queued.
+func (f flow) backlog() bool {
+	return f.offered >= fewest && (f.served < 0.8*f.offered-fewest/2 || f.queued > 0.6*f.offered)
+}
+
+// Rates returns the operations per second that were due in a period, and those that succeeded in it.
+func (e *Evidence) Rates(s Span) (offered, served float64) {
+	if e == nil || s.length() <= 0 {
+		return 0, 0
+	}
+	l := e.measure(s)
+	return l.rate(l.offered), l.rate(l.served)
+}
+
+// Backlog reports whether the store served clearly less than it was offered in a period.
+func (e *Evidence) Backlog(s Span) bool { return e != nil && s.length() > 0 && e.measure(s).backlog() }
+
+// A tally finds the most frequent of some texts with the Misra-Gries algorithm. A count is too low by at most one in
+// tallySize of all texts.
+type tally struct{ counts map[string]*float64 }
+
+const tallySize = 64
+
+func (t *tally) add(text string) {
+	switch n := t.counts[text]; {
+	case text == "":
+	case n != nil:
+		*n++
+	case len(t.counts) < tallySize:
+		if t.counts == nil {
+			t.counts = map[string]*float64{}
+		}
+		t.counts[strings.Clone(text)] = new(1.0)
+	default:
+		for other, n := range t.counts {
+			if *n--; *n == 0 {
+				delete(t.counts, other)
+			}
+		}
+	}
+}
+
+func (t *tally) top() (text string, count float64) {
+	for other, n := range t.counts {
+		if *n > count || *n == count && other < text {
+			text, count = other, *n
+		}
+	}
+	return text, count
+}

@@ -1,0 +1,102 @@
+package causes
+
+import (
+	"io/fs"
+	"math"
+	"sort"
+	"strings"
+
+	"brownout/internal/run"
+)
+
+// Counters that the detectors read, as source.name.
+const (
+	clientBytes  = run.TCPSource + ".client_received_bytes"
+	writtenBytes = run.IOSource + "." + run.IOWriteChars
+	nodeCPU      = run.CgroupSource + "." + run.CgroupCPU
+	hostCPU      = run.HostSource + "." + run.HostTotalTime
+)
+
+// metrics holds the telemetry that the detectors need.
+type metrics struct {
+	counters map[string][]*counter // by name; one for each node
+	links    []*float64            // the lowest one-way delay of each link
+}
+
+func readMetrics(fsys fs.FS) *metrics {
+	m := &metrics{counters: map[string][]*counter{}}
+	_ = run.ReadSeries(fsys, func(s run.Series) run.Sink { // the diagnosis reports damaged telemetry
+		switch name := s.Source + "." + s.Name; {
+		case s.Source == run.LinkSource && strings.HasSuffix(name, "_ns"):
+			lowest := new(math.Inf(1))
+			m.links = append(m.links, lowest)
+			return func(_ int64, v float64) { *lowest = min(*lowest, v) }
+		case s.Node == "client":
+		case name == clientBytes, name == writtenBytes, name == nodeCPU, name == hostCPU:
+			c := &counter{}
+			m.counters[name] = append(m.counters[name], c)
+			return c.add
+		}
+		return nil
+	})
+	return m
+}
+
+// growth returns the increase of a counter in some periods, summed over the nodes.
+func (m *metrics) growth(name string, spans ...Span) (sum float64) {
+	for _, c := range m.counters[name] {
+		for _, s := range spans {
+			sum += c.at(s.To) - c.at(s.From)
+		}
+	}
+	return sum
+}
+
+// nodesCPU returns how many CPUs the nodes used. busy means that one used nearly a whole CPU, or that together they
+// used as much of the host as a store gets beside the load generator.
+func (m *metrics) nodesCPU(s Span) (cpus float64, busy bool) {
+	for _, c := range m.counters[nodeCPU] {
+		used := (c.at(s.To) - c.at(s.From)) / float64(s.length())
+		cpus, busy = cpus+used, busy || used >= 0.7
+	}
+	host := m.growth(hostCPU, s) / float64(s.length())
+	return cpus, busy || host > 0 && cpus >= host/3
+}
+
+// linkDelay returns the one-way delay of the slowest link when it was idle, in ns.
+func (m *metrics) linkDelay() (delay float64) {
+	for _, lowest := range m.links {
+		delay = max(delay, *lowest)
+	}
+	return delay
+}
+
+// A counter holds a few samples a second of a total that restarts do not reset.
+type counter struct {
+	times       []int64
+	totals      []float64
+	last, total float64
+}
+
+func (c *counter) add(t int64, v float64) {
+	if len(c.times) > 0 && v >= c.last {
+		c.total += v - c.last
+	}
+	c.last = v
+	if n := len(c.times); n == 0 || t-c.times[n-1] >= second/6 {
+		c.times, c.totals = append(c.times, t), append(c.totals, c.total)
+	}
+}
+
+// at interpolates the total at a time.
+func (c *counter) at(t int64) float64 {
+	i := sort.Search(len(c.times), func(i int) bool { return c.times[i] > t })
+	switch i {
+	case 0:
+		return 0
+	case len(c.times):
+		return c.total
+	}
+	part := float64(t-c.times[i-1]) / float64(c.times[i]-c.times[i-1])
+	return c.totals[i-1] + part*(c.totals[i]-c.totals[i-1])
+}

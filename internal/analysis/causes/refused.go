@@ -1,0 +1,170 @@
+package causes
+
+import (
+	"fmt"
+	"strings"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// A refusal classifies an operation's error.
+type refusal int
+
+const (
+	notRefused refusal = iota // no error, no response, or a symptom of an election or a restart
+	otherwise                 // any other message of the store
+	atLimit                   // a quota, a limit or a setting rejects the operation, however fast the store is
+)
+
+var (
+	limitError = pattern(`(?i)\bOOM\b|maxmemory|quota|no space|disk (is )?full|(database|storage|store) (or disk )?is full` +
+		`|out of (memory|disk|space)|insufficient (storage|resources)|(space|bytes|messages|limits?|size) exceeded` +
+		`|too (large|big|many (clients|connections))|larger than max|exceeds? (the )?max|max(imum)? (number|payload)` +
+		`|MISCONF|rate.limit|permission denied|NOPERM|NOAUTH|not authori[sz]ed`)
+	symptomError = pattern(`(?i)^not sent|time[d ]*out|deadline|cancel|no answer (within|from a)|no (response|responders)` +
+		`|connection|connect:|\bconn\b|\bdial|\bEOF\b|broken pipe|unreachable|no route|closed|transport|session` +
+		`|leader|quorum|election|primary|master|\bMOVED\b|redirect|CLUSTERDOWN|TRYAGAIN|read.?only replica` +
+		`|loading|starting up|shutting down|shut down|recovery|not yet accepting|stopped|exited|downstream` +
+		`|conflict|withdrawn|took no entry|replicas? (acknowledged|in time)`)
+	// wrapping is what clients put before the store's message.
+	wrapping = pattern(`^((no answer from )?n\d+: |rpc error: code = \w+ desc = )+`)
+)
+
+// A refusals classifies errors, and remembers the last one: most repeat.
+type refusals struct {
+	text string
+	kind refusal
+}
+
+func (r *refusals) of(op *history.Op) refusal {
+	if op.Outcome == history.OK || op.Error == "" {
+		return notRefused
+	}
+	if op.Error != r.text {
+		r.text, r.kind = strings.Clone(op.Error), refusalOf(op.Error)
+	}
+	return r.kind
+}
+
+func refusalOf(text string) refusal {
+	switch text = text[:min(len(text), maxText)]; {
+	case limitError().MatchString(text):
+		return atLimit
+	case symptomError().MatchString(text):
+		return notRefused
+	}
+	return otherwise
+}
+
+// refusedShare is the share of the reads or of the writes that must be refused.
+const refusedShare = 0.1
+
+// Refusals returns the periods in which the store refused operations.
+func (e *Evidence) Refusals() (spans []Span) {
+	if e == nil {
+		return nil
+	}
+	type period struct {
+		Span
+		refused int
+	}
+	var periods []period
+	var errs refusals
+	for op := range e.table.All() {
+		if errs.of(op) == notRefused {
+			continue
+		}
+		s := Span{op.Call, op.Return}
+		if n := len(periods) - 1; n >= 0 && periods[n].widen(second).touches(s) {
+			periods[n] = period{Span{min(periods[n].From, s.From), max(periods[n].To, s.To)}, periods[n].refused + 1}
+		} else if n >= 0 && periods[n].refused < fewest {
+			periods[n] = period{s, 1}
+		} else {
+			periods = append(periods, period{s, 1})
+		}
+	}
+	for _, p := range periods {
+		if p.refused >= fewest && e.countRefused(p.Span, otherwise).share >= refusedShare {
+			spans = append(spans, p.Span)
+		}
+	}
+	return spans
+}
+
+// refused counts the operations of one class that a store refused.
+type refused struct {
+	Span
+	count, share    float64 // the share is of those that were sent
+	what            string
+	messages, nodes tally
+}
+
+// countRefused returns the refusals of at least a kind, of the reads or the writes, whichever has the larger share.
+func (e *Evidence) countRefused(s Span, least refusal) *refused {
+	all := [2]*refused{{what: "reads"}, {what: "writes"}}
+	var sent [2]float64
+	var errs refusals
+	for op := range e.table.During(s.From, s.To) {
+		if op.Return < s.From || op.Return == op.Call {
+			continue
+		}
+		r := all[classOf(op)]
+		if sent[classOf(op)]++; errs.of(op) < least {
+			continue
+		}
+		if r.count++; r.count == 1 {
+			r.Span = Span{op.Call, op.Return}
+		}
+		r.Span = Span{min(r.From, op.Call), max(r.To, op.Return)}
+		r.messages.add(op.Error)
+		r.nodes.add(op.Node)
+		if !op.Kind.KeyValue() {
+			r.what = "requests"
+		}
+	}
+	for class, r := range all {
+		r.share = r.count / max(sent[class], fewest)
+	}
+	if all[0].share > all[1].share {
+		return all[0]
+	}
+	return all[1]
+}
+
+// refusedAtLimit finds a store that rejects operations because of a limit. Clients that retry them queue, which looks
+// like any other bottleneck.
+func (q *inquiry) refusedAtLimit() *run.Suspect {
+	if q.blames(0.5, outages) {
+		return nil
+	}
+	return q.refused(atLimit, likely)
+}
+
+// refusedOtherwise finds errors that no resource explains. A slow store also sheds load, so the account comes first.
+func (q *inquiry) refusedOtherwise() *run.Suspect {
+	slow := q.usual != nil && q.load.latency[1].Quantile(0.5) > 2*q.usual.latency[1].Quantile(0.5)
+	if q.blames(0.3, outages) || slow && q.blames(0.3, imposed, devices, internals, []string{run.CulpritCPU}) {
+		return nil
+	}
+	return q.refused(otherwise, possible)
+}
+
+func (q *inquiry) refused(least refusal, confidence float64) *run.Suspect {
+	r := q.countRefused(q.Span, least)
+	if r.count < fewest || r.share < refusedShare {
+		return nil
+	}
+	s := q.suspect(run.CulpritRefused, confidence, max(r.share, q.shareOf(q.impact.of([]Span{r.Span}))))
+	if node, _ := r.nodes.top(); node != "" {
+		s.Node = node
+	}
+	message, _ := r.messages.top()
+	message, _, _ = strings.Cut(wrapping().ReplaceAllString(message, ""), "\n")
+	s.Onset, s.End = max(r.From, q.From), min(r.To, q.To)
+	s.Evidence = []string{
+		fmt.Sprintf("%s refused %.0f %s: %.200s", s.Node, r.count, r.what, message),
+		fmt.Sprintf("that is %.0f %% of the %s that were sent", 100*r.share, r.what),
+	}
+	return s
+}

@@ -1,0 +1,212 @@
+package causes
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// activities returns the work of a culprit that touches a period.
+func (e *Evidence) activities(culprit string, s Span) (out []activity) {
+	for _, a := range e.work() {
+		if a.culprit == culprit && a.touches(s) {
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+func spansOf(all []activity) (spans []Span) {
+	for _, a := range all {
+		spans = append(spans, a.Span)
+	}
+	return spans
+}
+
+// background finds work to which the slowdown is confined: it began before the slow requests were due, and requests at
+// other times of the window were not slow. Work that only coincides with a slowdown fails one of these tests.
+func (q *inquiry) background() *run.Suspect {
+	if q.blames(0.3, outages, []string{run.CulpritDownstream}) {
+		return nil
+	}
+	// Work that mostly ran outside the window, like a spread checkpoint, did no harm there.
+	work := slices.DeleteFunc(q.activities(run.CulpritBackground, q.Span), func(a activity) bool {
+		return a.common(q.widen(second)) < a.length()/3
+	})
+	timed := slices.DeleteFunc(slices.Clone(work), func(a activity) bool { return a.instant })
+	confidence := likely
+	if !q.accountsFor(q.impact.of(spansOf(timed))) {
+		// A single line dates work only by the stall around it, which any other cause of a stall may produce too.
+		if q.blames(0.3, imposed, internals, []string{run.CulpritNetwork}) || len(work)-len(timed) > fewest {
+			return nil
+		}
+		for _, a := range work {
+			if a.instant && q.routine(a) == 0 {
+				a.Span = q.outage(a.From)
+				timed = append(timed, a)
+			}
+		}
+		confidence = possible
+	}
+	victims := q.impact.of(spansOf(timed))
+	if !q.accountsFor(victims) {
+		return nil
+	}
+	main := q.worstOf(timed)
+	if routine := q.routine(main); routine > 0 || q.blames(0.5, imposed) {
+		// A slow resource stretches routine work until it covers the whole window.
+		covers := victims.ops > 0.8*q.impact.total.ops
+		if covers && routine > 1 && len(timed) > 2 && q.blames(0.5, devices, imposed, internals) {
+			return nil
+		}
+		confidence = possible
+	}
+	s := q.blameWork(main, confidence, victims)
+	s.Evidence[0] = main.name + " " + s.Evidence[0]
+	if n := len(slices.DeleteFunc(timed, func(a activity) bool { return a.node != main.node })); n > 1 {
+		s.Evidence = append(s.Evidence, fmt.Sprintf("%s logged %d background tasks in this period", main.node, n))
+	}
+	return s
+}
+
+// routine counts how often the same work ran in the baseline.
+func (q *inquiry) routine(a activity) (n int) {
+	for _, b := range q.Baseline {
+		for _, other := range q.activities(a.culprit, b) {
+			if other.topic == a.topic && other.node == a.node && !other.touches(q.Span) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// worstOf returns the activity with the most harm to clients. Replicas often do the same work at the same time; then
+// the node that serves the clients is the cause.
+func (q *inquiry) worstOf(all []activity) activity {
+	serving, _ := q.load.nodes.top()
+	harm := func(a activity) float64 {
+		excess := q.impact.of([]Span{a.Span}).excess
+		if a.node == serving {
+			return 3 * excess
+		}
+		return excess
+	}
+	return slices.MaxFunc(all, func(a, b activity) int { return cmp.Compare(harm(a), harm(b)) })
+}
+
+// blameWork returns the suspect for an activity. Its first evidence is the activity's time.
+func (q *inquiry) blameWork(a activity, confidence float64, victims harm) *run.Suspect {
+	s := q.suspect(a.culprit, confidence, q.shareOf(victims),
+		fmt.Sprintf("for %s from %s", quantity.Time(a.length()), quantity.At(a.From)),
+		fmt.Sprintf("%s logged %q", a.node, a.quote),
+		fmt.Sprintf("%.0f requests that were due meanwhile took %s on average",
+			victims.ops, quantity.Time(int64(victims.latency/max(victims.ops, 1)))))
+	s.Node, s.Onset = a.node, min(max(a.From, q.From), q.To)
+	return s
+}
+
+// leastRecovery is the time below which a recovery is just part of a restart.
+const leastRecovery = 300 * millisecond
+
+// recovery finds a node that clients waited for while it replayed its log or loaded a snapshot, for longer than it had
+// been down.
+func (q *inquiry) recovery() *run.Suspect {
+	all := q.activities(run.CulpritRecovery, q.Span)
+	all = slices.DeleteFunc(all, func(a activity) bool { return a.instant })
+	if len(all) == 0 {
+		return nil
+	}
+	main := slices.MaxFunc(all, func(a, b activity) int { return cmp.Compare(a.length(), b.length()) })
+	outage := q.outage(main.From + main.length()/2)
+	all = slices.DeleteFunc(all, func(a activity) bool { return a.node != main.node || !a.touches(outage) })
+	var replay, down, until int64
+	for _, a := range all {
+		replay += Span{max(a.From, until), a.To}.common(outage)
+		until = max(until, a.To)
+	}
+	for _, s := range q.events().stalls {
+		down = max(down, s.common(outage))
+	}
+	// A new leader also applies its log, and is as slow at it as its disk or its links are.
+	restarted := slices.ContainsFunc(q.events().starts[main.node], outage.widen(second).has)
+	if replay < max(leastRecovery, down, outage.length()*2/5) || !restarted && len(q.Suspects) > 0 {
+		return nil
+	}
+	// If another node ended the outage, clients waited for a failover.
+	if next, _ := q.measure(Span{outage.To, outage.To + second/4}).nodes.top(); next != "" && next != main.node &&
+		outage.To < until {
+		return nil
+	}
+	victims := q.impact.of([]Span{outage})
+	if q.shareOf(victims) < 0.5 {
+		return nil
+	}
+	s := q.blameWork(main, likely, victims)
+	*s.Share *= float64(replay) / float64(outage.length())
+	s.Evidence[0] = fmt.Sprintf("log replay and loading took %s of an outage of %s",
+		quantity.Time(replay), quantity.Time(outage.length()))
+	if down > 0 {
+		s.Evidence = append(s.Evidence, fmt.Sprintf("%s had been down for %s", main.node, quantity.Time(down)))
+	}
+	return s
+}
+
+// election finds leader changes that clients waited for. One that follows a leader's crash, stall or slow resource
+// belongs to that cause.
+func (q *inquiry) election() *run.Suspect {
+	won := q.elections()
+	if len(won) == 0 {
+		return nil
+	}
+	repeated := len(won) >= 3
+	if q.blames(0, outages) || q.blames(0.3, imposed, internals) ||
+		q.blames(0.3, devices, []string{run.CulpritCPU}) && (q.usual != nil || !repeated) {
+		return nil
+	}
+	var waits []Span
+	leaderless := int64(0)
+	for _, a := range won[:min(len(won), 100)] {
+		wait := q.outage(a.To)
+		if slices.ContainsFunc(q.events().stalls, wait.touches) {
+			return nil
+		}
+		if !slices.Contains(waits, wait) {
+			waits, leaderless = append(waits, wait), leaderless+wait.length()
+		}
+	}
+	victims := q.impact.of(waits)
+	if !q.accountsFor(victims) {
+		return nil
+	}
+	first := won[0]
+	text := fmt.Sprintf("%s became leader at %s", first.node, quantity.At(first.To))
+	if len(won) > 1 {
+		text = fmt.Sprintf("%d elections from %s on", len(won), quantity.At(first.To))
+	}
+	s := q.suspect(run.CulpritElection, possible, q.shareOf(victims),
+		text+"; no write succeeded for "+quantity.Time(leaderless), "no node was down or stopped at that time")
+	s.Node, s.Onset = cmp.Or(q.Leader, first.node), max(waits[0].From, q.From)
+	if first.quote != "" {
+		s.Evidence = append(s.Evidence, fmt.Sprintf("%s logged %q", first.node, first.quote))
+	}
+	return s
+}
+
+// elections returns the elections that ended in the window, from the logs and from the roles that the nodes reported.
+func (q *inquiry) elections() []activity {
+	near := Span{q.From, q.To + second/4}
+	won := slices.DeleteFunc(q.activities(run.CulpritElection, near), func(a activity) bool { return !a.ended })
+	for _, reported := range q.events().elected {
+		if near.has(reported.To) && !slices.ContainsFunc(won, func(a activity) bool {
+			return a.node == reported.node && a.widen(second).has(reported.To)
+		}) {
+			won = append(won, reported)
+		}
+	}
+	slices.SortFunc(won, func(a, b activity) int { return cmp.Compare(a.To, b.To) })
+	return won
+}
