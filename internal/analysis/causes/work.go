@@ -116,9 +116,13 @@ const leastRecovery = 300 * millisecond
 // been down.
 func (q *inquiry) recovery() *run.Suspect {
 	all := q.activities(run.CulpritRecovery, q.Span)
-	all = slices.DeleteFunc(all, func(a activity) bool { return a.instant })
 	if len(all) == 0 {
 		return nil
+	}
+	if last := &all[len(all)-1]; !last.ended {
+		if outage := q.outage(last.From); outage.To >= q.To { // it was still at work when the load ended
+			last.To = outage.To
+		}
 	}
 	main := slices.MaxFunc(all, func(a, b activity) int { return cmp.Compare(a.length(), b.length()) })
 	outage := q.outage(main.From + main.length()/2)
