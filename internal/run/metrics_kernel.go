@@ -78,7 +78,7 @@ func kernelMetrics() []Metric {
 		time(KernelDiskBlocked, "time asleep in all these sync and file calls"),
 		count(KernelLockWaits, "sleeps on a contended pthread or Rust mutex, process-shared semaphore or flock"),
 		time(KernelLock, "time in those sleeps; the kernel cannot see Go's mutexes and Java's monitors"),
-		time(KernelFault, "time asleep in page faults"),
+		time(KernelFault, "time asleep in page faults and, with PSI, in other memory stalls"),
 		time(KernelReclaim, "time in direct and cgroup memory reclaim"),
 		count(ReadingsFailed, failedDoc),
 

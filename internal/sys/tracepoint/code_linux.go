@@ -29,7 +29,7 @@ func openKernel() (*kernel, error) {
 }
 
 // find returns the offset of a member such as "task_struct.se.cfs_rq".
-func (k *kernel) find(path string) (offset int16, ok bool) {
+func (k *kernel) find(path string) (offset btf.Bits, ok bool) {
 	names := strings.Split(path, ".")
 	var s *btf.Struct
 	if k.types.TypeByName(names[0], &s) != nil {
@@ -41,18 +41,18 @@ func (k *kernel) find(path string) (offset int16, ok bool) {
 		if !ok {
 			return 0, false
 		}
-		t, offset = m.Type, offset+int16(m.Offset.Bytes())
+		t, offset = m.Type, offset+m.Offset
 	}
 	return offset, true
 }
 
-// at is find for a member that must exist.
+// at returns the offset in bytes of a member that must exist.
 func (k *kernel) at(path string) int16 {
 	offset, ok := k.find(path)
 	if !ok && k.err == nil {
 		k.err = fmt.Errorf("the kernel has no %s", path)
 	}
-	return offset
+	return int16(offset.Bytes())
 }
 
 // has reports whether the kernel has a tracepoint.

@@ -153,7 +153,7 @@ func (k *kernel) ready(c *code, t task) {
 	}
 	done := c.label()
 	c.do(
-		load(asm.R2, asm.R2, k.at("task_struct.se.cfs_rq")), asm.LoadMem(asm.R2, asm.R2, count, asm.Word),
+		load(asm.R2, asm.R2, k.at("task_struct.se.cfs_rq")), asm.LoadMem(asm.R2, asm.R2, int16(count.Bytes()), asm.Word),
 		asm.JEq.Imm(asm.R2, 0, done), asm.Mov.Imm(asm.R0, int32(Throttled)),
 	)
 	c.mark(done)
@@ -238,7 +238,17 @@ func (k *kernel) leave(c *code, prev task) {
 		load(asm.R1, args, 0), asm.And.Imm(asm.R1, 1), asm.JNE.Imm(asm.R1, 0, ready),
 		load(asm.R1, args, 24), asm.JEq.Imm32(asm.R1, 0, ready),
 		asm.Mov.Imm(asm.R0, int32(running)), asm.JSet.Imm(asm.R1, dead, set),
-		load(asm.R0, thread, threadSleep), asm.JNE.Imm(asm.R0, 0, known),
+	)
+	if bit, ok := k.find("task_struct.in_memstall"); ok { // set by PSI, also for thrashing reads and memory.high
+		prev(c)
+		c.do(
+			asm.LoadMem(asm.R2, asm.R2, int16(bit/32*4), asm.Word), load(asm.R1, thread, threadReclaim),
+			asm.Mov.Imm(asm.R0, int32(asleep)), asm.JNE.Imm(asm.R1, 0, set),
+			asm.Mov.Imm(asm.R0, int32(Fault)), asm.JSet.Imm32(asm.R2, int32(uint32(1)<<(bit%32)), set),
+		)
+	}
+	c.do(
+		load(asm.R1, args, 24), load(asm.R0, thread, threadSleep), asm.JNE.Imm(asm.R0, 0, known),
 		asm.Mov.Imm(asm.R0, int32(asleep)), asm.And.Imm(asm.R1, uninterruptible), asm.JEq.Imm(asm.R1, 0, set),
 		load(asm.R1, thread, threadReclaim), asm.JNE.Imm(asm.R1, 0, set),
 	)
@@ -321,6 +331,10 @@ func (k *kernel) onEnter(c *code) {
 
 // onlyFiles returns unless the first argument is a regular file or a block device. It sets R0 to the file's flags.
 func (k *kernel) onlyFiles(c *code) {
+	const (
+		inode   = -16
+		private = 1 << 9 // S_PRIVATE: eventfd, timerfd and inotify, which have the mode of a file since Linux 6.16
+	)
 	_, arg := k.registers()
 	file := c.label()
 	current(c)
@@ -333,13 +347,16 @@ func (k *kernel) onlyFiles(c *code) {
 	c.peek(0, asm.DWord)
 	c.do(asm.JEq.Imm(asm.R0, 0, "end"), asm.Mov.Reg(args, asm.R0), asm.Mov.Reg(asm.R3, args))
 	c.peek(k.at("file.f_inode"), asm.DWord)
-	c.do(asm.Mov.Reg(asm.R3, asm.R0))
+	c.do(store(asm.RFP, inode, asm.R0), asm.Mov.Reg(asm.R3, asm.R0))
 	c.peek(k.at("inode.i_mode"), asm.Half)
 	c.do(
 		asm.And.Imm(asm.R0, unix.S_IFMT),
 		asm.JEq.Imm(asm.R0, unix.S_IFREG, file), asm.JNE.Imm(asm.R0, unix.S_IFBLK, "end"),
 	)
 	c.mark(file)
+	c.do(load(asm.R3, asm.RFP, inode))
+	c.peek(k.at("inode.i_flags"), asm.Word)
+	c.do(asm.JSet.Imm(asm.R0, private, "end"))
 	c.do(asm.Mov.Reg(asm.R3, args))
 	c.peek(k.at("file.f_flags"), asm.Word)
 }

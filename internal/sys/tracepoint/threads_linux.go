@@ -25,7 +25,7 @@ const (
 	asleep                   // for no known reason; the next three are sleeps too
 	Disk                     // asleep in a sync or file call
 	Lock                     // asleep on a contended lock
-	Fault                    // asleep in a page fault
+	Fault                    // asleep in a page fault or a memory stall
 	Reclaim                  // in memory reclaim
 	Sync                     // in fsync and the like, from entry to return
 	Read                     // in reads of files

@@ -61,7 +61,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 
 func TestThreads(t *testing.T) {
 	needs.Host(t, needs.Root)
-	threads, err := OpenThreads(4)
+	threads, err := OpenThreads(5)
 	needs.Supported(t, err)
 	defer threads.Close()
 
@@ -114,6 +114,22 @@ func TestThreads(t *testing.T) {
 		if split := got[BehindGroups] + got[BehindOthers] + got[BehindIdle]; got[BehindOwn] > split/10 ||
 			split > got[Runnable]+1e6 || got[Throttled] != 0 {
 			t.Errorf("totals = %v", got)
+		}
+	})
+	t.Run("an eventfd is not a file", func(t *testing.T) {
+		fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC)
+		if err == nil {
+			defer unix.Close(fd)
+			err = threads.Add(4, os.Getpid())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 100 {
+			_, _ = unix.Write(fd, []byte{1, 0, 0, 0, 0, 0, 0, 0})
+		}
+		if n := threads.Totals(4)[Writes]; n > 50 {
+			t.Errorf("%d writes to files", n)
 		}
 	})
 }
