@@ -37,7 +37,10 @@ func names(s string) []string { return strings.Fields(s) }
 var forbidden = []rule{
 	{judging, live, "judging must work on a laptop, from a run's files alone"},
 	{judging, names("golang.org/x/sys/unix"), "judging must work on any system"},
-	{names("internal/analysis/diagnose"), names("internal/plan"), "a diagnosis that can read the plan is no diagnosis"},
+	{
+		names("internal/analysis/diagnose internal/analysis/causes"), names("internal/plan"),
+		"a diagnosis that can read the plan is no diagnosis",
+	},
 	{names("internal/run internal/history internal/plan internal/stats internal/seed internal/escape"), names("checker cluster faults internal scenarios"), "leaves that both halves share hold plain types and import nothing of ours"},
 	{
 		names("internal/selector"), names("internal/run internal/plan internal/analysis/judge internal/analysis/expect"),
