@@ -42,6 +42,8 @@ type Config struct {
 	// Keep makes slowfs track unsynced changes from the first start on, so that a power loss can drop what a node wrote
 	// during startup. Otherwise see [Node.KeepForLoss].
 	Keep *faultfs.Keep
+	// WatchFiles enables [Node.HoldFileOp] and [Node.FileOps] on slowfs. Passthrough would hide reads and writes.
+	WatchFiles bool
 
 	Resources plan.ResourceMap // limits that nodes have from their start; one on a disk selects slowfs
 	// Place gives each node CPUs of its own and moves this process to the others until [Cluster.Down], if the host has
@@ -75,6 +77,15 @@ type Disk struct {
 	Block       string
 	Loop        bool
 	Keep        *faultfs.Keep
+	WatchFiles  bool
+}
+
+// Watched returns d with all that [Config.WatchFiles] needs. A loop device excludes it.
+func (d Disk) Watched() Disk {
+	if !d.Loop {
+		d.Disk, d.Passthrough, d.WatchFiles = DiskSlowFS, false, true
+	}
+	return d
 }
 
 // Values of [Config.Disk].

@@ -35,7 +35,7 @@ func InitMain(args []string) int {
 		fmt.Fprintln(os.Stderr, "init: set close-on-exec:", err)
 		return 1
 	}
-	in := initProcess{conn: os.NewFile(fdControl, "control")}
+	in := initProcess{conn: os.NewFile(fdControl, "control"), held: make(chan heldCall)}
 	if err := in.run(); err != nil {
 		fmt.Fprintln(os.Stderr, "init:", err)
 		return 1
@@ -66,6 +66,9 @@ type initProcess struct {
 	beside map[int]bool
 	jobs   map[int]*job // by pid
 	target int          // pid, 0 if it does not run
+
+	watcher faultfs.Watcher
+	held    chan heldCall // from the disk's goroutines
 
 	stdout, stderr *drain // of a foreign target
 }
@@ -112,6 +115,10 @@ func (in *initProcess) run() error {
 			if err := in.reap(); err != nil {
 				return err
 			}
+		case c := <-in.held:
+			if err := in.out.Encode(response{Held: &c}); err != nil {
+				return fmt.Errorf("send response: %w", err)
+			}
 		case err := <-lost:
 			lost = nil
 			if err := in.out.Encode(response{Disk: fmt.Sprint(err)}); err != nil {
@@ -138,6 +145,7 @@ func (in *initProcess) handle(o request) (response, error) {
 		if in.stdout != nil {
 			stdout, stderr = in.stdout.in.Fd(), in.stderr.in.Fd()
 		}
+		in.watcher.Started()
 		pid, notes, err := in.start(o, stdout, stderr)
 		in.target = pid
 		return response{PID: pid, Notes: notes, Layer: in.setup.layer}, err
@@ -204,6 +212,15 @@ func (in *initProcess) handle(o request) (response, error) {
 		}
 		loss, err := in.disk.lose(o.Torn, o.Names)
 		return response{Loss: &loss}, err
+	case verbHold:
+		in.watcher.Arm(int(o.Job), *o.Trigger, func(c faultfs.Call) {
+			go func() { in.held <- heldCall{int(o.Job), c} }() // the caller must keep polling for its death
+		})
+		return response{}, nil
+	case verbRelease:
+		return response{Matched: in.watcher.Release(int(o.Job))}, nil
+	case verbFileOps:
+		return response{FileOps: in.watcher.Tallies()}, nil
 	case verbStats:
 		st := in.disk.server.Load().Stats()
 		if o.Brief {
@@ -244,7 +261,11 @@ func (in *initProcess) build(s *sandboxSpec) error {
 	if s.Disk != DiskSlowFS {
 		return nil
 	}
-	if err := in.disk.mount(backing, "/data", faultfs.Options{Passthrough: s.Pass, Volume: s.Volume}); err != nil {
+	options := faultfs.Options{Passthrough: s.Pass, Volume: s.Volume}
+	if s.Watch {
+		options.Watcher = &in.watcher
+	}
+	if err := in.disk.mount(backing, "/data", options); err != nil {
 		return fmt.Errorf("mount disk: %w", err)
 	}
 	if s.Keep != nil {

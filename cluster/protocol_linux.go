@@ -32,6 +32,8 @@ type request struct {
 	Torn   *float64       `json:"torn,omitempty"`  // of lose: share of last writes that survives; of arm: whether there is one
 	Brief  bool           `json:"brief,omitempty"` // of stats: without histograms
 	Names  bool           `json:"names,omitempty"` // of lose and arm: whether names go whose directory was not synced
+
+	Trigger *faultfs.Trigger `json:"trigger,omitempty"` // of hold; Job is its id
 }
 
 type verb string
@@ -53,6 +55,9 @@ const (
 	verbArm     verb = "arm"     // keep what the disk would lose with power
 	verbSync    verb = "sync"    // make everything on the disk durable
 	verbLose    verb = "lose"    // lose it, and mount the disk again
+	verbHold    verb = "hold"    // arm a trigger on a file operation
+	verbRelease verb = "release" // disarm it, and let the operation continue
+	verbFileOps verb = "fileops" // list the kinds of file operation
 )
 
 // A sandboxSpec describes the sandbox that init builds.
@@ -74,6 +79,7 @@ type sandboxSpec struct {
 
 	Procs int `json:"procs"` // number of inherited cgroup.procs files, after the tasks files
 
+	Watch  bool           `json:"watch,omitempty"` // see Config.WatchFiles
 	Volume faultfs.Volume `json:"volume,omitzero"` // see Config.Resources
 	CPUs   []int          `json:"cpus"`            // see Node.CPUs
 
@@ -113,6 +119,10 @@ type response struct {
 	Notes  []string                   `json:"notes,omitempty"` // of setup: what could not be had
 
 	ProbeCPU time.Duration `json:"probe_cpu_ns,omitempty"` // of a process outside the cgroup that has just exited
+
+	Held    *heldCall       `json:"held,omitempty"`    // notification: a trigger fired
+	Matched int             `json:"matched,omitempty"` // of release
+	FileOps []faultfs.Tally `json:"file_ops,omitempty"`
 }
 
 // An exit says how a target ended.

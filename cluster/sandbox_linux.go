@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"brownout/internal/faultfs"
 	"brownout/internal/run"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/proc"
@@ -42,7 +43,8 @@ type sandbox struct {
 	unprepared bool           // the last prepareDisk did not finish; only one Start runs at a time
 
 	remounts atomic.Int64 // see [Node.Remounts]
-	jobs     atomic.Int64 // id of the last one-off command
+	jobs     atomic.Int64 // id of the last one-off command or trigger
+	triggers sync.Map     // by id: the func(faultfs.Call) of [Node.HoldFileOp]
 	up       atomic.Bool  // see markUp
 	probeCPU atomic.Int64 // see [Node.ProbeCPU]
 
@@ -287,6 +289,10 @@ func (n *Node) listen() {
 		case r.Exit != nil:
 			// It waits for processes, which may wait for a request to init.
 			b.c.background.Go(func() { n.targetEnded(*r.Exit, r.Exit.String()) })
+		case r.Held != nil:
+			if held, ok := b.triggers.Load(r.Held.Trigger); ok {
+				held.(func(faultfs.Call))(r.Held.Call)
+			}
 		case r.Disk != "":
 			text := fmt.Sprintf("%s: its slowfs server exited: %s", n.name, r.Disk)
 			n.emit(run.Event{Type: run.TestbedFailed, Text: text})

@@ -63,8 +63,8 @@ func newTrap(classes []faultfs.Op, disk diskPaths, syncfs func(tid int) syscall.
 }
 
 func (t *trap) set(r faultfs.Rules) error {
-	if len(r.Limit)+len(r.Corrupt)+len(r.Full) > 0 {
-		return fmt.Errorf("seccomp supports only delays, hangs and errors")
+	if len(r.Limit)+len(r.Corrupt)+len(r.Full)+len(r.Scoped) > 0 {
+		return fmt.Errorf("seccomp supports only delays, hangs and errors of all files")
 	}
 	e, err := faultfs.NewEngine(r, t.engine.Load())
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"brownout/cluster"
 	"brownout/faults/internal/cpu"
@@ -13,6 +14,7 @@ import (
 	"brownout/faults/internal/nemesis"
 	"brownout/faults/internal/net"
 	"brownout/faults/internal/tenant"
+	"brownout/faults/internal/trigger"
 	"brownout/internal/faultfs"
 	"brownout/internal/plan"
 )
@@ -45,7 +47,11 @@ func NewNemesis(ctx context.Context, bed Bed) (*Nemesis, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nemesis.New(ctx, b, bed.Clock, bed.Seed, bed.Emit, cpu.At(b).WatchDemand, watch), nil
+	at := struct {
+		*fault.Bench
+		*trigger.Triggers
+	}{b, trigger.New(bed.Cluster)}
+	return nemesis.New(ctx, at, bed.Clock, bed.Seed, bed.Emit, cpu.At(b).WatchDemand, watch), nil
 }
 
 // ProbePath measures the links between two endpoints, in both directions.
@@ -65,6 +71,9 @@ func Needs(fs []plan.Fault) cluster.Disk {
 func disksFor(fs []plan.Fault, slowfs bool) cluster.Disk {
 	d := fault.DisksFor(table, fs, slowfs)
 	d.Keep = disk.KeepFor(fs)
+	if slices.ContainsFunc(fs, func(f plan.Fault) bool { return f.When.OnFile() }) {
+		d = d.Watched()
+	}
 	return d
 }
 

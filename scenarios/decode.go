@@ -28,6 +28,7 @@ type spec struct {
 	absent map[string]string      // of a mapping: known words that are no fields here, and why
 	free   func(key string) *spec // of a mapping whose keys are the user's
 	or     []*spec                // other forms, where it is not known yet which one is meant: for the schema
+	unless string                 // of a required field: another field that makes it optional
 
 	unchecked bool // the schema accepts any value
 	anyCase   bool // of a mapping: its fields may be in any letter case
@@ -285,7 +286,8 @@ func (d *decoder) mapping(n *node, s *spec, path string) {
 		d.decode(e.value, f.spec, join(path, e.key))
 	}
 	for _, f := range s.fields {
-		if _, ok := seen[f.name]; f.required && !f.spec.checked && !ok &&
+		_, optional := seen[f.spec.unless]
+		if _, ok := seen[f.name]; f.required && !f.spec.checked && !ok && !optional &&
 			!slices.Contains(d.failed, join(path, f.name)) {
 			d.fail(join(path, f.name), n.at, n.width(), fmt.Sprintf("%s has no %s", last(path), f.name), f.spec.wanted(f.name))
 		}

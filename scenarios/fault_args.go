@@ -45,6 +45,9 @@ func ParseFaultFor(kind string, words []string, t plan.Target) (plan.Fault, erro
 		if !ok || name == "" || value == "" {
 			return plan.Fault{}, fmt.Errorf("fault %s: %q is not NAME=VALUE, such as on=leader or add=20ms", kind, w)
 		}
+		if strings.HasPrefix(name, "when.") {
+			name = "when"
+		}
 		switch name {
 		case "for":
 			length = value
@@ -52,6 +55,8 @@ func ParseFaultFor(kind string, words []string, t plan.Target) (plan.Fault, erro
 		case "at":
 			return plan.Fault{}, fmt.Errorf(
 				"fault %s: at is for scenario files only; brownout fault add injects the fault immediately", kind)
+		case "when":
+			return plan.Fault{}, fmt.Errorf("fault %s: when is for scenario files only; use brownout run", kind)
 		case "profile":
 			return plan.Fault{}, fmt.Errorf("fault %s: set a profile by its fields, such as profile.flap=2s", kind)
 		}

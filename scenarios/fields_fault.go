@@ -13,13 +13,16 @@ import (
 // faultSpec is one entry of timeline.faults.
 func faultSpec(fault *Fault) *spec {
 	sp := &spec{doc: "one fault", noun: "fault", absent: map[string]string{}, fields: []field{
-		{"at", true, duration("start time, from the end of the baseline", "5s", &fault.At)},
+		{"at", true, duration("start time, from the end of the baseline; with when, the time from which the trigger "+
+			"is armed (default 0s)", "5s", &fault.At)},
+		{"when", false, triggerSpec(&fault.When)},
 		{"for", false, duration("duration of the fault", "10s", &fault.For)},
 		{"profile", false, profileSpec(&fault.Profile)},
 	}}
 	for _, guess := range []string{"load", "load.burst", "load.ramp", "load.spike", "burst"} {
 		sp.absent[guess] = guess + " is not a fault: write timeline.load: [{at: 3s, for: 1s, rate: 5000/s}]"
 	}
+	sp.field("at").spec.unless = "when"
 	sp.begin = func(n *node) { fault.Line = n.at.line }
 	for _, k := range plan.Kinds {
 		sp.oneOf = append(sp.oneOf, k.Name)

@@ -55,7 +55,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	end := zero + full.Timeline.Faulty()
 	for i, f := range full.Timeline.Faults {
 		r := f.resolve(zero, p.Target.Shards())
-		r.ID = faultID(i)
+		r.ID, r.When = faultID(i), full.Timeline.resolveTrigger(f, p.Target.Shards())
 		p.Faults = append(p.Faults, r)
 	}
 	p.Actions = full.resolveActions(zero)
@@ -97,9 +97,7 @@ func phases(ends ...time.Duration) []plan.Phase {
 // which shard a key is on is known already.
 func (f Fault) resolve(baselineEnd time.Duration, shards int) plan.Fault {
 	k, _ := plan.KindNamed(f.Kind) // problems has seen to it
-	placed := func(words string) string {
-		return selector.InShards(words, func(key string) int { return slots.ShardOf(key, shards) })
-	}
+	placed := func(words string) string { return inShards(words, shards) }
 	r := plan.Fault{
 		Kind: f.Kind, Start: baselineEnd + f.At, End: baselineEnd + f.At + f.length(),
 		On: placed(f.On), From: placed(f.From), To: placed(f.To), Split: placed(f.Split), Plane: f.Plane, Follow: f.Follow,
@@ -122,6 +120,11 @@ func (f Fault) resolve(baselineEnd time.Duration, shards int) plan.Fault {
 		}
 	}
 	return r
+}
+
+// inShards replaces the keys in a selector by their shards.
+func inShards(words string, shards int) string {
+	return selector.InShards(words, func(key string) int { return slots.ShardOf(key, shards) })
 }
 
 // withDuty returns a copy of a profile with its default.

@@ -130,6 +130,8 @@ type Fault struct {
 	Profile  *plan.Profile // intensity over time; nil: constant full intensity
 	Params   plan.Params
 	Line     int // line number in the file
+
+	When *plan.Trigger `json:",omitempty"` // inject it at an event; At is then when the trigger is armed
 }
 
 // Fix is one entry of the timeline's fixes.
@@ -157,10 +159,10 @@ type Expectation struct {
 // repetitions.
 func (t Timeline) Faulty() (end time.Duration) {
 	if t.Repeat != nil {
-		return t.Repeat.For
+		return t.Repeat.For + t.margin()
 	}
 	_, end = t.once()
-	return end
+	return end + t.margin()
 }
 
 // A timelineEntry is a fault, a load entry or an action: what expectations call it, and when it is active.

@@ -122,16 +122,18 @@ func schemaOf(s *spec, inherited bool) object {
 
 func (s *spec) mappingSchema(inherited bool) object {
 	properties, patterns, required := object{}, object{}, []string{}
+	out := object{"type": "object", "properties": properties, "additionalProperties": false}
 	for _, f := range s.fields {
 		properties[f.name] = schemaOf(f.spec, inherited)
 		if s.anyCase {
 			patterns[anyCase("^"+f.name+"$")] = properties[f.name]
 		}
-		if f.required {
+		if f.spec.unless != "" {
+			out["anyOf"] = []any{requires(f.name), requires(f.spec.unless)}
+		} else if f.required {
 			required = append(required, f.name)
 		}
 	}
-	out := object{"type": "object", "properties": properties, "additionalProperties": false}
 	if s.anyCase {
 		out["patternProperties"] = patterns
 	}

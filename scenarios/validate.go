@@ -66,6 +66,7 @@ func (s *Scenario) validate() (out []problem) {
 			out = append(out, p)
 		}
 	}
+	out = append(out, s.triggerProblems()...)
 	out = append(out, s.loadProblems()...)
 	out = append(out, s.actionProblems()...)
 	out = append(out, s.fixProblems()...)

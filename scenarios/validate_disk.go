@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,10 +19,10 @@ const trapProvider = "seccomp"
 // it, gives a fault.
 func (f *Fault) needsSlowFS() bool {
 	switch {
-	case !strings.HasPrefix(f.Kind, "disk.") && f.Kind != "power.loss", f.Kind == "disk.contend":
+	case !strings.HasPrefix(f.Kind, "disk.") && f.Kind != "power.loss", f.Kind == "disk.contend", f.Kind == plan.DiskDamage:
 		return false
 	case f.Provider == "":
-		return !slices.Contains(plan.Providers[f.Kind], trapProvider)
+		return !slices.Contains(plan.Providers[f.Kind], trapProvider) || plan.Selects(f.Kind, f.Params) != ""
 	}
 	return f.Provider != trapProvider && !slices.Contains(loopProviders, f.Provider)
 }
@@ -54,6 +55,24 @@ func (t *Timeline) validateDisks() (out []problem) {
 				msg: fmt.Sprintf("%s needs a loop device but %s %s needs slowfs, and a node has only one disk",
 					f.Provider, faultID(other), t.Faults[other].Kind),
 				hint: "use two scenarios", remedies: anyOf("provider: fuse"), needs: []string{"timeline.faults"},
+			})
+		}
+	}
+	return out
+}
+
+// validateFiles checks a disk fault's glob, and the parameters of each kind of damage.
+func (f *Fault) validateFiles() (out []problem) {
+	if err := checkGlob(f.Params.String("file")); err != nil {
+		out = append(out, problemAt(join(f.Kind, "file"), err))
+	}
+	for _, p := range []struct{ name, key, how string }{
+		{"bits", "bits", "flip"}, {"size", "size_bytes", "truncate"}, {"age", "age_ns", "stale"},
+	} {
+		if f.Kind == plan.DiskDamage && f.Params.Has(p.key) && cmp.Or(f.Params.String("how"), "flip") != p.how {
+			out = append(out, problem{
+				path: join(f.Kind, p.name), msg: p.name + " applies only to how: " + p.how,
+				remedies: anyOf("how: "+p.how, "no "+p.name),
 			})
 		}
 	}

@@ -29,6 +29,7 @@ func (f *Fault) problems(in selector.Cluster, mustEnd bool) (out []problem) {
 	out = append(out, f.validateNet()...)
 	out = append(out, f.validateQuota()...)
 	out = append(out, f.validateDose()...)
+	out = append(out, f.validateFiles()...)
 	if names := plan.Providers[f.Kind]; f.Provider != "" && !slices.Contains(names, f.Provider) {
 		out = append(out, problem{path: join(k.Name, "provider"), msg: fmt.Sprintf("%[1]s has no provider %[2]q; its providers are %[3]s", k.Name, f.Provider, strings.Join(names, ", "))})
 	}

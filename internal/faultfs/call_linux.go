@@ -3,8 +3,10 @@ package faultfs
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,14 +22,17 @@ type syscallID struct {
 	done string // how many reads and writes the thread has finished
 }
 
-// call tells what a request is part of. That is looked up while a fault is in force only.
+// call tells what a request is part of. That is looked up only for a fault or a watcher.
 func (h *file) call(ctx context.Context, op Op, bytes int) Call {
-	c := Call{Op: op, Bytes: bytes, Own: h.own, exempt: h.exempt}
+	s := h.n.s
+	c := Call{Op: op, Name: string(op), File: s.pathOf(h.n), Bytes: bytes, Own: h.own, exempt: h.exempt}
 	caller, ok := fuse.FromContext(ctx)
-	if !ok || caller.Pid == 0 || !h.n.s.engine.Load().Touches(op) {
+	ruled := s.engine.Load().Touches(op)
+	if !ok || caller.Pid == 0 || !ruled && s.opt.Watcher == nil {
 		return c
 	}
-	done, ok := transferring(int(caller.Pid)) // the pid is the thread's
+	done, ok := transferred(int(caller.Pid)) // the pid is the thread's
+	ok = ok && (!ruled || transferring(int(caller.Pid)))
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !ok {
@@ -45,36 +50,60 @@ func (h *file) call(ctx context.Context, op Op, bytes int) Call {
 	return c
 }
 
-// transferring reports whether a thread is in a system call that reads or writes, and
-// how many of these it has finished. Page faults and io_uring are no such calls: each of
-// their requests counts. So does each request on a kernel without CONFIG_TASK_IO_ACCOUNTING.
-func transferring(tid int) (done string, ok bool) {
+// transferred returns how many reads and writes a thread has finished. On a kernel without CONFIG_TASK_IO_ACCOUNTING
+// that is unknown, and each request counts as a call.
+func transferred(tid int) (done string, ok bool) {
 	// The file of the same name in /proc/TID is about all threads of the program.
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/io", tid, tid))
-	if err != nil {
-		return "", false
-	}
+	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/io", tid, tid))
 	from, to := bytes.Index(b, []byte("syscr:")), bytes.Index(b, []byte("read_bytes:"))
 	if from < 0 || to < from {
 		return "", false
 	}
-	// The kernel names the call of a thread that sleeps. One that does not yet is on its
-	// way there, some microseconds long or until it has a CPU.
-	const within = time.Millisecond
-	for begun := time.Now(); time.Since(begun) < within; {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", tid))
-		if err != nil {
-			return "", false
-		}
-		if !strings.HasPrefix(string(text), "running") {
-			var nr int
-			if _, err := fmt.Sscan(string(text), &nr); err != nil || !transfers[nr] {
-				return "", false
-			}
-			break
+	return string(b[from:to]), true
+}
+
+// transferring reports whether a thread may be in a system call that reads or writes. Page faults and io_uring are no
+// such calls: each of their requests counts.
+func transferring(tid int) bool {
+	text := syscallOf(tid, time.Millisecond, func() {})
+	var nr int
+	_, err := fmt.Sscan(text, &nr)
+	return strings.HasPrefix(text, "running") || err == nil && transfers[nr]
+}
+
+// syscallOf returns /proc/TID/syscall, which names the call of a thread that sleeps. A thread that has sent a request
+// sleeps some microseconds later, or once it has had a CPU.
+func syscallOf(tid int, within time.Duration, pause func()) string {
+	for begun := time.Now(); ; pause() {
+		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", tid))
+		if !bytes.HasPrefix(text, []byte("running")) || time.Since(begun) >= within {
+			return string(text)
 		}
 	}
-	return string(b[from:to]), true
+}
+
+// writing returns the size of the write call that a thread is in, or 0 if it is unknown.
+func writing(tid int) (size int) {
+	var nr, fd, data, count int
+	text := syscallOf(tid, time.Second, func() { Precise(time.Now().Add(2 * spin)) })
+	if _, err := fmt.Sscanf(text, "%d %v %v %v", &nr, &fd, &data, &count); err != nil {
+		return 0
+	}
+	switch nr {
+	case unix.SYS_WRITE, unix.SYS_PWRITE64:
+		return count
+	case unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_PWRITEV2:
+		const mostVectors, vectorBytes = 1024, 16 // each has a pointer and a length
+		vectors := make([]byte, min(uint(count), mostVectors)*vectorBytes)
+		if mem, err := os.Open(fmt.Sprintf("/proc/%d/mem", tid)); err == nil {
+			_, _ = mem.ReadAt(vectors, int64(data)) // else they stay 0
+			mem.Close()
+		}
+		for v := range slices.Chunk(vectors, vectorBytes) {
+			size += int(binary.NativeEndian.Uint64(v[8:]))
+		}
+	}
+	return size
 }
 
 // transfers are the system calls that the kernel counts when they are over.

@@ -9,6 +9,8 @@
 // The wait precedes the operation, so an fsync interrupted by kill -9 has not happened. A wait continues when the rules
 // change, as on a slow disk, unless they set [Rules.Release]. It ends at once if its caller is killed.
 //
+// A [Watcher] counts the calls of the node by kind, and holds one for a trigger (watch.go).
+//
 // An armed server also journals unsynced changes, to simulate a power loss (journal_linux.go).
 //
 // The server must not run in a process that uses files below the mount point. If it dies, callers get ENOTCONN

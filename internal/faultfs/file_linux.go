@@ -22,6 +22,7 @@ type file struct {
 	own              bool // it is of the node's own programs, not of a probe
 	script           bool // a shell opened it; see byScript
 	exempt           Parts
+	opened           string // its path then
 
 	mu    sync.Mutex
 	ahead failedRead
@@ -71,7 +72,7 @@ var (
 // file makes a handle of f, which is named by its path below the root: a node that is being created has none yet.
 func (n *node) file(f *os.File) *file {
 	h := &file{LoopbackFile: fs.NewLoopbackFileFromOS(f), n: n, fd: int(f.Fd()), own: ofNode(f.Name())}
-	h.exempt = exemptions(f.Name())
+	h.exempt, h.opened = exemptions(f.Name()), f.Name()
 	n.mu.Lock()
 	n.open = append(n.open, h)
 	n.mu.Unlock()
@@ -123,8 +124,9 @@ func (h *file) Writev(ctx context.Context, data [][]byte, off int64) (uint32, sy
 }
 
 func (h *file) write(ctx context.Context, off int64, bytes int, f func() (int, error)) (n uint32, errno syscall.Errno) {
-	errno = h.n.s.transfer(ctx, h.call(ctx, Write, bytes), func(Decision) (int, syscall.Errno) {
-		if errno := h.n.s.grow(h.fd, off+int64(bytes)); errno != 0 {
+	call := h.call(ctx, Write, bytes)
+	errno = h.n.s.transfer(ctx, call, func(Decision) (int, syscall.Errno) {
+		if errno := h.n.s.grow(call, h.fd, off+int64(bytes)); errno != 0 {
 			return 0, errno
 		}
 		var w int
@@ -146,16 +148,16 @@ func (h *file) change(off, end int64, write bool) change {
 }
 
 // grow takes what a file needs to have a size from what is free.
-func (s *Server) grow(fd int, size int64) syscall.Errno {
+func (s *Server) grow(call Call, fd int, size int64) syscall.Errno {
 	e := s.engine.Load()
-	if e.full == nil {
+	if !e.anyFor(call, func(e *Engine) bool { return e.full != nil }) {
 		return 0
 	}
 	var st unix.Stat_t
 	if err := unix.Fstat(fd, &st); err != nil {
 		return fs.ToErrno(err)
 	}
-	if more := size - st.Size; more > 0 && !e.Take(more) {
+	if more := size - st.Size; more > 0 && e.anyFor(call, func(e *Engine) bool { return !e.Take(more) }) {
 		return syscall.ENOSPC
 	}
 	return 0
@@ -173,7 +175,8 @@ func (h *file) Fsync(ctx context.Context, flags uint32) syscall.Errno {
 
 // sync lets f make the node durable.
 func (n *node) sync(ctx context.Context, own bool, exempt Parts, dataOnly bool, f func() syscall.Errno) syscall.Errno {
-	return n.s.transfer(ctx, Call{Op: Fsync, Own: own, exempt: exempt}, func(Decision) (int, syscall.Errno) {
+	call := Call{Op: Fsync, Name: "fsync", File: n.s.pathOf(n), Own: own, exempt: exempt}
+	return n.s.transfer(ctx, call, func(Decision) (int, syscall.Errno) {
 		if j := n.s.journal; j != nil {
 			return 0, j.sync(n.ino(), own, dataOnly, f)
 		}
@@ -186,9 +189,10 @@ func (n *node) sync(ctx context.Context, own bool, exempt Parts, dataOnly bool, 
 func (h *file) Flush(context.Context) syscall.Errno { return syscall.ENOSYS }
 
 func (h *file) Allocate(ctx context.Context, off, size uint64, mode uint32) syscall.Errno {
-	return h.n.s.do(ctx, Meta, h.own, func() (int, syscall.Errno) {
+	call := Call{Op: Meta, Name: "fallocate", File: h.n.s.pathOf(h.n), Own: h.own}
+	return h.n.s.do(ctx, call, func() (int, syscall.Errno) {
 		if mode == 0 || mode == unix.FALLOC_FL_KEEP_SIZE {
-			if errno := h.n.s.grow(h.fd, int64(off+size)); errno != 0 {
+			if errno := h.n.s.grow(call, h.fd, int64(off+size)); errno != 0 {
 				return 0, errno
 			}
 		}

@@ -1,6 +1,7 @@
 package faultfs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,18 +66,21 @@ func (n *node) WrapChild(_ context.Context, ops fs.InodeEmbedder) fs.InodeEmbedd
 	return n.s.wrap(ops)
 }
 
-// do decides on an operation, waits, does it on the backing files, and counts. Own
-// says whether the node's own programs ask for it.
-func (s *Server) do(ctx context.Context, op Op, own bool, f func() (bytes int, errno syscall.Errno)) syscall.Errno {
-	call := Call{Op: op, Own: own}
-	if !own {
+// callOn returns the call with a [Call.Name] on a path below the root.
+func callOn(name, file string) Call {
+	return Call{Op: ClassOf(name), Name: name, File: cmp.Or(file, "."), Own: ofNode(file)}
+}
+
+// do is [Server.transfer] for an operation without data.
+func (s *Server) do(ctx context.Context, call Call, f func() (bytes int, errno syscall.Errno)) syscall.Errno {
+	if !call.Own {
 		call.exempt = IOPS | Bandwidth
 	}
 	return s.transfer(ctx, call, func(Decision) (int, syscall.Errno) { return f() })
 }
 
-// transfer does an operation that may have bytes.
-func (s *Server) transfer(ctx context.Context, call Call, f func(Decision) (bytes int, errno syscall.Errno)) (errno syscall.Errno) {
+// perform applies the rules to an operation, runs it on the backing files, and counts it.
+func (s *Server) perform(ctx context.Context, call Call, f func(Decision) (bytes int, errno syscall.Errno)) (errno syscall.Errno) {
 	op, c := call.Op, &s.ops[index(call.Op)]
 	begin := time.Now()
 	d := s.engine.Load().decide(call, begin.Sub(s.epoch))
@@ -97,7 +101,7 @@ func (s *Server) transfer(ctx context.Context, call Call, f func(Decision) (byte
 		}()
 	}
 	if d.Hang || d.Until > 0 || d.Delay > 0 {
-		if errno := s.holdBack(ctx, op, d, begin); errno != 0 {
+		if errno := s.holdBack(ctx, call, d); errno != 0 {
 			return errno
 		}
 		now := time.Now()
@@ -113,6 +117,12 @@ func (s *Server) transfer(ctx context.Context, call Call, f func(Decision) (byte
 	}
 	n, errno := s.on(func() (int, syscall.Errno) { return f(d) })
 	c.backings.add(time.Since(begin))
+	if d.filtered {
+		s.filteredBytes.Add(uint64(max(n, 0)))
+		if !call.Part {
+			s.filteredOps.Add(1)
+		}
+	}
 	if n > 0 {
 		c.bytes.Add(uint64(n))
 	}
@@ -135,6 +145,18 @@ func (s *Server) on(f func() (int, syscall.Errno)) (int, syscall.Errno) {
 // below is the path of a name in this directory from the root on.
 func (n *node) below(name string) string { return filepath.Join(n.Path(n.Root()), name) }
 
+// pathOf returns the path of a node below the root, if a filter or a watcher needs it. A file without a name has the
+// one under which it was opened.
+func (s *Server) pathOf(n *node) string {
+	if s.opt.Watcher == nil && s.engine.Load().scopes == nil {
+		return ""
+	}
+	if h, nameless := n.handle(nil).(*file); nameless {
+		return h.opened
+	}
+	return cmp.Or(n.Path(n.Root()), ".")
+}
+
 // ino is the inode of the backing file.
 func (n *node) ino() uint64 {
 	if n.IsRoot() {
@@ -156,7 +178,7 @@ func (n *node) path() string { return filepath.Join(n.RootData.Path, n.Path(n.Ro
 
 func (n *node) Open(ctx context.Context, flags uint32) (fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
 	direct := flags&unix.O_DIRECT != 0
-	errno = n.s.do(ctx, Open, ofNode(n.Path(n.Root())), func() (int, syscall.Errno) {
+	errno = n.s.do(ctx, callOn("open", n.Path(n.Root())), func() (int, syscall.Errno) {
 		// O_DIRECT would need the alignment of the backing device, which our
 		// buffers do not have. O_APPEND: the kernel names the offset itself.
 		flags &^= unix.O_DIRECT | unix.O_APPEND | fuse.FMODE_EXEC
@@ -193,7 +215,7 @@ func (s *Server) openBelow(path string, flags int) (int, error) {
 }
 
 func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (child *fs.Inode, fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
-	errno = n.s.do(ctx, Open, ofNode(n.below(name)), func() (int, syscall.Errno) {
+	errno = n.s.do(ctx, callOn("create", n.below(name)), func() (int, syscall.Errno) {
 		var h fs.FileHandle
 		var errno syscall.Errno
 		owner, _ := n.creator(ctx)
@@ -222,7 +244,7 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 func (n *node) Tmpfile(
 	ctx context.Context, flags, mode uint32, out *fuse.EntryOut,
 ) (child *fs.Inode, fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
-	errno = n.s.do(ctx, Open, ofNode(n.below("")), func() (int, syscall.Errno) {
+	errno = n.s.do(ctx, callOn("create", n.below("")), func() (int, syscall.Errno) {
 		var errno syscall.Errno
 		if child, fh, fuseFlags, errno = n.LoopbackNode.Tmpfile(ctx, flags&^unix.O_DIRECT, mode, out); errno != 0 {
 			return 0, errno
@@ -300,7 +322,9 @@ func (n *node) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHandle, 
 }
 
 func (n *node) Rename(ctx context.Context, name string, to fs.InodeEmbedder, newName string, flags uint32) syscall.Errno {
-	return n.s.do(ctx, Rename, ofNode(n.below(name)), func() (int, syscall.Errno) {
+	call := callOn("rename", n.below(name))
+	call.To = to.(*node).below(newName)
+	return n.s.do(ctx, call, func() (int, syscall.Errno) {
 		if j, into := n.journalOf(name), to.(*node); j != nil {
 			return 0, fsErrno(j.rename([2]uint64{n.ino(), into.ino()}, n.below(name), into.below(newName), uint(flags)))
 		}
@@ -309,7 +333,7 @@ func (n *node) Rename(ctx context.Context, name string, to fs.InodeEmbedder, new
 }
 
 func (n *node) Unlink(ctx context.Context, name string) syscall.Errno {
-	return n.s.do(ctx, Meta, ofNode(n.below(name)), func() (int, syscall.Errno) {
+	return n.s.do(ctx, callOn("unlink", n.below(name)), func() (int, syscall.Errno) {
 		if j := n.journalOf(name); j != nil {
 			return 0, fsErrno(j.remove(n.ino(), n.below(name)))
 		}
@@ -318,7 +342,7 @@ func (n *node) Unlink(ctx context.Context, name string) syscall.Errno {
 }
 
 func (n *node) Rmdir(ctx context.Context, name string) syscall.Errno {
-	return n.s.do(ctx, Meta, ofNode(n.below(name)), func() (int, syscall.Errno) {
+	return n.s.do(ctx, callOn("rmdir", n.below(name)), func() (int, syscall.Errno) {
 		if j := n.journalOf(name); j != nil {
 			return 0, fsErrno(j.remove(n.ino(), n.below(name)))
 		}
@@ -343,7 +367,7 @@ func (n *node) make(name string, isDir bool, f func() (*fs.Inode, syscall.Errno)
 }
 
 func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
-	errno = n.s.do(ctx, Meta, ofNode(n.below(name)), func() (int, syscall.Errno) {
+	errno = n.s.do(ctx, callOn("mkdir", n.below(name)), func() (int, syscall.Errno) {
 		ctx, inherited := n.creator(ctx)
 		mode |= inherited
 		var errno syscall.Errno
@@ -357,7 +381,7 @@ func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.En
 }
 
 func (n *node) Mknod(ctx context.Context, name string, mode, dev uint32, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
-	errno = n.s.do(ctx, Meta, ofNode(n.below(name)), func() (int, syscall.Errno) {
+	errno = n.s.do(ctx, callOn("create", n.below(name)), func() (int, syscall.Errno) {
 		ctx, _ := n.creator(ctx)
 		var errno syscall.Errno
 		child, errno = n.make(name, false, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Mknod(ctx, name, mode, dev, out) })
@@ -370,7 +394,7 @@ func (n *node) Mknod(ctx context.Context, name string, mode, dev uint32, out *fu
 }
 
 func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
-	errno = n.s.do(ctx, Meta, ofNode(n.below(name)), func() (int, syscall.Errno) {
+	errno = n.s.do(ctx, callOn("link", n.below(name)), func() (int, syscall.Errno) {
 		var errno syscall.Errno
 		child, errno = n.make(name, false, func() (*fs.Inode, syscall.Errno) {
 			h, nameless := target.(*node).handle(nil).(*file) // by O_TMPFILE
@@ -389,7 +413,7 @@ func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, o
 }
 
 func (n *node) Symlink(ctx context.Context, target, name string, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
-	errno = n.s.do(ctx, Meta, ofNode(n.below(name)), func() (int, syscall.Errno) {
+	errno = n.s.do(ctx, callOn("link", n.below(name)), func() (int, syscall.Errno) {
 		ctx, _ := n.creator(ctx)
 		var errno syscall.Errno
 		child, errno = n.make(name, false, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Symlink(ctx, target, name, out) })
@@ -422,7 +446,12 @@ func (n *node) Getattr(ctx context.Context, fh fs.FileHandle, out *fuse.AttrOut)
 func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
 	h, open := n.handle(fh).(*file)
 	own := open && h.own || !open && ofNode(n.Path(n.Root()))
-	return n.s.do(ctx, Meta, own, func() (int, syscall.Errno) {
+	call := Call{Op: Meta, Own: own, File: n.s.pathOf(n)}
+	size, resized := in.GetSize()
+	if resized {
+		call.Name = "truncate"
+	}
+	return n.s.do(ctx, call, func() (int, syscall.Errno) {
 		set := func() (int, error) {
 			errno := syscall.Errno(0)
 			if open {
@@ -435,7 +464,6 @@ func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn
 			}
 			return 0, nil
 		}
-		size, resized := in.GetSize()
 		if j := n.s.journal; j != nil && resized {
 			from := ""
 			if open {

@@ -43,6 +43,9 @@ type Rules struct {
 	Full    []Full         `json:"full,omitempty"`
 	Lie     bool           `json:"lie,omitempty"`     // fsync only pretends to sync, which durability tests must catch
 	Release bool           `json:"release,omitempty"` // end all current waits
+	Scoped  []Scoped       `json:"scoped,omitempty"`
+
+	NoVolume bool `json:"no_volume,omitempty"` // the [Volume] does not apply
 }
 
 // A Limit caps throughput or IOPS by queueing operations. Exactly one of Bytes and Ops is set.
@@ -182,6 +185,8 @@ type Decision struct {
 	Errno syscall.Errno // error to return instead of performing it
 	Lie   bool          // report success without performing it
 	Flip  []uint64      // offsets of bits to flip, modulo the length read
+
+	filtered bool // a limit of a [Scoped] applies
 }
 
 // An Engine applies one set of rules. It is safe for concurrent use. A decision depends only on the rules, the earlier
@@ -195,6 +200,7 @@ type Engine struct {
 	errors  []*failing
 	flips   []*flip
 	busy    bool // there are any of these
+	scopes  []*scope
 }
 
 type class struct {
@@ -268,6 +274,13 @@ func NewEngine(r Rules, before *Engine) (*Engine, error) {
 			}
 		}
 	}
+	for _, s := range r.Scoped {
+		x, err := newScope(s, r.Seed, before.scopes)
+		if err != nil {
+			return nil, err
+		}
+		e.scopes = append(e.scopes, x)
+	}
 	before.mu.Lock()
 	defer before.mu.Unlock()
 	for _, l := range r.Limit {
@@ -324,7 +337,8 @@ func (e *Engine) Hangs(op Op) bool { return e.classes[index(op)].hang }
 // Touches reports whether any rule applies to a class.
 func (e *Engine) Touches(op Op) bool {
 	c := &e.classes[index(op)]
-	return c.hang || c.delays != nil || e.busy
+	return c.hang || c.delays != nil || e.busy ||
+		slices.ContainsFunc(e.scopes, func(x *scope) bool { return x.engine.Touches(op) })
 }
 
 // Limited reports whether a limit applies to a class.
@@ -338,6 +352,9 @@ type Call struct {
 	Bytes int
 	Own   bool // made by the node, not by a probe
 	Part  bool // continues a call whose delay, IOPS and errors are already decided
+
+	Name     string // fsync, write, create, unlink, ...: finer than Op; "" for changes of attributes
+	File, To string // paths below the root, if a filter or a watcher needs them; To is the new name of a rename
 
 	exempt Parts // of the volume
 }
@@ -360,6 +377,9 @@ func (e *Engine) decide(call Call, now time.Duration) Decision {
 	}
 	if e.busy {
 		e.share(call, now, &d)
+	}
+	for _, x := range e.scopes {
+		x.decide(call, now, &d)
 	}
 	return d
 }

@@ -2,7 +2,6 @@ package faultfs
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -34,6 +33,7 @@ type Options struct {
 	Volume      Volume        // speed without rules; anything but the zero value switches Passthrough off
 	Log         io.Writer     // destination of warnings; default os.Stderr
 	CacheFor    time.Duration // lifetime of the kernel's name and attribute cache; default 1s
+	Watcher     *Watcher      // sees the node's calls; may be nil
 }
 
 const maxWrite = 1 << 20 // bytes in one request; the kernel's limit
@@ -68,6 +68,8 @@ type Server struct {
 	killed, released atomic.Uint64
 	panics           atomic.Uint64
 	passthrough      atomic.Int64
+
+	filteredOps, filteredBytes atomic.Uint64
 }
 
 // Probe returns nil if this process can mount slowfs. Otherwise the error names what is missing, and matches
@@ -231,7 +233,7 @@ func (s *Server) SetRules(r Rules) error {
 	s.engine.Store(e)
 	next := make(chan struct{})
 	close(*s.change.Swap(&next))
-	if before != nil && (len(r.Corrupt) > 0 || len(before.rules.Corrupt) > 0) {
+	if before != nil && (r.corrupts() || before.rules.corrupts()) {
 		go s.forget() // may wait for reads that hang
 	}
 	if r.Release {
@@ -265,6 +267,7 @@ func (s *Server) Stats() Stats {
 		Ops:     make(map[Op]OpStats, len(Ops)),
 		Waiting: s.waiting.Load(), Killed: s.killed.Load(), Released: s.released.Load(),
 		Passthrough: s.passthrough.Load(), Panics: s.panics.Load(),
+		FilteredOps: s.filteredOps.Load(), FilteredBytes: s.filteredBytes.Load(),
 	}
 	for i, op := range Ops {
 		st.Ops[op] = s.ops[i].stats(time.Since(s.epoch))
@@ -308,10 +311,7 @@ func (s *Server) Arm(k Keep) error {
 // kernel does not pass these calls on to a FUSE server, so the caller has to intercept them.
 // Dirty pages of shared mappings are still in the kernel, and are not covered.
 func (s *Server) Syncfs(tid int) syscall.Errno {
-	// No interrupt comes from the kernel. A wait that counts as interrupted polls for its caller's death.
-	ctx, interrupt := context.WithCancel(fuse.NewContext(context.Background(), &fuse.Caller{Pid: uint32(tid)}))
-	interrupt()
-	return s.do(ctx, Fsync, true, s.syncAll)
+	return s.do(interrupted(&fuse.Caller{Pid: uint32(tid)}), callOn("fsync", "."), s.syncAll)
 }
 
 // MakeDurable makes everything on the disk durable, whatever rules are active.

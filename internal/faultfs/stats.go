@@ -13,10 +13,14 @@ type Stats struct {
 	Ops         map[Op]OpStats `json:"ops"`
 	Waiting     int64          `json:"waiting"`     // operations that are being delayed now
 	Killed      uint64         `json:"killed"`      // waits ended because the caller was killed
-	Released    uint64         `json:"released"`    // waits ended by Rules.Release
+	Released    uint64         `json:"released"`    // waits ended by Rules.Release or by the release of a trigger
 	Passthrough int64          `json:"passthrough"` // open files whose reads and writes bypass slowfs
 	Panics      uint64         `json:"panics"`      // handlers that failed; their callers got EIO
 	Unsynced    int            `json:"unsynced"`    // files of the node whose last write could be torn
+
+	// What has passed the limits of [Scoped] rules.
+	FilteredOps   uint64 `json:"filtered_ops,omitempty"`
+	FilteredBytes uint64 `json:"filtered_bytes,omitempty"`
 }
 
 // OpStats are the counters of one operation class.

@@ -45,6 +45,9 @@ func exemptions(path string) Parts {
 
 // under returns r with the delays and limits of the volume.
 func (v Volume) under(r Rules) Rules {
+	if r.NoVolume {
+		return r
+	}
 	if v.Latency > 0 {
 		delays := map[Op][]Delay{}
 		maps.Copy(delays, r.Delay)

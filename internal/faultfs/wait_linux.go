@@ -27,18 +27,20 @@ const (
 // holdBack lets pass what keeps an operation from beginning: a hang, those
 // before it, and its own delay. It ends early with EINTR if the caller was
 // killed, and without an error if waits are released.
-func (s *Server) holdBack(ctx context.Context, op Op, d Decision, begin time.Time) syscall.Errno {
+func (s *Server) holdBack(ctx context.Context, call Call, d Decision) syscall.Errno {
 	s.waiting.Add(1)
 	defer s.waiting.Add(-1)
 	w := waiter{s: s, ctx: ctx, release: *s.release.Load()}
+	ruled := func(rule func(*Engine, Op) bool) func(*Engine) bool {
+		return func(e *Engine) bool { return e.anyFor(call, func(e *Engine) bool { return rule(e, call.Op) }) }
+	}
 	if d.Hang {
-		never := begin.Add(100 * 365 * 24 * time.Hour)
-		if errno := w.until(never, func(e *Engine) bool { return e.Hangs(op) }); errno != 0 || w.released {
+		if errno := w.until(never(), ruled((*Engine).Hangs)); errno != 0 || w.released {
 			return errno
 		}
 	}
 	if d.Until > 0 {
-		if errno := w.until(s.epoch.Add(d.Until), func(e *Engine) bool { return e.Limited(op) }); errno != 0 || w.released {
+		if errno := w.until(s.epoch.Add(d.Until), ruled((*Engine).Limited)); errno != 0 || w.released {
 			return errno
 		}
 	}
@@ -47,6 +49,8 @@ func (s *Server) holdBack(ctx context.Context, op Op, d Decision, begin time.Tim
 	}
 	return 0
 }
+
+func never() time.Time { return time.Now().Add(100 * 365 * 24 * time.Hour) }
 
 // A waiter is one operation that waits.
 type waiter struct {

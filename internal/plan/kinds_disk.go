@@ -1,5 +1,10 @@
 package plan
 
+import (
+	"slices"
+	"strings"
+)
+
 const (
 	slowfs  = "slowfs, a FUSE file system over the node's data, mounted in the node's mount namespace"
 	orTrap  = "; or `provider: seccomp`, which intercepts the target's system calls, for targets that run without slowfs"
@@ -19,8 +24,35 @@ const (
 	diskProbe = "on a small file in the node's data directory, from a separate process"
 )
 
-// Classes of file operations.
-var diskOps = []string{"fsync", "write", "read", "open", "rename", "all"}
+var diskOps = slices.Concat(FileOps, []string{"all"})
+
+// DiskDamage is the kind of fault that damages a node's files at rest.
+const DiskDamage = "disk.damage"
+
+// Parameters that restrict a disk fault to some calls.
+var (
+	onlyFile = Param{Name: "file", Type: Text, Doc: "glob for the name of the affected files or, with a slash, " +
+		"their path in the data directory; default: all. A second probe checks that other files are unaffected"}
+	onlySome = Param{
+		Name: "percent", Type: Percent, Min: "1%", Max: "100%",
+		Doc: "probability that an operation is affected; default: 100%",
+	}
+)
+
+// Selects returns the parameter with which a disk fault selects calls more finely than by their class, or "".
+func Selects(kind string, p Params) string {
+	switch {
+	case !strings.HasPrefix(kind, "disk.") || kind == DiskDamage:
+		return ""
+	case p.Has("file"):
+		return "file"
+	case (kind == "disk.delay" || kind == "disk.hang") && p.Has("percent") && p.Float("percent") < 100:
+		return "percent"
+	case !slices.Contains([]string{"", "fsync", "write", "read", "open", "rename", "all"}, p.String("op")):
+		return "op"
+	}
+	return ""
+}
 
 // diskKinds are the faults of storage.
 var diskKinds = []Kind{
@@ -46,6 +78,7 @@ var diskKinds = []Kind{
 			{Name: "dist", With: []string{"jitter"}, Type: Word, Default: "uniform", Words: []string{"uniform", "normal", "pareto"}, Doc: "distribution of the jitter. uniform: add ± jitter; normal: jitter is the standard deviation; pareto: a heavy tail that only adds, 0.6 times jitter at the median and twice on average"},
 			{Name: "trace", Type: Durations, Min: "100us", Max: "60s", Doc: "recorded delays instead of add, one per " +
 				"operation, replayed in a loop; @FILE reads them from a file"},
+			onlyFile, onlySome,
 		},
 	},
 	{
@@ -64,6 +97,7 @@ var diskKinds = []Kind{
 				Name: "each", Type: Duration, Min: "10ms", Max: "60s",
 				Doc: "duration of each hang; default: until the fault ends",
 			},
+			onlyFile, onlySome,
 		},
 	},
 	{
@@ -76,6 +110,7 @@ var diskKinds = []Kind{
 		Where: OnNodes, Params: []Param{
 			{Name: "limit", Type: ByteRate, Required: true, Min: "4KiB/s", Max: "1GiB/s", Worse: Lower, Doc: "bytes per second"},
 			{Name: "op", Type: Word, Default: "all", Words: []string{"read", "write", "all"}, Doc: "operations that count; all: reads and writes share one limit"},
+			onlyFile,
 		},
 	},
 	{
@@ -91,6 +126,7 @@ var diskKinds = []Kind{
 				Name: "op", Type: Word, Default: "all", Words: []string{"fsync", "write", "read", "all"},
 				Doc: "operation class that counts; all: all classes share one limit",
 			},
+			onlyFile,
 		},
 	},
 	{
@@ -107,6 +143,7 @@ var diskKinds = []Kind{
 			{Name: "errno", Type: Word, Default: "EIO", Words: []string{"EIO", "ENOSPC", "EROFS"}, Doc: "error that the operations return"},
 			{Name: "percent", Type: Percent, Min: "1%", Max: "100%", Worse: Higher, Doc: "probability that an operation fails"},
 			{Name: "after", Type: Count, Min: "0", Max: "1M", Doc: "number of operations that succeed before all later ones fail; the probe's operations count, too"},
+			onlyFile,
 		},
 	},
 	{
@@ -121,6 +158,7 @@ var diskKinds = []Kind{
 				Name: "free", Type: ByteSize, Default: "0B", Max: "1TiB",
 				Doc: "remaining free space; the probe's bytes count, too",
 			},
+			onlyFile,
 		},
 	},
 	{
@@ -151,6 +189,30 @@ var diskKinds = []Kind{
 				Name: "bits", Type: Count, Default: "1", Min: "1", Max: "1k",
 				Doc: "bits flipped in each corrupted read, at random offsets",
 			},
+			onlyFile,
+		},
+	},
+	{
+		Name: DiskDamage, Doc: "damage a node's files at rest: kill it, change the files, and start it again",
+		Providers: []string{"files"},
+		Mechanism: "SIGKILL, then writes to regular files in the node's data directory. The seed selects the files " +
+			"and places among the 4 KiB blocks that hold data; preallocated zeros are skipped. The damage stays. " +
+			"A node may refuse to start on it: the run continues without that node while a majority is left, and " +
+			"is inconclusive otherwise",
+		Probe: "the difference between the files as read before and after the damage, and the processes' pidfds",
+		Where: OnNodes, Instant: true, Params: []Param{
+			{
+				Name: "how", Type: Word, Default: "flip", Words: []string{"flip", "truncate", "stale"},
+				Doc: "flip: flip bits; truncate: cut off the end; stale: put back an older version of one block",
+			},
+			{Name: "file", Type: Text, Default: "*", Doc: "glob for the files' names or, with a slash, their paths"},
+			{Name: "files", Type: Count, Default: "1", Min: "1", Max: "10k", Doc: "matching files to damage, at most"},
+			{Name: "bits", Type: Count, Min: "1", Max: "100k", Doc: "bits to flip in each file; default: 1"},
+			{Name: "size", Type: ByteSize, Min: "1B", Max: "1TiB", Doc: "bytes of data to cut off; default: random"},
+			{Name: "age", Type: Duration, Min: "10ms", Max: "10m", Doc: "age of a stale block; it is copied when " +
+				"the fault begins, and the node is killed this much later; default: 1s"},
+			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: "downtime after the damage; " +
+				"default: until the fault ends, or 1s without `for`"},
 		},
 	},
 	{

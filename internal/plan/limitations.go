@@ -119,6 +119,9 @@ var (
 
 // Cannot returns why a provider does not support these parameters, or nil if it does.
 func Cannot(kind, provider string, p Params) *Refusal {
+	if name := Selects(kind, p); name != "" && provider != "" && provider != "fuse" {
+		return &Refusal{name, "only slowfs can select files, a share of the calls, or this operation", otherDisk}
+	}
 	for _, l := range limitations[kind][provider] {
 		if l.holds(p) {
 			r := l.Refusal

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -66,4 +67,9 @@ func (t *Trigger) String() string {
 	add("on %s", t.On)
 	add("after %s", t.After)
 	return strings.Join(words, " ")
+}
+
+// HasTriggers reports whether a fault of the plan waits for an event.
+func (p *Plan) HasTriggers() bool {
+	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.When != nil })
 }

@@ -123,6 +123,7 @@ var eventTypes = []EventType{
 	NonReplica, StepDone, StepFailed, ToolExited, ToolFailed, ToolReport, CheckRan,
 	SpaceShort, ResourceMeasured,
 	ActionStarted, ActionEnded, MemberChanged,
+	TriggerFired, TriggerExpired,
 }
 
 // ReadEvents reads events.jsonl in file order and validates each event's data with [Unpack].

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"brownout/faults"
@@ -35,14 +34,14 @@ func (s *session) prepareActions() error {
 	return errors.Join(errs...)
 }
 
-// playActions runs the plan's actions. The phase in which the last one is planned to end lasts until it has ended.
+// playActions runs the plan's actions. The phase in which the last one is planned to end lasts until it has ended, and
+// until all triggered faults have.
 func (s *session) playActions(ctx context.Context) error {
-	var left atomic.Int64
-	left.Store(int64(len(s.Plan.Actions)))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		s.nemesis.PlayActions(ctx, s.Plan.Actions, func() { left.Add(-1) })
+		s.nemesis.PlayActions(ctx, s.Plan.Actions, nil)
+		s.nemesis.AwaitTriggers(ctx)
 	}()
 	defer func() { <-done }()
 	end, ok := extensible(s.Plan)
@@ -52,20 +51,23 @@ func (s *session) playActions(ctx context.Context) error {
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
 	go func() { <-done; stop() }()
-	if !s.line.Wait(waiting, func() time.Duration { return s.line.At(end.End) - holdAhead }) || left.Load() == 0 {
+	if !s.line.Wait(waiting, func() time.Duration { return s.line.At(end.End) - holdAhead }) {
 		return nil
 	}
 	s.holding.Lock()
 	defer s.holding.Unlock()
-	due := s.line.At(end.End)
+	due, waiter := s.line.At(end.End), "actions"
+	if s.Plan.HasTriggers() {
+		waiter = "triggers"
+	}
 	if err := s.hold(ctx, end.End); err != nil {
-		s.note("actions    the %s phase ends before the last action: %v", end.Name, err)
+		s.note("%-10s the %s phase ends before its last entry: %v", waiter, end.Name, err)
 		return nil
 	}
 	<-done
 	longer, err := s.release(ctx, due)
 	if longer > 0 {
-		s.note("actions    extended the %s phase by %s", end.Name, quantity.Time(int64(longer)))
+		s.note("%-10s extended the %s phase by %s", waiter, end.Name, quantity.Time(int64(longer)))
 	}
 	return err
 }
@@ -75,7 +77,7 @@ func (s *session) playActions(ctx context.Context) error {
 func extensible(p *plan.Plan) (plan.Phase, bool) {
 	for _, phase := range p.Phases {
 		later := func(t time.Duration) bool { return t >= phase.End }
-		if len(p.Actions) > 0 &&
+		if (len(p.Actions) > 0 || p.HasTriggers()) &&
 			!slices.ContainsFunc(p.Actions, func(a plan.Action) bool { return a.At+a.For > phase.End }) &&
 			!slices.ContainsFunc(p.Faults, func(f plan.Fault) bool { return later(f.End) }) &&
 			!slices.ContainsFunc(p.Load.Entries, func(e plan.LoadEntry) bool { return later(e.End) }) &&

@@ -23,7 +23,7 @@ func (s *session) holdWhenAsked(ctx context.Context) error {
 		case <-s.HoldPhase:
 		}
 		if !s.holding.TryLock() {
-			s.note("cannot hold the phase: it is held until an action has ended")
+			s.note("cannot hold the phase: it is held until an action or a triggered fault has ended")
 			continue
 		}
 		phase, end, err := s.holdPhase(ctx)

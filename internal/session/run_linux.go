@@ -97,6 +97,10 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err := s.prepareActions(); err != nil {
 		return &testbed.TargetError{Err: s.located(err)}
 	}
+	if s.Pair != nil && s.Plan.HasTriggers() {
+		return &testbed.TargetError{Err: errors.New("when: the two runs of a comparison share one timeline, " +
+			"so their faults need fixed times; write at in place of when")}
+	}
 	if err := s.open(); err != nil {
 		return err
 	}
@@ -247,7 +251,7 @@ func (s *session) setup(ctx context.Context) error {
 	cfg, disk := s.config, s.disks()
 	cfg.ID, cfg.Dir, cfg.Exe, cfg.Journal, cfg.Emit = s.Short, s.Dir, s.Exe, s.journal, s.events.Emit
 	cfg.Disk, cfg.Passthrough, cfg.Trap = disk.Disk, disk.Passthrough, disk.Trap
-	cfg.Block, cfg.Loop, cfg.Keep = disk.Block, disk.Loop, disk.Keep
+	cfg.Block, cfg.Loop, cfg.Keep, cfg.WatchFiles = disk.Block, disk.Loop, disk.Keep, disk.WatchFiles
 	if err := s.start(ctx, cfg); err != nil {
 		return fmt.Errorf("start cluster: %w", err)
 	}
@@ -300,10 +304,15 @@ func (s *session) disks() cluster.Disk {
 		_, ok := g.Target.(cluster.Syncing)
 		return !ok
 	})
-	if d := s.Plan.Target.Disk; d == plan.DiskPlain || d == "" && says && s.Keep == nil && !s.Plan.HurtsDisks() {
+	needs := faults.Needs(s.Plan.Faults)
+	if s.FileOps {
+		needs = needs.Watched()
+	}
+	slowfs := !says || s.Keep != nil || s.Plan.HurtsDisks() || needs.WatchFiles
+	if d := s.Plan.Target.Disk; d == plan.DiskPlain || d == "" && !slowfs {
 		return faults.NeedsOnPlain(s.Plan.Faults)
 	}
-	return faults.Needs(s.Plan.Faults)
+	return needs
 }
 
 // arm puts the links' healthy state in force, chooses a provider for every

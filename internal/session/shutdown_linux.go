@@ -67,6 +67,7 @@ func (s *session) end(ctx context.Context, cause error) {
 	if s.cluster != nil {
 		s.reportCache(ctx)
 		s.reportWire(ctx)
+		s.writeFileOps(ctx)
 	}
 	s.space.Stop()
 	cause = errors.Join(s.cutShort, cause)
@@ -76,6 +77,28 @@ func (s *session) end(ctx context.Context, cause error) {
 	}
 	s.events.Emit(e)
 	s.events.Seal()
+}
+
+// writeFileOps stores the kinds of file operation of the nodes that were watched.
+func (s *session) writeFileOps(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, boxWithin)
+	defer cancel()
+	var ops []run.FileOp
+	for _, n := range s.cluster.Boxes() {
+		all, _ := n.FileOps(ctx) // a sandbox that does not answer was reported
+		for _, t := range all {
+			ops = append(ops, run.FileOp{
+				Node: n.Name(), Start: t.Start, Op: t.Name, File: t.File, To: t.To, Previous: t.Previous,
+				Example: t.Example, Count: t.Count, First: t.First - s.clock.Zero(), Last: t.Last - s.clock.Zero(),
+			})
+		}
+	}
+	if ops == nil && !s.FileOps {
+		return
+	}
+	if err := testbed.WriteJSON(s.path(run.FileOpsFile), ops); err != nil {
+		s.note("disk       file operations not recorded: %v", err)
+	}
 }
 
 // reportCache records how writing through to the cache went, if there is one.

@@ -33,7 +33,7 @@ func diskDelayOf(d fault.Dose) (faultfs.Delay, error) {
 	return delay, nil
 }
 
-// diskOp is the class of operations that a dose is about.
+// diskOp is the operation, or the class of operations, that a dose is about.
 func diskOp(d fault.Dose) faultfs.Op {
 	if op := d.String("op"); op != "" {
 		return faultfs.Op(op)
@@ -45,7 +45,7 @@ var errnos = map[string]syscall.Errno{"EIO": syscall.EIO, "ENOSPC": syscall.ENOS
 
 // diskFault returns the rules that a fault alone asks for. The id tells it from others.
 func diskFault(kind string, id int, d fault.Dose) (r faultfs.Rules, err error) {
-	op := diskOp(d)
+	op := faultfs.ClassOf(string(diskOp(d)))
 	switch kind {
 	case "disk.delay":
 		var delay faultfs.Delay
@@ -78,6 +78,16 @@ func diskFault(kind string, id int, d fault.Dose) (r faultfs.Rules, err error) {
 	if err == nil {
 		err = r.Validate()
 	}
+	if plan.Selects(kind, d) != "" {
+		only := faultfs.Scoped{ID: id, Filter: faultfs.Filter{File: d.String("file")}, Rules: r}
+		if op != diskOp(d) {
+			only.Filter.Name = string(diskOp(d))
+		}
+		if r.Error == nil && r.Corrupt == nil && d.Float("percent") < 100 {
+			only.Share = d.Float("percent") / 100
+		}
+		r = faultfs.Rules{Scoped: []faultfs.Scoped{only}}
+	}
 	return r, err
 }
 
@@ -94,6 +104,8 @@ func diskRules(asked []faultfs.Rules) faultfs.Rules {
 		r.Error = append(r.Error, a.Error...)
 		r.Corrupt = append(r.Corrupt, a.Corrupt...)
 		r.Full = append(r.Full, a.Full...)
+		r.Scoped = append(r.Scoped, a.Scoped...)
+		r.NoVolume = r.NoVolume || a.NoVolume
 	}
 	return r
 }

@@ -10,6 +10,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/faultfs"
+	"brownout/internal/plan"
 	"brownout/internal/sys/cgroup"
 )
 
@@ -22,6 +23,7 @@ type Bench struct {
 	throttles fault.Ledger[string, cgroup.IOLimit]
 	hammers   hammers  // processes of disk.contend
 	losses    sync.Map // by node: the [faultfs.Loss] of its latest loss of power
+	damages   sync.Map // by node: its latest [damage], until the meter has read it
 	canaries  sync.Map // by node: an *atomic.Int64 that counts the canaries on its own file system
 }
 
@@ -46,7 +48,7 @@ var (
 // Faults is the table of storage faults.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
-		Kind: "disk.delay", Meter: onDisk("disk.delay", meterDisk),
+		Kind: "disk.delay", Meter: onDisk("disk.delay", forSome(meterDisk)),
 		Sources: []fault.Source[Bench]{
 			fault.By("fuse", newSlowDisk("disk.delay")).On(onSlowFS),
 			fault.By("seccomp", newTrap("disk.delay")).On(trapped),
@@ -55,7 +57,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("add", 1, 2, 5, 20, 100)},
 	},
 	{
-		Kind: "disk.hang", Meter: onDisk("disk.hang", meterHang),
+		Kind: "disk.hang", Meter: onDisk("disk.hang", forSome(meterHang)),
 		Sources: []fault.Source[Bench]{
 			fault.By("fuse", newSlowDisk("disk.hang")).On(onSlowFS),
 			fault.By("seccomp", newTrap("disk.hang")).On(trapped),
@@ -105,6 +107,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Sources: []fault.Source[Bench]{fault.By("fuse", newSlowDisk("disk.corrupt")).On(onSlowFS)},
 		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Percents(5, 10, 25, 50,
 			100), Share: shareOfOperations, Print: fault.PrintPercent},
+	},
+	{
+		Kind: plan.DiskDamage, Meter: meterDamage,
+		Sources: []fault.Source[Bench]{fault.Via("files", nil, (*Bench).injectDamage, nil)},
 	},
 	{
 		Kind: "power.loss", Data: true, Meter: meterPower,

@@ -90,7 +90,10 @@ func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 		if hits == 0 && ops > 0 && (m.kind == "disk.rate" || m.kind == "disk.iops") {
 			cause = run.NotReached
 		}
-		if hits == 0 {
+		if file := d.String("file"); hits == 0 && file != "" {
+			spared = append(spared, fmt.Sprintf("%s was not affected: the fault reached no %s of a file that matches %s",
+				n.Name(), named(faultfs.Op(d.String("op"))), file))
+		} else if hits == 0 {
 			spared = append(spared, n.Name()+" was not affected: "+unmet(m.kind, m.op, ops,
 				now[n.Name()].did(m.before[n.Name()])))
 		}
@@ -190,7 +193,7 @@ func unmet(kind string, op faultfs.Op, ops uint64, did []string) string {
 // meeting has a fault's meter ask whether the nodes met it, where they have to run
 // into it.
 func (b *Bench) meeting(kind string, d fault.Dose, m *mountMeter) fault.Meter {
-	op := diskOp(d)
+	op := faultfs.ClassOf(string(diskOp(d)))
 	switch kind {
 	case "disk.corrupt":
 		op = faultfs.Read
@@ -210,11 +213,16 @@ func (b *Bench) meeting(kind string, d fault.Dose, m *mountMeter) fault.Meter {
 	return &impactMeter{mountMeter: m, kind: kind, op: op}
 }
 
+type meterFunc = func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
+
 // onDisk has a meter also ask whether its disk is still the node's, and whether the node
 // met the fault.
-func onDisk(kind string, meter func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)) func(*Bench, fault.Site, fault.Dose) (fault.Meter, error) {
+func onDisk(kind string, meter meterFunc) meterFunc {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		m, err := meter(b, site, d)
+		if err == nil && plan.Selects(kind, d) != "" {
+			m, err = b.filtered(m, site, d)
+		}
 		if err != nil {
 			return m, err
 		}

@@ -93,6 +93,11 @@ func (m *limitMeter) counts(n *cluster.Node) float64 {
 	if err != nil {
 		return math.NaN()
 	}
+	if filtered := m.probers[0].dir != ""; filtered && m.unit == "bytes" {
+		return float64(st.FilteredBytes)
+	} else if filtered {
+		return float64(st.FilteredOps)
+	}
 	sum := 0.0
 	for op, s := range st.Ops {
 		if m.op != op && m.op != faultfs.All && m.op != "" {

@@ -209,6 +209,7 @@ type canary struct {
 	blocks int64 // blocks written, the last perhaps only begun
 	failed error
 
+	cut  atomic.Bool // the fault that it verifies has begun
 	stop context.CancelFunc
 	done chan struct{}
 }
@@ -265,34 +266,51 @@ func (w *canary) version(i int64) []byte {
 	return b
 }
 
-// start makes the canary durable and goes on writing to it.
+// start makes the canary durable and keeps writing to it. Until its own fault begins, it outlasts other power losses.
 func (w *canary) start() error {
 	w.base = w.version(0)
-	log, err := overwrite(w.log, make([]byte, cluster.ProbeFileBytes), 0)
+	mount := w.n.Remounts()
+	log, block, err := w.open(make([]byte, cluster.ProbeFileBytes))
 	if err != nil {
 		return fmt.Errorf("create a canary file on %s's disk: %w", w.n.Name(), err)
-	}
-	block, err := overwrite(w.block, w.base, 0)
-	if err != nil {
-		return errors.Join(fmt.Errorf("create a canary file on %s's disk: %w", w.n.Name(), err), log.Close())
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	w.stop, w.done = cancel, make(chan struct{})
 	go func() {
 		defer close(w.done)
-		defer log.Close()
-		defer block.Close()
-		for ctx.Err() == nil {
-			if err := w.write(log, block); err != nil { // the power is gone, or the disk is not well
+		for {
+			for err == nil && ctx.Err() == nil {
+				if err = w.write(log, block); err == nil {
+					fault.Sleep(ctx, canaryPace)
+				}
+			}
+			log.Close()
+			block.Close()
+			if err == nil || w.cut.Load() || w.n.Remounts() == mount { // the power is gone, or the disk is not well
 				w.mu.Lock()
 				w.failed = err
 				w.mu.Unlock()
 				return
 			}
-			fault.Sleep(ctx, canaryPace)
+			mount = settled(ctx, w.n.Remounts)
+			w.mu.Lock()
+			w.begun, w.blocks = w.synced, 0
+			w.mu.Unlock()
+			log, block, err = w.open(nil)
 		}
 	}()
 	return nil
+}
+
+// open opens both files, and durably writes the start of the log and the block's base.
+func (w *canary) open(start []byte) (log, block *os.File, err error) {
+	if log, err = overwrite(w.log, start, 0); err != nil {
+		return nil, nil, err
+	}
+	if block, err = overwrite(w.block, w.base, 0); err != nil {
+		return nil, nil, errors.Join(err, log.Close())
+	}
+	return log, block, nil
 }
 
 func (w *canary) write(log, block *os.File) error {
@@ -419,6 +437,14 @@ func (m *powerMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		}
 	}
 	return fault.Reading{Values: map[string]any{"synced_n": n}}, ctx.Err()
+}
+
+// Fires ends the time in which the canaries resume after a power loss.
+func (m *powerMeter) Fires() {
+	for _, w := range m.canaries {
+		w.cut.Store(true)
+	}
+	m.KillMeter.Fires()
 }
 
 func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {

@@ -25,6 +25,7 @@ import (
 type diskProber struct {
 	node   string
 	path   string // of the probe's file; never looked at by the node
+	dir    string // of its own, or ""; see apart
 	op     faultfs.Op
 	bare   bool   // nothing else is done between the operations
 	direct bool   // past the kernel's cache; then size is whole pages
@@ -102,11 +103,11 @@ func (p *diskProber) start() {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		for {
-			before := p.settled(ctx)
+			before := settled(ctx, p.mounts)
 			err := p.run(ctx)
 			if err != nil && ctx.Err() == nil && p.mounts != nil && p.mounts() != before {
 				// Its open file went with a power loss, whatever is left of it has to.
-				p.settled(ctx)
+				settled(ctx, p.mounts)
 				p.remove()
 				continue
 			}
@@ -126,14 +127,17 @@ const renamed = "-renamed"
 func (p *diskProber) remove() {
 	_ = os.Remove(p.path + renamed)
 	_ = os.Remove(p.path)
+	if p.dir != "" {
+		_ = os.Remove(p.dir)
+	}
 }
 
 // settled waits until the disk is not being mounted again, and says which mount it is.
-func (p *diskProber) settled(ctx context.Context) (mount int64) {
-	if p.mounts == nil {
+func settled(ctx context.Context, mounts func() int64) (mount int64) {
+	if mounts == nil {
 		return 0
 	}
-	for mount = p.mounts(); mount%2 == 1 && fault.Sleep(ctx, time.Millisecond); mount = p.mounts() {
+	for mount = mounts(); mount%2 == 1 && fault.Sleep(ctx, time.Millisecond); mount = mounts() {
 	}
 	return mount
 }
@@ -158,6 +162,9 @@ func (p *diskProber) close() {
 }
 
 func (p *diskProber) run(ctx context.Context) error {
+	if p.dir != "" {
+		_ = os.Mkdir(p.dir, 0o700) // else the open fails
+	}
 	fd, err := unix.Open(p.path, unix.O_RDWR|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600)
 	if err != nil {
 		return fmt.Errorf("open probe on %s's disk: %w", p.node, err)
@@ -232,7 +239,9 @@ func (p *diskProber) run(ctx context.Context) error {
 			return err
 		}
 	default: // fsync, and of all classes the one that matters most
-		before, op = write, sync
+		if op = p.metaOp(fd); op == nil {
+			before, op = write, sync
+		}
 	}
 	if p.bare {
 		before = none
@@ -250,6 +259,21 @@ func (p *diskProber) run(ctx context.Context) error {
 		p.rest(ctx)
 	}
 	return nil
+}
+
+// metaOp returns the prober's operation if that changes a name or a size, and otherwise nil.
+func (p *diskProber) metaOp(fd int) func() error {
+	name := p.path + renamed
+	create, unlink := func() error { return unix.Mknod(name, 0o600, 0) }, func() error { return unix.Unlink(name) }
+	mkdir, rmdir := func() error { return unix.Mkdir(name, 0o700) }, func() error { return unix.Rmdir(name) }
+	after := func(undo, op func() error) func() error { return func() error { _ = undo(); return op() } }
+	return map[faultfs.Op]func() error{
+		"create": after(unlink, func() error { return os.WriteFile(name, nil, 0o600) }), "unlink": after(create, unlink),
+		"mkdir": after(rmdir, mkdir), "rmdir": after(mkdir, rmdir),
+		"link":      after(unlink, func() error { return unix.Link(p.path, name) }),
+		"truncate":  func() error { return unix.Ftruncate(fd, 0) },
+		"fallocate": func() error { return unix.Fallocate(fd, 0, 0, int64(p.size)) },
+	}[p.op]
 }
 
 // chilled returns a function that drops a file of some bytes from the kernel's

@@ -50,7 +50,7 @@ func needOf(rows []Mechanism[Bench], f plan.Fault, traps bool) Need {
 	}
 	sources := rows[i].Sources
 	by := slices.IndexFunc(sources, func(s Source[Bench]) bool {
-		return s.Name == f.Provider || f.Provider == "" && traps && s.Needs.Trap
+		return s.Name == f.Provider || f.Provider == "" && traps && s.Needs.Trap && plan.Selects(f.Kind, f.Params) == ""
 	})
 	if by < 0 && f.Provider != "" {
 		return Need{}

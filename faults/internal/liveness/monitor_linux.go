@@ -141,7 +141,9 @@ func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, ev
 	}
 	var errs []error
 	for i, p := range g.Of {
-		if _, _, last := p.State(time.Time{}); last.IsZero() {
+		if _, _, last := p.State(time.Time{}); last.IsZero() && fault.Triggered(ctx) {
+			p.record(time.Now(), false) // a gap counts from here
+		} else if last.IsZero() {
 			errs = append(errs, fmt.Errorf("%s %s before the fault", g.Nodes[i].Name(), g.Signal.Absent))
 		}
 	}

@@ -22,6 +22,7 @@ func (n *Nemesis) PlayActions(ctx context.Context, all []plan.Action, ended func
 		if !n.sleepUntil(ctx, n.planned(a.At)) {
 			return
 		}
+		n.awaitArmed(ctx, a.At) // the action may cause their event
 		if n.act(ctx, a); ended != nil {
 			ended()
 		}
@@ -54,11 +55,15 @@ func (n *Nemesis) act(ctx context.Context, a plan.Action) {
 	} else if err == nil {
 		err = errors.New("this cluster does not support actions")
 	}
-	n.conclude(ctx, run.Event{Type: run.ActionEnded, Fix: a.ID, Kind: a.Kind, Nodes: x.nodes}, look, err)
+	e := n.conclude(ctx, run.Event{Type: run.ActionEnded, Fix: a.ID, Kind: a.Kind, Nodes: x.nodes}, look, err)
+	if by := n.triggeredSince(began, x.nodes); by != "" && e.Bit != run.BitYes && !cluster.Rejected(err) {
+		e.Bit, e.Text = run.BitYes, "interrupted as planned by "+by+"; "+e.Text
+	}
+	n.emit(e)
 }
 
-// conclude emits e with the outcome of a fix or an action: err if it failed, or else what look sees.
-func (n *Nemesis) conclude(ctx context.Context, e run.Event, look fault.Look, err error) {
+// conclude returns e with the outcome of a fix or an action: err if it failed, or else what look sees.
+func (n *Nemesis) conclude(ctx context.Context, e run.Event, look fault.Look, err error) run.Event {
 	e.Bit = run.BitNo
 	_, unsure := errors.AsType[*fault.UnsureError](err)
 	switch {
@@ -77,7 +82,7 @@ func (n *Nemesis) conclude(ctx context.Context, e run.Event, look fault.Look, er
 		}
 	}
 	e.T = n.now()
-	n.emit(e)
+	return e
 }
 
 // removedNode returns a node that a member.add without a name can bring back: in statuses, it has no group.

@@ -82,7 +82,8 @@ func (n *Nemesis) fix(ctx context.Context, f plan.Fix) {
 		})
 	}
 	if err != nil || look != nil {
-		n.conclude(ctx, run.Event{Type: run.FixMeasured, Fix: f.ID, Kind: f.Kind, Fault: f.Fault, Nodes: x.nodes}, look, err)
+		e := run.Event{Type: run.FixMeasured, Fix: f.ID, Kind: f.Kind, Fault: f.Fault, Nodes: x.nodes}
+		n.emit(n.conclude(ctx, e, look, err))
 	}
 }
 
@@ -256,7 +257,7 @@ func (n *Nemesis) raise(ctx context.Context, x *fixing) (fault.Look, error) {
 		defer cancel()
 		if !l.endless { // its heal must not wait
 			var until context.CancelFunc
-			ctx, until = n.line.Until(ctx, func() time.Duration { return n.line.At(l.End) - margin })
+			ctx, until = l.line.Until(ctx, func() time.Duration { return l.line.At(l.End) - margin })
 			defer until()
 		}
 		fault.Sleep(ctx, settle)

@@ -24,6 +24,7 @@ func (n *Nemesis) begin(ctx context.Context, f plan.Fault) (*faultRun, context.C
 		Fault: f, by: by, dose: f.Params, from: f.Start - lead, cancel: cancel, fired: make(chan struct{}), done: make(chan struct{}),
 		state: State{ID: f.ID, Kind: f.Kind, Provider: by.Name, Bit: run.BitUnmeasured},
 	}
+	l.line, l.gate = n.line, n.gates[f.ID]
 	l.state.Requested = l.requested()
 	n.lives = append(n.lives, l)
 	return l, ctx
@@ -56,14 +57,18 @@ func (n *Nemesis) live(ctx context.Context, l *faultRun) {
 	if l.successor != nil {
 		defer l.successor.handover.none()
 	}
+	if l.When != nil {
+		n.triggered(ctx, l)
+		return
+	}
 	if inRounds(l.Fault) {
 		n.rounds(ctx, l)
 		return
 	}
 	a := n.inherit(ctx, l)
 	var err error
-	if a == nil && n.sleepUntil(ctx, n.planned(l.from)) {
-		a, err = n.aim(ctx, l, n.planned(l.Start), n.patience(l))
+	if a == nil && n.sleepUntil(ctx, l.planned(l.from)) {
+		a, err = n.aim(ctx, l, l.planned(l.Start), n.patience(l))
 	}
 	if ctx.Err() != nil {
 		a.close()
@@ -172,9 +177,9 @@ func (n *Nemesis) resolve(ctx context.Context, l *faultRun, until moment) (*plac
 
 // hold has a fault in force from now to its end, and heals it whatever happens.
 func (n *Nemesis) hold(ctx context.Context, l *faultRun, a *placement) {
-	if !l.endless && !endsItself(l.Fault) && n.clock.Now() >= n.line.At(l.End) && ctx.Err() == nil {
+	if !l.endless && !endsItself(l.Fault) && n.clock.Now() >= l.line.At(l.End) && ctx.Err() == nil {
 		a.close()
-		n.fail(l, tooLate(n.clock.Now()-n.line.At(l.Start), l.End-l.Start))
+		n.fail(l, tooLate(n.clock.Now()-l.line.At(l.Start), l.End-l.Start))
 		return
 	}
 	for first := true; a != nil; first = false {
@@ -251,6 +256,8 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	if why := undone(); why != "" {
 		seen.bit, seen.why, seen.undone = run.BitNo, why+"; before that: "+seen.why, true
 		seen.values = run.Undone.Mark(maps.Clone(seen.values))
+	} else if l.watch != nil && l.watch.unheld.Load() {
+		seen.bit, seen.why = run.BitNo, "the injection took so long that the node continued past the event; "+seen.why
 	} else if wrong {
 		seen.bit, seen.why = run.BitNo, told+"; measured: "+seen.why
 		if l.late > (l.End-l.Start)/2 { // the injection itself takes that long, as a restart does
@@ -270,7 +277,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 		l.seen = seen
 	}
 	_, due := l.turn(n.clock.Now())
-	follows := <-follow && err == nil && ctx.Err() == nil && (l.endless || due < n.line.At(l.End))
+	follows := <-follow && err == nil && ctx.Err() == nil && (l.endless || due < l.line.At(l.End))
 	if follows {
 		if next, err = n.aim(ctx, l, at(due), at(due+aimWithin)); err == nil {
 			return next
@@ -299,13 +306,13 @@ func (n *Nemesis) until(ctx context.Context, l *faultRun, inj fault.Injection) (
 	fin, ok := inj.(fault.Finite)
 	switch {
 	case l.End > l.Start && ok: // it lasts as long as it was asked to, however late it began
-		return n.line.Until(ctx, func() time.Duration { return n.line.At(l.End) + l.late })
+		return l.line.Until(ctx, func() time.Duration { return l.line.At(l.End) + l.late })
 	case l.End > l.Start && comesBack(l.Fault): // a shutdown may outlast it, and the meter must see the node down
-		return n.line.Until(ctx, func() time.Duration {
-			return max(n.line.At(l.End), n.line.At(l.Start)+l.late+2*settle)
+		return l.line.Until(ctx, func() time.Duration {
+			return max(l.line.At(l.End), l.line.At(l.Start)+l.late+2*settle)
 		})
 	case l.End > l.Start:
-		return n.line.Until(ctx, n.planned(l.End))
+		return l.line.Until(ctx, l.planned(l.End))
 	case ok:
 		ctx, cancel := context.WithCancel(ctx)
 		go func() {
@@ -383,9 +390,13 @@ func (n *Nemesis) planned(t time.Duration) moment {
 	return func() time.Duration { return n.line.At(t) }
 }
 
+func (l *faultRun) planned(t time.Duration) moment {
+	return func() time.Duration { return l.line.At(t) }
+}
+
 // patience returns how long to wait for a node that has the role a fault is aimed at.
 func (n *Nemesis) patience(l *faultRun) moment {
-	return func() time.Duration { return n.line.At(l.Start) + aimWithin }
+	return func() time.Duration { return l.line.At(l.Start) + aimWithin }
 }
 
 // sleepUntil waits for a moment, or returns false if ctx ends before.

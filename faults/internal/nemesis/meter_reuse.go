@@ -31,7 +31,7 @@ func successors(fs []plan.Fault) map[int]int {
 	out := map[int]int{}
 	taken := map[int]bool{}
 	same := func(f, g *plan.Fault) bool {
-		return f.Kind == g.Kind && f.Provider == g.Provider && f.Plane == g.Plane &&
+		return f.When == nil && g.When == nil && f.Kind == g.Kind && f.Provider == g.Provider && f.Plane == g.Plane &&
 			slices.Equal(selectors(*f), selectors(*g)) && maps.Equal(f.Params, g.Params)
 	}
 	byStart := indexes(fs, func(f *plan.Fault) time.Duration { return f.Start })
@@ -76,7 +76,7 @@ func aimFrom(fs []plan.Fault) []time.Duration {
 		at := f.Start - lead
 		ended := sort.Search(len(fs), func(k int) bool { return fs[byEnd[k]].End > f.Start })
 		for _, j := range slices.Backward(byEnd[:ended]) { // each may lie behind another
-			if g := &fs[j]; g.End <= at {
+			if g := &fs[j]; g.End <= at || f.When != nil {
 				break
 			} else if i != j && g.Start < at+lead && mayDisturb(f, *g) {
 				at = g.Start - lead

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"brownout/cluster"
@@ -62,6 +63,7 @@ type Nemesis struct {
 	mu     sync.Mutex
 	emits  sync.Mutex
 	chosen map[string]chosen // by fault id
+	gates  map[string]*gate  // by id, of the faults with a trigger
 	probed map[string]error  // by kind and provider
 	lives  []*faultRun       // in force or about to be, in order of their start
 	change chan struct{}     // closed and replaced when the faults in force change
@@ -107,6 +109,12 @@ type faultRun struct {
 	successor *faultRun // takes over its meter; see successors
 	handover  *handover // of the fault whose successor it is
 
+	line     *clock.Line // of its Start and End: the plan's, until its trigger fires
+	injected atomic.Bool
+	gate     *gate     // nil without a trigger
+	after    *faultRun // of its trigger; may be nil
+	watch    *watch    // its trigger, once that has fired
+
 	// Guarded by Nemesis.mu.
 	proof    run.Event // that it is gone, or not,
 	proofOf  string    // and after which fault that was seen
@@ -123,7 +131,7 @@ type faultRun struct {
 func New(ctx context.Context, at mechanisms, c clock.Clock, seed uint64, emit func(run.Event), watchers ...func(context.Context)) *Nemesis {
 	n := &Nemesis{
 		at: at, clock: c, line: clock.NewLine(c), seed: seed, out: emit,
-		chosen: map[string]chosen{}, probed: map[string]error{}, change: make(chan struct{}),
+		chosen: map[string]chosen{}, gates: map[string]*gate{}, probed: map[string]error{}, change: make(chan struct{}),
 	}
 	n.ctx, n.stop = context.WithCancel(ctx)
 	for _, watch := range watchers {
@@ -165,6 +173,12 @@ func (n *Nemesis) Play(ctx context.Context, fs []plan.Fault) error {
 		// One that the plan gives no length is over when its injection says so.
 		faultRun.endless = f.End <= f.Start
 		faultRun.from = aims[i]
+		if f.When != nil && f.When.After != "" {
+			after := f.When.After + strings.TrimPrefix(f.ID, plan.EntryID(f.ID)) // of the same repetition
+			if j := slices.IndexFunc(fs[:i], func(g plan.Fault) bool { return g.ID == after }); j >= 0 {
+				faultRun.after = lives[j]
+			}
+		}
 		lives, begun = append(lives, faultRun), append(begun, ctx)
 	}
 	for i, next := range successors(fs) {
@@ -197,6 +211,9 @@ var (
 // Add injects a fault now and returns its id once it is active. The fault lasts for its planned length, or until it is
 // removed or the nemesis is closed.
 func (n *Nemesis) Add(ctx context.Context, f plan.Fault) (string, error) {
+	if f.When != nil {
+		return "", errors.New("a fault with a trigger must be part of a timeline")
+	}
 	length := f.End - f.Start
 	n.mu.Lock()
 	for f.ID == "" || slices.ContainsFunc(n.lives, func(l *faultRun) bool { return l.ID == f.ID }) {

@@ -359,4 +359,6 @@ func disturbs(a string, at fault.Site, b string, bt fault.Site) bool {
 }
 
 // powerless reports whether a fault of the disk kills the node as well.
-func powerless(kind string) bool { return kind == "power.loss" || kind == "disk.torn" }
+func powerless(kind string) bool {
+	return kind == "power.loss" || kind == "disk.torn" || kind == plan.DiskDamage
+}

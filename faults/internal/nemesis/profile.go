@@ -38,7 +38,7 @@ func (n *Nemesis) inject(ctx context.Context, l *faultRun, site fault.Site) (fau
 		return nil, fmt.Errorf("unknown kind of fault %s", l.Kind)
 	}
 	c := &profiled{n: n, l: l, site: site, kind: kind, done: make(chan struct{}), change: make(chan struct{})}
-	severity, until := l.Profile.At(max(n.line.Now()-l.Start, 0))
+	severity, until := l.Profile.At(max(l.line.Now()-l.Start, 0))
 	if err := c.be(ctx, severity); err != nil {
 		return nil, err
 	}
@@ -51,9 +51,9 @@ func (n *Nemesis) inject(ctx context.Context, l *faultRun, site fault.Site) (fau
 func (c *profiled) follow(ctx context.Context, until time.Duration) {
 	defer close(c.done)
 	// What would change at the fault's very end is left to the heal.
-	for until > 0 && (c.l.endless || c.l.Start+until < c.l.End) && c.n.sleepUntil(ctx, c.n.planned(c.l.Start+until)) {
+	for until > 0 && (c.l.endless || c.l.Start+until < c.l.End) && c.n.sleepUntil(ctx, c.l.planned(c.l.Start+until)) {
 		var severity float64
-		severity, until = c.l.Profile.At(max(c.n.line.Now()-c.l.Start, until))
+		severity, until = c.l.Profile.At(max(c.l.line.Now()-c.l.Start, until))
 		if err := c.be(ctx, severity); err != nil && ctx.Err() == nil {
 			c.mu.Lock()
 			c.err = err
@@ -141,10 +141,10 @@ func (c *profiled) window(ctx context.Context) (_ context.Context, healthy bool,
 		c.mu.Lock()
 		severity, change := c.severity, c.change
 		c.mu.Unlock()
-		at := max(c.n.line.Now()-c.l.Start, 0)
+		at := max(c.l.line.Now()-c.l.Start, 0)
 		end := c.l.Profile.Steady(at, at+longestWindow)
 		if (severity == c.l.Profile.Peak() || severity == 0) && end-at > 2*margin {
-			ctx, cancel := c.n.line.Until(ctx, c.n.planned(c.l.Start+end-margin))
+			ctx, cancel := c.l.line.Until(ctx, c.l.planned(c.l.Start+end-margin))
 			go func() {
 				select {
 				case <-change:

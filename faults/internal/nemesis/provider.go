@@ -169,6 +169,9 @@ func (n *Nemesis) choose(ctx context.Context, f plan.Fault) (chosen, error) {
 	if p, ok := own[c.Name].(fault.Preparer); ok && err == nil {
 		err = p.Prepare(ctx, f.Params)
 	}
+	if f.When != nil && err == nil {
+		err = n.prepareTrigger(f)
+	}
 	if err != nil {
 		return chosen{}, err
 	}

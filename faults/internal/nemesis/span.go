@@ -39,8 +39,9 @@ func (n *Nemesis) fire(ctx context.Context, l *faultRun, site fault.Site) (fault
 		n.over(l, n.now(), e.Nodes)
 		return nil, err
 	}
-	l.late = max(n.clock.Now()-n.line.At(l.Start), 0)
+	l.late = max(n.clock.Now()-l.line.At(l.Start), 0)
 	l.injecting = n.clock.Now() - time.Duration(e.T)
+	l.injected.Store(true)
 	close(l.fired)
 	return inj, nil
 }
@@ -61,8 +62,11 @@ func (n *Nemesis) over(l *faultRun, at int64, nodes []string) {
 	l.healed = true
 	n.mu.Unlock()
 	e := run.Event{T: at, Type: run.FaultHealed, Fault: l.ID, Kind: l.Kind, Nodes: nodes, Provider: l.by.Name}
-	if time.Duration(at) > n.line.At(l.End)+slip {
+	if time.Duration(at) > l.line.At(l.End)+slip {
 		e.Data = run.Pack(run.HealData{Overran: true})
 	}
 	n.emit(e)
+	if l.gate != nil {
+		l.gate.conclude()
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/run/nodelog"
@@ -126,7 +127,7 @@ func (j *judgement) storeFailed(broken finding) (failed, doubt finding) {
 		return finding{}, broken
 	}
 	failed = j.describeFailure(f)
-	excuse := cmp.Or(starvedWait(f), j.stillActive())
+	excuse := cmp.Or(j.refusedDamage(f), starvedWait(f), j.stillActive())
 	if f.Advancing {
 		excuse = cmp.Or(excuse, finding{run.TooLittle, "it was still catching up"})
 	}
@@ -183,6 +184,19 @@ func (j *judgement) describeFailure(f *run.FailureData) finding {
 	return out
 }
 
+// refusedDamage excuses a node that is not ready after its files were damaged.
+func (j *judgement) refusedDamage(failure *run.FailureData) finding {
+	for _, f := range j.res.Faults {
+		for _, n := range failure.Nodes {
+			if f.Kind == plan.DiskDamage && slices.Contains(f.Nodes, n.Node) && failure.Stage == run.AtReady {
+				return finding{run.FaultNotHealed, fmt.Sprintf(
+					"%s %s damaged the files of %s, and a store may refuse to run on damaged data", f.ID, f.Kind, n.Node)}
+			}
+		}
+	}
+	return finding{}
+}
+
 // starvedWait says how the host kept the store from running while brownout waited for it.
 func starvedWait(f *run.FailureData) finding {
 	during := func(kind run.Reason, what string, share, limit float64) finding {
@@ -219,7 +233,7 @@ func (j *judgement) stillActive() finding {
 			return e.Type == run.NodeStarted && e.T >= f.Start-slack && slices.Contains(f.Nodes, e.Node)
 		})
 		probed := j.rec.hasEvent(f.ID, run.FaultVerified)
-		if !restarted || probed && !matches(f.Kind, "process", "power", "disk.torn", "memory.oom") {
+		if !restarted || probed && !matches(f.Kind, "process", "power", "disk.torn", plan.DiskDamage, "memory.oom") {
 			return finding{run.FaultNotHealed, fmt.Sprintf("fault %s %s was not verified as healed", f.ID, f.Kind)}
 		}
 	}

@@ -85,6 +85,9 @@ func (rec *record) findActive() (out []activeFault) {
 		if family, _, _ := strings.Cut(p.Kind, "."); fired {
 			out = append(out, activeFault{span{f.Start - slack, f.End + slack}, family, f.Nodes, f.End + slack})
 		}
+		if t := f.Trigger; t != nil && t.At != 0 { // the trigger may stop its node until the fault is in place
+			out = append(out, activeFault{span{t.At - slack, f.Start + slack}, "process", []string{t.Node}, f.Start + slack})
+		}
 	}
 	slices.SortFunc(out, func(a, b activeFault) int { return cmp.Compare(a.start, b.start) })
 	for i := 1; i < len(out); i++ {

@@ -33,10 +33,39 @@ func (rec *record) phases() []run.Phase {
 		out[i].Start = min(max(out[i].Start, rec.overrun()), out[i].End)
 		out[i-1].End = out[i].Start
 	}
+	out = rec.fromTrigger(out)
 	for i := range out {
 		out[i].Ops, out[i].Shards = rec.numbers(out[i].Start, out[i].End)
 	}
 	return out
+}
+
+// fromTrigger adds the wait for the first trigger to the baseline, unless another entry starts the fault phase.
+func (rec *record) fromTrigger(phases []run.Phase) []run.Phase {
+	i := slices.IndexFunc(phases, func(p run.Phase) bool { return p.Name == "fault" })
+	events := rec.index().sorted
+	fired := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.TriggerFired })
+	if i < 0 || fired < 0 {
+		return phases
+	}
+	start := min(events[fired].T, phases[i].End)
+	for _, e := range events[:fired] {
+		if e.Type == run.FaultFired || e.Type == run.ActionStarted {
+			start = min(start, e.T)
+		}
+	}
+	for _, e := range rec.plan.Load.Entries {
+		start = min(start, int64(e.Start))
+	}
+	if start <= phases[i].Start {
+		return phases
+	}
+	if i == 0 || phases[i-1].Name != "baseline" {
+		phases = slices.Insert(phases, i, run.Phase{Name: "baseline", Start: phases[i].Start})
+		i++
+	}
+	phases[i-1].End, phases[i].Start = start, start
+	return phases
 }
 
 // overrun returns the end of the last fault that was active well past its planned end, or 0.
@@ -214,6 +243,13 @@ func (rec *record) follow(f *run.Fault) (fired, healed bool) {
 				if c := run.CauseOf(e.Measured); c != "" && f.Bit == run.BitYes {
 					f.Measured = c.Mark(f.Measured)
 				}
+			}
+		case run.TriggerFired, run.TriggerExpired:
+			if t, err := run.Unpack[run.Trigger](e); err == nil { // the events were checked when they were read
+				f.Trigger = &t
+			}
+			if e.Type == run.TriggerExpired {
+				f.Why = e.Text
 			}
 		case run.FaultFailed:
 			f.Why = join(f.Why, e.Text)

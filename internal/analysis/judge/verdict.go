@@ -11,6 +11,7 @@ import (
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/stats"
+	"brownout/internal/workload/catalog"
 )
 
 // A judgement fills in what a result says in words.
@@ -233,10 +234,10 @@ func (j *judgement) undecided() (other finding) {
 // that what one sees is linearizable; empty if somebody did, or it was not.
 func (j *judgement) unread() string {
 	looked := j.rec.find(always, func(o *history.Op) bool {
-		return o.Outcome == history.OK && (o.Kind == history.Get || o.Kind == history.CAS)
+		return o.Outcome == history.OK && (o.Kind == history.Get || o.Kind == history.CAS || o.Kind == catalog.Range)
 	}) != nil
 	asked := slices.ContainsFunc(j.rec.expected, func(p expectation) bool { return p.err == nil && p.Check == expect.Linearizable })
-	if looked || !asked || j.res.Checks != nil {
+	if looked || !asked || j.res.Checks != nil && j.rec.plan.Load.Kind != "" {
 		return ""
 	}
 	return fmt.Sprintf("nothing observed: none of the workload's %d operations was a completed read, "+

@@ -16,6 +16,8 @@ import (
 func faultAdvice(r run.Result) string {
 	i := slices.IndexFunc(r.Faults, func(f run.Fault) bool {
 		switch r.Reason {
+		case run.FaultNotFired:
+			return f.Trigger != nil && f.Trigger.At == 0
 		case run.FaultNotSeen:
 			return f.Bit == run.BitNo
 		case run.FaultUnmeasured:
@@ -29,6 +31,10 @@ func faultAdvice(r run.Result) string {
 		return ""
 	}
 	f, cause := r.Faults[i], run.CauseOf(r.Faults[i].Measured)
+	if r.Reason == run.FaultNotFired {
+		return fmt.Sprintf("change the when of %s to one of the similar events, add load or an action that causes "+
+			"the event, or raise when.within", f.ID)
+	}
 	switch cause {
 	case run.TooShort:
 		return longer(f)

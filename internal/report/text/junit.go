@@ -112,12 +112,14 @@ func suiteOf(r run.Result) suite {
 	for _, v := range r.Consistency.Violations {
 		conflicts = append(conflicts, v.Label+": "+v.Text)
 	}
-	add("history: linearizable", verdictOf(r.Consistency.Verdict), r.Consistency.Verdict, r.Consistency.Why, strings.Join(conflicts, "\n"))
 	var lost []string
 	for _, l := range r.Durability.Lost {
 		lost = append(lost, l.Text)
 	}
-	add("history: no acknowledged write is lost", verdictOf(r.Durability.Verdict), r.Durability.Verdict, r.Durability.Why, strings.Join(lost, "\n"))
+	if c, d := r.Consistency, r.Durability; !ownChecksOnly(r) {
+		add("history: linearizable", verdictOf(c.Verdict), c.Verdict, c.Why, strings.Join(conflicts, "\n"))
+		add("history: no acknowledged write is lost", verdictOf(d.Verdict), d.Verdict, d.Why, strings.Join(lost, "\n"))
+	}
 	for _, c := range r.Checks {
 		add("history: "+c.Name, c.Verdict, string(c.Verdict), c.Why, strings.Join(c.Output, "\n"))
 	}

@@ -66,7 +66,11 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 	b.list("Repeat", plannedRepeat(p))
 	b.list("Expect", expect)
 	b.list("Checks", checkLines(p.Checks))
-	b.field("Duration", "%s, plus cluster start and checks", quantity.Duration(total))
+	plus := "cluster start and checks"
+	if p.HasTriggers() {
+		plus = "the wait for triggers, " + plus
+	}
+	b.field("Duration", "%s, plus %s", quantity.Duration(total), plus)
 	b.field("Disk", "%s", p.Space())
 	return b.show(w)
 }
@@ -161,6 +165,9 @@ func loadLines(l plan.Load) []string {
 
 func plannedFault(f plan.Fault) string {
 	when := "at " + quantity.Duration(f.Start)
+	if f.When != nil {
+		when = fmt.Sprintf("when %s (armed %s, for up to %s), then", f.When, when, quantity.Duration(f.When.Within))
+	}
 	if f.End > f.Start {
 		when += " for " + quantity.Duration(f.End-f.Start)
 	}

@@ -103,9 +103,11 @@ func Duration(ns int64) string { return quantity.Time(ns) }
 
 func history(b *printer, r run.Result) {
 	b.WriteString("\nHistory\n")
-	consistency(b, r.Consistency)
 	d := r.Durability
-	b.printf("  %s  %s\n", b.check("durable", d.Verdict), durabilityWords(d))
+	if !ownChecksOnly(r) {
+		consistency(b, r.Consistency)
+		b.printf("  %s  %s\n", b.check("durable", d.Verdict), durabilityWords(d))
+	}
 	for i, l := range d.Lost {
 		if i == shown {
 			b.printf("      and %d more\n", len(d.Lost)+d.Unlisted-shown)
@@ -117,6 +119,11 @@ func history(b *printer, r run.Result) {
 		b.printf("  %s  %s\n", b.check(c.what, c.verdict), c.why)
 		b.quote(c.output)
 	}
+}
+
+// ownChecksOnly reports whether the workload's own checks replace linearizability and durability.
+func ownChecksOnly(r run.Result) bool {
+	return r.Checks != nil && r.Consistency.Engine == "" && r.Load.Tool == nil
 }
 
 type check struct {
@@ -240,6 +247,13 @@ func faults(b *printer, r run.Result) {
 	repetitions(b, r.Faults, func(f run.Fault) repetition {
 		return repetition{f.ID, f.ID + " " + f.Kind, f.Bit == run.BitYes && f.Healed == run.HealedYes, Injected(f), f.Recovery}
 	}, func(f run.Fault) {
+		if t := f.Trigger; t != nil && t.At == 0 {
+			b.printf("  %s %s  not injected\n      trigger never fired: %s\n", f.ID, f.Kind, t.When)
+			for _, event := range t.Similar {
+				b.printf("      similar: %s\n", event)
+			}
+			return
+		}
 		if !Injected(f) {
 			b.printf("  %s %s  not injected\n      requested %s; %s\n", f.ID, f.Kind, params(f.Requested), f.Why)
 			return
@@ -248,6 +262,9 @@ func faults(b *printer, r run.Result) {
 			clock(f.Start), Duration(f.End-f.Start), labelled(": ", Params(f.Requested)))
 		b.printf("      %s  %s  recovery time: %s\n",
 			b.marked(string(f.Bit), Effect(f.Bit)), b.marked(string(f.Healed), Heal(f.Healed)), recovery(f, r.Phases))
+		if t := f.Trigger; t != nil {
+			b.printf("      triggered on %s, %s after it was armed: %s\n", t.Node, Duration(t.At-t.Armed), t.Event)
+		}
 		if f.Why != "" {
 			b.printf("      %s\n", f.Why)
 		}

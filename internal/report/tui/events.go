@@ -53,7 +53,9 @@ func Line(e run.Event) string {
 		return fmt.Sprintf("◆ %s %s  %s  %s", e.Fix, e.Kind, nodes, Dose(e.Requested))
 	case run.FixMeasured, run.ActionEnded:
 		return fmt.Sprintf("  %s %s  %s: %s", e.Fix, e.Kind, text.Effect(e.Bit), e.Text)
-	case run.FaultFailed, run.RoleMoved:
+	case run.TriggerFired:
+		return fmt.Sprintf("  %s %s  triggered on %s: %s", e.Fault, e.Kind, e.Node, e.Text)
+	case run.FaultFailed, run.RoleMoved, run.TriggerExpired:
 		return fmt.Sprintf("! %s %s  %s", e.Fault, e.Kind, e.Text)
 	case run.LeaderChanged:
 		d, of := dataOf[run.LeaderData](e), ""

@@ -179,7 +179,9 @@ func (f *fault) event(e run.Event) {
 		f.manual = true
 	case run.FaultHealed:
 		f.state, f.to = healed, at
-	case run.FaultFailed:
+	case run.TriggerFired:
+		f.Start, f.End = at, at+f.End-f.Start
+	case run.FaultFailed, run.TriggerExpired:
 		if f.state == planned {
 			f.state, f.from, f.to = failed, at, at
 		}

@@ -121,13 +121,23 @@ func (p *Process) mapping(addr uint64) *mapping {
 	return nil
 }
 
-// binary reads the file behind a mapping. The kernel's link to it works for files
-// that were deleted or lie in another namespace, but needs more rights than the path.
+// binary returns the functions of the file behind a mapping; nil if it cannot be read.
 func (p *Process) binary(m *mapping) *binary {
 	b, known := p.f.binaries[m.id]
 	if known {
 		return b
 	}
+	if program := p.open(m); program != nil {
+		program.file.Close()
+		b = program.binary
+	}
+	p.f.binaries[m.id] = b
+	return b
+}
+
+// open reads the file behind a mapping, or returns nil. The kernel's link to it works for files
+// that were deleted or lie in another namespace, but needs more rights than the path.
+func (p *Process) open(m *mapping) *Program {
 	for _, name := range []string{
 		p.dir + "/map_files/" + strconv.FormatUint(m.start, 16) + "-" + strconv.FormatUint(m.end, 16),
 		p.dir + "/root" + m.file,
@@ -136,14 +146,12 @@ func (p *Process) binary(m *mapping) *binary {
 		if err != nil {
 			continue
 		}
-		b, err = readBinary(file)
-		file.Close()
-		if err == nil {
-			break
+		if b, err := readBinary(file); err == nil {
+			return &Program{b, file}
 		}
+		file.Close()
 	}
-	p.f.binaries[m.id] = b
-	return b
+	return nil
 }
 
 // compiled names a function that was compiled while the program ran, by the map

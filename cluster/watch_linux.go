@@ -1,0 +1,56 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"brownout/internal/faultfs"
+)
+
+var errUnwatched = fmt.Errorf("the node was started without slowfs or Config.WatchFiles: %w", errors.ErrUnsupported)
+
+// A heldCall is a file operation that a trigger holds.
+type heldCall struct {
+	Trigger int          `json:"trigger"`
+	Call    faultfs.Call `json:"call"`
+}
+
+// WatchesFiles reports whether [Node.HoldFileOp] and [Node.FileOps] work.
+func (n *Node) WatchesFiles() bool { return n.Slowable() && n.sandbox.c.cfg.WatchFiles }
+
+// HoldFileOp arms a trigger, which stays armed across restarts and power losses. It passes the selected call to held,
+// which must not block, and holds the call until release or the death of its caller. release also disarms the trigger,
+// and returns the number of calls that matched.
+func (n *Node) HoldFileOp(
+	ctx context.Context, t faultfs.Trigger, held func(faultfs.Call),
+) (release func(context.Context) int, err error) {
+	if !n.WatchesFiles() {
+		return nil, fmt.Errorf("watch the files of %s: %w", n.name, errUnwatched)
+	}
+	b := &n.sandbox
+	id := b.jobs.Add(1)
+	b.triggers.Store(int(id), held)
+	release = func(ctx context.Context) int {
+		b.triggers.Delete(int(id))
+		r, _ := b.call(ctx, request{Verb: verbRelease, Job: id}) // a sandbox that is gone holds nothing
+		return r.Matched
+	}
+	if err := n.do(ctx, "watch the files", request{Verb: verbHold, Job: id, Trigger: &t}); err != nil {
+		release(ctx)
+		return nil, err
+	}
+	return release, nil
+}
+
+// FileOps returns the kinds of file operation that the node has performed since its first start.
+func (n *Node) FileOps(ctx context.Context) ([]faultfs.Tally, error) {
+	if !n.WatchesFiles() {
+		return nil, fmt.Errorf("file operations of %s: %w", n.name, errUnwatched)
+	}
+	r, err := n.sandbox.call(ctx, request{Verb: verbFileOps})
+	if err != nil {
+		return nil, fmt.Errorf("file operations of %s: %w", n.name, err)
+	}
+	return r.FileOps, nil
+}

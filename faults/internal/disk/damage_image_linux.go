@@ -1,0 +1,188 @@
+package disk
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"math/bits"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"brownout/faults/internal/fault"
+	"brownout/internal/faultfs"
+)
+
+const (
+	damageBlock = 4096
+	mostImage   = 512 << 20 // bytes of an image, without its blocks of zeros
+)
+
+// An image is the content of some files, by path.
+type image map[string]*content
+
+// A content is a file without its blocks of zeros. Stores preallocate those, and damage there would be harmless.
+type content struct {
+	size   int64
+	blocks map[int64][]byte // by offset
+}
+
+// readImage reads the regular files of a node that match a glob.
+func readImage(data fs.FS, glob string) (image, error) {
+	im, total := image{}, 0
+	err := fs.WalkDir(data, ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || !e.Type().IsRegular() || strings.HasPrefix(name, faultfs.Probing) || !faultfs.Match(glob, name) {
+			return ignoreMissing(err)
+		}
+		f, err := data.Open(name)
+		if err != nil {
+			return ignoreMissing(err)
+		}
+		defer f.Close()
+		c, buf, zeros := &content{blocks: map[int64][]byte{}}, make([]byte, 1<<20), make([]byte, damageBlock)
+		for im[name] = c; err == nil; {
+			var n int
+			n, err = io.ReadFull(f, buf)
+			for block := range slices.Chunk(buf[:n], damageBlock) {
+				if !bytes.Equal(block, zeros[:len(block)]) {
+					c.blocks[c.size], total = bytes.Clone(block), total+len(block)
+				}
+				c.size += int64(len(block))
+			}
+			if total > mostImage {
+				return fmt.Errorf("the files that match %s hold more than %d MiB; select fewer", glob, mostImage>>20)
+			}
+		}
+		if err == io.EOF || err == io.ErrUnexpectedEOF {
+			return nil
+		}
+		return err
+	})
+	return im, err
+}
+
+// ignoreMissing drops the error for a file that a running node has just removed.
+func ignoreMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// block returns n bytes from the start of a block, with zeros where the file has none.
+func (c *content) block(at int64, n int) []byte {
+	b := make([]byte, n)
+	copy(b, c.blocks[at])
+	return b
+}
+
+// An edit is the damage to one file.
+type edit struct {
+	file   string
+	size   int64
+	blocks map[int64][]byte // their new content
+}
+
+// drawEdits chooses the damage that a dose requests. older has the files at an earlier time, for stale blocks.
+func drawEdits(now, older image, d fault.Dose, rng *rand.Rand) (edits []edit, err error) {
+	draw := func(n int) int { return int(rng.Uint64() % uint64(n)) } // the only method whose values stay the same
+	candidates := map[string][]int64{}
+	for name, c := range now {
+		for _, at := range slices.Sorted(maps.Keys(c.blocks)) {
+			was, b := older[name], c.blocks[at]
+			if d.String("how") != "stale" || was != nil && at < was.size && !bytes.Equal(was.block(at, len(b)), b) {
+				candidates[name] = append(candidates[name], at)
+			}
+		}
+	}
+	names := slices.Sorted(maps.Keys(candidates))
+	switch {
+	case len(names) > 0:
+	case len(now) > 0 && d.String("how") == "stale":
+		return nil, fmt.Errorf("no block of a file that matches %s changed within the age; raise age or the load",
+			d.String("file"))
+	default:
+		return nil, fmt.Errorf("no file with data matches %s", d.String("file"))
+	}
+	for range min(max(int(d.Float("files")), 1), len(names)) {
+		i := draw(len(names))
+		c, offsets := now[names[i]], candidates[names[i]]
+		e := edit{file: names[i], size: c.size, blocks: map[int64][]byte{}}
+		names = slices.Delete(names, i, i+1)
+		used := func(at int64) int { return len(bytes.TrimRight(c.blocks[at], "\x00")) }
+		switch at := offsets[draw(len(offsets))]; d.String("how") {
+		case "stale":
+			e.blocks[at] = older[e.file].block(at, len(c.blocks[at]))
+		case "truncate":
+			if last := offsets[len(offsets)-1]; d.Has("size_bytes") {
+				e.size = max(last+int64(used(last))-int64(d.Float("size_bytes")), 0)
+			} else {
+				e.size = at + int64(draw(used(at)))
+			}
+		default:
+			room := 0
+			for _, at := range offsets {
+				room += 8 * used(at)
+			}
+			for left := min(flips(d), room); left > 0; at = offsets[draw(len(offsets))] {
+				if e.blocks[at] == nil {
+					e.blocks[at] = bytes.Clone(c.blocks[at])
+				}
+				if bit := draw(8 * used(at)); (e.blocks[at][bit/8]^c.blocks[at][bit/8])>>(bit%8)&1 == 0 {
+					e.blocks[at][bit/8] ^= 1 << (bit % 8)
+					left--
+				}
+			}
+		}
+		edits = append(edits, e)
+	}
+	return edits, nil
+}
+
+func flips(d fault.Dose) int { return max(int(d.Float("bits")), 1) }
+
+// A damage is what a node's files held before and after the fault.
+type damage struct{ older, before, after image }
+
+// verify describes each file that changed, and returns an error unless the change is what a dose requests.
+func (g damage) verify(d fault.Dose) (changes []string, err error) {
+	for _, name := range slices.Sorted(maps.Keys(g.before)) {
+		was, is := g.before[name], g.after[name]
+		if is == nil {
+			return nil, fmt.Errorf("%s is gone", name)
+		}
+		var changed []int64
+		flipped := 0
+		for at := int64(0); at < min(was.size, is.size); at += damageBlock {
+			n := int(min(damageBlock, is.size-at))
+			if was.blocks[at] == nil && is.blocks[at] == nil || bytes.Equal(was.block(at, n), is.block(at, n)) {
+				continue
+			}
+			changed = append(changed, at)
+			now := is.block(at, n)
+			for i, b := range was.block(at, n) {
+				flipped += bits.OnesCount8(b ^ now[i])
+			}
+		}
+		switch how, old := d.String("how"), g.older[name]; {
+		case changed == nil && is.size == was.size:
+		case how == "truncate" && changed == nil && is.size < was.size:
+			changes = append(changes, fmt.Sprintf("%s cut from %d to %d bytes", name, was.size, is.size))
+		case how == "flip" && is.size == was.size && flipped == flips(d):
+			changes = append(changes, fmt.Sprintf("%s of %s flipped, from the block at %d on",
+				fault.Plural(flipped, "bit"), name, changed[0]))
+		case how == "stale" && is.size == was.size && len(changed) == 1 && old != nil &&
+			bytes.Equal(old.block(changed[0], damageBlock), is.block(changed[0], damageBlock)):
+			changes = append(changes, fmt.Sprintf("the block at %d of %s has its older content", changed[0], name))
+		default:
+			return nil, fmt.Errorf("%s has %d bytes (before: %d), and %d bits differ", name, is.size, was.size, flipped)
+		}
+	}
+	if changes == nil {
+		return nil, errors.New("its files are unchanged")
+	}
+	return changes, nil
+}

@@ -1,0 +1,170 @@
+package disk
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/faults/internal/process"
+	"brownout/internal/seed"
+)
+
+// injectDamage kills the nodes, damages their files, and starts them again.
+func (b *Bench) injectDamage(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	nodes, err := b.Nodes(site.Nodes)
+	if err != nil {
+		return nil, err
+	}
+	older := make([]image, len(nodes))
+	if d.String("how") == "stale" {
+		for i, n := range nodes {
+			if older[i], err = imageOf(n, d); err != nil {
+				return nil, err
+			}
+		}
+		fault.Sleep(ctx, cmp.Or(d.Duration("age"), time.Second))
+	}
+	kill := func(fault.Dose) (syscall.Signal, error) { return syscall.SIGKILL, nil }
+	dead, err := process.At(b.Bench).Downs.Inject(ctx, site.Nodes, d, kill)
+	if err != nil {
+		return nil, err
+	}
+	for i, n := range nodes {
+		if err := b.damage(ctx, n, older[i], d); err != nil {
+			return nil, fault.Abort(ctx, fmt.Errorf("damage the data of %s: %w", n.Name(), err), dead)
+		}
+	}
+	inj := &damaged{process.At(b.Bench).ComeBack(ctx, site.Nodes, dead, time.Now(), d.Duration("restart")), b, nodes}
+	if finite, ok := inj.Injection.(fault.Finite); ok {
+		return struct {
+			*damaged
+			fault.Finite
+		}{inj, finite}, nil
+	}
+	return inj, nil
+}
+
+// imageOf reads the files of a node that a dose selects. No link leads it out of the node's data.
+func imageOf(n *cluster.Node, d fault.Dose) (image, error) {
+	root, err := os.OpenRoot(n.Data())
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	return readImage(root.FS(), d.String("file"))
+}
+
+// damage changes the files of a node that is down, and keeps them for the meter as they read before and after.
+func (b *Bench) damage(ctx context.Context, n *cluster.Node, older image, d fault.Dose) error {
+	before, err := imageOf(n, d)
+	if err != nil {
+		return err
+	}
+	edits, err := drawEdits(before, older, d, seed.Stream(b.Seed, fmt.Sprint("damage/", n.Name(), "/", n.Lives())))
+	if err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(n.Data())
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	n.AllowExit(true) // to refuse damaged data is correct
+	for _, e := range edits {
+		f, err := root.OpenFile(e.file, os.O_WRONLY, 0)
+		if err != nil {
+			return err
+		}
+		errs := []error{f.Truncate(e.size)}
+		for at, block := range e.blocks {
+			_, err := f.WriteAt(block, at)
+			errs = append(errs, err)
+		}
+		if err := errors.Join(append(errs, f.Sync(), f.Close())...); err != nil {
+			return err
+		}
+	}
+	after, err := imageOf(n, d)
+	b.damages.Store(n.Name(), damage{older, before, after})
+	return errors.Join(err, ctx.Err())
+}
+
+// damaged is nodes that are down with damaged files.
+type damaged struct {
+	fault.Injection
+	b     *Bench
+	nodes []*cluster.Node
+}
+
+// Heal starts the nodes. The run continues without those that refuse their data, as long as a majority is left.
+func (d *damaged) Heal(ctx context.Context) error {
+	err := d.Injection.Heal(ctx)
+	if !cluster.OnlyNotReady(err) {
+		return err
+	}
+	for _, n := range d.nodes {
+		if !n.Running() && n.IsMember() && len(d.b.Cluster.Nodes())-1 > len(n.Replicas())/2 {
+			n.SetMembership(cluster.Removed)
+		}
+	}
+	return d.Injection.Heal(ctx)
+}
+
+// A damageMeter compares the nodes' files as they read before and after the damage.
+type damageMeter struct {
+	*process.KillMeter
+	b     *Bench
+	found map[string]damage
+}
+
+func meterDamage(b *Bench, site fault.Site, _ fault.Dose) (fault.Meter, error) {
+	kill, err := process.MeterKill(process.At(b.Bench), site, nil) // the damage adds to the downtime
+	if err != nil {
+		return nil, err
+	}
+	return &damageMeter{kill.(*process.KillMeter), b, map[string]damage{}}, nil
+}
+
+func (m *damageMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	r, dead, err := m.KillMeter.Measure(ctx, d)
+	if err != nil || !dead.Yes {
+		return r, dead, err
+	}
+	var all []string
+	for _, n := range m.Nodes {
+		if g, ok := m.b.damages.LoadAndDelete(n.Name()); ok {
+			m.found[n.Name()] = g.(damage)
+		}
+		changes, err := m.found[n.Name()].verify(d)
+		if err != nil {
+			return fault.No(r.Values, "%s: %v", n.Name(), err)
+		}
+		for _, c := range changes {
+			all = append(all, n.Name()+": "+c)
+		}
+	}
+	r.Values["files_n"], r.Values["damage"] = len(all), strings.Join(all, "; ")
+	return fault.Yes(r.Values, "read back: %s; %s", firstFew(all), dead.Why)
+}
+
+func (m *damageMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	var states []string
+	for _, n := range m.Nodes {
+		switch {
+		case n.Membership() == cluster.Removed:
+			states = append(states, n.Name()+" refused to start on the damaged data, and the run continues without it")
+		case n.Status(ctx).Ready || !n.Serves() && n.Running():
+			states = append(states, n.Name()+" is ready")
+		default:
+			return fault.No(nil, "%s is not ready", n.Name())
+		}
+	}
+	return fault.Yes(nil, "%s", strings.Join(states, "; "))
+}

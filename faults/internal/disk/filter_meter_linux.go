@@ -1,0 +1,244 @@
+package disk
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"brownout/faults/internal/fault"
+	"brownout/internal/faultfs"
+	"brownout/internal/stats"
+)
+
+// A probing meter names the probers that its fault must affect.
+type probing interface{ affected() diskProbers }
+
+func (m *diskMeter) affected() diskProbers      { return m.probers }
+func (m *hangMeter) affected() diskProbers      { return m.stuck }
+func (m *diskShareMeter) affected() diskProbers { return m.probers }
+func (m *diskLimit) affected() diskProbers      { return m.probers }
+func (m *someMeter) affected() diskProbers      { return m.probers }
+
+// apart moves a prober to a directory of its own, whose lock a blocked operation may hold, and gives it a name that
+// matches glob, if there is one. Call it before start.
+func (p *diskProber) apart(glob string) {
+	dir, parts, subject := strings.Cut(filepath.Base(p.path), "+")
+	p.dir, p.remote = filepath.Join(filepath.Dir(p.path), dir), nil
+	if p.path = filepath.Join(p.dir, "file"); glob != "" {
+		p.path += faultfs.StandIn(glob)
+	}
+	if subject {
+		p.path += "+" + parts
+	}
+}
+
+// A filterMeter verifies a fault with `file` on a probe file that matches, and checks that another one is spared.
+type filterMeter struct {
+	fault.Meter
+	b        *Bench
+	glob     string
+	controls diskProbers
+	slow     time.Duration // least latency of an affected operation; 0 if the fault adds none
+	base     []time.Duration
+}
+
+// filtered adapts the meter of a fault that selects some operations.
+func (b *Bench) filtered(m fault.Meter, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	glob := d.String("file")
+	probers := m.(probing).affected()
+	for _, p := range probers {
+		p.apart(glob)
+	}
+	if glob == "" || faultfs.Match(glob, faultfs.Probing+"/file") { // it matches any name
+		return m, nil
+	}
+	nodes, err := b.Nodes(site.Nodes)
+	f := &filterMeter{Meter: m, b: b, glob: glob, slow: leastDelay(d)}
+	for _, n := range nodes {
+		p := newDiskProber(n, probers[0].op)
+		p.bare = probers[0].bare
+		p.judge = func(data []byte, err error) any {
+			if err == nil && data != nil && string(data) != string(p.block) {
+				return "wrong data"
+			}
+			return err
+		}
+		p.apart("")
+		f.controls = append(f.controls, p)
+	}
+	return f, err
+}
+
+// leastDelay returns the latency that a dose adds to nearly all operations that it affects; 0 if it has no delay.
+func leastDelay(d fault.Dose) time.Duration {
+	delay, _ := diskDelayOf(d)
+	return max(d.Duration("each"), delay.Quantile(0.02))
+}
+
+func (m *filterMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+	from := time.Now()
+	for _, p := range m.controls {
+		p.start()
+	}
+	r, err := m.Meter.Baseline(ctx)
+	for _, p := range m.controls {
+		took, _, _ := p.look(fault.Spans{{From: from, To: time.Now()}})
+		m.base = append(m.base, stats.Quantile(took, diskFloor))
+		p.calm()
+	}
+	return r, err
+}
+
+func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	from := time.Now()
+	r, answer, err := m.Meter.Measure(ctx, d)
+	if err != nil || !answer.Yes {
+		return r, answer, err
+	}
+	look, n := fault.Spans{{From: from, To: time.Now()}}, 0
+	for i, p := range m.controls {
+		if !m.b.disks.Alone(p.node) { // another fault may affect the control
+			continue
+		}
+		seen, on, err := p.probes(look)
+		took, _, _ := p.look(look)
+		n += len(seen)
+		why, added := "", stats.Quantile(took, diskFloor)-m.base[i]
+		for _, x := range seen {
+			if x.note != nil {
+				why = fmt.Sprint("failed: ", x.note)
+			}
+		}
+		switch {
+		case err != nil:
+			return r, fault.Answer{}, err
+		case len(seen) == 0 && on > max(look.Length()/2, diskLong):
+			why = "is blocked"
+		case m.slow > 0 && len(took) >= diskSamples && added > max(m.slow*3/4, 4*diskLeast):
+			why = "took " + fault.Short(added) + " longer"
+		}
+		if why != "" {
+			return fault.No(r.Values, "%s: a probe %s on a file that does not match %s %s", p.node, named(p.op), m.glob, why)
+		}
+	}
+	r.Values["other_files_n"] = n
+	answer.Why += fmt.Sprintf("; on a file that matches %s, while %s on another file were unaffected", m.glob,
+		howMany(n, m.controls[0].op))
+	return r, answer, nil
+}
+
+func (m *filterMeter) Fires() {
+	if m, ok := m.Meter.(fault.Firing); ok {
+		m.Fires()
+	}
+}
+
+func (m *filterMeter) Close() error { m.controls.close(); return m.Meter.Close() }
+
+// someProbers run on each node. A hang stops each of them for good at its first hit.
+const someProbers = 8
+
+// A someMeter measures the share of operations that a delay or a hang with `percent` affects.
+type someMeter struct {
+	probers diskProbers
+	want    float64
+	slow    time.Duration // latency from which an operation counts as affected
+	noise   float64       // share of such operations at baseline
+	from    time.Time
+}
+
+// forSome returns a meter that uses whole unless the dose has a percentage below 100.
+func forSome(whole meterFunc) meterFunc {
+	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+		if !d.Has("percent") || d.Float("percent") >= 100 {
+			return whole(b, site, d)
+		}
+		nodes, err := b.Nodes(site.Nodes)
+		m := &someMeter{want: d.Float("percent") / 100, slow: diskLong}
+		if d.Has("add_ns") || d.Has("trace") || d.Has("each_ns") {
+			m.slow = leastDelay(d)
+		}
+		for _, n := range nodes {
+			for range someProbers {
+				p := newDiskProber(n, diskOp(d))
+				p.bare, p.pace = true, diskOften
+				m.probers = append(m.probers, p)
+			}
+		}
+		return m, err
+	}
+}
+
+func (m *someMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+	w, err := m.probers.baseline(ctx)
+	if err != nil {
+		return fault.Reading{}, err
+	}
+	var all []time.Duration
+	for _, p := range m.probers {
+		took, _, _ := p.look(w)
+		all = append(all, took...)
+	}
+	m.slow += stats.Quantile(all, diskFloor) / 2
+	m.from = w[0].From
+	hits, n, _, err := m.count()
+	m.noise = float64(hits) / float64(n)
+	return fault.Reading{Values: map[string]any{"percent": 100 * m.noise, "n": n}}, err
+}
+
+func (m *someMeter) Fires() { m.from = time.Now() }
+
+// count returns how many operations since m.from were slow, how many have ended or are slow, and how many are open.
+func (m *someMeter) count() (hits, n, open int, err error) {
+	for _, p := range m.probers {
+		took, on, err := p.look(fault.Spans{{From: m.from, To: time.Now()}})
+		if err != nil {
+			return 0, 0, 0, err
+		}
+		if on >= m.slow {
+			took = append(took, on)
+		} else if on > 0 {
+			open++
+		}
+		for _, t := range took {
+			if n++; t >= m.slow {
+				hits++
+			}
+		}
+	}
+	return hits, n, open, nil
+}
+
+func (m *someMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	<-ctx.Done()
+	hits, n, open, err := m.count()
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+	var found fault.Findings
+	share := diskShareMeter{want: m.want + (1-m.want)*m.noise, what: "took " + fault.Short(m.slow) + " or longer"}
+	got, lasted := float64(hits)/float64(max(n, 1)), time.Since(m.from)
+	switch {
+	case n < shareSamples || hits == 0 && (n < share.enough() || open > 0 && lasted < 2*m.slow):
+		found.TooFew(max(2*lasted, 2*m.slow), "only %d operations completed", n)
+	case m.noise > m.want/2:
+		found.TooFew(lasted, "%.3g%% of the operations were that slow at baseline; use a longer delay", 100*m.noise)
+	case share.judge(hits, n) != "":
+		found.Wrong("%s", share.judge(hits, n))
+	}
+	share.want = m.want
+	return found.Answer(map[string]any{"n": n, "hits": hits, "percent": 100 * got}, share.found(got, n, m.probers[0].op))
+}
+
+func (m *someMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	m.from = time.Now()
+	r, answer, err := m.probers.healthy(ctx, (&diskShareMeter{want: m.want}).enough()/someProbers+1)
+	if hits, n, _, _ := m.count(); answer.Yes && float64(hits) > (m.noise+m.want/2)*float64(n) {
+		return fault.No(r.Values, "%d of %s still took %s or longer", hits, howMany(n, m.probers[0].op), fault.Short(m.slow))
+	}
+	return r, answer, err
+}
+
+func (m *someMeter) Close() error { m.probers.close(); return nil }

@@ -1,0 +1,295 @@
+package nemesis
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/seed"
+)
+
+const (
+	holdMost    = 10 * time.Second      // that a node is held at an event
+	holdBriefly = 20 * time.Millisecond // for an injection that needs the node to run
+	holdForKill = time.Second           // after an injection that kills the node in the background
+	mostSimilar = 8
+)
+
+// triggers is implemented by a place that can watch its nodes for events.
+type triggers interface {
+	// PrepareTrigger returns why a trigger cannot work here, or nil. All nodes are running.
+	PrepareTrigger(t *plan.Trigger) error
+	// Arm watches a node, and calls fire at most once. fire does not block.
+	Arm(ctx context.Context, f plan.Fault, node string, fire func(event string)) (fault.Armed, error)
+}
+
+// A gate lets other parts of the run wait for a triggered fault. Both contexts also end with the fault.
+type gate struct {
+	start         time.Duration
+	armed, over   context.Context
+	arm, conclude context.CancelFunc
+	event         run.Trigger // once it has fired; guarded by Nemesis.mu
+}
+
+// prepareTrigger checks a fault's trigger and creates its gate. The caller holds n.mu.
+func (n *Nemesis) prepareTrigger(f plan.Fault) error {
+	at, ok := n.at.(triggers)
+	if !ok {
+		return errors.New("this cluster does not support triggers")
+	}
+	if err := at.PrepareTrigger(f.When); err != nil {
+		return err
+	}
+	g := &gate{start: f.Start}
+	g.over, g.conclude = context.WithCancel(context.Background())
+	g.armed, g.arm = context.WithCancel(g.over)
+	n.gates[f.ID] = g
+	return nil
+}
+
+// AwaitTriggers returns when each prepared fault with a trigger has lasted its time or has expired, or when ctx ends.
+func (n *Nemesis) AwaitTriggers(ctx context.Context) {
+	n.awaitGates(ctx, clock.Never, func(g *gate) context.Context { return g.over })
+}
+
+// awaitArmed returns when the triggers that are due at a time of the plan are armed.
+func (n *Nemesis) awaitArmed(ctx context.Context, due time.Duration) {
+	n.awaitGates(ctx, due, func(g *gate) context.Context { return g.armed })
+}
+
+func (n *Nemesis) awaitGates(ctx context.Context, due time.Duration, state func(*gate) context.Context) {
+	n.mu.Lock()
+	gates := slices.Collect(maps.Values(n.gates))
+	n.mu.Unlock()
+	for _, g := range gates {
+		if g.start <= due {
+			select {
+			case <-state(g).Done():
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+// triggeredSince names a fault whose trigger has fired on one of some nodes since a time; "" if none has.
+func (n *Nemesis) triggeredSince(since int64, nodes []string) string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(n.gates)) {
+		if e := n.gates[id].event; e.At >= since && slices.Contains(nodes, e.Node) {
+			return fmt.Sprintf("%s (%s)", id, e.Event)
+		}
+	}
+	return ""
+}
+
+// A watch is a trigger that is armed on some nodes.
+type watch struct {
+	nodes    []string
+	armed    []fault.Armed
+	releases []func()         // of armed; each takes effect once
+	fired    chan run.Trigger // has the first event
+	first    atomic.Bool      // there was one
+	unheld   atomic.Bool      // its node was held for [holdMost]
+}
+
+// release disarms the trigger on all nodes but one, which may be "".
+func (w *watch) release(but string) {
+	var wg sync.WaitGroup
+	for i, release := range w.releases {
+		if w.nodes[i] != but {
+			wg.Go(release)
+		}
+	}
+	wg.Wait()
+}
+
+// arm arms a fault's trigger on nodes. On error, the watch must still be released.
+func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*watch, error) {
+	w := &watch{nodes: nodes, fired: make(chan run.Trigger, 1)}
+	for _, node := range nodes {
+		armed, err := n.at.(triggers).Arm(ctx, l.Fault, node, func(event string) {
+			if !w.first.Swap(true) {
+				w.fired <- run.Trigger{At: n.now(), Node: node, Event: event}
+			}
+		})
+		if err != nil {
+			return w, err
+		}
+		w.armed = append(w.armed, armed)
+		w.releases = append(w.releases, sync.OnceFunc(func() {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.ApplyWithin)
+			defer cancel()
+			armed.Release(ctx)
+		}))
+	}
+	return w, nil
+}
+
+// triggered plays a fault from the event that its trigger waits for.
+func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
+	defer l.gate.conclude()
+	if !n.sleepUntil(ctx, l.planned(l.from)) {
+		return
+	}
+	start := n.planned(l.Start)
+	expiry := func() time.Duration { return start() + l.When.Within }
+	a, w, outcome, err := n.awaitEvent(ctx, l, expiry)
+	defer w.release("")
+	e := run.Event{T: outcome.At, Type: run.TriggerFired, Fault: l.ID, Kind: l.Kind, Node: outcome.Node, Text: outcome.Event}
+	if err != nil {
+		w.release("")
+		if a.close(); ctx.Err() == nil {
+			outcome.Similar = w.similar(ctx, err)
+			e.Type, e.Text, e.Data = run.TriggerExpired, expired(outcome, err), run.Pack(outcome)
+			n.emit(e)
+		}
+		return
+	}
+	go w.release(outcome.Node)
+	n.mu.Lock()
+	l.gate.event = outcome
+	n.mu.Unlock()
+	e.Data = run.Pack(outcome)
+	n.emit(e)
+
+	// From here on its times are the clock's: the plan is held until it is over.
+	l.line, l.watch, l.Start, l.End = clock.NewLine(n.clock), w, n.clock.Now(), n.clock.Now()+l.End-l.Start
+	if !l.endless {
+		defer time.AfterFunc(l.End-l.Start, l.gate.conclude).Stop()
+	}
+	kind, _ := plan.KindNamed(l.Kind)
+	if l.Kind == "process.term" || kind.Asks != "" && l.by.Name != "emulated" {
+		defer time.AfterFunc(holdBriefly, func() { w.release("") }).Stop()
+	}
+	timeout := time.AfterFunc(holdMost, func() { w.unheld.Store(true); w.release("") })
+	go func() {
+		<-l.fired
+		if timeout.Stop(); l.Kind == "process.restart" && slices.Contains(a.site.Nodes, outcome.Node) {
+			fault.Sleep(ctx, holdForKill)
+		}
+		w.release("")
+	}()
+	n.hold(ctx, l, a)
+}
+
+// awaitEvent takes the fault's baseline, arms its trigger and waits for the event. Both follow the roles that their
+// selectors name. The caller closes the placement and releases the watch, also after an error.
+func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry moment) (
+	a *placement, w *watch, outcome run.Trigger, err error,
+) {
+	w, outcome = &watch{}, run.Trigger{When: l.When.String()}
+	waiting, stop := n.line.Until(ctx, expiry)
+	defer stop()
+	nodes, site := n.settled(waiting, l.Fault, func(_, _ []string) bool { return true })
+	if nodes == nil {
+		return nil, w, outcome, fmt.Errorf("its selectors matched no node within %s", fault.Short(l.When.Within))
+	}
+	for {
+		if a == nil || !slices.Equal(site, a.site.Names()) {
+			a.close()
+			if a, err = n.aim(fault.WithTrigger(ctx), l, at(0), expiry); err != nil {
+				return a, w, outcome, err
+			}
+		}
+		if !slices.Equal(nodes, w.nodes) {
+			w.release("")
+			if err := n.awaitTurn(waiting, l); err != nil {
+				return a, w, outcome, err
+			}
+			if w, err = n.arm(ctx, l, nodes); err != nil {
+				return a, w, outcome, err
+			}
+			outcome.Armed = cmp.Or(outcome.Armed, n.now())
+			l.gate.arm()
+		}
+		moved, watched, aimed, f := make(chan struct{}), w.nodes, a.site.Names(), l.Fault
+		go func() {
+			defer close(moved)
+			nodes, site = n.settled(waiting, f, func(nodes, site []string) bool {
+				return !slices.Equal(nodes, watched) || !slices.Equal(site, aimed)
+			})
+		}()
+		select {
+		case event := <-w.fired:
+			outcome.At, outcome.Node, outcome.Event = event.At, event.Node, event.Event
+			return a, w, outcome, nil
+		case <-moved:
+		}
+		if waiting.Err() != nil {
+			return a, w, outcome, fmt.Errorf("it did not occur within %s", fault.Short(l.When.Within))
+		}
+	}
+}
+
+// awaitTurn waits until a trigger is due, and the fault that it comes after has been injected.
+func (n *Nemesis) awaitTurn(ctx context.Context, l *faultRun) error {
+	n.sleepUntil(ctx, l.planned(l.Start))
+	if l.after == nil {
+		return nil
+	}
+	l.gate.arm() // that fault may need an action
+	select {
+	case <-l.after.fired:
+		if l.after.injected.Load() {
+			return nil
+		}
+	case <-ctx.Done():
+	}
+	return fmt.Errorf("%s was not injected", l.after.ID)
+}
+
+// settled returns the nodes that a fault's trigger and the fault itself select, as soon as both select some and want
+// accepts them. It returns nothing when ctx ends.
+func (n *Nemesis) settled(ctx context.Context, f plan.Fault, want func(nodes, site []string) bool) (_, _ []string) {
+	for {
+		st := n.at.Statuses(ctx)
+		// With the fault's random stream, the same selector means the same node in both places.
+		nodes, err1 := cluster.Select(f.When.On, st, seed.Stream(n.seed, "fault/"+f.ID))
+		site, err2 := resolve(f, st, seed.Stream(n.seed, "fault/"+f.ID))
+		if err1 == nil && err2 == nil && ctx.Err() == nil && want(nodes, site.Names()) {
+			return nodes, site.Names()
+		}
+		if err1 == nil && err2 == nil && !roleBound(f) && !roleBound(plan.Fault{On: f.When.On}) {
+			<-ctx.Done()
+		}
+		if !fault.Sleep(ctx, rolePoll) {
+			return nil, nil
+		}
+	}
+}
+
+// similar lists the events that were closest to the one that did not occur, each with its node.
+func (w *watch) similar(ctx context.Context, err error) (all []string) {
+	if e, ok := errors.AsType[*fault.NoEventError](err); ok {
+		return e.Similar[:min(len(e.Similar), mostSimilar)]
+	}
+	for i, armed := range w.armed {
+		events := armed.Similar(ctx)
+		for _, event := range events[:min(len(events), max(mostSimilar/len(w.armed), 1))] {
+			all = append(all, w.nodes[i]+": "+event)
+		}
+	}
+	return all
+}
+
+// expired is the reason of a fault whose trigger never fired.
+func expired(t run.Trigger, err error) string {
+	why := fmt.Sprintf("its trigger (%s) never fired: %v", t.When, err)
+	if t.Similar != nil {
+		why += "; similar: " + strings.Join(t.Similar[:min(len(t.Similar), 3)], "; ")
+	}
+	return why
+}

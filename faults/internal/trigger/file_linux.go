@@ -1,0 +1,91 @@
+package trigger
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/internal/faultfs"
+	"brownout/internal/plan"
+)
+
+// A fileTrigger waits in the node's slowfs.
+type fileTrigger struct {
+	n       *cluster.Node
+	want    *plan.Trigger
+	before  []faultfs.Tally // when it was armed
+	release func(context.Context) int
+	matched int
+}
+
+func armFile(ctx context.Context, n *cluster.Node, want *plan.Trigger, fire func(string)) (_ fault.Armed, err error) {
+	t := &fileTrigger{n: n, want: want}
+	t.release, err = n.HoldFileOp(ctx, faultfs.Trigger{
+		Filter:   faultfs.Filter{Name: want.Op, File: want.File},
+		Previous: want.Previous, Nth: want.Nth, After: want.Hold == plan.HoldAfter,
+	}, func(c faultfs.Call) { fire(want.Hold + " " + describe(c.Name, c.File, c.To)) })
+	if err != nil {
+		return nil, err
+	}
+	t.before, _ = n.FileOps(ctx) // without them, all calls count as similar ones in the wait
+	return t, nil
+}
+
+func describe(op, file, to string) string {
+	if to != "" {
+		return fmt.Sprintf("%s of %s to %s", op, file, to)
+	}
+	return op + " of " + file
+}
+
+func (t *fileTrigger) Release(ctx context.Context) { t.matched = t.release(ctx) }
+
+func (t *fileTrigger) Similar(ctx context.Context) []string {
+	now, _ := t.n.FileOps(ctx) // a sandbox that does not answer is reported elsewhere
+	return append(tooFew(t.matched, t.want.Nth), similarCalls(t.want, t.before, now)...)
+}
+
+// similarCalls describes the kinds of call in now, the closest to want first. before has those from before the wait.
+func similarCalls(want *plan.Trigger, before, now []faultfs.Tally) (out []string) {
+	count := map[faultfs.Kind]int64{}
+	var kinds []faultfs.Kind
+	kindOf := func(t faultfs.Tally) faultfs.Kind {
+		if t.Start = 0; want.Previous == "" {
+			t.Previous = ""
+		}
+		return t.Kind
+	}
+	for _, t := range now {
+		if count[kindOf(t)] == 0 {
+			kinds = append(kinds, kindOf(t))
+		}
+		count[kindOf(t)] += t.Count
+	}
+	for _, t := range before {
+		count[kindOf(t)] -= t.Count
+	}
+	name := strings.Trim(path.Base(want.File), "*")
+	closest(kinds, func(k faultfs.Kind) float64 {
+		score := 1.5 * max(likeness(name, path.Base(k.File)), likeness(name, path.Base(k.To)))
+		if slices.Contains([]string{"", k.Name}, want.Op) {
+			score++
+		}
+		return score + 0.25*float64(min(count[k], 1))
+	})
+	for _, k := range kinds {
+		text := describe(k.Name, k.File, k.To)
+		if k.Previous != "" {
+			text += " (previous: " + k.Previous + ")"
+		}
+		if count[k] > 0 {
+			out = append(out, text+", "+fault.Plural(int(count[k]), "time"))
+		} else {
+			out = append(out, text+", only before the trigger was armed")
+		}
+	}
+	return out
+}

@@ -1,0 +1,116 @@
+package trigger
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"syscall"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/internal/plan"
+	"brownout/internal/sys/symbols"
+	"brownout/internal/sys/uprobe"
+)
+
+// mostFunctions bounds the functions that one name may match: each takes 0.1 s to detach.
+const mostFunctions = 16
+
+// A functionTrigger stops the node's process at the entry of a function.
+type functionTrigger struct {
+	n        *cluster.Node
+	want     *plan.Trigger
+	programs []*symbols.Program
+	names    []string
+	trap     *uprobe.Trap
+	pauses   bool // the fault sends SIGSTOP itself, and its heal continues the process
+	calls    int
+}
+
+// prepareFunctions reads the nodes' programs while they run: a trigger may be armed on a node that is down.
+func (ts *Triggers) prepareFunctions() error {
+	if err := uprobe.Probe(); err != nil {
+		return err
+	}
+	for _, n := range ts.cluster.Boxes() {
+		ts.programsOf(n)
+	}
+	return nil
+}
+
+// programsOf returns the executables and libraries that a node has been seen to run.
+func (ts *Triggers) programsOf(n *cluster.Node) []*symbols.Program {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	pids, _ := n.Pids() // none while it is down
+	for _, pid := range pids {
+		for _, p := range ts.programs.Of(pid) {
+			if !slices.Contains(ts.files[n.Name()], p) {
+				ts.files[n.Name()] = append(ts.files[n.Name()], p)
+			}
+		}
+	}
+	return slices.Clone(ts.files[n.Name()])
+}
+
+func (ts *Triggers) armFunction(n *cluster.Node, f plan.Fault, fire func(string)) (_ fault.Armed, err error) {
+	t := &functionTrigger{n: n, want: f.When, programs: ts.programsOf(n), pauses: f.Provider == "sigstop"}
+	var sites []uprobe.Site
+	for _, p := range t.programs {
+		for _, e := range p.Entries(f.When.Function) {
+			t.names, sites = append(t.names, e.Name), append(sites, uprobe.Site{Path: p.Path(), Offset: e.Offset})
+		}
+	}
+	switch {
+	case len(sites) == 0:
+		return nil, &fault.NoEventError{Similar: t.others(), Why: n.Name() + " has no function with that name; " +
+			"inlined functions, Java methods and those of stripped C programs have no address"}
+	case len(sites) > mostFunctions:
+		return nil, &fault.NoEventError{Similar: t.names, Why: fmt.Sprintf(
+			"%d functions have that name (at most %d); write more of it", len(sites), mostFunctions)}
+	}
+	t.trap, err = uprobe.Stop(n.InitPid(), sites, f.When.Nth, func(site int) { fire("call of " + t.names[site]) })
+	return t, err
+}
+
+func (t *functionTrigger) Release(context.Context) {
+	for _, count := range []func() int{t.trap.Disarm, t.trap.Close} {
+		before := t.calls
+		if t.calls = count(); before < t.want.Nth && t.calls >= t.want.Nth && !t.pauses {
+			pids, _ := t.n.Pids() // the fault may have killed them
+			for _, pid := range pids {
+				_ = syscall.Kill(pid, syscall.SIGCONT)
+			}
+		}
+	}
+}
+
+func (t *functionTrigger) Similar(context.Context) []string {
+	if t.calls > 0 {
+		return tooFew(t.calls, t.want.Nth)
+	}
+	return append([]string{t.names[0] + " exists, but was not called"}, t.others()...)
+}
+
+// others returns the functions whose names are closest to the requested one.
+func (t *functionTrigger) others() (out []string) {
+	type scored struct {
+		name  string
+		score float64
+	}
+	var all []scored
+	for _, p := range t.programs {
+		for name := range p.Names() {
+			short := path.Base(name)
+			if s := likeness(t.want.Function, short); s >= 0.5 && !slices.Contains(t.names, name) {
+				all = append(all, scored{name, s + likeness(short, t.want.Function)/2})
+			}
+		}
+	}
+	closest(all, func(s scored) float64 { return s.score })
+	for _, s := range all {
+		out = append(out, "function "+s.name)
+	}
+	return out
+}

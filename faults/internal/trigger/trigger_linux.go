@@ -1,0 +1,83 @@
+// Package trigger watches nodes for the events that faults wait for: file operations, log lines and function calls.
+package trigger
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/internal/plan"
+	"brownout/internal/sys/symbols"
+)
+
+// Triggers arms triggers on the nodes of one cluster. It is safe for concurrent use.
+type Triggers struct {
+	cluster *cluster.Cluster
+
+	mu       sync.Mutex
+	programs symbols.Programs
+	files    map[string][]*symbols.Program // by node: those that it has run
+}
+
+// New returns the triggers of a cluster.
+func New(c *cluster.Cluster) *Triggers {
+	return &Triggers{cluster: c, files: map[string][]*symbols.Program{}}
+}
+
+// PrepareTrigger returns why a trigger cannot work on this host, or nil.
+func (ts *Triggers) PrepareTrigger(t *plan.Trigger) error {
+	if t.Function != "" {
+		return ts.prepareFunctions()
+	}
+	if t.OnFile() && !ts.cluster.Boxes()[0].WatchesFiles() {
+		return &fault.Unsupported{
+			What: "a trigger on a file", Why: "the nodes' data are not on slowfs",
+			Cure: "remove the providers ext4, io.max and blkio.throttle, and target.disk",
+		}
+	}
+	return nil
+}
+
+// Arm watches a node for the event of a fault's trigger, and calls fire at most once, with a description of the event.
+func (ts *Triggers) Arm(ctx context.Context, f plan.Fault, node string, fire func(string)) (fault.Armed, error) {
+	n, ok := ts.cluster.Node(node)
+	switch {
+	case !ok:
+		return nil, fmt.Errorf("%s is not a node", node)
+	case f.When.Log != "":
+		return armLog(n, f.When, fire)
+	case f.When.Function != "":
+		return ts.armFunction(n, f, fire)
+	}
+	return armFile(ctx, n, f.When, fire)
+}
+
+// closest sorts events by their score, highest first.
+func closest[T any](events []T, score func(T) float64) {
+	slices.SortStableFunc(events, func(a, b T) int { return cmp.Compare(score(b), score(a)) })
+}
+
+// likeness returns the share of the pairs of letters in want that text has too, in any letter case.
+func likeness(want, text string) float64 {
+	want, text = strings.ToLower(want), strings.ToLower(text)
+	found := 0
+	for i := range len(want) - 1 {
+		if strings.Contains(text, want[i:i+2]) {
+			found++
+		}
+	}
+	return float64(found) / float64(max(len(want)-1, 1))
+}
+
+// tooFew describes an event that occurred less often than a trigger requires; nil if it never did.
+func tooFew(seen, nth int) []string {
+	if seen == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the event itself, %s (nth: %d)", fault.Plural(seen, "time"), nth)}
+}

@@ -1,0 +1,133 @@
+package faultfs
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/seed"
+)
+
+// A Filter selects calls. An empty field selects all.
+type Filter struct {
+	Name string `json:"name,omitempty"` // see [Call.Name]; open includes create
+	File string `json:"file,omitempty"` // see [Match]; a rename matches by its old or its new name
+}
+
+func (f Filter) matches(c Call) bool {
+	return (f.Name == "" || f.Name == c.Name || f.Name == "open" && c.Name == "create") &&
+		(f.File == "" || Match(f.File, standsFor(c.File)) || c.To != "" && Match(f.File, standsFor(c.To)))
+}
+
+// Match reports whether a glob matches the base name of a file or, if the glob has a slash, its path below the root.
+func Match(glob, file string) bool {
+	if !strings.Contains(glob, "/") {
+		file = path.Base(file)
+	}
+	ok, _ := path.Match(path.Clean(glob), file)
+	return ok
+}
+
+// ClassOf returns the class of a [Call.Name], or of a class.
+func ClassOf(name string) Op {
+	switch op := Op(name); {
+	case op == All || slices.Contains(Ops, op):
+		return op
+	case name == "create":
+		return Open
+	}
+	return Meta
+}
+
+// StandIn returns a part of a probe file's name with which filters take the file for one that matches a glob.
+func StandIn(glob string) string {
+	var name []byte
+	glob = path.Clean(glob)
+	for i := 0; i < len(glob); i++ {
+		switch c := glob[i]; {
+		case c == '\\' && i+1 < len(glob):
+			i++
+			name = append(name, glob[i])
+		case c == '*' || c == '?':
+			name = append(name, '0')
+		case c == '[':
+			class, _, _ := strings.Cut(glob[i:], "]")
+			i += len(class)
+			for c = '~'; c > ' ' && !Match(class+"]", string(c)); c-- {
+			}
+			fallthrough
+		default:
+			name = append(name, c)
+		}
+	}
+	return "@" + hex.EncodeToString(name) + "@"
+}
+
+// standsFor returns the path that filters see for a file; see [StandIn].
+func standsFor(file string) string {
+	if parts := strings.Split(file, "@"); !ofNode(file) && len(parts) == 3 {
+		name, _ := hex.DecodeString(parts[1])
+		return string(name)
+	}
+	return file
+}
+
+// Scoped rules apply only to the calls that a filter selects.
+type Scoped struct {
+	ID     int     `json:"id"`
+	Filter Filter  `json:"filter"`
+	Share  float64 `json:"share,omitempty"` // probability that they apply to such a call; 0 for always
+	Rules  Rules   `json:"rules"`
+}
+
+type scope struct {
+	Scoped
+	engine *Engine
+	rd     *rand.Rand // guarded by engine.mu
+}
+
+func newScope(s Scoped, runSeed uint64, before []*scope) (_ *scope, err error) {
+	was := &scope{rd: seed.Stream(runSeed, fmt.Sprint("slowfs share ", s.ID))}
+	if i := slices.IndexFunc(before, func(o *scope) bool { return o.ID == s.ID }); i >= 0 {
+		was = before[i]
+		was.engine.mu.Lock()
+		was = &scope{engine: was.engine, rd: seed.Stream(was.rd.Uint64(), "slowfs share")}
+		was.engine.mu.Unlock()
+	}
+	s.Rules.Seed = runSeed
+	x := &scope{Scoped: s, rd: was.rd}
+	x.engine, err = NewEngine(s.Rules, was.engine)
+	return x, err
+}
+
+// decide adds the scope's decision on a call to d.
+func (x *scope) decide(call Call, now time.Duration, d *Decision) {
+	if !x.Filter.matches(call) || !x.engine.Touches(call.Op) || x.Share > 0 && (call.Part || !x.drawn()) {
+		return
+	}
+	own := x.engine.decide(call, now)
+	d.filtered = d.filtered || x.engine.Limited(call.Op)
+	d.Hang, d.Bound, d.Until = d.Hang || own.Hang, d.Bound || own.Bound, max(d.Until, own.Until)
+	d.Delay, d.Errno, d.Flip = min(d.Delay+own.Delay, MaxDelay), cmp.Or(d.Errno, own.Errno), append(d.Flip, own.Flip...)
+}
+
+func (x *scope) drawn() bool {
+	x.engine.mu.Lock()
+	defer x.engine.mu.Unlock()
+	return uniform(x.rd) < x.Share
+}
+
+// anyFor reports whether test is true for e, or for the engine of a scope that selects a call.
+func (e *Engine) anyFor(call Call, test func(*Engine) bool) bool {
+	return test(e) || slices.ContainsFunc(e.scopes, func(x *scope) bool { return x.Filter.matches(call) && test(x.engine) })
+}
+
+// corrupts reports whether r flips bits in any file.
+func (r Rules) corrupts() bool {
+	return len(r.Corrupt) > 0 || slices.ContainsFunc(r.Scoped, func(s Scoped) bool { return s.Rules.corrupts() })
+}

@@ -1,0 +1,178 @@
+package faultfs
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"brownout/internal/clock"
+)
+
+// maxWatched bounds the kinds of call and the files that a [Watcher] remembers.
+const maxWatched = 20_000
+
+// A Watcher counts the calls of a node's programs by kind, and holds those that triggers select. It outlasts mounts.
+// The zero value is ready to use.
+type Watcher struct {
+	mu       sync.Mutex
+	start    int
+	files    map[string]*watched
+	kinds    map[Kind]*Tally
+	triggers map[int]*armed
+}
+
+// watched is the state of a file since the node's start.
+type watched struct{ glob, previous string }
+
+// A Kind of call is the same in every run: its file names are globs with * for numbers.
+type Kind struct {
+	Start    int // of the node, from 1
+	Name     string
+	File, To string
+	Previous string // name of the call before it on the same file, or "none"
+}
+
+// A Tally counts the calls of one kind.
+type Tally struct {
+	Kind
+	Example     string
+	Count       int64
+	First, Last int64 // by [clock.Raw]
+}
+
+// A Trigger selects one call.
+type Trigger struct {
+	Filter
+	Previous string // see [Kind]; "" for any
+	Nth      int
+	After    bool // hold the call after it has taken effect
+}
+
+// armed is a trigger from [Watcher.Arm] to [Watcher.Release].
+type armed struct {
+	Trigger
+	fire    func(Call)
+	release chan struct{}
+
+	seen    int
+	thread  uint32 // of the selected call, until that is held
+	written int    // by its requests so far
+}
+
+// Started begins the record of the node's next start.
+func (w *Watcher) Started() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.start++
+	clear(w.files)
+}
+
+// Arm waits for a call, passes it to fire, and holds it until [Watcher.Release] or the death of its caller.
+func (w *Watcher) Arm(id int, t Trigger, fire func(Call)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.triggers == nil {
+		w.triggers = map[int]*armed{}
+	}
+	w.triggers[id] = &armed{Trigger: t, fire: fire, release: make(chan struct{})}
+}
+
+// Release disarms a trigger and lets its call continue. It returns the number of calls that matched.
+func (w *Watcher) Release(id int) (matched int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	t := w.triggers[id]
+	if t == nil {
+		return 0
+	}
+	close(t.release)
+	delete(w.triggers, id)
+	return t.seen
+}
+
+// Tallies returns all kinds of call in the order of their first occurrence.
+func (w *Watcher) Tallies() (all []Tally) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, t := range w.kinds {
+		all = append(all, *t)
+	}
+	slices.SortFunc(all, func(a, b Tally) int { return cmp.Compare(a.First, b.First) })
+	return all
+}
+
+// see counts a call of a thread and returns the triggers that select it.
+func (w *Watcher) see(c Call, thread uint32) (selected []*armed) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	previous := ""
+	if !c.Part {
+		previous = w.count(c)
+	}
+	for _, t := range w.triggers {
+		if c.Part && t.thread == thread {
+			selected = append(selected, t)
+		}
+		if !c.Part && t.matches(c) && cmp.Or(t.Previous, previous) == previous {
+			if t.seen++; t.seen == t.Nth {
+				t.thread, selected = thread, append(selected, t)
+			}
+		}
+	}
+	return selected
+}
+
+// fire reports a selected call.
+func (w *Watcher) fire(t *armed, c Call) {
+	w.mu.Lock()
+	t.thread = 0
+	w.mu.Unlock()
+	t.fire(c)
+}
+
+// count adds a call to its tally, and returns the name of the call before it on the same file.
+func (w *Watcher) count(c Call) (previous string) {
+	if w.kinds == nil {
+		w.files, w.kinds = map[string]*watched{}, map[Kind]*Tally{}
+	}
+	f := w.files[c.File]
+	if f == nil {
+		if len(w.files) == maxWatched {
+			clear(w.files)
+		}
+		f = &watched{masked(c.File), "none"}
+		w.files[c.File] = f
+	}
+	k := Kind{Start: w.start, Name: c.Name, File: f.glob, To: masked(c.To), Previous: f.previous}
+	switch f.previous = c.Name; c.Name {
+	case "rename":
+		w.files[c.To] = &watched{k.To, c.Name}
+		fallthrough
+	case "unlink", "rmdir":
+		delete(w.files, c.File)
+	}
+	now, t := clock.Raw(), w.kinds[k]
+	if t == nil && len(w.kinds) < maxWatched {
+		t = &Tally{Kind: k, Example: c.File, First: now}
+		w.kinds[k] = t
+	}
+	if t != nil {
+		t.Count, t.Last = t.Count+1, now
+	}
+	return k.Previous
+}
+
+// numbers matches hexadecimal words with a digit, other runs of digits, and the special characters of a glob.
+var numbers = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\b[[:xdigit:]]*\d[[:xdigit:]]*\b|\d+|[*?[\\]`)
+})
+
+// masked returns a glob for a path and for those that differ from it only in their numbers.
+func masked(file string) string {
+	if !strings.ContainsAny(file, `0123456789*?[\`) {
+		return file
+	}
+	return numbers().ReplaceAllLiteralString(file, "*")
+}

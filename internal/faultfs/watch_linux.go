@@ -1,0 +1,52 @@
+package faultfs
+
+import (
+	"context"
+	"syscall"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+)
+
+// transfer performs a call, and holds it where a trigger selects it. Triggers see only the threads of the node: the
+// kernel names none for callers outside its PID namespace, or when it writes back a shared mapping.
+func (s *Server) transfer(ctx context.Context, call Call, f func(Decision) (int, syscall.Errno)) syscall.Errno {
+	w := s.opt.Watcher
+	caller, ok := fuse.FromContext(ctx)
+	if w == nil || !call.Own || call.Name == "" || !ok || caller.Pid == 0 {
+		return s.perform(ctx, call, f)
+	}
+	selected := w.see(call, caller.Pid)
+	for _, t := range selected {
+		if !t.After {
+			w.fire(t, call)
+		}
+	}
+	for _, t := range selected {
+		if !t.After && !s.hold(caller, t) {
+			return syscall.EINTR
+		}
+	}
+	errno := s.perform(ctx, call, f)
+	for _, t := range selected {
+		// The kernel splits an unaligned write, which has taken effect only after its last request.
+		t.written += call.Bytes
+		if t.After && (call.Op != Write || errno != 0 || t.written >= writing(int(caller.Pid))) {
+			w.fire(t, call)
+			defer s.hold(caller, t)
+		}
+	}
+	return errno
+}
+
+// hold waits for the release of a trigger, and returns false if the caller was killed.
+func (s *Server) hold(caller *fuse.Caller, t *armed) bool {
+	w := waiter{s: s, ctx: interrupted(caller), release: t.release}
+	return w.until(never(), nil) == 0 && !killed(w.ctx)
+}
+
+// interrupted returns the context of a wait that polls for its caller's death, since no interrupt may come.
+func interrupted(caller *fuse.Caller) context.Context {
+	ctx, interrupt := context.WithCancel(fuse.NewContext(context.Background(), caller))
+	interrupt()
+	return ctx
+}

@@ -1,0 +1,171 @@
+package uprobe
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"sync"
+
+	"github.com/cilium/ebpf"
+	"github.com/cilium/ebpf/asm"
+	"github.com/cilium/ebpf/link"
+	"github.com/cilium/ebpf/ringbuf"
+	"golang.org/x/sys/unix"
+
+	"brownout/internal/sys/unsupported"
+)
+
+// A Site is an instruction in an executable or a library.
+type Site struct {
+	Path   string
+	Offset uint64
+}
+
+// A Trap counts the passes of some sites, and stops the process of one pass.
+type Trap struct {
+	count, hits *ebpf.Map
+	reader      *ringbuf.Reader
+	open        []io.Closer // programs and their probes
+}
+
+// Keys of [Trap.count].
+const (
+	passes uint32 = iota
+	disarmed
+)
+
+// Probe returns nil if this host supports [Stop], and otherwise an error that matches [errors.ErrUnsupported].
+func Probe() error {
+	t := &Trap{}
+	defer t.Close()
+	_, err := os.Stat("/sys/bus/event_source/devices/uprobe")
+	if err == nil {
+		err = t.makeMaps()
+	}
+	if err == nil {
+		_, err = t.load(unix.Stat_t{}, 1, 0)
+	}
+	if err != nil {
+		return &unsupported.Error{
+			What: "a trigger on a function", Why: err.Error(),
+			Cure: "run as root on Linux 5.12 or later with CONFIG_UPROBE_EVENTS and CONFIG_BPF_EVENTS, " +
+				"or use a trigger on a file or a log line",
+		}
+	}
+	return nil
+}
+
+// Stop sends SIGSTOP to the thread that is the nth to pass any of the sites, before it continues, and then calls
+// stopped with the index of the site. Only processes in the PID namespace of init count, except init itself.
+func Stop(init int, sites []Site, nth int, stopped func(site int)) (_ *Trap, err error) {
+	t := &Trap{}
+	defer func() {
+		if err != nil {
+			t.Close()
+			err = fmt.Errorf("attach a uprobe: %w", err)
+		}
+	}()
+	var namespace unix.Stat_t
+	if err := errors.Join(unix.Stat(fmt.Sprintf("/proc/%d/ns/pid", init), &namespace), t.makeMaps()); err != nil {
+		return nil, err
+	}
+	if t.reader, err = ringbuf.NewReader(t.hits); err != nil {
+		return nil, err
+	}
+	for i, site := range sites {
+		program, err := t.load(namespace, nth, i)
+		if err != nil {
+			return nil, err
+		}
+		file, err := link.OpenExecutable(site.Path)
+		if err != nil {
+			return nil, err
+		}
+		probe, err := file.Uprobe("", program, &link.UprobeOptions{Address: site.Offset})
+		if err != nil {
+			return nil, err
+		}
+		t.open = append(t.open, probe)
+	}
+	go func() {
+		if hit, err := t.reader.Read(); err == nil { // else it was closed
+			stopped(int(binary.NativeEndian.Uint32(hit.RawSample)))
+		}
+	}()
+	return t, nil
+}
+
+func (t *Trap) makeMaps() (err error) {
+	t.count, err = ebpf.NewMap(&ebpf.MapSpec{Name: "bo_calls", Type: ebpf.Array, KeySize: 4, ValueSize: 8, MaxEntries: 2})
+	if err == nil {
+		t.hits, err = ebpf.NewMap(&ebpf.MapSpec{Name: "bo_hits", Type: ebpf.RingBuf, MaxEntries: uint32(os.Getpagesize())})
+	}
+	return err
+}
+
+// load returns the program for one site.
+func (t *Trap) load(namespace unix.Stat_t, nth, site int) (*ebpf.Program, error) {
+	const key, ids, tgid = -4, -16, -12 // on the stack; the last two are a struct bpf_pidns_info
+	fetchAdd := asm.FetchAdd.Mem(asm.R0, asm.R1, asm.DWord, 0)
+	fetchAdd.Constant = unix.BPF_ADD | unix.BPF_FETCH // the assembler drops this field, which makes it a plain add
+	lookup := func(k uint32) asm.Instructions {
+		return asm.Instructions{
+			asm.StoreImm(asm.RFP, key, int64(k), asm.Word),
+			asm.LoadMapPtr(asm.R1, t.count.FD()),
+			asm.Mov.Reg(asm.R2, asm.RFP), asm.Add.Imm(asm.R2, key),
+			asm.FnMapLookupElem.Call(),
+			asm.JEq.Imm(asm.R0, 0, "return"),
+		}
+	}
+	program, err := ebpf.NewProgram(&ebpf.ProgramSpec{
+		Name: "bo_stop", Type: ebpf.Kprobe, License: "Dual MIT/GPL", Instructions: slices.Concat(asm.Instructions{
+			asm.LoadImm(asm.R1, int64(namespace.Dev), asm.DWord), asm.LoadImm(asm.R2, int64(namespace.Ino), asm.DWord),
+			asm.Mov.Reg(asm.R3, asm.RFP), asm.Add.Imm(asm.R3, ids), asm.Mov.Imm(asm.R4, 8),
+			asm.FnGetNsCurrentPidTgid.Call(),
+			asm.JNE.Imm(asm.R0, 0, "return"),
+			asm.LoadMem(asm.R1, asm.RFP, tgid, asm.Word), asm.JEq.Imm(asm.R1, 1, "return"),
+		}, lookup(disarmed), asm.Instructions{
+			asm.LoadMem(asm.R1, asm.R0, 0, asm.DWord), asm.JNE.Imm(asm.R1, 0, "return"),
+		}, lookup(passes), asm.Instructions{
+			asm.Mov.Imm(asm.R1, 1), fetchAdd,
+			asm.JNE.Imm(asm.R1, int32(nth-1), "return"),
+			asm.Mov.Imm(asm.R1, int32(unix.SIGSTOP)), asm.FnSendSignalThread.Call(),
+			asm.StoreImm(asm.RFP, key, int64(site), asm.Word),
+			asm.LoadMapPtr(asm.R1, t.hits.FD()),
+			asm.Mov.Reg(asm.R2, asm.RFP), asm.Add.Imm(asm.R2, key), asm.Mov.Imm(asm.R3, 4), asm.Mov.Imm(asm.R4, 0),
+			asm.FnRingbufOutput.Call(),
+			asm.Mov.Imm(asm.R0, 0).WithSymbol("return"), asm.Return(),
+		}),
+	})
+	if err == nil {
+		t.open = append(t.open, program)
+	}
+	return program, err
+}
+
+// Disarm ends the counting at once, and returns the number of passes. It continues no process.
+func (t *Trap) Disarm() int {
+	var n uint64
+	_, _ = t.count.Put(disarmed, uint64(1)), t.count.Lookup(passes, &n) // an array has both
+	return int(n)
+}
+
+// Close removes the probes, which takes the kernel about 0.1 s. It returns the final number of passes, which
+// includes one that was under way during [Trap.Disarm].
+func (t *Trap) Close() (passes int) {
+	var wg sync.WaitGroup
+	for _, c := range t.open {
+		wg.Go(func() { c.Close() })
+	}
+	wg.Wait()
+	if t.reader != nil {
+		passes = t.Disarm()
+		t.reader.Close()
+	}
+	t.count.Close()
+	t.hits.Close()
+	return passes
+}

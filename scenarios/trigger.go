@@ -1,0 +1,161 @@
+package scenarios
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/selector"
+)
+
+const (
+	defaultWithin  = 30 * time.Second // of a trigger, from the start of the timeline's last entry
+	defaultRestart = time.Second      // of a triggered crash that sets neither restart nor for
+	maxGlob        = 100              // bytes; a probe's file name holds a match
+
+	// triggerMargin separates the end of the fault phase, which waits for triggers, from the end of its last entry.
+	triggerMargin = time.Millisecond
+)
+
+// triggerSpec is a fault's when.
+func triggerSpec(when **plan.Trigger) *spec {
+	t := &plan.Trigger{}
+	ops := append(slices.Clone(plan.FileOps), "all")
+	return &spec{
+		doc:   "inject the fault at an event: a file operation, a log line or a function call",
+		begin: func(*node) { *when = t }, fields: []field{
+			{"on", true, selectorSpec("nodes to watch; the first one with the event fires the trigger", "leader", &t.On)},
+			{"op", false, text("file operation (default: all); open includes create", "rename", &t.Op, ops...)},
+			{"file", false, text("glob for the file's name or, with a slash, its path in the data directory",
+				`"*.snap"`, &t.File)},
+			{"previous", false, text("the operation before it on the same file; none for the first since the node's "+
+				"start", "write", &t.Previous, append(slices.Clone(plan.FileOps), plan.NoOp)...)},
+			{"hold", false, text("hold the call before (default) or after it takes effect", plan.HoldAfter, &t.Hold,
+				plan.HoldBefore, plan.HoldAfter)},
+			{"log", false, text("text or regular expression in a line of stdout or stderr", `"sending snapshot"`,
+				&t.Log)},
+			{"function", false, text("the end of a function's name", "backend.defragdb", &t.Function)},
+			{"nth", false, integer("occurrence on one node that fires the trigger (default 1)", "2", "nth %d", 1, 1<<30,
+				func(n int) { t.Nth = n })},
+			{"after", false, text("id of an earlier fault; the trigger is armed when that one has been injected", "f1",
+				&t.After)},
+			{"within", false, timeoutSpec("time from at until the trigger expires (default: until 30s after the "+
+				"start of the timeline's last entry)", &t.Within)},
+		},
+	}
+}
+
+// triggerProblems returns what is wrong with the faults' triggers.
+func (s *Scenario) triggerProblems() (out []problem) {
+	for i, f := range s.Timeline.Faults {
+		if f.When == nil {
+			continue
+		}
+		t, at := f.When, fmt.Sprintf("timeline.faults[%d].when", i)
+		bad := func(field, hint, format string, a ...any) {
+			out = append(out, problem{
+				path: strings.TrimSuffix(at+"."+field, "."), msg: fmt.Sprintf(format, a...), hint: hint,
+				needs: []string{at, "target"},
+			})
+		}
+		if err := selector.Parse(t.On).Check(s.extent()); err != nil {
+			out = append(out, problemAt(at+".on", err, inExtent...))
+		} else if w := roleIn(t.On); w != "" && s.Target.leaderless() {
+			bad("on", "select nodes by name, such as n1, or set target.leader",
+				"%s: brownout cannot determine this program's leader", w)
+		}
+		events := slices.DeleteFunc([]string{t.Op + t.File, t.Log, t.Function}, func(s string) bool { return s == "" })
+		_, badLog := regexp.Compile(t.Log)
+		switch {
+		case len(events) == 0:
+			bad("", "add op and file, log, or function", "when names no event")
+		case len(events) > 1:
+			bad("", "keep one of op and file, log, and function", "when names %d kinds of event", len(events))
+		case !t.OnFile() && t.Hold+t.Previous != "":
+			bad("", "remove them", "hold and previous apply only to file operations")
+		case badLog != nil:
+			bad("log", `put a backslash before each of ( ) [ ] * + ?`, "%v", badLog)
+		case t.OnFile() && s.Target.Disk == diskPlain:
+			bad("", "target: {disk: "+diskSlowFS+"}", "a trigger on a file requires slowfs, but the target has disk: "+
+				diskPlain)
+		case t.Op != "" && t.Op != "all" && !slices.Contains(plan.FileOps, t.Op):
+			bad("op", "", "%q is not one of %s", t.Op, strings.Join(plan.FileOps, ", "))
+		}
+		if err := checkGlob(t.File); err != nil {
+			out = append(out, problemAt(at+".file", err))
+		}
+		earlier := func(e timelineEntry) bool { return e.id == t.After }
+		if t.After != "" && !slices.ContainsFunc(s.Timeline.entries()[:i], earlier) {
+			bad("after", "faults are f1, f2, ... in the file's order; to hold a call after its effect, write hold: after",
+				"%q is not an earlier fault", t.After)
+		}
+		out = append(out, validateTimes(at+".within", t.Within, longestRun)...)
+	}
+	return out
+}
+
+// checkGlob returns what is wrong with a pattern for files in a node's data directory.
+func checkGlob(glob string) error {
+	switch _, err := path.Match(glob, ""); {
+	case err != nil:
+		return &hinted{fmt.Sprintf("%q is not a valid glob", glob), "use *, ? and [a-z], or a backslash before them"}
+	case len(glob) > maxGlob:
+		return &hinted{fmt.Sprintf("the glob has more than %d bytes", maxGlob), "match the file's name alone"}
+	case strings.HasPrefix(glob, "/") || slices.Contains(strings.Split(glob, "/"), ".."):
+		return &hinted{
+			fmt.Sprintf("%q is not relative to the node's data directory", glob),
+			fmt.Sprintf("write the name alone, as in %q", path.Base(glob)),
+		}
+	}
+	return nil
+}
+
+// withRestarts gives each triggered crash and each damage without a length its default downtime.
+func (t Timeline) withRestarts() Timeline {
+	t.Faults = slices.Clone(t.Faults)
+	for i, f := range t.Faults {
+		k, _ := plan.KindNamed(f.Kind)
+		if restart, ok := param(k, "restart"); ok && (f.When != nil || f.Kind == plan.DiskDamage) && f.length() == 0 {
+			t.Faults[i].Params = plan.Params{restart.Key(): int64(defaultRestart)}
+			maps.Copy(t.Faults[i].Params, f.Params)
+		}
+	}
+	return t
+}
+
+// margin returns [triggerMargin] if a fault has a trigger.
+func (t Timeline) margin() time.Duration {
+	if slices.ContainsFunc(t.Faults, func(f Fault) bool { return f.When != nil }) {
+		return triggerMargin
+	}
+	return 0
+}
+
+// resolveTrigger returns the trigger of a fault with its defaults; nil if it has none.
+func (t Timeline) resolveTrigger(f Fault, shards int) *plan.Trigger {
+	if f.When == nil {
+		return nil
+	}
+	within := defaultWithin
+	for _, e := range t.entries() {
+		within = max(within, e.start-f.At+defaultWithin)
+	}
+	if r := t.repetitions(); r != nil {
+		within = max(r.Every-f.length(), time.Second)
+	}
+	w := *f.When
+	w.On, w.Nth, w.Within = inShards(w.On, shards), max(w.Nth, 1), cmp.Or(w.Within, within)
+	if w.OnFile() {
+		w.Hold = cmp.Or(w.Hold, plan.HoldBefore)
+	}
+	if w.Op == "all" {
+		w.Op = ""
+	}
+	return &w
+}
