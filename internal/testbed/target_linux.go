@@ -17,6 +17,7 @@ import (
 // Config returns the part of a cluster's configuration that the plan determines, with a target for each node group.
 func Config(p *plan.Plan) (cluster.Config, error) {
 	groups, err := systems.Groups(p.Target, dirOf(p.File))
+	systems.PrepareWorkload(groups, p.Load.Kind)
 	for i, g := range groups {
 		if g.Serves && err == nil {
 			of := p.Target.Of(p.Target.NodeGroups()[i])

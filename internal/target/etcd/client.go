@@ -17,6 +17,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/target/client"
+	"brownout/internal/target/kind"
 	"brownout/internal/workload"
 	"brownout/internal/workload/catalog"
 )
@@ -29,6 +30,7 @@ func NewDialer() *client.Dialer {
 	return &client.Dialer{New: func(to workload.Cluster) (client.Caller, error) {
 		stale := to.Options[optionReads] == serializable
 		c := &caller{connect: to.Connect, stale: stale, conns: map[string]*conn{}}
+		c.locks.election = kind.Duration(to.Options, optionElection)
 		if to.Workload == "watch" {
 			c.options = watchWindows
 		}
@@ -44,6 +46,7 @@ type caller struct {
 	term    uint64 // the highest in an answer
 	options []grpc.DialOption
 	watch   *watchStream // nil if it has none
+	locks   locker
 }
 
 // Close implements [client.Caller].
@@ -132,7 +135,7 @@ var wantLeader = metadata.Pairs(rpctypes.MetadataRequireLeaderKey, rpctypes.Meta
 
 // Supports implements [client.Extender].
 func (*caller) Supports(kind history.Kind) bool {
-	return slices.Contains([]history.Kind{
+	return catalog.IsLease(kind) || slices.Contains([]history.Kind{
 		catalog.Range, catalog.Txn, catalog.Compact, catalog.Revision, catalog.Watch, catalog.Poll,
 	}, kind)
 }
@@ -152,8 +155,9 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	reply, h, err := c.do(ctx, addr, req, &answer)
 	conn.timedOut = status.Code(err) == codes.DeadlineExceeded
 	if err == nil {
-		answer.Revision = h.GetRevision()
-		reply.Data = answer.Data()
+		if answer.Revision = h.GetRevision(); !catalog.IsLease(req.Kind) {
+			reply.Data = answer.Data()
+		}
 		elected := c.term != 0 && h.GetRaftTerm() > c.term
 		c.term = max(c.term, h.GetRaftTerm())
 		return client.Attempt{Reply: reply, Elected: elected}
@@ -176,6 +180,10 @@ func (c *caller) do(ctx context.Context, addr string, req history.Request, a *ca
 ) {
 	reply.Outcome = history.OK
 	kv := c.conns[addr]
+	if catalog.IsLease(req.Kind) {
+		reply.Data, err = c.locks.do(ctx, kv, req)
+		return reply, nil, err
+	}
 	switch {
 	case req.Kind == history.Get:
 		r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(req.Key), Serializable: c.stale})

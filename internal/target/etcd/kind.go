@@ -20,7 +20,7 @@ var Kind = kind.Kind{
 		plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment,
 	},
 	Fixed:     []string{optionReads},
-	Workloads: []string{"watch"}, Operations: []string{"range", "txn", "compact"},
+	Workloads: []string{"watch", "lease"}, Operations: []string{"range", "txn", "compact"},
 }
 
 // Recipe builds etcd from its Go module.

@@ -82,7 +82,7 @@ func (t *Server) ClientPort() int { return t.port }
 
 // Protocol implements [cluster.Speaker].
 func (t *Server) Protocol() (name string, options map[string]string) {
-	return Kind.Name, map[string]string{optionReads: t.Config[optionReads]}
+	return Kind.Name, map[string]string{optionReads: t.Config[optionReads], optionElection: t.Config[optionElection]}
 }
 
 // Ping implements [cluster.Pinger]. Go's HTTP server answers this by itself, before any handler.

@@ -99,7 +99,7 @@ func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func
 			return err
 		}
 	}
-	err := request(ctx, via, false, apiUpdate, streamConfig(len(n.Peers())))
+	err := request(ctx, via, false, apiUpdate, t.bucketCreator.streamConfig(len(n.Peers())))
 	if cluster.Rejected(err) && n.Running() { // the others do not know the server yet
 		return errors.New(err.Error())
 	}
@@ -115,7 +115,7 @@ func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 	if err != nil && !strings.Contains(err.Error(), "not a member") { // else an earlier request has succeeded
 		return err
 	}
-	if err := request(ctx, via, false, apiUpdate, streamConfig(len(n.Peers())-1)); err != nil {
+	if err := request(ctx, via, false, apiUpdate, t.bucketCreator.streamConfig(len(n.Peers())-1)); err != nil {
 		return errors.New(err.Error()) // no rejection: the server is removed
 	}
 	return nil

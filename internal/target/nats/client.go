@@ -13,6 +13,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/target/client"
 	"brownout/internal/workload"
+	"brownout/internal/workload/catalog"
 )
 
 // Names of the bucket, of the stream that holds it, and of the subjects of its keys, as NATS'
@@ -51,6 +52,7 @@ type caller struct {
 	direct bool // any replica may answer reads
 	nodes  []workload.Endpoint
 	watch  *watch // nil if it has none
+	cursor cursor
 }
 
 func newCaller(to workload.Cluster) *caller {
@@ -88,12 +90,23 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 	return nil, nil
 }
 
+// Supports implements [client.Extender].
+func (*caller) Supports(kind history.Kind) bool {
+	return isWatch(kind) || kind == catalog.Publish || kind == catalog.Consume
+}
+
 // Call implements [client.Caller].
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	at := place{ctx, addr, deadline}
 	switch {
 	case isWatch(req.Kind):
 		return c.callWatch(at, req)
+	case req.Kind == catalog.Consume:
+		return c.consume(at, req)
+	case req.Kind == catalog.Publish:
+		offset, a, _ := c.publish(at, req.Key, "", req.Value)
+		a.Reply.Data = catalog.Encode(catalog.Message{Offset: int64(offset)})
+		return a
 	case req.Kind == history.Get:
 		e, failed := c.get(at, req.Key, c.direct)
 		if failed != nil {
@@ -212,28 +225,34 @@ func (c *caller) get(at place, key string, direct bool) (e entry, failed *client
 
 // put writes a key. changed says that it was not written since its revision is not the expected one.
 func (c *caller) put(at place, key, header, value string) (a client.Attempt, changed bool) {
+	_, a, changed = c.publish(at, key, header, value)
+	return a, changed
+}
+
+// publish is put that also returns the message's sequence number.
+func (c *caller) publish(at place, key, header, value string) (seq uint64, a client.Attempt, changed bool) {
 	m, sent, err := c.request(at.ctx, at.addr, at.deadline, keys+key, header, []byte(value))
 	if err != nil {
-		return client.NoReply(sent, err), false
+		return 0, client.NoReply(sent, err), false
 	}
 	if m.status == noResponders {
-		return client.Attempt{Result: client.Never, Err: errNobody}, false
+		return 0, client.Attempt{Result: client.Never, Err: errNobody}, false
 	}
 	var ack struct {
 		Error *apiError `json:"error"`
 		Seq   uint64    `json:"seq"`
 	}
 	if err := json.Unmarshal(m.data, &ack); err != nil {
-		return client.Attempt{Result: client.Maybe, Err: fmt.Errorf("put: %w", err)}, false
+		return 0, client.Attempt{Result: client.Maybe, Err: fmt.Errorf("put: %w", err)}, false
 	}
 	if ack.Error != nil {
 		result, changed := outcome(ack.Error.ErrCode)
-		return client.Attempt{Result: result, Err: ack.Error}, changed
+		return 0, client.Attempt{Result: result, Err: ack.Error}, changed
 	}
 	if ack.Seq == 0 {
-		return client.Attempt{Result: client.Maybe, Err: fmt.Errorf("put: no acknowledgement in %.100q", m.data)}, false
+		return 0, client.Attempt{Result: client.Maybe, Err: fmt.Errorf("put: no acknowledgement in %.100q", m.data)}, false
 	}
-	return client.Attempt{Reply: written(ack.Seq)}, false
+	return ack.Seq, client.Attempt{Reply: written(ack.Seq)}, false
 }
 
 var errNobody = errors.New("the bucket has no leader")

@@ -28,6 +28,8 @@ type conn struct {
 
 // A message is an answer.
 type message struct {
+	subject, reply string
+
 	status int    // of its header; 0 if it has none
 	header string // its fields, a line each
 	data   []byte
@@ -93,14 +95,18 @@ func answerPings(to *client.Conn) bool {
 // request sends a message and returns its answer. If there is none, sent says whether any of it
 // may have arrived.
 func (c *conn) request(ctx context.Context, addr string, deadline time.Time, subject, header string, data []byte) (m message, sent bool, err error) {
-	c.asked++
-	inbox := c.inbox + strconv.Itoa(c.asked)
+	inbox := c.nextInbox()
 	c.out = appendMessage(c.out[:0], subject, inbox, header, data)
 	sent, err = c.Ask(ctx, addr, deadline, c.out, func(in *bufio.Reader) (err error) {
 		m, err = readAnswer(in, inbox)
 		return err
 	})
 	return m, sent, err
+}
+
+func (c *conn) nextInbox() string {
+	c.asked++
+	return c.inbox + strconv.Itoa(c.asked)
 }
 
 const version = "NATS/1.0"
@@ -119,6 +125,15 @@ func appendMessage(b []byte, subject, reply, header string, data []byte) []byte 
 // readAnswer reads until the message to an inbox.
 func readAnswer(in *bufio.Reader, inbox string) (message, error) {
 	for {
+		if m, err := readNext(in); err != nil || m.subject == inbox {
+			return m, err
+		}
+	}
+}
+
+// readNext reads until the next message.
+func readNext(in *bufio.Reader) (message, error) {
+	for {
 		if err := client.Await(in); err != nil {
 			return message{}, err
 		}
@@ -135,10 +150,7 @@ func readAnswer(in *bufio.Reader, inbox string) (message, error) {
 		case f[0] != "MSG" && f[0] != "HMSG": // PING, which may wait for the next connection; INFO
 			continue
 		}
-		m, err := readMessage(in, f)
-		if err != nil || f[1] == inbox {
-			return m, err
-		}
+		return readMessage(in, f)
 	}
 }
 
@@ -149,6 +161,9 @@ func readMessage(in *bufio.Reader, f []string) (m message, err error) {
 	count := map[string]int{"MSG": 1, "HMSG": 2}[f[0]]
 	if len(f) < 3+count {
 		return m, fmt.Errorf("%w: %.100q", errProtocol, f)
+	}
+	if m.subject = f[1]; len(f) > 3+count {
+		m.reply = f[3]
 	}
 	for i := range count {
 		if sizes[2-count+i], err = strconv.Atoi(f[len(f)-count+i]); err != nil {

@@ -9,6 +9,7 @@ import (
 	"brownout/internal/quantity"
 	"brownout/internal/target/install"
 	"brownout/internal/target/kind"
+	"brownout/internal/workload/catalog"
 )
 
 // Kind is NATS JetStream.
@@ -16,7 +17,7 @@ var Kind = kind.Kind{
 	Name: "nats", Doc: "NATS 2 with JetStream: a key-value bucket with a replica on each node",
 	Settings: settings, Check: check, Guarantees: guarantees,
 	Actions: []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot}, Refuses: refuses,
-	Workloads: []string{"watch"},
+	Workloads: []string{"watch", catalog.Stream},
 	Fixed:     []string{setReads}, NoRejoin: "NATS does not take a removed server back within a run",
 }
 

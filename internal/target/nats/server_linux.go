@@ -12,6 +12,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/target/inside"
 	"brownout/internal/target/kind"
+	"brownout/internal/workload/catalog"
 )
 
 // Ports on the nodes' addresses.
@@ -46,6 +47,9 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 	t.Path, t.Version, err = Recipe.Find(t.Config[setVersion])
 	return t, err
 }
+
+// ServeWorkload configures the bucket's stream for a workload.
+func (t *Server) ServeWorkload(name string) { t.bucketCreator.keepAll = name == catalog.Stream }
 
 // ClientPort implements [cluster.Server].
 func (t *Server) ClientPort() int { return clientPort }

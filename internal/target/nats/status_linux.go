@@ -80,9 +80,10 @@ func (g group) status(node string) cluster.Status {
 // A bucketCreator makes the bucket, as programs do that use one: a cluster that lost it, too, has an
 // empty one afterwards.
 type bucketCreator struct {
-	mu   sync.Mutex
-	next time.Time // of the next try
-	made bool      // by a node without others
+	mu      sync.Mutex
+	next    time.Time // of the next try
+	keepAll bool      // the stream keeps every message, not only the last one of each key
+	made    bool      // by a node without others
 }
 
 // makeEvery is the time between two tries: servers refuse until they have found each other.
@@ -106,7 +107,7 @@ func (m *bucketCreator) make(ctx context.Context, n *cluster.Node) error {
 	c := newConn("make")
 	defer c.Close()
 	c.Connect = func(ctx context.Context, _, addr string) (net.Conn, error) { return inside.Dial(ctx, n, addr) }
-	answer, _, err := c.request(ctx, n.Addr(clientPort), deadline, apiCreate, "", streamConfig(len(n.Peers())))
+	answer, _, err := c.request(ctx, n.Addr(clientPort), deadline, apiCreate, "", m.streamConfig(len(n.Peers())))
 	if err != nil {
 		return fmt.Errorf("create the bucket: %w", err)
 	}
@@ -127,10 +128,14 @@ func (m *bucketCreator) make(ctx context.Context, n *cluster.Node) error {
 }
 
 // streamConfig is the stream of a bucket, as NATS' own libraries make it.
-func streamConfig(replicas int) []byte {
+func (m *bucketCreator) streamConfig(replicas int) []byte {
+	perSubject := 1
+	if m.keepAll {
+		perSubject = -1
+	}
 	b, _ := json.Marshal(map[string]any{
 		"name": stream, "subjects": []string{keys + ">"}, "num_replicas": replicas, "storage": "file", "retention": "limits", "discard": "new",
-		"max_msgs_per_subject": 1, "max_msgs": -1, "max_bytes": -1, "max_consumers": -1, "max_msg_size": -1,
+		"max_msgs_per_subject": perSubject, "max_msgs": -1, "max_bytes": -1, "max_consumers": -1, "max_msg_size": -1,
 		"duplicate_window": 2 * time.Minute, "allow_rollup_hdrs": true, "deny_delete": true, "allow_direct": true,
 	}) // strings and numbers always encode
 	return b

@@ -32,9 +32,6 @@ const (
 	control        = 100                // the status of heartbeats and flow control
 )
 
-// Supports implements [client.Extender].
-func (*caller) Supports(kind history.Kind) bool { return isWatch(kind) }
-
 func isWatch(kind history.Kind) bool {
 	return kind == catalog.Revision || kind == catalog.Watch || kind == catalog.Poll
 }

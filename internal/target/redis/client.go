@@ -14,6 +14,7 @@ import (
 	"brownout/internal/target/client"
 	"brownout/internal/target/resp"
 	"brownout/internal/workload"
+	"brownout/internal/workload/catalog"
 )
 
 // Protocol is the name of the Redis protocol's dialer.
@@ -136,8 +137,10 @@ func (c *caller) read(ctx context.Context, primary string, deadline time.Time, r
 
 // send sends one operation to one server.
 func (c *caller) send(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
-	c.out = resp.AppendRequest(c.out[:0], req, "EVAL", swap, "1")
-	waits := c.wait != "" && req.Kind != history.Get
+	if err := c.encode(req); err != nil {
+		return client.Attempt{Result: client.Refused, Err: err}
+	}
+	waits := c.wait != "" && !catalog.IsRead(req.Kind)
 	var r, acks resp.Reply
 	replies := []*resp.Reply{&r}
 	if waits {
@@ -148,7 +151,7 @@ func (c *caller) send(ctx context.Context, addr string, deadline time.Time, req 
 	if err != nil {
 		return client.NoReply(sent, err)
 	}
-	rep, err := resp.Decode(req, r)
+	rep, err := decode(req, r)
 	if err != nil {
 		return c.failed(ctx, addr, deadline, req, r, err)
 	}
@@ -158,6 +161,38 @@ func (c *caller) send(ctx context.Context, addr string, deadline time.Time, req 
 		}
 	}
 	return client.Attempt{Reply: rep}
+}
+
+// Supports implements [client.Extender].
+func (*caller) Supports(kind history.Kind) bool {
+	return kind == catalog.Publish || kind == catalog.Consume || catalog.IsLease(kind)
+}
+
+// encode puts an operation's command into c.out.
+func (c *caller) encode(req history.Request) error {
+	if req.Kind.KeyValue() {
+		c.out = resp.AppendRequest(c.out[:0], req, "EVAL", swap, "1")
+		return nil
+	}
+	command := streamCommand
+	if catalog.IsLease(req.Kind) {
+		command = leaseCommand
+	}
+	args, err := command(req)
+	c.out = resp.AppendCommand(c.out[:0], args...)
+	return err
+}
+
+func decode(req history.Request, r resp.Reply) (history.Reply, error) {
+	if req.Kind.KeyValue() || r.Kind == '-' {
+		return resp.Decode(req, r)
+	}
+	reply := streamReply
+	if catalog.IsLease(req.Kind) {
+		reply = leaseReply
+	}
+	payload, err := reply(req, r)
+	return history.Reply{Outcome: history.OK, Data: catalog.Encode(payload)}, err
 }
 
 // replicated says what is missing if too few replicas have a write.

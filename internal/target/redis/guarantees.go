@@ -18,28 +18,34 @@ var changesDurability = sync.OnceValue(func() *regexp.Regexp {
 // guarantees follows the documentation of Sentinel, WAIT and persistence, which is the same for both stores.
 func guarantees(store string) func(map[string]string, int) run.Guarantees {
 	return func(config map[string]string, nodes int) run.Guarantees {
-		if nodes > 1 {
-			return run.Guarantees{
-				Consistency: kind.NotPromised(store + " with replicas does not guarantee linearizable reads, " +
-					"even from the primary or with WAIT"),
-				Durability: kind.NotPromised(store + " replicates asynchronously and may lose " +
-					"acknowledged writes in a failover, even with WAIT"),
-			}
-		}
-		g := run.Guarantees{Consistency: kind.Promised("one " + store + " server runs commands one at a time")}
-		with := "one " + store + " server with appendfsync: " + config[setFsync]
-		switch {
-		case changesDurability().MatchString(config[setConf]):
-			g.Durability = kind.Undeclared("conf changes how " + store + " persists or evicts keys")
-		case config[setFsync] == "always":
-			g.Durability = kind.Promised(with + " syncs each write before it acknowledges it")
-		case config[setFsync] == "everysec": // it also delays the write to the file while an fsync is slow
-			g.Durability = kind.Promised(with+" may lose the last seconds of writes when it stops", run.AnyExit)
-		default:
-			g.Durability = kind.Promised(with+" may lose writes when it loses power", kind.PowerCuts...)
-		}
+		g := keyValueGuarantees(store, config, nodes)
+		g.Stream, g.Lease = new(g.Durability), new(g.Durability) // both need only durable writes
 		return g
 	}
+}
+
+func keyValueGuarantees(store string, config map[string]string, nodes int) run.Guarantees {
+	if nodes > 1 {
+		return run.Guarantees{
+			Consistency: kind.NotPromised(store + " with replicas does not guarantee linearizable reads, " +
+				"even from the primary or with WAIT"),
+			Durability: kind.NotPromised(store + " replicates asynchronously and may lose " +
+				"acknowledged writes in a failover, even with WAIT"),
+		}
+	}
+	g := run.Guarantees{Consistency: kind.Promised("one " + store + " server runs commands one at a time")}
+	with := "one " + store + " server with appendfsync: " + config[setFsync]
+	switch {
+	case changesDurability().MatchString(config[setConf]):
+		g.Durability = kind.Undeclared("conf changes how " + store + " persists or evicts keys")
+	case config[setFsync] == "always":
+		g.Durability = kind.Promised(with + " syncs each write before it acknowledges it")
+	case config[setFsync] == "everysec": // it also delays the write to the file while an fsync is slow
+		g.Durability = kind.Promised(with+" may lose the last seconds of writes when it stops", run.AnyExit)
+	default:
+		g.Durability = kind.Promised(with+" may lose writes when it loses power", kind.PowerCuts...)
+	}
+	return g
 }
 
 // failover allows for one attempt that fails: the next begins after twice failover_timeout.

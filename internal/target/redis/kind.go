@@ -7,6 +7,7 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/target/kind"
+	"brownout/internal/workload/catalog"
 )
 
 // Kind is Redis: one primary with asynchronous replicas.
@@ -14,7 +15,7 @@ var Kind = kind.Kind{
 	Name: "redis", Client: "redis-cli -h NODE INFO replication",
 	Doc:      "Redis 7 or later: a primary with replicas, and Sentinel for failover",
 	Settings: settings, Check: check, Guarantees: guarantees("Redis"), Failover: failover,
-	Actions: actions, Fixed: fixed,
+	Actions: actions, Fixed: fixed, Workloads: workloads,
 }
 
 // ValkeyKind is Valkey, a fork of Redis that is run and queried in the same way.
@@ -22,8 +23,10 @@ var ValkeyKind = kind.Kind{
 	Name: "valkey", Client: "redis-cli -h NODE INFO replication",
 	Doc:      "Valkey 8 or later: a primary with replicas, and Sentinel for failover",
 	Settings: settings, Check: check, Guarantees: guarantees("Valkey"), Failover: failover,
-	Actions: actions, Fixed: fixed,
+	Actions: actions, Fixed: fixed, Workloads: workloads,
 }
+
+var workloads = []string{catalog.Lease, catalog.Stream}
 
 var actions = []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot, plan.StoreCompact}
 

@@ -18,7 +18,7 @@ import (
 const (
 	maxBulk     = 64 << 20
 	maxElements = 1 << 16
-	maxDepth    = 4
+	maxDepth    = 5 // of XREAD
 )
 
 // A Reply is one value of the protocol.

@@ -24,11 +24,16 @@ const optionReads = "reads"
 func NewDialer() *client.Dialer {
 	return &client.Dialer{
 		New: func(to workload.Cluster) (client.Caller, error) {
-			c := &caller{to: to, local: to.Options[optionReads] == readsLocal}
-			c.conns = client.Conns{Connect: to.Connect, Greet: c.greet}
-			return c, nil
+			return withSession(to, sessionFor), nil
 		},
 	}
+}
+
+// withSession returns a caller that requests sessions with a timeout.
+func withSession(to workload.Cluster, timeout time.Duration) *caller {
+	c := &caller{to: to, local: to.Options[optionReads] == readsLocal, timeout: timeout}
+	c.conns = client.Conns{Connect: to.Connect, Greet: c.greet}
+	return c
 }
 
 // A caller is a client with one session, which is attached to one node at a time. It speaks
@@ -42,13 +47,16 @@ type caller struct {
 	session session
 	xid     int32
 	out     []byte
+	timeout time.Duration // that it requests for a session
+	holder  *caller       // has the session of the latest lease, or is nil
 }
 
 // A session is what a node needs to know a client again that comes from another one.
 type session struct {
 	id       int64
 	password string
-	seen     int64 // the last transaction that it saw: a node that has not got so far does not take it
+	seen     int64         // the last transaction that it saw: a node that has not got so far does not take it
+	timeout  time.Duration // as negotiated
 }
 
 // sessionFor is how long an idle session is asked to live. ZooKeeper gives at most what
@@ -56,7 +64,12 @@ type session struct {
 const sessionFor = 10 * time.Minute
 
 // Close implements [client.Caller].
-func (c *caller) Close() error { return c.conns.Close() }
+func (c *caller) Close() error {
+	if c.holder != nil {
+		return errors.Join(c.holder.Close(), c.conns.Close())
+	}
+	return c.conns.Close()
+}
 
 // errExpired says that the session is no more; the next connection gets a new one.
 var errExpired = errors.New("the session expired")
@@ -66,7 +79,7 @@ func (c *caller) greet(conn *client.Conn) error {
 	f := newFrame(nil)
 	f.int(0) // version of the protocol
 	f.long(c.session.seen)
-	f.int(int32(sessionFor / time.Millisecond))
+	f.int(int32(c.timeout / time.Millisecond))
 	f.long(c.session.id)
 	f.string(c.session.password)
 	f.bool(false) // not a node that serves only reads
@@ -86,7 +99,7 @@ func (c *caller) greet(conn *client.Conn) error {
 		c.session = session{seen: c.session.seen}
 		return errExpired
 	}
-	c.session.id, c.session.password = id, *password
+	c.session.id, c.session.password, c.session.timeout = id, *password, time.Duration(lives)*time.Millisecond
 	return nil
 }
 
@@ -153,6 +166,9 @@ type op struct {
 // do sends the requests that make an operation. Those that read come first: while only they
 // were sent, it has certainly not happened.
 func (o *op) do(req history.Request) (rep history.Reply, err error) {
+	if !req.Kind.KeyValue() {
+		return o.lease(req)
+	}
 	switch req.Kind {
 	case history.Put:
 		return rep, o.put(&req.Value)
@@ -334,9 +350,13 @@ func (o *op) create(value *string) (code, error) {
 }
 
 func (o *op) createAt(path string, value *string) (code, error) {
-	c := o.c
-	c.out = c.out[:0]
-	f := c.begin(typeCreate)
+	o.c.out = o.c.out[:0]
+	o.c.appendCreate(typeCreate, path, value, 0)
+	return o.change(codeNoNode, codeNodeExists)
+}
+
+func (c *caller) appendCreate(kind int32, path string, value *string, flags int32) {
+	f := c.begin(kind)
 	f.string(path)
 	f.data(value)
 	const all = 31 // permissions
@@ -344,9 +364,8 @@ func (o *op) createAt(path string, value *string) (code, error) {
 	f.int(all)
 	f.string("world")
 	f.string("anyone")
-	f.int(0) // it stays when the session ends
+	f.int(flags)
 	c.out = f.end()
-	return o.change(codeNoNode, codeNodeExists)
 }
 
 // change sends a request that changes something, unless the answer is one of some errors.

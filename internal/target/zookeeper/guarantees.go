@@ -24,9 +24,11 @@ func guarantees(config map[string]string, nodes int) run.Guarantees {
 		g.Consistency = kind.NotPromised("ZooKeeper guarantees linearizable writes but not linearizable reads, " +
 			"even after sync, which does not contact a quorum")
 	}
+	g.Lease = new(kind.Promised("ZooKeeper keeps an ephemeral znode until its session is closed or times out"))
 	if noSync().MatchString(config["zoo_cfg"] + "\n" + config["jvm"]) {
 		g.Durability = kind.Promised("ZooKeeper with forceSync=no may lose writes when a node loses power",
 			kind.PowerCuts...)
+		g.Lease = new(g.Durability)
 	}
 	return g
 }

@@ -11,13 +11,14 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/target/kind"
+	"brownout/internal/workload/catalog"
 )
 
 // Kind is Apache ZooKeeper.
 var Kind = kind.Kind{
 	Name: "zookeeper", Doc: "Apache ZooKeeper on the JVM, with a choice of garbage collector",
 	Settings: settings, Check: check, Admin: adminPaths, Guarantees: guarantees, Failover: failover,
-	Actions: []string{plan.MemberAdd, plan.MemberRemove}, Fixed: []string{"reads"},
+	Actions: []string{plan.MemberAdd, plan.MemberRemove}, Fixed: []string{"reads"}, Workloads: []string{catalog.Lease},
 }
 
 // adminPaths are what jvm/Garbage.java serves on each node's admin socket.

@@ -72,7 +72,7 @@ func (t *Target) ClientPort() int { return clientPort }
 
 // Protocol implements [cluster.Speaker].
 func (t *Target) Protocol() (name string, options map[string]string) {
-	return Kind.Name, map[string]string{optionReads: value(t.config, "reads")}
+	return Kind.Name, map[string]string{optionReads: value(t.config, "reads"), optionTick: value(t.config, optionTick)}
 }
 
 // Program implements [cluster.Installed].

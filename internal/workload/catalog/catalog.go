@@ -28,7 +28,7 @@ const Delivery history.Kind = "delivery"
 
 // Workloads has one row for each workload.
 var Workloads = []Workload{
-	keyValue, watch,
+	keyValue, watch, leaseWorkload, streamWorkload,
 }
 
 // A Workload is one row of [Workloads].

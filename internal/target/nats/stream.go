@@ -1,0 +1,128 @@
+package nats
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/target/client"
+	"brownout/internal/workload/catalog"
+)
+
+// In the stream workload each key is a subject of the bucket's stream, which then keeps all messages. An offset is a
+// sequence number of the stream.
+
+// Subjects of a consumer's requests.
+const (
+	apiConsumer = "$JS.API.CONSUMER.CREATE." + stream
+	apiNext     = "$JS.API.CONSUMER.MSG.NEXT." + stream + "."
+)
+
+// A cursor is an ephemeral pull consumer. It lives on one replica, and a new one replaces it after any doubt.
+type cursor struct {
+	name, key string
+	from      int64 // the offset that continues it
+	delivered int64 // its own count of messages
+	started   bool  // it has reached the offset at which it was to start
+}
+
+// consume fetches a batch. It changes no message, so every failure may be retried.
+func (c *caller) consume(at place, req history.Request) client.Attempt {
+	var f catalog.Fetch
+	if err := json.Unmarshal([]byte(req.Data), &f); err != nil {
+		return client.Attempt{Result: client.Refused, Err: err}
+	}
+	var err error
+	if c.cursor.name == "" || c.cursor.key != req.Key || c.cursor.from != f.From {
+		err = c.createCursor(at, req.Key, f.From)
+	}
+	batch := catalog.Batch{Messages: []catalog.Message{}}
+	if err == nil {
+		err = c.pull(at, f, &batch)
+	}
+	if err != nil {
+		c.cursor = cursor{}
+		_, silent := errors.AsType[*client.NoAnswerError](err)
+		return client.Attempt{Result: client.Never, Err: err, Broken: silent || !c.IsOpen(at.addr)}
+	}
+	return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: catalog.Encode(batch)}}
+}
+
+func (c *caller) createCursor(at place, key string, from int64) error {
+	body, _ := json.Marshal(map[string]any{"stream_name": stream, "config": map[string]any{
+		"filter_subject": keys + key, "deliver_policy": "by_start_sequence", "opt_start_seq": max(from, 1),
+		"ack_policy": "none", "num_replicas": 1, "mem_storage": true, "inactive_threshold": 10 * time.Second,
+	}}) // strings and numbers always encode
+	m, _, err := c.request(at.ctx, at.addr, at.deadline, apiConsumer, "", body)
+	var created struct {
+		Error *apiError `json:"error"`
+		Name  string    `json:"name"`
+	}
+	if err == nil && m.status == noResponders {
+		err = errNobody
+	}
+	if err == nil {
+		if err = json.Unmarshal(m.data, &created); created.Error != nil {
+			err = created.Error
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("create a consumer: %w", err)
+	}
+	c.cursor = cursor{name: created.Name, key: key, from: from}
+	return nil
+}
+
+// pull requests the messages that are there, or waits for a first one. A status ends a batch that is not full.
+func (c *caller) pull(at place, f catalog.Fetch, batch *catalog.Batch) error {
+	inbox := c.nextInbox()
+	c.out = appendMessage(c.out[:0], apiNext+c.cursor.name, inbox, "",
+		fmt.Appendf(nil, `{"batch":%d,"no_wait":true,"expires":%d}`, f.Max, time.Duration(f.WaitMS)*time.Millisecond))
+	var doubt error
+	_, err := c.Ask(at.ctx, at.addr, at.deadline, c.out, func(in *bufio.Reader) error {
+		for count := 0; count < f.Max && doubt == nil; {
+			m, err := readNext(in)
+			switch name, offset, number := m.delivery(); {
+			case err != nil:
+				return err
+			case m.subject == inbox && (m.status == 404 || m.status == 408):
+				return nil
+			case m.subject == inbox:
+				doubt = fmt.Errorf("the consumer answered with status %d", m.status)
+			case name != c.cursor.name:
+			case number != c.cursor.delivered+1: // NATS may drop a message on its way, and guarantees only this count
+				doubt = fmt.Errorf("delivery %d of the consumer follows delivery %d", number, c.cursor.delivered)
+			default:
+				count, c.cursor.delivered = count+1, number
+				// A replica that is behind starts a new consumer at its own end, before the requested offset.
+				if c.cursor.started = c.cursor.started || offset >= f.From; c.cursor.started {
+					batch.Messages = append(batch.Messages, catalog.Message{Offset: offset, Value: string(m.data)})
+					c.cursor.from = max(c.cursor.from, offset+1)
+				}
+			}
+		}
+		return nil
+	})
+	if doubt != nil {
+		c.Drop(at.addr)
+	}
+	return errors.Join(err, doubt)
+}
+
+// delivery returns the consumer that delivered a message, its sequence number in the stream and that in the consumer.
+// They are in its reply subject, $JS.ACK[.DOMAIN.ACCOUNT].STREAM.CONSUMER.COUNT.OFFSET.NUMBER.TIME.PENDING.
+func (m message) delivery() (consumer string, offset, number int64) {
+	_, rest, found := strings.Cut(m.reply, "."+stream+".")
+	f := strings.Split(rest, ".")
+	if !found || len(f) < 6 {
+		return "", 0, 0
+	}
+	offset, _ = strconv.ParseInt(f[2], 10, 64) // 0 is neither an offset nor a number
+	number, _ = strconv.ParseInt(f[3], 10, 64)
+	return f[0], offset, number
+}

@@ -1,0 +1,53 @@
+package redis
+
+import (
+	"encoding/json"
+	"fmt"
+	"strconv"
+
+	"brownout/internal/history"
+	"brownout/internal/target/resp"
+	"brownout/internal/workload/catalog"
+)
+
+// leaseScripts implement a lock as a key that expires, with a counter for its fencing token. KEYS are the lock and the
+// counter, ARGV the holder and the TTL in milliseconds.
+var leaseScripts = map[history.Kind]string{
+	catalog.Acquire: `if not redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return 0 end
+return redis.call('INCR', KEYS[2])`,
+	catalog.Renew:   ifHolder + `return redis.call('PEXPIRE', KEYS[1], ARGV[2])`,
+	catalog.Release: ifHolder + `return redis.call('DEL', KEYS[1])`,
+	catalog.Inspect: onPrimary + `return redis.call('GET', KEYS[1])`,
+}
+
+const (
+	onPrimary = "redis.call('PERSIST', KEYS[2])\n" // changes nothing, but a replica refuses it
+	ifHolder  = onPrimary + "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end\n"
+)
+
+// leaseCommand returns the command of an operation of the lease workload.
+func leaseCommand(req history.Request) (_ []string, err error) {
+	var want catalog.LeaseRequest
+	if req.Kind != catalog.Inspect {
+		err = json.Unmarshal([]byte(req.Data), &want)
+	}
+	return []string{
+		"EVAL", leaseScripts[req.Kind], "2", req.Key, "{" + req.Key + "}:token", want.Holder,
+		strconv.FormatInt(want.TTLMS, 10),
+	}, err
+}
+
+// leaseReply returns the payload of its reply.
+func leaseReply(req history.Request, r resp.Reply) (any, error) {
+	switch {
+	case req.Kind == catalog.Inspect && r.Null:
+		return catalog.Inspection{}, nil
+	case req.Kind == catalog.Inspect && r.Kind == '$':
+		return catalog.Inspection{Holder: &r.Text}, nil
+	case req.Kind == catalog.Inspect || r.Kind != ':':
+		return nil, fmt.Errorf("unexpected reply of type %q to %s", r.Kind, req.Kind)
+	case req.Kind == catalog.Acquire:
+		return catalog.Acquisition{Acquired: r.N > 0, Token: r.N}, nil
+	}
+	return catalog.Renewal{Held: r.N > 0}, nil
+}

@@ -1,0 +1,65 @@
+package redis
+
+import (
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"brownout/internal/history"
+	"brownout/internal/target/resp"
+	"brownout/internal/workload/catalog"
+)
+
+// perMillisecond turns an entry's id, MILLISECONDS-SEQUENCE, into an offset that JavaScript still holds exactly.
+const perMillisecond = 1000
+
+// streamCommand returns the command of a publish or consume.
+func streamCommand(req history.Request) ([]string, error) {
+	if req.Kind == catalog.Publish {
+		return []string{"XADD", req.Key, "*", "value", req.Value}, nil
+	}
+	var f catalog.Fetch
+	err := json.Unmarshal([]byte(req.Data), &f)
+	after := max(f.From-1, 0)
+	return []string{
+		"XREAD", "COUNT", strconv.Itoa(f.Max), "BLOCK", strconv.FormatInt(max(f.WaitMS, 1), 10),
+		"STREAMS", req.Key, fmt.Sprintf("%d-%d", after/perMillisecond, after%perMillisecond),
+	}, err
+}
+
+// streamReply returns the payload of the reply to a publish or consume.
+func streamReply(req history.Request, r resp.Reply) (any, error) {
+	if req.Kind == catalog.Publish {
+		offset, err := offsetOf(r.Text)
+		return catalog.Message{Offset: offset}, err
+	}
+	batch := catalog.Batch{Messages: []catalog.Message{}}
+	if r.Null {
+		return batch, nil
+	}
+	if len(r.List) != 1 || len(r.List[0].List) != 2 {
+		return nil, fmt.Errorf("unexpected reply to XREAD: %.100s", r)
+	}
+	for _, e := range r.List[0].List[1].List {
+		if len(e.List) != 2 || len(e.List[1].List) != 2 {
+			return nil, fmt.Errorf("unexpected entry in the reply to XREAD: %.100s", e)
+		}
+		offset, err := offsetOf(e.List[0].Text)
+		if err != nil {
+			return nil, err
+		}
+		batch.Messages = append(batch.Messages, catalog.Message{Offset: offset, Value: e.List[1].List[1].Text})
+	}
+	return batch, nil
+}
+
+func offsetOf(id string) (int64, error) {
+	first, second, _ := strings.Cut(id, "-")
+	ms, msErr := strconv.ParseUint(first, 10, 43)
+	sequence, err := strconv.ParseUint(second, 10, 64)
+	if msErr != nil || err != nil || sequence >= perMillisecond {
+		return 0, fmt.Errorf("entry id %.40q is not MILLISECONDS-SEQUENCE with a sequence below %d", id, perMillisecond)
+	}
+	return int64(ms*perMillisecond + sequence), nil
+}

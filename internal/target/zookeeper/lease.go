@@ -1,0 +1,150 @@
+package zookeeper
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/target/client"
+	"brownout/internal/target/kind"
+	"brownout/internal/workload/catalog"
+)
+
+// In the lease workload a lease is a session of its own, and a lock is an ephemeral znode with the holder's name.
+
+// optionTick gives clients the tick, to which ZooKeeper rounds up the expiry of a session.
+const optionTick = "tick_time"
+
+const (
+	typeCreate2      = 15 // a create whose reply has the znode's metadata
+	typeCloseSession = -11
+	flagEphemeral    = 1
+)
+
+// Supports implements [client.Extender].
+func (*caller) Supports(kind history.Kind) bool { return catalog.IsLease(kind) }
+
+func (o *op) lease(req history.Request) (rep history.Reply, err error) {
+	var want catalog.LeaseRequest
+	if req.Kind != catalog.Inspect {
+		if err := json.Unmarshal([]byte(req.Data), &want); err != nil {
+			o.result = client.Refused
+			return rep, err
+		}
+	}
+	var reply any
+	switch {
+	case req.Kind == catalog.Inspect:
+		reply, err = o.inspect()
+	case req.Kind == catalog.Acquire:
+		reply, err = o.acquire(want)
+	case o.c.holder == nil:
+		o.result = client.Refused
+		return rep, errors.New("this client has acquired no lease")
+	case req.Kind == catalog.Renew:
+		reply, err = o.renew(want.Holder)
+	default:
+		return rep, o.asHolder(o.closeSession)
+	}
+	rep.Data = catalog.Encode(reply)
+	return rep, err
+}
+
+// inspect reads the lock after a write to its parent. Unlike sync, a write needs a quorum.
+func (o *op) inspect() (lock catalog.Inspection, err error) {
+	path := o.path
+	o.path = parent
+	_, err = o.set(nil, anyVersion)
+	if o.path = path; err == nil {
+		lock.Holder, _, err = o.get(false)
+	}
+	o.result = client.Never // of any error: the lock is unchanged
+	return lock, err
+}
+
+// acquire creates the znode in a new session. The transaction that created it is the fencing token.
+func (o *op) acquire(want catalog.LeaseRequest) (got catalog.Acquisition, err error) {
+	if holder, _, err := o.get(true); err != nil || holder != nil {
+		return got, err
+	}
+	if _, err := o.createAt(parent, nil); err != nil {
+		o.result = client.Never
+		return got, err
+	}
+	if o.c.holder != nil {
+		_ = o.c.holder.Close() // its session expires
+	}
+	o.c.holder = withSession(o.c.to, time.Duration(want.TTLMS)*time.Millisecond)
+	err = o.asHolder(func() error {
+		c := o.c
+		c.out = c.out[:0]
+		c.appendCreate(typeCreate2, o.path, &want.Holder, flagEphemeral)
+		var m message
+		code, err := o.ask(client.Maybe, func(in *bufio.Reader) (code code, err error) {
+			m, code, err = c.answer(in, c.xid)
+			return code, err
+		})
+		switch {
+		case err != nil || code == codeNodeExists:
+			return err
+		case code != codeOK:
+			return o.fail(code)
+		}
+		m.data() // the path
+		got = catalog.Acquisition{
+			Acquired: true, Token: m.long(), TTLMS: c.session.timeout.Milliseconds(),
+			SlackMS: kind.Duration(c.to.Options, optionTick).Milliseconds(),
+		}
+		o.result = client.Maybe
+		return m.err
+	})
+	return got, err
+}
+
+// renew attaches the session again. A ping would prove nothing: a follower answers it, and tells the leader later or
+// never. The leader itself restarts the timeout of a session that attaches, and the write in inspect shows that it
+// still leads.
+func (o *op) renew(holder string) (catalog.Renewal, error) {
+	var lock catalog.Inspection
+	o.c.holder.conns.Drop(o.c.holder.at)
+	err := o.asHolder(func() (err error) {
+		lock, err = o.inspect()
+		return err
+	})
+	expired := errors.Is(err, errExpired) || errors.Is(err, codeError(codeSessionExpired))
+	if expired {
+		lock, err = o.inspect()
+	}
+	held := lock.Holder != nil && *lock.Holder == holder
+	if err == nil && expired && held {
+		err = errors.New("the session expired, but its znode exists")
+	}
+	o.result = client.Maybe // of any error: the timeout may have been restarted
+	return catalog.Renewal{Held: held}, err
+}
+
+func (o *op) closeSession() error {
+	o.c.out = o.c.out[:0]
+	f := o.c.begin(typeCloseSession)
+	o.c.out = f.end()
+	_, err := o.change()
+	if errors.Is(err, errExpired) || errors.Is(err, codeError(codeSessionExpired)) {
+		o.result = client.Refused
+	}
+	return err
+}
+
+// asHolder runs do in the session of the latest acquire. That session is not replaced when it expires.
+func (o *op) asHolder(do func() error) error {
+	own, holder := o.c, o.c.holder
+	was := holder.session
+	holder.moveTo(o.addr)
+	o.c = holder
+	err := do()
+	if o.c = own; holder.session.id == 0 {
+		holder.session = was
+	}
+	return err
+}

@@ -1,0 +1,148 @@
+package catalog
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// acquire adds the acquire of a lease with a TTL of 2 s and a slack of 500 ms. It takes 1 ms, as do the others.
+func (s *script) acquire(at int64, name string, token int64) *history.Op {
+	return s.add(Acquire, at, at+1, history.OK, LeaseRequest{name, 1500}, Acquisition{true, token, 2000, 500})
+}
+
+func (s *script) renew(at int64, name string, held bool) *history.Op {
+	return s.add(Renew, at, at+1, history.OK, LeaseRequest{Holder: name}, Renewal{held})
+}
+
+func (s *script) release(at int64, name string, outcome history.Outcome) *history.Op {
+	return s.add(Release, at, at+1, outcome, LeaseRequest{Holder: name}, nil)
+}
+
+// inspect adds one inspect every 100 ms of a period.
+func (s *script) inspect(from, to int64, name string) (last *history.Op) {
+	var found Inspection
+	if name != "" {
+		found.Holder = &name
+	}
+	for at := from; at <= to; at += 100 {
+		last = s.add(Inspect, at, at+1, history.OK, nil, found)
+	}
+	return last
+}
+
+func TestLeaseAnomalies(t *testing.T) {
+	fault := func(kind string, from, to int64) []run.Event {
+		return []run.Event{
+			{T: from * 1e6, Type: run.FaultFired, Fault: "f1", Kind: kind}, {T: to * 1e6, Type: run.FaultHealed, Fault: "f1"},
+		}
+	}
+	election := func(at int64) []run.Event { return []run.Event{{T: at * 1e6, Type: run.LeaderChanged}} }
+	for _, tt := range []struct {
+		name, want string
+		events     []run.Event
+		rest       func(s *script) // after a acquired the lock at 0 with token 5
+	}{
+		{"expires on time", "", nil, func(s *script) { s.inspect(10, 1990, "a"); s.acquire(2000, "b", 6) }},
+		{"free too soon", "lease ended early", nil, func(s *script) { s.inspect(1900, 1900, "") }},
+		{"taken too soon", "two holders", nil, func(s *script) { s.acquire(1900, "b", 6) }},
+		{"taken at once", "two holders", nil, func(s *script) { s.acquire(0, "b", 6).Return = 5e6 }},
+		{"denied too soon", "lease ended early", nil, func(s *script) { s.renew(700, "a", false) }},
+		{"a renewal is ignored", "lease ended early", nil, func(s *script) { s.renew(700, "a", true); s.inspect(2100, 2100, "") }},
+		{"renewed after its end", "lease ended early", nil, func(s *script) {
+			s.renew(1500, "a", true)
+			s.renew(3000, "a", true)
+			s.inspect(2500, 2500, "")
+		}},
+		{"a slow reply proves nothing", "", nil, func(s *script) { s.inspect(100, 100, "").Return = 2500e6 }},
+		{"a TTL counts from the call", "", nil, func(s *script) { s.renew(100, "a", true).Return = 1900e6; s.inspect(2200, 2200, "") }},
+		{"a renewal that came too late", "", nil, func(s *script) { s.renew(1900, "a", true).Return = 2100e6; s.inspect(2200, 2200, "") }},
+		{"a renewal that timed out", "", nil, func(s *script) { s.renew(700, "a", true).Outcome = history.Unknown; s.inspect(2100, 2100, "") }},
+		{"a release that timed out", "", nil, func(s *script) { s.release(500, "a", history.Unknown); s.inspect(1000, 1000, "") }},
+		{"a deposed leader's renewal", "", election(600), func(s *script) { s.renew(700, "a", true); s.inspect(2100, 2100, "") }},
+		{"a deposed leader goes on", "lease ended early", election(600), func(s *script) { s.renew(1700, "a", true); s.inspect(2100, 2100, "") }},
+		{"a clock fault", "", fault("clock.offset", 500, 600), func(s *script) { s.inspect(1000, 1000, "") }},
+		{"another fault", "lease ended early", fault("process.kill", 500, 600), func(s *script) { s.inspect(1000, 1000, "") }},
+		{"a refused acquire holds", "phantom holder", nil, func(s *script) {
+			s.add(Acquire, 3000, 3001, history.OK, LeaseRequest{Holder: "b"}, Acquisition{})
+			s.inspect(3100, 3100, "b")
+		}},
+		{"an acquire that timed out holds", "", nil, func(s *script) {
+			s.add(Acquire, 3000, 3001, history.Unknown, LeaseRequest{Holder: "b"}, nil)
+			s.inspect(9000, 11000, "b")
+		}},
+		{"never expires", "lease did not expire", nil, func(s *script) { s.inspect(10, 4000, "a") }},
+		{"within the slack", "", nil, func(s *script) { s.inspect(10, 3400, "a") }},
+		{"an election extends it", "", election(1900), func(s *script) { s.inspect(10, 5000, "a") }},
+		{"but not forever", "lease did not expire", election(1900), func(s *script) { s.inspect(10, 6000, "a") }},
+		{"a fault extends it", "", fault("net.partition", 1000, 8000), func(s *script) { s.inspect(10, 9000, "a") }},
+		{"a stall extends it", "", nil, func(s *script) { s.inspect(10, 1000, "a"); s.inspect(5000, 7000, "a") }},
+		{"a lost renewal may arrive", "", nil, func(s *script) { s.renew(700, "a", true).Outcome = history.Unknown; s.inspect(10, 7000, "a") }},
+		{"back after its release", "lease came back", nil, func(s *script) { s.release(500, "a", history.OK); s.inspect(600, 600, "a") }},
+		{"back after its expiry", "lease came back", nil, func(s *script) { s.inspect(2100, 2100, ""); s.inspect(2200, 2200, "a") }},
+		{"a lower token", "token fell", nil, func(s *script) { s.acquire(3000, "b", 4) }},
+		{"the same token", "token reused", nil, func(s *script) { s.acquire(3000, "b", 5) }},
+		{"a slow acquire has a lower token", "", nil, func(s *script) { s.acquire(-3000, "b", 4).Return = 5000e6 }},
+		{"a client that names no holder", "undecided", nil, func(s *script) { s.add(Inspect, 10, 11, history.OK, nil, nil) }},
+		{"no lease at all", "undecided", nil, func(s *script) { (*s)[0].Outcome = history.Fail }},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			var s script
+			s.acquire(0, "a", 5)
+			tt.rest(&s)
+			if report, got := s.judged(t, leaseWorkload, tt.events...); got != tt.want {
+				t.Errorf("found %q, want %q: %+v", got, tt.want, report.Checks)
+			}
+		})
+	}
+}
+
+// lockHistory simulates a store that ends leases after ttl milliseconds, although it grants 2000. Requests and replies
+// are delayed at random, and some time out.
+func lockHistory(random *rand.Rand, ops int, ttl int64) (s script) {
+	var holder string
+	var now, expiry, token int64
+	delay := func() int64 { return random.Int64N([]int64{3000, 300, 5}[min(random.IntN(30), 2)]) * 1e6 }
+	for n := range ops {
+		if now += 1 + random.Int64N(100); now >= expiry {
+			holder = ""
+		}
+		var op *history.Op
+		switch dice := random.IntN(100); {
+		case dice < 20 && holder == "":
+			holder, expiry, token = fmt.Sprint("h", n), now+ttl, token+1
+			op = s.acquire(now, holder, token)
+		case dice < 3:
+			op, expiry = s.renew(now, holder, true), now+ttl
+		case dice < 4:
+			op, holder = s.release(now, holder, history.OK), ""
+		default:
+			op = s.inspect(now, now, holder)
+		}
+		if op.Call, op.Return = op.Call-delay(), op.Return+delay(); random.IntN(100) == 0 {
+			op.Outcome = history.Unknown
+		}
+	}
+	return s
+}
+
+func TestGeneratedLeases(t *testing.T) {
+	for n := range uint64(100) {
+		for ttl, correct := range map[int64]bool{2000: true, 3000: true, 1000: false, 20_000: false} {
+			if !correct && n >= 10 {
+				continue
+			}
+			s := lockHistory(rand.New(rand.NewPCG(n, 0)), 1000, ttl)
+			if report, got := s.judged(t, leaseWorkload); (got == "") != correct || got == "undecided" {
+				t.Errorf("seed %d, leases that last %d ms: found %q: %+v", n, ttl, got, report.Checks)
+			}
+		}
+	}
+}
+
+func BenchmarkLeaseCheck(b *testing.B) {
+	benchmarkCheck(b, lockHistory(rand.New(rand.NewPCG(1, 0)), 1_000_000, 2000), leaseWorkload, 1_000_000)
+}

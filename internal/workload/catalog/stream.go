@@ -1,0 +1,146 @@
+package catalog
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+)
+
+// Stream is the name of the workload of producers and consumers. Each key is a stream.
+const Stream = "stream"
+
+// Operations of the stream workload.
+const (
+	Publish history.Kind = "publish" // appends the request's value; the reply is a [Message] without its value
+	Consume history.Kind = "consume" // the request is a [Fetch], and the reply a [Batch]
+)
+
+// A Fetch requests up to Max messages, beginning with the first one whose offset is at least From.
+type Fetch struct {
+	From   int64 `json:"from"`
+	Max    int   `json:"max"`
+	WaitMS int64 `json:"wait_ms"` // how long the store may wait for a first message
+}
+
+// A Batch is the reply to a [Fetch]. It may be shorter than possible, or empty.
+type Batch struct {
+	Messages []Message `json:"messages"`
+}
+
+// A Message is a value at its position in a stream. Offsets need not be consecutive.
+type Message struct {
+	Offset int64  `json:"offset"`
+	Value  string `json:"value,omitempty"`
+}
+
+var streamWorkload = Workload{
+	Name:       Stream,
+	Ops:        []string{string(Publish)},
+	Reads:      []string{string(Consume)},
+	Background: []string{string(Consume), string(Delivery)},
+	Keys:       2,
+	Rate:       200,
+	Settings: []Setting{{
+		Name: "consumers", Form: Count, Default: "4", Least: 1, Most: 256,
+		Doc: "clients that each follow one stream from its start; they take the keys in turn",
+	}},
+	Stream:  publishRequest,
+	Actors:  consumers,
+	Checker: func() Checker { return &streamChecker{streams: map[string]*streamLog{}} },
+}
+
+func publishRequest(id int64, _ history.Kind, key string) history.Request {
+	return history.Request{Kind: Publish, Key: key, Value: "v" + strconv.FormatInt(id, 10)}
+}
+
+// Limits of a consumer.
+const (
+	batchMessages = 500
+	batchBytes    = 1 << 20
+	fetchEvery    = 10 * time.Millisecond  // unless the last batch was full
+	fetchWait     = 100 * time.Millisecond // at most; see [Fetch.WaitMS]
+	markerTries   = 3
+	// endAfter is how long the final read takes empty batches before it gives up on its marker.
+	endAfter = 3 * time.Second
+)
+
+// A consumer follows one stream during the load, and then reads its share of all streams from their start.
+type consumer struct {
+	Session
+	load  plan.Load
+	batch int
+}
+
+func consumers(l plan.Load, _ uint64) (actors []Actor) {
+	count := Settings(l.Settings).Count("consumers")
+	for i := range count {
+		actors = append(actors, func(ctx context.Context, s Session) {
+			c := consumer{s, l, min(max(batchBytes/max(l.ValueSize, 1), 1), batchMessages)}
+			c.follow(ctx, i%l.Keys)
+			for key := i; key < l.Keys && ctx.Err() == nil; key += count {
+				c.readAll(ctx, key)
+			}
+		})
+	}
+	return actors
+}
+
+func (c consumer) follow(ctx context.Context, key int) {
+	for from := int64(0); c.Stage() != Draining && ctx.Err() == nil; {
+		c.fetch(ctx, key, &from, history.Background, c.load.Timeout)
+	}
+}
+
+// readAll is the final read. It publishes a marker and reads until the marker arrives, which proves that the replica
+// that it reads from is up to date.
+func (c consumer) readAll(ctx context.Context, key int) {
+	timeout, marker := max(c.load.Timeout, 2*time.Second), ""
+	for try := 0; marker == "" && try < markerTries; try++ {
+		req := publishRequest(history.Preloaded+int64(key*markerTries+try), Publish, "k"+strconv.Itoa(key))
+		if op, _ := c.do(ctx, req, history.Final, timeout); op.Outcome == history.OK {
+			marker = req.Value
+		}
+	}
+	for from, emptySince := int64(0), c.Now(); ctx.Err() == nil; {
+		op, messages := c.fetch(ctx, key, &from, history.Final, timeout)
+		for _, m := range messages {
+			if m.field("value").text() == marker {
+				return
+			}
+		}
+		if op.Outcome != history.OK || len(messages) > 0 {
+			emptySince = c.Now()
+		} else if time.Duration(op.Call)-emptySince > endAfter+time.Second {
+			return
+		}
+	}
+}
+
+// fetch reads the next batch, advances from past it and pauses unless the batch was full.
+func (c consumer) fetch(
+	ctx context.Context, key int, from *int64, phase string, timeout time.Duration,
+) (op history.Op, messages []raw) {
+	fetch := Fetch{From: *from, Max: c.batch, WaitMS: max(min(fetchWait, timeout/4).Milliseconds(), 1)}
+	op, rep := c.do(ctx, history.Request{Kind: Consume, Key: "k" + strconv.Itoa(key), Data: Encode(fetch)}, phase, timeout)
+	if op.Outcome == history.OK {
+		for m := range raw(rep.Data).field("messages").items() {
+			messages, *from = append(messages, m), max(*from, m.field("offset").number(-1)+1)
+		}
+	}
+	if len(messages) < c.batch || *from == fetch.From {
+		c.Sleep(ctx, time.Duration(op.Call)+fetchEvery-c.Now())
+	}
+	return op, messages
+}
+
+func (c consumer) do(
+	ctx context.Context, req history.Request, phase string, timeout time.Duration,
+) (history.Op, history.Reply) {
+	op, rep := c.Send(ctx, req, timeout)
+	op.Phase = phase
+	c.Record(&op)
+	return op, rep
+}

@@ -1,0 +1,413 @@
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+
+	"brownout/checker"
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// A streamChecker keeps about 100 bytes for each message and 16 for each delivery.
+type streamChecker struct {
+	streams  map[string]*streamLog
+	garbage  []string // delivered values that are no message; see [delivery]
+	badReply string
+	refusal  string // the error of the last publish that failed
+
+	lost, duplicate, disorder, phantom Anomalies
+	acknowledged, delivered            int
+	unread                             string // the first stream whose final read did not reach its end
+}
+
+// A streamLog is the history of one stream.
+type streamLog struct {
+	key        string
+	messages   []published
+	batches    []fetched
+	deliveries []delivery
+	marker     int64 // number of the final read's acknowledged marker, or 0
+}
+
+// A published is a message, and what consumers saw of it.
+type published struct {
+	opRef
+	number   int64 // in its value
+	offset   int64 // in its acknowledgement, or -1
+	outcome  history.Outcome
+	first    *fetched // the first batch that had it, or nil
+	seenAt   int64    // its offset in that batch
+	latest   *fetched
+	final    bool // the final read had it
+	repeated bool // it was delivered at two offsets
+}
+
+// position returns the message's offset, or -1 if that is unknown.
+func (m *published) position() int64 {
+	if m.offset < 0 && m.first != nil {
+		return m.seenAt
+	}
+	return m.offset
+}
+
+// A fetched is a consume that succeeded, or any consume of the final read.
+type fetched struct {
+	opRef
+	from       int64
+	start, end int // in deliveries
+	client     int
+	final, ok  bool
+}
+
+// A delivery is a message in a batch. A negative number is the complement of an index in the checker's garbage.
+type delivery struct{ offset, number int64 }
+
+func (*streamChecker) Close() {}
+
+func (c *streamChecker) Add(op *history.Op) {
+	s, reply := entry(c.streams, op.Key), raw(op.Data).field("reply")
+	ok, final := op.Outcome == history.OK, op.Phase == history.Final
+	switch {
+	case op.Kind == Publish && op.Value != nil:
+		m := published{opRef: refOf(op), number: messageNumber(*op.Value), offset: -1, outcome: history.Unknown}
+		switch op.Outcome { // constants: op's texts are not retained
+		case history.OK:
+			m.outcome, m.offset = history.OK, reply.field("offset").number(-1)
+		case history.Fail:
+			m.outcome = history.Fail
+		case history.Unknown:
+		}
+		if ok && final {
+			s.marker = m.number
+		} else if !ok && op.Error != c.refusal {
+			c.refusal = strings.Clone(op.Error)
+		}
+		s.messages = append(s.messages, m)
+	case op.Kind == Consume && (ok || final):
+		b := fetched{opRef: refOf(op), start: len(s.deliveries), client: op.Client, final: final, ok: ok}
+		b.from = raw(op.Data).field("request").field("from").number(0)
+		list := reply.field("messages")
+		valid := !ok || list == "null" || strings.HasPrefix(string(list), "[")
+		for m := range list.items() {
+			value := m.field("value")
+			d := delivery{m.field("offset").number(-1), messageNumber(value.text())}
+			valid = valid && d.offset >= 0
+			if d.number < 0 {
+				d.number, c.garbage = ^int64(len(c.garbage)), append(c.garbage, fmt.Sprintf("%.40s", value))
+			}
+			s.deliveries = append(s.deliveries, d)
+		}
+		if !valid && c.badReply == "" {
+			c.badReply = badReply(op, `"messages", a list of {"offset": INTEGER, "value": STRING}`)
+		}
+		if b.end = len(s.deliveries); final || b.end > b.start {
+			s.batches = append(s.batches, b)
+		}
+	}
+}
+
+// messageNumber returns the number in a value such as v17, or -1.
+func messageNumber(value string) int64 {
+	digits, ok := strings.CutPrefix(value, "v")
+	if n, err := strconv.ParseInt(digits, 10, 64); ok && err == nil && n >= 0 {
+		return n
+	}
+	return -1
+}
+
+func (c *streamChecker) Check(ctx context.Context, _ checker.Options) (Report, error) {
+	if c.badReply != "" {
+		return Report{Checks: []run.Check{{Name: Stream, Why: c.badReply}}}, nil
+	}
+	keys := slices.Sorted(maps.Keys(c.streams))
+	for _, key := range keys {
+		if ctx.Err() != nil {
+			return Report{}, context.Cause(ctx)
+		}
+		s := c.streams[key]
+		s.key = key
+		byNumber := s.index()
+		c.checkDeliveries(s, byNumber)
+		placed := c.checkOffsets(s)
+		c.checkLoss(s, byNumber)
+		c.checkGaps(s, byNumber, placed)
+	}
+	complete := c.lost.Check("complete", fmt.Sprintf("%d acknowledged messages kept", c.acknowledged))
+	switch {
+	case complete.Verdict != run.Pass:
+	case c.acknowledged == 0:
+		complete.Verdict, complete.Reason = run.Inconclusive, run.NothingSeen
+		complete.Why = "nothing observed: no publish was acknowledged" + lastError(c.refusal)
+	case c.unread != "":
+		complete.Verdict, complete.Why = run.Inconclusive, "message loss undecided: "+c.unread
+	}
+	return Report{
+		Checks: []run.Check{
+			complete,
+			c.duplicate.Check("unique", fmt.Sprintf("no duplicate in %d deliveries", c.delivered)),
+			c.disorder.Check("ordered", "offsets rise in the order of publishing"),
+			c.phantom.Check("authentic", "every delivered message was published and not refused"),
+		},
+		Derived: func(yield func(*history.Op) bool) {
+			for _, key := range keys {
+				if !c.streams[key].lags(yield) {
+					return
+				}
+			}
+		},
+	}, nil
+}
+
+func (s *streamLog) index() map[int64]*published {
+	byNumber := make(map[int64]*published, len(s.messages))
+	for i := range s.messages {
+		byNumber[s.messages[i].number] = &s.messages[i]
+	}
+	return byNumber
+}
+
+// lags yields the time from each publish to each of its deliveries before the final read.
+func (s *streamLog) lags(yield func(*history.Op) bool) bool {
+	byNumber, op := s.index(), history.Op{Key: s.key, Kind: Delivery, Outcome: history.OK, Phase: history.Background}
+	for _, b := range s.batches {
+		for _, d := range s.deliveries[b.start:b.end] {
+			m := byNumber[d.number]
+			if b.final || m == nil || m.sent > b.returned {
+				continue
+			}
+			op.ID, op.Client, op.Node, op.Due, op.Call, op.Return = m.id, b.client, b.node.Value(), m.sent, m.sent, b.returned
+			if !yield(&op) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// checkDeliveries compares each delivery with its publish and with earlier deliveries.
+func (c *streamChecker) checkDeliveries(s *streamLog, byNumber map[int64]*published) {
+	c.delivered += len(s.deliveries)
+	for i := range s.batches {
+		b := &s.batches[i]
+		before := delivery{offset: -1}
+		for _, d := range s.deliveries[b.start:b.end] {
+			m := byNumber[d.number]
+			switch {
+			case d.number < 0 || m == nil:
+				c.phantom.Add("phantom message", func() (string, []Step) {
+					return fmt.Sprintf("%s has %s at offset %d, which was never published to it", s.key, c.value(d),
+						d.offset), []Step{b.delivered(c.value(d), d.offset)}
+				})
+				continue
+			case m.outcome == history.Fail && m.first == nil:
+				c.phantom.Add("refused message", func() (string, []Step) {
+					return fmt.Sprintf("%s has %s, whose publish had failed", s.key, m), m.steps(b.delivered(m, d.offset))
+				})
+			case b.returned < m.sent:
+				c.phantom.Add("phantom message", func() (string, []Step) {
+					return fmt.Sprintf("%s had %s before it was published", s.key, m), m.steps(b.delivered(m, d.offset))
+				})
+			}
+			switch {
+			case m.first == nil:
+				m.first, m.seenAt = b, d.offset
+			case m.seenAt != d.offset && !m.repeated:
+				m.repeated = true
+				c.duplicate.Add("duplicate message", func() (string, []Step) {
+					return fmt.Sprintf("%s has %s at offsets %d and %d, but it was published once", s.key, m, m.seenAt,
+						d.offset), m.steps(m.first.delivered(m, m.seenAt), b.delivered(m, d.offset))
+				})
+			case m.seenAt == d.offset && (m.latest == b || d.offset < b.from):
+				c.duplicate.Add("duplicate delivery", func() (string, []Step) {
+					return fmt.Sprintf("a consumer of %s received %s again after it had passed offset %d", s.key, m,
+						d.offset), []Step{m.latest.delivered(m, d.offset), b.delivered(m, d.offset)}
+				})
+				continue
+			}
+			if d.offset < b.from || d.offset < before.offset {
+				c.disorder.Add("reordered delivery", func() (string, []Step) {
+					return fmt.Sprintf("a consumer of %s received offset %d after it had passed offset %d", s.key,
+						d.offset, max(b.from-1, before.offset)), []Step{b.delivered(m, d.offset)}
+				})
+			}
+			m.latest, m.final, before = b, m.final || b.final, d
+		}
+	}
+}
+
+// checkOffsets checks that each offset has one message, and that offsets follow real time. It returns the messages
+// whose offset is known, by offset.
+func (c *streamChecker) checkOffsets(s *streamLog) (placed []*published) {
+	for i := range s.messages {
+		m := &s.messages[i]
+		if m.position() >= 0 {
+			placed = append(placed, m)
+		}
+		if m.first != nil && !m.repeated && m.seenAt != m.position() {
+			c.disorder.Add("changed offset", func() (string, []Step) {
+				return fmt.Sprintf("%s has %s at offset %d, but acknowledged it at offset %d", s.key, m, m.seenAt,
+					m.offset), m.steps(m.first.delivered(m, m.seenAt))
+			})
+		}
+	}
+	slices.SortFunc(placed, func(a, b *published) int {
+		return cmp.Or(cmp.Compare(a.position(), b.position()), cmp.Compare(b.sent, a.sent))
+	})
+	var earliest *published // of the acknowledged messages at higher offsets
+	for i, m := range slices.Backward(placed) {
+		switch {
+		case i+1 < len(placed) && placed[i+1].position() == m.position():
+			c.disorder.Add("reused offset", func() (string, []Step) {
+				return fmt.Sprintf("%s gave offset %d to both %s and %s", s.key, m.position(), placed[i+1], m),
+					append(placed[i+1].placement(), m.placement()...)
+			})
+		case earliest != nil && earliest.returned < m.sent:
+			c.disorder.Add("reordered message", func() (string, []Step) {
+				return fmt.Sprintf("%s has %s at offset %d, but %s was acknowledged earlier and has offset %d", s.key, m,
+					m.position(), earliest, earliest.position()), append(earliest.placement(), m.placement()...)
+			})
+		}
+		if m.outcome == history.OK && (earliest == nil || m.returned < earliest.returned) {
+			earliest = m
+		}
+	}
+	return placed
+}
+
+// checkLoss finds the messages that were acknowledged or delivered before the final read, and that it passed over.
+func (c *streamChecker) checkLoss(s *streamLog, byNumber map[int64]*published) {
+	var final []*fetched
+	reached, emptySince, ended := int64(-1), int64(math.MaxInt64), false
+	for i := range s.batches {
+		b := &s.batches[i]
+		if !b.final {
+			continue
+		}
+		if emptySince = min(emptySince, b.returned); !b.ok || b.end > b.start {
+			emptySince = b.returned
+		}
+		if ended = b.sent-emptySince > int64(endAfter); b.ok {
+			final, reached = append(final, b), max(reached, s.lastOffset(b))
+		}
+	}
+	ended = s.marker > 0 && (ended || byNumber[s.marker].final)
+	for i := range s.messages {
+		m := &s.messages[i]
+		acknowledged := m.outcome == history.OK
+		if acknowledged && m.number != s.marker {
+			c.acknowledged++
+		}
+		switch consumed := m.first != nil && len(final) > 0 && m.first.returned < final[0].sent; {
+		case m.final || !acknowledged && !consumed:
+		case ended || m.position() >= 0 && m.position() <= reached:
+			c.lost.Add("lost message", func() (string, []Step) {
+				how := "acknowledged"
+				if !acknowledged {
+					how = "delivered"
+				}
+				b := final[len(final)-1]
+				if at := slices.IndexFunc(final, func(b *fetched) bool { return s.lastOffset(b) >= m.position() }); at >= 0 {
+					b = final[at]
+				}
+				return fmt.Sprintf("%s was %s, but the final read of %s does not have it", m, how, s.key),
+					append(m.placement(), s.without(b, m))
+			})
+		case c.unread != "":
+		case s.marker == 0:
+			c.unread = fmt.Sprintf("%s acknowledged no publish after the run, so its final read may be stale", s.key)
+		default:
+			c.unread = fmt.Sprintf("the final read of %s did not reach the end of the stream", s.key)
+		}
+	}
+}
+
+// checkGaps finds the messages that a stream kept, and that a consumer passed over.
+func (c *streamChecker) checkGaps(s *streamLog, byNumber map[int64]*published, placed []*published) {
+	for i := range s.batches {
+		b := &s.batches[i]
+		if b.final {
+			continue
+		}
+		for _, d := range s.deliveries[b.start:b.end] {
+			if m := byNumber[d.number]; m != nil {
+				m.latest = b
+			}
+		}
+		last := s.lastOffset(b)
+		at := sort.Search(len(placed), func(i int) bool { return placed[i].position() >= b.from })
+		for ; at < len(placed) && placed[at].position() <= last; at++ {
+			// An offset that the consumer got another message for was reused, not skipped.
+			m := placed[at]
+			reused := at > 0 && placed[at-1].position() == m.position() ||
+				at+1 < len(placed) && placed[at+1].position() == m.position()
+			if m.final && m.latest != b && m.seenAt == m.position() && !reused {
+				c.lost.Add("skipped message", func() (string, []Step) {
+					return fmt.Sprintf("a consumer of %s passed offset %d without receiving %s", s.key, m.position(), m),
+						append(m.placement(), s.without(b, m))
+				})
+			}
+		}
+	}
+}
+
+// lastOffset returns the highest offset in a batch, or -1.
+func (s *streamLog) lastOffset(b *fetched) int64 {
+	last := int64(-1)
+	for _, d := range s.deliveries[b.start:b.end] {
+		last = max(last, d.offset)
+	}
+	return last
+}
+
+func (c *streamChecker) value(d delivery) string {
+	if d.number < 0 {
+		return c.garbage[^d.number]
+	}
+	return fmt.Sprint("v", d.number)
+}
+
+func (m *published) String() string { return fmt.Sprint("v", m.number) }
+
+// steps returns the message's publish, followed by more steps.
+func (m *published) steps(more ...Step) []Step {
+	step := m.step(m.sent, "publish of %s sent; outcome %s", m, m.outcome)
+	if m.offset >= 0 {
+		step = m.step(m.returned, "publish of %s acknowledged at offset %d", m, m.offset)
+	}
+	return append([]Step{step}, more...)
+}
+
+// placement returns the steps that show the message's position.
+func (m *published) placement() []Step {
+	if m.offset < 0 && m.first != nil {
+		return m.steps(m.first.delivered(m, m.seenAt))
+	}
+	return m.steps()
+}
+
+func (b *fetched) String() string {
+	if b.final {
+		return fmt.Sprintf("final read from offset %d", b.from)
+	}
+	return fmt.Sprintf("consume by client %d from offset %d", b.client, b.from)
+}
+
+func (b *fetched) delivered(value any, offset int64) Step {
+	return b.step(b.returned, "%s returned %s at offset %d", b, value, offset)
+}
+
+// without describes a batch that lacks a message.
+func (s *streamLog) without(b *fetched, m *published) Step {
+	if b.end == b.start {
+		return b.step(b.returned, "%s returned nothing", b)
+	}
+	return b.step(b.returned, "%s returned offsets up to %d, without %s", b, s.lastOffset(b), m)
+}

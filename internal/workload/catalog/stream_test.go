@@ -1,0 +1,244 @@
+package catalog
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"brownout/checker"
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// A script is a history of the key k0, with times in milliseconds.
+type script []history.Op
+
+func (s *script) add(kind history.Kind, from, to int64, outcome history.Outcome, request, reply any) *history.Op {
+	encode := func(v any) history.Data {
+		if v == nil {
+			return ""
+		}
+		return Encode(v)
+	}
+	*s = append(*s, history.Op{
+		ID: int64(len(*s) + 1), Key: "k0", Kind: kind, Outcome: outcome, Node: "n1", Call: from * 1e6, Return: to * 1e6,
+		Data: history.Payload(kind, encode(request), encode(reply)),
+	})
+	return &(*s)[len(*s)-1]
+}
+
+// judged returns the checks of a history, and a summary: the label of each violation, or "undecided".
+func (s script) judged(t testing.TB, w Workload, events ...run.Event) (report Report, summary string) {
+	t.Helper()
+	c := w.Checker()
+	defer c.Close()
+	if informed, ok := c.(Informed); ok {
+		informed.Inform(Run{Events: events})
+	}
+	for i := range s {
+		c.Add(&s[i])
+	}
+	report, err := c.Check(t.Context(), checker.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var found []string
+	for _, check := range report.Checks {
+		label, _, _ := strings.Cut(check.Why, ":")
+		switch check.Verdict {
+		case run.Pass:
+		case run.Violation:
+			if found = append(found, label); len(check.Ops) == 0 || len(check.Ops) > 4 {
+				t.Errorf("%s is explained by the operations %v, want 1 to 4", label, check.Ops)
+			}
+		default:
+			found = append(found, "undecided")
+		}
+	}
+	return report, strings.Join(found, ", ")
+}
+
+// publish adds the publish of vN, which takes 1 ms.
+func (s *script) publish(at, n int64, outcome history.Outcome, offset int64) *history.Op {
+	var reply any
+	if outcome == history.OK {
+		reply = Message{Offset: offset}
+	}
+	op := s.add(Publish, at, at+1, outcome, nil, reply)
+	op.Value = new(fmt.Sprint("v", n))
+	return op
+}
+
+// consume adds a batch of pairs: an offset, and the number of its message.
+func (s *script) consume(at, from int64, pairs ...int64) *history.Op {
+	var b Batch
+	for pair := range slices.Chunk(pairs, 2) {
+		b.Messages = append(b.Messages, Message{pair[0], fmt.Sprint("v", pair[1])})
+	}
+	return s.add(Consume, at, at+1, history.OK, Fetch{From: from}, b)
+}
+
+// finalRead adds a marker at an offset, and a read that ends with it.
+func (s *script) finalRead(at, offset int64, pairs ...int64) {
+	s.publish(at, history.Preloaded, history.OK, offset).Phase = history.Final
+	s.consume(at+2, 0, append(pairs, offset, history.Preloaded)...).Phase = history.Final
+}
+
+func TestStreamAnomalies(t *testing.T) {
+	for _, tt := range []struct {
+		name, want string
+		rest       func(s *script) // after v1 and v2 were acknowledged at offsets 1 and 2
+	}{
+		{"all there", "", func(s *script) { s.consume(30, 0, 1, 1); s.consume(40, 2, 2, 2); s.finalRead(90, 9, 1, 1, 2, 2) }},
+		{"timeouts may or may not appear", "", func(s *script) {
+			s.publish(5, 3, history.Unknown, 0)
+			s.publish(6, 4, history.Unknown, 0)
+			s.finalRead(90, 9, 1, 1, 2, 2, 3, 4)
+		}},
+		{"a hole", "lost message", func(s *script) { s.finalRead(90, 9, 2, 2) }},
+		{"an empty stream", "lost message, reused offset", func(s *script) { s.finalRead(90, 1) }},
+		{"delivered, then gone", "lost message", func(s *script) {
+			s.publish(30, 3, history.Unknown, 0)
+			s.consume(40, 3, 3, 3)
+			s.finalRead(90, 9, 1, 1, 2, 2)
+		}},
+		{"the marker never arrives", "lost message", func(s *script) {
+			s.publish(90, 99, history.OK, 3).Phase = history.Final
+			s.consume(92, 0, 1, 1).Phase = history.Final
+			s.consume(4000, 2).Phase = history.Final
+		}},
+		{"a final read that is cut short", "undecided", func(s *script) {
+			s.publish(90, 99, history.OK, 3).Phase = history.Final
+			s.consume(92, 0, 1, 1).Phase = history.Final
+			s.add(Consume, 95, 4000, history.Fail, Fetch{From: 2}, nil).Phase = history.Final
+			s.consume(4001, 2).Phase = history.Final
+		}},
+		{"a final read that may be stale", "undecided", func(s *script) {
+			s.consume(92, 0, 1, 1).Phase = history.Final
+			s.consume(4000, 2).Phase = history.Final
+		}},
+		{"no final read", "undecided", func(*script) {}},
+		{"a consumer skips", "skipped message", func(s *script) { s.consume(30, 0, 2, 2); s.finalRead(90, 9, 1, 1, 2, 2) }},
+		{"stored twice", "duplicate message", func(s *script) { s.finalRead(90, 9, 1, 1, 2, 2, 3, 1) }},
+		{"delivered twice", "duplicate delivery", func(s *script) {
+			s.consume(30, 0, 1, 1)
+			s.consume(40, 2, 1, 1, 2, 2)
+			s.finalRead(90, 9, 1, 1, 2, 2)
+		}},
+		{"a batch out of order", "reordered delivery", func(s *script) { s.finalRead(90, 9, 2, 2, 1, 1) }},
+		{"swapped", "changed offset", func(s *script) { s.finalRead(90, 9, 1, 2, 2, 1) }},
+		{"an offset falls", "reordered message", func(s *script) {
+			s.publish(30, 3, history.OK, 0)
+			s.finalRead(90, 9, 0, 3, 1, 1, 2, 2)
+		}},
+		{"refused", "refused message", func(s *script) {
+			s.publish(30, 3, history.Fail, 0)
+			s.finalRead(90, 9, 1, 1, 2, 2, 3, 3)
+		}},
+		{"never published", "phantom message", func(s *script) { s.finalRead(90, 9, 1, 1, 2, 2, 3, 7) }},
+		{"damaged", "phantom message", func(s *script) { s.finalRead(90, 9, 1, 1, 2, 2, 3, -1) }},
+		{"from the future", "phantom message", func(s *script) { s.consume(12, 0, 1, 1, 2, 2); s.finalRead(90, 9, 1, 1, 2, 2) }},
+		{"a client that returns no list", "undecided", func(s *script) {
+			s.add(Consume, 30, 31, history.OK, Fetch{}, nil)
+			s.finalRead(90, 9)
+		}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			var s script
+			s.publish(10, 1, history.OK, 1)
+			s.publish(20, 2, history.OK, 2)
+			tt.rest(&s)
+			if report, got := s.judged(t, streamWorkload); got != tt.want {
+				t.Errorf("found %q, want %q: %+v", got, tt.want, report.Checks)
+			}
+		})
+	}
+}
+
+// correctStream simulates a correct store: messages take effect at any time between their call and return, or later
+// after a timeout, and consumers lag. It returns the history without its final read, and the stream.
+func correctStream(random *rand.Rand, messages int) (s script, log []int64) {
+	var from [2]int64
+	for n := range int64(messages) {
+		now, offset := 1000+10*n, 3*n
+		outcome := []history.Outcome{history.Fail, history.Unknown, history.OK}[min(random.IntN(20), 2)]
+		op := s.publish(now-random.Int64N(50), n, outcome, offset)
+		if op.Return = (now + random.Int64N(50)) * 1e6; outcome == history.Unknown {
+			op.Call, op.Return = (now-900)*1e6, (now-800)*1e6
+		}
+		if outcome == history.OK || outcome == history.Unknown && random.IntN(2) == 0 {
+			log = append(log, offset, n)
+		}
+		if c := random.IntN(4 * len(from)); c < len(from) && from[c] < int64(len(log)) {
+			batch := log[from[c]:min(from[c]+2+2*random.Int64N(30), int64(len(log)))]
+			s.consume(now, batch[0], batch...).Client = c
+			from[c] += int64(len(batch))
+		}
+	}
+	return s, log
+}
+
+func TestGeneratedStreams(t *testing.T) {
+	for n := range uint64(200) {
+		random := rand.New(rand.NewPCG(n, 0))
+		s, log := correctStream(random, 100)
+		whole, lossy := slices.Clone(s), slices.Clone(s)
+		whole.finalRead(9000, 9000, slices.Clone(log)...)
+		report, got := whole.judged(t, streamWorkload)
+		if got != "" {
+			t.Fatalf("seed %d: a correct store has %q: %+v", n, got, report.Checks)
+		}
+		lags := slices.Collect(report.Derived)
+		if len(lags) == 0 || lags[0].Return < lags[0].Due {
+			t.Fatalf("seed %d: %d delivery latencies", n, len(lags))
+		}
+		at := 2 * random.IntN(len(log)/2)
+		victim := fmt.Sprint("v", log[at+1])
+		if i := slices.IndexFunc(s, func(o history.Op) bool { return o.Value != nil && *o.Value == victim }); s[i].Outcome != history.OK {
+			continue
+		}
+		lossy.finalRead(9000, 9000, slices.Delete(log, at, at+2)...)
+		if report, got := lossy.judged(t, streamWorkload); got != "lost message" || !strings.Contains(report.Checks[0].Why, victim+" ") {
+			t.Fatalf("seed %d: without %s: %+v", n, victim, report.Checks)
+		}
+	}
+}
+
+// BenchmarkStreamCheck checks a history in which each message is published once and delivered three times.
+func BenchmarkStreamCheck(b *testing.B) {
+	s, log := correctStream(rand.New(rand.NewPCG(1, 0)), 250_000)
+	s.finalRead(1e8, 1e8, log...)
+	benchmarkCheck(b, s, streamWorkload, 250_000+3*len(log)/2)
+}
+
+func benchmarkCheck(b *testing.B, s script, w Workload, events int) {
+	for b.Loop() {
+		if report, got := s.judged(b, w); got != "" {
+			b.Fatalf("%+v", report.Checks)
+		}
+	}
+	b.ReportMetric(float64(b.Elapsed())/float64(time.Second)/float64(b.N)*1e6/float64(events), "s/Mevents")
+}
+
+// FuzzRaw compares the payload scanner with encoding/json.
+func FuzzRaw(f *testing.F) {
+	f.Add(`{"a":{"b":[1,{"c":"}"}]},"x":"\"a\":,","b":null}`)
+	f.Add(`[[],"a","b"]`)
+	f.Add(`{"a":"`)
+	f.Fuzz(func(t *testing.T, text string) {
+		raw(text).field("b")
+		var data history.Data
+		var fields map[string]json.RawMessage
+		if data.UnmarshalJSON([]byte(text)) != nil || json.Unmarshal([]byte(data), &fields) != nil {
+			return
+		}
+		if got := raw(data).field("b"); !strings.Contains(text, `\u`) &&
+			len(slices.Collect(raw(data).items())) == 2*len(fields) && string(got) != string(fields["b"]) {
+			t.Errorf("field b of %s = %s, want %s", data, got, fields["b"])
+		}
+	})
+}
