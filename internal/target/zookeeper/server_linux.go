@@ -99,11 +99,16 @@ const (
 	adminFile  = "/run/admin.sock"
 )
 
-// logConfig has warnings only: ZooKeeper tells of each question for its state otherwise.
+// logConfig has warnings, and the snapshots and elections that the diagnosis reads. At level INFO, other classes log
+// each status request.
 const logConfig = `<configuration>
 <appender name="OUT" class="ch.qos.logback.core.ConsoleAppender">
 <encoder><pattern>%d{HH:mm:ss.SSS} [%thread] %level %logger - %msg%n</pattern></encoder>
 </appender>
+<logger name="org.apache.zookeeper.server.ZooKeeperServer" level="INFO"/>
+<logger name="org.apache.zookeeper.server.ZKDatabase" level="INFO"/>
+<logger name="org.apache.zookeeper.server.persistence.FileTxnSnapLog" level="INFO"/>
+<logger name="org.apache.zookeeper.server.quorum.Leader" level="INFO"/>
 <root level="WARN"><appender-ref ref="OUT"/></root>
 </configuration>
 `
@@ -144,6 +149,9 @@ func (t *Target) options(config map[string]string, life int) []string {
 		// Runs are short: what is compiled soon serves them better than what is compiled well.
 		"-XX:TieredStopAtLevel=1",
 		"-cp", "/run/java:" + cmp.Or(t.homes[config["home"]], t.program).classes,
+	}
+	for _, class := range []string{"ZooKeeperServer", "ZKDatabase", "persistence.FileTxnSnapLog", "quorum.Leader"} {
+		out = append(out, "-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server."+class+"=info") // as in logConfig
 	}
 	switch value(config, "gc") {
 	case "serial":
