@@ -1,0 +1,135 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"brownout/internal/campaign/whatif"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/runner"
+	"brownout/scenarios"
+)
+
+type whatifOptions struct {
+	runOptions
+	whatif.Options
+}
+
+func whatifCommand() *cobra.Command {
+	var opt whatifOptions
+	cmd := &cobra.Command{
+		Use:   "whatif SCENARIO | whatif RUN",
+		Short: "Rank disks, CPUs and links by their share of the latency, by experiment (root)",
+		Long: `Run a scenario's load, and change one resource at a time in short time slices: each node's disk and
+CPU, each class of link, and each limit. The response gives the resource's share of the latency.
+With a closed loop, it gives the share of the time that limits throughput.
+
+The scenario's longest fault, and those active with it, last for the whole experiment (see --during).
+With a stored run, compute the ranking again, for example for another --metric.
+
+Exit code: 3 if the run found a violation, 4 if no resource has a share clearly above 0, 0 otherwise.`,
+		Example: `  sudo brownout whatif scenario.yaml
+  sudo brownout whatif steady --target etcd --set network.delay=5ms
+  brownout whatif latest --metric 'p50(get)' -o json`,
+		Args: usageArgs(cobra.ExactArgs(1)),
+	}
+	f := cmd.Flags()
+	f.StringVar(&opt.Metric, "metric", "",
+		"percentile, mean or throughput (default: p50 of the most frequent write; closed loop: throughput)")
+	f.StringVar(&opt.During, "during", "", "id or kind of the fault to examine, or baseline (default: the longest fault)")
+	f.DurationVar(&opt.Length, "for", whatif.DefaultLength, "total length of the slices; there are at least 4 rounds")
+	f.DurationVar(&opt.Slice, "slice", 0, "length of a time slice (default: 400ms, more for a slow or light load)")
+	overrideFlags(cmd, &opt.runOptions)
+	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: the scenario's)")
+	f.StringVar(&opt.out, "out", "", "run directory (default: runs/ID)")
+	f.BoolVar(&opt.details, "details", false, "print the measurements that verify each change")
+	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the experiment without starting anything")
+	return withOutput(cmd, "", func(ctx context.Context, o *output, args []string) error {
+		opt.given(cmd)
+		l, err := load(args[0], opt.runOptions, 0)
+		if err == nil {
+			return opt.experiment(ctx, o, l)
+		}
+		dir, missing := run.Find(run.StoreDir, args[0])
+		if missing != nil || !run.Is(os.DirFS(dir)) {
+			return err
+		}
+		for _, name := range []string{"during", "for", "slice", "set", "target", "nodes", "seed", "out", "dry-run"} {
+			if f.Changed(name) {
+				return &usageError{fmt.Errorf("--%s needs a scenario, and %s is a stored run", name, args[0])}
+			}
+		}
+		return opt.showRanking(o, dir, false)
+	})
+}
+
+// experiment runs the experiment on a scenario and prints its ranking, also after an interrupt.
+func (opt whatifOptions) experiment(ctx context.Context, o *output, l loaded) (err error) {
+	if opt.Length <= 0 || opt.Length > time.Hour {
+		return &usageError{fmt.Errorf("--for %v: want more than 0, and at most 1h", opt.Length)}
+	}
+	if opt.Slice != 0 && (opt.Slice < 400*time.Millisecond || opt.Slice > time.Minute) {
+		return &usageError{fmt.Errorf("--slice %v: want 400ms to 1m", opt.Slice)}
+	}
+	if l.plan, err = whatif.Design(l.plan, opt.Options); err != nil {
+		return &usageError{err}
+	}
+	if opt.dryRun && o.json {
+		_, err := o.out.Write(plan.Encode(l.plan))
+		return err
+	} else if opt.dryRun {
+		return whatif.PlanText(o.out, l.plan)
+	}
+	if err := runner.NeedRoot("whatif"); err != nil {
+		return err
+	}
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // a closed pipe must not kill the run
+	w := l.plan.WhatIf
+	fmt.Fprintln(o.talk, "whatif:", whatif.Outline(w))
+	dir, id := runDir(l.plan, opt.runOptions, false, 1)
+	live := newProgress(o, "")
+	outcome := runner.Run(ctx, runner.Options{
+		Plan: l.plan, Source: l.source, Dir: dir, ID: id, Store: run.StoreDir, Watch: true, NoStacks: true,
+		Locate: scenarios.Locate, Status: live.load, Ended: func() { live.hold(); live.release() },
+		Warn:  func(err error) { fmt.Fprintln(o.talk, "brownout:", quoteLog(err.Error())) },
+		Event: func(e run.Event) { live.event(whatif.Progress(w, e)) },
+	})
+	if outcome.Result.Schema == "" {
+		return outcome.Err
+	}
+	shown := opt.showRanking(o, dir, true)
+	if outcome.Err == nil && outcome.Code == exitUnsupported {
+		return &silent{outcome.Code}
+	}
+	return cmp.Or(outcome.Err, shown)
+}
+
+// showRanking prints the ranking of the run in dir, and returns its exit code as an error.
+func (opt whatifOptions) showRanking(o *output, dir string, store bool) error {
+	r, err := whatif.Analyze(os.DirFS(dir), opt.Metric)
+	if err != nil {
+		return &usageError{fmt.Errorf("%s: %w", dir, err)}
+	}
+	if store {
+		err = run.WriteDocument(filepath.Join(dir, run.WhatIfFile), r)
+	}
+	if r.Dir = dir; o.json {
+		err = errors.Join(err, o.print(r))
+	} else {
+		err = errors.Join(err, r.Text(o.out, opt.details))
+	}
+	if err == nil && r.ExitCode != 0 {
+		return &silent{r.ExitCode}
+	}
+	return err
+}

@@ -1,0 +1,21 @@
+package disk
+
+import (
+	"context"
+	"time"
+
+	"brownout/faults/internal/fault"
+	"brownout/internal/faultfs"
+)
+
+// Lift removes the latency and the limits of these nodes' volumes until the result is healed.
+func (b *Bench) Lift(ctx context.Context, nodes []string) (fault.Injection, error) {
+	return b.disks.Inject(ctx, nodes, nil, func(fault.Dose) (faultfs.Rules, error) {
+		return faultfs.Rules{NoVolume: true}, nil
+	})
+}
+
+// Delay adds latency to each fsync of these nodes until the result is healed.
+func (b *Bench) Delay(ctx context.Context, nodes []string, add time.Duration) (fault.Injection, error) {
+	return (&slowDisk{b, "disk.delay"}).Inject(ctx, fault.Site{Nodes: nodes}, fault.Dose{"add_ns": int64(add)})
+}

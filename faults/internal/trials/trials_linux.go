@@ -1,0 +1,212 @@
+package trials
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/cpu"
+	"brownout/faults/internal/disk"
+	"brownout/faults/internal/fault"
+	"brownout/faults/internal/nemesis"
+	"brownout/faults/internal/net"
+	"brownout/internal/faultfs"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/sys/bpf"
+)
+
+// The delays are added to a relieved resource, whose cost is that of the host.
+const (
+	linkDelay = 250 * time.Microsecond // well above the latency of the link emulator itself
+	diskLeast = 500 * time.Microsecond // a slower disk gets half of its fsync latency
+)
+
+// A player runs the slices of one experiment.
+type player struct {
+	b       *fault.Bench
+	held    []*nemesis.Held
+	slow    *bpf.Slowdown
+	slowErr error // why there is no slowdown
+
+	undo []func(context.Context) error // of the current trial, in the order of the changes
+	data run.SliceData
+	gone []string // where faults are suspended
+}
+
+// Play runs all slices and undoes every change, even if ctx ends. A change that fails is recorded in its slice's event.
+// A change that cannot be undone ends the experiment with an error.
+func Play(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
+	b, emit := nemesis.Parts(n)
+	p, line := &player{b: b}, n.Line()
+	_ = b.Cluster.Switch().Prepare(ctx) // saves time in the first slice, which reports the same error
+	// The timers run in the baseline slices too, so that their overhead cancels out.
+	if p.slow, p.slowErr = bpf.NewSlowdown(cpus(b.Cluster), plan.CPUSlowdown); p.slowErr == nil {
+		defer p.slow.Close()
+	}
+	defer func() {
+		err = errors.Join(err, p.restore(ctx))
+		for _, h := range p.held {
+			err = errors.Join(err, h.Release(ctx))
+		}
+	}()
+	all := w.Slices()
+	for i, s := range append(all, plan.TimeSlice{Treatment: plan.Unchanged}) {
+		if !line.Wait(ctx, func() time.Duration { return line.At(w.Start + time.Duration(i)*w.Slice) }) {
+			return nil
+		}
+		if i == 0 {
+			p.held = nemesis.Hold(ctx, n)
+		}
+		began := line.Now()
+		var failed error
+		switch r := w.Resources[s.Resource]; s.Treatment {
+		case plan.Unchanged:
+			if err := p.restore(ctx); err != nil {
+				return err
+			}
+		case plan.Relieved:
+			failed = p.relieve(ctx, r)
+		case plan.Delayed:
+			failed = p.delay(ctx, r)
+		}
+		p.data.Index, p.data.Began = i, int64(began)
+		e := run.Event{T: int64(line.Now()), Type: run.SliceStarted, Nodes: p.gone, Data: run.Pack(p.data)}
+		if failed != nil {
+			e.Text = failed.Error()
+		}
+		emit(e)
+	}
+	return nil
+}
+
+// relieve suspends the faults of a resource, and lifts the limits and delays that the scenario gives it.
+func (p *player) relieve(ctx context.Context, r plan.Subject) error {
+	at := site(r)
+	var removed time.Duration
+	defer func() { p.data.Removed = int64(removed) / int64(max(len(at.Names()), 1)) }()
+	for _, h := range p.held {
+		if !slices.Contains(r.Faults, h.ID) {
+			continue
+		}
+		gone, err := h.Suspend(ctx, at)
+		if names := gone.Names(); len(names) > 0 {
+			p.undo, p.gone = append(p.undo, h.Resume), append(p.gone, names...)
+			p.data.Relieved = append(p.data.Relieved, h.ID)
+			removed += time.Duration(len(names)) * requestedDelay(h.Fault)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	var inj fault.Injection
+	var err error
+	var delay time.Duration
+	switch r.Lift {
+	case "":
+		return nil
+	case plan.DeviceCPU:
+		inj, err = cpu.At(p.b).Lift(ctx, at.Nodes)
+	case plan.DeviceNetwork:
+		inj, delay, err = net.At(p.b).Lift(ctx, at.Links)
+	case plan.DeviceDisk:
+		inj, err = disk.At(p.b).Lift(ctx, at.Nodes)
+		for _, n := range p.nodes(r) {
+			delay += n.Resources().Latency
+		}
+	}
+	if err != nil {
+		return err
+	}
+	p.undo, p.data.Relieved = append(p.undo, inj.Heal), append(p.data.Relieved, string(r.Lift))
+	removed += delay
+	return nil
+}
+
+// requestedDelay returns what a fault adds to each fsync or packet.
+func requestedDelay(f plan.Fault) time.Duration {
+	op := faultfs.Op(f.Params.String("op"))
+	if f.Kind == "net.delay" || f.Kind == "disk.delay" && (op == faultfs.Fsync || op == faultfs.All) {
+		return f.Params.Duration("add")
+	}
+	return 0
+}
+
+// delay slows a resource down.
+func (p *player) delay(ctx context.Context, r plan.Subject) (err error) {
+	var inj fault.Injection
+	var add time.Duration
+	switch r.Delay {
+	case plan.DeviceCPU:
+		if err = p.slowErr; err == nil {
+			inj, err = cpu.At(p.b).Slow(ctx, p.slow, r.Nodes)
+		}
+	case plan.DeviceNetwork:
+		add = linkDelay
+		inj, err = net.At(p.b).Delay(ctx, site(r).Links, add)
+	case plan.DeviceDisk:
+		if add, err = diskDelay(ctx, p.nodes(r)); err == nil {
+			inj, err = disk.At(p.b).Delay(ctx, r.Nodes, add)
+		}
+	}
+	if err == nil {
+		p.undo, p.data.Added = append(p.undo, inj.Heal), int64(add)
+	}
+	return err
+}
+
+// diskDelay returns a delay in proportion to the fsync latency of the device below the nodes.
+func diskDelay(ctx context.Context, nodes []*cluster.Node) (time.Duration, error) {
+	add := diskLeast
+	for _, n := range nodes {
+		if !n.Slowable() {
+			return 0, errors.New("the delay needs slowfs; set target.disk to " + plan.DiskSlowFS)
+		}
+		st, err := n.DiskCounts(ctx)
+		if err != nil {
+			return 0, err
+		}
+		if syncs := st.Ops[faultfs.Fsync]; syncs.N > 0 {
+			add = max(add, syncs.Backing/time.Duration(2*syncs.N))
+		}
+	}
+	return add, nil
+}
+
+// restore undoes the changes of the current trial.
+func (p *player) restore(ctx context.Context) (err error) {
+	for _, undo := range slices.Backward(p.undo) {
+		err = errors.Join(err, undo(context.WithoutCancel(ctx)))
+	}
+	p.undo, p.gone, p.data = nil, nil, run.SliceData{}
+	if err != nil {
+		return fmt.Errorf("restore the baseline: %w", err)
+	}
+	return nil
+}
+
+func (p *player) nodes(r plan.Subject) []*cluster.Node {
+	return slices.DeleteFunc(slices.Clone(p.b.Cluster.Boxes()), func(n *cluster.Node) bool {
+		return !slices.Contains(r.Nodes, n.Name())
+	})
+}
+
+func site(r plan.Subject) fault.Site {
+	at := fault.Site{Nodes: r.Nodes}
+	for _, l := range r.Links {
+		at.Links = append(at.Links, fault.Link{From: l[0], To: l[1]})
+	}
+	return at
+}
+
+// cpus returns the CPUs on which any node runs.
+func cpus(c *cluster.Cluster) (all []int) {
+	for _, n := range c.Boxes() {
+		all = append(all, n.CPUs()...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}

@@ -1,0 +1,17 @@
+package faults
+
+import (
+	"context"
+
+	"brownout/faults/internal/trials"
+	"brownout/internal/plan"
+)
+
+// PlayWhatIf runs the time slices of a plan's whatif experiment, if it has one, beside [Nemesis.Play]. It returns when
+// every change is undone.
+func PlayWhatIf(ctx context.Context, n *Nemesis, w *plan.WhatIf) error {
+	if w == nil {
+		return nil
+	}
+	return trials.Play(ctx, n, w)
+}

@@ -1,0 +1,82 @@
+package whatif
+
+import (
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/stats"
+)
+
+// cost returns what a resource cost in some slices, in nanoseconds, as the telemetry measured it: the latency of an
+// fsync, the one-way latency of a link, or the CPU time or the throttled time for each request. ok is false if there
+// was nothing to measure.
+func (r *record) cost(of plan.Subject, in []*slice) (ns float64, ok bool) {
+	var each []float64
+	add := func(v float64, ok bool) {
+		if ok {
+			each = append(each, v)
+		}
+	}
+	for _, l := range of.Links {
+		add(r.linkLatency(l[0], l[1], in))
+	}
+	for _, node := range of.Nodes {
+		switch of.Culprit {
+		case run.CulpritDisk:
+			add(r.fsyncLatency(node, in))
+		case run.CulpritCPU:
+			add(r.perRequest(node, run.CgroupCPU, in))
+		case run.CulpritThrottling:
+			add(r.perRequest(node, run.CgroupThrottledTime, in))
+		}
+	}
+	mean := stats.NewMean(each)
+	if of.Delay == plan.DeviceDisk || of.Delay == plan.DeviceNetwork {
+		return mean.Mean, mean.N > 0
+	}
+	return mean.Mean * float64(mean.N), mean.N > 0
+}
+
+func (r *record) linkLatency(from, to string, in []*slice) (float64, bool) {
+	var all []float64
+	for _, s := range in {
+		for _, p := range r.samples(seriesKey{from, run.LinkSource, run.MetricName(run.LinkTime, to)}, s) {
+			// A sample has the probe of the previous tick, which may be from the previous slice.
+			if p.t-int64(p.v) >= s.from+int64(settle)/2 {
+				all = append(all, p.v)
+			}
+		}
+	}
+	return stats.Median(all), len(all) > 0
+}
+
+// fsyncLatency is the median over the slices of the mean in each.
+func (r *record) fsyncLatency(node string, in []*slice) (float64, bool) {
+	var all []float64
+	for _, s := range in {
+		n, _, _ := r.increase(seriesKey{node, run.DeviceSource, run.DeviceSyncs}, s)
+		took, _, _ := r.increase(seriesKey{node, run.DeviceSource, run.DeviceSync}, s)
+		if n > 0 {
+			all = append(all, took/n)
+		}
+	}
+	return stats.Median(all), len(all) > 0
+}
+
+func (r *record) perRequest(node, counter string, in []*slice) (float64, bool) {
+	sum, requests := 0.0, 0
+	for _, s := range in {
+		used, from, to := r.increase(seriesKey{node, run.CgroupSource, counter}, s)
+		sum, requests = sum+used, requests+s.completed(from, to, false)
+	}
+	return sum / float64(max(requests, 1)), requests > 0
+}
+
+// increase returns that of a counter from its first sample in a slice to its last, and their times.
+func (r *record) increase(key seriesKey, s *slice) (by float64, from, to int64) {
+	all := r.samples(key, s)
+	if len(all) == 0 {
+		return 0, 0, 0
+	}
+	first, last := all[0], all[len(all)-1]
+	return max(last.v-first.v, 0), first.t, last.t
+}

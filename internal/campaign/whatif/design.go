@@ -1,0 +1,198 @@
+// Package whatif ranks the resources of a store by their share of its latency, or of the time that limits its
+// throughput. [Design] turns a scenario's plan into an experiment, and [Analyze] reads the run directory afterwards.
+//
+// A trial changes one resource between two baseline slices. It first removes the cost that brownout emulates, if there
+// is any, and then adds a small delay. The first step is measured directly. The second gives a sensitivity, which is
+// multiplied by the cost that remains. Extrapolating from an added delay alone would be wrong for limits and quorums.
+package whatif
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/seed"
+	"brownout/internal/workload"
+)
+
+// Options are the settings of an experiment. A zero field has its default.
+type Options struct {
+	Metric string
+	During string        // id or kind of the fault whose time is examined, or "baseline"
+	Slice  time.Duration // default: from the scenario's rate and delays
+	Length time.Duration // of all slices together; default [DefaultLength]
+}
+
+// DefaultLength is the default of [Options.Length].
+const DefaultLength = 45 * time.Second
+
+const (
+	leastRounds = 4
+	leastSlice  = 400 * time.Millisecond
+	mostLength  = 64 * time.Second // bounds the default slice
+	leastWarmup = 2 * time.Second
+	calm        = time.Second             // before held faults: their probes need a baseline
+	leadIn      = 3200 * time.Millisecond // two measurements of their probes
+	leadOut     = 200 * time.Millisecond  // from the last slice to the end of the load
+)
+
+// Design returns the plan of the experiment on a scenario's plan. It is a pure function.
+func Design(of *plan.Plan, opt Options) (*plan.Plan, error) {
+	p, w := *of, &plan.WhatIf{}
+	p.WhatIf = w
+	m, err := metricFor(opt.Metric, p.Load)
+	if err != nil {
+		return nil, err
+	}
+	if p.Faults, err = heldFaults(of.Faults, opt.During); err != nil {
+		return nil, err
+	}
+	w.Metric, w.Notes = m.String(), differences(of, p.Faults)
+	p.Actions, p.Fixes, p.Repeat, p.Checks, p.Expect = nil, nil, nil, nil, []plan.Expectation{}
+	if p.Load.Thin != nil || p.Load.Entries != nil {
+		p.Load.Thin, p.Load.Entries = nil, nil
+		p.Ops = workload.Describe(p.Load, p.Seed)
+	}
+	if t := p.Load.Tool; t != nil && printsSummaries(t.Output) {
+		p.Load.Tool = &plan.Tool{Command: t.Command, Env: t.Env, Output: plan.Output{Format: plan.OutputIgnored}}
+		w.Notes = append(w.Notes, "the load tool prints only summaries, so its requests are timed on the clients' link")
+	}
+	if !p.HurtsDisks() {
+		p.Target.Disk = cmp.Or(p.Target.Disk, plan.DiskSlowFS)
+	}
+	w.Resources = subjects(&p)
+	perRound := 0
+	for _, r := range w.Resources {
+		perRound += len(r.Treatments())
+	}
+	longest := max(leastSlice, mostLength/time.Duration(leastRounds*perRound))
+	w.Slice = cmp.Or(opt.Slice, min(sliceFor(&p, m), longest).Truncate(100*time.Millisecond))
+	round := time.Duration(perRound) * w.Slice
+	w.Rounds = max(leastRounds, int((cmp.Or(opt.Length, DefaultLength)+round/2)/round))
+	rng := seed.Stream(p.Seed, "whatif")
+	for range w.Rounds {
+		w.Order = append(w.Order, rng.Perm(len(w.Resources))...)
+	}
+	schedule(&p)
+	return &p, nil
+}
+
+// schedule sets the phases, and makes the faults last until the last slice has ended.
+func schedule(p *plan.Plan) {
+	w, warmup := p.WhatIf, leastWarmup
+	if len(p.Phases) > 0 && p.Phases[0].Name == "warmup" {
+		warmup = max(warmup, p.Phases[0].End)
+	}
+	if w.Start = warmup; len(p.Faults) > 0 {
+		w.Start += calm + leadIn
+	}
+	end := w.Start + time.Duration(len(w.Slices()))*w.Slice + leadOut
+	p.Phases = []plan.Phase{{Name: "warmup", End: warmup}, {Name: "baseline", Start: warmup, End: end}}
+	if len(p.Faults) > 0 {
+		p.Phases[1].End = warmup + calm
+		p.Phases = append(p.Phases, plan.Phase{Name: "fault", Start: warmup + calm, End: end})
+	}
+	for i := range p.Faults {
+		f := &p.Faults[i]
+		f.Start, f.End, f.Follow = warmup+calm, end, ""
+	}
+}
+
+// sliceFor returns a slice that is long enough for the latency that the plan implies, and for the metric.
+func sliceFor(p *plan.Plan, m metric) time.Duration {
+	link, disk := p.Network.Delay, time.Duration(0)
+	if t := p.Network.Topology; t != nil {
+		for _, d := range t.Delays {
+			link = max(link, d.Delay)
+		}
+	}
+	for _, r := range p.Target.Resources {
+		disk = max(disk, r.Latency)
+	}
+	for _, f := range p.Faults {
+		if strings.HasPrefix(f.Kind, "net.") {
+			link += f.Params.Duration("add")
+		} else {
+			disk += f.Params.Duration("add")
+		}
+	}
+	slice := 4 * (4*link + 3*disk) // a write takes two round trips and up to three fsyncs
+	if rate := p.Load.Rate * m.shareOf(p.Load); rate > 0 {
+		slice = max(slice, time.Duration(3*float64(m.needs())/rate*float64(time.Second)))
+	}
+	return max(leastSlice, settle+slice)
+}
+
+// steady reports whether a fault causes a state that can be held.
+func steady(f plan.Fault) bool {
+	kind, _ := plan.KindNamed(f.Kind)
+	pauses := f.Params.Duration("every") > 0 && f.Params.Duration("length") > 0
+	return (!kind.Instant || pauses) && f.Profile == nil && f.When == nil
+}
+
+// heldFaults returns the steady faults that are active in the middle of the one that during names, or of the longest.
+func heldFaults(all []plan.Fault, during string) ([]plan.Fault, error) {
+	held := []plan.Fault{}
+	if during == "baseline" {
+		return held, nil
+	}
+	var at *plan.Fault
+	choices := []string{"baseline"}
+	for _, f := range all {
+		if !steady(f) {
+			continue
+		}
+		choices = append(choices, f.ID)
+		if (during == "" || during == f.ID || during == f.Kind) && (at == nil || f.End-f.Start > at.End-at.Start) {
+			at = &f
+		}
+	}
+	if at == nil && during != "" {
+		return nil, fmt.Errorf("--during %q: the scenario has no such fault of constant intensity; choose from %s",
+			during, strings.Join(choices, ", "))
+	}
+	for _, f := range all {
+		if at != nil && steady(f) && 2*f.Start <= at.Start+at.End && at.Start+at.End < 2*f.End {
+			held = append(held, f)
+		}
+	}
+	return held, nil
+}
+
+// differences describes what the experiment does with the scenario's timeline.
+func differences(p *plan.Plan, held []plan.Fault) (notes []string) {
+	var kept, left []string
+	for _, f := range p.Faults {
+		name := f.ID + " " + f.Kind
+		if slices.ContainsFunc(held, func(h plan.Fault) bool { return h.ID == f.ID }) {
+			kept = append(kept, name)
+		} else {
+			left = append(left, name)
+		}
+	}
+	for _, part := range []struct {
+		name string
+		n    int
+	}{{"load entries", len(p.Load.Entries)}, {"actions", len(p.Actions)}, {"fixes", len(p.Fixes)}} {
+		if part.n > 0 {
+			left = append(left, "the "+part.name)
+		}
+	}
+	if kept != nil {
+		notes = append(notes, "active for the whole experiment: "+strings.Join(slices.Compact(kept), ", "))
+	}
+	if left != nil {
+		notes = append(notes, "left out of the experiment: "+strings.Join(slices.Compact(left), ", "))
+	}
+	return notes
+}
+
+// printsSummaries reports whether a load tool's lines cover intervals, which are longer than a slice.
+func printsSummaries(o plan.Output) bool {
+	return slices.ContainsFunc([]string{"rate", "count"}, func(name string) bool {
+		return o.Keys[name] != "" || strings.Contains(o.Regex, "<"+name+">")
+	})
+}

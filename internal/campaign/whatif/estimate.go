@@ -1,0 +1,229 @@
+package whatif
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+	"brownout/internal/stats"
+)
+
+const (
+	confidence  = 0.95
+	leastTrials = 3
+	noiseMost   = 0.5 // an interval from 0 to this share is no answer
+)
+
+// trials are the usable trials of one resource. Element i of each list belongs to trial i; a list is empty if the
+// resource has no such slice.
+type trials struct {
+	before, relieved, delayed, after []*slice
+}
+
+// trialsOf returns the trials of a resource that lie between two times and have a value in each slice. The error is
+// set if they are too few.
+func (r *record) trialsOf(resource int, m metric, from, to int64) (t trials, err error) {
+	n := len(r.plan.WhatIf.Resources[resource].Treatments())
+	why := "the experiment ended early"
+	for i := 0; i+n < len(r.slices); i++ {
+		all := r.slices[i : i+n+1]
+		if all[0].Treatment != plan.Unchanged || all[0].Resource != resource {
+			continue
+		}
+		failed := slices.IndexFunc(all, func(s slice) bool { return s.failure != "" })
+		switch {
+		case failed >= 0:
+			why = all[failed].failure
+		case all[0].from < from || all[n].to > to:
+			why = "the leader changed"
+		case slices.ContainsFunc(all, func(s slice) bool { _, ok := s.value(m); return !ok }):
+			why = fmt.Sprintf("slices of %v had fewer than %d operations from start to end; use a longer --slice",
+				r.plan.WhatIf.Slice, m.needs())
+		default:
+			t.before, t.after = append(t.before, &all[0]), append(t.after, &all[n])
+			for k := range all {
+				switch s := &all[k]; s.Treatment {
+				case plan.Relieved:
+					t.relieved = append(t.relieved, s)
+				case plan.Delayed:
+					t.delayed = append(t.delayed, s)
+				}
+			}
+		}
+	}
+	if len(t.before) < leastTrials {
+		return t, fmt.Errorf("only %d usable trials: %s", len(t.before), why)
+	}
+	return t, nil
+}
+
+func (t trials) baselines() []*slice { return slices.Concat(t.before, t.after) }
+
+// changed returns what the relieved slices removed. It is empty if the resource's faults are on other nodes.
+func (t trials) changed() []string {
+	if len(t.relieved) == 0 {
+		return nil
+	}
+	return t.relieved[0].Relieved
+}
+
+// estimate fills in the share of a resource, or returns why it is unknown.
+func (r *record) estimate(out *Resource, of plan.Subject, t trials, m metric) error {
+	out.Trials = len(t.before)
+	if cost, ok := r.cost(of, t.baselines()); ok {
+		out.Cost = new(int64(cost))
+	}
+	credited := len(t.changed()) > 0 && !of.Aside
+	if credited {
+		if err := r.verifyRelief(out, of, t); err != nil {
+			return err
+		}
+	}
+	var scale float64
+	var undelayed error
+	if of.Delay != "" {
+		scale, undelayed = r.verifyDelay(out, of, t)
+	}
+	var shares, gains []float64
+	for i := range t.before {
+		value := func(in []*slice) float64 { v, _ := in[i].value(m); return v }
+		base := (value(t.before) + value(t.after)) / 2
+		reference, gain, response := base, 0.0, 0.0
+		if len(t.changed()) > 0 {
+			reference = value(t.relieved)
+		}
+		if credited {
+			gain = 1 - reference/base
+		}
+		if of.Delay != "" {
+			response = (value(t.delayed) - reference) / base
+		}
+		shares, gains = append(shares, gain+scale*response), append(gains, gain)
+	}
+	share, half := trimmedMean(shares)
+	if undelayed != nil {
+		if share-half <= 0 || !credited {
+			return undelayed
+		}
+		out.Evidence = append(out.Evidence, "the share covers only the removed cost: "+undelayed.Error())
+	}
+	if share-half <= 0 && share+half >= noiseMost {
+		return fmt.Errorf("too noisy: the share is between 0 and %.0f %%; use a longer --for", 100*min(share+half, 1))
+	}
+	unit := func(v float64) float64 { return math.Round(1000*min(max(v, 0), 1)) / 1000 }
+	out.rank, out.Share, out.Interval = share, new(unit(share)), &Interval{unit(share - half), unit(share + half)}
+	if gain, _ := trimmedMean(gains); credited {
+		out.Removed = new(unit(gain))
+	}
+	return nil
+}
+
+// verifyRelief checks that the emulated cost was there in the baseline, and gone in the relieved slices.
+func (r *record) verifyRelief(out *Resource, of plan.Subject, t trials) error {
+	for _, id := range t.changed() {
+		if e := r.faults[id]; slices.Contains(of.Faults, id) && e.Bit != run.BitYes {
+			return fmt.Errorf("%s was not verified: %s", id, e.Text)
+		}
+	}
+	for _, e := range r.limits {
+		device, _, _ := strings.Cut(e.Kind, ".")
+		if device == string(of.Lift) && e.Bit != run.BitYes && overlap(e.Nodes, places(of)) {
+			return fmt.Errorf("the scenario's %s was not verified: %s", e.Kind, e.Text)
+		}
+	}
+	what := "without " + removed(of, t)
+	before, ok := r.cost(of, t.baselines())
+	after, measured := r.cost(of, t.relieved)
+	least := float64(t.relieved[0].Removed) / 2
+	if of.Culprit == run.CulpritThrottling {
+		least = before / 2
+	}
+	if ok && measured {
+		what += fmt.Sprintf(": %s %s → %s", costName(of), nanos(before), nanos(after))
+	}
+	if least > 0 && (!ok || !measured || before-after < least) {
+		return errors.New("the removal was not verified; " + what)
+	}
+	out.Evidence = append(out.Evidence, what)
+	return nil
+}
+
+// verifyDelay checks that the added delay raised the resource's cost. It returns the cost without the delay as a
+// multiple of the delay.
+func (r *record) verifyDelay(out *Resource, of plan.Subject, t trials) (scale float64, err error) {
+	without := t.baselines()
+	if len(t.changed()) > 0 {
+		without = t.relieved
+	}
+	before, ok := r.cost(of, without)
+	after, measured := r.cost(of, t.delayed)
+	if !ok || !measured {
+		if of.Delay == plan.DeviceDisk {
+			return 0, errors.New("the delay was not verified: no fsync happened in its slices")
+		}
+		return 0, fmt.Errorf("the delay was not verified: no samples of the %s", costName(of))
+	}
+	var added []float64
+	for _, s := range t.delayed {
+		added = append(added, float64(s.Added))
+	}
+	requested, least := "+"+nanos(stats.Median(added)), stats.Median(added)/2
+	scale = before / (after - before)
+	if of.Delay == plan.DeviceCPU { // a slower node makes larger batches, which is part of the response
+		requested, least = fmt.Sprintf("+%.0f %%", 100*plan.CPUSlowdown), before*plan.CPUSlowdown/4
+		scale = 1 / plan.CPUSlowdown
+	}
+	what := fmt.Sprintf("%s %s → %s (requested %s)", costName(of), nanos(before), nanos(after), requested)
+	if after-before <= least {
+		return 0, errors.New("the delay was not verified: " + what)
+	}
+	out.Evidence = append(out.Evidence, "with the delay: "+what)
+	return scale, nil
+}
+
+// trimmedMean returns the mean without the lowest and the highest fifth, which a stall of the host may have caused, and
+// the half-width of its confidence interval (Tukey and McLaughlin).
+func trimmedMean(values []float64) (mean, half float64) {
+	sorted := slices.Sorted(slices.Values(values))
+	n, cut := len(sorted), len(sorted)/5
+	kept := sorted[cut : n-cut]
+	mean = stats.NewMean(kept).Mean
+	for i := range cut {
+		sorted[i], sorted[n-1-i] = kept[0], kept[len(kept)-1]
+	}
+	h := float64(len(kept))
+	se := stats.NewMean(sorted).SD * math.Sqrt(float64(n-1)/(h*(h-1)))
+	return mean, stats.StudentT(len(kept)-1, 1-(1-confidence)/2) * se
+}
+
+func costName(of plan.Subject) string {
+	switch {
+	case of.Links != nil:
+		return "one-way latency"
+	case of.Culprit == run.CulpritDisk:
+		return "fsync latency"
+	case of.Culprit == run.CulpritThrottling:
+		return "throttled time per request"
+	}
+	return "CPU time per request"
+}
+
+// places returns the nodes and links of a resource, as events name them.
+func places(of plan.Subject) []string {
+	all := slices.Clone(of.Nodes)
+	for _, l := range of.Links {
+		all = append(all, l[0]+">"+l[1])
+	}
+	return all
+}
+
+func overlap(a, b []string) bool {
+	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
+}
+
+func nanos(v float64) string { return quantity.Time(int64(v)) }

@@ -1,0 +1,255 @@
+package whatif
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/stats"
+)
+
+// Schema is the version of [run.WhatIfFile].
+const Schema = "brownout.whatif/1"
+
+// A Ranking is the result of an experiment.
+type Ranking struct {
+	Schema   string  `json:"schema"`
+	Scenario string  `json:"scenario"`
+	Seed     uint64  `json:"seed"`
+	Metric   string  `json:"metric"`
+	Baseline float64 `json:"baseline"` // the metric in the baseline slices: ns, or operations per second
+	Leader   string  `json:"leader,omitempty"`
+
+	Resources []Resource `json:"resources"`        // the largest share first, unknown shares last
+	Groups    []Resource `json:"groups,omitempty"` // sets of resources that add nothing to their largest member
+
+	LeaderChanges int      `json:"leader_changes"`
+	Notes         []string `json:"notes,omitempty"`
+	Violation     string   `json:"violation,omitempty"` // of consistency or durability, during the experiment
+	ExitCode      int      `json:"exit_code"`
+	Dir           string   `json:"dir,omitempty"`
+}
+
+// A Resource is one line of a [Ranking].
+type Resource struct {
+	Culprit  string    `json:"culprit"`
+	Node     string    `json:"node"`
+	Role     string    `json:"role,omitempty"`
+	Name     string    `json:"name"`
+	Share    *float64  `json:"share"`                   // of the metric, from 0 to 1; nil if it is unknown
+	Interval *Interval `json:"interval"`                // 95 % confidence
+	Removed  *float64  `json:"removed_share,omitempty"` // the part of Share that was measured by removing a cost
+	Cost     *int64    `json:"cost_ns,omitempty"`       // in the baseline
+	Trials   int       `json:"trials"`
+	Why      string    `json:"why,omitempty"` // the share is unknown
+	Evidence []string  `json:"evidence,omitempty"`
+	Forecast string    `json:"forecast,omitempty"`
+	Remedy   string    `json:"remedy,omitempty"`
+	Command  string    `json:"command,omitempty"`
+
+	subject plan.Subject
+	rank    float64 // Share before it was limited to 0..1
+	limit   bool    // a removed limit or fault, not a delay, is most of the share
+}
+
+// An Interval is a confidence interval.
+type Interval struct {
+	Low  float64 `json:"low"`
+	High float64 `json:"high"`
+}
+
+// groupGain is by how much a group's share must exceed that of its largest member to be ranked.
+const groupGain = 0.1
+
+// Analyze ranks the resources of the experiment in a run directory. metricText may be empty for the plan's metric.
+func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
+	r := &record{}
+	if err := run.ReadJSON(fsys, run.PlanFile, &r.plan); err != nil {
+		return nil, err
+	}
+	w := r.plan.WhatIf
+	if w == nil {
+		return nil, errors.New("the run has no whatif experiment; start one with brownout whatif SCENARIO")
+	}
+	if slices.ContainsFunc(w.Order, func(i int) bool { return i < 0 || i >= len(w.Resources) }) {
+		return nil, fmt.Errorf("%s: whatif.order names a resource that does not exist", run.PlanFile)
+	}
+	m, err := metricFor(cmp.Or(metricText, w.Metric), r.plan.Load)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.readEvents(fsys); err != nil {
+		return nil, err
+	}
+	if len(r.slices) > 0 {
+		if err := cmp.Or(r.readOps(fsys, m), r.readTelemetry(fsys)); err != nil {
+			return nil, err
+		}
+	}
+	out := r.rank(m)
+	res, _ := run.ReadResult(fsys) // a run that was killed has none
+	switch {
+	case res.Verdict == run.Violation:
+		out.Violation, out.ExitCode = strings.TrimSpace(res.Why), res.Verdict.ExitCode()
+	case len(r.slices) < len(w.Slices()):
+		out.Notes = append(out.Notes, strings.TrimSuffix(fmt.Sprintf("the run ended after %d of %d slices: %s",
+			len(r.slices), len(w.Slices()), strings.TrimSpace(res.Why)), ": "))
+	}
+	return out, nil
+}
+
+func (r *record) rank(m metric) *Ranking {
+	w := r.plan.WhatIf
+	out := &Ranking{
+		Schema: Schema, Scenario: r.plan.Scenario, Seed: r.plan.Seed, Notes: slices.Clone(w.Notes),
+		Resources: []Resource{},
+	}
+	if m.Name != throughput && !m.Service && r.backlogged() {
+		m.Service = true
+		out.Notes = append(out.Notes, "the store does not keep up with the load, so latency counts from the send "+
+			"time: the wait for a free client would carry over from slice to slice")
+	}
+	from, to, changes := r.stableLeader()
+	out.Metric, out.Leader, out.LeaderChanges = m.String(), r.leaderAt(from), changes
+	out.Baseline = r.baseline(m, from, to)
+	if changes > 0 {
+		out.Notes = append(out.Notes, fmt.Sprintf("leader changes: %d; only the longest term counts, from %s to %s",
+			changes, nanos(float64(from)), nanos(float64(to))))
+	}
+	var all []Resource
+	for i, of := range w.Resources {
+		one := Resource{Culprit: of.Culprit, Node: of.Node, Name: of.Name, subject: of}
+		t, err := r.trialsOf(i, m, from, to)
+		if err == nil && of.Culprit == run.CulpritThrottling && len(t.changed()) == 0 {
+			continue // the quota is on other nodes
+		}
+		if err == nil {
+			err = r.estimate(&one, of, t, m)
+			one.describe(t, m)
+		}
+		if err != nil {
+			one.Why = err.Error()
+		}
+		one.Role = r.roleOf(one.Node, out.Leader)
+		all = append(all, one)
+	}
+	slices.SortStableFunc(all, func(a, b Resource) int {
+		return cmp.Or(cmp.Compare(known(b), known(a)), cmp.Compare(b.rank, a.rank))
+	})
+	for _, one := range all {
+		if slices.ContainsFunc(all, one.explainedBy) {
+			out.Groups = append(out.Groups, one)
+		} else {
+			out.Resources = append(out.Resources, one)
+		}
+	}
+	if len(out.Resources) == 0 || !out.Resources[0].significant() {
+		out.ExitCode = run.Inconclusive.ExitCode()
+	}
+	return out
+}
+
+// baseline returns the median of the metric over the baseline slices between two times.
+func (r *record) baseline(m metric, from, to int64) float64 {
+	var all []float64
+	for _, s := range r.slices {
+		if v, ok := s.value(m); ok && s.Treatment == plan.Unchanged && s.from >= from && s.to <= to {
+			all = append(all, v)
+		}
+	}
+	if v := stats.Median(all); m.Name != throughput || v == 0 {
+		return v
+	}
+	return 1e9 / stats.Median(all)
+}
+
+func (r *record) roleOf(node, leader string) string {
+	replicas := slices.IndexFunc(r.plan.WhatIf.Resources, func(s plan.Subject) bool {
+		return s.Node == plan.AllNodes && slices.Contains(s.Nodes, node)
+	})
+	switch {
+	case leader != "" && node == leader:
+		return "leader"
+	case leader != "" && replicas >= 0:
+		return "follower"
+	}
+	return ""
+}
+
+func known(r Resource) int {
+	if r.Share == nil {
+		return 0
+	}
+	return 1
+}
+
+func (r Resource) significant() bool { return r.Share != nil && r.Interval.Low > 0 }
+
+// explainedBy reports whether r is a group, and one of its members has about the same share.
+func (r Resource) explainedBy(member Resource) bool {
+	mine, theirs := places(r.subject), places(member.subject)
+	if r.Culprit != member.Culprit || len(theirs) == 0 || len(theirs) >= len(mine) || !member.significant() ||
+		slices.ContainsFunc(theirs, func(s string) bool { return !slices.Contains(mine, s) }) {
+		return false
+	}
+	return r.Share != nil && (*r.Share <= *member.Share+groupGain || r.Interval.Low <= *member.Share)
+}
+
+// describe sets the node of a resource that a fault decides, and the sentences about a significant share.
+func (r *Resource) describe(t trials, m metric) {
+	if len(t.changed()) > 0 && !r.subject.Aside {
+		first := t.relieved[0]
+		r.limit = first.Removed == 0 && r.Removed != nil && *r.Removed > *r.Share/2
+		if r.subject.Node == "" || r.subject.Node == plan.AllNodes && r.subject.Lift == "" && r.subject.Links != nil {
+			r.Node = commonNode(first.suspended)
+		}
+	}
+	if r.significant() {
+		remedy := run.RemedyFor(r.Culprit)
+		r.Forecast, r.Remedy, r.Command = r.forecast(t, m), remedy.Action, remedy.Command
+	}
+}
+
+// commonNode returns the first node that is in all places, as a node or as an end of a link, or [plan.AllNodes].
+func commonNode(places []string) string {
+	if len(places) > 0 {
+		for node := range strings.SplitSeq(places[0], ">") {
+			if !slices.ContainsFunc(places, func(p string) bool { return !slices.Contains(strings.Split(p, ">"), node) }) {
+				return node
+			}
+		}
+	}
+	return plan.AllNodes
+}
+
+// forecast says what halving a delay would gain, or removing a limit or a fault, which cannot be halved.
+func (r *Resource) forecast(t trials, m metric) string {
+	change, part := "halving "+r.Name, 0.5
+	if r.limit {
+		change, part = "removing "+r.Name, 1
+		if r.subject.Delay != "" {
+			change = "removing " + removed(r.subject, t) + " from " + cmp.Or(
+				strings.Join(r.subject.Nodes, ", "), "the links"+strings.TrimPrefix(r.Name, "the delay"))
+		}
+	}
+	verb, percent := "cut", func(share float64) float64 { return 100 * share * part }
+	if m.Name == throughput {
+		verb, percent = "raise", func(share float64) float64 { return 100/(1-min(share*part, 0.999)) - 100 }
+	}
+	return fmt.Sprintf("%s would %s %s by %.0f %% (%.0f to %.0f)", change, verb, m, percent(*r.Share),
+		percent(r.Interval.Low), percent(r.Interval.High))
+}
+
+// removed names what the relieved slices of a resource removed.
+func removed(of plan.Subject, t trials) string {
+	names := slices.Clone(t.changed())
+	if i := slices.Index(names, string(of.Lift)); i >= 0 {
+		names[i] = "the scenario's " + string(of.Lift) + " settings"
+	}
+	return strings.Join(names, " and ")
+}

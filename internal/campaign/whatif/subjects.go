@@ -1,0 +1,160 @@
+package whatif
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/selector"
+	"brownout/internal/target/program"
+)
+
+// The faults that belong to a node's disk, its CPU and the links.
+var (
+	diskFaults = []string{"disk.delay", "disk.hang", "disk.rate", "disk.iops", "disk.contend"}
+	cpuFaults  = []string{"cpu.contend", "cpu.steal", "cpu.pin"}
+	linkFaults = []string{
+		"net.delay", "net.loss", "net.rate", "net.reorder", "net.corrupt", "net.duplicate", "net.flood",
+	}
+)
+
+// ownCulprits are the culprits of the faults that are resources of their own, by kind or family.
+var ownCulprits = map[string]string{
+	"neighbour": run.CulpritCPU, "memory": run.CulpritMemory, "gc": run.CulpritGC, "lock": run.CulpritLocks,
+	"codec": run.CulpritSerialization, "process.pause": run.CulpritPause,
+}
+
+// subjects returns the resources of a plan.
+func subjects(p *plan.Plan) (all []plan.Subject) {
+	groups := map[string]plan.Group{}
+	for _, g := range p.Target.NodeGroups() {
+		groups[g.Name] = g
+	}
+	var nodes, replicas []plan.Endpoint
+	for _, n := range program.Planned(p.Target) {
+		e := plan.Endpoint{Name: n.Name, Group: n.Group}
+		if groups[n.Group].Job {
+			continue
+		}
+		if nodes = append(nodes, e); !n.Auxiliary {
+			replicas = append(replicas, e)
+		}
+		all = append(all, ofNodes(p, groups, n.Name, n.Name, e)...)
+	}
+	if len(replicas) > 1 { // a quorum hides a delay on one follower
+		all = append(all, ofNodes(p, groups, plan.AllNodes, "all nodes", replicas...)...)
+	}
+	all = append(all, linkClasses(p, nodes, replicas)...)
+	for _, f := range p.Faults {
+		family, _, _ := strings.Cut(f.Kind, ".")
+		if culprit := cmp.Or(ownCulprits[f.Kind], ownCulprits[family]); culprit != "" {
+			all = append(all, plan.Subject{Culprit: culprit, Name: f.ID + " " + f.Kind, Faults: []string{f.ID}})
+		}
+	}
+	return all
+}
+
+// ofNodes returns the disk, the CPU and the CPU limit of some nodes.
+func ofNodes(p *plan.Plan, groups map[string]plan.Group, node, name string, nodes ...plan.Endpoint) []plan.Subject {
+	disk := plan.Subject{
+		Culprit: run.CulpritDisk, Name: "the fsync latency of " + name, Delay: plan.DeviceDisk,
+		Faults: faultsOf(p, diskFaults...),
+	}
+	cpu := plan.Subject{
+		Culprit: run.CulpritCPU, Name: "the CPU time of " + name, Delay: plan.DeviceCPU,
+		Faults: faultsOf(p, cpuFaults...),
+	}
+	limit := plan.Subject{
+		Culprit: run.CulpritThrottling, Name: "the CPU limit of " + name, Faults: faultsOf(p, "cpu.quota"),
+	}
+	var names []string
+	for _, n := range nodes {
+		names = append(names, n.Name)
+		r, prog := p.Target.Resources.Of(n.Name, n.Group), groups[n.Group].Program
+		if r.LimitsDisk() {
+			disk.Lift = plan.DeviceDisk
+		}
+		if r.CPU > 0 || prog != nil && prog.Container != nil && prog.Container.CPUs > 0 {
+			limit.Lift = plan.DeviceCPU
+		}
+	}
+	limited := limit.Lift != "" || limit.Faults != nil
+	if limited && cpu.Faults == nil { // a slower CPU under a quota would show the quota again
+		cpu.Lift, cpu.Faults, cpu.Aside = limit.Lift, limit.Faults, true
+	}
+	all := []plan.Subject{disk, cpu}
+	if limited {
+		all = append(all, limit)
+	}
+	for i := range all {
+		all[i].Node, all[i].Nodes = node, names
+	}
+	return all
+}
+
+// linkClasses returns the links between replicas, those of each entry of network.delays among them, those of each
+// auxiliary group, and the clients'.
+func linkClasses(p *plan.Plan, nodes, replicas []plan.Endpoint) (all []plan.Subject) {
+	client := plan.Endpoint{Name: selector.Client}
+	ends := append(slices.Clip(nodes), client)
+	class := func(culprit, node, name string, has func(from, to plan.Endpoint) bool) {
+		s := plan.Subject{Culprit: culprit, Node: node, Name: "the delay " + name, Delay: plan.DeviceNetwork}
+		for _, from := range ends {
+			for _, to := range ends {
+				if from == to || !has(from, to) {
+					continue
+				}
+				s.Links = append(s.Links, [2]string{from.Name, to.Name})
+				if l := p.Network.Link(from, to); l.Delay > 0 || l.Rate > 0 {
+					s.Lift = plan.DeviceNetwork
+				}
+			}
+		}
+		s.Faults = faultsOf(p, linkFaults...)
+		same := func(o plan.Subject) bool { return slices.Equal(o.Links, s.Links) }
+		if s.Links != nil && !slices.ContainsFunc(all, same) {
+			all = append(all, s)
+		}
+	}
+	peers := func(from, to plan.Endpoint) bool {
+		return slices.Contains(replicas, from) && slices.Contains(replicas, to)
+	}
+	class(run.CulpritNetwork, plan.AllNodes, "between nodes", peers)
+	if top := p.Network.Topology; top != nil {
+		for i, d := range top.Delays {
+			name := "between " + strings.Join(d.Between, " and ")
+			if d.Between == nil {
+				name = "from " + strings.Join(d.From, ", ") + " to " + strings.Join(d.To, ", ")
+			} else if len(d.Between) == 1 {
+				name = "within " + d.Between[0]
+			}
+			class(run.CulpritNetwork, strings.Join(slices.Concat(d.Between, d.From, d.To), ","), name,
+				func(from, to plan.Endpoint) bool { return peers(from, to) && top.Entry(from, to) == i })
+		}
+	}
+	for _, g := range p.Target.NodeGroups() {
+		culprit := run.CulpritNetwork
+		if g.Name == plan.CacheGroup && p.Target.Downstream != nil {
+			culprit = run.CulpritDownstream
+		}
+		class(culprit, g.Name, "between "+g.Name+" and the other nodes", func(from, to plan.Endpoint) bool {
+			return !g.Serves && from != client && to != client && (from.Group == g.Name) != (to.Group == g.Name)
+		})
+	}
+	class(run.CulpritNetwork, selector.Client, "between clients and nodes", func(from, to plan.Endpoint) bool {
+		return from == client || to == client
+	})
+	return all
+}
+
+// faultsOf returns the ids of a plan's faults of some kinds.
+func faultsOf(p *plan.Plan, kinds ...string) (ids []string) {
+	for _, f := range p.Faults {
+		if slices.Contains(kinds, f.Kind) {
+			ids = append(ids, f.ID)
+		}
+	}
+	return ids
+}

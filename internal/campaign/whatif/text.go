@@ -1,0 +1,113 @@
+package whatif
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// forecasts is the number of resources that get a sentence.
+const forecasts = 3
+
+// Text prints the ranking. With details, it adds the evidence of each resource.
+func (r *Ranking) Text(w io.Writer, details bool) error {
+	var b strings.Builder
+	baseline, of := nanos(r.Baseline), r.Metric
+	if strings.HasPrefix(r.Metric, throughput) {
+		baseline, of = quantity.Digits(r.Baseline)+"/s", "the time per operation"
+	}
+	if r.Baseline == 0 {
+		baseline = "unknown"
+	}
+	fmt.Fprintf(&b, "What if    %s, seed %d: %s is %s\n", r.Scenario, r.Seed, r.Metric, baseline)
+	for _, note := range r.Notes {
+		fmt.Fprintf(&b, "Note       %s\n", note)
+	}
+	fmt.Fprintf(&b, "\nShare of %s, with its 95 %% confidence interval:\n", of)
+	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	for _, one := range r.Resources {
+		fmt.Fprintf(table, "  %s\t%s\t%s\n", one.Culprit, one.where(), one.summary())
+		for _, line := range one.Evidence {
+			if details {
+				fmt.Fprintf(table, "\t\t\t\t%s\n", line)
+			}
+		}
+	}
+	_ = table.Flush() // into memory
+	b.WriteString("\n")
+	for _, one := range r.Resources[:min(forecasts, len(r.Resources))] {
+		if one.Forecast != "" {
+			fmt.Fprintf(&b, "  %s\n", one.Forecast)
+		}
+	}
+	if len(r.Resources) > 0 && r.Resources[0].significant() {
+		fmt.Fprintf(&b, "  remedy: %s\n  in production: %s\n", r.Resources[0].Remedy, r.Resources[0].Command)
+	} else {
+		b.WriteString("  inconclusive: no resource has a share that is clearly above 0\n")
+	}
+	if r.Violation != "" {
+		fmt.Fprintf(&b, "\nViolation  %s\n", r.Violation)
+	}
+	fmt.Fprintf(&b, "\nRun        %s\n", r.Dir)
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+func (r Resource) where() string {
+	switch {
+	case r.subject.Links != nil:
+		return strings.TrimPrefix(r.Name, "the delay ")
+	case r.Node == plan.AllNodes:
+		return "all nodes"
+	case r.Role != "":
+		return r.Node + " (" + r.Role + ")"
+	}
+	return r.Node
+}
+
+func (r Resource) summary() string {
+	if r.Share == nil {
+		return "    ?\t\t" + r.Why
+	}
+	cost := r.Name
+	if r.Cost != nil {
+		cost = costName(r.subject) + " " + quantity.Time(*r.Cost)
+	}
+	return fmt.Sprintf("%3.0f %%\t(%.0f to %.0f)\t%s", 100**r.Share, 100*r.Interval.Low, 100*r.Interval.High, cost)
+}
+
+// Outline describes an experiment before it runs.
+func Outline(w *plan.WhatIf) string {
+	length := time.Duration(len(w.Slices())) * w.Slice
+	return fmt.Sprintf("%s of %d resources: %d rounds in slices of %v, %v in all", w.Metric, len(w.Resources), w.Rounds,
+		w.Slice, length.Round(time.Second))
+}
+
+// PlanText prints what an experiment will do.
+func PlanText(out io.Writer, p *plan.Plan) error {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(table, "What if    %s, seed %d: %s\n", p.Scenario, p.Seed, Outline(p.WhatIf))
+	for _, note := range p.WhatIf.Notes {
+		fmt.Fprintf(table, "Note       %s\n", note)
+	}
+	fmt.Fprintln(table)
+	for _, r := range p.WhatIf.Resources {
+		fmt.Fprintf(table, "  %s\t%s\t%s\n", r.Culprit, r.Name, strings.Trim(fmt.Sprint(r.Treatments()), "[]"))
+	}
+	return table.Flush()
+}
+
+// Progress returns a note in place of the event that starts a round, and any other event unchanged.
+func Progress(w *plan.WhatIf, e run.Event) run.Event {
+	d, err := run.Unpack[run.SliceData](e)
+	if perRound := len(w.Slices()) / w.Rounds; err == nil && d.Index%perRound == 0 && d.Index/perRound < w.Rounds {
+		return run.Event{Type: run.Note, Text: fmt.Sprintf("whatif     round %d of %d", d.Index/perRound+1, w.Rounds)}
+	}
+	return e
+}
