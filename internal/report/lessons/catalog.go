@@ -139,13 +139,13 @@ var All = []Lesson{
 		Cure: `Use a compact binary format, and drop unused fields. Every node has to be able to read the new format before the first one writes it.`,
 		Plays: []Play{
 			{
-				Name: "serialization-leader", Breaks: `The leader encodes log entries as XML with 100 named fields and 4 KiB of padding in each command.`,
+				Name: "serialization-leader", Breaks: `Each command has 100 named fields and 4 KiB of padding. The leader starts to encode them as XML instead of binary.`,
 				So:  `Every node parses all of it before applying the command. The CPUs saturate, and requests queue.`,
-				Fix: `The leader switches back to the compact binary codec, without a restart.`,
+				Fix: `The leader switches back to the binary codec, without a restart. The fields and the padding stay.`,
 			},
 			{
 				Name:   "serialization-follower",
-				Breaks: `The current leader encodes log entries as XML with 100 named fields in each command. The other nodes are configured normally.`,
+				Breaks: `The current leader encodes log entries as XML, and adds 100 named fields and 4 KiB of padding to each command. The other nodes are configured normally.`,
 				So:     `The leader's setting affects the whole cluster, because every node must parse what it writes.`,
 				Fix:    `Leadership moves to another node. The setting is harmless on a follower, which encodes nothing, but the problem returns if that node leads again.`,
 			},
@@ -165,7 +165,7 @@ var All = []Lesson{
 			{
 				Name: "locks-leader", Breaks: `Each read takes 5 ms longer while it holds the global state lock.`,
 				So:  `Reads block each other, and committed writes queue behind them before they are acknowledged. Only the leader serves reads, so only its lock matters.`,
-				Fix: `A rolling restart switches the nodes to a state with lock-free reads.`,
+				Fix: `A rolling restart switches the nodes to a read-write lock. Each read still takes 5 ms longer, but reads no longer wait for each other.`,
 			},
 			{
 				Name:   "locks-follower",

@@ -1,11 +1,11 @@
 # Verbose XML log entries saturate the CPU while disks and network are idle
 #
-# The leader encodes log entries as XML with 100 named fields per command, and every node
-# parses each entry before applying it. The fix switches to the compact codec without
-# restarting the nodes.
+# Each command has 100 named fields and 4 KiB of padding. The leader starts to encode log
+# entries as XML, and every node parses each entry before applying it. The fix switches back
+# to the binary codec without restarting the nodes. The commands stay the same throughout.
 version: 1
 name: lesson-serialization-leader
-target: {kind: kvserver, nodes: 3, config: {log: wal, codec: binary}}
+target: {kind: kvserver, nodes: 3, config: {log: wal, codec: binary, codec_bloat: 4KiB, codec_fields: 100}}
 workload:
   keys: {count: 100}
   value: 256B
@@ -16,7 +16,7 @@ timeline:
   warmup: 1s
   baseline: 4s
   faults:
-    - {at: 0s, for: 11s, codec.switch: {on: leader, codec: xml, bloat: 4KiB, fields: 100}}
+    - {at: 0s, for: 11s, codec.switch: {on: leader, codec: xml}}
   fixes:
     - {at: 5s, codec.set: {codec: binary}}
   recovery: 2s
