@@ -60,7 +60,7 @@ func readActivities(fsys fs.FS, ev *events) (all []activity) {
 }
 
 // prefix matches what precedes the message of a plain line: process id, timestamp, thread and level.
-var prefix = pattern(`^.{0,30}\d\d:\d\d:\d\d\S*( +(UTC|\[[^\]]*\]|[A-Z]{3,7}:?|[-.*#]))* +`)
+var prefix = pattern(`^.{0,30}\d\d:\d\d:\d\d\S*( +(UTC|\[\S*\]|\[[^\]]*\]|[A-Z]{3,7}:?|org\.\S+|[-.*#]))* +`)
 
 func quoteOf(message string) string {
 	message = prefix().ReplaceAllString(message[:min(len(message), maxText)], "")

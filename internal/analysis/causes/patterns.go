@@ -58,7 +58,7 @@ var topics = []topic{
 		[]string{"elect", "leader", "candidate", "failover", "promot", "master mode", "new timeline", "looking"},
 		pattern(`start\w* (a new )?election|(entering|became) (pre-)?candidate|transfer\w* leadership|leadership transfer` +
 			`|new election|failover (requested|triggered)|promote request|\blooking$`),
-		pattern(`became (the )?leader|election (won|took)|won (the )?election|elected (as )?(the )?leader$|is (the )?new .*leader` +
+		pattern(`became (the )?leader|election (won|took)|won (the )?election|elected (as )?(the )?leader$|is (the )?new .*leader|new stream leader` +
 			`|master mode enabled|selected new timeline|promoted (self )?to (leader|primary|master)`),
 	},
 	{run.CulpritBackground, "defragmentation", []string{"defrag"}, workBegins, workEnds},
@@ -76,7 +76,7 @@ var topics = []topic{
 var (
 	serves = pattern(`ready to (accept|serve)|(server|service) is ready`)
 	// unrelated lines have a topic's words and report no work.
-	unrelated = pattern(`\b(fail|cannot|unable|skip|reject|ignor|error|statement:|purge)|occurring too frequently|member`)
+	unrelated = pattern(`\b(fail|cannot|unable|skip|reject|ignor|error|statement:|purge)|too frequently|member|percent`)
 	// duration matches the ways in which stores report how long something took: a number and its unit.
 	duration = pattern(`(?:\b(?:took|elapsed|total|after|duration)"?(?: time)? ?[=:-]? ?"?|\bin |: )` +
 		`(\d+(?:\.\d+)?) ?(ns|µs|us|ms|milliseconds|s|sec|secs|seconds|m[\d.]+s)\b`)
@@ -91,7 +91,8 @@ type logLine struct {
 
 // classify reads a log message. details is the rest of a structured line, which may have a duration.
 func classify(message, details string) (l logLine, ok bool) {
-	text := strings.ToLower(message[:min(len(message), maxText)])
+	message = message[:min(len(message), maxText)]
+	text, _, _ := strings.Cut(strings.ToLower(message), " (") // statistics in brackets name other work
 	if strings.Contains(text, "ready") && serves().MatchString(text) {
 		return logLine{topic: &topics[0], edge: ready}, true
 	}
@@ -104,7 +105,7 @@ func classify(message, details string) (l logLine, ok bool) {
 		case unrelated().MatchString(text):
 			return l, false
 		case t.end().MatchString(text):
-			return logLine{t, ends, tookIn(text + " " + details)}, true
+			return logLine{t, ends, tookIn(strings.ToLower(message) + " " + details[:min(len(details), maxText)])}, true
 		case t.begin().MatchString(text):
 			return logLine{topic: t, edge: begins}, true
 		}

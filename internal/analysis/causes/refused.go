@@ -21,7 +21,7 @@ var (
 	limitError = pattern(`(?i)\bOOM\b|maxmemory|quota|no space|disk (is )?full|(database|storage|store) (or disk )?is full` +
 		`|out of (memory|disk|space)|insufficient (storage|resources)|(space|bytes|messages|limits?|size) exceeded` +
 		`|too (large|big|many (clients|connections))|larger than max|exceeds? (the )?max|max(imum)? (number|payload)` +
-		`|MISCONF|rate.limit|permission denied|NOPERM|NOAUTH|not authori[sz]ed`)
+		`|MISCONF|read.only (transaction|mode)|rate.limit|permission denied|NOPERM|NOAUTH|not authori[sz]ed`)
 	symptomError = pattern(`(?i)^not sent|time[d ]*out|deadline|cancel|no answer (within|from a)|no (response|responders)` +
 		`|connection|connect:|\bconn\b|\bdial|\bEOF\b|broken pipe|unreachable|no route|closed|transport|session` +
 		`|leader|quorum|election|primary|master|\bMOVED\b|redirect|CLUSTERDOWN|TRYAGAIN|read.?only replica` +
@@ -106,7 +106,7 @@ func (e *Evidence) countRefused(s Span, least refusal) *refused {
 	var sent [2]float64
 	var errs refusals
 	for op := range e.table.During(s.From, s.To) {
-		if op.Return < s.From || op.Return == op.Call {
+		if op.Return == op.Call {
 			continue
 		}
 		r := all[classOf(op)]
@@ -154,6 +154,9 @@ func (q *inquiry) refused(least refusal, confidence float64) *run.Suspect {
 	r := q.countRefused(q.Span, least)
 	if r.count < fewest || r.share < refusedShare {
 		return nil
+	}
+	if n := len(q.Baseline); q.usual != nil && q.countRefused(q.Baseline[n-1], least).share > r.share/2 {
+		return nil // as usual
 	}
 	s := q.suspect(run.CulpritRefused, confidence, max(r.share, q.shareOf(q.impact.of([]Span{r.Span}))))
 	if node, _ := r.nodes.top(); node != "" {

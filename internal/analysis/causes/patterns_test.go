@@ -1,0 +1,87 @@
+package causes
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+)
+
+// TestClassifyRecordedLines reads lines that the stores wrote. Each follows what it should be read as.
+func TestClassifyRecordedLines(t *testing.T) {
+	b, err := os.ReadFile("testdata/lines.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for row := range strings.Lines(string(b)) {
+		want, line, ok := strings.Cut(strings.TrimSpace(row), " | ")
+		if !ok {
+			continue // the name of a store
+		}
+		got := "nothing"
+		if l, ok := classify(messageOf(line)); ok {
+			got = l.topic.name + " " + map[edge]string{begins: "begins", ends: "ends", ready: "ready"}[l.edge]
+			if l.took > 0 {
+				got += " after " + time.Duration(l.took).Round(time.Millisecond).String()
+			}
+		}
+		if got != want {
+			t.Errorf("%s\nis %q, want %q", line, got, want)
+		}
+	}
+}
+
+func TestPairTimesTheStepsOfAStart(t *testing.T) {
+	var marks []mark
+	for i, line := range []string{
+		"recovered v3 backend", "kvstore restored", "a became candidate", "a became leader", "ready to serve client requests",
+		"recovered a lease", "triggering snapshot", "saved snapshot",
+	} {
+		l, _ := classify(line, "")
+		marks = append(marks, mark{logLine: l, at: int64(i+2) * second})
+	}
+	var got []string
+	for _, a := range pair("n1", marks, []int64{second}) {
+		got = append(got, fmt.Sprint(a.name, " ", a.From/second, "-", a.To/second))
+	}
+	const want = "recovery 1-2, recovery 2-3, election 4-5, recovery 5-6, snapshot 8-9"
+	if strings.Join(got, ", ") != want {
+		t.Errorf("%q, want %s", got, want)
+	}
+}
+
+func TestRefusalOf(t *testing.T) {
+	for text, want := range map[string]refusal{
+		"rpc error: code = ResourceExhausted desc = etcdserver: mvcc: database space exceeded":   atLimit,
+		"OOM command not allowed when used memory > 'maxmemory'.":                                atLimit,
+		"rpc error: code = InvalidArgument desc = etcdserver: request is too large":              atLimit,
+		"FATAL: sorry, too many clients already (SQLSTATE 53300)":                                atLimit,
+		"UNAVAIL too many writes are waiting (max_queue, max_queue_bytes)":                       otherwise,
+		"NOREPLICAS Not enough good replicas to write.":                                          otherwise,
+		"no answer from n1: rpc error: code = DeadlineExceeded desc = context deadline exceeded": notRefused,
+		"no answer from n1: read tcp 10.77.0.9:4->10.77.0.1:6379: i/o timeout":                   notRefused,
+		"dial tcp 10.77.0.1:2379: connect: connection refused":                                   notRefused,
+		"not sent: the load ended before a client was free":                                      notRefused,
+		"LOADING Redis is loading the dataset in memory":                                         notRefused,
+		"UNAVAIL leadership is being transferred":                                                notRefused,
+	} {
+		if got := refusalOf(text); got != want {
+			t.Errorf("%s: %d, want %d", text, got, want)
+		}
+	}
+}
+
+// Whatever a log holds, a duration is not negative and a quote is short, valid UTF-8.
+func FuzzClassify(f *testing.F) {
+	f.Add(`{"msg":"finished compaction","took":"1m2.5s"}`)
+	f.Add("12:00:00 INFO snapshot taken in 99999999999999999999 ms \xff")
+	f.Fuzz(func(t *testing.T, line string) {
+		message, details := messageOf(line)
+		l, _ := classify(message, details)
+		if quote := quoteOf(message); l.took < 0 || len(quote) > 128 || !utf8.ValidString(quote) {
+			t.Errorf("%q: took %d, quote %q", line, l.took, quote)
+		}
+	})
+}
