@@ -27,14 +27,16 @@ func exportCommand() *cobra.Command {
 
 The tables are runs (one row per phase), operations, stages, telemetry, events,
 faults, load, actions and resources. Column names include the unit. RUN may also
-be a directory of runs or of a sweep. Three other formats write one file per run:
-openmetrics (telemetry, for Prometheus), hlog (latencies, for HdrHistogram) and
-edn (histories, for Jepsen and Knossos).`,
-		Example: "  brownout export latest --out tables\n  brownout export runs --format csv --out tables\n  brownout export latest --format edn --out histories",
-		Args:    usageArgs(cobra.MinimumNArgs(1)),
+be a directory of runs or of a sweep. The other formats write one file per run:
+openmetrics (telemetry, for Prometheus), hlog (latencies, for HdrHistogram), edn
+(histories, for Jepsen and Knossos), and pprof and folded (on-CPU and off-CPU
+stacks, for go tool pprof and flame graph tools).`,
+		Example: "  brownout export latest --out tables\n  brownout export runs --format csv --out tables\n" +
+			"  brownout export latest --format edn --out histories\n  brownout export latest --format pprof --out profiles",
+		Args: usageArgs(cobra.MinimumNArgs(1)),
 	}
 	f := cmd.Flags()
-	f.StringVar(&format, "format", string(export.Parquet), "file format: parquet, csv, openmetrics, hlog or edn")
+	f.StringVar(&format, "format", string(export.Parquet), "file format: parquet, csv, openmetrics, hlog, edn, pprof or folded")
 	f.StringVar(&outDir, "out", "", "output directory; an earlier export in it is replaced")
 	return withOutput(cmd, "(the list of files)", func(ctx context.Context, o *output, args []string) error {
 		if outDir == "" {

@@ -26,10 +26,12 @@ const (
 	OpenMetrics Format = "openmetrics" // telemetry, for Prometheus
 	HDR         Format = "hlog"        // latencies, for HdrHistogram's tools
 	EDN         Format = "edn"         // histories, for Jepsen's and Knossos' checkers
+	Pprof       Format = "pprof"       // stacks, for go tool pprof
+	Folded      Format = "folded"      // stacks, for flame graph tools
 )
 
 // Formats lists all formats.
-var Formats = []Format{Parquet, CSV, OpenMetrics, HDR, EDN}
+var Formats = []Format{Parquet, CSV, OpenMetrics, HDR, EDN, Pprof, Folded}
 
 // Check returns an error if the format is unknown.
 func (f Format) Check() error {
@@ -48,7 +50,7 @@ type Run struct {
 // A Table describes a written file.
 type Table struct {
 	File string `json:"file"`
-	Rows int    `json:"rows"` // number of rows, samples, histograms or operations
+	Rows int    `json:"rows"` // number of rows, samples, histograms, operations or stacks
 }
 
 // Write exports runs into a directory, creating it if needed. It replaces all existing tables or, on an error, none.

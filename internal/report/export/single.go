@@ -19,11 +19,13 @@ import (
 )
 
 // single are the formats in which each run has a file of its own, and their writers. A writer gets a directory for
-// temporary files, and returns the number of samples, intervals or operations.
+// temporary files, and returns the number of samples, intervals, operations or stacks.
 var single = map[Format]func(w io.Writer, r Run, dir string) (int, error){
 	OpenMetrics: telemetryText,
 	HDR:         responseLog,
 	EDN:         ednHistory,
+	Pprof:       pprofProfile,
+	Folded:      foldedStacks,
 }
 
 // writeEach writes a file for each run.

@@ -1,0 +1,165 @@
+package export
+
+import (
+	"cmp"
+	"compress/gzip"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	"brownout/internal/escape"
+	"brownout/internal/run"
+)
+
+// A stackKey identifies the samples that a profile sums.
+type stackKey struct{ node, phase, state, frames string }
+
+// States of a sampled thread.
+const (
+	onCPU  = "on-cpu"
+	offCPU = "off-cpu"
+)
+
+// sumStacks returns the time of each stack of a run in ns, and the stacks in order. A sample belongs to the phase that
+// has its middle.
+func sumStacks(r Run) (map[stackKey]int64, []stackKey, error) {
+	sums := map[stackKey]int64{}
+	for sample, err := range run.Stacks(r.Files) {
+		if errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		phase := "none"
+		for _, p := range r.Result.Phases {
+			if middle := sample.T - sample.For/2; p.Start <= middle && middle < p.End {
+				phase = p.Name
+			}
+		}
+		for state, stacks := range map[string][]run.Stack{onCPU: sample.On, offCPU: sample.Off} {
+			for _, s := range stacks {
+				sums[stackKey{sample.Node, phase, state, s.Frames}] += s.NS
+			}
+		}
+	}
+	if len(sums) == 0 {
+		return nil, nil, errors.New("the run has no stack samples: run it without --no-stacks, " +
+			"on a host where \"brownout doctor\" reports stack sampling")
+	}
+	return sums, slices.SortedFunc(maps.Keys(sums), func(a, b stackKey) int {
+		return cmp.Or(cmp.Compare(a.node, b.node), cmp.Compare(a.phase, b.phase), cmp.Compare(b.state, a.state),
+			cmp.Compare(a.frames, b.frames))
+	}), nil
+}
+
+// foldedStacks writes one line for each stack, below the frames NODE;PHASE;STATE, with its time in ns.
+func foldedStacks(w io.Writer, r Run, _ string) (int, error) {
+	sums, keys, err := sumStacks(r)
+	for _, k := range keys {
+		stack := escape.Line(strings.Join([]string{k.node, k.phase, k.state, k.frames}, ";"))
+		if _, err := fmt.Fprintf(w, "%s %d\n", stack, sums[k]); err != nil {
+			return 0, err
+		}
+	}
+	return len(keys), err
+}
+
+// Field numbers of pprof's profile.proto.
+const (
+	profileSampleType  = 1
+	profileSample      = 2
+	profileMapping     = 3
+	profileLocation    = 4
+	profileFunction    = 5
+	profileString      = 6
+	profileTime        = 9
+	profileDuration    = 10
+	profileDefaultType = 14
+)
+
+// pprofProfile writes a profile with the sample types cpu and off_cpu, and the labels node, phase and kind.
+func pprofProfile(w io.Writer, r Run, _ string) (int, error) {
+	sums, keys, err := sumStacks(r)
+	if err != nil {
+		return 0, err
+	}
+	p := profile{strings: map[string]uint64{}, functions: map[string]uint64{}}
+	p.text("") // index 0
+	for _, name := range []string{"cpu", "off_cpu"} {
+		p.add(profileSampleType, message{}.number(1, p.text(name)).number(2, p.text("nanoseconds")))
+	}
+	// A mapping that has its functions keeps pprof from looking for a binary.
+	p.add(profileMapping, message{}.number(1, 1).number(5, p.text(r.Result.Target.Kind)).number(7, 1))
+	for _, k := range keys {
+		var sample message
+		for _, name := range slices.Backward(strings.Split(k.frames, ";")) {
+			sample = sample.number(1, p.location(name))
+		}
+		on, off := uint64(sums[k]), uint64(0)
+		if k.state == offCPU {
+			on, off = off, on
+		}
+		sample = sample.number(2, on).number(2, off)
+		kind := run.StackKind(k.frames, k.state == onCPU)
+		for _, label := range [][2]string{{"node", k.node}, {"phase", k.phase}, {"kind", kind}} {
+			sample = sample.bytes(3, message{}.number(1, p.text(label[0])).number(2, p.text(label[1])))
+		}
+		p.add(profileSample, sample)
+	}
+	cpu := p.text("cpu")
+	p.message = p.number(profileDefaultType, cpu)
+	if started, err := startOf(r.Files); err == nil {
+		p.message = p.number(profileTime, uint64(started.UnixNano()))
+	}
+	if phases := r.Result.Phases; len(phases) > 0 {
+		p.message = p.number(profileDuration, uint64(phases[len(phases)-1].End))
+	}
+	zipped := gzip.NewWriter(w)
+	_, err = zipped.Write(p.message)
+	return len(keys), errors.Join(err, zipped.Close())
+}
+
+// A profile is a Profile message that writes each string and function when it is first used.
+type profile struct {
+	message
+	strings, functions map[string]uint64
+}
+
+func (p *profile) add(field uint64, m message) { p.message = p.bytes(field, m) }
+
+// text returns the index of a string.
+func (p *profile) text(s string) uint64 {
+	if _, ok := p.strings[s]; !ok {
+		p.strings[s] = uint64(len(p.strings))
+		p.add(profileString, message(escape.Line(s)))
+	}
+	return p.strings[s]
+}
+
+// location returns the id of a function's only location, which is also the function's id.
+func (p *profile) location(name string) uint64 {
+	if p.functions[name] == 0 {
+		id := uint64(len(p.functions) + 1)
+		p.functions[name] = id
+		p.add(profileFunction, message{}.number(1, id).number(2, p.text(name)))
+		p.add(profileLocation, message{}.number(1, id).number(2, 1).bytes(4, message{}.number(1, id)))
+	}
+	return p.functions[name]
+}
+
+// A message is encoded protobuf.
+type message []byte
+
+func (m message) number(field, v uint64) message {
+	return binary.AppendUvarint(binary.AppendUvarint(m, field<<3), v)
+}
+
+func (m message) bytes(field uint64, b []byte) message {
+	return append(binary.AppendUvarint(binary.AppendUvarint(m, field<<3|2), uint64(len(b))), b...)
+}

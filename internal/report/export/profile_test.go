@@ -1,0 +1,90 @@
+package export
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/google/go-cmp/cmp"
+
+	"brownout/internal/run"
+)
+
+func profiled() Run {
+	return Run{
+		Files: fstest.MapFS{run.StacksFile: {Data: []byte(
+			`{"t_ns":10,"for_ns":10,"node":"n1","on":[{"stack":"main;a\nb","ns":1}],"off":[]}
+{"t_ns":21,"for_ns":10,"node":"n1","on":[{"stack":"main;a\nb","ns":2}],"off":[]}
+{"t_ns":30,"for_ns":10,"node":"n1","on":[],"off":[{"stack":"main;do_fsync","ns":400}]}
+`)}},
+		Result: run.Result{Phases: []run.Phase{{Name: "baseline", End: 20}, {Name: "fault", Start: 20, End: 30}}},
+	}
+}
+
+func TestFoldedStacks(t *testing.T) {
+	var b strings.Builder
+	const want = "n1;baseline;on-cpu;main;a\\nb 3\nn1;fault;off-cpu;main;do_fsync 400\n"
+	if n, err := foldedStacks(&b, profiled(), ""); n != 2 || err != nil || b.String() != want {
+		t.Errorf("%d stacks, %v:\n%s", n, err, &b)
+	}
+	if _, err := foldedStacks(&b, Run{Files: fstest.MapFS{}}, ""); err == nil {
+		t.Error("a run without stacks was exported")
+	}
+}
+
+// decode returns the numbers and the nested messages of a protobuf message, by field.
+func decode(b []byte) (numbers map[uint64][]uint64, nested map[uint64][][]byte) {
+	numbers, nested = map[uint64][]uint64{}, map[uint64][][]byte{}
+	for len(b) > 0 {
+		tag, n := binary.Uvarint(b)
+		v, m := binary.Uvarint(b[n:])
+		if b = b[n+m:]; tag&7 == 0 {
+			numbers[tag>>3] = append(numbers[tag>>3], v)
+		} else {
+			nested[tag>>3], b = append(nested[tag>>3], b[:v]), b[v:]
+		}
+	}
+	return numbers, nested
+}
+
+func TestPprofReadsBack(t *testing.T) {
+	var b bytes.Buffer
+	if _, err := pprofProfile(&b, profiled(), ""); err != nil {
+		t.Fatal(err)
+	}
+	unzipped, err := gzip.NewReader(&b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	raw, err := io.ReadAll(unzipped)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, p := decode(raw)
+	texts := p[profileString]
+	var got []string
+	for _, encoded := range p[profileSample] {
+		sample, nested := decode(encoded)
+		line := fmt.Sprint(sample[2])
+		for _, id := range sample[1] {
+			function, _ := decode(p[profileFunction][id-1])
+			line += " " + string(texts[function[2][0]])
+		}
+		for _, encoded := range nested[3] {
+			label, _ := decode(encoded)
+			line += fmt.Sprintf(" %s=%s", texts[label[1][0]], texts[label[2][0]])
+		}
+		got = append(got, line)
+	}
+	want := []string{
+		`[3 0] a\nb main node=n1 phase=baseline kind=other`, "[0 400] do_fsync main node=n1 phase=fault kind=fsync",
+	}
+	if diff := cmp.Diff(want, got); diff != "" || len(texts[0]) > 0 {
+		t.Errorf("first string %q; samples (-want +got):\n%s", texts[0], diff)
+	}
+}
