@@ -100,7 +100,9 @@ type Bottleneck struct {
 	Shared   bool     `json:"shared,omitempty"` // all nodes wait for it; Node is the one that clients wait for
 	Share    float64  `json:"share"`            // 0..1
 	Evidence []string `json:"evidence"`
-	Text     string   `json:"text"` // one sentence
+	Text     string   `json:"text"`             // one sentence
+	Remedy   string   `json:"remedy,omitempty"` // as in [Suspect]
+	Command  string   `json:"command,omitempty"`
 
 	Window     Window `json:"window"`
 	Start      int64  `json:"start_ns"`

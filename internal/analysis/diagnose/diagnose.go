@@ -1,12 +1,11 @@
-// Package diagnose finds the cause of a slowdown: the culprit, its node and its onset, with the evidence and what was
-// ruled out.
+// Package diagnose finds the bottleneck of a run and the cause of each slowdown, with the evidence.
 //
 // It is blind: through [View] it reads only what an operator could see (telemetry, stacks, client latencies, trace
-// records), never the plan, the scenario or the injected faults.
+// records, logs), never the plan, the scenario or the injected faults.
 //
-// A [signal] is a node metric that moves with a culprit. Its change from the baseline is converted to added latency per
-// request, which makes signals comparable. A signal that stays elevated makes its culprit a suspect; of concurrent
-// suspects, side effects of another are dropped. Client impact decides whether there is anything to explain.
+// An [account] says where a request's time went in one window, and needs no baseline. Each [meter] measures one state
+// of a node. The bottleneck is the largest part of an account, and a slowdown is the difference of two accounts.
+// Package causes then decides whether demand or the store's own work is behind it.
 package diagnose
 
 import (
@@ -15,6 +14,7 @@ import (
 	"math"
 	"slices"
 
+	"brownout/internal/analysis/causes"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -50,90 +50,107 @@ func Of(fsys fs.FS, table *history.Table, opt Options) run.Diagnosis {
 	return read(fsys, table, load).Diagnose(opt)
 }
 
-// Bounds of what counts as a suspect.
-const (
-	leastCost  = 250e3       // ns that a request loses
-	muchCost   = 1e6         // ns that are not lost by chance
-	alwaysCost = 5e6         // ns that count even if the store was slow for most of the run
-	mergeGap   = int64(2e9)  // a culprit that comes again within it is one
-	shortTime  = int64(5e8)  // what is over sooner is not told
-	weakTime   = int64(15e8) // nor what costs less than much and is over sooner
-	margin     = int64(5e8)  // around what is not calm
-)
-
-// A suspect is a culprit on a node for some time.
-type suspect struct {
-	culprit, node string
-	span
-	tracks []*track
-	cost   float64 // ns that a request loses on average
-	weight float64 // of the cost for clients, 0..1
-	alone  bool    // clients felt it while no stronger one was at work
-
-	inferred bool // from all else being ruled out
+// Diagnose returns the bottleneck of a run, its slowdowns and their causes.
+func (o *Observed) Diagnose(opt Options) run.Diagnosis {
+	o.blackbox = opt.BlackBox
+	return o.report(o.slowdowns(), o.whole(span{o.start, o.end}))
 }
 
-// Diagnose returns the slowdowns of a run and their causes.
-func (o *Observed) Diagnose(opt Options) run.Diagnosis {
-	d := run.Diagnosis{BlackBox: opt.BlackBox, Suspects: []run.Suspect{}}
-	o.blackbox, o.calm = opt.BlackBox, o.baselineDelays()
-	tracks := o.tracks(opt.BlackBox)
-	suspects := o.suspects(tracks)
-	much, some := o.waits()
-	var busy []span
-	for _, s := range suspects {
-		s.weight = o.weight(s)
-		busy = append(busy, s.span)
+// whole returns the finding of a span without a baseline; nil if the span is empty.
+func (o *Observed) whole(s span) *finding {
+	if s.length() <= 0 {
+		return nil
 	}
-	busy = slices.Concat(busy, much, some)
-	calm := complement(span{o.start, o.end}, busy)
-	if len(o.ops) > 0 && len(stretches(calm, shortest/2)) == 0 { // better to compare with the first requests than with none
-		calm = complement(span{o.ops[0].due, o.end}, busy)
+	return o.examine(&group{span: s}, nil)
+}
+
+// slowdowns finds and examines the periods in which clients or a node were slow.
+func (o *Observed) slowdowns() (out []*finding) {
+	much, some := o.slowPeriods()
+	var failing []span // these need no baseline
+	for _, s := range o.causes.Refusals() {
+		failing = append(failing, span{s.From, s.To})
 	}
-	all := slices.DeleteFunc(groups(suspects, much, some), func(g *group) bool { return !o.weigh(g, calm) })
-	times := make([]span, len(all))
-	for i, g := range all {
-		times[i] = g.span
-	}
-	for i, by := range o.grow(times, calm) {
-		t := o.explain(all[i], by, calm, tracks)
-		if t.Answer == run.Unclear && all[i].slight {
-			continue // a host has hiccups
+	much = union(slices.Concat(much, failing))
+	episodes := o.episodes(lasting(much, mergeGap))
+	busy := slices.Concat(lasting(much, mergeGap), lasting(some, mergeGap/2))
+	for _, e := range episodes {
+		if e.ns >= muchWait/2 {
+			busy = append(busy, e.span)
 		}
-		d.Slow = append(d.Slow, t)
-		d.Suspects = append(d.Suspects, t.Suspects...)
 	}
-	if len(d.Slow) == 0 && o.recordsPool { // older runs keep their diagnosis
-		if t, ok := o.lastingSlowdown(); ok {
-			d.Slow = append(d.Slow, t)
+	all := span{o.start, o.end}
+	baselines := complement(all, busy)
+	if len(o.ops) > 0 && len(stretches(baselines, shortest/2)) == 0 { // the first requests are better than none
+		baselines = complement(span{o.ops[0].due, o.end}, busy)
+	}
+	baselines = slices.DeleteFunc(baselines, func(s span) bool { return o.causes.Backlog(s.export()) })
+	if len(stretches(baselines, shortest/2)) == 0 && (notServed(o.due(all)) || o.causes.Backlog(all.export())) {
+		f := o.whole(all)
+		f.failing = true
+		return []*finding{f}
+	}
+	for _, g := range groups(episodes, much, some) {
+		f := o.examine(g, without(baselines, g.span))
+		f.failing = slices.ContainsFunc(failing, func(s span) bool { return 2*s.common(g.span) > g.length() })
+		if f.failing || f.reportable() {
+			out = append(out, f)
 		}
+	}
+	return out
+}
+
+func (s span) export() causes.Span { return causes.Span{From: s.from, To: s.to} }
+
+// report turns findings into a diagnosis. whole is the finding of all observed time, and may be nil.
+func (o *Observed) report(slow []*finding, whole *finding) run.Diagnosis {
+	d := run.Diagnosis{BlackBox: o.blackbox, Suspects: []run.Suspect{}, Answer: run.None}
+	d.Text = "no operations to diagnose"
+	o.addStages(slow, whole)
+	var worst *finding
+	for _, f := range slow {
+		t := o.slowTime(f)
+		d.Slow, d.Suspects = append(d.Slow, t), append(d.Suspects, t.Suspects...)
+		if worst == nil || f.harm() > worst.harm() {
+			worst, d.Answer, d.Text = f, t.Answer, t.Text
+		}
+	}
+	if whole != nil && whole.now.latency > 0 && worst == nil {
+		d.Text = "no slowdown during the run (" + level(whole.impact) + "), and so no baseline to compare with"
+	}
+	if f := bottleneckWindow(worst, whole); f != nil {
+		isWhole := whole != nil && f.span == whole.span
+		d.Bottleneck, d.Accounts = o.bottleneck(f, isWhole), o.accounts(f, isWhole)
 	}
 	d.Missing = o.missing
-	o.conclude(&d)
 	return d
 }
 
-// conclude sums a run up by the slow time that hurt its clients most.
-func (o *Observed) conclude(d *run.Diagnosis) {
-	d.Answer, d.Text = run.None, "no client impact"
-	if len(o.ops) == 0 && o.end == o.start {
-		d.Text = "no operations to diagnose"
+// bottleneckWindow chooses the period that the bottleneck describes: the worst slowdown, unless it had no client
+// impact, or is like the host's noise and added little to the whole.
+func bottleneckWindow(worst, whole *finding) *finding {
+	if worst == nil || worst.harm() < 0 {
+		return whole
 	}
-	if len(d.Slow) > 0 {
-		worst := slices.MaxFunc(d.Slow, func(a, b run.SlowTime) int { return cmp.Compare(harm(a), harm(b)) })
-		d.Answer, d.Text = worst.Answer, worst.Text
+	named, _ := worst.causes()
+	if whole != nil && !worst.failing && (len(named) == 0 || named[0].natural()) &&
+		worst.added()*float64(worst.length()) < mainShare*whole.now.latency*float64(whole.length()) {
+		return whole
 	}
+	return worst
 }
 
-// harm is how much a slow time hurt clients: by how many times, and for how long. What they did
-// not feel is less than anything that they did.
-func harm(t run.SlowTime) float64 {
-	if t.Answer == run.Hidden {
-		return -1 / float64(t.End-t.Start+1)
+// harm ranks slowdowns by their factor and length. It is negative without client impact.
+func (f *finding) harm() float64 {
+	if f.times == 1 && !f.failing {
+		return -1 / float64(f.length()+1)
 	}
 	most := 1.0
-	for _, f := range t.Felt {
-		most = max(most, change(f))
+	if f.before != nil && len(f.impact) > 0 {
+		most = change(slices.MaxFunc(f.impact, func(a, b run.Felt) int { return cmp.Compare(change(a), change(b)) }))
 	}
-	return math.Log(most) * float64(t.End-t.Start)
+	if f.failing {
+		most = max(most, 100)
+	}
+	return math.Log(max(most, 1)) * float64(f.length())
 }

@@ -3,6 +3,7 @@ package diagnose
 import (
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,12 +27,13 @@ const (
 	later   = int64(3e9)
 )
 
-// usual are the counters' rates on every node in calm times, per second.
+// usual are the counters' rates on every node at other times, per second.
 var usualRates = map[string]float64{
-	"cgroup.throttled_ns": 0, "cgroup.throttled": 0, "cgroup.memory_some_ns": 0, "cgroup.cpu_ns": 2e8, "sched.wait_ns": 5e7, "sched.slices": 2000,
+	"cgroup.throttled_ns": 0, "cgroup.throttled": 0, "cgroup.memory_some_ns": 0, "cgroup.cpu_ns": 2e8, "sched.wait_ns": 5e7, "host.busy_ns": 8e8,
 	"runtime.gc_pause_ns": 1e5, "runtime.gc_pause_count": 2, "runtime.gc_cpu_ns": 2e6,
 	"device.fsync_ns": 1e8, "device.fsync_count": 200,
 	"runtime.lock_apply_wait_ns": 1e4, "runtime.lock_apply_wait_count": 200, "runtime.lock_apply_hold_ns": 2e6, "runtime.lock_apply_hold_count": 200,
+	"tcp.interface_sent_bytes": 3e5, "tcp.interface_received_bytes": 3e5,
 	"tcp.client_received_bytes": 1e5, "tcp.peer_sent_bytes": 1e4, "tcp.peer_received_bytes": 1e5,
 	"runtime.codec_encode_ns": 1e6, "runtime.codec_encode_count": 200, "runtime.codec_decode_ns": 1e6, "runtime.codec_decode_count": 200,
 }
@@ -56,7 +58,7 @@ func (w world) observed() *Observed {
 		}
 		o.ops = append(o.ops, packer.pack(&op))
 	}
-	for _, node := range []string{"n1", "n2", "n3"} {
+	for _, node := range []string{"n1", "n2", "n3", host} {
 		n := numbers{}
 		o.nodes[node] = n
 		for name, rate := range usualRates {
@@ -77,6 +79,9 @@ func (w world) observed() *Observed {
 				total += r / 10
 			}
 			n[name] = s
+		}
+		if node == host {
+			continue
 		}
 		for name, usual := range usualGauges {
 			if name == "link.to_"+node+"_ns" {
@@ -101,6 +106,14 @@ func (w world) observed() *Observed {
 	return o
 }
 
+// during limits a run to a span.
+func (o *Observed) during(s span) *Observed {
+	o.ops, o.start, o.end = o.due(s), s.from, s.to
+	return o
+}
+
+var slowDisk = map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 60}
+
 // said is a diagnosis in a line: culprit@node role, one after the other, behind the answer.
 func said(d run.Diagnosis) string {
 	got := []string{string(d.Answer)}
@@ -110,25 +123,21 @@ func said(d run.Diagnosis) string {
 	return strings.Join(got, " ")
 }
 
-// TestWhatIsLeftIsInsideTheProgram: without its own word, and if nothing around it explains the wait.
-func TestWhatIsLeftIsInsideTheProgram(t *testing.T) {
-	all := map[string]float64{}
-	for _, n := range []string{"n1", "n2", "n3"} {
-		all[n+" device.fsync_ns"], all[n+" device.fsync_count"] = 8e8, 60
+// TestNothingIsNamedByElimination: a wait that no meter shows is unexplained, and locks are not ruled out.
+func TestNothingIsNamedByElimination(t *testing.T) {
+	d := world{slow: 20e6, reads: 20e6}.observed().Diagnose(Options{BlackBox: true})
+	if d.Answer != run.Unclear || d.Bottleneck.Culprit != run.CulpritUnknown {
+		t.Fatalf("%s; %s", d.Text, d.Bottleneck.Text)
 	}
-	for _, tt := range []struct {
-		name  string
-		world world
-		want  string
-	}{
-		{"it reads requests and does not answer", world{slow: 20e6, reads: 20e6}, "named locks@n1 leader"},
-		{"it does not read them", world{gauge: map[string]float64{"n1 tcp.client_recv_queue_bytes": 2000}, slow: 20e6, reads: 20e6}, "named gc@n1 leader"},
-		{"the host's disk is slow", world{grow: all, slow: 20e6}, "unclear"},
-	} {
-		d := tt.world.observed().Diagnose(Options{BlackBox: true})
-		if got := said(d); got != tt.want {
-			t.Errorf("%s: %s, want %s: %s", tt.name, got, tt.want, d.Text)
-		}
+	if p := d.Accounts[0].Parts[0]; p.State != run.Unexplained || p.Share < 0.5 {
+		t.Errorf("the largest part is %+v, want most of the time unexplained", p)
+	}
+	var out []string
+	for _, r := range d.Slow[0].RuledOut {
+		out = append(out, r.Culprit)
+	}
+	if slices.Contains(out, run.CulpritLocks) || !slices.Contains(out, run.CulpritDisk) {
+		t.Errorf("ruled out %v, want the disk and not locks", out)
 	}
 }
 
@@ -145,7 +154,7 @@ func TestAnEffectDoesNotOutlastItsCause(t *testing.T) {
 		want  string
 	}{
 		{world{grow: one, slow: 60e6, reads: 60e6}, "named throttling@n1 leader"},
-		{world{grow: quota, then: disk, slow: 60e6, reads: 60e6}, "several throttling@n1 leader disk@n1 leader"},
+		{world{grow: quota, then: disk, slow: 60e6, reads: 60e6}, "named throttling@n1 leader disk@n1 leader"},
 	} {
 		if got := said(tt.world.observed().Diagnose(Options{})); got != tt.want {
 			t.Errorf("%s, want %s", got, tt.want)
@@ -153,34 +162,11 @@ func TestAnEffectDoesNotOutlastItsCause(t *testing.T) {
 	}
 }
 
-// TestAWeakBeginningIsNotItsOwn: a node that waits for a CPU has a slower disk from then on. When the disk
-// gets slow by itself 3 s later, both are culprits, though the disk costs far more.
-func TestAWeakBeginningIsNotItsOwn(t *testing.T) {
-	w := world{
-		grow: map[string]float64{"n1 sched.wait_ns": 2e9, "n1 device.fsync_ns": 3e8, "n1 device.fsync_count": 150},
-		then: map[string]float64{"n1 device.fsync_ns": 9e8, "n1 device.fsync_count": 9}, slow: 60e6, reads: 60e6,
-	}
-	if got := said(w.observed().Diagnose(Options{})); got != "several disk@n1 leader cpu@n1 leader" {
-		t.Error(got)
-	}
-}
-
-// TestLittleCalmTime: what was calm for less than a second is enough to compare with.
-func TestLittleCalmTime(t *testing.T) {
-	o := world{slow: 60e6, reads: 60e6}.observed()
-	o.start, o.end = happens-13e8, happens+17e8
-	o.ops = o.due(span{o.start, o.end})
+// TestLittleBaseline: less than a second is enough to compare with.
+func TestLittleBaseline(t *testing.T) {
+	o := world{slow: 60e6, reads: 60e6}.observed().during(span{happens - 13e8, happens + 17e8})
 	if d := o.Diagnose(Options{}); d.Answer != run.Unclear {
 		t.Errorf("%s: %s, want unclear", d.Answer, d.Text)
-	}
-}
-
-func TestWithoutStacksItIsLessSure(t *testing.T) {
-	w := world{grow: map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 60}, slow: 20e6}
-	seen, not := w.observed(), w.observed()
-	not.unsampled = true
-	if a, b := seen.Diagnose(Options{}).Suspects[0], not.Diagnose(Options{}).Suspects[0]; b.Confidence >= a.Confidence {
-		t.Errorf("confidence %v with and %v without stacks", a.Confidence, b.Confidence)
 	}
 }
 
@@ -192,10 +178,15 @@ func TestEachCulpritIsNamed(t *testing.T) {
 	}{
 		{"nothing", world{}, "none"},
 		{"a quota", world{grow: map[string]float64{"n1 cgroup.throttled_ns": 6e8, "n1 cgroup.throttled": 10, "n1 sched.wait_ns": 2e9}, slow: 15e6, reads: 12e6}, "named throttling@n1 leader"},
-		{"other processes", world{grow: map[string]float64{"n1 sched.wait_ns": 3e9}, slow: 15e6, reads: 5e6}, "named cpu@n1 leader"},
+		{"other processes", world{grow: map[string]float64{"n1 sched.wait_ns": 3e9, "host host.busy_ns": 2e9}, slow: 15e6, reads: 5e6}, "named cpu@n1 leader"},
 		{"a slow disk", world{grow: map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 60}, slow: 20e6}, "named disk@n1 leader"},
 		{"a follower's slow disk", world{grow: map[string]float64{"n3 device.fsync_ns": 9e8, "n3 device.fsync_count": 45}}, "hidden disk@n3 follower"},
 		{"a slow link", world{gauge: map[string]float64{"n1 link.to_n2_ns": 8e6, "n1 link.to_n3_ns": 8e6}, slow: 14e6, reads: 12e6}, "named network@n1 leader"},
+		{"one link that commits wait for", world{gauge: map[string]float64{"n1 link.to_n2_ns": 2e7}, slow: 21e6}, "named network@n2 follower"},
+		{"one link that they do not", world{gauge: map[string]float64{"n1 link.to_n2_ns": 2e7}}, "hidden network@n2 follower"},
+		{"a queue behind a saturated disk", world{grow: map[string]float64{"n1 device.fsync_ns": 1e9, "n1 device.fsync_count": 80}, slow: 600e6, reads: 600e6}, "named disk@n1 leader"},
+		{"an fsync that hangs", world{grow: map[string]float64{"n1 device.fsync_ns": 1e9, "n1 device.fsync_count": 0}, slow: 900e6}, "named disk@n1 leader"},
+		{"a flood", world{grow: map[string]float64{"n1 tcp.interface_sent_bytes": 4e8, "n2 tcp.interface_received_bytes": 2e8}, slow: 20e6}, "named network@n1 leader"},
 		{"a lock", world{grow: map[string]float64{"n1 runtime.lock_apply_hold_ns": 6e8, "n1 runtime.lock_apply_hold_count": 100}, slow: 11e6}, "named locks@n1 leader"},
 		{"a codec", world{grow: map[string]float64{"n1 runtime.codec_encode_ns": 4e8, "n1 sched.wait_ns": 3e8}, slow: 9e6}, "named serialization@n1 leader"},
 		{"pauses of the collector", world{grow: map[string]float64{"n1 runtime.gc_pause_ns": 2e8, "n1 runtime.gc_pause_count": 2}, slow: 9e6, reads: 9e6}, "named gc@n1 leader"},
@@ -239,19 +230,18 @@ func TestWhatAllNodesHave(t *testing.T) {
 		want, text string
 	}{
 		{"all links", world{gauge: links, slow: 16e6}, 3e5, "named network@n1 leader", ""},
-		{"all disks", world{grow: disks, slow: 20e6}, 3e5, "named disk@n1 leader", ""},
+		{"all disks", world{grow: disks, slow: 20e6}, 3e5, "named disk@n1 leader", "(leader): fsync"},
 		{
 			"the host's disk",
 			world{grow: disks, slow: 20e6},
-			14e6, "unclear",
-			"but the host's fsync latency rose: 300µs → 14ms",
+			14e6, "named disk@n1 leader", "shared by all nodes",
 		},
 	} {
 		o, probe := tt.world.observed(), &series{}
 		for at := int64(0); at <= over; at += 5e8 {
 			probe.add(at, map[bool]float64{false: 3e5, true: tt.host}[at >= happens && at < ends])
 		}
-		o.nodes["host"] = numbers{"host.fsync_ns": probe}
+		o.nodes[host]["host.fsync_ns"] = probe
 		if d := o.Diagnose(Options{}); said(d) != tt.want || !strings.Contains(d.Text, tt.text) {
 			t.Errorf("%s: %s, want %s: %s", tt.name, said(d), tt.want, d.Text)
 		}
@@ -274,27 +264,25 @@ func TestRolesOfAnyProgram(t *testing.T) {
 	}
 }
 
-// TestLostPacketsAreNoEffect: however much more something else costs at the same time.
-func TestLostPacketsAreNoEffect(t *testing.T) {
-	o := world{gauge: map[string]float64{"n1 sched.stopped": 1}, slow: 90e6, reads: 90e6}.observed()
+func TestLostPacketsCountWhereTheyMeet(t *testing.T) {
+	o := world{slow: 30e6, reads: 30e6}.observed()
 	for _, to := range []string{"n2", "n3"} {
 		sent, arrived := &series{counter: true}, &series{counter: true}
 		for at := int64(0); at <= over; at += 1e8 {
-			sent.add(at, float64(at)/1e8)
-			arrived.add(at, float64(at)/1e8-0.06*float64(min(max(at, happens), ends)-happens)/1e8)
+			sent.add(at, float64(at/1e8))
+			arrived.add(at, float64(at/1e8-(min(max(at, happens), ends)-happens)/5e8))
 		}
 		o.nodes["n1"]["link.to_"+to+"_sent"], o.nodes["n1"]["link.to_"+to+"_arrived"] = sent, arrived
 	}
-	if got := said(o.Diagnose(Options{})); got != "several pause@n1 leader network@n1 leader" {
-		t.Error(got)
+	if d := o.Diagnose(Options{}); said(d) != "named network@n1 leader" || !strings.Contains(d.Text, "packet loss") {
+		t.Error(d.Text)
 	}
 }
 
-// TestAStoreThatStaysSlowHidesNothingBeforeIt: what is typical of its run says little of its beginning.
-func TestAStoreThatStaysSlowHidesNothingBeforeIt(t *testing.T) {
-	o := world{grow: map[string]float64{"n1 cgroup.throttled_ns": 9e8, "n1 cgroup.throttled": 50}, slow: 900e6, reads: 900e6}.observed()
-	o.usual = 120e6
-	if got := said(o.Diagnose(Options{})); got != "named throttling@n1 leader" {
+// TestASlowdownForMostOfARun: the first seconds are its baseline.
+func TestASlowdownForMostOfARun(t *testing.T) {
+	o := world{grow: slowDisk, slow: 20e6}.observed().during(span{happens - 25e8, ends})
+	if got := said(o.Diagnose(Options{})); got != "named disk@n1 leader" {
 		t.Error(got)
 	}
 }

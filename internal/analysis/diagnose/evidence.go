@@ -3,59 +3,137 @@ package diagnose
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/causes"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
-func btoi(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
+// culprits are the names of the states in a diagnosis.
+var culprits = map[run.State]string{
+	run.OnCPU: run.CulpritCPU, run.Runnable: run.CulpritCPU, run.Throttled: run.CulpritThrottling,
+	run.InDisk: run.CulpritDisk, run.InGC: run.CulpritGC, run.InCodec: run.CulpritSerialization,
+	run.OnLocks: run.CulpritLocks, run.OnMemory: run.CulpritMemory, run.NotRunning: run.CulpritPause,
+	run.Exited: run.CulpritDown, run.OnLink: run.CulpritNetwork, run.OnDependent: run.CulpritDownstream,
 }
 
-// report converts a suspect to its form in the result.
-func (o *Observed) report(s *suspect, share float64) run.Suspect {
-	out := run.Suspect{
-		Culprit: s.culprit, Node: s.node, Role: o.hurt(s), Confidence: confidence(s, share),
-		Onset: s.from, End: s.to, Share: &share, Evidence: []string{},
+// Levels of confidence. docs/measurements/diagnosis.md has how often each was right in the blind test.
+const (
+	likely   = 0.9 // one cause explains most of the latency
+	possible = 0.6
+)
+
+// slowTime explains a finding.
+func (o *Observed) slowTime(f *finding) run.SlowTime {
+	t := run.SlowTime{Start: f.from, End: f.to, Felt: f.impact, Suspects: []run.Suspect{}}
+	named, total := f.causes()
+	if f.harm() < 0 {
+		w, _ := f.hidden()
+		t.Answer, named = run.Hidden, []wait{w}
 	}
-	tracks := slices.SortedStableFunc(slices.Values(s.tracks), func(a, b *track) int { // what is exact and grew most comes first
-		if a.wide != b.wide {
-			return btoi(a.wide) - btoi(b.wide)
+	for _, w := range named {
+		t.Suspects = append(t.Suspects, f.suspect(w, f.before, total, t.Answer == run.Hidden))
+	}
+	if t.Answer != run.Hidden {
+		t.Suspects = o.withOwnCauses(f, t.Suspects)
+		t.Answer = []run.Answer{run.Unclear, run.Named, run.Several}[min(len(t.Suspects), 2)]
+	}
+	t.RuledOut, t.Text = f.ruledOut(t.Suspects), f.sentence(t)
+	return t
+}
+
+// withOwnCauses lets demand and the store's own work take the place of the resources that they explain.
+func (o *Observed) withOwnCauses(f *finding, suspects []run.Suspect) []run.Suspect {
+	w := causes.Window{Span: f.export(), Leader: f.now.leader, Suspects: suspects}
+	if f.before != nil {
+		for _, s := range f.baselines {
+			w.Baseline = append(w.Baseline, s.export())
 		}
-		return cmp.Compare(b.within(o, s.span), a.within(o, s.span))
-	})
-	for _, t := range tracks {
-		now, ok := t.read1(o, s.span)
-		// The first and last window of a slowdown are partly outside it, where the many fast calls dilute a mean.
-		if inner := (span{s.from + lookFor, s.to - lookFor}); t.unit == "ns" && inner.length() >= lookEvery {
-			if v, known := t.read1(o, inner); known && v > now {
-				now = v
-			}
+	}
+	out := []run.Suspect{}
+	for _, s := range o.causes.Explain(w) {
+		if n := f.now.nodes[s.Node]; n != nil {
+			s.Role = n.role
 		}
-		before := t.before(o, s.from)
-		if !ok || math.IsNaN(now+before) || math.IsInf(now, 0) {
-			continue
-		}
-		sig := run.Signal{Name: t.name, Node: s.node, Before: before, Now: now, Unit: t.unit, Why: t.why}
-		out.Signals = append(out.Signals, sig)
-		out.Evidence = append(out.Evidence, evidence(sig))
+		out = append(out, s.WithRemedy())
 	}
 	return out
 }
 
-// read1 is the signal's number over a whole span.
-func (t *track) read1(o *Observed, s span) (float64, bool) {
-	return t.signal.read(window{o, t.node, o.nodes[t.node], s.from, s.to})
+// suspect describes a wait that is a part of total ns. base is nil for a bottleneck.
+func (f *finding) suspect(w wait, base *account, total float64, hidden bool) run.Suspect {
+	s := run.Suspect{
+		Culprit: culprits[w.state], Node: w.node, Role: f.now.nodes[w.node].role, Peer: w.peer,
+		Shared: w.host && w.state != run.OnCPU, Confidence: possible, Onset: f.from, End: f.to, Evidence: []string{},
+	}
+	if i := slices.IndexFunc(f.episodes, func(e episode) bool { return e.cause == w.cause() }); i >= 0 {
+		s.Onset, s.End = max(f.episodes[i].from, f.from), min(f.episodes[i].to, f.to)
+	}
+	if !hidden {
+		s.Share = new(min(w.ns/total, 1))
+	}
+	if hidden || w.ns >= 0.6*total && w.state != run.OnCPU {
+		s.Confidence = likely
+	}
+	s.Signals = f.now.signals(w.cause(), base)
+	if sig, ok := f.functions[w.cause()]; ok && base != nil {
+		s.Signals = append(s.Signals, sig)
+	}
+	for _, sig := range s.Signals {
+		s.Evidence = append(s.Evidence, fmt.Sprintf("%s: %s; %s", sig.Node, numbersOf(sig, base), sig.Why))
+	}
+	if w.state == run.Runnable && w.node == f.now.confined(base) {
+		s.Evidence = append(s.Evidence, fmt.Sprintf("%s: confined to %.0f of the host's CPUs", w.node, f.now.nodes[w.node].cpus))
+	}
+	if w.shared && w.state == run.InDisk {
+		s.Evidence = append(s.Evidence, f.now.sharedDisk(base))
+	}
+	s.Evidence = append(s.Evidence, f.now.stageEvidence(w, base)...)
+	return s.WithRemedy()
 }
 
-func evidence(s run.Signal) string {
-	return fmt.Sprintf("%s: %s %s → %s; %s", s.Node, s.Name, amount(s.Before, s.Unit), amount(s.Now, s.Unit), s.Why)
+// signals returns the readings behind a cause, the largest first.
+func (a *account) signals(c cause, base *account) (out []run.Signal) {
+	var found []int
+	rise := func(i int) float64 { return a.reading(c.node, i).wait - base.reading(c.node, i).wait }
+	for i, m := range meters {
+		if m.state == c.state && a.reading(c.node, i).known && (base != nil || !m.relative) {
+			found = append(found, i)
+		}
+	}
+	slices.SortStableFunc(found, func(i, j int) int { return cmp.Compare(rise(j), rise(i)) })
+	for _, i := range found {
+		if m := &meters[i]; i == found[0] || rise(i) > leastShare*rise(found[0]) {
+			out = append(out, run.Signal{
+				Name: m.name, Node: c.node, Unit: m.unit, Why: m.why,
+				Before: base.reading(c.node, i).value, Now: a.reading(c.node, i).value,
+			})
+		}
+	}
+	return out
+}
+
+// sharedDisk compares the nodes' disks with the host's own probe.
+func (a *account) sharedDisk(base *account) string {
+	const all = "all nodes waited for their disks alike"
+	if a.hostFsync == 0 {
+		return all
+	}
+	probe := run.Signal{Name: "fsync latency", Unit: "ns", Now: a.hostFsync}
+	if base != nil {
+		probe.Before = base.hostFsync
+	}
+	return all + "; a probe beside them on the host's disk had " + numbersOf(probe, base)
+}
+
+// numbersOf prints a signal, with its value before if there is a baseline.
+func numbersOf(s run.Signal, base *account) string {
+	if base == nil {
+		return s.Name + " " + amount(s.Now, s.Unit)
+	}
+	return fmt.Sprintf("%s %s → %s", s.Name, amount(s.Before, s.Unit), amount(s.Now, s.Unit))
 }
 
 func amount(v float64, unit string) string {
@@ -64,60 +142,65 @@ func amount(v float64, unit string) string {
 		return quantity.Time(int64(v))
 	case "share":
 		return fmt.Sprintf("%.3g %%", 100*v)
+	case "bytes_per_s":
+		return quantity.Digits(v/1e6) + " MB/s"
 	case "per_s":
 		return quantity.Digits(v) + "/s"
-	case "bytes":
-		return fmt.Sprintf("%.0f bytes", v)
 	}
 	return fmt.Sprintf("%.3g", v)
 }
 
-// whyUnclear says why no culprit can be named for a time in which clients were slowed down.
-func (o *Observed) whyUnclear(g *group, calm []span) string {
-	const nothing = "no node metric explains it"
-	before := nearestCalm(calm, g.span)
-	rate := func(s span) float64 { return float64(len(o.due(s))) / float64(max(s.length(), 1)) * 1e9 }
-	was, is := o.hostDiskLate(before), o.hostDiskLate(g.span)
-	switch {
-	case before.length() > 0 && rate(g.span) > 1.5*rate(before):
-		return fmt.Sprintf("%s, but the request rate rose: %s → %s",
-			nothing, amount(rate(before), "per_s"), amount(rate(g.span), "per_s"))
-	case is > 2*was+leastCost && !math.IsInf(is, 0):
-		return fmt.Sprintf("%s, but the host's fsync latency rose: %s → %s",
-			nothing, amount(was, "ns"), amount(is, "ns"))
-	case o.hostFull(g.span):
-		return nothing + ", but the host's CPUs were saturated, which slows every node"
+// sentence sums a slowdown up with its two strongest numbers.
+func (f *finding) sentence(t run.SlowTime) string {
+	impact := strongestImpact(t.Felt)
+	if f.before == nil {
+		impact = level(t.Felt) + ", no baseline"
 	}
-	return nothing
-}
-
-// sentence says a slow time that has suspects in one sentence with its two strongest numbers.
-func sentence(t *run.SlowTime) string {
+	if len(t.Suspects) == 0 {
+		return "clients were slowed down (" + impact + "); no node metric explains it"
+	}
 	var names []string
 	for _, s := range t.Suspects {
 		names = append(names, named(s))
 	}
-	first := t.Suspects[0]
-	why := ""
-	if len(first.Signals) > 0 {
-		s := first.Signals[0]
-		why = fmt.Sprintf("%s %s → %s", s.Name, amount(s.Before, s.Unit), amount(s.Now, s.Unit))
-	}
+	who, why := strings.Join(names, " and "), headline(t.Suspects[0])
 	if t.Answer == run.Hidden {
-		return fmt.Sprintf("%s, with no client impact: %s", strings.Join(names, " and "), why)
+		return who + ", with no client impact: " + why
 	}
-	return fmt.Sprintf("%s: %s; %s", strings.Join(names, " and "), why, strongestFelt(t.Felt))
+	return who + ": " + why + "; " + impact
+}
+
+// headline is a suspect's first evidence without its node and its explanation.
+func headline(s run.Suspect) string {
+	if len(s.Evidence) == 0 {
+		return ""
+	}
+	text := strings.TrimPrefix(s.Evidence[0], s.Node+": ")
+	if len(s.Signals) > 0 {
+		text = strings.TrimSuffix(text, "; "+s.Signals[0].Why)
+	}
+	return text
 }
 
 // named is a suspect in words.
 func named(s run.Suspect) string {
-	if s.Role == "" {
-		return s.Culprit + " on " + s.Node
+	text := s.Culprit
+	if s.Node != "" {
+		text += " on " + s.Node
 	}
-	return fmt.Sprintf("%s on %s (%s)", s.Culprit, s.Node, s.Role)
+	if s.Role != "" {
+		text += " (" + s.Role + ")"
+	}
+	switch {
+	case s.Shared:
+		text += ", shared by all nodes"
+	case s.Peer != "":
+		text += ", on its link to " + s.Peer
+	}
+	return text
 }
 
-// change is how many times worse a number of the clients became.
+// change is the factor by which a client metric got worse.
 func change(f run.Felt) float64 {
 	if f.Unit == "per_s" {
 		return f.Before / max(f.Now, 1e-9)
@@ -125,41 +208,52 @@ func change(f run.Felt) float64 {
 	return f.Now / max(f.Before, 1e-9)
 }
 
-// strongestFelt is the number of the clients that changed most.
-func strongestFelt(felt []run.Felt) string {
-	if len(felt) == 0 {
+// strongestImpact prints the client metric that changed most.
+func strongestImpact(all []run.Felt) string {
+	if len(all) == 0 {
 		return "too few operations"
 	}
-	f := slices.MaxFunc(felt, func(a, b run.Felt) int { return cmp.Compare(change(a), change(b)) })
+	f := slices.MaxFunc(all, func(a, b run.Felt) int { return cmp.Compare(change(a), change(b)) })
 	return fmt.Sprintf("%s %s → %s", f.What, amount(f.Before, f.Unit), amount(f.Now, f.Unit))
 }
 
-// ruledOut says why each other culprit was not it.
-func (o *Observed) ruledOut(g *group, tracks []*track) (out []run.RuledOut) {
-	for _, c := range run.Culprits {
-		if slices.ContainsFunc(g.left, func(s *suspect) bool { return s.culprit == c }) {
+// level prints the highest median latency.
+func level(all []run.Felt) string {
+	text, most := "too few operations", 0.0
+	for _, f := range all {
+		if f.Unit == "ns" && !strings.HasPrefix(f.What, "p99") && f.Now > most {
+			text, most = f.What+" "+amount(f.Now, f.Unit), f.Now
+		}
+	}
+	return text
+}
+
+// ruledOut lists the culprits whose meters, on all nodes and with all queueing, account for too little of the latency
+// to be named. It leaves out a culprit that rose, and one whose meters cannot see all of it.
+func (f *finding) ruledOut(suspects []run.Suspect) (out []run.RuledOut) {
+	for _, culprit := range run.Culprits {
+		if slices.ContainsFunc(suspects, func(s run.Suspect) bool { return s.Culprit == culprit }) {
 			continue
 		}
-		if i := slices.IndexFunc(g.suspects, func(s *suspect) bool { return s.culprit == c }); i >= 0 {
-			s := g.suspects[i]
-			if main := g.follows[s]; main != nil {
-				out = append(out, run.RuledOut{Culprit: c, Because: fmt.Sprintf("the change on %s is a side effect "+
-					"of %s on %s, or minor in comparison", s.node, main.culprit, main.node)})
+		var most wait
+		var sig run.Signal
+		sum := 0.0
+		for i, m := range meters {
+			for _, node := range f.now.names {
+				now, before := f.now.reading(node, i), f.before.reading(node, i)
+				if culprits[m.state] != culprit || !now.known {
+					continue
+				}
+				rise := max(now.wait-before.wait, 0)
+				if sum = max(sum, rise*repeats/max(1-now.load, 0.02)); !m.partial && !now.sampled && (sig.Name == "" || rise > most.ns) {
+					most.ns = rise
+					sig = run.Signal{Name: m.name, Node: node, Unit: m.unit, Before: before.value, Now: now.value}
+				}
 			}
-			continue
 		}
-		var worst *track
-		most := -1.0
-		for _, t := range tracks {
-			if v := t.within(o, g.span); t.culprit == c && v > most {
-				worst, most = t, v
-			}
-		}
-		if worst == nil {
-			continue // nothing that was recorded shows it
-		}
-		if now, ok := worst.read1(o, g.span); ok {
-			out = append(out, run.RuledOut{Culprit: c, Because: fmt.Sprintf("%s %s → %s at most, on %s", worst.name, amount(worst.before(o, g.from), worst.unit), amount(now, worst.unit), worst.node)})
+		if sig.Name != "" && sum < leastShare*max(f.added(), muchWait) {
+			because := numbersOf(sig, f.before) + " at most, on " + sig.Node
+			out = append(out, run.RuledOut{Culprit: culprit, Because: because})
 		}
 	}
 	return out

@@ -1,143 +1,181 @@
 package diagnose
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
 	"brownout/internal/run"
 )
 
-// What is over within a hiccup is no culprit's doing unless a signal says so. If only the slowest requests got
-// slower, they have to by so many times for their stages alone to name one.
+// A finding is a period with its account, and that of its baseline if it has one.
+type finding struct {
+	*group
+	baselines       []span
+	now, before     *account
+	impact          []run.Felt
+	times           float64              // factor of the client impact; 1 if there was none
+	failing         bool                 // requests were refused or queued without bound, which is a slowdown without any baseline
+	alone           []wait               // causes that led while no stronger one was active
+	functions       map[cause]run.Signal // where in the program a cause shows
+	offered, served [2]float64           // requests per second, now and before
+}
+
+// Least shares of a latency that a cause must explain.
 const (
-	hiccup    = int64(25e8)
-	muchLater = 3
+	leastShare = 0.15 // to be named beside a stronger one
+	mainShare  = 0.25 // to be the answer
 )
 
-// leastShare is the least part of the whole that a suspect has to explain.
-const leastShare = 0.15
-
-// weigh compares the suspects of a group and asks what clients felt; it returns whether there
-// is anything to tell.
-func (o *Observed) weigh(g *group, calm []span) bool {
-	g.felt, g.times = o.impact(g.span, calm, sigmas)
-	g.sure = g.times > 1
-	for _, s := range g.suspects { // what lasted for a moment says little about the whole time
-		s.weight = o.weight(s) * min(1, 1.5*float64(s.length())/float64(g.length()))
+// examine makes the accounts of a group and of the nearest baseline.
+func (o *Observed) examine(g *group, baselines []span) *finding {
+	f := &finding{group: g, baselines: baselines, times: 1, functions: map[cause]run.Signal{}}
+	leader := o.leading(span{g.from - 3*lookFor, g.from - lookFor})
+	base := nearestBaseline(baselines, g.span)
+	if f.offered[0], f.served[0] = o.rates(g.span); base.length() == 0 {
+		f.now = o.bySeconds(g.span, o.mainClass(g.span), o.leading(g.span), median)
+		f.impact = o.levels(g.span)
+		return f
 	}
-	slices.SortStableFunc(g.suspects, func(a, b *suspect) int { return cmp.Compare(b.cost*b.weight, a.cost*a.weight) })
-	g.left, g.follows = o.sideEffects(g.suspects, calm)
-	if !g.sure && len(g.left) > 0 && g.left[0].cost*g.left[0].weight >= muchCost {
-		g.felt, g.times = o.impact(g.span, calm, fewer)
-	}
-	return g.times > 1 || o.hidden(g)
-}
-
-// hidden reports whether a follower is slow without any harm to clients: far slower than a
-// request usually takes. What a leader does without harm is not worth a word.
-func (o *Observed) hidden(g *group) bool {
-	if len(g.left) == 0 {
-		return false
-	}
-	s := g.left[0]
-	return s.cost >= max(3*muchCost, o.typical()) && o.role(s.node, g.span) == follower && s.culprit != run.CulpritCPU && !o.diskIsQuick(s)
-}
-
-// explain makes a slow time of a group, by what its signals cost and where requests spent their time.
-func (o *Observed) explain(g *group, by *growth, calm []span, tracks []*track) run.SlowTime {
-	sum := 0.0
-	for _, s := range g.left {
-		sum += s.cost * s.weight
-	}
-	weak := sum < min(leastShare/2*o.longer(g.span, calm), 3*leastCost) || g.times > 1 && sum < leastCost
-	if s := by.suspect(o, g.span); s != nil && g.sure && (!by.late || g.times > muchLater && g.length() > hiccup) && (weak || len(g.left) == 0) {
-		g.left, weak, sum = []*suspect{s}, false, s.cost
-	}
-	if weak || len(g.left) == 0 {
-		if s := o.inside(g, calm, tracks); s != nil {
-			g.left, weak, sum = []*suspect{s}, false, s.cost
+	class := o.slowedClass(g.span, base)
+	f.now, f.before = o.bySeconds(g.span, class, leader, average), o.bySeconds(base, class, leader, median)
+	f.offered[1], f.served[1] = o.rates(base)
+	f.impact, f.times = o.impact(g.span, baselines, f.doubt())
+	for _, e := range g.episodes[min(1, len(g.episodes)):] {
+		if w, ok := o.leadsAlone(f, e); ok {
+			f.alone = append(f.alone, w)
 		}
 	}
-	direct := by.shares(g.left)
-	if most := slices.Max(append([]float64{0}, direct...)); most > 0.5 { // no request waited for the others
-		var left []*suspect
-		for i, s := range g.left {
-			others := slices.Delete(slices.Clone(g.left), i, i+1)
-			if direct[i] >= leastShare/3 || s.plain() || s.alone || len(others) > 0 && o.without(s, others, calm) {
-				left = append(left, s)
-			}
-		}
-		g.left = left
-	}
-	shares := o.apart(g, calm)
-	if shares == nil && by.noted() {
-		shares = by.shares(g.left)
-	}
-	t := run.SlowTime{Start: g.from, End: g.to, Felt: g.felt, Suspects: []run.Suspect{}}
-	switch {
-	case g.times == 1:
-		t.Answer = run.Hidden
-	case len(g.left) == 0 || weak:
-		t.Answer = run.Unclear
-	case len(g.left) == 1:
-		t.Answer = run.Named
-	default:
-		t.Answer = run.Several
-	}
-	if t.Answer != run.Unclear {
-		t.Start = g.left[0].from
-		strong := g.left[0].cost * g.left[0].weight
-		for i, s := range g.left {
-			part := s.cost * s.weight / max(sum, 1)
-			told := o.report(s, part)
-			if s.inferred {
-				told.Confidence /= 2
-			}
-			if o.unsampled {
-				told.Confidence = math.Round(100*unseen*told.Confidence) / 100
-			}
-			switch {
-			case shares != nil:
-				told.Share = &shares[i]
-			case len(g.left) == 1: // whatever else there is, it was not measured
-				told.Share = nil
-			}
-			if sig, ok := o.where(s, calm); ok {
-				told.Signals, told.Evidence = append(told.Signals, sig), append(told.Evidence, evidence(sig))
-			}
-			if sig, text := by.evidence(s); text != "" {
-				told.Signals, told.Evidence = append(told.Signals, sig), append(told.Evidence, text)
-			}
-			t.Suspects = append(t.Suspects, told)
-			if s.cost*s.weight > strong/3 {
-				t.Start = min(t.Start, s.from)
-			}
+	for _, w := range f.now.waitsOver(f.before) {
+		if sig, ok := o.where(w.cause(), g.span, baselines); ok {
+			f.functions[w.cause()] = sig
 		}
 	}
-	t.RuledOut = o.ruledOut(g, tracks)
-	if t.Answer == run.Unclear {
-		t.Text = "clients were slowed down (" + strongestFelt(t.Felt) + "); " + o.whyUnclear(g, calm)
-		return t
-	}
-	t.Text = sentence(&t)
-	return t
+	return f
 }
 
-// weight is how much of a node's slowness clients feel: all of a leader's, also if it lost the lead by that;
-// little of a follower's as long as the others are a quorum without it, and no more than twice what a write
-// usually takes: then all writes wait for the next of the others.
-func (o *Observed) weight(s *suspect) float64 {
-	switch role := o.hurt(s); {
-	case role == leader || len(o.names()) == 1:
-		return 1
-	case role == follower:
-		return min(0.25, 2*o.typical()/max(s.cost, 1))
+// doubt is the number of standard deviations by which a client metric must change. The nodes' own evidence lowers it:
+// to 0 if a wait of every request explains the rise in latency.
+func (f *finding) doubt() float64 {
+	if len(f.episodes) == 0 || f.episodes[0].ns < muchWait/2 {
+		return 3
 	}
-	return 0.25
+	named, _ := f.causes()
+	if len(named) > 0 && named[0].cause() == f.episodes[0].cause && f.now.nodes[named[0].node].front == 1 {
+		return 0
+	}
+	return 2
 }
 
-// confidence in a suspect grows with its share and with how far it is above what is least.
-func confidence(s *suspect, share float64) float64 {
-	return math.Round(100*share*(1-math.Exp(-s.cost/leastCost/2))) / 100
+// aloneFor is how long an episode must be active without the stronger ones to be judged by itself, in ns.
+const aloneFor = int64(12e8)
+
+// leadsAlone returns the wait of an episode if it explains most of a client impact outside all stronger episodes.
+func (o *Observed) leadsAlone(f *finding, e episode) (wait, bool) {
+	var stronger []span
+	for _, x := range f.episodes[:slices.Index(f.episodes, e)] {
+		stronger = append(stronger, x.span)
+	}
+	for _, s := range complement(e.span, stronger) {
+		if s.length() < aloneFor {
+			continue
+		}
+		a := o.account(s, f.now.class, f.now.leader)
+		added := a.latency - f.before.latency
+		waits, _ := a.allocate(a.waitsOver(f.before), added, f.before)
+		if len(waits) == 0 || waits[0].cause() != e.cause || waits[0].ns < added/2 {
+			continue
+		}
+		if _, times := o.impact(s, f.baselines, 3); times > 1 {
+			return waits[0], true
+		}
+	}
+	return wait{}, false
+}
+
+// added returns the latency to explain: the rise over the baseline, or all of it.
+func (f *finding) added() float64 {
+	if f.before == nil {
+		return f.now.latency
+	}
+	return max(f.now.latency-f.before.latency, 0)
+}
+
+// causes returns the waits that explain a finding with client impact, and the total of which they are shares.
+func (f *finding) causes() (named []wait, total float64) {
+	waits, total := f.now.waitsOver(f.before), f.added()
+	if len(waits) > 0 && f.before != nil {
+		total = max(total, min(waits[0].ns, leastWait)) // a rise in the tail alone can vanish in the mean
+	}
+	waits, _ = f.now.allocate(waits, total, f.before)
+	if len(waits) == 0 || waits[0].ns < mainShare*total && (f.before == nil || waits[0].direct < f.before.latency) {
+		return nil, total
+	}
+	for i, w := range waits {
+		active := slices.ContainsFunc(f.episodes, func(e episode) bool {
+			return e.cause == w.cause() && 2*e.common(f.span) > min(f.length(), 2*hiccup)
+		})
+		if i == 0 || active && w.ns >= leastShare*total {
+			named = append(named, w)
+		}
+	}
+	for _, w := range f.alone {
+		if !slices.ContainsFunc(named, func(x wait) bool { return x.cause() == w.cause() }) {
+			w.ns = 0
+			if i := slices.IndexFunc(waits, func(x wait) bool { return x.cause() == w.cause() }); i >= 0 {
+				w.ns = waits[i].ns
+			}
+			named = append(named, w)
+		}
+	}
+	return named, total
+}
+
+// hidden returns the wait of a follower that is far slower than a request without any client impact.
+func (f *finding) hidden() (wait, bool) {
+	if f.before == nil {
+		return wait{}, false
+	}
+	for _, w := range f.now.waitsOver(f.before) {
+		active := slices.ContainsFunc(f.episodes, func(e episode) bool { return e.cause == w.cause() })
+		if active && !w.natural() && f.now.nodes[w.node].role == follower && w.direct >= max(3*muchWait, f.before.latency) {
+			return w, true
+		}
+	}
+	return wait{}, false
+}
+
+// hiccup is the length up to which a rise in latency is taken for the host's noise unless a fault explains it, in ns.
+const hiccup = int64(25e8)
+
+// reportable reports whether a finding is a slowdown or a hidden one.
+func (f *finding) reportable() bool {
+	if f.times == 1 {
+		_, ok := f.hidden()
+		return ok
+	}
+	named, _ := f.causes()
+	if len(named) > 0 && !named[0].natural() {
+		return true
+	}
+	return f.severe || len(named) > 0 && f.length() > hiccup && f.now.latency > 2*f.before.latency
+}
+
+// longestBaseline is enough time to compare with, in ns.
+const longestBaseline = int64(10e9)
+
+// nearestBaseline returns the baseline that is nearest to a span and long enough; an empty span if there is none.
+func nearestBaseline(baselines []span, s span) span {
+	best, worth := span{}, math.Inf(-1)
+	for _, c := range baselines {
+		if c.to <= s.from {
+			c.from = max(c.from, c.to-longestBaseline)
+		} else {
+			c.to = min(c.to, c.from+longestBaseline)
+		}
+		away := max(c.from-s.to, s.from-c.to, 0)
+		if w := float64(min(c.length(), int64(4e9))) - 0.1*float64(away); w > worth && c.length() >= shortest/2 {
+			best, worth = c, w
+		}
+	}
+	return best
 }

@@ -14,7 +14,6 @@ type place struct {
 	node     string
 	kind     string // as "on.gc" and "off.fsync"
 	function string // the one that an engineer would look up; "" if the stack has none
-	locked   bool   // a function on the way there has a lock in its name
 }
 
 func (p place) onCPU() bool { return strings.HasPrefix(p.kind, "on.") }
@@ -39,7 +38,7 @@ func placeOf(frames string, on bool) place {
 			break
 		}
 		if own(name) {
-			p.function, p.locked = name, p.locked || namesLock(name)
+			p.function = name
 		}
 	}
 	path, _, _ := strings.Cut(p.function, "(") // Go's packages are known by the end of their paths
@@ -61,17 +60,13 @@ func own(name string) bool {
 	}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-func namesLock(name string) bool {
-	name = strings.ToLower(name)
-	return strings.Contains(name, "mutex") || strings.Count(name, "lock") > strings.Count(name, "block")+strings.Count(name, "clock")
-}
-
 // shownBy are the kinds of stacks that show where in a program a culprit is at work.
-var shownBy = map[string][]string{
-	run.CulpritGC:            {"on.gc", "off.gc"},
-	run.CulpritSerialization: {"on.serialization"},
-	run.CulpritLocks:         {"on.lock", "off.lock", "on.other"},
-	run.CulpritDisk:          {"off.fsync", "off.file"},
+var shownBy = map[run.State][]string{
+	run.InGC:    {"on.gc", "off.gc"},
+	run.InCodec: {"on.serialization"},
+	run.OnLocks: {"on.lock", "off.lock", "on.other"},
+	run.InDisk:  {"off.fsync", "off.file"},
+	run.OnCPU:   {"on.other", "on.lock"},
 }
 
 // A rise is how much more a node's threads were in one place, in thread-seconds per second.
@@ -81,15 +76,15 @@ type rise struct {
 }
 
 // risen returns the place of a node, among those that are wanted, in which its threads were most of all more than in
-// calm times; false if none rose by more than chance.
-func (o *Observed) risen(node string, s span, calm []span, wanted func(place) bool) (best rise, ok bool) {
+// the baseline; false if none rose by more than chance.
+func (o *Observed) risen(node string, s span, baselines []span, wanted func(place) bool) (best rise, ok bool) {
 	samples := func(spans ...span) (n float64) { // a place has no sample while no thread is there
 		for _, s := range spans {
 			n += float64(len(o.nodes[node]["on.gc"].within(s.from, s.to)))
 		}
 		return n
 	}
-	now, before := samples(s), samples(calm...)
+	now, before := samples(s), samples(baselines...)
 	if now == 0 || before == 0 {
 		return best, false
 	}
@@ -98,7 +93,7 @@ func (o *Observed) risen(node string, s span, calm []span, wanted func(place) bo
 			continue
 		}
 		r := rise{place: p, now: total(line.within(s.from, s.to)) / now}
-		for _, c := range calm {
+		for _, c := range baselines {
 			r.before += total(line.within(c.from, c.to)) / before
 		}
 		looks := now * countsPerSecond
@@ -116,12 +111,10 @@ func (o *Observed) risen(node string, s span, calm []span, wanted func(place) bo
 }
 
 // where names the function in which a suspect shows most; false if the stacks have none.
-func (o *Observed) where(s *suspect, calm []span) (run.Signal, bool) {
-	r, ok := o.risen(s.node, s.span, calm, func(p place) bool {
-		return slices.Contains(shownBy[s.culprit], p.kind) || s.culprit == run.CulpritCPU && s.inferred && p.onCPU()
-	})
+func (o *Observed) where(c cause, s span, baselines []span) (run.Signal, bool) {
+	r, ok := o.risen(c.node, s, baselines, func(p place) bool { return slices.Contains(shownBy[c.state], p.kind) })
 	sig := run.Signal{
-		Name: "threads blocked in " + r.function, Node: s.node, Before: r.before, Now: r.now,
+		Name: "threads blocked in " + r.function, Node: c.node, Before: r.before, Now: r.now,
 		Unit: "count", Why: "the function with the largest increase in stack samples",
 	}
 	if r.onCPU() {

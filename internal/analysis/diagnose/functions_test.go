@@ -17,8 +17,7 @@ func TestPlaceOf(t *testing.T) {
 		{true, "main.run;encoding/xml.(*Encoder).Encode;encoding/xml.(*printer).marshalValue;runtime.memmove", place{kind: "on.serialization", function: "xml.(*Encoder).Encode"}},
 		{true, "runtime.gcBgMarkWorker;runtime.systemstack;runtime.scanobject", place{kind: "on.gc", function: "runtime.gcBgMarkWorker"}},
 		{true, "[libc.so.6];serve;rebuild_index;clock_gettime;[vdso]", place{kind: "on.other", function: "rebuild_index"}},
-		{true, "main.(*locks).end;main.compact", place{kind: "on.other", function: "main.compact", locked: true}},
-		{true, "main.readBlock;main.clockwork", place{kind: "on.other", function: "main.clockwork"}},
+		{true, "main.(*locks).end;main.compact", place{kind: "on.other", function: "main.compact"}},
 		{false, "example.org/db/wal.(*Log).sync;os.(*File).Sync;syscall.Syscall;__x64_sys_fsync;do_fsync;fuse_fsync", place{kind: "off.fsync", function: "wal.(*Log).sync"}},
 		{false, "main;put;pthread_mutex_lock" + futex + ";[mutex]", place{kind: "off.lock", function: "put"}},
 		{false, "[libc.so.6]" + futex + ";[mutex]", place{kind: "off.lock"}},
@@ -64,7 +63,6 @@ func TestStacksNameTheFunction(t *testing.T) {
 	}{
 		{"a codec", world{grow: works, slow: 6e6}, true, "main;serve;json_dump;memcpy", 0.7, "named serialization@n1 leader", "CPU time in json_dump 0 % → 70 %"},
 		{"other work", world{grow: works, slow: 6e6}, true, "main;serve;rebuild", 0.7, "named cpu@n1 leader", "CPU time in rebuild 0 % → 70 %"},
-		{"work under a lock", world{grow: works, slow: 6e6}, true, "main;with_lock;rebuild", 0.7, "named locks@n1 leader", "CPU time in rebuild"},
 		{
 			"a mutex",
 			world{slow: 9e6, reads: 9e6},

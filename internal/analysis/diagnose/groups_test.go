@@ -15,7 +15,7 @@ func TestANonReplicaIsNoFollower(t *testing.T) {
 	if err := o.readEvents(View(fstest.MapFS{run.EventsFile: {Data: []byte(events)}})); err != nil {
 		t.Fatal(err)
 	}
-	for node, want := range map[string]string{"db-1": leader, "db-2": follower, "n3": "pool", "client": ""} {
+	for node, want := range map[string]string{"db-1": roleLeader, "db-2": follower, "n3": "pool", "client": ""} {
 		if got := o.role(node, span{1, 2}); got != want {
 			t.Errorf("%s is %q, want %q", node, got, want)
 		}

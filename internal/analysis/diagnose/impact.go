@@ -10,8 +10,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// leastFelt is the smallest change that counts as one: 30 % more time, or as much less throughput.
-const leastFelt = 0.3
+// leastImpact is the smallest change that counts as one: 30 % more time, or as much less throughput.
+const leastImpact = 0.3
 
 // A span is a stretch of the run, in ns.
 type span struct{ from, to int64 }
@@ -27,78 +27,49 @@ func (o *Observed) dueBefore(t int64) int {
 	return sort.Search(len(o.ops), func(i int) bool { return o.ops[i].due >= t })
 }
 
-// wakes is how often a thread of a node gets a CPU for each operation, over the whole run.
-func (o *Observed) wakes() float64 {
-	if o.slices == 0 {
-		for _, n := range o.names() {
-			if g, ok := o.nodes[n]["sched.slices"].grown(o.start, o.end); ok {
-				o.slices = max(o.slices, g/float64(max(len(o.ops), 1)))
-			}
-		}
-		o.slices = min(max(o.slices, 5), 50)
+// means returns the mean latency of reads and of writes in a span, in ns, and their numbers.
+func (o *Observed) means(s span) (mean, n [2]float64) {
+	for _, op := range o.due(s) {
+		mean[op.class()] += float64(op.took())
+		n[op.class()]++
 	}
-	return o.slices
+	return [2]float64{mean[0] / max(n[0], 1), mean[1] / max(n[1], 1)}, n
 }
 
-// writes is how many operations other than reads were due in a span, per second.
-func (o *Observed) writes(s span) float64 {
-	return float64(o.writesBefore(s.to)-o.writesBefore(s.from)) / float64(s.length()) * 1e9
+// mainClass returns the class of requests that took the most time together in a span.
+func (o *Observed) mainClass(s span) int {
+	mean, n := o.means(s)
+	return btoi(mean[1]*n[1] >= mean[0]*n[0])
 }
 
-// writesBefore counts the writes that were due before a time.
-func (o *Observed) writesBefore(t int64) int {
-	const stride = 64
-	count := func(ops []op) (n int) {
-		for _, op := range ops {
-			n += op.class()
-		}
-		return n
-	}
-	if o.written == nil {
-		o.written = []int{0}
-		for ops := range slices.Chunk(o.ops, stride) {
-			o.written = append(o.written, o.written[len(o.written)-1]+count(ops))
-		}
-	}
-	i := o.dueBefore(t)
-	return o.written[i/stride] + count(o.ops[i-i%stride:i])
+// slowedClass returns the class of requests that lost the most time in a span against a baseline. Writes pass more
+// states than reads, so they win unless reads lost clearly more.
+func (o *Observed) slowedClass(s, base span) int {
+	now, n := o.means(s)
+	before, _ := o.means(base)
+	return btoi(n[1] > 0 && (n[0] == 0 || 2*(now[1]-before[1]) >= now[0]-before[0]))
 }
 
-// mean response time in spans, in ns; NaN without an operation.
-func (o *Observed) mean(spans ...span) float64 {
-	sum, n := 0.0, 0
-	for _, s := range spans {
-		ops := o.due(s)
-		for i := range ops {
-			sum += float64(ops[i].took())
-		}
-		n += len(ops)
+func (o *Observed) className(class int) string {
+	if len(o.ops) > 0 && o.ops[0].is(isRequest|isMean) {
+		return "requests"
 	}
-	return sum / float64(n)
+	return []string{"reads", "writes"}[class]
 }
 
-// longer is by how much operations took longer than in calm times, on average.
-func (o *Observed) longer(s span, calm []span) float64 {
-	if d := o.mean(s) - o.mean(calm...); d > 0 {
-		return d
-	}
-	return 0
-}
-
-// typical is how long a write takes when little else goes on.
-func (o *Observed) typical() float64 {
-	if o.usual == 0 {
-		var v []float64
-		for at := o.start; at+lookFor <= o.end; at += lookFor {
-			if write := o.medians(span{at, at + lookFor})[1]; write > 0 {
-				v = append(v, write)
-			}
-		}
-		if o.usual = stats.UpperQuantile(v, 0.35); math.IsNaN(o.usual) {
-			o.usual = 2 * leastCost
+// rates returns the operations per second that were due in a span, and those that succeeded in it.
+func (o *Observed) rates(s span) (offered, served float64) {
+	if o.slowest == 0 {
+		for _, op := range o.ops {
+			o.slowest = max(o.slowest, op.took())
 		}
 	}
-	return o.usual
+	for _, op := range o.due(span{s.from - o.slowest, s.to}) {
+		at := op.due + op.took()
+		served += float64(btoi(op.is(isOK) && s.from <= at && at < s.to))
+	}
+	seconds := float64(s.length()) / 1e9
+	return float64(len(o.due(s))) / seconds, served / seconds
 }
 
 // measured is what clients measured in a stretch of time: quantiles of their response times,
@@ -115,12 +86,9 @@ func (o *Observed) measure(s span) measured {
 	if m, ok := o.measured[s]; ok {
 		return m
 	}
-	ops, ok := o.due(s), 0
-	for _, op := range ops {
-		ok += btoi(op.is(isOK))
-	}
-	m := measured{rate: float64(ok) / float64(s.length()) * 1e9}
-	for c, v := range o.latencies(ops) {
+	var m measured
+	_, m.rate = o.rates(s)
+	for c, v := range o.latencies(o.due(s)) {
 		m.p50[c], m.p99[c] = ranked(v, len(v)/2), ranked(v, len(v)*99/100)
 	}
 	if o.measured == nil {
@@ -163,18 +131,16 @@ func metricsOf(some ...[]op) []number {
 }
 
 const (
-	near   = 3      // calm stretches that a time is compared with
-	sigmas = 3      // of the usual spread that a change has to exceed
-	fewer  = 2      // … if there is a culprit to explain it
+	near   = 3      // baseline stretches that a time is compared with
 	normal = 1.4826 // a median absolute deviation in standard deviations
 )
 
-// impact returns what clients measured in a span, beside calm stretches of the same length near
+// impact returns what clients measured in a span, beside baseline stretches of the same length near
 // it, and how many times slower they were: 1 if that is no more than so many standard deviations of what
 // they vary by themselves.
-func (o *Observed) impact(s span, calm []span, sigmas float64) (felt []run.Felt, times float64) {
+func (o *Observed) impact(s span, baselines []span, sigmas float64) (impact []run.Felt, times float64) {
 	now := o.measure(s)
-	all := pieces(calm, s.length())
+	all := pieces(baselines, s.length())
 	in := make([]measured, len(all))
 	for i, c := range all {
 		in[i] = o.measure(c)
@@ -185,7 +151,7 @@ func (o *Observed) impact(s span, calm []span, sigmas float64) (felt []run.Felt,
 		if math.IsNaN(is) || math.IsNaN(usual) {
 			continue
 		}
-		felt = append(felt, run.Felt{What: n.what, Before: usual, Now: is, Unit: n.unit})
+		impact = append(impact, run.Felt{What: n.what, Before: usual, Now: is, Unit: n.unit})
 		var off []float64
 		for i, c := range all {
 			if x := math.Abs(math.Log(n.of(in[i]) / n.near(in, all, c, i))); !math.IsNaN(x) && !math.IsInf(x, 0) {
@@ -196,14 +162,24 @@ func (o *Observed) impact(s span, calm []span, sigmas float64) (felt []run.Felt,
 		if len(off) > 0 {
 			spread = sigmas * normal * stats.UpperQuantile(off, 0.5)
 		}
-		if grown := n.sign * math.Log(max(is, 1e-9)/usual); grown > max(math.Log(1+leastFelt), spread) {
+		if grown := n.sign * math.Log(max(is, 1e-9)/usual); grown > max(math.Log(1+leastImpact), spread) {
 			times = max(times, min(math.Exp(grown), 1e6))
 		}
 	}
-	return felt, times
+	return impact, times
 }
 
-// near is what a number usually was around a time: the median of the calm stretches nearest
+// levels returns what clients measured in a span that has no baseline.
+func (o *Observed) levels(s span) (out []run.Felt) {
+	for _, n := range metricsOf(o.due(s)) {
+		if v := n.of(o.measure(s)); !math.IsNaN(v) {
+			out = append(out, run.Felt{What: n.what, Now: v, Unit: n.unit})
+		}
+	}
+	return out
+}
+
+// near is what a number usually was around a time: the median of the baseline stretches nearest
 // before it or after it, whichever is worse, without the one at but. A host gets faster and
 // slower by itself, which no culprit explains.
 func (n number) near(in []measured, at []span, s span, but int) float64 {
@@ -231,22 +207,22 @@ const (
 	longest  = int64(4e9)
 )
 
-// pieces cuts calm time into stretches of a length, or shorter ones where there are too few so long.
-func pieces(calm []span, length int64) (out []span) {
+// pieces cuts baselines into stretches of a length, or shorter ones where there are too few so long.
+func pieces(baselines []span, length int64) (out []span) {
 	for length = min(max(length, shortest), longest); ; length = max(length/2, shortest) {
-		if out = stretches(calm, length); len(out) >= near || length == shortest {
+		if out = stretches(baselines, length); len(out) >= near || length == shortest {
 			break
 		}
 	}
 	if len(out) == 0 { // better than nothing
-		out = stretches(calm, shortest/2)
+		out = stretches(baselines, shortest/2)
 	}
 	return out
 }
 
 // stretches returns as many stretches of a length as there are, in the order of their time.
-func stretches(calm []span, length int64) (out []span) {
-	for _, c := range calm {
+func stretches(baselines []span, length int64) (out []span) {
+	for _, c := range baselines {
 		for at := c.to - length; at >= c.from; at -= length {
 			out = append(out, span{at, at + length})
 		}
@@ -260,13 +236,34 @@ func complement(all span, busy []span) (out []span) {
 	slices.SortFunc(busy, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 	at := all.from
 	for _, b := range busy {
-		if b.from-margin > at {
-			out = append(out, span{at, b.from - margin})
+		if to := min(b.from-margin, all.to); to > at {
+			out = append(out, span{at, to})
 		}
 		at = max(at, b.to+margin)
 	}
 	if at < all.to {
 		out = append(out, span{at, all.to})
+	}
+	return out
+}
+
+// without returns the parts of some spans outside s and its margin.
+func without(all []span, s span) (out []span) {
+	for _, x := range all {
+		out = append(out, complement(x, []span{s})...)
+	}
+	return out
+}
+
+// union joins spans that overlap.
+func union(all []span) (out []span) {
+	slices.SortFunc(all, func(a, b span) int { return cmp.Compare(a.from, b.from) })
+	for _, s := range all {
+		if n := len(out); n > 0 && s.from <= out[n-1].to {
+			out[n-1].to = max(out[n-1].to, s.to)
+		} else {
+			out = append(out, s)
+		}
 	}
 	return out
 }

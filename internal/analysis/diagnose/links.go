@@ -7,31 +7,25 @@ import (
 	"strings"
 
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
 
-// A pair of boxes, the lesser name first: a link hurts both, whichever way it is slow.
+// client is the clients' end of a link.
+const client = "client"
+
+// A pair is the two ends of a link, the lesser name first.
 type pair [2]string
 
 func pairOf(a, b string) pair { return pair{min(a, b), max(a, b)} }
 
-// linkDelays are the baseline packet delays between two sandboxes in ns, by "from>to".
-type linkDelays map[string]float64
-
-// baselineDelays returns the usual packet delays, taken from the faster part of the run.
-func (o *Observed) baselineDelays() linkDelays {
-	out := linkDelays{}
-	for from, n := range o.nodes {
-		for name, s := range n {
-			if to, ok := wayTo(name); ok && len(s.v) > 0 {
-				out[from+">"+to] = stats.UpperQuantile(s.v, 0.35)
-			}
-		}
-	}
-	return out
+// A link is the state of both directions between a pair in a period.
+type link struct {
+	delay, queue float64 // round-trip time without queueing, and the mean beyond that, in ns
+	sent, lost   float64 // packets
 }
 
-// wayTo returns the box that a metric of packets' times is about.
+func (l link) rtt() float64 { return l.delay + l.queue }
+
+// wayTo returns the destination of a metric of probe latency.
 func wayTo(name string) (string, bool) {
 	to, ok := strings.CutPrefix(name, "link.to_")
 	if !ok {
@@ -40,151 +34,180 @@ func wayTo(name string) (string, bool) {
 	return strings.CutSuffix(to, "_ns")
 }
 
-// A link holds the probes from one sandbox to another. Any series may be nil.
-type link struct {
+// A probe holds the probe packets from one sandbox to another. Any series may be nil.
+type probe struct {
 	from, to             string
 	delay, sent, arrived *series
 }
 
-// linkSeries returns all probed links.
-func (o *Observed) linkSeries() []link {
-	if o.links != nil {
-		return o.links
+// probeSeries returns all probed directions.
+func (o *Observed) probeSeries() []probe {
+	if o.probes != nil {
+		return o.probes
 	}
-	o.links = []link{}
+	o.probes = []probe{}
 	for _, from := range slices.Sorted(maps.Keys(o.nodes)) {
-		n, boxes := o.nodes[from], map[string]bool{}
+		n, ends := o.nodes[from], map[string]bool{}
 		for name := range n {
 			if rest, ok := strings.CutPrefix(name, "link.to_"); ok {
-				boxes[rest[:max(strings.LastIndexByte(rest, '_'), 0)]] = true
+				ends[rest[:max(strings.LastIndexByte(rest, '_'), 0)]] = true
 			}
 		}
-		for _, to := range slices.Sorted(maps.Keys(boxes)) {
+		for _, to := range slices.Sorted(maps.Keys(ends)) {
 			name := "link.to_" + to
-			o.links = append(o.links, link{from, to, n[name+"_ns"], n[name+"_sent"], n[name+"_arrived"]})
+			o.probes = append(o.probes, probe{from, to, n[name+"_ns"], n[name+"_sent"], n[name+"_arrived"]})
 		}
 	}
-	return o.links
+	return o.probes
 }
 
-// addedDelays are a result of [Observed.addedDelays].
-type addedDelays struct {
-	span
-	q  float64
-	of map[pair]float64
-}
-
-// addedDelays returns how much longer than usual packets between two sandboxes took in a span, in the
-// slower direction. q is the quantile of the packets that counts. The caller must not change the map.
-func (o *Observed) addedDelays(s span, q float64) map[pair]float64 {
-	for _, d := range o.delays {
-		if d.span == s && d.q == q {
-			return d.of
+// missing counts the packets that were sent until t and had not arrived a little later.
+func (p probe) missing(t int64) float64 {
+	least := math.Inf(1)
+	for at := t; at <= t+3*sampleEvery; at += sampleEvery {
+		sent, ok := p.sent.at(at)
+		if arrived, ok2 := p.arrived.at(at); ok && ok2 {
+			least = min(least, sent-arrived)
 		}
 	}
-	out := map[pair]float64{}
-	for _, l := range o.linkSeries() {
-		if l.delay == nil {
-			continue
-		}
-		grown := 0.0
-		if v := l.delay.within(s.from, s.to); len(v) > 0 {
-			grown = max(0, stats.UpperQuantile(v, q)-o.calm[l.from+">"+l.to])
-		} else if sent, known := l.sent.grown(s.from, s.to); known && sent < 2 {
+	return least
+}
+
+// readLinks returns the links of a period: from probe packets, which bypass the processes, or else from sockets.
+func (p *period) readLinks() map[pair]link {
+	if len(p.o.probeSeries()) == 0 {
+		return p.socketLinks()
+	}
+	links := map[pair]link{}
+	for _, k := range p.o.probeSeries() {
+		l, v := links[pairOf(k.from, k.to)], k.delay.within(p.from, p.to)
+		sent, _ := k.sent.grown(p.from, p.to)
+		if len(v) == 0 && sent < 1 {
 			continue // a large cluster probes its links in turn
 		}
-		p := pairOf(l.from, l.to)
-		out[p] = max(out[p], grown)
+		if len(v) > 0 {
+			sorted := slices.Sorted(slices.Values(v))
+			sorted = sorted[:len(v)-(len(v)+8)/10] // the host delays a packet now and then
+			delay := sorted[len(sorted)/10]
+			l.delay, l.queue = l.delay+delay, l.queue+max(0, total(sorted)/float64(len(sorted))-delay)
+		}
+		l.sent += sent
+		if k.sent != nil && k.arrived != nil && !p.down(k.from) && !p.down(k.to) {
+			if lost := k.missing(p.to) - k.missing(p.from); lost > 0 && !math.IsInf(lost, 0) {
+				l.lost += min(math.Round(lost), sent)
+			}
+		}
+		links[pairOf(k.from, k.to)] = l
 	}
-	o.delays = [2]addedDelays{{s, q, out}, o.delays[0]}
-	return out
+	return links
 }
 
-// worstLink is by how much all links of a node got slower: the least of them, so that a slow
-// node is not taken for its neighbours. The link to the clients counts on its own.
-func worstLink(l window) (float64, bool) { return worstOf(l, 0.5) }
-
-// worstOf is worstLink by a quantile of the packets.
-func worstOf(l window, q float64) (float64, bool) {
-	linkDelays := l.o.addedDelays(span{l.from, l.to}, q)
-	least, clients, known := math.Inf(1), 0.0, false
-	for p, grown := range linkDelays {
-		if p[0] != l.node && p[1] != l.node {
-			continue
-		}
-		known = true
-		if other := p[0] + p[1]; strings.Contains(other, "client") {
-			clients = grown
-		} else if !strings.Contains(other, cache) {
-			least = min(least, grown)
-		}
-	}
-	if math.IsInf(least, 0) {
-		least = 0
-	}
-	if least == 0 && l.o.role(l.node, span{l.from, l.to}) == follower {
-		least = l.o.only(linkDelays, l.node)
-	}
-	return max(least, clients), known
+// down reports whether a node had no process in or next to the period. Without power, it loses packets too.
+func (p *period) down(node string) bool {
+	return slices.ContainsFunc(p.o.stood[node], func(d run.StoodData) bool {
+		return d.How == run.NodeDown && p.common(span{d.Start - lookFor, d.End + lookFor}) > 0
+	})
 }
 
-// toCache is by how much the link of a leader with the cache behind the store got slower.
-func toCache(l window) (float64, bool) {
-	if l.o.nodes[cache] == nil || l.o.role(l.node, span{l.from, l.to}) != leader {
-		return 0, l.o.nodes[cache] != nil
+// isPeer reports whether the end of a link is one of the store's nodes, or stands for them.
+func isPeer(end string) bool { return end != client && end != cache }
+
+// other returns the end of a link that is not node.
+func (k pair) other(node string) (string, bool) {
+	if k[0] == node {
+		return k[1], true
 	}
-	return l.o.addedDelays(span{l.from, l.to}, 0.5)[pairOf(l.node, cache)], true
+	return k[0], k[1] == node
 }
 
-// cacheStood is the share of the time in which the cache was stopped or frozen, for the leader
-// that writes through to it.
-func cacheStood(l window) (float64, bool) {
-	if l.o.nodes[cache] == nil || l.o.role(l.node, span{l.from, l.to}) != leader {
-		return 0, l.o.nodes[cache] != nil
-	}
-	l.node, l.n = cache, l.o.nodes[cache]
-	return l.stoodFor(run.NodeStopped, run.NodeFrozen), true
+func delayOf(l link, known bool) reading {
+	return reading{known: known, value: l.rtt(), wait: l.rtt(), load: l.queue / (l.rtt() + muchWait)}
 }
 
-// only is by how much a node's link with one other got slower, if no other link of the store did.
-func (o *Observed) only(linkDelays map[pair]float64, node string) float64 {
-	slow, mine := 0, 0.0
-	for p, grown := range linkDelays {
-		if grown < leastCost/2 || p[0] == "client" || p[0] == cache || p[1] == "client" {
-			continue
-		}
-		slow++
-		if p[0] == node || p[1] == node {
-			mine = grown
+// toPeers reads a follower's link to the leader. For any other node it reads the link that completes a majority.
+func toPeers(w window) reading {
+	if w.leader != "" && w.node != w.leader {
+		l, ok := w.links[pairOf(w.node, w.leader)]
+		return delayOf(l, ok)
+	}
+	var all []link
+	for k, l := range w.links {
+		if peer, ok := k.other(w.node); ok && isPeer(peer) {
+			all = append(all, l)
 		}
 	}
-	if slow != 1 {
-		return 0
+	if len(all) == 0 {
+		return reading{}
 	}
-	return mine
+	slices.SortFunc(all, func(a, b link) int { return int(a.rtt() - b.rtt()) })
+	return delayOf(all[(len(all)-1)/2], true)
 }
 
-// rareLook is how much longer than a look, on either side, is looked at what is counted rarely.
-const rareLook = int64(15e8)
+func toClients(w window) reading {
+	l, ok := w.links[pairOf(w.node, client)]
+	return delayOf(l, ok)
+}
 
-// lostPackets is the share of probing packets from a node, or of those to it, that did not arrive.
-func lostPackets(l window) (float64, bool) {
-	from, to := l.from-rareLook, l.to+rareLook
-	var sent, lost [2]float64 // from it, and to it
-	for _, k := range l.o.linkSeries() {
-		if k.from != l.node && k.to != l.node {
-			continue
-		}
-		s, ok := k.sent.grown(from, to)
-		a, ok2 := k.arrived.grown(from, to)
-		sender := window{o: l.o, node: k.from, from: from - lookFor, to: to + lookEvery}
-		if ok2 && s-a >= 1 && sender.stoodFor(run.NodeDown) > 0 {
-			a = s // a node without power sends nothing: it is down, and its links are not at fault
-		}
-		if way := btoi(k.from != l.node); ok && ok2 {
-			sent[way] += s
-			lost[way] += max(0, s-a-0.5) // one may be on its way
+// toCache reads the link to the downstream store and that store's stalls, for the leader that writes through to it.
+func toCache(w window) reading {
+	if w.o.nodes[cache] == nil || w.node != w.leader {
+		return reading{}
+	}
+	r := delayOf(w.links[pairOf(w.node, cache)], true)
+	stalls := stopped(window{w.period, cache})
+	r.wait, r.load = r.wait+stalls.wait, max(r.load, stalls.load)
+	r.value = r.wait
+	return r
+}
+
+// retransmitAfter is Linux's lowest retransmission timeout, in ns.
+const retransmitAfter = 200e6
+
+// loss reads the packet loss of the node's links. A link has two ends, so losses count only for the node at which
+// most of them meet; the leader wins a tie.
+func loss(w window) reading {
+	sent, lost := map[string]float64{}, map[string]float64{}
+	for k, l := range w.links {
+		for _, end := range k {
+			if k[0] != cache {
+				sent[end], lost[end] = sent[end]+l.sent, lost[end]+l.lost
+			}
 		}
 	}
-	return max(lost[0]/max(sent[0], 1), lost[1]/max(sent[1], 1)), sent[0]+sent[1] > 0
+	r := reading{known: sent[w.node] > 0}
+	for _, n := range w.o.names() {
+		if lost[n] > lost[w.node] || lost[n] == lost[w.node] && n != w.node && n == w.leader {
+			return r
+		}
+	}
+	if r.known && lost[w.node] > 0 {
+		r.value = lost[w.node] / sent[w.node]
+		r.wait, r.load = 2*r.value*retransmitAfter, min(0.5+2*r.value, 1)
+	}
+	return r
+}
+
+// perByte is the time that a byte takes on a link of 10 Gbit/s, in ns.
+const perByte = 0.8
+
+// foreignTraffic reads the bytes on the node's interfaces that are not the store's own. Like losses, they count only
+// for the node with the most. Without probes, the node may share its interfaces with the whole host.
+func foreignTraffic(w window) reading {
+	bytes := func(node string) (foreign, own float64, ok bool) {
+		v := window{w.period, node}
+		all := sum(v.share("tcp.interface_sent_bytes"), v.share("tcp.interface_received_bytes"))
+		own = sum(sum(v.share("tcp.peer_sent_bytes"), v.share("tcp.peer_received_bytes")),
+			sum(v.share("tcp.client_sent_bytes"), v.share("tcp.client_received_bytes"))).busy
+		return max(0, all.busy-4*own), own, all.known // headers and acknowledgements multiply small messages
+	}
+	foreign, own, ok := bytes(w.node)
+	if !ok || len(w.o.probeSeries()) == 0 {
+		return reading{}
+	}
+	for _, n := range w.o.names() {
+		if more, _, _ := bytes(n); foreign > 0 && more > 1.2*foreign {
+			return reading{known: true}
+		}
+	}
+	return reading{known: true, value: 1e9 * foreign, load: foreign / (foreign + 10*own + 1e-3), wait: w.work(foreign * perByte)}
 }

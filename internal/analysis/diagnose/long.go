@@ -1,24 +1,23 @@
 package diagnose
 
 import (
-	"cmp"
 	"io/fs"
 	"iter"
 	"slices"
 
+	"brownout/internal/analysis/causes"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
 // Bounds of the diagnosis of a long run, in ns.
 const (
-	longRun     = int64(300e9) // a longer run is diagnosed in steps
-	firstStep   = int64(20e9)
-	leastStep   = int64(5e9)
-	keptCalm    = int64(60e9) // baseline that is carried from step to step
-	unsettled   = int64(5e9)  // the end of a step, which the next step diagnoses again
-	sampleDelay = int64(3e9)  // how far the signals of a step read beyond its end
-	mostTraced  = 12          // slowdowns that get evidence from request traces
+	longRun      = int64(300e9) // a longer run is diagnosed in steps
+	firstStep    = int64(20e9)
+	leastStep    = int64(5e9)
+	keptBaseline = int64(60e9) // baseline that is carried from step to step
+	unsettled    = int64(5e9)  // the end of a step, which the next step diagnoses again
+	sampleDelay  = int64(3e9)  // how far the signals of a step read beyond its end
 )
 
 // A soak diagnoses a long run in steps, in memory that does not grow with the run. Each step sees new data behind the
@@ -34,7 +33,8 @@ type soak struct {
 	known   map[sampled]place
 	next    int64 // end of the next step
 	settled int64 // slowdowns that start before it are in slow
-	slow    []run.SlowTime
+	slow    []*finding
+	last    *finding // of the last step, for the bottleneck of a run without a slowdown
 }
 
 // diagnoseLong diagnoses a run whose operations were due in load.
@@ -66,39 +66,46 @@ func diagnoseLong(fsys fs.FS, table *history.Table, load span, opt Options) run.
 	for s.o.end < load.to {
 		s.step()
 	}
-	s.addTraces()
-	d := run.Diagnosis{BlackBox: opt.BlackBox, Suspects: []run.Suspect{}, Slow: s.slow, Missing: s.all.missing}
-	for _, t := range s.slow {
-		d.Suspects = append(d.Suspects, t.Suspects...)
+	s.all.ops, s.all.table, s.all.blackbox = s.o.ops, table, opt.BlackBox
+	s.all.causes = causes.Read(fsys, table)
+	var busy []span
+	for _, f := range s.slow {
+		busy = append(busy, f.span)
 	}
-	s.o.conclude(&d)
-	return d
+	baselines := complement(load, busy)
+	for _, f := range s.slow { // the steps moved their baselines in time
+		f.baselines = []span{nearestBaseline(baselines, f.span)}
+	}
+	return s.all.report(s.slow, s.last)
 }
 
 // step diagnoses the data up to s.next, and keeps the baseline for the next step.
 func (s *soak) step() {
 	o := s.o
 	s.read()
-	found := s.window().Diagnose(s.opt).Slow
-	slices.SortStableFunc(found, func(a, b run.SlowTime) int { return cmp.Compare(a.Start, b.Start) })
+	w := s.window()
+	found := w.slowdowns()
+	if o.end >= s.load.to {
+		s.last = w.whole(span{s.settled, o.end})
+	}
 	settled := o.end
 	if o.end < s.load.to {
 		settled -= unsettled
 		for _, t := range slices.Backward(found) { // a slowdown that has just begun is left whole for the next step
-			if t.Start < settled && t.End+margin > settled && t.Start > s.settled &&
-				o.end-t.Start < (s.settled-o.start)/2 {
-				settled = max(t.Start-2*margin, s.settled)
+			if t.from < settled && t.to+margin > settled && t.from > s.settled &&
+				o.end-t.from < (s.settled-o.start)/2 {
+				settled = max(t.from-2*margin, s.settled)
 			}
 		}
 	}
 	var busy []span
 	for _, t := range found {
-		if t.Start < settled && t.End > s.settled+lookFor { // else it lies in the carried baseline
+		if t.from < settled && t.to > s.settled+lookFor { // else it lies in the carried baseline
 			s.record(t)
-			busy = append(busy, span{max(t.Start, s.settled+margin), t.End + margin}) // which must not erode
+			busy = append(busy, span{max(t.from, s.settled+margin), t.to + margin}) // which must not erode
 		}
 	}
-	s.keepCalm(complement(span{o.start, settled}, busy), settled)
+	s.keepBaseline(complement(span{o.start, settled}, busy), settled)
 	s.settled = settled
 	s.next = o.end + max(13*(settled-o.start)/10-(o.end-settled), leastStep)
 	if s.next > s.load.to-leastStep {
@@ -128,7 +135,7 @@ func (s *soak) read() {
 // window returns the data of a step. Earlier stalls are left out, since the baseline has been moved to their times.
 func (s *soak) window() *Observed {
 	o := s.o.fresh()
-	o.auxiliary, o.unsampled = s.all.auxiliary, s.all.unsampled
+	o.auxiliary, o.blackbox = s.all.auxiliary, s.opt.BlackBox
 	if s.all.stood != nil {
 		o.stood = map[string][]run.StoodData{}
 	}
@@ -143,76 +150,48 @@ func (s *soak) window() *Observed {
 }
 
 // record adds a slowdown, or extends the one that it continues from the previous step.
-func (s *soak) record(t run.SlowTime) {
-	for i := len(s.slow) - 1; i >= 0 && s.slow[i].End > s.settled; i-- {
-		was := &s.slow[i]
-		if t.Start > was.End || !sameCause(*was, t) && t.End > was.End+mergeGap {
+func (s *soak) record(f *finding) {
+	for i := len(s.slow) - 1; i >= 0 && s.slow[i].to > s.settled; i-- {
+		was := s.slow[i]
+		if f.from > was.to || was.main() != f.main() && f.to > was.to+mergeGap {
 			continue
 		}
-		for k := range was.Suspects {
-			if x := &was.Suspects[k]; x.End > s.settled {
-				x.End = max(x.End, t.End)
+		for k := range was.episodes {
+			if e := &was.episodes[k]; e.to > s.settled {
+				e.to = max(e.to, f.to)
 			}
 		}
-		was.End = max(was.End, t.End)
+		was.to = max(was.to, f.to)
 		return
 	}
-	t.Start = max(t.Start, s.settled)
-	for k := range t.Suspects {
-		t.Suspects[k].Onset = max(t.Suspects[k].Onset, s.settled)
-	}
-	s.slow = append(s.slow, t)
+	f.from = max(f.from, s.settled)
+	s.slow = append(s.slow, f)
 }
 
-func sameCause(a, b run.SlowTime) bool {
-	if len(a.Suspects) == 0 || len(b.Suspects) == 0 {
-		return len(a.Suspects) == len(b.Suspects)
+// main returns the cause of a finding's strongest episode.
+func (f *finding) main() cause {
+	if len(f.episodes) == 0 {
+		return cause{}
 	}
-	return a.Suspects[0].Culprit == b.Suspects[0].Culprit && a.Suspects[0].Node == b.Suspects[0].Node
+	return f.episodes[0].cause
 }
 
-// keepCalm removes all data before settled but the latest baseline. If there is too little of it, the slowdown stays
+// keepBaseline removes all data before settled but the latest baseline. If there is too little of it, the slowdown stays
 // and becomes the baseline.
-func (s *soak) keepCalm(calm []span, settled int64) {
+func (s *soak) keepBaseline(baselines []span, settled int64) {
 	var length int64
-	for i, c := range calm {
-		calm[i].to = max(min(c.to, settled), c.from)
-		length += calm[i].length()
+	for i, c := range baselines {
+		baselines[i].to = max(min(c.to, settled), c.from)
+		length += baselines[i].length()
 	}
-	if length >= fewestCalm {
+	if length >= leastBaseline {
 		at := s.o.start
-		for _, c := range append(calm, span{settled, settled}) {
+		for _, c := range append(baselines, span{settled, settled}) {
 			if from := min(c.from, settled); from > at {
 				s.cut(at, from)
 			}
 			at = c.to
 		}
 	}
-	s.drop(max(settled-keptCalm, s.o.start))
-}
-
-// addTraces adds evidence from request traces to the worst slowdowns, with one pass over the traces for all.
-func (s *soak) addTraces() {
-	var worst []*run.SlowTime
-	var busy, slow []span
-	for i := range s.slow {
-		t := &s.slow[i]
-		if busy = append(busy, span{t.Start, t.End}); len(t.Suspects) > 0 {
-			worst = append(worst, t)
-		}
-	}
-	slices.SortStableFunc(worst, func(a, b *run.SlowTime) int { return cmp.Compare(harm(*b), harm(*a)) })
-	worst = worst[:min(len(worst), mostTraced)]
-	for _, t := range worst {
-		slow = append(slow, span{t.Start, min(t.End, t.Start+longestCalm)})
-	}
-	s.all.blackbox, s.all.table = s.opt.BlackBox, s.table
-	for i, by := range s.all.grow(slow, complement(s.load, busy)) {
-		for k := range worst[i].Suspects {
-			x := &worst[i].Suspects[k]
-			if sig, text := by.evidence(&suspect{culprit: x.Culprit, node: x.Node}); text != "" {
-				x.Signals, x.Evidence = append(x.Signals, sig), append(x.Evidence, text)
-			}
-		}
-	}
+	s.drop(max(settled-keptBaseline, s.o.start))
 }

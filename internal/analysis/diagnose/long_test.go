@@ -80,14 +80,15 @@ func TestALongRunHasEachSlowdownOnce(t *testing.T) {
 // TestEveryMetricThatIsReadIsKept guards the list of used metrics against a new signal.
 func TestEveryMetricThatIsReadIsKept(t *testing.T) {
 	files, _ := filepath.Glob("*.go")
-	metric := regexp.MustCompile(`"((?:host|cgroup|io|sched|tcp|runtime|disk|threads|device|replication)\.\w+)"`)
+	metric := regexp.MustCompile(`"((?:host|cgroup|io|sched|kernel|tcp|runtime|disk|threads|device|replication)\.\w+)"`)
 	for _, name := range files {
 		source, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, m := range metric.FindAllStringSubmatch(string(source), -1) {
-			if !strings.HasSuffix(name, "_test.go") && !slices.Contains(used, m[1]) {
+			if !strings.HasSuffix(name, "_test.go") && !slices.Contains(used, m[1]) &&
+				!slices.Contains(used, m[1]+"_count") && m[1] != "tcp." {
 				t.Errorf("%s reads %s, which is not in used", name, m[1])
 			}
 		}
@@ -122,20 +123,24 @@ func TestANodeOutsideTheClusterIsNotDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	for node, want := range map[string]float64{"n1": 0.1, "n4": 0.1, "n5": 0} {
-		if got := (window{o: &o, node: node, to: 100}).stoodFor(run.NodeDown); got != want {
+		if got := (window{&period{o: &o, span: span{0, 100}}, node}).stood(run.NodeDown).busy; got != want {
 			t.Errorf("%s was down for %v of the time, want %v", node, got, want)
 		}
 	}
 }
 
-func TestABacklogThatNeverDrainsHasClientImpact(t *testing.T) {
-	for from, want := range map[int64]bool{5e9: true, 20e9: false, over: false} {
-		o := world{}.observed()
-		for i := range o.ops {
-			o.ops[i].bits += int64(btoi(o.ops[i].due >= from)) * 5e9 << flagBits
-		}
-		if got, ok := o.lastingSlowdown(); ok != want || ok && got.Start != from {
-			t.Errorf("slow from %d: %t, from %d: %s", from, ok, got.Start, got.Text)
+func TestTimeline(t *testing.T) {
+	files, table := soakOf(100e9, []span{{40e9, 60e9}})
+	defer table.Close()
+	files[run.EventsFile].Data = append(files[run.EventsFile].Data, `{"t_ns":100000000000,"type":"node.started","node":"n9"}`+"\n"...)
+	got, err := Timeline(files, 5)
+	if err != nil || len(got) != 5 {
+		t.Fatalf("%d accounts, want 5: %v", len(got), err)
+	}
+	for i, a := range got {
+		want := 0.015 + 0.4*float64(btoi(i == 2))
+		if n := a.Nodes[0]; n.Node != "n1" || n.Time[run.InDisk] < want-0.03 || n.Time[run.InDisk] > want+0.03 {
+			t.Errorf("window %d: %+v, want %v in the disk", i, n, want)
 		}
 	}
 }

@@ -12,16 +12,17 @@ import (
 // An op is what a diagnosis needs of an operation, in 16 bytes.
 type op struct {
 	due  int64
-	bits int64 // the latency in ns, above the flags
+	bits int64 // the latency in ns, above the client queue's share and the flags
 }
 
 // Flags of an op.
 const (
 	isWrite = 1 << iota
 	isOK
-	isRequest // of a load tool
-	isMean    // of a load tool's interval
-	flagBits  = iota
+	isRequest         // of a load tool
+	isMean            // of a load tool's interval
+	queueShift = iota // of the part of the latency before the call, in 255ths
+	flagBits   = queueShift + 8
 )
 
 // An opPacker converts operations, and remembers the flags of their kinds.
@@ -40,11 +41,18 @@ func (p *opPacker) pack(o *history.Op) op {
 			isMean*btoi(o.Kind == catalog.IntervalMean)
 		i, p.kinds, p.flags = len(p.kinds), append(p.kinds, o.Kind), append(p.flags, int64(flags))
 	}
-	return op{o.Due, (o.Return-o.Due)<<flagBits | p.flags[i] | int64(isOK*btoi(o.Outcome == history.OK))}
+	took := o.Return - o.Due
+	queued := min(max(255*(o.Call-o.Due)/max(took, 1), 0), 255)
+	return op{o.Due, took<<flagBits | queued<<queueShift | p.flags[i] | int64(isOK*btoi(o.Outcome == history.OK))}
 }
 
 func (o op) took() int64        { return o.bits >> flagBits }
 func (o op) is(flag int64) bool { return o.bits&flag != 0 }
+
+// service is the time from call to response, in ns.
+func (o op) service() float64 {
+	return float64(o.took()) * (255.5 - float64(o.bits>>queueShift&255)) / 255.5
+}
 
 // class is 0 for a read and 1 for a write.
 func (o op) class() int { return int(o.bits & isWrite) }
@@ -116,4 +124,11 @@ func partition(v []int64, limit int64) (n int) {
 		n += btoi(x < limit)
 	}
 	return n
+}
+
+func btoi(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
 }

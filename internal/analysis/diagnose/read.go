@@ -9,49 +9,55 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/causes"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
 // Observed holds the inputs of a diagnosis.
 type Observed struct {
-	ops         []op // by the time they were due
-	nodes       map[string]numbers
-	places      map[place]*series          // how much threads were in functions
-	leaders     []run.Event                // that say which node leads from then on
-	stood       map[string][]run.StoodData // times in which a node was stopped, frozen or cut off
-	auxiliary   map[string]string          // the group of each non-replica
-	missing     []string
-	recordsPool bool           // the load generator recorded the use of its clients
-	unsampled   bool           // there are no stacks, or not all
-	table       *history.Table // all operations, with fsys
-	fsys        fs.FS          // what may be read, for the nodes' notes; nil: none
+	ops       []op // by the time they were due
+	nodes     map[string]numbers
+	places    map[place]*series          // how much threads were in functions
+	leaders   []run.Event                // that say which node leads from then on
+	stood     map[string][]run.StoodData // times in which a node was stopped, frozen or cut off
+	auxiliary map[string]string          // the group of each non-replica
+	missing   []string
+	table     *history.Table   // all operations, with fsys
+	fsys      fs.FS            // what may be read, for the trace records; nil: none
+	causes    *causes.Evidence // nil in a live diagnosis
 
 	start, end int64 // of the load
-	calm       linkDelays
+	loadEnded  int64 // time of that event, or else of the last one
+	resolution int64 // see [series]
 	blackbox   bool
-	usual      float64            // see typical
-	slices     float64            // see wakes
-	cpus       map[string]float64 // that nodes may usually use
-	links      []link             // see linkSeries
-	delays     [2]addedDelays     // the latest results of addedDelays
-	measured   map[span]measured  // see measure
-	written    []int              // see writesBefore
-	scratch    [2][]int64         // see latencies
+
+	// Caches.
+	nodeNames []string
+	probes    []probe
+	measured  map[span]measured
+	slowest   int64      // highest latency
+	scratch   [2][]int64 // see latencies
 }
 
 // numbers are the series of one node by "source.name".
 type numbers map[string]*series
 
 // used are the metrics that a diagnosis reads, besides those of links. Others are not kept in memory.
-var used = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some_ns cgroup.throttled cgroup.throttled_ns
-	device.fsync_count device.fsync_ns host.busy_ns host.fsync_ns host.total_ns
+var used = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some_ns cgroup.periods cgroup.throttled
+	cgroup.throttled_ns device.fsync_count device.fsync_ns host.busy_ns host.fsync_ns
+	kernel.behind_idle_ns kernel.behind_nodes_ns kernel.behind_others_ns kernel.behind_own_ns kernel.disk_blocked_ns
+	kernel.fault_ns kernel.file_other_ns kernel.file_read_ns kernel.file_write_ns kernel.fsync_count kernel.fsync_ns
+	kernel.lock_ns kernel.reclaim_ns kernel.runnable_ns
 	runtime.codec_decode_count runtime.codec_decode_ns runtime.codec_encode_count runtime.codec_encode_ns
-	runtime.downstream_wait_count runtime.downstream_wait_ns runtime.gc_cpu_ns runtime.gc_pause_count
-	runtime.gc_pause_ns runtime.lock_apply_hold_count runtime.lock_apply_hold_ns runtime.lock_apply_wait_count
-	runtime.lock_apply_wait_ns runtime.lock_read_wait_count runtime.lock_read_wait_ns runtime.raft_role
-	sched.cpus sched.slices sched.stopped sched.wait_ns tcp.client_received_bytes tcp.client_recv_queue_bytes
-	tcp.peer_received_bytes tcp.peer_sent_bytes threads.in_fault threads.in_file threads.in_fsync`)
+	runtime.downstream_wait_count runtime.downstream_wait_ns runtime.gc_cpu_ns runtime.gc_pause_ns
+	runtime.lock_apply_hold_count runtime.lock_apply_hold_ns runtime.lock_apply_wait_count runtime.lock_apply_wait_ns
+	runtime.lock_read_wait_count runtime.lock_read_wait_ns runtime.raft_role
+	sched.busiest_run_ns sched.cpus sched.gc_run_ns sched.run_ns sched.stopped sched.wait_ns
+	tcp.client_received_bytes tcp.client_retrans tcp.client_rtt_low_ns tcp.client_rtt_min_ns tcp.client_segments
+	tcp.peer_received_bytes tcp.peer_retrans tcp.peer_rtt_low_ns tcp.peer_rtt_min_ns tcp.peer_segments
+	tcp.client_sent_bytes tcp.interface_received_bytes tcp.interface_sent_bytes
+	tcp.peer_sent_bytes threads.in_fault threads.in_file threads.in_fsync`)
 
 // seriesOf returns the series for a metric; nil for one that is not used, or that is of the testbed.
 func (o *Observed) seriesOf(id run.Series) *series {
@@ -65,7 +71,7 @@ func (o *Observed) seriesOf(id run.Series) *series {
 	n, name := o.nodes[id.Node], id.Source+"."+id.Name
 	if n[name] == nil && (id.Source == run.LinkSource || slices.Contains(used, name)) {
 		_, way := wayTo(name)
-		n[name] = &series{counter: m.Kind == run.Counter, way: way}
+		n[name] = &series{counter: m.Kind == run.Counter, way: way, resolution: o.resolution}
 	}
 	return n[name]
 }
@@ -78,12 +84,8 @@ func read(fsys fs.FS, table *history.Table, load span) *Observed {
 	}
 	o.ops = make([]op, 0, table.Len())
 	o.addOps(table, span{load.from, load.to + 1})
-	if err := run.ReadSeries(fsys, func(id run.Series) run.Sink {
-		if line := o.seriesOf(id); line != nil {
-			return line.add
-		}
-		return nil
-	}); err != nil {
+	o.causes = causes.Read(fsys, table)
+	if err := o.readTelemetry(fsys); err != nil {
 		o.miss("telemetry", err)
 	}
 	known := map[sampled]place{}
@@ -94,6 +96,15 @@ func read(fsys fs.FS, table *history.Table, load span) *Observed {
 		o.miss("events", err)
 	}
 	return o
+}
+
+func (o *Observed) readTelemetry(fsys fs.FS) error {
+	return run.ReadSeries(fsys, func(id run.Series) run.Sink {
+		if line := o.seriesOf(id); line != nil {
+			return line.add
+		}
+		return nil
+	})
 }
 
 // addOps appends the operations that were due in a span, which follows those of o.
@@ -121,17 +132,24 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 	}
 	o.stood = map[string][]run.StoodData{}
 	o.auxiliary = map[string]string{}
-	members := memberships(events)
+	members, started, ended := memberships(events), map[string]int64{}, false
 	for _, e := range events {
-		if e.Type == run.LoadEnded {
-			d, err := run.Unpack[run.LoadData](e)
-			o.recordsPool = err == nil && d.Pool != nil
+		if e.Type == run.LoadEnded || !ended {
+			o.loadEnded, ended = max(o.loadEnded, e.T), e.Type == run.LoadEnded
 		}
 		if e.Type == run.NonReplica {
 			o.auxiliary[e.Node] = e.Group
 		}
 		if e.Type == run.LeaderChanged && e.Node != "" { // one that does not answer for a moment still leads
 			o.leaders = append(o.leaders, e)
+		}
+		if since, ok := started[e.Node]; ok && e.Type == run.NodeReady && since > 0 && len(members[e.Node]) > 0 &&
+			members[e.Node][0].from < since { // a restarted process serves nothing until then
+			o.stood[e.Node] = append(o.stood[e.Node], run.StoodData{Still: run.Still{Start: since, End: e.T}, How: run.NodeDown})
+			delete(started, e.Node)
+		}
+		if e.Type == run.NodeStarted {
+			started[e.Node] = e.T
 		}
 		if e.Type != run.NodeStood {
 			continue
@@ -171,17 +189,6 @@ func memberships(events []run.Event) map[string][]span {
 	return members
 }
 
-// stoodFor is the share of a look in which a node was in one of some ways.
-func (l window) stoodFor(how ...run.Standstill) float64 {
-	sum := int64(0)
-	for _, d := range l.o.stood[l.node] {
-		if slices.Contains(how, d.How) {
-			sum += span{d.Start, d.End}.common(span{l.from, l.to})
-		}
-	}
-	return float64(sum) / float64(l.to-l.from)
-}
-
 // begins is how long the first requests of a load take longer for being the first, in ns.
 const begins = int64(1e9)
 
@@ -193,10 +200,18 @@ func (o *Observed) miss(what string, err error) {
 	o.missing = append(o.missing, fmt.Sprintf("%s: %v", what, err))
 }
 
-// cache is the name of the system behind the store, if there is one.
-const cache = "cache"
+// Sources of telemetry that are no node of the store.
+const (
+	host  = "host"
+	cache = "cache" // the downstream store
+)
 
-// names returns the nodes of the store, in order.
+// names returns the nodes of the store, in order. The caller must not change them.
 func (o *Observed) names() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(o.nodes)), func(n string) bool { return n == "host" || n == "client" || n == cache })
+	if o.nodeNames == nil {
+		o.nodeNames = slices.Clip(slices.DeleteFunc(slices.Sorted(maps.Keys(o.nodes)), func(n string) bool {
+			return n == host || !isPeer(n)
+		}))
+	}
+	return o.nodeNames
 }

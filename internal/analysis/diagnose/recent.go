@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"brownout/internal/history"
@@ -10,12 +11,12 @@ import (
 
 // How much [Recent] remembers, in ns.
 const (
-	mostCalm   = int64(60e9)
-	mostSlow   = int64(20e9) // of a slow time that goes on
-	leastSlow  = int64(6e9)  // of any
-	beginning  = int64(2e9)  // of a slow time, which is kept to tell when it began
-	overAfter  = mergeGap    // without a sign of it, a slow time is over
-	fewestCalm = int64(5e9)  // before there is anything to compare with
+	mostBaseline  = int64(60e9)
+	mostSlow      = int64(20e9) // of a slow time that goes on
+	leastSlow     = int64(6e9)  // of any
+	beginning     = int64(2e9)  // of a slow time, which is kept to tell when it began
+	overAfter     = mergeGap    // without a sign of it, a slow time is over
+	leastBaseline = int64(5e9)  // before there is anything to compare with
 )
 
 // Recent is a bounded buffer of observations for live diagnosis. It keeps the baseline during a long slowdown, which
@@ -90,26 +91,39 @@ func (r *Recent) lines() []*series {
 
 // Now diagnoses ongoing slowdowns and drops old data. ok is false until there is enough baseline.
 func (r *Recent) Now(opt Options) (d run.Diagnosis, ok bool) {
-	if r.o.end-r.o.start < fewestCalm {
+	if r.o.end-r.o.start < leastBaseline {
 		return run.Diagnosis{Suspects: []run.Suspect{}}, false
 	}
 	o := r.o.fresh()
-	all := o.Diagnose(opt)
-	d = run.Diagnosis{BlackBox: all.BlackBox, Missing: all.Missing, Suspects: []run.Suspect{}}
-	for _, t := range all.Slow {
-		if r.o.end-t.End > overAfter {
-			continue
-		}
+	o.blackbox = opt.BlackBox
+	all := o.slowdowns()
+	ongoing := slices.DeleteFunc(slices.Clone(all), func(f *finding) bool { return o.end-f.to > overAfter })
+	d = o.report(ongoing, o.whole(span{o.end - leastBaseline, o.end}))
+	for i := range d.Slow {
+		t := &d.Slow[i]
 		t.Start, t.End = r.happened(t.Start), r.happened(t.End)
-		t.Suspects = slices.Clone(t.Suspects)
-		for i := range t.Suspects {
-			t.Suspects[i].Onset = r.happened(t.Suspects[i].Onset)
+		for k := range t.Suspects {
+			t.Suspects[k].Onset = r.happened(t.Suspects[k].Onset)
 		}
-		d.Slow, d.Suspects = append(d.Slow, t), append(d.Suspects, t.Suspects...)
 	}
-	o.conclude(&d)
-	r.forget(all.Slow)
+	for i := range d.Suspects {
+		d.Suspects[i].Onset = r.happened(d.Suspects[i].Onset)
+	}
+	r.forget(all)
 	return d, true
+}
+
+// Summary returns the bottleneck and the account of all that was added. It needs no operations and no baseline.
+func (r *Recent) Summary(opt Options) run.Diagnosis {
+	o := r.o.fresh()
+	o.blackbox = opt.BlackBox
+	all := span{math.MaxInt64, 0}
+	for _, s := range r.lines() {
+		if len(s.t) > 0 {
+			all = span{min(all.from, s.t[0]), max(all.to, s.t[len(s.t)-1])}
+		}
+	}
+	return o.report(nil, o.whole(all))
 }
 
 // happened is when something happened that has the time t now.
@@ -123,24 +137,24 @@ func (r *Recent) happened(t int64) int64 {
 }
 
 // forget shortens slow times and drops what is too old.
-func (r *Recent) forget(slow []run.SlowTime) {
+func (r *Recent) forget(slow []*finding) {
 	o := r.o
-	calm := o.end - o.start
+	baseline := o.end - o.start
 	for _, t := range slow {
-		calm -= t.End - t.Start
+		baseline -= t.length()
 	}
 	done := o.start
 	for _, t := range slow { // a cut moves only what is before it
 		keep := leastSlow
-		if o.end-t.End <= overAfter {
-			keep = min(max(calm/2, leastSlow), mostSlow)
+		if o.end-t.to <= overAfter {
+			keep = min(max(baseline/2, leastSlow), mostSlow)
 		}
-		if from, to := max(t.Start+beginning, done), t.End-(keep-beginning); to-from >= int64(1e9) {
+		if from, to := max(t.from+beginning, done), t.to-(keep-beginning); to-from >= int64(1e9) {
 			r.cut(from, to)
 			done = to
 		}
 	}
-	if from := o.end - mostCalm - mostSlow; from > o.start {
+	if from := o.end - mostBaseline - mostSlow; from > o.start {
 		r.drop(from)
 	}
 }

@@ -1,13 +1,12 @@
 package diagnose
 
 import (
-	"brownout/internal/run"
 	"brownout/internal/stats"
 )
 
 const (
-	leader   = "leader"
-	follower = "follower"
+	roleLeader = "leader"
+	follower   = "follower"
 )
 
 // role is a node's in a span, by what it says of itself or answered when asked which one leads, else by its
@@ -18,14 +17,14 @@ func (o *Observed) role(node string, s span) string {
 	}
 	if r := o.nodes[node]["runtime.raft_role"].within(s.from, s.to); len(r) > 0 && !o.blackbox {
 		if stats.UpperQuantile(r, 0.5) == 2 {
-			return leader
+			return roleLeader
 		}
 		return follower
 	}
 	switch by := o.leading(s); {
 	case by == node:
-		return leader
-	case by == "" || node == "" || node == "host" || node == "client" || node == cache:
+		return roleLeader
+	case by == "" || node == "" || node == host || node == client || node == cache:
 		return ""
 	}
 	return follower
@@ -33,7 +32,12 @@ func (o *Observed) role(node string, s span) string {
 
 // leading returns the node that leads in a span; "" if none is known to.
 func (o *Observed) leading(s span) (node string) {
-	if !o.blackbox && o.nodes["n1"]["runtime.raft_role"] == nil {
+	for _, name := range o.names() {
+		if !o.blackbox && median(o.nodes[name]["runtime.raft_role"].within(s.from, s.to)) == 2 {
+			return name
+		}
+	}
+	if !o.blackbox {
 		for _, e := range o.leaders {
 			if e.T <= (s.from+s.to)/2 {
 				node = e.Node
@@ -52,18 +56,4 @@ func (o *Observed) leading(s span) (node string) {
 		}
 	}
 	return node
-}
-
-// serves reports whether all requests need a node in a span: it leads, or there is no other.
-func (o *Observed) serves(node string, s span) bool {
-	return len(o.names()) == 1 || o.role(node, s) == leader
-}
-
-// hurt is the role in which a suspect hurt its node: a leader's also if it lost the lead by that.
-func (o *Observed) hurt(s *suspect) string {
-	before := o.role(s.node, span{s.from - rareLook, s.from})
-	if before == leader || s.culprit == run.CulpritDown { // then it has none any more
-		return before
-	}
-	return o.role(s.node, s.span)
 }

@@ -2,16 +2,19 @@ package diagnose
 
 import (
 	"sort"
+
+	"brownout/internal/stats"
 )
 
 // A series is one number of one node over time. Counters are kept as what was added since
 // the first sample, so that a program's restart takes nothing back.
 type series struct {
-	counter bool
-	way     bool    // how long packets were under way, told when they arrive
-	last    float64 // as sampled
-	t       []int64
-	v       []float64
+	counter    bool
+	way        bool    // how long packets were under way, told when they arrive
+	last       float64 // as sampled
+	resolution int64   // a sample that follows another one sooner replaces it; 0 keeps all
+	t          []int64
+	v          []float64
 }
 
 // wayEvery is how often a packet is sent to find out how long it is under way, in ns.
@@ -31,7 +34,10 @@ func (s *series) add(t int64, v float64) {
 		}
 		s.last, v = v, grown
 	}
-	if n := len(s.t); s.way && n > 0 { // since the last sample none arrived, but this one was under way
+	if n := len(s.t); n > 1 && s.t[n-1]-s.t[n-2] < s.resolution {
+		s.t, s.v = s.t[:n-1], s.v[:n-1]
+	}
+	if n := len(s.t); s.way && n > 0 && s.resolution == 0 { // since the last sample none arrived, but this one was under way
 		for at := max(s.t[n-1]+wayEvery, t-int64(v)); at+wayEvery/2 < t; at += wayEvery {
 			s.t, s.v = append(s.t, at), append(s.v, v)
 		}
@@ -50,7 +56,7 @@ func (s *series) at(t int64) (float64, bool) {
 		return 0, false
 	case s.t[i] == t:
 		return s.v[i], true
-	case i == 0 || s.t[i]-s.t[i-1] > longestGap:
+	case i == 0 || s.t[i]-s.t[i-1] > longestGap+s.resolution:
 		return 0, false
 	}
 	share := float64(t-s.t[i-1]) / float64(s.t[i]-s.t[i-1])
@@ -73,16 +79,22 @@ func (s *series) grown(from, to int64) (float64, bool) {
 	return b - a, ok && ok2 && to > from
 }
 
-// lastStep returns the time of the last sample at which a counter was lower than at t; t if there is none.
-func (s *series) lastStep(t int64) int64 {
+// burst is the typical growth of a counter of time without a pause, weighted by that growth: the length of the stall
+// that a random instant of a stall lies in. Stalls within one interval of the samples count as one.
+func (s *series) burst(from, to int64) float64 {
 	if s == nil {
-		return t
+		return 0
 	}
-	v, ok := s.at(t)
-	if i := sort.SearchFloat64s(s.v, v); ok && i > 0 {
-		return s.t[i-1]
+	var sum, squares, burst float64
+	i := max(sort.Search(len(s.t), func(i int) bool { return s.t[i] > from }), 1)
+	for ; i < len(s.t) && s.t[i-1] < to; i++ {
+		grown := s.v[i] - s.v[i-1]
+		squares += grown * (2*burst + grown)
+		if sum, burst = sum+grown, burst+grown; grown < 0.9*float64(s.t[i]-s.t[i-1]) {
+			burst = 0
+		}
 	}
-	return t
+	return min(squares/max(sum, 1), longestGap)
 }
 
 // rate is how fast a counter grew, per ns.
@@ -119,3 +131,13 @@ func total(v []float64) (sum float64) {
 	}
 	return sum
 }
+
+// median is 0 without values.
+func median(v []float64) float64 {
+	if len(v) == 0 {
+		return 0
+	}
+	return stats.UpperQuantile(v, 0.5)
+}
+
+func average(v []float64) float64 { return total(v) / float64(max(len(v), 1)) }

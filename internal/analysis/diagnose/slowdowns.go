@@ -7,9 +7,9 @@ import (
 	"brownout/internal/stats"
 )
 
-// waits are the times in which clients waited longer than usual, whatever the nodes say: much longer on
+// slowPeriods are the times in which clients waited longer than usual, whatever the nodes say: much longer on
 // average; and in others somewhat longer for a while, or more of them than usual for very long.
-func (o *Observed) waits() (much, some []span) {
+func (o *Observed) slowPeriods() (much, some []span) {
 	looks := int((o.end-o.start-lookFor)/lookEvery) + 1
 	if looks < 1 {
 		return nil, nil
@@ -28,7 +28,7 @@ func (o *Observed) waits() (much, some []span) {
 			}
 		}
 	}
-	usual := stats.UpperQuantile(mean, 0.35)
+	usual := min(stats.UpperQuantile(mean, 0.35), 2*fastest(mean))
 	around := make([]float64, looks) // so many were late in and around a look
 	for i := range late {
 		for j := max(0, i-lateLooks); j <= min(looks-1, i+lateLooks); j += 2 {
@@ -37,30 +37,37 @@ func (o *Observed) waits() (much, some []span) {
 	}
 	often := stats.UpperQuantile(around, 0.5)
 	mild := o.mild(looks)
-	much = o.when(looks, mergeGap, func(i int) bool { return none[i] || mean[i] >= max(3*usual, usual+2*leastCost) })
-	some = o.when(looks, mergeGap/2, func(i int) bool {
+	much = o.when(looks, func(i int) bool { return none[i] || mean[i] >= max(3*usual, usual+2*leastWait) })
+	some = o.when(looks, func(i int) bool {
 		return mild[i] || late[i] > 0 && around[i] >= often+4*math.Sqrt(often+1)+2
 	})
-	much = o.throughout(much, mild)
-	some = slices.DeleteFunc(some, func(w span) bool { // the other tells better when it began
-		return slices.ContainsFunc(much, func(s span) bool { return s.common(w) > 0 })
-	})
-	return much, some
+	return o.throughout(much, mild), some
 }
 
-// throughout lets times go on for as long as looks are still mildly slow, and joins those that then meet.
-func (o *Observed) throughout(times []span, mild []bool) (out []span) {
-	for _, s := range times {
-		for i := int((s.to - o.start) / lookEvery); i < len(mild) && mild[i]; i++ {
-			s.to += lookEvery
+// fastest is the lowest median of the looks' means over two seconds. It stands for the baseline if a run was slow for
+// most of its time.
+func fastest(means []float64) float64 {
+	const n = int(2e9 / lookEvery)
+	least := math.Inf(1)
+	for i := 0; i+n <= len(means); i++ {
+		if !slices.Contains(means[i:i+n], 0) {
+			least = min(least, median(means[i:i+n]))
 		}
-		if n := len(out); n > 0 && s.from <= out[n-1].to {
-			out[n-1].to = max(out[n-1].to, s.to)
-			continue
-		}
-		out = append(out, s)
 	}
-	return out
+	return least
+}
+
+// nearLooks is how many looks on either side of one say what is usual there, since a host's speed drifts.
+const nearLooks = 80
+
+// throughout lets times go on for as long as looks are still mildly slow, and joins those that then meet.
+func (o *Observed) throughout(times []span, mild []bool) []span {
+	for k := range times {
+		for i := int((times[k].to - o.start) / lookEvery); i < len(mild) && mild[i]; i++ {
+			times[k].to += lookEvery
+		}
+	}
+	return union(times)
 }
 
 // notServed reports whether most reads or most writes failed or got no answer: that is never usual, however long
@@ -75,18 +82,24 @@ func notServed(ops []op) bool {
 	return slices.ContainsFunc([]int{0, 1}, func(c int) bool { return all[c] >= fewest/4 && none[c] > all[c]/2 })
 }
 
-// when returns the times in which looks are so, joined over gaps, without those that are short.
-func (o *Observed) when(looks int, gap int64, so func(int) bool) (out []span) {
+// when returns the periods in which looks are so.
+func (o *Observed) when(looks int, so func(int) bool) (out []span) {
 	for i := range looks {
-		if !so(i) {
-			continue
+		if from := o.start + int64(i)*lookEvery; so(i) {
+			out = append(out, span{from, from + lookFor})
 		}
-		from := o.start + int64(i)*lookEvery
-		if n := len(out); n > 0 && from-out[n-1].to < gap {
-			out[n-1].to = from + lookFor
-			continue
+	}
+	return union(out)
+}
+
+// lasting joins ascending periods over gaps, and drops the short ones.
+func lasting(all []span, gap int64) (out []span) {
+	for _, s := range all {
+		if n := len(out); n > 0 && s.from-out[n-1].to < gap {
+			out[n-1].to = s.to
+		} else {
+			out = append(out, s)
 		}
-		out = append(out, span{from, from + lookFor})
 	}
 	return slices.DeleteFunc(out, func(s span) bool { return s.length() < shortTime+2*lookEvery })
 }
@@ -126,10 +139,10 @@ func (o *Observed) mild(looks int) []bool {
 	}
 	for _, typical := range logs {
 		for i, is := range typical {
-			near := slices.DeleteFunc(slices.Clone(typical[max(0, i-nearCalm):min(looks, i+nearCalm)]), math.IsNaN)
+			near := slices.DeleteFunc(slices.Clone(typical[max(0, i-nearLooks):min(looks, i+nearLooks)]), math.IsNaN)
 			usual := stats.UpperQuantile(near, 0.35)                 // there may be a culprit at work for most of the time
 			spread := (usual - stats.UpperQuantile(near, 0.1)) / 0.9 // a standard deviation, by the normal distribution
-			out[i] = out[i] || is-usual > max(math.Log(1+leastFelt), 4*spread)
+			out[i] = out[i] || is-usual > max(math.Log(1+leastImpact), 4*spread)
 		}
 	}
 	return out

@@ -5,6 +5,14 @@ import (
 	"testing"
 )
 
+func clientSpans(o *Observed) (out []span) {
+	much, some := o.slowPeriods()
+	for _, g := range groups(nil, much, some) {
+		out = append(out, g.span)
+	}
+	return out
+}
+
 // TestWaits finds from 10 s to 16 s what clients met then, whatever the nodes say.
 func TestWaits(t *testing.T) {
 	for _, tt := range []struct {
@@ -26,8 +34,7 @@ func TestWaits(t *testing.T) {
 				op.bits += 60e6 << flagBits
 			}
 		}
-		much, some := o.waits()
-		got := append(much, some...)
+		got := clientSpans(o)
 		if !tt.found {
 			if len(got) > 0 {
 				t.Errorf("%s: %v, want none", tt.name, got)
@@ -49,7 +56,7 @@ func TestFailuresAreNeverUsual(t *testing.T) {
 			op.bits &^= isOK
 		}
 	}
-	much, _ := o.waits()
+	much := clientSpans(o)
 	if len(much) != 1 || math.Abs(float64(much[0].from-happens)) > 1e9 || math.Abs(float64(much[0].to-over)) > 1e9 {
 		t.Errorf("%v, want one from %v to %v", much, happens, over)
 	}
@@ -59,8 +66,8 @@ func TestFailuresAreNeverUsual(t *testing.T) {
 func TestAnIdleRunHasNoWaits(t *testing.T) {
 	for _, ops := range [][]op{nil, {{1e9, 1e9 << flagBits}}} {
 		o := &Observed{ops: ops, nodes: map[string]numbers{}, end: over}
-		if much, some := o.waits(); len(much)+len(some) > 0 {
-			t.Errorf("%d operations: %v and %v", len(ops), much, some)
+		if got := clientSpans(o); len(got) > 0 {
+			t.Errorf("%d operations: %v", len(ops), got)
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"iter"
-	"math"
 
 	"brownout/internal/run"
 )
@@ -22,7 +21,6 @@ func (o *Observed) stacksOf(fsys fs.FS) iter.Seq[run.StackSample] {
 			}
 		}
 		if lacks != nil {
-			o.unsampled = true
 			o.miss("stacks", lacks)
 		}
 	}
@@ -72,7 +70,7 @@ func (o *Observed) addStacks(s run.StackSample, known map[sampled]place) {
 	}
 	for name, ns := range kinds {
 		if n[name] == nil {
-			n[name] = &series{}
+			n[name] = &series{resolution: o.resolution}
 		}
 		n[name].add(s.T-s.For/2, ns/float64(s.For))
 	}
@@ -85,24 +83,6 @@ func (o *Observed) addStacks(s run.StackSample, known map[sampled]place) {
 		}
 		o.places[p].add(s.T-s.For/2, ns/float64(s.For))
 	}
-}
-
-// unseen is what is left of the confidence in a culprit where stacks could not be sampled.
-const unseen = 0.9
-
-// ofStacks is a signal's number from stacks, which are told once a second.
-func ofStacks(name string) func(window) (float64, bool) {
-	return func(l window) (float64, bool) { return wider(l).mean(name) }
-}
-
-// chance is what a share of the CPU may differ by without any cause, since stacks are a sample.
-func chance(share float64, l window) float64 {
-	return math.Sqrt(max(share, 0) / stacksPerSecond / wider(l).seconds())
-}
-
-// chanceOfWaits is the same for a number of threads that wait, which are counted more seldom.
-func chanceOfWaits(threads float64, l window) float64 {
-	return math.Sqrt(max(threads, 0) / countsPerSecond / wider(l).seconds())
 }
 
 // How often stacks are looked at on each CPU, and threads that wait are counted.

@@ -5,196 +5,144 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
+	"strings"
 
 	"brownout/internal/analysis/trace"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
-// A growth is how much longer a typical request took in a slow time, by stage and node, or the slowest ones
-// if only they took longer. Only stages are there that got longer by themselves.
-type growth struct {
-	class  trace.Class
-	ns     float64 // in all
-	calm   float64
-	stages []stageGrowth
-	own    float64 // sum of stages
-	quorum []trace.Closer
-	late   bool // of the slowest requests, since typical ones took no longer
+// A stageAccount is what the target's trace records say about an account's requests.
+type stageAccount struct {
+	trace.Path
+	quorum map[string]trace.Closed
 }
 
-// grow asks the nodes' notes where requests of slow times spent their time, for each the class
-// that got slower by more. Where there are no notes, or a typical request did not get
-// slower, there are no stages.
-func (o *Observed) grow(slow []span, calm []span) []*growth {
-	out := make([]*growth, len(slow))
-	if o.fsys == nil || o.blackbox || len(slow) == 0 {
-		return out
+// stageStates map a part of a stage's name to its state. The first row that fits counts. Other stages are work on a
+// CPU, or queues.
+var stageStates = []struct {
+	stage string
+	state run.State
+}{
+	{trace.Throttled, run.Throttled},
+	{trace.Collecting, run.InGC},
+	{trace.Stopped, run.NotRunning},
+	{trace.WaitsForCPU, run.Runnable},
+	{"fsync", run.InDisk},
+	{"write", run.InDisk},
+	{"index", run.InDisk},
+	{"encode commands", run.InCodec},
+	{"decode commands", run.InCodec},
+	{"lock wait", run.OnLocks},
+	{"apply", run.OnLocks},
+	{"network", run.OnLink},
+	{"confirm leadership", run.OnLink},
+	{"downstream", run.OnDependent},
+}
+
+func stateOf(stage string) run.State {
+	for _, row := range stageStates {
+		if strings.Contains(stage, row.stage) && stage != "apply queue" {
+			return row.state
+		}
 	}
-	var pairs []trace.Pair
-	for _, s := range slow {
-		c := nearestCalm(calm, s)
-		pairs = append(pairs, trace.Pair{Calm: trace.Span{Start: c.from, End: c.to}, Slow: trace.Span{Start: s.from, End: s.to}})
+	return ""
+}
+
+// staged are the states that stages time completely. A node notices only its longer stalls, so the kernel's data
+// stand for the others.
+var staged = []run.State{run.InDisk, run.OnLink, run.OnDependent}
+
+// Bounds of the use of trace records.
+const (
+	mostTraced   = 40 // slowdowns
+	fewestTraced = 20 // requests of an account, and log entries for a share of the quorums
+)
+
+// addStages adds the trace records to the accounts of the worst slowdowns and of the whole run, in one pass.
+func (o *Observed) addStages(slow []*finding, whole *finding) {
+	if o.fsys == nil || o.blackbox || whole == nil {
+		return
 	}
-	grown, err := trace.Compare(o.fsys, o.table, pairs...)
+	slow = slices.SortedStableFunc(slices.Values(slow), func(a, b *finding) int { return cmp.Compare(b.harm(), a.harm()) })
+	accounts, spans := []*account{whole.now}, []trace.Span{{Start: whole.from, End: whole.to}}
+	for _, f := range slow[:min(len(slow), mostTraced)] {
+		accounts, spans = append(accounts, f.now), append(spans, trace.Span{Start: f.now.from, End: f.now.to})
+		if base := nearestBaseline(f.baselines, f.span); f.before != nil {
+			accounts, spans = append(accounts, f.before), append(spans, trace.Span{Start: base.from, End: base.to})
+		}
+	}
+	all, err := trace.Breakdowns(o.fsys, o.table, spans...)
+	if errors.Is(err, trace.ErrNoNotes) {
+		return
+	}
 	if err != nil {
-		if errors.Is(err, trace.ErrNoNotes) {
-			err = errors.New("the nodes recorded none")
-		}
 		o.miss("request traces", err)
-		return out
+		return
 	}
-	for i, g := range grown {
-		out[i] = &growth{quorum: g.Quorum}
-		around := o.contrast(span{pairs[i].Calm.Start, pairs[i].Calm.End}, slow[i])
-		all := g.Classes
-		if !slices.ContainsFunc(all, grew) { // only some were slow
-			all, out[i].late = g.Late, true
-		}
-		for _, c := range all {
-			if !grew(c) || out[i].ns > c.NS {
-				continue
-			}
-			out[i].class, out[i].ns, out[i].calm, out[i].stages, out[i].own = c.Class, c.NS, c.Calm, nil, 0
-			for _, st := range shifted(c.Stages) {
-				if st.NS > 0 && st.Sure > sureGrowth && culpritsOf(st.Stage) != nil {
-					out[i].stages = append(out[i].stages, around.late(st))
-					out[i].own += st.NS
-				}
-			}
+	for i, a := range accounts {
+		if path := all[i].Classes[[]trace.Class{trace.Reads, trace.Writes}[a.class]]; path.N >= fewestTraced {
+			a.stages = &stageAccount{path, all[i].Quorum}
 		}
 	}
-	return out
 }
 
-// sureGrowth is by how many standard errors a stage has to get longer to count.
-const sureGrowth = 2
-
-// shifted takes from stages that got longer on a node what they got shorter on others: where another one leads
-// or completes the quorum than before, it has its stages in place of the other, and no request waits longer.
-func shifted(stages []trace.NodeGrowth) []trace.NodeGrowth {
-	longer, shorter := map[string]float64{}, map[string]float64{}
-	for _, st := range stages {
-		if st.NS > 0 {
-			longer[st.Stage] += st.NS
-		} else {
-			shorter[st.Stage] -= st.NS
+// stageRise returns how much longer than in base the stages of a state took, in all and in the stage that rose most.
+func (a *account) stageRise(state run.State, base *account) (sum float64, stage string, most float64, ok bool) {
+	if a.stages == nil || base != nil && base.stages == nil {
+		return 0, "", 0, false
+	}
+	rise := map[string]float64{} // over all nodes, since another one may lead or complete the quorum now
+	for step, ns := range a.stages.Stages {
+		rise[step.Stage] += ns
+	}
+	if base != nil {
+		for step, ns := range base.stages.Stages {
+			rise[step.Stage] -= ns
 		}
 	}
-	out := slices.Clone(stages)
-	for i, st := range out {
-		if st.NS > 0 {
-			out[i].NS *= max(0, 1-shorter[st.Stage]/longer[st.Stage])
-		}
-	}
-	return out
-}
-
-// grew reports whether operations took longer by more than they vary.
-func grew(c trace.ClassGrowth) bool { return c.NS >= max(leastFelt*c.Calm, leastCost) }
-
-// longestCalm is how much calm time is enough to compare with, in ns.
-const longestCalm = int64(10e9)
-
-// nearestCalm is the calm time that lies nearest to a slow one and is long enough to tell.
-func nearestCalm(calm []span, s span) span {
-	best, worth := span{}, math.Inf(-1)
-	for _, c := range calm {
-		if c.length() > longestCalm {
-			if c.to <= s.from {
-				c.from = c.to - longestCalm
-			} else {
-				c.to = c.from + longestCalm
+	for _, name := range slices.Sorted(maps.Keys(rise)) {
+		if ns := rise[name]; stateOf(name) == state {
+			if sum += ns; ns > most {
+				stage, most = name, ns
 			}
 		}
-		away := max(c.from-s.to, s.from-c.to, 0)
-		if w := float64(min(c.length(), int64(4e9))) - 0.1*float64(away); w > worth {
-			best, worth = c, w
-		}
 	}
-	return best
+	return sum, stage, most, true
 }
 
-// leastGrowth is the part of what a request lost that a stage has to have by itself to be worth
-// naming: after some time without a leader, all of them are somewhat longer.
-const leastGrowth = 0.1
+// withStages replaces estimated waits by measured ones. A stage also takes longer if its node is late, so it counts
+// only as far as the state's own meter allows.
+func (a *account) withStages(all []wait, base *account) []wait {
+	for i, w := range all {
+		ns, _, _, ok := a.stageRise(w.state, base)
+		if ok && slices.Contains(staged, w.state) && w.direct <= 1.5*a.latency {
+			all[i].ns, all[i].measured = min(max(ns, 0), w.direct*repeats/w.idle()), true
+		}
+	}
+	return all
+}
 
-// suspect is what the stages alone point to, if more than half of the growth is of one kind on one node.
-func (g *growth) suspect(o *Observed, s span) *suspect {
-	if g == nil || g.own == 0 {
+// stageEvidence names the stage in which requests spent a wait, or says that the quorum formed without its node.
+func (a *account) stageEvidence(w wait, base *account) []string {
+	_, stage, ns, ok := a.stageRise(w.state, base)
+	switch {
+	case !ok:
+		return nil
+	case ns >= leastShare*w.ns && w.direct <= 1.5*a.latency && base == nil:
+		return []string{fmt.Sprintf("traced requests spent %s of %s in %q, queueing included",
+			quantity.Time(int64(ns)), quantity.Time(int64(a.stages.Latency)), trace.Label(stage))}
+	case ns >= leastShare*w.ns && w.direct <= 1.5*a.latency:
+		return []string{fmt.Sprintf("traced requests took %s longer, with %s more in %q, queueing included",
+			quantity.Time(int64(a.stages.Latency-base.stages.Latency)), quantity.Time(int64(ns)), trace.Label(stage))}
+	case base == nil:
 		return nil
 	}
-	sums := map[[2]string]float64{}
-	nodes := map[string]bool{}
-	for _, st := range g.stages {
-		c := culpritsOf(st.Stage)[0]
-		node := st.Node
-		if c == run.CulpritNetwork {
-			nodes[node] = true
-			node = ""
-		}
-		sums[[2]string{c, node}] += st.NS
-	}
-	best := slices.MaxFunc(slices.Collect(maps.Keys(sums)), func(a, b [2]string) int { return cmp.Compare(sums[a], sums[b]) })
-	if sums[best] < g.own/2 || sums[best] < max(2*leastCost, g.calm/2, leastGrowth*g.ns) {
+	was, is := base.stages.quorum[w.node], a.stages.quorum[w.node]
+	if min(was.Of, is.Of) < fewestTraced || is.Share > was.Share/2 {
 		return nil
 	}
-	if best[1] == "" { // several links have the leader in common
-		for _, n := range o.names() {
-			if is := o.role(n, s) == leader; len(nodes) > 1 && is || len(nodes) == 1 && nodes[n] {
-				best[1] = n
-			}
-		}
-	}
-	if best[1] == "" {
-		return nil
-	}
-	return &suspect{culprit: best[0], node: best[1], span: s, cost: sums[best], weight: 1}
-}
-
-// evidence says where requests spent the time that a suspect cost them; text is empty if they
-// did not.
-func (g *growth) evidence(s *suspect) (sig run.Signal, text string) {
-	if g == nil {
-		return sig, ""
-	}
-	i := slices.IndexFunc(g.stages, func(st stageGrowth) bool { return marks(s, st) })
-	if i < 0 || g.stages[i].NS < leastShare*g.own {
-		return g.passedBy(s)
-	}
-	st := g.stages[i]
-	which := "typical"
-	if g.late {
-		which = "the slowest"
-	}
-	stage := trace.Label(st.Stage)
-	sig = run.Signal{
-		Name: "wait for " + stage, Node: st.Node, Before: st.Calm, Now: st.Calm + st.NS, Unit: "ns",
-		Why: fmt.Sprintf("time that %s %s waited for this stage, including queueing", which, g.class),
-	}
-	longer, there := quantity.Time(int64(g.ns)), quantity.Time(int64(st.NS))
-	return sig, fmt.Sprintf("%s: %s %s took %s longer, with %s more waiting for %q (queueing included)",
-		st.Node, which, g.class, longer, there, stage)
-}
-
-// fewestEntries of the log are needed to say how often a node completed a quorum.
-const fewestEntries = 30
-
-// passedBy says that the others became a quorum without a node's answer.
-func (g *growth) passedBy(s *suspect) (sig run.Signal, text string) {
-	i := slices.IndexFunc(g.quorum, func(c trace.Closer) bool { return c.Node == s.node })
-	if i < 0 {
-		return sig, ""
-	}
-	calm, slow := g.quorum[i].Calm, g.quorum[i].Slow
-	if min(calm.Of, slow.Of) < fewestEntries || slow.Share > calm.Share/2 {
-		return sig, ""
-	}
-	sig = run.Signal{
-		Name: "share of quorums completed", Node: s.node, Before: calm.Share, Now: slow.Share,
-		Unit: "share", Why: "most writes did not wait for it",
-	}
-	return sig, evidence(sig)
+	return []string{fmt.Sprintf("%s: share of quorums completed %s → %s; most writes did not wait for it",
+		w.node, percent(was.Share), percent(is.Share))}
 }

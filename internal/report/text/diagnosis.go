@@ -31,11 +31,19 @@ func Why(d run.Diagnosis) string {
 	return text
 }
 
+// Bottleneck returns the sentence about a run's bottleneck, or nothing if it has none.
+func Bottleneck(d run.Diagnosis) []string {
+	if d.Bottleneck == nil || d.Answer == run.NotChecked {
+		return nil
+	}
+	return []string{d.Bottleneck.Text}
+}
+
 // Diagnosis prints a diagnosis with its evidence for a terminal.
 func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 	b := t.printer()
-	if len(d.Slow) == 0 {
-		b.printf("%s\n", cmp.Or(Why(d), d.Text))
+	if why := cmp.Or(Why(d), d.Text); len(d.Slow) == 0 && why != "" {
+		b.printf("%s\n", why)
 	}
 	for i, t := range d.Slow {
 		if i > 0 {
@@ -48,7 +56,11 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 		if len(t.Felt) > 0 {
 			b.WriteString("  client impact\n")
 			for _, f := range t.Felt {
-				b.printf("    %-12s %s → %s\n", f.What, Quantity(f.Before, f.Unit), Quantity(f.Now, f.Unit))
+				before := ""
+				if f.Before > 0 {
+					before = Quantity(f.Before, f.Unit) + " → "
+				}
+				b.printf("    %-12s %s%s\n", f.What, before, Quantity(f.Now, f.Unit))
 			}
 		}
 		if len(t.RuledOut) > 0 {
@@ -57,6 +69,18 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 				b.printf("    %-14s %s\n", r.Culprit, r.Because)
 			}
 		}
+	}
+	if x := d.Bottleneck; x != nil {
+		if b.Len() > 0 {
+			b.WriteByte('\n')
+		}
+		b.printf("Bottleneck: %s\n", x.Text)
+		evidenceLines(b, "  ", x.Node, x.Evidence, x.Remedy, x.Command)
+	}
+	if len(d.Accounts) > 0 {
+		requestTime(b, d.Accounts)
+		threadTime(b, d.Accounts[0])
+		links(b, d.Accounts[0])
 	}
 	for _, m := range d.Missing {
 		b.printf("\nNot available: %s\n", m)
@@ -79,7 +103,15 @@ func suspect(b *printer, t run.SlowTime, s run.Suspect) {
 	}
 	b.printf("  %s on %s%s since %s%s, confidence %.2f%s\n",
 		s.Culprit, s.Node, role, quantity.At(s.Onset), share, s.Confidence, explains)
-	for _, e := range s.Evidence {
-		b.printf("    %s\n", strings.TrimPrefix(e, s.Node+": "))
+	evidenceLines(b, "    ", s.Node, s.Evidence, s.Remedy, s.Command)
+}
+
+// evidenceLines prints the evidence about a node, then the remedy.
+func evidenceLines(b *printer, indent, node string, all []string, remedy, command string) {
+	for _, e := range all {
+		b.printf("%s%s\n", indent, strings.TrimPrefix(e, node+": "))
+	}
+	if remedy != "" {
+		b.printf("%sremedy: %s\n%sin production: %s\n", indent, remedy, indent, command)
 	}
 }

@@ -112,10 +112,10 @@ func later(r *stagefile.Record, from int, us int64) {
 	}
 }
 
-// TestCompareNamesStageAndNode slows n2's disk by 300 µs from the 200th ms on. The quorum then waits
-// for n3 instead, and that it is a little later is all that clients feel.
-func TestCompareNamesStageAndNode(t *testing.T) {
-	calm, slow := Span{0, 200e6}, Span{200e6, 400e6}
+// TestBreakdownsNameStageAndNode slows n2's disk by 300 µs from the 200th ms on. The quorum then waits
+// for n3 instead, and that it is a little later is all that clients see.
+func TestBreakdownsNameStageAndNode(t *testing.T) {
+	before, slow := Span{0, 200e6}, Span{200e6, 400e6}
 	for _, tt := range []struct {
 		name        string
 		both        bool // followers are slow
@@ -145,72 +145,39 @@ func TestCompareNamesStageAndNode(t *testing.T) {
 			later(&n1[5], 0, wait)
 			op.Return += wait * 1000
 		})
-		got, err := Compare(files, tableOf(t, files), Pair{calm, slow})
-		if err != nil || len(got) != 1 || len(got[0].Classes) != 1 {
+		got, err := Breakdowns(files, tableOf(t, files), before, slow)
+		if err != nil || len(got) != 2 || len(got[1].Classes) != 1 {
 			t.Fatalf("%s: %+v, %v", tt.name, got, err)
 		}
-		g, sum := got[0].Classes[0], 0.0
-		for _, s := range g.Stages {
-			sum += s.NS
-		}
-		if math.Abs(g.NS-tt.growth) > 1 || math.Abs(sum-g.NS) > 1 || math.Abs(g.Explained-1) > 1e-9 {
-			t.Errorf("%s: grew by %v, stages by %v, want %v: %+v", tt.name, g.NS, sum, tt.growth, g)
-		}
-		if first := g.Stages[0]; first.Stage != tt.stage || first.Node != tt.node {
-			t.Errorf("%s: %+v grew most, want %s on %s", tt.name, g.Stages, tt.stage, tt.node)
-		}
-		for _, c := range got[0].Quorum {
-			want := Closer{Node: c.Node, Calm: Closed{Of: 199}, Slow: Closed{Of: 200}}
-			if c.Node == "n2" {
-				want.Calm = Closed{1, 180e3, 199}
+		was, is := got[0].Classes[Writes], got[1].Classes[Writes]
+		sum, most := 0.0, Step{}
+		for step, ns := range is.Stages {
+			if sum += ns; ns-was.Stages[step] > is.Stages[most]-was.Stages[most] {
+				most = step
 			}
-			if c.Node == tt.closer {
-				want.Slow = Closed{1, tt.waited, 200}
-			}
-			if c != want {
-				t.Errorf("%s: quorums closed %+v, want %+v", tt.name, c, want)
-			}
+		}
+		if math.Abs(is.Latency-was.Latency-tt.growth) > 1 || math.Abs(sum-is.Latency) > 1 {
+			t.Errorf("%s: %+v, then %+v; want %v more, and all of it in stages", tt.name, was, is, tt.growth)
+		}
+		if most != (Step{tt.stage, tt.node}) {
+			t.Errorf("%s: %+v grew most, want %s on %s", tt.name, most, tt.stage, tt.node)
+		}
+		if a, b := got[0].Quorum["n2"], got[1].Quorum[tt.closer]; a != (Closed{1, 180e3, 199}) || b != (Closed{1, tt.waited, 200}) {
+			t.Errorf("%s: quorums closed %+v, then %+v", tt.name, got[0].Quorum, got[1].Quorum)
 		}
 	}
 }
 
-// TestLateOperationsAreComparedApart: one write of ten waits for the followers' disks, which a typical one does not show.
-func TestLateOperationsAreComparedApart(t *testing.T) {
-	calm, slow := Span{0, 200e6}, Span{200e6, 400e6}
-	files := observed(400, func(due int64, n1, n2, n3 []stagefile.Record, op *history.Op) {
-		if !slow.has(due) || due/1e6%10 != 0 {
-			return
-		}
-		for _, follower := range [][]stagefile.Record{n2, n3} {
-			later(&follower[0], stagefile.ReceiveAnswered, 300)
-			later(&follower[1], stagefile.StoreSynced, 300)
-		}
-		later(&n1[3], stagefile.SendAcked, 300)
-		later(&n1[4], stagefile.SendAcked, 300)
-		later(&n1[0], stagefile.Answered, 300)
-		later(&n1[5], 0, 300)
-		op.Return += 300e3
-	})
-	got, err := Compare(files, tableOf(t, files), Pair{calm, slow})
-	if err != nil || len(got) != 1 || len(got[0].Classes) != 1 || len(got[0].Late) != 1 {
-		t.Fatalf("%+v, %v", got, err)
-	}
-	typical, late := got[0].Classes[0], got[0].Late[0]
-	if typical.NS != 0 || math.Abs(late.NS-300e3) > 1 || late.Stages[0].Stage != "follower: fsync" {
-		t.Errorf("typical ones grew by %v, late ones by %v: %+v; want 0, and 300 µs in the followers' fsync", typical.NS, late.NS, late.Stages)
-	}
-}
-
-// BenchmarkCompare is of a minute with 1000 writes a second and 50 slow times.
-func BenchmarkCompare(b *testing.B) {
+// BenchmarkBreakdowns is of a minute with 1000 writes a second and 50 slowdowns.
+func BenchmarkBreakdowns(b *testing.B) {
 	files := observed(60_000, nil)
-	var pairs []Pair
+	spans := []Span{{0, 10e9}}
 	for i := range int64(50) {
-		pairs = append(pairs, Pair{Span{0, 10e9}, Span{(10 + i) * 1e9, (11 + i) * 1e9}})
+		spans = append(spans, Span{(10 + i) * 1e9, (11 + i) * 1e9})
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := Compare(files, tableOf(b, files), pairs...); err != nil {
+		if _, err := Breakdowns(files, tableOf(b, files), spans...); err != nil {
 			b.Fatal(err)
 		}
 	}

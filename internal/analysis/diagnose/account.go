@@ -1,0 +1,395 @@
+package diagnose
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"brownout/internal/run"
+)
+
+// A period is a span with what all of its meters need.
+type period struct {
+	o *Observed
+	span
+	leader string
+
+	class            int     // of the requests whose time is accounted for
+	latency, service float64 // their mean time from due time and from call to response, in ns; 0 without any
+	rate, classRate  float64 // requests per ns: all, and those of the class
+
+	links                map[pair]link
+	hostBusy, foreignCPU float64 // CPUs in use: all, and by other processes than the nodes
+}
+
+// An account holds all readings of a period. It does not refer to the observations.
+type account struct {
+	period
+	names     []string
+	nodes     map[string]*nodeAccount
+	stages    *stageAccount // nil without trace records
+	hostFsync float64       // median latency of the probe on the host's disk; 0 if unknown
+}
+
+type nodeAccount struct {
+	role     string
+	front    float64   // fraction of the requests that need this node, and not only a majority
+	cpus     float64   // that it may use
+	runnable float64   // thread-seconds per second, behind anyone
+	readings []reading // by meter
+}
+
+// leastRate is the request rate below which a node's idle work would count as that of the requests, per ns.
+const leastRate = 20e-9
+
+// account reads all meters in a span, for one class of requests. leader is the node that led when the span began.
+func (o *Observed) account(s span, class int, leader string) *account {
+	a := &account{period: period{o: o, span: s, class: class, leader: leader}, nodes: map[string]*nodeAccount{}}
+	a.names = o.names()
+	a.readRequests()
+	a.links = a.readLinks()
+	a.hostBusy, _ = o.nodes[host]["host.busy_ns"].rate(s.from, s.to)
+	a.hostFsync = median(o.nodes[host]["host.fsync_ns"].within(s.from, s.to))
+	a.foreignCPU = a.hostBusy
+	traffic, all := map[string]float64{}, 0.0
+	for _, name := range append(a.names, cache) {
+		w := window{&a.period, name}
+		a.foreignCPU = max(0, a.foreignCPU-w.cpu().busy)
+		if name != cache {
+			traffic[name], _ = w.series("tcp.client_received_bytes").grown(s.from, s.to)
+			all += traffic[name]
+		}
+	}
+	for _, name := range a.names {
+		w := window{&a.period, name}
+		n := &nodeAccount{role: o.role(name, s), readings: make([]reading, len(meters))}
+		n.cpus, _ = w.series("sched.cpus").mean(s.from, s.to)
+		queue, _ := w.runnable()
+		n.runnable = queue.busy
+		switch {
+		case name == leader && n.role == follower: // it lost the lead
+			n.role, n.front = roleLeader, 1
+		case name == leader || n.role == roleLeader || len(a.names) == 1 || leader == "" && all == 0:
+			n.front = 1
+		case traffic[name] > all/10:
+			n.front = traffic[name] / all
+		}
+		for i, m := range meters {
+			n.readings[i] = m.read(w)
+		}
+		a.nodes[name] = n
+	}
+	a.o = nil
+	return a
+}
+
+// bySeconds returns an account whose waits are a statistic of those of its seconds. Requests arrive evenly, while
+// calls do not: in one sum, the many fast calls of a good second would hide the few slow ones of a bad second.
+func (o *Observed) bySeconds(s span, class int, leader string, statistic func([]float64) float64) *account {
+	a, n := o.account(s, class, leader), min(s.length()/shortest, 60)
+	if n < 3 {
+		return a
+	}
+	var parts []*account
+	for i := range n {
+		parts = append(parts, o.account(span{s.from + s.length()*i/n, s.from + s.length()*(i+1)/n}, class, leader))
+	}
+	all := func(of func(*account) (float64, bool)) []float64 { return values(parts, of) }
+	a.latency = statistic(all(func(p *account) (float64, bool) { return p.latency, p.latency > 0 }))
+	a.service = statistic(all(func(p *account) (float64, bool) { return p.service, p.latency > 0 }))
+	for name, node := range a.nodes {
+		for i := range node.readings {
+			r := &node.readings[i]
+			if r.sampled || meters[i].state == run.OnLink {
+				continue // a second has too few samples
+			}
+			r.wait = statistic(all(func(p *account) (float64, bool) { x := p.reading(name, i); return x.wait, x.known }))
+			r.load = max(r.load, median(all(func(p *account) (float64, bool) { return p.reading(name, i).load, true })))
+			if meters[i].unit == "ns" {
+				r.value = median(all(func(p *account) (float64, bool) { x := p.reading(name, i); return x.value, x.value > 0 }))
+			}
+		}
+	}
+	return a
+}
+
+// values returns a number of each account that has it.
+func values(all []*account, of func(*account) (float64, bool)) (v []float64) {
+	for _, a := range all {
+		if x, ok := of(a); ok {
+			v = append(v, x)
+		}
+	}
+	return v
+}
+
+// readRequests sets the client side of a period. Without a history, the segments sent to clients count as requests.
+func (p *period) readRequests() {
+	ops, n := p.o.due(p.span), 0.0
+	for _, op := range ops {
+		if op.class() == p.class {
+			n, p.latency, p.service = n+1, p.latency+float64(op.took()), p.service+op.service()
+		}
+	}
+	p.latency, p.service = p.latency/max(n, 1), p.service/max(n, 1)
+	p.rate, p.classRate = float64(len(ops))/float64(p.length()), n/float64(p.length())
+	if len(p.o.ops) == 0 {
+		for _, n := range p.o.nodes {
+			responses, _ := n["tcp.client_segments"].rate(p.from, p.to)
+			p.rate = max(p.rate, responses)
+		}
+		p.classRate = p.rate
+	}
+	p.rate, p.classRate = max(p.rate, leastRate), max(p.classRate, leastRate)
+}
+
+// A wait is the time that a request spends in one state because of one node.
+type wait struct {
+	state      run.State
+	node, peer string
+	shared     bool    // all nodes wait alike
+	host       bool    // and the resource is the host's, not one of each node
+	waiters    bool    // it counts the threads that wait for a lock, whatever its holder does
+	measured   bool    // ns is from trace records, and includes the repeats
+	direct     float64 // ns, as measured at the node
+	ns         float64 // as far as requests wait for the node; after [allocate], with their queueing
+	load       float64 // utilization of the resource, 0..1
+}
+
+// idle is the fraction of the time in which the resource is free. It is never quite 0.
+func (w wait) idle() float64 { return max(1-w.load, 0.02) }
+
+// layers lists the states of a node from the outside in. A timer in an inner state keeps running during an outer one:
+// a throttled node has slow fsyncs, and a lock is held for as long as its holder waits for the disk.
+var layers = []run.State{
+	run.Exited, run.NotRunning, run.Throttled, run.OnMemory, run.Runnable, run.InGC, run.InCodec, run.InDisk,
+	run.OnDependent, run.OnLocks, run.OnCPU,
+}
+
+// overlap is the part of an outer state's wait that an inner state's timers are taken to include.
+const overlap = 0.5
+
+// waitsOver returns what a request waits for in a beyond what it did in base, largest first, without queueing. With
+// a nil base it returns all waits.
+func (a *account) waitsOver(base *account) (out []wait) {
+	byState := map[run.State][]wait{}
+	for _, name := range a.names {
+		own := a.nodeWaits(name, base)
+		outer := 0.0
+		for _, state := range layers {
+			w := own[state]
+			outer, w.direct = max(outer, w.direct), max(0, w.direct-overlap*outer*float64(btoi(base != nil)))
+			own[state] = w
+		}
+		for state, w := range own {
+			w.state, w.node = state, name
+			w.ns = a.onPath(w, base)
+			byState[state] = append(byState[state], w)
+		}
+	}
+	for _, state := range slices.Sorted(maps.Keys(byState)) {
+		if w := a.origin(byState[state], base); w.direct > 0 {
+			out = append(out, w)
+		}
+	}
+	out = a.withStages(withoutLockQueue(a.withoutStarvedDisk(out, base)), base)
+	slices.SortStableFunc(out, func(a, b wait) int { return cmp.Compare(b.ns, a.ns) })
+	return out
+}
+
+// nodeWaits sums a node's readings by state.
+func (a *account) nodeWaits(name string, base *account) map[run.State]wait {
+	out := map[run.State]wait{}
+	for i, r := range a.nodes[name].readings {
+		m, before := &meters[i], base.reading(name, i)
+		if !r.known || m.relative && !before.known {
+			continue
+		}
+		w := out[m.state]
+		if r.wait > before.wait {
+			w.direct, w.load = w.direct+r.wait-before.wait, max(w.load, r.load)
+			w.waiters = w.waiters || m.state == run.OnLocks && m.unit == "count"
+		}
+		out[m.state] = w
+	}
+	if base != nil && a.foreignCPU-base.foreignCPU < leastRival && a.confined(base) == "" {
+		delete(out, run.Runnable) // no competitor came: the store's own work made the queue longer
+	}
+	return out
+}
+
+// leastRival is the rise in other processes' CPU use that counts as a competitor, in CPUs.
+const leastRival = 0.2
+
+// reading returns the reading of meter i at a node. The account may be nil.
+func (a *account) reading(node string, i int) reading {
+	if a == nil || a.nodes[node] == nil {
+		return reading{}
+	}
+	return a.nodes[node].readings[i]
+}
+
+// onPath returns how much of a node's wait the clients have. The protocol is unknown, so the latency decides: commits
+// can have waited for a replica only if they took about as long. Otherwise the next replica takes its place, which
+// costs no more than the baseline's latency.
+func (a *account) onPath(w wait, base *account) float64 {
+	front := a.nodes[w.node].front
+	ns := front * w.direct
+	if front < 1 && ns > a.latency && a.latency > 0 {
+		ns = 0 // its client traffic was not the requests
+	}
+	switch {
+	case w.direct <= 1.5*a.latency:
+		return max(ns, min(w.direct, a.latency)*replicaWeight)
+	case base != nil:
+		return max(ns, min(w.direct, base.latency))
+	}
+	return ns
+}
+
+// replicaWeight ranks a replica's wait below an equal one of the leader, which every request needs.
+const replicaWeight = 0.6
+
+// alike is the part of the largest wait from which another node's wait counts as the same.
+const alike = 0.4
+
+// origin merges the waits of one state on all nodes into one, at the node where it starts. Nodes share CPUs and a
+// disk, and replicas repeat the leader's work, so that is the leader unless another node waits far longer.
+func (a *account) origin(all []wait, base *account) wait {
+	most := slices.MaxFunc(all, func(x, y wait) int { return cmp.Compare(x.direct, y.direct) })
+	at, similar := most, 0
+	for _, w := range all {
+		if w.direct >= alike*most.direct {
+			similar++
+			if x, y := a.nodes[w.node].front, a.nodes[at.node].front; x > y || x == y && w.node == a.leader {
+				at = w
+			}
+		}
+	}
+	if ns := slices.MaxFunc(all, func(x, y wait) int { return cmp.Compare(x.ns, y.ns) }); base == nil && at.ns < ns.ns {
+		at = ns // a slow node that no request waits for must not hide the others
+	}
+	at.shared = similar > 1 && similar == len(all) && slices.Contains(hostStates, at.state)
+	if at.state == run.InDisk && a.hostFsync > 0 { // the host's own probe must be slow too
+		rise := a.hostFsync
+		if base != nil {
+			rise -= base.hostFsync
+		}
+		at.host = at.shared && rise > at.direct/4
+	} else {
+		at.host = at.shared
+	}
+	if confined := a.confined(base); at.state == run.Runnable && confined != "" {
+		at.node, at.shared, at.host = confined, false, false
+	}
+	if at.state == run.OnLink && a.leader != "" && at.node != a.leader && a.nodes[at.node].front == 0 {
+		at.peer = a.leader
+	}
+	return at
+}
+
+// hostStates are the states whose resource the nodes of a host share.
+var hostStates = []run.State{run.Runnable, run.InDisk, run.OnCPU}
+
+// confined returns the node that may use fewer CPUs than another one, or than in base; "" if there is none.
+func (a *account) confined(base *account) (node string) {
+	most, least := 0.0, 0.0
+	for _, name := range a.names {
+		cpus := a.nodes[name].cpus
+		if base != nil && base.nodes[name] != nil {
+			most = max(most, base.nodes[name].cpus)
+			cpus += most - base.nodes[name].cpus
+		}
+		if most = max(most, cpus); a.nodes[name].cpus > 0 && (node == "" || cpus < least) {
+			node, least = name, cpus
+		}
+	}
+	if least > most-0.3 {
+		return ""
+	}
+	return node
+}
+
+// leastStall is the fraction of the time from which a stall is more than an accident.
+const leastStall = 0.003
+
+// withoutStarvedDisk gives the wait for a disk to the cause that starves it. Reclaim floods the device, and a CPU that
+// is taken from one node is taken from the kernel's I/O threads too.
+func (a *account) withoutStarvedDisk(all []wait, base *account) []wait {
+	disk := slices.IndexFunc(all, func(w wait) bool { return w.state == run.InDisk })
+	if disk < 0 {
+		return all
+	}
+	for i, w := range all {
+		reclaims := w.state == run.OnMemory && w.load > leastStall && (all[disk].shared || all[disk].node == w.node)
+		if reclaims || w.state == run.Runnable && base != nil && all[disk].shared && w.node == a.confined(base) {
+			all[i].ns, all[i].load = w.ns+all[disk].ns, max(w.load, all[disk].load)
+			return slices.Delete(all, disk, disk+1)
+		}
+	}
+	return all
+}
+
+// withoutLockQueue gives the wait of threads for a lock to another wait of its size, which delays the lock's holder.
+func withoutLockQueue(all []wait) []wait {
+	lock, holder := slices.IndexFunc(all, func(w wait) bool { return w.waiters }), -1
+	for i, w := range all {
+		if i != lock && w.state != run.OnCPU && (holder < 0 || w.ns > all[holder].ns) {
+			holder = i
+		}
+	}
+	if lock < 0 || holder < 0 || all[holder].ns < all[lock].ns/4 {
+		return all
+	}
+	all[holder].ns += all[lock].ns
+	return slices.Delete(all, lock, lock+1)
+}
+
+// repeats is how often a request may meet the same wait: once itself, and once in the batch ahead of it or at a
+// replica.
+const repeats = 2
+
+// rounds estimates the repeats of a store from a baseline: a pipeline with many batched steps has a latency of many
+// times its waits.
+func (a *account) rounds() float64 {
+	if a == nil {
+		return repeats
+	}
+	direct := 1.0
+	for _, w := range a.waitsOver(nil) {
+		direct += w.ns
+	}
+	return min(max(a.service/direct, repeats), 4*repeats)
+}
+
+// allocate divides total ns among waits, and returns what is left unexplained. Each wait can explain its repeats and
+// the queue behind it, which grows as 1/(1-utilization), and by as much again as requests queued for a free client.
+func (a *account) allocate(waits []wait, total float64, base *account) (out []wait, unexplained float64) {
+	pool := 1.0
+	if a.service > 0 {
+		pool = a.latency / a.service
+	}
+	rounds := base.rounds()
+	out, unexplained = slices.Clone(waits), total
+	direct, room := 0.0, 0.0
+	queue := func(w wait) float64 {
+		if w.measured {
+			return w.ns * (pool/w.idle() - 1)
+		}
+		return w.ns * (pool*rounds/w.idle() - 1)
+	}
+	for _, w := range waits {
+		direct, room = direct+w.ns, room+queue(w)
+	}
+	for i, w := range waits {
+		if direct > total {
+			out[i].ns *= total / direct
+		} else if room > 0 {
+			out[i].ns += queue(w) * min(1, (total-direct)/room)
+		}
+		unexplained -= out[i].ns
+	}
+	out = slices.DeleteFunc(out, func(w wait) bool { return w.ns <= 0 })
+	slices.SortStableFunc(out, func(a, b wait) int { return cmp.Compare(b.ns, a.ns) })
+	return out, max(unexplained, 0)
+}

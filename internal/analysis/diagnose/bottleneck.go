@@ -1,0 +1,145 @@
+package diagnose
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// breakdown divides a request's time in an account among its waits. Without a history, their sum is the total.
+func (a *account) breakdown() (waits []wait, unexplained, total float64) {
+	waits, total = a.waitsOver(nil), a.latency
+	if total == 0 {
+		for _, w := range waits {
+			total += w.ns
+		}
+	}
+	waits, unexplained = a.allocate(waits, total, nil)
+	return waits, unexplained, total
+}
+
+// bottleneck names the largest part of a request's time in a finding's period.
+func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
+	waits, unexplained, total := f.now.breakdown()
+	var suspects []run.Suspect
+	for _, w := range waits {
+		if len(suspects) > 0 && w.ns >= leastShare*total || w.ns >= max(mainShare*total, unexplained/2) {
+			suspects = append(suspects, f.suspect(w, nil, total, false))
+		}
+	}
+	if named, added := f.causes(); f.before != nil && len(named) > 0 && added > total/2 {
+		suspects = nil // the difference of two accounts is more exact than one, and here it is most of the time
+		for _, w := range named {
+			suspects = append(suspects, f.suspect(w, f.before, total, false))
+		}
+	}
+	b := &run.Bottleneck{Window: run.SlowdownWindow, Start: f.from, End: f.to, NoBaseline: f.before == nil}
+	when := fmt.Sprintf("in the slowdown from %s to %s", quantity.At(f.from), quantity.At(f.to))
+	if whole {
+		b.Window, when = run.WholeRun, "over "+quantity.Time(f.length())
+	}
+	if b.NoBaseline {
+		when += " (no baseline)"
+	}
+	suspects = o.withOwnCauses(f, suspects)
+	if len(suspects) == 0 {
+		b.Culprit, b.Share = run.CulpritUnknown, unexplained/max(total, 1)
+		b.Evidence = []string{}
+		for _, w := range waits[:min(len(waits), 3)] {
+			b.Evidence = append(b.Evidence, fmt.Sprintf("%s: %s explains only %s", w.node, w.state, percent(w.ns/total)))
+		}
+		b.Text = fmt.Sprintf("unknown: no measured cause explains %s of a request's time %s", percent(mainShare), when)
+		return b
+	}
+	s := suspects[0]
+	b.Culprit, b.Node, b.Role, b.Peer, b.Shared = s.Culprit, s.Node, s.Role, s.Peer, s.Shared
+	b.Evidence, b.Remedy, b.Command = s.Evidence, s.Remedy, s.Command
+	of := "a request's estimated time"
+	if f.now.latency > 0 {
+		of = fmt.Sprintf("the %s that %s took", quantity.Time(int64(total)), o.className(f.now.class))
+	}
+	if s.Share != nil {
+		b.Share = *s.Share
+	}
+	b.Text = fmt.Sprintf("%s: %s; %s of %s %s", named(s), headline(s), percent(b.Share), of, when)
+	return b
+}
+
+func percent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
+
+// accounts returns the account of a finding, then that of its baseline.
+func (o *Observed) accounts(f *finding, whole bool) (out []run.Account) {
+	for i, a := range []*account{f.now, f.before} {
+		if a == nil {
+			break
+		}
+		x := a.export()
+		x.Window = []run.Window{run.SlowdownWindow, run.BaselineWindow}[i]
+		if whole {
+			x.Window = run.WholeRun
+		}
+		if a.latency > 0 {
+			x.Of, x.Latency, x.Offered, x.Served = o.className(a.class), a.latency, f.offered[i], f.served[i]
+		}
+		x.Source, x.Parts = run.FromKernel, a.parts()
+		if a.stages != nil {
+			x.Source = run.FromStages
+		}
+		out = append(out, x)
+	}
+	return out
+}
+
+func (a *account) parts() (out []run.Part) {
+	waits, unexplained, total := a.breakdown()
+	if unexplained > total/1000 {
+		i, _ := slices.BinarySearchFunc(waits, unexplained, func(w wait, ns float64) int { return int(ns - w.ns) })
+		waits = slices.Insert(waits, i, wait{state: run.Unexplained, ns: unexplained})
+	}
+	for _, w := range waits {
+		out = append(out, run.Part{State: w.state, Node: w.node, Peer: w.peer, NS: w.ns, Share: w.ns / total})
+	}
+	return out
+}
+
+// saturated is the utilization from which a resource counts as being at its limit.
+const saturated = 0.8
+
+// export returns the nodes and links of an account.
+func (a *account) export() run.Account {
+	out := run.Account{Start: a.from, End: a.to, Nodes: []run.NodeAccount{}}
+	for _, name := range a.names {
+		n := a.nodes[name]
+		x := run.NodeAccount{Node: name, Role: n.role, Time: map[run.State]float64{}}
+		for i, r := range n.readings {
+			m := &meters[i]
+			if !r.known || m.relative {
+				continue
+			}
+			if m.state != run.OnLink && m.state != run.OnDependent {
+				x.Time[m.state] += r.busy
+			}
+			ownLimit := m.state != run.InGC && m.state != run.InCodec // their utilization is that of the CPUs
+			if c := culprits[m.state]; r.load >= saturated && ownLimit && !slices.Contains(x.Saturated, c) {
+				x.Saturated = append(x.Saturated, c)
+			}
+		}
+		if _, ok := x.Time[run.Runnable]; ok {
+			x.Time[run.Runnable] = n.runnable
+		}
+		out.Nodes = append(out.Nodes, x)
+	}
+	for _, k := range slices.SortedFunc(maps.Keys(a.links), func(x, y pair) int { return slices.Compare(x[:], y[:]) }) {
+		l := a.links[k]
+		if a.nodes[k[0]] == nil {
+			k = pair{k[1], k[0]}
+		}
+		out.Links = append(out.Links, run.LinkAccount{
+			Node: k[0], Peer: k[1], Delay: l.delay, Queue: l.queue, Loss: l.lost / max(l.sent, 1),
+		})
+	}
+	return out
+}

@@ -1,0 +1,113 @@
+package diagnose
+
+import (
+	"math"
+	"strings"
+	"testing"
+
+	"brownout/internal/analysis/trace"
+	"brownout/internal/run"
+)
+
+func TestAStoreThatIsSlowFromTheStartHasABottleneck(t *testing.T) {
+	far := map[string]float64{"n1 link.to_n2_ns": 4e7, "n1 link.to_n3_ns": 4e7}
+	rare := map[string]float64{"n1 device.fsync_ns": 5e7, "n1 device.fsync_count": 1}
+	for _, tt := range []struct {
+		name          string
+		world         world
+		culprit, node string
+	}{
+		{"distant peers", world{gauge: far, slow: 60e6}, run.CulpritNetwork, "n1"},
+		{"a slow disk", world{grow: slowDisk, slow: 20e6}, run.CulpritDisk, "n1"},
+		{
+			"a quota",
+			world{grow: map[string]float64{"n1 cgroup.throttled_ns": 7e8, "n1 cgroup.throttled": 10}, slow: 40e6},
+			run.CulpritThrottling, "n1",
+		},
+		{
+			"a distant replica that no commit waits for",
+			world{grow: slowDisk, gauge: map[string]float64{"n1 link.to_n3_ns": 2e8}, slow: 20e6},
+			run.CulpritDisk, "n1",
+		},
+		{"a slow fsync once a second", world{grow: rare, gauge: far, slow: 45e6}, run.CulpritNetwork, "n1"},
+		{"nothing that is measured", world{slow: 50e6}, run.CulpritUnknown, ""},
+	} {
+		d := tt.world.observed().during(span{happens, ends}).Diagnose(Options{})
+		b := d.Bottleneck
+		if d.Answer != run.None || b.Culprit != tt.culprit || b.Node != tt.node || b.Share < 0.6 ||
+			!b.NoBaseline || b.Window != run.WholeRun || !strings.Contains(b.Text, "no baseline") {
+			t.Errorf("%s: %s; %+v", tt.name, d.Text, b)
+		}
+		sum := 0.0
+		for _, p := range d.Accounts[0].Parts {
+			sum += p.NS
+		}
+		if latency := d.Accounts[0].Latency; math.Abs(sum/latency-1) > 0.002 {
+			t.Errorf("%s: the parts sum to %v of %v", tt.name, sum, latency)
+		}
+	}
+}
+
+func TestTheBottleneckIsThatOfTheWorstSlowdown(t *testing.T) {
+	d := world{grow: slowDisk, slow: 20e6}.observed().Diagnose(Options{})
+	b := d.Bottleneck
+	if b.Culprit != run.CulpritDisk || b.Role != roleLeader || b.Window != run.SlowdownWindow || b.NoBaseline ||
+		b.Start != d.Slow[0].Start || b.Remedy == "" {
+		t.Errorf("%+v", b)
+	}
+	if len(d.Accounts) != 2 || d.Accounts[1].Window != run.BaselineWindow {
+		t.Errorf("accounts %+v, want the slowdown's and the baseline's", d.Accounts)
+	}
+	if got := d.Suspects[0].Signals[0].Now; math.Abs(got-8e8/60) > 1e5 {
+		t.Errorf("fsync latency %v, want %v: the edges of the slowdown must not dilute it", got, 8e8/60)
+	}
+}
+
+func TestSummaryNeedsNoHistory(t *testing.T) {
+	for culprit, perSecond := range map[string]map[run.Series]float64{
+		run.CulpritThrottling: {{Source: run.CgroupSource, Name: run.CgroupThrottledTime}: 8e8},
+		run.CulpritDisk: {
+			{Source: run.KernelSource, Name: run.KernelSync}: 9e8, {Source: run.KernelSource, Name: run.KernelSyncs}: 45,
+		},
+		run.CulpritCPU: {},
+	} {
+		perSecond[run.Series{Source: run.SchedSource, Name: run.SchedRun}] = 1e8
+		r := NewRecent()
+		for at := int64(0); at <= 3e9; at += 1e8 {
+			for id, rate := range perSecond {
+				values := map[string]float64{id.Name: rate * float64(at) / 1e9}
+				r.Add([]run.Sample{{T: at, Node: "redis", Source: id.Source, Values: values}}, nil)
+			}
+		}
+		d := r.Summary(Options{})
+		if b := d.Bottleneck; b == nil || b.Culprit != culprit || b.Node != "redis" {
+			t.Fatalf("%+v, want %s", b, culprit)
+		}
+		if time := d.Accounts[0].Nodes[0].Time; math.Abs(time[run.OnCPU]-0.1) > 1e-6 {
+			t.Errorf("%s: thread time %v, want 0.1 on a CPU", culprit, time)
+		}
+	}
+}
+
+// TestAStageCountsAsFarAsItsMeterAllows: a packet also waits for a receiver that is late.
+func TestAStageCountsAsFarAsItsMeterAllows(t *testing.T) {
+	a := &account{period: period{latency: 30e6}, stages: &stageAccount{Path: trace.Path{Stages: map[trace.Step]float64{
+		{Stage: "follower: network there", Node: "n2"}: 20e6, {Stage: "leader's log: fsync", Node: "n1"}: 5e6,
+		{Stage: "follower: fsync", Node: "n2"}: 2e6, {Stage: "apply queue", Node: "n1"}: 3e6,
+	}}}}
+	got := a.withStages([]wait{{state: run.OnLink, direct: 1e5, ns: 1e5}, {state: run.InDisk, direct: 4e6, ns: 4e6}}, nil)
+	if got[0].ns != 2e5 || got[1].ns != 7e6 {
+		t.Errorf("%+v, want 0.2ms for the link and 7ms for the disk", got)
+	}
+}
+
+func TestBurstJoinsIntervalsOfOneStall(t *testing.T) {
+	s, sum := &series{counter: true}, 0.0
+	for i, ms := range []float64{0, 0, 100, 100, 100, 0, 0} {
+		sum += ms * 1e6
+		s.add(int64(i)*1e8, sum)
+	}
+	if got := s.burst(0, 6e8); got != 3e8 {
+		t.Errorf("%v, want 300ms", got)
+	}
+}

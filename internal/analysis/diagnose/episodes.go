@@ -1,0 +1,172 @@
+package diagnose
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"brownout/internal/run"
+	"brownout/internal/stats"
+)
+
+// A run is scanned in looks: overlapping windows of this length and distance, in ns.
+const (
+	lookFor   = int64(500e6)
+	lookEvery = int64(250e6)
+)
+
+// Bounds of an episode, in ns.
+const (
+	leastWait = 250e3       // added to a request
+	muchWait  = 1e6         // not added by chance
+	mergeGap  = int64(2e9)  // a cause that returns within it is one episode
+	shortTime = int64(5e8)  // a shorter episode is not reported
+	weakTime  = int64(15e8) // nor a shorter one that adds less than muchWait
+	margin    = int64(5e8)  // between an episode and a baseline
+)
+
+// An episode is a period in which one node spent more time in one state than it usually does.
+type episode struct {
+	cause
+	span
+	direct, ns float64 // means, as in [wait]
+}
+
+// A cause is a state at a node.
+type cause struct {
+	state run.State
+	node  string
+}
+
+func (w wait) cause() cause { return cause{w.state, w.node} }
+
+// natural reports whether a wait also rises without a fault, with the host's other work.
+func (w wait) natural() bool { return w.host || w.state == run.OnCPU }
+
+// episodes compares the account of each look with the usual one. slow are periods that do not count as usual.
+func (o *Observed) episodes(slow []span) (out []episode) {
+	var looks, usual []*account
+	class := o.mainClass(span{o.start, o.end})
+	for at := o.start; at+lookFor <= o.end; at += lookEvery {
+		s := span{at, at + lookFor}
+		a := o.account(s, class, o.leading(span{at - lookFor, at}))
+		if looks = append(looks, a); !slices.ContainsFunc(slow, func(x span) bool { return x.common(s) > 0 }) {
+			usual = append(usual, a)
+		}
+	}
+	if len(usual) == 0 {
+		return nil
+	}
+	base := usualAccount(usual)
+	least := max(leastWait, min(leastShare*base.latency, 5*muchWait))
+	open := map[cause]*episode{}
+	finish := func(e *episode) {
+		e.direct, e.ns = e.direct/float64(e.length()), e.ns/float64(e.length())
+		if e.length() >= weakTime || e.length() > shortTime && e.direct >= muchWait || e.state == run.NotRunning {
+			out = append(out, *e)
+		}
+	}
+	for _, a := range looks {
+		for _, w := range a.waitsOver(base) {
+			if w.direct < max(least, base.nodeWaits(w.node, nil)[w.state].direct) || w.natural() {
+				continue
+			}
+			e := open[w.cause()]
+			if e != nil && a.from-e.to > mergeGap {
+				finish(e)
+				e = nil
+			}
+			if e == nil {
+				e = &episode{cause: w.cause(), span: span{from: a.from + lookEvery}}
+				open[e.cause] = e
+			}
+			e.to = a.to
+			e.direct, e.ns = e.direct+w.direct*float64(lookEvery), e.ns+w.ns*float64(lookEvery)
+		}
+	}
+	for e := range maps.Values(open) {
+		finish(e)
+	}
+	slices.SortFunc(out, func(a, b episode) int {
+		return cmp.Or(cmp.Compare(b.ns, a.ns), cmp.Compare(a.from, b.from), cmp.Compare(a.state, b.state),
+			cmp.Compare(a.node, b.node))
+	})
+	return out
+}
+
+// usualQuantile is low, since a cause may be active for most of a run.
+const usualQuantile = 0.3
+
+// usualAccount returns an account whose numbers are the usual ones of some accounts.
+func usualAccount(all []*account) *account {
+	usual := func(q float64, of func(*account) (float64, bool)) (float64, bool) {
+		v := values(all, of)
+		if len(v) == 0 {
+			return 0, false
+		}
+		return stats.UpperQuantile(v, q), true
+	}
+	base := &account{names: all[0].names, nodes: map[string]*nodeAccount{}}
+	base.latency, _ = usual(usualQuantile, func(a *account) (float64, bool) { return a.latency, a.latency > 0 })
+	base.foreignCPU, _ = usual(0.5, func(a *account) (float64, bool) { return a.foreignCPU, true })
+	base.hostFsync, _ = usual(0.5, func(a *account) (float64, bool) { return a.hostFsync, a.hostFsync > 0 })
+	for _, name := range base.names {
+		n := &nodeAccount{readings: make([]reading, len(meters))}
+		n.cpus, _ = usual(1-usualQuantile, func(a *account) (float64, bool) { return a.nodes[name].cpus, true })
+		for i := range meters {
+			n.readings[i].wait, n.readings[i].known = usual(usualQuantile, func(a *account) (float64, bool) {
+				return a.reading(name, i).wait, a.reading(name, i).known
+			})
+		}
+		base.nodes[name] = n
+	}
+	return base
+}
+
+// A group is a period that may be a slowdown, with the episodes in it, the strongest first.
+type group struct {
+	span
+	episodes []episode
+	severe   bool // the clients' mean latency alone marks it
+}
+
+// groups joins concurrent episodes and periods of high latency. A weak episode joins a group without extending it, so
+// that no chain of small things ties two slowdowns together.
+func groups(episodes []episode, much, some []span) (out []*group) {
+	find := func(s span) int {
+		return slices.IndexFunc(out, func(g *group) bool { return 3*g.common(s) > min(g.length(), s.length()) })
+	}
+	for _, e := range episodes {
+		i := find(e.span)
+		if i < 0 {
+			out = append(out, &group{span: e.span, episodes: []episode{e}})
+			continue
+		}
+		g := out[i]
+		if g.episodes = append(g.episodes, e); 3*e.ns > g.episodes[0].ns {
+			g.span = span{min(g.from, e.from), max(g.to, e.to)}
+		}
+	}
+	for i, all := range [][]span{much, some} {
+		var rest []span
+		for _, s := range all {
+			touching := slices.DeleteFunc(slices.Clone(out), func(g *group) bool { return g.common(s) == 0 })
+			if len(touching) == 0 {
+				rest = append(rest, s)
+			}
+			for _, g := range touching {
+				g.severe = g.severe || i == 0
+				if len(touching) == 1 && 2*g.length() < s.length() && (len(g.episodes) > 0 || i == 0) {
+					g.span = span{min(g.from, s.from), max(g.to, s.to)}
+				}
+			}
+		}
+		for _, s := range lasting(rest, mergeGap>>i) {
+			if find(s) < 0 {
+				out = append(out, &group{span: s, severe: i == 0})
+			}
+		}
+	}
+	slices.SortStableFunc(out, func(a, b *group) int { return cmp.Compare(a.from, b.from) })
+	return out
+}

@@ -1,0 +1,229 @@
+package diagnose
+
+import (
+	"brownout/internal/run"
+)
+
+// A meter measures the time that a node spends in one state.
+type meter struct {
+	state    run.State
+	name     string // of its value
+	unit     string // of its value: ns, share, count or bytes_per_s
+	why      string // why the value points to the state's culprit
+	relative bool   // idle threads move it too, so only a rise over a baseline counts
+	partial  bool   // it can miss its state, so a low value rules nothing out
+	read     func(window) reading
+}
+
+// meters has a state's most direct meter first. Their waits add up.
+var meters = []meter{
+	{
+		state: run.Exited, name: "process down", unit: "share", why: "its process exited or was killed",
+		read: func(w window) reading { return w.stood(run.NodeDown) },
+	},
+	{
+		state: run.NotRunning, name: "stopped or frozen", unit: "share", why: "its processes were stopped externally",
+		read: stopped,
+	},
+	{
+		state: run.Throttled, name: "CPU throttled", unit: "share", why: "it exhausted its CPU quota",
+		read: throttled,
+	},
+	{
+		state: run.OnMemory, name: "memory pressure", unit: "share",
+		why:  "its threads stalled on memory reclaim and page faults",
+		read: onMemory,
+	},
+	{
+		state: run.Runnable, name: "run-queue wait behind other processes", unit: "share",
+		why: "its threads were runnable while other processes held the CPUs", read: behindOthers,
+	},
+	{
+		state: run.InGC, name: "GC pause time", unit: "share", why: "GC stopped the world",
+		read: func(w window) reading { return first(w.stall("runtime.gc_pause_ns"), w.stacks("off.gc", stallOf)) },
+	},
+	{
+		state: run.InGC, name: "GC CPU time", unit: "share", why: "GC took CPU time from requests",
+		read: gcCPU,
+	},
+	{
+		state: run.InDisk, name: "fsync latency", unit: "ns", why: "mean duration of one fsync call, without queueing",
+		read: func(w window) reading {
+			return first(w.visit("device.fsync"), w.visit("kernel.fsync"), w.sampled("threads.in_fsync").perRequest(w))
+		},
+	},
+	{
+		state: run.InDisk, name: "threads blocked in file I/O", unit: "count",
+		why: "its threads waited for reads and writes", read: inFileCalls,
+	},
+	{
+		state: run.InCodec, name: "codec time per log entry", unit: "ns", why: "entries were encoded and decoded",
+		read: codecCalls,
+	},
+	{
+		state: run.InCodec, name: "CPU time in codec functions", unit: "share", why: "encoding and decoding used the CPU",
+		read: codecStacks,
+	},
+	{
+		state: run.OnDependent, name: "cache write latency", unit: "ns", why: "it waited for its downstream dependency",
+		read: func(w window) reading { return first(w.visit("runtime.downstream_wait"), toCache(w)) },
+	},
+	{
+		state: run.OnLocks, name: "state lock wait and hold time per batch", unit: "ns",
+		why: "requests waited for a lock in the process",
+		read: func(w window) reading {
+			return largest(sum(w.visit("runtime.lock_apply_wait"), w.visit("runtime.lock_apply_hold")),
+				w.visit("runtime.lock_read_wait"))
+		},
+	},
+	{
+		state: run.OnLocks, name: "threads blocked on locks", unit: "count", why: "its threads contended for a lock",
+		partial: true, read: func(w window) reading { return w.share("kernel.lock_ns").perRequest(w) },
+	},
+	{
+		state: run.OnLocks, name: "threads in lock functions", unit: "count", why: "its threads contended for a lock",
+		relative: true,
+		read: func(w window) reading {
+			if w.series("runtime.lock_apply_wait_ns") != nil {
+				return reading{}
+			}
+			return sum(w.stacks("off.lock", w.work), w.stacks("on.lock", w.work))
+		},
+	},
+	{
+		state: run.OnLink, name: "round-trip time to its peers", unit: "ns",
+		why: "the link delayed packets, whatever the processes did", read: toPeers,
+	},
+	{
+		state: run.OnLink, name: "round-trip time to the clients", unit: "ns",
+		why: "the link delayed packets, whatever the processes did", read: toClients,
+	},
+	{state: run.OnLink, name: "packet loss", unit: "share", why: "lost packets must be retransmitted", read: loss},
+	{
+		state: run.OnLink, name: "traffic of other processes on its links", unit: "bytes_per_s",
+		why: "the store's packets competed with it", partial: true, read: foreignTraffic,
+	},
+	{
+		state: run.OnLink, name: "unreachable", unit: "share", why: "its link was down or its address was removed",
+		read: func(w window) reading { return w.stood(run.NodeUnreachable) },
+	},
+	{
+		state: run.OnCPU, name: "CPU time per request", unit: "ns", why: "the process computed for that long",
+		read: otherCPU,
+	},
+}
+
+func stopped(w window) reading {
+	r := w.stood(run.NodeStopped, run.NodeFrozen)
+	for _, name := range []string{"sched.stopped", "cgroup.frozen"} {
+		if v := w.series(name).within(w.from, w.to); len(v) > 0 && r.busy == 0 {
+			share := positive(v)
+			r = reading{known: true, value: share, busy: share, load: share, wait: stallOf(share)}
+		}
+	}
+	return r
+}
+
+func onMemory(w window) reading {
+	reclaim := largest(w.stall("cgroup.memory_some_ns"), w.stall("kernel.reclaim_ns"))
+	r := first(largest(reclaim, w.stall("kernel.fault_ns")), w.sampled("threads.in_fault"))
+	if reclaim.known {
+		r.load = reclaim.load // page faults alone show no shortage: a slow disk makes them long too
+	}
+	return r
+}
+
+func throttled(w window) reading {
+	r := w.stall("cgroup.throttled_ns")
+	hit, _ := w.series("cgroup.throttled").grown(w.from, w.to)
+	if hit >= 1 {
+		r.wait = min(r.wait, r.load*r.busy*float64(w.length())/hit/2) // a stall ends with its period
+	}
+	r = largest(r, w.stood(run.NodeThrottled))
+	if periods, ok := w.series("cgroup.periods").grown(w.from, w.to); ok && periods > 0 {
+		r.load = max(r.load, min(hit/periods, 1))
+	}
+	return r
+}
+
+func inFileCalls(w window) reading {
+	blocked := w.share("kernel.disk_blocked_ns")
+	if !blocked.known {
+		r := w.sampled("threads.in_file")
+		r.wait = w.work(r.load)
+		return r
+	}
+	calls := sum(sum(w.share("kernel.file_read_ns"), w.share("kernel.file_write_ns")), w.share("kernel.file_other_ns"))
+	asleep := calls.busy * blocked.busy / max(calls.busy+w.share("kernel.fsync_ns").busy, blocked.busy, 1e-9)
+	return reading{known: true, value: asleep, busy: asleep, load: min(asleep, 1)}.perRequest(w)
+}
+
+func gcCPU(w window) reading {
+	return w.onCPU(first(w.stall("runtime.gc_cpu_ns"), w.stall("sched.gc_run_ns"), w.stacks("on.gc", stallOf)))
+}
+
+func codecCalls(w window) reading {
+	return w.onCPU(sum(w.visit("runtime.codec_encode"), w.visit("runtime.codec_decode")))
+}
+
+func codecStacks(w window) reading {
+	if w.series("runtime.codec_decode_ns") != nil {
+		return reading{}
+	}
+	return w.onCPU(w.stacks("on.serialization", w.work))
+}
+
+// otherCPU is the CPU time outside GC and codecs.
+func otherCPU(w window) reading {
+	r := w.cpu()
+	r.busy = max(0, r.busy-gcCPU(w).busy-codecCalls(w).busy-codecStacks(w).busy)
+	r = w.onCPU(r.perRequest(w))
+	r.value = r.wait
+	return r
+}
+
+func (w window) cpu() reading { return first(w.share("sched.run_ns"), w.share("cgroup.cpu_ns")) }
+
+// runnable is the node's run-queue wait without throttled time, and the fraction of it behind other processes than
+// the nodes. Without tracepoints, that fraction is their share of the host's CPU time.
+func (w window) runnable() (r reading, foreign float64) {
+	if r = w.share("kernel.runnable_ns"); r.known {
+		others := w.share("kernel.behind_others_ns").busy + w.share("kernel.behind_idle_ns").busy
+		own := w.share("kernel.behind_own_ns").busy + w.share("kernel.behind_nodes_ns").busy
+		return r, others / max(others+own, 1e-9)
+	}
+	if r = w.share("sched.wait_ns"); w.share("cgroup.throttled_ns").busy > leastStall {
+		return reading{}, 0 // this counter includes throttled time
+	}
+	if w.hostBusy <= 0 {
+		return r, 1
+	}
+	return r, w.foreignCPU / w.hostBusy
+}
+
+func behindOthers(w window) reading {
+	r, foreign := w.runnable()
+	r.busy *= foreign
+	r.value, r.load = r.busy, r.busy/max(r.busy+w.cpu().busy, 1e-9)*min(r.busy, 1)
+	return r.perRequest(w)
+}
+
+// onCPU sets the utilization of work on a CPU: that of the busiest thread, of the node's CPUs, or as high as the
+// queue behind the store's own threads implies.
+func (w window) onCPU(r reading) reading {
+	used := w.cpu().busy
+	cpus, _ := w.series("sched.cpus").mean(w.from, w.to)
+	queue, foreign := w.runnable()
+	own := queue.busy * (1 - foreign)
+	r.load = min(max(r.load, w.share("sched.busiest_run_ns").busy, used/max(cpus, 1), own/(1+own)), 1)
+	return r
+}
+
+// positive is the fraction of values above 0.
+func positive(v []float64) float64 {
+	n := 0
+	for _, x := range v {
+		n += btoi(x > 0)
+	}
+	return float64(n) / float64(max(len(v), 1))
+}

@@ -1,0 +1,142 @@
+package diagnose
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"brownout/internal/run"
+)
+
+// A reading is a meter's result in a window. The zero reading is unknown.
+type reading struct {
+	known   bool
+	sampled bool    // estimated from stacks or thread states, which can miss the state
+	value   float64 // in the meter's unit
+	busy    float64 // thread-seconds per second
+	load    float64 // utilization of the resource, 0..1
+	wait    float64 // ns that it adds to a request that needs the node, without queueing
+}
+
+// A window is one node in one period.
+type window struct {
+	*period
+	node string
+}
+
+// series returns a metric of the node; nil if it has none, or if the target's own metrics are to be ignored.
+func (w window) series(name string) *series {
+	if w.o.blackbox && strings.HasPrefix(name, run.RuntimeSource+".") {
+		return nil
+	}
+	return w.o.nodes[w.node][name]
+}
+
+// share reads a counter of time.
+func (w window) share(name string) reading {
+	busy, ok := w.series(name).rate(w.from, w.to)
+	return reading{known: ok, value: busy, busy: busy, load: min(busy, 1)}
+}
+
+// There are three ways in which a state delays a request: work, visit and stall.
+
+// work is for time that requests cause, and each one has its part of.
+func (w window) work(busy float64) float64 { return busy / w.rate }
+
+func (r reading) perRequest(w window) reading {
+	r.wait = w.work(r.busy)
+	return r
+}
+
+// visit is for timed calls, counted in name_ns and name_count. A request waits for one call if there is a call for
+// each request, or if a call starts within its latency, as with group commit. Rarer calls are background work.
+func (w window) visit(name string) reading {
+	r := w.share(name + "_ns")
+	calls, ok := w.series(name+"_count").rate(w.from, w.to)
+	if !r.known || !ok {
+		return reading{}
+	}
+	calls = max(calls, 1/float64(w.length())) // a call that hangs is never counted
+	r.value = r.busy / calls
+	r.wait = r.value * min(1, calls/w.classRate+calls*max(w.service, r.value))
+	return r
+}
+
+// stall is for time in which the node serves nothing. A request that arrives in a stall waits for half of it.
+func (w window) stall(name string) reading {
+	r := w.share(name)
+	r.wait = r.load * w.series(name).burst(w.from, w.to) / max(r.busy, 1) / 2
+	return r
+}
+
+// stallOf is the wait for stalls of unknown length. It assumes half of the interval of the samples.
+func stallOf(busy float64) float64 { return min(busy, 1) * float64(sampleEvery) / 4 }
+
+// sampleEvery is the usual interval of telemetry, in ns.
+const sampleEvery = int64(100e6)
+
+// stood reads the stalls that the supervisor timed.
+func (w window) stood(how ...run.Standstill) reading {
+	r := reading{known: w.o.stood != nil}
+	for _, d := range w.o.stood[w.node] {
+		if slices.Contains(how, d.How) {
+			ns := float64(w.common(span{d.Start, d.End}))
+			r.busy += ns / float64(w.length())
+			r.wait += ns / float64(w.length()) * min(float64(d.End-d.Start), longestGap) / 2
+		}
+	}
+	r.value, r.load = r.busy, min(r.busy, 1)
+	return r
+}
+
+// sampled reads a gauge that counts threads.
+func (w window) sampled(name string) reading {
+	v := w.series(name).within(w.from, w.to)
+	if len(v) == 0 {
+		return reading{}
+	}
+	return estimate(total(v)/float64(len(v)), float64(len(v)), stallOf)
+}
+
+// stacks reads a kind of stacks. They are recorded once a second.
+func (w window) stacks(kind string, wait func(busy float64) float64) reading {
+	v := w.series(kind).within(w.from-lookFor, w.to+lookFor)
+	if len(v) == 0 {
+		return reading{}
+	}
+	perSecond := countsPerSecond
+	if strings.HasPrefix(kind, "on.") {
+		perSecond = stacksPerSecond
+	}
+	return estimate(total(v)/float64(len(v)), float64(len(v)*perSecond), wait)
+}
+
+// estimate is the reading of a mean of n random samples. Its wait is a lower bound, so that chance makes no suspect.
+func estimate(mean, n float64, wait func(busy float64) float64) reading {
+	sure := max(0, mean-2*math.Sqrt(mean/n))
+	return reading{known: true, sampled: true, value: mean, busy: mean, load: min(sure, 1), wait: wait(sure)}
+}
+
+func first(all ...reading) reading {
+	for _, r := range all {
+		if r.known {
+			return r
+		}
+	}
+	return reading{}
+}
+
+func largest(all ...reading) (most reading) {
+	for _, r := range all {
+		if r.known && (!most.known || r.wait > most.wait) {
+			most = r
+		}
+	}
+	return most
+}
+
+func sum(a, b reading) reading {
+	a.known, a.sampled, a.load = a.known || b.known, a.sampled || b.sampled, max(a.load, b.load)
+	a.value, a.busy, a.wait = a.value+b.value, a.busy+b.busy, a.wait+b.wait
+	return a
+}

@@ -1,0 +1,32 @@
+package diagnose
+
+import (
+	"io/fs"
+
+	"brownout/internal/run"
+)
+
+// Timeline returns the nodes' and links' accounts of up to n equal windows of a run, for a chart. Its memory grows
+// with n, and not with the run.
+func Timeline(fsys fs.FS, n int) ([]run.Account, error) {
+	fsys = View(fsys)
+	o := &Observed{nodes: map[string]numbers{}}
+	if err := o.readEvents(fsys); err != nil {
+		return nil, err
+	}
+	step := max(o.loadEnded/int64(max(n, 1)), lookFor)
+	o.resolution = step / 10
+	if err := o.readTelemetry(fsys); err != nil {
+		return nil, err
+	}
+	known := map[sampled]place{}
+	for s := range o.stacksOf(fsys) {
+		o.addStacks(s, known)
+		clear(o.places)
+	}
+	var out []run.Account
+	for s := (span{0, step}); s.to <= o.loadEnded; s = (span{s.to, s.to + step}) {
+		out = append(out, o.account(s, 0, o.leading(s)).export())
+	}
+	return out, nil
+}

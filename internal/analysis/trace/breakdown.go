@@ -1,0 +1,210 @@
+package trace
+
+import (
+	"cmp"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"brownout/internal/history"
+	"brownout/kvserver/stages/stagefile"
+)
+
+// A Span is the interval [Start, End) in ns since the run's zero.
+type Span struct{ Start, End int64 }
+
+func (s Span) has(t int64) bool { return s.Start <= t && t < s.End }
+
+// A Breakdown says where the successful operations of one span spent their time.
+type Breakdown struct {
+	Classes map[Class]Path    // a class is left out if no operation of it was traced
+	Quorum  map[string]Closed // by node
+}
+
+// A Path is the mean critical path of a random sample of operations.
+type Path struct {
+	N       int     // traced operations in the sample
+	Latency float64 // their mean latency in ns, which the stages sum to
+	Stages  map[Step]float64
+}
+
+// A Step is a stage on one node.
+//
+// Stage is a name as in a [Summary]. For network stages, in both directions, Node is the far end: the follower of a
+// leader, or the node of a client. For time in the client it is "client". Queueing behind the previous log entry is
+// attributed to what that entry waited for, and a late send during a stall of the node to that stall.
+type Step struct{ Stage, Node string }
+
+// Closed reports how often a node completed the quorum in one span: its acknowledgement, or a leader's own log write,
+// was the last one that a commit waited for.
+type Closed struct {
+	Share  float64 // share of the committed entries, 0..1
+	Waited float64 // median time that the rest of the quorum waited for the node, in ns
+	Of     int     // number of committed entries examined
+}
+
+// Sizes of the samples for [Breakdowns]: of all spans together, and of one span and class.
+const (
+	allPaths   = 8000
+	mostPaths  = 500
+	leastPaths = 100
+)
+
+// Breakdowns returns the breakdown of each span; ops are the run's measured operations. It reads the history and the
+// trace records once for all spans. The error is [ErrNoNotes] if the run has no trace records.
+func Breakdowns(fsys fs.FS, ops *history.Table, spans ...Span) ([]Breakdown, error) {
+	n, zero, err := open(fsys)
+	if err != nil {
+		return nil, err
+	}
+	samples, err := n.sampleSpans(fsys, ops, spans)
+	if err != nil {
+		return nil, err
+	}
+	q := newQuorums(spans)
+	n.each = q.add
+	if err := n.readNodes(fsys, zero); err != nil {
+		return nil, err
+	}
+	if err := n.readTelemetry(fsys); err != nil {
+		return nil, err
+	}
+	out := make([]Breakdown, len(spans))
+	for i, closed := range q.closed() {
+		out[i] = Breakdown{map[Class]Path{}, closed}
+		for _, c := range classes {
+			if p := n.meanPath(samples[group{c, i}]); p.N > 0 {
+				out[i].Classes[c] = p
+			}
+		}
+	}
+	return out, nil
+}
+
+// sampleSpans reads a random sample of each span and class into n.Ops, and returns their indexes there.
+func (n *Notes) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (map[group][]int, error) {
+	size := min(max(allPaths/max(len(classes)*len(spans), 1), leastPaths), mostPaths)
+	samples := map[group]*sample{}
+	for i, s := range spans {
+		for _, c := range classes {
+			samples[group{c, i}] = newSample(size)
+		}
+		for op := range table.During(s.Start, s.End) {
+			if s.has(op.Due) && summarized(op) {
+				samples[group{ClassOf(op.Kind), i}].add(candidate{op: history.Op{ID: op.ID}, rank: lot(op)})
+			}
+		}
+	}
+	wanted := map[int64][]group{}
+	for g, s := range samples {
+		s.trim()
+		for _, c := range s.kept {
+			wanted[c.op.ID] = append(wanted[c.op.ID], g)
+		}
+	}
+	out := map[group][]int{}
+	return out, eachOp(fsys, func(op *history.Op) {
+		if groups := wanted[op.ID]; groups != nil && summarized(op) {
+			for _, g := range groups {
+				out[g] = append(out[g], len(n.Ops))
+			}
+			op.Result = nil
+			n.Ops = append(n.Ops, *op)
+		}
+	})
+}
+
+// meanPath averages the operations at some indexes of n.Ops, without those that were recorded only for being slow.
+func (n *Notes) meanPath(ops []int) Path {
+	out := Path{Stages: map[Step]float64{}}
+	for _, i := range ops {
+		s := n.Story(&n.Ops[i])
+		if s == nil || s.Slow {
+			continue
+		}
+		out.N++
+		out.Latency += float64(s.response())
+		follower := ""
+		for _, st := range n.causes(s) {
+			out.Stages[st.step(s, follower)] += float64(st.Length())
+			if strings.HasPrefix(st.Name, "follower: ") && st.Node != s.Node {
+				follower = st.Node
+			}
+		}
+	}
+	for step := range out.Stages {
+		out.Stages[step] /= float64(out.N)
+	}
+	out.Latency /= float64(max(out.N, 1))
+	return out
+}
+
+// step names a stage for a [Path]. follower is the one that the stages before it were of.
+func (st Stage) step(s *Story, follower string) Step {
+	p := Step{st.general(s), st.Node}
+	switch p.Stage {
+	case "network from the client", "network to the client":
+		p.Node = s.Node
+	case "follower: network back":
+		p.Node = cmp.Or(follower, s.Node)
+	}
+	return p
+}
+
+// causes are a story's stages, with those of the entry before it for the time in which the
+// request waited for that: one entry of a group is on its way at a time. And where a client sent it late,
+// since it had no answer to an earlier one, that is the node's doing as far as it could not run.
+func (n *Notes) causes(s *Story) []Stage {
+	all := n.queued(s)
+	if len(all) == 0 || all[0].Name != "waits in the client" {
+		return all
+	}
+	late := all[0]
+	waits := n.still("", s.Node, late.Start, late.End)
+	if len(waits) == 0 {
+		return all
+	}
+	t := &pathBuilder{at: late.Start}
+	end := late.End
+	for _, w := range waits {
+		end -= w.Length()
+	}
+	t.add(late.Name, late.Node, end)
+	for _, w := range waits {
+		t.add(w.Name, w.Node, t.at+w.Length())
+	}
+	return append(t.stages, all[1:]...)
+}
+
+// queued are a story's stages, with what the entry before it waited for.
+func (n *Notes) queued(s *Story) []Stage {
+	i := slices.IndexFunc(s.Stages, func(st Stage) bool { return st.Name == "proposal queue" })
+	if i < 0 {
+		return s.Stages
+	}
+	queue, leader := s.Stages[i], n.nodes[s.Node]
+	at := position{uint8(s.Shard), s.Index - 1}
+	before := findLast(leader.encode, at, queue.End)
+	if before == nil {
+		return s.Stages
+	}
+	r := &request{leader, stagefile.Record{Group: at.group, B: at.index}}
+	r.T[stagefile.Proposed], r.T[stagefile.Answered] = before.T[stagefile.EncodeBegun], queue.End
+	t := &pathBuilder{of: n, at: before.T[stagefile.EncodeBegun]}
+	n.replicate(&Story{Node: s.Node}, r, t)
+	t.to("wake", s.Node, queue.End)
+	out := append(make([]Stage, 0, len(s.Stages)+len(t.stages)), s.Stages[:i]...)
+	if t.stages == nil || t.stages[0].Start > queue.Start {
+		end := queue.End
+		if t.stages != nil {
+			end = t.stages[0].Start
+		}
+		out = append(out, Stage{Name: queue.Name, Node: queue.Node, Start: queue.Start, End: end})
+	}
+	for _, st := range t.stages {
+		if st.Start = max(st.Start, queue.Start); st.End > st.Start {
+			out = append(out, st)
+		}
+	}
+	return append(out, s.Stages[i+1:]...)
+}
