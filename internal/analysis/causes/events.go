@@ -33,6 +33,7 @@ func readEvents(fsys fs.FS) *events {
 			out.closedLoop, out.valueSize = err == nil && d.RatePerS == 0 && d.Clients > 0, d.ValueSize
 		case run.NodeStarted:
 			out.starts[e.Node] = append(out.starts[e.Node], e.T)
+			out.stalls = append(out.stalls, Span{e.T, e.T}) // a quick restart has no event for its downtime
 		case run.LeaderChanged:
 			d, err := run.Unpack[run.LeaderData](e)
 			if err != nil || e.Node == "" {

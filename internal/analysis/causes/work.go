@@ -175,7 +175,7 @@ func (q *inquiry) election() *run.Suspect {
 	leaderless := int64(0)
 	for _, a := range won[:min(len(won), 100)] {
 		wait := q.outage(a.To)
-		if slices.ContainsFunc(q.events().stalls, wait.touches) {
+		if slices.ContainsFunc(q.events().stalls, wait.widen(second/4).touches) {
 			return nil
 		}
 		if !slices.Contains(waits, wait) {

@@ -25,7 +25,8 @@ var permitted = []string{
 // load began and ended, which node leads, which nodes are members, and when the kernel had a node
 // stopped, frozen or without a route.
 var known = []run.EventType{
-	run.LoadStarted, run.LoadEnded, run.LeaderChanged, run.NodeStood, run.NonReplica, run.NodeStarted, run.MemberChanged,
+	run.LoadStarted, run.LoadEnded, run.LeaderChanged, run.NodeStood, run.NonReplica, run.NodeStarted, run.NodeReady,
+	run.MemberChanged,
 }
 
 // View returns the part of a run directory that a diagnosis may read: no plan, scenario, result or fault events. The
