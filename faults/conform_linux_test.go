@@ -49,6 +49,8 @@ func TestMain(m *testing.M) {
 			os.Exit(faults.FloodMain(args))
 		case "_ok":
 			os.Exit(okMain())
+		case "_steps":
+			os.Exit(stepsMain(args[0]))
 		case "kvserver":
 			if err := kvserver.Main(context.Background(), args, os.Stdout, os.Stderr); err != nil {
 				fmt.Fprintln(os.Stderr, err)

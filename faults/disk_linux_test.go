@@ -32,6 +32,8 @@ var diskDoses = []struct {
 	{"disk.delay", faults.Dose{"op": "write", "add_ns": 5 * ms, "jitter_ns": 2 * ms, "dist": "normal"}, nil, "tolerance"},
 	{"disk.delay", faults.Dose{"op": "fsync", "trace": "2ms, 2ms, 2ms, 40ms"}, nil, "tolerance"},
 	{"disk.hang", faults.Dose{"op": "fsync"}, nil, "returned"},
+	{"disk.hang", faults.Dose{"op": "unlink", "file": "*.wal"}, nil, "returned"},
+	{"disk.delay", faults.Dose{"op": "write", "add_ns": 20 * ms, "percent": 30.0}, nil, "none of|tolerance"},
 	{"disk.hang", faults.Dose{"op": "all"}, nil, "returned"},
 	{"disk.hang", faults.Dose{"op": "write", "each_ns": 50 * ms}, nil, "tolerance"},
 	{"disk.rate", faults.Dose{"op": "write", "limit_bytes_per_s": int64(1 << 20)}, nil, "above the limit"},

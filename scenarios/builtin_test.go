@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -8,6 +9,8 @@ import (
 
 	"brownout/internal/plan"
 )
+
+var reproducesIssue = regexp.MustCompile(`^(etcd|nats)-\d+$`)
 
 func TestBuiltInScenariosAreSound(t *testing.T) {
 	if testing.Short() {
@@ -35,10 +38,14 @@ func TestBuiltInScenariosAreSound(t *testing.T) {
 		if e.Name == "quickstart" || e.Name == "everything" {
 			longest = 35 * time.Second
 		}
+		musts := []string{"linearizable", "no acknowledged write is lost", "recover"}
+		if reproducesIssue.MatchString(e.Name) { // it needs one version of a store, and its workload's checks decide
+			longest, musts = time.Minute, nil
+		}
 		if end := p.Phases[len(p.Phases)-1].End; end > longest {
 			t.Errorf("%s takes %v", e.Name, end)
 		}
-		for _, must := range []string{"linearizable", "no acknowledged write is lost", "recover"} {
+		for _, must := range musts {
 			if !slices.ContainsFunc(s.Expect, func(x Expectation) bool {
 				return strings.HasPrefix(strings.TrimPrefix(x.Text, "time_to_"), must)
 			}) {

@@ -147,12 +147,13 @@ func flips(d fault.Dose) int { return max(int(d.Float("bits")), 1) }
 // A damage is what a node's files held before and after the fault.
 type damage struct{ older, before, after image }
 
-// verify describes each file that changed, and returns an error unless the change is what a dose requests.
-func (g damage) verify(d fault.Dose) (changes []string, err error) {
+// verify describes each file that changed and counts the bits that differ. It returns an error unless the change is
+// what a dose requests.
+func (g damage) verify(d fault.Dose) (changes []string, allFlipped int, err error) {
 	for _, name := range slices.Sorted(maps.Keys(g.before)) {
 		was, is := g.before[name], g.after[name]
 		if is == nil {
-			return nil, fmt.Errorf("%s is gone", name)
+			return nil, 0, fmt.Errorf("%s is gone", name)
 		}
 		var changed []int64
 		flipped := 0
@@ -178,11 +179,12 @@ func (g damage) verify(d fault.Dose) (changes []string, err error) {
 			bytes.Equal(old.block(changed[0], damageBlock), is.block(changed[0], damageBlock)):
 			changes = append(changes, fmt.Sprintf("the block at %d of %s has its older content", changed[0], name))
 		default:
-			return nil, fmt.Errorf("%s has %d bytes (before: %d), and %d bits differ", name, is.size, was.size, flipped)
+			return nil, 0, fmt.Errorf("%s has %d bytes (before: %d), and %d bits differ", name, is.size, was.size, flipped)
 		}
+		allFlipped += flipped
 	}
 	if changes == nil {
-		return nil, errors.New("its files are unchanged")
+		return nil, 0, errors.New("its files are unchanged")
 	}
-	return changes, nil
+	return changes, allFlipped, nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/process"
+	"brownout/faults/internal/tenant"
 	"brownout/internal/seed"
 )
 
@@ -124,7 +126,19 @@ type damageMeter struct {
 	found map[string]damage
 }
 
-func meterDamage(b *Bench, site fault.Site, _ fault.Dose) (fault.Meter, error) {
+// trialFile is what calibration damages.
+const trialFile = "bo-calibrate.data"
+
+func meterDamage(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	nodes, err := b.Nodes(site.Nodes)
+	for _, n := range nodes {
+		if !b.Played && d.String("file") == trialFile {
+			err = errors.Join(err, os.WriteFile(filepath.Join(n.Data(), trialFile), tenant.RandomBytes(damageBlock), 0o600))
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
 	kill, err := process.MeterKill(process.At(b.Bench), site, nil) // the damage adds to the downtime
 	if err != nil {
 		return nil, err
@@ -138,19 +152,24 @@ func (m *damageMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 		return r, dead, err
 	}
 	var all []string
+	bits := 0
 	for _, n := range m.Nodes {
 		if g, ok := m.b.damages.LoadAndDelete(n.Name()); ok {
 			m.found[n.Name()] = g.(damage)
 		}
-		changes, err := m.found[n.Name()].verify(d)
+		changes, flipped, err := m.found[n.Name()].verify(d)
 		if err != nil {
 			return fault.No(r.Values, "%s: %v", n.Name(), err)
 		}
+		bits += flipped
 		for _, c := range changes {
 			all = append(all, n.Name()+": "+c)
 		}
 	}
 	r.Values["files_n"], r.Values["damage"] = len(all), strings.Join(all, "; ")
+	if d.String("how") == "flip" {
+		r.Values["bits_n"] = bits
+	}
 	return fault.Yes(r.Values, "read back: %s; %s", firstFew(all), dead.Why)
 }
 

@@ -111,6 +111,10 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: plan.DiskDamage, Meter: meterDamage,
 		Sources: []fault.Source[Bench]{fault.Via("files", nil, (*Bench).injectDamage, nil)},
+		Trial: fault.Trial[Bench]{
+			Hold: 500 * time.Millisecond, Doses: flipDoses(1, 2, 4, 8, 16),
+			Print: fault.Prints("bits", "bits_n", fault.Unit(" bits", 1)),
+		},
 	},
 	{
 		Kind: "power.loss", Data: true, Meter: meterPower,
@@ -146,6 +150,14 @@ func diskErrors(ps ...float64) []fault.Dose {
 func torn(ps ...float64) (out []fault.Dose) {
 	for _, p := range ps {
 		out = append(out, fault.Dose{"prefix": p, "restart_ns": int64(200 * time.Millisecond)})
+	}
+	return out
+}
+
+// flipDoses damage [trialFile]: calibration must leave the node's own data intact.
+func flipDoses(bits ...int64) (out []fault.Dose) {
+	for _, n := range bits {
+		out = append(out, fault.Dose{"how": "flip", "file": trialFile, "bits": n})
 	}
 	return out
 }

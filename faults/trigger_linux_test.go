@@ -1,0 +1,202 @@
+package faults_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults"
+	"brownout/internal/clock"
+	"brownout/internal/dev/needs"
+	"brownout/internal/faultfs"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/sys/uprobe"
+)
+
+// A stepTarget repeats the same file operations, so its files show exactly how far it got. Each start has a directory.
+type stepTarget struct{ idleTarget }
+
+func (stepTarget) Command(n *cluster.Node) cluster.Command {
+	return cluster.Command{Argv: []string{"/bin/brownout", "_steps", fmt.Sprint("/data/", n.Lives()+1)}}
+}
+
+// stepBytes is not a multiple of the page size, so the kernel splits each write.
+const stepBytes = 9000
+
+func stepsMain(dir string) int {
+	err := os.Mkdir(dir, 0o700)
+	log, _ := os.Create(dir + "/log")
+	for i := 1; err == nil; i++ {
+		_, err = log.Write(slices.Repeat([]byte{byte(i) | 1}, stepBytes))
+		name := fmt.Sprint(dir, "/", i)
+		err = errors.Join(err, os.WriteFile(name+".tmp", nil, 0o600), publishStep(name))
+		fmt.Println("published step", i)
+		time.Sleep(2 * time.Millisecond)
+	}
+	fmt.Fprintln(os.Stderr, err)
+	return 1
+}
+
+//go:noinline
+func publishStep(name string) error {
+	var frame [64 << 10]byte // the first call grows the stack, and enters the function twice
+	return os.Rename(string(append(append(frame[:0], name...), ".tmp"...)), name+".snap")
+}
+
+// stepsDone counts the operations of a start that have taken effect: a write, a create and a rename in each step.
+func stepsDone(n *cluster.Node, start int) float64 {
+	dir := filepath.Join(n.Dir(), "data", fmt.Sprint(start))
+	log, err := os.Stat(dir + "/log")
+	if err != nil {
+		return 0
+	}
+	created, _ := filepath.Glob(dir + "/*.*")
+	renamed, _ := filepath.Glob(dir + "/*.snap")
+	return float64(log.Size())/stepBytes + float64(len(created)+len(renamed))
+}
+
+func upSteps(t *testing.T) (*cluster.Cluster, *cluster.Node) {
+	t.Helper()
+	c := upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target, cfg.WatchFiles = stepTarget{}, true })
+	return c, c.Nodes()[0]
+}
+
+// TestAFileTriggerHoldsThatVeryCall arms each trigger while the one before holds the program, so that the program's
+// position is known, and compares it with the files below slowfs.
+func TestAFileTriggerHoldsThatVeryCall(t *testing.T) {
+	t.Parallel()
+	_, n := upSteps(t)
+	filters := []faultfs.Filter{{Name: "write", File: "log"}, {Name: "create", File: "*.tmp"}, {Name: "rename", File: "1/*.snap"}}
+	release, begun := func(context.Context) int { return 0 }, 0
+	for try := range 101 {
+		kind, nth, after := try%3, try%5+1, try%2 == 1
+		held := make(chan faultfs.Call, 1)
+		next, err := n.HoldFileOp(t.Context(), faultfs.Trigger{Filter: filters[kind], Nth: nth, After: after},
+			func(c faultfs.Call) { held <- c })
+		if err != nil {
+			t.Fatal(err)
+		}
+		release(t.Context())
+		call := <-held
+		time.Sleep(5 * time.Millisecond) // a program that is not held gets further
+		if release = next; try == 0 {
+			begun = int(stepsDone(n, 1)) + 1
+			continue
+		}
+		begun += (kind-begun%3+3)%3 + 1 + 3*(nth-1)
+		want := begun - 1
+		if after {
+			want++
+		}
+		if got := stepsDone(n, 1); got != float64(want) {
+			t.Fatalf("try %d, %s #%d of %s, after: %t: %v operations took effect, want %d",
+				try, call.Name, nth, call.File, after, got, want)
+		}
+	}
+}
+
+// playTriggers plays faults and returns their last events of each type, by id and type.
+func playTriggers(t *testing.T, c *cluster.Cluster, fs ...plan.Fault) map[string]run.Event {
+	t.Helper()
+	var mu sync.Mutex
+	events := map[string]run.Event{}
+	n, err := faults.NewNemesis(t.Context(), faults.Bed{Cluster: c, Clock: clock.At(clock.Raw()), Emit: func(e run.Event) {
+		mu.Lock()
+		defer mu.Unlock()
+		events[e.Fault+" "+string(e.Type)] = e
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range fs {
+		fs[i].ID, fs[i].On = fmt.Sprint("f", i+1), "n1"
+	}
+	if err := errors.Join(n.Play(t.Context(), fs), n.Close(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	return events
+}
+
+func TestTriggersKillInsideAStart(t *testing.T) {
+	t.Parallel()
+	c, n := upSteps(t)
+	needs.Supported(t, uprobe.Probe())
+	const down = 300 * time.Millisecond
+	kill := func(when plan.Trigger) plan.Fault {
+		when.On, when.Within = "n1", time.Minute
+		return plan.Fault{Kind: "process.kill", End: down, Params: plan.Params{"restart_ns": int64(down)}, When: &when}
+	}
+	never := kill(plan.Trigger{Op: "rename", File: "*.snapshot", Nth: 1})
+	never.When.Within = time.Second
+	events := playTriggers(t, c,
+		kill(plan.Trigger{Log: `published step \d+`, Nth: 3}),
+		kill(plan.Trigger{After: "f1", Op: "rename", File: "*.snap", Nth: 2, Hold: plan.HoldBefore}),
+		kill(plan.Trigger{After: "f2", Function: "faults_test.publishStep", Nth: 4}),
+		kill(plan.Trigger{Function: "publishSteps", Nth: 1}), never,
+	)
+	for _, id := range []string{"f1", "f2", "f3"} {
+		if e := events[id+" fault.measured"]; e.Bit != run.BitYes {
+			t.Errorf("%s is not verified: %s%s", id, e.Text, events[id+" trigger.expired"].Text)
+		}
+	}
+	if second, third := stepsDone(n, 2), stepsDone(n, 3); second != 5 || third != 11 {
+		t.Errorf("killed after %v and %v operations, want 5 and 11", second, third)
+	}
+	for id, similar := range map[string]string{"f4": "faults_test.publishStep", "f5": "n1: rename of */*.tmp to */*.snap"} {
+		if _, fired := events[id+" fault.fired"]; fired || !strings.Contains(events[id+" trigger.expired"].Text, similar) {
+			t.Errorf("%s: injected: %t, %q; want %s among the similar events", id, fired, events[id+" trigger.expired"].Text, similar)
+		}
+	}
+}
+
+func TestAHeldCallMeetsTheFault(t *testing.T) {
+	t.Parallel()
+	c, n := upSteps(t)
+	events := playTriggers(t, c, plan.Fault{
+		Kind: "disk.error", End: 500 * time.Millisecond,
+		Params: plan.Params{"op": "create", "file": "*.tmp", "errno": "ENOSPC", "percent": 100.0},
+		When:   &plan.Trigger{On: "n1", Op: "create", Nth: 1, Hold: plan.HoldBefore, Within: time.Minute},
+	})
+	file, _ := strings.CutPrefix(events["f1 trigger.fired"].Text, "before create of ")
+	if log := n.LogTail(2); !strings.Contains(log, "open /data/"+file+": no space left") {
+		t.Errorf("the trigger held the create of %s, and the program logged %q", file, log)
+	}
+	if e := events["f1 fault.measured"]; e.Bit != run.BitYes || !strings.Contains(e.Text, "another file were unaffected") {
+		t.Errorf("verified: %s: %s", e.Bit, e.Text)
+	}
+}
+
+func TestDamageChangesOnlyTheSelectedFile(t *testing.T) {
+	t.Parallel()
+	c, n := upSteps(t)
+	outside := filepath.Join(n.Dir(), "log")
+	if err := errors.Join(os.WriteFile(outside, []byte("intact"), 0o600), os.Symlink(outside, n.Data()+"/log")); err != nil {
+		t.Fatal(err)
+	}
+	events := playTriggers(t, c, plan.Fault{
+		Kind: plan.DiskDamage, End: 100 * time.Millisecond,
+		Params: plan.Params{"how": "flip", "file": "log", "files": int64(9), "bits": int64(1), "restart_ns": 100 * ms},
+	})
+	if e := events["f1 fault.measured"]; e.Bit != run.BitYes || !strings.Contains(e.Text, "n1: 1 bit of 1/log flipped") {
+		t.Errorf("verified: %s: %s", e.Bit, e.Text)
+	}
+	log, _ := os.ReadFile(filepath.Join(n.Dir(), "data/1/log"))
+	wrong := 0
+	for at, b := range log {
+		if b != byte(at/stepBytes+1)|1 {
+			wrong++
+		}
+	}
+	if target, _ := os.ReadFile(outside); wrong != 1 || string(target) != "intact" {
+		t.Errorf("%d bytes of the log differ, want 1; the target of a link holds %q", wrong, target)
+	}
+}

@@ -1,0 +1,104 @@
+package faultfs
+
+import (
+	"path"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+)
+
+func TestFiltersSelectCalls(t *testing.T) {
+	rename := Call{Name: "rename", File: "a/1.tmp", To: "a/b/1.snap"}
+	for _, tt := range []struct {
+		Filter
+		call Call
+		want bool
+	}{
+		{Filter{}, rename, true},
+		{Filter{"rename", "*.tmp"}, rename, true},
+		{Filter{"rename", "*.snap"}, rename, true},
+		{Filter{"", "a/*/*.snap"}, rename, true},
+		{Filter{"", "b/*.snap"}, rename, false},
+		{Filter{"fsync", "*.snap"}, rename, false},
+		{Filter{"open", "./log"}, Call{Name: "create", File: "log"}, true},
+		{Filter{"open", "./log"}, Call{Name: "open", File: "a/log"}, false},
+		{Filter{"create", ""}, Call{Name: "open", File: "log"}, false},
+		{Filter{"", "*.wal"}, Call{File: "x" + StandIn("*.wal")}, false}, // only probes have stand-ins
+	} {
+		if got := tt.matches(tt.call); got != tt.want {
+			t.Errorf("%+v matches %+v = %t", tt.Filter, tt.call, got)
+		}
+	}
+	for _, glob := range []string{"*.wal", "db", "a/*/b?", "log.[a-f]*", "[^a-z]x", `a\*b`, "x+y@z", "./db"} {
+		if probe := (Call{File: Probing + "-1/file" + StandIn(glob) + "+7"}); !(Filter{File: glob}).matches(probe) {
+			t.Errorf("%s does not match its stand-in %s", glob, standsFor(probe.File))
+		}
+	}
+}
+
+func TestScopedRulesSpareOtherCalls(t *testing.T) {
+	e := engine(t, Rules{Scoped: []Scoped{
+		{ID: 1, Filter: Filter{File: "*.wal"}, Rules: Rules{Hang: []Op{Fsync}}},
+		{ID: 2, Share: 0.25, Rules: Rules{Delay: map[Op][]Delay{Write: {{Add: time.Second}}}}},
+		{ID: 3, Filter: Filter{Name: "unlink"}, Rules: Rules{Error: []Error{{Op: Meta, Errno: syscall.EIO}}}},
+	}}, nil)
+	if !e.decide(Call{Op: Fsync, File: "a/0.wal"}, 0).Hang || e.decide(Call{Op: Fsync, File: "db"}, 0).Hang {
+		t.Error("the hang is not limited to its files")
+	}
+	if e.decide(Call{Op: Meta, Name: "unlink"}, 0).Errno == 0 || e.decide(Call{Op: Meta, Name: "mkdir"}, 0).Errno != 0 {
+		t.Error("the error is not limited to its operation")
+	}
+	delayed := 0
+	for range 4000 {
+		delayed += int(e.decide(Call{Op: Write}, 0).Delay / time.Second)
+	}
+	if delayed < 900 || delayed > 1100 {
+		t.Errorf("%d of 4000 writes were delayed, want a quarter", delayed)
+	}
+}
+
+func TestWatcherCountsKindsForEachStart(t *testing.T) {
+	var w Watcher
+	w.Arm(1, Trigger{Filter: Filter{Name: "fsync"}, Previous: "rename", Nth: 2}, nil)
+	var selected []string
+	for _, number := range []string{"00a1", "17"} {
+		w.Started()
+		tmp, snap := "d/"+number+".tmp", "d/s"+number[len(number)-1:]+".snap"
+		for _, c := range []Call{
+			{Name: "write", File: tmp},
+			{Name: "write", File: tmp, Part: true},
+			{Name: "fsync", File: tmp},
+			{Name: "rename", File: tmp, To: snap},
+			{Name: "fsync", File: snap},
+		} {
+			if w.see(c, 7) != nil {
+				selected = append(selected, c.File)
+			}
+		}
+	}
+	if !slices.Equal(selected, []string{"d/s7.snap"}) {
+		t.Errorf("the trigger selected calls on %v", selected)
+	}
+	all := w.Tallies()
+	for _, k := range []Kind{
+		{2, "write", "d/*.tmp", "", "none"},
+		{2, "rename", "d/*.tmp", "d/s*.snap", "fsync"},
+		{1, "fsync", "d/s*.snap", "", "rename"},
+	} {
+		if len(all) != 8 || !slices.ContainsFunc(all, func(t Tally) bool { return t.Kind == k && t.Count == 1 }) {
+			t.Errorf("%+v is not once among 8 kinds: %+v", k, all)
+		}
+	}
+}
+
+func FuzzAMaskedPathMatchesItself(f *testing.F) {
+	for _, file := range []string{"wal/0000a1-00ff.wal", "temp-12.rdb", `a[1]*\?`, "db"} {
+		f.Add(file)
+	}
+	f.Fuzz(func(t *testing.T, file string) {
+		if file = path.Clean(file); !Match(masked(file), file) {
+			t.Errorf("%q does not match %q", masked(file), file)
+		}
+	})
+}
