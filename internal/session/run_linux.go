@@ -431,6 +431,7 @@ func (s *session) drive(ctx context.Context) error {
 		return err
 	})
 	act("actions", func() error { return s.playActions(live) })
+	act("whatif", func() error { return faults.PlayWhatIf(live, s.nemesis, s.Plan.WhatIf) })
 	act("fixes", func() error { s.nemesis.PlayFixes(live, s.Plan.Fixes); return nil })
 	g.Go(func() error { acts.Wait(); stop(); return nil })
 	g.Go(func() error { return testbed.Wrap("telemetry", s.sample(live)) })
