@@ -81,6 +81,9 @@ func suiteOf(r run.Result) suite {
 	if why := Why(r.Diagnosis); why != "" {
 		out = append(out, "diagnosis: "+why)
 	}
+	for _, line := range Bottleneck(r.Diagnosis) {
+		out = append(out, "bottleneck: "+line)
+	}
 	s.Out = escape.Visible(strings.Join(out, "\n"))
 	times := map[string]int{}
 	add := func(name string, v run.Verdict, kind, message, text string) {

@@ -30,6 +30,9 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 	if why := Why(r.Diagnosis); why != "" {
 		b.printf("Diagnosis: %s.\n\n", why)
 	}
+	for _, line := range Bottleneck(r.Diagnosis) {
+		b.printf("Bottleneck: %s.\n\n", line)
+	}
 	b.printf("%s, run %s, exit code %d.\n", target(r), r.Run, r.ExitCode)
 	if st := r.Stopped; st != nil {
 		b.printf("\nThe run %s.\n", stopped(st))

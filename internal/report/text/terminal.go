@@ -46,6 +46,7 @@ func (t Terminal) Findings(w io.Writer, r run.Result) error {
 	if why := Why(r.Diagnosis); why != "" {
 		b.field("Diagnosis", "%s", why)
 	}
+	b.list("Bottleneck", Bottleneck(r.Diagnosis))
 	if st := r.Stopped; st != nil {
 		b.field("Run", "%s (use --on-violation continue to finish the run)", stopped(st))
 	}
