@@ -166,7 +166,8 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 	n.emit(e)
 
 	// From here on its times are the clock's: the plan is held until it is over.
-	l.line, l.watch, l.Start, l.End = clock.NewLine(n.clock), w, n.clock.Now(), n.clock.Now()+l.End-l.Start
+	now := n.clock.Now()
+	l.line, l.watch, l.Start, l.End = clock.NewLine(n.clock), w, now, now+l.End-l.Start
 	if !l.endless {
 		defer time.AfterFunc(l.End-l.Start, l.gate.conclude).Stop()
 	}
@@ -182,7 +183,7 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 		}
 		w.release("")
 	}()
-	n.hold(ctx, l, a)
+	n.hold(fault.WithRelease(ctx, sync.OnceFunc(func() { go w.release("") })), l, a)
 }
 
 // awaitEvent takes the fault's baseline, arms its trigger and waits for the event. Both follow the roles that their
@@ -209,10 +210,10 @@ func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry moment) (
 			if err := n.awaitTurn(waiting, l); err != nil {
 				return a, w, outcome, err
 			}
+			outcome.Armed = cmp.Or(outcome.Armed, n.now())
 			if w, err = n.arm(ctx, l, nodes); err != nil {
 				return a, w, outcome, err
 			}
-			outcome.Armed = cmp.Or(outcome.Armed, n.now())
 			l.gate.arm()
 		}
 		moved, watched, aimed, f := make(chan struct{}), w.nodes, a.site.Names(), l.Fault

@@ -126,8 +126,12 @@ func (b *Bench) setFrozen(ctx context.Context, how, node string, frozen bool) er
 		return err
 	}
 	stuck := stuckTasks{stops: how == "sigstop", when: time.Now().Add(stuckAfter - stuckLook)}
+	enough := func() bool {
+		fault.InPlace(ctx) // a held thread stops before it runs any user code
+		return stuck.only(n)
+	}
 	if how == "sigstop" {
-		err := stopAll(ctx, n, frozen, func() bool { return stuck.only(n) })
+		err := stopAll(ctx, n, frozen, enough)
 		if frozen {
 			b.stuck.Store(node, stuck.String())
 		}
@@ -140,7 +144,7 @@ func (b *Bench) setFrozen(ctx context.Context, how, node string, frozen bool) er
 	if !frozen {
 		return fr.Thaw(ctx)
 	}
-	err = fr.FreezeOr(ctx, func() bool { return stuck.only(n) })
+	err = fr.FreezeOr(ctx, enough)
 	if fr.Version == 2 { // whom v1 has frozen looks asleep as well
 		b.stuck.Store(node, stuck.String())
 	}
