@@ -2,6 +2,7 @@ package causes
 
 import (
 	"cmp"
+	"fmt"
 	"io/fs"
 	"slices"
 	"strings"
@@ -10,12 +11,12 @@ import (
 	"brownout/internal/run/nodelog"
 )
 
-// An activity is a piece of the store's own work, as a node's log reports it.
+// An activity is a piece of the store's own work, as a node's log or its stacks show it.
 type activity struct {
 	Span
 	*topic
 	node    string
-	quote   string // the log message that shows it best
+	source  string // the log message or the function that shows it, as a sentence
 	instant bool   // the log has only its start or only its end
 	ended   bool   // the log has its end
 }
@@ -78,7 +79,8 @@ func pair(node string, marks []mark, starts []int64) (out []activity) {
 	open := map[*topic]mark{}
 	lastEnd := map[*topic]int64{}
 	add := func(m mark, from int64, instant bool) {
-		out = append(out, activity{Span{from, m.at}, m.topic, node, m.quote, instant, m.edge != begins})
+		source := fmt.Sprintf("%s logged %q", node, m.quote)
+		out = append(out, activity{Span{from, m.at}, m.topic, node, source, instant, m.edge != begins})
 	}
 	abandon := func() {
 		for i := range topics {

@@ -45,7 +45,8 @@ type Evidence struct {
 	table   *history.Table
 	events  func() *events
 	metrics func() *metrics
-	work    func() []activity
+	work    func() []activity // from the logs
+	sampled func() []activity // from the stacks
 }
 
 // Read returns the evidence of a run. table holds its measured operations and must stay open.
@@ -54,6 +55,7 @@ func Read(fsys fs.FS, table *history.Table) *Evidence {
 	e.events = sync.OnceValue(func() *events { return readEvents(fsys) })
 	e.metrics = sync.OnceValue(func() *metrics { return readMetrics(fsys) })
 	e.work = sync.OnceValue(func() []activity { return readActivities(fsys, e.events()) })
+	e.sampled = sync.OnceValue(func() []activity { return sampledWork(fsys) })
 	return e
 }
 

@@ -34,6 +34,7 @@ type simulation struct {
 	stalls    []Span
 	log       map[float64]string // by time
 	events    []run.Event
+	stacks    []run.StackSample
 	valueSize int
 	cpus      float64
 }
@@ -107,6 +108,9 @@ func (s simulation) evidence(t *testing.T) *Evidence {
 		{Type: run.LoadStarted, Data: run.Pack(started)},
 	}, s.events, []run.Event{{T: whole.To, Type: run.Note}}) {
 		addJSON(run.EventsFile, e)
+	}
+	for _, sample := range s.stacks {
+		addJSON(run.StacksFile, sample)
 	}
 	for when, text := range s.log {
 		add("nodes/n1/stderr.log", zero.Add(time.Duration(at(when))).Format("2006-01-02T15:04:05.000Z ")+text)
@@ -221,6 +225,12 @@ func TestExplain(t *testing.T) {
 			simulation: simulation{stalls: []Span{stall}, log: map[float64]string{5.1: "DB saved on disk"}},
 		},
 		{
+			name: "a vacuum that is not logged", window: afterStall, blamed: "disk", want: "background", says: "ExecVacuum",
+			simulation: simulation{stalls: []Span{stall}, stacks: []run.StackSample{
+				{T: at(5), For: second, Node: "n1", On: []run.Stack{{Frames: "main;ExecVacuum;copy", NS: second / 2}}},
+			}},
+		},
+		{
 			name: "a snapshot during a fault", blamed: "disk", want: "disk",
 			simulation: simulation{
 				service: slowInTrouble(45e5), log: map[float64]string{5: "starting snapshot", 6.8: "snapshot complete"},
@@ -304,6 +314,22 @@ func TestRefusalsAreThePeriodsOfTheStoresErrors(t *testing.T) {
 	}
 	if got := (simulation{change: failWrites(trouble, "no node is the leader")}).evidence(t).Refusals(); got != nil {
 		t.Errorf("an election counts as refusals: %v", got)
+	}
+}
+
+func TestHandoversAreShortElectionsWithoutDowntime(t *testing.T) {
+	t.Parallel()
+	stall, elected := Span{at(4), at(4.2)}, leaderAt(4.2, "n2", 2)
+	got := simulation{stalls: []Span{stall}, events: []run.Event{elected}}.evidence(t).Handovers()
+	if len(got) != 1 || got[0].common(stall) != stall.length() || got[0].length() > 2*stall.length() {
+		t.Errorf("handovers %v, want %v", got, stall)
+	}
+	for _, s := range []simulation{
+		{events: []run.Event{elected}}, {stalls: []Span{stall}, events: append(downFor(stall), elected)},
+	} {
+		if got := s.evidence(t).Handovers(); got != nil {
+			t.Errorf("with stalls %v: handovers %v", s.stalls, got)
+		}
 	}
 }
 

@@ -39,6 +39,7 @@ func (q *inquiry) demandRose() *run.Suspect {
 	}
 	s := q.suspect(run.CulpritOverload, likely, q.added(), fmt.Sprintf("offered load rose from %s to %s; %s were served",
 		perSecond(before), perSecond(now.peak), perSecond(now.rate(now.served))))
+	q.addDropped(s)
 	if rise < 3 {
 		s.Confidence = possible
 	}
@@ -56,8 +57,8 @@ func (q *inquiry) saturated() *run.Suspect {
 	}
 	offered, served := l.rate(l.offered), l.rate(l.served)
 	if q.usual != nil {
-		before, sent := q.usual.rate(q.usual.attempts), l.rate(l.attempts)
-		if sent < 1.5*before || l.attempts < 1.5*l.offered || q.blames(0.5, devices, internals) {
+		before, sent := q.usual.rate(q.usual.offered+q.usual.retries), l.rate(l.offered+l.retries)
+		if sent < 1.5*before || l.retries < l.offered/2 || q.blames(0.5, devices, internals) {
 			return nil
 		}
 		s := q.suspect(run.CulpritOverload, possible, q.added(), fmt.Sprintf(
@@ -65,17 +66,36 @@ func (q *inquiry) saturated() *run.Suspect {
 		return addSignal(s, "requests sent", "per_s", before, sent, "first attempts and retries")
 	}
 	cpus, busy := q.metrics().nodesCPU(q.Span)
-	if q.blames(0.5, internals) || !busy && len(q.Suspects) > 0 {
+	if q.blames(0.5, internals) || !busy && len(q.Suspects) > 0 && !q.deviceIsFast() {
 		return nil
 	}
 	s := q.suspect(run.CulpritOverload, possible, 1,
 		fmt.Sprintf("%s were offered and %s served", perSecond(offered), perSecond(served)),
 		fmt.Sprintf("%.0f %% of the requests waited for a free client", 100*l.queued/l.offered))
+	q.addDropped(s)
 	if busy {
 		s.Confidence = likely
 		s.Evidence = append(s.Evidence, "the nodes used "+quantity.Digits(cpus)+" CPUs")
 	}
 	return s
+}
+
+// addDropped notes that the offered rate was higher than the history shows.
+func (q *inquiry) addDropped(s *run.Suspect) {
+	if n := q.events().dropped; n > 0 {
+		s.Evidence = append(s.Evidence, fmt.Sprintf("%d more requests of the run found the clients' queue full", n))
+	}
+}
+
+// deviceIsFast reports whether the account blames a disk or a link whose own latency is a small part of the time that
+// the store holds a request. Then requests queue in the store because they are many.
+func (q *inquiry) deviceIsFast() bool {
+	if !q.blames(0, devices) || len(q.Suspects[0].Signals) == 0 {
+		return false
+	}
+	latency := q.Suspects[0].Signals[0]
+	service := max(q.load.service[0].Quantile(0.5), q.load.service[1].Quantile(0.5))
+	return latency.Unit == "ns" && 5*latency.Now < float64(service)
 }
 
 func perSecond(v float64) string { return fmt.Sprintf("%.0f/s", v) }
@@ -161,8 +181,8 @@ func (q *inquiry) valuesGrew() *run.Suspect {
 	}
 	m, onset := q.metrics(), q.onset()
 	now, received := q.measure(onset), m.growth(clientBytes, onset)
-	// Dividing by the writes that were due keeps a stall from inflating the size.
-	size, before := received/max(now.writes, 1), m.growth(clientBytes, q.Baseline...)/max(q.usual.writes, 1)
+	// Few writes are sent during a stall, and few are due while its queue drains: neither may inflate the size.
+	size, before := received/max(now.writes, now.written, 1), m.growth(clientBytes, q.Baseline...)/max(q.usual.writes, 1)
 	if now.writes < fewest/2 || size < notableValue || size < 4*before || m.growth(writtenBytes, onset) < received/2 {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 type events struct {
 	closedLoop bool
 	valueSize  int
+	dropped    int64 // operations that are not in the history
 	clock      nodelog.Clock
 	starts     map[string][]int64 // of each node's processes, in order
 	elected    []activity         // a node became leader
@@ -31,6 +32,9 @@ func readEvents(fsys fs.FS) *events {
 		case run.LoadStarted:
 			d, err := run.Unpack[run.LoadStartData](e)
 			out.closedLoop, out.valueSize = err == nil && d.RatePerS == 0 && d.Clients > 0, d.ValueSize
+		case run.LoadEnded:
+			d, _ := run.Unpack[run.LoadData](e)
+			out.dropped = d.Dropped
 		case run.NodeStarted:
 			out.starts[e.Node] = append(out.starts[e.Node], e.T)
 			out.stalls = append(out.stalls, Span{e.T, e.T}) // a quick restart has no event for its downtime

@@ -59,11 +59,12 @@ func (q *inquiry) measureImpact() *impact {
 }
 
 // of returns the harm to the operations that were due during some spans, or while the queue behind one drained.
-// Operations that were waiting before a span began are not its victims.
+// Operations that were waiting long before a span began are not its victims.
 func (m *impact) of(spans []Span) (sum harm) {
 	counted := make([]bool, len(m.steps))
 	for _, s := range spans {
-		from, to := m.indices(Span{s.From - 20*millisecond, m.drained(s.To)})
+		queued := min(max(s.length()/5, 20*millisecond), second/2) // operations that were due just before wait too
+		from, to := m.indices(Span{s.From - queued, m.drained(s.To)})
 		for i := from; i < to; i++ {
 			if !counted[i] {
 				counted[i] = true

@@ -11,13 +11,15 @@ import (
 // A load summarizes the operations of some periods, in bounded memory.
 type load struct {
 	flow
-	seconds  float64
-	writes   float64 // offered operations that are no reads
-	attempts float64 // operations that were sent, with retries
-	peak     float64 // the highest offered rate of a half second
-	behind   float64 // seconds in which the store served requests and had a backlog
+	seconds float64
+	writes  float64 // offered operations that are no reads
+	retries float64 // that were sent
+	written float64 // writes that were sent
+	peak    float64 // the highest offered rate of a half second
+	behind  float64 // seconds in which the store served requests and had a backlog
 
 	latency     [2]stats.Hist // of reads and of writes
+	service     [2]stats.Hist // the same without the wait for a client, of successful ones
 	keys, nodes tally
 }
 
@@ -41,9 +43,11 @@ func (e *Evidence) measure(spans ...Span) *load {
 			if s.has(op.Return) && op.Outcome == history.OK {
 				steps[(op.Return-s.From)/step].served++
 				l.nodes.add(op.Node)
+				l.service[classOf(op)].Record(op.Return - op.Call)
 			}
 			if s.has(op.Call) && op.Return > op.Call {
-				l.attempts++
+				l.written += float64(classOf(op))
+				l.retries += float64(min(op.ID/history.Again, 1))
 			}
 			if !s.has(op.Due) || op.ID >= history.Again {
 				continue

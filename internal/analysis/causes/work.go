@@ -3,6 +3,7 @@ package causes
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"brownout/internal/quantity"
@@ -33,23 +34,24 @@ func (q *inquiry) background() *run.Suspect {
 		return nil
 	}
 	// Work that mostly ran outside the window, like a spread checkpoint, did no harm there.
-	work := slices.DeleteFunc(q.activities(run.CulpritBackground, q.Span), func(a activity) bool {
-		return a.common(q.widen(second)) < a.length()/3
-	})
+	elsewhere := func(a activity) bool { return !a.touches(q.Span) || a.common(q.widen(second)) < a.length()/3 }
+	work := slices.DeleteFunc(q.activities(run.CulpritBackground, q.Span), elsewhere)
 	timed := slices.DeleteFunc(slices.Clone(work), func(a activity) bool { return a.instant })
 	confidence := likely
 	if !q.accountsFor(q.impact.of(spansOf(timed))) {
-		// A single line dates work only by the stall around it, which any other cause of a stall may produce too.
-		if q.blames(0.3, imposed, internals, []string{run.CulpritNetwork}) || len(work)-len(timed) > fewest {
+		// Stacks date work only to the second, and a single log line only by the stall around it.
+		if q.blames(0.3, imposed, internals, []string{run.CulpritNetwork}) {
 			return nil
 		}
-		for _, a := range work {
-			if a.instant && q.routine(a) == 0 {
-				a.Span = q.outage(a.From)
-				timed = append(timed, a)
+		if len(work)-len(timed) <= fewest {
+			for _, a := range work {
+				if a.instant && q.routine(a) == 0 {
+					a.Span = q.outage(a.From)
+					timed = append(timed, a)
+				}
 			}
 		}
-		confidence = possible
+		timed, confidence = append(timed, slices.DeleteFunc(slices.Clone(q.sampled()), elsewhere)...), possible
 	}
 	victims := q.impact.of(spansOf(timed))
 	if !q.accountsFor(victims) {
@@ -67,7 +69,7 @@ func (q *inquiry) background() *run.Suspect {
 	s := q.blameWork(main, confidence, victims)
 	s.Evidence[0] = main.name + " " + s.Evidence[0]
 	if n := len(slices.DeleteFunc(timed, func(a activity) bool { return a.node != main.node })); n > 1 {
-		s.Evidence = append(s.Evidence, fmt.Sprintf("%s logged %d background tasks in this period", main.node, n))
+		s.Evidence = append(s.Evidence, fmt.Sprintf("%s ran %d background tasks in this period", main.node, n))
 	}
 	return s
 }
@@ -102,7 +104,7 @@ func (q *inquiry) worstOf(all []activity) activity {
 func (q *inquiry) blameWork(a activity, confidence float64, victims harm) *run.Suspect {
 	s := q.suspect(a.culprit, confidence, q.shareOf(victims),
 		fmt.Sprintf("for %s from %s", quantity.Time(a.length()), quantity.At(a.From)),
-		fmt.Sprintf("%s logged %q", a.node, a.quote),
+		a.source,
 		fmt.Sprintf("%.0f requests that were due meanwhile took %s on average",
 			victims.ops, quantity.Time(int64(victims.latency/max(victims.ops, 1)))))
 	s.Node, s.Onset = a.node, min(max(a.From, q.From), q.To)
@@ -120,8 +122,8 @@ func (q *inquiry) recovery() *run.Suspect {
 		return nil
 	}
 	if last := &all[len(all)-1]; !last.ended {
-		if outage := q.outage(last.From); outage.To >= q.To { // it was still at work when the load ended
-			last.To = outage.To
+		if outage := q.outage(last.From); outage.To >= q.To && q.startsIn(last.node, Span{last.From, outage.To}) == 0 {
+			last.To = outage.To // it was still at work when the load ended
 		}
 	}
 	main := slices.MaxFunc(all, func(a, b activity) int { return cmp.Compare(a.length(), b.length()) })
@@ -135,14 +137,15 @@ func (q *inquiry) recovery() *run.Suspect {
 	for _, s := range q.events().stalls {
 		down = max(down, s.common(outage))
 	}
-	// A new leader also applies its log, and is as slow at it as its disk or its links are.
-	restarted := slices.ContainsFunc(q.events().starts[main.node], outage.widen(second).has)
-	if replay < max(leastRecovery, down, outage.length()*2/5) || !restarted && len(q.Suspects) > 0 {
+	// A new leader also applies its log, and is as slow at it as its disk or its links are. A crash loop is downtime.
+	starts := q.startsIn(main.node, outage.widen(second/4))
+	if replay < max(leastRecovery, down, outage.length()*2/5) || starts > 1 || starts == 0 && len(q.Suspects) > 0 {
 		return nil
 	}
 	// If another node ended the outage, clients waited for a failover.
+	failover := func(a activity) bool { return a.node != main.node && outage.widen(second/4).has(a.To) }
 	if next, _ := q.measure(Span{outage.To, outage.To + second/4}).nodes.top(); next != "" && next != main.node &&
-		outage.To < until {
+		(outage.To < until || slices.ContainsFunc(q.events().elected, failover)) {
 		return nil
 	}
 	victims := q.impact.of([]Span{outage})
@@ -159,28 +162,40 @@ func (q *inquiry) recovery() *run.Suspect {
 	return s
 }
 
+// startsIn counts the starts of a node's process in a period.
+func (e *Evidence) startsIn(node string, s Span) (n int) {
+	for _, t := range e.events().starts[node] {
+		if s.has(t) {
+			n++
+		}
+	}
+	return n
+}
+
+// handover is the time without a leader below which no failure detector of the usual kind can have expired.
+const handover = 400 * millisecond
+
 // election finds leader changes that clients waited for. One that follows a leader's crash, stall or slow resource
 // belongs to that cause.
 func (q *inquiry) election() *run.Suspect {
-	won := q.elections()
-	if len(won) == 0 {
-		return nil
-	}
-	repeated := len(won) >= 3
-	if q.blames(0, outages) || q.blames(0.3, imposed, internals) ||
-		q.blames(0.3, devices, []string{run.CulpritCPU}) && (q.usual != nil || !repeated) {
+	won := q.elections(Span{q.From, q.To + second/4})
+	if len(won) == 0 || q.blames(0, outages) || q.blames(0.3, imposed, internals) {
 		return nil
 	}
 	var waits []Span
-	leaderless := int64(0)
-	for _, a := range won[:min(len(won), 100)] {
+	var leaderless, longest int64
+	for _, a := range won[:min(len(won), maxElections)] {
 		wait := q.outage(a.To)
-		if slices.ContainsFunc(q.events().stalls, wait.widen(second/4).touches) {
+		if q.stalled(wait) {
 			return nil
 		}
 		if !slices.Contains(waits, wait) {
-			waits, leaderless = append(waits, wait), leaderless+wait.length()
+			waits, leaderless, longest = append(waits, wait), leaderless+wait.length(), max(longest, wait.length())
 		}
+	}
+	unstable := q.usual == nil && len(won) >= 3 // the timeouts are too short for the cluster's normal delays
+	if longest > handover && !unstable && q.blames(0.3, devices, []string{run.CulpritCPU}) {
+		return nil
 	}
 	victims := q.impact.of(waits)
 	if !q.accountsFor(victims) {
@@ -194,17 +209,42 @@ func (q *inquiry) election() *run.Suspect {
 	s := q.suspect(run.CulpritElection, possible, q.shareOf(victims),
 		text+"; no write succeeded for "+quantity.Time(leaderless), "no node was down or stopped at that time")
 	s.Node, s.Onset = cmp.Or(q.Leader, first.node), max(waits[0].From, q.From)
-	if first.quote != "" {
-		s.Evidence = append(s.Evidence, fmt.Sprintf("%s logged %q", first.node, first.quote))
+	if first.source != "" {
+		s.Evidence = append(s.Evidence, first.source)
 	}
 	return s
 }
 
-// elections returns the elections that ended in the window, from the logs and from the roles that the nodes reported.
-func (q *inquiry) elections() []activity {
-	near := Span{q.From, q.To + second/4}
-	won := slices.DeleteFunc(q.activities(run.CulpritElection, near), func(a activity) bool { return !a.ended })
-	for _, reported := range q.events().elected {
+// maxElections bounds the elections that are examined at a time.
+const maxElections = 100
+
+// stalled reports whether a node was down, stopped or unreachable around a period.
+func (e *Evidence) stalled(s Span) bool {
+	return slices.ContainsFunc(e.events().stalls, s.widen(second/4).touches)
+}
+
+// Handovers returns the short periods in which writes waited for a new leader although no node was down. They are too
+// short to stand out in a percentile of a longer window.
+func (e *Evidence) Handovers() (spans []Span) {
+	if e == nil {
+		return nil
+	}
+	won := e.elections(Span{second, math.MaxInt64})
+	for _, a := range won[:min(len(won), maxElections)] {
+		wait := e.outageAround(a.To, 1)
+		before := e.measure(Span{wait.From - second, wait.From})
+		usual := float64(second)/max(before.writes, 1)*10 + float64(before.latency[1].Quantile(0.5))
+		if wait.length() <= 2*handover && float64(wait.length()) > max(usual, 5e7) && !e.stalled(wait) {
+			spans = append(spans, wait)
+		}
+	}
+	return slices.Compact(spans)
+}
+
+// elections returns the elections that ended in a period, from the logs and from the roles that the nodes reported.
+func (e *Evidence) elections(near Span) []activity {
+	won := slices.DeleteFunc(e.activities(run.CulpritElection, near), func(a activity) bool { return !a.ended })
+	for _, reported := range e.events().elected {
 		if near.has(reported.To) && !slices.ContainsFunc(won, func(a activity) bool {
 			return a.node == reported.node && a.widen(second).has(reported.To)
 		}) {

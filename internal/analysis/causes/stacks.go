@@ -1,0 +1,81 @@
+package causes
+
+import (
+	"fmt"
+	"io/fs"
+	"regexp"
+	"slices"
+	"strings"
+
+	"brownout/internal/run"
+)
+
+// A workFunction matches the functions that do a kind of background work.
+type workFunction struct {
+	topic   string
+	pattern func() *regexp.Regexp
+}
+
+var workFunctions = []workFunction{
+	{"vacuum", pattern(`(?i)vacuum`)},
+	{"defragmentation", pattern(`(?i)defrag`)},
+	{"log rewrite", pattern(`rewriteAppendOnly`)},
+	{"compaction", pattern(`Compaction`)}, // the kernel's memory compaction is in lower case
+	{"checkpoint", pattern(`(?i)checkpoint`)},
+	{"snapshot", pattern(`rdbSave|(?i:(take|save|run|create|write|send)_?snapshot)`)},
+}
+
+// sampledWork returns the background work that the on-CPU stacks show, for stores that do not log it. Its times are
+// those of the stack records, a second each.
+func sampledWork(fsys fs.FS) (all []activity) {
+	const leastShare = 0.15 // of one CPU
+	type key struct {
+		node string
+		kind int
+	}
+	latest := map[key]int{} // index in all
+	for sample, err := range run.Stacks(fsys) {
+		if err != nil {
+			break // the diagnosis reports damaged stacks
+		}
+		spent, names := make([]int64, len(workFunctions)), make([]string, len(workFunctions))
+		for _, s := range sample.On {
+			if kind, name := workIn(s.Frames); kind >= 0 {
+				spent[kind], names[kind] = spent[kind]+s.NS, name
+			}
+		}
+		for kind, ns := range spent {
+			if ns == 0 || float64(ns) < leastShare*float64(sample.For) {
+				continue
+			}
+			record, k := Span{sample.T - sample.For, sample.T}, key{sample.Node, kind}
+			if i, ok := latest[k]; ok && all[i].widen(second/4).touches(record) {
+				all[i].To = record.To
+				continue
+			}
+			i := slices.IndexFunc(topics, func(t topic) bool { return t.name == workFunctions[kind].topic })
+			latest[k] = len(all)
+			all = append(all, activity{
+				Span: record, topic: &topics[i], node: sample.Node, ended: true,
+				source: fmt.Sprintf("%s was on a CPU in %.100s", sample.Node, names[kind]),
+			})
+		}
+	}
+	return all
+}
+
+// workIn returns the index in workFunctions of the work that a stack does, or -1, and its outermost function.
+func workIn(frames string) (kind int, function string) {
+	if !containsAny(strings.ToLower(frames), workWords) {
+		return -1, ""
+	}
+	for name := range strings.SplitSeq(frames, ";") {
+		if i := slices.IndexFunc(workFunctions, func(f workFunction) bool { return f.pattern().MatchString(name) }); i >= 0 {
+			return i, strings.Clone(name)
+		}
+	}
+	return -1, ""
+}
+
+// workWords keep most stacks from the patterns.
+var workWords = []string{"vacuum", "defrag", "rewrite", "compaction", "checkpoint", "rdbsave", "snapshot"}
