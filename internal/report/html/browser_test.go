@@ -35,6 +35,7 @@ func TestPagesInABrowser(t *testing.T) {
 		measure(t, files)
 		spoil(t, files)
 		withLogs(t, files)
+		withStacks(t, files, markup)
 		if name == "fail" {
 			crowd(t, files)
 		}

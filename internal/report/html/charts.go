@@ -26,6 +26,7 @@ type Charts struct {
 	Faults []Band  `json:"faults"`
 	Marks  []Mark  `json:"marks"`
 	Charts []Chart `json:"charts"`
+	Flames []Flame `json:"flames,omitempty"` // for each node, on and off the CPU
 }
 
 // A Band is a labelled time interval: a phase, fault, load entry or action.

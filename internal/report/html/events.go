@@ -49,6 +49,8 @@ var eventLabels = map[run.EventType]struct {
 	run.SpaceShort:       {"host disk short of space", alarm},
 	run.Interrupted:      {"interrupted", alarm},
 	run.FaultFailed:      {"failed", alarm},
+	run.TriggerExpired:   {"trigger never fired", alarm},
+	run.TriggerFired:     {"trigger fired", milestone},
 	run.PhaseStarted:     {"phase started", milestone},
 	run.FaultFired:       {"injected", milestone},
 	run.FaultHealed:      {"healed", milestone},

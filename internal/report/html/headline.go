@@ -155,6 +155,9 @@ func cause(verdict run.Verdict, d run.Diagnosis) string {
 		if verdict == run.Violation { // then nobody asks for it
 			return ""
 		}
+		if d.Bottleneck != nil { // the store may have been slow all the time
+			return sentence(d.Text)
+		}
 		return "no client impact."
 	case run.Unclear:
 		return "clients were slowed down" + effect(worst.Felt) + ", and no measured metric explains it."
@@ -165,6 +168,9 @@ func cause(verdict run.Verdict, d run.Diagnosis) string {
 	var reasons []string
 	for _, s := range worst.Suspects {
 		reason := strings.Replace(cmp.Or(culpritTexts[s.Culprit], s.Culprit+" on %s"), "%s", who(s), 1)
+		if s.Culprit == run.CulpritRefused && len(s.Evidence) > 0 { // it quotes the store
+			reason = strings.TrimSuffix(s.Evidence[0], ".")
+		}
 		if !slices.Contains(reasons, reason) && (len(reasons) == 0 || d.Answer == run.Several) {
 			reasons = append(reasons, reason)
 		}

@@ -25,7 +25,7 @@ import (
 const File = "report.html"
 
 //go:embed web/page.html web/page.css web/uplot
-//go:embed web/units.js web/colours.js web/labels.js web/marks.js web/chart.js web/logs.js web/main.js
+//go:embed web/units.js web/colours.js web/labels.js web/marks.js web/chart.js web/logs.js web/flame.js web/main.js
 //go:embed web/runs.html web/runs.css web/runs.js
 var web embed.FS
 
@@ -39,7 +39,7 @@ func Web() fs.FS {
 }
 
 // modules are the page's program, in an order in which each uses only those before it.
-var modules = []string{"units.js", "colours.js", "labels.js", "marks.js", "chart.js", "logs.js", "main.js"}
+var modules = []string{"units.js", "colours.js", "labels.js", "marks.js", "chart.js", "logs.js", "flame.js", "main.js"}
 
 // Write renders the report of the run in dir and writes it to path atomically.
 func Write(dir, path string) error {

@@ -210,7 +210,7 @@ func journey(title string, s *trace.Story) Journey {
 	}
 	for _, p := range parts {
 		at := categoryOf(p.Name)
-		b := Bar{Text: trace.Label(p.Name), Note: quantity.Time(p.Length()), Class: fmt.Sprint("station", at)}
+		b := Bar{Text: trace.Label(p.Name), Note: quantity.Time(p.Length()), Class: fmt.Sprint("fill", categoryColours[at])}
 		if p.Node != "" && !strings.Contains(p.Name, p.Node) {
 			b.Text += ", " + p.Node
 		}

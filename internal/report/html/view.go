@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"brownout/internal/analysis/diagnose"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
@@ -49,6 +50,9 @@ type view struct {
 	Stages     []string
 	Legend     []category
 	Journeys   []Journey
+	Requests   []requestTime
+	Threads    []Cell // the charts of the nodes' time accounts
+	Flames     *flames
 	Trust      []Fact
 	Limits     []string
 	File       string // the scenario's
@@ -77,7 +81,9 @@ func (v *view) Sections() (out []section) {
 	}
 	add("first", "Overview", v.Charted || len(v.Expected)+len(v.Broken)+len(v.Entries) > 0)
 	add("topology", "Topology", len(v.Diagrams) > 0)
-	add("diagnosis", "Diagnosis", len(v.Diagnosis.Slow) > 0)
+	add("diagnosis", "Diagnosis", len(v.Diagnosis.Slow) > 0 || v.Diagnosis.Bottleneck != nil)
+	add("account", "Time account", len(v.Threads)+len(v.Requests) > 0)
+	add("flames", "Flame graphs", v.Flames != nil)
 	add("stages", "Requests", len(v.Stages)+len(v.Medians) > 0)
 	add("times", "Distribution", v.Charted || v.Measured)
 	add("outages", "Availability", v.Errors || len(v.Outages)+len(v.ClientErrors) > 0)
@@ -134,6 +140,7 @@ var funcs = template.FuncMap{
 	"target":   targetWords,
 	"place":    placeOf,
 	"entry":    plan.EntryID,
+	"remedy":   func(culprit string) run.Suspect { return run.Suspect{Culprit: culprit}.WithRemedy() },
 	"effect":   text.Effect,
 	"increase": func(s run.Signal) bool { return s.Before == 0 && strings.HasPrefix(s.Name, "stage ") }, // in older results
 }
@@ -243,6 +250,7 @@ func (r *record) view() (*view, Charts) {
 	}
 	var nodes *tracks
 	var ways *journeys
+	var threads []Chart
 	r.together(met,
 		&part{lacks: "some or all node metrics", make: func() (err error) {
 			if end > 0 { // otherwise the run has no time to chart
@@ -252,6 +260,17 @@ func (r *record) view() (*view, Charts) {
 		}},
 		&part{lacks: "the latency breakdown", make: func() (err error) {
 			ways, err = readJourneys(r.fsys, end, c.medians.periods)
+			return err
+		}},
+		&part{lacks: "the time account of the nodes", make: func() error {
+			if end > 0 {
+				accounts, _ := diagnose.Timeline(r.fsys, accountSteps(end)) // the other parts report these files' damage
+				v.Threads, threads = accountCharts(accounts)
+			}
+			return nil
+		}},
+		&part{lacks: "some or all of the flame graphs", make: func() (err error) {
+			v.Flames, err = readFlames(r.fsys, res, end)
 			return err
 		}},
 		&part{lacks: "some or all logs", make: func() (err error) { v.logs, err = r.readLogs(res, end); return err }},
@@ -283,6 +302,10 @@ func (r *record) view() (*view, Charts) {
 		var charts []Chart
 		v.Rows, charts, v.Quiet, v.Unknown = nodes.rows()
 		data.Charts = append(data.Charts, charts...)
+	}
+	v.Requests, data.Charts = requestTimes(res.Diagnosis.Accounts), append(data.Charts, threads...)
+	if v.Flames != nil {
+		data.Flames = v.Flames.graphs
 	}
 	if ways != nil {
 		v.Legend, v.Journeys, v.Omitted.Journeys = ways.legend, ways.told, ways.omitted

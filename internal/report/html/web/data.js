@@ -32,6 +32,13 @@
  */
 
 /**
+ * @typedef {object} Flame the profile of a node
+ * @property {string} node
+ * @property {boolean} on whether it is of the time on a CPU
+ * @property {{name: string, depth: number, time: number[]}[]} frames in depth-first order, with a time for each period
+ */
+
+/**
  * @typedef {object} Data
  * @property {number} start
  * @property {number} end
@@ -39,6 +46,7 @@
  * @property {Band[]} faults
  * @property {Mark[]} marks
  * @property {Chart[]} charts
+ * @property {Flame[]} [flames] for each node, on and off the CPU
  */
 
 /**

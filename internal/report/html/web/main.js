@@ -1,5 +1,6 @@
 // Reads the page's data and draws each chart when it is scrolled to.
 import { draw } from "./chart.js";
+import { startFlames } from "./flame.js";
 import { showLogAt, startLists } from "./logs.js";
 
 /** @typedef {import("./data.js").Data} Data */
@@ -64,6 +65,7 @@ function start(data) {
 		delete document.documentElement.dataset.theme;
 		again();
 	});
+	startFlames(data.flames ?? []);
 	showLogAt(data.faults[0]?.start);
 	document.documentElement.dataset.ready = "yes";
 	return first;

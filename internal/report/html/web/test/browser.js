@@ -74,6 +74,21 @@ async function searchLogs(page, say) {
 	if (!(start >= 0 && start < 1.1)) say(`a click on the start of the chart goes to ${start} s`);
 }
 
+/**
+ * The test's stacks have the function "work" beside another one.
+ * @param {import("playwright-core").Page} page
+ * @param {(text: string) => void} say
+ */
+async function zoom(page, say) {
+	const graph = page.locator("#flames-on .flame").first();
+	const names = async () => (await graph.locator("button").allTextContents()).join();
+	const before = await names();
+	await graph.getByRole("button", { name: "work", exact: true }).click();
+	if ((await names()) !== "all,work") say(`a click on a function shows ${await names()}`);
+	await page.keyboard.press("Enter");
+	if ((await names()) !== before) say("Enter does not zoom out of the flame graph");
+}
+
 for (const file of files) {
 	for (const [width, height, colorScheme] of /** @type {[number, number, "light" | "dark"][]} */ ([[1280, 720, "light"], [390, 844, "dark"]])) {
 		/** @param {string} text */
@@ -100,6 +115,7 @@ for (const file of files) {
 		await use(page, say);
 		await navigate(page, say);
 		await searchLogs(page, say);
+		await zoom(page, say);
 		await page.evaluate(() => document.querySelectorAll("details").forEach((d) => (d.open = true)));
 		const narrower = width > 800 ? 830 : 320;
 		await page.setViewportSize({ width: narrower, height });

@@ -1,0 +1,125 @@
+package html
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// states have the label and the colour of each state of a time account.
+var states = map[run.State]struct {
+	label  string
+	colour int
+}{
+	run.OnCPU:       {"on CPU", 2},
+	run.InCodec:     {"serialization", 5},
+	run.InGC:        {"GC", 8},
+	run.Runnable:    {"runnable", 4},
+	run.Throttled:   {"throttled", 1},
+	run.InDisk:      {"disk", 0},
+	run.OnLocks:     {"locks", 3},
+	run.OnMemory:    {"memory", 7},
+	run.NotRunning:  {"stopped", 6},
+	run.Exited:      {"down", 11},
+	run.OnLink:      {"network", 9},
+	run.OnDependent: {"downstream", 9},
+	run.Queued:      {"queue", 10},
+	run.Unexplained: {"unexplained", 10},
+}
+
+// accountSteps returns how many windows the charts of a run have: none is shorter than a few samples.
+func accountSteps(end int64) int { return int(min(max(end/4e8, 2), 80)) }
+
+// accountCharts returns a stacked chart of thread time for each node, all with one scale.
+func accountCharts(accounts []run.Account) (cells []Cell, charts []Chart) {
+	var x Numbers
+	times := map[string]map[run.State]Numbers{} // by node
+	shown := map[run.State]bool{}
+	top := 0.0
+	for i, a := range accounts {
+		x = append(x, seconds((a.Start+a.End)/2))
+		for _, n := range a.Nodes {
+			if times[n.Node] == nil {
+				times[n.Node] = map[run.State]Numbers{}
+				cells = append(cells, Cell{fmt.Sprint("account-", len(cells)), n.Node})
+				for _, state := range run.States {
+					times[n.Node][state] = slices.Repeat(Numbers{math.NaN()}, len(accounts))
+				}
+			}
+			sum := 0.0
+			for _, state := range run.States {
+				times[n.Node][state][i], sum = n.Time[state], sum+n.Time[state]
+				shown[state] = shown[state] || n.Time[state] > 0.001
+			}
+			top = max(top, sum)
+		}
+	}
+	if top == 0 {
+		return nil, nil
+	}
+	for _, cell := range cells {
+		c := Chart{ID: cell.ID, Unit: "share", Over: "time", Stack: true, Top: top, X: x}
+		for _, state := range run.States {
+			if s := states[state]; shown[state] {
+				c.Lines = append(c.Lines, Line{Text: s.label, Colour: s.colour, Values: times[cell.Node][state]})
+			}
+		}
+		charts = append(charts, c)
+	}
+	return cells, charts
+}
+
+// A requestTime is the time account of a request in one window.
+type requestTime struct {
+	Title, Note string
+	Steps       []Bar
+	Links       []run.LinkAccount // the slowest
+}
+
+// maxAccountRows bounds the parts and the links that are listed for a window.
+const maxAccountRows = 8
+
+// requestTimes returns the diagnosis' accounts in time order, with bars on one scale.
+func requestTimes(accounts []run.Account) (out []requestTime) {
+	longest := 0.0
+	for _, a := range accounts {
+		longest = max(longest, a.Latency)
+	}
+	for _, a := range slices.Backward(accounts) {
+		if len(a.Parts) == 0 {
+			continue
+		}
+		t := requestTime{
+			Title: fmt.Sprintf("%s, %s to %s", strings.Replace(string(a.Window), "run", "whole run", 1),
+				quantity.At(a.Start), quantity.At(a.End)),
+			Note: fmt.Sprintf("%s took %s on average; %.0f/s offered, %.0f/s served", a.Of,
+				quantity.Time(int64(a.Latency)), a.Offered, a.Served),
+		}
+		if a.Source == run.FromKernel {
+			t.Note += "; estimated from kernel and socket statistics"
+		}
+		from := 0.0
+		for _, p := range a.Parts[:min(len(a.Parts), maxAccountRows)] {
+			if p.Share < 0.005 {
+				continue
+			}
+			wide := percent(int64(p.NS), int64(longest))
+			t.Steps = append(t.Steps, Bar{
+				Text: strings.Trim(fmt.Sprintf("%s, %s – %s", cmp.Or(states[p.State].label, string(p.State)), p.Node, p.Peer), ", –"),
+				Note: fmt.Sprintf("%s, %.0f %%", quantity.Time(int64(p.NS)), 100*p.Share),
+				From: from, Wide: max(wide, 0.4), Class: fmt.Sprint("fill", states[p.State].colour),
+			})
+			from += wide
+		}
+		t.Links = slices.SortedStableFunc(slices.Values(a.Links), func(a, b run.LinkAccount) int {
+			return cmp.Compare(b.Delay+b.Queue, a.Delay+a.Queue)
+		})[:min(len(a.Links), maxAccountRows)]
+		out = append(out, t)
+	}
+	return out
+}

@@ -1,0 +1,214 @@
+package html
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	"brownout/internal/escape"
+	"brownout/internal/run"
+)
+
+// Bounds of the flame graphs.
+const (
+	maxFlameNodes   = 5
+	maxFlamePeriods = 10
+	maxFrames       = 600 // of one graph; the narrowest are left out
+	maxFrameName    = 120 // bytes
+)
+
+// A Flame is the profile of one node, on or off the CPU, in each period.
+type Flame struct {
+	Node   string  `json:"node"`
+	On     bool    `json:"on"`
+	Frames []Frame `json:"frames"` // in depth-first order; the first is the root
+}
+
+// A Frame is a function below its callers.
+type Frame struct {
+	Name  string  `json:"name"`
+	Depth int     `json:"depth"`
+	Time  Numbers `json:"time"` // thread-seconds per second, for each period
+}
+
+// flames holds the flame graphs of a run.
+type flames struct {
+	Periods []string // titles
+	Nodes   []string
+	Omitted int // nodes
+	graphs  []Flame
+}
+
+// A flamePeriod is a title and the spans whose samples it sums.
+type flamePeriod struct {
+	title string
+	spans [][2]int64
+}
+
+func (p flamePeriod) has(t int64) bool {
+	return slices.ContainsFunc(p.spans, func(s [2]int64) bool { return s[0] <= t && t < s[1] })
+}
+
+// flamePeriods returns a period and those to compare with it: the baseline, the fault phase and, if there are several,
+// its first faults, load entries and actions; or, if that phase is too short for a sample, the worst slowdown and the
+// time before it; or else the whole run alone.
+func flamePeriods(res run.Result, end int64) []flamePeriod {
+	const least = int64(1e9) // the interval of stack samples
+	periods := []flamePeriod{{title: "baseline"}, {title: "fault"}}
+	for _, p := range res.Phases {
+		for i := range periods {
+			if p.Name == periods[i].title && p.End-p.Start >= least {
+				periods[i].spans = append(periods[i].spans, [2]int64{p.Start, p.End})
+			}
+		}
+	}
+	if periods[0].spans != nil && periods[1].spans != nil {
+		add := func(id, kind string, start, end int64) {
+			if end-start >= least && len(periods) < maxFlamePeriods {
+				periods = append(periods, flamePeriod{id + " " + kind, [][2]int64{{start, end}}})
+			}
+		}
+		if len(res.Faults)+len(res.LoadEntries)+len(res.Actions) < 2 {
+			return periods
+		}
+		for _, f := range res.Faults {
+			add(f.ID, f.Kind, f.Start, f.End)
+		}
+		for _, e := range res.LoadEntries {
+			add(e.ID, "load", e.Start, e.End)
+		}
+		for _, a := range res.Actions {
+			add(a.ID, a.Kind, a.Start, a.End)
+		}
+		return periods
+	}
+	if w, _ := worstOf(res.Diagnosis.Slow, res.Diagnosis.Text); w != nil && w.Start >= 2*least && w.End-w.Start >= least {
+		return []flamePeriod{{"before the slowdown", [][2]int64{{0, w.Start}}}, {"slowdown", [][2]int64{{w.Start, w.End}}}}
+	}
+	return []flamePeriod{{"whole run", [][2]int64{{0, end}}}}
+}
+
+// A callTree sums stacks, in ns for each period.
+type callTree struct {
+	time    [maxFlamePeriods]float64
+	callees map[string]*callTree
+}
+
+func (t *callTree) add(frames string, period int, ns float64) {
+	t.time[period] += ns
+	for name := range strings.SplitSeq(frames, ";") {
+		if t.callees[name] == nil {
+			if t.callees == nil {
+				t.callees = map[string]*callTree{}
+			}
+			t.callees[strings.Clone(name)] = &callTree{}
+		}
+		t = t.callees[name]
+		t.time[period] += ns
+	}
+}
+
+// A nodeProfile holds the stacks of one node, and for how long they were sampled in each period.
+type nodeProfile struct {
+	on, off callTree
+	sampled [maxFlamePeriods]float64
+}
+
+func (p *nodeProfile) add(sample run.StackSample, period int, idle map[string]bool) {
+	p.sampled[period] += float64(sample.For)
+	for _, s := range sample.On {
+		p.on.add(s.Frames, period, float64(s.NS))
+	}
+	for _, s := range sample.Off {
+		if _, known := idle[s.Frames]; !known {
+			idle[s.Frames] = run.StackKind(s.Frames, false) == run.StackIdle
+		}
+		if !idle[s.Frames] {
+			p.off.add(s.Frames, period, float64(s.NS))
+		}
+	}
+}
+
+// readFlames returns the flame graphs of a run, or nil if it has no stacks. On an error it returns what could be read.
+func readFlames(fsys fs.FS, res run.Result, end int64) (*flames, error) {
+	periods := flamePeriods(res, end)
+	profiles := map[string]*nodeProfile{}
+	idle := map[string]bool{} // by stack: classifying is slow
+	var damage error
+	for sample, err := range run.Stacks(fsys) {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			damage = err
+		}
+		for i, period := range periods {
+			if err == nil && period.has(sample.T-sample.For/2) {
+				profiles[sample.Node] = cmp.Or(profiles[sample.Node], &nodeProfile{})
+				profiles[sample.Node].add(sample, i, idle)
+			}
+		}
+	}
+	if len(profiles) == 0 {
+		return nil, damage
+	}
+	out := &flames{Nodes: slices.SortedFunc(maps.Keys(profiles), suspectsFirst(res.Diagnosis))}
+	out.Omitted = max(len(out.Nodes)-maxFlameNodes, 0)
+	out.Nodes = out.Nodes[:len(out.Nodes)-out.Omitted]
+	for _, p := range periods {
+		out.Periods = append(out.Periods, p.title)
+	}
+	for _, node := range out.Nodes {
+		p := profiles[node]
+		sampled := p.sampled[:len(periods)]
+		out.graphs = append(out.graphs, Flame{node, true, p.on.frames(sampled)}, Flame{node, false, p.off.frames(sampled)})
+	}
+	return out, damage
+}
+
+// suspectsFirst orders nodes: the bottleneck's, then those of other suspects, then by their number.
+func suspectsFirst(d run.Diagnosis) func(a, b string) int {
+	rank := func(node string) int {
+		switch {
+		case d.Bottleneck != nil && d.Bottleneck.Node == node:
+			return 0
+		case slices.ContainsFunc(d.Suspects, func(s run.Suspect) bool { return s.Node == node }):
+			return 1
+		}
+		return 2
+	}
+	return func(a, b string) int { return cmp.Or(rank(a)-rank(b), len(a)-len(b), cmp.Compare(a, b)) }
+}
+
+// frames flattens the widest part of a tree. A frame is never wider than its caller, so the result is a tree.
+func (t *callTree) frames(sampled []float64) (out []Frame) {
+	width := func(f *callTree) (widest float64) {
+		for i := range sampled {
+			widest = max(widest, f.time[i]/max(t.time[i], 1))
+		}
+		return widest
+	}
+	var walk func(f *callTree, name string, depth int, least float64, visit func(*callTree, string, int))
+	walk = func(f *callTree, name string, depth int, least float64, visit func(*callTree, string, int)) {
+		visit(f, name, depth)
+		for _, name := range slices.Sorted(maps.Keys(f.callees)) {
+			if width(f.callees[name]) > least {
+				walk(f.callees[name], name, depth+1, least, visit)
+			}
+		}
+	}
+	least := 0.002
+	var widths []float64
+	walk(t, "", 0, least, func(f *callTree, _ string, _ int) { widths = append(widths, width(f)) })
+	if slices.Sort(widths); len(widths) > maxFrames {
+		least = widths[len(widths)-maxFrames]
+	}
+	walk(t, "all", 0, least, func(f *callTree, name string, depth int) {
+		frame := Frame{Name: escape.Line(strings.ToValidUTF8(name[:min(len(name), maxFrameName)], "")), Depth: depth}
+		for i, ns := range sampled {
+			frame.Time = append(frame.Time, f.time[i]/max(ns, 1))
+		}
+		out = append(out, frame)
+	})
+	return out
+}

@@ -1,0 +1,112 @@
+package html
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/google/go-cmp/cmp"
+
+	"brownout/internal/run"
+)
+
+// withStacks gives n1 a sample a second, with more time in fsync from 2 s on, and some functions of other names.
+func withStacks(t *testing.T, files fstest.MapFS, names ...string) {
+	t.Helper()
+	var out []byte
+	for i := range int64(4) {
+		s := run.StackSample{
+			T: (i + 1) * 1e9, For: 1e9, Node: "n1", On: []run.Stack{{Frames: "main;work", NS: 1e8}},
+			Off: []run.Stack{{Frames: "main;do_fsync", NS: 1e8 + i/2*4e8}, {Frames: "main;ep_poll", NS: 1e9}},
+		}
+		for k, name := range names {
+			s.On = append(s.On, run.Stack{Frames: "main;" + name + ";a;b", NS: 1e8 + int64(k)})
+		}
+		b, err := json.Marshal(s)
+		if err != nil {
+			t.Fatal(err)
+		}
+		out = append(append(out, b...), '\n')
+	}
+	files[run.StacksFile] = &fstest.MapFile{Data: out}
+}
+
+func TestFlameGraphsCompareTheFaultWithTheBaseline(t *testing.T) {
+	files := fstest.MapFS{}
+	withStacks(t, files)
+	phases := []run.Phase{{Name: "baseline", End: 2e9}, {Name: "fault", Start: 2e9, End: 4e9}}
+	slow := run.Diagnosis{Slow: []run.SlowTime{{Start: 2e9, End: 4e9}}}
+	for _, tt := range []struct {
+		res     run.Result
+		periods string
+		fsync   Numbers
+	}{
+		{run.Result{Phases: phases}, "baseline, fault", Numbers{0.1, 0.5}},
+		{
+			run.Result{Phases: phases, Faults: []run.Fault{{ID: "f1", Kind: "a", Start: 1e9, End: 3e9}, {ID: "f2"}}},
+			"baseline, fault, f1 a",
+			Numbers{0.1, 0.5, 0.3},
+		},
+		{run.Result{Diagnosis: slow}, "before the slowdown, slowdown", Numbers{0.1, 0.5}},
+		{run.Result{Phases: phases[1:]}, "whole run", Numbers{0.3}},
+	} {
+		got, err := readFlames(files, tt.res, 4e9)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := Flame{"n1", false, []Frame{{"all", 0, tt.fsync}, {"main", 1, tt.fsync}, {"do_fsync", 2, tt.fsync}}}
+		if diff := cmp.Diff(want, got.graphs[1]); diff != "" || strings.Join(got.Periods, ", ") != tt.periods {
+			t.Errorf("periods %q, want %q; off the CPU (-want +got):\n%s", got.Periods, tt.periods, diff)
+		}
+	}
+	if got, err := readFlames(fstest.MapFS{}, run.Result{}, 4e9); got != nil || err != nil {
+		t.Errorf("a run without stacks: %v, %v", got, err)
+	}
+}
+
+func TestFlameGraphsKeepTheWidestFrames(t *testing.T) {
+	files := fstest.MapFS{}
+	var names []string
+	for i := range 300 {
+		names = append(names, fmt.Sprint("f", i))
+	}
+	withStacks(t, files, names...)
+	got, err := readFlames(files, run.Result{}, 4e9)
+	if err != nil {
+		t.Fatal(err)
+	}
+	frames := got.graphs[0].Frames
+	if n := len(frames); n > maxFrames || n < maxFrames-5 || frames[n-3].Name != "f299" {
+		t.Errorf("%d frames that end with %v", n, frames[max(n-3, 0):])
+	}
+}
+
+func TestAccountChartsStackTheStatesOfEachNode(t *testing.T) {
+	node := func(name string, cpu, disk float64) run.NodeAccount {
+		return run.NodeAccount{Node: name, Time: map[run.State]float64{run.OnCPU: cpu, run.InDisk: disk, run.InGC: 0}}
+	}
+	cells, charts := accountCharts([]run.Account{
+		{End: 1e9, Nodes: []run.NodeAccount{node("n1", 0.25, 0)}},
+		{Start: 1e9, End: 2e9, Nodes: []run.NodeAccount{node("n1", 0.25, 0.5), node("n2", 0.125, 0)}},
+	})
+	var got []string
+	for i, c := range charts {
+		for _, l := range c.Lines {
+			got = append(got, fmt.Sprint(cells[i].Node, " ", l.Text, l.Values, c.Top, c.Stack))
+		}
+	}
+	want := []string{
+		"n1 on CPU[0.25 0.25] 0.75 true", "n1 disk[0 0.5] 0.75 true",
+		"n2 on CPU[NaN 0.125] 0.75 true", "n2 disk[NaN 0] 0.75 true",
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("lines (-want +got):\n%s", diff)
+	}
+	for _, state := range run.States {
+		if states[state].label == "" {
+			t.Errorf("state %s has no label", state)
+		}
+	}
+}
