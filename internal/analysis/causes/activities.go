@@ -118,8 +118,8 @@ func pair(node string, marks []mark, starts []int64) (out []activity) {
 			add(m, m.at-m.took, false)
 		case isRecovery && starting:
 			add(m, step, false)
-		case !isRecovery && (lastEnd[m.topic] == 0 || m.at-lastEnd[m.topic] > second/2): // not a second line about one end
-			add(m, m.at, true)
+		case !isRecovery && (lastEnd[m.topic] == 0 || m.at-lastEnd[m.topic] > second/2):
+			add(m, m.at, true) // unless it is a second line about one end
 		}
 		delete(open, m.topic)
 		lastEnd[m.topic], step = m.at, m.at

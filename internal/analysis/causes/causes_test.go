@@ -101,7 +101,7 @@ func (s simulation) evidence(t *testing.T) *Evidence {
 			due += second / s.rate(due)
 		}
 	}
-	started := run.LoadStartData{RatePerS: 200, Clients: 16, ZeroTime: zero.Format(time.RFC3339), ValueSize: s.valueSize}
+	started := run.LoadStartData{RatePerS: 200, ZeroTime: zero.Format(time.RFC3339), ValueSize: s.valueSize}
 	for _, e := range slices.Concat([]run.Event{
 		{T: -second, Type: run.NodeStarted, Node: "n1"},
 		leaderAt(-1, "n1", 1),
@@ -213,7 +213,10 @@ func TestExplain(t *testing.T) {
 				return int(inTrouble(256, 256<<10)(t)), 256
 			}},
 		},
-		{name: "always large", simulation: simulation{valueSize: 512 << 10}, window: whole, blamed: "cpu", want: "large_values"},
+		{
+			name: "always large", simulation: simulation{valueSize: 512 << 10}, window: whole,
+			blamed: "cpu", want: "large_values",
+		},
 		{
 			name: "a snapshot", window: afterStall, blamed: "gc", want: "background", says: "snapshot for 1s from 4.1s",
 			simulation: simulation{
@@ -225,7 +228,8 @@ func TestExplain(t *testing.T) {
 			simulation: simulation{stalls: []Span{stall}, log: map[float64]string{5.1: "DB saved on disk"}},
 		},
 		{
-			name: "a vacuum that is not logged", window: afterStall, blamed: "disk", want: "background", says: "ExecVacuum",
+			name: "a vacuum that is not logged", window: afterStall, blamed: "disk", want: "background",
+			says: "ExecVacuum",
 			simulation: simulation{stalls: []Span{stall}, stacks: []run.StackSample{
 				{T: at(5), For: second, Node: "n1", On: []run.Stack{{Frames: "main;ExecVacuum;copy", NS: second / 2}}},
 			}},
@@ -245,7 +249,7 @@ func TestExplain(t *testing.T) {
 		{
 			name: "a spread checkpoint", window: afterStall, blamed: "disk", want: "disk",
 			simulation: simulation{
-				stalls: []Span{stall}, log: map[float64]string{0.5: "checkpoint starting: time", 14: "checkpoint complete"},
+				stalls: []Span{stall}, log: map[float64]string{0.5: "checkpoint starting", 14: "checkpoint complete"},
 			},
 		},
 		{
@@ -280,9 +284,9 @@ func TestExplain(t *testing.T) {
 		},
 		{
 			name: "a quota", blamed: "locks", want: "refused", says: "n1 refused 300 writes: database space exceeded",
-			simulation: simulation{change: failWrites(trouble, "rpc error: code = Unknown desc = database space exceeded")},
+			simulation: simulation{change: failWrites(trouble, "n1: database space exceeded")},
 		},
-		{name: "an unknown message", simulation: simulation{change: failWrites(trouble, "ERR no thanks")}, want: "refused"},
+		{name: "another message", simulation: simulation{change: failWrites(trouble, "ERR no")}, want: "refused"},
 		{
 			name: "shedding behind a slow disk", blamed: "disk", want: "disk",
 			simulation: simulation{change: failWrites(trouble, "UNAVAIL overloaded"), service: slowInTrouble(1e7)},

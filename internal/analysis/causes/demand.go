@@ -1,6 +1,7 @@
 package causes
 
 import (
+	"cmp"
 	"fmt"
 
 	"brownout/internal/history"
@@ -9,13 +10,22 @@ import (
 	"brownout/internal/stats"
 )
 
-// added is the share of the window's latency that is above the usual; all of it without a baseline.
+// added returns the share of the window that a cause in the load explains: all the latency above the usual or, without
+// a baseline, the wait for a free client and the resources that the account blames for the rest.
 func (q *inquiry) added() float64 {
-	if q.usual == nil {
-		return 1
+	if q.usual != nil {
+		return q.shareOf(q.impact.total)
 	}
-	return q.shareOf(q.impact.total)
+	blamed := 0.0
+	for _, s := range q.Suspects {
+		blamed += *cmp.Or(s.Share, new(1.0))
+	}
+	queued := 1 - float64(median(&q.load.service))/float64(max(median(&q.load.latency), 1))
+	return max(queued, blamed)
 }
+
+// median returns the median of the reads or of the writes, whichever is higher.
+func median(h *[2]stats.Hist) int64 { return max(h[0].Quantile(0.5), h[1].Quantile(0.5)) }
 
 // onset is the first part of the window. A change of the load that caused a slowdown shows here: later, the load may be
 // back to normal while its queue drains.
@@ -37,7 +47,8 @@ func (q *inquiry) demandRose() *run.Suspect {
 	if rise < 3 && !q.load.backlog() && q.blames(0.5, devices, imposed, internals) {
 		return nil
 	}
-	s := q.suspect(run.CulpritOverload, likely, q.added(), fmt.Sprintf("offered load rose from %s to %s; %s were served",
+	s := q.suspect(run.CulpritOverload, likely, q.added(), fmt.Sprintf(
+		"offered load rose from %s to %s; %s were served",
 		perSecond(before), perSecond(now.peak), perSecond(now.rate(now.served))))
 	q.addDropped(s)
 	if rise < 3 {
@@ -62,14 +73,15 @@ func (q *inquiry) saturated() *run.Suspect {
 			return nil
 		}
 		s := q.suspect(run.CulpritOverload, possible, q.added(), fmt.Sprintf(
-			"retries raised the load from %s to %s; %s were served", perSecond(before), perSecond(sent), perSecond(served)))
+			"retries raised the load from %s to %s; %s were served",
+			perSecond(before), perSecond(sent), perSecond(served)))
 		return addSignal(s, "requests sent", "per_s", before, sent, "first attempts and retries")
 	}
 	cpus, busy := q.metrics().nodesCPU(q.Span)
 	if q.blames(0.5, internals) || !busy && len(q.Suspects) > 0 && !q.deviceIsFast() {
 		return nil
 	}
-	s := q.suspect(run.CulpritOverload, possible, 1,
+	s := q.suspect(run.CulpritOverload, possible, q.added(),
 		fmt.Sprintf("%s were offered and %s served", perSecond(offered), perSecond(served)),
 		fmt.Sprintf("%.0f %% of the requests waited for a free client", 100*l.queued/l.offered))
 	q.addDropped(s)
@@ -94,8 +106,7 @@ func (q *inquiry) deviceIsFast() bool {
 		return false
 	}
 	latency := q.Suspects[0].Signals[0]
-	service := max(q.load.service[0].Quantile(0.5), q.load.service[1].Quantile(0.5))
-	return latency.Unit == "ns" && 5*latency.Now < float64(service)
+	return latency.Unit == "ns" && 5*latency.Now < float64(median(&q.load.service))
 }
 
 func perSecond(v float64) string { return fmt.Sprintf("%.0f/s", v) }
@@ -120,6 +131,7 @@ func (q *inquiry) hotKey() *run.Suspect {
 	}
 	hot, others := q.serviceTimes(key)
 	slower := others > 0 && hot >= 2*others
+	// The share rose with the slowdown, and the rate did not.
 	rose := q.usual != nil && now.rate(now.offered) < 1.5*q.usual.rate(q.usual.offered)
 	confidence := likely
 	switch {
@@ -135,6 +147,9 @@ func (q *inquiry) hotKey() *run.Suspect {
 		text += fmt.Sprintf(" (the top key in the baseline: %.0f %%)", 100*before)
 	}
 	s := q.suspect(run.CulpritHotKey, confidence, q.added(), text)
+	if slower && q.usual == nil {
+		*s.Share = max(*s.Share, share*(1-float64(others)/float64(hot)))
+	}
 	if slower {
 		s.Evidence = append(s.Evidence, fmt.Sprintf("its median service time was %s, that of other keys %s",
 			quantity.Time(hot), quantity.Time(others)))
@@ -182,16 +197,17 @@ func (q *inquiry) valuesGrew() *run.Suspect {
 	m, onset := q.metrics(), q.onset()
 	now, received := q.measure(onset), m.growth(clientBytes, onset)
 	// Few writes are sent during a stall, and few are due while its queue drains: neither may inflate the size.
-	size, before := received/max(now.writes, now.written, 1), m.growth(clientBytes, q.Baseline...)/max(q.usual.writes, 1)
+	size := received / max(now.writes, now.written, 1)
+	before := m.growth(clientBytes, q.Baseline...) / max(q.usual.writes, 1)
 	if now.writes < fewest/2 || size < notableValue || size < 4*before || m.growth(writtenBytes, onset) < received/2 {
 		return nil
 	}
 	if q.usual.writes < fewest/2 && size < largeValue/2 { // the mix changed; the size may not have
 		return nil
 	}
-	s := q.suspect(run.CulpritLargeValues, likely, q.added(), fmt.Sprintf("the size of a write rose from %s to %s (%s/s)",
-		bytes(before), bytes(size), bytes(received/onset.seconds())))
-	return addSignal(s, "bytes per write", "bytes", before, size, "received from clients; each is copied, replicated and synced")
+	s := q.suspect(run.CulpritLargeValues, likely, q.added(), fmt.Sprintf(
+		"the size of a write rose from %s to %s (%s/s)", bytes(before), bytes(size), bytes(received/onset.seconds())))
+	return addSignal(s, "bytes per write", "bytes", before, size, "received from clients, then replicated and synced")
 }
 
 // largeValues finds values that were large from the start, unless a fixed delay explains the latency.
@@ -203,12 +219,15 @@ func (q *inquiry) largeValues() *run.Suspect {
 	if size == 0 && q.load.writes >= fewest { // a load tool
 		size = q.metrics().growth(clientBytes, q.Span) / q.load.writes
 	}
-	latency := max(q.load.latency[0].Quantile(0.5), q.load.latency[1].Quantile(0.5))
-	if size < largeValue || 2*q.metrics().linkDelay() > float64(latency)/4 {
+	if size < largeValue || 2*q.metrics().linkDelay() > float64(median(&q.load.latency))/4 {
 		return nil
 	}
-	return q.suspect(run.CulpritLargeValues, possible, 1, fmt.Sprintf("values had %s each, %s/s in all",
+	s := q.suspect(run.CulpritLargeValues, possible, q.added(), fmt.Sprintf("values had %s each, %s/s in all",
 		bytes(size), bytes(size*q.load.rate(q.load.offered))))
+	if len(q.Suspects) == 0 && !q.load.backlog() {
+		s.Share = nil
+	}
+	return s
 }
 
 func bytes(v float64) string {

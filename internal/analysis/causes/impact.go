@@ -19,7 +19,7 @@ type harm struct {
 	ops     float64
 	latency float64 // in ns
 	excess  float64 // latency beyond the usual, in ns
-	weight  float64 // doublings of the latency beyond twice the usual: a few timeouts cannot outweigh many slow requests
+	weight  float64 // doublings beyond twice the usual latency: a few timeouts cannot outweigh many slow requests
 	done    int64   // the latest response
 }
 

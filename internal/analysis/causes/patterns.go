@@ -46,20 +46,23 @@ var topics = []topic{
 	{
 		run.CulpritRecovery, "recovery",
 		[]string{"recover", "replay", "restor", "load", "redo", "read", "appl", "install", "interrupted", "serving:"},
-		pattern(`redo starts|recovery in progress|system was interrupted|(start|beginn)ing (\w+ )?(restore|recovery|replay)` +
-			`|(loading|reading) (the )?(rdb|aof|db|dataset|snapshot|wal|log|journal|checkpoint)|(applying|installing) snapshot` +
-			`|\b(replaying|recovering|restoring)\b`),
-		pattern(`redo done|(recovery|replay|restore)( is)? (complete|done|finished|took)|\b(replayed|recovered|restored)\b` +
-			`|(done|finished) (load|recover|replay|restor)|(db|dataset|snapshot|txns) loaded|loaded (the )?(snapshot|wal|log)` +
+		pattern(`redo starts|recovery in progress|system was interrupted` +
+			`|(start|beginn)ing (\w+ )?(restore|recovery|replay)` +
+			`|(loading|reading) (the )?(rdb|aof|db|dataset|snapshot|wal|log|journal|checkpoint)` +
+			`|(applying|installing) snapshot|\b(replaying|recovering|restoring)\b`),
+		pattern(`redo done|(recovery|replay|restore)( is)? (complete|done|finished|took)` +
+			`|\b(replayed|recovered|restored)\b|(done|finished) (load|recover|replay|restor)` +
+			`|(db|dataset|snapshot|txns) loaded|loaded (the )?(snapshot|wal|log)` +
 			`|(applied|installed) (\w+ )?snapshot|: serving: .*after=`),
 	},
 	{
 		run.CulpritElection, "election",
 		[]string{"elect", "leader", "candidate", "failover", "promot", "master mode", "new timeline", "looking"},
-		pattern(`start\w* (a new )?election|(entering|became) (pre-)?candidate|transfer\w* leadership|leadership transfer` +
-			`|new election|failover (requested|triggered)|promote request|\blooking$`),
-		pattern(`became (the )?leader|election (won|took)|won (the )?election|elected (as )?(the )?leader$|is (the )?new .*leader|new stream leader` +
-			`|master mode enabled|selected new timeline|promoted (self )?to (leader|primary|master)`),
+		pattern(`start\w* (a new )?election|(entering|became) (pre-)?candidate|transfer\w* leadership` +
+			`|leadership transfer|new election|failover (requested|triggered)|promote request|\blooking$`),
+		pattern(`became (the )?leader|election (won|took)|won (the )?election|elected (as )?(the )?leader$` +
+			`|is (the )?new .*leader|new stream leader|master mode enabled` +
+			`|selected new timeline|promoted (self )?to (leader|primary|master)`),
 	},
 	{run.CulpritBackground, "defragmentation", []string{"defrag"}, workBegins, workEnds},
 	{run.CulpritBackground, "log rewrite", []string{"rewrit"}, workBegins, workEnds},

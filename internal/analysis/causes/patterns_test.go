@@ -36,8 +36,8 @@ func TestClassifyRecordedLines(t *testing.T) {
 func TestPairTimesTheStepsOfAStart(t *testing.T) {
 	var marks []mark
 	for i, line := range []string{
-		"recovered v3 backend", "kvstore restored", "a became candidate", "a became leader", "ready to serve client requests",
-		"recovered a lease", "triggering snapshot", "saved snapshot",
+		"recovered v3 backend", "kvstore restored", "a became candidate", "a became leader",
+		"ready to serve client requests", "recovered a lease", "triggering snapshot", "saved snapshot",
 	} {
 		l, _ := classify(line, "")
 		marks = append(marks, mark{logLine: l, at: int64(i+2) * second})

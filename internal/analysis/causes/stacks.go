@@ -70,8 +70,10 @@ func workIn(frames string) (kind int, function string) {
 		return -1, ""
 	}
 	for name := range strings.SplitSeq(frames, ";") {
-		if i := slices.IndexFunc(workFunctions, func(f workFunction) bool { return f.pattern().MatchString(name) }); i >= 0 {
-			return i, strings.Clone(name)
+		for i, f := range workFunctions {
+			if f.pattern().MatchString(name) {
+				return i, strings.Clone(name)
+			}
 		}
 	}
 	return -1, ""

@@ -109,8 +109,9 @@ func requestTimes(accounts []run.Account) (out []requestTime) {
 				continue
 			}
 			wide := percent(int64(p.NS), int64(longest))
+			label := cmp.Or(states[p.State].label, string(p.State))
 			t.Steps = append(t.Steps, Bar{
-				Text: strings.Trim(fmt.Sprintf("%s, %s – %s", cmp.Or(states[p.State].label, string(p.State)), p.Node, p.Peer), ", –"),
+				Text: strings.Trim(fmt.Sprintf("%s, %s – %s", label, p.Node, p.Peer), ", –"),
 				Note: fmt.Sprintf("%s, %.0f %%", quantity.Time(int64(p.NS)), 100*p.Share),
 				From: from, Wide: max(wide, 0.4), Class: fmt.Sprint("fill", states[p.State].colour),
 			})

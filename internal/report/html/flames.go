@@ -85,8 +85,11 @@ func flamePeriods(res run.Result, end int64) []flamePeriod {
 		}
 		return periods
 	}
-	if w, _ := worstOf(res.Diagnosis.Slow, res.Diagnosis.Text); w != nil && w.Start >= 2*least && w.End-w.Start >= least {
-		return []flamePeriod{{"before the slowdown", [][2]int64{{0, w.Start}}}, {"slowdown", [][2]int64{{w.Start, w.End}}}}
+	w, _ := worstOf(res.Diagnosis.Slow, res.Diagnosis.Text)
+	if w != nil && w.Start >= 2*least && w.End-w.Start >= least {
+		return []flamePeriod{
+			{"before the slowdown", [][2]int64{{0, w.Start}}}, {"slowdown", [][2]int64{{w.Start, w.End}}},
+		}
 	}
 	return []flamePeriod{{"whole run", [][2]int64{{0, end}}}}
 }
@@ -161,7 +164,8 @@ func readFlames(fsys fs.FS, res run.Result, end int64) (*flames, error) {
 	for _, node := range out.Nodes {
 		p := profiles[node]
 		sampled := p.sampled[:len(periods)]
-		out.graphs = append(out.graphs, Flame{node, true, p.on.frames(sampled)}, Flame{node, false, p.off.frames(sampled)})
+		out.graphs = append(out.graphs,
+			Flame{node, true, p.on.frames(sampled)}, Flame{node, false, p.off.frames(sampled)})
 	}
 	return out, damage
 }
