@@ -52,7 +52,7 @@ const (
 	Exited      State = "down"
 	OnLink      State = "network"    // requests only: delay, queueing and retransmission on a link
 	OnDependent State = "downstream" // requests only: waiting for a downstream dependency
-	Queued      State = "queue"      // requests only: queued behind other requests, for no measured cause
+	Queued      State = "queue"      // requests only: waiting for a free client, for no measured cause
 	Unexplained State = "unexplained"
 )
 

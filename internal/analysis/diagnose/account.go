@@ -149,12 +149,17 @@ type wait struct {
 	node, peer string
 	shared     bool    // all nodes wait alike
 	host       bool    // and the resource is the host's, not one of each node
-	waiters    bool    // it counts the threads that wait for a lock, whatever its holder does
+	imposed    bool    // a host's noise never causes it
+	unsure     bool    // a meter shows it that may follow from another state
+	certain    bool    // a meter shows it that follows from no other state
 	measured   bool    // ns is from trace records, and includes the repeats
+	usual      float64 // ns in the baseline
 	direct     float64 // ns, as measured at the node
 	ns         float64 // as far as requests wait for the node; after [allocate], with their queueing
 	load       float64 // utilization of the resource, 0..1
 }
+
+func (w wait) follows() bool { return w.unsure && !w.certain }
 
 // idle is the fraction of the time in which the resource is free. It is never quite 0.
 func (w wait) idle() float64 { return max(1-w.load, 0.02) }
@@ -192,7 +197,7 @@ func (a *account) waitsOver(base *account) (out []wait) {
 			out = append(out, w)
 		}
 	}
-	out = a.withStages(withoutLockQueue(a.withoutStarvedDisk(out, base)), base)
+	out = a.withStages(withoutFollowers(a.withoutStarvedDisk(out, base)), base)
 	slices.SortStableFunc(out, func(a, b wait) int { return cmp.Compare(b.ns, a.ns) })
 	return out
 }
@@ -206,17 +211,30 @@ func (a *account) nodeWaits(name string, base *account) map[run.State]wait {
 			continue
 		}
 		w := out[m.state]
-		if r.wait > before.wait {
-			w.direct, w.load = w.direct+r.wait-before.wait, max(w.load, r.load)
-			w.waiters = w.waiters || m.state == run.OnLocks && m.unit == "count"
+		if rise := m.rise(r, before); rise > 0 {
+			w.direct, w.load = w.direct+rise, max(w.load, r.load)
+			w.certain = w.certain || !m.follows && rise > leastWait/2
+			w.unsure = w.unsure || m.follows
 		}
+		w.usual += before.wait
 		out[m.state] = w
+	}
+	for state, w := range out {
+		confined := state == run.Runnable && name == a.confined(base)
+		if !slices.Contains(imposed, state) && !confined && w.direct < drift*w.usual {
+			delete(out, state)
+		}
 	}
 	if base != nil && a.foreignCPU-base.foreignCPU < leastRival && a.confined(base) == "" {
 		delete(out, run.Runnable) // no competitor came: the store's own work made the queue longer
 	}
 	return out
 }
+
+// imposed are the states that a host's noise never causes. The waits of the others drift by this part of their size.
+var imposed = []run.State{run.Exited, run.NotRunning, run.Throttled, run.OnLink}
+
+const drift = 0.5
 
 // leastRival is the rise in other processes' CPU use that counts as a competitor, in CPUs.
 const leastRival = 0.2
@@ -282,6 +300,8 @@ func (a *account) origin(all []wait, base *account) wait {
 	if confined := a.confined(base); at.state == run.Runnable && confined != "" {
 		at.node, at.shared, at.host = confined, false, false
 	}
+	at.imposed = slices.Contains(imposed, at.state) && !at.follows() || at.state == run.OnMemory && at.load > leastStall ||
+		at.state == run.Runnable && at.node == a.confined(base)
 	if at.state == run.OnLink && a.leader != "" && at.node != a.leader && a.nodes[at.node].front == 0 {
 		at.peer = a.leader
 	}
@@ -330,19 +350,21 @@ func (a *account) withoutStarvedDisk(all []wait, base *account) []wait {
 	return all
 }
 
-// withoutLockQueue gives the wait of threads for a lock to another wait of its size, which delays the lock's holder.
-func withoutLockQueue(all []wait) []wait {
-	lock, holder := slices.IndexFunc(all, func(w wait) bool { return w.waiters }), -1
+// withoutFollowers gives each wait that may follow from another one to the largest other wait, if that has a quarter
+// of its size: threads queue for a lock whose holder waits, and a stalled node reads its replies late.
+func withoutFollowers(all []wait) (out []wait) {
+	cause := -1
 	for i, w := range all {
-		if i != lock && w.state != run.OnCPU && (holder < 0 || w.ns > all[holder].ns) {
-			holder = i
+		if !w.follows() && w.state != run.OnCPU && (cause < 0 || w.ns > all[cause].ns) {
+			cause = i
 		}
 	}
-	if lock < 0 || holder < 0 || all[holder].ns < all[lock].ns/4 {
-		return all
+	for i, w := range all {
+		if cause >= 0 && w.follows() && all[cause].ns >= w.ns/4 {
+			all[cause].ns, all[i].direct = all[cause].ns+w.ns, 0
+		}
 	}
-	all[holder].ns += all[lock].ns
-	return slices.Delete(all, lock, lock+1)
+	return slices.DeleteFunc(all, func(w wait) bool { return w.direct == 0 })
 }
 
 // repeats is how often a request may meet the same wait: once itself, and once in the batch ahead of it or at a
@@ -363,21 +385,22 @@ func (a *account) rounds() float64 {
 }
 
 // allocate divides total ns among waits, and returns what is left unexplained. Each wait can explain its repeats and
-// the queue behind it, which grows as 1/(1-utilization), and by as much again as requests queued for a free client.
+// the queue behind it, which grows as 1/(1-utilization). Requests also queue for a free client. That time belongs to
+// a wait that rose, is a link's, or is at a busy resource; otherwise it is the demand's.
 func (a *account) allocate(waits []wait, total float64, base *account) (out []wait, unexplained float64) {
-	pool := 1.0
-	if a.service > 0 {
-		pool = a.latency / a.service
-	}
 	rounds := base.rounds()
+	queue := func(w wait) float64 {
+		factor := 1 / w.idle()
+		if !w.measured {
+			factor *= rounds
+		}
+		if a.service > 0 && (base != nil && a.service > 1.3*base.service || w.state == run.OnLink || w.load > 0.6) {
+			factor *= a.latency / a.service
+		}
+		return w.ns * (factor - 1)
+	}
 	out, unexplained = slices.Clone(waits), total
 	direct, room := 0.0, 0.0
-	queue := func(w wait) float64 {
-		if w.measured {
-			return w.ns * (pool/w.idle() - 1)
-		}
-		return w.ns * (pool*rounds/w.idle() - 1)
-	}
 	for _, w := range waits {
 		direct, room = direct+w.ns, room+queue(w)
 	}

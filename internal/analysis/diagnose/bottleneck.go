@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -30,7 +31,7 @@ func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
 			suspects = append(suspects, f.suspect(w, nil, total, false))
 		}
 	}
-	if named, added := f.causes(); f.before != nil && len(named) > 0 && added > total/2 {
+	if named, added := f.causes(); f.before != nil && added > total/2 {
 		suspects = nil // the difference of two accounts is more exact than one, and here it is most of the time
 		for _, w := range named {
 			suspects = append(suspects, f.suspect(w, f.before, total, false))
@@ -95,10 +96,13 @@ func (o *Observed) accounts(f *finding, whole bool) (out []run.Account) {
 
 func (a *account) parts() (out []run.Part) {
 	waits, unexplained, total := a.breakdown()
-	if unexplained > total/1000 {
-		i, _ := slices.BinarySearchFunc(waits, unexplained, func(w wait, ns float64) int { return int(ns - w.ns) })
-		waits = slices.Insert(waits, i, wait{state: run.Unexplained, ns: unexplained})
+	queued := 0.0 // for a free client
+	if a.latency > 0 {
+		queued = unexplained * (1 - a.service/a.latency)
 	}
+	waits = append(waits, wait{state: run.Queued, ns: queued}, wait{state: run.Unexplained, ns: unexplained - queued})
+	waits = slices.DeleteFunc(waits, func(w wait) bool { return w.ns <= total/1e4 })
+	slices.SortStableFunc(waits, func(a, b wait) int { return cmp.Compare(b.ns, a.ns) })
 	for _, w := range waits {
 		out = append(out, run.Part{State: w.state, Node: w.node, Peer: w.peer, NS: w.ns, Share: w.ns / total})
 	}

@@ -11,6 +11,7 @@ package diagnose
 import (
 	"cmp"
 	"io/fs"
+	"maps"
 	"math"
 	"slices"
 
@@ -67,21 +68,18 @@ func (o *Observed) whole(s span) *finding {
 // slowdowns finds and examines the periods in which clients or a node were slow.
 func (o *Observed) slowdowns() (out []*finding) {
 	much, some := o.slowPeriods()
-	var failing []span // these need no baseline
-	for _, s := range o.causes.Refusals() {
-		failing = append(failing, span{s.From, s.To})
-	}
+	failing := spansOf(o.causes.Refusals()) // these need no baseline
 	much = union(slices.Concat(much, failing))
 	episodes := o.episodes(lasting(much, mergeGap))
-	busy := slices.Concat(lasting(much, mergeGap), lasting(some, mergeGap/2))
+	busy := lasting(much, mergeGap)
 	for _, e := range episodes {
 		if e.ns >= muchWait/2 {
 			busy = append(busy, e.span)
 		}
 	}
 	all := span{o.start, o.end}
-	baselines := complement(all, busy)
-	if len(o.ops) > 0 && len(stretches(baselines, shortest/2)) == 0 { // the first requests are better than none
+	baselines := complement(all, slices.Concat(busy, lasting(some, mergeGap/2)))
+	if len(o.ops) > 0 && len(stretches(baselines, shortest)) == 0 { // a noisy one, or the start, is better than none
 		baselines = complement(span{o.ops[0].due, o.end}, busy)
 	}
 	baselines = slices.DeleteFunc(baselines, func(s span) bool { return o.causes.Backlog(s.export()) })
@@ -90,12 +88,38 @@ func (o *Observed) slowdowns() (out []*finding) {
 		f.failing = true
 		return []*finding{f}
 	}
-	for _, g := range groups(episodes, much, some) {
+	found := groups(episodes, much, some)
+	for _, s := range slices.Concat(failing, spansOf(o.causes.Handovers())) {
+		if i := slices.IndexFunc(found, func(g *group) bool { return g.common(s) > 0 }); i < 0 {
+			found = append(found, &group{span: s, severe: true})
+		} else if len(found[i].episodes) == 0 && slices.Contains(failing, s) {
+			found[i].span = s
+		}
+	}
+	slices.SortStableFunc(found, func(a, b *group) int { return cmp.Compare(a.from, b.from) })
+	for _, g := range found {
 		f := o.examine(g, without(baselines, g.span))
-		f.failing = slices.ContainsFunc(failing, func(s span) bool { return 2*s.common(g.span) > g.length() })
-		if f.failing || f.reportable() {
+		f.failing = slices.ContainsFunc(failing, func(s span) bool { return 2*s.common(g.span) > min(g.length(), s.length()) })
+		if f.failing || f.reportable() || o.storeExplains(f) {
 			out = append(out, f)
 		}
+	}
+	return out
+}
+
+// storeExplains reports whether a short or mild rise in latency has a cause in the store's load or its own work.
+func (o *Observed) storeExplains(f *finding) bool {
+	if f.before == nil || !f.severe && f.length() <= hiccup || f.times == 1 && f.now.latency < 3*f.before.latency {
+		return false
+	}
+	f.times = max(f.times, f.now.latency/f.before.latency)
+	t := o.slowTime(f)
+	return len(t.Suspects) > 0 && !slices.Contains(slices.Collect(maps.Values(culprits)), t.Suspects[0].Culprit)
+}
+
+func spansOf(all []causes.Span) (out []span) {
+	for _, s := range all {
+		out = append(out, span{s.From, s.To})
 	}
 	return out
 }

@@ -164,9 +164,9 @@ func TestAnEffectDoesNotOutlastItsCause(t *testing.T) {
 
 // TestLittleBaseline: less than a second is enough to compare with.
 func TestLittleBaseline(t *testing.T) {
-	o := world{slow: 60e6, reads: 60e6}.observed().during(span{happens - 13e8, happens + 17e8})
-	if d := o.Diagnose(Options{}); d.Answer != run.Unclear {
-		t.Errorf("%s: %s, want unclear", d.Answer, d.Text)
+	o := world{grow: slowDisk, slow: 60e6, reads: 60e6}.observed().during(span{happens - 13e8, happens + 17e8})
+	if d := o.Diagnose(Options{}); d.Answer != run.Named {
+		t.Errorf("%s: %s, want the disk", d.Answer, d.Text)
 	}
 }
 

@@ -40,8 +40,17 @@ type cause struct {
 
 func (w wait) cause() cause { return cause{w.state, w.node} }
 
+// episode returns the cause of the episodes that a wait belongs to. A look has too few probes to tell which end of a
+// link is at fault.
+func (w wait) episode() cause {
+	if w.state == run.OnLink {
+		return cause{state: w.state}
+	}
+	return w.cause()
+}
+
 // natural reports whether a wait also rises without a fault, with the host's other work.
-func (w wait) natural() bool { return w.host || w.state == run.OnCPU }
+func (w wait) natural() bool { return w.shared || w.state == run.OnCPU }
 
 // episodes compares the account of each look with the usual one. slow are periods that do not count as usual.
 func (o *Observed) episodes(slow []span) (out []episode) {
@@ -68,16 +77,18 @@ func (o *Observed) episodes(slow []span) (out []episode) {
 	}
 	for _, a := range looks {
 		for _, w := range a.waitsOver(base) {
-			if w.direct < max(least, base.nodeWaits(w.node, nil)[w.state].direct) || w.natural() {
+			switch {
+			case w.imposed && w.direct >= max(leastWait, drift*w.usual):
+			case w.direct < max(least, 2*w.usual), w.natural() && w.direct < max(2*muchWait, 3*w.usual):
 				continue
 			}
-			e := open[w.cause()]
+			e := open[w.episode()]
 			if e != nil && a.from-e.to > mergeGap {
 				finish(e)
 				e = nil
 			}
 			if e == nil {
-				e = &episode{cause: w.cause(), span: span{from: a.from + lookEvery}}
+				e = &episode{cause: w.episode(), span: span{from: a.from + lookEvery}}
 				open[e.cause] = e
 			}
 			e.to = a.to
@@ -130,6 +141,11 @@ type group struct {
 	severe   bool // the clients' mean latency alone marks it
 }
 
+func (g *group) add(other *group) {
+	g.span, g.episodes = span{min(g.from, other.from), max(g.to, other.to)}, append(g.episodes, other.episodes...)
+	slices.SortStableFunc(g.episodes, func(a, b episode) int { return cmp.Compare(b.ns, a.ns) })
+}
+
 // groups joins concurrent episodes and periods of high latency. A weak episode joins a group without extending it, so
 // that no chain of small things ties two slowdowns together.
 func groups(episodes []episode, much, some []span) (out []*group) {
@@ -147,18 +163,25 @@ func groups(episodes []episode, much, some []span) (out []*group) {
 			g.span = span{min(g.from, e.from), max(g.to, e.to)}
 		}
 	}
-	for i, all := range [][]span{much, some} {
+	for i, spans := range [][]span{much, some} {
 		var rest []span
-		for _, s := range all {
-			touching := slices.DeleteFunc(slices.Clone(out), func(g *group) bool { return g.common(s) == 0 })
-			if len(touching) == 0 {
-				rest = append(rest, s)
+		for _, s := range spans {
+			touches, covered := func(g *group) bool { return g.common(s) > 0 }, int64(0)
+			for _, g := range out {
+				covered += g.common(s)
+				g.severe = g.severe || i == 0 && 2*g.common(s) > g.length()
 			}
-			for _, g := range touching {
-				g.severe = g.severe || i == 0
-				if len(touching) == 1 && 2*g.length() < s.length() && (len(g.episodes) > 0 || i == 0) {
-					g.span = span{min(g.from, s.from), max(g.to, s.to)}
+			switch k := slices.IndexFunc(out, touches); {
+			case k < 0:
+				rest = append(rest, s)
+			case 2*covered < s.length() && (i == 0 || covered == out[k].length() && len(out[k].episodes) > 0):
+				all := &group{span: s, severe: i == 0} // its episodes are only a part of it
+				for _, g := range out {
+					if touches(g) {
+						all.add(g)
+					}
 				}
+				out = append(slices.DeleteFunc(out, touches), all)
 			}
 		}
 		for _, s := range lasting(rest, mergeGap>>i) {
@@ -168,5 +191,20 @@ func groups(episodes []episode, much, some []span) (out []*group) {
 		}
 	}
 	slices.SortStableFunc(out, func(a, b *group) int { return cmp.Compare(a.from, b.from) })
+	return withoutFragments(out)
+}
+
+// withoutFragments joins a group to the one just before it if either is too short to stand for itself, or if the
+// later one has no episode: that is the backlog of the first.
+func withoutFragments(all []*group) (out []*group) {
+	for _, g := range all {
+		n := len(out) - 1
+		if n < 0 || g.from-out[n].to >= shortest || !g.severe || !out[n].severe ||
+			len(g.episodes) > 0 && min(g.length(), out[n].length()) > hiccup {
+			out = append(out, g)
+			continue
+		}
+		out[n].add(g)
+	}
 	return out
 }

@@ -68,7 +68,7 @@ func (f *finding) suspect(w wait, base *account, total float64, hidden bool) run
 		Culprit: culprits[w.state], Node: w.node, Role: f.now.nodes[w.node].role, Peer: w.peer,
 		Shared: w.host && w.state != run.OnCPU, Confidence: possible, Onset: f.from, End: f.to, Evidence: []string{},
 	}
-	if i := slices.IndexFunc(f.episodes, func(e episode) bool { return e.cause == w.cause() }); i >= 0 {
+	if i := slices.IndexFunc(f.episodes, func(e episode) bool { return e.cause == w.episode() }); i >= 0 {
 		s.Onset, s.End = max(f.episodes[i].from, f.from), min(f.episodes[i].to, f.to)
 	}
 	if !hidden {
@@ -97,7 +97,7 @@ func (f *finding) suspect(w wait, base *account, total float64, hidden bool) run
 // signals returns the readings behind a cause, the largest first.
 func (a *account) signals(c cause, base *account) (out []run.Signal) {
 	var found []int
-	rise := func(i int) float64 { return a.reading(c.node, i).wait - base.reading(c.node, i).wait }
+	rise := func(i int) float64 { return meters[i].rise(a.reading(c.node, i), base.reading(c.node, i)) }
 	for i, m := range meters {
 		if m.state == c.state && a.reading(c.node, i).known && (base != nil || !m.relative) {
 			found = append(found, i)
@@ -244,7 +244,7 @@ func (f *finding) ruledOut(suspects []run.Suspect) (out []run.RuledOut) {
 				if culprits[m.state] != culprit || !now.known {
 					continue
 				}
-				rise := max(now.wait-before.wait, 0)
+				rise := max(m.rise(now, before), 0)
 				if sum = max(sum, rise*repeats/max(1-now.load, 0.02)); !m.partial && !now.sampled && (sig.Name == "" || rise > most.ns) {
 					most.ns = rise
 					sig = run.Signal{Name: m.name, Node: node, Unit: m.unit, Before: before.value, Now: now.value}

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -11,6 +12,7 @@ import (
 type finding struct {
 	*group
 	baselines       []span
+	base            span // the one of them that before describes
 	now, before     *account
 	impact          []run.Felt
 	times           float64              // factor of the client impact; 1 if there was none
@@ -30,23 +32,33 @@ const (
 func (o *Observed) examine(g *group, baselines []span) *finding {
 	f := &finding{group: g, baselines: baselines, times: 1, functions: map[cause]run.Signal{}}
 	leader := o.leading(span{g.from - 3*lookFor, g.from - lookFor})
-	base := nearestBaseline(baselines, g.span)
+	base := o.fasterBaseline(baselines, g.span)
 	if f.offered[0], f.served[0] = o.rates(g.span); base.length() == 0 {
 		f.now = o.bySeconds(g.span, o.mainClass(g.span), o.leading(g.span), median)
 		f.impact = o.levels(g.span)
 		return f
 	}
+	f.base = base
 	class := o.slowedClass(g.span, base)
 	f.now, f.before = o.bySeconds(g.span, class, leader, average), o.bySeconds(base, class, leader, median)
 	f.offered[1], f.served[1] = o.rates(base)
-	f.impact, f.times = o.impact(g.span, baselines, f.doubt())
+	doubt := f.doubt()
+	if doubt == 0 {
+		baselines = []span{base}
+	}
+	f.impact, f.times = o.impact(g.span, baselines, doubt)
+	if times := f.now.latency / f.before.latency; doubt == 0 && f.times == 1 && times > 1.5 && f.before.latency > 0 {
+		// A closed loop sends so few requests into a stall that no percentile shows it.
+		f.times = times
+		f.impact = append(f.impact, run.Felt{What: "mean", Before: f.before.latency, Now: f.now.latency, Unit: "ns"})
+	}
 	for _, e := range g.episodes[min(1, len(g.episodes)):] {
 		if w, ok := o.leadsAlone(f, e); ok {
 			f.alone = append(f.alone, w)
 		}
 	}
 	for _, w := range f.now.waitsOver(f.before) {
-		if sig, ok := o.where(w.cause(), g.span, baselines); ok {
+		if sig, ok := o.where(w.cause(), g.span, f.baselines); ok {
 			f.functions[w.cause()] = sig
 		}
 	}
@@ -56,14 +68,25 @@ func (o *Observed) examine(g *group, baselines []span) *finding {
 // doubt is the number of standard deviations by which a client metric must change. The nodes' own evidence lowers it:
 // to 0 if a wait of every request explains the rise in latency.
 func (f *finding) doubt() float64 {
-	if len(f.episodes) == 0 || f.episodes[0].ns < muchWait/2 {
+	named, _ := f.causes()
+	if len(named) == 0 || named[0].direct < max(leastWait, f.before.latency/20) {
 		return 3
 	}
-	named, _ := f.causes()
-	if len(named) > 0 && named[0].cause() == f.episodes[0].cause && f.now.nodes[named[0].node].front == 1 {
-		return 0
+	w := named[0]
+	switch lasts := f.active(w) || f.severe; {
+	case w.natural() && !lasts:
+		return 3
+	case f.now.nodes[w.node].front < 1, w.natural(), !lasts:
+		return 2
 	}
-	return 2
+	return 0
+}
+
+// active reports whether a wait has an episode in much of a finding.
+func (f *finding) active(w wait) bool {
+	return slices.ContainsFunc(f.episodes, func(e episode) bool {
+		return e.cause == w.episode() && 2*e.common(f.span) > min(f.length(), 2*hiccup)
+	})
 }
 
 // aloneFor is how long an episode must be active without the stronger ones to be judged by itself, in ns.
@@ -82,7 +105,7 @@ func (o *Observed) leadsAlone(f *finding, e episode) (wait, bool) {
 		a := o.account(s, f.now.class, f.now.leader)
 		added := a.latency - f.before.latency
 		waits, _ := a.allocate(a.waitsOver(f.before), added, f.before)
-		if len(waits) == 0 || waits[0].cause() != e.cause || waits[0].ns < added/2 {
+		if len(waits) == 0 || waits[0].episode() != e.cause || waits[0].ns < added/2 {
 			continue
 		}
 		if _, times := o.impact(s, f.baselines, 3); times > 1 {
@@ -107,14 +130,11 @@ func (f *finding) causes() (named []wait, total float64) {
 		total = max(total, min(waits[0].ns, leastWait)) // a rise in the tail alone can vanish in the mean
 	}
 	waits, _ = f.now.allocate(waits, total, f.before)
-	if len(waits) == 0 || waits[0].ns < mainShare*total && (f.before == nil || waits[0].direct < f.before.latency) {
-		return nil, total
+	if len(waits) == 0 || waits[0].ns < mainShare*total && !f.ample(waits[0]) {
+		return f.saturatedBefore(total), total
 	}
 	for i, w := range waits {
-		active := slices.ContainsFunc(f.episodes, func(e episode) bool {
-			return e.cause == w.cause() && 2*e.common(f.span) > min(f.length(), 2*hiccup)
-		})
-		if i == 0 || active && w.ns >= leastShare*total {
+		if i == 0 || f.active(w) && w.ns >= leastShare*total {
 			named = append(named, w)
 		}
 	}
@@ -130,38 +150,73 @@ func (f *finding) causes() (named []wait, total float64) {
 	return named, total
 }
 
+// saturatedBefore returns the bottleneck of a finding if that resource is saturated. Its queue then grows without any
+// change in its meters.
+func (f *finding) saturatedBefore(total float64) []wait {
+	waits, _, all := f.now.breakdown()
+	if len(waits) == 0 || waits[0].load < saturated || waits[0].ns < all/2 || waits[0].natural() {
+		return nil
+	}
+	waits[0].ns *= total / all
+	return waits[:1]
+}
+
+// ample reports whether a wait of every request would have doubled the latency by itself.
+func (f *finding) ample(w wait) bool {
+	return f.before != nil && f.now.nodes[w.node].front*w.direct >= f.before.latency
+}
+
 // hidden returns the wait of a follower that is far slower than a request without any client impact.
 func (f *finding) hidden() (wait, bool) {
 	if f.before == nil {
 		return wait{}, false
 	}
 	for _, w := range f.now.waitsOver(f.before) {
-		active := slices.ContainsFunc(f.episodes, func(e episode) bool { return e.cause == w.cause() })
-		if active && !w.natural() && f.now.nodes[w.node].role == follower && w.direct >= max(3*muchWait, f.before.latency) {
+		if f.active(w) && !w.natural() && f.now.nodes[w.node].role == follower && w.direct >= max(3*muchWait, f.before.latency) {
 			return w, true
 		}
 	}
 	return wait{}, false
 }
 
-// hiccup is the length up to which a rise in latency is taken for the host's noise unless a fault explains it, in ns.
+// hiccup is the length up to which a host's other work can raise latency, in ns.
 const hiccup = int64(25e8)
 
-// reportable reports whether a finding is a slowdown or a hidden one.
+// reportable reports whether a finding is a slowdown or a hidden one. The more its cause is like the host's noise, the
+// longer and stronger it must be.
 func (f *finding) reportable() bool {
 	if f.times == 1 {
 		_, ok := f.hidden()
 		return ok
 	}
 	named, _ := f.causes()
-	if len(named) > 0 && !named[0].natural() {
+	switch {
+	case len(named) > 0 && named[0].imposed, f.severe && f.now.latency > outage:
 		return true
+	case len(named) > 0 && !named[0].natural() && (f.active(named[0]) || !slices.Contains(hostStates, named[0].state)):
+		return f.length() > weakTime
 	}
-	return f.severe || len(named) > 0 && f.length() > hiccup && f.now.latency > 2*f.before.latency
+	return f.length() > hiccup && (f.severe || len(named) > 0 && f.now.latency > 2*f.before.latency)
 }
+
+// outage is the mean latency from which even a short period is a slowdown, in ns.
+const outage = 250e6
 
 // longestBaseline is enough time to compare with, in ns.
 const longestBaseline = int64(10e9)
+
+// fasterBaseline returns the nearest baseline before a span, or the nearest after it if that was clearly faster. A
+// baseline may hold a fault that was too mild to be found.
+func (o *Observed) fasterBaseline(baselines []span, s span) span {
+	i, _ := slices.BinarySearchFunc(baselines, s.from, func(b span, t int64) int { return cmp.Compare(b.from, t) })
+	before, after := nearestBaseline(baselines[:i], s), nearestBaseline(baselines[i:], s)
+	class := o.mainClass(s)
+	if before.length() == 0 || after.length() >= 2*shortest &&
+		(before.length() < 2*shortest || o.medians(after)[class] < 0.85*o.medians(before)[class]) {
+		return after
+	}
+	return before
+}
 
 // nearestBaseline returns the baseline that is nearest to a span and long enough; an empty span if there is none.
 func nearestBaseline(baselines []span, s span) span {

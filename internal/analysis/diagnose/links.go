@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -19,8 +20,10 @@ func pairOf(a, b string) pair { return pair{min(a, b), max(a, b)} }
 
 // A link is the state of both directions between a pair in a period.
 type link struct {
-	delay, queue float64 // round-trip time without queueing, and the mean beyond that, in ns
-	sent, lost   float64 // packets
+	delay, queue     float64 // round-trip time without queueing, and the mean beyond that, in ns
+	sent, lost       float64 // packets
+	segments, resent float64 // of the store's own connections
+	stuck            float64 // fraction of the time in which the store's connections had lost segments
 }
 
 func (l link) rtt() float64 { return l.delay + l.queue }
@@ -87,15 +90,22 @@ func (p *period) readLinks() map[pair]link {
 		}
 		if len(v) > 0 {
 			sorted := slices.Sorted(slices.Values(v))
-			sorted = sorted[:len(v)-(len(v)+8)/10] // the host delays a packet now and then
 			delay := sorted[len(sorted)/10]
-			l.delay, l.queue = l.delay+delay, l.queue+max(0, total(sorted)/float64(len(sorted))-delay)
+			l.delay, l.queue = l.delay+delay, l.queue+max(0, average(v)-delay)
 		}
 		l.sent += sent
 		if k.sent != nil && k.arrived != nil && !p.down(k.from) && !p.down(k.to) {
 			if lost := k.missing(p.to) - k.missing(p.from); lost > 0 && !math.IsInf(lost, 0) {
 				l.lost += min(math.Round(lost), sent)
 			}
+			l.stuck = max(l.stuck, p.stuck(k.from, k.to))
+			own := "tcp.to_" + k.to
+			if k.to == client {
+				own = "tcp.client"
+			}
+			segments, _ := p.o.nodes[k.from][own+"_segments"].grown(p.from, p.to)
+			resent, _ := p.o.nodes[k.from][own+"_retrans"].grown(p.from, p.to)
+			l.segments, l.resent = l.segments+segments, l.resent+min(resent, segments)
 		}
 		links[pairOf(k.from, k.to)] = l
 	}
@@ -124,11 +134,12 @@ func delayOf(l link, known bool) reading {
 	return reading{known: known, value: l.rtt(), wait: l.rtt(), load: l.queue / (l.rtt() + muchWait)}
 }
 
-// toPeers reads a follower's link to the leader. For any other node it reads the link that completes a majority.
-func toPeers(w window) reading {
+// peerLink returns a follower's link to the leader. For any other node it returns the link that completes a majority,
+// in the order of a cost.
+func (w window) peerLink(cost func(link) float64) (link, bool) {
 	if w.leader != "" && w.node != w.leader {
 		l, ok := w.links[pairOf(w.node, w.leader)]
-		return delayOf(l, ok)
+		return l, ok
 	}
 	var all []link
 	for k, l := range w.links {
@@ -137,10 +148,43 @@ func toPeers(w window) reading {
 		}
 	}
 	if len(all) == 0 {
+		return link{}, false
+	}
+	slices.SortFunc(all, func(a, b link) int { return cmp.Compare(cost(a), cost(b)) })
+	return all[(len(all)-1)/2], true
+}
+
+func toPeers(w window) reading { return delayOf(w.peerLink(link.rtt)) }
+
+// stuck returns the fraction of the time in which a node's connections to another end had lost segments. The gauge is
+// for all peers together, so a peer counts only if segments to it were retransmitted or, in older runs, if it lost
+// segments too.
+func (p *period) stuck(from, to string) float64 {
+	share := func(node, name string) float64 {
+		v := p.o.nodes[node][name].within(p.from, p.to)
+		return estimate(positive(v), float64(max(len(v), 1)), stallOf).load
+	}
+	if to == client {
+		return share(from, "tcp.client_lost")
+	}
+	again, known := p.o.nodes[from]["tcp.to_"+to+"_retrans"].grown(p.from-int64(longestGap), p.to)
+	if known && again == 0 || !known && share(to, "tcp.peer_lost") == 0 {
+		return 0
+	}
+	return share(from, "tcp.peer_lost")
+}
+
+// blackholed reads the connections that lose segments on a link that loses no probes.
+func blackholed(w window) reading {
+	l, ok := w.peerLink(func(l link) float64 { return l.stuck })
+	share := max(l.stuck, w.links[pairOf(w.node, client)].stuck)
+	for _, l := range w.links {
+		ok = ok && l.lost == 0
+	}
+	if !ok && len(w.o.names()) > 1 {
 		return reading{}
 	}
-	slices.SortFunc(all, func(a, b link) int { return int(a.rtt() - b.rtt()) })
-	return delayOf(all[(len(all)-1)/2], true)
+	return reading{known: true, value: share, load: min(2*share, 1), wait: share * retransmitAfter}
 }
 
 func toClients(w window) reading {
@@ -163,27 +207,41 @@ func toCache(w window) reading {
 // retransmitAfter is Linux's lowest retransmission timeout, in ns.
 const retransmitAfter = 200e6
 
-// loss reads the packet loss of the node's links. A link has two ends, so losses count only for the node at which
-// most of them meet; the leader wins a tie.
-func loss(w window) reading {
+// lossWhereMost returns the fraction of lost packets on the node's links. A link has two ends, so losses count only
+// for the node at which most of them meet; the leader wins a tie.
+func (w window) lossWhereMost(of func(link) (sent, lost float64)) (share, packets float64) {
 	sent, lost := map[string]float64{}, map[string]float64{}
 	for k, l := range w.links {
+		all, missing := of(l)
 		for _, end := range k {
 			if k[0] != cache {
-				sent[end], lost[end] = sent[end]+l.sent, lost[end]+l.lost
+				sent[end], lost[end] = sent[end]+all, lost[end]+missing
 			}
 		}
 	}
-	r := reading{known: sent[w.node] > 0}
 	for _, n := range w.o.names() {
 		if lost[n] > lost[w.node] || lost[n] == lost[w.node] && n != w.node && n == w.leader {
-			return r
+			return 0, sent[w.node]
 		}
 	}
-	if r.known && lost[w.node] > 0 {
-		r.value = lost[w.node] / sent[w.node]
-		r.wait, r.load = 2*r.value*retransmitAfter, min(0.5+2*r.value, 1)
+	return lost[w.node] / max(sent[w.node], 1), sent[w.node]
+}
+
+// loss reads lost probes. A request needs a round trip, in which either packet may be lost.
+func loss(w window) reading {
+	share, n := w.lossWhereMost(func(l link) (float64, float64) { return l.sent, l.lost })
+	return reading{known: n > 0, value: share, wait: 2 * share * retransmitAfter, load: min(0.5+2*share, 1)}
+}
+
+// retransmissions reads the store's own segments, which show a loss that is too rare for the probes. Most of them are
+// repeated long before the timeout.
+func retransmissions(w window) reading {
+	share, n := w.lossWhereMost(func(l link) (float64, float64) { return l.segments, l.resent })
+	if n == 0 {
+		return reading{}
 	}
+	r := estimate(share, n, func(share float64) float64 { return share * retransmitAfter / 2 })
+	r.load = 0.5
 	return r
 }
 

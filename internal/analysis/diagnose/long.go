@@ -74,7 +74,8 @@ func diagnoseLong(fsys fs.FS, table *history.Table, load span, opt Options) run.
 	}
 	baselines := complement(load, busy)
 	for _, f := range s.slow { // the steps moved their baselines in time
-		f.baselines = []span{nearestBaseline(baselines, f.span)}
+		f.base = nearestBaseline(baselines, f.span)
+		f.baselines = []span{f.base}
 	}
 	return s.all.report(s.slow, s.last)
 }

@@ -88,7 +88,7 @@ func TestEveryMetricThatIsReadIsKept(t *testing.T) {
 		}
 		for _, m := range metric.FindAllStringSubmatch(string(source), -1) {
 			if !strings.HasSuffix(name, "_test.go") && !slices.Contains(used, m[1]) &&
-				!slices.Contains(used, m[1]+"_count") && m[1] != "tcp." {
+				!slices.Contains(used, m[1]+"_count") && m[1] != "tcp.to_" && m[1] != "tcp.client" {
 				t.Errorf("%s reads %s, which is not in used", name, m[1])
 			}
 		}

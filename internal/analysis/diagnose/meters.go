@@ -11,8 +11,17 @@ type meter struct {
 	unit     string // of its value: ns, share, count or bytes_per_s
 	why      string // why the value points to the state's culprit
 	relative bool   // idle threads move it too, so only a rise over a baseline counts
+	follows  bool   // it also rises when another state delays the node, and can then exceed that state
 	partial  bool   // it can miss its state, so a low value rules nothing out
 	read     func(window) reading
+}
+
+// rise returns the wait that a reading adds to an earlier one. More calls of the same latency add none.
+func (m *meter) rise(now, before reading) float64 {
+	if m.unit == "ns" && !now.sampled {
+		return min(now.wait-before.wait, now.value-before.value)
+	}
+	return now.wait - before.wait
 }
 
 // meters has a state's most direct meter first. Their waits add up.
@@ -57,6 +66,10 @@ var meters = []meter{
 		why: "its threads waited for reads and writes", read: inFileCalls,
 	},
 	{
+		state: run.InDisk, name: "time in file writes", unit: "share", why: "long writes blocked it",
+		relative: true, partial: true, read: func(w window) reading { return w.stall("kernel.file_write_ns") },
+	},
+	{
 		state: run.InCodec, name: "codec time per log entry", unit: "ns", why: "entries were encoded and decoded",
 		read: codecCalls,
 	},
@@ -66,7 +79,8 @@ var meters = []meter{
 	},
 	{
 		state: run.OnDependent, name: "cache write latency", unit: "ns", why: "it waited for its downstream dependency",
-		read: func(w window) reading { return first(w.visit("runtime.downstream_wait"), toCache(w)) },
+		follows: true,
+		read:    func(w window) reading { return first(w.visit("runtime.downstream_wait"), toCache(w)) },
 	},
 	{
 		state: run.OnLocks, name: "state lock wait and hold time per batch", unit: "ns",
@@ -78,11 +92,12 @@ var meters = []meter{
 	},
 	{
 		state: run.OnLocks, name: "threads blocked on locks", unit: "count", why: "its threads contended for a lock",
-		partial: true, read: func(w window) reading { return w.share("kernel.lock_ns").perRequest(w) },
+		partial: true, follows: true,
+		read: func(w window) reading { return w.share("kernel.lock_ns").perRequest(w) },
 	},
 	{
 		state: run.OnLocks, name: "threads in lock functions", unit: "count", why: "its threads contended for a lock",
-		relative: true,
+		relative: true, follows: true,
 		read: func(w window) reading {
 			if w.series("runtime.lock_apply_wait_ns") != nil {
 				return reading{}
@@ -99,6 +114,14 @@ var meters = []meter{
 		why: "the link delayed packets, whatever the processes did", read: toClients,
 	},
 	{state: run.OnLink, name: "packet loss", unit: "share", why: "lost packets must be retransmitted", read: loss},
+	{
+		state: run.OnLink, name: "retransmitted segments", unit: "share", why: "its connections lost packets",
+		relative: true, follows: true, partial: true, read: retransmissions, // a late peer causes some too
+	},
+	{
+		state: run.OnLink, name: "time that its connections waited for a retransmission", unit: "share",
+		why: "its own segments were not acknowledged, although probe packets passed", partial: true, read: blackholed,
+	},
 	{
 		state: run.OnLink, name: "traffic of other processes on its links", unit: "bytes_per_s",
 		why: "the store's packets competed with it", partial: true, read: foreignTraffic,
@@ -139,7 +162,6 @@ func throttled(w window) reading {
 	if hit >= 1 {
 		r.wait = min(r.wait, r.load*r.busy*float64(w.length())/hit/2) // a stall ends with its period
 	}
-	r = largest(r, w.stood(run.NodeThrottled))
 	if periods, ok := w.series("cgroup.periods").grown(w.from, w.to); ok && periods > 0 {
 		r.load = max(r.load, min(hit/periods, 1))
 	}

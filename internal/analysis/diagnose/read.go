@@ -56,7 +56,7 @@ var used = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some_ns cgr
 	sched.busiest_run_ns sched.cpus sched.gc_run_ns sched.run_ns sched.stopped sched.wait_ns
 	tcp.client_received_bytes tcp.client_retrans tcp.client_rtt_low_ns tcp.client_rtt_min_ns tcp.client_segments
 	tcp.peer_received_bytes tcp.peer_retrans tcp.peer_rtt_low_ns tcp.peer_rtt_min_ns tcp.peer_segments
-	tcp.client_sent_bytes tcp.interface_received_bytes tcp.interface_sent_bytes
+	tcp.client_lost tcp.peer_lost tcp.client_sent_bytes tcp.interface_received_bytes tcp.interface_sent_bytes
 	tcp.peer_sent_bytes threads.in_fault threads.in_file threads.in_fsync`)
 
 // seriesOf returns the series for a metric; nil for one that is not used, or that is of the testbed.
@@ -69,7 +69,8 @@ func (o *Observed) seriesOf(id run.Series) *series {
 		o.nodes[id.Node] = numbers{}
 	}
 	n, name := o.nodes[id.Node], id.Source+"."+id.Name
-	if n[name] == nil && (id.Source == run.LinkSource || slices.Contains(used, name)) {
+	perPeer := strings.HasPrefix(name, "tcp.to_") && (strings.HasSuffix(name, "_retrans") || strings.HasSuffix(name, "_segments"))
+	if n[name] == nil && (id.Source == run.LinkSource || perPeer || slices.Contains(used, name)) {
 		_, way := wayTo(name)
 		n[name] = &series{counter: m.Kind == run.Counter, way: way, resolution: o.resolution}
 	}
@@ -130,9 +131,9 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 	if err != nil {
 		return err
 	}
-	o.stood = map[string][]run.StoodData{}
+	o.stood = restarts(events)
 	o.auxiliary = map[string]string{}
-	members, started, ended := memberships(events), map[string]int64{}, false
+	members, ended := memberships(events), false
 	for _, e := range events {
 		if e.Type == run.LoadEnded || !ended {
 			o.loadEnded, ended = max(o.loadEnded, e.T), e.Type == run.LoadEnded
@@ -142,14 +143,6 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 		}
 		if e.Type == run.LeaderChanged && e.Node != "" { // one that does not answer for a moment still leads
 			o.leaders = append(o.leaders, e)
-		}
-		if since, ok := started[e.Node]; ok && e.Type == run.NodeReady && since > 0 && len(members[e.Node]) > 0 &&
-			members[e.Node][0].from < since { // a restarted process serves nothing until then
-			o.stood[e.Node] = append(o.stood[e.Node], run.StoodData{Still: run.Still{Start: since, End: e.T}, How: run.NodeDown})
-			delete(started, e.Node)
-		}
-		if e.Type == run.NodeStarted {
-			started[e.Node] = e.T
 		}
 		if e.Type != run.NodeStood {
 			continue
@@ -170,6 +163,25 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 		}
 	}
 	return nil
+}
+
+// restarts returns for each node the times from a restart until it was ready, in which it still counts as down.
+func restarts(events []run.Event) map[string][]run.StoodData {
+	out, since, served := map[string][]run.StoodData{}, map[string]int64{}, map[string]bool{}
+	for _, e := range events {
+		start, waiting := since[e.Node]
+		switch {
+		case e.Type == run.NodeStarted && served[e.Node] && !waiting:
+			since[e.Node] = e.T
+		case e.Type == run.NodeReady:
+			if served[e.Node] = true; waiting {
+				down := run.StoodData{Still: run.Still{Start: start, End: e.T}, How: run.NodeDown}
+				out[e.Node] = append(out[e.Node], down)
+				delete(since, e.Node)
+			}
+		}
+	}
+	return out
 }
 
 // memberships returns for each node the times from its start until it left the cluster.

@@ -85,7 +85,8 @@ func (w window) stood(how ...run.Standstill) reading {
 			r.wait += ns / float64(w.length()) * min(float64(d.End-d.Start), longestGap) / 2
 		}
 	}
-	r.value, r.load = r.busy, min(r.busy, 1)
+	r.busy = min(r.busy, 1)
+	r.value, r.load = r.busy, r.busy
 	return r
 }
 

@@ -50,8 +50,8 @@ func stateOf(stage string) run.State {
 	return ""
 }
 
-// staged are the states that stages time completely. A node notices only its longer stalls, so the kernel's data
-// stand for the others.
+// staged are the states that stages time completely. A node notices only its longer stalls, and has queues
+// without a cause, so for the other states the stages are a lower bound.
 var staged = []run.State{run.InDisk, run.OnLink, run.OnDependent}
 
 // Bounds of the use of trace records.
@@ -69,8 +69,8 @@ func (o *Observed) addStages(slow []*finding, whole *finding) {
 	accounts, spans := []*account{whole.now}, []trace.Span{{Start: whole.from, End: whole.to}}
 	for _, f := range slow[:min(len(slow), mostTraced)] {
 		accounts, spans = append(accounts, f.now), append(spans, trace.Span{Start: f.now.from, End: f.now.to})
-		if base := nearestBaseline(f.baselines, f.span); f.before != nil {
-			accounts, spans = append(accounts, f.before), append(spans, trace.Span{Start: base.from, End: base.to})
+		if f.before != nil {
+			accounts, spans = append(accounts, f.before), append(spans, trace.Span{Start: f.base.from, End: f.base.to})
 		}
 	}
 	all, err := trace.Breakdowns(o.fsys, o.table, spans...)
@@ -117,8 +117,12 @@ func (a *account) stageRise(state run.State, base *account) (sum float64, stage 
 func (a *account) withStages(all []wait, base *account) []wait {
 	for i, w := range all {
 		ns, _, _, ok := a.stageRise(w.state, base)
-		if ok && slices.Contains(staged, w.state) && w.direct <= 1.5*a.latency {
-			all[i].ns, all[i].measured = min(max(ns, 0), w.direct*repeats/w.idle()), true
+		switch ns = min(max(ns, 0), w.direct*repeats/w.idle()); {
+		case !ok || w.direct > 1.5*a.latency:
+		case slices.Contains(staged, w.state):
+			all[i].ns, all[i].measured = ns, true
+		default:
+			all[i].ns = max(w.ns, ns)
 		}
 	}
 	return all
