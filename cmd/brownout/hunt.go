@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"brownout/internal/campaign/hunt"
 	"brownout/internal/run"
 	"brownout/internal/runner"
+	"brownout/internal/target"
 	"brownout/scenarios"
 )
 
@@ -43,6 +45,7 @@ Exit code: 3 if a guarantee was violated, 1 if a node did not recover from fault
 	f := cmd.Flags()
 	f.DurationVar(&opt.For, "for", 30*time.Minute, "time limit of the search, not counting reproducing and shrinking")
 	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: random, or that of the hunt in --out)")
+	f.BoolVar(&opt.noTriggers, "no-triggers", false, "inject faults at fixed times only, and on all files and calls")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the scenario of the first run and exit")
 	return cmd
 }
@@ -71,10 +74,17 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	}
 	if file == scenarios.Hunted {
 		h.Vary = s.base.Target.Kind
+		if !slices.ContainsFunc(opt.set, choosesWorkload) {
+			def, _ := target.Lookup(h.Vary)
+			h.Workloads = def.Kind.Workloads
+		}
 	}
 	h.Generator = hunt.NewGenerator(opt.seed, h.Like.Nodes, s.can)
 	if !opt.noActions {
 		h.Generator.UseActions(s.valid)
+	}
+	if !opt.noTriggers && s.able("power.loss") { // both need slowfs
+		h.Generator.UseTriggers()
 	}
 	h.Generator.NoStrictNames = opt.noStrictNames
 	if len(h.Generator.Cells()) == 0 {
@@ -91,6 +101,12 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 		r, err := h.Run(ctx)
 		return r, r.Runs, err
 	})
+}
+
+// choosesWorkload reports whether an override decides the workload's operations.
+func choosesWorkload(set string) bool {
+	return strings.HasPrefix(set, "workload.kind=") || strings.HasPrefix(set, "workload.mix") ||
+		strings.HasPrefix(set, "workload=")
 }
 
 // A huntTestbed makes the runs of a hunt, of a scenario with the user's overrides.
@@ -115,7 +131,7 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 		return run.Result{}, err
 	}
 	opt := runner.Options{Plan: p, Source: source, Locate: scenarios.Locate, Dir: r.Dir, ID: runner.NewID(p.Scenario)}
-	opt.Watch, opt.Checkpoints = true, r.Checkpoints
+	opt.Watch, opt.Checkpoints, opt.FileOps = true, r.Checkpoints, r.FileOps
 	live := newProgress(b.o, r.Label)
 	if r.Label != "" {
 		opt.Status, opt.Ended = live.load, live.done

@@ -33,7 +33,7 @@ type searchOptions struct {
 	dryRun  bool
 	recover time.Duration
 
-	noStrictNames, noActions bool
+	noStrictNames, noActions, noTriggers bool
 }
 
 // searchFlags adds the shared flags. The values in opt are the defaults.
@@ -64,8 +64,9 @@ func searchFlags(cmd *cobra.Command, opt *searchOptions) {
 // A search is a hunt or a crashtest that is ready to start.
 type search struct {
 	hunt.Lab
-	base *scenarios.Scenario
-	able func(kind string) bool // whether this host can inject a fault
+	base   *scenarios.Scenario
+	source []byte
+	able   func(kind string) bool // whether this host can inject a fault
 }
 
 // newSearch checks the flags and the scenario, and probes the host's faults.
@@ -97,12 +98,13 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 		return nil, &usageError{fmt.Errorf("%s: %s supports neither kind: compose nor workload.command; "+
 			"use kind: exec with a client, or write the faults into a scenario", file, command)}
 	}
-	s := &search{base: base, able: func(string) bool { return true }, Lab: hunt.Lab{
+	s := &search{base: base, source: source, able: func(string) bool { return true }, Lab: hunt.Lab{
 		Options: opt.Options, Command: command, Testbed: huntTestbed{o, file, opt.set}, From: filepath.Dir(file),
 		Campaign: shard.Identity{Name: base.Name, Hash: shard.Hash(string(source)), Version: version, Shard: part},
 		Like: hunt.Case{
 			Nodes: base.Target.Nodes, Rate: int(base.Workload.Load.Rate),
-			Recover: cmp.Or(opt.recover, hunt.DefaultRecover(base.Target.Kind)),
+			OwnChecks: base.Workload.Kind != "",
+			Recover:   cmp.Or(opt.recover, hunt.DefaultRecover(base.Target.Kind)),
 		},
 		Log: func(after time.Duration, line string) {
 			fmt.Fprintf(o.talk, "%8v  %s\n", after.Round(time.Second), line)

@@ -34,16 +34,16 @@ var operations = []operation{
 	}},
 }
 
-// isAction reports whether an entry of a plan belongs into timeline.actions.
-func (f Fault) isAction() bool {
+// IsAction reports whether an entry of a plan belongs into timeline.actions.
+func (f Fault) IsAction() bool {
 	_, ok := plan.ActionNamed(f.Kind)
 	return ok
 }
 
 // split returns the faults and the actions among a plan's entries.
 func split(all []Fault) (faults, actions []Fault) {
-	return slices.DeleteFunc(slices.Clone(all), Fault.isAction),
-		slices.DeleteFunc(slices.Clone(all), func(f Fault) bool { return !f.isAction() })
+	return slices.DeleteFunc(slices.Clone(all), Fault.IsAction),
+		slices.DeleteFunc(slices.Clone(all), func(f Fault) bool { return !f.IsAction() })
 }
 
 // entries returns an operation on a node from a time on.

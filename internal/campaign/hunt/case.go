@@ -17,13 +17,15 @@ type Setting []string
 
 // A Case holds the parts of a run that shrinking can reduce. The scenario supplies the rest.
 type Case struct {
-	Settings []Setting
-	Nodes    int
-	Rate     int           // operations per second; 0 keeps the scenario's rate
-	Faults   []Fault       // and actions
-	Before   time.Duration // load before the first fault
-	After    time.Duration // load after the last one
-	Recover  time.Duration // recovery timeout after a plan; at least [MinRecover]
+	Settings  []Setting
+	Workload  string // workload.kind; "" keeps the scenario's
+	OwnChecks bool   // whether the scenario's workload is not key-value
+	Nodes     int
+	Rate      int           // operations per second; 0 keeps the scenario's rate
+	Faults    []Fault       // and actions
+	Before    time.Duration // load before the first fault
+	After     time.Duration // load after the last one
+	Recover   time.Duration // recovery timeout after a plan; at least [MinRecover]
 }
 
 const (
@@ -59,7 +61,8 @@ type Session struct {
 
 // NewSession schedules plans with a fault-free period after each. like supplies the other fields of the case.
 func NewSession(like Case, plans []Plan) Session {
-	s := Session{Case: Case{Settings: like.Settings, Nodes: like.Nodes, Rate: like.Rate, Before: before, After: like.quiet(), Recover: like.Recover}, Plans: plans}
+	s := Session{Case: like, Plans: plans}
+	s.Faults, s.Before, s.After = nil, before, like.quiet()
 	at := time.Duration(0)
 	for _, p := range plans {
 		s.starts = append(s.starts, before+at)
@@ -100,13 +103,7 @@ func (s Session) checkpoints() (at []time.Duration) {
 }
 
 // Length returns the duration of the load.
-func (c Case) Length() time.Duration {
-	end := time.Duration(0)
-	for _, f := range c.Faults {
-		end = max(end, f.end())
-	}
-	return c.Before + end + c.After
-}
+func (c Case) Length() time.Duration { return c.Before + Span(c.Faults) + c.After }
 
 // Set returns the case as scenario overrides, merged with the user's own.
 func (c Case) Set(own []string) []string {
@@ -114,12 +111,25 @@ func (c Case) Set(own []string) []string {
 	for _, s := range c.Settings {
 		out = append(out, s...)
 	}
+	expect := "expect=[linearizable, no acknowledged write is lost]"
+	if c.OwnChecks || c.Workload != "" {
+		expect = "expect=[]" // a workload's checks always run
+	}
+	if c.Workload != "" {
+		out = append(out, "workload.kind="+c.Workload, "workload.mix={}")
+	}
 	out = append(append(out, own...), fmt.Sprintf("target.nodes=%d", c.Nodes))
 	if c.Rate > 0 {
 		out = append(out, fmt.Sprintf("workload.load.rate=%d/s", c.Rate))
 	}
-	return append(out, "timeline="+c.timeline(), "expect=[linearizable, no acknowledged write is lost]")
+	if c.wiping() {
+		out = append(out, "workload.keys.preload=false")
+	}
+	return append(out, "timeline="+c.timeline(), expect)
 }
+
+// wiping reports whether the case begins by emptying the disks. No write may be acknowledged before that.
+func (c Case) wiping() bool { return len(c.Faults) > 0 && c.Faults[0].Wipes() }
 
 func (c Case) timeline() string {
 	lists := ""
@@ -132,10 +142,16 @@ func (c Case) timeline() string {
 // lists yields the timeline's lists that have entries.
 func (c Case) lists() iter.Seq2[string, []string] {
 	return func(yield func(string, []string) bool) {
+		if c.wiping() && !yield("load", []string{"{at: 0s, for: 1s, rate: 0/s}"}) {
+			return
+		}
 		faults, actions := split(c.Faults)
 		for i, list := range [][]Fault{faults, actions} {
 			var entries []string
-			for _, f := range list {
+			for n, f := range list {
+				if f.Chained && n > 0 {
+					f.When += fmt.Sprint(", after: f", n)
+				}
 				entries = append(entries, f.String())
 			}
 			if entries != nil && !yield([]string{"faults", "actions"}[i], entries) {

@@ -13,12 +13,20 @@ import (
 
 // A Tally holds a hunt's coverage so far.
 type Tally struct {
-	Plans    int
-	Compared int      // plans after which all replicas were found equal
-	Played   Coverage // number of plans whose main fault was injected
-	Reached  Coverage // number of those plans in which the targeted moment occurred
-	Moments  []Met
-	Actions  map[string]ActionCount // by kind
+	Plans     int
+	Compared  int      // plans after which all replicas were found equal
+	Played    Coverage // number of plans whose main fault was injected
+	Reached   Coverage // number of those plans in which the targeted moment occurred
+	Moments   []Met
+	Actions   map[string]ActionCount // by kind
+	Triggers  TriggerCount
+	Workloads map[string]int // plans by [Case.Workload], except for the scenario's own
+}
+
+// TriggerCount counts a hunt's triggers.
+type TriggerCount struct {
+	Armed int `json:"armed"`
+	Fired int `json:"fired"`
 }
 
 // Met counts the plans that targeted a moment (a cluster state) and those that reached it.
@@ -31,7 +39,7 @@ type Met struct {
 
 // NewTally returns an empty tally.
 func NewTally() *Tally {
-	t := &Tally{Played: Coverage{}, Reached: Coverage{}, Actions: map[string]ActionCount{}}
+	t := &Tally{Played: Coverage{}, Reached: Coverage{}, Actions: map[string]ActionCount{}, Workloads: map[string]int{}}
 	for _, m := range moments {
 		t.Moments = append(t.Moments, Met{Moment: m.name})
 	}
@@ -57,6 +65,14 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 		return err
 	}
 	t.addActions(events)
+	for _, e := range events {
+		if e.Type == run.TriggerFired || e.Type == run.TriggerExpired {
+			t.Triggers.Armed++
+		}
+		if e.Type == run.TriggerFired {
+			t.Triggers.Fired++
+		}
+	}
 	for i, p := range s.Plans {
 		start := int64(s.starts[i])
 		end := start + int64(p.length()+s.quiet()/2)
@@ -66,7 +82,9 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 		if !seen(events, func(e run.Event) bool { return e.Type == run.FaultFired }) {
 			continue // the run ended before it
 		}
-		t.Plans++
+		if t.Plans++; s.Workload != "" {
+			t.Workloads[s.Workload]++
+		}
 		if slices.ContainsFunc(events, func(e run.Event) bool { return e.Type == run.ReplicasEqual && end <= e.T && e.T < end+int64(s.quiet()) }) {
 			t.Compared++
 		}

@@ -116,6 +116,11 @@ type Fault struct {
 	For    time.Duration `json:"for_ns"`
 	Kind   string        `json:"kind"`
 	Params string        `json:"words"` // parameters in YAML; {for} is a placeholder for For
+
+	// With a trigger, the fault begins at an event within Wait after At.
+	When    string        `json:"when,omitempty"` // the trigger's fields in YAML
+	Wait    time.Duration `json:"wait_ns,omitempty"`
+	Chained bool          `json:"chained,omitempty"` // the trigger is armed once the fault before it is injected
 }
 
 const lengthPlaceholder = "{for}"
@@ -127,11 +132,25 @@ func (f Fault) String() string {
 	if strings.Contains(f.Params, lengthPlaceholder) {
 		ends = ""
 	}
+	if f.When != "" {
+		ends = fmt.Sprintf("when: {%s, within: %s}, %s", f.When, quantity.Duration(f.Wait), ends)
+	}
 	return fmt.Sprintf("{at: %s, %s%s: {%s}}",
 		quantity.Duration(f.At), ends, f.Kind, strings.ReplaceAll(f.Params, lengthPlaceholder, length))
 }
 
-func (f Fault) end() time.Duration { return f.At + f.For }
+func (f Fault) end() time.Duration { return f.At + f.Wait + f.For }
+
+// Span returns the latest time at which one of the entries can end.
+func Span(entries []Fault) (end time.Duration) {
+	for _, f := range entries {
+		end = max(end, f.end())
+	}
+	return end
+}
+
+// Wipes reports whether the fault empties a node's disk.
+func (f Fault) Wipes() bool { return strings.Contains(f.Params, "data: lost") }
 
 // restarts reports whether the fault has a node start again from what is on its disk.
 func (f Fault) restarts() bool {

@@ -36,12 +36,7 @@ type Plan struct {
 	Survivable bool
 }
 
-func (p Plan) length() (end time.Duration) {
-	for _, f := range p.Faults {
-		end = max(end, f.end())
-	}
-	return end
-}
+func (p Plan) length() time.Duration { return Span(p.Faults) }
 
 // A Generator generates random plans for a target.
 type Generator struct {
@@ -50,11 +45,14 @@ type Generator struct {
 
 	// NoStrictNames gives every power loss the default model, without changing other random choices.
 	NoStrictNames bool
+	// FileOps are the frequent file operations of the runs so far; see [Generator.UseTriggers].
+	FileOps []FileOp
 
 	templates  []template
 	roles      []string // the last one is all
 	moments    []moment
 	operations []operation // see UseActions
+	triggers   bool        // see UseTriggers
 	can        func(Fault) bool
 }
 
@@ -121,8 +119,9 @@ func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) 
 		}
 	}
 	actions := sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d actions", run))}
+	events := sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d triggers", run))}
 	for i := range out {
-		out[i] = d.withAction(actions, out[i])
+		out[i] = d.withEvent(events, d.withAction(actions, out[i]))
 	}
 	if slices.ContainsFunc(d.templates, func(w template) bool { return w.kind == "power.loss" }) {
 		for i := max(plans-2, 1); i < plans; i++ {

@@ -4,14 +4,17 @@ import (
 	"context"
 	"os"
 	"time"
+
+	"brownout/internal/run"
 )
 
 // A Hunter searches for plans that violate a guarantee.
 type Hunter struct {
 	Lab
 	Generator *Generator
-	Vary      string // target kind, if its settings vary between runs; see [Variant]
-	Report    Report // of the hunt to resume; zero for a new one
+	Vary      string   // target kind, if its settings vary between runs; see [Variant]
+	Workloads []string // kinds of workload that take turns with the scenario's own, one in each run
+	Report    Report   // of the hunt to resume; zero for a new one
 
 	tally *Tally
 }
@@ -27,6 +30,9 @@ func (h *Hunter) session(number int, left time.Duration, played Coverage) Sessio
 	settings, outOfReach := Variant(h.Vary, number)
 	like := h.Like
 	like.Settings = settings
+	if turn := (h.Generator.Seed + uint64(number)) % uint64(len(h.Workloads)+1); turn > 0 {
+		like.Workload = h.Workloads[turn-1]
+	}
 	plans := h.Generator.Draw(number, plansPerRun, played, outOfReach...)
 	s := NewSession(like, plans)
 	for len(plans) > 1 && s.Length() > left {
@@ -42,6 +48,7 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	h.tally = tallyOf(h.Report, h.Generator.Cells())
 	h.Report.Campaign, h.Report.Seed = h.Campaign, h.Generator.Seed
 	h.Report.Resume()
+	h.Generator.FileOps = h.Report.FileOps
 	err := h.search(ctx)
 	if err != nil {
 		h.Report.Stopped = err.Error()
@@ -59,7 +66,7 @@ func (h *Hunter) search(ctx context.Context) error {
 			return nil
 		}
 		r := h.Round(s.Case, h.Generator.Seed, n)
-		r.Checkpoints = s.checkpoints()
+		r.Checkpoints, r.FileOps = s.checkpoints(), h.Generator.triggers
 		o, err := h.Play(ctx, r)
 		if err != nil {
 			return err
@@ -90,6 +97,10 @@ func (h *Hunter) take(ctx context.Context, s Session, r Round, o Played) error {
 	s.Plans = s.Until(o.At) // the store was broken for those that followed
 	if err := h.tally.Add(s, os.DirFS(r.Dir)); err != nil {
 		return err
+	}
+	if ops, err := run.ReadFileOps(os.DirFS(r.Dir)); err == nil { // a run without triggers has none
+		h.Report.FileOps = withFrequent(h.Report.FileOps, ops)
+		h.Generator.FileOps = h.Report.FileOps
 	}
 	s = s.AsPlayed(o.Events, o.At)
 	survivable := len(s.Plans) == 0 || s.Plans[len(s.Plans)-1].Survivable

@@ -30,6 +30,7 @@ type Round struct {
 	Label       string          // label of the progress line; "" hides it
 	Again       bool            // whether the run reproduces a finding
 	Checkpoints []time.Duration // times at which the store must have recovered, with equal replicas
+	FileOps     bool            // whether to record the kinds of file operation
 }
 
 // Options holds a search's limits and output directory.
@@ -50,6 +51,7 @@ type Lab struct {
 	Testbed  Testbed
 	Like     Case   // node count, rate and recovery timeout of all runs
 	From     string // the scenario's directory, the base of its relative paths
+	Brief    bool   // whether a reproduction with a few entries is small enough, and prefixes are not measured
 	Log      func(after time.Duration, line string)
 
 	began  time.Time

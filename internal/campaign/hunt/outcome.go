@@ -1,6 +1,7 @@
 package hunt
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -51,9 +52,10 @@ const atEnd = math.MaxInt64
 
 // OutcomeOf classifies a run of the case. It ignores whether the faults reached their requested intensity.
 func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
+	res, events = withoutFailStop(res, events)
 	silence := time.Duration(res.Progress.End - res.Progress.Start)
 	if res.Reason == run.Hang && silence < c.Recover {
-		res = withoutHang(res, events)
+		res = rejudged(res, events)
 	}
 	o := Outcome{Kind: strings.ReplaceAll(string(res.Reason), "_", " "), Why: res.Why, At: atEnd}
 	if res.Guarantee != nil {
@@ -70,12 +72,21 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	// the judge if a node was not ready meanwhile, or a fault was not seen to be gone.
 	longestStall := 2*longest + c.quiet()
 	safe := res.Consistency.Verdict == "ok" && res.Durability.Verdict == "ok"
+	if c.OwnChecks || c.Workload != "" {
+		safe = len(res.Checks) > 0 && !slices.ContainsFunc(res.Checks, func(c run.Check) bool { return c.Verdict != run.Pass })
+	}
+	failed := slices.IndexFunc(res.Checks, func(c run.Check) bool { return c.Verdict == run.Violation || c.Verdict == run.Fail })
 	// The judge saw a store that did not recover, but the host or a fault that is still active may be why.
 	excused := res.Verdict == run.Inconclusive && slices.ContainsFunc(events, storeFailed)
 	switch v := res.Consistency.Violations; {
 	case res.Verdict == run.Violation && len(v) > 0:
 		if o.Broken, o.Kind = Safety, v[0].Label; v[0].At > 0 {
 			o.At = v[0].At
+		}
+	case failed >= 0:
+		check := res.Checks[failed]
+		if o.Broken, o.Kind, o.Why = Safety, check.Name, check.Why; len(check.Violations) > 0 {
+			o.Kind, o.At = check.Violations[0].Label, cmp.Or(max(check.Violations[0].At, 0), atEnd)
 		}
 	case res.Verdict == run.Violation:
 		o.Broken, o.At = Safety, when(func(e run.Event) bool { return e.Type == run.ReplicaState })
@@ -116,9 +127,9 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	return o
 }
 
-// withoutHang removes a hang shorter than the time to recover from a result. A result has only one
+// rejudged removes the reason from a result, such as a hang shorter than the time to recover. A result has only one
 // reason, so it checks the events for a crash or a testbed failure and reports that instead.
-func withoutHang(res run.Result, events []run.Event) run.Result {
+func rejudged(res run.Result, events []run.Event) run.Result {
 	res.Verdict, res.Reason = run.Inconclusive, ""
 	for _, e := range events {
 		switch {

@@ -44,7 +44,8 @@ func (m *ModelCheck) String() string {
 	return "unknown whether it requires the strict power-loss model: " + counts
 }
 
-func (f Fault) strict() bool { return strings.Contains(f.Params, strictNames) }
+// Strict reports whether the fault is a power loss with the strict model.
+func (f Fault) Strict() bool { return strings.Contains(f.Params, strictNames) }
 
 // withDefaultNames returns the faults with the default power-loss model in place of the strict one.
 func withDefaultNames(faults []Fault) []Fault {
@@ -59,7 +60,7 @@ func withDefaultNames(faults []Fault) []Fault {
 // the first failure, or when so many runs have passed that this rate would have shown with 95 %.
 // It returns nil for a case without the strict model, and after an error the runs so far.
 func checkModel(c Case, strict Rate, fails Fails) (*ModelCheck, error) {
-	if !slices.ContainsFunc(c.Faults, Fault.strict) {
+	if !slices.ContainsFunc(c.Faults, Fault.Strict) {
 		return nil, nil
 	}
 	m := &ModelCheck{Needs: "unknown", Synced: Count{strict.Hits, strict.N}}
@@ -88,7 +89,7 @@ func checkModel(c Case, strict Rate, fails Fails) (*ModelCheck, error) {
 // checkModelOfRun is [checkModel] for a finding that is not shrunk: it repeats the plans as they were run.
 func (l *Lab) checkModelOfRun(ctx context.Context, c Case, f *Finding) error {
 	tries := 0
-	if !slices.ContainsFunc(c.Faults, Fault.strict) {
+	if !slices.ContainsFunc(c.Faults, Fault.Strict) {
 		return nil
 	}
 	l.Logf("reproducing with both power-loss models")

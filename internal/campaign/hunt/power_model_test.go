@@ -20,15 +20,15 @@ func TestAFindingIsRepeatedWithTheDefaultModel(t *testing.T) {
 		needs    string // "" for no finding
 		text     string
 	}{
-		{"a directory that is never synced", Fault.strict, false, "synced", "a POSIX compliance gap"},
+		{"a directory that is never synced", Fault.Strict, false, "synced", "a POSIX compliance gap"},
 		{"a log that is never synced", afterAll, false, "ordered", "also reproduces"},
-		{"the strict model left out", Fault.strict, true, "", "no violation"},
+		{"the strict model left out", Fault.Strict, true, "", "no violation"},
 	} {
 		for _, shrink := range []time.Duration{0, 10 * time.Minute} {
 			t.Run(fmt.Sprint(tt.name, ", shrink ", shrink), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					bed := model(func(r Round) (run.Result, []run.Event, error) {
-						if slices.ContainsFunc(r.Faults, func(f Fault) bool { return tt.loses(f) && (r.Again || f.strict()) }) {
+						if slices.ContainsFunc(r.Faults, func(f Fault) bool { return tt.loses(f) && (r.Again || f.Strict()) }) {
 							return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 						}
 						return sound, nil, nil

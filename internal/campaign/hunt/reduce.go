@@ -17,6 +17,8 @@ const (
 	triesEach = 3
 	// fileSeed is that of all scenarios that are found: it decides only about operations.
 	fileSeed = 1
+	// briefEntries is the size of a timeline that [Lab.Brief] does not shrink.
+	briefEntries = 3
 )
 
 // errShrunkEnough ends the time that [Options.Shrink] gives.
@@ -39,17 +41,25 @@ func (l *Lab) reduce(ctx context.Context, suspects []Case, f *Finding, name stri
 		}
 		f.Shrunk = fmt.Sprintf("not reproduced in %d attempts, so the plan was not shrunk; see the saved run", tries)
 		l.Logf("%s", f.Shrunk)
-		if slices.ContainsFunc(c.Faults, Fault.strict) {
+		if slices.ContainsFunc(c.Faults, Fault.Strict) {
 			f.Model = &ModelCheck{Needs: "unknown", Synced: Count{Tries: rate.N}}
 		}
 		return nil
 	}
-	l.Logf("reproduced in %s; shrinking", rate)
-	all, err := Shrink(c, Still(rate, timed))
-	cutShort := errors.Is(err, errShrunkEnough)
-	c, rate = all[len(all)-1], Rate{}
-	if err == nil || cutShort {
-		c, rate, err = Confirm(all, l.Tries, alone)
+	cutShort := false
+	if !l.Brief || len(c.Faults) > briefEntries && !c.wiping() { // a store cannot survive a wipe of some nodes
+		l.Logf("reproduced in %s; shrinking", rate)
+		var all []Case
+		all, err = Shrink(c, Still(rate, timed))
+		cutShort = errors.Is(err, errShrunkEnough)
+		c, rate = all[len(all)-1], Rate{}
+		if err == nil || cutShort {
+			c, rate, err = Confirm(all, l.Tries, alone)
+		}
+	} else if err == nil && rate.N < l.Tries {
+		var more Rate
+		more, err = Measure(c, l.Tries-rate.N, alone)
+		rate = Rate{Hits: rate.Hits + more.Hits, N: rate.N + more.N}
 	}
 	f.Failed, f.Tries = rate.Hits, rate.N
 	faults, actions := split(c.Faults)
@@ -62,7 +72,7 @@ func (l *Lab) reduce(ctx context.Context, suspects []Case, f *Finding, name stri
 	if err == nil {
 		f.Model, err = checkModel(c, rate, l.fails(ctx, f, jobs, &tries))
 	}
-	if err == nil && len(c.Faults) > 0 {
+	if err == nil && len(c.Faults) > 0 && !l.Brief {
 		f.Curve, err = Curve(c, rate, l.Tries, l.fails(ctx, f, min(jobs, l.Tries), &tries))
 	}
 	if werr := l.writeFinding(c, f, name); werr != nil {

@@ -36,9 +36,10 @@ func (s Session) last(n int) Case {
 		return c
 	}
 	swap := map[string]string{s.leaders[0]: s.leaders[from], s.leaders[from]: s.leaders[0]}
+	swapped := func(name string) string { return cmp.Or(swap[name], name) }
 	for i, f := range c.Faults {
-		c.Faults[i].Params = nodeName.ReplaceAllStringFunc(f.Params,
-			func(name string) string { return cmp.Or(swap[name], name) })
+		c.Faults[i].Params = nodeName.ReplaceAllStringFunc(f.Params, swapped)
+		c.Faults[i].When = nodeName.ReplaceAllStringFunc(f.When, swapped)
 	}
 	return c
 }

@@ -35,6 +35,10 @@ type Report struct {
 
 	Covered []CellCount            `json:"covered,omitempty"`
 	Actions map[string]ActionCount `json:"actions,omitempty"` // by kind
+
+	Triggers  TriggerCount   `json:"triggers,omitzero"`
+	Workloads map[string]int `json:"workloads,omitempty"` // plans of each other workload than the scenario's
+	FileOps   []FileOp       `json:"file_ops,omitempty"`
 }
 
 // Findings are the runs of a search that did not pass.
@@ -56,7 +60,7 @@ func (f *Findings) Resume() {
 // Add adds the violation of a run of c, unless one of its kind is known.
 func (f *Findings) Add(found Finding, c Case) (added bool) {
 	// A finding that needs the strict model does not stand for one of its kind without that model.
-	strict := slices.ContainsFunc(c.Faults, Fault.strict)
+	strict := slices.ContainsFunc(c.Faults, Fault.Strict)
 	if slices.ContainsFunc(f.Found, func(o Finding) bool { return o.Kind == found.Kind && (strict || !o.needsStrict()) }) {
 		return false
 	}
@@ -69,9 +73,10 @@ type Finding struct {
 	Property Property `json:"promise"`
 	Kind     string   `json:"kind"` // stale read, hang, ...
 	Why      string   `json:"why"`
-	After    int64    `json:"after_ns"` // time since the start of the hunt
-	Plans    int      `json:"plans"`    // number of plans run until then
-	Run      string   `json:"run"`      // the run's directory
+	Point    string   `json:"point,omitempty"` // the crash point, in a crashtest
+	After    int64    `json:"after_ns"`        // time since the start of the hunt
+	Plans    int      `json:"plans"`           // number of plans run until then
+	Run      string   `json:"run"`             // the run's directory
 	File     string   `json:"file,omitempty"`
 	Failed   int      `json:"failed"` // failed runs of File, out of Tries
 	Tries    int      `json:"tries"`
@@ -97,8 +102,9 @@ func (f *Finding) howOften() string {
 type Stuck struct {
 	Run        string `json:"run"`
 	Why        string `json:"why"`
-	File       string `json:"file,omitempty"` // the plan as a scenario
-	Survivable bool   `json:"survivable"`     // see [Plan.Survivable]
+	Point      string `json:"point,omitempty"` // the crash point, in a crashtest
+	File       string `json:"file,omitempty"`  // the plan as a scenario
+	Survivable bool   `json:"survivable"`      // see [Plan.Survivable]
 }
 
 // Unjudged is an inconclusive run.
@@ -182,6 +188,12 @@ func (r Report) WriteText(w io.Writer) {
 	for i, kind := range slices.Sorted(maps.Keys(r.Actions)) {
 		line(First(i, "Actions"), "%-17s %d of %d verified", kind, r.Actions[kind].Verified, r.Actions[kind].Run)
 	}
+	if t := r.Triggers; t.Armed > 0 {
+		line("Triggers", "%d of %d fired", t.Fired, t.Armed)
+	}
+	for i, kind := range slices.Sorted(maps.Keys(r.Workloads)) {
+		line(First(i, "Workloads"), "%-17s %d of the plans", kind, r.Workloads[kind])
+	}
 	if len(r.Never) <= maxNever {
 		for i, c := range r.Never {
 			line(First(i, "Missed"), "%s, %s, %s", c.Family, c.Role, stateName(c.Moment))
@@ -201,14 +213,18 @@ func (f Findings) Print(line Printer, unit string) {
 		line(First(i, "No verdict"), "%s: %s", u.Run, u.Why)
 	}
 	for _, s := range f.Stuck {
-		line("Stuck", "%s", s.Why)
+		if line("Stuck", "%s", s.Why); s.Point != "" {
+			line("", "fault: %s", s.Point)
+		}
 		line("", "logs: %s, plan: %s", filepath.Join(s.Run, run.NodesDir), cmp.Or(s.File, s.Run))
 	}
 	if len(f.Found) == 0 {
 		line("Found", "no violation")
 	}
 	for i, f := range f.Found {
-		line(fmt.Sprint("Found ", i+1), "%s", f.Why)
+		if line(fmt.Sprint("Found ", i+1), "%s", f.Why); f.Point != "" {
+			line("", "fault: %s", f.Point)
+		}
 		if f.Guarantee.Text != "" {
 			line("Guarantee", "%s", f.Guarantee.Text)
 		}

@@ -62,6 +62,10 @@ func tallyOf(r Report, cells []Cell) *Tally {
 // add adds the counts of a stored report.
 func (t *Tally) add(r Report) {
 	t.Plans, t.Compared = t.Plans+r.Plans, t.Compared+r.Compared
+	t.Triggers = TriggerCount{t.Triggers.Armed + r.Triggers.Armed, t.Triggers.Fired + r.Triggers.Fired}
+	for kind, plans := range r.Workloads {
+		t.Workloads[kind] += plans
+	}
 	for _, c := range r.Covered {
 		t.Played[c.Cell] += c.Plans
 		t.Reached[c.Cell] += c.Reached
@@ -79,7 +83,7 @@ func (t *Tally) add(r Report) {
 
 // store writes the counts into a report.
 func (t *Tally) store(r *Report, cells []Cell) {
-	r.Plans, r.Compared, r.Actions = t.Plans, t.Compared, t.Actions
+	r.Plans, r.Compared, r.Actions, r.Triggers, r.Workloads = t.Plans, t.Compared, t.Actions, t.Triggers, t.Workloads
 	r.Moments, r.Cells, r.Never, r.Covered = t.Moments, len(cells), t.Never(cells), nil
 	for _, c := range cells {
 		if t.Played[c] > 0 {

@@ -135,6 +135,15 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 		remove(n)
 	}
 	remove(1) // once more, for a step may have been decided wrongly
+	for i := range c.Faults {
+		for _, simpler := range simplifications {
+			less := c
+			less.Faults = slices.Clone(c.Faults)
+			if less.Faults[i] = simpler(c.Faults[i]); less.Faults[i] != c.Faults[i] {
+				try(less)
+			}
+		}
+	}
 	for i := len(c.Settings) - 1; i >= 0; i-- {
 		less := c
 		less.Settings = slices.Delete(slices.Clone(c.Settings), i, i+1)

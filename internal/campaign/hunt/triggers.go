@@ -1,0 +1,105 @@
+package hunt
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"brownout/internal/run"
+)
+
+// A FileOp is a frequent kind of file operation, at which a hunt can aim a trigger or a disk fault.
+type FileOp struct {
+	Op   string `json:"op"`
+	File string `json:"file"` // glob; "" for any
+}
+
+func (o FileOp) params() string {
+	if o.File == "" {
+		return "op: " + o.Op
+	}
+	return fmt.Sprintf("op: %s, file: %s", o.Op, strconv.Quote(o.File))
+}
+
+// anyStore holds the operations that a hunt can aim at before its first run has ended.
+var anyStore = []FileOp{{Op: "fsync"}, {Op: "write"}}
+
+const (
+	triggerWait = 2 * time.Second
+	// frequent is the number of calls from one start of a node to the next that makes a kind worth waiting for.
+	frequent   = 10
+	maxFileOps = 200
+)
+
+// UseTriggers makes the generator inject about a third of its main faults at a file operation, and limit some disk
+// faults to one file or to a share of the calls. These have a random stream of their own, as actions do.
+func (d *Generator) UseTriggers() {
+	d.triggers = d.can(Fault{For: shortest, Kind: "process.pause", Params: "on: n1, length: {for}",
+		When: "on: n1, op: fsync", Wait: triggerWait})
+}
+
+var (
+	opParam = regexp.MustCompile(`op: \w+`)
+	onParam = regexp.MustCompile(`^on: [^,]+`)
+	// narrowing matches the parameters that [Generator.withEvent] adds to a disk fault.
+	narrowing = regexp.MustCompile(`, file: ".*"|, percent: \d+%$`)
+)
+
+// narrows reports whether a kind of fault can be limited to a file or to a share of the calls.
+func narrows(kind string) bool { return kind == "disk.delay" || kind == "disk.hang" }
+
+// withEvent returns p, or p with its main fault narrowed or triggered.
+func (d *Generator) withEvent(r sampler, p Plan) Plan {
+	if !d.triggers {
+		return p
+	}
+	ops := slices.Concat(anyStore, d.FileOps)
+	p.Faults = slices.Clone(p.Faults)
+	main := &p.Faults[p.Main]
+	change := func(to func(*Fault)) {
+		f := *main
+		if to(&f); d.can(f) {
+			*main = f
+		}
+	}
+	if narrows(main.Kind) && r.IntN(2) == 0 {
+		change(func(f *Fault) { f.Params = opParam.ReplaceAllLiteralString(f.Params, ops[r.IntN(len(ops))].params()) })
+	}
+	if narrows(main.Kind) && r.IntN(3) == 0 {
+		change(func(f *Fault) { f.Params += r.fill(", percent: {5..50}%", "") })
+	}
+	if r.IntN(3) == 0 {
+		change(func(f *Fault) {
+			f.When = fmt.Sprint(cmp.Or(onParam.FindString(f.Params), "on: all"), ", ", ops[r.IntN(len(ops))].params(),
+				r.fill(", hold: {before|after}", ""))
+			f.Wait = triggerWait
+		})
+	}
+	return p
+}
+
+// withFrequent returns the known operations and the frequent ones of a run, sorted.
+func withFrequent(known []FileOp, seen []run.FileOp) []FileOp {
+	known = slices.Clone(known)
+	for _, s := range seen {
+		if op := (FileOp{s.Op, s.File}); s.Count >= frequent && len(known) < maxFileOps && !slices.Contains(known, op) {
+			known = append(known, op)
+		}
+	}
+	slices.SortFunc(known, func(a, b FileOp) int { return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Op, b.Op)) })
+	return known
+}
+
+// simplifications return a fault without its trigger, or for all files and calls. Either may change nothing.
+var simplifications = []func(Fault) Fault{
+	func(f Fault) Fault { f.When, f.Wait, f.Chained = "", 0, false; return f },
+	func(f Fault) Fault {
+		if narrows(f.Kind) {
+			f.Params = narrowing.ReplaceAllString(f.Params, "")
+		}
+		return f
+	},
+}

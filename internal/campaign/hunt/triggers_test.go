@@ -1,0 +1,84 @@
+package hunt
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"brownout/internal/run"
+	"brownout/scenarios"
+)
+
+// TestTriggersChangeOnlyTheMainFault, and shrinking can undo them.
+func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
+	plain, with := NewGenerator(1, 3, anything), NewGenerator(1, 3, anything)
+	with.UseTriggers()
+	with.FileOps = withFrequent(nil, []run.FileOp{{Op: "rename", File: "*.snap", Count: 50}, {Op: "mkdir", File: "rare", Count: 1}})
+	var drawn []Fault
+	for n := range 20 {
+		plans := with.Draw(n, plansPerRun, Coverage{})
+		for i, p := range plain.Draw(n, plansPerRun, Coverage{}) {
+			main := plans[i].Faults[p.Main]
+			drawn = append(drawn, main)
+			for _, simpler := range simplifications {
+				main = simpler(main)
+			}
+			main.Params = opParam.ReplaceAllString(main.Params, opParam.FindString(p.Faults[p.Main].Params))
+			if plans[i].Faults[p.Main] = main; !slices.Equal(plans[i].Faults, p.Faults) {
+				t.Errorf("%v, want %v", plans[i].Faults, p.Faults)
+			}
+		}
+	}
+	for _, want := range []string{`file: "*.snap", hold: after`, `op: rename, file: "*.snap", add`, "%}}"} {
+		i := slices.IndexFunc(drawn, func(f Fault) bool {
+			return strings.Contains(f.String(), want) && (f.When != "" || narrows(f.Kind))
+		})
+		if i < 0 {
+			t.Fatalf("no fault has %s", want)
+		}
+		if _, _, err := scenarios.Load(scenarios.Hunted, Case{Nodes: 3, Before: before, Faults: drawn[i : i+1]}.Set(nil)); err != nil {
+			t.Error(err)
+		}
+	}
+	if strings.Contains(fmt.Sprint(drawn), "rare") {
+		t.Error("a trigger waits for a rare operation")
+	}
+}
+
+func TestAnExitUnderDiskErrorIsNoCrash(t *testing.T) {
+	fired := func(at int64, kind string) run.Event {
+		return run.Event{T: at * second, Type: run.FaultFired, Kind: kind, Nodes: []string{"n2"}}
+	}
+	crashed, failing := sound, fired(1, "disk.error")
+	crashed.Verdict, crashed.Reason = run.Fail, run.NodeEnded
+	notBack := run.Event{Type: run.StoreFailed, Data: run.Pack(run.FailureData{})}
+	for _, tt := range []struct {
+		name   string
+		events []run.Event
+		want   Property
+	}{
+		{"fail-stop", []run.Event{failing, exit(2*second, false), fired(3, "power.loss")}, ""},
+		{"exit before the error", []run.Event{exit(second/2, false), failing}, Uptime},
+		{"exit after the restart", []run.Event{failing, exit(2*second, false), fired(3, "power.loss"), exit(4*second, false)}, Uptime},
+		{"no recovery", []run.Event{failing, exit(2*second, false), fired(3, "power.loss"), notBack}, Liveness},
+	} {
+		if o := (Case{Recover: 5 * time.Second}).OutcomeOf(crashed, tt.events); o.Broken != tt.want || o.Kept != (tt.want == "") {
+			t.Errorf("%s: %+v, want %q", tt.name, o, tt.want)
+		}
+	}
+}
+
+func TestOutcomeOfAnotherWorkload(t *testing.T) {
+	for verdict, want := range map[run.Verdict]Outcome{
+		run.Pass:         {Kept: true, At: atEnd},
+		run.Inconclusive: {At: atEnd},
+		run.Violation:    {Broken: Safety, Kind: "gap", At: 7},
+	} {
+		res := run.Result{Verdict: verdict, Checks: []run.Check{{Verdict: verdict, Violations: []run.Conflict{{Label: "gap", At: 7}}}}}
+		if got := (Case{Workload: "watch"}).OutcomeOf(res, nil); got != want {
+			t.Errorf("%s: %+v, want %+v", verdict, got, want)
+		}
+	}
+}
