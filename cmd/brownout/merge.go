@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/campaign/crashtest"
 	"brownout/internal/campaign/hunt"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/campaign/suite"
@@ -70,6 +71,7 @@ type merger struct {
 var mergers = []merger{
 	{"sweep", sweep.StateFile, mergeSweeps},
 	{"hunt", hunt.ReportFile, mergeHunts},
+	{"crashtest", crashtest.ReportFile, mergeCrashtests},
 	{"test", suite.StateFile, mergeTests},
 }
 

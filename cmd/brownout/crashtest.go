@@ -1,0 +1,123 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"brownout/internal/campaign/crashtest"
+	"brownout/internal/campaign/hunt"
+	"brownout/internal/plan"
+	"brownout/scenarios"
+)
+
+func crashtestCommand() *cobra.Command {
+	opt := searchOptions{Options: hunt.Options{Shrink: 2 * time.Minute, Tries: 3}}
+	cmd := &cobra.Command{
+		Use:   "crashtest [FILE|NAME]",
+		Short: "Crash a store at each kind of file operation that it performs (root)",
+		Long: `Record the kinds of file operation that a store performs under a scenario's load and actions,
+at start-up and in recovery. Then cut the power, or fail or hang the call, at each kind in turn,
+restart the nodes and check the store's guarantees. Report the coverage, and write each failure as
+a short scenario that reproduces it. The scenario's faults and expectations are ignored.
+Run the command again with the same --out to resume.
+
+Exit code: 3 if a guarantee was violated or a node crashed, 1 if the store did not recover,
+4 if the crashtest could not continue, 0 otherwise.`,
+		Example: `  sudo brownout crashtest my-store.yaml
+  sudo brownout crashtest --target etcd --nodes 1 --for 10m --out etcd-1
+  sudo brownout crashtest bug-short-snapshot`,
+		Args: usageArgs(cobra.MaximumNArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			opt.seedSet = cmd.Flags().Changed("seed")
+			if opt.For <= 0 && cmd.Flags().Changed("for") {
+				return &usageError{fmt.Errorf("--for %v: want more than 0", opt.For)}
+			}
+			return runCrashtest(cmd.Context(), append(args, scenarios.Hunted)[0], opt)
+		},
+	}
+	searchFlags(cmd, &opt)
+	f := cmd.Flags()
+	f.DurationVar(&opt.For, "for", 0, "search time, not counting reproducing; spare time repeats the crash points at "+
+		"later calls (default: until each was tried once)")
+	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: the scenario's)")
+	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the scenario of the recording run and exit")
+	return cmd
+}
+
+func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
+	o, err := newOutput(opt.output)
+	if err != nil {
+		return err
+	}
+	s, err := newSearch(ctx, o, "crashtest", file, opt)
+	if err != nil {
+		return err
+	}
+	if file == scenarios.Hunted {
+		s.Like.Settings, _ = hunt.Variant(s.base.Target.Kind, 0)
+	}
+	t := &crashtest.Tester{Lab: s.Lab, Seed: opt.seed}
+	t.Brief = true
+	if t.Report, err = hunt.Resumable(s.Dir, s.Campaign, crashtest.Read); err != nil {
+		return &usageError{err}
+	}
+	if !opt.seedSet {
+		t.Seed = cmp.Or(t.Report.Seed, s.base.Seed)
+	}
+	t.Campaign.Seed = &t.Seed
+	if !opt.noActions {
+		if t.Actions, err = s.actions(); err != nil {
+			return &usageError{fmt.Errorf("%s: %w", file, err)}
+		}
+	}
+	if _, err := s.Testbed.Source(t.Recording()); err != nil {
+		return &usageError{fmt.Errorf("crashtest cuts the nodes' power, which this scenario rules out: %w", err)}
+	}
+	if !t.UseVariants(s.can, !opt.noStrictNames) {
+		return fmt.Errorf("crashtest needs power.loss with file triggers, which need FUSE; run brownout doctor to "+
+			"see what is missing: %w", errors.ErrUnsupported)
+	}
+	if opt.dryRun {
+		return s.printCase(o, t.Recording())
+	}
+	return s.execute(ctx, o, func() (searchReport, int, error) {
+		fmt.Fprintf(o.talk, "seed %d, output in %s\n", t.Seed, t.Dir)
+		s.noteResumed(o, t.Report.Runs, t.Report.Findings)
+		r, err := t.Run(ctx)
+		return r, r.Runs, err
+	})
+}
+
+// actions returns the scenario's actions from 0s on or, if it has none, the target's maintenance actions.
+func (s *search) actions() (all []hunt.Fault, err error) {
+	params, err := scenarios.ActionParams(s.base, s.source)
+	if len(params) == 0 {
+		return crashtest.Maintenance(s.valid), err
+	}
+	for i, a := range s.base.Timeline.Actions {
+		all = append(all, hunt.Fault{At: a.At, For: cmp.Or(a.For, plan.ActionLength), Kind: a.Kind, Params: params[i]})
+	}
+	slices.SortStableFunc(all, func(a, b hunt.Fault) int { return cmp.Compare(a.At, b.At) })
+	for i := range slices.Backward(all) {
+		all[i].At -= all[0].At
+	}
+	return all, nil
+}
+
+func mergeCrashtests(o *output, dirs []string, opt mergeOptions) error {
+	set, err := gather(o, dirs, opt.out, crashtest.Read)
+	if err != nil {
+		return err
+	}
+	r, err := crashtest.Merge(set, opt.out)
+	if err != nil {
+		return err
+	}
+	return o.concludeSearch(r)
+}

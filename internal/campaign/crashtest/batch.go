@@ -1,0 +1,142 @@
+package crashtest
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"brownout/internal/campaign/hunt"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+const (
+	// baseline is the load before the first fault of a run.
+	baseline = time.Second
+	// checkTime is the longest checkpoint. The next fault's probe takes its baseline meanwhile.
+	checkTime = time.Second
+)
+
+// A slot is the part of a run that tests one point, or that crashes the nodes without a trigger.
+type slot struct {
+	point                // zero without a trigger
+	entries []hunt.Fault // from 0s on
+	main    int          // index of the triggered fault
+}
+
+// lasting reports whether the slot changes the cluster for good, so that no other slot can follow.
+func (s slot) lasting() bool {
+	return slices.ContainsFunc(s.entries, func(f hunt.Fault) bool {
+		return f.Kind == plan.MemberAdd || f.Kind == plan.MemberRemove
+	})
+}
+
+// A batch is one run of several slots, each followed by a checkpoint.
+type batch struct {
+	hunt.Case
+	slots       []slot
+	starts      []time.Duration // of the slots, as events count
+	ids         []string        // of their triggered faults
+	checkpoints []time.Duration
+}
+
+// newBatch schedules slots. settle is the time that the store gets after each crash.
+func newBatch(like hunt.Case, slots []slot, settle time.Duration) batch {
+	b := batch{Case: like, slots: slots}
+	if b.Before = baseline; len(slots) > 0 && slots[0].wipes() {
+		b.Before = 0
+	}
+	b.After = max(settle+checkTime/2, checkTime) // a checkpoint waits for the nodes, too
+	at, faults := time.Duration(0), 0
+	for _, s := range slots {
+		id := ""
+		for i, f := range s.entries {
+			if f.At += at; !f.IsAction() {
+				faults++
+			}
+			if i == s.main && s.kind != nil {
+				id = fmt.Sprint("f", faults)
+			}
+			b.Faults = append(b.Faults, f)
+		}
+		b.starts, b.ids = append(b.starts, b.Before+at), append(b.ids, id)
+		at += hunt.Span(s.entries) + b.After
+		b.checkpoints = append(b.checkpoints, b.Before+at-checkTime)
+	}
+	return b
+}
+
+// results returns what the events say of each slot that had begun at a time. The last slot that injected a fault is
+// the culprit of a failure; it is -1 if there is none.
+func (b batch) results(events []run.Event, until int64) (counts []Count, culprit int) {
+	culprit = -1
+	for i, id := range b.ids {
+		if int64(b.starts[i]) > until {
+			break
+		}
+		has := func(t run.EventType, bit run.Bit) bool {
+			return id != "" && slices.ContainsFunc(events, func(e run.Event) bool {
+				return e.Fault == id && e.Type == t && (bit == "" || e.Bit == bit)
+			})
+		}
+		var c Count
+		switch {
+		case has(run.TriggerExpired, ""):
+			c.Missed = 1
+		case has(run.FaultMeasured, run.BitYes):
+			c.Passed = 1
+		case has(run.TriggerFired, ""), has(run.FaultFailed, ""):
+			c.Unverified = 1
+		}
+		end := int64(b.checkpoints[i])
+		if slices.ContainsFunc(events, func(e run.Event) bool {
+			injects := e.Type == run.FaultFired || e.Type == run.TriggerFired || e.Type == run.ActionStarted
+			return injects && int64(b.starts[i]) <= e.T && e.T < end
+		}) {
+			culprit = i
+		}
+		counts = append(counts, c)
+	}
+	return counts, culprit
+}
+
+// causes returns the parts of the run. Only a crash of a serving node has a recovery that is worth recording: after a
+// failed or hung call, or a crash in a recovery, the setup would grow without bound.
+func (b batch) causes() (out []cause) {
+	for i, s := range b.slots {
+		c := cause{from: int64(b.starts[i]), to: int64(b.checkpoints[i] + checkTime), setup: s.entries}
+		if s.kind == nil || serving(s.kind.Key) && s.variant.crashes() && !s.lasting() {
+			c.phase = Recovery
+		}
+		out = append(out, c)
+	}
+	if n := len(out); n > 0 {
+		out[n-1].to = atEnd
+	}
+	return out
+}
+
+// suspects returns candidate reproductions of a failure in the last slot, smallest first: the load alone, that slot,
+// the slot twice (a second crash may expose the damage of the first), the last two slots, and all.
+func suspects(like hunt.Case, slots []slot, settle, after time.Duration) (out []hunt.Case) {
+	n := len(slots)
+	lists := [][]slot{nil}
+	if n > 0 {
+		lists = append(lists, slots[n-1:])
+		if !slots[n-1].lasting() && !slots[n-1].wipes() {
+			lists = append(lists, []slot{slots[n-1], slots[n-1]})
+		}
+	}
+	if n > 2 {
+		lists = append(lists, slots[n-2:])
+	}
+	if n > 1 {
+		lists = append(lists, slots)
+	}
+	for _, list := range lists {
+		c := newBatch(like, list, settle).Case
+		c.After = after
+		out = append(out, c)
+	}
+	return out
+}

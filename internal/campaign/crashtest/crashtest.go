@@ -1,0 +1,318 @@
+// Package crashtest injects a crash or a disk fault at each kind of file operation that a store performs.
+//
+//	recording run ─fileops.json─► kinds ─× variants─► queue of points ─► batch ─hunt.Lab─► Report, findings
+//	                                ▲──────────────── new kinds ──────────┘
+//
+// The report is the only state, and the next run is a function of it and the seed, so a crashtest resumes.
+package crashtest
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"time"
+
+	"brownout/internal/campaign/hunt"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// A Tester runs a crashtest. Without [hunt.Options.For], it ends when it has tried every point once.
+type Tester struct {
+	hunt.Lab
+	Seed    uint64
+	Actions []hunt.Fault // operator actions whose file operations are tested too
+	Report  Report       // of the crashtest to resume; zero for a new one
+
+	variants []variant
+}
+
+const (
+	// recordTime is the load of the recording run before its actions and its crash.
+	recordTime = 3 * time.Second
+	// maxRun is the length of a run with several points. A failure discards the points after it.
+	maxRun = 45 * time.Second
+	atEnd  = math.MaxInt64
+)
+
+// UseVariants selects the faults for which can accepts an example. It reports whether a crashtest is possible.
+func (t *Tester) UseVariants(can func(hunt.Fault) bool, strictNames bool) bool {
+	t.variants = slices.DeleteFunc(slices.Clone(variants), func(v variant) bool {
+		k := &Kind{Key: Key{Load, "write", "log", plan.NoOp}, Nodes: []string{"n1"}, Calls: 1, Wait: minWait}
+		f := point{k, v}.slot(t.Seed).entries[0]
+		return v.alone && t.Like.Nodes == 1 || !strictNames && f.Strict() || !can(f)
+	})
+	return len(t.variants) > 0 && can(powerLoss)
+}
+
+// Maintenance returns those of a snapshot, a compaction and a defragmentation that valid accepts.
+func Maintenance(valid func([]hunt.Fault) bool) (actions []hunt.Fault) {
+	for _, kind := range []string{plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment} {
+		a := hunt.Fault{At: hunt.Span(actions), For: plan.ActionLength, Kind: kind}
+		if valid([]hunt.Fault{a}) {
+			actions = append(actions, a)
+		}
+	}
+	return actions
+}
+
+// Recording returns the first run: the load, the actions and a power loss of all nodes.
+func (t *Tester) Recording() hunt.Case {
+	c, crash := t.Like, powerLoss
+	crash.At = hunt.Span(t.Actions)
+	c.Faults = append(slices.Clone(t.Actions), crash)
+	c.Before, c.After = recordTime, (c.Recover * 3 / 5).Round(time.Second)
+	return c
+}
+
+// Run tests points until none is left, the time limit expires or a guarantee is violated. The report is valid even
+// after an error.
+func (t *Tester) Run(ctx context.Context) (Report, error) {
+	t.Start(time.Duration(t.Report.Took))
+	t.Report.Campaign, t.Report.Seed = t.Campaign, t.Seed
+	t.Report.Resume()
+	err := t.search(ctx)
+	if err != nil {
+		t.Report.Stopped = err.Error()
+	}
+	t.save()
+	return t.Report, err
+}
+
+func (t *Tester) search(ctx context.Context) error {
+	unjudged := 0 // in a row
+	for tested := false; ctx.Err() == nil && (t.Collect || len(t.Report.Found) == 0); {
+		b, recording := batch{Case: t.Recording()}, len(t.Report.Kinds) == 0
+		if t.Report.FirstStart == "" && t.Report.attempts() > 0 && (t.For == 0 || t.Left() > maxRun/2) {
+			if err := t.control(ctx); err != nil {
+				return err
+			}
+			continue
+		}
+		if !recording {
+			if b = t.next(!tested); len(b.slots) == 0 {
+				return nil
+			}
+			tested = true
+		}
+		r := t.Round(b.Case, t.Seed, t.Report.Runs)
+		r.Checkpoints, r.FileOps = b.checkpoints, true
+		o, err := t.Play(ctx, r)
+		if err != nil {
+			return err
+		}
+		if ctx.Err() != nil && o.Broken == "" {
+			return os.RemoveAll(r.Dir)
+		}
+		t.Report.Runs++
+		before := t.Report.attempts()
+		switch {
+		case !o.Known():
+			t.AddUnjudged(&t.Report.Findings, r, o.Why)
+		case recording:
+			err = t.takeRecording(ctx, r, o)
+		default:
+			err = t.take(ctx, b, r, o)
+		}
+		if t.save(); err != nil {
+			return err
+		}
+		if o.Known() && (recording || t.Report.attempts() > before) {
+			unjudged = 0
+		} else if unjudged++; unjudged == hunt.MaxUnjudged {
+			return fmt.Errorf("%d consecutive runs tested no crash point; the last: %s", unjudged, o.Why)
+		}
+	}
+	return nil
+}
+
+// next returns the run of the next points that fit into the time limit, or at least of one if must is set.
+func (t *Tester) next(must bool) batch {
+	// The first crash uses the default model, so the files of the first start are durable like an old installation.
+	slots, limit := []slot{{entries: []hunt.Fault{powerLoss}}}, max(maxRun, 8*t.Report.Settle)
+	left := time.Duration(atEnd)
+	if t.For > 0 {
+		left = t.Left()
+	}
+	points := slices.DeleteFunc(queue(t.Report.Kinds, t.variants), func(p point) bool {
+		return t.For == 0 && p.count().tried() > 0
+	})
+	// A run has at most one point of the first start. Shorter runs spread those among the others.
+	isStart := func(p point) bool { return p.kind.Phase == Start }
+	if i := slices.IndexFunc(points, isStart); i >= 0 && points[i].count().attempts() <= points[0].count().attempts() {
+		slots, limit = append([]slot{points[i].slot(t.Seed)}, slots...), limit/2
+	}
+	for _, p := range slices.DeleteFunc(points, isStart) {
+		more := append(slices.Clone(slots), p.slot(t.Seed))
+		if len(slots) > 1 && newBatch(t.Like, more, t.Report.Settle).Length() > min(limit, left) {
+			break
+		}
+		if slots = more; more[len(more)-1].lasting() {
+			break
+		}
+	}
+	if last := len(slots) - 1; slots[last].kind == nil {
+		slots = slots[:last]
+	}
+	if b := newBatch(t.Like, slots, t.Report.Settle); must || b.Length() <= left {
+		return b
+	}
+	return batch{}
+}
+
+// takeRecording learns the kinds of file operation and the recovery time from the first run.
+func (t *Tester) takeRecording(ctx context.Context, r hunt.Round, o hunt.Played) error {
+	crash := int64(atEnd)
+	var causes []cause
+	for _, e := range o.Events {
+		switch n := len(causes); {
+		case e.Type == run.FaultFired:
+			crash = e.T
+		case e.Type == run.ActionStarted && n < len(t.Actions):
+			causes = append(causes, cause{Action, e.T, atEnd, setupOf(t.Actions[:n+1])})
+		}
+	}
+	for i := range causes { // a store may finish an action in the background
+		if causes[i].to = crash; i+1 < len(causes) {
+			causes[i].to = causes[i+1].from
+		}
+	}
+	t.Report.Settle = coarse(recoveryTime(o.Events, crash))
+	err := t.learn(r, o, append([]cause{{Recovery, crash, atEnd, []hunt.Fault{powerLoss}}}, causes...))
+	if err == nil && len(t.Report.Kinds) == 0 {
+		err = fmt.Errorf("the store performed no file operation in its data directory; see the run in %s", r.Dir)
+	}
+	if o.Kept && err == nil {
+		t.sum()
+		t.Logf("%s: recorded %d kinds of file operation, %d crash points", r.Label, t.Report.Coverage.Seen, t.Report.Coverage.Points)
+		return os.RemoveAll(r.Dir)
+	}
+	if o.Kept {
+		return err
+	}
+	var slots []slot
+	if len(t.Actions) > 0 && o.At > int64(recordTime) {
+		slots = append(slots, slot{entries: t.Actions})
+	}
+	if o.At > crash {
+		slots = append(slots, slot{entries: []hunt.Fault{powerLoss}})
+	}
+	return t.fail(ctx, slots, "the recording run", r, o)
+}
+
+// recoveryTime returns the time from the restart after a crash until all nodes were ready and one of them led.
+func recoveryTime(events []run.Event, crash int64) time.Duration {
+	restart, back := crash+int64(downtime), crash
+	for _, lives := range livesOf(events) {
+		if l := lives[len(lives)-1]; l.start > crash {
+			back = max(back, l.ready)
+		}
+	}
+	if i := slices.IndexFunc(events, func(e run.Event) bool {
+		return e.Type == run.LeaderChanged && e.Node != "" && e.T > crash
+	}); i >= 0 {
+		back = max(back, events[i].T)
+	}
+	return time.Duration(max(back-restart, 0))
+}
+
+// setupOf returns the last action alone from 0s on, or all if it may depend on a change of the members.
+func setupOf(actions []hunt.Fault) []hunt.Fault {
+	if (slot{entries: actions}).lasting() {
+		return slices.Clone(actions)
+	}
+	last := actions[len(actions)-1]
+	last.At = 0
+	return []hunt.Fault{last}
+}
+
+// take adds the results of a run's points to the report. Only a run that passed is removed.
+func (t *Tester) take(ctx context.Context, b batch, r hunt.Round, o hunt.Played) error {
+	counts, culprit := b.results(o.Events, o.At)
+	where := "a power loss without a trigger"
+	for i, c := range counts {
+		if s := b.slots[i]; s.kind != nil {
+			if i == culprit && !o.Kept {
+				c, where = Count{Failed: 1}, s.point.String()
+			}
+			s.add(c)
+		}
+	}
+	if !o.Kept {
+		return t.fail(ctx, b.slots[:culprit+1], where, r, o)
+	}
+	if err := t.learn(r, o, b.causes()); err != nil {
+		return err
+	}
+	t.sum()
+	c := t.Report.Coverage
+	t.Logf("%s: no violation; %d of %d crash points tried, %d of %d kinds", r.Label, c.PointsTried, c.Points, c.Tried, c.Seen)
+	if longer := min(coarse(t.Report.Settle+1), t.Like.Recover); o.EndedEarly != "" && longer > t.Report.Settle {
+		t.Logf("%s: the nodes needed more than %v to recover; they now get %v", r.Label, t.Report.Settle, longer)
+		t.Report.Settle = longer
+	}
+	return os.RemoveAll(r.Dir)
+}
+
+// fail records a run that failed after its slots, and reproduces a violation.
+func (t *Tester) fail(ctx context.Context, slots []slot, where string, r hunt.Round, o hunt.Played) error {
+	all, settle := &t.Report.Findings, t.Report.Settle
+	if o.Stuck || o.Broken == hunt.Liveness {
+		last := newBatch(t.Like, slots[max(len(slots)-1, 0):], settle).Case
+		last.After = t.Like.Recover + checkTime
+		return t.AddStuck(all, hunt.Stuck{Run: r.Dir, Why: o.Why, Survivable: true, Point: where}, last, r.Seed)
+	}
+	t.sum()
+	f := o.Finding(r.Dir, t.Took(), t.Report.Tested)
+	f.Point = where
+	t.Logf("violation after %s: %s; saved in %s", where, f.Why, f.Run)
+	cases := suspects(t.Like, slots, settle, settle+2*checkTime)
+	whole := cases[len(cases)-1]
+	if !all.Add(f, whole) {
+		return nil
+	}
+	var err error
+	all.Found[len(all.Found)-1].File, err = t.Write(whole, fmt.Sprint("found-", len(all.Found)), r.Seed,
+		hunt.Comment(t.Command, f.Kind, hunt.Rate{}, nil))
+	if t.save(); err != nil {
+		return err
+	}
+	return t.Examine(ctx, cases, all)
+}
+
+// learn adds the kinds that a run has seen for the first time.
+func (t *Tester) learn(r hunt.Round, o hunt.Played, causes []cause) error {
+	ops, err := run.ReadFileOps(os.DirFS(r.Dir))
+	if err != nil {
+		return fmt.Errorf("%s: %w", r.Dir, err)
+	}
+	for _, seen := range sightings(ops, o.Events, causes, func(k Key) bool { return t.Report.kind(k) != nil }) {
+		if seen.Phase != Start || t.Report.FirstStart == "" {
+			t.addPoints(t.Report.add(seen))
+		}
+	}
+	return nil
+}
+
+// addPoints gives a kind those of its points that belong to this shard.
+func (t *Tester) addPoints(k *Kind) {
+	for _, v := range t.variants {
+		p := point{k, v}
+		if v.suits(k.Key) && t.Campaign.Shard.Has(p.number()) && (k.Phase != Start || k.Setup != nil && v.atStart != nil && v.atStart(k.Key)) {
+			p.add(Count{})
+		}
+	}
+}
+
+func (t *Tester) sum() {
+	t.Report.Took = int64(t.Took())
+	t.Report.sum()
+}
+
+func (t *Tester) save() {
+	if t.sum(); t.Report.Runs > 0 {
+		t.Save(ReportFile, t.Report)
+	}
+}

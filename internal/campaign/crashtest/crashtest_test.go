@@ -1,0 +1,172 @@
+package crashtest
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/shard"
+	"brownout/internal/run"
+)
+
+const ms = int64(time.Millisecond)
+
+// A model is a testbed without nodes. Its store creates "wal" at the first start, writes and syncs it under load, reads
+// it in recovery, and once renames "rare", which no trigger ever sees again.
+type model struct {
+	loses func(hunt.Fault) bool // whether a fault loses a write; may be nil
+	cases []string              // timelines of all runs
+}
+
+func (*model) Source(c hunt.Case, _ ...string) ([]byte, error) {
+	return []byte(strings.Replace(strings.Join(c.Set(nil), "\n"), "timeline=", "timeline: ", 1)), nil
+}
+
+func (m *model) Run(_ context.Context, r hunt.Round) (run.Result, error) {
+	<-time.After(r.Length())
+	m.cases = append(m.cases, fmt.Sprint(r.Faults))
+	res := run.Result{Verdict: run.Pass}
+	res.Consistency.Verdict, res.Durability.Verdict = "ok", "ok"
+	events := []run.Event{{T: -200 * ms, Type: run.NodeStarted, Node: "n1"}}
+	op := func(start int, op, file string, count, first, last int64) run.FileOp {
+		return run.FileOp{Node: "n1", Start: start, Op: op, File: file, Previous: "none", Count: count, First: first, Last: last}
+	}
+	ops := []run.FileOp{
+		op(1, "create", "wal", 1, -100*ms, -100*ms), op(1, "write", "wal", 900, ms, 2900*ms),
+		op(1, "fsync", "wal", 900, ms, 2900*ms), op(1, "rename", "rare", 1, 2000*ms, 2000*ms),
+	}
+	for i, f := range r.Faults {
+		e := run.Event{T: int64(r.Before + f.At), Fault: fmt.Sprint("f", i+1), Kind: f.Kind, Bit: run.BitYes}
+		emit := func(types ...run.EventType) {
+			for _, e.Type = range types {
+				events = append(events, e)
+			}
+		}
+		if strings.Contains(f.When, "rare") {
+			emit(run.TriggerExpired)
+			continue
+		}
+		if emit(run.FaultFired, run.FaultMeasured); r.FileOps && len(r.Faults) == 1 {
+			e.T, e.Node = e.T+100*ms, "n1"
+			emit(run.NodeStarted)
+			e.T += 100 * ms
+			emit(run.NodeReady)
+			ops = append(ops, op(2, "read", "wal", 5, e.T-50*ms, e.T-40*ms))
+		}
+		if m.loses != nil && m.loses(f) {
+			res = run.Result{Verdict: run.Violation, Reason: run.WriteLost, Why: "a write was lost"}
+			break
+		}
+	}
+	if r.Checkpoints != nil {
+		ops = nil
+	}
+	var lines bytes.Buffer
+	for _, e := range events {
+		if e.Type == run.TriggerExpired {
+			e.Data = run.Pack(run.Trigger{})
+		}
+		_ = json.NewEncoder(&lines).Encode(e)
+	}
+	return res, errors.Join(os.Mkdir(r.Dir, 0o755), os.WriteFile(filepath.Join(r.Dir, run.EventsFile), lines.Bytes(), 0o644),
+		run.WriteDocument(filepath.Join(r.Dir, run.FileOpsFile), ops))
+}
+
+// test runs or resumes a crashtest in dir.
+func (m *model) test(t *testing.T, dir string, limit time.Duration, part shard.Shard) Report {
+	t.Helper()
+	c := &Tester{Seed: 1, Lab: hunt.Lab{
+		Options: hunt.Options{Dir: dir, For: limit, Shrink: time.Hour, Tries: 3, Jobs: 1}, Command: "crashtest", Brief: true,
+		Campaign: shard.Identity{Name: "model", Shard: part}, Testbed: m, Like: hunt.Case{Nodes: 1, Recover: hunt.MinRecover},
+		Log: func(time.Duration, string) {},
+	}}
+	c.UseVariants(func(hunt.Fault) bool { return true }, true)
+	var err error
+	if c.Report, err = hunt.Resumable(dir, c.Campaign, Read); err != nil {
+		t.Fatal(err)
+	}
+	r, err := c.Run(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+// whole is the coverage of the model: 2 points of the first start, 7 of the write, 5 of the fsync, 1 of the read, and
+// 5 of the rename that never fire.
+var whole = Coverage{Seen: 5, Tried: 4, NeverFired: 1, Points: 20, PointsTried: 15}
+
+func TestEveryPointIsTriedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var first, second model
+		r := first.test(t, t.TempDir(), 0, shard.Shard{})
+		var text strings.Builder
+		r.WriteText(&text)
+		if r.Coverage != whole || r.Tested != whole.PointsTried || r.Verdict() != run.Pass ||
+			!strings.Contains(text.String(), "Not fired  load      rename rare") {
+			t.Errorf("%s:\n%s", r.Verdict(), &text)
+		}
+		if second.test(t, t.TempDir(), 0, shard.Shard{}); !slices.Equal(first.cases, second.cases) {
+			t.Errorf("one seed gave two plans:\n%q\n%q", first.cases, second.cases)
+		}
+	})
+}
+
+func TestResume(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		part := new(model).test(t, dir, 25*time.Second, shard.Shard{})
+		rest := new(model).test(t, dir, 0, shard.Shard{})
+		if part.Tested == 0 || part.Tested >= rest.Tested || rest.Coverage != whole || rest.Tested != whole.PointsTried {
+			t.Errorf("%d points, then %d: %s", part.Tested, rest.Tested, rest.Coverage)
+		}
+		var spare model
+		if r := spare.test(t, dir, 5*time.Minute, shard.Shard{}); r.Tested < 2*rest.Tested ||
+			!strings.Contains(fmt.Sprint(spare.cases), "nth: ") {
+			t.Errorf("spare time tested %d points: %q", r.Tested-rest.Tested, spare.cases)
+		}
+	})
+}
+
+func TestShardsMergeToTheWhole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dirs := []string{t.TempDir(), t.TempDir()}
+		for i, dir := range dirs {
+			new(model).test(t, dir, 0, shard.Shard{I: i + 1, Of: 2})
+		}
+		for n, want := range []run.Verdict{run.Inconclusive, run.Pass} {
+			set, err := shard.Gather(dirs[:n+1], Read)
+			if err != nil {
+				t.Fatal(err)
+			}
+			r, err := Merge(set, t.TempDir())
+			if err != nil || r.Verdict() != want || (r.Coverage == whole) != (want == run.Pass) || r.Tested > whole.PointsTried {
+				t.Errorf("%d shards: %s, %v, %d tested, %s", n+1, r.Verdict(), err, r.Tested, r.Coverage)
+			}
+		}
+	})
+}
+
+func TestAFailureBecomesAScenarioOfItsPoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := model{loses: func(f hunt.Fault) bool { return f.Kind == "disk.torn" }}
+		r := m.test(t, t.TempDir(), 0, shard.Shard{})
+		if len(r.Found) != 1 || r.Found[0].Point != "disk.torn after at write wal, in load" || r.Found[0].Failed != 3 {
+			t.Fatalf("%+v", r.Found)
+		}
+		file, err := os.ReadFile(r.Found[0].File)
+		if err != nil || bytes.Count(file, []byte("{at: ")) != 1 || !bytes.Contains(file, []byte(`op: write, file: "wal"`)) {
+			t.Errorf("%v:\n%s", err, file)
+		}
+	})
+}

@@ -1,0 +1,63 @@
+package crashtest
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"brownout/internal/campaign/hunt"
+)
+
+// A trigger cannot be armed before a cluster's first start. So a run repeats that start: before any load, it kills all
+// nodes and empties their disks. Not every store can be set up again that way, which a control run finds out.
+
+const (
+	// wipeTime is the time to kill the nodes and to empty their disks, and for the baseline of a probe afterwards.
+	wipeTime = 1100 * time.Millisecond
+	// repeatable is the [Report.FirstStart] of a store that passed the control run.
+	repeatable = "repeatable"
+)
+
+// wipe returns the faults that make nodes start on empty disks.
+func wipe(nodes int) (faults []hunt.Fault) {
+	for i := range nodes {
+		faults = append(faults, hunt.Fault{
+			Kind: "process.restart", For: wipeTime + 2*downtime, Params: fmt.Sprintf("on: n%d, data: lost, down: {for}", i+1),
+		})
+	}
+	return faults
+}
+
+func (s slot) wipes() bool { return slices.ContainsFunc(s.entries, hunt.Fault.Wipes) }
+
+// control repeats the first start without a crash, and gives the kinds of that start their points if the store passes.
+func (t *Tester) control(ctx context.Context) error {
+	setup := wipe(t.Like.Nodes)
+	b := newBatch(t.Like, []slot{{entries: setup}}, 2*t.Report.Settle)
+	b.After += checkTime
+	if _, err := t.Testbed.Source(b.Case); err != nil {
+		t.Report.FirstStart = "not repeatable: " + hunt.Headline(err.Error())
+		return nil
+	}
+	r := t.Round(b.Case, t.Seed, t.Report.Runs)
+	o, err := t.Play(ctx, r)
+	if err != nil || ctx.Err() != nil {
+		return err
+	}
+	t.Report.Runs++
+	if !o.Kept {
+		t.Report.FirstStart = "not repeatable: the store failed after a restart on empty disks: " + o.Why
+		t.Logf("%s: the first start gets no crash points, since it is %s", r.Label, t.Report.FirstStart)
+		return nil
+	}
+	t.Report.FirstStart = repeatable
+	for _, k := range t.Report.Kinds {
+		if k.Phase == Start {
+			k.Setup, k.Wait = setup, coarse(minWait+t.Report.Settle)
+			t.addPoints(k)
+		}
+	}
+	return os.RemoveAll(r.Dir)
+}

@@ -1,0 +1,173 @@
+package crashtest
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"brownout/internal/campaign/hunt"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// A Phase is the state of a node in which it performs a kind of file operation.
+type Phase string
+
+// Phases.
+const (
+	Load     Phase = "load"     // while the node serves the workload
+	Recovery Phase = "recovery" // while it starts after a crash
+	Action   Phase = "action"   // during an operator action
+	Start    Phase = "start"    // while it starts for the first time, on an empty disk
+)
+
+var phases = []Phase{Load, Recovery, Action, Start}
+
+// A Key names a kind of file operation.
+type Key struct {
+	Phase    Phase  `json:"phase"`
+	Op       string `json:"op"`
+	File     string `json:"file"`     // glob with * for numbers
+	Previous string `json:"previous"` // the operation before it on the same file, or "none"
+}
+
+func (k Key) String() string {
+	if k.Previous == plan.NoOp {
+		return fmt.Sprintf("%s %s", k.Op, k.File)
+	}
+	return fmt.Sprintf("%s %s (after %s)", k.Op, k.File, k.Previous)
+}
+
+// A Kind is a kind of file operation, the way to make the store perform it, and the results of its crash points.
+type Kind struct {
+	Key
+	Example string           `json:"example"`         // a real path
+	Nodes   []string         `json:"nodes"`           // nodes that performed it
+	Calls   int              `json:"calls"`           // calls to expect on one node within Wait
+	Wait    time.Duration    `json:"wait_ns"`         // time limit of its triggers
+	Setup   []hunt.Fault     `json:"setup,omitempty"` // the crash or the actions that cause it
+	Points  map[string]Count `json:"points"`          // by variant; only those of this shard
+}
+
+// A Count holds the results of one crash point.
+type Count struct {
+	Passed     int `json:"passed"`
+	Failed     int `json:"failed"`
+	Missed     int `json:"never_fired"` // the trigger expired
+	Unverified int `json:"unverified"`  // the trigger fired, but the probe did not verify the fault
+}
+
+func (c Count) plus(o Count) Count {
+	return Count{c.Passed + o.Passed, c.Failed + o.Failed, c.Missed + o.Missed, c.Unverified + o.Unverified}
+}
+
+// tried returns the number of attempts with a verdict.
+func (c Count) tried() int { return c.Passed + c.Failed }
+
+func (c Count) attempts() int { return c.tried() + c.Missed + c.Unverified }
+
+// total returns the sum over the kind's crash points.
+func (k *Kind) total() (sum Count) {
+	for _, c := range k.Points {
+		sum = sum.plus(c)
+	}
+	return sum
+}
+
+const (
+	minWait = 500 * time.Millisecond
+	maxWait = 16 * time.Second
+	// afterReady is how long after a node is ready its first use of a file still belongs to its start.
+	afterReady = int64(time.Second)
+)
+
+// coarse rounds a measured time up to a few values, so that noise seldom changes a plan.
+func coarse(d time.Duration) time.Duration {
+	step := minWait
+	for step < d && step < maxWait {
+		step *= 2
+	}
+	if between := step * 3 / 4; d <= between && step > 2*minWait {
+		return between
+	}
+	return step
+}
+
+// A life is the time from one start of a node to its next.
+type life struct{ start, ready, end int64 }
+
+// livesOf returns the lives of each node. One that never became ready has ready == end.
+func livesOf(events []run.Event) map[string][]life {
+	lives, last := map[string][]life{}, int64(0)
+	for _, e := range events {
+		last = max(last, e.T)
+	}
+	for _, e := range events {
+		own := lives[e.Node]
+		switch n := len(own) - 1; {
+		case e.Type == run.NodeStarted:
+			lives[e.Node] = append(own, life{e.T, last, last})
+		case n < 0:
+		case e.Type == run.NodeReady:
+			own[n].ready = min(own[n].ready, e.T)
+		case e.Type == run.NodeExited:
+			own[n].ready, own[n].end = min(own[n].ready, e.T), e.T
+		}
+	}
+	return lives
+}
+
+// A cause is a part of a run whose file operations can be repeated by repeating its setup.
+type cause struct {
+	phase    Phase // Action or Recovery; "" for a part that cannot be repeated
+	from, to int64
+	setup    []hunt.Fault
+}
+
+// sightings returns the kinds of a run's file operations, without points.
+func sightings(ops []run.FileOp, events []run.Event, causes []cause, known func(Key) bool) (out []Kind) {
+	lives := livesOf(events)
+	steady := map[Key]bool{}
+	for _, op := range slices.SortedFunc(slices.Values(ops), func(a, b run.FileOp) int { return cmp.Compare(a.First, b.First) }) {
+		if op.Start < 1 || op.Start > len(lives[op.Node]) || !slices.Contains(plan.FileOps, op.Op) {
+			continue
+		}
+		l := lives[op.Node][op.Start-1]
+		if op.Start == 1 {
+			l.ready = 0 // the load begins
+		}
+		key := func(p Phase) Key { return Key{p, op.Op, op.File, op.Previous} }
+		add := func(p Phase, wait time.Duration, calls int64, setup []hunt.Fault) {
+			out = append(out, Kind{
+				Key: key(p), Example: op.Example, Nodes: []string{op.Node}, Calls: int(max(calls, 1)), Wait: wait, Setup: setup,
+			})
+		}
+		var c cause
+		if i := slices.IndexFunc(causes, func(c cause) bool { return c.from <= op.First && op.First < c.to }); i >= 0 {
+			if c = causes[i]; c.phase == "" {
+				continue
+			}
+		}
+		isLoad := steady[key(Load)] || known(key(Load))
+		recurs := op.Last > max(l.ready, op.First)+afterReady/2
+		starting := op.First <= l.ready || !isLoad && !recurs && op.First < l.ready+afterReady
+		caused := coarse(2 * time.Duration(op.First-c.from))
+		switch {
+		case c.phase == Action && !isLoad:
+			add(Action, caused, op.Count, c.setup)
+			continue
+		case starting && op.Start == 1:
+			add(Start, 0, 1, nil)
+		case starting && c.phase == Recovery:
+			add(Recovery, max(caused, coarse(hunt.Span(c.setup))), min(op.Count, maxNth), c.setup)
+		}
+		if recurs || !starting && c.phase != Action {
+			gap := time.Duration(max((l.end-l.ready)/op.Count, op.First-l.ready, 1))
+			wait := coarse(2 * gap)
+			steady[key(Load)] = true
+			add(Load, wait, int64(wait/gap/4), nil)
+		}
+	}
+	return out
+}

@@ -1,0 +1,203 @@
+package crashtest
+
+import (
+	"cmp"
+	"fmt"
+	"hash/fnv"
+	"path"
+	"slices"
+	"strconv"
+	"time"
+
+	"brownout/internal/campaign/hunt"
+	"brownout/internal/plan"
+	"brownout/internal/seed"
+)
+
+// A variant is a fault to inject at a kind of file operation.
+type variant struct {
+	name    string
+	kind    string
+	hold    string
+	params  string // besides on; a disk fault also gets the operation and the file
+	suits   func(Key) bool
+	alone   bool           // on the node of the event only; else on all nodes, since a quorum hides one node's loss
+	atStart func(Key) bool // narrows suits at the first start, where each point costs a run; nil for no kind
+}
+
+const (
+	downtime = 100 * time.Millisecond
+	// lagTime is the downtime of a single node, which must then catch up with the others.
+	lagTime = 2 * time.Second
+	// probeTime is the time that the probe of a disk fault needs.
+	probeTime = time.Second
+	// maxNth is the latest call of a kind that a trigger waits for.
+	maxNth = 20
+)
+
+func always(Key) bool    { return true }
+func changes(k Key) bool { return k.Op != "read" && k.Op != "open" }
+func commits(k Key) bool { return k.Op == "fsync" }
+func writes(k Key) bool  { return k.Op == "write" }
+func serving(k Key) bool { return k.Phase == Load || k.Phase == Action }
+
+// shows reports whether an operation changes what a process finds after a kill.
+func shows(k Key) bool { return changes(k) && k.Op != "fsync" }
+
+// syncs reports whether an operation can change what a power loss leaves; a write does so with O_SYNC.
+func syncs(k Key) bool { return k.Op == "fsync" || k.Op == "write" }
+
+var variants = []variant{
+	{name: "power.loss after, names: synced", kind: "power.loss", hold: plan.HoldAfter, params: "names: synced", suits: changes},
+	{name: "disk.hang", kind: "disk.hang", hold: plan.HoldBefore, suits: serving},
+	{name: "power.loss before", kind: "power.loss", hold: plan.HoldBefore, suits: syncs},
+	{name: "disk.error", kind: "disk.error", hold: plan.HoldBefore, params: "percent: 100%", suits: always, atStart: changes},
+	{name: "power.loss after", kind: "power.loss", hold: plan.HoldAfter, suits: changes, atStart: commits},
+	{name: "process.kill after", kind: "process.kill", hold: plan.HoldAfter, suits: shows, atStart: shows},
+	{name: "disk.torn after", kind: "disk.torn", hold: plan.HoldAfter, suits: writes},
+	{name: "power.loss after, one node", kind: "power.loss", hold: plan.HoldAfter, suits: changes, alone: true},
+}
+
+func (v variant) crashes() bool { return v.kind != "disk.hang" && v.kind != "disk.error" }
+
+// fault returns the variant on some nodes, without a trigger.
+func (v variant) fault(k Key, on string) hunt.Fault {
+	f := hunt.Fault{Kind: v.kind, For: downtime, Params: "on: " + on}
+	if v.params != "" {
+		f.Params += ", " + v.params
+	}
+	if v.alone {
+		f.For = lagTime
+	}
+	if v.crashes() {
+		f.Params += ", restart: {for}"
+	} else {
+		f.For = probeTime
+		f.Params += fmt.Sprintf(", op: %s, file: %s", k.Op, strconv.Quote(k.File))
+	}
+	return f
+}
+
+// powerLoss cuts the power of all nodes, with the default model.
+var powerLoss = hunt.Fault{Kind: "power.loss", For: downtime, Params: "on: all, restart: {for}"}
+
+// A point is a variant at a kind of file operation.
+type point struct {
+	kind *Kind
+	variant
+}
+
+func (p point) String() string {
+	return fmt.Sprintf("%s at %s, in %s", p.name, p.kind.Key, p.kind.Phase)
+}
+
+func (p point) count() Count { return p.kind.Points[p.name] }
+
+func (p point) add(c Count) { p.kind.Points[p.name] = p.count().plus(c) }
+
+// number assigns the point to a shard. It does not depend on the other kinds, which may differ between hosts.
+func (p point) number() int {
+	h := fnv.New32a()
+	fmt.Fprint(h, p)
+	return int(h.Sum32() >> 8)
+}
+
+// maxMisses is how often a trigger may expire, or a fault go unverified, before the crashtest gives up on it.
+const maxMisses = 2
+
+// open reports whether another attempt may tell something new.
+func (p point) open() bool {
+	c, all := p.count(), p.kind.total()
+	return c.Failed == 0 && c.Missed+c.Unverified < maxMisses+c.Passed && (all.Missed < maxMisses || all.attempts() > all.Missed)
+}
+
+// slot returns the point's next attempt. The first waits for the first call, and later ones for a random one.
+func (p point) slot(campaign uint64) slot {
+	k, c := p.kind, p.count()
+	r := seed.Stream(campaign, fmt.Sprint("crashtest ", p, c.attempts()))
+	on := "all"
+	if p.alone || c.Passed%2 == 1 && !p.crashes() {
+		on = k.Nodes[r.IntN(len(k.Nodes))]
+	}
+	f := p.fault(k.Key, on)
+	f.When = fmt.Sprintf("on: %s, op: %s, file: %s, previous: %s, hold: %s",
+		on, k.Op, strconv.Quote(k.File), k.Previous, p.hold)
+	if nth := 1 + r.IntN(min(k.Calls, maxNth)); c.Passed > 0 && c.Missed == 0 && nth > 1 {
+		f.When += fmt.Sprint(", nth: ", nth)
+	}
+	if f.Wait = k.Wait; c.Missed > 0 || k.total().attempts() == k.total().Missed && k.total().Missed > 0 {
+		f.Wait = min(3*k.Wait, maxWait)
+	}
+	entries := slices.Clone(k.Setup)
+	main := len(entries)
+	switch k.Phase {
+	case Recovery:
+		f.At, f.Chained = entries[main-1].At, true
+	case Action:
+		f.At = entries[main-1].At
+	case Start:
+		f.At = wipeTime
+	}
+	entries = append(entries, f)
+	if p.variant.kind == "disk.error" {
+		// A store may exit or refuse writes after a failed call. What it has acknowledged must survive all the same.
+		restart := powerLoss
+		restart.At = hunt.Span(entries)
+		entries = append(entries, restart)
+	}
+	return slot{p, entries, main}
+}
+
+// opRank orders operations by how much state each can expose: commit points come first.
+var opRank = []string{"fsync", "rename", "unlink", "write", "truncate", "create", "link", "fallocate", "mkdir", "rmdir", "open", "read"}
+
+// inOrder sorts kinds so that neighbours differ: the first kind of each file comes before the second of any, and the
+// phases alternate.
+func inOrder(kinds []*Kind) []*Kind {
+	kinds = slices.SortedFunc(slices.Values(kinds), func(a, b *Kind) int {
+		return cmp.Or(cmp.Compare(slices.Index(opRank, a.Op), slices.Index(opRank, b.Op)),
+			cmp.Compare(a.File, b.File), cmp.Compare(a.Previous, b.Previous),
+			cmp.Compare(slices.Index(phases, a.Phase), slices.Index(phases, b.Phase)))
+	})
+	interleave(kinds, func(k *Kind) string { return string(k.Phase) + path.Base(k.File) })
+	interleave(kinds, func(k *Kind) string { return string(k.Phase) })
+	return kinds
+}
+
+// interleave reorders kinds round-robin by their groups.
+func interleave(kinds []*Kind, group func(*Kind) string) {
+	seen, turn := map[string]int{}, map[*Kind]int{}
+	for _, k := range kinds {
+		turn[k] = seen[group(k)]
+		seen[group(k)]++
+	}
+	slices.SortStableFunc(kinds, func(a, b *Kind) int { return cmp.Compare(turn[a], turn[b]) })
+}
+
+// queue returns the open points, the least tried first. Each pass tries every kind once, and successive kinds of a
+// phase begin with successive variants, so that a short crashtest has tried all phases, files and variants.
+func queue(kinds []*Kind, variants []variant) []point {
+	var all []point
+	pass, first := map[*Kind]map[string]int{}, map[Phase]int{}
+	for _, k := range inOrder(kinds) {
+		pass[k] = map[string]int{}
+		from := first[k.Phase]
+		for i := range variants {
+			p := point{k, variants[(from+i)%len(variants)]}
+			if _, own := k.Points[p.name]; !own {
+				continue
+			}
+			if len(pass[k]) == 0 {
+				first[k.Phase] = from + i + 1
+			}
+			if pass[k][p.name] = len(pass[k]); p.open() {
+				all = append(all, p)
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b point) int {
+		return cmp.Or(cmp.Compare(a.count().attempts(), b.count().attempts()),
+			cmp.Compare(pass[a.kind][a.name], pass[b.kind][b.name]))
+	})
+	return all
+}

@@ -1,0 +1,178 @@
+package crashtest
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/shard"
+	"brownout/internal/run"
+)
+
+// ReportFile is the name of the report in a crashtest's directory.
+const ReportFile = "crashtest.json"
+
+// A Report holds a crashtest's coverage and findings.
+type Report struct {
+	Campaign shard.Identity `json:"campaign"`
+	Seed     uint64         `json:"seed"`
+	Took     int64          `json:"took_ns"` // search time, not counting reproducing and shrinking
+	Runs     int            `json:"runs"`
+	Tested   int            `json:"points_tested"` // attempts with a verdict, including repetitions
+	PerHour  int            `json:"points_per_hour"`
+	Settle   time.Duration  `json:"settle_ns"` // time that the store gets after each crash
+	// FirstStart tells whether a run can repeat the nodes' first start: "repeatable", why not, or "" if unknown.
+	FirstStart string   `json:"first_start,omitempty"`
+	Coverage   Coverage `json:"coverage"`
+	hunt.Findings
+	Kinds []*Kind `json:"kinds"`
+}
+
+// Coverage counts kinds of file operation and their crash points.
+type Coverage struct {
+	Seen        int `json:"kinds_seen"`
+	Tried       int `json:"kinds_tried"`       // at least one point has a verdict
+	NeverFired  int `json:"kinds_never_fired"` // all triggers expired
+	Points      int `json:"points"`
+	PointsTried int `json:"points_tried"`
+	Unverified  int `json:"points_unverified"` // the trigger fired, but the fault was never verified
+}
+
+// Read returns the report in a crashtest's directory, with paths that are valid from the working directory.
+func Read(dir string) (r Report, _ shard.Identity, err error) {
+	if err := run.ReadJSON(os.DirFS(dir), ReportFile, &r); err != nil {
+		return r, r.Campaign, fmt.Errorf("%s: %w", dir, err)
+	}
+	if slices.ContainsFunc(r.Kinds, func(k *Kind) bool {
+		return k == nil || k.Points == nil || len(k.Nodes) == 0 || k.Calls < 1 ||
+			len(k.Setup) == 0 && (k.Phase == Recovery || k.Phase == Action)
+	}) {
+		return r, r.Campaign, fmt.Errorf("%s: a kind is incomplete; remove the directory", filepath.Join(dir, ReportFile))
+	}
+	r.MoveTo(dir)
+	return r, r.Campaign, nil
+}
+
+// Merge returns the report of all shards, and copies their scenario files to dir.
+func Merge(set shard.Set[Report], dir string) (all Report, err error) {
+	all.Campaign, all.Seed = set.Parts[0].State.Campaign, set.Parts[0].State.Seed
+	all.Campaign.Shard = shard.Shard{}
+	var parts []hunt.Findings
+	for _, p := range set.Parts {
+		r := p.State
+		all.Took, all.Runs, all.Settle = all.Took+r.Took, all.Runs+r.Runs, max(all.Settle, r.Settle)
+		all.FirstStart, parts = cmp.Or(all.FirstStart, r.FirstStart), append(parts, r.Findings)
+		for _, k := range r.Kinds {
+			sum := all.add(*k)
+			for name, c := range k.Points {
+				sum.Points[name] = sum.Points[name].plus(c)
+			}
+		}
+	}
+	all.sum()
+	if all.Findings, err = hunt.MergeFindings(parts, set.Missing, dir); err != nil {
+		return all, err
+	}
+	return all, run.WriteDocument(filepath.Join(dir, ReportFile), all)
+}
+
+// Verdict returns a pass only if some point was tested and the store recovered from all.
+func (r Report) Verdict() run.Verdict { return r.VerdictOf(r.Runs, r.Tested) }
+
+// maxListed is the number of kinds of each list that the text names.
+const maxListed = 10
+
+// WriteText prints the report as text.
+func (r Report) WriteText(w io.Writer) {
+	line := hunt.NewPrinter(w)
+	line("Tested", "%d crash points on %d clusters in %s (%d per hour)", r.Tested, r.Runs, hunt.Seconds(r.Took), r.PerHour)
+	line("Coverage", "%s", r.Coverage)
+	for _, phase := range phases {
+		of := slices.DeleteFunc(slices.Clone(r.Kinds), func(k *Kind) bool { return k.Phase != phase })
+		if len(of) > 0 {
+			line("", "%-9s %s", phase, coverageOf(of))
+		}
+	}
+	if r.FirstStart != "" && r.FirstStart != repeatable {
+		line("Start", "%s", r.FirstStart)
+	}
+	if n := r.Coverage.Unverified; n > 0 {
+		line("Unverified", "%d points fired, but their fault was not verified; they do not count as tried", n)
+	}
+	never := slices.DeleteFunc(slices.Clone(r.Kinds), func(k *Kind) bool { return !k.neverFired() })
+	for i, k := range never[:min(len(never), maxListed)] {
+		line(hunt.First(i, "Not fired"), "%-9s %s", k.Phase, k.Key)
+	}
+	if len(never) > maxListed {
+		line("", "%d more, listed in %s", len(never)-maxListed, ReportFile)
+	}
+	r.Print(line, "crash points")
+}
+
+func (c Coverage) String() string {
+	return fmt.Sprintf("%d kinds of file operation seen, %d tried, %d never fired; %d of %d crash points tried",
+		c.Seen, c.Tried, c.NeverFired, c.PointsTried, c.Points)
+}
+
+func (k *Kind) neverFired() bool {
+	all := k.total()
+	return all.Missed > 0 && all.Missed == all.attempts()
+}
+
+func coverageOf(kinds []*Kind) Coverage {
+	c := Coverage{Seen: len(kinds)}
+	for _, k := range kinds {
+		c.Tried += min(k.total().tried(), 1)
+		if k.neverFired() {
+			c.NeverFired++
+		}
+		for _, p := range k.Points {
+			c.Points++
+			if p.tried() > 0 {
+				c.PointsTried++
+			} else if p.Unverified > 0 {
+				c.Unverified++
+			}
+		}
+	}
+	return c
+}
+
+// sum derives the totals from the kinds.
+func (r *Report) sum() {
+	r.Kinds, r.Coverage, r.Tested = append([]*Kind{}, r.Kinds...), coverageOf(r.Kinds), 0
+	for _, k := range r.Kinds {
+		r.Tested += k.total().tried()
+	}
+	r.PerHour = int(float64(r.Tested) / time.Duration(max(r.Took, 1)).Hours())
+}
+
+func (r *Report) attempts() (n int) {
+	for _, k := range r.Kinds {
+		n += k.total().attempts()
+	}
+	return n
+}
+
+func (r *Report) kind(key Key) *Kind {
+	if i := slices.IndexFunc(r.Kinds, func(k *Kind) bool { return k.Key == key }); i >= 0 {
+		return r.Kinds[i]
+	}
+	return nil
+}
+
+// add returns the report's kind with the key of seen, after adding the kind without points or adding its nodes.
+func (r *Report) add(seen Kind) *Kind {
+	k := r.kind(seen.Key)
+	if k == nil {
+		k = new(seen)
+		k.Points, r.Kinds = map[string]Count{}, append(r.Kinds, k)
+	}
+	k.Nodes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(k.Nodes, seen.Nodes))))
+	return k
+}
