@@ -1,0 +1,38 @@
+package main
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"testing"
+
+	"brownout/internal/dev/needs"
+	"brownout/internal/run"
+)
+
+// TestWatchWithAClientProgram runs the example of docs/guides/workloads.md, with and without its planted bug.
+func TestWatchWithAClientProgram(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root, needs.Program("python3"))
+	scenario, err := filepath.Abs("../../docs/examples/watch/scenario.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for skip, want := range map[string]run.Verdict{"0": run.Pass, "50": run.Violation} {
+		t.Run(string(want), func(t *testing.T) {
+			t.Parallel()
+			stdout, stderr, _ := brownoutIn(t, t.TempDir(), "run", scenario, "--set", "target.env.SKIP="+skip, "-o", "json")
+			var res run.Result
+			if err := json.Unmarshal([]byte(stdout), &res); err != nil || len(res.Checks) != 2 {
+				t.Fatalf("checks %+v, error %v\n%s", res.Checks, err, stderr)
+			}
+			revisions, watch := res.Checks[0], res.Checks[1]
+			if revisions.Verdict != run.Pass || watch.Verdict != want {
+				t.Fatalf("checks %+v, want the watch's verdict %s", res.Checks, want)
+			}
+			if want == run.Violation &&
+				(watch.Violations[0].Label != "missing event" || res.Guarantee.Verdict != run.GuaranteeBroken) {
+				t.Errorf("violations %+v, guarantee %+v", watch.Violations, res.Guarantee)
+			}
+		})
+	}
+}
