@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"strconv"
 	"strings"
 	"time"
@@ -185,7 +184,6 @@ func nextEvent(conn *client.Conn, delivered *int64) (e catalog.Entry, err error)
 			return e, err
 		}
 		var m message
-		var reply string
 		switch f := strings.Fields(line); {
 		case len(f) == 0 || f[0] == "-ERR":
 			return e, fmt.Errorf("%w: %.100q", errProtocol, line)
@@ -195,13 +193,10 @@ func nextEvent(conn *client.Conn, delivered *int64) (e catalog.Entry, err error)
 			if m, err = readMessage(conn.In, f); err != nil {
 				return e, err
 			}
-			if len(f) == 5 && f[0] == "MSG" || len(f) == 6 {
-				reply = f[3]
-			}
 			if m.status == 0 {
-				return event(f[1], reply, m, delivered)
+				return event(m, delivered)
 			}
-			err = answerControl(conn, reply, m, *delivered)
+			err = answerControl(conn, m, *delivered)
 		}
 		if err != nil {
 			return e, err
@@ -212,31 +207,31 @@ func nextEvent(conn *client.Conn, delivered *int64) (e catalog.Entry, err error)
 var errDropped = errors.New("messages of the consumer were dropped on the way")
 
 // event decodes a message. Its reply subject is $JS.ACK.[domain.account.]stream.consumer.count.sequence.number.….
-func event(subject, reply string, m message, delivered *int64) (e catalog.Entry, err error) {
+func event(m message, delivered *int64) (e catalog.Entry, err error) {
 	const short, long = 9, 11 // tokens without and with domain and account
-	tokens := strings.Split(reply, ".")
+	tokens := strings.Split(m.reply, ".")
 	if len(tokens) >= long {
 		tokens = tokens[long-short:]
 	}
 	if len(tokens) < short {
-		return e, fmt.Errorf("%w: the reply subject %.100q", errProtocol, reply)
+		return e, fmt.Errorf("%w: the reply subject %.100q", errProtocol, m.reply)
 	}
 	if *delivered++; tokens[6] != strconv.FormatInt(*delivered, 10) {
 		return e, errDropped
 	}
-	e = catalog.Entry{Key: strings.TrimPrefix(subject, keys), Value: string(m.data), Deleted: m.field(operation) != ""}
+	e = catalog.Entry{Key: strings.TrimPrefix(m.subject, keys), Value: string(m.data), Deleted: m.field(operation) != ""}
 	e.Revision, err = strconv.ParseInt(tokens[5], 10, 64)
 	return e, err
 }
 
-func answerControl(conn net.Conn, reply string, m message, delivered int64) (err error) {
+func answerControl(conn io.Writer, m message, delivered int64) (err error) {
 	if m.status != control {
 		return fmt.Errorf("the consumer ended with status %d", m.status)
 	}
 	if last := m.field("Nats-Last-Consumer"); last != "" && last != strconv.FormatInt(delivered, 10) {
 		return errDropped
 	}
-	for _, subject := range []string{reply, m.field("Nats-Consumer-Stalled")} {
+	for _, subject := range []string{m.reply, m.field("Nats-Consumer-Stalled")} {
 		if subject != "" && err == nil {
 			_, err = fmt.Fprintf(conn, "PUB %s 0\r\n\r\n", subject)
 		}

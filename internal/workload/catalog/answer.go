@@ -58,15 +58,10 @@ type Entry struct {
 }
 
 // Data returns the payload.
-func (q Query) Data() history.Data { return encode(q) }
+func (q Query) Data() history.Data { return Encode(q) }
 
 // Data returns the payload.
-func (a Answer) Data() history.Data { return encode(a) }
-
-func encode(v any) history.Data {
-	b, _ := json.Marshal(v) // plain data
-	return history.Data(b)
-}
+func (a Answer) Data() history.Data { return Encode(a) }
 
 // QueryOf returns the payload of a request that this package made.
 func QueryOf(req history.Request) (q Query) {

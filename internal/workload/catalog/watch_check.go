@@ -25,6 +25,8 @@ type watchChecker struct {
 	current map[int]*openWatch // by client
 	events  int
 
+	lastWrite int64 // the highest revision of an acknowledged write
+
 	compactions    map[int64]int64 // the earliest call of those that were acknowledged, by revision
 	maybeCompacted []int64         // the calls of those with an unknown outcome
 	soleCompactor  bool            // the history has all compactions
@@ -105,7 +107,7 @@ func (c *watchChecker) Add(op *history.Op) {
 		}
 	default:
 		if kept := c.add(op, q, a); kept.changes != nil {
-			c.writes = append(c.writes, kept)
+			c.writes, c.lastWrite = append(c.writes, kept), max(c.lastWrite, kept.revision)
 		}
 	}
 }
@@ -149,11 +151,10 @@ func (c *watchChecker) Check(ctx context.Context, _ checker.Options) (Report, er
 		}
 	}
 	watch := c.found.Check("watch", fmt.Sprintf("%d events in order and complete (%d watches)", c.events, len(c.watches)))
-	if why := c.unfinished(log); c.malformed != nil || why != "" && watch.Verdict == run.Pass {
-		watch = run.Check{Name: watch.Name, Verdict: run.Inconclusive, Reason: run.NothingSeen, Why: why}
-		if c.malformed != nil {
-			watch.Reason, watch.Why = run.Undecided, revisions.Why
-		}
+	if c.malformed != nil {
+		watch = run.Check{Name: watch.Name, Verdict: run.Inconclusive, Why: revisions.Why}
+	} else if why := c.unfinished(); why != "" && watch.Verdict == run.Pass {
+		watch.Verdict, watch.Reason, watch.Why = run.Inconclusive, run.NothingSeen, why
 	}
 	derived := func(yield func(*history.Op) bool) { c.deliveries(log, yield) }
 	return Report{Checks: []run.Check{revisions, watch}, Derived: derived}, ctx.Err()
@@ -167,6 +168,7 @@ func firstAt(log []change, revision int64) int {
 // follow checks a watch up to its first anomaly.
 func (c *watchChecker) follow(w *openWatch, log []change) {
 	w.next = w.from
+	needed := w.from // by its events alone: a store need not remember its progress notifications
 	log = log[firstAt(log, w.from):]
 	// cover advances the watch past a revision. got are the events of that revision in the response.
 	cover := func(i int, revision int64, got []Entry) bool {
@@ -194,7 +196,7 @@ func (c *watchChecker) follow(w *openWatch, log []change) {
 			if !cover(i, rest[0].Revision, rest[:n]) {
 				return
 			}
-			rest = rest[n:]
+			needed, rest = w.next, rest[n:]
 		}
 		if r.progress > 0 && r.progress < w.next-1 {
 			c.report("progress went back", w, fmt.Sprintf("was notified of progress %d when it needed revision %d next",
@@ -204,7 +206,7 @@ func (c *watchChecker) follow(w *openWatch, log []change) {
 		if r.progress > 0 && !cover(i, r.progress, nil) {
 			return
 		}
-		if why := c.notCompacted(w, r); why != "" {
+		if why := c.notCompacted(r, needed); why != "" {
 			c.report("false compaction", w, fmt.Sprintf("was cancelled by a compaction at revision %d, but %s",
 				r.compacted, why), w.before(i), w.step(r))
 		}
@@ -257,12 +259,12 @@ func (c *watchChecker) repeated(w *openWatch, i, n int) {
 }
 
 // notCompacted returns why a response that reports a compaction is wrong, or "".
-func (c *watchChecker) notCompacted(w *openWatch, r *response) string {
+func (c *watchChecker) notCompacted(r *response, needed int64) string {
 	at, acknowledged := c.compactions[r.compacted]
 	switch {
 	case r.compacted == 0:
-	case r.compacted <= w.next:
-		return fmt.Sprintf("it needed only revisions from %d on", w.next)
+	case r.compacted <= needed:
+		return fmt.Sprintf("it needed only revisions from %d on", needed)
 	case !c.soleCompactor, acknowledged && at <= r.at, len(c.maybeCompacted) > 0 && c.maybeCompacted[0] <= r.at:
 	default:
 		return "no client had requested that compaction"
@@ -271,7 +273,7 @@ func (c *watchChecker) notCompacted(w *openWatch, r *response) string {
 }
 
 // unfinished returns why watches without an anomaly prove too little, or "".
-func (c *watchChecker) unfinished(log []change) string {
+func (c *watchChecker) unfinished() string {
 	if c.events == 0 {
 		return fmt.Sprintf("nothing observed: %d watches received no event", len(c.watches))
 	}
@@ -280,14 +282,13 @@ func (c *watchChecker) unfinished(log []change) string {
 		last[w.client] = w
 	}
 	for _, w := range c.watches {
-		if w.role == past || w.role == future || len(log) == 0 || w.next > log[len(log)-1].Revision {
+		if w.role == past || w.role == future || w.next > c.lastWrite {
 			continue
 		}
-		end := log[len(log)-1]
 		// Only a watcher that gives up a watch replaces a live one that has not ended.
 		if last[w.client] == w || w.role == live && w.silent >= int64(drainQuiet) && !c.silentFaults {
 			return fmt.Sprintf("%s stopped at revision %d for %v or more after the run; the last write has revision %d",
-				w.name(), w.next-1, drainQuiet, end.Revision)
+				w.name(), w.next-1, drainQuiet, c.lastWrite)
 		}
 	}
 	return ""
