@@ -15,6 +15,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/process"
 	"brownout/faults/internal/tenant"
+	"brownout/internal/run"
 	"brownout/internal/seed"
 )
 
@@ -114,9 +115,16 @@ func (d *damaged) Heal(ctx context.Context) error {
 	for _, n := range d.nodes {
 		if !n.Running() && n.IsMember() && len(d.b.Cluster.Nodes())-1 > len(n.Replicas())/2 {
 			n.SetMembership(cluster.Removed)
+			if d.b.Played {
+				d.b.Emit(run.Event{Type: run.Note, Kind: run.WarningNote, Text: refused(n)})
+			}
 		}
 	}
 	return d.Injection.Heal(ctx)
+}
+
+func refused(n *cluster.Node) string {
+	return n.Name() + " refused to start on its damaged data, and the run continues without it"
 }
 
 // A damageMeter compares the nodes' files as they read before and after the damage.
@@ -178,7 +186,7 @@ func (m *damageMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, 
 	for _, n := range m.Nodes {
 		switch {
 		case n.Membership() == cluster.Removed:
-			states = append(states, n.Name()+" refused to start on the damaged data, and the run continues without it")
+			states = append(states, refused(n))
 		case n.Status(ctx).Ready || !n.Serves() && n.Running():
 			states = append(states, n.Name()+" is ready")
 		default:

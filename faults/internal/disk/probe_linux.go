@@ -43,6 +43,7 @@ type diskProber struct {
 
 	begin  func()       // told before each operation, if there is one
 	mounts func() int64 // [cluster.Node.Remounts], if it probes the node's disk
+	mount  int64        // its value when the file was opened
 	remote *remote      // who does the work, if that is another process
 
 	cancel context.CancelFunc
@@ -103,9 +104,9 @@ func (p *diskProber) start() {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		for {
-			before := settled(ctx, p.mounts)
+			p.mount = settled(ctx, p.mounts)
 			err := p.run(ctx)
-			if err != nil && ctx.Err() == nil && p.mounts != nil && p.mounts() != before {
+			if err != nil && ctx.Err() == nil && p.remounted() {
 				// Its open file went with a power loss, whatever is left of it has to.
 				settled(ctx, p.mounts)
 				p.remove()
@@ -120,6 +121,9 @@ func (p *diskProber) start() {
 		}
 	}()
 }
+
+// remounted reports whether the probe's file went with a power loss.
+func (p *diskProber) remounted() bool { return p.mounts != nil && p.mounts() != p.mount }
 
 // renamed is added to the name of a probe's file, and taken away again.
 const renamed = "-renamed"
@@ -355,7 +359,7 @@ func (p *diskProber) once(op func() error, got []byte) (err error) {
 		x.note = p.count() - counted
 	}
 	keep := err == nil
-	if p.judge != nil {
+	if p.judge != nil && (err == nil || !p.remounted()) {
 		x.note, keep, err = p.judge(got, err), true, nil
 	}
 	p.mu.Lock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"brownout/cluster"
@@ -46,6 +47,12 @@ func (n *Nemesis) act(ctx context.Context, a plan.Action) {
 	err := n.pick(ctx, x, roleWithin)
 	n.emit(run.Event{T: began, Type: run.ActionStarted, Fix: a.ID, Kind: a.Kind, Nodes: x.nodes, Requested: a.Requested()})
 	var look fault.Look
+	if strings.HasPrefix(a.Kind, "store.") && len(x.nodes) == 1 { // after a crash its effect may never show
+		var cancel context.CancelCauseFunc
+		ctx, cancel = context.WithCancelCause(ctx)
+		defer cancel(nil)
+		go n.cancelOnCrash(ctx, cancel, began, x.nodes)
+	}
 	if at, ok := n.at.(fixes); err == nil && ok {
 		if a.Kind == plan.NodeRestart || a.Kind == plan.MemberRemove { // these meters would see a process end
 			site := fault.Site{Nodes: x.nodes}
@@ -56,7 +63,7 @@ func (n *Nemesis) act(ctx context.Context, a plan.Action) {
 		err = errors.New("this cluster does not support actions")
 	}
 	e := n.conclude(ctx, run.Event{Type: run.ActionEnded, Fix: a.ID, Kind: a.Kind, Nodes: x.nodes}, look, err)
-	if by := n.triggeredSince(began, x.nodes); by != "" && e.Bit != run.BitYes && !cluster.Rejected(err) {
+	if by, _ := n.triggeredSince(began, x.nodes); by != "" && e.Bit != run.BitYes && !cluster.Rejected(err) {
 		e.Bit, e.Text = run.BitYes, "interrupted as planned by "+by+"; "+e.Text
 	}
 	n.emit(e)

@@ -40,7 +40,10 @@ type gate struct {
 	start         time.Duration
 	armed, over   context.Context
 	arm, conclude context.CancelFunc
-	event         run.Trigger // once it has fired; guarded by Nemesis.mu
+
+	// Set when it fires; guarded by Nemesis.mu.
+	event run.Trigger
+	crash bool // the fault takes the event's node down
 }
 
 // prepareTrigger checks a fault's trigger and creates its gate. The caller holds n.mu.
@@ -84,15 +87,24 @@ func (n *Nemesis) awaitGates(ctx context.Context, due time.Duration, state func(
 }
 
 // triggeredSince names a fault whose trigger has fired on one of some nodes since a time; "" if none has.
-func (n *Nemesis) triggeredSince(since int64, nodes []string) string {
+func (n *Nemesis) triggeredSince(since int64, nodes []string) (by string, crash bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(n.gates)) {
-		if e := n.gates[id].event; e.At >= since && slices.Contains(nodes, e.Node) {
-			return fmt.Sprintf("%s (%s)", id, e.Event)
+		if g := n.gates[id]; g.event.At >= since && slices.Contains(nodes, g.event.Node) {
+			return fmt.Sprintf("%s (%s)", id, g.event.Event), g.crash
 		}
 	}
-	return ""
+	return "", false
+}
+
+// cancelOnCrash calls cancel when a triggered fault has crashed one of some nodes since a time.
+func (n *Nemesis) cancelOnCrash(ctx context.Context, cancel context.CancelCauseFunc, since int64, nodes []string) {
+	for fault.Sleep(ctx, rolePoll) {
+		if _, crash := n.triggeredSince(since, nodes); crash {
+			cancel(errors.New("the node crashed"))
+		}
+	}
 }
 
 // A watch is a trigger that is armed on some nodes.
@@ -160,7 +172,8 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 	}
 	go w.release(outcome.Node)
 	n.mu.Lock()
-	l.gate.event = outcome
+	crashes := comesBack(l.Fault) || l.Kind == "process.restart" || l.Kind == "process.crashloop"
+	l.gate.event, l.gate.crash = outcome, crashes && slices.Contains(a.site.Nodes, outcome.Node)
 	n.mu.Unlock()
 	e.Data = run.Pack(outcome)
 	n.emit(e)
@@ -178,7 +191,7 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 	timeout := time.AfterFunc(holdMost, func() { w.unheld.Store(true); w.release("") })
 	go func() {
 		<-l.fired
-		if timeout.Stop(); l.Kind == "process.restart" && slices.Contains(a.site.Nodes, outcome.Node) {
+		if timeout.Stop(); l.Kind == "process.restart" && l.gate.crash {
 			fault.Sleep(ctx, holdForKill)
 		}
 		w.release("")
