@@ -219,13 +219,17 @@ func (q *inquiry) largeValues() *run.Suspect {
 	if size == 0 && q.load.writes >= fewest { // a load tool
 		size = q.metrics().growth(clientBytes, q.Span) / q.load.writes
 	}
-	if size < largeValue || 2*q.metrics().linkDelay() > float64(median(&q.load.latency))/4 {
+	if size < largeValue {
+		return nil
+	}
+	fixed := 2 * q.metrics().linkDelay() / float64(max(median(&q.load.latency), 1))
+	if fixed > 0.25 {
 		return nil
 	}
 	s := q.suspect(run.CulpritLargeValues, possible, q.added(), fmt.Sprintf("values had %s each, %s/s in all",
 		bytes(size), bytes(size*q.load.rate(q.load.offered))))
-	if len(q.Suspects) == 0 && !q.load.backlog() {
-		s.Share = nil
+	if len(q.Suspects) == 0 { // the time is spread over many resources; only the links' delay is independent of size
+		*s.Share = 1 - fixed
 	}
 	return s
 }
