@@ -1,6 +1,7 @@
 # A single etcd node acknowledges a write before it is durable
 #
-# This is etcd#14370, up to version 3.5.4. --set target.config.version=3.5.5 has the fix.
+# Up to version 3.5.4, the reply does not wait for the log (etcd#14370), so a power loss in between
+# loses the write. --set target.config.version=3.5.5 has the fix.
 version: 1
 name: etcd-14370
 extends: etcd-single-power-loss

@@ -156,8 +156,8 @@ func loadLines(l plan.Load) []string {
 		preloaded = ", preloaded"
 	}
 	return []string{
-		joined(", ", labelled("workload ", l.Kind), rate, counted(l.Clients, "client"), "endpoints "+l.Endpoints,
-			"timeout "+quantity.Duration(l.Timeout), retries),
+		joined(", ", labelled("workload ", l.Kind), settings(l.Settings), rate, counted(l.Clients, "client"),
+			"endpoints "+l.Endpoints, "timeout "+quantity.Duration(l.Timeout), retries),
 		fmt.Sprintf("%s; %s (%s), %s values",
 			strings.Join(mix, ", "), counted(l.Keys, "key"), l.Dist+preloaded, quantity.Size(int64(l.ValueSize))),
 	}
