@@ -617,4 +617,5 @@ func RandomBytes(n int) []byte {
 	return b
 }
 
-func Ended(st proc.Stat) bool { return st.State == 'Z' || st.State == 'X' }
+// Ended reports whether a thread is exiting or has exited. cgroup v1 shows such a thread in the root cgroup.
+func Ended(st proc.Stat) bool { return st.Exiting || st.State == 'Z' || st.State == 'X' }

@@ -19,6 +19,7 @@ type Stat struct {
 	PID     int
 	Comm    string // program's name, may hold anything
 	State   byte   // R, S, D, Z, T, ...
+	Exiting bool   // PF_EXITING in field 9: it runs no more user code, but may not be a zombie yet
 	PPID    int
 	MinFlt  uint64
 	MajFlt  uint64
@@ -30,6 +31,8 @@ type Stat struct {
 	RSS     int64  // pages
 	CPU     int    // CPU that it last ran on, field 39; -1 if unknown
 }
+
+const pfExiting = 0x4
 
 // ParseStat parses /proc/PID/stat. The second field is parenthesized and may itself contain parentheses and spaces, so
 // it ends at the last one.
@@ -51,6 +54,7 @@ func ParseStat(b []byte) (Stat, error) {
 	p := numbers{}
 	s.PID = int(p.int(strings.TrimSpace(string(b[:open]))))
 	s.PPID = int(p.int(f[4-first]))
+	s.Exiting = p.uint(f[9-first])&pfExiting != 0
 	s.MinFlt = p.uint(f[10-first])
 	s.MajFlt = p.uint(f[12-first])
 	s.User = p.ticks(f[14-first])

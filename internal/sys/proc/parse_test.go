@@ -31,6 +31,12 @@ func TestParseStat(t *testing.T) {
 			Stat{PID: 7, Comm: "a) R 1 (b c", State: 'Z', PPID: 2, Threads: 3, Start: 42, RSS: -1, CPU: -1},
 			false,
 		},
+		{
+			"exiting, but not a zombie yet",
+			"7 (a) R 2 7 7 0 -1 4194308 0 0 0 0 0 0 0 0 20 0 1 0 42 0 0 0\n",
+			Stat{PID: 7, Comm: "a", State: 'R', Exiting: true, PPID: 2, Threads: 1, Start: 42, CPU: -1},
+			false,
+		},
 		{"nothing", "", Stat{}, true},
 		{"no end of the name", "7 (a", Stat{}, true},
 		{"brackets the wrong way round", ")(", Stat{}, true},
