@@ -12,8 +12,9 @@ type Account struct {
 	Latency float64 `json:"latency_ns,omitempty"` // their mean latency, from due time to response
 	Offered float64 `json:"offered_per_s,omitempty"`
 	Served  float64 `json:"served_per_s,omitempty"` // successful responses, by the time of the response
-	Source  string  `json:"source,omitempty"`       // of Parts: [FromStages] or [FromKernel]
-	Parts   []Part  `json:"parts,omitempty"`        // they sum to Latency; the largest comes first
+
+	Source string `json:"source,omitempty"` // of Parts: [FromStages] or [FromKernel]
+	Parts  []Part `json:"parts,omitempty"`  // they sum to Latency, if it is known; the largest comes first
 
 	Nodes []NodeAccount `json:"nodes"`
 	Links []LinkAccount `json:"links,omitempty"`
@@ -91,7 +92,7 @@ type LinkAccount struct {
 }
 
 // A Bottleneck is the cause with the largest share of a request's time in one window: the run's worst slowdown, or the
-// whole run if it had none. Without a client history the share is of the node's non-idle thread time.
+// whole run if it had none. Without a client history, a request's time is the sum of the estimated waits.
 type Bottleneck struct {
 	Culprit  string   `json:"culprit"` // one of [Culprits], or [CulpritUnknown]
 	Node     string   `json:"node"`

@@ -1,8 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
-	"maps"
 	"slices"
 
 	"brownout/internal/run"
@@ -100,18 +98,26 @@ func (o *Observed) bySeconds(s span, class int, leader string, statistic func([]
 	for name, node := range a.nodes {
 		for i := range node.readings {
 			r := &node.readings[i]
-			if r.sampled || meters[i].state == run.OnLink {
+			if r.sampled || meters[i].state == run.OnLink && meters[i].unit != "ns" {
 				continue // a second has too few samples
 			}
-			r.wait = statistic(all(func(p *account) (float64, bool) { x := p.reading(name, i); return x.wait, x.known }))
-			r.load = max(r.load, median(all(func(p *account) (float64, bool) { return p.reading(name, i).load, true })))
+			var waits, loads, latencies []float64
+			for _, p := range parts {
+				if x := p.reading(name, i); x.known {
+					waits, loads, latencies = append(waits, x.wait), append(loads, x.load), append(latencies, x.value)
+				}
+			}
+			r.wait, r.load = statistic(waits), max(r.load, median(loads))
 			if meters[i].unit == "ns" {
-				r.value = median(all(func(p *account) (float64, bool) { x := p.reading(name, i); return x.value, x.value > 0 }))
+				r.value = median(slices.DeleteFunc(latencies, func(ns float64) bool { return ns == 0 }))
 			}
 		}
 	}
 	return a
 }
+
+// fits reports whether requests took long enough to have included a wait.
+func (p *period) fits(ns float64) bool { return ns <= 1.5*p.latency }
 
 // values returns a number of each account that has it.
 func values(all []*account, of func(*account) (float64, bool)) (v []float64) {
@@ -143,276 +149,10 @@ func (p *period) readRequests() {
 	p.rate, p.classRate = max(p.rate, leastRate), max(p.classRate, leastRate)
 }
 
-// A wait is the time that a request spends in one state because of one node.
-type wait struct {
-	state      run.State
-	node, peer string
-	shared     bool    // all nodes wait alike
-	host       bool    // and the resource is the host's, not one of each node
-	imposed    bool    // a host's noise never causes it
-	unsure     bool    // a meter shows it that may follow from another state
-	certain    bool    // a meter shows it that follows from no other state
-	measured   bool    // ns is from trace records, and includes the repeats
-	usual      float64 // ns in the baseline
-	direct     float64 // ns, as measured at the node
-	ns         float64 // as far as requests wait for the node; after [allocate], with their queueing
-	load       float64 // utilization of the resource, 0..1
-}
-
-func (w wait) follows() bool { return w.unsure && !w.certain }
-
-// idle is the fraction of the time in which the resource is free. It is never quite 0.
-func (w wait) idle() float64 { return max(1-w.load, 0.02) }
-
-// layers lists the states of a node from the outside in. A timer in an inner state keeps running during an outer one:
-// a throttled node has slow fsyncs, and a lock is held for as long as its holder waits for the disk.
-var layers = []run.State{
-	run.Exited, run.NotRunning, run.Throttled, run.OnMemory, run.Runnable, run.InGC, run.InCodec, run.InDisk,
-	run.OnDependent, run.OnLocks, run.OnCPU,
-}
-
-// overlap is the part of an outer state's wait that an inner state's timers are taken to include.
-const overlap = 0.5
-
-// waitsOver returns what a request waits for in a beyond what it did in base, largest first, without queueing. With
-// a nil base it returns all waits.
-func (a *account) waitsOver(base *account) (out []wait) {
-	byState := map[run.State][]wait{}
-	for _, name := range a.names {
-		own := a.nodeWaits(name, base)
-		outer := 0.0
-		for _, state := range layers {
-			w := own[state]
-			outer, w.direct = max(outer, w.direct), max(0, w.direct-overlap*outer*float64(btoi(base != nil)))
-			own[state] = w
-		}
-		for state, w := range own {
-			w.state, w.node = state, name
-			w.ns = a.onPath(w, base)
-			byState[state] = append(byState[state], w)
-		}
-	}
-	for _, state := range slices.Sorted(maps.Keys(byState)) {
-		if w := a.origin(byState[state], base); w.direct > 0 {
-			out = append(out, w)
-		}
-	}
-	out = a.withStages(withoutFollowers(a.withoutStarvedDisk(out, base)), base)
-	slices.SortStableFunc(out, func(a, b wait) int { return cmp.Compare(b.ns, a.ns) })
-	return out
-}
-
-// nodeWaits sums a node's readings by state.
-func (a *account) nodeWaits(name string, base *account) map[run.State]wait {
-	out := map[run.State]wait{}
-	for i, r := range a.nodes[name].readings {
-		m, before := &meters[i], base.reading(name, i)
-		if !r.known || m.relative && !before.known {
-			continue
-		}
-		w := out[m.state]
-		if rise := m.rise(r, before); rise > 0 {
-			w.direct, w.load = w.direct+rise, max(w.load, r.load)
-			w.certain = w.certain || !m.follows && rise > leastWait/2
-			w.unsure = w.unsure || m.follows
-		}
-		w.usual += before.wait
-		out[m.state] = w
-	}
-	for state, w := range out {
-		confined := state == run.Runnable && name == a.confined(base)
-		if !slices.Contains(imposed, state) && !confined && w.direct < drift*w.usual {
-			delete(out, state)
-		}
-	}
-	if base != nil && a.foreignCPU-base.foreignCPU < leastRival && a.confined(base) == "" {
-		delete(out, run.Runnable) // no competitor came: the store's own work made the queue longer
-	}
-	return out
-}
-
-// imposed are the states that a host's noise never causes. The waits of the others drift by this part of their size.
-var imposed = []run.State{run.Exited, run.NotRunning, run.Throttled, run.OnLink}
-
-const drift = 0.5
-
-// leastRival is the rise in other processes' CPU use that counts as a competitor, in CPUs.
-const leastRival = 0.2
-
 // reading returns the reading of meter i at a node. The account may be nil.
 func (a *account) reading(node string, i int) reading {
 	if a == nil || a.nodes[node] == nil {
 		return reading{}
 	}
 	return a.nodes[node].readings[i]
-}
-
-// onPath returns how much of a node's wait the clients have. The protocol is unknown, so the latency decides: commits
-// can have waited for a replica only if they took about as long. Otherwise the next replica takes its place, which
-// costs no more than the baseline's latency.
-func (a *account) onPath(w wait, base *account) float64 {
-	front := a.nodes[w.node].front
-	ns := front * w.direct
-	if front < 1 && ns > a.latency && a.latency > 0 {
-		ns = 0 // its client traffic was not the requests
-	}
-	switch {
-	case w.direct <= 1.5*a.latency:
-		return max(ns, min(w.direct, a.latency)*replicaWeight)
-	case base != nil:
-		return max(ns, min(w.direct, base.latency))
-	}
-	return ns
-}
-
-// replicaWeight ranks a replica's wait below an equal one of the leader, which every request needs.
-const replicaWeight = 0.6
-
-// alike is the part of the largest wait from which another node's wait counts as the same.
-const alike = 0.4
-
-// origin merges the waits of one state on all nodes into one, at the node where it starts. Nodes share CPUs and a
-// disk, and replicas repeat the leader's work, so that is the leader unless another node waits far longer.
-func (a *account) origin(all []wait, base *account) wait {
-	most := slices.MaxFunc(all, func(x, y wait) int { return cmp.Compare(x.direct, y.direct) })
-	at, similar := most, 0
-	for _, w := range all {
-		if w.direct >= alike*most.direct {
-			similar++
-			if x, y := a.nodes[w.node].front, a.nodes[at.node].front; x > y || x == y && w.node == a.leader {
-				at = w
-			}
-		}
-	}
-	if ns := slices.MaxFunc(all, func(x, y wait) int { return cmp.Compare(x.ns, y.ns) }); base == nil && at.ns < ns.ns {
-		at = ns // a slow node that no request waits for must not hide the others
-	}
-	at.shared = similar > 1 && similar == len(all) && slices.Contains(hostStates, at.state)
-	if at.state == run.InDisk && a.hostFsync > 0 { // the host's own probe must be slow too
-		rise := a.hostFsync
-		if base != nil {
-			rise -= base.hostFsync
-		}
-		at.host = at.shared && rise > at.direct/4
-	} else {
-		at.host = at.shared
-	}
-	if confined := a.confined(base); at.state == run.Runnable && confined != "" {
-		at.node, at.shared, at.host = confined, false, false
-	}
-	at.imposed = slices.Contains(imposed, at.state) && !at.follows() || at.state == run.OnMemory && at.load > leastStall ||
-		at.state == run.Runnable && at.node == a.confined(base)
-	if at.state == run.OnLink && a.leader != "" && at.node != a.leader && a.nodes[at.node].front == 0 {
-		at.peer = a.leader
-	}
-	return at
-}
-
-// hostStates are the states whose resource the nodes of a host share.
-var hostStates = []run.State{run.Runnable, run.InDisk, run.OnCPU}
-
-// confined returns the node that may use fewer CPUs than another one, or than in base; "" if there is none.
-func (a *account) confined(base *account) (node string) {
-	most, least := 0.0, 0.0
-	for _, name := range a.names {
-		cpus := a.nodes[name].cpus
-		if base != nil && base.nodes[name] != nil {
-			most = max(most, base.nodes[name].cpus)
-			cpus += most - base.nodes[name].cpus
-		}
-		if most = max(most, cpus); a.nodes[name].cpus > 0 && (node == "" || cpus < least) {
-			node, least = name, cpus
-		}
-	}
-	if least > most-0.3 {
-		return ""
-	}
-	return node
-}
-
-// leastStall is the fraction of the time from which a stall is more than an accident.
-const leastStall = 0.003
-
-// withoutStarvedDisk gives the wait for a disk to the cause that starves it. Reclaim floods the device, and a CPU that
-// is taken from one node is taken from the kernel's I/O threads too.
-func (a *account) withoutStarvedDisk(all []wait, base *account) []wait {
-	disk := slices.IndexFunc(all, func(w wait) bool { return w.state == run.InDisk })
-	if disk < 0 {
-		return all
-	}
-	for i, w := range all {
-		reclaims := w.state == run.OnMemory && w.load > leastStall && (all[disk].shared || all[disk].node == w.node)
-		if reclaims || w.state == run.Runnable && base != nil && all[disk].shared && w.node == a.confined(base) {
-			all[i].ns, all[i].load = w.ns+all[disk].ns, max(w.load, all[disk].load)
-			return slices.Delete(all, disk, disk+1)
-		}
-	}
-	return all
-}
-
-// withoutFollowers gives each wait that may follow from another one to the largest other wait, if that has a quarter
-// of its size: threads queue for a lock whose holder waits, and a stalled node reads its replies late.
-func withoutFollowers(all []wait) (out []wait) {
-	cause := -1
-	for i, w := range all {
-		if !w.follows() && w.state != run.OnCPU && (cause < 0 || w.ns > all[cause].ns) {
-			cause = i
-		}
-	}
-	for i, w := range all {
-		if cause >= 0 && w.follows() && all[cause].ns >= w.ns/4 {
-			all[cause].ns, all[i].direct = all[cause].ns+w.ns, 0
-		}
-	}
-	return slices.DeleteFunc(all, func(w wait) bool { return w.direct == 0 })
-}
-
-// repeats is how often a request may meet the same wait: once itself, and once in the batch ahead of it or at a
-// replica.
-const repeats = 2
-
-// rounds estimates the repeats of a store from a baseline: a pipeline with many batched steps has a latency of many
-// times its waits.
-func (a *account) rounds() float64 {
-	if a == nil {
-		return repeats
-	}
-	direct := 1.0
-	for _, w := range a.waitsOver(nil) {
-		direct += w.ns
-	}
-	return min(max(a.service/direct, repeats), 4*repeats)
-}
-
-// allocate divides total ns among waits, and returns what is left unexplained. Each wait can explain its repeats and
-// the queue behind it, which grows as 1/(1-utilization). Requests also queue for a free client. That time belongs to
-// a wait that rose, is a link's, or is at a busy resource; otherwise it is the demand's.
-func (a *account) allocate(waits []wait, total float64, base *account) (out []wait, unexplained float64) {
-	rounds := base.rounds()
-	queue := func(w wait) float64 {
-		factor := 1 / w.idle()
-		if !w.measured {
-			factor *= rounds
-		}
-		if a.service > 0 && (base != nil && a.service > 1.3*base.service || w.state == run.OnLink || w.load > 0.6) {
-			factor *= a.latency / a.service
-		}
-		return w.ns * (factor - 1)
-	}
-	out, unexplained = slices.Clone(waits), total
-	direct, room := 0.0, 0.0
-	for _, w := range waits {
-		direct, room = direct+w.ns, room+queue(w)
-	}
-	for i, w := range waits {
-		if direct > total {
-			out[i].ns *= total / direct
-		} else if room > 0 {
-			out[i].ns += queue(w) * min(1, (total-direct)/room)
-		}
-		unexplained -= out[i].ns
-	}
-	out = slices.DeleteFunc(out, func(w wait) bool { return w.ns <= 0 })
-	slices.SortStableFunc(out, func(a, b wait) int { return cmp.Compare(b.ns, a.ns) })
-	return out, max(unexplained, 0)
 }

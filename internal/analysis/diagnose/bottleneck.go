@@ -22,19 +22,37 @@ func (a *account) breakdown() (waits []wait, unexplained, total float64) {
 	return waits, unexplained, total
 }
 
-// bottleneck names the largest part of a request's time in a finding's period.
-func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
-	waits, unexplained, total := f.now.breakdown()
-	var suspects []run.Suspect
-	for _, w := range waits {
-		if len(suspects) > 0 && w.ns >= leastShare*total || w.ns >= max(mainShare*total, unexplained/2) {
-			suspects = append(suspects, f.suspect(w, nil, total, false))
+// breakdown is that of the baseline plus the difference, which is more exact than the account alone.
+func (f *finding) breakdown() (waits []wait, unexplained, total float64) {
+	if f.before == nil || f.added() == 0 {
+		return f.now.breakdown()
+	}
+	waits, unexplained, total = f.difference()
+	usual, rest, latency := f.before.breakdown()
+	for _, w := range usual {
+		if i := slices.IndexFunc(waits, func(x wait) bool { return x.cause() == w.cause() }); i >= 0 {
+			waits[i].ns += w.ns
+		} else {
+			waits = append(waits, w)
 		}
 	}
-	if named, added := f.causes(); f.before != nil && added > total/2 {
-		suspects = nil // the difference of two accounts is more exact than one, and here it is most of the time
-		for _, w := range named {
-			suspects = append(suspects, f.suspect(w, f.before, total, false))
+	slices.SortStableFunc(waits, func(a, b wait) int { return cmp.Compare(b.ns, a.ns) })
+	return waits, unexplained + rest, total + latency
+}
+
+// bottleneck names the largest part of a request's time in a finding's period.
+func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
+	waits, unexplained, total := f.breakdown()
+	risen, _ := f.causes()
+	var suspects []run.Suspect
+	for i, w := range waits {
+		base := f.before
+		if !slices.ContainsFunc(risen, func(x wait) bool { return x.cause() == w.cause() }) {
+			base = nil
+		}
+		if i == 0 && (base != nil || w.ns >= max(mainShare*total, unexplained/2)) ||
+			len(suspects) > 0 && w.ns >= leastShare*total {
+			suspects = append(suspects, f.suspect(w, base, total, false))
 		}
 	}
 	b := &run.Bottleneck{Window: run.SlowdownWindow, Start: f.from, End: f.to, NoBaseline: f.before == nil}
@@ -50,7 +68,8 @@ func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
 		b.Culprit, b.Share = run.CulpritUnknown, unexplained/max(total, 1)
 		b.Evidence = []string{}
 		for _, w := range waits[:min(len(waits), 3)] {
-			b.Evidence = append(b.Evidence, fmt.Sprintf("%s: %s explains only %s", w.node, w.state, percent(w.ns/total)))
+			part := fmt.Sprintf("%s: %s explains only %s", w.node, w.state, percent(w.ns/total))
+			b.Evidence = append(b.Evidence, part)
 		}
 		b.Text = fmt.Sprintf("unknown: no measured cause explains %s of a request's time %s", percent(mainShare), when)
 		return b
@@ -85,7 +104,11 @@ func (o *Observed) accounts(f *finding, whole bool) (out []run.Account) {
 		if a.latency > 0 {
 			x.Of, x.Latency, x.Offered, x.Served = o.className(a.class), a.latency, f.offered[i], f.served[i]
 		}
-		x.Source, x.Parts = run.FromKernel, a.parts()
+		breakdown := a.breakdown
+		if a == f.now {
+			breakdown = f.breakdown
+		}
+		x.Source, x.Parts = run.FromKernel, a.parts(breakdown())
 		if a.stages != nil {
 			x.Source = run.FromStages
 		}
@@ -94,8 +117,7 @@ func (o *Observed) accounts(f *finding, whole bool) (out []run.Account) {
 	return out
 }
 
-func (a *account) parts() (out []run.Part) {
-	waits, unexplained, total := a.breakdown()
+func (a *account) parts(waits []wait, unexplained, total float64) (out []run.Part) {
 	queued := 0.0 // for a free client
 	if a.latency > 0 {
 		queued = unexplained * (1 - a.service/a.latency)

@@ -90,16 +90,18 @@ func (o *Observed) slowdowns() (out []*finding) {
 	}
 	found := groups(episodes, much, some)
 	for _, s := range slices.Concat(failing, spansOf(o.causes.Handovers())) {
-		if i := slices.IndexFunc(found, func(g *group) bool { return g.common(s) > 0 }); i < 0 {
+		if i := slices.IndexFunc(found, func(g *group) bool { return g.common(s) > 0 }); i < 0 && s.length() > 0 {
 			found = append(found, &group{span: s, severe: true})
-		} else if len(found[i].episodes) == 0 && slices.Contains(failing, s) {
+		} else if i >= 0 && len(found[i].episodes) == 0 && slices.Contains(failing, s) {
 			found[i].span = s
 		}
 	}
 	slices.SortStableFunc(found, func(a, b *group) int { return cmp.Compare(a.from, b.from) })
 	for _, g := range found {
 		f := o.examine(g, without(baselines, g.span))
-		f.failing = slices.ContainsFunc(failing, func(s span) bool { return 2*s.common(g.span) > min(g.length(), s.length()) })
+		f.failing = slices.ContainsFunc(failing, func(s span) bool {
+			return 2*s.common(g.span) > min(g.length(), s.length())
+		})
 		if f.failing || f.reportable() || o.storeExplains(f) {
 			out = append(out, f)
 		}
@@ -109,10 +111,10 @@ func (o *Observed) slowdowns() (out []*finding) {
 
 // storeExplains reports whether a short or mild rise in latency has a cause in the store's load or its own work.
 func (o *Observed) storeExplains(f *finding) bool {
-	if f.before == nil || !f.severe && f.length() <= hiccup || f.times == 1 && f.now.latency < 3*f.before.latency {
+	if f.before == nil || !f.severe && f.length() <= hiccup || f.times == 1 && f.slower() < 3 {
 		return false
 	}
-	f.times = max(f.times, f.now.latency/f.before.latency)
+	f.times = max(f.times, f.slower())
 	t := o.slowTime(f)
 	return len(t.Suspects) > 0 && !slices.Contains(slices.Collect(maps.Values(culprits)), t.Suspects[0].Culprit)
 }
@@ -140,7 +142,7 @@ func (o *Observed) report(slow []*finding, whole *finding) run.Diagnosis {
 		}
 	}
 	if whole != nil && whole.now.latency > 0 && worst == nil {
-		d.Text = "no slowdown during the run (" + level(whole.impact) + "), and so no baseline to compare with"
+		d.Text = "no period was slower than the rest (" + level(whole.impact) + "), so there is no baseline"
 	}
 	if f := bottleneckWindow(worst, whole); f != nil {
 		isWhole := whole != nil && f.span == whole.span

@@ -30,8 +30,7 @@ func (o *Observed) slowTime(f *finding) run.SlowTime {
 	t := run.SlowTime{Start: f.from, End: f.to, Felt: f.impact, Suspects: []run.Suspect{}}
 	named, total := f.causes()
 	if f.harm() < 0 {
-		w, _ := f.hidden()
-		t.Answer, named = run.Hidden, []wait{w}
+		t.Answer, named = run.Hidden, []wait{*f.hidden}
 	}
 	for _, w := range named {
 		t.Suspects = append(t.Suspects, f.suspect(w, f.before, total, t.Answer == run.Hidden))
@@ -72,12 +71,15 @@ func (f *finding) suspect(w wait, base *account, total float64, hidden bool) run
 		s.Onset, s.End = max(f.episodes[i].from, f.from), min(f.episodes[i].to, f.to)
 	}
 	if !hidden {
-		s.Share = new(min(w.ns/total, 1))
+		s.Share = new(min(w.ns/max(total, 1), 1))
 	}
 	if hidden || w.ns >= 0.6*total && w.state != run.OnCPU {
 		s.Confidence = likely
 	}
 	s.Signals = f.now.signals(w.cause(), base)
+	if len(s.Signals) == 1 && s.Signals[0].Name == clientLink {
+		s.Peer = client
+	}
 	if sig, ok := f.functions[w.cause()]; ok && base != nil {
 		s.Signals = append(s.Signals, sig)
 	}
@@ -85,7 +87,8 @@ func (f *finding) suspect(w wait, base *account, total float64, hidden bool) run
 		s.Evidence = append(s.Evidence, fmt.Sprintf("%s: %s; %s", sig.Node, numbersOf(sig, base), sig.Why))
 	}
 	if w.state == run.Runnable && w.node == f.now.confined(base) {
-		s.Evidence = append(s.Evidence, fmt.Sprintf("%s: confined to %.0f of the host's CPUs", w.node, f.now.nodes[w.node].cpus))
+		cpus := f.now.nodes[w.node].cpus
+		s.Evidence = append(s.Evidence, fmt.Sprintf("%s: confined to %.0f of the host's CPUs", w.node, cpus))
 	}
 	if w.shared && w.state == run.InDisk {
 		s.Evidence = append(s.Evidence, f.now.sharedDisk(base))
@@ -228,31 +231,27 @@ func level(all []run.Felt) string {
 	return text
 }
 
-// ruledOut lists the culprits whose meters, on all nodes and with all queueing, account for too little of the latency
-// to be named. It leaves out a culprit that rose, and one whose meters cannot see all of it.
+// ruledOut lists the culprits whose meters stayed level on all nodes, or are too small to matter without a baseline.
+// It leaves out a culprit that only a sampled or partial meter could have seen.
 func (f *finding) ruledOut(suspects []run.Suspect) (out []run.RuledOut) {
 	for _, culprit := range run.Culprits {
-		if slices.ContainsFunc(suspects, func(s run.Suspect) bool { return s.Culprit == culprit }) {
-			continue
-		}
-		var most wait
-		var sig run.Signal
-		sum := 0.0
+		var highest run.Signal
+		most, level := -1.0, !slices.ContainsFunc(suspects, func(s run.Suspect) bool { return s.Culprit == culprit })
 		for i, m := range meters {
 			for _, node := range f.now.names {
 				now, before := f.now.reading(node, i), f.before.reading(node, i)
 				if culprits[m.state] != culprit || !now.known {
 					continue
 				}
-				rise := max(m.rise(now, before), 0)
-				if sum = max(sum, rise*repeats/max(1-now.load, 0.02)); !m.partial && !now.sampled && (sig.Name == "" || rise > most.ns) {
-					most.ns = rise
-					sig = run.Signal{Name: m.name, Node: node, Unit: m.unit, Before: before.value, Now: now.value}
+				level = level && now.load < saturated && m.rise(now, before) <= max(leastWait, leastImpact*before.wait)
+				if !m.partial && !now.sampled && now.wait > most {
+					most = now.wait
+					highest = run.Signal{Name: m.name, Node: node, Unit: m.unit, Before: before.value, Now: now.value}
 				}
 			}
 		}
-		if sig.Name != "" && sum < leastShare*max(f.added(), muchWait) {
-			because := numbersOf(sig, f.before) + " at most, on " + sig.Node
+		if level && most >= 0 {
+			because := numbersOf(highest, f.before) + " at most, on " + highest.Node
 			out = append(out, run.RuledOut{Culprit: culprit, Because: because})
 		}
 	}

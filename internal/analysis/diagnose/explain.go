@@ -16,7 +16,8 @@ type finding struct {
 	now, before     *account
 	impact          []run.Felt
 	times           float64              // factor of the client impact; 1 if there was none
-	failing         bool                 // requests were refused or queued without bound, which is a slowdown without any baseline
+	failing         bool                 // requests were refused, or queued without bound
+	hidden          *wait                // the answer if there was no client impact
 	alone           []wait               // causes that led while no stronger one was active
 	functions       map[cause]run.Signal // where in the program a cause shows
 	offered, served [2]float64           // requests per second, now and before
@@ -47,11 +48,12 @@ func (o *Observed) examine(g *group, baselines []span) *finding {
 		baselines = []span{base}
 	}
 	f.impact, f.times = o.impact(g.span, baselines, doubt)
-	if times := f.now.latency / f.before.latency; doubt == 0 && f.times == 1 && times > 1.5 && f.before.latency > 0 {
+	if doubt == 0 && f.times == 1 && f.slower() > 1.5 {
 		// A closed loop sends so few requests into a stall that no percentile shows it.
-		f.times = times
+		f.times = f.slower()
 		f.impact = append(f.impact, run.Felt{What: "mean", Before: f.before.latency, Now: f.now.latency, Unit: "ns"})
 	}
+	f.hidden = f.hiddenWait()
 	for _, e := range g.episodes[min(1, len(g.episodes)):] {
 		if w, ok := o.leadsAlone(f, e); ok {
 			f.alone = append(f.alone, w)
@@ -65,6 +67,14 @@ func (o *Observed) examine(g *group, baselines []span) *finding {
 	return f
 }
 
+// slower is the factor by which the mean latency rose.
+func (f *finding) slower() float64 {
+	if f.before.latency == 0 {
+		return 1
+	}
+	return f.now.latency / f.before.latency
+}
+
 // doubt is the number of standard deviations by which a client metric must change. The nodes' own evidence lowers it:
 // to 0 if a wait of every request explains the rise in latency.
 func (f *finding) doubt() float64 {
@@ -73,7 +83,7 @@ func (f *finding) doubt() float64 {
 		return 3
 	}
 	w := named[0]
-	switch lasts := f.active(w) || f.severe; {
+	switch lasts := f.active(w) || f.severe || !w.natural() && f.slower() > 2; {
 	case w.natural() && !lasts:
 		return 3
 	case f.now.nodes[w.node].front < 1, w.natural(), !lasts:
@@ -123,15 +133,36 @@ func (f *finding) added() float64 {
 	return max(f.now.latency-f.before.latency, 0)
 }
 
-// causes returns the waits that explain a finding with client impact, and the total of which they are shares.
-func (f *finding) causes() (named []wait, total float64) {
-	waits, total := f.now.waitsOver(f.before), f.added()
+// difference divides the added latency of a finding among the waits that rose. If none did, it goes to a resource that
+// was saturated already: the queue there grows without any change in its meters.
+func (f *finding) difference() (waits []wait, unexplained, total float64) {
+	waits, total = f.now.waitsOver(f.before), f.added()
 	if len(waits) > 0 && f.before != nil {
 		total = max(total, min(waits[0].ns, leastWait)) // a rise in the tail alone can vanish in the mean
 	}
-	waits, _ = f.now.allocate(waits, total, f.before)
-	if len(waits) == 0 || waits[0].ns < mainShare*total && !f.ample(waits[0]) {
-		return f.saturatedBefore(total), total
+	if waits, unexplained = f.now.allocate(waits, total, f.before); f.explains(waits, total) {
+		return waits, unexplained, total
+	}
+	if all, _, latency := f.now.breakdown(); len(all) > 0 && all[0].load >= saturated && all[0].ns > latency/2 &&
+		!all[0].natural() && total > 0 {
+		all[0].ns *= total / latency
+		return all[:1], total - all[0].ns, total
+	}
+	return waits, unexplained, total
+}
+
+// explains reports whether the largest wait is an answer: by its share, or since it would have doubled the latency of
+// every request without any queue.
+func (f *finding) explains(waits []wait, total float64) bool {
+	return len(waits) > 0 && (waits[0].ns >= mainShare*total ||
+		f.before != nil && f.now.nodes[waits[0].node].front*waits[0].direct >= f.before.latency)
+}
+
+// causes returns the waits that explain a finding with client impact, and the total of which they are shares.
+func (f *finding) causes() (named []wait, total float64) {
+	waits, _, total := f.difference()
+	if !f.explains(waits, total) {
+		return nil, total
 	}
 	for i, w := range waits {
 		if i == 0 || f.active(w) && w.ns >= leastShare*total {
@@ -150,33 +181,15 @@ func (f *finding) causes() (named []wait, total float64) {
 	return named, total
 }
 
-// saturatedBefore returns the bottleneck of a finding if that resource is saturated. Its queue then grows without any
-// change in its meters.
-func (f *finding) saturatedBefore(total float64) []wait {
-	waits, _, all := f.now.breakdown()
-	if len(waits) == 0 || waits[0].load < saturated || waits[0].ns < all/2 || waits[0].natural() {
-		return nil
-	}
-	waits[0].ns *= total / all
-	return waits[:1]
-}
-
-// ample reports whether a wait of every request would have doubled the latency by itself.
-func (f *finding) ample(w wait) bool {
-	return f.before != nil && f.now.nodes[w.node].front*w.direct >= f.before.latency
-}
-
-// hidden returns the wait of a follower that is far slower than a request without any client impact.
-func (f *finding) hidden() (wait, bool) {
-	if f.before == nil {
-		return wait{}, false
-	}
+// hiddenWait returns the wait of a follower that is far slower than a request; nil if there is none.
+func (f *finding) hiddenWait() *wait {
 	for _, w := range f.now.waitsOver(f.before) {
-		if f.active(w) && !w.natural() && f.now.nodes[w.node].role == follower && w.direct >= max(3*muchWait, f.before.latency) {
-			return w, true
+		slow := w.direct >= max(3*muchWait, f.before.latency)
+		if slow && f.active(w) && !w.natural() && f.now.nodes[w.node].role == follower {
+			return &w
 		}
 	}
-	return wait{}, false
+	return nil
 }
 
 // hiccup is the length up to which a host's other work can raise latency, in ns.
@@ -186,17 +199,18 @@ const hiccup = int64(25e8)
 // longer and stronger it must be.
 func (f *finding) reportable() bool {
 	if f.times == 1 {
-		_, ok := f.hidden()
-		return ok
+		return f.hidden != nil
 	}
 	named, _ := f.causes()
 	switch {
 	case len(named) > 0 && named[0].imposed, f.severe && f.now.latency > outage:
 		return true
-	case len(named) > 0 && !named[0].natural() && (f.active(named[0]) || !slices.Contains(hostStates, named[0].state)):
+	case len(named) == 0:
+		return f.length() > hiccup && f.severe
+	case !named[0].natural() && (f.active(named[0]) || !slices.Contains(hostStates, named[0].state)):
 		return f.length() > weakTime
 	}
-	return f.length() > hiccup && (f.severe || len(named) > 0 && f.now.latency > 2*f.before.latency)
+	return f.length() > hiccup && (f.severe || f.slower() > 2)
 }
 
 // outage is the mean latency from which even a short period is a slowdown, in ns.

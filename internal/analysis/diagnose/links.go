@@ -154,7 +154,13 @@ func (w window) peerLink(cost func(link) float64) (link, bool) {
 	return all[(len(all)-1)/2], true
 }
 
-func toPeers(w window) reading { return delayOf(w.peerLink(link.rtt)) }
+func toPeers(w window) reading {
+	r := delayOf(w.peerLink(link.rtt))
+	if w.node == w.leader && w.latency > 0 && !w.fits(r.wait) && w.o.leading(w.span) == w.leader {
+		r.wait = 0 // it answers without its peers, as with asynchronous replication
+	}
+	return r
+}
 
 // stuck returns the fraction of the time in which a node's connections to another end had lost segments. The gauge is
 // for all peers together, so a peer counts only if segments to it were retransmitted or, in older runs, if it lost
@@ -245,6 +251,21 @@ func retransmissions(w window) reading {
 	return r
 }
 
+// reconnects reads the samples in which a node had lost half of its connections to peers and later got them back.
+func reconnects(w window) reading {
+	v := w.series("tcp.peer_conns").within(w.from, w.to)
+	if len(v) == 0 || slices.ContainsFunc(w.o.names(), w.down) {
+		return reading{}
+	}
+	share := 0.0
+	for i := 1; i < len(v)-1; i++ {
+		if usual := min(slices.Max(v[:i]), slices.Max(v[i+1:])); usual > 0 && 2*v[i] <= usual {
+			share += 1 / float64(len(v))
+		}
+	}
+	return reading{known: true, sampled: true, value: share, load: 0.5, wait: stallOf(share)}
+}
+
 // perByte is the time that a byte takes on a link of 10 Gbit/s, in ns.
 const perByte = 0.8
 
@@ -267,5 +288,6 @@ func foreignTraffic(w window) reading {
 			return reading{known: true}
 		}
 	}
-	return reading{known: true, value: 1e9 * foreign, load: foreign / (foreign + 10*own + 1e-3), wait: w.work(foreign * perByte)}
+	load := foreign / (foreign + 10*own + 1e-3)
+	return reading{known: true, value: 1e9 * foreign, load: load, wait: w.work(foreign * perByte)}
 }

@@ -177,8 +177,8 @@ func (f *finding) main() cause {
 	return f.episodes[0].cause
 }
 
-// keepBaseline removes all data before settled but the latest baseline. If there is too little of it, the slowdown stays
-// and becomes the baseline.
+// keepBaseline removes all data before settled but the latest baseline. If there is too little of it, the slowdown
+// stays and becomes the baseline.
 func (s *soak) keepBaseline(baselines []span, settled int64) {
 	var length int64
 	for i, c := range baselines {

@@ -24,6 +24,8 @@ func (m *meter) rise(now, before reading) float64 {
 	return now.wait - before.wait
 }
 
+const clientLink = "round-trip time to the clients"
+
 // meters has a state's most direct meter first. Their waits add up.
 var meters = []meter{
 	{
@@ -74,8 +76,8 @@ var meters = []meter{
 		read: codecCalls,
 	},
 	{
-		state: run.InCodec, name: "CPU time in codec functions", unit: "share", why: "encoding and decoding used the CPU",
-		read: codecStacks,
+		state: run.InCodec, name: "CPU time in codec functions", unit: "share",
+		why: "encoding and decoding used the CPU", read: codecStacks,
 	},
 	{
 		state: run.OnDependent, name: "cache write latency", unit: "ns", why: "it waited for its downstream dependency",
@@ -110,7 +112,7 @@ var meters = []meter{
 		why: "the link delayed packets, whatever the processes did", read: toPeers,
 	},
 	{
-		state: run.OnLink, name: "round-trip time to the clients", unit: "ns",
+		state: run.OnLink, name: clientLink, unit: "ns",
 		why: "the link delayed packets, whatever the processes did", read: toClients,
 	},
 	{state: run.OnLink, name: "packet loss", unit: "share", why: "lost packets must be retransmitted", read: loss},
@@ -121,6 +123,10 @@ var meters = []meter{
 	{
 		state: run.OnLink, name: "time that its connections waited for a retransmission", unit: "share",
 		why: "its own segments were not acknowledged, although probe packets passed", partial: true, read: blackholed,
+	},
+	{
+		state: run.OnLink, name: "time without half of its peer connections", unit: "share",
+		why: "they were closed and opened again", relative: true, follows: true, partial: true, read: reconnects,
 	},
 	{
 		state: run.OnLink, name: "traffic of other processes on its links", unit: "bytes_per_s",
@@ -137,7 +143,7 @@ var meters = []meter{
 }
 
 func stopped(w window) reading {
-	r := w.stood(run.NodeStopped, run.NodeFrozen)
+	r := largest(w.stood(run.NodeStopped, run.NodeFrozen), w.stall("cgroup.frozen_ns"))
 	for _, name := range []string{"sched.stopped", "cgroup.frozen"} {
 		if v := w.series(name).within(w.from, w.to); len(v) > 0 && r.busy == 0 {
 			share := positive(v)

@@ -45,7 +45,7 @@ type numbers map[string]*series
 
 // used are the metrics that a diagnosis reads, besides those of links. Others are not kept in memory.
 var used = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some_ns cgroup.periods cgroup.throttled
-	cgroup.throttled_ns device.fsync_count device.fsync_ns host.busy_ns host.fsync_ns
+	cgroup.frozen_ns cgroup.throttled_ns device.fsync_count device.fsync_ns host.busy_ns host.fsync_ns
 	kernel.behind_idle_ns kernel.behind_nodes_ns kernel.behind_others_ns kernel.behind_own_ns kernel.disk_blocked_ns
 	kernel.fault_ns kernel.file_other_ns kernel.file_read_ns kernel.file_write_ns kernel.fsync_count kernel.fsync_ns
 	kernel.lock_ns kernel.reclaim_ns kernel.runnable_ns
@@ -56,7 +56,7 @@ var used = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some_ns cgr
 	sched.busiest_run_ns sched.cpus sched.gc_run_ns sched.run_ns sched.stopped sched.wait_ns
 	tcp.client_received_bytes tcp.client_retrans tcp.client_rtt_low_ns tcp.client_rtt_min_ns tcp.client_segments
 	tcp.peer_received_bytes tcp.peer_retrans tcp.peer_rtt_low_ns tcp.peer_rtt_min_ns tcp.peer_segments
-	tcp.client_lost tcp.peer_lost tcp.client_sent_bytes tcp.interface_received_bytes tcp.interface_sent_bytes
+	tcp.client_lost tcp.peer_conns tcp.peer_lost tcp.client_sent_bytes tcp.interface_received_bytes tcp.interface_sent_bytes
 	tcp.peer_sent_bytes threads.in_fault threads.in_file threads.in_fsync`)
 
 // seriesOf returns the series for a metric; nil for one that is not used, or that is of the testbed.
@@ -69,7 +69,8 @@ func (o *Observed) seriesOf(id run.Series) *series {
 		o.nodes[id.Node] = numbers{}
 	}
 	n, name := o.nodes[id.Node], id.Source+"."+id.Name
-	perPeer := strings.HasPrefix(name, "tcp.to_") && (strings.HasSuffix(name, "_retrans") || strings.HasSuffix(name, "_segments"))
+	perPeer := strings.HasPrefix(name, "tcp.to_") &&
+		(strings.HasSuffix(name, "_retrans") || strings.HasSuffix(name, "_segments"))
 	if n[name] == nil && (id.Source == run.LinkSource || perPeer || slices.Contains(used, name)) {
 		_, way := wayTo(name)
 		n[name] = &series{counter: m.Kind == run.Counter, way: way, resolution: o.resolution}

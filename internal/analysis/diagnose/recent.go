@@ -109,6 +109,9 @@ func (r *Recent) Now(opt Options) (d run.Diagnosis, ok bool) {
 	for i := range d.Suspects {
 		d.Suspects[i].Onset = r.happened(d.Suspects[i].Onset)
 	}
+	if b := d.Bottleneck; b != nil {
+		b.Start = r.happened(b.Start)
+	}
 	r.forget(all)
 	return d, true
 }

@@ -37,7 +37,8 @@ func (s *series) add(t int64, v float64) {
 	if n := len(s.t); n > 1 && s.t[n-1]-s.t[n-2] < s.resolution {
 		s.t, s.v = s.t[:n-1], s.v[:n-1]
 	}
-	if n := len(s.t); s.way && n > 0 && s.resolution == 0 { // since the last sample none arrived, but this one was under way
+	// No packet arrived since the last sample, but this one was under way.
+	if n := len(s.t); s.way && n > 0 && s.resolution == 0 {
 		for at := max(s.t[n-1]+wayEvery, t-int64(v)); at+wayEvery/2 < t; at += wayEvery {
 			s.t, s.v = append(s.t, at), append(s.v, v)
 		}

@@ -65,7 +65,8 @@ func (o *Observed) addStages(slow []*finding, whole *finding) {
 	if o.fsys == nil || o.blackbox || whole == nil {
 		return
 	}
-	slow = slices.SortedStableFunc(slices.Values(slow), func(a, b *finding) int { return cmp.Compare(b.harm(), a.harm()) })
+	slow = slices.Clone(slow)
+	slices.SortStableFunc(slow, func(a, b *finding) int { return cmp.Compare(b.harm(), a.harm()) })
 	accounts, spans := []*account{whole.now}, []trace.Span{{Start: whole.from, End: whole.to}}
 	for _, f := range slow[:min(len(slow), mostTraced)] {
 		accounts, spans = append(accounts, f.now), append(spans, trace.Span{Start: f.now.from, End: f.now.to})
@@ -75,7 +76,10 @@ func (o *Observed) addStages(slow []*finding, whole *finding) {
 	}
 	all, err := trace.Breakdowns(o.fsys, o.table, spans...)
 	if errors.Is(err, trace.ErrNoNotes) {
-		return
+		err = errors.New("the nodes recorded none")
+		if len(slow) == 0 {
+			return
+		}
 	}
 	if err != nil {
 		o.miss("request traces", err)
@@ -118,7 +122,7 @@ func (a *account) withStages(all []wait, base *account) []wait {
 	for i, w := range all {
 		ns, _, _, ok := a.stageRise(w.state, base)
 		switch ns = min(max(ns, 0), w.direct*repeats/w.idle()); {
-		case !ok || w.direct > 1.5*a.latency:
+		case !ok || !a.fits(w.direct):
 		case slices.Contains(staged, w.state):
 			all[i].ns, all[i].measured = ns, true
 		default:
@@ -134,10 +138,10 @@ func (a *account) stageEvidence(w wait, base *account) []string {
 	switch {
 	case !ok:
 		return nil
-	case ns >= leastShare*w.ns && w.direct <= 1.5*a.latency && base == nil:
+	case ns >= leastShare*w.ns && a.fits(w.direct) && base == nil:
 		return []string{fmt.Sprintf("traced requests spent %s of %s in %q, queueing included",
 			quantity.Time(int64(ns)), quantity.Time(int64(a.stages.Latency)), trace.Label(stage))}
-	case ns >= leastShare*w.ns && w.direct <= 1.5*a.latency:
+	case ns >= leastShare*w.ns && a.fits(w.direct):
 		return []string{fmt.Sprintf("traced requests took %s longer, with %s more in %q, queueing included",
 			quantity.Time(int64(a.stages.Latency-base.stages.Latency)), quantity.Time(int64(ns)), trace.Label(stage))}
 	case base == nil:

@@ -25,6 +25,9 @@ func (e *evaluation) diagnosis() {
 	}
 	t, ok := slowIn(e.n.Diagnosis.Slow, spans)
 	if !ok {
+		if b := e.n.Diagnosis.Bottleneck; b != nil && b.NoBaseline && e.s.Culprit != "none" {
+			words += ", or no baseline to show it; the bottleneck is " + b.Text
+		}
 		e.verdict(e.s.Culprit == "none", "no client impact %s", words)
 		return
 	}

@@ -80,7 +80,7 @@ const (
 func (n *Notes) Summarize() []Summary {
 	var out []Summary
 	before := map[Class]Summary{}
-	var calm Period
+	var usual Period
 	for i, r := range n.rows {
 		p := Period{r.name, r.periods[0].Start, r.periods[0].End}
 		for _, c := range classes {
@@ -89,10 +89,10 @@ func (n *Notes) Summarize() []Summary {
 				continue
 			}
 			if p.Name == baseline {
-				before[c], calm = s, p
+				before[c], usual = s, p
 			} else if b, ok := before[c]; ok {
 				if s.Increase = s.over(b); s.Increase != nil && c == Writes {
-					s.Increase.Shared = n.everywhere(p, calm)
+					s.Increase.Shared = n.everywhere(p, usual)
 				}
 			}
 			out = append(out, s)

@@ -20,7 +20,8 @@ func requestTime(b *printer, accounts []run.Account) {
 	if a.Source == run.FromStages {
 		source = "from trace records and kernel data"
 	}
-	b.printf("\nMean time of %s, %s to %s, %s\n", cmp.Or(a.Of, "requests"), quantity.At(a.Start), quantity.At(a.End), source)
+	b.printf("\nMean time of %s, %s to %s, %s\n",
+		cmp.Or(a.Of, "requests"), quantity.At(a.Start), quantity.At(a.End), source)
 	for _, p := range a.Parts {
 		if p.Share < 0.005 {
 			continue
