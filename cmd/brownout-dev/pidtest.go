@@ -1,0 +1,32 @@
+package main
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"brownout/internal/dev/pidtest"
+)
+
+func pidtestCommand() *cobra.Command {
+	opt := pidtest.Options{Out: stdout}
+	cmd := &cobra.Command{
+		Use:   "pidtest",
+		Short: "Score diagnose --pid and --cgroup against known causes (root)",
+		Args:  cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			s, err := pidtest.Run(cmd.Context(), opt)
+			fmt.Fprintf(stdout, "culprit and node right: %d of %d; healthy servers accused: %d of %d; not verified: %d\n",
+				s.Right, s.Faulty, s.Accused, s.Healthy, s.Unverified)
+			return err
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&opt.Brownout, "brownout", "bin/brownout", "binary to score")
+	f.StringSliceVar(&opt.Suites, "suites", pidtest.Suites, "servers to score")
+	f.Uint64Var(&opt.Seed, "seed", 1, "random seed of the intensities and nodes")
+	f.DurationVar(&opt.For, "for", 5*time.Second, "observation time of each diagnosis")
+	f.StringVar(&opt.Keep, "keep", "", "existing directory for the diagnoses as JSON")
+	return cmd
+}

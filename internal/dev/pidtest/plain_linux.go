@@ -1,0 +1,179 @@
+package pidtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"time"
+
+	"brownout/internal/run"
+	"brownout/internal/sys/cgroup"
+	"brownout/internal/sys/proc"
+)
+
+// A plainServer runs without brownout. Its fields are shell commands, run in its directory and network namespace.
+type plainServer struct {
+	start, prepare string // prepare is repeated until it succeeds
+	light          string // a load far below the server's capacity
+	reads, writes  string // closed loops
+	large          string // a closed loop with large responses
+	costly         string // requests that only compute
+	uncached       string // reads of more data than the memory limit; "" if the server keeps no data in files
+}
+
+const (
+	postgresUser = "setpriv --reuid=65534 --regid=65534 --clear-groups "
+	pgbench      = "pgbench -h 127.0.0.1 -U bo -n -T 600 "
+	redisLoad    = "redis-benchmark -l -q -c 4 "
+)
+
+var plainServers = map[string]plainServer{
+	"plain-redis": {
+		start:   "exec redis-server --save '' --appendonly yes --appendfsync always",
+		prepare: "redis-cli setrange large 20000 x",
+		light:   "redis-cli -r -1 -i 0.01 set key value", reads: redisLoad + "get key", writes: redisLoad + "set key value",
+		large: redisLoad + "get large", costly: redisLoad + "eval 'for i = 1, 300000 do end' 0",
+	},
+	"plain-postgres": {
+		start: "PATH=$(pg_config --bindir):$PATH; " + postgresUser + "initdb -N -U bo data && exec " + postgresUser +
+			"postgres -D data -k '' -c shared_buffers=8MB -c autovacuum=off",
+		prepare: "pgbench -h 127.0.0.1 -U bo -i -I dtGp -s 5 postgres && psql -h 127.0.0.1 -U bo -c checkpoint postgres",
+		light:   pgbench + "-c 2 -R 50 postgres", reads: pgbench + "-c 2 -S postgres", writes: pgbench + "-c 4 -N postgres",
+		large:    `echo "select repeat('x', 20000)" | ` + pgbench + "-c 2 -f - postgres",
+		costly:   "echo 'select count(*) from generate_series(1, 50000)' | " + pgbench + "-c 1 -f - postgres",
+		uncached: pgbench + "-c 2 -S postgres",
+	},
+}
+
+// settle is the time between the start of a load and its diagnosis.
+const settle = 700 * time.Millisecond
+
+// plain scores a server under the kernel's own limits, by its pid and by its cgroup in turn.
+func (t *trial) plain(ctx context.Context, s plainServer) (err error) {
+	host, err := cgroup.Discover()
+	if err != nil {
+		return err
+	}
+	top, err := host.Create(filepath.Base(t.dir))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, top.Kill(), top.Delete(context.WithoutCancel(ctx))) }()
+	server, err := top.Child("server")
+	if err != nil {
+		return err
+	}
+	others, err := top.Child("others")
+	if err != nil {
+		return err
+	}
+	var dir syscall.Stat_t
+	if err := errors.Join(os.Chmod(t.dir, 0o777), syscall.Stat(t.dir, &dir)); err != nil {
+		return err
+	}
+	pid, err := t.start(server, "unshare --net", "ip link set lo mtu 1500 up; "+s.start)
+	if err != nil {
+		return err
+	}
+	enter := "nsenter --net --target " + strconv.Itoa(pid)
+	inside := func(script string) error { // never before the server has its namespace
+		return exec.CommandContext(ctx, "sh", "-c", enter+` sh -c "$0"`, script).Run()
+	}
+	for tries := 0; ; tries++ {
+		if err := pause(ctx, settle); err != nil {
+			return err
+		}
+		theirs, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/net", pid))
+		if ours, _ := os.Readlink("/proc/self/ns/net"); err != nil || tries > 60 {
+			return errors.Join(errors.New("the server did not start: is it installed?"), err)
+		} else if ours != theirs && inside(s.prepare) == nil {
+			break
+		}
+	}
+
+	quota, iops, rate, burners := t.between(5, 25), t.between(20, 80), t.between(2, 20), t.between(2, 6)
+	cpu := strconv.Itoa(proc.AllowedCPUs()[0])
+	contended := fmt.Sprintf("for i in $(seq %d); do taskset -c %s sh -c 'while :; do :; done' & done; %s", burners, cpu, s.reads)
+	for i, c := range []struct {
+		name, culprit, load string
+		limit               func() error
+	}{
+		{"idle", "", "true", nil},
+		{"light load", "", s.light, nil},
+		{fmt.Sprintf("quota of %d %%", quota), run.CulpritThrottling, s.reads, func() error {
+			return server.SetCPUQuota(float64(quota), cgroup.DefaultPeriod)
+		}},
+		{fmt.Sprintf("%d writes a second", iops), run.CulpritDisk, s.writes, func() error {
+			return server.SetIOLimit(dir.Dev, cgroup.IOLimit{WriteOps: int64(iops)})
+		}},
+		{fmt.Sprintf("%d Mbit/s", rate), run.CulpritNetwork, s.large, func() error {
+			return inside(fmt.Sprintf("tc qdisc add dev lo root tbf rate %dmbit burst 4kb latency 200ms", rate))
+		}},
+		{"costly requests", run.CulpritCPU, s.costly, nil},
+		{fmt.Sprintf("%d burners on its CPU", burners), run.CulpritCPU, contended, func() error {
+			return errors.Join(server.SetCPUs(cpu), server.SetCPUShares(256))
+		}},
+		{"memory limit", run.CulpritMemory, s.uncached, func() error {
+			return server.SetMemoryLimit(int64(t.between(24, 40)) << 20)
+		}},
+	} {
+		if c.load == "" {
+			continue
+		}
+		if c.limit != nil {
+			if err := c.limit(); err != nil {
+				return fmt.Errorf("%s: %w", c.name, err)
+			}
+		}
+		if _, err := t.start(others, enter, c.load); err != nil {
+			return err
+		}
+		if err := pause(ctx, settle); err != nil {
+			return err
+		}
+		d, err := t.diagnose(ctx, [][]string{{"--pid", strconv.Itoa(pid)}, {"--cgroup", server.Name()}}[i%2]...)
+		if err != nil {
+			return err
+		}
+		_ = inside("tc qdisc del dev lo root") // fails if there is none
+		if err := errors.Join(
+			t.score(c.name, c.culprit, "", d), others.Kill(), server.ClearCPUQuota(), server.ClearCPUs(),
+			server.SetCPUShares(1024), server.SetIOLimit(dir.Dev, cgroup.IOLimit{}),
+		); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// start runs a script in a cgroup, through a command that changes its namespaces.
+func (t *trial) start(group *cgroup.Group, through, script string) (pid int, err error) {
+	cmd := exec.Command("sh", "-c", "read _; exec "+through+` sh -c "$0"`, script)
+	cmd.Dir = t.dir
+	release, err := cmd.StdinPipe()
+	if err != nil {
+		return 0, err
+	}
+	if err := cmd.Start(); err != nil {
+		return 0, err
+	}
+	go cmd.Wait()
+	if err := group.Add(cmd.Process.Pid); err != nil {
+		return 0, errors.Join(err, cmd.Process.Kill())
+	}
+	return cmd.Process.Pid, release.Close()
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}

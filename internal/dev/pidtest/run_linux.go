@@ -1,0 +1,181 @@
+package pidtest
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"brownout/internal/run"
+	"brownout/internal/standing"
+	"brownout/internal/sys/proc"
+)
+
+// A trial is a measurement in progress.
+type trial struct {
+	Options
+	Score
+	rand  *rand.Rand
+	suite string
+	dir   string
+}
+
+// Run scores the suites. It needs root.
+func Run(ctx context.Context, opt Options) (Score, error) {
+	t := &trial{Options: opt}
+	for _, t.suite = range opt.Suites {
+		number := slices.Index(Suites, t.suite)
+		if number < 0 {
+			return t.Score, fmt.Errorf("unknown suite %q: want %s", t.suite, strings.Join(Suites, ", "))
+		}
+		t.rand = rand.New(rand.NewPCG(opt.Seed, uint64(number)))
+		var err error
+		if t.dir, err = os.MkdirTemp("/var/tmp", "bo-pidtest-"); err != nil { // not /tmp, which may be in memory
+			return t.Score, err
+		}
+		if server, ok := plainServers[t.suite]; ok {
+			err = t.plain(ctx, server)
+		} else {
+			err = t.cluster(ctx)
+		}
+		if err = errors.Join(err, os.RemoveAll(t.dir)); err != nil {
+			return t.Score, fmt.Errorf("%s: %w", t.suite, err)
+		}
+	}
+	return t.Score, nil
+}
+
+// between draws a whole number, both bounds included.
+func (t *trial) between(low, high int) int { return low + t.rand.IntN(high-low+1) }
+
+// brownout runs a command, and decodes its JSON into result unless that is nil.
+func (t *trial) brownout(ctx context.Context, result any, args ...string) error {
+	if result != nil {
+		args = append(args, "-o", "json")
+	}
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, t.Brownout, args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return fmt.Errorf("brownout %s: %w: %s", strings.Join(args, " "), err, stderr.Bytes())
+	}
+	if result == nil {
+		return nil
+	}
+	return json.Unmarshal(out, result)
+}
+
+func (t *trial) diagnose(ctx context.Context, args ...string) (d run.Diagnosis, err error) {
+	err = t.brownout(ctx, &d, append([]string{"diagnose", "--for", t.For.String()}, args...)...)
+	if err == nil && d.Bottleneck == nil {
+		err = errors.New("the diagnosis has no bottleneck")
+	}
+	return d, err
+}
+
+// score counts a case. culprit is "" for a healthy server, and node is a part of the name of the right node.
+func (t *trial) score(name, culprit, node string, d run.Diagnosis) error {
+	b, verdict := d.Bottleneck, "right"
+	switch {
+	case culprit == "":
+		if t.Healthy++; d.Answer != run.None {
+			t.Accused, verdict = t.Accused+1, "WRONG"
+		}
+	case b.Culprit == culprit && strings.Contains(b.Node, node):
+		t.Faulty, t.Right = t.Faulty+1, t.Right+1
+	default:
+		t.Faulty, verdict = t.Faulty+1, "WRONG"
+	}
+	fmt.Fprintf(t.Out, "%s  %s: %s\n       %s\n", verdict, t.suite, name, b.Text)
+	if t.Keep == "" {
+		return nil
+	}
+	text, err := json.Marshal(d)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(t.Keep, fmt.Sprintf("%s-%d.json", t.suite, t.Faulty+t.Healthy)), text, 0o644)
+}
+
+// cluster injects faults into the nodes of "brownout up", and gives the diagnosis only their pids.
+func (t *trial) cluster(ctx context.Context) (err error) {
+	var info standing.Info
+	if err := t.brownout(ctx, &info, "up", "--target", t.suite, "--out", filepath.Join(t.dir, "up")); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, t.brownout(context.WithoutCancel(ctx), nil, "down", "-c", info.ID)) }()
+	args, names, leader := []string{"--pid"}, map[string]string{}, ""
+	for _, n := range info.Nodes {
+		children, err := proc.Children(n.Init)
+		if err != nil || len(children) == 0 {
+			return errors.Join(fmt.Errorf("%s has no process", n.Name), err)
+		}
+		args, names[n.Name] = append(args, strconv.Itoa(children[0])), fmt.Sprintf("[%d]", children[0])
+		if n.Role == "leader" {
+			leader = n.Name
+		}
+	}
+	anyNode := func() string { return info.Nodes[t.rand.IntN(len(info.Nodes))].Name }
+	for _, c := range []struct {
+		culprit, node, fault string
+		intensity            int
+	}{
+		{},
+		{run.CulpritDisk, anyNode(), "disk.delay on=%s op=fsync add=%dms", t.between(8, 60)},
+		{run.CulpritNetwork, anyNode(), "net.delay from=%s to=all add=%dms", t.between(3, 30)},
+		{run.CulpritNetwork, leader, "net.delay from=%s plane=client add=%dms", t.between(3, 30)},
+		{run.CulpritNetwork, leader, "net.loss from=%s to=all percent=%d%%", t.between(5, 20)},
+		{run.CulpritCPU, leader, "cpu.contend on=%s burners=%d weight=20480", t.between(4, 16)},
+		{run.CulpritNetwork, leader, "net.rate from=%s to=all limit=%dkbit/s", t.between(8, 24)},
+		{run.CulpritMemory, leader, "memory.stall on=%s length=%ds every=3s", 2},
+		{run.CulpritThrottling, anyNode(), "cpu.quota on=%s percent=%d%% period=1s", 1},
+	} {
+		var fault string
+		if c.culprit != "" {
+			fault = fmt.Sprintf(c.fault, c.node, c.intensity)
+			if err := t.brownout(ctx, nil, append([]string{"fault", "add", "-c", info.ID}, strings.Fields(fault)...)...); err != nil {
+				return err
+			}
+		}
+		d, err := t.diagnose(ctx, args...)
+		if err != nil {
+			return err
+		}
+		verified, err := t.heal(ctx, info.ID)
+		switch {
+		case err != nil:
+		case !verified:
+			t.Unverified++
+			fmt.Fprintf(t.Out, "-      %s: %s\n       not verified; %s\n", t.suite, fault, d.Text)
+		case fault == "":
+			err = t.score("no fault", "", "", d)
+		default:
+			err = t.score(fault+" "+names[c.node], c.culprit, names[c.node], d)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// heal removes the faults of a cluster, and reports whether all were verified.
+func (t *trial) heal(ctx context.Context, cluster string) (verified bool, err error) {
+	var faults []standing.FaultState
+	err = t.brownout(ctx, &faults, "fault", "ls", "-c", cluster)
+	verified = true
+	for _, f := range faults {
+		verified = verified && f.Bit != string(run.BitNo)
+		err = errors.Join(err, t.brownout(ctx, nil, "fault", "rm", "-c", cluster, f.ID))
+	}
+	return verified, err
+}
