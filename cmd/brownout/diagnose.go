@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,14 +23,18 @@ type liveOptions struct {
 	length         time.Duration
 }
 
+// inspectFor is the default observation time of --pid and --cgroup.
+const inspectFor = 10 * time.Second
+
 func diagnoseCommand() *cobra.Command {
 	var (
-		opt     liveOptions
-		live    bool
-		cluster string
+		opt           liveOptions
+		live          bool
+		cluster       string
+		pids, cgroups []string
 	)
 	cmd := &cobra.Command{
-		Use:   "diagnose [RUN]",
+		Use:   "diagnose [RUN | --pid N... | --cgroup PATH...]",
 		Short: "Find the cause of a slowdown, with the node and the evidence",
 		Long: `Find what slowed the clients of a run: the cause, the node and its role, the
 onset, the evidence, and the causes that were ruled out.
@@ -39,12 +45,40 @@ client latency. It never reads the scenario or the injected faults.
 --live diagnoses a cluster that "brownout up" started, and prints a line (with
 -o json, an object) whenever the diagnosis changes, until Ctrl-C. Client impact
 is measured with brownout's own probe requests, and compared with the fault-free
-periods since the cluster started.`,
+periods since the cluster started.
+
+--pid and --cgroup diagnose any server, container or systemd unit on this host,
+without a baseline. They are read-only: brownout sends no request and changes
+nothing. Root sees everything; other users are told what is missing. Ctrl-C ends
+the observation early and prints the diagnosis.`,
 		Example: `  brownout diagnose latest
   brownout diagnose latest --blackbox -o json
-  brownout diagnose --live`,
-		Args: usageArgs(cobra.MaximumNArgs(1)),
+  brownout diagnose --live
+  brownout diagnose --pid $(pidof etcd)
+  brownout diagnose --cgroup system.slice/redis.service --for 5s -o json`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("pid") || cmd.Flags().Changed("cgroup") {
+				return nil
+			}
+			return usageArgs(cobra.MaximumNArgs(1))(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("pid") || cmd.Flags().Changed("cgroup") {
+				if live || opt.once || cmd.Flags().Changed("cluster") {
+					return &usageError{errors.New("--live, --once and -c are for a cluster: remove them, or --pid and --cgroup")}
+				}
+				if !cmd.Flags().Changed("for") {
+					opt.length = inspectFor
+				}
+				if opt.length < time.Second {
+					return &usageError{fmt.Errorf("--for %v: want 1s or more, such as 10s", opt.length)}
+				}
+				numbers, paths, err := processArgs(pids, cgroups, args)
+				if err != nil {
+					return &usageError{err}
+				}
+				return diagnoseProcesses(cmd.Context(), numbers, paths, opt)
+			}
 			if live {
 				if len(args) > 0 {
 					return &usageError{errors.New("--live diagnoses a running cluster: remove RUN, or name the cluster with -c")}
@@ -91,6 +125,42 @@ periods since the cluster started.`,
 	f.BoolVar(&opt.blackbox, "blackbox", false, "ignore the target's own metrics and traces")
 	f.BoolVar(&live, "live", false, "diagnose a running cluster continuously (root)")
 	f.BoolVar(&opt.once, "once", false, "with --live: exit after the first diagnosis")
-	f.DurationVar(&opt.length, "for", 0, "with --live: time after which to exit")
+	f.DurationVar(&opt.length, "for", 0, "observation time (default: 10s with --pid or --cgroup, no limit with --live)")
+	f.StringArrayVar(&pids, "pid", nil, "ids of running processes to diagnose, each with its threads and children")
+	f.StringArrayVar(&cgroups, "cgroup", nil, "cgroups to diagnose: paths, systemd units or container ids")
 	return cmd
+}
+
+// processArgs splits the lists of --pid and --cgroup. Further arguments continue them: a number is a pid.
+func processArgs(pidLists, cgroupLists, args []string) (pids []int, cgroups []string, err error) {
+	for _, arg := range args {
+		if len(cgroupLists) == 0 || len(pidLists) > 0 && strings.Trim(arg, "0123456789,") == "" {
+			pidLists = append(pidLists, arg)
+		} else {
+			cgroupLists = append(cgroupLists, arg)
+		}
+	}
+	for _, list := range pidLists {
+		words := strings.Fields(strings.ReplaceAll(list, ",", " "))
+		if len(words) == 0 {
+			return nil, nil, errors.New("--pid is empty: is the process running?")
+		}
+		for _, word := range words {
+			pid, err := strconv.ParseInt(word, 10, 32)
+			if err != nil || pid <= 0 {
+				return nil, nil, fmt.Errorf("--pid %q: want a process id, such as --pid $(pidof etcd)", word)
+			}
+			pids = append(pids, int(pid))
+		}
+	}
+	for _, list := range cgroupLists {
+		// cgroup v1 has directories such as cpu,cpuacct.
+		for name := range strings.SplitSeq(strings.ReplaceAll(list, "cpu,cpuacct", "\x00"), ",") {
+			if name == "" {
+				return nil, nil, errors.New("--cgroup is empty: want a path, a systemd unit or a container id")
+			}
+			cgroups = append(cgroups, strings.ReplaceAll(name, "\x00", "cpu,cpuacct"))
+		}
+	}
+	return pids, cgroups, nil
 }

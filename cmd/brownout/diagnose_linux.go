@@ -116,7 +116,11 @@ func printLive(o *output, now standing.Now) error {
 		}{at, now.Up, now.Diagnosis})
 	}
 	if len(now.Diagnosis.Slow) == 0 {
-		_, err := fmt.Fprintf(o.out, "%s  nothing is slow\n", at.Format(time.TimeOnly))
+		text := "no slowdown"
+		if b := now.Diagnosis.Bottleneck; b != nil {
+			text += "; bottleneck: " + b.Text
+		}
+		_, err := fmt.Fprintf(o.out, "%s  %s\n", at.Format(time.TimeOnly), text)
 		return err
 	}
 	for _, t := range now.Diagnosis.Slow {

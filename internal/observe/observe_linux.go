@@ -46,15 +46,23 @@ func Sample(
 	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, host *telemetry.Host,
 	emit func(run.Sample) error, extra ...telemetry.Source,
 ) (err error) {
+	threads, noTracing := tracepoint.OpenThreads(len(subjects))
+	if noTracing == nil { // else the sampled thread states remain
+		defer func() { err = errors.Join(err, threads.Close()) }()
+	}
+	return sample(ctx, sampler, subjects, threads, host, emit, extra...)
+}
+
+// sample is [Sample] with a group in threads for each subject. threads may be nil.
+func sample(
+	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, threads *tracepoint.Threads,
+	host *telemetry.Host, emit func(run.Sample) error, extra ...telemetry.Source,
+) (err error) {
 	sampler.Ticks = beat.Ticks
 	sources := append([]telemetry.Source{host.Source()}, extra...)
 	sources[0].Skip = 4 // twice a second is enough for what the kernel counts in ticks
 	peers, groups := map[netip.Addr]string{}, map[string]string{}
 	var ends []telemetry.Box
-	threads, noTracing := tracepoint.OpenThreads(len(subjects))
-	if noTracing == nil { // else the sampled thread states remain
-		defer func() { err = errors.Join(err, threads.Close()) }()
-	}
 	for i, s := range subjects {
 		groups[s.Name] = s.Group
 		for _, addr := range s.Peer {

@@ -11,8 +11,8 @@ import (
 // dataOf is the struct of each type of event's data. Events of other types have none.
 var dataOf = map[EventType]reflect.Type{
 	SliceStarted: reflect.TypeFor[SliceData](),
-	SpaceShort:  reflect.TypeFor[SpaceData](),
-	LoadStarted: reflect.TypeFor[LoadStartData](), LoadEnded: reflect.TypeFor[LoadData](),
+	SpaceShort:   reflect.TypeFor[SpaceData](),
+	LoadStarted:  reflect.TypeFor[LoadStartData](), LoadEnded: reflect.TypeFor[LoadData](),
 	Violated: reflect.TypeFor[ViolatedData](), FaultMeasured: reflect.TypeFor[MeasureData](), FaultChanged: reflect.TypeFor[ChangeData](),
 	FixApplied: reflect.TypeFor[FixData](), StoreFailed: reflect.TypeFor[FailureData](),
 	LeaderChanged: reflect.TypeFor[LeaderData](), NodeExited: reflect.TypeFor[ExitData](), NodeStood: reflect.TypeFor[StoodData](),
@@ -20,9 +20,9 @@ var dataOf = map[EventType]reflect.Type{
 	CheckRan:     reflect.TypeFor[CheckData](),
 	ReplicaState: reflect.TypeFor[ReplicaData](), FinalReads: reflect.TypeFor[FinalReadsData](),
 	OverheadReport: reflect.TypeFor[Overhead](),
-	TriggerFired: reflect.TypeFor[Trigger](), TriggerExpired: reflect.TypeFor[Trigger](),
-	FaultHealed:    reflect.TypeFor[HealData](),
-	HostNoise:      reflect.TypeFor[HostData](), CacheReport: reflect.TypeFor[CacheData](), WireReport: reflect.TypeFor[WireData](),
+	TriggerFired:   reflect.TypeFor[Trigger](), TriggerExpired: reflect.TypeFor[Trigger](),
+	FaultHealed: reflect.TypeFor[HealData](),
+	HostNoise:   reflect.TypeFor[HostData](), CacheReport: reflect.TypeFor[CacheData](), WireReport: reflect.TypeFor[WireData](),
 }
 
 // Pack returns a struct as an event's data.

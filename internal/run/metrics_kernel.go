@@ -21,6 +21,7 @@ const (
 	KernelFileOthers   = "file_other_count"
 	KernelFileOther    = "file_other_ns"
 	KernelDiskBlocked  = "disk_blocked_ns"
+	KernelDiskSleeps   = "disk_count"
 	KernelLockWaits    = "lock_count"
 	KernelLock         = "lock_ns"
 	KernelFault        = "fault_ns"
@@ -40,6 +41,7 @@ const (
 	TCPMinRTT            = "{side}_rtt_min_ns"
 	TCPSendQueue         = "{side}_send_queue_bytes"
 	TCPSegments          = "{side}_segments"
+	TCPOpened            = "{side}_opened"
 	TCPToLowRTT          = "to_{node}_rtt_low_ns"
 	TCPToMinRTT          = "to_{node}_rtt_min_ns"
 	TCPToSendQueue       = "to_{node}_send_queue_bytes"
@@ -57,7 +59,7 @@ func kernelMetrics() []Metric {
 	}
 	count, time := row(KernelSource, Count, Counter), row(KernelSource, Nanoseconds, Counter)
 	sched, rtt := row(SchedSource, Nanoseconds, Counter), row(TCPSource, Nanoseconds, Gauge)
-	queue, segments := row(TCPSource, Bytes, Gauge), row(TCPSource, Count, Counter)
+	queue, total := row(TCPSource, Bytes, Gauge), row(TCPSource, Count, Counter)
 	traffic := row(TCPSource, Bytes, Counter)
 	return []Metric{
 		count(KernelRuns, "times that a thread got a CPU"),
@@ -76,6 +78,7 @@ func kernelMetrics() []Metric {
 		count(KernelFileOthers, "other file calls, such as open, rename, unlink, truncate and fallocate"),
 		time(KernelFileOther, "time in those calls"),
 		time(KernelDiskBlocked, "time asleep in all these sync and file calls"),
+		count(KernelDiskSleeps, "those sleeps; a call can sleep several times"),
 		count(KernelLockWaits, "sleeps on a contended pthread or Rust mutex, process-shared semaphore or flock"),
 		time(KernelLock, "time in those sleeps; the kernel cannot see Go's mutexes and Java's monitors"),
 		time(KernelFault, "time asleep in page faults and, with PSI, in other memory stalls"),
@@ -90,12 +93,13 @@ func kernelMetrics() []Metric {
 			"delayed ACKs inflate it"),
 		rtt(TCPMinRTT, "lowest RTT of any connection in about the last five minutes"),
 		queue(TCPSendQueue, "bytes written and not yet acknowledged"),
-		segments(TCPSegments, "data segments sent, retransmissions included"),
+		total(TCPSegments, "data segments sent, retransmissions included"),
+		total(TCPOpened, "connections that a sample found for the first time"),
 		rtt(TCPToLowRTT, "as `{side}_rtt_low_ns`, for one peer"),
 		rtt(TCPToMinRTT, "as `{side}_rtt_min_ns`, for one peer"),
 		queue(TCPToSendQueue, "as `{side}_send_queue_bytes`, for one peer"),
-		segments(TCPToSegments, "as `{side}_segments`, for one peer"),
-		segments(TCPToRetrans, "as `{side}_retrans`, for one peer"),
+		total(TCPToSegments, "as `{side}_segments`, for one peer"),
+		total(TCPToRetrans, "as `{side}_retrans`, for one peer"),
 		traffic(TCPToSent, "as `{side}_sent_bytes`, for one peer"),
 		traffic(TCPInterfaceSent, "bytes that any process sent on the namespace's interfaces, without loopback"),
 		traffic(TCPInterfaceReceived, "bytes received on those interfaces"),

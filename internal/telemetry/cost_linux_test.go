@@ -14,6 +14,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
 
 	"brownout/internal/run"
 	"brownout/internal/sys/proc"
@@ -41,7 +44,8 @@ timeline: {warmup: 2s, baseline: %v}
 
 // BenchmarkWatchingARun is what it costs to watch the nodes while a run goes on, in per
 // cent of a core for each node: the CPU time of brownout's supervisor, and what the node's
-// program spends on answering it and on watching itself, by a profile of the leader.
+// program spends on answering it and on watching itself, by a profile of the leader; and the time
+// in the supervisor's BPF programs, for whichever process they ran.
 //
 //	go test ./internal/telemetry -run '^$' -bench WatchingARun -count 3
 func BenchmarkWatchingARun(b *testing.B) {
@@ -50,6 +54,7 @@ func BenchmarkWatchingARun(b *testing.B) {
 	if err := os.WriteFile(scenario, fmt.Appendf(nil, calm, costNodes, costFor+6*time.Second), 0o644); err != nil {
 		b.Fatal(err)
 	}
+	measureBPF(b)
 	for range b.N {
 		supervisor := exec.CommandContext(b.Context(), binary, "run", scenario, "--out", out)
 		if err := supervisor.Start(); err != nil {
@@ -67,8 +72,10 @@ func BenchmarkWatchingARun(b *testing.B) {
 			}
 		}
 		began, before := time.Now(), telemetry.CPUTime(supervisor.Process.Pid)
+		inBPF := -bpfTime(supervisor.Process.Pid)
 		profileLeader(b, supervisor.Process.Pid, filepath.Join(dir, "cpu.pprof"))
 		used, took := telemetry.CPUTime(supervisor.Process.Pid)-before, time.Since(began)
+		inBPF += bpfTime(supervisor.Process.Pid)
 		answering, watching := spent(b, dir, `kvserver\.\(\*server\)\.answer`), spent(b, dir, `stages\.\(\*Recorder\)\.watchStill`)
 		if err := <-ended; err != nil {
 			b.Logf("the run: %v", err) // a busy host may fail it, and then the numbers are high, too
@@ -80,9 +87,37 @@ func BenchmarkWatchingARun(b *testing.B) {
 		b.ReportMetric(share, "supervisor-%/node")
 		b.ReportMetric(answering, "answers-%/node")
 		b.ReportMetric(watching, "own-watch-%/node")
-		b.ReportMetric(share+answering+watching, "all-%/node")
+		tracing := 100 * float64(inBPF) / float64(took) / costNodes
+		b.ReportMetric(tracing, "bpf-%/node")
+		b.ReportMetric(share+answering+watching+tracing, "all-%/node")
 		b.ReportMetric(0, "ns/op")
 	}
+}
+
+// measureBPF makes the kernel time all BPF programs until the benchmark ends.
+func measureBPF(b *testing.B) {
+	b.Helper()
+	kind := uint32(unix.BPF_STATS_RUN_TIME)
+	fd, _, errno := unix.Syscall(unix.SYS_BPF, unix.BPF_ENABLE_STATS, uintptr(unsafe.Pointer(&kind)), unsafe.Sizeof(kind))
+	if errno != 0 {
+		b.Fatalf("enable BPF statistics: %v", errno)
+	}
+	b.Cleanup(func() { unix.Close(int(fd)) })
+}
+
+// bpfTime returns the run time of a process's tracing programs.
+func bpfTime(pid int) (sum time.Duration) {
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fdinfo/*", pid))
+	for _, file := range files {
+		text, _ := os.ReadFile(file) // it may have been closed
+		_, rest, _ := strings.Cut(string(text), "run_time_ns:")
+		var ns time.Duration
+		if _, err := fmt.Sscan(rest, &ns); err == nil &&
+			strings.Contains(string(text), fmt.Sprintf("prog_type:\t%d\n", unix.BPF_PROG_TYPE_TRACING)) {
+			sum += ns
+		}
+	}
+	return sum
 }
 
 // profileLeader writes a profile of a node's program to a file.

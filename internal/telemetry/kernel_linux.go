@@ -15,7 +15,7 @@ var kernelNames = map[tracepoint.Counter]string{
 	tracepoint.Writes: run.KernelFileWrites, tracepoint.Write: run.KernelFileWrite,
 	tracepoint.Files: run.KernelFileOthers, tracepoint.File: run.KernelFileOther,
 	tracepoint.Disk: run.KernelDiskBlocked, tracepoint.Locks: run.KernelLockWaits, tracepoint.Lock: run.KernelLock,
-	tracepoint.Fault: run.KernelFault, tracepoint.Reclaim: run.KernelReclaim,
+	tracepoint.Disks: run.KernelDiskSleeps, tracepoint.Fault: run.KernelFault, tracepoint.Reclaim: run.KernelReclaim,
 }
 
 // A Traced is a node's group in the kernel's tracepoints. The zero value has no metrics.

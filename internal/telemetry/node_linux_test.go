@@ -43,7 +43,7 @@ func TestCountersOfConnectionsOnlyGrow(t *testing.T) {
 				"peer_conns": 1, "peer_rtt_max_ns": 3e6, "rtt_n2_ns": 3e6, "peer_retrans": 2, "peer_sent_bytes": 100, "peer_unacked": 4, "peer_lost": 1,
 				"peer_rtt_low_ns": 3e6, "peer_rtt_min_ns": 1e6, "peer_segments": 6, "peer_send_queue_bytes": 11,
 				"to_n2_rtt_low_ns": 3e6, "to_n2_rtt_min_ns": 1e6, "to_n2_segments": 6, "to_n2_send_queue_bytes": 11,
-				"to_n2_retrans": 2, "to_n2_sent_bytes": 100,
+				"peer_opened": 1, "client_opened": 1, "to_n2_retrans": 2, "to_n2_sent_bytes": 100,
 				"client_conns": 1, "client_rtt_max_ns": 5e6, "client_received_bytes": 7, "client_notsent_bytes": 9, "client_recv_queue_bytes": 8,
 			},
 		},
@@ -56,10 +56,13 @@ func TestCountersOfConnectionsOnlyGrow(t *testing.T) {
 			map[string]float64{
 				"peer_conns": 2, "peer_rtt_max_ns": 2e6, "rtt_n2_ns": 2e6, "peer_retrans": 3, "peer_sent_bytes": 110, "client_received_bytes": 7,
 				"peer_rtt_low_ns": 1e6, "peer_segments": 6, "to_n2_rtt_low_ns": 1e6, "to_n2_segments": 6,
-				"to_n2_retrans": 3, "to_n2_sent_bytes": 110,
+				"peer_opened": 3, "client_opened": 1, "to_n2_retrans": 3, "to_n2_sent_bytes": 110,
 			},
 		},
-		{"all are gone", nil, map[string]float64{"peer_segments": 6, "peer_retrans": 3, "peer_sent_bytes": 110, "client_received_bytes": 7}},
+		{"all are gone", nil, map[string]float64{
+			"peer_opened": 3, "client_opened": 1, "peer_segments": 6, "peer_retrans": 3, "peer_sent_bytes": 110,
+			"client_received_bytes": 7,
+		}},
 	} {
 		got := c.numbers(tt.conns)
 		for name, v := range got {

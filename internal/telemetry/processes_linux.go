@@ -114,7 +114,9 @@ func (p *processes) readCounters() (err error) {
 		st, err := p.files.Stat(pid)
 		var io proc.IO
 		if err == nil {
-			io, err = p.files.IO(pid)
+			if io, err = p.files.IO(pid); errors.Is(err, os.ErrPermission) {
+				err = nil // another user's process, or one that is exiting
+			}
 		}
 		if errors.Is(err, os.ErrNotExist) {
 			p.listAt = 0
@@ -296,8 +298,11 @@ func (p *processes) doing(t *thread) {
 	}
 	number, rest, _ := bytes.Cut(text, []byte(" "))
 	nr, err := strconv.Atoi(string(number))
-	if err != nil {
-		return // it ended
+	if err != nil { // it ended, or belongs to another user
+		if state, _ := p.state(t); state == 'R' {
+			t.does = append(t.does, run.ThreadsRunning)
+		}
+		return
 	}
 	if nr < 0 {
 		if state, worker := p.state(t); worker {

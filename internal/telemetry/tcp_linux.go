@@ -74,7 +74,7 @@ type tcp struct {
 	to           map[string]*path // by peer
 }
 
-type tcpTotals struct{ retrans, segments, sent, received uint64 }
+type tcpTotals struct{ opened, retrans, segments, sent, received uint64 }
 
 // A path sums up some connections.
 type path struct {
@@ -95,7 +95,7 @@ func (t *tcp) numbers(conns []tcpdiag.Conn) map[string]float64 {
 		p.tcpState = tcpState{}
 	}
 	for _, c := range conns {
-		was, now := t.last[c.Cookie], tcpTotals{uint64(c.Retrans), uint64(c.Segments), c.BytesSent, c.BytesReceived}
+		was, now := t.last[c.Cookie], tcpTotals{1, uint64(c.Retrans), uint64(c.Segments), c.BytesSent, c.BytesReceived}
 		t.now[c.Cookie] = now
 		peer, ok := t.peers[c.Remote.Addr().Unmap()]
 		if !ok {
@@ -122,6 +122,7 @@ func (t *tcp) numbers(conns []tcpdiag.Conn) map[string]float64 {
 	for side, p := range map[string]*path{"peer": &t.peer, "client": &t.client} {
 		name = side
 		set(run.TCPConns, p.conns)
+		set(run.TCPOpened, float64(p.opened))
 		set(run.TCPMaxRTT, p.maxRTT)
 		known(run.TCPLowRTT, p.lowRTT)
 		known(run.TCPMinRTT, p.minRTT)
@@ -151,6 +152,7 @@ func (t *tcp) numbers(conns []tcpdiag.Conn) map[string]float64 {
 }
 
 func (p *path) add(c tcpdiag.Conn, was, now tcpTotals) {
+	p.opened += now.opened - was.opened
 	p.retrans += now.retrans - was.retrans
 	p.segments += now.segments - was.segments
 	p.sent += now.sent - was.sent

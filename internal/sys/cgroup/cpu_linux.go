@@ -110,6 +110,10 @@ func (g *Group) CPUQuota() (Quota, error) {
 	if err != nil {
 		return Quota{}, err
 	}
+	return readQuota(dir, version)
+}
+
+func readQuota(dir string, version int) (_ Quota, err error) {
 	var quota, period int64
 	if version == 2 {
 		b, err := proc.ReadFile(filepath.Join(dir, "cpu.max"))

@@ -3,8 +3,6 @@ package cgroup
 import (
 	"fmt"
 	"os"
-	"path/filepath"
-	"strings"
 
 	"brownout/internal/sys/proc"
 )
@@ -25,13 +23,7 @@ func (g *Group) Reader() *Reader { return &Reader{g} }
 // Reader opens any cgroup by its path in /proc/PID/cgroup, such as /system.slice/etcd.service.
 // Read-only hierarchies work too. The error matches [os.ErrNotExist] if no hierarchy has the cgroup.
 func (h *Host) Reader(path string) (*Reader, error) {
-	g := &Group{host: h, name: filepath.Join("/", path)}
-	for i, hi := range h.hs {
-		at := filepath.Join(hi.dir, strings.TrimPrefix(g.name, hi.root))
-		if below(g.name, hi.root) && h.k.version(at) == hi.version {
-			g.dirs = append(g.dirs, dir{path: at, h: &h.hs[i]})
-		}
-	}
+	g := h.existing(path)
 	if g.dirs == nil {
 		return nil, fmt.Errorf("open cgroup %s: %w", path, os.ErrNotExist)
 	}

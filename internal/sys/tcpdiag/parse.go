@@ -22,10 +22,12 @@ type Conn struct {
 	NotSent       uint32 // bytes written but not yet sent
 	Retrans       uint32 // total retransmitted segments
 	Segments      uint32 // data segments sent, retransmissions included
+	Spurious      uint32 // retransmissions that the peer reported as duplicates
 	BytesSent     uint64 // acknowledged bytes
 	BytesReceived uint64
 	RecvQueue     uint32 // bytes that the program has not read
 	SendQueue     uint32 // bytes not acknowledged
+	WindowFull    bool   // the peer's receive window allows no further segment
 
 	v6    bool // of the socket
 	state byte
@@ -84,6 +86,10 @@ func parseConn(b []byte) (c Conn, ok bool, err error) {
 			c.NotSent, c.Segments = n.Uint32(body[144:]), n.Uint32(body[156:])
 			if c.MinRTT = µs(148); n.Uint32(body[148:]) == ^uint32(0) {
 				c.MinRTT = 0 // not measured yet
+			}
+			if len(body) >= 232 { // up to and with snd_wnd, Linux 5.4
+				c.Spurious = n.Uint32(body[216:])
+				c.WindowFull = n.Uint32(body[228:]) < c.SendQueue-c.NotSent+n.Uint32(body[16:])
 			}
 			ok = true
 		}

@@ -259,8 +259,8 @@ func (k *kernel) leave(c *code, prev task) {
 		asm.Mov.Imm(asm.R0, int32(Fault)), asm.Ja.Label(set),
 	)
 	c.mark(known)
-	c.do(asm.JNE.Imm(asm.R0, int32(Lock), set))
-	c.count(Locks)
+	c.do(asm.Mov.Reg(asm.R1, asm.R0), asm.Add.Imm(asm.R1, int32(Disks-Disk)), asm.Mov.Imm(asm.R2, 1))
+	c.add()
 	c.do(asm.Ja.Label(set))
 	c.mark(ready)
 	k.ready(c, prev)

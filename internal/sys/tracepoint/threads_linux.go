@@ -33,6 +33,7 @@ const (
 	File                     // in other file calls
 
 	Runs  // times that a thread got a CPU
+	Disks // sleeps in a sync or file call
 	Locks // sleeps on a lock
 	Syncs // completed calls, in the order of their times
 	Reads

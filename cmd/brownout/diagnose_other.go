@@ -1,0 +1,7 @@
+//go:build !linux
+
+package main
+
+import "context"
+
+func diagnoseProcesses(context.Context, []int, []string, liveOptions) error { return errNeedsLinux }

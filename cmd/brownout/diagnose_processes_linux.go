@@ -1,0 +1,46 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"brownout/internal/observe"
+)
+
+// diagnoseProcesses diagnoses processes that brownout did not start.
+func diagnoseProcesses(ctx context.Context, pids []int, cgroups []string, opt liveOptions) error {
+	// Detaching and printing are part of the time that the user allows.
+	watch, cancel := context.WithTimeout(ctx, opt.length-min(opt.length/20, 250*time.Millisecond))
+	defer cancel()
+	o, err := newOutput(opt.output)
+	if err != nil {
+		return err
+	}
+	processes, err := observe.FindProcesses(pids, cgroups)
+	if err != nil {
+		return &usageError{err}
+	}
+	following.Store(true)
+	var names []string
+	for _, p := range processes {
+		names = append(names, p.Name)
+	}
+	fmt.Fprintf(o.talk, "observing %s for %v, read-only\n", strings.Join(names, ", "), opt.length)
+	inspection, err := observe.Inspect(watch, processes)
+	if err != nil {
+		return err
+	}
+	d, err := inspection.Diagnose()
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return context.Cause(ctx)
+	case err != nil:
+		return errors.New(err.Error() + ": they must run for that long, and a busy host needs a longer --for")
+	case o.json:
+		return o.print(d)
+	}
+	return o.term.Diagnosis(o.out, d)
+}

@@ -1,0 +1,164 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// An Inspection holds the observations of processes whose requests are unknown: there is no history and no baseline.
+type Inspection struct {
+	Processes []Process
+	Samples   []run.Sample
+	Stacks    []run.StackSample
+	Missing   []string // data that the host did not provide, with what that costs
+}
+
+// A Process holds the facts about one node of an [Inspection] that are not in its samples.
+type Process struct {
+	Name        string
+	Quota       float64                  // percent of one CPU; 0 for none
+	MemoryLimit int64                    // bytes; 0 for none
+	Neighbours  map[string]time.Duration // run-queue wait behind other tasks, by their name
+	Paths       []Path                   // the busiest first
+	Exited      int64                    // when its last process exited; 0 if it runs
+}
+
+// A Path sums up the TCP connections of a [Process] to one peer. The slices have one value for each reading.
+type Path struct {
+	Peer        string    // the name of another Process, or an address
+	Least, Most []float64 // bounds of the RTT, in ns
+	Unsent      []float64 // bytes that wait for the path
+	Bytes       float64   // sent and acknowledged
+	Segments    float64   // data segments; of both directions if the far end is on this host
+	Lost        float64   // of those, retransmitted and not reported as duplicates
+}
+
+// mostLinks bounds the links of one process in an account.
+const mostLinks = 16
+
+// ErrTooShort is the error of an inspection that has too few samples for a rate.
+var ErrTooShort = fmt.Errorf("the processes were observed for less than %v", shortestInspection)
+
+const shortestInspection = 300 * time.Millisecond
+
+// Diagnose names the resource that delays the processes most, if one exceeds its limit.
+func (in *Inspection) Diagnose() (run.Diagnosis, error) {
+	recent := NewRecent()
+	recent.Add(in.Samples, nil)
+	recent.AddStacks(in.Stacks)
+	d := run.Diagnosis{Suspects: []run.Suspect{}, Missing: in.Missing, Accounts: recent.Summary(Options{}).Accounts}
+	if len(d.Accounts) == 0 {
+		return d, ErrTooShort
+	}
+	account := &d.Accounts[0]
+	account.Source, account.Parts, account.Links = "", nil, nil // no request was seen
+	var found, usual []resource
+	for _, p := range in.Processes {
+		u := in.usageOf(p)
+		if u.length < float64(shortestInspection) && p.Exited == 0 {
+			return d, ErrTooShort
+		}
+		at := slices.IndexFunc(account.Nodes, func(n run.NodeAccount) bool { return n.Node == p.Name })
+		node := &run.NodeAccount{}
+		if at >= 0 {
+			node = &account.Nodes[at]
+		}
+		u.gc, node.Saturated = node.Time[run.InGC], nil
+		for _, w := range u.resources() {
+			if !w.exceeds {
+				usual = append(usual, w)
+				continue
+			}
+			found, node.Saturated = append(found, w), append(node.Saturated, w.culprit)
+		}
+		for _, path := range p.Paths[:min(len(p.Paths), mostLinks)] {
+			if l := u.link(path); path.Segments > 0 {
+				account.Links = append(account.Links, l)
+			}
+		}
+		d.Missing = append(d.Missing, u.unproven()...)
+	}
+	slices.SortStableFunc(found, func(a, b resource) int { return cmp.Compare(b.cost, a.cost) })
+	for _, w := range found {
+		d.Suspects = append(d.Suspects, run.Suspect{
+			Culprit: w.culprit, Node: w.node, Peer: w.peer, Share: &w.share, Evidence: w.evidence,
+			Onset: account.Start, End: account.End,
+		}.WithRemedy())
+	}
+	d.Bottleneck = &run.Bottleneck{Window: account.Window, Start: account.Start, End: account.End, NoBaseline: true}
+	concludeInspection(&d, found, usual)
+	return d, nil
+}
+
+// concludeInspection fills in the answer and the bottleneck.
+func concludeInspection(d *run.Diagnosis, found, usual []resource) {
+	b := d.Bottleneck
+	observed := fmt.Sprintf("observed for %s, no baseline", quantity.Time(b.End-b.Start))
+	if len(found) == 0 {
+		d.Answer, d.Text = run.None, "no bottleneck found ("+observed+")"
+		b.Culprit, b.Text, b.Evidence = run.CulpritUnknown, "unknown: no measured resource is slow or saturated", []string{}
+		for _, w := range usual {
+			if len(w.evidence) > 0 {
+				b.Evidence = append(b.Evidence, w.node+": "+w.evidence[0])
+			}
+		}
+		return
+	}
+	var names []string
+	for _, w := range found[:min(len(found), 4)] {
+		names = append(names, w.culprit+" on "+w.node)
+	}
+	s := d.Suspects[0]
+	d.Answer, d.Text = run.Named, strings.Join(names, ", then ")+" ("+observed+")"
+	b.Culprit, b.Node, b.Peer, b.Share = s.Culprit, s.Node, s.Peer, *s.Share
+	b.Evidence, b.Remedy, b.Command = s.Evidence, s.Remedy, s.Command
+	b.Text = fmt.Sprintf("%s: %s; %s of a request's estimated wait", names[0], s.Evidence[0], percent(b.Share))
+}
+
+// A usage holds the metrics of one process over the time in which it ran.
+type usage struct {
+	Process
+	length float64            // ns
+	values map[string]float64 // by "source.name": the rate of a counter per ns, or the mean of a gauge
+	gc     float64            // CPUs
+}
+
+func (in *Inspection) usageOf(p Process) *usage {
+	lines := map[string]*series{}
+	for _, s := range in.Samples {
+		if s.Node != p.Name && s.Source != run.HostSource || p.Exited > 0 && s.T >= p.Exited {
+			continue
+		}
+		for name, v := range s.Values {
+			key := s.Source + "." + name
+			if lines[key] == nil {
+				m, _ := run.MetricNamed(s.Source, name)
+				lines[key] = &series{counter: m.Kind == run.Counter}
+			}
+			if lines[key].counter && v < lines[key].last {
+				lines[key].last = v // a process has exited and taken its part of the total along
+			}
+			lines[key].add(s.T, v)
+		}
+	}
+	u := &usage{Process: p, values: map[string]float64{}}
+	for key, line := range lines {
+		last := len(line.t) - 1
+		switch length := float64(line.t[last] - line.t[0]); {
+		case !line.counter:
+			u.values[key] = total(line.v) / float64(len(line.v))
+		case length > 0:
+			u.values[key] = line.v[last] / length
+			if key == "sched.run_ns" {
+				u.length = length
+			}
+		}
+	}
+	return u
+}

@@ -1,0 +1,319 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// Without a baseline, a resource is a suspect only beyond a fixed limit. docs/guides/processes.md lists them.
+const (
+	stalledLimit   = 0.05 // of the time throttled, stopped or stalled on memory
+	waitingLimit   = 0.1  // of the time in a wait that is slow
+	blockedLimit   = 0.04 // of the time blocked on a slow disk
+	saturatedLimit = 0.85 // of the time in use
+	queueLimit     = 1e6  // ns of run-queue wait for each wake-up
+	diskLimit      = 4e6  // ns for each sync
+	rttLimit       = 2e6  // ns
+	lossLimit      = 0.005
+	fewestLost     = 5    // segments
+	fewestSegments = 10   // of a path that counts
+	trafficLimit   = 0.05 // of a process's segments, on a path that counts
+)
+
+// What one request pays for a cause.
+const (
+	wakeups        = 3     // on its way through a server
+	stallLength    = 50e6  // ns: the mean rest of a quota period, also assumed for other stalls
+	retransmission = 200e6 // ns: Linux's lowest retransmission timeout
+)
+
+// A resource is one possible cause, with what it costs a process.
+type resource struct {
+	culprit, node, peer string
+	cost                float64 // estimated ns for one request
+	share               float64 // of the costs of the process
+	exceeds             bool    // the resource's limit
+	evidence            []string
+}
+
+func (w *resource) note(format string, a ...any) {
+	w.evidence = append(w.evidence, fmt.Sprintf(format, a...))
+}
+
+// resources measures every resource.
+func (u *usage) resources() []resource {
+	var all []resource
+	if u.length >= float64(shortestInspection) {
+		all = []resource{u.throttling(), u.cpu(), u.disk(), u.memory(), u.network(), u.pause()}
+		locks := u.locks()
+		if !slices.ContainsFunc(all, func(w resource) bool { return w.exceeds }) { // else threads queue behind that cause
+			all = append(all, locks)
+		}
+	}
+	if u.Exited > 0 {
+		w := resource{culprit: run.CulpritDown, exceeds: true, cost: 1}
+		w.note("the last process exited after %s", quantity.Time(u.Exited))
+		all = append(all, w)
+	}
+	sum := 0.0
+	for _, w := range all {
+		sum += w.cost
+	}
+	for i := range all {
+		all[i].node, all[i].share = u.Name, per(all[i].cost, sum)
+	}
+	return all
+}
+
+// traced reports whether the kernel's tracepoints were available.
+func (u *usage) traced() bool {
+	_, ok := u.values["kernel.runs"]
+	return ok
+}
+
+// throttled returns the fraction of the time in which a quota held the process.
+func (u *usage) throttled() float64 {
+	v := u.values
+	threads := v["sched.wait_ns"]
+	if u.traced() {
+		threads = v["kernel.throttled_ns"]
+	}
+	if _, ok := v["cgroup.throttled_ns"]; !ok && u.traced() {
+		return min(threads, 1)
+	}
+	return min(threads, v["cgroup.throttled_ns"], 1) // the cgroup may hold other processes too
+}
+
+func (u *usage) throttling() resource {
+	v, share := u.values, u.throttled()
+	w := resource{culprit: run.CulpritThrottling, cost: share * stallLength, exceeds: share >= stalledLimit}
+	if share > 0 {
+		w.note("throttled %s of the time", percentOf(share))
+	}
+	if u.Quota > 0 {
+		w.note("uses %s of a CPU with a quota of %s; throttled in %s of the periods", percentOf(v["sched.run_ns"]),
+			percentOf(u.Quota/100), percentOf(per(v["cgroup.throttled"], v["cgroup.periods"])))
+	}
+	return w
+}
+
+func (u *usage) cpu() resource {
+	v := u.values
+	running, runnable := v["sched.run_ns"]-v["kernel.reclaim_ns"], v["kernel.runnable_ns"]
+	busiest := v["sched.busiest_run_ns"] + v["sched.busiest_wait_ns"]
+	if u.throttled() >= stalledLimit { // the scheduler counts throttled time as run-queue wait
+		busiest = v["sched.busiest_run_ns"]
+	} else if !u.traced() {
+		runnable = v["sched.wait_ns"]
+	}
+	busiest -= v["kernel.reclaim_ns"]
+	cpus := max(v["sched.cpus"], 1)
+	each := per(runnable, v["sched.slices"])
+	// Threads that wake each other wait behind each other, and all wake at once after a throttled period.
+	queued := runnable - v["kernel.behind_own_ns"]
+	saturated := busiest >= saturatedLimit || running >= saturatedLimit*cpus
+	w := resource{
+		culprit: run.CulpritCPU, cost: wakeups * per(max(running, 0)+runnable, v["sched.slices"]),
+		exceeds: saturated || queued >= waitingLimit && each >= queueLimit || queued >= 0.5 && queued >= 2*running,
+	}
+	if saturated { // requests queue for the CPU, out of the kernel's sight
+		w.cost = min(max(w.cost, diskLimit/2), stallLength)
+	}
+	w.note("on a CPU %s and runnable %s of the time, with %s of run-queue wait for each wake-up",
+		percentOf(v["sched.run_ns"]), percentOf(runnable), timeOf(each))
+	if saturated {
+		w.note("the busiest thread is on a CPU or runnable %s of the time; the process may use %.0f CPUs",
+			percentOf(min(busiest, 1)), cpus)
+	}
+	if names := u.neighbours(runnable); names != "" {
+		w.note("the CPU was taken by %s", names)
+	}
+	if total := v["host.total_ns"]; total > 0 {
+		w.note("the host's CPUs are %s busy, with %s steal", percentOf(v["host.busy_ns"]/total),
+			percentOf(v["host.steal_ns"]/total))
+	}
+	if u.gc >= waitingLimit && u.gc >= running/2 {
+		w.culprit, w.exceeds = run.CulpritGC, true
+		w.evidence = slices.Insert(w.evidence, 0, "the garbage collector uses "+percentOf(u.gc)+" of a CPU")
+	}
+	return w
+}
+
+// neighbours names the tasks behind which the process waited most.
+func (u *usage) neighbours(runnable float64) string {
+	var names []string
+	for _, name := range slices.SortedFunc(maps.Keys(u.Neighbours), func(a, b string) int {
+		return cmp.Or(cmp.Compare(u.Neighbours[b], u.Neighbours[a]), cmp.Compare(a, b))
+	}) {
+		if share := per(float64(u.Neighbours[name]), runnable*u.length); share >= waitingLimit && len(names) < 3 {
+			names = append(names, fmt.Sprintf("%s (%s of the wait)", name, percentOf(min(share, 1))))
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+func (u *usage) disk() resource {
+	v := u.values
+	w := resource{culprit: run.CulpritDisk}
+	sampled := max(v["threads.in_fsync"]+v["threads.in_file"], v["threads.uninterruptible"]-u.stalled())
+	blocked, syncs := v["kernel.disk_blocked_ns"], v["kernel.fsync_count"]
+	if sampled-u.stalled() >= blocked+0.5 || !u.traced() { // tracepoints miss a call that began before them
+		w.cost, w.exceeds = diskLimit*2*sampled, sampled >= 0.5
+		w.note("%s threads are blocked on files on average, by sampling", quantity.Digits(sampled))
+		return w
+	}
+	// Only sleep counts: a call that waits for a CPU is not the disk's doing.
+	inSyncs, calls := min(blocked, v["kernel.fsync_ns"]), syncs
+	others := v["kernel.file_read_ns"] + v["kernel.file_write_ns"] + v["kernel.file_other_ns"]
+	if others > v["kernel.fsync_ns"] {
+		inSyncs, calls = 0, v["kernel.disk_count"]
+	}
+	w.cost = min(per(blocked, max(calls, 1/u.length)), 1e9)
+	w.exceeds = blocked >= blockedLimit && w.cost >= diskLimit || blocked >= saturatedLimit
+	if blocked >= saturatedLimit {
+		w.cost = max(w.cost, diskLimit)
+	}
+	w.cost *= min(1, blocked/blockedLimit)
+	switch {
+	case inSyncs > 0 && syncs == 0:
+		w.note("an fsync has not returned for %s", timeOf(inSyncs*u.length))
+	case inSyncs > 0:
+		w.note("fsync takes %s on average, %s times a second", timeOf(v["kernel.fsync_ns"]/syncs), quantity.Digits(syncs*1e9))
+	}
+	w.note("blocked on files %s of the time (in calls: fsync %s, read %s, write %s, other %s)", percentOf(blocked),
+		percentOf(v["kernel.fsync_ns"]), percentOf(v["kernel.file_read_ns"]), percentOf(v["kernel.file_write_ns"]),
+		percentOf(v["kernel.file_other_ns"]))
+	return w
+}
+
+// stalled returns the thread time in memory stalls.
+func (u *usage) stalled() float64 {
+	v := u.values
+	if u.traced() {
+		return max(v["kernel.fault_ns"]+v["kernel.reclaim_ns"], v["threads.in_fault"]-0.5)
+	}
+	if v["io.major_faults"] == 0 && v["threads.uninterruptible"] == 0 {
+		return 0 // the pressure is that of other processes in the cgroup
+	}
+	return max(v["cgroup.memory_some_ns"], v["threads.in_fault"], min(v["threads.uninterruptible"], v["io.major_faults"]*1e6))
+}
+
+func (u *usage) memory() resource {
+	v, share := u.values, u.stalled()
+	w := resource{culprit: run.CulpritMemory, cost: min(share, 1) * stallLength, exceeds: share >= stalledLimit}
+	w.note("stalled on memory %s of the time, with %s major page faults a second", percentOf(share),
+		quantity.Digits(v["io.major_faults"]*1e9))
+	if used, ok := v["cgroup.memory_bytes"]; ok && u.MemoryLimit > 0 {
+		w.note("the cgroup uses %s of its limit of %s", percentOf(used/float64(u.MemoryLimit)), quantity.Size(u.MemoryLimit))
+	}
+	return w
+}
+
+func (u *usage) pause() resource {
+	v := u.values
+	share := max(per(v["sched.stopped"], v["io.processes"]), v["cgroup.frozen"])
+	w := resource{culprit: run.CulpritPause, cost: share * u.length / 2, exceeds: share >= stalledLimit}
+	if share > 0 {
+		w.note("stopped or frozen %s of the time", percentOf(share))
+	}
+	return w
+}
+
+func (u *usage) locks() resource {
+	waiting, count := u.values["kernel.lock_ns"], u.values["kernel.lock_count"]
+	w := resource{culprit: run.CulpritLocks, exceeds: waiting >= 0.5 && count*1e9 >= 2}
+	if w.exceeds {
+		w.cost = waiting / count
+		w.note("%s threads wait for locks on average, for %s each time", quantity.Digits(waiting), timeOf(w.cost))
+	}
+	return w
+}
+
+// link returns the state of a path.
+func (u *usage) link(p Path) run.LinkAccount {
+	l := run.LinkAccount{Node: u.Name, Peer: p.Peer, Delay: median(p.Least), Loss: min(per(max(p.Lost, 0), p.Segments), 1)}
+	l.Queue = min(median(p.Unsent)/max(p.Bytes, 1), 1) * u.length // Little's law
+	return l
+}
+
+// busy returns the paths that carry enough of the traffic to delay the process.
+func (u *usage) busy() []Path {
+	sum := 0.0
+	for _, p := range u.Paths {
+		sum += p.Segments
+	}
+	return slices.DeleteFunc(slices.Clone(u.Paths), func(p Path) bool {
+		return p.Segments < max(fewestSegments, trafficLimit*sum)
+	})
+}
+
+func (u *usage) network() resource {
+	var slow []resource
+	worst := resource{culprit: run.CulpritNetwork}
+	for _, p := range u.busy() {
+		l := u.link(p)
+		w := resource{culprit: run.CulpritNetwork, peer: p.Peer, cost: l.Delay + l.Queue}
+		w.exceeds = w.cost >= rttLimit
+		text := fmt.Sprintf("RTT to %s is %s", p.Peer, timeOf(l.Delay))
+		if most := median(p.Most); most > 2*l.Delay {
+			text += " to " + timeOf(most)
+		}
+		if l.Queue > 0 {
+			text += ", and data wait " + timeOf(l.Queue) + " in the send queue"
+		}
+		if l.Loss >= lossLimit && p.Lost >= fewestLost {
+			w.cost, w.exceeds = w.cost+l.Loss*retransmission, true
+			text += ", and " + percentOf(l.Loss) + " of the segments are lost"
+		}
+		if w.note("%s", text); w.exceeds {
+			slow = append(slow, w)
+		} else if w.cost >= worst.cost {
+			worst = w
+		}
+	}
+	if len(slow) == 0 {
+		return worst
+	}
+	slices.SortStableFunc(slow, func(a, b resource) int { return cmp.Compare(b.cost, a.cost) })
+	worst = slow[0]
+	for _, w := range slow[1:] { // both ends see a slow link: the process with several is the cause
+		worst.cost += w.cost / float64(len(slow))
+		worst.peer, worst.evidence = "", append(worst.evidence, w.evidence...)
+	}
+	return worst
+}
+
+// unproven lists the paths whose delay cannot be told from the peer's delayed ACKs.
+func (u *usage) unproven() (notes []string) {
+	for _, p := range u.busy() {
+		if least, most := median(p.Least), median(p.Most); least < rttLimit && most >= 2*rttLimit {
+			notes = append(notes, fmt.Sprintf("RTT from %s to %s: the peer acknowledges after %s, which may be the "+
+				"network or its own delay. Compare with ping", u.Name, p.Peer, timeOf(most)))
+		}
+	}
+	return notes
+}
+
+// per divides, and returns 0 if there is nothing to divide by.
+func per(a, b float64) float64 {
+	if b <= 0 {
+		return 0
+	}
+	return a / b
+}
+
+// percentOf is [percent] with a decimal for small shares.
+func percentOf(share float64) string {
+	if share < 0.1 {
+		return strings.TrimSuffix(fmt.Sprintf("%.1f", 100*max(share, 0)), ".0") + " %"
+	}
+	return percent(share)
+}
+
+func timeOf(ns float64) string { return quantity.Time(int64(ns)) }

@@ -1,0 +1,110 @@
+package diagnose
+
+import (
+	"errors"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"brownout/internal/run"
+)
+
+// rates are metrics by "source.name": a counter's growth in a second, or a gauge's value.
+type rates map[string]float64
+
+// healthyServer serves a light load.
+var healthyServer = rates{
+	"sched.run_ns": 50e6, "sched.wait_ns": 20e6, "sched.slices": 1000, "sched.busiest_run_ns": 30e6, "sched.cpus": 4,
+	"kernel.runs": 1000, "kernel.runnable_ns": 20e6, "kernel.fsync_count": 200, "kernel.fsync_ns": 200e6,
+	"kernel.disk_blocked_ns": 190e6, "io.processes": 1,
+}
+
+// inspect returns five seconds of a process that differs from healthyServer.
+func inspect(p Process, change rates) *Inspection {
+	all := maps.Clone(healthyServer)
+	maps.Copy(all, change)
+	in := &Inspection{Processes: []Process{p}}
+	for second := range int64(6) {
+		for key, v := range all {
+			source, name, _ := strings.Cut(key, ".")
+			if m, _ := run.MetricNamed(source, name); m.Kind == run.Counter {
+				v *= float64(second)
+			}
+			in.Samples = append(in.Samples,
+				run.Sample{T: second * 1e9, Node: p.Name, Source: source, Values: map[string]float64{name: v}})
+		}
+	}
+	return in
+}
+
+func TestAnInspectionNamesOnlyAResourceBeyondItsLimit(t *testing.T) {
+	link := func(least, most, segments, lost float64) Path {
+		return Path{Peer: "10.0.0.2", Least: []float64{least}, Most: []float64{most}, Segments: segments, Lost: lost}
+	}
+	for _, tt := range []struct {
+		name           string
+		process        Process
+		change         rates
+		culprit, shows string
+	}{
+		{"healthy", Process{}, nil, run.CulpritUnknown, "fsync takes 1ms"},
+		{
+			"a quota, with its run-queue wait",
+			Process{Quota: 5},
+			rates{"cgroup.throttled_ns": 800e6, "kernel.throttled_ns": 2e9, "sched.wait_ns": 2e9, "sched.busiest_wait_ns": 900e6},
+			run.CulpritThrottling, "throttled 80 %",
+		},
+		{"another process in the cgroup is throttled", Process{}, rates{"cgroup.throttled_ns": 800e6}, run.CulpritUnknown, ""},
+		{
+			"a neighbour",
+			Process{Neighbours: map[string]time.Duration{"ffmpeg": 4 * time.Second}},
+			rates{"kernel.runnable_ns": 1e9},
+			run.CulpritCPU, "ffmpeg (80 % of the wait)",
+		},
+		{"one saturated thread", Process{}, rates{"sched.run_ns": 1e9, "sched.busiest_run_ns": 970e6}, run.CulpritCPU, "97 %"},
+		{
+			"slow fsyncs, and threads that queue for the log's lock",
+			Process{},
+			rates{"kernel.fsync_count": 40, "kernel.fsync_ns": 800e6, "kernel.disk_blocked_ns": 800e6, "kernel.lock_ns": 7e9, "kernel.lock_count": 100},
+			run.CulpritDisk, "fsync takes 20ms",
+		},
+		{
+			"a background fsync",
+			Process{},
+			rates{"kernel.fsync_count": 1, "kernel.fsync_ns": 20e6, "kernel.disk_blocked_ns": 20e6},
+			run.CulpritUnknown, "",
+		},
+		{"an fsync that hung before the observation", Process{}, rates{"threads.in_fsync": 1}, run.CulpritDisk, "by sampling"},
+		{"locks", Process{}, rates{"kernel.lock_ns": 3e9, "kernel.lock_count": 300}, run.CulpritLocks, "10ms"},
+		{"reclaim", Process{}, rates{"kernel.reclaim_ns": 300e6}, run.CulpritMemory, "30 %"},
+		{"delay", Process{Paths: []Path{link(20e6, 21e6, 500, 0)}}, nil, run.CulpritNetwork, "RTT to 10.0.0.2 is 20ms"},
+		{"loss", Process{Paths: []Path{link(1e5, 1e5, 500, 25)}}, nil, run.CulpritNetwork, "5 % of the segments"},
+		{"a client that pauses", Process{Paths: []Path{link(1e5, 20e6, 500, 0)}}, nil, run.CulpritUnknown, "100µs to 20ms"},
+		{
+			"a distant monitor",
+			Process{Paths: []Path{link(1e5, 1e5, 5000, 0), link(80e6, 80e6, 20, 0)}},
+			nil, run.CulpritUnknown, "",
+		},
+		{"stopped", Process{}, rates{"sched.stopped": 1}, run.CulpritPause, "100 %"},
+		{"exited", Process{Exited: 3e9}, nil, run.CulpritDown, "after 3s"},
+	} {
+		tt.process.Name = "server[1]"
+		d, err := inspect(tt.process, tt.change).Diagnose()
+		if err != nil {
+			t.Fatalf("%s: %v", tt.name, err)
+		}
+		b := d.Bottleneck
+		if b.Culprit != tt.culprit || (d.Answer == run.None) != (tt.culprit == run.CulpritUnknown) ||
+			!strings.Contains(strings.Join(b.Evidence, "\n"), tt.shows) || len(d.Accounts[0].Nodes) != 1 {
+			t.Errorf("%s: %s, %+v; want %s with %q", tt.name, d.Answer, b, tt.culprit, tt.shows)
+		}
+	}
+}
+
+func TestAnInspectionWithoutSamplesHasNoAnswer(t *testing.T) {
+	in := Inspection{Processes: []Process{{Name: "server[1]"}}}
+	if _, err := in.Diagnose(); !errors.Is(err, ErrTooShort) {
+		t.Errorf("got %v, want %v", err, ErrTooShort)
+	}
+}

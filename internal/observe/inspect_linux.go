@@ -1,0 +1,138 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"brownout/internal/analysis/diagnose"
+	"brownout/internal/clock"
+	"brownout/internal/run"
+	"brownout/internal/sys/cgroup"
+	"brownout/internal/sys/tracepoint"
+	"brownout/internal/telemetry"
+)
+
+// pathsEvery is the interval at which an inspection reads sockets and looks for exits.
+const pathsEvery = 250 * time.Millisecond
+
+// An inspection observes processes that brownout did not start. It sends nothing and changes nothing.
+type inspection struct {
+	diagnose.Inspection
+	processes []*Process
+	subjects  []Subject
+	clock     clock.Clock
+}
+
+// Inspect observes processes until ctx ends or all have exited. What the host does not allow is listed in Missing.
+func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection, err error) {
+	in := &inspection{processes: processes, clock: clock.At(clock.Raw())}
+	in.resolve()
+	host, err := telemetry.NewHost(nil)
+	if err != nil {
+		return nil, err
+	}
+	threads, lacks := tracepoint.OpenThreads(len(processes))
+	if !in.miss(lacks, "Disk and memory time are estimated from sampled thread states; fsync latency, lock waits and "+
+		"the tasks that took the CPU are unknown") {
+		defer func() { err = errors.Join(err, threads.Close()) }()
+	}
+	ends, lacks := tracepoint.OpenTCP()
+	if !in.miss(lacks, "Network delay is found only if it began before the connections were opened") {
+		defer func() { err = errors.Join(err, ends.Close()) }()
+	}
+	paths := newPaths(processes, ends)
+	defer func() { err = errors.Join(err, paths.close()) }()
+
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		return sample(ctx, telemetry.Sampler{Clock: in.clock}, in.subjects, threads, host, func(s run.Sample) error {
+			if s.Source == run.CgroupSource {
+				delete(s.Values, run.CgroupCPU) // the cgroup may hold other processes too
+			}
+			in.Samples = append(in.Samples, s)
+			return nil
+		})
+	})
+	var noStacks error
+	g.Go(func() error {
+		_, noStacks = Stacks(ctx, in.clock, in.subjects, Symbols(nil), func(s run.StackSample) error {
+			in.Stacks = append(in.Stacks, s)
+			return nil
+		})
+		return nil
+	})
+	for tick := time.Tick(pathsEvery); ctx.Err() == nil && in.running(); {
+		paths.round()
+		select {
+		case <-ctx.Done():
+		case <-tick:
+		}
+	}
+	stop()
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	in.miss(noStacks, "The time in Go's garbage collector is unknown")
+	for i, p := range processes {
+		in.Processes[i].Paths = paths.of(p)
+		if threads != nil {
+			in.Processes[i].Neighbours = threads.Neighbours(i)
+		}
+		if err := paths.unreadable[p]; err != nil {
+			in.miss(fmt.Errorf("sockets of %s: %w (run as root)", p.Name, err), "Its network is not diagnosed")
+		}
+	}
+	return &in.Inspection, nil
+}
+
+// resolve finds the cgroups and limits of the processes.
+func (in *inspection) resolve() {
+	cgroups, noCgroups := cgroup.Discover()
+	for _, p := range in.processes {
+		s, facts := Subject{Name: p.Name, Pids: p.pids}, diagnose.Process{Name: p.Name}
+		if pids, _ := p.pids(); len(pids) > 0 {
+			var limits cgroup.Limits
+			err := noCgroups
+			if err == nil {
+				s.Cgroup, limits, err = cgroups.Of(pids[0])
+			}
+			if err != nil {
+				in.miss(fmt.Errorf("cgroup of %s: %w", p.Name, err), "Its limits are unknown")
+			}
+			facts.Quota, facts.MemoryLimit = limits.CPU, limits.Memory
+			if _, err := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", pids[0])); errors.Is(err, os.ErrPermission) {
+				in.miss(fmt.Errorf("system calls of %s: %w (run as root)", p.Name, os.ErrPermission),
+					"Without tracepoints, only uninterruptible sleep shows a slow disk")
+			}
+		}
+		in.subjects, in.Processes = append(in.subjects, s), append(in.Processes, facts)
+	}
+}
+
+// running records which processes have exited, and reports whether any is left.
+func (in *inspection) running() (some bool) {
+	for i, p := range in.processes {
+		if pids, err := p.pids(); err != nil || len(pids) > 0 {
+			some, in.Processes[i].Exited = true, 0 // a cgroup can be populated again
+		} else if in.Processes[i].Exited == 0 {
+			in.Processes[i].Exited = int64(in.clock.Now())
+		}
+	}
+	return some
+}
+
+// miss records an error with what it costs, and reports whether there is one.
+func (in *inspection) miss(err error, cost string) bool {
+	if err != nil {
+		in.Missing = append(in.Missing, strings.TrimSpace(err.Error())+". "+cost)
+	}
+	return err != nil
+}

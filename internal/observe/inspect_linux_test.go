@@ -1,0 +1,145 @@
+package observe
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"brownout/internal/dev/needs"
+	"brownout/internal/run"
+	"brownout/internal/sys/cgroup"
+	"brownout/internal/sys/tracepoint"
+)
+
+// diagnoseFor inspects processes for a second.
+func diagnoseFor(t *testing.T, pids []int, cgroups []string) run.Diagnosis {
+	t.Helper()
+	processes, err := FindProcesses(pids, cgroups)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
+	defer cancel()
+	in, err := Inspect(ctx, processes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d, err := in.Diagnose()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+func TestAQuotaOfAParentCgroupIsFound(t *testing.T) {
+	needs.Host(t, needs.Root)
+	t.Parallel()
+	host, err := cgroup.Discover()
+	if err != nil {
+		t.Fatal(err)
+	}
+	parent, err := host.Create(fmt.Sprintf("%sinspect-%d", cgroup.Prefix, os.Getpid()))
+	needs.Supported(t, err)
+	defer parent.Delete(context.WithoutCancel(t.Context()))
+	defer parent.Kill()
+	id := fmt.Sprintf("abcdef%010d", os.Getpid())
+	container, err := parent.Child("docker-" + id + ".scope")
+	if err != nil {
+		t.Fatal(err)
+	}
+	needs.Supported(t, parent.SetCPUQuota(2, cgroup.DefaultPeriod))
+	if err := container.Add(spin(t)); err != nil {
+		t.Fatal(err)
+	}
+	names := append(container.Paths(), container.Name(), id[:len(id)-1])
+	d := diagnoseFor(t, nil, names)
+	if b := d.Bottleneck; b.Culprit != run.CulpritThrottling || b.Node != "/"+container.Name() ||
+		!strings.Contains(strings.Join(b.Evidence, "\n"), "quota of 2 %") || len(d.Accounts[0].Nodes) != 1 {
+		t.Errorf("%v: %+v, %+v", names, b, d.Accounts)
+	}
+	if _, err := FindProcesses(nil, []string{parent.Name(), container.Name()}); err == nil {
+		t.Error("nested cgroups were accepted")
+	}
+}
+
+func TestAnIdleProcessIsNotAccusedAndAnExitIsReported(t *testing.T) {
+	t.Parallel()
+	var pids []int
+	for _, seconds := range []string{"60", "1"} {
+		cmd := exec.CommandContext(t.Context(), "sleep", seconds)
+		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = cmd.Wait() }) // a zombie until then
+		pids = append(pids, cmd.Process.Pid)
+	}
+	d := diagnoseFor(t, pids, nil)
+	if want := fmt.Sprintf("sleep[%d]", pids[1]); len(d.Suspects) != 1 || d.Bottleneck.Culprit != run.CulpritDown ||
+		d.Bottleneck.Node != want {
+		t.Errorf("suspects %+v, want only the exit of %s", d.Suspects, want)
+	}
+	if _, err := FindProcesses(pids, nil); err == nil {
+		t.Error("a zombie was accepted")
+	}
+}
+
+// Both ends answer late, so every RTT sample is high although the link is fast.
+func TestAPeersPauseIsNotNetworkDelay(t *testing.T) {
+	needs.Host(t, needs.Root)
+	t.Parallel()
+	ends, err := tracepoint.OpenTCP()
+	needs.Supported(t, err)
+	defer ends.Close()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	client, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	server, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	const pause = 5 * time.Millisecond
+	exchange := func(n int) {
+		for range n {
+			for _, c := range [][2]net.Conn{{client, server}, {server, client}} {
+				time.Sleep(pause)
+				if _, err := c[0].Write([]byte{1}); err != nil {
+					t.Fatal(err)
+				}
+				if _, err := io.ReadFull(c[1], make([]byte, 1)); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+	}
+	f := flow{server.LocalAddr().(*net.TCPAddr).AddrPort(), server.RemoteAddr().(*net.TCPAddr).AddrPort()}
+	var least, most []float64
+	for range 7 {
+		exchange(6)
+		var b bounds
+		b.near, _ = ends.Take(f.local, f.remote)
+		b.far, _ = ends.Take(f.remote, f.local)
+		low, high := b.rtt()
+		least, most = append(least, float64(low)), append(most, float64(high))
+	}
+	slices.Sort(least)
+	if slices.Max(most) < float64(pause) || least[len(least)/2] > float64(pause)/2 {
+		t.Errorf("lower bounds %v, upper bounds %v; want only the upper ones to include the pause", least, most)
+	}
+}

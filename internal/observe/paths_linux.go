@@ -1,0 +1,221 @@
+package observe
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+	"slices"
+	"time"
+
+	"brownout/internal/analysis/diagnose"
+	"brownout/internal/sys/proc"
+	"brownout/internal/sys/tcpdiag"
+	"brownout/internal/sys/tracepoint"
+)
+
+// paths measures the network paths of processes from their own traffic.
+type paths struct {
+	processes  []*Process
+	ends       *tracepoint.TCP           // nil without BPF
+	watches    map[string]*tcpdiag.Watch // by network namespace
+	unreadable map[*Process]error        // why a process's sockets are unknown
+	last       map[flow]tracepoint.End   // totals of the previous round; nil before the first
+	acked      map[flow]uint64           // bytes, likewise
+	all        map[pathKey]*diagnose.Path
+}
+
+// A flow is one end of a connection.
+type flow struct{ local, remote netip.AddrPort }
+
+func (f flow) reverse() flow { return flow{f.remote, f.local} }
+
+type pathKey struct {
+	from *Process
+	peer string // another process, or an address
+}
+
+// A socket is a connection of a process.
+type socket struct {
+	tcpdiag.Conn
+	owner *Process
+}
+
+func newPaths(processes []*Process, ends *tracepoint.TCP) *paths {
+	return &paths{
+		processes: processes, ends: ends, watches: map[string]*tcpdiag.Watch{}, unreadable: map[*Process]error{},
+		all: map[pathKey]*diagnose.Path{},
+	}
+}
+
+func (p *paths) close() (err error) {
+	for _, w := range p.watches {
+		err = errors.Join(err, w.Close())
+	}
+	return err
+}
+
+// of returns the paths of a process, the busiest first.
+func (p *paths) of(process *Process) (all []diagnose.Path) {
+	for key, path := range p.all {
+		if key.from == process {
+			all = append(all, *path)
+		}
+	}
+	slices.SortFunc(all, func(a, b diagnose.Path) int {
+		return cmp.Or(cmp.Compare(b.Segments, a.Segments), cmp.Compare(a.Peer, b.Peer))
+	})
+	return all
+}
+
+// bounds holds what one round measured on a path, at the process's own end and at the far end.
+type bounds struct {
+	near, far tracepoint.End
+	minRTT    time.Duration
+	unsent    float64
+}
+
+// round reads all sockets once.
+func (p *paths) round() {
+	sockets := p.sockets()
+	ends := map[flow]tracepoint.End{}
+	for f, s := range sockets {
+		e := tracepoint.End{}
+		if p.ends != nil {
+			e, _ = p.ends.Take(f.local, f.remote)
+			if _, ours := sockets[f.reverse()]; !ours {
+				if far, ok := p.ends.Take(f.remote, f.local); ok {
+					ends[f.reverse()] = far
+				}
+			}
+		} else if s.BytesSent > p.acked[f] {
+			e.RTT = s.RTT
+		}
+		e.Segments, e.Retrans, e.Spurious = uint64(s.Segments), uint64(s.Retrans), uint64(s.Spurious)
+		ends[f] = e
+	}
+	round, acked := map[*diagnose.Path]*bounds{}, map[flow]uint64{}
+	for f, s := range sockets {
+		acked[f] = s.BytesSent
+		key := pathKey{s.owner, f.remote.Addr().String()}
+		if other, ours := sockets[f.reverse()]; ours {
+			key.peer = other.owner.Name
+		}
+		if p.last == nil || key.peer == s.owner.Name {
+			continue
+		}
+		if p.all[key] == nil {
+			p.all[key] = &diagnose.Path{Peer: key.peer}
+		}
+		path := p.all[key]
+		if round[path] == nil {
+			round[path] = &bounds{}
+		}
+		b := round[path]
+		merge(&b.near, ends[f], p.last[f])
+		if was := p.last[f.reverse()]; was.Segments > 0 { // else its totals may be from before the observation
+			merge(&b.far, ends[f.reverse()], was)
+		}
+		b.minRTT = lowest(b.minRTT, s.MinRTT)
+		path.Bytes += float64(s.BytesSent - min(p.acked[f], s.BytesSent))
+		if !s.WindowFull { // else the receiver's program is slow, and not the path
+			b.unsent += float64(s.NotSent)
+		}
+	}
+	for path, b := range round {
+		b.addTo(path)
+	}
+	p.last, p.acked = ends, acked
+}
+
+// merge adds what an end measured in a round to the sum of a path.
+func merge(sum *tracepoint.End, now, was tracepoint.End) {
+	sum.RTT, sum.Hold, sum.Overlap = lowest(sum.RTT, now.RTT), lowest(sum.Hold, now.Hold), max(sum.Overlap, now.Overlap)
+	if now.Segments >= was.Segments { // else a new connection has the same ports
+		sum.Segments += now.Segments - was.Segments
+		sum.Retrans += now.Retrans - min(was.Retrans, now.Retrans)
+		sum.Spurious += now.Spurious - min(was.Spurious, now.Spurious)
+	}
+}
+
+func (b *bounds) addTo(path *diagnose.Path) {
+	path.Segments += float64(b.near.Segments + b.far.Segments)
+	path.Lost += float64(b.near.Retrans+b.far.Retrans) - float64(b.near.Spurious+b.far.Spurious)
+	path.Unsent = append(path.Unsent, b.unsent)
+	if least, most := b.rtt(); most > 0 {
+		path.Least, path.Most = append(path.Least, float64(least)), append(path.Most, float64(most))
+	}
+}
+
+// rtt returns the bounds of the path's RTT; 0 if no data were acknowledged.
+func (b *bounds) rtt() (least, most time.Duration) {
+	most = lowest(b.near.RTT, b.far.RTT)
+	least = max(b.minRTT, b.near.Overlap, b.far.Overlap)
+	if b.far.Hold > 0 {
+		least = max(least, b.near.RTT-b.far.Hold)
+	}
+	if b.near.Hold > 0 {
+		least = max(least, b.far.RTT-b.near.Hold)
+	}
+	return min(least, most), most
+}
+
+// lowest returns the lower of two times, of which 0 is unknown.
+func lowest(a, b time.Duration) time.Duration { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
+// sockets returns the established connections of all processes.
+func (p *paths) sockets() map[flow]socket {
+	owners, namespaces := map[uint32]*Process{}, map[string]bool{}
+	for _, process := range p.processes {
+		pids, err := process.pids()
+		var inodes map[uint32]bool
+		if err == nil {
+			inodes, err = proc.Sockets(pids)
+		}
+		for inode := range inodes {
+			owners[inode] = process
+		}
+		for _, pid := range pids {
+			name, nsErr := p.watch(pid)
+			namespaces[name], err = true, cmp.Or(err, nsErr)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			p.unreadable[process] = err
+		}
+	}
+	sockets := map[flow]socket{}
+	for name := range namespaces {
+		if p.watches[name] == nil {
+			continue
+		}
+		conns, _ := p.watches[name].Conns() // the next round tries again
+		for _, c := range conns {
+			if owner := owners[c.Inode]; owner != nil {
+				sockets[flow{c.Local, c.Remote}] = socket{c, owner}
+			}
+		}
+	}
+	return sockets
+}
+
+// watch opens the network namespace of a process, and returns its name.
+func (p *paths) watch(pid int) (name string, err error) {
+	file := fmt.Sprintf("/proc/%d/ns/net", pid)
+	if name, err = os.Readlink(file); err != nil || p.watches[name] != nil {
+		return name, err
+	}
+	var ns *os.File // our own needs no privilege
+	if own, _ := os.Readlink("/proc/self/ns/net"); name != own {
+		if ns, err = os.Open(file); err != nil {
+			return name, err
+		}
+		defer ns.Close()
+	}
+	w, err := tcpdiag.NewWatch(ns)
+	if err == nil {
+		p.watches[name] = w
+	}
+	return name, err
+}

@@ -1,0 +1,131 @@
+package observe
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+
+	"brownout/internal/sys/cgroup"
+	"brownout/internal/sys/proc"
+)
+
+// A Process is a process with its descendants, or a cgroup, that brownout did not start.
+type Process struct {
+	Name string // "etcd[1234]", or the path of the cgroup
+
+	cgroup *cgroup.Found // nil for a process
+	others []int         // processes that belong to another Process, and our own
+
+	mu      sync.Mutex
+	members []int // as last listed
+}
+
+// FindProcesses resolves pids and names of cgroups. A thread's id stands for its process.
+func FindProcesses(pids []int, cgroups []string) (all []*Process, err error) {
+	add := func(p *Process) {
+		if !slices.ContainsFunc(all, func(other *Process) bool { return other.Name == p.Name }) {
+			all = append(all, p)
+		}
+	}
+	roots := []int{os.Getpid()}
+	for _, pid := range pids {
+		st, err := proc.ReadStatus(pid)
+		switch {
+		case errors.Is(err, fs.ErrNotExist), err == nil && !alive(st.TGID):
+			return nil, fmt.Errorf("--pid %d: no such process is running: find it with pgrep -a NAME", pid)
+		case err != nil:
+			return nil, fmt.Errorf("--pid %d: %w", pid, err)
+		case st.TGID == os.Getpid():
+			return nil, fmt.Errorf("--pid %d is this command: give the pid of a server", pid)
+		}
+		leader, _ := proc.ReadStat(st.TGID) // if it has just exited, the observation reports that
+		roots = append(roots, st.TGID)
+		add(&Process{Name: leader.Comm + "[" + strconv.Itoa(st.TGID) + "]", members: []int{st.TGID}})
+	}
+	for i, p := range all {
+		all[i].others = slices.DeleteFunc(slices.Clone(roots), func(pid int) bool { return pid == p.members[0] })
+	}
+	for _, name := range cgroups {
+		p, err := findCgroup(name, roots)
+		if err != nil {
+			return nil, fmt.Errorf("--cgroup %s: %w", name, err)
+		}
+		add(p)
+	}
+	return all, disjoint(all)
+}
+
+func findCgroup(name string, others []int) (*Process, error) {
+	host, err := cgroup.Discover()
+	if err != nil {
+		return nil, err
+	}
+	found, err := host.Find(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, errors.New("no such cgroup: give a directory below /sys/fs/cgroup, a path from /proc/PID/cgroup, " +
+			"a systemd unit or a container's id")
+	}
+	if err != nil {
+		return nil, err
+	}
+	p := &Process{Name: found.Path, cgroup: found, others: others}
+	pids, err := p.pids()
+	if err == nil && len(pids) == 0 {
+		err = errors.New("the cgroup has no process, or only those of --pid: start the service first")
+	}
+	return p, err
+}
+
+// disjoint returns an error if a process would count twice.
+func disjoint(all []*Process) error {
+	owners := map[int]*Process{}
+	for _, p := range all {
+		pids, err := p.pids()
+		if err != nil {
+			return err
+		}
+		for _, pid := range pids {
+			if other := owners[pid]; other != nil {
+				return fmt.Errorf("process %d is in both %s and %s: give only one of them", pid, other.Name, p.Name)
+			}
+			owners[pid] = p
+		}
+	}
+	return nil
+}
+
+// pids lists the running processes. A descendant stays a member when its parent exits.
+func (p *Process) pids() (pids []int, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	next := slices.Clone(p.members)
+	if p.cgroup != nil {
+		if next, err = p.cgroup.Pids(); err != nil {
+			return nil, err
+		}
+	}
+	seen := map[int]bool{}
+	for ; len(next) > 0; next = next[1:] {
+		pid := next[0]
+		if seen[pid] || slices.Contains(p.others, pid) || !alive(pid) {
+			continue
+		}
+		seen[pid], pids = true, append(pids, pid)
+		if p.cgroup == nil {
+			children, _ := proc.Children(pid) // none if it has just exited
+			next = append(next, children...)
+		}
+	}
+	p.members = slices.Clone(pids)
+	return pids, nil
+}
+
+// alive reports whether a process has a thread that has not exited.
+func alive(pid int) bool {
+	st, err := proc.ReadStat(pid)
+	return err == nil && (st.State != 'Z' && st.State != 'X' || st.Threads > 1)
+}

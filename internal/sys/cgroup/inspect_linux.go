@@ -1,0 +1,159 @@
+package cgroup
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"brownout/internal/sys/proc"
+)
+
+// A Found is a cgroup that a user named. It can only be listed.
+type Found struct {
+	Path  string // as in /proc/PID/cgroup
+	group Group
+}
+
+// Pids returns the processes of the cgroup and of those below it.
+func (f *Found) Pids() ([]int, error) { return f.group.Pids() }
+
+// shortID is the length to which container runtimes abbreviate an id.
+const shortID = 12
+
+// Find opens a cgroup by its directory, by its path in /proc/PID/cgroup, by the name of a systemd unit, or by the id of
+// a container. The error matches [os.ErrNotExist] if there is none.
+func (h *Host) Find(name string) (*Found, error) {
+	if at, err := filepath.Abs(name); err == nil && h.k.version(at) != 0 {
+		if _, err := os.Stat(filepath.Join(at, "cgroup.procs")); err != nil {
+			return nil, fmt.Errorf("open cgroup %s: %w", name, os.ErrNotExist)
+		}
+		f := &Found{at, Group{host: h, name: at, dirs: []dir{{path: at}}}}
+		for _, hi := range h.hs {
+			if below(at, hi.dir) {
+				f.Path = filepath.Join(hi.root, strings.TrimPrefix(at, hi.dir))
+			}
+		}
+		return f, nil
+	}
+	g := h.existing(name)
+	if g.dirs == nil && !strings.Contains(name, "/") {
+		switch paths := h.named(name); {
+		case len(paths) > 1:
+			return nil, fmt.Errorf("%d cgroups match %s: give one of %s", len(paths), name,
+				strings.Join(paths[:min(len(paths), 5)], ", "))
+		case len(paths) == 1:
+			g = h.existing(paths[0])
+		}
+	}
+	if g.dirs == nil {
+		return nil, fmt.Errorf("open cgroup %s: %w", name, os.ErrNotExist)
+	}
+	return &Found{g.name, *g}, nil
+}
+
+// existing returns the group of a path, with the directories that it has.
+func (h *Host) existing(path string) *Group {
+	g := &Group{host: h, name: filepath.Join("/", path)}
+	for i := range h.hs {
+		if at, ok := h.locate(&h.hs[i], g.name); ok {
+			g.dirs = append(g.dirs, dir{path: at, h: &h.hs[i]})
+		}
+	}
+	return g
+}
+
+// locate returns the directory of a path in a hierarchy.
+func (h *Host) locate(hi *hierarchy, path string) (at string, ok bool) {
+	at = filepath.Join(hi.dir, strings.TrimPrefix(path, hi.root))
+	return at, below(path, hi.root) && h.k.version(at+"/.") == hi.version
+}
+
+// named returns the paths of the outermost cgroups that have the name of a unit or the id of a container.
+func (h *Host) named(name string) (paths []string) {
+	isID := len(name) >= shortID && strings.Trim(name, "0123456789abcdef") == ""
+	for _, hi := range h.hs {
+		for _, at := range tree(hi.dir) {
+			base, path := filepath.Base(at), filepath.Join(hi.root, strings.TrimPrefix(at, hi.dir))
+			id := base[strings.LastIndexByte(base, '-')+1:] // as in docker-ID.scope
+			matches := base == name || base == name+".service" || base == name+".scope" ||
+				isID && strings.HasPrefix(id, name) && !strings.Contains(base, "conmon")
+			if matches && at != hi.dir && !slices.ContainsFunc(paths, func(p string) bool { return below(path, p) }) {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return paths
+}
+
+// Limits are the lowest limits of a process's cgroups and their ancestors.
+type Limits struct {
+	CPU    float64 // percent of one CPU; 0 for none
+	Memory int64   // bytes; 0 for none
+}
+
+// Of opens the cgroups of a process, whose paths may differ between hierarchies. For the CPU controller it opens the
+// ancestor with the lowest quota, which counts the throttling. The reader is nil if the process is in no cgroup but the
+// root.
+func (h *Host) Of(pid int) (r *Reader, limits Limits, err error) {
+	b, err := proc.ReadFile("/proc/" + strconv.Itoa(pid) + "/cgroup")
+	if err != nil {
+		return nil, limits, err
+	}
+	paths, err := parseOwn(string(b))
+	if err != nil {
+		return nil, limits, err
+	}
+	g := &Group{host: h, name: "of process " + strconv.Itoa(pid)}
+	for i := range h.hs {
+		hi, key := &h.hs[i], ""
+		if hi.version == 1 {
+			key = hi.controllers[0]
+		}
+		at, ok := h.locate(hi, paths[key])
+		if !ok {
+			continue
+		}
+		for up := at; below(up, hi.dir); up = filepath.Dir(up) {
+			if percent := quotaIn(up); percent > 0 && (limits.CPU == 0 || percent < limits.CPU) {
+				limits.CPU, at = percent, up
+			}
+			for _, file := range []string{"memory.limit_in_bytes", "memory.max", "memory.high"} {
+				n, err := readInt(filepath.Join(up, file)) // "max" is an error
+				if err == nil && n < unlimited && (limits.Memory == 0 || n < limits.Memory) {
+					limits.Memory = n
+				}
+			}
+		}
+		if !isRoot(at, hi.version) {
+			g.dirs = append(g.dirs, dir{path: at, h: hi})
+		}
+	}
+	if g.dirs == nil {
+		return nil, limits, nil
+	}
+	return g.Reader(), limits, nil
+}
+
+// quotaIn returns the CPU quota of a directory in percent, or 0.
+func quotaIn(dir string) float64 {
+	for version := 1; version <= 2; version++ {
+		if q, err := readQuota(dir, version); err == nil && !math.IsInf(q.Percent(), 1) {
+			return q.Percent()
+		}
+	}
+	return 0
+}
+
+// isRoot reports whether a cgroup is the host's root. The root of a cgroup namespace is not.
+func isRoot(dir string, version int) bool {
+	if version == 1 {
+		_, err := os.Stat(filepath.Join(dir, "release_agent"))
+		return err == nil
+	}
+	_, err := os.Stat(filepath.Join(dir, "cgroup.type"))
+	return err != nil
+}
