@@ -90,7 +90,7 @@ func (e *Evidence) Explain(w Window) []run.Suspect {
 		}
 		return out
 	}
-	return w.Suspects
+	return q.withFailover()
 }
 
 // Groups of the account's culprits.

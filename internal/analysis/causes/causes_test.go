@@ -261,6 +261,10 @@ func TestExplain(t *testing.T) {
 			simulation: simulation{stalls: []Span{stall}, events: append(downFor(stall), leaderAt(5.1, "n2", 2))},
 		},
 		{
+			name: "a failover", window: afterStall, blamed: "down", want: "down", says: "n2 won the election at 5.1s",
+			simulation: simulation{stalls: []Span{stall}, events: append(downFor(stall), leaderAt(5.1, "n2", 2))},
+		},
+		{
 			name: "an election after a hung disk", window: afterStall, blamed: "disk", want: "disk",
 			simulation: simulation{stalls: []Span{stall}, events: []run.Event{leaderAt(5.1, "n2", 2)}},
 		},

@@ -160,8 +160,8 @@ func (q *inquiry) hotKey() *run.Suspect {
 	return s
 }
 
-// serviceTimes returns the median service time of a key's writes and of the other keys' writes, or of the reads if
-// there are too few. The wait for a free client is left out: all keys share it. 0 means unknown.
+// serviceTimes returns the median service time of a key and of the other keys, for the reads or the writes,
+// whichever differ more. The wait for a free client is left out: all keys share it. 0 means unknown.
 func (q *inquiry) serviceTimes(key string) (hot, others int64) {
 	var ofKey, ofOthers [2]stats.Hist
 	for op := range q.table.During(q.From, q.To) {
@@ -174,12 +174,13 @@ func (q *inquiry) serviceTimes(key string) (hot, others int64) {
 		}
 		into[classOf(op)].Record(op.Return - op.Call)
 	}
-	for _, class := range []int{1, 0} {
-		if ofKey[class].N() >= fewest && ofOthers[class].N() >= fewest/2 {
-			return ofKey[class].Quantile(0.5), ofOthers[class].Quantile(0.5)
+	for class := range ofKey {
+		a, b := ofKey[class].Quantile(0.5), ofOthers[class].Quantile(0.5)
+		if ofKey[class].N() >= fewest && ofOthers[class].N() >= fewest/2 && (others == 0 || a-b > hot-others) {
+			hot, others = a, b
 		}
 	}
-	return 0, 0
+	return hot, others
 }
 
 // Sizes of a value, in bytes.

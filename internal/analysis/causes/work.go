@@ -215,6 +215,23 @@ func (q *inquiry) election() *run.Suspect {
 	return s
 }
 
+// withFailover adds the election that followed a node's outage to the evidence of that outage.
+func (q *inquiry) withFailover() []run.Suspect {
+	if !q.blames(0, outages) {
+		return q.Suspects
+	}
+	for _, a := range q.elections(q.Span) {
+		if wait := q.outage(a.To); a.node != q.Suspects[0].Node && q.stalled(wait) {
+			out := slices.Clone(q.Suspects)
+			out[0].Evidence = append(slices.Clip(out[0].Evidence), fmt.Sprintf(
+				"%s won the election at %s; no write succeeded for %s",
+				a.node, quantity.At(a.To), quantity.Time(wait.length())))
+			return out
+		}
+	}
+	return q.Suspects
+}
+
 // maxElections bounds the elections that are examined at a time.
 const maxElections = 100
 
@@ -232,9 +249,10 @@ func (e *Evidence) Handovers() (spans []Span) {
 	won := e.elections(Span{second, math.MaxInt64})
 	for _, a := range won[:min(len(won), maxElections)] {
 		wait := e.outageAround(a.To, 1)
-		before := e.measure(Span{wait.From - second, wait.From})
-		usual := float64(second)/max(before.writes, 1)*10 + float64(before.latency[1].Quantile(0.5))
-		if wait.length() <= 2*handover && float64(wait.length()) > max(usual, 5e7) && !e.stalled(wait) {
+		before, during := e.measure(Span{wait.From - second, wait.From - second/4}), e.measure(wait)
+		felt := before.rate(before.writes)*wait.seconds() > 4 && wait.length() > 40*millisecond &&
+			during.latency[1].Max() > before.latency[1].Quantile(0.9)+wait.length()/3
+		if felt && wait.length() <= 2*handover && !e.stalled(wait) {
 			spans = append(spans, wait)
 		}
 	}
