@@ -32,10 +32,9 @@ func Hold(ctx context.Context, n *Nemesis) (all []*Held) {
 	return all
 }
 
-// Parts returns the bench of a nemesis, and the function that emits its events.
+// Parts returns the bench of a nemesis that runs on a cluster, and the function that emits its events.
 func Parts(n *Nemesis) (*fault.Bench, func(run.Event)) {
-	b, _ := n.at.(*fault.Bench)
-	return b, n.emit
+	return n.at.(interface{ Base() *fault.Bench }).Base(), n.emit
 }
 
 // Suspend heals the fault on the nodes and links of at, or everywhere if at is empty. It returns where the fault was
