@@ -1,10 +1,16 @@
 package whatif
 
 import (
+	"time"
+
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
+
+// sampleLate is how long after a slice a sample still ends it. Counters are sampled every 200 ms, and the shortest
+// slice must have two samples even if the ticks fall on its ends.
+const sampleLate = 20 * time.Millisecond
 
 // cost returns what a resource cost in some slices, in nanoseconds, as the telemetry measured it: the latency of an
 // fsync, the one-way latency of a link, or the CPU time or the throttled time for each request. ok is false if there
@@ -39,7 +45,7 @@ func (r *record) cost(of plan.Subject, in []*slice) (ns float64, ok bool) {
 func (r *record) linkLatency(from, to string, in []*slice) (float64, bool) {
 	var all []float64
 	for _, s := range in {
-		for _, p := range r.samples(seriesKey{from, run.LinkSource, run.MetricName(run.LinkTime, to)}, s) {
+		for _, p := range r.samples(seriesKey{from, run.LinkSource, run.MetricName(run.LinkTime, to)}, s.from, s.to) {
 			// A sample has the probe of the previous tick, which may be from the previous slice.
 			if p.t-int64(p.v) >= s.from+int64(settle)/2 {
 				all = append(all, p.v)
@@ -73,7 +79,7 @@ func (r *record) perRequest(node, counter string, in []*slice) (float64, bool) {
 
 // increase returns that of a counter from its first sample in a slice to its last, and their times.
 func (r *record) increase(key seriesKey, s *slice) (by float64, from, to int64) {
-	all := r.samples(key, s)
+	all := r.samples(key, s.from-int64(settle), s.to+int64(sampleLate))
 	if len(all) == 0 {
 		return 0, 0, 0
 	}

@@ -17,12 +17,19 @@ const (
 	confidence  = 0.95
 	leastTrials = 3
 	noiseMost   = 0.5 // an interval from 0 to this share is no answer
+	priorWeight = 4   // degrees of freedom of the baselines' variance in each interval
+
+	// restMost bounds one trial's extrapolation, as a multiple of the time that is left. Above 1, so that noise around a
+	// share of 100 % does not bias it.
+	restMost = 1.25
 )
 
 // trials are the usable trials of one resource. Element i of each list belongs to trial i; a list is empty if the
 // resource has no such slice.
 type trials struct {
 	before, relieved, delayed, after []*slice
+
+	base []float64 // the metric's baseline at the time of the trial
 }
 
 // trialsOf returns the trials of a resource that lie between two times and have a value in each slice. The error is
@@ -41,11 +48,14 @@ func (r *record) trialsOf(resource int, m metric, from, to int64) (t trials, err
 			why = all[failed].failure
 		case all[0].from < from || all[n].to > to:
 			why = "the leader changed"
-		case slices.ContainsFunc(all, func(s slice) bool { _, ok := s.value(m); return !ok }):
-			why = fmt.Sprintf("slices of %v had fewer than %d operations from start to end; use a longer --slice",
-				r.plan.WhatIf.Slice, m.needs())
+		case slices.ContainsFunc(all, func(s slice) bool { return !s.measured }):
+			why = fmt.Sprintf("a slice had fewer than %d operations; use a longer --slice", m.needs())
 		default:
 			t.before, t.after = append(t.before, &all[0]), append(t.after, &all[n])
+			// Two baselines on each side: one that a stall of the host hit does not move the median.
+			earlier, later := r.baselines(from, all[0].to), r.baselines(all[n].from, to)
+			near := slices.Concat(earlier[max(len(earlier)-2, 0):], later[:min(len(later), 2)])
+			t.base = append(t.base, max(stats.Median(near), 1))
 			for k := range all {
 				switch s := &all[k]; s.Treatment {
 				case plan.Relieved:
@@ -72,8 +82,9 @@ func (t trials) changed() []string {
 	return t.relieved[0].Relieved
 }
 
-// estimate fills in the share of a resource, or returns why it is unknown.
-func (r *record) estimate(out *Resource, of plan.Subject, t trials, m metric) error {
+// estimate fills in the share of a resource, or returns why it is unknown. noise is the relative standard deviation of
+// the baseline slices.
+func (r *record) estimate(out *Resource, of plan.Subject, t trials, noise float64) error {
 	out.Trials = len(t.before)
 	if cost, ok := r.cost(of, t.baselines()); ok {
 		out.Cost = new(int64(cost))
@@ -89,23 +100,25 @@ func (r *record) estimate(out *Resource, of plan.Subject, t trials, m metric) er
 	if of.Delay != "" {
 		scale, undelayed = r.verifyDelay(out, of, t)
 	}
-	var shares, gains []float64
-	for i := range t.before {
-		value := func(in []*slice) float64 { v, _ := in[i].value(m); return v }
-		base := (value(t.before) + value(t.after)) / 2
-		reference, gain, response := base, 0.0, 0.0
+	var shares, gains, lefts []float64
+	for i, base := range t.base {
+		left, gain, rest := 1.0, 0.0, 0.0 // shares of the baseline
 		if len(t.changed()) > 0 {
-			reference = value(t.relieved)
+			left = t.relieved[i].value / base
 		}
 		if credited {
-			gain = 1 - reference/base
+			gain = 1 - left
 		}
 		if of.Delay != "" {
-			response = (value(t.delayed) - reference) / base
+			rest = min(max(scale*(t.delayed[i].value/base-left), -restMost*left), restMost*left)
 		}
-		shares, gains = append(shares, gain+scale*response), append(gains, gain)
+		shares, gains, lefts = append(shares, gain+rest), append(gains, gain), append(lefts, left)
 	}
-	share, half := trimmedMean(shares)
+	weight := scale // of the slice that the delayed one is compared with
+	if credited {
+		weight++
+	}
+	share, half := trimmedMean(shares, noise*stats.Median(lefts)*math.Hypot(scale, weight))
 	if undelayed != nil {
 		if share-half <= 0 || !credited {
 			return undelayed
@@ -117,7 +130,7 @@ func (r *record) estimate(out *Resource, of plan.Subject, t trials, m metric) er
 	}
 	unit := func(v float64) float64 { return math.Round(1000*min(max(v, 0), 1)) / 1000 }
 	out.rank, out.Share, out.Interval = share, new(unit(share)), &Interval{unit(share - half), unit(share + half)}
-	if gain, _ := trimmedMean(gains); credited {
+	if gain, _ := trimmedMean(gains, 0); credited {
 		out.Removed = new(unit(gain))
 	}
 	return nil
@@ -156,6 +169,13 @@ func (r *record) verifyRelief(out *Resource, of plan.Subject, t trials) error {
 // verifyDelay checks that the added delay raised the resource's cost. It returns the cost without the delay as a
 // multiple of the delay.
 func (r *record) verifyDelay(out *Resource, of plan.Subject, t trials) (scale float64, err error) {
+	var added, latencies []float64
+	for _, s := range t.delayed {
+		added, latencies = append(added, float64(s.Added)), append(latencies, s.typical)
+	}
+	if took := stats.Median(latencies); took > float64(r.plan.WhatIf.Slice)/2 {
+		return 0, fmt.Errorf("requests take %s, more than half of a slice; use a longer --slice", nanos(took))
+	}
 	without := t.baselines()
 	if len(t.changed()) > 0 {
 		without = t.relieved
@@ -167,10 +187,6 @@ func (r *record) verifyDelay(out *Resource, of plan.Subject, t trials) (scale fl
 			return 0, errors.New("the delay was not verified: no fsync happened in its slices")
 		}
 		return 0, fmt.Errorf("the delay was not verified: no samples of the %s", costName(of))
-	}
-	var added []float64
-	for _, s := range t.delayed {
-		added = append(added, float64(s.Added))
 	}
 	requested, least := "+"+nanos(stats.Median(added)), stats.Median(added)/2
 	scale = before / (after - before)
@@ -187,8 +203,9 @@ func (r *record) verifyDelay(out *Resource, of plan.Subject, t trials) (scale fl
 }
 
 // trimmedMean returns the mean without the lowest and the highest fifth, which a stall of the host may have caused, and
-// the half-width of its confidence interval (Tukey and McLaughlin).
-func trimmedMean(values []float64) (mean, half float64) {
+// the half-width of its confidence interval (Tukey and McLaughlin). A few values may agree by chance, so their variance
+// is pooled with that of the expected standard deviation sd.
+func trimmedMean(values []float64, sd float64) (mean, half float64) {
 	sorted := slices.Sorted(slices.Values(values))
 	n, cut := len(sorted), len(sorted)/5
 	kept := sorted[cut : n-cut]
@@ -196,9 +213,10 @@ func trimmedMean(values []float64) (mean, half float64) {
 	for i := range cut {
 		sorted[i], sorted[n-1-i] = kept[0], kept[len(kept)-1]
 	}
-	h := float64(len(kept))
-	se := stats.NewMean(sorted).SD * math.Sqrt(float64(n-1)/(h*(h-1)))
-	return mean, stats.StudentT(len(kept)-1, 1-(1-confidence)/2) * se
+	h, winsorized := float64(len(kept)), stats.NewMean(sorted).SD
+	own, expected := winsorized*winsorized*float64(n-1)/(h*(h-1)), sd*sd/float64(n)
+	se := math.Sqrt(((h-1)*own + priorWeight*expected) / (h - 1 + priorWeight))
+	return mean, stats.StudentT(len(kept)-1+priorWeight, 1-(1-confidence)/2) * se
 }
 
 func costName(of plan.Subject) string {

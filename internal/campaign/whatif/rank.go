@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"slices"
 	"strings"
 
@@ -63,8 +64,10 @@ type Interval struct {
 	High float64 `json:"high"`
 }
 
-// groupGain is by how much a group's share must exceed that of its largest member to be ranked.
-const groupGain = 0.1
+const (
+	groupGain = 0.1  // by which a group's share must exceed that of its largest member to be ranked
+	noisy     = 0.25 // relative standard deviation of the baseline slices that gets a note
+)
 
 // Analyze ranks the resources of the experiment in a run directory. metricText may be empty for the plan's metric.
 func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
@@ -116,7 +119,18 @@ func (r *record) rank(m metric) *Ranking {
 	}
 	from, to, changes := r.stableLeader()
 	out.Metric, out.Leader, out.LeaderChanges = m.String(), r.leaderAt(from), changes
-	out.Baseline = r.baseline(m, from, to)
+	for i := range r.slices {
+		r.slices[i].value, r.slices[i].measured = r.slices[i].measure(m)
+	}
+	baselines := r.baselines(from, to)
+	if out.Baseline = stats.Median(baselines); m.Name == throughput && out.Baseline > 0 {
+		out.Baseline = 1e9 / out.Baseline
+	}
+	noise := scatter(baselines)
+	if noise > noisy {
+		out.Notes = append(out.Notes, fmt.Sprintf("the baseline slices vary by %.0f %%; a quieter host, a higher rate "+
+			"or a longer --slice narrows the intervals", 100*noise))
+	}
 	if changes > 0 {
 		out.Notes = append(out.Notes, fmt.Sprintf("leader changes: %d; only the longest term counts, from %s to %s",
 			changes, nanos(float64(from)), nanos(float64(to))))
@@ -129,7 +143,7 @@ func (r *record) rank(m metric) *Ranking {
 			continue // the quota is on other nodes
 		}
 		if err == nil {
-			err = r.estimate(&one, of, t, m)
+			err = r.estimate(&one, of, t, noise)
 			one.describe(t, m)
 		}
 		if err != nil {
@@ -154,18 +168,13 @@ func (r *record) rank(m metric) *Ranking {
 	return out
 }
 
-// baseline returns the median of the metric over the baseline slices between two times.
-func (r *record) baseline(m metric, from, to int64) float64 {
-	var all []float64
-	for _, s := range r.slices {
-		if v, ok := s.value(m); ok && s.Treatment == plan.Unchanged && s.from >= from && s.to <= to {
-			all = append(all, v)
-		}
+// scatter returns the relative standard deviation of consecutive values. It ignores drift and single outliers.
+func scatter(values []float64) float64 {
+	var steps []float64
+	for i := 1; i < len(values); i++ {
+		steps = append(steps, math.Abs(math.Log(max(values[i], 1)/max(values[i-1], 1))))
 	}
-	if v := stats.Median(all); m.Name != throughput || v == 0 {
-		return v
-	}
-	return 1e9 / stats.Median(all)
+	return stats.Median(steps) / (0.6745 * math.Sqrt2) // the median of |N(0, 1)|, for a difference of two values
 }
 
 func (r *record) roleOf(node, leader string) string {

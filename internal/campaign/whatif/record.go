@@ -31,10 +31,13 @@ type record struct {
 type slice struct {
 	plan.TimeSlice
 	run.SliceData
-	from, to  int64    // the part that counts
+	from, to  int64    // the part that counts: from the change plus [settle] until the next change
 	suspended []string // where
 	failure   string
-	ops       []op // those that were due, sent or completed in that part
+	value     float64 // of the metric; see [slice.measure]
+	measured  bool
+	typical   float64 // the median latency, unless the metric is throughput
+	ops       []op // those that were due, sent or completed since the change
 }
 
 // An op has the times of an operation. One that did not succeed ends no earlier than its timeout.
@@ -96,7 +99,7 @@ func (r *record) readOps(fsys fs.FS, m metric) error {
 		last := -1
 		for _, t := range []int64{x.due, x.call, x.end} {
 			i := sort.Search(len(r.slices), func(i int) bool { return r.slices[i].to > t })
-			if i < len(r.slices) && i != last && t >= r.slices[i].from && o.Phase == "" {
+			if i < len(r.slices) && i != last && t >= r.slices[i].Began && o.Phase == "" {
 				r.slices[i].ops, last = append(r.slices[i].ops, x), i
 			}
 		}
@@ -123,11 +126,11 @@ func (r *record) readTelemetry(fsys fs.FS) error {
 	})
 }
 
-// samples returns those of a series that lie in a slice.
-func (r *record) samples(key seriesKey, s *slice) []point {
+// samples returns those of a series that lie between two times.
+func (r *record) samples(key seriesKey, from, to int64) []point {
 	all := r.series[key]
 	at := func(t int64) int { return sort.Search(len(all), func(i int) bool { return all[i].t >= t }) }
-	return all[at(s.from):max(at(s.from), at(s.to))]
+	return all[at(from):max(at(from), at(to))]
 }
 
 // completed returns the number of operations that succeeded between two times.
@@ -140,9 +143,9 @@ func (s *slice) completed(from, to int64, onlyCovered bool) (n int) {
 	return n
 }
 
-// value returns the metric of a slice in nanoseconds; for throughput, the time for each operation. ok is false if
+// measure returns the metric of a slice in nanoseconds; for throughput, the time for each operation. ok is false if
 // the slice has too few operations.
-func (s *slice) value(m metric) (v float64, ok bool) {
+func (s *slice) measure(m metric) (v float64, ok bool) {
 	if m.Name == throughput {
 		n := s.completed(s.from, s.to, true)
 		return float64(s.to-s.from) / float64(max(n, 1)), n >= m.needs()
@@ -160,11 +163,23 @@ func (s *slice) value(m metric) (v float64, ok bool) {
 		return all
 	}
 	// Operations that begin too late end in the next slice. Choosing by their own end would favour fast ones.
-	all := latencies(s.to - int64(stats.Median(latencies((s.from+s.to)/2))))
+	middle := (s.from + s.to) / 2
+	all := latencies(max(middle, s.to-int64(stats.Median(latencies(middle)))))
+	s.typical = stats.Median(all)
 	if q, ok := m.Quantile(); ok {
 		return stats.Quantile(all, q), len(all) >= m.needs()
 	}
 	return stats.NewMean(all).Mean, len(all) >= m.needs()
+}
+
+// baselines returns the metric of each baseline slice between two times.
+func (r *record) baselines(from, to int64) (all []float64) {
+	for _, s := range r.slices {
+		if s.measured && s.Treatment == plan.Unchanged && s.from >= from && s.to <= to {
+			all = append(all, s.value)
+		}
+	}
+	return all
 }
 
 // backlogged reports whether requests wait for a free client so long that one slice affects the next.

@@ -1,0 +1,7 @@
+# The codec costs CPU time on every node; brownout emulates nothing.
+# Without the bottleneck: --set target.config.codec=binary
+version: 1
+name: cpu
+target: {kind: kvserver, config: {codec: xml, codec_fields: 400}}
+workload: {load: {rate: 100/s, clients: 64}}
+timeline: {warmup: 2s, baseline: 6s}

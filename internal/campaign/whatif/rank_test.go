@@ -1,0 +1,191 @@
+package whatif
+
+import (
+	"bytes"
+	"encoding/json"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// A model is a store of two nodes whose latency is a known function of its resources' costs.
+type model struct {
+	costs    map[string]float64 // ms by "disk n1", "cpu n2" or "network n1>n2"; default 0.1
+	emulated map[string]float64 // the part of a cost that a relieved slice removes
+	latency  func(cost func(string) float64) float64
+	broken   plan.Device // its delays have no effect
+	election int         // the slice in which n2 takes over and latency triples; 0 for none
+}
+
+// record returns the run directory of an experiment on the model.
+func (m model) record(t *testing.T, scenario string) fstest.MapFS {
+	p := mustDesign(t, "target: {nodes: 2}\n"+steadyTimeline+scenario, Options{Length: 30 * time.Second})
+	w, all := p.WhatIf, p.WhatIf.Slices()
+	var events, samples, ops bytes.Buffer
+	write := func(to *bytes.Buffer, v any) {
+		if err := json.NewEncoder(to).Encode(v); err != nil {
+			t.Fatal(err)
+		}
+	}
+	lead := func(at int64, node string) {
+		write(&events, run.Event{T: at, Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{Term: 1})})
+	}
+	lead(0, "n1")
+	counters, factor, id := map[string]float64{}, 1.0, int64(0)
+	for i, s := range append(all, plan.TimeSlice{Treatment: plan.Unchanged}) {
+		start, of := int64(w.Start+time.Duration(i)*w.Slice), w.Resources[s.Resource]
+		if i == m.election && i > 0 {
+			lead(start, "n2")
+			factor = 3
+		}
+		data := run.SliceData{Index: i, Began: start}
+		if s.Treatment != plan.Unchanged && of.Lift != "" {
+			data.Relieved = []string{string(of.Lift)}
+			data.Removed = int64(1e6 * m.emulated[of.Culprit+" "+places(of)[0]])
+		}
+		if s.Treatment == plan.Delayed {
+			data.Added = 500_000
+		}
+		write(&events, run.Event{T: start, Type: run.SliceStarted, Data: run.Pack(data)})
+		cost := func(name string) float64 { return m.cost(name, of, s.Treatment) }
+		for at := start; at < start+int64(w.Slice); at += 20e6 {
+			id++
+			took := int64(1e6 * factor * m.latency(cost) * (1 + 0.002*math.Sin(float64(i))))
+			ops.Write(history.AppendJSON(nil, &history.Op{
+				ID: id, Key: "k", Kind: history.Put, Value: new("v"), Outcome: history.OK,
+				Due: at, Call: at, Return: at + took,
+			}))
+			ops.Truncate(len(bytes.TrimSpace(ops.Bytes())))
+			ops.WriteByte('\n')
+			for _, node := range []string{"n1", "n2", "client"} {
+				counters["disk "+node] += 1e6 * cost("disk "+node)
+				counters["cpu "+node] += 1e6 * cost("cpu "+node)
+				links := map[string]float64{}
+				for _, to := range []string{"n1", "n2", "client"} {
+					links[run.MetricName(run.LinkTime, to)] = 1e6 * cost("network "+node+">"+to)
+				}
+				for source, values := range map[string]map[string]float64{
+					run.LinkSource:   links,
+					run.CgroupSource: {run.CgroupCPU: counters["cpu "+node]},
+					run.DeviceSource: {run.DeviceSyncs: float64(id), run.DeviceSync: counters["disk "+node]},
+				} {
+					if id%5 == 0 {
+						write(&samples, run.Sample{T: at - 1e6, Node: node, Source: source, Values: values})
+					}
+				}
+			}
+		}
+	}
+	return fstest.MapFS{
+		run.PlanFile: {Data: plan.Encode(p)}, run.EventsFile: {Data: events.Bytes()},
+		run.TelemetryFile: {Data: samples.Bytes()}, run.HistoryFile: {Data: ops.Bytes()},
+	}
+}
+
+func (m model) cost(name string, of plan.Subject, treatment plan.Treatment) float64 {
+	cost, ok := m.costs[name]
+	if !ok {
+		cost = 0.1
+	}
+	culprit, place, _ := strings.Cut(name, " ")
+	if treatment == plan.Unchanged || culprit != of.Culprit || !slices.Contains(places(of), place) {
+		return cost
+	}
+	cost -= m.emulated[name]
+	switch {
+	case treatment == plan.Relieved || of.Delay == m.broken:
+		return cost
+	case of.Delay == plan.DeviceCPU:
+		return cost * (1 + plan.CPUSlowdown)
+	}
+	return cost + 0.5
+}
+
+func TestRanking(t *testing.T) {
+	serial := func(c func(string) float64) float64 {
+		return c("cpu n1") + c("disk n1") + c("network n1>n2") + c("disk n2") + c("network n2>n1")
+	}
+	links := func(ms float64) map[string]float64 { return map[string]float64{"network n1>n2": ms, "network n2>n1": ms} }
+	for _, tt := range []struct {
+		name, scenario string
+		model          model
+		first          string
+		share          float64
+		says           string
+	}{
+		{
+			"one disk explains its group", "", model{costs: map[string]float64{"disk n1": 1.6}, latency: serial},
+			"disk@n1", 0.8, "halving the fsync latency of n1 would cut p50(put) by 40 %",
+		},
+		{
+			"a quorum hides each disk", "", model{
+				costs:   map[string]float64{"disk n1": 3, "disk n2": 3},
+				latency: func(c func(string) float64) float64 { return 1 + min(c("disk n1"), c("disk n2")) },
+			}, "disk@all", 0.75, "all nodes",
+		},
+		{"CPU", "", model{costs: map[string]float64{"cpu n1": 0.6}, latency: serial}, "cpu@n1", 0.6, "(leader)"},
+		{
+			"a removed delay shows the next bottleneck", "network: {delays: [{between: all, delay: 5ms}]}", model{
+				costs: links(5.1), emulated: links(5),
+				latency: func(c func(string) float64) float64 { return max(4.2, serial(c)) },
+			}, "network@all", 0.6, "halving the delay between nodes",
+		},
+		{
+			"a delay without effect is unknown", "",
+			model{costs: map[string]float64{"disk n1": 1.6}, latency: serial, broken: plan.DeviceDisk},
+			"network@all", 0.1, "the delay was not verified: fsync latency 1.6ms → 1.6ms",
+		},
+		{
+			"a leader change", "", model{costs: map[string]float64{"disk n1": 1.6}, latency: serial, election: 15},
+			"disk@n1", 0.8, "leader changes: 1",
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			r, err := Analyze(tt.model.record(t, tt.scenario), "")
+			if err != nil {
+				t.Fatal(err)
+			}
+			var text strings.Builder
+			if err := r.Text(&text, false); err != nil {
+				t.Fatal(err)
+			}
+			first := r.Resources[0]
+			if first.Culprit+"@"+first.Node != tt.first || math.Abs(*first.Share-tt.share) > 0.03 ||
+				r.ExitCode != 0 || !strings.Contains(text.String(), tt.says) {
+				t.Errorf("want %s first with %v, and %q:\n%s", tt.first, tt.share, tt.says, &text)
+			}
+			for _, one := range r.Resources {
+				if (one.Share == nil) != (one.subject.Delay == tt.model.broken) {
+					t.Errorf("%s: share %v, %s", one.Name, one.Share, one.Why)
+				}
+			}
+		})
+	}
+}
+
+func TestARunThatEndedEarlyIsInconclusive(t *testing.T) {
+	for _, lines := range []int{1, 2, 30} {
+		dir := model{latency: func(c func(string) float64) float64 { return c("disk n1") }}.record(t, "")
+		events := dir[run.EventsFile]
+		events.Data = bytes.Join(bytes.SplitAfter(events.Data, []byte("\n"))[:lines], nil)
+		r, err := Analyze(dir, "")
+		if err != nil || r.ExitCode != 4 || r.Resources[0].Share != nil || !strings.Contains(r.Notes[0], "ended after") {
+			t.Errorf("%d events: %+v, %v", lines, r, err)
+		}
+	}
+}
+
+func TestOneStallDoesNotDecideAShare(t *testing.T) {
+	mean, half := trimmedMean([]float64{0.31, 0.29, 7, 0.30, 0.32, 0.28}, 0.02)
+	if math.Abs(mean-0.305) > 1e-9 || half < 0.01 || half > 0.05 {
+		t.Errorf("%v ± %v", mean, half)
+	}
+}

@@ -1,0 +1,63 @@
+package bpf
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+	"time"
+
+	"brownout/internal/dev/needs"
+	"brownout/internal/sys/cgroup"
+	"brownout/internal/sys/proc"
+)
+
+func TestASlowdownRaisesOnlyItsCgroupsCPUTime(t *testing.T) {
+	needs.Host(t, needs.Root, needs.Program("sh"))
+	host, err := cgroup.Discover()
+	needs.Supported(t, err)
+	group, err := host.Create(fmt.Sprintf("bo-test-slow-%d", os.Getpid()))
+	needs.Supported(t, err)
+	defer group.Delete(context.Background())
+	dir, err := group.V2Dir()
+	if err == nil && dir == nil {
+		err = fmt.Errorf("no cgroup v2 hierarchy: %w", errors.ErrUnsupported)
+	}
+	needs.Supported(t, err)
+	defer dir.Close()
+	var st syscall.Stat_t
+	if err := syscall.Fstat(int(dir.Fd()), &st); err != nil {
+		t.Fatal(err)
+	}
+	s, err := NewSlowdown(proc.AllowedCPUs(), 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	work := func(inside bool) time.Duration {
+		cmd := exec.Command("sh", "-c", "i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done")
+		cmd.SysProcAttr = &syscall.SysProcAttr{UseCgroupFD: inside, CgroupFD: int(dir.Fd())}
+		if err := cmd.Run(); err != nil {
+			t.Fatal(err)
+		}
+		return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+	}
+	slowed, outside, restored := time.Hour, time.Hour, time.Hour // the least of several: noise only adds
+	for range 3 {
+		if err := s.Add(st.Ino); err != nil {
+			t.Fatal(err)
+		}
+		slowed, outside = min(slowed, work(true)), min(outside, work(false))
+		if err := s.Remove(st.Ino); err != nil {
+			t.Fatal(err)
+		}
+		restored = min(restored, work(true))
+	}
+	t.Logf("CPU time: slowed %v, outside %v, restored %v", slowed, outside, restored)
+	if slowed < max(outside, restored)*14/10 {
+		t.Error("want twice the CPU time while slowed")
+	}
+}
