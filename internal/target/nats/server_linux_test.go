@@ -14,6 +14,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/target/kind"
 	"brownout/internal/target/targettest"
+	"brownout/internal/workload/catalog"
 )
 
 var _ interface {
@@ -138,6 +139,17 @@ func TestClientsOfARealCluster(t *testing.T) {
 	if rep := do(t, dial(t, direct), 10*time.Second, get); rep.Outcome != history.OK || rep.Found == nil {
 		t.Errorf("a direct get: %+v", rep)
 	}
+}
+
+func TestStreamsOfARealCluster(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root, built)
+	target, err := Open(plan.Target{Nodes: 3}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	target.(*Server).ServeWorkload(catalog.Stream)
+	targettest.Streams(t, dial(t, targettest.Clients(targettest.Up(t, target, cluster.Config{}))))
 }
 
 func TestMain(m *testing.M) { targettest.Main(m, Kind.Name, NewDialer()) }

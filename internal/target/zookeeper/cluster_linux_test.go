@@ -8,6 +8,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/target/targettest"
+	"brownout/internal/workload"
 )
 
 func TestMain(m *testing.M) { targettest.Main(m, Kind.Name, NewDialer()) }
@@ -32,6 +33,16 @@ func TestEnsembleThatLosesItsLeader(t *testing.T) {
 			t.Errorf("%s: %v, %v", n.Name(), v, err)
 		}
 	}
+	var holders [2]workload.Client
+	for i := range holders {
+		to := targettest.Clients(c)
+		to.Prefer = c.Nodes()[i].Name() // at least one is a follower
+		if holders[i], err = NewDialer().Dial(t.Context(), to); err != nil {
+			t.Fatal(err)
+		}
+		defer holders[i].Close()
+	}
+	targettest.Leases(t, holders[0], holders[1])
 	if lives != 4 {
 		t.Errorf("%d lives of 3 nodes, one of which was killed", lives)
 	}

@@ -46,6 +46,7 @@ type leaseChecker struct {
 	early, late, fencing      Anomalies
 	acquired, renewed, tokens int
 	expired                   int
+	overdue                   string // describes a lease that outlived its TTL during disturbances, and was not seen to end
 }
 
 // A lockLog is the history of one lock.
@@ -126,11 +127,7 @@ func (c *leaseChecker) Add(op *history.Op) {
 			c.refusal = strings.Clone(op.Error)
 		}
 		if l.acquired {
-			s := sighting{opRef: l.acquire, after: op.Call, holder: l, acquire: true}
-			if op.Return < op.Call+l.ttl-clockError(l.ttl) { // it still has to hold the lock when the reply arrives
-				s.after = op.Return
-			}
-			k.sightings = append(k.sightings, s)
+			k.sightings = append(k.sightings, sighting{opRef: l.acquire, after: op.Call, holder: l, acquire: true})
 		}
 	case Renew:
 		switch l.lastSent = max(l.lastSent, op.Return); {
@@ -188,6 +185,9 @@ func (c *leaseChecker) Check(ctx context.Context, _ checker.Options) (Report, er
 		checks[0].Verdict, checks[0].Reason = run.Inconclusive, run.NothingSeen
 		checks[0].Why = "nothing observed: no acquire succeeded" + lastError(c.refusal)
 	}
+	if c.overdue != "" && checks[1].Verdict == run.Pass {
+		checks[1].Verdict, checks[1].Why = run.Inconclusive, "expiry undecided: "+c.overdue
+	}
 	if c.tokens > 0 {
 		checks = append(checks, c.fencing.Check("fenced", fmt.Sprintf("%d fencing tokens rise", c.tokens)))
 	}
@@ -196,6 +196,13 @@ func (c *leaseChecker) Check(ctx context.Context, _ checker.Options) (Report, er
 
 func (k *lockLog) sort() {
 	slices.SortStableFunc(k.leases, func(a, b *lease) int { return cmp.Compare(a.acquire.sent, b.acquire.sent) })
+	for i := range k.sightings {
+		s := &k.sightings[i]
+		if l := s.holder; s.acquire && s.returned < s.sent+l.ttl-clockError(l.ttl) &&
+			(l.release == nil || l.release.sent > s.returned) {
+			s.after = s.returned // the lease still has to hold the lock when the reply arrives
+		}
+	}
 	slices.SortFunc(k.sightings, func(a, b sighting) int { return cmp.Compare(a.after, b.after) })
 	for i := range k.sightings {
 		s := &k.sightings[i]
@@ -314,6 +321,9 @@ func (c *leaseChecker) checkLate(k *lockLog, l *lease, gone *sighting) {
 			return fmt.Sprintf("%s still held %s %s after its last renewal, with a TTL of %s", l.name, k.key,
 				quantity.Time(seen.sent-idle), quantity.Duration(time.Duration(c.ttl))), steps
 		})
+	case gone == nil && !l.released && seen.sent-idle > need:
+		c.overdue = fmt.Sprintf("%s still held %s at %s, but the store had no undisturbed TTL in which to expire it",
+			l.name, k.key, quantity.At(seen.sent))
 	}
 }
 

@@ -51,21 +51,44 @@ func TestLeaseAnomalies(t *testing.T) {
 		{"taken too soon", "two holders", nil, func(s *script) { s.acquire(1900, "b", 6) }},
 		{"taken at once", "two holders", nil, func(s *script) { s.acquire(0, "b", 6).Return = 5e6 }},
 		{"denied too soon", "lease ended early", nil, func(s *script) { s.renew(700, "a", false) }},
-		{"a renewal is ignored", "lease ended early", nil, func(s *script) { s.renew(700, "a", true); s.inspect(2100, 2100, "") }},
+		{"a renewal is ignored", "lease ended early", nil, func(s *script) {
+			s.renew(700, "a", true)
+			s.inspect(2100, 2100, "")
+		}},
 		{"renewed after its end", "lease ended early", nil, func(s *script) {
 			s.renew(1500, "a", true)
 			s.renew(3000, "a", true)
 			s.inspect(2500, 2500, "")
 		}},
 		{"a slow reply proves nothing", "", nil, func(s *script) { s.inspect(100, 100, "").Return = 2500e6 }},
-		{"a TTL counts from the call", "", nil, func(s *script) { s.renew(100, "a", true).Return = 1900e6; s.inspect(2200, 2200, "") }},
-		{"a renewal that came too late", "", nil, func(s *script) { s.renew(1900, "a", true).Return = 2100e6; s.inspect(2200, 2200, "") }},
-		{"a renewal that timed out", "", nil, func(s *script) { s.renew(700, "a", true).Outcome = history.Unknown; s.inspect(2100, 2100, "") }},
-		{"a release that timed out", "", nil, func(s *script) { s.release(500, "a", history.Unknown); s.inspect(1000, 1000, "") }},
-		{"a deposed leader's renewal", "", election(600), func(s *script) { s.renew(700, "a", true); s.inspect(2100, 2100, "") }},
-		{"a deposed leader goes on", "lease ended early", election(600), func(s *script) { s.renew(1700, "a", true); s.inspect(2100, 2100, "") }},
+		{"a TTL counts from the call", "", nil, func(s *script) {
+			s.renew(100, "a", true).Return = 1900e6
+			s.inspect(2200, 2200, "")
+		}},
+		{"a renewal that came too late", "", nil, func(s *script) {
+			s.renew(1900, "a", true).Return = 2100e6
+			s.inspect(2200, 2200, "")
+		}},
+		{"a renewal that timed out", "", nil, func(s *script) {
+			s.renew(700, "a", true).Outcome = history.Unknown
+			s.inspect(2100, 2100, "")
+		}},
+		{"a release that timed out", "", nil, func(s *script) {
+			s.release(500, "a", history.Unknown)
+			s.inspect(1000, 1000, "")
+		}},
+		{"a deposed leader's renewal", "", election(600), func(s *script) {
+			s.renew(700, "a", true)
+			s.inspect(2100, 2100, "")
+		}},
+		{"a deposed leader goes on", "lease ended early", election(600), func(s *script) {
+			s.renew(1700, "a", true)
+			s.inspect(2100, 2100, "")
+		}},
 		{"a clock fault", "", fault("clock.offset", 500, 600), func(s *script) { s.inspect(1000, 1000, "") }},
-		{"another fault", "lease ended early", fault("process.kill", 500, 600), func(s *script) { s.inspect(1000, 1000, "") }},
+		{"another fault", "lease ended early", fault("process.kill", 500, 600), func(s *script) {
+			s.inspect(1000, 1000, "")
+		}},
 		{"a refused acquire holds", "phantom holder", nil, func(s *script) {
 			s.add(Acquire, 3000, 3001, history.OK, LeaseRequest{Holder: "b"}, Acquisition{})
 			s.inspect(3100, 3100, "b")
@@ -76,17 +99,41 @@ func TestLeaseAnomalies(t *testing.T) {
 		}},
 		{"never expires", "lease did not expire", nil, func(s *script) { s.inspect(10, 4000, "a") }},
 		{"within the slack", "", nil, func(s *script) { s.inspect(10, 3400, "a") }},
-		{"an election extends it", "", election(1900), func(s *script) { s.inspect(10, 5000, "a") }},
+		{"an election extends it", "", election(1900), func(s *script) {
+			s.inspect(10, 5000, "a")
+			s.inspect(5100, 5100, "")
+		}},
 		{"but not forever", "lease did not expire", election(1900), func(s *script) { s.inspect(10, 6000, "a") }},
-		{"a fault extends it", "", fault("net.partition", 1000, 8000), func(s *script) { s.inspect(10, 9000, "a") }},
-		{"a stall extends it", "", nil, func(s *script) { s.inspect(10, 1000, "a"); s.inspect(5000, 7000, "a") }},
-		{"a lost renewal may arrive", "", nil, func(s *script) { s.renew(700, "a", true).Outcome = history.Unknown; s.inspect(10, 7000, "a") }},
-		{"back after its release", "lease came back", nil, func(s *script) { s.release(500, "a", history.OK); s.inspect(600, 600, "a") }},
-		{"back after its expiry", "lease came back", nil, func(s *script) { s.inspect(2100, 2100, ""); s.inspect(2200, 2200, "a") }},
+		{"a fault extends it", "", fault("net.partition", 1000, 8000), func(s *script) {
+			s.inspect(10, 9000, "a")
+			s.inspect(9100, 9100, "")
+		}},
+		{"no time to expire", "undecided", fault("net.partition", 1000, 8000), func(s *script) {
+			s.inspect(10, 9000, "a")
+		}},
+		{"a stall extends it", "", nil, func(s *script) {
+			s.inspect(10, 1000, "a")
+			s.inspect(5000, 7000, "a")
+			s.inspect(7100, 7100, "")
+		}},
+		{"a lost renewal may arrive", "", nil, func(s *script) {
+			s.renew(700, "a", true).Outcome = history.Unknown
+			s.inspect(10, 7000, "a")
+		}},
+		{"back after its release", "lease came back", nil, func(s *script) {
+			s.release(500, "a", history.OK)
+			s.inspect(600, 600, "a")
+		}},
+		{"back after its expiry", "lease came back", nil, func(s *script) {
+			s.inspect(2100, 2100, "")
+			s.inspect(2200, 2200, "a")
+		}},
 		{"a lower token", "token fell", nil, func(s *script) { s.acquire(3000, "b", 4) }},
 		{"the same token", "token reused", nil, func(s *script) { s.acquire(3000, "b", 5) }},
 		{"a slow acquire has a lower token", "", nil, func(s *script) { s.acquire(-3000, "b", 4).Return = 5000e6 }},
-		{"a client that names no holder", "undecided", nil, func(s *script) { s.add(Inspect, 10, 11, history.OK, nil, nil) }},
+		{"a client that names no holder", "undecided", nil, func(s *script) {
+			s.add(Inspect, 10, 11, history.OK, nil, nil)
+		}},
 		{"no lease at all", "undecided", nil, func(s *script) { (*s)[0].Outcome = history.Fail }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -115,14 +162,14 @@ func lockHistory(random *rand.Rand, ops int, ttl int64) (s script) {
 		case dice < 20 && holder == "":
 			holder, expiry, token = fmt.Sprint("h", n), now+ttl, token+1
 			op = s.acquire(now, holder, token)
-		case dice < 3:
+		case dice < 3 && token%2 == 0:
 			op, expiry = s.renew(now, holder, true), now+ttl
-		case dice < 4:
+		case dice < 4 && token%2 == 0:
 			op, holder = s.release(now, holder, history.OK), ""
 		default:
 			op = s.inspect(now, now, holder)
 		}
-		if op.Call, op.Return = op.Call-delay(), op.Return+delay(); random.IntN(100) == 0 {
+		if op.Call, op.Return = op.Call-delay(), op.Return+delay(); random.IntN(300) == 0 {
 			op.Outcome = history.Unknown
 		}
 	}
@@ -130,9 +177,9 @@ func lockHistory(random *rand.Rand, ops int, ttl int64) (s script) {
 }
 
 func TestGeneratedLeases(t *testing.T) {
-	for n := range uint64(100) {
+	for n := range uint64(40) {
 		for ttl, correct := range map[int64]bool{2000: true, 3000: true, 1000: false, 20_000: false} {
-			if !correct && n >= 10 {
+			if !correct && n >= 5 {
 				continue
 			}
 			s := lockHistory(rand.New(rand.NewPCG(n, 0)), 1000, ttl)

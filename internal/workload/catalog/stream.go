@@ -44,7 +44,7 @@ var streamWorkload = Workload{
 	Keys:       2,
 	Rate:       200,
 	Settings: []Setting{{
-		Name: "consumers", Form: Count, Default: "4", Least: 1, Most: 256,
+		Name: "consumers", Form: Count, Default: "4", Most: 256,
 		Doc: "clients that each follow one stream from its start; they take the keys in turn",
 	}},
 	Stream:  publishRequest,
@@ -67,7 +67,8 @@ const (
 	endAfter = 3 * time.Second
 )
 
-// A consumer follows one stream during the load, and then reads its share of all streams from their start.
+// A consumer follows one stream during the load. Then it reads that stream from its start, and its share of those
+// that no consumer follows.
 type consumer struct {
 	Session
 	load  plan.Load
@@ -75,31 +76,32 @@ type consumer struct {
 }
 
 func consumers(l plan.Load, _ uint64) (actors []Actor) {
-	count := Settings(l.Settings).Count("consumers")
+	followers := Settings(l.Settings).Count("consumers")
+	count := max(followers, 1)
 	for i := range count {
 		actors = append(actors, func(ctx context.Context, s Session) {
 			c := consumer{s, l, min(max(batchBytes/max(l.ValueSize, 1), 1), batchMessages)}
-			c.follow(ctx, i%l.Keys)
-			for key := i; key < l.Keys && ctx.Err() == nil; key += count {
-				c.readAll(ctx, key)
+			for from := int64(0); c.Stage() != Draining && ctx.Err() == nil; {
+				if followers > 0 {
+					c.fetch(ctx, i%l.Keys, &from, history.Background, l.Timeout)
+				} else {
+					c.Sleep(ctx, fetchWait)
+				}
+			}
+			for read := i; read < max(l.Keys, count) && ctx.Err() == nil; read += count {
+				c.readAll(ctx, read)
 			}
 		})
 	}
 	return actors
 }
 
-func (c consumer) follow(ctx context.Context, key int) {
-	for from := int64(0); c.Stage() != Draining && ctx.Err() == nil; {
-		c.fetch(ctx, key, &from, history.Background, c.load.Timeout)
-	}
-}
-
-// readAll is the final read. It publishes a marker and reads until the marker arrives, which proves that the replica
-// that it reads from is up to date.
-func (c consumer) readAll(ctx context.Context, key int) {
-	timeout, marker := max(c.load.Timeout, 2*time.Second), ""
+// readAll is the final read with a number. It publishes a marker and reads until the marker arrives, which proves that
+// the replica that it reads from is up to date.
+func (c consumer) readAll(ctx context.Context, read int) {
+	key, timeout, marker := read%c.load.Keys, max(c.load.Timeout, 2*time.Second), ""
 	for try := 0; marker == "" && try < markerTries; try++ {
-		req := publishRequest(history.Preloaded+int64(key*markerTries+try), Publish, "k"+strconv.Itoa(key))
+		req := publishRequest(history.Preloaded+int64(read*markerTries+try), Publish, "k"+strconv.Itoa(key))
 		if op, _ := c.do(ctx, req, history.Final, timeout); op.Outcome == history.OK {
 			marker = req.Value
 		}

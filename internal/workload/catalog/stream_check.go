@@ -30,11 +30,12 @@ type streamChecker struct {
 
 // A streamLog is the history of one stream.
 type streamLog struct {
-	key        string
-	messages   []published
-	batches    []fetched
-	deliveries []delivery
-	marker     int64 // number of the final read's acknowledged marker, or 0
+	key          string
+	messages     []published
+	batches      []fetched
+	deliveries   []delivery
+	acknowledged int
+	markers      map[int]int64 // by client: the number of its final read's acknowledged marker
 }
 
 // A published is a message, and what consumers saw of it.
@@ -45,9 +46,10 @@ type published struct {
 	outcome  history.Outcome
 	first    *fetched // the first batch that had it, or nil
 	seenAt   int64    // its offset in that batch
-	latest   *fetched
-	final    bool // the final read had it
-	repeated bool // it was delivered at two offsets
+	latest   *fetched // scratch: the batch or final read that is being checked has it
+	final    bool     // a final read had it
+	lost     bool     // a final read did not have it
+	repeated bool     // it was delivered at two offsets
 }
 
 // position returns the message's offset, or -1 if that is unknown.
@@ -85,9 +87,15 @@ func (c *streamChecker) Add(op *history.Op) {
 			m.outcome = history.Fail
 		case history.Unknown:
 		}
-		if ok && final {
-			s.marker = m.number
-		} else if !ok && op.Error != c.refusal {
+		switch {
+		case ok && final:
+			if s.markers == nil {
+				s.markers = map[int]int64{}
+			}
+			s.markers[op.Client] = m.number
+		case ok:
+			s.acknowledged++
+		case op.Error != c.refusal:
 			c.refusal = strings.Clone(op.Error)
 		}
 		s.messages = append(s.messages, m)
@@ -282,49 +290,80 @@ func (c *streamChecker) checkOffsets(s *streamLog) (placed []*published) {
 	return placed
 }
 
-// checkLoss finds the messages that were acknowledged or delivered before the final read, and that it passed over.
+// checkLoss checks each client's final read. One that reaches the end of the stream decides.
 func (c *streamChecker) checkLoss(s *streamLog, byNumber map[int64]*published) {
-	var final []*fetched
-	reached, emptySince, ended := int64(-1), int64(math.MaxInt64), false
+	reads := map[int][]*fetched{}
 	for i := range s.batches {
-		b := &s.batches[i]
-		if !b.final {
-			continue
+		if b := &s.batches[i]; b.final {
+			reads[b.client] = append(reads[b.client], b)
 		}
+	}
+	c.acknowledged += s.acknowledged
+	decided := s.acknowledged == 0
+	for _, client := range slices.Sorted(maps.Keys(reads)) {
+		decided = c.checkRead(s, byNumber, reads[client]) || decided
+	}
+	switch {
+	case decided || c.unread != "":
+	case len(s.markers) == 0:
+		c.unread = fmt.Sprintf("%s acknowledged no publish after the run, so its final read may be stale", s.key)
+	default:
+		c.unread = fmt.Sprintf("the final read of %s did not reach the end of the stream", s.key)
+	}
+}
+
+// checkRead finds the messages that were acknowledged or delivered before a final read, and that it passed over. It
+// reports whether the read leaves no message in doubt.
+func (c *streamChecker) checkRead(s *streamLog, byNumber map[int64]*published, read []*fetched) (decided bool) {
+	reached, emptySince, ended, id := int64(-1), int64(math.MaxInt64), false, read[0]
+	for _, b := range read {
 		if emptySince = min(emptySince, b.returned); !b.ok || b.end > b.start {
 			emptySince = b.returned
 		}
-		if ended = b.sent-emptySince > int64(endAfter); b.ok {
-			final, reached = append(final, b), max(reached, s.lastOffset(b))
+		ended, reached = b.sent-emptySince > int64(endAfter), max(reached, s.lastOffset(b))
+		s.mark(b, byNumber, id)
+	}
+	began := id.sent
+	if number, ok := s.markers[id.client]; ok {
+		began, ended = byNumber[number].sent, ended || byNumber[number].latest == id
+	} else {
+		ended = false
+	}
+	decided = true
+	for i := range s.messages {
+		m, how := &s.messages[i], "acknowledged"
+		if m.outcome != history.OK || m.returned > began {
+			if how = "delivered"; m.first == nil || m.first.returned > began {
+				continue
+			}
+		}
+		switch {
+		case m.latest == id || m.lost:
+		case ended || m.position() >= 0 && m.position() <= reached:
+			m.lost = true
+			c.lost.Add("lost message", func() (string, []Step) {
+				at := slices.IndexFunc(read, func(b *fetched) bool { return s.lastOffset(b) >= m.position() })
+				if at < 0 || m.position() < 0 {
+					at = len(read) - 1
+				}
+				text := fmt.Sprintf("%s was %s, but a final read of %s does not have it", m, how, s.key)
+				if m.final {
+					text += ", while another one does"
+				}
+				return text, append(m.placement(), s.without(read[at], m))
+			})
+		default:
+			decided = false
 		}
 	}
-	ended = s.marker > 0 && (ended || byNumber[s.marker].final)
-	for i := range s.messages {
-		m := &s.messages[i]
-		acknowledged := m.outcome == history.OK
-		if acknowledged && m.number != s.marker {
-			c.acknowledged++
-		}
-		switch consumed := m.first != nil && len(final) > 0 && m.first.returned < final[0].sent; {
-		case m.final || !acknowledged && !consumed:
-		case ended || m.position() >= 0 && m.position() <= reached:
-			c.lost.Add("lost message", func() (string, []Step) {
-				how := "acknowledged"
-				if !acknowledged {
-					how = "delivered"
-				}
-				b := final[len(final)-1]
-				if at := slices.IndexFunc(final, func(b *fetched) bool { return s.lastOffset(b) >= m.position() }); at >= 0 {
-					b = final[at]
-				}
-				return fmt.Sprintf("%s was %s, but the final read of %s does not have it", m, how, s.key),
-					append(m.placement(), s.without(b, m))
-			})
-		case c.unread != "":
-		case s.marker == 0:
-			c.unread = fmt.Sprintf("%s acknowledged no publish after the run, so its final read may be stale", s.key)
-		default:
-			c.unread = fmt.Sprintf("the final read of %s did not reach the end of the stream", s.key)
+	return decided
+}
+
+// mark sets the latest batch of the messages in b.
+func (s *streamLog) mark(b *fetched, byNumber map[int64]*published, latest *fetched) {
+	for _, d := range s.deliveries[b.start:b.end] {
+		if m := byNumber[d.number]; m != nil {
+			m.latest = latest
 		}
 	}
 }
@@ -336,11 +375,7 @@ func (c *streamChecker) checkGaps(s *streamLog, byNumber map[int64]*published, p
 		if b.final {
 			continue
 		}
-		for _, d := range s.deliveries[b.start:b.end] {
-			if m := byNumber[d.number]; m != nil {
-				m.latest = b
-			}
-		}
+		s.mark(b, byNumber, b)
 		last := s.lastOffset(b)
 		at := sort.Search(len(placed), func(i int) bool { return placed[i].position() >= b.from })
 		for ; at < len(placed) && placed[at].position() <= last; at++ {
@@ -348,7 +383,7 @@ func (c *streamChecker) checkGaps(s *streamLog, byNumber map[int64]*published, p
 			m := placed[at]
 			reused := at > 0 && placed[at-1].position() == m.position() ||
 				at+1 < len(placed) && placed[at+1].position() == m.position()
-			if m.final && m.latest != b && m.seenAt == m.position() && !reused {
+			if m.final && !m.lost && m.latest != b && m.seenAt == m.position() && m.sent < b.returned && !reused {
 				c.lost.Add("skipped message", func() (string, []Step) {
 					return fmt.Sprintf("a consumer of %s passed offset %d without receiving %s", s.key, m.position(), m),
 						append(m.placement(), s.without(b, m))
@@ -395,7 +430,7 @@ func (m *published) placement() []Step {
 
 func (b *fetched) String() string {
 	if b.final {
-		return fmt.Sprintf("final read from offset %d", b.from)
+		return fmt.Sprintf("final read by client %d from offset %d", b.client, b.from)
 	}
 	return fmt.Sprintf("consume by client %d from offset %d", b.client, b.from)
 }

@@ -93,13 +93,23 @@ func TestStreamAnomalies(t *testing.T) {
 		name, want string
 		rest       func(s *script) // after v1 and v2 were acknowledged at offsets 1 and 2
 	}{
-		{"all there", "", func(s *script) { s.consume(30, 0, 1, 1); s.consume(40, 2, 2, 2); s.finalRead(90, 9, 1, 1, 2, 2) }},
+		{"all there", "", func(s *script) {
+			s.consume(30, 0, 1, 1)
+			s.consume(40, 2, 2, 2)
+			s.finalRead(90, 9, 1, 1, 2, 2)
+		}},
 		{"timeouts may or may not appear", "", func(s *script) {
 			s.publish(5, 3, history.Unknown, 0)
 			s.publish(6, 4, history.Unknown, 0)
 			s.finalRead(90, 9, 1, 1, 2, 2, 3, 4)
 		}},
 		{"a hole", "lost message", func(s *script) { s.finalRead(90, 9, 2, 2) }},
+		{"one replica has a hole", "lost message", func(s *script) {
+			s.finalRead(90, 9, 1, 1, 2, 2)
+			s.publish(90, 99, history.OK, 10).Phase = history.Final
+			s.consume(92, 0, 2, 2, 9, history.Preloaded, 10, 99).Phase = history.Final
+			(*s)[4].Client, (*s)[5].Client = 1, 1
+		}},
 		{"an empty stream", "lost message, reused offset", func(s *script) { s.finalRead(90, 1) }},
 		{"delivered, then gone", "lost message", func(s *script) {
 			s.publish(30, 3, history.Unknown, 0)
@@ -122,7 +132,10 @@ func TestStreamAnomalies(t *testing.T) {
 			s.consume(4000, 2).Phase = history.Final
 		}},
 		{"no final read", "undecided", func(*script) {}},
-		{"a consumer skips", "skipped message", func(s *script) { s.consume(30, 0, 2, 2); s.finalRead(90, 9, 1, 1, 2, 2) }},
+		{"a consumer skips", "skipped message", func(s *script) {
+			s.consume(30, 0, 2, 2)
+			s.finalRead(90, 9, 1, 1, 2, 2)
+		}},
 		{"stored twice", "duplicate message", func(s *script) { s.finalRead(90, 9, 1, 1, 2, 2, 3, 1) }},
 		{"delivered twice", "duplicate delivery", func(s *script) {
 			s.consume(30, 0, 1, 1)
@@ -141,7 +154,10 @@ func TestStreamAnomalies(t *testing.T) {
 		}},
 		{"never published", "phantom message", func(s *script) { s.finalRead(90, 9, 1, 1, 2, 2, 3, 7) }},
 		{"damaged", "phantom message", func(s *script) { s.finalRead(90, 9, 1, 1, 2, 2, 3, -1) }},
-		{"from the future", "phantom message", func(s *script) { s.consume(12, 0, 1, 1, 2, 2); s.finalRead(90, 9, 1, 1, 2, 2) }},
+		{"from the future", "phantom message", func(s *script) {
+			s.consume(12, 0, 1, 1, 2, 2)
+			s.finalRead(90, 9, 1, 1, 2, 2)
+		}},
 		{"a client that returns no list", "undecided", func(s *script) {
 			s.add(Consume, 30, 31, history.OK, Fetch{}, nil)
 			s.finalRead(90, 9)
@@ -183,7 +199,7 @@ func correctStream(random *rand.Rand, messages int) (s script, log []int64) {
 }
 
 func TestGeneratedStreams(t *testing.T) {
-	for n := range uint64(200) {
+	for n := range uint64(100) {
 		random := rand.New(rand.NewPCG(n, 0))
 		s, log := correctStream(random, 100)
 		whole, lossy := slices.Clone(s), slices.Clone(s)

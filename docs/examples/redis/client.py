@@ -1,0 +1,77 @@
+"""A client program for the workloads lease and stream, for one Redis server. It needs only Python's own library."""
+
+import json
+import socket
+import sys
+
+ACQUIRE = """if not redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return 0 end
+return redis.call('INCR', KEYS[1] .. ':token')"""
+IF_HOLDER = "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end "
+RENEW = IF_HOLDER + "return redis.call('PEXPIRE', KEYS[1], ARGV[2])"
+RELEASE = IF_HOLDER + "return redis.call('DEL', KEYS[1])"
+
+
+def read(stream):
+    line = stream.readline().decode()
+    if not line.endswith("\r\n"):
+        raise OSError("the connection was closed")
+    kind, rest = line[0], line[1:-2]
+    if kind == "-":
+        raise OSError(rest)
+    if kind == "+":
+        return rest
+    size = int(rest)
+    if kind == ":":
+        return size
+    if size < 0:
+        return None
+    if kind == "*":
+        return [read(stream) for _ in range(size)]
+    bulk = stream.read(size + 2)
+    if len(bulk) < size + 2:
+        raise OSError("the connection was closed")
+    return bulk[:-2].decode()
+
+
+def offset(entry_id):
+    ms, sequence = entry_id.split("-")
+    return int(ms) * 1000 + int(sequence)
+
+
+def serve(conn, op, key, value, data):
+    """Sends one operation, once, and returns the data of its reply."""
+
+    def call(*args):
+        words = [str(a).encode() for a in args]
+        conn.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words))
+        return read(conn.makefile("rb"))
+
+    if op == "publish":
+        return {"offset": offset(call("XADD", key, "*", "value", value))}
+    if op == "consume":
+        entries = call("XRANGE", key, "%d-%d" % divmod(data["from"], 1000), "+", "COUNT", data["max"])
+        return {"messages": [{"offset": offset(e[0]), "value": e[1][1]} for e in entries]}
+    if op == "acquire":
+        token = call("EVAL", ACQUIRE, 1, key, data["holder"], data["ttl_ms"])
+        return {"acquired": token > 0, "token": token}
+    if op == "renew":
+        return {"held": call("EVAL", RENEW, 1, key, data["holder"], data["ttl_ms"]) == 1}
+    if op == "release":
+        call("EVAL", RELEASE, 1, key, data["holder"])
+    if op == "inspect":
+        return {"holder": call("GET", key)}
+    return None  # also for the get that greets a new client program
+
+
+for line in sys.stdin:
+    request = json.loads(line)
+    host, port = request["addr"].rsplit(":", 1)
+    outcome = "fail"  # until something may have been sent
+    try:
+        with socket.create_connection((host, int(port)), request["timeout_ms"] / 1000) as conn:
+            outcome = "unknown"
+            data = serve(conn, request["op"], request["key"], request.get("value"), request.get("data"))
+            reply = {"outcome": "ok", "data": data}
+    except OSError as error:
+        reply = {"outcome": outcome, "error": str(error)}
+    print(json.dumps(reply), flush=True)

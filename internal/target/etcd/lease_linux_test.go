@@ -1,0 +1,13 @@
+package etcd
+
+import (
+	"testing"
+
+	"brownout/internal/target/targettest"
+)
+
+func TestLeasesOnARealEtcd(t *testing.T) {
+	t.Parallel()
+	members := startMembers(t, 1)
+	targettest.Leases(t, newClient(t, "leader", nil, members...), newClient(t, "leader", nil, members...))
+}
